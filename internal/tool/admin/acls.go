@@ -56,15 +56,15 @@ func runACLs(env *cli.Env, o *opt.Options) error {
 	if o.Has("authorizer-properties") {
 		return aclsOnZooKeeper(context.Background(), env, o, targets)
 	}
-	return withACLStore(env, o, func(ctx context.Context, at kmsg.Requestor) error {
-		c := &aclClient{at: at, out: env.Out}
+	return withACLRequestor(env, o, func(ctx context.Context, requestor kmsg.Requestor) error {
+		c := &aclClient{requestor: requestor, out: env.Out}
 		switch {
 		case o.Has("add"):
 			return c.add(ctx, targets)
 		case o.Has("remove"):
 			return c.remove(ctx, targets)
 		}
-		principals, err := principalsOf(o, "principal")
+		principals, err := parsePrincipals(o, "principal")
 		if err != nil {
 			return err
 		}
@@ -72,32 +72,34 @@ func runACLs(env *cli.Env, o *opt.Options) error {
 	})
 }
 
-// withACLStore calls do with what answers ACL requests for the cluster that the options name.
-func withACLStore(env *cli.Env, o *opt.Options, do func(context.Context, kmsg.Requestor) error) error {
-	props, err := clusterProps(env, o)
+// withACLRequestor connects to the cluster that the options name, and calls do with the destination for ACL
+// requests.
+func withACLRequestor(env *cli.Env, o *opt.Options, do func(context.Context, kmsg.Requestor) error) error {
+	props, err := loadCommandConfig(env, o)
 	if err != nil {
 		return err
 	}
-	return withCluster(env, o, props, func(ctx context.Context, c *cluster) error {
-		at, err := c.node(ctx)
+	return withCluster(env, o, props, func(ctx context.Context, c *clusterClient) error {
+		requestor, err := c.requestor(ctx)
 		if err != nil {
 			return err
 		}
-		return do(ctx, at)
+		return do(ctx, requestor)
 	})
 }
 
+// confirmRemovals asks the user about each target, and returns those that the user confirmed.
 func confirmRemovals(env *cli.Env, targets []resourceACLs) (confirmed []resourceACLs, err error) {
 	answers := bufio.NewScanner(env.In)
 	for _, t := range targets {
-		what := "delete all ACLs for"
+		action := "delete all ACLs for"
 		if len(t.entries) > 0 {
-			what = "remove ACLs: \n " + entryLines(t.entries) + "\n from"
+			action = "remove ACLs: \n " + entryLines(t.entries) + "\n from"
 		}
-		fmt.Fprintf(env.Out, "Are you sure you want to %s resource filter `%s`? (y/n)\n", what,
+		fmt.Fprintf(env.Out, "Are you sure you want to %s resource filter `%s`? (y/n)\n", action,
 			patternText(t.pattern))
 		if !answers.Scan() {
-			return nil, errors.New("no answer on standard input; use --force to remove without asking")
+			return nil, errors.New("standard input ended before the removal was confirmed; use --force to skip the confirmation")
 		}
 		if strings.EqualFold(strings.TrimSpace(answers.Text()), "y") {
 			confirmed = append(confirmed, t)
@@ -106,9 +108,10 @@ func confirmRemovals(env *cli.Env, targets []resourceACLs) (confirmed []resource
 	return confirmed, nil
 }
 
+// aclClient adds, removes and lists ACLs over the Kafka protocol.
 type aclClient struct {
-	at  kmsg.Requestor
-	out io.Writer
+	requestor kmsg.Requestor
+	out       io.Writer
 }
 
 func (c *aclClient) add(ctx context.Context, targets []resourceACLs) error {
@@ -145,7 +148,7 @@ func (c *aclClient) create(ctx context.Context, p acl.Pattern, entries []acl.Ent
 			Operation: kmsg.ACLOperation(e.Operation), PermissionType: kmsg.ACLPermissionType(e.Permission),
 		})
 	}
-	resp, err := req.RequestWith(ctx, c.at)
+	resp, err := req.RequestWith(ctx, c.requestor)
 	if err != nil {
 		return err
 	}
@@ -172,7 +175,7 @@ func (c *aclClient) remove(ctx context.Context, targets []resourceACLs) error {
 			req.Filters = append(req.Filters, f)
 		}
 	}
-	resp, err := req.RequestWith(ctx, c.at)
+	resp, err := req.RequestWith(ctx, c.requestor)
 	if err != nil {
 		return err
 	}
@@ -194,7 +197,7 @@ func (c *aclClient) describe(ctx context.Context, filter acl.Pattern) (map[acl.P
 	if filter.Resource != acl.AnyResource {
 		req.ResourceName = &filter.Name
 	}
-	resp, err := req.RequestWith(ctx, c.at)
+	resp, err := req.RequestWith(ctx, c.requestor)
 	if err != nil {
 		return nil, err
 	}
@@ -214,7 +217,9 @@ func (c *aclClient) describe(ctx context.Context, filter acl.Pattern) (map[acl.P
 	return found, java.ErrorFor(resp.ErrorCode, resp.ErrorMessage)
 }
 
-func (c *aclClient) list(ctx context.Context, targets []resourceACLs, only []principal.Principal) error {
+func (c *aclClient) list(
+	ctx context.Context, targets []resourceACLs, principals []principal.Principal,
+) error {
 	if len(targets) == 0 {
 		targets = []resourceACLs{{pattern: acl.Pattern{Resource: acl.AnyResource, Type: acl.AnyPattern}}}
 	}
@@ -228,12 +233,13 @@ func (c *aclClient) list(ctx context.Context, targets []resourceACLs, only []pri
 			all[patternText(p)] = entries
 		}
 	}
-	printACLs(c.out, "Current ACLs for resource `%s`:\n%s\n\n", all, only)
+	printACLs(c.out, "Current ACLs for resource `%s`:\n%s\n\n", all, principals)
 	return nil
 }
 
-// printACLs prints each pattern and its entries in a format, for each of the principals if there are any.
-func printACLs(out io.Writer, format string, all map[string][]acl.Entry, only []principal.Principal) {
+// printACLs prints each pattern and its entries with format. If principals are given, it prints a section for
+// each, with only that principal's entries.
+func printACLs(out io.Writer, format string, all map[string][]acl.Entry, principals []principal.Principal) {
 	printExcept := func(hide func(acl.Entry) bool) {
 		for _, pattern := range slices.Sorted(maps.Keys(all)) {
 			if entries := slices.DeleteFunc(slices.Clone(all[pattern]), hide); len(entries) > 0 {
@@ -241,12 +247,12 @@ func printACLs(out io.Writer, format string, all map[string][]acl.Entry, only []
 			}
 		}
 	}
-	if len(only) == 0 {
+	if len(principals) == 0 {
 		printExcept(func(acl.Entry) bool { return false })
 	}
-	for _, who := range only {
-		fmt.Fprintf(out, "ACLs for principal `%s`\n", who)
-		printExcept(func(e acl.Entry) bool { return e.Principal != who.String() })
+	for _, user := range principals {
+		fmt.Fprintf(out, "ACLs for principal `%s`\n", user)
+		printExcept(func(e acl.Entry) bool { return e.Principal != user.String() })
 	}
 }
 

@@ -15,29 +15,29 @@ import (
 
 func aclSpec() *opt.Spec {
 	return &opt.Spec{About: "This tool helps to manage acls on kafka.", Flags: append(adminFlags(), []opt.Flag{
-		opt.Value("authorizer-properties", "zookeeper.connect=host:port", "Work on the znodes of ZooKeeper mode."),
-		opt.Value("authorizer", "class", "With --authorizer-properties: one of Kafka's own authorizers."),
+		opt.Value("authorizer-properties", "zookeeper.connect=host:port", "Read and write the ACLs directly in ZooKeeper, for a cluster in ZooKeeper mode."),
+		opt.Value("authorizer", "class", "With --authorizer-properties: the authorizer class. Only Kafka's built-in authorizers are supported."),
 		kafkazk.TLSFlag(),
 		{Name: "add", Help: "Add ACLs."},
-		{Name: "remove", Help: "Remove the ACLs given, or all those of the resources if none is."},
-		{Name: "list", Help: "List the ACLs of the resources, or all."},
-		opt.Value("topic", "name", "A topic, or * for all. Repeatable, as are all resources."),
-		opt.Value("group", "name", "A group, or * for all."),
-		{Name: "cluster", Help: "The cluster."},
-		opt.Value("transactional-id", "id", "A transactional id, or * for all."),
-		opt.Value("delegation-token", "id", "A delegation token, or * for all."),
-		opt.Value("user-principal", "principal", "A user whose tokens are created or described."),
-		opt.Value("resource-pattern-type", "type", "literal (default) or prefixed. To list or remove, also any (both of those) or match (every pattern that applies to the name)."),
-		opt.Value("allow-principal", "principal", "Whom to allow, as Type:name; User:* is everybody. Repeatable."),
-		opt.Value("deny-principal", "principal", "Whom to deny, whatever else allows them. Repeatable."),
-		opt.Value("allow-host", "address", "An address or CIDR block for --allow-principal (default *)."),
-		opt.Value("deny-host", "address", "An address or CIDR block for --deny-principal (default *)."),
-		opt.Value("operation", "name", "All (default), Read, Write, Create, Delete, Alter, Describe, ClusterAction, DescribeConfigs, AlterConfigs, IdempotentWrite, CreateTokens, DescribeTokens or TwoPhaseCommit. Repeatable."),
-		{Name: "producer", Help: "Write, Describe and Create on topics; Write and Describe on transactional ids."},
-		{Name: "idempotent", Help: "With --producer, also IdempotentWrite on the cluster."},
-		{Name: "consumer", Help: "Read and Describe on topics, and Read on groups."},
-		{Name: "principal", Arity: opt.Optional, Arg: "principal", Help: "List only its ACLs. Repeatable."},
-		{Name: "force", Help: "Remove without asking."},
+		{Name: "remove", Help: "Remove the given ACLs. Without a principal, remove all ACLs of the given resources."},
+		{Name: "list", Help: "List the ACLs of the given resources, or of all resources."},
+		opt.Value("topic", "name", "The topic that the ACLs apply to, or * for all. Repeatable."),
+		opt.Value("group", "name", "The group that the ACLs apply to, or * for all. Repeatable."),
+		{Name: "cluster", Help: "Apply the ACLs to the cluster resource."},
+		opt.Value("transactional-id", "id", "The transactional ID that the ACLs apply to, or * for all. Repeatable."),
+		opt.Value("delegation-token", "id", "The delegation token that the ACLs apply to, or * for all. Repeatable."),
+		opt.Value("user-principal", "principal", "The user resource that the ACLs apply to, for creating or describing that user's tokens. Repeatable."),
+		opt.Value("resource-pattern-type", "type", "How resource names are matched: literal (default) or prefixed. --list and --remove also accept any (either type) and match (every pattern that applies to the name)."),
+		opt.Value("allow-principal", "principal", "The principal to allow, as Type:name; User:* means all users. Repeatable."),
+		opt.Value("deny-principal", "principal", "The principal to deny, as Type:name. A deny ACL overrides any allow ACL. Repeatable."),
+		opt.Value("allow-host", "address", "The IP address or CIDR block from which --allow-principal is allowed (default: *)."),
+		opt.Value("deny-host", "address", "The IP address or CIDR block from which --deny-principal is denied (default: *)."),
+		opt.Value("operation", "name", "The operation to allow or deny: All (default), Read, Write, Create, Delete, Alter, Describe, ClusterAction, DescribeConfigs, AlterConfigs, IdempotentWrite, CreateTokens, DescribeTokens or TwoPhaseCommit. Repeatable."),
+		{Name: "producer", Help: "Shorthand for a producer's ACLs: Write, Describe and Create on topics; Write and Describe on transactional IDs."},
+		{Name: "idempotent", Help: "With --producer: also include IdempotentWrite on the cluster."},
+		{Name: "consumer", Help: "Shorthand for a consumer's ACLs: Read and Describe on topics, and Read on groups."},
+		{Name: "principal", Arity: opt.Optional, Arg: "principal", Help: "With --list: list only the ACLs of this principal. Repeatable."},
+		{Name: "force", Help: "With --remove: do not ask for confirmation."},
 	}...)}
 }
 
@@ -72,7 +72,8 @@ func checkACLOptions(o *opt.Options) error {
 	return nil
 }
 
-// resourceACLs is a pattern with some of its entries.
+// resourceACLs is a resource pattern and the entries to add to it or remove from it. For a removal, no
+// entries means all of them.
 type resourceACLs struct {
 	pattern acl.Pattern
 	entries []acl.Entry
@@ -86,7 +87,7 @@ func aclTargets(o *opt.Options) (targets []resourceACLs, err error) {
 	}
 	for _, p := range patterns {
 		operations := aclOperations(o, p.Resource)
-		if len(operations) == 0 { // The role has no use for this type of resource.
+		if len(operations) == 0 { // --producer or --consumer grants nothing on this type of resource.
 			continue
 		}
 		entries, err := aclEntries(o, operations)
@@ -107,15 +108,15 @@ func aclTargets(o *opt.Options) (targets []resourceACLs, err error) {
 }
 
 func aclPatterns(o *opt.Options) (patterns []acl.Pattern, err error) {
-	text, kind := o.Or("resource-pattern-type", "literal"), acl.Prefixed
-	for kind > acl.UnknownPattern && !strings.EqualFold(text, kind.String()) {
-		kind--
+	text, patternType := o.Or("resource-pattern-type", "literal"), acl.Prefixed
+	for patternType > acl.UnknownPattern && !strings.EqualFold(text, patternType.String()) {
+		patternType--
 	}
 	switch {
-	case kind == acl.UnknownPattern:
+	case patternType == acl.UnknownPattern:
 		return nil, fmt.Errorf("Cannot parse argument '%s' of option resource-pattern-type", text)
-	case o.Has("add") && kind < acl.Literal:
-		return nil, cli.Usagef("A '--resource-pattern-type' value of '%s' is not valid when adding acls.", kind)
+	case o.Has("add") && patternType < acl.Literal:
+		return nil, cli.Usagef("A '--resource-pattern-type' value of '%s' is not valid when adding acls.", patternType)
 	}
 	for _, source := range []struct {
 		option   string
@@ -131,10 +132,10 @@ func aclPatterns(o *opt.Options) (patterns []acl.Pattern, err error) {
 			if source.resource != acl.TransactionalID {
 				name = strings.TrimSpace(name)
 			}
-			patterns = appendNew(patterns, acl.Pattern{Resource: source.resource, Type: kind, Name: name})
+			patterns = appendIfAbsent(patterns, acl.Pattern{Resource: source.resource, Type: patternType, Name: name})
 		}
 	}
-	if o.Has("cluster") && kind == acl.Literal || o.Has("idempotent") {
+	if o.Has("cluster") && patternType == acl.Literal || o.Has("idempotent") {
 		patterns = append(patterns, acl.Pattern{Resource: acl.Cluster, Type: acl.Literal, Name: acl.ClusterName})
 	}
 	if len(patterns) == 0 && !o.Has("list") {
@@ -143,7 +144,7 @@ func aclPatterns(o *opt.Options) (patterns []acl.Pattern, err error) {
 	return patterns, nil
 }
 
-// aclOperations returns the operations on a type of resource that the roles or --operation ask for.
+// aclOperations returns the operations that --producer, --consumer or --operation select for a resource type.
 func aclOperations(o *opt.Options, resource acl.ResourceType) (operations []acl.Operation) {
 	if !o.Has("producer", "consumer", "operation") {
 		return []acl.Operation{acl.All}
@@ -187,7 +188,7 @@ func checkOperations(resource acl.ResourceType, operations []acl.Operation) erro
 func aclEntries(o *opt.Options, operations []acl.Operation) (entries []acl.Entry, err error) {
 	for _, permission := range []acl.Permission{acl.Allow, acl.Deny} {
 		prefix := strings.ToLower(permission.String())
-		principals, err := principalsOf(o, prefix+"-principal")
+		principals, err := parsePrincipals(o, prefix+"-principal")
 		if err != nil {
 			return nil, err
 		}
@@ -195,11 +196,11 @@ func aclEntries(o *opt.Options, operations []acl.Operation) (entries []acl.Entry
 		if len(hosts) == 0 {
 			hosts = []string{acl.Wildcard}
 		}
-		for _, who := range principals {
+		for _, user := range principals {
 			for _, host := range hosts {
 				for _, op := range operations {
-					entries = appendNew(entries, acl.Entry{
-						Principal: who.String(), Host: strings.TrimSpace(host), Operation: op, Permission: permission,
+					entries = appendIfAbsent(entries, acl.Entry{
+						Principal: user.String(), Host: strings.TrimSpace(host), Operation: op, Permission: permission,
 					})
 				}
 			}
@@ -208,26 +209,26 @@ func aclEntries(o *opt.Options, operations []acl.Operation) (entries []acl.Entry
 	return entries, nil
 }
 
-// principalsOf parses the values of an option.
-func principalsOf(o *opt.Options, option string) (principals []principal.Principal, err error) {
+// parsePrincipals parses the values of an option, and drops duplicates.
+func parsePrincipals(o *opt.Options, option string) (principals []principal.Principal, err error) {
 	for _, text := range o.All(option) {
 		p, ok := principal.Parse(strings.TrimSpace(text))
 		if !ok {
 			return nil, errors.New("expected a string in format principalType:principalName but got " + text)
 		}
-		principals = appendNew(principals, p)
+		principals = appendIfAbsent(principals, p)
 	}
 	return principals, nil
 }
 
-func appendNew[T comparable](list []T, v T) []T {
+func appendIfAbsent[T comparable](list []T, v T) []T {
 	if slices.Contains(list, v) {
 		return list
 	}
 	return append(list, v)
 }
 
-// bracketList prints values as Java prints a collection.
+// bracketList formats values as Java formats a collection.
 func bracketList[T fmt.Stringer](values []T) string {
 	texts := make([]string, len(values))
 	for i, v := range values {

@@ -13,10 +13,10 @@ import (
 	"github.com/kalda/kalda/internal/tool/cli"
 )
 
-// reachableFrom is a leader that cannot reach the new voter before that time.
-type reachableFrom time.Time
+// leaderUnreadyUntil is a fake leader that cannot reach the new voter before the given time.
+type leaderUnreadyUntil time.Time
 
-func (r reachableFrom) Request(context.Context, kmsg.Request) (kmsg.Response, error) {
+func (r leaderUnreadyUntil) Request(context.Context, kmsg.Request) (kmsg.Response, error) {
 	if time.Now().Before(time.Time(r)) {
 		return &kmsg.AddRaftVoterResponse{ErrorCode: kerr.RequestTimedOut.Code}, nil
 	}
@@ -26,7 +26,7 @@ func (r reachableFrom) Request(context.Context, kmsg.Request) (kmsg.Response, er
 func TestAddVoterWaitsForAControllerThatIsStarting(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		for delay, added := range map[time.Duration]bool{time.Second: true, time.Hour: false} {
-			leader := reachableFrom(time.Now().Add(delay))
+			leader := leaderUnreadyUntil(time.Now().Add(delay))
 			if err := addVoter(t.Context(), &cli.Env{Out: io.Discard}, leader, &voter{}, time.Minute); (err == nil) != added {
 				t.Errorf("up after %v: %v", delay, err)
 			}

@@ -24,81 +24,86 @@ func Cluster(env *cli.Env, args []string) int {
 		return append([]opt.Flag{
 			{
 				Name: "bootstrap-server", Short: "b", Arity: opt.Required, Arg: "host:port,...",
-				Help: "The brokers to ask.",
+				Help: "The brokers to connect to.",
 			},
 			{
 				Name: "bootstrap-controller", Short: "C", Arity: opt.Required, Arg: "host:port,...",
-				Help: "The controllers to ask, instead of brokers.",
+				Help: "The controllers to connect to, instead of brokers.",
 			},
-			{Name: "config", Arity: opt.Required, Arg: "file", Help: "Deprecated: --command-config."},
+			opt.Value("config", "file", "Deprecated: use --command-config."),
 			{
 				Name: "command-config", Short: "c", Arity: opt.Required, Arg: "file",
-				Help: "Properties for the admin client.",
+				Help: "Properties file for the admin client.",
 			},
 		}, more...)
 	}
-	id := opt.Flag{Name: "id", Short: "i", Arity: opt.Required, Arg: "id", Help: "The node."}
+	id := opt.Flag{Name: "id", Short: "i", Arity: opt.Required, Arg: "id", Help: "The ID of the node to unregister."}
 	return env.RunSubcommands(args, &opt.Spec{About: "The Kafka cluster tool."}, []cli.Command{
 		{
 			Name: "cluster-id", Spec: &opt.Spec{About: "Get information about the ID of a cluster.", Flags: flags()},
-			Run: func(env *cli.Env, o *opt.Options) int { return onCluster(env, o, printClusterID) },
+			Run: func(env *cli.Env, o *opt.Options) int { return runWithCluster(env, o, printClusterID) },
 		},
 		{
 			Name: "unregister", Spec: &opt.Spec{About: "Unregister a broker.", Flags: flags(id)},
 			Required: []string{"id"},
-			Run:      func(env *cli.Env, o *opt.Options) int { return onCluster(env, o, unregisterBroker) },
+			Run:      func(env *cli.Env, o *opt.Options) int { return runWithCluster(env, o, unregisterBroker) },
 		},
 		{
 			Name: "unregister-controller", Spec: &opt.Spec{About: "Unregister a controller.", Flags: flags(id)},
 			Required: []string{"id"},
-			Run:      func(env *cli.Env, o *opt.Options) int { return onCluster(env, o, unregisterController) },
+			Run:      func(env *cli.Env, o *opt.Options) int { return runWithCluster(env, o, unregisterController) },
 		},
 		{
 			Name: "list-endpoints", Spec: &opt.Spec{About: "List endpoints", Flags: flags(opt.Flag{
 				Name: "include-fenced-brokers",
-				Help: "Brokers that are fenced too.",
+				Help: "Also list fenced brokers.",
 			})},
-			Run: func(env *cli.Env, o *opt.Options) int { return onCluster(env, o, listEndpoints) },
+			Run: func(env *cli.Env, o *opt.Options) int { return runWithCluster(env, o, listEndpoints) },
 		},
 		{
 			Name: "api-versions", Spec: &opt.Spec{
 				About: "Get information about the api versions of the brokers or controllers.",
 				Flags: flags(),
 			},
-			Run: func(env *cli.Env, o *opt.Options) int { return onCluster(env, o, printAPIVersions) },
+			Run: func(env *cli.Env, o *opt.Options) int { return runWithCluster(env, o, printAPIVersions) },
 		},
 	})
 }
 
-// cluster is a client of brokers, or of controllers.
-type cluster struct {
+// clusterClient is a client that is connected either to brokers or to controllers.
+type clusterClient struct {
 	*kgo.Client
-	controllers bool
+	toControllers bool // set by --bootstrap-controller
 }
 
-// node is whom to ask what any node answers.
-func (c *cluster) node(ctx context.Context) (kmsg.Requestor, error) {
-	if !c.controllers {
+// requestor returns the destination for a request that is not meant for one particular node: the active
+// controller when connected to controllers, and otherwise the client, which picks a broker.
+func (c *clusterClient) requestor(ctx context.Context) (kmsg.Requestor, error) {
+	if !c.toControllers {
 		return c.Client, nil
 	}
-	if at, err := kclient.ActiveController(ctx, c.Client); err == nil || java.IsTimeout(err) {
-		return at, err
+	if controller, err := kclient.ActiveController(ctx, c.Client); err == nil || java.IsTimeout(err) {
+		return controller, err
 	}
-	return &kclient.Controller{Broker: c.SeedBrokers()[0]}, nil // it may not tell who leads, and yet lead
+	// The seed controller may be the active one even though it did not say which controller is.
+	return &kclient.Controller{Broker: c.SeedBrokers()[0]}, nil
 }
 
-// onCluster runs a sub-command over --bootstrap-server or --bootstrap-controller.
-func onCluster(env *cli.Env, o *opt.Options,
-	do func(context.Context, *cli.Env, *cluster, *opt.Options) error,
+// runWithCluster connects to --bootstrap-server or --bootstrap-controller, calls do, and returns the exit
+// code.
+func runWithCluster(env *cli.Env, o *opt.Options,
+	do func(context.Context, *cli.Env, *clusterClient, *opt.Options) error,
 ) int {
-	return administer(env, o, func(p kclient.Props) error {
-		return withCluster(env, o, p, func(ctx context.Context, c *cluster) error { return do(ctx, env, c, o) })
+	return runAdminCommand(env, o, func(p kclient.Props) error {
+		return withCluster(env, o, p, func(ctx context.Context, c *clusterClient) error {
+			return do(ctx, env, c, o)
+		})
 	})
 }
 
-// administer runs a sub-command that has --bootstrap-server, --bootstrap-controller and --command-config,
-// whose settings do gets, and tells of its error.
-func administer(env *cli.Env, o *opt.Options, do func(kclient.Props) error) int {
+// runAdminCommand checks that exactly one of --bootstrap-server and --bootstrap-controller was given, and
+// calls do with the properties in --command-config. It prints any error and returns the exit code.
+func runAdminCommand(env *cli.Env, o *opt.Options, do func(kclient.Props) error) int {
 	const both = "--bootstrap-server/-b --bootstrap-controller/-C"
 	switch o.Count("bootstrap-server", "bootstrap-controller") {
 	case 0:
@@ -107,7 +112,7 @@ func administer(env *cli.Env, o *opt.Options, do func(kclient.Props) error) int 
 		return env.ArgumentError(
 			"argument --bootstrap-controller/-C: not allowed with argument --bootstrap-server/-b")
 	}
-	p, err := clusterProps(env, o)
+	p, err := loadCommandConfig(env, o)
 	if err == nil {
 		err = do(p)
 	}
@@ -123,8 +128,8 @@ func administer(env *cli.Env, o *opt.Options, do func(kclient.Props) error) int 
 	return 1
 }
 
-// clusterProps reads the file of --command-config.
-func clusterProps(env *cli.Env, o *opt.Options) (kclient.Props, error) {
+// loadCommandConfig reads the file named by --command-config, or by its old name --config.
+func loadCommandConfig(env *cli.Env, o *opt.Options) (kclient.Props, error) {
 	switch o.Count("config", "command-config") {
 	case 2:
 		return nil, errors.New("--config and --command-config cannot be specified together.")
@@ -135,9 +140,10 @@ func clusterProps(env *cli.Env, o *opt.Options) (kclient.Props, error) {
 	return make(kclient.Props), nil
 }
 
-// withCluster calls do with a client of the nodes that the options name.
+// withCluster calls do with a client of the nodes that the options name, and a context that has the API
+// timeout.
 func withCluster(env *cli.Env, o *opt.Options, p kclient.Props,
-	do func(context.Context, *cluster) error,
+	do func(context.Context, *clusterClient) error,
 ) error {
 	connect := kclient.ConnectAdmin
 	if o.Has("bootstrap-controller") {
@@ -150,76 +156,78 @@ func withCluster(env *cli.Env, o *opt.Options, p kclient.Props,
 	defer client.Close()
 	ctx, cancel := kclient.APIContext(p)
 	defer cancel()
-	return do(ctx, &cluster{client, o.Has("bootstrap-controller")})
+	return do(ctx, &clusterClient{client, o.Has("bootstrap-controller")})
 }
 
-// describe asks for the nodes: brokers, or controllers.
-func (c *cluster) describe(ctx context.Context, fenced bool) (*kmsg.DescribeClusterResponse, error) {
+// describeCluster returns the cluster ID and the brokers or controllers, sorted by ID.
+func (c *clusterClient) describeCluster(
+	ctx context.Context, includeFenced bool,
+) (*kmsg.DescribeClusterResponse, error) {
 	req := kmsg.NewPtrDescribeClusterRequest()
-	req.IncludeFencedBrokers = fenced
-	at := kmsg.Requestor(c.Client)
-	if c.controllers {
+	req.IncludeFencedBrokers = includeFenced
+	node := kmsg.Requestor(c.Client)
+	if c.toControllers {
 		req.EndpointType = 2
-		at = c.SeedBrokers()[0]
+		node = c.SeedBrokers()[0]
 	}
-	resp, err := req.RequestWith(ctx, at)
+	resp, err := req.RequestWith(ctx, node)
 	if err != nil {
 		return nil, err
 	}
-	slices.SortFunc(resp.Brokers, func(a,
-		b kmsg.DescribeClusterResponseBroker,
-	) int {
+	slices.SortFunc(resp.Brokers, func(a, b kmsg.DescribeClusterResponseBroker) int {
 		return int(a.NodeID - b.NodeID)
 	})
 	return resp, java.ErrorFor(resp.ErrorCode, resp.ErrorMessage)
 }
 
-func printClusterID(ctx context.Context, env *cli.Env, c *cluster, _ *opt.Options) error {
-	resp, err := c.describe(ctx, false)
+func printClusterID(ctx context.Context, env *cli.Env, c *clusterClient, _ *opt.Options) error {
+	resp, err := c.describeCluster(ctx, false)
 	if err == nil {
 		fmt.Fprintf(env.Out, "Cluster ID: %s\n", resp.ClusterID)
 	}
 	return err
 }
 
-// nodeID reads --id, and finds whom to tell.
-func (c *cluster) nodeID(ctx context.Context, o *opt.Options) (id int, at kmsg.Requestor, err error) {
+// unregisterArgs returns the value of --id and the destination for the request that unregisters it.
+func (c *clusterClient) unregisterArgs(
+	ctx context.Context, o *opt.Options,
+) (id int, node kmsg.Requestor, err error) {
 	if id, err = o.Int("id", 0); err != nil {
 		return 0, nil, cli.NotANumber("id/-i", o.Or("id", ""), "Integer")
 	}
-	at, err = c.node(ctx)
-	return id, at, err
+	node, err = c.requestor(ctx)
+	return id, node, err
 }
 
-func unregisterController(ctx context.Context, env *cli.Env, c *cluster, o *opt.Options) error {
-	id, at, err := c.nodeID(ctx, o)
+func unregisterController(ctx context.Context, env *cli.Env, c *clusterClient, o *opt.Options) error {
+	id, node, err := c.unregisterArgs(ctx, o)
 	if err != nil {
 		return err
 	}
-	if err = unregisterAt(ctx, at, int32(id)); err == nil {
+	if err = sendUnregisterController(ctx, node, int32(id)); err == nil {
 		fmt.Fprintf(env.Out, "Controller %d is no longer registered.\n", id)
 	}
 	return err
 }
 
-func unregisterAt(ctx context.Context, at kmsg.Requestor, controller int32) error {
+func sendUnregisterController(ctx context.Context, node kmsg.Requestor, controller int32) error {
 	req := kmsg.NewPtrUnregisterControllerRequest()
 	req.ControllerID = controller
-	resp, err := req.RequestWith(ctx, at)
+	resp, err := req.RequestWith(ctx, node)
 	if err != nil {
 		return err
 	}
 	return java.ErrorFor(resp.ErrorCode, resp.ErrorMessage)
 }
 
-func unregisterBroker(ctx context.Context, env *cli.Env, c *cluster, o *opt.Options) error {
-	id, at, err := c.nodeID(ctx, o)
+func unregisterBroker(ctx context.Context, env *cli.Env, c *clusterClient, o *opt.Options) error {
+	id, node, err := c.unregisterArgs(ctx, o)
 	if err != nil {
 		return err
 	}
 	req := kmsg.NewPtrUnregisterBrokerRequest()
 	req.BrokerID = int32(id)
-	resp, err := req.RequestWith(ctx, at)
+	resp, err := req.RequestWith(ctx, node)
 	if err == nil {
 		err = java.ErrorFor(resp.ErrorCode, resp.ErrorMessage)
 	}
@@ -236,21 +244,21 @@ func rackOf(rack *string) string {
 	return *rack
 }
 
-func listEndpoints(ctx context.Context, env *cli.Env, c *cluster, o *opt.Options) error {
-	if c.controllers && o.Has("include-fenced-brokers") {
+func listEndpoints(ctx context.Context, env *cli.Env, c *clusterClient, o *opt.Options) error {
+	if c.toControllers && o.Has("include-fenced-brokers") {
 		return errors.New("The option --include-fenced-brokers is only supported with --bootstrap-server option")
 	}
-	resp, err := c.describe(ctx, o.Has("include-fenced-brokers"))
+	resp, err := c.describeCluster(ctx, o.Has("include-fenced-brokers"))
 	if err != nil {
 		return err
 	}
-	host, rack := 1, 10
+	hostWidth, rackWidth := 1, 10
 	for _, n := range resp.Brokers {
-		host, rack = max(host, len(n.Host)), max(rack, len(rackOf(n.Rack)))
+		hostWidth, rackWidth = max(hostWidth, len(n.Host)), max(rackWidth, len(rackOf(n.Rack)))
 	}
 	row := func(id, hostName, port, rackName, state, kind string) {
-		fmt.Fprintf(env.Out, "%-10s %-*s %-10s %-*s ", id, host, hostName, port, rack, rackName)
-		if !c.controllers {
+		fmt.Fprintf(env.Out, "%-10s %-*s %-10s %-*s ", id, hostWidth, hostName, port, rackWidth, rackName)
+		if !c.toControllers {
 			fmt.Fprintf(env.Out, "%-10s ", state)
 		}
 		fmt.Fprintf(env.Out, "%-15s\n", kind)
@@ -261,7 +269,7 @@ func listEndpoints(ctx context.Context, env *cli.Env, c *cluster, o *opt.Options
 		if n.IsFenced {
 			state = "fenced"
 		}
-		if c.controllers {
+		if c.toControllers {
 			kind = "controller"
 		}
 		row(strconv.Itoa(int(n.NodeID)), n.Host, strconv.Itoa(int(n.Port)), rackOf(n.Rack), state, kind)
@@ -272,78 +280,76 @@ func listEndpoints(ctx context.Context, env *cli.Env, c *cluster, o *opt.Options
 // BrokerAPIVersions is kafka-broker-api-versions.
 func BrokerAPIVersions(env *cli.Env, args []string) int {
 	spec := &opt.Spec{About: "This tool helps to retrieve broker version information.", Flags: []opt.Flag{
-		{
-			Name: "bootstrap-server", Arity: opt.Required, Arg: "host:port,...",
-			Help: "REQUIRED: the brokers to ask.",
-		},
-		{Name: "command-config", Arity: opt.Required, Arg: "file", Help: "Properties for the admin client."},
+		opt.Value("bootstrap-server", "host:port,...", "REQUIRED: the brokers to connect to."),
+		opt.Value("command-config", "file", "Properties file for the admin client."),
 	}}
 	return kclient.RunAdmin(env, args, spec, []string{"bootstrap-server"},
 		func(ctx context.Context, env *cli.Env, client *kgo.Client, o *opt.Options) error {
-			return printAPIVersions(ctx, env, &cluster{Client: client}, o)
+			return printAPIVersions(ctx, env, &clusterClient{Client: client}, o)
 		})
 }
 
-// printAPIVersions shows of each node what it serves and which version of it a client of this release uses.
-func printAPIVersions(ctx context.Context, env *cli.Env, c *cluster, _ *opt.Options) error {
-	nodes, err := c.describe(ctx, false)
+// printAPIVersions prints the API versions that each node supports, and which of them a Kafka 4.4 client
+// would use.
+func printAPIVersions(ctx context.Context, env *cli.Env, c *clusterClient, _ *opt.Options) error {
+	nodes, err := c.describeCluster(ctx, false)
 	if err != nil {
 		return err
 	}
 	for _, n := range nodes.Brokers {
 		address := net.JoinHostPort(n.Host, strconv.Itoa(int(n.Port)))
 		fmt.Fprintf(env.Out, "%s (id: %d rack: %s isFenced: %t) -> ", address, n.NodeID, rackOf(n.Rack), n.IsFenced)
-		at := kmsg.Requestor(c.Broker(int(n.NodeID)))
-		if c.controllers {
-			if at, err = kclient.NodeAt(c.Client, address); err != nil {
+		node := kmsg.Requestor(c.Broker(int(n.NodeID)))
+		if c.toControllers {
+			if node, err = kclient.NodeAt(c.Client, address); err != nil {
 				return err
 			}
 		}
-		resp, err := kclient.AskVersions(ctx, at)
+		resp, err := kclient.AskVersions(ctx, node)
 		if err != nil {
 			fmt.Fprintf(env.Out, "ERROR: %s\n", java.Throwable(err, "apiVersions"))
 			continue
 		}
-		fmt.Fprintf(env.Out, "(\n\t%s\n)\n", strings.Join(usable(resp.ApiKeys), ",\n\t"))
+		fmt.Fprintf(env.Out, "(\n\t%s\n)\n", strings.Join(formatAPIVersions(resp.ApiKeys), ",\n\t"))
 	}
 	return nil
 }
 
-// usable describes a node's versions by the side of a client's.
-func usable(served []kmsg.ApiVersionsResponseApiKey) []string {
-	rows := make(map[int16]kmsg.ApiVersionsResponseApiKey, len(served))
+// formatAPIVersions returns a line for each API that compares a node's versions with those in apiTable.
+func formatAPIVersions(served []kmsg.ApiVersionsResponseApiKey) []string {
+	unlisted := make(map[int16]kmsg.ApiVersionsResponseApiKey, len(served))
 	for _, k := range served {
-		rows[k.ApiKey] = k
+		unlisted[k.ApiKey] = k
 	}
 	var lines []string
-	for _, a := range apis() {
-		k, ok := rows[a.key]
-		delete(rows, a.key)
+	for _, a := range knownAPIs() {
+		k, ok := unlisted[a.key]
+		delete(unlisted, a.key)
 		switch {
 		case ok:
-			lines = append(lines, fmt.Sprintf("%s(%d): %s %s", a.name, a.key, versionSpan(k.MinVersion, k.MaxVersion),
-				best(a, k)))
-		case !a.node:
+			lines = append(lines, fmt.Sprintf("%s(%d): %s %s", a.name, a.key,
+				formatVersionRange(k.MinVersion, k.MaxVersion), formatUsableVersion(a, k)))
+		case !a.interNode:
 			lines = append(lines, fmt.Sprintf("%s(%d): UNSUPPORTED", a.name, a.key))
 		}
 	}
 	for _, k := range served {
-		if _, left := rows[k.ApiKey]; left {
-			lines = append(lines, fmt.Sprintf("UNKNOWN(%d): %s", k.ApiKey, versionSpan(k.MinVersion, k.MaxVersion)))
+		if _, left := unlisted[k.ApiKey]; left {
+			lines = append(lines, fmt.Sprintf("UNKNOWN(%d): %s", k.ApiKey,
+				formatVersionRange(k.MinVersion, k.MaxVersion)))
 		}
 	}
 	return lines
 }
 
-// versionSpan is a range of versions.
-func versionSpan(low, high int16) string {
+func formatVersionRange(low, high int16) string {
 	if low == high {
 		return strconv.Itoa(int(low))
 	}
 	return fmt.Sprintf("%d to %d", low, high)
 }
 
-func best(a api, k kmsg.ApiVersionsResponseApiKey) string {
+func formatUsableVersion(a knownAPI, k kmsg.ApiVersionsResponseApiKey) string {
 	switch {
 	case k.MaxVersion < a.min:
 		return "[unusable: node too old]"

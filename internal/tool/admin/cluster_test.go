@@ -12,18 +12,18 @@ import (
 	"github.com/kalda/kalda/internal/tool/cli"
 )
 
-// What a node serves is told as Apache Kafka 4.4.0's tool tells it.
-func TestUsable(t *testing.T) {
-	all := apis()
-	if len(all) < 80 || all[0] != (api{0, "Produce", 0, 13, false}) {
-		t.Fatalf("%d APIs, the first %+v", len(all), all[0])
+// The expected lines are those of Apache Kafka 4.4.0's tool.
+func TestFormatAPIVersions(t *testing.T) {
+	all := knownAPIs()
+	if len(all) < 80 || all[0] != (knownAPI{0, "Produce", 0, 13, false}) {
+		t.Fatalf("the table has %d APIs, and the first is %+v", len(all), all[0])
 	}
 	for i := 1; i < len(all); i++ {
 		if all[i].key <= all[i-1].key || all[i].max > kmsg.RequestForKey(all[i].key).MaxVersion() {
-			t.Errorf("%+v", all[i])
+			t.Errorf("%+v is out of order, or has a version that kmsg does not support", all[i])
 		}
 	}
-	got := strings.Join(usable([]kmsg.ApiVersionsResponseApiKey{
+	got := strings.Join(formatAPIVersions([]kmsg.ApiVersionsResponseApiKey{
 		{ApiKey: 0, MinVersion: 0, MaxVersion: 9},
 		{ApiKey: 1, MinVersion: 20, MaxVersion: 21},
 		{ApiKey: 2, MinVersion: 0, MaxVersion: 0},
@@ -31,8 +31,7 @@ func TestUsable(t *testing.T) {
 		{ApiKey: 999, MinVersion: 1, MaxVersion: 2},
 	}), "\n")
 	for _, want := range []string{
-		"Produce(0): 0 to 9 [usable: 9]\n", "Fetch(1): 20 to 21 [unusable: node " +
-			"too new]\n",
+		"Produce(0): 0 to 9 [usable: 9]\n", "Fetch(1): 20 to 21 [unusable: node too new]\n",
 		"ListOffsets(2): 0 [unusable: node too old]\n", "Metadata(3): UNSUPPORTED\n", "Vote(52): 2 [usable: 2]\n",
 		"\nUNKNOWN(999): 1 to 2",
 	} {
@@ -41,11 +40,11 @@ func TestUsable(t *testing.T) {
 		}
 	}
 	if strings.Contains(got, "BeginQuorumEpoch") {
-		t.Error("what nodes ask each other is missed in a broker")
+		t.Error("an inter-node API that the broker does not serve is listed as unsupported")
 	}
 }
 
-func replicaAt(id int32, end, caughtUp int64, dir byte) quorumReplica {
+func newQuorumReplica(id int32, end, caughtUp int64, dir byte) quorumReplica {
 	return quorumReplica{
 		ReplicaID: id, ReplicaDirectoryID: meta.UUID{15: dir}, LogEndOffset: end,
 		LastFetchTimestamp: caughtUp, LastCaughtUpTimestamp: caughtUp,
@@ -55,8 +54,8 @@ func replicaAt(id int32, end, caughtUp int64, dir byte) quorumReplica {
 func TestPrintQuorum(t *testing.T) {
 	q := &quorumView{}
 	q.LeaderID, q.LeaderEpoch, q.HighWatermark = 2, 7, 100
-	q.CurrentVoters = []quorumReplica{replicaAt(1, 90, 500, 0), replicaAt(2, 100, 900, 0)}
-	q.Observers = []quorumReplica{replicaAt(3, 80, -1, 1)}
+	q.CurrentVoters = []quorumReplica{newQuorumReplica(1, 90, 500, 0), newQuorumReplica(2, 100, 900, 0)}
+	q.Observers = []quorumReplica{newQuorumReplica(3, 80, -1, 1)}
 	q.nodes = []kmsg.DescribeQuorumResponseNode{{NodeID: 1, Listeners: []kmsg.DescribeQuorumResponseNodeListener{
 		{Name: "CONTROLLER", Host: "h", Port: 9093},
 	}}}

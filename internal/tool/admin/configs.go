@@ -21,48 +21,43 @@ func configsSpec() *opt.Spec {
 	return &opt.Spec{
 		About: "This tool helps to manipulate and describe entity config for a topic, client, user, broker, ip, client-metrics or group",
 		Flags: []opt.Flag{
-			{Name: "bootstrap-server", Arity: opt.Required, Arg: "host:port,...", Help: "The brokers to ask."},
-			{Name: "bootstrap-controller", Arity: opt.Required, Arg: "host:port,...", Help: "The controllers to ask."},
+			opt.Value("bootstrap-server", "host:port,...", "The brokers to connect to."),
+			opt.Value("bootstrap-controller", "host:port,...", "The controllers to connect to, instead of brokers."),
 			zooKeeperFlag(),
 			kafkazk.TLSFlag(),
-			{Name: "force", Help: "Has no effect."},
-			{Name: "command-config", Arity: opt.Required, Arg: "file", Help: "Properties for the admin client."},
+			{Name: "force", Help: "Ignored; accepted for compatibility."},
+			opt.Value("command-config", "file", "Properties file for the admin client."),
 			{Name: "describe", Help: "Show an entity's configuration."},
-			{Name: "all", Help: "With --describe: defaults too."},
+			{Name: "all", Help: "With --describe: show all configs, including static and default values."},
 			{Name: "alter", Help: "Change an entity's configuration."},
-			{
-				Name: "add-config", Arity: opt.Required, Arg: "k=v,k=[v,v]",
-				Help: "What to set; brackets around values with commas.",
-			},
-			{Name: "add-config-file", Arity: opt.Required, Arg: "file", Help: "What to set, in a file."},
-			{Name: "delete-config", Arity: opt.Required, Arg: "k,k", Help: "What to unset."},
-			{
-				Name: "entity-type", Arity: opt.Required, Arg: "type",
-				Help: "topics, clients, users, brokers, broker-loggers, ips, client-metrics or groups.",
-			},
-			{Name: "entity-name", Arity: opt.Required, Arg: "name", Help: "Which one; repeat with --entity-type."},
-			{Name: "entity-default", Help: "The default for users, clients, brokers or ips."},
-			{Name: "topic", Arity: opt.Required, Arg: "topic", Help: "The topic."},
-			{Name: "client", Arity: opt.Required, Arg: "id", Help: "The client id."},
-			{Name: "client-defaults", Help: "The default for all client ids."},
-			{Name: "user", Arity: opt.Required, Arg: "name", Help: "The user."},
-			{Name: "user-defaults", Help: "The default for all users."},
-			{Name: "broker", Arity: opt.Required, Arg: "id", Help: "The broker."},
-			{Name: "broker-defaults", Help: "The default for all brokers."},
-			{Name: "broker-logger", Arity: opt.Required, Arg: "id", Help: "The broker whose log levels are meant."},
-			{Name: "ip", Arity: opt.Required, Arg: "address", Help: "The client address."},
-			{Name: "ip-defaults", Help: "The default for all addresses."},
-			{Name: "group", Arity: opt.Required, Arg: "id", Help: "The group."},
-			{Name: "client-metrics", Arity: opt.Required, Arg: "name", Help: "The client metrics subscription."},
+			opt.Value("add-config", "k=v,k=[v,v]", "Comma-separated list of configs to set. Enclose a value that contains commas in square brackets."),
+			opt.Value("add-config-file", "file", "Properties file with the configs to set."),
+			opt.Value("delete-config", "k,k", "Comma-separated list of configs to remove."),
+			opt.Value("entity-type", "type", "The entity type: topics, clients, users, brokers, broker-loggers, ips, client-metrics or groups."),
+			opt.Value("entity-name", "name", "The entity's name. For a user and a client together, give one after each --entity-type."),
+			{Name: "entity-default", Help: "Select the default entity instead of a named one, for users, clients, brokers or ips."},
+			opt.Value("topic", "topic", "Select this topic."),
+			opt.Value("client", "id", "Select this client ID."),
+			{Name: "client-defaults", Help: "Select the defaults for all client IDs."},
+			opt.Value("user", "name", "Select this user."),
+			{Name: "user-defaults", Help: "Select the defaults for all users."},
+			opt.Value("broker", "id", "Select this broker."),
+			{Name: "broker-defaults", Help: "Select the defaults for all brokers."},
+			opt.Value("broker-logger", "id", "Select the log levels of this broker."),
+			opt.Value("ip", "address", "Select this client IP address."),
+			{Name: "ip-defaults", Help: "Select the defaults for all IP addresses."},
+			opt.Value("group", "id", "Select this group."),
+			opt.Value("client-metrics", "name", "Select this client metrics subscription."),
 		},
 	}
 }
 
-// entity is what a configuration belongs to. Users and clients may come as a pair.
+// entity is the owner of a configuration, such as a topic or a broker. If neither hasName nor isDefault is
+// set, it stands for all entities of its kind.
 type entity struct {
 	kind      string // plural, as --entity-type spells it
 	name      string
-	named     bool
+	hasName   bool
 	isDefault bool
 }
 
@@ -71,8 +66,8 @@ type configsRun struct {
 	*cli.Env
 	*opt.Options
 	client     *kgo.Client
-	controller *kclient.Controller // where --bootstrap-controller led; nil otherwise
-	entities   []entity
+	controller *kclient.Controller // the active controller with --bootstrap-controller; otherwise nil
+	entities   []entity            // one entity, or a user and a client
 }
 
 // Configs is kafka-configs.
@@ -89,7 +84,7 @@ func Configs(env *cli.Env, args []string) int {
 	if o.Count("describe", "alter") != 1 {
 		return env.Usage(spec, "Command must include exactly one action: --describe, --alter")
 	}
-	entities, err := checkConfigs(o)
+	entities, err := checkConfigsOptions(o)
 	if err != nil {
 		fmt.Fprintln(env.Err, err)
 		return 1
@@ -97,7 +92,7 @@ func Configs(env *cli.Env, args []string) int {
 	if o.Has("zookeeper") {
 		return configsOnZooKeeper(&configsRun{Env: env, Options: o, entities: entities})
 	}
-	p, client, err := configsClient(env, o)
+	p, client, err := connectForConfigs(env, o)
 	if err != nil {
 		fmt.Fprintln(env.Err, err)
 		return 1
@@ -116,11 +111,11 @@ func Configs(env *cli.Env, args []string) int {
 	default:
 		err = c.alter(ctx)
 	}
-	var plain *opt.Error
+	var optErr *opt.Error
 	switch {
 	case err == nil:
 		return 0
-	case errors.As(err, &plain):
+	case errors.As(err, &optErr):
 		fmt.Fprintln(env.Err, err)
 	default:
 		fmt.Fprintf(env.Err, "Error while executing config command with args '%s'\n%s\n", redactArgs(args),
@@ -129,8 +124,8 @@ func Configs(env *cli.Env, args []string) int {
 	return 1
 }
 
-// redactArgs joins a command line for an error message, without what follows an "=" in any argument. The key
-// does not show whether a value is a secret, because the key may be misspelled.
+// redactArgs joins a command line for an error message, and hides everything after an "=" in each argument.
+// It hides all values, because a misspelled key would not be recognized as that of a secret.
 func redactArgs(args []string) string {
 	shown := make([]string, len(args))
 	for i, arg := range args {
@@ -142,8 +137,8 @@ func redactArgs(args []string) string {
 	return strings.Join(shown, " ")
 }
 
-// configsClient connects to brokers, or to the controller that --bootstrap-controller names.
-func configsClient(env *cli.Env, o *opt.Options) (kclient.Props, *kgo.Client, error) {
+// connectForConfigs connects to the brokers, or to the controllers that --bootstrap-controller names.
+func connectForConfigs(env *cli.Env, o *opt.Options) (kclient.Props, *kgo.Client, error) {
 	if !o.Has("bootstrap-controller") {
 		return kclient.AdminFor(env, o)
 	}
@@ -173,30 +168,28 @@ func shorthands() []shorthand {
 		{"broker-logger", "broker-loggers"},
 		{"ip", "ips"},
 		{"client-metrics", "client-metrics"},
-		{
-			"group",
-			"groups",
-		},
+		{"group", "groups"},
 	}
 }
 
-// entitiesOf gathers the entities in the order given: types first come with the names in the same order.
-func entitiesOf(o *opt.Options) []entity {
+// parseEntities returns the entities on the command line. The nth --entity-type is paired with the nth
+// --entity-name or --entity-default. Entities given by shorthand options come last.
+func parseEntities(o *opt.Options) []entity {
 	var all []entity
 	for _, kind := range o.All("entity-type") {
 		all = append(all, entity{kind: kind})
 	}
-	names, order := o.All("entity-name"), o.Order("entity-name", "entity-default")
+	names, order := o.All("entity-name"), o.Occurrences("entity-name", "entity-default")
 	for i := range all {
 		if i < len(order) && order[i] == "entity-name" {
-			all[i].name, all[i].named, names = names[0], true, names[1:]
+			all[i].name, all[i].hasName, names = names[0], true, names[1:]
 		} else if o.Has("entity-default") {
 			all[i].isDefault = true
 		}
 	}
 	for _, s := range shorthands() {
 		if o.Has(s.flag) {
-			all = append(all, entity{kind: s.kind, name: o.Or(s.flag, ""), named: true})
+			all = append(all, entity{kind: s.kind, name: o.Or(s.flag, ""), hasName: true})
 		}
 		if o.Has(s.flag + "-defaults") {
 			all = append(all, entity{kind: s.kind, isDefault: true})
@@ -207,12 +200,13 @@ func entitiesOf(o *opt.Options) []entity {
 
 const entityKinds = "broker-loggers, topics, clients, users, brokers, ips, client-metrics, groups"
 
-func checkConfigs(o *opt.Options) ([]entity, error) {
-	entities := entitiesOf(o)
+// checkConfigsOptions validates the command line and returns its entities.
+func checkConfigsOptions(o *opt.Options) ([]entity, error) {
+	entities := parseEntities(o)
 	if len(entities) == 0 {
 		return nil, errors.New("At least one entity type must be specified")
 	}
-	if err := checkZKConfigs(o, entities); err != nil {
+	if err := checkZKConfigsOptions(o, entities); err != nil {
 		return nil, err
 	}
 	seen := make(map[string]bool)
@@ -249,36 +243,36 @@ func checkConfigs(o *opt.Options) ([]entity, error) {
 }
 
 func checkEntity(o *opt.Options, e entity) error {
-	if e.named && (e.kind == "brokers" || e.kind == "broker-loggers") {
+	if e.hasName && (e.kind == "brokers" || e.kind == "broker-loggers") {
 		if _, err := strconv.ParseInt(e.name, 10, 32); err != nil {
 			return fmt.Errorf("The entity name for %s must be a valid integer broker id, but it is: %s", e.kind,
 				e.name)
 		}
 	}
 	if !o.Has("alter") {
-		if e.kind == "broker-loggers" && !e.named {
+		if e.kind == "broker-loggers" && !e.hasName {
 			return fmt.Errorf("An entity name must be specified with --describe of %s", e.kind)
 		}
 		return nil
 	}
 	switch e.kind {
 	case "topics", "broker-loggers", "client-metrics", "groups":
-		if !e.named {
+		if !e.hasName {
 			return fmt.Errorf("An entity name must be specified with --alter of %s", e.kind)
 		}
 	default:
-		if !e.named && !e.isDefault {
+		if !e.hasName && !e.isDefault {
 			return fmt.Errorf("An entity-name or default entity must be specified with --alter of users, clients, brokers or ips")
 		}
 	}
 	return nil
 }
 
-// setting is one key to set.
+// setting is a config key and the value to set it to.
 type setting struct{ key, value string }
 
-// added reads --add-config or --add-config-file, sorted by key.
-func (c *configsRun) added() ([]setting, error) {
+// settingsToAdd returns the settings in --add-config or --add-config-file, sorted by key.
+func (c *configsRun) settingsToAdd() ([]setting, error) {
 	var list []setting
 	if file := c.Or("add-config-file", ""); file != "" {
 		p, err := kclient.ReadProps(c.Err, file)
@@ -300,7 +294,7 @@ func (c *configsRun) added() ([]setting, error) {
 	return list, nil
 }
 
-// parseSettings reads k=v,k=[v,v]: commas inside brackets belong to the value.
+// parseSettings parses k=v,k=[v,v]. Commas inside brackets belong to the value.
 func parseSettings(text string) ([]setting, error) {
 	var list []setting
 	depth, start := 0, 0
@@ -336,8 +330,8 @@ func parseSettings(text string) ([]setting, error) {
 	return list, flush(len(text))
 }
 
-// deleted reads --delete-config.
-func (c *configsRun) deleted() []string {
+// keysToDelete returns the keys in --delete-config.
+func (c *configsRun) keysToDelete() []string {
 	var keys []string
 	for _, text := range c.All("delete-config") {
 		for k := range strings.SplitSeq(text, ",") {
@@ -350,22 +344,22 @@ func (c *configsRun) deleted() []string {
 }
 
 func (c *configsRun) alter(ctx context.Context) error {
-	add, err := c.added()
+	add, err := c.settingsToAdd()
 	if err != nil {
 		return err
 	}
 	e := c.entities[len(c.entities)-1]
 	switch c.entities[0].kind {
 	case "users", "clients", "ips":
-		err = c.alterQuotas(ctx, add, c.deleted())
+		err = c.alterQuotas(ctx, add, c.keysToDelete())
 	default:
-		err = c.alterResource(ctx, c.entities[0], add, c.deleted())
+		err = c.alterResource(ctx, c.entities[0], add, c.keysToDelete())
 	}
 	if err != nil {
 		return err
 	}
 	for _, other := range c.entities {
-		if other.kind == "clients" { // of a user and a client, Apache's tool names the client
+		if other.kind == "clients" { // Given a user and a client, Apache's tool names the client.
 			e = other
 		}
 	}

@@ -18,7 +18,7 @@ import (
 	"github.com/kalda/kalda/internal/tool/opt"
 )
 
-// quotaType is an entity type as the wire spells it.
+// quotaType returns the name of an entity type in the quota APIs.
 func quotaType(kind string) string {
 	switch kind {
 	case "users":
@@ -29,7 +29,7 @@ func quotaType(kind string) string {
 	return "ip"
 }
 
-// quotaKeys are the quotas that an entity may have.
+// quotaKeys returns the quotas that can be set for an entity type.
 func quotaKeys(kind string) []string {
 	if kind == "ips" {
 		return []string{"connection_creation_rate"}
@@ -41,7 +41,9 @@ func quotaKeys(kind string) []string {
 func (c *configsRun) alterQuotas(ctx context.Context, add []setting, remove []string) error {
 	kind := c.entities[0].kind
 	isQuota := func(key string) bool { return strings.Contains(strings.Join(quotaKeys(kind), " "), key) }
-	isScram := func(key string) bool { return kind == "users" && len(c.entities) == 1 && mechanism(key) != 0 }
+	isScram := func(key string) bool {
+		return kind == "users" && len(c.entities) == 1 && scramMechanism(key) != 0
+	}
 	var quotas, scram []setting
 	var unknown []string
 	for _, s := range add {
@@ -55,7 +57,7 @@ func (c *configsRun) alterQuotas(ctx context.Context, add []setting, remove []st
 		}
 	}
 	if len(unknown) > 0 {
-		return unexpected(kind, "added", unknown)
+		return unexpectedConfigsError(kind, "added", unknown)
 	}
 	var dropQuotas, dropScram []string
 	for _, k := range remove {
@@ -69,7 +71,7 @@ func (c *configsRun) alterQuotas(ctx context.Context, add []setting, remove []st
 		}
 	}
 	if len(unknown) > 0 {
-		return unexpected(kind, "deleted", unknown)
+		return unexpectedConfigsError(kind, "deleted", unknown)
 	}
 	if len(scram)+len(dropScram) > 0 {
 		if err := c.alterScram(ctx, scram, dropScram); err != nil {
@@ -82,17 +84,17 @@ func (c *configsRun) alterQuotas(ctx context.Context, add []setting, remove []st
 	return c.sendQuotas(ctx, quotas, dropQuotas)
 }
 
-func unexpected(kind, done string, names []string) error {
+func unexpectedConfigsError(kind, verb string, names []string) error {
 	what := "quota"
 	if kind == "users" {
 		what = "quota and SCRAM credential"
 	}
 	return opt.Errorf("Only %s configs can be %s for '%s' using --bootstrap-server. Unexpected config names: %s",
-		what, done, kind, strings.Join(names, ", "))
+		what, verb, kind, strings.Join(names, ", "))
 }
 
 func (c *configsRun) sendQuotas(ctx context.Context, set []setting, remove []string) error {
-	if err := c.checkRemovable(ctx, remove); err != nil {
+	if err := c.checkQuotasAreSet(ctx, remove); err != nil {
 		return err
 	}
 	req := kmsg.NewPtrAlterClientQuotasRequest()
@@ -132,24 +134,24 @@ func (c *configsRun) sendQuotas(ctx context.Context, set []setting, remove []str
 	return nil
 }
 
-// checkRemovable refuses to delete what is not set.
-func (c *configsRun) checkRemovable(ctx context.Context, remove []string) error {
+// checkQuotasAreSet returns an error if one of the quotas to remove is not set.
+func (c *configsRun) checkQuotasAreSet(ctx context.Context, remove []string) error {
 	if len(remove) == 0 {
 		return nil
 	}
-	entries, err := c.quotas(ctx)
+	entries, err := c.fetchQuotas(ctx)
 	if err != nil {
 		return err
 	}
-	have := make(map[string]bool)
+	isSet := make(map[string]bool)
 	for _, e := range entries {
 		for _, v := range e.Values {
-			have[v.Key] = true
+			isSet[v.Key] = true
 		}
 	}
 	var missing []string
 	for _, k := range remove {
-		if !have[k] {
+		if !isSet[k] {
 			missing = append(missing, k)
 		}
 	}
@@ -159,15 +161,15 @@ func (c *configsRun) checkRemovable(ctx context.Context, remove []string) error 
 	return nil
 }
 
-// quotas asks for the entries of exactly these kinds of entity.
-func (c *configsRun) quotas(ctx context.Context) ([]kmsg.DescribeClientQuotasResponseEntry, error) {
+// fetchQuotas returns the quota entries that match the entities and have no other components.
+func (c *configsRun) fetchQuotas(ctx context.Context) ([]kmsg.DescribeClientQuotasResponseEntry, error) {
 	req := kmsg.NewPtrDescribeClientQuotasRequest()
 	req.Strict = true
 	for _, e := range c.entities {
 		part := kmsg.NewDescribeClientQuotasRequestComponent()
 		part.EntityType = quotaType(e.kind)
 		switch {
-		case e.named:
+		case e.hasName:
 			part.MatchType, part.Match = kmsg.QuotasMatchTypeExact, new(e.name)
 		case e.isDefault:
 			part.MatchType = kmsg.QuotasMatchTypeDefault
@@ -184,7 +186,7 @@ func (c *configsRun) quotas(ctx context.Context) ([]kmsg.DescribeClientQuotasRes
 }
 
 func (c *configsRun) describeQuotas(ctx context.Context) error {
-	entries, err := c.quotas(ctx)
+	entries, err := c.fetchQuotas(ctx)
 	if err != nil {
 		return err
 	}
@@ -207,10 +209,10 @@ func quotaLine(e *kmsg.DescribeClientQuotasResponseEntry) string {
 			byType[part.Type] = label + " '" + *part.Name + "'"
 		}
 	}
-	var who []string
+	var labels []string
 	for _, t := range []string{"user", "client-id", "ip"} {
 		if text, ok := byType[t]; ok {
-			who = append(who, text)
+			labels = append(labels, text)
 		}
 	}
 	var values []string
@@ -218,11 +220,11 @@ func quotaLine(e *kmsg.DescribeClientQuotasResponseEntry) string {
 		values = append(values, v.Key+"="+java.FormatDouble(v.Value, 64))
 	}
 	sort.Strings(values)
-	return fmt.Sprintf("Quota configs for %s are %s", strings.Join(who, ", "), strings.Join(values, ", "))
+	return fmt.Sprintf("Quota configs for %s are %s", strings.Join(labels, ", "), strings.Join(values, ", "))
 }
 
-// mechanism is the wire's number of a SCRAM mechanism; 0 for other keys.
-func mechanism(name string) int8 {
+// scramMechanism returns the protocol's number for a SCRAM mechanism, or 0 if name is not one.
+func scramMechanism(name string) int8 {
 	switch name {
 	case "SCRAM-SHA-256":
 		return 1
@@ -232,10 +234,11 @@ func mechanism(name string) int8 {
 	return 0
 }
 
-// describeScram shows users' credentials. Servers without that request have none.
+// describeScram prints users' SCRAM credentials. It prints nothing if the server does not support the
+// request.
 func (c *configsRun) describeScram(ctx context.Context, e entity) error {
 	req := kmsg.NewPtrDescribeUserSCRAMCredentialsRequest()
-	if e.named {
+	if e.hasName {
 		u := kmsg.NewDescribeUserSCRAMCredentialsRequestUser()
 		u.Name = e.name
 		req.Users = append(req.Users, u)
@@ -249,21 +252,20 @@ func (c *configsRun) describeScram(ctx context.Context, e entity) error {
 	}
 	for _, r := range resp.Results {
 		if r.ErrorCode != 0 {
-			continue // no credentials
+			continue // The user has no credentials.
 		}
 		var all []string
 		for _, i := range r.CredentialInfos {
 			name := map[int8]string{1: "SCRAM-SHA-256", 2: "SCRAM-SHA-512"}[i.Mechanism]
 			all = append(all, fmt.Sprintf("%s=iterations=%d", name, i.Iterations))
 		}
-		fmt.Fprintf(c.Out, "SCRAM credential configs for user-principal '%s' are %s\n", r.User, strings.Join(all,
-			", "))
+		fmt.Fprintf(c.Out, "SCRAM credential configs for user-principal '%s' are %s\n",
+			r.User, strings.Join(all, ", "))
 	}
 	return nil
 }
 
-// alterScram sets credentials from [iterations=n,password=p] and deletes others. Only the salted password
-// travels.
+// alterScram sets and deletes a user's SCRAM credentials. Only the salted password is sent to the server.
 func (c *configsRun) alterScram(ctx context.Context, set []setting, remove []string) error {
 	e := c.entities[0]
 	if e.isDefault {
@@ -271,7 +273,7 @@ func (c *configsRun) alterScram(ctx context.Context, set []setting, remove []str
 	}
 	req := kmsg.NewPtrAlterUserSCRAMCredentialsRequest()
 	for _, s := range set {
-		u, err := upsert(e.name, s)
+		u, err := newScramUpsertion(e.name, s)
 		if err != nil {
 			return err
 		}
@@ -279,7 +281,7 @@ func (c *configsRun) alterScram(ctx context.Context, set []setting, remove []str
 	}
 	for _, k := range remove {
 		d := kmsg.NewAlterUserSCRAMCredentialsRequestDeletion()
-		d.Name, d.Mechanism = e.name, mechanism(k)
+		d.Name, d.Mechanism = e.name, scramMechanism(k)
 		req.Deletions = append(req.Deletions, d)
 	}
 	resp, err := req.RequestWith(ctx, c)
@@ -294,9 +296,10 @@ func (c *configsRun) alterScram(ctx context.Context, set []setting, remove []str
 	return nil
 }
 
-func upsert(user string, s setting) (kmsg.AlterUserSCRAMCredentialsRequestUpsertion, error) {
+// newScramUpsertion parses a setting of the form mechanism=[iterations=n,password=p], and salts the password.
+func newScramUpsertion(user string, s setting) (kmsg.AlterUserSCRAMCredentialsRequestUpsertion, error) {
 	u := kmsg.NewAlterUserSCRAMCredentialsRequestUpsertion()
-	u.Name, u.Mechanism, u.Iterations = user, mechanism(s.key), 4096
+	u.Name, u.Mechanism, u.Iterations = user, scramMechanism(s.key), 4096
 	password := ""
 	for part := range strings.SplitSeq(s.value, ",") {
 		k, v, _ := strings.Cut(part, "=")
@@ -312,7 +315,7 @@ func upsert(user string, s setting) (kmsg.AlterUserSCRAMCredentialsRequestUpsert
 		case "password":
 			password = v
 		default:
-			if password != "" { // The password has a comma.
+			if password != "" { // The password contains a comma.
 				password += "," + part
 			}
 		}

@@ -16,7 +16,7 @@ import (
 	"github.com/kalda/kalda/internal/tool/kclient"
 )
 
-// resourceType is the wire's number of an entity type.
+// resourceType returns the config resource type for an entity type.
 func resourceType(kind string) kmsg.ConfigResourceType {
 	switch kind {
 	case "topics":
@@ -31,9 +31,12 @@ func resourceType(kind string) kmsg.ConfigResourceType {
 	return 32 // groups
 }
 
-// ask sends a request about one entity where it has to go. A node answers for its own settings and loggers,
-// except that with --bootstrap-controller the active controller changes any node's settings.
-func (c *configsRun) ask(ctx context.Context, e entity, req kmsg.Request) (kmsg.Response, error) {
+// requestForEntity sends a request about one entity to the node that must handle it. A node handles requests
+// about its own configs and loggers, except that with --bootstrap-controller the active controller alters any
+// node's configs.
+func (c *configsRun) requestForEntity(
+	ctx context.Context, e entity, req kmsg.Request,
+) (kmsg.Response, error) {
 	id, err := strconv.ParseInt(e.name, 10, 32)
 	if err != nil || e.kind != "brokers" && e.kind != "broker-loggers" {
 		return c.Request(ctx, req)
@@ -42,7 +45,7 @@ func (c *configsRun) ask(ctx context.Context, e entity, req kmsg.Request) (kmsg.
 		return kclient.Broker{Client: c.client, ID: int32(id)}.Request(ctx, req)
 	}
 	if e.kind == "broker-loggers" || req.Key() == kmsg.DescribeConfigs.Int16() {
-		// Only reads can follow in this run, and every controller answers those.
+		// Replacing c.controller is safe: only reads can follow in this run, and every controller serves those.
 		if c.controller, err = kclient.ControllerWithID(ctx, c.client, int32(id)); err != nil {
 			return nil, err
 		}
@@ -50,7 +53,7 @@ func (c *configsRun) ask(ctx context.Context, e entity, req kmsg.Request) (kmsg.
 	return c.Request(ctx, req)
 }
 
-// Request asks the controller of --bootstrap-controller, or else whichever broker is right.
+// Request sends req to the controller with --bootstrap-controller. Otherwise the client picks the broker.
 func (c *configsRun) Request(ctx context.Context, req kmsg.Request) (kmsg.Response, error) {
 	if c.controller != nil {
 		return c.controller.Request(ctx, req)
@@ -63,17 +66,17 @@ func (c *configsRun) alterResource(ctx context.Context, e entity, add []setting,
 	r := kmsg.NewIncrementalAlterConfigsRequestResource()
 	r.ResourceType, r.ResourceName = resourceType(e.kind), e.name
 	for _, s := range add {
-		one := kmsg.NewIncrementalAlterConfigsRequestResourceConfig()
-		one.Name, one.Op, one.Value = s.key, kmsg.IncrementalAlterConfigOpSet, new(s.value)
-		r.Configs = append(r.Configs, one)
+		config := kmsg.NewIncrementalAlterConfigsRequestResourceConfig()
+		config.Name, config.Op, config.Value = s.key, kmsg.IncrementalAlterConfigOpSet, new(s.value)
+		r.Configs = append(r.Configs, config)
 	}
 	for _, k := range remove {
-		one := kmsg.NewIncrementalAlterConfigsRequestResourceConfig()
-		one.Name, one.Op = k, kmsg.IncrementalAlterConfigOpDelete
-		r.Configs = append(r.Configs, one)
+		config := kmsg.NewIncrementalAlterConfigsRequestResourceConfig()
+		config.Name, config.Op = k, kmsg.IncrementalAlterConfigOpDelete
+		r.Configs = append(r.Configs, config)
 	}
 	req.Resources = append(req.Resources, r)
-	resp, err := c.ask(ctx, e, req)
+	resp, err := c.requestForEntity(ctx, e, req)
 	if err != nil {
 		return err
 	}
@@ -91,9 +94,9 @@ func (c *configsRun) describe(ctx context.Context) error {
 		return c.describeQuotas(ctx)
 	}
 	e := c.entities[0]
-	if e.named || e.isDefault {
-		if e.named {
-			ok, err := c.exists(ctx, e)
+	if e.hasName || e.isDefault {
+		if e.hasName {
+			ok, err := c.entityExists(ctx, e)
 			if err != nil {
 				return err
 			}
@@ -105,12 +108,12 @@ func (c *configsRun) describe(ctx context.Context) error {
 		}
 		return c.describeResource(ctx, e)
 	}
-	names, err := c.named(ctx, e.kind)
+	names, err := c.listEntityNames(ctx, e.kind)
 	if err != nil && !java.IsUnsupported(err) {
 		return err
 	}
 	for _, n := range names {
-		if err := c.describeResource(ctx, entity{kind: e.kind, name: n, named: true}); err != nil {
+		if err := c.describeResource(ctx, entity{kind: e.kind, name: n, hasName: true}); err != nil {
 			return err
 		}
 	}
@@ -125,14 +128,15 @@ func (c *configsRun) canList(kind string) bool {
 	return c.controller == nil || kind == "brokers" || kind == "broker-loggers"
 }
 
-// exists says whether the entity is there or has a configuration all the same.
-func (c *configsRun) exists(ctx context.Context, e entity) (bool, error) {
+// entityExists reports whether the entity exists or has a configuration. If the server cannot list entities
+// of its kind, the entity is assumed to exist.
+func (c *configsRun) entityExists(ctx context.Context, e entity) (bool, error) {
 	if e.kind == "broker-loggers" || !c.canList(e.kind) {
 		return true, nil
 	}
-	names, err := c.named(ctx, e.kind)
+	names, err := c.listEntityNames(ctx, e.kind)
 	if java.IsUnsupported(err) {
-		return true, nil // the server cannot tell
+		return true, nil
 	}
 	if err != nil {
 		return false, err
@@ -146,7 +150,7 @@ func (c *configsRun) exists(ctx context.Context, e entity) (bool, error) {
 	return false, nil
 }
 
-// groupExists says whether a group is listed.
+// groupExists reports whether any broker lists the group.
 func groupExists(ctx context.Context, client *kgo.Client, id string) (bool, error) {
 	if err := kclient.AwaitBrokers(ctx, client); err != nil {
 		return false, err
@@ -164,18 +168,18 @@ func groupExists(ctx context.Context, client *kgo.Client, id string) (bool, erro
 	return false, nil
 }
 
-// named lists the entities of a kind: topics and brokers that exist, of the others those with a
-// configuration.
-func (c *configsRun) named(ctx context.Context, kind string) ([]string, error) {
+// listEntityNames returns the names of all topics or brokers. For other kinds it returns the entities that
+// have a configuration.
+func (c *configsRun) listEntityNames(ctx context.Context, kind string) ([]string, error) {
 	if !c.canList(kind) {
 		return nil, java.ErrorFor(kerr.UnsupportedEndpointType.Code,
 			new("Controllers cannot list "+kind+". Use --bootstrap-server, or name one with --entity-name."))
 	}
 	switch kind {
 	case "topics":
-		return topicNames(ctx, c.client)
+		return listTopicNames(ctx, c.client)
 	case "brokers", "broker-loggers":
-		ids, err := c.brokerIDs(ctx)
+		ids, err := c.nodeIDs(ctx)
 		if err != nil {
 			return nil, err
 		}
@@ -200,8 +204,8 @@ func (c *configsRun) named(ctx context.Context, kind string) ([]string, error) {
 	return names, java.ErrorFor(resp.ErrorCode, nil)
 }
 
-// brokerIDs lists the nodes: those of Metadata, or where controllers are asked those of DescribeCluster.
-func (c *configsRun) brokerIDs(ctx context.Context) ([]int, error) {
+// nodeIDs returns the IDs of the live brokers or, with --bootstrap-controller, of the controllers.
+func (c *configsRun) nodeIDs(ctx context.Context) ([]int, error) {
 	var ids []int
 	if c.controller != nil {
 		nodes, err := kclient.DescribeControllers(ctx, c.controller)
@@ -226,7 +230,7 @@ func (c *configsRun) describeResource(ctx context.Context, e entity) error {
 	r := kmsg.NewDescribeConfigsRequestResource()
 	r.ResourceType, r.ResourceName = resourceType(e.kind), e.name
 	req.Resources = append(req.Resources, r)
-	resp, err := c.ask(ctx, e, req)
+	resp, err := c.requestForEntity(ctx, e, req)
 	if err != nil {
 		return err
 	}
@@ -234,10 +238,10 @@ func (c *configsRun) describeResource(ctx context.Context, e entity) error {
 		if err := java.ErrorFor(r.ErrorCode, r.ErrorMessage); err != nil {
 			return err
 		}
-		c.heading(e)
+		c.printHeading(e)
 		sort.Slice(r.Configs, func(i, j int) bool { return r.Configs[i].Name < r.Configs[j].Name })
 		for i := range r.Configs {
-			if c.Has("all") || isOwn(e, &r.Configs[i]) {
+			if c.Has("all") || isSetOnEntity(e, &r.Configs[i]) {
 				fmt.Fprintln(c.Out, configLine(&r.Configs[i]))
 			}
 		}
@@ -245,7 +249,7 @@ func (c *configsRun) describeResource(ctx context.Context, e entity) error {
 	return nil
 }
 
-func (c *configsRun) heading(e entity) {
+func (c *configsRun) printHeading(e entity) {
 	if e.isDefault {
 		fmt.Fprintf(c.Out, "Default configs for %s in the cluster are:\n", e.kind)
 		return
@@ -257,8 +261,8 @@ func (c *configsRun) heading(e entity) {
 	fmt.Fprintf(c.Out, "%s configs for %s %s are:\n", what, strings.TrimSuffix(e.kind, "s"), e.name)
 }
 
-// isOwn says whether a value was set on this very entity.
-func isOwn(e entity, c *kmsg.DescribeConfigsResponseResourceConfig) bool {
+// isSetOnEntity reports whether a value is set on the entity itself, and not inherited.
+func isSetOnEntity(e entity, c *kmsg.DescribeConfigsResponseResourceConfig) bool {
 	switch e.kind {
 	case "topics":
 		return c.Source == kmsg.ConfigSourceDynamicTopicConfig
@@ -270,9 +274,9 @@ func isOwn(e entity, c *kmsg.DescribeConfigsResponseResourceConfig) bool {
 	case "broker-loggers":
 		return true
 	case "client-metrics":
-		return c.Source == 7
+		return c.Source == 7 // DYNAMIC_CLIENT_METRICS_CONFIG
 	}
-	return c.Source == 8
+	return c.Source == 8 // DYNAMIC_GROUP_CONFIG
 }
 
 func configLine(c *kmsg.DescribeConfigsResponseResourceConfig) string {

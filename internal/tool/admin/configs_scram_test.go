@@ -8,9 +8,9 @@ import (
 )
 
 func TestScramPasswordKeepsItsCommas(t *testing.T) {
-	u, err := upsert("user", setting{"SCRAM-SHA-256", "iterations=4096,password=a,b=c"})
+	u, err := newScramUpsertion("user", setting{"SCRAM-SHA-256", "iterations=4096,password=a,b=c"})
 	want, _ := pbkdf2.Key(sha256.New, "a,b=c", u.Salt, 4096, sha256.Size)
 	if err != nil || !bytes.Equal(u.SaltedPassword, want) {
-		t.Errorf("the credential is not that of the whole password: %v", err)
+		t.Errorf("the credential was not derived from the whole password: %v", err)
 	}
 }

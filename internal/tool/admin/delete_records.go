@@ -20,19 +20,10 @@ func deleteRecordsSpec() *opt.Spec {
 	return &opt.Spec{
 		About: "This tool helps to delete records of the given partitions down to the specified offset.",
 		Flags: []opt.Flag{
-			{
-				Name: "bootstrap-server", Arity: opt.Required, Arg: "server(s) to use for bootstrapping",
-				Help: "REQUIRED: The server to connect to.",
-			},
-			{
-				Name: "offset-json-file", Arity: opt.Required, Arg: "Offset json file path",
-				Help: "REQUIRED: The JSON file with offset per partition. The format to use is:\n" +
-					"{\"partitions\":\n  [{\"topic\": \"foo\", \"partition\": 1, \"offset\": 1}],\n \"version\":1\n}",
-			},
-			{
-				Name: "command-config", Arity: opt.Required, Arg: "command config property file path",
-				Help: "A property file containing configs to be passed to Admin Client.",
-			},
+			opt.Value("bootstrap-server", "host:port,...", "REQUIRED: the brokers to connect to."),
+			opt.Value("offset-json-file", "file", "REQUIRED: JSON file with the offset, for each partition, before which to delete records. Format:\n"+
+				"{\"partitions\":\n  [{\"topic\": \"foo\", \"partition\": 1, \"offset\": 1}],\n \"version\":1\n}"),
+			opt.Value("command-config", "file", "Properties file for the admin client."),
 		},
 	}
 }
@@ -44,11 +35,11 @@ func DeleteRecords(env *cli.Env, args []string) int {
 }
 
 func runDeleteRecords(ctx context.Context, env *cli.Env, client *kgo.Client, o *opt.Options) error {
-	file, err := readPlan(env.Err, o.Or("offset-json-file", ""))
+	file, err := readPlanFile(env.Err, o.Or("offset-json-file", ""))
 	if err != nil {
 		return err
 	}
-	offsets, err := deletionPlan(file)
+	offsets, err := parseDeletionOffsets(file)
 	if err != nil {
 		return err
 	}
@@ -57,25 +48,25 @@ func runDeleteRecords(ctx context.Context, env *cli.Env, client *kgo.Client, o *
 		return kadm.NewClient(client).DeleteRecords(ctx, offsets)
 	})
 	fmt.Fprintln(env.Out, "Records delete operation completed:")
-	for _, at := range offsets.Sorted() {
-		r, answered := results.Lookup(at.Topic, at.Partition)
+	for _, offset := range offsets.Sorted() {
+		r, answered := results.Lookup(offset.Topic, offset.Partition)
 		if !answered {
-			r.Err = deletionError(err, at)
+			r.Err = deletionError(err, offset)
 		}
 		outcome := fmt.Sprint("low_watermark: ", r.LowWatermark)
 		if r.Err != nil {
 			outcome = "error: " + java.Throwable(r.Err, "deleteRecords")
 		}
-		fmt.Fprintf(env.Out, "partition: %s-%d\t%s\n", at.Topic, at.Partition, outcome)
+		fmt.Fprintf(env.Out, "partition: %s-%d\t%s\n", offset.Topic, offset.Partition, outcome)
 	}
 	return nil
 }
 
-// deletionError finds why no broker answered for a partition.
-func deletionError(err error, at kadm.Offset) error {
+// deletionError returns the reason why the results lack a partition.
+func deletionError(err error, offset kadm.Offset) error {
 	if shards, ok := errors.AsType[*kadm.ShardErrors](err); ok {
 		for _, shard := range shards.Errs {
-			if req, ok := shard.Req.(*kmsg.DeleteRecordsRequest); ok && deletesFrom(req, at) {
+			if req, ok := shard.Req.(*kmsg.DeleteRecordsRequest); ok && requestIncludes(req, offset) {
 				return kclient.ShardError(kgo.ResponseShard{Meta: shard.Broker, Err: shard.Err})
 			}
 		}
@@ -83,10 +74,10 @@ func deletionError(err error, at kadm.Offset) error {
 	return cli.FirstError(err, kerr.UnknownTopicOrPartition)
 }
 
-func deletesFrom(req *kmsg.DeleteRecordsRequest, at kadm.Offset) bool {
+func requestIncludes(req *kmsg.DeleteRecordsRequest, offset kadm.Offset) bool {
 	for _, t := range req.Topics {
 		for _, p := range t.Partitions {
-			if t.Topic == at.Topic && p.Partition == at.Partition {
+			if t.Topic == offset.Topic && p.Partition == offset.Partition {
 				return true
 			}
 		}
@@ -94,8 +85,8 @@ func deletesFrom(req *kmsg.DeleteRecordsRequest, at kadm.Offset) bool {
 	return false
 }
 
-// deletionPlan reads the offsets before which records are to be deleted.
-func deletionPlan(file *plan) (kadm.Offsets, error) {
+// parseDeletionOffsets returns the offsets before which records are to be deleted.
+func parseDeletionOffsets(file *planFile) (kadm.Offsets, error) {
 	file.checkVersion()
 	entries := file.entries("partitions", "topic", "partition", "offset")
 	if entries == nil {

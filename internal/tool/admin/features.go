@@ -14,41 +14,36 @@ import (
 	"github.com/kalda/kalda/internal/tool/opt"
 )
 
-// adminFlags are the options of tools that ask brokers or controllers, which may stand before the
-// sub-command.
+// adminFlags returns the connection options of tools that can talk to either brokers or controllers.
 func adminFlags() []opt.Flag {
 	return []opt.Flag{
-		{Name: "bootstrap-server", Arity: opt.Required, Arg: "host:port,...", Help: "The brokers to ask."},
-		{
-			Name: "bootstrap-controller", Arity: opt.Required, Arg: "host:port,...",
-			Help: "The controllers to ask, instead of brokers.",
-		},
-		{Name: "command-config", Arity: opt.Required, Arg: "file", Help: "Properties for the admin client."},
+		opt.Value("bootstrap-server", "host:port,...", "The brokers to connect to."),
+		opt.Value("bootstrap-controller", "host:port,...", "The controllers to connect to, instead of brokers."),
+		opt.Value("command-config", "file", "Properties file for the admin client."),
 	}
 }
 
 // Features is kafka-features.
 func Features(env *cli.Env, args []string) int {
 	global := &opt.Spec{About: "This tool manages feature flags in Kafka.", Flags: adminFlags()}
-	return env.RunSubcommands(args, global, append(featureChanges(), []cli.Command{
+	return env.RunSubcommands(args, global, append(featureChangeCommands(), []cli.Command{
 		{
 			Name: "describe", Spec: &opt.Spec{About: "Describes the current active feature flags.", Flags: []opt.Flag{
-				{Name: "node-id", Arity: opt.Required, Arg: "id", Help: "The node to ask."},
+				opt.Value("node-id", "id", "The ID of the node to query."),
 			}},
-			Run: func(env *cli.Env, o *opt.Options) int { return onCluster(env, o, describeFeatures) },
+			Run: func(env *cli.Env, o *opt.Options) int { return runWithCluster(env, o, describeFeatures) },
 		},
 		{
 			Name: "version-mapping", Spec: &opt.Spec{
 				About: "Look up the corresponding features for a given metadata version.",
-				Flags: []opt.Flag{{Name: "release-version", Arity: opt.Required, Arg: "version", Help: "The release."}},
+				Flags: []opt.Flag{opt.Value("release-version", "version", "The release to look up (default: the latest).")},
 			},
-
 			Run: VersionMapping,
 		},
 		{
 			Name: "feature-dependencies", Spec: &opt.Spec{
 				About: "Look up dependencies for a given feature version.",
-				Flags: []opt.Flag{{Name: "feature", Arity: opt.Required, Arg: "name=level", Help: "Repeatable."}},
+				Flags: []opt.Flag{opt.Value("feature", "name=level", "The feature level to look up. Repeatable.")},
 			},
 			Required: []string{"feature"},
 			Run:      FeatureDependencies,
@@ -56,21 +51,21 @@ func Features(env *cli.Env, args []string) int {
 	}...))
 }
 
-func describeFeatures(ctx context.Context, env *cli.Env, c *cluster, o *opt.Options) error {
-	at := kmsg.Requestor(c.SeedBrokers()[0])
+func describeFeatures(ctx context.Context, env *cli.Env, c *clusterClient, o *opt.Options) error {
+	node := kmsg.Requestor(c.SeedBrokers()[0])
 	if o.Has("node-id") {
 		id, err := o.Int("node-id", 0)
 		if err != nil {
 			return err
 		}
-		at = kclient.Broker{Client: c.Client, ID: int32(id)}
-		if c.controllers {
-			if at, err = kclient.ControllerWithID(ctx, c.Client, int32(id)); err != nil {
+		node = kclient.Broker{Client: c.Client, ID: int32(id)}
+		if c.toControllers {
+			if node, err = kclient.ControllerWithID(ctx, c.Client, int32(id)); err != nil {
 				return err
 			}
 		}
 	}
-	resp, err := kclient.AskVersions(ctx, at)
+	resp, err := kclient.AskVersions(ctx, node)
 	if err != nil {
 		return err
 	}

@@ -15,17 +15,17 @@ import (
 func featureNames() []string {
 	return []string{
 		meta.FeatureKRaft, meta.FeatureTransaction, meta.FeatureGroup, meta.FeatureELR,
-		meta.FeatureShare,
-		meta.FeatureStreams,
+		meta.FeatureShare, meta.FeatureStreams,
 	}
 }
 
-// defaultLevel is the level of a feature that a metadata.version brings along.
+// defaultLevel returns the default level of a feature at the metadata.version mv.
 func defaultLevel(feature string, mv int16) int16 {
+	// The nth version is the first in which level n is the default.
 	since := func(versions ...string) int16 {
 		level := int16(0)
 		for i, v := range versions {
-			if at, ok := meta.ParseMetadataVersion(v); ok && mv >= at {
+			if first, ok := meta.ParseMetadataVersion(v); ok && mv >= first {
 				level = int16(i + 1)
 			}
 		}
@@ -73,7 +73,7 @@ func FeatureDependencies(env *cli.Env, o *opt.Options) int {
 	return 0
 }
 
-// printDependencies prints what one name=level depends on.
+// printDependencies prints the dependencies of one feature, given as name=level.
 func printDependencies(env *cli.Env, spec string) error {
 	name, text, ok := strings.Cut(spec, "=")
 	n, err := strconv.ParseInt(text, 10, 16)

@@ -16,26 +16,27 @@ import (
 	"github.com/kalda/kalda/internal/tool/opt"
 )
 
-// featureChange is one of the ways in which kafka-features changes levels.
+// featureChange describes the upgrade, downgrade or disable subcommand of kafka-features.
 type featureChange struct {
-	verb, done string // as in "Could not upgrade", "was upgraded"
-	kind       int8
+	verb, pastTense string // for messages, such as "upgrade" and "upgraded"
+	upgradeType     int8
 }
 
-func featureChanges() []cli.Command {
-	dry := opt.Flag{Name: "dry-run", Help: "Validate this, but do not perform it."}
-	unsafe := opt.Flag{Name: "unsafe", Help: "Even if it may irreversibly destroy metadata."}
-	feature := opt.Flag{Name: "feature", Arity: opt.Required, Arg: "feature=level", Help: "Repeatable."}
+func featureChangeCommands() []cli.Command {
+	dryRun := opt.Flag{Name: "dry-run", Help: "Validate the change, but do not apply it."}
+	unsafe := opt.Flag{Name: "unsafe", Help: "Downgrade even if that may irreversibly destroy metadata."}
+	feature := opt.Value("feature", "feature=level", "A feature and its new level. Repeatable.")
 	levels := []opt.Flag{
-		feature, dry,
-		{Name: "metadata", Arity: opt.Required, Arg: "version", Help: "Deprecated: --release-version."},
-		{Name: "release-version", Arity: opt.Required, Arg: "version", Help: "All features of that release."},
+		feature, dryRun,
+		opt.Value("metadata", "version", "Deprecated: use --release-version. Sets only metadata.version."),
+		opt.Value("release-version", "version", "Set all features to their default levels in this release."),
 	}
 	run := func(c featureChange) func(*cli.Env, *opt.Options) int {
 		return func(env *cli.Env, o *opt.Options) int {
-			return onCluster(env, o, func(ctx context.Context, env *cli.Env, at *cluster, o *opt.Options) error {
-				return changeFeatures(ctx, env, at, o, c)
-			})
+			return runWithCluster(env, o,
+				func(ctx context.Context, env *cli.Env, cc *clusterClient, o *opt.Options) error {
+					return changeFeatures(ctx, env, cc, o, c)
+				})
 		}
 	}
 	return []cli.Command{
@@ -54,15 +55,15 @@ func featureChanges() []cli.Command {
 			Name: "disable", Spec: &opt.Spec{
 				About: "Disable one or more feature flags. This is the same as downgrading the version to zero.",
 				Flags: []opt.Flag{
-					{Name: "feature", Arity: opt.Required, Arg: "feature", Help: "Repeatable."}, unsafe, dry,
+					opt.Value("feature", "feature", "A feature to disable. Repeatable."), unsafe, dryRun,
 				},
 			}, Run: run(featureChange{"disable", "disabled", meta.SafeDowngrade}),
 		},
 	}
 }
 
-// wantedLevels are the levels that the command line asks for.
-func wantedLevels(env *cli.Env, o *opt.Options, c featureChange) (map[string]int16, error) {
+// requestedLevels returns the feature levels that the command line asks for.
+func requestedLevels(env *cli.Env, o *opt.Options, c featureChange) (map[string]int16, error) {
 	levels := map[string]int16{}
 	if c.verb == "disable" {
 		for _, name := range o.All("feature") {
@@ -86,7 +87,8 @@ func wantedLevels(env *cli.Env, o *opt.Options, c featureChange) (map[string]int
 		}
 		levels[meta.FeatureMetadata] = mv
 		for _, f := range featureNames() {
-			if level := defaultLevel(f, mv); o.Has("release-version") && (level > 0 || c.kind != meta.UpgradeOnly) {
+			level := defaultLevel(f, mv)
+			if o.Has("release-version") && (level > 0 || c.upgradeType != meta.UpgradeOnly) {
 				levels[f] = level
 			}
 		}
@@ -101,7 +103,7 @@ func wantedLevels(env *cli.Env, o *opt.Options, c featureChange) (map[string]int
 			return nil, cli.Handledf(env, "Can't parse feature=level string %s: unable to parse %s as a short.", spec,
 				strings.TrimSpace(text))
 		}
-		if _, twice := levels[strings.TrimSpace(name)]; twice {
+		if _, duplicate := levels[strings.TrimSpace(name)]; duplicate {
 			return nil, cli.Handledf(env, "Feature %s was specified more than once.", strings.TrimSpace(name))
 		}
 		levels[strings.TrimSpace(name)] = int16(n)
@@ -109,8 +111,10 @@ func wantedLevels(env *cli.Env, o *opt.Options, c featureChange) (map[string]int
 	return levels, nil
 }
 
-func changeFeatures(ctx context.Context, env *cli.Env, at *cluster, o *opt.Options, c featureChange) error {
-	levels, err := wantedLevels(env, o, c)
+func changeFeatures(
+	ctx context.Context, env *cli.Env, cc *clusterClient, o *opt.Options, c featureChange,
+) error {
+	levels, err := requestedLevels(env, o, c)
 	if err != nil {
 		return err
 	}
@@ -118,10 +122,10 @@ func changeFeatures(ctx context.Context, env *cli.Env, at *cluster, o *opt.Optio
 		return cli.Handledf(env, "You must specify at least one feature to %s", c.verb)
 	}
 	if o.Has("unsafe") {
-		c.kind = meta.UnsafeDowngrade
+		c.upgradeType = meta.UnsafeDowngrade
 	}
 	for _, name := range slices.Sorted(maps.Keys(levels)) {
-		if levels[name] < 1 && c.kind == meta.UpgradeOnly {
+		if levels[name] < 1 && c.upgradeType == meta.UpgradeOnly {
 			return cli.Handledf(env,
 				"The upgradeType flag should be set to SAFE_DOWNGRADE or UNSAFE_DOWNGRADE when the provided maxVersionLevel:%d is < 1.", levels[name])
 		}
@@ -131,10 +135,10 @@ func changeFeatures(ctx context.Context, env *cli.Env, at *cluster, o *opt.Optio
 	names := slices.Sorted(maps.Keys(levels))
 	for _, name := range names {
 		u := kmsg.NewUpdateFeaturesRequestFeatureUpdate()
-		u.Feature, u.MaxVersionLevel, u.UpgradeType = name, levels[name], c.kind
+		u.Feature, u.MaxVersionLevel, u.UpgradeType = name, levels[name], c.upgradeType
 		req.FeatureUpdates = append(req.FeatureUpdates, u)
 	}
-	node, err := at.node(ctx)
+	node, err := cc.requestor(ctx)
 	if err != nil {
 		return err
 	}
@@ -144,16 +148,16 @@ func changeFeatures(ctx context.Context, env *cli.Env, at *cluster, o *opt.Optio
 	}
 	failed := 0
 	for _, name := range names {
-		fault := java.ErrorFor(resp.ErrorCode, resp.ErrorMessage)
+		featureErr := java.ErrorFor(resp.ErrorCode, resp.ErrorMessage)
 		for _, r := range resp.Results {
-			if r.Feature == name && fault == nil {
-				fault = java.ErrorFor(r.ErrorCode, r.ErrorMessage)
+			if r.Feature == name && featureErr == nil {
+				featureErr = java.ErrorFor(r.ErrorCode, r.ErrorMessage)
 			}
 		}
-		if fault != nil {
+		if featureErr != nil {
 			failed++
 		}
-		fmt.Fprintln(env.Out, c.outcome(name, levels[name], req.ValidateOnly, fault))
+		fmt.Fprintln(env.Out, c.formatResult(name, levels[name], req.ValidateOnly, featureErr))
 	}
 	if failed > 0 {
 		fmt.Fprintf(env.Err, "%d out of %d operation(s) failed.\n", failed, len(names))
@@ -162,18 +166,18 @@ func changeFeatures(ctx context.Context, env *cli.Env, at *cluster, o *opt.Optio
 	return nil
 }
 
-func (c *featureChange) outcome(name string, level int16, dry bool, fault error) string {
+func (c *featureChange) formatResult(name string, level int16, dryRun bool, err error) string {
 	to := " to " + strconv.Itoa(int(level)) + "."
 	if c.verb == "disable" {
 		to = "."
 	}
 	switch {
-	case fault != nil && dry:
-		return fmt.Sprintf("Can not %s %s%s %v", c.verb, name, to, fault)
-	case fault != nil:
-		return fmt.Sprintf("Could not %s %s%s %v", c.verb, name, to, fault)
-	case dry:
-		return fmt.Sprintf("%s can be %s%s", name, c.done, to)
+	case err != nil && dryRun:
+		return fmt.Sprintf("Can not %s %s%s %v", c.verb, name, to, err)
+	case err != nil:
+		return fmt.Sprintf("Could not %s %s%s %v", c.verb, name, to, err)
+	case dryRun:
+		return fmt.Sprintf("%s can be %s%s", name, c.pastTense, to)
 	}
-	return fmt.Sprintf("%s was %s%s", name, c.done, to)
+	return fmt.Sprintf("%s was %s%s", name, c.pastTense, to)
 }

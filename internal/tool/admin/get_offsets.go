@@ -20,26 +20,14 @@ import (
 
 func getOffsetsSpec() *opt.Spec {
 	return &opt.Spec{About: "An interactive shell for getting topic-partition offsets.", Flags: []opt.Flag{
-		{
-			Name: "bootstrap-server", Arity: opt.Required, Arg: "host:port,...",
-			Help: "REQUIRED: the brokers to ask.",
-		},
-		{
-			Name: "broker-list", Arity: opt.Required, Arg: "host:port,...",
-			Help: "The old name of --bootstrap-server.",
-		},
-		{
-			Name: "topic-partitions", Arity: opt.Required, Arg: "pattern[:range],...",
-			Help: "Topics by regular expression, with the partitions wanted: 0, 0-2, 1- or -2.",
-		},
-		{Name: "topic", Arity: opt.Required, Arg: "regex", Help: "Topics by regular expression."},
-		{Name: "partitions", Arity: opt.Required, Arg: "p,p,...", Help: "Partitions, with or without --topic."},
-		{
-			Name: "time", Arity: opt.Required, Arg: "time",
-			Help: "A timestamp in ms, or -1 latest (default), -2 earliest, -3 max-timestamp, -4 earliest-local, -5 latest-tiered, -6 earliest-pending-upload.",
-		},
-		{Name: "command-config", Arity: opt.Required, Arg: "file", Help: "Properties for the admin client."},
-		{Name: "exclude-internal-topics", Help: "Leave internal topics out."},
+		opt.Value("bootstrap-server", "host:port,...", "REQUIRED: the brokers to connect to."),
+		opt.Value("broker-list", "host:port,...", "Deprecated: use --bootstrap-server."),
+		opt.Value("topic-partitions", "pattern[:range],...", "Comma-separated list of topic regular expressions, each with an optional partition or range, such as 0, 0-2, 1- or -2. The end of a range is exclusive."),
+		opt.Value("topic", "regex", "Regular expression for the topics (default: all)."),
+		opt.Value("partitions", "p,p,...", "Comma-separated list of partitions (default: all)."),
+		opt.Value("time", "time", "The offset to get: a timestamp in milliseconds, or one of latest (-1, the default), earliest (-2), max-timestamp (-3), earliest-local (-4), latest-tiered (-5) and earliest-pending-upload (-6)."),
+		opt.Value("command-config", "file", "Properties file for the admin client."),
+		{Name: "exclude-internal-topics", Help: "Exclude internal topics."},
 	}}
 }
 
@@ -53,12 +41,12 @@ func GetOffsets(env *cli.Env, args []string) int {
 		}
 		err = printOffsets(env, o)
 	}
-	var bad *cli.UsageError
+	var usageErr *cli.UsageError
 	switch {
 	case err == nil:
 		return 0
-	case errors.As(err, &bad):
-		return env.Usage(spec, bad.Text)
+	case errors.As(err, &usageErr):
+		return env.Usage(spec, usageErr.Text)
 	}
 	fmt.Fprintf(env.Err, "Error occurred: %s\n", java.Message(err, "listOffsets"))
 	return 1
@@ -68,11 +56,11 @@ func printOffsets(env *cli.Env, o *opt.Options) error {
 	if !o.Has("bootstrap-server", "broker-list") {
 		return cli.AsUsage(o.Need("bootstrap-server"))
 	}
-	at, err := timeSpec(o.Or("time", "latest"))
+	timestamp, err := parseTimestamp(o.Or("time", "latest"))
 	if err != nil {
 		return err
 	}
-	wanted, err := offsetsFilter(o)
+	filter, err := parsePartitionFilter(o)
 	if err != nil {
 		return err
 	}
@@ -89,18 +77,18 @@ func printOffsets(env *cli.Env, o *opt.Options) error {
 	defer client.Close()
 	ctx, cancel := kclient.APIContext(p)
 	defer cancel()
-	parts, err := kclient.MatchingPartitions(ctx, client, wanted, o.Has("exclude-internal-topics"))
+	parts, err := kclient.MatchingPartitions(ctx, client, filter, o.Has("exclude-internal-topics"))
 	if err != nil {
 		return err
 	}
 	if len(parts) == 0 {
 		return errors.New("Could not match any topic-partitions with the specified filters")
 	}
-	return writeOffsets(ctx, env, client, parts, at)
+	return writeOffsets(ctx, env, client, parts, timestamp)
 }
 
-// timeSpec reads --time.
-func timeSpec(text string) (int64, error) {
+// parseTimestamp parses --time as a ListOffsets timestamp.
+func parseTimestamp(text string) (int64, error) {
 	switch text {
 	case "latest":
 		return -1, nil
@@ -123,15 +111,15 @@ func timeSpec(text string) (int64, error) {
 	return n, nil
 }
 
-// offsetsFilter tells which partitions are wanted.
-func offsetsFilter(o *opt.Options) (kclient.PartitionFilter, error) {
+// parsePartitionFilter builds a filter from --topic-partitions, or from --topic and --partitions.
+func parsePartitionFilter(o *opt.Options) (kclient.PartitionFilter, error) {
 	if rules := o.Or("topic-partitions", ""); rules != "" {
 		if o.Has("topic", "partitions") {
 			return nil, errors.New("--topic-partitions cannot be used with --topic or --partitions")
 		}
-		return rulesFilter(rules)
+		return parseTopicPartitionRules(rules)
 	}
-	topics, err := includeList(o.Or("topic", ".*"))
+	topics, err := compileIncludeList(o.Or("topic", ".*"))
 	if err != nil {
 		return nil, err
 	}
@@ -154,8 +142,8 @@ func offsetsFilter(o *opt.Options) (kclient.PartitionFilter, error) {
 	}, nil
 }
 
-// rulesFilter reads pattern:range,... where a range is n, n-m (m excluded), n- or -m.
-func rulesFilter(text string) (kclient.PartitionFilter, error) {
+// parseTopicPartitionRules parses pattern:range,... where a range is n, n-m, n- or -m, and m is exclusive.
+func parseTopicPartitionRules(text string) (kclient.PartitionFilter, error) {
 	type rule struct {
 		topics   *javaregex.Pattern
 		from, to int32
@@ -171,7 +159,7 @@ func rulesFilter(text string) (kclient.PartitionFilter, error) {
 		if pattern == "" {
 			pattern = ".*"
 		}
-		topics, err := includeList(pattern)
+		topics, err := compileIncludeList(pattern)
 		if err != nil {
 			return nil, err
 		}
@@ -200,16 +188,16 @@ func rulesFilter(text string) (kclient.PartitionFilter, error) {
 	}, nil
 }
 
-// writeOffsets leaves out partitions without such an offset, as Apache's tool does, and names those that
-// could not be asked.
+// writeOffsets prints each partition's offset at the timestamp. Like Apache's tool, it omits partitions that
+// have no such offset, and reports on standard error those whose request failed.
 func writeOffsets(ctx context.Context, env *cli.Env, client *kgo.Client, parts []kclient.OffsetPartition,
-	at int64,
+	timestamp int64,
 ) error {
 	scope := make(kclient.TopicPartitions)
 	for _, p := range parts {
 		scope[p.Topic] = append(scope[p.Topic], p.Partition)
 	}
-	listed := kclient.ListOffsets(ctx, client, scope, at)
+	listed := kclient.ListOffsets(ctx, client, scope, timestamp)
 	for _, p := range parts {
 		err := listed[p.Topic][p.Partition].Err
 		if _, refused := errors.AsType[*kerr.Error](err); refused || java.IsTimeout(err) {

@@ -4,8 +4,8 @@ import (
 	"testing"
 )
 
-func TestRules(t *testing.T) {
-	f, err := rulesFilter("t1:0,t2:0-2,x.*:1-,y:-2")
+func TestParseTopicPartitionRules(t *testing.T) {
+	f, err := parseTopicPartitionRules("t1:0,t2:0-2,x.*:1-,y:-2")
 	if err != nil {
 		t.Fatal(err)
 	}

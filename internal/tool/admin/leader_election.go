@@ -22,44 +22,32 @@ func leaderElectionSpec() *opt.Spec {
 		About: "This tool attempts to elect a new leader for a set of topic partitions. " +
 			"The type of elections supported are preferred replicas and unclean replicas.",
 		Flags: []opt.Flag{
-			{
-				Name: "bootstrap-server", Arity: opt.Required, Arg: "host:port",
-				Help: "A hostname and port for the broker to connect to. REQUIRED.",
-			},
-			{
-				Name: "command-config", Arity: opt.Required, Arg: "Config file",
-				Help: "Properties for the admin client.",
-			},
-			{Name: "admin.config", Arity: opt.Required, Arg: "config file", Help: "Deprecated: --command-config."},
-			{
-				Name: "election-type", Arity: opt.Required, Arg: "election type",
-				Help: "\"preferred\": where the first replica doesn't lead; \"unclean\": where nobody leads. REQUIRED.",
-			},
-			{Name: "all-topic-partitions", Help: "All partitions for which such an election makes sense."},
-			{Name: "topic", Arity: opt.Required, Arg: "topic name", Help: "The topic; needs --partition."},
-			{Name: "partition", Arity: opt.Required, Arg: "partition id", Help: "The partition of --topic."},
-			{
-				Name: "path-to-json-file", Arity: opt.Required, Arg: "Path to JSON file",
-				Help: "The partitions: {\"partitions\": [{\"topic\": \"foo\", \"partition\": 1}]}",
-			},
+			opt.Value("bootstrap-server", "host:port", "REQUIRED: the broker to connect to."),
+			opt.Value("command-config", "file", "Properties file for the admin client."),
+			opt.Value("admin.config", "file", "Deprecated: use --command-config."),
+			opt.Value("election-type", "type", "REQUIRED: preferred, for partitions whose first replica is not the leader, or unclean, for partitions without a leader."),
+			{Name: "all-topic-partitions", Help: "Run the election for all eligible partitions."},
+			opt.Value("topic", "topic", "The topic to run the election for. Requires --partition."),
+			opt.Value("partition", "number", "The partition to run the election for. Requires --topic."),
+			opt.Value("path-to-json-file", "file", "JSON file with the partitions. Format: {\"partitions\": [{\"topic\": \"foo\", \"partition\": 1}]}"),
 		},
 	}
 }
 
-// LeaderElection is kafka-leader-election. Its mistakes are told without the help text.
+// LeaderElection is kafka-leader-election. It prints command-line errors without the help text.
 func LeaderElection(env *cli.Env, args []string) int {
-	elect := func(ctx context.Context, env *cli.Env, c *kgo.Client, o *opt.Options) error {
-		err := elect(ctx, env, c, o)
-		if mistake, ok := errors.AsType[*cli.UsageError](err); ok {
-			return errors.New(mistake.Text)
+	run := func(ctx context.Context, env *cli.Env, c *kgo.Client, o *opt.Options) error {
+		err := electLeaders(ctx, env, c, o)
+		if usageErr, ok := errors.AsType[*cli.UsageError](err); ok {
+			return errors.New(usageErr.Text)
 		}
 		return err
 	}
-	return kclient.RunAdmin(env, args, leaderElectionSpec(), nil, elect)
+	return kclient.RunAdmin(env, args, leaderElectionSpec(), nil, run)
 }
 
-// wantedElection is the request that the command line asks for.
-func wantedElection(env *cli.Env, o *opt.Options) (*kmsg.ElectLeadersRequest, error) {
+// newElectionRequest builds the request that the command line describes.
+func newElectionRequest(env *cli.Env, o *opt.Options) (*kmsg.ElectLeadersRequest, error) {
 	var missing []string
 	for _, name := range []string{"bootstrap-server", "election-type"} {
 		if !o.Has(name) {
@@ -86,7 +74,7 @@ func wantedElection(env *cli.Env, o *opt.Options) (*kmsg.ElectLeadersRequest, er
 	}
 	switch {
 	case o.Has("path-to-json-file"):
-		file, err := readPlan(env.Err, o.Or("path-to-json-file", ""))
+		file, err := readPlanFile(env.Err, o.Or("path-to-json-file", ""))
 		if err != nil {
 			return nil, fmt.Errorf("java.io.IOException: %w", err)
 		}
@@ -102,8 +90,8 @@ func wantedElection(env *cli.Env, o *opt.Options) (*kmsg.ElectLeadersRequest, er
 	}
 }
 
-func addPlannedElections(req *kmsg.ElectLeadersRequest, file *plan) error {
-	// A reassignment plan is often used again for the election that follows it.
+func addPlannedElections(req *kmsg.ElectLeadersRequest, file *planFile) error {
+	// The fields of a reassignment plan are allowed, because that file is often reused for the election.
 	entries := file.entries("partitions", "topic", "partition", "replicas", "log_dirs")
 	if entries == nil {
 		file.fail(file.root, `Replica election data is missing "partitions" field`)
@@ -134,20 +122,20 @@ func addElection(req *kmsg.ElectLeadersRequest, topic string, n int32) error {
 	return nil
 }
 
-func elect(ctx context.Context, env *cli.Env, client *kgo.Client, o *opt.Options) error {
-	req, err := wantedElection(env, o)
+func electLeaders(ctx context.Context, env *cli.Env, client *kgo.Client, o *opt.Options) error {
+	req, err := newElectionRequest(env, o)
 	if err != nil {
 		return err
 	}
 	kind := []string{"PREFERRED", "UNCLEAN"}[req.ElectionType]
-	return runElection(ctx, env, client, req, electionWords{"leader election (" + kind + ")", "Valid"})
+	return runElection(ctx, env, client, req, electionLabels{"leader election (" + kind + ")", "Valid"})
 }
 
-// electionWords are what a tool calls the election, and a replica that leads already.
-type electionWords struct{ election, replica string }
+// electionLabels are a tool's terms in its output for the election, and for a replica that already leads.
+type electionLabels struct{ election, replica string }
 
 func runElection(
-	ctx context.Context, env *cli.Env, client *kgo.Client, req *kmsg.ElectLeadersRequest, words electionWords,
+	ctx context.Context, env *cli.Env, client *kgo.Client, req *kmsg.ElectLeadersRequest, labels electionLabels,
 ) error {
 	resp, err := req.RequestWith(ctx, client)
 	if err == nil {
@@ -156,7 +144,7 @@ func runElection(
 	if err != nil {
 		return err
 	}
-	var elected, needless, failed []string
+	var elected, notNeeded, failed []string
 	for _, t := range resp.Topics {
 		for _, p := range t.Partitions {
 			name := fmt.Sprintf("%s-%d", t.Topic, p.Partition)
@@ -164,22 +152,22 @@ func runElection(
 			case err == nil:
 				elected = append(elected, name)
 			case p.ErrorCode == int16(kerr.ElectionNotNeeded):
-				needless = append(needless, name)
+				notNeeded = append(notNeeded, name)
 			default:
 				failed = append(failed, fmt.Sprintf("%s: %s", name, java.Throwable(err, "electLeaders")))
 			}
 		}
 	}
 	if len(elected) > 0 {
-		fmt.Fprintf(env.Out, "Successfully completed %s for partitions %s\n", words.election,
+		fmt.Fprintf(env.Out, "Successfully completed %s for partitions %s\n", labels.election,
 			strings.Join(elected, ", "))
 	}
-	if len(needless) > 0 {
-		fmt.Fprintf(env.Out, "%s replica already elected for partitions %s\n", words.replica,
-			strings.Join(needless, ", "))
+	if len(notNeeded) > 0 {
+		fmt.Fprintf(env.Out, "%s replica already elected for partitions %s\n", labels.replica,
+			strings.Join(notNeeded, ", "))
 	}
 	for _, f := range failed {
-		fmt.Fprintf(env.Out, "Error completing %s for partition: %s\n", words.election, f)
+		fmt.Fprintf(env.Out, "Error completing %s for partition: %s\n", labels.election, f)
 	}
 	if len(failed) > 0 {
 		return fmt.Errorf("%d replica(s) could not be elected", len(failed))

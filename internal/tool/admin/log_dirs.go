@@ -22,14 +22,11 @@ func logDirsSpec() *opt.Spec {
 	return &opt.Spec{
 		About: "This tool helps to query log directory usage on the specified brokers.",
 		Flags: []opt.Flag{
-			{
-				Name: "bootstrap-server", Arity: opt.Required, Arg: "host:port,...",
-				Help: "REQUIRED: the brokers to ask.",
-			},
-			{Name: "command-config", Arity: opt.Required, Arg: "file", Help: "Properties for the admin client."},
+			opt.Value("bootstrap-server", "host:port,...", "REQUIRED: the brokers to connect to."),
+			opt.Value("command-config", "file", "Properties file for the admin client."),
 			{Name: "describe", Help: "REQUIRED: describe the log directories."},
-			{Name: "topic-list", Arity: opt.Required, Arg: "topic,...", Help: "The topics to tell of (default: all)."},
-			{Name: "broker-list", Arity: opt.Required, Arg: "id,...", Help: "The brokers to ask (default: all)."},
+			opt.Value("topic-list", "topic,...", "Comma-separated list of topics to describe (default: all)."),
+			opt.Value("broker-list", "id,...", "Comma-separated list of the IDs of the brokers to query (default: all)."),
 		},
 	}
 }
@@ -80,7 +77,7 @@ func describeLogDirs(ctx context.Context, env *cli.Env, client *kgo.Client, o *o
 	return nil
 }
 
-// logDirsJSON asks each broker and writes what it says in the order of fields that Apache's tool has.
+// logDirsJSON queries each broker and returns the result as JSON, with the fields in Apache's order.
 func logDirsJSON(ctx context.Context, client *kgo.Client, ids []int32, topics []string) (string, error) {
 	var b strings.Builder
 	b.WriteString(`{"brokers":[`)
@@ -131,9 +128,9 @@ func writeLogDir(b *strings.Builder, d *kmsg.DescribeLogDirsResponseDir, topics 
 			b.WriteByte('}')
 		}
 	}
-	fault := "null"
+	errorJSON := "null"
 	if d.ErrorCode != 0 {
-		fault = `"` + java.ExceptionClass(d.ErrorCode) + `"`
+		errorJSON = `"` + java.ExceptionClass(d.ErrorCode) + `"`
 	}
-	fmt.Fprintf(b, `],"error":%s,"logDir":%s}`, fault, layout.Quote(d.Dir))
+	fmt.Fprintf(b, `],"error":%s,"logDir":%s}`, errorJSON, layout.Quote(d.Dir))
 }

@@ -26,40 +26,41 @@ func MetadataQuorum(env *cli.Env, args []string) int {
 	return env.RunSubcommands(args, global, append([]cli.Command{
 		{
 			Name: "describe", Spec: &opt.Spec{About: "Describe the metadata quorum info", Flags: []opt.Flag{
-				{Name: "status", Help: "A short summary of the quorum."},
-				{Name: "replication", Help: "How far each member is."},
-				{Name: "human-readable", Help: "Show how long ago, instead of timestamps."},
+				{Name: "status", Help: "Show a summary of the quorum."},
+				{Name: "replication", Help: "Show the log end offset and lag of each replica."},
+				{Name: "human-readable", Help: "With --replication: show elapsed times instead of timestamps."},
 			}},
 			Run: func(env *cli.Env, o *opt.Options) int {
-				return onQuorum(env, o, func(p kclient.Props) error {
-					return withCluster(env, o, p, func(ctx context.Context, c *cluster) error {
+				return runQuorumCommand(env, o, func(p kclient.Props) error {
+					return withCluster(env, o, p, func(ctx context.Context, c *clusterClient) error {
 						return describeQuorum(ctx, env, c, o)
 					})
 				})
 			},
 		},
-	}, quorumChanges()...))
+	}, voterCommands()...))
 }
 
-// onQuorum is administer with this tool's own words for a file that isn't there.
-func onQuorum(env *cli.Env, o *opt.Options, do func(kclient.Props) error) int {
+// runQuorumCommand is like runAdminCommand, but has this tool's own message for a missing --command-config
+// file.
+func runQuorumCommand(env *cli.Env, o *opt.Options, do func(kclient.Props) error) int {
 	file := o.Or("command-config", "")
 	if _, err := os.Stat(file); file != "" && errors.Is(err, os.ErrNotExist) {
 		fmt.Fprintf(env.Err, "Properties file %s does not exist.\n", file)
 		return 1
 	}
-	return administer(env, o, do)
+	return runAdminCommand(env, o, do)
 }
 
 type quorumReplica = kmsg.DescribeQuorumResponseTopicPartitionReplicaState
 
-// quorumView is the answer of the leader.
+// quorumView is the state of the quorum as its leader reports it.
 type quorumView struct {
 	kmsg.DescribeQuorumResponseTopicPartition
 	nodes []kmsg.DescribeQuorumResponseNode
 }
 
-func describeQuorum(ctx context.Context, env *cli.Env, c *cluster, o *opt.Options) error {
+func describeQuorum(ctx context.Context, env *cli.Env, c *clusterClient, o *opt.Options) error {
 	switch o.Count("status", "replication") {
 	case 0:
 		return errors.New("One of --status or --replication must be specified with describe sub-command")
@@ -69,11 +70,11 @@ func describeQuorum(ctx context.Context, env *cli.Env, c *cluster, o *opt.Option
 	if o.Has("status") && o.Has("human-readable") {
 		return errors.New("The option --human-readable is only supported along with --replication")
 	}
-	at, err := c.node(ctx)
+	node, err := c.requestor(ctx)
 	if err != nil {
 		return err
 	}
-	q, err := askQuorum(ctx, at)
+	q, err := fetchQuorum(ctx, node)
 	if err != nil {
 		return err
 	}
@@ -81,19 +82,19 @@ func describeQuorum(ctx context.Context, env *cli.Env, c *cluster, o *opt.Option
 		printReplication(env, q, o.Has("human-readable"))
 		return nil
 	}
-	nodes, err := c.describe(ctx, false)
+	nodes, err := c.describeCluster(ctx, false)
 	if err == nil {
 		printQuorum(env, q, nodes.ClusterID)
 	}
 	return err
 }
 
-func askQuorum(ctx context.Context, at kmsg.Requestor) (*quorumView, error) {
+func fetchQuorum(ctx context.Context, node kmsg.Requestor) (*quorumView, error) {
 	req := kmsg.NewPtrDescribeQuorumRequest()
 	topic, part := kmsg.NewDescribeQuorumRequestTopic(), kmsg.NewDescribeQuorumRequestTopicPartition()
 	topic.Topic, topic.Partitions = "__cluster_metadata", append(topic.Partitions, part)
 	req.Topics = append(req.Topics, topic)
-	resp, err := req.RequestWith(ctx, at)
+	resp, err := req.RequestWith(ctx, node)
 	if err != nil {
 		return nil, err
 	}
@@ -101,11 +102,11 @@ func askQuorum(ctx context.Context, at kmsg.Requestor) (*quorumView, error) {
 		return nil, err
 	}
 	if len(resp.Topics) != 1 || len(resp.Topics[0].Partitions) != 1 {
-		return nil, errors.New("the answer holds another partition than was asked for")
+		return nil, errors.New("the DescribeQuorum response does not contain exactly one partition")
 	}
 	q := &quorumView{resp.Topics[0].Partitions[0], resp.Nodes}
 	if kerr.Code(q.ErrorCode) == kerr.NotLeaderOrFollower {
-		return nil, errors.New("no active controller is known; check that a majority of the voters runs")
+		return nil, errors.New("no active controller is known; check that a majority of the voters are running")
 	}
 	if err := java.ErrorFor(q.ErrorCode, q.ErrorMessage); err != nil {
 		return nil, err
@@ -113,25 +114,26 @@ func askQuorum(ctx context.Context, at kmsg.Requestor) (*quorumView, error) {
 	return q, nil
 }
 
-// maxVoterSilence is after how long without a fetch a voter counts as down. Voters fetch twice a second.
-const maxVoterSilence = 5 * time.Second
+// maxVoterFetchAge is how long a voter may go without fetching before it counts as down. Voters fetch twice a
+// second.
+const maxVoterFetchAge = 5 * time.Second
 
-// checkRemoval returns an error if the voters other than v have no live majority.
+// checkRemoval returns an error if fewer than a majority of the voters would be live after v is removed.
 func (q *quorumView) checkRemoval(v *voter) error {
-	var silent []int32
+	var down []int32
 	remaining := 0
 	for _, r := range q.CurrentVoters {
-		if r.ReplicaID == v.id && r.ReplicaDirectoryID == v.dir {
+		if r.ReplicaID == v.id && r.ReplicaDirectoryID == v.directoryID {
 			continue
 		}
-		if remaining++; q.leader().LastFetchTimestamp-r.LastFetchTimestamp > maxVoterSilence.Milliseconds() {
-			silent = append(silent, r.ReplicaID)
+		if remaining++; q.leader().LastFetchTimestamp-r.LastFetchTimestamp > maxVoterFetchAge.Milliseconds() {
+			down = append(down, r.ReplicaID)
 		}
 	}
-	if len(silent) == 0 || remaining-len(silent) > remaining/2 {
+	if len(down) == 0 || remaining-len(down) > remaining/2 {
 		return nil
 	}
-	return fmt.Errorf("Removing node %d would end the quorum, because the voters %v do not fetch. Start them, or remove them first.", v.id, silent)
+	return fmt.Errorf("Removing node %d would leave the quorum without a live majority, because the voters %v are not fetching from the leader. Start them, or remove them first.", v.id, down)
 }
 
 func (q *quorumView) leader() quorumReplica {
@@ -154,13 +156,13 @@ func printQuorum(env *cli.Env, q *quorumView, clusterID string) {
 			slowest = v
 		}
 	}
-	lag := int64(0)
+	lagMs := int64(0)
 	switch {
 	case slowest.ReplicaID == leader.ReplicaID:
 	case slowest.LastCaughtUpTimestamp < 0 || leader.LastCaughtUpTimestamp < 0:
-		lag = -1
+		lagMs = -1
 	default:
-		lag = leader.LastCaughtUpTimestamp - slowest.LastCaughtUpTimestamp
+		lagMs = leader.LastCaughtUpTimestamp - slowest.LastCaughtUpTimestamp
 	}
 	for _, line := range []struct {
 		name  string
@@ -171,16 +173,16 @@ func printQuorum(env *cli.Env, q *quorumView, clusterID string) {
 		{"LeaderEpoch", q.LeaderEpoch},
 		{"HighWatermark", q.HighWatermark},
 		{"MaxFollowerLag", leader.LogEndOffset - slowest.LogEndOffset},
-		{"MaxFollowerLagTimeMs", lag},
-		{"CurrentVoters", q.members(q.CurrentVoters)},
-		{"CurrentObservers", q.members(q.Observers)},
+		{"MaxFollowerLagTimeMs", lagMs},
+		{"CurrentVoters", q.formatReplicas(q.CurrentVoters)},
+		{"CurrentObservers", q.formatReplicas(q.Observers)},
 	} {
 		fmt.Fprintf(env.Out, "%-24s%v\n", line.name+":", line.value)
 	}
 }
 
-// members are ids with what else is known of them.
-func (q *quorumView) members(list []quorumReplica) string {
+// formatReplicas returns a JSON list of the replicas' IDs, with their directory IDs and endpoints if known.
+func (q *quorumView) formatReplicas(list []quorumReplica) string {
 	all := make([]string, len(list))
 	for i, r := range list {
 		var text strings.Builder
@@ -192,11 +194,12 @@ func (q *quorumView) members(list []quorumReplica) string {
 			if n.NodeID != r.ReplicaID || len(n.Listeners) == 0 {
 				continue
 			}
-			var at []string
+			var endpoints []string
 			for _, l := range n.Listeners {
-				at = append(at, fmt.Sprintf(`"%s://%s"`, l.Name, net.JoinHostPort(l.Host, strconv.Itoa(int(l.Port)))))
+				endpoints = append(endpoints,
+					fmt.Sprintf(`"%s://%s"`, l.Name, net.JoinHostPort(l.Host, strconv.Itoa(int(l.Port)))))
 			}
-			text.WriteString(`, "endpoints": [` + strings.Join(at, ", ") + "]")
+			text.WriteString(`, "endpoints": [` + strings.Join(endpoints, ", ") + "]")
 		}
 		all[i] = text.String() + "}"
 	}
@@ -206,21 +209,19 @@ func (q *quorumView) members(list []quorumReplica) string {
 func printReplication(env *cli.Env, q *quorumView, readable bool) {
 	leader := q.leader()
 	now := time.Now().UnixMilli()
-	when := func(ms int64) string {
+	formatTime := func(ms int64) string {
 		if !readable || ms < 0 {
 			return strconv.FormatInt(ms, 10)
 		}
 		return fmt.Sprintf("%d ms ago", max(now-ms, 0))
 	}
 	rows := [][]any{{
-		"NodeId", "DirectoryId", "LogEndOffset", "Lag", "LastFetchTimestamp",
-		"LastCaughtUpTimestamp",
-		"Status",
+		"NodeId", "DirectoryId", "LogEndOffset", "Lag", "LastFetchTimestamp", "LastCaughtUpTimestamp", "Status",
 	}}
 	add := func(r quorumReplica, status string) {
 		rows = append(rows, []any{
 			r.ReplicaID, meta.UUID(r.ReplicaDirectoryID), r.LogEndOffset, leader.LogEndOffset - r.LogEndOffset,
-			when(r.LastFetchTimestamp), when(r.LastCaughtUpTimestamp), status,
+			formatTime(r.LastFetchTimestamp), formatTime(r.LastCaughtUpTimestamp), status,
 		})
 	}
 	add(leader, "Leader")

@@ -24,14 +24,14 @@ import (
 	"github.com/kalda/kalda/internal/tool/opt"
 )
 
-// quorumChanges are the sub-commands that change who votes in the metadata quorum (KIP-853).
-func quorumChanges() []cli.Command {
-	dry := opt.Flag{Name: "dry-run", Help: "Only show what would be done."}
+// voterCommands returns the subcommands that change the voters of the metadata quorum (KIP-853).
+func voterCommands() []cli.Command {
+	dryRun := opt.Flag{Name: "dry-run", Help: "Show what would be done, but change nothing."}
 	return []cli.Command{
 		{
 			Name: "add-controller", Spec: &opt.Spec{
-				About: "Add a controller to the KRaft controller cluster. --command-config is its configuration.",
-				Flags: []opt.Flag{dry},
+				About: "Add a controller to the KRaft controller cluster. Pass its configuration file as --command-config.",
+				Flags: []opt.Flag{dryRun},
 			},
 			Run: addController,
 		},
@@ -41,10 +41,10 @@ func quorumChanges() []cli.Command {
 					{Name: "controller-id", Short: "i", Arity: opt.Required, Arg: "id", Help: "The controller's node.id."},
 					{
 						Name: "controller-directory-id", Short: "d", Arity: opt.Required, Arg: "uuid",
-						Help: "Its directory.id, as describe shows it.",
+						Help: "The controller's directory.id, as shown by the describe command.",
 					},
-					dry,
-					{Name: "unregister", Help: "Forget its registration, too."},
+					dryRun,
+					{Name: "unregister", Help: "Also unregister the controller from the cluster."},
 				},
 			},
 			Required: []string{"controller-id", "controller-directory-id"},
@@ -53,15 +53,15 @@ func quorumChanges() []cli.Command {
 	}
 }
 
-// voter is a controller that is to vote, or isn't any more.
+// voter is a controller to add to the quorum or remove from it.
 type voter struct {
-	id        int32
-	dir       [16]byte
-	endpoints []kmsg.AddRaftVoterRequestListener
+	id          int32
+	directoryID [16]byte
+	endpoints   []kmsg.AddRaftVoterRequestListener
 }
 
 func addController(env *cli.Env, o *opt.Options) int {
-	return onQuorum(env, o, func(p kclient.Props) error {
+	return runQuorumCommand(env, o, func(p kclient.Props) error {
 		if !o.Has("command-config") {
 			return errors.New("You must supply the configuration file of the controller you are adding when using add-controller.")
 		}
@@ -70,62 +70,63 @@ func addController(env *cli.Env, o *opt.Options) int {
 			return err
 		}
 		if o.Has("dry-run") {
-			v.added(env, "DRY RUN of adding")
+			v.printAdded(env, "DRY RUN of adding")
 			return nil
 		}
-		for key := range p { // it is a server's configuration
+		for key := range p { // The file configures a server, so keep only the client's keys.
 			if !kclient.Admin.Reads(key) {
 				delete(p, key)
 			}
 		}
-		return withCluster(env, o, p, func(ctx context.Context, c *cluster) error {
-			wait := p.AdminTimeout("request.timeout.ms")
-			at, err := c.node(ctx)
+		return withCluster(env, o, p, func(ctx context.Context, c *clusterClient) error {
+			timeout := p.AdminTimeout("request.timeout.ms")
+			leader, err := c.requestor(ctx)
 			if err != nil {
 				return err
 			}
-			return addVoter(ctx, env, at, v, wait)
+			return addVoter(ctx, env, leader, v, timeout)
 		})
 	})
 }
 
-// newVoter reads who a controller is, and where it is reached, from its configuration and its log directory.
+// newVoter reads a controller's ID and endpoints from its configuration, and its directory ID from its
+// metadata log directory.
 func newVoter(p kclient.Props) (*voter, error) {
-	const valid = "Is this a valid controller configuration file?"
+	const hint = "Is this a valid controller configuration file?"
 	id, ok := p["node.id"]
 	if !ok {
-		return nil, errors.New("node.id not found in configuration file. " + valid)
+		return nil, errors.New("node.id not found in configuration file. " + hint)
 	}
 	n, err := strconv.ParseInt(id, 10, 32)
 	if err != nil {
 		return nil, fmt.Errorf("For input string: %q", id)
 	}
 	if n < 0 {
-		return nil, errors.New("node.id was negative in configuration file. " + valid)
+		return nil, errors.New("node.id was negative in configuration file. " + hint)
 	}
-	if !slices.Contains(listed(p["process.roles"]), "controller") {
-		return nil, errors.New("process.roles did not contain 'controller' in configuration file. " + valid)
+	if !slices.Contains(splitList(p["process.roles"]), "controller") {
+		return nil, errors.New("process.roles did not contain 'controller' in configuration file. " + hint)
 	}
 	dir := p["metadata.log.dir"]
-	if all := listed(p["log.dirs"]); dir == "" && len(all) > 0 {
+	if all := splitList(p["log.dirs"]); dir == "" && len(all) > 0 {
 		dir = all[0]
 	}
 	if dir == "" {
-		return nil, errors.New("Neither metadata.log.dir nor log.dirs were found. " + valid)
+		return nil, errors.New("Neither metadata.log.dir nor log.dirs were found. " + hint)
 	}
 	v := &voter{id: int32(n)}
-	if v.dir, err = directoryID(dir); err != nil {
+	if v.directoryID, err = readDirectoryID(dir); err != nil {
 		return nil, err
 	}
 	if p["controller.listener.names"] == "" {
-		return nil, errors.New("controller.listener.names was not found. " + valid)
+		return nil, errors.New("controller.listener.names was not found. " + hint)
 	}
 	v.endpoints, err = controllerEndpoints(p)
 	return v, err
 }
 
-// listed are the words of a list, which commas separate.
-func listed(text string) (all []string) {
+// splitList splits a comma-separated list, trims the items, and drops empty ones.
+func splitList(text string) (all []string) {
 	for word := range strings.SplitSeq(text, ",") {
 		if word = strings.TrimSpace(word); word != "" {
 			all = append(all, word)
@@ -134,28 +135,28 @@ func listed(text string) (all []string) {
 	return all
 }
 
-func directoryID(dir string) (id [16]byte, err error) {
-	mine, err := seglog.LoadProperties(vfs.OS(), dir)
+func readDirectoryID(dir string) (id [16]byte, err error) {
+	props, err := seglog.LoadProperties(vfs.OS(), dir)
 	switch {
 	case errors.Is(err, os.ErrNotExist):
 		return id, fmt.Errorf("Unable to read meta.properties from %s", dir)
 	case err != nil:
 		return id, err
-	case mine.DirectoryID == "":
+	case props.DirectoryID == "":
 		return id, fmt.Errorf("No directory id found in %s", dir)
 	}
-	if id, err = cli.ParseUUID(mine.DirectoryID); err != nil {
+	if id, err = cli.ParseUUID(props.DirectoryID); err != nil {
 		return id, fmt.Errorf("Unable to read directory.id as a Uuid: %w", err)
 	}
 	return id, nil
 }
 
-// controllerEndpoints are the addresses of the controller's listeners: advertised ones, where there are.
+// controllerEndpoints returns the addresses of the controller's listeners, preferring advertised ones.
 func controllerEndpoints(p kclient.Props) (all []kmsg.AddRaftVoterRequestListener, err error) {
 	byName := map[string]kmsg.AddRaftVoterRequestListener{}
-	for _, entry := range append(listed(p["listeners"]), listed(p["advertised.listeners"])...) {
-		name, at, named := strings.Cut(entry, "://")
-		host, port, err := net.SplitHostPort(at)
+	for _, entry := range append(splitList(p["listeners"]), splitList(p["advertised.listeners"])...) {
+		name, address, named := strings.Cut(entry, "://")
+		host, port, err := net.SplitHostPort(address)
 		n, err2 := strconv.ParseUint(port, 10, 16)
 		if !named || err != nil || err2 != nil {
 			return nil, fmt.Errorf("Unable to parse %s to a broker endpoint", entry)
@@ -167,7 +168,7 @@ func controllerEndpoints(p kclient.Props) (all []kmsg.AddRaftVoterRequestListene
 		l.Name, l.Host, l.Port = strings.ToUpper(name), host, uint16(n)
 		byName[l.Name] = l
 	}
-	for _, name := range listed(p["controller.listener.names"]) {
+	for _, name := range splitList(p["controller.listener.names"]) {
 		l, ok := byName[strings.ToUpper(name)]
 		if !ok {
 			return nil, fmt.Errorf("Cannot find information about controller listener name: %s", name)
@@ -177,42 +178,43 @@ func controllerEndpoints(p kclient.Props) (all []kmsg.AddRaftVoterRequestListene
 	return all, nil
 }
 
-// added tells of the controller that was added.
-func (v *voter) added(env *cli.Env, what string) {
-	at := make([]string, len(v.endpoints))
+func (v *voter) printAdded(env *cli.Env, verb string) {
+	endpoints := make([]string, len(v.endpoints))
 	for i, l := range v.endpoints {
-		at[i] = l.Name + "://" + net.JoinHostPort(l.Host, strconv.Itoa(int(l.Port)))
+		endpoints[i] = l.Name + "://" + net.JoinHostPort(l.Host, strconv.Itoa(int(l.Port)))
 	}
-	fmt.Fprintf(env.Out, "%s controller %d with directory id %s and endpoints: %s\n", what, v.id,
-		cli.FormatUUID(v.dir), strings.Join(at, ", "))
+	fmt.Fprintf(env.Out, "%s controller %d with directory id %s and endpoints: %s\n", verb, v.id,
+		cli.FormatUUID(v.directoryID), strings.Join(endpoints, ", "))
 }
 
-const addVoterRetry = 250 * time.Millisecond
+const addVoterBackoff = 250 * time.Millisecond
 
-// addVoter asks for v to be added. The leader waits until v has caught up, and until its vote is committed.
-func addVoter(ctx context.Context, env *cli.Env, at kmsg.Requestor, v *voter, wait time.Duration) error {
+// addVoter asks the leader to add v. The leader responds once v has caught up and the change is committed.
+func addVoter(
+	ctx context.Context, env *cli.Env, leader kmsg.Requestor, v *voter, timeout time.Duration,
+) error {
 	req := kmsg.NewPtrAddRaftVoterRequest()
-	req.TimeoutMillis = int32(min(wait.Milliseconds(), math.MaxInt32))
-	req.VoterID, req.VoterDirectoryID, req.Listeners = v.id, v.dir, v.endpoints
-	deadline := time.Now().Add(wait)
-	resp, err := req.RequestWith(ctx, at)
-	// The leader answers so at once if v is still starting or another change is in progress.
-	for err == nil && resp.ErrorCode == kerr.RequestTimedOut.Code && time.Until(deadline) > addVoterRetry {
-		time.Sleep(addVoterRetry)
-		resp, err = req.RequestWith(ctx, at)
+	req.TimeoutMillis = int32(min(timeout.Milliseconds(), math.MaxInt32))
+	req.VoterID, req.VoterDirectoryID, req.Listeners = v.id, v.directoryID, v.endpoints
+	deadline := time.Now().Add(timeout)
+	resp, err := req.RequestWith(ctx, leader)
+	// The leader returns REQUEST_TIMED_OUT at once if v is still starting or another change is in progress.
+	for err == nil && resp.ErrorCode == kerr.RequestTimedOut.Code && time.Until(deadline) > addVoterBackoff {
+		time.Sleep(addVoterBackoff)
+		resp, err = req.RequestWith(ctx, leader)
 	}
 	if err != nil {
-		return missing(err, "ADD_RAFT_VOTER")
+		return explainUnsupported(err, "ADD_RAFT_VOTER")
 	}
 	if err := java.ErrorFor(resp.ErrorCode, resp.ErrorMessage); err != nil {
 		return err
 	}
-	v.added(env, "Added")
+	v.printAdded(env, "Added")
 	return nil
 }
 
-// missing names the request that a node of this release or an older one doesn't serve.
-func missing(err error, api string) error {
+// explainUnsupported adds the API's name to an error that means the node does not support the request.
+func explainUnsupported(err error, api string) error {
 	if java.IsUnsupported(err) {
 		return &java.APIError{Code: kerr.UnsupportedVersion.Code, Message: "The node does not support " + api}
 	}
@@ -224,12 +226,12 @@ func removeController(env *cli.Env, o *opt.Options) int {
 	if err != nil {
 		return env.ArgumentError(cli.NotANumber("controller-id/-i", o.Or("controller-id", ""), "Integer").Error())
 	}
-	return onQuorum(env, o, func(p kclient.Props) error {
+	return runQuorumCommand(env, o, func(p kclient.Props) error {
 		if id < 0 {
 			return fmt.Errorf("Invalid negative --controller-id: %d", id)
 		}
 		v := &voter{id: int32(id)}
-		if v.dir, err = cli.ParseUUID(o.Or("controller-directory-id", "")); err != nil {
+		if v.directoryID, err = cli.ParseUUID(o.Or("controller-directory-id", "")); err != nil {
 			return fmt.Errorf("Failed to parse --controller-directory-id: %w", err)
 		}
 		if o.Has("dry-run") {
@@ -237,19 +239,20 @@ func removeController(env *cli.Env, o *opt.Options) int {
 			if o.Has("unregister") {
 				fmt.Fprintf(env.Out, "DRY RUN of unregistering KRaft controller %d\n", id)
 			}
-			warnOfRemoval(env, o, p, v)
+			warnOfUnsafeRemoval(env, o, p, v)
 			return nil
 		}
-		return withCluster(env, o, p, func(ctx context.Context, c *cluster) error {
-			at, err := c.node(ctx)
+		return withCluster(env, o, p, func(ctx context.Context, c *clusterClient) error {
+			leader, err := c.requestor(ctx)
 			if err != nil {
 				return err
 			}
-			// Apache's leader would carry such a removal out. A user who may not describe the quorum is not stopped.
-			if q, err := askQuorum(ctx, at); err == nil && q.checkRemoval(v) != nil {
+			// Apache's leader would accept a removal that leaves no live majority, so check here. The check is skipped
+			// if the quorum cannot be described, for example for lack of permission.
+			if q, err := fetchQuorum(ctx, leader); err == nil && q.checkRemoval(v) != nil {
 				return q.checkRemoval(v)
 			}
-			return removeVoter(ctx, env, at, v, o.Has("unregister"))
+			return removeVoter(ctx, env, leader, v, o.Has("unregister"))
 		})
 	})
 }
@@ -257,18 +260,18 @@ func removeController(env *cli.Env, o *opt.Options) int {
 // dryRunTimeout is short because a dry run, like Apache's, succeeds without a cluster.
 const dryRunTimeout = 3 * time.Second
 
-// warnOfRemoval tells a dry run's user if the removal would end the quorum.
-func warnOfRemoval(env *cli.Env, o *opt.Options, p kclient.Props, v *voter) {
+// warnOfUnsafeRemoval prints a warning, in a dry run, if the removal would leave no live majority.
+func warnOfUnsafeRemoval(env *cli.Env, o *opt.Options, p kclient.Props, v *voter) {
 	quiet := *env
 	quiet.Err = io.Discard
-	_ = withCluster(&quiet, o, p, func(ctx context.Context, c *cluster) error {
+	_ = withCluster(&quiet, o, p, func(ctx context.Context, c *clusterClient) error {
 		ctx, cancel := context.WithTimeout(ctx, dryRunTimeout)
 		defer cancel()
-		at, err := c.node(ctx)
+		leader, err := c.requestor(ctx)
 		if err != nil {
 			return err
 		}
-		q, err := askQuorum(ctx, at)
+		q, err := fetchQuorum(ctx, leader)
 		if err == nil && q.checkRemoval(v) != nil {
 			fmt.Fprintln(env.Err, "WARN", q.checkRemoval(v))
 		}
@@ -276,32 +279,32 @@ func warnOfRemoval(env *cli.Env, o *opt.Options, p kclient.Props, v *voter) {
 	})
 }
 
-func printRemoved(env *cli.Env, v *voter, what string) {
-	fmt.Fprintf(env.Out, "%s KRaft controller %d with directory id %s\n", what, v.id, cli.FormatUUID(v.dir))
+func printRemoved(env *cli.Env, v *voter, verb string) {
+	fmt.Fprintf(env.Out, "%s KRaft controller %d with directory id %s\n", verb, v.id, cli.FormatUUID(v.directoryID))
 }
 
-func removeVoter(ctx context.Context, env *cli.Env, at kmsg.Requestor, v *voter, unregister bool) error {
+func removeVoter(ctx context.Context, env *cli.Env, leader kmsg.Requestor, v *voter, unregister bool) error {
 	req := kmsg.NewPtrRemoveRaftVoterRequest()
-	req.VoterID, req.VoterDirectoryID = v.id, v.dir
-	resp, err := req.RequestWith(ctx, at)
+	req.VoterID, req.VoterDirectoryID = v.id, v.directoryID
+	resp, err := req.RequestWith(ctx, leader)
 	if err == nil {
 		err = java.ErrorFor(resp.ErrorCode, resp.ErrorMessage)
 	}
-	err = missing(err, "REMOVE_RAFT_VOTER")
+	err = explainUnsupported(err, "REMOVE_RAFT_VOTER")
 	if err == nil {
 		printRemoved(env, v, "Removed")
 	}
 	if !unregister {
 		return err
 	}
-	what := "remove KRaft voter"
+	step := "remove KRaft voter"
 	if err == nil {
-		what = "unregister controller"
-		err = unregisterAt(ctx, at, v.id)
+		step = "unregister controller"
+		err = sendUnregisterController(ctx, leader, v.id)
 	}
 	if err != nil {
-		return fmt.Errorf("Failed to %s %d: %s. To unregister the controller from the cluster, run `kafka-cluster.sh unregister-controller --id %d`.", what, v.id, java.Message(err, "removeRaftVoter"),
-			v.id)
+		return fmt.Errorf("Failed to %s %d: %s. To unregister the controller from the cluster, run `kafka-cluster.sh unregister-controller --id %d`.",
+			step, v.id, java.Message(err, "removeRaftVoter"), v.id)
 	}
 	fmt.Fprintf(env.Out, "Unregistered KRaft controller %d\n", v.id)
 	return nil

@@ -14,15 +14,15 @@ import (
 	"github.com/kalda/kalda/internal/tool/java"
 )
 
-// aLeader answers requests that change the quorum, and keeps them.
-type aLeader struct {
-	asked  []kmsg.Request
-	refuse map[int16]int16 // by key
+// fakeLeader records the requests that change the quorum, and responds to them.
+type fakeLeader struct {
+	requests   []kmsg.Request
+	errorCodes map[int16]int16 // the error code to return, by API key
 }
 
-func (l *aLeader) Request(_ context.Context, req kmsg.Request) (kmsg.Response, error) {
-	l.asked = append(l.asked, req)
-	code, why := l.refuse[req.Key()], "it has its reasons"
+func (l *fakeLeader) Request(_ context.Context, req kmsg.Request) (kmsg.Response, error) {
+	l.requests = append(l.requests, req)
+	code, why := l.errorCodes[req.Key()], "rejected by the test"
 	resp := req.ResponseKind()
 	switch r := resp.(type) {
 	case *kmsg.AddRaftVoterResponse:
@@ -35,52 +35,52 @@ func (l *aLeader) Request(_ context.Context, req kmsg.Request) (kmsg.Response, e
 	return resp, nil
 }
 
-// What Apache Kafka 4.4.0's tool sends when it changes the quorum, and what it tells of the answers.
+// The expected requests and output are those of Apache Kafka 4.4.0's tool.
 func TestChangeVoters(t *testing.T) {
-	v := &voter{id: 2, dir: [16]byte{15: 1}, endpoints: []kmsg.AddRaftVoterRequestListener{
+	v := &voter{id: 2, directoryID: [16]byte{15: 1}, endpoints: []kmsg.AddRaftVoterRequestListener{
 		{Name: "CONTROLLER", Host: "::1", Port: 9093},
 	}}
 	ctx := t.Context()
-	add := func(env *cli.Env, l *aLeader) error { return addVoter(ctx, env, l, v, 30*time.Second) }
-	remove := func(env *cli.Env, l *aLeader) error { return removeVoter(ctx, env, l, v, false) }
-	forget := func(env *cli.Env, l *aLeader) error { return removeVoter(ctx, env, l, v, true) }
+	add := func(env *cli.Env, l *fakeLeader) error { return addVoter(ctx, env, l, v, 30*time.Second) }
+	remove := func(env *cli.Env, l *fakeLeader) error { return removeVoter(ctx, env, l, v, false) }
+	unregister := func(env *cli.Env, l *fakeLeader) error { return removeVoter(ctx, env, l, v, true) }
 	const id = "AAAAAAAAAAAAAAAAAAAAAQ"
-	const how = ": it has its reasons. To unregister the controller from the cluster, run " +
+	const advice = ": rejected by the test. To unregister the controller from the cluster, run " +
 		"`kafka-cluster.sh unregister-controller --id 2`."
 	const removed = "Removed KRaft controller 2 with directory id " + id + "\n"
 	for _, c := range []struct {
 		name      string
-		do        func(*cli.Env, *aLeader) error
-		refuse    int16 // the request of this key
+		do        func(*cli.Env, *fakeLeader) error
+		refuse    int16 // the key of the request that fails
 		out, errs string
 		asked     int
 	}{
 		{"add", add, -1, "Added controller 2 with directory id " + id + " and endpoints: CONTROLLER://[::1]:9093\n", "", 1},
-		{"not added", add, 80, "", "org.apache.kafka.common.errors.DuplicateVoterException: it has its reasons", 1},
+		{"add fails", add, 80, "", "org.apache.kafka.common.errors.DuplicateVoterException: rejected by the test", 1},
 		{"remove", remove, -1, removed, "", 1},
-		{"not removed", remove, 81, "", "org.apache.kafka.common.errors.DuplicateVoterException: it has its reasons", 1},
-		{"unregister", forget, -1, removed + "Unregistered KRaft controller 2\n", "", 2},
-		{"kept", forget, 81, "", "Failed to remove KRaft voter 2" + how, 1},
-		{"not unregistered", forget, 94, removed, "Failed to unregister controller 2" + how, 2},
+		{"remove fails", remove, 81, "", "org.apache.kafka.common.errors.DuplicateVoterException: rejected by the test", 1},
+		{"unregister", unregister, -1, removed + "Unregistered KRaft controller 2\n", "", 2},
+		{"remove fails before unregister", unregister, 81, "", "Failed to remove KRaft voter 2" + advice, 1},
+		{"unregister fails", unregister, 94, removed, "Failed to unregister controller 2" + advice, 2},
 	} {
 		var out bytes.Buffer
-		l := &aLeader{refuse: map[int16]int16{c.refuse: kerr.DuplicateVoter.Code}}
+		l := &fakeLeader{errorCodes: map[int16]int16{c.refuse: kerr.DuplicateVoter.Code}}
 		errs := ""
 		if err := c.do(&cli.Env{Out: &out}, l); err != nil {
 			errs = java.Throwable(err, "")
 		}
-		if out.String() != c.out || errs != c.errs || len(l.asked) != c.asked {
-			t.Errorf("%s: %q, %q, %d requests", c.name, &out, errs, len(l.asked))
+		if out.String() != c.out || errs != c.errs || len(l.requests) != c.asked {
+			t.Errorf("%s: %q, %q, %d requests", c.name, &out, errs, len(l.requests))
 		}
 	}
-	l := &aLeader{}
+	l := &fakeLeader{}
 	if err := add(&cli.Env{Out: &bytes.Buffer{}}, l); err != nil {
 		t.Fatal(err)
 	}
 	want := &kmsg.AddRaftVoterRequest{
-		TimeoutMillis: 30_000, VoterID: 2, VoterDirectoryID: v.dir, Listeners: v.endpoints, AckWhenCommitted: true,
+		TimeoutMillis: 30_000, VoterID: 2, VoterDirectoryID: v.directoryID, Listeners: v.endpoints, AckWhenCommitted: true,
 	}
-	if diff := cmp.Diff(want, l.asked[0], cmp.AllowUnexported(kmsg.Tags{})); diff != "" {
+	if diff := cmp.Diff(want, l.requests[0], cmp.AllowUnexported(kmsg.Tags{})); diff != "" {
 		t.Error(diff)
 	}
 }

@@ -12,16 +12,17 @@ import (
 	"github.com/kalda/kalda/internal/tool/cli"
 )
 
-// plan is a JSON file that tells a tool which topics or partitions to act on. Its getters return a zero value
-// on a fault and keep the first one in err: Apache's text for it, after the file and the line.
-type plan struct {
+// planFile is a JSON file that tells a tool which topics or partitions to act on. On invalid input its
+// getters return a zero value and record the first error in err, so a caller checks err once at the end. The
+// error has Apache's text, prefixed with the file and line.
+type planFile struct {
 	path     string
 	root     *textfile.JSON
 	warnings io.Writer
 	err      error
 }
 
-func readPlan(warnings io.Writer, path string) (*plan, error) {
+func readPlanFile(warnings io.Writer, path string) (*planFile, error) {
 	data, err := cli.ReadInput(path)
 	if err != nil {
 		return nil, err
@@ -30,24 +31,26 @@ func readPlan(warnings io.Writer, path string) (*plan, error) {
 	if err != nil {
 		return nil, fmt.Errorf("The input string is not a valid JSON: %w", textfile.InFile(path, err))
 	}
-	return &plan{path: path, root: root, warnings: warnings}, nil
+	return &planFile{path: path, root: root, warnings: warnings}, nil
 }
 
-func (p *plan) fail(at *textfile.JSON, format string, args ...any) {
+// fail records an error at the line of a JSON value, unless an error is already recorded.
+func (p *planFile) fail(value *textfile.JSON, format string, args ...any) {
 	if p.err == nil {
-		p.err = &textfile.Error{Path: p.path, Line: at.Line, Reason: fmt.Sprintf(format, args...)}
+		p.err = &textfile.Error{Path: p.path, Line: value.Line, Reason: fmt.Sprintf(format, args...)}
 	}
 }
 
-// checkVersion accepts version 1, the only one, or none.
-func (p *plan) checkVersion() {
+// checkVersion records an error if the file has a version other than 1. The version may be absent.
+func (p *planFile) checkVersion() {
 	if v := p.root.Fields["version"]; v != nil && p.integer(v) != 1 {
 		p.fail(v, "Not supported version field value %s", v.Text)
 	}
 }
 
-// entries returns the objects of the top-level list, which may be absent. They have the given fields.
-func (p *plan) entries(list string, fields ...string) []*textfile.JSON {
+// entries returns the objects in the named top-level list, or nil if it is absent. It warns of fields other
+// than the given ones.
+func (p *planFile) entries(list string, fields ...string) []*textfile.JSON {
 	p.checkObject(p.root, []string{"version", list})
 	if p.root.Fields[list] == nil {
 		return nil
@@ -59,20 +62,20 @@ func (p *plan) entries(list string, fields ...string) []*textfile.JSON {
 	return entries
 }
 
-// checkObject warns of unknown fields, which Apache's tools skip silently.
-func (p *plan) checkObject(v *textfile.JSON, known []string) {
+// checkObject requires v to be an object, and warns of unknown fields, which Apache's tools skip silently.
+func (p *planFile) checkObject(v *textfile.JSON, known []string) {
 	if v.Fields == nil {
 		p.fail(v, "Expected JSON object, received %.200s", v.Compact())
 	}
 	for _, name := range slices.Sorted(maps.Keys(v.Fields)) {
 		if !slices.Contains(known, name) {
-			fmt.Fprintf(p.warnings, "WARN %s:%d: ignoring the field %q; the known ones are %s\n",
+			fmt.Fprintf(p.warnings, "WARN %s:%d: ignoring the field %q; the known fields are %s\n",
 				p.path, v.Fields[name].Line, name, strings.Join(known, ", "))
 		}
 	}
 }
 
-func (p *plan) field(object *textfile.JSON, name string) *textfile.JSON {
+func (p *planFile) field(object *textfile.JSON, name string) *textfile.JSON {
 	if v := object.Fields[name]; v != nil {
 		return v
 	}
@@ -80,14 +83,14 @@ func (p *plan) field(object *textfile.JSON, name string) *textfile.JSON {
 	return &textfile.JSON{Text: "null"}
 }
 
-func (p *plan) array(v *textfile.JSON) []*textfile.JSON {
+func (p *planFile) array(v *textfile.JSON) []*textfile.JSON {
 	if v.Items == nil {
 		p.fail(v, "Expected JSON array, received %.200s", v.Compact())
 	}
 	return v.Items
 }
 
-func (p *plan) text(v *textfile.JSON) string {
+func (p *planFile) text(v *textfile.JSON) string {
 	s, ok := v.AsString()
 	if !ok {
 		p.fail(v, "Expected `String` value, received %.200s", v.Compact())
@@ -95,11 +98,11 @@ func (p *plan) text(v *textfile.JSON) string {
 	return s
 }
 
-func (p *plan) integer(v *textfile.JSON) int32 { return int32(p.number(v, "Integer", 32)) }
+func (p *planFile) integer(v *textfile.JSON) int32 { return int32(p.number(v, "Integer", 32)) }
 
-func (p *plan) long(v *textfile.JSON) int64 { return p.number(v, "Long", 64) }
+func (p *planFile) long(v *textfile.JSON) int64 { return p.number(v, "Long", 64) }
 
-func (p *plan) number(v *textfile.JSON, javaType string, bits int) int64 {
+func (p *planFile) number(v *textfile.JSON, javaType string, bits int) int64 {
 	n, err := strconv.ParseInt(v.Text, 10, bits)
 	if err != nil {
 		p.fail(v, "Expected `%s` value, received %.200s", javaType, v.Compact())
@@ -107,6 +110,6 @@ func (p *plan) number(v *textfile.JSON, javaType string, bits int) int64 {
 	return n
 }
 
-func (p *plan) partition(entry *textfile.JSON) partition {
+func (p *planFile) partition(entry *textfile.JSON) partition {
 	return partition{p.text(p.field(entry, "topic")), p.integer(p.field(entry, "partition"))}
 }

@@ -20,12 +20,12 @@ import (
 
 // PreferredReplicaElection is kafka-preferred-replica-election, which Kafka 3.0 removed.
 func PreferredReplicaElection(env *cli.Env, args []string) int {
-	spec := &opt.Spec{About: "Makes the first replica of partitions their leader.", Flags: []opt.Flag{
-		opt.Value("bootstrap-server", "host:port,...", "The brokers to ask."),
+	spec := &opt.Spec{About: "Makes the first replica of each partition its leader.", Flags: []opt.Flag{
+		opt.Value("bootstrap-server", "host:port,...", "The brokers to connect to."),
 		zooKeeperFlag(),
-		opt.Value("admin.config", "file", "Properties for the admin client."),
+		opt.Value("admin.config", "file", "Properties file for the admin client."),
 		opt.Value("path-to-json-file", "file",
-			`The partitions, if not all: {"partitions": [{"topic": "foo", "partition": 1}]}`),
+			`JSON file with the partitions (default: all): {"partitions": [{"topic": "foo", "partition": 1}]}`),
 	}}
 	fmt.Fprintln(env.Out,
 		"This tool is deprecated. Please use kafka-leader-election tool. Tracking issue: KAFKA-8405")
@@ -49,7 +49,7 @@ func PreferredReplicaElection(env *cli.Env, args []string) int {
 func electPreferred(env *cli.Env, o *opt.Options) (err error) {
 	req := kmsg.NewPtrElectLeadersRequest()
 	if o.Has("path-to-json-file") {
-		file, err := readPlan(env.Err, o.Or("path-to-json-file", ""))
+		file, err := readPlanFile(env.Err, o.Or("path-to-json-file", ""))
 		if err == nil {
 			err = addPlannedElections(req, file)
 		}
@@ -59,7 +59,9 @@ func electPreferred(env *cli.Env, o *opt.Options) (err error) {
 	}
 	if o.Has("zookeeper") {
 		fmt.Fprintln(env.Out, zooKeeperWarning)
-		return withZooKeeper(env, o, func(ctx context.Context, zk zkAdmin) error { return zk.elect(ctx, env, req) })
+		return withZooKeeper(env, o, func(ctx context.Context, zk zkAdmin) error {
+			return zk.requestPreferredElection(ctx, env, req)
+		})
 	}
 	props := kclient.Props{}
 	if o.Has("admin.config") {
@@ -74,11 +76,14 @@ func electPreferred(env *cli.Env, o *opt.Options) (err error) {
 	defer client.Close()
 	ctx, cancel := kclient.APIContext(props)
 	defer cancel()
-	return runElection(ctx, env, client, req, electionWords{"preferred leader election", "Preferred"})
+	return runElection(ctx, env, client, req, electionLabels{"preferred leader election", "Preferred"})
 }
 
-// elect asks the controller for preferred elections. Without topics, the request is for all partitions.
-func (z zkAdmin) elect(ctx context.Context, env *cli.Env, req *kmsg.ElectLeadersRequest) (err error) {
+// requestPreferredElection creates the znode that makes the controller run preferred leader elections. If
+// req.Topics is nil, it covers all partitions.
+func (z zkAdmin) requestPreferredElection(
+	ctx context.Context, env *cli.Env, req *kmsg.ElectLeadersRequest,
+) (err error) {
 	var topics []string
 	var wanted []partition
 	for _, t := range req.Topics {
@@ -92,7 +97,7 @@ func (z zkAdmin) elect(ctx context.Context, env *cli.Env, req *kmsg.ElectLeaders
 			return err
 		}
 	}
-	existing, err := z.assignment(ctx, topics)
+	existing, err := z.currentAssignment(ctx, topics)
 	if err != nil {
 		return err
 	}

@@ -19,38 +19,38 @@ func reassignSpec() *opt.Spec {
 	return &opt.Spec{
 		About: "This tool helps to move topic partitions between replicas.",
 		Flags: []opt.Flag{
-			opt.Value("bootstrap-server", "host:port,...", "The brokers to ask."),
-			opt.Value("bootstrap-controller", "host:port,...", "The controllers to ask; for --cancel and --list."),
+			opt.Value("bootstrap-server", "host:port,...", "The brokers to connect to."),
+			opt.Value("bootstrap-controller", "host:port,...", "With --cancel or --list: the controllers to connect to, instead of brokers."),
 			zooKeeperFlag(),
-			opt.Value("command-config", "file", "Properties for the admin client."),
-			{Name: "generate", Help: "Propose where the partitions of some topics could go. Nothing is moved."},
-			{Name: "execute", Help: "Begin to move partitions as --reassignment-json-file says."},
-			{Name: "verify", Help: "Tell how far that is; when it is done, remove the throttles."},
-			{Name: "cancel", Help: "Stop it."},
-			{Name: "list", Help: "List the partitions on their way to other brokers."},
+			opt.Value("command-config", "file", "Properties file for the admin client."),
+			{Name: "generate", Help: "Print a proposed assignment for the given topics. Nothing is moved."},
+			{Name: "execute", Help: "Start the reassignment in --reassignment-json-file."},
+			{Name: "verify", Help: "Show the status of the reassignment in --reassignment-json-file. If it is complete, remove the throttles."},
+			{Name: "cancel", Help: "Cancel the reassignment in --reassignment-json-file."},
+			{Name: "list", Help: "List the reassignments in progress."},
 			opt.Value("reassignment-json-file", "file",
-				"Where partitions are to go: {\"version\": 1, \"partitions\": [{\"topic\": \"foo\", \"partition\": 1, \"replicas\": [1, 2], \"log_dirs\": [\"/data/b\", \"any\"]}]}. log_dirs may be left out; "+
-					"a path moves the replica to that log directory of its broker."),
+				"JSON file with the target assignment. Format: {\"version\": 1, \"partitions\": [{\"topic\": \"foo\", \"partition\": 1, \"replicas\": [1, 2], \"log_dirs\": [\"/data/b\", \"any\"]}]}. "+
+					"log_dirs is optional; a path moves the replica to that log directory of its broker."),
 			opt.Value("topics-to-move-json-file", "file",
-				"For --generate: {\"version\": 1, \"topics\": [{\"topic\": \"foo\"}]}"),
-			opt.Value("broker-list", "id,...", "For --generate: the brokers that the partitions may go to."),
-			{Name: "disable-rack-aware", Help: "For --generate: pay no attention to racks."},
-			opt.Value("throttle", "bytes/s", "Most that moves between brokers may take."),
+				"With --generate: JSON file with the topics to move. Format: {\"version\": 1, \"topics\": [{\"topic\": \"foo\"}]}"),
+			opt.Value("broker-list", "id,...", "With --generate: comma-separated list of the IDs of the target brokers."),
+			{Name: "disable-rack-aware", Help: "With --generate: ignore racks when placing replicas."},
+			opt.Value("throttle", "bytes/s", "Maximum rate for copying replicas between brokers."),
 			opt.Value("replica-alter-log-dirs-throttle", "bytes/s",
-				"Most that moves between log directories may take."),
-			opt.Value("timeout", "ms", "How long moves between log directories may take to begin (default: 10000)."),
-			{Name: "additional", Help: "Execute this beside others that aren't done, or change its throttle."},
-			{Name: "preserve-throttles", Help: "Leave throttles as they are."},
-			{Name: "disallow-replication-factor-change", Help: "Refuse to change the number of replicas."},
+				"Maximum rate for copying replicas between the log directories of a broker."),
+			opt.Value("timeout", "ms", "How long to wait for moves between log directories to start (default: 10000)."),
+			{Name: "additional", Help: "With --execute: allow other reassignments to be in progress. Also use it to change the throttle of a running reassignment."},
+			{Name: "preserve-throttles", Help: "With --verify or --cancel: do not remove the throttles."},
+			{Name: "disallow-replication-factor-change", Help: "With --execute: reject a reassignment that changes a partition's replication factor."},
 		},
 	}
 }
 
-// reassignAction is what --execute and its like need, and take besides.
+// reassignAction is one of the tool's actions, such as --execute, with its required and optional options.
 type reassignAction struct {
-	name       string
-	needs, may []string
-	do         func(r *reassign, ctx context.Context) error
+	name               string
+	required, optional []string
+	do                 func(r *reassignRun, ctx context.Context) error
 }
 
 var reassignActions = []reassignAction{
@@ -58,7 +58,7 @@ var reassignActions = []reassignAction{
 		"generate",
 		[]string{"topics-to-move-json-file", "broker-list"},
 		[]string{"bootstrap-server", "command-config", "disable-rack-aware", "zookeeper"},
-		(*reassign).generate,
+		(*reassignRun).generate,
 	},
 	{
 		"execute",
@@ -67,38 +67,38 @@ var reassignActions = []reassignAction{
 			"additional", "bootstrap-server", "command-config", "throttle", "replica-alter-log-dirs-throttle",
 			"timeout", "disallow-replication-factor-change", "zookeeper",
 		},
-		(*reassign).execute,
+		(*reassignRun).execute,
 	},
 	{
 		"verify",
 		[]string{"reassignment-json-file"},
 		[]string{"bootstrap-server", "command-config", "preserve-throttles", "zookeeper"},
-		(*reassign).verify,
+		(*reassignRun).verify,
 	},
 	{
 		"cancel",
 		[]string{"reassignment-json-file"},
 		[]string{"bootstrap-server", "bootstrap-controller", "command-config", "preserve-throttles", "timeout"},
-		(*reassign).cancel,
+		(*reassignRun).cancel,
 	},
 	{
 		"list", nil,
 		[]string{"bootstrap-server", "bootstrap-controller", "command-config"},
-		(*reassign).list,
+		(*reassignRun).list,
 	},
 }
 
-// reassign is one run of kafka-reassign-partitions.
-type reassign struct {
+// reassignRun is one run of kafka-reassign-partitions.
+type reassignRun struct {
 	*cli.Env
 	*opt.Options
-	cluster
-	controller *kclient.Controller // where --bootstrap-controller led; nil otherwise
-	at         kmsg.Requestor      // whom to ask what the controller knows
-	zk         *zkAdmin            // with --zookeeper, in place of all of the above
+	clusterClient
+	controller *kclient.Controller // the active controller with --bootstrap-controller; otherwise nil
+	requestor  kmsg.Requestor      // the destination for reassignment requests
+	zk         *zkAdmin            // set with --zookeeper, which uses no Kafka client
 }
 
-// terse is an error that Apache prints without "Error:".
+// terseError is an error that is printed without the prefix "Error:", like Apache's TerseException.
 type terseError string
 
 func (e terseError) Error() string { return string(e) }
@@ -113,11 +113,11 @@ func ReassignPartitions(env *cli.Env, args []string) int {
 	if code := env.Preamble(spec, o, args); code >= 0 {
 		return code
 	}
-	action, err := chooseReassign(spec, o)
+	action, err := selectReassignAction(spec, o)
 	if err != nil {
 		return env.Usage(spec, err.Error())
 	}
-	err = onReassign(env, o, action)
+	err = runReassignAction(env, o, action)
 	terse, isTerse := errors.AsType[terseError](err)
 	switch {
 	case err == nil:
@@ -130,8 +130,9 @@ func ReassignPartitions(env *cli.Env, args []string) int {
 	return 1
 }
 
-// chooseReassign finds the action and checks that its options are there, and no others.
-func chooseReassign(spec *opt.Spec, o *opt.Options) (*reassignAction, error) {
+// selectReassignAction returns the action on the command line. It fails if a required option is missing or an
+// option does not apply to the action.
+func selectReassignAction(spec *opt.Spec, o *opt.Options) (*reassignAction, error) {
 	var action *reassignAction
 	names := make([]string, len(reassignActions))
 	for i := range reassignActions {
@@ -143,35 +144,35 @@ func chooseReassign(spec *opt.Spec, o *opt.Options) (*reassignAction, error) {
 	if o.Count("generate", "execute", "verify", "cancel", "list") != 1 {
 		return nil, fmt.Errorf("Command must include exactly one action: %s", strings.Join(names, ", "))
 	}
-	needBrokers := o.Order("additional", "command-config", "replica-alter-log-dirs-throttle", "timeout",
+	brokerOnlyOptions := o.Occurrences("additional", "command-config", "replica-alter-log-dirs-throttle", "timeout",
 		"disallow-replication-factor-change")
 	switch targets := o.Count("bootstrap-server", "bootstrap-controller"); {
-	case targets == 0 && o.Has("zookeeper") && len(needBrokers) > 0:
-		return nil, fmt.Errorf("You must specify --bootstrap-server when using \"[%s]\"", needBrokers[0])
+	case targets == 0 && o.Has("zookeeper") && len(brokerOnlyOptions) > 0:
+		return nil, fmt.Errorf("You must specify --bootstrap-server when using \"[%s]\"", brokerOnlyOptions[0])
 	case targets == 0 && !o.Has("zookeeper"):
 		return nil, errors.New("Please specify either --bootstrap-server or --bootstrap-controller")
 	case targets == 2:
 		return nil, errors.New("Please don't specify both --bootstrap-server and --bootstrap-controller")
 	}
-	for _, name := range action.needs {
+	for _, name := range action.required {
 		if !o.Has(name) {
 			return nil, fmt.Errorf("Missing required argument \"[%s]\"", name)
 		}
 	}
 	for _, f := range spec.Flags {
-		if o.Has(f.Name) && f.Name != action.name && !slices.Contains(action.needs, f.Name) &&
-			!slices.Contains(action.may, f.Name) {
+		if o.Has(f.Name) && f.Name != action.name && !slices.Contains(action.required, f.Name) &&
+			!slices.Contains(action.optional, f.Name) {
 			return nil, fmt.Errorf("Option \"[%s]\" can't be used with action \"[%s]\"", f.Name, action.name)
 		}
 	}
 	return action, nil
 }
 
-func onReassign(env *cli.Env, o *opt.Options, action *reassignAction) error {
+func runReassignAction(env *cli.Env, o *opt.Options, action *reassignAction) error {
 	if o.Has("zookeeper") && !o.Has("bootstrap-server") {
 		fmt.Fprintln(env.Out,
 			"Warning: --zookeeper is deprecated, and will be removed in a future version of Kafka.")
-		return withZooKeeper(env, o, (&reassign{Env: env, Options: o}).runOnZooKeeper)
+		return withZooKeeper(env, o, (&reassignRun{Env: env, Options: o}).runOnZooKeeper)
 	} else if o.Has("zookeeper") {
 		fmt.Fprintln(env.Out, "Warning: ignoring deprecated --zookeeper option because --bootstrap-server was specified. "+
 			" The --zookeeper option will be removed in a future version of Kafka.")
@@ -183,34 +184,34 @@ func onReassign(env *cli.Env, o *opt.Options, action *reassignAction) error {
 			return err
 		}
 	}
-	return withCluster(env, o, p, func(ctx context.Context, c *cluster) error {
-		r := &reassign{Env: env, Options: o, cluster: *c, at: c.Client}
-		if r.controllers {
+	return withCluster(env, o, p, func(ctx context.Context, c *clusterClient) error {
+		r := &reassignRun{Env: env, Options: o, clusterClient: *c, requestor: c.Client}
+		if r.toControllers {
 			var err error
 			if r.controller, err = kclient.ActiveController(ctx, c.Client); err != nil {
 				return err
 			}
-			r.at = r.controller
+			r.requestor = r.controller
 		}
 		return action.do(r, ctx)
 	})
 }
 
-// movements are partitions on their way to other brokers.
-type movements map[partition]movement
+// reassignments holds the partition reassignments that are in progress.
+type reassignments map[partition]reassignment
 
-type movement = kmsg.ListPartitionReassignmentsResponseTopicPartition
+type reassignment = kmsg.ListPartitionReassignmentsResponseTopicPartition
 
-func (r *reassign) moving(ctx context.Context) (movements, error) {
+func (r *reassignRun) activeReassignments(ctx context.Context) (reassignments, error) {
 	req := kmsg.NewPtrListPartitionReassignmentsRequest()
-	resp, err := req.RequestWith(ctx, r.at)
+	resp, err := req.RequestWith(ctx, r.requestor)
 	if err == nil {
 		err = java.ErrorFor(resp.ErrorCode, resp.ErrorMessage)
 	}
 	if err != nil {
 		return nil, err
 	}
-	all := movements{}
+	all := reassignments{}
 	for _, t := range resp.Topics {
 		for _, p := range t.Partitions {
 			all[partition{t.Topic, p.Partition}] = p
@@ -219,8 +220,8 @@ func (r *reassign) moving(ctx context.Context) (movements, error) {
 	return all, nil
 }
 
-func (r *reassign) list(ctx context.Context) error {
-	all, err := r.moving(ctx)
+func (r *reassignRun) list(ctx context.Context) error {
+	all, err := r.activeReassignments(ctx)
 	if err != nil {
 		return err
 	}

@@ -21,7 +21,7 @@ import (
 	"github.com/kalda/kalda/internal/tool/kclient"
 )
 
-// partition names one partition.
+// partition identifies a partition of a topic.
 type partition struct {
 	topic  string
 	number int32
@@ -37,20 +37,20 @@ func sortedPartitions[V any](m map[partition]V) []partition {
 	return slices.SortedFunc(maps.Keys(m), partition.compare)
 }
 
-// anyDir leaves it to the broker where a replica lies.
+// anyDir, in place of a log directory, lets the broker choose one.
 const anyDir = "any"
 
-// assignment is where the replicas of some partitions are, or are to go.
+// assignment is the current or the target placement of some partitions' replicas.
 type assignment struct {
 	replicas map[partition][]int32
-	dirs     map[partition][]string // by position; nil: any
-	order    []partition            // as they were given, some perhaps twice
+	dirs     map[partition][]string // parallel to replicas; nil means anyDir for all
+	order    []partition            // the partitions in file order, including duplicates
 }
 
-// sorted are the partitions in the order in which they are told of.
+// sorted returns the partitions, sorted by topic and number.
 func (a *assignment) sorted() []partition { return sortedPartitions(a.replicas) }
 
-// String is the assignment in the form that --reassignment-json-file has.
+// String returns the assignment in the format of --reassignment-json-file.
 func (a *assignment) String() string {
 	var b strings.Builder
 	b.WriteString(`{"version":1,"partitions":[`)
@@ -73,8 +73,8 @@ func (a *assignment) String() string {
 }
 
 // readAssignment reads --reassignment-json-file.
-func (r *reassign) readAssignment() (*assignment, error) {
-	file, err := readPlan(r.Err, r.Or("reassignment-json-file", ""))
+func (r *reassignRun) readAssignment() (*assignment, error) {
+	file, err := readPlanFile(r.Err, r.Or("reassignment-json-file", ""))
 	if err != nil {
 		return nil, err
 	}
@@ -99,8 +99,8 @@ func (r *reassign) readAssignment() (*assignment, error) {
 	return a, file.err
 }
 
-// check refuses what can't be executed.
-func (a *assignment) check() error {
+// validate returns an error if the assignment is empty, or has empty replica lists or duplicates.
+func (a *assignment) validate() error {
 	if len(a.order) == 0 {
 		return errors.New("Partition reassignment list cannot be empty")
 	}
@@ -109,13 +109,13 @@ func (a *assignment) check() error {
 			return errors.New("Partition replica list cannot be empty")
 		}
 	}
-	if twice := duplicates(a.order); len(twice) > 0 {
-		return fmt.Errorf("Partition reassignment contains duplicate topic partitions: %s", join(twice, ","))
+	if dups := duplicates(a.order); len(dups) > 0 {
+		return fmt.Errorf("Partition reassignment contains duplicate topic partitions: %s", join(dups, ","))
 	}
 	var bad []string
 	for _, p := range a.order {
-		if twice := duplicates(a.replicas[p]); len(twice) > 0 {
-			bad = append(bad, fmt.Sprintf("%s contains multiple entries for %s", p, join(twice, ", ")))
+		if dups := duplicates(a.replicas[p]); len(dups) > 0 {
+			bad = append(bad, fmt.Sprintf("%s contains multiple entries for %s", p, join(dups, ", ")))
 		}
 	}
 	if len(bad) > 0 {
@@ -124,15 +124,15 @@ func (a *assignment) check() error {
 	return nil
 }
 
-// duplicates are the elements that a list has more than once, each told once.
-func duplicates[T comparable](list []T) (twice []T) {
+// duplicates returns each element that occurs more than once in list.
+func duplicates[T comparable](list []T) (dups []T) {
 	count := map[T]int{}
 	for _, v := range list {
 		if count[v]++; count[v] == 2 {
-			twice = append(twice, v)
+			dups = append(dups, v)
 		}
 	}
-	return twice
+	return dups
 }
 
 func join[T any](list []T, sep string) string {
@@ -143,8 +143,11 @@ func join[T any](list []T, sep string) string {
 	return strings.Join(words, sep)
 }
 
-// current is where the replicas of some topics are now. Topics that aren't there are an error only if must.
-func (r *reassign) current(ctx context.Context, topics []string, must bool) (*assignment, error) {
+// currentAssignment returns the current replicas of the topics' partitions. An unknown topic is an error if
+// mustExist is set, and is skipped otherwise.
+func (r *reassignRun) currentAssignment(
+	ctx context.Context, topics []string, mustExist bool,
+) (*assignment, error) {
 	a := &assignment{replicas: map[partition][]int32{}, dirs: map[partition][]string{}}
 	if len(topics) == 0 {
 		return a, nil
@@ -166,7 +169,7 @@ func (r *reassign) current(ctx context.Context, topics []string, must bool) (*as
 			name = *t.Topic
 		}
 		if t.ErrorCode == int16(kerr.UnknownTopicOrPartition) {
-			if must {
+			if mustExist {
 				return nil, &java.APIError{Code: t.ErrorCode, Message: fmt.Sprintf("Topic %s not found.", name)}
 			}
 			continue
@@ -181,27 +184,29 @@ func (r *reassign) current(ctx context.Context, topics []string, must bool) (*as
 	return a, nil
 }
 
-// replicaOf is one partition's copy on one broker.
-type replicaOf struct {
+// replicaID identifies one partition's replica on one broker.
+type replicaID struct {
 	partition
 	broker int32
 }
 
-func (r replicaOf) String() string { return fmt.Sprintf("%s-%d", r.partition, r.broker) }
+func (r replicaID) String() string { return fmt.Sprintf("%s-%d", r.partition, r.broker) }
 
-// whereabouts is a replica's log directory, and the one that it is on its way to.
-type whereabouts struct{ now, next string }
+// replicaDirs holds a replica's current log directory and, during a move, its future one.
+type replicaDirs struct{ current, future string }
 
-// logDirsOf asks the brokers of an assignment for its replicas' log directories. It leaves out the brokers
-// that are down, so that partitions can be moved away from them.
-func (r *reassign) logDirsOf(ctx context.Context, a *assignment) (map[replicaOf]whereabouts, error) {
+// describeReplicaDirs asks the brokers of an assignment for the log directories of its replicas. It skips
+// brokers that are down, so that partitions can be moved away from them.
+func (r *reassignRun) describeReplicaDirs(
+	ctx context.Context, a *assignment,
+) (map[replicaID]replicaDirs, error) {
 	byBroker := map[int32][]partition{}
 	for _, p := range a.sorted() {
 		for _, id := range a.replicas[p] {
 			byBroker[id] = append(byBroker[id], p)
 		}
 	}
-	found := map[replicaOf]whereabouts{}
+	found := map[replicaID]replicaDirs{}
 	for _, id := range slices.Sorted(maps.Keys(byBroker)) {
 		req := kmsg.NewPtrDescribeLogDirsRequest()
 		for _, p := range byBroker[id] {
@@ -224,37 +229,37 @@ func (r *reassign) logDirsOf(ctx context.Context, a *assignment) (map[replicaOf]
 			return nil, err
 		}
 		for i := range resp.Dirs {
-			noteLogDir(found, id, &resp.Dirs[i])
+			addReplicaDirs(found, id, &resp.Dirs[i])
 		}
 	}
 	return found, nil
 }
 
-func noteLogDir(found map[replicaOf]whereabouts, id int32, d *kmsg.DescribeLogDirsResponseDir) {
+func addReplicaDirs(found map[replicaID]replicaDirs, id int32, d *kmsg.DescribeLogDirsResponseDir) {
 	for _, t := range d.Topics {
 		for _, p := range t.Partitions {
-			at := replicaOf{partition{t.Topic, p.Partition}, id}
-			w := found[at]
+			replica := replicaID{partition{t.Topic, p.Partition}, id}
+			dirs := found[replica]
 			if p.IsFuture {
-				w.next = d.Dir
+				dirs.future = d.Dir
 			} else {
-				w.now = d.Dir
+				dirs.current = d.Dir
 			}
-			found[at] = w
+			found[replica] = dirs
 		}
 	}
 }
 
-// locate enters the replicas' log directories in an assignment.
-func (r *reassign) locate(ctx context.Context, a *assignment) error {
-	found, err := r.logDirsOf(ctx, a)
+// fillLogDirs sets a.dirs to the replicas' current log directories.
+func (r *reassignRun) fillLogDirs(ctx context.Context, a *assignment) error {
+	found, err := r.describeReplicaDirs(ctx, a)
 	if err != nil {
 		return err
 	}
 	for p, replicas := range a.replicas {
 		a.dirs[p] = make([]string, len(replicas))
 		for i, id := range replicas {
-			if a.dirs[p][i] = found[replicaOf{p, id}].now; a.dirs[p][i] == "" {
+			if a.dirs[p][i] = found[replicaID{p, id}].current; a.dirs[p][i] == "" {
 				a.dirs[p][i] = anyDir
 			}
 		}
@@ -262,52 +267,52 @@ func (r *reassign) locate(ctx context.Context, a *assignment) error {
 	return nil
 }
 
-// generate proposes an assignment.
-func (r *reassign) generate(ctx context.Context) error {
-	ids, topics, err := r.generateArgs()
+// generate implements --generate.
+func (r *reassignRun) generate(ctx context.Context) error {
+	ids, topics, err := r.parseGenerateArgs()
 	if err != nil {
 		return err
 	}
-	now, err := r.current(ctx, topics, true)
+	current, err := r.currentAssignment(ctx, topics, true)
 	if err != nil {
 		return err
 	}
-	if err := r.locate(ctx, now); err != nil {
+	if err := r.fillLogDirs(ctx, current); err != nil {
 		return err
 	}
-	brokers, err := r.racks(ctx, ids)
+	brokers, err := r.brokersWithRacks(ctx, ids)
 	if err != nil {
 		return err
 	}
-	return r.propose(now, brokers)
+	return r.printProposal(current, brokers)
 }
 
-// propose prints an assignment, and one that spreads the same partitions over the brokers.
-func (r *reassign) propose(now *assignment, brokers []*meta.Broker) error {
-	next := &assignment{replicas: map[partition][]int32{}}
-	for list := now.sorted(); len(list) > 0; {
+// printProposal prints the current assignment, and a new one that spreads its partitions over the brokers.
+func (r *reassignRun) printProposal(current *assignment, brokers []*meta.Broker) error {
+	proposed := &assignment{replicas: map[partition][]int32{}}
+	for list := current.sorted(); len(list) > 0; {
 		n := 0
 		for n < len(list) && list[n].topic == list[0].topic {
 			n++
 		}
 		random := rand.New(rand.NewPCG(rand.Uint64(), rand.Uint64()))
-		placed, f := meta.Spread(random, brokers, n, len(now.replicas[list[0]]))
-		if !f.OK() {
-			return errors.New(f.Message)
+		placed, failure := meta.Spread(random, brokers, n, len(current.replicas[list[0]]))
+		if !failure.OK() {
+			return errors.New(failure.Message)
 		}
 		for i, p := range list[:n] {
 			for _, id := range placed[i] {
-				next.replicas[p] = append(next.replicas[p], int32(id))
+				proposed.replicas[p] = append(proposed.replicas[p], int32(id))
 			}
 		}
 		list = list[n:]
 	}
-	fmt.Fprintf(r.Out, "Current partition replica assignment\n%s\n\n", now)
-	fmt.Fprintf(r.Out, "Proposed partition reassignment configuration\n%s\n", next)
+	fmt.Fprintf(r.Out, "Current partition replica assignment\n%s\n\n", current)
+	fmt.Fprintf(r.Out, "Proposed partition reassignment configuration\n%s\n", proposed)
 	return nil
 }
 
-func (r *reassign) generateArgs() (ids []int32, topics []string, err error) {
+func (r *reassignRun) parseGenerateArgs() (ids []int32, topics []string, err error) {
 	for word := range strings.SplitSeq(r.Or("broker-list", ""), ",") {
 		id, err := strconv.ParseInt(word, 10, 32)
 		if err != nil {
@@ -315,10 +320,10 @@ func (r *reassign) generateArgs() (ids []int32, topics []string, err error) {
 		}
 		ids = append(ids, int32(id))
 	}
-	if twice := duplicates(ids); len(twice) > 0 {
-		return nil, nil, fmt.Errorf("Broker list contains duplicate entries: [%s]", join(twice, ", "))
+	if dups := duplicates(ids); len(dups) > 0 {
+		return nil, nil, fmt.Errorf("Broker list contains duplicate entries: [%s]", join(dups, ", "))
 	}
-	file, err := readPlan(r.Err, r.Or("topics-to-move-json-file", ""))
+	file, err := readPlanFile(r.Err, r.Or("topics-to-move-json-file", ""))
 	if err != nil {
 		return nil, nil, err
 	}
@@ -329,9 +334,9 @@ func (r *reassign) generateArgs() (ids []int32, topics []string, err error) {
 	if file.err != nil {
 		return nil, nil, file.err
 	}
-	if twice := duplicates(topics); len(twice) > 0 {
+	if dups := duplicates(topics); len(dups) > 0 {
 		return nil, nil, fmt.Errorf("List of topics to reassign contains duplicate entries: [%s]",
-			join(twice, ", "))
+			join(dups, ", "))
 	}
 	return ids, topics, nil
 }
@@ -339,14 +344,15 @@ func (r *reassign) generateArgs() (ids []int32, topics []string, err error) {
 var errMissingRacks = errors.New("Not all brokers have rack information. " +
 	"Add --disable-rack-aware in command line to make replica assignment without rack information.")
 
-// racks are the brokers of --broker-list that there are, with their racks unless those don't matter.
-func (r *reassign) racks(ctx context.Context, ids []int32) ([]*meta.Broker, error) {
+// brokersWithRacks returns the live brokers among ids, with their racks unless --disable-rack-aware is given.
+// It fails if only some of them have a rack.
+func (r *reassignRun) brokersWithRacks(ctx context.Context, ids []int32) ([]*meta.Broker, error) {
 	nodes, err := kclient.ClusterNodes(ctx, r.Client)
 	if err != nil {
 		return nil, err
 	}
 	var brokers []*meta.Broker
-	named := 0
+	withRack := 0
 	for _, n := range nodes.Brokers {
 		if !slices.Contains(ids, n.NodeID) {
 			continue
@@ -354,11 +360,11 @@ func (r *reassign) racks(ctx context.Context, ids []int32) ([]*meta.Broker, erro
 		b := &meta.Broker{ID: meta.NodeID(n.NodeID)}
 		if n.Rack != nil && !r.Has("disable-rack-aware") {
 			b.Rack = *n.Rack
-			named++
+			withRack++
 		}
 		brokers = append(brokers, b)
 	}
-	if named > 0 && named < len(brokers) {
+	if withRack > 0 && withRack < len(brokers) {
 		return nil, errMissingRacks
 	}
 	return brokers, nil

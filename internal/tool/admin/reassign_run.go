@@ -19,16 +19,16 @@ import (
 	"github.com/kalda/kalda/internal/tool/kclient"
 )
 
-// The keys that hold throttles: of brokers, and of topics.
+// The config keys for throttles. The rates are broker configs, and the replica lists are topic configs.
 const (
-	keyLeaderRate      = "leader.replication.throttled.rate"
-	keyFollowerRate    = "follower.replication.throttled.rate"
-	keyLogDirRate      = "replica.alter.log.dirs.io.max.bytes.per.second"
-	keyLeaderThrottled = "leader.replication.throttled.replicas"
-	keyFollowThrottled = "follower.replication.throttled.replicas"
+	keyLeaderRate       = "leader.replication.throttled.rate"
+	keyFollowerRate     = "follower.replication.throttled.rate"
+	keyLogDirRate       = "replica.alter.log.dirs.io.max.bytes.per.second"
+	keyLeaderReplicas   = "leader.replication.throttled.replicas"
+	keyFollowerReplicas = "follower.replication.throttled.replicas"
 )
 
-// plural is "s" for other numbers than one.
+// plural returns the suffix for a noun that follows the number n.
 func plural(n int) string {
 	if n == 1 {
 		return ""
@@ -36,7 +36,7 @@ func plural(n int) string {
 	return "s"
 }
 
-const errReassigning = terseError("Cannot execute because there is an existing partition assignment. " +
+const errReassignmentInProgress = terseError("Cannot execute because there is an existing partition assignment. " +
 	" Use --additional to override this and create a new partition assignment in addition to the existing one. " +
 	"The --additional flag can also be used to change the throttle by resubmitting the current reassignment.")
 
@@ -44,10 +44,12 @@ const rollbackFormat = "Current partition replica assignment\n\n%s\n\nSave this 
 
 const startedFormat = "Successfully started partition reassignment%s for %s\n"
 
-func (r *reassign) execute(ctx context.Context) error {
-	want, err := r.readAssignment()
+// execute implements --execute. It prints the current assignment for a rollback, and sets the throttles
+// before it starts any move, so that no data is copied unthrottled.
+func (r *reassignRun) execute(ctx context.Context) error {
+	target, err := r.readAssignment()
 	if err == nil {
-		err = want.check()
+		err = target.validate()
 	}
 	if err != nil {
 		return err
@@ -57,70 +59,73 @@ func (r *reassign) execute(ctx context.Context) error {
 			return err
 		}
 	}
-	moving, err := r.moving(ctx)
+	active, err := r.activeReassignments(ctx)
 	if err != nil {
 		return err
 	}
-	if len(moving) > 0 && !r.Has("additional") {
-		return errReassigning
+	if len(active) > 0 && !r.Has("additional") {
+		return errReassignmentInProgress
 	}
-	now, err := r.before(ctx, want)
+	current, err := r.rollbackAssignment(ctx, target)
 	if err != nil {
 		return err
 	}
-	fmt.Fprintf(r.Out, rollbackFormat, now)
-	if err := r.throttle(ctx, want, now, moving); err != nil {
+	fmt.Fprintf(r.Out, rollbackFormat, current)
+	if err := r.setThrottles(ctx, target, current, active); err != nil {
 		return err
 	}
-	failed, err := r.alter(ctx, want.replicas)
+	failed, err := r.alterReassignments(ctx, target.replicas)
 	if err != nil {
 		return err
 	}
 	if len(failed) > 0 {
 		return terseError("Error reassigning partition(s):\n" + strings.Join(failed, "\n"))
 	}
-	fmt.Fprintf(r.Out, startedFormat, plural(len(want.replicas)),
-		join(want.sorted(), ","))
-	dirs := want.logDirs()
+	fmt.Fprintf(r.Out, startedFormat, plural(len(target.replicas)), join(target.sorted(), ","))
+	dirs := target.logDirs()
 	if len(dirs) == 0 {
 		return nil
 	}
-	return r.startMoves(ctx, dirs)
+	return r.startLogDirMoves(ctx, dirs)
 }
 
-// before is where the partitions are that are to move: all must be there, and so must the brokers.
-func (r *reassign) before(ctx context.Context, want *assignment) (*assignment, error) {
+// rollbackAssignment returns the current placement of the partitions in the target assignment. It fails if
+// one of them does not exist, or a target broker is not live.
+func (r *reassignRun) rollbackAssignment(ctx context.Context, target *assignment) (*assignment, error) {
 	live, err := liveBrokers(ctx, r.Client)
 	if err != nil {
 		return nil, err
 	}
 	topics := map[string]bool{}
-	for _, p := range want.sorted() {
+	for _, p := range target.sorted() {
 		topics[p.topic] = true
-		for _, id := range want.replicas[p] {
+		for _, id := range target.replicas[p] {
 			if !live[id] {
 				return nil, fmt.Errorf("Unknown broker id %d", id)
 			}
 		}
 	}
-	now, err := r.current(ctx, slices.Sorted(maps.Keys(topics)), true)
+	current, err := r.currentAssignment(ctx, slices.Sorted(maps.Keys(topics)), true)
 	if err != nil {
 		return nil, err
 	}
-	for _, p := range want.sorted() {
-		if _, ok := now.replicas[p]; !ok {
+	for _, p := range target.sorted() {
+		if _, ok := current.replicas[p]; !ok {
 			return nil, &java.APIError{
 				Code:    int16(kerr.UnknownTopicOrPartition),
 				Message: "Unable to find partition: " + p.String(),
 			}
 		}
 	}
-	maps.DeleteFunc(now.replicas, func(p partition, _ []int32) bool { return want.replicas[p] == nil })
-	return now, r.locate(ctx, now)
+	maps.DeleteFunc(current.replicas, func(p partition, _ []int32) bool { return target.replicas[p] == nil })
+	return current, r.fillLogDirs(ctx, current)
 }
 
-// alter asks the controller to move partitions; nil replicas end a move. failed says what it refused.
-func (r *reassign) alter(ctx context.Context, to map[partition][]int32) (failed []string, err error) {
+// alterReassignments asks the controller to move partitions. Nil replicas cancel a reassignment. failed has a
+// message for each partition that the controller rejected.
+func (r *reassignRun) alterReassignments(
+	ctx context.Context, to map[partition][]int32,
+) (failed []string, err error) {
 	req := kmsg.NewPtrAlterPartitionAssignmentsRequest()
 	req.TimeoutMillis = 60_000
 	req.AllowReplicationFactorChange = !r.Has("disallow-replication-factor-change")
@@ -135,7 +140,7 @@ func (r *reassign) alter(ctx context.Context, to map[partition][]int32) (failed 
 		k.Partition, k.Replicas = p.number, to[p]
 		t.Partitions = append(t.Partitions, k)
 	}
-	resp, err := req.RequestWith(ctx, r.at)
+	resp, err := req.RequestWith(ctx, r.requestor)
 	if err == nil {
 		err = java.ErrorFor(resp.ErrorCode, resp.ErrorMessage)
 	}
@@ -153,21 +158,21 @@ func (r *reassign) alter(ctx context.Context, to map[partition][]int32) (failed 
 	return failed, nil
 }
 
-// logDirs are the replicas for which the assignment names a log directory.
-func (a *assignment) logDirs() map[replicaOf]string {
-	out := map[replicaOf]string{}
+// logDirs returns the replicas for which the assignment names a specific log directory.
+func (a *assignment) logDirs() map[replicaID]string {
+	out := map[replicaID]string{}
 	for p, dirs := range a.dirs {
 		for i, d := range dirs {
 			if d != anyDir {
-				out[replicaOf{p, a.replicas[p][i]}] = d
+				out[replicaID{p, a.replicas[p][i]}] = d
 			}
 		}
 	}
 	return out
 }
 
-func sortedReplicas[V any](m map[replicaOf]V) []replicaOf {
-	return slices.SortedFunc(maps.Keys(m), func(a, b replicaOf) int {
+func sortedReplicas[V any](m map[replicaID]V) []replicaID {
+	return slices.SortedFunc(maps.Keys(m), func(a, b replicaID) int {
 		if c := a.compare(b.partition); c != 0 {
 			return c
 		}
@@ -175,24 +180,24 @@ func sortedReplicas[V any](m map[replicaOf]V) []replicaOf {
 	})
 }
 
-// startMoves begins to move replicas to log directories. One that isn't on its broker yet is asked for again
-// until --timeout.
-func (r *reassign) startMoves(ctx context.Context, dirs map[replicaOf]string) error {
-	limit, err := r.Int64("timeout", 10_000)
+// startLogDirMoves starts moving replicas to log directories. It retries, until --timeout, those that their
+// broker does not host yet.
+func (r *reassignRun) startLogDirMoves(ctx context.Context, dirs map[replicaID]string) error {
+	timeoutMs, err := r.Int64("timeout", 10_000)
 	if err != nil {
 		return err
 	}
-	left := maps.Clone(dirs)
-	for end := time.Now().Add(time.Duration(limit) * time.Millisecond); ; {
-		if err := r.moveDirs(ctx, left); err != nil {
+	pending := maps.Clone(dirs)
+	for deadline := time.Now().Add(time.Duration(timeoutMs) * time.Millisecond); ; {
+		if err := r.requestLogDirMoves(ctx, pending); err != nil {
 			return err
 		}
-		if len(left) == 0 {
+		if len(pending) == 0 {
 			return nil
 		}
-		if !time.Now().Before(end) {
+		if !time.Now().Before(deadline) {
 			return terseError(fmt.Sprintf("Timed out before moving to another log directory could begin for: %s",
-				join(sortedReplicas(left), ",")))
+				join(sortedReplicas(pending), ",")))
 		}
 		if !clock.Sleep(ctx.Done(), 100*time.Millisecond) {
 			return ctx.Err()
@@ -200,22 +205,22 @@ func (r *reassign) startMoves(ctx context.Context, dirs map[replicaOf]string) er
 	}
 }
 
-// moveDirs asks each broker to move its replicas, and takes out of left those that it does.
-func (r *reassign) moveDirs(ctx context.Context, left map[replicaOf]string) error {
+// requestLogDirMoves asks each broker to move its replicas, and deletes from pending the moves that started.
+func (r *reassignRun) requestLogDirMoves(ctx context.Context, pending map[replicaID]string) error {
 	byBroker := map[int32]*kmsg.AlterReplicaLogDirsRequest{}
-	for _, at := range sortedReplicas(left) {
-		req := byBroker[at.broker]
+	for _, replica := range sortedReplicas(pending) {
+		req := byBroker[replica.broker]
 		if req == nil {
 			req = kmsg.NewPtrAlterReplicaLogDirsRequest()
-			byBroker[at.broker] = req
+			byBroker[replica.broker] = req
 		}
 		t := kmsg.NewAlterReplicaLogDirsRequestDirTopic()
-		t.Topic, t.Partitions = at.topic, []int32{at.number}
+		t.Topic, t.Partitions = replica.topic, []int32{replica.number}
 		d := kmsg.NewAlterReplicaLogDirsRequestDir()
-		d.Dir, d.Topics = left[at], append(d.Topics, t)
+		d.Dir, d.Topics = pending[replica], append(d.Topics, t)
 		req.Dirs = append(req.Dirs, d)
 	}
-	codes := map[replicaOf]int16{}
+	codes := map[replicaID]int16{}
 	for _, id := range slices.Sorted(maps.Keys(byBroker)) {
 		resp, err := byBroker[id].RequestWith(ctx, kclient.Broker{Client: r.Client, ID: id})
 		if err != nil {
@@ -223,44 +228,44 @@ func (r *reassign) moveDirs(ctx context.Context, left map[replicaOf]string) erro
 		}
 		for _, t := range resp.Topics {
 			for _, p := range t.Partitions {
-				codes[replicaOf{partition{t.Topic, p.Partition}, id}] = p.ErrorCode
+				codes[replicaID{partition{t.Topic, p.Partition}, id}] = p.ErrorCode
 			}
 		}
 	}
-	for _, at := range sortedReplicas(codes) {
-		code := codes[at]
+	for _, replica := range sortedReplicas(codes) {
+		code := codes[replica]
 		if code == int16(kerr.ReplicaNotAvailable) {
 			continue
 		}
 		if err := java.ErrorFor(code, nil); err != nil {
-			return fmt.Errorf("Failed to alter dir for %s\nCaused by: %s", at, java.Throwable(err, ""))
+			return fmt.Errorf("Failed to alter dir for %s\nCaused by: %s", replica, java.Throwable(err, ""))
 		}
 		fmt.Fprintf(r.Out, "Successfully started moving log directory to %s for replica %s with broker %d \n",
-			left[at], at.partition, at.broker)
-		delete(left, at)
+			pending[replica], replica.partition, replica.broker)
+		delete(pending, replica)
 	}
 	return nil
 }
 
-func (r *reassign) cancel(ctx context.Context) error {
-	want, err := r.readAssignment()
+func (r *reassignRun) cancel(ctx context.Context) error {
+	target, err := r.readAssignment()
 	if err != nil {
 		return err
 	}
-	moving, err := r.moving(ctx)
+	active, err := r.activeReassignments(ctx)
 	if err != nil {
 		return err
 	}
-	stop := map[partition][]int32{}
-	for p := range want.replicas {
-		if _, ok := moving[p]; ok {
-			stop[p] = nil
+	toCancel := map[partition][]int32{}
+	for p := range target.replicas {
+		if _, ok := active[p]; ok {
+			toCancel[p] = nil
 		}
 	}
-	if len(stop) == 0 {
+	if len(toCancel) == 0 {
 		fmt.Fprintln(r.Out, "None of the specified partition reassignments are active.")
 	} else {
-		failed, err := r.alter(ctx, stop)
+		failed, err := r.alterReassignments(ctx, toCancel)
 		if err != nil {
 			return err
 		}
@@ -268,129 +273,131 @@ func (r *reassign) cancel(ctx context.Context) error {
 			return terseError(fmt.Sprintf("Error cancelling partition reassignment%s for:\n%s", plural(len(failed)),
 				strings.Join(failed, "\n")))
 		}
-		fmt.Fprintf(r.Out, "Successfully cancelled partition reassignment%s for: %s\n", plural(len(stop)),
-			join(sortedPartitions(stop), ","))
+		fmt.Fprintf(r.Out, "Successfully cancelled partition reassignment%s for: %s\n", plural(len(toCancel)),
+			join(sortedPartitions(toCancel), ","))
 	}
-	if err := r.cancelMoves(ctx, want); err != nil || r.Has("preserve-throttles") {
+	if err := r.cancelLogDirMoves(ctx, target); err != nil || r.Has("preserve-throttles") {
 		return err
 	}
-	return r.clearThrottles(ctx, want)
+	return r.clearThrottles(ctx, target)
 }
 
-// cancelMoves sends replicas that are on their way to another log directory back to where they are.
-func (r *reassign) cancelMoves(ctx context.Context, want *assignment) error {
-	stay := map[replicaOf]string{}
-	if dirs := want.logDirs(); len(dirs) > 0 && !r.controllers {
-		found, err := r.logDirsOf(ctx, want)
+// cancelLogDirMoves cancels moves between log directories, by requesting each replica's current directory.
+func (r *reassignRun) cancelLogDirMoves(ctx context.Context, target *assignment) error {
+	currentDirs := map[replicaID]string{}
+	if dirs := target.logDirs(); len(dirs) > 0 && !r.toControllers {
+		found, err := r.describeReplicaDirs(ctx, target)
 		if err != nil {
 			return err
 		}
-		for at := range dirs {
-			if w := found[at]; w.next != "" && w.now != "" {
-				stay[at] = w.now
+		for replica := range dirs {
+			if d := found[replica]; d.future != "" && d.current != "" {
+				currentDirs[replica] = d.current
 			}
 		}
 	}
-	if len(stay) == 0 {
-		fmt.Fprint(r.Out, "None of the specified partition moves are active.") // without an end of the line
+	if len(currentDirs) == 0 {
+		fmt.Fprint(r.Out, "None of the specified partition moves are active.") // Apache's tool prints no newline.
 		return nil
 	}
-	return r.moveDirs(ctx, stay)
+	return r.requestLogDirMoves(ctx, currentDirs)
 }
 
-func (r *reassign) verify(ctx context.Context) error {
-	want, err := r.readAssignment()
+// verify implements --verify. It removes the throttles only if no reassignment at all is in progress, because
+// the brokers' rates apply to other reassignments too.
+func (r *reassignRun) verify(ctx context.Context) error {
+	target, err := r.readAssignment()
 	if err != nil {
 		return err
 	}
 	topics := map[string]bool{}
-	for p := range want.replicas {
+	for p := range target.replicas {
 		topics[p.topic] = true
 	}
-	now, err := r.current(ctx, slices.Sorted(maps.Keys(topics)), false)
+	current, err := r.currentAssignment(ctx, slices.Sorted(maps.Keys(topics)), false)
 	if err != nil {
 		return err
 	}
-	moving, err := r.moving(ctx)
+	active, err := r.activeReassignments(ctx)
 	if err != nil {
 		return err
 	}
-	done := len(moving) == 0
-	r.printStatus(want, now, moving, "completed")
-	still, err := r.verifyMoves(ctx, want)
-	if err != nil || !done || !still || r.Has("preserve-throttles") {
+	done := len(active) == 0
+	r.printStatus(target, current, active, "completed")
+	dirMovesDone, err := r.verifyLogDirMoves(ctx, target)
+	if err != nil || !done || !dirMovesDone || r.Has("preserve-throttles") {
 		return err
 	}
-	return r.clearThrottles(ctx, want)
+	return r.clearThrottles(ctx, target)
 }
 
-// printStatus says how far each partition is. The word for done differs between releases.
-func (r *reassign) printStatus(want, now *assignment, moving movements, done string) {
+// printStatus prints the state of each partition's reassignment. Kafka 2.8 and 4.4 differ in doneWord.
+func (r *reassignRun) printStatus(target, current *assignment, active reassignments, doneWord string) {
 	fmt.Fprintln(r.Out, "Status of partition reassignment:")
-	for _, p := range want.sorted() {
-		switch _, busy := moving[p]; {
+	for _, p := range target.sorted() {
+		switch _, busy := active[p]; {
 		case busy:
 			fmt.Fprintf(r.Out, "Reassignment of partition %s is still in progress.\n", p)
-		case slices.Equal(now.replicas[p], want.replicas[p]):
-			fmt.Fprintf(r.Out, "Reassignment of partition %s is %s.\n", p, done)
+		case slices.Equal(current.replicas[p], target.replicas[p]):
+			fmt.Fprintf(r.Out, "Reassignment of partition %s is %s.\n", p, doneWord)
 		default:
-			fmt.Fprintf(r.Out, "There is no active reassignment of partition %s, but replica set is %s rather than %s.\n", p, cli.Commas(now.replicas[p]), cli.Commas(want.replicas[p]))
+			fmt.Fprintf(r.Out, "There is no active reassignment of partition %s, but replica set is %s rather than %s.\n", p, cli.Commas(current.replicas[p]), cli.Commas(target.replicas[p]))
 		}
 	}
 }
 
-// verifyMoves tells of each replica for which a log directory is named whether it is there. done: none of
-// them is on its way, or lost.
-func (r *reassign) verifyMoves(ctx context.Context, want *assignment) (done bool, err error) {
-	dirs := want.logDirs()
+// verifyLogDirMoves prints the state of each replica for which the target names a log directory. done is true
+// if none of them is still moving or missing.
+func (r *reassignRun) verifyLogDirMoves(ctx context.Context, target *assignment) (done bool, err error) {
+	dirs := target.logDirs()
 	if len(dirs) == 0 {
 		fmt.Fprintln(r.Out)
 		return true, nil
 	}
-	found, err := r.logDirsOf(ctx, want)
+	found, err := r.describeReplicaDirs(ctx, target)
 	if err != nil {
 		return false, err
 	}
 	done = true
-	for _, at := range sortedReplicas(dirs) {
-		w, to := found[at], dirs[at]
+	for _, replica := range sortedReplicas(dirs) {
+		actual, targetDir := found[replica], dirs[replica]
 		switch {
-		case w.now == "":
+		case actual.current == "":
 			done = false
-			fmt.Fprintf(r.Out, "Partition %s is not found in any live log dir on broker %d. There is likely an offline log directory on the broker.\n", at.partition, at.broker)
-		case w.next == to:
+			fmt.Fprintf(r.Out, "Partition %s is not found in any live log dir on broker %d. There is likely an offline log directory on the broker.\n", replica.partition, replica.broker)
+		case actual.future == targetDir:
 			done = false
-			fmt.Fprintf(r.Out, "Reassignment of replica %s is still in progress.\n", at)
-		case w.next != "":
+			fmt.Fprintf(r.Out, "Reassignment of replica %s is still in progress.\n", replica)
+		case actual.future != "":
 			done = false
-			fmt.Fprintf(r.Out, "Partition %s on broker %d is being moved to log dir %s instead of %s.\n", at.partition,
-				at.broker, w.next, to)
-		case w.now == to:
-			fmt.Fprintf(r.Out, "Reassignment of replica %s completed successfully.\n", at)
+			fmt.Fprintf(r.Out, "Partition %s on broker %d is being moved to log dir %s instead of %s.\n", replica.partition,
+				replica.broker, actual.future, targetDir)
+		case actual.current == targetDir:
+			fmt.Fprintf(r.Out, "Reassignment of replica %s completed successfully.\n", replica)
 		default:
-			fmt.Fprintf(r.Out, "Partition %s on broker %d is not being moved from log dir %s to %s.\n", at.partition,
-				at.broker, w.now, to)
+			fmt.Fprintf(r.Out, "Partition %s on broker %d is not being moved from log dir %s to %s.\n", replica.partition,
+				replica.broker, actual.current, targetDir)
 		}
 	}
 	return done, nil
 }
 
-// route is from where to where a partition's records go.
-type route struct{ from, to []int32 }
+// copyRoute lists the brokers that already have a partition's data, and the brokers that will copy it.
+type copyRoute struct{ from, to []int32 }
 
-// routes are those of all partitions that are moving, or are about to.
-func routes(want, now *assignment, moving movements) map[partition]route {
-	out := map[partition]route{}
+// copyRoutes returns the route of each partition that is being reassigned or is about to be.
+func copyRoutes(target, current *assignment, active reassignments) map[partition]copyRoute {
+	out := map[partition]copyRoute{}
 	without := func(list, other []int32) []int32 {
 		return slices.DeleteFunc(slices.Clone(list), func(id int32) bool { return slices.Contains(other, id) })
 	}
-	for p, m := range moving {
-		out[p] = route{without(m.Replicas, m.AddingReplicas), m.AddingReplicas}
+	for p, m := range active {
+		out[p] = copyRoute{without(m.Replicas, m.AddingReplicas), m.AddingReplicas}
 	}
-	for p, replicas := range want.replicas {
+	for p, replicas := range target.replicas {
 		m, known := out[p]
 		if !known {
-			m.from = now.replicas[p]
+			m.from = current.replicas[p]
 		}
 		m.to = without(slices.Concat(replicas, without(m.to, replicas)), m.from)
 		out[p] = m
@@ -398,41 +405,45 @@ func routes(want, now *assignment, moving movements) map[partition]route {
 	return out
 }
 
-// throttle sets the limits that are asked for.
-func (r *reassign) throttle(ctx context.Context, want, now *assignment, moving movements) error {
-	between, err := r.Int64("throttle", -1)
-	inside, err2 := r.Int64("replica-alter-log-dirs-throttle", -1)
-	if err = cli.FirstError(err, err2); err != nil || between < 0 && inside < 0 {
+// setThrottles applies --throttle and --replica-alter-log-dirs-throttle.
+func (r *reassignRun) setThrottles(
+	ctx context.Context, target, current *assignment, active reassignments,
+) error {
+	brokerRate, err := r.Int64("throttle", -1)
+	logDirRate, err2 := r.Int64("replica-alter-log-dirs-throttle", -1)
+	if err = cli.FirstError(err, err2); err != nil || brokerRate < 0 && logDirRate < 0 {
 		return err
 	}
 	fmt.Fprintln(r.Out, "Warning: You must run --verify periodically, until the reassignment completes, to ensure the throttle is removed.")
-	if between >= 0 {
-		if err := r.throttleRoutes(ctx, routes(want, now, moving), fmt.Sprint(between)); err != nil {
+	if brokerRate >= 0 {
+		if err := r.throttleRoutes(ctx, copyRoutes(target, current, active), fmt.Sprint(brokerRate)); err != nil {
 			return err
 		}
-		fmt.Fprintf(r.Out, "The inter-broker throttle limit was set to %d B/s\n", between)
+		fmt.Fprintf(r.Out, "The inter-broker throttle limit was set to %d B/s\n", brokerRate)
 	}
-	if inside >= 0 {
+	if logDirRate >= 0 {
 		brokers := map[int32]bool{}
-		for at := range want.logDirs() {
-			brokers[at.broker] = true
+		for replica := range target.logDirs() {
+			brokers[replica.broker] = true
 		}
 		for _, id := range slices.Sorted(maps.Keys(brokers)) {
-			if err := r.alterBroker(ctx, id, []setting{{keyLogDirRate, fmt.Sprint(inside)}}, nil); err != nil {
+			limit := []setting{{keyLogDirRate, fmt.Sprint(logDirRate)}}
+			if err := r.alterBrokerConfig(ctx, id, limit, nil); err != nil {
 				return err
 			}
 		}
-		fmt.Fprintf(r.Out, "The replica-alter-dir throttle limit was set to %d B/s\n", inside)
+		fmt.Fprintf(r.Out, "The replica-alter-dir throttle limit was set to %d B/s\n", logDirRate)
 	}
 	return nil
 }
 
-// throttleRoutes limits the topics' replicas that send and those that fetch, on the brokers that have any.
-func (r *reassign) throttleRoutes(ctx context.Context, all map[partition]route, rate string) error {
+// throttleRoutes marks the routes' replicas as throttled in their topics' configs, and sets the rate on their
+// brokers.
+func (r *reassignRun) throttleRoutes(ctx context.Context, all map[partition]copyRoute, rate string) error {
 	leaders, followers, brokers := map[string][]string{}, map[string][]string{}, map[int32]bool{}
 	for p, m := range all {
-		leaders[p.topic] = append(leaders[p.topic], throttled(p, m.from)...)
-		followers[p.topic] = append(followers[p.topic], throttled(p, m.to)...)
+		leaders[p.topic] = append(leaders[p.topic], throttledReplicaList(p, m.from)...)
+		followers[p.topic] = append(followers[p.topic], throttledReplicaList(p, m.to)...)
 		for _, id := range slices.Concat(m.from, m.to) {
 			brokers[id] = true
 		}
@@ -440,62 +451,65 @@ func (r *reassign) throttleRoutes(ctx context.Context, all map[partition]route, 
 	for _, topic := range slices.Sorted(maps.Keys(leaders)) {
 		slices.Sort(leaders[topic])
 		slices.Sort(followers[topic])
-		err := r.alterTopic(ctx, topic, []setting{
-			{keyLeaderThrottled, strings.Join(leaders[topic], ",")},
-			{keyFollowThrottled, strings.Join(followers[topic], ",")},
+		err := r.alterTopicConfig(ctx, topic, []setting{
+			{keyLeaderReplicas, strings.Join(leaders[topic], ",")},
+			{keyFollowerReplicas, strings.Join(followers[topic], ",")},
 		}, nil)
 		if err != nil {
 			return err
 		}
 	}
-	// A broker that is down sends no records, and cannot take the request.
+	// A broker that is down cannot handle the request, but it also sends no records.
 	for _, id := range slices.Sorted(maps.Keys(brokers)) {
 		limits := []setting{{keyLeaderRate, rate}, {keyFollowerRate, rate}}
-		if err := r.alterBroker(ctx, id, limits, nil); err != nil && !kclient.IsDown(err) {
+		if err := r.alterBrokerConfig(ctx, id, limits, nil); err != nil && !kclient.IsDown(err) {
 			return err
 		}
 	}
 	return nil
 }
 
-func throttled(p partition, brokers []int32) (out []string) {
+// throttledReplicaList returns the partition:broker entries for a *.throttled.replicas config.
+func throttledReplicaList(p partition, brokers []int32) (out []string) {
 	for _, id := range brokers {
 		out = append(out, fmt.Sprintf("%d:%d", p.number, id))
 	}
 	return out
 }
 
-func (r *reassign) alterTopic(ctx context.Context, topic string, add []setting, remove []string) error {
+func (r *reassignRun) alterTopicConfig(
+	ctx context.Context, topic string, add []setting, remove []string,
+) error {
 	if r.zk != nil {
 		return r.zk.alterConfig(ctx, znode.Entity{Type: znode.Topics, Name: topic}, add, remove)
 	}
 	c := &configsRun{Env: r.Env, client: r.Client, controller: r.controller}
-	return c.alterResource(ctx, entity{kind: "topics", name: topic, named: true}, add, remove)
+	return c.alterResource(ctx, entity{kind: "topics", name: topic, hasName: true}, add, remove)
 }
 
-func (r *reassign) alterBroker(ctx context.Context, id int32, add []setting, remove []string) error {
+func (r *reassignRun) alterBrokerConfig(ctx context.Context, id int32, add []setting, remove []string) error {
 	if r.zk != nil {
 		return r.zk.alterConfig(ctx, znode.Entity{Type: znode.Brokers, Name: fmt.Sprint(id)}, add, remove)
 	}
 	c := &configsRun{Env: r.Env, client: r.Client, controller: r.controller}
-	return c.alterResource(ctx, entity{kind: "brokers", name: fmt.Sprint(id), named: true}, add, remove)
+	return c.alterResource(ctx, entity{kind: "brokers", name: fmt.Sprint(id), hasName: true}, add, remove)
 }
 
-// clearThrottles removes the limits from all brokers, and from the topics of an assignment.
-func (r *reassign) clearThrottles(ctx context.Context, want *assignment) error {
-	nodes, err := (&configsRun{Env: r.Env, client: r.Client, controller: r.controller}).brokerIDs(ctx)
+// clearThrottles removes the throttles from all brokers, and from the topics of an assignment.
+func (r *reassignRun) clearThrottles(ctx context.Context, target *assignment) error {
+	nodes, err := (&configsRun{Env: r.Env, client: r.Client, controller: r.controller}).nodeIDs(ctx)
 	if err != nil {
 		return err
 	}
-	return r.clearThrottlesOn(ctx, convertIDs[int32](nodes), want)
+	return r.clearThrottlesOn(ctx, convertIDs[int32](nodes), target)
 }
 
-func (r *reassign) clearThrottlesOn(ctx context.Context, nodes []int32, want *assignment) error {
+func (r *reassignRun) clearThrottlesOn(ctx context.Context, nodes []int32, target *assignment) error {
 	brokers, topics := map[int32]bool{}, map[string]bool{}
 	for _, id := range nodes {
 		brokers[id] = true
 	}
-	for p, replicas := range want.replicas {
+	for p, replicas := range target.replicas {
 		topics[p.topic] = true
 		for _, id := range replicas {
 			brokers[id] = true
@@ -503,9 +517,9 @@ func (r *reassign) clearThrottlesOn(ctx context.Context, nodes []int32, want *as
 	}
 	ids, names := slices.Sorted(maps.Keys(brokers)), slices.Sorted(maps.Keys(topics))
 	fmt.Fprintf(r.Out, "Clearing broker-level throttles on broker%s %s\n", plural(len(ids)), cli.Commas(ids))
-	var unreachable error // Reported last, so that a broker which is down leaves no other limit in place.
+	var unreachable error // Returned last, so that all other throttles are still removed.
 	for _, id := range ids {
-		err := r.alterBroker(ctx, id, nil, []string{keyLeaderRate, keyFollowerRate, keyLogDirRate})
+		err := r.alterBrokerConfig(ctx, id, nil, []string{keyLeaderRate, keyFollowerRate, keyLogDirRate})
 		if kclient.IsDown(err) {
 			unreachable = err
 		} else if err != nil {
@@ -515,7 +529,7 @@ func (r *reassign) clearThrottlesOn(ctx context.Context, nodes []int32, want *as
 	fmt.Fprintf(r.Out, "Clearing topic-level throttles on topic%s %s\n", plural(len(names)),
 		strings.Join(names, ","))
 	for _, topic := range names {
-		err := r.alterTopic(ctx, topic, nil, []string{keyLeaderThrottled, keyFollowThrottled})
+		err := r.alterTopicConfig(ctx, topic, nil, []string{keyLeaderReplicas, keyFollowerReplicas})
 		if f, ok := errors.AsType[*java.APIError](err); ok && f.Code == int16(kerr.UnknownTopicOrPartition) {
 			return &java.APIError{Code: f.Code, Message: fmt.Sprintf("The topic '%s' does not exist.", topic)}
 		}

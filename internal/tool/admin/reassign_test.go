@@ -13,7 +13,7 @@ import (
 	"github.com/kalda/kalda/internal/tool/cli"
 )
 
-func planned(t *testing.T, text string) (*assignment, error) {
+func readTestAssignment(t *testing.T, text string) (*assignment, error) {
 	t.Helper()
 	t.Chdir(t.TempDir())
 	const file = "plan.json"
@@ -24,37 +24,34 @@ func planned(t *testing.T, text string) (*assignment, error) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	a, err := (&reassign{Env: &cli.Env{Err: io.Discard}, Options: o}).readAssignment()
+	a, err := (&reassignRun{Env: &cli.Env{Err: io.Discard}, Options: o}).readAssignment()
 	if err == nil {
-		err = a.check()
+		err = a.validate()
 	}
 	return a, err
 }
 
-// The complaints are those of Apache Kafka 4.4.0's tool.
+// The expected errors are those of Apache Kafka 4.4.0's tool, some with the file and line added.
 func TestReassignmentPlan(t *testing.T) {
-	one := func(text string) string {
+	planWith := func(text string) string {
 		return `{"version":1,"partitions":[{"topic":"foo","partition":0,` + text + `}]}`
 	}
 	for text, want := range map[string]string{
-		`{}`:                              "Partition reassignment list cannot be empty",
-		`{"version":2,"partitions":[]}`:   "plan.json:1: Not supported version field value 2",
-		one("\n" + `"replicas":[1,null]`): "plan.json:2: Expected `Integer` value, received null",
-		one(`"replicas":[]`):              "Partition replica list cannot be empty",
-		one(`"replicas":[1,2],"log_dirs":["any"]`): "plan.json:1: Size of replicas list [1, 2] is different from size of log " +
-			"dirs list [any] for partition foo-0",
-		one(`"replicas":[1,1]`): "Partition replica lists may not contain duplicate entries: foo-0 contains " +
-			"multiple entries for 1",
-		one(`"replicas":[1]},{"topic":"foo","partition":0,"replicas":[2]`): "Partition reassignment contains " +
-			"duplicate topic partitions: foo-0",
-		one(`"replicas":[2,1],"log_dirs":["/b","any"]`): "<nil>",
+		`{}`:                                   "Partition reassignment list cannot be empty",
+		`{"version":2,"partitions":[]}`:        "plan.json:1: Not supported version field value 2",
+		planWith("\n" + `"replicas":[1,null]`): "plan.json:2: Expected `Integer` value, received null",
+		planWith(`"replicas":[]`):              "Partition replica list cannot be empty",
+		planWith(`"replicas":[1,2],"log_dirs":["any"]`):                         "plan.json:1: Size of replicas list [1, 2] is different from size of log dirs list [any] for partition foo-0",
+		planWith(`"replicas":[1,1]`):                                            "Partition replica lists may not contain duplicate entries: foo-0 contains multiple entries for 1",
+		planWith(`"replicas":[1]},{"topic":"foo","partition":0,"replicas":[2]`): "Partition reassignment contains duplicate topic partitions: foo-0",
+		planWith(`"replicas":[2,1],"log_dirs":["/b","any"]`):                    "<nil>",
 	} {
-		if _, err := planned(t, text); fmt.Sprint(err) != want {
+		if _, err := readTestAssignment(t, text); fmt.Sprint(err) != want {
 			t.Errorf("%s: %v, want %s", text, err, want)
 		}
 	}
-	a, err := planned(t, one(`"replicas":[2,1],"log_dirs":["/b","any"]`))
-	if want := one(`"replicas":[2,1],"log_dirs":["/b","any"]`); err != nil || a.String() != want {
+	a, err := readTestAssignment(t, planWith(`"replicas":[2,1],"log_dirs":["/b","any"]`))
+	if want := planWith(`"replicas":[2,1],"log_dirs":["/b","any"]`); err != nil || a.String() != want {
 		t.Errorf("written as %s, %v", a, err)
 	}
 	if got := fmt.Sprint(a.logDirs()); got != "map[foo-0-2:/b]" {
@@ -62,9 +59,9 @@ func TestReassignmentPlan(t *testing.T) {
 	}
 }
 
-// The case is one that Apache Kafka 4.4.0's tool was seen to throttle so: foo-0 to foo-2 are moving, and foo-2
-// is sent elsewhere.
-func TestThrottledRoutes(t *testing.T) {
+// The expected routes are those that Apache Kafka 4.4.0's tool throttled in this case: foo-0 to foo-2 are
+// being reassigned, and foo-2 gets a new target.
+func TestCopyRoutes(t *testing.T) {
 	move := func(all string, adding ...int32) kmsg.ListPartitionReassignmentsResponseTopicPartition {
 		m := kmsg.NewListPartitionReassignmentsResponseTopicPartition()
 		for c := range strings.SplitSeq(all, ",") {
@@ -73,13 +70,13 @@ func TestThrottledRoutes(t *testing.T) {
 		m.AddingReplicas = adding
 		return m
 	}
-	moving := movements{
+	active := reassignments{
 		{"foo", 0}: move("1,3,2", 1, 3), {"foo", 1}: move("3,1,2", 1), {"foo", 2}: move("1,2,3", 2),
 	}
-	want := &assignment{replicas: map[partition][]int32{{"foo", 2}: {2}, {"bar", 1}: {2}}}
-	now := &assignment{replicas: map[partition][]int32{{"foo", 2}: {1, 2, 3}, {"bar", 1}: {3}}}
+	target := &assignment{replicas: map[partition][]int32{{"foo", 2}: {2}, {"bar", 1}: {2}}}
+	current := &assignment{replicas: map[partition][]int32{{"foo", 2}: {1, 2, 3}, {"bar", 1}: {3}}}
 	got := map[string][]int32{}
-	for p, m := range routes(want, now, moving) {
+	for p, m := range copyRoutes(target, current, active) {
 		got[p.String()+" from"], got[p.String()+" to"] = m.from, m.to
 	}
 	if diff := cmp.Diff(map[string][]int32{

@@ -20,58 +20,40 @@ import (
 )
 
 func topicsSpec() *opt.Spec {
-	const describes = "With --describe: "
+	const withDescribe = "With --describe: "
 	return &opt.Spec{About: "Create, delete, describe, or change a topic.", Flags: []opt.Flag{
-		{
-			Name: "bootstrap-server", Arity: opt.Required, Arg: "host:port,...",
-			Help: "REQUIRED, unless --zookeeper is given: the brokers to ask.",
-		},
+		opt.Value("bootstrap-server", "host:port,...", "REQUIRED, unless --zookeeper is given: the brokers to connect to."),
 		zooKeeperFlag(),
-		{Name: "disable-rack-aware", Help: "With --zookeeper: place replicas without regard to racks."},
-		{Name: "force", Help: "Has no effect."},
-		{Name: "command-config", Arity: opt.Required, Arg: "file", Help: "Properties for the admin client."},
+		{Name: "disable-rack-aware", Help: "With --zookeeper: ignore racks when placing replicas."},
+		{Name: "force", Help: "Ignored; accepted for compatibility."},
+		opt.Value("command-config", "file", "Properties file for the admin client."),
 		{Name: "list", Help: "List the topics."},
 		{Name: "create", Help: "Create a topic."},
 		{Name: "delete", Help: "Delete topics."},
-		{Name: "alter", Help: "Add partitions to topics; kafka-configs changes their configuration."},
+		{Name: "alter", Help: "Add partitions to topics. To change their configuration, use kafka-configs."},
 		{Name: "describe", Help: "Show partitions, replicas and configuration."},
-		{
-			Name: "topic", Arity: opt.Required, Arg: "topic",
-			Help: "The topic; except with --create a regular expression.",
-		},
-		{Name: "topic-id", Arity: opt.Required, Arg: "id", Help: describes + "the topic of this id."},
-		{
-			Name: "config", Arity: opt.Required, Arg: "name=value",
-			Help: "With --create: a topic configuration; repeatable.",
-		},
-		opt.Value("delete-config", "name", "With --zookeeper --alter: a config to unset."),
-		{
-			Name: "partitions", Arity: opt.Required, Arg: "number",
-			Help: "Partitions of the new topic, or how many an altered one shall have in all.",
-		},
-		{Name: "replication-factor", Arity: opt.Required, Arg: "number", Help: "Replicas of each partition."},
-		{
-			Name: "replica-assignment", Arity: opt.Required, Arg: "id:id,id:id,...",
-			Help: "Brokers of each partition, partitions apart by commas, brokers by colons.",
-		},
-		{Name: "under-replicated-partitions", Help: describes + "only partitions short of replicas in sync."},
-		{Name: "unavailable-partitions", Help: describes + "only partitions without a live leader."},
+		opt.Value("topic", "topic", "The topic name. With any action but --create, it is a regular expression."),
+		opt.Value("topic-id", "id", withDescribe+"select the topic by its ID."),
+		opt.Value("config", "name=value", "With --create: a config to set on the topic. Repeatable."),
+		opt.Value("delete-config", "name", "With --zookeeper --alter: a config to remove."),
+		opt.Value("partitions", "number", "The number of partitions of the new topic or, with --alter, the new total."),
+		opt.Value("replication-factor", "number", "The number of replicas of each partition."),
+		opt.Value("replica-assignment", "id:id,id:id,...", "Comma-separated list of partitions, each a colon-separated list of broker IDs."),
+		{Name: "under-replicated-partitions", Help: withDescribe + "show only partitions that have out-of-sync replicas."},
+		{Name: "unavailable-partitions", Help: withDescribe + "show only partitions without a live leader."},
 		{
 			Name: "under-min-isr-partitions",
-			Help: describes + "only partitions with fewer in sync than min.insync.replicas.",
+			Help: withDescribe + "show only partitions with fewer in-sync replicas than min.insync.replicas.",
 		},
 		{
 			Name: "at-min-isr-partitions",
-			Help: describes + "only partitions with just min.insync.replicas in sync.",
+			Help: withDescribe + "show only partitions with exactly min.insync.replicas in-sync replicas.",
 		},
-		{Name: "topics-with-overrides", Help: describes + "only topics with a configuration of their own."},
-		{Name: "if-exists", Help: "With --alter, --delete, --describe: no error when the topic is missing."},
-		{Name: "if-not-exists", Help: "With --create: no error when the topic is there."},
-		{Name: "exclude-internal", Help: "With --list or --describe: leave internal topics out."},
-		{
-			Name: "partition-size-limit-per-response", Arity: opt.Required, Arg: "number",
-			Help: describes + "partitions to ask for at a time (default 2000).",
-		},
+		{Name: "topics-with-overrides", Help: withDescribe + "show only topics that have config overrides."},
+		{Name: "if-exists", Help: "With --alter, --delete or --describe: do not fail if the topic does not exist."},
+		{Name: "if-not-exists", Help: "With --create: do not fail if the topic already exists."},
+		{Name: "exclude-internal", Help: "With --list or --describe: exclude internal topics."},
+		opt.Value("partition-size-limit-per-response", "number", withDescribe+"the maximum number of partitions in one response (default: 2000)."),
 	}}
 }
 
@@ -93,9 +75,9 @@ func Topics(env *cli.Env, args []string) int {
 	if code := env.Preamble(spec, o, args); code >= 0 {
 		return code
 	}
-	var bad *cli.UsageError
-	if err := checkTopics(o); errors.As(err, &bad) {
-		return env.Usage(spec, bad.Text)
+	var usageErr *cli.UsageError
+	if err := checkTopicsOptions(o); errors.As(err, &usageErr) {
+		return env.Usage(spec, usageErr.Text)
 	} else if err != nil {
 		fmt.Fprintln(env.Err, err)
 		return 1
@@ -120,15 +102,15 @@ func Topics(env *cli.Env, args []string) int {
 	return 0
 }
 
-// checkTopics refuses combinations of options that make no sense, in Apache's order.
-func checkTopics(o *opt.Options) error {
+// checkTopicsOptions rejects invalid combinations of options, in the same order as Apache's tool.
+func checkTopicsOptions(o *opt.Options) error {
 	actions := []string{"list", "describe", "create", "alter", "delete"}
 	if o.Count(actions...) != 1 {
 		return cli.Usagef(
 			"Command must include exactly one action: --list, --describe, --create, --alter or --delete")
 	}
 	if o.Has("zookeeper") {
-		return checkZKTopics(o)
+		return checkZKTopicsOptions(o)
 	}
 	if !o.Has("bootstrap-server") {
 		return opt.Errorf("--bootstrap-server must be specified")
@@ -151,36 +133,36 @@ func checkTopics(o *opt.Options) error {
 			return cli.AsUsage(err)
 		}
 	}
-	return cli.AsUsage(excludeTopics(o))
+	return cli.AsUsage(checkTopicsConflicts(o))
 }
 
-func excludeTopics(o *opt.Options) error {
+func checkTopicsConflicts(o *opt.Options) error {
 	filters := []string{
 		"under-replicated-partitions", "unavailable-partitions", "under-min-isr-partitions",
 		"at-min-isr-partitions", "topics-with-overrides",
 	}
 	var errs []error
-	not := func(name string, others ...string) { errs = append(errs, o.Exclude(name, others...)) }
-	not("config", "list", "describe", "delete")
-	not("delete-config", "list", "describe", "delete", "create")
-	not("partitions", "describe", "list", "delete")
-	not("replication-factor", "alter", "describe", "list", "delete")
-	not("replica-assignment", "list", "describe", "delete")
+	exclude := func(name string, others ...string) { errs = append(errs, o.Exclude(name, others...)) }
+	exclude("config", "list", "describe", "delete")
+	exclude("delete-config", "list", "describe", "delete", "create")
+	exclude("partitions", "describe", "list", "delete")
+	exclude("replication-factor", "alter", "describe", "list", "delete")
+	exclude("replica-assignment", "list", "describe", "delete")
 	if o.Has("create") {
-		not("replica-assignment", "partitions", "replication-factor")
+		exclude("replica-assignment", "partitions", "replication-factor")
 	}
 	for _, f := range filters {
-		not(f, "list", "create", "alter", "delete", "config", "partitions", "replication-factor",
+		exclude(f, "list", "create", "alter", "delete", "config", "partitions", "replication-factor",
 			"replica-assignment")
 	}
-	not("topics-with-overrides", filters[:4]...)
-	not("if-exists", "create", "list")
-	not("if-not-exists", "alter", "describe", "delete", "list")
-	not("exclude-internal", "create", "alter", "delete")
+	exclude("topics-with-overrides", filters[:4]...)
+	exclude("if-exists", "create", "list")
+	exclude("if-not-exists", "alter", "describe", "delete", "list")
+	exclude("exclude-internal", "create", "alter", "delete")
 	return cli.FirstError(errs...)
 }
 
-// run does the action and names the request that it waits for.
+// run performs the action. call is the name of the admin call that a timeout error should mention.
 func (t *topicsRun) run(ctx context.Context) (call string, err error) {
 	switch {
 	case t.Has("create"):
@@ -207,7 +189,7 @@ func (t *topicsRun) create(ctx context.Context) error {
 	}
 	topic := kmsg.NewCreateTopicsRequestTopic()
 	topic.Topic, topic.NumPartitions, topic.ReplicationFactor = name, -1, -1
-	if err := t.sizes(&topic); err != nil {
+	if err := t.setPartitionOptions(&topic); err != nil {
 		return err
 	}
 	for _, c := range t.All("config") {
@@ -240,8 +222,9 @@ func (t *topicsRun) create(ctx context.Context) error {
 
 const codeTopicExists = 36
 
-// sizes reads how many partitions and replicas the new topic gets, and where.
-func (t *topicsRun) sizes(topic *kmsg.CreateTopicsRequestTopic) error {
+// setPartitionOptions sets the new topic's partition count, replication factor and replica assignment from
+// the command line.
+func (t *topicsRun) setPartitionOptions(topic *kmsg.CreateTopicsRequestTopic) error {
 	partitions, err := t.Int("partitions", -1)
 	if err != nil {
 		return err
@@ -272,7 +255,7 @@ func (t *topicsRun) sizes(topic *kmsg.CreateTopicsRequestTopic) error {
 	return nil
 }
 
-// parseAssignment reads 1:2,2:3: a list of brokers for each partition.
+// parseAssignment parses a --replica-assignment such as 1:2,2:3 into a list of brokers for each partition.
 func parseAssignment(text string) ([][]int32, error) {
 	if text == "" {
 		return nil, nil
@@ -281,7 +264,7 @@ func parseAssignment(text string) ([][]int32, error) {
 	for i, part := range strings.Split(text, ",") {
 		var ids []int32
 		seen := make(map[int32]bool)
-		var twice []string
+		var dups []string
 		for word := range strings.SplitSeq(part, ":") {
 			word = strings.TrimSpace(word)
 			id, err := strconv.ParseInt(word, 10, 32)
@@ -289,14 +272,14 @@ func parseAssignment(text string) ([][]int32, error) {
 				return nil, fmt.Errorf("For input string: \"%s\"", word)
 			}
 			if seen[int32(id)] {
-				twice = append(twice, word)
+				dups = append(dups, word)
 			}
 			seen[int32(id)] = true
 			ids = append(ids, int32(id))
 		}
-		if len(twice) > 0 {
+		if len(dups) > 0 {
 			return nil, fmt.Errorf("Partition replica lists may not contain duplicate entries: %s",
-				strings.Join(twice, ","))
+				strings.Join(dups, ","))
 		}
 		if len(all) > 0 && len(ids) != len(all[0]) {
 			return nil, fmt.Errorf("Partition %d has different replication factor: [%s]", i, cli.Commas(ids))
@@ -306,21 +289,21 @@ func parseAssignment(text string) ([][]int32, error) {
 	return all, nil
 }
 
-// names returns the topics that --topic matches, sorted.
-func (t *topicsRun) names(ctx context.Context) ([]string, error) {
+// matchingTopics returns the topics that --topic matches, sorted.
+func (t *topicsRun) matchingTopics(ctx context.Context) ([]string, error) {
 	pattern, err := t.One("topic")
 	if err != nil {
 		return nil, err
 	}
-	all, err := topicNames(ctx, t.client)
+	all, err := listTopicNames(ctx, t.client)
 	if err != nil {
 		return nil, err
 	}
 	return filterTopics(all, pattern, t.Has("topic"), t.Has("exclude-internal"))
 }
 
-// topicNames lists every topic.
-func topicNames(ctx context.Context, client *kgo.Client) ([]string, error) {
+// listTopicNames returns the names of all topics, sorted.
+func listTopicNames(ctx context.Context, client *kgo.Client) ([]string, error) {
 	req := kmsg.NewPtrMetadataRequest()
 	resp, err := req.RequestWith(ctx, client)
 	if err != nil {
@@ -336,16 +319,17 @@ func topicNames(ctx context.Context, client *kgo.Client) ([]string, error) {
 	return names, nil
 }
 
-// filterTopics keeps the names that an include list matches: regular expressions apart by commas.
-func filterTopics(all []string, pattern string, matching, noInternal bool) ([]string, error) {
-	re, err := includeList(pattern)
+// filterTopics returns the names that match pattern, a comma-separated list of regular expressions. Unless
+// hasPattern is set, every name matches.
+func filterTopics(all []string, pattern string, hasPattern, excludeInternal bool) ([]string, error) {
+	re, err := compileIncludeList(pattern)
 	if err != nil {
 		return nil, err
 	}
 	var names []string
 	for _, name := range all {
-		wanted := !noInternal || !meta.IsInternalTopic(name)
-		if wanted && matching {
+		wanted := !excludeInternal || !meta.IsInternalTopic(name)
+		if wanted && hasPattern {
 			if wanted, err = re.Matches(name); err != nil {
 				return nil, err
 			}
@@ -357,8 +341,8 @@ func filterTopics(all []string, pattern string, matching, noInternal bool) ([]st
 	return names, nil
 }
 
-// includeList compiles a list of topic patterns; it must match a whole name.
-func includeList(list string) (*javaregex.Pattern, error) {
+// compileIncludeList compiles a comma-separated list of regular expressions for whole topic names.
+func compileIncludeList(list string) (*javaregex.Pattern, error) {
 	list = strings.NewReplacer(",", "|", " ", "").Replace(strings.TrimSpace(list))
 	list = strings.Trim(list, `"'`)
 	re, err := javaregex.Compile(list)
@@ -368,9 +352,10 @@ func includeList(list string) (*javaregex.Pattern, error) {
 	return re, nil
 }
 
-// existing is names, and an error when there is none and --topic asks for one.
-func (t *topicsRun) existing(ctx context.Context) ([]string, error) {
-	names, err := t.names(ctx)
+// requireMatchingTopics is like matchingTopics, but fails if --topic matches nothing, unless --if-exists is
+// given.
+func (t *topicsRun) requireMatchingTopics(ctx context.Context) ([]string, error) {
+	names, err := t.matchingTopics(ctx)
 	if err != nil {
 		return nil, err
 	}
@@ -381,7 +366,7 @@ func (t *topicsRun) existing(ctx context.Context) ([]string, error) {
 }
 
 func (t *topicsRun) list(ctx context.Context) error {
-	names, err := t.names(ctx)
+	names, err := t.matchingTopics(ctx)
 	if err != nil {
 		return err
 	}
@@ -390,7 +375,7 @@ func (t *topicsRun) list(ctx context.Context) error {
 }
 
 func (t *topicsRun) delete(ctx context.Context) error {
-	names, err := t.existing(ctx)
+	names, err := t.requireMatchingTopics(ctx)
 	if err != nil || len(names) == 0 {
 		return err
 	}
@@ -415,7 +400,7 @@ func (t *topicsRun) delete(ctx context.Context) error {
 }
 
 func (t *topicsRun) alter(ctx context.Context) error {
-	names, err := t.existing(ctx)
+	names, err := t.requireMatchingTopics(ctx)
 	if err != nil || len(names) == 0 {
 		return err
 	}
@@ -427,9 +412,9 @@ func (t *topicsRun) alter(ctx context.Context) error {
 	if err != nil {
 		return err
 	}
-	var have map[string]int
+	var existing map[string]int
 	if assignment != nil {
-		if have, err = t.partitionCounts(ctx, names); err != nil {
+		if existing, err = t.partitionCounts(ctx, names); err != nil {
 			return err
 		}
 	}
@@ -441,7 +426,7 @@ func (t *topicsRun) alter(ctx context.Context) error {
 		}
 		topic := kmsg.NewCreatePartitionsRequestTopic()
 		topic.Topic, topic.Count = n, int32(count)
-		for i := have[n]; i < len(assignment); i++ {
+		for i := existing[n]; i < len(assignment); i++ {
 			a := kmsg.NewCreatePartitionsRequestTopicAssignment()
 			a.Replicas = assignment[i]
 			topic.Assignment = append(topic.Assignment, a)

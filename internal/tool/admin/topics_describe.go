@@ -32,7 +32,7 @@ type partitionView struct {
 	replicas, isr    []int32
 	adding, removing []int32
 	elr, lastELR     []int32
-	eligible         bool // the server told elr and lastELR
+	hasELR           bool // the server reported elr and lastELR
 }
 
 func (t *topicsRun) describe(ctx context.Context) error {
@@ -45,14 +45,14 @@ func (t *topicsRun) describe(ctx context.Context) error {
 		views, err = t.describeByID(ctx, limit)
 	} else {
 		var names []string
-		if names, err = t.existing(ctx); err == nil && len(names) > 0 {
+		if names, err = t.requireMatchingTopics(ctx); err == nil && len(names) > 0 {
 			views, err = describeTopics(ctx, t.client, names, limit)
 		}
 	}
 	if err != nil || len(views) == 0 {
 		return err
 	}
-	if err := describeConfigsOf(ctx, t.client, views); err != nil {
+	if err := addTopicConfigs(ctx, t.client, views); err != nil {
 		return err
 	}
 	if err := addReassignments(ctx, t.client, views); err != nil {
@@ -63,7 +63,7 @@ func (t *topicsRun) describe(ctx context.Context) error {
 		return err
 	}
 	for i := range views {
-		t.show(&views[i], live)
+		t.printTopic(&views[i], live)
 	}
 	return nil
 }
@@ -90,7 +90,7 @@ func (t *topicsRun) describeByID(ctx context.Context, limit int) ([]topicView, e
 	return nil, fmt.Errorf("TopicId '%s' does not exist as expected", text)
 }
 
-// describeTopics asks page by page, and falls back to Metadata on servers that have no such pages.
+// describeTopics pages through DescribeTopicPartitions, and falls back to Metadata on older servers.
 func describeTopics(ctx context.Context, client *kgo.Client, names []string, limit int) ([]topicView, error) {
 	req := kmsg.NewPtrDescribeTopicPartitionsRequest()
 	req.ResponsePartitionLimit = int32(limit)
@@ -140,7 +140,7 @@ func appendPage(views []topicView, topic *kmsg.DescribeTopicPartitionsResponseTo
 		v.partitions = append(v.partitions, partitionView{
 			number: p.Partition, leader: p.LeaderID,
 			replicas: p.Replicas, isr: p.ISR, elr: p.EligibleLeaderReplicas, lastELR: p.LastKnownELR,
-			eligible: true,
+			hasELR: true,
 		})
 	}
 	return views
@@ -176,8 +176,8 @@ func describeByMetadata(ctx context.Context, client *kgo.Client, names []string)
 	return views, nil
 }
 
-// describeConfigsOf fills in the configurations, in the order that Apache's tool shows them.
-func describeConfigsOf(ctx context.Context, client *kgo.Client, views []topicView) error {
+// addTopicConfigs fills in the topics' configs, in the order that Apache's tool prints them.
+func addTopicConfigs(ctx context.Context, client *kgo.Client, views []topicView) error {
 	req := kmsg.NewPtrDescribeConfigsRequest()
 	byName := make(map[string]*topicView)
 	for i := range views {
@@ -195,15 +195,15 @@ func describeConfigsOf(ctx context.Context, client *kgo.Client, views []topicVie
 			return err
 		}
 		if v := byName[r.ResourceName]; v != nil {
-			v.configs = inHashOrder(r.Configs)
+			v.configs = inJavaHashOrder(r.Configs)
 		}
 	}
 	return nil
 }
 
-// inHashOrder has configurations in the order of a hash table of Java's, in which Apache's tool puts them:
-// scripts compare lines.
-func inHashOrder(
+// inJavaHashOrder sorts configs into the iteration order of a Java HashMap. Apache's tool prints them in that
+// order, and scripts compare whole lines.
+func inJavaHashOrder(
 	configs []kmsg.DescribeConfigsResponseResourceConfig,
 ) []kmsg.DescribeConfigsResponseResourceConfig {
 	size := uint32(16)
@@ -223,7 +223,8 @@ func inHashOrder(
 	return configs
 }
 
-// addReassignments marks partitions on the move; servers without that request have none.
+// addReassignments fills in the replicas that are being added and removed, if the server supports the
+// request.
 func addReassignments(ctx context.Context, client *kgo.Client, views []topicView) error {
 	req := kmsg.NewPtrListPartitionReassignmentsRequest()
 	req.TimeoutMillis = 30000
@@ -271,27 +272,27 @@ func liveBrokers(ctx context.Context, client *kgo.Client) (map[int32]bool, error
 	return live, nil
 }
 
-// show prints the header, the partitions, or both, as the filters ask.
-func (t *topicsRun) show(v *topicView, live map[int32]bool) {
+// printTopic prints the topic's header line, its partitions, or both, depending on the filter options.
+func (t *topicsRun) printTopic(v *topicView, live map[int32]bool) {
 	filtered := t.Has("under-replicated-partitions", "unavailable-partitions",
 		"under-min-isr-partitions", "at-min-isr-partitions")
 	overrides := v.overrides()
-	only := t.Has("topics-with-overrides")
-	if !filtered && (!only || overrides != "") {
+	onlyOverrides := t.Has("topics-with-overrides")
+	if !filtered && (!onlyOverrides || overrides != "") {
 		writeTopic(t.Out, v, overrides)
 	}
-	if only {
+	if onlyOverrides {
 		return
 	}
 	for i := range v.partitions {
 		p := &v.partitions[i]
-		if !filtered || t.wanted(v, p, live) {
+		if !filtered || t.matchesFilter(v, p, live) {
 			writePartition(t.Out, v.name, p)
 		}
 	}
 }
 
-func (t *topicsRun) wanted(v *topicView, p *partitionView, live map[int32]bool) bool {
+func (t *topicsRun) matchesFilter(v *topicView, p *partitionView, live map[int32]bool) bool {
 	return t.Has("under-replicated-partitions") && len(p.isr) < len(p.replicas)-len(p.adding) ||
 		t.Has("unavailable-partitions") && !live[p.leader] ||
 		t.Has("under-min-isr-partitions") && len(p.isr) < v.minISR() ||
@@ -308,6 +309,7 @@ func (v *topicView) minISR() int {
 	return 1
 }
 
+// overrides returns the configs that do not come from Kafka's defaults, as comma-separated key=value pairs.
 func (v *topicView) overrides() string {
 	var words []string
 	for _, c := range v.configs {
@@ -331,7 +333,7 @@ func writeTopic(w io.Writer, v *topicView, overrides string) {
 		overrides)
 }
 
-// format returns the columns that every release prints.
+// format returns the columns that are common to the output with and without --zookeeper.
 func (p *partitionView) format(topic string) string {
 	leader := "none"
 	if p.leader >= 0 {
@@ -346,7 +348,7 @@ func writePartition(w io.Writer, topic string, p *partitionView) {
 	if len(p.adding) > 0 || len(p.removing) > 0 {
 		fmt.Fprintf(w, "\tAdding Replicas: %s\tRemoving Replicas: %s", cli.Commas(p.adding), cli.Commas(p.removing))
 	}
-	if p.eligible {
+	if p.hasELR {
 		fmt.Fprintf(w, "\tElr: %s\tLastKnownElr: %s\n", cli.Commas(p.elr), cli.Commas(p.lastELR))
 		return
 	}

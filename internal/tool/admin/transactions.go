@@ -20,66 +20,63 @@ import (
 
 // Transactions is kafka-transactions.
 func Transactions(env *cli.Env, args []string) int {
-	env.Name = "kafka-transactions.sh" // as Apache's calls itself in its complaints
+	env.Name = "kafka-transactions.sh" // the name that Apache's tool uses in its errors
 	global := &opt.Spec{
 		About: "This tool is used to analyze the transactional state of producers in the cluster. " +
 			"It can be used to detect and recover from hanging transactions.",
 		Flags: []opt.Flag{
-			{Name: "command-config", Arity: opt.Required, Arg: "file", Help: "Properties for the admin client."},
-			{
-				Name: "bootstrap-server", Arity: opt.Required, Arg: "host:port,...",
-				Help: "REQUIRED: the brokers to ask.",
-			},
+			opt.Value("command-config", "file", "Properties file for the admin client."),
+			opt.Value("bootstrap-server", "host:port,...", "REQUIRED: the brokers to connect to."),
 		},
 	}
 	code := env.RunSubcommands(args, global, txnCommands())
 	if code == 0 && slices.ContainsFunc(args, func(a string) bool { return a == "-h" || a == "--help" }) {
-		return 1 // unlike Apache's other tools of this kind
+		return 1 // Apache's other tools with subcommands exit with 0 here.
 	}
 	return code
 }
 
 func txnCommands() []cli.Command {
-	topic := opt.Value("topic", "topic", "The topic.")
-	partition := opt.Value("partition", "number", "The partition.")
-	broker := opt.Value("broker-id", "id", "The broker to ask, instead of leaders.")
-	sub := func(name, about string, do txnCommand, need []string, flags ...opt.Flag) cli.Command {
+	topic := opt.Value("topic", "topic", "The topic name.")
+	partition := opt.Value("partition", "number", "The partition number.")
+	broker := opt.Value("broker-id", "id", "Query this broker instead of the partition leaders.")
+	command := func(name, about string, do txnCommand, required []string, flags ...opt.Flag) cli.Command {
 		return cli.Command{
 			Name: name, Spec: &opt.Spec{About: about, Flags: flags},
-			Required: append([]string{"bootstrap-server"}, need...),
-			Run:      func(env *cli.Env, o *opt.Options) int { return onTransactions(env, o, do) },
+			Required: append([]string{"bootstrap-server"}, required...),
+			Run:      func(env *cli.Env, o *opt.Options) int { return runTxnCommand(env, o, do) },
 		}
 	}
 	return []cli.Command{
-		sub("list", "List transactions.", (*txnRun).list, nil,
-			opt.Value("duration-filter", "ms", "Only those that began longer ago; all if negative."),
-			opt.Value("transactional-id-pattern", "regex", "Only those whose transactional id matches.")),
-		sub("describe", "Describe the state of an active transactional-id.", (*txnRun).describe,
-			[]string{"transactional-id"}, opt.Value("transactional-id", "id", "The transactional id.")),
-		sub("describe-producers", "Describe the producers of a partition.", (*txnRun).describeProducers,
+		command("list", "List transactions.", (*txnRun).list, nil,
+			opt.Value("duration-filter", "ms", "List only transactions that have been running for longer than this; a negative value lists all."),
+			opt.Value("transactional-id-pattern", "regex", "List only transactions whose transactional ID matches this regular expression.")),
+		command("describe", "Describe the state of an active transactional-id.", (*txnRun).describe,
+			[]string{"transactional-id"}, opt.Value("transactional-id", "id", "The transactional ID.")),
+		command("describe-producers", "Describe the producers of a partition.", (*txnRun).describeProducers,
 			[]string{"partition", "topic"}, broker, topic, partition),
-		sub("abort", "Abort a hanging transaction.", (*txnRun).abort, []string{"partition", "topic"},
+		command("abort", "Abort a hanging transaction.", (*txnRun).abort, []string{"partition", "topic"},
 			topic, partition,
-			opt.Value("start-offset", "offset", "Where the transaction begins: all that brokers since 3.0 need."),
-			opt.Value("producer-id", "id", "Its producer; for brokers before 3.0, as are the next two."),
-			opt.Value("producer-epoch", "epoch", "The producer's epoch."),
-			opt.Value("coordinator-epoch", "epoch", "The epoch of its coordinator.")),
-		sub("find-hanging", "Find hanging transactions.", (*txnRun).findHanging, nil, broker,
-			opt.Value("max-transaction-timeout", "minutes", "Only those that are quiet for longer (15)."),
+			opt.Value("start-offset", "offset", "The first offset of the transaction. This identifies it on brokers 3.0 and later."),
+			opt.Value("producer-id", "id", "For brokers older than 3.0: the producer ID of the transaction."),
+			opt.Value("producer-epoch", "epoch", "With --producer-id: the producer epoch."),
+			opt.Value("coordinator-epoch", "epoch", "With --producer-id: the coordinator epoch.")),
+		command("find-hanging", "Find hanging transactions.", (*txnRun).findHanging, nil, broker,
+			opt.Value("max-transaction-timeout", "minutes", "Consider only transactions that have been idle for longer than this (default: 15)."),
 			topic, partition),
-		sub("forceTerminateTransaction", "Force abort an ongoing transaction on transactionalId",
+		command("forceTerminateTransaction", "Force abort an ongoing transaction on transactionalId",
 			(*txnRun).terminate, []string{"transactionalId"},
-			opt.Value("transactionalId", "id", "The transactional id.")),
+			opt.Value("transactionalId", "id", "The transactional ID.")),
 	}
 }
 
-// txnState is a transactional id as its coordinator describes it, txnListed as it lists it.
+// txnState is an entry of a DescribeTransactions response, and txnListing of a ListTransactions response.
 type (
-	txnState  = kmsg.DescribeTransactionsResponseTransactionState
-	txnListed = kmsg.ListTransactionsResponseTransactionState
+	txnState   = kmsg.DescribeTransactionsResponseTransactionState
+	txnListing = kmsg.ListTransactionsResponseTransactionState
 )
 
-// txnRun is a command of kafka-transactions.
+// txnRun is one run of kafka-transactions.
 type txnRun struct {
 	*cli.Env
 	*opt.Options
@@ -88,7 +85,7 @@ type txnRun struct {
 
 type txnCommand func(*txnRun, context.Context) error
 
-func onTransactions(env *cli.Env, o *opt.Options, do txnCommand) int {
+func runTxnCommand(env *cli.Env, o *opt.Options, do txnCommand) int {
 	err := func() error {
 		p := make(kclient.Props)
 		if file := o.Or("command-config", ""); file != "" {
@@ -106,26 +103,27 @@ func onTransactions(env *cli.Env, o *opt.Options, do txnCommand) int {
 		defer cancel()
 		return do(&txnRun{env, o, client}, ctx)
 	}()
-	var mistake *opt.Error
+	var optErr *opt.Error
 	switch {
 	case err == nil:
 		return 0
-	case errors.As(err, &mistake):
+	case errors.As(err, &optErr):
 		return env.ArgumentError(err.Error())
 	}
 	fmt.Fprintln(env.Err, java.Message(err, env.Name))
 	return 1
 }
 
-// txnFailure says what failed in the words of Apache's tool.
+// txnFailure wraps err in the message that Apache's tool prints for a failed step.
 func txnFailure(err error, format string, args ...any) error {
 	return fmt.Errorf("Failed to %s: %s. Enable debug logging for additional detail.",
 		fmt.Sprintf(format, args...), java.Message(err, "kafka-transactions"))
 }
 
-// listed asks all brokers, each of which coordinates some.
-func (t *txnRun) listed(ctx context.Context, req *kmsg.ListTransactionsRequest,
-	each func(broker int32, x *txnListed),
+// listTransactions sends req to every broker, since each coordinates some transactional IDs, and calls each
+// for every transaction.
+func (t *txnRun) listTransactions(ctx context.Context, req *kmsg.ListTransactionsRequest,
+	each func(broker int32, x *txnListing),
 ) error {
 	if err := kclient.AwaitBrokers(ctx, t.client); err != nil {
 		return err
@@ -156,7 +154,7 @@ func (t *txnRun) list(ctx context.Context) error {
 		req.TransactionalIDPattern = &pattern
 	}
 	rows := [][]any{{"TransactionalId", "Coordinator", "ProducerId", "TransactionState"}}
-	err = t.listed(ctx, req, func(broker int32, x *txnListed) {
+	err = t.listTransactions(ctx, req, func(broker int32, x *txnListing) {
 		rows = append(rows, []any{x.TransactionalID, broker, x.ProducerID, x.TransactionState})
 	})
 	if err != nil {
@@ -166,8 +164,8 @@ func (t *txnRun) list(ctx context.Context) error {
 	return nil
 }
 
-// described asks the coordinators of transactional ids.
-func (t *txnRun) described(ctx context.Context, ids []string,
+// describeTransactions asks the coordinators of the transactional IDs, and calls each for every result.
+func (t *txnRun) describeTransactions(ctx context.Context, ids []string,
 	each func(broker int32, x *txnState) error,
 ) error {
 	req := kmsg.NewPtrDescribeTransactionsRequest()
@@ -195,7 +193,7 @@ func (t *txnRun) describe(ctx context.Context) error {
 		"CoordinatorId", "TransactionalId", "ProducerId", "ProducerEpoch", "TransactionState",
 		"TransactionTimeoutMs", "CurrentTransactionStartTimeMs", "TransactionDurationMs", "TopicPartitions",
 	}}
-	err := t.described(ctx, []string{id}, func(at int32, x *txnState) error {
+	err := t.describeTransactions(ctx, []string{id}, func(coordinator int32, x *txnState) error {
 		switch {
 		case x.ErrorCode == kerr.TransactionalIDNotFound.Code:
 			return fmt.Errorf("DescribeTransactions request for transactionalId `%s` failed because the ID could not be found", id)
@@ -213,7 +211,7 @@ func (t *txnRun) describe(ctx context.Context) error {
 			}
 		}
 		rows = append(rows, []any{
-			at, id, x.ProducerID, x.ProducerEpoch, x.State, x.TimeoutMillis, start,
+			coordinator, id, x.ProducerID, x.ProducerEpoch, x.State, x.TimeoutMillis, start,
 			duration, strings.Join(parts, ","),
 		})
 		return nil
@@ -225,7 +223,8 @@ func (t *txnRun) describe(ctx context.Context) error {
 	return nil
 }
 
-// terminate takes the transactional id over, which aborts what its producer had open.
+// terminate initializes a new producer with the transactional ID. That fences the old producer and aborts its
+// open transaction.
 func (t *txnRun) terminate(ctx context.Context) error {
 	id := t.Or("transactionalId", "")
 	req := kmsg.NewPtrInitProducerIDRequest()
@@ -241,7 +240,7 @@ func (t *txnRun) terminate(ctx context.Context) error {
 		case resp == nil || resp.ErrorCode != kerr.ConcurrentTransactions.Code:
 			return txnFailure(err, "force terminate transactionalId `%s`", id)
 		}
-		select { // the abort is under way
+		select { // The abort is still in progress.
 		case <-ctx.Done():
 			return txnFailure(ctx.Err(), "force terminate transactionalId `%s`", id)
 		case <-time.After(100 * time.Millisecond):
@@ -249,7 +248,7 @@ func (t *txnRun) terminate(ctx context.Context) error {
 	}
 }
 
-// printTable pads columns to their widest cell, each followed by a tab.
+// printTable prints rows, with each cell padded to the width of its column and followed by a tab.
 func printTable(env *cli.Env, rows [][]any) {
 	widths := make([]int, len(rows[0]))
 	for _, r := range rows {

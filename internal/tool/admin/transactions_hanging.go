@@ -15,25 +15,26 @@ import (
 	"github.com/kalda/kalda/internal/tool/kclient"
 )
 
-// activeProducer is a producer as a partition knows it.
+// activeProducer is a producer's state in one partition.
 type activeProducer = kmsg.DescribeProducersResponseTopicPartitionActiveProducer
 
-// openTxn is a transaction that holds a partition's last stable offset back.
+// openTxn is a transaction that is open in a partition, and so holds back its last stable offset.
 type openTxn struct {
 	topic     string
 	partition int32
 	activeProducer
 }
 
-// producers asks the leaders of partitions, or one broker, for the producers they know.
-func (t *txnRun) producers(
+// fetchProducers asks the partitions' leaders, or the broker of --broker-id, for the active producers, and
+// calls each for every partition.
+func (t *txnRun) fetchProducers(
 	ctx context.Context, parts kclient.TopicPartitions, each func(string, int32, []activeProducer),
 ) error {
 	req := kmsg.NewPtrDescribeProducersRequest()
 	for _, topic := range parts.Topics() {
 		req.Topics = append(req.Topics, kmsg.DescribeProducersRequestTopic{Topic: topic, Partitions: parts[topic]})
 	}
-	take := func(resp *kmsg.DescribeProducersResponse) error {
+	handle := func(resp *kmsg.DescribeProducersResponse) error {
 		for _, topic := range resp.Topics {
 			for _, p := range topic.Partitions {
 				if err := java.ErrorFor(p.ErrorCode, p.ErrorMessage); err != nil {
@@ -53,27 +54,27 @@ func (t *txnRun) producers(
 		if err != nil {
 			return err
 		}
-		return take(resp)
+		return handle(resp)
 	}
 	for _, s := range kclient.AskLeaders(ctx, t.client, req) {
 		if s.Err != nil {
 			return s.Err
 		}
-		if err := take(s.Resp.(*kmsg.DescribeProducersResponse)); err != nil {
+		if err := handle(s.Resp.(*kmsg.DescribeProducersResponse)); err != nil {
 			return err
 		}
 	}
 	return nil
 }
 
-// partition is what --topic and --partition name.
-func (t *txnRun) partition() (string, int32, error) {
+// partitionOption returns the values of --topic and --partition.
+func (t *txnRun) partitionOption() (string, int32, error) {
 	n, err := t.Int("partition", 0)
 	return t.Or("topic", ""), int32(n), err
 }
 
 func (t *txnRun) describeProducers(ctx context.Context) error {
-	topic, n, err := t.partition()
+	topic, n, err := t.partitionOption()
 	if err != nil {
 		return err
 	}
@@ -81,7 +82,8 @@ func (t *txnRun) describeProducers(ctx context.Context) error {
 		"ProducerId", "ProducerEpoch", "LatestCoordinatorEpoch", "LastSequence", "LastTimestamp",
 		"CurrentTransactionStartOffset",
 	}}
-	err = t.producers(ctx, kclient.TopicPartitions{topic: {n}}, func(_ string, _ int32, all []activeProducer) {
+	parts := kclient.TopicPartitions{topic: {n}}
+	err = t.fetchProducers(ctx, parts, func(_ string, _ int32, all []activeProducer) {
 		for _, p := range all {
 			start := any("None")
 			if p.CurrentTxnStartOffset >= 0 {
@@ -94,18 +96,18 @@ func (t *txnRun) describeProducers(ctx context.Context) error {
 		}
 	})
 	if err != nil {
-		asked := "leader"
+		source := "leader"
 		if t.Has("broker-id") {
-			asked = "broker " + t.Or("broker-id", "")
+			source = "broker " + t.Or("broker-id", "")
 		}
-		return txnFailure(err, "describe producers for partition %s-%d on %s", topic, n, asked)
+		return txnFailure(err, "describe producers for partition %s-%d on %s", topic, n, source)
 	}
 	printTable(t.Env, rows)
 	return nil
 }
 
-// findHanging looks for transactions that partitions hold open and no coordinator knows: nobody will end
-// them.
+// findHanging prints the transactions that are open in a partition but unknown to their coordinator, which
+// will therefore never end them.
 func (t *txnRun) findHanging(ctx context.Context) error {
 	switch {
 	case !t.Has("topic") && !t.Has("broker-id"):
@@ -117,13 +119,13 @@ func (t *txnRun) findHanging(ctx context.Context) error {
 	if err != nil {
 		return err
 	}
-	parts, err := t.searched(ctx)
+	parts, err := t.partitionsToSearch(ctx)
 	if err != nil {
 		return err
 	}
-	open, err := t.quiet(ctx, parts, time.Duration(minutes)*time.Minute)
+	open, err := t.findIdleTransactions(ctx, parts, time.Duration(minutes)*time.Minute)
 	if err == nil {
-		open, err = t.unknown(ctx, open)
+		open, err = t.dropCoordinatedTransactions(ctx, open)
 	}
 	if err != nil {
 		return err
@@ -143,15 +145,15 @@ func (t *txnRun) findHanging(ctx context.Context) error {
 	return nil
 }
 
-// searched is the partitions that the options name: those of a topic, or of all that a broker has.
-func (t *txnRun) searched(ctx context.Context) (kclient.TopicPartitions, error) {
+// partitionsToSearch returns the partitions that --topic, --partition and --broker-id select.
+func (t *txnRun) partitionsToSearch(ctx context.Context) (kclient.TopicPartitions, error) {
 	if t.Has("partition") {
-		topic, n, err := t.partition()
+		topic, n, err := t.partitionOption()
 		return kclient.TopicPartitions{topic: {n}}, err
 	}
 	names, err := []string{t.Or("topic", "")}, error(nil)
 	if !t.Has("topic") {
-		if names, err = topicNames(ctx, t.client); err != nil {
+		if names, err = listTopicNames(ctx, t.client); err != nil {
 			return nil, txnFailure(err, "list topics")
 		}
 	}
@@ -177,10 +179,10 @@ func (t *txnRun) searched(ctx context.Context) (kclient.TopicPartitions, error) 
 	return parts, nil
 }
 
-// quiet is the transactions that are open and got nothing for that long.
-func (t *txnRun) quiet(ctx context.Context, parts kclient.TopicPartitions, limit time.Duration) (
-	open []openTxn, err error,
-) {
+// findIdleTransactions returns the open transactions that have had no write for longer than limit.
+func (t *txnRun) findIdleTransactions(
+	ctx context.Context, parts kclient.TopicPartitions, limit time.Duration,
+) (open []openTxn, err error) {
 	if len(parts) == 0 {
 		return nil, nil
 	}
@@ -188,7 +190,7 @@ func (t *txnRun) quiet(ctx context.Context, parts kclient.TopicPartitions, limit
 	for _, p := range parts {
 		n += len(p)
 	}
-	err = t.producers(ctx, parts, func(topic string, partition int32, all []activeProducer) {
+	err = t.fetchProducers(ctx, parts, func(topic string, partition int32, all []activeProducer) {
 		for _, p := range all {
 			if p.CurrentTxnStartOffset >= 0 && time.Since(time.UnixMilli(p.LastTimestamp)) > limit {
 				open = append(open, openTxn{topic, partition, p})
@@ -196,17 +198,18 @@ func (t *txnRun) quiet(ctx context.Context, parts kclient.TopicPartitions, limit
 		}
 	})
 	if err != nil {
-		asked := "Optional.empty"
+		broker := "Optional.empty"
 		if t.Has("broker-id") {
-			asked = "Optional[" + t.Or("broker-id", "") + "]"
+			broker = "Optional[" + t.Or("broker-id", "") + "]"
 		}
-		return nil, txnFailure(err, "describe producers for %d partitions on broker %s", n, asked)
+		return nil, txnFailure(err, "describe producers for %d partitions on broker %s", n, broker)
 	}
 	return open, nil
 }
 
-// unknown leaves out the transactions that a coordinator knows to have their partition: it will end them.
-func (t *txnRun) unknown(ctx context.Context, open []openTxn) ([]openTxn, error) {
+// dropCoordinatedTransactions removes from open the transactions whose coordinator lists the partition as
+// part of the transaction. The coordinator will end those.
+func (t *txnRun) dropCoordinatedTransactions(ctx context.Context, open []openTxn) ([]openTxn, error) {
 	if len(open) == 0 {
 		return nil, nil
 	}
@@ -217,7 +220,7 @@ func (t *txnRun) unknown(ctx context.Context, open []openTxn) ([]openTxn, error)
 		}
 	}
 	var ids []string
-	err := t.listed(ctx, req, func(_ int32, x *txnListed) {
+	err := t.listTransactions(ctx, req, func(_ int32, x *txnListing) {
 		ids = append(ids, x.TransactionalID)
 	})
 	if err != nil {
@@ -226,11 +229,13 @@ func (t *txnRun) unknown(ctx context.Context, open []openTxn) ([]openTxn, error)
 	if len(ids) == 0 {
 		return open, nil
 	}
-	err = t.described(ctx, ids, func(_ int32, x *txnState) error {
+	err = t.describeTransactions(ctx, ids, func(_ int32, x *txnState) error {
 		if x.ErrorCode != 0 && x.ErrorCode != kerr.TransactionalIDNotFound.Code {
 			return java.ErrorFor(x.ErrorCode, nil)
 		}
-		open = slices.DeleteFunc(open, func(o openTxn) bool { return o.ProducerID == x.ProducerID && has(x, &o) })
+		open = slices.DeleteFunc(open, func(o openTxn) bool {
+			return o.ProducerID == x.ProducerID && includesPartition(x, &o)
+		})
 		return nil
 	})
 	if err != nil {
@@ -239,7 +244,7 @@ func (t *txnRun) unknown(ctx context.Context, open []openTxn) ([]openTxn, error)
 	return open, nil
 }
 
-func has(x *txnState, o *openTxn) bool {
+func includesPartition(x *txnState, o *openTxn) bool {
 	for _, topic := range x.Topics {
 		if topic.Topic == o.topic && slices.Contains(topic.Partitions, o.partition) {
 			return true
@@ -248,17 +253,17 @@ func has(x *txnState, o *openTxn) bool {
 	return false
 }
 
-// abort writes the marker that a hanging transaction lacks.
+// abort writes the abort marker for a hanging transaction.
 func (t *txnRun) abort(ctx context.Context) error {
-	topic, n, err := t.partition()
+	topic, n, err := t.partitionOption()
 	if err != nil {
 		return err
 	}
 	m := kmsg.NewWriteTxnMarkersRequestMarker()
 	if t.Has("start-offset") {
-		err = t.startingAt(ctx, topic, n, &m)
+		err = t.fillMarkerFromStartOffset(ctx, topic, n, &m)
 	} else {
-		err = t.spelledOut(&m)
+		err = t.fillMarkerFromOptions(&m)
 	}
 	if err != nil {
 		return err
@@ -276,8 +281,8 @@ func (t *txnRun) abort(ctx context.Context) error {
 	return nil
 }
 
-// startingAt finds the transaction that --start-offset names.
-func (t *txnRun) startingAt(
+// fillMarkerFromStartOffset fills in m from the producer whose open transaction begins at --start-offset.
+func (t *txnRun) fillMarkerFromStartOffset(
 	ctx context.Context, topic string, n int32, m *kmsg.WriteTxnMarkersRequestMarker,
 ) error {
 	start, err := t.Int64("start-offset", 0)
@@ -285,12 +290,13 @@ func (t *txnRun) startingAt(
 		return err
 	}
 	found := false
-	err = t.producers(ctx, kclient.TopicPartitions{topic: {n}}, func(_ string, _ int32, all []activeProducer) {
+	parts := kclient.TopicPartitions{topic: {n}}
+	err = t.fetchProducers(ctx, parts, func(_ string, _ int32, all []activeProducer) {
 		for _, p := range all {
 			if p.CurrentTxnStartOffset == start && start >= 0 {
 				found = true
 				m.ProducerID, m.ProducerEpoch = p.ProducerID, int16(p.ProducerEpoch)
-				m.CoordinatorEpoch = max(p.CoordinatorEpoch, 0) // none yet: the first transaction here
+				m.CoordinatorEpoch = max(p.CoordinatorEpoch, 0) // It is -1 before the producer's first marker.
 			}
 		}
 	})
@@ -304,8 +310,8 @@ func (t *txnRun) startingAt(
 	return nil
 }
 
-// spelledOut is how transactions are named to brokers that don't tell of their producers.
-func (t *txnRun) spelledOut(m *kmsg.WriteTxnMarkersRequestMarker) error {
+// fillMarkerFromOptions fills in m from the command line, for brokers that do not support DescribeProducers.
+func (t *txnRun) fillMarkerFromOptions(m *kmsg.WriteTxnMarkersRequestMarker) error {
 	if !t.Has("producer-id") {
 		return errors.New("The transaction to abort must be identified either with --start-offset (for brokers on 3.0 or above) or with --producer-id, --producer-epoch, and --coordinator-epoch (for older brokers)")
 	}

@@ -39,7 +39,7 @@ func aclsOnZooKeeper(ctx context.Context, env *cli.Env, o *opt.Options, targets 
 		return errors.New(`Missing required configuration "zookeeper.connect" which has no default value.`)
 	}
 	if class := o.Or("authorizer", "kafka.security."); !strings.HasPrefix(class, "kafka.security.") {
-		return fmt.Errorf("%s cannot be loaded; only Kafka's own authorizers are built in", class)
+		return fmt.Errorf("cannot load the authorizer %s: only Kafka's built-in authorizers are supported", class)
 	}
 	client, err := kafkazk.ConnectTool(ctx, env, connect, o.Or("zk-tls-config-file", ""))
 	if err != nil {
@@ -63,6 +63,7 @@ func aclsOnZooKeeper(ctx context.Context, env *cli.Env, o *opt.Options, targets 
 	return z.list(o)
 }
 
+// load reads all ACL znodes into z.tree, and decodes them into z.image.
 func (z *zkACLs) load(ctx context.Context) (err error) {
 	if z.tree, err = z.ReadTree(ctx, znode.LiteralACLsPath, znode.PrefixedACLsPath); err != nil {
 		return err
@@ -92,7 +93,7 @@ func (z *zkACLs) add(ctx context.Context, t resourceACLs) error {
 		patternText(t.pattern), entryLines(t.entries))
 	entries := z.find(t.pattern)[t.pattern]
 	for _, e := range t.entries {
-		entries = appendNew(entries, e)
+		entries = appendIfAbsent(entries, e)
 	}
 	return z.store(ctx, t.pattern, entries)
 }
@@ -112,7 +113,7 @@ func (z *zkACLs) remove(ctx context.Context, t resourceACLs) error {
 // store replaces a resource's ACLs, and notifies the brokers in the same transaction.
 func (z *zkACLs) store(ctx context.Context, p acl.Pattern, entries []acl.Entry) error {
 	resource := znode.Resource{Type: int8(p.Resource), Pattern: int8(p.Type), Name: p.Name}
-	// Apache's brokers do not find such a znode again when they start.
+	// Apache's brokers would not load a znode with such a name when they restart.
 	if len(entries) > 0 && (p.Name == "" || strings.Contains(p.Name, "/")) {
 		return fmt.Errorf("in ZooKeeper mode a resource's name cannot be empty or contain a slash: %q", p.Name)
 	}
@@ -139,7 +140,7 @@ func (z *zkACLs) store(ctx context.Context, p acl.Pattern, entries []acl.Entry) 
 
 func (z *zkACLs) list(o *opt.Options) error {
 	patterns, patternsErr := aclPatterns(o)
-	only, err := principalsOf(o, "principal")
+	principals, err := parsePrincipals(o, "principal")
 	if err := cmp.Or(patternsErr, err); err != nil {
 		return err
 	}
@@ -152,6 +153,6 @@ func (z *zkACLs) list(o *opt.Options) error {
 			all[patternText(p)] = entries
 		}
 	}
-	printACLs(z.out, "Current ACLs for resource `%s`: \n %s \n\n", all, only)
+	printACLs(z.out, "Current ACLs for resource `%s`: \n %s \n\n", all, principals)
 	return nil
 }

@@ -20,25 +20,25 @@ import (
 	"github.com/kalda/kalda/internal/tool/opt"
 )
 
-// The zk_*.go files are the --zookeeper forms of the tools. They talk to no broker, and print what Kafka 2.8,
-// the last release that had them all, prints.
+// The zk_*.go files implement the --zookeeper forms of the tools. They contact no broker, and their output
+// matches that of Kafka 2.8, the last release that had all of these forms.
 
 const zooKeeperWarning = "Warning: --zookeeper is deprecated and will be removed in a future version of Kafka.\n" +
 	"Use --bootstrap-server instead to specify a broker to connect to."
 
-// maxZKPartitions is more than the 1 MB of a topic's znode can hold.
+// maxZKPartitions limits a topic's partitions. It is more than fit in the 1 MB of the topic's znode.
 const maxZKPartitions = 100_000
 
-var errTwoTargets = opt.Errorf("Only one of --bootstrap-server or --zookeeper must be specified")
+var errBootstrapAndZooKeeper = opt.Errorf("Only one of --bootstrap-server or --zookeeper must be specified")
 
 func zooKeeperFlag() opt.Flag {
-	return opt.Value("zookeeper", "host:port,...[/chroot]", "Work on the znodes of a cluster in ZooKeeper mode.")
+	return opt.Value("zookeeper", "host:port,...[/chroot]", "Connect directly to ZooKeeper instead of a broker, for a cluster in ZooKeeper mode.")
 }
 
 // zkAdmin reads and writes a cluster's znodes.
 type zkAdmin struct {
 	*kafkazk.Client
-	rules *config.Server // validates configs
+	validator *config.Server // a default broker configuration, used to validate configs
 }
 
 // zooKeeperModeConfig returns the configuration of a broker that has only these key=value settings.
@@ -48,7 +48,7 @@ func zooKeeperModeConfig(settings []string) (*config.Server, error) {
 }
 
 func withZooKeeper(env *cli.Env, o *opt.Options, do func(context.Context, zkAdmin) error) error {
-	rules, err := zooKeeperModeConfig(nil)
+	validator, err := zooKeeperModeConfig(nil)
 	if err != nil {
 		return err
 	}
@@ -58,11 +58,11 @@ func withZooKeeper(env *cli.Env, o *opt.Options, do func(context.Context, zkAdmi
 		return err
 	}
 	defer client.Close()
-	return do(ctx, zkAdmin{client, rules})
+	return do(ctx, zkAdmin{client, validator})
 }
 
-// brokers returns the live brokers by id.
-func (z zkAdmin) brokers(ctx context.Context) ([]*meta.Broker, error) {
+// liveBrokers returns the registered brokers, sorted by ID.
+func (z zkAdmin) liveBrokers(ctx context.Context) ([]*meta.Broker, error) {
 	tree, err := z.ReadTree(ctx, znode.BrokersPath)
 	var brokers []*meta.Broker
 	for _, name := range tree.Children(znode.BrokersPath) {
@@ -78,7 +78,7 @@ func (z zkAdmin) brokers(ctx context.Context) ([]*meta.Broker, error) {
 	return brokers, err
 }
 
-func idsOf(brokers []*meta.Broker) (ids []int32) {
+func brokerIDs(brokers []*meta.Broker) (ids []int32) {
 	for _, b := range brokers {
 		ids = append(ids, int32(b.ID))
 	}
@@ -93,8 +93,8 @@ func convertIDs[To, From ~int32 | ~int](ids []From) []To {
 	return out
 }
 
-// topic reads a topic's znode and its version.
-func (z zkAdmin) topic(ctx context.Context, name string) (znode.Assignment, int32, error) {
+// readTopic returns the assignment in a topic's znode, and the znode's version.
+func (z zkAdmin) readTopic(ctx context.Context, name string) (znode.Assignment, int32, error) {
 	data, stat, err := z.Get(ctx, znode.TopicPath(name), false)
 	if err != nil {
 		return znode.Assignment{}, 0, err
@@ -106,14 +106,14 @@ func (z zkAdmin) topic(ctx context.Context, name string) (znode.Assignment, int3
 	return a, stat.Version, nil
 }
 
-// assignment returns the replicas of those of the topics that exist.
-func (z zkAdmin) assignment(ctx context.Context, topics []string) (*assignment, error) {
+// currentAssignment returns the replicas of the topics' partitions, and skips topics that do not exist.
+func (z zkAdmin) currentAssignment(ctx context.Context, topics []string) (*assignment, error) {
 	all := &assignment{replicas: map[partition][]int32{}}
 	for _, name := range topics {
 		if meta.TopicNameError(name) != "" {
 			continue
 		}
-		a, _, err := z.topic(ctx, name)
+		a, _, err := z.readTopic(ctx, name)
 		if err != nil && !kafkazk.IsMissing(err) {
 			return nil, err
 		}
@@ -124,8 +124,8 @@ func (z zkAdmin) assignment(ctx context.Context, topics []string) (*assignment, 
 	return all, nil
 }
 
-// config returns an entity's config, and its znode for a later PutOp.
-func (z zkAdmin) config(ctx context.Context, e znode.Entity) (znode.Config, znode.Tree, error) {
+// readConfig returns an entity's config, and its znode for a later PutOp.
+func (z zkAdmin) readConfig(ctx context.Context, e znode.Entity) (znode.Config, znode.Tree, error) {
 	tree, err := z.Read(ctx, e.Path())
 	if err != nil {
 		return nil, nil, err
@@ -139,21 +139,21 @@ func (z zkAdmin) config(ctx context.Context, e znode.Entity) (znode.Config, znod
 
 // alterConfig changes some keys of an entity, and notifies the brokers in the same transaction.
 func (z zkAdmin) alterConfig(ctx context.Context, e znode.Entity, add []setting, remove []string) error {
-	before, read, err := z.config(ctx, e)
+	before, read, err := z.readConfig(ctx, e)
 	if err != nil {
 		return err
 	}
 	after := maps.Clone(before)
-	maps.Copy(after, configOf(add))
+	maps.Copy(after, toZnodeConfig(add))
 	maps.DeleteFunc(after, func(key, _ string) bool { return slices.Contains(remove, key) })
 	if len(add) == 0 && len(after) == len(before) {
 		return nil
 	}
 	if e.Type == znode.Topics {
-		if _, _, err := z.topic(ctx, e.Name); kafkazk.IsMissing(err) {
+		if _, _, err := z.readTopic(ctx, e.Name); kafkazk.IsMissing(err) {
 			return fmt.Errorf("Topic '%s' does not exist.", e.Name)
 		}
-		if refusal := z.rules.Validate(config.ResourceTopic, e.Name, before, after); refusal != nil {
+		if refusal := z.validator.Validate(config.ResourceTopic, e.Name, before, after); refusal != nil {
 			return opt.Errorf("%s", refusal.Message)
 		}
 	}
@@ -166,7 +166,7 @@ func (z zkAdmin) alterConfig(ctx context.Context, e znode.Entity, add []setting,
 	return err
 }
 
-func configOf(settings []setting) znode.Config {
+func toZnodeConfig(settings []setting) znode.Config {
 	values := znode.Config{}
 	for _, s := range settings {
 		values[s.key] = s.value
@@ -176,28 +176,28 @@ func configOf(settings []setting) znode.Config {
 
 // formatConfig lists an entity's values in the order of Apache's tools.
 func (z zkAdmin) formatConfig(ctx context.Context, e znode.Entity) (string, error) {
-	values, read, err := z.config(ctx, e)
+	values, read, err := z.readConfig(ctx, e)
 	var keys []kmsg.DescribeConfigsResponseResourceConfig
 	for _, key := range values.KeysLike(read[e.Path()].Data) {
 		keys = append(keys, kmsg.DescribeConfigsResponseResourceConfig{Name: key})
 	}
 	var pairs []string
-	for _, key := range inHashOrder(keys) {
+	for _, key := range inJavaHashOrder(keys) {
 		pairs = append(pairs, key.Name+"="+values[key.Name])
 	}
 	return strings.Join(pairs, ","), err
 }
 
 func warnOfMessageFormat(env *cli.Env, settings []setting) {
-	if version, set := configOf(settings)["message.format.version"]; set {
+	if version, set := toZnodeConfig(settings)["message.format.version"]; set {
 		fmt.Fprintf(env.Out, "WARNING: The configuration message.format.version=%s is specified. "+
 			"This configuration will be ignored if the version is newer than the inter.broker.protocol.version specified in the broker.\n",
 			version)
 	}
 }
 
-// checkPlacement checks that partitions can be placed. With --disable-rack-aware it clears the brokers'
-// racks.
+// checkPlacement returns an error if the partitions cannot be placed on the brokers. With
+// --disable-rack-aware it also clears the brokers' racks.
 func checkPlacement(o *opt.Options, brokers []*meta.Broker, partitions, replicas int) error {
 	withRack := 0
 	for _, b := range brokers {

@@ -22,7 +22,7 @@ type zkConfigs struct {
 	zk zkAdmin
 }
 
-func checkZKConfigs(o *opt.Options, entities []entity) error {
+func checkZKConfigsOptions(o *opt.Options, entities []entity) error {
 	if !o.Has("zookeeper") {
 		return nil
 	}
@@ -31,13 +31,13 @@ func checkZKConfigs(o *opt.Options, entities []entity) error {
 			return fmt.Errorf("Invalid entity type %s, the entity type must be one of %s with the --zookeeper argument",
 				e.kind, join(znode.EntityTypes(), ","))
 		}
-		if problem := meta.TopicNameError(e.name); e.kind == "topics" && e.named && problem != "" {
+		if problem := meta.TopicNameError(e.name); e.kind == "topics" && e.hasName && problem != "" {
 			return errors.New(problem)
 		}
 	}
 	switch {
 	case o.Has("bootstrap-server", "bootstrap-controller"):
-		return errTwoTargets
+		return errBootstrapAndZooKeeper
 	case o.Has("all"):
 		return errors.New("--bootstrap-server must be specified for --all")
 	}
@@ -60,11 +60,11 @@ func configsOnZooKeeper(run *configsRun) int {
 	return 0
 }
 
-// selection returns the entity on the command line. An empty name stands for all.
-func (c zkConfigs) selection() (selected znode.Entity) {
+// selectedEntity returns the entity on the command line. In the result, an empty name stands for all.
+func (c zkConfigs) selectedEntity() (selected znode.Entity) {
 	for _, e := range c.entities {
 		name := e.name
-		if e.isDefault || e.named && name == "" {
+		if e.isDefault || e.hasName && name == "" {
 			name = znode.DefaultName
 		} else if e.kind == "users" || e.kind == "clients" {
 			name = znode.Sanitize(name)
@@ -94,22 +94,22 @@ func describeEntity(e znode.Entity) string {
 }
 
 func (c zkConfigs) describe(ctx context.Context) error {
-	selected, pairs := c.selection(), len(c.entities) == 2
+	selected, userAndClient := c.selectedEntity(), len(c.entities) == 2
 	entities := []znode.Entity{selected}
-	if selected.Name == "" || pairs && selected.Client == "" {
+	if selected.Name == "" || userAndClient && selected.Client == "" {
 		tree, err := c.zk.ReadTree(ctx, selected.Type.Path())
 		if err != nil {
 			return err
 		}
 		entities = nil
 		for _, path := range tree.Paths() {
-			if e, ok := znode.EntityAt(path); ok && pairs == (e.Client != "") &&
+			if e, ok := znode.EntityAt(path); ok && userAndClient == (e.Client != "") &&
 				cmp.Or(selected.Name, e.Name) == e.Name && cmp.Or(selected.Client, e.Client) == e.Client {
 				entities = append(entities, e)
 			}
 		}
 	}
-	allUsers := selected == znode.Entity{Type: znode.Users} && !pairs
+	allUsers := selected == znode.Entity{Type: znode.Users} && !userAndClient
 	for _, e := range entities {
 		values, err := c.zk.formatConfig(ctx, e)
 		if err != nil {
@@ -123,39 +123,39 @@ func (c zkConfigs) describe(ctx context.Context) error {
 }
 
 func (c zkConfigs) alter(ctx context.Context) error {
-	e := c.selection()
-	add, err := c.added()
+	e := c.selectedEntity()
+	add, err := c.settingsToAdd()
 	if err != nil {
 		return err
 	}
 	warnOfMessageFormat(c.Env, add)
 	if e.Type == znode.Brokers {
-		add, err = c.prepareBroker(ctx, e, add)
+		add, err = c.prepareBrokerConfigs(ctx, e, add)
 	} else if e.Type != znode.Topics {
 		err = prepareQuotas(ctx, e, add)
 	}
 	if err != nil {
 		return err
 	}
-	present, _, err := c.zk.config(ctx, e)
+	present, _, err := c.zk.readConfig(ctx, e)
 	if err != nil {
 		return err
 	}
-	absent := slices.DeleteFunc(c.deleted(), func(key string) bool {
+	absent := slices.DeleteFunc(c.keysToDelete(), func(key string) bool {
 		_, set := present[key]
 		return set
 	})
 	if len(absent) > 0 {
 		return fmt.Errorf("Invalid config(s): %s", strings.Join(absent, ","))
 	}
-	if err := c.zk.alterConfig(ctx, e, add, c.deleted()); err != nil {
+	if err := c.zk.alterConfig(ctx, e, add, c.keysToDelete()); err != nil {
 		return err
 	}
 	fmt.Fprintf(c.Out, "Completed updating config for entity: %s.\n", describeEntity(e))
 	return nil
 }
 
-// prepareQuotas checks the quotas, and replaces SCRAM passwords by their credentials.
+// prepareQuotas validates the quotas in add, and replaces each SCRAM password with the credential to store.
 func prepareQuotas(ctx context.Context, e znode.Entity, add []setting) (err error) {
 	if e.Type == znode.IPs && e.Name != znode.DefaultName && len(add) > 0 {
 		if _, err := net.DefaultResolver.LookupHost(ctx, e.Name); err != nil {
@@ -164,7 +164,7 @@ func prepareQuotas(ctx context.Context, e znode.Entity, add []setting) (err erro
 	}
 	for i := 0; i < len(add) && err == nil; i++ {
 		switch s := add[i]; {
-		case mechanism(s.key) != 0 && e.Type == znode.Users && e.Client == "" && e.Name != znode.DefaultName:
+		case scramMechanism(s.key) != 0 && e.Type == znode.Users && e.Client == "" && e.Name != znode.DefaultName:
 			add[i].value, err = scramCredential(s)
 		case !slices.Contains(quotaKeys(string(e.Type)), s.key):
 			err = fmt.Errorf("requirement failed: Unknown Dynamic Configuration: HashSet(%s).", s.key)
@@ -180,7 +180,7 @@ func prepareQuotas(ctx context.Context, e znode.Entity, add []setting) (err erro
 }
 
 func scramCredential(s setting) (string, error) {
-	u, err := upsert("", s)
+	u, err := newScramUpsertion("", s)
 	if err != nil {
 		return "", err
 	}
@@ -194,11 +194,13 @@ func scramCredential(s setting) (string, error) {
 	return value, nil
 }
 
-// prepareBroker checks a broker's configs and encrypts its passwords. The password.encoder.* settings among
-// them serve only for that, and are not stored.
-func (c zkConfigs) prepareBroker(ctx context.Context, e znode.Entity, all []setting) ([]setting, error) {
+// prepareBrokerConfigs validates a broker's configs and encrypts the passwords among them. The
+// password.encoder.* settings are used only for that encryption, and are left out of the result.
+func (c zkConfigs) prepareBrokerConfigs(
+	ctx context.Context, e znode.Entity, all []setting,
+) ([]setting, error) {
 	var add []setting
-	var encoderSettings, offline []string
+	var encoderSettings, offlineOnly []string
 	for _, s := range all {
 		if strings.HasPrefix(s.key, "password.encoder.") {
 			encoderSettings = append(encoderSettings, s.key+"="+s.value)
@@ -206,26 +208,26 @@ func (c zkConfigs) prepareBroker(ctx context.Context, e znode.Entity, all []sett
 		}
 		add = append(add, s)
 		if s.key != keyLeaderRate && s.key != keyFollowerRate && s.key != keyLogDirRate {
-			offline = append(offline, s.key)
+			offlineOnly = append(offlineOnly, s.key)
 		}
 	}
 	live, err := c.zk.List(ctx, znode.BrokersPath)
 	if err != nil {
 		return nil, err
 	}
-	if len(offline) > 0 && (slices.Contains(live, e.Name) || e.Name == znode.DefaultName && len(live) > 0) {
+	if len(offlineOnly) > 0 && (slices.Contains(live, e.Name) || e.Name == znode.DefaultName && len(live) > 0) {
 		return nil, fmt.Errorf("requirement failed: --bootstrap-server option must be specified to update broker configs HashSet(%s). "+
-			"Only throttles can be changed through ZooKeeper while a broker that they apply to is running.", strings.Join(offline, ", "))
+			"While an affected broker is running, only throttles can be changed through ZooKeeper.", strings.Join(offlineOnly, ", "))
 	}
 	id := strings.TrimPrefix(e.Name, znode.DefaultName)
-	if refusal := c.zk.rules.Validate(config.ResourceBroker, id, nil, configOf(add)); refusal != nil {
+	if refusal := c.zk.validator.Validate(config.ResourceBroker, id, nil, toZnodeConfig(add)); refusal != nil {
 		return nil, refusal
 	}
 	cfg, err := zooKeeperModeConfig(encoderSettings)
 	for i := 0; i < len(add) && err == nil; i++ {
 		if cfg.IsStoredEncrypted(add[i].key) {
 			if add[i].value, err = cfg.PasswordEncoder().Encode(add[i].value); err != nil {
-				err = fmt.Errorf("Cannot encrypt %s: %w. Give the broker's value in --add-config.", add[i].key, err)
+				err = fmt.Errorf("Cannot encrypt %s: %w. Pass the broker's password.encoder.* settings in --add-config.", add[i].key, err)
 			}
 		}
 	}

@@ -13,42 +13,42 @@ import (
 )
 
 // runOnZooKeeper is kafka-reassign-partitions --zookeeper.
-func (r *reassign) runOnZooKeeper(ctx context.Context, zk zkAdmin) error {
+func (r *reassignRun) runOnZooKeeper(ctx context.Context, zk zkAdmin) error {
 	r.zk = &zk
-	brokers, err := zk.brokers(ctx)
+	brokers, err := zk.liveBrokers(ctx)
 	if err != nil {
 		return err
 	}
 	if r.Has("generate") {
 		return r.generateOnZooKeeper(ctx, brokers)
 	}
-	want, err := r.readAssignment()
+	target, err := r.readAssignment()
 	if err != nil {
 		return err
 	}
-	if len(want.logDirs()) > 0 {
+	if len(target.logDirs()) > 0 {
 		return errors.New("bootstrap-server needs to be provided when replica reassignments are present.")
 	}
-	now, err := zk.assignment(ctx, want.topics())
-	moving, movingErr := r.movingOnZooKeeper(ctx)
+	current, err := zk.currentAssignment(ctx, target.topics())
+	active, activeErr := r.activeOnZooKeeper(ctx)
 	switch {
-	case err != nil || movingErr != nil:
-		return cmp.Or(err, movingErr)
+	case err != nil || activeErr != nil:
+		return cmp.Or(err, activeErr)
 	case r.Has("verify"):
 		fmt.Fprintln(r.Out, "Warning: because you are using the deprecated --zookeeper option, the results may be incomplete. "+
 			" Use --bootstrap-server instead for more accurate results.")
-		if r.printStatus(want, now, moving, "complete"); len(moving) > 0 || r.Has("preserve-throttles") {
+		if r.printStatus(target, current, active, "complete"); len(active) > 0 || r.Has("preserve-throttles") {
 			return nil
 		}
-		return r.clearThrottlesOn(ctx, idsOf(brokers), want)
+		return r.clearThrottlesOn(ctx, brokerIDs(brokers), target)
 	}
-	if err := cmp.Or(want.check(), checkExists(want, now, idsOf(brokers))); err != nil {
+	if err := cmp.Or(target.validate(), checkTargetExists(target, current, brokerIDs(brokers))); err != nil {
 		return err
 	}
-	if len(moving) > 0 {
-		return errReassigning
+	if len(active) > 0 {
+		return errReassignmentInProgress
 	}
-	return r.executeOnZooKeeper(ctx, want, now)
+	return r.executeOnZooKeeper(ctx, target, current)
 }
 
 func (a *assignment) topics() (names []string) {
@@ -58,7 +58,7 @@ func (a *assignment) topics() (names []string) {
 	return slices.Compact(names)
 }
 
-func (r *reassign) movingOnZooKeeper(ctx context.Context) (movements, error) {
+func (r *reassignRun) activeOnZooKeeper(ctx context.Context) (reassignments, error) {
 	tree, err := r.zk.Read(ctx, znode.ReassignmentsPath)
 	if err != nil || len(tree) == 0 {
 		return nil, err
@@ -67,19 +67,20 @@ func (r *reassign) movingOnZooKeeper(ctx context.Context) (movements, error) {
 	if err != nil {
 		return nil, fmt.Errorf("%s: %w", znode.ReassignmentsPath, err)
 	}
-	moving := movements{}
+	active := reassignments{}
 	for _, entry := range pending {
-		moving[partition{entry.Topic, entry.Partition}] = movement{Replicas: convertIDs[int32](entry.Replicas)}
+		active[partition{entry.Topic, entry.Partition}] = reassignment{Replicas: convertIDs[int32](entry.Replicas)}
 	}
-	return moving, nil
+	return active, nil
 }
 
-func checkExists(want, now *assignment, live []int32) error {
-	missing := slices.DeleteFunc(want.sorted(), func(p partition) bool { return now.replicas[p] != nil })
+// checkTargetExists returns an error if the target names an unknown partition or a broker that is not live.
+func checkTargetExists(target, current *assignment, live []int32) error {
+	missing := slices.DeleteFunc(target.sorted(), func(p partition) bool { return current.replicas[p] != nil })
 	if len(missing) > 0 {
 		return fmt.Errorf("The proposed assignment contains non-existent partitions: List(%s)", join(missing, ", "))
 	}
-	ids := slices.Concat(slices.Collect(maps.Values(want.replicas))...)
+	ids := slices.Concat(slices.Collect(maps.Values(target.replicas))...)
 	ids = slices.DeleteFunc(ids, func(id int32) bool { return slices.Contains(live, id) })
 	if slices.Sort(ids); len(ids) > 0 {
 		return fmt.Errorf("The proposed assignment contains non-existent brokerIDs: %s",
@@ -88,38 +89,38 @@ func checkExists(want, now *assignment, live []int32) error {
 	return nil
 }
 
-func (r *reassign) executeOnZooKeeper(ctx context.Context, want, now *assignment) error {
-	maps.DeleteFunc(now.replicas, func(p partition, _ []int32) bool { return want.replicas[p] == nil })
-	fmt.Fprintf(r.Out, rollbackFormat, now)
-	if err := r.throttle(ctx, want, now, nil); err != nil {
+func (r *reassignRun) executeOnZooKeeper(ctx context.Context, target, current *assignment) error {
+	maps.DeleteFunc(current.replicas, func(p partition, _ []int32) bool { return target.replicas[p] == nil })
+	fmt.Fprintf(r.Out, rollbackFormat, current)
+	if err := r.setThrottles(ctx, target, current, nil); err != nil {
 		return err
 	}
 	var request znode.Reassignments
-	for _, p := range want.sorted() {
-		replicas := convertIDs[meta.NodeID](want.replicas[p])
+	for _, p := range target.sorted() {
+		replicas := convertIDs[meta.NodeID](target.replicas[p])
 		request = append(request, znode.Reassignment{Topic: p.topic, Partition: p.number, Replicas: replicas})
 	}
 	if err := r.zk.CreateWithParents(ctx, znode.ReassignmentsPath, request.Encode()); err != nil {
 		return err
 	}
-	fmt.Fprintf(r.Out, startedFormat, plural(len(request)), join(want.sorted(), ","))
+	fmt.Fprintf(r.Out, startedFormat, plural(len(request)), join(target.sorted(), ","))
 	return nil
 }
 
-func (r *reassign) generateOnZooKeeper(ctx context.Context, brokers []*meta.Broker) error {
-	ids, topics, err := r.generateArgs()
+func (r *reassignRun) generateOnZooKeeper(ctx context.Context, brokers []*meta.Broker) error {
+	ids, topics, err := r.parseGenerateArgs()
 	if err != nil {
 		return err
 	}
-	now, err := r.zk.assignment(ctx, topics)
+	current, err := r.zk.currentAssignment(ctx, topics)
 	if err != nil {
 		return err
 	}
 	brokers = slices.DeleteFunc(brokers, func(b *meta.Broker) bool { return !slices.Contains(ids, int32(b.ID)) })
-	for _, replicas := range now.replicas {
+	for _, replicas := range current.replicas {
 		if err := checkPlacement(r.Options, brokers, 1, len(replicas)); err != nil {
 			return err
 		}
 	}
-	return r.propose(now, brokers)
+	return r.printProposal(current, brokers)
 }

@@ -25,14 +25,14 @@ type zkTopics struct {
 	*opt.Options
 	zk zkAdmin
 
-	all, marked []string // the topics, and those that are marked for deletion
-	brokers     []*meta.Broker
-	configs     []setting // of --config
+	allTopics, markedForDeletion []string
+	brokers                      []*meta.Broker
+	configs                      []setting // from --config
 }
 
-func checkZKTopics(o *opt.Options) error {
+func checkZKTopicsOptions(o *opt.Options) error {
 	if o.Has("bootstrap-server") {
-		return errTwoTargets
+		return errBootstrapAndZooKeeper
 	}
 	var errs []error
 	if o.Has("create", "delete", "alter", "if-exists") {
@@ -44,7 +44,7 @@ func checkZKTopics(o *opt.Options) error {
 	for _, name := range []string{"under-min-isr-partitions", "at-min-isr-partitions", "topic-id"} {
 		errs = append(errs, o.Exclude(name, "zookeeper"))
 	}
-	return cli.AsUsage(cmp.Or(append(errs, excludeTopics(o))...))
+	return cli.AsUsage(cmp.Or(append(errs, checkTopicsConflicts(o))...))
 }
 
 func topicsOnZooKeeper(env *cli.Env, o *opt.Options) int {
@@ -59,10 +59,10 @@ func topicsOnZooKeeper(env *cli.Env, o *opt.Options) int {
 func (t *zkTopics) run(ctx context.Context, zk zkAdmin) error {
 	t.zk = zk
 	var errs [4]error
-	t.all, errs[0] = zk.List(ctx, znode.TopicsPath)
-	t.marked, errs[1] = zk.List(ctx, znode.DeleteTopicsPath)
-	if !t.Has("list", "delete") { // A malformed registration must not stop what does not depend on it.
-		t.brokers, errs[2] = zk.brokers(ctx)
+	t.allTopics, errs[0] = zk.List(ctx, znode.TopicsPath)
+	t.markedForDeletion, errs[1] = zk.List(ctx, znode.DeleteTopicsPath)
+	if !t.Has("list", "delete") { // These need no brokers, so a malformed registration must not fail them.
+		t.brokers, errs[2] = zk.liveBrokers(ctx)
 	}
 	errs[3] = t.parseConfigs()
 	pattern, err := t.One("topic")
@@ -80,7 +80,7 @@ func (t *zkTopics) run(ctx context.Context, zk zkAdmin) error {
 	case t.Has("delete"):
 		action = t.delete
 	}
-	names, err := filterTopics(t.all, pattern, t.Has("topic"), t.Has("exclude-internal"))
+	names, err := filterTopics(t.allTopics, pattern, t.Has("topic"), t.Has("exclude-internal"))
 	if err == nil && len(names) == 0 && t.Has("topic") && !t.Has("if-exists", "list") {
 		return fmt.Errorf("Topic '%s' does not exist as expected", pattern)
 	}
@@ -98,7 +98,8 @@ func (t *zkTopics) parseConfigs() error {
 		}
 		t.configs = append(t.configs, setting{strings.TrimSpace(key), strings.TrimSpace(value)})
 	}
-	if refusal := t.zk.rules.Validate(config.ResourceTopic, "any", nil, configOf(t.configs)); refusal != nil {
+	refusal := t.zk.validator.Validate(config.ResourceTopic, "any", nil, toZnodeConfig(t.configs))
+	if refusal != nil {
 		return refusal
 	}
 	warnOfMessageFormat(t.Env, t.configs)
@@ -130,7 +131,7 @@ func (t *zkTopics) create(ctx context.Context, name string) error {
 	if err := cmp.Or(err, t.zk.CreateParents(ctx, path), t.zk.CreateParents(ctx, configPath)); err != nil {
 		return err
 	}
-	configs := configOf(t.configs).EncodeLike(fmt.Appendf(nil, "%q", t.configs))
+	configs := toZnodeConfig(t.configs).EncodeLike(fmt.Appendf(nil, "%q", t.configs))
 	_, err = t.zk.Multi(ctx, t.zk.PutOp(read, configPath, configs), t.zk.CreateOp(path, body))
 	switch {
 	case err == nil:
@@ -147,7 +148,7 @@ func (t *zkTopics) checkName(name string) error {
 	if problem := meta.TopicNameError(name); problem != "" {
 		return errors.New("Topic name is illegal: " + problem)
 	}
-	for _, other := range t.all {
+	for _, other := range t.allTopics {
 		if other != name && strings.ReplaceAll(other, ".", "_") == strings.ReplaceAll(name, ".", "_") {
 			return fmt.Errorf("Topic '%s' collides with existing topics: %s", name, other)
 		}
@@ -155,7 +156,8 @@ func (t *zkTopics) checkName(name string) error {
 	return nil
 }
 
-// appendPartitions returns the topic's znode with more partitions, unless a controller would reject it.
+// appendPartitions adds partitions to a and returns the data for the topic's znode. It fails if a controller
+// would reject that data.
 func appendPartitions(a znode.Assignment, replicas [][]int32) ([]byte, error) {
 	for _, ids := range replicas {
 		next := int32(len(a.Partitions))
@@ -170,7 +172,7 @@ func appendPartitions(a znode.Assignment, replicas [][]int32) ([]byte, error) {
 }
 
 func (t *zkTopics) list(_ context.Context, name string) error {
-	if slices.Contains(t.marked, name) {
+	if slices.Contains(t.markedForDeletion, name) {
 		name += " - marked for deletion"
 	}
 	fmt.Fprintln(t.Out, name)
@@ -206,7 +208,7 @@ func (t *zkTopics) alter(ctx context.Context, name string) error {
 		return fmt.Errorf("The number of partitions for the internal topic %s cannot be changed.", name)
 	}
 	fmt.Fprintln(t.Out, "WARNING: If partitions are increased for a topic that has a key, the partition logic or ordering of the messages will be affected")
-	a, version, err := t.zk.topic(ctx, name)
+	a, version, err := t.zk.readTopic(ctx, name)
 	if err != nil {
 		return err
 	}
@@ -225,7 +227,7 @@ func (t *zkTopics) alter(ctx context.Context, name string) error {
 }
 
 func (t *zkTopics) alterConfig(ctx context.Context, e znode.Entity) error {
-	known := t.zk.rules.DescribeTopic(nil, config.Dynamic{})
+	known := t.zk.validator.DescribeTopic(nil, config.Dynamic{})
 	for _, key := range t.All("delete-config") {
 		if !slices.ContainsFunc(known, func(entry config.Entry) bool { return entry.Key.Name == key }) {
 			return fmt.Errorf("Unknown topic config name: %s", key)
@@ -255,7 +257,7 @@ func (t *zkTopics) newPartitions(name string, existing, factor int) ([][]int32, 
 		return nil, fmt.Errorf("--replica-assignment must list all %d partitions, with %d replicas each.",
 			total, factor)
 	}
-	live := idsOf(t.brokers)
+	live := brokerIDs(t.brokers)
 	for i := existing; i < total; i++ {
 		if slices.ContainsFunc(given[i], func(id int32) bool { return !slices.Contains(live, id) }) {
 			return nil, fmt.Errorf("Some brokers specified for partition id %d are not available. Specified brokers: %s, available brokers: %s.", i, join(given[i], ", "), join(live, ", "))
@@ -265,7 +267,7 @@ func (t *zkTopics) newPartitions(name string, existing, factor int) ([][]int32, 
 }
 
 func (t *zkTopics) describe(ctx context.Context, name string) error {
-	view, err := t.view(ctx, name)
+	view, err := t.readTopicView(ctx, name)
 	if kafkazk.IsMissing(err) {
 		fmt.Fprintf(t.Out, "Topic %s doesn't exist!\n", name)
 		return nil
@@ -275,14 +277,14 @@ func (t *zkTopics) describe(ctx context.Context, name string) error {
 		return err
 	}
 	mark := ""
-	if slices.Contains(t.marked, name) {
+	if slices.Contains(t.markedForDeletion, name) {
 		mark = "\tMarkedForDeletion: true"
 	}
 	all := !t.Has("under-replicated-partitions", "unavailable-partitions", "topics-with-overrides")
 	if all || t.Has("topics-with-overrides") && len(values) > 0 {
 		writeTopic(t.Out, view, values+mark)
 	}
-	live := idsOf(t.brokers)
+	live := brokerIDs(t.brokers)
 	for _, p := range view.partitions {
 		if all || t.Has("under-replicated-partitions") && len(p.isr) < len(p.replicas) ||
 			t.Has("unavailable-partitions") && !slices.Contains(live, p.leader) {
@@ -292,8 +294,8 @@ func (t *zkTopics) describe(ctx context.Context, name string) error {
 	return nil
 }
 
-func (t *zkTopics) view(ctx context.Context, name string) (*topicView, error) {
-	a, _, err := t.zk.topic(ctx, name)
+func (t *zkTopics) readTopicView(ctx context.Context, name string) (*topicView, error) {
+	a, _, err := t.zk.readTopic(ctx, name)
 	if err != nil {
 		return nil, err
 	}

@@ -19,90 +19,93 @@ import (
 	"github.com/kalda/kalda/internal/tool/opt"
 )
 
-const aboutBalance = `Prints a plan that drains cordoned brokers, repairs racks, relieves full disks,
-and evens out replicas, bytes and leaders. With --execute it runs the plan.
-If it is interrupted, run it again.`
+const aboutBalance = `Prints a plan that drains cordoned brokers, spreads replicas across racks,
+moves replicas off full disks, and evens out replicas, bytes and leaders.
+With --execute it runs the plan. If it is interrupted, run it again.`
 
-const aboutDecommission = `Removes brokers: cordons them, moves their replicas away, takes them
-out of the quorum, waits until you stop them, and unregisters them.
+const aboutDecommission = `Removes brokers: cordons them, moves their replicas away, removes them from
+the controller quorum, waits until you stop them, and unregisters them.
 If it is interrupted, run it again.
 Usage: kalda decommission [options] ID...`
 
-func spec(about string, own ...opt.Flag) *opt.Spec {
+// newSpec returns the options that both commands share, together with one command's own.
+func newSpec(about string, own ...opt.Flag) *opt.Spec {
 	return &opt.Spec{About: about, Flags: slices.Concat([]opt.Flag{
-		opt.Value("bootstrap-server", "host:port,...", "The brokers to connect to. Required."),
-		opt.Value("command-config", "file", "Properties of the admin client, such as those for TLS and SASL."),
+		opt.Value("bootstrap-server", "host:port,...", "REQUIRED: the brokers to connect to."),
+		opt.Value("command-config", "file", "Properties file for the admin client, such as TLS and SASL settings."),
 	}, own, []opt.Flag{
-		opt.Value("throttle", "bytes/s", fmt.Sprintf("What each broker may send, and receive, for moves. 0 means no limit. Default: %d.", balance.DefaultRate)),
-		opt.Value("moves-per-broker", "count", fmt.Sprintf("How many replicas a broker may send, and receive, at a time. Default: %d.", balance.DefaultMovesPerBroker)),
-		opt.Value("max-disk-percent", "percent", fmt.Sprintf("How full a move may make a disk. Default: %d.",
+		opt.Value("throttle", "bytes/s", fmt.Sprintf("Maximum rate at which each broker sends, and receives, data for replica moves; 0 means no limit (default: %d).", balance.DefaultRate)),
+		opt.Value("moves-per-broker", "count", fmt.Sprintf("Maximum number of replicas that a broker sends, and receives, at a time (default: %d).", balance.DefaultMovesPerBroker)),
+		opt.Value("max-disk-percent", "percent", fmt.Sprintf("Maximum disk usage that a move may cause (default: %d).",
 			balance.DefaultMaxDiskPercent)),
-		opt.Value("down-timeout", "seconds", fmt.Sprintf("How long to wait for a broker that goes down, and for a move that cannot end. Default: %.0f.", balance.DefaultDownTimeout.Seconds())),
+		opt.Value("down-timeout", "seconds", fmt.Sprintf("How long to wait for a broker that goes down, or for a move that is stuck (default: %.0f).", balance.DefaultDownTimeout.Seconds())),
 	})}
 }
 
-// session is one run of either command.
-type session struct {
+// commandRun is one run of either command.
+type commandRun struct {
 	*balancer.Balancer
 	cfg  balance.Config
-	view *balancer.View // from before any change
+	view *balancer.View // the cluster before any change
 	out  *printer
 }
 
-// Balance is `kalda balance`.
+// Balance runs `kalda balance`.
 func Balance(env *cli.Env, args []string) int {
-	s := spec(aboutBalance, opt.Flag{Name: "execute", Help: "Run the plan. Without it nothing changes."})
-	return run(env, args, s, false, func(ctx context.Context, s *session, o *opt.Options) error {
+	s := newSpec(aboutBalance, opt.Flag{Name: "execute", Help: "Run the plan. Without this option, the plan is only printed."})
+	return runCommand(env, args, s, false, func(ctx context.Context, s *commandRun, o *opt.Options) error {
 		plan := balance.NewPlan(&s.view.Cluster, s.cfg.Goals)
-		s.out.plan(&plan, s.view, !o.Has("execute"))
+		s.out.printPlan(&plan, s.view, !o.Has("execute"))
 		if !o.Has("execute") {
 			if len(plan.Moves) > 0 {
 				s.out.notice("Nothing was changed. Add --execute to run this plan.")
 			}
 			return nil
 		}
-		s.out.announce(&plan, s.view, s.cfg.Rate)
+		s.out.printThrottleNotice(&plan, s.view, s.cfg.Rate)
 		status, view, err := s.Run(ctx, s.cfg)
 		if err != nil {
 			return err
 		}
-		s.out.notice(fmt.Sprintf("Finished: %s, %s copied.", count(status.Finished, "move"),
+		s.out.notice(fmt.Sprintf("Finished: %s, %s copied.", countOf(status.Finished, "move"),
 			formatBytes(status.BytesCopied)))
 		after := balance.NewPlan(&view.Cluster, s.cfg.Goals)
 		if status.Finished > 0 {
-			s.out.brokers(after.Brokers)
+			s.out.printBrokers(after.Brokers)
 		}
-		if s.out.blocked(status.Blocked); len(status.Blocked) > 0 {
-			return fmt.Errorf("%s could not be moved", count(len(status.Blocked), "partition"))
+		if s.out.printBlocked(status.Blocked); len(status.Blocked) > 0 {
+			return fmt.Errorf("%s could not be moved", countOf(len(status.Blocked), "partition"))
 		}
 		return nil
 	})
 }
 
-// Decommission is `kalda decommission`.
+// Decommission runs `kalda decommission`.
 func Decommission(env *cli.Env, args []string) int {
-	s := spec(aboutDecommission,
+	s := newSpec(aboutDecommission,
 		opt.Flag{Name: "dry-run", Help: "Check and print the plan, but change nothing."},
-		opt.Flag{Name: "no-unregister", Help: "End when the brokers can be stopped, without waiting for that."})
-	return run(env, args, s, true, func(ctx context.Context, s *session, o *opt.Options) error {
+		opt.Flag{Name: "no-unregister", Help: "Exit as soon as the brokers can be stopped, without waiting to unregister them."})
+	return runCommand(env, args, s, true, func(ctx context.Context, s *commandRun, o *opt.Options) error {
 		if err := s.CheckRemoval(ctx, s.view, s.cfg.Remove); err != nil {
 			return err
 		}
 		plan := balance.NewPlan(&s.view.Cluster, s.cfg.Goals)
-		if s.out.plan(&plan, s.view, o.Has("dry-run")); o.Has("dry-run") {
+		if s.out.printPlan(&plan, s.view, o.Has("dry-run")); o.Has("dry-run") {
 			return nil
 		}
-		s.out.announce(&plan, s.view, s.cfg.Rate)
+		s.out.printThrottleNotice(&plan, s.view, s.cfg.Rate)
 		err := s.Decommission(ctx, s.cfg, !o.Has("no-unregister"))
 		if blocked, ok := errors.AsType[*balancer.BlockedError](err); ok {
-			s.out.blocked(blocked.Partitions)
+			s.out.printBlocked(blocked.Partitions)
 		}
 		return err
 	})
 }
 
-func run(env *cli.Env, args []string, spec *opt.Spec, takesIDs bool,
-	do func(context.Context, *session, *opt.Options) error,
+// runCommand parses args, reads the state of the cluster, calls do, and returns the exit code. takesIDs means
+// that the command requires broker IDs as positional arguments.
+func runCommand(env *cli.Env, args []string, spec *opt.Spec, takesIDs bool,
+	do func(context.Context, *commandRun, *opt.Options) error,
 ) int {
 	o, err := spec.Parse(args)
 	if err != nil {
@@ -116,16 +119,16 @@ func run(env *cli.Env, args []string, spec *opt.Spec, takesIDs bool,
 	if code := env.Preamble(spec, o, args); code >= 0 {
 		return code
 	}
-	s := &session{out: newPrinter(env)}
-	if s.cfg, err = configOf(o, takesIDs); err != nil {
+	s := &commandRun{out: newPrinter(env)}
+	if s.cfg, err = parseConfig(o, takesIDs); err != nil {
 		return env.Usage(spec, err.Error())
 	}
 	_, client, err := kclient.AdminFor(env, o)
 	if err == nil {
 		defer client.Close()
 		ctx := context.Background()
-		events := balancer.Events{Progress: s.out.progress, Notice: s.out.notice}
-		s.Balancer = balancer.New(adminOver(client), events)
+		events := balancer.Events{Progress: s.out.printProgress, Notice: s.out.notice}
+		s.Balancer = balancer.New(newBalancerAdmin(client), events)
 		if s.view, err = s.Read(ctx); err == nil {
 			err = do(ctx, s, o)
 		}
@@ -137,11 +140,11 @@ func run(env *cli.Env, args []string, spec *opt.Spec, takesIDs bool,
 	return 0
 }
 
-func configOf(o *opt.Options, takesIDs bool) (cfg balance.Config, err error) {
-	number := func(name string, def, least, most int64) int64 {
-		n, bad := o.Int64(name, def)
-		if err == nil && (bad != nil || n < least || n > most) {
-			err = opt.Errorf("--%s needs one whole number from %d to %d.", name, least, most)
+func parseConfig(o *opt.Options, takesIDs bool) (cfg balance.Config, err error) {
+	number := func(name string, def, low, high int64) int64 {
+		n, parseErr := o.Int64(name, def)
+		if err == nil && (parseErr != nil || n < low || n > high) {
+			err = opt.Errorf("--%s must be a single integer between %d and %d.", name, low, high)
 		}
 		return n
 	}
@@ -156,14 +159,14 @@ func configOf(o *opt.Options, takesIDs bool) (cfg balance.Config, err error) {
 	case cfg.Rate > 0 && cfg.Rate < balance.MinRate:
 		return cfg, opt.Errorf("--throttle is in bytes per second, and must be 0 or at least %d.", balance.MinRate)
 	case takesIDs && len(o.Rest) == 0:
-		return cfg, opt.Errorf("Name the id of the broker to remove.")
+		return cfg, opt.Errorf("Specify the ID of at least one broker to remove.")
 	case !takesIDs && len(o.Rest) > 0:
 		return cfg, opt.Errorf("Unexpected argument %q.", o.Rest[0])
 	}
 	for _, word := range o.Rest {
 		id, err := strconv.ParseInt(word, 10, 32)
 		if err != nil || id < 0 {
-			return cfg, opt.Errorf("%q is not a broker's id.", word)
+			return cfg, opt.Errorf("%q is not a valid broker ID.", word)
 		}
 		cfg.Remove = append(cfg.Remove, int32(id))
 	}
@@ -171,7 +174,8 @@ func configOf(o *opt.Options, takesIDs bool) (cfg balance.Config, err error) {
 	return cfg, o.Need("bootstrap-server")
 }
 
-func adminOver(client *kgo.Client) balancer.Admin {
+// newBalancerAdmin sends the balancer's requests through client, and marks errors that a retry cannot fix.
+func newBalancerAdmin(client *kgo.Client) balancer.Admin {
 	return func(ctx context.Context, broker int32, req kmsg.Request) (resp kmsg.Response, err error) {
 		if broker == balancer.AnyBroker {
 			resp, err = client.Request(ctx, req)
@@ -179,10 +183,10 @@ func adminOver(client *kgo.Client) balancer.Admin {
 			resp, err = client.Broker(int(broker)).Request(ctx, req)
 		}
 		switch {
-		case errors.Is(err, kgo.ErrClientClosed): // kclient closes a client that has found no server.
-			err = balancer.Permanent(errors.New("no bootstrap server answers"))
+		case errors.Is(err, kgo.ErrClientClosed): // kclient closes the client if no server is reachable.
+			err = balancer.Permanent(errors.New("none of the bootstrap servers responded"))
 		case java.IsUnsupported(err):
-			err = balancer.Permanent(fmt.Errorf("this needs a broker of Kafka 2.8 or later: %w", err))
+			err = balancer.Permanent(fmt.Errorf("this command requires brokers that run Kafka 2.8 or later: %w", err))
 		}
 		return resp, err
 	}

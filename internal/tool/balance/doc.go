@@ -1,2 +1,3 @@
-// Package balance is `kalda balance` and `kalda decommission`: the options and the output of server/balancer.
+// Package balance implements the options and the output of `kalda balance` and `kalda decommission`. The work
+// itself is done by package balancer.
 package balance

@@ -17,16 +17,16 @@ import (
 	"github.com/kalda/kalda/internal/tool/cli"
 )
 
-// logInterval spaces the progress lines where they cannot overwrite each other.
+// logInterval is the time between progress lines when the output is not a terminal.
 const logInterval = 10 * time.Second
 
 // printer writes the commands' output. On a terminal, progress is one line that is rewritten.
 type printer struct {
-	w        io.Writer
-	terminal bool
-	lineOpen bool
-	shown    balance.Status
-	shownAt  time.Time
+	w             io.Writer
+	terminal      bool
+	lineOpen      bool // the cursor is still on the progress line
+	lastStatus    balance.Status
+	lastPrintedAt time.Time
 }
 
 func newPrinter(env *cli.Env) *printer {
@@ -46,7 +46,7 @@ func (p *printer) notice(text string) {
 	fmt.Fprintln(p.w, text)
 }
 
-func (p *printer) plan(plan *balance.Plan, view *balancer.View, listMoves bool) {
+func (p *printer) printPlan(plan *balance.Plan, view *balancer.View, listMoves bool) {
 	for _, warning := range view.Warnings {
 		p.notice("Warning: " + warning)
 	}
@@ -63,22 +63,22 @@ func (p *printer) plan(plan *balance.Plan, view *balancer.View, listMoves bool) 
 		_ = table.Flush()
 		fmt.Fprintln(p.w)
 	}
-	p.brokers(plan.Brokers)
-	p.blocked(plan.Blocked)
+	p.printBrokers(plan.Brokers)
+	p.printBlocked(plan.Blocked)
 	if plan.Resumed > 0 {
-		p.notice(fmt.Sprintf("In flight from an earlier run, and counted as done above: %s.",
-			count(plan.Resumed, "move")))
+		p.notice(fmt.Sprintf("Still in progress from an earlier run, and counted as done in the table above: %s.",
+			countOf(plan.Resumed, "move")))
 	}
 	if len(plan.Moves) == 0 {
 		p.notice("No move is planned.")
 		return
 	}
 	replicas, bytes := plan.Copies()
-	p.notice(fmt.Sprintf("Planned: %s, copying %s (%s).", count(len(plan.Moves), "move"),
-		count(replicas, "replica"), formatBytes(bytes)))
+	p.notice(fmt.Sprintf("Planned: %s, copying %s (%s).", countOf(len(plan.Moves), "move"),
+		countOf(replicas, "replica"), formatBytes(bytes)))
 }
 
-func (p *printer) brokers(loads []balance.BrokerLoad) {
+func (p *printer) printBrokers(loads []balance.BrokerLoad) {
 	change := func(before, after any) string {
 		if before == after {
 			return fmt.Sprint(before)
@@ -107,8 +107,8 @@ func (p *printer) brokers(loads []balance.BrokerLoad) {
 	_ = table.Flush()
 }
 
-// blocked names every partition, on one line for each reason.
-func (p *printer) blocked(all []balance.Blocked) {
+// printBlocked lists the partitions that cannot be moved, one line for each reason.
+func (p *printer) printBlocked(all []balance.Blocked) {
 	byReason := map[string][]string{}
 	for _, b := range all {
 		byReason[b.Why] = append(byReason[b.Why], b.ID.String())
@@ -118,8 +118,8 @@ func (p *printer) blocked(all []balance.Blocked) {
 	}
 }
 
-// announce says how the plan will be throttled.
-func (p *printer) announce(plan *balance.Plan, view *balancer.View, rate int64) {
+// printThrottleNotice says how the plan will be throttled, and what happens if the run is interrupted.
+func (p *printer) printThrottleNotice(plan *balance.Plan, view *balancer.View, rate int64) {
 	if copies, _ := plan.Copies(); copies+plan.Resumed == 0 {
 		return
 	}
@@ -131,21 +131,22 @@ func (p *printer) announce(plan *balance.Plan, view *balancer.View, rate int64) 
 			p.notice(fmt.Sprintf("Broker %d has a throttle of its own, which applies instead.", b.ID))
 		}
 	}
-	p.notice("If you interrupt this, the moves in flight continue. Run it again to finish and remove the throttles.")
+	p.notice("If you interrupt this command, the moves in progress continue. Run it again to finish the plan and remove the throttles.")
 }
 
-func (p *printer) progress(s balance.Status) {
+func (p *printer) printProgress(s balance.Status) {
 	total := s.Finished + s.Running + s.Pending
-	if s.Waiting != "" && s.Waiting != p.shown.Waiting {
+	if s.Waiting != "" && s.Waiting != p.lastStatus.Waiting {
 		p.notice("Waiting: " + s.Waiting + ".")
 	}
-	if s.Stalled && !p.shown.Stalled {
-		p.notice("The bytes left have not fallen for a minute. " +
+	if s.Stalled && !p.lastStatus.Stalled {
+		p.notice("The amount of data left to copy has not decreased for a minute. " +
 			"If the partitions grow faster than they are copied, run this again with a higher --throttle.")
 	}
-	ends := s.Finished == total && p.shown.Finished < total
-	p.shown = s
-	if total == 0 || !p.terminal && !ends && (s.Finished == total || time.Since(p.shownAt) < logInterval) {
+	justFinished := s.Finished == total && p.lastStatus.Finished < total
+	p.lastStatus = s
+	if total == 0 || !p.terminal && !justFinished &&
+		(s.Finished == total || time.Since(p.lastPrintedAt) < logInterval) {
 		return
 	}
 	const width = 20
@@ -155,7 +156,7 @@ func (p *printer) progress(s balance.Status) {
 	}
 	line := fmt.Sprintf("[%s%s] %d/%d moves done, %d running, %s left", strings.Repeat("#", filled),
 		strings.Repeat(".", width-filled), s.Finished, total, s.Running, formatBytes(s.BytesLeft))
-	if p.shownAt = time.Now(); !p.terminal {
+	if p.lastPrintedAt = time.Now(); !p.terminal {
 		p.notice(line)
 		return
 	}
@@ -165,7 +166,8 @@ func (p *printer) progress(s balance.Status) {
 	}
 }
 
-func count(n int, noun string) string {
+// countOf returns a number with a singular or plural noun, such as "2 moves".
+func countOf(n int, noun string) string {
 	if n == 1 {
 		return "1 " + noun
 	}

@@ -13,56 +13,55 @@ import (
 	"github.com/kalda/kalda/internal/tool/opt"
 )
 
-// Command is a sub-command of tools such as kafka-storage, whose first word says what to do.
+// Command is a subcommand of a tool such as kafka-storage.
 type Command struct {
 	Name     string
 	Spec     *opt.Spec
-	Required []string
+	Required []string // the names of the options that must be given
 	Run      func(*Env, *opt.Options) int
 }
 
-// RunSubcommands runs a tool made of sub-commands. Options in global may stand before the sub-command.
-// Mistakes are answered with the usage and a line that begins with the tool's name and "error:", as Apache's
-// tools do.
-func (env *Env) RunSubcommands(args []string, global *opt.Spec, all []Command) int {
-	args, err := expandFiles(args)
+// RunSubcommands runs the subcommand that args name, and returns its exit code. The options in global may
+// also precede the subcommand. For an invalid command line it prints the usage and an error, as argparse4j
+// does.
+func (env *Env) RunSubcommands(args []string, global *opt.Spec, commands []Command) int {
+	args, err := expandArgFiles(args)
 	if err != nil {
 		fmt.Fprintln(env.Err, err)
 		return 1
 	}
 	before, word, after := splitCommand(global, args)
-	for _, a := range before { // the first of them counts, whatever else is wrong
+	for _, a := range before { // The first of these options wins, even if the command line is invalid.
 		switch a {
 		case "-h", "--help", "-help":
-			env.describeCommands(env.Out, global, all)
+			env.printCommandHelp(env.Out, global, commands)
 			return 0
-		case "-v", "--version": // of Apache's tools of this kind only kafka-transactions knows them
+		case "-v", "--version": // Of Apache's tools with subcommands, only kafka-transactions has these.
 			fmt.Fprintln(env.Out, KafkaVersion)
 			return 0
 		}
 	}
 	if word == "" {
-		env.describeCommands(env.Err, nil, all)
+		env.printCommandHelp(env.Err, nil, commands)
 		return env.ArgumentError("too few arguments")
 	}
-	for i := range all {
-		if all[i].Name == word {
-			return env.runCommand(&all[i], global, before, after)
+	for i := range commands {
+		if commands[i].Name == word {
+			return env.runCommand(&commands[i], global, before, after)
 		}
 	}
-	env.describeCommands(env.Err, nil, all)
-	return env.ArgumentError(fmt.Sprintf("invalid choice: '%s' (choose from '%s')", word,
-		strings.Join(names(all),
-			"', '")))
+	env.printCommandHelp(env.Err, nil, commands)
+	choices := strings.Join(commandNames(commands), "', '")
+	return env.ArgumentError(fmt.Sprintf("invalid choice: '%s' (choose from '%s')", word, choices))
 }
 
-// ArgumentError prints a mistake as argparse4j does, and returns the exit code.
-func (env *Env) ArgumentError(what string) int {
-	fmt.Fprintf(env.Err, "%s: error: %s\n", env.Name, what)
+// ArgumentError prints a command-line error as argparse4j does, and returns the exit code.
+func (env *Env) ArgumentError(message string) int {
+	fmt.Fprintf(env.Err, "%s: error: %s\n", env.Name, message)
 	return 1
 }
 
-func names(all []Command) []string {
+func commandNames(all []Command) []string {
 	out := make([]string, len(all))
 	for i := range all {
 		out[i] = all[i].Name
@@ -70,14 +69,16 @@ func names(all []Command) []string {
 	return out
 }
 
-func (env *Env) describeCommands(w io.Writer, global *opt.Spec, all []Command) {
-	fmt.Fprintf(w, "usage: %s [-h] [-v] {%s} ...\n", env.Name, strings.Join(names(all), ","))
+// printCommandHelp prints the usage line. Unless global is nil, it also lists the subcommands and the global
+// options.
+func (env *Env) printCommandHelp(w io.Writer, global *opt.Spec, commands []Command) {
+	fmt.Fprintf(w, "usage: %s [-h] [-v] {%s} ...\n", env.Name, strings.Join(commandNames(commands), ","))
 	if global == nil {
 		return
 	}
 	fmt.Fprintf(w, "\n%s\n\n", global.About)
-	for i := range all {
-		fmt.Fprintf(w, "  %-24s %s\n", all[i].Name, all[i].Spec.About)
+	for i := range commands {
+		fmt.Fprintf(w, "  %-24s %s\n", commands[i].Name, commands[i].Spec.About)
 	}
 	if len(global.Flags) > 0 {
 		fmt.Fprintln(w)
@@ -85,7 +86,8 @@ func (env *Env) describeCommands(w io.Writer, global *opt.Spec, all []Command) {
 	}
 }
 
-// splitCommand finds the sub-command: the first word that is no global option or its value.
+// splitCommand splits args at the subcommand: the first word that is neither an option nor the value of a
+// global option.
 func splitCommand(global *opt.Spec, args []string) (before []string, word string, after []string) {
 	for i := 0; i < len(args); i++ {
 		if !strings.HasPrefix(args[i], "-") {
@@ -110,9 +112,9 @@ func (env *Env) runCommand(c *Command, global *opt.Spec, before, after []string)
 			return 0
 		}
 	}
-	usage := func(what string) int {
-		fmt.Fprintf(env.Err, "usage: %s %s [-h]%s\n", env.Name, c.Name, spec.Line(c.Required))
-		return env.ArgumentError(what)
+	usage := func(message string) int {
+		fmt.Fprintf(env.Err, "usage: %s %s [-h]%s\n", env.Name, c.Name, spec.UsageLine(c.Required))
+		return env.ArgumentError(message)
 	}
 	o, err := spec.Parse(append(append([]string(nil), before...), after...))
 	if err != nil {
@@ -123,14 +125,14 @@ func (env *Env) runCommand(c *Command, global *opt.Spec, before, after []string)
 	}
 	for _, name := range c.Required {
 		if !o.Has(name) {
-			return usage(fmt.Sprintf("argument %s is required", spec.Both(name)))
+			return usage(fmt.Sprintf("argument %s is required", spec.DisplayName(name)))
 		}
 	}
 	return c.Run(env, o)
 }
 
-// RunArgparse runs a tool of this kind that has no sub-commands. Its own complaints are opt.Error and
-// usageError.
+// RunArgparse runs a tool that follows argparse4j's rules and has no subcommands, and returns the exit code.
+// If do returns an opt.Error or a UsageError, the usage line is printed before the error.
 func (env *Env) RunArgparse(args []string, spec *opt.Spec, required []string,
 	do func(*opt.Options) error,
 ) int {
@@ -140,7 +142,7 @@ func (env *Env) RunArgparse(args []string, spec *opt.Spec, required []string,
 		}
 	}
 	if len(args) == 0 {
-		fmt.Fprintf(env.Out, "usage: %s [-h]%s\n\n%s\n\n", env.Name, spec.Line(required), spec.About)
+		fmt.Fprintf(env.Out, "usage: %s [-h]%s\n\n%s\n\n", env.Name, spec.UsageLine(required), spec.About)
 		spec.WriteHelp(env.Out)
 		return 0
 	}
@@ -149,7 +151,7 @@ func (env *Env) RunArgparse(args []string, spec *opt.Spec, required []string,
 	switch {
 	case err != nil:
 	case o.Has("version"):
-		fmt.Fprintln(env.Out, KafkaVersion) // Apache's tools of this kind refuse it
+		fmt.Fprintln(env.Out, KafkaVersion) // Apache's argparse4j tools reject --version.
 		return 0
 	case len(o.Rest) > 0:
 		err = Usagef("unrecognized arguments: '%s'", strings.Join(o.Rest, " "))
@@ -158,13 +160,13 @@ func (env *Env) RunArgparse(args []string, spec *opt.Spec, required []string,
 			err = do(o)
 		}
 	}
-	var mistake *UsageError
-	var unreadable *opt.Error
+	var usageErr *UsageError
+	var optErr *opt.Error
 	switch {
 	case err == nil:
 		return 0
-	case errors.As(err, &mistake), errors.As(err, &unreadable):
-		fmt.Fprintf(env.Err, "usage: %s [-h]%s\n", env.Name, spec.Line(required))
+	case errors.As(err, &usageErr), errors.As(err, &optErr):
+		fmt.Fprintf(env.Err, "usage: %s [-h]%s\n", env.Name, spec.UsageLine(required))
 		return env.ArgumentError(err.Error())
 	case !errors.Is(err, ErrHandled):
 		fmt.Fprintln(env.Err, java.Throwable(err, env.Name))
@@ -172,7 +174,8 @@ func (env *Env) RunArgparse(args []string, spec *opt.Spec, required []string,
 	return 1
 }
 
-// ArgNumber reads a whole number of so many bits.
+// ArgNumber returns the value of an option as an integer of 32 or 64 bits, or def if it was not given. Its
+// error has argparse4j's text.
 func ArgNumber(o *opt.Options, name string, def int64, bits int) (int64, error) {
 	text := o.Or(name, "")
 	if !o.Has(name) {
@@ -185,14 +188,14 @@ func ArgNumber(o *opt.Options, name string, def int64, bits int) (int64, error) 
 	return n, nil
 }
 
-// NotANumber is argparse4j's error for a value that is not of the Java type kind.
-func NotANumber(name, text, kind string) error {
+// NotANumber returns argparse4j's error for a value that cannot be converted to javaType.
+func NotANumber(name, text, javaType string) error {
 	return Usagef("argument --%s: could not convert '%s' to %s (For input string: \"%s\")", name, text,
-		kind, text)
+		javaType, text)
 }
 
-// expandFiles replaces @file by the file's lines.
-func expandFiles(args []string) ([]string, error) {
+// expandArgFiles replaces each argument of the form @file with the lines of that file.
+func expandArgFiles(args []string) ([]string, error) {
 	var all []string
 	for _, a := range args {
 		file, ok := strings.CutPrefix(a, "@")

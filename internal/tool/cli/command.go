@@ -7,10 +7,10 @@ import (
 	"github.com/kalda/kalda/internal/tool/opt"
 )
 
-// ErrHandled ends a tool whose messages have been printed already.
+// ErrHandled means that the tool failed and has already printed the reason.
 var ErrHandled = errors.New("handled")
 
-// UsageError is a mistake on the command line that is answered with the help text.
+// UsageError is a command-line error that is printed together with the help text.
 type UsageError struct{ Text string }
 
 func (e *UsageError) Error() string { return e.Text }
@@ -18,7 +18,7 @@ func (e *UsageError) Error() string { return e.Text }
 // Usagef returns a UsageError.
 func Usagef(format string, args ...any) error { return &UsageError{fmt.Sprintf(format, args...)} }
 
-// AsUsage turns a parser's complaint into one that shows the help text.
+// AsUsage converts an opt.Error to a UsageError, and returns any other error unchanged.
 func AsUsage(err error) error {
 	if e, ok := errors.AsType[*opt.Error](err); ok {
 		return &UsageError{e.Text}
@@ -26,7 +26,7 @@ func AsUsage(err error) error {
 	return err
 }
 
-// FirstError returns the first error.
+// FirstError returns the first of errs that is not nil.
 func FirstError(errs ...error) error {
 	for _, err := range errs {
 		if err != nil {
@@ -36,8 +36,8 @@ func FirstError(errs ...error) error {
 	return nil
 }
 
-// Preamble answers --help, --version and an empty command line as Apache's tools do: help goes to standard
-// error and is a failure, since nothing was done. The code is -1 when the tool shall go on.
+// Preamble handles --help, --version and an empty command line. It returns the exit code, or -1 if the tool
+// should continue. As in Apache's tools, help goes to standard error and the exit code is 1.
 func (env *Env) Preamble(s *opt.Spec, o *opt.Options, args []string) int {
 	if len(args) == 0 || o.Has("help") {
 		return env.Usage(s, s.About)
@@ -49,41 +49,43 @@ func (env *Env) Preamble(s *opt.Spec, o *opt.Options, args []string) int {
 	return -1
 }
 
-// Usage prints a message and the help text.
+// Usage prints a message and the help text to standard error, and returns the exit code 1.
 func (env *Env) Usage(s *opt.Spec, message string) int {
 	fmt.Fprintln(env.Err, message)
 	s.WriteHelp(env.Err)
 	return 1
 }
 
-// Deprecated says on standard output, as Apache's tools do, that an option has a newer name.
+// Deprecated prints a notice for each deprecated option that was given, to standard output as Apache's tools
+// do. pairs alternates old and new names, and format takes them in that order. It fails if an option was
+// given under both names.
 func (env *Env) Deprecated(o *opt.Options, format string, pairs ...string) error {
 	for i := 0; i+1 < len(pairs); i += 2 {
-		old, now := pairs[i], pairs[i+1]
-		if !o.Has(old) {
+		oldName, newName := pairs[i], pairs[i+1]
+		if !o.Has(oldName) {
 			continue
 		}
-		if o.Has(now) {
-			return Usagef("Options --%s and --%s cannot be specified together.", now, old)
+		if o.Has(newName) {
+			return Usagef("Options --%s and --%s cannot be specified together.", newName, oldName)
 		}
-		fmt.Fprintf(env.Out, format+"\n", old, now)
+		fmt.Fprintf(env.Out, format+"\n", oldName, newName)
 	}
 	return nil
 }
 
-// Renamed tells who uses an option's old name.
-func (env *Env) Renamed(o *opt.Options, old, now string) {
-	if o.Has(old) {
-		fmt.Fprintf(env.Out, "Option --%s has been deprecated and will be removed in a future version. Use --%s instead.\n", old, now)
+// Renamed prints Apache's deprecation notice if an option was given under its old name.
+func (env *Env) Renamed(o *opt.Options, oldName, newName string) {
+	if o.Has(oldName) {
+		fmt.Fprintf(env.Out, "Option --%s has been deprecated and will be removed in a future version. Use --%s instead.\n", oldName, newName)
 	}
 }
 
-// Either returns the values of the option under its new or its old name.
-func Either(o *opt.Options, now, old string) []string {
-	return append(append([]string(nil), o.All(old)...), o.All(now)...)
+// Either returns the values given under an option's old name, followed by those given under its new name.
+func Either(o *opt.Options, newName, oldName string) []string {
+	return append(append([]string(nil), o.All(oldName)...), o.All(newName)...)
 }
 
-// Handledf prints a complaint without the name of an exception.
+// Handledf prints an error message to standard error, without an exception name, and returns ErrHandled.
 func Handledf(env *Env, format string, args ...any) error {
 	fmt.Fprintf(env.Err, format+"\n", args...)
 	return ErrHandled

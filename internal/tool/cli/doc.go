@@ -1,3 +1,2 @@
-// Package cli holds what all tools share: the process environment, usage errors, subcommands and the
-// version.
+// Package cli holds what all tools share: the process environment, usage errors, subcommands and the version.
 package cli

@@ -9,7 +9,7 @@ import (
 	"strings"
 )
 
-// Sorted returns the numbers in ascending order.
+// Sorted sorts p in place, in ascending order, and returns it.
 func Sorted(p []int32) []int32 {
 	slices.Sort(p)
 	return p
@@ -24,7 +24,7 @@ func Commas(ids []int32) string {
 	return strings.Join(words, ",")
 }
 
-// ParseUUID reads Kafka's 22 characters.
+// ParseUUID parses a UUID in Kafka's format, 22 characters of URL-safe Base64. Its errors are Apache's.
 func ParseUUID(text string) (id [16]byte, err error) {
 	raw, err := base64.RawURLEncoding.DecodeString(strings.TrimRight(text, "="))
 	if err != nil && len(raw) == 0 {
@@ -39,7 +39,7 @@ func ParseUUID(text string) (id [16]byte, err error) {
 	return [16]byte(raw), nil
 }
 
-// FormatUUID prints an id as Kafka does, in URL-safe Base64.
+// FormatUUID formats a UUID as Kafka does, in URL-safe Base64.
 func FormatUUID(id [16]byte) string { return base64.RawURLEncoding.EncodeToString(id[:]) }
 
 // WarnZooKeeperRefused returns a zkclient.Config.OnRefused that writes to w.

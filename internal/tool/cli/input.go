@@ -8,7 +8,7 @@ import (
 	"github.com/kalda/kalda/internal/config/schema"
 )
 
-// maxInputSize bounds a plan or a list of arguments. A plan for a million partitions fits.
+// maxInputSize limits the size of an input file. A reassignment plan for a million partitions fits.
 const maxInputSize = 256 << 20
 
 // ReadInput reads a file that is named on the command line. The error for a missing file is Apache's.

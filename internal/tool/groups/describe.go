@@ -17,23 +17,25 @@ import (
 	"github.com/kalda/kalda/internal/tool/kclient"
 )
 
-// groupView is a group as --describe shows it, of either protocol.
+// groupView is a classic or consumer group as --describe shows it.
 type groupView struct {
 	id, state, assignor string
 	coordinator         string
 	epoch, targetEpoch  string
 	members             []memberView
-	mixed               bool // members of both protocols
+	mixed               bool // some members use the classic protocol and some the consumer protocol
 }
 
+// memberView is a member of a groupView. Only the members of a consumer group have a target assignment, and
+// upgraded means that the member itself uses the consumer protocol.
 type memberView struct {
-	id, instance, client, host string
-	epoch, targetEpoch         string
-	assigned, target           kclient.TopicPartitions
-	hasTarget, upgraded        bool
+	id, instanceID, clientID, host string
+	epoch, targetEpoch             string
+	assigned, target               kclient.TopicPartitions
+	hasTarget, upgraded            bool
 }
 
-func (m *memberView) count() int {
+func (m *memberView) partitionCount() int {
 	n := 0
 	for _, p := range m.assigned {
 		n += len(p)
@@ -42,11 +44,11 @@ func (m *memberView) count() int {
 }
 
 func (g *groupsRun) describe(ctx context.Context) error {
-	ids, err := g.ids(ctx)
+	ids, err := g.selectedGroups(ctx)
 	if err != nil || len(ids) == 0 {
 		return err
 	}
-	views, err := g.views(ctx, ids)
+	views, err := g.describeGroups(ctx, ids)
 	if err != nil {
 		return err
 	}
@@ -67,8 +69,9 @@ func (g *groupsRun) describe(ctx context.Context) error {
 	return nil
 }
 
-// views asks with the new protocol's request first; classic groups and older brokers answer the other one.
-func (g *groupsRun) views(ctx context.Context, ids []string) ([]groupView, error) {
+// describeGroups tries ConsumerGroupDescribe first, and falls back to DescribeGroups for classic groups and
+// older brokers.
+func (g *groupsRun) describeGroups(ctx context.Context, ids []string) ([]groupView, error) {
 	var views []groupView
 	classic := ids
 	consumers, err := kclient.UntilReachable(ctx, func() (kadm.DescribedConsumerGroups, error) {
@@ -100,7 +103,7 @@ func (g *groupsRun) views(ctx context.Context, ids []string) ([]groupView, error
 		case !ok:
 			return nil, fmt.Errorf("Group %s not found.", id)
 		case d.Err != nil:
-			return nil, describeFailure(&d)
+			return nil, describeGroupError(&d)
 		case d.State == "Dead" && len(d.Members) == 0:
 			return nil, &java.APIError{Code: kerr.GroupIDNotFound.Code, Message: "Group " + id + " not found."}
 		}
@@ -109,7 +112,7 @@ func (g *groupsRun) views(ctx context.Context, ids []string) ([]groupView, error
 	return views, nil
 }
 
-func describeFailure(d *kadm.DescribedGroup) error {
+func describeGroupError(d *kadm.DescribedGroup) error {
 	if k, ok := errors.AsType[*kerr.Error](d.Err); ok {
 		return &java.APIError{Code: k.Code, Message: d.ErrMessage}
 	}
@@ -128,11 +131,11 @@ func classicView(d *kadm.DescribedGroup) groupView {
 	}
 	for _, m := range d.Members {
 		view := memberView{
-			id: m.MemberID, client: m.ClientID, host: m.ClientHost, epoch: "-", targetEpoch: "-",
+			id: m.MemberID, clientID: m.ClientID, host: m.ClientHost, epoch: "-", targetEpoch: "-",
 			assigned: make(kclient.TopicPartitions),
 		}
 		if m.InstanceID != nil {
-			view.instance = *m.InstanceID
+			view.instanceID = *m.InstanceID
 		}
 		if a, ok := m.Assigned.AsConsumer(); ok {
 			for _, t := range a.Topics {
@@ -153,13 +156,13 @@ func consumerView(d *kadm.DescribedConsumerGroup) groupView {
 	classic := 0
 	for _, m := range d.Members {
 		view := memberView{
-			id: m.MemberID, client: m.ClientID, host: m.ClientHost,
+			id: m.MemberID, clientID: m.ClientID, host: m.ClientHost,
 			epoch: strconv.Itoa(int(m.MemberEpoch)), targetEpoch: v.targetEpoch, hasTarget: true,
 			assigned: make(kclient.TopicPartitions), target: make(kclient.TopicPartitions),
 			upgraded: m.MemberType == 1,
 		}
 		if m.InstanceID != nil {
-			view.instance = *m.InstanceID
+			view.instanceID = *m.InstanceID
 		}
 		if m.MemberType == 0 {
 			classic++
@@ -182,11 +185,11 @@ func consumerView(d *kadm.DescribedConsumerGroup) groupView {
 	return v
 }
 
-// note says on standard error what is special about a group's state.
-func (g *groupsRun) note(v *groupView) {
+// printStateNotice prints a notice if the group does not exist, is empty or is rebalancing.
+func (g *groupsRun) printStateNotice(v *groupView) {
 	switch v.state {
 	case "Dead":
-		groupError(g.Env, "Consumer group '%s' does not exist.", v.id)
+		printGroupError(g.Env, "Consumer group '%s' does not exist.", v.id)
 	case "Empty":
 		fmt.Fprintf(g.Err, "\nConsumer group '%s' has no active members.\n", v.id)
 	case "PreparingRebalance", "CompletingRebalance", "Assigning", "Reconciling":
@@ -205,108 +208,112 @@ func (g *groupsRun) showOffsets(ctx context.Context, v *groupView) error {
 	if err != nil {
 		return err
 	}
-	g.note(v)
+	g.printStateNotice(v)
 	if v.state == "Dead" || len(rows) == 0 {
 		return nil
 	}
-	group, topic, member, host := max(15, len(v.id)), 15, 15, 15
+	groupWidth, topicWidth, memberWidth, hostWidth := max(15, len(v.id)), 15, 15, 15
 	for i := range rows {
-		topic, member, host = max(topic, len(rows[i].topic)), max(member, len(rows[i].member)), max(host,
-			len(rows[i].host))
+		topicWidth, memberWidth = max(topicWidth, len(rows[i].topic)), max(memberWidth, len(rows[i].member))
+		hostWidth = max(hostWidth, len(rows[i].host))
 	}
-	line := func(id string, r offsetRow) {
-		fmt.Fprintf(g.Out, "%-*s %-*s %-10s", group, id, topic, r.topic, r.partition)
+	printRow := func(id string, r offsetRow) {
+		fmt.Fprintf(g.Out, "%-*s %-*s %-10s", groupWidth, id, topicWidth, r.topic, r.partition)
 		if g.Has("verbose") {
 			fmt.Fprintf(g.Out, " %-15s", r.epoch)
 		}
 		fmt.Fprintf(g.Out, " %-15s %-15s %-15s %-*s %-*s %s\n", r.current, r.end, r.lag,
-			member, r.member, host, r.host, r.client)
+			memberWidth, r.member, hostWidth, r.host, r.client)
 	}
 	fmt.Fprintln(g.Out)
-	line("GROUP", offsetRow{
+	printRow("GROUP", offsetRow{
 		"TOPIC", "PARTITION", "LEADER-EPOCH", "CURRENT-OFFSET", "LOG-END-OFFSET", "LAG",
 		"CONSUMER-ID", "HOST", "CLIENT-ID",
 	})
 	for _, r := range rows {
-		line(v.id, r)
+		printRow(v.id, r)
 	}
 	return nil
 }
 
-// offsetRows gives a row to every assigned partition, member by member, and then to every other committed
-// one.
+// offsetRows returns a row for each assigned partition, member by member, followed by a row for each
+// unassigned partition that has a committed offset.
 func (g *groupsRun) offsetRows(ctx context.Context, v *groupView) ([]offsetRow, error) {
-	committed, err := g.committed(ctx, v.id)
+	committed, err := g.committedOffsets(ctx, v.id)
 	if err != nil {
 		return nil, err
 	}
-	shown, free := make(kclient.TopicPartitions), make(kclient.TopicPartitions)
+	shown, unassigned := make(kclient.TopicPartitions), make(kclient.TopicPartitions)
 	for t, parts := range committed {
 		for p := range parts {
-			shown[t], free[t] = append(shown[t], p), append(free[t], p)
+			shown[t], unassigned[t] = append(shown[t], p), append(unassigned[t], p)
 		}
 	}
 	members := append([]memberView(nil), v.members...)
-	sort.SliceStable(members, func(i, j int) bool { return members[i].count() > members[j].count() })
+	sort.SliceStable(members, func(i, j int) bool {
+		return members[i].partitionCount() > members[j].partitionCount()
+	})
 	for i := range members {
 		for t, parts := range members[i].assigned {
-			shown[t], free[t] = append(shown[t], parts...), without(free[t], parts)
+			shown[t], unassigned[t] = append(shown[t], parts...), subtract(unassigned[t], parts)
 		}
 	}
-	ends, err := g.ends(ctx, shown)
+	ends, err := g.endOffsets(ctx, shown)
 	if err != nil {
 		return nil, err
 	}
 	var rows []offsetRow
 	for i := range members {
 		m := &members[i]
-		if m.count() == 0 {
-			rows = append(rows, offsetRow{"-", "-", "-", "-", "-", "-", m.id, m.host, m.client})
+		if m.partitionCount() == 0 {
+			rows = append(rows, offsetRow{"-", "-", "-", "-", "-", "-", m.id, m.host, m.clientID})
 		}
 		for _, t := range m.assigned.Topics() {
 			for _, p := range m.assigned[t] {
-				rows = append(rows, offsetLine(t, p, committed, ends, m))
+				rows = append(rows, newOffsetRow(t, p, committed, ends, m))
 			}
 		}
 	}
-	nobody := &memberView{id: "-", host: "-", client: "-"}
-	for _, t := range free.Topics() {
-		for _, p := range cli.Sorted(free[t]) {
-			rows = append(rows, offsetLine(t, p, committed, ends, nobody))
+	noMember := &memberView{id: "-", host: "-", clientID: "-"}
+	for _, t := range unassigned.Topics() {
+		for _, p := range cli.Sorted(unassigned[t]) {
+			rows = append(rows, newOffsetRow(t, p, committed, ends, noMember))
 		}
 	}
 	return rows, nil
 }
 
-func without(from, gone []int32) []int32 {
-	var left []int32
+func subtract(from, remove []int32) []int32 {
+	var result []int32
 	for _, p := range from {
 		keep := true
-		for _, q := range gone {
+		for _, q := range remove {
 			keep = keep && p != q
 		}
 		if keep {
-			left = append(left, p)
+			result = append(result, p)
 		}
 	}
-	return left
+	return result
 }
 
-// mark is a committed offset.
-type mark struct {
+// committedOffset is a group's offset in one partition, with its leader epoch.
+type committedOffset struct {
 	offset int64
 	epoch  int32
 }
 
-// committed returns a group's offsets, without the partitions that have none.
-func (g *groupsRun) committed(ctx context.Context, group string) (map[string]map[int32]mark, error) {
+// committedOffsets returns a group's offsets, and omits the partitions that have none.
+func (g *groupsRun) committedOffsets(
+	ctx context.Context, group string,
+) (map[string]map[int32]committedOffset, error) {
 	fetched, err := kclient.UntilReachable(ctx, func() (kadm.OffsetResponses, error) {
 		return g.admin.FetchOffsets(ctx, group)
 	})
 	if err != nil {
 		return nil, err
 	}
-	all := make(map[string]map[int32]mark)
+	all := make(map[string]map[int32]committedOffset)
 	for topic, parts := range fetched {
 		for p, o := range parts {
 			if o.Err != nil {
@@ -316,17 +323,17 @@ func (g *groupsRun) committed(ctx context.Context, group string) (map[string]map
 				continue
 			}
 			if all[topic] == nil {
-				all[topic] = make(map[int32]mark)
+				all[topic] = make(map[int32]committedOffset)
 			}
-			all[topic][p] = mark{o.At, o.LeaderEpoch}
+			all[topic][p] = committedOffset{o.At, o.LeaderEpoch}
 		}
 	}
 	return all, nil
 }
 
-// ends returns the end offsets of partitions. Those that are deleted, have no leader or whose leader does
-// not answer are missing.
-func (g *groupsRun) ends(ctx context.Context, scope kclient.TopicPartitions) (
+// endOffsets returns the log end offsets of partitions. It omits partitions that were deleted, have no
+// leader, or whose leader does not respond.
+func (g *groupsRun) endOffsets(ctx context.Context, scope kclient.TopicPartitions) (
 	map[string]map[int32]int64, error,
 ) {
 	ends := make(map[string]map[int32]int64)
@@ -346,23 +353,23 @@ func (g *groupsRun) ends(ctx context.Context, scope kclient.TopicPartitions) (
 	return ends, nil
 }
 
-func offsetLine(t string, p int32, committed map[string]map[int32]mark, ends map[string]map[int32]int64,
-	m *memberView,
+func newOffsetRow(t string, p int32, committed map[string]map[int32]committedOffset,
+	ends map[string]map[int32]int64, m *memberView,
 ) offsetRow {
-	r := offsetRow{t, strconv.Itoa(int(p)), "-", "-", "-", "-", m.id, m.host, m.client}
-	at, has := committed[t][p]
-	end, known := ends[t][p]
-	if has {
-		r.current = strconv.FormatInt(at.offset, 10)
-		if at.epoch >= 0 {
-			r.epoch = strconv.Itoa(int(at.epoch))
+	r := offsetRow{t, strconv.Itoa(int(p)), "-", "-", "-", "-", m.id, m.host, m.clientID}
+	commit, hasCommit := committed[t][p]
+	end, hasEnd := ends[t][p]
+	if hasCommit {
+		r.current = strconv.FormatInt(commit.offset, 10)
+		if commit.epoch >= 0 {
+			r.epoch = strconv.Itoa(int(commit.epoch))
 		}
 	}
-	if known {
+	if hasEnd {
 		r.end = strconv.FormatInt(end, 10)
 	}
-	if has && known {
-		r.lag = strconv.FormatInt(end-at.offset, 10)
+	if hasCommit && hasEnd {
+		r.lag = strconv.FormatInt(end-commit.offset, 10)
 	}
 	return r
 }
@@ -379,26 +386,26 @@ func assignmentText(a kclient.TopicPartitions) string {
 }
 
 func (g *groupsRun) showMembers(v *groupView) {
-	g.note(v)
+	g.printStateNotice(v)
 	if v.state == "Dead" {
 		return
 	}
-	group, member, instance, host, client := 15, 15, 17, 15, 15
-	static := false
+	groupWidth, memberWidth, instanceWidth, hostWidth, clientWidth := 15, 15, 17, 15, 15
+	hasStaticMember := false
 	for i := range v.members {
 		m := &v.members[i]
-		group = max(group, len(v.id))
-		member, instance = max(member, len(m.id)), max(instance, len(m.instance))
-		host, client = max(host, len(m.host)), max(client, len(m.client))
-		static = static || m.instance != ""
+		groupWidth = max(groupWidth, len(v.id))
+		memberWidth, instanceWidth = max(memberWidth, len(m.id)), max(instanceWidth, len(m.instanceID))
+		hostWidth, clientWidth = max(hostWidth, len(m.host)), max(clientWidth, len(m.clientID))
+		hasStaticMember = hasStaticMember || m.instanceID != ""
 	}
 	verbose := g.Has("verbose")
-	line := func(id, count string, m memberView, assigned, target, upgraded string) {
-		fmt.Fprintf(g.Out, "%-*s %-*s ", group, id, member, m.id)
-		if static {
-			fmt.Fprintf(g.Out, "%-*s ", instance, m.instance)
+	printRow := func(id, count string, m memberView, assigned, target, upgraded string) {
+		fmt.Fprintf(g.Out, "%-*s %-*s ", groupWidth, id, memberWidth, m.id)
+		if hasStaticMember {
+			fmt.Fprintf(g.Out, "%-*s ", instanceWidth, m.instanceID)
 		}
-		fmt.Fprintf(g.Out, "%-*s %-*s %-15s ", host, m.host, client, m.client, count)
+		fmt.Fprintf(g.Out, "%-*s %-*s %-15s ", hostWidth, m.host, clientWidth, m.clientID, count)
 		if verbose {
 			fmt.Fprintf(g.Out, "%-15s %-20s %-15s %-20s", m.epoch, assigned, m.targetEpoch, target)
 			if v.mixed {
@@ -408,9 +415,9 @@ func (g *groupsRun) showMembers(v *groupView) {
 		fmt.Fprintln(g.Out)
 	}
 	fmt.Fprintln(g.Out)
-	line("GROUP", "#PARTITIONS", memberView{
-		id: "CONSUMER-ID", instance: "GROUP-INSTANCE-ID", host: "HOST",
-		client: "CLIENT-ID", epoch: "CURRENT-EPOCH", targetEpoch: "TARGET-EPOCH",
+	printRow("GROUP", "#PARTITIONS", memberView{
+		id: "CONSUMER-ID", instanceID: "GROUP-INSTANCE-ID", host: "HOST",
+		clientID: "CLIENT-ID", epoch: "CURRENT-EPOCH", targetEpoch: "TARGET-EPOCH",
 	},
 		"CURRENT-ASSIGNMENT", "TARGET-ASSIGNMENT", "UPGRADED")
 	for _, m := range v.members {
@@ -418,18 +425,19 @@ func (g *groupsRun) showMembers(v *groupView) {
 		if m.hasTarget {
 			target = assignmentText(m.target)
 		}
-		line(v.id, strconv.Itoa(m.count()), m, assignmentText(m.assigned), target, strconv.FormatBool(m.upgraded))
+		printRow(v.id, strconv.Itoa(m.partitionCount()), m, assignmentText(m.assigned), target,
+			strconv.FormatBool(m.upgraded))
 	}
 }
 
 func (g *groupsRun) showState(v *groupView) {
-	g.note(v)
+	g.printStateNotice(v)
 	if v.state == "Dead" {
 		return
 	}
-	group, coordinator := max(15, len(v.id)), max(25, len(v.coordinator))
-	line := func(id, coord, assignor, state, epoch, target, members string) {
-		fmt.Fprintf(g.Out, "%-*s %-*s %-20s %-20s ", group, id, coordinator, coord, assignor, state)
+	groupWidth, coordWidth := max(15, len(v.id)), max(25, len(v.coordinator))
+	printRow := func(id, coord, assignor, state, epoch, target, members string) {
+		fmt.Fprintf(g.Out, "%-*s %-*s %-20s %-20s ", groupWidth, id, coordWidth, coord, assignor, state)
 		if g.Has("verbose") {
 			fmt.Fprintf(g.Out, "%-15s %-25s ", epoch, target)
 		}
@@ -440,7 +448,7 @@ func (g *groupsRun) showState(v *groupView) {
 		assignor = "-"
 	}
 	fmt.Fprintln(g.Out)
-	line("GROUP", "COORDINATOR (ID)", "ASSIGNMENT-STRATEGY", "STATE", "GROUP-EPOCH", "TARGET-ASSIGNMENT-EPOCH",
-		"#MEMBERS")
-	line(v.id, v.coordinator, assignor, v.state, v.epoch, v.targetEpoch, strconv.Itoa(len(v.members)))
+	printRow("GROUP", "COORDINATOR (ID)", "ASSIGNMENT-STRATEGY", "STATE", "GROUP-EPOCH",
+		"TARGET-ASSIGNMENT-EPOCH", "#MEMBERS")
+	printRow(v.id, v.coordinator, assignor, v.state, v.epoch, v.targetEpoch, strconv.Itoa(len(v.members)))
 }

@@ -21,55 +21,55 @@ import (
 	"github.com/kalda/kalda/internal/tool/opt"
 )
 
-func groupsSpec() *opt.Spec { return groupsSpecOf("consumer") }
+func consumerGroupsSpec() *opt.Spec { return groupsSpecOf("consumer") }
 
-// groupsSpecOf is the options that the tools for groups of each kind have in common, without those named.
-func groupsSpecOf(kind string, without ...string) *opt.Spec {
-	const resets = "With --reset-offsets: "
+// groupsSpecOf returns the options that the consumer, share and streams tools share, except the omitted ones.
+func groupsSpecOf(kind string, omitted ...string) *opt.Spec {
+	const withReset = "With --reset-offsets: "
 	flags := []opt.Flag{
-		opt.Value("bootstrap-server", "host:port,...", "REQUIRED: the brokers to ask."),
-		opt.Value("command-config", "file", "Properties for the admin client."),
-		opt.Value("timeout", "ms", "How long the command may take (default 30000)."),
+		opt.Value("bootstrap-server", "host:port,...", "REQUIRED: the brokers to connect to."),
+		opt.Value("command-config", "file", "Properties file for the admin client."),
+		opt.Value("timeout", "ms", "The timeout for the whole command (default: 30000)."),
 		{Name: "list", Help: "List the " + kind + " groups."},
-		{Name: "describe", Help: "Show offsets and lag, members or state of groups."},
-		{Name: "delete", Help: "Delete groups without members."},
-		{Name: "delete-offsets", Help: "Delete a group's offsets of topics."},
-		{Name: "reset-offsets", Help: "Move the offsets of groups without members."},
-		opt.Value("validate-regex", "regex", "Check an RE2 expression."),
-		opt.Value("group", "id", "A "+kind+" group; repeatable."),
-		{Name: "all-groups", Help: "Every " + kind + " group."},
-		opt.Value("topic", "topic[:p,p]", "A topic, or with --reset-offsets some of its partitions; repeatable."),
-		{Name: "all-topics", Help: resets + "every topic that the group has offsets for."},
-		{Name: "offsets", Help: "With --describe: offsets and lag (the default)."},
-		{Name: "members", Help: "With --describe: the members."},
+		{Name: "describe", Help: "Describe groups: their offsets and lag, their members, or their state."},
+		{Name: "delete", Help: "Delete groups. They must have no active members."},
+		{Name: "delete-offsets", Help: "Delete a group's offsets for the given topics."},
+		{Name: "reset-offsets", Help: "Reset the offsets of groups. They must have no active members."},
+		opt.Value("validate-regex", "regex", "Check that a regular expression is valid RE2 syntax."),
+		opt.Value("group", "id", "A "+kind+" group to act on. Repeatable."),
+		{Name: "all-groups", Help: "Act on all " + kind + " groups."},
+		opt.Value("topic", "topic[:p,p]", "The topic whose offsets to reset or delete. With --reset-offsets, a colon and a comma-separated list of partitions may follow. Repeatable."),
+		{Name: "all-topics", Help: withReset + "reset every topic that the group has offsets for."},
+		{Name: "offsets", Help: "With --describe: show offsets and lag (the default)."},
+		{Name: "members", Help: "With --describe: show the members."},
 		{
 			Name: "state", Arity: opt.Optional, Arg: "states",
-			Help: "With --describe: the group's state. With --list: show states, only these if any are named.",
+			Help: "With --describe: show the group's state. With --list: show each group's state; a comma-separated list of states lists only groups in those states.",
 		},
 		{
 			Name: "type", Arity: opt.Optional, Arg: "types",
-			Help: "With --list: show types, only these if any are named.",
+			Help: "With --list: show each group's type; a comma-separated list of types lists only groups of those types.",
 		},
-		{Name: "verbose", Help: "With --describe: more columns."},
-		{Name: "dry-run", Help: resets + "only show what would change."},
-		{Name: "execute", Help: resets + "do it; nothing changes without."},
-		{Name: "export", Help: resets + "print the plan as CSV."},
-		opt.Value("to-offset", "offset", resets+"to this offset."),
-		opt.Value("to-datetime", "datetime", resets+"to the first record since YYYY-MM-DDThh:mm:ss.sss, with or without a zone."),
-		opt.Value("by-duration", "PnDTnHnMnS", resets+"to the first record since so long ago."),
-		{Name: "to-earliest", Help: resets + "to the oldest record."},
-		{Name: "to-latest", Help: resets + "to the end."},
-		{Name: "to-current", Help: resets + "to where the group is."},
-		opt.Value("shift-by", "number", resets+"by so many records, back if negative."),
-		opt.Value("from-file", "file", resets+"as a CSV file says."),
+		{Name: "verbose", Help: "With --describe: show additional columns."},
+		{Name: "dry-run", Help: withReset + "show the new offsets, but do not apply them."},
+		{Name: "execute", Help: withReset + "apply the new offsets. Without this option, nothing is changed."},
+		{Name: "export", Help: withReset + "print the new offsets as CSV."},
+		opt.Value("to-offset", "offset", withReset+"reset to this offset."),
+		opt.Value("to-datetime", "datetime", withReset+"reset to the first record at or after this time. Format: YYYY-MM-DDThh:mm:ss.sss, with an optional time zone (default: UTC)."),
+		opt.Value("by-duration", "PnDTnHnMnS", withReset+"reset to the first record that is no older than this duration."),
+		{Name: "to-earliest", Help: withReset + "reset to the earliest offset."},
+		{Name: "to-latest", Help: withReset + "reset to the latest offset."},
+		{Name: "to-current", Help: withReset + "reset to the group's current offset."},
+		opt.Value("shift-by", "number", withReset+"shift the current offset by this number, which may be negative."),
+		opt.Value("from-file", "file", withReset+"reset to the offsets in this CSV file."),
 	}
 	return &opt.Spec{
 		About: "This tool helps to list, describe, delete and manage the offsets of " + kind + " groups.",
-		Flags: slices.DeleteFunc(flags, func(f opt.Flag) bool { return slices.Contains(without, f.Name) }),
+		Flags: slices.DeleteFunc(flags, func(f opt.Flag) bool { return slices.Contains(omitted, f.Name) }),
 	}
 }
 
-// groupsRun is one run of kafka-consumer-groups.
+// groupsRun is one run of kafka-consumer-groups. The other group tools embed it for the methods they share.
 type groupsRun struct {
 	*cli.Env
 	*opt.Options
@@ -77,20 +77,21 @@ type groupsRun struct {
 	client *kgo.Client
 	admin  *kadm.Client
 
-	planned []plannedOffset // of --from-file
+	fileOffsets []plannedOffset // the rows of --from-file
 }
 
 // ConsumerGroups is kafka-consumer-groups.
 func ConsumerGroups(env *cli.Env, args []string) int {
-	return manageGroups(env, args, groupsSpec(), checkGroups, (*groupsRun).run)
+	return runGroupsTool(env, args, consumerGroupsSpec(), checkConsumerOptions, (*groupsRun).run)
 }
 
-// manageGroups runs a tool for groups of one kind.
-func manageGroups(env *cli.Env, args []string, spec *opt.Spec, check func(*cli.Env, *opt.Options) error,
+// runGroupsTool parses and checks args, connects, calls run, and returns the exit code. run also returns the
+// name of the admin call that a timeout error should mention.
+func runGroupsTool(env *cli.Env, args []string, spec *opt.Spec, check func(*cli.Env, *opt.Options) error,
 	run func(*groupsRun, context.Context) (call string, err error),
 ) int {
 	kind := strings.TrimSuffix(strings.TrimPrefix(env.Name, "kafka-"), "-groups")
-	// Apache's consumer and share tools exit with 0 when they fail: scripts look for a line with Error.
+	// Apache's consumer and share tools exit with 0 when they fail, so scripts look for a line with "Error".
 	failureCode := 0
 	if kind == "streams" {
 		failureCode = 1
@@ -103,9 +104,9 @@ func manageGroups(env *cli.Env, args []string, spec *opt.Spec, check func(*cli.E
 	if code := env.Preamble(spec, o, args); code >= 0 {
 		return code
 	}
-	var bad *cli.UsageError
-	if err := check(env, o); errors.As(err, &bad) {
-		return env.Usage(spec, bad.Text)
+	var usageErr *cli.UsageError
+	if err := check(env, o); errors.As(err, &usageErr) {
+		return env.Usage(spec, usageErr.Text)
 	} else if err != nil {
 		fmt.Fprintln(env.Err, err)
 		return 1
@@ -116,12 +117,12 @@ func manageGroups(env *cli.Env, args []string, spec *opt.Spec, check func(*cli.E
 	}
 	_, client, err := kclient.AdminFor(env, o)
 	if err != nil {
-		groupError(env, "Executing %s group command failed due to %v", kind, err)
+		printGroupError(env, "Executing %s group command failed due to %v", kind, err)
 		return failureCode
 	}
 	defer client.Close()
-	limit, err := o.Int64("timeout", 30000)
-	ctx, cancel := context.WithTimeout(context.Background(), time.Duration(limit)*time.Millisecond)
+	timeoutMs, err := o.Int64("timeout", 30000)
+	ctx, cancel := context.WithTimeout(context.Background(), time.Duration(timeoutMs)*time.Millisecond)
 	defer cancel()
 	call := "findCoordinator"
 	if err == nil {
@@ -134,17 +135,17 @@ func manageGroups(env *cli.Env, args []string, spec *opt.Spec, check func(*cli.E
 	switch {
 	case err == nil:
 		return 0
-	case errors.As(err, &bad):
-		return env.Usage(spec, bad.Text)
+	case errors.As(err, &usageErr):
+		return env.Usage(spec, usageErr.Text)
 	case !errors.Is(err, cli.ErrHandled):
-		groupError(env, "Executing %s group command failed due to %s", kind, java.Throwable(err, call))
+		printGroupError(env, "Executing %s group command failed due to %s", kind, java.Throwable(err, call))
 		fmt.Fprintln(env.Err, java.Throwable(err, call))
 	}
 	return failureCode
 }
 
-// groupError prints to standard output, where Apache's tool prints its errors.
-func groupError(env *cli.Env, format string, args ...any) {
+// printGroupError prints an error to standard output, as Apache's tool does.
+func printGroupError(env *cli.Env, format string, args ...any) {
 	fmt.Fprintf(env.Out, "\nError: "+format+"\n", args...)
 }
 
@@ -166,30 +167,29 @@ const executeWarning = "WARN: No action will be performed as the --execute optio
 	"In version 5.0, this command will require either --dry-run or --execute to be specified. " +
 	"You should add the --dry-run option explicitly if you are scripting this command and want to keep the current default behavior without prompting."
 
-// scenarios are the ways to reset; Apache names them in this order.
-func scenarios() []string {
+// resetScenarios returns the options that select a reset's target, in the order of Apache's messages.
+func resetScenarios() []string {
 	return []string{
 		"to-latest", "by-duration", "to-datetime", "from-file", "shift-by", "to-offset",
-		"to-earliest",
-		"to-current",
+		"to-earliest", "to-current",
 	}
 }
 
-// checkViews refuses the options that say what to show where nothing is shown.
-func checkViews(o *opt.Options) error {
-	const wrong = "Option(s) [%s] are unavailable given other options on the command line"
+// checkDisplayOptions rejects options such as --members unless the action that they modify is given.
+func checkDisplayOptions(o *opt.Options) error {
+	const unavailable = "Option(s) [%s] are unavailable given other options on the command line"
 	for _, name := range []string{"verbose", "members", "offsets", "topology"} {
 		if o.Has(name) && !o.Has("describe") {
-			return opt.Errorf(wrong, name)
+			return opt.Errorf(unavailable, name)
 		}
 	}
 	if o.Has("state") && !o.Has("describe", "list") {
-		return opt.Errorf(wrong, "state")
+		return opt.Errorf(unavailable, "state")
 	}
 	return nil
 }
 
-// checkDescribe checks that --describe knows its groups, and what to show of them.
+// checkDescribe checks that --describe has groups to describe, and at most one view of them.
 func checkDescribe(o *opt.Options) error {
 	switch {
 	case !o.Has("group", "all-groups"):
@@ -202,8 +202,8 @@ func checkDescribe(o *opt.Options) error {
 	return nil
 }
 
-func checkGroups(env *cli.Env, o *opt.Options) error {
-	if err := checkViews(o); err != nil {
+func checkConsumerOptions(env *cli.Env, o *opt.Options) error {
+	if err := checkDisplayOptions(o); err != nil {
 		return err
 	}
 	if o.Count("list", "describe", "delete", "reset-offsets", "delete-offsets", "validate-regex") == 0 {
@@ -224,10 +224,10 @@ func checkGroups(env *cli.Env, o *opt.Options) error {
 		}
 	}
 	if o.Has("list") {
-		if _, err := statesOf(o); err != nil {
+		if _, err := consumerStates(o); err != nil {
 			return err
 		}
-		if _, err := typesOf(o); err != nil {
+		if _, err := consumerTypes(o); err != nil {
 			return err
 		}
 	}
@@ -237,7 +237,7 @@ func checkGroups(env *cli.Env, o *opt.Options) error {
 	))
 }
 
-// checkScopes checks that an action knows its groups and topics.
+// checkScopes checks that the action has the groups and topics that it needs.
 func checkScopes(o *opt.Options) error {
 	switch {
 	case o.Has("describe"):
@@ -275,15 +275,14 @@ func checkReset(env *cli.Env, o *opt.Options) error {
 
 // checkScenario checks that a reset has exactly one target.
 func checkScenario(o *opt.Options) error {
-	all := scenarios()
+	all := resetScenarios()
 	if o.Count(all...) == 0 {
 		return cli.Usagef("Option '[reset-offsets]' requires one of the following scenarios: [[%s]]",
 			strings.Join(all, "], ["))
 	}
 	for _, s := range []string{
 		"to-offset", "to-datetime", "by-duration", "to-earliest", "to-latest",
-		"to-current",
-		"shift-by", "from-file",
+		"to-current", "shift-by", "from-file",
 	} {
 		if err := o.Exclude(s, all...); err != nil {
 			return cli.AsUsage(err)
@@ -292,13 +291,13 @@ func checkScenario(o *opt.Options) error {
 	return nil
 }
 
-// validateRegex checks an expression with the engine that Kafka's brokers use too.
+// validateRegex checks that an expression is valid RE2, the syntax that Kafka's brokers use.
 func validateRegex(env *cli.Env, expr string) {
 	_, err := syntax.Parse(expr, syntax.Perl)
-	var bad *syntax.Error
+	var syntaxErr *syntax.Error
 	switch {
-	case errors.As(err, &bad):
-		fmt.Fprintf(env.Out, "The regular expression `%s` is invalid: %s.\n", expr, bad.Code)
+	case errors.As(err, &syntaxErr):
+		fmt.Fprintf(env.Out, "The regular expression `%s` is invalid: %s.\n", expr, syntaxErr.Code)
 	case err != nil:
 		fmt.Fprintf(env.Out, "The regular expression `%s` is invalid: %v.\n", expr, err)
 	default:
@@ -306,8 +305,9 @@ func validateRegex(env *cli.Env, expr string) {
 	}
 }
 
-// pickWords matches a comma list against known words, whatever their case.
-func pickWords(text string, known []string) ([]string, bool) {
+// parseChoices parses a comma-separated list of the known words, ignoring case. It reports false if the list
+// has any other word.
+func parseChoices(text string, known []string) ([]string, bool) {
 	var picked []string
 	for word := range strings.SplitSeq(text, ",") {
 		found := false
@@ -323,39 +323,41 @@ func pickWords(text string, known []string) ([]string, bool) {
 	return picked, true
 }
 
-func statesOf(o *opt.Options) ([]string, error) {
-	return pickStates(o, "CompletingRebalance", "PreparingRebalance", "Stable", "Assigning", "Dead",
+func consumerStates(o *opt.Options) ([]string, error) {
+	return parseStates(o, "CompletingRebalance", "PreparingRebalance", "Stable", "Assigning", "Dead",
 		"Reconciling", "Empty")
 }
 
-// pickStates returns the states that --state names, or nil if it names none.
-func pickStates(o *opt.Options, known ...string) ([]string, error) {
+// parseStates returns the states that --state names, or nil if it names none.
+func parseStates(o *opt.Options, known ...string) ([]string, error) {
 	text := o.Or("state", "")
 	if text == "" {
 		return nil, nil
 	}
-	states, ok := pickWords(text, known)
+	states, ok := parseChoices(text, known)
 	if !ok {
 		return nil, cli.Usagef("Invalid state list '%s'. Valid states are: %s", text, strings.Join(known, ", "))
 	}
 	return states, nil
 }
 
-func typesOf(o *opt.Options) ([]string, error) {
+func consumerTypes(o *opt.Options) ([]string, error) {
 	known := []string{"Consumer", "Classic"}
 	text := o.Or("type", "")
 	if text == "" {
 		return nil, nil
 	}
-	types, ok := pickWords(text, known)
+	types, ok := parseChoices(text, known)
 	if !ok {
 		return nil, cli.Usagef("Invalid types list '%s'. Valid types are: %s", text, strings.Join(known, ", "))
 	}
 	return types, nil
 }
 
-// listed returns the consumer groups, sorted.
-func (g *groupsRun) listed(ctx context.Context, types, states []string) ([]kadm.ListedGroup, error) {
+// listConsumerGroups returns the classic and consumer groups that match the filters, sorted.
+func (g *groupsRun) listConsumerGroups(
+	ctx context.Context, types, states []string,
+) ([]kadm.ListedGroup, error) {
 	if err := kclient.AwaitBrokers(ctx, g.client); err != nil {
 		return nil, err
 	}
@@ -374,15 +376,15 @@ func (g *groupsRun) listed(ctx context.Context, types, states []string) ([]kadm.
 }
 
 func (g *groupsRun) list(ctx context.Context) error {
-	states, err := statesOf(g.Options)
+	states, err := consumerStates(g.Options)
 	if err != nil {
 		return err
 	}
-	types, err := typesOf(g.Options)
+	types, err := consumerTypes(g.Options)
 	if err != nil {
 		return err
 	}
-	groups, err := g.listed(ctx, types, states)
+	groups, err := g.listConsumerGroups(ctx, types, states)
 	if err != nil {
 		return err
 	}
@@ -414,7 +416,7 @@ func (g *groupsRun) list(ctx context.Context) error {
 	return nil
 }
 
-// groupType is a type's printed name; brokers that do not tell have classic groups only.
+// groupType returns the display name of a group type. A broker that reports no type has only classic groups.
 func groupType(name string) string {
 	if name == "" {
 		return "Classic"
@@ -422,8 +424,8 @@ func groupType(name string) string {
 	return strings.ToUpper(name[:1]) + strings.ToLower(name[1:])
 }
 
-// ids returns the groups that the command is about, sorted.
-func (g *groupsRun) ids(ctx context.Context) ([]string, error) {
+// selectedGroups returns the groups of --group in the order given, or all groups, sorted, for --all-groups.
+func (g *groupsRun) selectedGroups(ctx context.Context) ([]string, error) {
 	if !g.Has("all-groups") {
 		var ids []string
 		seen := make(map[string]bool)
@@ -435,7 +437,7 @@ func (g *groupsRun) ids(ctx context.Context) ([]string, error) {
 		}
 		return ids, nil
 	}
-	groups, err := g.listed(ctx, nil, nil)
+	groups, err := g.listConsumerGroups(ctx, nil, nil)
 	if err != nil {
 		return nil, err
 	}
@@ -447,11 +449,11 @@ func (g *groupsRun) ids(ctx context.Context) ([]string, error) {
 }
 
 func (g *groupsRun) delete(ctx context.Context) error {
-	ids, err := g.ids(ctx)
+	ids, err := g.selectedGroups(ctx)
 	if err != nil {
 		return err
 	}
-	var d deletion
+	var d deletionResult
 	for _, id := range ids {
 		d.add(id, g.deleteGroup(ctx, id), "deleteGroups")
 	}
@@ -459,13 +461,13 @@ func (g *groupsRun) delete(ctx context.Context) error {
 	return nil
 }
 
-// deletion is the outcome of --delete.
-type deletion struct {
+// deletionResult is the outcome of --delete.
+type deletionResult struct {
 	deleted  []string // group ids
-	failures []string // a line for each group that is left
+	failures []string // a message for each group that was not deleted
 }
 
-func (d *deletion) add(id string, err error, call string) {
+func (d *deletionResult) add(id string, err error, call string) {
 	if err == nil {
 		d.deleted = append(d.deleted, id)
 		return
@@ -474,15 +476,16 @@ func (d *deletion) add(id string, err error, call string) {
 		fmt.Sprintf("* Group '%s' could not be deleted due to: %s", id, java.Throwable(err, call)))
 }
 
-// showDeletion prints the outcome. The tools differ in the text that ends a partial success.
-func (g *groupsRun) showDeletion(d deletion, end string) {
+// showDeletion prints the outcome of --delete. suffix ends the message for a partial success, in which the
+// tools differ.
+func (g *groupsRun) showDeletion(d deletionResult, suffix string) {
 	if len(d.failures) == 0 {
 		fmt.Fprintf(g.Out, "Deletion of requested %s groups (%s) was successful.\n", g.kind, quoteAll(d.deleted))
 		return
 	}
-	groupError(g.Env, "Deletion of some %s groups failed:\n%s", g.kind, strings.Join(d.failures, "\n"))
+	printGroupError(g.Env, "Deletion of some %s groups failed:\n%s", g.kind, strings.Join(d.failures, "\n"))
 	if len(d.deleted) > 0 {
-		fmt.Fprintf(g.Out, "\nThese %s groups were deleted successfully: %s%s\n", g.kind, quoteAll(d.deleted), end)
+		fmt.Fprintf(g.Out, "\nThese %s groups were deleted successfully: %s%s\n", g.kind, quoteAll(d.deleted), suffix)
 	}
 }
 
@@ -514,14 +517,15 @@ func (g *groupsRun) deleteOffsets(ctx context.Context) error {
 	if err != nil {
 		return err
 	}
-	wanted, unknown, err := g.deletable(ctx, g.All("topic"))
+	wanted, unknown, err := g.partitionsToDelete(ctx, g.All("topic"))
 	if err != nil {
 		return err
 	}
 	return g.deleteOffsetsOf(ctx, group, wanted, unknown)
 }
 
-// deleteOffsetsOf deletes the wanted offsets. The unknown topics are only shown, as failures.
+// deleteOffsetsOf deletes the group's offsets for the wanted partitions, and prints the outcome for each. It
+// lists the unknown topics as failures.
 func (g *groupsRun) deleteOffsetsOf(ctx context.Context, group string, wanted kclient.TopicPartitions,
 	unknown []string,
 ) error {
@@ -542,13 +546,13 @@ func (g *groupsRun) deleteOffsetsOf(ctx context.Context, group string, wanted kc
 	if err != nil {
 		return err
 	}
-	whole := java.ErrorFor(resp.ErrorCode, nil)
-	outcome, first := deleteOutcome(resp)
+	groupErr := java.ErrorFor(resp.ErrorCode, nil)
+	partitionErrs, firstErr := offsetDeleteErrors(resp)
 	switch {
-	case whole != nil:
-		groupError(g.Env, "%s", java.Message(whole, ""))
-	case first != nil:
-		groupError(g.Env, "Encountered some partition-level error, see the follow-up details.")
+	case groupErr != nil:
+		printGroupError(g.Env, "%s", java.Message(groupErr, ""))
+	case firstErr != nil:
+		printGroupError(g.Env, "Encountered some partition-level error, see the follow-up details.")
 	default:
 		fmt.Fprintf(g.Out, "Request succeeded for deleting offsets from group %s.\n", group)
 	}
@@ -566,7 +570,7 @@ func (g *groupsRun) deleteOffsetsOf(ctx context.Context, group string, wanted kc
 	fmt.Fprintf(g.Out, "\n%-*s %-10s %-15s\n", width, "TOPIC", "PARTITION", "STATUS")
 	for _, name := range wanted.Topics() {
 		for _, p := range wanted[name] {
-			row(name, strconv.Itoa(int(p)), cli.FirstError(whole, outcome[name][p]))
+			row(name, strconv.Itoa(int(p)), cli.FirstError(groupErr, partitionErrs[name][p]))
 		}
 	}
 	for _, name := range unknown {
@@ -575,38 +579,38 @@ func (g *groupsRun) deleteOffsetsOf(ctx context.Context, group string, wanted kc
 	return nil
 }
 
-// deletable returns the partitions that topic[:p,p] words name, and the topics that do not exist.
-func (g *groupsRun) deletable(ctx context.Context, words []string) (
+// partitionsToDelete resolves topic[:p,p] arguments to partitions, and also returns the unknown topics.
+func (g *groupsRun) partitionsToDelete(ctx context.Context, args []string) (
 	wanted kclient.TopicPartitions, unknown []string, err error,
 ) {
 	wanted = make(kclient.TopicPartitions)
-	for _, word := range words {
-		one, err := g.partitionsOf(ctx, []string{word})
+	for _, arg := range args {
+		resolved, err := g.resolvePartitions(ctx, []string{arg})
 		if errors.Is(err, errUnknownTopic) {
-			unknown = append(unknown, word)
+			unknown = append(unknown, arg)
 			continue
 		}
 		if err != nil {
 			return nil, nil, err
 		}
-		for t, parts := range one {
+		for t, parts := range resolved {
 			wanted[t] = append(wanted[t], parts...)
 		}
 	}
 	return wanted, unknown, nil
 }
 
-// deleteOutcome sorts an answer by partition and returns its first error.
-func deleteOutcome(resp *kmsg.OffsetDeleteResponse) (map[string]map[int32]error, error) {
-	outcome := make(map[string]map[int32]error)
+// offsetDeleteErrors returns the error of each partition in a response, and the first of them.
+func offsetDeleteErrors(resp *kmsg.OffsetDeleteResponse) (map[string]map[int32]error, error) {
+	errs := make(map[string]map[int32]error)
 	var first error
 	for _, t := range resp.Topics {
-		outcome[t.Topic] = make(map[int32]error)
+		errs[t.Topic] = make(map[int32]error)
 		for _, p := range t.Partitions {
 			err := java.ErrorFor(p.ErrorCode, nil)
-			outcome[t.Topic][p.Partition] = err
+			errs[t.Topic][p.Partition] = err
 			first = cli.FirstError(first, err)
 		}
 	}
-	return outcome, first
+	return errs, first
 }

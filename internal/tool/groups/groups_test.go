@@ -17,7 +17,7 @@ import (
 
 func TestPrintGroups(t *testing.T) {
 	var out bytes.Buffer
-	printGroups(&cli.Env{Out: &out}, []group{{"cg2", "Consumer", "consumer"}})
+	printGroups(&cli.Env{Out: &out}, []listedGroup{{"cg2", "Consumer", "consumer"}})
 	want := "GROUP                TYPE                 PROTOCOL            \n" +
 		"cg2                  Consumer             consumer             \n"
 	if diff := cmp.Diff(want, out.String()); diff != "" {
@@ -25,7 +25,7 @@ func TestPrintGroups(t *testing.T) {
 	}
 }
 
-func TestTimes(t *testing.T) {
+func TestParseDatetimeAndDuration(t *testing.T) {
 	for text, want := range map[string]int64{
 		"2020-01-01T00:00:00.000":       1577836800000,
 		"2020-01-01T00:00:00.000Z":      1577836800000,
@@ -62,17 +62,17 @@ func TestCSVText(t *testing.T) {
 	}
 }
 
-// The tables are Apache Kafka 4.4.0's.
+// The expected tables are those of Apache Kafka 4.4.0's tool.
 func TestGroupTables(t *testing.T) {
 	v := groupView{
 		id: "lg", state: "Stable", assignor: "range", coordinator: "127.0.0.1:37000  (1)", epoch: "-",
 		targetEpoch: "-", members: []memberView{
 			{
-				id: "inst1-f7e7b896-02a0-4a17-9333-4dce1326e7de", instance: "inst1", host: "/127.0.0.1", client: "cB",
+				id: "inst1-f7e7b896-02a0-4a17-9333-4dce1326e7de", instanceID: "inst1", host: "/127.0.0.1", clientID: "cB",
 				epoch: "-", targetEpoch: "-", assigned: kclient.TopicPartitions{"live1": {0, 1}},
 			},
 			{
-				id: "cA-944ff64a-5636-4cc3-ac3e-789a88a78f93", host: "/127.0.0.1", client: "cA", epoch: "-",
+				id: "cA-944ff64a-5636-4cc3-ac3e-789a88a78f93", host: "/127.0.0.1", clientID: "cA", epoch: "-",
 				targetEpoch: "-", assigned: kclient.TopicPartitions{"live1": {2}, "live2": {0, 1}},
 			},
 		},
@@ -82,8 +82,8 @@ func TestGroupTables(t *testing.T) {
 		t.Fatal(err)
 	}
 	var b bytes.Buffer
-	for _, line := range []string{"--members", "--members --verbose", "--state", "--state --verbose"} {
-		o, err := groupsSpec().Parse(strings.Fields("--describe " + line))
+	for _, printRow := range []string{"--members", "--members --verbose", "--state", "--state --verbose"} {
+		o, err := consumerGroupsSpec().Parse(strings.Fields("--describe " + printRow))
 		if err != nil {
 			t.Fatal(err)
 		}
@@ -99,30 +99,30 @@ func TestGroupTables(t *testing.T) {
 	}
 }
 
-// The tables are Apache Kafka 4.4.0's.
+// The expected tables are those of Apache Kafka 4.4.0's tool.
 func TestShareGroupTables(t *testing.T) {
-	member := func(id string, has ...kmsg.ShareGroupDescribeResponseGroupMemberAssignmentTopicPartition) (
+	member := func(id string, assigned ...kmsg.ShareGroupDescribeResponseGroupMemberAssignmentTopicPartition) (
 		m kmsg.ShareGroupDescribeResponseGroupMember,
 	) {
 		m.MemberID, m.ClientID, m.ClientHost, m.MemberEpoch = id, "probe", "/127.0.0.1", 4
-		m.Assignment.TopicPartitions = has
+		m.Assignment.TopicPartitions = assigned
 		return m
 	}
-	type on = kmsg.ShareGroupDescribeResponseGroupMemberAssignmentTopicPartition
+	type topic = kmsg.ShareGroupDescribeResponseGroupMemberAssignmentTopicPartition
 	v := shareView{coordinator: "127.0.0.1:30000  (1)"}
 	v.GroupID, v.GroupState, v.GroupEpoch, v.AssignmentEpoch = "sg", "Stable", 4, 4
 	v.Members = []kmsg.ShareGroupDescribeResponseGroupMember{
-		member("m-one", on{Topic: "t2", Partitions: []int32{0}}, on{Topic: "t1", Partitions: []int32{2, 0}}),
+		member("m-one", topic{Topic: "t2", Partitions: []int32{0}}, topic{Topic: "t1", Partitions: []int32{2, 0}}),
 		member("m-three"),
-		member("m-two", on{Topic: "t1", Partitions: []int32{1}}),
+		member("m-two", topic{Topic: "t1", Partitions: []int32{1}}),
 	}
 	golden, err := os.ReadFile("testdata/golden/share-groups.txt")
 	if err != nil {
 		t.Fatal(err)
 	}
 	var b bytes.Buffer
-	for _, line := range []string{"--members", "--members --verbose", "--state", "--state --verbose"} {
-		o, err := shareGroupsSpec().Parse(strings.Fields("--describe " + line))
+	for _, printRow := range []string{"--members", "--members --verbose", "--state", "--state --verbose"} {
+		o, err := shareGroupsSpec().Parse(strings.Fields("--describe " + printRow))
 		if err != nil {
 			t.Fatal(err)
 		}

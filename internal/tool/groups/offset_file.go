@@ -15,8 +15,8 @@ import (
 type offsetFile struct {
 	path     string
 	warnings io.Writer
-	columns  map[string]int // by name, if there is a header
-	width    int            // of the header
+	columns  map[string]int // the index of each column by name; nil without a header
+	width    int            // the number of cells in the header
 }
 
 // plannedOffset is a row of the file. An empty group means every group.
@@ -71,7 +71,7 @@ func tableStart(rows []textfile.Row) int {
 		slices.IndexFunc(rows, func(r textfile.Row) bool { return len(r.Cells) > 1 }))
 }
 
-// headerColumns returns the position of each column that we need, or nil if the cells are not a header.
+// headerColumns returns the index of each known column, or nil if the cells are not a header.
 func headerColumns(cells []string) map[string]int {
 	columns := map[string]int{}
 	for i, cell := range cells {
@@ -95,7 +95,7 @@ func (f *offsetFile) parseRow(cells []string) (resetRow, error) {
 	columns := f.columns
 	switch {
 	case columns != nil && len(cells) > f.width:
-		return resetRow{}, fmt.Errorf("%d fields, but the header has %d", len(cells), f.width)
+		return resetRow{}, fmt.Errorf("the row has %d fields, but the header has %d", len(cells), f.width)
 	case columns != nil:
 	case len(cells) == 3:
 		columns = map[string]int{"topic": 0, "partition": 1, "offset": 2}
@@ -123,19 +123,19 @@ func (f *offsetFile) parseRow(cells []string) (resetRow, error) {
 	return resetRow{values["group"], values["topic"], int32(partition), offset}, nil
 }
 
-// loadOffsetFile reads --from-file once for all groups, since it may be a pipe, and warns of the groups in it
-// that are not being reset.
+// loadOffsetFile reads --from-file into g.fileOffsets, and warns of groups in it that are not being reset.
+// The file is read once for all groups, because it may be a pipe.
 func (g *groupsRun) loadOffsetFile(ids []string) (err error) {
 	f := offsetFile{path: g.Or("from-file", ""), warnings: g.Err}
 	if f.path == "" {
 		return nil
 	}
-	g.planned, err = readOffsetFile(g.Err, f.path)
-	if err == nil && len(g.planned) == 0 {
+	g.fileOffsets, err = readOffsetFile(g.Err, f.path)
+	if err == nil && len(g.fileOffsets) == 0 {
 		f.warn(1, "the file has no offsets")
 	}
 	mentioned := map[string]bool{"": true}
-	for _, r := range g.planned {
+	for _, r := range g.fileOffsets {
 		if !mentioned[r.group] && !slices.Contains(ids, r.group) {
 			f.warn(r.line, "skipping the rows of group %q, which is not being reset", r.group)
 		}

@@ -17,7 +17,7 @@ func TestReadOffsetFile(t *testing.T) {
 		"t,0,1\nt,0,2":                                                  "WARN p:2: t-0 is set again; line 1 is ignored",
 		"t,O,1\nt,1,1":                                                  `p:1: partition "O" is not a whole number`,
 		"t,0,1\n\nt,1":                                                  "p:3: expected [group,]topic,partition,offset",
-		"topic,partition,offset\nt,0,1,200":                             "p:2: 4 fields, but the header has 3",
+		"topic,partition,offset\nt,0,1,200":                             "p:2: the row has 4 fields, but the header has 3",
 		"g,t,0,1\n,t,1,1":                                               "p:2: the group is empty",
 	} {
 		if err := os.WriteFile("p", []byte(text), 0o600); err != nil {

@@ -27,8 +27,9 @@ type resetRow struct {
 	offset       int64
 }
 
+// reset implements --reset-offsets. It plans the offsets of all groups before it commits any.
 func (g *groupsRun) reset(ctx context.Context) error {
-	ids, err := g.ids(ctx)
+	ids, err := g.selectedGroups(ctx)
 	if err != nil {
 		return err
 	}
@@ -37,7 +38,7 @@ func (g *groupsRun) reset(ctx context.Context) error {
 	}
 	var rows []resetRow
 	for _, id := range ids {
-		more, err := g.resetGroup(ctx, id)
+		more, err := g.planGroupReset(ctx, id)
 		if err != nil {
 			return err
 		}
@@ -45,41 +46,41 @@ func (g *groupsRun) reset(ctx context.Context) error {
 	}
 	if g.Has("execute") {
 		for _, id := range ids {
-			if err := g.commit(ctx, id, rows); err != nil {
+			if err := g.commitRows(ctx, id, rows); err != nil {
 				return err
 			}
 		}
 	}
 	if g.Has("export") {
-		return g.export(rows, len(ids) > 1)
+		return g.exportCSV(rows, len(ids) > 1)
 	}
 	g.showReset(rows)
 	return nil
 }
 
-// resetGroup plans one group's new offsets; a group with members has none.
-func (g *groupsRun) resetGroup(ctx context.Context, id string) ([]resetRow, error) {
-	views, err := g.views(ctx, []string{id})
-	var f *java.APIError
+// planGroupReset computes one group's new offsets. For an active group it prints an error and returns none.
+func (g *groupsRun) planGroupReset(ctx context.Context, id string) ([]resetRow, error) {
+	views, err := g.describeGroups(ctx, []string{id})
+	var apiErr *java.APIError
 	switch {
-	case errors.As(err, &f) && f.Code == kerr.GroupIDNotFound.Code:
+	case errors.As(err, &apiErr) && apiErr.Code == kerr.GroupIDNotFound.Code:
 	case err != nil:
 		return nil, err
 	case views[0].state != "Empty" && views[0].state != "Dead":
-		g.refuseActive(id, views[0].state)
+		g.printActiveGroupError(id, views[0].state)
 		return nil, nil
 	}
-	committed, err := g.committed(ctx, id)
+	committed, err := g.committedOffsets(ctx, id)
 	if err != nil {
 		return nil, err
 	}
 	if g.Or("from-file", "") != "" {
-		return g.fromFile(ctx, id)
+		return g.planFromFile(ctx, id)
 	}
 	var scope kclient.TopicPartitions
 	if g.Has("all-topics") {
 		scope = partitionsWithOffsets(committed)
-	} else if scope, err = g.partitionsOf(ctx, g.All("topic")); err != nil {
+	} else if scope, err = g.resolvePartitions(ctx, g.All("topic")); err != nil {
 		return nil, err
 	}
 	return g.planRows(ctx, id, scope, committed)
@@ -87,28 +88,28 @@ func (g *groupsRun) resetGroup(ctx context.Context, id string) ([]resetRow, erro
 
 // planRows computes a group's new offsets for the partitions in scope.
 func (g *groupsRun) planRows(ctx context.Context, id string, scope kclient.TopicPartitions,
-	committed map[string]map[int32]mark,
+	committed map[string]map[int32]committedOffset,
 ) ([]resetRow, error) {
 	if len(scope) == 0 {
 		return nil, nil
 	}
-	bounds, err := g.bounds(ctx, scope)
+	ranges, err := g.offsetRanges(ctx, scope)
 	if err != nil {
 		return nil, err
 	}
-	offsets, err := g.target(ctx, scope, committed, bounds)
+	offsets, err := g.targetOffsets(ctx, scope, committed, ranges)
 	if err != nil {
 		return nil, err
 	}
 	return toRows(id, scope, offsets), nil
 }
 
-func (g *groupsRun) refuseActive(id, state string) {
-	groupError(g.Env,
+func (g *groupsRun) printActiveGroupError(id, state string) {
+	printGroupError(g.Env,
 		"Assignments can only be reset if the group '%s' is inactive, but the current state is %s.", id, state)
 }
 
-func partitionsWithOffsets(committed map[string]map[int32]mark) kclient.TopicPartitions {
+func partitionsWithOffsets(committed map[string]map[int32]committedOffset) kclient.TopicPartitions {
 	scope := make(kclient.TopicPartitions)
 	for t, parts := range committed {
 		scope[t] = slices.Sorted(maps.Keys(parts))
@@ -126,32 +127,32 @@ func toRows(id string, scope kclient.TopicPartitions, offsets map[string]map[int
 	return rows
 }
 
-// partitionsOf reads topic[:p,p] words; a topic alone stands for all its partitions.
-func (g *groupsRun) partitionsOf(ctx context.Context, words []string) (kclient.TopicPartitions, error) {
+// resolvePartitions resolves topic[:p,p] arguments. A topic without partitions stands for all of them.
+func (g *groupsRun) resolvePartitions(ctx context.Context, args []string) (kclient.TopicPartitions, error) {
 	scope := make(kclient.TopicPartitions)
-	var whole []string
-	for _, word := range words {
-		topic, list, some := strings.Cut(word, ":")
-		if !some {
-			whole = append(whole, topic)
+	var wholeTopics []string
+	for _, arg := range args {
+		topic, list, hasPartitions := strings.Cut(arg, ":")
+		if !hasPartitions {
+			wholeTopics = append(wholeTopics, topic)
 			continue
 		}
 		for text := range strings.SplitSeq(list, ",") {
 			n, err := strconv.ParseInt(text, 10, 32)
 			if err != nil {
-				return nil, fmt.Errorf("Invalid topic arg '%s', expected either a topic name or a comma separated list of partitions", word)
+				return nil, fmt.Errorf("Invalid topic arg '%s', expected either a topic name or a comma separated list of partitions", arg)
 			}
 			scope[topic] = append(scope[topic], int32(n))
 		}
 	}
-	if len(whole) == 0 {
+	if len(wholeTopics) == 0 {
 		return scope, nil
 	}
-	topics, err := g.admin.ListTopicsWithInternal(ctx, whole...)
+	topics, err := g.admin.ListTopicsWithInternal(ctx, wholeTopics...)
 	if err != nil {
 		return nil, err
 	}
-	for _, name := range whole {
+	for _, name := range wholeTopics {
 		t, ok := topics[name]
 		if !ok || t.Err != nil {
 			return nil, errUnknownTopic
@@ -161,15 +162,15 @@ func (g *groupsRun) partitionsOf(ctx context.Context, words []string) (kclient.T
 	return scope, nil
 }
 
-// errUnknownTopic is the text of that error code, which this tool prints without its class.
+// errUnknownTopic has the text of UNKNOWN_TOPIC_OR_PARTITION, which this tool prints without a class name.
 var errUnknownTopic = errors.New(kerr.UnknownTopicOrPartition.Description)
 
-// bound is the range of a partition's offsets.
-type bound struct{ start, end int64 }
+// offsetRange holds a partition's log start offset and log end offset.
+type offsetRange struct{ start, end int64 }
 
-func (g *groupsRun) bounds(ctx context.Context,
+func (g *groupsRun) offsetRanges(ctx context.Context,
 	scope kclient.TopicPartitions,
-) (map[string]map[int32]bound, error) {
+) (map[string]map[int32]offsetRange, error) {
 	starts, err := g.listOffsets(ctx, scope, kclient.EarliestTimestamp)
 	if err != nil {
 		return nil, err
@@ -178,22 +179,22 @@ func (g *groupsRun) bounds(ctx context.Context,
 	if err != nil {
 		return nil, err
 	}
-	all := make(map[string]map[int32]bound)
+	all := make(map[string]map[int32]offsetRange)
 	for t, parts := range scope {
-		all[t] = make(map[int32]bound)
+		all[t] = make(map[int32]offsetRange)
 		for _, p := range parts {
-			all[t][p] = bound{starts[t][p], ends[t][p]}
+			all[t][p] = offsetRange{starts[t][p], ends[t][p]}
 		}
 	}
 	return all, nil
 }
 
-// listOffsets returns the offsets at a timestamp, without the partitions that have none. It fails unless
-// every partition in scope could be asked.
-func (g *groupsRun) listOffsets(ctx context.Context, scope kclient.TopicPartitions, at int64) (
+// listOffsets returns the offsets at a timestamp, and omits the partitions that have none. It fails if the
+// request fails for any partition in scope.
+func (g *groupsRun) listOffsets(ctx context.Context, scope kclient.TopicPartitions, timestamp int64) (
 	map[string]map[int32]int64, error,
 ) {
-	listed := kclient.ListOffsets(ctx, g.client, scope, at)
+	listed := kclient.ListOffsets(ctx, g.client, scope, timestamp)
 	offsets := make(map[string]map[int32]int64)
 	var missing, leaderless []string
 	for _, t := range scope.Topics() {
@@ -220,8 +221,8 @@ func (g *groupsRun) listOffsets(ctx context.Context, scope kclient.TopicPartitio
 	return offsets, nil
 }
 
-// clamp keeps an offset in its partition's range, and says when it had to.
-func (g *groupsRun) clamp(t string, p int32, offset int64, b bound) int64 {
+// clamp limits an offset to its partition's range, and prints a warning if that changes it.
+func (g *groupsRun) clamp(t string, p int32, offset int64, b offsetRange) int64 {
 	switch {
 	case offset > b.end:
 		fmt.Fprintf(g.Err, "WARN New offset (%d) is higher than latest offset for topic partition %s-%d. Value will be set to %d\n", offset, t, p, b.end)
@@ -233,19 +234,19 @@ func (g *groupsRun) clamp(t string, p int32, offset int64, b bound) int64 {
 	return offset
 }
 
-// target computes the new offset of every partition in scope.
-func (g *groupsRun) target(ctx context.Context, scope kclient.TopicPartitions,
-	committed map[string]map[int32]mark,
-	bounds map[string]map[int32]bound,
+// targetOffsets computes the new offset of every partition in scope.
+func (g *groupsRun) targetOffsets(ctx context.Context, scope kclient.TopicPartitions,
+	committed map[string]map[int32]committedOffset,
+	ranges map[string]map[int32]offsetRange,
 ) (map[string]map[int32]int64, error) {
 	if g.Has("to-datetime", "by-duration") {
-		at, err := g.instant()
+		timestamp, err := g.targetTimestamp()
 		if err != nil {
 			return nil, err
 		}
-		return g.since(ctx, at, scope, bounds)
+		return g.offsetsAtTime(ctx, timestamp, scope, ranges)
 	}
-	pick, err := g.picker(committed)
+	newOffset, err := g.offsetRule(committed)
 	if err != nil {
 		return nil, err
 	}
@@ -253,8 +254,8 @@ func (g *groupsRun) target(ctx context.Context, scope kclient.TopicPartitions,
 	for t, parts := range scope {
 		result[t] = make(map[int32]int64)
 		for _, p := range parts {
-			b := bounds[t][p]
-			offset, err := pick(t, p, b)
+			b := ranges[t][p]
+			offset, err := newOffset(t, p, b)
 			if err != nil {
 				return nil, err
 			}
@@ -264,17 +265,18 @@ func (g *groupsRun) target(ctx context.Context, scope kclient.TopicPartitions,
 	return result, nil
 }
 
-// picker returns the rule of the scenarios that need no request of their own.
-func (g *groupsRun) picker(committed map[string]map[int32]mark) (func(string, int32, bound) (int64, error),
-	error,
+// offsetRule returns the function that computes a partition's new offset, for the scenarios that need no
+// further request.
+func (g *groupsRun) offsetRule(committed map[string]map[int32]committedOffset) (
+	func(string, int32, offsetRange) (int64, error), error,
 ) {
 	switch {
 	case g.Has("to-earliest"):
-		return func(_ string, _ int32, b bound) (int64, error) { return b.start, nil }, nil
+		return func(_ string, _ int32, b offsetRange) (int64, error) { return b.start, nil }, nil
 	case g.Has("to-latest"):
-		return func(_ string, _ int32, b bound) (int64, error) { return b.end, nil }, nil
+		return func(_ string, _ int32, b offsetRange) (int64, error) { return b.end, nil }, nil
 	case g.Has("to-current"):
-		return func(t string, p int32, b bound) (int64, error) {
+		return func(t string, p int32, b offsetRange) (int64, error) {
 			if m, ok := committed[t][p]; ok {
 				return m.offset, nil
 			}
@@ -282,10 +284,10 @@ func (g *groupsRun) picker(committed map[string]map[int32]mark) (func(string, in
 		}, nil
 	case g.Has("to-offset"):
 		to, err := g.Int64("to-offset", 0)
-		return func(string, int32, bound) (int64, error) { return to, nil }, err
+		return func(string, int32, offsetRange) (int64, error) { return to, nil }, err
 	}
 	by, err := g.Int64("shift-by", 0)
-	return func(t string, p int32, _ bound) (int64, error) {
+	return func(t string, p int32, _ offsetRange) (int64, error) {
 		m, ok := committed[t][p]
 		if !ok {
 			return 0, fmt.Errorf("Cannot shift offset for partition %s-%d since there is no current committed offset",
@@ -298,8 +300,8 @@ func (g *groupsRun) picker(committed map[string]map[int32]mark) (func(string, in
 	}, err
 }
 
-// instant is the point in time that a reset goes back to, in milliseconds.
-func (g *groupsRun) instant() (int64, error) {
+// targetTimestamp returns the time that --to-datetime or --by-duration selects, in Unix milliseconds.
+func (g *groupsRun) targetTimestamp() (int64, error) {
 	if g.Has("by-duration") {
 		text, err := g.One("by-duration")
 		if err != nil {
@@ -315,7 +317,7 @@ func (g *groupsRun) instant() (int64, error) {
 	return parseDatetime(text)
 }
 
-// parseDatetime reads YYYY-MM-DDThh:mm:ss.sss; without a zone it is UTC.
+// parseDatetime parses YYYY-MM-DDThh:mm:ss.sss into Unix milliseconds. The default zone is UTC.
 func parseDatetime(text string) (int64, error) {
 	if !strings.Contains(text, "T") {
 		return 0, errors.New("java.text.ParseException: Error parsing timestamp. It does not contain a 'T' according to ISO8601 format")
@@ -332,11 +334,11 @@ func parseDatetime(text string) (int64, error) {
 	return 0, fmt.Errorf("java.text.ParseException: Unparseable date: \"%s\"", text)
 }
 
-// since finds the first offset at or after a time; partitions without one go to their end.
-func (g *groupsRun) since(ctx context.Context, at int64, scope kclient.TopicPartitions,
-	bounds map[string]map[int32]bound,
+// offsetsAtTime returns each partition's first offset at or after a time, or its end offset if it has none.
+func (g *groupsRun) offsetsAtTime(ctx context.Context, timestamp int64, scope kclient.TopicPartitions,
+	ranges map[string]map[int32]offsetRange,
 ) (map[string]map[int32]int64, error) {
-	found, err := g.listOffsets(ctx, scope, at)
+	found, err := g.listOffsets(ctx, scope, timestamp)
 	if err != nil {
 		return nil, err
 	}
@@ -348,7 +350,7 @@ func (g *groupsRun) since(ctx context.Context, at int64, scope kclient.TopicPart
 			if !ok {
 				fmt.Fprintf(g.Out, "\nWarn: Partition %d from topic %s is empty. Falling back to latest known offset.\n",
 					p, t)
-				offset = bounds[t][p].end
+				offset = ranges[t][p].end
 			}
 			result[t][p] = offset
 		}
@@ -356,11 +358,11 @@ func (g *groupsRun) since(ctx context.Context, at int64, scope kclient.TopicPart
 	return result, nil
 }
 
-// fromFile plans a group's offsets from the rows of --from-file.
-func (g *groupsRun) fromFile(ctx context.Context, id string) ([]resetRow, error) {
+// planFromFile computes a group's new offsets from the rows of --from-file.
+func (g *groupsRun) planFromFile(ctx context.Context, id string) ([]resetRow, error) {
 	scope := make(kclient.TopicPartitions)
 	wanted := make(map[string]map[int32]int64)
-	for _, r := range g.planned {
+	for _, r := range g.fileOffsets {
 		if r.group != "" && r.group != id {
 			continue
 		}
@@ -375,20 +377,20 @@ func (g *groupsRun) fromFile(ctx context.Context, id string) ([]resetRow, error)
 	if len(scope) == 0 {
 		return nil, nil
 	}
-	bounds, err := g.bounds(ctx, scope)
+	ranges, err := g.offsetRanges(ctx, scope)
 	if err != nil {
 		return nil, err
 	}
 	for t, parts := range wanted {
 		for p, offset := range parts {
-			wanted[t][p] = g.clamp(t, p, offset, bounds[t][p])
+			wanted[t][p] = g.clamp(t, p, offset, ranges[t][p])
 		}
 	}
 	return toRows(id, scope, wanted), nil
 }
 
-// commit stores one group's rows.
-func (g *groupsRun) commit(ctx context.Context, id string, rows []resetRow) error {
+// commitRows commits those rows that belong to the group id.
+func (g *groupsRun) commitRows(ctx context.Context, id string, rows []resetRow) error {
 	offsets := make(kadm.Offsets)
 	for _, r := range rows {
 		if r.group == id {
@@ -412,21 +414,22 @@ func (g *groupsRun) commitOffsets(ctx context.Context, id string, offsets kadm.O
 }
 
 func (g *groupsRun) showReset(rows []resetRow) {
-	group, topic := 15, 15
+	groupWidth, topicWidth := 15, 15
 	for _, r := range rows {
-		group, topic = max(group, len(r.group)), max(topic, len(r.topic))
+		groupWidth, topicWidth = max(groupWidth, len(r.group)), max(topicWidth, len(r.topic))
 	}
-	fmt.Fprintf(g.Out, "\n%-*s %-*s %-10s %s\n", group, "GROUP", topic, "TOPIC", "PARTITION", "NEW-OFFSET")
+	fmt.Fprintf(g.Out, "\n%-*s %-*s %-10s %s\n",
+		groupWidth, "GROUP", topicWidth, "TOPIC", "PARTITION", "NEW-OFFSET")
 	for _, r := range rows {
-		fmt.Fprintf(g.Out, "%-*s %-*s %-10d %d\n", group, r.group, topic, r.topic, r.partition, r.offset)
+		fmt.Fprintf(g.Out, "%-*s %-*s %-10d %d\n", groupWidth, r.group, topicWidth, r.topic, r.partition, r.offset)
 	}
 }
 
-// export prints the plan as CSV, which --from-file reads.
-func (g *groupsRun) export(rows []resetRow, several bool) error {
+// exportCSV prints the plan in the format that --from-file reads.
+func (g *groupsRun) exportCSV(rows []resetRow, withGroupColumn bool) error {
 	sort.SliceStable(rows, func(i, j int) bool { return rows[i].group < rows[j].group })
 	for _, r := range rows {
-		if several {
+		if withGroupColumn {
 			fmt.Fprintf(g.Out, "%s,", csvText(r.group))
 		}
 		fmt.Fprintf(g.Out, "%s,%d,%d\n", csvText(r.topic), r.partition, r.offset)
@@ -435,8 +438,8 @@ func (g *groupsRun) export(rows []resetRow, several bool) error {
 	return nil
 }
 
-// csvText quotes as Apache's CSV library does: whatever is longer than 24 characters or holds one up to the
-// comma.
+// csvText quotes a field as the CSV library of Apache's tool does: if it is longer than 24 bytes, or contains
+// a comma or a lower character.
 func csvText(s string) string {
 	quote := len(s) > 24
 	for i := 0; i < len(s); i++ {

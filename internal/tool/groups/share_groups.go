@@ -19,19 +19,19 @@ func shareGroupsSpec() *opt.Spec {
 	return groupsSpecOf("share", "validate-regex", "type", "by-duration", "shift-by")
 }
 
-// shareRun is one run of kafka-share-groups. What it has in common with kafka-consumer-groups, it borrows.
+// shareRun is one run of kafka-share-groups.
 type shareRun struct{ *groupsRun }
 
 // ShareGroups is kafka-share-groups.
 func ShareGroups(env *cli.Env, args []string) int {
-	return manageGroups(env, args, shareGroupsSpec(), checkShareGroups,
+	return runGroupsTool(env, args, shareGroupsSpec(), checkShareOptions,
 		func(g *groupsRun, ctx context.Context) (string, error) { return (&shareRun{g}).run(ctx) })
 }
 
 func (g *shareRun) run(ctx context.Context) (call string, err error) {
 	switch {
 	case g.Has("list"):
-		return "listGroups", g.listOfKind(ctx, shareStates)
+		return "listGroups", g.printGroupsOfKind(ctx, shareStates)
 	case g.Has("describe"):
 		return "describeShareGroups", g.describe(ctx)
 	case g.Has("delete"):
@@ -42,9 +42,9 @@ func (g *shareRun) run(ctx context.Context) (call string, err error) {
 	return "deleteShareGroupOffsets", g.deleteOffsets(ctx)
 }
 
-// checkShareGroups refuses combinations of options that make no sense, in Apache's order.
-func checkShareGroups(_ *cli.Env, o *opt.Options) error {
-	if err := checkViews(o); err != nil {
+// checkShareOptions rejects invalid combinations of options, in the same order as Apache's tool.
+func checkShareOptions(_ *cli.Env, o *opt.Options) error {
+	if err := checkDisplayOptions(o); err != nil {
 		return err
 	}
 	if o.Count("list", "describe", "delete", "reset-offsets", "delete-offsets") == 0 {
@@ -71,7 +71,7 @@ func checkShareGroups(_ *cli.Env, o *opt.Options) error {
 	return err
 }
 
-// checkShareScopes checks that an action knows its groups and topics.
+// checkShareScopes checks that the action has the groups and topics that it needs.
 func checkShareScopes(o *opt.Options) error {
 	switch {
 	case o.Has("describe"):
@@ -95,7 +95,7 @@ func checkShareScopes(o *opt.Options) error {
 }
 
 func checkShareReset(o *opt.Options) error {
-	ways := []string{"from-file", "to-current", "to-datetime", "to-earliest", "to-latest", "to-offset"}
+	scenarios := []string{"from-file", "to-current", "to-datetime", "to-earliest", "to-latest", "to-offset"}
 	switch {
 	case o.Has("dry-run") && o.Has("execute"):
 		return cli.Usagef("Option [reset-offsets] only accepts one of [execute] and [dry-run]")
@@ -105,28 +105,28 @@ func checkShareReset(o *opt.Options) error {
 		return cli.Usagef("Option [reset-offsets] takes the option: [group]")
 	case !o.Has("topic", "all-topics", "from-file"):
 		return cli.Usagef("Option [reset-offsets] takes one of these options: [all-topics], [from-file], [topic]")
-	case !o.Has(ways...):
-		return cli.Usagef("Option [reset-offsets] takes one of these options: [%s]", strings.Join(ways, "], ["))
+	case !o.Has(scenarios...):
+		return cli.Usagef("Option [reset-offsets] takes one of these options: [%s]", strings.Join(scenarios, "], ["))
 	}
 	err := cli.FirstError(o.Exclude("topic", "all-topics", "from-file"), o.Exclude("all-topics", "from-file"))
-	for _, way := range []string{
+	for _, scenario := range []string{
 		"to-offset", "to-datetime", "to-earliest", "to-latest", "to-current", "from-file",
 	} {
-		err = cli.FirstError(err, o.Exclude(way, ways...))
+		err = cli.FirstError(err, o.Exclude(scenario, scenarios...))
 	}
 	return cli.AsUsage(err)
 }
 
-func shareStates(o *opt.Options) ([]string, error) { return pickStates(o, "Stable", "Dead", "Empty") }
+func shareStates(o *opt.Options) ([]string, error) { return parseStates(o, "Stable", "Dead", "Empty") }
 
-// shareView is a share group, and who coordinates it.
+// shareView is a share group and its coordinator.
 type shareView struct {
 	kmsg.ShareGroupDescribeResponseGroup
 	coordinator string
 }
 
-// views describes groups; the first failure is all of it.
-func (g *shareRun) views(ctx context.Context, ids []string) ([]shareView, error) {
+// describeGroups describes share groups. It fails if any of them cannot be described.
+func (g *shareRun) describeGroups(ctx context.Context, ids []string) ([]shareView, error) {
 	req := kmsg.NewPtrShareGroupDescribeRequest()
 	req.GroupIDs = ids
 	byID := map[string]shareView{}
@@ -134,9 +134,9 @@ func (g *shareRun) views(ctx context.Context, ids []string) ([]shareView, error)
 		if s.Err != nil {
 			return nil, s.Err
 		}
-		where := coordinatorText(s.Meta)
+		coordinator := coordinatorText(s.Meta)
 		for _, v := range s.Resp.(*kmsg.ShareGroupDescribeResponse).Groups {
-			byID[v.GroupID] = shareView{v, where}
+			byID[v.GroupID] = shareView{v, coordinator}
 		}
 	}
 	var views []shareView
@@ -154,11 +154,11 @@ func (g *shareRun) views(ctx context.Context, ids []string) ([]shareView, error)
 }
 
 func (g *shareRun) describe(ctx context.Context) error {
-	ids, err := g.idsOfKind(ctx)
+	ids, err := g.selectedGroupsOfKind(ctx)
 	if err != nil || len(ids) == 0 {
 		return err
 	}
-	views, err := g.views(ctx, ids)
+	views, err := g.describeGroups(ctx, ids)
 	if err != nil {
 		return err
 	}
@@ -178,62 +178,62 @@ func (g *shareRun) describe(ctx context.Context) error {
 	return nil
 }
 
-// note says what is special about a group's state.
-func (g *shareRun) note(v *shareView) {
+// printStateNotice prints a notice if the group is empty.
+func (g *shareRun) printStateNotice(v *shareView) {
 	if v.GroupState == "Empty" {
 		fmt.Fprintf(g.Err, "\nShare group '%s' has no active members.\n", v.GroupID)
 	}
 }
 
 func (g *shareRun) showState(v *shareView) {
-	g.note(v)
-	group, coordinator := max(15, len(v.GroupID)), max(25, len(v.coordinator))
-	line := func(id, where, state, epoch, target, members string) {
-		fmt.Fprintf(g.Out, "%-*s %-*s %-15s ", group, id, coordinator, where, state)
+	g.printStateNotice(v)
+	groupWidth, coordWidth := max(15, len(v.GroupID)), max(25, len(v.coordinator))
+	printRow := func(id, coord, state, epoch, target, members string) {
+		fmt.Fprintf(g.Out, "%-*s %-*s %-15s ", groupWidth, id, coordWidth, coord, state)
 		if g.Has("verbose") {
 			fmt.Fprintf(g.Out, "%-12s %-17s ", epoch, target)
 		}
 		fmt.Fprintln(g.Out, members)
 	}
 	fmt.Fprintln(g.Out)
-	line("GROUP", "COORDINATOR (ID)", "STATE", "GROUP-EPOCH", "ASSIGNMENT-EPOCH", "#MEMBERS")
-	line(v.GroupID, v.coordinator, v.GroupState, strconv.Itoa(int(v.GroupEpoch)),
+	printRow("GROUP", "COORDINATOR (ID)", "STATE", "GROUP-EPOCH", "ASSIGNMENT-EPOCH", "#MEMBERS")
+	printRow(v.GroupID, v.coordinator, v.GroupState, strconv.Itoa(int(v.GroupEpoch)),
 		strconv.Itoa(int(v.AssignmentEpoch)), strconv.Itoa(len(v.Members)))
 }
 
 func (g *shareRun) showMembers(v *shareView) {
-	g.note(v)
+	g.printStateNotice(v)
 	if len(v.Members) == 0 {
 		return
 	}
-	group, member, host, client := max(15, len(v.GroupID)), 15, 15, 15
+	groupWidth, memberWidth, hostWidth, clientWidth := max(15, len(v.GroupID)), 15, 15, 15
 	for i := range v.Members {
 		m := &v.Members[i]
-		member, host = max(member, len(m.MemberID)), max(host, len(m.ClientHost))
-		client = max(client, len(m.ClientID))
+		memberWidth, hostWidth = max(memberWidth, len(m.MemberID)), max(hostWidth, len(m.ClientHost))
+		clientWidth = max(clientWidth, len(m.ClientID))
 	}
-	line := func(id string, cells ...string) {
-		fmt.Fprintf(g.Out, "%-*s %-*s %-*s %-*s %-12s ", group, id, member, cells[0], host, cells[1], client,
-			cells[2], cells[3])
+	printRow := func(id string, cells ...string) {
+		fmt.Fprintf(g.Out, "%-*s %-*s %-*s %-*s %-12s ", groupWidth, id, memberWidth, cells[0],
+			hostWidth, cells[1], clientWidth, cells[2], cells[3])
 		if g.Has("verbose") {
 			fmt.Fprintf(g.Out, "%-13s ", cells[4])
 		}
 		fmt.Fprintln(g.Out, cells[5])
 	}
 	fmt.Fprintln(g.Out)
-	line("GROUP", "CONSUMER-ID", "HOST", "CLIENT-ID", "#PARTITIONS", "MEMBER-EPOCH", "ASSIGNMENT")
+	printRow("GROUP", "CONSUMER-ID", "HOST", "CLIENT-ID", "#PARTITIONS", "MEMBER-EPOCH", "ASSIGNMENT")
 	for i := range v.Members {
 		m := &v.Members[i]
-		has, n := make(kclient.TopicPartitions), 0
+		assigned, n := make(kclient.TopicPartitions), 0
 		for _, t := range m.Assignment.TopicPartitions {
-			has[t.Topic] = cli.Sorted(t.Partitions)
+			assigned[t.Topic] = cli.Sorted(t.Partitions)
 			n += len(t.Partitions)
 		}
 		text := ""
 		if n > 0 {
-			text = assignmentText(has)
+			text = assignmentText(assigned)
 		}
-		line(v.GroupID, m.MemberID, m.ClientHost, m.ClientID, strconv.Itoa(n),
+		printRow(v.GroupID, m.MemberID, m.ClientHost, m.ClientID, strconv.Itoa(n),
 			strconv.Itoa(int(m.MemberEpoch)), text)
 	}
 }

@@ -17,8 +17,8 @@ import (
 	"github.com/kalda/kalda/internal/tool/kclient"
 )
 
-// shareStart is where a share group is in a partition; -1 is unknown.
-type shareStart struct {
+// sharePartitionOffset is a share group's start offset and lag in one partition. -1 means unknown.
+type sharePartitionOffset struct {
 	topic     string
 	partition int32
 	epoch     int32
@@ -26,17 +26,17 @@ type shareStart struct {
 	lag       int64
 }
 
-// starts tells where a group is, in order.
-func (g *shareRun) starts(ctx context.Context, id string) ([]shareStart, error) {
+// startOffsets returns a group's start offsets, sorted by topic and partition.
+func (g *shareRun) startOffsets(ctx context.Context, id string) ([]sharePartitionOffset, error) {
 	req := kmsg.NewPtrDescribeShareGroupOffsetsRequest()
-	ask := kmsg.NewDescribeShareGroupOffsetsRequestGroup()
-	ask.GroupID = id
-	req.Groups = append(req.Groups, ask)
+	reqGroup := kmsg.NewDescribeShareGroupOffsetsRequestGroup()
+	reqGroup.GroupID = id
+	req.Groups = append(req.Groups, reqGroup)
 	resp, err := kclient.UntilCoordinated(ctx, g.client, req, firstShareOffsetsError)
 	if err != nil {
 		return nil, err
 	}
-	var all []shareStart
+	var all []sharePartitionOffset
 	for _, group := range resp.Groups {
 		if err := java.ErrorFor(group.ErrorCode, group.ErrorMessage); err != nil {
 			return nil, err
@@ -46,11 +46,11 @@ func (g *shareRun) starts(ctx context.Context, id string) ([]shareStart, error) 
 				if err := java.ErrorFor(p.ErrorCode, p.ErrorMessage); err != nil {
 					return nil, err
 				}
-				all = append(all, shareStart{t.Topic, p.Partition, p.LeaderEpoch, p.StartOffset, p.Lag})
+				all = append(all, sharePartitionOffset{t.Topic, p.Partition, p.LeaderEpoch, p.StartOffset, p.Lag})
 			}
 		}
 	}
-	slices.SortFunc(all, func(a, b shareStart) int {
+	slices.SortFunc(all, func(a, b sharePartitionOffset) int {
 		if c := strings.Compare(a.topic, b.topic); c != 0 {
 			return c
 		}
@@ -60,7 +60,7 @@ func (g *shareRun) starts(ctx context.Context, id string) ([]shareStart, error) 
 }
 
 func (g *shareRun) showOffsets(ctx context.Context, v *shareView) error {
-	all, err := g.starts(ctx, v.GroupID)
+	all, err := g.startOffsets(ctx, v.GroupID)
 	if err != nil {
 		return err
 	}
@@ -68,19 +68,19 @@ func (g *shareRun) showOffsets(ctx context.Context, v *shareView) error {
 		fmt.Fprintf(g.Out, "\nShare group '%s' has no offset information.\n", v.GroupID)
 		return nil
 	}
-	group, topic := max(15, len(v.GroupID)), 15
+	groupWidth, topicWidth := max(15, len(v.GroupID)), 15
 	for i := range all {
-		topic = max(topic, len(all[i].topic))
+		topicWidth = max(topicWidth, len(all[i].topic))
 	}
-	line := func(id, name, partition, epoch, start, lag string) {
-		fmt.Fprintf(g.Out, "%-*s %-*s %-10s ", group, id, topic, name, partition)
+	printRow := func(id, name, partition, epoch, start, lag string) {
+		fmt.Fprintf(g.Out, "%-*s %-*s %-10s ", groupWidth, id, topicWidth, name, partition)
 		if g.Has("verbose") {
 			fmt.Fprintf(g.Out, "%-13s ", epoch)
 		}
 		fmt.Fprintf(g.Out, "%-13s %s\n", start, lag)
 	}
 	fmt.Fprintln(g.Out)
-	line("GROUP", "TOPIC", "PARTITION", "LEADER-EPOCH", "START-OFFSET", "LAG")
+	printRow("GROUP", "TOPIC", "PARTITION", "LEADER-EPOCH", "START-OFFSET", "LAG")
 	for _, s := range all {
 		epoch, start, lag := "-", "-", "-"
 		if s.start >= 0 {
@@ -89,13 +89,13 @@ func (g *shareRun) showOffsets(ctx context.Context, v *shareView) error {
 				lag = strconv.FormatInt(s.lag, 10)
 			}
 		}
-		line(v.GroupID, s.topic, strconv.Itoa(int(s.partition)), epoch, start, lag)
+		printRow(v.GroupID, s.topic, strconv.Itoa(int(s.partition)), epoch, start, lag)
 	}
 	return nil
 }
 
 func (g *shareRun) delete(ctx context.Context) error {
-	ids, err := g.idsOfKind(ctx)
+	ids, err := g.selectedGroupsOfKind(ctx)
 	if err != nil {
 		return err
 	}
@@ -103,7 +103,7 @@ func (g *shareRun) delete(ctx context.Context) error {
 	if err != nil {
 		return err
 	}
-	var d deletion
+	var d deletionResult
 	for _, id := range ids {
 		err := error(nil)
 		switch states[id] {
@@ -137,18 +137,18 @@ func (g *shareRun) deleteOffsets(ctx context.Context) error {
 	if err != nil {
 		return err
 	}
-	whole := java.ErrorFor(resp.ErrorCode, resp.ErrorMessage)
-	if whole != nil {
-		groupError(g.Env, "%s", java.Message(whole, ""))
+	groupErr := java.ErrorFor(resp.ErrorCode, resp.ErrorMessage)
+	if groupErr != nil {
+		printGroupError(g.Env, "%s", java.Message(groupErr, ""))
 	}
-	outcome := map[string]error{}
+	topicErrs := map[string]error{}
 	for _, t := range resp.Topics {
-		outcome[t.Topic] = java.ErrorFor(t.ErrorCode, t.ErrorMessage)
+		topicErrs[t.Topic] = java.ErrorFor(t.ErrorCode, t.ErrorMessage)
 	}
 	fmt.Fprintf(g.Out, "\n%-15s %s\n", "TOPIC", "STATUS")
 	for _, name := range topics {
 		status := "Successful"
-		if err := cli.FirstError(whole, outcome[name]); err != nil {
+		if err := cli.FirstError(groupErr, topicErrs[name]); err != nil {
 			status = "Error: " + java.Message(err, "")
 		}
 		fmt.Fprintf(g.Out, "%-15s %s\n", name, status)
@@ -159,14 +159,14 @@ func (g *shareRun) deleteOffsets(ctx context.Context) error {
 // reset plans the new offsets of a group without members, and sets them with --execute.
 func (g *shareRun) reset(ctx context.Context) error {
 	id, err := g.One("group")
-	_, bad := g.Int64("to-offset", 0)
-	if err := cli.FirstError(err, bad); err != nil {
+	_, offsetErr := g.Int64("to-offset", 0)
+	if err := cli.FirstError(err, offsetErr); err != nil {
 		return err
 	}
-	views, err := g.views(ctx, []string{id})
-	var f *java.APIError
+	views, err := g.describeGroups(ctx, []string{id})
+	var apiErr *java.APIError
 	switch {
-	case errors.As(err, &f) && f.Code == kerr.GroupIDNotFound.Code: // it is made
+	case errors.As(err, &apiErr) && apiErr.Code == kerr.GroupIDNotFound.Code: // The reset will create the group.
 	case err != nil:
 		return err
 	case len(views[0].Members) > 0:
@@ -177,13 +177,13 @@ func (g *shareRun) reset(ctx context.Context) error {
 		return err
 	}
 	if g.Has("execute") && len(rows) > 0 {
-		if err := g.alter(ctx, id, rows); err != nil {
+		if err := g.alterOffsets(ctx, id, rows); err != nil {
 			return err
 		}
 	}
 	switch {
 	case g.Has("export"):
-		return g.export(rows, false)
+		return g.exportCSV(rows, false)
 	case len(rows) == 0:
 		fmt.Fprintln(g.Out)
 	default:
@@ -197,52 +197,52 @@ func (g *shareRun) planReset(ctx context.Context, id string) ([]resetRow, error)
 		if err := g.loadOffsetFile([]string{id}); err != nil {
 			return nil, err
 		}
-		return g.fromFile(ctx, id)
+		return g.planFromFile(ctx, id)
 	}
-	all, err := g.starts(ctx, id)
+	all, err := g.startOffsets(ctx, id)
 	if err != nil {
 		return nil, err
 	}
-	now := make(map[string]map[int32]mark)
+	current := make(map[string]map[int32]committedOffset)
 	scope := make(kclient.TopicPartitions)
 	for _, s := range all {
 		scope[s.topic] = append(scope[s.topic], s.partition)
-		if now[s.topic] == nil {
-			now[s.topic] = make(map[int32]mark)
+		if current[s.topic] == nil {
+			current[s.topic] = make(map[int32]committedOffset)
 		}
 		if s.start >= 0 {
-			now[s.topic][s.partition] = mark{s.start, s.epoch}
+			current[s.topic][s.partition] = committedOffset{s.start, s.epoch}
 		}
 	}
 	if !g.Has("all-topics") {
-		if err := g.checkTopicWords(); err != nil {
+		if err := g.checkTopicArgs(); err != nil {
 			return nil, err
 		}
-		if scope, err = g.partitionsOf(ctx, g.All("topic")); err != nil {
+		if scope, err = g.resolvePartitions(ctx, g.All("topic")); err != nil {
 			return nil, err
 		}
 	}
-	return g.planRows(ctx, id, scope, now)
+	return g.planRows(ctx, id, scope, current)
 }
 
-// checkTopicWords refuses partitions that aren't numbers, as a mistake on the command line.
-func (g *shareRun) checkTopicWords() error {
-	for _, word := range g.All("topic") {
-		_, list, some := strings.Cut(word, ":")
+// checkTopicArgs returns a usage error if a partition in --topic is not a number.
+func (g *shareRun) checkTopicArgs() error {
+	for _, arg := range g.All("topic") {
+		_, list, hasPartitions := strings.Cut(arg, ":")
 		for text := range strings.SplitSeq(list, ",") {
-			if _, err := strconv.ParseInt(text, 10, 32); some && err != nil {
-				return cli.Usagef("Invalid partition '%s' specified in topic arg '%s''", text, word)
+			if _, err := strconv.ParseInt(text, 10, 32); hasPartitions && err != nil {
+				return cli.Usagef("Invalid partition '%s' specified in topic arg '%s''", text, arg)
 			}
 		}
 	}
 	return nil
 }
 
-// bare is an error that is printed without its class.
-func bare(err error) error { return errors.New(java.Message(err, "")) }
+// withoutClass returns an error that is printed without the name of a Java exception.
+func withoutClass(err error) error { return errors.New(java.Message(err, "")) }
 
-// alter sets a group's offsets.
-func (g *shareRun) alter(ctx context.Context, id string, rows []resetRow) error {
+// alterOffsets sets a group's start offsets.
+func (g *shareRun) alterOffsets(ctx context.Context, id string, rows []resetRow) error {
 	req := kmsg.NewPtrAlterShareGroupOffsetsRequest()
 	req.GroupID = id
 	var names []string
@@ -264,7 +264,7 @@ func (g *shareRun) alter(ctx context.Context, id string, rows []resetRow) error 
 		return err
 	}
 	if err := java.ErrorFor(resp.ErrorCode, resp.ErrorMessage); err != nil {
-		return fmt.Errorf("%w Failed altering group offsets for the following partitions: [%s]", bare(err),
+		return fmt.Errorf("%w Failed altering group offsets for the following partitions: [%s]", withoutClass(err),
 			strings.Join(names, ", "))
 	}
 	for _, t := range resp.Topics {

@@ -12,9 +12,9 @@ import (
 	"github.com/kalda/kalda/internal/tool/java"
 )
 
-// internalTopics returns the changelog and repartition topics in the group's topology, without the source
-// topics that double as changelogs. Only those named as Kafka Streams would name them for this application
-// are its own. The others may be shared, and must not be deleted.
+// internalTopics returns the changelog and repartition topics in the group's topology, except source topics
+// that also serve as changelogs. own holds those named as Kafka Streams would name them for this application.
+// The others may be shared, and must not be deleted.
 func (v *streamsView) internalTopics() (own, others []string) {
 	var all []string
 	for i := range v.Topology.Subtopologies {
@@ -25,7 +25,7 @@ func (v *streamsView) internalTopics() (own, others []string) {
 	for _, topic := range slices.Compact(all) {
 		switch {
 		case v.isSourceTopic(topic):
-		case strings.HasPrefix(topic, v.Group+"-") && internalTopic().MatchString(topic):
+		case strings.HasPrefix(topic, v.Group+"-") && internalTopicSuffix().MatchString(topic):
 			own = append(own, topic)
 		default:
 			others = append(others, topic)
@@ -42,13 +42,13 @@ func (g *streamsRun) topicsToDelete(v *streamsView) []string {
 		return slices.DeleteFunc(own, func(topic string) bool { return !slices.Contains(named, topic) })
 	}
 	for _, topic := range others {
-		groupError(g.Env, "The internal topic '%s' is not inferred as internal and thus will not be deleted with the group '%s'.", topic, v.Group)
+		printGroupError(g.Env, "The internal topic '%s' is not inferred as internal and thus will not be deleted with the group '%s'.", topic, v.Group)
 	}
 	return own
 }
 
-// deleteTopics returns the topics that it did not delete, and the first cause.
-func (g *streamsRun) deleteTopics(ctx context.Context, topics []string) (failed []string, first error) {
+// deleteTopics deletes topics. It returns those that it could not delete, and the first error.
+func (g *streamsRun) deleteTopics(ctx context.Context, topics []string) (failed []string, firstErr error) {
 	if len(topics) == 0 {
 		return nil, nil
 	}
@@ -60,15 +60,15 @@ func (g *streamsRun) deleteTopics(ctx context.Context, topics []string) (failed 
 		if r.Err != nil {
 			failed = append(failed, r.Topic)
 		}
-		if first == nil || errors.Is(first, kerr.UnknownTopicOrPartition) && r.Err != nil {
-			first = r.Err // A topic that is gone already must not hide one that is left.
+		if firstErr == nil || errors.Is(firstErr, kerr.UnknownTopicOrPartition) && r.Err != nil {
+			firstErr = r.Err // A topic that was already deleted must not hide a real failure.
 		}
 	}
-	return failed, first
+	return failed, firstErr
 }
 
 func (g *streamsRun) delete(ctx context.Context) error {
-	ids, err := g.idsOfKind(ctx)
+	ids, err := g.selectedGroupsOfKind(ctx)
 	if err != nil {
 		return err
 	}
@@ -76,7 +76,7 @@ func (g *streamsRun) delete(ctx context.Context) error {
 	if err != nil {
 		return err
 	}
-	var groups deletion
+	var groups deletionResult
 	var cleaned, topicFailures []string
 	for _, id := range ids {
 		topics, err := g.deleteIfEmpty(ctx, id, states[id])
@@ -105,7 +105,7 @@ func (g *streamsRun) delete(ctx context.Context) error {
 	return nil
 }
 
-// deleteIfEmpty deletes a group. Unless that fails, the topics that it returns are to be deleted next.
+// deleteIfEmpty deletes an empty group. If it succeeds, the caller must delete the returned internal topics.
 func (g *streamsRun) deleteIfEmpty(ctx context.Context, id, state string) (topics []string, _ error) {
 	switch state {
 	case "":
@@ -116,8 +116,8 @@ func (g *streamsRun) deleteIfEmpty(ctx context.Context, id, state string) (topic
 		return nil, &java.APIError{Code: kerr.NonEmptyGroup.Code, Message: message}
 	}
 	if g.Has("delete-all-internal-topics") {
-		// Only the group records its topics, so it stays if they cannot be read.
-		v, err := g.view(ctx, id)
+		// Only the group records which topics are its own, so keep the group if they cannot be read.
+		v, err := g.describeGroup(ctx, id)
 		if err != nil {
 			return nil, err
 		}

@@ -21,7 +21,7 @@ type streamsView struct {
 	coordinator string
 }
 
-func (g *streamsRun) view(ctx context.Context, id string) (*streamsView, error) {
+func (g *streamsRun) describeGroup(ctx context.Context, id string) (*streamsView, error) {
 	req := kmsg.NewPtrStreamsGroupDescribeRequest()
 	req.Groups, req.IncludeTopologyDescription = []string{id}, g.Has("topology")
 	resp, node, err := kclient.AskCoordinator(ctx, g.client, id, req,
@@ -86,18 +86,18 @@ func topicNames(topics []kmsg.TopicInfo) []string {
 }
 
 func (g *streamsRun) describe(ctx context.Context) error {
-	ids, err := g.idsOfKind(ctx)
+	ids, err := g.selectedGroupsOfKind(ctx)
 	if err != nil {
 		return err
 	}
-	var outcome error
+	var firstErr error
 	for _, id := range ids {
-		v, err := g.view(ctx, id)
+		v, err := g.describeGroup(ctx, id)
 		switch {
 		case err != nil:
 			return err
 		case g.Has("topology"):
-			outcome = cli.FirstError(outcome, g.showTopology(v))
+			firstErr = cli.FirstError(firstErr, g.showTopology(v))
 		case g.Has("state"):
 			g.showState(v)
 		case len(v.Members) == 0: // Apache's tool prints nothing at all.
@@ -110,30 +110,32 @@ func (g *streamsRun) describe(ctx context.Context) error {
 			}
 		}
 	}
-	return outcome
+	return firstErr
 }
 
 func (g *streamsRun) showState(v *streamsView) {
 	switch v.State {
 	case "Dead":
-		groupError(g.Env, "Streams group '%s' does not exist.", v.Group)
+		printGroupError(g.Env, "Streams group '%s' does not exist.", v.Group)
 	case "Empty":
-		groupError(g.Env, "Streams group '%s' has no active members.", v.Group)
+		printGroupError(g.Env, "Streams group '%s' has no active members.", v.Group)
 	}
 	name := ""
 	if v.AssignorName != nil {
 		name = *v.AssignorName
 	}
-	group, coordinator, assignor := max(15, len(v.Group)), max(25, len(v.coordinator)), max(15, len(name))
-	line := func(id, where, name, state string, epoch, target, members any) {
-		fmt.Fprintf(g.Out, "%-*s %-*s %-*s %-25s ", group, id, coordinator, where, assignor, name, state)
+	groupWidth, coordWidth := max(15, len(v.Group)), max(25, len(v.coordinator))
+	assignorWidth := max(15, len(name))
+	printRow := func(id, coord, name, state string, epoch, target, members any) {
+		fmt.Fprintf(g.Out, "%-*s %-*s %-*s %-25s ", groupWidth, id, coordWidth, coord, assignorWidth, name, state)
 		if g.Has("verbose") {
 			fmt.Fprintf(g.Out, "%-15v %-25v ", epoch, target)
 		}
 		fmt.Fprintln(g.Out, members)
 	}
-	line("GROUP", "COORDINATOR (ID)", "ASSIGNOR", "STATE", "GROUP-EPOCH", "TARGET-ASSIGNMENT-EPOCH", "#MEMBERS")
-	line(v.Group, v.coordinator, name, v.State, v.Epoch, v.AssignmentEpoch, len(v.Members))
+	printRow("GROUP", "COORDINATOR (ID)", "ASSIGNOR", "STATE", "GROUP-EPOCH",
+		"TARGET-ASSIGNMENT-EPOCH", "#MEMBERS")
+	printRow(v.Group, v.coordinator, name, v.State, v.Epoch, v.AssignmentEpoch, len(v.Members))
 }
 
 // streamsMemberRow is one line of the members table, after the group.
@@ -143,22 +145,22 @@ type streamsMemberRow struct {
 }
 
 func (g *streamsRun) showMembers(v *streamsView) {
-	group, member, process, client := max(15, len(v.Group)), 15, 15, 15
+	groupWidth, memberWidth, processWidth, clientWidth := max(15, len(v.Group)), 15, 15, 15
 	for i := range v.Members {
 		m := &v.Members[i]
-		member, process = max(member, len(m.MemberID)), max(process, len(m.ProcessID))
-		client = max(client, len(m.ClientID))
+		memberWidth, processWidth = max(memberWidth, len(m.MemberID)), max(processWidth, len(m.ProcessID))
+		clientWidth = max(clientWidth, len(m.ClientID))
 	}
-	line := func(id string, r streamsMemberRow) {
+	printRow := func(id string, r streamsMemberRow) {
 		if g.Has("verbose") {
-			fmt.Fprintf(g.Out, "%-*s %-25v %-15v%-*s %-15s %-15v ", group, id, r.targetEpoch, r.topologyEpoch,
-				member, r.id, r.protocol, r.memberEpoch)
+			fmt.Fprintf(g.Out, "%-*s %-25v %-15v%-*s %-15s %-15v ", groupWidth, id, r.targetEpoch, r.topologyEpoch,
+				memberWidth, r.id, r.protocol, r.memberEpoch)
 		} else {
-			fmt.Fprintf(g.Out, "%-*s %-*s ", group, id, member, r.id)
+			fmt.Fprintf(g.Out, "%-*s %-*s ", groupWidth, id, memberWidth, r.id)
 		}
-		fmt.Fprintf(g.Out, "%-*s %-*s %s\n", process, r.process, client, r.client, r.tasks)
+		fmt.Fprintf(g.Out, "%-*s %-*s %s\n", processWidth, r.process, clientWidth, r.client, r.tasks)
 	}
-	line("GROUP", streamsMemberRow{
+	printRow("GROUP", streamsMemberRow{
 		"TARGET-ASSIGNMENT-EPOCH", "TOPOLOGY-EPOCH", "MEMBER-EPOCH",
 		"MEMBER", "MEMBER-PROTOCOL", "PROCESS", "CLIENT-ID", "ASSIGNMENTS",
 	})
@@ -171,13 +173,13 @@ func (g *streamsRun) showMembers(v *streamsView) {
 		if g.Has("verbose") {
 			tasks += tasksText("TARGET-", &m.TargetAssignment)
 		}
-		line(v.Group, streamsMemberRow{
+		printRow(v.Group, streamsMemberRow{
 			v.AssignmentEpoch, v.Topology.Epoch, m.MemberEpoch, m.MemberID, protocol, m.ProcessID, m.ClientID, tasks,
 		})
 	}
 }
 
-// tasksText shows an assignment as in "ACTIVE: 0:[0,1]; 1:[0]; STANDBY: 1:[1]; ".
+// tasksText formats an assignment, for example as "ACTIVE: 0:[0,1]; 1:[0]; STANDBY: 1:[1]; ".
 func tasksText(prefix string, a *kmsg.StreamsAssignment) string {
 	var text strings.Builder
 	roles := []string{"ACTIVE", "STANDBY", "WARMUP"}
@@ -192,35 +194,36 @@ func tasksText(prefix string, a *kmsg.StreamsAssignment) string {
 	return text.String()
 }
 
-// showOffsets prints the lag of the active tasks. Without a committed offset it counts from the log's start.
+// showOffsets prints the lag of the active tasks. Without a committed offset, lag counts from the log start
+// offset.
 func (g *streamsRun) showOffsets(ctx context.Context, v *streamsView) error {
-	committed, err := g.committed(ctx, v.Group)
+	committed, err := g.committedOffsets(ctx, v.Group)
 	if err != nil {
 		return err
 	}
 	scope := v.activePartitions()
-	var bounds map[string]map[int32]bound
+	var ranges map[string]map[int32]offsetRange
 	if len(scope) > 0 {
-		if bounds, err = g.bounds(ctx, scope); err != nil {
+		if ranges, err = g.offsetRanges(ctx, scope); err != nil {
 			return err
 		}
 	}
-	group, topic := max(15, len(v.Group)), 15
+	groupWidth, topicWidth := max(15, len(v.Group)), 15
 	for name := range scope {
-		topic = max(topic, len(name))
+		topicWidth = max(topicWidth, len(name))
 	}
-	line := func(id, name, current, epoch string, partition, end, lag any) {
-		fmt.Fprintf(g.Out, "%-*s %-*s %-10v ", group, id, topic, name, partition)
+	printRow := func(id, name, current, epoch string, partition, end, lag any) {
+		fmt.Fprintf(g.Out, "%-*s %-*s %-10v ", groupWidth, id, topicWidth, name, partition)
 		if g.Has("verbose") {
 			fmt.Fprintf(g.Out, "%-15s %-15s %-15v %-15v\n", current, epoch, end, lag)
 		} else {
 			fmt.Fprintln(g.Out, lag)
 		}
 	}
-	line("GROUP", "TOPIC", "CURRENT-OFFSET", "LEADER-EPOCH", "PARTITION", "LOG-END-OFFSET", "OFFSET-LAG")
+	printRow("GROUP", "TOPIC", "CURRENT-OFFSET", "LEADER-EPOCH", "PARTITION", "LOG-END-OFFSET", "OFFSET-LAG")
 	for _, t := range scope.Topics() {
 		for _, p := range scope[t] {
-			b, current, epoch := bounds[t][p], "-", "-"
+			b, current, epoch := ranges[t][p], "-", "-"
 			position := b.start
 			if m, ok := committed[t][p]; ok {
 				position, current = m.offset, strconv.FormatInt(m.offset, 10)
@@ -228,7 +231,7 @@ func (g *streamsRun) showOffsets(ctx context.Context, v *streamsView) error {
 					epoch = strconv.Itoa(int(m.epoch))
 				}
 			}
-			line(v.Group, t, current, epoch, p, b.end, b.end-position)
+			printRow(v.Group, t, current, epoch, p, b.end, b.end-position)
 		}
 	}
 	return nil

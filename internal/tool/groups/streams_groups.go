@@ -11,15 +11,15 @@ import (
 func streamsGroupsSpec() *opt.Spec {
 	spec := groupsSpecOf("streams", "validate-regex", "type", "topic", "all-topics")
 	spec.Flags = append(spec.Flags,
-		opt.Flag{Name: "topology", Help: "With --describe: the processors, if the broker has their description."},
+		opt.Flag{Name: "topology", Help: "With --describe: show the processor topology, if the broker has stored it."},
 		opt.Value("input-topic", "topic[:p,p]",
-			"With --reset-offsets or --delete-offsets: a topic or some of its partitions; repeatable."),
+			"With --reset-offsets or --delete-offsets: an input topic, with an optional comma-separated list of partitions. Repeatable."),
 		opt.Flag{
 			Name: "all-input-topics",
-			Help: "With --reset-offsets or --delete-offsets: every source topic that the group has offsets for.",
+			Help: "With --reset-offsets or --delete-offsets: select every input topic that the group has offsets for.",
 		},
 		opt.Value("delete-internal-topic", "topic",
-			"With --reset-offsets --execute: delete this changelog or repartition topic of the group; repeatable."),
+			"With --reset-offsets --execute: delete this changelog or repartition topic of the group. Repeatable."),
 		opt.Flag{
 			Name: "delete-all-internal-topics",
 			Help: "With --delete, or --reset-offsets --execute: delete the group's changelog and repartition topics.",
@@ -33,14 +33,14 @@ type streamsRun struct{ *groupsRun }
 
 // StreamsGroups is kafka-streams-groups.
 func StreamsGroups(env *cli.Env, args []string) int {
-	return manageGroups(env, args, streamsGroupsSpec(), checkStreamsGroups,
+	return runGroupsTool(env, args, streamsGroupsSpec(), checkStreamsOptions,
 		func(g *groupsRun, ctx context.Context) (string, error) { return (&streamsRun{g}).run(ctx) })
 }
 
 func (g *streamsRun) run(ctx context.Context) (call string, err error) {
 	switch {
 	case g.Has("list"):
-		return "listGroups", g.listOfKind(ctx, streamsStates)
+		return "listGroups", g.printGroupsOfKind(ctx, streamsStates)
 	case g.Has("describe"):
 		return "describeStreamsGroups", g.describe(ctx)
 	case g.Has("delete"):
@@ -52,13 +52,13 @@ func (g *streamsRun) run(ctx context.Context) (call string, err error) {
 }
 
 func streamsStates(o *opt.Options) ([]string, error) {
-	return pickStates(o, "NotReady", "Dead", "Stable", "Reconciling", "Empty", "Assigning")
+	return parseStates(o, "NotReady", "Dead", "Stable", "Reconciling", "Empty", "Assigning")
 }
 
-// checkStreamsGroups refuses combinations of options that make no sense, in Apache's order.
-func checkStreamsGroups(_ *cli.Env, o *opt.Options) error {
+// checkStreamsOptions rejects invalid combinations of options, in the same order as Apache's tool.
+func checkStreamsOptions(_ *cli.Env, o *opt.Options) error {
 	err := cli.FirstError(
-		checkViews(o),
+		checkDisplayOptions(o),
 		cli.AsUsage(o.Need("bootstrap-server")),
 		checkStreamsAction(o),
 		checkInternalTopicFlags(o),

@@ -15,11 +15,11 @@ import (
 
 // inputPartitions returns the partitions of source topics that have a committed offset.
 func (g *streamsRun) inputPartitions(ctx context.Context, id string) (kclient.TopicPartitions, error) {
-	v, err := g.view(ctx, id)
+	v, err := g.describeGroup(ctx, id)
 	if err != nil {
 		return nil, err
 	}
-	committed, err := g.committed(ctx, id)
+	committed, err := g.committedOffsets(ctx, id)
 	scope := partitionsWithOffsets(committed)
 	maps.DeleteFunc(scope, func(topic string, _ []int32) bool { return !v.isSourceTopic(topic) })
 	return scope, err
@@ -32,7 +32,7 @@ func (g *streamsRun) deleteOffsets(ctx context.Context) (err error) {
 	if g.Has("all-input-topics") {
 		wanted, err = g.inputPartitions(ctx, id)
 	} else {
-		wanted, unknown, err = g.deletable(ctx, g.All("input-topic"))
+		wanted, unknown, err = g.partitionsToDelete(ctx, g.All("input-topic"))
 	}
 	if err != nil {
 		return err
@@ -41,13 +41,13 @@ func (g *streamsRun) deleteOffsets(ctx context.Context) (err error) {
 }
 
 func (g *streamsRun) reset(ctx context.Context) error {
-	ids, err := g.idsOfKind(ctx)
+	ids, err := g.selectedGroupsOfKind(ctx)
 	if err != nil {
 		return err
 	}
-	views := map[string]*streamsView{} // without the groups that are not streams groups
+	views := map[string]*streamsView{} // has no entry for an ID that is not a streams group
 	for _, id := range ids {
-		v, err := g.view(ctx, id)
+		v, err := g.describeGroup(ctx, id)
 		if err == nil {
 			views[id] = v
 		} else if f, ok := errors.AsType[*java.APIError](err); !ok || f.Code != kerr.GroupIDNotFound.Code {
@@ -69,7 +69,7 @@ func (g *streamsRun) reset(ctx context.Context) error {
 		rows = append(rows, more...)
 	}
 	if g.Has("export") {
-		return g.export(rows, len(g.All("group")) != 1)
+		return g.exportCSV(rows, len(g.All("group")) != 1)
 	}
 	const format = "\n%-30s %-30s %-10v %-15v"
 	if len(ids) > 0 {
@@ -82,7 +82,7 @@ func (g *streamsRun) reset(ctx context.Context) error {
 	return nil
 }
 
-// checkNamedTopics refuses a --delete-internal-topic that belongs to none of the groups. Apache's tool
+// checkNamedTopics rejects a --delete-internal-topic that belongs to none of the groups. Apache's tool
 // deletes whatever topic is named.
 func (g *streamsRun) checkNamedTopics(views map[string]*streamsView) error {
 	var all []string
@@ -98,35 +98,35 @@ func (g *streamsRun) checkNamedTopics(views map[string]*streamsView) error {
 	return nil
 }
 
-// resetGroup plans a group's new offsets. With --execute it commits them and then deletes internal topics,
-// which a refused or failed reset leaves alone. v is nil unless id names a streams group.
+// resetGroup plans a group's new offsets. With --execute it commits them, and deletes internal topics only
+// after that, so that a refused or failed reset deletes nothing. v is nil unless id names a streams group.
 func (g *streamsRun) resetGroup(ctx context.Context, id string, v *streamsView) ([]resetRow, error) {
 	if v != nil && v.State != "Empty" && v.State != "Dead" {
-		g.refuseActive(id, v.State)
+		g.printActiveGroupError(id, v.State)
 		return nil, nil
 	}
 	rows, refused, err := g.planReset(ctx, id)
 	if err != nil || refused || !g.Has("execute") {
 		return rows, err
 	}
-	if err := g.commit(ctx, id, rows); err != nil || v == nil {
+	if err := g.commitRows(ctx, id, rows); err != nil || v == nil {
 		return rows, err
 	}
 	switch _, err := g.deleteTopics(ctx, g.topicsToDelete(v)); {
 	case errors.Is(err, kerr.UnknownTopicOrPartition):
-		groupError(g.Env, "Deleting internal topics for group '%s' failed because the topics do not exist.", id)
+		printGroupError(g.Env, "Deleting internal topics for group '%s' failed because the topics do not exist.", id)
 	case err != nil:
-		groupError(g.Env, "Deleting internal topics for group '%s' failed due to %s", id,
+		printGroupError(g.Env, "Deleting internal topics for group '%s' failed due to %s", id,
 			java.Throwable(err, "deleteTopics"))
 	}
 	return rows, nil
 }
 
-// planReset computes a group's new offsets. If it refuses, it has printed the reason.
+// planReset computes a group's new offsets. If refused is true, it has already printed the reason.
 func (g *streamsRun) planReset(ctx context.Context, id string) (rows []resetRow, refused bool, err error) {
 	if g.Has("from-file") {
-		if rows, err = g.fromFile(ctx, id); err == nil && len(rows) == 0 {
-			groupError(g.Env, "No reset plan for group %s found", id)
+		if rows, err = g.planFromFile(ctx, id); err == nil && len(rows) == 0 {
+			printGroupError(g.Env, "No reset plan for group %s found", id)
 		}
 		return rows, len(rows) == 0, err
 	}
@@ -134,27 +134,27 @@ func (g *streamsRun) planReset(ctx context.Context, id string) (rows []resetRow,
 	if g.Has("all-input-topics") {
 		scope, err = g.inputPartitions(ctx, id)
 	} else {
-		scope, err = g.partitionsOf(ctx, g.All("input-topic"))
+		scope, err = g.resolvePartitions(ctx, g.All("input-topic"))
 	}
 	if err != nil {
 		return nil, false, err
 	}
-	committed, err := g.committed(ctx, id)
+	committed, err := g.committedOffsets(ctx, id)
 	if err != nil {
 		return nil, false, err
 	}
 	if !allCommitted(scope, committed) {
-		if _, err := g.bounds(ctx, scope); err != nil { // A partition that does not exist is a failure.
+		if _, err := g.offsetRanges(ctx, scope); err != nil { // A partition that does not exist is a failure.
 			return nil, false, err
 		}
-		groupError(g.Env, "One or more topics are not part of the group '%s'.", id)
+		printGroupError(g.Env, "One or more topics are not part of the group '%s'.", id)
 		return nil, true, nil
 	}
 	rows, err = g.planRows(ctx, id, scope, committed)
 	return rows, false, err
 }
 
-func allCommitted(scope kclient.TopicPartitions, committed map[string]map[int32]mark) bool {
+func allCommitted(scope kclient.TopicPartitions, committed map[string]map[int32]committedOffset) bool {
 	for topic, partitions := range scope {
 		for _, p := range partitions {
 			if _, ok := committed[topic][p]; !ok {

@@ -9,7 +9,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 )
 
-func TestInternalTopics_SpareSourcesAndOtherNames(t *testing.T) {
+func TestInternalTopics_ExcludeSourceTopicsAndForeignNames(t *testing.T) {
 	var v streamsView
 	v.Group = "app"
 	v.Topology = &kmsg.StreamsGroupDescribeResponseGroupTopology{

@@ -23,19 +23,19 @@ const (
 	sinkNode   = 3
 )
 
-// showTopology prints a description as Kafka Streams' Topology.describe does. It returns cli.ErrHandled if
-// the broker has none.
+// showTopology prints the group's topology as Kafka Streams' Topology.describe does. If the broker has no
+// description of it, showTopology prints an error and returns cli.ErrHandled.
 func (g *streamsRun) showTopology(v *streamsView) error {
 	switch {
 	case v.TopologyDescription != nil:
 		writeTopology(g.Out, v.TopologyDescription)
 		return nil
 	case v.TopologyDescriptionStatus == descriptionNotStored:
-		groupError(g.Env, "No topology description is stored for streams group '%s'.", v.Group)
+		printGroupError(g.Env, "No topology description is stored for streams group '%s'.", v.Group)
 	case v.TopologyDescriptionStatus == descriptionFailed:
-		groupError(g.Env, "The broker failed to fetch the topology description for streams group '%s'. See the broker logs for details.", v.Group)
+		printGroupError(g.Env, "The broker failed to fetch the topology description for streams group '%s'. See the broker logs for details.", v.Group)
 	default:
-		groupError(g.Env, "No topology description is available for streams group '%s' (status: NOT_REQUESTED).",
+		printGroupError(g.Env, "No topology description is available for streams group '%s' (status: NOT_REQUESTED).",
 			v.Group)
 	}
 	return cli.ErrHandled

@@ -18,13 +18,13 @@ import (
 )
 
 const (
-	// connectTimeout is that of Apache's tools.
+	// connectTimeout is the same as in Apache's tools.
 	connectTimeout = 30 * time.Second
 	// maxTreeNodes bounds ReadTree. A partition takes two znodes.
 	maxTreeNodes = 10_000_000
 )
 
-// Client is a session under a cluster's chroot.
+// Client is a ZooKeeper session whose paths are relative to a Kafka cluster's chroot.
 type Client struct {
 	*zkclient.Session
 	// Secure gives new znodes the ACLs of zookeeper.set.acl=true.
@@ -34,10 +34,10 @@ type Client struct {
 // Connect opens a session for a zookeeper.connect string. cfg supplies the network and the security.
 func Connect(ctx context.Context, connect string, cfg zkclient.Config) (*Client, error) {
 	if cfg.Servers, cfg.Chroot = zkclient.ParseConnectString(connect); len(cfg.Servers) == 0 {
-		return nil, fmt.Errorf("%q names no ZooKeeper server", connect)
+		return nil, fmt.Errorf("the ZooKeeper connection string %q contains no server", connect)
 	}
 	session := zkclient.Open(cfg)
-	if _, limited := ctx.Deadline(); !limited {
+	if _, hasDeadline := ctx.Deadline(); !hasDeadline {
 		var cancel context.CancelFunc
 		ctx, cancel = context.WithTimeout(ctx, connectTimeout)
 		defer cancel()
@@ -54,13 +54,14 @@ func Connect(ctx context.Context, connect string, cfg zkclient.Config) (*Client,
 	return &Client{Session: session}, nil
 }
 
-// TLSFlag is the option that names ConnectTool's file.
+// TLSFlag returns the option that names the tlsFile of ConnectTool.
 func TLSFlag() opt.Flag {
-	return opt.Value("zk-tls-config-file", "file", "The zookeeper.ssl.* properties for the connection.")
+	return opt.Value("zk-tls-config-file", "file", "Properties file with the zookeeper.ssl.* settings for the ZooKeeper connection.")
 }
 
-// ConnectTool connects with the security of KAFKA_OPTS and of an optional file. Like Apache's tools, a client
-// that authenticates creates secure znodes. It refuses a cluster whose znodes are no longer its metadata.
+// ConnectTool connects with the security settings in KAFKA_OPTS and in tlsFile, which may be empty. As in
+// Apache's tools, a client that authenticates creates secure znodes. ConnectTool fails if the cluster has
+// migrated to KRaft, because the znodes then no longer hold its metadata.
 func ConnectTool(ctx context.Context, env *cli.Env, connect, tlsFile string) (*Client, error) {
 	security, err := zkclient.LoadToolSecurity(schema.KafkaFlags(env.Getenv), tlsFile)
 	if err != nil {
@@ -72,7 +73,7 @@ func ConnectTool(ctx context.Context, env *cli.Env, connect, tlsFile string) (*C
 		return nil, err
 	}
 	c.Secure = security.Authenticates()
-	data, _, _ := c.Get(ctx, znode.ControllerPath, false) // The tool's own requests report what is wrong.
+	data, _, _ := c.Get(ctx, znode.ControllerPath, false) // A failure will recur in the tool's requests.
 	if controller, _ := znode.DecodeController(data); controller.KRaftEpoch > 0 {
 		c.Close()
 		return nil, errors.New("the cluster has moved to KRaft; use --bootstrap-server")
@@ -83,30 +84,32 @@ func ConnectTool(ctx context.Context, env *cli.Env, connect, tlsFile string) (*C
 // IsMissing reports whether a request failed because its znode does not exist.
 func IsMissing(err error) bool { return zkclient.CodeOf(err) == jute.NoNode }
 
-// CreateOp creates a persistent znode with the ACL that a broker would give it.
-func (c *Client) CreateOp(at string, data []byte) zkclient.Op {
-	return zkclient.CreateOp(zkclient.Node{Path: at, Data: data, ACL: znode.DefaultACL(at, c.Secure)})
+// CreateOp returns an operation that creates a persistent znode with the ACL that a broker would give it.
+func (c *Client) CreateOp(zpath string, data []byte) zkclient.Op {
+	return zkclient.CreateOp(zkclient.Node{Path: zpath, Data: data, ACL: znode.DefaultACL(zpath, c.Secure)})
 }
 
-// NotifyOp creates a sequential notification.
+// NotifyOp returns an operation that creates a change notification: a sequential znode that brokers watch
+// for.
 func (c *Client) NotifyOp(prefix string, data []byte) zkclient.Op {
 	acl := znode.DefaultACL(prefix, c.Secure)
 	node := zkclient.Node{Path: prefix, Data: data, ACL: acl, Flags: jute.FlagPersistentSequential}
 	return zkclient.CreateOp(node)
 }
 
-// PutOp creates a znode, or replaces it provided that it has not changed since it was read into the tree.
-func (c *Client) PutOp(read znode.Tree, at string, data []byte) zkclient.Op {
-	if n, exists := read[at]; exists {
-		return zkclient.SetOp(at, data, n.Version)
+// PutOp returns an operation that creates a znode or, if the znode is in read, replaces its data. The
+// operation fails if the znode has changed since it was read.
+func (c *Client) PutOp(read znode.Tree, zpath string, data []byte) zkclient.Op {
+	if n, exists := read[zpath]; exists {
+		return zkclient.SetOp(zpath, data, n.Version)
 	}
-	return c.CreateOp(at, data)
+	return c.CreateOp(zpath, data)
 }
 
-// CreateParents creates the missing ancestors of a znode, including the chroot: the brokers' own SCRAM
-// credentials are stored before the first broker starts.
-func (c *Client) CreateParents(ctx context.Context, at string) error {
-	parent := path.Dir(at)
+// CreateParents creates the missing ancestors of a znode. That includes the chroot, because the brokers' own
+// SCRAM credentials must be stored before the first broker starts.
+func (c *Client) CreateParents(ctx context.Context, zpath string) error {
+	parent := path.Dir(zpath)
 	if _, err := c.Exists(ctx, parent, false); !IsMissing(err) {
 		return err
 	} else if parent == "/" {
@@ -119,16 +122,16 @@ func (c *Client) CreateParents(ctx context.Context, at string) error {
 }
 
 // CreateWithParents creates a persistent znode and its missing ancestors.
-func (c *Client) CreateWithParents(ctx context.Context, at string, data []byte) error {
-	if err := c.CreateParents(ctx, at); err != nil {
+func (c *Client) CreateWithParents(ctx context.Context, zpath string, data []byte) error {
+	if err := c.CreateParents(ctx, zpath); err != nil {
 		return err
 	}
-	return c.Do(ctx, c.CreateOp(at, data)).Err
+	return c.Do(ctx, c.CreateOp(zpath, data)).Err
 }
 
 // List returns the sorted children of a znode, and none if it does not exist.
-func (c *Client) List(ctx context.Context, at string) ([]string, error) {
-	names, _, err := c.Children(ctx, at, false)
+func (c *Client) List(ctx context.Context, zpath string) ([]string, error) {
+	names, _, err := c.Children(ctx, zpath, false)
 	if IsMissing(err) {
 		return nil, nil
 	}
@@ -136,14 +139,14 @@ func (c *Client) List(ctx context.Context, at string) ([]string, error) {
 	return names, err
 }
 
-// Read returns those of the znodes that exist.
+// Read reads the given znodes, and omits those that do not exist.
 func (c *Client) Read(ctx context.Context, paths ...string) (znode.Tree, error) {
 	tree := znode.Tree{}
 	_, err := c.readInto(ctx, tree, paths)
 	return tree, err
 }
 
-// ReadTree returns those of the roots that exist, and all their descendants.
+// ReadTree reads the given znodes and all their descendants, and omits those that do not exist.
 func (c *Client) ReadTree(ctx context.Context, roots ...string) (znode.Tree, error) {
 	tree := znode.Tree{}
 	for level := roots; len(level) > 0; {
@@ -170,8 +173,8 @@ func (c *Client) ReadTree(ctx context.Context, roots ...string) (znode.Tree, err
 // readInto adds znodes to the tree, and returns the requests that list their children.
 func (c *Client) readInto(ctx context.Context, tree znode.Tree, paths []string) ([]zkclient.Op, error) {
 	var reads, listings []zkclient.Op
-	for _, at := range paths {
-		reads = append(reads, zkclient.GetOp(at, false))
+	for _, zpath := range paths {
+		reads = append(reads, zkclient.GetOp(zpath, false))
 	}
 	for i, r := range c.Pipeline(ctx, reads) {
 		if IsMissing(r.Err) {

@@ -16,15 +16,15 @@ import (
 	"github.com/kalda/kalda/internal/zkclient"
 )
 
-// SecurityMigration is zookeeper-security-migration: it gives a cluster's existing znodes the ACLs that they
-// would have been created with under zookeeper.set.acl=true, or false.
+// SecurityMigration runs zookeeper-security-migration. It gives a cluster's existing znodes the ACLs that
+// they would have been created with if zookeeper.set.acl had been true ("secure") or false ("unsecure").
 func SecurityMigration(env *cli.Env, args []string) int {
 	spec := &opt.Spec{About: "Sets the ZooKeeper ACLs of a Kafka cluster's znodes.", Flags: []opt.Flag{
 		opt.Value("zookeeper.acl", "secure|unsecure",
-			"REQUIRED: restrict the znodes to this identity, or open them."),
-		opt.Value("zookeeper.connect", "host:port,...[/chroot]", "The ensemble (default localhost:2181)."),
-		opt.Value("zookeeper.session.timeout", "ms", "The session timeout (default 30000)."),
-		opt.Value("zookeeper.connection.timeout", "ms", "How long to wait for a connection (default 30000)."),
+			"REQUIRED: secure restricts the znodes to the identity that this tool authenticates as; unsecure opens them to everyone."),
+		opt.Value("zookeeper.connect", "host:port,...[/chroot]", "The ZooKeeper servers to connect to (default: localhost:2181)."),
+		opt.Value("zookeeper.session.timeout", "ms", "The ZooKeeper session timeout (default: 30000)."),
+		opt.Value("zookeeper.connection.timeout", "ms", "How long to wait for a connection (default: 30000)."),
 		{Name: "enable.path.check", Help: "Change nothing if one of Kafka's top-level znodes is missing."},
 		TLSFlag(),
 	}}
@@ -53,11 +53,11 @@ func migrateACLs(ctx context.Context, env *cli.Env, o *opt.Options) error {
 		return err
 	}
 	if !security.Authenticates() {
-		return errors.New("this tool needs a ZooKeeper identity: name a JAAS file with a Client section in KAFKA_OPTS (-Djava.security.auth.login.config), or a key store in --zk-tls-config-file")
+		return errors.New("this tool must authenticate to ZooKeeper: set -Djava.security.auth.login.config in KAFKA_OPTS to a JAAS file with a Client section, or configure a key store in --zk-tls-config-file")
 	}
-	connecting, cancel := context.WithTimeout(ctx, time.Duration(connectMs)*time.Millisecond)
+	connectCtx, cancel := context.WithTimeout(ctx, time.Duration(connectMs)*time.Millisecond)
 	defer cancel()
-	c, err := Connect(connecting, o.Or("zookeeper.connect", "localhost:2181"),
+	c, err := Connect(connectCtx, o.Or("zookeeper.connect", "localhost:2181"),
 		zkclient.Config{Security: security, SessionTimeout: time.Duration(sessionMs) * time.Millisecond})
 	if err != nil {
 		return err
@@ -77,12 +77,13 @@ func migrateACLs(ctx context.Context, env *cli.Env, o *opt.Options) error {
 			"That might be due to an incorrect chroot is specified when executing the command.\n",
 			strings.Join(missing, ","))
 		if o.Has("enable.path.check") {
-			return errors.New("nothing was changed, because of --enable.path.check")
+			return errors.New("nothing was changed, because root znodes are missing and --enable.path.check is set")
 		}
 	}
-	for _, at := range append([]string{"/"}, tree.Paths()...) {
-		acl := znode.DefaultACL(at, o.Or("zookeeper.acl", "") == "secure")
-		if _, err := c.SetACL(ctx, at, acl, zkclient.AnyVersion); err != nil && (at == "/" || !IsMissing(err)) {
+	for _, zpath := range append([]string{"/"}, tree.Paths()...) {
+		acl := znode.DefaultACL(zpath, o.Or("zookeeper.acl", "") == "secure")
+		_, err := c.SetACL(ctx, zpath, acl, zkclient.AnyVersion)
+		if err != nil && (zpath == "/" || !IsMissing(err)) {
 			return err
 		}
 	}

@@ -1,6 +1,6 @@
-// Package opt parses command lines by the rules that Apache Kafka's tools follow: long options with one or
-// two dashes, values after a space or an equals sign, options whose value may be left out, and the same words
-// when something is wrong. General flag libraries know neither of the first two, nor the words.
+// Package opt parses command lines the way Apache Kafka's tools do. A long option takes one or two dashes, a
+// value follows a space or an equals sign, and some values are optional. General-purpose flag libraries do
+// not accept this syntax, and their error messages differ from Apache's.
 package opt
 
 import (
@@ -14,51 +14,53 @@ import (
 // Arity says whether an option takes a value.
 type Arity uint8
 
-// The arities.
+// The possible values of Arity.
 const (
-	None     Arity = iota // a switch
-	Required              // always a value, which may look like an option
-	Optional              // a value, unless the next word looks like an option
-	Many                  // one value or more, up to the next word that looks like an option
+	None     Arity = iota // takes no value
+	Required              // always takes a value, even one that looks like an option
+	Optional              // takes the next word as its value, unless it looks like an option
+	Many                  // takes one or more values, up to the next word that looks like an option
 )
 
-// Flag is one option.
+// Flag describes one option.
 type Flag struct {
 	Name  string // without dashes
-	Short string // one letter or another spelling; empty: none
+	Short string // a one-letter form or an alias; may be empty
 	Arity Arity
-	Arg   string // what the value is, for the help text
+	Arg   string // the placeholder for the value in the help text
 	Help  string
 }
 
-// Value is an option that needs a value.
+// Value returns a Flag that requires a value.
 func Value(name, arg, help string) Flag {
 	return Flag{Name: name, Arity: Required, Arg: arg, Help: help}
 }
 
-// Spec is a tool's options, in the order the help text shows them.
+// Spec describes a tool and lists its options in the order of the help text.
 type Spec struct {
-	About    string
-	Flags    []Flag
-	Argparse bool // the other library that Apache's tools use: its words; starts of names do; see Parse
+	About string
+	Flags []Flag
+	// Argparse selects the rules and error messages of argparse4j, which some of Apache's tools use instead of
+	// JOpt Simple. An option may then be abbreviated to any unique prefix. See also Parse.
+	Argparse bool
 }
 
 // Options is a parsed command line.
 type Options struct {
-	seen  map[string][]string
-	order []string
-	Rest  []string // words that are no options
+	values map[string][]string // by option name; nil for an option given without a value
+	order  []string            // the option names in command-line order, with repeats
+	Rest   []string            // the positional arguments
 }
 
-// Error is a mistake on the command line. Its text is the one that Apache's tools print.
+// Error is an invalid command line. The errors of this package have the same text as Apache's.
 type Error struct{ Text string }
 
 func (e *Error) Error() string { return e.Text }
 
-// Errorf makes an Error.
+// Errorf returns an Error with a formatted text.
 func Errorf(format string, args ...any) error { return &Error{fmt.Sprintf(format, args...)} }
 
-func (s *Spec) find(name string) *Flag {
+func (s *Spec) findFlag(name string) *Flag {
 	for i := range s.Flags {
 		if f := &s.Flags[i]; f.Name == name || f.Short != "" && f.Short == name {
 			return f
@@ -71,41 +73,42 @@ func (s *Spec) find(name string) *Flag {
 		return &Flag{Name: "version"}
 	}
 	if s.Argparse {
-		return s.abbreviated(name)
+		return s.findByPrefix(name)
 	}
 	return nil
 }
 
-func (s *Spec) abbreviated(start string) *Flag {
-	var only *Flag
+// findByPrefix returns the only option whose name starts with prefix, or nil if none or several do.
+func (s *Spec) findByPrefix(prefix string) *Flag {
+	var match *Flag
 	for i := range s.Flags {
-		if start != "" && strings.HasPrefix(s.Flags[i].Name, start) {
-			if only != nil {
+		if prefix != "" && strings.HasPrefix(s.Flags[i].Name, prefix) {
+			if match != nil {
 				return nil
 			}
-			only = &s.Flags[i]
+			match = &s.Flags[i]
 		}
 	}
-	return only
+	return match
 }
 
-// TakesValue says whether the word is an option whose value is the next word.
+// TakesValue reports whether word is an option that requires the next word as its value.
 func (s *Spec) TakesValue(word string) bool {
 	name := strings.TrimPrefix(strings.TrimPrefix(word, "-"), "-")
-	f := s.find(name)
+	f := s.findFlag(name)
 	return f != nil && (f.Arity == Required || f.Arity == Many)
 }
 
-// Both is an option under both its names.
-func (s *Spec) Both(name string) string {
-	if f := s.find(name); f != nil && f.Short != "" {
+// DisplayName returns an option's name as argparse4j prints it in errors, such as "--config/-c".
+func (s *Spec) DisplayName(name string) string {
+	if f := s.findFlag(name); f != nil && f.Short != "" {
 		return "--" + name + "/-" + f.Short
 	}
 	return "--" + name
 }
 
-// Line shows the options as a usage line does: those not required in brackets.
-func (s *Spec) Line(required []string) string {
+// UsageLine formats the options for a usage line, with the optional ones in brackets.
+func (s *Spec) UsageLine(required []string) string {
 	var b strings.Builder
 	for i := range s.Flags {
 		f := &s.Flags[i]
@@ -113,11 +116,11 @@ func (s *Spec) Line(required []string) string {
 		if f.Arity != None {
 			text += " " + strings.ToUpper(strings.ReplaceAll(f.Name, "-", "_"))
 		}
-		need := false
+		isRequired := false
 		for _, r := range required {
-			need = need || r == f.Name
+			isRequired = isRequired || r == f.Name
 		}
-		if !need {
+		if !isRequired {
 			text = "[" + text + "]"
 		}
 		b.WriteString(" " + text)
@@ -125,9 +128,10 @@ func (s *Spec) Line(required []string) string {
 	return b.String()
 }
 
-// Parse reads args. With Argparse, what is unknown is left over, and no value looks like an option.
+// Parse parses args. With Argparse, unknown options are added to Rest instead of causing an error, and a word
+// that looks like an option is never taken as a value.
 func (s *Spec) Parse(args []string) (*Options, error) {
-	o := &Options{seen: make(map[string][]string)}
+	o := &Options{values: make(map[string][]string)}
 	for i := 0; i < len(args); i++ {
 		word := args[i]
 		if word == "--" {
@@ -139,7 +143,7 @@ func (s *Spec) Parse(args []string) (*Options, error) {
 			continue
 		}
 		name, value, hasValue := strings.Cut(strings.TrimPrefix(word[1:], "-"), "=")
-		f := s.find(name)
+		f := s.findFlag(name)
 		if f == nil && s.Argparse {
 			o.Rest = append(o.Rest, word)
 			continue
@@ -147,7 +151,7 @@ func (s *Spec) Parse(args []string) (*Options, error) {
 		if f == nil {
 			return nil, Errorf("%s is not a recognized option", name)
 		}
-		used, err := o.take(s, f, args[i+1:], value, hasValue)
+		used, err := o.addOption(s, f, args[i+1:], value, hasValue)
 		if err != nil {
 			return nil, err
 		}
@@ -157,59 +161,60 @@ func (s *Spec) Parse(args []string) (*Options, error) {
 	return o, nil
 }
 
-// Order returns each occurrence of the named options, in the order of the command line.
-func (o *Options) Order(names ...string) []string {
+// Occurrences returns each occurrence of the named options, in command-line order.
+func (o *Options) Occurrences(names ...string) []string {
 	other := func(name string) bool { return !slices.Contains(names, name) }
 	return slices.DeleteFunc(slices.Clone(o.order), other)
 }
 
-func (s *Spec) noValue(f *Flag) error {
+func (s *Spec) missingValueError(f *Flag) error {
 	switch {
 	case !s.Argparse:
 		return Errorf("Option %s requires an argument", f.Name)
 	case f.Arity == Many:
-		return Errorf("argument %s: expected at least one argument", s.Both(f.Name))
+		return Errorf("argument %s: expected at least one argument", s.DisplayName(f.Name))
 	}
-	return Errorf("argument %s: expected one argument", s.Both(f.Name))
+	return Errorf("argument %s: expected one argument", s.DisplayName(f.Name))
 }
 
-// take records one option and says how many of the words after it are its value.
-func (o *Options) take(s *Spec, f *Flag, after []string, value string, hasValue bool) (int, error) {
+// addOption records one occurrence of f, and returns how many of the following words it used as values. If
+// hasValue is set, value is the text that followed an equals sign.
+func (o *Options) addOption(s *Spec, f *Flag, following []string, value string, hasValue bool) (int, error) {
 	used := 0
 	switch {
 	case f.Arity == None:
-		if _, again := o.seen[f.Name]; !again {
-			o.seen[f.Name] = nil
+		if _, again := o.values[f.Name]; !again {
+			o.values[f.Name] = nil
 		}
 		return 0, nil
 	case hasValue:
 	case f.Arity == Many:
-		for used < len(after) && !s.looksLikeOption(after[used]) {
+		for used < len(following) && !s.looksLikeOption(following[used]) {
 			used++
 		}
 		if used == 0 {
-			return 0, s.noValue(f)
+			return 0, s.missingValueError(f)
 		}
-		o.seen[f.Name] = append(o.seen[f.Name], after[:used]...)
+		o.values[f.Name] = append(o.values[f.Name], following[:used]...)
 		return used, nil
 	case f.Arity == Required:
-		if len(after) == 0 || s.Argparse && s.looksLikeOption(after[0]) {
-			return 0, s.noValue(f)
+		if len(following) == 0 || s.Argparse && s.looksLikeOption(following[0]) {
+			return 0, s.missingValueError(f)
 		}
-		value, used = after[0], 1
-	case len(after) > 0 && !s.looksLikeOption(after[0]):
-		value, used = after[0], 1
+		value, used = following[0], 1
+	case len(following) > 0 && !s.looksLikeOption(following[0]):
+		value, used = following[0], 1
 	default:
-		if _, again := o.seen[f.Name]; !again {
-			o.seen[f.Name] = nil
+		if _, again := o.values[f.Name]; !again {
+			o.values[f.Name] = nil
 		}
 		return 0, nil
 	}
-	o.seen[f.Name] = append(o.seen[f.Name], value)
+	o.values[f.Name] = append(o.values[f.Name], value)
 	return used, nil
 }
 
-// looksLikeOption tells options from values and other words; a lone dash and negative numbers are values.
+// looksLikeOption reports whether word starts with a dash and is neither a lone dash nor a negative number.
 func (s *Spec) looksLikeOption(word string) bool {
 	if len(word) < 2 || word[0] != '-' {
 		return false
@@ -218,10 +223,10 @@ func (s *Spec) looksLikeOption(word string) bool {
 	return err != nil
 }
 
-// Has says whether any of the options was given.
+// Has reports whether any of the options was given.
 func (o *Options) Has(names ...string) bool {
 	for _, n := range names {
-		if _, ok := o.seen[n]; ok {
+		if _, ok := o.values[n]; ok {
 			return true
 		}
 	}
@@ -229,11 +234,11 @@ func (o *Options) Has(names ...string) bool {
 }
 
 // All returns every value of an option.
-func (o *Options) All(name string) []string { return o.seen[name] }
+func (o *Options) All(name string) []string { return o.values[name] }
 
-// One returns the value of an option that may be given once; empty when it was not given.
+// One returns the value of an option, or "" if it has none. It fails if the option has several values.
 func (o *Options) One(name string) (string, error) {
-	switch v := o.seen[name]; len(v) {
+	switch v := o.values[name]; len(v) {
 	case 0:
 		return "", nil
 	case 1:
@@ -243,15 +248,15 @@ func (o *Options) One(name string) (string, error) {
 	}
 }
 
-// Or is One with a default, for options whose repetition is harmless: the last one wins.
+// Or returns the last value of an option, or def if it has none.
 func (o *Options) Or(name, def string) string {
-	if v := o.seen[name]; len(v) > 0 {
+	if v := o.values[name]; len(v) > 0 {
 		return v[len(v)-1]
 	}
 	return def
 }
 
-// Int is One as a whole number.
+// Int is like Int64, but the value must fit in 32 bits.
 func (o *Options) Int(name string, def int) (int, error) {
 	v, err := o.Int64(name, int64(def))
 	if err == nil && v != int64(int32(v)) {
@@ -260,7 +265,7 @@ func (o *Options) Int(name string, def int) (int, error) {
 	return int(v), err
 }
 
-// Int64 is One as a whole number.
+// Int64 returns the single value of an option as an integer, or def if it is absent or empty.
 func (o *Options) Int64(name string, def int64) (int64, error) {
 	v, err := o.One(name)
 	if err != nil || !o.Has(name) || v == "" {
@@ -273,7 +278,7 @@ func (o *Options) Int64(name string, def int64) (int64, error) {
 	return n, nil
 }
 
-// Need reports the first of the options that was not given.
+// Need returns an error for the first of the options that was not given.
 func (o *Options) Need(names ...string) error {
 	for _, n := range names {
 		if !o.Has(n) {
@@ -283,7 +288,7 @@ func (o *Options) Need(names ...string) error {
 	return nil
 }
 
-// NeedArgument is Need in the words of Apache's tools that have sub-commands.
+// NeedArgument is like Need, but with the error message of argparse4j.
 func (o *Options) NeedArgument(names ...string) error {
 	for _, n := range names {
 		if !o.Has(n) {
@@ -293,7 +298,7 @@ func (o *Options) NeedArgument(names ...string) error {
 	return nil
 }
 
-// Exclude reports the first of others that was given together with name.
+// Exclude returns an error if the option name was given together with any of the others.
 func (o *Options) Exclude(name string, others ...string) error {
 	if !o.Has(name) {
 		return nil
@@ -306,7 +311,7 @@ func (o *Options) Exclude(name string, others ...string) error {
 	return nil
 }
 
-// Count says how many of the options were given.
+// Count returns how many of the options were given.
 func (o *Options) Count(names ...string) int {
 	n := 0
 	for _, name := range names {
@@ -317,9 +322,10 @@ func (o *Options) Count(names ...string) int {
 	return n
 }
 
+// helpColumn is the column at which descriptions start in the help text.
 const helpColumn = 44
 
-// WriteHelp prints what the tool does and its options.
+// WriteHelp prints the table of options.
 func (s *Spec) WriteHelp(w io.Writer) {
 	fmt.Fprintf(w, "%-*s%s\n%-*s%s\n", helpColumn, "Option", "Description", helpColumn, "------", "-----------")
 	for i := range s.Flags {

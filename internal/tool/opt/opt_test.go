@@ -66,14 +66,14 @@ func TestValues(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	_, several := o.One("topic")
-	_, number := o.Int("offset", 0)
+	_, repeatedErr := o.One("topic")
+	_, numberErr := o.Int("offset", 0)
 	for _, c := range []struct {
 		err  error
 		want string
 	}{
-		{several, "Found multiple arguments for option topic, but you asked for only one"},
-		{number, "Cannot parse argument 'x' of option offset"},
+		{repeatedErr, "Found multiple arguments for option topic, but you asked for only one"},
+		{numberErr, "Cannot parse argument 'x' of option offset"},
 		{o.Need("list", "config"), `Missing required argument "[config]"`},
 		{o.Exclude("list", "config", "topic"), `Option "[list]" can't be used with option "[topic]"`},
 	} {
@@ -82,7 +82,7 @@ func TestValues(t *testing.T) {
 		}
 	}
 	if o.Count("list", "topic", "config") != 2 || o.Or("topic", "") != "b" || o.Or("config", "d") != "d" {
-		t.Error("Count or Or")
+		t.Error("Count or Or returned the wrong result")
 	}
 }
 

@@ -5,9 +5,9 @@ import (
 	"strings"
 )
 
-// apiText is what Apache Kafka 4.4's admin client knows of the protocol: key, name, versions. Those marked
-// "node" only nodes ask each other.
-const apiText = `0 Produce 0 13
+// apiTable lists the APIs that Apache Kafka 4.4's admin client knows: key, name, lowest and highest version.
+// Those marked "node" are used only between nodes.
+const apiTable = `0 Produce 0 13
 1 Fetch 4 18
 2 ListOffsets 1 11
 3 Metadata 0 13
@@ -99,22 +99,22 @@ const apiText = `0 Produce 0 13
 93 StreamsGroupTopologyDescriptionUpdate 0 0
 94 UnregisterController 0 0`
 
-// api is one row of it.
-type api struct {
-	key      int16
-	name     string
-	min, max int16
-	node     bool
+// knownAPI is one row of apiTable.
+type knownAPI struct {
+	key       int16
+	name      string
+	min, max  int16
+	interNode bool
 }
 
-// apis reads the table: keys are in order.
-func apis() []api {
-	var all []api
-	for line := range strings.SplitSeq(apiText, "\n") {
-		var a api
+// knownAPIs parses apiTable. The result is sorted by key.
+func knownAPIs() []knownAPI {
+	var all []knownAPI
+	for line := range strings.SplitSeq(apiTable, "\n") {
+		var a knownAPI
 		var mark string
 		if n, _ := fmt.Sscanf(line, "%d %s %d %d %s", &a.key, &a.name, &a.min, &a.max, &mark); n >= 4 {
-			a.node = mark == "node"
+			a.interNode = mark == "node"
 			all = append(all, a)
 		}
 	}

@@ -25,30 +25,30 @@ import (
 
 func streamsResetSpec() *opt.Spec {
 	return &opt.Spec{
-		About: "This tool has a stopped Kafka Streams application start anew: it moves the offsets of its input topics, back to the oldest record unless told otherwise, and deletes its internal topics. Output topics stay. " +
-			"Local state stays too: call KafkaStreams#cleanUp() in every instance, or delete its state directory, or results will be wrong. " +
-			"What --dry-run shows can't be undone once it is done.",
+		About: "Resets a stopped Kafka Streams application so that it reprocesses its input. The tool resets the offsets of the input topics, by default to the earliest offset, and deletes the internal topics. It does not change output topics. " +
+			"It does not delete local state: to avoid wrong results, call KafkaStreams#cleanUp() in every instance, or delete each instance's state directory. " +
+			"A reset cannot be undone, so preview it with --dry-run.",
 		Flags: []opt.Flag{
-			opt.Value("application-id", "id", "REQUIRED: the application.id."),
+			opt.Value("application-id", "id", "REQUIRED: the application.id of the application to reset."),
 			{
 				Name: "bootstrap-server", Short: "bootstrap-servers", Arity: opt.Required, Arg: "host:port,...",
-				Help: "The brokers to ask (default localhost:9092).",
+				Help: "The brokers to connect to (default: localhost:9092).",
 			},
-			{Name: "zookeeper", Arity: opt.Optional, Arg: "host:port", Help: "Has no effect."},
-			opt.Value("input-topics", "t1,t2", "The application's input topics."),
-			opt.Value("intermediate-topics", "t1,t2", "Deprecated: topics it writes and reads, from their end on."),
-			opt.Value("internal-topics", "t1,t2", "Delete these internal topics only."),
-			opt.Value("to-offset", "offset", "Move offsets to this one."),
-			opt.Value("to-datetime", "datetime", "Move offsets to the first record since YYYY-MM-DDThh:mm:ss.sss."),
-			opt.Value("by-duration", "PnDTnHnMnS", "Move offsets to the first record since so long ago."),
-			{Name: "to-earliest", Help: "Move offsets to the oldest record (the default)."},
-			{Name: "to-latest", Help: "Move offsets to the end."},
-			opt.Value("from-file", "file", "Move offsets as a CSV file says: topic,partition,offset."),
-			opt.Value("shift-by", "number", "Move offsets by so many records, back if negative."),
-			opt.Value("config-file", "file", "The old name of --command-config."),
-			opt.Value("command-config", "file", "Properties for the clients."),
-			{Name: "force", Help: "Remove the group's members first: of an application that is stopped, but whose session time-out is long."},
-			{Name: "dry-run", Help: "Only show what would be done."},
+			{Name: "zookeeper", Arity: opt.Optional, Arg: "host:port", Help: "Ignored; accepted for compatibility."},
+			opt.Value("input-topics", "t1,t2", "Comma-separated list of the application's input topics."),
+			opt.Value("intermediate-topics", "t1,t2", "Deprecated: comma-separated list of topics that the application both writes and reads. Their offsets are moved to the end."),
+			opt.Value("internal-topics", "t1,t2", "Comma-separated list of the internal topics to delete (default: all)."),
+			opt.Value("to-offset", "offset", "Reset to this offset."),
+			opt.Value("to-datetime", "datetime", "Reset to the first record at or after this time. Format: YYYY-MM-DDThh:mm:ss.sss."),
+			opt.Value("by-duration", "PnDTnHnMnS", "Reset to the first record that is no older than this duration."),
+			{Name: "to-earliest", Help: "Reset to the earliest offset (the default)."},
+			{Name: "to-latest", Help: "Reset to the latest offset."},
+			opt.Value("from-file", "file", "Reset to the offsets in this CSV file, whose rows are topic,partition,offset."),
+			opt.Value("shift-by", "number", "Shift the current offsets by this number, which may be negative."),
+			opt.Value("config-file", "file", "Deprecated: use --command-config."),
+			opt.Value("command-config", "file", "Properties file for the admin client."),
+			{Name: "force", Help: "Remove the group's members first. Use this if the application is stopped but its members' sessions have not yet timed out."},
+			{Name: "dry-run", Help: "Show what would be done, but change nothing."},
 		},
 	}
 }
@@ -60,7 +60,8 @@ func ResetStreams(env *cli.Env, args []string) int {
 	if err != nil {
 		return env.Usage(spec, err.Error())
 	}
-	if code := env.Preamble(spec, o, append(args, "")); code >= 0 { // no arguments: one is missing
+	// The extra argument makes an empty command line an error, instead of a request for help.
+	if code := env.Preamble(spec, o, append(args, "")); code >= 0 {
 		return code
 	}
 	if err := checkStreamsReset(o); err != nil {
@@ -78,24 +79,23 @@ func checkStreamsReset(o *opt.Options) error {
 	if !o.Has("application-id") {
 		return errors.New("Missing required option(s) [application-id]")
 	}
-	ways := []string{
+	scenarios := []string{
 		"to-offset", "to-datetime", "by-duration", "to-earliest", "to-latest", "from-file", "shift-by",
 	}
-	for _, way := range ways {
-		if err := o.Exclude(way, ways...); err != nil {
+	for _, scenario := range scenarios {
+		if err := o.Exclude(scenario, scenarios...); err != nil {
 			return err
 		}
 	}
 	return o.Exclude("config-file", "command-config")
 }
 
-// streamsReset is one run of kafka-streams-application-reset. What it has in common with
-// kafka-consumer-groups, it borrows.
+// streamsReset is one run of kafka-streams-application-reset.
 type streamsReset struct {
 	*groupsRun
-	group        string
-	topics       []string // all but the cluster's own
-	input, inner []string // inner: topics that the application both writes and reads
+	group               string
+	topics              []string // all topics in the cluster, except Kafka's internal ones
+	input, intermediate []string // the application both writes and reads intermediate topics
 }
 
 func resetApplication(env *cli.Env, o *opt.Options) (code int, err error) {
@@ -116,27 +116,27 @@ func resetApplication(env *cli.Env, o *opt.Options) (code int, err error) {
 	s := &streamsReset{
 		groupsRun: &groupsRun{Env: env, Options: o, client: client, admin: kadm.NewClient(client)},
 		group:     o.Or("application-id", ""),
-		input:     listOf(o, "input-topics"), inner: listOf(o, "intermediate-topics"),
+		input:     listOption(o, "input-topics"), intermediate: listOption(o, "intermediate-topics"),
 	}
 	return s.run(ctx)
 }
 
-// listOf returns the values of an option that takes several, separated by commas.
-func listOf(o *opt.Options, name string) []string {
+// listOption returns the items of an option whose values are comma-separated lists.
+func listOption(o *opt.Options, name string) []string {
 	if !o.Has(name) {
 		return nil
 	}
 	return strings.Split(strings.Join(o.All(name), ","), ",")
 }
 
-// javaList is a list as Java prints it.
+// javaList formats a list as Java does.
 func javaList(words []string) string { return "[" + strings.Join(words, ", ") + "]" }
 
 func (s *streamsReset) run(ctx context.Context) (code int, err error) {
 	if err := kclient.AwaitCoordinators(ctx, s.client, kclient.GroupCoordinator, s.group); err != nil {
 		return 1, err
 	}
-	if err := s.alone(ctx); err != nil {
+	if err := s.ensureNoMembers(ctx); err != nil {
 		return 1, err
 	}
 	listed, err := s.admin.ListTopics(ctx)
@@ -147,20 +147,21 @@ func (s *streamsReset) run(ctx context.Context) (code int, err error) {
 	if s.Has("dry-run") {
 		fmt.Fprintln(s.Out, "----Dry run displays the actions which will be performed when running Streams Reset Tool----")
 	}
-	code, err = s.moveOffsets(ctx)
+	code, err = s.resetOffsets(ctx)
 	if err != nil {
 		return 1, err
 	}
-	return code, s.deleteInternal(ctx)
+	return code, s.deleteInternalTopics(ctx)
 }
 
-// alone makes sure that the group has no members: they would commit over the new offsets.
-func (s *streamsReset) alone(ctx context.Context) error {
+// ensureNoMembers fails if the group has members, because they would overwrite the new offsets. With --force
+// it removes them instead, and retries up to three times if one has left in the meantime.
+func (s *streamsReset) ensureNoMembers(ctx context.Context) error {
 	for tries := 0; ; tries++ {
-		views, err := s.views(ctx, []string{s.group})
-		var f *java.APIError
+		views, err := s.describeGroups(ctx, []string{s.group})
+		var apiErr *java.APIError
 		switch {
-		case errors.As(err, &f) && f.Code == kerr.GroupIDNotFound.Code:
+		case errors.As(err, &apiErr) && apiErr.Code == kerr.GroupIDNotFound.Code:
 			return nil
 		case err != nil:
 			return err
@@ -177,14 +178,14 @@ func (s *streamsReset) alone(ctx context.Context) error {
 				javaList(members))
 		}
 		fmt.Fprintln(s.Out, "Force deleting all active members in the group: "+s.group)
-		err = s.expel(ctx, views[0].members)
-		if !errors.As(err, &f) || f.Code != kerr.UnknownMemberID.Code || tries == 3 {
+		err = s.removeMembers(ctx, views[0].members)
+		if !errors.As(err, &apiErr) || apiErr.Code != kerr.UnknownMemberID.Code || tries == 3 {
 			return err
 		}
 	}
 }
 
-// String is a member as Apache's admin client prints it.
+// String formats a member as Apache's admin client does.
 func (m *memberView) String() string {
 	set := func(parts kclient.TopicPartitions) string {
 		var all []string
@@ -195,26 +196,25 @@ func (m *memberView) String() string {
 		}
 		return "(topicPartitions=" + strings.Join(all, ",") + ")"
 	}
-	instance, target, epoch, upgraded := m.instance, "Optional.empty", "null", "null"
+	instance, target, epoch, upgraded := m.instanceID, "Optional.empty", "null", "null"
 	if instance == "" {
 		instance = "null"
 	}
 	if m.hasTarget {
 		target, epoch, upgraded = "Optional["+set(m.target)+"]", m.epoch, strconv.FormatBool(m.upgraded)
 	}
-	return fmt.Sprintf("(memberId=%s, groupInstanceId=%s, rackId=null, clientId=%s, host=%s, assignment=%s, targetAssignment=%s, memberEpoch=%s, upgraded=%s)", m.id, instance, m.client, m.host, set(m.assigned),
-		target, epoch, upgraded)
+	return fmt.Sprintf("(memberId=%s, groupInstanceId=%s, rackId=null, clientId=%s, host=%s, assignment=%s, targetAssignment=%s, memberEpoch=%s, upgraded=%s)",
+		m.id, instance, m.clientID, m.host, set(m.assigned), target, epoch, upgraded)
 }
 
-// expel removes members from the group.
-func (s *streamsReset) expel(ctx context.Context, members []memberView) error {
+func (s *streamsReset) removeMembers(ctx context.Context, members []memberView) error {
 	req := kmsg.NewPtrLeaveGroupRequest()
 	req.Group = s.group
 	reason := "member was removed by an admin"
 	for i := range members {
 		m := kmsg.NewLeaveGroupRequestMember()
 		m.Reason = &reason
-		if id := members[i].instance; id != "" {
+		if id := members[i].instanceID; id != "" {
 			m.InstanceID = &id
 		} else {
 			m.MemberID = members[i].id
@@ -232,55 +232,55 @@ func (s *streamsReset) expel(ctx context.Context, members []memberView) error {
 	return err
 }
 
-// known returns the topics that exist, and prints the others.
-func (s *streamsReset) known(words []string, what, label string) (known []string) {
+// existingTopics returns those of the topics that exist, and prints the others.
+func (s *streamsReset) existingTopics(topics []string, role, label string) (existing []string) {
 	var missing []string
-	for _, t := range words {
+	for _, t := range topics {
 		if slices.Contains(s.topics, t) {
-			known = append(known, t)
+			existing = append(existing, t)
 		} else {
 			missing = append(missing, t)
 		}
 	}
 	if len(missing) > 0 {
-		fmt.Fprintf(s.Out, "Following %s topics are not found, skipping them\n", what)
+		fmt.Fprintf(s.Out, "Following %s topics are not found, skipping them\n", role)
 	}
 	for _, t := range missing {
 		fmt.Fprintln(s.Out, label+t)
 	}
-	return known
+	return existing
 }
 
-// moveOffsets moves the offsets of input topics, and has intermediate ones read from their end. Topics that
-// don't exist make the code 1, but stop nothing.
-func (s *streamsReset) moveOffsets(ctx context.Context) (code int, err error) {
+// resetOffsets resets the offsets of input topics, and moves those of intermediate topics to the end. A topic
+// that does not exist is skipped, and makes the exit code 1.
+func (s *streamsReset) resetOffsets(ctx context.Context) (code int, err error) {
 	if s.Has("intermediate-topics") {
 		fmt.Fprintln(s.Out, "WARN: `--intermediate-topics` is deprecated and will be removed in a future release")
 	}
-	if len(s.input)+len(s.inner) == 0 {
+	if len(s.input)+len(s.intermediate) == 0 {
 		fmt.Fprintln(s.Out, "No input or intermediate topics specified. Skipping seek.")
 		return 0, nil
 	}
 	if len(s.input) > 0 {
 		fmt.Fprintln(s.Out, "Reset-offsets for input topics "+javaList(s.input))
 	}
-	if len(s.inner) > 0 {
-		fmt.Fprintln(s.Out, "Seek-to-end for intermediate topics "+javaList(s.inner))
+	if len(s.intermediate) > 0 {
+		fmt.Fprintln(s.Out, "Seek-to-end for intermediate topics "+javaList(s.intermediate))
 	}
-	input := s.known(s.input, "input", "Topic: ")
-	inner := s.known(s.inner, "intermediate", "Topic:")
-	if len(input) < len(s.input) || len(inner) < len(s.inner) {
+	input := s.existingTopics(s.input, "input", "Topic: ")
+	intermediate := s.existingTopics(s.intermediate, "intermediate", "Topic:")
+	if len(input) < len(s.input) || len(intermediate) < len(s.intermediate) {
 		code = 1
 	}
-	if len(input)+len(inner) == 0 {
+	if len(input)+len(intermediate) == 0 {
 		return code, nil
 	}
 	offsets := make(kadm.Offsets)
 	if len(input) > 0 {
-		err = s.moveInput(ctx, input, offsets)
+		err = s.planInputOffsets(ctx, input, offsets)
 	}
-	if len(inner) > 0 && err == nil {
-		err = s.skipInner(ctx, inner, offsets)
+	if len(intermediate) > 0 && err == nil {
+		err = s.planIntermediateOffsets(ctx, intermediate, offsets)
 	}
 	if err == nil && !s.Has("dry-run") {
 		err = s.commitOffsets(ctx, s.group, offsets)
@@ -292,27 +292,29 @@ func (s *streamsReset) moveOffsets(ctx context.Context) (code int, err error) {
 	return code, nil
 }
 
-func (s *streamsReset) moveInput(ctx context.Context, topics []string, offsets kadm.Offsets) error {
+// planInputOffsets adds the new offsets of the input topics to offsets, and prints them.
+func (s *streamsReset) planInputOffsets(ctx context.Context, topics []string, offsets kadm.Offsets) error {
 	fmt.Fprintf(s.Out, "Following input topics offsets will be reset to (for consumer group %s)\n", s.group)
-	scope, err := s.partitionsOf(ctx, topics)
+	scope, err := s.resolvePartitions(ctx, topics)
 	if err != nil {
 		return err
 	}
-	bounds, err := s.bounds(ctx, scope)
+	ranges, err := s.offsetRanges(ctx, scope)
 	if err != nil {
 		return err
 	}
-	pick, err := s.rule(ctx, scope)
+	newOffset, err := s.inputOffsetRule(ctx, scope)
 	if err != nil {
+		// Apache's tool prints this line only for parse errors and I/O errors.
 		if strings.HasPrefix(err.Error(), "java.text.") || strings.HasPrefix(err.Error(), "java.io.") {
-			fmt.Fprintln(s.Err, "ERROR: Resetting offsets failed.") // those two kinds alone
+			fmt.Fprintln(s.Err, "ERROR: Resetting offsets failed.")
 		}
 		return err
 	}
 	var lines []string
 	for _, t := range scope.Topics() {
 		for _, p := range cli.Sorted(scope[t]) {
-			offset, err := pick(t, p, bounds[t][p])
+			offset, err := newOffset(t, p, ranges[t][p])
 			if err != nil {
 				return err
 			}
@@ -324,8 +326,9 @@ func (s *streamsReset) moveInput(ctx context.Context, topics []string, offsets k
 	return nil
 }
 
-// within keeps an offset in its partition's range, and says when it had to, or all but.
-func (s *streamsReset) within(offset int64, b bound) int64 {
+// clampInclusive limits an offset to its partition's range. Like Apache's tool, it prints its notice even if
+// the offset is exactly at a limit.
+func (s *streamsReset) clampInclusive(offset int64, b offsetRange) int64 {
 	switch {
 	case offset >= b.end:
 		fmt.Fprintf(s.Out, "New offset (%d) is higher than latest offset. Value will be set to %d\n", offset, b.end)
@@ -338,47 +341,47 @@ func (s *streamsReset) within(offset int64, b bound) int64 {
 	return offset
 }
 
-// rule returns how to find a partition's new offset.
-func (s *streamsReset) rule(ctx context.Context, scope kclient.TopicPartitions) (
-	func(string, int32, bound) (int64, error), error,
+// inputOffsetRule returns the function that computes an input partition's new offset.
+func (s *streamsReset) inputOffsetRule(ctx context.Context, scope kclient.TopicPartitions) (
+	func(string, int32, offsetRange) (int64, error), error,
 ) {
 	switch {
 	case s.Has("to-latest"):
-		return func(_ string, _ int32, b bound) (int64, error) { return b.end, nil }, nil
+		return func(_ string, _ int32, b offsetRange) (int64, error) { return b.end, nil }, nil
 	case s.Has("to-offset"):
 		to, err := s.Int64("to-offset", 0)
-		return func(_ string, _ int32, b bound) (int64, error) { return s.within(to, b), nil }, err
+		return func(_ string, _ int32, b offsetRange) (int64, error) { return s.clampInclusive(to, b), nil }, err
 	case s.Has("shift-by"):
 		by, err1 := s.Int64("shift-by", 0)
-		committed, err2 := s.committed(ctx, s.group)
-		return func(t string, p int32, b bound) (int64, error) {
+		committed, err2 := s.committedOffsets(ctx, s.group)
+		return func(t string, p int32, b offsetRange) (int64, error) {
 			from := b.end // where a consumer without an offset starts
 			if m, ok := committed[t][p]; ok {
 				from = m.offset
 			}
-			return s.within(from+by, b), nil
+			return s.clampInclusive(from+by, b), nil
 		}, cli.FirstError(err1, err2)
 	case s.Has("to-datetime", "by-duration"):
-		return s.timed(ctx, scope)
+		return s.timestampRule(ctx, scope)
 	case s.Has("from-file"):
-		return s.planned()
+		return s.fileRule()
 	}
-	return func(_ string, _ int32, b bound) (int64, error) { return b.start, nil }, nil
+	return func(_ string, _ int32, b offsetRange) (int64, error) { return b.start, nil }, nil
 }
 
-// timed goes to the first record since a time.
-func (s *streamsReset) timed(ctx context.Context, scope kclient.TopicPartitions) (
-	func(string, int32, bound) (int64, error), error,
+// timestampRule returns the rule for --to-datetime and --by-duration: the first offset at or after the time.
+func (s *streamsReset) timestampRule(ctx context.Context, scope kclient.TopicPartitions) (
+	func(string, int32, offsetRange) (int64, error), error,
 ) {
-	at, err := s.instant()
+	timestamp, err := s.targetTimestamp()
 	if err != nil && s.Has("by-duration") {
 		err = fmt.Errorf("java.time.format.DateTimeParseException: %w", err)
 	}
 	if err != nil {
 		return nil, err
 	}
-	found, err := s.listOffsets(ctx, scope, at)
-	return func(t string, p int32, b bound) (int64, error) {
+	found, err := s.listOffsets(ctx, scope, timestamp)
+	return func(t string, p int32, b offsetRange) (int64, error) {
 		if offset, ok := found[t][p]; ok {
 			return offset, nil
 		}
@@ -387,42 +390,44 @@ func (s *streamsReset) timed(ctx context.Context, scope kclient.TopicPartitions)
 	}, err
 }
 
-// planned goes where a file says; it must speak of every partition.
-func (s *streamsReset) planned() (func(string, int32, bound) (int64, error), error) {
+// fileRule returns the rule for --from-file. The rule fails for a partition that the file does not list.
+func (s *streamsReset) fileRule() (func(string, int32, offsetRange) (int64, error), error) {
 	file := s.Or("from-file", "")
 	rows, err := readOffsetFile(s.Err, file)
 	if err != nil {
 		return nil, err
 	}
-	const wrong = "java.text.ParseException: "
+	const parseException = "java.text.ParseException: "
 	if len(rows) == 0 {
-		return nil, errors.New(wrong + "Error parsing reset plan CSV file. It is empty,")
+		return nil, errors.New(parseException + "Error parsing reset plan CSV file. It is empty,")
 	}
 	if rows[0].group != "" {
-		return nil, errors.New(wrong + "Reset plan CSV file is not following the format `TOPIC,PARTITION,OFFSET`.")
+		return nil, errors.New(parseException + "Reset plan CSV file is not following the format `TOPIC,PARTITION,OFFSET`.")
 	}
 	plan := make(map[string]int64)
 	for _, r := range rows {
 		if r.group != "" {
-			return nil, &textfile.Error{Path: file, Line: r.line, Reason: "this tool takes no group column"}
+			return nil, &textfile.Error{Path: file, Line: r.line, Reason: "this tool does not accept a group column"}
 		}
 		plan[fmt.Sprintf("%s-%d", r.topic, r.partition)] = r.offset
 	}
-	return func(t string, p int32, b bound) (int64, error) {
+	return func(t string, p int32, b offsetRange) (int64, error) {
 		name := fmt.Sprintf("%s-%d", t, p)
 		offset, ok := plan[name]
 		if !ok {
 			return 0, fmt.Errorf("java.lang.NullPointerException: The reset plan has no offset for %s", name)
 		}
-		return s.within(offset, b), nil
+		return s.clampInclusive(offset, b), nil
 	}, nil
 }
 
-// skipInner has the application read intermediate topics from their end.
-func (s *streamsReset) skipInner(ctx context.Context, topics []string, offsets kadm.Offsets) error {
+// planIntermediateOffsets adds the end offsets of the intermediate topics to offsets.
+func (s *streamsReset) planIntermediateOffsets(
+	ctx context.Context, topics []string, offsets kadm.Offsets,
+) error {
 	fmt.Fprintf(s.Out, "Following intermediate topics offsets will be reset to end (for consumer group %s)\n",
 		s.group)
-	scope, err := s.partitionsOf(ctx, topics)
+	scope, err := s.resolvePartitions(ctx, topics)
 	if err != nil {
 		return err
 	}
@@ -439,22 +444,22 @@ func (s *streamsReset) skipInner(ctx context.Context, topics []string, offsets k
 	return nil
 }
 
-// internalTopic matches the names that Kafka Streams gives to its own topics, after the application's id.
-var internalTopic = sync.OnceValue(func() *regexp.Regexp {
+// internalTopicSuffix matches the endings of the names that Kafka Streams gives to its internal topics.
+var internalTopicSuffix = sync.OnceValue(func() *regexp.Regexp {
 	return regexp.MustCompile(`-changelog$|-repartition$|-subscription-registration-topic$|` +
 		`-subscription-response-topic$|.+-KTABLE-FK-JOIN-SUBSCRIPTION-(REGISTRATION|RESPONSE)-\d+-topic$`)
 })
 
-func (s *streamsReset) deleteInternal(ctx context.Context) error {
+func (s *streamsReset) deleteInternalTopics(ctx context.Context) error {
 	var own []string
 	for _, t := range s.topics {
-		used := slices.Contains(s.input, t) || slices.Contains(s.inner, t)
-		if !used && strings.HasPrefix(t, s.group+"-") && internalTopic().MatchString(t) {
+		used := slices.Contains(s.input, t) || slices.Contains(s.intermediate, t)
+		if !used && strings.HasPrefix(t, s.group+"-") && internalTopicSuffix().MatchString(t) {
 			own = append(own, t)
 		}
 	}
-	how, gone := "inferred", own
-	if named := listOf(s.Options, "internal-topics"); len(named) > 0 {
+	source, toDelete := "inferred", own
+	if named := listOption(s.Options, "internal-topics"); len(named) > 0 {
 		for _, t := range named {
 			if !slices.Contains(own, t) {
 				return errors.New("java.lang.IllegalArgumentException: Invalid topic specified in the --internal-topics option. " +
@@ -462,13 +467,13 @@ func (s *streamsReset) deleteInternal(ctx context.Context) error {
 					"Do a dry run without the --internal-topics option to see the list of all internal topics that can be deleted.")
 			}
 		}
-		how, gone = "specified", named
+		source, toDelete = "specified", named
 	}
-	fmt.Fprintf(s.Out, "Deleting %s internal topics %s\n", how, javaList(gone))
-	if !s.Has("dry-run") && len(gone) > 0 {
-		limit, cancel := context.WithTimeout(ctx, 30*time.Second)
+	fmt.Fprintf(s.Out, "Deleting %s internal topics %s\n", source, javaList(toDelete))
+	if !s.Has("dry-run") && len(toDelete) > 0 {
+		deleteCtx, cancel := context.WithTimeout(ctx, 30*time.Second)
 		defer cancel()
-		deleted, err := s.admin.DeleteTopics(limit, gone...)
+		deleted, err := s.admin.DeleteTopics(deleteCtx, toDelete...)
 		if err != nil {
 			return err
 		}

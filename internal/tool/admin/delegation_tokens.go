@@ -21,18 +21,18 @@ func tokenSpec() *opt.Spec {
 	return &opt.Spec{
 		About: "This tool helps to create, renew, expire, or describe delegation tokens.",
 		Flags: []opt.Flag{
-			opt.Value("bootstrap-server", "host:port,...", "REQUIRED: the brokers to ask."),
-			opt.Value("command-config", "file", "REQUIRED: properties for the admin client, which must authenticate."),
-			{Name: "create", Help: "Create a token. Needs --max-life-time-period."},
-			{Name: "renew", Help: "Renew a token. Needs --hmac and --renew-time-period."},
-			{Name: "expire", Help: "Expire a token. Needs --hmac and --expiry-time-period."},
-			{Name: "describe", Help: "List the tokens that you may see."},
-			opt.Value("owner-principal", "principal", "The owner of the new token, or of those to list."),
-			opt.Value("renewer-principal", "principal", "Who else may renew the new token. Repeatable."),
-			opt.Value("max-life-time-period", "ms", "The new token's longest life; -1 is the server's limit."),
-			opt.Value("renew-time-period", "ms", "For how long to renew it; -1 is the server's period."),
-			opt.Value("expiry-time-period", "ms", "How soon it expires; -1 removes it now."),
-			opt.Value("hmac", "base64", "The token's HMAC."),
+			opt.Value("bootstrap-server", "host:port,...", "REQUIRED: the brokers to connect to."),
+			opt.Value("command-config", "file", "REQUIRED: properties file for the admin client, with its authentication settings."),
+			{Name: "create", Help: "Create a token. Requires --max-life-time-period."},
+			{Name: "renew", Help: "Renew a token. Requires --hmac and --renew-time-period."},
+			{Name: "expire", Help: "Expire a token. Requires --hmac and --expiry-time-period."},
+			{Name: "describe", Help: "List the tokens that you are authorized to describe."},
+			opt.Value("owner-principal", "principal", "The owner of the new token, or of the tokens to list."),
+			opt.Value("renewer-principal", "principal", "A principal, other than the owner, that may renew the new token. Repeatable."),
+			opt.Value("max-life-time-period", "ms", "The maximum lifetime of the new token; -1 uses the server's limit."),
+			opt.Value("renew-time-period", "ms", "How long from now the renewed token stays valid; -1 uses the server's default."),
+			opt.Value("expiry-time-period", "ms", "How long from now the token expires; -1 expires it immediately."),
+			opt.Value("hmac", "base64", "The HMAC of the token to renew or expire."),
 		},
 	}
 }
@@ -52,13 +52,13 @@ func DelegationTokens(env *cli.Env, args []string) int {
 	}
 	switch {
 	case o.Has("create"):
-		return onCluster(env, o, createToken)
+		return runWithCluster(env, o, createToken)
 	case o.Has("renew"):
-		return onCluster(env, o, renewToken)
+		return runWithCluster(env, o, renewToken)
 	case o.Has("expire"):
-		return onCluster(env, o, expireToken)
+		return runWithCluster(env, o, expireToken)
 	}
-	return onCluster(env, o, describeTokens)
+	return runWithCluster(env, o, describeTokens)
 }
 
 func checkTokenOptions(o *opt.Options) error {
@@ -81,9 +81,9 @@ func checkTokenOptions(o *opt.Options) error {
 		o.Exclude("describe", renew, life, "hmac", expiry))
 }
 
-func createToken(ctx context.Context, env *cli.Env, c *cluster, o *opt.Options) error {
-	renewers, renewersErr := principalsOf(o, "renewer-principal")
-	owners, ownersErr := principalsOf(o, "owner-principal")
+func createToken(ctx context.Context, env *cli.Env, c *clusterClient, o *opt.Options) error {
+	renewers, renewersErr := parsePrincipals(o, "renewer-principal")
+	owners, ownersErr := parsePrincipals(o, "owner-principal")
 	life, err := o.Int64("max-life-time-period", -1)
 	if err = cli.FirstError(renewersErr, ownersErr, err); err != nil {
 		return err
@@ -137,7 +137,7 @@ func announceTokenChange(
 	return hmac, period, nil
 }
 
-func renewToken(ctx context.Context, env *cli.Env, c *cluster, o *opt.Options) error {
+func renewToken(ctx context.Context, env *cli.Env, c *clusterClient, o *opt.Options) error {
 	hmac, period, err := announceTokenChange(env.Out, o, "renew", "renew-time-period")
 	if err != nil {
 		return err
@@ -149,7 +149,7 @@ func renewToken(ctx context.Context, env *cli.Env, c *cluster, o *opt.Options) e
 	return reportTokenChange(env.Out, "renew", resp.ErrorCode, resp.ExpiryTimestamp)
 }
 
-func expireToken(ctx context.Context, env *cli.Env, c *cluster, o *opt.Options) error {
+func expireToken(ctx context.Context, env *cli.Env, c *clusterClient, o *opt.Options) error {
 	hmac, period, err := announceTokenChange(env.Out, o, "expire", "expiry-time-period")
 	if err != nil {
 		return err
@@ -168,20 +168,20 @@ func reportTokenChange(out io.Writer, action string, code int16, expiry int64) e
 	return java.ErrorFor(code, nil)
 }
 
-func describeTokens(ctx context.Context, env *cli.Env, c *cluster, o *opt.Options) error {
-	owners, err := principalsOf(o, "owner-principal")
+func describeTokens(ctx context.Context, env *cli.Env, c *clusterClient, o *opt.Options) error {
+	owners, err := parsePrincipals(o, "owner-principal")
 	if err != nil {
 		return err
 	}
-	req, whose := kmsg.NewPtrDescribeDelegationTokenRequest(), "current user."
+	req, subject := kmsg.NewPtrDescribeDelegationTokenRequest(), "current user."
 	if len(owners) > 0 {
-		whose = "owners: " + bracketList(owners)
+		subject = "owners: " + bracketList(owners)
 	}
 	for _, p := range owners {
 		req.Owners = append(req.Owners,
 			kmsg.DescribeDelegationTokenRequestOwner{PrincipalType: p.Type, PrincipalName: p.Name})
 	}
-	fmt.Fprintln(env.Out, "Calling describe token operation for", whose)
+	fmt.Fprintln(env.Out, "Calling describe token operation for", subject)
 	resp, err := req.RequestWith(ctx, c)
 	if err != nil {
 		return err

@@ -19,17 +19,14 @@ import (
 // ListAllGroups is kafka-groups.
 func ListAllGroups(env *cli.Env, args []string) int {
 	spec := &opt.Spec{About: "This tool helps to list groups of all types.", Flags: []opt.Flag{
-		{
-			Name: "bootstrap-server", Arity: opt.Required, Arg: "host:port,...",
-			Help: "REQUIRED: the brokers to ask.",
-		},
-		{Name: "command-config", Arity: opt.Required, Arg: "file", Help: "Properties for the admin client."},
+		opt.Value("bootstrap-server", "host:port,...", "REQUIRED: the brokers to connect to."),
+		opt.Value("command-config", "file", "Properties file for the admin client."),
 		{Name: "list", Help: "List the groups."},
-		{Name: "group-type", Arity: opt.Required, Arg: "type", Help: "Only classic, consumer, share or streams groups."},
-		{Name: "protocol", Arity: opt.Required, Arg: "protocol", Help: "Only groups of that protocol type."},
-		{Name: "consumer", Help: "Only consumer groups, classic and simple ones too."},
-		{Name: "share", Help: "Only share groups."},
-		{Name: "streams", Help: "Only streams groups."},
+		opt.Value("group-type", "type", "List only groups of this type: classic, consumer, share or streams."),
+		opt.Value("protocol", "protocol", "List only groups with this protocol type."),
+		{Name: "consumer", Help: "List only consumer groups, including classic and simple consumer groups."},
+		{Name: "share", Help: "List only share groups."},
+		{Name: "streams", Help: "List only streams groups."},
 	}}
 	check := func(o *opt.Options) error {
 		if !o.Has("list") {
@@ -38,10 +35,7 @@ func ListAllGroups(env *cli.Env, args []string) int {
 		for _, pair := range [][2]string{
 			{"consumer", "group-type"},
 			{"consumer", "protocol"},
-			{
-				"consumer",
-				"share",
-			},
+			{"consumer", "share"},
 			{"consumer", "streams"},
 			{"share", "group-type"},
 			{"share", "protocol"},
@@ -69,15 +63,15 @@ func ListAllGroups(env *cli.Env, args []string) int {
 				fmt.Fprintf(env.Out, "Error while executing groups command : %s\n", java.Message(err, "listGroups"))
 				return cli.ErrHandled
 			}
-			printGroups(env, slices.DeleteFunc(groups, func(g group) bool { return !g.wanted(o) }))
+			printGroups(env, slices.DeleteFunc(groups, func(g listedGroup) bool { return !g.matchesFilter(o) }))
 			return nil
 		})
 }
 
-// group is one line of the list.
-type group struct{ id, kind, protocol string }
+// listedGroup is one row of the output of kafka-groups.
+type listedGroup struct{ id, kind, protocol string }
 
-func (g group) wanted(o *opt.Options) bool {
+func (g listedGroup) matchesFilter(o *opt.Options) bool {
 	kind := strings.ToLower(g.kind)
 	switch {
 	case o.Has("consumer"):
@@ -91,11 +85,11 @@ func (g group) wanted(o *opt.Options) bool {
 }
 
 // allGroups asks every broker for the groups that it coordinates.
-func allGroups(ctx context.Context, client *kgo.Client) ([]group, error) {
+func allGroups(ctx context.Context, client *kgo.Client) ([]listedGroup, error) {
 	if err := kclient.AwaitBrokers(ctx, client); err != nil {
 		return nil, err
 	}
-	var all []group
+	var all []listedGroup
 	for _, shard := range client.RequestSharded(ctx, kmsg.NewPtrListGroupsRequest()) {
 		if shard.Err != nil {
 			return nil, kclient.ShardError(shard)
@@ -105,18 +99,14 @@ func allGroups(ctx context.Context, client *kgo.Client) ([]group, error) {
 			return nil, err
 		}
 		for _, g := range resp.Groups {
-			kind := g.GroupType
-			if kind == "" {
-				kind = "classic" // of a broker that knows no other
-			}
-			all = append(all, group{g.Group, strings.ToUpper(kind[:1]) + strings.ToLower(kind[1:]), g.ProtocolType})
+			all = append(all, listedGroup{g.Group, groupType(g.GroupType), g.ProtocolType})
 		}
 	}
-	slices.SortFunc(all, func(a, b group) int { return strings.Compare(a.id, b.id) })
+	slices.SortFunc(all, func(a, b listedGroup) int { return strings.Compare(a.id, b.id) })
 	return all, nil
 }
 
-func printGroups(env *cli.Env, groups []group) {
+func printGroups(env *cli.Env, groups []listedGroup) {
 	width := 20
 	for _, g := range groups {
 		width = max(width, len(g.id))

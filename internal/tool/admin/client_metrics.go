@@ -19,7 +19,7 @@ import (
 	"github.com/kalda/kalda/internal/tool/opt"
 )
 
-// subscriptionKeys are the configurations of a client metrics subscription, by the options that set them.
+// subscriptionKeys pairs each option with the client metrics config that it sets.
 var subscriptionKeys = []struct{ flag, key string }{
 	{"interval", "interval.ms"}, {"match", "match"}, {"metrics", "metrics"},
 }
@@ -28,17 +28,17 @@ func subscriptionsSpec() *opt.Spec {
 	return &opt.Spec{
 		About: "This tool helps to manipulate and describe client metrics configurations.",
 		Flags: []opt.Flag{
-			opt.Value("bootstrap-server", "host:port,...", "REQUIRED: the brokers to ask."),
-			opt.Value("command-config", "file", "Properties for the admin client."),
-			{Name: "alter", Help: "Make or change a subscription."},
-			{Name: "delete", Help: "Delete one."},
-			{Name: "describe", Help: "Show one, or all."},
-			{Name: "list", Help: "List their names."},
-			opt.Value("name", "name", "The subscription."),
-			{Name: "generate-name", Help: "With --alter: think of a name."},
-			opt.Value("interval", "ms", "How often clients push; empty: the default."),
-			opt.Value("match", "k1=v1,k2=v2", "Which clients: expressions for client_id, client_instance_id, client_software_name, client_software_version, client_source_address, client_source_port."),
-			opt.Value("metrics", "m1,m2", "Which metrics: the beginnings of their names."),
+			opt.Value("bootstrap-server", "host:port,...", "REQUIRED: the brokers to connect to."),
+			opt.Value("command-config", "file", "Properties file for the admin client."),
+			{Name: "alter", Help: "Create or change a subscription."},
+			{Name: "delete", Help: "Delete a subscription."},
+			{Name: "describe", Help: "Describe the subscription given by --name, or all subscriptions."},
+			{Name: "list", Help: "List the names of the subscriptions."},
+			opt.Value("name", "name", "The name of the subscription."),
+			{Name: "generate-name", Help: "With --alter: generate a random name for the subscription."},
+			opt.Value("interval", "ms", "The interval at which clients push metrics. An empty value restores the default."),
+			opt.Value("match", "k1=v1,k2=v2", "Comma-separated list of key=regex pairs that select the clients. The keys are client_id, client_instance_id, client_software_name, client_software_version, client_source_address and client_source_port."),
+			opt.Value("metrics", "m1,m2", "Comma-separated list of prefixes of the metric names to collect."),
 		},
 	}
 }
@@ -56,18 +56,18 @@ func ClientMetrics(env *cli.Env, args []string) int {
 	if o.Count("alter", "delete", "describe", "list") != 1 {
 		return env.Usage(spec, "Command must include exactly one action: --alter, --delete, --describe or --list.")
 	}
-	for action, never := range map[string][]string{
+	for action, conflicting := range map[string][]string{
 		"list": {"name", "generate-name", "interval", "match", "metrics"}, "alter": nil,
 		"delete":   {"generate-name", "interval", "match", "metrics"},
 		"describe": {"generate-name", "interval", "match", "metrics"},
 	} {
-		for _, name := range never {
+		for _, name := range conflicting {
 			if o.Has(action) && o.Has(name) {
 				return env.Usage(spec, fmt.Sprintf("Option \"[%s]\" can't be used with option \"[%s]\"", action, name))
 			}
 		}
 	}
-	if err := checkSubscription(o); err != nil {
+	if err := checkSubscriptionOptions(o); err != nil {
 		fmt.Fprintln(env.Err, err)
 		return 1
 	}
@@ -87,7 +87,7 @@ func ClientMetrics(env *cli.Env, args []string) int {
 	return 0
 }
 
-func checkSubscription(o *opt.Options) error {
+func checkSubscriptionOptions(o *opt.Options) error {
 	switch {
 	case !o.Has("bootstrap-server"):
 		return errors.New("--bootstrap-server must be specified.")
@@ -109,7 +109,7 @@ type subscriptionsRun struct{ configsRun }
 
 func (r *subscriptionsRun) run(ctx context.Context) error {
 	name := r.Or("name", "")
-	e := entity{kind: "client-metrics", name: name, named: true}
+	e := entity{kind: "client-metrics", name: name, hasName: true}
 	switch {
 	case r.Has("alter"):
 		return r.alter(ctx, e)
@@ -124,7 +124,7 @@ func (r *subscriptionsRun) run(ctx context.Context) error {
 		}
 		return err
 	}
-	names, err := r.named(ctx, e.kind)
+	names, err := r.listEntityNames(ctx, e.kind)
 	switch {
 	case err != nil:
 		return err
@@ -139,7 +139,7 @@ func (r *subscriptionsRun) run(ctx context.Context) error {
 		names = []string{name}
 	}
 	for _, n := range names {
-		if err := r.show(ctx, n); err != nil {
+		if err := r.describeSubscription(ctx, n); err != nil {
 			return err
 		}
 	}
@@ -170,7 +170,7 @@ func (r *subscriptionsRun) alter(ctx context.Context, e entity) error {
 	return err
 }
 
-func (r *subscriptionsRun) show(ctx context.Context, name string) error {
+func (r *subscriptionsRun) describeSubscription(ctx context.Context, name string) error {
 	req := kmsg.NewPtrDescribeConfigsRequest()
 	res := kmsg.NewDescribeConfigsRequestResource()
 	res.ResourceType, res.ResourceName = resourceType("client-metrics"), name

@@ -11,10 +11,10 @@ import (
 	"github.com/kalda/kalda/internal/tool/opt"
 )
 
-// This file lists groups for the share and the streams tool, whose kind is also a group type of ListGroups.
+// This file lists groups for the share and streams tools, whose kind is also a group type in ListGroups.
 
-// listedOfKind returns the groups of the tool's kind, sorted.
-func (g *groupsRun) listedOfKind(ctx context.Context, states []string) ([]kadm.ListedGroup, error) {
+// groupsOfKind returns the groups of the tool's kind, sorted.
+func (g *groupsRun) groupsOfKind(ctx context.Context, states []string) ([]kadm.ListedGroup, error) {
 	if err := kclient.AwaitBrokers(ctx, g.client); err != nil {
 		return nil, err
 	}
@@ -22,13 +22,15 @@ func (g *groupsRun) listedOfKind(ctx context.Context, states []string) ([]kadm.L
 	return all.Sorted(), err
 }
 
-// listOfKind is --list. parseStates reads --state.
-func (g *groupsRun) listOfKind(ctx context.Context, parseStates func(*opt.Options) ([]string, error)) error {
-	states, err := parseStates(g.Options)
+// printGroupsOfKind implements --list. parseStates parses --state.
+func (g *groupsRun) printGroupsOfKind(
+	ctx context.Context, statesOption func(*opt.Options) ([]string, error),
+) error {
+	states, err := statesOption(g.Options)
 	if err != nil {
 		return err
 	}
-	groups, err := g.listedOfKind(ctx, states)
+	groups, err := g.groupsOfKind(ctx, states)
 	if err != nil {
 		return err
 	}
@@ -49,13 +51,13 @@ func (g *groupsRun) listOfKind(ctx context.Context, parseStates func(*opt.Option
 	return nil
 }
 
-// idsOfKind returns the groups that the command is about, sorted.
-func (g *groupsRun) idsOfKind(ctx context.Context) ([]string, error) {
+// selectedGroupsOfKind returns the groups that --group or --all-groups selects, sorted.
+func (g *groupsRun) selectedGroupsOfKind(ctx context.Context) ([]string, error) {
 	if !g.Has("all-groups") {
 		ids := slices.Sorted(slices.Values(g.All("group")))
 		return slices.Compact(ids), nil
 	}
-	groups, err := g.listedOfKind(ctx, nil)
+	groups, err := g.groupsOfKind(ctx, nil)
 	ids := make([]string, len(groups))
 	for i, l := range groups {
 		ids[i] = l.Group
@@ -65,7 +67,7 @@ func (g *groupsRun) idsOfKind(ctx context.Context) ([]string, error) {
 
 // statesByID returns the state of every group of the tool's kind.
 func (g *groupsRun) statesByID(ctx context.Context) (map[string]string, error) {
-	listed, err := g.listedOfKind(ctx, nil)
+	listed, err := g.groupsOfKind(ctx, nil)
 	states := map[string]string{}
 	for _, l := range listed {
 		states[l.Group] = l.State
