@@ -36,8 +36,8 @@ func FirstError(errs ...error) error {
 	return nil
 }
 
-// Preamble handles --help, --version and an empty command line. It returns the exit code, or -1 if the tool
-// should continue. As in Apache's tools, help goes to standard error and the exit code is 1.
+// Preamble handles --help, --version and an empty command line. It returns the exit code,
+// or -1 if the tool should continue. As in Apache's tools, help goes to standard error with exit code 1.
 func (env *Env) Preamble(s *opt.Spec, o *opt.Options, args []string) int {
 	if len(args) == 0 || o.Has("help") {
 		return env.Usage(s, s.About)
@@ -56,9 +56,9 @@ func (env *Env) Usage(s *opt.Spec, message string) int {
 	return 1
 }
 
-// Deprecated prints a notice for each deprecated option that was given, to standard output as Apache's tools
-// do. pairs alternates old and new names, and format takes them in that order. It fails if an option was
-// given under both names.
+// Deprecated prints a notice for each deprecated option that was given, to standard output as
+// Apache's tools do. pairs alternates old and new names, and format takes them in that order. It fails if an
+// option was given under both names.
 func (env *Env) Deprecated(o *opt.Options, format string, pairs ...string) error {
 	for i := 0; i+1 < len(pairs); i += 2 {
 		oldName, newName := pairs[i], pairs[i+1]
@@ -80,7 +80,7 @@ func (env *Env) Renamed(o *opt.Options, oldName, newName string) {
 	}
 }
 
-// Either returns the values given under an option's old name, followed by those given under its new name.
+// Either returns the values given under an option's old name, followed by those under its new name.
 func Either(o *opt.Options, newName, oldName string) []string {
 	return append(append([]string(nil), o.All(oldName)...), o.All(newName)...)
 }

@@ -53,7 +53,7 @@ func migrateACLs(ctx context.Context, env *cli.Env, o *opt.Options) error {
 		return err
 	}
 	if !security.Authenticates() {
-		return errors.New("this tool must authenticate to ZooKeeper: set -Djava.security.auth.login.config in KAFKA_OPTS to a JAAS file with a Client section, or configure a key store in --zk-tls-config-file")
+		return errors.New("this tool requires a ZooKeeper identity: set -Djava.security.auth.login.config in KAFKA_OPTS to a JAAS file with a Client section, or configure a key store in --zk-tls-config-file")
 	}
 	connectCtx, cancel := context.WithTimeout(ctx, time.Duration(connectMs)*time.Millisecond)
 	defer cancel()
