@@ -274,7 +274,7 @@ func TestAnImpossibleDecommissionChangesNothing(t *testing.T) {
 		c.CreateTopic("t", 1, 2)
 		for line, want := range map[string]string{
 			"1 2 4": "no broker would remain", "1 2": "t-0 has 2 replicas", "1": "static quorum",
-			"3": "not known as a broker", "x": "not a broker's id", "4 --throttle 5": "at least 10000",
+			"3": "not known as a broker", "x": "not a valid broker ID", "4 --throttle 5": "at least 10000",
 		} {
 			c.startBalancing("decommission "+line).wantExit(1, want)
 		}
