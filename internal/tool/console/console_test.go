@@ -15,13 +15,12 @@ import (
 )
 
 func TestLineReader(t *testing.T) {
-	o, err := producerSpec().Parse(strings.Fields("--topic t --property parse.key=true --property " +
-		"parse.headers=true " +
-		"--property null.marker=NULL"))
+	o, err := producerSpec().Parse(strings.Fields(
+		"--topic t --property parse.key=true --property parse.headers=true --property null.marker=NULL"))
 	if err != nil {
 		t.Fatal(err)
 	}
-	r, err := readerOf(&cli.Env{Err: io.Discard}, o,
+	r, err := newLineReader(&cli.Env{Err: io.Discard}, o,
 		strings.NewReader("h1:v1,h2:v2\tk\tval\r\nh1:NULL\tNULL\tNULL\nNULL\tk\t\nbad\tk\tv\n"))
 	if err != nil {
 		t.Fatal(err)
@@ -50,7 +49,7 @@ func TestLineReader(t *testing.T) {
 	}
 }
 
-// The lines are those of Apache Kafka 4.4.0's DefaultMessageFormatter.
+// The expected lines were printed by Apache Kafka 4.4.0's DefaultMessageFormatter.
 func TestTextFormatter(t *testing.T) {
 	record := &kgo.Record{
 		Partition: 1, Offset: 3, Timestamp: time.UnixMilli(1796150825621), Key: []byte("k"),
@@ -59,12 +58,10 @@ func TestTextFormatter(t *testing.T) {
 	for line, want := range map[string]string{
 		"":               "val\n",
 		"print.key=true": "k\tval\n",
-		"print.key=true print.value=false print.headers=true " +
-			"headers.separator=|": "h1:v1|h2:null\tk\n",
+		"print.key=true print.value=false print.headers=true headers.separator=|": "h1:v1|h2:null\tk\n",
 		"print.key=true print.offset=true print.partition=true print.headers=true print.epoch=true " +
 			"print.delivery=true": "Partition:1\tOffset:3\tDelivery:NOT_PRESENT\tEpoch:NOT_PRESENT\th1:v1,h2:null\tk\tval\n",
-		"print.key=true key.separator== print.timestamp=true " +
-			"line.separator=;": "CreateTime:1796150825621=k=val;",
+		"print.key=true key.separator== print.timestamp=true line.separator=;": "CreateTime:1796150825621=k=val;",
 	} {
 		p := make(kclient.Props)
 		p.AddPairs(strings.Fields(line))
@@ -82,7 +79,7 @@ func TestTextFormatter(t *testing.T) {
 	}
 }
 
-func TestDecoders(t *testing.T) {
+func TestDeserializers(t *testing.T) {
 	for _, c := range []struct {
 		class string
 		data  []byte
@@ -94,7 +91,7 @@ func TestDecoders(t *testing.T) {
 		{"StringDeserializer", []byte{'a', 0xff}, "a\uFFFD"},
 		{"BooleanDeserializer", []byte{1}, "true"},
 	} {
-		d, err := decoderOf(c.class)
+		d, err := deserializerForClass(c.class)
 		if err != nil {
 			t.Fatal(err)
 		}
@@ -102,9 +99,9 @@ func TestDecoders(t *testing.T) {
 			t.Errorf("%s: %q %v, want %q", c.class, got, err, c.want)
 		}
 	}
-	if d, _ := decoderOf("LongDeserializer"); d != nil {
+	if d, _ := deserializerForClass("LongDeserializer"); d != nil {
 		if _, err := d([]byte{1}); err == nil {
-			t.Error("a short long")
+			t.Error("LongDeserializer accepted a single byte")
 		}
 	}
 }

@@ -20,8 +20,8 @@ import (
 
 const consumeAbout = `Usage: kalda consume TOPIC [options]
 
-Prints the values of a topic's records, one a line, from the beginning, and then waits for more until
-Ctrl-C. It leaves out aborted transactions, and creates no topic.
+Prints the values of a topic's records, one per line, from the beginning, and then waits for more until
+you press Ctrl-C. Skips the records of aborted transactions, and does not create the topic.
 
   kalda consume greetings
   kalda consume scores --keys --max-messages 2`
@@ -30,25 +30,25 @@ Ctrl-C. It leaves out aborted transactions, and creates no topic.
 func Consume(env *cli.Env, args []string) int {
 	spec := &opt.Spec{About: consumeAbout, Flags: append([]opt.Flag{
 		{Name: "from-beginning", Help: "Start with the oldest record (the default)."},
-		{Name: "from-end", Help: "Print only the records that arrive from now on."},
-		{Name: "max-messages", Short: "n", Arity: opt.Required, Arg: "number", Help: "End after so many records."},
-		opt.Value("timeout-ms", "ms", "End when no record has come for so long. Joining a group does not count."),
+		{Name: "from-end", Help: "Print only records that are produced from now on."},
+		{Name: "max-messages", Short: "n", Arity: opt.Required, Arg: "number", Help: "Exit after this many records."},
+		opt.Value("timeout-ms", "ms", "Exit if no record arrives for this long. Time spent joining a group does not count."),
 		{
 			Name: "group", Short: "g", Arity: opt.Required, Arg: "id",
-			Help: "Read as a member of this group, and resume where it has stopped.",
+			Help: "Consume as a member of this group, starting at its committed offsets.",
 		},
 		{Name: "keys", Help: "Print the key and a tab before each value."},
-		{Name: "verbose", Short: "v", Help: "Print the time, partition, offset, headers and key too."},
+		{Name: "verbose", Short: "v", Help: "Also print the timestamp, partition, offset, headers and key."},
 	}, connectionFlags()...)}
-	return runShort(env, spec, args, kclient.Props{
+	return runKaldaCommand(env, spec, args, kclient.Props{
 		"client.id": "kalda-consume", "default.api.timeout.ms": serverWaitMillis, "auto.offset.reset": "earliest",
 		"isolation.level": "read_committed", "allow.auto.create.topics": "false",
-		"metadata.max.age.ms": "5000", // finds a new topic or partition soon
+		"metadata.max.age.ms": "5000", // so that a new topic or partition is found quickly
 	}, consume)
 }
 
 func consume(in *invocation) (code int, err error) {
-	c, err := newConsumption(in)
+	c, err := newConsumerFromOptions(in)
 	if err != nil {
 		return 1, err
 	}
@@ -59,33 +59,34 @@ func consume(in *invocation) (code int, err error) {
 	if c.reader, err = openTopic(in, endJoining); err != nil {
 		return 1, err
 	}
-	stop, done := signals()
-	defer done()
+	stop, stopNotify := notifyShutdown()
+	defer stopNotify()
 	defer func() {
 		if c.reader.Close(10 * time.Second); c.reader.Uncommitted && err == nil {
-			code, err = 1, errors.New("the last commit failed, so the group may read some records again")
+			code, err = 1, errors.New("the final offset commit failed, so the group may read some records again")
 		}
 	}()
 	ignoreBrokenPipes()
 	go func() {
 		select {
-		case <-stop: // This is the usual end, so it is no failure.
-			time.AfterFunc(repeatedSignal, done) // A later one ends the process, even if its output is blocked.
+		case <-stop: // A signal is the normal way to stop, so the exit code is 0.
+			// A later signal kills the process, even if its output is blocked.
+			time.AfterFunc(repeatedSignalWindow, stopNotify)
 			cancel()
 		case <-ctx.Done():
 		}
 	}()
 	for ctx.Err() == nil && (c.limit < 0 || c.count < c.limit) {
 		records, readErr := c.pollAfterJoin(ctx, joining)
-		outcomes, err := c.print(records)
+		outcomes, err := c.printRecords(records)
 		if writeErr := c.out.Flush(); writeErr != nil {
 			outcomes, err = nil, writeErr
 		}
-		if c.settle(records, outcomes); errors.Is(readErr, errIdle) {
+		if c.finishRecords(records, outcomes); errors.Is(readErr, errPollTimeout) {
 			break
 		}
 		if errors.Is(err, syscall.EPIPE) { // as in `kalda consume t | head`
-			return signalled(syscall.SIGPIPE), nil
+			return signalExitCode(syscall.SIGPIPE), nil
 		}
 		if err := cli.FirstError(err, readErr); err != nil {
 			return 1, err
@@ -94,11 +95,13 @@ func consume(in *invocation) (code int, err error) {
 	return 0, nil
 }
 
-// joinTimeout is longer than a group waits for a dead member by default.
+// joinTimeout limits the wait to join a group. It is longer than the default session timeout, for which a
+// rebalance may wait if a member has died.
 const joinTimeout = time.Minute
 
-// pollAfterJoin is poll, but the time until joining ends does not count against --timeout-ms.
-func (c *consumption) pollAfterJoin(ctx, joining context.Context) ([]*kgo.Record, error) {
+// pollAfterJoin is like poll, except that --timeout-ms does not apply until the context joining is done,
+// which means that the consumer has its assignment.
+func (c *consoleConsumer) pollAfterJoin(ctx, joining context.Context) ([]*kgo.Record, error) {
 	if c.timeout < 0 || joining.Err() != nil {
 		return c.poll(ctx)
 	}
@@ -112,17 +115,19 @@ func (c *consumption) pollAfterJoin(ctx, joining context.Context) ([]*kgo.Record
 	return records, err
 }
 
-func newConsumption(in *invocation) (*consumption, error) {
+// newConsumerFromOptions validates the options of `kalda consume`, and adds to in.props the client properties
+// that they imply.
+func newConsumerFromOptions(in *invocation) (*consoleConsumer, error) {
 	o := in.options
 	limit, err1 := o.Int("max-messages", -1)
 	timeout, err2 := o.Int64("timeout-ms", -1)
 	switch err := cli.FirstError(err1, err2); {
 	case err != nil:
 		return nil, err
-	case len(in.words) > 0:
-		return nil, opt.Errorf("one topic is expected, but %q follows it", in.words[0])
+	case len(in.args) > 0:
+		return nil, opt.Errorf("expected one topic, but got the extra argument %q", in.args[0])
 	case o.Count("from-beginning", "from-end") > 1:
-		return nil, opt.Errorf("--from-beginning and --from-end exclude each other")
+		return nil, opt.Errorf("--from-beginning and --from-end cannot be used together")
 	case o.Has("from-beginning"):
 		in.props["auto.offset.reset"] = "earliest"
 	case o.Has("from-end"):
@@ -137,7 +142,7 @@ func newConsumption(in *invocation) (*consumption, error) {
 	}
 	all := o.Has("verbose")
 	f.timestamp, f.partition, f.offset, f.headers, f.key = all, all, all, all, all || o.Has("keys")
-	return &consumption{
+	return &consoleConsumer{
 		Env: in.Env, formatter: f, out: bufio.NewWriterSize(in.Out, 64<<10), limit: limit,
 		timeout: time.Duration(min(timeout, math.MaxInt32)) * time.Millisecond,
 	}, nil
@@ -155,8 +160,8 @@ func openTopic(in *invocation, endJoining func()) (*kclient.Reader, error) {
 	if err != nil {
 		return nil, err
 	}
-	if err = in.explainSilence(reader.AwaitServer()); err == nil {
-		err = lookUpTopic(reader, in.topic)
+	if err = in.explainTimeout(reader.AwaitServer()); err == nil {
+		err = checkTopicReadable(reader, in.topic)
 	}
 	if errors.Is(err, kerr.UnknownTopicOrPartition) {
 		fmt.Fprintf(in.Err, "The topic %s does not exist. Waiting for it.\n", in.topic)
@@ -174,8 +179,9 @@ func openTopic(in *invocation, endJoining func()) (*kclient.Reader, error) {
 	return reader, nil
 }
 
-// lookUpTopic returns the reason why a topic cannot be read, unless that is a passing one.
-func lookUpTopic(reader *kclient.Reader, topic string) error {
+// checkTopicReadable returns an error if the topic does not exist or cannot be read. It ignores other
+// retriable errors.
+func checkTopicReadable(reader *kclient.Reader, topic string) error {
 	req := kmsg.NewPtrMetadataRequest()
 	req.Topics = []kmsg.MetadataRequestTopic{{Topic: &topic}}
 	resp, err := req.RequestWith(context.Background(), reader.Client) // default.api.timeout.ms bounds it.

@@ -27,63 +27,64 @@ func consumerSpec() *opt.Spec {
 	return &opt.Spec{
 		About: "This tool helps to read data from Kafka topics and outputs it to standard output.",
 		Flags: []opt.Flag{
-			{Name: "topic", Arity: opt.Required, Arg: "topic", Help: "The topic to read."},
+			{Name: "topic", Arity: opt.Required, Arg: "topic", Help: "The topic to consume."},
 			{
 				Name: "include", Short: "whitelist", Arity: opt.Required, Arg: "regex",
-				Help: "The topics to read, as a regular expression.",
+				Help: "A regular expression for the topics to consume.",
 			},
 			{
 				Name: "bootstrap-server", Arity: opt.Required, Arg: "host:port,...",
-				Help: "REQUIRED: the brokers to ask.",
+				Help: "REQUIRED: the brokers to connect to.",
 			},
-			{Name: "partition", Arity: opt.Required, Arg: "number", Help: "The partition to read, without a group."},
+			{Name: "partition", Arity: opt.Required, Arg: "number", Help: "Consume only this partition, without a group."},
 			{
 				Name: "offset", Arity: opt.Required, Arg: "offset",
-				Help: "Where to start in that partition: a number, earliest or latest (default latest).",
+				Help: "With --partition, the offset to start at: a number, earliest or latest (default: latest).",
 			},
-			{Name: "from-beginning", Help: "Start with the oldest record unless the group has offsets."},
-			{Name: "max-messages", Arity: opt.Required, Arg: "number", Help: "End after so many records."},
-			{Name: "timeout-ms", Arity: opt.Required, Arg: "ms", Help: "End when no record came for so long."},
-			{Name: "group", Arity: opt.Required, Arg: "id", Help: "The consumer group (default: one of its own)."},
+			{Name: "from-beginning", Help: "Start with the oldest record if the group has no committed offset."},
+			{Name: "max-messages", Arity: opt.Required, Arg: "number", Help: "Exit after this many records."},
+			{Name: "timeout-ms", Arity: opt.Required, Arg: "ms", Help: "Exit if no record arrives for this long."},
+			{Name: "group", Arity: opt.Required, Arg: "id", Help: "The consumer group (default: a new group with a random id)."},
 			{
 				Name: "isolation-level", Arity: opt.Required, Arg: "level",
-				Help: "read_committed or read_uncommitted (the default).",
+				Help: "read_committed, or read_uncommitted (the default) to include aborted and open transactions.",
 			},
-			{Name: "skip-message-on-error", Help: "Go on after a record that cannot be printed."},
-			{Name: "enable-systest-events", Help: "Accepted; Apache's own tests use it."},
+			{Name: "skip-message-on-error", Help: "Skip a record that cannot be formatted, instead of exiting."},
+			{Name: "enable-systest-events", Help: "Ignored. Accepted for compatibility with Apache Kafka."},
 			{
 				Name: "key-deserializer", Arity: opt.Required, Arg: "class",
-				Help: "How keys are read; Apache's class names.",
+				Help: "The deserializer for keys: the name of one of Apache Kafka's built-in classes.",
 			},
-			{Name: "value-deserializer", Arity: opt.Required, Arg: "class", Help: "How values are read."},
+			{Name: "value-deserializer", Arity: opt.Required, Arg: "class", Help: "The deserializer for values; see --key-deserializer."},
 			{
 				Name: "formatter", Arity: opt.Required, Arg: "class",
-				Help: "What prints records: Apache's class names for Default, Logging, NoOp, Offsets and GroupMetadata.",
+				Help: "The formatter class: DefaultMessageFormatter (the default), LoggingMessageFormatter, NoOpMessageFormatter, OffsetsMessageFormatter or GroupMetadataMessageFormatter.",
 			},
 			{
 				Name: "formatter-property", Arity: opt.Required, Arg: "name=value",
-				Help: "print.timestamp, print.key, print.value, print.offset, print.partition, print.headers, print.epoch, print.delivery, key.separator, line.separator, headers.separator, null.literal and deserializers.",
+				Help: "A formatter property; repeatable. The names are print.timestamp, print.key, print.value, print.offset, print.partition, print.headers, print.epoch, print.delivery, key.separator, line.separator, headers.separator, null.literal, key.deserializer, value.deserializer and headers.deserializer.",
 			},
-			{Name: "property", Arity: opt.Required, Arg: "name=value", Help: "The old name of --formatter-property."},
-			{Name: "formatter-config", Arity: opt.Required, Arg: "file", Help: "Formatter properties in a file."},
-			{Name: "command-property", Arity: opt.Required, Arg: "name=value", Help: "A property of the consumer."},
+			{Name: "property", Arity: opt.Required, Arg: "name=value", Help: "Deprecated; use --formatter-property."},
+			{Name: "formatter-config", Arity: opt.Required, Arg: "file", Help: "A file of formatter properties."},
+			{Name: "command-property", Arity: opt.Required, Arg: "name=value", Help: "A consumer property; repeatable."},
 			{
 				Name: "consumer-property", Arity: opt.Required, Arg: "name=value",
-				Help: "The old name of --command-property.",
+				Help: "Deprecated; use --command-property.",
 			},
-			{Name: "command-config", Arity: opt.Required, Arg: "file", Help: "Consumer properties in a file."},
-			{Name: "consumer.config", Arity: opt.Required, Arg: "file", Help: "The old name of --command-config."},
+			{Name: "command-config", Arity: opt.Required, Arg: "file", Help: "A file of consumer properties."},
+			{Name: "consumer.config", Arity: opt.Required, Arg: "file", Help: "Deprecated; use --command-config."},
 		},
 	}
 }
 
 // Consumer is kafka-console-consumer.
 func Consumer(env *cli.Env, args []string) int {
-	return runConsole(env, consumerSpec(), args, consumeLines)
+	return runConsoleTool(env, consumerSpec(), args, runConsoleConsumer)
 }
 
-// runConsole runs a tool for the console: mistakes on its command line are answered with the help text.
-func runConsole(env *cli.Env, spec *opt.Spec, args []string,
+// runConsoleTool parses the arguments of a console producer or consumer and calls do. It prints the help text
+// after a usage error.
+func runConsoleTool(env *cli.Env, spec *opt.Spec, args []string,
 	do func(*cli.Env, *opt.Options) (int, error),
 ) int {
 	o, err := spec.Parse(args)
@@ -94,81 +95,84 @@ func runConsole(env *cli.Env, spec *opt.Spec, args []string,
 		return code
 	}
 	code, err := do(env, o)
-	var bad *cli.UsageError
+	var usageErr *cli.UsageError
 	switch {
 	case err == nil:
 		return code
-	case errors.As(err, &bad):
-		return env.Usage(spec, bad.Text)
+	case errors.As(err, &usageErr):
+		return env.Usage(spec, usageErr.Text)
 	}
 	fmt.Fprintln(env.Err, err)
 	return 1
 }
 
-// consumption is one run of the console consumer.
-type consumption struct {
+// consoleConsumer is one run of kafka-console-consumer, kafka-console-share-consumer or `kalda consume`.
+type consoleConsumer struct {
 	*cli.Env
-	reader    *kclient.Reader
-	out       *bufio.Writer
-	formatter formatter
-	lenient   bool
-	limit     int           // records; -1 without limit
-	timeout   time.Duration // negative without
-	count     int
-	status    kgo.AckStatus // what a share group hears of records that were printed; 0: it is no share group
+	reader     *kclient.Reader
+	out        *bufio.Writer
+	formatter  formatter
+	skipErrors bool          // continue after a record that cannot be formatted
+	limit      int           // the number of records after which to exit; negative for no limit
+	timeout    time.Duration // how long to wait for a record; negative for no limit
+	count      int           // the records processed so far
+	ackStatus  kgo.AckStatus // the acknowledgement for printed records; 0 outside a share group
 }
 
-func consumeLines(env *cli.Env, o *opt.Options) (int, error) {
-	p, group, err := checkConsumer(env, o)
+func runConsoleConsumer(env *cli.Env, o *opt.Options) (int, error) {
+	p, group, err := checkConsumerOptions(env, o)
 	if err != nil {
 		return 1, err
 	}
-	if group == "" { // nobody will resume this group, so its offsets are not kept
+	// Nobody can resume a group with a random id, so by default it commits no offsets.
+	if group == "" {
 		p["group.id"] = "console-consumer-" + strconv.Itoa(rand.IntN(100000))
 		p["enable.auto.commit"] = p.Get("enable.auto.commit", "false")
 	}
-	f, err := formatterOf(env, o)
+	f, err := formatterFromOptions(env, o)
 	if err != nil {
 		return 1, err
 	}
-	sub, err := subscriptionOf(o)
+	sub, err := subscriptionFromOptions(o)
 	if err != nil {
-		return 1, crashed(err)
+		return 1, unknownConsumerError(err)
 	}
-	c := &consumption{Env: env, formatter: f, lenient: o.Has("skip-message-on-error")}
+	c := &consoleConsumer{Env: env, formatter: f, skipErrors: o.Has("skip-message-on-error")}
 	return c.consume(o, p, sub)
 }
 
-// crashed is an error that ends Apache's consumers for the console once their command line is read.
-func crashed(err error) error {
+// unknownConsumerError formats err as Apache's console consumers print an uncaught exception. It returns nil
+// and usage errors unchanged.
+func unknownConsumerError(err error) error {
 	if _, ok := errors.AsType[*cli.UsageError](err); ok || err == nil {
 		return err
 	}
 	return fmt.Errorf("ERROR Unknown error when running consumer: \n%s", java.Throwable(err, "fetch"))
 }
 
-// consume reads what the console consumers have in common of the command line, and prints.
-func (c *consumption) consume(o *opt.Options, p kclient.Props,
+// consume applies the options that both console consumers have, creates the reader and prints its records.
+func (c *consoleConsumer) consume(o *opt.Options, p kclient.Props,
 	sub kclient.Subscription,
 ) (code int, err error) {
 	limit, err1 := o.Int("max-messages", -1)
 	timeout, err2 := o.Int64("timeout-ms", -1)
 	if err := cli.FirstError(err1, err2); err != nil {
 		fmt.Fprintln(c.Err, "Processed a total of 0 messages")
-		return 1, crashed(err)
+		return 1, unknownConsumerError(err)
 	}
 	c.limit, c.timeout = limit, time.Duration(min(timeout, math.MaxInt32))*time.Millisecond
 	c.out = bufio.NewWriterSize(c.Out, 64<<10)
 	p["bootstrap.servers"] = strings.Join(o.All("bootstrap-server"), ",")
 	if c.reader, err = kclient.NewReader(c.Env, p, sub); err != nil {
-		return 1, crashed(err)
+		return 1, unknownConsumerError(err)
 	}
 	code, err = c.run()
-	return code, crashed(err)
+	return code, unknownConsumerError(err)
 }
 
-// checkConsumer checks the options in Apache's order and gathers the consumer's settings and group.
-func checkConsumer(env *cli.Env, o *opt.Options) (p kclient.Props, group string, err error) {
+// checkConsumerOptions validates the options in the same order as Apache's tool. It returns the consumer's
+// properties and the group id, which is empty if none was given.
+func checkConsumerOptions(env *cli.Env, o *opt.Options) (p kclient.Props, group string, err error) {
 	if o.Count("topic", "include") != 1 {
 		return nil, "", cli.Usagef("Exactly one of the following arguments is required: [topic], [include]")
 	}
@@ -205,7 +209,7 @@ func consumerProps(env *cli.Env, o *opt.Options) (p kclient.Props, group string,
 	delete(p, "bootstrap.servers")
 	extra := make(kclient.Props)
 	extra.AddPairs(cli.Either(o, "command-property", "consumer-property"))
-	group, err = groupOf(o.All("group"), extra, p)
+	group, err = resolveGroupID(o.All("group"), extra, p)
 	if err != nil {
 		return nil, "", err
 	}
@@ -231,8 +235,9 @@ func consumerProps(env *cli.Env, o *opt.Options) (p kclient.Props, group string,
 	return p, group, nil
 }
 
-// groupOf reconciles the places where a group can be given.
-func groupOf(flags []string, property, file kclient.Props) (string, error) {
+// resolveGroupID returns the group id from --group, --command-property or the properties file. It fails if
+// they disagree.
+func resolveGroupID(flags []string, property, file kclient.Props) (string, error) {
 	var ids []string
 	add := func(id string) {
 		if slices.Contains(ids, id) {
@@ -259,8 +264,8 @@ func groupOf(flags []string, property, file kclient.Props) (string, error) {
 	return ids[0], nil
 }
 
-// subscriptionOf decides what to consume: one partition, or topics through a group.
-func subscriptionOf(o *opt.Options) (sub kclient.Subscription, err error) {
+// subscriptionFromOptions returns what to consume: one partition, or topics as a member of a group.
+func subscriptionFromOptions(o *opt.Options) (sub kclient.Subscription, err error) {
 	switch {
 	case o.Has("partition"):
 		partition, err1 := o.Int("partition", 0)
@@ -294,24 +299,25 @@ func startOffset(o *opt.Options) (kgo.Offset, error) {
 	return kgo.NewOffset().At(n), nil
 }
 
-// run prints until the limit, the timeout, a signal or a fault. The code tells of a signal as a JVM's does.
-func (c *consumption) run() (code int, err error) {
+// run prints records until the limit, the timeout, a signal or an error. After a signal, the exit code is the
+// one that a JVM would have.
+func (c *consoleConsumer) run() (code int, err error) {
 	ctx, cancel := context.WithCancel(context.Background())
 	defer cancel()
 	ignoreBrokenPipes()
-	stop, done := signals()
-	defer done()
-	var ended atomic.Int32
+	stop, stopNotify := notifyShutdown()
+	defer stopNotify()
+	var signalCode atomic.Int32
 	go func() {
 		select {
 		case s := <-stop:
-			ended.Store(int32(signalled(s)))
+			signalCode.Store(int32(signalExitCode(s)))
 			cancel()
 		case <-ctx.Done():
 		}
 	}()
-	err = c.loop(ctx)
-	if code = int(ended.Load()); err != nil {
+	err = c.printUntilDone(ctx)
+	if code = int(signalCode.Load()); err != nil {
 		code = 1
 	}
 	fmt.Fprintf(c.Err, "Processed a total of %d messages\n", c.count)
@@ -319,18 +325,18 @@ func (c *consumption) run() (code int, err error) {
 	return code, err
 }
 
-// loop prints records. As in Apache's tool, a record that cannot be formatted is an error, while a failure
-// to read or write only ends the run.
-func (c *consumption) loop(ctx context.Context) error {
+// printUntilDone polls and prints records. As in Apache's tool, a record that cannot be formatted is an
+// error, whereas a failure to fetch or to write ends the run with exit code 0.
+func (c *consoleConsumer) printUntilDone(ctx context.Context) error {
 	for ctx.Err() == nil && (c.limit < 0 || c.count < c.limit) {
 		records, readErr := c.poll(ctx)
-		outcomes, err := c.print(records)
+		outcomes, err := c.printRecords(records)
 		if c.out.Flush() != nil {
-			c.settle(records, nil)
+			c.finishRecords(records, nil)
 			fmt.Fprintln(c.Err, "Unable to write to standard out, closing consumer.")
 			break
 		}
-		if c.settle(records, outcomes); err != nil {
+		if c.finishRecords(records, outcomes); err != nil {
 			return err
 		}
 		if readErr != nil {
@@ -342,10 +348,10 @@ func (c *consumption) loop(ctx context.Context) error {
 	return nil
 }
 
-// errIdle says that no record came within --timeout-ms.
-var errIdle = errors.New("org.apache.kafka.common.errors.TimeoutException")
+// errPollTimeout means that no record arrived within --timeout-ms.
+var errPollTimeout = errors.New("org.apache.kafka.common.errors.TimeoutException")
 
-func (c *consumption) poll(ctx context.Context) ([]*kgo.Record, error) {
+func (c *consoleConsumer) poll(ctx context.Context) ([]*kgo.Record, error) {
 	if c.timeout >= 0 {
 		var cancel context.CancelFunc
 		ctx, cancel = context.WithTimeout(ctx, c.timeout)
@@ -353,23 +359,24 @@ func (c *consumption) poll(ctx context.Context) ([]*kgo.Record, error) {
 	}
 	records, err := c.reader.Poll(ctx, c.limit-c.count)
 	if len(records) == 0 && err == nil && errors.Is(ctx.Err(), context.DeadlineExceeded) {
-		err = errIdle
+		err = errPollTimeout
 	}
 	return records, err
 }
 
-// print formats records until one fails, and returns an outcome for each one before that.
-func (c *consumption) print(records []*kgo.Record) (outcomes []kgo.AckStatus, _ error) {
+// printRecords formats records into c.out. It stops at the first one that fails, unless c.skipErrors is set,
+// and returns the acknowledgement for each record that it printed or skipped.
+func (c *consoleConsumer) printRecords(records []*kgo.Record) (outcomes []kgo.AckStatus, _ error) {
 	action := "skipping"
-	if c.status != 0 {
+	if c.ackStatus != 0 {
 		action = "rejecting"
 	}
 	for _, rec := range records {
 		c.count++
 		switch err := c.formatter.write(c.out, rec); {
 		case err == nil:
-			outcomes = append(outcomes, c.status)
-		case c.lenient:
+			outcomes = append(outcomes, c.ackStatus)
+		case c.skipErrors:
 			fmt.Fprintf(c.Err, "ERROR Error processing message, %s this message: \n%s\n", action,
 				java.Throwable(err, ""))
 			outcomes = append(outcomes, kgo.AckReject)
@@ -380,9 +387,10 @@ func (c *consumption) print(records []*kgo.Record) (outcomes []kgo.AckStatus, _ 
 	return outcomes, nil
 }
 
-// settle leaves the records that have no outcome to the group's next consumer.
-func (c *consumption) settle(records []*kgo.Record, outcomes []kgo.AckStatus) {
-	if c.status == 0 {
+// finishRecords ends the processing of one poll. outcomes covers the records that were handled, which are a
+// prefix of records; a share consumer acknowledges them. The rest are left for the group's next consumer.
+func (c *consoleConsumer) finishRecords(records []*kgo.Record, outcomes []kgo.AckStatus) {
+	if c.ackStatus == 0 {
 		c.reader.Unread(records[len(outcomes):])
 		return
 	}

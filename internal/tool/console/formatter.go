@@ -23,8 +23,9 @@ type formatter interface {
 	write(w io.Writer, r *kgo.Record) error
 }
 
-// formatterOf picks the formatter by Apache's class name, the package left out.
-func formatterOf(env *cli.Env, o *opt.Options) (formatter, error) {
+// formatterFromOptions returns the formatter that --formatter names. The Java package of the class is
+// ignored.
+func formatterFromOptions(env *cli.Env, o *opt.Options) (formatter, error) {
 	p := make(kclient.Props)
 	if file := o.Or("formatter-config", ""); file != "" {
 		var err error
@@ -46,50 +47,51 @@ func formatterOf(env *cli.Env, o *opt.Options) (formatter, error) {
 		text, err := newTextFormatter(p)
 		return text, err
 	case "NoOpMessageFormatter":
-		return silent{}, nil
+		return noOpFormatter{}, nil
 	case "OffsetsMessageFormatter":
-		return coordinatorFormatter{keys: []int16{0, 1}}, nil
+		return coordinatorFormatter{keyVersions: []int16{0, 1}}, nil
 	case "GroupMetadataMessageFormatter":
-		return coordinatorFormatter{keys: []int16{2}}, nil
+		return coordinatorFormatter{keyVersions: []int16{2}}, nil
 	}
 	return nil, cli.Usagef("%s", class)
 }
 
-// silent prints nothing.
-type silent struct{}
+// noOpFormatter prints nothing.
+type noOpFormatter struct{}
 
-func (silent) write(io.Writer, *kgo.Record) error { return nil }
+func (noOpFormatter) write(io.Writer, *kgo.Record) error { return nil }
 
-// decoder turns bytes into text.
-type decoder func([]byte) (string, error)
+// deserializer converts a key, value or header value to text.
+type deserializer func([]byte) (string, error)
 
-// textFormatter is the default one.
+// textFormatter is Apache's DefaultMessageFormatter. Its booleans select the fields to print.
 type textFormatter struct {
 	timestamp, key, value, offset, partition, headers, epoch, delivery bool
-	keySep, lineSep, headersSep, null                                  string
-	keyDecoder, valueDecoder, headersDecoder                           decoder
+	keySep, lineSep, headersSep, nullLiteral                           string
+	keyDecoder, valueDecoder, headersDecoder                           deserializer
 	buf                                                                []byte
 }
 
 func newTextFormatter(p kclient.Props) (*textFormatter, error) {
-	yes := func(key, def string) bool { return strings.EqualFold(strings.TrimSpace(p.Get(key, def)), "true") }
+	isTrue := func(key, def string) bool { return strings.EqualFold(strings.TrimSpace(p.Get(key, def)), "true") }
 	f := &textFormatter{
-		timestamp: yes("print.timestamp", ""), key: yes("print.key", ""), value: yes("print.value", "true"),
-		offset: yes("print.offset", ""), partition: yes("print.partition", ""), headers: yes("print.headers", ""),
-		epoch: yes("print.epoch", ""), delivery: yes("print.delivery", ""),
+		timestamp: isTrue("print.timestamp", ""), key: isTrue("print.key", ""),
+		value: isTrue("print.value", "true"), offset: isTrue("print.offset", ""),
+		partition: isTrue("print.partition", ""), headers: isTrue("print.headers", ""),
+		epoch: isTrue("print.epoch", ""), delivery: isTrue("print.delivery", ""),
 		keySep: p.Get("key.separator", "\t"), lineSep: p.Get("line.separator", "\n"),
-		headersSep: p.Get("headers.separator", ","), null: p.Get("null.literal", "null"),
+		headersSep: p.Get("headers.separator", ","), nullLiteral: p.Get("null.literal", "null"),
 	}
 	var err error
 	for _, d := range []struct {
 		key string
-		to  *decoder
+		to  *deserializer
 	}{
 		{"key.deserializer", &f.keyDecoder},
 		{"value.deserializer", &f.valueDecoder},
 		{"headers.deserializer", &f.headersDecoder},
 	} {
-		if *d.to, err = decoderOf(p[d.key]); err != nil {
+		if *d.to, err = deserializerForClass(p[d.key]); err != nil {
 			return nil, err
 		}
 	}
@@ -137,13 +139,13 @@ func (f *textFormatter) write(w io.Writer, r *kgo.Record) error {
 		sep(f.key || f.value)
 	}
 	if f.key {
-		if b, err = f.append(b, f.keyDecoder, r.Key); err != nil {
+		if b, err = f.appendField(b, f.keyDecoder, r.Key); err != nil {
 			return err
 		}
 		sep(f.value)
 	}
 	if f.value {
-		if b, err = f.append(b, f.valueDecoder, r.Value); err != nil {
+		if b, err = f.appendField(b, f.valueDecoder, r.Value); err != nil {
 			return err
 		}
 		b = append(b, f.lineSep...)
@@ -175,16 +177,16 @@ func (f *textFormatter) appendHeaders(b []byte, headers []kgo.RecordHeader) ([]b
 			b = append(b, f.headersSep...)
 		}
 		b = append(append(b, h.Key...), ':')
-		if b, err = f.append(b, f.headersDecoder, h.Value); err != nil {
+		if b, err = f.appendField(b, f.headersDecoder, h.Value); err != nil {
 			return b, err
 		}
 	}
 	return b, nil
 }
 
-func (f *textFormatter) append(b []byte, d decoder, data []byte) ([]byte, error) {
+func (f *textFormatter) appendField(b []byte, d deserializer, data []byte) ([]byte, error) {
 	if data == nil {
-		return append(b, f.null...), nil
+		return append(b, f.nullLiteral...), nil
 	}
 	if d == nil {
 		return append(b, data...), nil
@@ -193,13 +195,14 @@ func (f *textFormatter) append(b []byte, d decoder, data []byte) ([]byte, error)
 	return append(b, text...), err
 }
 
-// decoderOf knows Apache's deserializers by class name; nil prints the bytes as they are.
-func decoderOf(class string) (decoder, error) {
+// deserializerForClass returns the equivalent of one of Apache's deserializer classes. A nil result means
+// that the bytes are printed unchanged.
+func deserializerForClass(class string) (deserializer, error) {
 	if class == "" {
 		return nil, nil
 	}
 	name := class[strings.LastIndexAny(class, ".$")+1:]
-	sized := func(size int, show func([]byte) string) decoder {
+	sized := func(size int, show func([]byte) string) deserializer {
 		return func(b []byte) (string, error) {
 			if len(b) != size {
 				return "", fmt.Errorf("Size of data received by %s is not %d", name, size)

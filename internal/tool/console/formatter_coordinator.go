@@ -12,14 +12,14 @@ import (
 	"github.com/kalda/kalda/internal/tool/cli"
 )
 
-// coordinatorFormatter prints records of __consumer_offsets as JSON, one object after another without a
-// break, as Apache's formatters do. Records of other kinds are passed over.
+// coordinatorFormatter prints records of __consumer_offsets as JSON objects with no separator between them,
+// as Apache's formatters do. It skips records of other types.
 type coordinatorFormatter struct {
-	keys []int16 // key versions that are printed
+	keyVersions []int16 // the record types to print: 0 and 1 are offset commits, 2 is group metadata
 }
 
-// typedJSON is a key or a value with its version, which Apache calls type in keys.
-type typedJSON struct {
+// versionedJSON is a key or a value with its schema version. Apache calls a key's version its type.
+type versionedJSON struct {
 	Type    *int16 `json:"type,omitempty"`
 	Version *int16 `json:"version,omitempty"`
 	Data    any    `json:"data"`
@@ -69,7 +69,7 @@ func (f coordinatorFormatter) write(w io.Writer, r *kgo.Record) error {
 		return nil
 	}
 	version := int16(binary.BigEndian.Uint16(r.Key))
-	if !slices.Contains(f.keys, version) {
+	if !slices.Contains(f.keyVersions, version) {
 		return nil
 	}
 	var key, value any
@@ -83,9 +83,9 @@ func (f coordinatorFormatter) write(w io.Writer, r *kgo.Record) error {
 		return err
 	}
 	text, err := json.Marshal(struct {
-		Key   typedJSON `json:"key"`
-		Value any       `json:"value"`
-	}{typedJSON{Type: &version, Data: key}, value})
+		Key   versionedJSON `json:"key"`
+		Value any           `json:"value"`
+	}{versionedJSON{Type: &version, Data: key}, value})
 	if err == nil {
 		_, err = w.Write(text)
 	}
@@ -116,7 +116,7 @@ func offsetJSON(r *kgo.Record) (key, value any, err error) {
 		id := cli.FormatUUID(v.TopicID)
 		data.TopicID = &id
 	}
-	return key, typedJSON{Version: &v.Version, Data: data}, nil
+	return key, versionedJSON{Version: &v.Version, Data: data}, nil
 }
 
 func groupJSON(r *kgo.Record) (key, value any, err error) {
@@ -146,5 +146,5 @@ func groupJSON(r *kgo.Record) (key, value any, err error) {
 			m.RebalanceTimeoutMillis, m.SessionTimeoutMillis, m.Subscription, m.Assignment,
 		})
 	}
-	return key, typedJSON{Version: &v.Version, Data: data}, nil
+	return key, versionedJSON{Version: &v.Version, Data: data}, nil
 }

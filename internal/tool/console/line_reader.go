@@ -19,22 +19,22 @@ import (
 	"github.com/kalda/kalda/internal/tool/opt"
 )
 
-// lineReader turns lines into records.
+// lineReader parses lines of input into records, as Apache's LineMessageReader does.
 type lineReader struct {
-	in                              *bufio.Reader
-	topic                           string
-	parseKey, parseHeaders, lenient bool
-	keySep, headersDelim            string
-	headersSep                      *javaregex.Pattern
-	headerKeySep                    string
-	afterCR                         bool // the last line ended with a carriage return
-	null                            string
-	hasNull                         bool
-	line                            int
-	sending                         sync.Mutex // who takes it ends the sending
+	in                                   *bufio.Reader
+	topic                                string
+	parseKey, parseHeaders, ignoreErrors bool
+	keySep, headersDelim                 string
+	headersSep                           *javaregex.Pattern
+	headerKeySep                         string
+	afterCR                              bool // the last line ended with a carriage return
+	nullMarker                           string
+	hasNullMarker                        bool
+	lineNumber                           int
+	sendMu                               sync.Mutex // held during each send; see sendLinesUntilSignal
 }
 
-func readerOf(env *cli.Env, o *opt.Options, in io.Reader) (*lineReader, error) {
+func newLineReader(env *cli.Env, o *opt.Options, in io.Reader) (*lineReader, error) {
 	class := o.Or("line-reader", "LineMessageReader")
 	if class[strings.LastIndex(class, ".")+1:] != "LineMessageReader" {
 		return nil, fmt.Errorf("java.lang.ClassNotFoundException: %s", class)
@@ -51,18 +51,18 @@ func readerOf(env *cli.Env, o *opt.Options, in io.Reader) (*lineReader, error) {
 	if err != nil {
 		return nil, err
 	}
-	yes := func(key string) bool { return strings.EqualFold(strings.TrimSpace(p[key]), "true") }
+	isTrue := func(key string) bool { return strings.EqualFold(strings.TrimSpace(p[key]), "true") }
 	r := &lineReader{
 		in: bufio.NewReaderSize(in, 64<<10), topic: topic,
-		parseKey: yes("parse.key"), parseHeaders: yes("parse.headers"), lenient: yes("ignore.error"),
+		parseKey: isTrue("parse.key"), parseHeaders: isTrue("parse.headers"), ignoreErrors: isTrue("ignore.error"),
 		keySep: p.Get("key.separator", "\t"), headersDelim: p.Get("headers.delimiter", "\t"),
 		headerKeySep: p.Get("headers.key.separator", ":"),
 	}
-	r.null, r.hasNull = p["null.marker"]
+	r.nullMarker, r.hasNullMarker = p["null.marker"]
 	headersSep := p.Get("headers.separator", ",")
 	values := map[string]string{
 		"key.separator": r.keySep, "headers.delimiter": r.headersDelim, "headers.separator": headersSep,
-		"headers.key.separator": r.headerKeySep, "null.marker": r.null,
+		"headers.key.separator": r.headerKeySep, "null.marker": r.nullMarker,
 	}
 	for _, pair := range [][2]string{
 		{"headers.delimiter", "headers.separator"},
@@ -73,7 +73,7 @@ func readerOf(env *cli.Env, o *opt.Options, in io.Reader) (*lineReader, error) {
 		{"null.marker", "headers.delimiter"},
 		{"null.marker", "headers.key.separator"},
 	} {
-		if values[pair[0]] == values[pair[1]] && (r.hasNull || pair[0] != "null.marker") {
+		if values[pair[0]] == values[pair[1]] && (r.hasNullMarker || pair[0] != "null.marker") {
 			return nil, fmt.Errorf("%s and %s may not be equal", pair[0], pair[1])
 		}
 	}
@@ -106,32 +106,32 @@ func (r *lineReader) readLine() (line []byte, _ error) {
 			_, _ = r.in.Discard(len(chunk)) // buffered, so this cannot fail
 		}
 	}
-	return nil, fmt.Errorf("Line number %d is longer than %d bytes", r.line+1, maxLineBytes)
+	return nil, fmt.Errorf("Line number %d is longer than %d bytes", r.lineNumber+1, maxLineBytes)
 }
 
-// next returns the next record; io.EOF at the end.
+// next returns the next record, or io.EOF at the end of the input.
 func (r *lineReader) next() (*kgo.Record, error) {
 	line, err := r.readLine()
 	if err != nil {
 		return nil, err
 	}
-	r.line++
+	r.lineNumber++
 	rec := &kgo.Record{Topic: r.topic}
 	rest := line
 	if r.parseHeaders {
-		head, after, ok, err := r.cut(rest, r.headersDelim, "headers delimiter")
+		head, after, ok, err := r.cutField(rest, r.headersDelim, "headers delimiter")
 		if err != nil {
 			return nil, err
 		}
 		if ok && !r.isNull(head) {
-			if rec.Headers, err = r.headers(head); err != nil {
+			if rec.Headers, err = r.parseHeaderList(head); err != nil {
 				return nil, err
 			}
 		}
 		rest = after
 	}
 	if r.parseKey {
-		key, after, ok, err := r.cut(rest, r.keySep, "key separator")
+		key, after, ok, err := r.cutField(rest, r.keySep, "key separator")
 		if err != nil {
 			return nil, err
 		}
@@ -153,20 +153,22 @@ func nonNil(b []byte) []byte {
 	return b
 }
 
-func (r *lineReader) isNull(b []byte) bool { return r.hasNull && string(b) == r.null }
+func (r *lineReader) isNull(b []byte) bool { return r.hasNullMarker && string(b) == r.nullMarker }
 
-func (r *lineReader) cut(b []byte, sep, what string) (head, after []byte, ok bool, err error) {
+// cutField splits b at the first sep. A missing separator is an error, unless ignore.error is set; then ok is
+// false and after is all of b.
+func (r *lineReader) cutField(b []byte, sep, what string) (head, after []byte, ok bool, err error) {
 	head, after, ok = bytes.Cut(b, []byte(sep))
 	if ok {
 		return head, after, true, nil
 	}
-	if r.lenient {
+	if r.ignoreErrors {
 		return nil, b, false, nil
 	}
-	return nil, nil, false, fmt.Errorf("No %s found on line number %d: '%s'", what, r.line, b)
+	return nil, nil, false, fmt.Errorf("No %s found on line number %d: '%s'", what, r.lineNumber, b)
 }
 
-func (r *lineReader) headers(text []byte) ([]kgo.RecordHeader, error) {
+func (r *lineReader) parseHeaderList(text []byte) ([]kgo.RecordHeader, error) {
 	var all []kgo.RecordHeader
 	pairs, err := r.headersSep.Split(string(text))
 	if err != nil {
@@ -175,18 +177,18 @@ func (r *lineReader) headers(text []byte) ([]kgo.RecordHeader, error) {
 	for _, pair := range pairs {
 		key, value, ok := strings.Cut(pair, r.headerKeySep)
 		if !ok {
-			if r.lenient {
+			if r.ignoreErrors {
 				all = append(all, kgo.RecordHeader{Key: pair})
 				continue
 			}
-			return nil, fmt.Errorf("No header key separator found in pair '%s' on line number %d", pair, r.line)
+			return nil, fmt.Errorf("No header key separator found in pair '%s' on line number %d", pair, r.lineNumber)
 		}
-		if r.hasNull && key == r.null {
+		if r.hasNullMarker && key == r.nullMarker {
 			return nil, fmt.Errorf("Header keys should not be equal to the null marker '%s' as they can't be null",
-				r.null)
+				r.nullMarker)
 		}
 		h := kgo.RecordHeader{Key: key}
-		if !r.hasNull || value != r.null {
+		if !r.hasNullMarker || value != r.nullMarker {
 			h.Value = []byte(value)
 		}
 		all = append(all, h)

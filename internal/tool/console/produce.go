@@ -20,8 +20,8 @@ import (
 
 const produceAbout = `Usage: kalda produce TOPIC [VALUE...] [options]
 
-Writes each VALUE as a record, or else each line of standard input. The broker creates a missing topic if
-its settings allow that. The exit code is 0 only if all records were acknowledged, or with acks=0, sent.
+Writes each VALUE as a record or, if there is none, each line of standard input. The broker creates a missing
+topic if its settings allow it. The exit code is 0 only if all records were acknowledged (with acks=0, sent).
 
   kalda produce greetings hello
   printf 'ann:1\nbob:2\n' | kalda produce scores --key-separator :`
@@ -29,33 +29,33 @@ its settings allow that. The exit code is 0 only if all records were acknowledge
 // Produce is `kalda produce`.
 func Produce(env *cli.Env, args []string) int {
 	spec := &opt.Spec{About: produceAbout, Flags: append([]opt.Flag{
-		{Name: "key", Short: "k", Arity: opt.Required, Arg: "key", Help: "The key of all records."},
-		opt.Value("key-separator", "text", "Each line or VALUE is a key, this text, and a value."),
+		{Name: "key", Short: "k", Arity: opt.Required, Arg: "key", Help: "Use this key for every record."},
+		opt.Value("key-separator", "text", "Split each line or VALUE into a key and a value at the first occurrence of this text."),
 		{
 			Name: "header", Short: "H", Arity: opt.Required, Arg: "name=value",
-			Help: "A header of all records; repeatable.",
+			Help: "Add this header to every record; repeatable.",
 		},
 	}, connectionFlags()...)}
 	defaults := kclient.Props{"client.id": "kalda-produce", "max.block.ms": serverWaitMillis}
-	return runShort(env, spec, args, defaults, produce)
+	return runKaldaCommand(env, spec, args, defaults, produce)
 }
 
-// production is one run of `kalda produce`.
-type production struct {
+// produceCommand is one run of `kalda produce`.
+type produceCommand struct {
 	*invocation
 	sender    *kclient.Sender
 	key       []byte
 	separator []byte
 	headers   []kgo.RecordHeader
 
-	sending      sync.Mutex // held during each Send; a signal takes it for good
+	sendMu       sync.Mutex // held during each Send, and locked permanently at shutdown
 	acknowledged atomic.Int64
-	failure      atomic.Pointer[error] // of the first record that failed
+	failure      atomic.Pointer[error] // the error of the first record that failed
 	failed       chan struct{}         // closed when failure is set
 }
 
 func produce(in *invocation) (code int, err error) {
-	p := &production{invocation: in, failed: make(chan struct{})}
+	p := &produceCommand{invocation: in, failed: make(chan struct{})}
 	if err := p.readOptions(); err != nil {
 		return 1, err
 	}
@@ -64,10 +64,10 @@ func produce(in *invocation) (code int, err error) {
 	}
 	defer p.sender.Close()
 	if err := p.sender.AwaitServer(); err != nil {
-		return 1, in.explainSilence(err)
+		return 1, in.explainTimeout(err)
 	}
-	stop, done := signals()
-	defer done()
+	stop, stopNotify := notifyShutdown()
+	defer stopNotify()
 	ended := make(chan error, 1)
 	go func() { ended <- p.sendAll() }()
 	var grace time.Duration
@@ -75,10 +75,10 @@ func produce(in *invocation) (code int, err error) {
 	case err = <-ended:
 	case <-p.failed:
 	case sig := <-stop:
-		code, grace = signalled(sig), repeatedSignal
+		code, grace = signalExitCode(sig), repeatedSignalWindow
 	}
-	time.AfterFunc(grace, done) // A later signal ends the process without waiting for the broker.
-	p.sending.Lock()
+	time.AfterFunc(grace, stopNotify) // After that, a signal kills the process without waiting for the broker.
+	p.sendMu.Lock()
 	p.sender.Flush()
 	fmt.Fprintf(in.Err, "Wrote %s to %s.\n", countRecords(p.acknowledged.Load()), in.topic)
 	if failure := p.failure.Load(); failure != nil {
@@ -87,49 +87,49 @@ func produce(in *invocation) (code int, err error) {
 	return code, err
 }
 
-func (p *production) readOptions() error {
+func (p *produceCommand) readOptions() error {
 	o := p.options
 	if p.props["transactional.id"] != "" {
-		return opt.Errorf("transactional.id is set, but this command uses no transactions")
+		return opt.Errorf("transactional.id is set, but this command does not support transactions")
 	}
 	if o.Count("key", "key-separator") > 1 {
-		return opt.Errorf("--key and --key-separator exclude each other")
+		return opt.Errorf("--key and --key-separator cannot be used together")
 	}
 	if o.Has("key") {
 		p.key = []byte(o.Or("key", ""))
 	}
 	if p.separator = []byte(o.Or("key-separator", "")); o.Has("key-separator") && len(p.separator) == 0 {
-		return opt.Errorf("--key-separator is empty")
+		return opt.Errorf("--key-separator must not be empty")
 	}
 	for _, header := range o.All("header") {
 		name, value, ok := strings.Cut(header, "=")
 		if !ok {
-			return opt.Errorf("--header %s: name=value is expected", header)
+			return opt.Errorf("invalid --header %s: expected name=value", header)
 		}
 		p.headers = append(p.headers, kgo.RecordHeader{Key: name, Value: []byte(value)})
 	}
 	return nil
 }
 
-func (p *production) sendAll() error {
-	for i, word := range p.words {
+func (p *produceCommand) sendAll() error {
+	for i, word := range p.args {
 		if err := p.send(i+1, []byte(word)); err != nil {
 			return err
 		}
 	}
-	if len(p.words) > 0 {
+	if len(p.args) > 0 {
 		return nil
 	}
 	if isTerminal(p.In) {
-		fmt.Fprintf(p.Err, "Each line becomes a record in %s. End with Ctrl-D.\n", p.topic)
+		fmt.Fprintf(p.Err, "Each line becomes a record in %s. Press Ctrl-D to finish.\n", p.topic)
 	}
 	for lines := (&lineReader{in: bufio.NewReaderSize(p.In, 64<<10)}); ; {
 		line, err := lines.readLine()
 		if errors.Is(err, io.EOF) {
 			return nil
 		}
-		if lines.line++; err == nil {
-			err = p.send(lines.line, line)
+		if lines.lineNumber++; err == nil {
+			err = p.send(lines.lineNumber, line)
 		}
 		if err != nil {
 			return err
@@ -137,8 +137,9 @@ func (p *production) sendAll() error {
 	}
 }
 
-// send queues the record with that number in the input, unless an earlier one is known to have failed.
-func (p *production) send(number int, text []byte) error {
+// send queues a record, unless an earlier one is known to have failed. number is its position in the input,
+// for error messages.
+func (p *produceCommand) send(number int, text []byte) error {
 	if text == nil {
 		text = []byte{} // A null value would delete its key from a compacted topic.
 	}
@@ -149,8 +150,8 @@ func (p *production) send(number int, text []byte) error {
 			return fmt.Errorf("record %d has no key separator %q", number, p.separator)
 		}
 	}
-	p.sending.Lock()
-	defer p.sending.Unlock()
+	p.sendMu.Lock()
+	defer p.sendMu.Unlock()
 	if p.failure.Load() != nil {
 		return nil
 	}

@@ -23,89 +23,90 @@ func producerSpec() *opt.Spec {
 			{Name: "topic", Arity: opt.Required, Arg: "topic", Help: "REQUIRED: the topic to write to."},
 			{
 				Name: "bootstrap-server", Arity: opt.Required, Arg: "host:port,...",
-				Help: "REQUIRED: the brokers to ask.",
+				Help: "REQUIRED: the brokers to connect to.",
 			},
 			{
 				Name: "broker-list", Arity: opt.Required, Arg: "host:port,...",
-				Help: "The old name of --bootstrap-server.",
+				Help: "Deprecated; use --bootstrap-server.",
 			},
-			{Name: "sync", Help: "Wait for each record before the next one is read."},
+			{Name: "sync", Help: "Wait for each record's acknowledgement before reading the next line."},
 			{
 				Name: "compression-codec", Arity: opt.Optional, Arg: "codec",
-				Help: "none, gzip, snappy, lz4 or zstd; gzip when the value is left out.",
+				Help: "The compression codec: none, gzip, snappy, lz4 or zstd. Without a value, gzip is used.",
 			},
 			{
 				Name: "batch-size", Arity: opt.Required, Arg: "bytes",
-				Help: "Bytes gathered into one batch (default 16384).",
+				Help: "The maximum size of a batch (default: 16384).",
 			},
 			{
 				Name: "message-send-max-retries", Arity: opt.Required, Arg: "number",
-				Help: "How often a failed send is repeated (default 3).",
+				Help: "The number of times to retry a failed send (default: 3).",
 			},
-			{Name: "retry-backoff-ms", Arity: opt.Required, Arg: "ms", Help: "Pause before a retry (default 100)."},
+			{Name: "retry-backoff-ms", Arity: opt.Required, Arg: "ms", Help: "The delay before a retry (default: 100)."},
 			{
 				Name: "timeout", Arity: opt.Required, Arg: "ms",
-				Help: "How long records wait for others to share a batch (default 1000).",
+				Help: "How long to wait for more records before sending a batch (default: 1000).",
 			},
 			{
 				Name: "request-required-acks", Arity: opt.Required, Arg: "acks",
-				Help: "0, 1, -1 or all: who must have a record before it counts as sent (default -1).",
+				Help: "The acknowledgements to wait for: 0 (none), 1 (the leader's), or -1 or all (every in-sync replica's; the default).",
 			},
 			{
 				Name: "request-timeout-ms", Arity: opt.Required, Arg: "ms",
-				Help: "How long a request may take (default 1500).",
+				Help: "The timeout of a request (default: 1500).",
 			},
 			{
 				Name: "metadata-expiry-ms", Arity: opt.Required, Arg: "ms",
-				Help: "Age of metadata to ask again (default 300000).",
+				Help: "The age at which metadata is refreshed (default: 300000).",
 			},
-			{Name: "max-block-ms", Arity: opt.Required, Arg: "ms", Help: "How long a send may block (default 60000)."},
+			{Name: "max-block-ms", Arity: opt.Required, Arg: "ms", Help: "How long a send may block (default: 60000)."},
 			{
 				Name: "max-memory-bytes", Arity: opt.Required, Arg: "bytes",
-				Help: "Memory for unsent records (default 33554432).",
+				Help: "The memory for buffering unsent records (default: 33554432).",
 			},
 			{Name: "max-partition-memory-bytes", Arity: opt.Required, Arg: "bytes", Help: "The same as --batch-size."},
 		}, producerReaderFlags()...),
 	}
 }
 
-// producerReaderFlags tell how lines become records.
+// producerReaderFlags returns the rest of the producer's options, which mostly configure the line reader and
+// the client.
 func producerReaderFlags() []opt.Flag {
 	return []opt.Flag{
 		{
 			Name: "line-reader", Arity: opt.Required, Arg: "class",
-			Help: "Only Apache's LineMessageReader is built in.",
+			Help: "The class that parses the input. Only LineMessageReader is supported.",
 		},
 		{
 			Name: "socket-buffer-size", Arity: opt.Required, Arg: "bytes",
-			Help: "The socket's send buffer (default 102400).",
+			Help: "The size of the socket's send buffer (default: 102400).",
 		},
 		{
 			Name: "reader-property", Arity: opt.Required, Arg: "name=value",
-			Help: "How lines become records: parse.key, key.separator, parse.headers, headers.delimiter, headers.separator, headers.key.separator, null.marker, ignore.error.",
+			Help: "A property of the line reader; repeatable. The names are parse.key, key.separator, parse.headers, headers.delimiter, headers.separator, headers.key.separator, null.marker and ignore.error.",
 		},
-		{Name: "property", Arity: opt.Required, Arg: "name=value", Help: "The old name of --reader-property."},
-		{Name: "reader-config", Arity: opt.Required, Arg: "file", Help: "Reader properties in a file."},
-		{Name: "command-property", Arity: opt.Required, Arg: "name=value", Help: "A property of the producer."},
+		{Name: "property", Arity: opt.Required, Arg: "name=value", Help: "Deprecated; use --reader-property."},
+		{Name: "reader-config", Arity: opt.Required, Arg: "file", Help: "A file of line reader properties."},
+		{Name: "command-property", Arity: opt.Required, Arg: "name=value", Help: "A producer property; repeatable."},
 		{
 			Name: "producer-property", Arity: opt.Required, Arg: "name=value",
-			Help: "The old name of --command-property.",
+			Help: "Deprecated; use --command-property.",
 		},
-		{Name: "command-config", Arity: opt.Required, Arg: "file", Help: "Producer properties in a file."},
-		{Name: "producer.config", Arity: opt.Required, Arg: "file", Help: "The old name of --command-config."},
+		{Name: "command-config", Arity: opt.Required, Arg: "file", Help: "A file of producer properties."},
+		{Name: "producer.config", Arity: opt.Required, Arg: "file", Help: "Deprecated; use --command-config."},
 	}
 }
 
 // Producer is kafka-console-producer.
 func Producer(env *cli.Env, args []string) int {
-	return runConsole(env, producerSpec(), args, produceLines)
+	return runConsoleTool(env, producerSpec(), args, runConsoleProducer)
 }
 
-func produceLines(env *cli.Env, o *opt.Options) (int, error) {
-	if err := checkProducer(env, o); err != nil {
+func runConsoleProducer(env *cli.Env, o *opt.Options) (int, error) {
+	if err := checkProducerOptions(env, o); err != nil {
 		return 0, err
 	}
-	reader, err := readerOf(env, o, env.In)
+	reader, err := newLineReader(env, o, env.In)
 	if err != nil {
 		return 0, err
 	}
@@ -114,7 +115,7 @@ func produceLines(env *cli.Env, o *opt.Options) (int, error) {
 		return 0, err
 	}
 	if p["transactional.id"] != "" {
-		return 0, errors.New("java.lang.IllegalStateException: The console producer uses no transactions. Remove transactional.id.")
+		return 0, errors.New("java.lang.IllegalStateException: The console producer does not support transactions. Remove transactional.id.")
 	}
 	s, err := kclient.NewSender(env, p, 0)
 	if err != nil {
@@ -122,29 +123,30 @@ func produceLines(env *cli.Env, o *opt.Options) (int, error) {
 	}
 	defer s.Close()
 	s.Connect()
-	return pumpOn(env, s, reader, o.Has("sync"))
+	return sendLinesUntilSignal(env, s, reader, o.Has("sync"))
 }
 
-// pumpOn is pump until a signal: what was read by then is sent, unless another signal follows.
-func pumpOn(env *cli.Env, s *kclient.Sender, r *lineReader, wait bool) (int, error) {
-	stop, done := signals()
-	defer done()
+// sendLinesUntilSignal runs sendLines. On a signal it locks r.sendMu permanently, so that no more lines are
+// sent, and flushes the records that are queued. A second signal kills the process.
+func sendLinesUntilSignal(env *cli.Env, s *kclient.Sender, r *lineReader, synchronous bool) (int, error) {
+	stop, stopNotify := notifyShutdown()
+	defer stopNotify()
 	ended := make(chan error, 1)
-	go func() { ended <- pump(env, s, r, wait) }()
+	go func() { ended <- sendLines(env, s, r, synchronous) }()
 	select {
 	case err := <-ended:
 		return 0, err
 	case sig := <-stop:
-		done()
-		// A record that is waiting for metadata gets a moment, in case the broker is just creating the topic.
+		stopNotify()
+		// A send that is waiting for metadata gets 5 more seconds, in case the broker is creating the topic.
 		defer time.AfterFunc(5*time.Second, s.Interrupt).Stop()
-		r.sending.Lock()
+		r.sendMu.Lock()
 		s.Flush()
-		return signalled(sig), nil
+		return signalExitCode(sig), nil
 	}
 }
 
-func checkProducer(env *cli.Env, o *opt.Options) error {
+func checkProducerOptions(env *cli.Env, o *opt.Options) error {
 	if err := o.Need("topic"); err != nil {
 		return cli.AsUsage(err)
 	}
@@ -155,8 +157,8 @@ func checkProducer(env *cli.Env, o *opt.Options) error {
 		"property", "reader-property", "producer-property", "command-property", "producer.config", "command-config")
 }
 
-// producerProps gathers the producer's settings: defaults, then the file, then the tool's flags, then
-// properties.
+// producerProps returns the producer's properties. In rising order of precedence, they come from the tool's
+// defaults, the file, --command-property and the tool's other options.
 func producerProps(env *cli.Env, o *opt.Options) (kclient.Props, error) {
 	p := make(kclient.Props)
 	for _, file := range cli.Either(o, "command-config", "producer.config") {
@@ -206,8 +208,8 @@ func producerProps(env *cli.Env, o *opt.Options) (kclient.Props, error) {
 	return p, nil
 }
 
-// pump sends every line. A terminal gets a prompt.
-func pump(env *cli.Env, s *kclient.Sender, r *lineReader, wait bool) error {
+// sendLines sends each line of the input as a record. It prints a prompt if the input is a terminal.
+func sendLines(env *cli.Env, s *kclient.Sender, r *lineReader, synchronous bool) error {
 	done := func(rec *kgo.Record, err error) {
 		if err != nil {
 			err = java.NameDenied(err, r.topic, "")
@@ -216,7 +218,7 @@ func pump(env *cli.Env, s *kclient.Sender, r *lineReader, wait bool) error {
 		}
 	}
 	prompt := isTerminal(env.In)
-	var wrong error
+	var fatalErr error
 	for {
 		if prompt {
 			fmt.Fprint(env.Out, ">")
@@ -224,23 +226,23 @@ func pump(env *cli.Env, s *kclient.Sender, r *lineReader, wait bool) error {
 		rec, err := r.next()
 		if err != nil {
 			if !errors.Is(err, io.EOF) {
-				wrong = fmt.Errorf("org.apache.kafka.common.KafkaException: %w", err)
+				fatalErr = fmt.Errorf("org.apache.kafka.common.KafkaException: %w", err)
 			}
 			break
 		}
-		r.sending.Lock()
-		if wait {
-			wrong = s.SendAndWait(rec)
+		r.sendMu.Lock()
+		if synchronous {
+			fatalErr = s.SendAndWait(rec)
 		} else {
 			s.Send(rec, done)
 		}
-		r.sending.Unlock()
-		if wrong != nil {
+		r.sendMu.Unlock()
+		if fatalErr != nil {
 			break
 		}
 	}
 	s.Flush()
-	return wrong
+	return fatalErr
 }
 
 func sizeText(b []byte) string {
@@ -250,7 +252,7 @@ func sizeText(b []byte) string {
 	return strconv.Itoa(len(b)) + " bytes"
 }
 
-// isTerminal says whether a person types: then a prompt is shown.
+// isTerminal reports whether in is a character device other than the null device.
 func isTerminal(in io.Reader) bool {
 	f, ok := in.(*os.File)
 	if !ok {

@@ -14,7 +14,8 @@ import (
 	"github.com/kalda/kalda/internal/tool/opt"
 )
 
-// shareConsumerSpec has those flags of the console consumer that a share group has a use for, and its own.
+// shareConsumerSpec returns the console consumer's options that apply to a share group, and those for share
+// groups only.
 func shareConsumerSpec() *opt.Spec {
 	spec := &opt.Spec{
 		About: "This tool helps to read data from Kafka topics using share groups and outputs it to standard output.",
@@ -32,46 +33,49 @@ func shareConsumerSpec() *opt.Spec {
 	spec.Flags = append(spec.Flags,
 		opt.Flag{
 			Name: "consumer-config", Arity: opt.Required, Arg: "file",
-			Help: "The old name of --command-config.",
+			Help: "Deprecated; use --command-config.",
 		},
 		opt.Flag{
 			Name: "group", Arity: opt.Required, Arg: "id",
 			Help: "The share group (default: console-share-consumer).",
 		},
-		opt.Flag{Name: "reject", Help: "Reject records once they are printed: nobody gets them again."},
-		opt.Flag{Name: "release", Help: "Release records once they are printed: others may have them."},
-		opt.Flag{Name: "reject-message-on-error", Help: "Reject a record that cannot be printed, and go on."},
+		opt.Flag{Name: "reject", Help: "Reject each record after printing it, so that it is not delivered again."},
+		opt.Flag{Name: "release", Help: "Release each record after printing it, so that it can be delivered again."},
+		opt.Flag{Name: "reject-message-on-error", Help: "Reject a record that cannot be formatted, instead of exiting."},
 	)
 	return spec
 }
 
 // ShareConsumer is kafka-console-share-consumer.
 func ShareConsumer(env *cli.Env, args []string) int {
-	return runConsole(env, shareConsumerSpec(), args, shareLines)
+	return runConsoleTool(env, shareConsumerSpec(), args, runConsoleShareConsumer)
 }
 
-func shareLines(env *cli.Env, o *opt.Options) (int, error) {
-	p, err := checkShareConsumer(env, o)
+func runConsoleShareConsumer(env *cli.Env, o *opt.Options) (int, error) {
+	p, err := checkShareConsumerOptions(env, o)
 	if err != nil {
 		return 1, err
 	}
-	f, err := formatterOf(env, o)
+	f, err := formatterFromOptions(env, o)
 	if err != nil {
 		return 1, err
 	}
-	c := &consumption{Env: env, formatter: f, lenient: o.Has("reject-message-on-error"), status: kgo.AckAccept}
+	c := &consoleConsumer{
+		Env: env, formatter: f, skipErrors: o.Has("reject-message-on-error"), ackStatus: kgo.AckAccept,
+	}
 	switch {
 	case o.Has("reject"):
-		c.status = kgo.AckReject
+		c.ackStatus = kgo.AckReject
 	case o.Has("release"):
-		c.status = kgo.AckRelease
+		c.ackStatus = kgo.AckRelease
 	}
 	p["share.acknowledgement.mode"] = "explicit"
 	return c.consume(o, p, kclient.Subscription{Topic: o.Or("topic", ""), Share: true})
 }
 
-// checkShareConsumer checks the options in Apache's order and gathers the consumer's settings.
-func checkShareConsumer(env *cli.Env, o *opt.Options) (kclient.Props, error) {
+// checkShareConsumerOptions validates the options in the same order as Apache's tool, and returns the
+// consumer's properties.
+func checkShareConsumerOptions(env *cli.Env, o *opt.Options) (kclient.Props, error) {
 	if !o.Has("topic") {
 		return nil, cli.Usagef("--topic is a required argument")
 	}
@@ -96,16 +100,16 @@ func checkShareConsumer(env *cli.Env, o *opt.Options) (kclient.Props, error) {
 	delete(p, "bootstrap.servers")
 	extra := make(kclient.Props)
 	extra.AddPairs(cli.Either(o, "command-property", "consumer-property"))
-	group, err := groupOf(o.All("group"), extra, p)
+	group, err := resolveGroupID(o.All("group"), extra, p)
 	if err != nil {
-		if bad, ok := errors.AsType[*cli.UsageError](err); ok {
-			bad.Text = strings.ReplaceAll(bad.Text, "--consumer.config", "--consumer-config")
+		if usageErr, ok := errors.AsType[*cli.UsageError](err); ok {
+			usageErr.Text = strings.ReplaceAll(usageErr.Text, "--consumer.config", "--consumer-config")
 		}
 		return nil, err
 	}
 	maps.Copy(p, extra)
 	if err := p.CheckForShareGroup(); err != nil {
-		return nil, crashed(err)
+		return nil, unknownConsumerError(err)
 	}
 	if p["group.id"] = group; group == "" {
 		p["group.id"] = "console-share-consumer"

@@ -10,48 +10,50 @@ import (
 	"time"
 )
 
-// event is what every line of the verifiable tools begins with.
+// event holds the fields with which every output line of the verifiable tools begins.
 type event struct {
 	Timestamp int64  `json:"timestamp"`
 	Name      string `json:"name"`
 }
 
-func happened(name string) event { return event{time.Now().UnixMilli(), name} }
+func newEvent(name string) event { return event{time.Now().UnixMilli(), name} }
 
-// journal prints what happens to a verifiable tool, an object of JSON a line.
-type journal struct {
-	mu  sync.Mutex // callbacks of the client print too
+// eventPrinter prints the events of a verifiable tool, one JSON object per line.
+type eventPrinter struct {
+	mu  sync.Mutex // The client's callbacks print from other goroutines.
 	out *json.Encoder
 }
 
-func newJournal(w io.Writer) *journal {
+func newEventPrinter(w io.Writer) *eventPrinter {
 	out := json.NewEncoder(w)
 	out.SetEscapeHTML(false)
-	return &journal{out: out}
+	return &eventPrinter{out: out}
 }
 
-func (j *journal) print(e any) {
+func (j *eventPrinter) print(e any) {
 	j.mu.Lock()
 	defer j.mu.Unlock()
-	_ = j.out.Encode(e) // nobody is left to tell when standard output is gone
+	_ = j.out.Encode(e) // The tools ignore a closed standard output.
 }
 
-// repeatedSignal is how long further signals count as the first. timeout(1) sends two at once.
-const repeatedSignal = time.Second
+// repeatedSignalWindow is how long after the first signal further ones are ignored. timeout(1) sends two at
+// once.
+const repeatedSignalWindow = time.Second
 
-// signals gives the first signal that asks the process to end, until the returned function is called.
-func signals() (<-chan os.Signal, func()) {
+// notifyShutdown delivers SIGINT and SIGTERM to the returned channel. The returned function restores their
+// default effect, which is to kill the process.
+func notifyShutdown() (<-chan os.Signal, func()) {
 	got := make(chan os.Signal, 1)
 	signal.Notify(got, syscall.SIGINT, syscall.SIGTERM)
 	return got, func() { signal.Stop(got) }
 }
 
-// ignoreBrokenPipes turns a write to a closed standard output into an error. SIGPIPE would end a consumer
-// before it has left its group, and the next member would wait for a whole session.
+// ignoreBrokenPipes turns a write to a closed standard output into an error. SIGPIPE would kill a consumer
+// before it has left its group, and the next member would have to wait for its session to expire.
 func ignoreBrokenPipes() { signal.Ignore(syscall.SIGPIPE) }
 
-// signalled is the exit code of a JVM that a signal ended.
-func signalled(s os.Signal) int {
+// signalExitCode returns the exit code of a JVM that was stopped by the signal.
+func signalExitCode(s os.Signal) int {
 	if n, ok := s.(syscall.Signal); ok {
 		return 128 + int(n)
 	}

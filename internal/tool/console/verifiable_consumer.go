@@ -20,78 +20,79 @@ import (
 
 func verifiableConsumerSpec() *opt.Spec {
 	return &opt.Spec{
-		About: "This tool reads a topic through a group and prints what happens to it, as JSON.",
+		About: "This tool consumes a topic as a member of a group and prints each consumer event as JSON.",
 		Flags: []opt.Flag{
-			opt.Value("bootstrap-server", "host:port,...", "REQUIRED: the brokers to ask."),
-			opt.Value("topic", "topic", "REQUIRED: the topic to read."),
-			opt.Value("group-protocol", "protocol", "classic (the default) or consumer."),
-			opt.Value("group-remote-assignor", "name", "With --group-protocol consumer: uniform or range."),
+			opt.Value("bootstrap-server", "host:port,...", "REQUIRED: the brokers to connect to."),
+			opt.Value("topic", "topic", "REQUIRED: the topic to consume."),
+			opt.Value("group-protocol", "protocol", "The group protocol: classic (the default) or consumer."),
+			opt.Value("group-remote-assignor", "name", "The server-side assignor for --group-protocol consumer: uniform or range."),
 			opt.Value("group-id", "id", "REQUIRED: the consumer group."),
-			opt.Value("group-instance-id", "id", "A name for this member that outlives it."),
-			opt.Value("max-messages", "number", "End after so many records; -1 (the default): when told to."),
-			opt.Value("session-timeout", "ms", "With the classic protocol: how long a silent member stays."),
+			opt.Value("group-instance-id", "id", "The instance id of this consumer, for static membership."),
+			opt.Value("max-messages", "number", "Exit after this many records (default: -1, no limit)."),
+			opt.Value("session-timeout", "ms", "The session timeout. Only for the classic protocol."),
 			{Name: "verbose", Help: "Print every record."},
-			{Name: "enable-autocommit", Help: "Commit offsets now and then, not after each poll."},
-			opt.Value("close-timeout", "ms", "How long leaving may take (default 30000)."),
-			opt.Value("reset-policy", "policy", "Where to start without offsets: earliest (default), latest or none."),
-			opt.Value("assignment-strategy", "class", "With the classic protocol: Apache's class name of the assignor (default: range)."),
-			opt.Value("consumer.config", "file", "The old name of --command-config."),
-			opt.Value("command-config", "file", "Consumer properties in a file; the options win over them."),
+			{Name: "enable-autocommit", Help: "Commit offsets periodically instead of after each poll."},
+			opt.Value("close-timeout", "ms", "The timeout for closing the consumer (default: 30000)."),
+			opt.Value("reset-policy", "policy", "Where to start without a committed offset: earliest (the default), latest or none."),
+			opt.Value("assignment-strategy", "class", "The assignor class for the classic protocol (default: RangeAssignor)."),
+			opt.Value("consumer.config", "file", "Deprecated; use --command-config."),
+			opt.Value("command-config", "file", "A file of consumer properties. Command-line options override them."),
 		},
 	}
 }
 
 // VerifiableConsumer is kafka-verifiable-consumer.
 func VerifiableConsumer(env *cli.Env, args []string) int {
-	env.Name = "verifiable-consumer" // as Apache's calls itself in its complaints
+	env.Name = "verifiable-consumer" // the name that Apache's tool uses in usage errors
 	code := 0
 	required := []string{"topic", "group-id"}
-	failed := env.RunArgparse(args, verifiableConsumerSpec(), required, func(o *opt.Options) error {
-		v, p, err := verifiableConsumerOf(env, o)
+	errorCode := env.RunArgparse(args, verifiableConsumerSpec(), required, func(o *opt.Options) error {
+		v, p, err := newVerifiableConsumer(env, o)
 		if err != nil {
 			return err
 		}
-		if err := v.open(p, o.Or("topic", "")); err != nil {
+		if err := v.openReader(p, o.Or("topic", "")); err != nil {
 			return err
 		}
-		stop, done := signals()
-		defer done()
-		code = v.run(stop, "consumer", v.loop)
+		stop, stopNotify := notifyShutdown()
+		defer stopNotify()
+		code = v.run(stop, "consumer", v.pollLoop)
 		return nil
 	})
-	return max(failed, code)
+	return max(errorCode, code)
 }
 
-// watchedRun is one run of kafka-verifiable-consumer.
-type watchedRun struct {
+// verifiableConsumer is one run of kafka-verifiable-consumer.
+type verifiableConsumer struct {
 	*cli.Env
-	*journal
-	reader       *kclient.Reader
-	limit, taken int64
-	verbose      bool
-	auto         bool // commits are the client's business
-	closing      time.Duration
+	*eventPrinter
+	reader          *kclient.Reader
+	limit, consumed int64
+	verbose         bool
+	autoCommit      bool
+	closeTimeout    time.Duration
 }
 
-func verifiableConsumerOf(env *cli.Env, o *opt.Options) (*watchedRun, kclient.Props, error) {
-	v := &watchedRun{
-		Env: env, journal: newJournal(env.Out), verbose: o.Has("verbose"), auto: o.Has("enable-autocommit"),
+func newVerifiableConsumer(env *cli.Env, o *opt.Options) (*verifiableConsumer, kclient.Props, error) {
+	v := &verifiableConsumer{
+		Env: env, eventPrinter: newEventPrinter(env.Out), verbose: o.Has("verbose"),
+		autoCommit: o.Has("enable-autocommit"),
 	}
 	limit, err1 := cli.ArgNumber(o, "max-messages", -1, 32)
 	session, err2 := cli.ArgNumber(o, "session-timeout", 0, 32)
-	closing, err3 := cli.ArgNumber(o, "close-timeout", 30000, 32)
+	closeTimeout, err3 := cli.ArgNumber(o, "close-timeout", 30000, 32)
 	if err := cli.FirstError(err1, err2, err3); err != nil {
 		return nil, nil, err
 	}
-	v.limit, v.closing = limit, time.Duration(closing)*time.Millisecond
+	v.limit, v.closeTimeout = limit, time.Duration(closeTimeout)*time.Millisecond
 	p := kclient.Props{}
-	if err := verifiableConfig(env, o, p, "consumer.config"); err != nil {
+	if err := loadVerifiableConfig(env, o, p, "consumer.config"); err != nil {
 		return nil, nil, err
 	}
 	p["bootstrap.servers"], p["group.id"] = o.Or("bootstrap-server", ""), o.Or("group-id", "")
 	p["group.protocol"] = strings.ToUpper(o.Or("group-protocol", "classic"))
 	if p["group.protocol"] != "CLASSIC" && p["group.protocol"] != "CONSUMER" {
-		return nil, nil, uncaught(fmt.Errorf("java.lang.IllegalArgumentException: No enum constant org.apache.kafka.clients.consumer.GroupProtocol.%s", p["group.protocol"]))
+		return nil, nil, uncaughtException(fmt.Errorf("java.lang.IllegalArgumentException: No enum constant org.apache.kafka.clients.consumer.GroupProtocol.%s", p["group.protocol"]))
 	}
 	if p["group.protocol"] == "CONSUMER" {
 		if name := o.Or("group-remote-assignor", ""); name != "" {
@@ -107,82 +108,85 @@ func verifiableConsumerOf(env *cli.Env, o *opt.Options) (*watchedRun, kclient.Pr
 	if id := o.Or("group-instance-id", ""); id != "" {
 		p["group.instance.id"] = id
 	}
-	p["enable.auto.commit"] = strconv.FormatBool(v.auto)
+	p["enable.auto.commit"] = strconv.FormatBool(v.autoCommit)
 	p["auto.offset.reset"] = o.Or("reset-policy", "earliest")
 	return v, p, nil
 }
 
-// open makes the consumer, which joins the group unless there is nothing to read.
-func (v *watchedRun) open(p kclient.Props, topic string) (err error) {
+// openReader creates the reader, which joins the group unless --max-messages is 0.
+func (v *verifiableConsumer) openReader(p kclient.Props, topic string) (err error) {
 	sub := kclient.Subscription{Topic: topic, OnRebalance: v.printRebalance}
 	if v.limit == 0 {
 		sub = kclient.Subscription{Partitions: map[string]map[int32]kgo.Offset{}}
 	}
 	if v.reader, err = kclient.NewReader(v.Env, p, sub); err != nil {
-		return uncaught(err)
+		return uncaughtException(err)
 	}
 	return nil
 }
 
-// placed is a partition in an event.
-type placed struct {
+// topicPartition identifies a partition in an event.
+type topicPartition struct {
 	Topic     string `json:"topic"`
 	Partition int32  `json:"partition"`
 }
 
-func (v *watchedRun) printRebalance(assigned bool, parts map[string][]int32) {
+func (v *verifiableConsumer) printRebalance(assigned bool, parts map[string][]int32) {
 	name := "partitions_revoked"
 	if assigned {
 		name = "partitions_assigned"
 	}
-	all := []placed{}
+	all := []topicPartition{}
 	for _, topic := range slices.Sorted(maps.Keys(parts)) {
 		for _, p := range cli.Sorted(parts[topic]) {
-			all = append(all, placed{topic, p})
+			all = append(all, topicPartition{topic, p})
 		}
 	}
 	v.print(struct {
 		event
-		Partitions []placed `json:"partitions"`
-	}{happened(name), all})
+		Partitions []topicPartition `json:"partitions"`
+	}{newEvent(name), all})
 }
 
-// run calls loop, which reads until the limit, a signal or a fault. role is the tool's name in messages.
-func (v *watchedRun) run(stop <-chan os.Signal, role string, loop func(context.Context) error) (code int) {
+// run calls loop, which consumes until the limit, a signal or an error, and prints the startup and shutdown
+// events around it. role is the tool's name in error messages.
+func (v *verifiableConsumer) run(
+	stop <-chan os.Signal, role string, loop func(context.Context) error,
+) (code int) {
 	ctx, cancel := context.WithCancel(context.Background())
 	defer cancel()
-	left := make(chan int, 1)
+	exitCode := make(chan int, 1)
 	go func() {
 		select {
 		case s := <-stop:
-			v.print(happened("shutdown_requested"))
-			left <- signalled(s)
+			v.print(newEvent("shutdown_requested"))
+			exitCode <- signalExitCode(s)
 			cancel()
 		case <-ctx.Done():
-			left <- 0
+			exitCode <- 0
 		}
 	}()
-	v.print(happened("startup_complete"))
+	v.print(newEvent("startup_complete"))
 	if err := loop(ctx); err != nil && ctx.Err() == nil {
 		fmt.Fprintf(v.Err, "ERROR Error during processing, terminating %s process: \n%s\n", role,
 			java.Throwable(err, "fetch"))
 	}
 	if v.reader != nil {
-		v.reader.Close(v.closing)
+		v.reader.Close(v.closeTimeout)
 	}
-	v.print(happened("shutdown_complete"))
+	v.print(newEvent("shutdown_complete"))
 	cancel()
-	if code = <-left; code == 0 {
-		v.print(happened("shutdown_requested")) // Apache's says so whenever the process ends
+	if code = <-exitCode; code == 0 {
+		v.print(newEvent("shutdown_requested")) // Apache's tool prints this at every exit.
 	}
 	return code
 }
 
-func (v *watchedRun) loop(ctx context.Context) error {
-	for ctx.Err() == nil && (v.limit < 0 || v.taken < v.limit) {
+func (v *verifiableConsumer) pollLoop(ctx context.Context) error {
+	for ctx.Err() == nil && (v.limit < 0 || v.consumed < v.limit) {
 		records, err := v.reader.Poll(ctx, 0)
 		if len(records) > 0 {
-			if offsets := v.take(records); !v.auto {
+			if offsets := v.printRecords(records); !v.autoCommit {
 				v.commit(ctx, offsets)
 			}
 		}
@@ -193,35 +197,36 @@ func (v *watchedRun) loop(ctx context.Context) error {
 	return nil
 }
 
-// summary is what one poll brought of a partition.
-type summary struct {
-	placed
+// partitionSummary describes the records that one poll returned for one partition.
+type partitionSummary struct {
+	topicPartition
 	Count int64 `json:"count"`
 	Min   int64 `json:"minOffset"`
 	Max   int64 `json:"maxOffset"`
 }
 
-// take prints the records of a poll up to the limit, and returns where to go on.
-func (v *watchedRun) take(records []*kgo.Record) []summary {
-	all := []summary{}
+// printRecords prints the events for the records of one poll, up to the limit, and returns a summary for each
+// partition.
+func (v *verifiableConsumer) printRecords(records []*kgo.Record) []partitionSummary {
+	all := []partitionSummary{}
 	for _, r := range records {
-		if v.taken == v.limit {
-			break // auto-commit covers the rest too, as in Apache's tool
+		if v.consumed == v.limit {
+			break // As in Apache's tool, auto-commit still covers the remaining records.
 		}
-		if v.taken++; v.verbose {
+		if v.consumed++; v.verbose {
 			v.print(recordEvent(r))
 		}
-		if at := (placed{r.Topic, r.Partition}); len(all) == 0 || all[len(all)-1].placed != at {
-			all = append(all, summary{placed: at, Min: r.Offset})
+		if at := (topicPartition{r.Topic, r.Partition}); len(all) == 0 || all[len(all)-1].topicPartition != at {
+			all = append(all, partitionSummary{topicPartition: at, Min: r.Offset})
 		}
 		last := &all[len(all)-1]
 		last.Count, last.Max = last.Count+1, r.Offset
 	}
 	v.print(struct {
 		event
-		Count      int64     `json:"count"`
-		Partitions []summary `json:"partitions"`
-	}{happened("records_consumed"), int64(len(records)), all})
+		Count      int64              `json:"count"`
+		Partitions []partitionSummary `json:"partitions"`
+	}{newEvent("records_consumed"), int64(len(records)), all})
 	return all
 }
 
@@ -240,28 +245,28 @@ func recordEvent(r *kgo.Record) any {
 		Topic     string  `json:"topic"`
 		Partition int32   `json:"partition"`
 		Offset    int64   `json:"offset"`
-	}{happened("record_data"), text(r.Key), text(r.Value), r.Topic, r.Partition, r.Offset}
+	}{newEvent("record_data"), text(r.Key), text(r.Value), r.Topic, r.Partition, r.Offset}
 }
 
-// commit stores where to go on, and prints whether that worked.
-func (v *watchedRun) commit(ctx context.Context, taken []summary) {
+// commit commits the offsets that follow the consumed records, and prints the result.
+func (v *verifiableConsumer) commit(ctx context.Context, summaries []partitionSummary) {
 	type offset struct {
-		placed
+		topicPartition
 		Offset int64 `json:"offset"`
 	}
 	next := make(map[string]map[int32]kgo.EpochOffset)
 	all := []offset{}
-	for _, s := range taken {
+	for _, s := range summaries {
 		if next[s.Topic] == nil {
 			next[s.Topic] = make(map[int32]kgo.EpochOffset)
 		}
 		next[s.Topic][s.Partition] = kgo.EpochOffset{Epoch: -1, Offset: s.Max + 1}
-		all = append(all, offset{s.placed, s.Max + 1})
+		all = append(all, offset{s.topicPartition, s.Max + 1})
 	}
-	fault := v.reader.Commit(context.WithoutCancel(ctx), next)
+	commitErr := v.reader.Commit(context.WithoutCancel(ctx), next)
 	var text *string
-	if fault != nil {
-		message := java.Message(fault, "commitSync")
+	if commitErr != nil {
+		message := java.Message(commitErr, "commitSync")
 		text = &message
 	}
 	v.print(struct {
@@ -269,5 +274,5 @@ func (v *watchedRun) commit(ctx context.Context, taken []summary) {
 		Offsets []offset `json:"offsets"`
 		Error   *string  `json:"error,omitempty"`
 		Success bool     `json:"success"`
-	}{happened("offsets_committed"), all, text, fault == nil})
+	}{newEvent("offsets_committed"), all, text, commitErr == nil})
 }

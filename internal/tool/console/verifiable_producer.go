@@ -19,57 +19,57 @@ import (
 
 func verifiableProducerSpec() *opt.Spec {
 	return &opt.Spec{
-		About: "This tool sends rising whole numbers to a topic and prints what became of each, as JSON.",
+		About: "This tool produces increasing integers to a topic and prints the result of each send as JSON.",
 		Flags: []opt.Flag{
 			opt.Value("topic", "topic", "REQUIRED: the topic to write to."),
-			opt.Value("bootstrap-server", "host:port,...", "REQUIRED: the brokers to ask."),
-			opt.Value("max-messages", "number", "End after so many records; -1 (the default): when told to."),
+			opt.Value("bootstrap-server", "host:port,...", "REQUIRED: the brokers to connect to."),
+			opt.Value("max-messages", "number", "Exit after this many records (default: -1, no limit)."),
 			opt.Value("throughput", "records/s",
-				"About so many records a second; -1 (the default): as fast as can be."),
-			opt.Value("acks", "acks", "0, 1 or -1 (the default): who must have a record before it counts as sent."),
-			opt.Value("producer.config", "file", "The old name of --command-config."),
-			opt.Value("message-create-time", "ms", "The time of the first record; the others' follow."),
-			opt.Value("value-prefix", "number", "A number, and a dot, before each value."),
-			opt.Value("repeating-keys", "number", "Give records keys: 0 up to this number, and from 0 again."),
-			opt.Value("command-config", "file", "Producer properties in a file; they win over the options."),
+				"Limit the rate to about this many records per second (default: -1, no limit)."),
+			opt.Value("acks", "acks", "The acknowledgements to wait for: 0 (none), 1 (the leader's) or -1 (every in-sync replica's; the default)."),
+			opt.Value("producer.config", "file", "Deprecated; use --command-config."),
+			opt.Value("message-create-time", "ms", "The timestamp of the first record, since the epoch. Later records get later timestamps."),
+			opt.Value("value-prefix", "number", "Prefix each value with this number and a dot."),
+			opt.Value("repeating-keys", "number", "Add keys that cycle from 0 up to, but not including, this number."),
+			opt.Value("command-config", "file", "A file of producer properties. They override the command-line options."),
 		},
 	}
 }
 
 // VerifiableProducer is kafka-verifiable-producer.
 func VerifiableProducer(env *cli.Env, args []string) int {
-	env.Name = "verifiable-producer" // as Apache's calls itself in its complaints
+	env.Name = "verifiable-producer" // the name that Apache's tool uses in usage errors
 	code := 0
-	failed := env.RunArgparse(args, verifiableProducerSpec(), []string{"topic"}, func(o *opt.Options) error {
-		v, p, err := verifiableProducerOf(env, o)
+	errorCode := env.RunArgparse(args, verifiableProducerSpec(), []string{"topic"}, func(o *opt.Options) error {
+		v, p, err := newVerifiableProducer(env, o)
 		if err != nil {
 			return err
 		}
-		stop, done := signals()
-		defer done()
+		stop, stopNotify := notifyShutdown()
+		defer stopNotify()
 		code, err = v.run(p, stop)
 		return err
 	})
-	return max(failed, code)
+	return max(errorCode, code)
 }
 
-// numberedRun is one run of kafka-verifiable-producer.
-type numberedRun struct {
+// verifiableProducer is one run of kafka-verifiable-producer.
+type verifiableProducer struct {
 	*cli.Env
 	*kclient.Sender
-	*journal
+	*eventPrinter
 	topic             string
 	limit, throughput int64
-	created           int64  // the next record's time; -1: when it is sent
-	prefix            string // of values
-	keys, key         int64  // 0 keys: records have none
+	createTime        int64  // the next record's timestamp; -1 to use the current time
+	valuePrefix       string // precedes each value
+	keyCount, nextKey int64  // If keyCount is 0, records have no key.
 	sent              int64
 	acked             atomic.Int64
-	blind             bool // acks=0: nobody tells offsets
+	noAcks            bool // With acks=0, the broker reports no offsets.
 }
 
-func verifiableProducerOf(env *cli.Env, o *opt.Options) (*numberedRun, kclient.Props, error) {
-	v := &numberedRun{Env: env, journal: newJournal(env.Out), topic: o.Or("topic", "")}
+func newVerifiableProducer(env *cli.Env, o *opt.Options) (*verifiableProducer, kclient.Props, error) {
+	v := &verifiableProducer{Env: env, eventPrinter: newEventPrinter(env.Out), topic: o.Or("topic", "")}
 	var acks, prefix int64
 	for _, n := range []struct {
 		flag string
@@ -80,9 +80,9 @@ func verifiableProducerOf(env *cli.Env, o *opt.Options) (*numberedRun, kclient.P
 		{"max-messages", -1, 32, &v.limit},
 		{"throughput", -1, 32, &v.throughput},
 		{"acks", -1, 32, &acks},
-		{"message-create-time", -1, 64, &v.created},
+		{"message-create-time", -1, 64, &v.createTime},
 		{"value-prefix", 0, 32, &prefix},
-		{"repeating-keys", 0, 32, &v.keys},
+		{"repeating-keys", 0, 32, &v.keyCount},
 	} {
 		var err error
 		if *n.to, err = cli.ArgNumber(o, n.flag, n.def, n.bits); err != nil {
@@ -93,51 +93,51 @@ func verifiableProducerOf(env *cli.Env, o *opt.Options) (*numberedRun, kclient.P
 		return nil, nil, cli.Usagef("argument --acks: invalid choice: '%d' (choose from {0,1,-1})", acks)
 	}
 	if o.Has("value-prefix") {
-		v.prefix = strconv.FormatInt(prefix, 10) + "."
+		v.valuePrefix = strconv.FormatInt(prefix, 10) + "."
 	}
 	p := kclient.Props{
 		"bootstrap.servers": o.Or("bootstrap-server", ""), "acks": strconv.FormatInt(acks, 10), "retries": "0",
 	}
-	return v, p, verifiableConfig(env, o, p, "producer.config")
+	return v, p, loadVerifiableConfig(env, o, p, "producer.config")
 }
 
-func (v *numberedRun) run(p kclient.Props, stop <-chan os.Signal) (code int, err error) {
+func (v *verifiableProducer) run(p kclient.Props, stop <-chan os.Signal) (code int, err error) {
 	if v.Sender, err = kclient.NewSender(v.Env, p, 0); err != nil {
-		return 1, uncaught(err)
+		return 1, uncaughtException(err)
 	}
 	defer v.Close()
-	v.blind = strings.TrimSpace(p["acks"]) == "0"
+	v.noAcks = strings.TrimSpace(p["acks"]) == "0"
 	start := time.Now()
-	v.print(happened("startup_complete"))
-	if ended := v.loop(start, stop); ended != nil {
-		code = signalled(ended)
+	v.print(newEvent("startup_complete"))
+	if ended := v.sendAll(start, stop); ended != nil {
+		code = signalExitCode(ended)
 	}
 	v.Flush()
-	v.print(happened("shutdown_complete"))
+	v.print(newEvent("shutdown_complete"))
 	took := max(time.Since(start).Milliseconds(), 1)
 	v.print(struct {
 		event
-		Sent    int64    `json:"sent"`
-		Acked   int64    `json:"acked"`
-		Target  int64    `json:"target_throughput"`
-		Average javaReal `json:"avg_throughput"`
+		Sent    int64      `json:"sent"`
+		Acked   int64      `json:"acked"`
+		Target  int64      `json:"target_throughput"`
+		Average javaDouble `json:"avg_throughput"`
 	}{
-		happened("tool_data"), v.sent, v.acked.Load(), v.throughput,
-		javaReal(1000 * (float64(v.acked.Load()) / float64(took))),
+		newEvent("tool_data"), v.sent, v.acked.Load(), v.throughput,
+		javaDouble(1000 * (float64(v.acked.Load()) / float64(took))),
 	})
 	return code, err
 }
 
-// javaReal is a number as Java's libraries write it into JSON.
-type javaReal float64
+// javaDouble is a number that is formatted in JSON as Java formats a double.
+type javaDouble float64
 
 // MarshalJSON implements json.Marshaler.
-func (r javaReal) MarshalJSON() ([]byte, error) {
+func (r javaDouble) MarshalJSON() ([]byte, error) {
 	return []byte(java.FormatDouble(float64(r), 64)), nil
 }
 
-// loop sends the records and returns the signal that ended it early, if one did.
-func (v *numberedRun) loop(start time.Time, stop <-chan os.Signal) os.Signal {
+// sendAll sends the records. It returns the signal that interrupted it, or nil.
+func (v *verifiableProducer) sendAll(start time.Time, stop <-chan os.Signal) os.Signal {
 	for i := int64(0); v.limit < 0 || i < v.limit; i++ {
 		v.sendOne(i, start)
 		select {
@@ -150,25 +150,25 @@ func (v *numberedRun) loop(start time.Time, stop <-chan os.Signal) os.Signal {
 }
 
 // sendOne sends the number i, and prints the outcome once it is known.
-func (v *numberedRun) sendOne(i int64, start time.Time) {
-	value := v.prefix + strconv.FormatInt(i, 10)
+func (v *verifiableProducer) sendOne(i int64, start time.Time) {
+	value := v.valuePrefix + strconv.FormatInt(i, 10)
 	rec := &kgo.Record{Topic: v.topic, Value: []byte(value)}
 	var key *string
-	if v.keys != 0 {
-		text := strconv.FormatInt(v.key, 10)
+	if v.keyCount != 0 {
+		text := strconv.FormatInt(v.nextKey, 10)
 		key, rec.Key = &text, []byte(text)
-		if v.key++; v.key == v.keys {
-			v.key = 0
+		if v.nextKey++; v.nextKey == v.keyCount {
+			v.nextKey = 0
 		}
 	}
-	if v.created >= 0 {
-		rec.Timestamp = time.UnixMilli(v.created)
-		v.created += time.Since(start).Milliseconds()
+	if v.createTime >= 0 {
+		rec.Timestamp = time.UnixMilli(v.createTime)
+		v.createTime += time.Since(start).Milliseconds()
 	}
 	v.sent++
 	v.Send(rec, func(rec *kgo.Record, err error) {
 		if err != nil {
-			class, message := thrown(err)
+			class, message := javaException(err)
 			v.print(struct {
 				event
 				Topic     string  `json:"topic"`
@@ -176,11 +176,11 @@ func (v *numberedRun) sendOne(i int64, start time.Time) {
 				Value     string  `json:"value"`
 				Exception string  `json:"exception"`
 				Message   string  `json:"message"`
-			}{happened("producer_send_error"), v.topic, key, value, "class " + class, message})
+			}{newEvent("producer_send_error"), v.topic, key, value, "class " + class, message})
 			return
 		}
 		v.acked.Add(1)
-		if v.blind {
+		if v.noAcks {
 			rec.Offset = -1
 		}
 		v.print(struct {
@@ -190,15 +190,15 @@ func (v *numberedRun) sendOne(i int64, start time.Time) {
 			Offset    int64   `json:"offset"`
 			Topic     string  `json:"topic"`
 			Partition int32   `json:"partition"`
-		}{happened("producer_send_success"), key, value, rec.Offset, rec.Topic, rec.Partition})
+		}{newEvent("producer_send_success"), key, value, rec.Offset, rec.Topic, rec.Partition})
 	})
 }
 
-// uncaught is an error that ends a JVM.
-func uncaught(err error) error { return fmt.Errorf("Exception in thread \"main\" %w", err) }
+// uncaughtException formats err as a JVM prints an exception that ends its main thread.
+func uncaughtException(err error) error { return fmt.Errorf("Exception in thread \"main\" %w", err) }
 
-// thrown is an error as Java has it: the exception's class and its message.
-func thrown(err error) (class, message string) {
+// javaException returns the class and the message of the Java exception that corresponds to err.
+func javaException(err error) (class, message string) {
 	class, message, ok := strings.Cut(java.Throwable(err, ""), ": ")
 	if !ok || strings.Contains(class, " ") {
 		return "org.apache.kafka.common.KafkaException", err.Error()
@@ -206,16 +206,17 @@ func thrown(err error) (class, message string) {
 	return class, message
 }
 
-// verifiableConfig lays the settings of a file over others.
-func verifiableConfig(env *cli.Env, o *opt.Options, p kclient.Props, old string) error {
+// loadVerifiableConfig checks the connection options and copies the properties file into p, replacing
+// existing values. deprecatedFlag is the tool's old name for --command-config.
+func loadVerifiableConfig(env *cli.Env, o *opt.Options, p kclient.Props, deprecatedFlag string) error {
 	if !o.Has("bootstrap-server") {
 		return cli.Usagef("one of the arguments --bootstrap-server is required")
 	}
-	if o.Has(old) && o.Has("command-config") {
-		return cli.Usagef("Options --%s and --command-config are mutually exclusive.", old)
+	if o.Has(deprecatedFlag) && o.Has("command-config") {
+		return cli.Usagef("Options --%s and --command-config are mutually exclusive.", deprecatedFlag)
 	}
-	env.Renamed(o, old, "command-config")
-	for _, file := range cli.Either(o, "command-config", old) {
+	env.Renamed(o, deprecatedFlag, "command-config")
+	for _, file := range cli.Either(o, "command-config", deprecatedFlag) {
 		loaded, err := kclient.LoadProps(env.Err, file)
 		if err != nil {
 			return cli.Usagef("%s", java.Message(err, ""))

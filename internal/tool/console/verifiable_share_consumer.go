@@ -20,86 +20,87 @@ import (
 
 func verifiableShareSpec() *opt.Spec {
 	return &opt.Spec{
-		About: "This tool reads a topic through a share group and prints what happens to it, as JSON.",
+		About: "This tool consumes a topic as a member of a share group and prints each consumer event as JSON.",
 		Flags: []opt.Flag{
-			opt.Value("bootstrap-server", "host:port,...", "REQUIRED: the brokers to ask."),
-			opt.Value("topic", "topic", "REQUIRED: the topic to read."),
+			opt.Value("bootstrap-server", "host:port,...", "REQUIRED: the brokers to connect to."),
+			opt.Value("topic", "topic", "REQUIRED: the topic to consume."),
 			opt.Value("group-id", "id", "REQUIRED: the share group."),
-			opt.Value("max-messages", "number", "End after so many acknowledgements; -1 (the default): on a signal."),
+			opt.Value("max-messages", "number", "Exit after this many acknowledgements (default: -1, no limit)."),
 			{Name: "verbose", Help: "Print every record."},
-			opt.Value("acknowledgement-mode", "mode", "auto (the default), sync or async. In every mode, the records of one poll are acknowledged before the next poll."),
+			opt.Value("acknowledgement-mode", "mode", "The mode: auto (the default), sync or async. In every mode, the records of one poll are acknowledged before the next poll."),
 			opt.Value("ack-pattern", "types", "With sync or async: a comma-separated cycle of accept, release, reject and renew. "+
 				"A record's offset selects its entry, and a renewed record gets the next one."),
-			opt.Value("offset-reset-strategy", "strategy", "First set the group's share.auto.offset.reset: earliest or latest."),
-			opt.Value("command-config", "file", "Client properties in a file; the options win over them."),
+			opt.Value("offset-reset-strategy", "strategy", "Set the group's share.auto.offset.reset before joining: earliest or latest."),
+			opt.Value("command-config", "file", "A file of client properties. Command-line options override them."),
 		},
 	}
 }
 
 // VerifiableShareConsumer is kafka-verifiable-share-consumer.
 func VerifiableShareConsumer(env *cli.Env, args []string) int {
-	env.Name = "verifiable-share-consumer" // as Apache's calls itself in its complaints
+	env.Name = "verifiable-share-consumer" // the name that Apache's tool uses in usage errors
 	code := 0
 	required := []string{"topic", "group-id"}
-	failed := env.RunArgparse(args, verifiableShareSpec(), required, func(o *opt.Options) error {
-		v, err := verifiableShareOf(env, o)
+	errorCode := env.RunArgparse(args, verifiableShareSpec(), required, func(o *opt.Options) error {
+		v, err := newVerifiableShareConsumer(env, o)
 		if err != nil {
 			return err
 		}
-		stop, done := signals()
-		defer done()
+		stop, stopNotify := notifyShutdown()
+		defer stopNotify()
 		code = v.run(stop, "share consumer", v.consume)
 		return nil
 	})
-	return max(failed, code)
+	return max(errorCode, code)
 }
 
-// watchedShareRun is one run of kafka-verifiable-share-consumer. Its limit counts acknowledgements.
-type watchedShareRun struct {
-	*watchedRun
+// verifiableShareConsumer is one run of kafka-verifiable-share-consumer. Its limit counts acknowledgements.
+type verifiableShareConsumer struct {
+	*verifiableConsumer
 	options *opt.Options
 	props   kclient.Props
-	pattern []kgo.AckStatus // empty: every record is accepted
+	pattern []kgo.AckStatus // from --ack-pattern; if it is empty, every record is accepted
 
 	failuresMu sync.Mutex
-	failures   map[placed]error // of the acknowledgements that are being sent
+	failures   map[topicPartition]error // the errors of the current round of acknowledgements
 }
 
-func verifiableShareOf(env *cli.Env, o *opt.Options) (*watchedShareRun, error) {
+func newVerifiableShareConsumer(env *cli.Env, o *opt.Options) (*verifiableShareConsumer, error) {
 	limit, err := cli.ArgNumber(o, "max-messages", -1, 32)
 	if err != nil {
 		return nil, err
 	}
 	p := kclient.Props{}
-	if err := verifiableConfig(env, o, p, ""); err != nil {
+	if err := loadVerifiableConfig(env, o, p, ""); err != nil {
 		return nil, err
 	}
-	pattern, err := ackPatternOf(o)
+	pattern, err := parseAckPattern(o)
 	if err != nil {
 		return nil, err
 	}
 	if err := p.CheckForShareGroup(); err != nil {
-		return nil, uncaught(err)
+		return nil, uncaughtException(err)
 	}
 	p["bootstrap.servers"], p["group.id"] = o.Or("bootstrap-server", ""), o.Or("group-id", "")
 	if len(pattern) > 0 {
 		p["share.acknowledgement.mode"] = "explicit"
 	}
-	base := &watchedRun{
-		Env: env, journal: newJournal(env.Out), verbose: o.Has("verbose"), limit: limit, closing: 30 * time.Second,
+	base := &verifiableConsumer{
+		Env: env, eventPrinter: newEventPrinter(env.Out), verbose: o.Has("verbose"), limit: limit,
+		closeTimeout: 30 * time.Second,
 	}
-	return &watchedShareRun{watchedRun: base, options: o, props: p, pattern: pattern}, nil
+	return &verifiableShareConsumer{verifiableConsumer: base, options: o, props: p, pattern: pattern}, nil
 }
 
 // ackTypeNames returns Java's names for the values of kgo.AckStatus, which start at 1.
 func ackTypeNames() []string { return []string{"ACCEPT", "RELEASE", "REJECT", "RENEW"} }
 
-// ackPatternOf reads --ack-pattern, and checks --acknowledgement-mode.
-func ackPatternOf(o *opt.Options) (pattern []kgo.AckStatus, _ error) {
+// parseAckPattern parses --ack-pattern and validates --acknowledgement-mode.
+func parseAckPattern(o *opt.Options) (pattern []kgo.AckStatus, _ error) {
 	const unknown = "java.lang.IllegalArgumentException: No enum constant org.apache.kafka.%s.%s"
 	mode := strings.ToUpper(o.Or("acknowledgement-mode", "auto"))
 	if mode != "AUTO" && mode != "SYNC" && mode != "ASYNC" {
-		return nil, uncaught(fmt.Errorf(unknown, "tools.VerifiableShareConsumer.AcknowledgementMode", mode))
+		return nil, uncaughtException(fmt.Errorf(unknown, "tools.VerifiableShareConsumer.AcknowledgementMode", mode))
 	}
 	text := strings.TrimRight(o.Or("ack-pattern", ""), ",")
 	if text == "" {
@@ -109,7 +110,7 @@ func ackPatternOf(o *opt.Options) (pattern []kgo.AckStatus, _ error) {
 		word = strings.ToUpper(strings.TrimSpace(word))
 		i := slices.Index(ackTypeNames(), word)
 		if i < 0 {
-			return nil, uncaught(fmt.Errorf(unknown, "clients.consumer.AcknowledgeType", word))
+			return nil, uncaughtException(fmt.Errorf(unknown, "clients.consumer.AcknowledgeType", word))
 		}
 		pattern = append(pattern, kgo.AckStatus(i+1))
 	}
@@ -117,17 +118,17 @@ func ackPatternOf(o *opt.Options) (pattern []kgo.AckStatus, _ error) {
 		return nil, cli.Usagef("--ack-pattern requires --acknowledgement-mode to be 'sync' or 'async', not 'auto'")
 	}
 	if !slices.ContainsFunc(pattern, func(s kgo.AckStatus) bool { return s != kgo.AckRenew }) {
-		return nil, cli.Usagef("--ack-pattern must contain at least one non-RENEW type, or no record would end")
+		return nil, cli.Usagef("--ack-pattern must contain at least one non-RENEW type, or records would be renewed forever")
 	}
 	return pattern, nil
 }
 
-// consume joins the group only after its start position is set, and reads until the limit.
-func (v *watchedShareRun) consume(ctx context.Context) error {
+// consume sets the group's offset reset strategy, then joins the group and consumes until the limit.
+func (v *verifiableShareConsumer) consume(ctx context.Context) error {
 	if err := v.setOffsetReset(ctx); err != nil || v.limit == 0 {
 		return err
 	}
-	sub := kclient.Subscription{Topic: v.options.Or("topic", ""), Share: true, OnAcknowledged: v.noteFailures}
+	sub := kclient.Subscription{Topic: v.options.Or("topic", ""), Share: true, OnAcknowledged: v.onAckResults}
 	reader, err := kclient.NewReader(v.Env, v.props, sub)
 	if err != nil {
 		return err
@@ -147,11 +148,11 @@ func (v *watchedShareRun) consume(ctx context.Context) error {
 	return err
 }
 
-func (v *watchedShareRun) wantsMore(ctx context.Context) bool {
-	return ctx.Err() == nil && (v.limit < 0 || v.taken < v.limit)
+func (v *verifiableShareConsumer) wantsMore(ctx context.Context) bool {
+	return ctx.Err() == nil && (v.limit < 0 || v.consumed < v.limit)
 }
 
-func (v *watchedShareRun) setOffsetReset(ctx context.Context) error {
+func (v *verifiableShareConsumer) setOffsetReset(ctx context.Context) error {
 	strategy := strings.ToLower(v.options.Or("offset-reset-strategy", ""))
 	if strategy == "" {
 		return nil
@@ -182,13 +183,13 @@ func (v *watchedShareRun) setOffsetReset(ctx context.Context) error {
 	v.print(struct {
 		event
 		Strategy string `json:"offsetResetStrategy"`
-	}{happened("offset_reset_strategy_set"), strategy})
+	}{newEvent("offset_reset_strategy_set"), strategy})
 	return nil
 }
 
-// offsetSet is the records of one partition in an event.
+// offsetSet describes the records of one partition in an event.
 type offsetSet struct {
-	placed
+	topicPartition
 	Count   int     `json:"count"`
 	Offsets []int64 `json:"offsets"`
 
@@ -196,29 +197,29 @@ type offsetSet struct {
 	renewed  []*kgo.Record
 }
 
-// acknowledge prints and acknowledges records that have been renewed so many times, waits for the outcome
-// and prints it. It returns the records that it renewed.
-func (v *watchedShareRun) acknowledge(
+// acknowledge prints and acknowledges records, waits for the result and prints it. renewals is the number of
+// times that these records have been renewed. It returns the records that it renewed again.
+func (v *verifiableShareConsumer) acknowledge(
 	ctx context.Context, records []*kgo.Record, renewals int,
 ) []*kgo.Record {
 	v.failuresMu.Lock()
-	v.failures = map[placed]error{}
+	v.failures = map[topicPartition]error{}
 	v.failuresMu.Unlock()
 	sets := v.printConsumed(records, renewals)
 	for _, r := range records {
 		r.Ack(v.ackType(r, renewals))
 	}
-	wait, cancel := context.WithTimeout(context.WithoutCancel(ctx), v.closing)
+	wait, cancel := context.WithTimeout(context.WithoutCancel(ctx), v.closeTimeout)
 	defer cancel()
-	unsent := v.reader.Client.FlushAcks(wait)
+	flushErr := v.reader.Client.FlushAcks(wait)
 	var renewed []*kgo.Record
 	for _, set := range sets {
 		v.failuresMu.Lock()
-		err := cli.FirstError(v.failures[set.placed], unsent)
+		err := cli.FirstError(v.failures[set.topicPartition], flushErr)
 		v.failuresMu.Unlock()
 		v.printAcknowledged(set, err)
 		if err == nil {
-			v.taken += int64(set.Count)
+			v.consumed += int64(set.Count)
 			renewed = append(renewed, set.renewed...)
 			continue
 		}
@@ -229,7 +230,7 @@ func (v *watchedShareRun) acknowledge(
 	return renewed
 }
 
-func (v *watchedShareRun) ackType(r *kgo.Record, renewals int) kgo.AckStatus {
+func (v *verifiableShareConsumer) ackType(r *kgo.Record, renewals int) kgo.AckStatus {
 	if len(v.pattern) == 0 {
 		return kgo.AckAccept
 	}
@@ -237,7 +238,7 @@ func (v *watchedShareRun) ackType(r *kgo.Record, renewals int) kgo.AckStatus {
 }
 
 // printConsumed prints the events of a poll, and returns its records by partition.
-func (v *watchedShareRun) printConsumed(records []*kgo.Record, renewals int) []*offsetSet {
+func (v *verifiableShareConsumer) printConsumed(records []*kgo.Record, renewals int) []*offsetSet {
 	slices.SortFunc(records, func(a, b *kgo.Record) int {
 		return cmp.Or(cmp.Compare(a.Partition, b.Partition), cmp.Compare(a.Offset, b.Offset))
 	})
@@ -246,8 +247,8 @@ func (v *watchedShareRun) printConsumed(records []*kgo.Record, renewals int) []*
 		if v.verbose {
 			v.print(recordEvent(r))
 		}
-		if at := (placed{r.Topic, r.Partition}); len(sets) == 0 || sets[len(sets)-1].placed != at {
-			sets = append(sets, &offsetSet{placed: at, ackTypes: map[string]int{}})
+		if at := (topicPartition{r.Topic, r.Partition}); len(sets) == 0 || sets[len(sets)-1].topicPartition != at {
+			sets = append(sets, &offsetSet{topicPartition: at, ackTypes: map[string]int{}})
 		}
 		set, status := sets[len(sets)-1], v.ackType(r, renewals)
 		set.Count, set.Offsets = set.Count+1, append(set.Offsets, r.Offset)
@@ -260,21 +261,21 @@ func (v *watchedShareRun) printConsumed(records []*kgo.Record, renewals int) []*
 		event
 		Count      int          `json:"count"`
 		Partitions []*offsetSet `json:"partitions"`
-	}{happened("records_consumed"), len(records), sets})
+	}{newEvent("records_consumed"), len(records), sets})
 	return sets
 }
 
-func (v *watchedShareRun) noteFailures(_ *kgo.Client, results kgo.ShareAckResults) {
+func (v *verifiableShareConsumer) onAckResults(_ *kgo.Client, results kgo.ShareAckResults) {
 	v.failuresMu.Lock()
 	defer v.failuresMu.Unlock()
 	for _, r := range results {
 		if r.Err != nil && v.failures != nil {
-			v.failures[placed{r.Topic, r.Partition}] = r.Err
+			v.failures[topicPartition{r.Topic, r.Partition}] = r.Err
 		}
 	}
 }
 
-func (v *watchedShareRun) printAcknowledged(set *offsetSet, err error) {
+func (v *verifiableShareConsumer) printAcknowledged(set *offsetSet, err error) {
 	e := struct {
 		event
 		Count      int            `json:"count"`
@@ -282,7 +283,7 @@ func (v *watchedShareRun) printAcknowledged(set *offsetSet, err error) {
 		Success    bool           `json:"success"`
 		Error      string         `json:"error,omitempty"`
 		AckTypes   map[string]int `json:"ackTypeCounts,omitempty"`
-	}{happened("offsets_acknowledged"), set.Count, []*offsetSet{set}, err == nil, "", nil}
+	}{newEvent("offsets_acknowledged"), set.Count, []*offsetSet{set}, err == nil, "", nil}
 	if err != nil {
 		e.Error = java.Message(err, "acknowledge")
 	} else if len(v.pattern) > 0 {

@@ -17,33 +17,35 @@ import (
 
 const (
 	defaultBootstrap = "localhost:9092"
-	// serverWaitMillis lets a script start a server and use it on the next line.
+	// serverWaitMillis is how long to wait for a broker, so that a script can start a server and use it
+	// immediately.
 	serverWaitMillis = "10000"
 )
 
 func connectionFlags() []opt.Flag {
 	return []opt.Flag{
-		{Name: "topic", Short: "t", Arity: opt.Required, Arg: "topic", Help: "Another way to name the topic."},
+		{Name: "topic", Short: "t", Arity: opt.Required, Arg: "topic", Help: "The topic, as an alternative to the TOPIC argument."},
 		{
 			Name: "bootstrap-server", Short: "b", Arity: opt.Required, Arg: "host:port,...",
-			Help: "The brokers to ask (default: bootstrap.servers of the properties, or " + defaultBootstrap + ").",
+			Help: "The brokers to connect to (default: the property bootstrap.servers, or " + defaultBootstrap + ").",
 		},
-		opt.Value("command-config", "file", "The client's properties, such as those for TLS and SASL."),
-		opt.Value("command-property", "name=value", "One property of the client; repeatable."),
+		opt.Value("command-config", "file", "A file of client properties, such as those for TLS and SASL."),
+		opt.Value("command-property", "name=value", "A client property; repeatable."),
 	}
 }
 
-// invocation is a command line of produce or consume.
+// invocation is the parsed command line of `kalda produce` or `kalda consume`.
 type invocation struct {
 	*cli.Env
 	options *opt.Options
 	topic   string
-	words   []string // the arguments after the topic
+	args    []string // the arguments after the topic
 	props   kclient.Props
 }
 
-// runShort parses a command line and runs do. defaults are the client's properties unless the user sets them.
-func runShort(env *cli.Env, spec *opt.Spec, args []string, defaults kclient.Props,
+// runKaldaCommand parses the command line and calls do. defaults holds the client properties that apply
+// unless the user sets them.
+func runKaldaCommand(env *cli.Env, spec *opt.Spec, args []string, defaults kclient.Props,
 	do func(*invocation) (int, error),
 ) int {
 	code := 1
@@ -58,8 +60,8 @@ func runShort(env *cli.Env, spec *opt.Spec, args []string, defaults kclient.Prop
 		fmt.Fprintln(env.Out, cli.VersionLine())
 		return 0
 	default:
-		in := &invocation{Env: env, options: o, words: o.Rest}
-		if err = in.complete(defaults); err == nil {
+		in := &invocation{Env: env, options: o, args: o.Rest}
+		if err = in.resolveTopicAndProps(defaults); err == nil {
 			code, err = do(in)
 		}
 	}
@@ -68,21 +70,21 @@ func runShort(env *cli.Env, spec *opt.Spec, args []string, defaults kclient.Prop
 	}
 	fmt.Fprintf(env.Err, "kalda %s: %v\n", env.Name, err)
 	if _, ok := errors.AsType[*opt.Error](err); ok {
-		fmt.Fprintf(env.Err, "`kalda help %s` shows the usage.\n", env.Name)
+		fmt.Fprintf(env.Err, "Run `kalda help %s` for usage.\n", env.Name)
 	}
 	return 1
 }
 
-// complete finds the topic and the client's properties.
-func (in *invocation) complete(defaults kclient.Props) (err error) {
+// resolveTopicAndProps sets in.topic and in.props from the options and the positional arguments.
+func (in *invocation) resolveTopicAndProps(defaults kclient.Props) (err error) {
 	if in.topic, err = in.options.One("topic"); err != nil {
 		return err
 	}
-	if !in.options.Has("topic") && len(in.words) > 0 {
-		in.topic, in.words = in.words[0], in.words[1:]
+	if !in.options.Has("topic") && len(in.args) > 0 {
+		in.topic, in.args = in.args[0], in.args[1:]
 	}
 	if in.topic == "" {
-		return opt.Errorf("name a topic")
+		return opt.Errorf("a topic is required")
 	}
 	in.props = make(kclient.Props)
 	if file := in.options.Or("command-config", ""); file != "" {
@@ -100,8 +102,9 @@ func (in *invocation) complete(defaults kclient.Props) (err error) {
 	return err
 }
 
-// explainSilence words the outcome of waiting for a bootstrap server.
-func (in *invocation) explainSilence(err error) error {
+// explainTimeout replaces a timeout from waiting for a bootstrap server with advice. It returns other errors
+// unchanged.
+func (in *invocation) explainTimeout(err error) error {
 	if !java.IsTimeout(err) {
 		return err
 	}
@@ -109,7 +112,7 @@ func (in *invocation) explainSilence(err error) error {
 		in.props["bootstrap.servers"])
 }
 
-// countRecords counts records in words.
+// countRecords returns "1 record" or "n records".
 func countRecords(n int64) string {
 	if n == 1 {
 		return "1 record"
