@@ -16,7 +16,7 @@ import (
 	"github.com/kalda/kalda/internal/tool/opt"
 )
 
-// TopicPartitions are partitions by topic.
+// TopicPartitions maps topic names to partition numbers.
 type TopicPartitions map[string][]int32
 
 // Topics returns the sorted topic names.
@@ -29,8 +29,8 @@ func (t TopicPartitions) Topics() []string {
 	return names
 }
 
-// RunAdmin runs a tool of one action over an admin client. Mistakes on the command line are answered with
-// the help text.
+// RunAdmin runs a tool that has a single action. It parses args, connects an admin client and calls do. It
+// prints the help text after a usage error.
 func RunAdmin(env *cli.Env, args []string, spec *opt.Spec, required []string,
 	do func(context.Context, *cli.Env, *kgo.Client, *opt.Options) error,
 ) int {
@@ -45,7 +45,7 @@ func RunAdmin(env *cli.Env, args []string, spec *opt.Spec, required []string,
 		return env.Usage(spec, err.Error())
 	}
 	p := make(Props)
-	env.Renamed(o, "admin.config", "command-config") // of kafka-leader-election alone
+	env.Renamed(o, "admin.config", "command-config") // Only kafka-leader-election has --admin.config.
 	for _, file := range cli.Either(o, "command-config", "admin.config") {
 		if p, err = LoadProps(env.Err, file); err != nil {
 			fmt.Fprintln(env.Err, java.Message(err, ""))
@@ -71,7 +71,7 @@ func RunAdmin(env *cli.Env, args []string, spec *opt.Spec, required []string,
 	return 1
 }
 
-// BrokerIDs are the live brokers.
+// BrokerIDs returns the sorted ids of the live brokers.
 func BrokerIDs(ctx context.Context, client *kgo.Client) ([]int32, error) {
 	nodes, err := ClusterNodes(ctx, client)
 	if err != nil {
@@ -85,7 +85,7 @@ func BrokerIDs(ctx context.Context, client *kgo.Client) ([]int32, error) {
 	return ids, nil
 }
 
-// ClusterNodes asks for the metadata of the brokers, without topics.
+// ClusterNodes requests the cluster's metadata without any topics.
 func ClusterNodes(ctx context.Context, client *kgo.Client) (*kmsg.MetadataResponse, error) {
 	req := kmsg.NewPtrMetadataRequest()
 	req.Topics = []kmsg.MetadataRequestTopic{}
@@ -98,7 +98,7 @@ func BootstrapOf(o *opt.Options) string {
 		",")
 }
 
-// AdminFor makes an admin client from --bootstrap-server and --command-config.
+// AdminFor creates an admin client from --bootstrap-server and --command-config.
 func AdminFor(env *cli.Env, o *opt.Options) (Props, *kgo.Client, error) {
 	bootstrap, err := o.One("bootstrap-server")
 	if err != nil {

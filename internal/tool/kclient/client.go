@@ -24,8 +24,8 @@ import (
 	"github.com/kalda/kalda/internal/tool/java"
 )
 
-// ConnectAdmin makes an admin client, and waits for a server as long as Apache's first request would. It adds
-// the bootstrap servers and the running tool's defaults to p.
+// ConnectAdmin creates an admin client, and waits for a server for as long as the first request of Apache's
+// client would. It adds the bootstrap servers and the running tool's defaults to p.
 func ConnectAdmin(env *cli.Env, bootstrap string, p Props) (*kgo.Client, error) {
 	return connectAdmin(env, bootstrap, p, true)
 }
@@ -46,12 +46,13 @@ func connectAdmin(env *cli.Env, bootstrap string, p Props, wantBroker bool) (*kg
 	}
 	client, err := newClient(env, s)
 	if err == nil {
-		_ = awaitServer(env, s, client, wantBroker) // The tool's first request reports it in Apache's words.
+		// The tool's first request will fail in the same way, and report it with Apache's message.
+		_ = awaitServer(env, s, client, wantBroker)
 	}
 	return client, err
 }
 
-// adminDefaults are the settings in which one of Apache's tools departs from the admin client's defaults.
+// adminDefaults returns the settings for which one of Apache's tools overrides the admin client's defaults.
 func adminDefaults(tool string) Props {
 	return map[string]Props{
 		"kafka-get-offsets":         {"client.id": "GetOffsetShell"},
@@ -61,21 +62,23 @@ func adminDefaults(tool string) Props {
 	}[tool]
 }
 
-// AdminTimeout is the effective value of an admin client's timeout. ConnectAdmin has validated p.
+// AdminTimeout returns the effective value of one of an admin client's timeouts. p must have been validated
+// by ConnectAdmin.
 func (p Props) AdminTimeout(name string) time.Duration {
-	s, err := resolve(Admin, p)
+	s, err := resolveSettings(Admin, p)
 	if err != nil {
 		panic(err)
 	}
 	return s.duration(name)
 }
 
-// APIContext bounds one command by default.api.timeout.ms. ConnectAdmin has validated p.
+// APIContext returns a context that expires after default.api.timeout.ms. p must have been validated by
+// ConnectAdmin.
 func APIContext(p Props) (context.Context, context.CancelFunc) {
 	return context.WithTimeout(context.Background(), p.AdminTimeout("default.api.timeout.ms"))
 }
 
-func newClient(env *cli.Env, s *settings, own ...kgo.Opt) (*kgo.Client, error) {
+func newClient(env *cli.Env, s *settings, extraOpts ...kgo.Opt) (*kgo.Client, error) {
 	seeds, err := SeedBrokers(s.values["bootstrap.servers"])
 	if errors.Is(err, errUnresolvable) && len(seeds) > 0 && s.number("bootstrap.resolve.timeout.ms") > 0 {
 		err = nil // each dial resolves the names again (KIP-909)
@@ -91,44 +94,44 @@ func newClient(env *cli.Env, s *settings, own ...kgo.Opt) (*kgo.Client, error) {
 	if err != nil {
 		return nil, err
 	}
-	// Buffers that nobody set are left to the kernel, which sizes them better than Java's defaults do.
+	// Buffer sizes that are not set explicitly are left to the kernel, which does better than Java's defaults.
 	hook := &connectHook{env: env}
 	if s.isSet("send.buffer.bytes") {
-		hook.written = int(s.number("send.buffer.bytes"))
+		hook.writeBufferBytes = int(s.number("send.buffer.bytes"))
 	}
 	if s.isSet("receive.buffer.bytes") {
-		hook.read = int(s.number("receive.buffer.bytes"))
+		hook.readBufferBytes = int(s.number("receive.buffer.bytes"))
 	}
 	opts := append(s.options(), kgo.SeedBrokers(seeds...), kgo.WithHooks(hook))
-	return kgo.NewClient(slices.Concat(opts, security, own)...)
+	return kgo.NewClient(slices.Concat(opts, security, extraOpts)...)
 }
 
-// awaitServer waits until a server answers: scripts that start one count on the tools to wait for it. If none
-// does, it closes the client, whose requests then fail at once as timed out.
+// awaitServer waits until a bootstrap server answers, because scripts that start a server rely on the tools
+// to wait for it. On a timeout it closes the client, whose requests then fail immediately as timed out.
 func awaitServer(env *cli.Env, s *settings, client *kgo.Client, wantBroker bool) error {
 	var first int
-	var served *kmsg.ApiVersionsResponse
+	var versions *kmsg.ApiVersionsResponse
 	err := retry(context.Background(), env, s, func(ctx context.Context) (err error) {
-		first, served, err = firstToAnswer(ctx, client.SeedBrokers())
+		first, versions, err = firstToAnswer(ctx, client.SeedBrokers())
 		return err
 	})
-	// The client would keep returning to a dead seed, and wait for it each time. A producer may outlive the
-	// brokers that it knows, so it keeps them all.
+	// An admin client keeps only the seed that answered. Otherwise it would keep returning to a dead seed, and
+	// wait for it each time. A producer may outlive the brokers that it knows, so it keeps all seeds.
 	if seeds := client.OptValue(kgo.SeedBrokers).([]string); err == nil && s.kind == Admin && len(seeds) > 1 {
 		_, err = NodeAt(client, seeds[first])
 	}
 	if java.IsTimeout(err) {
 		client.Close()
 	}
-	if err == nil && wantBroker && !serves(served, kmsg.Metadata.Int16()) { // Controllers lack that API.
+	if err == nil && wantBroker && !supportsAPI(versions, kmsg.Metadata.Int16()) { // Controllers lack that API.
 		fmt.Fprintln(env.Err, "WARN The remote node is not a BROKER: the bootstrap server is a controller's listener. Use a broker's port.")
 	}
 	return err
 }
 
-// serves reports whether a node lists an API.
-func serves(served *kmsg.ApiVersionsResponse, key int16) bool {
-	return slices.ContainsFunc(served.ApiKeys, func(k kmsg.ApiVersionsResponseApiKey) bool {
+// supportsAPI reports whether a node's ApiVersions response lists the API key.
+func supportsAPI(versions *kmsg.ApiVersionsResponse, key int16) bool {
+	return slices.ContainsFunc(versions.ApiKeys, func(k kmsg.ApiVersionsResponseApiKey) bool {
 		return k.ApiKey == key
 	})
 }
@@ -144,7 +147,7 @@ func retry(ctx context.Context, env *cli.Env, s *settings, call func(context.Con
 			return err
 		}
 		if isClosed(err) && !warned {
-			fmt.Fprintln(env.Err, "WARN The server closes connections at once. It may be about to start, or want TLS or SASL: see security.protocol.")
+			fmt.Fprintln(env.Err, "WARN The server closed the connection immediately. It may still be starting, or require TLS or SASL: check security.protocol.")
 			warned = true
 		}
 		if env.NoWait && isUnreachable(err) {
@@ -160,7 +163,7 @@ func isTransient(err error) bool {
 		errors.Is(err, context.DeadlineExceeded) || errors.Is(err, context.Canceled)
 }
 
-// AskVersions asks a node what it serves.
+// AskVersions sends an ApiVersions request.
 func AskVersions(ctx context.Context, at kmsg.Requestor) (*kmsg.ApiVersionsResponse, error) {
 	req := kmsg.NewPtrApiVersionsRequest()
 	req.ClientSoftwareName, req.ClientSoftwareVersion = "kalda", cli.KafkaVersion
@@ -171,8 +174,8 @@ func AskVersions(ctx context.Context, at kmsg.Requestor) (*kmsg.ApiVersionsRespo
 	return resp, java.ErrorFor(resp.ErrorCode, nil)
 }
 
-// isUnreachable says that nobody listens yet: the connection was refused, or closed as the proxy of a
-// container does whose server is still to come.
+// isUnreachable reports whether err suggests that the server has not started yet. The connection was refused,
+// or it was closed, as a container's port proxy does while its server is not listening.
 func isUnreachable(err error) bool {
 	dial, ok := errors.AsType[*net.OpError](err)
 	return ok && dial.Op != "remote error" || isClosed(err)
@@ -196,7 +199,7 @@ func SeedBrokers(bootstrap string) (seeds []string, err error) {
 		}
 		colon := strings.LastIndex(address, ":")
 		port := address[colon+1:]
-		if _, bad := strconv.ParseUint(port, 10, 16); bad != nil || colon < 0 {
+		if _, parseErr := strconv.ParseUint(port, 10, 16); parseErr != nil || colon < 0 {
 			return nil, fmt.Errorf("Invalid url in bootstrap.servers: %s", url)
 		}
 		host := cmp.Or(strings.Trim(address[:colon], "[]"), "localhost")
@@ -204,37 +207,37 @@ func SeedBrokers(bootstrap string) (seeds []string, err error) {
 		if err == nil {
 			continue
 		}
-		if _, unknown := net.DefaultResolver.LookupHost(context.Background(), host); unknown == nil {
+		if _, lookupErr := net.DefaultResolver.LookupHost(context.Background(), host); lookupErr == nil {
 			err = nil
 		}
 	}
 	return seeds, err
 }
 
-// connectHook looks at connections: it says once a second that a broker does not answer, and sizes the
-// buffers of the sockets of those that do. The first refusal from each address is reported at once.
+// connectHook sets the socket buffer sizes of new connections and reports failed connection attempts. It
+// prints at most one failure per second, but always prints the first refusal from each address.
 type connectHook struct {
-	env           *cli.Env
-	last          atomic.Int64
-	refused       sync.Map // the addresses whose refusal was reported
-	read, written int      // bytes; 0: as the system has them
+	env                               *cli.Env
+	lastFailure                       atomic.Int64 // the Unix time, in seconds, of the latest failure
+	refused                           sync.Map     // the addresses whose refusal has been reported
+	readBufferBytes, writeBufferBytes int          // 0 for the system's default
 }
 
-// size sets the buffers of a socket. A system that refuses keeps its own.
-func (d *connectHook) size(conn net.Conn) {
+// setBufferSizes sets the socket's buffer sizes. If the system rejects them, its defaults stay in effect.
+func (d *connectHook) setBufferSizes(conn net.Conn) {
 	if wrapper, ok := conn.(interface{ NetConn() net.Conn }); ok {
-		d.size(wrapper.NetConn())
+		d.setBufferSizes(wrapper.NetConn())
 		return
 	}
 	socket, ok := conn.(*net.TCPConn)
 	if !ok {
 		return
 	}
-	if d.read > 0 {
-		_ = socket.SetReadBuffer(d.read)
+	if d.readBufferBytes > 0 {
+		_ = socket.SetReadBuffer(d.readBufferBytes)
 	}
-	if d.written > 0 {
-		_ = socket.SetWriteBuffer(d.written)
+	if d.writeBufferBytes > 0 {
+		_ = socket.SetWriteBuffer(d.writeBufferBytes)
 	}
 }
 
@@ -242,7 +245,7 @@ func (d *connectHook) size(conn net.Conn) {
 func (d *connectHook) OnBrokerConnect(b kgo.BrokerMetadata, _ time.Duration, conn net.Conn, err error) {
 	now := time.Now().Unix()
 	if err == nil {
-		d.size(conn)
+		d.setBufferSizes(conn)
 		return
 	}
 	id, addr := max(b.NodeID, -1), net.JoinHostPort(b.Host, strconv.Itoa(int(b.Port)))
@@ -251,7 +254,7 @@ func (d *connectHook) OnBrokerConnect(b kgo.BrokerMetadata, _ time.Duration, con
 		_, reported := d.refused.LoadOrStore(addr, true)
 		cause, firstRefusal = " Cause: connection refused.", !reported
 	}
-	if errors.Is(err, context.Canceled) || d.last.Swap(now) == now && !firstRefusal {
+	if errors.Is(err, context.Canceled) || d.lastFailure.Swap(now) == now && !firstRefusal {
 		return
 	}
 	if peer.IsRejected(err) || errors.Is(err, kerr.SaslAuthenticationFailed) {
@@ -260,38 +263,39 @@ func (d *connectHook) OnBrokerConnect(b kgo.BrokerMetadata, _ time.Duration, con
 	}
 	if _, unknown := errors.AsType[*net.DNSError](err); unknown && id >= 0 {
 		fmt.Fprintf(d.env.Err, "WARN Error connecting to node %s (id: %d): java.net.UnknownHostException: %s. "+
-			"The broker says that clients reach it there: see its advertised.listeners.\n", addr, id, b.Host)
+			"The broker advertises this address to clients: check its advertised.listeners.\n", addr, id, b.Host)
 		return
 	}
-	// The cause follows Apache's sentences, which scripts look for.
+	// The cause comes last, so that scripts still find Apache's message unchanged.
 	fmt.Fprintf(d.env.Err, "WARN Connection to node %d (%s) could not be established. Node may not be available.%s\n", id, addr, cause)
 }
 
-// Controller is asked only what it serves: else it closes the connection. The client sees to that with
-// brokers, but takes a node that doesn't serve Produce for one that tells nothing of what it does.
+// Controller sends requests to a KRaft controller. It first checks that the controller supports the API,
+// because the controller would close the connection otherwise. franz-go makes that check for brokers, but
+// treats a node that does not support Produce as one whose APIs are unknown.
 type Controller struct{ *kgo.Broker }
 
 // Request implements kmsg.Requestor.
 func (c *Controller) Request(ctx context.Context, req kmsg.Request) (kmsg.Response, error) {
-	served, err := AskVersions(ctx, c.Broker)
+	versions, err := AskVersions(ctx, c.Broker)
 	if err != nil {
 		return nil, err
 	}
-	if !serves(served, req.Key()) {
+	if !supportsAPI(versions, req.Key()) {
 		return nil, java.ErrNotServed
 	}
 	return c.Broker.Request(ctx, req)
 }
 
-// ActiveController finds the leader of the metadata quorum from any controller. Controllers answer no
-// Metadata, so the client cannot find it by itself: it is asked at the address that the others know of it.
-// If it does not answer there, its successor is awaited.
+// ActiveController finds the leader of the metadata quorum, starting from any controller. Controllers do not
+// answer Metadata requests, so franz-go cannot find it. The leader is contacted at the address that
+// DescribeCluster reports. If it does not answer there, ActiveController waits for a new leader.
 func ActiveController(ctx context.Context, client *kgo.Client) (*Controller, error) {
-	var silent error
+	var nodeErr error
 	for seed := client.SeedBrokers()[0]; ; {
 		nodes, err := DescribeControllers(ctx, seed)
 		if err != nil {
-			return nil, cmp.Or(silent, err)
+			return nil, cmp.Or(nodeErr, err)
 		}
 		var addresses []string
 		for _, n := range nodes.Brokers {
@@ -306,15 +310,15 @@ func ActiveController(ctx context.Context, client *kgo.Client) (*Controller, err
 			if _, err = AskVersions(ctx, leader); !isTransient(err) {
 				return &Controller{leader}, nil
 			}
-			silent = &java.NodeError{Node: n.NodeID, Cause: err}
+			nodeErr = &java.NodeError{Node: n.NodeID, Cause: err}
 		}
-		if silent == nil {
+		if nodeErr == nil {
 			return &Controller{seed}, nil
 		}
-		if !pause(ctx) || client.UpdateSeedBrokers(addresses...) != nil {
-			return nil, silent
+		if !sleepBeforeRetry(ctx) || client.UpdateSeedBrokers(addresses...) != nil {
+			return nil, nodeErr
 		}
-		first, _, _ := firstToAnswer(ctx, client.SeedBrokers()) // If none does, the next request fails.
+		first, _, _ := firstToAnswer(ctx, client.SeedBrokers()) // If none answers, the next request fails.
 		seed = client.SeedBrokers()[first]
 	}
 }
@@ -343,7 +347,7 @@ func ControllerWithID(ctx context.Context, client *kgo.Client, id int32) (*Contr
 		if _, err = AskVersions(ctx, node); !isTransient(err) {
 			return &Controller{node}, nil
 		}
-		if !pause(ctx) {
+		if !sleepBeforeRetry(ctx) {
 			return nil, &java.NodeError{Node: id, Cause: err}
 		}
 	}

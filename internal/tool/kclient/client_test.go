@@ -18,12 +18,12 @@ import (
 	"github.com/kalda/kalda/internal/tool/java"
 )
 
-// Apache's producer reckons 2,000,088 bytes for a value of 2,000,000.
+// Apache's producer estimates 2,000,088 bytes for a value of 2,000,000.
 func TestRecordBound(t *testing.T) {
 	if n := RecordBound(&kgo.Record{Value: make([]byte, 2000000)}); n != 2000088 {
 		t.Error(n)
 	}
-	s := &Sender{topicFound: true, maxRequest: 1 << 20, memory: 1 << 20}
+	s := &Sender{topicFound: true, maxRequestBytes: 1 << 20, bufferMemory: 1 << 20}
 	var got error
 	s.Send(&kgo.Record{Value: make([]byte, 2000000)}, func(_ *kgo.Record, err error) { got = err })
 	if got == nil || !strings.Contains(got.Error(), "which is larger than 1048576") {
@@ -35,7 +35,7 @@ func TestProperties(t *testing.T) {
 	file := filepath.Join(t.TempDir(), "client.properties")
 	for text, want := range map[string]Props{
 		"# c\na=1\n b : two words \na=2\nu=\\u00e9": {"a": "2", "b": "two words ", "u": "é"},
-		"a=\\u00": nil, // as Java's own class: refused, not guessed
+		"a=\\u00": nil, // Like java.util.Properties, the parser rejects a truncated escape.
 	} {
 		if err := os.WriteFile(file, []byte(text), 0o600); err != nil {
 			t.Fatal(err)
@@ -64,25 +64,25 @@ func TestJaas(t *testing.T) {
 	}
 }
 
-// What a newcomer meets: a broker advertises a name that doesn't resolve; a compacted topic wants keys.
-func TestClientErrors_SayWhatIsWrong(t *testing.T) {
+// These are two common first mistakes: a broker advertises a name that does not resolve, and a record for a
+// compacted topic has no key.
+func TestClientErrors_NameTheCause(t *testing.T) {
 	var errs bytes.Buffer
 	d := &connectHook{env: &cli.Env{Err: &errs}}
 	d.OnBrokerConnect(kgo.BrokerMetadata{NodeID: 1, Host: "inner", Port: 9092}, 0, nil,
 		fmt.Errorf("unable to dial: %w", &net.OpError{Err: &net.DNSError{Err: "no such host", Name: "inner"}}))
 	for _, want := range []string{"inner:9092", "UnknownHostException", "advertised.listeners"} {
 		if !strings.Contains(errs.String(), want) {
-			t.Errorf("%q doesn't say %s", &errs, want)
+			t.Errorf("%q does not mention %s", &errs, want)
 		}
 	}
-	const want = "org.apache.kafka.common.InvalidRecordException: Compacted topic cannot accept message without " +
-		"key in topic partition t-2."
+	const want = "org.apache.kafka.common.InvalidRecordException: Compacted topic cannot accept message without key in topic partition t-2."
 	if got := java.Throwable(new(Sender).javaError(&kgo.Record{Topic: "t", Partition: 2}, kerr.InvalidRecord), ""); got != want {
 		t.Errorf("%q, want %q", got, want)
 	}
 }
 
-func TestADeniedConsumerIsToldTheName(t *testing.T) {
+func TestAuthorizationErrorsNameTheTopicOrGroup(t *testing.T) {
 	r := &Reader{settings: &settings{values: Props{"group.id": "g"}}}
 	for want, err := range map[string]error{
 		"TopicAuthorizationException: Not authorized to access topics: [t]": kerr.TopicAuthorizationFailed,

@@ -15,21 +15,24 @@ import (
 	"github.com/kalda/kalda/internal/tool/java"
 )
 
-// This file keeps a tool from waiting for a node that it does not need, and names one that it does.
+// The functions in this file keep a tool from waiting for a dead node that it does not need. If it does need
+// the node, the error says which one it is.
 
-// unreachablePause is the wait before a request is repeated that could not reach its node.
-const unreachablePause = 250 * time.Millisecond
+// retryDelay is the wait before retrying a request that could not reach its node.
+const retryDelay = 250 * time.Millisecond
 
-// pause waits before a repetition, and reports whether there is time left for it.
-func pause(ctx context.Context) bool {
-	if deadline, ok := ctx.Deadline(); ok && time.Until(deadline) < 2*unreachablePause {
-		return false // The last failure names the node, and an expired context would not.
+// sleepBeforeRetry waits for retryDelay. It returns false if ctx has ended or leaves no time for another
+// attempt.
+func sleepBeforeRetry(ctx context.Context) bool {
+	if deadline, ok := ctx.Deadline(); ok && time.Until(deadline) < 2*retryDelay {
+		// Give up early: the last attempt's error names the node, and a context's error would not.
+		return false
 	}
-	return clock.Sleep(ctx.Done(), unreachablePause)
+	return clock.Sleep(ctx.Done(), retryDelay)
 }
 
-// firstToAnswer asks all nodes at once for their versions, which brokers and controllers alike answer, and
-// returns the index of the first that does.
+// firstToAnswer sends ApiVersions, which both brokers and controllers support, to all nodes in parallel. It
+// returns the index and the response of the first node that answers.
 func firstToAnswer(ctx context.Context, nodes []*kgo.Broker) (int, *kmsg.ApiVersionsResponse, error) {
 	type answer struct {
 		index  int
@@ -41,8 +44,8 @@ func firstToAnswer(ctx context.Context, nodes []*kgo.Broker) (int, *kmsg.ApiVers
 	answers := make(chan answer, len(nodes))
 	for i, node := range nodes {
 		go func() {
-			served, err := AskVersions(ctx, node)
-			answers <- answer{i, served, err}
+			versions, err := AskVersions(ctx, node)
+			answers <- answer{i, versions, err}
 		}()
 	}
 	var a answer
@@ -62,17 +65,17 @@ func NodeAt(client *kgo.Client, address string) (*kgo.Broker, error) {
 	return client.SeedBrokers()[0], nil
 }
 
-// errNotListed is the cause of a java.NodeError for a broker that the cluster does not count as running.
+// errNotListed is the cause in a java.NodeError for a broker that is missing from the cluster's metadata.
 var errNotListed = errors.New("it is not among the cluster's live brokers")
 
-// IsDown reports that a request failed because the cluster does not count its broker as running.
+// IsDown reports whether a request failed because its broker is missing from the cluster's metadata.
 func IsDown(err error) bool {
 	node, ok := errors.AsType[*java.NodeError](err)
 	return ok && errors.Is(node.Cause, errNotListed)
 }
 
-// Broker sends requests to one broker. It waits for a broker that does not answer only while the cluster
-// lists it, and then returns a java.NodeError.
+// Broker sends requests to one broker. If the broker does not answer, it retries for as long as the cluster's
+// metadata lists the broker and the context allows, and then returns a java.NodeError.
 type Broker struct {
 	Client *kgo.Client
 	ID     int32
@@ -85,13 +88,13 @@ func (b Broker) Request(ctx context.Context, req kmsg.Request) (kmsg.Response, e
 		if err == nil || errors.Is(err, kgo.ErrClientClosed) {
 			return resp, err
 		}
-		if ids, unknown := BrokerIDs(ctx, b.Client); unknown == nil && !slices.Contains(ids, b.ID) {
+		if ids, metadataErr := BrokerIDs(ctx, b.Client); metadataErr == nil && !slices.Contains(ids, b.ID) {
 			return nil, &java.NodeError{Node: b.ID, Cause: errNotListed}
 		}
 		if !isTransient(err) {
 			return nil, err
 		}
-		if !pause(ctx) {
+		if !sleepBeforeRetry(ctx) {
 			return nil, &java.NodeError{Node: b.ID, Cause: err}
 		}
 	}
@@ -107,7 +110,7 @@ func UntilReachable[T any](ctx context.Context, call func() (T, error)) (T, erro
 		if _, unknownHost := errors.AsType[*net.DNSError](err); !ok || dial.Op != "dial" || unknownHost {
 			return result, err
 		}
-		if !pause(ctx) {
+		if !sleepBeforeRetry(ctx) {
 			return result, err
 		}
 	}
@@ -121,8 +124,8 @@ func (r Retrying) Request(ctx context.Context, req kmsg.Request) (kmsg.Response,
 	return UntilReachable(ctx, func() (kmsg.Response, error) { return r.Client.Request(ctx, req) })
 }
 
-// AskLeaders sends a repeatable request to the leaders or coordinators that it concerns. The error of one
-// that did not answer is a java.NodeError.
+// AskLeaders sends an idempotent request to the partition leaders or coordinators that it concerns. If one of
+// them does not answer, the error of its shard is a java.NodeError.
 func AskLeaders(ctx context.Context, client *kgo.Client, req kmsg.Request) []kgo.ResponseShard {
 	shards, _ := UntilReachable(ctx, func() (shards []kgo.ResponseShard, failures error) {
 		shards = client.RequestSharded(ctx, req)
@@ -145,28 +148,28 @@ func ShardError(s kgo.ResponseShard) error {
 	return s.Err
 }
 
-// AwaitBrokers waits until every broker that the cluster lists answers. It precedes a request to all of them,
-// which franz-go would keep sending to a dead one. Only a java.NodeError is returned: the request itself will
-// report any other failure.
+// AwaitBrokers waits until every broker in the cluster's metadata answers. Call it before a request to all
+// brokers, which franz-go would keep sending to a dead one. It returns only a java.NodeError, because the
+// request itself will report any other failure.
 func AwaitBrokers(ctx context.Context, client *kgo.Client) error {
 	ids, _ := BrokerIDs(ctx, client)
 	for _, id := range ids {
 		_, err := AskVersions(ctx, Broker{client, id})
-		if isSilence(err) && !IsDown(err) {
+		if isNodeError(err) && !IsDown(err) {
 			return err
 		}
 	}
 	return nil
 }
 
-// The kinds of coordinator, as FindCoordinator numbers them.
+// The coordinator types of FindCoordinator.
 const (
 	GroupCoordinator       int8 = 0
 	TransactionCoordinator int8 = 1
 )
 
-// AwaitCoordinators is AwaitBrokers for the coordinators of some groups or transactional ids. franz-go caches
-// a coordinator, and would not notice that a dead one has a successor.
+// AwaitCoordinators is like AwaitBrokers, for the coordinators of the given groups or transactional ids.
+// franz-go caches a coordinator, and would not notice that a dead one has been replaced.
 func AwaitCoordinators(ctx context.Context, client *kgo.Client, kind int8, keys ...string) error {
 	if len(keys) == 0 {
 		return nil
@@ -177,23 +180,23 @@ func AwaitCoordinators(ctx context.Context, client *kgo.Client, kind int8, keys 
 		if err != nil {
 			return nil //nolint:nilerr // See AwaitBrokers.
 		}
-		var silent error
+		var nodeErr error
 		for _, c := range resp.Coordinators {
 			if c.ErrorCode != 0 {
 				return nil
 			}
-			if _, err := AskVersions(ctx, Broker{client, c.NodeID}); isSilence(err) {
-				silent = err
+			if _, err := AskVersions(ctx, Broker{client, c.NodeID}); isNodeError(err) {
+				nodeErr = err
 				break
 			}
 		}
-		if silent == nil || !pause(ctx) {
-			return silent
+		if nodeErr == nil || !sleepBeforeRetry(ctx) {
+			return nodeErr
 		}
 	}
 }
 
-func isSilence(err error) bool {
+func isNodeError(err error) bool {
 	_, ok := errors.AsType[*java.NodeError](err)
 	return ok
 }
@@ -206,7 +209,7 @@ func UntilCoordinated[R kmsg.Response](
 	for {
 		untyped, err := Retrying{client}.Request(ctx, req)
 		resp, _ := untyped.(R)
-		if err != nil || !coordinatorIsChanging(codeOf(resp)) || !pause(ctx) {
+		if err != nil || !coordinatorIsChanging(codeOf(resp)) || !sleepBeforeRetry(ctx) {
 			return resp, err
 		}
 	}
@@ -217,8 +220,8 @@ func coordinatorIsChanging(code int16) bool {
 		code == kerr.NotCoordinator.Code
 }
 
-// AskCoordinator is UntilCoordinated for a request that franz-go does not route to the coordinator of its
-// group. It also returns that coordinator.
+// AskCoordinator is like UntilCoordinated, for a request that franz-go does not route to the group's
+// coordinator. It also returns that coordinator.
 func AskCoordinator[R kmsg.Response](
 	ctx context.Context, client *kgo.Client, group string, req kmsg.Request, codeOf func(R) int16,
 ) (resp R, _ kgo.BrokerMetadata, _ error) {
@@ -235,7 +238,8 @@ func AskCoordinator[R kmsg.Response](
 		}
 		untyped, err := Broker{client, c.NodeID}.Request(ctx, req)
 		resp, _ = untyped.(R)
-		if moved := IsDown(err) || err == nil && coordinatorIsChanging(codeOf(resp)); !moved || !pause(ctx) {
+		if moved := IsDown(err) || err == nil && coordinatorIsChanging(codeOf(resp)); !moved ||
+			!sleepBeforeRetry(ctx) {
 			return resp, kgo.BrokerMetadata{NodeID: c.NodeID, Host: c.Host, Port: c.Port}, err
 		}
 	}

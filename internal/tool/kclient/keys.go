@@ -28,7 +28,7 @@ type key struct {
 	check     validator
 }
 
-// validator returns what is wrong with a value, or "".
+// validator returns a description of what is wrong with a value, or "" if it is valid.
 type validator func(value string) string
 
 func keysOf(k Kind) []key {
@@ -44,7 +44,7 @@ func keysOf(k Kind) []key {
 
 func commonKeys() []key {
 	return []key{
-		{"bootstrap.resolve.timeout.ms", "0", longFrom(0)},
+		{"bootstrap.resolve.timeout.ms", "0", longAtLeast(0)},
 		{
 			"client.dns.lookup", "use_all_dns_ips",
 			oneOf("use_all_dns_ips", "resolve_canonical_bootstrap_servers_only"),
@@ -52,65 +52,65 @@ func commonKeys() []key {
 		{"client.id", "", anyText},
 		{"config.providers", "", anyText},
 		{"metadata.cluster.check.enable", "true", boolean},
-		{"metadata.max.age.ms", "300000", longFrom(0)},
-		{"metadata.recovery.rebootstrap.trigger.ms", "300000", longFrom(0)},
+		{"metadata.max.age.ms", "300000", longAtLeast(0)},
+		{"metadata.recovery.rebootstrap.trigger.ms", "300000", longAtLeast(0)},
 		{"metadata.recovery.strategy", "rebootstrap", oneOfAnyCase("REBOOTSTRAP", "NONE")},
 		{"metric.reporters", "org.apache.kafka.common.metrics.JmxReporter", anyText},
-		{"metrics.num.samples", "2", intFrom(1)},
+		{"metrics.num.samples", "2", intAtLeast(1)},
 		{"metrics.recording.level", "INFO", oneOf("INFO", "DEBUG", "TRACE")},
-		{"metrics.sample.window.ms", "30000", longFrom(0)},
-		{"reconnect.backoff.max.ms", "1000", longFrom(0)},
-		{"reconnect.backoff.ms", "50", longFrom(0)},
-		{"request.timeout.ms", "30000", intFrom(0)},
-		{"retry.backoff.max.ms", "1000", longFrom(0)},
-		{"retry.backoff.ms", "100", longFrom(0)},
+		{"metrics.sample.window.ms", "30000", longAtLeast(0)},
+		{"reconnect.backoff.max.ms", "1000", longAtLeast(0)},
+		{"reconnect.backoff.ms", "50", longAtLeast(0)},
+		{"request.timeout.ms", "30000", intAtLeast(0)},
+		{"retry.backoff.max.ms", "1000", longAtLeast(0)},
+		{"retry.backoff.ms", "100", longAtLeast(0)},
 		{"security.protocol", "PLAINTEXT", oneOfAnyCase("SASL_SSL", "PLAINTEXT", "SSL", "SASL_PLAINTEXT")},
 		{"security.providers", "", anyText},
-		{"send.buffer.bytes", "131072", intFrom(-1)},
-		{"socket.connection.setup.timeout.max.ms", "30000", longFrom(math.MinInt64)},
-		{"socket.connection.setup.timeout.ms", "10000", longFrom(math.MinInt64)},
+		{"send.buffer.bytes", "131072", intAtLeast(-1)},
+		{"socket.connection.setup.timeout.max.ms", "30000", longAtLeast(math.MinInt64)},
+		{"socket.connection.setup.timeout.ms", "10000", longAtLeast(math.MinInt64)},
 	}
 }
 
 func adminKeys() []key {
 	return []key{
-		{"connections.max.idle.ms", "300000", longFrom(math.MinInt64)},
-		{"default.api.timeout.ms", "60000", intFrom(0)},
+		{"connections.max.idle.ms", "300000", longAtLeast(math.MinInt64)},
+		{"default.api.timeout.ms", "60000", intAtLeast(0)},
 		{"enable.metrics.push", "false", boolean},
-		{"receive.buffer.bytes", "65536", intFrom(-1)},
-		{"retries", "2147483647", intFrom(0)},
+		{"receive.buffer.bytes", "65536", intAtLeast(-1)},
+		{"retries", "2147483647", intAtLeast(0)},
 	}
 }
 
 func producerKeys() []key {
 	return []key{
 		{"acks", "all", oneOf("all", "-1", "0", "1")},
-		{"batch.size", "16384", intFrom(0)},
-		{"buffer.memory", "33554432", longFrom(0)},
+		{"batch.size", "16384", intAtLeast(0)},
+		{"buffer.memory", "33554432", longAtLeast(0)},
 		{"buffer.memory.allocation.strategy", "full", oneOfAnyCase("FULL", "INCREMENTAL")},
 		{"client.rack", "", anyText},
 		{"compression.gzip.level", "-1", gzipLevel},
 		{"compression.lz4.level", "9", between(32, 1, 17)},
 		{"compression.type", "none", oneOf("none", "gzip", "snappy", "lz4", "zstd")},
 		{"compression.zstd.level", "3", between(32, -131072, 22)},
-		{"connections.max.idle.ms", "540000", longFrom(math.MinInt64)},
-		{"delivery.timeout.ms", "120000", intFrom(0)},
+		{"connections.max.idle.ms", "540000", longAtLeast(math.MinInt64)},
+		{"delivery.timeout.ms", "120000", intAtLeast(0)},
 		{"enable.idempotence", "true", boolean},
 		{"enable.metrics.push", "true", boolean},
 		{"interceptor.classes", "", anyText},
-		{"linger.ms", "5", longFrom(0)},
-		{"max.block.ms", "60000", longFrom(0)},
-		{"max.in.flight.requests.per.connection", "5", intFrom(1)},
-		{"max.request.size", "1048576", intFrom(0)},
-		{"metadata.max.idle.ms", "300000", longFrom(5000)},
+		{"linger.ms", "5", longAtLeast(0)},
+		{"max.block.ms", "60000", longAtLeast(0)},
+		{"max.in.flight.requests.per.connection", "5", intAtLeast(1)},
+		{"max.request.size", "1048576", intAtLeast(0)},
+		{"metadata.max.idle.ms", "300000", longAtLeast(5000)},
 		{"partitioner.adaptive.partitioning.enable", "true", boolean},
-		{"partitioner.availability.timeout.ms", "0", longFrom(0)},
+		{"partitioner.availability.timeout.ms", "0", longAtLeast(0)},
 		{"partitioner.class", "", partitionerClass},
 		{"partitioner.ignore.keys", "false", boolean},
 		{"partitioner.rack.aware", "false", boolean},
-		{"receive.buffer.bytes", "32768", intFrom(-1)},
-		{"retries", "2147483647", intFrom(0)},
-		{"transaction.timeout.ms", "60000", intFrom(math.MinInt32)},
+		{"receive.buffer.bytes", "32768", intAtLeast(-1)},
+		{"retries", "2147483647", intAtLeast(0)},
+		{"transaction.timeout.ms", "60000", intAtLeast(math.MinInt32)},
 		{"transaction.two.phase.commit.enable", "false", boolean},
 		{"transactional.id", "", nonEmpty},
 	}
@@ -120,31 +120,31 @@ func consumerKeys() []key {
 	const pkg = "org.apache.kafka.clients.consumer."
 	return []key{
 		{"allow.auto.create.topics", "true", boolean},
-		{"auto.commit.interval.ms", "5000", intFrom(0)},
+		{"auto.commit.interval.ms", "5000", intAtLeast(0)},
 		{"auto.offset.reset", "latest", resetPolicy},
 		{"check.crcs", "true", boolean},
 		{"client.rack", "", anyText},
-		{"connections.max.idle.ms", "540000", longFrom(math.MinInt64)},
-		{"default.api.timeout.ms", "60000", intFrom(0)},
+		{"connections.max.idle.ms", "540000", longAtLeast(math.MinInt64)},
+		{"default.api.timeout.ms", "60000", intAtLeast(0)},
 		{"enable.auto.commit", "true", boolean},
 		{"enable.metrics.push", "true", boolean},
 		{"exclude.internal.topics", "true", boolean},
-		{"fetch.max.bytes", "52428800", intFrom(0)},
-		{"fetch.max.wait.ms", "500", intFrom(0)},
-		{"fetch.min.bytes", "1", intFrom(0)},
+		{"fetch.max.bytes", "52428800", intAtLeast(0)},
+		{"fetch.max.wait.ms", "500", intAtLeast(0)},
+		{"fetch.min.bytes", "1", intAtLeast(0)},
 		{"group.id", "", anyText},
 		{"group.instance.id", "", nonEmpty},
 		{"group.protocol", "classic", oneOfAnyCase("CONSUMER", "CLASSIC")},
 		{"group.remote.assignor", "", anyText},
-		{"heartbeat.interval.ms", "3000", intFrom(math.MinInt32)},
+		{"heartbeat.interval.ms", "3000", intAtLeast(math.MinInt32)},
 		{"interceptor.classes", "", anyText},
 		{"isolation.level", "read_uncommitted", oneOf("read_committed", "read_uncommitted")},
-		{"max.partition.fetch.bytes", "1048576", intFrom(0)},
-		{"max.poll.interval.ms", "300000", intFrom(1)},
-		{"max.poll.records", "500", intFrom(1)},
+		{"max.partition.fetch.bytes", "1048576", intAtLeast(0)},
+		{"max.poll.interval.ms", "300000", intAtLeast(1)},
+		{"max.poll.records", "500", intAtLeast(1)},
 		{"partition.assignment.strategy", pkg + "RangeAssignor," + pkg + "CooperativeStickyAssignor", anyText},
-		{"receive.buffer.bytes", "65536", intFrom(-1)},
-		{"session.timeout.ms", "45000", intFrom(math.MinInt32)},
+		{"receive.buffer.bytes", "65536", intAtLeast(-1)},
+		{"session.timeout.ms", "45000", intAtLeast(math.MinInt32)},
 		{"share.acknowledgement.mode", "implicit", oneOf("implicit", "explicit")},
 		{"share.acquire.mode", "BATCH_OPTIMIZED", oneOfAnyCase("BATCH_OPTIMIZED", "RECORD_LIMIT")},
 	}
@@ -163,7 +163,8 @@ func hasNoEffect(name string) bool {
 	return false
 }
 
-func unless(ok bool, problem string) string {
+// problemUnless returns problem, or "" if ok is true.
+func problemUnless(ok bool, problem string) string {
 	if ok {
 		return ""
 	}
@@ -172,15 +173,15 @@ func unless(ok bool, problem string) string {
 
 func anyText(string) string { return "" }
 
-func nonEmpty(v string) string { return unless(v != "", "String must be non-empty") }
+func nonEmpty(v string) string { return problemUnless(v != "", "String must be non-empty") }
 
 func boolean(v string) string {
-	return unless(strings.EqualFold(v, "true") || strings.EqualFold(v, "false"),
+	return problemUnless(strings.EqualFold(v, "true") || strings.EqualFold(v, "false"),
 		"Expected value to be either true or false")
 }
 
-func intFrom(low int64) validator  { return between(32, low, math.MaxInt32) }
-func longFrom(low int64) validator { return between(64, low, math.MaxInt64) }
+func intAtLeast(low int64) validator  { return between(32, low, math.MaxInt32) }
+func longAtLeast(low int64) validator { return between(64, low, math.MaxInt64) }
 
 func between(bits int, low, high int64) validator {
 	return func(v string) string {
@@ -188,43 +189,43 @@ func between(bits int, low, high int64) validator {
 		if err != nil {
 			return "Not a number of type " + map[int]string{32: "INT", 64: "LONG"}[bits]
 		}
-		return cmp.Or(unless(n >= low, fmt.Sprint("Value must be at least ", low)),
-			unless(n <= high, fmt.Sprint("Value must be no more than ", high)))
+		return cmp.Or(problemUnless(n >= low, fmt.Sprint("Value must be at least ", low)),
+			problemUnless(n <= high, fmt.Sprint("Value must be no more than ", high)))
 	}
 }
 
 func oneOf(allowed ...string) validator {
 	return func(v string) string {
-		return unless(slices.Contains(allowed, v), "String must be one of: "+strings.Join(allowed, ", "))
+		return problemUnless(slices.Contains(allowed, v), "String must be one of: "+strings.Join(allowed, ", "))
 	}
 }
 
 func oneOfAnyCase(allowed ...string) validator {
 	return func(v string) string {
-		return unless(slices.Contains(allowed, strings.ToUpper(v)),
+		return problemUnless(slices.Contains(allowed, strings.ToUpper(v)),
 			"String must be one of (case insensitive): "+strings.Join(allowed, ", "))
 	}
 }
 
 func gzipLevel(v string) string {
-	return unless(v == "-1" || between(32, 1, 9)(v) == "", "Value must be between 1 and 9 or equal to -1")
+	return problemUnless(v == "-1" || between(32, 1, 9)(v) == "", "Value must be between 1 and 9 or equal to -1")
 }
 
 // partitionerClass rejects a custom partitioner, because ignoring it would put keys in the wrong partitions.
 func partitionerClass(v string) string {
 	builtIn := []string{"RoundRobinPartitioner", "DefaultPartitioner", "UniformStickyPartitioner"}
-	return unless(slices.Contains(builtIn, simpleName(v)), "Class "+v+" could not be found.")
+	return problemUnless(slices.Contains(builtIn, simpleClassName(v)), "Class "+v+" could not be found.")
 }
 
 func resetPolicy(v string) string {
-	_, timed := lookback(v)
-	return unless(timed || v == "earliest" || v == "latest" || v == "none",
+	_, byDuration := parseLookback(v)
+	return problemUnless(byDuration || v == "earliest" || v == "latest" || v == "none",
 		"Invalid value `"+v+"` for configuration auto.offset.reset. "+
 			"The value must be either 'earliest', 'latest', 'none' or of the format 'by_duration:<PnDTnHnMn.nS.>'.")
 }
 
-// lookback parses a reset policy of the form by_duration:PT1H (KIP-1106).
-func lookback(policy string) (time.Duration, bool) {
+// parseLookback parses a reset policy of the form by_duration:PT1H (KIP-1106).
+func parseLookback(policy string) (time.Duration, bool) {
 	text, ok := strings.CutPrefix(policy, "by_duration:")
 	if !ok {
 		return 0, false
@@ -233,5 +234,5 @@ func lookback(policy string) (time.Duration, bool) {
 	return d, err == nil && d >= 0
 }
 
-// simpleName is a Java class's name without its package.
-func simpleName(class string) string { return class[strings.LastIndex(class, ".")+1:] }
+// simpleClassName returns the name of a Java class without its package.
+func simpleClassName(class string) string { return class[strings.LastIndex(class, ".")+1:] }

@@ -12,7 +12,7 @@ import (
 	"github.com/kalda/kalda/internal/core/meta"
 )
 
-// OffsetPartition is a partition to ask for, with its leader.
+// OffsetPartition is a partition whose offset is to be listed, with its leader.
 type OffsetPartition struct {
 	Topic     string
 	Partition int32
@@ -47,7 +47,7 @@ func MatchingPartitions(ctx context.Context, client *kgo.Client, wanted Partitio
 		if parts[i].Topic != parts[j].Topic {
 			return parts[i].Topic < parts[j].Topic
 		}
-		// As text, 10 before 2: Apache's tool does so.
+		// Apache's tool sorts partition numbers as strings, so 10 comes before 2.
 		return strconv.Itoa(int(parts[i].Partition)) < strconv.Itoa(int(parts[j].Partition))
 	})
 	return parts, nil
@@ -62,7 +62,8 @@ func ByLeader(parts []OffsetPartition) map[int32][]OffsetPartition {
 	return m
 }
 
-// ListOffsetsRequest asks for the offsets at a timestamp. A topic's partitions must be adjacent.
+// ListOffsetsRequest builds a request for the offsets at a timestamp. The partitions of a topic must be
+// adjacent in parts.
 func ListOffsetsRequest(parts []OffsetPartition, at int64) *kmsg.ListOffsetsRequest {
 	req := kmsg.NewPtrListOffsetsRequest()
 	req.ReplicaID = -1
@@ -81,13 +82,14 @@ func ListOffsetsRequest(parts []OffsetPartition, at int64) *kmsg.ListOffsetsRequ
 	return req
 }
 
-// ListedOffset is a partition's offset at a timestamp, -1 if it has none, or why it could not be listed.
+// ListedOffset is the result for one partition: its offset at the timestamp, or -1 if there is none, or an
+// error.
 type ListedOffset struct {
 	Offset int64
 	Err    error
 }
 
-// ListOffsets asks only the leaders of the given partitions, and returns a result for each of them.
+// ListOffsets returns a result for each of the given partitions. It contacts only their leaders.
 func ListOffsets(
 	ctx context.Context, client *kgo.Client, scope TopicPartitions, at int64,
 ) map[string]map[int32]ListedOffset {

@@ -124,7 +124,7 @@ func (s *settings) codec() kgo.CompressionCodec {
 }
 
 func (s *settings) partitioner() kgo.Partitioner {
-	class := simpleName(s.values["partitioner.class"])
+	class := simpleClassName(s.values["partitioner.class"])
 	if class == "RoundRobinPartitioner" {
 		return kgo.RoundRobinPartitioner()
 	}
@@ -161,7 +161,7 @@ func (s *settings) resetOffset() kgo.Offset {
 	case "none":
 		return kgo.NoResetOffset()
 	default:
-		age, _ := lookback(policy)
+		age, _ := parseLookback(policy)
 		return kgo.LookbackOffset(age)
 	}
 }
@@ -197,16 +197,16 @@ func (s *settings) groupOptions() ([]kgo.Opt, error) {
 		}
 		opts = append(opts, kgo.ServerSideBalancer())
 	}
-	balancers, err := balancersOf(assignors)
+	balancers, err := balancersForAssignors(assignors)
 	return append(opts, balancers), err
 }
 
-// balancersOf maps Apache's assignor class names.
-func balancersOf(list string) (kgo.Opt, error) {
+// balancersForAssignors maps Apache's assignor class names.
+func balancersForAssignors(list string) (kgo.Opt, error) {
 	var all []kgo.GroupBalancer
 	for class := range strings.SplitSeq(list, ",") {
 		class = strings.TrimSpace(class)
-		switch simpleName(class) {
+		switch simpleClassName(class) {
 		case "RangeAssignor", "range":
 			all = append(all, kgo.RangeBalancer())
 		case "RoundRobinAssignor", "roundrobin":

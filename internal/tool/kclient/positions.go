@@ -43,12 +43,14 @@ func (p *positions) offsetOf(rec *kgo.Record) int64 {
 	return p.next[topicPartition{rec.Topic, rec.Partition}].Offset
 }
 
+// rewind moves the position back to rec, unless it is already at or before it.
 func (p *positions) rewind(rec *kgo.Record) {
 	if rec.Offset < p.offsetOf(rec) {
 		p.set(topicPartition{rec.Topic, rec.Partition}, kgo.EpochOffset{Epoch: -1, Offset: rec.Offset})
 	}
 }
 
+// skipMarker advances the position past rec if rec is a transaction marker at that position.
 func (p *positions) skipMarker(rec *kgo.Record) {
 	if rec.Attrs.IsControl() && rec.Offset == p.offsetOf(rec) {
 		p.advance(rec)
@@ -93,7 +95,8 @@ const (
 )
 
 // initPositions applies auto.offset.reset to newly assigned partitions whose committed offset is missing or
-// out of range. franz-go would do that too, but without telling the result, which auto-commit needs.
+// out of range. franz-go would do that too, but does not expose the resulting offset, which auto-commit
+// needs.
 func (r *Reader) initPositions(ctx context.Context, offsets startOffsets) (startOffsets, error) {
 	<-r.opened
 	policy := r.settings.values["auto.offset.reset"]
@@ -126,19 +129,20 @@ func (r *Reader) initPositions(ctx context.Context, offsets startOffsets) (start
 	return offsets, nil
 }
 
-func (r *Reader) listResetOffsets(ctx context.Context, of startOffsets,
+// listResetOffsets returns the offsets at which the reset policy would start the partitions.
+func (r *Reader) listResetOffsets(ctx context.Context, partitionsByTopic startOffsets,
 	policy string,
 ) map[topicPartition]int64 {
 	if policy == "earliest" {
-		return r.listOffsets(ctx, of, EarliestTimestamp, false)
+		return r.listOffsets(ctx, partitionsByTopic, EarliestTimestamp, false)
 	}
-	stable := r.settings.values["isolation.level"] == "read_committed"
-	offsets := r.listOffsets(ctx, of, LatestTimestamp, stable)
-	age, timed := lookback(policy)
-	if !timed {
+	readCommitted := r.settings.values["isolation.level"] == "read_committed"
+	offsets := r.listOffsets(ctx, partitionsByTopic, LatestTimestamp, readCommitted)
+	age, byDuration := parseLookback(policy)
+	if !byDuration {
 		return offsets
 	}
-	recent := r.listOffsets(ctx, of, max(time.Now().Add(-age).UnixMilli(), 0), stable)
+	recent := r.listOffsets(ctx, partitionsByTopic, max(time.Now().Add(-age).UnixMilli(), 0), readCommitted)
 	for tp, offset := range recent {
 		if end, ok := offsets[tp]; offset < 0 && ok { // no record is that recent
 			recent[tp] = end
@@ -149,19 +153,21 @@ func (r *Reader) listResetOffsets(ctx context.Context, of startOffsets,
 	return recent
 }
 
-// listOffsets leaves out partitions whose leader does not answer soon, so that they don't hold up the others.
-func (r *Reader) listOffsets(ctx context.Context, of startOffsets, timestamp int64, stable bool,
+// listOffsets returns the offsets at a timestamp. It omits partitions whose leader does not answer within 3
+// seconds, so that they do not delay the others.
+func (r *Reader) listOffsets(
+	ctx context.Context, partitionsByTopic startOffsets, timestamp int64, readCommitted bool,
 ) map[topicPartition]int64 {
 	ctx, cancel := context.WithTimeout(ctx, 3*time.Second)
 	defer cancel()
 	var wanted []OffsetPartition
-	for topic, partitions := range of {
+	for topic, partitions := range partitionsByTopic {
 		for partition := range partitions {
 			wanted = append(wanted, OffsetPartition{Topic: topic, Partition: partition})
 		}
 	}
 	req := ListOffsetsRequest(wanted, timestamp)
-	if stable {
+	if readCommitted {
 		req.IsolationLevel = 1
 	}
 	offsets := make(map[topicPartition]int64)

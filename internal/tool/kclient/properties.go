@@ -14,7 +14,7 @@ import (
 	"github.com/kalda/kalda/internal/format/textfile"
 )
 
-// Props are key=value settings in the order they were given; a later one wins.
+// Props holds key=value properties, such as a client's settings.
 type Props map[string]string
 
 // LoadProps reads a client's properties file, and resolves its references to config providers.
@@ -24,9 +24,9 @@ func LoadProps(warnings io.Writer, path string) (Props, error) {
 	return p, err
 }
 
-// resolveReferences replaces references to config providers. One that cannot be resolved stays, as in
-// Apache's clients, with a warning that begins with place.
-func (p Props) resolveReferences(warnings io.Writer, place string) {
+// resolveReferences replaces references to config providers. As in Apache's clients, a reference that cannot
+// be resolved stays unchanged. It causes a warning that begins with prefix.
+func (p Props) resolveReferences(warnings io.Writer, prefix string) {
 	if p["config.providers"] == "" {
 		return
 	}
@@ -38,13 +38,13 @@ func (p Props) resolveReferences(warnings io.Writer, place string) {
 		}
 		var err error
 		if p[name], err = resolve(p[name]); err != nil {
-			fmt.Fprintf(warnings, "WARN %s%s: %v\n", place, name, err)
+			fmt.Fprintf(warnings, "WARN %s%s: %v\n", prefix, name, err)
 		}
 	}
 }
 
-// ReadProps reads a properties file. It warns, with the line, of trailing comments, repeated keys and values
-// that no client accepts.
+// ReadProps reads a properties file without resolving references. It warns about trailing comments, repeated
+// keys and values that no client accepts, and gives their line numbers.
 func ReadProps(warnings io.Writer, path string) (Props, error) {
 	data, err := schema.ReadFile(path)
 	if err != nil {
@@ -62,7 +62,9 @@ func ReadProps(warnings io.Writer, path string) (Props, error) {
 	for _, entry := range list {
 		value, warning := cleanValue(entry.Key, entry.Value)
 		if k := config.BrokerKey(entry.Key); k != nil && k.Sensitive() && entry.JavaValue() != entry.Value {
-			entry.HiddenFromJava = false // A client's file opens nothing, but its password must be the broker's.
+			// A client's file grants no access, so an invisible character next to a key is tolerated. But its
+			// passwords must be read exactly as the broker reads them.
+			entry.HiddenFromJava = false
 			value, warning, _ = config.Guards.Read(k, entry)
 		}
 		if warning = cmp.Or(misspeltSecurityKey(entry.Key), warning); warning != "" {
@@ -77,14 +79,14 @@ func ReadProps(warnings io.Writer, path string) (Props, error) {
 	return p, nil
 }
 
-// secretFilter knows the keys of all files that tools read: of clients, brokers, topics, groups, client
-// metrics and message formats.
+// secretFilter returns a filter that knows the keys of all files that the tools read: those of clients,
+// brokers, topics, groups, client metrics, formatters and line readers.
 func secretFilter() schema.SecretFilter {
 	broker, clientKeys := config.SecretFilter(), slices.Concat(keysOf(Producer), consumerKeys(), adminKeys())
 	return schema.SecretFilter{Suggest: broker.Suggest, Lookup: func(name string) *schema.Key {
 		k := cmp.Or(broker.Lookup(name), config.TopicKey(name), config.GroupKey(name),
 			config.ClientMetricsKey(name))
-		if k == nil && (isWord(name) || isFreeText(name) ||
+		if k == nil && (isSingleWordKey(name) || isFreeTextKey(name) ||
 			slices.ContainsFunc(clientKeys, func(k key) bool { return k.name == name })) {
 			return &schema.Key{Name: name, Type: schema.Str}
 		}
@@ -92,8 +94,9 @@ func secretFilter() schema.SecretFilter {
 	}}
 }
 
-// isFreeText reports whether a key is one of a message format's that take any text, even none.
-func isFreeText(name string) bool {
+// isFreeTextKey reports whether name is a formatter's or line reader's key that takes any text, even an empty
+// one.
+func isFreeTextKey(name string) bool {
 	return strings.HasSuffix(name, ".separator") || name == "headers.delimiter" || name == "null.literal" ||
 		name == "null.marker"
 }
@@ -104,14 +107,15 @@ func misspeltSecurityKey(name string) string {
 		name == "sasl.oauthbearer.header.urlencode" || config.BrokerKey(name) != nil {
 		return ""
 	}
-	warning := "unknown key " + name + "; no effect"
+	warning := "unknown key " + name + "; it has no effect"
 	if meant := config.Suggest(name); meant != "" {
 		warning += ". Did you mean " + meant + "?"
 	}
 	return warning
 }
 
-// cleanValue removes a trailing comment and quotes from a value, if its key rules them out.
+// cleanValue removes a trailing comment and quotes from a value, if they cannot be part of a value of that
+// key.
 func cleanValue(name, value string) (cleaned, warning string) {
 	word := &schema.Key{Name: name, Type: schema.Str, Valid: "word"}
 	if strings.HasPrefix(name, "ssl.") && strings.HasSuffix(name, ".location") {
@@ -120,7 +124,7 @@ func cleanValue(name, value string) (cleaned, warning string) {
 		}
 	}
 	if k := cmp.Or(config.TopicKey(name), config.BrokerKey(name), config.GroupKey(name)); k != nil &&
-		!isWord(name) {
+		!isSingleWordKey(name) {
 		return k.Clean(value)
 	}
 	for _, k := range slices.Concat(keysOf(Producer), consumerKeys(), adminKeys()) {
@@ -132,14 +136,15 @@ func cleanValue(name, value string) (cleaned, warning string) {
 			return cleaned, warning
 		}
 	}
-	if isWord(name) {
+	if isSingleWordKey(name) {
 		return word.Clean(value)
 	}
 	return (&schema.Key{Name: name, Type: schema.Str}).Clean(value)
 }
 
-// isWord reports whether a key without a range holds addresses, class names, a number or a switch.
-func isWord(name string) bool {
+// isSingleWordKey reports whether name is a key without a validator whose value is an address list, a class
+// name, a number or a boolean, and so cannot contain comments or quotes.
+func isSingleWordKey(name string) bool {
 	first, _, _ := strings.Cut(name, ".")
 	switch name[strings.LastIndexAny(name, "._")+1:] {
 	case "servers", "controllers", "serializer", "deserializer", "strategy", "assignor", "mechanism",
@@ -150,8 +155,8 @@ func isWord(name string) bool {
 		strings.HasSuffix(name, "store.type")
 }
 
-// AddPairs adds key=value words as given to --command-property and its kin. A word without a value gets an
-// empty one, as in Apache's tools.
+// AddPairs adds key=value arguments, such as those of --command-property. An argument without "=" gets an
+// empty value, as in Apache's tools.
 func (p Props) AddPairs(pairs []string) {
 	for _, pair := range pairs {
 		k, v, _ := strings.Cut(pair, "=")

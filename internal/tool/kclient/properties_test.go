@@ -12,7 +12,7 @@ import (
 	"github.com/kalda/kalda/internal/tool/cli"
 )
 
-func TestLoadProps_AsPeopleWriteThem(t *testing.T) {
+func TestLoadProps_CommonMistakes(t *testing.T) {
 	t.Chdir(t.TempDir())
 	t.Setenv("GROUP", "g")
 	const provider = "\nconfig.providers=env\n" +

@@ -24,14 +24,15 @@ type Subscription struct {
 	Partitions map[string]map[int32]kgo.Offset // consumed without a group
 	NoGroup    bool                            // all partitions of Topic are consumed without a group
 	Share      bool                            // group.id names a share group
-	// OnRebalance, if set, is called on another goroutine, never between a Poll and the next.
+	// OnRebalance, if set, is called on another goroutine, but never while the caller processes the records of a
+	// Poll.
 	OnRebalance func(assigned bool, partitions map[string][]int32)
 	// OnAcknowledged, if set, gets the outcome of a share group's acknowledgements, on another goroutine.
 	OnAcknowledged func(*kgo.Client, kgo.ShareAckResults)
 	Hooks          []kgo.Hook
 }
 
-// CheckForShareGroup refuses the settings that Apache's share consumer refuses.
+// CheckForShareGroup returns an error if p has a setting that Apache's share consumer rejects.
 func (p Props) CheckForShareGroup() error {
 	for _, key := range []string{
 		"auto.offset.reset", "enable.auto.commit", "group.instance.id", "isolation.level",
@@ -61,10 +62,10 @@ type Reader struct {
 	opened     chan struct{}      // closed once Client is set; the group's callbacks may start earlier
 	abort      context.CancelFunc // fails all of the client's requests
 
-	nextCommit, nextMatch time.Time
+	nextCommit, nextPatternMatch time.Time
 }
 
-// NewReader makes a consumer. It does not wait for a server.
+// NewReader creates a consumer. It does not wait for a server.
 func NewReader(env *cli.Env, p Props, sub Subscription) (*Reader, error) {
 	s, err := loadSettings(env, Consumer, p)
 	if err != nil {
@@ -154,7 +155,7 @@ func (r *Reader) handleFetchError(topic string, partition int32, err error) erro
 
 // matchTopicsIfDue subscribes to the topics that match the pattern. franz-go's own matching knows only RE2.
 func (r *Reader) matchTopicsIfDue(ctx context.Context) error {
-	if r.sub.Pattern == nil || time.Now().Before(r.nextMatch) {
+	if r.sub.Pattern == nil || time.Now().Before(r.nextPatternMatch) {
 		return nil
 	}
 	resp, err := kmsg.NewPtrMetadataRequest().RequestWith(ctx, r.Client)
@@ -173,11 +174,12 @@ func (r *Reader) matchTopicsIfDue(ctx context.Context) error {
 		}
 	}
 	r.Client.AddConsumeTopics(topics...)
-	r.nextMatch = time.Now().Add(r.settings.duration("metadata.max.age.ms"))
+	r.nextPatternMatch = time.Now().Add(r.settings.duration("metadata.max.age.ms"))
 	return nil
 }
 
-// Unread takes back records of the last Poll, so that Close does not commit them. Only Close may follow.
+// Unread rewinds the positions to before the given records of the last Poll, so that Close does not commit
+// them. Only Close may be called afterwards.
 func (r *Reader) Unread(records []*kgo.Record) {
 	for _, rec := range records {
 		r.positions.rewind(rec)
@@ -191,11 +193,11 @@ func (r *Reader) Close(timeout time.Duration) {
 	context.AfterFunc(ctx, r.abort) // franz-go's Close waits for a join, even if there is no coordinator.
 	if r.sub.Share {
 		if err := r.Client.FlushAcks(ctx); err != nil {
-			fmt.Fprintln(r.env.Err, "ERROR Not all records that were printed could be acknowledged:", err)
+			fmt.Fprintln(r.env.Err, "ERROR Failed to acknowledge some of the printed records:", err)
 		}
 	}
 	if r.autoCommit {
-		// Step over transaction markers right behind the last record, or they would show as lag.
+		// Skip the transaction markers that directly follow the last record, or they would appear as lag.
 		r.Client.PollFetches(nil).EachRecord(r.positions.skipMarker) //nolint:staticcheck // nil: do not wait
 	}
 	r.Uncommitted = !r.commitPositions(ctx)
@@ -239,7 +241,8 @@ func (r *Reader) onLost(_ context.Context, _ *kgo.Client, partitions map[string]
 	}
 }
 
-// commitIfDue commits in the background. The next commit makes up for one that fails.
+// commitIfDue starts an asynchronous auto-commit if the interval has passed. Errors are ignored, because the
+// next commit replaces this one.
 func (r *Reader) commitIfDue() {
 	if !r.autoCommit || time.Now().Before(r.nextCommit) {
 		return

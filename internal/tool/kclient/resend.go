@@ -23,12 +23,13 @@ type rejectedRecords struct {
 }
 
 type rejectedRecord struct {
-	number int64 // its place among the calls of Send; franz-go fails records in another order
-	record *kgo.Record
-	done   func(*kgo.Record, error)
+	sequence int64 // the order of the Send calls; franz-go fails records in a different order
+	record   *kgo.Record
+	done     func(*kgo.Record, error)
 }
 
-// resendIfRecreated wraps a record's callback. A transaction is left to fail. The caller holds sending.
+// resendIfRecreated wraps a record's callback, so that a record that fails with UNKNOWN_TOPIC_ID is kept for
+// flushLocked to resend. The records of a transaction are not resent. The caller must hold sendMu.
 func (s *Sender) resendIfRecreated(done func(*kgo.Record, error)) func(*kgo.Record, error) {
 	s.sent++
 	number := s.sent
@@ -41,14 +42,15 @@ func (s *Sender) resendIfRecreated(done func(*kgo.Record, error)) func(*kgo.Reco
 		defer s.rejected.mu.Unlock()
 		s.rejected.records = append(s.rejected.records, rejectedRecord{number, r, done})
 		if len(s.rejected.records) == 1 {
-			go s.Flush() // The caller may be waiting for input.
+			go s.Flush() // The caller may be blocked reading its input, and not flush for a long time.
 		}
 	}
 }
 
-// flush is Flush for a caller that holds sending. Nothing is queued meanwhile, so records keep their order.
-func (s *Sender) flush() {
-	_ = s.Client.Flush(context.Background()) // fails only with the context
+// flushLocked waits for all queued records, and then resends the rejected ones with a new client. The caller
+// must hold sendMu, so nothing is queued meanwhile and records keep their order.
+func (s *Sender) flushLocked() {
+	_ = s.Client.Flush(context.Background()) // It fails only if the context ends.
 	s.rejected.mu.Lock()
 	records := s.rejected.records
 	s.rejected.records = nil
@@ -56,7 +58,7 @@ func (s *Sender) flush() {
 	if len(records) == 0 {
 		return
 	}
-	slices.SortFunc(records, func(a, b rejectedRecord) int { return cmp.Compare(a.number, b.number) })
+	slices.SortFunc(records, func(a, b rejectedRecord) int { return cmp.Compare(a.sequence, b.sequence) })
 	err := s.replaceClient()
 	for _, r := range records {
 		if err != nil {

@@ -12,26 +12,27 @@ import (
 	"github.com/kalda/kalda/internal/transport"
 )
 
-// silenceLimit bounds what a silent node costs. The kernel accepts connections for a paused process, so the
-// timeout for connecting also covers the first answer, which is always to ApiVersions.
-type silenceLimit struct {
+// responseTimeoutDialer limits the time that is lost on an unresponsive node. The kernel accepts connections
+// for a paused process, so the connection timeout also covers the first response, which is always to
+// ApiVersions.
+type responseTimeoutDialer struct {
 	timeout time.Duration
 	connect func(ctx context.Context, network, addr string) (net.Conn, error)
-	rotator *transport.Rotator // beneath connect; it leads the next dial to another address of the name
-	// remember makes dials to a name whose addresses have all timed out fail at once, for as long again. A
-	// short command would otherwise spend all its time on that node.
-	remember bool
-	silent   sync.Map // "host:port" to the time.Time of its last timeout
+	rotator *transport.Rotator // used by connect; after a timeout it picks another address of the host
+	// failFast makes dials to a host whose addresses have all timed out fail immediately, for the length of
+	// another timeout. A short-lived command would otherwise spend all its time on that node.
+	failFast   bool
+	timedOutAt sync.Map // maps "host:port" to the time.Time of its last timeout
 }
 
-// dialTimeoutError is an error that franz-go answers by looking for another node.
+// dialTimeoutError returns an error that makes franz-go try another node.
 func dialTimeoutError() error {
 	return &net.OpError{Op: "dial", Net: "tcp", Err: os.ErrDeadlineExceeded}
 }
 
-func (l *silenceLimit) dial(ctx context.Context, network, addr string) (net.Conn, error) {
-	at, ok := l.silent.Load(addr)
-	if ok && l.remember && time.Since(at.(time.Time)) < l.timeout && !l.rotator.HasUntried(addr) {
+func (l *responseTimeoutDialer) dial(ctx context.Context, network, addr string) (net.Conn, error) {
+	at, ok := l.timedOutAt.Load(addr)
+	if ok && l.failFast && time.Since(at.(time.Time)) < l.timeout && !l.rotator.HasUntried(addr) {
 		return nil, dialTimeoutError()
 	}
 	conn, err := l.connect(ctx, network, addr)
@@ -41,31 +42,32 @@ func (l *silenceLimit) dial(ctx context.Context, network, addr string) (net.Conn
 			err = dialTimeoutError() // The TLS handshake was not answered.
 		}
 		if failure, ok := errors.AsType[*net.OpError](err); ok && failure.Timeout() && ctx.Err() == nil {
-			l.silent.Store(addr, time.Now())
+			l.timedOutAt.Store(addr, time.Now())
 		}
 		return nil, err
 	}
-	c := &openingConn{Conn: conn, onAnswer: func() { l.silent.Delete(addr) }}
+	c := &firstResponseConn{Conn: conn, onResponse: func() { l.timedOutAt.Delete(addr) }}
 	c.timer = time.AfterFunc(l.timeout, func() {
-		l.silent.Store(addr, time.Now())
+		l.timedOutAt.Store(addr, time.Now())
 		c.timedOut.Store(true)
-		_ = conn.SetDeadline(time.Now()) // Unlike a close, this shows the rotator that the address is silent.
+		// Unlike Close, an expired deadline tells the rotator that the address is unresponsive.
+		_ = conn.SetDeadline(time.Now())
 	})
 	return c, nil
 }
 
-// openingConn is timed out by its timer unless something is read first.
-type openingConn struct {
+// firstResponseConn is a connection whose timer makes it time out unless data arrives first.
+type firstResponseConn struct {
 	net.Conn
-	onAnswer func()
-	timer    *time.Timer
-	timedOut atomic.Bool
+	onResponse func()
+	timer      *time.Timer
+	timedOut   atomic.Bool
 }
 
-func (c *openingConn) Read(p []byte) (int, error) {
+func (c *firstResponseConn) Read(p []byte) (int, error) {
 	n, err := c.Conn.Read(p)
 	if c.timer.Stop() && n > 0 {
-		c.onAnswer()
+		c.onResponse()
 	}
 	if err != nil && c.timedOut.Load() {
 		err = dialTimeoutError()
@@ -74,9 +76,9 @@ func (c *openingConn) Read(p []byte) (int, error) {
 }
 
 // NetConn returns the wrapped connection, as the method of tls.Conn does.
-func (c *openingConn) NetConn() net.Conn { return c.Conn }
+func (c *firstResponseConn) NetConn() net.Conn { return c.Conn }
 
-func (c *openingConn) Close() error {
+func (c *firstResponseConn) Close() error {
 	c.timer.Stop()
 	return c.Conn.Close()
 }

@@ -12,7 +12,8 @@ import (
 	"github.com/kalda/kalda/internal/transport/memnet"
 )
 
-// Each address gets its time for the TLS handshake, and only then do dials of the name fail at once.
+// Each address gets a full timeout for the TLS handshake. Only then do dials of the host name fail
+// immediately.
 func TestUnansweredTLSHandshakesOfANameWithTwoAddresses(t *testing.T) {
 	security, err := authn.NewClient(Props{"security.protocol": "SSL"}, nil)
 	if err != nil {
@@ -26,8 +27,8 @@ func TestUnansweredTLSHandshakesOfANameWithTwoAddresses(t *testing.T) {
 		network.SetName("both", "a", "b")
 		rotator := transport.NewRotator(network.Host("client"))
 		security.Network = rotator
-		d := &dialer{security: security, timeout: timeout}
-		limit := &silenceLimit{timeout: timeout, connect: d.dial, rotator: rotator, remember: true}
+		d := &diagnosingDialer{security: security, timeout: timeout}
+		limit := &responseTimeoutDialer{timeout: timeout, connect: d.dial, rotator: rotator, failFast: true}
 		for i, want := range []time.Duration{timeout, timeout, 0} {
 			began := time.Now()
 			_, err := limit.dial(t.Context(), "tcp", "both:1")

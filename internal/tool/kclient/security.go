@@ -33,8 +33,8 @@ func Security(env *cli.Env, p Props) (*authn.Client, error) {
 	return client, nil
 }
 
-// securityOptions also tries a secured client's login, because franz-go would retry a wrong password for as
-// long as a consumer runs.
+// securityOptions returns the client options for dialing, TLS and SASL. On a secured connection it first
+// tests the login, because franz-go would retry a wrong password for as long as a consumer runs.
 func securityOptions(env *cli.Env, s *settings, seed string) ([]kgo.Opt, error) {
 	security, err := Security(env, s.values)
 	if err != nil {
@@ -42,27 +42,29 @@ func securityOptions(env *cli.Env, s *settings, seed string) ([]kgo.Opt, error) 
 	}
 	rotator := transport.NewRotator(security.Network)
 	security.Network = rotator
-	d := &dialer{security: security, timeout: s.dialTimeout()}
-	silence := &silenceLimit{timeout: d.timeout, connect: d.dial, rotator: rotator, remember: s.kind == Admin}
+	d := &diagnosingDialer{security: security, timeout: s.dialTimeout()}
+	timeoutDialer := &responseTimeoutDialer{
+		timeout: d.timeout, connect: d.dial, rotator: rotator, failFast: s.kind == Admin,
+	}
 	if !strings.EqualFold(s.values["security.protocol"], "PLAINTEXT") {
 		// A closed connection may also be a container's proxy whose server is still starting.
 		if err := d.verify(context.Background(), seed); err != nil && !peer.IsDisconnect(err) {
 			return nil, err
 		}
 	}
-	return append(security.Options(d.timeout), kgo.Dialer(silence.dial), kgo.WithHooks(d)), nil
+	return append(security.Options(d.timeout), kgo.Dialer(timeoutDialer.dial), kgo.WithHooks(d)), nil
 }
 
-// dialer finds out why a server hung up. A server that wants TLS or SASL does not say so to an ordinary
-// request, so after a failure the next dial asks it.
-type dialer struct {
-	security *authn.Client
-	timeout  time.Duration
-	suspect  atomic.Bool
+// diagnosingDialer finds out why a server closed a connection. A server that requires TLS or SASL does not
+// say so in response to an ordinary request, so after a failed request the next dial probes the server first.
+type diagnosingDialer struct {
+	security          *authn.Client
+	timeout           time.Duration
+	lastRequestFailed atomic.Bool
 }
 
-func (d *dialer) dial(ctx context.Context, _, addr string) (net.Conn, error) {
-	if d.suspect.Load() {
+func (d *diagnosingDialer) dial(ctx context.Context, _, addr string) (net.Conn, error) {
+	if d.lastRequestFailed.Load() {
 		if err := d.verify(ctx, addr); err != nil {
 			return nil, err
 		}
@@ -72,7 +74,7 @@ func (d *dialer) dial(ctx context.Context, _, addr string) (net.Conn, error) {
 	return d.security.Dial(ctx, addr)
 }
 
-func (d *dialer) verify(ctx context.Context, addr string) error {
+func (d *diagnosingDialer) verify(ctx context.Context, addr string) error {
 	ctx, cancel := context.WithTimeout(ctx, d.timeout)
 	defer cancel()
 	switch err := d.security.Verify(ctx, addr); {
@@ -85,10 +87,10 @@ func (d *dialer) verify(ctx context.Context, addr string) error {
 }
 
 // OnBrokerE2E implements kgo.HookBrokerE2E.
-func (d *dialer) OnBrokerE2E(_ kgo.BrokerMetadata, key int16, call kgo.BrokerE2E) {
+func (d *diagnosingDialer) OnBrokerE2E(_ kgo.BrokerMetadata, key int16, call kgo.BrokerE2E) {
 	err := call.Err()
 	failed := err != nil && !errors.Is(err, context.Canceled) && !errors.Is(err, os.ErrDeadlineExceeded)
 	if failed || key != int16(kmsg.ApiVersions) {
-		d.suspect.Store(failed)
+		d.lastRequestFailed.Store(failed)
 	}
 }

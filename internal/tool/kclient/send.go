@@ -19,9 +19,9 @@ import (
 // Sender produces records to one topic as Java's producer does. Only Interrupt may be called concurrently.
 //
 // Java closes a batch at batch.size, gives a larger record a batch of its own, and fails only the batch that
-// a broker rejects. franz-go has one limit for records and batches, and fails everything queued behind a
-// rejected batch. So at the first record that needs it, the Sender changes to a client with a high limit and
-// from then on ends each batch itself, by flushing.
+// a broker rejects. franz-go has one size limit for records and batches, and fails everything queued behind a
+// rejected batch. So at the first record for which that matters, the Sender switches to manual batches: it
+// replaces its client with one that has a high limit, and from then on ends each batch itself by flushing.
 type Sender struct {
 	Client *kgo.Client
 	// Interrupt ends the wait for the topic's metadata, now and in later calls of Send.
@@ -33,47 +33,51 @@ type Sender struct {
 	bootstrap   []string
 	interrupted context.Context
 
-	maxRequest, memory int64
-	maxBlock           time.Duration
+	maxRequestBytes, bufferMemory int64
+	maxBlock                      time.Duration
 
 	topicFound, compacted bool
-	recordBytes           int64         // see NewSender
-	batchBytes            atomic.Int64  // where a batch ends
-	backdated             time.Duration // franz-go counts the delivery timeout from a record's timestamp
-	manualBatches         bool
-	unflushed             int64 // bytes of the current manual batch
-	buffered              atomic.Int64
-	sent                  int64 // the number of records
-	// denied is set if the client was refused a producer id. It never asks again, while Java's producer does.
-	denied atomic.Bool
+	recordBytes           int64        // see NewSender
+	batchBytes            atomic.Int64 // the size at which a batch ends
+	// timestampAge is the age of the first record's timestamp. It is added to the delivery timeout, which
+	// franz-go counts from a record's timestamp.
+	timestampAge   time.Duration
+	manualBatches  bool
+	unflushedBytes int64        // the size of the current manual batch
+	bufferedBytes  atomic.Int64 // the size of the records that have no outcome yet
+	sent           int64        // the number of records queued so far
+	// producerIDDenied is set if the client was refused a producer id. franz-go never asks again, whereas Java's
+	// producer does, so the next Send replaces the client.
+	producerIDDenied atomic.Bool
 
-	sending  sync.Mutex // held by Send and Flush, which also runs in the background; see resendIfRecreated
+	// sendMu is held by Send and Flush. Flush can also run in the background; see resendIfRecreated.
+	sendMu   sync.Mutex
 	rejected rejectedRecords
-	closing  sync.Mutex // keeps Close from missing a client that is opened in the background
+	closeMu  sync.Mutex // keeps Close from missing a client that a background Flush opens
 	closed   bool
 }
 
-// NewSender makes a producer. A caller that knows the RecordBound of its largest record passes it as
-// recordBytes, and the Client of a transactional producer is then never replaced; others pass 0.
+// NewSender creates a producer. A caller that knows the RecordBound of its largest record passes it as
+// recordBytes, and the Client of a transactional producer is then never replaced. Other callers pass 0.
 func NewSender(env *cli.Env, p Props, recordBytes int64, hooks ...kgo.Hook) (*Sender, error) {
-	set, err := loadSettings(env, Producer, p)
+	conf, err := loadSettings(env, Producer, p)
 	if err != nil {
 		return nil, err
 	}
 	s := &Sender{
-		env: env, settings: set, hooks: hooks, recordBytes: recordBytes, maxBlock: set.duration("max.block.ms"),
-		maxRequest: set.number("max.request.size"), memory: set.number("buffer.memory"),
+		env: env, settings: conf, hooks: hooks, recordBytes: recordBytes, maxBlock: conf.duration("max.block.ms"),
+		maxRequestBytes: conf.number("max.request.size"), bufferMemory: conf.number("buffer.memory"),
 		// Without acknowledgements, records on a second connection could overtake those on the first.
-		manualBatches: recordBytes == 0 && set.values["acks"] == "0",
+		manualBatches: recordBytes == 0 && conf.values["acks"] == "0",
 	}
-	s.batchBytes.Store(set.number("batch.size"))
+	s.batchBytes.Store(conf.number("batch.size"))
 	if s.Client, err = s.openClient(); err != nil {
 		return nil, err
 	}
 	s.bootstrap = s.Client.OptValue(kgo.SeedBrokers).([]string)
 	s.interrupted, s.Interrupt = context.WithCancel(context.Background())
-	if set.isSet("transactional.id") {
-		_ = s.AwaitServer() // The first request reports it in Apache's words.
+	if conf.isSet("transactional.id") {
+		_ = s.AwaitServer() // The first request will fail in the same way, with Apache's message.
 	}
 	return s, nil
 }
@@ -88,20 +92,20 @@ func (s *Sender) Connect() {
 	go func() { _, _, _ = firstToAnswer(s.interrupted, seeds) }() // connectHook reports failures.
 }
 
-// Close drops the records that were not flushed.
+// Close closes the client and drops the records that were not flushed.
 func (s *Sender) Close() {
 	s.Interrupt()
-	s.closing.Lock()
-	defer s.closing.Unlock()
+	s.closeMu.Lock()
+	defer s.closeMu.Unlock()
 	s.closed = true
 	s.Client.Close()
 }
 
 // Flush waits until every record has an outcome, which delivery.timeout.ms bounds.
 func (s *Sender) Flush() {
-	s.sending.Lock()
-	defer s.sending.Unlock()
-	s.flush()
+	s.sendMu.Lock()
+	defer s.sendMu.Unlock()
+	s.flushLocked()
 }
 
 // SendAndWait sends a record and returns its outcome.
@@ -117,21 +121,21 @@ func (s *Sender) SendAndWait(rec *kgo.Record) error {
 
 // Send queues a record, waiting up to max.block.ms for metadata and for memory. It calls done once.
 func (s *Sender) Send(rec *kgo.Record, done func(*kgo.Record, error)) {
-	s.sending.Lock()
-	defer s.sending.Unlock()
+	s.sendMu.Lock()
+	defer s.sendMu.Unlock()
 	if err := s.prepare(rec); err != nil {
 		done(rec, s.javaError(rec, err))
 		return
 	}
-	size := sizeOf(rec)
+	size := bufferedSize(rec)
 	finish := s.resendIfRecreated(func(r *kgo.Record, err error) {
-		s.buffered.Add(-size)
+		s.bufferedBytes.Add(-size)
 		if errors.Is(err, kerr.ClusterAuthorizationFailed) && !s.settings.isSet("transactional.id") {
-			s.denied.Store(true)
+			s.producerIDDenied.Store(true)
 		}
 		done(r, s.javaError(r, err))
 	})
-	if s.buffered.Add(size) <= s.memory {
+	if s.bufferedBytes.Add(size) <= s.bufferMemory {
 		s.Client.Produce(context.Background(), rec, finish)
 		return
 	}
@@ -142,7 +146,9 @@ func (s *Sender) Send(rec *kgo.Record, done func(*kgo.Record, error)) {
 	timer.Stop()
 }
 
-// prepare checks a record's size, and ends the current batch if the record does not fit into it.
+// prepare gets the Sender ready for a record. Before the first record it waits for the topic and loads its
+// config. It then checks the record's size, switches to manual batches if necessary, and ends the current
+// manual batch if the record does not fit.
 func (s *Sender) prepare(rec *kgo.Record) error {
 	if !s.topicFound {
 		if err := s.awaitTopic(rec.Topic); err != nil {
@@ -150,24 +156,24 @@ func (s *Sender) prepare(rec *kgo.Record) error {
 		}
 		s.loadTopicConfig(rec.Topic)
 		if s.recordBytes == 0 && !rec.Timestamp.IsZero() {
-			s.backdated = max(time.Since(rec.Timestamp), 0)
+			s.timestampAge = max(time.Since(rec.Timestamp), 0)
 			if err := s.replaceClient(); err != nil {
 				return err
 			}
 		}
 		s.topicFound = true
 	}
-	if s.denied.Load() {
+	if s.producerIDDenied.Load() {
 		if err := s.replaceClient(); err != nil {
 			return err
 		}
 	}
 	bound, batch := RecordBound(rec), s.batchBytes.Load()
 	switch {
-	case bound > s.maxRequest:
-		return tooLarge(bound, fmt.Sprintf("%d, which is the value of the max.request.size", s.maxRequest))
-	case bound > s.memory:
-		return tooLarge(bound, "the total memory buffer you have configured with the buffer.memory")
+	case bound > s.maxRequestBytes:
+		return recordTooLargeError(bound, fmt.Sprintf("%d, which is the value of the max.request.size", s.maxRequestBytes))
+	case bound > s.bufferMemory:
+		return recordTooLargeError(bound, "the total memory buffer you have configured with the buffer.memory")
 	case s.manualBatches:
 	case s.recordBytes == 0 && (bound > batch || batch < minBatchBytes || s.compacted && rec.Key == nil):
 		s.manualBatches = true
@@ -178,45 +184,46 @@ func (s *Sender) prepare(rec *kgo.Record) error {
 	default:
 		return nil
 	}
-	if s.unflushed+bound > batch {
-		s.flush()
-		s.unflushed = 0
+	if s.unflushedBytes+bound > batch {
+		s.flushLocked()
+		s.unflushedBytes = 0
 	}
-	s.unflushed += bound - batchHeaderBytes
+	s.unflushedBytes += bound - batchHeaderBytes
 	return nil
 }
 
-// javaError words a record's error as Java's producer does.
+// javaError converts a record's error to the one that Java's producer would report.
 func (s *Sender) javaError(r *kgo.Record, err error) error {
-	as := func(e *kerr.Error, format string, args ...any) error {
+	apiError := func(e *kerr.Error, format string, args ...any) error {
 		return &java.APIError{Code: e.Code, Message: fmt.Sprintf(format, args...)}
 	}
 	switch {
 	case err == nil:
 		return nil
 	case errors.Is(err, kerr.InvalidTopicException):
-		return as(kerr.InvalidTopicException, "Invalid topics: [%s]", r.Topic)
+		return apiError(kerr.InvalidTopicException, "Invalid topics: [%s]", r.Topic)
 	case errors.Is(err, kerr.InvalidRecord) && r.Key == nil:
-		return as(kerr.InvalidRecord, "Compacted topic cannot accept message without key in topic partition %s-%d.",
+		return apiError(kerr.InvalidRecord, "Compacted topic cannot accept message without key in topic partition %s-%d.",
 			r.Topic, r.Partition)
 	case errors.Is(err, kgo.ErrRecordTimeout):
-		return as(kerr.RequestTimedOut, "Expiring 1 record(s) for %s-%d:%d ms has passed since batch creation",
+		return apiError(kerr.RequestTimedOut, "Expiring 1 record(s) for %s-%d:%d ms has passed since batch creation",
 			r.Topic, r.Partition, s.settings.number("delivery.timeout.ms"))
 	case java.IsTimeout(err):
-		return as(kerr.RequestTimedOut, "Topic %s not present in metadata after %d ms.", r.Topic,
+		return apiError(kerr.RequestTimedOut, "Topic %s not present in metadata after %d ms.", r.Topic,
 			s.maxBlock.Milliseconds())
 	case errors.Is(err, context.Canceled):
-		return fmt.Errorf("org.apache.kafka.clients.producer.BufferExhaustedException: Failed to allocate %d bytes within the configured max blocking time %d ms.", sizeOf(r), s.maxBlock.Milliseconds())
+		return fmt.Errorf("org.apache.kafka.clients.producer.BufferExhaustedException: Failed to allocate %d bytes within the configured max blocking time %d ms.", bufferedSize(r), s.maxBlock.Milliseconds())
 	}
 	return err
 }
 
-func tooLarge(size int64, limit string) error {
+func recordTooLargeError(size int64, limit string) error {
 	return fmt.Errorf("org.apache.kafka.common.errors.RecordTooLargeException: The message is %d bytes when serialized which is larger than %s configuration.", size, limit)
 }
 
-// ThrottleDelay is the pause after a record that keeps the rate at perSecond. A negative rate is unlimited.
-// At 0 nothing follows the second record, as in Apache's tools.
+// ThrottleDelay returns how long to wait after a record to keep the rate at perSecond. before is the number
+// of records that preceded it. A negative rate is unlimited. At a rate of 0 the wait after the second record
+// never ends, as in Apache's tools.
 func ThrottleDelay(start time.Time, before int64, perSecond float64) time.Duration {
 	switch {
 	case perSecond < 0 || before == 0:
@@ -231,8 +238,8 @@ func ThrottleDelay(start time.Time, before int64, perSecond float64) time.Durati
 	return 0
 }
 
-// sizeOf is what the client counts against its memory.
-func sizeOf(r *kgo.Record) int64 {
+// bufferedSize returns the size that franz-go counts against its buffer limit for a record.
+func bufferedSize(r *kgo.Record) int64 {
 	n := len(r.Key) + len(r.Value)
 	for i := range r.Headers {
 		n += len(r.Headers[i].Key) + len(r.Headers[i].Value)
@@ -242,8 +249,8 @@ func sizeOf(r *kgo.Record) int64 {
 
 const batchHeaderBytes, maxRecordHeaderBytes = 61, 21
 
-// RecordBound is the most that a record takes as the only one of a batch, as Apache's producer reckons it:
-// the batch's head, the longest head of a record, and its fields with their lengths.
+// RecordBound returns an upper bound for the size of a batch that holds only r, calculated as Apache's
+// producer does: the batch header, the largest record header, and the record's fields with their lengths.
 func RecordBound(r *kgo.Record) int64 {
 	n := int64(batchHeaderBytes + maxRecordHeaderBytes)
 	field := func(b []byte, null bool) {

@@ -16,22 +16,23 @@ import (
 // This file opens and replaces the client of a Sender, and gets its metadata.
 
 func (s *Sender) openClient(more ...kgo.Opt) (*kgo.Client, error) {
-	largest := min(s.recordBytes, s.maxRequest)
+	largest := min(s.recordBytes, s.maxRequestBytes)
 	if s.manualBatches {
-		largest = s.maxRequest
+		largest = s.maxRequestBytes
 	}
 	if s.settings.values["acks"] == "0" {
 		more = append(more, kgo.WithHooks(&refreshOnDisconnect{}))
 	}
 	return newClient(s.env, s.settings, append(more, kgo.WithHooks(s.hooks...),
-		kgo.RecordDeliveryTimeout(max(s.settings.duration("delivery.timeout.ms"), time.Second)+s.backdated),
+		kgo.RecordDeliveryTimeout(max(s.settings.duration("delivery.timeout.ms"), time.Second)+s.timestampAge),
 		kgo.ProducerBatchMaxBytesFn(func(string) int32 {
 			return int32(clamp(max(s.batchBytes.Load(), largest), minBatchBytes, maxFrameBytes))
 		}))...)
 }
 
-// refreshOnDisconnect follows a leader without acknowledgements. A broker then reports an error only by
-// closing the connection, which franz-go ignores.
+// refreshOnDisconnect refreshes the metadata whenever a connection closes, so that a producer with acks=0
+// follows leader changes. With acks=0 a broker reports an error only by closing the connection, which
+// franz-go ignores.
 type refreshOnDisconnect struct{ client *kgo.Client }
 
 func (h *refreshOnDisconnect) OnNewClient(client *kgo.Client) { h.client = client }
@@ -40,13 +41,14 @@ func (h *refreshOnDisconnect) OnBrokerDisconnect(kgo.BrokerMetadata, net.Conn) {
 	h.client.ForceMetadataRefresh()
 }
 
-// replaceClient changes to a client with the present limits, or keeps the old one if the cluster is down.
+// replaceClient flushes, and switches to a new client with the Sender's current limits. It keeps the old
+// client if the cluster is down. The caller must hold sendMu.
 //
-// The bootstrap servers may be gone, so the new client first contacts the brokers that run now. They do not
-// remain its seeds, because another cluster may get the address of a broker that leaves.
+// The bootstrap servers may be gone, so the new client first contacts the brokers that are live now. They do
+// not remain its seeds, because another cluster may take over the address of a broker that leaves.
 func (s *Sender) replaceClient() error {
-	s.flush()
-	running, err := s.awaitBrokers(s.Client)
+	s.flushLocked()
+	running, err := s.awaitLiveBrokers(s.Client)
 	if err != nil {
 		return err
 	}
@@ -54,7 +56,7 @@ func (s *Sender) replaceClient() error {
 	if err != nil {
 		return err
 	}
-	if _, err = s.awaitBrokers(client); err == nil {
+	if _, err = s.awaitLiveBrokers(client); err == nil {
 		err = client.UpdateSeedBrokers(s.bootstrap...)
 	}
 	if err != nil {
@@ -62,19 +64,19 @@ func (s *Sender) replaceClient() error {
 		return err
 	}
 	s.Client.Close()
-	s.denied.Store(false)
-	s.closing.Lock()
-	defer s.closing.Unlock()
+	s.producerIDDenied.Store(false)
+	s.closeMu.Lock()
+	defer s.closeMu.Unlock()
 	if s.Client = client; s.closed {
 		client.Close()
 	}
 	return nil
 }
 
-// awaitBrokers waits up to max.block.ms for the addresses of the running brokers.
-func (s *Sender) awaitBrokers(client *kgo.Client) (addresses []string, err error) {
+// awaitLiveBrokers waits up to max.block.ms for the addresses of the running brokers.
+func (s *Sender) awaitLiveBrokers(client *kgo.Client) (addresses []string, err error) {
 	err = retry(s.interrupted, s.env, s.settings, func(ctx context.Context) error {
-		resp, err := s.askMetadata(ctx, client, kmsg.MetadataRequest{Topics: []kmsg.MetadataRequestTopic{}})
+		resp, err := s.requestMetadata(ctx, client, kmsg.MetadataRequest{Topics: []kmsg.MetadataRequestTopic{}})
 		if err != nil {
 			return err
 		}
@@ -89,10 +91,10 @@ func (s *Sender) awaitBrokers(client *kgo.Client) (addresses []string, err error
 	return addresses, err
 }
 
-// askMetadata returns the first outcome of a request that it sends again after each quarter of max.block.ms,
-// until ctx ends. The client chooses another broker each time. The earlier ones may be silent, or merely
-// slow.
-func (s *Sender) askMetadata(
+// requestMetadata sends req, and sends it again after each quarter of max.block.ms until ctx ends. It returns
+// the first result. The client chooses another broker each time. The earlier requests stay open, because
+// their brokers may only be slow.
+func (s *Sender) requestMetadata(
 	ctx context.Context, client *kgo.Client, req kmsg.MetadataRequest,
 ) (*kmsg.MetadataResponse, error) {
 	type outcome struct {
@@ -124,7 +126,7 @@ func (s *Sender) awaitTopic(topic string) error {
 		Topics: []kmsg.MetadataRequestTopic{{Topic: &topic}}, AllowAutoTopicCreation: true,
 	}
 	return retry(s.interrupted, s.env, s.settings, func(ctx context.Context) error {
-		resp, err := s.askMetadata(ctx, s.Client, req)
+		resp, err := s.requestMetadata(ctx, s.Client, req)
 		if err != nil {
 			return err
 		}
@@ -135,8 +137,9 @@ func (s *Sender) awaitTopic(topic string) error {
 	})
 }
 
-// loadTopicConfig keeps batches within the topic's max.message.bytes. Java gets there by splitting rejected
-// batches, which franz-go cannot do. If the config cannot be read, batch.size alone applies.
+// loadTopicConfig finds out whether the topic is compacted, and limits batches to its max.message.bytes.
+// Java's producer instead splits a batch that is rejected as too large, which franz-go cannot do. If the
+// config cannot be read, only batch.size applies.
 func (s *Sender) loadTopicConfig(topic string) {
 	ctx, cancel := context.WithTimeout(s.interrupted, min(s.settings.callTimeout(), 10*time.Second))
 	defer cancel()

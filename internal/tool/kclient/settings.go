@@ -33,7 +33,8 @@ func (k key) validate(value string) error {
 	return nil
 }
 
-func resolve(kind Kind, given Props) (*settings, error) {
+// resolveSettings validates the given properties and adds the defaults and the derived values.
+func resolveSettings(kind Kind, given Props) (*settings, error) {
 	s := &settings{kind: kind, values: Props{}, given: given}
 	for name, value := range given {
 		s.values[name] = strings.TrimSpace(value)
@@ -53,7 +54,7 @@ func resolve(kind Kind, given Props) (*settings, error) {
 	}
 	// The tools pass bytes through, which is also what these serializers do.
 	s.ignored = slices.DeleteFunc(s.ignored, func(name string) bool {
-		class := simpleName(s.values[name])
+		class := simpleClassName(s.values[name])
 		return strings.HasSuffix(name, "serializer") &&
 			(strings.HasPrefix(class, "String") || strings.HasPrefix(class, "ByteArray"))
 	})
@@ -82,8 +83,8 @@ func (s *settings) deriveIdempotence() error {
 		s.values["acks"] = "-1"
 	}
 	conflict := cmp.Or(
-		unless(s.number("retries") > 0, "Must set retries to non-zero when using the idempotent producer."),
-		unless(s.values["acks"] == "-1", "Must set acks to all in order to use the idempotent producer. Otherwise we cannot guarantee idempotence."))
+		problemUnless(s.number("retries") > 0, "Must set retries to non-zero when using the idempotent producer."),
+		problemUnless(s.values["acks"] == "-1", "Must set acks to all in order to use the idempotent producer. Otherwise we cannot guarantee idempotence."))
 	switch inFlight := s.number("max.in.flight.requests.per.connection"); {
 	case !s.enabled("enable.idempotence"):
 	case conflict != "" && s.isSet("enable.idempotence"):
@@ -151,7 +152,8 @@ func (s *settings) number(name string) int64 {
 // maxDuration, about 25 days, is the longest timeout that the protocol can carry. It stands for "never".
 const maxDuration = math.MaxInt32 * time.Millisecond
 
-// duration reads milliseconds. A negative number disables a timeout.
+// duration returns a setting that is given in milliseconds. A negative number disables a timeout, and results
+// in maxDuration.
 func (s *settings) duration(name string) time.Duration {
 	if ms := s.number(name); 0 <= ms && ms < math.MaxInt32 {
 		return time.Duration(ms) * time.Millisecond
@@ -167,18 +169,19 @@ func (s *settings) backoff(attempt int) time.Duration {
 
 func clamp[T cmp.Ordered](v, low, high T) T { return min(max(v, low), high) }
 
-// loadSettings resolves the settings and warns of those without effect. With KALDA_PRINT_CLIENT_SETTINGS set,
-// it also prints those that differ from the defaults, which never include credentials.
+// loadSettings resolves the settings and warns about those that have no effect. If
+// KALDA_PRINT_CLIENT_SETTINGS is set, it also prints those that differ from the defaults, which never include
+// credentials.
 func loadSettings(env *cli.Env, kind Kind, given Props) (*settings, error) {
-	// The command line may add references or providers. LoadProps has warned of the file's, and a second
-	// warning could quote a resolved secret that looks like a reference.
+	// The command line may add references or providers. Warnings are discarded: LoadProps has already printed
+	// those for the file, and a second one could quote a resolved secret that looks like a reference.
 	given.resolveReferences(io.Discard, "")
-	s, err := resolve(kind, given)
+	s, err := resolveSettings(kind, given)
 	if err != nil {
 		return nil, err
 	}
 	if len(s.ignored) > 0 {
-		fmt.Fprintf(env.Err, "WARN These configurations do nothing here: %s\n", strings.Join(s.ignored, ", "))
+		fmt.Fprintf(env.Err, "WARN These configurations have no effect in this tool: %s\n", strings.Join(s.ignored, ", "))
 	}
 	if env.Getenv("KALDA_PRINT_CLIENT_SETTINGS") != "" {
 		for _, k := range keysOf(kind) {

@@ -19,7 +19,7 @@ func quietEnv() *cli.Env {
 	return &cli.Env{Err: io.Discard, Getenv: func(string) string { return "" }, NoWait: true}
 }
 
-// openTestClient makes a client whose only seed is a listener that never answers.
+// openTestClient creates a client whose only seed is a listener that never answers.
 func openTestClient(t *testing.T, s *settings) (*kgo.Client, error) {
 	t.Helper()
 	l, err := (&net.ListenConfig{}).Listen(t.Context(), "tcp", "127.0.0.1:0")
@@ -45,7 +45,7 @@ func openTestClient(t *testing.T, s *settings) (*kgo.Client, error) {
 
 // Every key of Apache Kafka 4.4.0's clients has the same default and range here, and franz-go starts with
 // every value in that range. test/compat/tools/ClientSettings.java recorded the file.
-func TestKeys_AsApache(t *testing.T) {
+func TestKeys_MatchApacheDefaultsAndRanges(t *testing.T) {
 	golden, err := os.ReadFile("testdata/settings.txt")
 	if err != nil {
 		t.Fatal(err)
@@ -62,7 +62,7 @@ func TestKeys_AsApache(t *testing.T) {
 			continue
 		}
 		for i, probe := range strings.Split(probes, "|") {
-			s, err := resolve(kind, Props{name: probe})
+			s, err := resolveSettings(kind, Props{name: probe})
 			inRange := err == nil || !strings.Contains(err.Error(), "Invalid value")
 			if inRange != (f[0][i] == 'y') {
 				t.Errorf("%s %s=%q: %v, unlike Apache", kind, name, probe, err)
@@ -101,7 +101,7 @@ func TestOptions_Defaults(t *testing.T) {
 		{Consumer, kgo.ConsumeStartOffset, kgo.NewOffset().AtEnd()},
 		{Consumer, kgo.Balancers, "range cooperative-sticky"},
 	} {
-		s, _ := resolve(c.kind, nil)
+		s, _ := resolveSettings(c.kind, nil)
 		client, err := openTestClient(t, s)
 		if err != nil {
 			t.Fatal(err)
@@ -126,27 +126,27 @@ func TestSettings_ConflictsAndWarnings(t *testing.T) {
 		"producer acks=1 transactional.id=a":                             "without also enabling idempotence",
 		"producer delivery.timeout.ms=1000":                              "linger.ms + request.timeout.ms",
 		"producer partitioner.class=my.Own":                              "Class my.Own could not be found",
-		"producer value.serializer=a.Avro interceptor.classes=Y":         "nothing here: interceptor.classes, value.serializer\n",
+		"producer value.serializer=a.Avro interceptor.classes=Y":         "no effect in this tool: interceptor.classes, value.serializer\n",
 		"consumer group.protocol=consumer exclude.internal.topics=false": "",
 		"consumer session.timeout.ms=3000":                               "must be lower",
 		"consumer group.remote.assignor=range":                           "cannot be set when group.protocol=CLASSIC",
-		"admin linger.ms=1":                                              "nothing here: linger.ms\n",
+		"admin linger.ms=1":                                              "no effect in this tool: linger.ms\n",
 	} {
-		var said strings.Builder
+		var output strings.Builder
 		env, words, p := quietEnv(), strings.Fields(line), Props{}
-		env.Err = &said
+		env.Err = &output
 		p.AddPairs(words[1:])
 		if _, err := loadSettings(env, Kind(words[0]), p); err != nil {
-			said.WriteString(err.Error())
+			output.WriteString(err.Error())
 		}
-		if got := said.String(); !strings.Contains(got, want) || want == "" && got != "" {
+		if got := output.String(); !strings.Contains(got, want) || want == "" && got != "" {
 			t.Errorf("%s: %q, want %q", line, got, want)
 		}
 	}
 }
 
 func TestBackoff(t *testing.T) {
-	s, _ := resolve(Admin, Props{"retry.backoff.ms": "10", "retry.backoff.max.ms": "35"})
+	s, _ := resolveSettings(Admin, Props{"retry.backoff.ms": "10", "retry.backoff.max.ms": "35"})
 	if got := fmt.Sprint(s.backoff(1), s.backoff(2), s.backoff(99)); got != "10ms 20ms 35ms" {
 		t.Error(got)
 	}
