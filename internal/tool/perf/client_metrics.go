@@ -10,16 +10,16 @@ import (
 	"github.com/twmb/franz-go/pkg/kgo"
 )
 
-// clientMetrics counts what --print-metrics shows, under the names of Apache's client: those of its metrics
-// that this client has.
+// clientMetrics collects the metrics for --print-metrics. They are the subset of the Java client's metrics
+// that franz-go's hooks provide, under the same names.
 type clientMetrics struct {
 	share bool // the client is a share consumer
 
-	connects, disconnects       atomic.Int64
-	requests, responses         atomic.Int64
-	sent, received              atomic.Int64
-	batches, records, batchSize atomic.Int64
-	fetched, fetchedBytes       atomic.Int64
+	connects, disconnects                           atomic.Int64
+	requests, responses                             atomic.Int64
+	bytesSent, bytesReceived                        atomic.Int64
+	producedBatches, producedRecords, producedBytes atomic.Int64
+	fetchedRecords, fetchedBytes                    atomic.Int64
 }
 
 // OnBrokerConnect implements kgo.HookBrokerConnect.
@@ -35,10 +35,10 @@ func (m *clientMetrics) OnBrokerDisconnect(kgo.BrokerMetadata, net.Conn) { m.dis
 // OnBrokerE2E implements kgo.HookBrokerE2E.
 func (m *clientMetrics) OnBrokerE2E(_ kgo.BrokerMetadata, _ int16, e kgo.BrokerE2E) {
 	m.requests.Add(1)
-	m.sent.Add(int64(e.BytesWritten))
+	m.bytesSent.Add(int64(e.BytesWritten))
 	if e.BytesRead > 0 {
 		m.responses.Add(1)
-		m.received.Add(int64(e.BytesRead))
+		m.bytesReceived.Add(int64(e.BytesRead))
 	}
 }
 
@@ -46,20 +46,20 @@ func (m *clientMetrics) OnBrokerE2E(_ kgo.BrokerMetadata, _ int16, e kgo.BrokerE
 func (m *clientMetrics) OnProduceBatchWritten(_ kgo.BrokerMetadata, _ string, _ int32,
 	b kgo.ProduceBatchMetrics,
 ) {
-	m.batches.Add(1)
-	m.records.Add(int64(b.NumRecords))
-	m.batchSize.Add(int64(b.CompressedBytes))
+	m.producedBatches.Add(1)
+	m.producedRecords.Add(int64(b.NumRecords))
+	m.producedBytes.Add(int64(b.CompressedBytes))
 }
 
 // OnFetchBatchRead implements kgo.HookFetchBatchRead.
 func (m *clientMetrics) OnFetchBatchRead(_ kgo.BrokerMetadata, _ string, _ int32,
 	b kgo.FetchBatchMetrics,
 ) {
-	m.fetched.Add(int64(b.NumRecords))
+	m.fetchedRecords.Add(int64(b.NumRecords))
 	m.fetchedBytes.Add(int64(b.CompressedBytes))
 }
 
-// print shows the metrics as a table: names on the left, as wide as the longest.
+// print writes the metrics as a table of names and values. kind is "producer" or "consumer".
 func (m *clientMetrics) print(w io.Writer, kind, client string) {
 	type row struct {
 		group, name string
@@ -69,13 +69,15 @@ func (m *clientMetrics) print(w io.Writer, kind, client string) {
 	rows := []row{
 		{group, "connection-close-total", m.disconnects.Load()},
 		{group, "connection-creation-total", m.connects.Load()},
-		{group, "incoming-byte-total", m.received.Load()},
-		{group, "outgoing-byte-total", m.sent.Load()},
+		{group, "incoming-byte-total", m.bytesReceived.Load()},
+		{group, "outgoing-byte-total", m.bytesSent.Load()},
 	}
 	if kind == "producer" {
-		rows = append([]row{{group, "batch-size-avg", m.batchSize.Load() / max(m.batches.Load(), 1)}}, rows...)
-		rows = append(rows, row{group, "record-send-total", m.records.Load()},
-			row{group, "records-per-request-avg", m.records.Load() / max(m.batches.Load(), 1)})
+		rows = append([]row{
+			{group, "batch-size-avg", m.producedBytes.Load() / max(m.producedBatches.Load(), 1)},
+		}, rows...)
+		rows = append(rows, row{group, "record-send-total", m.producedRecords.Load()},
+			row{group, "records-per-request-avg", m.producedRecords.Load() / max(m.producedBatches.Load(), 1)})
 	} else {
 		fetches := "consumer-fetch-manager-metrics"
 		if m.share {
@@ -83,7 +85,7 @@ func (m *clientMetrics) print(w io.Writer, kind, client string) {
 		}
 		rows = append([]row{
 			{fetches, "bytes-consumed-total", m.fetchedBytes.Load()},
-			{fetches, "records-consumed-total", m.fetched.Load()},
+			{fetches, "records-consumed-total", m.fetchedRecords.Load()},
 		}, rows...)
 	}
 	rows = append(rows, row{group, "request-total", m.requests.Load()}, row{

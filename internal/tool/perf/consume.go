@@ -23,33 +23,33 @@ func consumePerfSpec() *opt.Spec {
 	return &opt.Spec{About: "This tool is used to verify the consumer performance.", Flags: []opt.Flag{
 		{
 			Name: "bootstrap-server", Short: "broker-list", Arity: opt.Required, Arg: "host:port,...",
-			Help: "REQUIRED: the brokers to ask.",
+			Help: "REQUIRED: the brokers to connect to.",
 		},
 		{Name: "topic", Arity: opt.Required, Arg: "topic", Help: "The topic to consume."},
-		{Name: "include", Arity: opt.Required, Arg: "regex", Help: "The topics to consume, by a pattern."},
-		{Name: "num-records", Arity: opt.Required, Arg: "count", Help: "REQUIRED: how many records to consume."},
-		{Name: "messages", Arity: opt.Required, Arg: "count", Help: "The old name of --num-records."},
-		{Name: "group", Arity: opt.Required, Arg: "id", Help: "The group (default: perf-consumer- and a number)."},
+		{Name: "include", Arity: opt.Required, Arg: "regex", Help: "A regular expression for the topics to consume."},
+		{Name: "num-records", Arity: opt.Required, Arg: "count", Help: "REQUIRED: the number of records to consume."},
+		{Name: "messages", Arity: opt.Required, Arg: "count", Help: "Deprecated; use --num-records."},
+		{Name: "group", Arity: opt.Required, Arg: "id", Help: "The consumer group (default: perf-consumer- and a random number)."},
 		{
 			Name: "fetch-size", Arity: opt.Required, Arg: "bytes",
-			Help: "Bytes fetched of a partition at once (default 1048576).",
+			Help: "The maximum amount to fetch per partition in one request (default: 1048576).",
 		},
-		{Name: "from-latest", Help: "Start at the end of the log where the group has no offset."},
-		{Name: "socket-buffer-size", Arity: opt.Required, Arg: "bytes", Help: "The socket's buffer (default 2097152)."},
-		{Name: "timeout", Arity: opt.Optional, Arg: "ms", Help: "The longest wait for a record (default 10000)."},
+		{Name: "from-latest", Help: "Start at the end of the log if the group has no committed offset."},
+		{Name: "socket-buffer-size", Arity: opt.Required, Arg: "bytes", Help: "The size of the socket's receive buffer (default: 2097152)."},
+		{Name: "timeout", Arity: opt.Optional, Arg: "ms", Help: "Exit if no record arrives for this long (default: 10000)."},
 		{Name: "print-metrics", Help: "Print the client's metrics at the end."},
-		{Name: "show-detailed-stats", Help: "Report once an interval."},
-		{Name: "reporting-interval", Arity: opt.Required, Arg: "ms", Help: "The interval (default 5000)."},
+		{Name: "show-detailed-stats", Help: "Print statistics after each reporting interval."},
+		{Name: "reporting-interval", Arity: opt.Required, Arg: "ms", Help: "The interval for --show-detailed-stats (default: 5000)."},
 		{
 			Name: "date-format", Arity: opt.Required, Arg: "format",
-			Help: "How times are shown, in Java's SimpleDateFormat (default yyyy-MM-dd HH:mm:ss:SSS).",
+			Help: "The format of times, as a Java SimpleDateFormat pattern (default: yyyy-MM-dd HH:mm:ss:SSS).",
 		},
 		opt.Value("threads", "count", "Ignored, as in Kafka 2.8."),
 		opt.Value("num-fetch-threads", "count", "Ignored, as in Kafka 2.8."),
-		{Name: "hide-header", Help: "Leave the line of column names out."},
-		{Name: "command-config", Arity: opt.Required, Arg: "file", Help: "Consumer properties in a file."},
-		{Name: "consumer.config", Arity: opt.Required, Arg: "file", Help: "The old name of --command-config."},
-		{Name: "command-property", Arity: opt.Required, Arg: "name=value", Help: "A property of the consumer."},
+		{Name: "hide-header", Help: "Do not print the column names."},
+		{Name: "command-config", Arity: opt.Required, Arg: "file", Help: "A file of consumer properties."},
+		{Name: "consumer.config", Arity: opt.Required, Arg: "file", Help: "Deprecated; use --command-config."},
+		{Name: "command-property", Arity: opt.Required, Arg: "name=value", Help: "A consumer property; repeatable."},
 	}}
 }
 
@@ -68,9 +68,9 @@ func runConsumePerf(env *cli.Env, spec *opt.Spec, args []string, check func(*cli
 		}
 		err = check(env, o)
 	}
-	var bad *opt.Error
-	var mistake *cli.UsageError
-	if errors.As(err, &bad) || errors.As(err, &mistake) {
+	var parseErr *opt.Error
+	var usageErr *cli.UsageError
+	if errors.As(err, &parseErr) || errors.As(err, &usageErr) {
 		return env.Usage(spec, err.Error())
 	}
 	if err == nil {
@@ -104,15 +104,15 @@ func checkPerfOptions(env *cli.Env, o *opt.Options, pairs ...[2]string) error {
 	return o.Need("bootstrap-server")
 }
 
-// consumeLimits says when a consumer's load test ends, and how it reports.
+// consumeLimits holds the options that both consumer tests share: when to stop, and how to report.
 type consumeLimits struct {
-	limit    int64
-	timeout  time.Duration
-	interval time.Duration
-	date     java.DateFormat
+	limit      int64
+	timeout    time.Duration
+	interval   time.Duration
+	dateFormat java.DateFormat
 }
 
-// consumeTest is one run of the consumer's load test.
+// consumeTest is one run of kafka-consumer-perf-test.
 type consumeTest struct {
 	*cli.Env
 	consumeLimits
@@ -120,9 +120,9 @@ type consumeTest struct {
 	detailed bool
 	metrics  clientMetrics
 
-	mu      sync.Mutex // guards the two below, which the client's callbacks change
-	joining time.Time  // since when there is no assignment; zero: there is one
-	joined  time.Duration
+	mu             sync.Mutex    // guards the next two fields, which onRebalance changes
+	rebalanceStart time.Time     // when the current rebalance began; zero if there is none
+	rebalanceTime  time.Duration // the total duration of the completed rebalances
 
 	start          time.Time
 	records, bytes int64
@@ -141,7 +141,7 @@ func (t *consumeTest) run(o *opt.Options) error {
 		}
 		fmt.Fprintln(t.Out, head+"data.consumed.in.MB, MB.sec, data.consumed.in.nMsg, nMsg.sec, rebalance.time.ms, fetch.time.ms, fetch.MB.sec, fetch.nMsg.sec")
 	}
-	if err := t.numbers(o); err != nil {
+	if err := t.parseLimits(o); err != nil {
 		return err
 	}
 	sub := kclient.Subscription{
@@ -154,17 +154,17 @@ func (t *consumeTest) run(o *opt.Options) error {
 		}
 	}
 	t.start = time.Now()
-	t.joining = t.start
+	t.rebalanceStart = t.start
 	if t.reader, err = kclient.NewReader(t.Env, p, sub); err != nil {
 		return err
 	}
 	defer t.reader.Close(10 * time.Second)
-	if err := t.loop(); err != nil {
+	if err := t.consumeAll(); err != nil {
 		return err
 	}
 	end := time.Now()
 	if !t.detailed {
-		t.total(end)
+		t.printTotal(end)
 	}
 	if o.Has("print-metrics") {
 		t.metrics.print(t.Out, "consumer", p["client.id"])
@@ -204,8 +204,8 @@ func consumePerfProps(env *cli.Env, o *opt.Options) (kclient.Props, error) {
 	return p, nil
 }
 
-// numbers reads what Apache's tool reads after its first line.
-func (t *consumeLimits) numbers(o *opt.Options) error {
+// parseLimits parses the options that Apache's tool validates only after it has printed the header.
+func (t *consumeLimits) parseLimits(o *opt.Options) error {
 	limit, err := o.Int64("num-records", 0)
 	if err == nil && o.Has("messages") {
 		limit, err = o.Int64("messages", 0)
@@ -220,7 +220,7 @@ func (t *consumeLimits) numbers(o *opt.Options) error {
 	}
 	t.limit = limit
 	t.timeout, t.interval = time.Duration(timeout)*time.Millisecond, time.Duration(interval)*time.Millisecond
-	t.date, err = java.DateFormatOf(o.Or("date-format", "yyyy-MM-dd HH:mm:ss:SSS"))
+	t.dateFormat, err = java.DateFormatOf(o.Or("date-format", "yyyy-MM-dd HH:mm:ss:SSS"))
 	return err
 }
 
@@ -229,38 +229,38 @@ func (t *consumeLimits) warnOfTimeout(w io.Writer) {
 		"You can use the --timeout option to increase the timeout.\n", t.timeout.Milliseconds())
 }
 
-// onRebalance notes that an assignment is gone, or has come.
+// onRebalance measures the time from losing an assignment to getting the next one.
 func (t *consumeTest) onRebalance(assigned bool, _ map[string][]int32) {
 	t.mu.Lock()
 	defer t.mu.Unlock()
 	switch now := time.Now(); {
 	case !assigned:
-		t.joining = now
-	case !t.joining.IsZero():
-		t.joined += now.Sub(t.joining)
-		t.joining = time.Time{}
+		t.rebalanceStart = now
+	case !t.rebalanceStart.IsZero():
+		t.rebalanceTime += now.Sub(t.rebalanceStart)
+		t.rebalanceStart = time.Time{}
 	}
 }
 
-// rebalanced is the time without an assignment so far.
-func (t *consumeTest) rebalanced() time.Duration {
+// totalRebalanceTime returns the total duration of the completed rebalances.
+func (t *consumeTest) totalRebalanceTime() time.Duration {
 	t.mu.Lock()
 	defer t.mu.Unlock()
-	return t.joined
+	return t.rebalanceTime
 }
 
-// instant is a moment of the test, for the rates since then.
-type instant struct {
+// sample holds the test's counters at one moment. Rates are calculated between two samples.
+type sample struct {
 	at             time.Time
 	records, bytes int64
-	joined         time.Duration
+	rebalanceTime  time.Duration
 }
 
-func (t *consumeTest) loop() error {
-	report := instant{at: t.start}
-	last := t.start
+func (t *consumeTest) consumeAll() error {
+	lastReport := sample{at: t.start}
+	lastRecordAt := t.start
 	for t.records < t.limit {
-		if now := time.Now(); now.Sub(last) > t.timeout {
+		if now := time.Now(); now.Sub(lastRecordAt) > t.timeout {
 			t.warnOfTimeout(t.Out)
 			return nil
 		}
@@ -274,44 +274,44 @@ func (t *consumeTest) loop() error {
 			t.bytes += int64(len(r.Key) + len(r.Value))
 		}
 		if t.records += int64(len(records)); len(records) > 0 {
-			last = time.Now()
+			lastRecordAt = time.Now()
 		}
-		if now := time.Now(); t.detailed && now.Sub(report.at) >= t.interval && t.records > 0 {
-			report = t.progress(report, now)
+		if now := time.Now(); t.detailed && now.Sub(lastReport.at) >= t.interval && t.records > 0 {
+			lastReport = t.printInterval(lastReport, now)
 		}
 	}
 	return nil
 }
 
-// progress prints the line of one interval and begins the next.
-func (t *consumeTest) progress(since instant, now time.Time) instant {
-	m := instant{now, t.records, t.bytes, t.rebalanced()}
-	joined := m.joined - since.joined
-	fmt.Fprintf(t.Out, "%s, 0, %.4f, %s\n", t.date.Format(now), megabytes(m.bytes),
-		rates(m.records, m.records-since.records, m.bytes-since.bytes, now.Sub(since.at), joined))
+// printInterval prints the line for one reporting interval, and returns the sample that begins the next.
+func (t *consumeTest) printInterval(since sample, now time.Time) sample {
+	m := sample{now, t.records, t.bytes, t.totalRebalanceTime()}
+	rebalanceTime := m.rebalanceTime - since.rebalanceTime
+	fmt.Fprintf(t.Out, "%s, 0, %.4f, %s\n", t.dateFormat.Format(now), megabytes(m.bytes),
+		formatRates(m.records, m.records-since.records, m.bytes-since.bytes, now.Sub(since.at), rebalanceTime))
 	return m
 }
 
-// total prints the only line of a run without details.
-func (t *consumeTest) total(end time.Time) {
-	fmt.Fprintf(t.Out, "%s, %s, %.4f, %s\n", t.date.Format(t.start), t.date.Format(end), megabytes(t.bytes),
-		rates(t.records, t.records, t.bytes, end.Sub(t.start), t.rebalanced()))
+// printTotal prints the single result line of a run without --show-detailed-stats.
+func (t *consumeTest) printTotal(end time.Time) {
+	fmt.Fprintf(t.Out, "%s, %s, %.4f, %s\n", t.dateFormat.Format(t.start), t.dateFormat.Format(end),
+		megabytes(t.bytes), formatRates(t.records, t.records, t.bytes, end.Sub(t.start), t.totalRebalanceTime()))
 }
 
 func megabytes(bytes int64) float64 { return float64(bytes) / (1 << 20) }
 
-// rates are the columns that both kinds of line share: MB a second, all records, records a second, time
-// without an assignment, the rest of the time, and both rates over that.
-func rates(all, records, bytes int64, took, joined time.Duration) string {
-	ms := max(took.Milliseconds(), 1)
-	fetching := ms - joined.Milliseconds()
-	per := func(n float64, ms int64) float64 {
+// formatRates formats the columns that interval lines and the total line share: MB per second, all records so
+// far, records per second, rebalance time, fetch time (the remainder), and both rates over the fetch time.
+func formatRates(totalRecords, records, bytes int64, elapsed, rebalanceTime time.Duration) string {
+	ms := max(elapsed.Milliseconds(), 1)
+	fetching := ms - rebalanceTime.Milliseconds()
+	perSecond := func(n float64, ms int64) float64 {
 		if ms == 0 {
 			return n / 1e-3
 		}
 		return n * 1000 / float64(ms)
 	}
 	mb := megabytes(bytes)
-	return fmt.Sprintf("%.4f, %d, %.4f, %d, %d, %.4f, %.4f", per(mb, ms), all, per(float64(records), ms),
-		joined.Milliseconds(), fetching, per(mb, fetching), per(float64(records), fetching))
+	return fmt.Sprintf("%.4f, %d, %.4f, %d, %d, %.4f, %.4f", perSecond(mb, ms), totalRecords, perSecond(float64(records), ms),
+		rebalanceTime.Milliseconds(), fetching, perSecond(mb, fetching), perSecond(float64(records), fetching))
 }

@@ -26,27 +26,27 @@ func latencySpec() *opt.Spec {
 	return &opt.Spec{About: "This tool measures end-to-end latency in Kafka by sending messages and timing their reception.", Flags: []opt.Flag{
 		{
 			Name: "bootstrap-server", Arity: opt.Required, Arg: "host:port,...",
-			Help: "REQUIRED: the brokers to ask.",
+			Help: "REQUIRED: the brokers to connect to.",
 		},
 		{Name: "topic", Arity: opt.Required, Arg: "topic", Help: "REQUIRED: the topic to use."},
-		{Name: "num-records", Arity: opt.Required, Arg: "count", Help: "REQUIRED: how many records to send."},
-		{Name: "producer-acks", Arity: opt.Required, Arg: "1|all", Help: "REQUIRED: acks of the producer."},
+		{Name: "num-records", Arity: opt.Required, Arg: "count", Help: "REQUIRED: the number of records to send."},
+		{Name: "producer-acks", Arity: opt.Required, Arg: "1|all", Help: "REQUIRED: the producer's acks setting."},
 		{Name: "record-size", Arity: opt.Required, Arg: "bytes", Help: "REQUIRED: the size of each value."},
-		{Name: "record-key-size", Arity: opt.Optional, Arg: "bytes", Help: "The size of the key (default 0: none)."},
-		{Name: "record-header-key-size", Arity: opt.Optional, Arg: "bytes", Help: "The size of a header's key."},
+		{Name: "record-key-size", Arity: opt.Optional, Arg: "bytes", Help: "The size of each key (default: 0, no key)."},
+		{Name: "record-header-key-size", Arity: opt.Optional, Arg: "bytes", Help: "The size of each header's key (default: 0)."},
 		{
 			Name: "record-header-size", Arity: opt.Optional, Arg: "bytes",
-			Help: "The size of a header's value; -1 for null.",
+			Help: "The size of each header's value, or -1 for null (default: 0).",
 		},
-		{Name: "num-headers", Arity: opt.Optional, Arg: "count", Help: "How many headers (default 0)."},
-		{Name: "command-config", Arity: opt.Optional, Arg: "file", Help: "Client properties in a file."},
+		{Name: "num-headers", Arity: opt.Optional, Arg: "count", Help: "The number of headers per record (default: 0)."},
+		{Name: "command-config", Arity: opt.Optional, Arg: "file", Help: "A file of client properties."},
 	}}
 }
 
 // EndToEnd is kafka-e2e-latency.
 func EndToEnd(env *cli.Env, args []string) int {
 	spec := latencySpec()
-	args, err := namedArguments(env, args)
+	args, err := convertPositionalArgs(env, args)
 	var o *opt.Options
 	if err != nil {
 		fmt.Fprintln(env.Err, err)
@@ -60,11 +60,11 @@ func EndToEnd(env *cli.Env, args []string) int {
 	}
 	t := &latencyTest{Env: env}
 	if err == nil {
-		err = t.read(o)
+		err = t.readOptions(o)
 	}
-	var bad *opt.Error
-	var mistake *cli.UsageError
-	if errors.As(err, &bad) || errors.As(err, &mistake) {
+	var parseErr *opt.Error
+	var usageErr *cli.UsageError
+	if errors.As(err, &parseErr) || errors.As(err, &usageErr) {
 		return env.Usage(spec, err.Error())
 	}
 	if err == nil {
@@ -77,8 +77,9 @@ func EndToEnd(env *cli.Env, args []string) int {
 	return 0
 }
 
-// namedArguments turns the old form, five or six words, into options.
-func namedArguments(env *cli.Env, args []string) ([]string, error) {
+// convertPositionalArgs converts the deprecated form of the command line, five or six positional arguments,
+// to options.
+func convertPositionalArgs(env *cli.Env, args []string) ([]string, error) {
 	for _, a := range args {
 		if strings.HasPrefix(a, "-") {
 			return args, nil
@@ -100,27 +101,27 @@ func namedArguments(env *cli.Env, args []string) ([]string, error) {
 	return named, nil
 }
 
-// latencyTest is one run: one record at a time goes to the broker and comes back.
+// latencyTest is one run of kafka-e2e-latency. It produces one record at a time and waits to consume it.
 type latencyTest struct {
 	*cli.Env
-	topic                          string
-	records, size, key             int
-	headers, headerKey, headerSize int
-	acks                           string
+	topic                                   string
+	records, valueSize, keySize             int
+	headers, headerKeySize, headerValueSize int
+	acks                                    string
 }
 
-func (t *latencyTest) read(o *opt.Options) error {
+func (t *latencyTest) readOptions(o *opt.Options) error {
 	t.topic, t.acks = o.Or("topic", ""), o.Or("producer-acks", "")
 	for _, n := range []struct {
 		flag string
 		to   *int
 	}{
 		{"num-records", &t.records},
-		{"record-size", &t.size},
-		{"record-key-size", &t.key},
+		{"record-size", &t.valueSize},
+		{"record-key-size", &t.keySize},
 		{"num-headers", &t.headers},
-		{"record-header-key-size", &t.headerKey},
-		{"record-header-size", &t.headerSize},
+		{"record-header-key-size", &t.headerKeySize},
+		{"record-header-size", &t.headerValueSize},
 	} {
 		var err error
 		if *n.to, err = o.Int(n.flag, 0); err != nil {
@@ -130,13 +131,13 @@ func (t *latencyTest) read(o *opt.Options) error {
 	switch {
 	case t.records <= 0:
 		return cli.Usagef("Value for --num-records must be a positive integer.")
-	case t.size < 0:
+	case t.valueSize < 0:
 		return cli.Usagef("Value for --record-size must be a non-negative integer.")
-	case t.key < 0:
+	case t.keySize < 0:
 		return cli.Usagef("Value for --record-key-size must be a non-negative integer.")
-	case t.headerKey < 0:
+	case t.headerKeySize < 0:
 		return cli.Usagef("Value for --record-header-key-size must be a non-negative integer.")
-	case t.headerSize < -1:
+	case t.headerValueSize < -1:
 		return cli.Usagef(
 			"Value for --record-header-size must be a non-negative integer or -1 for null header value.")
 	case t.headers < 0:
@@ -156,33 +157,33 @@ func (t *latencyTest) run(o *opt.Options) error {
 			return err
 		}
 	}
-	at := o.Or("bootstrap-server", "")
-	starts, err := t.ends(at, p)
+	bootstrap := o.Or("bootstrap-server", "")
+	starts, err := t.endOffsets(bootstrap, p)
 	if err != nil {
 		return err
 	}
-	reading := maps.Clone(p)
-	reading["group.id"] = fmt.Sprint("test-group-", time.Now().UnixMilli())
-	reading["enable.auto.commit"], reading["auto.offset.reset"], reading["fetch.max.wait.ms"] = "false",
-		"latest", "0"
-	consumer, err := kclient.NewReader(t.Env, reading, kclient.Subscription{Partitions: starts})
+	consumerProps := maps.Clone(p)
+	consumerProps["group.id"] = fmt.Sprint("test-group-", time.Now().UnixMilli())
+	consumerProps["enable.auto.commit"], consumerProps["auto.offset.reset"] = "false", "latest"
+	consumerProps["fetch.max.wait.ms"] = "0"
+	consumer, err := kclient.NewReader(t.Env, consumerProps, kclient.Subscription{Partitions: starts})
 	if err != nil {
 		return err
 	}
 	defer consumer.Close(time.Second)
 	p["acks"], p["linger.ms"], p["max.block.ms"] = t.acks, "0", strconv.FormatInt(math.MaxInt64, 10)
-	producer, err := kclient.NewSender(t.Env, p, kclient.RecordBound(t.record(rand.New(rand.NewPCG(0, 0)))))
+	producer, err := kclient.NewSender(t.Env, p, kclient.RecordBound(t.newRecord(rand.New(rand.NewPCG(0, 0)))))
 	if err != nil {
 		return err
 	}
 	defer producer.Close()
-	return t.loop(producer, consumer)
+	return t.measure(producer, consumer)
 }
 
-// ends makes the topic where it is missing, and returns the ends of its partitions: what is there already
-// must not be taken for what comes.
-func (t *latencyTest) ends(at string, p kclient.Props) (map[string]map[int32]kgo.Offset, error) {
-	client, err := kclient.ConnectAdmin(t.Env, at, p)
+// endOffsets creates the topic if it is missing, and returns the end offsets of its partitions. The consumer
+// starts there, so that it does not mistake an existing record for one of the test's.
+func (t *latencyTest) endOffsets(bootstrap string, p kclient.Props) (map[string]map[int32]kgo.Offset, error) {
+	client, err := kclient.ConnectAdmin(t.Env, bootstrap, p)
 	if err != nil {
 		return nil, err
 	}
@@ -196,14 +197,14 @@ func (t *latencyTest) ends(at string, p kclient.Props) (map[string]map[int32]kgo
 	}
 	if len(parts) == 0 {
 		fmt.Fprintf(t.Out, "Topic \"%s\" does not exist. Will create topic with 1 partition(s) and replication factor = 1\n", t.topic)
-		if err := createPlain(ctx, client, t.topic); err != nil {
+		if err := createTopic(ctx, client, t.topic); err != nil {
 			return nil, err
 		}
 		return map[string]map[int32]kgo.Offset{t.topic: {0: kgo.NewOffset().At(0)}}, nil
 	}
 	offsets := make(map[int32]kgo.Offset)
-	for leader, mine := range kclient.ByLeader(parts) {
-		resp, err := kclient.ListOffsetsRequest(mine, -1).RequestWith(ctx, client.Broker(int(leader)))
+	for leader, led := range kclient.ByLeader(parts) {
+		resp, err := kclient.ListOffsetsRequest(led, -1).RequestWith(ctx, client.Broker(int(leader)))
 		if err != nil {
 			return nil, err
 		}
@@ -219,8 +220,8 @@ func (t *latencyTest) ends(at string, p kclient.Props) (map[string]map[int32]kgo
 	return map[string]map[int32]kgo.Offset{t.topic: offsets}, nil
 }
 
-// createPlain makes a topic of one partition and one replica.
-func createPlain(ctx context.Context, client *kgo.Client, name string) error {
+// createTopic creates a topic with one partition and one replica.
+func createTopic(ctx context.Context, client *kgo.Client, name string) error {
 	req := kmsg.NewPtrCreateTopicsRequest()
 	topic := kmsg.NewCreateTopicsRequestTopic()
 	topic.Topic, topic.NumPartitions, topic.ReplicationFactor = name, 1, 1
@@ -237,12 +238,12 @@ func createPlain(ctx context.Context, client *kgo.Client, name string) error {
 	return nil
 }
 
-func (t *latencyTest) loop(producer *kclient.Sender, consumer *kclient.Reader) error {
+func (t *latencyTest) measure(producer *kclient.Sender, consumer *kclient.Reader) error {
 	random := rand.New(rand.NewPCG(0, 0))
-	took := make([]int64, 0, t.records)
+	latencies := make([]int64, 0, t.records)
 	total := 0.0
 	for i := range t.records {
-		rec := t.record(random)
+		rec := t.newRecord(random)
 		start := time.Now()
 		if err := producer.SendAndWait(rec); err != nil {
 			return err
@@ -250,7 +251,7 @@ func (t *latencyTest) loop(producer *kclient.Sender, consumer *kclient.Reader) e
 		got, err := nextRecord(consumer)
 		elapsed := time.Since(start)
 		if err == nil {
-			err = same(rec, got)
+			err = checkSameRecord(rec, got)
 		}
 		if err != nil {
 			return err
@@ -260,26 +261,26 @@ func (t *latencyTest) loop(producer *kclient.Sender, consumer *kclient.Reader) e
 			fmt.Fprintf(t.Out, "%d\t%s\n", i, java.FormatDouble(ms, 64))
 		}
 		total += ms
-		took = append(took, elapsed.Milliseconds())
+		latencies = append(latencies, elapsed.Milliseconds())
 	}
 	fmt.Fprintf(t.Out, "Avg latency: %.4f ms\n", total/float64(t.records))
-	slices.Sort(took)
-	at := func(share float64) int64 { return took[int(float64(len(took))*share)] }
-	fmt.Fprintf(t.Out, "Percentiles: 50th = %d, 99th = %d, 99.9th = %d\n", at(0.5), at(0.99), at(0.999))
+	slices.Sort(latencies)
+	percentile := func(fraction float64) int64 { return latencies[int(float64(len(latencies))*fraction)] }
+	fmt.Fprintf(t.Out, "Percentiles: 50th = %d, 99th = %d, 99.9th = %d\n", percentile(0.5), percentile(0.99), percentile(0.999))
 	return nil
 }
 
-// record makes the next record: each part is one letter, repeated.
-func (t *latencyTest) record(random *rand.Rand) *kgo.Record {
+// newRecord returns a record whose key, value and headers each consist of one random letter, repeated.
+func (t *latencyTest) newRecord(random *rand.Rand) *kgo.Record {
 	letters := func(n int) []byte { return bytes.Repeat([]byte{'A' + byte(random.IntN(26))}, n) }
-	rec := &kgo.Record{Topic: t.topic, Value: letters(t.size)}
-	if t.key > 0 {
-		rec.Key = letters(t.key)
+	rec := &kgo.Record{Topic: t.topic, Value: letters(t.valueSize)}
+	if t.keySize > 0 {
+		rec.Key = letters(t.keySize)
 	}
 	for range t.headers {
-		h := kgo.RecordHeader{Key: string(letters(t.headerKey))}
-		if t.headerSize >= 0 {
-			h.Value = letters(t.headerSize)
+		h := kgo.RecordHeader{Key: string(letters(t.headerKeySize))}
+		if t.headerValueSize >= 0 {
+			h.Value = letters(t.headerValueSize)
 		}
 		rec.Headers = append(rec.Headers, h)
 	}
@@ -302,7 +303,7 @@ func nextRecord(consumer *kclient.Reader) (*kgo.Record, error) {
 	}
 }
 
-func same(sent, got *kgo.Record) error {
+func checkSameRecord(sent, got *kgo.Record) error {
 	if !bytes.Equal(sent.Value, got.Value) {
 		return fmt.Errorf("The message value read [%s] did not match the message value sent [%s]", got.Value,
 			sent.Value)

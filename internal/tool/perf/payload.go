@@ -13,32 +13,32 @@ import (
 	"github.com/kalda/kalda/internal/tool/opt"
 )
 
-// payloads makes the keys and values of a load test.
-type payloads struct {
-	random   *rand.Rand
-	pool     []byte   // random values are cut out of it: they need not be made one by one
-	size     int      // of a random value
-	lines    []string // of the payload file
-	counting bool     // the value is the record's number
-	largest  int
-	keys     int64 // keys are below this; 0 without keys
-	shuffled bool  // keys at random
+// payloadGenerator generates the keys and values for kafka-producer-perf-test.
+type payloadGenerator struct {
+	random       *rand.Rand
+	pool         []byte   // random letters; values are slices of it, which is faster than generating each
+	size         int      // the size of a random value
+	filePayloads []string // the payloads from --payload-file
+	monotonic    bool     // each value is the record's number
+	maxValueSize int      // an upper bound for the size of a value
+	keyRange     int64    // keys are less than this; 0 if records have no key
+	randomKeys   bool     // keys are random instead of sequential
 }
 
-func payloadsOf(env *cli.Env, o *opt.Options) (*payloads, error) {
+func newPayloadGenerator(env *cli.Env, o *opt.Options) (*payloadGenerator, error) {
 	seed, err := cli.ArgNumber(o, "random-seed", 0, 64)
 	if err != nil {
 		return nil, err
 	}
-	g := &payloads{
-		random: rand.New(rand.NewPCG(uint64(seed), 0)), counting: o.Has("payload-monotonic"),
-		largest: 20,
+	g := &payloadGenerator{
+		random: rand.New(rand.NewPCG(uint64(seed), 0)), monotonic: o.Has("payload-monotonic"),
+		maxValueSize: 20,
 	}
-	if err := g.keysOf(o); err != nil {
+	if err := g.readKeyOptions(o); err != nil {
 		return nil, err
 	}
 	if file := o.Or("payload-file", ""); file != "" {
-		return g, payloadFile(env, g, file, o.Or("payload-delimiter", "\n"))
+		return g, loadPayloadFile(env, g, file, o.Or("payload-delimiter", "\n"))
 	}
 	if !o.Has("record-size") {
 		return g, nil
@@ -54,7 +54,7 @@ func payloadsOf(env *cli.Env, o *opt.Options) (*payloads, error) {
 			"argument --record-size: could not convert '%d' to Integer (For input string: \"%d\")",
 			size, size)
 	}
-	g.size, g.largest = int(size), int(size)
+	g.size, g.maxValueSize = int(size), int(size)
 	g.pool = make([]byte, g.size+1<<20)
 	for i := range g.pool {
 		g.pool[i] = 'A' + byte(g.random.IntN(26))
@@ -62,31 +62,31 @@ func payloadsOf(env *cli.Env, o *opt.Options) (*payloads, error) {
 	return g, nil
 }
 
-func (g *payloads) keysOf(o *opt.Options) error {
-	how := o.Or("key-distribution", "none")
-	if how != "none" && how != "range" && how != "random" {
+func (g *payloadGenerator) readKeyOptions(o *opt.Options) error {
+	distribution := o.Or("key-distribution", "none")
+	if distribution != "none" && distribution != "range" && distribution != "random" {
 		return cli.Usagef("argument --key-distribution: invalid choice: '%s' (choose from {none,range,random})",
-			how)
+			distribution)
 	}
 	n, err := cli.ArgNumber(o, "record-key-range", 0, 64)
 	switch {
 	case err != nil:
 		return err
-	case how == "none" && o.Has("record-key-range"):
+	case distribution == "none" && o.Has("record-key-range"):
 		return cli.Usagef("--key-distribution must be 'range' or 'random' when --record-key-range is specified.")
-	case how == "none":
+	case distribution == "none":
 		return nil
 	case !o.Has("record-key-range"):
 		return cli.Usagef("--record-key-range is required when --key-distribution is 'range' or 'random'.")
 	case n <= 0:
 		return cli.Usagef("--record-key-range should be greater than zero.")
 	}
-	g.keys, g.shuffled = n, how == "random"
+	g.keyRange, g.randomKeys = n, distribution == "random"
 	return nil
 }
 
-// payloadFile reads the payloads of a file.
-func payloadFile(env *cli.Env, g *payloads, file, delimiter string) error {
+// loadPayloadFile splits a file into g.filePayloads.
+func loadPayloadFile(env *cli.Env, g *payloadGenerator, file, delimiter string) error {
 	path, err := filepath.Abs(file)
 	if err != nil {
 		return err
@@ -100,32 +100,32 @@ func payloadFile(env *cli.Env, g *payloads, file, delimiter string) error {
 	if err != nil {
 		return err
 	}
-	if g.lines, err = pattern.Split(string(data)); err != nil {
+	if g.filePayloads, err = pattern.Split(string(data)); err != nil {
 		return err
 	}
-	if len(g.lines) == 0 {
+	if len(g.filePayloads) == 0 {
 		return errors.New("java.lang.IllegalArgumentException: The payload file holds only delimiters.")
 	}
-	fmt.Fprintf(env.Out, "Number of records read: %d\n", len(g.lines))
-	for _, l := range g.lines {
-		g.largest = max(g.largest, len(l))
+	fmt.Fprintf(env.Out, "Number of records read: %d\n", len(g.filePayloads))
+	for _, l := range g.filePayloads {
+		g.maxValueSize = max(g.maxValueSize, len(l))
 	}
 	return nil
 }
 
-// next returns the key and the value of the i-th record. They must not be written to.
-func (g *payloads) next(i int64) (key, value []byte) {
+// next returns the key and the value of the i-th record. The caller must not modify them.
+func (g *payloadGenerator) next(i int64) (key, value []byte) {
 	switch {
-	case g.keys > 0 && g.shuffled:
-		key = strconv.AppendInt(nil, g.random.Int64N(g.keys), 10)
-	case g.keys > 0:
-		key = strconv.AppendInt(nil, i%g.keys, 10)
+	case g.keyRange > 0 && g.randomKeys:
+		key = strconv.AppendInt(nil, g.random.Int64N(g.keyRange), 10)
+	case g.keyRange > 0:
+		key = strconv.AppendInt(nil, i%g.keyRange, 10)
 	}
 	switch {
-	case g.counting:
+	case g.monotonic:
 		value = strconv.AppendInt(nil, i, 10)
-	case g.lines != nil:
-		value = []byte(g.lines[g.random.IntN(len(g.lines))])
+	case g.filePayloads != nil:
+		value = []byte(g.filePayloads[g.random.IntN(len(g.filePayloads))])
 	default:
 		at := g.random.IntN(len(g.pool) - g.size + 1)
 		value = g.pool[at : at+g.size : at+g.size]

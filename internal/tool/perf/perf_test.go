@@ -10,23 +10,24 @@ import (
 	"github.com/kalda/kalda/internal/tool/opt"
 )
 
-func TestLatencies(t *testing.T) {
-	var l latencies
+func TestLatencyHistogram(t *testing.T) {
+	var l latencyHistogram
 	for ms := int64(1); ms <= 1000; ms++ {
 		l.add(ms)
 	}
-	l.add(longestLatency * 2)
-	for share, want := range map[float64]int64{0.5: 501, 0.95: 951, 0.99: 991, 0.999: 1000, 1: longestLatency} {
-		if got := l.percentile(share); got != want {
-			t.Errorf("percentile %v: %d, want %d", share, got, want)
+	l.add(maxLatencyMillis * 2)
+	for fraction, want := range map[float64]int64{0.5: 501, 0.95: 951, 0.99: 991, 0.999: 1000, 1: maxLatencyMillis} {
+		if got := l.percentile(fraction); got != want {
+			t.Errorf("percentile %v: %d, want %d", fraction, got, want)
 		}
 	}
-	if l.max != 2*longestLatency || l.n != 1001 {
+	if l.max != 2*maxLatencyMillis || l.n != 1001 {
 		t.Error(l.max, l.n)
 	}
 }
 
-// The lines are those of Apache's tool: windows, the note that the warm-up is over, and both summaries.
+// The output matches that of Apache's tool: a line per window, and a summary each for the whole test and for
+// its steady state.
 func TestProduceStats(t *testing.T) {
 	var out bytes.Buffer
 	s := newProduceStats(&out, time.Second, 2)
@@ -38,8 +39,7 @@ func TestProduceStats(t *testing.T) {
 	s.printTotal(false)
 	s.printTotal(true)
 	lines := strings.Split(out.String(), "\n")
-	if want := "4 records sent, 3.3 records/sec (0.00 MB/sec), 15.0 ms avg latency, 30.0 ms max " +
-		"latency."; lines[0] != want {
+	if want := "4 records sent, 3.3 records/sec (0.00 MB/sec), 15.0 ms avg latency, 30.0 ms max latency."; lines[0] != want {
 		t.Errorf("window: %q, want %q", lines[0], want)
 	}
 	for i, want := range map[int]string{
@@ -50,36 +50,36 @@ func TestProduceStats(t *testing.T) {
 			t.Errorf("line %d: %q, want …%q", i, lines[i], want)
 		}
 	}
-	if !strings.HasPrefix(lines[1], "6 records sent, ") || !strings.HasPrefix(lines[2],
-		"4 steady state records sent, ") {
+	if !strings.HasPrefix(lines[1], "6 records sent, ") ||
+		!strings.HasPrefix(lines[2], "4 steady state records sent, ") {
 		t.Errorf("summaries: %q", lines[1:])
 	}
 }
 
 func TestPayloads(t *testing.T) {
-	make := func(line string) *payloads {
+	generatorFor := func(line string) *payloadGenerator {
 		o, err := producePerfSpec().Parse(strings.Fields(line))
 		if err != nil {
 			t.Fatal(err)
 		}
-		g, err := payloadsOf(&cli.Env{Out: &bytes.Buffer{}}, o)
+		g, err := newPayloadGenerator(&cli.Env{Out: &bytes.Buffer{}}, o)
 		if err != nil {
 			t.Fatal(err)
 		}
 		return g
 	}
-	g, again := make("--record-size 100 --key-distribution range --record-key-range 3"),
-		make("--record-size 100")
+	g, sameSeed := generatorFor("--record-size 100 --key-distribution range --record-key-range 3"),
+		generatorFor("--record-size 100")
 	for i := range int64(1000) {
 		key, value := g.next(i)
 		if len(value) != 100 || len(key) != 1 || key[0] != byte('0'+i%3) {
 			t.Fatalf("record %d: %q %q", i, key, value)
 		}
-		if key, same := again.next(i); key != nil || !bytes.Equal(value, same) {
-			t.Fatalf("record %d is another from the same seed", i)
+		if key, same := sameSeed.next(i); key != nil || !bytes.Equal(value, same) {
+			t.Fatalf("record %d differs between two generators with the same seed", i)
 		}
 	}
-	if _, value := make("--payload-monotonic").next(42); string(value) != "42" {
+	if _, value := generatorFor("--payload-monotonic").next(42); string(value) != "42" {
 		t.Error(string(value))
 	}
 	for line, want := range map[string]string{
@@ -91,7 +91,7 @@ func TestPayloads(t *testing.T) {
 	} {
 		o, err := producePerfSpec().Parse(strings.Fields(line))
 		if err == nil {
-			_, err = payloadsOf(&cli.Env{Out: &bytes.Buffer{}}, o)
+			_, err = newPayloadGenerator(&cli.Env{Out: &bytes.Buffer{}}, o)
 		}
 		if (err == nil) != (want == "") || err != nil && !strings.HasPrefix(err.Error(), want) {
 			t.Errorf("%s: %v, want %s", line, err, want)
@@ -99,13 +99,13 @@ func TestPayloads(t *testing.T) {
 	}
 }
 
-func TestManyValues(t *testing.T) {
+func TestOptionWithManyValues(t *testing.T) {
 	spec := &opt.Spec{Flags: []opt.Flag{{Name: "p", Arity: opt.Many}, {Name: "x"}}}
 	o, err := spec.Parse([]string{"--p", "a=1", "b=2", "--x"})
 	if err != nil || len(o.All("p")) != 2 || !o.Has("x") {
 		t.Error(o, err)
 	}
 	if _, err := spec.Parse([]string{"--p", "--x"}); err == nil {
-		t.Error("no value was taken for one")
+		t.Error("--p was accepted without a value")
 	}
 }

@@ -17,41 +17,41 @@ import (
 
 func producePerfSpec() *opt.Spec {
 	return &opt.Spec{About: "This tool is used to verify the producer performance.", Flags: []opt.Flag{
-		{Name: "bootstrap-server", Arity: opt.Required, Arg: "host:port,...", Help: "The brokers to ask."},
-		{Name: "topic", Arity: opt.Required, Arg: "topic", Help: "Produce records to this topic."},
-		{Name: "num-records", Arity: opt.Required, Arg: "number", Help: "How many records to produce."},
+		{Name: "bootstrap-server", Arity: opt.Required, Arg: "host:port,...", Help: "The brokers to connect to."},
+		{Name: "topic", Arity: opt.Required, Arg: "topic", Help: "REQUIRED: the topic to produce to."},
+		{Name: "num-records", Arity: opt.Required, Arg: "number", Help: "REQUIRED: the number of records to produce."},
 		{
 			Name: "payload-delimiter", Arity: opt.Required, Arg: "regex",
-			Help: `What separates the payloads of --payload-file (default \n).`,
+			Help: `The delimiter between the payloads in --payload-file (default: \n).`,
 		},
 		{
 			Name: "throughput", Arity: opt.Required, Arg: "records/s",
-			Help: "About how many records to send a second; -1 for no limit.",
+			Help: "REQUIRED: limit the rate to about this many records per second, or -1 for no limit.",
 		},
-		{Name: "producer-props", Arity: opt.Many, Arg: "name=value ...", Help: "The old name of --command-property."},
-		{Name: "command-property", Arity: opt.Many, Arg: "name=value ...", Help: "Properties of the producer."},
-		{Name: "producer.config", Arity: opt.Required, Arg: "file", Help: "The old name of --command-config."},
-		{Name: "command-config", Arity: opt.Required, Arg: "file", Help: "Producer properties in a file."},
+		{Name: "producer-props", Arity: opt.Many, Arg: "name=value ...", Help: "Deprecated; use --command-property."},
+		{Name: "command-property", Arity: opt.Many, Arg: "name=value ...", Help: "One or more producer properties."},
+		{Name: "producer.config", Arity: opt.Required, Arg: "file", Help: "Deprecated; use --command-config."},
+		{Name: "command-config", Arity: opt.Required, Arg: "file", Help: "A file of producer properties."},
 		{Name: "print-metrics", Help: "Print the client's metrics at the end."},
-		{Name: "transactional-id", Arity: opt.Required, Arg: "id", Help: "Send in transactions under this id."},
+		{Name: "transactional-id", Arity: opt.Required, Arg: "id", Help: "Use transactions, with this transactional id."},
 		{
 			Name: "transaction-duration-ms", Arity: opt.Required, Arg: "ms",
-			Help: "The length of a transaction (default 3000 where there are transactions).",
+			Help: "Use transactions, and commit each after this long (default with a transactional id: 3000).",
 		},
 		{
 			Name: "warmup-records", Arity: opt.Required, Arg: "number",
-			Help: "The first records, which a second summary leaves out (default 0).",
+			Help: "The number of initial records to exclude from an extra steady-state summary (default: 0).",
 		},
-		{Name: "reporting-interval", Arity: opt.Required, Arg: "ms", Help: "How often to report (default 5000)."},
-		{Name: "record-key-range", Arity: opt.Required, Arg: "number", Help: "Keys are whole numbers below this."},
+		{Name: "reporting-interval", Arity: opt.Required, Arg: "ms", Help: "The interval between progress reports (default: 5000)."},
+		{Name: "record-key-range", Arity: opt.Required, Arg: "number", Help: "Use keys from 0 up to, but not including, this number."},
 		{
 			Name: "key-distribution", Arity: opt.Required, Arg: "none|range|random",
-			Help: "No keys (the default), one after the other, or at random.",
+			Help: "How to choose keys: none (the default), range for sequential keys, or random.",
 		},
-		{Name: "random-seed", Arity: opt.Required, Arg: "number", Help: "What keys and payloads are drawn from."},
-		{Name: "record-size", Arity: opt.Required, Arg: "bytes", Help: "Size of a payload: one of this, --payload-file and --payload-monotonic is needed."},
-		{Name: "payload-file", Arity: opt.Required, Arg: "file", Help: "A file of payloads, one of which is drawn for each record."},
-		{Name: "payload-monotonic", Help: "The payload is the record's number."},
+		{Name: "random-seed", Arity: opt.Required, Arg: "number", Help: "The seed for random keys and payloads (default: 0)."},
+		{Name: "record-size", Arity: opt.Required, Arg: "bytes", Help: "The size of each random payload. Exactly one of --record-size, --payload-file and --payload-monotonic is required."},
+		{Name: "payload-file", Arity: opt.Required, Arg: "file", Help: "A file of payloads. Each record gets one of them, chosen at random."},
+		{Name: "payload-monotonic", Help: "Use each record's sequence number as its payload."},
 	}}
 }
 
@@ -59,7 +59,7 @@ func producePerfSpec() *opt.Spec {
 func Producer(env *cli.Env, args []string) int {
 	required := []string{"topic", "num-records", "throughput"}
 	return env.RunArgparse(args, producePerfSpec(), required, func(o *opt.Options) error {
-		t, p, err := producePerfOf(env, o)
+		t, p, err := newProduceTest(env, o)
 		if err != nil {
 			return err
 		}
@@ -67,25 +67,25 @@ func Producer(env *cli.Env, args []string) int {
 	})
 }
 
-// produceTest is one run.
+// produceTest is one run of kafka-producer-perf-test.
 type produceTest struct {
 	*cli.Env
 	*kclient.Sender
-	topic       string
-	records     int64
-	throughput  float64
-	source      *payloads
-	warmup      int64
-	interval    time.Duration
-	transaction time.Duration // 0: none
-	metrics     *clientMetrics
-	print       bool
-	stats       *produceStats
+	topic               string
+	records             int64
+	throughput          float64
+	payloads            *payloadGenerator
+	warmup              int64
+	interval            time.Duration
+	transactionDuration time.Duration // 0 without transactions
+	metrics             *clientMetrics
+	printMetrics        bool
+	stats               *produceStats
 }
 
-func producePerfOf(env *cli.Env, o *opt.Options) (*produceTest, kclient.Props, error) {
+func newProduceTest(env *cli.Env, o *opt.Options) (*produceTest, kclient.Props, error) {
 	t := &produceTest{
-		Env: env, topic: o.Or("topic", ""), print: o.Has("print-metrics"),
+		Env: env, topic: o.Or("topic", ""), printMetrics: o.Has("print-metrics"),
 		metrics: &clientMetrics{},
 	}
 	interval := int64(0)
@@ -109,26 +109,26 @@ func producePerfOf(env *cli.Env, o *opt.Options) (*produceTest, kclient.Props, e
 	}
 	t.throughput = rate
 	t.interval = time.Duration(interval) * time.Millisecond
-	if err := t.check(o); err != nil {
+	if err := t.checkOptions(o); err != nil {
 		return nil, nil, err
 	}
 	p, err := producePerfProps(env, o)
 	if err != nil {
 		return nil, nil, err
 	}
-	if t.transaction, err = transactionOf(o, p); err != nil {
+	if t.transactionDuration, err = configureTransactions(o, p); err != nil {
 		return nil, nil, err
 	}
-	t.source, err = payloadsOf(env, o)
+	t.payloads, err = newPayloadGenerator(env, o)
 	return t, p, err
 }
 
-// check refuses what makes no sense, in Apache's order and words.
-func (t *produceTest) check(o *opt.Options) error {
-	const one = "--record-size --payload-file --payload-monotonic"
+// checkOptions validates the options in the same order, and with the same messages, as Apache's tool.
+func (t *produceTest) checkOptions(o *opt.Options) error {
+	const payloadOptions = "--record-size --payload-file --payload-monotonic"
 	switch {
 	case o.Count("record-size", "payload-file", "payload-monotonic") == 0:
-		return cli.Usagef("one of the arguments %s is required", one)
+		return cli.Usagef("one of the arguments %s is required", payloadOptions)
 	case o.Has("record-size") && o.Has("payload-file"):
 		return cli.Usagef("argument --payload-file: not allowed with argument --record-size")
 	case o.Count("record-size", "payload-file", "payload-monotonic") > 1:
@@ -154,7 +154,8 @@ func (t *produceTest) check(o *opt.Options) error {
 	return nil
 }
 
-// producePerfProps gathers the producer's settings: file, properties, flags.
+// producePerfProps returns the producer's properties. --bootstrap-server overrides --command-property, which
+// overrides the file.
 func producePerfProps(env *cli.Env, o *opt.Options) (kclient.Props, error) {
 	env.Renamed(o, "producer-props", "command-property")
 	env.Renamed(o, "producer.config", "command-config")
@@ -175,8 +176,9 @@ func producePerfProps(env *cli.Env, o *opt.Options) (kclient.Props, error) {
 	return p, nil
 }
 
-// transactionOf says how long transactions are; 0 without. It sets the id where there is none.
-func transactionOf(o *opt.Options, p kclient.Props) (time.Duration, error) {
+// configureTransactions returns the duration of a transaction, or 0 if the test uses none. It sets
+// transactional.id in p, to a random one if only a duration was given.
+func configureTransactions(o *opt.Options, p kclient.Props) (time.Duration, error) {
 	ms, err := cli.ArgNumber(o, "transaction-duration-ms", 3000, 64)
 	if err != nil {
 		return 0, err
@@ -198,7 +200,7 @@ func transactionOf(o *opt.Options, p kclient.Props) (time.Duration, error) {
 
 func (t *produceTest) run(p kclient.Props) error {
 	const maxKeyBytes = 20 // a decimal number
-	largest := &kgo.Record{Key: make([]byte, maxKeyBytes), Value: make([]byte, t.source.largest)}
+	largest := &kgo.Record{Key: make([]byte, maxKeyBytes), Value: make([]byte, t.payloads.maxValueSize)}
 	var err error
 	if t.Sender, err = kclient.NewSender(t.Env, p, kclient.RecordBound(largest), t.metrics); err != nil {
 		return err
@@ -208,51 +210,51 @@ func (t *produceTest) run(p kclient.Props) error {
 		fmt.Fprintf(t.Out, "Warmup first %d records. Steady state results will print after the complete test summary.\n", t.warmup)
 	}
 	t.stats = newProduceStats(t.Out, t.interval, t.warmup)
-	if err := t.loop(); err != nil {
+	if err := t.sendAll(); err != nil {
 		return err
 	}
 	t.stats.printTotal(false)
 	if t.warmup > 0 {
 		t.stats.printTotal(true)
 	}
-	if t.print {
+	if t.printMetrics {
 		t.metrics.print(t.Out, "producer", p["client.id"])
 	}
 	return nil
 }
 
-// loop sends all records, at the wished pace and in transactions if wished, and waits for them.
-func (t *produceTest) loop() error {
+// sendAll sends all records at the requested rate, in transactions if requested, and waits for their results.
+func (t *produceTest) sendAll() error {
 	start := time.Now()
-	var begun time.Time
+	var transactionStart time.Time
 	for i := int64(0); i < t.records; i++ {
 		now := time.Now()
-		if t.transaction > 0 && begun.IsZero() {
+		if t.transactionDuration > 0 && transactionStart.IsZero() {
 			if err := t.Client.BeginTransaction(); err != nil {
 				return err
 			}
-			begun = now
+			transactionStart = now
 		}
 		t.sendOne(i, now)
-		if t.transaction > 0 && now.Sub(begun) >= t.transaction {
+		if t.transactionDuration > 0 && now.Sub(transactionStart) >= t.transactionDuration {
 			if err := t.commit(); err != nil {
 				return err
 			}
-			begun = time.Time{}
+			transactionStart = time.Time{}
 		}
 		time.Sleep(kclient.ThrottleDelay(start, i, t.throughput))
 	}
-	if !begun.IsZero() {
+	if !transactionStart.IsZero() {
 		return t.commit()
 	}
 	t.Flush()
 	return nil
 }
 
-// sendOne sends a record, its latency counted from now on, the waiting for memory included.
+// sendOne sends the i-th record. Its latency is measured from now, so it includes any wait for buffer memory.
 func (t *produceTest) sendOne(i int64, now time.Time) {
 	rec := &kgo.Record{Topic: t.topic, Timestamp: now}
-	rec.Key, rec.Value = t.source.next(i)
+	rec.Key, rec.Value = t.payloads.next(i)
 	t.Send(rec, func(rec *kgo.Record, err error) {
 		if err != nil {
 			fmt.Fprintln(t.Err, java.Throwable(err, "produce"))

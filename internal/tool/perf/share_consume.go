@@ -26,9 +26,9 @@ func sharePerfSpec() *opt.Spec {
 	return &opt.Spec{About: "This tool measures how fast a share group consumes a topic.", Flags: append(flags,
 		opt.Value("topic", "topic", "REQUIRED: the topic to consume."),
 		opt.Value("group", "id", "The share group (default: perf-share-consumer)."),
-		opt.Value("fetch-size", "bytes", "Bytes fetched in one request (default 1048576)."),
-		opt.Value("threads", "count", "How many consumers share the load (default 1)."),
-		opt.Flag{Name: "show-consumer-stats", Help: "Report on each consumer at the end."},
+		opt.Value("fetch-size", "bytes", "The maximum amount to fetch in one request (default: 1048576)."),
+		opt.Value("threads", "count", "The number of consumers (default: 1)."),
+		opt.Flag{Name: "show-consumer-stats", Help: "Print statistics for each consumer at the end."},
 	)}
 }
 
@@ -43,19 +43,19 @@ func ShareConsumer(env *cli.Env, args []string) int {
 	return runConsumePerf(env, sharePerfSpec(), args, check, (&shareTest{Env: env}).run)
 }
 
-// shareTest is one run of the share consumer's load test.
+// shareTest is one run of kafka-share-consumer-perf-test.
 type shareTest struct {
 	*cli.Env
 	consumeLimits
 	detailed bool
 	members  []*shareMember
-	records  atomic.Int64 // of all members
-	printing sync.Mutex   // held while a member prints its progress
+	records  atomic.Int64 // consumed by all members together
+	printMu  sync.Mutex   // held while a member prints its progress
 }
 
 // shareMember is one consumer of the test. Its goroutine owns it until the test ends.
 type shareMember struct {
-	number         int // from 1
+	number         int // starts at 1
 	clientID       string
 	reader         *kclient.Reader
 	metrics        clientMetrics
@@ -68,12 +68,12 @@ func (t *shareTest) run(o *opt.Options) error {
 	if !o.Has("hide-header") {
 		fmt.Fprintln(t.Out, "start.time, end.time, data.consumed.in.MB, MB.sec, nMsg.sec, data.consumed.in.nMsg, fetch.time.ms")
 	}
-	if err := t.numbers(o); err != nil {
+	if err := t.parseLimits(o); err != nil {
 		return err
 	}
 	start := time.Now()
 	defer t.forEachMember(func(m *shareMember) { m.reader.Close(10 * time.Second) })
-	if err := t.join(o); err != nil {
+	if err := t.createMembers(o); err != nil {
 		return err
 	}
 	ctx, cancel := context.WithCancel(context.Background())
@@ -96,8 +96,8 @@ func (t *shareTest) forEachMember(do func(*shareMember)) {
 	running.Wait()
 }
 
-// join creates the members.
-func (t *shareTest) join(o *opt.Options) error {
+// createMembers creates as many consumers as --threads asks for.
+func (t *shareTest) createMembers(o *opt.Options) error {
 	threads, err := o.Int("threads", 1)
 	if err != nil {
 		return err
@@ -130,9 +130,9 @@ func (t *shareTest) join(o *opt.Options) error {
 	return nil
 }
 
-// consume accepts records until the group has enough, or this member has waited too long for one.
+// consume accepts records until the members together reach the limit, or this member's poll times out.
 func (t *shareTest) consume(ctx context.Context, m *shareMember) error {
-	reported := instant{at: time.Now()}
+	reported := sample{at: time.Now()}
 	for t.records.Load() < t.limit {
 		wait, cancel := context.WithTimeout(ctx, t.timeout)
 		records, err := m.reader.Poll(wait, 0)
@@ -146,11 +146,11 @@ func (t *shareTest) consume(ctx context.Context, m *shareMember) error {
 		}
 		m.records += int64(len(records))
 		t.records.Add(int64(len(records)))
-		if now := (instant{at: time.Now(), records: m.records, bytes: m.bytes}); t.detailed &&
+		if now := (sample{at: time.Now(), records: m.records, bytes: m.bytes}); t.detailed &&
 			now.at.Sub(reported.at) >= t.interval {
-			t.printing.Lock()
+			t.printMu.Lock()
 			fmt.Fprintf(t.Out, "%s for share consumer %d\n", t.columns(reported, now), m.number)
-			t.printing.Unlock()
+			t.printMu.Unlock()
 			reported = now
 		}
 	}
@@ -158,7 +158,7 @@ func (t *shareTest) consume(ctx context.Context, m *shareMember) error {
 }
 
 func (t *shareTest) report(o *opt.Options, start, end time.Time) error {
-	total := instant{at: end}
+	total := sample{at: end}
 	for _, m := range t.members {
 		if m.err != nil {
 			return m.err
@@ -166,17 +166,17 @@ func (t *shareTest) report(o *opt.Options, start, end time.Time) error {
 		total.records, total.bytes = total.records+m.records, total.bytes+m.bytes
 		if o.Has("show-consumer-stats") {
 			fmt.Fprintf(t.Out, "Share consumer %d having client id %s consumption metrics- %s\n", m.number, m.clientID,
-				t.columns(instant{at: start}, instant{at: end, records: m.records, bytes: m.bytes}))
+				t.columns(sample{at: start}, sample{at: end, records: m.records, bytes: m.bytes}))
 		}
 	}
 	if total.records < t.limit {
 		t.warnOfTimeout(t.Out)
 	}
-	fmt.Fprintln(t.Out, t.columns(instant{at: start}, total))
+	fmt.Fprintln(t.Out, t.columns(sample{at: start}, total))
 	if o.Has("print-metrics") {
 		for _, m := range t.members {
 			m.metrics.share = true
-			m.metrics.fetched.Store(m.records) // franz-go has no hook for the batches of a share fetch.
+			m.metrics.fetchedRecords.Store(m.records) // franz-go has no hook for the batches of a share fetch.
 			m.metrics.fetchedBytes.Store(m.bytes)
 			m.metrics.print(t.Out, "consumer", m.clientID)
 		}
@@ -184,11 +184,12 @@ func (t *shareTest) report(o *opt.Options, start, end time.Time) error {
 	return nil
 }
 
-// columns formats a line of the table. The amounts are totals, and the rates are those between the instants.
-func (t *shareTest) columns(from, to instant) string {
+// columns formats a line of the table. The amounts are totals, and the rates are those between the two
+// samples.
+func (t *shareTest) columns(from, to sample) string {
 	ms := to.at.UnixMilli() - from.at.UnixMilli()
 	seconds := float64(max(ms, 1)) / 1000
-	return fmt.Sprintf("%s, %s, %.4f, %.4f, %.4f, %d, %d", t.date.Format(from.at), t.date.Format(to.at),
+	return fmt.Sprintf("%s, %s, %.4f, %.4f, %.4f, %d, %d", t.dateFormat.Format(from.at), t.dateFormat.Format(to.at),
 		megabytes(to.bytes), megabytes(to.bytes-from.bytes)/seconds, float64(to.records-from.records)/seconds,
 		to.records, ms)
 }

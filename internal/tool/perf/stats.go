@@ -7,18 +7,18 @@ import (
 	"time"
 )
 
-// latencies counts sends by their whole milliseconds, which makes percentiles exact at a few bytes a
-// millisecond; what takes longer than ten minutes counts as ten minutes.
-type latencies struct {
+// latencyHistogram counts latencies in buckets of one millisecond, so its percentiles are exact. Latencies
+// above ten minutes go into the last bucket.
+type latencyHistogram struct {
 	counts []int64
 	n, sum int64
 	max    int64
 }
 
-const longestLatency = 10 * 60 * 1000
+const maxLatencyMillis = 10 * 60 * 1000
 
-func (l *latencies) add(ms int64) {
-	at := min(max(ms, 0), longestLatency)
+func (l *latencyHistogram) add(ms int64) {
+	at := min(max(ms, 0), maxLatencyMillis)
 	if at >= int64(len(l.counts)) {
 		l.counts = append(l.counts, make([]int64, max(at+1, int64(2*len(l.counts)), 128)-int64(len(l.counts)))...)
 	}
@@ -28,9 +28,9 @@ func (l *latencies) add(ms int64) {
 	l.max = max(l.max, ms)
 }
 
-// percentile is the latency at that share of the sorted list.
-func (l *latencies) percentile(share float64) int64 {
-	rank := int64(share * float64(l.n))
+// percentile returns the latency at the given fraction, from 0 to 1, of the sorted latencies.
+func (l *latencyHistogram) percentile(fraction float64) int64 {
+	rank := int64(fraction * float64(l.n))
 	rank = min(rank, l.n-1)
 	for ms, count := range l.counts {
 		if rank -= count; rank < 0 {
@@ -40,36 +40,36 @@ func (l *latencies) percentile(share float64) int64 {
 	return 0
 }
 
-func (l *latencies) mean() float64 { return float64(l.sum) / float64(l.n) }
+func (l *latencyHistogram) mean() float64 { return float64(l.sum) / float64(l.n) }
 
-// span is a stretch of a test: all of it, its steady part, or one reporting window.
-type span struct {
-	latencies
+// periodStats holds the statistics of one period: the whole test, its steady state, or one reporting window.
+type periodStats struct {
+	latencyHistogram
 	bytes int64
 	start time.Time
 }
 
-func (s *span) add(ms, bytes int64) {
-	s.latencies.add(ms)
+func (s *periodStats) add(ms, bytes int64) {
+	s.latencyHistogram.add(ms)
 	s.bytes += bytes
 }
 
-// rates are records and MB a second.
-func (s *span) rates(now time.Time) (records, mb float64) {
+// rates returns the records and the megabytes per second.
+func (s *periodStats) rates(now time.Time) (records, mb float64) {
 	seconds := float64(max(now.Sub(s.start).Milliseconds(), 1)) / 1000
 	return float64(s.n) / seconds, float64(s.bytes) / seconds / (1 << 20)
 }
 
-// produceStats gathers what producer-perf-test reports. Callbacks of the client add to it.
+// produceStats collects what kafka-producer-perf-test reports. The client's callbacks update it.
 type produceStats struct {
-	mu       sync.Mutex
-	out      io.Writer
-	interval time.Duration
-	warmup   int64 // records that the steady part leaves out
-	total    span
-	steady   span
-	window   span
-	began    bool // the steady part has
+	mu            sync.Mutex
+	out           io.Writer
+	interval      time.Duration
+	warmup        int64 // the number of records before the steady state
+	total         periodStats
+	steady        periodStats
+	window        periodStats
+	inSteadyState bool
 }
 
 func newProduceStats(out io.Writer, interval time.Duration, warmup int64) *produceStats {
@@ -86,8 +86,8 @@ func (s *produceStats) add(ms, bytes int64, now time.Time) {
 	s.total.add(ms, bytes)
 	s.window.add(ms, bytes)
 	if s.warmup > 0 && s.total.n > s.warmup {
-		if !s.began {
-			s.began, s.steady.start = true, now
+		if !s.inSteadyState {
+			s.inSteadyState, s.steady.start = true, now
 		}
 		s.steady.add(ms, bytes)
 	}
@@ -97,17 +97,17 @@ func (s *produceStats) add(ms, bytes int64, now time.Time) {
 }
 
 func (s *produceStats) printWindow(now time.Time) {
-	if s.began && s.steady.n == s.window.n {
+	if s.inSteadyState && s.steady.n == s.window.n {
 		fmt.Fprintln(s.out, "In steady state.")
 	}
 	records, mb := s.window.rates(now)
 	fmt.Fprintf(s.out, "%d records sent, %.1f records/sec (%.2f MB/sec), %.1f ms avg latency, %.1f ms max latency.\n", s.window.n, records, mb, s.window.mean(), float64(s.window.max))
 	counts := s.window.counts
 	clear(counts)
-	s.window = span{start: now, latencies: latencies{counts: counts}}
+	s.window = periodStats{start: now, latencyHistogram: latencyHistogram{counts: counts}}
 }
 
-// printTotal prints a summary line: of everything, or of the steady part.
+// printTotal prints the summary line for the whole test, or for its steady state.
 func (s *produceStats) printTotal(steady bool) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
