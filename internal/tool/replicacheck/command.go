@@ -27,17 +27,17 @@ func spec() *opt.Spec {
 	return &opt.Spec{
 		About: "Checks that all replicas of a set of topics hold the same data, until it is interrupted.",
 		Flags: []opt.Flag{
-			option("broker-list", "host:port,...", "REQUIRED: The brokers to connect to."),
+			option("broker-list", "host:port,...", "REQUIRED: the brokers to connect to."),
 			option("bootstrap-server", "host:port,...", "The same as --broker-list."),
-			option("command-config", "file", "The client's TLS and SASL settings."),
-			option("fetch-size", "bytes", "How much of a partition one request reads. (default: 1048576)"),
-			option("max-wait-ms", "ms", "How long a request waits for new records. (default: 1000)"),
-			option("report-interval-ms", "ms", "How often the largest lag is printed. (default: 30000)"),
+			option("command-config", "file", "A file of client properties, such as those for TLS and SASL."),
+			option("fetch-size", "bytes", "The maximum amount to fetch per partition in one request (default: 1048576)."),
+			option("max-wait-ms", "ms", "How long a fetch request waits for new records (default: 1000)."),
+			option("report-interval-ms", "ms", "The interval between reports of the maximum lag (default: 30000)."),
 			option("time", "timestamp",
-				"Where to start: -1 is the end, -2 the beginning. (default: -1; -2 with --once)"),
-			option("topics-include", "Java regex", "The topics to verify. (default: .*)"),
-			option("topic-white-list", "Java regex", "The old name of --topics-include."),
-			{Name: "once", Help: "Stop at the present end of the partitions; exit with 1 unless all of it matched."},
+				"The timestamp to start at, -1 for the end or -2 for the beginning (default: -1, or -2 with --once)."),
+			option("topics-include", "Java regex", "A regular expression for the topics to verify (default: .*)."),
+			option("topic-white-list", "Java regex", "Deprecated; use --topics-include."),
+			{Name: "once", Help: "Stop at the current end of each partition. Exit with 1 unless everything was verified and matched."},
 		},
 	}
 }
@@ -85,15 +85,15 @@ func newVerifier(env *cli.Env, o *opt.Options) (*verifier, error) {
 	if kclient.BootstrapOf(o) == "" {
 		return nil, cmp.Or(o.Need("broker-list"), errors.New("--broker-list is empty"))
 	}
-	v := &verifier{env: env, once: o.Has("once"), links: map[string]*peer.Client{}}
+	v := &verifier{env: env, once: o.Has("once"), clients: map[string]*peer.Client{}}
 	start := int64(-1)
-	if v.once { // from the end there would be nothing to check
+	if v.once { // Starting at the end would leave nothing to check.
 		start = -2
 	}
 	var errs [4]error
 	v.fetchSize, errs[0] = o.Int("fetch-size", 1<<20)
 	v.maxWaitMs, errs[1] = o.Int("max-wait-ms", 1000)
-	v.reportMs, errs[2] = o.Int64("report-interval-ms", 30000)
+	v.reportIntervalMs, errs[2] = o.Int64("report-interval-ms", 30000)
 	v.startTime, errs[3] = o.Int64("time", start)
 	if err := errors.Join(errs[:]...); err != nil {
 		return nil, err

@@ -8,18 +8,18 @@ import (
 	"github.com/kalda/kalda/internal/format/batch"
 )
 
-// partition is how far the verification of a partition has come.
+// partition holds the progress of the verification of one partition.
 type partition struct {
-	topic     string
-	number    int32
-	compacted bool
-	next      int64 // all replicas have been compared below this offset
-	goal      int64 // the high watermark when the tool started
-	end       int64 // the highest one seen since
-	replicas  []*replica
+	topic         string
+	number        int32
+	compacted     bool
+	nextOffset    int64 // all replicas have been compared below this offset
+	targetOffset  int64 // the high watermark when the tool started
+	highWatermark int64 // the highest high watermark seen so far
+	replicas      []*replica
 }
 
-// replica is a broker's latest answer for a partition.
+// replica holds one broker's latest fetch result for a partition.
 type replica struct {
 	broker        int32
 	err           error
@@ -34,16 +34,16 @@ func (p *partition) String() string { return fmt.Sprintf("%s-%d", p.topic, p.num
 // diverged means that the batches' offsets differ, so that nothing after them can be compared.
 func (p *partition) compare() (findings []string, diverged bool) {
 	for _, r := range p.replicas {
-		p.next, p.end = max(p.next, r.logStart), max(p.end, r.highWatermark)
+		p.nextOffset, p.highWatermark = max(p.nextOffset, r.logStart), max(p.highWatermark, r.highWatermark)
 	}
-	for heads := p.heads(); len(heads) > 0; heads = p.heads() {
-		first, least := heads[0], heads[0].lastOffset
-		for _, h := range heads {
-			least = min(least, h.lastOffset)
+	for batches := p.nextBatches(); len(batches) > 0; batches = p.nextBatches() {
+		first, minLastOffset := batches[0], batches[0].lastOffset
+		for _, h := range batches {
+			minLastOffset = min(minLastOffset, h.lastOffset)
 			switch {
-			case h.damage != nil:
+			case h.corruption != nil:
 				findings = append(findings, fmt.Sprintf("partition %s: replica %d is damaged at offset %d: %v",
-					p, h.broker, h.lastOffset, h.damage))
+					p, h.broker, h.lastOffset, h.corruption))
 			case p.compacted && (h.lastOffset != first.lastOffset || h.cleaned || first.cleaned):
 				// Each replica compacts on its own schedule.
 			case h.lastOffset != first.lastOffset:
@@ -56,43 +56,44 @@ func (p *partition) compare() (findings []string, diverged bool) {
 					p, h.lastOffset, first.broker, first.checksum, h.broker, h.checksum))
 			}
 		}
-		p.next = least + 1
+		p.nextOffset = minLastOffset + 1
 	}
 	return findings, false
 }
 
-// head is a replica's first batch that has not been compared.
-type head struct {
+// batchSummary describes a replica's first batch that has not been compared yet.
+type batchSummary struct {
 	broker     int32
 	lastOffset int64
 	checksum   uint32
 	cleaned    bool // compaction may have rewritten it
-	damage     error
+	corruption error
 }
 
-// heads returns each replica's next committed batch, or nil if one of them has none.
-func (p *partition) heads() []head {
-	var heads []head
+// nextBatches returns each replica's next committed batch, or nil if one of them has none.
+func (p *partition) nextBatches() []batchSummary {
+	var batches []batchSummary
 	for _, r := range p.replicas {
-		h, ok := r.head(p.next)
+		h, ok := r.nextBatch(p.nextOffset)
 		if !ok || h.lastOffset >= r.highWatermark {
 			return nil
 		}
-		heads = append(heads, h)
+		batches = append(batches, h)
 	}
-	return heads
+	return batches
 }
 
-func (r *replica) head(from int64) (head, bool) {
+// nextBatch drops the fetched batches that end before the offset from, and describes the first that remains.
+func (r *replica) nextBatch(from int64) (batchSummary, bool) {
 	for {
 		entry, rest, err := batch.NextEntry(r.batches)
 		if err != nil {
 			if errors.Is(err, batch.ErrCorrupt) {
 				r.err = err
 			}
-			return head{}, false
+			return batchSummary{}, false
 		}
-		h := head{broker: r.broker, cleaned: true}
+		h := batchSummary{broker: r.broker, cleaned: true}
 		if v := batch.View(entry); batch.IsLegacy(entry) { // formats 0 and 1 start with the last offset
 			h.lastOffset, h.checksum = int64(v.BaseOffset()), binary.BigEndian.Uint32(entry[batch.LogOverhead:])
 		} else {
@@ -100,7 +101,7 @@ func (r *replica) head(from int64) (head, bool) {
 			h.cleaned = v.Count() <= v.LastOffsetDelta() || v.HasDeleteHorizon()
 		}
 		if h.lastOffset >= from {
-			h.damage = batch.VerifyEntry(entry)
+			h.corruption = batch.VerifyEntry(entry)
 			return h, true
 		}
 		r.batches = rest

@@ -7,8 +7,9 @@ import (
 	"github.com/kalda/kalda/internal/format/batch"
 )
 
-// logOf has a batch for each letter, at the letter's position. A dot is a gap, and ! is a damaged batch.
-func logOf(t *testing.T, letters string) (data []byte) {
+// buildLog returns a log with one batch for each letter, at the offset of the letter's index. A dot is a gap,
+// and ! is a corrupt batch.
+func buildLog(t *testing.T, letters string) (data []byte) {
 	t.Helper()
 	for offset, letter := range []byte(letters) {
 		if letter == '.' {
@@ -44,13 +45,13 @@ func TestCompare(t *testing.T) {
 		{"..X", true, 3, "unmatched checksum at offset 2"},
 	} {
 		p := &partition{topic: "t", compacted: c.compacted, replicas: []*replica{
-			{broker: 1, highWatermark: 3, batches: logOf(t, "abcd")},
-			{broker: 2, highWatermark: 3, batches: logOf(t, c.other)},
+			{broker: 1, highWatermark: 3, batches: buildLog(t, "abcd")},
+			{broker: 2, highWatermark: 3, batches: buildLog(t, c.other)},
 		}}
 		findings, diverged := p.compare()
-		if got := strings.Join(findings, "\n"); p.next != c.next || !strings.Contains(got, c.finding) ||
+		if got := strings.Join(findings, "\n"); p.nextOffset != c.next || !strings.Contains(got, c.finding) ||
 			(got == "") != (c.finding == "") || diverged != strings.Contains(c.finding, "doesn't match") {
-			t.Errorf("%+v: at %d, diverged %v, %q", c, p.next, diverged, got)
+			t.Errorf("%+v: at %d, diverged %v, %q", c, p.nextOffset, diverged, got)
 		}
 	}
 }

@@ -14,7 +14,8 @@ import (
 const (
 	// debuggingReplica is the replica id that may fetch from followers.
 	debuggingReplica = -2
-	// fetchVersion is the newest version that names topics. Every broker since Kafka 2.7 has it.
+	// fetchVersion is the newest version that identifies topics by name. Every broker since Kafka 2.7 supports
+	// it.
 	fetchVersion = 12
 	// maxFetchBytes bounds one broker's response.
 	maxFetchBytes = 32 << 20
@@ -25,19 +26,19 @@ type partitionKey struct {
 	number int32
 }
 
-// fetch is one request to a broker, and the replicas that its answer is for.
-type fetch struct {
+// brokerFetch is a fetch request to one broker, and the replicas that receive its results.
+type brokerFetch struct {
 	request  *kmsg.FetchRequest
 	replicas map[partitionKey]*replica
 }
 
-// fetchAll replaces the answers of all replicas.
+// fetchAll fetches from all brokers in parallel, and replaces the result in every replica.
 func (v *verifier) fetchAll(ctx context.Context) {
-	fetches := map[int32]*fetch{}
+	fetches := map[int32]*brokerFetch{}
 	// Only the first partition with data is sure to fit into a response, so the order changes each round.
 	for _, i := range rand.Perm(len(v.partitions)) {
 		p := v.partitions[i]
-		if v.once && p.next >= p.goal {
+		if v.once && p.nextOffset >= p.targetOffset {
 			p.replicas = nil
 		}
 		for _, r := range p.replicas {
@@ -46,7 +47,7 @@ func (v *verifier) fetchAll(ctx context.Context) {
 				fetches[r.broker] = v.newFetch()
 			}
 			f, wanted := fetches[r.broker], kmsg.NewFetchRequestTopicPartition()
-			wanted.Partition, wanted.FetchOffset, wanted.PartitionMaxBytes = p.number, p.next, int32(v.fetchSize)
+			wanted.Partition, wanted.FetchOffset, wanted.PartitionMaxBytes = p.number, p.nextOffset, int32(v.fetchSize)
 			f.request.Topics = append(f.request.Topics,
 				kmsg.FetchRequestTopic{Topic: p.topic, Partitions: []kmsg.FetchRequestTopicPartition{wanted}})
 			f.replicas[partitionKey{p.topic, p.number}] = r
@@ -55,22 +56,22 @@ func (v *verifier) fetchAll(ctx context.Context) {
 	var wg sync.WaitGroup
 	for id, f := range fetches {
 		if addr, live := v.addrs[id]; live {
-			link := v.link(addr)
-			wg.Go(func() { f.send(ctx, link) })
+			client := v.clientFor(addr)
+			wg.Go(func() { f.send(ctx, client) })
 		}
 	}
 	wg.Wait()
 }
 
-func (v *verifier) newFetch() *fetch {
+func (v *verifier) newFetch() *brokerFetch {
 	req := kmsg.NewPtrFetchRequest()
 	req.ReplicaID, req.MinBytes, req.MaxBytes = debuggingReplica, 1, maxFetchBytes
 	req.MaxWaitMillis = int32(v.maxWaitMs)
-	return &fetch{req, map[partitionKey]*replica{}}
+	return &brokerFetch{req, map[partitionKey]*replica{}}
 }
 
-func (f *fetch) send(ctx context.Context, link *peer.Client) {
-	resp, err := link.Call(ctx, f.request)
+func (f *brokerFetch) send(ctx context.Context, client *peer.Client) {
+	resp, err := client.Call(ctx, f.request)
 	if err != nil {
 		for _, r := range f.replicas {
 			r.err = err
@@ -88,18 +89,18 @@ func (f *fetch) send(ctx context.Context, link *peer.Client) {
 	}
 }
 
-func (v *verifier) link(addr string) *peer.Client {
-	if v.links[addr] == nil {
-		v.links[addr] = peer.New(peer.Config{
+func (v *verifier) clientFor(addr string) *peer.Client {
+	if v.clients[addr] == nil {
+		v.clients[addr] = peer.New(peer.Config{
 			Addr: peer.At(addr), Network: v.network, ClientID: "replica-verification", Idempotent: true,
 			MaxVersions: map[kmsg.Key]int16{kmsg.Fetch: fetchVersion},
 		})
 	}
-	return v.links[addr]
+	return v.clients[addr]
 }
 
-func (v *verifier) closeLinks() {
-	for _, link := range v.links {
-		link.Close()
+func (v *verifier) closeClients() {
+	for _, client := range v.clients {
+		client.Close()
 	}
 }

@@ -21,49 +21,50 @@ import (
 )
 
 const (
-	// timeout bounds a request and, with --once, the time without progress.
-	timeout = 30 * time.Second
+	// progressTimeout bounds a request and, with --once, the time without progress.
+	progressTimeout = 30 * time.Second
 	// retryPause follows a round that made no progress.
 	retryPause = 200 * time.Millisecond
 )
 
+// verifier is one run of kafka-replica-verification.
 type verifier struct {
-	env                  *cli.Env
-	topics               *javaregex.Pattern
-	fetchSize, maxWaitMs int
-	reportMs, startTime  int64
-	once                 bool
+	env                         *cli.Env
+	topics                      *javaregex.Pattern
+	fetchSize, maxWaitMs        int
+	reportIntervalMs, startTime int64
+	once                        bool
 
 	admin       *kadm.Client
 	addrs       map[int32]string // of the live brokers
 	network     transport.Network
-	links       map[string]*peer.Client // by address
+	clients     map[string]*peer.Client // by address
 	partitions  []*partition
 	differences int
 }
 
-func (v *verifier) say(line string) {
+func (v *verifier) printTimestamped(line string) {
 	fmt.Fprintf(v.env.Out, "%s: %s\n", time.Now().Format("2006-01-02 15:04:05,000"), line)
 }
 
 func (v *verifier) run(ctx context.Context) error {
-	defer v.closeLinks()
+	defer v.closeClients()
 	if err := v.selectPartitions(ctx); err != nil {
 		return err
 	}
-	v.say("verification process is started")
-	reported, progressed := time.Now(), time.Now()
-	for !v.once || v.unfinished() && time.Since(progressed) < timeout {
-		progress, err := v.round(ctx)
+	v.printTimestamped("verification process is started")
+	lastReport, lastProgress := time.Now(), time.Now()
+	for !v.once || v.unfinished() && time.Since(lastProgress) < progressTimeout {
+		progress, err := v.fetchAndCompare(ctx)
 		if err != nil {
 			return err
 		}
-		if time.Since(reported).Milliseconds() >= v.reportMs {
+		if time.Since(lastReport).Milliseconds() >= v.reportIntervalMs {
 			v.report()
-			reported = time.Now()
+			lastReport = time.Now()
 		}
 		if progress {
-			progressed = time.Now()
+			lastProgress = time.Now()
 		} else {
 			time.Sleep(retryPause)
 		}
@@ -73,36 +74,36 @@ func (v *verifier) run(ctx context.Context) error {
 	case v.differences > 0:
 		return fmt.Errorf("The replicas differ in %d places.", v.differences)
 	case v.unfinished():
-		return fmt.Errorf("Not everything was verified: no progress for %v.", timeout)
+		return fmt.Errorf("Verification is incomplete: no progress for %v.", progressTimeout)
 	}
 	return nil
 }
 
 func (v *verifier) unfinished() bool {
-	return slices.ContainsFunc(v.partitions, func(p *partition) bool { return p.next < p.goal })
+	return slices.ContainsFunc(v.partitions, func(p *partition) bool { return p.nextOffset < p.targetOffset })
 }
 
-// round fetches from all replicas once, and compares their answers.
-func (v *verifier) round(ctx context.Context) (progress bool, err error) {
-	ctx, cancel := context.WithTimeout(ctx, timeout+time.Duration(v.maxWaitMs)*time.Millisecond)
+// fetchAndCompare fetches from all replicas once, and compares the results.
+func (v *verifier) fetchAndCompare(ctx context.Context) (progress bool, err error) {
+	ctx, cancel := context.WithTimeout(ctx, progressTimeout+time.Duration(v.maxWaitMs)*time.Millisecond)
 	defer cancel()
-	if len(v.failures()) > 0 { // replicas may have moved, or a broker may be back
+	if len(v.failures()) > 0 { // Replicas may have moved, or a broker may have restarted.
 		if cluster, err := v.admin.Metadata(ctx); err == nil {
 			v.locateReplicas(&cluster)
 		}
 	}
 	v.fetchAll(ctx)
 	for _, p := range v.partitions {
-		before := p.next
+		before := p.nextOffset
 		findings, diverged := p.compare()
 		for _, finding := range findings {
-			v.say(finding)
+			v.printTimestamped(finding)
 		}
 		if diverged {
 			return false, fmt.Errorf("The replicas of %s have diverged.", p)
 		}
 		v.differences += len(findings)
-		progress = progress || p.next > before
+		progress = progress || p.nextOffset > before
 	}
 	return progress, nil
 }
@@ -124,18 +125,16 @@ func (v *verifier) report() {
 	for _, failure := range slices.Sorted(maps.Values(v.failures())) {
 		fmt.Fprintln(v.env.Err, "WARN", failure)
 	}
-	p := slices.MaxFunc(v.partitions, func(a,
-		b *partition,
-	) int {
-		return cmp.Compare(a.end-a.next, b.end-b.next)
+	p := slices.MaxFunc(v.partitions, func(a, b *partition) int {
+		return cmp.Compare(a.highWatermark-a.nextOffset, b.highWatermark-b.nextOffset)
 	})
-	v.say(fmt.Sprintf("max lag is %d for partition %s at offset %d among %d partitions",
-		p.end-p.next, p, p.next, len(v.partitions)))
+	v.printTimestamped(fmt.Sprintf("max lag is %d for partition %s at offset %d among %d partitions",
+		p.highWatermark-p.nextOffset, p, p.nextOffset, len(v.partitions)))
 }
 
 // selectPartitions finds the partitions to verify, and where to start in each.
 func (v *verifier) selectPartitions(ctx context.Context) error {
-	ctx, cancel := context.WithTimeout(ctx, 2*timeout)
+	ctx, cancel := context.WithTimeout(ctx, 2*progressTimeout)
 	defer cancel()
 	cluster, err := v.admin.Metadata(ctx)
 	if err != nil {
@@ -150,7 +149,7 @@ func (v *verifier) selectPartitions(ctx context.Context) error {
 		}
 	}
 	if len(names) == 0 {
-		return errors.New("No topics found. There are none, or --topics-include matches none.")
+		return errors.New("No topics found. The cluster has none, or none matches --topics-include.")
 	}
 	starts, startErr := v.admin.ListOffsetsAfterMilli(ctx, v.startTime, names...)
 	ends, endErr := v.admin.ListEndOffsets(ctx, names...)
@@ -159,7 +158,7 @@ func (v *verifier) selectPartitions(ctx context.Context) error {
 		for _, name := range names {
 			for _, p := range cluster.Topics[name].Partitions.Sorted() {
 				if p.Leader < 0 {
-					return fmt.Errorf("Partition %s-%d has no leader. Start its brokers, or narrow --topics-include.",
+					return fmt.Errorf("Partition %s-%d has no leader. Start its brokers, or exclude the topic with --topics-include.",
 						name, p.Partition)
 				}
 			}
@@ -176,7 +175,7 @@ func (v *verifier) selectPartitions(ctx context.Context) error {
 			if err := cmp.Or(start.Err, end.Err); err != nil {
 				return fmt.Errorf("listing the offsets of %s: %w", p, err)
 			}
-			p.next, p.goal, p.end = start.Offset, end.Offset, end.Offset
+			p.nextOffset, p.targetOffset, p.highWatermark = start.Offset, end.Offset, end.Offset
 			v.partitions = append(v.partitions, p)
 		}
 	}
