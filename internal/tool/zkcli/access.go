@@ -7,7 +7,7 @@ import (
 	"github.com/kalda/kalda/internal/format/jute"
 )
 
-func doGetACL(s *shell, p *parsed) error {
+func doGetACL(s *shell, p *parsedArgs) error {
 	if err := checkPath(p.args[1]); err != nil {
 		return err
 	}
@@ -18,14 +18,14 @@ func doGetACL(s *shell, p *parsed) error {
 	for _, a := range acl {
 		fmt.Fprintf(s.out, "'%s,'%s\n: %s\n", a.ID.Scheme, a.ID.ID, permText(a.Perms))
 	}
-	s.showStat(p, stat)
+	s.printStatIfRequested(p, stat)
 	return nil
 }
 
-func doSetACL(s *shell, p *parsed) error {
+func doSetACL(s *shell, p *parsedArgs) error {
 	path := p.args[1]
 	acl := parseACL(s.err, p.args[2])
-	version, err := versionOf(p)
+	version, err := expectedVersion(p)
 	if err != nil {
 		return err
 	}
@@ -33,26 +33,26 @@ func doSetACL(s *shell, p *parsed) error {
 		return err
 	}
 	set := func(path string) error {
-		if err := emptyACL(acl); err != nil {
+		if err := rejectEmptyACL(acl); err != nil {
 			return err
 		}
 		stat, err := s.session.SetACL(s.ctx, path, acl, version)
 		if err == nil {
-			s.showStat(p, stat)
+			s.printStatIfRequested(p, stat)
 		}
 		return err
 	}
 	if !p.has("R") {
 		return set(path)
 	}
-	return s.visit(path, false, func(path string) {
+	return s.walk(path, false, func(path string) {
 		if err := set(path); err != nil {
 			fmt.Fprint(s.out, err)
 		}
 	})
 }
 
-func doAddAuth(s *shell, p *parsed) error {
+func doAddAuth(s *shell, p *parsedArgs) error {
 	var auth []byte
 	if len(p.args) > 2 {
 		auth = []byte(p.args[2])
@@ -61,7 +61,7 @@ func doAddAuth(s *shell, p *parsed) error {
 	return nil
 }
 
-func doWhoAmI(s *shell, _ *parsed) error {
+func doWhoAmI(s *shell, _ *parsedArgs) error {
 	all, err := s.session.WhoAmI(s.ctx)
 	if err != nil {
 		return err
@@ -75,12 +75,12 @@ func doWhoAmI(s *shell, _ *parsed) error {
 	return nil
 }
 
-func doClose(s *shell, _ *parsed) error {
+func doClose(s *shell, _ *parsedArgs) error {
 	s.session.Close()
 	return nil
 }
 
-func doVersion(s *shell, p *parsed) error {
+func doVersion(s *shell, p *parsedArgs) error {
 	if len(p.args) > 1 {
 		return errUsage
 	}
@@ -88,7 +88,7 @@ func doVersion(s *shell, p *parsed) error {
 	return nil
 }
 
-func doAddWatch(s *shell, p *parsed) error {
+func doAddWatch(s *shell, p *parsedArgs) error {
 	if len(p.args) != 2 {
 		return errUsage
 	}
@@ -106,7 +106,7 @@ func doAddWatch(s *shell, p *parsed) error {
 	return s.session.AddWatch(s.ctx, p.args[1], mode)
 }
 
-func doRemoveWatches(s *shell, p *parsed) error {
+func doRemoveWatches(s *shell, p *parsedArgs) error {
 	if err := checkPath(p.args[1]); err != nil {
 		return err
 	}

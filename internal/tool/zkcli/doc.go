@@ -1,9 +1,9 @@
-// Package zkcli is ZooKeeper's shell, zkCli: one session, one command a line or one on the command line,
-// with the words, the outputs and the exit codes of Apache's.
+// Package zkcli is ZooKeeper's shell, zkCli. It opens one session and runs either the command in its
+// arguments or one command per line of input, with the syntax, output and exit codes of Apache's shell.
 //
-// What a command answers (data, stats, lists, watches) goes to standard output, what it did not do goes to
-// standard error; so does "Created /path", as in Apache's. Scripts read both.
+// Results (data, stats, lists and watch events) go to standard output. Errors go to standard error, and so
+// does "Created /path", as in Apache's shell. Scripts read both streams.
 //
-// Where Apache's shell ends with a stack trace (a version that is no number), this one says what is wrong
-// in the exception's words and goes on.
+// Where Apache's shell exits with a stack trace, such as on a version that is not a number, this one prints
+// the exception's message and continues.
 package zkcli

@@ -7,22 +7,21 @@ import (
 	"github.com/kalda/kalda/internal/zkclient"
 )
 
-// problem is a mistake that is told in these words.
-type problem string
+// commandError is an error whose text is printed unchanged. It makes the command fail.
+type commandError string
 
-func (p problem) Error() string { return string(p) }
+func (p commandError) Error() string { return string(p) }
 
-// remark is a mistake that is told in these words, but leaves the exit code of a success, as it does in
-// Apache's shell.
-type remark string
+// commandWarning is like commandError, but the exit code stays 0, as it does in Apache's shell.
+type commandWarning string
 
-func (r remark) Error() string { return string(r) }
+func (r commandWarning) Error() string { return string(r) }
 
-// errUsage is answered with the command's usage.
+// errUsage makes the shell print the command's usage.
 var errUsage = errors.New("usage")
 
-// wrapped is a server's refusal in the words of Apache's shell.
-func wrapped(err error) string {
+// errorMessage returns the message that Apache's shell prints for err.
+func errorMessage(err error) string {
 	e, ok := errors.AsType[*zkclient.Error](err)
 	if !ok {
 		return err.Error()

@@ -9,11 +9,11 @@ import (
 	"github.com/kalda/kalda/internal/format/jute"
 )
 
-// dateForm is the text of Java's Date.
-const dateForm = "Mon Jan 02 15:04:05 MST 2006"
+// javaDateLayout is the format of java.util.Date.toString.
+const javaDateLayout = "Mon Jan 02 15:04:05 MST 2006"
 
 func writeStat(w io.Writer, s *jute.Stat) {
-	date := func(ms int64) string { return time.UnixMilli(ms).Format(dateForm) }
+	date := func(ms int64) string { return time.UnixMilli(ms).Format(javaDateLayout) }
 	fmt.Fprintf(w, "cZxid = 0x%x\nctime = %s\n", uint64(s.Czxid), date(s.Ctime))
 	fmt.Fprintf(w, "mZxid = 0x%x\nmtime = %s\n", uint64(s.Mzxid), date(s.Mtime))
 	fmt.Fprintf(w, "pZxid = 0x%x\ncversion = %d\n", uint64(s.Pzxid), s.Cversion)
@@ -22,7 +22,7 @@ func writeStat(w io.Writer, s *jute.Stat) {
 	fmt.Fprintf(w, "dataLength = %d\nnumChildren = %d\n", s.DataLength, s.NumChildren)
 }
 
-func list(names []string) string { return "[" + strings.Join(names, ", ") + "]" }
+func formatList(names []string) string { return "[" + strings.Join(names, ", ") + "]" }
 
 const (
 	dumpHead = "         +-------------------------------------------------+\n" +
@@ -30,8 +30,8 @@ const (
 	dumpRule = "+--------+-------------------------------------------------+----------------+\n"
 )
 
-// writeDump prints bytes as the table that Netty's dumps have, whose shape Apache's shell took over.
-func writeDump(w io.Writer, b []byte) {
+// writeHexDump prints bytes in the format of Netty's hex dumps, which Apache's shell uses.
+func writeHexDump(w io.Writer, b []byte) {
 	if len(b) == 0 {
 		fmt.Fprintln(w)
 		return
@@ -72,14 +72,14 @@ func permText(perms int32) string {
 	return string(out)
 }
 
-// parseACL reads scheme:id:perms,... What it cannot read it complains about; a word that has no such form
-// leaves no ACL at all, which a server refuses.
-func parseACL(complain io.Writer, text string) []jute.ACL {
+// parseACL parses a comma-separated list of scheme:id:perms entries. It reports malformed entries and unknown
+// permissions to warnings, and skips them. If no entry remains, the ACL is empty, which is invalid.
+func parseACL(warnings io.Writer, text string) []jute.ACL {
 	var out []jute.ACL
 	for _, word := range splitACL(text) {
 		first, last := strings.IndexByte(word, ':'), strings.LastIndexByte(word, ':')
 		if first < 0 || first == last {
-			fmt.Fprintf(complain, "%s does not have the form scheme:id:perm\n", word)
+			fmt.Fprintf(warnings, "%s does not have the form scheme:id:perm\n", word)
 			continue
 		}
 		a := jute.ACL{ID: jute.ID{Scheme: word[:first], ID: word[first+1 : last]}}
@@ -91,7 +91,7 @@ func parseACL(complain io.Writer, text string) []jute.ACL {
 				}
 			}
 			if !known {
-				fmt.Fprintf(complain, "Unknown perm type: %c\n", c)
+				fmt.Fprintf(warnings, "Unknown perm type: %c\n", c)
 			}
 		}
 		out = append(out, a)

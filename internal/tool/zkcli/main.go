@@ -14,7 +14,7 @@ import (
 	"github.com/kalda/kalda/internal/zkclient"
 )
 
-// Streams is where a shell reads and writes.
+// Streams holds a shell's input, output and environment.
 type Streams struct {
 	In       io.Reader
 	Out, Err io.Writer
@@ -22,8 +22,8 @@ type Streams struct {
 	JVMFlags string // their -D properties configure TLS and SASL
 }
 
-// defaultTimeout is the session's when none is asked for.
-const defaultTimeout = 30 * time.Second
+// defaultSessionTimeout applies if -timeout is not given.
+const defaultSessionTimeout = 30 * time.Second
 
 // flags are zkCli's own options.
 type flags struct {
@@ -33,14 +33,14 @@ type flags struct {
 	command               []string
 }
 
-// parseFlags reads options up to the first word that is none. As Apache's, it passes over options that it
-// does not know.
+// parseFlags parses the options up to the first argument that is not one, which begins the command. Like
+// Apache's shell, it ignores unknown options.
 func parseFlags(args []string) (f flags, err error) {
-	f.server, f.timeout = "localhost:2181", defaultTimeout
+	f.server, f.timeout = "localhost:2181", defaultSessionTimeout
 	for i := 0; i < len(args); i++ {
 		value := func() (string, error) {
 			if i++; i >= len(args) {
-				return "", problem("Error: no argument found for option " + args[i-1])
+				return "", commandError("Error: no argument found for option " + args[i-1])
 			}
 			return args[i], nil
 		}
@@ -53,10 +53,10 @@ func parseFlags(args []string) (f flags, err error) {
 			var text string
 			if text, err = value(); err == nil {
 				var ms int32
-				ms, err = number[int32](text)
+				ms, err = parseNumber[int32](text)
 				f.timeout = time.Duration(ms) * time.Millisecond
 			}
-		case arg == "-h" || arg == "-help" || arg == "--help": // Apache's connects, and waits for commands
+		case arg == "-h" || arg == "-help" || arg == "--help": // Apache's shell ignores these options.
 			f.help = true
 		case arg == "-r":
 			f.readOnly = true
@@ -83,10 +83,10 @@ func Main(io Streams, args []string) int {
 	var mu sync.Mutex
 	s := &shell{
 		ctx: context.Background(),
-		out: lockedWriter{&mu, io.Out}, err: lockedWriter{&mu, io.Err}, version: io.Version, watches: true,
+		out: lockedWriter{&mu, io.Out}, err: lockedWriter{&mu, io.Err}, version: io.Version, printWatches: true,
 	}
 	if f.help {
-		s.usage()
+		s.printUsage()
 		return 0
 	}
 	s.cfg = zkclient.Config{SessionTimeout: f.timeout, ReadOnly: f.readOnly, OnEvent: s.onEvent}
@@ -111,27 +111,27 @@ func Main(io Streams, args []string) int {
 	case len(f.command) > 0:
 		s.run(f.command)
 	case tty != nil:
-		s.interactive(tty)
+		s.runInteractive(tty)
 	default:
-		s.batch(io.In)
+		s.runBatch(io.In)
 	}
-	return s.code
+	return s.exitCode
 }
 
 // exitConfiguration is the exit code for a configuration that cannot be read.
 const exitConfiguration = 2
 
-// batch runs lines from a file or a pipe. As with Apache's shell the session is left to expire at the end
+// runBatch runs the lines of a file or a pipe. As in Apache's shell, the session is left to expire at the end
 // of the input: only quit and close end it.
-func (s *shell) batch(in io.Reader) {
+func (s *shell) runBatch(in io.Reader) {
 	fmt.Fprint(s.out, "Welcome to ZooKeeper!\nJLine support is disabled\n")
 	lines := bufio.NewScanner(in)
 	lines.Buffer(nil, 64<<20)
 	for !s.quit && lines.Scan() {
-		s.line(lines.Text())
+		s.runLine(lines.Text())
 	}
 	if err := lines.Err(); err != nil {
 		fmt.Fprintln(s.err, "line "+strconv.Itoa(len(s.history)+1)+": "+err.Error())
-		s.code = exitFailed
+		s.exitCode = exitFailed
 	}
 }

@@ -11,8 +11,9 @@ import (
 	"github.com/kalda/kalda/internal/zkclient"
 )
 
-// oldWatch reads the form of old releases, where any word after the path asks for a watch.
-func (s *shell) oldWatch(p *parsed, options string) bool {
+// wantsWatch reports whether the command asks for a watch, either with -w or in the deprecated form, where
+// any word after the path does. It prints a warning for the latter.
+func (s *shell) wantsWatch(p *parsedArgs, options string) bool {
 	if len(p.args) > 2 {
 		name := p.args[0]
 		fmt.Fprintf(s.err, "'%s path [watch]' has been deprecated. Please use '%s %s path' instead.\n", name, name,
@@ -22,12 +23,12 @@ func (s *shell) oldWatch(p *parsed, options string) bool {
 	return p.has("w")
 }
 
-// maxTTL is 40 bits of milliseconds, which is what a node's owner has room for.
+// maxTTL is the largest TTL in milliseconds. A TTL is stored in 40 bits of the node's ephemeralOwner.
 const maxTTL = 1<<40 - 1
 
-func doCreate(s *shell, p *parsed) error {
+func doCreate(s *shell, p *parsedArgs) error {
 	n := zkclient.Node{Path: p.args[1], ACL: jute.OpenACL()}
-	if err := createFlags(p, &n); err != nil {
+	if err := applyCreateFlags(p, &n); err != nil {
 		return err
 	}
 	if len(p.args) > 2 {
@@ -37,14 +38,14 @@ func doCreate(s *shell, p *parsed) error {
 		n.ACL = parseACL(s.err, p.args[3])
 	}
 	checked := n.Path
-	if p.has("s") { // its number will be added
+	if p.has("s") { // The server appends a sequence number, so the path may end in a slash.
 		checked += "1"
 	}
 	if err := checkPath(checked); err != nil {
 		return err
 	}
 	var path string
-	err := emptyACL(n.ACL)
+	err := rejectEmptyACL(n.ACL)
 	if err == nil {
 		path, err = s.session.Create(s.ctx, n)
 	}
@@ -54,48 +55,48 @@ func doCreate(s *shell, p *parsed) error {
 	case jute.InvalidACL:
 		fmt.Fprintln(s.err, err)
 	case jute.EphemeralOnLocalSession:
-		return problem("Unable to create ephemeral node on a local session")
+		return commandError("Unable to create ephemeral node on a local session")
 	}
 	return err
 }
 
-// emptyACL refuses no ACL at all, as Apache's client does without asking a server.
-func emptyACL(acl []jute.ACL) error {
+// rejectEmptyACL returns InvalidACL for an empty ACL, as Apache's client does without asking a server.
+func rejectEmptyACL(acl []jute.ACL) error {
 	if len(acl) == 0 {
 		return &zkclient.Error{Code: jute.InvalidACL}
 	}
 	return nil
 }
 
-func createFlags(p *parsed, n *zkclient.Node) error {
-	e, sequential, c, t := p.has("e"), p.has("s"), p.has("c"), p.has("t")
-	if c && (e || sequential) {
-		return problem("-c cannot be combined with -s or -e. Containers cannot be ephemeral or sequential.")
+func applyCreateFlags(p *parsedArgs, n *zkclient.Node) error {
+	ephemeral, sequential, container, hasTTL := p.has("e"), p.has("s"), p.has("c"), p.has("t")
+	if container && (ephemeral || sequential) {
+		return commandError("-c cannot be combined with -s or -e. Containers cannot be ephemeral or sequential.")
 	}
-	if t {
-		ttl, err := number[int64](p.opts["t"])
+	if hasTTL {
+		ttl, err := parseNumber[int64](p.opts["t"])
 		switch {
 		case err != nil:
-			return problem("-t argument must be a long value")
-		case e:
-			return problem("TTLs cannot be used with Ephemeral znodes")
-		case c:
-			return problem("TTLs cannot be used with Container znodes")
+			return commandError("-t argument must be a long value")
+		case ephemeral:
+			return commandError("TTLs cannot be used with Ephemeral znodes")
+		case container:
+			return commandError("TTLs cannot be used with Container znodes")
 		case ttl <= 0 || ttl > maxTTL:
-			return problem(fmt.Sprintf("ttl must be positive and cannot be larger than: %d", int64(maxTTL)))
+			return commandError(fmt.Sprintf("ttl must be positive and cannot be larger than: %d", int64(maxTTL)))
 		}
 		n.TTL = ttl
 	}
 	switch {
-	case c:
+	case container:
 		n.Flags = jute.FlagContainer
-	case t && sequential:
+	case hasTTL && sequential:
 		n.Flags = jute.FlagPersistentSequentialTTL
-	case t:
+	case hasTTL:
 		n.Flags = jute.FlagPersistentTTL
-	case e && sequential:
+	case ephemeral && sequential:
 		n.Flags = jute.FlagEphemeralSequential
-	case e:
+	case ephemeral:
 		n.Flags = jute.FlagEphemeral
 	case sequential:
 		n.Flags = jute.FlagPersistentSequential
@@ -103,11 +104,11 @@ func createFlags(p *parsed, n *zkclient.Node) error {
 	return nil
 }
 
-func doGet(s *shell, p *parsed) error {
+func doGet(s *shell, p *parsedArgs) error {
 	if err := checkPath(p.args[1]); err != nil {
 		return err
 	}
-	data, stat, err := s.session.Get(s.ctx, p.args[1], s.oldWatch(p, "[-s] [-w]"))
+	data, stat, err := s.session.Get(s.ctx, p.args[1], s.wantsWatch(p, "[-s] [-w]"))
 	if err != nil {
 		return err
 	}
@@ -119,24 +120,24 @@ func doGet(s *shell, p *parsed) error {
 		fmt.Fprintln(s.out, base64.StdEncoding.EncodeToString(data))
 	case p.has("x"):
 		var b strings.Builder
-		writeDump(&b, data)
+		writeHexDump(&b, data)
 		fmt.Fprint(s.out, b.String())
 	default:
 		fmt.Fprintln(s.out, strings.ToValidUTF8(string(data), "\uFFFD"))
 	}
-	s.showStat(p, stat)
+	s.printStatIfRequested(p, stat)
 	return nil
 }
 
-func doSet(s *shell, p *parsed) error {
+func doSet(s *shell, p *parsedArgs) error {
 	data := []byte(p.args[2])
 	if p.has("b") {
 		var err error
 		if data, err = base64.StdEncoding.DecodeString(p.args[2]); err != nil {
-			return problem(err.Error())
+			return commandError(err.Error())
 		}
 	}
-	version, err := versionOf(p)
+	version, err := expectedVersion(p)
 	if err != nil {
 		return err
 	}
@@ -147,15 +148,15 @@ func doSet(s *shell, p *parsed) error {
 	if err != nil {
 		return err
 	}
-	s.showStat(p, stat)
+	s.printStatIfRequested(p, stat)
 	return nil
 }
 
-func doDelete(s *shell, p *parsed) error {
+func doDelete(s *shell, p *parsedArgs) error {
 	if len(p.args) > 2 {
 		fmt.Fprintln(s.err, "'delete path [version]' has been deprecated. Please use 'delete [-v version] path' instead.")
 	}
-	version, err := versionOf(p)
+	version, err := expectedVersion(p)
 	if err != nil {
 		return err
 	}
@@ -165,15 +166,15 @@ func doDelete(s *shell, p *parsed) error {
 	return s.session.Delete(s.ctx, p.args[1], version)
 }
 
-// deleteBatch is how many nodes are deleted together when nothing else is asked for.
-const deleteBatch = 1000
+// defaultDeleteBatchSize is the number of nodes that deleteall deletes per transaction unless -b is given.
+const defaultDeleteBatchSize = 1000
 
-func doDeleteAll(s *shell, p *parsed) error {
-	batch := deleteBatch
+func doDeleteAll(s *shell, p *parsedArgs) error {
+	batch := defaultDeleteBatchSize
 	if p.has("b") {
-		n, err := number[int32](p.opts["b"])
+		n, err := parseNumber[int32](p.opts["b"])
 		if err != nil {
-			return problem("-b argument must be an int value")
+			return commandError("-b argument must be an int value")
 		}
 		batch = max(int(n), 1)
 	}
@@ -182,31 +183,31 @@ func doDeleteAll(s *shell, p *parsed) error {
 		return err
 	}
 	tree := []string{root}
-	for i := 0; i < len(tree); i++ { // parents stand before their children
+	for i := 0; i < len(tree); i++ { // Breadth first, so parents precede their children.
 		names, _, err := s.session.Children(s.ctx, tree[i], false)
 		if err != nil {
 			return err
 		}
 		for _, name := range names {
-			tree = append(tree, join(tree[i], name))
+			tree = append(tree, joinPath(tree[i], name))
 		}
 	}
 	slices.Reverse(tree)
 	failed := false
-	for some := range slices.Chunk(tree, batch) {
-		failed = s.session.DeleteAll(s.ctx, some) != nil || failed
+	for paths := range slices.Chunk(tree, batch) {
+		failed = s.session.DeleteAll(s.ctx, paths) != nil || failed
 	}
 	if failed {
-		return remark("Failed to delete some node(s) in the subtree!")
+		return commandWarning("Failed to delete some node(s) in the subtree!")
 	}
 	return nil
 }
 
-func doStat(s *shell, p *parsed) error {
+func doStat(s *shell, p *parsedArgs) error {
 	if err := checkPath(p.args[1]); err != nil {
 		return err
 	}
-	stat, err := s.session.Exists(s.ctx, p.args[1], s.oldWatch(p, "[-w]"))
+	stat, err := s.session.Exists(s.ctx, p.args[1], s.wantsWatch(p, "[-w]"))
 	if err != nil {
 		return err
 	}
@@ -216,55 +217,55 @@ func doStat(s *shell, p *parsed) error {
 	return nil
 }
 
-func doList(s *shell, p *parsed) error {
+func doList(s *shell, p *parsedArgs) error {
 	path := p.args[1]
-	watch := s.oldWatch(p, "[-w]")
+	watch := s.wantsWatch(p, "[-w]")
 	if err := checkPath(path); err != nil {
 		return err
 	}
 	if p.has("R") {
-		return s.visit(path, watch, func(path string) { fmt.Fprintln(s.out, path) })
+		return s.walk(path, watch, func(path string) { fmt.Fprintln(s.out, path) })
 	}
 	names, stat, err := s.session.Children(s.ctx, path, watch)
 	if err != nil {
 		return err
 	}
 	slices.Sort(names)
-	fmt.Fprintln(s.out, list(names))
-	s.showStat(p, stat)
+	fmt.Fprintln(s.out, formatList(names))
+	s.printStatIfRequested(p, stat)
 	return nil
 }
 
-// visit calls f for a node, its children by name, then what is below each of those.
-func (s *shell) visit(path string, watch bool, f func(string)) error {
+// walk calls f for a node, then for its children in order of name, then for the descendants of each child.
+func (s *shell) walk(path string, watch bool, f func(string)) error {
 	if _, _, err := s.session.Get(s.ctx, path, watch); err != nil {
 		return err
 	}
 	f(path)
-	return s.visitBelow(path, watch, f)
+	return s.walkDescendants(path, watch, f)
 }
 
-func (s *shell) visitBelow(path string, watch bool, f func(string)) error {
+func (s *shell) walkDescendants(path string, watch bool, f func(string)) error {
 	names, _, err := s.session.Children(s.ctx, path, watch)
 	if zkclient.CodeOf(err) == jute.NoNode {
-		return nil // deleted meanwhile
+		return nil // The node was deleted during the walk.
 	}
 	if err != nil {
 		return err
 	}
 	slices.Sort(names)
 	for _, name := range names {
-		f(join(path, name))
+		f(joinPath(path, name))
 	}
 	for _, name := range names {
-		if err := s.visitBelow(join(path, name), watch, f); err != nil {
+		if err := s.walkDescendants(joinPath(path, name), watch, f); err != nil {
 			return err
 		}
 	}
 	return nil
 }
 
-func doCount(s *shell, p *parsed) error {
+func doGetAllChildrenNumber(s *shell, p *parsedArgs) error {
 	if err := checkPath(p.args[1]); err != nil {
 		return err
 	}
@@ -276,7 +277,7 @@ func doCount(s *shell, p *parsed) error {
 	return nil
 }
 
-func doEphemerals(s *shell, p *parsed) error {
+func doGetEphemerals(s *shell, p *parsedArgs) error {
 	path := "/"
 	if len(p.args) > 1 {
 		path = p.args[1]
@@ -288,11 +289,11 @@ func doEphemerals(s *shell, p *parsed) error {
 	if err != nil {
 		return err
 	}
-	fmt.Fprintln(s.out, list(names))
+	fmt.Fprintln(s.out, formatList(names))
 	return nil
 }
 
-func doSync(s *shell, p *parsed) error {
+func doSync(s *shell, p *parsedArgs) error {
 	if err := checkPath(p.args[1]); err != nil {
 		return err
 	}

@@ -6,73 +6,75 @@ import (
 	"strings"
 )
 
-// spec is the options of a command: their names, each with one dash whatever its length.
-type spec struct {
-	flags  []string // without a value
-	values []string // with one
-	one    []string // of these at most one
-	need   string   // one of them is needed; this is what the complaint calls them
+// optionSpec lists the options of a command. Every option is written with one dash, however long its name.
+type optionSpec struct {
+	flags         []string // the options without a value
+	values        []string // the options that take a value
+	exclusive     []string // a group of options of which at most one may be given
+	requiredGroup string   // if set, one of the group is required, and this describes it in the error
 }
 
-func (s *spec) has(name string) bool {
+func (s *optionSpec) has(name string) bool {
 	return slices.Contains(s.flags, name) || slices.Contains(s.values, name)
 }
 
-func (s *spec) takes(name string) bool { return slices.Contains(s.values, name) }
+func (s *optionSpec) takesValue(name string) bool { return slices.Contains(s.values, name) }
 
-// parsed is a command's arguments: options anywhere, the others in order.
-type parsed struct {
-	opts  map[string]string
-	args  []string // the command's own name is the first
-	multi map[string][]string
+// parsedArgs holds the options and the positional arguments of a command.
+type parsedArgs struct {
+	opts      map[string]string   // the last value of each option; "" for a flag
+	args      []string            // the positional arguments, starting with the command's name
+	allValues map[string][]string // all values of each option
 }
 
-func (p *parsed) has(name string) bool {
+func (p *parsedArgs) has(name string) bool {
 	_, ok := p.opts[name]
 	return ok
 }
 
-// parseError is a mistake in options; Apache prints it with the name of its exception.
+// parseError is an error in a command's options. Apache's shell prints it with the name of its exception
+// class.
 type parseError struct{ class, text string }
 
 func (e *parseError) Error() string { return "org.apache.commons.cli." + e.class + ": " + e.text }
 
-// parse reads options by the rules of the parser that Apache's shell uses: they may stand anywhere, letters
-// may be joined, a value may follow at once, after an equals sign or as the next word.
-func (s *spec) parse(words []string) (*parsed, error) {
-	p := &parsed{opts: map[string]string{}, multi: map[string][]string{}}
-	r := reader{spec: s, out: p}
+// parse follows the rules of Apache Commons CLI, which Apache's shell uses. Options may appear anywhere, and
+// single-letter options may be combined. A value may follow its option directly, after an equals sign, or as
+// the next word.
+func (s *optionSpec) parse(words []string) (*parsedArgs, error) {
+	p := &parsedArgs{opts: map[string]string{}, allValues: map[string][]string{}}
+	r := optionParser{spec: s, out: p}
 	for i, w := range words {
 		var err error
 		switch {
-		case r.done || i == 0:
+		case r.endOfOptions || i == 0:
 			p.args = append(p.args, w)
-		case r.open != "" && !s.isOption(w):
-			r.give(w)
+		case r.pending != "" && !s.isOption(w):
+			r.setValue(w)
 		case w == "--":
-			if err = r.missing(); err == nil {
-				r.done = true
+			if err = r.checkNoPendingOption(); err == nil {
+				r.endOfOptions = true
 			}
 		case len(w) < 2 || w[0] != '-':
 			p.args = append(p.args, w)
 		default:
-			err = r.option(w)
+			err = r.parseOptionWord(w)
 		}
 		if err != nil {
 			return nil, err
 		}
 	}
-	if err := r.missing(); err != nil {
+	if err := r.checkNoPendingOption(); err != nil {
 		return nil, err
 	}
-	if s.need != "" && r.chosen == "" {
-		return nil, &parseError{"MissingOptionException", "Missing required option: " + s.need}
+	if s.requiredGroup != "" && r.chosen == "" {
+		return nil, &parseError{"MissingOptionException", "Missing required option: " + s.requiredGroup}
 	}
 	return p, nil
 }
 
-// isOption says whether a word that could be a value is an option instead. Negative numbers are values.
-func (s *spec) isOption(w string) bool {
+// isOption reports whether a word that could be a value is an option instead. Negative numbers are values.
+func (s *optionSpec) isOption(w string) bool {
 	if len(w) < 2 || w[0] != '-' || strings.Trim(w[1:], "0123456789.") == "" {
 		return false
 	}
@@ -80,32 +82,33 @@ func (s *spec) isOption(w string) bool {
 	return w == "--" || s.has(name) || s.has(w[1:2])
 }
 
-type reader struct {
-	spec   *spec
-	out    *parsed
-	open   string // the option that waits for its value
-	chosen string // of the group
-	done   bool   // no more options
+// optionParser holds the state of optionSpec.parse between words.
+type optionParser struct {
+	spec         *optionSpec
+	out          *parsedArgs
+	pending      string // the option that still needs its value
+	chosen       string // the option that was given from the exclusive group
+	endOfOptions bool   // "--" was seen, so the remaining words are positional
 }
 
-func (r *reader) missing() error {
-	if r.open != "" {
-		return &parseError{"MissingArgumentException", "Missing argument for option: " + r.open}
+func (r *optionParser) checkNoPendingOption() error {
+	if r.pending != "" {
+		return &parseError{"MissingArgumentException", "Missing argument for option: " + r.pending}
 	}
 	return nil
 }
 
-func (r *reader) give(value string) {
-	r.out.opts[r.open] = value
-	r.out.multi[r.open] = append(r.out.multi[r.open], value)
-	r.open = ""
+func (r *optionParser) setValue(value string) {
+	r.out.opts[r.pending] = value
+	r.out.allValues[r.pending] = append(r.out.allValues[r.pending], value)
+	r.pending = ""
 }
 
-func (r *reader) take(name string) error {
-	if err := r.missing(); err != nil {
+func (r *optionParser) addOption(name string) error {
+	if err := r.checkNoPendingOption(); err != nil {
 		return err
 	}
-	if slices.Contains(r.spec.one, name) {
+	if slices.Contains(r.spec.exclusive, name) {
 		if r.chosen != "" && r.chosen != name {
 			return &parseError{"AlreadySelectedException", fmt.Sprintf(
 				"The option '%s' was specified but an option from this group has already been selected: '%s'",
@@ -113,28 +116,28 @@ func (r *reader) take(name string) error {
 		}
 		r.chosen = name
 	}
-	if r.spec.takes(name) {
-		r.open = name
+	if r.spec.takesValue(name) {
+		r.pending = name
 	} else {
 		r.out.opts[name] = ""
 	}
 	return nil
 }
 
-// option reads a word that begins with a dash.
-func (r *reader) option(w string) error {
+// parseOptionWord parses a word that begins with a dash.
+func (r *optionParser) parseOptionWord(w string) error {
 	unknown := &parseError{"UnrecognizedOptionException", "Unrecognized option: " + w}
 	if strings.HasPrefix(w, "--") {
 		return unknown
 	}
 	if r.spec.has(w[1:]) {
-		return r.take(w[1:])
+		return r.addOption(w[1:])
 	}
-	if name, value, ok := strings.Cut(w[1:], "="); ok && r.spec.takes(name) {
-		if err := r.take(name); err != nil {
+	if name, value, ok := strings.Cut(w[1:], "="); ok && r.spec.takesValue(name) {
+		if err := r.addOption(name); err != nil {
 			return err
 		}
-		r.give(value)
+		r.setValue(value)
 		return nil
 	}
 	for i := 1; i < len(w); i++ {
@@ -142,11 +145,11 @@ func (r *reader) option(w string) error {
 		if !r.spec.has(name) {
 			return unknown
 		}
-		if err := r.take(name); err != nil {
+		if err := r.addOption(name); err != nil {
 			return err
 		}
-		if r.open != "" && i+1 < len(w) {
-			r.give(w[i+1:])
+		if r.pending != "" && i+1 < len(w) {
+			r.setValue(w[i+1:])
 			return nil
 		}
 	}

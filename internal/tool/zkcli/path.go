@@ -5,36 +5,37 @@ import (
 	"strings"
 )
 
-// checkPath says what is wrong with a path, in the words of Apache's client.
+// checkPath validates a path. Its errors have the text of Apache's client.
 func checkPath(path string) error {
 	switch {
 	case path == "":
-		return problem("Path length must be > 0")
+		return commandError("Path length must be > 0")
 	case path[0] != '/':
-		return problem("Path must start with / character")
+		return commandError("Path must start with / character")
 	case path == "/":
 		return nil
 	case strings.HasSuffix(path, "/"):
-		return problem("Path must not end with / character")
+		return commandError("Path must not end with / character")
 	}
-	units := []rune(path)
-	for i := 1; i < len(units); i++ {
-		if what := wrongAt(units, i); what != "" {
-			return problem(fmt.Sprintf("Invalid path string \"%s\" caused by %s @%d", path, what, i))
+	runes := []rune(path)
+	for i := 1; i < len(runes); i++ {
+		if what := pathProblemAt(runes, i); what != "" {
+			return commandError(fmt.Sprintf("Invalid path string \"%s\" caused by %s @%d", path, what, i))
 		}
 	}
 	return nil
 }
 
-func wrongAt(units []rune, i int) string {
-	c, last := units[i], units[i-1]
-	ends := i+1 == len(units) || units[i+1] == '/'
+// pathProblemAt describes what is wrong with the character at index i of a path, or returns "".
+func pathProblemAt(runes []rune, i int) string {
+	c, last := runes[i], runes[i-1]
+	ends := i+1 == len(runes) || runes[i+1] == '/'
 	switch {
 	case c == 0:
 		return "null character not allowed"
 	case c == '/' && last == '/':
 		return "empty node name specified"
-	case c == '.' && last == '.' && i > 1 && units[i-2] == '/' && ends,
+	case c == '.' && last == '.' && i > 1 && runes[i-2] == '/' && ends,
 		c == '.' && last == '/' && ends:
 		return "relative paths not allowed"
 	case c > 0 && c <= 0x1f, c >= 0x7f && c <= 0x9f, c >= 0xd800 && c <= 0xf8ff, c >= 0xfff0 && c <= 0xffff:
@@ -43,7 +44,7 @@ func wrongAt(units []rune, i int) string {
 	return ""
 }
 
-func join(parent, name string) string {
+func joinPath(parent, name string) string {
 	if parent == "/" {
 		return "/" + name
 	}

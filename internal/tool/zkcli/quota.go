@@ -10,43 +10,43 @@ import (
 	"github.com/kalda/kalda/internal/zkclient"
 )
 
-// Where quotas are kept: below quotaRoot a copy of the path, and in it the limits and what is used.
+// The quota of a path is stored at quotaRoot+path, in one child for the limits and one for the usage.
 const (
-	quotaRoot = "/zookeeper/quota"
-	limitsAt  = "/zookeeper_limits"
-	statsAt   = "/zookeeper_stats"
+	quotaRoot  = "/zookeeper/quota"
+	limitsNode = "/zookeeper_limits"
+	statsNode  = "/zookeeper_stats"
 )
 
-// quota is limits, or what is used; -1 is none.
+// quota holds the limits or the usage of a subtree. -1 means no limit.
 type quota struct{ count, bytes, countHard, bytesHard int64 }
 
 var noQuota = quota{-1, -1, -1, -1}
 
-// unsaid is a hard limit that a node doesn't name: older releases know none. Who writes the node again
-// doesn't name it either.
-const unsaid = math.MinInt64
+// absentLimit marks a hard limit that the znode does not mention, as when a release without hard limits wrote
+// it. The limit stays absent when the znode is rewritten.
+const absentLimit = math.MinInt64
 
-// String is the form of the nodes. The equals sign before the hard limits is what lets releases that know
-// soft limits only read the first two.
+// String returns the quota as it is stored in a znode. The equals sign before the hard limits lets releases
+// that know only soft limits parse the first two fields.
 func (q *quota) String() string {
 	var hard []string
-	if q.bytesHard != unsaid {
+	if q.bytesHard != absentLimit {
 		hard = append(hard, fmt.Sprintf("byteHardLimit=%d", q.bytesHard))
 	}
-	if q.countHard != unsaid {
+	if q.countHard != absentLimit {
 		hard = append(hard, fmt.Sprintf("countHardLimit=%d", q.countHard))
 	}
 	if hard == nil {
-		return q.used()
+		return q.countAndBytes()
 	}
-	return q.used() + "=;" + strings.Join(hard, ";")
+	return q.countAndBytes() + "=;" + strings.Join(hard, ";")
 }
 
-// used is the form of statistics, and of quotas without hard limits.
-func (q *quota) used() string { return fmt.Sprintf("count=%d,bytes=%d", q.count, q.bytes) }
+// countAndBytes returns the stored form of a usage, or of a quota without hard limits.
+func (q *quota) countAndBytes() string { return fmt.Sprintf("count=%d,bytes=%d", q.count, q.bytes) }
 
 func parseQuota(text string) quota {
-	q := quota{-1, -1, unsaid, unsaid}
+	q := quota{-1, -1, absentLimit, absentLimit}
 	for _, word := range strings.FieldsFunc(text, func(r rune) bool { return r == ',' || r == ';' }) {
 		name, value, _ := strings.Cut(word, "=")
 		n, err := strconv.ParseInt(strings.Trim(value, "= "), 10, 64)
@@ -67,8 +67,8 @@ func parseQuota(text string) quota {
 	return q
 }
 
-// field is the limit that an option is about.
-func (q *quota) field(option string) *int64 {
+// limitFor returns the limit that an option of setquota or delquota selects.
+func (q *quota) limitFor(option string) *int64 {
 	switch option {
 	case "n":
 		return &q.count
@@ -81,8 +81,8 @@ func (q *quota) field(option string) *int64 {
 	}
 }
 
-func chosenQuota(p *parsed) string {
-	for _, option := range quotaKinds {
+func chosenQuotaOption(p *parsedArgs) string {
+	for _, option := range quotaOptions {
 		if p.has(option) {
 			return option
 		}
@@ -90,60 +90,61 @@ func chosenQuota(p *parsed) string {
 	return ""
 }
 
-func doSetQuota(s *shell, p *parsed) error {
-	option, path := chosenQuota(p), p.args[1]
-	n, err := number[int64](p.opts[option])
+func doSetQuota(s *shell, p *parsedArgs) error {
+	option, path := chosenQuotaOption(p), p.args[1]
+	n, err := parseNumber[int64](p.opts[option])
 	switch {
 	case err != nil:
-		return remark("NumberFormatException happens when parsing the option value")
+		return commandWarning("NumberFormatException happens when parsing the option value")
 	case n <= 0 && (option == "n" || option == "N"):
-		return remark("the num quota must be greater than zero")
+		return commandWarning("the num quota must be greater than zero")
 	case n < 0:
-		return remark("the bytes quota must be greater than or equal to zero")
+		return commandWarning("the bytes quota must be greater than or equal to zero")
 	}
-	if err := s.quotaAllowed(path); err != nil {
+	if err := s.checkQuotaAllowed(path); err != nil {
 		return err
 	}
 	q := noQuota
-	*q.field(option) = n
+	*q.limitFor(option) = n
 	return s.storeQuota(path, q, option)
 }
 
-func (s *shell) quotaAllowed(path string) error {
+// checkQuotaAllowed returns an error unless path exists and none of its ancestors or descendants has a quota.
+func (s *shell) checkQuotaAllowed(path string) error {
 	if err := checkPath(path); err != nil {
 		return err
 	}
 	if strings.HasPrefix(path, quotaRoot) {
-		return remark("cannot set a quota under the path: " + quotaRoot)
+		return commandWarning("cannot set a quota under the path: " + quotaRoot)
 	}
-	if err := checkPath(quotaRoot + path); err != nil { // Apache's words for "/"
+	if err := checkPath(quotaRoot + path); err != nil { // This rejects "/" with Apache's message.
 		return err
 	}
 	_, err := s.session.Exists(s.ctx, path, false)
 	if zkclient.CodeOf(err) == jute.NoNode {
-		return problem(path + " does not exist.")
+		return commandError(path + " does not exist.")
 	}
 	if err != nil {
 		return err
 	}
-	if below, err := s.quotaBelow(quotaRoot + path); err != nil || below != "" {
+	if below, err := s.findDescendantQuota(quotaRoot + path); err != nil || below != "" {
 		if err != nil {
 			return err
 		}
-		return problem(path + " has a child " + below + " which has a quota")
+		return commandError(path + " has a child " + below + " which has a quota")
 	}
 	for at := path; ; {
 		if at = at[:strings.LastIndexByte(at, '/')]; at == "" {
 			return nil
 		}
-		if _, err := s.session.Exists(s.ctx, quotaRoot+at+limitsAt, false); err == nil {
-			return problem(path + " has a parent " + at + " which has a quota")
+		if _, err := s.session.Exists(s.ctx, quotaRoot+at+limitsNode, false); err == nil {
+			return commandError(path + " has a parent " + at + " which has a quota")
 		}
 	}
 }
 
-// quotaBelow finds a path under one that has a quota.
-func (s *shell) quotaBelow(at string) (string, error) {
+// findDescendantQuota returns a path that has a quota below the quota node at, or "" if there is none.
+func (s *shell) findDescendantQuota(at string) (string, error) {
 	names, _, err := s.session.Children(s.ctx, at, false)
 	if zkclient.CodeOf(err) == jute.NoNode {
 		return "", nil
@@ -152,21 +153,22 @@ func (s *shell) quotaBelow(at string) (string, error) {
 		return "", err
 	}
 	for _, name := range names {
-		child := join(at, name)
+		child := joinPath(at, name)
 		if strings.HasPrefix("/"+name, "/zookeeper_") {
 			continue
 		}
-		if _, err := s.session.Exists(s.ctx, child+limitsAt, false); err == nil {
+		if _, err := s.session.Exists(s.ctx, child+limitsNode, false); err == nil {
 			return strings.TrimPrefix(child, quotaRoot), nil
 		}
-		if below, err := s.quotaBelow(child); err != nil || below != "" {
+		if below, err := s.findDescendantQuota(child); err != nil || below != "" {
 			return below, err
 		}
 	}
 	return "", nil
 }
 
-// storeQuota sets one limit and leaves the others. It warns of all that are exceeded, old ones too.
+// storeQuota sets the limit that option selects and keeps the others. It warns about every limit that is
+// already exceeded, not only the new one.
 func (s *shell) storeQuota(path string, q quota, option string) error {
 	at := quotaRoot + path
 	for i := range at {
@@ -179,33 +181,33 @@ func (s *shell) storeQuota(path string, q quota, option string) error {
 	if err := s.createIfMissing(at, nil); err != nil {
 		return err
 	}
-	data, _, err := s.session.Get(s.ctx, at+limitsAt, false)
+	data, _, err := s.session.Get(s.ctx, at+limitsNode, false)
 	switch zkclient.CodeOf(err) {
 	case jute.OK:
-		limit := *q.field(option)
+		limit := *q.limitFor(option)
 		q = parseQuota(string(data))
-		*q.field(option) = limit
-		_, err = s.session.Set(s.ctx, at+limitsAt, []byte(q.String()), anyVersion)
+		*q.limitFor(option) = limit
+		_, err = s.session.Set(s.ctx, at+limitsNode, []byte(q.String()), anyVersion)
 	case jute.NoNode:
-		err = s.createIfMissing(at+limitsAt, []byte(q.String()))
+		err = s.createIfMissing(at+limitsNode, []byte(q.String()))
 	}
 	if err != nil {
 		return err
 	}
-	// The server fills it in when the limits appear.
-	if err := s.createIfMissing(at+statsAt, []byte((&quota{}).used())); err != nil {
+	// The server fills in the usage once the limits exist.
+	if err := s.createIfMissing(at+statsNode, []byte((&quota{}).countAndBytes())); err != nil {
 		return err
 	}
-	stats, _, err := s.session.Get(s.ctx, at+statsAt, false)
+	stats, _, err := s.session.Get(s.ctx, at+statsNode, false)
 	if err != nil {
 		return err
 	}
-	s.warnOfQuota(q, parseQuota(string(stats)))
+	s.warnIfExceeded(q, parseQuota(string(stats)))
 	return nil
 }
 
-// warnOfQuota tells which limits are below what is there already.
-func (s *shell) warnOfQuota(limit, used quota) {
+// warnIfExceeded prints a warning for each limit that is below the current usage.
+func (s *shell) warnIfExceeded(limit, used quota) {
 	for _, l := range []struct {
 		what             string
 		soft, hard, used int64
@@ -228,17 +230,17 @@ func (s *shell) createIfMissing(path string, data []byte) error {
 	return err
 }
 
-func doListQuota(s *shell, p *parsed) error {
+func doListQuota(s *shell, p *parsedArgs) error {
 	path := p.args[1]
 	at := quotaRoot + path
-	fmt.Fprintf(s.err, "absolute path is %s\n", at+limitsAt)
-	if err := checkPath(at + limitsAt); err != nil {
+	fmt.Fprintf(s.err, "absolute path is %s\n", at+limitsNode)
+	if err := checkPath(at + limitsNode); err != nil {
 		return err
 	}
-	limits, _, err := s.session.Get(s.ctx, at+limitsAt, false)
+	limits, _, err := s.session.Get(s.ctx, at+limitsNode, false)
 	var stats []byte
 	if err == nil {
-		stats, _, err = s.session.Get(s.ctx, at+statsAt, false)
+		stats, _, err = s.session.Get(s.ctx, at+statsNode, false)
 	}
 	if zkclient.CodeOf(err) == jute.NoNode {
 		fmt.Fprintf(s.err, "quota for %s does not exist.\n", path)
@@ -253,13 +255,13 @@ func doListQuota(s *shell, p *parsed) error {
 	return nil
 }
 
-func doDelQuota(s *shell, p *parsed) error {
-	option, path := chosenQuota(p), p.args[1]
+func doDelQuota(s *shell, p *parsedArgs) error {
+	option, path := chosenQuotaOption(p), p.args[1]
 	at := quotaRoot + path
-	if err := checkPath(at + limitsAt); err != nil {
+	if err := checkPath(at + limitsNode); err != nil {
 		return err
 	}
-	data, _, err := s.session.Get(s.ctx, at+limitsAt, false)
+	data, _, err := s.session.Get(s.ctx, at+limitsNode, false)
 	if zkclient.CodeOf(err) == jute.NoNode {
 		fmt.Fprintf(s.out, "Quota does not exist for %s\n", path)
 		return nil
@@ -269,16 +271,16 @@ func doDelQuota(s *shell, p *parsed) error {
 	}
 	if option != "" {
 		q := parseQuota(string(data))
-		*q.field(option) = -1
-		_, err = s.session.Set(s.ctx, at+limitsAt, []byte(q.String()), anyVersion)
+		*q.limitFor(option) = -1
+		_, err = s.session.Set(s.ctx, at+limitsNode, []byte(q.String()), anyVersion)
 		return err
 	}
-	for _, node := range []string{at + limitsAt, at + statsAt} {
+	for _, node := range []string{at + limitsNode, at + statsNode} {
 		if err := s.session.Delete(s.ctx, node, anyVersion); err != nil && zkclient.CodeOf(err) != jute.NoNode {
 			return err
 		}
 	}
-	for at != quotaRoot { // and the parents that nobody needs
+	for at != quotaRoot { // Delete the path's quota node and its ancestors while they are empty.
 		if err := s.session.Delete(s.ctx, at, anyVersion); err != nil {
 			return nil //nolint:nilerr // another quota is below it
 		}

@@ -11,7 +11,7 @@ import (
 	"github.com/kalda/kalda/internal/format/textfile"
 )
 
-func doConfig(s *shell, p *parsed) error {
+func doConfig(s *shell, p *parsedArgs) error {
 	data, stat, err := s.session.Config(s.ctx, p.has("w"))
 	if err != nil {
 		return err
@@ -21,11 +21,12 @@ func doConfig(s *shell, p *parsed) error {
 	} else {
 		fmt.Fprintln(s.out, string(data))
 	}
-	s.showStat(p, stat)
+	s.printStatIfRequested(p, stat)
 	return nil
 }
 
-// clientConfig is the version of a configuration and where its clients connect to.
+// clientConfig returns the version and the client addresses of an ensemble configuration, as `config -c`
+// prints them.
 func clientConfig(text string) string {
 	version := ""
 	var servers []string
@@ -50,38 +51,39 @@ func clientAddress(text string) string {
 	return text
 }
 
-func doReconfig(s *shell, p *parsed) error {
+func doReconfig(s *shell, p *parsedArgs) error {
 	version, err := int64(anyVersion), error(nil)
 	if p.has("v") {
-		if version, err = number[int64](p.opts["v"]); err != nil {
-			return problem("-v must be followed by a long (configuration version)")
+		if version, err = parseNumber[int64](p.opts["v"]); err != nil {
+			return commandError("-v must be followed by a long (configuration version)")
 		}
 	}
-	members, whole, err := newMembers(p)
+	members, isFullList, err := newMembers(p)
 	if err != nil {
 		return err
 	}
 	change := p.has("add") || p.has("remove")
-	if whole == change { // both or none
+	if isFullList == change { // Exactly one of a full list and an incremental change is required.
 		return errUsage
 	}
 	joined := func(name string) jute.Text {
 		if !p.has(name) {
 			return jute.Text{}
 		}
-		return jute.TextOf(strings.Join(p.multi[name], ","))
+		return jute.TextOf(strings.Join(p.allValues[name], ","))
 	}
 	data, stat, err := s.session.Reconfig(s.ctx, joined("add"), joined("remove"), members, version)
 	if err != nil {
 		return err
 	}
 	fmt.Fprintf(s.out, "Committed new configuration:\n%s\n", data)
-	s.showStat(p, stat)
+	s.printStatIfRequested(p, stat)
 	return nil
 }
 
-// newMembers is the whole of a new ensemble, if one was given.
-func newMembers(p *parsed) (members jute.Text, whole bool, err error) {
+// newMembers returns the full membership that -file or -members gives. isFullList is false if neither was
+// given.
+func newMembers(p *parsedArgs) (members jute.Text, isFullList bool, err error) {
 	switch file, list := p.has("file"), p.has("members"); {
 	case file && list:
 		return members, false, errUsage
@@ -90,12 +92,12 @@ func newMembers(p *parsed) (members jute.Text, whole bool, err error) {
 	case file:
 		text, err := schema.ReadFile(p.opts["file"])
 		if err != nil {
-			name := p.opts["file"] // Apache's words have it twice
-			return members, false, problem("Error processing " + name + name + " (" + reason(err) + ")")
+			name := p.opts["file"] // Apache's message repeats the name.
+			return members, false, commandError("Error processing " + name + name + " (" + javaFileError(err) + ")")
 		}
 		list, err := textfile.ParseProperties(text)
 		if err != nil {
-			return members, false, problem("Error processing " + textfile.InFile(p.opts["file"], err).Error())
+			return members, false, commandError("Error processing " + textfile.InFile(p.opts["file"], err).Error())
 		}
 		var lines []string
 		for _, entry := range list { // the file may be a whole zoo.cfg
@@ -109,8 +111,8 @@ func newMembers(p *parsed) (members jute.Text, whole bool, err error) {
 	return members, false, nil
 }
 
-// reason is why a file cannot be read, as Java says it.
-func reason(err error) string {
+// javaFileError returns Java's text for an error from opening a file.
+func javaFileError(err error) string {
 	if os.IsNotExist(err) {
 		return "No such file or directory"
 	}

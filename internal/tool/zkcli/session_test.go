@@ -17,7 +17,7 @@ import (
 	"github.com/kalda/kalda/internal/zookeeper/ensemble"
 )
 
-// startServer starts a ZooKeeper server and returns where it listens.
+// startServer starts a ZooKeeper server and returns its address.
 func startServer(t *testing.T) string {
 	t.Helper()
 	file := filepath.Join(t.TempDir(), "zoo.cfg")
@@ -45,8 +45,8 @@ func startServer(t *testing.T) string {
 // step is a line that is typed, and what it prints.
 type step struct{ line, want string }
 
-// steps reads a recorded session. Each "start" begins another run of the shell.
-func steps(t *testing.T, file, host string) (runs [][]step) {
+// loadTranscript reads a recorded session. Each "start" begins another run of the shell.
+func loadTranscript(t *testing.T, file, host string) (runs [][]step) {
 	t.Helper()
 	b, err := os.ReadFile(file)
 	if err != nil {
@@ -67,9 +67,9 @@ func steps(t *testing.T, file, host string) (runs [][]step) {
 	return runs
 }
 
-// player types a session's lines, each when what was printed since the last one is what is wanted, or has
-// had its time.
-type player struct {
+// transcriptPlayer is the shell's input. It types the next line of a transcript once the previous line's
+// output matches the recording, or after a timeout.
+type transcriptPlayer struct {
 	t        *testing.T
 	steps    []step
 	at       int
@@ -87,8 +87,8 @@ var masks = []struct {
 	{regexp.MustCompile(`0x[0-9a-f]+`), "0xN"},
 }
 
-// printed is what was printed since the last line, in the form of the recording.
-func (p *player) printed() string {
+// printed returns the output since the last line was typed, in the format of the recording.
+func (p *transcriptPlayer) printed() string {
 	p.mu.Lock()
 	defer p.mu.Unlock()
 	var b strings.Builder
@@ -107,21 +107,21 @@ func writeLines(b *strings.Builder, prefix, text string) {
 	}
 }
 
-// inOrder sorts the lines and words of a text.
-func inOrder(text string) string {
+// sortWords sorts the words of a text, so that texts can be compared regardless of order.
+func sortWords(text string) string {
 	parts := strings.FieldsFunc(text, func(r rune) bool { return strings.ContainsRune("\n[], ", r) })
 	slices.Sort(parts)
 	return strings.Join(parts, " ")
 }
 
-// check compares what the last line printed.
-func (p *player) check() {
+// check waits for the output of the last line to match the recording, and then clears it.
+func (p *transcriptPlayer) check() {
 	s := p.steps[p.at]
 	shown := func() string { return p.printed() }
 	if name, _, _ := strings.Cut(s.line, " "); name == "whoami" || name == "getEphemerals" {
-		// Apache's server tells these in the order of a hash table.
-		s.want = inOrder(s.want)
-		shown = func() string { return inOrder(p.printed()) }
+		// Apache's server returns these in hash table order.
+		s.want = sortWords(s.want)
+		shown = func() string { return sortWords(p.printed()) }
 	}
 	for deadline := time.Now().Add(5 * time.Second); shown() != s.want && time.Now().Before(deadline); {
 		time.Sleep(time.Millisecond)
@@ -135,8 +135,8 @@ func (p *player) check() {
 	p.mu.Unlock()
 }
 
-// Read implements io.Reader: one line a call.
-func (p *player) Read(b []byte) (int, error) {
+// Read implements io.Reader. Each call returns one line.
+func (p *transcriptPlayer) Read(b []byte) (int, error) {
 	p.check()
 	if p.at++; p.at == len(p.steps) {
 		return 0, io.EOF
@@ -145,7 +145,7 @@ func (p *player) Read(b []byte) (int, error) {
 }
 
 type stream struct {
-	p *player
+	p *transcriptPlayer
 	b *strings.Builder
 }
 
@@ -155,11 +155,11 @@ func (s stream) Write(b []byte) (int, error) {
 	return s.b.Write(b)
 }
 
-func TestSession_PrintsWhatApachesPrints(t *testing.T) {
+func TestSession_MatchesApacheTranscript(t *testing.T) {
 	host := startServer(t)
 	typed := 0
-	for i, run := range steps(t, "testdata/session-3.9.5.txt", host) {
-		p := &player{t: t, steps: run}
+	for i, run := range loadTranscript(t, "testdata/session-3.9.5.txt", host) {
+		p := &transcriptPlayer{t: t, steps: run}
 		streams := Streams{In: p, Out: stream{p, &p.out}, Err: stream{p, &p.err}, Version: "3.9.5-test"}
 		if code := Main(streams, []string{"-server", host}); i == 0 && code != exitFailed {
 			t.Errorf("exit code %d after a last command that failed", code)
@@ -168,12 +168,12 @@ func TestSession_PrintsWhatApachesPrints(t *testing.T) {
 		typed += p.at
 	}
 	if typed < 400 {
-		t.Errorf("%d lines were typed", typed)
+		t.Errorf("only %d lines were typed, want at least 400", typed)
 	}
 }
 
-// once runs one command and returns its exit code and what it prints.
-func once(t *testing.T, args ...string) (code int, out, errs string) {
+// runCommand runs the shell with args, and returns its exit code and output.
+func runCommand(t *testing.T, args ...string) (code int, out, errs string) {
 	t.Helper()
 	var o, e strings.Builder
 	code = Main(Streams{In: strings.NewReader(""), Out: &o, Err: &e, Version: "3.9.5-test"}, args)
@@ -187,7 +187,7 @@ func TestOneCommand(t *testing.T) {
 	for _, c := range []struct {
 		args      []string
 		code      int
-		out, errs string // errs: how it begins
+		out, errs string // errs is a prefix of standard error.
 	}{
 		{[]string{"create", "/sp", "two words"}, 0, connected, "Created /sp\n"},
 		{[]string{"get", "/sp"}, 0, connected + "two words\n", ""},
@@ -203,28 +203,28 @@ func TestOneCommand(t *testing.T) {
 		{[]string{"deleteall", "/zookeeper"}, 0, connected, "Failed to delete some node(s) in the subtree!\n"},
 		{[]string{"deleteall", "/sp"}, 0, connected, ""},
 	} {
-		code, out, errs := once(t, append([]string{"-server", host}, c.args...)...)
+		code, out, errs := runCommand(t, append([]string{"-server", host}, c.args...)...)
 		if code != c.code || c.out != "" && out != c.out || !strings.HasPrefix(errs, c.errs) {
 			t.Errorf("%v: %d\n%s%s", c.args, code, out, errs)
 		}
 	}
-	if _, out, _ := once(t, "-server", host+"/zookeeper", "ls", "/"); !strings.HasSuffix(out, "[config, quota]\n") {
+	if _, out, _ := runCommand(t, "-server", host+"/zookeeper", "ls", "/"); !strings.HasSuffix(out, "[config, quota]\n") {
 		t.Errorf("under a chroot: %s", out)
 	}
-	code, _, errs := once(t, "-server", "127.0.0.1:1", "ls", "/")
+	code, _, errs := runCommand(t, "-server", "127.0.0.1:1", "ls", "/")
 	if code != 1 || !strings.HasSuffix(errs, "connection refused.\nKeeperErrorCode = ConnectionLoss for /\n") {
 		t.Errorf("without a server: %d %s", code, errs)
 	}
-	if code, _, _ := once(t, "-timeout", "300", "-waitforconnection", "-server", "127.0.0.1:1", "ls", "/"); code != 1 {
+	if code, _, _ := runCommand(t, "-timeout", "300", "-waitforconnection", "-server", "127.0.0.1:1", "ls", "/"); code != 1 {
 		t.Errorf("waiting for a server: %d", code)
 	}
 }
 
 func TestComplete(t *testing.T) {
 	host := startServer(t)
-	once(t, "-server", host, "create", "/apple")
-	once(t, "-server", host, "create", "/apple/pie")
-	once(t, "-server", host, "create", "/apricot")
+	runCommand(t, "-server", host, "create", "/apple")
+	runCommand(t, "-server", host, "create", "/apple/pie")
+	runCommand(t, "-server", host, "create", "/apricot")
 	var out strings.Builder
 	s := &shell{ctx: t.Context(), out: &out, err: &out}
 	s.cfg.SessionTimeout = 10 * time.Second
@@ -247,6 +247,6 @@ func TestComplete(t *testing.T) {
 		}
 	}
 	if !strings.Contains(out.String(), "getAcl") {
-		t.Errorf("several ways to go on are not shown: %q", out.String())
+		t.Errorf("the candidates for an ambiguous prefix were not listed: %q", out.String())
 	}
 }

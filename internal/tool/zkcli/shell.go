@@ -23,19 +23,19 @@ const (
 
 // shell is one run of zkCli.
 type shell struct {
-	ctx      context.Context
-	out, err io.Writer
-	version  string // what the command of that name prints
-	cfg      zkclient.Config
-	host     string // as it was given: the prompt shows it
-	session  *zkclient.Session
-	watches  bool // print them
-	history  []string
-	quit     bool
-	code     int
+	ctx          context.Context
+	out, err     io.Writer
+	version      string // the output of the version command
+	cfg          zkclient.Config
+	host         string // the connect string as it was given, for the prompt
+	session      *zkclient.Session
+	printWatches bool // set by the printwatches command
+	history      []string
+	quit         bool
+	exitCode     int // the exit code of the last command
 }
 
-// lockedWriter lets watches and answers share a stream.
+// lockedWriter lets watch events and command results share a stream.
 type lockedWriter struct {
 	mu *sync.Mutex
 	w  io.Writer
@@ -47,14 +47,14 @@ func (l lockedWriter) Write(b []byte) (int, error) {
 	return l.w.Write(b)
 }
 
-// onEvent prints an event.
+// onEvent prints a watch or session event, unless printwatches is off.
 func (s *shell) onEvent(e zkclient.Event) {
-	if s.watches {
+	if s.printWatches {
 		fmt.Fprintf(s.out, "\nWATCHER::\n\n%s\n", e)
 	}
 }
 
-// connect begins a session, after the end of the one before.
+// connect closes the current session, if there is one, and opens a new one.
 func (s *shell) connect(host string) {
 	if s.session != nil {
 		s.session.Close()
@@ -72,41 +72,41 @@ func (s *shell) waitConnected(limit time.Duration) bool {
 	return err == nil
 }
 
-// line runs a line of the interactive shell.
-func (s *shell) line(text string) {
+// runLine adds a line of input to the history and runs it.
+func (s *shell) runLine(text string) {
 	if text == "" {
 		return
 	}
 	s.history = append(s.history, text)
-	w := words(text)
+	w := splitWords(text)
 	if len(w) == 0 {
 		w = []string{" "}
 	}
 	s.run(w)
 }
 
-// run runs one command, and leaves its exit code in code.
+// run runs one command and sets s.exitCode.
 func (s *shell) run(w []string) {
 	err := s.dispatch(w)
 	if s.quit {
-		return // with the code of the command before
+		return // quit keeps the exit code of the previous command.
 	}
-	s.code = exitOK
+	s.exitCode = exitOK
 	if err == nil {
 		return
 	}
-	if _, ok := errors.AsType[remark](err); !ok {
-		s.code = exitFailed
+	if _, ok := errors.AsType[commandWarning](err); !ok {
+		s.exitCode = exitFailed
 	}
 	switch {
 	case errors.Is(err, errUsage):
-		fmt.Fprintln(s.err, find(w[0]).usage())
+		fmt.Fprintln(s.err, findCommand(w[0]).usage())
 	case errors.Is(err, errNotFound):
-		s.code = exitNotFound
-		s.usage()
+		s.exitCode = exitNotFound
+		s.printUsage()
 		fmt.Fprintf(s.err, "Command not found: Command not found %s\n", w[0])
 	default:
-		fmt.Fprintln(s.err, wrapped(err))
+		fmt.Fprintln(s.err, errorMessage(err))
 		s.reportSecurityCause(err)
 	}
 }
@@ -121,12 +121,12 @@ func (s *shell) reportSecurityCause(err error) {
 var errNotFound = errors.New("command not found")
 
 func (s *shell) dispatch(w []string) error {
-	c := find(w[0])
+	c := findCommand(w[0])
 	if c == nil {
 		return errNotFound
 	}
-	if c.always != nil {
-		if err := c.always(s, w); err != nil || s.quit {
+	if c.runLocal != nil {
+		if err := c.runLocal(s, w); err != nil || s.quit {
 			return err
 		}
 	}
@@ -144,18 +144,18 @@ func (s *shell) dispatch(w []string) error {
 	if err != nil {
 		return err
 	}
-	if len(p.args) < c.least {
+	if len(p.args) < c.minArgs {
 		return errUsage
 	}
 	return c.run(s, p)
 }
 
-func (s *shell) usage() {
+func (s *shell) printUsage() {
 	var b strings.Builder
 	b.WriteString("ZooKeeper -server host:port -client-configuration properties-file cmd args\n")
 	all := commands()
 	for i := range all {
-		b.WriteString("\t" + all[i].line() + "\n")
+		b.WriteString("\t" + all[i].usageLine() + "\n")
 	}
 	fmt.Fprint(s.err, b.String())
 }
@@ -176,19 +176,19 @@ func doConnect(s *shell, w []string) error {
 		host = w[1]
 	}
 	s.connect(host)
-	s.waitConnected(time.Second) // a prompt that says CONNECTED, when the server is near
+	s.waitConnected(time.Second) // If the server answers quickly, the next prompt shows CONNECTED.
 	return nil
 }
 
-// historyShown is how many lines before the last the command of that name shows.
-const historyShown = 10
+// historyLength is the number of lines that the history command shows before its own.
+const historyLength = 10
 
 func doHistory(s *shell, _ []string) error {
 	last := len(s.history) - 1
 	if last < 0 {
 		fmt.Fprintln(s.out, "0 - null")
 	}
-	for i := max(last-historyShown, 0); i <= last; i++ {
+	for i := max(last-historyLength, 0); i <= last; i++ {
 		fmt.Fprintf(s.out, "%d - %s\n", i, s.history[i])
 	}
 	return nil
@@ -198,17 +198,17 @@ func doRedo(s *shell, w []string) error {
 	if len(w) < 2 {
 		return nil
 	}
-	i, err := number[int](w[1])
+	i, err := parseNumber[int](w[1])
 	if err != nil {
 		return err
 	}
 	last := len(s.history) - 1
 	if i < 0 || i >= last {
-		return problem("Command index out of range")
+		return commandError("Command index out of range")
 	}
-	again := words(s.history[i])
+	again := splitWords(s.history[i])
 	if len(again) > 0 && again[0] == "redo" {
-		return problem("No redoing redos")
+		return commandError("No redoing redos")
 	}
 	s.history[last] = s.history[i]
 	s.run(again)
@@ -218,40 +218,40 @@ func doRedo(s *shell, w []string) error {
 func doPrintWatches(s *shell, w []string) error {
 	if len(w) == 1 {
 		state := "off"
-		if s.watches {
+		if s.printWatches {
 			state = "on"
 		}
 		fmt.Fprintf(s.out, "printwatches is %s\n", state)
 		return nil
 	}
-	s.watches = w[1] == "on"
+	s.printWatches = w[1] == "on"
 	return nil
 }
 
-// number reads a Java int or long.
-func number[T int | int32 | int64](text string) (T, error) {
+// parseNumber parses a Java int or long. Its error has the text of Java's NumberFormatException.
+func parseNumber[T int | int32 | int64](text string) (T, error) {
 	bits := 64
 	if _, ok := any(T(0)).(int64); !ok {
 		bits = 32
 	}
 	n, err := strconv.ParseInt(text, 10, bits)
 	if err != nil {
-		return 0, problem("For input string: \"" + text + "\"")
+		return 0, commandError("For input string: \"" + text + "\"")
 	}
 	return T(n), nil
 }
 
-// anyVersion is no condition on a version.
+// anyVersion matches every version of a node.
 const anyVersion = -1
 
-func versionOf(p *parsed) (int32, error) {
+func expectedVersion(p *parsedArgs) (int32, error) {
 	if !p.has("v") {
 		return anyVersion, nil
 	}
-	return number[int32](p.opts["v"])
+	return parseNumber[int32](p.opts["v"])
 }
 
-func (s *shell) showStat(p *parsed, stat *jute.Stat) {
+func (s *shell) printStatIfRequested(p *parsedArgs, stat *jute.Stat) {
 	if p.has("s") {
 		var b strings.Builder
 		writeStat(&b, stat)

@@ -2,9 +2,9 @@ package zkcli
 
 import "strings"
 
-// words cuts a line as Apache's shell does: at white space, except within a pair of quotes that begins a
-// word. A quote without its pair is left out.
-func words(line string) (out []string) {
+// splitWords splits a line as Apache's shell does: at white space, except within a pair of quotes that begins
+// a word. An opening quote without a closing one is dropped.
+func splitWords(line string) (out []string) {
 	for i := 0; i < len(line); {
 		c := line[i]
 		if isSpace(c) {

@@ -18,7 +18,8 @@ type terminal struct {
 	state *term.State
 }
 
-// newTerminal is nil when the input is no terminal or a command was given: then nothing is edited.
+// newTerminal puts the terminal into raw mode. It returns nil if the input is not a terminal, or if the
+// arguments gave a command.
 func newTerminal(in io.Reader, command []string) *terminal {
 	f, ok := in.(*os.File)
 	if !ok || len(command) > 0 || !term.IsTerminal(int(f.Fd())) {
@@ -37,8 +38,8 @@ func newTerminal(in io.Reader, command []string) *terminal {
 
 func (t *terminal) restore() { _ = term.Restore(t.fd, t.state) }
 
-// interactive reads lines until quit or the end of the input.
-func (s *shell) interactive(t *terminal) {
+// runInteractive reads lines until quit or the end of the input.
+func (s *shell) runInteractive(t *terminal) {
 	fmt.Fprint(s.out, "Welcome to ZooKeeper!\nJLine support is enabled\n")
 	t.AutoCompleteCallback = func(line string, pos int, key rune) (string, int, bool) {
 		if key != '\t' {
@@ -47,7 +48,7 @@ func (s *shell) interactive(t *terminal) {
 		return s.complete(line, pos)
 	}
 	for !s.quit {
-		// A terminal that nobody gave a size (expect, docker exec -t of some versions) says 0 by 0.
+		// A terminal whose size was never set reports 0 by 0, as under expect and some versions of docker exec -t.
 		if w, h, err := term.GetSize(t.fd); err == nil && w > 0 && h > 0 {
 			_ = t.SetSize(w, h)
 		}
@@ -56,32 +57,32 @@ func (s *shell) interactive(t *terminal) {
 		if err != nil && !errors.Is(err, term.ErrPasteIndicator) {
 			return
 		}
-		s.line(strings.TrimSpace(line))
+		s.runLine(strings.TrimSpace(line))
 	}
 }
 
-// complete finishes the word before the cursor: a command, or a node's path. When there are several ways
-// to go on, it goes as far as they agree, and shows them when it cannot go any further.
+// complete completes the word before the cursor, which is a command or a node's path. If there are several
+// candidates, it extends the word to their common prefix, or lists them if the word is that prefix already.
 func (s *shell) complete(line string, pos int) (string, int, bool) {
 	start := strings.LastIndexByte(line[:pos], ' ') + 1
 	word := line[start:pos]
-	var all []string
+	var candidates []string
 	if start == 0 {
-		all = commandNames(word)
+		candidates = commandNames(word)
 	} else if strings.HasPrefix(word, "/") {
-		all = s.paths(word)
+		candidates = s.pathsWithPrefix(word)
 	}
-	if len(all) == 0 {
+	if len(candidates) == 0 {
 		return line, pos, true
 	}
-	more := commonStart(all)
-	if len(all) == 1 && start == 0 {
-		more += " "
+	completion := commonPrefix(candidates)
+	if len(candidates) == 1 && start == 0 {
+		completion += " "
 	}
-	if more == word && len(all) > 1 {
-		fmt.Fprintf(s.out, "%s\n", strings.Join(lastNames(all), "   "))
+	if completion == word && len(candidates) > 1 {
+		fmt.Fprintf(s.out, "%s\n", strings.Join(baseNames(candidates), "   "))
 	}
-	return line[:start] + more + line[pos:], start + len(more), true
+	return line[:start] + completion + line[pos:], start + len(completion), true
 }
 
 func commandNames(start string) (out []string) {
@@ -94,10 +95,10 @@ func commandNames(start string) (out []string) {
 	return out
 }
 
-// paths lists the nodes whose paths begin with a word.
-func (s *shell) paths(word string) (out []string) {
+// pathsWithPrefix returns the paths that complete the last element of word.
+func (s *shell) pathsWithPrefix(word string) (out []string) {
 	if s.session == nil || s.session.State().Prompt() != "CONNECTED" {
-		return nil // nothing shall wait here
+		return nil // Completion must not block on a connection.
 	}
 	end := strings.LastIndexByte(word, '/')
 	names, _, err := s.session.Children(s.ctx, word[:max(end, 1)], false)
@@ -113,7 +114,7 @@ func (s *shell) paths(word string) (out []string) {
 	return out
 }
 
-func lastNames(paths []string) []string {
+func baseNames(paths []string) []string {
 	out := make([]string, len(paths))
 	for i, path := range paths {
 		out[i] = path[strings.LastIndexByte(path, '/')+1:]
@@ -121,7 +122,7 @@ func lastNames(paths []string) []string {
 	return out
 }
 
-func commonStart(all []string) string {
+func commonPrefix(all []string) string {
 	common := all[0]
 	for _, s := range all[1:] {
 		for !strings.HasPrefix(s, common) {

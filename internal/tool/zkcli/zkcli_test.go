@@ -6,7 +6,7 @@ import (
 	"testing"
 )
 
-func TestWords(t *testing.T) {
+func TestSplitWords(t *testing.T) {
 	for line, want := range map[string]string{
 		`create /a hello`:      "create|/a|hello",
 		"  ls\t/b  ":           "ls|/b",
@@ -17,14 +17,14 @@ func TestWords(t *testing.T) {
 		`create /z a"b c"d`:    `create|/z|a"b|c"d`,
 		`set /a ""`:            "set|/a|",
 	} {
-		if got := strings.Join(words(line), "|"); got != want {
+		if got := strings.Join(splitWords(line), "|"); got != want {
 			t.Errorf("%s: %s, want %s", line, got, want)
 		}
 	}
 }
 
 func TestOptions(t *testing.T) {
-	s := spec{flags: []string{"s", "w", "add"}, values: []string{"v", "n", "b"}, one: []string{"n", "b"}}
+	s := optionSpec{flags: []string{"s", "w", "add"}, values: []string{"v", "n", "b"}, exclusive: []string{"n", "b"}}
 	for line, want := range map[string]string{
 		"get -s /a":          "get /a; s=",
 		"get /a -sw":         "get /a; s= w=",
@@ -43,10 +43,9 @@ func TestOptions(t *testing.T) {
 		"ls --help":          "UnrecognizedOptionException: Unrecognized option: --help",
 		"set -5":             "UnrecognizedOptionException: Unrecognized option: -5",
 		"setquota -n 1 -n 2": "setquota; n=2",
-		"setquota -n 1 -b 2": "AlreadySelectedException: The option 'b' was specified but an option from this " +
-			"group has already been selected: 'n'",
+		"setquota -n 1 -b 2": "AlreadySelectedException: The option 'b' was specified but an option from this group has already been selected: 'n'",
 	} {
-		p, err := s.parse(words(line))
+		p, err := s.parse(splitWords(line))
 		got := ""
 		if err != nil {
 			got = strings.TrimPrefix(err.Error(), "org.apache.commons.cli.")
@@ -89,9 +88,9 @@ func TestCheckPath(t *testing.T) {
 	}
 }
 
-func TestDump(t *testing.T) {
+func TestHexDump(t *testing.T) {
 	var b strings.Builder
-	writeDump(&b, []byte("0123456789abcdef\n|\xff"))
+	writeHexDump(&b, []byte("0123456789abcdef\n|\xff"))
 	want := `         +-------------------------------------------------+
          |  0  1  2  3  4  5  6  7  8  9  a  b  c  d  e  f |
 +--------+-------------------------------------------------+----------------+
@@ -106,10 +105,10 @@ func TestDump(t *testing.T) {
 
 func TestParseQuota(t *testing.T) {
 	for text, want := range map[string]quota{
-		"count=3,bytes=-1": {3, -1, unsaid, unsaid},
+		"count=3,bytes=-1": {3, -1, absentLimit, absentLimit},
 		"count=3,bytes=7=;byteHardLimit=9;countHardLimit=-1": {3, 7, -1, 9},
-		"count=3,bytes=7=;countHardLimit=4":                  {3, 7, 4, unsaid},
-		"count=-1,bytes=-1":                                  {-1, -1, unsaid, unsaid},
+		"count=3,bytes=7=;countHardLimit=4":                  {3, 7, 4, absentLimit},
+		"count=-1,bytes=-1":                                  {-1, -1, absentLimit, absentLimit},
 	} {
 		got := parseQuota(text)
 		if got != want {
@@ -129,7 +128,7 @@ func TestParseFlags(t *testing.T) {
 	}
 	for _, args := range [][]string{{"-server"}, {"-timeout", "x"}} {
 		if _, err := parseFlags(args); err == nil {
-			t.Errorf("%v is taken", args)
+			t.Errorf("%v was accepted", args)
 		}
 	}
 }
