@@ -19,13 +19,13 @@ If it is interrupted, run it again.`
 
 func spec() *opt.Spec {
 	return &opt.Spec{About: about, Flags: []opt.Flag{
-		opt.Value("to", "mode", "kraft (the default) or zookeeper."),
+		opt.Value("to", "mode", "The mode to convert to: kraft (the default) or zookeeper."),
 		{Name: "dry-run", Help: "Check everything and print the steps, but change nothing."},
-		opt.Value("controllers", "id@host:port,...", "The brokers that also become controllers. Needed only on the first host, and not if all brokers are on this one."),
-		{Name: "dedicated", Help: "The nodes in --controllers are new, and will not be brokers."},
-		opt.Value("override", "key=value", "Sets a property in the new configuration files; repeatable."),
-		opt.Value("output-dir", "folder", "Write node-ID.properties there instead of NAME.kraft.properties beside each file."),
-		opt.Value("secret-from", "server.properties", "The file of a broker on another host, for its password.encoder.secret; repeatable."),
+		opt.Value("controllers", "id@host:port,...", "The brokers that also become controllers. Required on the first host, unless it has all the brokers."),
+		{Name: "dedicated", Help: "The nodes in --controllers are new, dedicated controllers, not brokers."},
+		opt.Value("override", "key=value", "Set a property in the new configuration files; repeatable."),
+		opt.Value("output-dir", "folder", "Write node-ID.properties to this folder, instead of NAME.kraft.properties next to each input file."),
+		opt.Value("secret-from", "server.properties", "Read password.encoder.secret from this file of a broker on another host; repeatable."),
 	}}
 }
 
@@ -47,7 +47,7 @@ func Command(env *cli.Env, args []string) int {
 		return env.Usage(spec(), err.Error())
 	}
 	err = run(context.Background(), options{
-		files: o.Rest, secretFiles: o.All("secret-from"), back: o.Or("to", "") == "zookeeper",
+		files: o.Rest, secretFiles: o.All("secret-from"), rollback: o.Or("to", "") == "zookeeper",
 		dryRun: o.Has("dry-run"), controllers: strings.Join(o.All("controllers"), ","),
 		dedicated: o.Has("dedicated"), overrides: o.All("override"), outputDir: o.Or("output-dir", ""),
 		fs: vfs.OS(), network: transport.OS(), jvmFlags: schema.KafkaFlags(env.Getenv), out: env.Out,
@@ -63,24 +63,24 @@ func Command(env *cli.Env, args []string) int {
 func checkOptions(o *opt.Options) error {
 	switch to := o.Or("to", "kraft"); {
 	case len(o.Rest) == 0:
-		return opt.Errorf("Name the server.properties of each broker on this host.")
+		return opt.Errorf("Specify the server.properties file of each broker on this host.")
 	case to != "kraft" && to != "zookeeper":
 		return opt.Errorf("--to must be kraft or zookeeper, not %q.", to)
 	case to == "zookeeper" && o.Has("controllers", "dedicated", "override", "output-dir"):
 		return opt.Errorf("--controllers, --dedicated, --override and --output-dir apply only with --to kraft.")
 	case o.Has("dedicated") && !o.Has("controllers"):
-		return opt.Errorf("--dedicated needs --controllers.")
+		return opt.Errorf("--dedicated requires --controllers.")
 	}
 	for _, override := range o.All("override") {
 		key, _, ok := strings.Cut(override, "=")
 		if !ok {
-			return opt.Errorf("--override needs key=value.")
+			return opt.Errorf("--override must have the form key=value.")
 		}
 		switch key = strings.TrimSpace(key); key {
 		case "log.dir", "log.dirs", "metadata.log.dir", "node.id", "broker.id":
-			return opt.Errorf("Set %s in the ZooKeeper-mode file instead: the way back needs it too.", key)
+			return opt.Errorf("%s cannot be overridden. Set it in the ZooKeeper-mode file, because --to zookeeper needs it too.", key)
 		case "process.roles", "controller.quorum.voters":
-			return opt.Errorf("%s follows from --controllers and --dedicated.", key)
+			return opt.Errorf("%s cannot be overridden. It is derived from --controllers and --dedicated.", key)
 		}
 	}
 	return nil

@@ -25,7 +25,8 @@ type configFile struct {
 	config *config.Server
 }
 
-// kraftConfig derives a node's new file from its old one, and checks it as a start would.
+// kraftConfig derives a node's KRaft configuration file from its ZooKeeper-mode file, and validates it as the
+// node would at startup.
 func (m *migration) kraftConfig(n *node) (*configFile, error) {
 	p, err := parseProperties(n.text)
 	if err != nil {
@@ -48,7 +49,7 @@ func (m *migration) kraftConfig(n *node) (*configFile, error) {
 	}
 	var warnings config.Warnings
 	if f.config, warnings, err = config.Parse(path, string(f.text), nil); err != nil {
-		return nil, fmt.Errorf("KRaft rejects a setting of %s. Change it there, or with --override: %w",
+		return nil, fmt.Errorf("KRaft rejects a setting of %s. Change it in that file, or with --override: %w",
 			n.config.Path, err)
 	}
 	for _, override := range m.overrides {
@@ -65,7 +66,7 @@ func (m *migration) kraftConfig(n *node) (*configFile, error) {
 	return f, nil
 }
 
-func (m *migration) setRoles(p *properties, n *node) {
+func (m *migration) setRoles(p *propertiesEditor, n *node) {
 	var roles []string
 	if m.state.isBroker(n.id) {
 		roles = append(roles, "broker")
@@ -79,13 +80,14 @@ func (m *migration) setRoles(p *properties, n *node) {
 	p.remove("broker.id")
 }
 
-// setControllerListener adds a listener with the security of the one that the old controller used.
-func (m *migration) setControllerListener(p *properties, n *node) {
+// setControllerListener adds the controller listener. It gets the security settings of the listener that the
+// ZooKeeper-mode controller used.
+func (m *migration) setControllerListener(p *propertiesEditor, n *node) {
 	old, name := n.config, "CONTROLLER"
-	if findListener(old.BrokerListeners, name).Name != "" { // a usual control.plane.listener.name
+	if findListener(old.BrokerListeners, name).Name != "" { // a common control.plane.listener.name
 		name = "KRAFT_CONTROLLER"
 	}
-	model := findListener(old.BrokerListeners, old.ZooKeeper.ControlListener)
+	template := findListener(old.BrokerListeners, old.ZooKeeper.ControlListener)
 	p.set("controller.listener.names", name)
 
 	var bound, advertised []config.Listener
@@ -96,7 +98,7 @@ func (m *migration) setControllerListener(p *properties, n *node) {
 		own := config.Listener{Name: name, Host: v.Host, Port: v.Port}
 		advertised = append(advertised, own)
 		if m.state.isBroker(n.id) {
-			own.Host = controllerBindHost(old, model, v.Host)
+			own.Host = controllerBindHost(old, template, v.Host)
 		}
 		bound = append(bound, own)
 	}
@@ -109,14 +111,14 @@ func (m *migration) setControllerListener(p *properties, n *node) {
 			protocols = append(protocols, entry.Listener+":"+config.ProtocolName(entry.Protocol))
 		}
 	}
-	protocols = append(protocols, name+":"+config.ProtocolName(model.Protocol))
+	protocols = append(protocols, name+":"+config.ProtocolName(template.Protocol))
 	p.set("listener.security.protocol.map", strings.Join(protocols, ","))
-	if model.Protocol >= config.SASLPlaintext && !old.IsSet(setting.SASLMechanismControllerProtocol) {
+	if template.Protocol >= config.SASLPlaintext && !old.IsSet(setting.SASLMechanismControllerProtocol) {
 		p.set("sasl.mechanism.controller.protocol", old.String(setting.SASLMechanismInterBrokerProtocol))
 	}
 	prefix := func(listener string) string { return "listener.name." + strings.ToLower(listener) + "." }
 	for _, entry := range p.entries {
-		key, ok := strings.CutPrefix(entry.Key, prefix(model.Name))
+		key, ok := strings.CutPrefix(entry.Key, prefix(template.Name))
 		if ok && !old.IsSet(setting.Key(prefix(name)+key)) {
 			p.copy(entry, prefix(name)+key)
 		}
@@ -138,7 +140,7 @@ func formatListeners(listeners []config.Listener) string {
 }
 
 // replaceRemovedKeys keeps the broker's behavior where Kafka 4 has another key or default for it.
-func (m *migration) replaceRemovedKeys(p *properties, old *config.Server) {
+func (m *migration) replaceRemovedKeys(p *propertiesEditor, old *config.Server) {
 	for _, entry := range p.entries {
 		if strings.HasPrefix(entry.Key, "zookeeper.") ||
 			old.Key(entry.Key) != nil && config.BrokerKey(entry.Key) == nil {
@@ -165,7 +167,8 @@ func (m *migration) replaceRemovedKeys(p *properties, old *config.Server) {
 	}
 }
 
-// planConfigFile adds the step that writes a new file. It never replaces one.
+// planConfigFile adds the step that writes a node's KRaft configuration file. An existing file is never
+// replaced.
 func (m *migration) planConfigFile(n *node, f *configFile) {
 	path := f.config.Path
 	switch existing, err := vfs.ReadFile(m.fs, path); {
@@ -175,9 +178,9 @@ func (m *migration) planConfigFile(n *node, f *configFile) {
 		m.addFileStep(func() error { return m.writeConfigFile(n, f) }, "write %s", path)
 	case bytes.Equal(existing, f.text):
 	case n.hasDirIn(kraftMode) || n.log.blockerEpoch == m.state.Epoch:
-		m.note("%s differs from what this run would write, and is kept", path)
+		m.note("keeping the existing %s, although it differs from what this run would write", path)
 	default:
-		m.refuse("%s exists and has other content; move it away, or use --output-dir", path)
+		m.refuse("%s already exists with different content; move it away, or use --output-dir", path)
 	}
 }
 

@@ -115,7 +115,7 @@ super.users=User:k
 			t.Fatal(err)
 		}
 		m.checkLogin(t.Context(), m.nodes[0], file.config, config.Dynamic{})
-		if got := list("- ", m.problems) + list("Note: ", m.notes); (got == "") != (c.want == "") || !strings.Contains(got, c.want) {
+		if got := formatList("- ", m.problems) + formatList("Note: ", m.notes); (got == "") != (c.want == "") || !strings.Contains(got, c.want) {
 			t.Errorf("with %q: got %q, want %q", c.overrides, got, c.want)
 		}
 	}

@@ -16,7 +16,8 @@ import (
 // firstControllerPort is where the search for unused ports begins.
 const firstControllerPort = 9093
 
-// chooseControllers decides the quorum on the first host, and holds the other hosts to that decision.
+// chooseControllers decides the quorum on the first host. On later hosts it checks that the options agree
+// with that decision.
 func (m *migration) chooseControllers(image *meta.Image) error {
 	voters, err := parseControllers(m.controllers)
 	if err != nil {
@@ -24,14 +25,14 @@ func (m *migration) chooseControllers(image *meta.Image) error {
 	}
 	if chosen := m.state.Controllers; chosen != nil {
 		if voters != nil && (!slices.Equal(voters, chosen) || m.dedicated != m.state.Dedicated) {
-			return fmt.Errorf("the conversion began with the controllers %s (dedicated: %t); leave out --controllers, or go back with --to zookeeper", formatControllers(chosen), m.state.Dedicated)
+			return fmt.Errorf("the conversion began with the controllers %s (dedicated: %t); omit --controllers, or roll back with --to zookeeper", formatControllers(chosen), m.state.Dedicated)
 		}
 		return nil
 	}
 	brokers := replicaHolders(image)
 	remote := slices.DeleteFunc(slices.Clone(brokers), m.isLocal)
 	if voters == nil && len(remote) > 0 {
-		return fmt.Errorf("the brokers %v hold replicas too. Name their files if they are on this host; "+
+		return fmt.Errorf("the brokers %v hold replicas too. Add their files to the command if they are on this host; "+
 			"otherwise choose the quorum with --controllers (see --help)", remote)
 	} else if voters == nil {
 		voters = m.localControllers()
@@ -45,7 +46,7 @@ func (m *migration) chooseControllers(image *meta.Image) error {
 			unknown = append(unknown, v.ID)
 		}
 	}
-	// Without a majority that exists, KRaft could not start and the way back could not be completed.
+	// Unless a majority of the controllers exists, KRaft could not start and a rollback could not complete.
 	if 2*len(unknown) >= len(voters) {
 		m.refuse("the controllers %v are not among the brokers that hold replicas, %v. "+
 			"Correct the ids, or use --dedicated for new nodes. If they are empty brokers, create a topic on them first", unknown, brokers)
@@ -88,7 +89,8 @@ func replicaHolders(image *meta.Image) []int32 {
 	return slices.Sorted(maps.Keys(ids))
 }
 
-// localControllers chooses the first three brokers, or one of fewer, and ports that no broker here uses.
+// localControllers chooses the first three brokers as controllers, or only the first if there are fewer than
+// three. It gives them ports that no broker on this host uses.
 func (m *migration) localControllers() (voters []config.Voter) {
 	used := map[string]bool{}
 	for _, n := range m.nodes {

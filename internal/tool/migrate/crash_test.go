@@ -18,34 +18,34 @@ import (
 	"github.com/kalda/kalda/internal/transport"
 )
 
-// dyingNetwork delivers a number of requests that name the state's znode, as every write does, and then loses
-// the connection before the reply.
-type dyingNetwork struct {
+// failingNetwork delivers a set number of requests that mention the state's znode, as every write does. It
+// drops the connection before the reply to the next one.
+type failingNetwork struct {
 	transport.Network
 	left atomic.Int64
 }
 
-type dyingConn struct {
+type failingConn struct {
 	net.Conn
 	left *atomic.Int64
 }
 
-func (n *dyingNetwork) Dial(ctx context.Context, addr string) (net.Conn, error) {
+func (n *failingNetwork) Dial(ctx context.Context, addr string) (net.Conn, error) {
 	conn, err := n.Network.Dial(ctx, addr)
 	if err != nil {
 		return nil, err
 	}
-	return dyingConn{conn, &n.left}, nil
+	return failingConn{conn, &n.left}, nil
 }
 
-func (c dyingConn) Write(b []byte) (int, error) {
+func (c failingConn) Write(b []byte) (int, error) {
 	if bytes.Contains(b, []byte(znode.ConversionPath)) {
 		c.left.Add(-1)
 	}
 	return c.Conn.Write(b)
 }
 
-func (c dyingConn) Read(b []byte) (int, error) {
+func (c failingConn) Read(b []byte) (int, error) {
 	n, err := c.Conn.Read(b)
 	if c.left.Load() < 0 {
 		return 0, net.ErrClosed
@@ -53,9 +53,9 @@ func (c dyingConn) Read(b []byte) (int, error) {
 	return n, err
 }
 
-// outcome is everything, without timestamps and random directory ids.
-func (f fixture) outcome(n *clustertest.Node) map[string]string {
-	all := f.everything(n)
+// comparableState is like snapshot, but omits timestamps and random directory ids.
+func (f fixture) comparableState(n *clustertest.Node) map[string]string {
+	all := f.snapshot(n)
 	for name := range all {
 		if dir, ok := strings.CutSuffix(name, "/meta.properties"); ok {
 			p, err := seglog.LoadProperties(n.Disk, dir)
@@ -77,18 +77,19 @@ func (f fixture) outcome(n *clustertest.Node) map[string]string {
 	return all
 }
 
-// crashEverywhere interrupts a run after each file operation and each write to ZooKeeper. In between, a node
-// with a metadata log must find ZooKeeper fenced, and a second run must end as an undisturbed one does.
-func (f fixture) crashEverywhere(n *clustertest.Node, o options, seeds ...uint64) {
+// crashAtEveryStep interrupts a run after each file operation and each write to ZooKeeper. After each
+// interruption, ZooKeeper must be fenced if the node has a metadata log, and a second run must give the same
+// result as an uninterrupted one.
+func (f fixture) crashAtEveryStep(n *clustertest.Node, o options, seeds ...uint64) {
 	restore := f.checkpoint()
 	f.convert(o, n)
-	want := f.outcome(n)
+	want := f.comparableState(n)
 	complete := func(what string, count int) {
-		if now := f.everything(n); now["/data/"+liveFolder] == "folder" && now["znode /controller"] == "" {
+		if now := f.snapshot(n); now["/data/"+liveFolder] == "folder" && now["znode /controller"] == "" {
 			f.t.Fatalf("after %d %s, both modes can start", count, what)
 		}
 		err := f.run(n, o)
-		if diff := cmp.Diff(want, f.outcome(n)); err != nil || diff != "" {
+		if diff := cmp.Diff(want, f.comparableState(n)); err != nil || diff != "" {
 			f.t.Fatalf("after a crash at %d %s: %v\n%s", count, what, err, diff)
 		}
 	}
@@ -105,7 +106,7 @@ func (f fixture) crashEverywhere(n *clustertest.Node, o options, seeds ...uint64
 	}
 	for count, done := 0, false; !done; count++ {
 		restore()
-		network, faulty := &dyingNetwork{Network: f.Net.Host(clustertest.ClientHost)}, o
+		network, faulty := &failingNetwork{Network: f.Net.Host(clustertest.ClientHost)}, o
 		network.left.Store(int64(count))
 		faulty.network = network
 		if done = f.run(n, faulty) == nil; done && count < 2 {
@@ -119,29 +120,29 @@ func TestCrashAfterEveryOperation(t *testing.T) {
 	withStoppedCluster(t, 1, func(f fixture) {
 		n, seeds := f.Nodes[0], []uint64{clustertest.LoseUnsynced, clustertest.KeepUnsynced}
 		// As Kafka 2.7 leaves a topic: without an id.
-		f.put("/brokers/topics/t", []byte(`{"version":2,"partitions":{"0":[1]}}`))
-		f.must(n.Disk.Remove(f.folder(n) + "/partition.metadata"))
-		f.crashEverywhere(n, options{}, append(seeds, 2)...)
-		f.start(newFile)
+		f.putZnode("/brokers/topics/t", []byte(`{"version":2,"partitions":{"0":[1]}}`))
+		f.must(n.Disk.Remove(f.partitionFolder(n) + "/partition.metadata"))
+		f.crashAtEveryStep(n, options{}, append(seeds, 2)...)
+		f.start(kraftFile)
 		f.Produce("t", 0, "b")
 		f.CreateTopic("new", 2, 1)
 		f.stop()
-		f.crashEverywhere(n, back, seeds...)
-		f.start(oldFile)
-		f.expect("t", "ab")
+		f.crashAtEveryStep(n, rollbackOptions, seeds...)
+		f.start(zooKeeperFile)
+		f.expectValues("t", "ab")
 		f.stop()
-		f.crashEverywhere(n, options{}, clustertest.LoseUnsynced)
-		f.start(newFile)
-		f.expect("t", "ab")
+		f.crashAtEveryStep(n, options{}, clustertest.LoseUnsynced)
+		f.start(kraftFile)
+		f.expectValues("t", "ab")
 	})
 }
 
-func TestCrashWhileAbandoningTheWayBack(t *testing.T) {
+func TestCrashWhileCancellingARollback(t *testing.T) {
 	withStoppedCluster(t, 3, func(f fixture) {
 		f.convert(options{controllers: quorum}, f.Nodes...)
-		f.start(newFile)
+		f.start(kraftFile)
 		f.stop()
-		f.convert(back, f.Nodes[0])
-		f.crashEverywhere(f.Nodes[0], options{}, clustertest.KeepUnsynced)
+		f.convert(rollbackOptions, f.Nodes[0])
+		f.crashAtEveryStep(f.Nodes[0], options{}, clustertest.KeepUnsynced)
 	})
 }

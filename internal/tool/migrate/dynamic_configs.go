@@ -57,7 +57,7 @@ func (m *migration) modernizeConfig(e znode.Entity, values znode.Config) {
 	}
 	for _, key := range config.ListenerKeys() {
 		if _, set := values[key]; set && e.Type == znode.Brokers {
-			m.note("%s: %s moves into the broker's new file", e, key)
+			m.note("%s: %s is moved to the broker's KRaft configuration file", e, key)
 			delete(values, key)
 		}
 	}
@@ -88,7 +88,8 @@ func (m *migration) restoreConfig(e znode.Entity, values znode.Config) {
 	}
 }
 
-const secretAdvice = "If the broker is on another host, name its file with --secret-from"
+// secretAdvice ends the refusals that are due to a missing password.encoder.secret.
+const secretAdvice = "If the broker is on another host, pass its file with --secret-from"
 
 func (m *migration) decryptPassword(r *record.Config) {
 	var last error

@@ -15,8 +15,8 @@ import (
 // With eligible leader replicas (ELR, KIP-966), the controller must know the min.insync.replicas that leaders
 // apply. So the cluster has one value, in its default broker config, and none for a single broker.
 
-// chooseELR decides on the first host whether the cluster gets ELR. It does unless that would change a
-// broker's min.insync.replicas, which the way back could not undo.
+// chooseELR decides on the first host whether to enable ELR. It enables it unless that would change a
+// broker's min.insync.replicas, which a rollback could not undo.
 func (m *migration) chooseELR() {
 	const off = "eligible leader replicas stay off, because %s. `kalda features upgrade` turns them on"
 	for _, name := range m.tree.Children(znode.Brokers.Path()) {
@@ -34,7 +34,7 @@ func (m *migration) chooseELR() {
 		values = append(values, m.minISRAfterOverrides(n))
 	}
 	if slices.Min(values) != slices.Max(values) {
-		m.note(off, "the files differ in min.insync.replicas")
+		m.note(off, "the configuration files have different values of min.insync.replicas")
 		return
 	}
 	m.state.ELR, m.state.MinISR = true, values[0]
@@ -67,7 +67,7 @@ func (m *migration) checkMinISR(n *node, target *config.Server) {
 	}
 }
 
-// elrRecords are what the first snapshot holds for ELR, beside its metadata.version.
+// elrRecords returns the records for ELR in the first snapshot, apart from its metadata.version.
 func (s *state) elrRecords() (recs []record.Metadata) {
 	if s.ELR {
 		recs = append(recs, &record.FeatureLevel{Name: meta.FeatureELR, Level: 1})
@@ -82,9 +82,9 @@ func (s *state) elrRecords() (recs []record.Metadata) {
 }
 
 // lastKnownLeader returns the replica to elect if a partition's ISR empties before it has had a leader under
-// KRaft. With ELR, Apache's controller takes a broker's first registration for one after an unclean stop, and
-// removes the broker from every ISR without making it eligible. Any member of the old ISR has all committed
-// records.
+// KRaft. With ELR, Apache's controller treats a broker's first registration as one after an unclean shutdown,
+// and removes the broker from every ISR without making it eligible. Any member of the old ISR has all
+// committed records.
 func lastKnownLeader(p *record.Partition) []meta.NodeID {
 	if slices.Contains(p.ISR, p.Leader) {
 		return []meta.NodeID{p.Leader}

@@ -12,17 +12,17 @@ import (
 	"github.com/kalda/kalda/internal/kafka/storage"
 )
 
-func TestELR_IsOnAndTheWayBackStaysOpen(t *testing.T) {
+func TestELR_IsEnabledAndAllowsRollback(t *testing.T) {
 	withStoppedCluster(t, 3, func(f fixture) {
 		for _, n := range f.Nodes {
 			f.configure(n, "min.insync.replicas=2")
 		}
 		f.convert(options{controllers: "1@node1:9093"}, f.Nodes[:2]...)
 		f.configure(f.Nodes[2], "min.insync.replicas=3")
-		f.changesNothing(f.Nodes[2], options{}, "--override min.insync.replicas=2")
+		f.expectNoChange(f.Nodes[2], options{}, "--override min.insync.replicas=2")
 		f.convert(options{overrides: []string{"min.insync.replicas=2"}}, f.Nodes[2])
 		f.configure(f.Nodes[2], "min.insync.replicas=2")
-		f.start(newFile)
+		f.start(kraftFile)
 		image := f.Nodes[0].Server().Image()
 		if image.Feature(meta.FeatureELR) != 1 || image.Config(meta.ConfigBroker, "")["min.insync.replicas"] != "2" ||
 			!image.AllowsZooKeeper() {
@@ -37,14 +37,14 @@ func TestELR_IsOnAndTheWayBackStaysOpen(t *testing.T) {
 		}
 		f.stop()
 
-		f.convert(back, f.Nodes...)
+		f.convert(rollbackOptions, f.Nodes...)
 		state, _ := znode.DecodePartitionState(f.tree()[znode.PartitionStatePath("emptied", 0)].Data)
 		defaults, _ := znode.DecodeConfig(f.tree()["/config/brokers/<default>"].Data)
 		if fmt.Sprint(state.ISR) != "[3]" || len(defaults) > 0 {
 			f.t.Errorf("ZooKeeper has the ISR %v and the defaults %v", state.ISR, defaults)
 		}
-		f.start(oldFile)
-		f.expect("emptied", "x")
+		f.start(zooKeeperFile)
+		f.expectValues("emptied", "x")
 	})
 }
 
@@ -58,8 +58,8 @@ func TestELR_SnapshotNamesALastKnownLeader(t *testing.T) {
 		if len(p.LastELR) != 1 || !slices.Contains(p.ISR, p.LastELR[0]) {
 			f.t.Errorf("the partition is %+v; want an in-sync replica as its last known leader", p)
 		}
-		f.start(newFile)
-		f.expect("t", "a")
+		f.start(kraftFile)
+		f.expectValues("t", "a")
 		if p := f.Nodes[0].Server().Image().Topic("t").Partition(0); len(p.LastELR) > 0 || p.Recovering {
 			f.t.Errorf("after the election the partition is %+v", p)
 		}
@@ -81,9 +81,9 @@ func TestLastKnownLeader(t *testing.T) {
 
 func TestELR_StaysOffIfABrokerHasItsOwnMinimum(t *testing.T) {
 	withStoppedCluster(t, 1, func(f fixture) {
-		f.put("/config/brokers/1", znode.Config{"min.insync.replicas": "1"}.Encode())
+		f.putZnode("/config/brokers/1", znode.Config{"min.insync.replicas": "1"}.Encode())
 		f.convert(options{}, f.Nodes...)
-		f.start(newFile)
+		f.start(kraftFile)
 		if features := f.Nodes[0].Server().Image().Features(); fmt.Sprint(features) != "map[metadata.version:21]" {
 			f.t.Errorf("the features are %v", features)
 		}

@@ -18,9 +18,9 @@ import (
 )
 
 const (
-	oldFile = "/server.properties"
-	newFile = "/server.kraft.properties"
-	quorum  = "1@node1:9093,2@node2:9093,3@node3:9093"
+	zooKeeperFile = "/server.properties"
+	kraftFile     = "/server.kraft.properties"
+	quorum        = "1@node1:9093,2@node2:9093,3@node3:9093"
 )
 
 // fixture is a cluster with one node on each host.
@@ -38,7 +38,7 @@ func withStoppedCluster(t *testing.T, brokers int, test func(fixture)) {
 		for _, n := range c.Nodes {
 			f.configure(n, "")
 		}
-		f.start(oldFile)
+		f.start(zooKeeperFile)
 		c.CreateTopic("t", 1, int16(brokers), "message.timestamp.difference.max.ms=7200000")
 		c.Produce("t", 0, "a")
 		f.stop()
@@ -54,7 +54,7 @@ func (f fixture) must(err error) {
 }
 
 func (f fixture) configure(n *clustertest.Node, extra string) {
-	f.must(vfs.WriteFile(n.Disk, oldFile, fmt.Appendf(nil, "broker.id=%d\nlisteners=PLAINTEXT://%s\n"+
+	f.must(vfs.WriteFile(n.Disk, zooKeeperFile, fmt.Appendf(nil, "broker.id=%d\nlisteners=PLAINTEXT://%s\n"+
 		"zookeeper.connect=%s\nlog.dirs=/data,/more\npassword.encoder.secret=secret\n%s",
 		n.ID, n.Addr(), f.ZooKeeperConnect(), extra)))
 }
@@ -68,7 +68,7 @@ func (f fixture) start(file string, nodes ...*clustertest.Node) {
 }
 
 func (f fixture) stop() {
-	time.Sleep(time.Second) // on the virtual clock, for the followers
+	time.Sleep(time.Second) // This lets the followers catch up. The clock is virtual.
 	for _, n := range f.Nodes {
 		if n.Running() {
 			n.Stop()
@@ -76,7 +76,7 @@ func (f fixture) stop() {
 	}
 }
 
-func (f fixture) refusesToStart(n *clustertest.Node, file, reason string) {
+func (f fixture) expectStartFailure(n *clustertest.Node, file, reason string) {
 	f.t.Helper()
 	n.ConfigFile = file
 	n.Launch()
@@ -93,7 +93,7 @@ func (f fixture) run(n *clustertest.Node, o options) error {
 	if o.network == nil {
 		o.network = f.Net.Host(clustertest.ClientHost)
 	}
-	o.files, o.out = append(o.files, oldFile), io.Discard
+	o.files, o.out = append(o.files, zooKeeperFile), io.Discard
 	return run(f.t.Context(), o)
 }
 
@@ -104,20 +104,21 @@ func (f fixture) convert(o options, nodes ...*clustertest.Node) {
 	}
 }
 
-// changesNothing runs the command, which must be refused with the reason, or succeed if there is none.
-func (f fixture) changesNothing(n *clustertest.Node, o options, reason string) {
+// expectNoChange runs the command and checks that it changes no file or znode. The run must be refused with
+// the reason, or succeed if reason is empty.
+func (f fixture) expectNoChange(n *clustertest.Node, o options, reason string) {
 	f.t.Helper()
-	before := f.everything(n)
+	before := f.snapshot(n)
 	if err := f.run(n, o); (err == nil) != (reason == "") || !strings.Contains(fmt.Sprint(err), reason) {
 		f.t.Errorf("got %v; want %q", err, reason)
 	}
-	if !maps.Equal(before, f.everything(n)) {
+	if !maps.Equal(before, f.snapshot(n)) {
 		f.t.Errorf("the run with the outcome %q changed files or znodes", reason)
 	}
 }
 
-// everything returns the znodes, and digests of a node's files.
-func (f fixture) everything(n *clustertest.Node) map[string]string {
+// snapshot returns the data of all znodes, and the digests of a node's files.
+func (f fixture) snapshot(n *clustertest.Node) map[string]string {
 	all := map[string]string{}
 	for at, node := range f.tree() {
 		all["znode "+at] = string(node.Data)
@@ -154,7 +155,7 @@ func (f fixture) tree() (tree znode.Tree) {
 	return tree
 }
 
-func (f fixture) put(at string, data []byte) {
+func (f fixture) putZnode(at string, data []byte) {
 	f.withZooKeeper(func(ctx context.Context, zk *kafkazk.Client) error {
 		f.must(zk.CreateParents(ctx, at))
 		return zk.Do(ctx, zk.PutOp(f.tree(), at, data)).Err
@@ -177,15 +178,15 @@ func (f fixture) checkpoint() (restore func()) {
 	}
 }
 
-func (f fixture) expect(topic, values string) {
+func (f fixture) expectValues(topic, values string) {
 	f.t.Helper()
 	if got := strings.Join(f.Consume(topic, 0), ""); got != values {
 		f.t.Fatalf("topic %s holds %q, want %q", topic, got, values)
 	}
 }
 
-// folder returns where a node keeps the topic t.
-func (f fixture) folder(n *clustertest.Node) string {
+// partitionFolder returns the folder in which a node keeps the partition t-0.
+func (f fixture) partitionFolder(n *clustertest.Node) string {
 	if _, err := n.Disk.Stat("/data/t-0"); err == nil {
 		return "/data/t-0"
 	}

@@ -13,14 +13,14 @@ import (
 // Apache's controller leaves these znodes if it is asked to reassign a partition that never had a leader.
 func TestReassignedPartitionWithoutStateGetsALeader(t *testing.T) {
 	withStoppedCluster(t, 3, func(f fixture) {
-		f.put(znode.TopicPath("u"), znode.Assignment{
+		f.putZnode(znode.TopicPath("u"), znode.Assignment{
 			TopicID:    meta.UUID{7},
 			Partitions: map[int32][]meta.NodeID{0: {1, 2}},
 			Adding:     map[int32][]meta.NodeID{0: {1}},
 			Removing:   map[int32][]meta.NodeID{0: {2}},
 		}.Encode())
 		if err := f.run(f.Node(1), options{controllers: quorum}); err != nil {
-			f.start(oldFile)
+			f.start(zooKeeperFile)
 			time.Sleep(time.Minute)
 			_, err := f.Admin().ElectLeaders(f.t.Context(), kadm.ElectLiveReplica, kadm.TopicsSet{"u": {0: {}}})
 			f.must(err)
@@ -28,7 +28,7 @@ func TestReassignedPartitionWithoutStateGetsALeader(t *testing.T) {
 			f.stop()
 		}
 		f.convert(options{controllers: quorum}, f.Nodes...)
-		f.start(newFile)
+		f.start(kraftFile)
 		f.AwaitISR("u", 0, 1)
 		f.Produce("u", 0, "a")
 	})

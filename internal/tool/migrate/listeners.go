@@ -24,8 +24,8 @@ func (m *migration) adoptDynamicListeners(n *node) error {
 	return nil
 }
 
-// restoreDynamicListeners is the inverse. A broker gets the listeners that were set under KRaft, without the
-// controller's, or else those that its znode still holds.
+// restoreDynamicListeners is the inverse of adoptDynamicListeners. A broker gets the listeners that were set
+// under KRaft, without the controller's, or else those that its znode still holds.
 func (m *migration) restoreDynamicListeners(tree znode.Tree, image *meta.Image) {
 	isController := func(entry string) bool {
 		name, _, _ := strings.Cut(strings.TrimSpace(entry), ":")
@@ -56,24 +56,28 @@ func (m *migration) restoreDynamicListeners(tree znode.Tree, image *meta.Image) 
 
 func isWildcard(host string) bool { return host == "" || net.ParseIP(host).IsUnspecified() }
 
-// controllerBindHost returns where a broker's controller listener binds in order to be reached at host. That
-// is host itself, with two exceptions. A host that the broker advertises may not be an address of this
-// machine, but is known to lead to the listener's. And a name may resolve to the loopback interface here, so
-// a broker that listens on all interfaces keeps doing that.
-func controllerBindHost(old *config.Server, model config.Listener, host string) string {
-	for _, l := range slices.Concat([]config.Listener{model}, old.BrokerListeners) {
+// controllerBindHost returns the host to which a broker's controller listener binds in order to be reached
+// at host. template is the listener that the ZooKeeper-mode controller used. The result is host itself, with
+// two exceptions:
+//
+//   - A host that the broker advertises may not be an address of this machine, but is known to reach the
+//     address to which the advertised listener binds. That address is used.
+//   - A host name may resolve to the loopback interface on this machine, so a broker that listens on all
+//     interfaces does the same for its controller.
+func controllerBindHost(old *config.Server, template config.Listener, host string) string {
+	for _, l := range slices.Concat([]config.Listener{template}, old.BrokerListeners) {
 		if strings.EqualFold(findListener(old.Advertised, l.Name).Host, host) {
 			return l.Host
 		}
 	}
-	if isWildcard(model.Host) && net.ParseIP(host) == nil {
-		return model.Host
+	if isWildcard(template.Host) && net.ParseIP(host) == nil {
+		return template.Host
 	}
 	return host
 }
 
-// checkControllerHost refuses an address that a broker's machine does not have. A new node's machine may not
-// exist yet.
+// checkControllerHost refuses a controller address that the broker's machine does not have. Dedicated
+// controllers are not checked, because their machines may not exist yet.
 func (m *migration) checkControllerHost(target *config.Server) {
 	for _, own := range target.ControllerListeners {
 		isOwnHost := func(l config.Listener) bool { return l.Host == own.Host }

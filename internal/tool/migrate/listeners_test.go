@@ -10,7 +10,7 @@ import (
 	"github.com/kalda/kalda/internal/format/znode"
 )
 
-func TestControllerBindsWhatControllersSays(t *testing.T) {
+func TestControllerBindHost(t *testing.T) {
 	for _, c := range []struct{ bound, advertised, given, want string }{
 		{"10.0.0.1", "10.0.0.1", "10.1.0.1", "10.1.0.1"},
 		{"10.0.0.1", "k1", "k1-quorum", "k1-quorum"},
@@ -18,7 +18,7 @@ func TestControllerBindsWhatControllersSays(t *testing.T) {
 		{"10.0.0.1", "192.0.2.1", "192.0.2.1", "10.0.0.1"},
 		{"0.0.0.0", "k1", "k1-quorum", "0.0.0.0"},
 	} {
-		old, _, err := config.Parse(oldFile, "zookeeper.connect=zk1\nlisteners=PLAINTEXT://"+c.bound+":9092\n"+
+		old, _, err := config.Parse(zooKeeperFile, "zookeeper.connect=zk1\nlisteners=PLAINTEXT://"+c.bound+":9092\n"+
 			"advertised.listeners=PLAINTEXT://"+c.advertised+":9092", nil)
 		if err != nil {
 			t.Fatal(err)
@@ -34,7 +34,7 @@ func TestControllerAtAnotherMachinesAddressIsRefused(t *testing.T) {
 		const override = "listeners=PLAINTEXT://node1:9092,CONTROLLER://:9093"
 		n := f.Nodes[0]
 		o := options{controllers: "1@zk1:9093", network: f.Net.Host(n.Host)}
-		f.changesNothing(n, o, "--override "+override)
+		f.expectNoChange(n, o, "--override "+override)
 		o.overrides = []string{override}
 		f.convert(o, n)
 	})
@@ -46,9 +46,9 @@ func TestDynamicListenersSurviveBothDirections(t *testing.T) {
 			"listeners":                      "PLAINTEXT://node1:9092,OUTSIDE://node1:9099",
 			"listener.security.protocol.map": "PLAINTEXT:PLAINTEXT,OUTSIDE:PLAINTEXT",
 		}
-		f.put("/config/brokers/1", stored.Encode())
+		f.putZnode("/config/brokers/1", stored.Encode())
 		f.convert(options{}, f.Nodes...)
-		f.start(newFile)
+		f.start(kraftFile)
 		_, err := f.Request(f.t.Context(), "node1:9099", kmsg.NewPtrMetadataRequest())
 		f.must(err)
 		_, err = f.Nodes[0].Request(f.t.Context(), &kmsg.IncrementalAlterConfigsRequest{
@@ -61,7 +61,7 @@ func TestDynamicListenersSurviveBothDirections(t *testing.T) {
 		})
 		f.must(err)
 		f.stop()
-		f.convert(back, f.Nodes...)
+		f.convert(rollbackOptions, f.Nodes...)
 		stored["listeners"] = "PLAINTEXT://node1:9092,OUTSIDE://node1:9098"
 		if got, _ := znode.DecodeConfig(f.tree()["/config/brokers/1"].Data); !maps.Equal(got, stored) {
 			f.t.Errorf("the znode holds %v", got)

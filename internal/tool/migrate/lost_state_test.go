@@ -12,7 +12,7 @@ import (
 // Without its state all replicas would count as in sync, and one that lacks records could lead.
 func TestDeletedStateIsRefusedUntilItIsRestored(t *testing.T) {
 	withStoppedCluster(t, 3, func(f fixture) {
-		f.start(oldFile)
+		f.start(zooKeeperFile)
 		f.CreateTopicOn("u", []int32{1, 2})
 		f.Produce("u", 0, "a")
 		f.Node(1).Stop()
@@ -22,13 +22,13 @@ func TestDeletedStateIsRefusedUntilItIsRestored(t *testing.T) {
 		f.withZooKeeper(func(ctx context.Context, zk *kafkazk.Client) error {
 			return zk.DeleteAll(ctx, []string{znode.PartitionStatePath("u", 0)})
 		})
-		f.changesNothing(f.Node(1), options{controllers: quorum}, "state was deleted")
-		f.start(oldFile)
+		f.expectNoChange(f.Node(1), options{controllers: quorum}, "state was deleted")
+		f.start(zooKeeperFile)
 		f.AwaitISR("u", 0, 1, 2)
 		f.stop()
 		f.convert(options{controllers: quorum}, f.Nodes...)
-		f.start(newFile)
-		f.expect("u", "ab")
+		f.start(kraftFile)
+		f.expectValues("u", "ab")
 	})
 }
 
@@ -36,7 +36,7 @@ func TestDeletedStateIsRefusedUntilItIsRestored(t *testing.T) {
 // mode elects a leader for it when that replica returns.
 func TestRestoredStateIsRefusedUntilItHasALeader(t *testing.T) {
 	withStoppedCluster(t, 3, func(f fixture) {
-		f.start(oldFile)
+		f.start(zooKeeperFile)
 		f.CreateTopicOn("u", []int32{1, 2})
 		f.Produce("u", 0, "a")
 		f.Node(1).Stop()
@@ -45,16 +45,16 @@ func TestRestoredStateIsRefusedUntilItHasALeader(t *testing.T) {
 		f.withZooKeeper(func(ctx context.Context, zk *kafkazk.Client) error {
 			return zk.DeleteAll(ctx, []string{znode.PartitionStatePath("u", 0)})
 		})
-		f.start(oldFile, f.Node(3))
+		f.start(zooKeeperFile, f.Node(3))
 		time.Sleep(time.Minute)
 		f.stop()
-		f.changesNothing(f.Node(1), options{controllers: quorum}, "state was deleted")
-		f.start(oldFile)
+		f.expectNoChange(f.Node(1), options{controllers: quorum}, "state was deleted")
+		f.start(zooKeeperFile)
 		f.AwaitISR("u", 0, 1, 2)
 		f.stop()
 		f.convert(options{controllers: quorum}, f.Nodes...)
-		f.start(newFile)
+		f.start(kraftFile)
 		f.AwaitISR("u", 0, 1, 2)
-		f.expect("u", "ab")
+		f.expectValues("u", "ab")
 	})
 }

@@ -17,7 +17,7 @@ const (
 	liveFolder    = storage.MetadataFolder
 	stagingFolder = "kalda_migrate.new" // a new log until it is complete
 	retiredFolder = "kalda_migrate.old" // the log while its controller reports it
-	archivePrefix = "kraft_backup."     // of the log's files afterwards
+	archivePrefix = "kraft_backup."     // the prefix of the log's files after a rollback
 )
 
 const blockerText = `epoch=%d
@@ -26,10 +26,10 @@ This node went back to ZooKeeper mode. This file keeps it from starting in KRaft
 
 // metadataLog moves a node's metadata log into and out of service.
 //
-// A KRaft node without a log would help to start an empty cluster, which takes all partitions for strays. So
-// a retired log is replaced by a regular file of the same name, the blocker. The log itself ends up as loose
-// files, because Apache's brokers do not start beside a folder that is not a partition, and the parent of a
-// log directory may be another file system.
+// A KRaft node without a log would help to start an empty cluster, which would treat all partitions as
+// strays. So a retired log is replaced by a regular file of the same name, the blocker. The log itself ends
+// up as individual files in the metadata directory: Apache's brokers do not start if it has a folder that is
+// not a partition, and the parent of a log directory may be on another file system.
 type metadataLog struct {
 	fs  vfs.FS
 	dir string // the metadata directory
@@ -60,7 +60,7 @@ func findMetadataLog(fsys vfs.FS, dir *seglog.Survey) (*metadataLog, error) {
 		}
 	}
 	if l.retired != nil && l.live != nil {
-		return nil, fmt.Errorf("the node was started after an interrupted conversion, and has a second metadata log; "+
+		return nil, fmt.Errorf("the node was started after an interrupted conversion, and now has two metadata logs; "+
 			"move the older one, %s, out of the log directories", l.retired.Path)
 	}
 	return l, nil
@@ -68,7 +68,7 @@ func findMetadataLog(fsys vfs.FS, dir *seglog.Survey) (*metadataLog, error) {
 
 func (l *metadataLog) path(name string) string { return filepath.Join(l.dir, name) }
 
-// install creates the log from an image, whole or not at all.
+// install atomically creates the log from an image.
 func (l *metadataLog) install(image *meta.Image) error {
 	if err := l.remove(stagingFolder); err != nil {
 		return err
@@ -79,7 +79,7 @@ func (l *metadataLog) install(image *meta.Image) error {
 	return l.move(l.path(stagingFolder), l.path(liveFolder))
 }
 
-// retire puts the blocker in the log's place. The log can still be read.
+// retire renames the log to retiredFolder, where it can still be read, and writes the blocker in its place.
 func (l *metadataLog) retire(epoch int32) error {
 	if l.live != nil {
 		if err := l.move(l.path(liveFolder), l.path(retiredFolder)); err != nil {
@@ -89,7 +89,7 @@ func (l *metadataLog) retire(epoch int32) error {
 	return vfs.WriteFile(l.fs, l.path(liveFolder), fmt.Appendf(nil, blockerText, epoch))
 }
 
-// archive turns a retired log into loose files.
+// archive moves the files of a retired log into the metadata directory, and gives their names archivePrefix.
 func (l *metadataLog) archive() error {
 	err := l.eachFile(l.path(retiredFolder), "", func(path, name string) error {
 		return l.move(path, filepath.Join(l.dir, archivePrefix+name))

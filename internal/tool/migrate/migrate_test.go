@@ -17,15 +17,15 @@ import (
 
 const passwordKey = "listener.name.other.ssl.key.password"
 
-var back = options{back: true}
+var rollbackOptions = options{rollback: true}
 
 func (f fixture) putPassword(secret string) {
 	encrypted, err := znode.PasswordEncoder{Secret: secret}.Encode("pässword")
 	f.must(err)
-	f.put("/config/brokers/2", znode.Config{passwordKey: encrypted}.Encode())
+	f.putZnode("/config/brokers/2", znode.Config{passwordKey: encrypted}.Encode())
 }
 
-func TestConvertsAndReturnsTwice(t *testing.T) {
+func TestConvertsAndRollsBackTwice(t *testing.T) {
 	withStoppedCluster(t, 4, func(f fixture) {
 		kept := map[string][]byte{
 			"/config/users/CN%3Da":                    znode.Config{"SCRAM-SHA-256": "salt=AQ==,stored_key=Ag==,server_key=Aw==,iterations=4096"}.Encode(),
@@ -38,34 +38,34 @@ func TestConvertsAndReturnsTwice(t *testing.T) {
 			"/brokers/topics/t": f.tree()["/brokers/topics/t"].Data,
 		}
 		for at, data := range kept {
-			f.put(at, data)
+			f.putZnode(at, data)
 		}
 		f.putPassword("secret")
-		f.put("/brokers/topics/doomed", []byte(`{"version":1,"partitions":{"0":[9]}}`))
-		f.put(znode.DeleteTopicPath("doomed"), nil)
+		f.putZnode("/brokers/topics/doomed", []byte(`{"version":1,"partitions":{"0":[9]}}`))
+		f.putZnode(znode.DeleteTopicPath("doomed"), nil)
 		values := "a"
 		for _, topic := range []string{"first", "second"} {
-			f.changesNothing(f.Nodes[3], options{controllers: quorum, dryRun: true}, "")
+			f.expectNoChange(f.Nodes[3], options{controllers: quorum, dryRun: true}, "")
 			f.convert(options{controllers: quorum}, f.Nodes[3])
-			f.refusesToStart(f.Nodes[3], oldFile, "KRaft")
-			f.refusesToStart(f.Nodes[0], oldFile, "KRaft")
+			f.expectStartFailure(f.Nodes[3], zooKeeperFile, "KRaft")
+			f.expectStartFailure(f.Nodes[0], zooKeeperFile, "KRaft")
 			f.convert(options{}, f.Nodes...)
-			f.start(newFile)
+			f.start(kraftFile)
 			f.CreateTopic(topic, 1, 3)
 			f.Produce(topic, 0, "x")
 			f.Produce("t", 0, "k")
 			f.stop()
-			f.changesNothing(f.Nodes[0], options{}, "")
-			f.changesNothing(f.Nodes[0], options{back: true, dryRun: true}, "")
-			f.convert(back, f.Nodes[3], f.Nodes[0])
-			f.refusesToStart(f.Nodes[0], newFile, "back to ZooKeeper")
-			f.refusesToStart(f.Nodes[0], oldFile, "KRaft")
-			f.convert(back, f.Nodes...)
-			f.start(oldFile)
+			f.expectNoChange(f.Nodes[0], options{}, "")
+			f.expectNoChange(f.Nodes[0], options{rollback: true, dryRun: true}, "")
+			f.convert(rollbackOptions, f.Nodes[3], f.Nodes[0])
+			f.expectStartFailure(f.Nodes[0], kraftFile, "back to ZooKeeper")
+			f.expectStartFailure(f.Nodes[0], zooKeeperFile, "KRaft")
+			f.convert(rollbackOptions, f.Nodes...)
+			f.start(zooKeeperFile)
 			f.Produce("t", 0, "z")
 			values += "kz"
-			f.expect("t", values)
-			f.expect(topic, "x")
+			f.expectValues("t", values)
+			f.expectValues(topic, "x")
 			f.AwaitConverged("t", 0)
 			f.stop()
 		}
@@ -84,66 +84,67 @@ func TestConvertsAndReturnsTwice(t *testing.T) {
 }
 
 // Whichever majority reports, ZooKeeper must get the topic that one controller never saw.
-func TestReturnTakesTheNewestLogOfAMajority(t *testing.T) {
+func TestRollbackUsesTheNewestLogOfAMajority(t *testing.T) {
 	withStoppedCluster(t, 3, func(f fixture) {
 		f.convert(options{controllers: quorum}, f.Nodes...)
-		f.start(newFile)
+		f.start(kraftFile)
 		stale, current := f.Nodes[0], f.Nodes[1]
 		stale.Stop()
 		f.CreateTopic("late", 1, 2)
-		f.changesNothing(stale, back, "node 2 is running")
+		f.expectNoChange(stale, rollbackOptions, "node 2 is running")
 		f.stop()
 		restore := f.checkpoint()
 		for _, order := range [][]*clustertest.Node{{stale, current}, {current, stale}} {
 			restore()
-			f.convert(back, order...)
+			f.convert(rollbackOptions, order...)
 			if tree := f.tree(); tree["/brokers/topics/late"].Data == nil || tree["/controller"].Data != nil {
 				f.t.Errorf("with %s first, ZooKeeper has %v", order[0].Host, tree.Paths())
 			}
 		}
 		restore()
 		f.must(current.Disk.RemoveAll("/data/" + liveFolder))
-		f.convert(back, stale, current, current)
-		f.refusesToStart(stale, oldFile, "KRaft")
+		f.convert(rollbackOptions, stale, current, current)
+		f.expectStartFailure(stale, zooKeeperFile, "KRaft")
 	})
 }
 
 func TestEitherDirectionCanBeAbandoned(t *testing.T) {
 	withStoppedCluster(t, 3, func(f fixture) {
 		f.convert(options{controllers: quorum}, f.Nodes[0])
-		f.changesNothing(f.Nodes[1], options{controllers: "2@node2:9093"}, "began with")
-		f.put("/config/topics/t", znode.Config{"flush.ms": "5"}.Encode())
-		f.changesNothing(f.Nodes[1], options{}, "has changed")
-		f.convert(back, f.Nodes...)
-		f.start(oldFile)
-		f.expect("t", "a")
+		f.expectNoChange(f.Nodes[1], options{controllers: "2@node2:9093"}, "began with")
+		f.putZnode("/config/topics/t", znode.Config{"flush.ms": "5"}.Encode())
+		f.expectNoChange(f.Nodes[1], options{}, "has changed")
+		f.convert(rollbackOptions, f.Nodes...)
+		f.start(zooKeeperFile)
+		f.expectValues("t", "a")
 		f.stop()
 
 		f.convert(options{controllers: quorum}, f.Nodes...)
-		f.start(newFile)
+		f.start(kraftFile)
 		f.Produce("t", 0, "b")
 		f.stop()
-		f.convert(back, f.Nodes[0])
+		f.convert(rollbackOptions, f.Nodes[0])
 		f.convert(options{}, f.Nodes[0])
-		f.start(newFile)
-		f.expect("t", "ab")
+		f.start(kraftFile)
+		f.expectValues("t", "ab")
 	})
 }
 
-// A healthy controller that was away for long keeps the log that the leader's snapshot replaced.
+// A healthy controller that was offline for a long time keeps, as a stray folder, the log that the leader's
+// snapshot replaced.
 func TestDedicatedControllerWithACopyOfItsLog(t *testing.T) {
 	withStoppedCluster(t, 1, func(f fixture) {
 		controller := f.Add(100, clustertest.Controller)
 		f.configure(controller, "")
 		forward := options{controllers: "100@node2:9093", dedicated: true}
 		f.convert(forward, f.Nodes...)
-		f.start(newFile)
+		f.start(kraftFile)
 		f.stop()
 		f.must(controller.Disk.MkdirAll("/data/__cluster_metadata-0."+strings.Repeat("0", 32)+"-stray", 0o755))
-		f.convert(back, f.Nodes...)
+		f.convert(rollbackOptions, f.Nodes...)
 		f.convert(forward, f.Nodes...)
-		f.start(newFile)
-		f.expect("t", "a")
+		f.start(kraftFile)
+		f.expectValues("t", "a")
 	})
 }
 
@@ -151,20 +152,20 @@ func TestDedicatedController(t *testing.T) {
 	withStoppedCluster(t, 2, func(f fixture) {
 		controller := f.Add(100, clustertest.Controller)
 		f.configure(controller, "")
-		f.changesNothing(controller, options{controllers: "100@node3:9093"}, "no broker has used")
+		f.expectNoChange(controller, options{controllers: "100@node3:9093"}, "no broker has used")
 		f.convert(options{controllers: "100@node3:9093", dedicated: true}, f.Nodes...)
-		f.start(newFile)
+		f.start(kraftFile)
 		f.Produce("t", 0, "b")
 		f.stop()
 		disk := controller.Disk
 		controller.Wipe()
 		f.configure(controller, "")
-		f.changesNothing(controller, back, "mounts")
-		f.changesNothing(controller, options{}, "mounts")
+		f.expectNoChange(controller, rollbackOptions, "mounts")
+		f.expectNoChange(controller, options{}, "mounts")
 		controller.Disk = disk
-		f.convert(back, f.Nodes...)
-		f.start(oldFile, f.Nodes[:2]...)
-		f.expect("t", "ab")
+		f.convert(rollbackOptions, f.Nodes...)
+		f.start(zooKeeperFile, f.Nodes[:2]...)
+		f.expectValues("t", "ab")
 	})
 }
 
@@ -172,7 +173,7 @@ func TestRefusesBeforeChangingAnything(t *testing.T) {
 	withStoppedCluster(t, 3, func(f fixture) {
 		n, restore := f.Nodes[0], f.checkpoint()
 		property := func(text string) func() { return func() { f.configure(n, text) } }
-		put := func(at, data string) func() { return func() { f.put(at, []byte(data)) } }
+		put := func(at, data string) func() { return func() { f.putZnode(at, []byte(data)) } }
 		write := func(name, data string) func() { return func() { f.must(vfs.WriteFile(n.Disk, name, []byte(data))) } }
 		for reason, arrange := range map[string]func(){
 			"brokers are running: 2": put("/brokers/ids/2", "{}"),
@@ -193,24 +194,24 @@ func TestRefusesBeforeChangingAnything(t *testing.T) {
 			"belongs to broker 1":    property("broker.id=2"),
 			"no broker has used":     property("log.dirs=/elsewhere"),
 			"quotes":                 property(`zookeeper.connect="zk1:2181"`),
-			"has other content":      write(newFile, "# mine"),
-			"has the topic id":       write(f.folder(n)+"/partition.metadata", "version: 0\ntopic_id: "+clustertest.ClusterID),
-			"no topic id":            write(f.folder(n)+"/partition.metadata", "damaged"),
+			"with different content": write(kraftFile, "# mine"),
+			"has the topic id":       write(f.partitionFolder(n)+"/partition.metadata", "version: 0\ntopic_id: "+clustertest.ClusterID),
+			"no topic id":            write(f.partitionFolder(n)+"/partition.metadata", "damaged"),
 			"--secret-from":          func() { f.putPassword("another") },
 			"running on /more":       func() { _, _ = n.Disk.Lock("/more/.lock") },
 			"has no folder": func() {
-				f.put(znode.PartitionStatePath("t", 0), znode.PartitionState{Leader: 1, ISR: []znode.NodeID{1}}.Encode())
-				f.must(n.Disk.RemoveAll(f.folder(n)))
+				f.putZnode(znode.PartitionStatePath("t", 0), znode.PartitionState{Leader: 1, ISR: []znode.NodeID{1}}.Encode())
+				f.must(n.Disk.RemoveAll(f.partitionFolder(n)))
 			},
 		} {
 			arrange()
-			f.changesNothing(n, options{controllers: quorum}, reason)
+			f.expectNoChange(n, options{controllers: quorum}, reason)
 			restore()
 		}
-		f.changesNothing(n, options{}, "brokers [2 3] hold replicas")
-		f.changesNothing(n, options{controllers: "1@node1"}, "id@host:port")
-		f.changesNothing(n, options{controllers: "1@node1:9093,7@node2:9093"}, "controllers [7] are not among")
-		f.changesNothing(n, back, "was not converted")
+		f.expectNoChange(n, options{}, "brokers [2 3] hold replicas")
+		f.expectNoChange(n, options{controllers: "1@node1"}, "id@host:port")
+		f.expectNoChange(n, options{controllers: "1@node1:9093,7@node2:9093"}, "controllers [7] are not among")
+		f.expectNoChange(n, rollbackOptions, "was not converted")
 
 		f.putPassword("another")
 		write("/2.properties", "zookeeper.connect=zk1\npassword.encoder.secret=another")()
@@ -219,48 +220,48 @@ func TestRefusesBeforeChangingAnything(t *testing.T) {
 }
 
 // Apache's zookeeper-security-migration leaves an empty /migration (KAFKA-19480).
-func TestEmptyMigrationZnodeIsNoOnlineMigration(t *testing.T) {
+func TestEmptyMigrationZnodeIsIgnored(t *testing.T) {
 	withStoppedCluster(t, 1, func(f fixture) {
-		f.put(znode.MigrationPath, nil)
+		f.putZnode(znode.MigrationPath, nil)
 		f.convert(options{}, f.Nodes...)
-		f.start(newFile)
-		f.expect("t", "a")
+		f.start(kraftFile)
+		f.expectValues("t", "a")
 	})
 }
 
-func TestRefusesToReturn(t *testing.T) {
+func TestRefusesRollback(t *testing.T) {
 	withStoppedCluster(t, 1, func(f fixture) {
 		n := f.Nodes[0]
 		f.convert(options{}, n)
-		f.start(newFile)
+		f.start(kraftFile)
 		f.stop()
 		restore := f.checkpoint()
 		f.configure(n, "log.dirs=/data")
-		f.changesNothing(n, back, "not in log.dirs")
+		f.expectNoChange(n, rollbackOptions, "not in log.dirs")
 
 		restore()
 		commit, err := batch.Build(nil, batch.NoProducer(0, 0, 0), []batch.Record{{Key: []byte{0, 1}, Value: []byte{0, 4}}})
 		f.must(err)
 		f.must(n.Disk.MkdirAll("/data/__consumer_offsets-0", 0o755))
 		f.must(vfs.WriteFile(n.Disk, "/data/__consumer_offsets-0/00000000000000000000.log", commit))
-		f.changesNothing(n, back, "format of Kafka 4")
+		f.expectNoChange(n, rollbackOptions, "format of Kafka 4")
 		f.configure(n, "inter.broker.protocol.version=3.9")
-		f.convert(back, n)
+		f.convert(rollbackOptions, n)
 
 		restore()
-		f.start(newFile)
+		f.start(kraftFile)
 		_, err = n.Request(f.t.Context(), &kmsg.UpdateFeaturesRequest{
 			TimeoutMillis:  10000,
 			FeatureUpdates: []kmsg.UpdateFeaturesRequestFeatureUpdate{{Feature: "metadata.version", MaxVersionLevel: 24, UpgradeType: 1}},
 		})
 		f.must(err)
 		f.stop()
-		f.changesNothing(n, back, "metadata.version was raised")
+		f.expectNoChange(n, rollbackOptions, "metadata.version was raised")
 	})
 }
 
-// A DENY that the brokers do not load would open the resource to whoever a wider ACL allows.
-func TestRefusesToReturnWithAnACLThatWouldBeLost(t *testing.T) {
+// If the brokers did not load a DENY, the resource would be open to everyone that a wider ACL allows.
+func TestRefusesRollbackThatWouldLoseAnACL(t *testing.T) {
 	for name, refusals := range map[string]int{"team.a": 0, "team/a": 1} {
 		deny := &record.AccessControlEntry{
 			ID: record.UUID{1}, ResourceType: 3, ResourceName: name, PatternType: znode.Literal,
@@ -277,7 +278,7 @@ func TestRefusesToReturnWithAnACLThatWouldBeLost(t *testing.T) {
 	}
 }
 
-func TestRefusesToReturnWithAQuotaOrCredentialThatWouldBeLost(t *testing.T) {
+func TestRefusesRollbackThatWouldLoseAQuotaOrCredential(t *testing.T) {
 	quota := func(kind, name, key string) record.Metadata {
 		return &record.ClientQuota{Entity: []record.QuotaEntity{{Type: kind, Name: &name}}, Name: key, Value: 1}
 	}
@@ -310,13 +311,13 @@ func TestRefusesToReturnWithAQuotaOrCredentialThatWouldBeLost(t *testing.T) {
 func TestLeavesPartitionsAlone(t *testing.T) {
 	withStoppedCluster(t, 1, func(f fixture) {
 		partition := func() map[string]string {
-			files := f.everything(f.Nodes[0])
-			maps.DeleteFunc(files, func(name, _ string) bool { return !strings.Contains(name, "/t-0") && name != oldFile })
+			files := f.snapshot(f.Nodes[0])
+			maps.DeleteFunc(files, func(name, _ string) bool { return !strings.Contains(name, "/t-0") && name != zooKeeperFile })
 			return files
 		}
 		before := partition()
 		f.convert(options{}, f.Nodes...)
-		f.convert(back, f.Nodes...)
+		f.convert(rollbackOptions, f.Nodes...)
 		if after := partition(); !maps.Equal(before, after) {
 			f.t.Errorf("the files were %v, and are %v", before, after)
 		}

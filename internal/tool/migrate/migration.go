@@ -18,12 +18,12 @@ import (
 	"github.com/kalda/kalda/internal/zkclient"
 )
 
-// maxListed bounds the problems, and the notes, that one run prints.
+// maxListed is the maximum number of problems, and of notes, that one run prints.
 const maxListed = 50
 
 type options struct {
 	files, secretFiles []string
-	back, dryRun       bool
+	rollback, dryRun   bool
 	controllers        string
 	dedicated          bool
 	overrides          []string
@@ -39,7 +39,7 @@ type options struct {
 // migration is one run on one host.
 type migration struct {
 	options
-	nodes   []*node          // on this host, by id
+	nodes   []*node          // the nodes on this host, sorted by id
 	configs []*config.Server // of those nodes and of --secret-from
 	locks   map[string]io.Closer
 
@@ -58,11 +58,13 @@ type step struct {
 	run         func(context.Context) error
 }
 
-// refuse records a reason not to change anything. Checking goes on, so that one run reports all of them.
+// refuse records a problem that prevents any change. Checking continues, so that one run reports all
+// problems.
 func (m *migration) refuse(format string, args ...any) {
 	m.problems = append(m.problems, fmt.Sprintf(format, args...))
 }
 
+// note records a message that is printed before the steps, and does not prevent them.
 func (m *migration) note(format string, args ...any) {
 	m.notes = append(m.notes, fmt.Sprintf(format, args...))
 }
@@ -82,9 +84,9 @@ func run(ctx context.Context, o options) error {
 		m.refuse("%v", err)
 	}
 	if len(m.problems) > 0 {
-		return errors.New("refused; nothing was changed.\n" + strings.TrimSuffix(list("- ", m.problems), "\n"))
+		return errors.New("refused; nothing was changed.\n" + strings.TrimSuffix(formatList("- ", m.problems), "\n"))
 	}
-	fmt.Fprint(m.out, list("Note: ", m.notes))
+	fmt.Fprint(m.out, formatList("Note: ", m.notes))
 	if m.dryRun {
 		for _, s := range m.steps {
 			fmt.Fprintln(m.out, "Would", s.description)
@@ -98,14 +100,15 @@ func run(ctx context.Context, o options) error {
 	for i, s := range m.steps {
 		fmt.Fprintf(m.out, "[%d/%d] %s\n", i+1, len(m.steps), s.description)
 		if err := s.run(ctx); err != nil {
-			return fmt.Errorf("cannot %s: %w\nRemove the cause and run the same command again", s.description, err)
+			return fmt.Errorf("cannot %s: %w\nFix the cause and run the same command again", s.description, err)
 		}
 	}
 	fmt.Fprintln(m.out, m.advice)
 	return nil
 }
 
-func list(prefix string, lines []string) string {
+// formatList returns the distinct lines, each with the prefix, up to maxListed of them.
+func formatList(prefix string, lines []string) string {
 	seen := map[string]bool{} // The nodes of one host often have the same problem.
 	lines = slices.DeleteFunc(slices.Clone(lines), func(line string) bool {
 		repeated := seen[line]
@@ -131,6 +134,7 @@ func (m *migration) close() {
 	}
 }
 
+// plan reads the nodes and ZooKeeper, runs all checks and fills m.steps. It changes nothing.
 func (m *migration) plan(ctx context.Context) error {
 	if err := m.loadNodes(); err != nil {
 		return err
@@ -146,11 +150,11 @@ func (m *migration) plan(ctx context.Context) error {
 			}
 		}
 	}
-	// After the way back is complete, brokers may run while the last hosts are converted.
-	if live := m.tree.Children(znode.BrokersPath); len(live) > 0 && (!m.back || m.state.Fenced) {
+	// Once a rollback has unfenced ZooKeeper, brokers may run while the last hosts are converted.
+	if live := m.tree.Children(znode.BrokersPath); len(live) > 0 && (!m.rollback || m.state.Fenced) {
 		return fmt.Errorf("brokers are running: %s. Stop them; one that was killed stays registered until its ZooKeeper session expires", strings.Join(live, ", "))
 	}
-	if m.back {
+	if m.rollback {
 		return m.planToZooKeeper(ctx)
 	}
 	return m.planToKRaft(ctx)
@@ -158,7 +162,7 @@ func (m *migration) plan(ctx context.Context) error {
 
 func (m *migration) readZooKeeper(ctx context.Context) error {
 	cfg := m.nodes[0].config
-	connect := cfg.String(setting.ZooKeeperConnect)
+	connectString := cfg.String(setting.ZooKeeperConnect)
 	security, err := zkclient.LoadSecurity(jaas.SystemProperties(m.jvmFlags), cfg.ZooKeeperSettings(), nil)
 	if err != nil {
 		return err
@@ -166,20 +170,20 @@ func (m *migration) readZooKeeper(ctx context.Context) error {
 	if cfg.Bool(setting.ZooKeeperSetACL) && !security.Authenticates() {
 		return errors.New("zookeeper.set.acl is true, so this command needs the brokers' ZooKeeper identity; set KAFKA_OPTS as for a broker")
 	}
-	m.zk, err = kafkazk.Connect(ctx, connect, zkclient.Config{
+	m.zk, err = kafkazk.Connect(ctx, connectString, zkclient.Config{
 		Network: m.network, Security: security, OnRefused: m.onRefused,
 	})
 	if err != nil {
 		return err
 	}
 	m.zk.Secure = cfg.Bool(setting.ZooKeeperSetACL)
-	// The roots are read before their descendants, so the versions of the state and of the controller epoch
-	// show whether another run or a controller was active during the rest.
+	// The roots are read before their descendants. So the versions of the state and of the controller epoch
+	// reveal whether another run or a controller was active while the rest of the tree was read.
 	if m.tree, err = m.zk.ReadTree(ctx, append(znode.SecureRoots(), znode.ConsumersPath)...); err != nil {
 		return fmt.Errorf("cannot read ZooKeeper: %w", err)
 	}
 	if _, exists := m.tree[znode.ClusterIDPath]; !exists {
-		return fmt.Errorf("ZooKeeper holds no Kafka cluster at %s; check the servers and the chroot", connect)
+		return fmt.Errorf("ZooKeeper holds no Kafka cluster at %s; check the servers and the chroot", connectString)
 	}
 	return m.loadState()
 }

@@ -15,7 +15,7 @@ import (
 	"github.com/kalda/kalda/internal/kafka/storage"
 )
 
-// The versions of meta.properties.
+// The mode of a directory is the version of its meta.properties.
 const (
 	unformatted   = -1
 	zooKeeperMode = 0
@@ -29,7 +29,7 @@ const maxConfigBytes = 4 << 20
 type node struct {
 	id     int32
 	config *config.Server // for ZooKeeper mode
-	text   []byte         // of that file
+	text   []byte         // the content of the ZooKeeper-mode file
 	dirs   []*directory   // the metadata directory is the first
 	log    *metadataLog
 }
@@ -92,7 +92,7 @@ func (m *migration) loadConfig(file string) (*config.Server, []byte, error) {
 	}
 	cfg, _, err := config.Parse(file, string(text), nil)
 	if err == nil && cfg.ZooKeeper == nil {
-		err = fmt.Errorf("%s is for KRaft; in both directions, name the file that has zookeeper.connect", file)
+		err = fmt.Errorf("%s is a KRaft configuration; in both directions, pass the ZooKeeper-mode file, which has zookeeper.connect", file)
 	}
 	return cfg, text, err
 }
@@ -132,7 +132,7 @@ func (m *migration) loadNode(file string) (*node, error) {
 }
 
 func (m *migration) loadDirectory(path string) (*directory, error) {
-	// Locking creates the file, which a dry run must not do. A running node always has one.
+	// Locking creates the lock file, which a dry run must not do. A directory without one has no running node.
 	_, err := m.fs.Stat(filepath.Join(path, ".lock"))
 	if err == nil {
 		err = m.lock(path)
@@ -201,7 +201,7 @@ func (m *migration) setMode(n *node, d *directory, mode int) error {
 	if err := storage.MakeDirectory(m.fs, d.Path); err != nil {
 		return err
 	}
-	// What the broker has seen of one mode's metadata says nothing about the other's.
+	// The broker's history of the metadata is valid only for the mode in which it was recorded.
 	if err := ignoreMissing(m.fs.Remove(filepath.Join(d.Path, storage.HistoryFile))); err != nil {
 		return err
 	}

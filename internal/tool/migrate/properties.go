@@ -9,9 +9,10 @@ import (
 	"github.com/kalda/kalda/internal/format/textfile"
 )
 
-// properties edits the text of a properties file. Comments and untouched entries keep their bytes and their
-// line numbers: Java and Kalda read some bytes differently, and errors name lines.
-type properties struct {
+// propertiesEditor edits the text of a properties file. Comments and untouched entries keep their bytes,
+// because Java and Kalda read some bytes differently. They also keep their line numbers, because error
+// messages cite them.
+type propertiesEditor struct {
 	lines   []string
 	entries []textfile.Property // of the original text
 	removed map[string]bool
@@ -20,39 +21,40 @@ type properties struct {
 
 type addition struct{ key, value, text string }
 
-func parseProperties(data []byte) (*properties, error) {
+func parseProperties(data []byte) (*propertiesEditor, error) {
 	entries, err := textfile.ParseProperties(data)
 	if err != nil {
 		return nil, err
 	}
 	text, err := textfile.EditableProperties(data)
-	return &properties{lines: strings.Split(text, "\n"), entries: entries, removed: map[string]bool{}}, err
+	return &propertiesEditor{lines: strings.Split(text, "\n"), entries: entries, removed: map[string]bool{}}, err
 }
 
-func (p *properties) has(key string) bool {
+func (p *propertiesEditor) has(key string) bool {
 	return slices.ContainsFunc(p.entries, func(e textfile.Property) bool { return e.Key == key })
 }
 
-func (p *properties) remove(key string) {
+func (p *propertiesEditor) remove(key string) {
 	p.removed[key] = true
 	p.added = slices.DeleteFunc(p.added, func(a addition) bool { return a.key == key })
 }
 
-func (p *properties) set(key, value string) {
+func (p *propertiesEditor) set(key, value string) {
 	p.remove(key)
 	p.added = append(p.added, addition{key, value, key + "=" + textfile.Escape(value)})
 }
 
 // copy repeats an entry under another key.
-func (p *properties) copy(e textfile.Property, key string) {
+func (p *propertiesEditor) copy(e textfile.Property, key string) {
 	p.set(key, e.Value)
 	if _, rest, ok := strings.Cut(strings.Join(p.lines[e.Line-1:p.lastLine(e)], "\n"), e.Key); ok {
 		p.added[len(p.added)-1].text = key + rest
 	}
 }
 
-// lastLine follows an entry's continuations: lines that end in an odd number of backslashes.
-func (p *properties) lastLine(e textfile.Property) int {
+// lastLine returns the number of an entry's last line. A line that ends in an odd number of backslashes
+// continues on the next.
+func (p *propertiesEditor) lastLine(e textfile.Property) int {
 	last := e.Line
 	for ; last < len(p.lines); last++ {
 		if line := p.lines[last-1]; (len(line)-len(strings.TrimRight(line, `\`)))%2 == 0 {
@@ -62,8 +64,9 @@ func (p *properties) lastLine(e textfile.Property) int {
 	return last
 }
 
-// encode returns the new text. It fails if that reads differently, as a mix of encodings can.
-func (p *properties) encode() ([]byte, error) {
+// encode returns the edited text. It fails if parsing that text does not give the intended entries, which can
+// happen if the file mixes encodings.
+func (p *propertiesEditor) encode() ([]byte, error) {
 	want := map[string]string{}
 	lines := slices.Clone(p.lines)
 	for _, e := range p.entries {

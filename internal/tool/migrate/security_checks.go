@@ -20,7 +20,7 @@ import (
 // are in the metadata log, so they take effect only after an election.
 func (m *migration) checkQuorumSecurity(n *node, target *config.Server) {
 	if target.String(setting.AuthorizerClassName) != "" && target.String(setting.SuperUsers) == "" {
-		m.refuse("%s: with an authorizer, KRaft needs the nodes' own principals in super.users. Add them there, or with --override", n.config.Path)
+		m.refuse("%s: with an authorizer, KRaft needs the nodes' own principals in super.users. Add them in that file, or with --override", n.config.Path)
 	}
 	usesSASL := slices.ContainsFunc(target.Protocols, func(p config.Protocol) bool {
 		return p.Listener == target.ControllerListenerNames[0] && p.Protocol >= config.SASLPlaintext
@@ -28,14 +28,15 @@ func (m *migration) checkQuorumSecurity(n *node, target *config.Server) {
 	if usesSASL && len(m.state.Controllers) > 1 &&
 		strings.HasPrefix(target.String(setting.SASLMechanismControllerProtocol), "SCRAM") {
 		m.refuse("%s: controllers cannot use SCRAM with each other. "+
-			"Configure another sasl.mechanism.controller.protocol there, or with --override; "+
+			"Configure another sasl.mechanism.controller.protocol in that file, or with --override; "+
 			"docs/migration.md has an example",
 			n.config.Path)
 	}
 }
 
-// checkLogin loads the new file's key stores and JAAS entries as a start would, and refuses a node that the
-// controllers would not admit. Unlike a broker in ZooKeeper mode, it starts without its stored settings.
+// checkLogin loads the new file's key stores and JAAS entries as the node would at startup, and refuses a
+// node that the controllers would not admit. Unlike a broker in ZooKeeper mode, a KRaft node starts without
+// its dynamic settings.
 func (m *migration) checkLogin(ctx context.Context, n *node, target *config.Server, stored config.Dynamic) {
 	path, listener := n.config.Path, target.ControllerListenerNames[0]
 	m.checkJAASSection(n, target)
@@ -45,8 +46,8 @@ func (m *migration) checkLogin(ctx context.Context, n *node, target *config.Serv
 		if _, oldErr := m.loadSecurity(ctx, n.config, stored); oldErr != nil {
 			m.note("the security settings of %s are not checked, because Kalda cannot load them: %v", path, oldErr)
 		} else if keys := storedSecurityKeys(stored); len(keys) > 0 {
-			m.refuse("%s: the node would not start in KRaft mode: %v. It needs its file to secure its listeners; "+
-				"copy %s from /config/brokers/%d into that", path, err, strings.Join(keys, ", "), n.id)
+			m.refuse("%s: the node would not start in KRaft mode: %v. A KRaft node secures its listeners with the settings in its file; "+
+				"copy %s from /config/brokers/%d into the file", path, err, strings.Join(keys, ", "), n.id)
 		} else {
 			m.refuse("%s: the node would not start in KRaft mode: %v", path, err)
 		}
@@ -62,7 +63,7 @@ func (m *migration) checkLogin(ctx context.Context, n *node, target *config.Serv
 	case name == "" || !target.HasAuthorizer() || slices.ContainsFunc(target.SuperUsers(), user.Is):
 	case user.Is(principal.Anonymous()):
 		m.refuse("%s: the listener %s does not authenticate nodes, and %s is not in super.users. "+
-			"Give it SASL or client certificates; adding that user gives every unauthenticated client all rights",
+			"Configure SASL or client certificates for the listener; adding that user instead would give every unauthenticated client all rights",
 			path, listener, user)
 	default:
 		m.refuse("%s: the node logs in to the controllers as %s; add that to super.users", path, user)
@@ -86,23 +87,24 @@ func storedSecurityKeys(stored config.Dynamic) []string {
 	})
 }
 
-// checkStoredSecurity refuses to give the controller's listener a value of the file that the znode has
-// replaced for the listener that it is modeled on. That could be a revoked password or an expired key.
+// checkStoredSecurity refuses a file value that the controller listener would inherit although the broker's
+// znode overrides it for the listener from which the settings are copied. The file's value could be a revoked
+// password or an expired key.
 func (m *migration) checkStoredSecurity(n *node, target *config.Server, stored config.Dynamic) {
-	for _, name := range revivedKeys(n, target, stored) {
+	for _, name := range shadowedKeys(n, target, stored) {
 		m.refuse("%s: /config/brokers/%d overrides %s, but the listener %s would get the file's value. "+
-			"Copy the value into the file, or set one there for that listener",
+			"Copy the znode's value into the file, or set a value for that listener in the file",
 			n.config.Path, n.id, name, target.ControllerListenerNames[0])
 	}
 }
 
-// checkCopiedSecurity does the same for a dedicated controller, whose file may be a copy of any broker's. Its
-// key store is its own, and admits nobody.
+// checkCopiedSecurity is checkStoredSecurity for a dedicated controller, whose file may be a copy of any
+// broker's. Key store settings are exempt: the controller has its own key store, which grants nobody access.
 func (m *migration) checkCopiedSecurity(n *node, target *config.Server, image *meta.Image) {
 	listener, reported := target.ControllerListenerNames[0], map[string]bool{}
 	for _, broker := range m.tree.Children(znode.Brokers.Path()) {
 		stored := config.Dynamic{Broker: image.Config(meta.ConfigBroker, broker)}
-		for _, name := range revivedKeys(n, target, stored) {
+		for _, name := range shadowedKeys(n, target, stored) {
 			if reported[name] || strings.HasPrefix(config.BrokerKey(name).Name, "ssl.keystore.") ||
 				config.BrokerKey(name).Name == "ssl.key.password" {
 				continue
@@ -115,10 +117,11 @@ func (m *migration) checkCopiedSecurity(n *node, target *config.Server, image *m
 	}
 }
 
-// revivedKeys returns the stored settings in whose place the controller's listener would get the file's.
-func revivedKeys(n *node, target *config.Server, stored config.Dynamic) (names []string) {
-	model, listener := n.config.ZooKeeper.ControlListener, target.ControllerListenerNames[0]
-	inFile, inEffect := n.config.OnListener(model), n.config.WithSecrets(stored).OnListener(model)
+// shadowedKeys returns the dynamic settings that override a value in the file which the controller listener
+// would nevertheless use.
+func shadowedKeys(n *node, target *config.Server, stored config.Dynamic) (names []string) {
+	template, listener := n.config.ZooKeeper.ControlListener, target.ControllerListenerNames[0]
+	inFile, inEffect := n.config.OnListener(template), n.config.WithSecrets(stored).OnListener(template)
 	chosen, protocol := n.config.OnListener(listener), target.ProtocolOf(listener)
 	var mechanisms []string
 	if protocol >= config.SASLPlaintext {

@@ -24,18 +24,18 @@ func TestListenerWhoseCredentialsAreOnlyInItsZnode(t *testing.T) {
 		const key = "listener.name.outside.plain.sasl.jaas.config"
 		n := f.Nodes[0]
 		f.configure(n, "sasl.enabled.mechanisms=PLAIN")
-		f.put("/config/brokers/1", znode.Config{
+		f.putZnode("/config/brokers/1", znode.Config{
 			"listeners":                      "PLAINTEXT://node1:9092,OUTSIDE://node1:9099",
 			"listener.security.protocol.map": "PLAINTEXT:PLAINTEXT,OUTSIDE:SASL_PLAINTEXT",
 			key:                              f.encrypt(plainLogin("p")),
 		}.Encode())
-		f.start(oldFile)
+		f.start(zooKeeperFile)
 		f.stop()
-		f.changesNothing(n, options{}, key)
+		f.expectNoChange(n, options{}, key)
 		f.configure(n, "sasl.enabled.mechanisms=PLAIN\n"+key+"="+plainLogin("p"))
 		f.convert(options{}, n)
-		f.start(newFile)
-		f.expect("t", "a")
+		f.start(kraftFile)
+		f.expectValues("t", "a")
 	})
 }
 
@@ -51,25 +51,25 @@ func withInternalLogin(password string) string {
 func TestControllerListenerDoesNotReviveAReplacedPassword(t *testing.T) {
 	withStoppedCluster(t, 1, func(f fixture) {
 		n := f.Nodes[0]
-		f.put("/config/brokers/1", znode.Config{
+		f.putZnode("/config/brokers/1", znode.Config{
 			internalLogin: f.encrypt(plainLogin("new")),
 			// The controller's listener has neither this mechanism nor TLS.
 			"listener.name.internal.gssapi.sasl.kerberos.service.name": "other",
 			"listener.name.internal.ssl.client.auth":                   "required",
 		}.Encode())
 		f.configure(n, withInternalLogin("leaked"))
-		f.changesNothing(n, options{}, internalLogin)
+		f.expectNoChange(n, options{}, internalLogin)
 		f.configure(n, withInternalLogin("leaked")+
 			"\nlistener.name.controller.plain.sasl.jaas.config="+plainLogin("leaked"))
-		f.changesNothing(n, options{dryRun: true}, "")
+		f.expectNoChange(n, options{dryRun: true}, "")
 		f.configure(n, withInternalLogin("new"))
 		f.convert(options{}, n)
-		f.start(newFile)
-		f.expect("t", "a")
+		f.start(kraftFile)
+		f.expectValues("t", "a")
 	})
 }
 
-func TestStoredTLSSettingsOfTheControllersModel(t *testing.T) {
+func TestDynamicTLSSettingsOfTheCopiedListener(t *testing.T) {
 	const text = "broker.id=1\nzookeeper.connect=zk1\nlisteners=SSL://k1:9092\nsecurity.inter.broker.protocol=SSL\n" +
 		"ssl.keystore.location=/k.jks\nssl.keystore.password=p\n"
 	for _, c := range []struct {
@@ -83,7 +83,7 @@ func TestStoredTLSSettingsOfTheControllersModel(t *testing.T) {
 		{"ssl.ssl.keystore.location", "/new.jks", true},
 		{"ssl.ssl.client.auth", "required", true},
 	} {
-		old, _, err := config.Parse(oldFile, text, nil)
+		old, _, err := config.Parse(zooKeeperFile, text, nil)
 		if err != nil {
 			t.Fatal(err)
 		}
@@ -104,14 +104,14 @@ func TestStoredTLSSettingsOfTheControllersModel(t *testing.T) {
 func TestDedicatedControllerDoesNotReviveAReplacedPassword(t *testing.T) {
 	withStoppedCluster(t, 1, func(f fixture) {
 		controller, o := f.Add(100, clustertest.Controller), options{controllers: "100@node2:9093", dedicated: true}
-		f.put("/config/brokers/1", znode.Config{internalLogin: f.encrypt(plainLogin("new"))}.Encode())
+		f.putZnode("/config/brokers/1", znode.Config{internalLogin: f.encrypt(plainLogin("new"))}.Encode())
 		f.configure(f.Nodes[0], withInternalLogin("new"))
 		f.configure(controller, withInternalLogin("leaked"))
-		f.changesNothing(controller, o, "/config/brokers/1 overrides "+internalLogin)
+		f.expectNoChange(controller, o, "/config/brokers/1 overrides "+internalLogin)
 		f.configure(controller, withInternalLogin("leaked")+
 			"\nlistener.name.controller.plain.sasl.jaas.config="+plainLogin("new"))
 		f.convert(o, f.Nodes...)
-		f.start(newFile)
-		f.expect("t", "a")
+		f.start(kraftFile)
+		f.expectValues("t", "a")
 	})
 }

@@ -16,12 +16,12 @@ import (
 	"github.com/kalda/kalda/internal/zkclient"
 )
 
-// state is the body of znode.ConversionPath. Every write to ZooKeeper checks that znode's version, so of two
-// concurrent runs one fails and has to be repeated.
+// state is the data of the znode at znode.ConversionPath. Every write to ZooKeeper checks that znode's
+// version, so of two concurrent runs one fails and has to be repeated.
 type state struct {
 	Version   int    `json:"version"`
 	ClusterID string `json:"cluster_id"`
-	Fenced    bool   `json:"fenced"` // the metadata belongs to KRaft
+	Fenced    bool   `json:"fenced"` // KRaft owns the metadata, and no ZooKeeper-mode broker can start
 	// Epoch is the controller epoch of the fence, and the Raft epoch of the first snapshot. It is higher for
 	// each conversion of a cluster.
 	Epoch       int32          `json:"epoch"`
@@ -32,18 +32,18 @@ type state struct {
 	ELR         bool           `json:"elr,omitempty"`     // eligible leader replicas are on
 	MinISR      int            `json:"min_isr,omitempty"` // the cluster default that was added for them, if any
 
-	Reported []int32  `json:"reported"` // the controllers that have gone back
-	Copied   position `json:"copied"`   // of the metadata log to which the znodes correspond
-	Partial  bool     `json:"partial"`  // the copy of that log is not complete
+	Reported []int32     `json:"reported"` // the controllers that have reported in a rollback
+	Copied   logPosition `json:"copied"`   // the end of the metadata log that the znodes correspond to
+	Partial  bool        `json:"partial"`  // the copy of that log is not complete
 }
 
-// position is the end of a metadata log.
-type position struct {
+// logPosition is the end of a metadata log.
+type logPosition struct {
 	Epoch int32 `json:"epoch"`
 	End   int64 `json:"end"`
 }
 
-func (p position) compare(q position) int {
+func (p logPosition) compare(q logPosition) int {
 	return cmp.Or(cmp.Compare(p.Epoch, q.Epoch), cmp.Compare(p.End, q.End))
 }
 
@@ -84,7 +84,7 @@ func (m *migration) loadState() (err error) {
 	return nil
 }
 
-// commit stores the state together with other changes.
+// commit stores s as the new state, in one transaction with ops.
 func (m *migration) commit(ctx context.Context, s state, ops ...zkclient.Op) error {
 	data, err := json.Marshal(s)
 	if err != nil {
@@ -99,8 +99,8 @@ func (m *migration) commit(ctx context.Context, s state, ops ...zkclient.Op) err
 	return m.multi(ctx, append([]zkclient.Op{store}, ops...))
 }
 
-// write applies any number of changes in order, in transactions that stay well below jute.maxbuffer.
-func (m *migration) write(ctx context.Context, ops []zkclient.Op) error {
+// writeInBatches applies any number of changes in order, in transactions that stay well below jute.maxbuffer.
+func (m *migration) writeInBatches(ctx context.Context, ops []zkclient.Op) error {
 	const maxBytes, maxOps = 256 << 10, 500
 	for len(ops) > 0 {
 		count, size := 1, ops[0].Size()
@@ -119,14 +119,14 @@ func (m *migration) write(ctx context.Context, ops []zkclient.Op) error {
 func (m *migration) multi(ctx context.Context, ops []zkclient.Op) error {
 	_, err := m.zk.Multi(ctx, ops...)
 	if code := zkclient.CodeOf(err); code == jute.BadVersion || code == jute.NodeExists {
-		return fmt.Errorf("a broker, a tool or another run of this command has changed ZooKeeper meanwhile: %w",
+		return fmt.Errorf("a broker, a tool or another run of this command has changed ZooKeeper during this run: %w",
 			err)
 	}
 	return err
 }
 
-// fence keeps ZooKeeper-mode brokers of every release out. It fails if one has become the controller since
-// the tree was read.
+// fence prevents ZooKeeper-mode brokers of every release from starting. It fails if one has become the
+// controller since the tree was read.
 func (m *migration) fence(ctx context.Context) error {
 	// A broker that found its own id here would act as the controller, and -1 would start an election.
 	nobody := znode.Controller{
@@ -138,8 +138,8 @@ func (m *migration) fence(ctx context.Context) error {
 		m.zk.PutOp(m.tree, znode.ClusterIDPath, znode.EncodeConvertedClusterID(m.state.ClusterID)))
 }
 
-// unfenceOps undo fence. The controller epoch passes the Raft epoch, so that after another conversion a
-// forgotten metadata log of this one loses every election.
+// unfenceOps returns the operations that undo fence. They raise the controller epoch above the Raft epoch, so
+// that after another conversion a leftover metadata log from this one loses every election.
 func (m *migration) unfenceOps(s state) []zkclient.Op {
 	ops := []zkclient.Op{
 		m.zk.PutOp(m.tree, znode.ControllerEpochPath, znode.EncodeControllerEpoch(s.Copied.Epoch+1)),

@@ -19,8 +19,8 @@ func (m *migration) planToKRaft(ctx context.Context) error {
 			return err
 		}
 	}
-	first := !m.state.Fenced
-	if first {
+	isFirstHost := !m.state.Fenced
+	if isFirstHost {
 		if err := m.newState(); err != nil {
 			return err
 		}
@@ -31,7 +31,7 @@ func (m *migration) planToKRaft(ctx context.Context) error {
 	if err != nil {
 		return err
 	}
-	if first {
+	if isFirstHost {
 		m.state.Digest = c.digest
 		m.checkLostStates(c.image)
 	}
@@ -39,8 +39,8 @@ func (m *migration) planToKRaft(ctx context.Context) error {
 		return err
 	}
 	if len(c.topicIDWrites) > 0 {
-		m.addStep(func(ctx context.Context) error { return m.write(ctx, c.topicIDWrites) },
-			"give ids to the %d topics that have none", len(c.topicIDWrites))
+		m.addStep(func(ctx context.Context) error { return m.writeInBatches(ctx, c.topicIDWrites) },
+			"assign ids to the %d topics that have none", len(c.topicIDWrites))
 	}
 	m.planWithdrawReports()
 	m.advice = "This host is converted. When all hosts are, start every node:"
@@ -60,11 +60,11 @@ func (m *migration) planToKRaft(ctx context.Context) error {
 		if i == 0 {
 			m.checkDynamicSettings(c.image, file.config)
 		}
-		if err := m.checkDirectories(n, first); err != nil {
+		if err := m.checkDirectories(n, isFirstHost); err != nil {
 			return err
 		}
 		m.planNodeToKRaft(n, c)
-		m.planConfigFile(n, file) // last: a node that has this file is ready
+		m.planConfigFile(n, file) // This comes last, so a node that has the file is ready to start.
 		m.advice += "\n  kalda server " + file.config.Path
 	}
 	m.note("cluster %s has %s", m.state.ClusterID, summary(c.image))
@@ -85,22 +85,24 @@ func (m *migration) newState() error {
 	}
 	epoch = max(epoch, m.state.Epoch) + 1
 	m.state = state{
-		Version: 1, ClusterID: m.state.ClusterID, Fenced: true, Epoch: epoch, Copied: position{epoch, snapshotEnd},
+		Version: 1, ClusterID: m.state.ClusterID, Fenced: true, Epoch: epoch,
+		Copied: logPosition{epoch, snapshotEnd},
 	}
 	return nil
 }
 
-// planWithdrawReports abandons a way back that has not reached a majority, for this host's controllers.
+// planWithdrawReports withdraws the reports of this host's controllers from a rollback that has not reached a
+// majority.
 func (m *migration) planWithdrawReports() {
 	s := m.state
 	s.Reported = slices.DeleteFunc(slices.Clone(s.Reported), m.isLocal)
 	if len(s.Reported) < len(m.state.Reported) {
-		m.addStep(func(ctx context.Context) error { return m.commit(ctx, s) }, "abandon the way back to ZooKeeper")
+		m.addStep(func(ctx context.Context) error { return m.commit(ctx, s) }, "cancel the rollback to ZooKeeper mode")
 	}
 }
 
 // checkDirectories refuses directories that are not a broker's, or that belong to another KRaft quorum.
-func (m *migration) checkDirectories(n *node, first bool) error {
+func (m *migration) checkDirectories(n *node, isFirstHost bool) error {
 	log, dir := n.log, n.dirs[0].Path
 	partitions := slices.DeleteFunc(n.folders(), func(f *seglog.Folder) bool {
 		return f.State == seglog.FolderStray // such as a controller's earlier metadata log
@@ -111,7 +113,7 @@ func (m *migration) checkDirectories(n *node, first bool) error {
 	case !isBroker && len(partitions) > 0:
 		return fmt.Errorf("node %d is to be a dedicated controller, but has the partition %s",
 			n.id, partitions[0].Path)
-	case first && (n.hasDirIn(kraftMode) || log.unfinished):
+	case isFirstHost && (n.hasDirIn(kraftMode) || log.unfinished):
 		return fmt.Errorf("%s is in KRaft mode, but the cluster is not; run with --to zookeeper first", dir)
 	case slices.Contains(m.state.Converted, n.id) && !n.hasDirIn(kraftMode) && log.blockerEpoch != m.state.Epoch:
 		return fmt.Errorf("controller %d was converted already, but not in %s; check log.dirs and the mounts",
@@ -123,14 +125,16 @@ func (m *migration) checkDirectories(n *node, first bool) error {
 	if err != nil {
 		return err
 	}
-	if first || content.End > 0 && content.Epoch < m.state.Epoch ||
+	if isFirstHost || content.End > 0 && content.Epoch < m.state.Epoch ||
 		log.live.HasData() && !n.hasDirIn(kraftMode) {
-		return fmt.Errorf("%s is left from an earlier migration; move it out of the log directories", log.live.Path)
+		return fmt.Errorf("%s is left over from an earlier migration; move it out of the log directories", log.live.Path)
 	}
 	return nil
 }
 
-func (m *migration) planNodeToKRaft(n *node, c *conversion) {
+// planNodeToKRaft adds the steps that convert one node. If a rollback has retired the node's log and is now
+// being cancelled, the log is restored instead of being written from the znodes.
+func (m *migration) planNodeToKRaft(n *node, c *convertedMetadata) {
 	log := n.log
 	resumes := log.blockerEpoch == m.state.Epoch || log.blockerEpoch == 0 && log.retired != nil
 	if log.blockerEpoch != 0 && !resumes {
@@ -149,7 +153,7 @@ func (m *migration) planNodeToKRaft(n *node, c *conversion) {
 	}
 	m.planMode(n, kraftMode)
 	if resumes {
-		m.addFileStep(log.restore, "put the metadata log back in %s", log.path(liveFolder))
+		m.addFileStep(log.restore, "restore the metadata log in %s", log.path(liveFolder))
 	}
 	if m.state.isController(n.id) && !slices.Contains(m.state.Converted, n.id) {
 		m.addStep(func(ctx context.Context) error {
@@ -159,10 +163,10 @@ func (m *migration) planNodeToKRaft(n *node, c *conversion) {
 	}
 }
 
-// planTopicIDs makes sure that every replica's folder has its topic's id. A KRaft broker sets the others
-// aside.
+// planTopicIDs makes sure that every replica's folder has its topic's id. A KRaft broker renames any other
+// folder as a stray.
 func (m *migration) planTopicIDs(n *node, image *meta.Image) {
-	var lacking []*seglog.Folder
+	var withoutID []*seglog.Folder
 	present := map[seglog.TopicPartition]bool{}
 	for _, f := range n.folders() {
 		topic := image.Topic(f.Topic)
@@ -175,29 +179,30 @@ func (m *migration) planTopicIDs(n *node, image *meta.Image) {
 		case f.Err != nil, f.TopicIDErr != nil:
 			m.refuse("%s: %v", f.Path, errors.Join(f.Err, f.TopicIDErr))
 		case id == meta.UUID{}:
-			lacking = append(lacking, f)
+			withoutID = append(withoutID, f)
 		case id != topic.ID:
 			m.refuse("%s has the topic id %s, which is not the one in ZooKeeper. "+
-				"If its records belong to the present topic, delete its partition.metadata; otherwise move the folder away", f.Path, id)
+				"If its records belong to the current topic, delete its partition.metadata; otherwise move the folder away", f.Path, id)
 		}
 		present[f.TopicPartition] = true
 	}
 	m.checkInSyncReplicas(n, image, present)
-	if len(lacking) == 0 {
+	if len(withoutID) == 0 {
 		return
 	}
 	m.addFileStep(func() error {
-		for _, f := range lacking {
+		for _, f := range withoutID {
 			if err := f.SaveTopicID(m.fs, image.Topic(f.Topic).ID); err != nil {
 				return err
 			}
 		}
 		return nil
-	}, "write partition.metadata in %d folders of broker %d", len(lacking), n.id)
+	}, "write partition.metadata in %d folders of broker %d", len(withoutID), n.id)
 }
 
-// checkInSyncReplicas finds a disk that is not mounted. The broker would lead its partitions with empty logs,
-// and the other replicas would truncate theirs.
+// checkInSyncReplicas refuses a broker that lacks the folder of an in-sync replica, as when a disk is not
+// mounted. The broker would lead those partitions with empty logs, and the other replicas would truncate
+// theirs.
 func (m *migration) checkInSyncReplicas(n *node, image *meta.Image, present map[seglog.TopicPartition]bool) {
 	for t := range image.Topics() {
 		for i, p := range t.Partitions {

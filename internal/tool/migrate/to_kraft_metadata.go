@@ -20,24 +20,24 @@ import (
 const (
 	// metadataVersion is 3.9-IV0, the last level at which a cluster holds nothing that ZooKeeper mode lacks.
 	metadataVersion int16 = 21
-	// elrMetadataVersion is 4.0-IV1, which adds only eligible leader replicas. The way back undoes them.
+	// elrMetadataVersion is 4.0-IV1, which adds only eligible leader replicas. A rollback removes them.
 	elrMetadataVersion int16 = 23
 	// snapshotEnd is the end offset of the first snapshot. A bootstrap snapshot, at offset 0, would have to fit
 	// in one batch, and a controller that was formatted by mistake could win the first election against it.
 	snapshotEnd = 1
 )
 
-// conversion is the cluster's metadata in the form for KRaft. Every host arrives at the same.
-type conversion struct {
+// convertedMetadata is the cluster's metadata in the form for KRaft. Every host computes the same result.
+type convertedMetadata struct {
 	image         *meta.Image
 	digest        string
 	topicIDWrites []zkclient.Op
 }
 
-func (m *migration) convertTree() (*conversion, error) {
+func (m *migration) convertTree() (*convertedMetadata, error) {
 	tree := maps.Clone(m.tree)
-	m.settleAdminRequests(tree)
-	c := &conversion{topicIDWrites: m.assignTopicIDs(tree)}
+	m.handlePendingAdminRequests(tree)
+	c := &convertedMetadata{topicIDWrites: m.assignTopicIDs(tree)}
 	editConfigs(tree, m.modernizeConfig)
 	recs, errs := zkmeta.FromTree(tree)
 	for _, err := range errs {
@@ -46,7 +46,8 @@ func (m *migration) convertTree() (*conversion, error) {
 	recs = append(recs, m.state.elrRecords()...)
 	digest := sha256.New()
 	for _, rec := range recs {
-		digest.Write(record.AppendMetadata(nil, rec, 0)) // before decryption, because anybody may read it
+		// The digest is taken before passwords are decrypted, because anybody may read it.
+		digest.Write(record.AppendMetadata(nil, rec, 0))
 		switch r := rec.(type) {
 		case *record.Partition:
 			if m.state.ELR {
@@ -81,9 +82,9 @@ func (m *migration) convertTree() (*conversion, error) {
 }
 
 // checkLostStates refuses a partition whose state znode was deleted, because its in-sync replicas are
-// unknown. They stay so after a controller has restored it with an empty ISR, for which KRaft holds no
-// election. A partition that is reassigned before it has a state has an empty ISR too. Call it before
-// ZooKeeper is fenced, while brokers can still start.
+// unknown. They remain unknown after a controller has restored the znode with an empty ISR, for which KRaft
+// holds no election. A partition that is reassigned before it has a state has an empty ISR too. The check
+// must run before ZooKeeper is fenced, while brokers can still start.
 func (m *migration) checkLostStates(image *meta.Image) {
 	for t := range image.Topics() {
 		for index := range int32(len(t.Partitions)) {
@@ -98,8 +99,9 @@ func (m *migration) checkLostStates(image *meta.Image) {
 	}
 }
 
-// settleAdminRequests deals with the requests that the last controller did not finish.
-func (m *migration) settleAdminRequests(tree znode.Tree) {
+// handlePendingAdminRequests refuses, drops or applies to tree the requests that the last controller did not
+// finish.
+func (m *migration) handlePendingAdminRequests(tree znode.Tree) {
 	if _, exists := tree[znode.ReassignmentsPath]; exists {
 		m.refuse("a reassignment is in progress (%s exists); start the brokers and let it finish, or cancel it with kafka-reassign-partitions", znode.ReassignmentsPath)
 	}
@@ -107,11 +109,11 @@ func (m *migration) settleAdminRequests(tree znode.Tree) {
 		m.note("the pending preferred leader election is dropped")
 	}
 	if groups := tree.Children(znode.ConsumersPath); len(groups) > 0 {
-		m.note("%d groups of consumers older than Kafka 0.9 stay in %s", len(groups), znode.ConsumersPath)
+		m.note("%d consumer groups from before Kafka 0.9 are not converted, and stay in %s", len(groups), znode.ConsumersPath)
 	}
 	for _, topic := range tree.Children(znode.DeleteTopicsPath) {
 		if m.nodes[0].config.Bool(setting.DeleteTopicEnable) {
-			m.note("topic %s is marked for deletion and is left out", topic)
+			m.note("topic %s is marked for deletion and is not converted", topic)
 			delete(tree, znode.TopicPath(topic))
 		}
 	}
@@ -134,8 +136,8 @@ func (m *migration) assignTopicIDs(tree znode.Tree) (writes []zkclient.Op) {
 	return writes
 }
 
-// checkDynamicSettings applies the target's rules. Apache Kafka 4 does not start on a config that breaks
-// them.
+// checkDynamicSettings validates the dynamic configs and quotas by the rules of KRaft mode. Apache Kafka 4
+// does not start with a config that breaks them.
 func (m *migration) checkDynamicSettings(image *meta.Image, target *config.Server) {
 	const problem = "KRaft rejects a setting of %s: %s. Change it with kafka-configs --zookeeper"
 	for resource, values := range image.Configs() {

@@ -37,7 +37,7 @@ func (m *migration) planToZooKeeper(ctx context.Context) error {
 		m.checkFoldersForOldRelease(n)
 		if log := n.log; log.blockerEpoch == 0 && (n.hasDirIn(kraftMode) || cmp.Or(log.live, log.retired) != nil) {
 			m.addFileStep(func() error { return log.retire(m.state.Epoch) },
-				"keep node %d from starting in KRaft mode", n.id)
+				"prevent node %d from starting in KRaft mode", n.id)
 		}
 	}
 	if m.state.Fenced {
@@ -47,15 +47,15 @@ func (m *migration) planToZooKeeper(ctx context.Context) error {
 	}
 	for _, n := range m.nodes {
 		if n.log.live != nil || n.log.unfinished {
-			m.addFileStep(n.log.archive, "keep the metadata log as %s* in %s", archivePrefix, n.log.dir)
+			m.addFileStep(n.log.archive, "back up the metadata log as %s* in %s", archivePrefix, n.log.dir)
 		}
 		m.planMode(n, zooKeeperMode)
 	}
 	return nil
 }
 
-// planReport adds the steps that report this host's controllers, copy the best of their logs if it is ahead
-// of the znodes, and unfence ZooKeeper if they complete a majority.
+// planReport adds the steps that report this host's controllers, copy the most up-to-date of their logs if it
+// is ahead of the znodes, and unfence ZooKeeper if they complete a majority.
 func (m *migration) planReport(ctx context.Context) error {
 	next := m.state
 	var newest *meta.Image
@@ -76,7 +76,7 @@ func (m *migration) planReport(ctx context.Context) error {
 			continue
 		}
 		next.Reported = append(slices.Clip(next.Reported), n.id)
-		at := position{log.Epoch, log.End}
+		at := logPosition{log.Epoch, log.End}
 		if order := at.compare(next.Copied); order > 0 || order == 0 && next.Partial {
 			newest, next.Copied, next.Partial = log.Image, at, false
 		}
@@ -92,14 +92,14 @@ func (m *migration) planReport(ctx context.Context) error {
 		return nil
 	}
 	if len(next.Reported) > len(m.state.Reported) {
-		m.addStep(func(ctx context.Context) error { return m.commit(ctx, next) }, "report this host's controllers")
+		m.addStep(func(ctx context.Context) error { return m.commit(ctx, next) }, "record in ZooKeeper that this host's controllers have left KRaft mode")
 	}
 	m.advice = fmt.Sprintf("This host is converted. No broker can start until this command has also completed for %d more of the controllers %s.", max(missing, 1), formatControllers(next.Controllers))
 	return nil
 }
 
 // readLog reads and checks a node's metadata log. A node that was never converted has an empty one. The
-// result is nil if the node may have had records that it has no longer, so that it must not count as a voter.
+// result is nil if the node may have lost records, in which case it must not count towards the majority.
 func (m *migration) readLog(n *node) (*storage.MetadataLog, error) {
 	folder, retired := cmp.Or(n.log.live, n.log.retired), n.log.blockerEpoch == m.state.Epoch
 	switch isController := m.state.isController(n.id); {
@@ -112,7 +112,7 @@ func (m *migration) readLog(n *node) (*storage.MetadataLog, error) {
 	case folder != nil:
 		log, err := storage.ReadMetadataLog(m.fs, folder)
 		if err != nil {
-			return nil, fmt.Errorf("%w. If a majority of the controllers have theirs, convert those first", err)
+			return nil, fmt.Errorf("%w. If a majority of the controllers have intact logs, convert those first", err)
 		}
 		if log.Epoch >= m.state.Epoch {
 			m.checkLog(n, log)
@@ -125,8 +125,9 @@ func (m *migration) readLog(n *node) (*storage.MetadataLog, error) {
 	return nil, nil
 }
 
-// unconvertedLog tells a node that was never converted from one whose disk is missing. A dedicated controller
-// has no directories before its conversion, so the state has to say.
+// unconvertedLog returns an empty log for a node that was never converted, and an error for one whose disk is
+// missing. A dedicated controller has no directories before its conversion, so only the state can tell the
+// two cases apart.
 func (m *migration) unconvertedLog(n *node) (*storage.MetadataLog, error) {
 	if slices.Contains(m.state.Converted, n.id) || m.state.isBroker(n.id) && !n.hasDirIn(zooKeeperMode) {
 		return nil, fmt.Errorf("%s is not the directory that node %d has used; check log.dirs and the mounts",
@@ -135,7 +136,9 @@ func (m *migration) unconvertedLog(n *node) (*storage.MetadataLog, error) {
 	return &storage.MetadataLog{Image: meta.Empty()}, nil
 }
 
-func (m *migration) planCopy(image *meta.Image, at position) {
+// planCopy adds the step that writes an image to ZooKeeper. The step first marks the copy as partial, so that
+// ZooKeeper stays fenced if it is interrupted.
+func (m *migration) planCopy(image *meta.Image, at logPosition) {
 	m.checkStorable(image)
 	ops := append(m.treeOps(m.wantedTree(image)), m.brokerSequenceOps(image)...)
 	copying := m.state
@@ -144,7 +147,7 @@ func (m *migration) planCopy(image *meta.Image, at position) {
 		if err := m.commit(ctx, copying); err != nil {
 			return err
 		}
-		return m.write(ctx, ops)
+		return m.writeInBatches(ctx, ops)
 	}, "write %s to ZooKeeper", summary(image))
 }
 
@@ -167,7 +170,7 @@ func (m *migration) wantedTree(image *meta.Image) znode.Tree {
 	m.restoreDynamicListeners(tree, image)
 	for _, at := range tree.Paths() {
 		if !ztree.CheckPath(at) || len(tree[at].Data) > maxZnodeBytes {
-			m.refuse("ZooKeeper cannot store %q: the path is not valid, or the body exceeds 1 MB", at)
+			m.refuse("ZooKeeper cannot store %q: the path is invalid, or the data exceeds 1 MB", at)
 		}
 		for parent := path.Dir(at); parent != "/"; parent = path.Dir(parent) {
 			if _, exists := tree[parent]; !exists {
@@ -184,21 +187,21 @@ func (m *migration) treeOps(wanted znode.Tree) (ops []zkclient.Op) {
 	for _, at := range slices.Backward(m.tree.Paths()) {
 		rest, inTopic := strings.CutPrefix(at, znode.TopicsPath+"/")
 		topic, _, _ := strings.Cut(rest, "/")
-		if _, stays := wanted[at]; !stays && isEntry(at) || inTopic && replaced[topic] {
+		if _, stays := wanted[at]; !stays && isSupersededByLog(at) || inTopic && replaced[topic] {
 			ops = append(ops, zkclient.DeleteOp(at, m.tree[at].Version))
 			delete(kept, at)
 		}
 	}
 	for _, at := range wanted.Paths() {
-		if n, exists := kept[at]; !exists || isEntry(at) && !bytes.Equal(n.Data, wanted[at].Data) {
+		if n, exists := kept[at]; !exists || isSupersededByLog(at) && !bytes.Equal(n.Data, wanted[at].Data) {
 			ops = append(ops, m.zk.PutOp(kept, at, wanted[at].Data))
 		}
 	}
 	return ops
 }
 
-// replacedTopics returns the names whose topic has gone or has another id now. Their znodes are not reused,
-// because a controller takes the deletion of a child for the loss of a partition's state.
+// replacedTopics returns the topics that were deleted, or recreated with another id. Their znodes are not
+// reused, because a controller would interpret the deletion of a child as the loss of a partition's state.
 func (m *migration) replacedTopics(wanted znode.Tree) map[string]bool {
 	replaced := map[string]bool{}
 	for _, name := range m.tree.Children(znode.TopicsPath) {
@@ -209,9 +212,9 @@ func (m *migration) replacedTopics(wanted znode.Tree) map[string]bool {
 	return replaced
 }
 
-// isEntry reports whether the metadata log supersedes a znode: it is metadata, a request or a notification.
-// The fixed parents, and what other software keeps beside them, are left alone.
-func isEntry(at string) bool {
+// isSupersededByLog reports whether the metadata log supersedes a znode, because it holds metadata, an admin
+// request or a notification. The fixed parent znodes, and those of other software, are left alone.
+func isSupersededByLog(at string) bool {
 	if _, isACL := znode.ParseResource(at); isACL {
 		return true
 	}

@@ -21,19 +21,19 @@ import (
 
 const (
 	probeTimeout = 5 * time.Second
-	// oldReleaseAdvice ends the refusals that do not apply to every broker.
-	oldReleaseAdvice = "If only Kalda or Apache Kafka 3.7 to 3.9 will run, say so with inter.broker.protocol.version in the ZooKeeper-mode files"
+	// oldReleaseAdvice ends the refusals that apply only if an old release of Kafka may run.
+	oldReleaseAdvice = "If only Kalda or Apache Kafka 3.7 to 3.9 will run, set inter.broker.protocol.version to 3.7 or higher in the ZooKeeper-mode files"
 )
 
-// mayRunOldRelease reports whether the files leave open that Kafka 2.8 to 3.6 will run. Without the key,
-// every release takes its own version.
+// mayRunOldRelease reports whether the configuration files allow Kafka 2.8 to 3.6 to run after the rollback.
+// Without inter.broker.protocol.version, any release can.
 func (m *migration) mayRunOldRelease() bool {
 	return slices.ContainsFunc(m.nodes, func(n *node) bool {
 		return !n.config.IsSet(setting.InterBrokerProtocolVersion) || n.config.ZooKeeper.Protocol < 37
 	})
 }
 
-// checkLog refuses a cluster that has changed in a way that rules out going back.
+// checkLog refuses a cluster that has changed in a way that rules out a rollback.
 func (m *migration) checkLog(n *node, log *storage.MetadataLog) {
 	features := maps.Clone(log.Image.Features())
 	if log.DynamicQuorum {
@@ -64,8 +64,8 @@ func (m *migration) checkLog(n *node, log *storage.MetadataLog) {
 	}
 }
 
-// checkStopped looks for running nodes on other hosts, whose locks this host cannot see. Brokers that have
-// shut down in order are fenced and are not tried, because a proxy may answer at their addresses.
+// checkStopped looks for running nodes on other hosts, whose locks this host cannot see. Brokers that shut
+// down cleanly are fenced and are not probed, because a proxy may answer at their addresses.
 func (m *migration) checkStopped(ctx context.Context, images []*meta.Image) {
 	nodes := map[string]int32{}
 	for _, v := range m.state.Controllers {
@@ -113,7 +113,7 @@ func (m *migration) checkStorable(image *meta.Image) {
 	for entry := range image.ACLs() {
 		switch resource, acl := zkmeta.SplitACL(entry); {
 		case !acl.Storable():
-			m.refuse("ZooKeeper mode lacks the operation or host range of an ACL of %s on %s; delete it",
+			m.refuse("ZooKeeper mode does not support the operation or host range of an ACL of %s on %s; delete it",
 				acl.Principal, resource.Name)
 		case strings.Contains(resource.Name, "/"): // Brokers would not find its znode, one level deeper.
 			m.refuse("ZooKeeper mode cannot load the ACL of %s on %s, whose name has a slash; delete it",
@@ -156,7 +156,7 @@ func (m *migration) checkFoldersForOldRelease(n *node) {
 	newest := map[string]recordVersions{"__consumer_offsets": {key: 2, value: 3}, "__transaction_state": {}}
 	for _, f := range n.folders() {
 		if f.State == seglog.FolderStray {
-			m.refuse("Kafka 2.8 does not start beside %s; move it out of the log directories. %s", f.Path,
+			m.refuse("Kafka 2.8 does not start while %s exists; move it out of the log directories. %s", f.Path,
 				oldReleaseAdvice)
 		}
 		limit, internal := newest[f.Topic]
