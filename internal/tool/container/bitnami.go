@@ -11,8 +11,8 @@ import (
 
 // This file has the conventions that Bitnami's two images share.
 
-// isYes reads a switch. A value that is neither yes nor no is an error, since Bitnami's scripts would take a
-// quoted "yes" for no and leave a protection off.
+// isYes parses a boolean variable. A value that is neither yes nor no is an error, since Bitnami's scripts
+// would read a quoted "yes" as no and leave a protection off.
 func (e *environment) isYes(name string) (bool, error) {
 	switch strings.ToLower(e.vars[name]) {
 	case "yes", "true", "1":
@@ -23,7 +23,7 @@ func (e *environment) isYes(name string) (bool, error) {
 	return false, fmt.Errorf("%s must be yes or no, without quotes", name)
 }
 
-// readFileVariables gives each variable the content of the file that NAME_FILE names.
+// readFileVariables sets each variable NAME to the content of the file that NAME_FILE names, if that is set.
 func (e *environment) readFileVariables(names []string) error {
 	for _, name := range names {
 		path := e.vars[name+"_FILE"]
@@ -63,7 +63,8 @@ func (e *environment) accounts(usersVariable, passwordsVariable string) ([]accou
 	return all, nil
 }
 
-// loginModule writes a JAAS module that logs in as own, if that has a name, and accepts the other accounts.
+// loginModule returns a JAAS module entry that logs in as own, if that has a name, and accepts the other
+// accounts.
 func loginModule(class string, own account, accepted []account) string {
 	quote := func(s string) string {
 		return `"` + strings.NewReplacer(`\`, `\\`, `"`, `\"`, "\n", `\n`, "\r", `\r`).Replace(s) + `"`
@@ -78,7 +79,7 @@ func loginModule(class string, own account, accepted []account) string {
 	return strings.Join(words, " ") + ";"
 }
 
-// namesJAASFile reports whether a Kafka node will find the flag for a JAAS file, in whichever variable.
+// namesJAASFile reports whether any of the variables that hold a Kafka node's JVM flags names a JAAS file.
 func (e *environment) namesJAASFile() bool {
 	flags := schema.KafkaFlags(func(name string) string { return e.vars[name] })
 	return jaas.SystemProperties(flags)[jaas.ConfigProperty] != ""

@@ -98,7 +98,7 @@ func (c *compose) run(line string) {
 	case "up-with":
 		c.up(first, more)
 	case "stops":
-		c.refuses(c.env, rest)
+		c.expectStartFailure(c.env, rest)
 	case "runs":
 		c.run("file /command #!/bin/sh\\n" + more + "\\necho exit:$?")
 		out, _ := c.command(append(c.env, "PATH="+c.root+"/usr/bin:"+os.Getenv("PATH")), "/command").CombinedOutput()
@@ -111,8 +111,8 @@ func (c *compose) run(line string) {
 	case "serves":
 		c.run("file /client.properties " + strings.ReplaceAll(more, "; ", `\n`))
 		flags := " --topic t" + first + " --bootstrap-server 127.0.0.1:" + first + " --command-config client.properties"
-		c.tool("", "kafka-console-producer.sh --sync"+flags)
-		c.tool("hello", "kafka-console-consumer.sh --from-beginning --max-messages 1"+flags)
+		c.runTool("", "kafka-console-producer.sh --sync"+flags)
+		c.runTool("hello", "kafka-console-consumer.sh --from-beginning --max-messages 1"+flags)
 	case "denies":
 		c.expectNoAnswer("127.0.0.1:"+first, strings.ReplaceAll(more, "; ", "\n"))
 	case "zk":
@@ -146,7 +146,7 @@ func (c *compose) expectNoAnswer(addr, settings string) {
 	ctx, cancel := context.WithTimeout(c.Context(), time.Minute)
 	defer cancel()
 	if _, err := client.SeedBrokers()[0].Request(ctx, kmsg.NewPtrMetadataRequest()); err == nil || ctx.Err() != nil {
-		c.Errorf("a client with %q was not turned away: %v", settings, err)
+		c.Errorf("a client with %q was not rejected: %v", settings, err)
 	}
 }
 

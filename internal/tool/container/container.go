@@ -1,7 +1,8 @@
 // Package container is the entry point of the container image. It configures and starts a server from the
 // environment variables of Apache's, Confluent's and Bitnami's images of Kafka and ZooKeeper.
 //
-// A variable that concerns security, data or the role is either honoured or stops the start, by name.
+// A variable that concerns security, data or the server's role is never ignored silently: it either takes
+// effect, or startup fails with an error that names it.
 package container
 
 import (
@@ -20,15 +21,16 @@ import (
 
 const usage = `USAGE: kalda container [kafka|zookeeper] [configure|launch] [NAME=value]...
 Starts a server that is configured by the variables of Apache's, Confluent's or Bitnami's container images:
-KAFKA_* and CLUSTER_ID for Kafka, ZOO_* or ZOOKEEPER_* for ZooKeeper. They also decide which server it is.
+KAFKA_* and CLUSTER_ID for Kafka, ZOO_* or ZOOKEEPER_* for ZooKeeper. They also select the server to start.
   configure           only write the configuration file
   launch              start with the file that configure wrote
-  KALDA_FORMAT_ARGS   more arguments for formatting a new Kafka node, such as --add-scram
-  KALDA_ROOT          a folder that stands for / in the image's paths, to run outside a container
-"kalda container cub" is the image's command cub, which waits until a server is ready.
+  KALDA_FORMAT_ARGS   extra arguments for formatting a new Kafka node, such as --add-scram
+  KALDA_ROOT          a folder that replaces / in the image's paths, for running outside a container
+"kalda container cub" runs the image's cub command, which waits until a server is ready.
 `
 
-// step is a part of the start. Scripts for Confluent's image run the two parts separately.
+// step selects one phase of the startup; the empty step is both. Scripts for Confluent's image run the two
+// phases separately.
 type step string
 
 const (
@@ -36,7 +38,7 @@ const (
 	launchOnly    step = "launch"
 )
 
-// environment is what a container was told.
+// environment holds a container's variables and mounts.
 type environment struct {
 	vars     imageenv.Variables
 	warnings io.Writer
@@ -77,7 +79,8 @@ func Run(env *cli.Env, args []string) int {
 	return e.runKafka(env, only)
 }
 
-// role decides which server the container is meant to be.
+// role returns "kafka" or "zookeeper", depending on the server that the variables and mounted files are meant
+// for.
 func (e *environment) role() (string, error) {
 	kafka, zooKeeper := e.vars.KafkaNames(), e.zooKeeperNames()
 	identity := e.present("ZOO_MY_ID", "ZOO_SERVER_ID", "ZOO_SERVERS", "ZOOKEEPER_SERVER_ID",
@@ -95,7 +98,8 @@ func (e *environment) role() (string, error) {
 	return "kafka", nil
 }
 
-// present returns those of the variables that have a value that the operator gave them.
+// present returns those of the named variables that the operator has set. It omits empty ones and Kubernetes
+// service links.
 func (e *environment) present(names ...string) []string {
 	return slices.DeleteFunc(slices.Clone(names), func(name string) bool {
 		return e.vars[name] == "" || e.vars.IsServiceLink(name)
@@ -118,7 +122,7 @@ func (e *environment) addJVMFlags(variable string, flags ...string) error {
 	return os.Setenv(variable, e.vars[variable])
 }
 
-// path returns where one of the image's fixed paths is.
+// path returns the real location of one of the image's fixed paths, which is below KALDA_ROOT if that is set.
 func (e *environment) path(path string) string {
 	return filepath.Join(cmp.Or(e.vars["KALDA_ROOT"], "/"), path)
 }
@@ -128,7 +132,7 @@ func exists(path string) bool {
 	return err == nil
 }
 
-// writeFile writes a file that may hold passwords.
+// writeFile atomically writes a file that only its owner can read, because it may hold passwords.
 func writeFile(path, text string) error {
 	if err := os.MkdirAll(filepath.Dir(path), 0o755); err != nil {
 		return err

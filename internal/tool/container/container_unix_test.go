@@ -92,8 +92,8 @@ func (im image) awaitLog(text string) string {
 	}
 }
 
-// tool runs one of the image's scripts with "hello" as its input.
-func (im image) tool(want, line string) {
+// runTool runs one of the image's scripts with "hello" as its input, and expects want in its output.
+func (im image) runTool(want, line string) {
 	im.Helper()
 	words := strings.Fields(line)
 	cmd := im.command(nil, "/opt/kafka/bin/"+words[0], words[1:]...)
@@ -103,7 +103,7 @@ func (im image) tool(want, line string) {
 	}
 }
 
-func (im image) refuses(env []string, want string, args ...string) {
+func (im image) expectStartFailure(env []string, want string, args ...string) {
 	im.Helper()
 	if out, err := im.command(env, entryPoint, args...).CombinedOutput(); err == nil || !strings.Contains(string(out), want) {
 		im.Errorf("%v: %v, want a failure with %q in:\n%s", args, err, want, out)
@@ -142,12 +142,12 @@ func TestComposeFile(t *testing.T) {
 	}
 	via := func(addr string) string { return " --topic t --bootstrap-server " + addrs[addr] }
 	consume := "kafka-console-consumer.sh --from-beginning --max-messages "
-	nodes[0].tool("Created", "kafka-topics.sh --create --replica-assignment 1:2:3"+via("localhost:19092"))
-	nodes[0].tool("", "kafka-console-producer.sh"+via("kafka-1:9092"))
-	nodes[1].tool("hello", consume+"1"+via("kafka-2:9092"))
+	nodes[0].runTool("Created", "kafka-topics.sh --create --replica-assignment 1:2:3"+via("localhost:19092"))
+	nodes[0].runTool("", "kafka-console-producer.sh"+via("kafka-1:9092"))
+	nodes[1].runTool("hello", consume+"1"+via("kafka-2:9092"))
 	stops[0](syscall.SIGKILL)
-	nodes[1].tool("", "kafka-console-producer.sh"+via("localhost:29092"))
-	nodes[2].tool("hello\nhello", consume+"2"+via("localhost:39092"))
+	nodes[1].runTool("", "kafka-console-producer.sh"+via("localhost:29092"))
+	nodes[2].runTool("hello\nhello", consume+"2"+via("localhost:39092"))
 }
 
 func TestTestcontainers(t *testing.T) {
@@ -167,21 +167,21 @@ func TestTestcontainers(t *testing.T) {
 	must(t, os.WriteFile(im.root+"/start.sh", []byte(script), 0o755))
 	stop := im.start(env, "/start.sh")
 	im.awaitLog(readyLine)
-	im.tool("", "kafka-console-producer.sh --topic t --bootstrap-server "+client)
+	im.runTool("", "kafka-console-producer.sh --topic t --bootstrap-server "+client)
 	must(t, stop(syscall.SIGTERM))
 	if log := im.awaitLog("shut down"); strings.Count(log, readyLine) != 1 || strings.Contains(log, "ignoring") {
 		t.Error(log)
 	}
 
-	// Mistakes format nothing.
-	im.refuses(env, "4L6g3nShT", "CLUSTER_ID=5L6g3nShT-eMCtK--X86sw")
-	im.refuses(env, "num.partitions", "KAFKA_NUM_PARTITIONS=many")
+	// A start that fails on a wrong variable or a missing file must not format the directory.
+	im.expectStartFailure(env, "4L6g3nShT", "CLUSTER_ID=5L6g3nShT-eMCtK--X86sw")
+	im.expectStartFailure(env, "num.partitions", "KAFKA_NUM_PARTITIONS=many")
 	must(t, os.Rename(im.root+"/logs/meta.properties", im.root+"/saved"))
-	im.refuses(env, "meta.properties")
+	im.expectStartFailure(env, "meta.properties")
 	must(t, os.Rename(im.root+"/saved", im.root+"/logs/meta.properties"))
 
 	stop = im.start(env[1:], entryPoint)
-	im.tool("hello", "kafka-console-consumer.sh --topic t --from-beginning --max-messages 1 --bootstrap-server "+client)
+	im.runTool("hello", "kafka-console-consumer.sh --topic t --from-beginning --max-messages 1 --bootstrap-server "+client)
 	must(t, stop(syscall.SIGTERM))
 	im.start(append(env[:2], "KAFKA_BROKERS=x"), "/opt/kafka/bin/kalda", "server", "opt/kafka/config/server.properties")
 	im.awaitLog("ignoring KAFKA_NODE_ID, CLUSTER_ID: only `kalda container`")
@@ -196,20 +196,20 @@ func TestZooKeeperEnsemble(t *testing.T) {
 	for i := range clients {
 		im = newImage(t)
 		env := []string{servers, "ZOO_MY_ID=" + strconv.Itoa(i+1), "ZOO_ADMINSERVER_ENABLED=false"}
-		im.refuses(env, "ZOO_MY_ID", "ZOO_MY_ID=zk-0")
-		im.refuses(env, "tickTime", "ZOO_TICK_TIME=2s", "ZOO_MY_ID=7")
+		im.expectStartFailure(env, "ZOO_MY_ID", "ZOO_MY_ID=zk-0")
+		im.expectStartFailure(env, "tickTime", "ZOO_TICK_TIME=2s", "ZOO_MY_ID=7")
 		im.start(env, entryPoint)
 	}
-	im.tool("Created", "zkCli.sh -waitforconnection -server "+clients[0]+" create /a replicated")
-	im.tool("replicated", "zkCli.sh -waitforconnection -server "+clients[2]+" get /a")
-	im.tool("Mode: ", "zkServer.sh --config conf status")
+	im.runTool("Created", "zkCli.sh -waitforconnection -server "+clients[0]+" create /a replicated")
+	im.runTool("replicated", "zkCli.sh -waitforconnection -server "+clients[2]+" get /a")
+	im.runTool("Mode: ", "zkServer.sh --config conf status")
 }
 
 func TestKeepsAnOperatorsConfiguration(t *testing.T) {
 	im := newImage(t)
 	file := im.root + "/opt/kafka/config/server.properties"
 	must(t, os.WriteFile(file, []byte("node.id=7"), 0o600))
-	im.refuses(nil, "is kept")
+	im.expectStartFailure(nil, "is kept")
 	if text, err := os.ReadFile(file); string(text) != "node.id=7" {
 		t.Errorf("the file holds %q: %v", text, err)
 	}

@@ -29,12 +29,13 @@ Waits until a server is ready. The other commands of Confluent's cub are not sup
 
 const probePause = 200 * time.Millisecond
 
-// probe asks a server once whether it is ready.
+// probe checks once whether a server is ready.
 type probe func(context.Context) error
 
-// cub is the command of Confluent's images that compose files use in health checks and before other commands.
+// cub imitates the command of that name in Confluent's images. Compose files use it in health checks and to
+// wait for other services.
 func cub(env *cli.Env, args []string) int {
-	ask, seconds, err := parseCub(env, args)
+	check, seconds, err := parseCub(env, args)
 	limit, limitErr := strconv.ParseUint(seconds, 10, 31)
 	if err == nil && limitErr != nil {
 		err = fmt.Errorf("%q is not a number of seconds", seconds)
@@ -47,11 +48,11 @@ func cub(env *cli.Env, args []string) int {
 	defer cancel()
 	cause := context.DeadlineExceeded
 	for ctx.Err() == nil {
-		if err = ask(ctx); err == nil {
+		if err = check(ctx); err == nil {
 			return 0
 		}
 		if ctx.Err() == nil || errors.Is(cause, context.DeadlineExceeded) {
-			cause = err // An attempt that the deadline cut short says less than the one before it.
+			cause = err // The previous error is more useful than that of an attempt cut short by the deadline.
 		}
 		time.Sleep(probePause)
 	}
@@ -59,12 +60,12 @@ func cub(env *cli.Env, args []string) int {
 	return 1
 }
 
-func parseCub(env *cli.Env, args []string) (ask probe, seconds string, err error) {
+func parseCub(env *cli.Env, args []string) (check probe, seconds string, err error) {
 	spec := &opt.Spec{Flags: []opt.Flag{
 		{Name: "bootstrap_broker_list", Short: "b", Arity: opt.Required},
 		{Name: "zookeeper_connect", Short: "z", Arity: opt.Required},
 		{Name: "config", Short: "c", Arity: opt.Required},
-		{Name: "security-protocol", Short: "s", Arity: opt.Required}, // It only chooses among -z's listeners.
+		{Name: "security-protocol", Short: "s", Arity: opt.Required}, // ignored
 	}}
 	o, err := spec.Parse(args)
 	if err != nil {
@@ -73,11 +74,11 @@ func parseCub(env *cli.Env, args []string) (ask probe, seconds string, err error
 	httpPaths := map[string]string{"sr-ready": "/config", "connect-ready": "/"}
 	switch words := o.Rest; {
 	case len(words) == 3 && words[0] == "zk-ready":
-		ask, err = zooKeeperProbe(env, words[1], 0)
-		return ask, words[2], err
+		check, err = zooKeeperProbe(env, words[1], 0)
+		return check, words[2], err
 	case len(words) == 3 && words[0] == "kafka-ready":
-		ask, err = kafkaProbe(env, o, words[1])
-		return ask, words[2], err
+		check, err = kafkaProbe(env, o, words[1])
+		return check, words[2], err
 	case len(words) == 4 && httpPaths[words[0]] != "":
 		return httpProbe("http://" + net.JoinHostPort(words[1], words[2]) + httpPaths[words[0]]), words[3], nil
 	}
@@ -96,7 +97,7 @@ func kafkaProbe(env *cli.Env, o *opt.Options, count string) (probe, error) {
 	}
 	settings := kclient.Props{}
 	if file := o.Or("config", ""); file != "" {
-		// The file is often the broker's own, whose keys a client would warn of.
+		// The file is often the broker's own, whose keys would cause client warnings.
 		if settings, err = kclient.LoadProps(io.Discard, file); err != nil {
 			return nil, err
 		}
@@ -165,7 +166,7 @@ func httpProbe(url string) probe {
 		}
 		defer resp.Body.Close()
 		if resp.StatusCode/100 != 2 {
-			return fmt.Errorf("%s answers %s", url, resp.Status)
+			return fmt.Errorf("%s returned %s", url, resp.Status)
 		}
 		return nil
 	}

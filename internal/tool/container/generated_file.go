@@ -19,7 +19,7 @@ func propertiesText(settings map[string]string) string {
 	return text.String()
 }
 
-// nameVariables adds to an error about a generated file the variables that set the keys it mentions.
+// nameVariables extends an error about a generated file with the variables that set the keys it mentions.
 func nameVariables(err error, sources map[string]string) error {
 	words := regexp.MustCompile(`[\w-]+(\.[\w-]+)*`).FindAllString(err.Error(), -1)
 	origins := describeSources(sources, func(key string) bool { return slices.Contains(words, key) })

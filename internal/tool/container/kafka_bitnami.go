@@ -22,7 +22,8 @@ const (
 	initScriptsDir       = "/docker-entrypoint-initdb.d"
 )
 
-// bitnamiKafkaVariables are those of Bitnami's image that stand for no key. Each may also end in _FILE.
+// bitnamiKafkaVariables are the variables of Bitnami's image that do not map to a Kafka key. Each may also
+// end in _FILE.
 var bitnamiKafkaVariables = []string{
 	"ALLOW_PLAINTEXT_LISTENER", "KAFKA_ENABLE_KRAFT", "KAFKA_KRAFT_CLUSTER_ID", "KAFKA_INITIAL_CONTROLLERS",
 	"KAFKA_SKIP_KRAFT_STORAGE_INIT", "KAFKA_MOUNTED_CONF_DIR",
@@ -38,7 +39,7 @@ var bitnamiKafkaVariables = []string{
 	"KAFKA_CONTROLLER_QUORUM_VOTERS_COMMAND",
 }
 
-// bitnamiOldNames are the variables that Bitnami's image still takes for a key with another name.
+// bitnamiOldNames maps the legacy variables that Bitnami's image still accepts to their keys.
 var bitnamiOldNames = map[string]string{
 	"KAFKA_LOGS_DIRS": "log.dirs", "KAFKA_SEGMENT_BYTES": "log.segment.bytes",
 	"KAFKA_MAX_MESSAGE_BYTES":            "message.max.bytes",
@@ -50,9 +51,9 @@ func isBitnamiKafkaVariable(name string) bool {
 		slices.Contains(bitnamiKafkaVariables, strings.TrimSuffix(name, "_FILE"))
 }
 
-// planBitnamiKafka follows Bitnami's image: a mounted server.properties replaces the variables, and
-// KAFKA_CFG_* variables win over what is derived from the others.
-func (e *environment) planBitnamiKafka(plan *kafkaPlan, sign bitnamiSign) error {
+// planBitnamiKafka follows the rules of Bitnami's image: a mounted server.properties replaces the variables,
+// and KAFKA_CFG_* variables override the settings that are derived from other variables.
+func (e *environment) planBitnamiKafka(plan *kafkaPlan, evidence bitnamiEvidence) error {
 	fromFiles := []string{"KAFKA_OPTS", "KAFKA_CLUSTER_ID", "KAFKA_CFG_SASL_ENABLED_MECHANISMS"}
 	if err := e.readFileVariables(append(fromFiles, bitnamiKafkaVariables...)); err != nil {
 		return err
@@ -68,7 +69,7 @@ func (e *environment) planBitnamiKafka(plan *kafkaPlan, sign bitnamiSign) error 
 		}
 	}
 	if exists(filepath.Join(mounted, "server.properties")) {
-		e.warnIgnored(e.vars.KafkaNames(), "as in Bitnami's image, the mounted server.properties has all settings")
+		e.warnIgnored(e.vars.KafkaNames(), "as in Bitnami's image, a mounted server.properties replaces the variables")
 		return cmp.Or(e.readFile(plan, e.bitnamiFile("server.properties")),
 			e.chooseLogDirs(plan.settings, bitnamiKafkaData))
 	}
@@ -80,7 +81,7 @@ func (e *environment) planBitnamiKafka(plan *kafkaPlan, sign bitnamiSign) error 
 	} else if e.vars["KAFKA_ENABLE_KRAFT"] != "" && !kraft && plan.settings["zookeeper.connect"] == "" {
 		return errors.New("KAFKA_ENABLE_KRAFT=no needs KAFKA_CFG_ZOOKEEPER_CONNECT")
 	}
-	if err := e.checkIgnoredSpellings(plan, sign); err != nil {
+	if err := e.checkIgnoredSpellings(plan, evidence); err != nil {
 		return err
 	}
 	for _, dir := range splitList(e.vars["KAFKA_CFG_LOG_DIRS"]) {
@@ -89,22 +90,23 @@ func (e *environment) planBitnamiKafka(plan *kafkaPlan, sign bitnamiSign) error 
 		}
 	}
 	if plan.settings["zookeeper.connect"] != "" {
-		e.useSampleReplication(plan.settings, sign)
+		e.useSampleReplication(plan.settings, evidence)
 	}
 	e.deriveSettings(plan.settings, e.vars["KAFKA_CFG_ADVERTISED_LISTENERS"] == "")
-	return cmp.Or(resolveSecrets(plan.settings, e.path(secretsDir)), e.planBitnamiSecurity(plan, sign),
+	return cmp.Or(resolveSecrets(plan.settings, e.path(secretsDir)), e.planBitnamiSecurity(plan, evidence),
 		e.chooseLogDirs(plan.settings, bitnamiKafkaData))
 }
 
-// useSampleReplication adds the lines of Kafka's sample file, from which Bitnami's image starts, that a lone
-// broker needs in ZooKeeper mode. A cluster that may come from Confluent's image keeps Kafka's defaults.
-func (e *environment) useSampleReplication(settings map[string]string, sign bitnamiSign) {
+// useSampleReplication sets the replication of the internal topics to 1, which a single broker needs in
+// ZooKeeper mode. Bitnami's image gets these values from Kafka's sample file. A replicated cluster that may
+// have been written for Confluent's image keeps Kafka's defaults.
+func (e *environment) useSampleReplication(settings map[string]string, evidence bitnamiEvidence) {
 	keys := []string{
 		"offsets.topic.replication.factor", "transaction.state.log.replication.factor",
 		"transaction.state.log.min.isr",
 	}
 	replicates := func(key string) bool { return settings[key] != "" && strings.TrimSpace(settings[key]) != "1" }
-	if !sign.certain && (slices.ContainsFunc(keys, replicates) ||
+	if !evidence.certain && (slices.ContainsFunc(keys, replicates) ||
 		replicates("default.replication.factor") || replicates("min.insync.replicas")) {
 		return
 	}
@@ -112,8 +114,8 @@ func (e *environment) useSampleReplication(settings map[string]string, sign bitn
 	for _, key := range keys {
 		settings[key] = "1"
 	}
-	if !sign.certain && len(keys) > 0 {
-		e.warn("%s is Bitnami's, so 1 is the default of %s, as in that image; set them if this service comes from another image", sign.name, strings.Join(keys, ", "))
+	if !evidence.certain && len(keys) > 0 {
+		e.warn("%s suggests Bitnami's image, so as in that image 1 is the default for %s; set them explicitly if this service was written for another image", evidence.name, strings.Join(keys, ", "))
 	}
 }
 
@@ -127,11 +129,12 @@ func (e *environment) bitnamiFile(name string) string {
 	return path
 }
 
-// refuseScripts stops a start that depends on shell code, which may set the node's identity or protection.
+// refuseScripts fails if the configuration depends on shell code, which could set the node's identity or
+// security.
 func (e *environment) refuseScripts() error {
 	for _, name := range e.present(bitnamiKafkaVariables...) {
 		if strings.HasSuffix(name, "_COMMAND") {
-			return fmt.Errorf("%s is not supported; run the command before the entry point, and set its result", name)
+			return fmt.Errorf("%s is not supported; run the command before the entry point, and pass its result in a variable", name)
 		}
 	}
 	if scripts, _ := fs.Glob(os.DirFS(e.path(initScriptsDir)), "*.sh"); len(scripts) > 0 {
@@ -152,7 +155,7 @@ func (e *environment) planBitnamiFormat(plan *kafkaPlan) (err error) {
 	return err
 }
 
-// readBitnamiKeys reads the variables that stand for keys, with and without CFG_.
+// readBitnamiKeys reads the variables that map to Kafka keys, with or without CFG_ in their names.
 func (e *environment) readBitnamiKeys(plan *kafkaPlan) error {
 	protocols := strings.NewReplacer("sasl.ssl", "sasl_ssl", "sasl.plaintext", "sasl_plaintext")
 	for _, name := range e.vars.KafkaNames() {
@@ -169,8 +172,9 @@ func (e *environment) readBitnamiKeys(plan *kafkaPlan) error {
 	return nil
 }
 
-// copyTree copies a mounted folder, if it exists, to where Bitnami's image has it and settings refer to it.
-// It follows links, and skips names that begin with a dot: that is how Kubernetes mounts secrets.
+// copyTree copies a mounted folder, if it exists, to the path at which Bitnami's image has it and settings
+// refer to it. It follows links and skips names that begin with a dot, to suit the layout in which Kubernetes
+// mounts secrets.
 func copyTree(from, to string, depth int) error {
 	const maxDepth = 8
 	info, err := os.Stat(from)

@@ -57,7 +57,7 @@ func listenerProtocols(settings map[string]string) map[string]string {
 }
 
 // planBitnamiSecurity derives the settings for TLS, SASL and the connection to ZooKeeper.
-func (e *environment) planBitnamiSecurity(plan *kafkaPlan, sign bitnamiSign) error {
+func (e *environment) planBitnamiSecurity(plan *kafkaPlan, evidence bitnamiEvidence) error {
 	protocols := listenerProtocols(plan.settings)
 	used := slices.Collect(maps.Values(protocols))
 	usesSASL := slices.Contains(used, "SASL_PLAINTEXT") || slices.Contains(used, "SASL_SSL")
@@ -80,10 +80,10 @@ func (e *environment) planBitnamiSecurity(plan *kafkaPlan, sign bitnamiSign) err
 		return errors.New("ALLOW_PLAINTEXT_LISTENER forbids the PLAINTEXT listener in KAFKA_CFG_LISTENERS")
 	case open && len(unused) > 0:
 		return fmt.Errorf("%s would protect nothing: no listener in KAFKA_CFG_LISTENERS uses SASL or TLS. Change the listeners, or set ALLOW_PLAINTEXT_LISTENER=yes", unused[0])
-	case !sign.certain: // Another image would add no login and no TLS setting.
+	case !evidence.certain: // Another image would add no login and no TLS setting.
 		return nil
 	}
-	e.warnIgnored(unused, "no listener uses that kind of protection")
+	e.warnIgnored(unused, "no listener uses the protocol (SASL or TLS) that they configure")
 	if usesTLS {
 		err = e.planBitnamiTLS(plan, protocols)
 	}
@@ -96,7 +96,8 @@ func (e *environment) planBitnamiSecurity(plan *kafkaPlan, sign bitnamiSign) err
 	return err
 }
 
-// bitnamiCertificate returns the path of a mounted store, or "". Early images had them beside the settings.
+// bitnamiCertificate returns the path of a mounted key store or trust store, or "". Early images kept them in
+// the configuration folder itself, not in certs.
 func (e *environment) bitnamiCertificate(name string) string {
 	for _, path := range []string{e.bitnamiFile("certs/" + name), e.bitnamiFile(name)} {
 		if exists(path) {
@@ -106,8 +107,9 @@ func (e *environment) bitnamiCertificate(name string) string {
 	return ""
 }
 
-// bitnamiStores returns the type and the paths of the stores NAME.keystore and NAME.truststore. Variables
-// with the prefix say more about them. A PEM key and its certificate are joined in one file.
+// bitnamiStores returns the type and the paths of the stores NAME.keystore and NAME.truststore. The variables
+// PREFIX+TYPE and PREFIX+TRUSTSTORE_FILE override the defaults. A PEM key and its certificate are joined in
+// one file.
 func (e *environment) bitnamiStores(name, prefix string) (kind, keyStore, trustStore string, err error) {
 	kind = strings.ToUpper(cmp.Or(e.vars[prefix+"TYPE"], "JKS"))
 	if kind != "JKS" && kind != "PEM" {
@@ -136,7 +138,7 @@ func (e *environment) planBitnamiTLS(plan *kafkaPlan, protocols map[string]strin
 			return strings.Contains(key, "ssl."+store+".") && !strings.HasPrefix(key, "zookeeper.")
 		})
 		if path == "" && !ownStore {
-			return fmt.Errorf("a listener uses TLS, and %s=%s needs %s/certs/kafka.%s.%s",
+			return fmt.Errorf("a listener uses TLS, so %s=%s needs the file %s/certs/kafka.%s.%s",
 				typeVariable, kind, bitnamiMountedConfig, store, strings.ToLower(kind))
 		}
 		plan.setDefault("ssl."+store+".location", path, typeVariable)
@@ -209,7 +211,8 @@ type bitnamiLogins struct {
 	usesDefaults bool // The operator has chosen no passwords for clients.
 }
 
-// addListener configures a listener. The controllers' accepts only the controllers' account.
+// addListener adds the JAAS settings of one listener. A controller listener accepts only the controllers'
+// account.
 func (b *bitnamiLogins) addListener(listener string) error {
 	settings, prefix := b.plan.settings, "listener.name."+strings.ToLower(listener)+"."
 	accepted, variable, user, ownMechanism := b.clients, "", "", ""
@@ -251,13 +254,14 @@ func (b *bitnamiLogins) addListener(listener string) error {
 	return nil
 }
 
-// nodeAccount returns the account with which nodes log in to each other, from the variables with a prefix.
-// Bitnami's image would add one with its default password even beside passwords that the operator chose.
+// nodeAccount returns the account with which nodes log in to each other, from the variables PREFIX+USER and
+// PREFIX+PASSWORD. Unlike Bitnami's image, it does not fall back to the default password if the operator has
+// chosen other passwords.
 func (b *bitnamiLogins) nodeAccount(prefix, defaultUser string, hasOwnLogin bool) (account, error) {
 	own := account{cmp.Or(b.vars[prefix+"USER"], defaultUser), b.vars[prefix+"PASSWORD"]}
 	settings := b.plan.settings
 	voters := splitList(settings["controller.quorum.voters"])
-	alone := len(voters) == 1 && strings.HasPrefix(voters[0], cmp.Or(settings["node.id"], "?")+"@") &&
+	isOnlyNode := len(voters) == 1 && strings.HasPrefix(voters[0], cmp.Or(settings["node.id"], "?")+"@") &&
 		strings.Contains(settings["process.roles"], "broker")
 	switch {
 	case prefix == "":
@@ -267,13 +271,13 @@ func (b *bitnamiLogins) nodeAccount(prefix, defaultUser string, hasOwnLogin bool
 	case b.usesDefaults:
 		b.warn("%sPASSWORD is not set, so Bitnami's publicly known default password is accepted", prefix)
 		return account{own.name, bitnamiPassword}, nil
-	case hasOwnLogin || alone:
+	case hasOwnLogin || isOnlyNode:
 		return account{}, nil
 	}
 	return own, fmt.Errorf("%sPASSWORD must be set; Bitnami's default is publicly known", prefix)
 }
 
-// addScramUsers keeps one password for each user, the last.
+// addScramUsers adds users to the plan. A user that is added again keeps only the last password.
 func (b *bitnamiLogins) addScramUsers(mechanism string, users []account) {
 	for _, a := range users {
 		same := func(u scramUser) bool { return u.name == a.name && u.mechanism == mechanism }
@@ -306,7 +310,7 @@ func (e *environment) planBitnamiZooKeeperClient(plan *kafkaPlan) error {
 	own := account{e.vars["KAFKA_ZOOKEEPER_USER"], e.vars["KAFKA_ZOOKEEPER_PASSWORD"]}
 	switch {
 	case e.namesJAASFile() || !strings.HasPrefix(protocol, "SASL"):
-		e.warnIgnored(e.present("KAFKA_ZOOKEEPER_PASSWORD"), variable+" has no SASL, or a JAAS file is mounted")
+		e.warnIgnored(e.present("KAFKA_ZOOKEEPER_PASSWORD"), variable+" does not use SASL, or a JAAS file is mounted")
 		return nil
 	case own.name == "" || own.password == "":
 		return fmt.Errorf("%s=%s needs KAFKA_ZOOKEEPER_USER and KAFKA_ZOOKEEPER_PASSWORD", variable, protocol)
@@ -316,8 +320,8 @@ func (e *environment) planBitnamiZooKeeperClient(plan *kafkaPlan) error {
 		e.useJAASFile("KAFKA_OPTS", file))
 }
 
-// planZooKeeperHostnameCheck turns the check off if the variable asks for that, as Bitnami documents. Its
-// early images did so; later ones ignore a "false" and verify the name.
+// planZooKeeperHostnameCheck turns off the verification of ZooKeeper's host name if the variable is false, as
+// Bitnami documents. Its early images did so; later ones ignore the variable and always verify.
 func (e *environment) planZooKeeperHostnameCheck(plan *kafkaPlan, variable string) error {
 	const key = "zookeeper.ssl.endpoint.identification.algorithm"
 	verify, err := e.isYes(variable)

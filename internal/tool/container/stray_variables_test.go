@@ -12,7 +12,7 @@ import (
 )
 
 // Kubernetes gives every pod this variable if its namespace has a service called zookeeper-client.
-func TestAServiceLinkSelectsNothing(t *testing.T) {
+func TestKubernetesServiceLinkIsIgnored(t *testing.T) {
 	const link = " ZOOKEEPER_CLIENT_PORT=tcp://127.0.0.1:2181"
 	if role, err := newEnvironment(t, "KAFKA_NODE_ID=1"+link).role(); role != "kafka" {
 		t.Errorf("the role is %q: %v", role, err)
@@ -23,7 +23,7 @@ func TestAServiceLinkSelectsNothing(t *testing.T) {
 	}
 }
 
-func TestZooMyIDOutweighsAStrayVariable(t *testing.T) {
+func TestZooMyIDAppliesDespiteAStrayVariable(t *testing.T) {
 	for _, stray := range []string{"ALLOW_ANONYMOUS_LOGIN=yes", "ZOO_LOG_LEVEL=INFO", "ZOOKEEPER_CLIENT_PORT=2181"} {
 		plan, err := newEnvironment(t, "ZOO_MY_ID=2 "+stray).planZooKeeper()
 		if err != nil || plan.idVariable != "ZOO_MY_ID" {
@@ -44,7 +44,7 @@ func TestTransactionLogsAreFoundBesideZooDataDir(t *testing.T) {
 	}
 }
 
-func TestZooEnableAuthHoldsWithAMountedFile(t *testing.T) {
+func TestZooEnableAuthAppliesToAMountedFile(t *testing.T) {
 	e := newEnvironment(t, "ZOO_ENABLE_AUTH=yes ZOO_SERVER_USERS=a ZOO_SERVER_PASSWORDS=hunter2")
 	file := e.path(bitnamiZooKeeperConfig + "/zoo.cfg")
 	if err := writeFile(file, "clientPort=2181\ndataDir="+t.TempDir()); err != nil {
@@ -105,7 +105,7 @@ func TestAStrayVariableOfBitnamiChangesNoOtherSetting(t *testing.T) {
 	}
 }
 
-func TestALoneBrokerThatMayBeBitnamisGetsOneReplicaAndAWarning(t *testing.T) {
+func TestSingleBrokerWithABitnamiVariableGetsOneReplicaAndAWarning(t *testing.T) {
 	var warnings strings.Builder
 	e := newEnvironment(t, "KAFKA_ZOOKEEPER_CONNECT=z ALLOW_PLAINTEXT_LISTENER=yes")
 	e.warnings = &warnings
@@ -116,7 +116,7 @@ func TestALoneBrokerThatMayBeBitnamisGetsOneReplicaAndAWarning(t *testing.T) {
 	}
 }
 
-func TestAVariableThatTheImageIgnoredNeitherOpensNorDeletes(t *testing.T) {
+func TestPreviouslyIgnoredVariableCannotWidenAccessOrDeleteRecords(t *testing.T) {
 	const bitnami, confluent = "KAFKA_CFG_ZOOKEEPER_CONNECT=z ", "KAFKA_ZOOKEEPER_CONNECT=z "
 	for variables, stops := range map[string]bool{
 		bitnami + "KAFKA_ALLOW_EVERYONE_IF_NO_ACL_FOUND=true":                    true,
@@ -172,14 +172,14 @@ func TestZooKeeperHostnameVerification(t *testing.T) {
 	}
 }
 
-func TestZooServerIDHoldsBesideServersInApachesForm(t *testing.T) {
+func TestZooServerIDAppliesWithServersInApacheFormat(t *testing.T) {
 	plan, err := newEnvironment(t, "ZOO_SERVER_ID=2 ZOO_SERVERS=server.2=a:1:2").planZooKeeper()
 	if err != nil || plan.idVariable != "ZOO_SERVER_ID" {
 		t.Errorf("%+v, %v", plan, err)
 	}
 }
 
-func TestALoneBrokerWithBitnamisVolumeGetsOneReplica(t *testing.T) {
+func TestSingleBrokerWithABitnamiVolumeGetsOneReplica(t *testing.T) {
 	e := newEnvironment(t, "KAFKA_ZOOKEEPER_CONNECT=z")
 	e.mounts = []mount{{point: e.path("/bitnami/kafka")}}
 	if plan, err := e.planKafka(); err != nil || plan.settings["offsets.topic.replication.factor"] != "1" {

@@ -16,35 +16,35 @@ import (
 
 const zooKeeperFiles = "version-2/[^.]*"
 
-// layout is where one of the other images keeps a server's data.
-type layout struct {
+// dataLayout describes where one of the other images keeps a server's data.
+type dataLayout struct {
 	data, log string // log is ZooKeeper's dataLogDir, if it has one
 	volume    string // a mount at or below this path means that the data belongs here
 
-	// declared is set if the Dockerfile declares the volume. It is then mounted in every container, which by
-	// itself says nothing about what the operator wants.
+	// declared is set if Kalda's Dockerfile declares the volume. It is then mounted in every container, so the
+	// mount alone does not show what the operator wants.
 	declared bool
 }
 
 type mount struct {
 	point     string
-	anonymous bool // The container engine made it up, and a new container will not find it.
+	anonymous bool // The container engine created the volume, and a new container will not reuse it.
 }
 
 var (
-	confluentKafkaData = layout{data: "/var/lib/kafka/data", volume: "/var/lib/kafka", declared: true}
-	apacheKafkaData    = layout{data: "/tmp/kraft-combined-logs", volume: "/tmp/kraft-combined-logs"}
-	bitnamiKafkaData   = layout{data: "/bitnami/kafka/data", volume: "/bitnami"}
-	defaultKafkaData   = layout{data: "/tmp/kafka-logs", volume: "/tmp/kafka-logs"}
-	kafkaLayouts       = []layout{confluentKafkaData, apacheKafkaData, bitnamiKafkaData, defaultKafkaData}
+	confluentKafkaData = dataLayout{data: "/var/lib/kafka/data", volume: "/var/lib/kafka", declared: true}
+	apacheKafkaData    = dataLayout{data: "/tmp/kraft-combined-logs", volume: "/tmp/kraft-combined-logs"}
+	bitnamiKafkaData   = dataLayout{data: "/bitnami/kafka/data", volume: "/bitnami"}
+	defaultKafkaData   = dataLayout{data: "/tmp/kafka-logs", volume: "/tmp/kafka-logs"}
+	kafkaLayouts       = []dataLayout{confluentKafkaData, apacheKafkaData, bitnamiKafkaData, defaultKafkaData}
 
-	apacheZooKeeperData    = layout{data: "/data", log: "/datalog", volume: "/data", declared: true}
-	bitnamiZooKeeperData   = layout{data: "/bitnami/zookeeper/data", volume: "/bitnami"}
-	confluentZooKeeperData = layout{
+	apacheZooKeeperData    = dataLayout{data: "/data", log: "/datalog", volume: "/data", declared: true}
+	bitnamiZooKeeperData   = dataLayout{data: "/bitnami/zookeeper/data", volume: "/bitnami"}
+	confluentZooKeeperData = dataLayout{
 		data: "/var/lib/zookeeper/data", log: "/var/lib/zookeeper/log",
 		volume: "/var/lib/zookeeper", declared: true,
 	}
-	zooKeeperLayouts = []layout{apacheZooKeeperData, confluentZooKeeperData, bitnamiZooKeeperData}
+	zooKeeperLayouts = []dataLayout{apacheZooKeeperData, confluentZooKeeperData, bitnamiZooKeeperData}
 )
 
 // chooseLayout decides where the data is when no variable says so. The variables do not always tell which
@@ -53,9 +53,9 @@ var (
 //  1. the one place that holds data;
 //  2. a place that the operator has mounted: first those that the image does not declare, because anonymous
 //     volumes cannot be recognized with every engine;
-//  3. the usual place for these variables, unless it would end with the container and a volume would not.
-func (e *environment) chooseLayout(all []layout, usual layout, variable string) (layout, error) {
-	var used []layout
+//  3. the usual place for these variables, unless it is lost with the container and a volume is available.
+func (e *environment) chooseLayout(all []dataLayout, usual dataLayout, variable string) (dataLayout, error) {
+	var used []dataLayout
 	for _, l := range all {
 		switch has, err := e.holdsData(l); {
 		case err != nil:
@@ -69,10 +69,10 @@ func (e *environment) chooseLayout(all []layout, usual layout, variable string) 
 	case 1:
 		return used[0], nil
 	default:
-		return usual, fmt.Errorf("both %s and %s hold data; set %s to the one that is wanted",
+		return usual, fmt.Errorf("both %s and %s hold data; set %s to the one to use",
 			used[0].data, used[1].data, variable)
 	}
-	candidates := append([]layout{usual}, all...)
+	candidates := append([]dataLayout{usual}, all...)
 	for _, wanted := range []struct{ declared, anonymous bool }{{false, false}, {true, false}, {true, true}} {
 		for _, l := range candidates {
 			if l.declared == wanted.declared && e.isMounted(l, wanted.anonymous) {
@@ -83,8 +83,9 @@ func (e *environment) chooseLayout(all []layout, usual layout, variable string) 
 	return usual, nil
 }
 
-// holdsData reports whether a place has a Kafka node's identity or partitions, or ZooKeeper's files.
-func (e *environment) holdsData(l layout) (bool, error) {
+// holdsData reports whether a layout's directories contain a Kafka node's meta.properties or partitions, or
+// ZooKeeper's files.
+func (e *environment) holdsData(l dataLayout) (bool, error) {
 	for _, dir := range []string{l.data, cmp.Or(l.log, l.data)} {
 		if _, err := os.ReadDir(e.path(dir)); err != nil && !errors.Is(err, fs.ErrNotExist) {
 			return false, err
@@ -99,19 +100,19 @@ func (e *environment) holdsData(l layout) (bool, error) {
 }
 
 // isMounted reports whether a layout's data directory is on a volume of its own, of the given kind.
-func (e *environment) isMounted(l layout, anonymous bool) bool {
+func (e *environment) isMounted(l dataLayout, anonymous bool) bool {
 	return slices.ContainsFunc(e.mounts, func(m mount) bool {
 		return (m.anonymous && l.declared) == anonymous &&
-			within(m.point, e.path(l.volume)) && within(e.path(l.data), m.point)
+			isWithin(m.point, e.path(l.volume)) && isWithin(e.path(l.data), m.point)
 	})
 }
 
-// within reports whether path is dir or below it. It is false for the dir "/", which is nobody's volume.
-func within(path, dir string) bool { return strings.HasPrefix(path+"/", dir+"/") }
+// isWithin reports whether path is dir or below it. It is false if dir is "/", which is never a volume.
+func isWithin(path, dir string) bool { return strings.HasPrefix(path+"/", dir+"/") }
 
-// checkNotHidden refuses to start afresh in an anonymous volume that covers a part of one of the operator's
-// mounts. An earlier image that did not declare that volume kept its data below it, where no process in the
-// container can look.
+// checkNotHidden refuses to start with an empty dir in an anonymous volume that is mounted inside one of the
+// operator's mounts. A previous image that did not declare that volume kept its data in the outer mount,
+// where the volume now hides it from every process in the container.
 func (e *environment) checkNotHidden(dir string) error {
 	dir = filepath.Clean(dir)
 	if hasFiles(dir, "meta.properties") || hasFiles(dir, zooKeeperFiles) {
@@ -119,7 +120,7 @@ func (e *environment) checkNotHidden(dir string) error {
 	}
 	var above []mount // from the innermost outwards
 	for _, m := range e.mounts {
-		if within(dir, m.point) {
+		if isWithin(dir, m.point) {
 			above = append(above, m)
 		}
 	}
@@ -131,7 +132,7 @@ func (e *environment) checkNotHidden(dir string) error {
 		"mount that subfolder at %[1]s too", above[0].point, above[1].point)
 }
 
-// readMounts returns nothing where there is no /proc.
+// readMounts returns the process's mounts, or none if there is no /proc.
 func readMounts() []mount {
 	text, _ := os.ReadFile("/proc/self/mountinfo")
 	return parseMounts(string(text))
@@ -153,7 +154,7 @@ func parseMounts(text string) (mounts []mount) {
 }
 
 // chooseLogDirs sets log.dirs unless the settings name a directory.
-func (e *environment) chooseLogDirs(settings map[string]string, usual layout) error {
+func (e *environment) chooseLogDirs(settings map[string]string, usual dataLayout) error {
 	if settings["log.dirs"] != "" {
 		return nil
 	}
@@ -166,20 +167,20 @@ func (e *environment) chooseLogDirs(settings map[string]string, usual layout) er
 	return err
 }
 
-// checkLogDir refuses a folder that would leave data behind, because the container's earlier image may have
-// ignored the setting that names it.
-func (e *environment) checkLogDir(dir, setting string, earlier ...layout) error {
+// checkLogDir refuses a log directory that would abandon the data in one of the earlier layouts. The image
+// that the container used before may have ignored the setting that names it.
+func (e *environment) checkLogDir(dir, setting string, earlier ...dataLayout) error {
 	for _, l := range earlier {
 		if has, _ := e.holdsData(l); has && !schema.SameFile(dir, e.path(l.data)) {
-			return fmt.Errorf("%s holds data, and %s names another folder; set KAFKA_LOG_DIRS to the one that is wanted", l.data, setting)
+			return fmt.Errorf("%s holds data, and %s names another folder; set KAFKA_LOG_DIRS to the one to use", l.data, setting)
 		}
 	}
 	return nil
 }
 
 // zooKeeperDirs returns dataDir and dataLogDir.
-func (e *environment) zooKeeperDirs(usual layout) (data, log string, err error) {
-	var l layout
+func (e *environment) zooKeeperDirs(usual dataLayout) (data, log string, err error) {
+	var l dataLayout
 	if data = e.vars["ZOO_DATA_DIR"]; data == "" {
 		l, err = e.chooseLayout(zooKeeperLayouts, usual, "ZOO_DATA_DIR")
 		data = e.path(l.data)
@@ -192,9 +193,9 @@ func (e *environment) zooKeeperDirs(usual layout) (data, log string, err error) 
 	return data, cmp.Or(e.vars["ZOO_DATA_LOG_DIR"], log), cmp.Or(err, e.checkZooKeeperDirs())
 }
 
-// layoutWithLogsOf finds the transaction logs that belong to a dataDir. Without them the server would go back
-// to its last snapshot, and with those of another place it would serve another tree.
-func (e *environment) layoutWithLogsOf(dataDir string, usual layout) layout {
+// layoutWithLogsOf returns the layout that has the transaction logs of a dataDir. Without them the server
+// would revert to its last snapshot, and with those of another layout it would serve a different tree.
+func (e *environment) layoutWithLogsOf(dataDir string, usual dataLayout) dataLayout {
 	for _, l := range zooKeeperLayouts {
 		if schema.SameFile(dataDir, e.path(l.data)) && hasFiles(e.path(cmp.Or(l.log, l.data)), "version-2/log.*") {
 			return l
@@ -206,8 +207,8 @@ func (e *environment) layoutWithLogsOf(dataDir string, usual layout) layout {
 	return usual
 }
 
-// checkZooKeeperDirs refuses a variable that names an unused folder beside the data of an image that ignores
-// that variable.
+// checkZooKeeperDirs refuses a variable that names an empty folder while there is data in the default folder
+// of an image that ignores that variable.
 func (e *environment) checkZooKeeperDirs() error {
 	for _, ignored := range []struct{ variable, dir string }{
 		{"ZOO_DATA_DIR", confluentZooKeeperData.data},
@@ -216,7 +217,7 @@ func (e *environment) checkZooKeeperDirs() error {
 	} {
 		named := e.vars[ignored.variable]
 		if named != "" && !hasFiles(named, zooKeeperFiles) && hasFiles(e.path(ignored.dir), zooKeeperFiles) {
-			return fmt.Errorf("%s holds data, and %s names a folder without any; remove the variable, or move the data", ignored.dir, ignored.variable)
+			return fmt.Errorf("%s holds data, and %s names a folder that holds none; remove the variable, or move the data", ignored.dir, ignored.variable)
 		}
 	}
 	return nil

@@ -28,14 +28,14 @@ const (
 // zooKeeperPlan is how a ZooKeeper server is to be configured.
 type zooKeeperPlan struct {
 	configDir, dataDir string
-	idVariable         string
+	idVariable         string            // the variable that holds the server's id
 	namesDirs          bool              // whether a variable names dataDir or dataLogDir
-	text               string            // of zoo.cfg; it begins with zooKeeperHeader if it is rewritten
+	text               string            // the content of zoo.cfg; see removeGeneratedConfig
 	sources            map[string]string // the variable that each key came from
-	used               []string          // the variables that the image in question knows
+	usedVariables      []string          // the variables that the imitated image reads
 }
 
-// set adds a line to zoo.cfg, as the other images paste it.
+// set adds a line to zoo.cfg. Like the other images, it does not escape the value.
 func (plan *zooKeeperPlan) set(key, value, variable string) {
 	if value = strings.Join(strings.FieldsFunc(value, func(r rune) bool { return r == '\n' || r == '\r' }),
 		" "); value != "" {
@@ -49,10 +49,11 @@ func (e *environment) zooKeeperNames() []string {
 	return slices.Concat(e.vars.ZooKeeperNames(), e.confluentZooKeeperNames(), e.bitnamiZooKeeperNames())
 }
 
-// hasZooKeeperFiles recognizes a container of ZooKeeper that has no variables.
+// hasZooKeeperFiles reports whether there is a ZooKeeper configuration or data, which identifies a ZooKeeper
+// container that has no variables.
 func (e *environment) hasZooKeeperFiles() bool {
 	return exists(e.path(zooKeeperConfigDir+"/zoo.cfg")) || e.hasBitnamiZooKeeperFiles() ||
-		slices.ContainsFunc(zooKeeperLayouts, func(l layout) bool {
+		slices.ContainsFunc(zooKeeperLayouts, func(l dataLayout) bool {
 			return exists(e.path(l.data+"/version-2")) || exists(e.path(l.data+"/myid"))
 		})
 }
@@ -92,16 +93,17 @@ func (e *environment) planZooKeeper() (*zooKeeperPlan, error) {
 	}
 	// A file for Apache's image may carry a stray variable of another image, and must still get its id.
 	if e.vars[plan.idVariable] == "" && e.vars["ZOO_MY_ID"] != "" {
-		plan.idVariable, plan.used = "ZOO_MY_ID", append(plan.used, "ZOO_MY_ID")
+		plan.idVariable, plan.usedVariables = "ZOO_MY_ID", append(plan.usedVariables, "ZOO_MY_ID")
 	}
-	// Bitnami's early images took ZOO_SERVERS in Apache's form.
+	// Bitnami's early images accepted ZOO_SERVERS in Apache's format.
 	if e.vars[plan.idVariable] == "" && e.vars["ZOO_SERVER_ID"] != "" && e.vars["ZOO_SERVERS"] != "" {
-		plan.idVariable, plan.used = "ZOO_SERVER_ID", append(plan.used, "ZOO_SERVER_ID")
+		plan.idVariable, plan.usedVariables = "ZOO_SERVER_ID", append(plan.usedVariables, "ZOO_SERVER_ID")
 	}
-	return plan, cmp.Or(e.checkUnusedZooKeeperVariables(plan.used), e.refuseZooKeeperTemplate())
+	return plan, cmp.Or(e.checkUnusedZooKeeperVariables(plan.usedVariables), e.refuseZooKeeperTemplate())
 }
 
-// checkUnusedZooKeeperVariables reports the variables that are misspelt or meant for another image.
+// checkUnusedZooKeeperVariables warns about variables that are misspelt or meant for another image. It fails
+// if one of them concerns security, data or the ensemble.
 func (e *environment) checkUnusedZooKeeperVariables(used []string) error {
 	used = append(used, "ZOO_CONF_DIR", "ZOO_LOG_DIR", "ZOO_LOG_FILE", "ZOO_DATADIR_AUTOCREATE_DISABLE",
 		requireSchemeVariable, "ZOOKEEPER_SASL_ENABLED") // The last is for Confluent's readiness check.
@@ -111,10 +113,10 @@ func (e *environment) checkUnusedZooKeeperVariables(used []string) error {
 	vital := regexp.MustCompile(`AUTH|SASL|SSL|TLS|ACL|SECUR|PASSWORD|USER|_DIR$|_SERVERS$|PEER_TYPE|^ZOO_CFG_`)
 	for _, name := range unused {
 		if on, err := e.isYes(name); vital.MatchString(name) && (on || err != nil) {
-			return fmt.Errorf("%s would have no effect: no image knows it, or the other variables are for another image; remove it", name)
+			return fmt.Errorf("%s would have no effect: it is unknown, or belongs to a different image than the other variables; remove it", name)
 		}
 	}
-	e.warnIgnored(unused, "unknown, or meant for another image than the other variables")
+	e.warnIgnored(unused, "unknown, or meant for a different image than the other variables")
 	return nil
 }
 
@@ -129,19 +131,20 @@ func (e *environment) isConfluentPortStray() bool {
 	return l != confluentZooKeeperData || e.vars["ZOO_DATA_DIR"] != ""
 }
 
-// planApacheZooKeeper follows the image called zookeeper.
+// planApacheZooKeeper follows the rules of the official Docker image, zookeeper.
 func (e *environment) planApacheZooKeeper(plan *zooKeeperPlan) (err error) {
-	plan.used, plan.idVariable = e.vars.ZooKeeperNames(), "ZOO_MY_ID"
+	plan.usedVariables, plan.idVariable = e.vars.ZooKeeperNames(), "ZOO_MY_ID"
 	plan.dataDir, e.vars["ZOO_DATA_LOG_DIR"], err = e.zooKeeperDirs(apacheZooKeeperData)
 	e.vars["ZOO_DATA_DIR"] = plan.dataDir
-	plan.text, plan.used = e.vars.ZooKeeperConfig(), append(plan.used, "ZOO_DATA_DIR", "ZOO_DATA_LOG_DIR")
+	plan.text = e.vars.ZooKeeperConfig()
+	plan.usedVariables = append(plan.usedVariables, "ZOO_DATA_DIR", "ZOO_DATA_LOG_DIR")
 	plan.sources = e.vars.ZooKeeperSources()
 	return err
 }
 
-// prepareZooKeeper writes zoo.cfg and myid. It keeps a myid, which belongs to the data, and a zoo.cfg that
-// the operator or a reconfiguration wrote. It keeps nothing that is invalid, so that corrected variables take
-// effect.
+// prepareZooKeeper writes zoo.cfg and myid. It keeps an existing myid, which belongs to the data, and a
+// zoo.cfg that the operator or a reconfiguration wrote. If the result is invalid, it removes the files that
+// it wrote, so that corrected variables take effect at the next start.
 func (e *environment) prepareZooKeeper(env *cli.Env, plan *zooKeeperPlan) error {
 	id := cmp.Or(e.vars[plan.idVariable], "1")
 	if _, err := strconv.ParseUint(id, 10, 63); err != nil {
@@ -178,7 +181,7 @@ func (e *environment) checkZooKeeperConfig(env *cli.Env, plan *zooKeeperPlan, pa
 	case err != nil && isNew:
 		return err
 	case err != nil:
-		return nil //nolint:nilerr // The file may need the flags of a java.env, so the server judges it.
+		return nil //nolint:nilerr // The file may need the flags of a java.env, so the server checks it.
 	case plan.namesDirs || !isNew:
 		err = cmp.Or(e.checkNotHidden(cfg.DataDir), e.checkNotHidden(cfg.DataLogDir))
 	}
@@ -188,21 +191,21 @@ func (e *environment) checkZooKeeperConfig(env *cli.Env, plan *zooKeeperPlan, pa
 	return err
 }
 
-// refuseRequireScheme stops a server that is open to all although a variable asks for logins with
-// requireClientAuthScheme. Many guides recommend that setting, but no release of ZooKeeper has it. Enforcing
-// it would lock out the clients that have never had to log in.
+// refuseRequireScheme fails if a variable asks for logins with requireClientAuthScheme. It is called for a
+// server that accepts all clients. Many guides recommend that setting, but no release of ZooKeeper has it.
+// Enforcing it would lock out the clients that have never had to log in.
 func (e *environment) refuseRequireScheme() error {
 	for _, name := range e.present(slices.Sorted(maps.Keys(e.vars))...) {
 		if name == requireSchemeVariable || strings.Contains(name+"="+e.vars[name], "requireClientAuthScheme=") {
-			return fmt.Errorf("%s asks for logins with requireClientAuthScheme, which keeps nobody out, here or in Apache ZooKeeper. "+
-				"To require them, add -Dzookeeper.sessionRequireClientSASLAuth=true to KAFKA_OPTS or JVMFLAGS; to go on accepting clients without a login, remove the setting", name)
+			return fmt.Errorf("%s asks for logins with requireClientAuthScheme, which has no effect, either here or in Apache ZooKeeper. "+
+				"To require them, add -Dzookeeper.sessionRequireClientSASLAuth=true to KAFKA_OPTS or JVMFLAGS; to keep accepting clients without a login, remove the setting", name)
 		}
 	}
 	return nil
 }
 
-// removeGeneratedConfig makes way for a new zoo.cfg, if the variables are of an image that writes one at each
-// start.
+// removeGeneratedConfig removes the zoo.cfg that an earlier start generated, if the imitated image writes a
+// new one at each start. The plan's text then begins with zooKeeperHeader.
 func (e *environment) removeGeneratedConfig(path string, plan *zooKeeperPlan) error {
 	old, err := os.ReadFile(path)
 	switch text := string(old); {
@@ -211,6 +214,6 @@ func (e *environment) removeGeneratedConfig(path string, plan *zooKeeperPlan) er
 	case strings.HasPrefix(text, zooKeeperHeader) && !strings.Contains(text, "\ndynamicConfigFile="):
 		return os.Remove(path)
 	}
-	e.warnIgnored(e.present(plan.used...), path+" was mounted or reconfigured, and is kept")
+	e.warnIgnored(e.present(plan.usedVariables...), path+" was mounted or reconfigured, and is kept")
 	return nil
 }

@@ -16,11 +16,12 @@ import (
 
 const bitnamiZooKeeperConfig = "/opt/bitnami/zookeeper/conf"
 
-// loginFlags is the variable for the flags that require logins. A mounted java.env may replace JVMFLAGS.
-const loginFlags = "_JAVA_OPTIONS"
+// loginFlagsVariable receives the JVM flags that require logins. JVMFLAGS is not used, because a mounted
+// java.env may replace it.
+const loginFlagsVariable = "_JAVA_OPTIONS"
 
-// bitnamiZooKeeperKeys are the variables of Bitnami's image that stand for one key. A row with a condition
-// applies only if that switch is on, and a row without a variable is a constant.
+// bitnamiZooKeeperKeys maps the variables of Bitnami's image to keys. A row with a condition applies only if
+// that boolean variable is yes, and a row without a variable always has its fallback value.
 var bitnamiZooKeeperKeys = []struct{ variable, key, fallback, condition string }{
 	{"ZOO_PORT_NUMBER", "clientPort", "2181", ""},
 	{"ZOO_TICK_TIME", "tickTime", "2000", ""},
@@ -108,7 +109,7 @@ func (e *environment) hasBitnamiZooKeeperFiles() bool {
 
 // planBitnamiZooKeeper follows the image bitnami/zookeeper.
 func (e *environment) planBitnamiZooKeeper(plan *zooKeeperPlan) error {
-	plan.used = append(bitnamiZooKeeperVariables(), e.vars.SettingNames("ZOO_CFG_")...)
+	plan.usedVariables = append(bitnamiZooKeeperVariables(), e.vars.SettingNames("ZOO_CFG_")...)
 	if err := e.readFileVariables(append(bitnamiZooKeeperVariables(), "JVMFLAGS")); err != nil {
 		return err
 	}
@@ -146,13 +147,14 @@ func (e *environment) planBitnamiZooKeeper(plan *zooKeeperPlan) error {
 	return cmp.Or(e.requireClientLogins(), e.planBitnamiZooKeeperLogins())
 }
 
-// requireClientLogins honours ZOO_ENABLE_AUTH. Bitnami's image keeps others out with ACLs that it puts on a
-// new tree, even beside a mounted zoo.cfg. Requiring a login covers that, and flags apply to any zoo.cfg.
+// requireClientLogins implements ZOO_ENABLE_AUTH. Bitnami's image keeps unauthenticated clients out with ACLs
+// that it sets on a new tree, even if a zoo.cfg is mounted. Requiring a login gives at least that protection,
+// and JVM flags apply to any zoo.cfg.
 func (e *environment) requireClientLogins() error {
 	if on, err := e.isYes("ZOO_ENABLE_AUTH"); !on {
 		return err
 	}
-	return e.addJVMFlags(loginFlags, "-Dzookeeper.sessionRequireClientSASLAuth=true",
+	return e.addJVMFlags(loginFlagsVariable, "-Dzookeeper.sessionRequireClientSASLAuth=true",
 		"-Dzookeeper.authProvider.sasl=org.apache.zookeeper.server.auth.SASLAuthenticationProvider")
 }
 
@@ -179,10 +181,11 @@ func (e *environment) planBitnamiZooKeeperLogins() error {
 		return err
 	}
 	file := filepath.Join(e.path(zooKeeperConfigDir), "zoo_jaas.conf")
-	return cmp.Or(writeFile(file, text.String()), e.useJAASFile(loginFlags, file))
+	return cmp.Or(writeFile(file, text.String()), e.useJAASFile(loginFlagsVariable, file))
 }
 
-// checkAnonymousLogin refuses an open server whose variables forbid that, or have users that would not count.
+// checkAnonymousLogin refuses a server without authentication if the variables forbid anonymous logins, or
+// set passwords that would have no effect.
 func (e *environment) checkAnonymousLogin() error {
 	variable := "ALLOW_ANONYMOUS_LOGIN"
 	if e.vars[variable] == "" && e.vars["ALLOW_EMPTY_PASSWORD"] != "" {
@@ -193,7 +196,7 @@ func (e *environment) checkAnonymousLogin() error {
 	case auth || allowed || err != nil:
 		return err
 	case e.vars[variable] != "" || e.vars["ZOO_SERVER_PASSWORDS"] != "":
-		return errors.New("anyone could log in: set ZOO_ENABLE_AUTH=yes, or " + variable + "=yes")
+		return errors.New("clients could connect without logging in: set ZOO_ENABLE_AUTH=yes, or " + variable + "=yes")
 	}
 	return nil
 }

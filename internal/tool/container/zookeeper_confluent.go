@@ -43,8 +43,8 @@ func (e *environment) confluentZooKeeperNames() []string {
 	})
 }
 
-// confluentGuards are the keys that control access and that Confluent's image has a variable for.
-var confluentGuards = []string{
+// confluentAccessKeys are the keys that control access and that Confluent's image has a variable for.
+var confluentAccessKeys = []string{
 	"X509AuthenticationProvider.superUser", "client.portUnification", "forceSync", "skipACL", "ssl.clientAuth",
 	"ssl.hostnameVerification", "ssl.quorum.clientAuth", "ssl.quorum.hostnameVerification", "sslQuorum",
 }
@@ -53,7 +53,7 @@ var confluentGuards = []string{
 // variable, as it does ZOOKEEPER_4LW_COMMANDS_WHITELIST.
 func grantsMoreThanConfluent(key, value string) bool {
 	_, listed := zoocfg.Guards[key]
-	if !listed || slices.Contains(confluentGuards, key) || key == "enforce.auth.schemes" {
+	if !listed || slices.Contains(confluentAccessKeys, key) || key == "enforce.auth.schemes" {
 		return strings.HasSuffix(key, ".superDigest") || strings.HasSuffix(key, ".superPassword")
 	}
 	_, closed := zoocfg.Guards.Closed(zoocfg.Lookup(key), value)
@@ -67,7 +67,7 @@ func (e *environment) planConfluentZooKeeper(plan *zooKeeperPlan) error {
 		return err
 	}
 	plan.text, plan.dataDir, plan.idVariable = zooKeeperHeader, data, "ZOOKEEPER_SERVER_ID"
-	plan.used = append(e.confluentZooKeeperNames(), "ZOO_DATA_DIR", "ZOO_DATA_LOG_DIR")
+	plan.usedVariables = append(e.confluentZooKeeperNames(), "ZOO_DATA_DIR", "ZOO_DATA_LOG_DIR")
 	plan.set("dataDir", textfile.Escape(data), "ZOO_DATA_DIR")
 	plan.set("dataLogDir", textfile.Escape(log), "ZOO_DATA_LOG_DIR")
 	if e.vars["ZOOKEEPER_SERVERS"] != "" {
@@ -101,7 +101,8 @@ func (e *environment) planConfluentZooKeeper(plan *zooKeeperPlan) error {
 	return e.addJVMFlags("KAFKA_OPTS", flags...)
 }
 
-// refuseZooKeeperTemplate stops a start without the mounted file from which that image takes its settings.
+// refuseZooKeeperTemplate fails if the template from which Confluent's image takes its settings is mounted,
+// because this image would not read it.
 func (e *environment) refuseZooKeeperTemplate() error {
 	const path = "/etc/confluent/docker/zookeeper.properties.template"
 	if exists(e.path(path)) {
