@@ -195,7 +195,7 @@ func planRebuildRecords(
 	var abort [][]byte
 	if p.Image.InTransaction() {
 		var err error
-		abort = p.Abort()
+		abort = p.AbortTransaction()
 		if p.Image, _, err = p.Image.Apply(source.End, source.Epoch, 0, abort); err != nil {
 			return nil, err
 		}
