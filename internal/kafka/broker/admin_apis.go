@@ -8,7 +8,7 @@ import (
 	"github.com/kalda/kalda/internal/kafka/wire"
 )
 
-// adminAPIs are the rows about the cluster, topics and configs.
+// adminAPIs returns the APIs for cluster metadata, log directories and configs.
 func (b *Broker) adminAPIs() []wire.API {
 	return []wire.API{
 		{Key: int16(kmsg.Metadata), Min: 0, Max: 13, Serve: b.serveMetadata, Access: needs{Topic: acl.Describe}},
@@ -45,7 +45,7 @@ func (b *Broker) adminAPIs() []wire.API {
 	}
 }
 
-// forwardedAPIs are the rows that the controller authorizes and carries out.
+// forwardedAPIs returns the APIs that the controller authorizes and carries out.
 func (b *Broker) forwardedAPIs() []wire.API {
 	apis := []wire.API{
 		{Key: int16(kmsg.CreateTopics), Min: 2, Max: 7, Serve: b.serveCreateTopics},
@@ -69,8 +69,8 @@ func (b *Broker) forwardedAPIs() []wire.API {
 	return apis
 }
 
-// notRequested is the value of an authorized-operations field that the client did not ask for.
-const notRequested int32 = -1 << 31
+// operationsNotRequested is the value of an authorized-operations field that the client did not ask for.
+const operationsNotRequested int32 = -1 << 31
 
 func strOrNil(s string) *string {
 	if s == "" {

@@ -26,13 +26,13 @@ func describeConfigs(n *adminNode, kind config.Resource, name string,
 	q := kmsg.NewDescribeConfigsRequestResource()
 	q.ResourceType, q.ResourceName, q.ConfigNames = kmsg.ConfigResourceType(kind), name, keys
 	req.Resources = append(req.Resources, q)
-	return &ask[*kmsg.DescribeConfigsResponse](n, req).Resources[0]
+	return &adminRequest[*kmsg.DescribeConfigsResponse](n, req).Resources[0]
 }
 
 func TestDescribeConfigs(t *testing.T) {
 	n := newAdminNode(t, nil)
-	n.apply(registered(1, "PLAINTEXT")...)
-	n.apply(topicOf("t", 1, 1, 1)...)
+	n.apply(registerBroker(1, "PLAINTEXT")...)
+	n.apply(topicRecords("t", 1, 1, 1)...)
 	n.apply(setConfig(meta.ConfigTopic, "t", "retention.ms", "5"), setConfig(meta.ConfigBroker, "",
 		"retention.ms", "1"),
 		setConfig(meta.ConfigBroker, "", "message.max.bytes", "7"), setConfig(meta.ConfigBroker, "1",
@@ -90,7 +90,7 @@ type alteration struct {
 	value      *string
 	want       kerr.Code
 	text       string
-	controller bool // reaches it
+	controller bool // the change is forwarded to the controller
 }
 
 func alterConfigs(n *adminNode, list ...alteration) []kmsg.IncrementalAlterConfigsResponseResource {
@@ -103,7 +103,7 @@ func alterConfigs(n *adminNode, list ...alteration) []kmsg.IncrementalAlterConfi
 		q.Configs = append(q.Configs, k)
 		req.Resources = append(req.Resources, q)
 	}
-	return ask[*kmsg.IncrementalAlterConfigsResponse](n, req).Resources
+	return adminRequest[*kmsg.IncrementalAlterConfigsResponse](n, req).Resources
 }
 
 func TestIncrementalAlterConfigs(t *testing.T) {
@@ -112,7 +112,7 @@ func TestIncrementalAlterConfigs(t *testing.T) {
 	n.controller.answer = func(req kmsg.Request) kmsg.Response {
 		resp := req.ResponseKind().(*kmsg.IncrementalAlterConfigsResponse)
 		in := req.(*kmsg.IncrementalAlterConfigsRequest).Resources
-		for i := range in { // in another order
+		for i := range in { // The results come in reverse order.
 			q := in[len(in)-1-i]
 			row := kmsg.NewIncrementalAlterConfigsResponseResource()
 			row.ResourceType, row.ResourceName = q.ResourceType, q.ResourceName
@@ -219,7 +219,7 @@ func TestAlterConfigsIsForwarded(t *testing.T) {
 		q.ResourceType, q.ResourceName = kind, "1"
 		req.Resources = append(req.Resources, q)
 	}
-	resp := ask[*kmsg.AlterConfigsResponse](n, req)
+	resp := adminRequest[*kmsg.AlterConfigsResponse](n, req)
 	if resp.Resources[0].ErrorCode != 0 || kerr.Code(resp.Resources[1].ErrorCode) != kerr.InvalidRequest {
 		t.Errorf("%+v", resp)
 	}
@@ -227,30 +227,30 @@ func TestAlterConfigsIsForwarded(t *testing.T) {
 
 func TestEffectiveTopicConfigFollowsTheImage(t *testing.T) {
 	n := newAdminNode(t, nil)
-	n.apply(topicOf("t", 1, 1, 1)...)
-	if c := n.b.topicConfig(n.b.Image(), "t"); c.MaxMessageBytes != 1048588 {
+	n.apply(topicRecords("t", 1, 1, 1)...)
+	if c := n.b.TopicConfig(n.b.Image(), "t"); c.MaxMessageBytes != 1048588 {
 		t.Error(c.MaxMessageBytes)
 	}
 	n.apply(setConfig(meta.ConfigBroker, "", "message.max.bytes", "7"))
 	n.apply(setConfig(meta.ConfigTopic, "t", "segment.ms", "9"))
 	n.apply(setConfig(meta.ConfigBroker, "1", "producer.id.expiration.ms", "11"))
 	if n.b.env.ProducerExpiryMs.Load() != 11 {
-		t.Error("producer.id.expiration.ms doesn't act at run time")
+		t.Error("a dynamic producer.id.expiration.ms was not applied")
 	}
-	if c := n.b.topicConfig(n.b.Image(), "t"); c.MaxMessageBytes != 7 || c.SegmentMs != 9 {
+	if c := n.b.TopicConfig(n.b.Image(), "t"); c.MaxMessageBytes != 7 || c.SegmentMs != 9 {
 		t.Errorf("%+v", c)
 	}
 	all := map[meta.ConfigResource]struct{}{{Kind: meta.ConfigBroker}: {}}
-	if !n.b.configsChanged(&meta.Delta{Configs: all}) ||
-		n.b.configsChanged(&meta.Delta{Configs: map[meta.ConfigResource]struct{}{{
+	if !n.b.BrokerConfigChanged(&meta.Delta{Configs: all}) ||
+		n.b.BrokerConfigChanged(&meta.Delta{Configs: map[meta.ConfigResource]struct{}{{
 			Kind: meta.ConfigTopic,
 			Name: "1",
 		}: {}}}) {
-		t.Error("which deltas change every topic")
+		t.Error("a broker config must count as a change for every topic, and a topic config must not")
 	}
 }
 
-func TestIdleConfigsAreWarnedAboutOnce(t *testing.T) {
+func TestIneffectiveConfigsAreWarnedAboutOnce(t *testing.T) {
 	var b bytes.Buffer
 	n := newAdminNode(t, func(c *Config) { c.Log = slog.New(slog.NewTextHandler(&b, nil)) })
 	n.apply(setConfig(meta.ConfigBroker, "", "num.io.threads", "9"), setConfig(meta.ConfigBroker, "", "log.retention.ms", "9"),

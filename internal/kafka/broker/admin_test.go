@@ -22,7 +22,7 @@ import (
 	"github.com/kalda/kalda/internal/obs"
 )
 
-// controllerStub answers forwarded requests as a test says.
+// controllerStub records forwarded requests, and answers them with the test's function.
 type controllerStub struct {
 	mu     sync.Mutex
 	seen   []kmsg.Request
@@ -46,7 +46,7 @@ func (c *controllerStub) requests() []kmsg.Request {
 	return slices.Clone(c.seen)
 }
 
-// adminNode is a broker on a socket, with an image and a controller that tests make up.
+// adminNode is a broker on a socket, whose metadata and controller the test provides.
 type adminNode struct {
 	t          *testing.T
 	b          *Broker
@@ -76,7 +76,7 @@ func newAdminNode(t *testing.T, change func(*Config)) *adminNode {
 	if err != nil {
 		t.Fatal(err)
 	}
-	if err := s.Serve("PLAINTEXT", wire.NewTable(adminRows(n.b)...)); err != nil {
+	if err := s.Serve("PLAINTEXT", wire.NewTable(adminTableAPIs(n.b)...)); err != nil {
 		t.Fatal(err)
 	}
 	n.addr = s.Addr("PLAINTEXT").String()
@@ -105,7 +105,7 @@ func (n *adminNode) apply(records ...record.Metadata) {
 	n.b.ApplyImage(next, d)
 }
 
-func ask[R kmsg.Response](n *adminNode, req kmsg.Request) R {
+func adminRequest[R kmsg.Response](n *adminNode, req kmsg.Request) R {
 	n.t.Helper()
 	resp, err := n.client.SeedBrokers()[0].Request(context.Background(), req)
 	if err != nil {
@@ -114,7 +114,7 @@ func ask[R kmsg.Response](n *adminNode, req kmsg.Request) R {
 	return resp.(R)
 }
 
-func registered(id meta.NodeID, listeners ...string) []record.Metadata {
+func registerBroker(id meta.NodeID, listeners ...string) []record.Metadata {
 	r := &record.RegisterBroker{BrokerID: id, IncarnationID: meta.UUID{byte(id)}, BrokerEpoch: int64(id)}
 	for _, l := range listeners {
 		r.EndPoints = append(r.EndPoints, record.EndPoint{Name: l, Host: fmt.Sprintf("host%d", id), Port: 9092})
@@ -122,7 +122,7 @@ func registered(id meta.NodeID, listeners ...string) []record.Metadata {
 	return []record.Metadata{r}
 }
 
-func topicOf(name string, id byte, partitions int, replicas ...meta.NodeID) []record.Metadata {
+func topicRecords(name string, id byte, partitions int, replicas ...meta.NodeID) []record.Metadata {
 	list := []record.Metadata{&record.Topic{Name: name, TopicID: meta.UUID{15: id, 1: 1}}}
 	for i := range partitions {
 		list = append(list, &record.Partition{
@@ -133,7 +133,7 @@ func topicOf(name string, id byte, partitions int, replicas ...meta.NodeID) []re
 	return list
 }
 
-func TestMetadataTellsTheDialledAddress(t *testing.T) {
+func TestMetadataAdvertisesTheDialledAddress(t *testing.T) {
 	for _, c := range []struct {
 		name      string
 		announced string
@@ -148,9 +148,9 @@ func TestMetadataTellsTheDialledAddress(t *testing.T) {
 		t.Run(c.name, func(t *testing.T) {
 			n := newAdminNode(t, func(cfg *Config) { cfg.Announced = map[string]bool{c.announced: true} })
 			for id := range c.brokers {
-				n.apply(registered(meta.NodeID(id+1), "PLAINTEXT")...)
+				n.apply(registerBroker(meta.NodeID(id+1), "PLAINTEXT")...)
 			}
-			resp := ask[*kmsg.MetadataResponse](n, kmsg.NewPtrMetadataRequest())
+			resp := adminRequest[*kmsg.MetadataResponse](n, kmsg.NewPtrMetadataRequest())
 			if len(resp.Brokers) != c.brokers || resp.Brokers[0].Host != c.want {
 				t.Errorf("%+v", resp.Brokers)
 			}
@@ -172,24 +172,24 @@ func metadataOf(n *adminNode, names ...string) *kmsg.MetadataResponse {
 		req.Topics = append(req.Topics, q)
 	}
 	req.IncludeTopicAuthorizedOperations, req.AllowAutoTopicCreation = true, true
-	return ask[*kmsg.MetadataResponse](n, req)
+	return adminRequest[*kmsg.MetadataResponse](n, req)
 }
 
 func TestMetadataOfTopics(t *testing.T) {
 	n := newAdminNode(t, func(c *Config) { c.AutoCreateTopics = false })
-	n.apply(registered(1, "PLAINTEXT")...)
-	n.apply(registered(2, "OTHER")...)
-	n.apply(topicOf("here", 1, 2, 1, 2)...)
-	n.apply(topicOf("there", 2, 1, 2)...)
-	n.apply(topicOf("gone", 3, 1, 3)...)
-	n.apply(topicOf(offsetsTopic, 4, 1, 1)...)
+	n.apply(registerBroker(1, "PLAINTEXT")...)
+	n.apply(registerBroker(2, "OTHER")...)
+	n.apply(topicRecords("here", 1, 2, 1, 2)...)
+	n.apply(topicRecords("there", 2, 1, 2)...)
+	n.apply(topicRecords("gone", 3, 1, 3)...)
+	n.apply(topicRecords(offsetsTopic, 4, 1, 1)...)
 	resp := metadataOf(n, "here", "there", "gone", "bad/name", "absent", "here", offsetsTopic)
 	want := []struct {
-		name            string
-		topic, part     kerr.Code
-		leader          int32
-		internal        bool
-		offline, nparts int
+		name               string
+		topic, part        kerr.Code
+		leadershipListener int32
+		internal           bool
+		offline, nparts    int
 	}{
 		{"here", 0, 0, 1, false, 1, 2},
 		{"there", 0, kerr.ListenerNotFound, -1, false, 1, 1},
@@ -210,18 +210,18 @@ func TestMetadataOfTopics(t *testing.T) {
 		}
 		if w.nparts > 0 {
 			p := got.Partitions[0]
-			if kerr.Code(p.ErrorCode) != w.part || p.Leader != w.leader || len(p.OfflineReplicas) != w.offline ||
+			if kerr.Code(p.ErrorCode) != w.part || p.Leader != w.leadershipListener || len(p.OfflineReplicas) != w.offline ||
 				p.LeaderEpoch != 5 || got.AuthorizedOperations != topicOperations {
 				t.Errorf("%s: %+v", w.name, got)
 			}
 		}
 	}
-	if all := ask[*kmsg.MetadataResponse](n, kmsg.NewPtrMetadataRequest()); len(all.Topics) != 4 {
+	if all := adminRequest[*kmsg.MetadataResponse](n, kmsg.NewPtrMetadataRequest()); len(all.Topics) != 4 {
 		t.Errorf("all: %d", len(all.Topics))
 	}
 	none := kmsg.NewPtrMetadataRequest()
 	none.Topics = []kmsg.MetadataRequestTopic{}
-	if r := ask[*kmsg.MetadataResponse](n, none); len(r.Topics) != 0 {
+	if r := adminRequest[*kmsg.MetadataResponse](n, none); len(r.Topics) != 0 {
 		t.Errorf("none: %d", len(r.Topics))
 	}
 	byID := kmsg.NewPtrMetadataRequest()
@@ -230,20 +230,20 @@ func TestMetadataOfTopics(t *testing.T) {
 		q.TopicID = meta.UUID{15: id, 1: 1}
 		byID.Topics = append(byID.Topics, q)
 	}
-	r := ask[*kmsg.MetadataResponse](n, byID)
+	r := adminRequest[*kmsg.MetadataResponse](n, byID)
 	if len(r.Topics) != 2 || *r.Topics[0].Topic != "here" || r.Topics[1].Topic != nil ||
 		kerr.Code(r.Topics[1].ErrorCode) != kerr.UnknownTopicID {
 		t.Errorf("by id: %+v", r.Topics)
 	}
 }
 
-func TestMetadataMakesTopics(t *testing.T) {
+func TestMetadataCreatesTopics(t *testing.T) {
 	n := newAdminNode(t, nil)
-	n.apply(registered(1, "PLAINTEXT")...)
+	n.apply(registerBroker(1, "PLAINTEXT")...)
 	n.controller.answer = func(req kmsg.Request) kmsg.Response {
 		for _, q := range req.(*kmsg.CreateTopicsRequest).Topics {
 			if q.Topic != "refused" {
-				n.apply(topicOf(q.Topic, byte(n.b.Image().TopicCount()+1), 1, 1)...)
+				n.apply(topicRecords(q.Topic, byte(n.b.Image().TopicCount()+1), 1, 1)...)
 			}
 		}
 		return req.ResponseKind()
@@ -257,7 +257,7 @@ func TestMetadataMakesTopics(t *testing.T) {
 	q.Topic = new("other")
 	req.Topics = append(req.Topics, q)
 	req.AllowAutoTopicCreation = false
-	if resp := ask[*kmsg.MetadataResponse](n,
+	if resp := adminRequest[*kmsg.MetadataResponse](n,
 		req); kerr.Code(resp.Topics[0].ErrorCode) != kerr.UnknownTopicOrPartition {
 		t.Errorf("%+v", resp.Topics)
 	}
@@ -290,7 +290,7 @@ func TestApiVersions(t *testing.T) {
 		if err := resp.ReadFrom(raw); err != nil {
 			t.Fatal(version, err)
 		}
-		if resp.ErrorCode != 0 || len(resp.ApiKeys) != len(adminRows(n.b)) {
+		if resp.ErrorCode != 0 || len(resp.ApiKeys) != len(adminTableAPIs(n.b)) {
 			t.Error(version, resp.ErrorCode, len(resp.ApiKeys))
 		}
 		for _, f := range resp.SupportedFeatures {
@@ -308,10 +308,10 @@ func TestApiVersions(t *testing.T) {
 func TestApiVersionsChecksTheClient(t *testing.T) {
 	n := newAdminNode(t, nil)
 	for _, c := range []struct {
-		version       int16
-		name, cluster string
-		node          int32
-		want          kerr.Code
+		version          int16
+		name, cluster    string
+		advertisedBroker int32
+		want             kerr.Code
 	}{
 		{3, "a-b.c", "", -1, kerr.None},
 		{3, "", "", -1, kerr.InvalidRequest},
@@ -328,7 +328,7 @@ func TestApiVersionsChecksTheClient(t *testing.T) {
 		{5, "a", "", -1, kerr.None},
 	} {
 		req := kmsg.NewPtrApiVersionsRequest()
-		req.Version, req.ClientSoftwareName, req.ClientSoftwareVersion, req.NodeID = c.version, c.name, "1", c.node
+		req.Version, req.ClientSoftwareName, req.ClientSoftwareVersion, req.NodeID = c.version, c.name, "1", c.advertisedBroker
 		req.ClusterID = strOrNil(c.cluster)
 		resp := kmsg.NewPtrApiVersionsResponse()
 		resp.Version = c.version
@@ -368,24 +368,24 @@ func exchange(t *testing.T, addr string, req kmsg.Request) []byte {
 
 func TestDescribeCluster(t *testing.T) {
 	n := newAdminNode(t, nil)
-	n.apply(registered(1, "PLAINTEXT")...)
-	fenced := registered(2, "PLAINTEXT")
+	n.apply(registerBroker(1, "PLAINTEXT")...)
+	fenced := registerBroker(2, "PLAINTEXT")
 	fenced[0].(*record.RegisterBroker).Fenced = true
 	n.apply(fenced...)
 	req := kmsg.NewPtrDescribeClusterRequest()
 	req.EndpointType, req.IncludeClusterAuthorizedOperations = 1, true
-	resp := ask[*kmsg.DescribeClusterResponse](n, req)
+	resp := adminRequest[*kmsg.DescribeClusterResponse](n, req)
 	if resp.ErrorCode != 0 || len(resp.Brokers) != 1 || resp.ControllerID != 1 || resp.ClusterID != "cluster" ||
 		resp.ClusterAuthorizedOperations != clusterOperations {
 		t.Errorf("%+v", resp)
 	}
 	req.IncludeFencedBrokers = true
-	if resp = ask[*kmsg.DescribeClusterResponse](n, req); len(resp.Brokers) != 2 || !resp.Brokers[1].IsFenced {
+	if resp = adminRequest[*kmsg.DescribeClusterResponse](n, req); len(resp.Brokers) != 2 || !resp.Brokers[1].IsFenced {
 		t.Errorf("%+v", resp)
 	}
 	for kind, want := range map[int8]kerr.Code{2: kerr.MismatchedEndpointType, 9: kerr.UnsupportedEndpointType} {
 		req.EndpointType = kind
-		if resp = ask[*kmsg.DescribeClusterResponse](n, req); kerr.Code(resp.ErrorCode) != want {
+		if resp = adminRequest[*kmsg.DescribeClusterResponse](n, req); kerr.Code(resp.ErrorCode) != want {
 			t.Errorf("%+v", resp)
 		}
 	}
@@ -393,15 +393,15 @@ func TestDescribeCluster(t *testing.T) {
 
 func TestDescribeTopicPartitionsPages(t *testing.T) {
 	n := newAdminNode(t, nil)
-	n.apply(registered(1, "PLAINTEXT")...)
-	n.apply(topicOf("a", 1, 3, 1)...)
-	n.apply(topicOf("b", 2, 1, 1)...)
-	n.apply(topicOf("c", 3, 2, 1)...)
+	n.apply(registerBroker(1, "PLAINTEXT")...)
+	n.apply(topicRecords("a", 1, 3, 1)...)
+	n.apply(topicRecords("b", 2, 1, 1)...)
+	n.apply(topicRecords("c", 3, 2, 1)...)
 	var got []string
 	req := kmsg.NewPtrDescribeTopicPartitionsRequest()
 	req.ResponsePartitionLimit = 2
 	for range 10 {
-		resp := ask[*kmsg.DescribeTopicPartitionsResponse](n, req)
+		resp := adminRequest[*kmsg.DescribeTopicPartitionsResponse](n, req)
 		for _, topic := range resp.Topics {
 			for _, p := range topic.Partitions {
 				got = append(got, fmt.Sprintf("%s%d", *topic.Topic, p.Partition))
@@ -426,7 +426,7 @@ func TestDescribeTopicPartitionsPages(t *testing.T) {
 		req.Topics = append(req.Topics, q)
 	}
 	got = nil
-	for _, topic := range ask[*kmsg.DescribeTopicPartitionsResponse](n, req).Topics {
+	for _, topic := range adminRequest[*kmsg.DescribeTopicPartitionsResponse](n, req).Topics {
 		got = append(got, fmt.Sprint(*topic.Topic, topic.ErrorCode, len(topic.Partitions)))
 	}
 	if s := strings.Join(got, " "); s != "a0 3 c0 2 nope3 0 x/17 0" {
@@ -440,6 +440,6 @@ const (
 	clusterOperations int32 = 1<<5 | 1<<7 | 1<<8 | 1<<9 | 1<<10 | 1<<11 | 1<<12
 )
 
-func adminRows(b *Broker) []wire.API {
+func adminTableAPIs(b *Broker) []wire.API {
 	return slices.Concat(b.adminAPIs(), b.forwardedAPIs(), b.describer().APIs())
 }

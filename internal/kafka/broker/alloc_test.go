@@ -11,14 +11,14 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 )
 
-// replay sends one prepared request again and again, without allocating itself.
+// replay sends one encoded request repeatedly, without allocating.
 type replay struct {
-	*raw
+	*rawConn
 	req []byte
 	buf []byte
 }
 
-func (c *raw) replay(req kmsg.Request, version int16) *replay {
+func (c *rawConn) replay(req kmsg.Request, version int16) *replay {
 	req.SetVersion(version)
 	return &replay{c, (&kmsg.RequestFormatter{}).AppendRequest(nil, req, 1), make([]byte, 4<<20)}
 }
@@ -56,7 +56,7 @@ func TestNoAllocationPerRequest(t *testing.T) {
 
 func checkNoAllocation(t *testing.T, f *fixture) {
 	f.topic("t", 1)
-	f.raw().produce("t", records(10_000), 9) // big enough for sendfile
+	f.dial().produce("t", records(10_000), 9) // big enough for sendfile
 	for _, k := range []struct {
 		name    string
 		req     kmsg.Request
@@ -72,7 +72,7 @@ func checkNoAllocation(t *testing.T, f *fixture) {
 			f.topic("u", 1)
 			k.req = fetchFrom("u", 0, 0)
 		}
-		r := f.raw().replay(k.req, k.version)
+		r := f.dial().replay(k.req, k.version)
 		r.round()
 		if n := allocations(r.round); n > allocBudget {
 			t.Errorf("%s: %v allocations a request", k.name, n)
@@ -80,7 +80,7 @@ func checkNoAllocation(t *testing.T, f *fixture) {
 	}
 }
 
-// What clients ask all the time beside records allocates little, and no more for being asked often.
+// The other requests that clients send regularly have a small allocation budget.
 func TestFewAllocationsPerRequest(t *testing.T) {
 	f := start(t)
 	f.topic("t", 10)
@@ -104,7 +104,7 @@ func TestFewAllocationsPerRequest(t *testing.T) {
 		{"Metadata of a topic of 10 partitions", metadata, 12, 25},
 		{"ListOffsets", offsets, 7, 14},
 	} {
-		r := f.raw().replay(k.req, k.version)
+		r := f.dial().replay(k.req, k.version)
 		r.round()
 		n := allocations(r.round)
 		if n > k.budget && allocBudget < 1 {
@@ -113,15 +113,15 @@ func TestFewAllocationsPerRequest(t *testing.T) {
 	}
 }
 
-// A consumer that waits, and a producer that ends its wait: both without allocation.
+// Neither parking a Fetch nor the Produce that wakes it allocates.
 func TestNoAllocationPerWait(t *testing.T) {
 	f := start(t)
 	f.topic("t", 1, "segment.bytes=1048576")
-	produce := f.raw().replay(produceTo("t", 0, -1, records(1)), 9)
+	produce := f.dial().replay(produceTo("t", 0, -1, records(1)), 9)
 	produce.round()
 	req := fetchFrom("t", 0, 0x1122334455667788)
 	req.MaxWaitMillis = 10000
-	fetch := f.raw().replay(req, 12)
+	fetch := f.dial().replay(req, 12)
 	offset := bytes.Index(fetch.req, []byte("\x11\x22\x33\x44\x55\x66\x77\x88"))
 	at := func() { binary.BigEndian.PutUint64(fetch.req[offset:], uint64(f.Partition("t", 0).LEO())) }
 	n := allocations(func() {
@@ -129,7 +129,7 @@ func TestNoAllocationPerWait(t *testing.T) {
 		if _, err := fetch.Write(fetch.req); err != nil {
 			t.Fatal(err)
 		}
-		for f.m.ParkedFetch.Load() == 0 {
+		for f.metrics.ParkedFetch.Load() == 0 {
 			time.Sleep(time.Microsecond) // AllocsPerRun leaves one thread, and spinning would starve its poller.
 		}
 		produce.round()

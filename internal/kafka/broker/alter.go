@@ -17,101 +17,103 @@ import (
 	"github.com/kalda/kalda/internal/kafka/authorizer"
 )
 
-// change is what a request asks to alter on one resource, and what becomes of it.
-type change struct {
-	replaces bool // keys that are not named are reset
-	kind     kmsg.ConfigResourceType
-	name     string
-	keys     []keyChange
+// Change is one resource of an AlterConfigs or IncrementalAlterConfigs request, together with its result.
+type Change struct {
+	ReplacesAll bool // AlterConfigs: the keys that are not named are reset
+	Kind        kmsg.ConfigResourceType
+	Name        string
+	Keys        []KeyChange
 
-	done bool // settled here, or answered by the controller
-	code kerr.Code
-	text *string
+	Decided bool // the result is known: this node has rejected or applied the change, or the controller has replied
+	code    kerr.Code
+	message *string
 }
 
-type keyChange struct {
-	name  string
-	op    kmsg.IncrementalAlterConfigOp
-	value *string
+// KeyChange is an operation on one config key.
+type KeyChange struct {
+	Name  string
+	Op    kmsg.IncrementalAlterConfigOp
+	Value *string
 }
 
-func (c *change) refuse(code kerr.Code, text string) {
-	if !c.done {
-		c.done, c.code, c.text = true, code, &text
+// Reject fails the change, unless it is already decided.
+func (c *Change) Reject(code kerr.Code, text string) {
+	if !c.Decided {
+		c.Decided, c.code, c.message = true, code, &text
 	}
 }
 
-// outcome is what the client is told. A change that nobody answered for was lost on the way to the
-// controller.
-func (c *change) outcome() (int16, *string) {
-	if !c.done {
+// Outcome returns the error code and message for the client. A change that is still undecided was lost on its
+// way to the controller.
+func (c *Change) Outcome() (int16, *string) {
+	if !c.Decided {
 		text := "The controller did not answer."
 		return int16(kerr.RequestTimedOut), &text
 	}
-	return int16(c.code), c.text
+	return int16(c.code), c.message
 }
 
-// settle gives the controller's answer to the change it is for.
-func settle(changes []change, kind kmsg.ConfigResourceType, name string, code int16, text *string) {
+// RecordResult stores the controller's result in the first undecided change of that resource.
+func RecordResult(changes []Change, kind kmsg.ConfigResourceType, name string, code int16, text *string) {
 	for i := range changes {
-		if c := &changes[i]; c.kind == kind && c.name == name && !c.done {
-			c.done, c.code, c.text = true, kerr.Code(code), text
+		if c := &changes[i]; c.Kind == kind && c.Name == name && !c.Decided {
+			c.Decided, c.code, c.message = true, kerr.Code(code), text
 			return
 		}
 	}
 }
 
-// judge settles the changes that need no controller: malformed ones, those of another broker, and levels of
-// loggers.
-func (b *Broker) judge(client authorizer.Session, changes []change, validateOnly bool) {
+// CheckChanges decides the changes that need no controller. It rejects those that are malformed, invalid or
+// meant for another broker, and applies those of log levels. The caller forwards the undecided ones.
+func (b *Broker) CheckChanges(client authorizer.Session, changes []Change, validateOnly bool) {
 	type resource struct {
 		kind kmsg.ConfigResourceType
 		name string
 	}
 	count := make(map[resource]int, len(changes))
 	for i := range changes {
-		count[resource{changes[i].kind, changes[i].name}]++
+		count[resource{changes[i].Kind, changes[i].Name}]++
 	}
 	for i := range changes {
 		c := &changes[i]
-		if count[resource{c.kind, c.name}] > 1 {
-			c.refuse(kerr.InvalidRequest, "Each resource must appear at most once.")
+		if count[resource{c.Kind, c.Name}] > 1 {
+			c.Reject(kerr.InvalidRequest, "Each resource must appear at most once.")
 			continue
 		}
-		if code, text := c.malformed(); code != kerr.None {
-			c.refuse(code, text)
+		if code, text := c.checkSyntax(); code != kerr.None {
+			c.Reject(code, text)
 			continue
 		}
-		// The controller authorizes what it is sent, but these two are examined or applied here.
-		if c.kind == kmsg.ConfigResourceTypeBroker || c.kind == kmsg.ConfigResourceTypeBrokerLogger {
+		// The controller authorizes what is forwarded to it, but these two kinds are checked or applied here.
+		if c.Kind == kmsg.ConfigResourceTypeBroker || c.Kind == kmsg.ConfigResourceTypeBrokerLogger {
 			if code := client.CheckCluster(); code != kerr.None {
-				c.refuse(code, acl.DenialMessage(code))
+				c.Reject(code, acl.DenialMessage(code))
 				continue
 			}
 		}
-		switch c.kind {
+		switch c.Kind {
 		case kmsg.ConfigResourceTypeBrokerLogger:
 			b.describer().alterLoggers(c, validateOnly)
 		case kmsg.ConfigResourceTypeBroker:
-			b.judgeBroker(c)
+			b.checkBrokerChange(c)
 		}
 	}
 }
 
-// malformed checks what needs no knowledge of the keys.
-func (c *change) malformed() (kerr.Code, string) {
-	names := make(map[string]struct{}, len(c.keys))
+// checkSyntax makes the checks that do not depend on what the keys mean.
+func (c *Change) checkSyntax() (kerr.Code, string) {
+	names := make(map[string]struct{}, len(c.Keys))
 	var null []string
-	for _, k := range c.keys {
-		if _, twice := names[k.name]; twice {
+	for _, k := range c.Keys {
+		if _, twice := names[k.Name]; twice {
 			return kerr.InvalidRequest, "Error due to duplicate config keys"
 		}
-		names[k.name] = struct{}{}
-		if k.value == nil && k.op != kmsg.IncrementalAlterConfigOpDelete {
-			null = append(null, k.name)
+		names[k.Name] = struct{}{}
+		if k.Value == nil && k.Op != kmsg.IncrementalAlterConfigOpDelete {
+			null = append(null, k.Name)
 		}
-		if k.op < 0 || k.op > 3 {
-			return kerr.InvalidRequest, "Unknown operation type " + strconv.Itoa(int(k.op)) + " of key " + k.name
+		if k.Op < 0 || k.Op > 3 {
+			return kerr.InvalidRequest, "Unknown operation type " + strconv.Itoa(int(k.Op)) + " of key " + k.Name
 		}
 	}
 	if len(null) > 0 {
@@ -120,72 +122,74 @@ func (c *change) malformed() (kerr.Code, string) {
 	return kerr.None, ""
 }
 
-func (b *Broker) judgeBroker(c *change) {
-	if c.name != "" {
-		b.judgeThisBroker(c)
+// checkBrokerChange rejects a change that would leave this broker with invalid dynamic settings. An empty
+// name stands for the cluster-wide defaults.
+func (b *Broker) checkBrokerChange(c *Change) {
+	if c.Name != "" {
+		b.checkPerBrokerChange(c)
 	}
-	if c.done || b.cfg.Node == nil {
+	if c.Decided || b.cfg.Node == nil {
 		return
 	}
-	before := b.dynamic(b.Image())
+	before := b.Dynamic(b.Image())
 	after := before
-	if c.name == "" {
+	if c.Name == "" {
 		after.Default = b.valuesAfter(c)
 	} else {
 		after.Broker = b.valuesAfter(c)
 	}
 	if err := b.cfg.Node.CheckDynamic(before, after); err != nil {
-		c.refuse(kerr.InvalidRequest, "Invalid dynamic configuration: "+err.Error())
+		c.Reject(kerr.InvalidRequest, "Invalid dynamic configuration: "+err.Error())
 	}
 }
 
-// judgeThisBroker checks what cannot be a cluster-wide default: directories, listeners and key stores.
-func (b *Broker) judgeThisBroker(c *change) {
-	if text := otherNode(b.cfg.NodeID, c.name); text != "" {
-		c.refuse(kerr.InvalidRequest, text)
+// checkPerBrokerChange checks what cannot be a cluster-wide default: directories, listeners and key stores.
+func (b *Broker) checkPerBrokerChange(c *Change) {
+	if text := nodeIDError(b.cfg.NodeID, c.Name); text != "" {
+		c.Reject(kerr.InvalidRequest, text)
 		return
 	}
-	for _, k := range c.keys {
-		if k.name == setting.CordonedLogDirs.Name() && k.op != kmsg.IncrementalAlterConfigOpDelete {
-			b.judgeCordoned(c, *k.value)
+	for _, k := range c.Keys {
+		if k.Name == setting.CordonedLogDirs.Name() && k.Op != kmsg.IncrementalAlterConfigOpDelete {
+			b.checkCordonedDirs(c, *k.Value)
 		}
 	}
-	if validate := b.cfg.ValidateSecurity; validate != nil && !c.done {
+	if validate := b.cfg.ValidateSecurity; validate != nil && !c.Decided {
 		if err := validate(b.valuesAfter(c)); err != nil {
-			c.refuse(kerr.InvalidRequest, "Invalid dynamic configuration: "+err.Error())
+			c.Reject(kerr.InvalidRequest, "Invalid dynamic configuration: "+err.Error())
 		}
 	}
 }
 
 // valuesAfter returns the dynamic settings of this broker, or the cluster's defaults, after a change.
-func (b *Broker) valuesAfter(c *change) map[string]string {
+func (b *Broker) valuesAfter(c *Change) map[string]string {
 	values := map[string]string{}
-	if !c.replaces {
-		maps.Copy(values, b.Image().Config(meta.ConfigBroker, c.name))
+	if !c.ReplacesAll {
+		maps.Copy(values, b.Image().Config(meta.ConfigBroker, c.Name))
 	}
-	for _, k := range c.keys {
-		switch k.op {
+	for _, k := range c.Keys {
+		switch k.Op {
 		case kmsg.IncrementalAlterConfigOpSet:
-			values[k.name] = *k.value
+			values[k.Name] = *k.Value
 		case kmsg.IncrementalAlterConfigOpDelete:
-			delete(values, k.name)
+			delete(values, k.Name)
 		default:
-			current, _ := b.cfg.Node.ListDefault(config.ResourceBroker, k.name, config.Dynamic{Broker: values})
-			given := schema.ParseList(*k.value)
+			current, _ := b.cfg.Node.ListDefault(config.ResourceBroker, k.Name, config.Dynamic{Broker: values})
+			given := schema.ParseList(*k.Value)
 			list := slices.DeleteFunc(schema.ParseList(current), func(v string) bool {
 				return slices.Contains(given, v)
 			})
-			if k.op == kmsg.IncrementalAlterConfigOpAppend {
+			if k.Op == kmsg.IncrementalAlterConfigOpAppend {
 				list = append(list, given...)
 			}
-			values[k.name] = strings.Join(list, ",")
+			values[k.Name] = strings.Join(list, ",")
 		}
 	}
 	return values
 }
 
-// otherNode says what is wrong with an altered node's id, "" if it is this one's.
-func otherNode(self meta.NodeID, name string) string {
+// nodeIDError returns an error message unless a resource's name is this node's id.
+func nodeIDError(self meta.NodeID, name string) string {
 	id, err := strconv.ParseInt(name, 10, 32)
 	if err != nil {
 		return "Node id must be an integer, but it is: " + name

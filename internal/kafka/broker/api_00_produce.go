@@ -20,71 +20,77 @@ import (
 // produce is one Produce request and its results. It is pooled. The connection's goroutine owns it until the
 // reply is deferred.
 type produce struct {
-	b       *Broker
-	version int16
-	acks    int16
-	timeout int32
-	txn     []byte // transactional id, nil for none
-	topics  []produceTopic
-	parts   []producePart
-	keys    []uint64 // room for repeats
+	b               *Broker
+	version         int16
+	acks            int16
+	timeout         int32
+	transactionalID []byte // nil if the request has none
+	topics          []produceTopic
+	partitions      []producePartition // of all topics, in the request's order
+	sortKeys        []uint64           // scratch space for mayHaveDuplicates
 
-	names []byte // the topics' names, once copyNames has run
+	names []byte // holds the topics' names once copyNames has run
 
-	conn     *wire.Conn
-	throttle time.Duration
-	wakeups  partition.Notifications // delivered after all appends, so that one fetch carries them all
-	verify   *verification           // of a transaction, before parts of the request can be appended
-	waiting  atomic.Int32            // partitions whose high watermark isn't there yet
+	conn         *wire.Conn
+	throttle     time.Duration
+	wakeups      partition.Notifications // delivered after all appends, so that one fetch carries them all
+	verification *Verification           // must succeed before a transaction's first batches are appended
+	uncommitted  atomic.Int32            // partitions whose high watermark has not passed their batch
 }
 
 type produceTopic struct {
-	name  []byte // below v13; like id it aliases the request
+	name  []byte // before version 13; points into the request until copyNames has run
 	id    [16]byte
-	first int // in parts
-	n     int
+	first int // the topic's partitions are produce.partitions[first:first+count]
+	count int
 }
 
-type producePart struct {
-	n       int32
+type producePartition struct {
+	index   int32
 	records []byte
 	partition.AppendResult
-	part    *Partition
-	guard   replica.Guard // of a transaction's first batch
-	unsure  bool          // waits for the transaction's verification
-	awaited bool          // waits for the high watermark
-	commit  atomic.Int32  // the code that this wait ended with
+	hosted       *Partition    // nil if the partition has no replica here
+	guard        replica.Guard // of a transaction's first batch
+	unverified   bool          // the append waits for the transaction coordinator
+	awaitsCommit bool          // the reply waits for the high watermark
+	commitCode   atomic.Int32  // the code with which that wait ended, or stillWaiting
 
 	sequence     batchSequence
 	afterRefusal bool // see partition.AppendOptions
 }
 
-var produces = sync.Pool{New: func() any { return new(produce) }}
+var producePool = sync.Pool{New: func() any { return new(produce) }}
 
-var errCut = errors.New("the body is cut off or holds impossible lengths")
+var errMalformedBody = errors.New("the body is truncated or has an invalid length field")
 
+// serveProduce handles a request in these steps:
+//
+//  1. decode parses the whole body, so that a malformed request appends nothing.
+//  2. appendAll appends each batch, except the first of a transaction on a partition.
+//  3. If there are such batches, awaitVerification asks the transaction coordinator and then appends them.
+//  4. afterAppend replies. With acks=all, it defers the reply until the batches are committed.
 func (b *Broker) serveProduce(r *wire.Request) {
-	q := produces.Get().(*produce)
+	q := producePool.Get().(*produce)
 	q.b, q.conn, q.version = b, r.Conn, r.Version
 	if err := q.decode(r.Body); err != nil {
-		r.Close("body of Produce can't be read: " + err.Error())
+		r.Close("cannot decode the Produce request: " + err.Error())
 		q.free()
 		return
 	}
-	b.m.ProducePartitions.Add(int64(len(q.parts)))
+	b.metrics.ProducePartitions.Add(int64(len(q.partitions)))
 	q.appendAll(r)
 	q.afterAppend(r)
 }
 
-// afterAppend wakes the readers, and then replies or waits for what is missing.
+// afterAppend wakes the parked fetches. It then replies, or waits for the verification or the commit.
 func (q *produce) afterAppend(r *wire.Request) {
 	q.wakeups.Resume()
-	if q.verify != nil {
-		q.parkVerify(r)
+	if q.verification != nil {
+		q.awaitVerification(r)
 		return
 	}
 	q.recordRefusals(r.Received.UnixMilli())
-	q.throttle = q.b.quotas.throttleProduce(r, q.acks)
+	q.throttle = q.b.quotas.ThrottleProduce(r, q.acks)
 	switch {
 	case q.acks == 0:
 		q.finishWithoutReply(r)
@@ -98,110 +104,110 @@ func (q *produce) afterAppend(r *wire.Request) {
 
 func (q *produce) free() {
 	clear(q.topics)
-	clear(q.parts)
-	*q = produce{topics: q.topics[:0], parts: q.parts[:0], keys: q.keys, names: q.names[:0]}
-	produces.Put(q)
+	clear(q.partitions)
+	*q = produce{topics: q.topics[:0], partitions: q.partitions[:0], sortKeys: q.sortKeys, names: q.names[:0]}
+	producePool.Put(q)
 }
 
-// decode finds the parts of the body. Nothing is appended before all of it is known to be well-formed.
+// decode parses the body in place: names and records point into it.
 func (q *produce) decode(body []byte) error {
-	c := cursor{b: body, flex: q.version >= 9}
+	c := cursor{Rest: body, Flexible: q.version >= 9}
 	if q.version >= 3 {
-		q.txn = c.str()
+		q.transactionalID = c.StringBytes()
 	}
-	q.acks = c.i16()
-	q.timeout = c.i32()
-	for range c.count(6) {
+	q.acks = c.Int16()
+	q.timeout = c.Int32()
+	for range c.ArrayLen(6) {
 		var t produceTopic
 		if q.version >= 13 {
-			t.id = c.uuid()
+			t.id = c.UUID()
 		} else {
-			t.name = c.str()
+			t.name = c.StringBytes()
 		}
-		t.first = len(q.parts)
-		t.n = c.count(5)
-		for range t.n {
-			q.decodePart(&c)
+		t.first = len(q.partitions)
+		t.count = c.ArrayLen(5)
+		for range t.count {
+			q.decodePartition(&c)
 		}
-		c.tags()
+		c.SkipTags()
 		q.topics = append(q.topics, t)
 	}
-	c.tags()
-	if c.bad {
-		return errCut
+	c.SkipTags()
+	if c.Failed {
+		return errMalformedBody
 	}
-	q.once()
+	q.removeDuplicates()
 	return nil
 }
 
-func (q *produce) decodePart(c *cursor) {
-	// Grown by hand: producePart holds an atomic, which append would copy. None of them is in use yet.
-	if len(q.parts) == cap(q.parts) {
-		q.parts = slices.Grow(q.parts, 1)
+func (q *produce) decodePartition(c *cursor) {
+	// Grown by hand: producePartition holds an atomic, which append would copy. None of them is in use yet.
+	if len(q.partitions) == cap(q.partitions) {
+		q.partitions = slices.Grow(q.partitions, 1)
 	}
-	q.parts = q.parts[:len(q.parts)+1]
-	p := &q.parts[len(q.parts)-1]
-	p.n = c.i32()
-	p.records = c.bytes()
+	q.partitions = q.partitions[:len(q.partitions)+1]
+	p := &q.partitions[len(q.partitions)-1]
+	p.index = c.Int32()
+	p.records = c.Bytes()
 	p.sequence = sequenceOf(p.records)
-	c.tags()
+	c.SkipTags()
 }
 
-// appendAll appends everything that can be.
+// appendAll authorizes and appends the batch of each partition, or sets the partition's error.
 func (q *produce) appendAll(r *wire.Request) {
-	h := q.b.host.Table()
+	table := q.b.host.Table()
 	now := r.Received.UnixMilli()
-	whole, txnDenial := q.check(), q.authorizeTransaction(r)
+	requestErr, txnDenial := q.checkRequest(), q.authorizeTransaction(r)
 	for i := range q.topics {
 		t := &q.topics[i]
-		host := q.host(h, t)
+		host := q.hostedTopic(table, t)
 		denied := txnDenial
 		if denied == kerr.None && q.b.cfg.Authorizer != nil {
-			denied = q.b.authorizeRecords(r, host, borrow(t.name), t.id)
+			denied = q.b.authorizeRecords(r, host, BorrowString(t.name), t.id)
 		}
-		for j := t.first; j < t.first+t.n; j++ {
-			p := &q.parts[j]
-			code := cmp.Or(denied, whole)
+		for j := t.first; j < t.first+t.count; j++ {
+			p := &q.partitions[j]
+			code := cmp.Or(denied, requestErr)
 			if code == kerr.None {
-				code = q.find(p, t, host, r.ClientID)
+				code = q.resolvePartition(p, t, host, r.ClientID)
 			}
 			if code != kerr.None {
 				p.AppendResult = partition.Refused(code)
 			} else {
-				p.part.Traffic.Produces.Inc()
+				p.hosted.Traffic.Produces.Inc()
 				p.afterRefusal = q.followsRefusal(t, p, now)
-				q.append(p, now)
+				q.checkAndAppend(p, now)
 			}
 			if p.Code != kerr.None {
-				q.count(p)
+				q.recordFailure(p)
 				p.records = nil // a deferred reply must not pin the read buffer
 			}
 		}
 	}
 }
 
-// check is what is wrong with the whole request.
-func (q *produce) check() kerr.Code {
+// checkRequest returns an error that applies to every partition of the request.
+func (q *produce) checkRequest() kerr.Code {
 	switch {
 	case q.acks < -1 || q.acks > 1:
 		return kerr.InvalidRequiredAcks
-	case q.txn != nil && q.b.cfg.Transactions == nil:
-		return kerr.TransactionalIDAuthorizationFailed // nobody coordinates here: what producers take as final
+	case q.transactionalID != nil && q.b.cfg.Transactions == nil:
+		return kerr.TransactionalIDAuthorizationFailed // There is no coordinator. Producers do not retry this.
 	}
 	return kerr.None
 }
 
-func (q *produce) host(h *partition.Table, t *produceTopic) *partition.Topic {
+func (q *produce) hostedTopic(h *partition.Table, t *produceTopic) *partition.Topic {
 	if q.version >= 13 {
 		return h.TopicByID(t.id)
 	}
-	return h.Topic(borrow(t.name))
+	return h.Topic(BorrowString(t.name))
 }
 
-// find finds the partition to append to.
-func (q *produce) find(p *producePart, t *produceTopic, host *partition.Topic, client string) kerr.Code {
-	if p.part = host.Partition(p.n); p.part == nil {
-		return q.missing(p.n, t)
+// resolvePartition sets p.hosted, and returns an error if the client cannot append to it.
+func (q *produce) resolvePartition(p *producePartition, t *produceTopic, host *partition.Topic, client string) kerr.Code {
+	if p.hosted = host.Partition(p.index); p.hosted == nil {
+		return q.errorForUnhostedPartition(p.index, t)
 	}
 	if meta.IsInternalTopic(host.Name) && client != "__admin_client" {
 		return kerr.InvalidTopicException
@@ -209,31 +215,33 @@ func (q *produce) find(p *producePart, t *produceTopic, host *partition.Topic, c
 	return kerr.None
 }
 
-// missing is the code for a partition that isn't hosted.
-func (q *produce) missing(n int32, t *produceTopic) kerr.Code {
+// errorForUnhostedPartition returns the error for a partition that has no replica here.
+func (q *produce) errorForUnhostedPartition(n int32, t *produceTopic) kerr.Code {
 	img := q.b.Image()
 	if q.version >= 13 {
 		topic := img.TopicByID(t.id)
 		if topic == nil {
 			return kerr.UnknownTopicID
 		}
-		return notHosted(len(topic.Partitions), n)
+		return unhostedError(len(topic.Partitions), n)
 	}
 	if topic := img.Topic(string(t.name)); topic != nil {
-		return notHosted(len(topic.Partitions), n)
+		return unhostedError(len(topic.Partitions), n)
 	}
 	return kerr.UnknownTopicOrPartition
 }
 
-func notHosted(partitions int, n int32) kerr.Code {
+// unhostedError returns the error for partition n, which has no replica here, of a topic that exists.
+func unhostedError(partitions int, n int32) kerr.Code {
 	if n >= 0 && int(n) < partitions {
 		return kerr.NotLeaderOrFollower
 	}
 	return kerr.UnknownTopicOrPartition
 }
 
-// append appends the one batch that a partition of a request may carry.
-func (q *produce) append(p *producePart, now int64) {
+// checkAndAppend checks that a partition of the request carries exactly one batch, and appends it unless it
+// must be verified first.
+func (q *produce) checkAndAppend(p *producePartition, now int64) {
 	if q.version < 3 && batch.IsLegacy(p.records) {
 		q.appendMessageSet(p, now)
 		return
@@ -244,7 +252,7 @@ func (q *produce) append(p *producePart, now int64) {
 		p.AppendResult = partition.Refused(kerr.CorruptMessage)
 		p.Message = err.Error()
 		return
-	case err != nil || len(rest) > 0 && !isTail(rest):
+	case err != nil || len(rest) > 0 && !isTruncatedBatch(rest):
 		p.AppendResult = partition.Refused(kerr.InvalidRecord)
 		p.Message = fmt.Sprintf("Produce requests with version %d must have exactly one record batch per partition",
 			q.version)
@@ -253,55 +261,56 @@ func (q *produce) append(p *producePart, now int64) {
 		p.AppendResult = partition.Refused(kerr.UnsupportedCompressionType)
 		return
 	}
-	if v.Transactional() && q.mustVerify(p, v) {
+	if v.Transactional() && q.holdForVerification(p, v) {
 		return
 	}
-	q.put(p, v, now)
+	q.appendBatch(p, v, now)
 }
 
 // appendMessageSet stores the messages of a client before Kafka 0.11 as one batch.
-func (q *produce) appendMessageSet(p *producePart, now int64) {
-	cfg := p.part.Config()
+func (q *produce) appendMessageSet(p *producePartition, now int64) {
+	cfg := p.hosted.Config()
 	v, reject := batch.ConvertMessageSet(p.records, &cfg.Batch, &cfg.Codec)
 	if reject != nil {
 		p.AppendResult = partition.Refused(reject.Code)
 		p.Message = reject.Message
 		return
 	}
-	q.put(p, v, now)
+	q.appendBatch(p, v, now)
 }
 
-// put appends a batch, and notes whether its commit is to be waited for.
-func (q *produce) put(p *producePart, v batch.View, now int64) {
+// appendBatch appends a batch, and records whether the reply must wait for its commit.
+func (q *produce) appendBatch(p *producePartition, v batch.View, now int64) {
 	all := q.acks == -1
 	options := partition.AppendOptions{AcksAll: all, NowMs: now, Guard: p.guard, AfterRefusal: p.afterRefusal}
-	p.AppendResult = p.part.AppendClient(v, options, &q.wakeups)
+	p.AppendResult = p.hosted.AppendClient(v, options, &q.wakeups)
 	p.records = nil
 	if p.Code != kerr.None {
 		return
 	}
-	q.b.m.BytesIn.Add(int64(len(v)))
-	q.b.m.MessagesIn.Add(int64(v.Count()))
-	p.part.Traffic.BytesIn.Add(int64(len(v)))
-	p.part.Traffic.MessagesIn.Add(int64(v.Count()))
-	if all && !p.part.Committed(p.Epoch, p.End) {
-		p.awaited = true
-		q.waiting.Add(1)
+	q.b.metrics.BytesIn.Add(int64(len(v)))
+	q.b.metrics.MessagesIn.Add(int64(v.Count()))
+	p.hosted.Traffic.BytesIn.Add(int64(len(v)))
+	p.hosted.Traffic.MessagesIn.Add(int64(v.Count()))
+	if all && !p.hosted.Committed(p.Epoch, p.End) {
+		p.awaitsCommit = true
+		q.uncommitted.Add(1)
 	}
 }
 
-// isTail tells whether b is the beginning of another batch, which is passed over, and not a whole one.
-func isTail(b []byte) bool {
+// isTruncatedBatch reports whether b is only the beginning of a batch. Such a remainder is ignored.
+func isTruncatedBatch(b []byte) bool {
 	_, _, err := batch.Next(b)
 	return errors.Is(err, batch.ErrShort)
 }
 
-func (q *produce) count(p *producePart) {
-	q.b.m.BytesRejected.Add(int64(len(p.records)))
+// recordFailure counts a rejected batch in the metrics.
+func (q *produce) recordFailure(p *producePartition) {
+	q.b.metrics.BytesRejected.Add(int64(len(p.records)))
 	if p.Code == kerr.UnknownServerError || p.Code == kerr.KafkaStorageError {
-		q.b.m.FailedProduce.Inc()
-		if p.part != nil {
-			p.part.Traffic.FailedProduces.Inc()
+		q.b.metrics.FailedProduce.Inc()
+		if p.hosted != nil {
+			p.hosted.Traffic.FailedProduces.Inc()
 		}
 	}
 }
@@ -309,35 +318,35 @@ func (q *produce) count(p *producePart) {
 func (q *produce) appendResponse(b []byte) []byte {
 	flex := q.version >= 9
 	moved := false
-	b = appendCount(b, len(q.topics), flex)
+	b = AppendLength(b, len(q.topics), flex)
 	for i := range q.topics {
 		t := &q.topics[i]
 		if q.version >= 13 {
 			b = append(b, t.id[:]...)
 		} else {
-			b = appendString(b, borrow(t.name), flex)
+			b = AppendString(b, BorrowString(t.name), flex)
 		}
-		b = appendCount(b, t.n, flex)
-		for j := t.first; j < t.first+t.n; j++ {
-			b = q.appendPartition(b, t, &q.parts[j])
-			moved = moved || q.parts[j].Code == kerr.NotLeaderOrFollower
+		b = AppendLength(b, t.count, flex)
+		for j := t.first; j < t.first+t.count; j++ {
+			b = q.appendPartitionResponse(b, t, &q.partitions[j])
+			moved = moved || q.partitions[j].Code == kerr.NotLeaderOrFollower
 		}
-		b = appendTags(b, flex)
+		b = AppendNoTags(b, flex)
 	}
 	if q.version >= 1 {
 		b = append32(b, int32(q.throttle.Milliseconds()))
 	}
 	if q.version >= 10 && moved {
-		return q.b.appendEndpoints(b, q.conn, q.leaders())
+		return q.b.appendEndpointsTag(b, q.conn, q.hintedLeaders())
 	}
-	return appendTags(b, flex)
+	return AppendNoTags(b, flex)
 }
 
-// finishWithoutReply ends a request that wants no answer: errors are told by closing the connection.
+// finishWithoutReply ends a request with acks=0. An error can only be reported by closing the connection.
 func (q *produce) finishWithoutReply(r *wire.Request) {
-	for i := range q.parts {
-		if p := &q.parts[i]; p.Code != kerr.None {
-			r.Close(fmt.Sprintf("Produce with acks=0 failed with %s (partition %d): %s", p.Code, p.n, p.Message))
+	for i := range q.partitions {
+		if p := &q.partitions[i]; p.Code != kerr.None {
+			r.Close(fmt.Sprintf("Produce with acks=0 failed with %s (partition %d): %s", p.Code, p.index, p.Message))
 			q.free()
 			return
 		}
@@ -346,13 +355,13 @@ func (q *produce) finishWithoutReply(r *wire.Request) {
 	q.free()
 }
 
-func (q *produce) appendPartition(b []byte, t *produceTopic, p *producePart) []byte {
+func (q *produce) appendPartitionResponse(b []byte, t *produceTopic, p *producePartition) []byte {
 	flex := q.version >= 9
 	code := p.Code
 	if code == kerr.KafkaStorageError && q.version < 3 { // These clients would not retry an unknown error.
 		code = kerr.NotLeaderOrFollower
 	}
-	b = append32(b, p.n)
+	b = append32(b, p.index)
 	b = append16(b, int16(code))
 	b = append64(b, int64(p.Base))
 	if q.version >= 2 {
@@ -362,32 +371,32 @@ func (q *produce) appendPartition(b []byte, t *produceTopic, p *producePart) []b
 		b = append64(b, int64(p.LogStart))
 	}
 	if q.version >= 8 {
-		b = appendCount(b, len(p.Faults), flex)
+		b = AppendLength(b, len(p.Faults), flex)
 		for _, e := range p.Faults {
 			b = append32(b, e.Index)
-			b = appendText(b, e.Message, flex)
-			b = appendTags(b, flex)
+			b = AppendStringOrNull(b, e.Message, flex)
+			b = AppendNoTags(b, flex)
 		}
-		b = appendText(b, p.Message, flex)
+		b = AppendStringOrNull(b, p.Message, flex)
 	}
 	if q.version >= 10 && p.Code == kerr.NotLeaderOrFollower {
-		if id, epoch := q.b.leaderOf(borrow(t.name), t.id, p.n); id >= 0 {
+		if id, epoch := q.b.leaderOf(BorrowString(t.name), t.id, p.index); id >= 0 {
 			return appendLeaderTag(append(b, 1), 0, id, epoch)
 		}
 	}
-	return appendTags(b, flex)
+	return AppendNoTags(b, flex)
 }
 
-// leaders are the nodes that lead what this one was asked for in error.
-func (q *produce) leaders() (ids []int32) {
+// hintedLeaders returns the leaders of the partitions that failed with NOT_LEADER_OR_FOLLOWER.
+func (q *produce) hintedLeaders() (ids []int32) {
 	for i := range q.topics {
 		t := &q.topics[i]
-		for j := range t.n {
-			p := &q.parts[t.first+j]
+		for j := range t.count {
+			p := &q.partitions[t.first+j]
 			if p.Code != kerr.NotLeaderOrFollower {
 				continue
 			}
-			if id, _ := q.b.leaderOf(borrow(t.name), t.id, p.n); id >= 0 && !slices.Contains(ids, id) {
+			if id, _ := q.b.leaderOf(BorrowString(t.name), t.id, p.index); id >= 0 && !slices.Contains(ids, id) {
 				ids = append(ids, id)
 			}
 		}

@@ -7,32 +7,33 @@ import (
 	"github.com/kalda/kalda/internal/kafka/wire"
 )
 
-// notYet is the outcome of a wait for a watermark that has not ended. It is no code of the protocol.
-const notYet = 1 << 16
+// stillWaiting stands in for the result of a wait for a watermark until that ends. It is outside the range of
+// error codes.
+const stillWaiting = 1 << 16
 
 // retainedPerEntry is about how much memory a topic or partition of a deferred request holds.
 const retainedPerEntry = 256
 
-// deferReply lets the connection go on to its next request. The reply leaves when the high watermarks have
-// passed everything that was appended, written by the goroutine that moved the last of them.
+// deferReply lets the connection read its next request. The reply is sent when the high watermarks have
+// passed all appended batches, by the goroutine that advanced the last of them.
 func (q *produce) deferReply(r *wire.Request) {
-	q.b.m.ParkedProduce.Add(1)
+	q.b.metrics.ParkedProduce.Add(1)
 	q.copyNames()
-	q.txn = nil
-	conn := q.conn // once waiting is zero, q may be in use for another request
-	for i := range q.parts {
-		if p := &q.parts[i]; p.awaited {
-			p.commit.Store(notYet)
-			p.part.Await(p.Epoch, p.End, func(code kerr.Code) {
-				p.commit.Store(int32(code))
-				if q.waiting.Add(-1) == 0 {
+	q.transactionalID = nil
+	conn := q.conn // Once uncommitted is zero, q may be in use for another request.
+	for i := range q.partitions {
+		if p := &q.partitions[i]; p.awaitsCommit {
+			p.commitCode.Store(stillWaiting)
+			p.hosted.Await(p.Epoch, p.End, func(code kerr.Code) {
+				p.commitCode.Store(int32(code))
+				if q.uncommitted.Add(-1) == 0 {
 					conn.SendReady()
 				}
 			})
 		}
 	}
 	deadline := time.Now().Add(time.Duration(q.timeout) * time.Millisecond)
-	r.Defer(q, deadline, len(q.names)+retainedPerEntry*(len(q.topics)+len(q.parts)))
+	r.Defer(q, deadline, len(q.names)+retainedPerEntry*(len(q.topics)+len(q.partitions)))
 }
 
 // copyNames moves the topic names out of the connection's buffer, which the next request overwrites.
@@ -48,14 +49,14 @@ func (q *produce) copyNames() {
 }
 
 // Ready implements wire.DeferredReply.
-func (q *produce) Ready() bool { return q.waiting.Load() == 0 }
+func (q *produce) Ready() bool { return q.uncommitted.Load() == 0 }
 
 // AppendBody implements wire.DeferredReply.
 func (q *produce) AppendBody(dst []byte) []byte {
-	q.b.m.ParkedProduce.Add(-1)
-	for i := range q.parts {
-		if p := &q.parts[i]; p.awaited {
-			q.endWait(p)
+	q.b.metrics.ParkedProduce.Add(-1)
+	for i := range q.partitions {
+		if p := &q.partitions[i]; p.awaitsCommit {
+			q.applyCommitResult(p)
 		}
 	}
 	dst = q.appendResponse(dst)
@@ -65,16 +66,16 @@ func (q *produce) AppendBody(dst []byte) []byte {
 	return dst
 }
 
-// endWait sets a partition's result from how its wait for the high watermark ended.
-func (q *produce) endWait(p *producePart) {
-	code := p.commit.Load()
-	if code == notYet {
-		q.b.m.ProduceExpired.Inc()
+// applyCommitResult sets a partition's result from how its wait for the high watermark ended.
+func (q *produce) applyCommitResult(p *producePartition) {
+	code := p.commitCode.Load()
+	if code == stillWaiting {
+		q.b.metrics.ProduceExpired.Inc()
 		code = int32(kerr.RequestTimedOut)
 	}
 	if p.Code = kerr.Code(code); p.Code != kerr.None {
 		p.Base, p.LogStart = -1, -1
-	} else if p.part.UnderMinISR() {
+	} else if p.hosted.UnderMinISR() {
 		p.Code = kerr.NotEnoughReplicasAfterAppend
 	}
 }

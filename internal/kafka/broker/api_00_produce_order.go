@@ -10,7 +10,7 @@ import (
 
 var topicSeed = maphash.MakeSeed()
 
-// batchSequence is a batch's place among those of an idempotent producer. It outlives the request's bytes.
+// batchSequence is a batch's producer id, epoch and base sequence. It outlives the request's bytes.
 type batchSequence struct {
 	producer int64 // negative if the batch has none
 	epoch    int16
@@ -25,32 +25,33 @@ func sequenceOf(records []byte) batchSequence {
 	return batchSequence{producer: v.ProducerID(), epoch: v.ProducerEpoch(), first: v.BaseSequence()}
 }
 
-func (t *produceTopic) stream(p *producePart) replica.ProducerStream {
+func (t *produceTopic) stream(p *producePartition) replica.ProducerStream {
 	return replica.ProducerStream{
 		Topic:     maphash.Bytes(topicSeed, t.name) ^ maphash.Bytes(topicSeed, t.id[:]),
-		Partition: p.n, Producer: p.sequence.producer, Epoch: p.sequence.epoch,
+		Partition: p.index, Producer: p.sequence.producer, Epoch: p.sequence.epoch,
 	}
 }
 
-// refusals returns what was refused on the request's connection, or nil.
+// refusals returns the batches that were refused on the request's connection, or nil.
 func (q *produce) refusals() *replica.Refusals {
 	refusals, _ := q.conn.Refusals.(*replica.Refusals)
 	return refusals
 }
 
 // followsRefusal reports whether an earlier batch of p's producer was refused and is still to be sent again.
-func (q *produce) followsRefusal(t *produceTopic, p *producePart, nowMs int64) bool {
+func (q *produce) followsRefusal(t *produceTopic, p *producePartition, nowMs int64) bool {
 	refusals := q.refusals()
 	return !refusals.Empty() && refusals.Precede(t.stream(p), p.sequence.first, nowMs)
 }
 
-// recordRefusals keeps the outcome of the appends for the connection's next requests.
+// recordRefusals remembers refused batches, so that a pipelined batch of the same producer cannot overtake
+// them.
 func (q *produce) recordRefusals(nowMs int64) {
 	refusals := q.refusals()
 	for i := range q.topics {
 		t := &q.topics[i]
-		for j := t.first; j < t.first+t.n; j++ {
-			switch p := &q.parts[j]; {
+		for j := t.first; j < t.first+t.count; j++ {
+			switch p := &q.partitions[j]; {
 			case p.sequence.producer < 0:
 			case p.Code == kerr.None:
 				if !refusals.Empty() {

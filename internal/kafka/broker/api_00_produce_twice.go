@@ -5,87 +5,88 @@ import (
 	"slices"
 )
 
-// said is what a request has for a partition.
-type said struct {
-	n       int32
+// partitionRecords is one partition's entry in a request.
+type partitionRecords struct {
+	index   int32
 	records []byte
 }
 
-// once leaves each topic and each partition in the request one time, with the records that came last for it:
-// Apache's broker overwrites the others, and answers once. No client asks so, so only the check is quick.
-func (q *produce) once() {
-	if !q.repeats() {
+// removeDuplicates leaves one entry for each topic and partition, with the records that came last. Apache's
+// broker also overwrites the earlier ones and answers once. No real client sends duplicates, so only the
+// check for them needs to be fast.
+func (q *produce) removeDuplicates() {
+	if !q.mayHaveDuplicates() {
 		return
 	}
-	type place struct {
+	type partitionKey struct {
 		topic int
 		n     int32
 	}
 	var topics []produceTopic
-	var parts [][]said
-	topicAt, partAt := map[string]int{}, map[place]int{}
+	var parts [][]partitionRecords
+	topicAt, partAt := map[string]int{}, map[partitionKey]int{}
 	for i := range q.topics {
 		t := &q.topics[i]
-		at, known := topicAt[string(q.key(t))]
+		at, known := topicAt[string(q.topicKey(t))]
 		if !known {
 			at = len(topics)
-			topicAt[string(q.key(t))] = at
+			topicAt[string(q.topicKey(t))] = at
 			topics, parts = append(topics, *t), append(parts, nil)
 		}
-		for j := t.first; j < t.first+t.n; j++ {
-			p := &q.parts[j]
-			k, known := partAt[place{at, p.n}]
+		for j := t.first; j < t.first+t.count; j++ {
+			p := &q.partitions[j]
+			k, known := partAt[partitionKey{at, p.index}]
 			if !known {
 				k = len(parts[at])
-				partAt[place{at, p.n}] = k
-				parts[at] = append(parts[at], said{n: p.n})
+				partAt[partitionKey{at, p.index}] = k
+				parts[at] = append(parts[at], partitionRecords{index: p.index})
 			}
 			parts[at][k].records = p.records
 		}
 	}
 	end := 0
 	for i := range topics {
-		topics[i].first, topics[i].n = end, len(parts[i])
+		topics[i].first, topics[i].count = end, len(parts[i])
 		for _, s := range parts[i] {
-			q.parts[end].n, q.parts[end].records = s.n, s.records
+			q.partitions[end].index, q.partitions[end].records = s.index, s.records
 			end++
 		}
 	}
-	for i := end; i < len(q.parts); i++ {
-		q.parts[i].records = nil
+	for i := end; i < len(q.partitions); i++ {
+		q.partitions[i].records = nil
 	}
-	q.topics, q.parts = topics, q.parts[:end]
+	q.topics, q.partitions = topics, q.partitions[:end]
 }
 
-var repeatSeed = maphash.MakeSeed()
+var duplicateSeed = maphash.MakeSeed()
 
-// repeats tells whether something may be there twice.
-func (q *produce) repeats() bool {
-	if len(q.topics) < 2 && len(q.parts) < 2 {
+// mayHaveDuplicates reports whether a topic or partition may occur twice. It compares topics by hash.
+func (q *produce) mayHaveDuplicates() bool {
+	if len(q.topics) < 2 && len(q.partitions) < 2 {
 		return false
 	}
-	q.keys = q.keys[:0]
+	q.sortKeys = q.sortKeys[:0]
 	for i := range q.topics {
-		q.keys = append(q.keys, maphash.Bytes(repeatSeed, q.key(&q.topics[i])))
+		q.sortKeys = append(q.sortKeys, maphash.Bytes(duplicateSeed, q.topicKey(&q.topics[i])))
 	}
-	if twice(q.keys) {
+	if hasDuplicate(q.sortKeys) {
 		return true
 	}
 	for i := range q.topics {
 		t := &q.topics[i]
-		q.keys = q.keys[:0]
-		for j := t.first; j < t.first+t.n; j++ {
-			q.keys = append(q.keys, uint64(q.parts[j].n))
+		q.sortKeys = q.sortKeys[:0]
+		for j := t.first; j < t.first+t.count; j++ {
+			q.sortKeys = append(q.sortKeys, uint64(q.partitions[j].index))
 		}
-		if twice(q.keys) {
+		if hasDuplicate(q.sortKeys) {
 			return true
 		}
 	}
 	return false
 }
 
-// twice sorts keys, and tells whether one is there more than once.
-func twice(keys []uint64) bool {
+// hasDuplicate sorts keys, and reports whether one of them occurs more than once.
+func hasDuplicate(keys []uint64) bool {
 	slices.Sort(keys)
 	for i := 1; i < len(keys); i++ {
 		if keys[i] == keys[i-1] {
@@ -95,8 +96,8 @@ func twice(keys []uint64) bool {
 	return false
 }
 
-// key is what the request names a topic by.
-func (q *produce) key(t *produceTopic) []byte {
+// topicKey returns the topic's id or name, whichever the request's version uses.
+func (q *produce) topicKey(t *produceTopic) []byte {
 	if q.version >= 13 {
 		return t.id[:]
 	}

@@ -12,21 +12,21 @@ import (
 	"github.com/kalda/kalda/internal/kafka/wire"
 )
 
-// The versions of Produce whose clients know TRANSACTION_ABORTABLE, and from which on a batch adds its
-// partition to the transaction by itself (KIP-890).
+// The first versions of Produce whose clients know TRANSACTION_ABORTABLE, and in which a batch implicitly
+// adds its partition to the transaction (KIP-890).
 const (
-	produceAbortable = 11
-	produceAdds      = 12
+	abortableSince   = 11
+	implicitAddSince = 12
 )
 
-// mustVerify decides about a transaction's batch: whether it must wait until the coordinator was asked. If it
-// can't be appended at all, its code is set.
-func (q *produce) mustVerify(p *producePart, v batch.View) bool {
-	if q.txn == nil {
+// holdForVerification reports whether a transactional batch must not be appended now. In that case it has
+// either set the partition's error, or added the partition to q.verification.
+func (q *produce) holdForVerification(p *producePartition, v batch.View) bool {
+	if q.transactionalID == nil {
 		p.AppendResult = partition.Refused(kerr.TransactionalIDAuthorizationFailed)
 		return true
 	}
-	g, needed, code := p.part.BeginVerification(v.ProducerID(), v.ProducerEpoch(), q.version >= produceAdds, v)
+	g, needed, code := p.hosted.BeginVerification(v.ProducerID(), v.ProducerEpoch(), q.version >= implicitAddSince, v)
 	if code != kerr.None {
 		p.AppendResult = partition.Refused(code)
 		return true
@@ -35,28 +35,28 @@ func (q *produce) mustVerify(p *producePart, v batch.View) bool {
 	if !needed {
 		return false
 	}
-	if q.verify == nil {
-		q.verify = &verification{
-			id: string(q.txn), producer: v.ProducerID(), epoch: v.ProducerEpoch(), add: q.version >= produceAdds,
+	if q.verification == nil {
+		q.verification = &Verification{
+			TransactionalID: string(q.transactionalID), ProducerID: v.ProducerID(), Epoch: v.ProducerEpoch(), Add: q.version >= implicitAddSince,
 		}
 	}
-	if q.verify.producer != v.ProducerID() || q.verify.epoch != v.ProducerEpoch() {
-		p.AppendResult = partition.Refused(kerr.InvalidProducerIDMapping) // a request is one producer's
+	if q.verification.ProducerID != v.ProducerID() || q.verification.Epoch != v.ProducerEpoch() {
+		p.AppendResult = partition.Refused(kerr.InvalidProducerIDMapping) // All batches must have one producer.
 		return true
 	}
-	q.verify.parts = append(q.verify.parts, unverified{p.part, g})
-	p.records = slices.Clone(p.records) // the request's bytes end with this call
-	p.unsure = true
+	q.verification.Partitions = append(q.verification.Partitions, GuardedPartition{p.hosted, g})
+	p.records = slices.Clone(p.records) // The connection reuses its buffer while the request is parked.
+	p.unverified = true
 	return true
 }
 
-// parkVerify waits for the coordinator, and then appends what waited for it.
-func (q *produce) parkVerify(r *wire.Request) {
+// awaitVerification parks the request until the coordinator has answered, and then appends the held batches.
+func (q *produce) awaitVerification(r *wire.Request) {
 	q.copyNames()
-	v := q.verify
+	v := q.verification
 	var codes atomic.Pointer[[]kerr.Code]
 	conn := r.Waker()
-	q.b.verify(v, func(c []kerr.Code) {
+	q.b.VerifyPartitions(v, func(c []kerr.Code) {
 		codes.Store(&c)
 		conn.Wake()
 	})
@@ -65,7 +65,7 @@ func (q *produce) parkVerify(r *wire.Request) {
 		if c == nil {
 			return
 		}
-		q.verify = nil
+		q.verification = nil
 		q.appendVerified(*c)
 		q.afterAppend(r)
 	}
@@ -76,28 +76,29 @@ func (q *produce) parkVerify(r *wire.Request) {
 	r.Park(time.Time{}, resume)
 }
 
-// appendVerified appends what the coordinator knows of. codes are by the order of the parts that waited.
+// appendVerified appends the held batches that the coordinator has accepted. codes has an entry for each held
+// batch, in order.
 func (q *produce) appendVerified(codes []kerr.Code) {
 	now := q.b.cfg.Now().UnixMilli()
-	for i := range q.parts {
-		p := &q.parts[i]
-		if !p.unsure {
+	for i := range q.partitions {
+		p := &q.partitions[i]
+		if !p.unverified {
 			continue
 		}
-		p.unsure = false
+		p.unverified = false
 		code := codes[0]
 		codes = codes[1:]
-		if code == kerr.TransactionAbortable && q.version < produceAbortable {
+		if code == kerr.TransactionAbortable && q.version < abortableSince {
 			code = kerr.InvalidTxnState
 		}
 		if code == kerr.None {
-			v, _, _ := batch.Next(p.records) // as append did
-			q.put(p, v, now)
+			v, _, _ := batch.Next(p.records) // checkAndAppend has checked it.
+			q.appendBatch(p, v, now)
 		} else {
 			p.AppendResult = partition.Refused(code)
 		}
 		if p.Code != kerr.None {
-			q.count(p)
+			q.recordFailure(p)
 		}
 	}
 }
@@ -105,12 +106,12 @@ func (q *produce) appendVerified(codes []kerr.Code) {
 // authorizeTransaction fails the whole request if it has a transactional batch and the client may not use its
 // transactional id.
 func (q *produce) authorizeTransaction(r *wire.Request) kerr.Code {
-	if q.txn == nil || q.b.cfg.Authorizer == nil {
+	if q.transactionalID == nil || q.b.cfg.Authorizer == nil {
 		return kerr.None
 	}
-	for i := range q.parts {
-		if v, _, err := batch.Next(q.parts[i].records); err == nil && v.Transactional() {
-			return q.b.client(r).Check(acl.TransactionalID, borrow(q.txn))
+	for i := range q.partitions {
+		if v, _, err := batch.Next(q.partitions[i].records); err == nil && v.Transactional() {
+			return q.b.client(r).Check(acl.TransactionalID, BorrowString(q.transactionalID))
 		}
 	}
 	return kerr.None

@@ -10,10 +10,10 @@ import (
 )
 
 // Clients before Kafka 0.11 read message format 0 (Fetch v0 and v1) or 1 (v2 and v3). Only ZooKeeper mode
-// serves them. Their records cannot leave by sendfile, so the reply is kept small instead.
+// serves them. Converted records cannot be sent with sendfile, so the reply is kept small instead.
 const (
-	// batchesSince is the first version whose replies hold record batches.
-	batchesSince = 4
+	// recordBatchesSince is the first version whose replies hold record batches.
+	recordBatchesSince = 4
 	// replyLimitSince is the first version that limits the whole reply, and that gets its first message however
 	// large that is (KIP-74).
 	replyLimitSince = 3
@@ -28,51 +28,51 @@ const (
 // firstToRead returns the index of the partition that has the first claim on the reply's bytes. A client
 // rotates its partitions if they can exceed its own limit, but it knows nothing of maxConvertedBytes.
 func (q *fetch) firstToRead() int {
-	if q.version >= batchesSince || len(q.list) == 0 {
+	if q.version >= recordBatchesSince || len(q.partitions) == 0 {
 		return 0
 	}
 	var wanted int64
-	for i := range q.list {
-		wanted += int64(q.list[i].maxBytes)
+	for i := range q.partitions {
+		wanted += int64(q.partitions[i].maxBytes)
 	}
 	if q.version >= replyLimitSince && min(wanted, int64(q.maxBytes)) < maxConvertedBytes {
 		return 0
 	}
-	return rand.N(len(q.list))
+	return rand.N(len(q.partitions))
 }
 
-// readConverted is readSlice for the versions before batchesSince.
-func (q *fetch) readConverted(f *fetchPart, limit int, one bool) {
-	cfg := f.p.Config()
-	if cfg.NoDownConversion && q.replica < 0 {
-		f.got = noRecords(kerr.UnsupportedVersion)
+// readConverted is readSlice for the versions before recordBatchesSince.
+func (q *fetch) readConverted(f *fetchPartition, limit int, minOne bool) {
+	cfg := f.hosted.Config()
+	if cfg.NoDownConversion && q.replicaID < 0 {
+		f.result = noRecords(kerr.UnsupportedVersion)
 		return
 	}
 	c := batch.DownConverter{From: f.offset, Limit: limit, Decompressor: &cfg.Codec}
 	if q.version >= 2 {
 		c.Magic = 1
 	}
-	f.p.NoteRead(f.offset)
-	switch err := convertLog(&c, f.p.Log(), f.bound); {
-	case err == nil || len(c.Set) > 0: // The next fetch meets the error.
+	f.hosted.NoteRead(f.offset)
+	switch err := convertLog(&c, f.hosted.Log(), f.bound); {
+	case err == nil || len(c.Set) > 0: // If there is an error, the next fetch reports it.
 	case errors.Is(err, batch.ErrNeedsFormat2):
-		f.got = noRecords(kerr.UnsupportedCompressionType)
+		f.result = noRecords(kerr.UnsupportedCompressionType)
 	case errors.Is(err, errUnconvertible):
-		q.b.log.Debug("a batch cannot be converted for an old client", "partition", f.p.String(), "error", err)
-		f.got = noRecords(kerr.CorruptMessage)
+		q.b.log.Debug("a batch cannot be converted for an old client", "partition", f.hosted.String(), "error", err)
+		f.result = noRecords(kerr.CorruptMessage)
 	default:
 		q.storageError(f, err)
 	}
 	switch {
 	case len(c.Set) <= max(limit, 0):
-		f.got.converted = c.Set
+		f.result.converted = c.Set
 	case q.version < replyLimitSince && batch.View(c.Set).Size() > int(f.maxBytes):
-		// A cut message tells these clients that their buffer is too small.
-		f.got.converted = append([]byte(nil), c.Set[:max(limit, 0)]...)
-	case one:
-		f.got.converted = c.Set
+		// A truncated message tells these clients that their buffer is too small.
+		f.result.converted = append([]byte(nil), c.Set[:max(limit, 0)]...)
+	case minOne:
+		f.result.converted = c.Set
 	}
-	q.urgent = q.urgent || c.Full // Waiting for minBytes would not add anything.
+	q.replyNow = q.replyNow || c.Full // Waiting for minBytes would not add anything.
 	// Each further partition would have a whole batch read and decompressed for the few bytes that are left.
 	q.filled = q.filled || c.Full && limit < int(f.maxBytes)
 }

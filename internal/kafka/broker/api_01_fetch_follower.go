@@ -13,51 +13,55 @@ import (
 // A follower's session may hold tens of thousands of partitions, nearly all idle. An idle one is suspended:
 // the session skips it until the partition reports a change. So a fetch costs work only for the active ones.
 
-// suspendAfter is after how many responses without news a partition is suspended. A fetch that times out
-// suspends at once.
+// suspendAfter is the number of responses without a change after which a partition is suspended. A fetch that
+// times out suspends at once.
 const suspendAfter = 16
 
-// resumedParts collects the suspended partitions of a session that have changed, each at most once for each
-// suspension.
+// Resumed collects the suspended partitions of a follower's session that have changed, each at most once for
+// each suspension.
 type resumedParts struct {
-	waiters partition.Waiters // the session's parked fetch
+	Waiters partition.Waiters // the session's parked fetch
 
 	mu        sync.Mutex
 	parts     []*replica.Part
 	lastFetch time.Time // when the session's latest request arrived
 }
 
-func (r *resumedParts) noteFetch(now time.Time) {
+// RecordFetch stores when the session's latest request arrived.
+func (r *resumedParts) RecordFetch(now time.Time) {
 	r.mu.Lock()
 	defer r.mu.Unlock()
 	r.lastFetch = now
 }
 
-func (r *resumedParts) add(p *replica.Part) (lastFetch time.Time) {
+// Add queues a changed partition, wakes the session's parked fetch, and returns the time of RecordFetch.
+func (r *resumedParts) Add(p *replica.Part) (lastFetch time.Time) {
 	r.mu.Lock()
 	r.parts = append(r.parts, p)
 	first, lastFetch := len(r.parts) == 1, r.lastFetch
 	r.mu.Unlock()
 	if first {
-		r.waiters.WakeAll()
+		r.Waiters.WakeAll()
 	}
 	return lastFetch
 }
 
-func (r *resumedParts) empty() bool {
+// Empty reports whether no partition is queued.
+func (r *resumedParts) Empty() bool {
 	r.mu.Lock()
 	defer r.mu.Unlock()
 	return len(r.parts) == 0
 }
 
-func (r *resumedParts) drain() (parts []*replica.Part) {
+// Drain removes and returns the queued partitions.
+func (r *resumedParts) Drain() (parts []*replica.Part) {
 	r.mu.Lock()
 	defer r.mu.Unlock()
 	parts, r.parts = r.parts, nil
 	return parts
 }
 
-// resumed is nil unless the request has a follower's session.
+// resumed returns the session's resumed partitions, or nil unless the request has a follower's session.
 func (q *fetch) resumed() *resumedParts {
 	if q.session == nil || q.access != fetchAll { // Resumed partitions are not authorized one by one.
 		return nil
@@ -70,76 +74,76 @@ func (q *fetch) resumed() *resumedParts {
 func (q *fetch) addResumed() {
 	if r := q.resumed(); r != nil {
 		if !q.reread {
-			r.noteFetch(time.Now())
+			r.RecordFetch(time.Now())
 		}
-		for _, p := range r.drain() {
+		for _, p := range r.Drain() {
 			if q.session.Resume(p) {
-				q.addSessionPart(p)
+				q.addSessionEntry(p)
 			}
 		}
 	}
 }
 
-// suspendIdle suspends the partitions about which the follower knows everything. It runs after choose.
+// suspendIdle suspends the partitions on which the follower is up to date. It must run after selectForReply.
 func (q *fetch) suspendIdle() {
 	r := q.resumed()
 	if r == nil {
 		return
 	}
-	for i := range q.list {
-		f := &q.list[i]
-		part := f.part
-		if f.got.code != kerr.None || f.got.diverging || f.got.hw != f.offset || !q.expired &&
+	for i := range q.partitions {
+		f := &q.partitions[i]
+		part := f.sessionEntry
+		if f.result.code != kerr.None || f.result.diverging || f.result.hw != f.offset || !q.timedOut &&
 			part.IdleRounds() < suspendAfter {
 			continue
 		}
-		resume := func() time.Time { return r.add(part) }
-		if f.p.SuspendFollower(meta.NodeID(q.replica), f.role, f.got.start, f.offset, resume) {
+		resume := func() time.Time { return r.Add(part) }
+		if f.hosted.SuspendFollower(meta.NodeID(q.replicaID), f.role, f.result.logStart, f.offset, resume) {
 			q.session.Suspend(part)
 		}
 	}
 }
 
-// updateFollowerState gives the partition the follower's position, on the first read only: a parked request
-// says nothing about the present.
-func (q *fetch) updateFollowerState(f *fetchPart) kerr.Code {
+// updateFollowerState gives the partition the follower's position, on the first read only: by the time a
+// parked request is resumed, that position may be outdated.
+func (q *fetch) updateFollowerState(f *fetchPartition) kerr.Code {
 	if q.reread {
 		return kerr.None
 	}
-	return f.p.UpdateFollowerState(f.role.LeaderEpoch, replica.FollowerFetch{
-		Replica: meta.NodeID(q.replica), BrokerEpoch: q.brokerEpoch, Connection: q.connection,
+	return f.hosted.UpdateFollowerState(f.role.LeaderEpoch, replica.FollowerFetch{
+		Replica: meta.NodeID(q.replicaID), BrokerEpoch: q.brokerEpoch, Connection: q.connection,
 		LogStart: f.logStart, LogEnd: f.offset, NoSpace: f.noSpace, Expired: f.expired,
 	}, &q.committedNow)
 }
 
 // hasNewsForFollower reports whether a follower should be answered even without records. DeleteRecords waits
 // until followers know the log start, and their consumers wait for the high watermark.
-func (q *fetch) hasNewsForFollower(f *fetchPart) bool {
-	if q.replica < 0 || f.part == nil {
+func (q *fetch) hasNewsForFollower(f *fetchPartition) bool {
+	if q.replicaID < 0 || f.sessionEntry == nil {
 		return false
 	}
-	hw, start := f.part.LastTold()
-	return start >= 0 && f.got.start != start || q.b.env.FollowerReads && f.got.hw != hw
+	hw, start := f.sessionEntry.LastTold()
+	return start >= 0 && f.result.logStart != start || q.b.env.FollowerReads && f.result.hw != hw
 }
 
 // owesConfirmation reports whether a read on the leader waits for this follower's next fetch.
-func (q *fetch) owesConfirmation(f *fetchPart) bool {
-	return q.replica >= 0 && f.p.OwesConfirmation(meta.NodeID(q.replica))
+func (q *fetch) owesConfirmation(f *fetchPartition) bool {
+	return q.replicaID >= 0 && f.hosted.OwesConfirmation(meta.NodeID(q.replicaID))
 }
 
 // throttled reports whether a follower that is out of sync has to wait for the replication quota. One that
 // has reached the high watermark does not: it may be joining the ISR, and producers already wait for it then.
-func (q *fetch) throttled(f *fetchPart) bool {
-	return q.replica >= 0 && f.p.LeaderThrottled() && !f.role.InISR(meta.NodeID(q.replica)) &&
-		f.offset < f.p.HW() && q.b.leaderThrottle.Record(0)
+func (q *fetch) throttled(f *fetchPartition) bool {
+	return q.replicaID >= 0 && f.hosted.LeaderThrottled() && !f.role.InISR(meta.NodeID(q.replicaID)) &&
+		f.offset < f.hosted.HW() && q.b.leaderThrottle.Record(0)
 }
 
 // countReplicated counts the records of a response to a follower.
 func (q *fetch) countReplicated() {
-	q.b.m.ReplicationBytesOut.Add(int64(q.total))
-	for i := range q.list {
-		if f := &q.list[i]; f.got.size() > 0 && f.p.LeaderThrottled() {
-			q.b.leaderThrottle.Record(f.got.size())
+	q.b.metrics.ReplicationBytesOut.Add(int64(q.totalBytes))
+	for i := range q.partitions {
+		if f := &q.partitions[i]; f.result.size() > 0 && f.hosted.LeaderThrottled() {
+			q.b.leaderThrottle.Record(f.result.size())
 		}
 	}
 }

@@ -9,40 +9,40 @@ import (
 	"github.com/kalda/kalda/internal/kafka/partition"
 )
 
-// readRemote reads a partition whose fetch offset is only in remote storage. Remote trouble does not hurry or
-// delay the other partitions: the request is answered as soon as they have enough, and otherwise waits as
-// usual. What was not loaded in time is in the cache for the next request.
-func (q *fetch) readRemote(f *fetchPart, limit int, one bool) {
-	if q.replica >= 0 {
-		f.got.code = kerr.OffsetMovedToTieredStorage
+// readRemote reads a partition whose fetch offset is only in remote storage. A slow or failing remote read
+// does not change when the other partitions are answered: as soon as they have enough, or at the deadline.
+// Records that were not loaded in time are in the cache for the next request.
+func (q *fetch) readRemote(f *fetchPartition, limit int, minOne bool) {
+	if q.replicaID >= 0 {
+		f.result.code = kerr.OffsetMovedToTieredStorage
 		return
 	}
-	f.got.awaitsRemote, f.got.remoteVersion = true, f.p.RemoteVersion()
-	limit = min(limit, q.conn.MaxCopiedBytes()-q.total)
-	s, aborted, err := f.p.ReadRemote(&partition.RemoteRead{
-		From: f.offset, Bound: f.bound, MaxBytes: max(limit, 0), MinOne: one, Committed: q.committed,
+	f.result.awaitsRemote, f.result.remoteVersion = true, f.hosted.RemoteVersion()
+	limit = min(limit, q.conn.MaxCopiedBytes()-q.totalBytes)
+	s, aborted, err := f.hosted.ReadRemote(&partition.RemoteRead{
+		From: f.offset, Bound: f.bound, MaxBytes: max(limit, 0), MinOne: minOne, Committed: q.readCommitted,
 		Reader: q.conn,
 	})
 	switch {
 	case err == nil:
-		f.got.slice, f.got.aborted = s, aborted
-		q.urgent = q.urgent || s.Len() > 0 // More is waiting.
+		f.result.slice, f.result.aborted = s, aborted
+		q.replyNow = q.replyNow || s.Len() > 0 // More records follow, so minBytes need not be awaited.
 	case errors.Is(err, partition.ErrRemotePending):
-		q.remoteUntil = q.received.Add(q.b.remote.FetchWait())
+		q.remoteDeadline = q.received.Add(q.b.remote.FetchWait())
 	case errors.Is(err, seglog.ErrChanged):
-		q.urgent = true
+		q.replyNow = true
 	default:
-		version := f.got.remoteVersion
+		version := f.result.remoteVersion
 		q.storageError(f, err)
-		f.got.awaitsRemote, f.got.remoteVersion = errors.Is(err, partition.ErrRemote), version
+		f.result.awaitsRemote, f.result.remoteVersion = errors.Is(err, partition.ErrRemote), version
 	}
 }
 
 // deadline is when the request is answered at the latest. As in Apache Kafka, one that has no records waits
 // for remote ones longer than it asked to.
 func (q *fetch) deadline() time.Time {
-	if q.total == 0 && q.remoteUntil.After(q.until) {
-		return q.remoteUntil
+	if q.totalBytes == 0 && q.remoteDeadline.After(q.waitDeadline) {
+		return q.remoteDeadline
 	}
-	return q.until
+	return q.waitDeadline
 }

@@ -13,29 +13,30 @@ import (
 	"github.com/kalda/kalda/internal/kafka/wire"
 )
 
-// copyLimit is the largest range that is copied into the reply: one write with all of it wakes the reader
-// once. Above, sendfile's own calls cost less than the copy.
-const copyLimit = 64 << 10
+// maxCopiedRange is the largest range of records that is copied into the reply, so that a single write wakes
+// the reader once. For larger ranges, sendfile's extra system calls cost less than the copy.
+const maxCopiedRange = 64 << 10
 
-// copyTotal is how much of a reply is copied, however many small ranges it has. A slow reader holds that much
-// memory, so nothing is copied when the connection's budget does not allow it.
-const copyTotal = 256 << 10
+// maxCopiedTotal is how much of a reply is copied, however many small ranges it has. A slow reader holds that
+// much memory, so nothing is copied when the connection's budget does not allow it.
+const maxCopiedTotal = 256 << 10
 
-// filePage is what sendfile takes at a time.
-const filePage = 4 << 10
+// pageSize is the unit in which sendfile moves data.
+const pageSize = 4 << 10
 
 // copiedBytes returns how much of a range of n bytes is worth copying: all of it, or its edges.
 func copiedBytes(n int) int {
-	if n > copyLimit {
-		return 2 * filePage
+	if n > maxCopiedRange { // See appendFileRecords.
+		return 2 * pageSize
 	}
 	return n
 }
 
-// copySizes are the bytes of a reply's records that may be copied into it, and those that have no file.
+// copySizes counts the bytes of a reply's records that may be copied into it, and those that must be, because
+// they come from remote storage and have no file.
 type copySizes struct{ optional, remote int }
 
-// add counts n bytes that were read into a slice, or beside it.
+// add counts the n bytes of records of a partition whose slice is s.
 func (c *copySizes) add(s *seglog.Slice, n int) {
 	if s.InMemory() {
 		c.remote += n
@@ -47,75 +48,75 @@ func (c *copySizes) add(s *seglog.Slice, n int) {
 // growReply makes room for a reply's headers and, if memory allows, for copies of its records. It returns the
 // length of o.B from which no more records may be copied.
 func growReply(o *wire.Out, headers int, copies copySizes) int {
-	if !o.Grow(headers, min(copies.optional, copyTotal+copyLimit)+copies.remote) {
+	if !o.Grow(headers, min(copies.optional, maxCopiedTotal+maxCopiedRange)+copies.remote) {
 		return 0
 	}
-	return len(o.B) + copyTotal
+	return len(o.B) + maxCopiedTotal
 }
 
 func (q *fetch) copySizes() (c copySizes) {
-	for i := range q.list {
-		c.add(&q.list[i].got.slice, q.list[i].got.size())
+	for i := range q.partitions {
+		c.add(&q.partitions[i].result.slice, q.partitions[i].result.size())
 	}
 	return c
 }
 
-// refuse answers with an error of the whole request.
-func (q *fetch) refuse(r *wire.Request, code kerr.Code) {
+// replyError answers with an error that applies to the whole request.
+func (q *fetch) replyError(r *wire.Request, code kerr.Code) {
 	o := r.Begin()
 	b := append32(o.B, 0)
 	b = append16(b, int16(code))
 	b = append32(b, 0)
-	b = appendCount(b, 0, q.version >= 12)
-	o.B = appendTags(b, q.version >= 12)
+	b = AppendLength(b, 0, q.version >= 12)
+	o.B = AppendNoTags(b, q.version >= 12)
 	r.End(o)
 }
 
-// answer writes the reply. Big ranges stay in their files: the connection sends them from there.
-func (q *fetch) answer(r *wire.Request) {
+// reply writes the response. Large ranges stay in their files, from which the connection sends them.
+func (q *fetch) reply(r *wire.Request) {
 	if q.obeysClientQuota() {
-		if wait := q.b.quotas.throttleFetch(r, q.total+q.overhead()); wait > 0 {
-			q.release()
-			q.answerEmpty(r, int32(wait.Milliseconds()))
+		if wait := q.b.quotas.ThrottleFetch(r, q.totalBytes+q.headerBytes()); wait > 0 {
+			q.releaseRecords()
+			q.replyThrottled(r, int32(wait.Milliseconds()))
 			return
 		}
 	}
 	if q.readsByRack() {
-		for i := range q.list {
-			q.redirectToLeader(&q.list[i])
+		for i := range q.partitions {
+			q.redirectToLeader(&q.partitions[i])
 		}
 	}
-	q.choose()
-	if q.replica >= 0 {
+	q.selectForReply()
+	if q.replicaID >= 0 {
 		q.countReplicated()
 		q.suspendIdle()
-		q.b.m.FetchFollowerTime.ObserveDuration(time.Since(r.Received))
+		q.b.metrics.FetchFollowerTime.ObserveDuration(time.Since(r.Received))
 	} else {
 		q.countConsumed()
-		q.b.m.FetchConsumerTime.ObserveDuration(time.Since(r.Received))
+		q.b.metrics.FetchConsumerTime.ObserveDuration(time.Since(r.Received))
 	}
 	flex := q.version >= 12
 	o := r.Begin()
-	q.copyEnd = growReply(o, q.overhead(), q.copySizes())
-	b := q.appendHead(o.B, 0)
-	o.B = appendCount(b, q.topics(), flex)
-	var moved []int32
-	for i := 0; i < len(q.list); {
-		i = q.appendTopic(o, i, &moved)
+	q.copyEnd = growReply(o, q.headerBytes(), q.copySizes())
+	b := q.appendHeader(o.B, 0)
+	o.B = AppendLength(b, q.countReplyTopics(), flex)
+	var leaders []int32
+	for i := 0; i < len(q.partitions); {
+		i = q.appendTopic(o, i, &leaders)
 	}
-	if q.version >= 16 && len(moved) > 0 {
-		o.B = q.b.appendEndpoints(o.B, r.Conn, moved)
+	if q.version >= 16 && len(leaders) > 0 {
+		o.B = q.b.appendEndpointsTag(o.B, r.Conn, leaders)
 	} else {
-		o.B = appendTags(o.B, flex)
+		o.B = AppendNoTags(o.B, flex)
 	}
 	q.endSession()
 	r.End(o)
-	if q.replica < 0 {
-		q.b.m.BytesOut.Add(int64(q.total))
+	if q.replicaID < 0 {
+		q.b.metrics.BytesOut.Add(int64(q.totalBytes))
 	}
 }
 
-func (q *fetch) appendHead(b []byte, throttle int32) []byte {
+func (q *fetch) appendHeader(b []byte, throttle int32) []byte {
 	if q.version >= 1 {
 		b = append32(b, throttle)
 	}
@@ -130,45 +131,46 @@ func (q *fetch) appendHead(b []byte, throttle int32) []byte {
 	return append32(b, id)
 }
 
-// answerEmpty tells a client to wait. Its session doesn't notice: what it was due, it is due next time.
-func (q *fetch) answerEmpty(r *wire.Request, throttle int32) {
+// replyThrottled sends a throttle time and no partitions. The session is not updated, so the next reply
+// includes what this one leaves out.
+func (q *fetch) replyThrottled(r *wire.Request, throttle int32) {
 	flex := q.version >= 12
 	o := r.Begin()
-	b := q.appendHead(o.B, throttle)
-	b = appendCount(b, 0, flex)
-	o.B = appendTags(b, flex)
+	b := q.appendHeader(o.B, throttle)
+	b = AppendLength(b, 0, flex)
+	o.B = AppendNoTags(b, flex)
 	q.endSession()
 	r.End(o)
 }
 
-// overhead is about what a reply has around the records.
-func (q *fetch) overhead() int { return 32 + 40*len(q.list) }
+// headerBytes estimates the size of a reply without its records.
+func (q *fetch) headerBytes() int { return 32 + 40*len(q.partitions) }
 
-// choose decides which partitions the reply tells.
-func (q *fetch) choose() {
-	for i := range q.list {
-		f := &q.list[i]
-		f.tell = true
-		if f.part == nil {
+// selectForReply decides which partitions the reply includes, and records in the session what is sent.
+func (q *fetch) selectForReply() {
+	for i := range q.partitions {
+		f := &q.partitions[i]
+		f.inReply = true
+		if f.sessionEntry == nil {
 			continue
 		}
 		// A follower ignores the offsets in a diverging answer, so what it was sent says nothing about what it
 		// knows. It cannot join the ISR without the log start.
-		lacksStart := q.replica >= 0 && f.logStart >= 0 && f.logStart < f.got.start
-		changed := q.session.Tell(f.part, replica.Answer{
-			HighWatermark: f.got.hw, LogStart: f.got.start, Data: f.got.size() > 0,
-			Failed: f.got.code != kerr.None || f.got.diverging, Always: lacksStart || f.got.readReplica >= 0,
+		lacksStart := q.replicaID >= 0 && f.logStart >= 0 && f.logStart < f.result.logStart
+		changed := q.session.Tell(f.sessionEntry, replica.Answer{
+			HighWatermark: f.result.hw, LogStart: f.result.logStart, Data: f.result.size() > 0,
+			Failed: f.result.code != kerr.None || f.result.diverging, Always: lacksStart || f.result.readReplica >= 0,
 		})
-		f.tell = changed || q.full
+		f.inReply = changed || q.full
 	}
 }
 
-// topics counts the runs of told partitions of one topic.
-func (q *fetch) topics() int {
+// countReplyTopics counts the reply's topic entries. Adjacent partitions of one topic share an entry.
+func (q *fetch) countReplyTopics() int {
 	n := 0
-	var last *fetchPart
-	for i := range q.list {
-		if f := &q.list[i]; f.tell {
+	var last *fetchPartition
+	for i := range q.partitions {
+		if f := &q.partitions[i]; f.inReply {
 			if last == nil || !f.sameTopic(last) {
 				n++
 			}
@@ -178,19 +180,20 @@ func (q *fetch) topics() int {
 	return n
 }
 
-func (f *fetchPart) sameTopic(o *fetchPart) bool { return f.id == o.id && f.topic == o.topic }
+func (f *fetchPartition) sameTopic(o *fetchPartition) bool { return f.id == o.id && f.topic == o.topic }
 
-// appendTopic appends the run of told partitions that begins at i or later, and returns where to go on.
-func (q *fetch) appendTopic(o *wire.Out, i int, moved *[]int32) int {
-	for i < len(q.list) && !q.list[i].tell {
+// appendTopic appends the first topic entry at or after index i, and returns the index at which the next one
+// may start. It adds the leaders that it hints at to leaders.
+func (q *fetch) appendTopic(o *wire.Out, i int, leaders *[]int32) int {
+	for i < len(q.partitions) && !q.partitions[i].inReply {
 		i++
 	}
-	if i == len(q.list) {
+	if i == len(q.partitions) {
 		return i
 	}
-	first, end, n := &q.list[i], i, 0
-	for ; end < len(q.list) && (!q.list[end].tell || q.list[end].sameTopic(first)); end++ {
-		if q.list[end].tell {
+	first, end, n := &q.partitions[i], i, 0
+	for ; end < len(q.partitions) && (!q.partitions[end].inReply || q.partitions[end].sameTopic(first)); end++ {
+		if q.partitions[end].inReply {
 			n++
 		}
 	}
@@ -198,94 +201,96 @@ func (q *fetch) appendTopic(o *wire.Out, i int, moved *[]int32) int {
 	if q.version >= 13 {
 		o.B = append(o.B, first.id[:]...)
 	} else {
-		o.B = appendString(o.B, first.topic, flex)
+		o.B = AppendString(o.B, first.topic, flex)
 	}
-	o.B = appendCount(o.B, n, flex)
+	o.B = AppendLength(o.B, n, flex)
 	for ; i < end; i++ {
-		if f := &q.list[i]; f.tell {
-			q.appendPart(o, f)
-			q.appendPartTags(o, f, moved)
+		if f := &q.partitions[i]; f.inReply {
+			q.appendPartition(o, f)
+			q.appendPartitionTags(o, f, leaders)
 		}
 	}
-	o.B = appendTags(o.B, flex)
+	o.B = AppendNoTags(o.B, flex)
 	return end
 }
 
-// appendPart appends a partition. If its records cannot be read, it gets a retriable error in their place.
-func (q *fetch) appendPart(o *wire.Out, f *fetchPart) {
+// appendPartitionResponse appends a partition. If its records cannot be read, it gets a retriable error in their
+// place.
+func (q *fetch) appendPartition(o *wire.Out, f *fetchPartition) {
 	start := len(o.B)
-	err := q.tryAppendPart(o, f)
+	err := q.tryAppendPartition(o, f)
 	if err == nil {
 		return
 	}
 	if errors.Is(err, errDamaged) {
-		q.appendPart(o, f)
+		q.appendPartition(o, f)
 		return
 	}
 	if errors.Is(err, syscall.EIO) {
-		_ = f.p.StorageError("fetch", err)
+		_ = f.hosted.StorageError("fetch", err)
 	} else { // The log may only have been truncated since it was read.
-		q.b.log.Warn("reading the log failed", "partition", f.p.String(), "error", err)
+		q.b.log.Warn("cannot read records from the log for a Fetch reply", "partition", f.hosted.String(), "error", err)
 	}
-	q.b.m.Partition.FailedFetch.Inc()
-	f.p.Traffic.FailedFetches.Inc()
-	f.got.slice.Release()
-	o.B, f.got = o.B[:start], noRecords(kerr.KafkaStorageError)
-	q.appendPart(o, f)
+	q.b.metrics.Partition.FailedFetch.Inc()
+	f.hosted.Traffic.FailedFetches.Inc()
+	f.result.slice.Release()
+	o.B, f.result = o.B[:start], noRecords(kerr.KafkaStorageError)
+	q.appendPartition(o, f)
 }
 
-func (q *fetch) tryAppendPart(o *wire.Out, f *fetchPart) (err error) {
+func (q *fetch) tryAppendPartition(o *wire.Out, f *fetchPartition) (err error) {
 	flex := q.version >= 12
-	code := f.got.code
+	code := f.result.code
 	if code == kerr.KafkaStorageError && q.version <= 5 {
 		code = kerr.NotLeaderOrFollower
 	}
-	b := append32(o.B, f.n)
+	b := append32(o.B, f.index)
 	b = append16(b, int16(code))
-	b = append64(b, int64(f.got.hw))
-	if q.version < batchesSince {
-		o.B = append(appendCount(b, len(f.got.converted), false), f.got.converted...)
+	b = append64(b, int64(f.result.hw))
+	if q.version < recordBatchesSince {
+		o.B = append(AppendLength(b, len(f.result.converted), false), f.result.converted...)
 		return nil
 	}
-	b = append64(b, int64(f.got.lso))
+	b = append64(b, int64(f.result.lso))
 	if q.version >= 5 {
-		b = append64(b, int64(f.got.start))
+		b = append64(b, int64(f.result.logStart))
 	}
 	b = q.appendAborted(b, f)
 	if q.version >= 11 {
-		b = append32(b, int32(f.got.readReplica))
+		b = append32(b, int32(f.result.readReplica))
 	}
-	n := f.got.size()
-	b = appendCount(b, n, flex)
-	switch few := len(b) < q.copyEnd; {
+	n := f.result.size()
+	b = AppendLength(b, n, flex)
+	switch mayCopy := len(b) < q.copyEnd; {
 	case n == 0:
 		o.B = b
-	case f.got.fresh != nil:
+	case f.result.fresh != nil:
 		o.B = b
-		o.Lend(f.got.fresh)
-	case n <= copyLimit && few || f.got.slice.File() == nil:
-		if b, err = f.got.slice.AppendRange(b, 0, n); err == nil {
+		o.Lend(f.result.fresh)
+	case n <= maxCopiedRange && mayCopy || f.result.slice.File() == nil:
+		if b, err = f.result.slice.AppendRange(b, 0, n); err == nil {
 			err = q.dropDamaged(f, b[len(b)-n:])
 		}
 		if err == nil {
 			o.B = b
-			f.got.slice.Release()
+			f.result.slice.Release()
 		}
 	default:
 		o.B = b
-		err = q.leaveRecords(o, f, few)
+		err = q.appendFileRecords(o, f, mayCopy)
 	}
 	return err
 }
 
-// leaveRecords leaves the records in their file for sendfile, which moves 16 pages at a time: one that it
-// would begin or end inside costs another turn each time. So those at the edges are copied, if they may be.
-func (q *fetch) leaveRecords(o *wire.Out, f *fetchPart, edges bool) error {
-	s := f.got.slice
+// appendFileRecords adds records to the reply as a file range for sendfile. That moves 16 pages at a time,
+// and a partial page at either end costs it an extra round. So those partial pages are copied, if copyEdges
+// is set.
+func (q *fetch) appendFileRecords(o *wire.Out, f *fetchPartition, copyEdges bool) error {
+	s := f.result.slice
 	from, to := 0, s.Len()
-	if edges {
-		from = int(-s.Pos() & (filePage - 1))
-		to -= int((s.Pos() + int64(to)) & (filePage - 1))
+	if copyEdges {
+		from = int(-s.Pos() & (pageSize - 1))
+		to -= int((s.Pos() + int64(to)) & (pageSize - 1))
 	}
 	// Both edges are read first, because the file cannot be taken out of the reply again.
 	b, err := s.AppendRange(o.B, 0, from)
@@ -298,52 +303,52 @@ func (q *fetch) leaveRecords(o *wire.Out, f *fetchPart, edges bool) error {
 	}
 	o.B = b[:middle]
 	s.Cut(from, to-from)
-	o.File(newFileRange(s)) // which lets go of the file when the reply is out
+	o.File(newFileRange(s)) // The connection releases the file once the reply is sent.
 	o.B = b
-	f.got.slice = seglog.Slice{}
+	f.result.slice = seglog.Slice{}
 	return nil
 }
 
-func (q *fetch) appendAborted(b []byte, f *fetchPart) []byte {
+func (q *fetch) appendAborted(b []byte, f *fetchPartition) []byte {
 	flex := q.version >= 12
-	if f.p == nil {
-		return appendCount(b, 0, flex)
+	if f.hosted == nil {
+		return AppendLength(b, 0, flex)
 	}
-	if !q.committed || f.got.code != kerr.None {
-		return appendCount(b, -1, flex)
+	if !q.readCommitted || f.result.code != kerr.None {
+		return AppendLength(b, -1, flex)
 	}
-	b = appendCount(b, len(f.got.aborted), flex)
-	for _, t := range f.got.aborted {
+	b = AppendLength(b, len(f.result.aborted), flex)
+	for _, t := range f.result.aborted {
 		b = append64(b, t.ProducerID)
 		b = append64(b, int64(t.First))
-		b = appendTags(b, flex)
+		b = AppendNoTags(b, flex)
 	}
 	return b
 }
 
-func (q *fetch) appendPartTags(o *wire.Out, f *fetchPart, moved *[]int32) {
+func (q *fetch) appendPartitionTags(o *wire.Out, f *fetchPartition, leaders *[]int32) {
 	if q.version < 12 {
 		return
 	}
 	leader, epoch := int32(-1), int32(-1)
-	if f.got.code == kerr.NotLeaderOrFollower || f.got.code == kerr.FencedLeaderEpoch {
-		leader, epoch = q.b.leaderOf(f.topic, f.id, f.n)
+	if f.result.code == kerr.NotLeaderOrFollower || f.result.code == kerr.FencedLeaderEpoch {
+		leader, epoch = q.b.leaderOf(f.topic, f.id, f.index)
 	}
 	n := 0
-	if f.got.diverging {
+	if f.result.diverging {
 		n++
 	}
 	if leader >= 0 {
 		n++
-		if !slices.Contains(*moved, leader) {
-			*moved = append(*moved, leader)
+		if !slices.Contains(*leaders, leader) {
+			*leaders = append(*leaders, leader)
 		}
 	}
 	b := append(o.B, byte(n))
-	if f.got.diverging {
+	if f.result.diverging {
 		b = append(b, 0, 13)
-		b = append32(b, f.got.divEpoch)
-		b = append64(b, int64(f.got.divEnd))
+		b = append32(b, f.result.divergingEpoch)
+		b = append64(b, int64(f.result.divergingEnd))
 		b = append(b, 0)
 	}
 	if leader >= 0 {
@@ -352,7 +357,7 @@ func (q *fetch) appendPartTags(o *wire.Out, f *fetchPart, moved *[]int32) {
 	o.B = b
 }
 
-// fileRange is a slice of a log on its way to a socket.
+// fileRange is a slice of a log that a reply holds until it is sent.
 type fileRange struct{ s seglog.Slice }
 
 var fileRanges = sync.Pool{New: func() any { return new(fileRange) }}
@@ -363,13 +368,13 @@ func newFileRange(s seglog.Slice) *fileRange {
 	return f
 }
 
-// Len is the number of bytes.
+// Len returns the number of bytes.
 func (f *fileRange) Len() int { return f.s.Len() }
 
 // ReadAt reads inside the range.
 func (f *fileRange) ReadAt(p []byte, off int64) (int, error) { return f.s.ReadAt(p, off) }
 
-// Descriptor is the file to send from.
+// Descriptor returns the file and the position to send from.
 func (f *fileRange) Descriptor() (fd uintptr, pos int64, ok bool) {
 	file := f.s.File()
 	if file == nil {
@@ -381,7 +386,7 @@ func (f *fileRange) Descriptor() (fd uintptr, pos int64, ok bool) {
 // Removed reports whether the segment has been removed.
 func (f *fileRange) Removed() bool { return f.s.Removed() }
 
-// Release gives the file back.
+// Release releases the file, and returns f to its pool.
 func (f *fileRange) Release() {
 	f.s.Release()
 	fileRanges.Put(f)

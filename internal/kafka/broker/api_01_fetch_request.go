@@ -11,167 +11,169 @@ import (
 	"github.com/kalda/kalda/internal/format/kerr"
 )
 
-// decode reads the body. Topic names are copied, the rest is numbers.
+// decode parses the body. It copies the strings, so q keeps no reference to the body.
 func (q *fetch) decode(body []byte) error {
 	v := q.version
-	c := cursor{b: body, flex: v >= 12}
-	q.replica, q.brokerEpoch, q.rack = -1, replica.NoBrokerEpoch, ""
+	c := cursor{Rest: body, Flexible: v >= 12}
+	q.replicaID, q.brokerEpoch, q.rack = -1, replica.NoBrokerEpoch, ""
 	if v <= 14 {
-		q.replica = c.i32()
+		q.replicaID = c.Int32()
 	}
-	q.maxWait = c.i32()
-	q.minBytes = int(c.i32())
+	q.maxWait = c.Int32()
+	q.minBytes = int(c.Int32())
 	q.maxBytes = maxConvertedBytes
 	if v >= replyLimitSince {
-		q.maxBytes = int(c.i32())
+		q.maxBytes = int(c.Int32())
 	}
-	if v >= batchesSince {
-		q.committed = c.i8() == 1
+	if v >= recordBatchesSince {
+		q.readCommitted = c.Int8() == 1
 	} else {
 		q.maxBytes = min(q.maxBytes, maxConvertedBytes)
 	}
-	q.epoch = replica.FinalEpoch
+	q.sessionEpoch = replica.FinalEpoch
 	if v >= 7 {
-		q.sessionID = c.i32()
-		q.epoch = c.i32()
+		q.sessionID = c.Int32()
+		q.sessionEpoch = c.Int32()
 	}
-	for range c.count(6) {
-		topic, id := q.topicOf(&c)
-		for range c.count(16) {
-			q.decodePart(&c, topic, id)
+	for range c.ArrayLen(6) {
+		topic, id := q.decodeTopic(&c)
+		for range c.ArrayLen(16) {
+			q.decodePartition(&c, topic, id)
 		}
-		c.tags()
+		c.SkipTags()
 	}
 	if v >= 7 {
-		for range c.count(6) {
-			topic, id := q.topicOf(&c)
-			for range c.count(4) {
-				q.forgotten = append(q.forgotten, replica.PartKey{Topic: topic, ID: id, Partition: c.i32()})
+		for range c.ArrayLen(6) {
+			topic, id := q.decodeTopic(&c)
+			for range c.ArrayLen(4) {
+				q.forgotten = append(q.forgotten, replica.PartKey{Topic: topic, ID: id, Partition: c.Int32()})
 			}
-			c.tags()
+			c.SkipTags()
 		}
 	}
 	if v >= 11 {
-		q.rack = q.keep(c.str())
+		q.rack = q.copyString(c.StringBytes())
 	}
-	c.tagged(func(tag uint64, t *cursor) {
+	c.ReadTags(func(tag uint64, t *cursor) {
 		if tag == 1 && v >= 15 {
-			q.replica, q.brokerEpoch = t.i32(), t.i64()
+			q.replicaID, q.brokerEpoch = t.Int32(), t.Int64()
 		}
 	})
-	if c.bad {
-		return errCut
+	if c.Failed {
+		return errMalformedBody
 	}
 	q.maxBytes = min(q.maxBytes, int(q.b.cfg.FetchMaxBytes))
 	q.minBytes = min(q.minBytes, q.maxBytes)
 	return nil
 }
 
-func (q *fetch) topicOf(c *cursor) (name string, id [16]byte) {
+func (q *fetch) decodeTopic(c *cursor) (name string, id [16]byte) {
 	if q.version >= 13 {
-		return "", c.uuid()
+		return "", c.UUID()
 	}
-	return q.keep(c.str()), id
+	return q.copyString(c.StringBytes()), id
 }
 
-// keep copies a string out of the request, whose bytes do not outlive its parking.
-func (q *fetch) keep(raw []byte) string {
+// copyString copies a string out of the request, whose buffer is reused while the request is parked.
+func (q *fetch) copyString(raw []byte) string {
 	at := len(q.names)
 	q.names = append(q.names, raw...)
-	return borrow(q.names[at:])
+	return BorrowString(q.names[at:])
 }
 
-func (q *fetch) decodePart(c *cursor, topic string, id [16]byte) {
-	f := fetchPart{topic: topic, id: id, leaderEpoch: -1, lastFetched: -1, logStart: -1}
-	f.n = c.i32()
+func (q *fetch) decodePartition(c *cursor, topic string, id [16]byte) {
+	f := fetchPartition{topic: topic, id: id, leaderEpoch: -1, lastEpoch: -1, logStart: -1}
+	f.index = c.Int32()
 	if q.version >= 9 {
-		f.leaderEpoch = c.i32()
+		f.leaderEpoch = c.Int32()
 	}
-	f.offset = batch.Offset(c.i64())
+	f.offset = batch.Offset(c.Int64())
 	if q.version >= 12 {
-		f.lastFetched = c.i32()
+		f.lastEpoch = c.Int32()
 	}
 	if q.version >= 5 {
-		f.logStart = batch.Offset(c.i64())
+		f.logStart = batch.Offset(c.Int64())
 	}
-	f.maxBytes = c.i32()
-	c.tagged(func(tag uint64, v *cursor) {
+	f.maxBytes = c.Int32()
+	c.ReadTags(func(tag uint64, v *cursor) {
 		switch tag {
 		case replica.NoSpaceTag:
 			f.noSpace = true
 		case replica.ExpiredLocallyTag:
-			f.expired = max(0, min(batch.Offset(v.i64()), f.logStart))
+			f.expired = max(0, min(batch.Offset(v.Int64()), f.logStart))
 		}
 	})
-	q.addPart(&f)
+	q.addPartition(&f)
 }
 
-// addPart doubles a full list. append grows a long one by a quarter, and so copies it many times.
-func (q *fetch) addPart(f *fetchPart) {
-	if len(q.list) == cap(q.list) {
-		q.list = slices.Grow(q.list, len(q.list))
+// addPartition doubles the slice when it is full. append would grow a long one by a quarter, and so copy it
+// many times.
+func (q *fetch) addPartition(f *fetchPartition) {
+	if len(q.partitions) == cap(q.partitions) {
+		q.partitions = slices.Grow(q.partitions, len(q.partitions))
 	}
-	q.list = append(q.list, *f)
+	q.partitions = append(q.partitions, *f)
 }
 
-// begin finds or makes the session (KIP-227); the code is that of the whole response.
-func (q *fetch) begin(now time.Time) kerr.Code {
+// beginSession creates, continues or closes the fetch session (KIP-227). An error applies to the whole
+// request.
+func (q *fetch) beginSession(now time.Time) kerr.Code {
 	byID := q.version >= 13
-	if q.epoch <= replica.InitialEpoch {
+	if q.sessionEpoch <= replica.InitialEpoch {
 		if q.sessionID != 0 {
-			q.b.sessions.close(q.sessionID)
+			q.b.fetchSessions.Close(q.sessionID)
 		}
 		q.full = true
-		if q.epoch == replica.InitialEpoch && q.version >= 7 && len(q.list) > 0 {
+		if q.sessionEpoch == replica.InitialEpoch && q.version >= 7 && len(q.partitions) > 0 {
 			s := new(replica.Session)
-			if q.replica >= 0 {
+			if q.replicaID >= 0 {
 				s.Attachment = new(resumedParts)
 			}
-			q.putAll(s)
-			if q.b.sessions.create(now, s, byID, q.replica >= 0) {
+			q.storeInSession(s)
+			if q.b.fetchSessions.Create(now, s, byID, q.replicaID >= 0) {
 				q.session = s
-				q.fromSession()
+				q.loadFromSession()
 			}
 		}
 		return kerr.None
 	}
-	s, code := q.b.sessions.begin(now, q.sessionID, q.epoch, byID)
+	s, code := q.b.fetchSessions.Begin(now, q.sessionID, q.sessionEpoch, byID)
 	if code != kerr.None {
 		return code
 	}
 	q.session = s
-	q.putAll(s)
+	q.storeInSession(s)
 	for _, k := range q.forgotten {
 		s.Forget(k)
 	}
-	q.fromSession()
+	q.loadFromSession()
 	return kerr.None
 }
 
-func (q *fetch) putAll(s *replica.Session) {
-	for i := range q.list {
-		f := &q.list[i]
+func (q *fetch) storeInSession(s *replica.Session) {
+	for i := range q.partitions {
+		f := &q.partitions[i]
 		s.Put(replica.Part{
-			PartKey:     replica.PartKey{Topic: f.topic, ID: f.id, Partition: f.n},
+			PartKey:     replica.PartKey{Topic: f.topic, ID: f.id, Partition: f.index},
 			FetchOffset: f.offset, LogStart: f.logStart, NoSpace: f.noSpace, Expired: f.expired,
-			MaxBytes: f.maxBytes, LeaderEpoch: f.leaderEpoch, LastFetched: f.lastFetched,
+			MaxBytes: f.maxBytes, LeaderEpoch: f.leaderEpoch, LastFetched: f.lastEpoch,
 		})
 	}
 }
 
-// fromSession makes the list what the session holds, in its order.
-func (q *fetch) fromSession() {
-	q.list = q.list[:0]
+// loadFromSession replaces the request's partitions with those of the session, in the session's order.
+func (q *fetch) loadFromSession() {
+	q.partitions = q.partitions[:0]
 	for p := q.session.First(); p != nil; p = p.Next() {
-		q.addSessionPart(p)
+		q.addSessionEntry(p)
 	}
 }
 
-func (q *fetch) addSessionPart(p *replica.Part) {
-	q.addPart(&fetchPart{
-		topic: p.Topic, id: p.ID, n: p.Partition, leaderEpoch: p.LeaderEpoch, lastFetched: p.LastFetched,
+func (q *fetch) addSessionEntry(p *replica.Part) {
+	q.addPartition(&fetchPartition{
+		topic: p.Topic, id: p.ID, index: p.Partition, leaderEpoch: p.LeaderEpoch, lastEpoch: p.LastFetched,
 		maxBytes: p.MaxBytes, offset: p.FetchOffset, logStart: p.LogStart, noSpace: p.NoSpace, expired: p.Expired,
-		part: p,
+		sessionEntry: p,
 	})
 }
 

@@ -10,10 +10,10 @@ import (
 var errDamaged = errors.New("a batch fails its checksum")
 
 // dropDamaged verifies the records that were copied for a consumer, since many clients do not. If a batch is
-// damaged, the answer ends before it, or becomes an error if it is the first. Ranges that leave by sendfile
-// are never in memory: package repair verifies those behind the consumers.
-func (q *fetch) dropDamaged(f *fetchPart, records []byte) error {
-	if q.replica != -1 || f.got.slice.InMemory() { // Replicas verify what they get, and so does the remote tier.
+// damaged, the answer ends before it, or becomes an error if it is the first. Ranges that are sent with
+// sendfile are never in memory: package repair verifies those after consumers have read them.
+func (q *fetch) dropDamaged(f *fetchPartition, records []byte) error {
+	if q.replicaID != -1 || f.result.slice.InMemory() { // Replicas verify what they get, and so does the remote tier.
 		return nil
 	}
 	for intact := 0; ; {
@@ -25,10 +25,10 @@ func (q *fetch) dropDamaged(f *fetchPart, records []byte) error {
 			intact += len(entry)
 			continue
 		case intact > 0:
-			f.got.slice.Cut(0, intact)
+			f.result.slice.Cut(0, intact)
 		default:
-			f.got.slice.Release()
-			f.got = noRecords(f.p.ChecksumError(f.offset))
+			f.result.slice.Release()
+			f.result = noRecords(f.hosted.ChecksumError(f.offset))
 		}
 		return errDamaged
 	}

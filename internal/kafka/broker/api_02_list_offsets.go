@@ -11,13 +11,14 @@ import (
 	"github.com/kalda/kalda/internal/kafka/wire"
 )
 
-// tsSince is the first version that knows a special timestamp, by its negative.
-var tsSince = [...]int16{
+// specialTimestampSince gives the first version that supports each special timestamp, indexed by its absolute
+// value.
+var specialTimestampSince = [...]int16{
 	-partition.MaxTimestamp: 7, -partition.EarliestLocal: 8, -partition.LatestTiered: 9,
 	-partition.EarliestPendingUpload: 11,
 }
 
-// debugReplica is a client that looks at any replica.
+// debugReplica is the replica id of a client that may read any replica, not only the leader.
 const debugReplica = -2
 
 func (b *Broker) serveListOffsets(r *wire.Request) {
@@ -43,21 +44,21 @@ func (b *Broker) serveListOffsets(r *wire.Request) {
 		out.Topic = t.Topic
 		denied := client.Check(acl.Topic, t.Topic)
 		for j := range t.Partitions {
-			ask := &t.Partitions[j]
+			query := &t.Partitions[j]
 			p := kmsg.NewListOffsetsResponseTopicPartition()
-			p.Partition, p.Offset, p.Timestamp = ask.Partition, -1, -1
+			p.Partition, p.Offset, p.Timestamp = query.Partition, -1, -1
 			code := cmp.Or(denied, kerr.InvalidRequest)
-			if denied == kerr.None && (seen[t.Topic][ask.Partition] == 1 || req.Version == 0) {
-				code = b.listOffset(req, t.Topic, ask, &p)
+			if denied == kerr.None && (seen[t.Topic][query.Partition] == 1 || req.Version == 0) {
+				code = b.listOffset(req, t.Topic, query, &p)
 			}
 			p.ErrorCode = int16(code)
-			b.addRecordTimes(r, t.Topic, ask, &p)
-			b.addCompactionProgress(t.Topic, ask, &p)
+			b.addRecordTimes(r, t.Topic, query, &p)
+			b.addCompactionProgress(t.Topic, query, &p)
 			out.Partitions = append(out.Partitions, p)
 		}
 		resp.Topics = append(resp.Topics, out)
 	}
-	b.answerListOffsets(r, req, resp)
+	b.replyListOffsets(r, req, resp)
 }
 
 // replicaAtEpoch returns the replica for a request that names the leader epoch it knows, or -1. The epoch is
@@ -67,7 +68,7 @@ func (b *Broker) replicaAtEpoch(topic string, n, epoch int32, mustLead bool) (*P
 	p := b.Partition(topic, n)
 	if p == nil {
 		if t := b.Image().Topic(topic); t != nil {
-			return nil, notHosted(len(t.Partitions), n)
+			return nil, unhostedError(len(t.Partitions), n)
 		}
 		return nil, kerr.UnknownTopicOrPartition
 	}
@@ -83,17 +84,17 @@ func (b *Broker) replicaAtEpoch(topic string, n, epoch int32, mustLead bool) (*P
 }
 
 func (b *Broker) listOffset(
-	req *kmsg.ListOffsetsRequest, topic string, ask *kmsg.ListOffsetsRequestTopicPartition,
+	req *kmsg.ListOffsetsRequest, topic string, query *kmsg.ListOffsetsRequestTopicPartition,
 	out *kmsg.ListOffsetsResponseTopicPartition,
 ) kerr.Code {
-	if ts := ask.Timestamp; ts < 0 && (ts <= -int64(len(tsSince)) || req.Version < tsSince[-ts]) {
+	if ts := query.Timestamp; ts < 0 && (ts <= -int64(len(specialTimestampSince)) || req.Version < specialTimestampSince[-ts]) {
 		return kerr.UnsupportedVersion
 	}
-	epoch := ask.CurrentLeaderEpoch
+	epoch := query.CurrentLeaderEpoch
 	if req.Version < 4 {
 		epoch = -1
 	}
-	p, code := b.replicaAtEpoch(topic, ask.Partition, epoch, req.ReplicaID != debugReplica)
+	p, code := b.replicaAtEpoch(topic, query.Partition, epoch, req.ReplicaID != debugReplica)
 	if code != kerr.None {
 		return code
 	}
@@ -102,10 +103,10 @@ func (b *Broker) listOffset(
 		isolation = partition.ConsumerIsolation(req.IsolationLevel == 1 && req.Version >= 2)
 	}
 	if req.Version == 0 {
-		out.OldStyleOffsets, code = b.listSegmentOffsets(p, isolation, ask)
+		out.OldStyleOffsets, code = b.listSegmentOffsets(p, isolation, query)
 		return code
 	}
-	found, code := p.OffsetForTimestamp(ask.Timestamp, isolation)
+	found, code := p.OffsetForTimestamp(query.Timestamp, isolation)
 	if code == kerr.OffsetNotAvailable && req.Version < 5 {
 		code = kerr.LeaderNotAvailable
 	}

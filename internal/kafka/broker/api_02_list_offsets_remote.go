@@ -17,9 +17,9 @@ const remoteLookupPoll = 10 * time.Millisecond
 // listOffsetsTimeoutSince is the first version of ListOffsets with a timeout (KIP-1075).
 const listOffsetsTimeoutSince = 10
 
-// answerListOffsets replies once the partitions that need remote storage have their answers, or the time is
-// up. Until then their code is partition.RemotePending, which tells a client that they timed out.
-func (b *Broker) answerListOffsets(
+// replyListOffsets replies once the partitions that need remote storage have their answers, or the request
+// has timed out. Until then their code is partition.RemotePending, which a client reads as a timeout.
+func (b *Broker) replyListOffsets(
 	r *wire.Request, req *kmsg.ListOffsetsRequest, resp *kmsg.ListOffsetsResponse,
 ) {
 	var pending [][2]int // the indexes of topic and partition

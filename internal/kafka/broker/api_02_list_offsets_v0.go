@@ -14,13 +14,13 @@ import (
 // where the segments begin that were last written at the given time or before. The end of the log counts as a
 // segment that is written now.
 func (b *Broker) listSegmentOffsets(
-	p *Partition, isolation partition.Isolation, ask *kmsg.ListOffsetsRequestTopicPartition,
+	p *Partition, isolation partition.Isolation, query *kmsg.ListOffsetsRequestTopicPartition,
 ) ([]int64, kerr.Code) {
 	const latest, earliest = -1, -2
 	end := p.Bound(isolation)
 	offsets := []batch.Offset{p.LogStart()}
-	if ask.Timestamp != earliest {
-		now, until := b.cfg.Now().UnixMilli(), ask.Timestamp
+	if query.Timestamp != earliest {
+		now, until := b.cfg.Now().UnixMilli(), query.Timestamp
 		var err error
 		if offsets, err = p.Log().SegmentStarts(until); err != nil {
 			return nil, p.StorageError("list offsets", err)
@@ -34,5 +34,5 @@ func (b *Broker) listSegmentOffsets(
 		list = append(list, int64(min(o, end)))
 	}
 	list = slices.Compact(list)
-	return list[:min(len(list), max(int(ask.MaxNumOffsets), 0))], kerr.None
+	return list[:min(len(list), max(int(query.MaxNumOffsets), 0))], kerr.None
 }

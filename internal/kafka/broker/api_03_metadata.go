@@ -12,27 +12,28 @@ import (
 	"github.com/kalda/kalda/internal/kafka/wire"
 )
 
-// serveMetadata tells of brokers and topics. A topic that doesn't exist and may be made is made first.
+// serveMetadata describes brokers and topics. Missing topics that may be created automatically are created
+// first.
 func (b *Broker) serveMetadata(r *wire.Request) {
 	req := kmsg.NewPtrMetadataRequest()
 	if !r.Decode(req) {
 		return
 	}
-	if !wellNamed(req) {
+	if !hasValidTopicRefs(req) {
 		r.Reply(refuseMetadata(req))
 		return
 	}
-	missing, denied := b.creatable(b.client(r), req)
+	missing, denied := b.topicsToCreate(b.client(r), req)
 	if len(missing) > 0 {
-		b.autoCreate(missing, originOf(r), func() { r.Reply(b.metadata(r, req, denied)) })
+		b.autoCreate(missing, originOf(r), func() { r.Reply(b.metadataResponse(r, req, denied)) })
 		return
 	}
-	r.Reply(b.metadata(r, req, denied))
+	r.Reply(b.metadataResponse(r, req, denied))
 }
 
-// wellNamed tells whether every topic of a request has a name and no id, or from version 12 on one of the
-// two.
-func wellNamed(req *kmsg.MetadataRequest) bool {
+// hasValidTopicRefs reports whether every topic of a request has a name and no id or, since version 12, at
+// least one of the two.
+func hasValidTopicRefs(req *kmsg.MetadataRequest) bool {
 	for i := range req.Topics {
 		named, byID := req.Topics[i].Topic != nil, req.Topics[i].TopicID != noID
 		if !named && !byID || req.Version < 12 && (!named || byID) {
@@ -57,9 +58,9 @@ func refuseMetadata(req *kmsg.MetadataRequest) *kmsg.MetadataResponse {
 	return resp
 }
 
-// creatable returns the missing topics that a request would create: those to create now, and those that the
-// client may describe but not create.
-func (b *Broker) creatable(
+// topicsToCreate returns the missing topics that a request would create: those to create now, and those that
+// the client may describe but not create.
+func (b *Broker) topicsToCreate(
 	client authorizer.Session, req *kmsg.MetadataRequest,
 ) (names []string, denied map[string]bool) {
 	if !b.cfg.AutoCreateTopics || len(req.Topics) == 0 || req.Version >= 4 && !req.AllowAutoTopicCreation {
@@ -73,32 +74,32 @@ func (b *Broker) creatable(
 		case !client.Allows(acl.Create, acl.Cluster, acl.ClusterName) &&
 			!client.Authorize(acl.Create, acl.Topic, *name):
 			denied[*name] = true
-		case badName(*name) == "":
+		case invalidTopicMessage(*name) == "":
 			names = append(names, *name)
 		}
 	}
 	return distinct(names), denied
 }
 
-func (b *Broker) metadata(
+func (b *Broker) metadataResponse(
 	r *wire.Request, req *kmsg.MetadataRequest, uncreatable map[string]bool,
 ) *kmsg.MetadataResponse {
 	client := b.client(r)
 	img := b.Image()
 	resp := kmsg.NewPtrMetadataResponse()
-	list := b.nodes(img, r.Conn, false)
+	list := b.advertisedBrokers(img, r.Conn, false)
 	for _, n := range list {
 		k := kmsg.NewMetadataResponseBroker()
 		k.NodeID, k.Host, k.Port, k.Rack = int32(n.id), n.host, n.port, n.rack
 		resp.Brokers = append(resp.Brokers, k)
 	}
 	resp.ClusterID = &b.cfg.ClusterID
-	resp.ControllerID = b.controllerFor(list, r)
-	resp.AuthorizedOperations = notRequested
+	resp.ControllerID = b.advertisedController(list, r)
+	resp.AuthorizedOperations = operationsNotRequested
 	if req.IncludeClusterAuthorizedOperations && r.Version >= 8 && r.Version <= 10 {
 		resp.AuthorizedOperations = client.ClusterOperations()
 	}
-	v := &view{img: img, listener: r.Conn.Listener, version: r.Version, client: client, uncreatable: uncreatable}
+	v := &metadataView{img: img, listener: r.Conn.Listener, version: r.Version, client: client, uncreatable: uncreatable}
 	resp.Topics = v.topics(req)
 	if req.IncludeTopicAuthorizedOperations {
 		for i := range resp.Topics {
@@ -110,8 +111,8 @@ func (b *Broker) metadata(
 	return resp
 }
 
-// view is how one listener and version sees the topics of an image.
-type view struct {
+// metadataView describes the topics of an image for one client, listener and Metadata version.
+type metadataView struct {
 	img      *meta.Image
 	listener string
 	version  int16
@@ -120,7 +121,7 @@ type view struct {
 	uncreatable map[string]bool // missing topics that the client wanted created, and may not create
 }
 
-func (v *view) topics(req *kmsg.MetadataRequest) []kmsg.MetadataResponseTopic {
+func (v *metadataView) topics(req *kmsg.MetadataRequest) []kmsg.MetadataResponseTopic {
 	if req.Topics == nil || v.version == 0 && len(req.Topics) == 0 {
 		list := make([]kmsg.MetadataResponseTopic, 0, v.img.TopicCount())
 		for t := range v.img.Topics() {
@@ -131,9 +132,9 @@ func (v *view) topics(req *kmsg.MetadataRequest) []kmsg.MetadataResponseTopic {
 		return list
 	}
 	byID := slices.ContainsFunc(req.Topics, func(t kmsg.MetadataRequestTopic) bool { return t.TopicID != noID })
-	few := min(len(req.Topics), 1000) // of more, most may be repetitions
-	list := make([]kmsg.MetadataResponseTopic, 0, few)
-	seen := make(map[string]struct{}, few)
+	sizeHint := min(len(req.Topics), 1000) // In a larger request, most names may be duplicates.
+	list := make([]kmsg.MetadataResponseTopic, 0, sizeHint)
+	seen := make(map[string]struct{}, sizeHint)
 	for i := range req.Topics {
 		q := &req.Topics[i]
 		key := string(q.TopicID[:])
@@ -158,8 +159,8 @@ func (v *view) topics(req *kmsg.MetadataRequest) []kmsg.MetadataResponseTopic {
 	return list
 }
 
-func (v *view) topicByID(id meta.UUID) kmsg.MetadataResponseTopic {
-	w := findFor(v.client, v.img, true, "", id)
+func (v *metadataView) topicByID(id meta.UUID) kmsg.MetadataResponseTopic {
+	w := lookupAuthorized(v.client, v.img, true, "", id)
 	if w.topic != nil {
 		return v.topic(w.topic)
 	}
@@ -168,8 +169,8 @@ func (v *view) topicByID(id meta.UUID) kmsg.MetadataResponseTopic {
 	return e
 }
 
-func (v *view) topicByName(name string) kmsg.MetadataResponseTopic {
-	w := findFor(v.client, v.img, false, name, noID)
+func (v *metadataView) topicByName(name string) kmsg.MetadataResponseTopic {
+	w := lookupAuthorized(v.client, v.img, false, name, noID)
 	if w.topic != nil {
 		return v.topic(w.topic)
 	}
@@ -180,18 +181,18 @@ func (v *view) topicByName(name string) kmsg.MetadataResponseTopic {
 		e.IsInternal = false
 	case v.uncreatable[name]:
 		w.code = kerr.TopicAuthorizationFailed
-	case badName(name) != "":
+	case invalidTopicMessage(name) != "":
 		w.code = kerr.InvalidTopicException
 	}
 	e.ErrorCode = int16(w.code)
 	return e
 }
 
-func (v *view) topic(t *meta.Topic) kmsg.MetadataResponseTopic {
+func (v *metadataView) topic(t *meta.Topic) kmsg.MetadataResponseTopic {
 	out := kmsg.NewMetadataResponseTopic()
 	out.Topic, out.TopicID, out.IsInternal = &t.Name, t.ID, meta.IsInternalTopic(t.Name)
 	out.Partitions = make([]kmsg.MetadataResponseTopicPartition, len(t.Partitions))
-	var ids []int32 // all lists of replicas, in one piece
+	var ids []int32 // one backing array for all lists of replicas
 	if len(t.Partitions) > 0 {
 		ids = make([]int32, 0, 2*len(t.Partitions)*len(t.Partitions[0].Replicas))
 	}
@@ -199,9 +200,9 @@ func (v *view) topic(t *meta.Topic) kmsg.MetadataResponseTopic {
 		o := kmsg.NewMetadataResponseTopicPartition()
 		o.Partition, o.LeaderEpoch = int32(i), p.LeaderEpoch
 		o.Leader, o.ErrorCode = v.leader(p)
-		ids, o.Replicas = v.reachable(ids, p.Replicas)
-		ids, o.ISR = v.reachable(ids, p.ISR)
-		o.OfflineReplicas = v.offline(p)
+		ids, o.Replicas = v.appendReplicas(ids, p.Replicas)
+		ids, o.ISR = v.appendReplicas(ids, p.ISR)
+		o.OfflineReplicas = v.offlineReplicas(p)
 		if v.version == 0 && o.ErrorCode == 0 && len(o.Replicas)+len(o.ISR) < len(p.Replicas)+len(p.ISR) {
 			o.ErrorCode = int16(kerr.ReplicaNotAvailable)
 		}
@@ -210,13 +211,13 @@ func (v *view) topic(t *meta.Topic) kmsg.MetadataResponseTopic {
 	return out
 }
 
-// leader is the leader that clients can reach, or -1 and why there is none.
-func (v *view) leader(p *meta.Partition) (int32, int16) {
+// leader returns the leader if the client can reach it, and otherwise -1 and an error code.
+func (v *metadataView) leader(p *meta.Partition) (int32, int16) {
 	k := v.img.Broker(p.Leader)
 	switch {
 	case p.Leader == meta.NoNode || k == nil || k.Fenced:
 		return -1, int16(kerr.LeaderNotAvailable)
-	case endpoint(k, v.listener) != nil:
+	case endpointOf(k, v.listener) != nil:
 		return int32(p.Leader), 0
 	case v.version >= 6:
 		return -1, int16(kerr.ListenerNotFound)
@@ -224,13 +225,13 @@ func (v *view) leader(p *meta.Partition) (int32, int16) {
 	return -1, int16(kerr.LeaderNotAvailable)
 }
 
-// reachable appends replicas to ids and returns that piece of it. Version 0 leaves out those that can't be
-// reached.
-func (v *view) reachable(ids []int32, replicas []meta.NodeID) (all, piece []int32) {
+// appendReplicas appends replicas to ids, and returns the whole slice and the appended part. Version 0 omits
+// the replicas that the client cannot reach.
+func (v *metadataView) appendReplicas(ids []int32, replicas []meta.NodeID) (all, piece []int32) {
 	from := len(ids)
 	for _, id := range replicas {
 		if v.version == 0 {
-			if k := v.img.Broker(id); k == nil || k.Fenced || endpoint(k, v.listener) == nil {
+			if k := v.img.Broker(id); k == nil || k.Fenced || endpointOf(k, v.listener) == nil {
 				continue
 			}
 		}
@@ -239,12 +240,13 @@ func (v *view) reachable(ids []int32, replicas []meta.NodeID) (all, piece []int3
 	return ids, ids[from:len(ids):len(ids)]
 }
 
-// offline are the replicas whose broker is gone, fenced or not on this listener, or whose directory is lost.
-func (v *view) offline(p *meta.Partition) []int32 {
+// offlineReplicas returns the replicas whose broker is unregistered, fenced or without this listener, or
+// whose log directory has failed.
+func (v *metadataView) offlineReplicas(p *meta.Partition) []int32 {
 	var list []int32
 	for i, id := range p.Replicas {
 		k := v.img.Broker(id)
-		if k == nil || k.Fenced || endpoint(k, v.listener) == nil || i < len(p.Dirs) && !hasDir(k, p.Dirs[i]) {
+		if k == nil || k.Fenced || endpointOf(k, v.listener) == nil || i < len(p.Dirs) && !hasDir(k, p.Dirs[i]) {
 			list = append(list, int32(id))
 		}
 	}

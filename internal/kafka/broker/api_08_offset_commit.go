@@ -18,22 +18,23 @@ func (b *Broker) serveOffsetCommit(r *wire.Request) {
 	if !r.Decode(req) {
 		return
 	}
-	in, resp, at := b.planCommit(b.client(r), req)
+	in, resp, codeFields := b.planCommit(b.client(r), req)
 	if req.Version == 0 {
-		b.commitToZnodes(in, at)
+		b.commitToZnodes(in, codeFields)
 	}
 	if req.Version == 0 || len(in.Offsets) == 0 {
 		r.Reply(resp)
 		return
 	}
-	coordinate(b, in.Group, in, func(out *group.Codes) {
-		tellCodes(at, out)
+	submitToGroup(b, in.Group, in, func(out *group.Codes) {
+		setErrorCodes(codeFields, out)
 		r.Reply(resp)
 	})
 }
 
-// planCommit is the request without the partitions that don't exist, the reply, and where in it each offset's
-// code goes.
+// planCommit returns the coordinator's input, the response, and a pointer into the response for the error
+// code of each offset in the input. Unknown and unauthorized partitions get their error here, and are left
+// out of the input.
 func (b *Broker) planCommit(client authorizer.Session, req *kmsg.OffsetCommitRequest) (
 	*group.Commit, *kmsg.OffsetCommitResponse, []*int16,
 ) {
@@ -51,20 +52,20 @@ func (b *Broker) planCommit(client authorizer.Session, req *kmsg.OffsetCommitReq
 	}
 	resp := kmsg.NewPtrOffsetCommitResponse()
 	resp.Topics = make([]kmsg.OffsetCommitResponseTopic, len(req.Topics))
-	var at []*int16
+	var codeFields []*int16
 	denied := client.Check(acl.Group, req.Group)
 	for i := range req.Topics {
 		t, out := &req.Topics[i], &resp.Topics[i]
 		out.Topic, out.TopicID = t.Topic, t.TopicID
 		out.Partitions = make([]kmsg.OffsetCommitResponseTopicPartition, len(t.Partitions))
-		w := wanted{code: denied}
+		w := topicLookup{code: denied}
 		if denied == kerr.None {
-			w = findFor(client, img, req.Version >= 10, t.Topic, t.TopicID)
+			w = lookupAuthorized(client, img, req.Version >= 10, t.Topic, t.TopicID)
 		}
 		for j := range t.Partitions {
 			p, out := &t.Partitions[j], &out.Partitions[j]
 			out.Partition = p.Partition
-			if code := w.has(p.Partition); code != kerr.None {
+			if code := w.checkPartition(p.Partition); code != kerr.None {
 				out.ErrorCode = int16(code)
 				continue
 			}
@@ -72,16 +73,17 @@ func (b *Broker) planCommit(client authorizer.Session, req *kmsg.OffsetCommitReq
 			if req.Version == 1 {
 				o.CommitTime = p.Timestamp
 			}
-			in.Offsets, at = append(in.Offsets, o), append(at, &out.ErrorCode)
+			in.Offsets, codeFields = append(in.Offsets, o), append(codeFields, &out.ErrorCode)
 		}
 	}
-	return in, resp, at
+	return in, resp, codeFields
 }
 
-// offsetToCommit is what a request commits for a partition of the topic that was found. In ZooKeeper mode it
-// belongs to the topic's name, because a tool older than Kafka 2.8 can cause a topic to get a new id.
+// offsetToCommit builds the offset to commit for a partition of the topic that was found. In ZooKeeper mode
+// it is bound to the topic's name only, because a tool older than Kafka 2.8 can cause a topic to get a new
+// id.
 func (b *Broker) offsetToCommit(
-	w wanted, partition int32, offset int64, epoch int32, metadata *string,
+	w topicLookup, partition int32, offset int64, epoch int32, metadata *string,
 ) group.CommitOffset {
 	o := group.CommitOffset{
 		TopicPartition: group.TopicPartition{Topic: w.topic.Name, Partition: partition},
@@ -96,9 +98,9 @@ func (b *Broker) offsetToCommit(
 	return o
 }
 
-// tellCodes writes the group's answer to the places in the reply that planCommit named.
-func tellCodes(at []*int16, out *group.Codes) {
-	for i, code := range at {
+// setErrorCodes writes the coordinator's results to the error fields that planCommit returned.
+func setErrorCodes(codeFields []*int16, out *group.Codes) {
+	for i, code := range codeFields {
 		*code = int16(out.Code)
 		if out.Code == kerr.None {
 			*code = int16(out.Each[i])

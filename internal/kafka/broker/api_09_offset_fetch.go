@@ -28,25 +28,26 @@ func (b *Broker) serveOffsetFetch(r *wire.Request) {
 		return
 	}
 	if req.Version < 8 {
-		g := oldFetch(req)
+		g := singleGroupRequest(req)
 		b.fetchOffsets(client, req, &g, func(out kmsg.OffsetFetchResponseGroup) {
-			fillOldFetch(resp, &g, &out, req.Version)
+			fillSingleGroupResponse(resp, &g, &out, req.Version)
 			r.Reply(resp)
 		})
 		return
 	}
 	resp.Groups = make([]kmsg.OffsetFetchResponseGroup, len(req.Groups))
-	part := gather(len(req.Groups), func() { r.Reply(resp) })
+	oneDone := countdown(len(req.Groups), func() { r.Reply(resp) })
 	for i := range req.Groups {
 		b.fetchOffsets(client, req, &req.Groups[i], func(out kmsg.OffsetFetchResponseGroup) {
 			resp.Groups[i] = out
-			part()
+			oneDone()
 		})
 	}
 }
 
-// oldFetch is a request for one group (before v8) as one of many.
-func oldFetch(req *kmsg.OffsetFetchRequest) kmsg.OffsetFetchRequestGroup {
+// singleGroupRequest converts a request before version 8, which is for one group, to a group entry of later
+// versions.
+func singleGroupRequest(req *kmsg.OffsetFetchRequest) kmsg.OffsetFetchRequestGroup {
 	g := kmsg.NewOffsetFetchRequestGroup()
 	g.Group, g.MemberEpoch = req.Group, -1
 	if req.Topics == nil && req.Version >= 2 {
@@ -59,8 +60,9 @@ func oldFetch(req *kmsg.OffsetFetchRequest) kmsg.OffsetFetchRequestGroup {
 	return g
 }
 
-// fillOldFetch tells a group's error at the top, which exists since v2; before it stood at every partition.
-func fillOldFetch(
+// fillSingleGroupResponse is the inverse of singleGroupRequest. Before version 2 a response has no error of
+// its own, so the group's error is repeated for every partition.
+func fillSingleGroupResponse(
 	resp *kmsg.OffsetFetchResponse, g *kmsg.OffsetFetchRequestGroup, out *kmsg.OffsetFetchResponseGroup,
 	version int16,
 ) {
@@ -95,7 +97,7 @@ func noOffset(partition int32, code kerr.Code) kmsg.OffsetFetchResponseGroupTopi
 	}
 }
 
-// fetchOffsets asks for one group.
+// fetchOffsets reads the committed offsets of one group of the request.
 func (b *Broker) fetchOffsets(
 	client authorizer.Session, req *kmsg.OffsetFetchRequest, g *kmsg.OffsetFetchRequestGroup,
 	reply func(kmsg.OffsetFetchResponseGroup),
@@ -114,10 +116,10 @@ func (b *Broker) fetchOffsets(
 	var unknown []kmsg.OffsetFetchResponseGroupTopic
 	for _, t := range g.Topics {
 		name := t.Topic
-		if w := findFor(client, img, req.Version >= 10, name, t.TopicID); w.topic != nil {
+		if w := lookupAuthorized(client, img, req.Version >= 10, name, t.TopicID); w.topic != nil {
 			name = w.topic.Name
 		} else if w.code != kerr.UnknownTopicOrPartition { // An unknown name just has no offsets.
-			unknown = append(unknown, unknownTopic(&t, w.code))
+			unknown = append(unknown, topicWithError(&t, w.code))
 			continue
 		}
 		for _, p := range t.Partitions {
@@ -131,7 +133,7 @@ func (b *Broker) fetchOffsets(
 		x := kmsg.NewOffsetFetchResponseGroup()
 		x.Group, x.ErrorCode = g.Group, int16(out.Code)
 		if out.Code == kerr.None {
-			x.Topics = slices.DeleteFunc(fetchedTopics(img, out.Offsets, req.Version >= 10),
+			x.Topics = slices.DeleteFunc(groupOffsetsByTopic(img, out.Offsets, req.Version >= 10),
 				func(t kmsg.OffsetFetchResponseGroupTopic) bool { return in.All && !client.Permits(acl.Topic, t.Topic) })
 			x.Topics = append(x.Topics, unknown...)
 		}
@@ -148,7 +150,7 @@ func (b *Broker) readOffsets(in *group.Fetch, reply func(*group.Fetched)) {
 		p = b.Partition(offsetsTopic, index)
 	}
 	if p == nil || len(p.Role().Replicas) == 1 || in.All && !in.RequireStable {
-		coordinate(b, in.Group, in, reply)
+		submitToGroup(b, in.Group, in, reply)
 		return
 	}
 	reject := func(code kerr.Code) { reply(in.Reject(code).(*group.Fetched)) }
@@ -158,14 +160,14 @@ func (b *Broker) readOffsets(in *group.Fetch, reply func(*group.Fetched)) {
 		switch {
 		case !timeout.Stop():
 		case code == kerr.None:
-			coordinate(b, in.Group, in, reply)
+			submitToGroup(b, in.Group, in, reply)
 		default:
 			reject(kerr.NotCoordinator)
 		}
 	})
 }
 
-func unknownTopic(t *kmsg.OffsetFetchRequestGroupTopic, code kerr.Code) kmsg.OffsetFetchResponseGroupTopic {
+func topicWithError(t *kmsg.OffsetFetchRequestGroupTopic, code kerr.Code) kmsg.OffsetFetchResponseGroupTopic {
 	x := kmsg.OffsetFetchResponseGroupTopic{Topic: t.Topic, TopicID: t.TopicID}
 	for _, p := range t.Partitions {
 		x.Partitions = append(x.Partitions, noOffset(p, code))
@@ -173,9 +175,9 @@ func unknownTopic(t *kmsg.OffsetFetchRequestGroupTopic, code kerr.Code) kmsg.Off
 	return x
 }
 
-// fetchedTopics gathers offsets by topic, which they come in the order of. Where topics have ids, those that
-// are no more can't be told of.
-func fetchedTopics(
+// groupOffsetsByTopic groups offsets, which are sorted by topic. If the response names topics by id, deleted
+// topics are omitted.
+func groupOffsetsByTopic(
 	img *meta.Image, offsets []group.FetchedOffset, byID bool,
 ) (topics []kmsg.OffsetFetchResponseGroupTopic) {
 	for i := 0; i < len(offsets); {

@@ -24,7 +24,8 @@ const (
 	shareCoordinator = 2
 )
 
-// coordinatorTopic is where coordinators of a kind keep their state, "" if there are none here.
+// coordinatorTopic returns the state topic of a kind of coordinator, or "" if this broker has no such
+// coordinator.
 func (b *Broker) coordinatorTopic(kind int8) string {
 	switch {
 	case kind == groupCoordinator && b.cfg.Groups != nil:
@@ -46,14 +47,14 @@ func (b *Broker) serveFindCoordinator(r *wire.Request) {
 	if req.Version < 4 {
 		keys = []string{req.CoordinatorKey}
 	}
-	answer := func() { r.Reply(b.coordinators(r, req, keys)) }
-	placed := func(key string) bool {
-		_, ok := placeOf(req, key, 1)
+	answer := func() { r.Reply(b.findCoordinatorResponse(r, req, keys)) }
+	isAnswerable := func(key string) bool {
+		_, ok := coordinatorPartition(req, key, 1)
 		return ok && authorizeCoordinator(b.client(r).Quiet(), req, key) == kerr.None
 	}
 	t := b.coordinatorTopic(req.CoordinatorType)
-	if t != "" && b.Image().Topic(t) == nil && slices.ContainsFunc(keys, placed) {
-		b.withTopic(t, answer)
+	if t != "" && b.Image().Topic(t) == nil && slices.ContainsFunc(keys, isAnswerable) {
+		b.ensureTopic(t, answer)
 		return
 	}
 	afterEarlierReplies(r, answer)
@@ -78,9 +79,9 @@ func afterEarlierReplies(r *wire.Request, answer func()) {
 	})
 }
 
-// withTopic makes a coordinator's topic on demand, then answers. Kafka answers COORDINATOR_NOT_AVAILABLE
-// meanwhile and clients back off; a moment's wait is less.
-func (b *Broker) withTopic(topic string, answer func()) {
+// ensureTopic creates a coordinator's topic if it is missing, and then calls answer. Apache Kafka answers
+// COORDINATOR_NOT_AVAILABLE meanwhile, but a client's backoff takes longer than this wait.
+func (b *Broker) ensureTopic(topic string, answer func()) {
 	if b.Image().Topic(topic) != nil {
 		answer()
 		return
@@ -88,9 +89,9 @@ func (b *Broker) withTopic(topic string, answer func()) {
 	b.autoCreate([]string{topic}, Origin{Internal: true}, answer)
 }
 
-// placeOf is the partition, of n, whose leader coordinates for a key; false if there can't be one. Keys of
-// share groups are share partitions: group:topic id:partition.
-func placeOf(req *kmsg.FindCoordinatorRequest, key string, n int32) (int32, bool) {
+// coordinatorPartition returns which of the state topic's n partitions holds a key, or false if the key is
+// invalid. The key of a share coordinator has the form group:topicID:partition.
+func coordinatorPartition(req *kmsg.FindCoordinatorRequest, key string, n int32) (int32, bool) {
 	if req.CoordinatorType != shareCoordinator {
 		return record.Coordinator(key, n), true
 	}
@@ -109,15 +110,15 @@ func parseShareKey(s string) (k share.Key, ok bool) {
 	return share.Key{Group: s[:middle], TopicID: id, Partition: int32(n)}, err == nil && bad == nil
 }
 
-// badRequest is what Apache says of every request that can't be meant.
-const badRequest = "This most likely occurs because of a request being malformed by the client library or the message was sent to an incompatible broker. " +
+// invalidRequestMessage is Apache's default message for INVALID_REQUEST.
+const invalidRequestMessage = "This most likely occurs because of a request being malformed by the client library or the message was sent to an incompatible broker. " +
 	"See the broker logs for more details."
 
-func (b *Broker) coordinators(
+func (b *Broker) findCoordinatorResponse(
 	r *wire.Request, req *kmsg.FindCoordinatorRequest, keys []string,
 ) *kmsg.FindCoordinatorResponse {
 	img := b.Image()
-	nodes := b.nodes(img, r.Conn, false)
+	nodes := b.advertisedBrokers(img, r.Conn, false)
 	topic := b.coordinatorTopic(req.CoordinatorType)
 	resp := kmsg.NewPtrFindCoordinatorResponse()
 	for _, k := range keys {
@@ -129,7 +130,7 @@ func (b *Broker) coordinators(
 			code, message = findCoordinator(img, nodes, topic, req, &c)
 		}
 		if topic != "" && req.Version >= 4 {
-			message = "" // as Kafka's
+			message = "" // as in Apache Kafka
 		}
 		c.ErrorCode, c.ErrorMessage = int16(code), &message
 		if req.Version < 4 {
@@ -143,16 +144,16 @@ func (b *Broker) coordinators(
 }
 
 func findCoordinator(
-	img *meta.Image, nodes []node, topic string, req *kmsg.FindCoordinatorRequest,
+	img *meta.Image, nodes []advertisedBroker, topic string, req *kmsg.FindCoordinatorRequest,
 	c *kmsg.FindCoordinatorResponseCoordinator,
 ) (kerr.Code, string) {
-	n := max(partitionsOf(img, topic), 1)
-	partition, ok := placeOf(req, c.Key, n)
+	n := max(partitionCount(img, topic), 1)
+	partition, ok := coordinatorPartition(req, c.Key, n)
 	if topic == "" || !ok {
-		return kerr.InvalidRequest, badRequest
+		return kerr.InvalidRequest, invalidRequestMessage
 	}
 	if t := img.Topic(topic); t != nil {
-		i := slices.IndexFunc(nodes, func(n node) bool { return n.id == t.Partitions[partition].Leader })
+		i := slices.IndexFunc(nodes, func(n advertisedBroker) bool { return n.id == t.Partitions[partition].Leader })
 		if i >= 0 {
 			c.NodeID, c.Host, c.Port = int32(nodes[i].id), nodes[i].host, nodes[i].port
 			return kerr.None, "NONE"

@@ -29,12 +29,12 @@ func (b *Broker) serveJoinGroup(r *wire.Request) {
 		MayDescribe:      topicFilter(b.client(r)),
 	}
 	if req.Version < 1 {
-		in.RebalanceTimeout = -1 // as the session's
+		in.RebalanceTimeout = -1 // The session timeout applies.
 	}
 	for _, p := range req.Protocols {
 		in.Protocols = append(in.Protocols, group.Protocol{Name: p.Name, Metadata: p.Metadata})
 	}
-	coordinateFor(b, b.client(r), in.Group, in, func(out *group.Joined) {
+	authorizeAndSubmit(b, b.client(r), in.Group, in, func(out *group.Joined) {
 		resp := kmsg.NewPtrJoinGroupResponse()
 		resp.ErrorCode, resp.Generation = int16(out.Code), out.Generation
 		resp.ProtocolType, resp.Protocol = out.ProtocolType, out.Protocol

@@ -18,7 +18,7 @@ func (b *Broker) serveHeartbeat(r *wire.Request) {
 		Instance:   req.InstanceID,
 		Generation: req.Generation,
 	}
-	coordinateFor(b, b.client(r), in.Group, in, func(out *group.Status) {
+	authorizeAndSubmit(b, b.client(r), in.Group, in, func(out *group.Status) {
 		resp := kmsg.NewPtrHeartbeatResponse()
 		resp.ErrorCode = int16(out.Code)
 		r.Reply(resp)

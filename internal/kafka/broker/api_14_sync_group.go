@@ -30,7 +30,7 @@ func (b *Broker) serveSyncGroup(r *wire.Request) {
 	for _, a := range req.GroupAssignment {
 		in.Assignments = append(in.Assignments, group.Assignment{Member: a.MemberID, Data: a.MemberAssignment})
 	}
-	coordinateFor(b, b.client(r), in.Group, in, func(out *group.Synced) {
+	authorizeAndSubmit(b, b.client(r), in.Group, in, func(out *group.Synced) {
 		resp := kmsg.NewPtrSyncGroupResponse()
 		resp.ErrorCode, resp.ProtocolType, resp.Protocol = int16(out.Code), out.ProtocolType, out.Protocol
 		resp.MemberAssignment = out.Assignment

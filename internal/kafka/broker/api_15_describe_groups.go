@@ -19,27 +19,27 @@ func (b *Broker) serveDescribeGroups(r *wire.Request) {
 	client := b.client(r)
 	resp := kmsg.NewPtrDescribeGroupsResponse()
 	resp.Groups = make([]kmsg.DescribeGroupsResponseGroup, len(req.Groups))
-	part := gather(len(req.Groups), func() { r.Reply(resp) })
+	oneDone := countdown(len(req.Groups), func() { r.Reply(resp) })
 	for i, id := range req.Groups {
-		coordinateFor(b, client, id, &group.Describe{Group: id}, func(out *group.Described) {
+		authorizeAndSubmit(b, client, id, &group.Describe{Group: id}, func(out *group.Described) {
 			g := &resp.Groups[i]
-			fillDescribed(g, out, req.Version)
+			fillClassicGroup(g, out, req.Version)
 			g.Group, g.AuthorizedOperations = id, math.MinInt32
 			if req.IncludeAuthorizedOperations && g.ErrorCode == 0 {
 				g.AuthorizedOperations = client.Operations(acl.Group, id)
 			}
-			part()
+			oneDone()
 		})
 	}
 }
 
-func fillDescribed(g *kmsg.DescribeGroupsResponseGroup, out *group.Described, version int16) {
+func fillClassicGroup(g *kmsg.DescribeGroupsResponseGroup, out *group.Described, version int16) {
 	g.ErrorCode, g.State, g.ProtocolType, g.Protocol = int16(out.Code), out.State, out.ProtocolType, out.Protocol
 	if out.Message != "" {
 		g.ErrorMessage = &out.Message
 	}
 	if out.Code == kerr.GroupIDNotFound && version < 6 {
-		g.ErrorCode = 0 // a Dead group says it
+		g.ErrorCode = 0 // These versions report an unknown group as Dead.
 	}
 	for _, m := range out.Members {
 		g.Members = append(g.Members, kmsg.DescribeGroupsResponseGroupMember{

@@ -18,7 +18,7 @@ func (b *Broker) serveListGroups(r *wire.Request) {
 	}
 	client := b.client(r)
 	all := client.Permits(acl.Cluster, acl.ClusterName)
-	in := &group.List{States: lowered(req.StatesFilter), Types: lowered(req.TypesFilter)}
+	in := &group.List{States: normalizeFilter(req.StatesFilter), Types: normalizeFilter(req.TypesFilter)}
 	b.cfg.Groups.List(in, func(out *group.Listed) {
 		resp := kmsg.NewPtrListGroupsResponse()
 		resp.ErrorCode = int16(out.Code)
@@ -39,8 +39,9 @@ func (b *Broker) serveListGroups(r *wire.Request) {
 	})
 }
 
-// lowered is a filter in lower case, nil if it lets everything pass.
-func lowered(filter []string) (out []string) {
+// normalizeFilter trims a filter's entries and converts them to lower case. An empty filter, which matches
+// everything, becomes nil.
+func normalizeFilter(filter []string) (out []string) {
 	for _, f := range filter {
 		out = append(out, strings.ToLower(strings.TrimSpace(f)))
 	}

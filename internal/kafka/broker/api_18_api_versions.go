@@ -12,7 +12,7 @@ import (
 	"github.com/kalda/kalda/internal/peer"
 )
 
-// ServeApiVersions tells what the listener's table serves, and the features of the cluster.
+// ServeApiVersions returns the APIs of the connection's listener, and the features of the cluster.
 func (b *Broker) ServeApiVersions(r *wire.Request) {
 	req := kmsg.NewPtrApiVersionsRequest()
 	if !r.Decode(req) {
@@ -34,7 +34,7 @@ func (b *Broker) ServeApiVersions(r *wire.Request) {
 		return
 	}
 	resp.ApiKeys = r.Conn.Table().Rows()
-	if b.cfg.TelemetryQuiet && !b.clients.wanted() {
+	if b.cfg.TelemetryQuiet && !b.telemetry.HasSubscriptions() {
 		resp.ApiKeys = slices.DeleteFunc(resp.ApiKeys, func(k kmsg.ApiVersionsResponseApiKey) bool {
 			return k.ApiKey == int16(kmsg.GetTelemetrySubscriptions) || k.ApiKey == int16(kmsg.PushTelemetry)
 		})
@@ -56,8 +56,8 @@ func isSoftwareName(s string) bool {
 	return s != ""
 }
 
-// featureAPIs are the features that promise an API. A client that reads of the feature uses the API, so the
-// feature is told only once the API is served.
+// featureAPIs lists the features that imply an API. A client that sees the feature uses the API, so the
+// feature is advertised only if the API is served.
 var featureAPIs = [...]struct {
 	feature string
 	key     kmsg.Key
@@ -68,11 +68,12 @@ var featureAPIs = [...]struct {
 	{meta.FeatureStreams, kmsg.StreamsGroupHeartbeat},
 }
 
-func promised(feature string, rows []kmsg.ApiVersionsResponseApiKey) bool {
+// isFeatureServed reports whether the API that a feature implies, if any, is in apis, which is sorted by key.
+func isFeatureServed(feature string, apis []kmsg.ApiVersionsResponseApiKey) bool {
 	for _, f := range featureAPIs {
 		if f.feature == feature {
-			i := sort.Search(len(rows), func(i int) bool { return rows[i].ApiKey >= int16(f.key) })
-			return i < len(rows) && rows[i].ApiKey == int16(f.key)
+			i := sort.Search(len(apis), func(i int) bool { return apis[i].ApiKey >= int16(f.key) })
+			return i < len(apis) && apis[i].ApiKey == int16(f.key)
 		}
 	}
 	return true
@@ -86,7 +87,7 @@ func (b *Broker) fillFeatures(resp *kmsg.ApiVersionsResponse, version int16) {
 	for _, name := range sortedNames(supported) {
 		f := supported[name]
 		// Clients of v3 take a minimum of 0 for an error (KAFKA-17011).
-		if !promised(name, resp.ApiKeys) || f.Min == 0 && version < 4 {
+		if !isFeatureServed(name, resp.ApiKeys) || f.Min == 0 && version < 4 {
 			continue
 		}
 		row := kmsg.NewApiVersionsResponseSupportedFeature()
@@ -101,7 +102,7 @@ func (b *Broker) fillFeatures(resp *kmsg.ApiVersionsResponse, version int16) {
 	}
 	for _, name := range sortedNames(finalized) {
 		level := finalized[name]
-		if level == 0 || !promised(name, resp.ApiKeys) {
+		if level == 0 || !isFeatureServed(name, resp.ApiKeys) {
 			continue
 		}
 		row := kmsg.NewApiVersionsResponseFinalizedFeature()

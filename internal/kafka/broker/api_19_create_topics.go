@@ -7,8 +7,8 @@ import (
 	"github.com/kalda/kalda/internal/kafka/wire"
 )
 
-// serveCreateTopics has the controller make the topics: it answers once their records are committed and, on
-// this node, visible, or when the request's time is up. From version 5 on the answer shows each topic's
+// serveCreateTopics forwards the request to the controller. The reply comes once the topics' records are
+// committed and visible on this node, or when the request times out. Since version 5 it shows each topic's
 // effective configs, with this broker's defaults in place of the controller's.
 func (b *Broker) serveCreateTopics(r *wire.Request) {
 	req := kmsg.NewPtrCreateTopicsRequest()
@@ -17,13 +17,13 @@ func (b *Broker) serveCreateTopics(r *wire.Request) {
 	}
 	b.cfg.Forward.Forward(req, originOf(r), func(resp kmsg.Response) {
 		if made, ok := resp.(*kmsg.CreateTopicsResponse); ok && r.Version >= 5 && b.cfg.Node != nil {
-			b.showConfigs(req, made)
+			b.fillCreatedConfigs(req, made)
 		}
 		r.Reply(resp)
 	})
 }
 
-func (b *Broker) showConfigs(req *kmsg.CreateTopicsRequest, resp *kmsg.CreateTopicsResponse) {
+func (b *Broker) fillCreatedConfigs(req *kmsg.CreateTopicsRequest, resp *kmsg.CreateTopicsResponse) {
 	own := make(map[string]map[string]string, len(req.Topics))
 	for i := range req.Topics {
 		set := map[string]string{}
@@ -34,7 +34,7 @@ func (b *Broker) showConfigs(req *kmsg.CreateTopicsRequest, resp *kmsg.CreateTop
 		}
 		own[req.Topics[i].Topic] = set
 	}
-	dyn := b.dynamic(b.Image())
+	dyn := b.Dynamic(b.Image())
 	for i := range resp.Topics {
 		t := &resp.Topics[i]
 		if t.ErrorCode != 0 || t.ConfigErrorCode != 0 {

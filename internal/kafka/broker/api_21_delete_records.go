@@ -16,24 +16,24 @@ import (
 // deletion is a DeleteRecords request. It is parked until every replica that is live or electable has
 // saved the new log start.
 type deletion struct {
-	b       *Broker
-	resp    *kmsg.DeleteRecordsResponse
-	parts   []deletedPart
-	waiting atomic.Int32
-	until   time.Time
+	b        *Broker
+	resp     *kmsg.DeleteRecordsResponse
+	parts    []deletedPartition
+	waiting  atomic.Int32
+	deadline time.Time
 }
 
-// deletedPart is one partition of a deletion whose log starts later now.
-type deletedPart struct {
-	p     *Partition
-	start batch.Offset
-	at    [2]int       // topic and partition in the response
-	late  atomic.Int32 // how the wait ended, notYet before
-	leave func()
+// deletedPartition is a partition whose log start a deletion has advanced.
+type deletedPartition struct {
+	hosted *Partition
+	start  batch.Offset
+	at     [2]int       // the indexes of topic and partition in the response
+	code   atomic.Int32 // the error code, or stillWaiting
+	cancel func()       // ends the wait for the low watermark
 }
 
-// serveDeleteRecords moves the start of logs (KIP-107). What was deleted stays deleted over a crash:
-// the start is on disk before the reply.
+// serveDeleteRecords advances the start of logs (KIP-107). The new start is on disk before the reply, so a
+// crash does not bring deleted records back.
 func (b *Broker) serveDeleteRecords(r *wire.Request) {
 	req := kmsg.NewPtrDeleteRecordsRequest()
 	if !r.Decode(req) {
@@ -45,38 +45,38 @@ func (b *Broker) serveDeleteRecords(r *wire.Request) {
 	for i := range req.Topics {
 		n += len(req.Topics[i].Partitions)
 	}
-	d.parts = make([]deletedPart, 0, n)
+	d.parts = make([]deletedPartition, 0, n)
 	for i := range req.Topics {
 		t := &req.Topics[i]
 		out := kmsg.NewDeleteRecordsResponseTopic()
 		out.Topic = t.Topic
 		denied := client.Check(acl.Topic, t.Topic)
-		for j, ask := range t.Partitions {
+		for j, query := range t.Partitions {
 			p := kmsg.NewDeleteRecordsResponseTopicPartition()
-			p.Partition, p.LowWatermark = ask.Partition, -1
+			p.Partition, p.LowWatermark = query.Partition, -1
 			if p.ErrorCode = int16(denied); denied != kerr.None {
 				out.Partitions = append(out.Partitions, p)
 				continue
 			}
-			part, start, code := b.deleteRecords(t.Topic, ask.Partition, batch.Offset(ask.Offset))
+			part, start, code := b.deleteRecords(t.Topic, query.Partition, batch.Offset(query.Offset))
 			if p.ErrorCode = int16(code); code == kerr.None {
-				d.parts = append(d.parts, deletedPart{p: part, start: start, at: [2]int{i, j}})
+				d.parts = append(d.parts, deletedPartition{hosted: part, start: start, at: [2]int{i, j}})
 			}
 			out.Partitions = append(out.Partitions, p)
 		}
 		d.resp.Topics = append(d.resp.Topics, out)
 	}
-	d.save()
-	d.park(r, req.TimeoutMillis)
+	d.saveLogStarts()
+	d.awaitFollowers(r, req.TimeoutMillis)
 }
 
-// deleteRecords moves the start of one log, in memory, and returns where it is to be.
+// deleteRecords advances the start of one log in memory, and returns the new start.
 func (b *Broker) deleteRecords(topic string, n int32, o batch.Offset) (*Partition, batch.Offset, kerr.Code) {
 	p := b.Partition(topic, n)
 	switch {
 	case p == nil:
 		if t := b.Image().Topic(topic); t != nil {
-			return nil, 0, notHosted(len(t.Partitions), n)
+			return nil, 0, unhostedError(len(t.Partitions), n)
 		}
 		return nil, 0, kerr.UnknownTopicOrPartition
 	case meta.IsInternalTopic(topic):
@@ -88,54 +88,55 @@ func (b *Broker) deleteRecords(topic string, n int32, o batch.Offset) (*Partitio
 	return p, o, code
 }
 
-// save makes the new starts durable. The first partition of a log directory saves those of all.
-func (d *deletion) save() {
+// saveLogStarts makes the new starts durable. The first partition of a log directory saves those of all.
+func (d *deletion) saveLogStarts() {
 	for i := range d.parts {
 		part := &d.parts[i]
-		if err := part.p.Log().SaveStart(); err != nil {
-			part.late.Store(int32(part.p.StorageError("saving the log's start", err)))
+		if err := part.hosted.Log().SaveStart(); err != nil {
+			part.code.Store(int32(part.hosted.StorageError("saving the log's start", err)))
 		}
 	}
 }
 
-// park waits until the followers' logs start there, too, or the time is up.
-func (d *deletion) park(r *wire.Request, timeoutMs int32) {
+// awaitFollowers replies when the followers have advanced their log starts too, or when the request times
+// out.
+func (d *deletion) awaitFollowers(r *wire.Request, timeoutMs int32) {
 	conn := r.Waker()
-	d.waiting.Add(1) // so that nobody finishes before all wait
+	d.waiting.Add(1) // This extra count prevents a wake-up before all waits are registered.
 	for i := range d.parts {
 		p := &d.parts[i]
-		if !p.late.CompareAndSwap(0, notYet) {
+		if !p.code.CompareAndSwap(0, stillWaiting) {
 			continue
 		}
 		d.waiting.Add(1)
-		p.leave = p.p.AwaitLowWatermark(p.start, func(code kerr.Code) {
-			if p.late.CompareAndSwap(notYet, int32(code)) && d.waiting.Add(-1) == 0 {
+		p.cancel = p.hosted.AwaitLowWatermark(p.start, func(code kerr.Code) {
+			if p.code.CompareAndSwap(stillWaiting, int32(code)) && d.waiting.Add(-1) == 0 {
 				conn.Wake()
 			}
 		})
 	}
-	d.until = time.Now().Add(time.Duration(max(timeoutMs, 0)) * time.Millisecond)
+	d.deadline = time.Now().Add(time.Duration(max(timeoutMs, 0)) * time.Millisecond)
 	resume := func(r *wire.Request) {
-		if d.waiting.Load() == 0 || r.Gone() || !time.Now().Before(d.until) {
-			d.answer(r)
+		if d.waiting.Load() == 0 || r.Gone() || !time.Now().Before(d.deadline) {
+			d.reply(r)
 		}
 	}
 	if d.waiting.Add(-1) == 0 {
-		d.answer(r)
+		d.reply(r)
 		return
 	}
-	r.Park(d.until, resume)
+	r.Park(d.deadline, resume)
 }
 
-func (d *deletion) answer(r *wire.Request) {
+func (d *deletion) reply(r *wire.Request) {
 	for i := range d.parts {
 		p := &d.parts[i]
-		if p.late.CompareAndSwap(notYet, int32(kerr.RequestTimedOut)) {
-			p.leave()
+		if p.code.CompareAndSwap(stillWaiting, int32(kerr.RequestTimedOut)) {
+			p.cancel()
 		}
 		out := &d.resp.Topics[p.at[0]].Partitions[p.at[1]]
-		if out.ErrorCode = int16(p.late.Load()); out.ErrorCode == 0 {
-			out.LowWatermark = int64(p.p.LowWatermark())
+		if out.ErrorCode = int16(p.code.Load()); out.ErrorCode == 0 {
+			out.LowWatermark = int64(p.hosted.LowWatermark())
 		}
 	}
 	r.Reply(d.resp)

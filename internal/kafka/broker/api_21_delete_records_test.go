@@ -25,9 +25,9 @@ func deleteTo(topic string, offset int64) *kmsg.DeleteRecordsRequest {
 	return req
 }
 
-func (c *raw) deleteTo(topic string, offset int64, version int16) kmsg.DeleteRecordsResponseTopicPartition {
+func (c *rawConn) deleteTo(topic string, offset int64, version int16) kmsg.DeleteRecordsResponseTopicPartition {
 	c.t.Helper()
-	return do[*kmsg.DeleteRecordsResponse](c, deleteTo(topic, offset), version).Topics[0].Partitions[0]
+	return roundTrip[*kmsg.DeleteRecordsResponse](c, deleteTo(topic, offset), version).Topics[0].Partitions[0]
 }
 
 func TestDeleteRecords(t *testing.T) {
@@ -37,7 +37,7 @@ func TestDeleteRecords(t *testing.T) {
 	f.topic("both", 1, "cleanup.policy=compact,delete")
 	f.topic("neither", 1, "cleanup.policy=")
 	f.topic(offsetsTopic, 1)
-	c := f.raw()
+	c := f.dial()
 	for _, topic := range []string{"t", "compacted", "both", "neither"} {
 		c.produce(topic, records(4), 9)
 		c.produce(topic, records(6), 9)
@@ -52,7 +52,7 @@ func TestDeleteRecords(t *testing.T) {
 		{"t", -2, kerr.OffsetOutOfRange, -1},
 		{"t", 0, 0, 0},
 		{"t", 2, 0, 2}, // inside the first batch
-		{"t", 1, 0, 2}, // never back
+		{"t", 1, 0, 2}, // The log start never moves back.
 		{"t", 4, 0, 4},
 		{"compacted", 4, kerr.PolicyViolation, -1},
 		{"both", 4, 0, 4},
@@ -71,11 +71,11 @@ func TestDeleteRecords(t *testing.T) {
 	}
 }
 
-// Nothing was flushed and nothing closed: the reply alone promises that the records stay deleted.
+// The reply guarantees that the records stay deleted, even without a flush or a clean shutdown.
 func TestDeletedRecordsStayDeletedOverACrash(t *testing.T) {
 	f := start(t)
 	f.topic("t", 1)
-	c := f.raw()
+	c := f.dial()
 	c.produce("t", records(10), 9)
 	if got := c.deleteTo("t", 7, 2); got.LowWatermark != 7 {
 		t.Fatalf("%+v", got)
@@ -87,7 +87,7 @@ func TestDeletedRecordsStayDeletedOverACrash(t *testing.T) {
 	}
 }
 
-// A follower that is live and never told where its log starts may have everything.
+// A live follower that has not reported its log start may still have all records.
 func TestDeleteRecordsWaitsForLiveFollowers(t *testing.T) {
 	f := start(t)
 	f.apply(&record.RegisterBroker{BrokerID: 2, BrokerEpoch: 8},
@@ -96,7 +96,7 @@ func TestDeleteRecordsWaitsForLiveFollowers(t *testing.T) {
 			TopicID: topicID("t"), Leader: 1, Replicas: []record.NodeID{1, 2}, ISR: []record.NodeID{1},
 			Directories: []record.UUID{{}, {}},
 		})
-	c := f.raw()
+	c := f.dial()
 	c.produce("t", records(10), 9)
 	if got := c.deleteTo("t", 7, 2); kerr.Code(got.ErrorCode) != kerr.RequestTimedOut {
 		t.Fatalf("%+v", got)
@@ -126,7 +126,7 @@ func TestDeleteRecordsWaitsForLiveFollowers(t *testing.T) {
 	followerStartsAt(8)
 	resp := kmsg.NewPtrDeleteRecordsResponse()
 	resp.SetVersion(2)
-	if err := resp.ReadFrom(c.body(true)); err != nil {
+	if err := resp.ReadFrom(c.readBody(true)); err != nil {
 		t.Fatal(err)
 	}
 	if got := resp.Topics[0].Partitions[0]; got.ErrorCode != 0 || got.LowWatermark != 7 {

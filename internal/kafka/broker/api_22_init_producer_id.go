@@ -36,15 +36,15 @@ func (b *Broker) serveInitProducerID(r *wire.Request) {
 			ProducerID: req.ProducerID, Epoch: req.ProducerEpoch,
 		}
 		b.initTransactional(in, func(out *txn.Inited) {
-			reply(out.ProducerID, out.Epoch, oldFenced(out.Code, r.Version < 4))
+			reply(out.ProducerID, out.Epoch, downgradeFenced(out.Code, r.Version < 4))
 		})
 	default:
-		b.ids.take(func(id int64, code kerr.Code) {
+		b.producerIDs.Allocate(func(id int64, code kerr.Code) {
 			if code != kerr.None {
 				reply(-1, -1, code)
 				return
 			}
-			b.m.ProducerIDs.Inc()
+			b.metrics.ProducerIDs.Inc()
 			reply(id, 0, kerr.None)
 		})
 	}
@@ -65,64 +65,66 @@ func authorizeProducerID(client authorizer.Session, transactionalID *string) ker
 // initTransactional asks the coordinator of the transactional id.
 func (b *Broker) initTransactional(in *txn.Init, reply func(*txn.Inited)) {
 	if b.cfg.Transactions == nil {
-		// Nobody ever will coordinate here: refuse with what producers take as final.
+		// This broker has no transaction coordinator. Producers do not retry this error.
 		reply(&txn.Inited{Code: kerr.TransactionalIDAuthorizationFailed, ProducerID: -1, Epoch: -1})
 		return
 	}
-	transact(b, in.ID, in, reply)
+	submitToTxn(b, in.ID, in, reply)
 }
 
-// producerIDs gives out the ids of blocks that the controller gave this broker. The rest of a block is lost
-// with a restart, so no id is ever given twice.
+// Allocator hands out producer ids from blocks that the controller has assigned to this broker. The rest of a
+// block is lost at a restart, so no id is handed out twice. It is safe for concurrent use.
 type producerIDs struct {
 	b *Broker
 
 	mu         sync.Mutex
-	next, end  int64 // the block in use
-	after      int64 // start of the block that follows, and its end; equal: none
-	afterEnd   int64
-	asking     bool
+	next, end  int64 // the unused ids of the current block
+	spareStart int64 // the block that was fetched in advance; none if both are equal
+	spareEnd   int64
+	requesting bool // a request for a block is in flight, or is about to be retried
 	waiting    []func(int64, kerr.Code)
-	deadline   *time.Timer // ends the wait of all in waiting
+	deadline   *time.Timer // fails all callbacks in waiting
 	retryAfter time.Duration
 }
 
 const (
 	// maxWaiting bounds the requests that wait for a block.
 	maxWaiting = 10000
-	// producerIDWait bounds their wait. The retriable error then lets a client try a broker that still has ids.
+	// maxWait bounds their wait. The retriable error then lets a client try a broker that still has ids.
 	producerIDWait = time.Second
 )
 
-// take calls give once: now if there is an id, else when a block has come or the wait has ended.
-func (p *producerIDs) take(give func(int64, kerr.Code)) {
+// Allocate calls done once: at once if an id is left, and otherwise when a block has arrived or maxWait has
+// passed.
+func (p *producerIDs) Allocate(done func(int64, kerr.Code)) {
 	p.mu.Lock()
-	id, ok := p.pop()
+	id, ok := p.popID()
 	if !ok {
 		if len(p.waiting) >= maxWaiting {
 			p.mu.Unlock()
-			give(-1, kerr.CoordinatorLoadInProgress)
+			done(-1, kerr.CoordinatorLoadInProgress)
 			return
 		}
 		if len(p.waiting) == 0 {
-			p.deadline = time.AfterFunc(producerIDWait, p.refuseWaiting)
+			p.deadline = time.AfterFunc(producerIDWait, p.failWaiters)
 		}
-		p.waiting = append(p.waiting, give)
+		p.waiting = append(p.waiting, done)
 	}
-	ask := p.wantsMore() && !p.asking
-	p.asking = p.asking || ask
+	ask := p.needsBlock() && !p.requesting
+	p.requesting = p.requesting || ask
 	p.mu.Unlock()
 	if ok {
-		give(id, kerr.None)
+		done(id, kerr.None)
 	}
 	if ask {
-		p.ask()
+		p.requestBlock()
 	}
 }
 
-func (p *producerIDs) pop() (int64, bool) {
+// popID takes the next id, if there is one. The caller holds mu.
+func (p *producerIDs) popID() (int64, bool) {
 	if p.next == p.end {
-		p.next, p.end, p.after, p.afterEnd = p.after, p.afterEnd, 0, 0
+		p.next, p.end, p.spareStart, p.spareEnd = p.spareStart, p.spareEnd, 0, 0
 	}
 	if p.next == p.end {
 		return 0, false
@@ -131,11 +133,12 @@ func (p *producerIDs) pop() (int64, bool) {
 	return p.next - 1, true
 }
 
-// wantsMore: the next block is asked for when a tenth of this one is left.
-func (p *producerIDs) wantsMore() bool { return p.after == p.afterEnd && p.end-p.next < 100 }
+// needsBlock reports whether to request the next block, which is done when a tenth of the usual 1000 ids is
+// left. The caller holds mu.
+func (p *producerIDs) needsBlock() bool { return p.spareStart == p.spareEnd && p.end-p.next < 100 }
 
-// ask asks the controller for a block.
-func (p *producerIDs) ask() {
+// requestBlock asks the controller for a block, unless the broker is stopping.
+func (p *producerIDs) requestBlock() {
 	select {
 	case <-p.b.stop:
 		return
@@ -144,10 +147,10 @@ func (p *producerIDs) ask() {
 	p.b.cfg.Forward.Forward(p.b.newProducerIDsRequest(), Origin{Internal: true}, func(resp kmsg.Response) {
 		got, ok := resp.(*kmsg.AllocateProducerIDsResponse)
 		if !ok || got.ErrorCode != 0 || got.ProducerIDLen <= 0 {
-			p.failed(got)
+			p.retryLater(got)
 			return
 		}
-		p.got(got.ProducerIDStart, int64(got.ProducerIDLen))
+		p.addBlock(got.ProducerIDStart, int64(got.ProducerIDLen))
 	})
 }
 
@@ -160,23 +163,23 @@ func (b *Broker) newProducerIDsRequest() *kmsg.AllocateProducerIDsRequest {
 	return req
 }
 
-func (p *producerIDs) got(start, n int64) {
-	p.b.m.ProducerIDBlocks.Inc()
+func (p *producerIDs) addBlock(start, n int64) {
+	p.b.metrics.ProducerIDBlocks.Inc()
 	p.mu.Lock()
-	p.asking, p.retryAfter = false, 0
+	p.requesting, p.retryAfter = false, 0
 	if p.next == p.end {
 		p.next, p.end = start, start+n
 	} else {
-		p.after, p.afterEnd = start, start+n
+		p.spareStart, p.spareEnd = start, start+n
 	}
 	p.mu.Unlock()
-	for _, give := range p.endWait() {
-		p.take(give)
+	for _, done := range p.takeWaiters() {
+		p.Allocate(done)
 	}
 }
 
-// endWait removes and returns the waiting requests.
-func (p *producerIDs) endWait() []func(int64, kerr.Code) {
+// takeWaiters removes and returns the waiting callbacks.
+func (p *producerIDs) takeWaiters() []func(int64, kerr.Code) {
 	p.mu.Lock()
 	defer p.mu.Unlock()
 	waiting := p.waiting
@@ -187,14 +190,14 @@ func (p *producerIDs) endWait() []func(int64, kerr.Code) {
 	return waiting
 }
 
-func (p *producerIDs) refuseWaiting() {
-	for _, give := range p.endWait() {
-		give(-1, kerr.CoordinatorLoadInProgress)
+func (p *producerIDs) failWaiters() {
+	for _, done := range p.takeWaiters() {
+		done(-1, kerr.CoordinatorLoadInProgress)
 	}
 }
 
-// failed asks again after a while, and warns of the first failure in a row.
-func (p *producerIDs) failed(resp *kmsg.AllocateProducerIDsResponse) {
+// retryLater schedules another request with exponential backoff, and logs the first of consecutive failures.
+func (p *producerIDs) retryLater(resp *kmsg.AllocateProducerIDsResponse) {
 	code := kerr.UnknownServerError
 	if resp != nil {
 		code = kerr.Code(resp.ErrorCode)
@@ -202,8 +205,8 @@ func (p *producerIDs) failed(resp *kmsg.AllocateProducerIDsResponse) {
 	p.mu.Lock()
 	defer p.mu.Unlock()
 	if p.retryAfter == 0 {
-		p.b.log.Warn("no block of producer ids from the controller", "error", code)
+		p.b.log.Warn("cannot get a block of producer ids from the controller; retrying", "error", code)
 	}
 	p.retryAfter = min(max(2*p.retryAfter, 20*time.Millisecond), time.Second)
-	time.AfterFunc(p.retryAfter, p.ask)
+	time.AfterFunc(p.retryAfter, p.requestBlock)
 }

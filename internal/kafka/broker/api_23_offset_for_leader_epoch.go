@@ -9,8 +9,8 @@ import (
 	"github.com/kalda/kalda/internal/kafka/wire"
 )
 
-// serveOffsetForLeaderEpoch tells where the leader's log ends for an epoch, so that the one who asks sees
-// where its own log or position diverges (KIP-101, KIP-320).
+// serveOffsetForLeaderEpoch returns where an epoch ends in the leader's log, so that a follower or consumer
+// can tell where its own log or position diverges (KIP-101, KIP-320).
 func (b *Broker) serveOffsetForLeaderEpoch(r *wire.Request) {
 	req := kmsg.NewPtrOffsetForLeaderEpochRequest()
 	if !r.Decode(req) {
@@ -28,11 +28,11 @@ func (b *Broker) serveOffsetForLeaderEpoch(r *wire.Request) {
 			denied = client.Check(acl.Topic, t.Topic)
 		}
 		for j := range t.Partitions {
-			ask := &t.Partitions[j]
+			query := &t.Partitions[j]
 			p := kmsg.NewOffsetForLeaderEpochResponseTopicPartition()
-			p.Partition, p.LeaderEpoch, p.EndOffset = ask.Partition, -1, -1
+			p.Partition, p.LeaderEpoch, p.EndOffset = query.Partition, -1, -1
 			if p.ErrorCode = int16(denied); denied == kerr.None {
-				p.ErrorCode = int16(b.epochEnd(t.Topic, ask, &p))
+				p.ErrorCode = int16(b.epochEndOffset(t.Topic, query, &p))
 			}
 			out.Partitions = append(out.Partitions, p)
 		}
@@ -41,17 +41,17 @@ func (b *Broker) serveOffsetForLeaderEpoch(r *wire.Request) {
 	r.Reply(resp)
 }
 
-// epochEnd answers for one partition. Only the leader does, and it doesn't hold back what is above the high
-// watermark: followers ask, too.
-func (b *Broker) epochEnd(
-	topic string, ask *kmsg.OffsetForLeaderEpochRequestTopicPartition,
+// epochEndOffset answers for one partition, which this broker must lead. The offset may be above the high
+// watermark, because followers use this API too.
+func (b *Broker) epochEndOffset(
+	topic string, query *kmsg.OffsetForLeaderEpochRequestTopicPartition,
 	out *kmsg.OffsetForLeaderEpochResponseTopicPartition,
 ) kerr.Code {
-	p, code := b.replicaAtEpoch(topic, ask.Partition, ask.CurrentLeaderEpoch, true)
+	p, code := b.replicaAtEpoch(topic, query.Partition, query.CurrentLeaderEpoch, true)
 	if code != kerr.None {
 		return code
 	}
-	epoch, end, err := p.Log().EndOffsetForEpoch(batch.Epoch(ask.LeaderEpoch))
+	epoch, end, err := p.Log().EndOffsetForEpoch(batch.Epoch(query.LeaderEpoch))
 	if err != nil {
 		return p.StorageError("offset for leader epoch", err)
 	}

@@ -14,8 +14,8 @@ import (
 	"github.com/kalda/kalda/internal/kafka/wire"
 )
 
-// batchedAdds is the version from which on a request is a broker's, for several transactions.
-const batchedAdds = 4
+// batchedAddsSince is the first version that only brokers send, and that holds several transactions.
+const batchedAddsSince = 4
 
 func (b *Broker) serveAddPartitionsToTxn(r *wire.Request) {
 	req := kmsg.NewPtrAddPartitionsToTxnRequest()
@@ -24,12 +24,12 @@ func (b *Broker) serveAddPartitionsToTxn(r *wire.Request) {
 	}
 	client := b.client(r)
 	resp := kmsg.NewPtrAddPartitionsToTxnResponse()
-	if r.Version >= batchedAdds {
+	if r.Version >= batchedAddsSince {
 		if resp.ErrorCode = int16(client.CheckCluster()); resp.ErrorCode != 0 {
 			r.Reply(resp)
 			return
 		}
-		b.addBatch(req, resp, func() { r.Reply(resp) })
+		b.addPartitionsBatched(req, resp, func() { r.Reply(resp) })
 		return
 	}
 	in := &txn.Add{ID: req.TransactionalID, ProducerID: req.ProducerID, Epoch: req.ProducerEpoch}
@@ -41,7 +41,7 @@ func (b *Broker) serveAddPartitionsToTxn(r *wire.Request) {
 			x := kmsg.NewAddPartitionsToTxnResponseTopic()
 			x.Topic = t.Topic
 			for _, p := range t.Partitions {
-				code := oldFenced(codes(t.Topic, p), r.Version < 2)
+				code := downgradeFenced(codes(t.Topic, p), r.Version < 2)
 				x.Partitions = append(x.Partitions, kmsg.AddPartitionsToTxnResponseTopicPartition{
 					Partition: p, ErrorCode: int16(code),
 				})
@@ -52,11 +52,11 @@ func (b *Broker) serveAddPartitionsToTxn(r *wire.Request) {
 	})
 }
 
-func (b *Broker) addBatch(
+func (b *Broker) addPartitionsBatched(
 	req *kmsg.AddPartitionsToTxnRequest, resp *kmsg.AddPartitionsToTxnResponse, done func(),
 ) {
 	resp.Transactions = make([]kmsg.AddPartitionsToTxnResponseTransaction, len(req.Transactions))
-	part := gather(len(req.Transactions), done)
+	oneDone := countdown(len(req.Transactions), done)
 	for i := range req.Transactions {
 		t, out := &req.Transactions[i], &resp.Transactions[i]
 		out.TransactionalID = t.TransactionalID
@@ -78,15 +78,15 @@ func (b *Broker) addBatch(
 				}
 				out.Topics = append(out.Topics, x)
 			}
-			part()
+			oneDone()
 		})
 	}
 }
 
-// addPartitions adds all of in's partitions or, if there is one that doesn't exist, none.
+// addPartitions adds all of in's partitions to the transaction or, if one of them does not exist, none.
 func (b *Broker) addPartitions(in *txn.Add, reply func(codes func(topic string, partition int32) kerr.Code)) {
 	if unknown := b.unknownPartitions(in.Topics); unknown != nil {
-		isUnknown := among(unknown)
+		isUnknown := partitionSet(unknown)
 		reply(func(topic string, partition int32) kerr.Code {
 			if isUnknown(topic, partition) {
 				return kerr.UnknownTopicOrPartition
@@ -99,8 +99,8 @@ func (b *Broker) addPartitions(in *txn.Add, reply func(codes func(topic string, 
 		reply(func(string, int32) kerr.Code { return kerr.InvalidRequest })
 		return
 	}
-	transact(b, in.ID, in, func(out *txn.Added) {
-		isMissing := among(out.Missing)
+	submitToTxn(b, in.ID, in, func(out *txn.Added) {
+		isMissing := partitionSet(out.Missing)
 		reply(func(topic string, partition int32) kerr.Code {
 			if out.Code == kerr.None && isMissing(topic, partition) {
 				return kerr.TransactionAbortable
@@ -130,6 +130,6 @@ func (b *Broker) addClientPartitions(
 	}
 	img := b.Image()
 	reply(func(topic string, partition int32) kerr.Code {
-		return cmp.Or(denied[topic], find(img, false, topic, noID).has(partition), kerr.OperationNotAttempted)
+		return cmp.Or(denied[topic], lookupTopic(img, false, topic, noID).checkPartition(partition), kerr.OperationNotAttempted)
 	})
 }

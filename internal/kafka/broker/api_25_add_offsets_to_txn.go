@@ -9,8 +9,8 @@ import (
 	"github.com/kalda/kalda/internal/kafka/wire"
 )
 
-// serveAddOffsetsToTxn adds the partition that a group's offsets are in. Clients may ask before anybody
-// looked for the group's coordinator, which they do next: the topic is made here, too.
+// serveAddOffsetsToTxn adds the group's partition of __consumer_offsets to a transaction. A client may send
+// this before any FindCoordinator for a group, so the topic may have to be created first.
 func (b *Broker) serveAddOffsetsToTxn(r *wire.Request) {
 	req := kmsg.NewPtrAddOffsetsToTxnRequest()
 	if !r.Decode(req) {
@@ -20,7 +20,7 @@ func (b *Broker) serveAddOffsetsToTxn(r *wire.Request) {
 		r.Reply(&kmsg.AddOffsetsToTxnResponse{ErrorCode: int16(code)})
 		return
 	}
-	b.withTopic(offsetsTopic, func() { b.addOffsets(r, req) })
+	b.ensureTopic(offsetsTopic, func() { b.addOffsets(r, req) })
 }
 
 func (b *Broker) addOffsets(r *wire.Request, req *kmsg.AddOffsetsToTxnRequest) {
@@ -36,7 +36,7 @@ func (b *Broker) addOffsets(r *wire.Request, req *kmsg.AddOffsetsToTxnRequest) {
 		Topics: []record.TxnTopic{{Topic: offsetsTopic, Partitions: []int32{index}}},
 	}
 	b.addPartitions(in, func(codes func(string, int32) kerr.Code) {
-		resp.ErrorCode = int16(oldFenced(codes(offsetsTopic, index), r.Version < 2))
+		resp.ErrorCode = int16(downgradeFenced(codes(offsetsTopic, index), r.Version < 2))
 		r.Reply(resp)
 	})
 }

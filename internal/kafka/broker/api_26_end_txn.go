@@ -9,8 +9,8 @@ import (
 	"github.com/kalda/kalda/internal/kafka/wire"
 )
 
-// endBumps is the version from which on the end of a transaction brings another epoch (KIP-890).
-const endBumps = 5
+// epochBumpSince is the first version in which ending a transaction bumps the producer's epoch (KIP-890).
+const epochBumpSince = 5
 
 func (b *Broker) serveEndTxn(r *wire.Request) {
 	req := kmsg.NewPtrEndTxnRequest()
@@ -19,14 +19,14 @@ func (b *Broker) serveEndTxn(r *wire.Request) {
 	}
 	reply := func(out *txn.Ended) {
 		resp := kmsg.NewPtrEndTxnResponse()
-		resp.ErrorCode = int16(oldFenced(out.Code, r.Version < 2))
+		resp.ErrorCode = int16(downgradeFenced(out.Code, r.Version < 2))
 		resp.ProducerID, resp.ProducerEpoch = out.ProducerID, out.Epoch
 		r.Reply(resp)
 	}
 	in := &txn.End{
 		ID: req.TransactionalID, ProducerID: req.ProducerID, Epoch: req.ProducerEpoch, Commit: req.Commit,
 	}
-	if r.Version >= endBumps {
+	if r.Version >= epochBumpSince {
 		in.Client = 2
 	}
 	if code := b.client(r).Check(acl.TransactionalID, in.ID); code != kerr.None {
@@ -37,5 +37,5 @@ func (b *Broker) serveEndTxn(r *wire.Request) {
 		reply(in.Reject(kerr.InvalidRequest).(*txn.Ended))
 		return
 	}
-	transact(b, in.ID, in, reply)
+	submitToTxn(b, in.ID, in, reply)
 }

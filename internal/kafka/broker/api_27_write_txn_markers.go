@@ -9,7 +9,8 @@ import (
 	"github.com/kalda/kalda/internal/kafka/wire"
 )
 
-// serveWriteTxnMarkers is for coordinators on other nodes, and for administrators who abort what hangs.
+// serveWriteTxnMarkers serves coordinators on other nodes, and administrators who abort a hanging
+// transaction.
 func (b *Broker) serveWriteTxnMarkers(r *wire.Request) {
 	req := kmsg.NewPtrWriteTxnMarkersRequest()
 	if !r.Decode(req) {
@@ -28,16 +29,16 @@ func (b *Broker) serveWriteTxnMarkers(r *wire.Request) {
 			n += len(t.Partitions)
 		}
 	}
-	part := gather(n, func() { r.Reply(resp) })
+	oneDone := countdown(n, func() { r.Reply(resp) })
 	for i := range req.Markers {
-		b.writeMarkers(&req.Markers[i], &resp.Markers[i], denied, part)
+		b.writeMarkers(&req.Markers[i], &resp.Markers[i], denied, oneDone)
 	}
-	part()
+	oneDone()
 }
 
 func (b *Broker) writeMarkers(
 	in *kmsg.WriteTxnMarkersRequestMarker, out *kmsg.WriteTxnMarkersResponseMarker, denied kerr.Code,
-	part func(),
+	oneDone func(),
 ) {
 	m := &txnclient.Marker{
 		ProducerID: in.ProducerID, ProducerEpoch: in.ProducerEpoch, Commit: in.Committed,
@@ -53,14 +54,14 @@ func (b *Broker) writeMarkers(
 			x := &out.Topics[i].Partitions[j]
 			x.Partition = p
 			if x.ErrorCode = int16(denied); denied != kerr.None {
-				part()
+				oneDone()
 				continue
 			}
 			// No write waits for another, even of the same partition: written after the coordinator's retry, it
 			// could end the producer's next transaction. The request's size bounds the goroutines.
 			go b.writeMarker(m, t.Topic, p, func(code kerr.Code) {
 				x.ErrorCode = int16(code)
-				part()
+				oneDone()
 			})
 		}
 	}

@@ -11,18 +11,19 @@ import (
 	"github.com/kalda/kalda/internal/kafka/wire"
 )
 
-// offsetsAdd is the version from which on a commit adds the group's partition to the transaction by itself.
-const offsetsAdd = 5
+// offsetsImplicitAddSince is the first version in which a commit implicitly adds the group's partition to the
+// transaction.
+const offsetsImplicitAddSince = 5
 
 func (b *Broker) serveTxnOffsetCommit(r *wire.Request) {
 	req := kmsg.NewPtrTxnOffsetCommitRequest()
 	if !r.Decode(req) {
 		return
 	}
-	in, resp, at := b.planTxnCommit(b.client(r), req)
+	in, resp, codeFields := b.planTxnCommit(b.client(r), req)
 	answer := func(out *group.Codes) {
 		out.Code = txnCommitCode(out.Code, req.Version)
-		tellCodes(at, out)
+		setErrorCodes(codeFields, out)
 		r.Reply(resp)
 	}
 	if len(in.Offsets) == 0 {
@@ -45,24 +46,24 @@ func (b *Broker) serveTxnOffsetCommit(r *wire.Request) {
 		return
 	}
 	b.lastTxnOffsetCommit.Store(r.Received.UnixMilli())
-	g, needed, code := p.BeginVerification(in.ProducerID, in.ProducerEpoch, req.Version >= offsetsAdd, nil)
+	g, needed, code := p.BeginVerification(in.ProducerID, in.ProducerEpoch, req.Version >= offsetsImplicitAddSince, nil)
 	if code != kerr.None {
-		fail(coordinatorCode(code))
+		fail(toCoordinatorError(code))
 		return
 	}
 	in.Guard = uint64(g)
-	commit := func() { coordinate(b, in.Group, in, answer) }
+	commit := func() { submitToGroup(b, in.Group, in, answer) }
 	if !needed {
 		commit()
 		return
 	}
-	v := &verification{
-		id: req.TransactionalID, producer: in.ProducerID, epoch: in.ProducerEpoch,
-		add: req.Version >= offsetsAdd, parts: []unverified{{p, g}},
+	v := &Verification{
+		TransactionalID: req.TransactionalID, ProducerID: in.ProducerID, Epoch: in.ProducerEpoch,
+		Add: req.Version >= offsetsImplicitAddSince, Partitions: []GuardedPartition{{p, g}},
 	}
-	b.verify(v, func(codes []kerr.Code) {
+	b.VerifyPartitions(v, func(codes []kerr.Code) {
 		if codes[0] != kerr.None {
-			fail(coordinatorCode(codes[0]))
+			fail(toCoordinatorError(codes[0]))
 			return
 		}
 		commit()
@@ -80,8 +81,9 @@ func txnCommitCode(code kerr.Code, version int16) kerr.Code {
 	return code
 }
 
-// coordinatorCode is what a code of a partition or a verification means to who commits offsets.
-func coordinatorCode(code kerr.Code) kerr.Code {
+// toCoordinatorError translates the error of a partition or a verification into one that a client expects
+// from a group coordinator.
+func toCoordinatorError(code kerr.Code) kerr.Code {
 	switch code {
 	case kerr.NotEnoughReplicas, kerr.UnknownTopicOrPartition:
 		return kerr.CoordinatorNotAvailable
@@ -91,8 +93,7 @@ func coordinatorCode(code kerr.Code) kerr.Code {
 	return code
 }
 
-// planTxnCommit is the request without the partitions that don't exist, the reply, and where in it each
-// offset's code goes.
+// planTxnCommit is planCommit for TxnOffsetCommit.
 func (b *Broker) planTxnCommit(client authorizer.Session, req *kmsg.TxnOffsetCommitRequest) (
 	*group.TxnCommit, *kmsg.TxnOffsetCommitResponse, []*int16,
 ) {
@@ -102,28 +103,28 @@ func (b *Broker) planTxnCommit(client authorizer.Session, req *kmsg.TxnOffsetCom
 	in.Epochs, in.Retention = req.Version >= 6, -1
 	resp := kmsg.NewPtrTxnOffsetCommitResponse()
 	resp.Topics = make([]kmsg.TxnOffsetCommitResponseTopic, len(req.Topics))
-	var at []*int16
+	var codeFields []*int16
 	denied := checkTxnAndGroup(client, req.TransactionalID, req.Group)
 	for i := range req.Topics {
 		t, out := &req.Topics[i], &resp.Topics[i]
 		out.Topic, out.TopicID = t.Topic, t.TopicID
 		out.Partitions = make([]kmsg.TxnOffsetCommitResponseTopicPartition, len(t.Partitions))
-		w := wanted{code: denied}
+		w := topicLookup{code: denied}
 		if denied == kerr.None {
-			w = findFor(client, img, req.Version >= 6, t.Topic, t.TopicID)
+			w = lookupAuthorized(client, img, req.Version >= 6, t.Topic, t.TopicID)
 		}
 		for j := range t.Partitions {
 			p, out := &t.Partitions[j], &out.Partitions[j]
 			out.Partition = p.Partition
-			if code := w.has(p.Partition); code != kerr.None {
+			if code := w.checkPartition(p.Partition); code != kerr.None {
 				out.ErrorCode = int16(code)
 				continue
 			}
 			in.Offsets = append(in.Offsets, b.offsetToCommit(w, p.Partition, p.Offset, p.LeaderEpoch, p.Metadata))
-			at = append(at, &out.ErrorCode)
+			codeFields = append(codeFields, &out.ErrorCode)
 		}
 	}
-	return in, resp, at
+	return in, resp, codeFields
 }
 
 // ShutdownLinger returns how long the broker should stay in Metadata answers after it has handed its groups

@@ -8,8 +8,9 @@ import (
 	"github.com/kalda/kalda/internal/kafka/wire"
 )
 
-// noAuthorizer goes with SECURITY_DISABLED, the only failure of an ACL call that MirrorMaker 2 tolerates.
-const noAuthorizer = "No Authorizer is configured on the broker"
+// noAuthorizerMessage accompanies SECURITY_DISABLED, the only failure of an ACL call that MirrorMaker 2
+// tolerates.
+const noAuthorizerMessage = "No Authorizer is configured on the broker"
 
 func (d *Describer) serveDescribeACLs(r *wire.Request) {
 	req := kmsg.NewPtrDescribeACLsRequest()
@@ -24,7 +25,7 @@ func (d *Describer) serveDescribeACLs(r *wire.Request) {
 	resp := kmsg.NewPtrDescribeACLsResponse()
 	switch {
 	case d.Authorizer == nil:
-		resp.ErrorCode, resp.ErrorMessage = int16(kerr.SecurityDisabled), new(noAuthorizer)
+		resp.ErrorCode, resp.ErrorMessage = int16(kerr.SecurityDisabled), new(noAuthorizerMessage)
 	case filter.IsUnknown():
 		resp.ErrorCode, resp.ErrorMessage = int16(kerr.InvalidRequest), new(acl.UnknownFilterMessage)
 	default:

@@ -14,7 +14,7 @@ import (
 	"github.com/kalda/kalda/internal/kafka/wire"
 )
 
-// serveDescribeConfigs tells effective values and where they come from.
+// serveDescribeConfigs returns the effective values of configs, and their sources.
 func (d *Describer) serveDescribeConfigs(r *wire.Request) {
 	req := kmsg.NewPtrDescribeConfigsRequest()
 	if !r.Decode(req) {
@@ -26,19 +26,19 @@ func (d *Describer) serveDescribeConfigs(r *wire.Request) {
 		q := &req.Resources[i]
 		out := kmsg.NewDescribeConfigsResponseResource()
 		out.ResourceType, out.ResourceName = q.ResourceType, q.ResourceName
-		entries, code, text := d.describe(client, img, q)
+		entries, code, text := d.describeResource(client, img, q)
 		out.ErrorCode = int16(code)
-		out.ErrorMessage = &text // empty, not null, when there is nothing to say: as Apache
+		out.ErrorMessage = &text // Apache Kafka sends an empty message, not null, on success.
 		if code == kerr.None {
-			out.Configs = configRows(entries, q.ConfigNames, req)
+			out.Configs = configEntries(entries, q.ConfigNames, req)
 		}
 		resp.Resources = append(resp.Resources, out)
 	}
 	r.Reply(resp)
 }
 
-// describe lists the values of one resource, or says why not.
-func (d *Describer) describe(
+// describeResource returns the configs of one resource, or an error code and message.
+func (d *Describer) describeResource(
 	client authorizer.Session, img *meta.Image, q *kmsg.DescribeConfigsRequestResource,
 ) ([]config.Entry, kerr.Code, string) {
 	node, name := d.Node, q.ResourceName
@@ -52,7 +52,7 @@ func (d *Describer) describe(
 	dyn := config.Dynamic(img.BrokerConfigs(d.NodeID))
 	switch config.Resource(q.ResourceType) {
 	case config.ResourceTopic:
-		if text := badName(name); text != "" {
+		if text := invalidTopicMessage(name); text != "" {
 			return nil, kerr.InvalidTopicException, text
 		}
 		if img.Topic(name) == nil {
@@ -89,20 +89,20 @@ func (d *Describer) describe(
 	return nil, kerr.InvalidRequest, "Unsupported resource type: " + strconv.Itoa(int(q.ResourceType))
 }
 
-// checkNodeID says what is wrong with a broker's id that should be this node's, "" if nothing is.
-func checkNodeID(self meta.NodeID, name, or string) string {
+// checkNodeID returns an error message unless name is this node's id. alternative is inserted into the
+// message to name what else is accepted.
+func checkNodeID(self meta.NodeID, name, alternative string) string {
 	id, err := strconv.ParseInt(name, 10, 32)
 	if err != nil {
 		return "Broker id must be an integer, but it is: " + name
 	}
 	if meta.NodeID(id) != self {
-		return "Unexpected broker id, expected " + strconv.Itoa(int(self)) + " " + or + "but received " +
-			"" + name
+		return "Unexpected broker id, expected " + strconv.Itoa(int(self)) + " " + alternative + "but received " + name
 	}
 	return ""
 }
 
-func configRows(
+func configEntries(
 	entries []config.Entry, names []string, req *kmsg.DescribeConfigsRequest,
 ) []kmsg.DescribeConfigsResponseResourceConfig {
 	rows := make([]kmsg.DescribeConfigsResponseResourceConfig, 0, len(entries))

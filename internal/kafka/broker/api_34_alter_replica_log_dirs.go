@@ -8,8 +8,9 @@ import (
 	"github.com/kalda/kalda/internal/kafka/wire"
 )
 
-// serveAlterReplicaLogDirs begins to move replicas to other log directories of this node (KIP-113). A replica
-// that isn't here yet is put where it is wanted when it comes. Of a partition named twice the last counts.
+// serveAlterReplicaLogDirs starts to move replicas to other log directories of this node (KIP-113). A replica
+// that does not exist here yet will be created in the requested directory. If a partition is named twice, the
+// last entry counts.
 func (b *Broker) serveAlterReplicaLogDirs(r *wire.Request) {
 	req := kmsg.NewPtrAlterReplicaLogDirsRequest()
 	if !r.Decode(req) {
@@ -30,7 +31,7 @@ func (b *Broker) serveAlterReplicaLogDirs(r *wire.Request) {
 	}
 	resp := kmsg.NewPtrAlterReplicaLogDirsResponse()
 	at := map[string]int{}
-	stale := false
+	reassign := false
 	for _, tp := range order {
 		i, known := at[tp.Topic]
 		if !known {
@@ -41,13 +42,13 @@ func (b *Broker) serveAlterReplicaLogDirs(r *wire.Request) {
 			resp.Topics = append(resp.Topics, t)
 		}
 		p := kmsg.NewAlterReplicaLogDirsResponseTopicPartition()
-		code, ended := b.LogDirs().Move(tp, to[tp])
+		code, cancelled := b.LogDirs().Move(tp, to[tp])
 		p.Partition, p.ErrorCode = tp.Partition, int16(code)
 		resp.Topics[i].Partitions = append(resp.Topics[i].Partitions, p)
-		stale = stale || ended
+		reassign = reassign || cancelled
 	}
-	if stale {
-		b.LogDirs().ReportAssignments() // the controller may think that a copy is the log
+	if reassign {
+		b.LogDirs().ReportAssignments() // The controller may have recorded the directory of a cancelled move.
 	}
 	r.Reply(resp)
 }

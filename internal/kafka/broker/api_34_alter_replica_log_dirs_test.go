@@ -17,8 +17,8 @@ import (
 	"github.com/kalda/kalda/internal/kafka/logdirs"
 )
 
-// twoDirs is a broker with two log directories.
-func twoDirs(t *testing.T) *fixture {
+// startWithTwoDirs starts a broker with two log directories.
+func startWithTwoDirs(t *testing.T) *fixture {
 	f := &fixture{t: t, logs: new(logBuffer), ctl: &fakeController{next: 4000}, dirs: []string{
 		t.TempDir(),
 		t.TempDir(),
@@ -28,8 +28,9 @@ func twoDirs(t *testing.T) *fixture {
 	return f
 }
 
-// alterDirs asks for moves, "TOPIC-PARTITION=DIRECTORY" each, and tells the outcomes in that form.
-func (f *fixture) alterDirs(c *raw, moves ...string) (out []string) {
+// alterDirs requests moves of the form "TOPIC-PARTITION=DIRECTORY", and returns "TOPIC-PARTITION=ERROR" for
+// each.
+func (f *fixture) alterDirs(c *rawConn, moves ...string) (out []string) {
 	req := kmsg.NewPtrAlterReplicaLogDirsRequest()
 	for _, m := range moves {
 		tp, dir, _ := strings.Cut(m, "=")
@@ -40,7 +41,7 @@ func (f *fixture) alterDirs(c *raw, moves ...string) (out []string) {
 		d.Dir, d.Topics = dir, []kmsg.AlterReplicaLogDirsRequestDirTopic{t}
 		req.Dirs = append(req.Dirs, d)
 	}
-	for _, t := range do[*kmsg.AlterReplicaLogDirsResponse](c, req, 2).Topics {
+	for _, t := range roundTrip[*kmsg.AlterReplicaLogDirsResponse](c, req, 2).Topics {
 		for _, p := range t.Partitions {
 			out = append(out, fmt.Sprintf("%s-%d=%s", t.Topic, p.Partition, kerr.Code(p.ErrorCode)))
 		}
@@ -49,13 +50,13 @@ func (f *fixture) alterDirs(c *raw, moves ...string) (out []string) {
 }
 
 func TestAlterReplicaLogDirs(t *testing.T) {
-	f := twoDirs(t)
+	f := startWithTwoDirs(t)
 	f.topic("a", 2)
 	f.apply(&record.Topic{Name: "far", TopicID: topicID("far")}, &record.Partition{
 		TopicID: topicID("far"), Leader: 2, Replicas: []record.NodeID{2}, ISR: []record.NodeID{2},
 		Directories: []record.UUID{{}},
 	})
-	c := f.raw()
+	c := f.dial()
 	one, two, long := f.dirs[0], f.dirs[1], strings.Repeat("x", 230)
 	got := f.alterDirs(c, "a-0=elsewhere", "a-1="+one, "a-1="+two, "a-7="+one, "far-0="+one, "late-0="+two,
 		"late-1="+two, "late-2="+two, long+"-0="+one)
@@ -67,7 +68,7 @@ func TestAlterReplicaLogDirs(t *testing.T) {
 	f.topic("late", 3)
 	for n := range int32(3) {
 		if p := f.Partition("late", n); logdirs.DirOf(p).Path() != two {
-			t.Errorf("%s was wished for in %s and is in %s", p, two, logdirs.DirOf(p).Path())
+			t.Errorf("%s was requested in %s but is in %s", p, two, logdirs.DirOf(p).Path())
 		}
 	}
 	f.Broker.LogDirs().Dirs()[0].TakeOffline(syscall.EIO)
@@ -76,9 +77,10 @@ func TestAlterReplicaLogDirs(t *testing.T) {
 	}
 }
 
-// While a replica moves, slowly at first, it is written and read, and DescribeLogDirs tells how far it is.
-func TestMovedWhileUsed(t *testing.T) {
-	f := twoDirs(t)
+// A replica can be written and read while it moves, and DescribeLogDirs reports the lag of the future
+// replica.
+func TestReplicaIsUsableWhileItMoves(t *testing.T) {
+	f := startWithTwoDirs(t)
 	f.topic("t", 1)
 	p := f.Partition("t", 0)
 	to := f.dirs[0]
@@ -103,10 +105,10 @@ func TestMovedWhileUsed(t *testing.T) {
 	produce(500)
 	const rate = "replica.alter.log.dirs.io.max.bytes.per.second"
 	f.apply(setConfig(meta.ConfigBroker, "1", rate, "0"))
-	c := f.raw()
+	c := f.dial()
 	f.alterDirs(c, "t-0="+to)
 	where := func() (now string, lag int64, future bool) {
-		for _, d := range do[*kmsg.DescribeLogDirsResponse](c, kmsg.NewPtrDescribeLogDirsRequest(), 4).Dirs {
+		for _, d := range roundTrip[*kmsg.DescribeLogDirsResponse](c, kmsg.NewPtrDescribeLogDirsRequest(), 4).Dirs {
 			for _, topic := range d.Topics {
 				if topic.Partitions[0].IsFuture {
 					lag, future = topic.Partitions[0].OffsetLag, true
@@ -119,7 +121,7 @@ func TestMovedWhileUsed(t *testing.T) {
 	}
 	produce(10)
 	if now, lag, future := where(); now == to || !future || lag < 10 {
-		t.Errorf("in %s, a future one %v with a lag of %d", now, future, lag)
+		t.Errorf("the replica is in %s; future replica: %v, with a lag of %d", now, future, lag)
 	}
 	f.apply(setConfig(meta.ConfigBroker, "1", rate, "1000000000"))
 	for now := ""; now != to; now, _, _ = where() {
@@ -141,13 +143,13 @@ func TestMovedWhileUsed(t *testing.T) {
 }
 
 func TestCordonedDirectory_SpelledAsInLogDirs(t *testing.T) {
-	f := twoDirs(t)
+	f := startWithTwoDirs(t)
 	one := f.dirs[0]
 	t.Chdir(filepath.Dir(one))
 	f.apply(&record.FeatureLevel{Name: meta.FeatureMetadata, Level: 33})
 	for _, entry := range []string{one + "/", filepath.Base(one), "./" + filepath.Base(one) + "/"} {
-		var c change
-		if f.judgeCordoned(&c, entry); !reflect.DeepEqual(c, change{}) {
+		var c Change
+		if f.checkCordonedDirs(&c, entry); !reflect.DeepEqual(c, Change{}) {
 			t.Errorf("%q is refused: %+v", entry, c)
 		}
 		f.apply(setConfig(meta.ConfigBroker, "1", "cordoned.log.dirs", entry))
@@ -159,9 +161,9 @@ func TestCordonedDirectory_SpelledAsInLogDirs(t *testing.T) {
 	}
 }
 
-// A cordoned directory keeps what it has; nothing new comes to it.
+// A cordoned directory keeps its replicas, but gets no new ones.
 func TestCordonedDirectory(t *testing.T) {
-	f := twoDirs(t)
+	f := startWithTwoDirs(t)
 	one, two := f.dirs[0], f.dirs[1]
 	f.apply(&record.FeatureLevel{Name: meta.FeatureMetadata, Level: 33},
 		setConfig(meta.ConfigBroker, "1", "cordoned.log.dirs", one))
@@ -171,11 +173,11 @@ func TestCordonedDirectory(t *testing.T) {
 			t.Errorf("%s is in %s", p, logdirs.DirOf(p).Path())
 		}
 	}
-	c := f.raw()
+	c := f.dial()
 	if got := f.alterDirs(c, "t-0="+one); got[0] != "t-0=INVALID_REPLICA_ASSIGNMENT" {
 		t.Error(got)
 	}
-	for _, d := range do[*kmsg.DescribeLogDirsResponse](c, kmsg.NewPtrDescribeLogDirsRequest(), 5).Dirs {
+	for _, d := range roundTrip[*kmsg.DescribeLogDirsResponse](c, kmsg.NewPtrDescribeLogDirsRequest(), 5).Dirs {
 		if d.IsCordoned != (d.Dir == one) {
 			t.Errorf("%s: cordoned %v", d.Dir, d.IsCordoned)
 		}
@@ -193,13 +195,13 @@ func TestCordonedDirectory(t *testing.T) {
 		r.ResourceType, r.ResourceName = kmsg.ConfigResourceTypeBroker, "1"
 		r.Configs = append(r.Configs, key)
 		req.Resources, req.ValidateOnly = append(req.Resources, r), true
-		resp := do[*kmsg.IncrementalAlterConfigsResponse](c, req, 1)
+		resp := roundTrip[*kmsg.IncrementalAlterConfigsResponse](c, req, 1)
 		got := ""
 		if len(resp.Resources) > 0 && resp.Resources[0].ErrorMessage != nil {
 			got = *resp.Resources[0].ErrorMessage
 		}
 		if want == "" {
-			want = "The controller did not answer." // this one takes everything
+			want = "The controller did not answer." // It was forwarded, and the fake ignores it.
 		}
 		if got != want {
 			t.Errorf("%q: %q, want %q", value, got, want)

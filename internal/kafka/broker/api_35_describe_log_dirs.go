@@ -12,8 +12,8 @@ import (
 	"github.com/kalda/kalda/internal/kafka/wire"
 )
 
-// serveDescribeLogDirs tells what lies in each log directory. A directory that failed is named with its error
-// and without partitions: what lies there can't be known.
+// serveDescribeLogDirs lists the replicas in each log directory. A failed directory is listed with an error
+// and without replicas, because its contents cannot be read.
 func (b *Broker) serveDescribeLogDirs(r *wire.Request) {
 	req := kmsg.NewPtrDescribeLogDirsRequest()
 	if !r.Decode(req) {
@@ -38,11 +38,11 @@ func (b *Broker) serveDescribeLogDirs(r *wire.Request) {
 		resp.Dirs = append(resp.Dirs, dir)
 	}
 	b.addThroughput(req, resp)
-	b.addTiers(req, resp)
+	b.addRemoteUsage(req, resp)
 	r.Reply(resp)
 }
 
-// logDirFilter says which partitions were asked for: all without a list.
+// logDirFilter returns a function that reports whether a partition was requested. A null list requests all.
 func logDirFilter(topics []kmsg.DescribeLogDirsRequestTopic) func(*Partition) bool {
 	if topics == nil {
 		return func(*Partition) bool { return true }
@@ -60,7 +60,7 @@ func logDirFilter(topics []kmsg.DescribeLogDirsRequestTopic) func(*Partition) bo
 	return func(p *Partition) bool { return wanted[key{p.Topic(), p.Number()}] }
 }
 
-// logDirTopics lists partitions by topic. One whose log can't be read any more is left out.
+// logDirTopics groups replicas by topic. A replica whose size cannot be read is omitted.
 func logDirTopics(parts []logdirs.Replica) []kmsg.DescribeLogDirsResponseDirTopic {
 	slices.SortFunc(parts, func(a, b logdirs.Replica) int {
 		if c := strings.Compare(a.Topic(), b.Topic()); c != 0 {

@@ -11,7 +11,8 @@ import (
 	"github.com/kalda/kalda/internal/format/kerr"
 )
 
-// logDirs asks and checks what every answer has.
+// logDirsOf sends DescribeLogDirs and checks the sizes. It maps each topic to its directory, and each failed
+// directory to its error.
 func logDirsOf(t *testing.T, f *fixture, cl *kgo.Client, topics ...string) map[string]string {
 	t.Helper()
 	req := kmsg.NewPtrDescribeLogDirsRequest()

@@ -11,7 +11,8 @@ import (
 	"github.com/kalda/kalda/internal/kafka/wire"
 )
 
-// serveDescribeDelegationToken lists tokens with their HMACs, so whoever may see a token can log in with it.
+// serveDescribeDelegationToken lists tokens with their HMACs, so a client that may see a token can log in
+// with it.
 func (d *Describer) serveDescribeDelegationToken(r *wire.Request) {
 	req := kmsg.NewPtrDescribeDelegationTokenRequest()
 	if !r.Decode(req) {

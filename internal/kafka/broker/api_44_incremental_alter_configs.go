@@ -6,24 +6,24 @@ import (
 	"github.com/kalda/kalda/internal/kafka/wire"
 )
 
-// serveIncrementalAlterConfigs changes single keys. Levels of loggers are this broker's own; the controller
-// does the rest.
+// serveIncrementalAlterConfigs changes individual keys. This broker applies log levels itself, and forwards
+// the other valid changes to the controller.
 func (b *Broker) serveIncrementalAlterConfigs(r *wire.Request) {
 	req := kmsg.NewPtrIncrementalAlterConfigsRequest()
 	if !r.Decode(req) {
 		return
 	}
-	changes := make([]change, len(req.Resources))
+	changes := make([]Change, len(req.Resources))
 	for i := range req.Resources {
-		changes[i] = incrementalChange(&req.Resources[i])
+		changes[i] = IncrementalChange(&req.Resources[i])
 	}
-	b.judge(b.client(r), changes, req.ValidateOnly)
-	pass := kmsg.NewPtrIncrementalAlterConfigsRequest()
-	pass.SetVersion(r.Version)
-	pass.ValidateOnly = req.ValidateOnly
+	b.CheckChanges(b.client(r), changes, req.ValidateOnly)
+	forwarded := kmsg.NewPtrIncrementalAlterConfigsRequest()
+	forwarded.SetVersion(r.Version)
+	forwarded.ValidateOnly = req.ValidateOnly
 	for i := range changes {
-		if !changes[i].done {
-			pass.Resources = append(pass.Resources, req.Resources[i])
+		if !changes[i].Decided {
+			forwarded.Resources = append(forwarded.Resources, req.Resources[i])
 		}
 	}
 	answer := func(resp *kmsg.IncrementalAlterConfigsResponse) {
@@ -31,32 +31,33 @@ func (b *Broker) serveIncrementalAlterConfigs(r *wire.Request) {
 		if resp != nil {
 			out.ThrottleMillis = resp.ThrottleMillis
 			for _, a := range resp.Resources {
-				settle(changes, a.ResourceType, a.ResourceName, a.ErrorCode, a.ErrorMessage)
+				RecordResult(changes, a.ResourceType, a.ResourceName, a.ErrorCode, a.ErrorMessage)
 			}
 		}
 		for i := range changes {
 			c := &changes[i]
 			row := kmsg.NewIncrementalAlterConfigsResponseResource()
-			row.ResourceType, row.ResourceName = c.kind, c.name
-			row.ErrorCode, row.ErrorMessage = c.outcome()
+			row.ResourceType, row.ResourceName = c.Kind, c.Name
+			row.ErrorCode, row.ErrorMessage = c.Outcome()
 			out.Resources = append(out.Resources, row)
 		}
 		r.Reply(out)
 	}
-	if len(pass.Resources) == 0 {
+	if len(forwarded.Resources) == 0 {
 		answer(nil)
 		return
 	}
-	b.cfg.Forward.Forward(pass, originOf(r), func(resp kmsg.Response) {
+	b.cfg.Forward.Forward(forwarded, originOf(r), func(resp kmsg.Response) {
 		a, _ := resp.(*kmsg.IncrementalAlterConfigsResponse)
 		answer(a)
 	})
 }
 
-func incrementalChange(q *kmsg.IncrementalAlterConfigsRequestResource) change {
-	c := change{kind: q.ResourceType, name: q.ResourceName}
+// IncrementalChange converts a resource of an IncrementalAlterConfigs request.
+func IncrementalChange(q *kmsg.IncrementalAlterConfigsRequestResource) Change {
+	c := Change{Kind: q.ResourceType, Name: q.ResourceName}
 	for _, k := range q.Configs {
-		c.keys = append(c.keys, keyChange{name: k.Name, op: k.Op, value: k.Value})
+		c.Keys = append(c.Keys, KeyChange{Name: k.Name, Op: k.Op, Value: k.Value})
 	}
 	return c
 }

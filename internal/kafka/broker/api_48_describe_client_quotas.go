@@ -11,26 +11,26 @@ import (
 	"github.com/kalda/kalda/internal/kafka/wire"
 )
 
-// serveDescribeClientQuotas tells the quotas of the entities that match all components of the request; with
-// strict, of those that have no further part.
+// serveDescribeClientQuotas returns the quotas of the entities that match all components of the filter. A
+// strict filter excludes entities that have further components.
 func (b *Broker) serveDescribeClientQuotas(r *wire.Request) {
 	req := kmsg.NewPtrDescribeClientQuotasRequest()
 	if !r.Decode(req) {
 		return
 	}
 	resp := kmsg.NewPtrDescribeClientQuotasResponse()
-	if code, message := checkFilter(req); code != kerr.None {
+	if code, message := checkQuotaFilter(req); code != kerr.None {
 		resp.ErrorCode, resp.ErrorMessage = int16(code), &message
 		r.Reply(resp)
 		return
 	}
 	empty := ""
-	resp.ErrorMessage = &empty // as Apache's has it
+	resp.ErrorMessage = &empty // Apache Kafka sends an empty message, not null.
 	resp.Entries = describeQuotas(b.Image(), req)
 	r.Reply(resp)
 }
 
-func checkFilter(req *kmsg.DescribeClientQuotasRequest) (kerr.Code, string) {
+func checkQuotaFilter(req *kmsg.DescribeClientQuotasRequest) (kerr.Code, string) {
 	seen := map[string]bool{}
 	for i := range req.Components {
 		c := &req.Components[i]
@@ -44,7 +44,7 @@ func checkFilter(req *kmsg.DescribeClientQuotasRequest) (kerr.Code, string) {
 			return kerr.UnsupportedVersion, "Unsupported entity type " + c.EntityType
 		}
 		seen[c.EntityType] = true
-		if message := checkMatch(c); message != "" {
+		if message := checkQuotaMatch(c); message != "" {
 			return kerr.InvalidRequest, message
 		}
 	}
@@ -54,7 +54,7 @@ func checkFilter(req *kmsg.DescribeClientQuotasRequest) (kerr.Code, string) {
 	return kerr.None, ""
 }
 
-func checkMatch(c *kmsg.DescribeClientQuotasRequestComponent) string {
+func checkQuotaMatch(c *kmsg.DescribeClientQuotasRequestComponent) string {
 	switch {
 	case c.MatchType == kmsg.QuotasMatchTypeExact && c.Match == nil:
 		return "Request specified MATCH_TYPE_EXACT, but set match string to null."
@@ -75,7 +75,7 @@ func describeQuotas(
 	entries := []kmsg.DescribeClientQuotasResponseEntry{}
 	var last []record.QuotaEntity
 	for q := range img.Quotas() {
-		if !matches(q.Entity, req) {
+		if !matchesQuotaFilter(q.Entity, req) {
 			continue
 		}
 		if len(entries) == 0 || !sameEntity(last, q.Entity) {
@@ -92,7 +92,7 @@ func describeQuotas(
 	return entries
 }
 
-func matches(entity []record.QuotaEntity, req *kmsg.DescribeClientQuotasRequest) bool {
+func matchesQuotaFilter(entity []record.QuotaEntity, req *kmsg.DescribeClientQuotasRequest) bool {
 	found := 0
 	for i := range req.Components {
 		c := &req.Components[i]
@@ -116,7 +116,7 @@ func matches(entity []record.QuotaEntity, req *kmsg.DescribeClientQuotasRequest)
 	return found == len(req.Components) && (!req.Strict || found == len(entity))
 }
 
-// sameEntity compares entities whatever the order of their parts.
+// sameEntity compares two entities regardless of the order of their components.
 func sameEntity(a, b []record.QuotaEntity) bool {
 	if len(a) != len(b) {
 		return false

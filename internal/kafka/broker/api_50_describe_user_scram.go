@@ -16,7 +16,7 @@ func (d *Describer) serveDescribeUserScram(r *wire.Request) {
 		return
 	}
 	resp := kmsg.NewPtrDescribeUserSCRAMCredentialsResponse()
-	resp.ErrorMessage = new(string) // as Apache's has it
+	resp.ErrorMessage = new(string) // Apache Kafka sends an empty message, not null.
 	resp.Results = describeScram(d.Image(), req)
 	r.Reply(resp)
 }

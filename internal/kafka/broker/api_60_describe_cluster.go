@@ -15,14 +15,14 @@ const (
 	endpointControllers = 2
 )
 
-// serveDescribeCluster tells of the brokers.
+// serveDescribeCluster returns the cluster's id and its brokers.
 func (b *Broker) serveDescribeCluster(r *wire.Request) {
 	req := kmsg.NewPtrDescribeClusterRequest()
 	if !r.Decode(req) {
 		return
 	}
 	resp := kmsg.NewPtrDescribeClusterResponse()
-	resp.ControllerID, resp.ClusterAuthorizedOperations = -1, notRequested
+	resp.ControllerID, resp.ClusterAuthorizedOperations = -1, operationsNotRequested
 	resp.EndpointType = endpointBrokers
 	if r.Version >= 1 {
 		switch req.EndpointType {
@@ -39,13 +39,13 @@ func (b *Broker) serveDescribeCluster(r *wire.Request) {
 			return
 		}
 	}
-	list := b.nodes(b.Image(), r.Conn, r.Version >= 2 && req.IncludeFencedBrokers)
+	list := b.advertisedBrokers(b.Image(), r.Conn, r.Version >= 2 && req.IncludeFencedBrokers)
 	for _, n := range list {
 		k := kmsg.NewDescribeClusterResponseBroker()
 		k.NodeID, k.Host, k.Port, k.Rack, k.IsFenced = int32(n.id), n.host, n.port, n.rack, n.fenced
 		resp.Brokers = append(resp.Brokers, k)
 	}
-	resp.ClusterID, resp.ControllerID = b.cfg.ClusterID, b.controllerFor(list, r)
+	resp.ClusterID, resp.ControllerID = b.cfg.ClusterID, b.advertisedController(list, r)
 	if req.IncludeClusterAuthorizedOperations {
 		resp.ClusterAuthorizedOperations = b.client(r).ClusterOperations()
 	}

@@ -9,8 +9,8 @@ import (
 	"github.com/kalda/kalda/internal/kafka/wire"
 )
 
-// serveDescribeProducers tells what partitions of this node know about producers, and so which transactions
-// hold a last stable offset back. A follower answers too: one compares its view with the leader's.
+// serveDescribeProducers returns the producer state of partitions, which shows the transactions that hold
+// back the last stable offset. A follower answers too, so that its state can be compared with the leader's.
 func (b *Broker) serveDescribeProducers(r *wire.Request) {
 	req := kmsg.NewPtrDescribeProducersRequest()
 	if !r.Decode(req) {
@@ -21,7 +21,7 @@ func (b *Broker) serveDescribeProducers(r *wire.Request) {
 	for i, t := range req.Topics {
 		out := &resp.Topics[i]
 		out.Topic, out.Partitions = t.Topic, make([]kmsg.DescribeProducersResponseTopicPartition, len(t.Partitions))
-		code, message := b.describable(b.client(r), t.Topic)
+		code, message := b.checkDescribedTopic(b.client(r), t.Topic)
 		for j, n := range t.Partitions {
 			p := &out.Partitions[j]
 			if p.Partition = n; code != kerr.None {
@@ -35,16 +35,16 @@ func (b *Broker) serveDescribeProducers(r *wire.Request) {
 	r.Reply(resp)
 }
 
-// describable says what is wrong with a topic as a whole, if anything.
-func (b *Broker) describable(client authorizer.Session, topic string) (kerr.Code, string) {
-	if why := badName(topic); why != "" {
+// checkDescribedTopic returns an error that applies to all partitions of a topic.
+func (b *Broker) checkDescribedTopic(client authorizer.Session, topic string) (kerr.Code, string) {
+	if why := invalidTopicMessage(topic); why != "" {
 		return kerr.InvalidTopicException, why
 	}
 	if code := client.Check(acl.Topic, topic); code != kerr.None {
 		return code, acl.DenialMessage(code)
 	}
 	if b.Image().Topic(topic) == nil {
-		return kerr.UnknownTopicOrPartition, noSuchPartition
+		return kerr.UnknownTopicOrPartition, unknownPartitionMessage
 	}
 	return kerr.None, ""
 }
@@ -55,7 +55,7 @@ func (b *Broker) activeProducers(topic string, n int32) (
 	p := b.Partition(topic, n)
 	if p == nil {
 		if t := b.Image().Topic(topic); t != nil {
-			return nil, notHosted(len(t.Partitions), n)
+			return nil, unhostedError(len(t.Partitions), n)
 		}
 		return nil, kerr.UnknownTopicOrPartition
 	}

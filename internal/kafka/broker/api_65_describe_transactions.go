@@ -20,22 +20,22 @@ func (b *Broker) serveDescribeTransactions(r *wire.Request) {
 	client := b.client(r)
 	resp := kmsg.NewPtrDescribeTransactionsResponse()
 	resp.TransactionStates = make([]kmsg.DescribeTransactionsResponseTransactionState, len(req.TransactionalIDs))
-	part := gather(len(req.TransactionalIDs), func() { r.Reply(resp) })
+	oneDone := countdown(len(req.TransactionalIDs), func() { r.Reply(resp) })
 	for i, id := range req.TransactionalIDs {
 		x := &resp.TransactionStates[i]
 		x.TransactionalID = id
 		if denied := client.Check(acl.TransactionalID, id); denied != kerr.None || id == "" {
 			x.ErrorCode = int16(cmp.Or(denied, kerr.InvalidRequest))
-			part()
+			oneDone()
 			continue
 		}
-		transact(b, id, &txn.Describe{ID: id}, func(out *txn.Described) {
+		submitToTxn(b, id, &txn.Describe{ID: id}, func(out *txn.Described) {
 			fillTransaction(x, out)
 			x.Topics = slices.DeleteFunc(x.Topics,
 				func(t kmsg.DescribeTransactionsResponseTransactionStateTopic) bool {
 					return !client.Permits(acl.Topic, t.Topic)
 				})
-			part()
+			oneDone()
 		})
 	}
 }

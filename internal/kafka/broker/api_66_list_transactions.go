@@ -33,7 +33,7 @@ func (b *Broker) serveListTransactions(r *wire.Request) {
 	b.cfg.Transactions.Each(in, false, func(outs []txn.Output) {
 		for _, out := range outs {
 			l := out.(*txn.Listing)
-			if l.Code != kerr.None { // a part of the list would look like the whole
+			if l.Code != kerr.None { // A partial list would be taken for the whole.
 				resp.ErrorCode, resp.TransactionStates = int16(l.Code), nil
 				r.Reply(resp)
 				return
@@ -52,7 +52,7 @@ func (b *Broker) serveListTransactions(r *wire.Request) {
 	})
 }
 
-// planListing is what to ask the shards, and the names of states that don't exist: they match nothing.
+// planListing returns the coordinator's input, and the state filters that name no state and so match nothing.
 func planListing(req *kmsg.ListTransactionsRequest) (in *txn.List, unknown []string, code kerr.Code) {
 	longer := min(max(req.DurationFilterMillis, -1), math.MaxInt64/int64(time.Millisecond))
 	in = &txn.List{LongerThan: time.Duration(longer) * time.Millisecond}
@@ -70,7 +70,7 @@ func planListing(req *kmsg.ListTransactionsRequest) (in *txn.List, unknown []str
 		in.ProducerIDs = req.ProducerIDFilters
 	}
 	if p := req.TransactionalIDPattern; p != nil && *p != "" {
-		if _, err := regexp.Compile(*p); err != nil { // by itself: inside of the parentheses ")(" would do
+		if _, err := regexp.Compile(*p); err != nil { // Checked alone: ")(" would compile inside the group below.
 			return nil, nil, kerr.InvalidRegularExpression
 		}
 		in.Match = regexp.MustCompile(`\A(?:` + *p + `)\z`).MatchString

@@ -35,7 +35,7 @@ func (b *Broker) serveConsumerGroupHeartbeat(r *wire.Request) {
 	in := planConsumerHeartbeat(req)
 	in.ClientID, in.ClientHost, in.Image = r.ClientID, clientHost(r), img
 	in.MayDescribe = topicFilter(b.client(r))
-	coordinate(b, in.Group, in, func(out *group.ConsumerBeat) {
+	submitToGroup(b, in.Group, in, func(out *group.ConsumerBeat) {
 		resp.ErrorCode, resp.MemberEpoch = int16(out.Code), out.Epoch
 		resp.HeartbeatIntervalMillis = int32(out.Interval.Milliseconds())
 		if out.Message != "" {
@@ -46,7 +46,7 @@ func (b *Broker) serveConsumerGroupHeartbeat(r *wire.Request) {
 		}
 		if out.Assignment != nil {
 			resp.Assignment = &kmsg.ConsumerGroupHeartbeatResponseAssignment{}
-			for id, ns := range byTopic(out.Assignment) {
+			for id, ns := range partitionsByTopic(out.Assignment) {
 				resp.Assignment.Topics = append(resp.Assignment.Topics,
 					kmsg.ConsumerGroupHeartbeatResponseAssignmentTopic{TopicID: id, Partitions: ns})
 			}
@@ -85,19 +85,19 @@ func planConsumerHeartbeat(req *kmsg.ConsumerGroupHeartbeatRequest) *group.Consu
 	return in
 }
 
-// staticLeaveEpoch is the epoch with which a static member leaves for a while. Without a member id, version 0
-// is then answered as a stranger is.
+// staticLeaveEpoch is the epoch with which a static member leaves temporarily. A version 0 request without a
+// member id then gets a new id, and so is answered as an unknown member.
 const staticLeaveEpoch = -2
 
-// newMemberID is a member's id as Apache's coordinator makes it for the first version, whose clients don't.
+// newMemberID returns a member id in Apache's format. Since version 1, clients generate their own.
 func newMemberID() string {
 	var id [16]byte
 	_, _ = rand.Read(id[:]) // never fails (crypto/rand)
 	return base64.RawURLEncoding.EncodeToString(id[:])
 }
 
-// byTopic gathers partitions, which come in the order of their topics.
-func byTopic(ps []group.Partition) func(func([16]byte, []int32) bool) {
+// partitionsByTopic iterates over the topics of ps, which is sorted by topic, with their partition numbers.
+func partitionsByTopic(ps []group.Partition) func(func([16]byte, []int32) bool) {
 	return func(yield func([16]byte, []int32) bool) {
 		for i := 0; i < len(ps); {
 			id := ps[i].Topic()

@@ -21,34 +21,34 @@ func (b *Broker) serveConsumerGroupDescribe(r *wire.Request) {
 	img := b.Image()
 	resp := kmsg.NewPtrConsumerGroupDescribeResponse()
 	resp.Groups = make([]kmsg.ConsumerGroupDescribeResponseGroup, len(req.Groups))
-	part := gather(len(req.Groups), func() { r.Reply(resp) })
+	oneDone := countdown(len(req.Groups), func() { r.Reply(resp) })
 	for i, id := range req.Groups {
 		g := &resp.Groups[i]
 		g.Default()
 		g.Group, g.AuthorizedOperations = id, math.MinInt32
 		if !b.consumerProtocolEnabled(img) {
 			g.ErrorCode = int16(kerr.UnsupportedVersion)
-			part()
+			oneDone()
 			continue
 		}
 		in := &group.DescribeConsumers{Group: id, Image: img}
-		coordinateFor(b, client, id, in, func(out *group.ConsumersDescribed) {
+		authorizeAndSubmit(b, client, id, in, func(out *group.ConsumersDescribed) {
 			for i := range out.Members {
 				if m := &out.Members[i]; hasHiddenTopic(client, img, m.Has) || hasHiddenTopic(client, img, m.Target) {
 					out = &group.ConsumersDescribed{Code: kerr.TopicAuthorizationFailed, Message: hiddenTopicsMessage}
 					break
 				}
 			}
-			fillConsumers(g, out, img)
+			fillConsumerGroup(g, out, img)
 			if req.IncludeAuthorizedOperations && out.Code == kerr.None {
 				g.AuthorizedOperations = client.Operations(acl.Group, id)
 			}
-			part()
+			oneDone()
 		})
 	}
 }
 
-func fillConsumers(
+func fillConsumerGroup(
 	g *kmsg.ConsumerGroupDescribeResponseGroup, out *group.ConsumersDescribed, img *meta.Image,
 ) {
 	g.ErrorCode, g.State, g.Epoch = int16(out.Code), out.State, out.Epoch
@@ -71,9 +71,9 @@ func fillConsumers(
 	}
 }
 
-// namedPartitions leaves out topics that are no more: their names aren't known any longer.
+// namedPartitions groups partitions by topic. It omits deleted topics, whose names are no longer known.
 func namedPartitions(img *meta.Image, ps []group.Partition) (out []kmsg.AssignmentTopicPartition) {
-	for id, ns := range byTopic(ps) {
+	for id, ns := range partitionsByTopic(ps) {
 		if t := img.TopicByID(id); t != nil {
 			out = append(out, kmsg.AssignmentTopicPartition{TopicID: id, Topic: t.Name, Partitions: ns})
 		}

@@ -10,7 +10,7 @@ import (
 	"github.com/kalda/kalda/internal/kafka/wire"
 )
 
-// telemetryAPIs are the rows of KIP-714, absent when nobody could see what clients push.
+// telemetryAPIs returns the APIs of KIP-714, unless the node has no way to export what clients push.
 func (b *Broker) telemetryAPIs() []wire.API {
 	if b.cfg.TelemetryClients < 0 {
 		return nil
@@ -24,14 +24,15 @@ func (b *Broker) telemetryAPIs() []wire.API {
 	}
 }
 
-func clientOf(r *wire.Request, instance [16]byte) telemetry.Client {
+func telemetryClient(r *wire.Request, instance [16]byte) telemetry.Client {
 	return telemetry.Client{
 		Instance: instance, ID: r.ClientID, Software: r.Conn.Software, SoftwareVers: r.Conn.SoftwareVers,
 		Address: r.Conn.Remote.Addr().Unmap().String(), Port: r.Conn.Remote.Port(),
 	}
 }
 
-// serveGetTelemetrySubscriptions tells a client what to push; one without an id gets one.
+// serveGetTelemetrySubscriptions tells a client which metrics to push, and assigns it an instance id if it
+// has none.
 func (b *Broker) serveGetTelemetrySubscriptions(r *wire.Request) {
 	req := kmsg.NewPtrGetTelemetrySubscriptionsRequest()
 	if !r.Decode(req) {
@@ -40,10 +41,10 @@ func (b *Broker) serveGetTelemetrySubscriptions(r *wire.Request) {
 	resp := kmsg.NewPtrGetTelemetrySubscriptionsResponse()
 	id := req.ClientInstanceID
 	if id == ([16]byte{}) {
-		id = newInstanceID()
+		id = NewInstanceID()
 	}
-	who := clientOf(r, id)
-	plan, code := b.clients.ask(&who)
+	who := telemetryClient(r, id)
+	plan, code := b.telemetry.Subscribe(&who)
 	if resp.ErrorCode = int16(code); code == kerr.None {
 		resp.ClientInstanceID, resp.SubscriptionID = id, plan.ID
 		resp.AcceptedCompressionTypes = []int8{
@@ -56,23 +57,23 @@ func (b *Broker) serveGetTelemetrySubscriptions(r *wire.Request) {
 	r.Reply(resp)
 }
 
-// servePushTelemetry takes a client's metrics, which are then at /metrics until the client is silent.
+// servePushTelemetry stores a client's metrics. They appear at /metrics until the client stops pushing.
 func (b *Broker) servePushTelemetry(r *wire.Request) {
 	req := kmsg.NewPtrPushTelemetryRequest()
 	if !r.Decode(req) {
 		return
 	}
 	resp := kmsg.NewPtrPushTelemetryResponse()
-	resp.ErrorCode = int16(b.pushed(r, req))
+	resp.ErrorCode = int16(b.storePush(r, req))
 	r.Reply(resp)
 }
 
-func (b *Broker) pushed(r *wire.Request, req *kmsg.PushTelemetryRequest) kerr.Code {
+func (b *Broker) storePush(r *wire.Request, req *kmsg.PushTelemetryRequest) kerr.Code {
 	if req.ClientInstanceID == ([16]byte{}) {
 		return kerr.InvalidRequest
 	}
-	who := clientOf(r, req.ClientInstanceID)
-	if code := b.clients.mayPush(&who, req.SubscriptionID, req.Terminating); code != kerr.None {
+	who := telemetryClient(r, req.ClientInstanceID)
+	if code := b.telemetry.AdmitPush(&who, req.SubscriptionID, req.Terminating); code != kerr.None {
 		return code
 	}
 	codec := batch.Codec(req.CompressionType)
@@ -87,16 +88,16 @@ func (b *Broker) pushed(r *wire.Request, req *kmsg.PushTelemetryRequest) kerr.Co
 	raw := req.Metrics
 	if codec != batch.None {
 		var err error
-		if raw, err = b.clients.unpack.Decompress(nil, codec, raw); err != nil {
-			b.log.Warn("a client's metrics can't be read", "client", r.ClientID, "remote", r.Conn.Remote, "error", err)
+		if raw, err = b.telemetry.Decompressor.Decompress(nil, codec, raw); err != nil {
+			b.log.Warn("cannot decompress pushed client metrics", "client", r.ClientID, "remote", r.Conn.Remote, "error", err)
 			return kerr.InvalidRecord
 		}
 	}
 	points, err := otlp.Decode(raw, b.cfg.TelemetryMetrics)
 	if err != nil {
-		b.log.Warn("a client's metrics can't be read", "client", r.ClientID, "remote", r.Conn.Remote, "error", err)
+		b.log.Warn("cannot decode pushed client metrics", "client", r.ClientID, "remote", r.Conn.Remote, "error", err)
 		return kerr.InvalidRecord
 	}
-	b.clients.keep(&who, points)
+	b.telemetry.Store(&who, points)
 	return kerr.None
 }

@@ -11,14 +11,15 @@ import (
 	"github.com/kalda/kalda/internal/kafka/wire"
 )
 
-// listedKinds are the kinds of resources that ListConfigResources tells of.
+// listedKinds are the kinds of resources that ListConfigResources supports.
 var listedKinds = []int8{
 	int8(meta.ConfigTopic), int8(meta.ConfigBroker), int8(meta.ConfigBrokerLogger),
 	int8(meta.ConfigClientMetrics), int8(meta.ConfigGroup),
 }
 
-// serveListConfigResources lists what configs can be described of: every topic and live broker, and of
-// groups and client metrics those that have any. Version 0 knows client metrics alone (KIP-1142).
+// serveListConfigResources lists the resources whose configs can be described: every topic and live broker,
+// and the groups and client metrics subscriptions that have configs. Version 0 lists only the subscriptions
+// (KIP-1142).
 func (b *Broker) serveListConfigResources(r *wire.Request) {
 	req := kmsg.NewPtrListConfigResourcesRequest()
 	if !r.Decode(req) {
@@ -60,7 +61,7 @@ func (b *Broker) resourcesOf(img *meta.Image, r *wire.Request, kind meta.ConfigK
 			names = append(names, t.Name)
 		}
 	case meta.ConfigBroker, meta.ConfigBrokerLogger:
-		for _, n := range b.nodes(img, r.Conn, false) {
+		for _, n := range b.advertisedBrokers(img, r.Conn, false) {
 			names = append(names, strconv.Itoa(int(n.id)))
 		}
 	default:

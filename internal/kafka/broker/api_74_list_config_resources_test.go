@@ -18,7 +18,7 @@ func TestListConfigResources(t *testing.T) {
 	value := "60000"
 	f.apply(&record.Config{ResourceType: 32, ResourceName: "g", Name: "consumer.session.timeout.ms", Value: &value},
 		&record.Config{ResourceType: 16, ResourceName: "m", Name: "interval.ms", Value: &value})
-	c := f.raw()
+	c := f.dial()
 	for _, k := range []struct {
 		version int16
 		kinds   []int8
@@ -32,7 +32,7 @@ func TestListConfigResources(t *testing.T) {
 	} {
 		req := kmsg.NewPtrListConfigResourcesRequest()
 		req.ResourceTypes = k.kinds
-		resp := do[*kmsg.ListConfigResourcesResponse](c, req, k.version)
+		resp := roundTrip[*kmsg.ListConfigResourcesResponse](c, req, k.version)
 		var got []string
 		for _, r := range resp.ConfigResources {
 			got = append(got, fmt.Sprint(r.Type, " ", r.Name))

@@ -12,15 +12,15 @@ import (
 	"github.com/kalda/kalda/internal/kafka/wire"
 )
 
-// serveDescribeTopicPartitions tells of topics page by page, by name: at most so many partitions, and where
-// to go on.
+// serveDescribeTopicPartitions describes topics in the order of their names. A response holds a limited
+// number of partitions, and a cursor from which the next request continues.
 func (b *Broker) serveDescribeTopicPartitions(r *wire.Request) {
 	req := kmsg.NewPtrDescribeTopicPartitionsRequest()
 	if !r.Decode(req) {
 		return
 	}
 	resp := kmsg.NewPtrDescribeTopicPartitionsResponse()
-	if !validCursor(req) {
+	if !isValidCursor(req) {
 		for _, q := range req.Topics {
 			t := kmsg.NewDescribeTopicPartitionsResponseTopic()
 			t.Topic, t.ErrorCode = &q.Topic, int16(kerr.InvalidRequest)
@@ -29,18 +29,18 @@ func (b *Broker) serveDescribeTopicPartitions(r *wire.Request) {
 		r.Reply(resp)
 		return
 	}
-	pg := &page{
-		view: view{img: b.Image(), listener: r.Conn.Listener, version: 13, client: b.client(r)},
-		left: int(max(min(b.cfg.MaxRequestPartitions, req.ResponsePartitionLimit), 1)),
-		resp: resp,
+	pg := &topicPage{
+		metadataView: metadataView{img: b.Image(), listener: r.Conn.Listener, version: 13, client: b.client(r)},
+		left:         int(max(min(b.cfg.MaxRequestPartitions, req.ResponsePartitionLimit), 1)),
+		resp:         resp,
 	}
 	from := ""
 	if req.Cursor != nil {
-		from, pg.first = req.Cursor.Topic, req.Cursor.Partition
-		pg.firstTopic = from
+		from, pg.cursorPartition = req.Cursor.Topic, req.Cursor.Partition
+		pg.cursorTopic = from
 	}
-	for name, t := range pg.wanted(req.Topics, from) {
-		if !pg.add(name, t) {
+	for name, t := range pg.requestedTopics(req.Topics, from) {
+		if !pg.addTopic(name, t) {
 			break
 		}
 	}
@@ -48,26 +48,26 @@ func (b *Broker) serveDescribeTopicPartitions(r *wire.Request) {
 	r.Reply(resp)
 }
 
-// validCursor tells whether a cursor points to a partition of a topic that is asked for.
-func validCursor(req *kmsg.DescribeTopicPartitionsRequest) bool {
+// isValidCursor reports whether the cursor, if any, points to a partition of a requested topic.
+func isValidCursor(req *kmsg.DescribeTopicPartitionsRequest) bool {
 	c := req.Cursor
 	return c == nil || c.Partition >= 0 && (len(req.Topics) == 0 ||
 		slices.ContainsFunc(req.Topics,
 			func(t kmsg.DescribeTopicPartitionsRequestTopic) bool { return t.Topic == c.Topic }))
 }
 
-// page is one answer being filled.
-type page struct {
-	view
-	left       int    // partitions that still fit
-	firstTopic string // where the cursor points
-	first      int32
-	denied     []kmsg.DescribeTopicPartitionsResponseTopic // they follow the page, however full it is
-	resp       *kmsg.DescribeTopicPartitionsResponse
+// topicPage is a DescribeTopicPartitions response that is being filled.
+type topicPage struct {
+	metadataView
+	left            int    // partitions that still fit
+	cursorTopic     string // with cursorPartition, where the request's cursor points
+	cursorPartition int32
+	denied          []kmsg.DescribeTopicPartitionsResponseTopic // appended to the page even if it is full
+	resp            *kmsg.DescribeTopicPartitionsResponse
 }
 
-// wanted are the topics to describe, from a name on: those asked for, or all.
-func (p *page) wanted(
+// requestedTopics iterates over the requested topics, or all if none is named, starting at the name from.
+func (p *topicPage) requestedTopics(
 	asked []kmsg.DescribeTopicPartitionsRequestTopic, from string,
 ) iter.Seq2[string, *meta.Topic] {
 	return func(yield func(string, *meta.Topic) bool) {
@@ -95,8 +95,8 @@ func (p *page) wanted(
 	}
 }
 
-// authorize reports whether the client may see a topic that it named, and otherwise notes the error.
-func (p *page) authorize(name string) bool {
+// authorize reports whether the client may see a topic that it named, and otherwise records the error.
+func (p *topicPage) authorize(name string) bool {
 	code := p.client.Check(acl.Topic, name)
 	if code != kerr.None {
 		out := kmsg.NewDescribeTopicPartitionsResponseTopic()
@@ -106,10 +106,11 @@ func (p *page) authorize(name string) bool {
 	return code == kerr.None
 }
 
-// add describes a topic as far as it fits. False: the page is full and the cursor is set.
-func (p *page) add(name string, t *meta.Topic) bool {
+// addTopic adds as many of a topic's partitions as fit. If the page is full, it sets the next cursor and
+// returns false.
+func (p *topicPage) addTopic(name string, t *meta.Topic) bool {
 	if p.left == 0 {
-		p.cursor(name, 0)
+		p.setNextCursor(name, 0)
 		return false
 	}
 	out := kmsg.NewDescribeTopicPartitionsResponseTopic()
@@ -117,7 +118,7 @@ func (p *page) add(name string, t *meta.Topic) bool {
 	out.AuthorizedOperations = p.client.Operations(acl.Topic, name)
 	if t == nil {
 		out.ErrorCode = int16(kerr.UnknownTopicOrPartition)
-		if badName(name) != "" {
+		if invalidTopicMessage(name) != "" {
 			out.ErrorCode = int16(kerr.InvalidTopicException)
 		}
 		p.resp.Topics = append(p.resp.Topics, out)
@@ -125,8 +126,8 @@ func (p *page) add(name string, t *meta.Topic) bool {
 	}
 	out.TopicID = t.ID
 	start := int32(0)
-	if name == p.firstTopic {
-		start = min(p.first, int32(len(t.Partitions)))
+	if name == p.cursorTopic {
+		start = min(p.cursorPartition, int32(len(t.Partitions)))
 	}
 	end := min(int(start)+p.left, len(t.Partitions))
 	for n := start; n < int32(end); n++ {
@@ -135,29 +136,29 @@ func (p *page) add(name string, t *meta.Topic) bool {
 	p.left -= len(out.Partitions)
 	p.resp.Topics = append(p.resp.Topics, out)
 	if end < len(t.Partitions) {
-		p.cursor(name, int32(end))
+		p.setNextCursor(name, int32(end))
 		return false
 	}
 	return true
 }
 
-func (p *page) cursor(topic string, partition int32) {
+func (p *topicPage) setNextCursor(topic string, partition int32) {
 	c := kmsg.NewDescribeTopicPartitionsResponseNextCursor()
 	c.Topic, c.Partition = topic, partition
 	p.resp.NextCursor = &c
 }
 
-func (p *page) partition(n int32, m *meta.Partition) kmsg.DescribeTopicPartitionsResponseTopicPartition {
+func (p *topicPage) partition(n int32, m *meta.Partition) kmsg.DescribeTopicPartitionsResponseTopicPartition {
 	o := kmsg.NewDescribeTopicPartitionsResponseTopicPartition()
 	o.Partition, o.LeaderEpoch = n, m.LeaderEpoch
 	o.LeaderID, o.ErrorCode = p.leader(m)
-	o.Replicas, o.ISR = ids(m.Replicas), ids(m.ISR)
-	o.EligibleLeaderReplicas, o.LastKnownELR = ids(m.ELR), ids(m.LastELR)
-	o.OfflineReplicas = p.offline(m)
+	o.Replicas, o.ISR = toInt32s(m.Replicas), toInt32s(m.ISR)
+	o.EligibleLeaderReplicas, o.LastKnownELR = toInt32s(m.ELR), toInt32s(m.LastELR)
+	o.OfflineReplicas = p.offlineReplicas(m)
 	return o
 }
 
-func ids(nodes []meta.NodeID) []int32 {
+func toInt32s(nodes []meta.NodeID) []int32 {
 	list := make([]int32, len(nodes))
 	for i, n := range nodes {
 		list[i] = int32(n)

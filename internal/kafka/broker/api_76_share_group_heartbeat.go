@@ -30,7 +30,7 @@ func (b *Broker) serveShareGroupHeartbeat(r *wire.Request) {
 		Group: req.GroupID, Member: req.MemberID, Epoch: req.MemberEpoch, Rack: req.RackID,
 		ClientID: r.ClientID, ClientHost: clientHost(r), Topics: req.SubscribedTopicNames, Image: img,
 	}
-	coordinate(b, in.Group, in, func(out *group.ShareBeat) {
+	submitToGroup(b, in.Group, in, func(out *group.ShareBeat) {
 		resp.ErrorCode, resp.MemberEpoch = int16(out.Code), out.Epoch
 		resp.HeartbeatIntervalMillis = int32(out.Interval.Milliseconds())
 		resp.ErrorMessage = words(out.Message)
@@ -40,15 +40,15 @@ func (b *Broker) serveShareGroupHeartbeat(r *wire.Request) {
 		if out.Assignment != nil {
 			a := kmsg.NewShareGroupHeartbeatResponseAssignment()
 			resp.Assignment = &a
-			for id, ns := range byTopic(out.Assignment) {
+			for id, ns := range partitionsByTopic(out.Assignment) {
 				t := kmsg.NewShareGroupHeartbeatResponseAssignmentTopicPartition()
 				t.TopicID, t.Partitions = id, ns
 				a.TopicPartitions = append(a.TopicPartitions, t)
 			}
 		}
 		r.Reply(resp)
-		if len(out.Begin) > 0 { // nobody waits for it: a later heartbeat brings what can be assigned then
-			b.beginShares(in.Group, out.Begin, func([]ShareOutcome) {})
+		if len(out.Begin) > 0 { // The reply does not wait for this. A later heartbeat assigns the partitions.
+			b.initializeShareState(in.Group, out.Begin, func([]ShareOutcome) {})
 		}
 	})
 }

@@ -21,33 +21,33 @@ func (b *Broker) serveShareGroupDescribe(r *wire.Request) {
 	img := b.Image()
 	resp := kmsg.NewPtrShareGroupDescribeResponse()
 	resp.Groups = make([]kmsg.ShareGroupDescribeResponseGroup, len(req.GroupIDs))
-	part := gather(len(req.GroupIDs), func() { r.Reply(resp) })
+	oneDone := countdown(len(req.GroupIDs), func() { r.Reply(resp) })
 	for i, id := range req.GroupIDs {
 		g := &resp.Groups[i]
 		g.Default()
 		g.GroupID, g.AuthorizedOperations = id, math.MinInt32
 		if img.Feature(meta.FeatureShare) < 1 {
 			g.ErrorCode = int16(kerr.UnsupportedVersion)
-			part()
+			oneDone()
 			continue
 		}
-		coordinateFor(b, client, id, &group.DescribeShare{Group: id}, func(out *group.ShareDescribed) {
+		authorizeAndSubmit(b, client, id, &group.DescribeShare{Group: id}, func(out *group.ShareDescribed) {
 			for i := range out.Members {
 				if m := &out.Members[i]; hasHiddenTopic(client, img, m.Has) {
 					out = &group.ShareDescribed{Code: kerr.TopicAuthorizationFailed, Message: hiddenTopicsMessage}
 					break
 				}
 			}
-			fillSharers(g, out, img)
+			fillShareGroup(g, out, img)
 			if req.IncludeAuthorizedOperations && out.Code == kerr.None {
 				g.AuthorizedOperations = client.Operations(acl.Group, id)
 			}
-			part()
+			oneDone()
 		})
 	}
 }
 
-func fillSharers(g *kmsg.ShareGroupDescribeResponseGroup, out *group.ShareDescribed, img *meta.Image) {
+func fillShareGroup(g *kmsg.ShareGroupDescribeResponseGroup, out *group.ShareDescribed, img *meta.Image) {
 	g.ErrorCode, g.ErrorMessage = int16(out.Code), words(out.Message)
 	if out.Code != kerr.None {
 		return

@@ -19,39 +19,45 @@ import (
 	"github.com/kalda/kalda/internal/kafka/wire"
 )
 
-// shareFetch is one ShareFetch request: first what the member says about records that it has, then what it
-// gets. The goroutine that has the request's turn owns it, but for pending and the outcomes that come with
-// it.
+// shareFetch is one ShareFetch request. It is handled in these steps:
+//
+//  1. beginSession opens or continues the share session.
+//  2. acknowledge applies the acknowledgements, and the request is parked until they are persisted.
+//  3. serve reads the logs without locking any record, and parks the request until there is enough.
+//  4. acquire locks the records for the member, and reply sends them.
+//
+// Only the goroutine that currently serves the connection uses it. The exceptions are pendingAcks and each
+// partition's ackResult, which the acknowledgements' callbacks set on any goroutine.
 type shareFetch struct {
-	conn    *wire.Conn
-	b       *Broker
-	client  authorizer.Session
-	req     *kmsg.ShareFetchRequest
-	session *sharepartition.Session
-	rules   config.ShareConfig
-	parts   []*sharePart
-	until   time.Time
-	total   int  // bytes there are
-	backlog bool // A partition has more than this reply can take, so MinBytes does not apply.
+	conn       *wire.Conn
+	b          *Broker
+	client     authorizer.Session
+	req        *kmsg.ShareFetchRequest
+	session    *sharepartition.Session
+	config     config.ShareConfig
+	partitions []*shareFetchPartition
+	deadline   time.Time // the end of MaxWaitMillis
+	totalBytes int       // of the records that were read
+	backlog    bool      // A partition has more than this reply can take, so MinBytes does not apply.
 
-	pending atomic.Int32 // acknowledgements that aren't remembered yet
-	parked  partition.ParkedFetch
-	left    []*sharepartition.Partition // that it doesn't wait on any more; others may
+	pendingAcks  atomic.Int32 // partitions whose acknowledgements are not yet persisted
+	parked       partition.ParkedFetch
+	unparkedFrom []*sharepartition.Partition // those on which it has stopped waiting; see passTurn
 }
 
-// sharePart is one partition of it.
-type sharePart struct {
-	id    sharepartition.ID
-	acked bool
-	ack   sharepartition.Result
-	fetch bool
-	code  kerr.Code
-	s     *sharepartition.Partition
-	seen  uint64       // what s had gone through when it was looked at
-	bound batch.Offset // up to where was read
-	from  int64
-	slice seglog.Slice
-	got   []share.Acquired
+// shareFetchPartition is one partition of a shareFetch.
+type shareFetchPartition struct {
+	id           sharepartition.ID
+	hasAcks      bool // the request has acknowledgements for it
+	ackResult    sharepartition.Result
+	fetch        bool // records are to be fetched from it
+	code         kerr.Code
+	state        *sharepartition.Partition // the group's delivery state of the partition
+	stateVersion uint64                    // state.Version() before the read
+	bound        batch.Offset              // the offset at which the read had to stop
+	from         int64                     // the offset at which the read started
+	slice        seglog.Slice
+	acquired     []share.Acquired
 
 	remoteVersion uint64 // the replica's, before the read
 	remote        bool   // ReadRemote has returned slice and aborted.
@@ -65,19 +71,19 @@ func (b *Broker) serveShareFetch(r *wire.Request) {
 	if !r.Decode(f.req) {
 		return
 	}
-	f.until = r.Received.Add(time.Duration(f.req.MaxWaitMillis) * time.Millisecond)
+	f.deadline = r.Received.Add(time.Duration(f.req.MaxWaitMillis) * time.Millisecond)
 	f.start(r)
 }
 
-// start finds or opens the session, takes the acknowledgements, and then fetches.
+// start begins the session, applies the acknowledgements, and then fetches.
 func (f *shareFetch) start(r *wire.Request) {
 	b := f.b
-	if code := f.begin(r.Waker()); code != kerr.None {
-		f.refuse(r, code)
+	if code := f.beginSession(r.Waker()); code != kerr.None {
+		f.replyError(r, code)
 		return
 	}
 	f.conn, f.parked.Conn = r.Conn, r.Waker()
-	if most, ok := b.quotas.windowBytes(r); ok {
+	if most, ok := b.quotas.MaxFetchBytes(r); ok {
 		f.req.MaxBytes = min(f.req.MaxBytes, int32(most))
 	}
 	f.req.MaxBytes = int32(r.MaxFetchBytes(int(min(f.req.MaxBytes, b.cfg.FetchMaxBytes))))
@@ -87,20 +93,21 @@ func (f *shareFetch) start(r *wire.Request) {
 		return
 	}
 	r.Park(time.Time{}, func(r *wire.Request) {
-		if f.pending.Load() == 0 && !r.Gone() {
+		if f.pendingAcks.Load() == 0 && !r.Gone() {
 			f.serve(r)
 		}
 	})
 }
 
-// refuse fails the whole request. Clients repeat SHARE_SESSION_LIMIT_REACHED without a pause, so that reply
-// takes as long as a fetch that finds nothing. Another session may have ended by then, so it tries again.
-func (f *shareFetch) refuse(r *wire.Request, code kerr.Code) {
+// replyError fails the whole request. Clients retry SHARE_SESSION_LIMIT_REACHED without a pause, so that
+// reply is delayed like a fetch that finds nothing. Another session may have ended by then, so the request is
+// started again.
+func (f *shareFetch) replyError(r *wire.Request, code kerr.Code) {
 	switch {
 	case r.Gone():
-	case code == kerr.ShareSessionLimitReached && time.Now().Before(f.until):
-		r.Park(f.until, func(r *wire.Request) {
-			if !r.Gone() && !time.Now().Before(f.until) {
+	case code == kerr.ShareSessionLimitReached && time.Now().Before(f.deadline):
+		r.Park(f.deadline, func(r *wire.Request) {
+			if !r.Gone() && !time.Now().Before(f.deadline) {
 				f.start(r)
 			}
 		})
@@ -111,8 +118,8 @@ func (f *shareFetch) refuse(r *wire.Request, code kerr.Code) {
 	}
 }
 
-// begin checks the request and finds or makes its session. The code is that of the whole response.
-func (f *shareFetch) begin(conn *wire.Conn) kerr.Code {
+// beginSession checks the request, and opens or continues its session. An error applies to the whole request.
+func (f *shareFetch) beginSession(conn *wire.Conn) kerr.Code {
 	q := f.req
 	m, code := f.b.shareMember(f.client, q.GroupID, q.MemberID)
 	if code != kerr.None {
@@ -136,38 +143,39 @@ func (f *shareFetch) begin(conn *wire.Conn) kerr.Code {
 			forget = append(forget, sharepartition.ID{Topic: t.TopicID, Partition: n})
 		}
 	}
-	g := f.b.shares
+	cache := f.b.shares
 	if q.ShareSessionEpoch == sharepartition.InitialEpoch {
 		if acks {
-			return kerr.InvalidRequest // there is no session that it could have got records in
+			return kerr.InvalidRequest // A new session cannot have acquired records.
 		}
-		f.session, code = g.OpenSession(conn, m, named)
+		f.session, code = cache.OpenSession(conn, m, named)
 	} else {
-		f.session, code = g.ContinueSession(m, q.ShareSessionEpoch)
+		f.session, code = cache.ContinueSession(m, q.ShareSessionEpoch)
 	}
 	if code != kerr.None {
 		return code
 	}
-	f.rules = g.GroupConfig(m.Group)
+	f.config = cache.GroupConfig(m.Group)
 	if q.ShareSessionEpoch != sharepartition.FinalEpoch {
-		for _, id := range g.UpdateSession(f.session, named, forget) {
-			p := &sharePart{id: id}
+		for _, id := range cache.UpdateSession(f.session, named, forget) {
+			p := &shareFetchPartition{id: id}
 			if !q.IsRenewAck {
 				p.code = f.b.checkTopicID(f.client, id.Topic)
 				p.fetch = p.code == kerr.None
 			}
-			f.parts = append(f.parts, p)
+			f.partitions = append(f.partitions, p)
 		}
 	}
 	return kerr.None
 }
 
-// shareMember is who asks, if share groups are on and it can be one.
+// shareMember checks that share groups are enabled, and returns the request's member if it is valid and
+// authorized.
 func (b *Broker) shareMember(
 	client authorizer.Session, group, id *string,
 ) (m sharepartition.Member, code kerr.Code) {
 	switch {
-	case !b.shareGroupsOn():
+	case !b.shareGroupsEnabled():
 		return m, kerr.UnsupportedVersion
 	case group != nil && client.Check(acl.Group, *group) != kerr.None:
 		return m, kerr.GroupAuthorizationFailed
@@ -177,45 +185,46 @@ func (b *Broker) shareMember(
 	return sharepartition.Member{Group: *group, ID: *id}, kerr.None
 }
 
-// parting finds the part of each partition, made if the session doesn't fetch it. One that is asked for twice
-// has two: outcomes come on any goroutine.
-func (f *shareFetch) parting() func(sharepartition.ID) *sharePart {
-	free := make(map[sharepartition.ID]*sharePart, len(f.parts))
-	for _, p := range f.parts {
+// partitionFinder returns a function that finds the entry for a partition's acknowledgements, and adds one if
+// the session does not fetch that partition. A partition that is named twice gets two entries, because their
+// results are set concurrently.
+func (f *shareFetch) partitionFinder() func(sharepartition.ID) *shareFetchPartition {
+	free := make(map[sharepartition.ID]*shareFetchPartition, len(f.partitions))
+	for _, p := range f.partitions {
 		free[p.id] = p
 	}
-	return func(id sharepartition.ID) *sharePart {
+	return func(id sharepartition.ID) *shareFetchPartition {
 		p := free[id]
 		if delete(free, id); p == nil {
-			p = &sharePart{id: id}
-			f.parts = append(f.parts, p)
+			p = &shareFetchPartition{id: id}
+			f.partitions = append(f.partitions, p)
 		}
 		return p
 	}
 }
 
-// acknowledge tells what the member says about its records. False: not all of it is remembered yet, and the
-// connection will be woken when it is.
+// acknowledge applies the request's acknowledgements, and reports whether all of them are persisted. If not,
+// the connection is woken once they are.
 func (f *shareFetch) acknowledge() bool {
 	conn := f.parked.Conn
-	var part func(sharepartition.ID) *sharePart
-	f.pending.Store(1) // so that nobody finishes before all is told
+	var entryFor func(sharepartition.ID) *shareFetchPartition
+	f.pendingAcks.Store(1) // This extra count prevents a wake-up before all are submitted.
 	for i := range f.req.Topics {
 		t := &f.req.Topics[i]
 		for j := range t.Partitions {
-			acks := shareAcks(ackBatches(t.Partitions[j].AcknowledgementBatches))
+			acks := shareAcks(toAcknowledgeBatches(t.Partitions[j].AcknowledgementBatches))
 			if len(acks) == 0 {
 				continue
 			}
-			if part == nil {
-				part = f.parting()
+			if entryFor == nil {
+				entryFor = f.partitionFinder()
 			}
-			p := part(sharepartition.ID{Topic: t.TopicID, Partition: t.Partitions[j].Partition})
-			p.acked = true
-			f.pending.Add(1)
+			p := entryFor(sharepartition.ID{Topic: t.TopicID, Partition: t.Partitions[j].Partition})
+			p.hasAcks = true
+			f.pendingAcks.Add(1)
 			done := func(o sharepartition.Result) {
-				p.ack = o
-				if f.pending.Add(-1) == 0 {
+				p.ackResult = o
+				if f.pendingAcks.Add(-1) == 0 {
 					conn.Wake()
 				}
 			}
@@ -226,11 +235,11 @@ func (f *shareFetch) acknowledge() bool {
 			f.b.shares.Acknowledge(f.session.Member, p.id, acks, f.req.IsRenewAck, done)
 		}
 	}
-	return f.pending.Add(-1) == 0
+	return f.pendingAcks.Add(-1) == 0
 }
 
-// ackBatches are batches as a ShareAcknowledge has them.
-func ackBatches(
+// toAcknowledgeBatches converts acknowledgement batches to the type that ShareAcknowledge uses.
+func toAcknowledgeBatches(
 	batches []kmsg.ShareFetchRequestTopicPartitionAcknowledgementBatch,
 ) []kmsg.ShareAcknowledgeRequestTopicPartitionAcknowledgementBatch {
 	out := make([]kmsg.ShareAcknowledgeRequestTopicPartitionAcknowledgementBatch, len(batches))
@@ -240,187 +249,190 @@ func ackBatches(
 	return out
 }
 
-// serve reads, and answers or parks.
+// serve reads the partitions, and then replies or parks the request.
 func (f *shareFetch) serve(r *wire.Request) {
-	f.look()
-	for !f.enough() {
+	f.read()
+	for !f.isSatisfied() {
 		if f.park() {
-			f.pass()
-			r.Park(f.until, f.resume)
+			f.passTurn()
+			r.Park(f.deadline, f.resume)
 			return
 		}
-		f.look()
+		f.read()
 	}
-	f.take()
-	f.pass()
-	f.tally(r.Received)
-	f.answer(r)
+	f.acquire()
+	f.passTurn()
+	f.recordMetrics(r.Received)
+	f.reply(r)
 	if f.req.ShareSessionEpoch == sharepartition.FinalEpoch {
 		f.b.shares.EndSession(f.session)
 	}
 }
 
-// enough tells whether to answer now. Errors don't hurry: what isn't there may come.
-func (f *shareFetch) enough() bool {
+// isSatisfied reports whether to reply now. An error does not end the wait, since the partition may still
+// become available.
+func (f *shareFetch) isSatisfied() bool {
 	fetches := false
-	for _, p := range f.parts {
+	for _, p := range f.partitions {
 		fetches = fetches || p.fetch
 	}
-	return !fetches || f.total >= int(max(f.req.MinBytes, 1)) || f.backlog && f.total > 0 ||
-		!time.Now().Before(f.until)
+	return !fetches || f.totalBytes >= int(max(f.req.MinBytes, 1)) || f.backlog && f.totalBytes > 0 ||
+		!time.Now().Before(f.deadline)
 }
 
-// look finds what there is in the log for the group, without taking it.
-func (f *shareFetch) look() {
-	f.total, f.backlog = 0, false
+// read reads the records that are available to the group, without acquiring them.
+func (f *shareFetch) read() {
+	f.totalBytes, f.backlog = 0, false
 	left := int(f.req.MaxBytes)
-	for _, p := range f.parts {
+	for _, p := range f.partitions {
 		if !p.fetch {
 			continue
 		}
 		p.slice.Release()
-		p.s, p.code = f.b.shares.Partition(f.session.Group, p.id)
-		if p.s == nil {
+		p.state, p.code = f.b.shares.Partition(f.session.Group, p.id)
+		if p.state == nil {
 			continue
 		}
-		p.seen = p.s.Version()
-		f.read(p, left)
-		f.total += p.slice.Len()
+		p.stateVersion = p.state.Version()
+		f.readPartition(p, left)
+		f.totalBytes += p.slice.Len()
 		left -= p.slice.Len()
 	}
 }
 
-func (f *shareFetch) read(p *sharePart, left int) {
-	log := p.s.Replica()
-	p.remoteVersion = log.RemoteVersion()
-	if f.rules.ReadCommitted {
-		if err := log.LoadProducers(); err != nil {
-			p.code = log.StorageError("loading producers", err)
+func (f *shareFetch) readPartition(p *shareFetchPartition, left int) {
+	hosted := p.state.Replica()
+	p.remoteVersion = hosted.RemoteVersion()
+	if f.config.ReadCommitted {
+		if err := hosted.LoadProducers(); err != nil {
+			p.code = hosted.StorageError("loading producers", err)
 			return
 		}
 	}
-	p.bound = log.Bound(partition.ConsumerIsolation(f.rules.ReadCommitted))
+	p.bound = hosted.Bound(partition.ConsumerIsolation(f.config.ReadCommitted))
 	var ok bool
-	p.from, ok, p.code = p.s.NextOffset(&f.rules)
-	file := log.Log()
-	full := f.req.MaxRecords <= 0 || left <= 0 && f.total > 0
-	if !ok || full || file == nil || batch.Offset(p.from) >= p.bound {
+	p.from, ok, p.code = p.state.NextOffset(&f.config)
+	log := hosted.Log()
+	full := f.req.MaxRecords <= 0 || left <= 0 && f.totalBytes > 0
+	if !ok || full || log == nil || batch.Offset(p.from) >= p.bound {
 		return
 	}
 	var err error
-	p.slice, err = file.Read(batch.Offset(p.from), p.bound, max(left, 0), f.total == 0)
-	if p.remote = isOutOfRange(err) && log.IsRemote(batch.Offset(p.from)); p.remote {
-		left = min(left, f.conn.MaxCopiedBytes()-f.total)
-		p.slice, p.aborted, err = log.ReadRemote(&partition.RemoteRead{
-			From: batch.Offset(p.from), Bound: p.bound, MaxBytes: max(left, 0), MinOne: f.total == 0,
-			Committed: f.rules.ReadCommitted, Reader: p.s,
+	p.slice, err = log.Read(batch.Offset(p.from), p.bound, max(left, 0), f.totalBytes == 0)
+	if p.remote = isOutOfRange(err) && hosted.IsRemote(batch.Offset(p.from)); p.remote {
+		left = min(left, f.conn.MaxCopiedBytes()-f.totalBytes)
+		p.slice, p.aborted, err = hosted.ReadRemote(&partition.RemoteRead{
+			From: batch.Offset(p.from), Bound: p.bound, MaxBytes: max(left, 0), MinOne: f.totalBytes == 0,
+			Committed: f.config.ReadCommitted, Reader: p.state,
 		})
 	}
 	switch {
 	case err == nil:
-		f.backlog = f.backlog || p.slice.InMemory() || file.LeavesBacklog(&p.slice, p.bound)
+		f.backlog = f.backlog || p.slice.InMemory() || log.LeavesBacklog(&p.slice, p.bound)
 	case isOutOfRange(err), errors.Is(err, partition.ErrRemotePending), errors.Is(err, seglog.ErrChanged):
 	default:
-		p.code = countReadError(log, batch.Offset(p.from), err)
+		p.code = countReadError(hosted, batch.Offset(p.from), err)
 	}
 }
 
-// park puts the fetch where its condition will come true: on its partitions, where records may come, and on
-// what the group has of them, which may be given back. False: it may have come true meanwhile.
+// park registers the fetch as a waiter on its partitions, both for appends and for records that other members
+// release. If a partition has changed since the read, it unregisters the fetch and returns false.
 func (f *shareFetch) park() bool {
-	f.parked.Missing.Store(int64(max(f.req.MinBytes, 1)) - int64(f.total))
-	for _, p := range f.parts {
-		if p.slice.Release(); p.fetch && p.s != nil {
-			p.s.Park(&f.parked, &p.waiters)
+	f.parked.Missing.Store(int64(max(f.req.MinBytes, 1)) - int64(f.totalBytes))
+	for _, p := range f.partitions {
+		if p.slice.Release(); p.fetch && p.state != nil {
+			p.state.Park(&f.parked, &p.waiters)
 		}
 	}
-	q := partition.ConsumerIsolation(f.rules.ReadCommitted)
-	for _, p := range f.parts {
-		if p.fetch && p.s != nil && (p.s.Version() != p.seen || p.s.Replica().Bound(q) != p.bound ||
-			p.s.Replica().RemoteVersion() != p.remoteVersion) {
-			f.leave()
+	isolation := partition.ConsumerIsolation(f.config.ReadCommitted)
+	for _, p := range f.partitions {
+		if p.fetch && p.state != nil && (p.state.Version() != p.stateVersion || p.state.Replica().Bound(isolation) != p.bound ||
+			p.state.Replica().RemoteVersion() != p.remoteVersion) {
+			f.unpark()
 			return false
 		}
 	}
-	f.b.m.ParkedShareFetch.Add(1)
+	f.b.metrics.ParkedShareFetch.Add(1)
 	return true
 }
 
-func (f *shareFetch) leave() {
-	for _, p := range f.parts {
-		if p.fetch && p.s != nil {
+func (f *shareFetch) unpark() {
+	for _, p := range f.partitions {
+		if p.fetch && p.state != nil {
 			p.waiters[0].Leave()
 			p.waiters[1].Leave()
-			f.left = append(f.left, p.s)
+			f.unparkedFrom = append(f.unparkedFrom, p.state)
 		}
 	}
 }
 
-// pass lets the next member have what is there for it.
-func (f *shareFetch) pass() {
-	q := partition.ConsumerIsolation(f.rules.ReadCommitted)
-	for _, s := range f.left {
-		s.PassTurn(q)
+// passTurn wakes the next parked member on each partition that this fetch has left, if records remain for it.
+func (f *shareFetch) passTurn() {
+	isolation := partition.ConsumerIsolation(f.config.ReadCommitted)
+	for _, s := range f.unparkedFrom {
+		s.PassTurn(isolation)
 	}
-	f.left = nil
+	f.unparkedFrom = nil
 }
 
-// resume runs when there may be enough, when the time is up, or when the client is gone.
+// resume runs when enough bytes may be available, when the deadline has passed, or when the client has
+// disconnected.
 func (f *shareFetch) resume(r *wire.Request) {
-	late := !time.Now().Before(f.until)
+	late := !time.Now().Before(f.deadline)
 	if !r.Gone() && !late && f.parked.Missing.Load() > 0 {
 		return
 	}
-	f.leave()
-	f.b.m.ParkedShareFetch.Add(-1)
-	f.b.m.ShareFetchResumes.Inc()
+	f.unpark()
+	f.b.metrics.ParkedShareFetch.Add(-1)
+	f.b.metrics.ShareFetchResumes.Inc()
 	if r.Gone() {
-		f.pass()
+		f.passTurn()
 	} else {
 		f.serve(r)
 	}
 }
 
-// take acquires records for the member, as many as it wants.
-func (f *shareFetch) take() {
+// acquire locks up to MaxRecords of the records that were read for the member, and cuts off the rest.
+func (f *shareFetch) acquire() {
 	left := int(f.req.MaxRecords)
-	for _, p := range f.parts {
+	for _, p := range f.partitions {
 		if p.slice.Len() == 0 {
 			continue
 		}
-		found, ends, err := p.found(left+f.rules.Locks, f.rules.ReadCommitted)
+		found, ends, err := p.scanBatches(left+f.config.Locks, f.config.ReadCommitted)
 		if hole, ok := errors.AsType[*seglog.HoleError](err); ok {
-			p.code = p.s.Replica().ReadError(batch.Offset(p.from), hole)
+			p.code = p.state.Replica().ReadError(batch.Offset(p.from), hole)
 		} else if err != nil && !isOutOfRange(err) && !errors.Is(err, seglog.ErrChanged) {
 			// After retention or compaction, the next fetch reads what is there now. Other errors are reported.
-			f.b.log.Error("share fetch failed", "partition", p.s.Replica().String(), "offset", p.from, "error", err)
+			f.b.log.Error("cannot read batch headers for a ShareFetch", "partition", p.state.Replica().String(), "offset", p.from, "error", err)
 			p.code = kerr.KafkaStorageError
 		} else if err == nil && left > 0 {
-			p.got = p.s.Acquire(f.session, found, share.Demand{
+			p.acquired = p.state.Acquire(f.session, found, share.Demand{
 				Records: left, Strict: f.req.ShareAcquireMode == 1, BatchSize: int(f.req.BatchSize),
 			})
 		}
-		if len(p.got) == 0 {
+		if len(p.acquired) == 0 {
 			p.slice.Release()
 			continue
 		}
-		last := p.got[len(p.got)-1].Last
+		last := p.acquired[len(p.acquired)-1].Last
 		for i, b := range found.Batches {
 			if b.Last >= last {
 				p.slice.Cut(0, ends[i])
 				break
 			}
 		}
-		for _, a := range p.got {
+		for _, a := range p.acquired {
 			left -= int(a.Last - a.First + 1)
 		}
 	}
 }
 
-// found is what the slice holds, up to about most offsets, and where each batch of it ends.
-func (p *sharePart) found(most int, committed bool) (f share.Found, ends []int, err error) {
+// scanBatches lists the batches in the slice, up to about maxOffsets offsets, and the position at which each
+// ends.
+func (p *shareFetchPartition) scanBatches(maxOffsets int, committed bool) (f share.Found, ends []int, err error) {
 	var aborted []seglog.AbortedTxn
-	if log := p.s.Replica(); p.remote {
+	if log := p.state.Replica(); p.remote {
 		aborted = p.aborted
 	} else if committed && log.Log() != nil {
 		if aborted, err = log.AbortedIn(&p.slice, batch.Offset(p.from), p.bound); err != nil {
@@ -439,7 +451,7 @@ func (p *sharePart) found(most int, committed bool) (f share.Found, ends []int, 
 			b.Void = true
 		}
 		f.Batches, ends = append(f.Batches, b), append(ends, end)
-		return b.Last-p.from < int64(most)
+		return b.Last-p.from < int64(maxOffsets)
 	})
 	return f, ends, err
 }

@@ -10,61 +10,61 @@ import (
 	"github.com/kalda/kalda/internal/kafka/wire"
 )
 
-// answer writes the reply. Big ranges stay in their files, as in a Fetch.
-func (f *shareFetch) answer(r *wire.Request) {
-	told := f.told()
+// reply writes the response. Large ranges stay in their files, as in a Fetch.
+func (f *shareFetch) reply(r *wire.Request) {
+	parts := f.replyPartitions()
 	bytes, copies := 0, copySizes{}
-	for _, p := range told {
+	for _, p := range parts {
 		if n := p.slice.Len(); n > 0 {
 			bytes += n
 			copies.add(&p.slice, n)
-			p.s.Replica().Traffic.BytesOut.Add(int64(n))
+			p.state.Replica().Traffic.BytesOut.Add(int64(n))
 		}
 	}
-	// Unlike a Fetch's, its records can't wait for the client's turn: they are the member's now. Apache 4.4
-	// keeps them back all the same, so that nobody gets them until their locks end, and gives them up after
-	// a few times.
-	throttle := f.b.quotas.throttleShare(r, bytes)
+	// Unlike a Fetch, a throttled ShareFetch still gets its records, because the member has already acquired
+	// them. Apache Kafka 4.4 withholds them, so that no member gets them until their locks expire, and archives
+	// them after a few such deliveries.
+	throttle := f.b.quotas.ThrottleShareFetch(r, bytes)
 	o := r.Begin()
-	copyEnd := growReply(o, 64*(len(told)+1), copies)
+	copyEnd := growReply(o, 64*(len(parts)+1), copies)
 	b := append32(o.B, int32(throttle.Milliseconds()))
 	b = append16(b, 0)
-	b = appendText(b, "", true)
-	b = append32(b, int32(f.rules.Lock.Milliseconds()))
-	o.B = appendCount(b, topicsOf(told), true)
-	var moved []int32
-	for i := 0; i < len(told); {
+	b = AppendStringOrNull(b, "", true)
+	b = append32(b, int32(f.config.Lock.Milliseconds()))
+	o.B = AppendLength(b, countTopics(parts), true)
+	var leaders []int32
+	for i := 0; i < len(parts); {
 		end := i
-		for end < len(told) && told[end].id.Topic == told[i].id.Topic {
+		for end < len(parts) && parts[end].id.Topic == parts[i].id.Topic {
 			end++
 		}
-		o.B = append(o.B, told[i].id.Topic[:]...)
-		o.B = appendCount(o.B, end-i, true)
+		o.B = append(o.B, parts[i].id.Topic[:]...)
+		o.B = AppendLength(o.B, end-i, true)
 		for ; i < end; i++ {
-			f.appendPart(o, told[i], len(o.B) < copyEnd, &moved)
+			f.appendPartition(o, parts[i], len(o.B) < copyEnd, &leaders)
 		}
 		o.B = append(o.B, 0)
 	}
-	o.B = append(f.b.appendNodes(o.B, r.Conn, moved), 0)
+	o.B = append(f.b.appendEndpoints(o.B, r.Conn, leaders), 0)
 	r.End(o)
-	f.b.m.BytesOut.Add(int64(bytes))
+	f.b.metrics.BytesOut.Add(int64(bytes))
 }
 
-// told are the partitions that the reply has, each topic's together: clients take a topic that comes twice
-// for one.
-func (f *shareFetch) told() []*sharePart {
-	var told []*sharePart
-	for _, p := range f.parts {
-		if p.acked || p.code != kerr.None || len(p.got) > 0 || p.fetch &&
+// replyPartitions returns the partitions that the reply includes, sorted by topic, because clients expect
+// each topic only once.
+func (f *shareFetch) replyPartitions() []*shareFetchPartition {
+	var parts []*shareFetchPartition
+	for _, p := range f.partitions {
+		if p.hasAcks || p.code != kerr.None || len(p.acquired) > 0 || p.fetch &&
 			f.req.ShareSessionEpoch == sharepartition.InitialEpoch {
-			told = append(told, p)
+			parts = append(parts, p)
 		}
 	}
-	slices.SortStableFunc(told, func(a, b *sharePart) int { return bytes.Compare(a.id.Topic[:], b.id.Topic[:]) })
-	return told
+	slices.SortStableFunc(parts, func(a, b *shareFetchPartition) int { return bytes.Compare(a.id.Topic[:], b.id.Topic[:]) })
+	return parts
 }
 
-func topicsOf(parts []*sharePart) (n int) {
+func countTopics(parts []*shareFetchPartition) (n int) {
 	for i, p := range parts {
 		if i == 0 || p.id.Topic != parts[i-1].id.Topic {
 			n++
@@ -73,30 +73,30 @@ func topicsOf(parts []*sharePart) (n int) {
 	return n
 }
 
-func (f *shareFetch) appendPart(o *wire.Out, p *sharePart, room bool, moved *[]int32) {
+func (f *shareFetch) appendPartition(o *wire.Out, p *shareFetchPartition, mayCopy bool, leaders *[]int32) {
 	b := append32(o.B, p.id.Partition)
 	b = append16(b, int16(p.code))
-	b = appendText(b, "", true)
-	b = append16(b, int16(p.ack.Code))
-	b = appendText(b, p.ack.Message, true)
+	b = AppendStringOrNull(b, "", true)
+	b = append16(b, int16(p.ackResult.Code))
+	b = AppendStringOrNull(b, p.ackResult.Message, true)
 	leader, epoch := int32(0), int32(0)
-	if p.code == kerr.NotLeaderOrFollower || p.ack.Code == kerr.NotLeaderOrFollower {
+	if p.code == kerr.NotLeaderOrFollower || p.ackResult.Code == kerr.NotLeaderOrFollower {
 		leader, epoch = f.b.leaderOf("", p.id.Topic, p.id.Partition)
-		*moved = append(*moved, leader)
+		*leaders = append(*leaders, leader)
 	}
 	b = append32(b, leader)
 	b = append32(b, epoch)
 	b = append(b, 0)
 	n := p.slice.Len()
-	o.B = appendCount(b, n, true)
-	if n > copyLimit && p.slice.File() != nil || n > 0 && !room && p.slice.File() != nil {
+	o.B = AppendLength(b, n, true)
+	if n > maxCopiedRange && p.slice.File() != nil || n > 0 && !mayCopy && p.slice.File() != nil {
 		o.File(newFileRange(p.slice))
 		p.slice = seglog.Slice{}
 	} else if n > 0 {
-		f.copy(o, p)
+		f.copyRecords(o, p)
 	}
-	b = appendCount(o.B, len(p.got), true)
-	for _, a := range p.got {
+	b = AppendLength(o.B, len(p.acquired), true)
+	for _, a := range p.acquired {
 		b = append64(b, a.First)
 		b = append64(b, a.Last)
 		b = append16(b, a.Deliveries)
@@ -105,12 +105,12 @@ func (f *shareFetch) appendPart(o *wire.Out, p *sharePart, room bool, moved *[]i
 	o.B = append(b, 0)
 }
 
-func (f *shareFetch) copy(o *wire.Out, p *sharePart) {
+func (f *shareFetch) copyRecords(o *wire.Out, p *shareFetchPartition) {
 	at, n := len(o.B), p.slice.Len()
 	b, err := p.slice.AppendTo(o.B)
 	if err != nil {
-		f.b.log.Error("reading the log failed", "partition", p.s.Replica().String(), "error", err)
-		b = append(b[:at], make([]byte, n)...) // zeros are no batch: the client sees that they are broken
+		f.b.log.Error("cannot read records from the log for a ShareFetch reply", "partition", p.state.Replica().String(), "error", err)
+		b = append(b[:at], make([]byte, n)...) // The client rejects the zeros as a corrupt batch.
 	}
 	o.B = b
 	p.slice.Release()

@@ -32,15 +32,15 @@ func (b *Broker) serveShareAcknowledge(r *wire.Request) {
 		r.Reply(resp)
 		return
 	}
-	rules := b.shares.GroupConfig(m.Group)
-	resp.AcquisitionLockTimeoutMillis = int32(rules.Lock.Milliseconds())
-	n := 1 // so that nobody finishes before all is told
+	groupConfig := b.shares.GroupConfig(m.Group)
+	resp.AcquisitionLockTimeoutMillis = int32(groupConfig.Lock.Milliseconds())
+	n := 1 // This extra count prevents a reply before all acknowledgements are submitted.
 	for i := range req.Topics {
 		n += len(req.Topics[i].Partitions)
 	}
-	part := gather(n, func() {
-		b.m.tally(resp)
-		b.shareNodes(r, resp)
+	oneDone := countdown(n, func() {
+		b.metrics.countAcknowledgedTopics(resp)
+		b.addLeaderHints(r, resp)
 		r.Reply(resp)
 		if req.ShareSessionEpoch == sharepartition.FinalEpoch {
 			b.shares.EndSession(s)
@@ -53,20 +53,20 @@ func (b *Broker) serveShareAcknowledge(r *wire.Request) {
 		for j := range t.Partitions {
 			acks := shareAcks(t.Partitions[j].AcknowledgementBatches)
 			if len(acks) == 0 {
-				part()
+				oneDone()
 				continue
 			}
 			answers = append(answers, kmsg.NewShareAcknowledgeResponseTopicPartition())
 			p := &answers[len(answers)-1]
 			p.Partition = t.Partitions[j].Partition
 			if p.ErrorCode = int16(denied); denied != kerr.None {
-				part()
+				oneDone()
 				continue
 			}
 			id := sharepartition.ID{Topic: t.TopicID, Partition: p.Partition}
 			b.shares.Acknowledge(m, id, acks, req.IsRenewAck, func(o sharepartition.Result) {
 				p.ErrorCode, p.ErrorMessage = int16(o.Code), strOrNil(o.Message)
-				part()
+				oneDone()
 			})
 		}
 		if len(answers) > 0 {
@@ -75,11 +75,11 @@ func (b *Broker) serveShareAcknowledge(r *wire.Request) {
 			resp.Topics = append(resp.Topics, out)
 		}
 	}
-	part()
+	oneDone()
 }
 
-// tally counts the topics that acknowledgements were for.
-func (m *Metrics) tally(resp *kmsg.ShareAcknowledgeResponse) {
+// countAcknowledgedTopics counts the topics of a ShareAcknowledge, and those that had a failure.
+func (m *Metrics) countAcknowledgedTopics(resp *kmsg.ShareAcknowledgeResponse) {
 	m.ShareAckTopics.Add(int64(len(resp.Topics)))
 	for i := range resp.Topics {
 		failed := func(p kmsg.ShareAcknowledgeResponseTopicPartition) bool { return p.ErrorCode != 0 }
@@ -89,24 +89,24 @@ func (m *Metrics) tally(resp *kmsg.ShareAcknowledgeResponse) {
 	}
 }
 
-// shareNodes tells where the leaders are of partitions that aren't led here any more.
-func (b *Broker) shareNodes(r *wire.Request, resp *kmsg.ShareAcknowledgeResponse) {
-	var moved []int32
+// addLeaderHints adds the current leaders of the partitions that this broker no longer leads.
+func (b *Broker) addLeaderHints(r *wire.Request, resp *kmsg.ShareAcknowledgeResponse) {
+	var leaders []int32
 	for i := range resp.Topics {
 		t := &resp.Topics[i]
 		for j := range t.Partitions {
 			if p := &t.Partitions[j]; p.ErrorCode == int16(kerr.NotLeaderOrFollower) {
 				leader, epoch := b.leaderOf("", t.TopicID, p.Partition)
 				p.CurrentLeader.LeaderID, p.CurrentLeader.LeaderEpoch = leader, epoch
-				moved = append(moved, leader)
+				leaders = append(leaders, leader)
 			}
 		}
 	}
-	if moved == nil {
+	if leaders == nil {
 		return
 	}
-	for _, k := range b.nodes(b.Image(), r.Conn, false) {
-		if slices.Contains(moved, int32(k.id)) {
+	for _, k := range b.advertisedBrokers(b.Image(), r.Conn, false) {
+		if slices.Contains(leaders, int32(k.id)) {
 			e := kmsg.NewShareAcknowledgeResponseNodeEndpoint()
 			e.NodeID, e.Host, e.Port, e.Rack = int32(k.id), k.host, k.port, k.rack
 			resp.NodeEndpoints = append(resp.NodeEndpoints, e)

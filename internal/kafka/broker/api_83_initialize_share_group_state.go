@@ -13,10 +13,10 @@ func (b *Broker) serveInitializeShareGroupState(r *wire.Request) {
 		return
 	}
 	if req.GroupID == "" {
-		req.Topics = nil // nobody's: Apache answers nothing
+		req.Topics = nil // Apache Kafka sends an empty response.
 	}
 	resp := kmsg.NewPtrInitializeShareGroupStateResponse()
-	var parts []shareRequest
+	var parts []stateRequest
 	for _, t := range req.Topics {
 		answers := make([]kmsg.InitializeShareGroupStateResponseTopicPartition, len(t.Partitions))
 		for i, p := range t.Partitions {
@@ -24,9 +24,9 @@ func (b *Broker) serveInitializeShareGroupState(r *wire.Request) {
 			out.Default()
 			out.Partition = p.Partition
 			key := share.Key{Group: req.GroupID, TopicID: t.TopicID, Partition: p.Partition}
-			parts = append(parts, shareRequest{
+			parts = append(parts, stateRequest{
 				key: key, in: &share.Initialize{Key: key, StateEpoch: p.StateEpoch, Start: p.StartOffset},
-				known: true, epoch: negative("state", p.StateEpoch),
+				mustExist: true, negativeEpoch: nameIfNegative("state", p.StateEpoch),
 				done: func(a *share.Answer) {
 					out.ErrorCode, out.ErrorMessage = int16(a.Code), strOrNil(a.Message)
 				},
@@ -36,5 +36,5 @@ func (b *Broker) serveInitializeShareGroupState(r *wire.Request) {
 		topic.TopicID, topic.Partitions = t.TopicID, answers
 		resp.Topics = append(resp.Topics, topic)
 	}
-	b.answerState(r, resp, "initialize share group state", parts)
+	b.serveStateRequests(r, resp, "initialize share group state", parts)
 }

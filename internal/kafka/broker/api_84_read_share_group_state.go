@@ -13,10 +13,10 @@ func (b *Broker) serveReadShareGroupState(r *wire.Request) {
 		return
 	}
 	if req.GroupID == "" {
-		req.Topics = nil // nobody's: Apache answers nothing
+		req.Topics = nil // Apache Kafka sends an empty response.
 	}
 	resp := kmsg.NewPtrReadShareGroupStateResponse()
-	var parts []shareRequest
+	var parts []stateRequest
 	for _, t := range req.Topics {
 		answers := make([]kmsg.ReadShareGroupStateResponseTopicPartition, len(t.Partitions))
 		for i, p := range t.Partitions {
@@ -24,9 +24,9 @@ func (b *Broker) serveReadShareGroupState(r *wire.Request) {
 			out.Default()
 			out.Partition = p.Partition
 			key := share.Key{Group: req.GroupID, TopicID: t.TopicID, Partition: p.Partition}
-			parts = append(parts, shareRequest{
+			parts = append(parts, stateRequest{
 				key: key, in: &share.Read{Key: key, LeaderEpoch: p.LeaderEpoch},
-				epoch: negative("leader", p.LeaderEpoch),
+				negativeEpoch: nameIfNegative("leader", p.LeaderEpoch),
 				done: func(a *share.Answer) {
 					out.ErrorCode, out.ErrorMessage = int16(a.Code), strOrNil(a.Message)
 					out.StateEpoch, out.StartOffset = a.State.StateEpoch, a.State.StartOffset
@@ -43,5 +43,5 @@ func (b *Broker) serveReadShareGroupState(r *wire.Request) {
 		topic.TopicID, topic.Partitions = t.TopicID, answers
 		resp.Topics = append(resp.Topics, topic)
 	}
-	b.answerState(r, resp, "read share group state", parts)
+	b.serveStateRequests(r, resp, "read share group state", parts)
 }

@@ -16,10 +16,10 @@ func (b *Broker) serveWriteShareGroupState(r *wire.Request) {
 		return
 	}
 	if req.GroupID == "" {
-		req.Topics = nil // nobody's: Apache answers nothing
+		req.Topics = nil // Apache Kafka sends an empty response.
 	}
 	resp := kmsg.NewPtrWriteShareGroupStateResponse()
-	var parts []shareRequest
+	var parts []stateRequest
 	for _, t := range req.Topics {
 		answers := make([]kmsg.WriteShareGroupStateResponseTopicPartition, len(t.Partitions))
 		for i, p := range t.Partitions {
@@ -36,8 +36,8 @@ func (b *Broker) serveWriteShareGroupState(r *wire.Request) {
 					First: s.FirstOffset, Last: s.LastOffset, State: s.DeliveryState, DeliveryCount: s.DeliveryCount,
 				})
 			}
-			parts = append(parts, shareRequest{
-				key: key, in: in, epoch: cmp.Or(negative("leader", p.LeaderEpoch), negative("state", p.StateEpoch)),
+			parts = append(parts, stateRequest{
+				key: key, in: in, negativeEpoch: cmp.Or(nameIfNegative("leader", p.LeaderEpoch), nameIfNegative("state", p.StateEpoch)),
 				done: func(a *share.Answer) {
 					out.ErrorCode, out.ErrorMessage = int16(a.Code), strOrNil(a.Message)
 				},
@@ -47,5 +47,5 @@ func (b *Broker) serveWriteShareGroupState(r *wire.Request) {
 		topic.TopicID, topic.Partitions = t.TopicID, answers
 		resp.Topics = append(resp.Topics, topic)
 	}
-	b.answerState(r, resp, "write share group state", parts)
+	b.serveStateRequests(r, resp, "write share group state", parts)
 }

@@ -13,10 +13,10 @@ func (b *Broker) serveDeleteShareGroupState(r *wire.Request) {
 		return
 	}
 	if req.GroupID == "" {
-		req.Topics = nil // nobody's: Apache answers nothing
+		req.Topics = nil // Apache Kafka sends an empty response.
 	}
 	resp := kmsg.NewPtrDeleteShareGroupStateResponse()
-	var parts []shareRequest
+	var parts []stateRequest
 	for _, t := range req.Topics {
 		answers := make([]kmsg.DeleteShareGroupStateResponseTopicPartition, len(t.Partitions))
 		for i, p := range t.Partitions {
@@ -24,8 +24,8 @@ func (b *Broker) serveDeleteShareGroupState(r *wire.Request) {
 			out.Default()
 			out.Partition = p.Partition
 			key := share.Key{Group: req.GroupID, TopicID: t.TopicID, Partition: p.Partition}
-			parts = append(parts, shareRequest{
-				key: key, in: &share.Delete{Key: key}, known: true,
+			parts = append(parts, stateRequest{
+				key: key, in: &share.Delete{Key: key}, mustExist: true,
 				done: func(a *share.Answer) {
 					out.ErrorCode, out.ErrorMessage = int16(a.Code), strOrNil(a.Message)
 				},
@@ -35,5 +35,5 @@ func (b *Broker) serveDeleteShareGroupState(r *wire.Request) {
 		topic.TopicID, topic.Partitions = t.TopicID, answers
 		resp.Topics = append(resp.Topics, topic)
 	}
-	b.answerState(r, resp, "delete share group state", parts)
+	b.serveStateRequests(r, resp, "delete share group state", parts)
 }

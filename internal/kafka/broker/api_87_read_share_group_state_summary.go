@@ -14,10 +14,10 @@ func (b *Broker) serveReadShareGroupStateSummary(r *wire.Request) {
 		return
 	}
 	if req.GroupID == "" {
-		req.Topics = nil // nobody's: Apache answers nothing
+		req.Topics = nil // Apache Kafka sends an empty response.
 	}
 	resp := kmsg.NewPtrReadShareGroupStateSummaryResponse()
-	var parts []shareRequest
+	var parts []stateRequest
 	for _, t := range req.Topics {
 		answers := make([]kmsg.ReadShareGroupStateSummaryResponseTopicPartition, len(t.Partitions))
 		for i, p := range t.Partitions {
@@ -25,8 +25,8 @@ func (b *Broker) serveReadShareGroupStateSummary(r *wire.Request) {
 			out.Default()
 			out.Partition = p.Partition
 			key := share.Key{Group: req.GroupID, TopicID: t.TopicID, Partition: p.Partition}
-			parts = append(parts, shareRequest{
-				key: key, in: &share.Summary{Key: key}, known: true,
+			parts = append(parts, stateRequest{
+				key: key, in: &share.Summary{Key: key}, mustExist: true,
 				done: func(a *share.Answer) {
 					out.ErrorCode, out.ErrorMessage = int16(a.Code), strOrNil(a.Message)
 					if a.Code == kerr.None {
@@ -40,5 +40,5 @@ func (b *Broker) serveReadShareGroupStateSummary(r *wire.Request) {
 		topic.TopicID, topic.Partitions = t.TopicID, answers
 		resp.Topics = append(resp.Topics, topic)
 	}
-	b.answerState(r, resp, "read share group state summary", parts)
+	b.serveStateRequests(r, resp, "read share group state summary", parts)
 }

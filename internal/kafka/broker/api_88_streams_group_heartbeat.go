@@ -31,7 +31,7 @@ func (b *Broker) serveStreamsGroupHeartbeat(r *wire.Request) {
 		reply(&group.StreamsHeartbeatReply{Code: code, Message: message})
 		return
 	}
-	coordinate(b, in.Group, in, func(out *group.StreamsHeartbeatReply) {
+	submitToGroup(b, in.Group, in, func(out *group.StreamsHeartbeatReply) {
 		b.createStreamsTopics(client, from, out.MissingTopics, func(failure string) {
 			for i := range out.Statuses {
 				if s := &out.Statuses[i]; s.Code == streams.MissingInternalTopics && failure != "" {

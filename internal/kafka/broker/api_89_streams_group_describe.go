@@ -28,19 +28,19 @@ func (b *Broker) serveStreamsGroupDescribe(r *wire.Request) {
 	isHidden := func(topic string) bool { return !client.Permits(acl.Topic, topic) }
 	resp := kmsg.NewPtrStreamsGroupDescribeResponse()
 	resp.Groups = make([]kmsg.StreamsGroupDescribeResponseGroup, len(req.Groups))
-	part := gather(len(req.Groups), func() { r.Reply(resp) })
+	oneDone := countdown(len(req.Groups), func() { r.Reply(resp) })
 	for i, id := range req.Groups {
 		g := &resp.Groups[i]
 		g.Default()
 		g.Group, g.AuthorizedOperations = id, math.MinInt32
 		if !b.streamsProtocolEnabled(img) {
 			g.ErrorCode = int16(kerr.UnsupportedVersion)
-			part()
+			oneDone()
 			continue
 		}
 		in := &group.DescribeStreams{Group: id, Image: img}
-		coordinateFor(b, client, id, in, func(out *group.StreamsDescribed) {
-			defer part()
+		authorizeAndSubmit(b, client, id, in, func(out *group.StreamsDescribed) {
+			defer oneDone()
 			if out.Topology != nil && slices.ContainsFunc(out.Topology.Topics, isHidden) {
 				out = &group.StreamsDescribed{
 					Code:    kerr.TopicAuthorizationFailed,

@@ -21,61 +21,61 @@ func (b *Broker) serveDescribeShareGroupOffsets(r *wire.Request) {
 	img := b.Image()
 	resp := kmsg.NewPtrDescribeShareGroupOffsetsResponse()
 	resp.Groups = make([]kmsg.DescribeShareGroupOffsetsResponseGroup, len(req.Groups))
-	part := gather(len(req.Groups), func() { r.Reply(resp) })
+	oneDone := countdown(len(req.Groups), func() { r.Reply(resp) })
 	for i := range req.Groups {
-		ask, g := &req.Groups[i], &resp.Groups[i]
+		query, g := &req.Groups[i], &resp.Groups[i]
 		g.Default()
-		g.GroupID = ask.GroupID
+		g.GroupID = query.GroupID
 		switch {
 		case img.Feature(meta.FeatureShare) < 1:
 			g.ErrorCode = int16(kerr.UnsupportedVersion)
-			part()
-		case client.Check(acl.Group, ask.GroupID) != kerr.None:
+			oneDone()
+		case client.Check(acl.Group, query.GroupID) != kerr.None:
 			g.ErrorCode = int16(kerr.GroupAuthorizationFailed)
-			part()
-		case ask.Topics != nil:
-			b.summarizeNamed(client, img, ask, g, part)
+			oneDone()
+		case query.Topics != nil:
+			b.describeNamedShareOffsets(client, img, query, g, oneDone)
 		default:
-			coordinate(b, ask.GroupID, &group.ShareStates{Group: ask.GroupID}, func(out *group.ShareParts) {
+			submitToGroup(b, query.GroupID, &group.ShareStates{Group: query.GroupID}, func(out *group.ShareParts) {
 				g.ErrorCode = int16(out.Code)
 				var ps []SharePartition
-				for id, ns := range byTopic(out.Parts) {
+				for id, ns := range partitionsByTopic(out.Parts) {
 					if t := img.TopicByID(id); t != nil && client.Permits(acl.Topic, t.Name) {
-						ps = append(ps, summaryOf(g, t.Name, id, ns)...)
+						ps = append(ps, addShareOffsetsTopic(g, t.Name, id, ns)...)
 					}
 				}
-				b.summarize(g, ps, part)
+				b.fillShareOffsets(g, ps, oneDone)
 			})
 		}
 	}
 }
 
-// summarizeNamed is about the topics that the request names. There's no error in one that doesn't exist: it
-// has no offset.
-func (b *Broker) summarizeNamed(
-	client authorizer.Session, img *meta.Image, ask *kmsg.DescribeShareGroupOffsetsRequestGroup,
+// describeNamedShareOffsets describes the topics that the request names. A topic that does not exist gets no
+// error, and an offset of -1.
+func (b *Broker) describeNamedShareOffsets(
+	client authorizer.Session, img *meta.Image, query *kmsg.DescribeShareGroupOffsetsRequestGroup,
 	g *kmsg.DescribeShareGroupOffsetsResponseGroup, done func(),
 ) {
 	var ps []SharePartition
-	for i := range ask.Topics {
+	for i := range query.Topics {
 		id := noID
-		w := findFor(client, img, false, ask.Topics[i].Topic, noID)
+		w := lookupAuthorized(client, img, false, query.Topics[i].Topic, noID)
 		if w.topic != nil {
 			id = w.topic.ID
 		}
-		ps = append(ps, summaryOf(g, ask.Topics[i].Topic, id, ask.Topics[i].Partitions)...)
+		ps = append(ps, addShareOffsetsTopic(g, query.Topics[i].Topic, id, query.Topics[i].Partitions)...)
 		if w.code == kerr.TopicAuthorizationFailed {
 			for j := range g.Topics[i].Partitions {
 				p := &g.Topics[i].Partitions[j]
-				p.ErrorCode, p.ErrorMessage = denial(w.code)
+				p.ErrorCode, p.ErrorMessage = denialFields(w.code)
 			}
 		}
 	}
-	b.summarize(g, ps, done)
+	b.fillShareOffsets(g, ps, done)
 }
 
-// summaryOf adds a topic to the reply, and returns its partitions.
-func summaryOf(
+// addShareOffsetsTopic adds a topic without offsets to the reply, and returns its partitions.
+func addShareOffsetsTopic(
 	g *kmsg.DescribeShareGroupOffsetsResponseGroup, name string, id meta.UUID, ns []int32,
 ) (ps []SharePartition) {
 	t := kmsg.NewDescribeShareGroupOffsetsResponseGroupTopic()
@@ -90,8 +90,8 @@ func summaryOf(
 	return ps
 }
 
-// summarize fills in where the group is in ps, which are the partitions of g in order.
-func (b *Broker) summarize(g *kmsg.DescribeShareGroupOffsetsResponseGroup, ps []SharePartition, done func()) {
+// fillShareOffsets fills in the group's start offset and lag for ps, which are the partitions of g in order.
+func (b *Broker) fillShareOffsets(g *kmsg.DescribeShareGroupOffsetsResponseGroup, ps []SharePartition, done func()) {
 	var at []*kmsg.DescribeShareGroupOffsetsResponseGroupTopicPartition
 	var known []SharePartition
 	for i := range g.Topics {

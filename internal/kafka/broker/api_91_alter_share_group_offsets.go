@@ -10,8 +10,9 @@ import (
 	"github.com/kalda/kalda/internal/kafka/wire"
 )
 
-// serveAlterShareGroupOffsets has the group note that new states begin, the share coordinator begin them, and
-// the group note that they have.
+// serveAlterShareGroupOffsets works in three steps. The group coordinator records that the partitions are
+// being initialized, the share coordinators initialize them with the new offsets, and the group coordinator
+// records the results.
 func (b *Broker) serveAlterShareGroupOffsets(r *wire.Request) {
 	req := kmsg.NewPtrAlterShareGroupOffsetsRequest()
 	if !r.Decode(req) {
@@ -21,12 +22,12 @@ func (b *Broker) serveAlterShareGroupOffsets(r *wire.Request) {
 	img := b.Image()
 	resp := kmsg.NewPtrAlterShareGroupOffsetsResponse()
 	if img.Feature(meta.FeatureShare) < 1 {
-		resp.ErrorCode, resp.ErrorMessage = int16(kerr.UnsupportedVersion), words(unsupported)
+		resp.ErrorCode, resp.ErrorMessage = int16(kerr.UnsupportedVersion), words(unsupportedVersionMessage)
 		r.Reply(resp)
 		return
 	}
 	if code := client.Check(acl.Group, req.GroupID); code != kerr.None {
-		resp.ErrorCode, resp.ErrorMessage = denial(code)
+		resp.ErrorCode, resp.ErrorMessage = denialFields(code)
 		r.Reply(resp)
 		return
 	}
@@ -36,7 +37,7 @@ func (b *Broker) serveAlterShareGroupOffsets(r *wire.Request) {
 	for i := range req.Topics {
 		t, out := &req.Topics[i], &resp.Topics[i]
 		out.Default()
-		w := findFor(client, img, false, t.Topic, noID)
+		w := lookupAuthorized(client, img, false, t.Topic, noID)
 		if out.Topic = t.Topic; w.topic != nil {
 			out.TopicID = w.topic.ID
 		}
@@ -44,7 +45,7 @@ func (b *Broker) serveAlterShareGroupOffsets(r *wire.Request) {
 		for j, p := range t.Partitions {
 			out.Partitions[j].Partition = p.Partition
 			if w.code == kerr.TopicAuthorizationFailed {
-				out.Partitions[j].ErrorCode, out.Partitions[j].ErrorMessage = denial(w.code)
+				out.Partitions[j].ErrorCode, out.Partitions[j].ErrorMessage = denialFields(w.code)
 				continue
 			}
 			at = append(at, &out.Partitions[j])
@@ -53,21 +54,21 @@ func (b *Broker) serveAlterShareGroupOffsets(r *wire.Request) {
 			})
 		}
 	}
-	coordinate(b, req.GroupID, in, func(out *group.ShareAltered) {
+	submitToGroup(b, req.GroupID, in, func(out *group.ShareAltered) {
 		if out.Code != kerr.None {
 			resp.ErrorCode, resp.ErrorMessage, resp.Topics = int16(out.Code), words(out.Message), nil
 			r.Reply(resp)
 			return
 		}
-		var begun []*kmsg.AlterShareGroupOffsetsResponseTopicPartition // as out.Begin
+		var begun []*kmsg.AlterShareGroupOffsetsResponseTopicPartition // in the order of out.Begin
 		for i, code := range out.Each {
 			if at[i].ErrorCode = int16(code); code == kerr.None {
 				begun = append(begun, at[i])
 			} else {
-				at[i].ErrorMessage = words(noSuchPartition)
+				at[i].ErrorMessage = words(unknownPartitionMessage)
 			}
 		}
-		b.beginShares(req.GroupID, out.Begin, func(outs []ShareOutcome) {
+		b.initializeShareState(req.GroupID, out.Begin, func(outs []ShareOutcome) {
 			for i := range outs {
 				begun[i].ErrorCode, begun[i].ErrorMessage = int16(outs[i].Code), words(outs[i].Message)
 			}
@@ -76,8 +77,8 @@ func (b *Broker) serveAlterShareGroupOffsets(r *wire.Request) {
 	})
 }
 
-// Apache's texts of UNKNOWN_TOPIC_OR_PARTITION and UNSUPPORTED_VERSION.
+// Apache's messages for UNKNOWN_TOPIC_OR_PARTITION and UNSUPPORTED_VERSION.
 const (
-	noSuchPartition = "This server does not host this topic-partition."
-	unsupported     = "The version of API is not supported."
+	unknownPartitionMessage   = "This server does not host this topic-partition."
+	unsupportedVersionMessage = "The version of API is not supported."
 )

@@ -21,12 +21,12 @@ func (b *Broker) serveDeleteShareGroupOffsets(r *wire.Request) {
 	img := b.Image()
 	resp := kmsg.NewPtrDeleteShareGroupOffsetsResponse()
 	if img.Feature(meta.FeatureShare) < 1 {
-		resp.ErrorCode, resp.ErrorMessage = int16(kerr.UnsupportedVersion), words(unsupported)
+		resp.ErrorCode, resp.ErrorMessage = int16(kerr.UnsupportedVersion), words(unsupportedVersionMessage)
 		r.Reply(resp)
 		return
 	}
 	if code := client.Check(acl.Group, req.GroupID); code != kerr.None {
-		resp.ErrorCode, resp.ErrorMessage = denial(code)
+		resp.ErrorCode, resp.ErrorMessage = denialFields(code)
 		r.Reply(resp)
 		return
 	}
@@ -34,27 +34,27 @@ func (b *Broker) serveDeleteShareGroupOffsets(r *wire.Request) {
 	var denied []kmsg.DeleteShareGroupOffsetsResponseTopic
 	for _, t := range req.Topics {
 		out := kmsg.DeleteShareGroupOffsetsResponseTopic{Topic: t.Topic}
-		if out.ErrorCode, out.ErrorMessage = denial(client.Check(acl.Topic, t.Topic)); out.ErrorCode != 0 {
+		if out.ErrorCode, out.ErrorMessage = denialFields(client.Check(acl.Topic, t.Topic)); out.ErrorCode != 0 {
 			denied = append(denied, out)
 			continue
 		}
 		in.Topics = append(in.Topics, t.Topic)
 	}
-	coordinate(b, req.GroupID, in, func(out *group.ShareForgetting) {
+	submitToGroup(b, req.GroupID, in, func(out *group.ShareForgetting) {
 		if out.Code != kerr.None {
 			resp.ErrorCode, resp.ErrorMessage = int16(out.Code), words(out.Message)
 			r.Reply(resp)
 			return
 		}
-		b.eraseShares(req.GroupID, out.Parts, func(failed map[meta.UUID]ShareOutcome) {
-			resp.Topics = slices.Concat(denied, forgotten(in.Topics, out.Each, failed))
+		b.deleteShareState(req.GroupID, out.Parts, func(failed map[meta.UUID]ShareOutcome) {
+			resp.Topics = slices.Concat(denied, deletedOffsetsResults(in.Topics, out.Each, failed))
 			done := &group.ShareForgotten{Group: req.GroupID}
 			for i := range resp.Topics {
 				if resp.Topics[i].ErrorCode == 0 {
 					done.Topics = append(done.Topics, resp.Topics[i].TopicID)
 				}
 			}
-			coordinate(b, req.GroupID, done, func(out *group.Status) {
+			submitToGroup(b, req.GroupID, done, func(out *group.Status) {
 				for i := range resp.Topics {
 					if resp.Topics[i].ErrorCode == 0 {
 						resp.Topics[i].ErrorCode = int16(out.Code)
@@ -66,15 +66,16 @@ func (b *Broker) serveDeleteShareGroupOffsets(r *wire.Request) {
 	})
 }
 
-// forgotten is the outcome for each topic of a request.
-func forgotten(
+// deletedOffsetsResults returns the result for each topic: the group coordinator's error, or else a share
+// coordinator's.
+func deletedOffsetsResults(
 	names []string, each []group.ShareTopicStatus, failed map[meta.UUID]ShareOutcome,
 ) (out []kmsg.DeleteShareGroupOffsetsResponseTopic) {
 	for i, o := range each {
 		t := kmsg.NewDeleteShareGroupOffsetsResponseTopic()
 		t.Topic, t.TopicID, t.ErrorCode, t.ErrorMessage = names[i], o.ID, int16(o.Code), words(o.Message)
-		if no, ok := failed[o.ID]; ok && o.Code == kerr.None {
-			t.ErrorCode, t.ErrorMessage = int16(no.Code), words(no.Message)
+		if failure, ok := failed[o.ID]; ok && o.Code == kerr.None {
+			t.ErrorCode, t.ErrorMessage = int16(failure.Code), words(failure.Message)
 		}
 		out = append(out, t)
 	}

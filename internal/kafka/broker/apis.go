@@ -2,7 +2,8 @@ package broker
 
 import "github.com/kalda/kalda/internal/kafka/wire"
 
-// Table is every API of a broker listener. A row is there only when it does all that its versions promise.
+// Table returns the APIs of a broker listener. An API is listed only in the versions that are fully
+// implemented.
 func (b *Broker) Table() *wire.Table {
 	apis := b.dataAPIs()
 	apis = append(apis, b.adminAPIs()...)
@@ -10,7 +11,7 @@ func (b *Broker) Table() *wire.Table {
 	apis = append(apis, b.describer().APIs()...)
 	apis = append(apis, b.securityAPIs()...)
 	apis = append(apis, b.groupAPIs()...)
-	apis = append(apis, b.shareAPIs()...)
+	apis = append(apis, b.shareGroupAPIs()...)
 	apis = append(apis, b.txnAPIs()...)
 	apis = append(apis, b.sharePartitionAPIs()...)
 	apis = append(apis, b.telemetryAPIs()...)

@@ -46,26 +46,26 @@ func (b *Broker) HostPartitions(img *meta.Image, d *meta.Delta) {
 
 // beginUpdate applies changed settings, and returns an update that changes no partition yet.
 func (b *Broker) beginUpdate(img *meta.Image, d *meta.Delta) hosting.Update {
-	b.newest.Store(img)
-	b.applySettings(img, d)
-	tieringChanged := b.applyConfigs(img, d)
+	b.newestImage.Store(img)
+	b.applyBrokerSettings(img, d)
+	tieringChanged := b.applyTopicConfigs(img, d)
 	if tieringChanged {
 		b.LogDirs().ScheduleAssignments()
 	}
 	return hosting.Update{
 		TieringChanged: tieringChanged,
 		Brokers:        img, BrokersChanged: len(d.Brokers) > 0, RecoveryThreads: b.recoveryThreads,
-		Config: func(topic string) *partition.Config { return b.rulesOf(img, topic) },
+		Config: func(topic string) *partition.Config { return b.PartitionConfig(img, topic) },
 	}
 }
 
 // Publish makes img the metadata that requests are answered from.
 func (b *Broker) Publish(img *meta.Image, d *meta.Delta) {
-	b.newest.Store(img)
+	b.newestImage.Store(img)
 	old := b.image.Swap(img)
-	b.quotas.apply(img, d)
-	b.clients.apply(img, d)
-	b.noteIdle(img, d)
+	b.quotas.ApplyImage(img, d)
+	b.telemetry.ApplyImage(img, d)
+	b.WarnIneffective(img, d)
 	if b.cfg.Groups != nil {
 		if gone := deletedTopics(old, img, d); len(gone.Topics) > 0 {
 			b.cfg.Groups.Deleted(gone)
@@ -74,7 +74,7 @@ func (b *Broker) Publish(img *meta.Image, d *meta.Delta) {
 	if b.cfg.Shares != nil && len(d.Deleted) > 0 {
 		b.forgetShares()
 	}
-	if !b.shareGroupsOn() {
+	if !b.shareGroupsEnabled() {
 		b.shares.EndSessions()
 	}
 	if d.Snapshot || len(d.Topics)+len(d.Brokers)+len(d.Configs) > 0 {
@@ -116,11 +116,11 @@ func deletedTopics(old, img *meta.Image, d *meta.Delta) *group.TopicsDeleted {
 	return gone
 }
 
-// applyConfigs gives changed configurations to the partitions that are already hosted. It reports whether
-// any of them has begun or ceased to need tiered storage that this broker lacks.
-func (b *Broker) applyConfigs(img *meta.Image, d *meta.Delta) (tieringChanged bool) {
+// applyTopicConfigs gives changed configurations to the partitions that are already hosted. It reports
+// whether any of them has started or stopped needing tiered storage that this broker lacks.
+func (b *Broker) applyTopicConfigs(img *meta.Image, d *meta.Delta) (tieringChanged bool) {
 	set := func(t *partition.Topic) {
-		cfg := b.rulesOf(img, t.Name)
+		cfg := b.PartitionConfig(img, t.Name)
 		for _, p := range t.Partitions {
 			if p != nil {
 				tieringChanged = tieringChanged || p.Config().Tiering.Unavailable != cfg.Tiering.Unavailable
@@ -129,7 +129,7 @@ func (b *Broker) applyConfigs(img *meta.Image, d *meta.Delta) (tieringChanged bo
 		}
 	}
 	table := b.host.Table()
-	if b.configsChanged(d) {
+	if b.BrokerConfigChanged(d) {
 		for t := range table.Topics() {
 			set(t)
 		}

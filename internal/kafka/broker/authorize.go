@@ -14,49 +14,51 @@ import (
 	"github.com/kalda/kalda/internal/kafka/wire"
 )
 
-// needs is what an API's row declares, and its handler checks through b.client.
+// needs lists the ACL operations that an API requires. Its handler checks them through b.client.
 type needs = authorizer.Needs
 
 // client returns the permissions of a request's sender. Unlike r, it stays valid after the reply.
 func (b *Broker) client(r *wire.Request) authorizer.Session { return b.cfg.Authorizer.For(r) }
 
-// onCluster declares an API that needs one operation on the cluster. refuseRequest must know its request.
+// onCluster declares an API that needs one operation on the cluster. refuseRequest must handle its request
+// type.
 func (b *Broker) onCluster(op acl.Operation) wire.Access {
 	return b.cfg.Authorizer.Cluster(op, refuseRequest)
 }
 
-// coordinateFor is coordinate for a client, which needs its API's permission on the group.
-func coordinateFor[T group.Output](
+// authorizeAndSubmit calls submitToGroup if the client has the API's permission on the group.
+func authorizeAndSubmit[T group.Output](
 	b *Broker, client authorizer.Session, id string, in group.Input, reply func(T),
 ) {
 	if code := client.Check(acl.Group, id); code != kerr.None {
 		reply(in.Reject(code).(T))
 		return
 	}
-	coordinate(b, id, in, reply)
+	submitToGroup(b, id, in, reply)
 }
 
-// findFor is find for a client, which needs its API's permission on the topic. A name is authorized whether
-// or not it exists, so that the error reveals nothing. An unknown id has no name to authorize.
-func findFor(client authorizer.Session, img *meta.Image, byID bool, name string, id meta.UUID) wanted {
-	w := find(img, byID, name, id)
+// lookupAuthorized is lookupTopic for a client, which needs the API's permission on the topic. A name is
+// authorized whether or not it exists, so that the error reveals nothing. An unknown id has no name to
+// authorize.
+func lookupAuthorized(client authorizer.Session, img *meta.Image, byID bool, name string, id meta.UUID) topicLookup {
+	w := lookupTopic(img, byID, name, id)
 	if w.topic != nil {
 		name = w.topic.Name
 	} else if byID {
 		return w
 	}
 	if code := client.Check(acl.Topic, name); code != kerr.None {
-		return wanted{code: code}
+		return topicLookup{code: code}
 	}
 	return w
 }
 
-// checkTopicID checks a client's permission on the topic that has an id.
+// checkTopicID checks a client's permission on the topic with the given id.
 func (b *Broker) checkTopicID(client authorizer.Session, id meta.UUID) kerr.Code {
 	if b.cfg.Authorizer == nil {
 		return kerr.None
 	}
-	return findFor(client, b.Image(), true, "", id).code
+	return lookupAuthorized(client, b.Image(), true, "", id).code
 }
 
 // topicIDsSince is the first version of Produce and of Fetch that names topics by id.
@@ -102,20 +104,22 @@ const hiddenTopicsMessage = "The group has described topic(s) that the client is
 
 // hasHiddenTopic reports whether an assignment includes a topic that the client may not see.
 func hasHiddenTopic(client authorizer.Session, img *meta.Image, assignment []group.Partition) bool {
-	for id := range byTopic(assignment) {
-		if findFor(client, img, true, "", id).code == kerr.TopicAuthorizationFailed {
+	for id := range partitionsByTopic(assignment) {
+		if lookupAuthorized(client, img, true, "", id).code == kerr.TopicAuthorizationFailed {
 			return true
 		}
 	}
 	return false
 }
 
-// denial returns the error fields of a response for a failed check.
-func denial(code kerr.Code) (int16, *string) { return int16(code), strOrNil(acl.DenialMessage(code)) }
+// denialFields returns the error code and message that a response carries after a failed authorization.
+func denialFields(code kerr.Code) (int16, *string) {
+	return int16(code), strOrNil(acl.DenialMessage(code))
+}
 
 // refuseRequest is the authorizer.Refusal of the APIs that are guarded as a whole.
 func refuseRequest(req kmsg.Request, code kerr.Code) kmsg.Response {
-	number, message := denial(code)
+	number, message := denialFields(code)
 	switch q := req.(type) {
 	case *kmsg.DescribeACLsRequest:
 		return &kmsg.DescribeACLsResponse{ErrorCode: number, ErrorMessage: message}

@@ -33,11 +33,11 @@ func withACLs(c *Config) {
 func TestRevocationReachesOpenConnections(t *testing.T) {
 	f := start(t, withACLs)
 	f.topic("t", 1)
-	c := f.raw()
+	c := f.dial()
 	check := func(want kerr.Code) {
 		t.Helper()
-		produced := do[*kmsg.ProduceResponse](c, produceTo("t", 0, 1, records(1)), 13).Topics[0].Partitions[0]
-		fetched := do[*kmsg.FetchResponse](c, fetchFrom("t", 0, 0), 12).Topics[0].Partitions[0]
+		produced := roundTrip[*kmsg.ProduceResponse](c, produceTo("t", 0, 1, records(1)), 13).Topics[0].Partitions[0]
+		fetched := roundTrip[*kmsg.FetchResponse](c, fetchFrom("t", 0, 0), 12).Topics[0].Partitions[0]
 		if produced.ErrorCode != int16(want) || fetched.ErrorCode != int16(want) {
 			t.Fatalf("got %d and %d, want %v", produced.ErrorCode, fetched.ErrorCode, want)
 		}
@@ -63,7 +63,7 @@ func BenchmarkACLs(b *testing.B) {
 			b.Run(fmt.Sprint(kmsg.NameForKey(req.Key()), "/", i*10000), func(b *testing.B) {
 				f := start(b, configure)
 				f.topic("t", 1)
-				f.raw().produce("t", records(1), 9)
+				f.dial().produce("t", records(1), 9)
 				pipeline(b, f, req, 13, 0)
 			})
 		}

@@ -10,8 +10,8 @@ import (
 	"github.com/kalda/kalda/internal/format/kerr"
 )
 
-// autoCreateWait bounds how long a request waits for a topic that it caused to be made. Past it the client
-// is told that the topic isn't there yet, as Apache tells at once, and asks again.
+// maxWait bounds how long a request waits for a topic whose creation it triggered. After that the client is
+// told that the topic does not exist yet, which Apache Kafka does at once, and asks again.
 const autoCreateWait = time.Second
 
 // creations are the topics that are being made on somebody's demand, each with those who wait for it.
@@ -21,8 +21,8 @@ type creations struct {
 	topics map[string][]func()
 }
 
-// join adds a waiter to each topic and returns the topics that nobody is making yet.
-func (c *creations) join(topics []string, waiter func()) (fresh []string) {
+// addWaiter adds a waiter to each topic, and returns the topics whose creation is not yet under way.
+func (c *creations) addWaiter(topics []string, waiter func()) (fresh []string) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	if c.topics == nil {
@@ -38,8 +38,8 @@ func (c *creations) join(topics []string, waiter func()) (fresh []string) {
 	return fresh
 }
 
-// made takes topics out and calls those who wait for them.
-func (c *creations) made(topics []string) {
+// notifyWaiters ends the creation of topics, successful or not, and calls their waiters.
+func (c *creations) notifyWaiters(topics []string) {
 	var waiters []func()
 	c.mu.Lock()
 	for _, t := range topics {
@@ -52,16 +52,15 @@ func (c *creations) made(topics []string) {
 	}
 }
 
-// autoCreate is createOnDemand for topics with the broker's default settings.
+// CreateByName is Create for topics with the broker's default settings, and for internal topics.
 func (b *Broker) autoCreate(names []string, from Origin, done func()) {
-	topics := convertAll(names, func(name *string) kmsg.CreateTopicsRequestTopic { return b.newTopic(*name) })
+	topics := convertAll(names, func(name *string) kmsg.CreateTopicsRequestTopic { return b.describeTopic(*name) })
 	b.createOnDemand(topics, from, func(kmsg.Response) { done() })
 }
 
-// createOnDemand has the controller create topics that clients or coordinators want. A topic that is being
-// created already is not asked for again. It calls done once, on any goroutine: when all were created or
-// refused, or after autoCreateWait. done gets the response to this call's own request, if there is one by
-// then.
+// Create asks the controller for topics that clients or coordinators need, except for those whose creation is
+// already under way. It calls done once, on any goroutine: when all have been created or refused, or after
+// maxWait. done gets the response to this call's own request if that has arrived, and otherwise nil.
 func (b *Broker) createOnDemand(
 	topics []kmsg.CreateTopicsRequestTopic, from Origin, done func(kmsg.Response),
 ) {
@@ -75,7 +74,7 @@ func (b *Broker) createOnDemand(
 	})
 	timer := time.AfterFunc(autoCreateWait, finish)
 	names := convertAll(topics, func(t *kmsg.CreateTopicsRequestTopic) string { return t.Topic })
-	fresh := b.creating.join(names, gather(len(topics), func() {
+	fresh := b.creating.addWaiter(names, countdown(len(topics), func() {
 		timer.Stop()
 		finish()
 	}))
@@ -99,12 +98,12 @@ func (b *Broker) createOnDemand(
 		mu.Lock()
 		response = resp
 		mu.Unlock()
-		b.creating.made(fresh)
+		b.creating.notifyWaiters(fresh)
 	})
 }
 
-// newTopic describes a topic that is created on demand.
-func (b *Broker) newTopic(name string) kmsg.CreateTopicsRequestTopic {
+// describeTopic returns the CreateTopics entry for a topic that is known only by its name.
+func (b *Broker) describeTopic(name string) kmsg.CreateTopicsRequestTopic {
 	t := kmsg.NewCreateTopicsRequestTopic()
 	t.Topic, t.NumPartitions, t.ReplicationFactor = name, b.cfg.DefaultPartitions, b.cfg.DefaultReplication
 	for _, internal := range b.internalTopics() {
@@ -113,7 +112,7 @@ func (b *Broker) newTopic(name string) kmsg.CreateTopicsRequestTopic {
 			if lone {
 				b.createdAlone.Store(name, true)
 			}
-			return internal.creation(lone)
+			return internal.createRequest(lone)
 		}
 	}
 	return t
@@ -127,7 +126,7 @@ func (b *Broker) logRefusals(resp kmsg.Response) {
 	}
 	for _, t := range r.Topics {
 		if code := kerr.Code(t.ErrorCode); code == kerr.InvalidReplicationFactor && t.ErrorMessage != nil {
-			b.creating.log.Warn("cannot create a topic on demand; start more brokers or lower its replication factor",
+			b.creating.log.Warn("cannot create a topic automatically; start more brokers or lower its replication factor",
 				"topic", t.Topic, "error", *t.ErrorMessage)
 		}
 	}

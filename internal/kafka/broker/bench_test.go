@@ -6,7 +6,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 )
 
-// BenchmarkProduce and BenchmarkFetch go over a loopback connection with five requests outstanding.
+// BenchmarkProduce and BenchmarkFetch use a loopback connection with five requests in flight.
 func BenchmarkProduce(b *testing.B) {
 	for _, k := range []struct {
 		name string
@@ -24,7 +24,7 @@ func BenchmarkProduce(b *testing.B) {
 func BenchmarkFetch(b *testing.B) {
 	f := start(b)
 	f.topic("t", 1)
-	c := f.raw()
+	c := f.dial()
 	for range 20 {
 		c.produce("t", records(4000), 9)
 	}
@@ -38,7 +38,7 @@ func BenchmarkFetch(b *testing.B) {
 }
 
 func pipeline(b *testing.B, f *fixture, req kmsg.Request, version int16, bytes int) {
-	r := f.raw().replay(req, version)
+	r := f.dial().replay(req, version)
 	b.SetBytes(int64(bytes))
 	b.ReportAllocs()
 	window := make(chan struct{}, 5)

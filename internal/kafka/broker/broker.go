@@ -13,27 +13,28 @@ import (
 	"github.com/kalda/kalda/internal/kafka/txnclient"
 )
 
-// Broker is the broker role of a node. Make it with New, feed it images with ApplyImage, serve Table.
+// Broker is the broker role of a node. Create it with New, pass it each metadata image with ApplyImage, call
+// Start, and serve the APIs of Table.
 type Broker struct {
 	cfg                 Config
 	log                 *slog.Logger
-	m                   *Metrics
-	image               atomic.Pointer[meta.Image]
-	newest              atomic.Pointer[meta.Image] // image, or the one whose partitions are being updated
+	metrics             *Metrics
+	image               atomic.Pointer[meta.Image] // the published image
+	newestImage         atomic.Pointer[meta.Image] // image, or its successor while partitions are being updated
 	lastTxnOffsetCommit atomic.Int64               // in Unix milliseconds; see ShutdownLinger
 
-	host     *hosting.Host
-	env      *partition.Env
-	remote   *remotelog.Tier // nil without tiered storage
-	stop     chan struct{}
-	wg       sync.WaitGroup
-	pruning  sync.Map // the partitions that pruneShares is working on
-	sessions sessions
-	ids      producerIDs
-	quotas   quotas
-	clients  clientMetrics
+	host          *hosting.Host
+	env           *partition.Env
+	remote        *remotelog.Tier // nil without tiered storage
+	stop          chan struct{}
+	wg            sync.WaitGroup
+	pruning       sync.Map // the partitions that pruneShares is working on
+	fetchSessions sessions
+	producerIDs   producerIDs
+	quotas        quotas
+	telemetry     clientMetrics
 
-	txns         *txnclient.Client
+	txnClient    *txnclient.Client
 	shares       *sharepartition.Cache
 	persister    *sharepartition.Persister
 	checkGrowth  chan struct{} // wakes growInternalTopics
@@ -41,24 +42,24 @@ type Broker struct {
 
 	leaderThrottle, followerThrottle *partition.Throttle
 
-	creating creations       // topics made on demand
-	idle     map[string]bool // keys of configs that were warned about
+	creating   creations       // topics made on demand
+	warnedKeys map[string]bool // keys of configs that were warned about
 
-	recoveryThreads int // num.recovery.threads.per.data.dir; ApplyImage's
+	recoveryThreads int // num.recovery.threads.per.data.dir; used only while an image is applied
 }
 
-// New makes a Broker that has no partitions yet: the log dirs are locked and listed, no log is read.
+// New returns a Broker that has no partitions yet. It locks and lists the log directories, but reads no log.
 func New(cfg Config) (*Broker, error) {
-	cfg.fill()
-	b := &Broker{cfg: cfg, log: cfg.Log, m: cfg.Metrics}
+	cfg.fillDefaults()
+	b := &Broker{cfg: cfg, log: cfg.Log, metrics: cfg.Metrics}
 	b.recoveryThreads = b.cfg.RecoveryThreads
 	b.image.Store(meta.Empty())
-	b.newest.Store(b.Image())
+	b.newestImage.Store(b.Image())
 	b.stop = make(chan struct{})
-	b.sessions.init(&b.cfg)
-	b.ids.b = b
-	b.quotas.init(&b.cfg)
-	b.clients.init(&b.cfg)
+	b.fetchSessions.Init(&b.cfg)
+	b.producerIDs.b = b
+	b.quotas.Init(&b.cfg)
+	b.telemetry.Init(&b.cfg)
 	b.initCoordination()
 	if err := b.openHost(); err != nil {
 		return nil, err
@@ -66,8 +67,8 @@ func New(cfg Config) (*Broker, error) {
 	return b, nil
 }
 
-// Config is what the broker was made with.
+// Config returns the broker's configuration, with the defaults filled in.
 func (b *Broker) Config() *Config { return &b.cfg }
 
-// Image is the newest metadata whose partitions are ready.
+// Image returns the newest metadata whose partitions are ready.
 func (b *Broker) Image() *meta.Image { return b.image.Load() }

@@ -9,8 +9,8 @@ import (
 	"github.com/twmb/franz-go/pkg/kgo"
 )
 
-// The clock jumps an hour back, and forth again, between appends, checkpoints, retention and the expiry of
-// producers: every record is taken and kept, once, and times are what the clock said.
+// The clock jumps back and forth by an hour between appends, checkpoints, retention and the expiry of
+// producers. Every record must still be accepted and kept exactly once.
 func TestClockJumps(t *testing.T) {
 	var shift atomic.Int64
 	f := start(t, func(c *Config) {
@@ -47,6 +47,6 @@ func TestClockJumps(t *testing.T) {
 		})
 	}
 	if start := f.Partition("t", 0).LogStart(); start != 0 {
-		t.Errorf("it starts at %d", start)
+		t.Errorf("the log starts at %d, want 0", start)
 	}
 }

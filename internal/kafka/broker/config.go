@@ -14,7 +14,7 @@ import (
 	"github.com/kalda/kalda/internal/transport"
 )
 
-// Config is what a Broker needs to know. Zero values mean the defaults told beside them.
+// Config configures a Broker. Where a comment gives a default, the zero value stands for it.
 type Config struct {
 	Authorizer *authorizer.Authorizer // nil: everything is allowed
 	Tokens     meta.TokenRules
@@ -26,22 +26,23 @@ type Config struct {
 	KRaftVersion func() int16
 	// Incarnation identifies this run in the broker's registration.
 	Incarnation meta.UUID
-	// Announced has the listeners for which the operator has named a host. On another listener of the only
-	// node, a client is told the address it dialled.
+	// Announced holds the listeners for which the operator has named a host. If the cluster has a single node,
+	// its other listeners advertise the address that the client dialled.
 	Announced map[string]bool
 
 	Network transport.Network // to other brokers; default: the OS's
 
 	FS      vfs.FS   // default: the OS's
 	LogDirs []string // log.dirs, formatted
-	// DirIDs are the directory ids by position in LogDirs; used to find out which dirs a partition is assigned
-	// to.
+	// DirIDs are the directory ids, in the order of LogDirs. The metadata assigns replicas to directories by
+	// these ids.
 	DirIDs []meta.UUID
-	// FailedDirs are those of log.dirs that can't even be identified, and why.
+	// FailedDirs maps each entry of log.dirs whose id could not be read to the error.
 	FailedDirs map[string]error
-	// LogFiles bounds the files that logs keep open; nil is no bound.
+	// LogFiles bounds the files that logs keep open; nil means no bound.
 	LogFiles *seglog.FileBudget
-	// Reserves hold back space for emptying a full disk, by cleaned path.
+	// Reserves holds, by cleaned directory path, the disk space that is kept back so that a full disk can be
+	// emptied.
 	Reserves map[string]*seglog.Reserve
 
 	// RemoteStore is nil without tiered storage.
@@ -49,7 +50,7 @@ type Config struct {
 
 	// Node is this node's static configuration. It is required.
 	Node *config.Server
-	// Logs are the levels of loggers, which configs of kind BROKER_LOGGER read and change; nil: there are none.
+	// Logs holds the log levels that BROKER_LOGGER configs read and change. It may be nil.
 	Logs *obs.Logs
 
 	// Topic makes the effective configuration of a topic from what is set on it; nil: Kafka's defaults alone.
@@ -66,17 +67,17 @@ type Config struct {
 	RetentionCheck        time.Duration // log.retention.check.interval.ms; 5 min
 	InitialTaskDelay      time.Duration // log.initial.task.delay.ms; 30 s
 	FlushCheck            time.Duration // log.flush.scheduler.interval.ms; never
-	UnpackBytes           int           // most that a batch may decompress to; see rulesOf
+	UnpackBytes           int           // bound on a decompressed batch; derived from max.message.bytes
 	RecoveryThreads       int           // num.recovery.threads.per.data.dir; 2
 	AutoCreateTopics      bool          // auto.create.topics.enable
-	DefaultPartitions     int32         // num.partitions, or -1 for the controller's; 1
-	DefaultReplication    int16         // default.replication.factor, likewise; 1
+	DefaultPartitions     int32         // num.partitions, or -1 to let the controller choose; 1
+	DefaultReplication    int16         // default.replication.factor, or -1 likewise; 1
 	OffsetsPartitions     int32         // offsets.topic.num.partitions; 50
 	OffsetsReplication    int16         // offsets.topic.replication.factor; 3
 	TransactionPartitions int32         // transaction.state.log.num.partitions; 50
 	TelemetryMaxBytes     int           // telemetry.max.bytes; 1 MiB
-	TelemetryClients      int           // kalda.max.telemetry.clients; 1000. Negative: clients aren't asked
-	TelemetryQuiet        bool          // clients are told that they may be asked once there is a subscription
+	TelemetryClients      int           // kalda.max.telemetry.clients; 1000, negative: no telemetry
+	TelemetryQuiet        bool          // advertise the telemetry APIs only while a subscription exists
 	TelemetryMetrics      int           // kalda.max.telemetry.metrics.per.client; 1000
 	QuotaSamples          int           // quota.window.num; 11
 	QuotaWindow           time.Duration // quota.window.size.seconds; 1 s
@@ -85,39 +86,40 @@ type Config struct {
 	ControlPlane ControlPlane // nil in KRaft mode
 
 	Forward Forward // to the active controller
-	Groups  Groups  // nil: group requests aren't served
-	// Transactions coordinates transactions; nil: they aren't served.
+	Groups  Groups  // the group coordinator; nil: group requests are not served
+	// Transactions is the transaction coordinator. If it is nil, transactions are not served.
 	Transactions Transactions
 	// SharePersister remembers for share groups; nil: who Shares is, if it is.
 	SharePersister SharePersister
-	// Shares coordinates the state of share partitions; nil: share groups aren't served.
+	// Shares is the share coordinator. If it is nil, share groups are not served.
 	Shares Shares
 	// ShareGroup makes the effective configuration of a share group from what is set on it; nil: Node's, or
 	// Kafka's defaults.
 	ShareGroup func(overrides map[string]string, dyn config.Dynamic) config.ShareConfig
-	// ShareSessions is how many members of share groups may fetch here at a time:
-	// group.share.max.share.sessions; 2000.
+	// ShareSessions is group.share.max.share.sessions, the number of share group members that may fetch here at
+	// a time. The default is 2000.
 	ShareSessions int
-	// ShareWait is how long a share coordinator is looked for; 10 s.
+	// ShareWait bounds the retries of a request to a share coordinator. The default is 10 s.
 	ShareWait time.Duration
-	// ShareRefresh is after how long unchanged share state is written again, and SharePrune how often what is
-	// older than all of it is deleted: share.coordinator.cold.partition.snapshot.interval.ms and
-	// share.coordinator.state.topic.prune.interval.ms; 5 min.
+	// ShareRefresh is share.coordinator.cold.partition.snapshot.interval.ms, after which unchanged share state
+	// is written again. SharePrune is share.coordinator.state.topic.prune.interval.ms, the interval at which
+	// superseded share state is deleted. Both default to 5 min.
 	ShareRefresh, SharePrune time.Duration
 	// ValidateSecurity, if set, checks the dynamic settings that this broker is about to get.
 	ValidateSecurity func(values map[string]string) error
-	// VerifyTransactions is transaction.partition.verification.enable, which may change; nil: yes.
+	// VerifyTransactions returns transaction.partition.verification.enable, which is dynamic; nil means true.
 	VerifyTransactions func() bool
-	// TxnRetry and TxnRetryMax are how often and how long adding partitions to a transaction is tried again
-	// while the last one completes: add.partitions.to.txn.retry.backoff.ms and .max.ms; 20 ms, 100 ms.
+	// TxnRetry and TxnRetryMax are add.partitions.to.txn.retry.backoff.ms and its .max.ms: how often and how
+	// long adding partitions is retried while the previous transaction completes. The defaults are 20 ms and 100
+	// ms.
 	TxnRetry, TxnRetryMax time.Duration
 
 	Log     *slog.Logger     // default: slog.Default()
-	Metrics *Metrics         // default: not kept
+	Metrics *Metrics         // default: a set that nothing exports
 	Now     func() time.Time // default: time.Now
 }
 
-func (c *Config) fill() {
+func (c *Config) fillDefaults() {
 	orDefault(&c.FetchMaxBytes, 55<<20)
 	orDefault(&c.FetchSessions, 1000)
 	orDefault(&c.MaxRequestPartitions, 2000)

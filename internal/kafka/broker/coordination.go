@@ -21,12 +21,12 @@ func (b *Broker) initCoordination() {
 		peers.Listener = c.Node.InterBrokerListener
 		peers.Timeout = c.Node.Duration(setting.RequestTimeoutMs)
 	}
-	b.txns = txnclient.New(txnclient.Config{
+	b.txnClient = txnclient.New(txnclient.Config{
 		Config: peers, WriteLocal: b.writeMarker, AddLocal: b.addPartitions,
 		RetryBackoff: c.TxnRetry, RetryTimeout: c.TxnRetryMax,
 	})
 	b.persister = sharepartition.NewPersister(sharepartition.PersisterConfig{
-		Config: peers, RetryTimeout: c.ShareWait, SubmitLocal: b.shareState,
+		Config: peers, RetryTimeout: c.ShareWait, SubmitLocal: b.submitToShareCoordinator,
 		CreateTopic: func(done func()) {
 			b.autoCreate([]string{shareTopic}, Origin{Internal: true}, done)
 		},
@@ -35,10 +35,10 @@ func (b *Broker) initCoordination() {
 		c.SharePersister = persister{b.persister}
 	}
 	b.shares = sharepartition.NewCache(sharepartition.Config{
-		Config: peers, MaxSessions: c.ShareSessions, Persister: b.persister, Metrics: &b.m.Share, Now: c.Now,
-		Hosted: b.PartitionByID, TopicConfig: b.topicConfig, Forward: b.toController,
+		Config: peers, MaxSessions: c.ShareSessions, Persister: b.persister, Metrics: &b.metrics.Share, Now: c.Now,
+		Hosted: b.PartitionByID, TopicConfig: b.TopicConfig, Forward: b.toController,
 		GroupConfig: func(img *meta.Image, id string) config.ShareConfig {
-			return c.ShareGroup(img.Config(meta.ConfigGroup, id), b.dynamic(img))
+			return c.ShareGroup(img.Config(meta.ConfigGroup, id), b.Dynamic(img))
 		},
 	})
 }
@@ -72,5 +72,5 @@ func (b *Broker) closeCoordination() {
 			coordinator.Close()
 		}
 	}
-	b.txns.Close()
+	b.txnClient.Close()
 }

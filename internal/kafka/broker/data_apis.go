@@ -7,7 +7,7 @@ import (
 	"github.com/kalda/kalda/internal/kafka/wire"
 )
 
-// dataAPIs are the rows of the data path.
+// dataAPIs returns the APIs that read and write partitions.
 func (b *Broker) dataAPIs() []wire.API {
 	zero := int16(0)
 	return []wire.API{

@@ -78,9 +78,9 @@ func TestRestartKeepsRecordsAndProducers(t *testing.T) {
 	}
 }
 
-// TestReplayIsWrittenDown: the producers' state that was made from many batches after an unclean stop isn't
-// made from them again if the node is killed once more before its next checkpoint.
-func TestReplayIsWrittenDown(t *testing.T) {
+// Producer state that was rebuilt from many batches after a crash is saved at once, so that a second crash
+// before the next checkpoint does not replay them again.
+func TestReplayedProducerStateIsSaved(t *testing.T) {
 	f := start(t)
 	f.topic("t", 1)
 	p := f.client(kgo.DefaultProduceTopic("t"))

@@ -28,7 +28,7 @@ func (b *Broker) describer() *Describer {
 	}
 }
 
-// APIs returns the rows.
+// APIs returns the APIs that the Describer serves.
 func (d *Describer) APIs() []wire.API {
 	describeCluster := d.Authorizer.Cluster(acl.Describe, refuseRequest)
 	return []wire.API{

@@ -1,6 +1,10 @@
-// Package broker is the Kafka API of a node, with one file per API key. A handler decodes its request, calls
-// a partition, a coordinator or the controller, and encodes the response.
+// Package broker is the Kafka API of a node. A handler decodes its request, calls a partition, a coordinator
+// or the controller, and encodes the response. apis.go lists the APIs. The handlers are in the files
+// api_KEY_name.go; an API that is only forwarded to the controller has no file.
 //
 // A Broker answers from an immutable metadata image. ApplyImage has package hosting create the partitions of
 // a new image before it publishes the image, so a leader is announced only once it can be written to.
+//
+// A handler never blocks its connection on another node or client. It either replies from a callback, or
+// parks the request (wire.Request.Park), which is then resumed by a wake-up or a deadline.
 package broker

@@ -9,21 +9,21 @@ import (
 	"github.com/kalda/kalda/internal/format/tiering"
 )
 
-// dynamic is what an image holds for this broker and for all brokers.
-func (b *Broker) dynamic(img *meta.Image) config.Dynamic {
+// Dynamic returns the dynamic configs that an image holds for this broker and for all brokers.
+func (b *Broker) Dynamic(img *meta.Image) config.Dynamic {
 	return config.Dynamic(img.BrokerConfigs(b.cfg.NodeID))
 }
 
-// topicConfig is the effective configuration of a topic by an image: its own values, then the broker's
-// dynamic ones, then the file's. What is set and not valid is passed over.
-func (b *Broker) topicConfig(img *meta.Image, topic string) config.TopicConfig {
+// TopicConfig returns the effective configuration of a topic. Its own values take precedence over the
+// broker's dynamic ones, and those over the configuration file. Invalid values are ignored with a warning.
+func (b *Broker) TopicConfig(img *meta.Image, topic string) config.TopicConfig {
 	own := img.Config(meta.ConfigTopic, topic)
 	if b.cfg.Node == nil {
 		return b.cfg.Topic(own)
 	}
-	c, err := b.cfg.Node.Topic(own, b.dynamic(img))
+	c, err := b.cfg.Node.Topic(own, b.Dynamic(img))
 	if err != nil {
-		b.log.Warn("configs of a topic were passed over", "topic", topic, "reason", err)
+		b.log.Warn("ignoring invalid configs of a topic", "topic", topic, "reason", err)
 	}
 	// Apache Kafka and earlier releases create this topic without the key. The broker's default would delete
 	// the state of idle share groups.
@@ -31,7 +31,8 @@ func (b *Broker) topicConfig(img *meta.Image, topic string) config.TopicConfig {
 		c.RetentionBytes = -1
 	}
 	if topic == tiering.MetadataTopic {
-		// Local segments are deleted on the strength of its records, so those must survive a power cut.
+		// Local segments are deleted once its records say that they are copied, so those records must survive a
+		// power cut.
 		if c.FlushMessages = 1; own["retention.bytes"] == "" {
 			c.RetentionBytes = -1
 		}
@@ -47,9 +48,9 @@ func (b *Broker) topicConfig(img *meta.Image, topic string) config.TopicConfig {
 	return c
 }
 
-// configsChanged tells whether a delta may change the configuration of every topic: a broker key gives
-// topics their defaults.
-func (b *Broker) configsChanged(d *meta.Delta) bool {
+// BrokerConfigChanged reports whether a delta may change this broker's dynamic configs. Those give every
+// topic its defaults.
+func (b *Broker) BrokerConfigChanged(d *meta.Delta) bool {
 	if d.Snapshot {
 		return true
 	}
@@ -61,13 +62,13 @@ func (b *Broker) configsChanged(d *meta.Delta) bool {
 	return false
 }
 
-// applySettings takes over the broker's own keys that may change while it runs, of those that nobody looks up
-// when they are needed.
-func (b *Broker) applySettings(img *meta.Image, d *meta.Delta) {
-	if b.cfg.Node == nil || !b.configsChanged(d) {
+// applyBrokerSettings passes changed dynamic configs to the components that keep a copy of them. Other
+// components look them up on each use.
+func (b *Broker) applyBrokerSettings(img *meta.Image, d *meta.Delta) {
+	if b.cfg.Node == nil || !b.BrokerConfigChanged(d) {
 		return
 	}
-	now := b.cfg.Node.With(b.dynamic(img))
+	now := b.cfg.Node.With(b.Dynamic(img))
 	b.env.ProducerExpiryMs.Store(now.Int64(setting.ProducerIDExpirationMs))
 	b.applyReplicationSettings(now)
 	if b.remote != nil {
@@ -76,22 +77,22 @@ func (b *Broker) applySettings(img *meta.Image, d *meta.Delta) {
 	b.recoveryThreads = now.Int(setting.NumRecoveryThreadsPerDataDir)
 }
 
-// noteIdle warns of configs that were set and have no effect in this release, each key once: nothing is
-// accepted in silence that doesn't act. Only the image's goroutine calls it.
-func (b *Broker) noteIdle(img *meta.Image, d *meta.Delta) {
+// WarnIneffective logs a warning, once for each key, for dynamic configs that are accepted but have no
+// effect. Only the goroutine that applies images may call it.
+func (b *Broker) WarnIneffective(img *meta.Image, d *meta.Delta) {
 	for res := range d.Configs {
 		if res.Kind == meta.ConfigBroker && res.Name != "" && res.Name != strconv.Itoa(int(b.cfg.NodeID)) {
 			continue
 		}
 		for name := range img.Config(res.Kind, res.Name) {
-			if !b.cfg.Node.Idle(config.Resource(res.Kind), name) || b.idle[name] {
+			if !b.cfg.Node.Idle(config.Resource(res.Kind), name) || b.warnedKeys[name] {
 				continue
 			}
-			if b.idle == nil {
-				b.idle = map[string]bool{}
+			if b.warnedKeys == nil {
+				b.warnedKeys = map[string]bool{}
 			}
-			b.idle[name] = true
-			b.log.Warn("a config was set that has no effect while this release runs", "key", name, "resource", res.Name)
+			b.warnedKeys[name] = true
+			b.log.Warn("a dynamic config is set that has no effect in this release", "key", name, "resource", res.Name)
 		}
 	}
 }

@@ -7,8 +7,8 @@ import (
 	"github.com/kalda/kalda/internal/kafka/wire"
 )
 
-// node is a broker as clients are told of it.
-type node struct {
+// advertisedBroker is a broker's address as a response gives it to clients.
+type advertisedBroker struct {
 	id     meta.NodeID
 	host   string
 	port   int32
@@ -16,32 +16,32 @@ type node struct {
 	fenced bool
 }
 
-// nodes are the brokers that can be reached under the listener that r came in on, by id; fenced ones only
-// if asked for.
-func (b *Broker) nodes(img *meta.Image, conn *wire.Conn, fenced bool) []node {
-	var list []node
+// advertisedBrokers returns the brokers that have conn's listener, sorted by id. Fenced ones are included
+// only if fenced is set.
+func (b *Broker) advertisedBrokers(img *meta.Image, conn *wire.Conn, fenced bool) []advertisedBroker {
+	var list []advertisedBroker
 	alone := true
 	for k := range img.Brokers() {
 		alone = alone && k.ID == b.cfg.NodeID
 		if k.Fenced && !fenced {
 			continue
 		}
-		if e := endpoint(k, conn.Listener); e != nil {
-			list = append(list, node{k.ID, e.Host, int32(e.Port), strOrNil(k.Rack), k.Fenced})
+		if e := endpointOf(k, conn.Listener); e != nil {
+			list = append(list, advertisedBroker{k.ID, e.Host, int32(e.Port), strOrNil(k.Rack), k.Fenced})
 		}
 	}
 	sort.Slice(list, func(i, j int) bool { return list[i].id < list[j].id })
-	announced := b.cfg.Announced[conn.Listener] || b.dynamic(img).Broker["advertised.listeners"] != ""
+	announced := b.cfg.Announced[conn.Listener] || b.Dynamic(img).Broker["advertised.listeners"] != ""
 	if len(list) == 1 && alone && !announced {
-		// Nobody said where clients find this node, but this one found it.
+		// The operator has named no host for this listener, so advertise the address that the client has reached.
 		local := conn.Local
 		list[0].host, list[0].port = local.Addr().Unmap().WithZone("").String(), int32(local.Port())
 	}
 	return list
 }
 
-// endpoint is where a broker listens under a listener's name, nil if it doesn't.
-func endpoint(k *meta.Broker, listener string) *meta.Endpoint {
+// endpointOf returns a broker's endpoint for a listener, or nil.
+func endpointOf(k *meta.Broker, listener string) *meta.Endpoint {
 	for i := range k.Endpoints {
 		if k.Endpoints[i].Name == listener {
 			return &k.Endpoints[i]
@@ -50,11 +50,11 @@ func endpoint(k *meta.Broker, listener string) *meta.Endpoint {
 	return nil
 }
 
-// controllerFor is the id that clients are told as the controller's: of any live broker, which forwards
-// what is the controller's to answer (KIP-631). Different connections get different ones. ZooKeeper mode
-// forwards nothing, so there it is the true controller.
-func (b *Broker) controllerFor(list []node, r *wire.Request) int32 {
-	var live []node
+// advertisedController returns the controller id for a response. In KRaft mode that is any live broker, since
+// each forwards requests to the real controller (KIP-631), and it varies by connection. ZooKeeper mode
+// forwards nothing, so there it is the real controller.
+func (b *Broker) advertisedController(list []advertisedBroker, r *wire.Request) int32 {
+	var live []advertisedBroker
 	for _, n := range list {
 		if !n.fenced && (b.cfg.ControlPlane == nil || n.id == b.cfg.ControlPlane.ControllerID()) {
 			live = append(live, n)

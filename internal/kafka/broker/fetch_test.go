@@ -16,8 +16,8 @@ import (
 	"github.com/kalda/kalda/internal/kafka/partition"
 )
 
-// moved makes a node the leader of partition 0.
-func moved(topic string, to record.NodeID, isr ...record.NodeID) record.Metadata {
+// leaderChange returns a record that makes a node the leader of partition 0.
+func leaderChange(topic string, to record.NodeID, isr ...record.NodeID) record.Metadata {
 	c := record.NewPartitionChange()
 	c.TopicID, c.Leader, c.ISR = topicID(topic), to, isr
 	return c
@@ -26,9 +26,9 @@ func moved(topic string, to record.NodeID, isr ...record.NodeID) record.Metadata
 func TestFetchErrors(t *testing.T) {
 	f := start(t)
 	f.topic("t", 1)
-	c := f.raw()
+	c := f.dial()
 	c.produce("t", records(3), 9)
-	f.apply(moved("t", 1))
+	f.apply(leaderChange("t", 1))
 	epoch := f.Partition("t", 0).LeaderEpoch()
 	if epoch != 1 {
 		t.Fatalf("epoch %d", epoch)
@@ -59,13 +59,13 @@ func TestFetchErrors(t *testing.T) {
 			p := &req.Topics[0].Partitions[0]
 			p.CurrentLeaderEpoch, p.LastFetchedEpoch = k.epoch, k.lastly
 			req.MaxWaitMillis = 0
-			got := do[*kmsg.FetchResponse](c, req, k.version).Topics[0].Partitions[0]
+			got := roundTrip[*kmsg.FetchResponse](c, req, k.version).Topics[0].Partitions[0]
 			if kerr.Code(got.ErrorCode) != k.want {
 				t.Errorf("%v, want %v", kerr.Code(got.ErrorCode), k.want)
 			}
 			leader := got.CurrentLeader
 			if k.want == kerr.FencedLeaderEpoch && (leader.LeaderID != 1 || leader.LeaderEpoch != 1) {
-				t.Errorf("the leader is told as %+v", leader)
+				t.Errorf("the leader hint is %+v", leader)
 			}
 		})
 	}
@@ -74,9 +74,9 @@ func TestFetchErrors(t *testing.T) {
 func TestAResignedLeaderNamesItsSuccessorBeforeTheImageIsPublished(t *testing.T) {
 	f := start(t)
 	f.topic("t", 1)
-	c := f.raw()
+	c := f.dial()
 	c.produce("t", records(1), 10)
-	change := moved("t", 2, 2)
+	change := leaderChange("t", 2, 2)
 	raw := [][]byte{record.AppendMetadata(nil, change, change.Latest())}
 	img, d, err := f.img.Apply(f.img.Offset+1, 1, time.Now().UnixMilli(), raw)
 	if err != nil {
@@ -87,22 +87,22 @@ func TestAResignedLeaderNamesItsSuccessorBeforeTheImageIsPublished(t *testing.T)
 	if hint := produced.CurrentLeader; hint.LeaderID != 2 || hint.LeaderEpoch != 1 {
 		t.Errorf("Produce: %v with the hint %+v", kerr.Code(produced.ErrorCode), hint)
 	}
-	fetched := do[*kmsg.FetchResponse](c, fetchFrom("t", 0, 5), 16).Topics[0].Partitions[0]
+	fetched := roundTrip[*kmsg.FetchResponse](c, fetchFrom("t", 0, 5), 16).Topics[0].Partitions[0]
 	if hint := fetched.CurrentLeader; hint.LeaderID != 2 || hint.LeaderEpoch != 1 {
 		t.Errorf("Fetch: %v with the hint %+v", kerr.Code(fetched.ErrorCode), hint)
 	}
 }
 
-func TestFetchTellsWhereLogsDiverge(t *testing.T) {
+func TestFetchReportsTheDivergingEpoch(t *testing.T) {
 	f := start(t)
 	f.topic("t", 1)
-	c := f.raw()
+	c := f.dial()
 	c.produce("t", records(3), 9)
-	f.apply(moved("t", 1))
+	f.apply(leaderChange("t", 1))
 	c.produce("t", records(3), 9)
 	req := fetchFrom("t", 0, 5)
 	req.Topics[0].Partitions[0].LastFetchedEpoch = 0
-	got := do[*kmsg.FetchResponse](c, req, 12).Topics[0].Partitions[0]
+	got := roundTrip[*kmsg.FetchResponse](c, req, 12).Topics[0].Partitions[0]
 	if got.DivergingEpoch.Epoch != 0 || got.DivergingEpoch.EndOffset != 3 || len(got.RecordBatches) != 0 {
 		t.Errorf("%+v", got)
 	}
@@ -111,11 +111,11 @@ func TestFetchTellsWhereLogsDiverge(t *testing.T) {
 func TestFetchLimits(t *testing.T) {
 	f := start(t)
 	f.topic("t", 2)
-	c := f.raw()
+	c := f.dial()
 	size := len(records(10))
 	for range 20 {
 		for n := range int32(2) {
-			do[*kmsg.ProduceResponse](c, produceTo("t", n, -1, records(10)), 9)
+			roundTrip[*kmsg.ProduceResponse](c, produceTo("t", n, -1, records(10)), 9)
 		}
 	}
 	both := func(max, first, second int32) (int, int) {
@@ -124,7 +124,7 @@ func TestFetchLimits(t *testing.T) {
 		req.Topics[0].Partitions = append(req.Topics[0].Partitions, fetchFrom("t", 1, 0).Topics[0].Partitions...)
 		req.Topics[0].Partitions[0].PartitionMaxBytes = first
 		req.Topics[0].Partitions[1].PartitionMaxBytes = second
-		parts := do[*kmsg.FetchResponse](c, req, 12).Topics[0].Partitions
+		parts := roundTrip[*kmsg.FetchResponse](c, req, 12).Topics[0].Partitions
 		return len(parts[0].RecordBatches), len(parts[1].RecordBatches)
 	}
 	for _, k := range []struct {
@@ -151,13 +151,13 @@ func TestFetchDoesNotWaitForMinBytesBehindABacklog(t *testing.T) {
 	size := len(records(1))
 	f.topic("rolled", 1)
 	f.topic("two", 2)
-	c := f.raw()
+	c := f.dial()
 	for n := range int32(2) {
 		if err := f.Partition("rolled", 0).Log().Roll(0); err != nil {
 			t.Fatal(err)
 		}
 		c.produce("rolled", records(1), 9)
-		do[*kmsg.ProduceResponse](c, produceTo("two", n, -1, records(1)), 9)
+		roundTrip[*kmsg.ProduceResponse](c, produceTo("two", n, -1, records(1)), 9)
 	}
 	olderSegment, fullReply := fetchFrom("rolled", 0, 0), fetchFrom("two", 0, 0)
 	fullReply.Topics[0].Partitions = append(fullReply.Topics[0].Partitions,
@@ -165,7 +165,7 @@ func TestFetchDoesNotWaitForMinBytesBehindABacklog(t *testing.T) {
 	fullReply.MaxBytes = int32(size + 1)
 	for _, req := range []*kmsg.FetchRequest{olderSegment, fullReply} {
 		req.MinBytes, req.MaxWaitMillis = 1<<20, 3_600_000
-		if n := len(do[*kmsg.FetchResponse](c, req, 12).Topics[0].Partitions[0].RecordBatches); n != size {
+		if n := len(roundTrip[*kmsg.FetchResponse](c, req, 12).Topics[0].Partitions[0].RecordBatches); n != size {
 			t.Errorf("%s: got %d bytes, want %d", req.Topics[0].Topic, n, size)
 		}
 	}
@@ -174,7 +174,7 @@ func TestFetchDoesNotWaitForMinBytesBehindABacklog(t *testing.T) {
 func TestFetchWaits(t *testing.T) {
 	f := start(t)
 	f.topic("t", 3)
-	p, c := f.raw(), f.raw()
+	p, c := f.dial(), f.dial()
 	size := len(records(1))
 	req := fetchFrom("t", 0, 0)
 	for n := range int32(2) {
@@ -183,14 +183,14 @@ func TestFetchWaits(t *testing.T) {
 	req.MaxWaitMillis, req.MinBytes = 20000, int32(3*size)
 	c.send(req, 12)
 	for n := range int32(3) {
-		for n < 2 && f.m.ParkedFetch.Load() == 0 {
+		for n < 2 && f.metrics.ParkedFetch.Load() == 0 {
 			time.Sleep(time.Millisecond)
 		}
-		do[*kmsg.ProduceResponse](p, produceTo("t", n, -1, records(1)), 9)
+		roundTrip[*kmsg.ProduceResponse](p, produceTo("t", n, -1, records(1)), 9)
 	}
 	resp := kmsg.NewPtrFetchResponse()
 	resp.Version = 12
-	if err := resp.ReadFrom(c.body(true)); err != nil {
+	if err := resp.ReadFrom(c.readBody(true)); err != nil {
 		t.Fatal(err)
 	}
 	for _, part := range resp.Topics[0].Partitions {
@@ -207,7 +207,7 @@ func TestFetchWaits(t *testing.T) {
 	for i := range req.Topics[0].Partitions {
 		req.Topics[0].Partitions[i].FetchOffset = 1
 	}
-	got := do[*kmsg.FetchResponse](c, req, 12).Topics[0].Partitions[0]
+	got := roundTrip[*kmsg.FetchResponse](c, req, 12).Topics[0].Partitions[0]
 	if got.ErrorCode != 0 || len(got.RecordBatches) != 0 {
 		t.Errorf("after the wait: %+v", got)
 	}
@@ -216,18 +216,18 @@ func TestFetchWaits(t *testing.T) {
 func TestParkedFetchesEndWithTheirTopicAndTheirClient(t *testing.T) {
 	f := start(t)
 	f.topic("t", 1)
-	c, gone := f.raw(), f.raw()
+	c, gone := f.dial(), f.dial()
 	req := fetchFrom("t", 0, 0)
 	req.MaxWaitMillis = 20000
 	gone.send(req, 12)
 	c.send(req, 12)
-	for f.m.ParkedFetch.Load() < 2 {
+	for f.metrics.ParkedFetch.Load() < 2 {
 		time.Sleep(time.Millisecond)
 	}
 	f.apply(&record.RemoveTopic{TopicID: topicID("t")})
 	resp := kmsg.NewPtrFetchResponse()
 	resp.Version = 12
-	if err := resp.ReadFrom(c.body(true)); err != nil {
+	if err := resp.ReadFrom(c.readBody(true)); err != nil {
 		t.Fatal(err)
 	}
 	switch code := kerr.Code(resp.Topics[0].Partitions[0].ErrorCode); code {
@@ -245,12 +245,12 @@ func TestFetchSessions(t *testing.T) {
 		f := start(t)
 		f.topic("t", 2)
 		f.topic("u", 1)
-		c := f.raw()
+		c := f.dial()
 		req := fetchFrom("t", 0, 0)
 		req.Topics[0].Partitions = append(req.Topics[0].Partitions, fetchFrom("t", 1, 0).Topics[0].Partitions...)
 		req.Topics = append(req.Topics, fetchFrom("u", 0, 0).Topics...)
 		req.SessionEpoch = 0
-		resp := do[*kmsg.FetchResponse](c, req, v)
+		resp := roundTrip[*kmsg.FetchResponse](c, req, v)
 		id := resp.SessionID
 		if id == 0 || len(resp.Topics) != 2 || len(resp.Topics[0].Partitions) != 2 {
 			t.Fatalf("v%d: a full fetch gave %+v", v, resp)
@@ -261,12 +261,12 @@ func TestFetchSessions(t *testing.T) {
 			if change != nil {
 				change(req)
 			}
-			return do[*kmsg.FetchResponse](c, req, v)
+			return roundTrip[*kmsg.FetchResponse](c, req, v)
 		}
 		if resp = next(1, nil); resp.ErrorCode != 0 || resp.SessionID != id || len(resp.Topics) != 0 {
 			t.Fatalf("v%d: nothing changed, but: %+v", v, resp)
 		}
-		do[*kmsg.ProduceResponse](c, produceTo("u", 0, -1, records(1)), 9)
+		roundTrip[*kmsg.ProduceResponse](c, produceTo("u", 0, -1, records(1)), 9)
 		resp = next(2, nil)
 		if len(resp.Topics) != 1 || resp.Topics[0].Partitions[0].HighWatermark != 1 {
 			t.Fatalf("v%d: one topic changed, but: %+v", v, resp)
@@ -280,7 +280,7 @@ func TestFetchSessions(t *testing.T) {
 		if len(resp.Topics) != 0 {
 			t.Fatalf("v%d: %+v", v, resp)
 		}
-		do[*kmsg.ProduceResponse](c, produceTo("t", 1, -1, records(1)), 9)
+		roundTrip[*kmsg.ProduceResponse](c, produceTo("t", 1, -1, records(1)), 9)
 		if resp = next(4, nil); len(resp.Topics) != 0 {
 			t.Fatalf("v%d: a forgotten partition came back: %+v", v, resp)
 		}
@@ -299,7 +299,7 @@ func TestFetchSessions(t *testing.T) {
 func TestBigFetchesComeFromTheFile(t *testing.T) {
 	f := start(t)
 	f.topic("t", 1)
-	c := f.raw()
+	c := f.dial()
 	var want []byte
 	var begins []int
 	for i := range 30 {
@@ -310,7 +310,7 @@ func TestBigFetchesComeFromTheFile(t *testing.T) {
 		want = append(want, b...)
 	}
 	for _, v := range []int16{4, 11, 12, 18} {
-		for i, from := range begins { // the pages at both ends are copied, the others aren't
+		for i, from := range begins { // The partial pages at both ends are copied; the rest is sent from the file.
 			if got := c.fetch("t", int64(1000*i), v); !bytes.Equal(got.RecordBatches, want[from:]) {
 				t.Fatalf("v%d from %d: %d bytes, want %d, or other ones", v, i, len(got.RecordBatches), len(want)-from)
 			}
@@ -318,13 +318,12 @@ func TestBigFetchesComeFromTheFile(t *testing.T) {
 	}
 }
 
-// The first records of a reply stay within one packet if they would hardly not, but for a whole batch, or for
-// who asked for more.
-func TestRepliesOfOnePacket(t *testing.T) {
+// A limit that is slightly above one packet is lowered to it, unless the first batch or MinBytes is larger.
+func TestFetchRepliesAreTrimmedToOnePacket(t *testing.T) {
 	f := start(t)
 	f.topic("small", 1)
 	f.topic("large", 1)
-	c := f.raw()
+	c := f.dial()
 	for range 200 {
 		c.produce("small", records(100), 9)
 	}
@@ -347,7 +346,7 @@ func TestRepliesOfOnePacket(t *testing.T) {
 		req := fetchFrom(x.topic, 0, 0)
 		req.MinBytes, req.MaxWaitMillis = int32(x.least), 60_000
 		req.Topics[0].Partitions[0].PartitionMaxBytes = int32(x.most)
-		if n := len(do[*kmsg.FetchResponse](c, req, 12).Topics[0].Partitions[0].RecordBatches); n != x.n {
+		if n := len(roundTrip[*kmsg.FetchResponse](c, req, 12).Topics[0].Partitions[0].RecordBatches); n != x.n {
 			t.Errorf("%d to %d bytes of %s: got %d, want %d", x.least, x.most, x.topic, n, x.n)
 		}
 	}
@@ -359,9 +358,9 @@ func TestHighWatermarkWaitsForFollowers(t *testing.T) {
 		TopicID: topicID("t"), Replicas: []record.NodeID{1, 2}, ISR: []record.NodeID{1, 2}, Leader: 1,
 		Directories: []record.UUID{{}, {}},
 	})
-	c, follower := f.raw(), f.raw()
+	c, follower := f.dial(), f.dial()
 	c.send(produceTo("t", 0, -1, records(2)), 9)
-	for f.m.ParkedProduce.Load() == 0 {
+	for f.metrics.ParkedProduce.Load() == 0 {
 		time.Sleep(time.Millisecond)
 	}
 	if hw := f.Partition("t", 0).HW(); hw != 0 {
@@ -369,33 +368,33 @@ func TestHighWatermarkWaitsForFollowers(t *testing.T) {
 	}
 	req := fetchFrom("t", 0, 0)
 	req.ReplicaID = 2
-	if got := do[*kmsg.FetchResponse](follower, req, 12).Topics[0].Partitions[0]; len(got.RecordBatches) == 0 {
+	if got := roundTrip[*kmsg.FetchResponse](follower, req, 12).Topics[0].Partitions[0]; len(got.RecordBatches) == 0 {
 		t.Fatal("the follower gets nothing")
 	}
 	req.Topics[0].Partitions[0].FetchOffset = 2
-	do[*kmsg.FetchResponse](follower, req, 12)
+	roundTrip[*kmsg.FetchResponse](follower, req, 12)
 	resp := kmsg.NewPtrProduceResponse()
 	resp.Version = 9
-	if err := resp.ReadFrom(c.body(true)); err != nil || resp.Topics[0].Partitions[0].ErrorCode != 0 {
+	if err := resp.ReadFrom(c.readBody(true)); err != nil || resp.Topics[0].Partitions[0].ErrorCode != 0 {
 		t.Fatalf("%+v %v", resp, err)
 	}
 	short := produceTo("t", 0, -1, records(1))
 	short.TimeoutMillis = 5
-	p := do[*kmsg.ProduceResponse](c, short, 9).Topics[0].Partitions[0]
+	p := roundTrip[*kmsg.ProduceResponse](c, short, 9).Topics[0].Partitions[0]
 	if kerr.Code(p.ErrorCode) != kerr.RequestTimedOut {
 		t.Errorf("%v", kerr.Code(p.ErrorCode))
 	}
 	c.send(produceTo("t", 0, -1, records(1)), 9)
-	for f.m.ParkedProduce.Load() == 0 {
+	for f.metrics.ParkedProduce.Load() == 0 {
 		time.Sleep(time.Millisecond)
 	}
-	f.apply(moved("t", 2))
-	err := resp.ReadFrom(c.body(true))
+	f.apply(leaderChange("t", 2))
+	err := resp.ReadFrom(c.readBody(true))
 	if err != nil || kerr.Code(resp.Topics[0].Partitions[0].ErrorCode) != kerr.NotLeaderOrFollower {
 		t.Fatalf("%+v %v", resp, err)
 	}
 	f.apply(configRecords("t", []string{"min.insync.replicas=2"})...)
-	f.apply(moved("t", 1, 1))
+	f.apply(leaderChange("t", 1, 1))
 	if p := c.produce("t", records(1), 9); kerr.Code(p.ErrorCode) != kerr.NotEnoughReplicas {
 		t.Errorf("%v", kerr.Code(p.ErrorCode))
 	}
@@ -405,7 +404,7 @@ func TestListOffsets(t *testing.T) {
 	f := start(t)
 	f.topic("t", 1)
 	f.topic("empty", 1)
-	c := f.raw()
+	c := f.dial()
 	at := func(ms int64) func(*batch.Meta) { return func(m *batch.Meta) { m.BaseTimestamp = ms } }
 	for _, ms := range []int64{1000, 3000, 2000} {
 		c.produce("t", records(2, at(ms)), 9)
@@ -419,7 +418,7 @@ func TestListOffsets(t *testing.T) {
 		p.Timestamp, p.CurrentLeaderEpoch = ts, -1
 		tp.Partitions = append(tp.Partitions, p)
 		req.Topics = append(req.Topics, tp)
-		return do[*kmsg.ListOffsetsResponse](c, req, v).Topics[0].Partitions[0]
+		return roundTrip[*kmsg.ListOffsetsResponse](c, req, v).Topics[0].Partitions[0]
 	}
 	for _, k := range []struct {
 		topic         string
@@ -455,12 +454,12 @@ func TestListOffsets(t *testing.T) {
 
 func TestInitProducerID(t *testing.T) {
 	f := start(t)
-	c := f.raw()
-	f.ctl.fail = 2 // the controller isn't there at first
+	c := f.dial()
+	f.ctl.fail = 2 // The first two requests for a block fail.
 	seen := map[int64]bool{}
 	for i := range 2500 {
 		req := kmsg.NewPtrInitProducerIDRequest()
-		resp := do[*kmsg.InitProducerIDResponse](c, req, int16(i%6))
+		resp := roundTrip[*kmsg.InitProducerIDResponse](c, req, int16(i%6))
 		if resp.ErrorCode != 0 || resp.ProducerEpoch != 0 || resp.ProducerID < 4000 || seen[resp.ProducerID] {
 			t.Fatalf("%d: %+v", i, resp)
 		}
@@ -468,24 +467,24 @@ func TestInitProducerID(t *testing.T) {
 	}
 	f.stop()
 	f.run()
-	resp := do[*kmsg.InitProducerIDResponse](f.raw(), kmsg.NewPtrInitProducerIDRequest(), 4)
+	resp := roundTrip[*kmsg.InitProducerIDResponse](f.dial(), kmsg.NewPtrInitProducerIDRequest(), 4)
 	if resp.ErrorCode != 0 || seen[resp.ProducerID] {
 		t.Errorf("after a restart: %+v", resp)
 	}
 	req := kmsg.NewPtrInitProducerIDRequest()
 	req.TransactionalID = new("tx")
-	resp = do[*kmsg.InitProducerIDResponse](f.raw(), req, 4)
+	resp = roundTrip[*kmsg.InitProducerIDResponse](f.dial(), req, 4)
 	if kerr.Code(resp.ErrorCode) != kerr.TransactionalIDAuthorizationFailed {
 		t.Errorf("%v", kerr.Code(resp.ErrorCode))
 	}
 }
 
-func TestTopicOfTheSameNameIsAnother(t *testing.T) {
+func TestRecreatedTopicDoesNotReuseTheOldLog(t *testing.T) {
 	f := start(t)
 	f.topic("t", 1)
-	f.raw().produce("t", records(5), 9)
+	f.dial().produce("t", records(5), 9)
 	f.stop()
-	f.img = nil // deleted and made again while this node was away
+	f.img = nil // The topic is deleted and created again while this node is down.
 	f.run()
 	other := record.UUID{1, 2, 3}
 	f.apply(&record.Topic{Name: "t", TopicID: other}, &record.Partition{
@@ -495,7 +494,7 @@ func TestTopicOfTheSameNameIsAnother(t *testing.T) {
 	if end := f.Partition("t", 0).LEO(); end != 0 {
 		t.Errorf("the new topic has the old one's %d records\n%s", end, f.logs)
 	}
-	if p := f.raw().produce("t", records(1), 9); p.ErrorCode != 0 || p.BaseOffset != 0 {
+	if p := f.dial().produce("t", records(1), 9); p.ErrorCode != 0 || p.BaseOffset != 0 {
 		t.Errorf("%+v", p)
 	}
 	f.stop()
@@ -513,7 +512,7 @@ func TestTopicOfTheSameNameIsAnother(t *testing.T) {
 		}
 	}
 	if len(names) != 2 {
-		t.Errorf("put aside: %v, want both logs", names)
+		t.Errorf("stray folders: %v, want both logs", names)
 	}
 }
 
@@ -523,9 +522,9 @@ func TestSeveralLogDirs(t *testing.T) {
 	f.run()
 	t.Cleanup(func() { f.stop() })
 	f.topic("t", 9)
-	c := f.raw()
+	c := f.dial()
 	for n := range int32(9) {
-		do[*kmsg.ProduceResponse](c, produceTo("t", n, -1, records(1)), 9)
+		roundTrip[*kmsg.ProduceResponse](c, produceTo("t", n, -1, records(1)), 9)
 	}
 	for d, replicas := range f.LogDirs().Replicas(logDirFilter(nil)) {
 		if len(replicas) != 3 {
@@ -541,8 +540,8 @@ func TestSeveralLogDirs(t *testing.T) {
 	}
 }
 
-// Who appends answers those who wait, with what it has in its hands: they get what is stored, byte for byte,
-// however many they are and however large it is.
+// The producer's goroutine answers parked fetches from the batch in its own buffer. They must get exactly the
+// stored bytes, for any number of consumers and any batch size.
 func TestTailingConsumersGetWhatIsStored(t *testing.T) {
 	f := start(t)
 	f.topic("t", 1)
@@ -550,7 +549,7 @@ func TestTailingConsumersGetWhatIsStored(t *testing.T) {
 	var wg sync.WaitGroup
 	got := make([][]byte, consumers)
 	for i := range consumers {
-		c := f.raw()
+		c := f.dial()
 		wg.Go(func() {
 			for next := int64(0); next < rounds; {
 				req := fetchFrom("t", 0, next)
@@ -558,7 +557,7 @@ func TestTailingConsumersGetWhatIsStored(t *testing.T) {
 				c.send(req, int16(11+i%8))
 				resp := kmsg.NewPtrFetchResponse()
 				resp.Version = int16(11 + i%8)
-				if err := resp.ReadFrom(c.body(resp.IsFlexible())); err != nil {
+				if err := resp.ReadFrom(c.readBody(resp.IsFlexible())); err != nil {
 					t.Error(err)
 					return
 				}
@@ -574,14 +573,14 @@ func TestTailingConsumersGetWhatIsStored(t *testing.T) {
 			}
 		})
 	}
-	p := f.raw()
+	p := f.dial()
 	for i := range rounds {
-		if i%3 > 0 { // else those that are slower read from the log
-			for end := time.Now().Add(time.Second); f.m.ParkedFetch.Load() < consumers && time.Now().Before(end); {
+		if i%3 > 0 { // In the other rounds, slow consumers read from the log.
+			for end := time.Now().Add(time.Second); f.metrics.ParkedFetch.Load() < consumers && time.Now().Before(end); {
 				time.Sleep(time.Millisecond)
 			}
 		}
-		value := bytes.Repeat([]byte{byte(i)}, []int{1, 5000, copyLimit - 100, copyLimit + 1}[i%4])
+		value := bytes.Repeat([]byte{byte(i)}, []int{1, 5000, maxCopiedRange - 100, maxCopiedRange + 1}[i%4])
 		b, err := batch.Build(nil, batch.NoProducer(0, 0, time.Now().UnixMilli()), []batch.Record{{Value: value}})
 		if err != nil {
 			t.Fatal(err)

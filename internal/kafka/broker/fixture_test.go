@@ -19,7 +19,7 @@ import (
 	"github.com/kalda/kalda/internal/kafka/wire"
 )
 
-// logBuffer keeps what was logged.
+// logBuffer collects log output. It is safe for concurrent use.
 type logBuffer struct {
 	mu sync.Mutex
 	b  bytes.Buffer
@@ -37,7 +37,7 @@ func (l *logBuffer) String() string {
 	return l.b.String()
 }
 
-// fakeController gives out producer ids and makes nothing else.
+// fakeController allocates blocks of producer ids, and gives every other request an empty response.
 type fakeController struct {
 	mu   sync.Mutex
 	next int64
@@ -129,7 +129,7 @@ func (f *fixture) stop() {
 	}
 }
 
-// crash ends the broker without anything that a stop does; run starts it again.
+// crash stops the broker without flushing or closing anything. run starts it again.
 func (f *fixture) crash() {
 	f.t.Helper()
 	ctx, cancel := context.WithTimeout(context.Background(), time.Second)
@@ -161,7 +161,7 @@ func topicID(name string) record.UUID {
 	return record.UUID(sum[:16])
 }
 
-// topic makes a topic that this node leads, with configs as "key=value".
+// topic creates a topic that this node leads, with configs of the form "key=value".
 func (f *fixture) topic(name string, partitions int, configs ...string) {
 	f.t.Helper()
 	records := []record.Metadata{&record.Topic{Name: name, TopicID: topicID(name)}}

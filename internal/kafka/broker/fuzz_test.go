@@ -6,7 +6,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 )
 
-// The hand-written decoders accept what kmsg writes, take nothing else for more than it is, and never panic.
+// The hand-written decoders agree with kmsg, allocate in proportion to the body, and never panic.
 
 func FuzzProduceBody(f *testing.F) {
 	for v := int16(0); v <= 13; v++ {
@@ -20,7 +20,7 @@ func FuzzProduceBody(f *testing.F) {
 		}
 		q := &produce{version: version}
 		err := q.decode(body)
-		if n := cap(q.parts); n > 2*len(body)+16 {
+		if n := cap(q.partitions); n > 2*len(body)+16 {
 			t.Errorf("%d partitions from %d bytes", n, len(body))
 		}
 		req := kmsg.NewPtrProduceRequest()
@@ -42,7 +42,7 @@ func FuzzFetchBody(f *testing.F) {
 		f.Add(v, req.AppendTo(nil))
 	}
 	b := &Broker{}
-	b.cfg.fill()
+	b.cfg.fillDefaults()
 	f.Fuzz(func(t *testing.T, version int16, body []byte) {
 		if version < 0 || version > 18 {
 			return
@@ -60,11 +60,11 @@ func FuzzFetchBody(f *testing.F) {
 		for i := range req.Topics {
 			n += len(req.Topics[i].Partitions)
 		}
-		if n != len(q.list) {
-			t.Errorf("%d partitions, kmsg finds %d", len(q.list), n)
+		if n != len(q.partitions) {
+			t.Errorf("%d partitions, kmsg finds %d", len(q.partitions), n)
 		}
-		if n > 0 && q.list[0].offset != 0 && int64(q.list[0].offset) != firstOffset(req) {
-			t.Errorf("offset %d, kmsg finds %d", q.list[0].offset, firstOffset(req))
+		if n > 0 && q.partitions[0].offset != 0 && int64(q.partitions[0].offset) != firstOffset(req) {
+			t.Errorf("offset %d, kmsg finds %d", q.partitions[0].offset, firstOffset(req))
 		}
 	})
 }

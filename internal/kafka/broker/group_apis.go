@@ -12,7 +12,7 @@ import (
 	"github.com/kalda/kalda/internal/kafka/wire"
 )
 
-// groupAPIs are the rows of the group coordinator.
+// groupAPIs returns the APIs of the group coordinator, apart from those of share groups.
 func (b *Broker) groupAPIs() []wire.API {
 	if b.cfg.Groups == nil {
 		return nil
@@ -57,8 +57,8 @@ func (b *Broker) groupAPIs() []wire.API {
 	}
 }
 
-// coordinate gives in to the shard of a group. T is the kind of reply that in has.
-func coordinate[T group.Output](b *Broker, id string, in group.Input, reply func(T)) {
+// submitToGroup passes a request to this broker's coordinator of a group. T is the type of in's reply.
+func submitToGroup[T group.Output](b *Broker, id string, in group.Input, reply func(T)) {
 	index, ok := b.groupPartition(id)
 	if !ok {
 		reply(in.Reject(kerr.NotCoordinator).(T))
@@ -69,23 +69,23 @@ func coordinate[T group.Output](b *Broker, id string, in group.Input, reply func
 
 // groupPartition returns the partition of the offsets topic that holds a group, if that topic exists.
 func (b *Broker) groupPartition(id string) (index int32, ok bool) {
-	n := partitionsOf(b.Image(), offsetsTopic)
+	n := partitionCount(b.Image(), offsetsTopic)
 	if n == 0 {
 		return 0, false
 	}
 	return record.Coordinator(id, n), true
 }
 
-// partitionsOf is how many partitions a topic really has, 0 if there is no such topic.
-func partitionsOf(img *meta.Image, topic string) int32 {
+// partitionCount returns the number of a topic's partitions, or 0 if the topic does not exist.
+func partitionCount(img *meta.Image, topic string) int32 {
 	if t := img.Topic(topic); t != nil {
 		return int32(len(t.Partitions))
 	}
 	return 0
 }
 
-// gather calls done after each of n parts has called its part of the returned function once.
-func gather(n int, done func()) func() {
+// countdown returns a function whose nth call, on any goroutine, runs done. If n is 0, done runs at once.
+func countdown(n int, done func()) func() {
 	if n == 0 {
 		done()
 		return func() {}
@@ -102,7 +102,7 @@ func gather(n int, done func()) func() {
 	}
 }
 
-// distinct leaves out names that were there before.
+// distinct removes repeated names in place, keeping the first of each.
 func distinct(names []string) []string {
 	seen := make(map[string]bool, len(names))
 	return slices.DeleteFunc(names, func(name string) bool {
@@ -112,30 +112,31 @@ func distinct(names []string) []string {
 	})
 }
 
-// clientHost is how Kafka writes a client's address into a group's metadata.
+// clientHost formats a client's address as Apache Kafka stores it in a group's metadata.
 func clientHost(r *wire.Request) string { return "/" + r.Conn.Remote.Addr().Unmap().String() }
 
-// wanted finds the topic that a request names, by id in the versions that do.
-type wanted struct {
+// topicLookup is the result of looking up a topic that a request names.
+type topicLookup struct {
 	topic *meta.Topic
-	code  kerr.Code // if there is none
+	code  kerr.Code // the error, if topic is nil
 }
 
-func find(img *meta.Image, byID bool, name string, id meta.UUID) wanted {
+// lookupTopic finds a topic by id if byID is set, and otherwise by name.
+func lookupTopic(img *meta.Image, byID bool, name string, id meta.UUID) topicLookup {
 	if byID {
 		if t := img.TopicByID(id); t != nil {
-			return wanted{topic: t}
+			return topicLookup{topic: t}
 		}
-		return wanted{code: kerr.UnknownTopicID}
+		return topicLookup{code: kerr.UnknownTopicID}
 	}
 	if t := img.Topic(name); t != nil {
-		return wanted{topic: t}
+		return topicLookup{topic: t}
 	}
-	return wanted{code: kerr.UnknownTopicOrPartition}
+	return topicLookup{code: kerr.UnknownTopicOrPartition}
 }
 
-// has is the code of one of the topic's partitions.
-func (w wanted) has(partition int32) kerr.Code {
+// checkPartition returns the error for a partition of the topic, or kerr.None if it exists.
+func (w topicLookup) checkPartition(partition int32) kerr.Code {
 	if w.topic == nil {
 		return w.code
 	}

@@ -45,9 +45,9 @@ func startWithGroups(t *testing.T) *fixture {
 	return f
 }
 
-// TestGroupAPIs holds the same session with us as was held with Apache, in the versions of six times: every
-// reply is the same. Left out is where they differ on purpose: we tell of a group from its first member on,
-// Apache a record later.
+// TestGroupAPIs replays a session that was recorded against Apache Kafka, in the API versions of six
+// releases, and compares every reply. The session avoids one deliberate difference: Kalda reports a group
+// from its first member on, and Apache Kafka one record later.
 func TestGroupAPIs(t *testing.T) {
 	golden, err := os.ReadFile("testdata/golden/group_apis.txt")
 	if err != nil {
@@ -74,11 +74,11 @@ func TestGroupAPIs(t *testing.T) {
 		}
 		s.label, s.cl = v.name, f.client(opts...)
 		g := "b" + strings.ReplaceAll(v.name, ".", "")
-		s.strangers(g)
+		s.nonMemberRequests(g)
 		s.refusedJoins(g)
-		s.stable(g, s.member(g))
+		s.stableGroupRequests(g, s.joinAndSync(g))
 		if v.versions == nil || v.versions.HasKey(47) {
-			s.static(g) // they came to be together, with 2.4
+			s.staticMemberRestart(g) // Static membership and OffsetDelete both arrived in Kafka 2.4.
 		}
 		s.find(g, "", "other")
 	}
@@ -101,8 +101,7 @@ type groupSession struct {
 
 var memberIDs = `[a-z0-9-]*-[0-9a-f]{8}-[0-9a-f]{4}-[0-9a-f]{4}-[0-9a-f]{4}-[0-9a-f]{12}`
 
-// do sends a request and writes its reply down. Requests that the versions of the time don't have aren't
-// sent.
+// do sends a request and records its reply. A request that the client's release does not have is skipped.
 func (s *groupSession) do(req kmsg.Request) kmsg.Response {
 	resp, err := s.cl.Broker(1).Request(s.f.ctx(), req)
 	if err != nil {
@@ -114,7 +113,7 @@ func (s *groupSession) do(req kmsg.Request) kmsg.Response {
 	raw, _ := json.Marshal(resp)
 	var tree any
 	_ = json.Unmarshal(raw, &tree)
-	raw, _ = json.Marshal(s.plain(tree))
+	raw, _ = json.Marshal(s.normalize(tree))
 	line := regexp.MustCompile(memberIDs).ReplaceAllStringFunc(string(raw), func(id string) string {
 		if _, ok := s.ids[id]; !ok {
 			s.ids[id] = fmt.Sprintf("M%d", len(s.ids))
@@ -126,20 +125,20 @@ func (s *groupSession) do(req kmsg.Request) kmsg.Response {
 	return resp
 }
 
-// plain is a reply without what differs from run to run. Order is kept but for groups', which Apache has none
-// for.
-func (s *groupSession) plain(v any) any {
+// normalize removes from a reply what differs between runs. It sorts the groups, which Apache Kafka returns
+// in no fixed order.
+func (s *groupSession) normalize(v any) any {
 	switch v := v.(type) {
 	case []any:
 		for i := range v {
-			v[i] = s.plain(v[i])
+			v[i] = s.normalize(v[i])
 		}
 		return v
 	case map[string]any:
 		delete(v, "UnknownTags")
 		delete(v, "Version")
 		for k := range v {
-			v[k] = s.plain(v[k])
+			v[k] = s.normalize(v[k])
 		}
 		if id, ok := v["TopicID"].([]any); ok {
 			v["TopicID"] = "X"
@@ -205,15 +204,15 @@ func (s *groupSession) leave(g string, ms ...kmsg.LeaveGroupRequestMember) {
 	s.do(r)
 }
 
-// place is what a commit is about.
-type place struct {
+// commitTarget is the partition and the metadata of an offset commit.
+type commitTarget struct {
 	topic string
 	id    [16]byte
 	part  int32
 	meta  string
 }
 
-func (s *groupSession) commit(g, member string, generation int32, p place, change ...func(*kmsg.OffsetCommitRequest)) {
+func (s *groupSession) commit(g, member string, generation int32, p commitTarget, change ...func(*kmsg.OffsetCommitRequest)) {
 	r := kmsg.NewPtrOffsetCommitRequest()
 	r.Group, r.MemberID, r.Generation = g, member, generation
 	o := kmsg.NewOffsetCommitRequestTopicPartition()
@@ -228,8 +227,8 @@ func (s *groupSession) commit(g, member string, generation int32, p place, chang
 	s.do(r)
 }
 
-// fetch with no partitions asks for all.
-func (s *groupSession) fetch(g string, p place, partitions []int32, member *string, epoch int32) {
+// fetch sends OffsetFetch, for all partitions if partitions is nil.
+func (s *groupSession) fetch(g string, p commitTarget, partitions []int32, member *string, epoch int32) {
 	r := kmsg.NewPtrOffsetFetchRequest()
 	r.Group = g
 	x := kmsg.NewOffsetFetchRequestGroup()
@@ -254,7 +253,7 @@ func (s *groupSession) describe(groups ...string) {
 	s.do(r)
 }
 
-func (s *groupSession) del(groups ...string) {
+func (s *groupSession) deleteGroups(groups ...string) {
 	r := kmsg.NewPtrDeleteGroupsRequest()
 	r.Groups = groups
 	s.do(r)
@@ -276,17 +275,17 @@ func (s *groupSession) find(keys ...string) {
 	s.do(r)
 }
 
-// strangers: what those get who are in no group.
-func (s *groupSession) strangers(g string) {
-	t, nosuch := place{topic: "t", id: s.tid}, place{topic: "nosuch", id: [16]byte{1}}
+// nonMemberRequests sends the requests of a client that is in no group.
+func (s *groupSession) nonMemberRequests(g string) {
+	t, nosuch := commitTarget{topic: "t", id: s.tid}, commitTarget{topic: "nosuch", id: [16]byte{1}}
 	s.describe(g, "nobody")
 	s.fetch(g, t, []int32{0, 9}, nil, -1)
 	s.fetch(g, t, nil, nil, -1)
 	s.commit(g, "x", 3, t)
 	s.commit(g, "", -1, nosuch)
-	s.commit(g, "", -1, place{"t", s.tid, 9, ""})
-	s.commit(g, "", -1, place{"t", s.tid, 0, strings.Repeat("m", 5000)})
-	s.commit(g+"s", "", -1, place{"t", s.tid, 0, "meta"})
+	s.commit(g, "", -1, commitTarget{"t", s.tid, 9, ""})
+	s.commit(g, "", -1, commitTarget{"t", s.tid, 0, strings.Repeat("m", 5000)})
+	s.commit(g+"s", "", -1, commitTarget{"t", s.tid, 0, "meta"})
 	s.fetch(g+"s", t, []int32{0, 1, 9}, nil, -1)
 	s.fetch(g+"s", nosuch, []int32{0}, nil, -1)
 	s.fetch(g+"s", t, nil, nil, -1)
@@ -297,7 +296,7 @@ func (s *groupSession) strangers(g string) {
 	s.offsetDelete(g+"s", "t", 9)
 	s.offsetDelete(g+"s", "nosuch", 0)
 	s.offsetDelete(g+"n", "t", 0)
-	s.del(g+"s", g+"n", "")
+	s.deleteGroups(g+"s", g+"n", "")
 	s.heartbeat(g, "x", 1, nil)
 	s.heartbeat("", "x", 1, nil)
 	s.leave(g, kmsg.LeaveGroupRequestMember{MemberID: "x"})
@@ -313,13 +312,13 @@ func (s *groupSession) refusedJoins(g string) {
 	s.join(g, "", func(r *kmsg.JoinGroupRequest) { r.ProtocolType = "" })
 }
 
-// member joins and syncs, with mistakes.
-func (s *groupSession) member(g string) *kmsg.JoinGroupResponse {
+// joinAndSync makes a member join and sync, with invalid requests in between.
+func (s *groupSession) joinAndSync(g string) *kmsg.JoinGroupResponse {
 	j := s.join(g, "")
 	if j.ErrorCode == 79 {
 		j = s.join(g, j.MemberID)
 	}
-	m, t := j.MemberID, place{topic: "t", id: s.tid}
+	m, t := j.MemberID, commitTarget{topic: "t", id: s.tid}
 	s.heartbeat(g, m, j.Generation, nil)
 	s.commit(g, m, j.Generation, t)
 	s.commit(g, "", -1, t)
@@ -331,9 +330,9 @@ func (s *groupSession) member(g string) *kmsg.JoinGroupResponse {
 	return j
 }
 
-// stable: a stable group, and how its member leaves.
-func (s *groupSession) stable(g string, j *kmsg.JoinGroupResponse) {
-	m, t := j.MemberID, place{topic: "t", id: s.tid}
+// stableGroupRequests sends requests to a stable group, and then makes its member leave.
+func (s *groupSession) stableGroupRequests(g string, j *kmsg.JoinGroupResponse) {
+	m, t := j.MemberID, commitTarget{topic: "t", id: s.tid}
 	s.describe(g)
 	s.list([]string{"stable"}, []string{"CLASSIC"})
 	s.list([]string{"Empty"}, nil)
@@ -344,10 +343,10 @@ func (s *groupSession) stable(g string, j *kmsg.JoinGroupResponse) {
 	s.commit(g, "", -1, t)
 	s.commit(g, m, -1, t)
 	s.offsetDelete(g, "t", 0)
-	s.del(g)
+	s.deleteGroups(g)
 	s.heartbeat(g, m, j.Generation, new("inst"))
 	s.heartbeat(g, m, j.Generation+1, nil)
-	s.join(g, m) // the leader's: a rebalance
+	s.join(g, m) // The leader's join starts a rebalance.
 	s.join(g, "", func(r *kmsg.JoinGroupRequest) { r.ProtocolType = "connect" })
 	s.join(g, "", func(r *kmsg.JoinGroupRequest) { r.Protocols = []kmsg.JoinGroupRequestProtocol{{Name: "rr"}} })
 	s.leave(g, kmsg.LeaveGroupRequestMember{MemberID: m}, kmsg.LeaveGroupRequestMember{MemberID: "y"},
@@ -359,8 +358,8 @@ func (s *groupSession) stable(g string, j *kmsg.JoinGroupResponse) {
 	s.offsetDelete(g, "t", 0)
 }
 
-// static: an instance's new process.
-func (s *groupSession) static(g string) {
+// staticMemberRestart replaces a static member with a new process of the same instance id.
+func (s *groupSession) staticMemberRestart(g string) {
 	inst := func(r *kmsg.JoinGroupRequest) { r.InstanceID = new("inst") }
 	instSync := func(r *kmsg.SyncGroupRequest) { r.InstanceID = new("inst") }
 	a := s.join(g, "", inst)
@@ -371,11 +370,11 @@ func (s *groupSession) static(g string) {
 	s.heartbeat(g, b.MemberID, a.Generation, new("other"))
 	s.sync(g, a.MemberID, a.Generation, instSync)
 	s.sync(g, b.MemberID, a.Generation, instSync)
-	s.commit(g, a.MemberID, a.Generation, place{topic: "t", id: s.tid},
+	s.commit(g, a.MemberID, a.Generation, commitTarget{topic: "t", id: s.tid},
 		func(r *kmsg.OffsetCommitRequest) { r.InstanceID = new("inst") })
 	s.leave(g, kmsg.LeaveGroupRequestMember{MemberID: a.MemberID, InstanceID: new("inst")},
 		kmsg.LeaveGroupRequestMember{InstanceID: new("inst")})
 	s.describe(g)
-	s.del(g)
+	s.deleteGroups(g)
 	s.list(nil, nil)
 }

@@ -19,7 +19,7 @@ type Partition = partition.Partition
 func (b *Broker) openHost() (err error) {
 	c := &b.cfg
 	b.env = &partition.Env{
-		NodeID: c.NodeID, Log: c.Log, Metrics: &b.m.Partition, Now: c.Now, MaxProducers: c.MaxProducers,
+		NodeID: c.NodeID, Log: c.Log, Metrics: &b.metrics.Partition, Now: c.Now, MaxProducers: c.MaxProducers,
 		VerifyTransactions: c.VerifyTransactions,
 	}
 	b.env.ProducerExpiryMs.Store(c.ProducerExpiry.Milliseconds())
@@ -29,14 +29,14 @@ func (b *Broker) openHost() (err error) {
 	}
 	dirs := logdirs.Config{
 		NodeID: c.NodeID, FS: c.FS, Files: c.LogFiles, Paths: c.LogDirs, IDs: c.DirIDs, Unidentified: c.FailedDirs,
-		Image: b.Image, ToController: b.toController, Log: c.Log, Metrics: &b.m.LogDirs, Now: c.Now,
+		Image: b.Image, ToController: b.toController, Log: c.Log, Metrics: &b.metrics.LogDirs, Now: c.Now,
 		RecoveryCheckpoint: c.RecoveryCheckpoint, HWCheckpoint: c.HWCheckpoint, RetentionCheck: c.RetentionCheck,
 		InitialTaskDelay: c.InitialTaskDelay, FlushCheck: c.FlushCheck, ProducerExpiryCheck: c.ProducerExpiryCheck,
 		BrokerAddr: fetchers.Addr, Network: fetchers.Network, ClusterID: c.ClusterID, Reserves: c.Reserves,
 		RequireTopicID: c.ControlPlane == nil,
 	}
 	if c.Node != nil {
-		dirs.Settings = func() config.Scope { return c.Node.With(b.dynamic(b.Image())) }
+		dirs.Settings = func() config.Scope { return c.Node.With(b.Dynamic(b.Image())) }
 	}
 	b.host, err = hosting.Open(hosting.Config{
 		Env: b.env, Dirs: dirs, Incarnation: c.Incarnation, OnLead: b.onLead, OnResign: b.onResign,
@@ -54,32 +54,32 @@ func (b *Broker) toController(req kmsg.Request, reply func(kmsg.Response)) {
 
 func internalOrigin() Origin { return Origin{Internal: true, Principal: principal.Anonymous()} }
 
-// Host holds the broker's replicas.
+// Host returns the host of the broker's replicas.
 func (b *Broker) Host() *hosting.Host { return b.host }
 
-// LogDirs are the broker's log directories.
+// LogDirs returns the broker's log directories.
 func (b *Broker) LogDirs() *logdirs.Set { return b.host.Dirs() }
 
-// Partition is a hosted partition, nil if this node doesn't host it.
+// Partition returns this broker's replica of a partition, or nil.
 func (b *Broker) Partition(topic string, n int32) *Partition {
 	return b.host.Table().Topic(topic).Partition(n)
 }
 
-// PartitionByID is a hosted partition by its topic's id, nil if this node doesn't host it.
+// PartitionByID is Partition for a topic id.
 func (b *Broker) PartitionByID(id meta.UUID, n int32) *Partition {
 	return b.host.Table().TopicByID(id).Partition(n)
 }
 
-// OnlineDirs are the ids of the log directories in use.
+// OnlineDirs returns the ids of the log directories in use.
 func (b *Broker) OnlineDirs() []meta.UUID {
 	return b.LogDirs().IDs(func(d *logdirs.Dir) bool { return !d.Failed() })
 }
 
-// OfflineDirs are the ids of the log directories that have failed.
+// OfflineDirs returns the ids of the log directories that have failed.
 func (b *Broker) OfflineDirs() []meta.UUID { return b.LogDirs().IDs((*logdirs.Dir).Failed) }
 
-// CordonedDirs are the ids of the log directories that get no new logs.
+// CordonedDirs returns the ids of the log directories that get no new logs.
 func (b *Broker) CordonedDirs() []meta.UUID { return b.LogDirs().IDs((*logdirs.Dir).Cordoned) }
 
-// PreviousEpoch is the broker epoch of the previous run if it stopped cleanly, else -1.
+// PreviousEpoch returns the broker epoch of the previous run if it stopped cleanly, and otherwise -1.
 func (b *Broker) PreviousEpoch() int64 { return b.LogDirs().PreviousEpoch() }

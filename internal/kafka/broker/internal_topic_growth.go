@@ -25,9 +25,9 @@ const (
 	growthRetryPause = 2 * time.Second
 )
 
-// grower raises the internal topics that a lone node created to their configuration as brokers join. That
-// node does so with ordinary admin requests, because the settings are the brokers' and the controller may be
-// Apache's.
+// grower raises the replication of the internal topics that a lone node created to the configured values, as
+// other brokers join. That node does so with ordinary admin requests, because the settings are the brokers'
+// and the controller may be Apache's.
 type grower struct {
 	b      *Broker
 	topics []internalTopic
@@ -40,6 +40,7 @@ type grower struct {
 	unreadable bool
 }
 
+// ScheduleGrowth makes GrowInternalTopics review the current image. It does not block.
 func (b *Broker) scheduleGrowth() {
 	select {
 	case b.checkGrowth <- struct{}{}:
@@ -47,6 +48,8 @@ func (b *Broker) scheduleGrowth() {
 	}
 }
 
+// GrowInternalTopics adds replicas to the internal topics that this node created while it was alone. It
+// returns when stop is closed.
 func (b *Broker) growInternalTopics() {
 	g := &grower{b: b, topics: b.internalTopics(), path: filepath.Join(b.cfg.Node.MetadataLogDir, growthFile)}
 	g.load()
@@ -129,7 +132,7 @@ func (g *grower) load() {
 		err = json.Unmarshal(data, &g.state)
 	}
 	if err != nil && !errors.Is(err, fs.ErrNotExist) {
-		g.b.cfg.Log.Warn("cannot read which internal topics still grow; reassign those that lack replicas",
+		g.b.cfg.Log.Warn("cannot read the growth state of the internal topics; reassign those that lack replicas",
 			"path", g.path, "error", err)
 		g.state, g.unreadable = nil, true
 	}
@@ -146,7 +149,7 @@ func (g *grower) store() {
 		err = vfs.WriteFile(g.b.cfg.FS, g.path, data)
 	}
 	if err != nil {
-		g.b.creating.log.Warn("cannot record which internal topics still grow", "path", g.path, "error", err)
+		g.b.creating.log.Warn("cannot save the growth state of the internal topics", "path", g.path, "error", err)
 		return
 	}
 	g.stored = g.state

@@ -12,7 +12,7 @@ import (
 
 const keyMinISR = "min.insync.replicas"
 
-// internalTopic is how a topic of the brokers' own is configured.
+// internalTopic is the configuration of a topic in which the brokers keep their own state.
 type internalTopic struct {
 	name                 string
 	partitions           int32
@@ -46,7 +46,7 @@ func (b *Broker) internalTopics() []internalTopic {
 		factor:       valueOr(setting.ShareCoordinatorStateTopicReplicationFactor, 3),
 		minISR:       valueOr(setting.ShareCoordinatorStateTopicMinISR, 0),
 		segmentBytes: valueOr(setting.ShareCoordinatorStateTopicSegmentBytes, 0),
-		// Only pruneShares deletes its records.
+		// Only sharepartition.StateCleaner deletes its records.
 		configs: map[string]string{
 			"cleanup.policy": "delete", "retention.ms": "-1", "retention.bytes": "-1", "compression.type": "producer",
 		},
@@ -57,9 +57,9 @@ func (b *Broker) internalTopics() []internalTopic {
 	return topics
 }
 
-// creation describes the topic to the controller. A lone node gets one replica whatever is configured. A
-// cluster never gets fewer than configured: the controller refuses until enough brokers have registered.
-func (t internalTopic) creation(lone bool) kmsg.CreateTopicsRequestTopic {
+// createRequest returns the topic's CreateTopics entry. A lone node gets one replica whatever is configured.
+// A cluster never gets fewer than configured: the controller refuses until enough brokers have registered.
+func (t internalTopic) createRequest(lone bool) kmsg.CreateTopicsRequestTopic {
 	if lone {
 		t.factor, t.minISR = 1, min(t.minISR, 1)
 	}

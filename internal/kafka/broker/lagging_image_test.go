@@ -39,11 +39,11 @@ func TestALaggingImageDeletesNoShareState(t *testing.T) {
 	key := share.Key{Group: "g", TopicID: topicID("new")}
 	ask := func(in share.Input) int64 {
 		answer := make(chan *share.Answer, 1)
-		f.shareState(&key, in, func(a *share.Answer) { answer <- a })
+		f.submitToShareCoordinator(&key, in, func(a *share.Answer) { answer <- a })
 		return (<-answer).State.StartOffset
 	}
 	ask(&share.Initialize{Key: key, Start: 7}) // as the previous coordinator would have
-	publish := f.electBeforePublishing(shareTopic, key.Coordinator(partitionsOf(f.img, shareTopic)))
+	publish := f.electBeforePublishing(shareTopic, key.Coordinator(partitionCount(f.img, shareTopic)))
 	f.forgetShares()
 	if got := ask(&share.Summary{Key: key}); got != 7 {
 		t.Errorf("the start offset is %d before the image is published", got)
@@ -58,7 +58,7 @@ func TestALaggingImageDeletesNoShareState(t *testing.T) {
 func TestALaggingImageHidesNoOffset(t *testing.T) {
 	f := startWithGroups(t)
 	committed := make(chan *group.Codes, 1)
-	coordinate(f.Broker, "g", &group.Commit{
+	submitToGroup(f.Broker, "g", &group.Commit{
 		Group: "g", Generation: -1, Retention: -1, Offsets: []group.CommitOffset{
 			{TopicPartition: group.TopicPartition{Topic: "new"}, TopicID: topicID("new"), Offset: 7},
 		},

@@ -10,22 +10,22 @@ import (
 
 func TestFollowerChecksTheLeaderEpochBeforeItsRole(t *testing.T) {
 	f := start(t)
-	f.replicated("t")
-	f.apply(moved("t", 2, 1, 2))
-	c := f.raw()
+	f.replicatedTopic("t")
+	f.apply(leaderChange("t", 2, 1, 2))
+	c := f.dial()
 	for epoch, want := range map[int32]kerr.Code{
 		-1: kerr.NotLeaderOrFollower, 0: kerr.FencedLeaderEpoch, 1: kerr.NotLeaderOrFollower, 2: kerr.UnknownLeaderEpoch,
 	} {
 		list := &kmsg.ListOffsetsRequest{ReplicaID: -1, Topics: []kmsg.ListOffsetsRequestTopic{{
 			Topic: "t", Partitions: []kmsg.ListOffsetsRequestTopicPartition{{CurrentLeaderEpoch: epoch, Timestamp: -1}},
 		}}}
-		if got := kerr.Code(do[*kmsg.ListOffsetsResponse](c, list, 7).Topics[0].Partitions[0].ErrorCode); got != want {
+		if got := kerr.Code(roundTrip[*kmsg.ListOffsetsResponse](c, list, 7).Topics[0].Partitions[0].ErrorCode); got != want {
 			t.Errorf("ListOffsets at epoch %d: %v, want %v", epoch, got, want)
 		}
 		end := &kmsg.OffsetForLeaderEpochRequest{ReplicaID: -1, Topics: []kmsg.OffsetForLeaderEpochRequestTopic{{
 			Topic: "t", Partitions: []kmsg.OffsetForLeaderEpochRequestTopicPartition{{CurrentLeaderEpoch: epoch}},
 		}}}
-		got := kerr.Code(do[*kmsg.OffsetForLeaderEpochResponse](c, end, 4).Topics[0].Partitions[0].ErrorCode)
+		got := kerr.Code(roundTrip[*kmsg.OffsetForLeaderEpochResponse](c, end, 4).Topics[0].Partitions[0].ErrorCode)
 		if got != want {
 			t.Errorf("OffsetForLeaderEpoch at epoch %d: %v, want %v", epoch, got, want)
 		}
@@ -34,11 +34,11 @@ func TestFollowerChecksTheLeaderEpochBeforeItsRole(t *testing.T) {
 
 func TestFetchOfAReplicaThatTheLeaderDoesNotKnowYet(t *testing.T) {
 	f := start(t)
-	f.replicated("t")
+	f.replicatedTopic("t")
 	for epoch, want := range map[int32]kerr.Code{-1: kerr.NotLeaderOrFollower, 0: kerr.UnknownLeaderEpoch} {
 		req := fetchFrom("t", 0, 0)
 		req.ReplicaID, req.Topics[0].Partitions[0].CurrentLeaderEpoch = 3, epoch
-		if got := kerr.Code(do[*kmsg.FetchResponse](f.raw(), req, 13).Topics[0].Partitions[0].ErrorCode); got != want {
+		if got := kerr.Code(roundTrip[*kmsg.FetchResponse](f.dial(), req, 13).Topics[0].Partitions[0].ErrorCode); got != want {
 			t.Errorf("at epoch %d: %v, want %v", epoch, got, want)
 		}
 	}

@@ -7,14 +7,13 @@ import (
 	"github.com/kalda/kalda/internal/kafka/wire"
 )
 
-// What tells a client that asked the wrong node where to go (KIP-951).
-
-// leaderOf returns a partition's leader, or -1. It finds the topic by id or, if id is zero, by name.
+// leaderOf returns a partition's leader, or -1, for the hint that redirects a client which asked the wrong
+// broker (KIP-951). It finds the topic by id or, if id is zero, by name.
 //
 // A replica resigns before the image that says so is published. That image must already count here: a client
 // follows a hint at once only if it has a later epoch, and otherwise backs off.
 func (b *Broker) leaderOf(topic string, id [16]byte, n int32) (leader, epoch int32) {
-	img := b.newest.Load()
+	img := b.newestImage.Load()
 	t := img.TopicByID(id)
 	if id == [16]byte{} {
 		t = img.Topic(topic)
@@ -23,7 +22,7 @@ func (b *Broker) leaderOf(topic string, id [16]byte, n int32) (leader, epoch int
 		return -1, -1
 	}
 	state := t.Partitions[n]
-	// In ZooKeeper mode, a replica hears of its new role before the image does.
+	// In ZooKeeper mode, a replica learns its new role before the image is updated.
 	if p := b.host.Table().TopicByID(t.ID).Partition(n); p != nil && p.Role().LeaderEpoch > state.LeaderEpoch {
 		state = p.Role().Partition
 	}
@@ -38,9 +37,10 @@ func appendLeaderTag(b []byte, tag byte, leader, epoch int32) []byte {
 	return append(b, 0)
 }
 
-// appendEndpoints appends the tagged fields of a response that tells where nodes are.
-func (b *Broker) appendEndpoints(dst []byte, conn *wire.Conn, ids []int32) []byte {
-	list := b.appendNodes(nil, conn, ids)
+// appendEndpointsTag appends a response's tagged fields: NodeEndpoints with the given brokers, if any is
+// known.
+func (b *Broker) appendEndpointsTag(dst []byte, conn *wire.Conn, ids []int32) []byte {
+	list := b.appendEndpoints(nil, conn, ids)
 	if len(list) == 1 {
 		return append(dst, 0)
 	}
@@ -49,24 +49,25 @@ func (b *Broker) appendEndpoints(dst []byte, conn *wire.Conn, ids []int32) []byt
 	return append(dst, list...)
 }
 
-// appendNodes appends the list of those of the nodes that there are.
-func (b *Broker) appendNodes(dst []byte, conn *wire.Conn, ids []int32) []byte {
+// appendEndpointsTag appends an array with the endpoints of the given brokers. Unknown and fenced ones are
+// omitted.
+func (b *Broker) appendEndpoints(dst []byte, conn *wire.Conn, ids []int32) []byte {
 	var body []byte
 	n := 0
-	for _, k := range b.nodes(b.newest.Load(), conn, false) {
+	for _, k := range b.advertisedBrokers(b.newestImage.Load(), conn, false) {
 		if !slices.Contains(ids, int32(k.id)) {
 			continue
 		}
 		n++
 		body = append32(body, int32(k.id))
-		body = appendString(body, k.host, true)
+		body = AppendString(body, k.host, true)
 		body = append32(body, k.port)
 		rack := ""
 		if k.rack != nil {
 			rack = *k.rack
 		}
-		body = appendText(body, rack, true)
+		body = AppendStringOrNull(body, rack, true)
 		body = append(body, 0)
 	}
-	return append(appendCount(dst, n, true), body...)
+	return append(AppendLength(dst, n, true), body...)
 }

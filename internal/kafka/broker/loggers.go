@@ -9,9 +9,10 @@ import (
 	"github.com/kalda/kalda/internal/format/kerr"
 )
 
-// loggerKey is the row of every logger's level.
-var loggerKey = config.Key{Type: config.Str, Doc: "Least level of what this part of the broker logs."}
+// loggerKey is the config key of a logger's level, without its name.
+var loggerKey = config.Key{Type: config.Str, Doc: "The lowest level at which this component of the broker logs."}
 
+// Describe returns each logger's level as a config entry.
 func (d *Describer) describeLoggers() []config.Entry {
 	if d.Logs == nil {
 		return nil
@@ -27,7 +28,7 @@ func (d *Describer) describeLoggers() []config.Entry {
 	return list
 }
 
-// The names of levels, as Apache's loggers have them.
+// levelNames maps the log levels of Apache Kafka to those of slog, in ascending order.
 var levelNames = [...]struct {
 	name  string
 	level slog.Level
@@ -49,22 +50,22 @@ func levelName(l slog.Level) string {
 	return "FATAL"
 }
 
-// AlterLoggers applies one BROKER_LOGGER resource that the caller has authorized.
+// Alter applies one BROKER_LOGGER resource that the caller has authorized.
 func (d *Describer) AlterLoggers(
 	resource *kmsg.IncrementalAlterConfigsRequestResource, validateOnly bool,
 ) (code int16, message *string) {
-	c := incrementalChange(resource)
-	if code, text := c.malformed(); code != kerr.None {
+	c := IncrementalChange(resource)
+	if code, text := c.checkSyntax(); code != kerr.None {
 		return int16(code), &text
 	}
 	d.alterLoggers(&c, validateOnly)
-	return c.outcome()
+	return c.Outcome()
 }
 
-// alterLoggers changes levels of loggers of this node: all of a resource's, or none.
-func (d *Describer) alterLoggers(c *change, validateOnly bool) {
-	if text := otherNode(d.NodeID, c.name); text != "" {
-		c.refuse(kerr.InvalidRequest, text)
+// applyChange decides a change of this node's log levels. It sets all of the levels or none.
+func (d *Describer) alterLoggers(c *Change, validateOnly bool) {
+	if text := nodeIDError(d.NodeID, c.Name); text != "" {
+		c.Reject(kerr.InvalidRequest, text)
 		return
 	}
 	root := slog.LevelInfo
@@ -73,40 +74,40 @@ func (d *Describer) alterLoggers(c *change, validateOnly bool) {
 		known = d.Logs.Levels()
 		root = known["root"]
 	}
-	levels := make(map[string]slog.Level, len(c.keys))
-	for _, k := range c.keys {
-		_, exists := known[k.name]
-		switch k.op {
+	levels := make(map[string]slog.Level, len(c.Keys))
+	for _, k := range c.Keys {
+		_, exists := known[k.Name]
+		switch k.Op {
 		case kmsg.IncrementalAlterConfigOpSet:
-			level, ok := levelOf(*k.value)
+			level, ok := levelOf(*k.Value)
 			switch {
 			case !exists:
-				c.refuse(kerr.InvalidConfig, "Logger "+k.name+" does not exist!")
+				c.Reject(kerr.InvalidConfig, "Logger "+k.Name+" does not exist!")
 			case !ok:
-				c.refuse(kerr.InvalidConfig, "Cannot set the log level of "+k.name+" to "+*k.value+" as it is not a supported log level. Valid log levels are DEBUG, ERROR, FATAL, INFO, TRACE, WARN")
+				c.Reject(kerr.InvalidConfig, "Cannot set the log level of "+k.Name+" to "+*k.Value+" as it is not a supported log level. Valid log levels are DEBUG, ERROR, FATAL, INFO, TRACE, WARN")
 			}
-			levels[k.name] = level
+			levels[k.Name] = level
 		case kmsg.IncrementalAlterConfigOpDelete:
-			if k.name == "root" {
-				c.refuse(kerr.InvalidRequest, "Removing the log level of the root logger is not allowed")
+			if k.Name == "root" {
+				c.Reject(kerr.InvalidRequest, "Removing the log level of the root logger is not allowed")
 			} else if !exists {
-				c.refuse(kerr.InvalidConfig, "Logger "+k.name+" does not exist!")
+				c.Reject(kerr.InvalidConfig, "Logger "+k.Name+" does not exist!")
 			}
-			levels[k.name] = root
+			levels[k.Name] = root
 		default:
-			op := map[kmsg.IncrementalAlterConfigOp]string{2: "APPEND", 3: "SUBTRACT"}[k.op]
-			c.refuse(kerr.InvalidRequest, op+" operation is not allowed for the BROKER_LOGGER resource")
+			op := map[kmsg.IncrementalAlterConfigOp]string{2: "APPEND", 3: "SUBTRACT"}[k.Op]
+			c.Reject(kerr.InvalidRequest, op+" operation is not allowed for the BROKER_LOGGER resource")
 		}
 	}
-	if c.done {
+	if c.Decided {
 		return
 	}
 	if !validateOnly {
-		for _, k := range c.keys { // in order, because two names may stand for one component
-			d.Logs.SetLevel(k.name, levels[k.name])
+		for _, k := range c.Keys { // in order, because two names may stand for one component
+			d.Logs.SetLevel(k.Name, levels[k.Name])
 		}
 	}
-	c.done = true
+	c.Decided = true
 }
 
 func levelOf(name string) (slog.Level, bool) {

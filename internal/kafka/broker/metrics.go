@@ -7,7 +7,8 @@ import (
 	"github.com/kalda/kalda/internal/obs"
 )
 
-// Metrics is what the broker counts; Apache's BrokerTopicMetrics and ReplicaManager. The zero value is ready.
+// Metrics holds the broker's counters, which correspond to Apache's BrokerTopicMetrics and ReplicaManager.
+// The zero value is ready for use.
 type Metrics struct {
 	Partition partition.Metrics
 	LogDirs   logdirs.Metrics
@@ -20,19 +21,19 @@ type Metrics struct {
 
 	BytesIn, BytesOut, BytesRejected   obs.Counter
 	MessagesIn                         obs.Counter
-	ProducePartitions, FetchPartitions obs.Counter // Total…RequestsPerSec: per partition
+	ProducePartitions, FetchPartitions obs.Counter // Total…RequestsPerSec, which count each partition
 	FailedProduce                      obs.Counter // unexpected errors only
 	InvalidMagic                       obs.Counter
 	NoKey                              obs.Counter
-	FetchExpired, ProduceExpired       obs.Counter // parked requests whose time was up
+	FetchExpired, ProduceExpired       obs.Counter // parked requests that timed out
 	ParkedFetch, ParkedProduce         obs.Gauge
 	FetchSessions, FetchSessionParts   obs.Gauge
 	FetchSessionEvictions              obs.Counter
 	ParkedShareFetch                   obs.Gauge
-	ShareFetchResumes                  obs.Counter   // parked ones that looked again
-	ShareFetchTopics, ShareAckTopics   obs.Counter   // Total…RequestsPerSec: per topic
-	FailedShareFetch, FailedShareAck   obs.Counter   // likewise
-	ShareWrites                        obs.Histogram // to the share coordinators here
+	ShareFetchResumes                  obs.Counter   // parked ShareFetch requests that were resumed
+	ShareFetchTopics, ShareAckTopics   obs.Counter   // Total…RequestsPerSec, which count each topic
+	FailedShareFetch, FailedShareAck   obs.Counter   // also for each topic
+	ShareWrites                        obs.Histogram // latency of writes to this broker's share coordinators
 	RecoveredLogs, RecoveredBytes      obs.Counter
 	LogFlush                           obs.Histogram
 	ProducerIDs, ProducerIDBlocks      obs.Counter

@@ -11,22 +11,24 @@ import (
 	"github.com/kalda/kalda/internal/kafka/wire"
 )
 
+// Kalda's console and replicas ask for extra information in tagged fields, which package montag defines.
+
 // recordTimesBudget bounds the time that one request spends on looking up timestamps.
 const recordTimesBudget = 2 * time.Second
 
 func (b *Broker) sampleThroughput(time.Time) {
-	b.m.Throughput.Record(b.m.MessagesIn.Load(), b.m.BytesIn.Load(), b.m.BytesOut.Load())
+	b.metrics.Throughput.Record(b.metrics.MessagesIn.Load(), b.metrics.BytesIn.Load(), b.metrics.BytesOut.Load())
 }
 
-// addThroughput answers montag.Throughput.
+// addThroughput adds the broker's recent throughput, if the request has the tag montag.Throughput.
 func (b *Broker) addThroughput(req *kmsg.DescribeLogDirsRequest, resp *kmsg.DescribeLogDirsResponse) {
 	if _, asked := montag.Get(&req.UnknownTags, montag.Throughput); asked {
-		montag.Set(&resp.UnknownTags, montag.Throughput, b.m.Throughput.Samples())
+		montag.Set(&resp.UnknownTags, montag.Throughput, b.metrics.Throughput.Samples())
 	}
 }
 
-// addTiers answers montag.RemoteTier.
-func (b *Broker) addTiers(req *kmsg.DescribeLogDirsRequest, resp *kmsg.DescribeLogDirsResponse) {
+// addRemoteUsage adds each partition's use of remote storage, if the request has the tag montag.RemoteTier.
+func (b *Broker) addRemoteUsage(req *kmsg.DescribeLogDirsRequest, resp *kmsg.DescribeLogDirsResponse) {
 	if _, asked := montag.Get(&req.UnknownTags, montag.RemoteTier); !asked || b.remote == nil {
 		return
 	}
@@ -49,16 +51,17 @@ func (b *Broker) addTiers(req *kmsg.DescribeLogDirsRequest, resp *kmsg.DescribeL
 	}
 }
 
-// addRecordTimes answers montag.RecordTimes, for a partition that passed all checks of ListOffsets.
+// addRecordTimes adds the timestamps of the offsets in the tag montag.RecordTimes, for a partition that has
+// passed all checks of ListOffsets.
 func (b *Broker) addRecordTimes(
-	r *wire.Request, topic string, ask *kmsg.ListOffsetsRequestTopicPartition,
+	r *wire.Request, topic string, query *kmsg.ListOffsetsRequestTopicPartition,
 	out *kmsg.ListOffsetsResponseTopicPartition,
 ) {
-	if out.ErrorCode != 0 || ask.UnknownTags.Len() == 0 {
+	if out.ErrorCode != 0 || query.UnknownTags.Len() == 0 {
 		return
 	}
-	offsets, asked := montag.Get(&ask.UnknownTags, montag.RecordTimes)
-	p := b.Partition(topic, ask.Partition)
+	offsets, asked := montag.Get(&query.UnknownTags, montag.RecordTimes)
+	p := b.Partition(topic, query.Partition)
 	if !asked || p == nil || p.Offline() {
 		return
 	}
@@ -71,14 +74,14 @@ func (b *Broker) addRecordTimes(
 	montag.Set(&out.UnknownTags, montag.RecordTimes, times)
 }
 
-// addCompactionProgress answers the tagged field with which another replica's cleaner asks about this one.
+// addCompactionProgress adds how far this replica is compacted, if another replica's log cleaner asks for it.
 func (b *Broker) addCompactionProgress(
-	topic string, ask *kmsg.ListOffsetsRequestTopicPartition, out *kmsg.ListOffsetsResponseTopicPartition,
+	topic string, query *kmsg.ListOffsetsRequestTopicPartition, out *kmsg.ListOffsetsResponseTopicPartition,
 ) {
-	if _, asked := montag.Get(&ask.UnknownTags, montag.CompactionProgress); !asked || out.ErrorCode != 0 {
+	if _, asked := montag.Get(&query.UnknownTags, montag.CompactionProgress); !asked || out.ErrorCode != 0 {
 		return
 	}
-	if p := b.Partition(topic, ask.Partition); p == nil || p.Offline() {
+	if p := b.Partition(topic, query.Partition); p == nil || p.Offline() {
 		out.ErrorCode = int16(kerr.NotLeaderOrFollower)
 	} else if progress, ok := b.LogDirs().CompactionProgress(p); ok {
 		montag.SetProgress(&out.UnknownTags, progress)
@@ -87,14 +90,14 @@ func (b *Broker) addCompactionProgress(
 
 // countConsumed counts the bytes of a consumer's fetch for each partition.
 func (q *fetch) countConsumed() {
-	for i := 0; q.total > 0 && i < len(q.list); i++ {
-		if f := &q.list[i]; f.got.size() > 0 {
-			f.p.Traffic.BytesOut.Add(int64(f.got.size()))
+	for i := 0; q.totalBytes > 0 && i < len(q.partitions); i++ {
+		if f := &q.partitions[i]; f.result.size() > 0 {
+			f.hosted.Traffic.BytesOut.Add(int64(f.result.size()))
 		}
 	}
 }
 
-// countReadError is Partition.ReadError, and also counts the failure for the partition's topic.
+// countReadError returns Partition.ReadError, and counts the failure for the partition's topic.
 func countReadError(p *Partition, offset batch.Offset, err error) kerr.Code {
 	code := p.ReadError(offset, err)
 	if code != kerr.OffsetOutOfRange {

@@ -28,8 +28,8 @@ func claimsToBeNode(r *wire.Request) bool {
 	case kmsg.AddPartitionsToTxn:
 		return r.Version >= 4 // KIP-890
 	case kmsg.Fetch, kmsg.ListOffsets, kmsg.OffsetForLeaderEpoch:
-		// Since version 15, a Fetch has its replica id at its very end, which cannot be read without the memory
-		// in question. Kalda's and Apache's fetchers both have client ids like "broker-1-fetcher-0".
+		// Since version 15, a Fetch has its replica id at its very end, which cannot be read before memory is
+		// reserved for the body. Kalda's and Apache's fetchers both have client ids like "broker-1-fetcher-0".
 		id, ok := strings.CutPrefix(r.ClientID, "broker-")
 		return ok && id != "" && id[0] >= '0' && id[0] <= '9'
 	}

@@ -55,7 +55,7 @@ func TestNodeTrafficNeedsTheHeaderTheListenerAndThePrincipal(t *testing.T) {
 
 // Each reply would copy 256 KiB of small ranges, and together they would need twice the budget. All of them
 // begin although none is read.
-func TestUnreadFetchRepliesHoldUpNobody(t *testing.T) {
+func TestUnreadFetchRepliesDoNotBlockOtherConsumers(t *testing.T) {
 	const partitions, consumers, budget = 40, 32, 4 << 20
 	f := start(t)
 	f.topic("t", partitions)
@@ -67,10 +67,10 @@ func TestUnreadFetchRepliesHoldUpNobody(t *testing.T) {
 		t.Fatal("no server:", err)
 	}
 	defer server.Shutdown(t.Context())
-	fetch, producer := fetchFrom("t", 0, 0), f.raw()
+	fetch, producer := fetchFrom("t", 0, 0), f.dial()
 	fetch.Version, fetch.MaxBytes, fetch.Topics[0].Partitions = 11, 50<<20, nil
 	for p := range int32(partitions) {
-		do[*kmsg.ProduceResponse](producer, produceTo("t", p, 1, records(3000)), 9)
+		roundTrip[*kmsg.ProduceResponse](producer, produceTo("t", p, 1, records(3000)), 9)
 		fetch.Topics[0].Partitions = append(fetch.Topics[0].Partitions, fetchFrom("t", p, 0).Topics[0].Partitions...)
 	}
 	var last net.Conn

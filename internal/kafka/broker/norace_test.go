@@ -2,5 +2,5 @@
 
 package broker
 
-// allocBudget is what a request may allocate, on average of many.
+// allocBudget is the average number of allocations that a request may make.
 const allocBudget = 0.1

@@ -18,21 +18,21 @@ func (f *fixture) changeLeader(topic string, leader record.NodeID) {
 
 func TestEachPipelinedProduceIsAcknowledgedOnlyByItsOwnCommit(t *testing.T) {
 	f := start(t)
-	f.replicated("t")
-	producer, follower := f.raw(), f.raw()
+	f.replicatedTopic("t")
+	producer, follower := f.dial(), f.dial()
 	for range 2 {
 		producer.send(produceTo("t", 0, -1, records(1)), 9)
 	}
 	for _, offset := range []int64{0, 1} { // The second fetch commits the first batch, and waits for the second.
 		req := fetchFrom("t", 0, offset)
 		req.ReplicaID, req.MinBytes, req.MaxWaitMillis = 2, 1, 600_000
-		do[*kmsg.FetchResponse](follower, req, 13)
+		roundTrip[*kmsg.FetchResponse](follower, req, 13)
 	}
 	f.changeLeader("t", 2)
 	for i, want := range []kerr.Code{kerr.None, kerr.NotLeaderOrFollower} {
-		producer.corr = int32(i + 1)
+		producer.correlationID = int32(i + 1)
 		resp := kmsg.ProduceResponse{Version: 9}
-		if err := resp.ReadFrom(producer.body(true)); err != nil {
+		if err := resp.ReadFrom(producer.readBody(true)); err != nil {
 			t.Fatal(err)
 		}
 		if got := kerr.Code(resp.Topics[0].Partitions[0].ErrorCode); got != want {
@@ -41,9 +41,9 @@ func TestEachPipelinedProduceIsAcknowledgedOnlyByItsOwnCommit(t *testing.T) {
 	}
 }
 
-func TestASuspendedPartitionTellsOfEveryChangeBesidesAppends(t *testing.T) {
+func TestASuspendedPartitionResumesOnChangesOtherThanAppends(t *testing.T) {
 	for name, tc := range map[string]struct {
-		change func(*fixture)
+		Change func(*fixture)
 		code   kerr.Code
 		start  int64
 	}{
@@ -54,17 +54,17 @@ func TestASuspendedPartitionTellsOfEveryChangeBesidesAppends(t *testing.T) {
 	} {
 		t.Run(name, func(t *testing.T) {
 			f := start(t)
-			f.replicated("t")
-			do[*kmsg.ProduceResponse](f.raw(), produceTo("t", 0, 1, records(2)), 9)
-			follower, req := f.raw(), fetchFrom("t", 0, 2)
+			f.replicatedTopic("t")
+			roundTrip[*kmsg.ProduceResponse](f.dial(), produceTo("t", 0, 1, records(2)), 9)
+			follower, req := f.dial(), fetchFrom("t", 0, 2)
 			req.ReplicaID, req.SessionEpoch, req.Topics[0].Partitions[0].CurrentLeaderEpoch = 2, 0, 0
 			for range 2 * suspendAfter {
-				req.SessionID = do[*kmsg.FetchResponse](follower, req, 13).SessionID
+				req.SessionID = roundTrip[*kmsg.FetchResponse](follower, req, 13).SessionID
 				req.Topics = nil
 				req.SessionEpoch++
 			}
-			tc.change(f)
-			resp := do[*kmsg.FetchResponse](follower, req, 13)
+			tc.Change(f)
+			resp := roundTrip[*kmsg.FetchResponse](follower, req, 13)
 			if len(resp.Topics) == 0 {
 				t.Fatal("the response does not mention the partition")
 			}

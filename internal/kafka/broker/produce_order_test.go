@@ -26,7 +26,7 @@ func TestABatchDoesNotOvertakeARefusedOne(t *testing.T) {
 	} {
 		t.Run(name, func(t *testing.T) {
 			f := start(t)
-			c := f.raw()
+			c := f.dial()
 			produce := func(producer int64, sequence int32, want kerr.Code) {
 				t.Helper()
 				p := c.produce("t", records(1, idempotent(producer, 0, sequence)), 9)
@@ -49,7 +49,7 @@ func TestABatchDoesNotOvertakeARefusedOne(t *testing.T) {
 // is in order, so it must not get an error that clients take for fatal.
 func TestAnOutdatedRefusalOnlyDelaysTheProducer(t *testing.T) {
 	f := start(t)
-	c := f.raw()
+	c := f.dial()
 	c.produce("t", records(1, idempotent(9, 0, 0)), 9)
 	f.topic("t", 1)
 	if code := kerr.Code(c.produce("t", records(1, idempotent(9, 0, 1)), 9).ErrorCode); !code.Retriable() {
@@ -63,7 +63,7 @@ func TestARetryOfOldRecordsIsRecognisedAfterACrash(t *testing.T) {
 	f := start(t, threeDaysLater)
 	f.topic("t", 1)
 	for attempt := range 2 {
-		if p := f.raw().produce("t", records(1, idempotent(9, 0, 0)), 9); p.ErrorCode != 0 || p.BaseOffset != 0 {
+		if p := f.dial().produce("t", records(1, idempotent(9, 0, 0)), 9); p.ErrorCode != 0 || p.BaseOffset != 0 {
 			t.Fatalf("attempt %d: %+v", attempt, p)
 		}
 		f.crash()

@@ -19,7 +19,7 @@ import (
 func TestProduceEveryVersion(t *testing.T) {
 	f := start(t)
 	f.topic("t", 1)
-	c := f.raw()
+	c := f.dial()
 	for v := int16(3); v <= 13; v++ {
 		p := c.produce("t", records(3), v)
 		if p.ErrorCode != 0 || p.BaseOffset != int64(v-3)*3 || p.LogAppendTime != -1 {
@@ -89,7 +89,7 @@ func TestProduceRefusals(t *testing.T) {
 		{"unknown topic id", "nope", 13, records(1), kerr.UnknownTopicID},
 	} {
 		t.Run(c.name, func(t *testing.T) {
-			conn := f.raw()
+			conn := f.dial()
 			conn.t = t
 			p := conn.produce(c.topic, c.records, c.version)
 			if kerr.Code(p.ErrorCode) != c.want {
@@ -113,15 +113,15 @@ func TestProduceRefusals(t *testing.T) {
 func TestProduceWholeRequestRefusals(t *testing.T) {
 	f := start(t)
 	f.topic("t", 1)
-	c := f.raw()
+	c := f.dial()
 	req := produceTo("t", 0, 2, records(1))
-	p := do[*kmsg.ProduceResponse](c, req, 9).Topics[0].Partitions[0]
+	p := roundTrip[*kmsg.ProduceResponse](c, req, 9).Topics[0].Partitions[0]
 	if kerr.Code(p.ErrorCode) != kerr.InvalidRequiredAcks {
 		t.Errorf("acks=2: %v", kerr.Code(p.ErrorCode))
 	}
 	req = produceTo("t", 0, -1, records(1))
 	req.TransactionID = new("tx")
-	p = do[*kmsg.ProduceResponse](c, req, 9).Topics[0].Partitions[0]
+	p = roundTrip[*kmsg.ProduceResponse](c, req, 9).Topics[0].Partitions[0]
 	if kerr.Code(p.ErrorCode) != kerr.TransactionalIDAuthorizationFailed {
 		t.Errorf("transactional id: %v", kerr.Code(p.ErrorCode))
 	}
@@ -134,17 +134,17 @@ func TestProduceSeveralPartitions(t *testing.T) {
 	f := start(t)
 	f.topic("t", 2)
 	f.topic("u", 1)
-	c := f.raw()
+	c := f.dial()
 	req := produceTo("t", 1, -1, records(2))
 	req.Topics = append(req.Topics, produceTo("u", 0, -1, records(1)).Topics...)
 	p := produceTo("t", 2, -1, records(3)).Topics[0].Partitions // out of range
 	req.Topics[0].Partitions = append(req.Topics[0].Partitions, p...)
-	resp := do[*kmsg.ProduceResponse](c, req, 11)
-	placed(t, resp, "t-1 NONE 0", "t-2 UNKNOWN_TOPIC_OR_PARTITION -1", "u-0 NONE 0")
+	resp := roundTrip[*kmsg.ProduceResponse](c, req, 11)
+	checkProduceResults(t, resp, "t-1 NONE 0", "t-2 UNKNOWN_TOPIC_OR_PARTITION -1", "u-0 NONE 0")
 }
 
-// placed compares what became of each partition.
-func placed(t *testing.T, resp *kmsg.ProduceResponse, want ...string) {
+// checkProduceResults compares each partition's error code and base offset with want.
+func checkProduceResults(t *testing.T, resp *kmsg.ProduceResponse, want ...string) {
 	t.Helper()
 	var got []string
 	for _, topic := range resp.Topics {
@@ -158,12 +158,12 @@ func placed(t *testing.T, resp *kmsg.ProduceResponse, want ...string) {
 	}
 }
 
-// A partition that is there twice, and a topic, are appended and answered once, with what came last: as Apache 4.4.
-func TestProduceNamedTwice(t *testing.T) {
+// As in Apache Kafka 4.4, a repeated topic or partition is appended and answered once, with its last records.
+func TestProduceWithDuplicatePartitions(t *testing.T) {
 	f := start(t)
 	f.topic("t", 3)
 	f.topic("u", 1)
-	c := f.raw()
+	c := f.dial()
 	req := produceTo("t", 1, -1, records(1))
 	again := func(topic string, n int32, count int) {
 		req.Topics = append(req.Topics, produceTo(topic, n, -1, records(count)).Topics...)
@@ -174,10 +174,10 @@ func TestProduceNamedTwice(t *testing.T) {
 	last := &req.Topics[3].Partitions
 	*last = append(*last, produceTo("t", 2, -1, records(1)).Topics[0].Partitions[0])
 	*last = append(*last, produceTo("t", 2, -1, records(5)).Topics[0].Partitions[0])
-	resp := do[*kmsg.ProduceResponse](c, req, 12)
-	placed(t, resp, "t-1 NONE 0", "t-0 NONE 0", "t-2 NONE 0", "u-0 NONE 0")
-	resp = do[*kmsg.ProduceResponse](c, req, 13)
-	placed(t, resp, "-1 NONE 3", "-0 NONE 2", "-2 NONE 5", "-0 NONE 1")
+	resp := roundTrip[*kmsg.ProduceResponse](c, req, 12)
+	checkProduceResults(t, resp, "t-1 NONE 0", "t-0 NONE 0", "t-2 NONE 0", "u-0 NONE 0")
+	resp = roundTrip[*kmsg.ProduceResponse](c, req, 13)
+	checkProduceResults(t, resp, "-1 NONE 3", "-0 NONE 2", "-2 NONE 5", "-0 NONE 1")
 	if len(resp.Topics) != 2 {
 		t.Errorf("%d topics", len(resp.Topics))
 	}
@@ -186,22 +186,22 @@ func TestProduceNamedTwice(t *testing.T) {
 func TestProduceWithoutAcks(t *testing.T) {
 	f := start(t)
 	f.topic("t", 1)
-	c := f.raw()
+	c := f.dial()
 	c.send(produceTo("t", 0, 0, records(2)), 9)
 	if p := c.produce("t", records(1), 9); p.BaseOffset != 2 { // the next reply belongs to the next request
 		t.Errorf("offset %d", p.BaseOffset)
 	}
 	c.send(produceTo("nope", 0, 0, records(2)), 9)
-	c.closed()
+	c.expectClosed()
 	if !strings.Contains(f.logs.String(), "UNKNOWN_TOPIC_OR_PARTITION") {
-		t.Errorf("the log is silent: %s", f.logs)
+		t.Errorf("the error was not logged: %s", f.logs)
 	}
 }
 
 func TestIdempotenceWindow(t *testing.T) {
 	f := start(t)
 	f.topic("t", 1)
-	c := f.raw()
+	c := f.dial()
 	for i := range int32(7) {
 		p := c.produce("t", records(2, idempotent(9, 0, 2*i)), 9)
 		if p.ErrorCode != 0 || p.BaseOffset != int64(2*i) {
@@ -231,7 +231,7 @@ func TestIdempotenceWindow(t *testing.T) {
 	}
 	f.stop()
 	f.run()
-	c = f.raw()
+	c = f.dial()
 	if p := c.produce("t", records(1, idempotent(9, 1, 0)), 9); p.ErrorCode != 0 || p.BaseOffset != 14 {
 		t.Errorf("the last batch again, after a restart: %+v", p)
 	}
@@ -250,16 +250,16 @@ func TestDecompressedLimitIsForEachRecord(t *testing.T) {
 	for want, records := range map[kerr.Code][]byte{
 		kerr.None: records(200, gzip), kerr.InvalidRecord: large, kerr.MessageTooLarge: records(10_000, gzip),
 	} {
-		if p := f.raw().produce("t", records, 9); kerr.Code(p.ErrorCode) != want {
+		if p := f.dial().produce("t", records, 9); kerr.Code(p.ErrorCode) != want {
 			t.Errorf("got %v, want %v", kerr.Code(p.ErrorCode), want)
 		}
 	}
 }
 
-func TestTopicConfigsActAtOnce(t *testing.T) {
+func TestTopicConfigsApplyAtOnce(t *testing.T) {
 	f := start(t)
 	f.topic("t", 1)
-	c := f.raw()
+	c := f.dial()
 	big := records(100)
 	if p := c.produce("t", bytes.Clone(big), 9); p.ErrorCode != 0 {
 		t.Fatal(p)
@@ -284,23 +284,23 @@ func TestTopicConfigsActAtOnce(t *testing.T) {
 func TestPipelinedProducesKeepTheirOrder(t *testing.T) {
 	f := start(t)
 	f.topic("t", 1)
-	c := f.raw()
+	c := f.dial()
 	var all []byte
 	for range 50 {
-		c.corr++
+		c.correlationID++
 		req := produceTo("t", 0, -1, records(1))
 		req.Version = 9
-		all = append(all, (&kmsg.RequestFormatter{}).AppendRequest(nil, req, c.corr)...)
+		all = append(all, (&kmsg.RequestFormatter{}).AppendRequest(nil, req, c.correlationID)...)
 	}
 	if _, err := c.Write(all); err != nil {
 		t.Fatal(err)
 	}
-	c.corr = 0
+	c.correlationID = 0
 	for i := range int64(50) {
-		c.corr++
+		c.correlationID++
 		resp := kmsg.NewPtrProduceResponse()
 		resp.Version = 9
-		if err := resp.ReadFrom(c.body(true)); err != nil {
+		if err := resp.ReadFrom(c.readBody(true)); err != nil {
 			t.Fatal(err)
 		}
 		if got := resp.Topics[0].Partitions[0].BaseOffset; got != i {
@@ -309,7 +309,7 @@ func TestPipelinedProducesKeepTheirOrder(t *testing.T) {
 	}
 }
 
-func TestTruncatedBodiesClose(t *testing.T) {
+func TestTruncatedBodiesCloseTheConnection(t *testing.T) {
 	f := start(t)
 	f.topic("t", 1)
 	for _, req := range []kmsg.Request{produceTo("t", 0, -1, records(1)), fetchFrom("t", 0, 0)} {
@@ -320,18 +320,18 @@ func TestTruncatedBodiesClose(t *testing.T) {
 			for cut := 1; cut < body; cut += 1 + body/10 {
 				b := bytes.Clone(whole[:len(whole)-cut])
 				binary.BigEndian.PutUint32(b, uint32(len(b)-4))
-				c := f.raw()
+				c := f.dial()
 				if _, err := c.Write(b); err != nil {
 					t.Fatal(err)
 				}
-				c.closed()
+				c.expectClosed()
 			}
 		}
 	}
 	if end := f.Partition("t", 0).LEO(); end != 0 {
 		t.Errorf("something was written: end %d", end)
 	}
-	if !strings.Contains(f.logs.String(), "body of Produce can't be read") {
-		t.Error("the log is silent")
+	if !strings.Contains(f.logs.String(), "cannot decode the Produce request") {
+		t.Error("the truncated request was not logged")
 	}
 }

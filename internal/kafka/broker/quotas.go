@@ -13,38 +13,39 @@ import (
 	"github.com/kalda/kalda/internal/kafka/wire"
 )
 
-// quotas slows down clients that use more than they may (KIP-13). Without a quota in the cluster a
-// request costs one load of a pointer.
+// Manager measures what clients use and computes their throttle times. It implements wire.Quotas. If the
+// cluster has no quota, a request costs one atomic load. Call Init first.
 type quotas struct {
 	limits atomic.Pointer[quota.Limits] // nil when there are none
 	now    func() time.Time
-	meters [quota.Connections + 1]meter // no Mutation: the controller has that
+	meters [quota.Connections + 1]lockedMeter // by kind; the controller measures quota.Mutation
 }
 
-// meter is a quota.Meter for many goroutines. Clients of one kind share its lock, only when there are quotas.
-type meter struct {
+// lockedMeter makes a quota.Meter safe for concurrent use. Only clients that have a quota take its lock.
+type lockedMeter struct {
 	mu sync.Mutex
 	*quota.Meter
 }
 
-func (q *quotas) init(c *Config) {
+// Init prepares a Manager that measures over w, and tracks at most maxClients clients for each kind of quota.
+func (q *quotas) Init(c *Config) {
 	q.now = c.Now
 	w := quota.Window{Samples: c.QuotaSamples, Each: c.QuotaWindow}
 	q.meters[quota.Produce].Meter = quota.NewMeter(w, 0, c.QuotaClients)
 	q.meters[quota.Fetch].Meter = quota.NewMeter(w, 0, c.QuotaClients)
-	// What is counted in time can't be made up for by waiting longer than a sample.
+	// As in Apache Kafka, the throttle time of these two kinds is at most one sample.
 	q.meters[quota.Request].Meter = quota.NewMeter(w, c.QuotaWindow, c.QuotaClients)
 	q.meters[quota.Connections].Meter = quota.NewMeter(w, c.QuotaWindow, c.QuotaClients)
 }
 
-// apply takes over the quotas of an image, if d says that they changed.
-func (q *quotas) apply(img *meta.Image, d *meta.Delta) {
+// ApplyImage loads the quotas of an image, if d says that they changed.
+func (q *quotas) ApplyImage(img *meta.Image, d *meta.Delta) {
 	if d.Snapshot || d.Quotas {
 		q.limits.Store(quota.FromRecords(img.Quotas()))
 	}
 }
 
-// charge counts use against a client's quota.
+// charge counts n against a client's quota, and returns the throttle time.
 func (q *quotas) charge(kind quota.Kind, r *wire.Request, n float64) time.Duration {
 	limit, who, ok := q.limits.Load().Find(kind, r.Conn.Principal.Name, r.ClientID)
 	if !ok {
@@ -56,8 +57,8 @@ func (q *quotas) charge(kind quota.Kind, r *wire.Request, n float64) time.Durati
 	return m.Record(who, n, limit, q.now())
 }
 
-// giveBack undoes charge.
-func (q *quotas) giveBack(kind quota.Kind, r *wire.Request, n float64) {
+// refund undoes charge.
+func (q *quotas) refund(kind quota.Kind, r *wire.Request, n float64) {
 	if _, who, ok := q.limits.Load().Find(kind, r.Conn.Principal.Name, r.ClientID); ok {
 		m := &q.meters[kind]
 		m.mu.Lock()
@@ -66,9 +67,9 @@ func (q *quotas) giveBack(kind quota.Kind, r *wire.Request, n float64) {
 	}
 }
 
-// windowBytes is what a client may fetch at most in one window, so that one reply can't exceed it; ok is
-// false without a quota.
-func (q *quotas) windowBytes(r *wire.Request) (int, bool) {
+// MaxFetchBytes returns how much a client may fetch in one quota window, or false if it has no quota. A
+// larger reply would be throttled every time.
+func (q *quotas) MaxFetchBytes(r *wire.Request) (int, bool) {
 	l := q.limits.Load()
 	if !l.Any(quota.Fetch) {
 		return 0, false
@@ -82,20 +83,20 @@ func (q *quotas) windowBytes(r *wire.Request) (int, bool) {
 	return int(min(n, 1<<31-1)), true
 }
 
-// Quotas is what the sockets ask.
+// Quotas returns the client quotas that the listeners enforce.
 func (b *Broker) Quotas() wire.Quotas { return &b.quotas }
 
-// On tells whether any quota on requests is set.
+// On reports whether any request_percentage quota is set.
 func (q *quotas) On() bool { return q.limits.Load().Any(quota.Request) }
 
 // isInterBroker reports whether only brokers send a request. Client quotas do not apply to those.
 func isInterBroker(r *wire.Request) bool {
 	key := kmsg.Key(r.Key)
-	return key == kmsg.WriteTxnMarkers || key == kmsg.AddPartitionsToTxn && r.Version >= batchedAdds ||
+	return key == kmsg.WriteTxnMarkers || key == kmsg.AddPartitionsToTxn && r.Version >= batchedAddsSince ||
 		key >= kmsg.InitializeShareGroupState && key <= kmsg.ReadShareGroupStateSummary
 }
 
-// Busy charges a request's time, as percents of one thread's.
+// Busy charges the time spent on a request, in percent of one thread's second, and returns the throttle time.
 func (q *quotas) Busy(r *wire.Request, busy time.Duration) time.Duration {
 	if isInterBroker(r) || !q.On() {
 		return 0
@@ -103,7 +104,8 @@ func (q *quotas) Busy(r *wire.Request, busy time.Duration) time.Duration {
 	return q.charge(quota.Request, r, busy.Seconds()*100)
 }
 
-// Connect charges a new connection to its address. One that comes too early doesn't count.
+// Connect charges a new connection to its address, and returns the throttle time. A throttled connection is
+// not counted.
 func (q *quotas) Connect(from netip.Addr) time.Duration {
 	l := q.limits.Load()
 	if !l.Any(quota.Connections) {
@@ -125,8 +127,9 @@ func (q *quotas) Connect(from netip.Addr) time.Duration {
 	return d
 }
 
-// throttleProduce charges a Produce request: its bytes and its time. The longer wait holds.
-func (q *quotas) throttleProduce(r *wire.Request, acks int16) time.Duration {
+// ThrottleProduce charges the bytes and the time of a Produce request. It mutes the connection for the longer
+// of the two throttle times, and returns that.
+func (q *quotas) ThrottleProduce(r *wire.Request, acks int16) time.Duration {
 	l := q.limits.Load()
 	if l == nil {
 		return 0
@@ -142,9 +145,9 @@ func (q *quotas) throttleProduce(r *wire.Request, acks int16) time.Duration {
 	return d
 }
 
-// throttleFetch charges a Fetch reply of about n bytes. When the client has to wait, it gets none of them, so
-// they don't count.
-func (q *quotas) throttleFetch(r *wire.Request, n int) time.Duration {
+// ThrottleFetch is ThrottleProduce for a Fetch reply of about n bytes. A throttled client gets an empty
+// reply, so the bytes are then refunded.
+func (q *quotas) ThrottleFetch(r *wire.Request, n int) time.Duration {
 	l := q.limits.Load()
 	if l == nil {
 		return 0
@@ -155,14 +158,15 @@ func (q *quotas) throttleFetch(r *wire.Request, n int) time.Duration {
 	}
 	busy := q.Busy(r, r.Busy())
 	if d = max(d, busy); d > 0 && l.Any(quota.Fetch) {
-		q.giveBack(quota.Fetch, r, float64(n))
+		q.refund(quota.Fetch, r, float64(n))
 	}
 	r.Mute(d)
 	return d
 }
 
-// throttleShare charges a ShareFetch reply of n bytes, which the client gets whatever it has used.
-func (q *quotas) throttleShare(r *wire.Request, n int) time.Duration {
+// ThrottleShareFetch is ThrottleProduce for a ShareFetch reply of n bytes, which the client gets even if it
+// is throttled.
+func (q *quotas) ThrottleShareFetch(r *wire.Request, n int) time.Duration {
 	l := q.limits.Load()
 	if l == nil {
 		return 0

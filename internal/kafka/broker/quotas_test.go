@@ -3,6 +3,7 @@ package broker
 import (
 	"errors"
 	"net"
+	"sync/atomic"
 	"testing"
 	"time"
 
@@ -21,19 +22,24 @@ func (f *fixture) quota(kind, name, key string, value float64) {
 	})
 }
 
-func shortWindow(c *Config) { c.QuotaSamples, c.QuotaWindow = 2, 100*time.Millisecond }
+// shortWindow gives quotas a window of 200 ms, and stops the clock by which they are measured. What a client
+// has used then never expires, so throttle times do not depend on how fast the test runs.
+func shortWindow(c *Config) {
+	now := time.Now()
+	c.QuotaSamples, c.QuotaWindow, c.Now = 2, 100*time.Millisecond, func() time.Time { return now }
+}
 
-// Whoever produces too fast is told to wait, and isn't read before (KIP-219).
+// A producer over its quota gets a throttle time, and its connection is not read until that ends (KIP-219).
 func TestProduceQuota(t *testing.T) {
 	f := start(t, shortWindow)
 	f.topic("t", 1)
 	f.quota("user", "ANONYMOUS", "producer_byte_rate", 1000)
-	c := f.raw()
+	c := f.dial()
 	req := produceTo("t", 0, 1, records(5))
 	var throttle time.Duration
 	began := time.Now()
 	for range 3 {
-		resp := do[*kmsg.ProduceResponse](c, req, 9)
+		resp := roundTrip[*kmsg.ProduceResponse](c, req, 9)
 		if resp.Topics[0].Partitions[0].ErrorCode != 0 {
 			t.Fatalf("%+v", resp)
 		}
@@ -43,52 +49,57 @@ func TestProduceQuota(t *testing.T) {
 		}
 	}
 	if throttle == 0 {
-		t.Fatal("never told to wait")
+		t.Fatal("the producer was never throttled")
 	}
-	do[*kmsg.FetchResponse](c, fetchFrom("t", 0, 0), 11)
+	roundTrip[*kmsg.FetchResponse](c, fetchFrom("t", 0, 0), 11)
 	if waited := time.Since(began); waited < throttle {
-		t.Errorf("read again after %v, told to wait %v", waited, throttle)
+		t.Errorf("the connection was read after %v, with a throttle time of %v", waited, throttle)
 	}
 	f.quota("user", "ANONYMOUS", "producer_byte_rate", 0)
-	if resp := do[*kmsg.ProduceResponse](c, req, 9); resp.ThrottleMillis != 0 {
+	if resp := roundTrip[*kmsg.ProduceResponse](c, req, 9); resp.ThrottleMillis != 0 {
 		t.Errorf("without a quota: %d", resp.ThrottleMillis)
 	}
 }
 
-// A reply of acks=0 doesn't exist: the client is only not read.
+// With acks=0 there is no reply to carry a throttle time, so the connection is only muted.
 func TestProduceQuotaWithoutAcks(t *testing.T) {
 	f := start(t, shortWindow)
 	f.topic("t", 1)
 	f.quota("user", "ANONYMOUS", "producer_byte_rate", 1000)
-	c := f.raw()
+	c := f.dial()
 	began := time.Now()
 	c.send(produceTo("t", 0, 0, records(40)), 9)
-	do[*kmsg.MetadataResponse](c, kmsg.NewPtrMetadataRequest(), 9)
+	roundTrip[*kmsg.MetadataResponse](c, kmsg.NewPtrMetadataRequest(), 9)
 	if waited := time.Since(began); waited < 100*time.Millisecond {
 		t.Errorf("read again after %v", waited)
 	}
 }
 
-// A fetch that would exceed the quota gets nothing, its session doesn't move, and it gets all later.
+// A fetch that would exceed the quota gets no records, and gets them after its throttle time.
 func TestFetchQuota(t *testing.T) {
-	f := start(t, shortWindow)
+	var elapsed atomic.Int64
+	f := start(t, shortWindow, func(c *Config) {
+		began := c.Now()
+		c.Now = func() time.Time { return began.Add(time.Duration(elapsed.Load())) }
+	})
 	f.topic("t", 1)
-	c := f.raw()
+	c := f.dial()
 	for range 4 {
 		c.produce("t", records(40), 9)
 	}
 	f.quota("user", "ANONYMOUS", "consumer_byte_rate", 20_000)
 	offset, throttled := int64(0), 0
 	for offset < 160 && throttled < 50 {
-		resp := do[*kmsg.FetchResponse](c, fetchFrom("t", 0, offset), 11)
+		resp := roundTrip[*kmsg.FetchResponse](c, fetchFrom("t", 0, offset), 11)
 		if resp.ErrorCode != 0 {
 			t.Fatal(kerr.Code(resp.ErrorCode))
 		}
 		if resp.ThrottleMillis > 0 {
 			throttled++
 			if len(resp.Topics) != 0 {
-				t.Fatalf("told to wait and given records: %+v", resp)
+				t.Fatalf("a throttled reply has records: %+v", resp)
 			}
+			elapsed.Add(int64(time.Duration(resp.ThrottleMillis) * time.Millisecond))
 			continue
 		}
 		b := resp.Topics[0].Partitions[0].RecordBatches
@@ -106,20 +117,20 @@ func TestRequestQuota(t *testing.T) {
 	f := start(t, shortWindow)
 	f.topic("t", 1)
 	f.quota("user", "ANONYMOUS", "request_percentage", 0.0001)
-	c := f.raw()
-	resp := do[*kmsg.MetadataResponse](c, kmsg.NewPtrMetadataRequest(), 9)
+	c := f.dial()
+	resp := roundTrip[*kmsg.MetadataResponse](c, kmsg.NewPtrMetadataRequest(), 9)
 	if resp.ThrottleMillis <= 0 || resp.ThrottleMillis > 100 {
-		t.Errorf("told to wait %d ms, the window is 100", resp.ThrottleMillis)
+		t.Errorf("the throttle time is %d ms, want 1 to 100", resp.ThrottleMillis)
 	}
-	if resp := do[*kmsg.ProduceResponse](c, produceTo("t", 0, 1, records(1)), 9); resp.ThrottleMillis <= 0 {
+	if resp := roundTrip[*kmsg.ProduceResponse](c, produceTo("t", 0, 1, records(1)), 9); resp.ThrottleMillis <= 0 {
 		t.Error("Produce isn't charged for its time")
 	}
-	if resp := do[*kmsg.FetchResponse](c, fetchFrom("t", 0, 0), 11); resp.ThrottleMillis <= 0 {
+	if resp := roundTrip[*kmsg.FetchResponse](c, fetchFrom("t", 0, 0), 11); resp.ThrottleMillis <= 0 {
 		t.Error("Fetch isn't charged for its time")
 	}
 }
 
-// An address that connects too often is kept waiting and turned away; others aren't.
+// Connections from an address that exceeds its creation rate are delayed and then closed.
 func TestConnectionQuota(t *testing.T) {
 	f := start(t, shortWindow)
 	f.quota("ip", "127.0.0.1", "connection_creation_rate", 1)
@@ -143,10 +154,10 @@ func TestConnectionQuota(t *testing.T) {
 		}
 	}
 	if refused == 0 {
-		t.Error("nobody was turned away")
+		t.Error("no connection was closed")
 	}
 	f.quota("ip", "127.0.0.1", "connection_creation_rate", 0)
-	do[*kmsg.MetadataResponse](f.raw(), kmsg.NewPtrMetadataRequest(), 9)
+	roundTrip[*kmsg.MetadataResponse](f.dial(), kmsg.NewPtrMetadataRequest(), 9)
 }
 
 func isTimeout(err error) bool {
@@ -173,7 +184,7 @@ func TestDescribeClientQuotas(t *testing.T) {
 		entries int
 	}{
 		{"all", nil, false, 0, 4},
-		{"nothing but what has no part", nil, true, 0, 0},
+		{"strict without components", nil, true, 0, 0},
 		{"one user", []comp{{EntityType: "user", Match: &u}}, false, 0, 1},
 		{"users' default", []comp{{EntityType: "user", MatchType: 1}}, false, 0, 2},
 		{"just users' default", []comp{{EntityType: "user", MatchType: 1}}, true, 0, 1},
@@ -199,7 +210,7 @@ func TestDescribeClientQuotas(t *testing.T) {
 	} {
 		req := kmsg.NewPtrDescribeClientQuotasRequest()
 		req.Components, req.Strict = q.comps, q.strict
-		resp := do[*kmsg.DescribeClientQuotasResponse](f.raw(), req, 1)
+		resp := roundTrip[*kmsg.DescribeClientQuotasResponse](f.dial(), req, 1)
 		if kerr.Code(resp.ErrorCode) != q.code || len(resp.Entries) != q.entries {
 			t.Errorf("%s: %+v", q.name, resp)
 		}
@@ -218,8 +229,8 @@ func countBatches(b []byte) (n int) {
 	return n
 }
 
-// A quota of zero can't be set, but may stand in the metadata of an older cluster: it stops the one it is for,
-// for as long as a reply can say, and nobody else.
+// A quota of zero cannot be set, but may exist in the metadata of an older cluster. It throttles its client
+// for the longest time that a reply can express, and affects no other client.
 func TestQuotaOfZero(t *testing.T) {
 	f := start(t, shortWindow)
 	f.topic("t", 1)
@@ -237,11 +248,11 @@ func TestQuotaOfZero(t *testing.T) {
 	if err != nil || resp.Topics[0].Partitions[0].ErrorCode != 0 || resp.ThrottleMillis <= 0 {
 		t.Fatalf("%+v %v", resp, err)
 	}
-	c := f.raw()
-	if r := do[*kmsg.ProduceResponse](c, produceTo("t", 0, 1, records(5)), 9); r.ThrottleMillis != 0 {
-		t.Errorf("another client is told to wait %d ms", r.ThrottleMillis)
+	c := f.dial()
+	if r := roundTrip[*kmsg.ProduceResponse](c, produceTo("t", 0, 1, records(5)), 9); r.ThrottleMillis != 0 {
+		t.Errorf("another client is throttled for %d ms", r.ThrottleMillis)
 	}
-	if r := do[*kmsg.FetchResponse](c, fetchFrom("t", 0, 0), 11); r.ThrottleMillis != 0 || countBatches(
+	if r := roundTrip[*kmsg.FetchResponse](c, fetchFrom("t", 0, 0), 11); r.ThrottleMillis != 0 || countBatches(
 		r.Topics[0].Partitions[0].RecordBatches) != 2 {
 		t.Errorf("another client reads %+v", r)
 	}

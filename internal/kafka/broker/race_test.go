@@ -2,5 +2,5 @@
 
 package broker
 
-// allocBudget: the race detector makes pools forget on purpose.
+// allocBudget is higher under the race detector, which makes sync.Pool drop items on purpose.
 const allocBudget = 10

@@ -12,14 +12,14 @@ import (
 	"github.com/kalda/kalda/internal/format/batch"
 )
 
-// raw is a connection that speaks any version of any request.
-type raw struct {
+// rawConn is a connection that can send any version of any request.
+type rawConn struct {
 	net.Conn
-	t    testing.TB
-	corr int32
+	t             testing.TB
+	correlationID int32
 }
 
-func (f *fixture) raw() *raw {
+func (f *fixture) dial() *rawConn {
 	f.t.Helper()
 	c, err := net.Dial("tcp", f.addr)
 	if err != nil {
@@ -27,21 +27,21 @@ func (f *fixture) raw() *raw {
 	}
 	f.t.Cleanup(func() { c.Close() })
 	_ = c.SetDeadline(time.Now().Add(20 * time.Second))
-	return &raw{Conn: c, t: f.t}
+	return &rawConn{Conn: c, t: f.t}
 }
 
-func (c *raw) send(req kmsg.Request, version int16) {
+func (c *rawConn) send(req kmsg.Request, version int16) {
 	c.t.Helper()
 	req.SetVersion(version)
-	c.corr++
-	b := (&kmsg.RequestFormatter{}).AppendRequest(nil, req, c.corr)
+	c.correlationID++
+	b := (&kmsg.RequestFormatter{}).AppendRequest(nil, req, c.correlationID)
 	if _, err := c.Write(b); err != nil {
 		c.t.Fatal(err)
 	}
 }
 
-// body reads one reply without its header.
-func (c *raw) body(flexible bool) []byte {
+// readBody reads one reply without its header.
+func (c *rawConn) readBody(flexible bool) []byte {
 	c.t.Helper()
 	var size [4]byte
 	if _, err := io.ReadFull(c, size[:]); err != nil {
@@ -51,8 +51,8 @@ func (c *raw) body(flexible bool) []byte {
 	if _, err := io.ReadFull(c, b); err != nil {
 		c.t.Fatal(err)
 	}
-	if got := int32(binary.BigEndian.Uint32(b)); got != c.corr {
-		c.t.Fatalf("reply to %d, want %d", got, c.corr)
+	if got := int32(binary.BigEndian.Uint32(b)); got != c.correlationID {
+		c.t.Fatalf("reply to %d, want %d", got, c.correlationID)
 	}
 	if flexible {
 		return b[5:]
@@ -60,13 +60,13 @@ func (c *raw) body(flexible bool) []byte {
 	return b[4:]
 }
 
-// do sends req and reads the reply, which must be exactly one response of that version.
-func do[R kmsg.Response](c *raw, req kmsg.Request, version int16) R {
+// roundTrip sends req and reads the reply, which must be exactly one response of that version.
+func roundTrip[R kmsg.Response](c *rawConn, req kmsg.Request, version int16) R {
 	c.t.Helper()
 	c.send(req, version)
 	resp := req.ResponseKind()
 	resp.SetVersion(version)
-	b := c.body(req.IsFlexible())
+	b := c.readBody(req.IsFlexible())
 	if err := resp.ReadFrom(b); err != nil {
 		c.t.Fatalf("%T v%d: %v in %x", resp, version, err, b)
 	}
@@ -76,15 +76,15 @@ func do[R kmsg.Response](c *raw, req kmsg.Request, version int16) R {
 	return resp.(R)
 }
 
-// closed expects the end of the connection without a reply.
-func (c *raw) closed() {
+// expectClosed checks that the connection ends without a reply.
+func (c *rawConn) expectClosed() {
 	c.t.Helper()
 	if b, err := io.ReadAll(c); len(b) > 0 {
 		c.t.Fatalf("got %x, %v; want the end", b, err)
 	}
 }
 
-// records is a batch of n records, changed by opts.
+// records returns a batch of n records, whose header opts may change.
 func records(n int, opts ...func(*batch.Meta)) []byte {
 	m := batch.NoProducer(0, 0, time.Now().UnixMilli())
 	for _, o := range opts {
@@ -118,9 +118,9 @@ func produceTo(topic string, n int32, acks int16, b []byte) *kmsg.ProduceRequest
 	return req
 }
 
-func (c *raw) produce(topic string, b []byte, version int16) kmsg.ProduceResponseTopicPartition {
+func (c *rawConn) produce(topic string, b []byte, version int16) kmsg.ProduceResponseTopicPartition {
 	c.t.Helper()
-	resp := do[*kmsg.ProduceResponse](c, produceTo(topic, 0, -1, b), version)
+	resp := roundTrip[*kmsg.ProduceResponse](c, produceTo(topic, 0, -1, b), version)
 	return resp.Topics[0].Partitions[0]
 }
 
@@ -137,9 +137,9 @@ func fetchFrom(topic string, n int32, offset int64) *kmsg.FetchRequest {
 	return req
 }
 
-func (c *raw) fetch(topic string, offset int64, version int16) kmsg.FetchResponseTopicPartition {
+func (c *rawConn) fetch(topic string, offset int64, version int16) kmsg.FetchResponseTopicPartition {
 	c.t.Helper()
-	resp := do[*kmsg.FetchResponse](c, fetchFrom(topic, 0, offset), version)
+	resp := roundTrip[*kmsg.FetchResponse](c, fetchFrom(topic, 0, offset), version)
 	if resp.ErrorCode != 0 {
 		c.t.Fatalf("error %d of the whole fetch", resp.ErrorCode)
 	}

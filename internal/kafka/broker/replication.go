@@ -29,7 +29,7 @@ func (b *Broker) configureReplication() fetcher.Config {
 	b.leaderThrottle, b.followerThrottle = partition.NewThrottle(window), partition.NewThrottle(window)
 	return fetcher.Config{
 		NodeID: b.cfg.NodeID, Network: b.cfg.Network, Addr: b.brokerAddr, Throttle: b.followerThrottle,
-		Log: b.log, BytesIn: &b.m.ReplicationBytesIn, ClusterID: b.cfg.ClusterID,
+		Log: b.log, BytesIn: &b.metrics.ReplicationBytesIn, ClusterID: b.cfg.ClusterID,
 
 		MaxWait:           s.Duration(setting.ReplicaFetchWaitMaxMs),
 		MaxBackoff:        s.Duration(setting.ReplicaFetchBackoffMs),
@@ -40,14 +40,14 @@ func (b *Broker) configureReplication() fetcher.Config {
 	}
 }
 
-// applyReplicationSettings takes over the settings that can change while the broker runs.
+// applyReplicationSettings applies the replication settings that can change while the broker runs.
 func (b *Broker) applyReplicationSettings(s config.Scope) {
 	b.leaderThrottle.SetRate(s.Int64(setting.LeaderReplicationThrottledRate))
 	b.followerThrottle.SetRate(s.Int64(setting.FollowerReplicationThrottledRate))
 	b.host.Fetchers().Resize(s.Int(setting.NumReplicaFetchers))
 }
 
-// brokerAddr is the address of another broker's inter-broker listener.
+// brokerAddr returns the address of another broker's inter-broker listener.
 func (b *Broker) brokerAddr(id meta.NodeID) (string, error) {
 	return interbroker.Address(b.env.Brokers(), id, b.cfg.Node.InterBrokerListener)
 }

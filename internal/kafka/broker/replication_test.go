@@ -16,8 +16,8 @@ import (
 	"github.com/kalda/kalda/internal/kafka/partition"
 )
 
-// replicated makes a topic that this node leads and broker 2, with epoch 8, follows.
-func (f *fixture) replicated(name string) {
+// replicatedTopic creates a topic that this node leads and broker 2, with epoch 8, follows.
+func (f *fixture) replicatedTopic(name string) {
 	f.apply(&record.RegisterBroker{BrokerID: 2, BrokerEpoch: 8}, &record.Topic{Name: name, TopicID: topicID(name)},
 		&record.Partition{
 			TopicID: topicID(name), Replicas: []record.NodeID{1, 2}, ISR: []record.NodeID{1, 2}, Leader: 1,
@@ -27,9 +27,9 @@ func (f *fixture) replicated(name string) {
 
 func TestFetchOfAnEarlierIncarnationCommitsNothing(t *testing.T) {
 	f := start(t)
-	f.replicated("t")
-	c := f.raw()
-	do[*kmsg.ProduceResponse](c, produceTo("t", 0, 1, records(2)), 9)
+	f.replicatedTopic("t")
+	c := f.dial()
+	roundTrip[*kmsg.ProduceResponse](c, produceTo("t", 0, 1, records(2)), 9)
 	for _, want := range []struct {
 		brokerEpoch int64
 		code        kerr.Code
@@ -37,7 +37,7 @@ func TestFetchOfAnEarlierIncarnationCommitsNothing(t *testing.T) {
 	}{{7, kerr.NotLeaderOrFollower, 0}, {8, kerr.None, 2}} {
 		req := fetchFrom("t", 0, 2)
 		req.ReplicaState.ID, req.ReplicaState.Epoch = 2, want.brokerEpoch
-		code := kerr.Code(do[*kmsg.FetchResponse](c, req, 15).Topics[0].Partitions[0].ErrorCode)
+		code := kerr.Code(roundTrip[*kmsg.FetchResponse](c, req, 15).Topics[0].Partitions[0].ErrorCode)
 		if hw := f.Partition("t", 0).HW(); code != want.code || hw != want.hw {
 			t.Errorf("%v and high watermark %d, want %+v", code, hw, want)
 		}
@@ -46,30 +46,30 @@ func TestFetchOfAnEarlierIncarnationCommitsNothing(t *testing.T) {
 
 func TestIdlePartitionLeavesAFollowersFetchesUntilItChanges(t *testing.T) {
 	f := start(t)
-	f.replicated("t")
-	follower, req := f.raw(), fetchFrom("t", 0, 0)
+	f.replicatedTopic("t")
+	follower, req := f.dial(), fetchFrom("t", 0, 0)
 	req.ReplicaID, req.SessionEpoch = 2, 0
 	for range 3 * suspendAfter {
-		req.SessionID = do[*kmsg.FetchResponse](follower, req, 13).SessionID
+		req.SessionID = roundTrip[*kmsg.FetchResponse](follower, req, 13).SessionID
 		req.Topics = nil
 		req.SessionEpoch++
 	}
-	if n := f.m.FetchPartitions.Load(); n != suspendAfter+1 {
+	if n := f.metrics.FetchPartitions.Load(); n != suspendAfter+1 {
 		t.Errorf("the idle partition was read %d times", n)
 	}
 	req.MaxWaitMillis = 600_000
 	follower.send(req, 13)
-	do[*kmsg.ProduceResponse](f.raw(), produceTo("t", 0, 1, records(2)), 9)
+	roundTrip[*kmsg.ProduceResponse](f.dial(), produceTo("t", 0, 1, records(2)), 9)
 	resp := kmsg.FetchResponse{Version: 13}
-	if err := resp.ReadFrom(follower.body(true)); err != nil || len(resp.Topics[0].Partitions[0].RecordBatches) == 0 {
+	if err := resp.ReadFrom(follower.readBody(true)); err != nil || len(resp.Topics[0].Partitions[0].RecordBatches) == 0 {
 		t.Fatalf("%+v, %v", resp, err)
 	}
 }
 
-func TestAbortedStartPassesOnHowThePreviousRunEnded(t *testing.T) {
+func TestAbortedStartKeepsThePreviousBrokerEpoch(t *testing.T) {
 	for want, end := range map[int64]func(*fixture){7: (*fixture).stop, -1: (*fixture).crash} {
 		f := start(t)
-		f.replicated("t")
+		f.replicatedTopic("t")
 		end(f)
 		os.Remove(filepath.Join(f.dirs[0], ".kalda_boot")) // The machine restarted.
 		f.run(func(c *Config) { c.Incarnation = meta.UUID{1} })
@@ -112,8 +112,8 @@ func TestStopClosesTheCoordinators(t *testing.T) {
 func TestCoordinatorResignsWhenItsPartitionIsReassigned(t *testing.T) {
 	groups := new(leadershipLog)
 	f := start(t, func(c *Config) { c.Groups = groups })
-	f.replicated(offsetsTopic)
-	away := moved(offsetsTopic, 2, 2).(*record.PartitionChange)
+	f.replicatedTopic(offsetsTopic)
+	away := leaderChange(offsetsTopic, 2, 2).(*record.PartitionChange)
 	away.Replicas, away.Directories = []record.NodeID{2}, []record.UUID{{}}
 	f.apply(away)
 	if !slices.Equal(groups.events, []string{"lead 0", "resign 0"}) || f.Partition(offsetsTopic, 0) != nil {

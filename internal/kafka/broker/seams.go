@@ -11,10 +11,10 @@ import (
 	"github.com/kalda/kalda/internal/kafka/wire"
 )
 
-// Origin is who sent a request, as far as the controller or a coordinator needs to know.
+// Origin identifies the sender of a request to the controller or a coordinator.
 type Origin = authorizer.Origin
 
-// originOf is the origin of a client's request.
+// originOf returns the origin of a client's request.
 func originOf(r *wire.Request) Origin { return authorizer.OriginOf(r) }
 
 // Forward takes requests to the active controller, wherever it is. reply is called once, perhaps before
@@ -23,61 +23,61 @@ type Forward interface {
 	Forward(req kmsg.Request, from Origin, reply func(kmsg.Response))
 }
 
-// Groups is the group coordinator, as far as the broker calls it.
+// Groups is the broker's view of the group coordinator.
 type Groups interface {
-	// Submit gives a request to the shard of a partition of __consumer_offsets. reply is called once, perhaps
-	// before Submit returns, on any goroutine.
+	// Submit passes a request to the coordinator of a partition of __consumer_offsets. reply is called once, on
+	// any goroutine, possibly before Submit returns.
 	Submit(partition int32, in group.Input, reply func(group.Output))
-	// List asks all shards here for their groups.
+	// List collects the groups of all partitions that this node coordinates.
 	List(in *group.List, reply func(*group.Listed))
-	// Lead tells that this node now leads a partition of __consumer_offsets in an epoch.
+	// Lead is called when this node becomes the leader of a partition of __consumer_offsets.
 	Lead(number, epoch int32, log partition.Leadership)
-	// Resign tells that it doesn't lead it any more.
+	// Resign is called when that leadership ends.
 	Resign(partition, epoch int32)
 	// Close resigns from all partitions and waits until no timer or write is left.
 	Close()
-	// Deleted tells which topics are gone, so that their offsets go too.
+	// Deleted removes the committed offsets of deleted topics.
 	Deleted(in *group.TopicsDeleted)
 }
 
-// Transactions is the transaction coordinator, as far as the broker calls it.
+// Transactions is the broker's view of the transaction coordinator.
 type Transactions interface {
-	// Submit gives a request to the shard of a partition of __transaction_state. reply is called once, perhaps
-	// before Submit returns, on any goroutine.
+	// Submit passes a request to the coordinator of a partition of __transaction_state. reply is called once, on
+	// any goroutine, possibly before Submit returns.
 	Submit(partition int32, in txn.Input, reply func(txn.Output))
-	// Each asks all shards here that may hold something.
+	// Each passes a request to all partitions that this node coordinates and that may hold state.
 	Each(in txn.Input, patient bool, reply func([]txn.Output))
-	// Lead tells that this node now leads a partition of __transaction_state in an epoch.
+	// Lead is called when this node becomes the leader of a partition of __transaction_state.
 	Lead(number, epoch int32, log partition.Leadership)
-	// Resign tells that it doesn't lead it any more.
+	// Resign is called when that leadership ends.
 	Resign(partition, epoch int32)
 	// Close resigns from all partitions and waits until no timer or write is left.
 	Close()
 }
 
-// Shares is the share coordinator, as far as the broker calls it.
+// Shares is the broker's view of the share coordinator.
 type Shares interface {
-	// Submit gives a request to the shard of a partition of __share_group_state. reply is called once, perhaps
-	// before Submit returns, on any goroutine.
+	// Submit passes a request to the coordinator of a partition of __share_group_state. reply is called once, on
+	// any goroutine, possibly before Submit returns.
 	Submit(partition int32, in share.Input, reply func(*share.Answer))
-	// Each asks all shards here that may hold something.
+	// Each passes a request to all partitions that this node coordinates and that may hold state.
 	Each(in share.Input, patient bool, reply func([]*share.Answer))
-	// Lead tells that this node now leads a partition of __share_group_state in an epoch.
+	// Lead is called when this node becomes the leader of a partition of __share_group_state.
 	Lead(number, epoch int32, log partition.Leadership)
-	// Resign tells that it doesn't lead it any more.
+	// Resign is called when that leadership ends.
 	Resign(partition, epoch int32)
 	// Close resigns from all partitions and waits until no timer or write is left.
 	Close()
 }
 
-// leader is told which partitions of a coordinator's topic this node leads.
-type leader interface {
+// leadershipListener is a coordinator that follows which partitions of its topic this node leads.
+type leadershipListener interface {
 	Lead(number, epoch int32, log partition.Leadership)
 	Resign(partition, epoch int32)
 }
 
-// coordinatorOf is who coordinates over a topic, nil for nobody.
-func (b *Broker) coordinatorOf(topic string) leader {
+// coordinatorOf returns the coordinator that keeps its state in a topic, or nil.
+func (b *Broker) coordinatorOf(topic string) leadershipListener {
 	switch {
 	case topic == offsetsTopic && b.cfg.Groups != nil:
 		return b.cfg.Groups
@@ -89,7 +89,7 @@ func (b *Broker) coordinatorOf(topic string) leader {
 	return nil
 }
 
-// forward serves a request by sending it to the controller.
+// forward serves a request by sending it to the active controller and relaying the response.
 func (b *Broker) forward(r *wire.Request, req kmsg.Request) {
 	if !r.Decode(req) {
 		return

@@ -9,7 +9,7 @@ import (
 	"github.com/kalda/kalda/internal/kafka/wire"
 )
 
-// securityAPIs are the rows that change ACLs and delegation tokens. The controller does all the work.
+// securityAPIs returns the APIs that change ACLs and delegation tokens. The controller carries them out.
 func (b *Broker) securityAPIs() []wire.API {
 	forward := func(r *wire.Request) { b.forward(r, kmsg.RequestForKey(r.Key)) }
 	tokens := authenticatedOnly{}

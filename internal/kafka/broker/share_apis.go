@@ -8,8 +8,8 @@ import (
 	"github.com/kalda/kalda/internal/kafka/wire"
 )
 
-// shareAPIs are the rows about share groups (KIP-932) that the group coordinator serves.
-func (b *Broker) shareAPIs() []wire.API {
+// shareGroupAPIs returns the group coordinator's APIs for share groups (KIP-932).
+func (b *Broker) shareGroupAPIs() []wire.API {
 	if b.cfg.Groups == nil || b.cfg.SharePersister == nil {
 		return nil
 	}
@@ -37,9 +37,10 @@ func (b *Broker) shareAPIs() []wire.API {
 	}
 }
 
-// beginShares has the share coordinator begin states, and then tells the group of it. done gets the outcomes,
-// in order; those of which the group couldn't be told have its reason.
-func (b *Broker) beginShares(id string, begin []group.ShareInit, done func([]ShareOutcome)) {
+// initializeShareState has the share coordinators initialize the state of partitions, and then reports the
+// results to the group coordinator. done gets a result for each partition, in order. If the report fails, the
+// partitions that had succeeded get its error.
+func (b *Broker) initializeShareState(id string, begin []group.ShareInit, done func([]ShareOutcome)) {
 	if len(begin) == 0 {
 		done(nil)
 		return
@@ -56,10 +57,10 @@ func (b *Broker) beginShares(id string, begin []group.ShareInit, done func([]Sha
 				continue
 			}
 			in.Not = append(in.Not, begin[i].Partition)
-			b.log.Warn("state of a share partition not begun", "group", id, "topic", parts[i].Topic,
+			b.log.Warn("cannot initialize the state of a share partition", "group", id, "topic", parts[i].Topic,
 				"partition", parts[i].Partition, "error", outs[i].Code, "message", outs[i].Message)
 		}
-		coordinate(b, id, in, func(out *group.Status) {
+		submitToGroup(b, id, in, func(out *group.Status) {
 			for i := range outs {
 				if outs[i].Code == kerr.None {
 					outs[i].Code = out.Code
@@ -70,8 +71,9 @@ func (b *Broker) beginShares(id string, begin []group.ShareInit, done func([]Sha
 	})
 }
 
-// eraseShares has the share coordinator forget states. done gets the first failure of each topic.
-func (b *Broker) eraseShares(id string, ps []group.Partition, done func(map[meta.UUID]ShareOutcome)) {
+// deleteShareState has the share coordinators delete the state of partitions. done gets the first failure of
+// each topic.
+func (b *Broker) deleteShareState(id string, ps []group.Partition, done func(map[meta.UUID]ShareOutcome)) {
 	failed := map[meta.UUID]ShareOutcome{}
 	if len(ps) == 0 {
 		done(failed)
@@ -85,7 +87,7 @@ func (b *Broker) eraseShares(id string, ps []group.Partition, done func(map[meta
 		for i := range outs {
 			if _, known := failed[parts[i].Topic]; !known && outs[i].Code != kerr.None {
 				failed[parts[i].Topic] = outs[i]
-				b.log.Warn("state of a share partition not deleted", "group", id, "topic", parts[i].Topic,
+				b.log.Warn("cannot delete the state of a share partition", "group", id, "topic", parts[i].Topic,
 					"partition", parts[i].Partition, "error", outs[i].Code, "message", outs[i].Message)
 			}
 		}

@@ -25,27 +25,27 @@ func (s testShares) Lead(number, epoch int32, log partition.Leadership) {
 	s.Shares.Lead(number, epoch, log)
 }
 
-// handClock is time that passes when a test says so.
-type handClock struct {
+// manualClock is a clock that only advance moves.
+type manualClock struct {
 	mu     sync.Mutex
 	now    time.Time
-	timers []*handTimer
+	timers []*manualTimer
 }
 
-type handTimer struct {
-	c  *handClock
+type manualTimer struct {
+	c  *manualClock
 	at time.Time // zero: not set
 	f  func()
 }
 
-func (c *handClock) Now() time.Time {
+func (c *manualClock) Now() time.Time {
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	return c.now
 }
 
-func (c *handClock) AfterFunc(d time.Duration, f func()) coordinator.Timer {
-	t := &handTimer{c: c, f: f}
+func (c *manualClock) AfterFunc(d time.Duration, f func()) coordinator.Timer {
+	t := &manualTimer{c: c, f: f}
 	c.mu.Lock()
 	c.timers = append(c.timers, t)
 	c.mu.Unlock()
@@ -53,7 +53,7 @@ func (c *handClock) AfterFunc(d time.Duration, f func()) coordinator.Timer {
 	return t
 }
 
-func (t *handTimer) Reset(d time.Duration) bool {
+func (t *manualTimer) Reset(d time.Duration) bool {
 	t.c.mu.Lock()
 	defer t.c.mu.Unlock()
 	was := !t.at.IsZero()
@@ -61,7 +61,7 @@ func (t *handTimer) Reset(d time.Duration) bool {
 	return was
 }
 
-func (t *handTimer) Stop() bool {
+func (t *manualTimer) Stop() bool {
 	t.c.mu.Lock()
 	defer t.c.mu.Unlock()
 	was := !t.at.IsZero()
@@ -69,7 +69,7 @@ func (t *handTimer) Stop() bool {
 	return was
 }
 
-func (c *handClock) pass(d time.Duration) {
+func (c *manualClock) advance(d time.Duration) {
 	c.mu.Lock()
 	c.now = c.now.Add(d)
 	var due []func()
@@ -84,8 +84,8 @@ func (c *handClock) pass(d time.Duration) {
 	}
 }
 
-// startWithShares is a broker with both coordinators of share groups, that of the groups with a clock of its
-// own, or the real one.
+// startWithShares starts a broker with a group coordinator and a share coordinator. The former uses clock,
+// unless that is nil.
 func startWithShares(t *testing.T, clock coordinator.Clock) *fixture {
 	cfg := group.Defaults()
 	cfg.ShareAssignment.Default = 0
@@ -105,7 +105,7 @@ func startWithShares(t *testing.T, clock coordinator.Clock) *fixture {
 	return f
 }
 
-// TestShareAPIs holds the same session with us as was held with Apache: every reply is the same.
+// TestShareAPIs replays a session that was recorded against Apache Kafka, and compares every reply.
 func TestShareAPIs(t *testing.T) {
 	golden, err := os.ReadFile("testdata/golden/share_apis.txt")
 	if err != nil {
@@ -116,14 +116,14 @@ func TestShareAPIs(t *testing.T) {
 	f.topic("u", 1)
 	s := &groupSession{t: t, f: f, port: f.addr[strings.LastIndexByte(f.addr, ':')+1:], ids: map[string]string{}}
 	s.label, s.cl = "share", f.client()
-	s.shares("s1")
+	s.shareGroupLifecycle("s1")
 	want := strings.Split(strings.TrimSpace(string(golden)), "\n")
 	if d := cmp.Diff(want, s.lines); d != "" {
 		t.Error(d)
 	}
 }
 
-func (s *groupSession) beat(g, member string, epoch int32, topics ...string) int32 {
+func (s *groupSession) shareHeartbeat(g, member string, epoch int32, topics ...string) int32 {
 	r := kmsg.NewPtrShareGroupHeartbeatRequest()
 	r.GroupID, r.MemberID, r.MemberEpoch, r.SubscribedTopicNames = g, member, epoch, topics
 	return s.do(r).(*kmsg.ShareGroupHeartbeatResponse).MemberEpoch
@@ -143,8 +143,8 @@ func (s *groupSession) shareOffsets(g string, topics ...kmsg.DescribeShareGroupO
 	s.do(r)
 }
 
-// ready waits, without a word, until a group has states of so many partitions.
-func (s *groupSession) ready(g string, n int) {
+// awaitShareState waits until a group has the state of n partitions. It does not record the replies.
+func (s *groupSession) awaitShareState(g string, n int) {
 	lines := s.lines
 	for range 500 {
 		r := kmsg.NewPtrDescribeShareGroupOffsetsRequest()
@@ -160,7 +160,7 @@ func (s *groupSession) ready(g string, n int) {
 		}
 		time.Sleep(10 * time.Millisecond)
 	}
-	s.t.Fatalf("group %s hasn't states of %d partitions", g, n)
+	s.t.Fatalf("group %s does not have the state of %d partitions", g, n)
 }
 
 func (s *groupSession) alterShares(g, topic string, offsets ...int64) {
@@ -177,7 +177,7 @@ func (s *groupSession) alterShares(g, topic string, offsets ...int64) {
 	s.do(r)
 }
 
-func (s *groupSession) forgetShares(g string, topics ...string) {
+func (s *groupSession) deleteShareOffsets(g string, topics ...string) {
 	r := kmsg.NewPtrDeleteShareGroupOffsetsRequest()
 	r.GroupID = g
 	for _, t := range topics {
@@ -188,34 +188,34 @@ func (s *groupSession) forgetShares(g string, topics ...string) {
 	s.do(r)
 }
 
-// shares is a share group's life.
-func (s *groupSession) shares(g string) {
-	s.beat("", "m", 0, "t")
-	s.beat(g, "", 0, "t")
-	s.beat(g, strings.Repeat("m", 37), 0, "t")
-	s.beat(g, "m", 0)
-	s.beat(g, "m", -2)
-	s.beat(g, "m", 4)
-	s.beat(g, "m", -1)
+// shareGroupLifecycle takes a share group from its creation to its deletion.
+func (s *groupSession) shareGroupLifecycle(g string) {
+	s.shareHeartbeat("", "m", 0, "t")
+	s.shareHeartbeat(g, "", 0, "t")
+	s.shareHeartbeat(g, strings.Repeat("m", 37), 0, "t")
+	s.shareHeartbeat(g, "m", 0)
+	s.shareHeartbeat(g, "m", -2)
+	s.shareHeartbeat(g, "m", 4)
+	s.shareHeartbeat(g, "m", -1)
 	s.describeShares(g, "")
 	s.shareOffsets(g)
-	s.forgetShares(g, "t")
+	s.deleteShareOffsets(g, "t")
 	s.alterShares("", "t", 1)
-	s.forgetShares("", "t")
+	s.deleteShareOffsets("", "t")
 
-	e := s.beat(g, "m", 0, "t")
-	s.ready(g, 2)
-	e = s.beat(g, "m", e)
+	e := s.shareHeartbeat(g, "m", 0, "t")
+	s.awaitShareState(g, 2)
+	e = s.shareHeartbeat(g, "m", e)
 	s.describeShares(g)
 	s.shareOffsets(g)
 	s.list([]string{"stable"}, []string{"share"})
-	s.beat(g, "m", e+1)
-	s.beat(g, "x", e)
+	s.shareHeartbeat(g, "m", e+1)
+	s.shareHeartbeat(g, "x", e)
 	s.alterShares(g, "t", 1)
-	s.forgetShares(g, "t")
-	s.del(g)
+	s.deleteShareOffsets(g, "t")
+	s.deleteGroups(g)
 	s.describe(g)
-	s.beat(g, "m", -1)
+	s.shareHeartbeat(g, "m", -1)
 
 	s.alterShares(g, "t", 0, 0, 9)
 	s.alterShares(g, "nosuch", 0)
@@ -223,50 +223,49 @@ func (s *groupSession) shares(g string) {
 	s.shareOffsets(g,
 		kmsg.DescribeShareGroupOffsetsRequestGroupTopic{Topic: "t", Partitions: []int32{1}},
 		kmsg.DescribeShareGroupOffsetsRequestGroupTopic{Topic: "nosuch", Partitions: []int32{0}})
-	s.forgetShares(g, "t", "nosuch")
-	s.forgetShares(g, "t")
+	s.deleteShareOffsets(g, "t", "nosuch")
+	s.deleteShareOffsets(g, "t")
 	s.alterShares(g, "u", 3)
 	s.shareOffsets(g)
-	s.del(g, g+"no")
+	s.deleteGroups(g, g+"no")
 	s.describeShares(g)
 }
 
-// TestShareMemberDies: who is silent for a session is out, and others get what it had. A group that is in use
-// when share.version goes down is left as it is, unserved, and goes on when it's up again.
-func TestShareMemberDies(t *testing.T) {
-	clock := &handClock{now: time.UnixMilli(1e12)}
+// A member that misses its session timeout is removed, and the others get its partitions. While share.version
+// is 0, a group is not served but keeps its state, and it continues once the feature is enabled again.
+func TestShareMemberSessionTimeout(t *testing.T) {
+	clock := &manualClock{now: time.UnixMilli(1e12)}
 	f := startWithShares(t, clock)
 	f.topic("t", 2)
 	s := &groupSession{t: t, f: f, ids: map[string]string{}, label: "share", cl: f.client()}
-	one := s.beat("g", "one", 0, "t")
-	s.ready("g", 2)
-	two := s.beat("g", "two", 0, "t")
-	clock.pass(30 * time.Second)
-	one = s.beat("g", "one", one)
-	clock.pass(30 * time.Second)
-	if one = s.beat("g", "one", one); !strings.Contains(s.lines[len(s.lines)-1], `"Partitions":[0,1]`) {
+	one := s.shareHeartbeat("g", "one", 0, "t")
+	s.awaitShareState("g", 2)
+	two := s.shareHeartbeat("g", "two", 0, "t")
+	clock.advance(30 * time.Second)
+	one = s.shareHeartbeat("g", "one", one)
+	clock.advance(30 * time.Second)
+	if one = s.shareHeartbeat("g", "one", one); !strings.Contains(s.lines[len(s.lines)-1], `"Partitions":[0,1]`) {
 		t.Errorf("after the other died: %s", s.lines[len(s.lines)-1])
 	}
 
 	f.apply(&record.FeatureLevel{Name: meta.FeatureShare, Level: 0})
-	if s.beat("g", "one", one); !strings.Contains(s.lines[len(s.lines)-1], `"ErrorCode":35`) {
+	if s.shareHeartbeat("g", "one", one); !strings.Contains(s.lines[len(s.lines)-1], `"ErrorCode":35`) {
 		t.Errorf("without the feature: %s", s.lines[len(s.lines)-1])
 	}
 	f.apply(&record.FeatureLevel{Name: meta.FeatureShare, Level: 1})
-	if e := s.beat("g", "one", one); e != one {
+	if e := s.shareHeartbeat("g", "one", one); e != one {
 		t.Errorf("epoch %d after the feature is back, want %d: %s", e, one, s.lines[len(s.lines)-1])
 	}
-	if e := s.beat("g", "two", two); e != 0 {
-		t.Errorf("who died is in epoch %d", e)
+	if e := s.shareHeartbeat("g", "two", two); e != 0 {
+		t.Errorf("the expired member is in epoch %d", e)
 	}
 }
 
-// A session keeps nothing of partitions that its member forgot, which may never have been, nor of topics that
-// are gone.
-func TestShareSession_KeepsNothingOfWhatIsGone(t *testing.T) {
+// A session keeps nothing about deleted topics, nor about forgotten partitions, which may never have existed.
+func TestShareSession_DropsForgottenAndDeletedPartitions(t *testing.T) {
 	f := startWithShares(t, nil)
 	f.topic("t", 2)
-	c := f.raw()
+	c := f.dial()
 	group, member, epoch := "g", "m", int32(0)
 	fetch := func(topic record.UUID, add, forget []int32) {
 		t.Helper()
@@ -279,7 +278,7 @@ func TestShareSession_KeepsNothingOfWhatIsGone(t *testing.T) {
 		}
 		req.Topics = append(req.Topics, x)
 		req.ForgottenTopicsData = []kmsg.ShareFetchRequestForgottenTopicsData{{TopicID: topic, Partitions: forget}}
-		if code := do[*kmsg.ShareFetchResponse](c, req, 2).ErrorCode; code != 0 {
+		if code := roundTrip[*kmsg.ShareFetchResponse](c, req, 2).ErrorCode; code != 0 {
 			t.Fatal(kerr.Code(code))
 		}
 		epoch++
@@ -295,7 +294,7 @@ func TestShareSession_KeepsNothingOfWhatIsGone(t *testing.T) {
 	keeps(5, 2)
 	fetch(record.UUID{1}, nil, []int32{0, 1, 2})
 	fetch(topicID("t"), nil, []int32{1})
-	keeps(2, 2) // records of both may be with the member
+	keeps(2, 2) // The member may still hold records of both.
 	epoch = 0
 	fetch(record.UUID{1}, []int32{0}, nil)
 	epoch = 0

@@ -8,44 +8,44 @@ import (
 	"github.com/kalda/kalda/internal/obs"
 )
 
-// tally counts what became of a ShareFetch: per topic, as Apache does, and for its group.
-func (f *shareFetch) tally(arrived time.Time) {
+// recordMetrics counts a ShareFetch for each of its topics, as Apache Kafka does, and for its group.
+func (f *shareFetch) recordMetrics(arrived time.Time) {
 	const fetched, failed, acked, refused = 1, 2, 4, 8
 	topics := make(map[meta.UUID]int, 1)
-	var asked, gave int64
-	for _, p := range f.parts {
-		of := topics[p.id.Topic]
+	var requested, withRecords int64
+	for _, p := range f.partitions {
+		flags := topics[p.id.Topic]
 		if p.fetch {
-			of |= fetched
-			asked++
+			flags |= fetched
+			requested++
 		}
 		if p.fetch && p.code != kerr.None {
-			of |= failed
+			flags |= failed
 		}
-		if p.acked {
-			of |= acked
+		if p.hasAcks {
+			flags |= acked
 		}
-		if p.ack.Code != kerr.None {
-			of |= refused
+		if p.ackResult.Code != kerr.None {
+			flags |= refused
 		}
-		if len(p.got) > 0 {
-			gave++
+		if len(p.acquired) > 0 {
+			withRecords++
 		}
-		topics[p.id.Topic] = of
+		topics[p.id.Topic] = flags
 	}
-	m := f.b.m
-	for _, of := range topics {
-		m.ShareFetchTopics.Add(int64(of & fetched))
-		m.FailedShareFetch.Add(int64(of & failed / failed))
-		m.ShareAckTopics.Add(int64(of & acked / acked))
-		m.FailedShareAck.Add(int64(of & refused / refused))
+	m := f.b.metrics
+	for _, flags := range topics {
+		m.ShareFetchTopics.Add(int64(flags & fetched))
+		m.FailedShareFetch.Add(int64(flags & failed / failed))
+		m.ShareAckTopics.Add(int64(flags & acked / acked))
+		m.FailedShareAck.Add(int64(flags & refused / refused))
 	}
-	if asked == 0 {
+	if requested == 0 {
 		return
 	}
 	g := f.b.shares.GroupMetrics(f.session.Group)
-	g.FetchRatio.Observe(100 * gave / asked)
-	if gave > 0 {
+	g.FetchRatio.Observe(100 * withRecords / requested)
+	if withRecords > 0 {
 		g.AcquireTime.ObserveDuration(time.Since(arrived))
 	}
 }

@@ -79,7 +79,7 @@ func (s SharePartition) key(group string) share.Key {
 // all asks about n partitions at a time.
 func (p persister) all(n int, done func([]ShareOutcome), ask func(i int) (share.Key, share.Input)) {
 	outs := make([]ShareOutcome, n)
-	part := gather(n, func() { done(outs) })
+	part := countdown(n, func() { done(outs) })
 	for i := range n {
 		key, in := ask(i)
 		p.Submit(key, in, func(a *share.Answer) {

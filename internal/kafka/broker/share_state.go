@@ -14,9 +14,8 @@ import (
 	"github.com/kalda/kalda/internal/kafka/wire"
 )
 
-// sharePartitionAPIs are the rows of share groups' partitions (KIP-932): what members ask, and what leaders
-// of partitions and group coordinators ask the share coordinator. The latter is served whatever the level of
-// share.version.
+// sharePartitionAPIs returns the APIs with which members of share groups fetch and acknowledge (KIP-932), and
+// those with which brokers reach the share coordinator. The latter are served at any level of share.version.
 func (b *Broker) sharePartitionAPIs() []wire.API {
 	if b.cfg.Shares == nil {
 		return nil
@@ -41,39 +40,39 @@ func (b *Broker) sharePartitionAPIs() []wire.API {
 	}
 }
 
-// shareGroupsOn tells whether members of share groups are served.
-func (b *Broker) shareGroupsOn() bool { return b.Image().Feature(meta.FeatureShare) >= 1 }
+// shareGroupsEnabled reports whether share.version allows members of share groups to be served.
+func (b *Broker) shareGroupsEnabled() bool { return b.Image().Feature(meta.FeatureShare) >= 1 }
 
-// shareState gives in, which is about key, to the share coordinator of key. done is called once, perhaps
-// before it returns, on any goroutine.
-func (b *Broker) shareState(key *share.Key, in share.Input, done func(*share.Answer)) {
-	n := partitionsOf(b.Image(), shareTopic)
+// submitToShareCoordinator passes a request about a share partition to this broker's coordinator of it. done
+// is called once, on any goroutine, possibly before this call returns.
+func (b *Broker) submitToShareCoordinator(key *share.Key, in share.Input, done func(*share.Answer)) {
+	n := partitionCount(b.Image(), shareTopic)
 	if n == 0 {
 		done(in.Reject(kerr.NotCoordinator))
 		return
 	}
 	if _, writes := in.(*share.Write); writes {
-		began, told := time.Now(), done
+		began, next := time.Now(), done
 		done = func(out *share.Answer) {
-			b.m.ShareWrites.ObserveDuration(time.Since(began))
-			told(out)
+			b.metrics.ShareWrites.ObserveDuration(time.Since(began))
+			next(out)
 		}
 	}
 	b.cfg.Shares.Submit(key.Coordinator(n), in, done)
 }
 
-// shareRequest is one share partition of a request about share state.
-type shareRequest struct {
-	key   share.Key
-	in    share.Input
-	epoch string              // which epoch is negative, "" if none
-	known bool                // the partition must be one that there is
-	done  func(*share.Answer) // fills its part of the reply
+// stateRequest is one share partition of a request to the share coordinator.
+type stateRequest struct {
+	key           share.Key
+	in            share.Input
+	negativeEpoch string              // "leader" or "state" if that epoch is negative
+	mustExist     bool                // the partition must be in the metadata
+	done          func(*share.Answer) // fills the partition's entry in the response
 }
 
-// answerState asks the coordinators about parts, and replies when all are answered. what is to be done, as
-// the messages of failures say it.
-func (b *Broker) answerState(r *wire.Request, resp kmsg.Response, what string, parts []shareRequest) {
+// serveStateRequests submits the partitions of a request to the share coordinator, and sends resp once all
+// have their results. operation names the API in error messages.
+func (b *Broker) serveStateRequests(r *wire.Request, resp kmsg.Response, operation string, parts []stateRequest) {
 	if code := b.client(r).CheckCluster(); code != kerr.None {
 		for i := range parts {
 			parts[i].done(&share.Answer{Code: code, Message: acl.DenialMessage(code)})
@@ -81,42 +80,43 @@ func (b *Broker) answerState(r *wire.Request, resp kmsg.Response, what string, p
 		r.Reply(resp)
 		return
 	}
-	part := gather(len(parts), func() { r.Reply(resp) })
+	oneDone := countdown(len(parts), func() { r.Reply(resp) })
 	for i := range parts {
 		q := &parts[i]
-		b.askState(q, func(out *share.Answer) {
+		b.submitStateRequest(q, func(out *share.Answer) {
 			if out.Message == "" {
-				out.Message = sharepartition.StateMessage(what, out.Code)
+				out.Message = sharepartition.StateMessage(operation, out.Code)
 			}
 			q.done(out)
-			part()
+			oneDone()
 		})
 	}
 }
 
-func (b *Broker) askState(q *shareRequest, done func(*share.Answer)) {
+func (b *Broker) submitStateRequest(q *stateRequest, done func(*share.Answer)) {
 	refuse := func(code kerr.Code, message string) { done(&share.Answer{Code: code, Message: message}) }
 	switch {
 	case q.key.Partition < 0:
 		refuse(kerr.InvalidRequest, "The partition id cannot be a negative number.")
-	case q.epoch != "":
-		refuse(kerr.InvalidRequest, "The "+q.epoch+" epoch cannot be a negative number.")
-	case q.known && find(b.Image(), true, "", q.key.TopicID).has(q.key.Partition) != kerr.None:
-		refuse(kerr.UnknownTopicOrPartition, noSuchPartition)
+	case q.negativeEpoch != "":
+		refuse(kerr.InvalidRequest, "The "+q.negativeEpoch+" epoch cannot be a negative number.")
+	case q.mustExist && lookupTopic(b.Image(), true, "", q.key.TopicID).checkPartition(q.key.Partition) != kerr.None:
+		refuse(kerr.UnknownTopicOrPartition, unknownPartitionMessage)
 	default:
-		b.shareState(&q.key, q.in, done)
+		b.submitToShareCoordinator(&q.key, q.in, done)
 	}
 }
 
-// negative names an epoch if it is.
-func negative(name string, epoch int32) string {
+// nameIfNegative returns name if epoch is negative, and otherwise "".
+func nameIfNegative(name string, epoch int32) string {
 	if epoch < 0 {
 		return name
 	}
 	return ""
 }
 
-// forgetShares has the share coordinators here forget topics that are gone.
+// DeleteStateOfDeletedTopics has this broker's share coordinators drop the state of topics that no longer
+// exist.
 func (b *Broker) forgetShares() {
 	gone := func(id meta.UUID) bool {
 		img := b.Image()
@@ -125,16 +125,17 @@ func (b *Broker) forgetShares() {
 	b.cfg.Shares.Each(&share.DeleteTopics{Gone: gone}, true, func([]*share.Answer) {})
 }
 
-// refreshShares has old share state written again, so that pruneShares finds something to delete.
+// SnapshotColdState has old share state written again, so that Prune can delete the records before it.
 func (b *Broker) refreshShares(time.Time) {
-	b.forgetShares() // a node that was killed may have missed it
+	b.forgetShares() // A node that was killed may have missed a deletion.
 	b.cfg.Shares.Each(&share.Refresh{Older: b.cfg.ShareRefresh}, false, func([]*share.Answer) {})
 }
 
-// pruneShares deletes what isn't needed any more of the logs that this node's share coordinators write to.
-// Each log has a goroutine of its own, at most one, because pruning syncs and a disk may hang.
+// Prune deletes the superseded records from the logs of this broker's share coordinators. Each log is pruned
+// by at most one goroutine of its own, because pruning syncs and a disk may hang. The goroutines are added to
+// wg, and give up when stop is closed.
 func (b *Broker) pruneShares(time.Time) {
-	for n := range partitionsOf(b.Image(), shareTopic) {
+	for n := range partitionCount(b.Image(), shareTopic) {
 		p := b.Partition(shareTopic, n)
 		if p == nil || !p.IsLeader() || p.LogStart() == p.LEO() {
 			continue
@@ -149,7 +150,7 @@ func (b *Broker) pruneShares(time.Time) {
 			select {
 			case out := <-answer:
 				if out.Code == kerr.None {
-					b.pruneShareState(p, batch.Offset(out.Offset))
+					b.pruneLog(p, batch.Offset(out.Offset))
 				}
 			case <-b.stop:
 			}
@@ -157,8 +158,8 @@ func (b *Broker) pruneShares(time.Time) {
 	}
 }
 
-// pruneShareState moves the log's start to an offset, as far as it is committed.
-func (b *Broker) pruneShareState(p *Partition, to batch.Offset) {
+// pruneLog advances a log's start to an offset, but not past the high watermark.
+func (b *Broker) pruneLog(p *Partition, to batch.Offset) {
 	log := p.Log()
 	if to = min(to, p.HW()); log == nil || to <= p.LogStart() {
 		return
@@ -169,6 +170,6 @@ func (b *Broker) pruneShareState(p *Partition, to batch.Offset) {
 		return
 	}
 	if _, code := p.DeleteRecords(to); code != kerr.None {
-		b.log.Warn("old share state can't be deleted", "partition", p.String(), "offset", to, "error", code)
+		b.log.Warn("cannot delete superseded share state", "partition", p.String(), "offset", to, "error", code)
 	}
 }

@@ -18,7 +18,7 @@ func (b *Broker) Start() {
 	if b.cfg.ControlPlane == nil {
 		b.wg.Go(b.growInternalTopics) // Only KRaft mode has lone nodes.
 	} else {
-		b.ids.take(func(int64, kerr.Code) {}) // With a block at hand, producers can start while ZooKeeper is down.
+		b.producerIDs.Allocate(func(int64, kerr.Code) {}) // With a block at hand, producers can start while ZooKeeper is down.
 	}
 	b.every(obs.HistoryInterval, b.sampleThroughput)
 	if b.cfg.Shares != nil {

@@ -16,15 +16,16 @@ import (
 	"github.com/kalda/kalda/internal/obs"
 )
 
-// clientMetrics is what clients tell about themselves (KIP-714): the last value of each of their metrics.
+// Manager holds the subscriptions, the clients that follow them, and the latest value of each metric that a
+// client has pushed. It is safe for concurrent use.
 type clientMetrics struct {
-	now    func() time.Time
-	unpack batch.Decompressor
+	now          func() time.Time
+	Decompressor batch.Decompressor
 
-	mu      sync.Mutex
-	set     *telemetry.Set
-	clients *telemetry.Clients
-	values  map[[16]byte]*clientValues
+	mu            sync.Mutex
+	subscriptions *telemetry.Set
+	clients       *telemetry.Clients
+	values        map[[16]byte]*clientValues
 }
 
 // clientValues are one client's metrics, by name and labels.
@@ -33,19 +34,20 @@ type clientValues struct {
 	series map[string]*otlp.Point
 }
 
-// maxUnpacked bounds how much a push of telemetry.max.bytes may grow when it is decompressed.
-const maxUnpacked = 16
+// maxExpansion is the factor by which a push of telemetry.max.bytes may grow when it is decompressed.
+const maxExpansion = 16
 
-func (m *clientMetrics) init(c *Config) {
+// Init prepares a Manager for at most maxClients clients, whose pushes have at most maxBytes.
+func (m *clientMetrics) Init(c *Config) {
 	m.now = c.Now
-	m.set = new(telemetry.Set)
+	m.subscriptions = new(telemetry.Set)
 	m.values = map[[16]byte]*clientValues{}
 	m.clients = telemetry.NewClients(c.TelemetryClients, func(id [16]byte) { delete(m.values, id) })
-	m.unpack.MaxBytes = maxUnpacked * c.TelemetryMaxBytes
+	m.Decompressor.MaxBytes = maxExpansion * c.TelemetryMaxBytes
 }
 
-// apply takes over the subscriptions of an image, if d says that they changed.
-func (m *clientMetrics) apply(img *meta.Image, d *meta.Delta) {
+// ApplyImage loads the subscriptions of an image, if d says that they changed.
+func (m *clientMetrics) ApplyImage(img *meta.Image, d *meta.Delta) {
 	changed := d.Snapshot
 	for c := range d.Configs {
 		changed = changed || c.Kind == meta.ConfigClientMetrics
@@ -61,38 +63,41 @@ func (m *clientMetrics) apply(img *meta.Image, d *meta.Delta) {
 	}
 	m.mu.Lock()
 	defer m.mu.Unlock()
-	set.Generation = m.set.Generation + 1
-	m.set = set
+	set.Generation = m.subscriptions.Generation + 1
+	m.subscriptions = set
 }
 
-// wanted reports whether there is a subscription.
-func (m *clientMetrics) wanted() bool {
+// HasSubscriptions reports whether any client metrics subscription is configured.
+func (m *clientMetrics) HasSubscriptions() bool {
 	m.mu.Lock()
 	defer m.mu.Unlock()
-	return len(m.set.Subscriptions) > 0
+	return len(m.subscriptions.Subscriptions) > 0
 }
 
-func (m *clientMetrics) ask(who *telemetry.Client) (telemetry.Plan, kerr.Code) {
-	m.mu.Lock()
-	defer m.mu.Unlock()
-	now := m.now()
-	m.clients.Expire(now)
-	return m.clients.Ask(now, who, m.set)
-}
-
-func (m *clientMetrics) mayPush(who *telemetry.Client, id int32, terminating bool) kerr.Code {
+// Subscribe registers a client, and returns which metrics it should push and how often.
+func (m *clientMetrics) Subscribe(who *telemetry.Client) (telemetry.Plan, kerr.Code) {
 	m.mu.Lock()
 	defer m.mu.Unlock()
 	now := m.now()
 	m.clients.Expire(now)
-	return m.clients.Push(now, who, m.set, id, terminating)
+	return m.clients.Ask(now, who, m.subscriptions)
 }
 
-// keep takes over a push. Clients are asked for totals; what one grew by is added up all the same.
-func (m *clientMetrics) keep(who *telemetry.Client, points []otlp.Point) {
+// AdmitPush checks that a client's push belongs to its current subscription, and is not too early.
+func (m *clientMetrics) AdmitPush(who *telemetry.Client, id int32, terminating bool) kerr.Code {
 	m.mu.Lock()
 	defer m.mu.Unlock()
-	if !m.clients.Knows(who.Instance) { // forgotten while its push was unpacked
+	now := m.now()
+	m.clients.Expire(now)
+	return m.clients.Push(now, who, m.subscriptions, id, terminating)
+}
+
+// Store replaces a client's metrics with those of a push. Clients are asked for cumulative values; a delta is
+// added to the previous value.
+func (m *clientMetrics) Store(who *telemetry.Client, points []otlp.Point) {
+	m.mu.Lock()
+	defer m.mu.Unlock()
+	if !m.clients.Knows(who.Instance) { // It was evicted while its push was decoded.
 		return
 	}
 	v := m.values[who.Instance]
@@ -124,30 +129,31 @@ func seriesKey(p *otlp.Point) string {
 	return b.String()
 }
 
-func newInstanceID() (id [16]byte) {
+// NewInstanceID returns a random UUID for a client that has no instance id yet.
+func NewInstanceID() (id [16]byte) {
 	_, _ = rand.Read(id[:]) // never fails
 	id[6] = id[6]&0x0f | 0x40
 	id[8] = id[8]&0x3f | 0x80
 	return id
 }
 
-// ClientMetrics emits what clients pushed, under their own names, with the labels that they gave and two of
-// ours.
+// Collect emits the metrics that clients have pushed, with their own labels plus client_id and
+// client_instance_id.
 func (b *Broker) ClientMetrics(emit func(obs.Sample)) {
-	m := &b.clients
+	m := &b.telemetry
 	m.mu.Lock()
 	defer m.mu.Unlock()
 	m.clients.Expire(m.now())
 	for instance, v := range m.values {
 		for _, p := range v.series {
-			emit(sample(instance, v.id, p))
+			emit(toSample(instance, v.id, p))
 		}
 	}
 }
 
-func sample(instance [16]byte, client string, p *otlp.Point) obs.Sample {
+func toSample(instance [16]byte, client string, p *otlp.Point) obs.Sample {
 	d := &obs.Desc{
-		Name: seriesName(p), Help: "Told by clients (KIP-714).", Kind: obs.KindGauge,
+		Name: seriesName(p), Help: "Pushed by a client (KIP-714).", Kind: obs.KindGauge,
 		Labels: []string{"client_id", "client_instance_id"},
 	}
 	s := obs.Sample{Desc: d, Value: p.Value, Values: []string{
@@ -157,7 +163,7 @@ func sample(instance [16]byte, client string, p *otlp.Point) obs.Sample {
 		d.Kind = obs.KindCounter
 	}
 	for _, l := range p.Labels {
-		name := promName(l.Name)
+		name := prometheusName(l.Name)
 		if !slices.Contains(d.Labels, name) {
 			d.Labels = append(d.Labels, name)
 			s.Values = append(s.Values, strings.ToValidUTF8(l.Value, "?"))
@@ -166,22 +172,22 @@ func sample(instance [16]byte, client string, p *otlp.Point) obs.Sample {
 	return s
 }
 
-// seriesName is what a client's metric is called. Those of Kafka's clients are org.apache.kafka.*; what else
-// a client makes up must not take the place of a metric of the node.
+// seriesName returns the Prometheus name of a client's metric. A name outside org.apache.kafka.* gets the
+// prefix client_, so that it cannot replace a metric of the node.
 func seriesName(p *otlp.Point) string {
-	name := promName(p.Name)
+	name := prometheusName(p.Name)
 	if !strings.HasPrefix(name, "org_apache_kafka_") {
 		name = "client_" + name
 	}
-	name = strings.TrimSuffix(name, "_total") // by which readers of metrics know what only grows
+	name = strings.TrimSuffix(name, "_total") // Prometheus reserves this suffix for counters.
 	if p.Total {
 		name += "_total"
 	}
 	return name
 }
 
-// promName makes a name of letters, digits and underscores that begins with a letter.
-func promName(s string) string {
+// prometheusName converts s to a name of letters, digits and underscores that begins with a letter.
+func prometheusName(s string) string {
 	b := []byte(s)
 	for i, c := range b {
 		letter := c >= 'a' && c <= 'z' || c >= 'A' && c <= 'Z'

@@ -21,7 +21,7 @@ func (f *fixture) subscribe(name string, kv ...string) {
 	}
 }
 
-// gaugeOf is a MetricsData of one gauge.
+// gaugeOf encodes an OTLP MetricsData message with one gauge.
 func gaugeOf(name string, value float64) []byte {
 	field := func(n protowire.Number, b []byte) []byte {
 		return protowire.AppendBytes(protowire.AppendTag(nil, n, protowire.BytesType), b)
@@ -34,28 +34,28 @@ func gaugeOf(name string, value float64) []byte {
 func TestTelemetry(t *testing.T) {
 	f := start(t, func(c *Config) { c.TelemetryMaxBytes, c.TelemetryMetrics = 2000, 3 })
 	f.subscribe("s", "metrics", "org.apache.kafka.", "interval.ms", "100")
-	c := f.raw()
+	c := f.dial()
 	ask := kmsg.NewPtrGetTelemetrySubscriptionsRequest()
-	told := do[*kmsg.GetTelemetrySubscriptionsResponse](c, ask, 0)
-	if told.ErrorCode != 0 || told.ClientInstanceID == ([16]byte{}) || told.PushIntervalMillis != 100 ||
-		told.TelemetryMaxBytes != 2000 || len(told.RequestedMetrics) != 1 || len(told.AcceptedCompressionTypes) != 4 {
-		t.Fatalf("%+v", told)
+	subscription := roundTrip[*kmsg.GetTelemetrySubscriptionsResponse](c, ask, 0)
+	if subscription.ErrorCode != 0 || subscription.ClientInstanceID == ([16]byte{}) || subscription.PushIntervalMillis != 100 ||
+		subscription.TelemetryMaxBytes != 2000 || len(subscription.RequestedMetrics) != 1 || len(subscription.AcceptedCompressionTypes) != 4 {
+		t.Fatalf("%+v", subscription)
 	}
 	push := func(id [16]byte, sub int32, codec int8, metrics []byte) kerr.Code {
 		req := kmsg.NewPtrPushTelemetryRequest()
 		req.ClientInstanceID, req.SubscriptionID, req.CompressionType, req.Metrics = id, sub, codec, metrics
 		req.Terminating = false
-		return kerr.Code(do[*kmsg.PushTelemetryResponse](c, req, 0).ErrorCode)
+		return kerr.Code(roundTrip[*kmsg.PushTelemetryResponse](c, req, 0).ErrorCode)
 	}
 	zipped, err := batch.Compress(nil, batch.Zstd, 3, gaugeOf("org.apache.kafka.lag.max", 7.5))
 	if err != nil {
 		t.Fatal(err)
 	}
 	fresh := func() ([16]byte, int32) {
-		r := do[*kmsg.GetTelemetrySubscriptionsResponse](c, kmsg.NewPtrGetTelemetrySubscriptionsRequest(), 0)
+		r := roundTrip[*kmsg.GetTelemetrySubscriptionsResponse](c, kmsg.NewPtrGetTelemetrySubscriptionsRequest(), 0)
 		return r.ClientInstanceID, r.SubscriptionID
 	}
-	if code := push(told.ClientInstanceID, told.SubscriptionID, int8(batch.Zstd), zipped); code != kerr.None {
+	if code := push(subscription.ClientInstanceID, subscription.SubscriptionID, int8(batch.Zstd), zipped); code != kerr.None {
 		t.Fatal(code)
 	}
 	var got []obs.Sample
@@ -67,7 +67,7 @@ func TestTelemetry(t *testing.T) {
 		"org.apache.kafka.producer.record.total": "org_apache_kafka_producer_record_total",
 		"kafka_server_brokertopicmetrics_x":      "client_kafka_server_brokertopicmetrics_x_total", "": "client_client_total",
 	} {
-		if s := sample(told.ClientInstanceID, "c", &otlp.Point{Name: name, Total: true}); s.Desc.Name != want {
+		if s := toSample(subscription.ClientInstanceID, "c", &otlp.Point{Name: name, Total: true}); s.Desc.Name != want {
 			t.Errorf("%q is shown as %q", name, s.Desc.Name)
 		}
 	}
@@ -83,8 +83,8 @@ func TestTelemetry(t *testing.T) {
 	}{
 		{"too large", 0, make([]byte, 2001), kerr.TelemetryTooLarge},
 		{"unknown codec", 9, []byte("x"), kerr.UnsupportedCompressionType},
-		{"not what it says", int8(batch.Zstd), []byte("not zstd"), kerr.InvalidRecord},
-		{"no message", 0, []byte{0xff}, kerr.InvalidRecord},
+		{"invalid zstd data", int8(batch.Zstd), []byte("not zstd"), kerr.InvalidRecord},
+		{"invalid protobuf", 0, []byte{0xff}, kerr.InvalidRecord},
 		{"too many metrics", 0, many, kerr.InvalidRecord},
 	} {
 		id, sub := fresh()
@@ -92,19 +92,20 @@ func TestTelemetry(t *testing.T) {
 			t.Errorf("%s: %v, want %v", bad.name, code, bad.want)
 		}
 	}
-	if code := push([16]byte{}, told.SubscriptionID, 0, nil); code != kerr.InvalidRequest {
+	if code := push([16]byte{}, subscription.SubscriptionID, 0, nil); code != kerr.InvalidRequest {
 		t.Errorf("no id: %v", code)
 	}
 	id, sub := fresh()
 	if code := push(id, sub+1, 0, nil); code != kerr.UnknownSubscriptionID {
-		t.Errorf("another plan: %v", code)
+		t.Errorf("unknown subscription id: %v", code)
 	}
 }
 
-// Nobody is asked for what nobody could see, nor, on a node that is quiet about it, for what nobody wants.
-func TestTelemetryIsNotAdvertisedInVain(t *testing.T) {
+// The telemetry APIs are not advertised if the node cannot export metrics nor, with TelemetryQuiet, without a
+// subscription.
+func TestTelemetryIsAdvertisedOnlyIfUsable(t *testing.T) {
 	advertised := func(f *fixture) (n int) {
-		resp := do[*kmsg.ApiVersionsResponse](f.raw(), kmsg.NewPtrApiVersionsRequest(), 0)
+		resp := roundTrip[*kmsg.ApiVersionsResponse](f.dial(), kmsg.NewPtrApiVersionsRequest(), 0)
 		for _, k := range resp.ApiKeys {
 			if k.ApiKey == 71 || k.ApiKey == 72 {
 				n++
@@ -113,7 +114,7 @@ func TestTelemetryIsNotAdvertisedInVain(t *testing.T) {
 		return n
 	}
 	if n := advertised(start(t, func(c *Config) { c.TelemetryClients = -1 })); n != 0 {
-		t.Errorf("without anybody to see them: %d APIs", n)
+		t.Errorf("with telemetry off: %d APIs", n)
 	}
 	f := start(t, func(c *Config) { c.TelemetryQuiet = true })
 	if n := advertised(f); n != 0 {

@@ -15,7 +15,7 @@ import (
 )
 
 const (
-	// currentImageTimeout bounds currentImage, and currentImagePoll is how often it looks.
+	// currentImageTimeout bounds CurrentImage, and currentImagePoll is how often it checks the image.
 	currentImageTimeout = 30 * time.Second
 	currentImagePoll    = 20 * time.Millisecond
 )
@@ -42,7 +42,7 @@ func (b *Broker) closeRemoteTier() {
 	}
 }
 
-// RemoteTier is nil without tiered storage.
+// RemoteTier returns the broker's tiered storage, or nil if that is off.
 func (b *Broker) RemoteTier() *remotelog.Tier { return b.remote }
 
 // remoteMetadataTopic describes __remote_log_metadata.
@@ -60,7 +60,7 @@ func (b *Broker) remoteMetadataTopic() internalTopic {
 	}
 }
 
-// currentImage returns metadata that includes everything which was committed before the call. A deposed
+// CurrentImage returns metadata that includes everything which was committed before the call. A deposed
 // controller may still answer a read, so this has the controller commit a record, and waits to see it. The
 // record is a block of producer ids: that changes nothing else, and Apache's controller commits it too.
 func (b *Broker) currentImage(ctx context.Context) (*meta.Image, error) {

@@ -29,15 +29,16 @@ func defaultShareGroup(map[string]string, config.Dynamic) config.ShareConfig {
 	return config.ShareConfig{Lock: 30 * time.Second, Deliveries: 5, Locks: 2000, Renew: true, Reset: "latest"}
 }
 
-// rulesOf are a topic's rules by an image.
-func (b *Broker) rulesOf(img *meta.Image, topic string) *partition.Config {
-	c := b.topicConfig(img, topic)
-	rules := partition.NewConfig(c)
-	rules.Codec.MaxBytes = b.cfg.UnpackBytes
+// PartitionConfig returns the configuration for the replicas of a topic.
+func (b *Broker) PartitionConfig(img *meta.Image, topic string) *partition.Config {
+	c := b.TopicConfig(img, topic)
+	cfg := partition.NewConfig(c)
+	cfg.Codec.MaxBytes = b.cfg.UnpackBytes
 	if b.cfg.UnpackBytes <= 0 { // Without a memory limit, a topic that allows large batches may expand them.
-		rules.Codec.MaxBytes = int(min(max(unpackBytes, 8*int64(c.MaxMessageBytes)), math.MaxInt32))
+		cfg.Codec.MaxBytes = int(min(max(minDecompressionLimit, 8*int64(c.MaxMessageBytes)), math.MaxInt32))
 	}
-	return rules
+	return cfg
 }
 
-const unpackBytes = 256 << 20
+// minDecompressionLimit is the size to which any batch may decompress if the node has no memory limit.
+const minDecompressionLimit = 256 << 20

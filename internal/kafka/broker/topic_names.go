@@ -13,8 +13,8 @@ const (
 	shareTopic        = sharepartition.StateTopic
 )
 
-// badName says what is wrong with a topic's name, "" if nothing is. The texts are Apache's.
-func badName(name string) string {
+// invalidTopicMessage returns Apache's message for an invalid topic name, or "" if the name is valid.
+func invalidTopicMessage(name string) string {
 	switch {
 	case name == "":
 		return "Topic name is invalid: the empty string is not allowed"

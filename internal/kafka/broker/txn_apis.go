@@ -8,7 +8,7 @@ import (
 	"github.com/kalda/kalda/internal/kafka/wire"
 )
 
-// txnAPIs are the rows about coordinators and transactions.
+// txnAPIs returns FindCoordinator and the APIs of transactions.
 func (b *Broker) txnAPIs() (apis []wire.API) {
 	if b.cfg.Groups != nil || b.cfg.Transactions != nil {
 		apis = append(apis, wire.API{
@@ -45,9 +45,10 @@ func (b *Broker) txnAPIs() (apis []wire.API) {
 	)
 }
 
-// transact gives in to the shard of a transactional id. T is the kind of reply that in has.
-func transact[T txn.Output](b *Broker, id string, in txn.Input, reply func(T)) {
-	n := partitionsOf(b.Image(), transactionsTopic)
+// submitToTxn passes a request to this broker's coordinator of a transactional id. T is the type of in's
+// reply.
+func submitToTxn[T txn.Output](b *Broker, id string, in txn.Input, reply func(T)) {
+	n := partitionCount(b.Image(), transactionsTopic)
 	if n == 0 {
 		reply(in.Reject(kerr.NotCoordinator).(T))
 		return
@@ -57,30 +58,31 @@ func transact[T txn.Output](b *Broker, id string, in txn.Input, reply func(T)) {
 
 // NewProducerID implements coordinator.Outbox.
 func (b *Broker) NewProducerID(done func(int64, kerr.Code)) {
-	b.ids.take(func(producer int64, code kerr.Code) {
+	b.producerIDs.Allocate(func(producer int64, code kerr.Code) {
 		if code == kerr.None {
-			b.m.ProducerIDs.Inc()
+			b.metrics.ProducerIDs.Inc()
 		}
 		done(producer, code)
 	})
 }
 
-// oldFenced is code as versions from before PRODUCER_FENCED tell it.
-func oldFenced(code kerr.Code, old bool) kerr.Code {
+// downgradeFenced replaces PRODUCER_FENCED with INVALID_PRODUCER_EPOCH if the request's version is too old
+// for it.
+func downgradeFenced(code kerr.Code, old bool) kerr.Code {
 	if code == kerr.ProducerFenced && old {
 		return kerr.InvalidProducerEpoch
 	}
 	return code
 }
 
-// unknownPartitions are those of topics that don't exist.
+// unknownPartitions returns those partitions of topics that do not exist.
 func (b *Broker) unknownPartitions(topics []record.TxnTopic) (unknown []record.TxnTopic) {
 	img := b.Image()
 	for _, t := range topics {
-		w := find(img, false, t.Topic, noID)
+		w := lookupTopic(img, false, t.Topic, noID)
 		u := record.TxnTopic{Topic: t.Topic}
 		for _, p := range t.Partitions {
-			if w.has(p) != kerr.None {
+			if w.checkPartition(p) != kerr.None {
 				u.Partitions = append(u.Partitions, p)
 			}
 		}
@@ -91,8 +93,9 @@ func (b *Broker) unknownPartitions(topics []record.TxnTopic) (unknown []record.T
 	return unknown
 }
 
-// among makes a question whether a partition is one of topics, which a request may have filled with many.
-func among(topics []record.TxnTopic) func(topic string, partition int32) bool {
+// partitionSet returns a function that reports in constant time whether a partition is in topics. A request
+// may name very many.
+func partitionSet(topics []record.TxnTopic) func(topic string, partition int32) bool {
 	if len(topics) == 0 {
 		return func(string, int32) bool { return false }
 	}

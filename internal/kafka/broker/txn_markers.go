@@ -14,28 +14,28 @@ import (
 func (b *Broker) WriteMarkers(
 	ctx context.Context, m *txn.Markers, coordinatorEpoch int32, done func(*txn.MarkersDone),
 ) {
-	b.txns.WriteMarkers(ctx, m, coordinatorEpoch, done)
+	b.txnClient.WriteMarkers(ctx, m, coordinatorEpoch, done)
 }
 
-// writeMarker writes one partition's marker, if this node leads it, and calls done once: when it is
-// committed, or with the reason why it won't be. done must not block.
+// writeMarker writes one partition's marker, if this node leads it. It calls done once: when the marker is
+// committed, or with the error that prevents that. done must not block.
 func (b *Broker) writeMarker(m *txnclient.Marker, topic string, partition int32, done func(kerr.Code)) {
 	p := b.Partition(topic, partition)
 	switch {
 	case p == nil:
 		code := kerr.UnknownTopicOrPartition
 		if t := b.Image().Topic(topic); t != nil {
-			code = notHosted(len(t.Partitions), partition)
+			code = unhostedError(len(t.Partitions), partition)
 		}
 		done(code)
 		return
 	case topic == offsetsTopic:
-		b.endInGroups(m, partition, done)
+		b.writeOffsetsMarker(m, partition, done)
 		return
 	}
 	raw, err := m.Batch(b.cfg.Now().UnixMilli())
 	if err != nil {
-		b.log.Error("a marker can't be made", "partition", p.String(), "error", err)
+		b.log.Error("cannot encode a transaction marker", "partition", p.String(), "error", err)
 		done(kerr.UnknownServerError)
 		return
 	}
@@ -48,8 +48,9 @@ func (b *Broker) writeMarker(m *txnclient.Marker, topic string, partition int32,
 	leadership.Await(base+batch.Offset(1), done)
 }
 
-// endInGroups writes the marker through the group coordinator, whose offsets it decides about.
-func (b *Broker) endInGroups(m *txnclient.Marker, partition int32, done func(kerr.Code)) {
+// writeOffsetsMarker writes a marker to __consumer_offsets through the group coordinator, which must commit
+// or drop the transaction's offsets.
+func (b *Broker) writeOffsetsMarker(m *txnclient.Marker, partition int32, done func(kerr.Code)) {
 	in := &group.EndTxn{
 		ProducerID: m.ProducerID, ProducerEpoch: m.ProducerEpoch, Committed: m.Commit,
 		CoordinatorEpoch: m.CoordinatorEpoch, Version: m.Version,
@@ -57,7 +58,7 @@ func (b *Broker) endInGroups(m *txnclient.Marker, partition int32, done func(ker
 	b.cfg.Groups.Submit(partition, in, func(out group.Output) {
 		switch code := out.(*group.Status).Code; code {
 		case kerr.CoordinatorLoadInProgress, kerr.NotCoordinator, kerr.CoordinatorNotAvailable:
-			done(kerr.NotLeaderOrFollower) // so that it is sent again
+			done(kerr.NotLeaderOrFollower) // The transaction coordinator retries this error.
 		default:
 			done(code)
 		}

@@ -8,37 +8,37 @@ import (
 	"github.com/kalda/kalda/internal/kafka/txnclient"
 )
 
-// verification asks a transaction's coordinator about partitions that something is to be appended to
-// (KIP-890): whether they are part of it or, since transaction.version 2, to make them part of it.
-type verification struct {
-	id       string
-	producer int64
-	epoch    int16
-	add      bool
-	parts    []unverified
+// Verification asks a transaction's coordinator about partitions before the first append to them (KIP-890):
+// whether they belong to the transaction or, since transaction.version 2, to add them to it.
+type Verification struct {
+	TransactionalID string
+	ProducerID      int64
+	Epoch           int16
+	Add             bool // add the partitions, rather than only check them
+	Partitions      []GuardedPartition
 }
 
-// unverified is one of its partitions, with the guard that becomes good.
-type unverified struct {
-	p     *Partition
-	guard replica.Guard
+// GuardedPartition is a partition of a Verification, with the guard that BeginVerification returned for it.
+type GuardedPartition struct {
+	Partition *Partition
+	Guard     replica.Guard
 }
 
-// verify asks, and calls done once with a code for each partition, on any goroutine. Partitions that failed
-// have no guard any more.
-func (b *Broker) verify(v *verification, done func([]kerr.Code)) {
-	in := &txn.Add{ID: v.id, ProducerID: v.producer, Epoch: v.epoch, VerifyOnly: !v.add}
-	if v.add {
+// VerifyPartitions sends a Verification and calls done once, on any goroutine, with a code for each
+// partition. It cancels the guards of the partitions that failed.
+func (b *Broker) VerifyPartitions(v *Verification, done func([]kerr.Code)) {
+	in := &txn.Add{ID: v.TransactionalID, ProducerID: v.ProducerID, Epoch: v.Epoch, VerifyOnly: !v.Add}
+	if v.Add {
 		in.Client = 2
 	}
-	for _, u := range v.parts {
-		in.Topics = append(in.Topics, record.TxnTopic{Topic: u.p.Topic(), Partitions: []int32{u.p.Number()}})
+	for _, u := range v.Partitions {
+		in.Topics = append(in.Topics, record.TxnTopic{Topic: u.Partition.Topic(), Partitions: []int32{u.Partition.Number()}})
 	}
-	b.txns.Verify(in, func(codes txnclient.Codes) {
-		out := make([]kerr.Code, len(v.parts))
-		for i, u := range v.parts {
-			if out[i] = codes(u.p.Topic(), u.p.Number()); out[i] != kerr.None {
-				u.p.CancelVerification(v.producer, u.guard)
+	b.txnClient.Verify(in, func(codes txnclient.Codes) {
+		out := make([]kerr.Code, len(v.Partitions))
+		for i, u := range v.Partitions {
+			if out[i] = codes(u.Partition.Topic(), u.Partition.Number()); out[i] != kerr.None {
+				u.Partition.CancelVerification(v.ProducerID, u.Guard)
 			}
 		}
 		done(out)

@@ -12,7 +12,7 @@ import (
 	"github.com/kalda/kalda/internal/kafka/wire"
 )
 
-// ControlPlane is what ZooKeeper mode adds to a broker's way to the controller.
+// ControlPlane is what a broker needs in ZooKeeper mode, in addition to Forward.
 type ControlPlane interface {
 	ConsumerZnodes
 	// Control applies LeaderAndIsr, UpdateMetadata or StopReplica. It may wait for disks and for ZooKeeper.
@@ -37,8 +37,9 @@ func (b *Broker) ApplyAssignment(
 // maxControlBody fits the full state of some 400,000 partitions.
 const maxControlBody = 32 << 20
 
-// zooKeeperAPIs removes the rows that need KRaft, or records that older brokers cannot load, and adds those
-// between the controller and the brokers. Clients get the versions that Kafka 4 dropped (KIP-896).
+// zooKeeperAPIs adapts the API table to ZooKeeper mode. It removes the APIs that need KRaft, or that write
+// records which older brokers cannot load, and adds those between the controller and the brokers. Clients get
+// the versions that Kafka 4 dropped (KIP-896).
 func (b *Broker) zooKeeperAPIs(apis []wire.API) []wire.API {
 	apis = slices.DeleteFunc(apis, func(a wire.API) bool {
 		key := kmsg.Key(a.Key)

@@ -23,7 +23,8 @@ type ConsumerZnodes interface {
 	LoadOffsets(groupID string, partitions []group.TopicPartition) []group.FetchedOffset
 }
 
-// isZnodeName reports whether a group's znodes are its own. Those of "a/b" would lie among group a's.
+// isZnodeName reports whether a group id is a single znode name. The znodes of "a/b" would be inside group
+// a's.
 func isZnodeName(groupID string) bool { return groupID != "" && !strings.Contains(groupID, "/") }
 
 // commitToZnodes stores what planCommit has accepted, and fills in the codes.
@@ -40,7 +41,7 @@ func (b *Broker) commitToZnodes(in *group.Commit, codes []*int16) {
 			offsets, pending = append(offsets, o), append(pending, codes[i])
 		}
 	}
-	tellCodes(pending, &group.Codes{Each: b.cfg.ControlPlane.StoreOffsets(in.Group, offsets)})
+	setErrorCodes(pending, &group.Codes{Each: b.cfg.ControlPlane.StoreOffsets(in.Group, offsets)})
 }
 
 func (b *Broker) fetchFromZnodes(
@@ -53,13 +54,13 @@ func (b *Broker) fetchFromZnodes(
 	var partitions []group.TopicPartition
 	var pending []*kmsg.OffsetFetchResponseTopicPartition
 	for _, t := range req.Topics {
-		w := wanted{code: denied}
+		w := topicLookup{code: denied}
 		if denied == kerr.None {
-			w = findFor(client, b.Image(), false, t.Topic, [16]byte{})
+			w = lookupAuthorized(client, b.Image(), false, t.Topic, [16]byte{})
 		}
 		out := make([]kmsg.OffsetFetchResponseTopicPartition, len(t.Partitions))
 		for i, p := range t.Partitions {
-			if out[i] = kmsg.OffsetFetchResponseTopicPartition(noOffset(p, w.has(p))); out[i].ErrorCode == 0 {
+			if out[i] = kmsg.OffsetFetchResponseTopicPartition(noOffset(p, w.checkPartition(p))); out[i].ErrorCode == 0 {
 				partitions = append(partitions, group.TopicPartition{Topic: t.Topic, Partition: p})
 				pending = append(pending, &out[i])
 			}
