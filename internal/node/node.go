@@ -209,7 +209,7 @@ func (n *Node) buildBroker() error {
 		c.Announced[l.Name] = n.cfg.Registers(l.Name)
 	}
 	c.Reserves = n.reserves
-	c.Topic, c.FS, c.UnpackBytes = n.topicConfig, n.fs, n.memory.unpacked()
+	c.FS, c.UnpackBytes = n.fs, n.memory.unpacked()
 	c.ValidateSecurity = func(values map[string]string) error { return n.validateSettings(n.running, values) }
 	n.groups = n.buildGroups()
 	c.Groups = n.groups
@@ -236,15 +236,6 @@ func (n *Node) buildBroker() error {
 	}
 	n.txns.Attach(n.broker)
 	return nil
-}
-
-// topicConfig is a topic's effective configuration, with what is set dynamically now.
-func (n *Node) topicConfig(overrides map[string]string) config.TopicConfig {
-	t, err := n.cfg.Topic(overrides, n.dynamic())
-	if err != nil {
-		n.log.Error("a topic's configuration can't be used as it is", "error", err)
-	}
-	return t
 }
 
 // Addr is where a listener listens, nil if there is none of that name.

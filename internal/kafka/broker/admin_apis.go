@@ -49,22 +49,25 @@ func (b *Broker) adminAPIs() []wire.API {
 func (b *Broker) forwardedAPIs() []wire.API {
 	apis := []wire.API{
 		{Key: int16(kmsg.CreateTopics), Min: 2, Max: 7, Serve: b.serveCreateTopics},
-		{Key: int16(kmsg.DeleteTopics), Min: 1, Max: 6, Serve: b.serveDeleteTopics},
-		{Key: int16(kmsg.CreatePartitions), Min: 0, Max: 3, Serve: b.serveCreatePartitions},
-		{Key: int16(kmsg.AlterClientQuotas), Min: 0, Max: 1, Serve: b.serveAlterClientQuotas},
-		{Key: int16(kmsg.AlterUserSCRAMCredentials), Min: 0, Max: 0, Serve: b.serveAlterUserScram},
-		{Key: int16(kmsg.DescribeQuorum), Min: 0, Max: 2, Serve: b.serveDescribeQuorum},
-		{Key: int16(kmsg.AddRaftVoter), Min: 0, Max: 1, Serve: b.serveAddRaftVoter},
-		{Key: int16(kmsg.RemoveRaftVoter), Min: 0, Max: 0, Serve: b.serveRemoveRaftVoter},
-		{Key: int16(kmsg.ElectLeaders), Min: 0, Max: 2, Serve: b.serveElectLeaders},
-		{Key: int16(kmsg.AlterPartitionAssignments), Min: 0, Max: 1, Serve: b.serveAlterPartitionReassignments},
-		{Key: int16(kmsg.ListPartitionReassignments), Min: 0, Max: 0, Serve: b.serveListPartitionReassignments},
-		{Key: int16(kmsg.UpdateFeatures), Min: 0, Max: 2, Serve: b.serveUpdateFeatures},
-		{Key: int16(kmsg.UnregisterBroker), Min: 0, Max: 0, Serve: b.serveUnregisterBroker},
-		{Key: int16(kmsg.UnregisterController), Min: 0, Max: 0, Serve: b.serveUnregisterController},
+		{Key: int16(kmsg.DeleteTopics), Min: 1, Max: 6},
+		{Key: int16(kmsg.CreatePartitions), Min: 0, Max: 3},
+		{Key: int16(kmsg.AlterClientQuotas), Min: 0, Max: 1},
+		{Key: int16(kmsg.AlterUserSCRAMCredentials), Min: 0, Max: 0},
+		{Key: int16(kmsg.DescribeQuorum), Min: 0, Max: 2},
+		{Key: int16(kmsg.AddRaftVoter), Min: 0, Max: 1},
+		{Key: int16(kmsg.RemoveRaftVoter), Min: 0, Max: 0},
+		{Key: int16(kmsg.ElectLeaders), Min: 0, Max: 2},
+		{Key: int16(kmsg.AlterPartitionAssignments), Min: 0, Max: 1},
+		{Key: int16(kmsg.ListPartitionReassignments), Min: 0, Max: 0},
+		{Key: int16(kmsg.UpdateFeatures), Min: 0, Max: 2},
+		{Key: int16(kmsg.UnregisterBroker), Min: 0, Max: 0},
+		{Key: int16(kmsg.UnregisterController), Min: 0, Max: 0},
 	}
 	for i := range apis {
 		apis[i].Access = authorizer.ByController
+		if apis[i].Serve == nil {
+			apis[i].Serve = b.forward
+		}
 	}
 	return apis
 }

@@ -128,7 +128,7 @@ func (b *Broker) checkBrokerChange(c *Change) {
 	if c.Name != "" {
 		b.checkPerBrokerChange(c)
 	}
-	if c.Decided || b.cfg.Node == nil {
+	if c.Decided {
 		return
 	}
 	before := b.Dynamic(b.Image())

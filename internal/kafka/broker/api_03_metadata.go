@@ -74,7 +74,7 @@ func (b *Broker) topicsToCreate(
 		case !client.Allows(acl.Create, acl.Cluster, acl.ClusterName) &&
 			!client.Authorize(acl.Create, acl.Topic, *name):
 			denied[*name] = true
-		case invalidTopicMessage(*name) == "":
+		case meta.TopicNameError(*name) == "":
 			names = append(names, *name)
 		}
 	}
@@ -181,7 +181,7 @@ func (v *metadataView) topicByName(name string) kmsg.MetadataResponseTopic {
 		e.IsInternal = false
 	case v.uncreatable[name]:
 		w.code = kerr.TopicAuthorizationFailed
-	case invalidTopicMessage(name) != "":
+	case meta.TopicNameError(name) != "":
 		w.code = kerr.InvalidTopicException
 	}
 	e.ErrorCode = int16(w.code)

@@ -1,6 +1,7 @@
 package broker
 
 import (
+	"maps"
 	"slices"
 	"sort"
 
@@ -84,7 +85,7 @@ func (b *Broker) fillFeatures(resp *kmsg.ApiVersionsResponse, version int16) {
 		return
 	}
 	supported := meta.Supported()
-	for _, name := range sortedNames(supported) {
+	for _, name := range slices.Sorted(maps.Keys(supported)) {
 		f := supported[name]
 		// Clients of v3 take a minimum of 0 for an error (KAFKA-17011).
 		if !isFeatureServed(name, resp.ApiKeys) || f.Min == 0 && version < 4 {
@@ -100,7 +101,7 @@ func (b *Broker) fillFeatures(resp *kmsg.ApiVersionsResponse, version int16) {
 	if b.cfg.KRaftVersion != nil {
 		finalized = img.FinalizedFeatures(b.cfg.KRaftVersion())
 	}
-	for _, name := range sortedNames(finalized) {
+	for _, name := range slices.Sorted(maps.Keys(finalized)) {
 		level := finalized[name]
 		if level == 0 || !isFeatureServed(name, resp.ApiKeys) {
 			continue
@@ -109,13 +110,4 @@ func (b *Broker) fillFeatures(resp *kmsg.ApiVersionsResponse, version int16) {
 		row.Name, row.MinVersionLevel, row.MaxVersionLevel = name, level, level
 		resp.FinalizedFeatures = append(resp.FinalizedFeatures, row)
 	}
-}
-
-func sortedNames[V any](m map[string]V) []string {
-	names := make([]string, 0, len(m))
-	for n := range m {
-		names = append(names, n)
-	}
-	sort.Strings(names)
-	return names
 }

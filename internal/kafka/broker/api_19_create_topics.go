@@ -16,7 +16,7 @@ func (b *Broker) serveCreateTopics(r *wire.Request) {
 		return
 	}
 	b.cfg.Forward.Forward(req, originOf(r), func(resp kmsg.Response) {
-		if made, ok := resp.(*kmsg.CreateTopicsResponse); ok && r.Version >= 5 && b.cfg.Node != nil {
+		if made, ok := resp.(*kmsg.CreateTopicsResponse); ok && r.Version >= 5 {
 			b.fillCreatedConfigs(req, made)
 		}
 		r.Reply(resp)

@@ -46,9 +46,6 @@ func (d *Describer) describeResource(
 	if code := client.Check(resource.ACLResource()); code != kerr.None {
 		return nil, code, acl.DenialMessage(code)
 	}
-	if node == nil {
-		return nil, kerr.UnknownServerError, "this broker was made without a configuration"
-	}
 	dyn := config.Dynamic(img.BrokerConfigs(d.NodeID))
 	switch config.Resource(q.ResourceType) {
 	case config.ResourceTopic:

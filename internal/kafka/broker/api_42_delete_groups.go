@@ -23,7 +23,7 @@ func (b *Broker) serveDeleteGroups(r *wire.Request) {
 	for i, id := range req.Groups {
 		b.deleteGroup(client, &group.Delete{Group: id}, func(code kerr.Code, message string) {
 			g := &resp.Groups[i]
-			g.Group, g.ErrorCode, g.ErrorMessage = id, int16(code), words(message)
+			g.Group, g.ErrorCode, g.ErrorMessage = id, int16(code), strOrNil(message)
 			if code == kerr.GroupDeletionFailed && req.Version < 3 {
 				g.ErrorCode = int16(kerr.UnknownServerError) // Older versions do not know that code.
 			}

@@ -118,7 +118,7 @@ func (p *topicPage) addTopic(name string, t *meta.Topic) bool {
 	out.AuthorizedOperations = p.client.Operations(acl.Topic, name)
 	if t == nil {
 		out.ErrorCode = int16(kerr.UnknownTopicOrPartition)
-		if invalidTopicMessage(name) != "" {
+		if meta.TopicNameError(name) != "" {
 			out.ErrorCode = int16(kerr.InvalidTopicException)
 		}
 		p.resp.Topics = append(p.resp.Topics, out)

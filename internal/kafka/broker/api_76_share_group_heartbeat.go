@@ -33,7 +33,7 @@ func (b *Broker) serveShareGroupHeartbeat(r *wire.Request) {
 	submitToGroup(b, in.Group, in, func(out *group.ShareBeat) {
 		resp.ErrorCode, resp.MemberEpoch = int16(out.Code), out.Epoch
 		resp.HeartbeatIntervalMillis = int32(out.Interval.Milliseconds())
-		resp.ErrorMessage = words(out.Message)
+		resp.ErrorMessage = strOrNil(out.Message)
 		if out.Code == kerr.None {
 			resp.MemberID = &out.Member
 		}
@@ -51,12 +51,4 @@ func (b *Broker) serveShareGroupHeartbeat(r *wire.Request) {
 			b.initializeShareState(in.Group, out.Begin, func([]ShareOutcome) {})
 		}
 	})
-}
-
-// words are an error message, nil for none.
-func words(s string) *string {
-	if s == "" {
-		return nil
-	}
-	return &s
 }

@@ -48,7 +48,7 @@ func (b *Broker) serveShareGroupDescribe(r *wire.Request) {
 }
 
 func fillShareGroup(g *kmsg.ShareGroupDescribeResponseGroup, out *group.ShareDescribed, img *meta.Image) {
-	g.ErrorCode, g.ErrorMessage = int16(out.Code), words(out.Message)
+	g.ErrorCode, g.ErrorMessage = int16(out.Code), strOrNil(out.Message)
 	if out.Code != kerr.None {
 		return
 	}

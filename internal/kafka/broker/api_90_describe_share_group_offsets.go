@@ -111,7 +111,7 @@ func (b *Broker) fillShareOffsets(g *kmsg.DescribeShareGroupOffsetsResponseGroup
 		for i := range outs {
 			out, p := &outs[i], at[i]
 			ids[i] = sharepartition.ID(known[i])
-			if p.ErrorCode, p.ErrorMessage = int16(out.Code), words(out.Message); out.Code == kerr.None {
+			if p.ErrorCode, p.ErrorMessage = int16(out.Code), strOrNil(out.Message); out.Code == kerr.None {
 				p.StartOffset, p.LeaderEpoch = out.Start, out.LeaderEpoch
 			}
 		}

@@ -22,7 +22,7 @@ func (b *Broker) serveAlterShareGroupOffsets(r *wire.Request) {
 	img := b.Image()
 	resp := kmsg.NewPtrAlterShareGroupOffsetsResponse()
 	if img.Feature(meta.FeatureShare) < 1 {
-		resp.ErrorCode, resp.ErrorMessage = int16(kerr.UnsupportedVersion), words(unsupportedVersionMessage)
+		resp.ErrorCode, resp.ErrorMessage = int16(kerr.UnsupportedVersion), strOrNil(unsupportedVersionMessage)
 		r.Reply(resp)
 		return
 	}
@@ -56,7 +56,7 @@ func (b *Broker) serveAlterShareGroupOffsets(r *wire.Request) {
 	}
 	submitToGroup(b, req.GroupID, in, func(out *group.ShareAltered) {
 		if out.Code != kerr.None {
-			resp.ErrorCode, resp.ErrorMessage, resp.Topics = int16(out.Code), words(out.Message), nil
+			resp.ErrorCode, resp.ErrorMessage, resp.Topics = int16(out.Code), strOrNil(out.Message), nil
 			r.Reply(resp)
 			return
 		}
@@ -65,12 +65,12 @@ func (b *Broker) serveAlterShareGroupOffsets(r *wire.Request) {
 			if at[i].ErrorCode = int16(code); code == kerr.None {
 				begun = append(begun, at[i])
 			} else {
-				at[i].ErrorMessage = words(unknownPartitionMessage)
+				at[i].ErrorMessage = strOrNil(unknownPartitionMessage)
 			}
 		}
 		b.initializeShareState(req.GroupID, out.Begin, func(outs []ShareOutcome) {
 			for i := range outs {
-				begun[i].ErrorCode, begun[i].ErrorMessage = int16(outs[i].Code), words(outs[i].Message)
+				begun[i].ErrorCode, begun[i].ErrorMessage = int16(outs[i].Code), strOrNil(outs[i].Message)
 			}
 			r.Reply(resp)
 		})

@@ -21,7 +21,7 @@ func (b *Broker) serveDeleteShareGroupOffsets(r *wire.Request) {
 	img := b.Image()
 	resp := kmsg.NewPtrDeleteShareGroupOffsetsResponse()
 	if img.Feature(meta.FeatureShare) < 1 {
-		resp.ErrorCode, resp.ErrorMessage = int16(kerr.UnsupportedVersion), words(unsupportedVersionMessage)
+		resp.ErrorCode, resp.ErrorMessage = int16(kerr.UnsupportedVersion), strOrNil(unsupportedVersionMessage)
 		r.Reply(resp)
 		return
 	}
@@ -42,7 +42,7 @@ func (b *Broker) serveDeleteShareGroupOffsets(r *wire.Request) {
 	}
 	submitToGroup(b, req.GroupID, in, func(out *group.ShareForgetting) {
 		if out.Code != kerr.None {
-			resp.ErrorCode, resp.ErrorMessage = int16(out.Code), words(out.Message)
+			resp.ErrorCode, resp.ErrorMessage = int16(out.Code), strOrNil(out.Message)
 			r.Reply(resp)
 			return
 		}
@@ -73,9 +73,9 @@ func deletedOffsetsResults(
 ) (out []kmsg.DeleteShareGroupOffsetsResponseTopic) {
 	for i, o := range each {
 		t := kmsg.NewDeleteShareGroupOffsetsResponseTopic()
-		t.Topic, t.TopicID, t.ErrorCode, t.ErrorMessage = names[i], o.ID, int16(o.Code), words(o.Message)
+		t.Topic, t.TopicID, t.ErrorCode, t.ErrorMessage = names[i], o.ID, int16(o.Code), strOrNil(o.Message)
 		if failure, ok := failed[o.ID]; ok && o.Code == kerr.None {
-			t.ErrorCode, t.ErrorMessage = int16(failure.Code), words(failure.Message)
+			t.ErrorCode, t.ErrorMessage = int16(failure.Code), strOrNil(failure.Message)
 		}
 		out = append(out, t)
 	}

@@ -53,9 +53,6 @@ type Config struct {
 	// Logs holds the log levels that BROKER_LOGGER configs read and change. It may be nil.
 	Logs *obs.Logs
 
-	// Topic makes the effective configuration of a topic from what is set on it; nil: Kafka's defaults alone.
-	Topic func(overrides map[string]string) config.TopicConfig
-
 	FetchMaxBytes         int32         // fetch.max.bytes; 55 MiB
 	FetchSessions         int           // max.incremental.fetch.session.cache.slots; 1000, negative: none
 	MaxRequestPartitions  int32         // max.request.partition.size.limit; 2000
@@ -93,9 +90,6 @@ type Config struct {
 	SharePersister SharePersister
 	// Shares is the share coordinator. If it is nil, share groups are not served.
 	Shares Shares
-	// ShareGroup makes the effective configuration of a share group from what is set on it; nil: Node's, or
-	// Kafka's defaults.
-	ShareGroup func(overrides map[string]string, dyn config.Dynamic) config.ShareConfig
 	// ShareSessions is group.share.max.share.sessions, the number of share group members that may fetch here at
 	// a time. The default is 2000.
 	ShareSessions int
@@ -153,16 +147,7 @@ func (c *Config) fillDefaults() {
 	if c.Now == nil {
 		c.Now = time.Now
 	}
-	if c.Topic == nil {
-		c.Topic = defaultTopic
-	}
 	orDefault(&c.ShareSessions, 2000)
-	if c.ShareGroup == nil {
-		c.ShareGroup = defaultShareGroup
-		if c.Node != nil {
-			c.ShareGroup = c.Node.Share
-		}
-	}
 	orDefault(&c.ShareWait, 10*time.Second)
 	orDefault(&c.ShareRefresh, 5*time.Minute)
 	orDefault(&c.SharePrune, 5*time.Minute)

@@ -16,10 +16,7 @@ func (b *Broker) initCoordination() {
 	b.creating.log, b.checkGrowth = obs.RateLimited(c.Log), make(chan struct{}, 1)
 	peers := interbroker.Config{
 		ClusterID: c.ClusterID, Self: c.NodeID, Image: b.Image, Network: c.Network, Log: c.Log,
-	}
-	if c.Node != nil {
-		peers.Listener = c.Node.InterBrokerListener
-		peers.Timeout = c.Node.Duration(setting.RequestTimeoutMs)
+		Listener: c.Node.InterBrokerListener, Timeout: c.Node.Duration(setting.RequestTimeoutMs),
 	}
 	b.txnClient = txnclient.New(txnclient.Config{
 		Config: peers, WriteLocal: b.writeMarker, AddLocal: b.addPartitions,
@@ -38,7 +35,7 @@ func (b *Broker) initCoordination() {
 		Config: peers, MaxSessions: c.ShareSessions, Persister: b.persister, Metrics: &b.metrics.Share, Now: c.Now,
 		Hosted: b.PartitionByID, TopicConfig: b.TopicConfig, Forward: b.toController,
 		GroupConfig: func(img *meta.Image, id string) config.ShareConfig {
-			return c.ShareGroup(img.Config(meta.ConfigGroup, id), b.Dynamic(img))
+			return c.Node.Share(img.Config(meta.ConfigGroup, id), b.Dynamic(img))
 		},
 	})
 }

@@ -18,9 +18,6 @@ func (b *Broker) Dynamic(img *meta.Image) config.Dynamic {
 // broker's dynamic ones, and those over the configuration file. Invalid values are ignored with a warning.
 func (b *Broker) TopicConfig(img *meta.Image, topic string) config.TopicConfig {
 	own := img.Config(meta.ConfigTopic, topic)
-	if b.cfg.Node == nil {
-		return b.cfg.Topic(own)
-	}
 	c, err := b.cfg.Node.Topic(own, b.Dynamic(img))
 	if err != nil {
 		b.log.Warn("ignoring invalid configs of a topic", "topic", topic, "reason", err)
@@ -65,7 +62,7 @@ func (b *Broker) BrokerConfigChanged(d *meta.Delta) bool {
 // applyBrokerSettings passes changed dynamic configs to the components that keep a copy of them. Other
 // components look them up on each use.
 func (b *Broker) applyBrokerSettings(img *meta.Image, d *meta.Delta) {
-	if b.cfg.Node == nil || !b.BrokerConfigChanged(d) {
+	if !b.BrokerConfigChanged(d) {
 		return
 	}
 	now := b.cfg.Node.With(b.Dynamic(img))

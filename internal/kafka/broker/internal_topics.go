@@ -22,30 +22,25 @@ type internalTopic struct {
 }
 
 func (b *Broker) internalTopics() []internalTopic {
-	valueOr := func(key setting.Int, fallback int) int {
-		if b.cfg.Node == nil {
-			return fallback
-		}
-		return b.cfg.Node.Int(key)
-	}
+	node := b.cfg.Node
 	topics := []internalTopic{{
 		name: offsetsTopic, partitions: b.cfg.OffsetsPartitions, factor: int(b.cfg.OffsetsReplication),
-		segmentBytes: valueOr(setting.OffsetsTopicSegmentBytes, 0),
+		segmentBytes: node.Int(setting.OffsetsTopicSegmentBytes),
 		configs:      map[string]string{"cleanup.policy": "compact", "compression.type": "producer"},
 	}, {
 		name: transactionsTopic, partitions: b.cfg.TransactionPartitions,
-		factor:       valueOr(setting.TransactionStateLogReplicationFactor, 3),
-		minISR:       valueOr(setting.TransactionStateLogMinISR, 0),
-		segmentBytes: valueOr(setting.TransactionStateLogSegmentBytes, 0),
+		factor:       node.Int(setting.TransactionStateLogReplicationFactor),
+		minISR:       node.Int(setting.TransactionStateLogMinISR),
+		segmentBytes: node.Int(setting.TransactionStateLogSegmentBytes),
 		configs: map[string]string{
 			"cleanup.policy": "compact", "compression.type": "uncompressed",
 			"unclean.leader.election.enable": "false",
 		},
 	}, {
-		name: shareTopic, partitions: int32(valueOr(setting.ShareCoordinatorStateTopicNumPartitions, 50)),
-		factor:       valueOr(setting.ShareCoordinatorStateTopicReplicationFactor, 3),
-		minISR:       valueOr(setting.ShareCoordinatorStateTopicMinISR, 0),
-		segmentBytes: valueOr(setting.ShareCoordinatorStateTopicSegmentBytes, 0),
+		name: shareTopic, partitions: int32(node.Int(setting.ShareCoordinatorStateTopicNumPartitions)),
+		factor:       node.Int(setting.ShareCoordinatorStateTopicReplicationFactor),
+		minISR:       node.Int(setting.ShareCoordinatorStateTopicMinISR),
+		segmentBytes: node.Int(setting.ShareCoordinatorStateTopicSegmentBytes),
 		// Only sharepartition.StateCleaner deletes its records.
 		configs: map[string]string{
 			"cleanup.policy": "delete", "retention.ms": "-1", "retention.bytes": "-1", "compression.type": "producer",
@@ -81,7 +76,7 @@ func (t internalTopic) createRequest(lone bool) kmsg.CreateTopicsRequestTopic {
 // isLoneNode reports that neither metadata nor configuration shows a second broker or a second controller.
 // Fenced brokers count. The configuration matters because the first of several nodes may be up alone.
 func (b *Broker) isLoneNode() bool {
-	if c := b.cfg.Node; c != nil && (len(c.Voters) > 1 || len(c.BootstrapServers) > 1 || c.ZooKeeper != nil) {
+	if c := b.cfg.Node; len(c.Voters) > 1 || len(c.BootstrapServers) > 1 || c.ZooKeeper != nil {
 		return false
 	}
 	img := b.Image()

@@ -2,6 +2,8 @@ package broker
 
 import (
 	"log/slog"
+	"maps"
+	"slices"
 
 	"github.com/twmb/franz-go/pkg/kmsg"
 
@@ -19,7 +21,7 @@ func (d *Describer) describeLoggers() []config.Entry {
 	}
 	levels := d.Logs.Levels()
 	list := make([]config.Entry, 0, len(levels))
-	for _, name := range sortedNames(levels) {
+	for _, name := range slices.Sorted(maps.Keys(levels)) {
 		k := loggerKey
 		k.Name = name
 		level := levelName(levels[name])

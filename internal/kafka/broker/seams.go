@@ -90,7 +90,8 @@ func (b *Broker) coordinatorOf(topic string) leadershipListener {
 }
 
 // forward serves a request by sending it to the active controller and relaying the response.
-func (b *Broker) forward(r *wire.Request, req kmsg.Request) {
+func (b *Broker) forward(r *wire.Request) {
+	req := kmsg.RequestForKey(r.Key)
 	if !r.Decode(req) {
 		return
 	}

@@ -11,14 +11,13 @@ import (
 
 // securityAPIs returns the APIs that change ACLs and delegation tokens. The controller carries them out.
 func (b *Broker) securityAPIs() []wire.API {
-	forward := func(r *wire.Request) { b.forward(r, kmsg.RequestForKey(r.Key)) }
 	tokens := authenticatedOnly{}
 	return []wire.API{
-		{Key: int16(kmsg.CreateACLs), Min: 1, Max: 3, Serve: forward, Access: authorizer.ByController},
-		{Key: int16(kmsg.DeleteACLs), Min: 1, Max: 3, Serve: forward, Access: authorizer.ByController},
-		{Key: int16(kmsg.CreateDelegationToken), Min: 1, Max: 3, Serve: forward, Access: tokens},
-		{Key: int16(kmsg.RenewDelegationToken), Min: 1, Max: 2, Serve: forward, Access: tokens},
-		{Key: int16(kmsg.ExpireDelegationToken), Min: 1, Max: 2, Serve: forward, Access: tokens},
+		{Key: int16(kmsg.CreateACLs), Min: 1, Max: 3, Serve: b.forward, Access: authorizer.ByController},
+		{Key: int16(kmsg.DeleteACLs), Min: 1, Max: 3, Serve: b.forward, Access: authorizer.ByController},
+		{Key: int16(kmsg.CreateDelegationToken), Min: 1, Max: 3, Serve: b.forward, Access: tokens},
+		{Key: int16(kmsg.RenewDelegationToken), Min: 1, Max: 2, Serve: b.forward, Access: tokens},
+		{Key: int16(kmsg.ExpireDelegationToken), Min: 1, Max: 2, Serve: b.forward, Access: tokens},
 	}
 }
 

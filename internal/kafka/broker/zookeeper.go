@@ -54,14 +54,13 @@ func (b *Broker) zooKeeperAPIs(apis []wire.API) []wire.API {
 		apis[i].Min, apis[i].Max = 0, cmp.Or(newest[kmsg.Key(apis[i].Key)], apis[i].Max)
 	}
 	access := b.cfg.Authorizer.Cluster(acl.ClusterAction, RefuseControl)
-	toController := func(r *wire.Request) { b.forward(r, kmsg.RequestForKey(r.Key)) }
 	for _, a := range []wire.API{
 		{Key: int16(kmsg.LeaderAndISR), Min: 5, Max: 7, Serve: b.serveControl},
 		{Key: int16(kmsg.StopReplica), Min: 3, Max: 4, Serve: b.serveControl},
 		{Key: int16(kmsg.UpdateMetadata), Min: 7, Max: 8, Serve: b.serveControl},
-		{Key: int16(kmsg.ControlledShutdown), Min: 3, Max: 3, Serve: toController},
-		{Key: int16(kmsg.AlterPartition), Min: 0, Max: 3, Serve: toController},
-		{Key: int16(kmsg.AllocateProducerIDs), Min: 0, Max: 0, Serve: toController},
+		{Key: int16(kmsg.ControlledShutdown), Min: 3, Max: 3, Serve: b.forward},
+		{Key: int16(kmsg.AlterPartition), Min: 0, Max: 3, Serve: b.forward},
+		{Key: int16(kmsg.AllocateProducerIDs), Min: 0, Max: 0, Serve: b.forward},
 	} {
 		a.Access, a.MaxBody = access, maxControlBody
 		apis = append(apis, a)
