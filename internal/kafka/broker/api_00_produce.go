@@ -9,12 +9,15 @@ import (
 	"sync/atomic"
 	"time"
 
+	"github.com/twmb/franz-go/pkg/kbin"
+
 	"github.com/kalda/kalda/internal/core/meta"
 	"github.com/kalda/kalda/internal/core/replica"
 	"github.com/kalda/kalda/internal/format/batch"
 	"github.com/kalda/kalda/internal/format/kerr"
 	"github.com/kalda/kalda/internal/kafka/partition"
 	"github.com/kalda/kalda/internal/kafka/wire"
+	"github.com/kalda/kalda/internal/kafka/wirecodec"
 )
 
 // produce is one Produce request and its results. It is pooled. The connection's goroutine owns it until the
@@ -111,7 +114,7 @@ func (q *produce) free() {
 
 // decode parses the body in place: names and records point into it.
 func (q *produce) decode(body []byte) error {
-	c := cursor{Rest: body, Flexible: q.version >= 9}
+	c := wirecodec.Reader{Rest: body, Flexible: q.version >= 9}
 	if q.version >= 3 {
 		q.transactionalID = c.StringBytes()
 	}
@@ -140,7 +143,7 @@ func (q *produce) decode(body []byte) error {
 	return nil
 }
 
-func (q *produce) decodePartition(c *cursor) {
+func (q *produce) decodePartition(c *wirecodec.Reader) {
 	// Grown by hand: producePartition holds an atomic, which append would copy. None of them is in use yet.
 	if len(q.partitions) == cap(q.partitions) {
 		q.partitions = slices.Grow(q.partitions, 1)
@@ -163,7 +166,7 @@ func (q *produce) appendAll(r *wire.Request) {
 		host := q.hostedTopic(table, t)
 		denied := txnDenial
 		if denied == kerr.None && q.b.cfg.Authorizer != nil {
-			denied = q.b.authorizeRecords(r, host, BorrowString(t.name), t.id)
+			denied = q.b.authorizeRecords(r, host, wirecodec.BorrowString(t.name), t.id)
 		}
 		for j := t.first; j < t.first+t.count; j++ {
 			p := &q.partitions[j]
@@ -201,7 +204,7 @@ func (q *produce) hostedTopic(h *partition.Table, t *produceTopic) *partition.To
 	if q.version >= 13 {
 		return h.TopicByID(t.id)
 	}
-	return h.Topic(BorrowString(t.name))
+	return h.Topic(wirecodec.BorrowString(t.name))
 }
 
 // resolvePartition sets p.hosted, and returns an error if the client cannot append to it.
@@ -318,28 +321,28 @@ func (q *produce) recordFailure(p *producePartition) {
 func (q *produce) appendResponse(b []byte) []byte {
 	flex := q.version >= 9
 	moved := false
-	b = AppendLength(b, len(q.topics), flex)
+	b = wirecodec.AppendLength(b, len(q.topics), flex)
 	for i := range q.topics {
 		t := &q.topics[i]
 		if q.version >= 13 {
 			b = append(b, t.id[:]...)
 		} else {
-			b = AppendString(b, BorrowString(t.name), flex)
+			b = wirecodec.AppendString(b, wirecodec.BorrowString(t.name), flex)
 		}
-		b = AppendLength(b, t.count, flex)
+		b = wirecodec.AppendLength(b, t.count, flex)
 		for j := t.first; j < t.first+t.count; j++ {
 			b = q.appendPartitionResponse(b, t, &q.partitions[j])
 			moved = moved || q.partitions[j].Code == kerr.NotLeaderOrFollower
 		}
-		b = AppendNoTags(b, flex)
+		b = wirecodec.AppendNoTags(b, flex)
 	}
 	if q.version >= 1 {
-		b = append32(b, int32(q.throttle.Milliseconds()))
+		b = kbin.AppendInt32(b, int32(q.throttle.Milliseconds()))
 	}
 	if q.version >= 10 && moved {
 		return q.b.appendEndpointsTag(b, q.conn, q.hintedLeaders())
 	}
-	return AppendNoTags(b, flex)
+	return wirecodec.AppendNoTags(b, flex)
 }
 
 // finishWithoutReply ends a request with acks=0. An error can only be reported by closing the connection.
@@ -361,30 +364,30 @@ func (q *produce) appendPartitionResponse(b []byte, t *produceTopic, p *produceP
 	if code == kerr.KafkaStorageError && q.version < 3 { // These clients would not retry an unknown error.
 		code = kerr.NotLeaderOrFollower
 	}
-	b = append32(b, p.index)
-	b = append16(b, int16(code))
-	b = append64(b, int64(p.Base))
+	b = kbin.AppendInt32(b, p.index)
+	b = kbin.AppendInt16(b, int16(code))
+	b = kbin.AppendInt64(b, int64(p.Base))
 	if q.version >= 2 {
-		b = append64(b, p.Time)
+		b = kbin.AppendInt64(b, p.Time)
 	}
 	if q.version >= 5 {
-		b = append64(b, int64(p.LogStart))
+		b = kbin.AppendInt64(b, int64(p.LogStart))
 	}
 	if q.version >= 8 {
-		b = AppendLength(b, len(p.Faults), flex)
+		b = wirecodec.AppendLength(b, len(p.Faults), flex)
 		for _, e := range p.Faults {
-			b = append32(b, e.Index)
-			b = AppendStringOrNull(b, e.Message, flex)
-			b = AppendNoTags(b, flex)
+			b = kbin.AppendInt32(b, e.Index)
+			b = wirecodec.AppendStringOrNull(b, e.Message, flex)
+			b = wirecodec.AppendNoTags(b, flex)
 		}
-		b = AppendStringOrNull(b, p.Message, flex)
+		b = wirecodec.AppendStringOrNull(b, p.Message, flex)
 	}
 	if q.version >= 10 && p.Code == kerr.NotLeaderOrFollower {
-		if id, epoch := q.b.leaderOf(BorrowString(t.name), t.id, p.index); id >= 0 {
+		if id, epoch := q.b.leaderOf(wirecodec.BorrowString(t.name), t.id, p.index); id >= 0 {
 			return appendLeaderTag(append(b, 1), 0, id, epoch)
 		}
 	}
-	return AppendNoTags(b, flex)
+	return wirecodec.AppendNoTags(b, flex)
 }
 
 // hintedLeaders returns the leaders of the partitions that failed with NOT_LEADER_OR_FOLLOWER.
@@ -396,7 +399,7 @@ func (q *produce) hintedLeaders() (ids []int32) {
 			if p.Code != kerr.NotLeaderOrFollower {
 				continue
 			}
-			if id, _ := q.b.leaderOf(BorrowString(t.name), t.id, p.index); id >= 0 && !slices.Contains(ids, id) {
+			if id, _ := q.b.leaderOf(wirecodec.BorrowString(t.name), t.id, p.index); id >= 0 && !slices.Contains(ids, id) {
 				ids = append(ids, id)
 			}
 		}

@@ -10,6 +10,7 @@ import (
 	"github.com/kalda/kalda/internal/format/kerr"
 	"github.com/kalda/kalda/internal/kafka/partition"
 	"github.com/kalda/kalda/internal/kafka/wire"
+	"github.com/kalda/kalda/internal/kafka/wirecodec"
 )
 
 // The first versions of Produce whose clients know TRANSACTION_ABORTABLE, and in which a batch implicitly
@@ -111,7 +112,7 @@ func (q *produce) authorizeTransaction(r *wire.Request) kerr.Code {
 	}
 	for i := range q.partitions {
 		if v, _, err := batch.Next(q.partitions[i].records); err == nil && v.Transactional() {
-			return q.b.client(r).Check(acl.TransactionalID, BorrowString(q.transactionalID))
+			return q.b.client(r).Check(acl.TransactionalID, wirecodec.BorrowString(q.transactionalID))
 		}
 	}
 	return kerr.None

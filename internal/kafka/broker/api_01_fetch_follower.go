@@ -1,13 +1,12 @@
 package broker
 
 import (
-	"sync"
 	"time"
 
 	"github.com/kalda/kalda/internal/core/meta"
 	"github.com/kalda/kalda/internal/core/replica"
 	"github.com/kalda/kalda/internal/format/kerr"
-	"github.com/kalda/kalda/internal/kafka/partition"
+	"github.com/kalda/kalda/internal/kafka/fetchsession"
 )
 
 // A follower's session may hold tens of thousands of partitions, nearly all idle. An idle one is suspended:
@@ -17,56 +16,12 @@ import (
 // times out suspends at once.
 const suspendAfter = 16
 
-// Resumed collects the suspended partitions of a follower's session that have changed, each at most once for
-// each suspension.
-type resumedParts struct {
-	Waiters partition.Waiters // the session's parked fetch
-
-	mu        sync.Mutex
-	parts     []*replica.Part
-	lastFetch time.Time // when the session's latest request arrived
-}
-
-// RecordFetch stores when the session's latest request arrived.
-func (r *resumedParts) RecordFetch(now time.Time) {
-	r.mu.Lock()
-	defer r.mu.Unlock()
-	r.lastFetch = now
-}
-
-// Add queues a changed partition, wakes the session's parked fetch, and returns the time of RecordFetch.
-func (r *resumedParts) Add(p *replica.Part) (lastFetch time.Time) {
-	r.mu.Lock()
-	r.parts = append(r.parts, p)
-	first, lastFetch := len(r.parts) == 1, r.lastFetch
-	r.mu.Unlock()
-	if first {
-		r.Waiters.WakeAll()
-	}
-	return lastFetch
-}
-
-// Empty reports whether no partition is queued.
-func (r *resumedParts) Empty() bool {
-	r.mu.Lock()
-	defer r.mu.Unlock()
-	return len(r.parts) == 0
-}
-
-// Drain removes and returns the queued partitions.
-func (r *resumedParts) Drain() (parts []*replica.Part) {
-	r.mu.Lock()
-	defer r.mu.Unlock()
-	parts, r.parts = r.parts, nil
-	return parts
-}
-
 // resumed returns the session's resumed partitions, or nil unless the request has a follower's session.
-func (q *fetch) resumed() *resumedParts {
+func (q *fetch) resumed() *fetchsession.Resumed {
 	if q.session == nil || q.access != fetchAll { // Resumed partitions are not authorized one by one.
 		return nil
 	}
-	r, _ := q.session.Attachment.(*resumedParts)
+	r, _ := q.session.Attachment.(*fetchsession.Resumed)
 	return r
 }
 

@@ -7,10 +7,13 @@ import (
 	"syscall"
 	"time"
 
+	"github.com/twmb/franz-go/pkg/kbin"
+
 	"github.com/kalda/kalda/internal/core/replica"
 	"github.com/kalda/kalda/internal/disk/seglog"
 	"github.com/kalda/kalda/internal/format/kerr"
 	"github.com/kalda/kalda/internal/kafka/wire"
+	"github.com/kalda/kalda/internal/kafka/wirecodec"
 )
 
 // maxCopiedRange is the largest range of records that is copied into the reply, so that a single write wakes
@@ -64,11 +67,11 @@ func (q *fetch) copySizes() (c copySizes) {
 // replyError answers with an error that applies to the whole request.
 func (q *fetch) replyError(r *wire.Request, code kerr.Code) {
 	o := r.Begin()
-	b := append32(o.B, 0)
-	b = append16(b, int16(code))
-	b = append32(b, 0)
-	b = AppendLength(b, 0, q.version >= 12)
-	o.B = AppendNoTags(b, q.version >= 12)
+	b := kbin.AppendInt32(o.B, 0)
+	b = kbin.AppendInt16(b, int16(code))
+	b = kbin.AppendInt32(b, 0)
+	b = wirecodec.AppendLength(b, 0, q.version >= 12)
+	o.B = wirecodec.AppendNoTags(b, q.version >= 12)
 	r.End(o)
 }
 
@@ -99,7 +102,7 @@ func (q *fetch) reply(r *wire.Request) {
 	o := r.Begin()
 	q.copyEnd = growReply(o, q.headerBytes(), q.copySizes())
 	b := q.appendHeader(o.B, 0)
-	o.B = AppendLength(b, q.countReplyTopics(), flex)
+	o.B = wirecodec.AppendLength(b, q.countReplyTopics(), flex)
 	var leaders []int32
 	for i := 0; i < len(q.partitions); {
 		i = q.appendTopic(o, i, &leaders)
@@ -107,7 +110,7 @@ func (q *fetch) reply(r *wire.Request) {
 	if q.version >= 16 && len(leaders) > 0 {
 		o.B = q.b.appendEndpointsTag(o.B, r.Conn, leaders)
 	} else {
-		o.B = AppendNoTags(o.B, flex)
+		o.B = wirecodec.AppendNoTags(o.B, flex)
 	}
 	q.endSession()
 	r.End(o)
@@ -118,17 +121,17 @@ func (q *fetch) reply(r *wire.Request) {
 
 func (q *fetch) appendHeader(b []byte, throttle int32) []byte {
 	if q.version >= 1 {
-		b = append32(b, throttle)
+		b = kbin.AppendInt32(b, throttle)
 	}
 	if q.version < 7 {
 		return b
 	}
-	b = append16(b, 0)
+	b = kbin.AppendInt16(b, 0)
 	id := int32(0)
 	if q.session != nil && q.session.Len() > 0 {
 		id = q.session.ID()
 	}
-	return append32(b, id)
+	return kbin.AppendInt32(b, id)
 }
 
 // replyThrottled sends a throttle time and no partitions. The session is not updated, so the next reply
@@ -137,8 +140,8 @@ func (q *fetch) replyThrottled(r *wire.Request, throttle int32) {
 	flex := q.version >= 12
 	o := r.Begin()
 	b := q.appendHeader(o.B, throttle)
-	b = AppendLength(b, 0, flex)
-	o.B = AppendNoTags(b, flex)
+	b = wirecodec.AppendLength(b, 0, flex)
+	o.B = wirecodec.AppendNoTags(b, flex)
 	q.endSession()
 	r.End(o)
 }
@@ -201,16 +204,16 @@ func (q *fetch) appendTopic(o *wire.Out, i int, leaders *[]int32) int {
 	if q.version >= 13 {
 		o.B = append(o.B, first.id[:]...)
 	} else {
-		o.B = AppendString(o.B, first.topic, flex)
+		o.B = wirecodec.AppendString(o.B, first.topic, flex)
 	}
-	o.B = AppendLength(o.B, n, flex)
+	o.B = wirecodec.AppendLength(o.B, n, flex)
 	for ; i < end; i++ {
 		if f := &q.partitions[i]; f.inReply {
 			q.appendPartition(o, f)
 			q.appendPartitionTags(o, f, leaders)
 		}
 	}
-	o.B = AppendNoTags(o.B, flex)
+	o.B = wirecodec.AppendNoTags(o.B, flex)
 	return end
 }
 
@@ -244,23 +247,23 @@ func (q *fetch) tryAppendPartition(o *wire.Out, f *fetchPartition) (err error) {
 	if code == kerr.KafkaStorageError && q.version <= 5 {
 		code = kerr.NotLeaderOrFollower
 	}
-	b := append32(o.B, f.index)
-	b = append16(b, int16(code))
-	b = append64(b, int64(f.result.hw))
+	b := kbin.AppendInt32(o.B, f.index)
+	b = kbin.AppendInt16(b, int16(code))
+	b = kbin.AppendInt64(b, int64(f.result.hw))
 	if q.version < recordBatchesSince {
-		o.B = append(AppendLength(b, len(f.result.converted), false), f.result.converted...)
+		o.B = append(wirecodec.AppendLength(b, len(f.result.converted), false), f.result.converted...)
 		return nil
 	}
-	b = append64(b, int64(f.result.lso))
+	b = kbin.AppendInt64(b, int64(f.result.lso))
 	if q.version >= 5 {
-		b = append64(b, int64(f.result.logStart))
+		b = kbin.AppendInt64(b, int64(f.result.logStart))
 	}
 	b = q.appendAborted(b, f)
 	if q.version >= 11 {
-		b = append32(b, int32(f.result.readReplica))
+		b = kbin.AppendInt32(b, int32(f.result.readReplica))
 	}
 	n := f.result.size()
-	b = AppendLength(b, n, flex)
+	b = wirecodec.AppendLength(b, n, flex)
 	switch mayCopy := len(b) < q.copyEnd; {
 	case n == 0:
 		o.B = b
@@ -312,16 +315,16 @@ func (q *fetch) appendFileRecords(o *wire.Out, f *fetchPartition, copyEdges bool
 func (q *fetch) appendAborted(b []byte, f *fetchPartition) []byte {
 	flex := q.version >= 12
 	if f.hosted == nil {
-		return AppendLength(b, 0, flex)
+		return wirecodec.AppendLength(b, 0, flex)
 	}
 	if !q.readCommitted || f.result.code != kerr.None {
-		return AppendLength(b, -1, flex)
+		return wirecodec.AppendLength(b, -1, flex)
 	}
-	b = AppendLength(b, len(f.result.aborted), flex)
+	b = wirecodec.AppendLength(b, len(f.result.aborted), flex)
 	for _, t := range f.result.aborted {
-		b = append64(b, t.ProducerID)
-		b = append64(b, int64(t.First))
-		b = AppendNoTags(b, flex)
+		b = kbin.AppendInt64(b, t.ProducerID)
+		b = kbin.AppendInt64(b, int64(t.First))
+		b = wirecodec.AppendNoTags(b, flex)
 	}
 	return b
 }
@@ -347,8 +350,8 @@ func (q *fetch) appendPartitionTags(o *wire.Out, f *fetchPartition, leaders *[]i
 	b := append(o.B, byte(n))
 	if f.result.diverging {
 		b = append(b, 0, 13)
-		b = append32(b, f.result.divergingEpoch)
-		b = append64(b, int64(f.result.divergingEnd))
+		b = kbin.AppendInt32(b, f.result.divergingEpoch)
+		b = kbin.AppendInt64(b, int64(f.result.divergingEnd))
 		b = append(b, 0)
 	}
 	if leader >= 0 {

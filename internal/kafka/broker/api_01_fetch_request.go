@@ -9,12 +9,14 @@ import (
 	"github.com/kalda/kalda/internal/disk/seglog"
 	"github.com/kalda/kalda/internal/format/batch"
 	"github.com/kalda/kalda/internal/format/kerr"
+	"github.com/kalda/kalda/internal/kafka/fetchsession"
+	"github.com/kalda/kalda/internal/kafka/wirecodec"
 )
 
 // decode parses the body. It copies the strings, so q keeps no reference to the body.
 func (q *fetch) decode(body []byte) error {
 	v := q.version
-	c := cursor{Rest: body, Flexible: v >= 12}
+	c := wirecodec.Reader{Rest: body, Flexible: v >= 12}
 	q.replicaID, q.brokerEpoch, q.rack = -1, replica.NoBrokerEpoch, ""
 	if v <= 14 {
 		q.replicaID = c.Int32()
@@ -54,7 +56,7 @@ func (q *fetch) decode(body []byte) error {
 	if v >= 11 {
 		q.rack = q.copyString(c.StringBytes())
 	}
-	c.ReadTags(func(tag uint64, t *cursor) {
+	c.ReadTags(func(tag uint64, t *wirecodec.Reader) {
 		if tag == 1 && v >= 15 {
 			q.replicaID, q.brokerEpoch = t.Int32(), t.Int64()
 		}
@@ -67,7 +69,7 @@ func (q *fetch) decode(body []byte) error {
 	return nil
 }
 
-func (q *fetch) decodeTopic(c *cursor) (name string, id [16]byte) {
+func (q *fetch) decodeTopic(c *wirecodec.Reader) (name string, id [16]byte) {
 	if q.version >= 13 {
 		return "", c.UUID()
 	}
@@ -78,10 +80,10 @@ func (q *fetch) decodeTopic(c *cursor) (name string, id [16]byte) {
 func (q *fetch) copyString(raw []byte) string {
 	at := len(q.names)
 	q.names = append(q.names, raw...)
-	return BorrowString(q.names[at:])
+	return wirecodec.BorrowString(q.names[at:])
 }
 
-func (q *fetch) decodePartition(c *cursor, topic string, id [16]byte) {
+func (q *fetch) decodePartition(c *wirecodec.Reader, topic string, id [16]byte) {
 	f := fetchPartition{topic: topic, id: id, leaderEpoch: -1, lastEpoch: -1, logStart: -1}
 	f.index = c.Int32()
 	if q.version >= 9 {
@@ -95,7 +97,7 @@ func (q *fetch) decodePartition(c *cursor, topic string, id [16]byte) {
 		f.logStart = batch.Offset(c.Int64())
 	}
 	f.maxBytes = c.Int32()
-	c.ReadTags(func(tag uint64, v *cursor) {
+	c.ReadTags(func(tag uint64, v *wirecodec.Reader) {
 		switch tag {
 		case replica.NoSpaceTag:
 			f.noSpace = true
@@ -127,7 +129,7 @@ func (q *fetch) beginSession(now time.Time) kerr.Code {
 		if q.sessionEpoch == replica.InitialEpoch && q.version >= 7 && len(q.partitions) > 0 {
 			s := new(replica.Session)
 			if q.replicaID >= 0 {
-				s.Attachment = new(resumedParts)
+				s.Attachment = new(fetchsession.Resumed)
 			}
 			q.storeInSession(s)
 			if q.b.fetchSessions.Create(now, s, byID, q.replicaID >= 0) {

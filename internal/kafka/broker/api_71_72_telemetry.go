@@ -7,6 +7,7 @@ import (
 	"github.com/kalda/kalda/internal/format/batch"
 	"github.com/kalda/kalda/internal/format/kerr"
 	"github.com/kalda/kalda/internal/format/otlp"
+	"github.com/kalda/kalda/internal/kafka/clientmetrics"
 	"github.com/kalda/kalda/internal/kafka/wire"
 )
 
@@ -41,7 +42,7 @@ func (b *Broker) serveGetTelemetrySubscriptions(r *wire.Request) {
 	resp := kmsg.NewPtrGetTelemetrySubscriptionsResponse()
 	id := req.ClientInstanceID
 	if id == ([16]byte{}) {
-		id = NewInstanceID()
+		id = clientmetrics.NewInstanceID()
 	}
 	who := telemetryClient(r, id)
 	plan, code := b.telemetry.Subscribe(&who)

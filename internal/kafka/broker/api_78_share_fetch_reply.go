@@ -4,10 +4,13 @@ import (
 	"bytes"
 	"slices"
 
+	"github.com/twmb/franz-go/pkg/kbin"
+
 	"github.com/kalda/kalda/internal/disk/seglog"
 	"github.com/kalda/kalda/internal/format/kerr"
 	"github.com/kalda/kalda/internal/kafka/sharepartition"
 	"github.com/kalda/kalda/internal/kafka/wire"
+	"github.com/kalda/kalda/internal/kafka/wirecodec"
 )
 
 // reply writes the response. Large ranges stay in their files, as in a Fetch.
@@ -27,11 +30,11 @@ func (f *shareFetch) reply(r *wire.Request) {
 	throttle := f.b.quotas.ThrottleShareFetch(r, bytes)
 	o := r.Begin()
 	copyEnd := growReply(o, 64*(len(parts)+1), copies)
-	b := append32(o.B, int32(throttle.Milliseconds()))
-	b = append16(b, 0)
-	b = AppendStringOrNull(b, "", true)
-	b = append32(b, int32(f.config.Lock.Milliseconds()))
-	o.B = AppendLength(b, countTopics(parts), true)
+	b := kbin.AppendInt32(o.B, int32(throttle.Milliseconds()))
+	b = kbin.AppendInt16(b, 0)
+	b = wirecodec.AppendStringOrNull(b, "", true)
+	b = kbin.AppendInt32(b, int32(f.config.Lock.Milliseconds()))
+	o.B = wirecodec.AppendLength(b, countTopics(parts), true)
 	var leaders []int32
 	for i := 0; i < len(parts); {
 		end := i
@@ -39,7 +42,7 @@ func (f *shareFetch) reply(r *wire.Request) {
 			end++
 		}
 		o.B = append(o.B, parts[i].id.Topic[:]...)
-		o.B = AppendLength(o.B, end-i, true)
+		o.B = wirecodec.AppendLength(o.B, end-i, true)
 		for ; i < end; i++ {
 			f.appendPartition(o, parts[i], len(o.B) < copyEnd, &leaders)
 		}
@@ -74,32 +77,32 @@ func countTopics(parts []*shareFetchPartition) (n int) {
 }
 
 func (f *shareFetch) appendPartition(o *wire.Out, p *shareFetchPartition, mayCopy bool, leaders *[]int32) {
-	b := append32(o.B, p.id.Partition)
-	b = append16(b, int16(p.code))
-	b = AppendStringOrNull(b, "", true)
-	b = append16(b, int16(p.ackResult.Code))
-	b = AppendStringOrNull(b, p.ackResult.Message, true)
+	b := kbin.AppendInt32(o.B, p.id.Partition)
+	b = kbin.AppendInt16(b, int16(p.code))
+	b = wirecodec.AppendStringOrNull(b, "", true)
+	b = kbin.AppendInt16(b, int16(p.ackResult.Code))
+	b = wirecodec.AppendStringOrNull(b, p.ackResult.Message, true)
 	leader, epoch := int32(0), int32(0)
 	if p.code == kerr.NotLeaderOrFollower || p.ackResult.Code == kerr.NotLeaderOrFollower {
 		leader, epoch = f.b.leaderOf("", p.id.Topic, p.id.Partition)
 		*leaders = append(*leaders, leader)
 	}
-	b = append32(b, leader)
-	b = append32(b, epoch)
+	b = kbin.AppendInt32(b, leader)
+	b = kbin.AppendInt32(b, epoch)
 	b = append(b, 0)
 	n := p.slice.Len()
-	o.B = AppendLength(b, n, true)
+	o.B = wirecodec.AppendLength(b, n, true)
 	if n > maxCopiedRange && p.slice.File() != nil || n > 0 && !mayCopy && p.slice.File() != nil {
 		o.File(newFileRange(p.slice))
 		p.slice = seglog.Slice{}
 	} else if n > 0 {
 		f.copyRecords(o, p)
 	}
-	b = AppendLength(o.B, len(p.acquired), true)
+	b = wirecodec.AppendLength(o.B, len(p.acquired), true)
 	for _, a := range p.acquired {
-		b = append64(b, a.First)
-		b = append64(b, a.Last)
-		b = append16(b, a.Deliveries)
+		b = kbin.AppendInt64(b, a.First)
+		b = kbin.AppendInt64(b, a.Last)
+		b = kbin.AppendInt16(b, a.Deliveries)
 		b = append(b, 0)
 	}
 	o.B = append(b, 0)

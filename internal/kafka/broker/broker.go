@@ -6,11 +6,17 @@ import (
 	"sync/atomic"
 
 	"github.com/kalda/kalda/internal/core/meta"
+	"github.com/kalda/kalda/internal/core/quota"
+	"github.com/kalda/kalda/internal/kafka/clientmetrics"
+	"github.com/kalda/kalda/internal/kafka/clientquota"
+	"github.com/kalda/kalda/internal/kafka/fetchsession"
 	"github.com/kalda/kalda/internal/kafka/hosting"
 	"github.com/kalda/kalda/internal/kafka/partition"
+	"github.com/kalda/kalda/internal/kafka/producerid"
 	"github.com/kalda/kalda/internal/kafka/remotelog"
 	"github.com/kalda/kalda/internal/kafka/sharepartition"
 	"github.com/kalda/kalda/internal/kafka/txnclient"
+	"github.com/kalda/kalda/internal/kafka/wire"
 )
 
 // Broker is the broker role of a node. Create it with New, pass it each metadata image with ApplyImage, call
@@ -29,10 +35,10 @@ type Broker struct {
 	stop          chan struct{}
 	wg            sync.WaitGroup
 	pruning       sync.Map // the partitions that pruneShares is working on
-	fetchSessions sessions
-	producerIDs   producerIDs
-	quotas        quotas
-	telemetry     clientMetrics
+	fetchSessions fetchsession.Cache
+	producerIDs   producerid.Allocator
+	quotas        clientquota.Manager
+	telemetry     clientmetrics.Manager
 
 	txnClient    *txnclient.Client
 	shares       *sharepartition.Cache
@@ -56,10 +62,13 @@ func New(cfg Config) (*Broker, error) {
 	b.image.Store(meta.Empty())
 	b.newestImage.Store(b.Image())
 	b.stop = make(chan struct{})
-	b.fetchSessions.Init(&b.cfg)
-	b.producerIDs.b = b
-	b.quotas.Init(&b.cfg)
-	b.telemetry.Init(&b.cfg)
+	b.fetchSessions.Init(cfg.FetchSessions, &b.metrics.FetchSessions)
+	b.producerIDs = producerid.Allocator{
+		NodeID: cfg.NodeID, Image: b.Image, Forward: cfg.Forward.Forward, Stop: b.stop,
+		Blocks: &b.metrics.ProducerIDBlocks, Log: b.log,
+	}
+	b.quotas.Init(quota.Window{Samples: cfg.QuotaSamples, Each: cfg.QuotaWindow}, cfg.QuotaClients, cfg.Now)
+	b.telemetry.Init(cfg.TelemetryClients, cfg.TelemetryMaxBytes, cfg.Now)
 	b.initCoordination()
 	if err := b.openHost(); err != nil {
 		return nil, err
@@ -72,3 +81,6 @@ func (b *Broker) Config() *Config { return &b.cfg }
 
 // Image returns the newest metadata whose partitions are ready.
 func (b *Broker) Image() *meta.Image { return b.image.Load() }
+
+// Quotas returns the client quotas that the listeners enforce.
+func (b *Broker) Quotas() wire.Quotas { return &b.quotas }

@@ -4,7 +4,10 @@ import (
 	"encoding/binary"
 	"slices"
 
+	"github.com/twmb/franz-go/pkg/kbin"
+
 	"github.com/kalda/kalda/internal/kafka/wire"
+	"github.com/kalda/kalda/internal/kafka/wirecodec"
 )
 
 // leaderOf returns a partition's leader, or -1, for the hint that redirects a client which asked the wrong
@@ -32,8 +35,8 @@ func (b *Broker) leaderOf(topic string, id [16]byte, n int32) (leader, epoch int
 // appendLeaderTag appends a tagged field with a leader and its epoch.
 func appendLeaderTag(b []byte, tag byte, leader, epoch int32) []byte {
 	b = append(b, tag, 9)
-	b = append32(b, leader)
-	b = append32(b, epoch)
+	b = kbin.AppendInt32(b, leader)
+	b = kbin.AppendInt32(b, epoch)
 	return append(b, 0)
 }
 
@@ -59,15 +62,15 @@ func (b *Broker) appendEndpoints(dst []byte, conn *wire.Conn, ids []int32) []byt
 			continue
 		}
 		n++
-		body = append32(body, int32(k.id))
-		body = AppendString(body, k.host, true)
-		body = append32(body, k.port)
+		body = kbin.AppendInt32(body, int32(k.id))
+		body = wirecodec.AppendString(body, k.host, true)
+		body = kbin.AppendInt32(body, k.port)
 		rack := ""
 		if k.rack != nil {
 			rack = *k.rack
 		}
-		body = AppendStringOrNull(body, rack, true)
+		body = wirecodec.AppendStringOrNull(body, rack, true)
 		body = append(body, 0)
 	}
-	return append(AppendLength(dst, n, true), body...)
+	return append(wirecodec.AppendLength(dst, n, true), body...)
 }

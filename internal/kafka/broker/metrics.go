@@ -38,3 +38,9 @@ type Metrics struct {
 	LogFlush                           obs.Histogram
 	ProducerIDs, ProducerIDBlocks      obs.Counter
 }
+
+// ClientMetrics emits the metrics that clients have pushed.
+func (b *Broker) ClientMetrics(emit func(obs.Sample)) { b.telemetry.Collect(emit) }
+
+// ShareMetrics emits the metrics of share groups and their partitions.
+func (b *Broker) ShareMetrics(emit func(obs.Sample)) { b.shares.Collect(emit) }

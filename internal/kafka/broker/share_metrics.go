@@ -5,7 +5,6 @@ import (
 
 	"github.com/kalda/kalda/internal/core/meta"
 	"github.com/kalda/kalda/internal/format/kerr"
-	"github.com/kalda/kalda/internal/obs"
 )
 
 // recordMetrics counts a ShareFetch for each of its topics, as Apache Kafka does, and for its group.
@@ -49,6 +48,3 @@ func (f *shareFetch) recordMetrics(arrived time.Time) {
 		g.AcquireTime.ObserveDuration(time.Since(arrived))
 	}
 }
-
-// ShareMetrics emits the metrics of share groups and their partitions.
-func (b *Broker) ShareMetrics(emit func(obs.Sample)) { b.shares.Collect(emit) }

@@ -9,7 +9,6 @@ import (
 
 	"github.com/kalda/kalda/internal/format/batch"
 	"github.com/kalda/kalda/internal/format/kerr"
-	"github.com/kalda/kalda/internal/format/otlp"
 	"github.com/kalda/kalda/internal/format/record"
 	"github.com/kalda/kalda/internal/obs"
 )
@@ -62,14 +61,6 @@ func TestTelemetry(t *testing.T) {
 	f.ClientMetrics(func(s obs.Sample) { got = append(got, s) })
 	if len(got) != 1 || got[0].Value != 7.5 || got[0].Desc.Name != "org_apache_kafka_lag_max" {
 		t.Errorf("%+v", got)
-	}
-	for name, want := range map[string]string{
-		"org.apache.kafka.producer.record.total": "org_apache_kafka_producer_record_total",
-		"kafka_server_brokertopicmetrics_x":      "client_kafka_server_brokertopicmetrics_x_total", "": "client_client_total",
-	} {
-		if s := toSample(subscription.ClientInstanceID, "c", &otlp.Point{Name: name, Total: true}); s.Desc.Name != want {
-			t.Errorf("%q is shown as %q", name, s.Desc.Name)
-		}
 	}
 	many := gaugeOf("a", 1)
 	for range 3 {

@@ -1,23 +1,9 @@
 package broker
 
 import (
-	"context"
-	"time"
-
-	"github.com/twmb/franz-go/pkg/kmsg"
-
-	"github.com/kalda/kalda/internal/clock"
-	"github.com/kalda/kalda/internal/core/meta"
-	"github.com/kalda/kalda/internal/format/kerr"
 	"github.com/kalda/kalda/internal/format/tiering"
 	"github.com/kalda/kalda/internal/kafka/partition"
 	"github.com/kalda/kalda/internal/kafka/remotelog"
-)
-
-const (
-	// currentImageTimeout bounds CurrentImage, and currentImagePoll is how often it checks the image.
-	currentImageTimeout = 30 * time.Second
-	currentImagePoll    = 20 * time.Millisecond
 )
 
 // newRemoteTier returns nil without tiered storage.
@@ -28,7 +14,7 @@ func (b *Broker) newRemoteTier() *remotelog.Tier {
 	}
 	return remotelog.New(&remotelog.Config{
 		Node: c.Node, ClusterID: c.ClusterID, Store: c.RemoteStore, Network: c.Network, Addr: b.brokerAddr,
-		Image: b.Image, Table: func() *partition.Table { return b.host.Table() }, CurrentImage: b.currentImage,
+		Image: b.Image, Table: func() *partition.Table { return b.host.Table() }, CurrentImage: b.producerIDs.CurrentImage,
 		CreateMetadataTopic: func() {
 			b.autoCreate([]string{tiering.MetadataTopic}, internalOrigin(), func() {})
 		},
@@ -58,32 +44,4 @@ func (b *Broker) remoteMetadataTopic() internalTopic {
 			"remote.storage.enable": "false",
 		},
 	}
-}
-
-// CurrentImage returns metadata that includes everything which was committed before the call. A deposed
-// controller may still answer a read, so this has the controller commit a record, and waits to see it. The
-// record is a block of producer ids: that changes nothing else, and Apache's controller commits it too.
-func (b *Broker) currentImage(ctx context.Context) (*meta.Image, error) {
-	ctx, cancel := context.WithTimeout(ctx, currentImageTimeout)
-	defer cancel()
-	answered := make(chan kmsg.Response, 1)
-	b.cfg.Forward.Forward(b.newProducerIDsRequest(), Origin{Internal: true},
-		func(r kmsg.Response) { answered <- r })
-	var block *kmsg.AllocateProducerIDsResponse
-	select {
-	case <-ctx.Done():
-		return nil, ctx.Err()
-	case resp := <-answered:
-		if block, _ = resp.(*kmsg.AllocateProducerIDsResponse); block == nil {
-			return nil, kerr.NotController
-		} else if block.ErrorCode != 0 {
-			return nil, kerr.Code(block.ErrorCode)
-		}
-	}
-	for b.Image().NextProducerID() <= block.ProducerIDStart {
-		if !clock.Sleep(ctx.Done(), currentImagePoll) {
-			return nil, ctx.Err()
-		}
-	}
-	return b.Image(), nil
 }

@@ -1,4 +1,7 @@
-package broker
+// Package wirecodec reads and writes single fields of the Kafka protocol without allocating. It serves the
+// messages that carry records (Produce, Fetch and ShareFetch), which are encoded by hand. All other messages
+// use package kmsg.
+package wirecodec
 
 import (
 	"encoding/binary"
@@ -9,135 +12,135 @@ import (
 
 // Reader decodes a request's body in place. Once a field is truncated or has an impossible length, Failed is
 // set and every further read returns a zero value, so the caller checks once, at the end.
-type cursor struct {
+type Reader struct {
 	Rest     []byte // the bytes that have not been read
 	Flexible bool   // the version has compact lengths and tagged fields (KIP-482)
 	Failed   bool
 }
 
-func (c *cursor) next(n int) []byte {
-	if n < 0 || n > len(c.Rest) {
-		c.Failed, c.Rest = true, nil
+func (r *Reader) next(n int) []byte {
+	if n < 0 || n > len(r.Rest) {
+		r.Failed, r.Rest = true, nil
 		return nil
 	}
-	v := c.Rest[:n:n]
-	c.Rest = c.Rest[n:]
+	v := r.Rest[:n:n]
+	r.Rest = r.Rest[n:]
 	return v
 }
 
 // Int8 reads an INT8.
-func (c *cursor) Int8() int8 {
-	if v := c.next(1); v != nil {
+func (r *Reader) Int8() int8 {
+	if v := r.next(1); v != nil {
 		return int8(v[0])
 	}
 	return 0
 }
 
 // Int16 reads an INT16.
-func (c *cursor) Int16() int16 {
-	if v := c.next(2); v != nil {
+func (r *Reader) Int16() int16 {
+	if v := r.next(2); v != nil {
 		return int16(binary.BigEndian.Uint16(v))
 	}
 	return 0
 }
 
 // Int32 reads an INT32.
-func (c *cursor) Int32() int32 {
-	if v := c.next(4); v != nil {
+func (r *Reader) Int32() int32 {
+	if v := r.next(4); v != nil {
 		return int32(binary.BigEndian.Uint32(v))
 	}
 	return 0
 }
 
 // Int64 reads an INT64.
-func (c *cursor) Int64() int64 {
-	if v := c.next(8); v != nil {
+func (r *Reader) Int64() int64 {
+	if v := r.next(8); v != nil {
 		return int64(binary.BigEndian.Uint64(v))
 	}
 	return 0
 }
 
 // UUID reads a UUID.
-func (c *cursor) UUID() (id [16]byte) {
-	copy(id[:], c.next(16))
+func (r *Reader) UUID() (id [16]byte) {
+	copy(id[:], r.next(16))
 	return id
 }
 
-func (c *cursor) uvarint() uint64 {
-	v, n := binary.Uvarint(c.Rest)
+func (r *Reader) uvarint() uint64 {
+	v, n := binary.Uvarint(r.Rest)
 	if n <= 0 {
-		c.Failed, c.Rest = true, nil
+		r.Failed, r.Rest = true, nil
 		return 0
 	}
-	c.Rest = c.Rest[n:]
+	r.Rest = r.Rest[n:]
 	return v
 }
 
 // length reads the length of a string if short is set, and otherwise of bytes or an array. Null is -1.
-func (c *cursor) length(short bool) int {
+func (r *Reader) length(short bool) int {
 	switch {
-	case c.Flexible:
-		return int(min(c.uvarint(), 1<<31)) - 1
+	case r.Flexible:
+		return int(min(r.uvarint(), 1<<31)) - 1
 	case short:
-		return int(c.Int16())
+		return int(r.Int16())
 	}
-	return int(c.Int32())
+	return int(r.Int32())
 }
 
 // StringBytes reads a nullable string without copying it. It returns nil for null, but not for the empty
 // string.
-func (c *cursor) StringBytes() []byte {
-	n := c.length(true)
+func (r *Reader) StringBytes() []byte {
+	n := r.length(true)
 	if n == -1 {
 		return nil
 	}
-	return c.next(n)
+	return r.next(n)
 }
 
 // Bytes reads nullable bytes without copying them. It returns nil for null.
-func (c *cursor) Bytes() []byte {
-	n := c.length(false)
+func (r *Reader) Bytes() []byte {
+	n := r.length(false)
 	if n == -1 {
 		return nil
 	}
-	return c.next(n)
+	return r.next(n)
 }
 
 // ArrayLen reads the length of an array whose elements have at least size bytes. Null counts as empty.
-func (c *cursor) ArrayLen(size int) int {
-	n := c.length(false)
-	if n < -1 || n > len(c.Rest)/size {
-		c.Failed, c.Rest = true, nil
+func (r *Reader) ArrayLen(size int) int {
+	n := r.length(false)
+	if n < -1 || n > len(r.Rest)/size {
+		r.Failed, r.Rest = true, nil
 	}
-	if c.Failed {
+	if r.Failed {
 		return 0
 	}
 	return max(n, 0)
 }
 
 // SkipTags skips the tagged fields.
-func (c *cursor) SkipTags() {
-	if !c.Flexible || c.Failed {
+func (r *Reader) SkipTags() {
+	if !r.Flexible || r.Failed {
 		return
 	}
-	rest, ok := wire.SkipTags(c.Rest)
+	rest, ok := wire.SkipTags(r.Rest)
 	if !ok {
-		c.Failed, rest = true, nil
+		r.Failed, rest = true, nil
 	}
-	c.Rest = rest
+	r.Rest = rest
 }
 
 // ReadTags calls fn with each tagged field.
-func (c *cursor) ReadTags(fn func(tag uint64, v *cursor)) {
-	if !c.Flexible {
+func (r *Reader) ReadTags(fn func(tag uint64, v *Reader)) {
+	if !r.Flexible {
 		return
 	}
-	for n := c.uvarint(); n > 0 && !c.Failed; n-- {
-		tag := c.uvarint()
-		v := cursor{Rest: c.next(int(min(c.uvarint(), 1<<31))), Flexible: true}
-		if !c.Failed {
+	for n := r.uvarint(); n > 0 && !r.Failed; n-- {
+		tag := r.uvarint()
+		v := Reader{Rest: r.next(int(min(r.uvarint(), 1<<31))), Flexible: true}
+		if !r.Failed {
 			fn(tag, &v)
-			c.Failed = v.Failed
+			r.Failed = v.Failed
 		}
 	}
 }
@@ -178,10 +181,6 @@ func AppendNoTags(b []byte, flex bool) []byte {
 	}
 	return b
 }
-
-func append16(b []byte, v int16) []byte { return binary.BigEndian.AppendUint16(b, uint16(v)) }
-func append32(b []byte, v int32) []byte { return binary.BigEndian.AppendUint32(b, uint32(v)) }
-func append64(b []byte, v int64) []byte { return binary.BigEndian.AppendUint64(b, uint64(v)) }
 
 // BorrowString returns b as a string without copying. The string is valid while b is unchanged.
 func BorrowString(b []byte) string { return unsafe.String(unsafe.SliceData(b), len(b)) }

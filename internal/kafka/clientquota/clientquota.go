@@ -1,4 +1,6 @@
-package broker
+// Package clientquota enforces the quotas of clients on a broker: bytes produced and fetched (KIP-13),
+// request time (KIP-124) and new connections (KIP-612). The arithmetic is that of core/quota.
+package clientquota
 
 import (
 	"net/netip"
@@ -15,7 +17,7 @@ import (
 
 // Manager measures what clients use and computes their throttle times. It implements wire.Quotas. If the
 // cluster has no quota, a request costs one atomic load. Call Init first.
-type quotas struct {
+type Manager struct {
 	limits atomic.Pointer[quota.Limits] // nil when there are none
 	now    func() time.Time
 	meters [quota.Connections + 1]lockedMeter // by kind; the controller measures quota.Mutation
@@ -28,25 +30,24 @@ type lockedMeter struct {
 }
 
 // Init prepares a Manager that measures over w, and tracks at most maxClients clients for each kind of quota.
-func (q *quotas) Init(c *Config) {
-	q.now = c.Now
-	w := quota.Window{Samples: c.QuotaSamples, Each: c.QuotaWindow}
-	q.meters[quota.Produce].Meter = quota.NewMeter(w, 0, c.QuotaClients)
-	q.meters[quota.Fetch].Meter = quota.NewMeter(w, 0, c.QuotaClients)
+func (q *Manager) Init(w quota.Window, maxClients int, now func() time.Time) {
+	q.now = now
+	q.meters[quota.Produce].Meter = quota.NewMeter(w, 0, maxClients)
+	q.meters[quota.Fetch].Meter = quota.NewMeter(w, 0, maxClients)
 	// As in Apache Kafka, the throttle time of these two kinds is at most one sample.
-	q.meters[quota.Request].Meter = quota.NewMeter(w, c.QuotaWindow, c.QuotaClients)
-	q.meters[quota.Connections].Meter = quota.NewMeter(w, c.QuotaWindow, c.QuotaClients)
+	q.meters[quota.Request].Meter = quota.NewMeter(w, w.Each, maxClients)
+	q.meters[quota.Connections].Meter = quota.NewMeter(w, w.Each, maxClients)
 }
 
 // ApplyImage loads the quotas of an image, if d says that they changed.
-func (q *quotas) ApplyImage(img *meta.Image, d *meta.Delta) {
+func (q *Manager) ApplyImage(img *meta.Image, d *meta.Delta) {
 	if d.Snapshot || d.Quotas {
 		q.limits.Store(quota.FromRecords(img.Quotas()))
 	}
 }
 
 // charge counts n against a client's quota, and returns the throttle time.
-func (q *quotas) charge(kind quota.Kind, r *wire.Request, n float64) time.Duration {
+func (q *Manager) charge(kind quota.Kind, r *wire.Request, n float64) time.Duration {
 	limit, who, ok := q.limits.Load().Find(kind, r.Conn.Principal.Name, r.ClientID)
 	if !ok {
 		return 0
@@ -58,7 +59,7 @@ func (q *quotas) charge(kind quota.Kind, r *wire.Request, n float64) time.Durati
 }
 
 // refund undoes charge.
-func (q *quotas) refund(kind quota.Kind, r *wire.Request, n float64) {
+func (q *Manager) refund(kind quota.Kind, r *wire.Request, n float64) {
 	if _, who, ok := q.limits.Load().Find(kind, r.Conn.Principal.Name, r.ClientID); ok {
 		m := &q.meters[kind]
 		m.mu.Lock()
@@ -69,7 +70,7 @@ func (q *quotas) refund(kind quota.Kind, r *wire.Request, n float64) {
 
 // MaxFetchBytes returns how much a client may fetch in one quota window, or false if it has no quota. A
 // larger reply would be throttled every time.
-func (q *quotas) MaxFetchBytes(r *wire.Request) (int, bool) {
+func (q *Manager) MaxFetchBytes(r *wire.Request) (int, bool) {
 	l := q.limits.Load()
 	if !l.Any(quota.Fetch) {
 		return 0, false
@@ -83,21 +84,19 @@ func (q *quotas) MaxFetchBytes(r *wire.Request) (int, bool) {
 	return int(min(n, 1<<31-1)), true
 }
 
-// Quotas returns the client quotas that the listeners enforce.
-func (b *Broker) Quotas() wire.Quotas { return &b.quotas }
-
 // On reports whether any request_percentage quota is set.
-func (q *quotas) On() bool { return q.limits.Load().Any(quota.Request) }
+func (q *Manager) On() bool { return q.limits.Load().Any(quota.Request) }
 
 // isInterBroker reports whether only brokers send a request. Client quotas do not apply to those.
+// AddPartitionsToTxn is such a request since version 4 (KIP-890).
 func isInterBroker(r *wire.Request) bool {
 	key := kmsg.Key(r.Key)
-	return key == kmsg.WriteTxnMarkers || key == kmsg.AddPartitionsToTxn && r.Version >= batchedAddsSince ||
+	return key == kmsg.WriteTxnMarkers || key == kmsg.AddPartitionsToTxn && r.Version >= 4 ||
 		key >= kmsg.InitializeShareGroupState && key <= kmsg.ReadShareGroupStateSummary
 }
 
 // Busy charges the time spent on a request, in percent of one thread's second, and returns the throttle time.
-func (q *quotas) Busy(r *wire.Request, busy time.Duration) time.Duration {
+func (q *Manager) Busy(r *wire.Request, busy time.Duration) time.Duration {
 	if isInterBroker(r) || !q.On() {
 		return 0
 	}
@@ -106,7 +105,7 @@ func (q *quotas) Busy(r *wire.Request, busy time.Duration) time.Duration {
 
 // Connect charges a new connection to its address, and returns the throttle time. A throttled connection is
 // not counted.
-func (q *quotas) Connect(from netip.Addr) time.Duration {
+func (q *Manager) Connect(from netip.Addr) time.Duration {
 	l := q.limits.Load()
 	if !l.Any(quota.Connections) {
 		return 0
@@ -129,7 +128,7 @@ func (q *quotas) Connect(from netip.Addr) time.Duration {
 
 // ThrottleProduce charges the bytes and the time of a Produce request. It mutes the connection for the longer
 // of the two throttle times, and returns that.
-func (q *quotas) ThrottleProduce(r *wire.Request, acks int16) time.Duration {
+func (q *Manager) ThrottleProduce(r *wire.Request, acks int16) time.Duration {
 	l := q.limits.Load()
 	if l == nil {
 		return 0
@@ -147,7 +146,7 @@ func (q *quotas) ThrottleProduce(r *wire.Request, acks int16) time.Duration {
 
 // ThrottleFetch is ThrottleProduce for a Fetch reply of about n bytes. A throttled client gets an empty
 // reply, so the bytes are then refunded.
-func (q *quotas) ThrottleFetch(r *wire.Request, n int) time.Duration {
+func (q *Manager) ThrottleFetch(r *wire.Request, n int) time.Duration {
 	l := q.limits.Load()
 	if l == nil {
 		return 0
@@ -166,7 +165,7 @@ func (q *quotas) ThrottleFetch(r *wire.Request, n int) time.Duration {
 
 // ThrottleShareFetch is ThrottleProduce for a ShareFetch reply of n bytes, which the client gets even if it
 // is throttled.
-func (q *quotas) ThrottleShareFetch(r *wire.Request, n int) time.Duration {
+func (q *Manager) ThrottleShareFetch(r *wire.Request, n int) time.Duration {
 	l := q.limits.Load()
 	if l == nil {
 		return 0

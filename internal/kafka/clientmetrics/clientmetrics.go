@@ -1,4 +1,6 @@
-package broker
+// Package clientmetrics keeps the metrics that clients push to a broker (KIP-714), and exports them as
+// Prometheus series. core/telemetry decides what each client is asked for.
+package clientmetrics
 
 import (
 	"crypto/rand"
@@ -18,9 +20,9 @@ import (
 
 // Manager holds the subscriptions, the clients that follow them, and the latest value of each metric that a
 // client has pushed. It is safe for concurrent use.
-type clientMetrics struct {
+type Manager struct {
 	now          func() time.Time
-	Decompressor batch.Decompressor
+	Decompressor batch.Decompressor // for pushes, with their size limit
 
 	mu            sync.Mutex
 	subscriptions *telemetry.Set
@@ -38,16 +40,16 @@ type clientValues struct {
 const maxExpansion = 16
 
 // Init prepares a Manager for at most maxClients clients, whose pushes have at most maxBytes.
-func (m *clientMetrics) Init(c *Config) {
-	m.now = c.Now
+func (m *Manager) Init(maxClients, maxBytes int, now func() time.Time) {
+	m.now = now
 	m.subscriptions = new(telemetry.Set)
 	m.values = map[[16]byte]*clientValues{}
-	m.clients = telemetry.NewClients(c.TelemetryClients, func(id [16]byte) { delete(m.values, id) })
-	m.Decompressor.MaxBytes = maxExpansion * c.TelemetryMaxBytes
+	m.clients = telemetry.NewClients(maxClients, func(id [16]byte) { delete(m.values, id) })
+	m.Decompressor.MaxBytes = maxExpansion * maxBytes
 }
 
 // ApplyImage loads the subscriptions of an image, if d says that they changed.
-func (m *clientMetrics) ApplyImage(img *meta.Image, d *meta.Delta) {
+func (m *Manager) ApplyImage(img *meta.Image, d *meta.Delta) {
 	changed := d.Snapshot
 	for c := range d.Configs {
 		changed = changed || c.Kind == meta.ConfigClientMetrics
@@ -68,14 +70,14 @@ func (m *clientMetrics) ApplyImage(img *meta.Image, d *meta.Delta) {
 }
 
 // HasSubscriptions reports whether any client metrics subscription is configured.
-func (m *clientMetrics) HasSubscriptions() bool {
+func (m *Manager) HasSubscriptions() bool {
 	m.mu.Lock()
 	defer m.mu.Unlock()
 	return len(m.subscriptions.Subscriptions) > 0
 }
 
 // Subscribe registers a client, and returns which metrics it should push and how often.
-func (m *clientMetrics) Subscribe(who *telemetry.Client) (telemetry.Plan, kerr.Code) {
+func (m *Manager) Subscribe(who *telemetry.Client) (telemetry.Plan, kerr.Code) {
 	m.mu.Lock()
 	defer m.mu.Unlock()
 	now := m.now()
@@ -84,7 +86,7 @@ func (m *clientMetrics) Subscribe(who *telemetry.Client) (telemetry.Plan, kerr.C
 }
 
 // AdmitPush checks that a client's push belongs to its current subscription, and is not too early.
-func (m *clientMetrics) AdmitPush(who *telemetry.Client, id int32, terminating bool) kerr.Code {
+func (m *Manager) AdmitPush(who *telemetry.Client, id int32, terminating bool) kerr.Code {
 	m.mu.Lock()
 	defer m.mu.Unlock()
 	now := m.now()
@@ -94,7 +96,7 @@ func (m *clientMetrics) AdmitPush(who *telemetry.Client, id int32, terminating b
 
 // Store replaces a client's metrics with those of a push. Clients are asked for cumulative values; a delta is
 // added to the previous value.
-func (m *clientMetrics) Store(who *telemetry.Client, points []otlp.Point) {
+func (m *Manager) Store(who *telemetry.Client, points []otlp.Point) {
 	m.mu.Lock()
 	defer m.mu.Unlock()
 	if !m.clients.Knows(who.Instance) { // It was evicted while its push was decoded.
@@ -139,8 +141,7 @@ func NewInstanceID() (id [16]byte) {
 
 // Collect emits the metrics that clients have pushed, with their own labels plus client_id and
 // client_instance_id.
-func (b *Broker) ClientMetrics(emit func(obs.Sample)) {
-	m := &b.telemetry
+func (m *Manager) Collect(emit func(obs.Sample)) {
 	m.mu.Lock()
 	defer m.mu.Unlock()
 	m.clients.Expire(m.now())

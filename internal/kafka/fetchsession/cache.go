@@ -1,0 +1,67 @@
+// Package fetchsession holds the parts of incremental fetch sessions (KIP-227) that goroutines share: a
+// broker's cache of sessions, and the queue through which idle partitions rejoin a follower's session.
+// core/replica has the rules of a session and of eviction.
+package fetchsession
+
+import (
+	"crypto/rand"
+	"encoding/binary"
+	"sync"
+	"time"
+
+	"github.com/kalda/kalda/internal/core/replica"
+	"github.com/kalda/kalda/internal/format/kerr"
+	"github.com/kalda/kalda/internal/obs"
+)
+
+// Cache holds a broker's fetch sessions. It makes replica.Sessions safe for concurrent use; the lock is held
+// only for a map look-up or an eviction. Call Init first.
+type Cache struct {
+	mu       sync.Mutex
+	sessions *replica.Sessions
+	size     *obs.Gauge
+}
+
+// Init prepares a cache for at most slots sessions, whose number it reports in size.
+func (c *Cache) Init(slots int, size *obs.Gauge) {
+	var seed [8]byte
+	_, _ = rand.Read(seed[:]) // never fails
+	c.sessions = replica.NewSessions(max(slots, 0), binary.NativeEndian.Uint64(seed[:]))
+	c.size = size
+}
+
+// Begin returns the session that an incremental fetch continues. The caller holds it until End.
+func (c *Cache) Begin(now time.Time, id, epoch int32, byID bool) (*replica.Session, kerr.Code) {
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	return c.sessions.Begin(now, id, epoch, byID)
+}
+
+// End releases a session that Begin or Create gave to a request.
+func (c *Cache) End(session *replica.Session) {
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	c.sessions.End(session)
+	c.size.Set(int64(c.sessions.Len()))
+}
+
+// Close removes a session at its client's request.
+func (c *Cache) Close(id int32) {
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	c.sessions.Close(id)
+	c.size.Set(int64(c.sessions.Len()))
+}
+
+// Create adds a session that a full fetch has filled, and reports false if there is no room. The caller holds
+// the session until End.
+func (c *Cache) Create(now time.Time, session *replica.Session, byID, follower bool) bool {
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	if !c.sessions.Create(now, session, byID, follower) {
+		return false
+	}
+	c.sessions.Hold(session)
+	c.size.Set(int64(c.sessions.Len()))
+	return true
+}

@@ -1,0 +1,53 @@
+package fetchsession
+
+import (
+	"sync"
+	"time"
+
+	"github.com/kalda/kalda/internal/core/replica"
+	"github.com/kalda/kalda/internal/kafka/partition"
+)
+
+// Resumed collects the suspended partitions of a follower's session that have changed, each at most once for
+// each suspension.
+type Resumed struct {
+	Waiters partition.Waiters // the session's parked fetch
+
+	mu        sync.Mutex
+	parts     []*replica.Part
+	lastFetch time.Time // when the session's latest request arrived
+}
+
+// RecordFetch stores when the session's latest request arrived.
+func (r *Resumed) RecordFetch(now time.Time) {
+	r.mu.Lock()
+	defer r.mu.Unlock()
+	r.lastFetch = now
+}
+
+// Add queues a changed partition, wakes the session's parked fetch, and returns the time of RecordFetch.
+func (r *Resumed) Add(p *replica.Part) (lastFetch time.Time) {
+	r.mu.Lock()
+	r.parts = append(r.parts, p)
+	first, lastFetch := len(r.parts) == 1, r.lastFetch
+	r.mu.Unlock()
+	if first {
+		r.Waiters.WakeAll()
+	}
+	return lastFetch
+}
+
+// Empty reports whether no partition is queued.
+func (r *Resumed) Empty() bool {
+	r.mu.Lock()
+	defer r.mu.Unlock()
+	return len(r.parts) == 0
+}
+
+// Drain removes and returns the queued partitions.
+func (r *Resumed) Drain() (parts []*replica.Part) {
+	r.mu.Lock()
+	defer r.mu.Unlock()
+	parts, r.parts = r.parts, nil
+	return parts
+}

@@ -1,0 +1,197 @@
+// Package producerid hands out producer ids on a broker, from blocks that it requests from the controller
+// (KIP-730).
+package producerid
+
+import (
+	"context"
+	"log/slog"
+	"sync"
+	"time"
+
+	"github.com/twmb/franz-go/pkg/kmsg"
+
+	"github.com/kalda/kalda/internal/clock"
+	"github.com/kalda/kalda/internal/core/meta"
+	"github.com/kalda/kalda/internal/format/kerr"
+	"github.com/kalda/kalda/internal/kafka/authorizer"
+	"github.com/kalda/kalda/internal/obs"
+)
+
+// Allocator hands out producer ids from blocks that the controller has assigned to this broker. The rest of a
+// block is lost at a restart, so no id is handed out twice. It is safe for concurrent use.
+type Allocator struct {
+	NodeID meta.NodeID
+	Image  func() *meta.Image
+	// Forward sends a request to the active controller and calls reply once.
+	Forward func(req kmsg.Request, from authorizer.Origin, reply func(kmsg.Response))
+	Stop    <-chan struct{} // closing it ends the retries
+	Blocks  *obs.Counter    // counts the blocks received
+	Log     *slog.Logger
+
+	mu         sync.Mutex
+	next, end  int64 // the unused ids of the current block
+	spareStart int64 // the block that was fetched in advance; none if both are equal
+	spareEnd   int64
+	requesting bool // a request for a block is in flight, or is about to be retried
+	waiting    []func(int64, kerr.Code)
+	deadline   *time.Timer // fails all callbacks in waiting
+	retryAfter time.Duration
+}
+
+const (
+	// maxWaiting bounds the requests that wait for a block.
+	maxWaiting = 10000
+	// maxWait bounds their wait. The retriable error then lets a client try a broker that still has ids.
+	maxWait = time.Second
+)
+
+// Allocate calls done once: at once if an id is left, and otherwise when a block has arrived or maxWait has
+// passed.
+func (a *Allocator) Allocate(done func(int64, kerr.Code)) {
+	a.mu.Lock()
+	id, ok := a.popID()
+	if !ok {
+		if len(a.waiting) >= maxWaiting {
+			a.mu.Unlock()
+			done(-1, kerr.CoordinatorLoadInProgress)
+			return
+		}
+		if len(a.waiting) == 0 {
+			a.deadline = time.AfterFunc(maxWait, a.failWaiters)
+		}
+		a.waiting = append(a.waiting, done)
+	}
+	request := a.needsBlock() && !a.requesting
+	a.requesting = a.requesting || request
+	a.mu.Unlock()
+	if ok {
+		done(id, kerr.None)
+	}
+	if request {
+		a.requestBlock()
+	}
+}
+
+// popID takes the next id, if there is one. The caller holds mu.
+func (a *Allocator) popID() (int64, bool) {
+	if a.next == a.end {
+		a.next, a.end, a.spareStart, a.spareEnd = a.spareStart, a.spareEnd, 0, 0
+	}
+	if a.next == a.end {
+		return 0, false
+	}
+	a.next++
+	return a.next - 1, true
+}
+
+// needsBlock reports whether to request the next block, which is done when a tenth of the usual 1000 ids is
+// left. The caller holds mu.
+func (a *Allocator) needsBlock() bool { return a.spareStart == a.spareEnd && a.end-a.next < 100 }
+
+// requestBlock asks the controller for a block, unless the broker is stopping.
+func (a *Allocator) requestBlock() {
+	select {
+	case <-a.Stop:
+		return
+	default:
+	}
+	a.Forward(a.newRequest(), authorizer.Origin{Internal: true}, func(resp kmsg.Response) {
+		got, ok := resp.(*kmsg.AllocateProducerIDsResponse)
+		if !ok || got.ErrorCode != 0 || got.ProducerIDLen <= 0 {
+			a.retryLater(got)
+			return
+		}
+		a.addBlock(got.ProducerIDStart, int64(got.ProducerIDLen))
+	})
+}
+
+func (a *Allocator) newRequest() *kmsg.AllocateProducerIDsRequest {
+	req := kmsg.NewPtrAllocateProducerIDsRequest()
+	req.BrokerID, req.BrokerEpoch = int32(a.NodeID), -1
+	if me := a.Image().Broker(a.NodeID); me != nil {
+		req.BrokerEpoch = me.Epoch
+	}
+	return req
+}
+
+func (a *Allocator) addBlock(start, n int64) {
+	a.Blocks.Inc()
+	a.mu.Lock()
+	a.requesting, a.retryAfter = false, 0
+	if a.next == a.end {
+		a.next, a.end = start, start+n
+	} else {
+		a.spareStart, a.spareEnd = start, start+n
+	}
+	a.mu.Unlock()
+	for _, done := range a.takeWaiters() {
+		a.Allocate(done)
+	}
+}
+
+// takeWaiters removes and returns the waiting callbacks.
+func (a *Allocator) takeWaiters() []func(int64, kerr.Code) {
+	a.mu.Lock()
+	defer a.mu.Unlock()
+	waiting := a.waiting
+	if len(waiting) > 0 {
+		a.waiting = nil
+		a.deadline.Stop()
+	}
+	return waiting
+}
+
+func (a *Allocator) failWaiters() {
+	for _, done := range a.takeWaiters() {
+		done(-1, kerr.CoordinatorLoadInProgress)
+	}
+}
+
+// retryLater schedules another request with exponential backoff, and logs the first of consecutive failures.
+func (a *Allocator) retryLater(resp *kmsg.AllocateProducerIDsResponse) {
+	code := kerr.UnknownServerError
+	if resp != nil {
+		code = kerr.Code(resp.ErrorCode)
+	}
+	a.mu.Lock()
+	defer a.mu.Unlock()
+	if a.retryAfter == 0 {
+		a.Log.Warn("cannot get a block of producer ids from the controller; retrying", "error", code)
+	}
+	a.retryAfter = min(max(2*a.retryAfter, 20*time.Millisecond), time.Second)
+	time.AfterFunc(a.retryAfter, a.requestBlock)
+}
+
+const (
+	// currentImageTimeout bounds CurrentImage, and currentImagePoll is how often it checks the image.
+	currentImageTimeout = 30 * time.Second
+	currentImagePoll    = 20 * time.Millisecond
+)
+
+// CurrentImage returns metadata that includes everything which was committed before the call. A deposed
+// controller may still answer a read, so this has the controller commit a record, and waits to see it. The
+// record is a block of producer ids: that changes nothing else, and Apache's controller commits it too.
+func (a *Allocator) CurrentImage(ctx context.Context) (*meta.Image, error) {
+	ctx, cancel := context.WithTimeout(ctx, currentImageTimeout)
+	defer cancel()
+	answered := make(chan kmsg.Response, 1)
+	a.Forward(a.newRequest(), authorizer.Origin{Internal: true},
+		func(r kmsg.Response) { answered <- r })
+	var block *kmsg.AllocateProducerIDsResponse
+	select {
+	case <-ctx.Done():
+		return nil, ctx.Err()
+	case resp := <-answered:
+		if block, _ = resp.(*kmsg.AllocateProducerIDsResponse); block == nil {
+			return nil, kerr.NotController
+		} else if block.ErrorCode != 0 {
+			return nil, kerr.Code(block.ErrorCode)
+		}
+	}
+	for a.Image().NextProducerID() <= block.ProducerIDStart {
+		if !clock.Sleep(ctx.Done(), currentImagePoll) {
+			return nil, ctx.Err()
+		}
+	}
+	return a.Image(), nil
+}
