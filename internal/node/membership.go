@@ -17,6 +17,7 @@ import (
 	"github.com/kalda/kalda/internal/kafka/broker"
 	"github.com/kalda/kalda/internal/kafka/controllerapi"
 	"github.com/kalda/kalda/internal/kafka/controllerclient"
+	"github.com/kalda/kalda/internal/kafka/dynconfig"
 	"github.com/kalda/kalda/internal/kafka/interbroker"
 	"github.com/kalda/kalda/internal/kafka/lifecycle"
 	"github.com/kalda/kalda/internal/kafka/liveness"
@@ -30,7 +31,8 @@ func (n *kraftNode) buildMembership() {
 		n.ctl.Attach(n.quorum)
 		n.ctlAPI = &controllerapi.Server{
 			ClusterID: n.id.cluster, NodeID: n.cfg.NodeID, Quorum: n.quorum, Controller: n.ctl,
-			Authorizer: n.authorizer, AlterLoggers: n.controllerDescriber().AlterLoggers,
+			Authorizer:   n.authorizer,
+			AlterLoggers: dynconfig.Loggers{NodeID: meta.NodeID(n.cfg.NodeID), Logs: n.logs}.Alter,
 		}
 	}
 	if n.ctl != nil && n.cfg.Bool(setting.KaldaFastFailoverEnable) {

@@ -228,7 +228,7 @@ func TestAlterConfigsIsForwarded(t *testing.T) {
 func TestEffectiveTopicConfigFollowsTheImage(t *testing.T) {
 	n := newAdminNode(t, nil)
 	n.apply(topicRecords("t", 1, 1, 1)...)
-	if c := n.b.TopicConfig(n.b.Image(), "t"); c.MaxMessageBytes != 1048588 {
+	if c := n.b.settings.TopicConfig(n.b.Image(), "t"); c.MaxMessageBytes != 1048588 {
 		t.Error(c.MaxMessageBytes)
 	}
 	n.apply(setConfig(meta.ConfigBroker, "", "message.max.bytes", "7"))
@@ -237,12 +237,12 @@ func TestEffectiveTopicConfigFollowsTheImage(t *testing.T) {
 	if n.b.env.ProducerExpiryMs.Load() != 11 {
 		t.Error("a dynamic producer.id.expiration.ms was not applied")
 	}
-	if c := n.b.TopicConfig(n.b.Image(), "t"); c.MaxMessageBytes != 7 || c.SegmentMs != 9 {
+	if c := n.b.settings.TopicConfig(n.b.Image(), "t"); c.MaxMessageBytes != 7 || c.SegmentMs != 9 {
 		t.Errorf("%+v", c)
 	}
 	all := map[meta.ConfigResource]struct{}{{Kind: meta.ConfigBroker}: {}}
-	if !n.b.BrokerConfigChanged(&meta.Delta{Configs: all}) ||
-		n.b.BrokerConfigChanged(&meta.Delta{Configs: map[meta.ConfigResource]struct{}{{
+	if !n.b.settings.BrokerConfigChanged(&meta.Delta{Configs: all}) ||
+		n.b.settings.BrokerConfigChanged(&meta.Delta{Configs: map[meta.ConfigResource]struct{}{{
 			Kind: meta.ConfigTopic,
 			Name: "1",
 		}: {}}}) {

@@ -16,6 +16,7 @@ import (
 	"github.com/kalda/kalda/internal/format/batch"
 	"github.com/kalda/kalda/internal/format/kerr"
 	"github.com/kalda/kalda/internal/kafka/partition"
+	"github.com/kalda/kalda/internal/kafka/txnclient"
 	"github.com/kalda/kalda/internal/kafka/wire"
 	"github.com/kalda/kalda/internal/kafka/wirecodec"
 )
@@ -37,7 +38,7 @@ type produce struct {
 	conn         *wire.Conn
 	throttle     time.Duration
 	wakeups      partition.Notifications // delivered after all appends, so that one fetch carries them all
-	verification *Verification           // must succeed before a transaction's first batches are appended
+	verification *txnclient.Verification // must succeed before a transaction's first batches are appended
 	uncommitted  atomic.Int32            // partitions whose high watermark has not passed their batch
 }
 

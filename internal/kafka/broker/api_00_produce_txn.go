@@ -9,6 +9,7 @@ import (
 	"github.com/kalda/kalda/internal/format/batch"
 	"github.com/kalda/kalda/internal/format/kerr"
 	"github.com/kalda/kalda/internal/kafka/partition"
+	"github.com/kalda/kalda/internal/kafka/txnclient"
 	"github.com/kalda/kalda/internal/kafka/wire"
 	"github.com/kalda/kalda/internal/kafka/wirecodec"
 )
@@ -37,7 +38,7 @@ func (q *produce) holdForVerification(p *producePartition, v batch.View) bool {
 		return false
 	}
 	if q.verification == nil {
-		q.verification = &Verification{
+		q.verification = &txnclient.Verification{
 			TransactionalID: string(q.transactionalID), ProducerID: v.ProducerID(), Epoch: v.ProducerEpoch(), Add: q.version >= implicitAddSince,
 		}
 	}
@@ -45,7 +46,7 @@ func (q *produce) holdForVerification(p *producePartition, v batch.View) bool {
 		p.AppendResult = partition.Refused(kerr.InvalidProducerIDMapping) // All batches must have one producer.
 		return true
 	}
-	q.verification.Partitions = append(q.verification.Partitions, GuardedPartition{p.hosted, g})
+	q.verification.Partitions = append(q.verification.Partitions, txnclient.GuardedPartition{Partition: p.hosted, Guard: g})
 	p.records = slices.Clone(p.records) // The connection reuses its buffer while the request is parked.
 	p.unverified = true
 	return true
@@ -57,7 +58,7 @@ func (q *produce) awaitVerification(r *wire.Request) {
 	v := q.verification
 	var codes atomic.Pointer[[]kerr.Code]
 	conn := r.Waker()
-	q.b.VerifyPartitions(v, func(c []kerr.Code) {
+	q.b.txnClient.VerifyPartitions(v, func(c []kerr.Code) {
 		codes.Store(&c)
 		conn.Wake()
 	})

@@ -67,10 +67,7 @@ func (b *Broker) serveListOffsets(r *wire.Request) {
 func (b *Broker) replicaAtEpoch(topic string, n, epoch int32, mustLead bool) (*Partition, kerr.Code) {
 	p := b.Partition(topic, n)
 	if p == nil {
-		if t := b.Image().Topic(topic); t != nil {
-			return nil, unhostedError(len(t.Partitions), n)
-		}
-		return nil, kerr.UnknownTopicOrPartition
+		return nil, b.errorForUnhosted(topic, n)
 	}
 	if p.Offline() {
 		return nil, kerr.KafkaStorageError

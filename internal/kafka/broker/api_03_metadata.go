@@ -25,7 +25,7 @@ func (b *Broker) serveMetadata(r *wire.Request) {
 	}
 	missing, denied := b.topicsToCreate(b.client(r), req)
 	if len(missing) > 0 {
-		b.autoCreate(missing, originOf(r), func() { r.Reply(b.metadataResponse(r, req, denied)) })
+		b.creator.CreateByName(missing, originOf(r), func() { r.Reply(b.metadataResponse(r, req, denied)) })
 		return
 	}
 	r.Reply(b.metadataResponse(r, req, denied))

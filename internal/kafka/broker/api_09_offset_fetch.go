@@ -127,7 +127,7 @@ func (b *Broker) fetchOffsets(
 		}
 	}
 	b.readOffsets(in, func(out *group.Fetched) {
-		if out.Omitted && b.lagsBehindElection(img, offsetsTopic) {
+		if out.Omitted && b.host.LagsBehindElection(img, offsetsTopic) {
 			out.Code = kerr.CoordinatorLoadInProgress // The topic may be new rather than deleted.
 		}
 		x := kmsg.NewOffsetFetchResponseGroup()

@@ -86,7 +86,7 @@ func (b *Broker) ensureTopic(topic string, answer func()) {
 		answer()
 		return
 	}
-	b.autoCreate([]string{topic}, Origin{Internal: true}, answer)
+	b.creator.CreateByName([]string{topic}, Origin{Internal: true}, answer)
 }
 
 // coordinatorPartition returns which of the state topic's n partitions holds a key, or false if the key is

@@ -34,7 +34,7 @@ func (b *Broker) fillCreatedConfigs(req *kmsg.CreateTopicsRequest, resp *kmsg.Cr
 		}
 		own[req.Topics[i].Topic] = set
 	}
-	dyn := b.Dynamic(b.Image())
+	dyn := b.settings.Dynamic(b.Image())
 	for i := range resp.Topics {
 		t := &resp.Topics[i]
 		if t.ErrorCode != 0 || t.ConfigErrorCode != 0 {

@@ -75,10 +75,7 @@ func (b *Broker) deleteRecords(topic string, n int32, o batch.Offset) (*Partitio
 	p := b.Partition(topic, n)
 	switch {
 	case p == nil:
-		if t := b.Image().Topic(topic); t != nil {
-			return nil, 0, unhostedError(len(t.Partitions), n)
-		}
-		return nil, 0, kerr.UnknownTopicOrPartition
+		return nil, 0, b.errorForUnhosted(topic, n)
 	case meta.IsInternalTopic(topic):
 		return nil, 0, kerr.InvalidTopicException
 	case p.Offline():

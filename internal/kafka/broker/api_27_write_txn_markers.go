@@ -4,6 +4,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"github.com/kalda/kalda/internal/core/acl"
+	"github.com/kalda/kalda/internal/core/group"
 	"github.com/kalda/kalda/internal/format/kerr"
 	"github.com/kalda/kalda/internal/kafka/txnclient"
 	"github.com/kalda/kalda/internal/kafka/wire"
@@ -65,4 +66,35 @@ func (b *Broker) writeMarkers(
 			})
 		}
 	}
+}
+
+// writeMarker writes one partition's marker, if this node leads it. It calls done once: when the marker is
+// committed, or with the error that prevents that. done must not block.
+func (b *Broker) writeMarker(m *txnclient.Marker, topic string, partition int32, done func(kerr.Code)) {
+	p := b.Partition(topic, partition)
+	switch {
+	case p == nil:
+		done(b.errorForUnhosted(topic, partition))
+	case topic == offsetsTopic:
+		b.writeOffsetsMarker(m, partition, done)
+	default:
+		m.AppendTo(p, b.cfg.Now().UnixMilli(), b.log, done)
+	}
+}
+
+// writeOffsetsMarker writes a marker to __consumer_offsets through the group coordinator, which must commit
+// or drop the transaction's offsets.
+func (b *Broker) writeOffsetsMarker(m *txnclient.Marker, partition int32, done func(kerr.Code)) {
+	in := &group.EndTxn{
+		ProducerID: m.ProducerID, ProducerEpoch: m.ProducerEpoch, Committed: m.Commit,
+		CoordinatorEpoch: m.CoordinatorEpoch, Version: m.Version,
+	}
+	b.cfg.Groups.Submit(partition, in, func(out group.Output) {
+		switch code := out.(*group.Status).Code; code {
+		case kerr.CoordinatorLoadInProgress, kerr.NotCoordinator, kerr.CoordinatorNotAvailable:
+			done(kerr.NotLeaderOrFollower) // The transaction coordinator retries this error.
+		default:
+			done(code)
+		}
+	})
 }

@@ -8,6 +8,7 @@ import (
 	"github.com/kalda/kalda/internal/core/group"
 	"github.com/kalda/kalda/internal/format/kerr"
 	"github.com/kalda/kalda/internal/kafka/authorizer"
+	"github.com/kalda/kalda/internal/kafka/txnclient"
 	"github.com/kalda/kalda/internal/kafka/wire"
 )
 
@@ -57,11 +58,11 @@ func (b *Broker) serveTxnOffsetCommit(r *wire.Request) {
 		commit()
 		return
 	}
-	v := &Verification{
+	v := &txnclient.Verification{
 		TransactionalID: req.TransactionalID, ProducerID: in.ProducerID, Epoch: in.ProducerEpoch,
-		Add: req.Version >= offsetsImplicitAddSince, Partitions: []GuardedPartition{{p, g}},
+		Add: req.Version >= offsetsImplicitAddSince, Partitions: []txnclient.GuardedPartition{{Partition: p, Guard: g}},
 	}
-	b.VerifyPartitions(v, func(codes []kerr.Code) {
+	b.txnClient.VerifyPartitions(v, func(codes []kerr.Code) {
 		if codes[0] != kerr.None {
 			fail(toCoordinatorError(codes[0]))
 			return

@@ -11,6 +11,7 @@ import (
 	"github.com/kalda/kalda/internal/core/meta"
 	"github.com/kalda/kalda/internal/format/kerr"
 	"github.com/kalda/kalda/internal/kafka/authorizer"
+	"github.com/kalda/kalda/internal/kafka/dynconfig"
 	"github.com/kalda/kalda/internal/kafka/wire"
 )
 
@@ -71,7 +72,7 @@ func (d *Describer) describeResource(
 		if text := checkNodeID(d.NodeID, name, ""); text != "" {
 			return nil, kerr.InvalidRequest, text
 		}
-		return d.describeLoggers(), kerr.None, ""
+		return dynconfig.Loggers{NodeID: d.NodeID, Logs: d.Logs}.Describe(), kerr.None, ""
 	case config.ResourceClientMetrics:
 		if name == "" {
 			return nil, kerr.InvalidRequest, "Client metrics subscription name must not be empty"

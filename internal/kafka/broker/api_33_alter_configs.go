@@ -4,6 +4,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"github.com/kalda/kalda/internal/format/kerr"
+	"github.com/kalda/kalda/internal/kafka/dynconfig"
 	"github.com/kalda/kalda/internal/kafka/wire"
 )
 
@@ -14,19 +15,19 @@ func (b *Broker) serveAlterConfigs(r *wire.Request) {
 	if !r.Decode(req) {
 		return
 	}
-	changes := make([]Change, len(req.Resources))
+	changes := make([]dynconfig.Change, len(req.Resources))
 	for i := range req.Resources {
 		q := &req.Resources[i]
 		c := &changes[i]
 		c.Kind, c.Name, c.ReplacesAll = q.ResourceType, q.ResourceName, true
 		for _, k := range q.Configs {
-			c.Keys = append(c.Keys, KeyChange{Name: k.Name, Op: kmsg.IncrementalAlterConfigOpSet, Value: k.Value})
+			c.Keys = append(c.Keys, dynconfig.KeyChange{Name: k.Name, Op: kmsg.IncrementalAlterConfigOpSet, Value: k.Value})
 		}
 		if c.Kind == kmsg.ConfigResourceTypeBrokerLogger {
 			c.Reject(kerr.InvalidRequest, "Unexpected resource type BROKER_LOGGER.")
 		}
 	}
-	b.CheckChanges(b.client(r), changes, req.ValidateOnly)
+	b.settings.CheckChanges(b.client(r), changes, req.ValidateOnly)
 	forwarded := kmsg.NewPtrAlterConfigsRequest()
 	forwarded.SetVersion(r.Version)
 	forwarded.ValidateOnly = req.ValidateOnly
@@ -40,7 +41,7 @@ func (b *Broker) serveAlterConfigs(r *wire.Request) {
 		if resp != nil {
 			out.ThrottleMillis = resp.ThrottleMillis
 			for _, a := range resp.Resources {
-				RecordResult(changes, a.ResourceType, a.ResourceName, a.ErrorCode, a.ErrorMessage)
+				dynconfig.RecordResult(changes, a.ResourceType, a.ResourceName, a.ErrorCode, a.ErrorMessage)
 			}
 		}
 		for i := range changes {

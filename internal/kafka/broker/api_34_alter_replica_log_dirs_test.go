@@ -3,7 +3,6 @@ package broker
 import (
 	"fmt"
 	"path/filepath"
-	"reflect"
 	"strings"
 	"syscall"
 	"testing"
@@ -14,6 +13,8 @@ import (
 	"github.com/kalda/kalda/internal/core/meta"
 	"github.com/kalda/kalda/internal/format/kerr"
 	"github.com/kalda/kalda/internal/format/record"
+	"github.com/kalda/kalda/internal/kafka/authorizer"
+	"github.com/kalda/kalda/internal/kafka/dynconfig"
 	"github.com/kalda/kalda/internal/kafka/logdirs"
 )
 
@@ -148,8 +149,10 @@ func TestCordonedDirectory_SpelledAsInLogDirs(t *testing.T) {
 	t.Chdir(filepath.Dir(one))
 	f.apply(&record.FeatureLevel{Name: meta.FeatureMetadata, Level: 33})
 	for _, entry := range []string{one + "/", filepath.Base(one), "./" + filepath.Base(one) + "/"} {
-		var c Change
-		if f.checkCordonedDirs(&c, entry); !reflect.DeepEqual(c, Change{}) {
+		c := []dynconfig.Change{{
+			Kind: kmsg.ConfigResourceTypeBroker, Name: "1", Keys: []dynconfig.KeyChange{{Name: "cordoned.log.dirs", Value: &entry}},
+		}}
+		if f.settings.CheckChanges(authorizer.Session{}, c, true); c[0].Decided {
 			t.Errorf("%q is refused: %+v", entry, c)
 		}
 		f.apply(setConfig(meta.ConfigBroker, "1", "cordoned.log.dirs", entry))

@@ -5,6 +5,7 @@ import (
 
 	"github.com/kalda/kalda/internal/core/group"
 	"github.com/kalda/kalda/internal/core/meta"
+	"github.com/kalda/kalda/internal/core/share"
 	"github.com/kalda/kalda/internal/format/kerr"
 	"github.com/kalda/kalda/internal/kafka/authorizer"
 	"github.com/kalda/kalda/internal/kafka/wire"
@@ -39,10 +40,10 @@ func (b *Broker) deleteGroup(client authorizer.Session, in *group.Delete, done f
 		switch {
 		case len(out.Forget) == 0:
 			done(out.Code, out.Message)
-		case b.cfg.SharePersister == nil:
+		case b.cfg.Shares == nil:
 			done(kerr.GroupDeletionFailed, "This node has no share coordinator.")
 		default:
-			b.deleteShareState(in.Group, out.Forget, func(failed map[meta.UUID]ShareOutcome) {
+			b.deleteShareState(in.Group, out.Forget, func(failed map[meta.UUID]share.Answer) {
 				for _, failure := range failed { // Report any one of the failures.
 					done(failure.Code, failure.Message)
 					return

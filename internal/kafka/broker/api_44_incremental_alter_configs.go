@@ -3,6 +3,7 @@ package broker
 import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 
+	"github.com/kalda/kalda/internal/kafka/dynconfig"
 	"github.com/kalda/kalda/internal/kafka/wire"
 )
 
@@ -13,11 +14,11 @@ func (b *Broker) serveIncrementalAlterConfigs(r *wire.Request) {
 	if !r.Decode(req) {
 		return
 	}
-	changes := make([]Change, len(req.Resources))
+	changes := make([]dynconfig.Change, len(req.Resources))
 	for i := range req.Resources {
-		changes[i] = IncrementalChange(&req.Resources[i])
+		changes[i] = dynconfig.IncrementalChange(&req.Resources[i])
 	}
-	b.CheckChanges(b.client(r), changes, req.ValidateOnly)
+	b.settings.CheckChanges(b.client(r), changes, req.ValidateOnly)
 	forwarded := kmsg.NewPtrIncrementalAlterConfigsRequest()
 	forwarded.SetVersion(r.Version)
 	forwarded.ValidateOnly = req.ValidateOnly
@@ -31,7 +32,7 @@ func (b *Broker) serveIncrementalAlterConfigs(r *wire.Request) {
 		if resp != nil {
 			out.ThrottleMillis = resp.ThrottleMillis
 			for _, a := range resp.Resources {
-				RecordResult(changes, a.ResourceType, a.ResourceName, a.ErrorCode, a.ErrorMessage)
+				dynconfig.RecordResult(changes, a.ResourceType, a.ResourceName, a.ErrorCode, a.ErrorMessage)
 			}
 		}
 		for i := range changes {
@@ -51,13 +52,4 @@ func (b *Broker) serveIncrementalAlterConfigs(r *wire.Request) {
 		a, _ := resp.(*kmsg.IncrementalAlterConfigsResponse)
 		answer(a)
 	})
-}
-
-// IncrementalChange converts a resource of an IncrementalAlterConfigs request.
-func IncrementalChange(q *kmsg.IncrementalAlterConfigsRequestResource) Change {
-	c := Change{Kind: q.ResourceType, Name: q.ResourceName}
-	for _, k := range q.Configs {
-		c.Keys = append(c.Keys, KeyChange{Name: k.Name, Op: k.Op, Value: k.Value})
-	}
-	return c
 }

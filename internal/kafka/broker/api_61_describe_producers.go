@@ -54,10 +54,7 @@ func (b *Broker) activeProducers(topic string, n int32) (
 ) {
 	p := b.Partition(topic, n)
 	if p == nil {
-		if t := b.Image().Topic(topic); t != nil {
-			return nil, unhostedError(len(t.Partitions), n)
-		}
-		return nil, kerr.UnknownTopicOrPartition
+		return nil, b.errorForUnhosted(topic, n)
 	}
 	entries, code := p.ActiveProducers()
 	out := make([]kmsg.DescribeProducersResponseTopicPartitionActiveProducer, len(entries))

@@ -5,6 +5,7 @@ import (
 
 	"github.com/kalda/kalda/internal/core/group"
 	"github.com/kalda/kalda/internal/core/meta"
+	"github.com/kalda/kalda/internal/core/share"
 	"github.com/kalda/kalda/internal/format/kerr"
 	"github.com/kalda/kalda/internal/kafka/wire"
 )
@@ -48,7 +49,7 @@ func (b *Broker) serveShareGroupHeartbeat(r *wire.Request) {
 		}
 		r.Reply(resp)
 		if len(out.Begin) > 0 { // The reply does not wait for this. A later heartbeat assigns the partitions.
-			b.initializeShareState(in.Group, out.Begin, func([]ShareOutcome) {})
+			b.initializeShareState(in.Group, out.Begin, func([]share.Answer) {})
 		}
 	})
 }

@@ -110,7 +110,7 @@ func (b *Broker) createStreamsTopics(
 		done("Unauthorized to CREATE on topics " + strings.Join(denied, ","))
 		return
 	}
-	b.createOnDemand(wanted, from, func(resp kmsg.Response) { done(creationFailures(resp)) })
+	b.creator.Create(wanted, from, func(resp kmsg.Response) { done(creationFailures(resp)) })
 }
 
 // creationFailures describes the topics that a CreateTopics response refuses. resp may be nil.

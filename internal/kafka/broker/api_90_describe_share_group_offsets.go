@@ -6,6 +6,7 @@ import (
 	"github.com/kalda/kalda/internal/core/acl"
 	"github.com/kalda/kalda/internal/core/group"
 	"github.com/kalda/kalda/internal/core/meta"
+	"github.com/kalda/kalda/internal/core/share"
 	"github.com/kalda/kalda/internal/format/kerr"
 	"github.com/kalda/kalda/internal/kafka/authorizer"
 	"github.com/kalda/kalda/internal/kafka/sharepartition"
@@ -38,7 +39,7 @@ func (b *Broker) serveDescribeShareGroupOffsets(r *wire.Request) {
 		default:
 			submitToGroup(b, query.GroupID, &group.ShareStates{Group: query.GroupID}, func(out *group.ShareParts) {
 				g.ErrorCode = int16(out.Code)
-				var ps []SharePartition
+				var ps []sharepartition.ID
 				for id, ns := range partitionsByTopic(out.Parts) {
 					if t := img.TopicByID(id); t != nil && client.Permits(acl.Topic, t.Name) {
 						ps = append(ps, addShareOffsetsTopic(g, t.Name, id, ns)...)
@@ -56,7 +57,7 @@ func (b *Broker) describeNamedShareOffsets(
 	client authorizer.Session, img *meta.Image, query *kmsg.DescribeShareGroupOffsetsRequestGroup,
 	g *kmsg.DescribeShareGroupOffsetsResponseGroup, done func(),
 ) {
-	var ps []SharePartition
+	var ps []sharepartition.ID
 	for i := range query.Topics {
 		id := noID
 		w := lookupAuthorized(client, img, false, query.Topics[i].Topic, noID)
@@ -77,23 +78,23 @@ func (b *Broker) describeNamedShareOffsets(
 // addShareOffsetsTopic adds a topic without offsets to the reply, and returns its partitions.
 func addShareOffsetsTopic(
 	g *kmsg.DescribeShareGroupOffsetsResponseGroup, name string, id meta.UUID, ns []int32,
-) (ps []SharePartition) {
+) (ps []sharepartition.ID) {
 	t := kmsg.NewDescribeShareGroupOffsetsResponseGroupTopic()
 	t.Topic, t.TopicID = name, id
 	for _, n := range ns {
 		p := kmsg.NewDescribeShareGroupOffsetsResponseGroupTopicPartition()
 		p.Partition, p.StartOffset, p.Lag = n, -1, -1
 		t.Partitions = append(t.Partitions, p)
-		ps = append(ps, SharePartition{Topic: id, Partition: n})
+		ps = append(ps, sharepartition.ID{Topic: id, Partition: n})
 	}
 	g.Topics = append(g.Topics, t)
 	return ps
 }
 
 // fillShareOffsets fills in the group's start offset and lag for ps, which are the partitions of g in order.
-func (b *Broker) fillShareOffsets(g *kmsg.DescribeShareGroupOffsetsResponseGroup, ps []SharePartition, done func()) {
+func (b *Broker) fillShareOffsets(g *kmsg.DescribeShareGroupOffsetsResponseGroup, ps []sharepartition.ID, done func()) {
 	var at []*kmsg.DescribeShareGroupOffsetsResponseGroupTopicPartition
-	var known []SharePartition
+	var known []sharepartition.ID
 	for i := range g.Topics {
 		for j := range g.Topics[i].Partitions {
 			if p := ps[0]; p.Topic != noID {
@@ -106,19 +107,19 @@ func (b *Broker) fillShareOffsets(g *kmsg.DescribeShareGroupOffsetsResponseGroup
 		done()
 		return
 	}
-	b.cfg.SharePersister.Summary(g.GroupID, known, func(outs []ShareOutcome) {
-		ids := make([]sharepartition.ID, len(known))
+	request := func(_ int, key share.Key) share.Input { return &share.Summary{Key: key} }
+	b.persister.SubmitAll(g.GroupID, known, request, func(outs []share.Answer) {
 		for i := range outs {
 			out, p := &outs[i], at[i]
-			ids[i] = sharepartition.ID(known[i])
 			if p.ErrorCode, p.ErrorMessage = int16(out.Code), strOrNil(out.Message); out.Code == kerr.None {
-				p.StartOffset, p.LeaderEpoch = out.Start, out.LeaderEpoch
+				p.StartOffset, p.LeaderEpoch = out.State.StartOffset, out.State.LeaderEpoch
 			}
 		}
-		b.shares.HighWatermarks(ids, func(ends map[sharepartition.ID]int64) {
+		b.shares.HighWatermarks(known, func(ends map[sharepartition.ID]int64) {
 			for i, out := range outs {
-				if end, ok := ends[ids[i]]; ok && out.Code == kerr.None && out.Start != -1 && out.Complete >= 0 {
-					at[i].Lag = end - out.Start - int64(out.Complete)
+				start, complete := out.State.StartOffset, out.State.DeliveryComplete
+				if end, ok := ends[known[i]]; ok && out.Code == kerr.None && start != -1 && complete >= 0 {
+					at[i].Lag = end - start - int64(complete)
 				}
 			}
 			done()

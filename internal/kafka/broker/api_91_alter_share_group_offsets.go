@@ -6,6 +6,7 @@ import (
 	"github.com/kalda/kalda/internal/core/acl"
 	"github.com/kalda/kalda/internal/core/group"
 	"github.com/kalda/kalda/internal/core/meta"
+	"github.com/kalda/kalda/internal/core/share"
 	"github.com/kalda/kalda/internal/format/kerr"
 	"github.com/kalda/kalda/internal/kafka/wire"
 )
@@ -68,7 +69,7 @@ func (b *Broker) serveAlterShareGroupOffsets(r *wire.Request) {
 				at[i].ErrorMessage = strOrNil(unknownPartitionMessage)
 			}
 		}
-		b.initializeShareState(req.GroupID, out.Begin, func(outs []ShareOutcome) {
+		b.initializeShareState(req.GroupID, out.Begin, func(outs []share.Answer) {
 			for i := range outs {
 				begun[i].ErrorCode, begun[i].ErrorMessage = int16(outs[i].Code), strOrNil(outs[i].Message)
 			}

@@ -8,6 +8,7 @@ import (
 	"github.com/kalda/kalda/internal/core/acl"
 	"github.com/kalda/kalda/internal/core/group"
 	"github.com/kalda/kalda/internal/core/meta"
+	"github.com/kalda/kalda/internal/core/share"
 	"github.com/kalda/kalda/internal/format/kerr"
 	"github.com/kalda/kalda/internal/kafka/wire"
 )
@@ -46,7 +47,7 @@ func (b *Broker) serveDeleteShareGroupOffsets(r *wire.Request) {
 			r.Reply(resp)
 			return
 		}
-		b.deleteShareState(req.GroupID, out.Parts, func(failed map[meta.UUID]ShareOutcome) {
+		b.deleteShareState(req.GroupID, out.Parts, func(failed map[meta.UUID]share.Answer) {
 			resp.Topics = slices.Concat(denied, deletedOffsetsResults(in.Topics, out.Each, failed))
 			done := &group.ShareForgotten{Group: req.GroupID}
 			for i := range resp.Topics {
@@ -69,7 +70,7 @@ func (b *Broker) serveDeleteShareGroupOffsets(r *wire.Request) {
 // deletedOffsetsResults returns the result for each topic: the group coordinator's error, or else a share
 // coordinator's.
 func deletedOffsetsResults(
-	names []string, each []group.ShareTopicStatus, failed map[meta.UUID]ShareOutcome,
+	names []string, each []group.ShareTopicStatus, failed map[meta.UUID]share.Answer,
 ) (out []kmsg.DeleteShareGroupOffsetsResponseTopic) {
 	for i, o := range each {
 		t := kmsg.NewDeleteShareGroupOffsetsResponseTopic()

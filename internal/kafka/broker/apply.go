@@ -3,6 +3,8 @@ package broker
 import (
 	"slices"
 
+	"github.com/kalda/kalda/internal/config"
+	"github.com/kalda/kalda/internal/config/setting"
 	"github.com/kalda/kalda/internal/core/group"
 	"github.com/kalda/kalda/internal/core/meta"
 	"github.com/kalda/kalda/internal/kafka/hosting"
@@ -55,7 +57,7 @@ func (b *Broker) beginUpdate(img *meta.Image, d *meta.Delta) hosting.Update {
 	return hosting.Update{
 		TieringChanged: tieringChanged,
 		Brokers:        img, BrokersChanged: len(d.Brokers) > 0, RecoveryThreads: b.recoveryThreads,
-		Config: func(topic string) *partition.Config { return b.PartitionConfig(img, topic) },
+		Config: func(topic string) *partition.Config { return b.settings.PartitionConfig(img, topic) },
 	}
 }
 
@@ -65,20 +67,20 @@ func (b *Broker) Publish(img *meta.Image, d *meta.Delta) {
 	old := b.image.Swap(img)
 	b.quotas.ApplyImage(img, d)
 	b.telemetry.ApplyImage(img, d)
-	b.WarnIneffective(img, d)
+	b.settings.WarnIneffective(img, d)
 	if b.cfg.Groups != nil {
 		if gone := deletedTopics(old, img, d); len(gone.Topics) > 0 {
 			b.cfg.Groups.Deleted(gone)
 		}
 	}
 	if b.cfg.Shares != nil && len(d.Deleted) > 0 {
-		b.forgetShares()
+		b.shareCleaner.DeleteStateOfDeletedTopics()
 	}
 	if !b.shareGroupsEnabled() {
 		b.shares.EndSessions()
 	}
 	if d.Snapshot || len(d.Topics)+len(d.Brokers)+len(d.Configs) > 0 {
-		b.scheduleGrowth()
+		b.creator.ScheduleGrowth()
 	}
 	if b.remote != nil && (d.Snapshot || len(d.Topics)+len(d.Deleted)+len(d.Configs) > 0) {
 		b.remote.ScheduleRound()
@@ -120,7 +122,7 @@ func deletedTopics(old, img *meta.Image, d *meta.Delta) *group.TopicsDeleted {
 // whether any of them has started or stopped needing tiered storage that this broker lacks.
 func (b *Broker) applyTopicConfigs(img *meta.Image, d *meta.Delta) (tieringChanged bool) {
 	set := func(t *partition.Topic) {
-		cfg := b.PartitionConfig(img, t.Name)
+		cfg := b.settings.PartitionConfig(img, t.Name)
 		for _, p := range t.Partitions {
 			if p != nil {
 				tieringChanged = tieringChanged || p.Config().Tiering.Unavailable != cfg.Tiering.Unavailable
@@ -129,7 +131,7 @@ func (b *Broker) applyTopicConfigs(img *meta.Image, d *meta.Delta) (tieringChang
 		}
 	}
 	table := b.host.Table()
-	if b.BrokerConfigChanged(d) {
+	if b.settings.BrokerConfigChanged(d) {
 		for t := range table.Topics() {
 			set(t)
 		}
@@ -141,4 +143,26 @@ func (b *Broker) applyTopicConfigs(img *meta.Image, d *meta.Delta) (tieringChang
 		}
 	}
 	return tieringChanged
+}
+
+// applyBrokerSettings passes changed dynamic configs to the components that keep a copy of them. Other
+// components look them up on each use.
+func (b *Broker) applyBrokerSettings(img *meta.Image, d *meta.Delta) {
+	if !b.settings.BrokerConfigChanged(d) {
+		return
+	}
+	now := b.cfg.Node.With(b.settings.Dynamic(img))
+	b.env.ProducerExpiryMs.Store(now.Int64(setting.ProducerIDExpirationMs))
+	b.applyReplicationSettings(now)
+	if b.remote != nil {
+		b.remote.ApplySettings(now)
+	}
+	b.recoveryThreads = now.Int(setting.NumRecoveryThreadsPerDataDir)
+}
+
+// applyReplicationSettings applies the replication settings that can change while the broker runs.
+func (b *Broker) applyReplicationSettings(s config.Scope) {
+	b.leaderThrottle.SetRate(s.Int64(setting.LeaderReplicationThrottledRate))
+	b.followerThrottle.SetRate(s.Int64(setting.FollowerReplicationThrottledRate))
+	b.host.Fetchers().Resize(s.Int(setting.NumReplicaFetchers))
 }

@@ -7,8 +7,10 @@ import (
 
 	"github.com/kalda/kalda/internal/core/meta"
 	"github.com/kalda/kalda/internal/core/quota"
+	"github.com/kalda/kalda/internal/kafka/autocreate"
 	"github.com/kalda/kalda/internal/kafka/clientmetrics"
 	"github.com/kalda/kalda/internal/kafka/clientquota"
+	"github.com/kalda/kalda/internal/kafka/dynconfig"
 	"github.com/kalda/kalda/internal/kafka/fetchsession"
 	"github.com/kalda/kalda/internal/kafka/hosting"
 	"github.com/kalda/kalda/internal/kafka/partition"
@@ -29,12 +31,14 @@ type Broker struct {
 	newestImage         atomic.Pointer[meta.Image] // image, or its successor while partitions are being updated
 	lastTxnOffsetCommit atomic.Int64               // in Unix milliseconds; see ShutdownLinger
 
+	stop chan struct{}
+	wg   sync.WaitGroup
+
 	host          *hosting.Host
 	env           *partition.Env
 	remote        *remotelog.Tier // nil without tiered storage
-	stop          chan struct{}
-	wg            sync.WaitGroup
-	pruning       sync.Map // the partitions that pruneShares is working on
+	settings      dynconfig.Settings
+	creator       *autocreate.Creator
 	fetchSessions fetchsession.Cache
 	producerIDs   producerid.Allocator
 	quotas        clientquota.Manager
@@ -43,13 +47,9 @@ type Broker struct {
 	txnClient    *txnclient.Client
 	shares       *sharepartition.Cache
 	persister    *sharepartition.Persister
-	checkGrowth  chan struct{} // wakes growInternalTopics
-	createdAlone sync.Map      // names of the internal topics that this run asked for as a lone node
+	shareCleaner *sharepartition.StateCleaner // nil without a share coordinator
 
 	leaderThrottle, followerThrottle *partition.Throttle
-
-	creating   creations       // topics made on demand
-	warnedKeys map[string]bool // keys of configs that were warned about
 
 	recoveryThreads int // num.recovery.threads.per.data.dir; used only while an image is applied
 }
@@ -69,9 +69,19 @@ func New(cfg Config) (*Broker, error) {
 	}
 	b.quotas.Init(quota.Window{Samples: cfg.QuotaSamples, Each: cfg.QuotaWindow}, cfg.QuotaClients, cfg.Now)
 	b.telemetry.Init(cfg.TelemetryClients, cfg.TelemetryMaxBytes, cfg.Now)
+	b.settings = dynconfig.Settings{
+		NodeID: cfg.NodeID, Node: cfg.Node, Image: b.Image, LogDirs: b.LogDirs, Logs: cfg.Logs, Log: cfg.Log,
+		ValidateSecurity: cfg.ValidateSecurity, MaxDecompressedBytes: cfg.UnpackBytes,
+	}
+	b.creator = b.newCreator()
 	b.initCoordination()
 	if err := b.openHost(); err != nil {
 		return nil, err
+	}
+	if cfg.Shares != nil {
+		b.shareCleaner = &sharepartition.StateCleaner{
+			Host: b.host, Image: b.Image, Log: b.log, Submit: cfg.Shares.Submit, SubmitToAll: cfg.Shares.Each,
+		}
 	}
 	return b, nil
 }

@@ -86,8 +86,6 @@ type Config struct {
 	Groups  Groups  // the group coordinator; nil: group requests are not served
 	// Transactions is the transaction coordinator. If it is nil, transactions are not served.
 	Transactions Transactions
-	// SharePersister remembers for share groups; nil: who Shares is, if it is.
-	SharePersister SharePersister
 	// Shares is the share coordinator. If it is nil, share groups are not served.
 	Shares Shares
 	// ShareSessions is group.share.max.share.sessions, the number of share group members that may fetch here at

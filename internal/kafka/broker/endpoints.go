@@ -31,7 +31,7 @@ func (b *Broker) advertisedBrokers(img *meta.Image, conn *wire.Conn, fenced bool
 		}
 	}
 	sort.Slice(list, func(i, j int) bool { return list[i].id < list[j].id })
-	announced := b.cfg.Announced[conn.Listener] || b.Dynamic(img).Broker["advertised.listeners"] != ""
+	announced := b.cfg.Announced[conn.Listener] || b.settings.Dynamic(img).Broker["advertised.listeners"] != ""
 	if len(list) == 1 && alone && !announced {
 		// The operator has named no host for this listener, so advertise the address that the client has reached.
 		local := conn.Local

@@ -34,7 +34,7 @@ func (b *Broker) openHost() (err error) {
 		InitialTaskDelay: c.InitialTaskDelay, FlushCheck: c.FlushCheck, ProducerExpiryCheck: c.ProducerExpiryCheck,
 		BrokerAddr: fetchers.Addr, Network: fetchers.Network, ClusterID: c.ClusterID, Reserves: c.Reserves,
 		RequireTopicID: c.ControlPlane == nil,
-		Settings:       func() config.Scope { return c.Node.With(b.Dynamic(b.Image())) },
+		Settings:       func() config.Scope { return c.Node.With(b.settings.Dynamic(b.Image())) },
 	}
 	b.host, err = hosting.Open(hosting.Config{
 		Env: b.env, Dirs: dirs, Incarnation: c.Incarnation, OnLead: b.onLead, OnResign: b.onResign,

@@ -44,7 +44,7 @@ func TestALaggingImageDeletesNoShareState(t *testing.T) {
 	}
 	ask(&share.Initialize{Key: key, Start: 7}) // as the previous coordinator would have
 	publish := f.electBeforePublishing(shareTopic, key.Coordinator(partitionCount(f.img, shareTopic)))
-	f.forgetShares()
+	f.shareCleaner.DeleteStateOfDeletedTopics()
 	if got := ask(&share.Summary{Key: key}); got != 7 {
 		t.Errorf("the start offset is %d before the image is published", got)
 	}

@@ -16,7 +16,7 @@ import (
 // recordTimesBudget bounds the time that one request spends on looking up timestamps.
 const recordTimesBudget = 2 * time.Second
 
-func (b *Broker) sampleThroughput(time.Time) {
+func (b *Broker) sampleThroughput() {
 	b.metrics.Throughput.Record(b.metrics.MessagesIn.Load(), b.metrics.BytesIn.Load(), b.metrics.BytesOut.Load())
 }
 

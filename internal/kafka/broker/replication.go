@@ -1,7 +1,6 @@
 package broker
 
 import (
-	"github.com/kalda/kalda/internal/config"
 	"github.com/kalda/kalda/internal/config/setting"
 	"github.com/kalda/kalda/internal/core/meta"
 	"github.com/kalda/kalda/internal/core/quota"
@@ -38,13 +37,6 @@ func (b *Broker) configureReplication() fetcher.Config {
 		MaxBytes:          int32(s.Int(setting.ReplicaFetchResponseMaxBytes)),
 		PartitionMaxBytes: int32(s.Int(setting.ReplicaFetchMaxBytes)),
 	}
-}
-
-// applyReplicationSettings applies the replication settings that can change while the broker runs.
-func (b *Broker) applyReplicationSettings(s config.Scope) {
-	b.leaderThrottle.SetRate(s.Int64(setting.LeaderReplicationThrottledRate))
-	b.followerThrottle.SetRate(s.Int64(setting.FollowerReplicationThrottledRate))
-	b.host.Fetchers().Resize(s.Int(setting.NumReplicaFetchers))
 }
 
 // brokerAddr returns the address of another broker's inter-broker listener.

@@ -4,13 +4,15 @@ import (
 	"github.com/kalda/kalda/internal/core/acl"
 	"github.com/kalda/kalda/internal/core/group"
 	"github.com/kalda/kalda/internal/core/meta"
+	"github.com/kalda/kalda/internal/core/share"
 	"github.com/kalda/kalda/internal/format/kerr"
+	"github.com/kalda/kalda/internal/kafka/sharepartition"
 	"github.com/kalda/kalda/internal/kafka/wire"
 )
 
 // shareGroupAPIs returns the group coordinator's APIs for share groups (KIP-932).
 func (b *Broker) shareGroupAPIs() []wire.API {
-	if b.cfg.Groups == nil || b.cfg.SharePersister == nil {
+	if b.cfg.Groups == nil || b.cfg.Shares == nil {
 		return nil
 	}
 	return []wire.API{
@@ -40,16 +42,16 @@ func (b *Broker) shareGroupAPIs() []wire.API {
 // initializeShareState has the share coordinators initialize the state of partitions, and then reports the
 // results to the group coordinator. done gets a result for each partition, in order. If the report fails, the
 // partitions that had succeeded get its error.
-func (b *Broker) initializeShareState(id string, begin []group.ShareInit, done func([]ShareOutcome)) {
+func (b *Broker) initializeShareState(id string, begin []group.ShareInit, done func([]share.Answer)) {
 	if len(begin) == 0 {
 		done(nil)
 		return
 	}
-	parts := make([]ShareInit, len(begin))
-	for i, p := range begin {
-		parts[i] = ShareInit{SharePartition: sharePartition(p.Partition), StateEpoch: p.Epoch, Start: p.Start}
+	parts := convertAll(begin, func(p *group.ShareInit) sharepartition.ID { return sharePartitionID(&p.Partition) })
+	request := func(i int, key share.Key) share.Input {
+		return &share.Initialize{Key: key, StateEpoch: begin[i].Epoch, Start: begin[i].Start}
 	}
-	b.cfg.SharePersister.Initialize(id, parts, func(outs []ShareOutcome) {
+	b.persister.SubmitAll(id, parts, request, func(outs []share.Answer) {
 		in := &group.ShareBegun{Group: id}
 		for i := range outs {
 			if outs[i].Code == kerr.None {
@@ -73,17 +75,15 @@ func (b *Broker) initializeShareState(id string, begin []group.ShareInit, done f
 
 // deleteShareState has the share coordinators delete the state of partitions. done gets the first failure of
 // each topic.
-func (b *Broker) deleteShareState(id string, ps []group.Partition, done func(map[meta.UUID]ShareOutcome)) {
-	failed := map[meta.UUID]ShareOutcome{}
+func (b *Broker) deleteShareState(id string, ps []group.Partition, done func(map[meta.UUID]share.Answer)) {
+	failed := map[meta.UUID]share.Answer{}
 	if len(ps) == 0 {
 		done(failed)
 		return
 	}
-	parts := make([]SharePartition, len(ps))
-	for i, p := range ps {
-		parts[i] = sharePartition(p)
-	}
-	b.cfg.SharePersister.Delete(id, parts, func(outs []ShareOutcome) {
+	parts := convertAll(ps, sharePartitionID)
+	request := func(_ int, key share.Key) share.Input { return &share.Delete{Key: key} }
+	b.persister.SubmitAll(id, parts, request, func(outs []share.Answer) {
 		for i := range outs {
 			if _, known := failed[parts[i].Topic]; !known && outs[i].Code != kerr.None {
 				failed[parts[i].Topic] = outs[i]
@@ -95,6 +95,6 @@ func (b *Broker) deleteShareState(id string, ps []group.Partition, done func(map
 	})
 }
 
-func sharePartition(p group.Partition) SharePartition {
-	return SharePartition{Topic: p.Topic(), Partition: p.Number()}
+func sharePartitionID(p *group.Partition) sharepartition.ID {
+	return sharepartition.ID{Topic: p.Topic(), Partition: p.Number()}
 }

@@ -8,7 +8,6 @@ import (
 	"github.com/kalda/kalda/internal/core/acl"
 	"github.com/kalda/kalda/internal/core/meta"
 	"github.com/kalda/kalda/internal/core/share"
-	"github.com/kalda/kalda/internal/format/batch"
 	"github.com/kalda/kalda/internal/format/kerr"
 	"github.com/kalda/kalda/internal/kafka/sharepartition"
 	"github.com/kalda/kalda/internal/kafka/wire"
@@ -113,63 +112,4 @@ func nameIfNegative(name string, epoch int32) string {
 		return name
 	}
 	return ""
-}
-
-// DeleteStateOfDeletedTopics has this broker's share coordinators drop the state of topics that no longer
-// exist.
-func (b *Broker) forgetShares() {
-	gone := func(id meta.UUID) bool {
-		img := b.Image()
-		return img.TopicByID(id) == nil && !b.lagsBehindElection(img, shareTopic)
-	}
-	b.cfg.Shares.Each(&share.DeleteTopics{Gone: gone}, true, func([]*share.Answer) {})
-}
-
-// SnapshotColdState has old share state written again, so that Prune can delete the records before it.
-func (b *Broker) refreshShares(time.Time) {
-	b.forgetShares() // A node that was killed may have missed a deletion.
-	b.cfg.Shares.Each(&share.Refresh{Older: b.cfg.ShareRefresh}, false, func([]*share.Answer) {})
-}
-
-// Prune deletes the superseded records from the logs of this broker's share coordinators. Each log is pruned
-// by at most one goroutine of its own, because pruning syncs and a disk may hang. The goroutines are added to
-// wg, and give up when stop is closed.
-func (b *Broker) pruneShares(time.Time) {
-	for n := range partitionCount(b.Image(), shareTopic) {
-		p := b.Partition(shareTopic, n)
-		if p == nil || !p.IsLeader() || p.LogStart() == p.LEO() {
-			continue
-		}
-		if _, running := b.pruning.LoadOrStore(p, true); running {
-			continue
-		}
-		b.wg.Go(func() {
-			defer b.pruning.Delete(p)
-			answer := make(chan *share.Answer, 1)
-			b.cfg.Shares.Submit(n, &share.Needed{}, func(out *share.Answer) { answer <- out })
-			select {
-			case out := <-answer:
-				if out.Code == kerr.None {
-					b.pruneLog(p, batch.Offset(out.Offset))
-				}
-			case <-b.stop:
-			}
-		})
-	}
-}
-
-// pruneLog advances a log's start to an offset, but not past the high watermark.
-func (b *Broker) pruneLog(p *Partition, to batch.Offset) {
-	log := p.Log()
-	if to = min(to, p.HW()); log == nil || to <= p.LogStart() {
-		return
-	}
-	// The snapshots that replace the records must survive a power cut, as the new start will.
-	if err := log.Flush(); err != nil {
-		_ = p.StorageError("flush", err)
-		return
-	}
-	if _, code := p.DeleteRecords(to); code != kerr.None {
-		b.log.Warn("cannot delete superseded share state", "partition", p.String(), "offset", to, "error", code)
-	}
 }

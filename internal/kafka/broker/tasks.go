@@ -16,25 +16,25 @@ func (b *Broker) Start() {
 		b.remote.Start()
 	}
 	if b.cfg.ControlPlane == nil {
-		b.wg.Go(b.growInternalTopics) // Only KRaft mode has lone nodes.
+		b.wg.Go(func() { b.creator.GrowInternalTopics(b.stop) }) // Only KRaft mode has lone nodes.
 	} else {
 		b.producerIDs.Allocate(func(int64, kerr.Code) {}) // With a block at hand, producers can start while ZooKeeper is down.
 	}
 	b.every(obs.HistoryInterval, b.sampleThroughput)
 	if b.cfg.Shares != nil {
-		b.every(b.cfg.ShareRefresh, b.refreshShares)
-		b.every(b.cfg.SharePrune, b.pruneShares)
+		b.every(b.cfg.ShareRefresh, func() { b.shareCleaner.SnapshotColdState(b.cfg.ShareRefresh) })
+		b.every(b.cfg.SharePrune, func() { b.shareCleaner.Prune(&b.wg, b.stop) })
 	}
 }
 
 // every runs a task periodically until the broker stops.
-func (b *Broker) every(interval time.Duration, task func(now time.Time)) {
+func (b *Broker) every(interval time.Duration, task func()) {
 	b.wg.Go(func() {
 		for {
 			if !clock.Sleep(b.stop, interval) {
 				return
 			}
-			task(b.cfg.Now())
+			task()
 		}
 	})
 }

@@ -16,7 +16,7 @@ func (b *Broker) newRemoteTier() *remotelog.Tier {
 		Node: c.Node, ClusterID: c.ClusterID, Store: c.RemoteStore, Network: c.Network, Addr: b.brokerAddr,
 		Image: b.Image, Table: func() *partition.Table { return b.host.Table() }, CurrentImage: b.producerIDs.CurrentImage,
 		CreateMetadataTopic: func() {
-			b.autoCreate([]string{tiering.MetadataTopic}, internalOrigin(), func() {})
+			b.creator.CreateByName([]string{tiering.MetadataTopic}, internalOrigin(), func() {})
 		},
 		Now: c.Now, Log: c.Log,
 	})
@@ -30,18 +30,3 @@ func (b *Broker) closeRemoteTier() {
 
 // RemoteTier returns the broker's tiered storage, or nil if that is off.
 func (b *Broker) RemoteTier() *remotelog.Tier { return b.remote }
-
-// remoteMetadataTopic describes __remote_log_metadata.
-func (b *Broker) remoteMetadataTopic() internalTopic {
-	setting := b.cfg.Node.MetadataTopicSetting
-	const defaultMinISR = 2
-	factor := setting("replication.factor", 3)
-	return internalTopic{
-		name: tiering.MetadataTopic, partitions: int32(setting("num.partitions", 50)), factor: factor,
-		minISR: setting("min.isr", min(defaultMinISR, factor)),
-		configs: map[string]string{
-			"cleanup.policy": "delete", "retention.ms": "-1", "retention.bytes": "-1",
-			"remote.storage.enable": "false",
-		},
-	}
-}

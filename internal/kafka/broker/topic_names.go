@@ -2,6 +2,7 @@ package broker
 
 import (
 	"github.com/kalda/kalda/internal/core/meta"
+	"github.com/kalda/kalda/internal/format/kerr"
 	"github.com/kalda/kalda/internal/kafka/sharepartition"
 	"github.com/kalda/kalda/internal/kafka/txnclient"
 )
@@ -22,3 +23,11 @@ func invalidTopicMessage(name string) string {
 }
 
 var noID meta.UUID
+
+// errorForUnhosted returns the error for a partition, named by its topic's name, that has no replica here.
+func (b *Broker) errorForUnhosted(topic string, n int32) kerr.Code {
+	if t := b.Image().Topic(topic); t != nil {
+		return unhostedError(len(t.Partitions), n)
+	}
+	return kerr.UnknownTopicOrPartition
+}

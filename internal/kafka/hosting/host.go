@@ -179,3 +179,22 @@ func (h *Host) stopReplication() {
 	h.fetchers.Close()
 	h.wg.Wait()
 }
+
+// LagsBehindElection reports whether this broker leads a partition of an internal topic in a later epoch than
+// img shows. A coordinator starts before the image that elected it is published, and its log can name topics
+// that older images lack. A topic that is missing from any other image has been deleted.
+func (h *Host) LagsBehindElection(img *meta.Image, topic string) bool {
+	hosted := h.Table().Topic(topic)
+	if hosted == nil {
+		return true
+	}
+	for _, p := range hosted.Partitions {
+		if p == nil || !p.IsLeader() {
+			continue
+		}
+		if shown := img.Topic(topic).Partition(p.Number()); shown == nil || shown.LeaderEpoch < p.LeaderEpoch() {
+			return true
+		}
+	}
+	return false
+}

@@ -91,6 +91,24 @@ func (p *Persister) Submit(key share.Key, in share.Input, done func(*share.Answe
 	p.start(r)
 }
 
+// SubmitAll submits request(i, key) for each of a group's partitions, of which there is at least one. It
+// calls done once, on any goroutine, with the answers in the order of ids.
+func (p *Persister) SubmitAll(
+	group string, ids []ID, request func(i int, key share.Key) share.Input, done func([]share.Answer),
+) {
+	answers := make([]share.Answer, len(ids))
+	var pending atomic.Int32
+	pending.Store(int32(len(ids)))
+	for i, id := range ids {
+		key := share.Key{Group: group, TopicID: id.Topic, Partition: id.Partition}
+		p.Submit(key, request(i, key), func(a *share.Answer) {
+			if answers[i] = *a; pending.Add(-1) == 0 {
+				done(answers)
+			}
+		})
+	}
+}
+
 func (p *Persister) beginWrite(key share.Key) {
 	p.mu.Lock()
 	defer p.mu.Unlock()

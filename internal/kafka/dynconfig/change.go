@@ -1,4 +1,4 @@
-package broker
+package dynconfig
 
 import (
 	"maps"
@@ -15,6 +15,7 @@ import (
 	"github.com/kalda/kalda/internal/core/meta"
 	"github.com/kalda/kalda/internal/format/kerr"
 	"github.com/kalda/kalda/internal/kafka/authorizer"
+	"github.com/kalda/kalda/internal/kafka/logdirs"
 )
 
 // Change is one resource of an AlterConfigs or IncrementalAlterConfigs request, together with its result.
@@ -65,7 +66,7 @@ func RecordResult(changes []Change, kind kmsg.ConfigResourceType, name string, c
 
 // CheckChanges decides the changes that need no controller. It rejects those that are malformed, invalid or
 // meant for another broker, and applies those of log levels. The caller forwards the undecided ones.
-func (b *Broker) CheckChanges(client authorizer.Session, changes []Change, validateOnly bool) {
+func (s *Settings) CheckChanges(client authorizer.Session, changes []Change, validateOnly bool) {
 	type resource struct {
 		kind kmsg.ConfigResourceType
 		name string
@@ -93,9 +94,9 @@ func (b *Broker) CheckChanges(client authorizer.Session, changes []Change, valid
 		}
 		switch c.Kind {
 		case kmsg.ConfigResourceTypeBrokerLogger:
-			b.describer().alterLoggers(c, validateOnly)
+			Loggers{s.NodeID, s.Logs}.applyChange(c, validateOnly)
 		case kmsg.ConfigResourceTypeBroker:
-			b.checkBrokerChange(c)
+			s.checkBrokerChange(c)
 		}
 	}
 }
@@ -124,48 +125,48 @@ func (c *Change) checkSyntax() (kerr.Code, string) {
 
 // checkBrokerChange rejects a change that would leave this broker with invalid dynamic settings. An empty
 // name stands for the cluster-wide defaults.
-func (b *Broker) checkBrokerChange(c *Change) {
+func (s *Settings) checkBrokerChange(c *Change) {
 	if c.Name != "" {
-		b.checkPerBrokerChange(c)
+		s.checkPerBrokerChange(c)
 	}
 	if c.Decided {
 		return
 	}
-	before := b.Dynamic(b.Image())
+	before := s.Dynamic(s.Image())
 	after := before
 	if c.Name == "" {
-		after.Default = b.valuesAfter(c)
+		after.Default = s.valuesAfter(c)
 	} else {
-		after.Broker = b.valuesAfter(c)
+		after.Broker = s.valuesAfter(c)
 	}
-	if err := b.cfg.Node.CheckDynamic(before, after); err != nil {
+	if err := s.Node.CheckDynamic(before, after); err != nil {
 		c.Reject(kerr.InvalidRequest, "Invalid dynamic configuration: "+err.Error())
 	}
 }
 
 // checkPerBrokerChange checks what cannot be a cluster-wide default: directories, listeners and key stores.
-func (b *Broker) checkPerBrokerChange(c *Change) {
-	if text := nodeIDError(b.cfg.NodeID, c.Name); text != "" {
+func (s *Settings) checkPerBrokerChange(c *Change) {
+	if text := nodeIDError(s.NodeID, c.Name); text != "" {
 		c.Reject(kerr.InvalidRequest, text)
 		return
 	}
 	for _, k := range c.Keys {
 		if k.Name == setting.CordonedLogDirs.Name() && k.Op != kmsg.IncrementalAlterConfigOpDelete {
-			b.checkCordonedDirs(c, *k.Value)
+			s.checkCordonedDirs(c, *k.Value)
 		}
 	}
-	if validate := b.cfg.ValidateSecurity; validate != nil && !c.Decided {
-		if err := validate(b.valuesAfter(c)); err != nil {
+	if validate := s.ValidateSecurity; validate != nil && !c.Decided {
+		if err := validate(s.valuesAfter(c)); err != nil {
 			c.Reject(kerr.InvalidRequest, "Invalid dynamic configuration: "+err.Error())
 		}
 	}
 }
 
 // valuesAfter returns the dynamic settings of this broker, or the cluster's defaults, after a change.
-func (b *Broker) valuesAfter(c *Change) map[string]string {
+func (s *Settings) valuesAfter(c *Change) map[string]string {
 	values := map[string]string{}
 	if !c.ReplacesAll {
-		maps.Copy(values, b.Image().Config(meta.ConfigBroker, c.Name))
+		maps.Copy(values, s.Image().Config(meta.ConfigBroker, c.Name))
 	}
 	for _, k := range c.Keys {
 		switch k.Op {
@@ -174,7 +175,7 @@ func (b *Broker) valuesAfter(c *Change) map[string]string {
 		case kmsg.IncrementalAlterConfigOpDelete:
 			delete(values, k.Name)
 		default:
-			current, _ := b.cfg.Node.ListDefault(config.ResourceBroker, k.Name, config.Dynamic{Broker: values})
+			current, _ := s.Node.ListDefault(config.ResourceBroker, k.Name, config.Dynamic{Broker: values})
 			given := schema.ParseList(*k.Value)
 			list := slices.DeleteFunc(schema.ParseList(current), func(v string) bool {
 				return slices.Contains(given, v)
@@ -198,4 +199,32 @@ func nodeIDError(self meta.NodeID, name string) string {
 		return "Unexpected broker id, expected " + strconv.Itoa(int(self)) + ", but received " + name
 	}
 	return ""
+}
+
+// checkCordonedDirs rejects a value of cordoned.log.dirs that names anything but log directories.
+func (s *Settings) checkCordonedDirs(c *Change, value string) {
+	var missing []string
+	list := strings.Split(value, ",")
+	for _, path := range list {
+		path = strings.TrimSpace(path)
+		if path == "*" && len(list) > 1 {
+			c.Reject(kerr.InvalidRequest, "requirement failed: When cordoned.log.dirs is set to *, it must not contain other values")
+			return
+		}
+		if _, known := s.LogDirs().Find(logdirs.CordonedPath(path)); !known && path != "*" && path != "" {
+			missing = append(missing, path)
+		}
+	}
+	if len(missing) > 0 {
+		c.Reject(kerr.InvalidRequest, "requirement failed: All entries in cordoned.log.dirs must be present in log.dirs or log.dir. Missing entries : "+strings.Join(missing, ", "))
+	}
+}
+
+// IncrementalChange converts a resource of an IncrementalAlterConfigs request.
+func IncrementalChange(q *kmsg.IncrementalAlterConfigsRequestResource) Change {
+	c := Change{Kind: q.ResourceType, Name: q.ResourceName}
+	for _, k := range q.Configs {
+		c.Keys = append(c.Keys, KeyChange{Name: k.Name, Op: k.Op, Value: k.Value})
+	}
+	return c
 }

@@ -1,11 +1,14 @@
-package broker
+package txnclient
 
 import (
+	"log/slog"
+
 	"github.com/kalda/kalda/internal/core/replica"
 	"github.com/kalda/kalda/internal/core/txn"
+	"github.com/kalda/kalda/internal/format/batch"
 	"github.com/kalda/kalda/internal/format/kerr"
 	"github.com/kalda/kalda/internal/format/record"
-	"github.com/kalda/kalda/internal/kafka/txnclient"
+	"github.com/kalda/kalda/internal/kafka/partition"
 )
 
 // Verification asks a transaction's coordinator about partitions before the first append to them (KIP-890):
@@ -20,13 +23,13 @@ type Verification struct {
 
 // GuardedPartition is a partition of a Verification, with the guard that BeginVerification returned for it.
 type GuardedPartition struct {
-	Partition *Partition
+	Partition *partition.Partition
 	Guard     replica.Guard
 }
 
 // VerifyPartitions sends a Verification and calls done once, on any goroutine, with a code for each
 // partition. It cancels the guards of the partitions that failed.
-func (b *Broker) VerifyPartitions(v *Verification, done func([]kerr.Code)) {
+func (c *Client) VerifyPartitions(v *Verification, done func([]kerr.Code)) {
 	in := &txn.Add{ID: v.TransactionalID, ProducerID: v.ProducerID, Epoch: v.Epoch, VerifyOnly: !v.Add}
 	if v.Add {
 		in.Client = 2
@@ -34,7 +37,7 @@ func (b *Broker) VerifyPartitions(v *Verification, done func([]kerr.Code)) {
 	for _, u := range v.Partitions {
 		in.Topics = append(in.Topics, record.TxnTopic{Topic: u.Partition.Topic(), Partitions: []int32{u.Partition.Number()}})
 	}
-	b.txnClient.Verify(in, func(codes txnclient.Codes) {
+	c.Verify(in, func(codes Codes) {
 		out := make([]kerr.Code, len(v.Partitions))
 		for i, u := range v.Partitions {
 			if out[i] = codes(u.Partition.Topic(), u.Partition.Number()); out[i] != kerr.None {
@@ -43,4 +46,22 @@ func (b *Broker) VerifyPartitions(v *Verification, done func([]kerr.Code)) {
 		}
 		done(out)
 	})
+}
+
+// AppendTo appends the marker to a partition that this broker leads. It calls done once: when the marker is
+// committed, or with the error that prevents that.
+func (m *Marker) AppendTo(p *partition.Partition, timestamp int64, log *slog.Logger, done func(kerr.Code)) {
+	raw, err := m.Batch(timestamp)
+	if err != nil {
+		log.Error("cannot encode a transaction marker", "partition", p.String(), "error", err)
+		done(kerr.UnknownServerError)
+		return
+	}
+	leadership := p.Leadership()
+	base, code := leadership.AppendMarker(raw, m.Version)
+	if code != kerr.None {
+		done(code)
+		return
+	}
+	leadership.Await(base+batch.Offset(1), done)
 }

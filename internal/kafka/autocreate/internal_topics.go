@@ -1,4 +1,4 @@
-package broker
+package autocreate
 
 import (
 	"maps"
@@ -8,6 +8,9 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"github.com/kalda/kalda/internal/config/setting"
+	"github.com/kalda/kalda/internal/core/meta"
+	"github.com/kalda/kalda/internal/format/tiering"
+	"github.com/kalda/kalda/internal/kafka/txnclient"
 )
 
 const keyMinISR = "min.insync.replicas"
@@ -21,14 +24,14 @@ type internalTopic struct {
 	configs              map[string]string
 }
 
-func (b *Broker) internalTopics() []internalTopic {
-	node := b.cfg.Node
+func (c *Creator) internalTopics() []internalTopic {
+	node := c.cfg.Node
 	topics := []internalTopic{{
-		name: offsetsTopic, partitions: b.cfg.OffsetsPartitions, factor: int(b.cfg.OffsetsReplication),
+		name: "__consumer_offsets", partitions: c.cfg.OffsetsPartitions, factor: int(c.cfg.OffsetsReplication),
 		segmentBytes: node.Int(setting.OffsetsTopicSegmentBytes),
 		configs:      map[string]string{"cleanup.policy": "compact", "compression.type": "producer"},
 	}, {
-		name: transactionsTopic, partitions: b.cfg.TransactionPartitions,
+		name: txnclient.StateTopic, partitions: c.cfg.TransactionPartitions,
 		factor:       node.Int(setting.TransactionStateLogReplicationFactor),
 		minISR:       node.Int(setting.TransactionStateLogMinISR),
 		segmentBytes: node.Int(setting.TransactionStateLogSegmentBytes),
@@ -37,7 +40,7 @@ func (b *Broker) internalTopics() []internalTopic {
 			"unclean.leader.election.enable": "false",
 		},
 	}, {
-		name: shareTopic, partitions: int32(node.Int(setting.ShareCoordinatorStateTopicNumPartitions)),
+		name: meta.ShareStateTopic, partitions: int32(node.Int(setting.ShareCoordinatorStateTopicNumPartitions)),
 		factor:       node.Int(setting.ShareCoordinatorStateTopicReplicationFactor),
 		minISR:       node.Int(setting.ShareCoordinatorStateTopicMinISR),
 		segmentBytes: node.Int(setting.ShareCoordinatorStateTopicSegmentBytes),
@@ -46,8 +49,8 @@ func (b *Broker) internalTopics() []internalTopic {
 			"cleanup.policy": "delete", "retention.ms": "-1", "retention.bytes": "-1", "compression.type": "producer",
 		},
 	}}
-	if b.remote != nil {
-		topics = append(topics, b.remoteMetadataTopic())
+	if c.cfg.TieredStorage {
+		topics = append(topics, c.remoteMetadataTopic())
 	}
 	return topics
 }
@@ -75,10 +78,25 @@ func (t internalTopic) createRequest(lone bool) kmsg.CreateTopicsRequestTopic {
 
 // isLoneNode reports that neither metadata nor configuration shows a second broker or a second controller.
 // Fenced brokers count. The configuration matters because the first of several nodes may be up alone.
-func (b *Broker) isLoneNode() bool {
-	if c := b.cfg.Node; len(c.Voters) > 1 || len(c.BootstrapServers) > 1 || c.ZooKeeper != nil {
+func (c *Creator) isLoneNode() bool {
+	if n := c.cfg.Node; len(n.Voters) > 1 || len(n.BootstrapServers) > 1 || n.ZooKeeper != nil {
 		return false
 	}
-	img := b.Image()
+	img := c.cfg.Image()
 	return len(slices.Collect(img.Brokers())) <= 1 && len(slices.Collect(img.Controllers())) <= 1
+}
+
+// remoteMetadataTopic describes __remote_log_metadata.
+func (c *Creator) remoteMetadataTopic() internalTopic {
+	value := c.cfg.Node.MetadataTopicSetting
+	const defaultMinISR = 2
+	factor := value("replication.factor", 3)
+	return internalTopic{
+		name: tiering.MetadataTopic, partitions: int32(value("num.partitions", 50)), factor: factor,
+		minISR: value("min.isr", min(defaultMinISR, factor)),
+		configs: map[string]string{
+			"cleanup.policy": "delete", "retention.ms": "-1", "retention.bytes": "-1",
+			"remote.storage.enable": "false",
+		},
+	}
 }

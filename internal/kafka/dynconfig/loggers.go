@@ -1,4 +1,4 @@
-package broker
+package dynconfig
 
 import (
 	"log/slog"
@@ -8,18 +8,26 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"github.com/kalda/kalda/internal/config"
+	"github.com/kalda/kalda/internal/core/meta"
 	"github.com/kalda/kalda/internal/format/kerr"
+	"github.com/kalda/kalda/internal/obs"
 )
+
+// Loggers presents a node's log levels as configs of kind BROKER_LOGGER (KIP-412).
+type Loggers struct {
+	NodeID meta.NodeID
+	Logs   *obs.Logs // nil if there are no loggers
+}
 
 // loggerKey is the config key of a logger's level, without its name.
 var loggerKey = config.Key{Type: config.Str, Doc: "The lowest level at which this component of the broker logs."}
 
 // Describe returns each logger's level as a config entry.
-func (d *Describer) describeLoggers() []config.Entry {
-	if d.Logs == nil {
+func (l Loggers) Describe() []config.Entry {
+	if l.Logs == nil {
 		return nil
 	}
-	levels := d.Logs.Levels()
+	levels := l.Logs.Levels()
 	list := make([]config.Entry, 0, len(levels))
 	for _, name := range slices.Sorted(maps.Keys(levels)) {
 		k := loggerKey
@@ -53,27 +61,27 @@ func levelName(l slog.Level) string {
 }
 
 // Alter applies one BROKER_LOGGER resource that the caller has authorized.
-func (d *Describer) AlterLoggers(
+func (l Loggers) Alter(
 	resource *kmsg.IncrementalAlterConfigsRequestResource, validateOnly bool,
 ) (code int16, message *string) {
 	c := IncrementalChange(resource)
 	if code, text := c.checkSyntax(); code != kerr.None {
 		return int16(code), &text
 	}
-	d.alterLoggers(&c, validateOnly)
+	l.applyChange(&c, validateOnly)
 	return c.Outcome()
 }
 
 // applyChange decides a change of this node's log levels. It sets all of the levels or none.
-func (d *Describer) alterLoggers(c *Change, validateOnly bool) {
-	if text := nodeIDError(d.NodeID, c.Name); text != "" {
+func (l Loggers) applyChange(c *Change, validateOnly bool) {
+	if text := nodeIDError(l.NodeID, c.Name); text != "" {
 		c.Reject(kerr.InvalidRequest, text)
 		return
 	}
 	root := slog.LevelInfo
 	known := map[string]slog.Level{}
-	if d.Logs != nil {
-		known = d.Logs.Levels()
+	if l.Logs != nil {
+		known = l.Logs.Levels()
 		root = known["root"]
 	}
 	levels := make(map[string]slog.Level, len(c.Keys))
@@ -106,7 +114,7 @@ func (d *Describer) alterLoggers(c *Change, validateOnly bool) {
 	}
 	if !validateOnly {
 		for _, k := range c.Keys { // in order, because two names may stand for one component
-			d.Logs.SetLevel(k.Name, levels[k.Name])
+			l.Logs.SetLevel(k.Name, levels[k.Name])
 		}
 	}
 	c.Decided = true

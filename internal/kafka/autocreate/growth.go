@@ -1,4 +1,4 @@
-package broker
+package autocreate
 
 import (
 	"encoding/json"
@@ -29,7 +29,7 @@ const (
 // other brokers join. That node does so with ordinary admin requests, because the settings are the brokers'
 // and the controller may be Apache's.
 type grower struct {
-	b      *Broker
+	c      *Creator
 	topics []internalTopic
 	path   string
 	state  map[string]meta.Growth // by topic id
@@ -41,34 +41,34 @@ type grower struct {
 }
 
 // ScheduleGrowth makes GrowInternalTopics review the current image. It does not block.
-func (b *Broker) scheduleGrowth() {
+func (c *Creator) ScheduleGrowth() {
 	select {
-	case b.checkGrowth <- struct{}{}:
+	case c.checkGrowth <- struct{}{}:
 	default:
 	}
 }
 
 // GrowInternalTopics adds replicas to the internal topics that this node created while it was alone. It
 // returns when stop is closed.
-func (b *Broker) growInternalTopics() {
-	g := &grower{b: b, topics: b.internalTopics(), path: filepath.Join(b.cfg.Node.MetadataLogDir, growthFile)}
+func (c *Creator) GrowInternalTopics(stop <-chan struct{}) {
+	g := &grower{c: c, topics: c.internalTopics(), path: filepath.Join(c.cfg.Node.MetadataLogDir, growthFile)}
 	g.load()
 	var pause <-chan time.Time // Images are still reviewed during it, or a cancellation could be missed.
 	for {
 		select {
-		case <-b.stop:
+		case <-stop:
 			return
-		case <-b.checkGrowth:
+		case <-c.checkGrowth:
 		case <-pause:
 			pause = nil
 		}
-		requests := g.review(b.Image())
+		requests := g.review(c.cfg.Image())
 		g.store()
 		if pause != nil || len(requests) == 0 {
 			continue
 		}
 		for _, t := range g.topics {
-			if req := requests[t.name]; req != nil && !g.send(t, req) {
+			if req := requests[t.name]; req != nil && !g.send(stop, t, req) {
 				return
 			}
 		}
@@ -93,9 +93,9 @@ func (g *grower) review(img *meta.Image) map[string]kmsg.Request {
 			continue
 		}
 		id := topic.ID.String()
-		_, createdAlone := g.b.createdAlone.Load(t.name)
+		_, createdAlone := g.c.createdAlone.Load(t.name)
 		state[id] = img.ReviewGrowth(topic, meta.GrowthInput{
-			Self: g.b.cfg.NodeID, Previous: g.state[id], Factor: t.factor,
+			Self: g.c.cfg.NodeID, Previous: g.state[id], Factor: t.factor,
 			MayPredateCluster: g.existing[topic.ID] || createdAlone,
 		})
 		if state[id] == meta.GrowthEnded {
@@ -113,13 +113,13 @@ func (g *grower) review(img *meta.Image) map[string]kmsg.Request {
 }
 
 // send waits for the controller's answer, and reports false if the broker stopped first.
-func (g *grower) send(t internalTopic, req kmsg.Request) bool {
-	g.b.creating.log.Info("raising an internal topic to its configured replication", "topic", t.name,
+func (g *grower) send(stop <-chan struct{}, t internalTopic, req kmsg.Request) bool {
+	g.c.log.Info("raising an internal topic to its configured replication", "topic", t.name,
 		"replicas", t.factor, "request", kmsg.NameForKey(req.Key()))
 	answered := make(chan struct{})
-	g.b.toController(req, func(kmsg.Response) { close(answered) })
+	g.c.cfg.ToController(req, func(kmsg.Response) { close(answered) })
 	select {
-	case <-g.b.stop:
+	case <-stop:
 		return false
 	case <-answered:
 		return true
@@ -127,12 +127,12 @@ func (g *grower) send(t internalTopic, req kmsg.Request) bool {
 }
 
 func (g *grower) load() {
-	data, err := vfs.ReadFile(g.b.cfg.FS, g.path)
+	data, err := vfs.ReadFile(g.c.cfg.FS, g.path)
 	if err == nil {
 		err = json.Unmarshal(data, &g.state)
 	}
 	if err != nil && !errors.Is(err, fs.ErrNotExist) {
-		g.b.cfg.Log.Warn("cannot read the growth state of the internal topics; reassign those that lack replicas",
+		g.c.cfg.Log.Warn("cannot read the growth state of the internal topics; reassign those that lack replicas",
 			"path", g.path, "error", err)
 		g.state, g.unreadable = nil, true
 	}
@@ -146,10 +146,10 @@ func (g *grower) store() {
 	}
 	data, err := json.Marshal(g.state)
 	if err == nil {
-		err = vfs.WriteFile(g.b.cfg.FS, g.path, data)
+		err = vfs.WriteFile(g.c.cfg.FS, g.path, data)
 	}
 	if err != nil {
-		g.b.creating.log.Warn("cannot save the growth state of the internal topics", "path", g.path, "error", err)
+		g.c.log.Warn("cannot save the growth state of the internal topics", "path", g.path, "error", err)
 		return
 	}
 	g.stored = g.state

@@ -1,0 +1,173 @@
+// Package autocreate creates the topics that a broker needs on demand: those that clients ask for under
+// auto.create.topics.enable, those of Streams applications, and the internal topics of the coordinators and
+// of tiered storage.
+//
+// A node that is alone creates the internal topics with one replica. When more brokers join, it raises them
+// to their configured replication.
+package autocreate
+
+import (
+	"log/slog"
+	"sync"
+	"sync/atomic"
+	"time"
+
+	"github.com/twmb/franz-go/pkg/kmsg"
+
+	"github.com/kalda/kalda/internal/config"
+	"github.com/kalda/kalda/internal/core/meta"
+	"github.com/kalda/kalda/internal/disk/vfs"
+	"github.com/kalda/kalda/internal/format/kerr"
+	"github.com/kalda/kalda/internal/kafka/authorizer"
+	"github.com/kalda/kalda/internal/obs"
+)
+
+// maxWait bounds how long a request waits for a topic whose creation it triggered. After that the client is
+// told that the topic does not exist yet, which Apache Kafka does at once, and asks again.
+const maxWait = time.Second
+
+// Config connects a Creator to its broker.
+type Config struct {
+	NodeID meta.NodeID
+	Node   *config.Server
+	Image  func() *meta.Image
+	FS     vfs.FS
+	Log    *slog.Logger
+
+	// Create carries out a CreateTopics request, and ToController sends a request of the broker itself to the
+	// active controller. Both call reply once, on any goroutine.
+	Create       func(req kmsg.Request, from authorizer.Origin, reply func(kmsg.Response))
+	ToController func(req kmsg.Request, reply func(kmsg.Response))
+
+	DefaultPartitions, OffsetsPartitions, TransactionPartitions int32
+	DefaultReplication, OffsetsReplication                      int16
+	TieredStorage                                               bool // __remote_log_metadata is an internal topic too
+}
+
+// Creator creates topics on demand. It is safe for concurrent use.
+type Creator struct {
+	cfg          Config
+	log          *slog.Logger  // rate-limited
+	checkGrowth  chan struct{} // wakes GrowInternalTopics
+	createdAlone sync.Map      // names of the internal topics that this run asked for as a lone node
+
+	mu     sync.Mutex
+	topics map[string][]func() // the topics whose creation is under way, with their waiters
+}
+
+// New returns a Creator. It starts no goroutine.
+func New(cfg Config) *Creator {
+	return &Creator{
+		cfg: cfg, log: obs.RateLimited(cfg.Log), checkGrowth: make(chan struct{}, 1), topics: map[string][]func(){},
+	}
+}
+
+// addWaiter adds a waiter to each topic, and returns the topics whose creation is not yet under way.
+func (c *Creator) addWaiter(topics []kmsg.CreateTopicsRequestTopic, waiter func()) (fresh []string) {
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	for _, t := range topics {
+		waiters, underway := c.topics[t.Topic]
+		if !underway {
+			fresh = append(fresh, t.Topic)
+		}
+		c.topics[t.Topic] = append(waiters, waiter)
+	}
+	return fresh
+}
+
+// notifyWaiters ends the creation of topics, successful or not, and calls their waiters.
+func (c *Creator) notifyWaiters(topics []string) {
+	var waiters []func()
+	c.mu.Lock()
+	for _, t := range topics {
+		waiters = append(waiters, c.topics[t]...)
+		delete(c.topics, t)
+	}
+	c.mu.Unlock()
+	for _, w := range waiters {
+		w()
+	}
+}
+
+// CreateByName is Create for topics with the broker's default settings, and for internal topics.
+func (c *Creator) CreateByName(names []string, from authorizer.Origin, done func()) {
+	topics := make([]kmsg.CreateTopicsRequestTopic, len(names))
+	for i, name := range names {
+		topics[i] = c.describeTopic(name)
+	}
+	c.Create(topics, from, func(kmsg.Response) { done() })
+}
+
+// Create asks the controller for one or more topics, except for those whose creation is
+// already under way. It calls done once, on any goroutine: when all have been created or refused, or after
+// maxWait. done gets the response to this call's own request if that has arrived, and otherwise nil.
+func (c *Creator) Create(
+	topics []kmsg.CreateTopicsRequestTopic, from authorizer.Origin, done func(kmsg.Response),
+) {
+	var mu sync.Mutex
+	var response kmsg.Response
+	finish := sync.OnceFunc(func() {
+		mu.Lock()
+		resp := response
+		mu.Unlock()
+		done(resp)
+	})
+	timer := time.AfterFunc(maxWait, finish)
+	var pending atomic.Int32
+	pending.Store(int32(len(topics)))
+	fresh := c.addWaiter(topics, func() {
+		if pending.Add(-1) == 0 {
+			timer.Stop()
+			finish()
+		}
+	})
+	if len(fresh) == 0 {
+		return
+	}
+	req := kmsg.NewPtrCreateTopicsRequest()
+	req.SetVersion(7)
+	req.TimeoutMillis = 30_000
+	for _, t := range topics { // fresh is in the same order.
+		if n := len(req.Topics); n < len(fresh) && fresh[n] == t.Topic {
+			req.Topics = append(req.Topics, t)
+		}
+	}
+	c.cfg.Create(req, from, func(resp kmsg.Response) {
+		c.logRefusals(resp)
+		mu.Lock()
+		response = resp
+		mu.Unlock()
+		c.notifyWaiters(fresh)
+	})
+}
+
+// describeTopic returns the CreateTopics entry for a topic that is known only by its name.
+func (c *Creator) describeTopic(name string) kmsg.CreateTopicsRequestTopic {
+	t := kmsg.NewCreateTopicsRequestTopic()
+	t.Topic, t.NumPartitions, t.ReplicationFactor = name, c.cfg.DefaultPartitions, c.cfg.DefaultReplication
+	for _, internal := range c.internalTopics() {
+		if internal.name == name {
+			lone := c.isLoneNode()
+			if lone {
+				c.createdAlone.Store(name, true)
+			}
+			return internal.createRequest(lone)
+		}
+	}
+	return t
+}
+
+// logRefusals explains why clients keep being told that a topic or a coordinator is not available.
+func (c *Creator) logRefusals(resp kmsg.Response) {
+	r, ok := resp.(*kmsg.CreateTopicsResponse)
+	if !ok {
+		return
+	}
+	for _, t := range r.Topics {
+		if code := kerr.Code(t.ErrorCode); code == kerr.InvalidReplicationFactor && t.ErrorMessage != nil {
+			c.log.Warn("cannot create a topic automatically; start more brokers or lower its replication factor",
+				"topic", t.Topic, "error", *t.ErrorMessage)
+		}
+	}
+}

@@ -1,0 +1,118 @@
+// Package dynconfig handles dynamic configs on a broker. It computes the effective configuration of topics
+// from a metadata image, checks the changes of AlterConfigs requests before they go to the controller, and
+// reads and sets the node's log levels, which the metadata does not hold.
+package dynconfig
+
+import (
+	"log/slog"
+	"math"
+	"strconv"
+
+	"github.com/kalda/kalda/internal/config"
+	"github.com/kalda/kalda/internal/core/meta"
+	"github.com/kalda/kalda/internal/format/tiering"
+	"github.com/kalda/kalda/internal/kafka/logdirs"
+	"github.com/kalda/kalda/internal/kafka/partition"
+	"github.com/kalda/kalda/internal/obs"
+)
+
+// Settings resolves and validates the configs of one broker. Its exported fields do not change after its
+// first use.
+type Settings struct {
+	NodeID  meta.NodeID
+	Node    *config.Server // the static configuration
+	Image   func() *meta.Image
+	LogDirs func() *logdirs.Set
+	Logs    *obs.Logs // the levels that BROKER_LOGGER changes; may be nil
+	Log     *slog.Logger
+	// ValidateSecurity, if set, checks the dynamic settings that this broker is about to get.
+	ValidateSecurity func(values map[string]string) error
+	// MaxDecompressedBytes bounds a decompressed batch. If it is 0, the bound follows max.message.bytes.
+	MaxDecompressedBytes int
+
+	warnedKeys map[string]bool // the keys that WarnIneffective has logged
+}
+
+// Dynamic returns the dynamic configs that an image holds for this broker and for all brokers.
+func (s *Settings) Dynamic(img *meta.Image) config.Dynamic {
+	return config.Dynamic(img.BrokerConfigs(s.NodeID))
+}
+
+// TopicConfig returns the effective configuration of a topic. Its own values take precedence over the
+// broker's dynamic ones, and those over the configuration file. Invalid values are ignored with a warning.
+func (s *Settings) TopicConfig(img *meta.Image, topic string) config.TopicConfig {
+	own := img.Config(meta.ConfigTopic, topic)
+	c, err := s.Node.Topic(own, s.Dynamic(img))
+	if err != nil {
+		s.Log.Warn("ignoring invalid configs of a topic", "topic", topic, "reason", err)
+	}
+	// Apache Kafka and earlier releases create this topic without the key. The broker's default would delete
+	// the state of idle share groups.
+	if _, ok := own["retention.bytes"]; !ok && topic == meta.ShareStateTopic {
+		c.RetentionBytes = -1
+	}
+	if topic == tiering.MetadataTopic {
+		// Local segments are deleted once its records say that they are copied, so those records must survive a
+		// power cut.
+		if c.FlushMessages = 1; own["retention.bytes"] == "" {
+			c.RetentionBytes = -1
+		}
+	}
+	if meta.IsInternalTopic(topic) || topic == tiering.MetadataTopic { // As in Apache Kafka, they stay local.
+		c.Tiering = config.TopicTiering{}
+	}
+	if c.Tiering.Unavailable {
+		s.Log.Error("the topic uses tiered storage (remote.storage.enable=true), which is off on this broker. "+
+			"Its replicas here keep their records, but neither lead nor follow. "+
+			"The broker does not start again until it has tiered storage, or the topic is reassigned", "topic", topic)
+	}
+	return c
+}
+
+// BrokerConfigChanged reports whether a delta may change this broker's dynamic configs. Those give every
+// topic its defaults.
+func (s *Settings) BrokerConfigChanged(d *meta.Delta) bool {
+	if d.Snapshot {
+		return true
+	}
+	for _, name := range []string{"", strconv.Itoa(int(s.NodeID))} {
+		if _, ok := d.Configs[meta.ConfigResource{Kind: meta.ConfigBroker, Name: name}]; ok {
+			return true
+		}
+	}
+	return false
+}
+
+// WarnIneffective logs a warning, once for each key, for dynamic configs that are accepted but have no
+// effect. Only the goroutine that applies images may call it.
+func (s *Settings) WarnIneffective(img *meta.Image, d *meta.Delta) {
+	for res := range d.Configs {
+		if res.Kind == meta.ConfigBroker && res.Name != "" && res.Name != strconv.Itoa(int(s.NodeID)) {
+			continue
+		}
+		for name := range img.Config(res.Kind, res.Name) {
+			if !s.Node.Idle(config.Resource(res.Kind), name) || s.warnedKeys[name] {
+				continue
+			}
+			if s.warnedKeys == nil {
+				s.warnedKeys = map[string]bool{}
+			}
+			s.warnedKeys[name] = true
+			s.Log.Warn("a dynamic config is set that has no effect in this release", "key", name, "resource", res.Name)
+		}
+	}
+}
+
+// PartitionConfig returns the configuration for the replicas of a topic.
+func (s *Settings) PartitionConfig(img *meta.Image, topic string) *partition.Config {
+	c := s.TopicConfig(img, topic)
+	cfg := partition.NewConfig(c)
+	cfg.Codec.MaxBytes = s.MaxDecompressedBytes
+	if s.MaxDecompressedBytes <= 0 { // Without a memory limit, a topic that allows large batches may expand them.
+		cfg.Codec.MaxBytes = int(min(max(minDecompressionLimit, 8*int64(c.MaxMessageBytes)), math.MaxInt32))
+	}
+	return cfg
+}
+
+// minDecompressionLimit is the size to which any batch may decompress if the node has no memory limit.
+const minDecompressionLimit = 256 << 20
