@@ -235,14 +235,6 @@ func (q *produce) errorForUnhostedPartition(n int32, t *produceTopic) kerr.Code 
 	return kerr.UnknownTopicOrPartition
 }
 
-// unhostedError returns the error for partition n, which has no replica here, of a topic that exists.
-func unhostedError(partitions int, n int32) kerr.Code {
-	if n >= 0 && int(n) < partitions {
-		return kerr.NotLeaderOrFollower
-	}
-	return kerr.UnknownTopicOrPartition
-}
-
 // checkAndAppend checks that a partition of the request carries exactly one batch, and appends it unless it
 // must be verified first.
 func (q *produce) checkAndAppend(p *producePartition, now int64) {

@@ -394,3 +394,12 @@ func (f *fileRange) Release() {
 	f.s.Release()
 	fileRanges.Put(f)
 }
+
+// countConsumed counts the bytes of a consumer's fetch for each partition.
+func (q *fetch) countConsumed() {
+	for i := 0; q.totalBytes > 0 && i < len(q.partitions); i++ {
+		if f := &q.partitions[i]; f.result.size() > 0 {
+			f.hosted.Traffic.BytesOut.Add(int64(f.result.size()))
+		}
+	}
+}

@@ -133,3 +133,42 @@ func (b *Broker) addClientPartitions(
 		return cmp.Or(denied[topic], lookupTopic(img, false, topic, noID).checkPartition(partition), kerr.OperationNotAttempted)
 	})
 }
+
+// unknownPartitions returns those partitions of topics that do not exist.
+func (b *Broker) unknownPartitions(topics []record.TxnTopic) (unknown []record.TxnTopic) {
+	img := b.Image()
+	for _, t := range topics {
+		w := lookupTopic(img, false, t.Topic, noID)
+		u := record.TxnTopic{Topic: t.Topic}
+		for _, p := range t.Partitions {
+			if w.checkPartition(p) != kerr.None {
+				u.Partitions = append(u.Partitions, p)
+			}
+		}
+		if u.Partitions != nil {
+			unknown = append(unknown, u)
+		}
+	}
+	return unknown
+}
+
+// partitionSet returns a function that reports in constant time whether a partition is in topics. A request
+// may name very many.
+func partitionSet(topics []record.TxnTopic) func(topic string, partition int32) bool {
+	if len(topics) == 0 {
+		return func(string, int32) bool { return false }
+	}
+	set := map[string]map[int32]struct{}{}
+	for _, t := range topics {
+		if set[t.Topic] == nil {
+			set[t.Topic] = make(map[int32]struct{}, len(t.Partitions))
+		}
+		for _, p := range t.Partitions {
+			set[t.Topic][p] = struct{}{}
+		}
+	}
+	return func(topic string, partition int32) bool {
+		_, ok := set[topic][partition]
+		return ok
+	}
+}

@@ -95,19 +95,3 @@ func newMemberID() string {
 	_, _ = rand.Read(id[:]) // never fails (crypto/rand)
 	return base64.RawURLEncoding.EncodeToString(id[:])
 }
-
-// partitionsByTopic iterates over the topics of ps, which is sorted by topic, with their partition numbers.
-func partitionsByTopic(ps []group.Partition) func(func([16]byte, []int32) bool) {
-	return func(yield func([16]byte, []int32) bool) {
-		for i := 0; i < len(ps); {
-			id := ps[i].Topic()
-			var ns []int32
-			for ; i < len(ps) && ps[i].Topic() == id; i++ {
-				ns = append(ns, ps[i].Number())
-			}
-			if !yield(id, ns) {
-				return
-			}
-		}
-	}
-}

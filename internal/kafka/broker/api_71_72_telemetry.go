@@ -11,20 +11,6 @@ import (
 	"github.com/kalda/kalda/internal/kafka/wire"
 )
 
-// telemetryAPIs returns the APIs of KIP-714, unless the node has no way to export what clients push.
-func (b *Broker) telemetryAPIs() []wire.API {
-	if b.cfg.TelemetryClients < 0 {
-		return nil
-	}
-	return []wire.API{
-		{
-			Key: int16(kmsg.GetTelemetrySubscriptions), Min: 0, Max: 0, Serve: b.serveGetTelemetrySubscriptions,
-			Access: wire.Public,
-		},
-		{Key: int16(kmsg.PushTelemetry), Min: 0, Max: 0, Serve: b.servePushTelemetry, Access: wire.Public},
-	}
-}
-
 func telemetryClient(r *wire.Request, instance [16]byte) telemetry.Client {
 	return telemetry.Client{
 		Instance: instance, ID: r.ClientID, Software: r.Conn.Software, SoftwareVers: r.Conn.SoftwareVers,

@@ -9,18 +9,6 @@ import (
 	"github.com/kalda/kalda/internal/format/record"
 )
 
-// convertAll converts the elements of a slice. The result is nil only if from is, so null stays null.
-func convertAll[A, B any](from []A, convert func(*A) B) []B {
-	if from == nil {
-		return nil
-	}
-	to := make([]B, len(from))
-	for i := range from {
-		to[i] = convert(&from[i])
-	}
-	return to
-}
-
 func planStreamsHeartbeat(req *kmsg.StreamsGroupHeartbeatRequest) *group.StreamsHeartbeat {
 	in := &group.StreamsHeartbeat{
 		Group: req.Group, Member: req.MemberID, Epoch: req.MemberEpoch, Instance: req.InstanceID, Rack: req.RackID,

@@ -77,9 +77,3 @@ func (b *Broker) serveAlterShareGroupOffsets(r *wire.Request) {
 		})
 	})
 }
-
-// Apache's messages for UNKNOWN_TOPIC_OR_PARTITION and UNSUPPORTED_VERSION.
-const (
-	unknownPartitionMessage   = "This server does not host this topic-partition."
-	unsupportedVersionMessage = "The version of API is not supported."
-)

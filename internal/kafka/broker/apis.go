@@ -1,6 +1,14 @@
 package broker
 
-import "github.com/kalda/kalda/internal/kafka/wire"
+import (
+	"math"
+
+	"github.com/twmb/franz-go/pkg/kmsg"
+
+	"github.com/kalda/kalda/internal/core/acl"
+	"github.com/kalda/kalda/internal/kafka/authorizer"
+	"github.com/kalda/kalda/internal/kafka/wire"
+)
 
 // Table returns the APIs of a broker listener. An API is listed only in the versions that are fully
 // implemented.
@@ -20,4 +28,266 @@ func (b *Broker) Table() *wire.Table {
 		apis = b.zooKeeperAPIs(apis)
 	}
 	return wire.NewTable(apis...).IdentifyNodes(b.isFromNode)
+}
+
+// dataAPIs returns the APIs that read and write partitions.
+func (b *Broker) dataAPIs() []wire.API {
+	zero := int16(0)
+	return []wire.API{
+		{
+			Key: 0, Min: 3, Max: 13, AdvertiseMin: &zero, MaxBody: math.MaxInt, Reuse: true, Pipelined: true,
+			Serve: b.serveProduce, Access: needs{Txn: acl.Write, Topic: acl.Write},
+		},
+		{
+			Key: 1, Min: 4, Max: 18, Reuse: true, Serve: b.serveFetch,
+			Access: needs{Topic: acl.Read, Cluster: acl.ClusterAction},
+		},
+		{Key: 2, Min: 1, Max: 11, Serve: b.serveListOffsets, Access: needs{Topic: acl.Describe}},
+		{Key: 21, Min: 0, Max: 2, Serve: b.serveDeleteRecords, Access: needs{Topic: acl.Delete}},
+		{
+			Key: 22, Min: 0, Max: 5, Serve: b.serveInitProducerID,
+			Access: needs{Txn: acl.Write, Cluster: acl.IdempotentWrite, Topic: acl.Write},
+		},
+		{
+			Key: 23, Min: 2, Max: 4, Serve: b.serveOffsetForLeaderEpoch,
+			Access: needs{Cluster: acl.ClusterAction, Topic: acl.Describe},
+		},
+		{Key: 61, Min: 0, Max: 0, Serve: b.serveDescribeProducers, Access: needs{Topic: acl.Read}},
+	}
+}
+
+// adminAPIs returns the APIs for cluster metadata, log directories and configs.
+func (b *Broker) adminAPIs() []wire.API {
+	return []wire.API{
+		{Key: int16(kmsg.Metadata), Min: 0, Max: 13, Serve: b.serveMetadata, Access: needs{Topic: acl.Describe}},
+		{Key: int16(kmsg.ApiVersions), Min: 0, Max: 5, Serve: b.ServeApiVersions, Access: wire.Public},
+		{
+			Key: int16(kmsg.AlterConfigs), Min: 0, Max: 2, Serve: b.serveAlterConfigs,
+			Access: needs{Cluster: acl.AlterConfigs},
+		},
+		{
+			Key: int16(kmsg.AlterReplicaLogDirs), Min: 1, Max: 2, Serve: b.serveAlterReplicaLogDirs,
+			Access: b.onCluster(acl.Alter),
+		},
+		{
+			Key: int16(kmsg.DescribeLogDirs), Min: 1, Max: 5, Serve: b.serveDescribeLogDirs,
+			Access: b.onCluster(acl.Describe),
+		},
+		{
+			Key: int16(kmsg.IncrementalAlterConfigs), Min: 0, Max: 1, Serve: b.serveIncrementalAlterConfigs,
+			Access: needs{Cluster: acl.AlterConfigs},
+		},
+		{
+			Key: int16(kmsg.DescribeClientQuotas), Min: 0, Max: 1, Serve: b.serveDescribeClientQuotas,
+			Access: b.onCluster(acl.DescribeConfigs),
+		},
+		{Key: int16(kmsg.DescribeCluster), Min: 0, Max: 2, Serve: b.serveDescribeCluster, Access: wire.Public},
+		{
+			Key: int16(kmsg.ListConfigResources), Min: 0, Max: 1, Serve: b.serveListConfigResources,
+			Access: b.onCluster(acl.DescribeConfigs),
+		},
+		{
+			Key: int16(kmsg.DescribeTopicPartitions), Min: 0, Max: 0, Serve: b.serveDescribeTopicPartitions,
+			Access: needs{Topic: acl.Describe},
+		},
+	}
+}
+
+// forwardedAPIs returns the APIs that the controller authorizes and carries out.
+func (b *Broker) forwardedAPIs() []wire.API {
+	apis := []wire.API{
+		{Key: int16(kmsg.CreateTopics), Min: 2, Max: 7, Serve: b.serveCreateTopics},
+		{Key: int16(kmsg.DeleteTopics), Min: 1, Max: 6},
+		{Key: int16(kmsg.CreatePartitions), Min: 0, Max: 3},
+		{Key: int16(kmsg.AlterClientQuotas), Min: 0, Max: 1},
+		{Key: int16(kmsg.AlterUserSCRAMCredentials), Min: 0, Max: 0},
+		{Key: int16(kmsg.DescribeQuorum), Min: 0, Max: 2},
+		{Key: int16(kmsg.AddRaftVoter), Min: 0, Max: 1},
+		{Key: int16(kmsg.RemoveRaftVoter), Min: 0, Max: 0},
+		{Key: int16(kmsg.ElectLeaders), Min: 0, Max: 2},
+		{Key: int16(kmsg.AlterPartitionAssignments), Min: 0, Max: 1},
+		{Key: int16(kmsg.ListPartitionReassignments), Min: 0, Max: 0},
+		{Key: int16(kmsg.UpdateFeatures), Min: 0, Max: 2},
+		{Key: int16(kmsg.UnregisterBroker), Min: 0, Max: 0},
+		{Key: int16(kmsg.UnregisterController), Min: 0, Max: 0},
+	}
+	for i := range apis {
+		apis[i].Access = authorizer.ByController
+		if apis[i].Serve == nil {
+			apis[i].Serve = b.forward
+		}
+	}
+	return apis
+}
+
+// securityAPIs returns the APIs that change ACLs and delegation tokens. The controller carries them out.
+func (b *Broker) securityAPIs() []wire.API {
+	tokens := authenticatedOnly{}
+	return []wire.API{
+		{Key: int16(kmsg.CreateACLs), Min: 1, Max: 3, Serve: b.forward, Access: authorizer.ByController},
+		{Key: int16(kmsg.DeleteACLs), Min: 1, Max: 3, Serve: b.forward, Access: authorizer.ByController},
+		{Key: int16(kmsg.CreateDelegationToken), Min: 1, Max: 3, Serve: b.forward, Access: tokens},
+		{Key: int16(kmsg.RenewDelegationToken), Min: 1, Max: 2, Serve: b.forward, Access: tokens},
+		{Key: int16(kmsg.ExpireDelegationToken), Min: 1, Max: 2, Serve: b.forward, Access: tokens},
+	}
+}
+
+// groupAPIs returns the APIs of the group coordinator, apart from those of share groups.
+func (b *Broker) groupAPIs() []wire.API {
+	if b.cfg.Groups == nil {
+		return nil
+	}
+	return []wire.API{
+		{Key: 8, Min: 2, Max: 10, Serve: b.serveOffsetCommit, Access: needs{Group: acl.Read, Topic: acl.Read}},
+		{
+			Key: 9, Min: 1, Max: 10, Serve: b.serveOffsetFetch,
+			Access: needs{Group: acl.Describe, Topic: acl.Describe},
+		},
+		{Key: 11, Min: 0, Max: 9, Serve: b.serveJoinGroup, Access: needs{Group: acl.Read, Topic: acl.Describe}},
+		{Key: 12, Min: 0, Max: 4, Serve: b.serveHeartbeat, Access: needs{Group: acl.Read}},
+		{Key: 13, Min: 0, Max: 5, Serve: b.serveLeaveGroup, Access: needs{Group: acl.Read}},
+		{Key: 14, Min: 0, Max: 5, Serve: b.serveSyncGroup, Access: needs{Group: acl.Read}},
+		{Key: 15, Min: 0, Max: 6, Serve: b.serveDescribeGroups, Access: needs{Group: acl.Describe}},
+		{
+			Key: 16, Min: 0, Max: 5, Serve: b.serveListGroups,
+			Access: needs{Cluster: acl.Describe, Group: acl.Describe},
+		},
+		{Key: 42, Min: 0, Max: 3, Serve: b.serveDeleteGroups, Access: needs{Group: acl.Delete}},
+		{Key: 47, Min: 0, Max: 0, Serve: b.serveOffsetDelete, Access: needs{Group: acl.Delete, Topic: acl.Read}},
+		{
+			Key: 68, Min: 0, Max: 1, Serve: b.serveConsumerGroupHeartbeat,
+			Access: needs{Group: acl.Read, Topic: acl.Describe},
+		},
+		{
+			Key: 69, Min: 0, Max: 1, Serve: b.serveConsumerGroupDescribe,
+			Access: needs{Group: acl.Describe, Topic: acl.Describe},
+		},
+		{
+			Key: 88, Min: 0, Max: 1, Serve: b.serveStreamsGroupHeartbeat,
+			Access: needs{Group: acl.Read, Topic: acl.Describe},
+		},
+		{
+			Key: 89, Min: 0, Max: 1, Serve: b.serveStreamsGroupDescribe,
+			Access: needs{Group: acl.Describe, Topic: acl.Describe},
+		},
+		{
+			Key: 93, Min: 0, Max: 0, Serve: b.serveStreamsGroupTopologyDescriptionUpdate,
+			Access: needs{Group: acl.Read},
+		},
+	}
+}
+
+// txnAPIs returns FindCoordinator and the APIs of transactions.
+func (b *Broker) txnAPIs() (apis []wire.API) {
+	if b.cfg.Groups != nil || b.cfg.Transactions != nil {
+		apis = append(apis, wire.API{
+			Key: 10, Min: 0, Max: 6, Serve: b.serveFindCoordinator,
+			Access: needs{Group: acl.Describe, Txn: acl.Describe, Cluster: acl.ClusterAction},
+		})
+	}
+	if b.cfg.Transactions == nil || b.cfg.Groups == nil {
+		return apis
+	}
+	return append(apis,
+		wire.API{
+			Key: 24, Min: 0, Max: 5, Serve: b.serveAddPartitionsToTxn,
+			Access: needs{Txn: acl.Write, Topic: acl.Write, Cluster: acl.ClusterAction},
+		},
+		wire.API{
+			Key: 25, Min: 0, Max: 4, Serve: b.serveAddOffsetsToTxn,
+			Access: needs{Txn: acl.Write, Group: acl.Read},
+		},
+		wire.API{Key: 26, Min: 0, Max: 5, Serve: b.serveEndTxn, Access: needs{Txn: acl.Write}},
+		wire.API{
+			Key: 27, Min: 1, Max: 2, Serve: b.serveWriteTxnMarkers,
+			Access: needs{Cluster: acl.ClusterAction},
+		},
+		wire.API{
+			Key: 28, Min: 0, Max: 6, Serve: b.serveTxnOffsetCommit,
+			Access: needs{Txn: acl.Write, Group: acl.Read, Topic: acl.Read},
+		},
+		wire.API{
+			Key: 65, Min: 0, Max: 0, Serve: b.serveDescribeTransactions,
+			Access: needs{Txn: acl.Describe, Topic: acl.Describe},
+		},
+		wire.API{Key: 66, Min: 0, Max: 2, Serve: b.serveListTransactions, Access: needs{Txn: acl.Describe}},
+	)
+}
+
+// shareGroupAPIs returns the group coordinator's APIs for share groups (KIP-932).
+func (b *Broker) shareGroupAPIs() []wire.API {
+	if b.cfg.Groups == nil || b.cfg.Shares == nil {
+		return nil
+	}
+	return []wire.API{
+		{
+			Key: 76, Min: 1, Max: 1, Serve: b.serveShareGroupHeartbeat,
+			Access: needs{Group: acl.Read, Topic: acl.Describe},
+		},
+		{
+			Key: 77, Min: 1, Max: 1, Serve: b.serveShareGroupDescribe,
+			Access: needs{Group: acl.Describe, Topic: acl.Describe},
+		},
+		{
+			Key: 90, Min: 0, Max: 1, Serve: b.serveDescribeShareGroupOffsets,
+			Access: needs{Group: acl.Describe, Topic: acl.Describe},
+		},
+		{
+			Key: 91, Min: 0, Max: 0, Serve: b.serveAlterShareGroupOffsets,
+			Access: needs{Group: acl.Read, Topic: acl.Read},
+		},
+		{
+			Key: 92, Min: 0, Max: 0, Serve: b.serveDeleteShareGroupOffsets,
+			Access: needs{Group: acl.Delete, Topic: acl.Read},
+		},
+	}
+}
+
+// sharePartitionAPIs returns the APIs with which members of share groups fetch and acknowledge (KIP-932), and
+// those with which brokers reach the share coordinator. The latter are served at any level of share.version.
+func (b *Broker) sharePartitionAPIs() []wire.API {
+	if b.cfg.Shares == nil {
+		return nil
+	}
+	return []wire.API{
+		{Key: 78, Min: 1, Max: 2, Serve: b.serveShareFetch, Access: needs{Group: acl.Read, Topic: acl.Read}},
+		{
+			Key: 79, Min: 1, Max: 2, Serve: b.serveShareAcknowledge,
+			Access: needs{Group: acl.Read, Topic: acl.Read},
+		},
+		{
+			Key: 83, Min: 0, Max: 0, Serve: b.serveInitializeShareGroupState,
+			Access: needs{Cluster: acl.ClusterAction},
+		},
+		{Key: 84, Min: 0, Max: 0, Serve: b.serveReadShareGroupState, Access: needs{Cluster: acl.ClusterAction}},
+		{Key: 85, Min: 0, Max: 1, Serve: b.serveWriteShareGroupState, Access: needs{Cluster: acl.ClusterAction}},
+		{Key: 86, Min: 0, Max: 0, Serve: b.serveDeleteShareGroupState, Access: needs{Cluster: acl.ClusterAction}},
+		{
+			Key: 87, Min: 0, Max: 1, Serve: b.serveReadShareGroupStateSummary,
+			Access: needs{Cluster: acl.ClusterAction},
+		},
+	}
+}
+
+// telemetryAPIs returns the APIs of KIP-714, unless the node has no way to export what clients push.
+func (b *Broker) telemetryAPIs() []wire.API {
+	if b.cfg.TelemetryClients < 0 {
+		return nil
+	}
+	return []wire.API{
+		{
+			Key: int16(kmsg.GetTelemetrySubscriptions), Min: 0, Max: 0, Serve: b.serveGetTelemetrySubscriptions,
+			Access: wire.Public,
+		},
+		{Key: int16(kmsg.PushTelemetry), Min: 0, Max: 0, Serve: b.servePushTelemetry, Access: wire.Public},
+	}
+}
+
+// forward serves a request by sending it to the active controller and relaying the response.
+func (b *Broker) forward(r *wire.Request) {
+	req := kmsg.RequestForKey(r.Key)
+	if !r.Decode(req) {
+		return
+	}
+	b.cfg.Forward.Forward(req, originOf(r), r.Reply)
 }

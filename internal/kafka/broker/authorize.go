@@ -2,6 +2,7 @@ package broker
 
 import (
 	"slices"
+	"strings"
 
 	"github.com/twmb/franz-go/pkg/kmsg"
 
@@ -138,4 +139,55 @@ func refuseRequest(req kmsg.Request, code kerr.Code) kmsg.Response {
 		return refuseLogDirMoves(q, code)
 	}
 	panic("broker: no refusal for " + kmsg.NameForKey(req.Key()))
+}
+
+// authenticatedOnly is authorizer.ByController for token requests. Apache's controller relies on the broker
+// to refuse those of anonymous clients.
+type authenticatedOnly struct{}
+
+// Admit implements wire.Access.
+func (authenticatedOnly) Admit(r *wire.Request) bool {
+	const code = int16(kerr.DelegationTokenRequestNotAllowed)
+	switch who, key := r.Conn.Principal, kmsg.Key(r.Key); {
+	case meta.MayUseTokenAPIs(who):
+		return true
+	case key == kmsg.RenewDelegationToken:
+		r.Reply(&kmsg.RenewDelegationTokenResponse{ErrorCode: code, ExpiryTimestamp: -1})
+	case key == kmsg.ExpireDelegationToken:
+		r.Reply(&kmsg.ExpireDelegationTokenResponse{ErrorCode: code, ExpiryTimestamp: -1})
+	default:
+		r.Reply(&kmsg.CreateDelegationTokenResponse{
+			ErrorCode: code, IssueTimestamp: -1, ExpiryTimestamp: -1, MaxTimestamp: -1,
+			PrincipalType: who.Type, PrincipalName: who.Name,
+			TokenRequesterPrincipalType: who.Type, TokenRequesterPrincipalName: who.Name,
+		})
+	}
+	return false
+}
+
+// isFromNode reports whether a request may use the memory that is kept for traffic between nodes. Any client
+// can make its header look like a broker's, so the listener and the principal have to be a broker's too. A
+// cluster with one listener and no authorizer cannot tell the two apart, here or anywhere else.
+func (b *Broker) isFromNode(r *wire.Request) bool {
+	return claimsToBeNode(r) && b.cfg.Node.IsLinkListener(r.Conn.Listener) &&
+		b.cfg.Authorizer.Session(r.Conn.Principal, r.Conn.Remote.Addr()).
+			Allows(acl.ClusterAction, acl.Cluster, acl.ClusterName)
+}
+
+// claimsToBeNode reports whether a request's header is one that brokers and controllers send.
+func claimsToBeNode(r *wire.Request) bool {
+	switch kmsg.Key(r.Key) {
+	case kmsg.LeaderAndISR, kmsg.StopReplica, kmsg.UpdateMetadata, kmsg.ControlledShutdown, kmsg.AlterPartition,
+		kmsg.AllocateProducerIDs, kmsg.WriteTxnMarkers, kmsg.InitializeShareGroupState, kmsg.ReadShareGroupState,
+		kmsg.WriteShareGroupState, kmsg.DeleteShareGroupState, kmsg.ReadShareGroupStateSummary:
+		return true
+	case kmsg.AddPartitionsToTxn:
+		return r.Version >= 4 // KIP-890
+	case kmsg.Fetch, kmsg.ListOffsets, kmsg.OffsetForLeaderEpoch:
+		// Since version 15, a Fetch has its replica id at its very end, which cannot be read before memory is
+		// reserved for the body. Kalda's and Apache's fetchers both have client ids like "broker-1-fetcher-0".
+		id, ok := strings.CutPrefix(r.ClientID, "broker-")
+		return ok && id != "" && id[0] >= '0' && id[0] <= '9'
+	}
+	return false
 }

@@ -1,24 +1,30 @@
 package broker
 
 import (
+	"context"
 	"log/slog"
 	"sync"
 	"sync/atomic"
+	"time"
 
+	"github.com/kalda/kalda/internal/clock"
 	"github.com/kalda/kalda/internal/core/meta"
 	"github.com/kalda/kalda/internal/core/quota"
+	"github.com/kalda/kalda/internal/format/kerr"
 	"github.com/kalda/kalda/internal/kafka/autocreate"
 	"github.com/kalda/kalda/internal/kafka/clientmetrics"
 	"github.com/kalda/kalda/internal/kafka/clientquota"
 	"github.com/kalda/kalda/internal/kafka/dynconfig"
 	"github.com/kalda/kalda/internal/kafka/fetchsession"
 	"github.com/kalda/kalda/internal/kafka/hosting"
+	"github.com/kalda/kalda/internal/kafka/logdirs"
 	"github.com/kalda/kalda/internal/kafka/partition"
 	"github.com/kalda/kalda/internal/kafka/producerid"
 	"github.com/kalda/kalda/internal/kafka/remotelog"
 	"github.com/kalda/kalda/internal/kafka/sharepartition"
 	"github.com/kalda/kalda/internal/kafka/txnclient"
 	"github.com/kalda/kalda/internal/kafka/wire"
+	"github.com/kalda/kalda/internal/obs"
 )
 
 // Broker is the broker role of a node. Create it with New, pass it each metadata image with ApplyImage, call
@@ -94,3 +100,82 @@ func (b *Broker) Image() *meta.Image { return b.image.Load() }
 
 // Quotas returns the client quotas that the listeners enforce.
 func (b *Broker) Quotas() wire.Quotas { return &b.quotas }
+
+// Start starts the background work.
+func (b *Broker) Start() {
+	b.host.Start()
+	if b.remote != nil {
+		b.remote.Start()
+	}
+	if b.cfg.ControlPlane == nil {
+		b.wg.Go(func() { b.creator.GrowInternalTopics(b.stop) }) // Only KRaft mode has lone nodes.
+	} else {
+		b.producerIDs.Allocate(func(int64, kerr.Code) {}) // With a block at hand, producers can start while ZooKeeper is down.
+	}
+	b.every(obs.HistoryInterval, b.sampleThroughput)
+	if b.cfg.Shares != nil {
+		b.every(b.cfg.ShareRefresh, func() { b.shareCleaner.SnapshotColdState(b.cfg.ShareRefresh) })
+		b.every(b.cfg.SharePrune, func() { b.shareCleaner.Prune(&b.wg, b.stop) })
+	}
+}
+
+// every runs a task periodically until the broker stops.
+func (b *Broker) every(interval time.Duration, task func()) {
+	b.wg.Go(func() {
+		for {
+			if !clock.Sleep(b.stop, interval) {
+				return
+			}
+			task()
+		}
+	})
+}
+
+// Close stops the background work, flushes and closes the logs and marks the shutdown as clean. No request
+// may be served any more.
+func (b *Broker) Close(context.Context) error {
+	close(b.stop)
+	b.closeCoordination()
+	b.closeRemoteTier()
+	b.wg.Wait()
+	return b.host.Close()
+}
+
+// Ready returns an error until this broker's replicas have rejoined their ISRs after its start.
+func (b *Broker) Ready() error { return b.host.Ready() }
+
+// RemoteTier returns the broker's tiered storage, or nil if that is off.
+func (b *Broker) RemoteTier() *remotelog.Tier { return b.remote }
+
+// Partition is a replica that this broker hosts.
+type Partition = partition.Partition
+
+// Host returns the host of the broker's replicas.
+func (b *Broker) Host() *hosting.Host { return b.host }
+
+// LogDirs returns the broker's log directories.
+func (b *Broker) LogDirs() *logdirs.Set { return b.host.Dirs() }
+
+// Partition returns this broker's replica of a partition, or nil.
+func (b *Broker) Partition(topic string, n int32) *Partition {
+	return b.host.Table().Topic(topic).Partition(n)
+}
+
+// PartitionByID is Partition for a topic id.
+func (b *Broker) PartitionByID(id meta.UUID, n int32) *Partition {
+	return b.host.Table().TopicByID(id).Partition(n)
+}
+
+// OnlineDirs returns the ids of the log directories in use.
+func (b *Broker) OnlineDirs() []meta.UUID {
+	return b.LogDirs().IDs(func(d *logdirs.Dir) bool { return !d.Failed() })
+}
+
+// OfflineDirs returns the ids of the log directories that have failed.
+func (b *Broker) OfflineDirs() []meta.UUID { return b.LogDirs().IDs((*logdirs.Dir).Failed) }
+
+// CordonedDirs returns the ids of the log directories that get no new logs.
+func (b *Broker) CordonedDirs() []meta.UUID { return b.LogDirs().IDs((*logdirs.Dir).Cordoned) }
+
+// PreviousEpoch returns the broker epoch of the previous run if it stopped cleanly, and otherwise -1.
+func (b *Broker) PreviousEpoch() int64 { return b.LogDirs().PreviousEpoch() }

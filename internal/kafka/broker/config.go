@@ -4,12 +4,15 @@ import (
 	"log/slog"
 	"time"
 
+	"github.com/twmb/franz-go/pkg/kmsg"
+
 	"github.com/kalda/kalda/internal/config"
 	"github.com/kalda/kalda/internal/core/meta"
 	"github.com/kalda/kalda/internal/disk/seglog"
 	"github.com/kalda/kalda/internal/disk/vfs"
 	"github.com/kalda/kalda/internal/kafka/authorizer"
 	"github.com/kalda/kalda/internal/kafka/objectstore"
+	"github.com/kalda/kalda/internal/kafka/wire"
 	"github.com/kalda/kalda/internal/obs"
 	"github.com/kalda/kalda/internal/transport"
 )
@@ -160,4 +163,16 @@ func orDefault[T int | int16 | int32 | time.Duration](v *T, def T) {
 	if *v == 0 {
 		*v = def
 	}
+}
+
+// Origin identifies the sender of a request to the controller or a coordinator.
+type Origin = authorizer.Origin
+
+// originOf returns the origin of a client's request.
+func originOf(r *wire.Request) Origin { return authorizer.OriginOf(r) }
+
+// Forward takes requests to the active controller, wherever it is. reply is called once, perhaps before
+// Forward returns, on any goroutine.
+type Forward interface {
+	Forward(req kmsg.Request, from Origin, reply func(kmsg.Response))
 }

@@ -1,6 +1,8 @@
 package broker
 
 import (
+	"github.com/kalda/kalda/internal/format/batch"
+	"github.com/kalda/kalda/internal/format/kerr"
 	"github.com/kalda/kalda/internal/kafka/logdirs"
 	"github.com/kalda/kalda/internal/kafka/partition"
 	"github.com/kalda/kalda/internal/kafka/sharepartition"
@@ -44,3 +46,16 @@ func (b *Broker) ClientMetrics(emit func(obs.Sample)) { b.telemetry.Collect(emit
 
 // ShareMetrics emits the metrics of share groups and their partitions.
 func (b *Broker) ShareMetrics(emit func(obs.Sample)) { b.shares.Collect(emit) }
+
+func (b *Broker) sampleThroughput() {
+	b.metrics.Throughput.Record(b.metrics.MessagesIn.Load(), b.metrics.BytesIn.Load(), b.metrics.BytesOut.Load())
+}
+
+// countReadError returns Partition.ReadError, and counts the failure for the partition's topic.
+func countReadError(p *Partition, offset batch.Offset, err error) kerr.Code {
+	code := p.ReadError(offset, err)
+	if code != kerr.OffsetOutOfRange {
+		p.Traffic.FailedFetches.Inc()
+	}
+	return code
+}

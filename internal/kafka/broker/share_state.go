@@ -6,38 +6,13 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"github.com/kalda/kalda/internal/core/acl"
+	"github.com/kalda/kalda/internal/core/group"
 	"github.com/kalda/kalda/internal/core/meta"
 	"github.com/kalda/kalda/internal/core/share"
 	"github.com/kalda/kalda/internal/format/kerr"
 	"github.com/kalda/kalda/internal/kafka/sharepartition"
 	"github.com/kalda/kalda/internal/kafka/wire"
 )
-
-// sharePartitionAPIs returns the APIs with which members of share groups fetch and acknowledge (KIP-932), and
-// those with which brokers reach the share coordinator. The latter are served at any level of share.version.
-func (b *Broker) sharePartitionAPIs() []wire.API {
-	if b.cfg.Shares == nil {
-		return nil
-	}
-	return []wire.API{
-		{Key: 78, Min: 1, Max: 2, Serve: b.serveShareFetch, Access: needs{Group: acl.Read, Topic: acl.Read}},
-		{
-			Key: 79, Min: 1, Max: 2, Serve: b.serveShareAcknowledge,
-			Access: needs{Group: acl.Read, Topic: acl.Read},
-		},
-		{
-			Key: 83, Min: 0, Max: 0, Serve: b.serveInitializeShareGroupState,
-			Access: needs{Cluster: acl.ClusterAction},
-		},
-		{Key: 84, Min: 0, Max: 0, Serve: b.serveReadShareGroupState, Access: needs{Cluster: acl.ClusterAction}},
-		{Key: 85, Min: 0, Max: 1, Serve: b.serveWriteShareGroupState, Access: needs{Cluster: acl.ClusterAction}},
-		{Key: 86, Min: 0, Max: 0, Serve: b.serveDeleteShareGroupState, Access: needs{Cluster: acl.ClusterAction}},
-		{
-			Key: 87, Min: 0, Max: 1, Serve: b.serveReadShareGroupStateSummary,
-			Access: needs{Cluster: acl.ClusterAction},
-		},
-	}
-}
 
 // shareGroupsEnabled reports whether share.version allows members of share groups to be served.
 func (b *Broker) shareGroupsEnabled() bool { return b.Image().Feature(meta.FeatureShare) >= 1 }
@@ -112,4 +87,64 @@ func nameIfNegative(name string, epoch int32) string {
 		return name
 	}
 	return ""
+}
+
+// initializeShareState has the share coordinators initialize the state of partitions, and then reports the
+// results to the group coordinator. done gets a result for each partition, in order. If the report fails, the
+// partitions that had succeeded get its error.
+func (b *Broker) initializeShareState(id string, begin []group.ShareInit, done func([]share.Answer)) {
+	if len(begin) == 0 {
+		done(nil)
+		return
+	}
+	parts := convertAll(begin, func(p *group.ShareInit) sharepartition.ID { return sharePartitionID(&p.Partition) })
+	request := func(i int, key share.Key) share.Input {
+		return &share.Initialize{Key: key, StateEpoch: begin[i].Epoch, Start: begin[i].Start}
+	}
+	b.persister.SubmitAll(id, parts, request, func(outs []share.Answer) {
+		in := &group.ShareBegun{Group: id}
+		for i := range outs {
+			if outs[i].Code == kerr.None {
+				in.Done = append(in.Done, begin[i].Partition)
+				continue
+			}
+			in.Not = append(in.Not, begin[i].Partition)
+			b.log.Warn("cannot initialize the state of a share partition", "group", id, "topic", parts[i].Topic,
+				"partition", parts[i].Partition, "error", outs[i].Code, "message", outs[i].Message)
+		}
+		submitToGroup(b, id, in, func(out *group.Status) {
+			for i := range outs {
+				if outs[i].Code == kerr.None {
+					outs[i].Code = out.Code
+				}
+			}
+			done(outs)
+		})
+	})
+}
+
+// deleteShareState has the share coordinators delete the state of partitions. done gets the first failure of
+// each topic.
+func (b *Broker) deleteShareState(id string, ps []group.Partition, done func(map[meta.UUID]share.Answer)) {
+	failed := map[meta.UUID]share.Answer{}
+	if len(ps) == 0 {
+		done(failed)
+		return
+	}
+	parts := convertAll(ps, sharePartitionID)
+	request := func(_ int, key share.Key) share.Input { return &share.Delete{Key: key} }
+	b.persister.SubmitAll(id, parts, request, func(outs []share.Answer) {
+		for i := range outs {
+			if _, known := failed[parts[i].Topic]; !known && outs[i].Code != kerr.None {
+				failed[parts[i].Topic] = outs[i]
+				b.log.Warn("cannot delete the state of a share partition", "group", id, "topic", parts[i].Topic,
+					"partition", parts[i].Partition, "error", outs[i].Code, "message", outs[i].Message)
+			}
+		}
+		done(failed)
+	})
+}
+
+func sharePartitionID(p *group.Partition) sharepartition.ID {
+	return sharepartition.ID{Topic: p.Topic(), Partition: p.Number()}
 }

@@ -16,10 +16,6 @@ import (
 // recordTimesBudget bounds the time that one request spends on looking up timestamps.
 const recordTimesBudget = 2 * time.Second
 
-func (b *Broker) sampleThroughput() {
-	b.metrics.Throughput.Record(b.metrics.MessagesIn.Load(), b.metrics.BytesIn.Load(), b.metrics.BytesOut.Load())
-}
-
 // addThroughput adds the broker's recent throughput, if the request has the tag montag.Throughput.
 func (b *Broker) addThroughput(req *kmsg.DescribeLogDirsRequest, resp *kmsg.DescribeLogDirsResponse) {
 	if _, asked := montag.Get(&req.UnknownTags, montag.Throughput); asked {
@@ -86,22 +82,4 @@ func (b *Broker) addCompactionProgress(
 	} else if progress, ok := b.LogDirs().CompactionProgress(p); ok {
 		montag.SetProgress(&out.UnknownTags, progress)
 	}
-}
-
-// countConsumed counts the bytes of a consumer's fetch for each partition.
-func (q *fetch) countConsumed() {
-	for i := 0; q.totalBytes > 0 && i < len(q.partitions); i++ {
-		if f := &q.partitions[i]; f.result.size() > 0 {
-			f.hosted.Traffic.BytesOut.Add(int64(f.result.size()))
-		}
-	}
-}
-
-// countReadError returns Partition.ReadError, and counts the failure for the partition's topic.
-func countReadError(p *Partition, offset batch.Offset, err error) kerr.Code {
-	code := p.ReadError(offset, err)
-	if code != kerr.OffsetOutOfRange {
-		p.Traffic.FailedFetches.Inc()
-	}
-	return code
 }

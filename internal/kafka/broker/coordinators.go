@@ -1,27 +1,16 @@
 package broker
 
 import (
-	"github.com/twmb/franz-go/pkg/kmsg"
+	"context"
 
 	"github.com/kalda/kalda/internal/core/group"
 	"github.com/kalda/kalda/internal/core/share"
 	"github.com/kalda/kalda/internal/core/txn"
-	"github.com/kalda/kalda/internal/kafka/authorizer"
+	"github.com/kalda/kalda/internal/format/kerr"
+	"github.com/kalda/kalda/internal/format/record"
 	"github.com/kalda/kalda/internal/kafka/partition"
 	"github.com/kalda/kalda/internal/kafka/wire"
 )
-
-// Origin identifies the sender of a request to the controller or a coordinator.
-type Origin = authorizer.Origin
-
-// originOf returns the origin of a client's request.
-func originOf(r *wire.Request) Origin { return authorizer.OriginOf(r) }
-
-// Forward takes requests to the active controller, wherever it is. reply is called once, perhaps before
-// Forward returns, on any goroutine.
-type Forward interface {
-	Forward(req kmsg.Request, from Origin, reply func(kmsg.Response))
-}
 
 // Groups is the broker's view of the group coordinator.
 type Groups interface {
@@ -89,11 +78,77 @@ func (b *Broker) coordinatorOf(topic string) leadershipListener {
 	return nil
 }
 
-// forward serves a request by sending it to the active controller and relaying the response.
-func (b *Broker) forward(r *wire.Request) {
-	req := kmsg.RequestForKey(r.Key)
-	if !r.Decode(req) {
+// submitToGroup passes a request to this broker's coordinator of a group. T is the type of in's reply.
+func submitToGroup[T group.Output](b *Broker, id string, in group.Input, reply func(T)) {
+	index, ok := b.groupPartition(id)
+	if !ok {
+		reply(in.Reject(kerr.NotCoordinator).(T))
 		return
 	}
-	b.cfg.Forward.Forward(req, originOf(r), r.Reply)
+	b.cfg.Groups.Submit(index, in, func(out group.Output) { reply(out.(T)) })
+}
+
+// groupPartition returns the partition of the offsets topic that holds a group, if that topic exists.
+func (b *Broker) groupPartition(id string) (index int32, ok bool) {
+	n := partitionCount(b.Image(), offsetsTopic)
+	if n == 0 {
+		return 0, false
+	}
+	return record.Coordinator(id, n), true
+}
+
+// clientHost formats a client's address as Apache Kafka stores it in a group's metadata.
+func clientHost(r *wire.Request) string { return "/" + r.Conn.Remote.Addr().Unmap().String() }
+
+// partitionsByTopic iterates over the topics of ps, which is sorted by topic, with their partition numbers.
+func partitionsByTopic(ps []group.Partition) func(func([16]byte, []int32) bool) {
+	return func(yield func([16]byte, []int32) bool) {
+		for i := 0; i < len(ps); {
+			id := ps[i].Topic()
+			var ns []int32
+			for ; i < len(ps) && ps[i].Topic() == id; i++ {
+				ns = append(ns, ps[i].Number())
+			}
+			if !yield(id, ns) {
+				return
+			}
+		}
+	}
+}
+
+// submitToTxn passes a request to this broker's coordinator of a transactional id. T is the type of in's
+// reply.
+func submitToTxn[T txn.Output](b *Broker, id string, in txn.Input, reply func(T)) {
+	n := partitionCount(b.Image(), transactionsTopic)
+	if n == 0 {
+		reply(in.Reject(kerr.NotCoordinator).(T))
+		return
+	}
+	b.cfg.Transactions.Submit(record.Coordinator(id, n), in, func(out txn.Output) { reply(out.(T)) })
+}
+
+// NewProducerID implements coordinator.Outbox.
+func (b *Broker) NewProducerID(done func(int64, kerr.Code)) {
+	b.producerIDs.Allocate(func(producer int64, code kerr.Code) {
+		if code == kerr.None {
+			b.metrics.ProducerIDs.Inc()
+		}
+		done(producer, code)
+	})
+}
+
+// downgradeFenced replaces PRODUCER_FENCED with INVALID_PRODUCER_EPOCH if the request's version is too old
+// for it.
+func downgradeFenced(code kerr.Code, old bool) kerr.Code {
+	if code == kerr.ProducerFenced && old {
+		return kerr.InvalidProducerEpoch
+	}
+	return code
+}
+
+// WriteMarkers implements coordinator.Outbox.
+func (b *Broker) WriteMarkers(
+	ctx context.Context, m *txn.Markers, coordinatorEpoch int32, done func(*txn.MarkersDone),
+) {
+	b.txnClient.WriteMarkers(ctx, m, coordinatorEpoch, done)
 }

@@ -1,0 +1,171 @@
+package broker
+
+import (
+	"github.com/twmb/franz-go/pkg/kmsg"
+
+	"github.com/kalda/kalda/internal/config"
+	"github.com/kalda/kalda/internal/config/setting"
+	"github.com/kalda/kalda/internal/core/meta"
+	"github.com/kalda/kalda/internal/core/quota"
+	"github.com/kalda/kalda/internal/format/principal"
+	"github.com/kalda/kalda/internal/format/tiering"
+	"github.com/kalda/kalda/internal/kafka/autocreate"
+	"github.com/kalda/kalda/internal/kafka/fetcher"
+	"github.com/kalda/kalda/internal/kafka/hosting"
+	"github.com/kalda/kalda/internal/kafka/interbroker"
+	"github.com/kalda/kalda/internal/kafka/logdirs"
+	"github.com/kalda/kalda/internal/kafka/partition"
+	"github.com/kalda/kalda/internal/kafka/remotelog"
+	"github.com/kalda/kalda/internal/kafka/sharepartition"
+	"github.com/kalda/kalda/internal/kafka/txnclient"
+)
+
+// This file builds the components of a Broker, and connects them to each other.
+
+// openHost opens the log directories.
+func (b *Broker) openHost() (err error) {
+	c := &b.cfg
+	b.env = &partition.Env{
+		NodeID: c.NodeID, Log: c.Log, Metrics: &b.metrics.Partition, Now: c.Now, MaxProducers: c.MaxProducers,
+		VerifyTransactions: c.VerifyTransactions,
+	}
+	b.env.ProducerExpiryMs.Store(c.ProducerExpiry.Milliseconds())
+	fetchers := b.configureReplication()
+	if b.remote = b.newRemoteTier(); b.remote != nil {
+		b.env.Remote, fetchers.Restore = b.remote, b.remote.Restore
+	}
+	dirs := logdirs.Config{
+		NodeID: c.NodeID, FS: c.FS, Files: c.LogFiles, Paths: c.LogDirs, IDs: c.DirIDs, Unidentified: c.FailedDirs,
+		Image: b.Image, ToController: b.toController, Log: c.Log, Metrics: &b.metrics.LogDirs, Now: c.Now,
+		RecoveryCheckpoint: c.RecoveryCheckpoint, HWCheckpoint: c.HWCheckpoint, RetentionCheck: c.RetentionCheck,
+		InitialTaskDelay: c.InitialTaskDelay, FlushCheck: c.FlushCheck, ProducerExpiryCheck: c.ProducerExpiryCheck,
+		BrokerAddr: fetchers.Addr, Network: fetchers.Network, ClusterID: c.ClusterID, Reserves: c.Reserves,
+		RequireTopicID: c.ControlPlane == nil,
+		Settings:       func() config.Scope { return c.Node.With(b.settings.Dynamic(b.Image())) },
+	}
+	b.host, err = hosting.Open(hosting.Config{
+		Env: b.env, Dirs: dirs, Incarnation: c.Incarnation, OnLead: b.onLead, OnResign: b.onResign,
+		ZooKeeper: c.ControlPlane != nil,
+		Fetchers:  fetchers, ScrubRate: c.Node.Int64(setting.KaldaLogScrubBytesPerSecond),
+	})
+	return err
+}
+
+// rackAwareSelector is the replica.selector.class that sends consumers to a replica in their rack.
+const rackAwareSelector = "org.apache.kafka.common.replica.RackAwareReplicaSelector"
+
+// configureReplication reads the static settings of leaders and returns those of followers.
+func (b *Broker) configureReplication() fetcher.Config {
+	s := b.cfg.Node
+	b.env.MaxLag = s.Duration(setting.ReplicaLagTimeMaxMs)
+	selector := s.String(setting.ReplicaSelectorClass)
+	if b.env.FollowerReads = selector == rackAwareSelector; !b.env.FollowerReads && selector != "" {
+		b.log.Warn("replica.selector.class is not supported: consumers read from leaders", "class", selector,
+			"supported", rackAwareSelector)
+	}
+	window := quota.Window{
+		Samples: s.Int(setting.ReplicationQuotaWindowNum), Prompt: true,
+		Each: s.Duration(setting.ReplicationQuotaWindowSizeSeconds),
+	}
+	b.leaderThrottle, b.followerThrottle = partition.NewThrottle(window), partition.NewThrottle(window)
+	return fetcher.Config{
+		NodeID: b.cfg.NodeID, Network: b.cfg.Network, Addr: b.brokerAddr, Throttle: b.followerThrottle,
+		Log: b.log, BytesIn: &b.metrics.ReplicationBytesIn, ClusterID: b.cfg.ClusterID,
+
+		MaxWait:           s.Duration(setting.ReplicaFetchWaitMaxMs),
+		MaxBackoff:        s.Duration(setting.ReplicaFetchBackoffMs),
+		Timeout:           s.Duration(setting.ReplicaSocketTimeoutMs),
+		MinBytes:          int32(s.Int(setting.ReplicaFetchMinBytes)),
+		MaxBytes:          int32(s.Int(setting.ReplicaFetchResponseMaxBytes)),
+		PartitionMaxBytes: int32(s.Int(setting.ReplicaFetchMaxBytes)),
+	}
+}
+
+// brokerAddr returns the address of another broker's inter-broker listener.
+func (b *Broker) brokerAddr(id meta.NodeID) (string, error) {
+	return interbroker.Address(b.env.Brokers(), id, b.cfg.Node.InterBrokerListener)
+}
+
+// newRemoteTier returns nil without tiered storage.
+func (b *Broker) newRemoteTier() *remotelog.Tier {
+	c := &b.cfg
+	if c.RemoteStore == nil {
+		return nil
+	}
+	return remotelog.New(&remotelog.Config{
+		Node: c.Node, ClusterID: c.ClusterID, Store: c.RemoteStore, Network: c.Network, Addr: b.brokerAddr,
+		Image: b.Image, Table: func() *partition.Table { return b.host.Table() }, CurrentImage: b.producerIDs.CurrentImage,
+		CreateMetadataTopic: func() {
+			b.creator.CreateByName([]string{tiering.MetadataTopic}, internalOrigin(), func() {})
+		},
+		Now: c.Now, Log: c.Log,
+	})
+}
+
+func (b *Broker) closeRemoteTier() {
+	if b.remote != nil {
+		b.remote.Close()
+	}
+}
+
+// initCoordination builds the clients through which transactions and share groups span brokers.
+func (b *Broker) initCoordination() {
+	c := &b.cfg
+	peers := interbroker.Config{
+		ClusterID: c.ClusterID, Self: c.NodeID, Image: b.Image, Network: c.Network, Log: c.Log,
+		Listener: c.Node.InterBrokerListener, Timeout: c.Node.Duration(setting.RequestTimeoutMs),
+	}
+	b.txnClient = txnclient.New(txnclient.Config{
+		Config: peers, WriteLocal: b.writeMarker, AddLocal: b.addPartitions,
+		RetryBackoff: c.TxnRetry, RetryTimeout: c.TxnRetryMax,
+	})
+	b.persister = sharepartition.NewPersister(sharepartition.PersisterConfig{
+		Config: peers, RetryTimeout: c.ShareWait, SubmitLocal: b.submitToShareCoordinator,
+		CreateTopic: func(done func()) {
+			b.creator.CreateByName([]string{shareTopic}, Origin{Internal: true}, done)
+		},
+	})
+	b.shares = sharepartition.NewCache(sharepartition.Config{
+		Config: peers, MaxSessions: c.ShareSessions, Persister: b.persister, Metrics: &b.metrics.Share, Now: c.Now,
+		Hosted: b.PartitionByID, TopicConfig: b.settings.TopicConfig, Forward: b.toController,
+		GroupConfig: func(img *meta.Image, id string) config.ShareConfig {
+			return c.Node.Share(img.Config(meta.ConfigGroup, id), b.settings.Dynamic(img))
+		},
+	})
+}
+
+// closeCoordination stops everything that writes to partitions on its own, before the logs are closed.
+// A marker that is still being written is refused by its closed log.
+func (b *Broker) closeCoordination() {
+	b.persister.Close()
+	b.shares.Close()
+	for _, coordinator := range []interface{ Close() }{b.cfg.Transactions, b.cfg.Groups, b.cfg.Shares} {
+		if coordinator != nil {
+			coordinator.Close()
+		}
+	}
+	b.txnClient.Close()
+}
+
+func (b *Broker) newCreator() *autocreate.Creator {
+	c := &b.cfg
+	create := c.Forward.Forward
+	if c.ControlPlane != nil {
+		create = c.ControlPlane.AutoCreate
+	}
+	return autocreate.New(autocreate.Config{
+		NodeID: c.NodeID, Node: c.Node, Image: b.Image, FS: c.FS, Log: c.Log,
+		Create: create, ToController: b.toController, TieredStorage: c.RemoteStore != nil,
+		DefaultPartitions: c.DefaultPartitions, DefaultReplication: c.DefaultReplication,
+		OffsetsPartitions: c.OffsetsPartitions, OffsetsReplication: c.OffsetsReplication,
+		TransactionPartitions: c.TransactionPartitions,
+	})
+}
+
+// toController sends a request of the broker itself to the active controller. In this process it needs no
+// rights, and counts against the quota of the anonymous user.
+func (b *Broker) toController(req kmsg.Request, reply func(kmsg.Response)) {
+	b.cfg.Forward.Forward(req, internalOrigin(), reply)
+}
+
+func internalOrigin() Origin { return Origin{Internal: true, Principal: principal.Anonymous()} }
