@@ -41,7 +41,8 @@ type Config struct {
 
 	DefaultPartitions, OffsetsPartitions, TransactionPartitions int32
 	DefaultReplication, OffsetsReplication                      int16
-	TieredStorage                                               bool // __remote_log_metadata is an internal topic too
+
+	TieredStorage bool // __remote_log_metadata is an internal topic too
 }
 
 // Creator creates topics on demand. It is safe for concurrent use.
@@ -99,9 +100,9 @@ func (c *Creator) CreateByName(names []string, from authorizer.Origin, done func
 	c.Create(topics, from, func(kmsg.Response) { done() })
 }
 
-// Create asks the controller for one or more topics, except for those whose creation is
-// already under way. It calls done once, on any goroutine: when all have been created or refused, or after
-// maxWait. done gets the response to this call's own request if that has arrived, and otherwise nil.
+// Create asks the controller for one or more topics, except for those whose creation is already under way. It
+// calls done once, on any goroutine: when all have been created or refused, or after maxWait. done gets the
+// response to this call's own request if that has arrived, and otherwise nil.
 func (c *Creator) Create(
 	topics []kmsg.CreateTopicsRequestTopic, from authorizer.Origin, done func(kmsg.Response),
 ) {

@@ -209,7 +209,9 @@ func (q *produce) hostedTopic(h *partition.Table, t *produceTopic) *partition.To
 }
 
 // resolvePartition sets p.hosted, and returns an error if the client cannot append to it.
-func (q *produce) resolvePartition(p *producePartition, t *produceTopic, host *partition.Topic, client string) kerr.Code {
+func (q *produce) resolvePartition(
+	p *producePartition, t *produceTopic, host *partition.Topic, client string,
+) kerr.Code {
 	if p.hosted = host.Partition(p.index); p.hosted == nil {
 		return q.errorForUnhostedPartition(p.index, t)
 	}
@@ -392,7 +394,8 @@ func (q *produce) hintedLeaders() (ids []int32) {
 			if p.Code != kerr.NotLeaderOrFollower {
 				continue
 			}
-			if id, _ := q.b.leaderOf(wirecodec.BorrowString(t.name), t.id, p.index); id >= 0 && !slices.Contains(ids, id) {
+			id, _ := q.b.leaderOf(wirecodec.BorrowString(t.name), t.id, p.index)
+			if id >= 0 && !slices.Contains(ids, id) {
 				ids = append(ids, id)
 			}
 		}

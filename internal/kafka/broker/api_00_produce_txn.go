@@ -28,7 +28,8 @@ func (q *produce) holdForVerification(p *producePartition, v batch.View) bool {
 		p.AppendResult = partition.Refused(kerr.TransactionalIDAuthorizationFailed)
 		return true
 	}
-	g, needed, code := p.hosted.BeginVerification(v.ProducerID(), v.ProducerEpoch(), q.version >= implicitAddSince, v)
+	add := q.version >= implicitAddSince
+	g, needed, code := p.hosted.BeginVerification(v.ProducerID(), v.ProducerEpoch(), add, v)
 	if code != kerr.None {
 		p.AppendResult = partition.Refused(code)
 		return true
@@ -39,14 +40,15 @@ func (q *produce) holdForVerification(p *producePartition, v batch.View) bool {
 	}
 	if q.verification == nil {
 		q.verification = &txnclient.Verification{
-			TransactionalID: string(q.transactionalID), ProducerID: v.ProducerID(), Epoch: v.ProducerEpoch(), Add: q.version >= implicitAddSince,
+			TransactionalID: string(q.transactionalID), ProducerID: v.ProducerID(), Epoch: v.ProducerEpoch(), Add: add,
 		}
 	}
 	if q.verification.ProducerID != v.ProducerID() || q.verification.Epoch != v.ProducerEpoch() {
 		p.AppendResult = partition.Refused(kerr.InvalidProducerIDMapping) // All batches must have one producer.
 		return true
 	}
-	q.verification.Partitions = append(q.verification.Partitions, txnclient.GuardedPartition{Partition: p.hosted, Guard: g})
+	q.verification.Partitions = append(q.verification.Partitions,
+		txnclient.GuardedPartition{Partition: p.hosted, Guard: g})
 	p.records = slices.Clone(p.records) // The connection reuses its buffer while the request is parked.
 	p.unverified = true
 	return true

@@ -20,10 +20,10 @@ import (
 type fetch struct {
 	b             *Broker
 	version       int16
-	replicaID     int32 // a follower's node id, negative for consumers
-	brokerEpoch   int64 // a follower's
-	connection    int64
-	rack          string // a consumer's
+	replicaID     int32  // a follower's node id, negative for consumers
+	brokerEpoch   int64  // sent by followers
+	connection    int64  // wire.Conn.ID
+	rack          string // sent by consumers (KIP-392)
 	access        fetchAccess
 	maxWait       int32
 	minBytes      int
@@ -63,14 +63,14 @@ type fetchPartition struct {
 	id           [16]byte
 	index        int32
 	leaderEpoch  int32
-	lastEpoch    int32
+	lastEpoch    int32 // of the last batch that the fetcher has (KIP-595)
 	maxBytes     int32
 	offset       batch.Offset
 	logStart     batch.Offset  // the follower's
 	sessionEntry *replica.Part // nil without a session
-	denied       kerr.Code
-	noSpace      bool         // on the follower's disk
-	expired      batch.Offset // see replica.ExpiredLocallyTag
+	denied       kerr.Code     // the result of authorization
+	noSpace      bool          // the follower's disk is full
+	expired      batch.Offset  // see replica.ExpiredLocallyTag
 
 	hosted  *Partition      // nil if the partition has no replica here
 	role    *partition.Role // the role under which it was read
@@ -131,7 +131,8 @@ func (b *Broker) serveFetch(r *wire.Request) {
 	q.minBytes = min(q.minBytes, q.maxBytes)
 	q.authorizeTopics(r)
 	b.metrics.FetchPartitions.Add(int64(len(q.partitions)))
-	q.conn, q.received, q.waitDeadline = r.Conn, r.Received, r.Received.Add(time.Duration(q.maxWait)*time.Millisecond)
+	q.conn, q.received = r.Conn, r.Received
+	q.waitDeadline = r.Received.Add(time.Duration(q.maxWait) * time.Millisecond)
 	q.parked.Conn = r.Waker()
 	q.serve(r)
 }
@@ -391,7 +392,7 @@ func (q *fetch) checkRole(f *fetchPartition) kerr.Code {
 		}
 	case r.Leading, q.replicaID == debugReplica, q.fromOtherReplica(f):
 		allowed = true
-	default: // A follower that lags sends consumers back: OFFSET_OUT_OF_RANGE could make them reset.
+	default: // A lagging follower redirects consumers, since OFFSET_OUT_OF_RANGE could reset their offsets.
 		allowed = q.version >= followerReadsSince && r.Following && f.offset <= f.hosted.LEO() &&
 			(r.InISR(q.b.cfg.NodeID) || q.readsByRack() && f.offset >= f.hosted.LogStart())
 	}
@@ -458,8 +459,10 @@ func (q *fetch) checkPosition(f *fetchPartition) bool {
 	start := p.LogStart()
 	if f.offset < start || f.offset > p.LEO() {
 		result.code = kerr.OffsetOutOfRange
-	} else if q.replicaID >= 0 && p.IsRemote(f.offset) { // Apache's follower takes its log start from the answer.
-		result.code, result.lso, result.hw, result.logStart = kerr.OffsetMovedToTieredStorage, p.LSO(), p.HW(), start
+	} else if q.replicaID >= 0 && p.IsRemote(f.offset) {
+		// Apache's follower takes its log start from the answer.
+		result.code = kerr.OffsetMovedToTieredStorage
+		result.lso, result.hw, result.logStart = p.LSO(), p.HW(), start
 	} else if q.replicaID >= 0 {
 		result.code = q.updateFollowerState(f)
 	}

@@ -217,7 +217,7 @@ func (q *fetch) appendTopic(o *wire.Out, i int, leaders *[]int32) int {
 	return end
 }
 
-// appendPartitionResponse appends a partition. If its records cannot be read, it gets a retriable error in their
+// appendPartition appends a partition. If its records cannot be read, it gets a retriable error in their
 // place.
 func (q *fetch) appendPartition(o *wire.Out, f *fetchPartition) {
 	start := len(o.B)

@@ -13,7 +13,8 @@ var errDamaged = errors.New("a batch fails its checksum")
 // damaged, the answer ends before it, or becomes an error if it is the first. Ranges that are sent with
 // sendfile are never in memory: package repair verifies those after consumers have read them.
 func (q *fetch) dropDamaged(f *fetchPartition, records []byte) error {
-	if q.replicaID != -1 || f.result.slice.InMemory() { // Replicas verify what they get, and so does the remote tier.
+	// Replicas verify what they get, and so does the remote tier.
+	if q.replicaID != -1 || f.result.slice.InMemory() {
 		return nil
 	}
 	for intact := 0; ; {

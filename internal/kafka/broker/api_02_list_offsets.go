@@ -84,7 +84,8 @@ func (b *Broker) listOffset(
 	req *kmsg.ListOffsetsRequest, topic string, query *kmsg.ListOffsetsRequestTopicPartition,
 	out *kmsg.ListOffsetsResponseTopicPartition,
 ) kerr.Code {
-	if ts := query.Timestamp; ts < 0 && (ts <= -int64(len(specialTimestampSince)) || req.Version < specialTimestampSince[-ts]) {
+	ts := query.Timestamp
+	if ts < 0 && (ts <= -int64(len(specialTimestampSince)) || req.Version < specialTimestampSince[-ts]) {
 		return kerr.UnsupportedVersion
 	}
 	epoch := query.CurrentLeaderEpoch

@@ -99,7 +99,9 @@ func (b *Broker) metadataResponse(
 	if req.IncludeClusterAuthorizedOperations && r.Version >= 8 && r.Version <= 10 {
 		resp.AuthorizedOperations = client.ClusterOperations()
 	}
-	v := &metadataView{img: img, listener: r.Conn.Listener, version: r.Version, client: client, uncreatable: uncreatable}
+	v := &metadataView{
+		img: img, listener: r.Conn.Listener, version: r.Version, client: client, uncreatable: uncreatable,
+	}
 	resp.Topics = v.topics(req)
 	if req.IncludeTopicAuthorizedOperations {
 		for i := range resp.Topics {

@@ -153,7 +153,8 @@ func findCoordinator(
 		return kerr.InvalidRequest, invalidRequestMessage
 	}
 	if t := img.Topic(topic); t != nil {
-		i := slices.IndexFunc(nodes, func(n advertisedBroker) bool { return n.id == t.Partitions[partition].Leader })
+		leader := t.Partitions[partition].Leader
+		i := slices.IndexFunc(nodes, func(n advertisedBroker) bool { return n.id == leader })
 		if i >= 0 {
 			c.NodeID, c.Host, c.Port = int32(nodes[i].id), nodes[i].host, nodes[i].port
 			return kerr.None, "NONE"

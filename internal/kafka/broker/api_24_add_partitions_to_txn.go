@@ -130,7 +130,8 @@ func (b *Broker) addClientPartitions(
 	}
 	img := b.Image()
 	reply(func(topic string, partition int32) kerr.Code {
-		return cmp.Or(denied[topic], lookupTopic(img, false, topic, noID).checkPartition(partition), kerr.OperationNotAttempted)
+		return cmp.Or(denied[topic], lookupTopic(img, false, topic, noID).checkPartition(partition),
+			kerr.OperationNotAttempted)
 	})
 }
 

@@ -47,7 +47,8 @@ func (b *Broker) serveTxnOffsetCommit(r *wire.Request) {
 		return
 	}
 	b.lastTxnOffsetCommit.Store(r.Received.UnixMilli())
-	g, needed, code := p.BeginVerification(in.ProducerID, in.ProducerEpoch, req.Version >= offsetsImplicitAddSince, nil)
+	add := req.Version >= offsetsImplicitAddSince
+	g, needed, code := p.BeginVerification(in.ProducerID, in.ProducerEpoch, add, nil)
 	if code != kerr.None {
 		fail(toCoordinatorError(code))
 		return
@@ -60,7 +61,7 @@ func (b *Broker) serveTxnOffsetCommit(r *wire.Request) {
 	}
 	v := &txnclient.Verification{
 		TransactionalID: req.TransactionalID, ProducerID: in.ProducerID, Epoch: in.ProducerEpoch,
-		Add: req.Version >= offsetsImplicitAddSince, Partitions: []txnclient.GuardedPartition{{Partition: p, Guard: g}},
+		Add: add, Partitions: []txnclient.GuardedPartition{{Partition: p, Guard: g}},
 	}
 	b.txnClient.VerifyPartitions(v, func(codes []kerr.Code) {
 		if codes[0] != kerr.None {

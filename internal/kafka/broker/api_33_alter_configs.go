@@ -21,7 +21,8 @@ func (b *Broker) serveAlterConfigs(r *wire.Request) {
 		c := &changes[i]
 		c.Kind, c.Name, c.ReplacesAll = q.ResourceType, q.ResourceName, true
 		for _, k := range q.Configs {
-			c.Keys = append(c.Keys, dynconfig.KeyChange{Name: k.Name, Op: kmsg.IncrementalAlterConfigOpSet, Value: k.Value})
+			c.Keys = append(c.Keys,
+				dynconfig.KeyChange{Name: k.Name, Op: kmsg.IncrementalAlterConfigOpSet, Value: k.Value})
 		}
 		if c.Kind == kmsg.ConfigResourceTypeBrokerLogger {
 			c.Reject(kerr.InvalidRequest, "Unexpected resource type BROKER_LOGGER.")

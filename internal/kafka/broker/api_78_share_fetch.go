@@ -346,8 +346,8 @@ func (f *shareFetch) park() bool {
 	}
 	isolation := partition.ConsumerIsolation(f.config.ReadCommitted)
 	for _, p := range f.partitions {
-		if p.fetch && p.state != nil && (p.state.Version() != p.stateVersion || p.state.Replica().Bound(isolation) != p.bound ||
-			p.state.Replica().RemoteVersion() != p.remoteVersion) {
+		if p.fetch && p.state != nil && (p.state.Version() != p.stateVersion ||
+			p.state.Replica().Bound(isolation) != p.bound || p.state.Replica().RemoteVersion() != p.remoteVersion) {
 			f.unpark()
 			return false
 		}
@@ -430,7 +430,9 @@ func (f *shareFetch) acquire() {
 
 // scanBatches lists the batches in the slice, up to about maxOffsets offsets, and the position at which each
 // ends.
-func (p *shareFetchPartition) scanBatches(maxOffsets int, committed bool) (f share.Found, ends []int, err error) {
+func (p *shareFetchPartition) scanBatches(
+	maxOffsets int, committed bool,
+) (f share.Found, ends []int, err error) {
 	var aborted []seglog.AbortedTxn
 	if log := p.state.Replica(); p.remote {
 		aborted = p.aborted

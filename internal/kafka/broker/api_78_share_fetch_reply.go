@@ -65,7 +65,8 @@ func (f *shareFetch) replyPartitions() []*shareFetchPartition {
 			parts = append(parts, p)
 		}
 	}
-	slices.SortStableFunc(parts, func(a, b *shareFetchPartition) int { return bytes.Compare(a.id.Topic[:], b.id.Topic[:]) })
+	slices.SortStableFunc(parts,
+		func(a, b *shareFetchPartition) int { return bytes.Compare(a.id.Topic[:], b.id.Topic[:]) })
 	return parts
 }
 

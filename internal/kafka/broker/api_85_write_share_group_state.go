@@ -37,7 +37,8 @@ func (b *Broker) serveWriteShareGroupState(r *wire.Request) {
 				})
 			}
 			parts = append(parts, stateRequest{
-				key: key, in: in, negativeEpoch: cmp.Or(nameIfNegative("leader", p.LeaderEpoch), nameIfNegative("state", p.StateEpoch)),
+				key: key, in: in,
+				negativeEpoch: cmp.Or(nameIfNegative("leader", p.LeaderEpoch), nameIfNegative("state", p.StateEpoch)),
 				done: func(a *share.Answer) {
 					out.ErrorCode, out.ErrorMessage = int16(a.Code), strOrNil(a.Message)
 				},

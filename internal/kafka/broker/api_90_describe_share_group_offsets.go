@@ -92,7 +92,9 @@ func addShareOffsetsTopic(
 }
 
 // fillShareOffsets fills in the group's start offset and lag for ps, which are the partitions of g in order.
-func (b *Broker) fillShareOffsets(g *kmsg.DescribeShareGroupOffsetsResponseGroup, ps []sharepartition.ID, done func()) {
+func (b *Broker) fillShareOffsets(
+	g *kmsg.DescribeShareGroupOffsetsResponseGroup, ps []sharepartition.ID, done func(),
+) {
 	var at []*kmsg.DescribeShareGroupOffsetsResponseGroupTopicPartition
 	var known []sharepartition.ID
 	for i := range g.Topics {

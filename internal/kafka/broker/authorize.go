@@ -41,7 +41,9 @@ func authorizeAndSubmit[T group.Output](
 // lookupAuthorized is lookupTopic for a client, which needs the API's permission on the topic. A name is
 // authorized whether or not it exists, so that the error reveals nothing. An unknown id has no name to
 // authorize.
-func lookupAuthorized(client authorizer.Session, img *meta.Image, byID bool, name string, id meta.UUID) topicLookup {
+func lookupAuthorized(
+	client authorizer.Session, img *meta.Image, byID bool, name string, id meta.UUID,
+) topicLookup {
 	w := lookupTopic(img, byID, name, id)
 	if w.topic != nil {
 		name = w.topic.Name

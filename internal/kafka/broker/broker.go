@@ -110,7 +110,8 @@ func (b *Broker) Start() {
 	if b.cfg.ControlPlane == nil {
 		b.wg.Go(func() { b.creator.GrowInternalTopics(b.stop) }) // Only KRaft mode has lone nodes.
 	} else {
-		b.producerIDs.Allocate(func(int64, kerr.Code) {}) // With a block at hand, producers can start while ZooKeeper is down.
+		// Fetch a block now, so that producers can start while ZooKeeper is down.
+		b.producerIDs.Allocate(func(int64, kerr.Code) {})
 	}
 	b.every(obs.HistoryInterval, b.sampleThroughput)
 	if b.cfg.Shares != nil {
@@ -131,8 +132,8 @@ func (b *Broker) every(interval time.Duration, task func()) {
 	})
 }
 
-// Close stops the background work, flushes and closes the logs and marks the shutdown as clean. No request
-// may be served any more.
+// Close stops the background work, flushes and closes the logs and marks the shutdown as clean. The caller
+// must have stopped serving requests.
 func (b *Broker) Close(context.Context) error {
 	close(b.stop)
 	b.closeCoordination()

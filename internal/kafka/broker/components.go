@@ -94,7 +94,8 @@ func (b *Broker) newRemoteTier() *remotelog.Tier {
 	}
 	return remotelog.New(&remotelog.Config{
 		Node: c.Node, ClusterID: c.ClusterID, Store: c.RemoteStore, Network: c.Network, Addr: b.brokerAddr,
-		Image: b.Image, Table: func() *partition.Table { return b.host.Table() }, CurrentImage: b.producerIDs.CurrentImage,
+		Image: b.Image, Table: func() *partition.Table { return b.host.Table() },
+		CurrentImage: b.producerIDs.CurrentImage,
 		CreateMetadataTopic: func() {
 			b.creator.CreateByName([]string{tiering.MetadataTopic}, internalOrigin(), func() {})
 		},

@@ -36,7 +36,7 @@ type Config struct {
 	Network transport.Network // to other brokers; default: the OS's
 
 	FS      vfs.FS   // default: the OS's
-	LogDirs []string // log.dirs, formatted
+	LogDirs []string // log.dirs, already formatted
 	// DirIDs are the directory ids, in the order of LogDirs. The metadata assigns replicas to directories by
 	// these ids.
 	DirIDs []meta.UUID
@@ -105,8 +105,7 @@ type Config struct {
 	// VerifyTransactions returns transaction.partition.verification.enable, which is dynamic; nil means true.
 	VerifyTransactions func() bool
 	// TxnRetry and TxnRetryMax are add.partitions.to.txn.retry.backoff.ms and its .max.ms: how often and how
-	// long adding partitions is retried while the previous transaction completes. The defaults are 20 ms and 100
-	// ms.
+	// long adding partitions is retried while the previous transaction completes. Defaults: 20 ms and 100 ms.
 	TxnRetry, TxnRetryMax time.Duration
 
 	Log     *slog.Logger     // default: slog.Default()

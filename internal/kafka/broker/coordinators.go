@@ -34,7 +34,8 @@ type Transactions interface {
 	// Submit passes a request to the coordinator of a partition of __transaction_state. reply is called once, on
 	// any goroutine, possibly before Submit returns.
 	Submit(partition int32, in txn.Input, reply func(txn.Output))
-	// Each passes a request to all partitions that this node coordinates and that may hold state. With mustDeliver, it waits for those that are loading.
+	// Each passes a request to all partitions that this node coordinates and that may hold state. With
+	// mustDeliver, it waits for those that are loading.
 	Each(in txn.Input, mustDeliver bool, reply func([]txn.Output))
 	// Lead is called when this node becomes the leader of a partition of __transaction_state.
 	Lead(number, epoch int32, log partition.Leadership)
@@ -49,7 +50,8 @@ type Shares interface {
 	// Submit passes a request to the coordinator of a partition of __share_group_state. reply is called once, on
 	// any goroutine, possibly before Submit returns.
 	Submit(partition int32, in share.Input, reply func(*share.Answer))
-	// Each passes a request to all partitions that this node coordinates and that may hold state. With mustDeliver, it waits for those that are loading.
+	// Each passes a request to all partitions that this node coordinates and that may hold state. With
+	// mustDeliver, it waits for those that are loading.
 	Each(in share.Input, mustDeliver bool, reply func([]*share.Answer))
 	// Lead is called when this node becomes the leader of a partition of __share_group_state.
 	Lead(number, epoch int32, log partition.Leadership)

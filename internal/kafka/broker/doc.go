@@ -5,6 +5,6 @@
 // A Broker answers from an immutable metadata image. ApplyImage has package hosting create the partitions of
 // a new image before it publishes the image, so a leader is announced only once it can be written to.
 //
-// A handler never blocks its connection on another node or client. It either replies from a callback, or
-// parks the request (wire.Request.Park), which is then resumed by a wake-up or a deadline.
+// A handler that needs a coordinator, the controller or other replicas does not block. It either replies from
+// a callback, or parks the request (wire.Request.Park), which a wake-up or a deadline then resumes.
 package broker

@@ -113,7 +113,7 @@ func (b *Broker) appendEndpointsTag(dst []byte, conn *wire.Conn, ids []int32) []
 	return append(dst, list...)
 }
 
-// appendEndpointsTag appends an array with the endpoints of the given brokers. Unknown and fenced ones are
+// appendEndpoints appends an array with the endpoints of the given brokers. Unknown and fenced ones are
 // omitted.
 func (b *Broker) appendEndpoints(dst []byte, conn *wire.Conn, ids []int32) []byte {
 	var body []byte

@@ -22,9 +22,10 @@ func invalidTopicMessage(name string) string {
 	return ""
 }
 
+// noID is the topic id of a request that names its topic by name.
 var noID meta.UUID
 
-// errorForUnhosted returns the error for a partition, named by its topic's name, that has no replica here.
+// errorForUnhosted returns the error for a partition that has no replica here.
 func (b *Broker) errorForUnhosted(topic string, n int32) kerr.Code {
 	if t := b.Image().Topic(topic); t != nil {
 		return unhostedError(len(t.Partitions), n)

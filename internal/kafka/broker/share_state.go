@@ -46,7 +46,9 @@ type stateRequest struct {
 
 // serveStateRequests submits the partitions of a request to the share coordinator, and sends resp once all
 // have their results. operation names the API in error messages.
-func (b *Broker) serveStateRequests(r *wire.Request, resp kmsg.Response, operation string, parts []stateRequest) {
+func (b *Broker) serveStateRequests(
+	r *wire.Request, resp kmsg.Response, operation string, parts []stateRequest,
+) {
 	if code := b.client(r).CheckCluster(); code != kerr.None {
 		for i := range parts {
 			parts[i].done(&share.Answer{Code: code, Message: acl.DenialMessage(code)})
@@ -74,7 +76,8 @@ func (b *Broker) submitStateRequest(q *stateRequest, done func(*share.Answer)) {
 		refuse(kerr.InvalidRequest, "The partition id cannot be a negative number.")
 	case q.negativeEpoch != "":
 		refuse(kerr.InvalidRequest, "The "+q.negativeEpoch+" epoch cannot be a negative number.")
-	case q.mustExist && lookupTopic(b.Image(), true, "", q.key.TopicID).checkPartition(q.key.Partition) != kerr.None:
+	case q.mustExist &&
+		lookupTopic(b.Image(), true, "", q.key.TopicID).checkPartition(q.key.Partition) != kerr.None:
 		refuse(kerr.UnknownTopicOrPartition, unknownPartitionMessage)
 	default:
 		b.submitToShareCoordinator(&q.key, q.in, done)
@@ -92,23 +95,24 @@ func nameIfNegative(name string, epoch int32) string {
 // initializeShareState has the share coordinators initialize the state of partitions, and then reports the
 // results to the group coordinator. done gets a result for each partition, in order. If the report fails, the
 // partitions that had succeeded get its error.
-func (b *Broker) initializeShareState(id string, begin []group.ShareInit, done func([]share.Answer)) {
-	if len(begin) == 0 {
+func (b *Broker) initializeShareState(id string, inits []group.ShareInit, done func([]share.Answer)) {
+	if len(inits) == 0 {
 		done(nil)
 		return
 	}
-	parts := convertAll(begin, func(p *group.ShareInit) sharepartition.ID { return sharePartitionID(&p.Partition) })
+	parts := convertAll(inits,
+		func(p *group.ShareInit) sharepartition.ID { return sharePartitionID(&p.Partition) })
 	request := func(i int, key share.Key) share.Input {
-		return &share.Initialize{Key: key, StateEpoch: begin[i].Epoch, Start: begin[i].Start}
+		return &share.Initialize{Key: key, StateEpoch: inits[i].Epoch, Start: inits[i].Start}
 	}
 	b.persister.SubmitAll(id, parts, request, func(outs []share.Answer) {
 		in := &group.ShareBegun{Group: id}
 		for i := range outs {
 			if outs[i].Code == kerr.None {
-				in.Done = append(in.Done, begin[i].Partition)
+				in.Done = append(in.Done, inits[i].Partition)
 				continue
 			}
-			in.Not = append(in.Not, begin[i].Partition)
+			in.Not = append(in.Not, inits[i].Partition)
 			b.log.Warn("cannot initialize the state of a share partition", "group", id, "topic", parts[i].Topic,
 				"partition", parts[i].Partition, "error", outs[i].Code, "message", outs[i].Message)
 		}

@@ -60,7 +60,8 @@ func (b *Broker) fetchFromZnodes(
 		}
 		out := make([]kmsg.OffsetFetchResponseTopicPartition, len(t.Partitions))
 		for i, p := range t.Partitions {
-			if out[i] = kmsg.OffsetFetchResponseTopicPartition(noOffset(p, w.checkPartition(p))); out[i].ErrorCode == 0 {
+			out[i] = kmsg.OffsetFetchResponseTopicPartition(noOffset(p, w.checkPartition(p)))
+			if out[i].ErrorCode == 0 {
 				partitions = append(partitions, group.TopicPartition{Topic: t.Topic, Partition: p})
 				pending = append(pending, &out[i])
 			}

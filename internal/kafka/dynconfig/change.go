@@ -25,7 +25,7 @@ type Change struct {
 	Name        string
 	Keys        []KeyChange
 
-	Decided bool // the result is known: this node has rejected or applied the change, or the controller has replied
+	Decided bool // this node has rejected or applied the change, or the controller has replied
 	code    kerr.Code
 	message *string
 }

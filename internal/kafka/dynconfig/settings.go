@@ -108,7 +108,8 @@ func (s *Settings) PartitionConfig(img *meta.Image, topic string) *partition.Con
 	c := s.TopicConfig(img, topic)
 	cfg := partition.NewConfig(c)
 	cfg.Codec.MaxBytes = s.MaxDecompressedBytes
-	if s.MaxDecompressedBytes <= 0 { // Without a memory limit, a topic that allows large batches may expand them.
+	// Without a memory limit, a topic that allows large batches may expand them.
+	if s.MaxDecompressedBytes <= 0 {
 		cfg.Codec.MaxBytes = int(min(max(minDecompressionLimit, 8*int64(c.MaxMessageBytes)), math.MaxInt32))
 	}
 	return cfg

@@ -35,7 +35,8 @@ func (c *Client) VerifyPartitions(v *Verification, done func([]kerr.Code)) {
 		in.Client = 2
 	}
 	for _, u := range v.Partitions {
-		in.Topics = append(in.Topics, record.TxnTopic{Topic: u.Partition.Topic(), Partitions: []int32{u.Partition.Number()}})
+		in.Topics = append(in.Topics,
+			record.TxnTopic{Topic: u.Partition.Topic(), Partitions: []int32{u.Partition.Number()}})
 	}
 	c.Verify(in, func(codes Codes) {
 		out := make([]kerr.Code, len(v.Partitions))
