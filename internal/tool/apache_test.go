@@ -5,6 +5,7 @@ import (
 	"context"
 	"io"
 	"os"
+	"os/exec"
 	"os/signal"
 	"path/filepath"
 	"strings"
@@ -16,6 +17,7 @@ import (
 	"github.com/kalda/kalda/internal/node"
 	"github.com/kalda/kalda/internal/obs"
 	"github.com/kalda/kalda/internal/tool/cli"
+	"github.com/kalda/kalda/internal/tool/serve"
 	"github.com/kalda/kalda/internal/transport/porttest"
 	"github.com/kalda/kalda/test/compat/tools/transcript"
 )
@@ -198,11 +200,25 @@ func TestTools_WaitForAServer(t *testing.T) {
 
 func TestMain(m *testing.M) {
 	if os.Getenv(asTool) != "" {
-		os.Exit(Main(append([]string{"kalda"}, os.Args[1:]...), cli.Hooks{}))
+		os.Exit(Main(append([]string{"kalda"}, os.Args[1:]...), cli.Hooks{Server: serve.Kafka}))
 	}
 	// The first Notify starts a goroutine for the whole process, which must not belong to a synctest bubble.
 	signals := make(chan os.Signal, 1)
 	signal.Notify(signals, os.Interrupt)
 	signal.Stop(signals)
 	os.Exit(m.Run())
+}
+
+// kaldaCommand returns a command that runs this test binary as kalda, in a process of its own.
+func kaldaCommand(t *testing.T, args ...string) *exec.Cmd {
+	cmd := exec.CommandContext(t.Context(), os.Args[0], args...)
+	cmd.Env = append(os.Environ(), asTool+"=1", "SERVER_JVMFLAGS=", "JVMFLAGS=")
+	return cmd
+}
+
+func check(t *testing.T, err error) {
+	t.Helper()
+	if err != nil {
+		t.Fatal(err)
+	}
 }

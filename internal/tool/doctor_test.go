@@ -34,3 +34,17 @@ func TestDoctor(t *testing.T) {
 		}
 	}
 }
+
+func TestDoctorReadsTheConfigurationFoldersScripts(t *testing.T) {
+	dir := t.TempDir()
+	file := filepath.Join(dir, "zoo.cfg")
+	check(t, os.WriteFile(file, []byte("dataDir="+dir), 0o600))
+	check(t, os.WriteFile(filepath.Join(dir, "java.env"), []byte("SERVER_JVMFLAGS=-Dzookeeper.authProvider.1=a.B"), 0o600))
+	for confDir, want := range map[string]string{dir: "Java class a.B", "": "ZOOCFGDIR=" + dir} {
+		cmd := kaldaCommand(t, "doctor", file)
+		cmd.Env = append(cmd.Env, "ZOOCFGDIR="+confDir)
+		if out, _ := cmd.CombinedOutput(); !strings.Contains(string(out), want) {
+			t.Errorf("ZOOCFGDIR=%s: %s; want %q", confDir, out, want)
+		}
+	}
+}

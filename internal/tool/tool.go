@@ -12,6 +12,7 @@ import (
 	"github.com/kalda/kalda/internal/tool/console"
 	"github.com/kalda/kalda/internal/tool/container"
 	"github.com/kalda/kalda/internal/tool/daemon"
+	"github.com/kalda/kalda/internal/tool/doctor"
 	"github.com/kalda/kalda/internal/tool/dump"
 	"github.com/kalda/kalda/internal/tool/groups"
 	"github.com/kalda/kalda/internal/tool/kafkazk"
@@ -19,6 +20,7 @@ import (
 	"github.com/kalda/kalda/internal/tool/migrate"
 	"github.com/kalda/kalda/internal/tool/perf"
 	"github.com/kalda/kalda/internal/tool/replicacheck"
+	"github.com/kalda/kalda/internal/tool/storagetool"
 )
 
 // Tool is one command.
@@ -149,7 +151,7 @@ func serverTools() []Tool {
 		{"zookeeper", "start a ZooKeeper server: kalda zookeeper [zoo.cfg]", daemon.ServeZooKeeper},
 		{"dev", "start Kafka and ZooKeeper in one process; --nodes 3 makes each a cluster", daemon.Dev},
 		{"container", "start a server from the KAFKA_* or ZOO_* variables of Apache's images", container.Run},
-		{"kafka-storage", "format log directories and say what is in them", daemon.Storage},
+		{"kafka-storage", "format log directories and say what is in them", storagetool.Storage},
 		{
 			"kafka-server-start", "start a node, as Apache's script does (-daemon puts it in the background)",
 			daemon.ServerStart,
@@ -226,12 +228,12 @@ func clusterTools() []Tool {
 
 func inspectionTools() []Tool {
 	return []Tool{
-		{"doctor", "look for what will go wrong: configuration, data folders, running nodes", daemon.Doctor},
+		{"doctor", "look for what will go wrong: configuration, data folders, running nodes", doctor.Command},
 		{"kafka-dump-log", "print what is in segments, indexes, snapshots", dump.Log},
 		{"kafka-metadata-shell", "browse a metadata log or snapshot as a tree of files", metashell.Run},
 		{"kafka-replica-verification", "check that all replicas hold the same records", replicacheck.Run},
 		{"kafka-broker-api-versions", "say which versions each broker serves", admin.BrokerAPIVersions},
-		{"recover-quorum", "rebuild a metadata quorum that has lost its majority", daemon.RecoverQuorum},
+		{"recover-quorum", "rebuild a metadata quorum that has lost its majority", storagetool.RecoverQuorum},
 	}
 }
 

@@ -21,7 +21,7 @@ import (
 	"github.com/kalda/kalda/internal/kafka/storage"
 	"github.com/kalda/kalda/internal/obs"
 	"github.com/kalda/kalda/internal/tool/cli"
-	"github.com/kalda/kalda/internal/tool/daemon"
+	"github.com/kalda/kalda/internal/tool/storagetool"
 )
 
 // The paths and the default cluster id of Apache's image.
@@ -124,7 +124,7 @@ func format(env *cli.Env, args []string) int {
 	var message strings.Builder
 	watched := *env
 	watched.Err = io.MultiWriter(env.Err, &message)
-	code := daemon.Storage(&watched, args)
+	code := storagetool.Storage(&watched, args)
 	if advice := formatAdvice(message.String()); code != 0 && advice != "" {
 		fmt.Fprintln(env.Err, "kalda container:", advice)
 	}

@@ -1,2 +1,2 @@
-// Package daemon holds the tools that format, start, stop and check servers on this machine.
+// Package daemon holds the tools that start and stop servers on this machine.
 package daemon

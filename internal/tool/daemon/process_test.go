@@ -57,19 +57,6 @@ func TestZKEnv(t *testing.T) {
 	}
 }
 
-func TestDoctorReadsTheConfigurationFoldersScripts(t *testing.T) {
-	dir := t.TempDir()
-	file := filepath.Join(dir, "zoo.cfg")
-	check(t, os.WriteFile(file, []byte("dataDir="+dir), 0o600))
-	check(t, os.WriteFile(filepath.Join(dir, "java.env"), []byte("SERVER_JVMFLAGS=-Dzookeeper.authProvider.1=a.B"), 0o600))
-	for confDir, want := range map[string]string{dir: "Java class a.B", "": "ZOOCFGDIR=" + dir} {
-		out, _ := command(t, "env", "ZOOCFGDIR="+confDir, self(), "doctor", file).CombinedOutput()
-		if !strings.Contains(string(out), want) {
-			t.Errorf("ZOOCFGDIR=%s: %s; want %q", confDir, out, want)
-		}
-	}
-}
-
 // nodeArgs configure a node in dir on ports that the system chooses.
 func nodeArgs(dir string) []string {
 	return []string{

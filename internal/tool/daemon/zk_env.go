@@ -19,21 +19,21 @@ import (
 //go:embed zkEnv.sh
 var zkEnvScript string
 
-// zkEnvRead is set in the environment once the files have been read.
-const zkEnvRead = "KALDA_ZKENV_READ"
+// ZKEnvSourcedVariable is set in the environment once the files have been read.
+const ZKEnvSourcedVariable = "KALDA_ZKENV_READ"
 
 // WithZKEnv gives a ZooKeeper tool what Apache's scripts share: a leading "--config DIR", and the settings
 // in zookeeper-env.sh and java.env. Those are shell scripts, and may call ulimit or umask. So if one exists,
 // this process becomes a shell that reads them and then becomes the tool again, under the same process id.
 func WithZKEnv(tool func(*cli.Env, []string) int) func(*cli.Env, []string) int {
 	return func(env *cli.Env, args []string) int {
-		dir := cmp.Or(env.Getenv("ZOOCFGDIR"), installedConfDir())
+		dir := ZKConfigDir(env)
 		if len(args) > 1 && args[0] == "--config" {
 			dir, args = args[1], args[2:]
 		}
 		// `kalda help` and completion ask for the help text, and must not run the scripts.
-		if dir != "" && env.Getenv(zkEnvRead) == "" && !slices.Equal(args, []string{"--help"}) {
-			if err := execWithZKEnv(dir, append([]string{env.Name}, args...)); err != nil {
+		if dir != "" && env.Getenv(ZKEnvSourcedVariable) == "" && !slices.Equal(args, []string{"--help"}) {
+			if err := ExecWithZKEnv(dir, append([]string{env.Name}, args...)); err != nil {
 				fmt.Fprintln(env.Err, err)
 				return 1
 			}
@@ -49,8 +49,8 @@ func WithZKEnv(tool func(*cli.Env, []string) int) func(*cli.Env, []string) int {
 	}
 }
 
-// execWithZKEnv returns only if the folder has no such files, or on an error.
-func execWithZKEnv(dir string, args []string) error {
+// ExecWithZKEnv returns only if the folder has no such files, or on an error.
+func ExecWithZKEnv(dir string, args []string) error {
 	files := slices.DeleteFunc([]string{filepath.Join(dir, "zookeeper-env.sh"), filepath.Join(dir, "java.env")},
 		func(file string) bool {
 			info, err := os.Stat(file)
@@ -70,7 +70,7 @@ func execWithZKEnv(dir string, args []string) error {
 	}
 	script := "ZOOCFGDIR=$1; shift\n" + zkEnvScript + `exec "$0" "$@"`
 	argv := append([]string{shell, "-c", script, self(), dir}, args...)
-	return fmt.Errorf("running %s: %w", shell, syscall.Exec(shell, argv, append(os.Environ(), zkEnvRead+"=1")))
+	return fmt.Errorf("running %s: %w", shell, syscall.Exec(shell, argv, append(os.Environ(), ZKEnvSourcedVariable+"=1")))
 }
 
 // checkScript refuses a file that the shell would skip in part. A server that starts without its flags can
@@ -90,8 +90,12 @@ func checkScript(shell, file string) error {
 	return nil
 }
 
-// installedConfDir is the configuration folder of the installation that this binary is in, or "".
-func installedConfDir() string {
+// ZKConfigDir returns ZooKeeper's configuration folder: ZOOCFGDIR, or else that of the installation that
+// contains this binary. It returns "" if there is neither.
+func ZKConfigDir(env *cli.Env) string {
+	if dir := env.Getenv("ZOOCFGDIR"); dir != "" {
+		return dir
+	}
 	for _, dir := range []string{installed("conf"), installed("etc/zookeeper")} {
 		if info, err := os.Stat(dir); err == nil && info.IsDir() {
 			return dir

@@ -25,8 +25,7 @@ func TestMain(m *testing.M) {
 		Hooks: cli.Hooks{Server: serve.Kafka, ZooKeeper: serve.ZooKeeper},
 	}
 	os.Exit(map[string]func(*cli.Env, []string) int{
-		"server": Serve, "zookeeper": ServeZooKeeper, "printenv": WithZKEnv(printenv), "doctor": Doctor,
-		"recover-quorum": RecoverQuorum, "storage": Storage,
+		"server": Serve, "zookeeper": ServeZooKeeper, "printenv": WithZKEnv(printenv),
 	}[env.Name](env, os.Args[2:]))
 }
 

@@ -27,7 +27,7 @@ func (x *examination) loadConfig(ctx context.Context) {
 	} else {
 		x.cfg, warnings, err = config.Load(x.o.File, x.o.Overrides)
 	}
-	if err != nil && IsZooKeeperConfig(x.o.File) {
+	if err != nil && isZooKeeperConfig(x.o.File) {
 		x.cfg = nil
 		x.examineZooKeeper(ctx)
 		return
@@ -56,8 +56,8 @@ func (x *examination) loadConfig(ctx context.Context) {
 	}
 }
 
-// IsZooKeeperConfig recognizes a zoo.cfg by its keys.
-func IsZooKeeperConfig(file string) bool {
+// isZooKeeperConfig recognizes a zoo.cfg by its keys.
+func isZooKeeperConfig(file string) bool {
 	text, err := os.ReadFile(file)
 	if err != nil {
 		return false

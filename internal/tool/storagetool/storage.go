@@ -1,4 +1,6 @@
-package daemon
+// Package storagetool holds kafka-storage and recover-quorum, the tools that format or rebuild the
+// directories of a stopped Kafka node.
+package storagetool
 
 import (
 	"fmt"

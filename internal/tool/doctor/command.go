@@ -1,7 +1,6 @@
-package daemon
+package doctor
 
 import (
-	"cmp"
 	"context"
 	"fmt"
 	"os"
@@ -10,18 +9,18 @@ import (
 
 	"github.com/kalda/kalda/internal/config/schema"
 	"github.com/kalda/kalda/internal/tool/cli"
-	"github.com/kalda/kalda/internal/tool/doctor"
+	"github.com/kalda/kalda/internal/tool/daemon"
 	"github.com/kalda/kalda/internal/tool/kclient"
 	"github.com/kalda/kalda/internal/tool/opt"
 )
 
-const doctorAbout = `Looks for what will go wrong, in a configuration and its data folders (the node may run
+const about = `Looks for what will go wrong, in a configuration and its data folders (the node may run
 or not) and in a running cluster. Changes nothing without --repair or --accept-loss.
 Usage: kalda doctor [server.properties | zoo.cfg] [options]
 Exit code: 0 all is well (there may be remarks), 1 warnings, 2 errors or a wrong command line.`
 
-func doctorSpec() *opt.Spec {
-	return &opt.Spec{About: doctorAbout, Flags: []opt.Flag{
+func commandSpec() *opt.Spec {
+	return &opt.Spec{About: about, Flags: []opt.Flag{
 		{
 			Name: "bootstrap-server", Short: "b", Arity: opt.Required, Arg: "host:port",
 			Help: "A running node to examine too; without a file, examine it alone.",
@@ -48,21 +47,9 @@ func doctorSpec() *opt.Spec {
 	}}
 }
 
-// printHelpOrVersion answers --help and --version on standard output, and reports whether one was given.
-func printHelpOrVersion(env *cli.Env, spec *opt.Spec, o *opt.Options) bool {
-	switch {
-	case o.Has("help"):
-		fmt.Fprintln(env.Out, spec.About)
-		spec.WriteHelp(env.Out)
-	case o.Has("version"):
-		fmt.Fprintln(env.Out, cli.VersionLine())
-	}
-	return o.Has("help", "version")
-}
-
-// Doctor is `kalda doctor`.
-func Doctor(env *cli.Env, args []string) int {
-	spec := doctorSpec()
+// Command is `kalda doctor`.
+func Command(env *cli.Env, args []string) int {
+	spec := commandSpec()
 	o, err := spec.Parse(args)
 	if err == nil && len(o.Rest) > 1 {
 		err = opt.Errorf("One file is expected, not %d", len(o.Rest))
@@ -71,10 +58,15 @@ func Doctor(env *cli.Env, args []string) int {
 	case err != nil:
 		env.Usage(spec, err.Error())
 		return 2
-	case printHelpOrVersion(env, spec, o):
+	case o.Has("help"):
+		fmt.Fprintln(env.Out, spec.About)
+		spec.WriteHelp(env.Out)
+		return 0
+	case o.Has("version"):
+		fmt.Fprintln(env.Out, cli.VersionLine())
 		return 0
 	}
-	in := &doctor.Options{
+	in := &Options{
 		Overrides: o.All("override"), Bootstrap: o.Or("bootstrap-server", ""),
 		Deep: o.Has("deep"), Repair: o.Has("repair"), AcceptLoss: o.Has("accept-loss"),
 	}
@@ -100,7 +92,7 @@ func Doctor(env *cli.Env, args []string) int {
 	}
 	ctx, stop := signal.NotifyContext(context.Background(), os.Interrupt)
 	defer stop()
-	r := doctor.Run(ctx, in)
+	r := Run(ctx, in)
 	if !o.Has("json") {
 		r.Text(env.Out, o.Has("verbose"))
 	} else if err := r.JSON(env.Out); err != nil {
@@ -113,10 +105,10 @@ func Doctor(env *cli.Env, args []string) int {
 // execWithServerFlags restarts the doctor with the flags that zkServer would give to a server. Like zkServer,
 // it runs only the scripts of the configuration folder, never those that merely lie beside some file.
 func execWithServerFlags(env *cli.Env, file string, args []string) error {
-	dir := cmp.Or(env.Getenv("ZOOCFGDIR"), installedConfDir())
-	if dir == "" || env.Getenv(zkEnvRead) != "" || !doctor.IsZooKeeperConfig(file) ||
+	dir := daemon.ZKConfigDir(env)
+	if dir == "" || env.Getenv(daemon.ZKEnvSourcedVariable) != "" || !isZooKeeperConfig(file) ||
 		!schema.SameFile(dir, filepath.Dir(file)) {
 		return nil
 	}
-	return execWithZKEnv(dir, append([]string{"doctor"}, args...))
+	return daemon.ExecWithZKEnv(dir, append([]string{"doctor"}, args...))
 }

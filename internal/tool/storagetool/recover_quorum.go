@@ -1,4 +1,4 @@
-package daemon
+package storagetool
 
 import (
 	"context"
@@ -44,7 +44,12 @@ func RecoverQuorum(env *cli.Env, args []string) int {
 	switch {
 	case err != nil:
 		return env.Usage(spec, err.Error())
-	case printHelpOrVersion(env, spec, o):
+	case o.Has("help"):
+		fmt.Fprintln(env.Out, spec.About)
+		spec.WriteHelp(env.Out)
+		return 0
+	case o.Has("version"):
+		fmt.Fprintln(env.Out, cli.VersionLine())
 		return 0
 	case len(o.Rest) != 1:
 		return env.Usage(spec, "Name the node's server.properties.")

@@ -1,4 +1,4 @@
-package daemon
+package tool
 
 import (
 	"bufio"
@@ -20,7 +20,7 @@ func TestDoctorsAdviceOnADeadQuorumLeadsToAStart(t *testing.T) {
 	dir, ports := t.TempDir(), []int{porttest.Port(t), porttest.Port(t)}
 	run := func(wantCode int, want string, args ...string) string {
 		t.Helper()
-		cmd := command(t, append([]string{self()}, args...)...)
+		cmd := kaldaCommand(t, args...)
 		out, _ := cmd.CombinedOutput()
 		if cmd.ProcessState.ExitCode() != wantCode || !strings.Contains(string(out), want) {
 			t.Fatalf("%v: exit code %d, want %d and %q:\n%s", args, cmd.ProcessState.ExitCode(), wantCode, want, out)
@@ -28,12 +28,16 @@ func TestDoctorsAdviceOnADeadQuorumLeadsToAStart(t *testing.T) {
 		return string(out)
 	}
 	start := func(file string) (await func(text string), kill func()) {
-		cmd := command(t, self(), "server", file)
+		cmd := kaldaCommand(t, "server", file)
 		out, err := cmd.StdoutPipe()
 		check(t, errors.Join(err, cmd.Start()))
 		lines := bufio.NewScanner(out)
 		return func(text string) {
-			awaitLine(t, lines, text)
+			for !strings.Contains(lines.Text(), text) {
+				if !lines.Scan() {
+					t.Fatalf("the log ended without %q", text)
+				}
+			}
 			go func() { _, _ = io.Copy(io.Discard, out) }()
 		}, func() { _, _ = cmd.Process.Kill(), cmd.Wait() }
 	}
