@@ -17,7 +17,8 @@ var withAuthorizer = []string{
 	"authorizer.class.name=org.apache.kafka.metadata.authorizer.StandardAuthorizer", "super.users=User:ANONYMOUS",
 }
 
-// expectOutput runs a command line and returns the submatches of want in its output, which ends with the exit code.
+// expectOutput runs a command line and returns the submatches of want in its output, which ends with the exit
+// code.
 func expectOutput(t *testing.T, line, input, want string) []string {
 	t.Helper()
 	var out bytes.Buffer

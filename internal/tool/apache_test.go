@@ -22,11 +22,11 @@ import (
 	"github.com/kalda/kalda/test/compat/tools/transcript"
 )
 
-// asTool makes the test's binary the program that it tests.
+// asTool is the environment variable that makes the test binary act as the kalda command.
 const asTool = "KALDA_TEST_AS_TOOL"
 
-// What Apache's tools answered, asked on Apache's broker, our tools answer on our node.
-func TestTools_AnswerAsApaches(t *testing.T) {
+// Kalda's tools print against a Kalda node what Apache's tools printed against Apache's broker.
+func TestTools_MatchApacheTranscripts(t *testing.T) {
 	files, err := filepath.Glob("testdata/apache/*.txt")
 	if err != nil || len(files) == 0 {
 		t.Fatal("no transcripts", err)
@@ -55,13 +55,13 @@ func TestTools_AnswerAsApaches(t *testing.T) {
 	}
 }
 
-// aNode starts a node for the test and returns its address.
-func aNode(t *testing.T) string {
+// startDefaultNode starts a node for the test and returns its address.
+func startDefaultNode(t *testing.T) string {
 	t.Helper()
-	return nodeOn(t, "127.0.0.1:0")
+	return startNodeAt(t, "127.0.0.1:0")
 }
 
-func nodeOn(t *testing.T, clients string) string {
+func startNodeAt(t *testing.T, clients string) string {
 	t.Helper()
 	return startNode(t, clients).Addr("PLAINTEXT").String()
 }
@@ -92,14 +92,14 @@ func startNode(t *testing.T, clients string, overrides ...string) *node.Node {
 	return n
 }
 
-// firstWord tells that something was written.
-type firstWord struct {
-	once sync.Once
-	said chan struct{}
+// writeNotifier discards its input, and closes written at the first write.
+type writeNotifier struct {
+	once    sync.Once
+	written chan struct{}
 }
 
-func (w *firstWord) Write(b []byte) (int, error) {
-	w.once.Do(func() { close(w.said) })
+func (w *writeNotifier) Write(b []byte) (int, error) {
+	w.once.Do(func() { close(w.written) })
 	return len(b), nil
 }
 
@@ -116,15 +116,15 @@ func pressCtrlC(t *testing.T) {
 
 // What was typed before Ctrl-C is sent, and the exit code is a JVM's.
 func TestConsoleProducer_Interrupted(t *testing.T) {
-	at := aNode(t)
+	addr := startDefaultNode(t)
 	in, typed := io.Pipe()
 	var out, errs bytes.Buffer
 	env := &cli.Env{In: in, Out: &out, Err: &errs, Getenv: os.Getenv}
 	code := make(chan int, 1)
 	go func() {
-		code <- Dispatch(env, []string{"kalda", "console-producer", "--bootstrap-server", at, "--topic", "t"})
+		code <- Dispatch(env, []string{"kalda", "console-producer", "--bootstrap-server", addr, "--topic", "t"})
 	}()
-	for _, line := range []string{"three\n", "four\n"} { // when the second is taken the first is sent
+	for _, line := range []string{"three\n", "four\n"} { // Once the second is read, the first was sent.
 		if _, err := io.WriteString(typed, line); err != nil {
 			t.Fatal(err)
 		}
@@ -135,7 +135,7 @@ func TestConsoleProducer_Interrupted(t *testing.T) {
 	}
 	out.Reset()
 	env.In = strings.NewReader("")
-	Dispatch(env, []string{"kalda", "get-offsets", "--bootstrap-server", at, "--topic", "t"})
+	Dispatch(env, []string{"kalda", "get-offsets", "--bootstrap-server", addr, "--topic", "t"})
 	if got := out.String(); got != "t:0:1\n" && got != "t:0:2\n" {
 		t.Errorf("%q", got)
 	}
@@ -143,10 +143,10 @@ func TestConsoleProducer_Interrupted(t *testing.T) {
 
 // Consumers end at Ctrl-C with a JVM's exit code, too.
 func TestConsoleConsumers_Interrupted(t *testing.T) {
-	at := aNode(t)
+	addr := startDefaultNode(t)
 	call := func(env *cli.Env, args ...string) int {
 		env.Getenv = os.Getenv
-		return Dispatch(env, append([]string{"kalda", args[0], "--bootstrap-server", at}, args[1:]...))
+		return Dispatch(env, append([]string{"kalda", args[0], "--bootstrap-server", addr}, args[1:]...))
 	}
 	for _, args := range [][]string{
 		{"console-producer", "--topic", "t"},
@@ -164,11 +164,11 @@ func TestConsoleConsumers_Interrupted(t *testing.T) {
 		{"console-consumer", "--topic", "t", "--from-beginning"},
 		{"console-share-consumer", "--topic", "t", "--group", "g"},
 	} {
-		printed := &firstWord{said: make(chan struct{})}
+		printed := &writeNotifier{written: make(chan struct{})}
 		var errs bytes.Buffer
 		code := make(chan int, 1)
 		go func() { code <- call(&cli.Env{In: strings.NewReader(""), Out: printed, Err: &errs}, args...) }()
-		<-printed.said
+		<-printed.written
 		pressCtrlC(t)
 		if c := <-code; c != 130 || !strings.Contains(errs.String(), "Processed a total of 1 messages") {
 			t.Errorf("%s: exit code %d: %s", args[0], c, &errs)
@@ -176,21 +176,21 @@ func TestConsoleConsumers_Interrupted(t *testing.T) {
 	}
 }
 
-// Scripts that start a server run a tool at once, and count on it to wait, as Apache's do.
+// Scripts run a tool right after starting a server, and rely on it to wait as Apache's tools do.
 func TestTools_WaitForAServer(t *testing.T) {
 	for _, args := range [][]string{
 		{"kafka-topics", "--create", "--topic", "t", "--bootstrap-server"},
 		{"kafka-console-producer", "--topic", "t", "--sync", "--bootstrap-server"},
 	} {
 		t.Run(args[0], func(t *testing.T) {
-			at := porttest.Addr(t)
+			addr := porttest.Addr(t)
 			var out bytes.Buffer
-			refused := &firstWord{said: make(chan struct{})}
+			refused := &writeNotifier{written: make(chan struct{})}
 			env := &cli.Env{In: strings.NewReader("hello\n"), Out: &out, Err: refused, Getenv: os.Getenv}
 			code := make(chan int, 1)
-			go func() { code <- Dispatch(env, append([]string{"kalda"}, append(args, at)...)) }()
-			<-refused.said
-			nodeOn(t, at)
+			go func() { code <- Dispatch(env, append([]string{"kalda"}, append(args, addr)...)) }()
+			<-refused.written
+			startNodeAt(t, addr)
 			if c := <-code; c != 0 {
 				t.Errorf("exit code %d: %s", c, &out)
 			}

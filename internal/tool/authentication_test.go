@@ -10,7 +10,7 @@ import (
 	"github.com/kalda/kalda/internal/transport/porttest"
 )
 
-func TestToolsConnectSecurelyOrSayWhyNot(t *testing.T) {
+func TestToolsConnectSecurelyOrReportTheCause(t *testing.T) {
 	const module = "sasl.jaas.config=org.apache.kafka.common.security.plain.PlainLoginModule required username=a "
 	ca, addr := certtest.NewCA(t), porttest.Addr(t)
 	startNode(t, addr, "listener.security.protocol.map=PLAINTEXT:SASL_SSL,CONTROLLER:PLAINTEXT",
@@ -38,7 +38,7 @@ func TestToolsConnectSecurelyOrSayWhyNot(t *testing.T) {
 				continue // Like Apache's, a consumer without security keeps trying.
 			}
 			args := append(strings.Fields("kalda "+command), "--bootstrap-server", addr, "--command-config", file)
-			out, errs, code := try(t, "record\n", args...)
+			out, errs, code := runKalda(t, "record\n", args...)
 			succeeded := code == 0 || command == "doctor" && code == 1 // It may warn of this machine.
 			if succeeded != (c.want == "") || !strings.Contains(out+errs, c.want) {
 				t.Errorf("%s with %q: exit code %d, want %q in:\n%s%s", command, c.change, code, c.want, out, errs)

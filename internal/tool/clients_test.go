@@ -13,7 +13,7 @@ import (
 	"github.com/kalda/kalda/internal/tool/cli"
 )
 
-// lockedBuffer takes the output of a tool and of its client's goroutines.
+// lockedBuffer collects the output of a tool and of its client's goroutines.
 type lockedBuffer struct {
 	mu sync.Mutex
 	b  strings.Builder
@@ -28,7 +28,7 @@ func (l *lockedBuffer) Write(p []byte) (int, error) {
 // toolsOnNode starts a node, and returns a function that runs a tool against it and expects exit code 0.
 func toolsOnNode(t *testing.T) func(line, stdin string) (out, errs string) {
 	t.Helper()
-	at := aNode(t)
+	addr := startDefaultNode(t)
 	vars := map[string]string{"KALDA_PRINT_CLIENT_SETTINGS": "1"}
 	return func(line, stdin string) (string, string) {
 		t.Helper()
@@ -36,14 +36,14 @@ func toolsOnNode(t *testing.T) func(line, stdin string) (out, errs string) {
 		env := &cli.Env{
 			In: strings.NewReader(stdin), Out: &out, Err: &errs, Getenv: func(name string) string { return vars[name] },
 		}
-		if code := Dispatch(env, strings.Fields("kalda "+line+" --bootstrap-server "+at)); code != 0 {
+		if code := Dispatch(env, strings.Fields("kalda "+line+" --bootstrap-server "+addr)); code != 0 {
 			t.Fatalf("%s: exit code %d\n%s%s", line, code, &out.b, &errs.b)
 		}
 		return out.b.String(), errs.b.String()
 	}
 }
 
-// Each tool's clients have the effective settings that Apache Kafka 4.4.0's log for the same command line.
+// Each tool's clients have the effective settings that Apache Kafka 4.4.0 logs for the same command line.
 // test/compat/tools/ClientSettings.java recorded those that differ from the defaults, which kclient compares.
 func TestClientSettings_AsApache(t *testing.T) {
 	t.Parallel()

@@ -8,8 +8,7 @@ import (
 func TestClusterRefusals(t *testing.T) {
 	const b = " --bootstrap-server localhost:1"
 	for line, want := range map[string]string{
-		"kafka-cluster cluster-id": "one of the arguments --bootstrap-server/-b " +
-			"--bootstrap-controller/-C",
+		"kafka-cluster cluster-id":            "one of the arguments --bootstrap-server/-b --bootstrap-controller/-C",
 		"kafka-groups" + b:                    "Command must include exactly one action: --list.",
 		"kafka-groups --list":                 `Missing required argument "[bootstrap-server]"`,
 		"kafka-metadata-quorum describe" + b:  "One of --status or --replication must be specified",
@@ -17,7 +16,7 @@ func TestClusterRefusals(t *testing.T) {
 		"kafka-broker-api-versions --foo":     "foo is not a recognized option",
 		"kafka-features describe --node-id 1": "one of the arguments",
 	} {
-		_, errs, code := try(t, "", append([]string{"kalda"}, strings.Fields(line)...)...)
+		_, errs, code := runKalda(t, "", append([]string{"kalda"}, strings.Fields(line)...)...)
 		if code != 1 || !strings.Contains(errs, want) {
 			t.Errorf("%s: %d %q, want %q", line, code, errs, want)
 		}
@@ -28,16 +27,16 @@ func TestClusterRefusals(t *testing.T) {
 func TestToolsAskControllers(t *testing.T) {
 	n := startNode(t, "127.0.0.1:0")
 	const dir = " -d AAAAAAAAAAAAAAAAAAAAAQ"
-	for _, at := range []string{
+	for _, addr := range []string{
 		" --bootstrap-server " + n.Addr("PLAINTEXT").String(), " --bootstrap-controller " + n.Addr("CONTROLLER").String(),
 	} {
 		for line, want := range map[string]string{
-			"kafka-metadata-quorum" + at + " describe --status": "LeaderId:               1\n",
-			"kafka-cluster cluster-id" + at:                     "Cluster ID: ",
-			"kafka-metadata-quorum" + at + " remove-controller -i 1" + dir: "org.apache.kafka.common.errors." +
-				"UnsupportedVersionException: The voters are static. Upgrade the feature kraft.version to 1 first.\n",
+			"kafka-metadata-quorum" + addr + " describe --status": "LeaderId:               1\n",
+			"kafka-cluster cluster-id" + addr:                     "Cluster ID: ",
+			"kafka-metadata-quorum" + addr + " remove-controller -i 1" + dir: "org.apache.kafka.common.errors.UnsupportedVersionException: " +
+				"The voters are static. Upgrade the feature kraft.version to 1 first.\n",
 		} {
-			out, errs, _ := try(t, "", append([]string{"kalda"}, strings.Fields(line)...)...)
+			out, errs, _ := runKalda(t, "", append([]string{"kalda"}, strings.Fields(line)...)...)
 			if !strings.Contains(out+errs, want) {
 				t.Errorf("%s: %q %q", line, out, errs)
 			}

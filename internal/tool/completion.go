@@ -17,8 +17,8 @@ Prints a script that completes kalda's tools, their sub-commands and their flags
   zsh, in ~/.zshrc after compinit:   eval "$(kalda completion zsh)"
 `
 
-// The scripts hold no list of their own. They ask the binary that is being completed, so they stay right
-// after an upgrade. Where it offers nothing, the shell completes file names.
+// The scripts hold no list of their own. They ask the binary that is being completed, so they stay correct
+// after an upgrade. If it offers nothing, the shell completes file names.
 const (
 	bashCompletion = `_kalda() {
   local word
@@ -40,7 +40,7 @@ if [[ ${funcstack[1]-} == _kalda ]]; then _kalda "$@"; else compdef _kalda kalda
 `
 )
 
-// completion prints a shell's script. With --words it answers that script.
+// completion prints a shell's script. That script calls it with --words to get the candidates.
 func completion(env *cli.Env, args []string) int {
 	switch {
 	case len(args) > 1 && args[0] == "--words":
@@ -71,7 +71,7 @@ func complete(earlier []string, prefix string) []string {
 	if strings.HasPrefix(earlier[0], "--") {
 		earlier = append([]string{"server"}, earlier...)
 	}
-	t := find(earlier[0])
+	t := findTool(earlier[0])
 	if t == nil {
 		return nil
 	}
@@ -97,7 +97,7 @@ func complete(earlier []string, prefix string) []string {
 	return withPrefix(words, prefix)
 }
 
-// completeTool offers the names without "kafka-", unless none of those fits.
+// completeTool offers the names without "kafka-", or the full names if none of those matches.
 func completeTool(prefix string) []string {
 	var short, full []string
 	for _, t := range Tools() {

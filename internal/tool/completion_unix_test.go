@@ -12,9 +12,9 @@ import (
 	"time"
 )
 
-// typist starts the shell $1 on a terminal, and types each later argument as a line. It waits for the line
-// that kalda's stand-in prints, and copies it out.
-const typist = `zmodload zsh/zpty || exit 1
+// typeLinesScript starts the shell $1 on a terminal, and types each later argument as a line. It waits for
+// the line that the fake kalda script prints, and writes it to standard output.
+const typeLinesScript = `zmodload zsh/zpty || exit 1
 zpty shell "$1"
 shift
 for keys; do
@@ -31,8 +31,8 @@ func TestCompletion_InShells(t *testing.T) {
 		t.Fatal(err)
 	}
 	dir := t.TempDir()
-	standIn := "#!/bin/sh\n[ \"$1\" = completion ] && " + asTool + "=1 exec '" + self + "' \"$@\"\necho \"RAN<$*>\"\n"
-	for name, text := range map[string]string{"kalda": standIn, "my.properties": ""} {
+	fakeKalda := "#!/bin/sh\n[ \"$1\" = completion ] && " + asTool + "=1 exec '" + self + "' \"$@\"\necho \"RAN<$*>\"\n"
+	for name, text := range map[string]string{"kalda": fakeKalda, "my.properties": ""} {
 		if err := os.WriteFile(filepath.Join(dir, name), []byte(text), 0o700); err != nil {
 			t.Fatal(err)
 		}
@@ -51,7 +51,7 @@ func TestCompletion_InShells(t *testing.T) {
 			}
 			ctx, cancel := context.WithTimeout(t.Context(), 2*time.Minute)
 			defer cancel()
-			cmd := exec.CommandContext(ctx, "zsh", "-fc", typist, "typist", c.shell, c.load+"; kalda loaded",
+			cmd := exec.CommandContext(ctx, "zsh", "-fc", typeLinesScript, "typist", c.shell, c.load+"; kalda loaded",
 				"kalda topi\t--bootstrap-s\tlocalhost:1 --cre\t", "./kalda stor\tfor\t--conf\tmy.p\t")
 			cmd.Dir = dir
 			cmd.Env = []string{"PATH=" + dir + ":" + os.Getenv("PATH"), "HOME=" + dir, "TERM=dumb"}

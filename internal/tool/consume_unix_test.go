@@ -13,11 +13,11 @@ import (
 )
 
 func TestConsume_AFurtherSignalEndsABlockedWrite(t *testing.T) {
-	at := aNode(t)
-	try(t, strings.Repeat("x", 900_000), patient("produce t -b "+at)...)
+	addr := startDefaultNode(t)
+	runKalda(t, strings.Repeat("x", 900_000), withLongTimeout("produce t -b "+addr)...)
 	ctx, cancel := context.WithTimeout(t.Context(), 2*time.Minute)
 	defer cancel()
-	cmd := exec.CommandContext(ctx, os.Args[0], patient("consume t -b " + at)[1:]...)
+	cmd := exec.CommandContext(ctx, os.Args[0], withLongTimeout("consume t -b " + addr)[1:]...)
 	cmd.Env = append(os.Environ(), asTool+"=1")
 	out, err := cmd.StdoutPipe()
 	if err == nil {

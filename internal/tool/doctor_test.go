@@ -21,14 +21,14 @@ func TestDoctor(t *testing.T) {
 		"--help":                       {"--bootstrap-server", 0},
 		"--version":                    {cli.KafkaVersion, 0},
 		"--bogus":                      {"bogus is not a recognized option", 2},
-		"a b":                          {"One file is expected", 2},
+		"a b":                          {"at most one configuration file", 2},
 		"-b nohost":                    {"Invalid url", 2},
-		"-b 127.0.0.1:1":               {"can't be dialled", 2},
+		"-b 127.0.0.1:1":               {"cannot connect to the bootstrap server", 2},
 		file:                           {"ERROR    config: Invalid value x", 2},
 		file + " --json":               {`"errors": 1`, 2},
 		file + " --override node.id=y": {"Invalid value y", 2},
 	} {
-		out, errs, code := try(t, "", append([]string{"kalda", "doctor"}, strings.Fields(line)...)...)
+		out, errs, code := runKalda(t, "", append([]string{"kalda", "doctor"}, strings.Fields(line)...)...)
 		if code != want.code || !strings.Contains(out+errs, want.text) {
 			t.Errorf("doctor %s: %d\n%s%s", line, code, out, errs)
 		}

@@ -10,11 +10,11 @@ import (
 	"github.com/google/go-cmp/cmp"
 )
 
-// dumpFolder puts the folder together that testdata/golden/dump/dump.txt was made from, and moves into it.
+// dumpFolder builds the folder that testdata/golden/dump/dump.txt was made from, and changes into it.
 func dumpFolder(t *testing.T) (dir string) {
 	t.Helper()
 	dir = t.TempDir()
-	put := func(name string, data []byte) {
+	write := func(name string, data []byte) {
 		path := filepath.Join(dir, "in", name)
 		if err := os.MkdirAll(filepath.Dir(path), 0o700); err != nil {
 			t.Fatal(err)
@@ -23,60 +23,60 @@ func dumpFolder(t *testing.T) (dir string) {
 			t.Fatal(err)
 		}
 	}
-	take := func(path string) []byte {
+	read := func(path string) []byte {
 		data, err := os.ReadFile(path)
 		if err != nil {
 			t.Fatal(err)
 		}
 		return data
 	}
-	folder := func(from, to string) {
+	copyFolder := func(from, to string) {
 		files, err := filepath.Glob(filepath.Join(from, "0*"))
 		if err != nil || len(files) == 0 {
 			t.Fatal(from, err)
 		}
 		for _, f := range files {
-			put(filepath.Join(to, filepath.Base(f)), take(f))
+			write(filepath.Join(to, filepath.Base(f)), read(f))
 		}
 	}
 	const logs, quorum = "../disk/seglog/testdata/golden/clean/", "../quorum/testdata/golden/"
 	for _, name := range []string{"txn-0", "stamped-0", "plain-gzip-0"} {
-		folder(logs+name, name)
+		copyFolder(logs+name, name)
 	}
 	for _, name := range []string{"standalone", "static"} {
-		folder(quorum+name+"/__cluster_metadata-0", name)
+		copyFolder(quorum+name+"/__cluster_metadata-0", name)
 	}
 	for _, n := range []string{"7", "25", "28", "29", "37", "45"} {
-		put("group/"+strings.Repeat("0", 20-len(n))+n+".log",
-			take("../format/record/testdata/golden/group/consumer_offsets-"+n+".log"))
+		write("group/"+strings.Repeat("0", 20-len(n))+n+".log",
+			read("../format/record/testdata/golden/group/consumer_offsets-"+n+".log"))
 	}
 	const first = "/00000000000000000000.log"
 	for to, from := range map[string]string{
 		"t": "transaction", "s": "share", "r": "remote", "sg": "share-group",
 		"cg": "consumer-group",
 	} {
-		put(to+first, take("testdata/golden/dump/"+from+".log"))
+		write(to+first, read("testdata/golden/dump/"+from+".log"))
 	}
 	for _, ext := range []string{"index", "log", "timeindex"} {
-		put("txn-0/00000000000000000099."+ext, nil)
+		write("txn-0/00000000000000000099."+ext, nil)
 	}
-	damaged(put, take(logs+"txn-0/00000000000000000005.log"), take(logs+"txn-0/00000000000000000005.index"),
-		take(logs+"txn-0/00000000000000000005.timeindex"))
+	writeDamagedFiles(write, read(logs+"txn-0/00000000000000000005.log"), read(logs+"txn-0/00000000000000000005.index"),
+		read(logs+"txn-0/00000000000000000005.timeindex"))
 	t.Chdir(dir)
 	return dir
 }
 
-// damaged makes a segment that is cut off, one with a wrong byte, and an index with a wrong offset.
-func damaged(put func(string, []byte), log, index, times []byte) {
-	put("bad/00000000000000000005.log", log[:1000])
+// writeDamagedFiles writes a truncated segment, one with a wrong byte, and an index with a wrong offset.
+func writeDamagedFiles(write func(string, []byte), log, index, times []byte) {
+	write("bad/00000000000000000005.log", log[:1000])
 	log[140] = 'X'
-	put("bad/00000000000000000100.log", log)
+	write("bad/00000000000000000100.log", log)
 	index[3] = 'X'
-	put("bad/00000000000000000005.index", index)
-	put("bad/00000000000000000005.timeindex", times)
+	write("bad/00000000000000000005.index", index)
+	write("bad/00000000000000000005.timeindex", times)
 }
 
-// Every line, every complaint and every exit code is that of Apache Kafka 4.4.0's tool.
+// Every line, every error message and every exit code is that of Apache Kafka 4.4.0's tool.
 func TestDumpAsApache(t *testing.T) {
 	golden, err := os.ReadFile("testdata/golden/dump/dump.txt")
 	if err != nil {
@@ -102,7 +102,7 @@ func TestDumpAsApache(t *testing.T) {
 				code, _ = strconv.Atoi(text)
 			}
 		}
-		out, errs, got := try(t, "", append([]string{"kalda"}, strings.Fields(command)...)...)
+		out, errs, got := runKalda(t, "", append([]string{"kalda"}, strings.Fields(command)...)...)
 		if diff := cmp.Diff(wantOut.String(), out); diff != "" || got != code {
 			t.Errorf("%s: exit code %d, want %d\n%s", command, got, code, diff)
 		}
@@ -112,7 +112,7 @@ func TestDumpAsApache(t *testing.T) {
 	}
 }
 
-// FuzzDump shows files of any content with every decoder: damaged ones are what the tool is for.
+// FuzzDump dumps arbitrary files with every decoder, because the tool is meant for damaged files.
 func FuzzDump(f *testing.F) {
 	names := []string{
 		"00000000000000000000.log", "00000000000000000005-0000000001.checkpoint", "00000000000000000000.index",
@@ -147,11 +147,11 @@ func FuzzDump(f *testing.F) {
 			}
 			return path
 		}
-		write(names[0], log) // what an index belongs to
+		write(names[0], log) // An index needs its segment.
 		file := write(names[int(name)%len(names)], content)
-		_, errs, code := try(t, "", "kalda", "dump-log", "--files", file, flags[int(flag)%len(flags)])
+		_, errs, code := runKalda(t, "", "kalda", "dump-log", "--files", file, flags[int(flag)%len(flags)])
 		if code != 0 && errs == "" {
-			t.Fatalf("exit code %d without a word", code)
+			t.Fatalf("exit code %d without an error message", code)
 		}
 	})
 }

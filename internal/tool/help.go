@@ -13,7 +13,7 @@ import (
 
 const helpHead = `Kalda is Apache Kafka and Apache ZooKeeper in one binary: servers and command-line tools.
 
-  kalda                        start a node here: clients on 9092, data in ./data
+  kalda                        start a Kafka node on port 9092, with its data in ./data
   kalda <tool> [arguments]     run a tool; "kafka-" and ".sh" may be left out
   kalda help <tool>            show a tool's flags
 `
@@ -22,8 +22,8 @@ const helpTail = `
 A link to this binary that is named like a tool (kafka-topics.sh) runs that tool.
 `
 
-// help lists the tools, or shows one tool's flags. --names gives the bare names of Apache's, one a line,
-// which the packaging script reads.
+// help lists the tools, or shows one tool's flags. With --names it prints only the names of the tools that
+// Apache also has, one per line, for the packaging script.
 func help(env *cli.Env, args []string) int {
 	if len(args) > 0 && !strings.HasPrefix(args[0], "-") {
 		return helpOnTool(env, args[0], args[1:])
@@ -49,7 +49,7 @@ func help(env *cli.Env, args []string) int {
 }
 
 func helpOnTool(env *cli.Env, name string, rest []string) int {
-	t := find(name)
+	t := findTool(name)
 	if t == nil {
 		return reportUnknownTool(env, name)
 	}
@@ -66,7 +66,7 @@ func helpOnTool(env *cli.Env, name string, rest []string) int {
 func helpText(t *Tool, subcommand ...string) string {
 	switch t.Name { // These do not answer --help with a text about themselves.
 	case "kafka-run-class":
-		return "Usage: kafka-run-class CLASS [arguments]\n\nRuns the tool that has this class in Apache Kafka.\n"
+		return "Usage: kafka-run-class CLASS [arguments]\n\nRuns the tool whose main class in Apache Kafka is CLASS.\n"
 	case "version":
 		return "Usage: kalda version [--short]\n\n  --short   print only Kalda's own version\n"
 	case "help":
@@ -75,12 +75,13 @@ func helpText(t *Tool, subcommand ...string) string {
 		return "Usage: zkServer [--config <conf-dir>] " + daemon.ZKServerActions + " [zoo.cfg]\n"
 	}
 	var text bytes.Buffer
-	run(&cli.Env{In: strings.NewReader(""), Out: &text, Err: &text, Getenv: func(string) string { return "" }},
+	noVariables := func(string) string { return "" }
+	runTool(&cli.Env{In: strings.NewReader(""), Out: &text, Err: &text, Getenv: noVariables},
 		t, append(subcommand, "--help"))
 	return text.String()
 }
 
-// subcommands returns those that the usage line of cli.RunSubcommands lists in a help text.
+// subcommands returns the sub-commands in the usage line that cli.RunSubcommands writes into a help text.
 func subcommands(text string) []string {
 	m := regexp.MustCompile(`^usage: .* \{(\S+)\} \.\.\.\n`).FindStringSubmatch(text)
 	if m == nil {
@@ -89,8 +90,8 @@ func subcommands(text string) []string {
 	return strings.Split(m[1], ",")
 }
 
-// subcommandIndex returns the first of the words that is a sub-command in a help text, or -1. No other word
-// may be passed to helpText, because the tool could act on it.
+// subcommandIndex returns the index of the first word that is a sub-command in a help text, or -1. No other
+// word may be passed to helpText, because the tool could act on it.
 func subcommandIndex(text string, words []string) int {
 	known := subcommands(text)
 	return slices.IndexFunc(words, func(word string) bool { return slices.Contains(known, word) })

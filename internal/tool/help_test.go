@@ -11,7 +11,7 @@ import (
 )
 
 func TestHelp_IsGroupedByTask(t *testing.T) {
-	out, _, code := try(t, "", "kalda", "help")
+	out, _, code := runKalda(t, "", "kalda", "help")
 	for task, tool := range map[string]string{
 		"Run servers": "dev", "Write and read records": "consume", "Operate a cluster": "kafka-reassign-partitions",
 	} {
@@ -23,18 +23,18 @@ func TestHelp_IsGroupedByTask(t *testing.T) {
 
 func TestHelp_OnAToolSucceeds(t *testing.T) {
 	for _, tool := range Tools() {
-		out, errs, code := try(t, "", "kalda", "help", tool.Name)
+		out, errs, code := runKalda(t, "", "kalda", "help", tool.Name)
 		if code != 0 || errs != "" || len(out) < 40 || strings.HasPrefix(out, helpHead) {
 			t.Errorf("help %s: %d %q %q", tool.Name, code, out, errs)
 		}
 	}
-	if out, _, code := try(t, "", "kalda", "help", "storage", "format"); code != 0 || !strings.Contains(out, "--cluster-id") {
+	if out, _, code := runKalda(t, "", "kalda", "help", "storage", "format"); code != 0 || !strings.Contains(out, "--cluster-id") {
 		t.Errorf("a sub-command: %d %q", code, out)
 	}
-	if _, errs, code := try(t, "", "kalda", "help", "topicz"); code != 1 || !strings.Contains(errs, "kafka-topics?") {
+	if _, errs, code := runKalda(t, "", "kalda", "help", "topicz"); code != 1 || !strings.Contains(errs, "kafka-topics?") {
 		t.Errorf("no such tool: %d %q", code, errs)
 	}
-	if _, _, code := try(t, "", "kalda", "topics", "--help"); code != 1 {
+	if _, _, code := runKalda(t, "", "kalda", "topics", "--help"); code != 1 {
 		t.Errorf("--help exits with %d, and Apache's with 1", code)
 	}
 }
@@ -73,7 +73,7 @@ func TestCompletion_Words(t *testing.T) {
 		"nothing --":            "",
 		"features --bootstrap-server h:1 upgrade --dry": "--dry-run",
 	} {
-		out, errs, code := try(t, "", append([]string{"kalda", "completion", "--words"}, strings.Split(line, " ")...)...)
+		out, errs, code := runKalda(t, "", append([]string{"kalda", "completion", "--words"}, strings.Split(line, " ")...)...)
 		if got := strings.Join(strings.Fields(out), " "); got != want || errs != "" || code != 0 {
 			t.Errorf("%q: %q, want %q; %d %q", line, got, want, code, errs)
 		}

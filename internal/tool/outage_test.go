@@ -18,8 +18,8 @@ import (
 	"github.com/kalda/kalda/internal/transport"
 )
 
-// outageCase is a command that runs while broker 3 of three is out. Broker 3 led the topic t, which is on all
-// brokers, and has the only replica of split-1. Broker 1 has split-0.
+// outageCase is a command that runs while broker 3 of three is unavailable. Broker 3 led the topic t, which
+// is on all brokers, and has the only replica of split-1. Broker 1 has split-0.
 type outageCase struct {
 	line      string // an argument in braces is passed as a file
 	want      string // regular expression for the output, once the cluster has noticed the outage
@@ -114,15 +114,15 @@ func outageCases() []outageCase {
 	}
 }
 
-// outageRig runs tools on a cluster's network. Broker 3 is their first bootstrap server.
-type outageRig struct {
+// outageRunner runs tools on a cluster's network. Broker 3 is their first bootstrap server.
+type outageRunner struct {
 	transport.Network
 	t       *testing.T
 	servers []string // IP addresses, because the tools look up names
 	paused  bool     // broker 3 accepts connections and answers nothing
 }
 
-func (r *outageRig) Dial(ctx context.Context, addr string) (net.Conn, error) {
+func (r *outageRunner) Dial(ctx context.Context, addr string) (net.Conn, error) {
 	if host, _, _ := net.SplitHostPort(addr); r.paused && (host == "node3" || host == r.servers[0]) {
 		client, server := net.Pipe()
 		go io.Copy(io.Discard, server) // It ends when the client closes.
@@ -149,9 +149,9 @@ func (l *lockedText) String() string {
 	return l.text.String()
 }
 
-func (r *outageRig) run(line string) string {
-	at := func(port string) string { return strings.Join(r.servers, port+",") + port }
-	words := strings.Fields(strings.Replace(line, "CONTROLLERS", at(":9093"), 1))
+func (r *outageRunner) run(line string) string {
+	serversOnPort := func(port string) string { return strings.Join(r.servers, port+",") + port }
+	words := strings.Fields(strings.Replace(line, "CONTROLLERS", serversOnPort(":9093"), 1))
 	for i, word := range words {
 		if strings.HasPrefix(word, "{") {
 			words[i] = filepath.Join(r.t.TempDir(), "plan.json")
@@ -161,7 +161,7 @@ func (r *outageRig) run(line string) string {
 		}
 	}
 	argv := []string{"kafka-" + words[0]}
-	switch bootstrap := []string{"--bootstrap-server", at(":9092")}; {
+	switch bootstrap := []string{"--bootstrap-server", serversOnPort(":9092")}; {
 	case strings.Contains(line, "CONTROLLERS"):
 		argv = append(argv, words[1:]...)
 	case words[0] == "cluster":
@@ -174,8 +174,8 @@ func (r *outageRig) run(line string) string {
 	return out.String()
 }
 
-func newOutageRig(t *testing.T, c *clustertest.Cluster) *outageRig {
-	r := &outageRig{Network: c.Net.Host(clustertest.ClientHost), t: t}
+func newOutageRunner(t *testing.T, c *clustertest.Cluster) *outageRunner {
+	r := &outageRunner{Network: c.Net.Host(clustertest.ClientHost), t: t}
 	for _, id := range []int32{3, 1, 2} {
 		r.servers = append(r.servers, c.Node(id).Server().Addr("PLAINTEXT").IP.String())
 	}
@@ -195,8 +195,8 @@ func newOutageRig(t *testing.T, c *clustertest.Cluster) *outageRig {
 	return r
 }
 
-// check runs all cases at once, so that each meets the same moment of the outage.
-func (r *outageRig) check(kraft, noticed bool) {
+// check runs all cases at once, so that all see the same moment of the outage.
+func (r *outageRunner) check(kraft, noticed bool) {
 	warnings := regexp.MustCompile(`(?m)^WARN Connection to .*\n`)
 	var running sync.WaitGroup
 	for _, c := range outageCases() {
@@ -214,19 +214,19 @@ func (r *outageRig) check(kraft, noticed bool) {
 	running.Wait()
 }
 
-func TestToolsWorkWhileABrokerIsOut(t *testing.T) {
-	outages := map[string]func(*clustertest.Cluster, *outageRig){
-		"stopped": func(c *clustertest.Cluster, _ *outageRig) { c.Node(3).Stop() },
-		"killed":  func(c *clustertest.Cluster, _ *outageRig) { c.Node(3).Kill() },
-		"cut off": func(c *clustertest.Cluster, _ *outageRig) { c.Net.Isolate("node3") },
-		"cut off from its peers": func(c *clustertest.Cluster, r *outageRig) {
+func TestToolsWorkWhileABrokerIsUnavailable(t *testing.T) {
+	outages := map[string]func(*clustertest.Cluster, *outageRunner){
+		"stopped": func(c *clustertest.Cluster, _ *outageRunner) { c.Node(3).Stop() },
+		"killed":  func(c *clustertest.Cluster, _ *outageRunner) { c.Node(3).Kill() },
+		"cut off": func(c *clustertest.Cluster, _ *outageRunner) { c.Net.Isolate("node3") },
+		"cut off from its peers": func(c *clustertest.Cluster, r *outageRunner) {
 			c.Isolate(c.Node(3))
 			for _, z := range c.ZooKeepers {
 				c.Net.Partition("node3", z.Host)
 			}
 			r.servers = r.servers[1:] // It would answer from its old metadata, as Apache's broker does.
 		},
-		"paused": func(c *clustertest.Cluster, r *outageRig) {
+		"paused": func(c *clustertest.Cluster, r *outageRunner) {
 			c.Net.Isolate("node3")
 			r.paused = true
 		},
@@ -249,7 +249,7 @@ func TestToolsWorkWhileABrokerIsOut(t *testing.T) {
 			for _, after := range moments {
 				t.Run(fmt.Sprint(mode, "/", name, "/after ", after), func(t *testing.T) {
 					clustertest.Run(t, config, func(t *testing.T, c *clustertest.Cluster) {
-						r := newOutageRig(t, c)
+						r := newOutageRunner(t, c)
 						begin(c, r)
 						time.Sleep(after)
 						r.check(mode == "KRaft", after > 0)
@@ -263,7 +263,7 @@ func TestToolsWorkWhileABrokerIsOut(t *testing.T) {
 
 func TestToolsGetPastTheHungAddressesOfAName(t *testing.T) {
 	clustertest.Run(t, clustertest.Config{Combined: 3}, func(t *testing.T, c *clustertest.Cluster) {
-		r := newOutageRig(t, c)
+		r := newOutageRunner(t, c)
 		c.Net.Hang("hung1", 9092, 9093)
 		c.Net.Hang("hung2", 9092, 9093)
 		c.Net.SetName("all", "hung1", "hung2", "node1")
@@ -289,7 +289,7 @@ func TestToolsReachEachController(t *testing.T) {
 			configs  = "configs --bootstrap-controller CONTROLLERS "
 			features = "features --bootstrap-controller CONTROLLERS describe --node-id "
 		)
-		r := newOutageRig(t, c)
+		r := newOutageRunner(t, c)
 		expect := func(line, want string) {
 			t.Helper()
 			if out := r.run(line); !strings.Contains(out, want) {

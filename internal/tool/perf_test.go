@@ -5,41 +5,43 @@ import (
 	"testing"
 )
 
-// The refusals of the load tools are Apache's.
+// The performance tools reject invalid command lines with Apache's messages.
 func TestPerfRefusals(t *testing.T) {
 	const produce = "kafka-producer-perf-test --bootstrap-server localhost:1 --topic a --throughput -1 "
 	const consume = "kafka-consumer-perf-test --bootstrap-server localhost:1 "
 	const e2e = "kafka-e2e-latency --bootstrap-server localhost:1 --topic a "
-	for line, want := range map[string]string{
-		produce + "--record-size 1": "error: argument --num-records is required",
-		produce + "--num-records 1": "error: one of the arguments --record-size --payload-file",
-		produce + "--num-records x --record-size 1": "error: argument --num-records: could not convert 'x' " +
-			"to Long",
-		produce + "--num-records 0 --record-size 1":   "error: --num-records should be greater than zero.",
-		produce + "--num-records 1 --record-size 1 z": "error: unrecognized arguments: 'z'",
-		produce + "--num-records 1 --record-size 1 --warmup-records 1": "error: The value for --warmup-records " +
-			"must " +
-			"be strictly fewer",
-		produce + "--num-records 1 --record-size 1 --transaction-duration-ms 0": "error: " +
-			"--transaction-duration-ms " +
-			"should be greater than zero.",
-		produce + "--num-records 1 --record-size 1 --producer-props a=1 --command-property b=2": "error: " +
-			"--command-property and --producer-props cannot be specified together.",
-		consume + "--topic a": "Exactly one of the following arguments is " +
-			"required: [messages]",
-		consume + "--num-records 1 --threads 1 --num-fetch-threads 1": "Exactly one of the following arguments is " +
-			"required: [topic], [include]",
-		consume + "--num-records 1": "Exactly one of the following arguments is " +
-			"required: [topic], [include]",
-		"kafka-e2e-latency localhost:1 a 1 1": "Invalid number of arguments. Expected 5 or " +
-			"6 positional",
-		e2e + "--num-records 1 --producer-acks 2 --record-size 1": "Invalid value for --producer-acks. Latency",
-		e2e + "--num-records 0 --producer-acks 1 --record-size 1": "Value for --num-records must be a positive",
-		e2e + "--num-records 1 --producer-acks 1":                 `Missing required argument "[record-size]"`,
+	for _, c := range []struct{ line, want string }{
+		{produce + "--record-size 1", "error: argument --num-records is required"},
+		{produce + "--num-records 1", "error: one of the arguments --record-size --payload-file"},
+		{produce + "--num-records x --record-size 1", "error: argument --num-records: could not convert 'x' to Long"},
+		{produce + "--num-records 0 --record-size 1", "error: --num-records should be greater than zero."},
+		{produce + "--num-records 1 --record-size 1 z", "error: unrecognized arguments: 'z'"},
+		{
+			produce + "--num-records 1 --record-size 1 --warmup-records 1",
+			"error: The value for --warmup-records must be strictly fewer",
+		},
+		{
+			produce + "--num-records 1 --record-size 1 --transaction-duration-ms 0",
+			"error: --transaction-duration-ms should be greater than zero.",
+		},
+		{
+			produce + "--num-records 1 --record-size 1 --producer-props a=1 --command-property b=2",
+			"error: --command-property and --producer-props cannot be specified together.",
+		},
+		{consume + "--topic a", "Exactly one of the following arguments is required: [messages]"},
+		{
+			consume + "--num-records 1 --threads 1 --num-fetch-threads 1",
+			"Exactly one of the following arguments is required: [topic], [include]",
+		},
+		{consume + "--num-records 1", "Exactly one of the following arguments is required: [topic], [include]"},
+		{"kafka-e2e-latency localhost:1 a 1 1", "Invalid number of arguments. Expected 5 or 6 positional"},
+		{e2e + "--num-records 1 --producer-acks 2 --record-size 1", "Invalid value for --producer-acks. Latency"},
+		{e2e + "--num-records 0 --producer-acks 1 --record-size 1", "Value for --num-records must be a positive"},
+		{e2e + "--num-records 1 --producer-acks 1", `Missing required argument "[record-size]"`},
 	} {
-		_, errs, code := try(t, "", append([]string{"kalda"}, strings.Fields(line)...)...)
-		if code != 1 || !strings.Contains(errs, want) {
-			t.Errorf("%s: %d %q, want %q", line, code, errs, want)
+		_, errs, code := runKalda(t, "", append([]string{"kalda"}, strings.Fields(c.line)...)...)
+		if code != 1 || !strings.Contains(errs, c.want) {
+			t.Errorf("%s: %d %q, want %q", c.line, code, errs, c.want)
 		}
 	}
 }

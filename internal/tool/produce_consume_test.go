@@ -16,14 +16,15 @@ import (
 
 func noVariables(string) string { return "" }
 
-// patient lifts the limits of produce and consume on waiting, which an overloaded machine could exceed.
-func patient(line string) []string {
+// withLongTimeout returns the arguments of a produce or consume command with a timeout that suits an
+// overloaded machine.
+func withLongTimeout(line string) []string {
 	limit := map[byte]string{'p': "max.block.ms", 'c': "default.api.timeout.ms"}[line[0]]
 	return strings.Fields("kalda " + line + " --command-property " + limit + "=120000")
 }
 
 func TestProduceAndConsume(t *testing.T) {
-	at := aNode(t)
+	addr := startDefaultNode(t)
 	for _, c := range []struct {
 		line, stdin, out, errs string
 		code                   int
@@ -50,7 +51,7 @@ func TestProduceAndConsume(t *testing.T) {
 	} {
 		var out, errs lockedText
 		env := &cli.Env{In: strings.NewReader(c.stdin), Out: &out, Err: &errs, Getenv: noVariables}
-		code := Dispatch(env, patient(c.line+" -b "+at))
+		code := Dispatch(env, withLongTimeout(c.line+" -b "+addr))
 		got := out.String()
 		if strings.Contains(c.line, "-v") {
 			got = got[max(len(got)-len(c.out), 0):] // The rest has timestamps.
@@ -62,15 +63,15 @@ func TestProduceAndConsume(t *testing.T) {
 }
 
 func TestConsume_WaitsForATopicAndSkipsAbortedRecords(t *testing.T) {
-	at := aNode(t)
+	addr := startDefaultNode(t)
 	var out lockedText
-	waiting, code := &firstWord{said: make(chan struct{})}, make(chan int, 1)
+	waiting, code := &writeNotifier{written: make(chan struct{})}, make(chan int, 1)
 	go func() {
 		env := &cli.Env{Out: &out, Err: waiting, Getenv: noVariables}
-		code <- Dispatch(env, patient("consume t --from-end -n 1 --command-property metadata.max.age.ms=100 -b "+at))
+		code <- Dispatch(env, withLongTimeout("consume t --from-end -n 1 --command-property metadata.max.age.ms=100 -b "+addr))
 	}()
-	<-waiting.said
-	client, err := kgo.NewClient(kgo.SeedBrokers(at), kgo.TransactionalID("x"), kgo.AllowAutoTopicCreation(),
+	<-waiting.written
+	client, err := kgo.NewClient(kgo.SeedBrokers(addr), kgo.TransactionalID("x"), kgo.AllowAutoTopicCreation(),
 		kgo.UnknownTopicRetries(-1), kgo.MetadataMinAge(10*time.Millisecond), kgo.DefaultProduceTopic("t"))
 	if err != nil {
 		t.Fatal(err)
@@ -89,11 +90,11 @@ func TestConsume_WaitsForATopicAndSkipsAbortedRecords(t *testing.T) {
 }
 
 func TestConsume_JoiningIsNotIdleTime(t *testing.T) {
-	at := startNode(t, "127.0.0.1:0", "group.initial.rebalance.delay.ms=6000").Addr("PLAINTEXT").String()
+	addr := startNode(t, "127.0.0.1:0", "group.initial.rebalance.delay.ms=6000").Addr("PLAINTEXT").String()
 	var out, errs lockedText
 	env := &cli.Env{Out: &out, Err: &errs, Getenv: noVariables}
 	for _, line := range []string{"produce t a b", "consume t -g g -n 2 --timeout-ms 5000"} {
-		if code := Dispatch(env, patient(line+" -b "+at)); code != 0 {
+		if code := Dispatch(env, withLongTimeout(line+" -b "+addr)); code != 0 {
 			t.Fatalf("%s: exit code %d, %q", line, code, &errs)
 		}
 	}
@@ -103,7 +104,7 @@ func TestConsume_JoiningIsNotIdleTime(t *testing.T) {
 }
 
 func TestConsume_LeavesItsGroupOnAClosedPipe(t *testing.T) {
-	at := aNode(t)
+	addr := startDefaultNode(t)
 	reader, closed, err := os.Pipe()
 	if err != nil {
 		t.Fatal(err)
@@ -112,7 +113,7 @@ func TestConsume_LeavesItsGroupOnAClosedPipe(t *testing.T) {
 	reader.Close()
 	var out, errs lockedText
 	run := func(line string, out io.Writer) int {
-		return Dispatch(&cli.Env{Out: out, Err: &errs, Getenv: noVariables}, patient(line+" -b "+at))
+		return Dispatch(&cli.Env{Out: out, Err: &errs, Getenv: noVariables}, withLongTimeout(line+" -b "+addr))
 	}
 	run("produce t a b", &out)
 	// Only a write to the real standard output raises the signal.
@@ -126,11 +127,11 @@ func TestConsume_LeavesItsGroupOnAClosedPipe(t *testing.T) {
 }
 
 func TestConsume_FailsIfItsLastCommitFails(t *testing.T) {
-	at := startNode(t, "127.0.0.1:0", "offset.metadata.max.bytes=0").Addr("PLAINTEXT").String()
+	addr := startNode(t, "127.0.0.1:0", "offset.metadata.max.bytes=0").Addr("PLAINTEXT").String()
 	var out, errs lockedText
 	env := &cli.Env{Out: &out, Err: &errs, Getenv: noVariables}
-	Dispatch(env, patient("produce t a -b "+at))
-	code := Dispatch(env, patient("consume t -g g -n 1 -b "+at))
+	Dispatch(env, withLongTimeout("produce t a -b "+addr))
+	code := Dispatch(env, withLongTimeout("consume t -g g -n 1 -b "+addr))
 	if code != 1 || out.String() != "a\n" || !strings.Contains(errs.String(), "the last commit failed") {
 		t.Errorf("exit code %d, %q, %q", code, &out, &errs)
 	}
@@ -139,7 +140,7 @@ func TestConsume_FailsIfItsLastCommitFails(t *testing.T) {
 func TestConsoleProducerRefusesATransactionalID(t *testing.T) {
 	var errs lockedText
 	env := &cli.Env{In: strings.NewReader("a\n"), Out: io.Discard, Err: &errs, Getenv: noVariables}
-	line := "kalda console-producer --topic t --command-property transactional.id=x --bootstrap-server " + aNode(t)
+	line := "kalda console-producer --topic t --command-property transactional.id=x --bootstrap-server " + startDefaultNode(t)
 	if code := Dispatch(env, strings.Fields(line)); code != 1 || !strings.Contains(errs.String(), "uses no transactions") {
 		t.Errorf("exit code %d, %q", code, &errs)
 	}

@@ -47,7 +47,7 @@ func TestReassignAwayFromADeadBroker(t *testing.T) {
 	registerDeadBroker(t, n, 2)
 	run := func(tool, args string) string {
 		argv := []string{"kalda", tool, "--bootstrap-server", n.Addr("PLAINTEXT").String()}
-		out, errs, _ := try(t, "", append(argv, strings.Fields(args)...)...)
+		out, errs, _ := runKalda(t, "", append(argv, strings.Fields(args)...)...)
 		return out + errs
 	}
 	await := func(tool, args, want string) {

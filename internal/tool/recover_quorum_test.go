@@ -15,7 +15,8 @@ import (
 	"github.com/kalda/kalda/internal/transport/porttest"
 )
 
-// Node 2 is the other voter of two, and never starts again. The test runs the commands that the doctor names.
+// Node 2 is the other voter of two, and never starts again. The test runs the commands that the doctor
+// advises.
 func TestDoctorsAdviceOnADeadQuorumLeadsToAStart(t *testing.T) {
 	dir, ports := t.TempDir(), []int{porttest.Port(t), porttest.Port(t)}
 	run := func(wantCode int, want string, args ...string) string {

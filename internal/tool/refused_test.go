@@ -67,9 +67,9 @@ func TestTools_ReportARefusalAtOnce(t *testing.T) {
 }
 
 func TestZooKeeperTools_ReportARefusal(t *testing.T) {
-	at := porttest.Addr(t) + "," + porttest.Addr(t)
-	_, errs, code := try(t, "", "kalda", "zkCli", "-server", at, "ls", "/")
-	if code != 1 || !strings.HasPrefix(errs, "WARN Connection to ZooKeeper ("+at+") could not be established: connection refused.\n") {
+	addr := porttest.Addr(t) + "," + porttest.Addr(t)
+	_, errs, code := runKalda(t, "", "kalda", "zkCli", "-server", addr, "ls", "/")
+	if code != 1 || !strings.HasPrefix(errs, "WARN Connection to ZooKeeper ("+addr+") could not be established: connection refused.\n") {
 		t.Errorf("exit code %d: %s", code, errs)
 	}
 }
@@ -81,7 +81,7 @@ func TestZKServerStatus_ReportsARefusal(t *testing.T) {
 	if err := os.WriteFile(file, []byte(text), 0o600); err != nil {
 		t.Fatal(err)
 	}
-	_, errs, code := try(t, "", "kalda", "zkServer", "status", file)
+	_, errs, code := runKalda(t, "", "kalda", "zkServer", "status", file)
 	if want := fmt.Sprintf("(127.0.0.1:%d) could not be established: connection refused", port); code != 1 ||
 		!strings.Contains(errs, want) {
 		t.Errorf("exit code %d: %s", code, errs)

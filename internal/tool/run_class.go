@@ -7,20 +7,22 @@ import (
 	"github.com/kalda/kalda/internal/tool/cli"
 )
 
-// runClass is kafka-run-class for the classes of the tools that are built in: scripts call some of them so.
+// runClass is kafka-run-class. It runs the built-in tool for a Java class, because some scripts call
+// tools that way.
 func runClass(env *cli.Env, args []string) int {
 	if len(args) == 0 {
 		fmt.Fprintln(env.Err, "USAGE: kafka-run-class classname [opts]")
 		return 1
 	}
-	if t := find(toolOfClass(args[0])); t != nil {
-		return run(env, t, args[1:])
+	if t := findTool(toolOfClass(args[0])); t != nil {
+		return runTool(env, t, args[1:])
 	}
 	fmt.Fprintf(env.Err, "Error: Could not find or load main class %s\n", args[0])
 	return 1
 }
 
-// toolOfClass names the tool of a class, whatever its package: those changed over the versions.
+// toolOfClass returns the name of a class's tool. It ignores the Java package, which differs between
+// versions.
 func toolOfClass(class string) string {
 	if name, ok := toolsByClass()[class[strings.LastIndex(class, ".")+1:]]; ok {
 		return name

@@ -106,7 +106,7 @@ func TestSender_ResendKeepsOrderInEachPartition(t *testing.T) {
 	})
 }
 
-func TestSender_PassesOverASilentBootstrapServer(t *testing.T) {
+func TestSender_SkipsASilentBootstrapServer(t *testing.T) {
 	clustertest.Run(t, clustertest.Config{Controllers: 1, Brokers: 2}, func(t *testing.T, c *clustertest.Cluster) {
 		c.CreateTopicOn("t", []int32{2})
 		ip := func(id int32) string { return c.Node(id).Server().Addr("PLAINTEXT").IP.String() + ":9092" }

@@ -19,16 +19,16 @@ import (
 
 func TestSender_FollowsARecreatedTopic(t *testing.T) {
 	t.Parallel()
-	at := startNode(t, "127.0.0.1:0").Addr("PLAINTEXT").String()
+	addr := startNode(t, "127.0.0.1:0").Addr("PLAINTEXT").String()
 	sender, err := kclient.NewSender(&cli.Env{Err: io.Discard, Getenv: os.Getenv},
-		kclient.Props{"bootstrap.servers": at}, 0)
+		kclient.Props{"bootstrap.servers": addr}, 0)
 	if err != nil {
 		t.Fatal(err)
 	}
 	defer sender.Close()
 	for _, values := range [][]string{{"old"}, {"a", "b", "c"}} {
-		try(t, "", "kalda", "topics", "--bootstrap-server", at, "--delete", "--if-exists", "--topic", "t")
-		try(t, "", "kalda", "topics", "--bootstrap-server", at, "--create", "--topic", "t")
+		runKalda(t, "", "kalda", "topics", "--bootstrap-server", addr, "--delete", "--if-exists", "--topic", "t")
+		runKalda(t, "", "kalda", "topics", "--bootstrap-server", addr, "--create", "--topic", "t")
 		for i, value := range values {
 			sender.Send(&kgo.Record{Topic: "t", Value: []byte(value)}, func(r *kgo.Record, err error) {
 				if err != nil || r.Offset != int64(i) {
@@ -46,8 +46,8 @@ func TestSender_ResendsUnderANewProducerID(t *testing.T) {
 	clustertest.Run(t, clustertest.Config{Brokers: 1, ZooKeepers: 1}, func(t *testing.T, c *clustertest.Cluster) {
 		c.CreateTopic("t", 4, 1)
 		env := &cli.Env{Err: io.Discard, Getenv: os.Getenv, Network: c.Net.Host(clustertest.ClientHost)}
-		at := c.Nodes[0].Server().Addr("PLAINTEXT").IP.String() + ":9092"
-		sender, err := kclient.NewSender(env, kclient.Props{"bootstrap.servers": at}, 0)
+		addr := c.Nodes[0].Server().Addr("PLAINTEXT").IP.String() + ":9092"
+		sender, err := kclient.NewSender(env, kclient.Props{"bootstrap.servers": addr}, 0)
 		if err != nil {
 			t.Fatal(err)
 		}
@@ -83,8 +83,8 @@ func TestSender_ResendsWithoutItsBootstrapServer(t *testing.T) {
 	clustertest.Run(t, clustertest.Config{Controllers: 1, Brokers: 2}, func(t *testing.T, c *clustertest.Cluster) {
 		c.CreateTopicOn("t", []int32{2})
 		env := &cli.Env{Err: io.Discard, Getenv: os.Getenv, Network: c.Net.Host(clustertest.ClientHost)}
-		at := c.Node(3).Server().Addr("PLAINTEXT").IP.String() + ":9092"
-		sender, err := kclient.NewSender(env, kclient.Props{"bootstrap.servers": at}, 0)
+		addr := c.Node(3).Server().Addr("PLAINTEXT").IP.String() + ":9092"
+		sender, err := kclient.NewSender(env, kclient.Props{"bootstrap.servers": addr}, 0)
 		if err != nil {
 			t.Fatal(err)
 		}
@@ -112,8 +112,8 @@ func TestSender_ALargeRecordNeedsNoBootstrapServer(t *testing.T) {
 		c.CreateTopicOn("t", []int32{3, 2})
 		c.Node(2).Stop() // The Sender learns of it only after its first record.
 		env := &cli.Env{Err: io.Discard, Getenv: os.Getenv, Network: c.Net.Host(clustertest.ClientHost)}
-		at := c.Node(3).Server().Addr("PLAINTEXT").IP.String() + ":9092"
-		sender, err := kclient.NewSender(env, kclient.Props{"bootstrap.servers": at}, 0)
+		addr := c.Node(3).Server().Addr("PLAINTEXT").IP.String() + ":9092"
+		sender, err := kclient.NewSender(env, kclient.Props{"bootstrap.servers": addr}, 0)
 		if err != nil {
 			t.Fatal(err)
 		}
@@ -152,8 +152,8 @@ func TestSender_OutlivesAnOutageAtItsFirstLargeRecord(t *testing.T) {
 	clustertest.Run(t, clustertest.Config{Controllers: 1, Brokers: 2}, func(t *testing.T, c *clustertest.Cluster) {
 		c.CreateTopicOn("t", []int32{2})
 		env := &cli.Env{Err: io.Discard, Getenv: os.Getenv, Network: c.Net.Host(clustertest.ClientHost)}
-		at := c.Node(3).Server().Addr("PLAINTEXT").IP.String() + ":9092"
-		sender, err := kclient.NewSender(env, kclient.Props{"bootstrap.servers": at}, 0)
+		addr := c.Node(3).Server().Addr("PLAINTEXT").IP.String() + ":9092"
+		sender, err := kclient.NewSender(env, kclient.Props{"bootstrap.servers": addr}, 0)
 		if err != nil {
 			t.Fatal(err)
 		}
@@ -179,8 +179,8 @@ func (f afterResponse) OnBrokerRead(_ kgo.BrokerMetadata, key int16, _ int, _, _
 
 func openSender(t *testing.T, c *clustertest.Cluster, hooks ...kgo.Hook) *kclient.Sender {
 	env := &cli.Env{Err: io.Discard, Getenv: os.Getenv, Network: c.Net.Host(clustertest.ClientHost)}
-	at := c.Node(2).Server().Addr("PLAINTEXT").IP.String() + ":9092"
-	sender, err := kclient.NewSender(env, kclient.Props{"bootstrap.servers": at, "max.block.ms": "10000"}, 0, hooks...)
+	addr := c.Node(2).Server().Addr("PLAINTEXT").IP.String() + ":9092"
+	sender, err := kclient.NewSender(env, kclient.Props{"bootstrap.servers": addr, "max.block.ms": "10000"}, 0, hooks...)
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -241,8 +241,8 @@ func TestSender_SendsWithMaxBlockZero(t *testing.T) {
 	clustertest.Run(t, clustertest.Config{Controllers: 1, Brokers: 1}, func(t *testing.T, c *clustertest.Cluster) {
 		c.CreateTopicOn("t", []int32{2})
 		env := &cli.Env{Err: io.Discard, Getenv: os.Getenv, Network: c.Net.Host(clustertest.ClientHost)}
-		at := c.Node(2).Server().Addr("PLAINTEXT").IP.String() + ":9092"
-		sender, err := kclient.NewSender(env, kclient.Props{"bootstrap.servers": at, "max.block.ms": "0"}, 0)
+		addr := c.Node(2).Server().Addr("PLAINTEXT").IP.String() + ":9092"
+		sender, err := kclient.NewSender(env, kclient.Props{"bootstrap.servers": addr, "max.block.ms": "0"}, 0)
 		if err != nil {
 			t.Fatal(err)
 		}

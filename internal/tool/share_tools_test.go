@@ -83,7 +83,7 @@ func TestShareTools_Refusals(t *testing.T) {
 		perf + "--topic t --num-records 1 --threads 0":                                    "at least 1",
 		perf + "--topic t --messages 1 --command-property isolation.level=read_committed": "cannot be set",
 	} {
-		_, errs, code := try(t, "", strings.Fields("kalda "+line+" --bootstrap-server 127.0.0.1:1")...)
+		_, errs, code := runKalda(t, "", strings.Fields("kalda "+line+" --bootstrap-server 127.0.0.1:1")...)
 		if code != 1 || !strings.Contains(errs, want) {
 			t.Errorf("%s: %d %.300q, want 1 %q", line, code, errs, want)
 		}

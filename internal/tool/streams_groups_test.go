@@ -99,7 +99,7 @@ func (c *streamsCluster) join(group string, stay bool) {
 }
 
 func (c *streamsCluster) run(line string) (out, errs string, code int) {
-	return try(c.T, "", strings.Fields("kalda streams-groups --bootstrap-server "+c.address+" "+line)...)
+	return runKalda(c.T, "", strings.Fields("kalda streams-groups --bootstrap-server "+c.address+" "+line)...)
 }
 
 // state returns a group's offsets of "in", and the topics whose names start with the group's.
@@ -123,7 +123,7 @@ func (c *streamsCluster) state(group string) string {
 }
 
 // Lines are compared in sorted order, because Apache's tool prints its rows in hash order.
-func TestStreamsGroups_AnswersAsApaches(t *testing.T) {
+func TestStreamsGroups_MatchesApacheOutput(t *testing.T) {
 	t.Parallel()
 	c := newStreamsCluster(t)
 	golden, err := os.ReadFile("testdata/golden/streams-groups.txt")
@@ -193,7 +193,7 @@ func TestStreamsGroups_ResetDeletesOnlyOwnTopics(t *testing.T) {
 func TestConsumerGroups_AnExportedResetIsExecuted(t *testing.T) {
 	c := newStreamsCluster(t)
 	line := "kalda consumer-groups --reset-offsets --group classic --topic in:0 --to-offset 2 --execute --export"
-	out, errs, _ := try(t, "", append(strings.Fields(line), "--bootstrap-server", c.address)...)
+	out, errs, _ := runKalda(t, "", append(strings.Fields(line), "--bootstrap-server", c.address)...)
 	offsets, err := c.admin.FetchOffsets(t.Context(), "classic")
 	if c.must(err); !strings.Contains(out, "in,0,2\n") || offsets["in"][0].At != 2 {
 		t.Errorf("%s%s%+v", out, errs, offsets)

@@ -25,7 +25,7 @@ import (
 
 // Tool is one command.
 type Tool struct {
-	Name  string // Apache's name
+	Name  string // Apache's name for the tool, if it has one
 	Short string // one line for `kalda help`
 	Run   func(*cli.Env, []string) int
 }
@@ -36,21 +36,21 @@ func Main(argv []string, hooks cli.Hooks) int {
 	return Dispatch(env, argv)
 }
 
-// Dispatch is Main over a given environment. argv[0] is the program's name: a link called kafka-topics.sh is
-// kafka-topics, anything that is no tool's name leaves the choice to the first argument.
+// Dispatch is Main with a given environment. If argv[0] is a tool's name, as it is for a link called
+// kafka-topics.sh, that tool runs. Otherwise the first argument names the tool.
 func Dispatch(env *cli.Env, argv []string) int {
 	if len(argv) == 0 {
 		argv = []string{"kalda"}
 	}
-	if t := find(filepath.Base(argv[0])); t != nil && filepath.Base(argv[0]) != "kalda" {
-		return run(env, t, argv[1:])
+	if t := findTool(filepath.Base(argv[0])); t != nil && filepath.Base(argv[0]) != "kalda" {
+		return runTool(env, t, argv[1:])
 	}
 	if len(argv) == 1 {
 		return daemon.Serve(env, nil)
 	}
 	word, rest := argv[1], argv[2:]
-	if t := find(word); t != nil {
-		return run(env, t, rest)
+	if t := findTool(word); t != nil {
+		return runTool(env, t, rest)
 	}
 	if strings.HasPrefix(word, "--") { // kalda --override ...
 		return daemon.Serve(env, argv[1:])
@@ -59,23 +59,23 @@ func Dispatch(env *cli.Env, argv []string) int {
 }
 
 func reportUnknownTool(env *cli.Env, word string) int {
-	fmt.Fprintf(env.Err, "kalda: no tool is called %q\n", word)
+	fmt.Fprintf(env.Err, "kalda: unknown tool %q\n", word)
 	if info, err := os.Stat(word); err == nil && !info.IsDir() {
 		fmt.Fprintf(env.Err, "To start a node with this file: kalda server %s\n", word)
-	} else if near := nearest(word); near != "" {
+	} else if near := suggestTool(word); near != "" {
 		fmt.Fprintf(env.Err, "Did you mean %s?\n", near)
 	}
 	fmt.Fprintln(env.Err, "`kalda help` lists the tools.")
 	return 1
 }
 
-func run(env *cli.Env, t *Tool, args []string) int {
+func runTool(env *cli.Env, t *Tool, args []string) int {
 	env.Name = t.Name
 	return t.Run(env, args)
 }
 
-// find returns the tool of that name: with or without kafka-, with or without .sh; nil when there is none.
-func find(word string) *Tool {
+// findTool returns the tool with the given name, or nil. The prefix kafka- and the suffix .sh are optional.
+func findTool(word string) *Tool {
 	word = strings.TrimSuffix(word, ".sh")
 	all := Tools()
 	for i := range all {
@@ -92,9 +92,9 @@ func find(word string) *Tool {
 	return nil
 }
 
-// nearest returns the tool whose name ends with the word (producer: kafka-console-producer), or shares the
-// longest start with it.
-func nearest(word string) string {
+// suggestTool suggests a tool for an unknown name. It returns one whose name ends with the word, such as
+// kafka-console-producer for producer, or else the one with the longest common prefix, or "".
+func suggestTool(word string) string {
 	word = strings.TrimPrefix(strings.TrimSuffix(word, ".sh"), "kafka-")
 	best, score := "", 2
 	for _, t := range Tools() {
@@ -102,14 +102,14 @@ func nearest(word string) string {
 			return t.Name
 		}
 		short := strings.TrimPrefix(t.Name, "kafka-")
-		if n := commonPrefix(short, word); n > score {
+		if n := commonPrefixLen(short, word); n > score {
 			best, score = t.Name, n
 		}
 	}
 	return best
 }
 
-func commonPrefix(a, b string) int {
+func commonPrefixLen(a, b string) int {
 	n := 0
 	for n < len(a) && n < len(b) && a[n] == b[n] {
 		n++
@@ -149,9 +149,9 @@ func serverTools() []Tool {
 	return []Tool{
 		{"server", "start a node: kalda server [server.properties] [--override key=value]...", daemon.Serve},
 		{"zookeeper", "start a ZooKeeper server: kalda zookeeper [zoo.cfg]", daemon.ServeZooKeeper},
-		{"dev", "start Kafka and ZooKeeper in one process; --nodes 3 makes each a cluster", daemon.Dev},
-		{"container", "start a server from the KAFKA_* or ZOO_* variables of Apache's images", container.Run},
-		{"kafka-storage", "format log directories and say what is in them", storagetool.Storage},
+		{"dev", "start Kafka and ZooKeeper in one process; --nodes 3 runs three of each", daemon.Dev},
+		{"container", "start a server from the KAFKA_* or ZOO_* variables of Apache's Docker images", container.Run},
+		{"kafka-storage", "format log directories and show their state", storagetool.Storage},
 		{
 			"kafka-server-start", "start a node, as Apache's script does (-daemon puts it in the background)",
 			daemon.ServerStart,
@@ -181,21 +181,21 @@ func topicTools() []Tool {
 	return []Tool{
 		{"kafka-topics", "create, list, describe, alter and delete topics", admin.Topics},
 		{
-			"kafka-configs", "show and change configurations of topics, brokers, groups, users, clients",
+			"kafka-configs", "show and change the configuration of topics, brokers, groups, users and clients",
 			admin.Configs,
 		},
-		{"kafka-consumer-groups", "list, describe, delete groups and move their offsets", groups.ConsumerGroups},
-		{"kafka-share-groups", "list, describe, delete share groups and move their offsets", groups.ShareGroups},
+		{"kafka-consumer-groups", "list, describe and delete consumer groups, and reset their offsets", groups.ConsumerGroups},
+		{"kafka-share-groups", "list, describe and delete share groups, and reset their offsets", groups.ShareGroups},
 		{
-			"kafka-streams-groups", "list, describe, delete streams groups and move their offsets",
+			"kafka-streams-groups", "list, describe and delete streams groups, and reset their offsets",
 			groups.StreamsGroups,
 		},
 		{"kafka-groups", "list groups of every type", groups.ListAllGroups},
 		{
-			"kafka-transactions", "list and describe transactions, find and abort those that hang",
+			"kafka-transactions", "list and describe transactions, and find and abort hanging ones",
 			admin.Transactions,
 		},
-		{"kafka-streams-application-reset", "have a Kafka Streams application start anew", groups.ResetStreams},
+		{"kafka-streams-application-reset", "reset a Kafka Streams application so that it reprocesses its input", groups.ResetStreams},
 	}
 }
 
@@ -203,36 +203,36 @@ func accessTools() []Tool {
 	return []Tool{
 		{"kafka-acls", "list, add and remove ACLs", admin.ACLs},
 		{"kafka-delegation-tokens", "create, renew, expire and list delegation tokens", admin.DelegationTokens},
-		{"zookeeper-security-migration", "restrict or open a cluster's znodes", kafkazk.SecurityMigration},
+		{"zookeeper-security-migration", "secure or unsecure the ACLs of a Kafka cluster's znodes", kafkazk.SecurityMigration},
 	}
 }
 
 func clusterTools() []Tool {
 	return []Tool{
-		{"balance", "even out replicas, bytes and leaders over the brokers", balance.Balance},
+		{"balance", "spread replicas, disk usage and leaders evenly over the brokers", balance.Balance},
 		{"decommission", "move all replicas off a broker and remove it from the cluster", balance.Decommission},
-		{"kafka-cluster", "say a cluster's id, nodes and their versions", admin.Cluster},
-		{"kafka-metadata-quorum", "describe the metadata quorum", admin.MetadataQuorum},
+		{"kafka-cluster", "show a cluster's id, its nodes and their versions", admin.Cluster},
+		{"kafka-metadata-quorum", "describe the metadata quorum, and add or remove controllers", admin.MetadataQuorum},
 		{
 			"kafka-reassign-partitions", "move partitions to other brokers and log directories",
 			admin.ReassignPartitions,
 		},
 		{"kafka-leader-election", "run a preferred or an unclean leader election", admin.LeaderElection},
-		{"kafka-preferred-replica-election", "Kafka 2.8's kafka-leader-election", admin.PreferredReplicaElection},
+		{"kafka-preferred-replica-election", "run a preferred leader election, with Kafka 2.8's command line", admin.PreferredReplicaElection},
 		{"kafka-log-dirs", "list the partitions in brokers' log directories", admin.LogDirs},
-		{"kafka-features", "describe and change features, say what belongs to a release", admin.Features},
-		{"kafka-client-metrics", "say which metrics clients are asked for", admin.ClientMetrics},
+		{"kafka-features", "describe and change feature levels, and show those of a release", admin.Features},
+		{"kafka-client-metrics", "manage the subscriptions that make clients send their metrics", admin.ClientMetrics},
 		{"migrate", "convert a stopped cluster from ZooKeeper mode to KRaft, or back", migrate.Command},
 	}
 }
 
 func inspectionTools() []Tool {
 	return []Tool{
-		{"doctor", "look for what will go wrong: configuration, data folders, running nodes", doctor.Command},
-		{"kafka-dump-log", "print what is in segments, indexes, snapshots", dump.Log},
+		{"doctor", "check a configuration, its data directories or a running cluster for problems", doctor.Command},
+		{"kafka-dump-log", "print the contents of log segments, indexes and snapshots", dump.Log},
 		{"kafka-metadata-shell", "browse a metadata log or snapshot as a tree of files", metashell.Run},
 		{"kafka-replica-verification", "check that all replicas hold the same records", replicacheck.Run},
-		{"kafka-broker-api-versions", "say which versions each broker serves", admin.BrokerAPIVersions},
+		{"kafka-broker-api-versions", "show the API versions that each broker supports", admin.BrokerAPIVersions},
 		{"recover-quorum", "rebuild a metadata quorum that has lost its majority", storagetool.RecoverQuorum},
 	}
 }
@@ -240,10 +240,10 @@ func inspectionTools() []Tool {
 func zooKeeperTools() []Tool {
 	tools := []Tool{
 		{"zkCli", "ZooKeeper's shell: zkCli [-server host:port] [command]", zkCli},
-		{"zkServer", "start, stop and ask a ZooKeeper server, as Apache's script does", daemon.ZKServer},
+		{"zkServer", "start or stop a ZooKeeper server, or show its status, as Apache's script does", daemon.ZKServer},
 		{"zkCleanup", "remove old ZooKeeper snapshots and logs: zkCleanup [dirs] -n count", daemon.ZKCleanup},
-		{"zkSnapShotToolkit", "show what is in a ZooKeeper snapshot", dump.ZKSnapshot},
-		{"zkTxnLogToolkit", "show, repair or shorten a ZooKeeper transaction log", dump.ZKTxnLog},
+		{"zkSnapShotToolkit", "print the contents of a ZooKeeper snapshot", dump.ZKSnapshot},
+		{"zkTxnLogToolkit", "print, repair or truncate a ZooKeeper transaction log", dump.ZKTxnLog},
 	}
 	for i := range tools {
 		tools[i].Run = daemon.WithZKEnv(tools[i].Run)
@@ -254,15 +254,15 @@ func zooKeeperTools() []Tool {
 
 func testTools() []Tool {
 	return []Tool{
-		{"kafka-producer-perf-test", "measure how fast records are sent", perf.Producer},
-		{"kafka-consumer-perf-test", "measure how fast records are consumed", perf.Consumer},
-		{"kafka-share-consumer-perf-test", "measure how fast a share group consumes", perf.ShareConsumer},
+		{"kafka-producer-perf-test", "measure producer throughput and latency", perf.Producer},
+		{"kafka-consumer-perf-test", "measure consumer throughput", perf.Consumer},
+		{"kafka-share-consumer-perf-test", "measure the throughput of a share group", perf.ShareConsumer},
 		{"kafka-e2e-latency", "measure the latency from producer to consumer", perf.EndToEnd},
 		{
-			"kafka-verifiable-producer", "send numbers and print what became of each, as JSON",
+			"kafka-verifiable-producer", "produce increasing numbers and print the result of each send as JSON",
 			console.VerifiableProducer,
 		},
-		{"kafka-verifiable-consumer", "read a topic and print what happens, as JSON", console.VerifiableConsumer},
+		{"kafka-verifiable-consumer", "read a topic and print the consumer's events as JSON", console.VerifiableConsumer},
 		{
 			"kafka-verifiable-share-consumer", "read a topic through a share group and print events as JSON",
 			console.VerifiableShareConsumer,
@@ -272,7 +272,7 @@ func testTools() []Tool {
 
 func otherTools() []Tool {
 	return []Tool{
-		{"kafka-run-class", "run a tool by the name of Apache's class", runClass},
+		{"kafka-run-class", "run a tool by the name of its Java class in Apache Kafka", runClass},
 		{"completion", "print the completion script for bash or zsh", completion},
 		{"version", "print the version", printVersion},
 		{"help", "list the tools, or show the flags of one", help},

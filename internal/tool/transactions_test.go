@@ -7,7 +7,7 @@ import (
 	"github.com/kalda/kalda/internal/tool/cli"
 )
 
-// The complaints are those of Apache Kafka 4.4.0's tool.
+// The error messages are those of Apache Kafka 4.4.0's tool.
 func TestTransactionRefusals(t *testing.T) {
 	const b = "kafka-transactions --bootstrap-server localhost:1 "
 	for _, c := range [][2]string{
@@ -26,20 +26,20 @@ func TestTransactionRefusals(t *testing.T) {
 		{b + "--command-config / list", "Failed to load admin client properties: "},
 	} {
 		line, want := c[0], c[1]
-		if _, errs, code := try(t, "", append([]string{"kalda"}, strings.Fields(line)...)...); code != 1 ||
+		if _, errs, code := runKalda(t, "", append([]string{"kalda"}, strings.Fields(line)...)...); code != 1 ||
 			!strings.Contains(errs, want) {
 			t.Errorf("%s: %d %q, want %q", line, code, errs, want)
 		}
 	}
 }
 
-// Apache's tool tells its version for -v too, whatever else stands before the command; behind it neither is known.
+// Apache's tool prints its version for -v or --version anywhere before the sub-command, but not after it.
 func TestTransactionsVersion(t *testing.T) {
 	for line, want := range map[string]string{
 		"-v": cli.KafkaVersion + "\n", "--bootstrap-server x:1 -v": cli.KafkaVersion + "\n", "--version list": cli.KafkaVersion + "\n",
 		"-v nope": cli.KafkaVersion + "\n", "--bootstrap-server x:1 list -v": "",
 	} {
-		out, errs, code := try(t, "", append([]string{"kafka-transactions.sh"}, strings.Fields(line)...)...)
+		out, errs, code := runKalda(t, "", append([]string{"kafka-transactions.sh"}, strings.Fields(line)...)...)
 		if out != want || (code == 0) != (want != "") {
 			t.Errorf("%s: %d %q %q, want %q", line, code, out, errs, want)
 		}

@@ -18,7 +18,7 @@ func zkCli(env *cli.Env, args []string) int {
 	}, args)
 }
 
-// zooKeeperShell is the same shell with the command line of Kafka's script: the servers come first.
+// zooKeeperShell is the same shell with the command line of Kafka's script, where the servers come first.
 func zooKeeperShell(env *cli.Env, args []string) int {
 	if len(args) == 0 || strings.HasPrefix(args[0], "-") {
 		fmt.Fprintln(env.Err,

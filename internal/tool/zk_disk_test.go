@@ -27,13 +27,13 @@ func runZK(t *testing.T, in string, run func(*cli.Env, []string) int, args ...st
 	return o.String(), e.String(), code
 }
 
-// TestZKDiskTools_AsApache compares with what Apache's tools print of the same files.
+// The output equals that of Apache's tools for the same files.
 func TestZKDiskTools_AsApache(t *testing.T) {
 	stamp := regexp.MustCompile(`"timestamp":\d+`)
 	for _, c := range []struct {
-		want string
-		run  func(*cli.Env, []string) int
-		args []string
+		want    string
+		runTool func(*cli.Env, []string) int
+		args    []string
 	}{
 		{"txnlog_1.txt", dump.ZKTxnLog, []string{zkGolden + "log.1"}},
 		{"snapshot_26.txt", dump.ZKSnapshot, []string{zkGolden + "snapshot.26.gz"}},
@@ -43,7 +43,7 @@ func TestZKDiskTools_AsApache(t *testing.T) {
 		if err != nil {
 			t.Fatal(err)
 		}
-		got, errs, code := runZK(t, "", c.run, c.args...)
+		got, errs, code := runZK(t, "", c.runTool, c.args...)
 		got, w := stamp.ReplaceAllString(got, ""), stamp.ReplaceAllString(string(want), "")
 		if got != w || code != 0 {
 			gl, wl := strings.Split(got, "\n"), strings.Split(w, "\n")

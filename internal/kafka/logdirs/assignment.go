@@ -11,18 +11,19 @@ import (
 )
 
 const (
-	assignmentInterval = 10 * time.Second
-	maxAssignments     = 2000 // partitions in one request
+	assignmentInterval = 10 * time.Second // between comparisons of all assignments with the metadata
+	maxAssignments     = 2000             // partitions in one request
 )
 
-// ReportAssignments tells the controller of the partitions that are not where its metadata says (KIP-858).
+// ReportAssignments sends the controller the directory of each partition for which the metadata names another
+// directory (KIP-858).
 func (s *Set) ReportAssignments() {
 	if !s.cfg.Image().Directories() {
 		return
 	}
 	var parts []*partition.Partition
 	for p := range s.cfg.Table().Partitions() {
-		if len(parts) < maxAssignments && !s.assignmentCurrent(p) {
+		if len(parts) < maxAssignments && !s.isAssignmentCurrent(p) {
 			parts = append(parts, p)
 		}
 	}
@@ -30,28 +31,31 @@ func (s *Set) ReportAssignments() {
 	s.sendAssignments(parts)
 }
 
-// ScheduleAssignments has the next health check call ReportAssignments.
+// ScheduleAssignments makes the next health check call ReportAssignments.
 func (s *Set) ScheduleAssignments() { s.assignmentsPending.Store(true) }
 
-// shouldHandOver reports whether p is damaged or cannot be written here, and another replica can lead it. It
-// is then reported as lying in a lost directory, which makes the controller take this replica alone out of
-// the ISR and of elections. Its log stays, and it is reported as usable again if the partition has no leader.
+// shouldReportLost reports whether p is damaged or cannot be written here, and another replica can lead it.
+// The replica is then reported with the directory id DirLost, which makes the controller exclude only this
+// replica from the ISR and from elections. Its log is kept, and it is reported as usable again if the
+// partition has no leader.
 //
-// A follower that cannot write does not start this, since its leader removes it from the ISR. So one
-// replica remains to serve reads even if all disks fill up at once.
+// A follower that cannot write does not begin to report itself as lost, because its leader removes it from
+// the ISR. So one replica remains to serve reads even if all disks fill up at once.
 //
-// A replica without a log serves nothing, so it is reported in any role, unless the controller knows that it
-// is offline. Otherwise it could win an unclean election, or prevent one by remaining the leader.
-// The exception is the last candidate after an interrupted move: a later start needs the assigned directory.
-// Nor does a broker without any directory report it. That broker is fenced, and its next start would take a
-// log that was never created for a lost one.
-func (s *Set) shouldHandOver(p *partition.Partition) bool {
+// A replica without a log serves nothing, so it is reported as lost in any role, unless the controller knows
+// that it is offline. Otherwise it could win an unclean election, or prevent one by remaining the leader.
+// There are two exceptions:
+//   - The last candidate for leadership after an interrupted move, because a later start needs the assigned
+//     directory.
+//   - A broker without any online directory. It is fenced anyway, and its next start would mistake a log that
+//     was never created for a lost one.
+func (s *Set) shouldReportLost(p *partition.Partition) bool {
 	damaged := p.HasLocalDamage() || p.Config().Tiering.Unavailable
 	if d := DirOf(p); d != nil && !d.Degraded() && !damaged {
 		return false
 	}
 	r, memberBehind := p.RoleAndMemberBehind()
-	if next := p.DeferredRole(); next != nil && next.Leading { // It was elected while its append hangs.
+	if next := p.DeferredRole(); next != nil && next.Leading { // It was elected while an append is blocked.
 		r = next
 	}
 	if p.Log() == nil {
@@ -77,35 +81,36 @@ func (s *Set) shouldHandOver(p *partition.Partition) bool {
 	return false
 }
 
-// sendAssignments sends AssignReplicasToDirs. It does nothing before the metadata has this run's
-// registration; SetStraysAside catches up then.
+// sendAssignments sends AssignReplicasToDirs. It does nothing until the metadata contains this run's broker
+// registration. RenameStrays then sends what was skipped.
 func (s *Set) sendAssignments(parts []*partition.Partition) {
 	img := s.cfg.Image()
 	self := img.Broker(s.cfg.NodeID)
-	if !s.caughtUp.Load() || len(parts) == 0 || self == nil || !img.Directories() {
+	if !s.metadataCurrent.Load() || len(parts) == 0 || self == nil || !img.Directories() {
 		return
 	}
 	req := kmsg.NewPtrAssignReplicasToDirsRequest()
 	req.BrokerID, req.BrokerEpoch = int32(s.cfg.NodeID), self.Epoch
 	for _, p := range parts {
-		if id := s.actualDirID(p); id != (meta.UUID{}) {
+		if id := s.dirIDToReport(p); id != (meta.UUID{}) {
 			addAssignment(req, p, id)
 		}
 	}
 	s.cfg.ToController(req, func(resp kmsg.Response) {
 		if r, ok := resp.(*kmsg.AssignReplicasToDirsResponse); ok && r.ErrorCode != 0 {
-			s.log.Warn("the controller rejected the partitions' directories", "code", r.ErrorCode)
+			s.log.Warn("the controller rejected the assignment of partitions to log directories", "code", r.ErrorCode)
 		}
 	})
 }
 
-// actualDirID is the directory to report, or zero for none. A copy that has caught up is reported before it
-// replaces the log, so that the log is never in a directory that the metadata does not name.
-func (s *Set) actualDirID(p *partition.Partition) meta.UUID {
-	switch m := s.moves.of(p); {
+// dirIDToReport returns the directory id to report for p, or zero if there is none. A future log that has
+// caught up is reported before it replaces the log, so that the log is never in a directory that the metadata
+// does not name.
+func (s *Set) dirIDToReport(p *partition.Partition) meta.UUID {
+	switch m := s.moves.lookup(p); {
 	case m != nil && m.caughtUp.Load():
 		return m.to.id
-	case s.shouldHandOver(p):
+	case s.shouldReportLost(p):
 		return meta.DirLost
 	case p.Log() == nil:
 		return meta.UUID{}
@@ -113,7 +118,8 @@ func (s *Set) actualDirID(p *partition.Partition) meta.UUID {
 	return DirOf(p).id
 }
 
-// assignedDirID is where the metadata places this broker's replica. ok is false if it records no directories.
+// assignedDirID returns the directory that the metadata names for this broker's replica. ok is false if the
+// metadata records no directories.
 func (s *Set) assignedDirID(p *partition.Partition) (id meta.UUID, ok bool) {
 	r := p.Role()
 	if i := slices.Index(r.Replicas, s.cfg.NodeID); i >= 0 && i < len(r.Dirs) {
@@ -122,28 +128,30 @@ func (s *Set) assignedDirID(p *partition.Partition) (id meta.UUID, ok bool) {
 	return id, false
 }
 
-func (s *Set) assignmentCurrent(p *partition.Partition) bool {
+// isAssignmentCurrent reports whether the controller needs no report about p. On a broker with a single
+// directory, an unassigned replica is implicitly in that directory.
+func (s *Set) isAssignmentCurrent(p *partition.Partition) bool {
 	id, ok := s.assignedDirID(p)
-	actual := s.actualDirID(p)
+	actual := s.dirIDToReport(p)
 	implied := len(s.dirs)+len(s.cfg.Unidentified) == 1 && actual != meta.DirLost &&
 		(id == meta.DirUnassigned || id == meta.DirMigrating)
 	return !ok || id == actual || actual == meta.UUID{} || implied
 }
 
 func addAssignment(req *kmsg.AssignReplicasToDirsRequest, p *partition.Partition, id meta.UUID) {
-	at := -1
+	dirIndex := -1
 	for i := range req.Directories {
 		if req.Directories[i].ID == id {
-			at = i
+			dirIndex = i
 		}
 	}
-	if at < 0 {
+	if dirIndex < 0 {
 		d := kmsg.NewAssignReplicasToDirsRequestDirectory()
 		d.ID = id
 		req.Directories = append(req.Directories, d)
-		at = len(req.Directories) - 1
+		dirIndex = len(req.Directories) - 1
 	}
-	d := &req.Directories[at]
+	d := &req.Directories[dirIndex]
 	part := kmsg.NewAssignReplicasToDirsRequestDirectoryTopicPartition()
 	part.Partition = p.Number()
 	if n := len(d.Topics); n == 0 || d.Topics[n-1].TopicID != p.ID() {

@@ -14,37 +14,38 @@ import (
 	"github.com/kalda/kalda/internal/kafka/partition"
 )
 
-// cleaner compacts the logs whose topics ask for it. It has log.cleaner.threads workers; each takes the log
-// that needs it most, cleans it (see cleaning.go), and backs off when there is none.
+// cleaner compacts the logs of compacted topics with log.cleaner.threads workers. Each worker claims the log
+// that most needs cleaning, runs one round on it (see cleaner_round.go), and backs off if no log needs one.
 type cleaner struct {
 	set     *Set
-	seed    [2]uint64 // of the tables of keys: secret, so that nobody makes keys that collide
+	seed    [2]uint64 // hash seed of the key maps; secret, so that clients cannot craft collisions
 	limiter rateLimiter
 
-	picking sync.Mutex // held while a log is chosen: one worker does it at a time
+	claimMu sync.Mutex // lets one worker at a time choose a log; taken before mu
 
-	mu   sync.Mutex
-	live int // workers
+	mu      sync.Mutex
+	workers int // number of running workers
+	// busy holds the logs that a worker has claimed.
 	busy map[*partition.Partition]bool
 	// retentionDue holds the busy logs that a retention check has skipped.
 	retentionDue map[*partition.Partition]bool
 	// retries holds the logs whose last round did not finish. Until retriesYieldUntil, all other logs go first.
-	retries           map[*partition.Partition]retry
+	retries           map[*partition.Partition]retryState
 	retriesYieldUntil time.Time
-	// that couldn't be cleaned and aren't tried again, with their bytes
+	// uncleanable holds the size in bytes of each log whose cleaning failed and is not retried.
 	uncleanable map[*partition.Partition]int64
-	holds       map[*partition.Partition]hold
-	last        time.Time // when a log was chosen last
+	holds       map[*partition.Partition]deleteHold
+	lastSearch  time.Time // when a worker last searched for a log to clean
 }
 
-// cleanerSettings are the keys that may change while the broker runs.
+// cleanerSettings is a snapshot of the log.cleaner.* settings, which may change while the broker runs.
 type cleanerSettings struct {
-	threads int     // log.cleaner.threads
-	memory  int64   // of each worker's table: log.cleaner.dedupe.buffer.size
-	load    float64 // log.cleaner.io.buffer.load.factor
-	buffer  int     // log.cleaner.io.buffer.size, of each worker
-	rate    float64 // log.cleaner.io.max.bytes.per.second
-	backoff time.Duration
+	threads        int     // log.cleaner.threads
+	keyMapBytes    int64   // each worker's share of log.cleaner.dedupe.buffer.size
+	loadFactor     float64 // log.cleaner.io.buffer.load.factor
+	bufferBytes    int     // each worker's read buffer, a share of log.cleaner.io.buffer.size
+	bytesPerSecond float64 // log.cleaner.io.max.bytes.per.second
+	backoff        time.Duration
 }
 
 func (c *cleaner) init(s *Set) {
@@ -53,30 +54,31 @@ func (c *cleaner) init(s *Set) {
 	_, _ = rand.Read(seed[:]) // never fails
 	c.seed = [2]uint64{binary.LittleEndian.Uint64(seed[:]), binary.LittleEndian.Uint64(seed[8:])}
 	c.busy, c.uncleanable = map[*partition.Partition]bool{}, map[*partition.Partition]int64{}
-	c.holds, c.last = map[*partition.Partition]hold{}, time.Now()
-	c.retentionDue, c.retries = map[*partition.Partition]bool{}, map[*partition.Partition]retry{}
+	c.holds, c.lastSearch = map[*partition.Partition]deleteHold{}, time.Now()
+	c.retentionDue, c.retries = map[*partition.Partition]bool{}, map[*partition.Partition]retryState{}
 }
 
 func (c *cleaner) settings() cleanerSettings {
 	s := cleanerSettings{
-		threads: 1, memory: 128 << 20, load: 0.9, buffer: 512 << 10, rate: math.MaxFloat64,
-		backoff: 15 * time.Second,
+		threads: 1, keyMapBytes: 128 << 20, loadFactor: 0.9, bufferBytes: 512 << 10,
+		bytesPerSecond: math.MaxFloat64, backoff: 15 * time.Second,
 	}
 	if c.set.cfg.Settings != nil {
 		k := c.set.cfg.Settings()
 		s = cleanerSettings{
-			threads: k.Int(setting.LogCleanerThreads), memory: k.Int64(setting.LogCleanerDedupeBufferSize),
-			load: k.Float(setting.LogCleanerIOBufferLoadFactor), buffer: k.Int(setting.LogCleanerIOBufferSize),
-			rate:    k.Float(setting.LogCleanerIOMaxBytesPerSecond),
-			backoff: k.Duration(setting.LogCleanerBackoffMs),
+			threads: k.Int(setting.LogCleanerThreads), keyMapBytes: k.Int64(setting.LogCleanerDedupeBufferSize),
+			loadFactor:     k.Float(setting.LogCleanerIOBufferLoadFactor),
+			bufferBytes:    k.Int(setting.LogCleanerIOBufferSize),
+			bytesPerSecond: k.Float(setting.LogCleanerIOMaxBytesPerSecond),
+			backoff:        k.Duration(setting.LogCleanerBackoffMs),
 		}
 		if !k.Bool(setting.LogCleanerEnable) {
 			s.threads = 0
 		}
 	}
-	per := max(s.threads, 1)
-	s.memory /= int64(per)
-	s.buffer /= 2 * per // for reading and for writing
+	workers := max(s.threads, 1)
+	s.keyMapBytes /= int64(workers)
+	s.bufferBytes /= 2 * workers // Each worker needs a read buffer and a write buffer.
 	s.backoff = max(s.backoff, 10*time.Millisecond)
 	return s
 }
@@ -95,13 +97,13 @@ func (c *cleaner) run() {
 }
 
 // adjustWorkers adds or removes one worker if that brings their number closer to want.
-func (c *cleaner) adjustWorkers(by, want int) bool {
+func (c *cleaner) adjustWorkers(delta, want int) bool {
 	c.mu.Lock()
 	defer c.mu.Unlock()
-	if by > 0 && c.live >= want || by < 0 && c.live <= want {
+	if delta > 0 && c.workers >= want || delta < 0 && c.workers <= want {
 		return false
 	}
-	c.live += by
+	c.workers += delta
 	return true
 }
 
@@ -120,39 +122,39 @@ func (c *cleaner) work() {
 	}
 }
 
-// job is a log to be cleaned.
-type job struct {
-	p     *partition.Partition
-	log   *seglog.Log
-	rules *partition.Config
-	segs  *seglog.Cleaning
-	state compact.State
-	retry retry // zero if the log's last round finished
+// cleaningJob is a log together with the plan for cleaning it.
+type cleaningJob struct {
+	p        *partition.Partition
+	log      *seglog.Log
+	config   *partition.Config
+	segments *seglog.Cleaning
+	state    compact.State
+	retry    retryState // zero if the log's last round finished
 	compact.Range
 }
 
-// choose finds the log that needs cleaning most, nil if there is none, and takes it. Logs whose last
-// round did not finish are taken in the order of their retry times instead: see scheduleRetry.
-func (c *cleaner) choose(now int64, chunk int) *job {
-	c.picking.Lock()
-	defer c.picking.Unlock()
-	var best, firstRetry *job
+// claimDirtiest returns the log that most needs cleaning and marks it busy, or returns nil. Logs whose last
+// round did not finish are claimed in the order of their retry times instead: see scheduleRetry.
+func (c *cleaner) claimDirtiest(now int64, bufferBytes int) *cleaningJob {
+	c.claimMu.Lock()
+	defer c.claimMu.Unlock()
+	var best, firstRetry *cleaningJob
 	var dirtiest float64
-	var late int64
-	c.set.each(func(p *partition.Partition) {
-		if !p.Config().Log.Compact || p.Offline() || !c.available(p) {
+	var maxDelayMs int64
+	c.set.forEachPartition(func(p *partition.Partition) {
+		if !p.Config().Log.Compact || p.Offline() || !c.isClaimable(p) {
 			return
 		}
-		j, err := c.plan(p, now, chunk)
+		j, err := c.plan(p, now, bufferBytes)
 		if err != nil {
 			c.onError(p, err)
 		}
 		if j == nil {
 			return
 		}
-		dirtiest, late = max(dirtiest, j.Ratio()), max(late, j.Late)
+		dirtiest, maxDelayMs = max(dirtiest, j.Ratio()), max(maxDelayMs, j.Late)
 		switch j.retry = c.retryOf(p); {
-		case !j.Due(&j.rules.Compact), time.Now().Before(j.retry.at):
+		case !j.Due(&j.config.Compact), time.Now().Before(j.retry.at):
 		case j.retry.failures > 0:
 			if firstRetry == nil || j.retry.at.Before(firstRetry.retry.at) {
 				firstRetry = j
@@ -162,11 +164,11 @@ func (c *cleaner) choose(now int64, chunk int) *job {
 		}
 	})
 	c.set.cfg.Metrics.MaxDirty.Set(int64(100 * dirtiest))
-	c.set.cfg.Metrics.MaxCompactionDelay.Set(late / 1000)
+	c.set.cfg.Metrics.MaxCompactionDelay.Set(maxDelayMs / 1000)
 	c.mu.Lock()
 	defer c.mu.Unlock()
-	c.last = time.Now()
-	if firstRetry != nil && (best == nil || !c.last.Before(c.retriesYieldUntil)) {
+	c.lastSearch = time.Now()
+	if firstRetry != nil && (best == nil || !c.lastSearch.Before(c.retriesYieldUntil)) {
 		best = firstRetry
 	}
 	if best != nil {
@@ -175,21 +177,21 @@ func (c *cleaner) choose(now int64, chunk int) *job {
 	return best
 }
 
-func (c *cleaner) available(p *partition.Partition) bool {
+func (c *cleaner) isClaimable(p *partition.Partition) bool {
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	_, uncleanable := c.uncleanable[p]
-	return !uncleanable && !c.busy[p] && c.set.moves.of(p) == nil
+	return !uncleanable && !c.busy[p] && c.set.moves.lookup(p) == nil
 }
 
-// idle reports whether no worker is cleaning p.
-func (c *cleaner) idle(p *partition.Partition) bool {
+// isIdle reports whether no worker is cleaning p.
+func (c *cleaner) isIdle(p *partition.Partition) bool {
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	return !c.busy[p]
 }
 
-func (c *cleaner) release(p *partition.Partition) {
+func (c *cleaner) releaseClaim(p *partition.Partition) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	delete(c.busy, p)
@@ -201,7 +203,7 @@ func (c *cleaner) release(p *partition.Partition) {
 func (c *cleaner) deferRetention(p *partition.Partition) bool {
 	c.mu.Lock()
 	defer c.mu.Unlock()
-	if !c.busy[p] || DirOf(p).fullChecks.Load() > 0 {
+	if !c.busy[p] || DirOf(p).checksUntilNotFull.Load() > 0 {
 		return false
 	}
 	c.retentionDue[p] = true
@@ -214,33 +216,33 @@ func (c *cleaner) applyDeferredRetention(p *partition.Partition) {
 	due := c.retentionDue[p]
 	c.mu.Unlock()
 	if due && !p.Offline() && !c.set.stopped() {
-		c.set.retain(p, c.set.cfg.Now().UnixMilli())
+		c.set.applyRetentionTo(p, c.set.cfg.Now().UnixMilli())
 	}
 }
 
-// plan plans the cleaning of one log, or returns nil if it has nothing to clean. It rarely reads the disk.
-func (c *cleaner) plan(p *partition.Partition, now int64, chunk int) (*job, error) {
+// plan computes the range of p's log to clean. It returns nil if there is none. It rarely reads the disk.
+func (c *cleaner) plan(p *partition.Partition, now int64, bufferBytes int) (*cleaningJob, error) {
 	l := p.Log()
 	if l.Segments() < 2 {
 		return nil, nil
 	}
-	j := &job{p: p, log: l, rules: p.Config()}
+	j := &cleaningJob{p: p, log: l, config: p.Config()}
 	var err error
-	if j.segs, err = l.StartCleaning(chunk); err != nil {
+	if j.segments, err = l.StartCleaning(bufferBytes); err != nil {
 		return nil, err
 	}
-	cfg := &j.rules.Compact
+	cfg := &j.config.Compact
 	j.state = compact.State{
 		Start: l.StartOffset(), End: l.EndOffset(), Stable: p.HW(), Cleaned: l.Cleaned(),
 		Released: c.holdReleased(p),
 	}
-	infos := j.segs.Segments()
+	infos := j.segments.Segments()
 	j.state.Segments = make([]compact.Segment, len(infos))
 	for i, s := range infos {
 		seg := compact.Segment{Base: s.Base, Size: s.Size, Index: s.Index, TimeIndex: s.TimeIndex}
-		timed := cfg.MinLagMs > 0 || cfg.MaxLagMs < math.MaxInt64
-		if timed && i+1 < len(infos) && infos[i+1].Base > j.state.Cleaned {
-			if seg.First, seg.Largest, err = j.segs.Times(i); err != nil {
+		hasLagLimit := cfg.MinLagMs > 0 || cfg.MaxLagMs < math.MaxInt64
+		if hasLagLimit && i+1 < len(infos) && infos[i+1].Base > j.state.Cleaned {
+			if seg.First, seg.Largest, err = j.segments.Times(i); err != nil {
 				return nil, err
 			}
 		}
@@ -257,12 +259,12 @@ func (c *cleaner) plan(p *partition.Partition, now int64, chunk int) (*job, erro
 	j.state.Stable = p.Bound(partition.ReadCommitted)
 	j.Range = compact.Plan(&j.state, cfg, now)
 	if holes := l.Holes(); len(holes) > 0 && holes[0].First >= j.Range.End {
-		return nil, nil // See round.run. This hole may still be truncated, so the log is not marked uncleanable.
+		return nil, nil // See round.run. Truncation may still remove this hole, so it is no error.
 	}
 	return j, nil
 }
 
-// Uncleanable tells, by log directory, how many logs couldn't be cleaned, and their bytes.
+// Uncleanable returns, for each log directory, the number of uncleanable logs and their total size in bytes.
 func (s *Set) Uncleanable() (byDir map[string][2]int64) {
 	byDir = map[string][2]int64{}
 	for _, d := range s.dirs {
@@ -278,22 +280,22 @@ func (s *Set) Uncleanable() (byDir map[string][2]int64) {
 	return byDir
 }
 
-// CleanersMissing is the number of configured workers that are not running.
+// CleanersMissing returns the number of configured cleaner workers that are not running.
 func (s *Set) CleanersMissing() int {
 	threads := s.cleaner.settings().threads
 	s.cleaner.mu.Lock()
 	defer s.cleaner.mu.Unlock()
-	return max(threads-s.cleaner.live, 0)
+	return max(threads-s.cleaner.workers, 0)
 }
 
-// SinceCleanerRan is how long ago a log to clean was looked for.
+// SinceCleanerRan returns the time since a worker last searched for a log to clean.
 func (s *Set) SinceCleanerRan() time.Duration {
 	s.cleaner.mu.Lock()
 	defer s.cleaner.mu.Unlock()
-	return time.Since(s.cleaner.last)
+	return time.Since(s.cleaner.lastSearch)
 }
 
-// rateLimiter keeps all workers together below a rate.
+// rateLimiter limits the combined I/O rate of all cleaner workers.
 type rateLimiter struct {
 	mu    sync.Mutex
 	start time.Time
@@ -316,5 +318,5 @@ func (p *rateLimiter) delay(n int, rate float64, now time.Time) time.Duration {
 	return max(time.Duration(min(p.bytes/max(rate, 1)*float64(time.Second), math.MaxInt64/2))-elapsed, 0)
 }
 
-// ResumeCleaning lets the cleaner try a log again that it gave up on, after the damage has been repaired.
+// ResumeCleaning lets the cleaner retry an uncleanable log after its damage has been repaired.
 func (s *Set) ResumeCleaning(p *partition.Partition) { s.cleaner.forget(p) }

@@ -9,32 +9,34 @@ import (
 	"github.com/kalda/kalda/internal/kafka/partition"
 )
 
-// hold says that a log has tombstones or markers which only another replica keeps from being removed.
-type hold struct {
-	awaited batch.Offset // what the other replicas must have compacted
-	slowest progress     // as last asked
+// deleteHold records that a log keeps tombstones or transaction markers only because another replica has not
+// compacted past them yet.
+type deleteHold struct {
+	awaited batch.Offset    // the offset up to which all other replicas must have compacted
+	slowest replicaProgress // the slowest replica at the last poll
 }
 
-func (h hold) released() bool { return h.slowest.offset >= h.awaited }
+func (h deleteHold) released() bool { return h.slowest.offset >= h.awaited }
 
-// setHold records a hold, and logs it unless only its offsets have changed. A replica that answers has merely
-// not had its own round yet, which is normal.
-func (c *cleaner) setHold(p *partition.Partition, h hold) {
+// setHold records a hold, and logs it unless only its offsets have changed. A replica that answers the poll
+// has merely not run its own round yet. That is normal, so it is not logged as a warning.
+func (c *cleaner) setHold(p *partition.Partition, h deleteHold) {
 	c.mu.Lock()
 	old, known := c.holds[p]
 	c.holds[p] = h
 	c.mu.Unlock()
-	now, was := h.slowest, old.slowest
-	if h.released() || known && now.replica == was.replica && (now.err == nil) == (was.err == nil) {
+	current, previous := h.slowest, old.slowest
+	if h.released() ||
+		known && current.replica == previous.replica && (current.err == nil) == (previous.err == nil) {
 		return
 	}
-	level, detail := slog.LevelInfo, slog.Int64("replicaCompactedTo", int64(now.offset))
-	if now.err != nil {
-		level, detail = slog.LevelWarn, slog.Any("error", now.err)
+	level, detail := slog.LevelInfo, slog.Int64("replicaCompactedTo", int64(current.offset))
+	if current.err != nil {
+		level, detail = slog.LevelWarn, slog.Any("error", current.err)
 	}
 	c.set.log.Log(context.Background(), level,
 		"compaction keeps tombstones and transaction markers until a replica has compacted past them",
-		"partition", p.String(), "replica", now.replica, "offset", h.awaited, detail)
+		"partition", p.String(), "replica", current.replica, "offset", h.awaited, detail)
 }
 
 func (c *cleaner) clearHold(p *partition.Partition) {
@@ -43,7 +45,7 @@ func (c *cleaner) clearHold(p *partition.Partition) {
 	delete(c.holds, p)
 }
 
-// holdReleased reports whether p deserves a round although little or nothing was appended to it.
+// holdReleased reports whether p's hold has ended, so that p needs a round even without new appends.
 func (c *cleaner) holdReleased(p *partition.Partition) bool {
 	c.mu.Lock()
 	defer c.mu.Unlock()
@@ -51,7 +53,7 @@ func (c *cleaner) holdReleased(p *partition.Partition) bool {
 	return ok && h.released()
 }
 
-// refreshHolds asks the replicas of all held logs again. Idle workers call it.
+// refreshHolds polls the replicas of all held logs again. Idle workers call it.
 func (c *cleaner) refreshHolds() {
 	c.mu.Lock()
 	holds := maps.Clone(c.holds)
@@ -71,8 +73,8 @@ func (c *cleaner) refreshHolds() {
 	}
 }
 
-// HeldLogs counts the logs that keep tombstones or markers for another replica: for one that does not tell
-// how far it is, and for one that has not compacted far enough.
+// HeldLogs counts the logs that keep tombstones or markers for another replica. unavailable counts those
+// where that replica's progress is unknown, and behind those where it has not compacted far enough.
 func (s *Set) HeldLogs() (unavailable, behind int) {
 	s.cleaner.mu.Lock()
 	defer s.cleaner.mu.Unlock()

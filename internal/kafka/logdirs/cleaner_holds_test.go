@@ -7,13 +7,13 @@ import (
 	"github.com/kalda/kalda/internal/format/batch"
 )
 
-func TestATombstoneStaysWhileACoordinatorLoadsAndGoesWithoutAnotherWrite(t *testing.T) {
+func TestTombstoneIsHeldWhileACoordinatorLoadsAndThenRemoved(t *testing.T) {
 	now := time.Now()
-	f := start(t, func(c *Config) { c.Now = func() time.Time { return now } })
-	f.small("c", 500, "cleanup.policy=compact", "min.cleanable.dirty.ratio=0", "delete.retention.ms=1000")
+	f := newFixture(t, func(c *Config) { c.Now = func() time.Time { return now } })
+	f.createTopic("c", 500, "cleanup.policy=compact", "min.cleanable.dirty.ratio=0", "delete.retention.ms=1000")
 	p := f.Partition("c", 0)
 	put := func(key, value string) {
-		mustAppend(t, p, keyed(t, batch.NoProducer(0, 0, now.UnixMilli()), key, value))
+		mustAppend(t, p, keyedBatch(t, batch.NoProducer(0, 0, now.UnixMilli()), key, value))
 	}
 	put("doomed", "1")
 	put("doomed", "-")
@@ -25,7 +25,7 @@ func TestATombstoneStaysWhileACoordinatorLoadsAndGoesWithoutAnotherWrite(t *test
 		f.clean()
 		now = now.Add(time.Minute)
 	}
-	_, records := fold(t, p)
+	_, records := latestValues(t, p)
 	end := p.Log().Cleaned()
 	f.cleaner.refreshHolds()
 	if held, _ := f.HeldLogs(); held != 1 || f.clean() {
@@ -36,7 +36,7 @@ func TestATombstoneStaysWhileACoordinatorLoadsAndGoesWithoutAnotherWrite(t *test
 	if !f.clean() || f.clean() {
 		t.Fatal("the release did not cause exactly one round")
 	}
-	_, left := fold(t, p)
+	_, left := latestValues(t, p)
 	if held, behind := f.HeldLogs(); left != records-1 || held+behind > 0 || p.Log().Cleaned() != end {
 		t.Errorf("%d of %d records are left, %d logs are held, compacted up to %d, not %d",
 			left, records, held+behind, p.Log().Cleaned(), end)

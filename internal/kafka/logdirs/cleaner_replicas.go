@@ -18,8 +18,8 @@ import (
 	"github.com/kalda/kalda/internal/peer"
 )
 
-// A cleaner asks the other replicas how far they have compacted before it removes a tombstone or a marker
-// (see compact.Gate). It asks them directly and each time, so the answer needs no leader and no file.
+// Before a cleaner removes a tombstone or a transaction marker, it asks the other replicas how far they have
+// compacted (see compact.Gate). It asks them directly each time, so it needs neither a leader nor a file.
 
 const (
 	// debugReplica is the replica id for which followers answer ListOffsets too.
@@ -28,15 +28,15 @@ const (
 	progressTimeout = 2 * time.Second
 )
 
-// progress is how far one replica has compacted a partition.
-type progress struct {
+// replicaProgress is the offset up to which one replica has compacted a partition.
+type replicaProgress struct {
 	replica meta.NodeID
 	offset  batch.Offset
-	err     error // why that is unknown; offset is -1 then
+	err     error // why the progress is unknown, in which case offset is -1
 }
 
-// CompactionProgress is this replica's answer to another one's cleaner. ok is false if this broker does not
-// compact at all, so that nobody waits for it to.
+// CompactionProgress answers the poll of another replica's cleaner. ok is false if compaction is disabled on
+// this broker, so that the other replicas do not wait for it.
 func (s *Set) CompactionProgress(p *partition.Partition) (answer montag.Progress, ok bool) {
 	answer = montag.Progress{TopicID: p.ID(), Cleaned: int64(p.LogStart())}
 	if cleaned := p.Log().Cleaned(); cleaned <= p.LEO() { // Otherwise the next round starts over.
@@ -48,8 +48,8 @@ func (s *Set) CompactionProgress(p *partition.Partition) (answer montag.Progress
 	return answer, s.cleaner.settings().threads > 0
 }
 
-// replicaPoll asks other brokers about any number of partitions. It opens one connection to each, and does
-// not wait twice for a broker that is silent.
+// replicaPoll asks other brokers for their compaction progress on any number of partitions. It opens one
+// connection to each broker, and does not ask a broker again once a request to it has failed.
 type replicaPoll struct {
 	set     *Set
 	ctx     context.Context
@@ -78,13 +78,13 @@ func (r *replicaPoll) close() {
 	}
 }
 
-// slowest returns the other replica that has compacted least. Without one, the offset is unlimited.
-func (r *replicaPoll) slowest(p *partition.Partition) progress {
+// slowest returns the other replica that has compacted least. If there is no other, the offset is unlimited.
+func (r *replicaPoll) slowest(p *partition.Partition) replicaProgress {
 	if p.DeletesHeld() {
-		return progress{r.set.cfg.NodeID, -1, errors.New("a coordinator is loading the log")}
+		return replicaProgress{r.set.cfg.NodeID, -1, errors.New("a coordinator is loading the log")}
 	}
 	role := p.Role()
-	slowest := progress{replica: meta.NoNode, offset: math.MaxInt64}
+	slowest := replicaProgress{replica: meta.NoNode, offset: math.MaxInt64}
 	for _, id := range role.Replicas {
 		if id == r.set.cfg.NodeID {
 			continue
@@ -95,10 +95,10 @@ func (r *replicaPoll) slowest(p *partition.Partition) progress {
 			offset, err = compactedOffset(answer, id, p.ID(), role)
 		}
 		if err != nil {
-			return progress{id, -1, err}
+			return replicaProgress{id, -1, err}
 		}
 		if offset < slowest.offset {
-			slowest = progress{replica: id, offset: offset}
+			slowest = replicaProgress{replica: id, offset: offset}
 		}
 	}
 	return slowest
@@ -138,16 +138,16 @@ func (r *replicaPoll) ask(id meta.NodeID, p *partition.Partition) (*listedOffset
 	}
 	topics := resp.(*kmsg.ListOffsetsResponse).Topics
 	if len(topics) != 1 || len(topics[0].Partitions) != 1 {
-		return nil, errors.New("its ListOffsets response is not about this partition")
+		return nil, errors.New("the replica's ListOffsets response is not about this partition")
 	}
 	return &topics[0].Partitions[0], nil
 }
 
-// compactedOffset interprets the answer of replica id.
+// compactedOffset returns the offset up to which replica id counts as compacted, given its response.
 //
-// Apache's brokers and older versions of Kalda do not tell how far they have compacted. Waiting for that
-// would never end, so the end of such a replica's log counts instead, while it is in sync and so has not
-// diverged. If the cleaner may not even describe the topic, being in sync has to be enough.
+// Apache's brokers and older versions of Kalda do not report their progress, so waiting for it would never
+// end. For such a replica the log end offset counts instead, as long as the replica is in sync and so has not
+// diverged. If the cleaner is not authorized to describe the topic, being in sync has to be enough.
 func compactedOffset(
 	answer *listedOffset, id meta.NodeID, topic meta.UUID, role *partition.Role,
 ) (batch.Offset, error) {
@@ -158,13 +158,13 @@ func compactedOffset(
 	case code != kerr.None && code != kerr.TopicAuthorizationFailed:
 		return -1, code
 	case ok && reported.TopicID != topic:
-		return -1, errors.New("it has another topic of this name")
+		return -1, errors.New("the replica has a different topic id for this topic name")
 	case ok && slices.ContainsFunc(reported.Replicas, unknown):
-		return -1, fmt.Errorf("its metadata assigns the replicas %v", reported.Replicas)
+		return -1, fmt.Errorf("the replica's metadata has a different assignment: %v", reported.Replicas)
 	case ok:
 		return batch.Offset(reported.Cleaned), nil
 	case !role.InISR(id):
-		return -1, errors.New("it is out of sync")
+		return -1, errors.New("the replica is out of sync")
 	case code == kerr.TopicAuthorizationFailed:
 		return math.MaxInt64, nil
 	}

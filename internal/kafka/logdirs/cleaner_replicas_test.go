@@ -11,7 +11,7 @@ import (
 	"github.com/kalda/kalda/internal/kafka/partition"
 )
 
-func TestAReplicasCompactedOffset(t *testing.T) {
+func TestCompactedOffsetOfAReplica(t *testing.T) {
 	const inSync, outOfSync, logEnd = 2, 3, 90
 	topic := meta.UUID{7}
 	role := &partition.Role{Partition: &meta.Partition{Replicas: []meta.NodeID{1, 2, 3}, ISR: []meta.NodeID{1, 2}}}
@@ -24,14 +24,14 @@ func TestAReplicasCompactedOffset(t *testing.T) {
 		report  *montag.Progress
 		want    batch.Offset
 	}{
-		"reported":                   {outOfSync, kerr.None, report(topic, 1, 2, 3), 40},
-		"a deleted namesake":         {inSync, kerr.None, report(meta.UUID{8}, 1, 2, 3), -1},
-		"it knows a further replica": {inSync, kerr.None, report(topic, 1, 2, 3, 4), -1},
-		"failed disk":                {inSync, kerr.KafkaStorageError, nil, -1},
-		"Apache, in sync":            {inSync, kerr.None, nil, logEnd},
-		"Apache, out of sync":        {outOfSync, kerr.None, nil, -1},
-		"denied, in sync":            {inSync, kerr.TopicAuthorizationFailed, nil, math.MaxInt64},
-		"denied, out of sync":        {outOfSync, kerr.TopicAuthorizationFailed, nil, -1},
+		"reported":                        {outOfSync, kerr.None, report(topic, 1, 2, 3), 40},
+		"an older topic of the same name": {inSync, kerr.None, report(meta.UUID{8}, 1, 2, 3), -1},
+		"an additional replica":           {inSync, kerr.None, report(topic, 1, 2, 3, 4), -1},
+		"failed disk":                     {inSync, kerr.KafkaStorageError, nil, -1},
+		"Apache, in sync":                 {inSync, kerr.None, nil, logEnd},
+		"Apache, out of sync":             {outOfSync, kerr.None, nil, -1},
+		"denied, in sync":                 {inSync, kerr.TopicAuthorizationFailed, nil, math.MaxInt64},
+		"denied, out of sync":             {outOfSync, kerr.TopicAuthorizationFailed, nil, -1},
 	} {
 		answer := &listedOffset{ErrorCode: int16(tc.code), Offset: logEnd}
 		if tc.report != nil {

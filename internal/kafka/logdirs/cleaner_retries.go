@@ -11,7 +11,7 @@ import (
 const (
 	// maxRetryDoublings limits the wait before a retry to 32 times log.cleaner.backoff.ms.
 	maxRetryDoublings = 5
-	// A single interrupted round is normal. It is logged if that many rounds in a row have not finished.
+	// A single interrupted round is normal. A warning is logged after this many unfinished rounds in a row.
 	failuresBeforeWarning = 3
 	// maxHeadroom bounds the space that a round leaves for appends.
 	maxHeadroom         = 256 << 20
@@ -21,17 +21,18 @@ const (
 // errNoSpace ends a round before it fills the disk. No write has failed, so the directory is not full.
 var errNoSpace = errors.New("too little free space")
 
-// retry describes a log whose last round did not finish.
-type retry struct {
-	failures      int       // rounds in a row
+// retryState describes a log whose last round did not finish.
+type retryState struct {
+	failures      int       // consecutive unfinished rounds
 	at            time.Time // the earliest start of the next round
 	noSpaceLogged bool
 }
 
 // scheduleRetry records a round that failed after running for took. Its log is still the dirtiest, so two
-// rules keep it from taking all the cleaner's time. The log waits, longer after each failure. And logs
-// without a failure go first for as long as the round took, however many logs are failing.
-func (c *cleaner) scheduleRetry(j *job, err error, took, backoff time.Duration) {
+// rules keep it from taking all of the cleaner's time. First, the log waits before its retry, longer after
+// each failure. Second, logs without a failure go first for as long as the round took, however many logs are
+// failing.
+func (c *cleaner) scheduleRetry(j *cleaningJob, err error, took, backoff time.Duration) {
 	now, next := time.Now(), j.retry
 	next.at = now.Add(max(backoff, backoff<<min(next.failures, maxRetryDoublings))) // The shift may overflow.
 	next.failures++
@@ -49,14 +50,14 @@ func (c *cleaner) scheduleRetry(j *job, err error, took, backoff time.Duration) 
 	if until := now.Add(backoff).Add(max(took, backoff)); until.After(c.retriesYieldUntil) {
 		c.retriesYieldUntil = until
 	}
-	for p := range c.retries { // The removal of a partition fails its round, which may end after forget.
+	for p := range c.retries { // A removed partition's round may fail after forget has run.
 		if c.set.cfg.Table().TopicByID(p.ID()).Partition(p.Number()) != p {
 			delete(c.retries, p)
 		}
 	}
 }
 
-func (c *cleaner) retryOf(p *partition.Partition) retry {
+func (c *cleaner) retryOf(p *partition.Partition) retryState {
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	return c.retries[p]
@@ -68,13 +69,14 @@ func (c *cleaner) clearRetry(p *partition.Partition) {
 	delete(c.retries, p)
 }
 
-// cleanerSpaceCheck returns the check for each write of one round. The size of a round's output is not known
-// in advance, so it runs until a write would leave less than the headroom. That is at most half of what is
-// free now, so that a log which shrinks much can still be compacted on a nearly full disk. Each
-// failed round halves it, up to maxHeadroomHalvings times, because the output may fit with less.
+// cleanerSpaceCheck returns the free-space check that precedes each write of one round. The size of a round's
+// output is not known in advance, so the round runs until a write would leave less than the headroom free.
+// The headroom is at most half of what is free now, so that a log that shrinks a lot can still be compacted
+// on a nearly full disk. Each failed round halves it, up to maxHeadroomHalvings times, because the output may
+// fit with less.
 //
-// It returns nil if the file system reports no usable bytes. Then they are unknown, or a write takes nothing
-// from others because it fails, or the process may use blocks that are reserved for root.
+// It returns nil if the file system reports no usable bytes. In that case either the free space is unknown,
+// or the write fails and takes no space from appends, or the process may use the blocks reserved for root.
 func (d *Dir) cleanerSpaceCheck(failures int) func(n int64) error {
 	total, usable := d.watch.Space(d.path)
 	if usable <= 0 {
@@ -90,7 +92,7 @@ func (d *Dir) cleanerSpaceCheck(failures int) func(n int64) error {
 		if fits(n) || d.disk.SweepAll() && fits(n) {
 			return nil
 		}
-		return fmt.Errorf("%w in %s: %d bytes were free, of which %d are left for appends",
+		return fmt.Errorf("%w in %s: %d bytes were free, of which %d are reserved for appends",
 			errNoSpace, d.path, usable, headroom)
 	}
 }

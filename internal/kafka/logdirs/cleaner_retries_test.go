@@ -14,18 +14,19 @@ import (
 	"github.com/kalda/kalda/internal/kafka/partition"
 )
 
-// dirtyLog hosts a log of 100 records of 10 kB, with that many different keys. It is compacted by default.
+// dirtyLog hosts a log of 100 records of 10 kB with the given number of distinct keys. Its cleanup.policy is
+// compact, unless configs override that.
 func (f *fixture) dirtyLog(topic string, segmentBytes, keys int, configs ...string) *partition.Partition {
-	f.small(topic, segmentBytes, append([]string{"cleanup.policy=compact"}, configs...)...)
+	f.createTopic(topic, segmentBytes, append([]string{"cleanup.policy=compact"}, configs...)...)
 	p := f.Partition(topic, 0)
 	for i := range 100 {
 		m := batch.NoProducer(0, 0, time.Now().UnixMilli())
-		mustAppend(f.t, p, keyed(f.t, m, fmt.Sprint(i%keys), strings.Repeat("v", 10_000)))
+		mustAppend(f.t, p, keyedBatch(f.t, m, fmt.Sprint(i%keys), strings.Repeat("v", 10_000)))
 	}
 	return p
 }
 
-func (f *fixture) leaveFree(bytes int64) {
+func (f *fixture) limitFreeSpace(bytes int64) {
 	disk := f.config.FS.(*vfs.Mem)
 	disk.SetLimit(vfs.Usage{Bytes: disk.Usage().Bytes + bytes})
 }
@@ -33,15 +34,15 @@ func (f *fixture) leaveFree(bytes int64) {
 func TestRetentionWaitsForARoundUnlessTheDirectoryIsFull(t *testing.T) {
 	for _, full := range []bool{false, true} {
 		synctest.Test(t, func(t *testing.T) {
-			f := start(t, inMemory)
+			f := newFixture(t, inMemory)
 			p := f.dirtyLog("t", 100_000, 100, "cleanup.policy=compact,delete", "retention.bytes=500000")
 			s := f.cleaner.settings()
-			s.rate = 10_000
+			s.bytesPerSecond = 10_000
 			finished := make(chan bool)
 			go func() { finished <- f.cleaner.cleanOne(&s) }()
 			time.Sleep(5 * time.Second)
 			if full {
-				DirOf(p).fullChecks.Store(recoveryChecks)
+				DirOf(p).checksUntilNotFull.Store(recoveryChecks)
 			}
 			if f.ApplyRetention(); (p.LogStart() > 0) != full {
 				t.Errorf("full=%v: the log starts at %d during the round", full, p.LogStart())
@@ -53,14 +54,14 @@ func TestRetentionWaitsForARoundUnlessTheDirectoryIsFull(t *testing.T) {
 	}
 }
 
-func TestDeferredRetentionSkipsALogThatIsBeingRetained(t *testing.T) {
+func TestDeferredRetentionSkipsALogWhoseRetentionIsRunning(t *testing.T) {
 	for _, running := range []bool{false, true} {
-		f := start(t, inMemory)
+		f := newFixture(t, inMemory)
 		p := f.dirtyLog("t", 100_000, 100, "cleanup.policy=compact,delete", "retention.bytes=500000")
-		f.cleaner.choose(time.Now().UnixMilli(), 0)
+		f.cleaner.claimDirtiest(time.Now().UnixMilli(), 0)
 		f.cleaner.deferRetention(p)
 		if running {
-			f.retaining.Store(p, true)
+			f.retentionRunning.Store(p, true)
 		}
 		if f.cleaner.applyDeferredRetention(p); (p.LogStart() == 0) != running {
 			t.Errorf("running=%v: log start %d", running, p.LogStart())
@@ -71,21 +72,21 @@ func TestDeferredRetentionSkipsALogThatIsBeingRetained(t *testing.T) {
 // Each failed round takes longer than any log waits for its retry.
 func TestFailingLogsTakeTurnsWithAllOthers(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		f := start(t, inMemory)
+		f := newFixture(t, inMemory)
 		for _, topic := range []string{"a", "b", "c"} {
-			f.dirtyLog(topic, 100_000, 100, "max.compaction.lag.ms=1") // Late logs are chosen first.
+			f.dirtyLog(topic, 100_000, 100, "max.compaction.lag.ms=1") // Overdue logs are chosen first.
 		}
 		f.dirtyLog("healthy", 100_000, 100)
 		time.Sleep(time.Second)
 		c, s, rounds := &f.cleaner, f.cleaner.settings(), map[string]int{}
 		for range 3 + 24 {
-			j := c.choose(time.Now().UnixMilli(), s.buffer)
+			j := c.claimDirtiest(time.Now().UnixMilli(), s.bufferBytes)
 			rounds[j.p.Topic()]++
 			if time.Sleep(time.Hour); j.p.Topic() != "healthy" {
 				c.scheduleRetry(j, seglog.ErrChanged, time.Hour, s.backoff)
 				time.Sleep(s.backoff)
 			}
-			c.release(j.p)
+			c.releaseClaim(j.p)
 		}
 		if want := map[string]int{"a": 5, "b": 5, "c": 5, "healthy": 12}; !maps.Equal(rounds, want) {
 			t.Errorf("rounds: %v, want %v", rounds, want)
@@ -98,16 +99,16 @@ func TestFailingLogsTakeTurnsWithAllOthers(t *testing.T) {
 
 func TestCompactionThatDoesNotFitWaitsForSpace(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		f := start(t, inMemory)
+		f := newFixture(t, inMemory)
 		big := f.dirtyLog("big", 900_000, 100, "max.compaction.lag.ms=1")
 		shrinks := f.dirtyLog("shrinks", 900_000, 1)
 		time.Sleep(time.Second)
-		f.leaveFree(400_000)
+		f.limitFreeSpace(400_000)
 		if !f.clean() || shrinks.Log().Cleaned() <= 0 {
 			t.Fatalf("the log whose output fits was not compacted\n%s", f.logs)
 		}
 		DirOf(big).disk.SweepAll()
-		f.leaveFree(400_000)
+		f.limitFreeSpace(400_000)
 		for range 240 {
 			time.Sleep(15 * time.Second)
 			f.clean()
@@ -118,7 +119,7 @@ func TestCompactionThatDoesNotFitWaitsForSpace(t *testing.T) {
 		if n := f.cleaner.retryOf(big).failures; n != 12 {
 			t.Errorf("%d attempts in an hour", n)
 		}
-		f.leaveFree(2_000_000)
+		f.limitFreeSpace(2_000_000)
 		if time.Sleep(8 * time.Minute); !f.clean() || len(f.cleaner.retries) > 0 {
 			t.Errorf("the log was not compacted once there was space\n%s", f.logs)
 		}
@@ -126,19 +127,19 @@ func TestCompactionThatDoesNotFitWaitsForSpace(t *testing.T) {
 }
 
 func TestCompactionReusesTheSpaceOfSegmentsThatItReplaced(t *testing.T) {
-	f := start(t, inMemory)
+	f := newFixture(t, inMemory)
 	p := f.dirtyLog("t", 100_000, 100)
-	f.leaveFree(400_000)
+	f.limitFreeSpace(400_000)
 	if !f.clean() || DirOf(p).watch.Poll(0).NoSpace {
 		t.Errorf("want a finished round and no failed write\n%s", f.logs)
 	}
 }
 
 func TestRoundThatOutlastsItsPartitionLeavesNoRetry(t *testing.T) {
-	f := start(t, inMemory)
+	f := newFixture(t, inMemory)
 	f.dirtyLog("t", 100_000, 100)
 	s, now := f.cleaner.settings(), time.Now().UnixMilli()
-	j := f.cleaner.choose(now, s.buffer)
+	j := f.cleaner.claimDirtiest(now, s.bufferBytes)
 	f.DeleteLog(j.p)
 	f.host("t")
 	if f.cleaner.clean(j, &s, now) || len(f.cleaner.retries) > 0 {

@@ -12,8 +12,8 @@ import (
 	"github.com/kalda/kalda/internal/kafka/partition"
 )
 
-// keyed is a batch with these keys and values; a value of "-" is a tombstone.
-func keyed(t testing.TB, m batch.Meta, pairs ...string) batch.View {
+// keyedBatch builds a batch from alternating keys and values. The value "-" stands for a tombstone.
+func keyedBatch(t testing.TB, m batch.Meta, pairs ...string) batch.View {
 	t.Helper()
 	var recs []batch.Record
 	for i := 0; i < len(pairs); i += 2 {
@@ -39,8 +39,8 @@ func mustAppend(t testing.TB, p *partition.Partition, v batch.View) batch.Offset
 	return a.Base
 }
 
-// fold is what a reader of the whole log knows: each key's newest value.
-func fold(t testing.TB, p *partition.Partition) (values map[string]string, records int) {
+// latestValues reads the whole log, and returns each key's latest value and the number of records.
+func latestValues(t testing.TB, p *partition.Partition) (values map[string]string, records int) {
 	t.Helper()
 	values = map[string]string{}
 	err := p.Log().Visit(p.Log().StartOffset(), func(v batch.View) error {
@@ -73,51 +73,51 @@ func (f *fixture) clean() bool {
 func TestCompaction(t *testing.T) {
 	for _, codec := range []batch.Codec{batch.None, batch.Gzip, batch.Snappy, batch.LZ4, batch.Zstd} {
 		t.Run(fmt.Sprint(codec), func(t *testing.T) {
-			f := start(t)
-			f.small("c", 4000, "cleanup.policy=compact", "min.cleanable.dirty.ratio=0.3")
-			f.small("d", 4000)
+			f := newFixture(t)
+			f.createTopic("c", 4000, "cleanup.policy=compact", "min.cleanable.dirty.ratio=0.3")
+			f.createTopic("d", 4000)
 			p := f.Partition("c", 0)
 			for i := range 400 {
 				m := batch.NoProducer(0, 0, time.Now().UnixMilli())
 				m.Codec = codec
 				k := func(n int) string { return fmt.Sprintf("key %d", n%17) }
-				mustAppend(t, p, keyed(t, m, k(i), fmt.Sprint("value ", i), k(i*i), fmt.Sprint("square ", i)))
+				mustAppend(t, p, keyedBatch(t, m, k(i), fmt.Sprint("value ", i), k(i*i), fmt.Sprint("square ", i)))
 			}
 			for range 100 {
-				mustAppend(t, f.Partition("d", 0), keyed(t, batch.NoProducer(0, 0, 1), "k", "v"))
+				mustAppend(t, f.Partition("d", 0), keyedBatch(t, batch.NoProducer(0, 0, 1), "k", "v"))
 			}
-			want, before := fold(t, p)
+			want, before := latestValues(t, p)
 			if !f.clean() {
 				t.Fatalf("nothing was cleaned\n%s", f.logs)
 			}
-			got, after := fold(t, p)
+			got, after := latestValues(t, p)
 			if !maps.Equal(got, want) || after > before/4 {
 				t.Errorf("%d records became %d: %v; want %v", before, after, got, want)
 			}
 			if f.clean() {
-				t.Error("what is clean was cleaned again, or a topic that isn't compacted")
+				t.Error("a clean log was cleaned again, or a log that is not compacted was cleaned")
 			}
 			end := p.LEO()
 			f.crash()
-			f.run()
+			f.open()
 			p = f.Partition("c", 0)
-			if got, _ := fold(t, p); !maps.Equal(got, want) || p.LEO() != end {
+			if got, _ := latestValues(t, p); !maps.Equal(got, want) || p.LEO() != end {
 				t.Errorf("after a crash %v up to %d; want %v up to %d", got, p.LEO(), want, end)
 			}
 		})
 	}
 }
 
-// A tombstone stays until delete.retention.ms after the cleaning that met it first.
-func TestTombstonesGoAfterTheirHorizon(t *testing.T) {
+// A tombstone stays until delete.retention.ms after the first round that saw it.
+func TestTombstonesAreRemovedAfterTheirDeleteHorizon(t *testing.T) {
 	now := time.Now()
-	f := start(t, func(c *Config) { c.Now = func() time.Time { return now } })
-	f.small("c", 1000, "cleanup.policy=compact", "min.cleanable.dirty.ratio=0",
+	f := newFixture(t, func(c *Config) { c.Now = func() time.Time { return now } })
+	f.createTopic("c", 1000, "cleanup.policy=compact", "min.cleanable.dirty.ratio=0",
 		"delete.retention.ms=60000")
 	p := f.Partition("c", 0)
 	add := func(n int) {
 		for i := range n {
-			mustAppend(t, p, keyed(t, batch.NoProducer(0, 0, now.UnixMilli()), fmt.Sprint("filler ", i%3), "value"))
+			mustAppend(t, p, keyedBatch(t, batch.NoProducer(0, 0, now.UnixMilli()), fmt.Sprint("filler ", i%3), "value"))
 		}
 	}
 	tombstones := func() (n int) {
@@ -133,8 +133,8 @@ func TestTombstonesGoAfterTheirHorizon(t *testing.T) {
 		})
 		return n
 	}
-	mustAppend(t, p, keyed(t, batch.NoProducer(0, 0, now.UnixMilli()), "gone", "value", "here", "value"))
-	mustAppend(t, p, keyed(t, batch.NoProducer(0, 0, now.UnixMilli()), "gone", "-", "other", "value"))
+	mustAppend(t, p, keyedBatch(t, batch.NoProducer(0, 0, now.UnixMilli()), "gone", "value", "here", "value"))
+	mustAppend(t, p, keyedBatch(t, batch.NoProducer(0, 0, now.UnixMilli()), "gone", "-", "other", "value"))
 	add(50)
 	if !f.clean() || tombstones() != 1 {
 		t.Fatalf("%d tombstones after the first cleaning", tombstones())
@@ -149,23 +149,23 @@ func TestTombstonesGoAfterTheirHorizon(t *testing.T) {
 	if !f.clean() || tombstones() != 0 {
 		t.Fatalf("%d tombstones after the horizon", tombstones())
 	}
-	if got, _ := fold(t, p); got["here"] != "value" || got["other"] != "value" || got["gone"] != "" {
+	if got, _ := latestValues(t, p); got["here"] != "value" || got["other"] != "value" || got["gone"] != "" {
 		t.Error(got)
 	}
 }
 
-// What is younger than the minimum lag isn't touched; what is older than the maximum is, however clean the
-// log.
+// Records younger than min.compaction.lag.ms are not compacted. Records older than max.compaction.lag.ms are,
+// whatever the dirty ratio.
 func TestCompactionLags(t *testing.T) {
 	now := time.Now()
-	f := start(t, func(c *Config) { c.Now = func() time.Time { return now } })
-	f.small("min", 1000, "cleanup.policy=compact", "min.compaction.lag.ms=60000")
-	f.small("max", 1000, "cleanup.policy=compact", "min.cleanable.dirty.ratio=1",
+	f := newFixture(t, func(c *Config) { c.Now = func() time.Time { return now } })
+	f.createTopic("min", 1000, "cleanup.policy=compact", "min.compaction.lag.ms=60000")
+	f.createTopic("max", 1000, "cleanup.policy=compact", "min.cleanable.dirty.ratio=1",
 		"max.compaction.lag.ms=600000")
 	fill := func(topic string) {
 		for i := range 50 {
 			m := batch.NoProducer(0, 0, now.UnixMilli())
-			mustAppend(t, f.Partition(topic, 0), keyed(t, m, fmt.Sprint("k", i%3), "v"))
+			mustAppend(t, f.Partition(topic, 0), keyedBatch(t, m, fmt.Sprint("k", i%3), "v"))
 		}
 	}
 	fill("min")
@@ -175,24 +175,24 @@ func TestCompactionLags(t *testing.T) {
 	}
 	now = now.Add(61 * time.Second)
 	if !f.clean() || f.clean() {
-		t.Fatal("what is old enough wasn't cleaned, or something else was")
+		t.Fatal("want exactly one round, for the log that is past its minimum lag")
 	}
 	now = now.Add(10 * time.Minute)
 	if !f.clean() || f.clean() {
-		t.Fatal("what is too old wasn't cleaned, or something else was")
+		t.Fatal("want exactly one round, for the log that is past its maximum lag")
 	}
-	if _, n := fold(t, f.Partition("max", 0)); n > 30 {
+	if _, n := latestValues(t, f.Partition("max", 0)); n > 30 {
 		t.Errorf("%d records are left", n)
 	}
 }
 
-// A log that is damaged isn't compacted, and says so.
+// A damaged log is not compacted, and is counted as uncleanable.
 func TestUncleanable(t *testing.T) {
-	f := start(t)
-	f.small("c", 1000, "cleanup.policy=compact")
+	f := newFixture(t)
+	f.createTopic("c", 1000, "cleanup.policy=compact")
 	p := f.Partition("c", 0)
 	for i := range 50 {
-		mustAppend(t, p, keyed(t, batch.NoProducer(0, 0, 1), fmt.Sprint("k", i%3), "v"))
+		mustAppend(t, p, keyedBatch(t, batch.NoProducer(0, 0, 1), fmt.Sprint("k", i%3), "v"))
 	}
 	file := p.Log().Path() + "/00000000000000000000.log"
 	b, err := os.ReadFile(file)
@@ -205,7 +205,7 @@ func TestUncleanable(t *testing.T) {
 	}
 	for range 2 {
 		if f.clean() {
-			t.Error("cleaned")
+			t.Error("the damaged log was cleaned")
 		}
 	}
 	if n := f.Uncleanable()[f.config.Paths[0]]; n[0] != 1 || n[1] == 0 {
@@ -213,20 +213,20 @@ func TestUncleanable(t *testing.T) {
 	}
 	f.DeleteLog(p)
 	if n := f.Uncleanable()[f.config.Paths[0]]; n[0] != 0 {
-		t.Errorf("uncleanable after the topic's end: %v", f.Uncleanable())
+		t.Errorf("uncleanable after the log's deletion: %v", f.Uncleanable())
 	}
 }
 
 func TestRateLimiter(t *testing.T) {
 	var p rateLimiter
 	now := time.Now()
-	if rest := p.delay(1<<30, 1.7976931348623157e308, now); rest != 0 {
-		t.Errorf("no limit: rest %v", rest)
+	if pause := p.delay(1<<30, 1.7976931348623157e308, now); pause != 0 {
+		t.Errorf("pause without a limit: %v", pause)
 	}
-	var rest time.Duration
-	for range 10 { // ten times a tenth of what a second may have: it is over after about a second
-		rest = p.delay(100, 1000, now)
-		now = now.Add(max(rest, 0))
+	var pause time.Duration
+	for range 10 { // Each call uses a tenth of a second's budget.
+		pause = p.delay(100, 1000, now)
+		now = now.Add(max(pause, 0))
 	}
 	if end := now.Sub(p.start); end < 900*time.Millisecond || end > 1100*time.Millisecond {
 		t.Errorf("1000 bytes at 1000 a second took %v", end)

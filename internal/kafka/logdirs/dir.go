@@ -21,7 +21,8 @@ import (
 // log may be on the same disk.
 const transientLogIntervalMs = 60_000
 
-// Dir is one entry of log.dirs.
+// Dir is one entry of log.dirs. It is in one of three states. A healthy directory takes writes. A degraded
+// one is stalled or full, and becomes healthy again by itself. A failed one is offline until the next start.
 type Dir struct {
 	set   *Set
 	disk  *seglog.Dir // nil if it could not be opened
@@ -29,20 +30,20 @@ type Dir struct {
 	path  string
 	id    meta.UUID
 
-	count             atomic.Int32 // partitions placed here
-	failed            atomic.Bool
-	stalled, probing  atomic.Bool
-	fullChecks        atomic.Int32 // good checks still needed before it no longer counts as full
-	transientLoggedMs atomic.Int64
-	loadedHW          map[seglog.TopicPartition]batch.Offset // as the previous run left them
-	postponedCount    atomic.Int32                           // len(postponed), for readers without the lock
-	savedDoubts       seglog.Doubts                          // as on disk; nil if that is unknown
+	partitionCount     atomic.Int32 // partitions placed here
+	failed             atomic.Bool
+	stalled, probing   atomic.Bool
+	checksUntilNotFull atomic.Int32 // successful checks still needed before it no longer counts as full
+	transientLoggedMs  atomic.Int64
+	loadedHW           map[seglog.TopicPartition]batch.Offset // checkpointed high watermarks of unopened logs
+	postponedCount     atomic.Int32                           // len(postponed), for readers without the lock
+	savedDoubts        seglog.Doubts                          // the contents of the doubts file; nil if unknown
 
-	created         chan []*partition.Partition // whose folders are still to be made
-	createdOverflow atomic.Bool                 // created was full
+	pendingFolders  chan []*partition.Partition // partitions whose folders createFolders must create
+	pendingOverflow atomic.Bool                 // the channel was full, so all partitions must be checked
 
-	// postponed holds the partitions that are placed here but have no log yet. Each has the channel that gets
-	// the result of its latest retry, or nil before the first.
+	// postponed holds the partitions that are placed here but have no log yet. The value is the channel that
+	// receives the result of the latest retry, or nil before the first retry.
 	postponed map[*partition.Partition]chan *seglog.Log
 }
 
@@ -74,7 +75,7 @@ func (d *Dir) open() error {
 		return errors.Join(err, disk.Abandon())
 	}
 	if clean, _ := disk.Clean(); !clean && len(disk.Found()) > 0 {
-		cfg.Log.Info("the last stop wasn't clean: verifying logs from their recovery points",
+		cfg.Log.Info("the last shutdown was not clean: verifying logs from their recovery points",
 			"path", d.path, "logs", len(disk.Found()))
 	}
 	return nil
@@ -82,7 +83,7 @@ func (d *Dir) open() error {
 
 func (d *Dir) reserve() *seglog.Reserve { return d.set.cfg.Reserves[filepath.Clean(d.path)] }
 
-// Path is the directory as configured.
+// Path returns the directory as it is spelled in the configuration.
 func (d *Dir) Path() string { return d.path }
 
 // Failed reports whether the directory is offline.
@@ -125,7 +126,7 @@ func (d *Dir) shouldLogTransient() bool {
 	return due && d.transientLoggedMs.CompareAndSwap(last, now)
 }
 
-// failOnIOError takes the directory offline if err is a fault of the disk. A closed or damaged log is not.
+// failOnIOError takes the directory offline if err is a disk fault. A closed or damaged log is not one.
 func (d *Dir) failOnIOError(err error) {
 	if errors.As(err, new(syscall.Errno)) && !isTransient(err) && !errors.Is(err, fs.ErrNotExist) {
 		d.TakeOffline(err)
@@ -141,11 +142,12 @@ func (d *Dir) onCheckpointError(err error) {
 	}
 }
 
-// isTransient is false for a failed sync, whatever its cause: the log has to be verified by a restart.
+// isTransient reports whether a retry may succeed. It is false for a failed sync, whatever the cause, because
+// the log then has to be verified by a restart.
 func isTransient(err error) bool { return vfs.IsTransient(err) && !errors.Is(err, seglog.ErrSync) }
 
-// TakeOffline fails the directory until the next start, which verifies its logs. The next heartbeat reports
-// it, and asks for the broker to be fenced if it was the last one.
+// TakeOffline marks the directory as failed until the next start, which verifies its logs. The next heartbeat
+// reports the failure, and asks for the broker to be fenced if this was the last directory.
 func (d *Dir) TakeOffline(cause error) {
 	if d.failed.Swap(true) {
 		return
@@ -164,6 +166,6 @@ func (d *Dir) TakeOffline(cause error) {
 func (s *Set) reportOffline(path string, cause error) {
 	s.anyFailed.Store(true)
 	s.cfg.Metrics.OfflineLogDirs.Add(1)
-	s.log.Error("log directory is offline, with its partitions, until it is repaired and the node restarted",
+	s.log.Error("log directory is offline; its partitions stay offline until it is repaired and the node is restarted",
 		"path", path, "error", cause)
 }

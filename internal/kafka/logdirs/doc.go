@@ -1,3 +1,7 @@
 // Package logdirs manages a broker's log directories: it places and opens the logs of partitions, moves them
 // between directories, takes failed directories offline, and runs checkpoints, retention and compaction.
+//
+// As in Apache Kafka, a future log is the copy that a move builds in the destination directory, in a folder
+// whose name ends in -future. A stray is a folder that was renamed to end in -stray because it is not the log
+// of a hosted replica. The broker never deletes a stray.
 package logdirs

@@ -11,22 +11,25 @@ import (
 	"github.com/kalda/kalda/internal/kafka/partition"
 )
 
-// Doubt is written to disk before its evidence goes: before a log is opened, which lets the directory note
-// this boot, and before a missing folder is created. It is removed lazily. Every directory holds the whole
-// list, so that the doubt follows a log that is moved. Set.placement guards the list, and Set.doubtFiles
-// the files.
+// A replica is in doubt if it may lack records that it once had (see replica.Doubt). The doubt must be on
+// disk before the evidence for it disappears. That happens when a log is opened, which lets the directory
+// record the current boot, and when a missing folder is created. Doubts are removed lazily.
+//
+// Every directory stores the whole list, so that the doubt follows a log that is moved. Set.placement guards
+// the list, and Set.doubtFiles guards the files.
 
-// loadDoubts adds what a directory that was just opened says about its logs.
+// loadDoubts adds the doubts of a directory that was just opened: those in its file, and those that follow
+// from how its last run ended.
 func (d *Dir) loadDoubts() (err error) {
-	var all bool
-	if d.savedDoubts, all, err = seglog.LoadDoubts(d.watch, d.path); err != nil {
+	var allInDoubt bool
+	if d.savedDoubts, allInDoubt, err = seglog.LoadDoubts(d.watch, d.path); err != nil {
 		return err
 	}
 	for name, level := range d.savedDoubts {
 		d.set.raiseDoubt(name, min(replica.Doubt(level), replica.DoubtLost))
 	}
 	level := replica.NoDoubt
-	if clean, _ := d.disk.Clean(); all || d.disk.MayHaveLostWrites() {
+	if clean, _ := d.disk.Clean(); allInDoubt || d.disk.MayHaveLostWrites() {
 		level = replica.DoubtLost
 	} else if !clean {
 		level = replica.DoubtCrashed
@@ -34,7 +37,7 @@ func (d *Dir) loadDoubts() (err error) {
 	for _, name := range slices.Concat(d.disk.Found(), d.disk.Futures()) {
 		d.set.raiseDoubt(name, level)
 	}
-	if all {
+	if allInDoubt {
 		d.savedDoubts = nil
 	}
 	return nil
@@ -46,8 +49,9 @@ func (s *Set) raiseDoubt(name seglog.TopicPartition, level replica.Doubt) {
 	}
 }
 
-// AssignDoubts gives newly hosted partitions their doubt, and makes it durable. Call it inside WithPlacement,
-// before OpenLogs. isNew tells the replicas that cannot have had a log before; all others get at least floor.
+// AssignDoubts sets the doubt of newly hosted partitions and makes it durable. Call it inside WithPlacement,
+// before OpenLogs. isNew identifies the replicas that cannot have had a log before. All other replicas get at
+// least the doubt floor.
 func (s *Set) AssignDoubts(
 	parts []*partition.Partition, floor replica.Doubt, isNew func(*partition.Partition) bool,
 ) {
@@ -55,7 +59,7 @@ func (s *Set) AssignDoubts(
 	for _, p := range parts {
 		name := nameOf(p)
 		switch {
-		case s.onDisk(name, p.ID(), deadline):
+		case s.hasLogOnDisk(name, p.ID(), deadline):
 		case isNew(p):
 			continue
 		default:
@@ -71,10 +75,10 @@ func (s *Set) AssignDoubts(
 	}
 }
 
-// onDisk reports whether an online directory has the log. Unless id is zero, the folder of an older topic of
-// the same name does not count, nor one whose topic id cannot be read. A transient error is retried until the
-// deadline, because a needless doubt makes a leader wait for all other replicas.
-func (s *Set) onDisk(name seglog.TopicPartition, id meta.UUID, deadline time.Time) bool {
+// hasLogOnDisk reports whether an online directory has the log. Unless id is zero, the folder of an older
+// topic of the same name does not count, nor one whose topic id cannot be read. A transient error is retried
+// until the deadline, because a needless doubt makes a leader wait for all other replicas.
+func (s *Set) hasLogOnDisk(name seglog.TopicPartition, id meta.UUID, deadline time.Time) bool {
 	return slices.ContainsFunc(s.dirs, func(d *Dir) bool {
 		if has := !d.Failed() && d.disk.Has(name.Topic, name.Partition); !has || id == (meta.UUID{}) {
 			return has
@@ -84,14 +88,14 @@ func (s *Set) onDisk(name seglog.TopicPartition, id meta.UUID, deadline time.Tim
 	})
 }
 
-// forgetSettledDoubts drops the entries of replicas that have caught up, and of logs that are gone.
+// forgetSettledDoubts removes the entries of replicas that have caught up, and of logs that no longer exist.
 func (s *Set) forgetSettledDoubts() {
 	s.placement.Lock()
 	maps.DeleteFunc(s.doubts, func(name seglog.TopicPartition, _ uint8) bool {
-		if p := s.hosted(name); p != nil {
+		if p := s.hostedPartition(name); p != nil {
 			return p.Doubt() == replica.NoDoubt
 		}
-		return !s.onDisk(name, meta.UUID{}, time.Time{})
+		return !s.hasLogOnDisk(name, meta.UUID{}, time.Time{})
 	})
 	doubts := maps.Clone(s.doubts)
 	s.doubtFiles.Lock()
@@ -100,7 +104,8 @@ func (s *Set) forgetSettledDoubts() {
 	s.saveDoubts(doubts)
 }
 
-// saveDoubts writes the list to the directories that have another one. The caller holds doubtFiles.
+// saveDoubts writes the list to each directory whose file differs from it. If a new DoubtLost cannot be
+// written, as on a full disk, all logs of that directory are marked as in doubt. The caller holds doubtFiles.
 func (s *Set) saveDoubts(doubts seglog.Doubts) {
 	for _, d := range s.online() {
 		if d.savedDoubts != nil && maps.Equal(d.savedDoubts, doubts) {
@@ -111,7 +116,7 @@ func (s *Set) saveDoubts(doubts seglog.Doubts) {
 			d.savedDoubts = maps.Clone(doubts)
 			continue
 		}
-		if d.onCheckpointError(err); !d.Failed() && d.lacksLoss(doubts) {
+		if d.onCheckpointError(err); !d.Failed() && d.hasUnsavedLoss(doubts) {
 			d.savedDoubts = nil
 			if err := seglog.DoubtAll(d.watch, d.path); err != nil {
 				d.onCheckpointError(err)
@@ -120,8 +125,8 @@ func (s *Set) saveDoubts(doubts seglog.Doubts) {
 	}
 }
 
-// lacksLoss reports whether doubts has a replica.DoubtLost that is not on this disk.
-func (d *Dir) lacksLoss(doubts seglog.Doubts) bool {
+// hasUnsavedLoss reports whether doubts has a replica.DoubtLost that is not in this directory's file.
+func (d *Dir) hasUnsavedLoss(doubts seglog.Doubts) bool {
 	for name, level := range doubts {
 		if replica.Doubt(level) == replica.DoubtLost && d.savedDoubts[name] < level {
 			return true

@@ -10,8 +10,8 @@ import (
 )
 
 func TestFolderWhoseTopicIDCannotBeReadIsInDoubt(t *testing.T) {
-	f := start(t)
-	f.small("t", 600)
+	f := newFixture(t)
+	f.createTopic("t", 600)
 	p := f.Partition("t", 0)
 	f.createFolder(p)
 	isNew := func(*partition.Partition) bool { return false }

@@ -25,12 +25,12 @@ func openSet(cfg Config, topicConfig func(topic string) *partition.Config) (*Set
 		return nil, err
 	}
 	for t := range cfg.Image().Topics() {
-		host(s, t, topicConfig(t.Name))
+		hostTopic(s, t, topicConfig(t.Name))
 	}
 	return s, nil
 }
 
-func host(s *Set, t *meta.Topic, c *partition.Config) {
+func hostTopic(s *Set, t *meta.Topic, c *partition.Config) {
 	env := &partition.Env{
 		NodeID: 1, Log: s.log, Metrics: new(partition.Metrics), Now: s.cfg.Now,
 		Brokers: func() replica.Brokers { return s.cfg.Image() },
@@ -47,7 +47,7 @@ func topicID(name string) (id record.UUID) {
 	return id
 }
 
-var defaults = sync.OnceValue(func() *config.Server {
+var defaultServerConfig = sync.OnceValue(func() *config.Server {
 	node, _, err := config.Embedded("/data", nil)
 	if err != nil {
 		panic(err)
@@ -55,7 +55,7 @@ var defaults = sync.OnceValue(func() *config.Server {
 	return node
 })
 
-// smallSegments is a configuration with segments smaller than segment.bytes allows.
+// smallSegments returns a topic configuration with segments smaller than segment.bytes allows.
 func smallSegments(t testing.TB, segmentBytes int, configs ...string) *partition.Config {
 	t.Helper()
 	own := map[string]string{}
@@ -63,7 +63,7 @@ func smallSegments(t testing.TB, segmentBytes int, configs ...string) *partition
 		k, v, _ := strings.Cut(kv, "=")
 		own[k] = v
 	}
-	c, err := defaults().Topic(own, config.Dynamic{})
+	c, err := defaultServerConfig().Topic(own, config.Dynamic{})
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -71,7 +71,7 @@ func smallSegments(t testing.TB, segmentBytes int, configs ...string) *partition
 	return partition.NewConfig(c)
 }
 
-// fixture is one real directory with topics of one partition.
+// fixture is a Set whose topics have one partition each. By default it has one directory on the real disk.
 type fixture struct {
 	*Set
 	t      testing.TB
@@ -80,7 +80,7 @@ type fixture struct {
 	logs   *bytes.Buffer
 }
 
-func start(t testing.TB, change ...func(*Config)) *fixture {
+func newFixture(t testing.TB, change ...func(*Config)) *fixture {
 	f := &fixture{t: t, topics: map[string]*partition.Config{}, logs: new(bytes.Buffer)}
 	img := meta.Empty()
 	f.config = Config{
@@ -90,12 +90,12 @@ func start(t testing.TB, change ...func(*Config)) *fixture {
 	for _, fn := range change {
 		fn(&f.config)
 	}
-	f.run()
+	f.open()
 	t.Cleanup(f.crash)
 	return f
 }
 
-func (f *fixture) run() {
+func (f *fixture) open() {
 	var err error
 	if f.Set, err = openSet(f.config, nil); err != nil {
 		f.t.Fatal(err)
@@ -113,10 +113,10 @@ func (f *fixture) crash() {
 
 func (f *fixture) host(name string) {
 	state := &meta.Partition{Leader: 1, Replicas: []meta.NodeID{1}, ISR: []meta.NodeID{1}}
-	host(f.Set, &meta.Topic{Name: name, ID: topicID(name), Partitions: []*meta.Partition{state}}, f.topics[name])
+	hostTopic(f.Set, &meta.Topic{Name: name, ID: topicID(name), Partitions: []*meta.Partition{state}}, f.topics[name])
 }
 
-func (f *fixture) small(topic string, segmentBytes int, configs ...string) {
+func (f *fixture) createTopic(topic string, segmentBytes int, configs ...string) {
 	f.topics[topic] = smallSegments(f.t, segmentBytes, configs...)
 	f.host(topic)
 }

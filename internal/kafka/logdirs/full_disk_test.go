@@ -21,8 +21,8 @@ func inMemory(c *Config) {
 // OpenLogs holds the placement lock while it recovers logs.
 func TestRetentionDoesNotWaitForThePlacementLock(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		f := start(t, inMemory)
-		f.small("t", 1000, "retention.ms=1")
+		f := newFixture(t, inMemory)
+		f.createTopic("t", 1000, "retention.ms=1")
 		p := f.Partition("t", 0)
 		v, _ := batch.Build(nil, batch.NoProducer(0, 0, time.Now().UnixMilli()), []batch.Record{{}})
 		p.AppendClient(v, partition.AppendOptions{NowMs: time.Now().UnixMilli()}, new(partition.Notifications))
@@ -36,14 +36,14 @@ func TestRetentionDoesNotWaitForThePlacementLock(t *testing.T) {
 }
 
 func TestDeletingATopicRemovesALogThatWasNotOpened(t *testing.T) {
-	f := start(t, inMemory)
-	f.small("t", 1000)
+	f := newFixture(t, inMemory)
+	f.createTopic("t", 1000)
 	if err := f.Partition("t", 0).Log().Materialize(); err != nil {
 		t.Fatal(err)
 	}
 	f.crash()
 	clear(f.topics)
-	f.run()
+	f.open()
 	for _, id := range []string{"older", "t"} {
 		topic := &meta.Topic{Name: "t", ID: topicID(id), Partitions: []*meta.Partition{{}}}
 		f.DeleteLog(partition.New(nil, topic, 0, nil))
@@ -56,8 +56,8 @@ func TestDeletingATopicRemovesALogThatWasNotOpened(t *testing.T) {
 // A replica is removed, assigned again and removed again while a full disk refuses the first deletion.
 func TestSecondDeletionOfALogKeepsTheDirectoryOnline(t *testing.T) {
 	faults := vfs.NewFaults(vfs.NewMem())
-	f := start(t, inMemory, func(c *Config) { c.FS = faults })
-	f.small("t", 1000)
+	f := newFixture(t, inMemory, func(c *Config) { c.FS = faults })
+	f.createTopic("t", 1000)
 	if err := f.Partition("t", 0).Log().Materialize(); err != nil {
 		t.Fatal(err)
 	}

@@ -12,14 +12,15 @@ import (
 
 const (
 	healthInterval = time.Second
-	// A full directory recovers after this many checks in a row in which nothing lacked space, not even a
-	// test file of probeBytes.
+	// A full directory recovers after this many consecutive checks in which no write lacked space, including
+	// that of a test file of probeBytes.
 	recoveryChecks = 5
 	probeBytes     = 1 << 20
 	probeFile      = ".kalda_probe"
 )
 
-// Health returns nil if every directory can be written, and otherwise says what is wrong with which.
+// Health returns nil if every directory can be written. Otherwise the error names each directory that cannot,
+// with its state.
 func (s *Set) Health() error {
 	var problems []error
 	report := func(path, state string) {
@@ -44,26 +45,27 @@ func (s *Set) Health() error {
 }
 
 // Degraded reports whether the directory is stalled or full. Unlike a failure, that ends without a restart.
-func (d *Dir) Degraded() bool { return d.stalled.Load() || d.fullChecks.Load() > 0 }
+func (d *Dir) Degraded() bool { return d.stalled.Load() || d.checksUntilNotFull.Load() > 0 }
 
 // Stalled reports whether an operation in the directory has hung, as of the last health check.
 func (d *Dir) Stalled() bool { return d.stalled.Load() }
 
-// watchHealth has a goroutine of its own and does no I/O on it, because the other tasks stall with the disk.
+// watchHealth checks the directories and reports assignments. It runs on its own goroutine and does no I/O,
+// because the other tasks block when a disk stalls.
 func (s *Set) watchHealth() {
 	for tick := 0; clock.Sleep(s.stop, healthInterval); tick++ {
 		report := s.assignmentsPending.Load() || tick%int(assignmentInterval/healthInterval) == 0
 		for _, d := range s.online() {
-			was := d.Degraded()
+			wasDegraded := d.Degraded()
 			d.checkHealth()
-			switch now := d.Degraded(); {
-			case now && !was:
+			switch degraded := d.Degraded(); {
+			case degraded && !wasDegraded:
 				s.log.Error("log directory is stalled or full: other in-sync replicas take over its leaderships",
 					"path", d.path, "stalled", d.stalled.Load())
-			case was && !now:
+			case wasDegraded && !degraded:
 				s.log.Info("log directory can be written again", "path", d.path)
 			}
-			report = report || was || d.Degraded()
+			report = report || wasDegraded || d.Degraded()
 		}
 		if report {
 			s.ReportAssignments()
@@ -72,24 +74,24 @@ func (s *Set) watchHealth() {
 }
 
 func (d *Dir) checkHealth() {
-	status := d.watch.Poll(healthInterval) // nominal time: a pause of the process is no stall of the disk
+	status := d.watch.Poll(healthInterval) // Nominal time, so that a paused process is not a stalled disk.
 	d.stalled.Store(status.Stalled)
 	switch {
 	case status.Fault != nil:
 		d.TakeOffline(status.Fault)
 	case status.NoSpace, d.reserve().Depleted():
-		d.fullChecks.Store(recoveryChecks)
-	case d.fullChecks.Load() > 0 && !d.probing.Swap(true):
+		d.checksUntilNotFull.Store(recoveryChecks)
+	case d.checksUntilNotFull.Load() > 0 && !d.probing.Swap(true):
 		d.set.wg.Go(d.probeSpace)
 	}
 }
 
-// probeSpace tests for space, since a directory that has handed over its leaderships may see no other write.
+// probeSpace writes a test file, because a directory whose leaderships have moved may get no other write.
 func (d *Dir) probeSpace() {
 	defer d.probing.Store(false)
 	name := filepath.Join(d.path, probeFile)
 	err := vfs.WriteNew(d.watch, name, make([]byte, probeBytes), false)
 	if errors.Join(err, d.watch.Remove(name)) == nil {
-		d.fullChecks.Add(-1)
+		d.checksUntilNotFull.Add(-1)
 	}
 }

@@ -16,135 +16,139 @@ import (
 	"github.com/kalda/kalda/internal/kafka/partition"
 )
 
-// moves are the replicas on their way to another log directory of this node (KIP-113). A few workers take
-// turns at them and copy a piece each time, below one common rate. A copy that has caught up is reported to
-// the controller, and once metadata says that the replica lies there it takes the log's place.
-type moves struct {
+// moveQueue holds the replicas that are being moved to another log directory of this node (KIP-113). A few
+// workers take moves from the queue in turn and copy one chunk each time, within one shared rate limit.
+type moveQueue struct {
 	set    *Set
-	wake   chan struct{} // there is something in the queue
+	wake   chan struct{} // signals that a move was queued
 	active sync.Map      // *partition.Partition to *move
 
-	mu    sync.Mutex
-	queue []*move // whose turn it is
-	live  int     // workers
-	meter *quota.Meter
+	mu      sync.Mutex
+	queue   []*move // moves that are ready for their next step
+	workers int     // number of running workers
+	meter   *quota.Meter
 }
 
-// move is one replica on its way. What isn't atomic is under mu, which comes before the partition's.
+// move is the move of one replica. It has three phases:
+//  1. The log is copied to the future log while appends continue.
+//  2. When the future log has caught up, the destination is reported to the controller.
+//  3. When the metadata names the destination, the future log replaces the log.
+//
+// mu guards future and done. It is taken before the partition's mutex.
 type move struct {
 	set      *Set
 	p        *partition.Partition
 	to       *Dir
-	caughtUp atomic.Bool // the copy has caught up once, and is reported to the controller
+	caughtUp atomic.Bool // set from phase 2 on
 
-	mu   sync.Mutex
-	copy *seglog.Move
-	done bool
+	mu     sync.Mutex
+	future *seglog.Move
+	done   bool
 }
 
 const (
-	moveChunk    = 1 << 20                // bytes copied in one turn
-	moveTail     = 256 << 10              // bytes that may be left to copy while nobody can append
-	moveRetry    = 10 * time.Second       // until a directory without space is tried again
-	movePoll     = 20 * time.Millisecond  // how often something is looked for that takes no more than a moment
-	moveThrottle = 500 * time.Millisecond // how long a throttled move sleeps at most: the rate may change
+	moveChunkBytes  = 1 << 20                // bytes copied in one step
+	moveTailBytes   = 256 << 10              // bytes that may remain to be copied while appends are blocked
+	moveRetryDelay  = 10 * time.Second       // wait after a transient error, such as a full disk
+	movePollDelay   = 20 * time.Millisecond  // wait for the cleaner or the metadata
+	maxMoveThrottle = 500 * time.Millisecond // longest pause of a throttled move, as the rate may change
 )
 
-func (v *moves) init(s *Set) {
-	v.set, v.wake = s, make(chan struct{}, 1)
+func (q *moveQueue) init(s *Set) {
+	q.set, q.wake = s, make(chan struct{}, 1)
 	w := quota.Window{Samples: 11, Each: time.Second, Prompt: true}
 	if s.cfg.Settings != nil {
 		n := s.cfg.Settings()
 		w.Samples = n.Int(setting.AlterLogDirsReplicationQuotaWindowNum)
 		w.Each = n.Duration(setting.AlterLogDirsReplicationQuotaWindowSizeSeconds)
 	}
-	v.meter = quota.NewMeter(w, 0, 1)
+	q.meter = quota.NewMeter(w, 0, 1)
 }
 
-// threads is how many moves are worked at, at once.
-func (v *moves) threads() int {
+// threads returns the maximum number of workers.
+func (q *moveQueue) threads() int {
 	key := setting.NumReplicaAlterLogDirsThreads
-	if settings := v.set.cfg.Settings; settings != nil && settings().IsSet(key) {
+	if settings := q.set.cfg.Settings; settings != nil && settings().IsSet(key) {
 		return settings().Int(key)
 	}
-	return len(v.set.dirs)
+	return len(q.set.dirs)
 }
 
-// throttled counts bytes that were copied and returns how long to pause.
-func (v *moves) throttled(bytes int) time.Duration {
+// throttleDelay counts bytes that were copied and returns how long to pause.
+func (q *moveQueue) throttleDelay(bytes int) time.Duration {
 	rate := int64(math.MaxInt64)
-	if v.set.cfg.Settings != nil {
-		rate = v.set.cfg.Settings().Int64(setting.ReplicaAlterLogDirsIOMaxBytesPerSecond)
+	if q.set.cfg.Settings != nil {
+		rate = q.set.cfg.Settings().Int64(setting.ReplicaAlterLogDirsIOMaxBytesPerSecond)
 	}
 	if rate == math.MaxInt64 {
 		return 0
 	}
-	v.mu.Lock()
-	defer v.mu.Unlock()
-	return min(v.meter.Record(quota.Who{}, float64(bytes), float64(rate), v.set.cfg.Now()), moveThrottle)
+	q.mu.Lock()
+	defer q.mu.Unlock()
+	return min(q.meter.Record(quota.Who{}, float64(bytes), float64(rate), q.set.cfg.Now()), maxMoveThrottle)
 }
 
 // push puts a move at the end of the queue.
-func (v *moves) push(m *move) {
-	v.mu.Lock()
-	v.queue = append(v.queue, m)
-	v.mu.Unlock()
+func (q *moveQueue) push(m *move) {
+	q.mu.Lock()
+	q.queue = append(q.queue, m)
+	q.mu.Unlock()
 	select {
-	case v.wake <- struct{}{}:
+	case q.wake <- struct{}{}:
 	default:
 	}
 }
 
-// run starts workers when there is something to do, until the broker stops.
-func (v *moves) run() {
+// run starts workers whenever moves are queued, until the broker stops.
+func (q *moveQueue) run() {
 	var workers sync.WaitGroup
 	defer workers.Wait()
 	for {
 		select {
-		case <-v.set.stop:
+		case <-q.set.stop:
 			return
-		case <-v.wake:
+		case <-q.wake:
 		}
-		v.mu.Lock()
-		for n := min(v.threads(), v.live+len(v.queue)); v.live < n; v.live++ {
-			workers.Go(v.work)
+		q.mu.Lock()
+		for n := min(q.threads(), q.workers+len(q.queue)); q.workers < n; q.workers++ {
+			workers.Go(q.work)
 		}
-		v.mu.Unlock()
+		q.mu.Unlock()
 	}
 }
 
-// work takes turns at the moves until none is due.
-func (v *moves) work() {
+// work advances queued moves one step at a time, until the queue is empty.
+func (q *moveQueue) work() {
 	for {
-		m := v.next()
+		m := q.pop()
 		if m == nil {
 			return
 		}
 		switch pause, done := m.advance(); {
 		case done:
 		case pause == 0:
-			v.push(m)
+			q.push(m)
 		default:
-			time.AfterFunc(pause, func() { v.push(m) })
+			time.AfterFunc(pause, func() { q.push(m) })
 		}
 	}
 }
 
-// next takes the first in the queue; nil ends the worker.
-func (v *moves) next() *move {
-	v.mu.Lock()
-	defer v.mu.Unlock()
+// pop removes the first move from the queue. If there is none it returns nil, and the worker must exit.
+func (q *moveQueue) pop() *move {
+	q.mu.Lock()
+	defer q.mu.Unlock()
 	select {
-	case <-v.set.stop:
-		v.queue = nil
+	case <-q.set.stop:
+		q.queue = nil
 	default:
 	}
-	if len(v.queue) == 0 {
-		v.live--
+	if len(q.queue) == 0 {
+		q.workers--
 		return nil
 	}
-	m := v.queue[0]
-	v.queue = v.queue[1:]
+	m := q.queue[0]
+	q.queue = q.queue[1:]
 	return m
 }
 
@@ -154,7 +158,7 @@ func (s *Set) startMove(p *partition.Partition, to *Dir) kerr.Code {
 	if p.Offline() {
 		return kerr.KafkaStorageError
 	}
-	if m := s.moves.of(p); m != nil {
+	if m := s.moves.lookup(p); m != nil {
 		if m.to == to {
 			return kerr.None
 		}
@@ -163,40 +167,42 @@ func (s *Set) startMove(p *partition.Partition, to *Dir) kerr.Code {
 	if DirOf(p) == to {
 		return kerr.None
 	}
-	// The inspection before a start takes a copy without the source's folder for a loss.
+	// The source's folder must be durable first: the startup inspection reports a future log without it as lost
+	// data.
 	if err := p.Log().SyncFolder(); err != nil {
-		s.log.Error("a replica can't be moved", "partition", p.String(), "to", to.path, "error", err)
+		s.log.Error("cannot move a replica to another log directory", "partition", p.String(), "to", to.path, "error", err)
 		DirOf(p).failOnIOError(err)
 		return kerr.KafkaStorageError
 	}
-	if err := to.discardCopyIfCompacted(p); err != nil {
-		s.log.Error("cannot remove the copy of an earlier move", "partition", p.String(), "path", to.path,
+	if err := to.deleteFutureIfCompacted(p); err != nil {
+		s.log.Error("cannot remove the future log of an earlier move", "partition", p.String(), "path", to.path,
 			"error", err)
 		to.failOnIOError(err)
 		return kerr.KafkaStorageError
 	}
-	seg, err := to.disk.Move(p.Log(), func(o batch.Offset) []byte {
+	future, err := to.disk.Move(p.Log(), func(o batch.Offset) []byte {
 		if DirOf(p) != to {
-			return nil // the copy has no producers of its own
+			return nil // A future log has no producer state until it replaces the log.
 		}
 		return p.LogSpec().Producers(o)
 	})
 	if err != nil {
-		s.log.Error("a replica can't be moved", "partition", p.String(), "to", to.path, "error", err)
+		s.log.Error("cannot move a replica to another log directory", "partition", p.String(), "to", to.path, "error", err)
 		to.failOnIOError(err)
 		return kerr.KafkaStorageError
 	}
 	s.log.Info("moving a replica to another log directory", "partition", p.String(), "from", DirOf(p).path,
 		"to", to.path)
-	m := &move{set: s, p: p, to: to, copy: seg}
-	s.moves.active.Store(p, m) // from here on it isn't compacted
+	m := &move{set: s, p: p, to: to, future: future}
+	s.moves.active.Store(p, m) // From now on the cleaner skips the log.
 	s.moves.push(m)
 	return kerr.None
 }
 
-// discardCopyIfCompacted deletes what an interrupted move copied of a compacted log. Compaction may have run
-// since, for example while d was offline. The copy would then keep keys whose tombstones it never gets.
-func (d *Dir) discardCopyIfCompacted(p *partition.Partition) error {
+// deleteFutureIfCompacted deletes the future log that an interrupted move left of a compacted log. Compaction
+// may have run since, for example while d was offline. The future log would then keep keys whose tombstones
+// it never receives.
+func (d *Dir) deleteFutureIfCompacted(p *partition.Partition) error {
 	name := nameOf(p)
 	compacted := p.Config().Log.Compact || p.Log().Cleaned() >= 0
 	if !compacted || !slices.Contains(d.disk.Futures(), name) {
@@ -205,17 +211,17 @@ func (d *Dir) discardCopyIfCompacted(p *partition.Partition) error {
 	return d.disk.DiscardFuture(name.Topic, name.Partition)
 }
 
-// advance runs one step, and tells the controller when the copy has caught up.
+// advance runs one step, and reports the destination to the controller when the future log has caught up.
 func (m *move) advance() (pause time.Duration, done bool) {
-	ready := m.caughtUp.Load()
+	wasCaughtUp := m.caughtUp.Load()
 	pause, done = m.step()
-	if !ready && m.caughtUp.Load() {
+	if !wasCaughtUp && m.caughtUp.Load() {
 		m.set.sendAssignments([]*partition.Partition{m.p}) // No lock is held: the answer may change the placement.
 	}
 	return pause, done
 }
 
-// step does a piece of the move, and tells how long to wait before the next one.
+// step copies one chunk, or finishes the move. It returns how long to wait before the next step.
 func (m *move) step() (pause time.Duration, done bool) {
 	m.mu.Lock()
 	defer m.mu.Unlock()
@@ -224,25 +230,26 @@ func (m *move) step() (pause time.Duration, done bool) {
 	case m.done:
 		return 0, true
 	case m.to.Failed() || m.p.Offline():
-		s.log.Error("a replica isn't moved: a log directory is offline", "partition", m.p.String(), "to", m.to.path)
+		s.log.Error("stopped moving a replica because a log directory is offline", "partition", m.p.String(), "to", m.to.path)
 		m.abandon()
 		return 0, true
-	case !s.cleaner.idle(m.p):
-		return movePoll, false
+	case !s.cleaner.isIdle(m.p):
+		return movePollDelay, false
 	}
-	if pause := s.moves.throttled(0); pause > 0 {
+	if pause := s.moves.throttleDelay(0); pause > 0 {
 		return pause, false
 	}
 	end := m.p.LEO()
-	n, err := m.copy.Copy(s.cfg.Now().UnixMilli(), moveChunk)
-	pause = s.moves.throttled(n)
-	// A read also falls short at the end of each segment.
-	if err == nil && n < moveTail && m.copy.Target().EndOffset() >= end {
+	n, err := m.future.Copy(s.cfg.Now().UnixMilli(), moveChunkBytes)
+	pause = s.moves.throttleDelay(n)
+	// A short read alone does not mean that the future log has caught up: it also occurs at the end of a
+	// segment.
+	if err == nil && n < moveTailBytes && m.future.Target().EndOffset() >= end {
 		switch {
 		case !m.caughtUp.Swap(true):
-			return movePoll, false
-		case s.cfg.Image().Directories() && !s.assignmentCurrent(m.p):
-			return movePoll, false
+			return movePollDelay, false
+		case s.cfg.Image().Directories() && !s.isAssignmentCurrent(m.p):
+			return movePollDelay, false
 		}
 		if done, err = m.finish(); done {
 			return 0, true
@@ -262,11 +269,11 @@ func (m *move) onError(err error) (pause time.Duration, done bool) {
 		return 0, true
 	}
 	if isTransient(err) {
-		s.log.Error("moving a replica failed and is tried again", "partition", m.p.String(), "to", m.to.path,
+		s.log.Error("moving a replica failed and will be retried", "partition", m.p.String(), "to", m.to.path,
 			"error", err)
-		return moveRetry, false
+		return moveRetryDelay, false
 	}
-	s.log.Error("a replica can't be moved", "partition", m.p.String(), "to", m.to.path, "error", err)
+	s.log.Error("cannot move a replica to another log directory", "partition", m.p.String(), "to", m.to.path, "error", err)
 	if errors.Is(err, seglog.ErrTarget) {
 		m.to.failOnIOError(err)
 	} else {
@@ -276,8 +283,8 @@ func (m *move) onError(err error) (pause time.Duration, done bool) {
 	return 0, true
 }
 
-// finish replaces the log with the copy. Appends pause while the last bytes are copied, which is brief
-// because the rest is already durable. done is false if too much was left.
+// finish replaces the log with the future log. Appends are blocked while the last bytes are copied, which is
+// brief because the rest is already durable. done is false if too much remained to be copied.
 func (m *move) finish() (done bool, err error) {
 	p := m.p
 	var producers []byte
@@ -285,29 +292,29 @@ func (m *move) finish() (done bool, err error) {
 	if err != nil {
 		return false, ignoreBehind(err)
 	}
-	if err := m.copy.Settle(producers); err != nil {
+	if err := m.future.Settle(producers); err != nil {
 		return false, err
 	}
-	for n := moveTail; n >= moveTail; { // what came while that was made durable
+	for n := moveTailBytes; n >= moveTailBytes; { // Copy what was appended during the sync.
 		var err error
-		if n, err = m.copy.Copy(m.set.cfg.Now().UnixMilli(), moveChunk); err != nil {
+		if n, err = m.future.Copy(m.set.cfg.Now().UnixMilli(), moveChunkBytes); err != nil {
 			return false, err
 		}
-		m.set.moves.throttled(n) // The next step of any move waits for these bytes.
+		m.set.moves.throttleDelay(n) // The next step of any move waits for these bytes.
 	}
 	from := DirOf(p)
 	err = m.whileCaughtUp(func(func() []byte) error {
-		err := m.copy.Finish()
+		err := m.future.Finish()
 		if err == nil {
-			p.SetLog(m.to, m.copy.Target(), p.HW())
+			p.SetLog(m.to, m.future.Target(), p.HW())
 		}
 		return err
 	})
 	if err != nil {
 		return false, ignoreBehind(err)
 	}
-	from.count.Add(-1)
-	m.to.count.Add(1)
+	from.partitionCount.Add(-1)
+	m.to.partitionCount.Add(1)
 	m.done = true
 	m.set.moves.active.Delete(m.p)
 	m.set.log.Info("moved a replica to another log directory", "partition", p.String(), "from", from.path,
@@ -325,15 +332,15 @@ func ignoreBehind(err error) error {
 	return err
 }
 
-// whileCaughtUp copies the last bytes and calls fn, while nothing is appended.
+// whileCaughtUp blocks appends, copies the last bytes and calls fn. It returns errBehind if too many remain.
 func (m *move) whileCaughtUp(fn func(producers func() []byte) error) error {
 	return m.p.Exclusive(func(producers func() []byte) error {
-		for range 3 { // batches, the remainder of a segment, an end without records
-			n, err := m.copy.Copy(m.set.cfg.Now().UnixMilli(), moveTail)
+		for range 3 { // Copy may need a call each for batches, the rest of a segment, and an empty end.
+			n, err := m.future.Copy(m.set.cfg.Now().UnixMilli(), moveTailBytes)
 			if err != nil {
 				return err
 			}
-			if n == 0 && m.copy.Lag() == 0 {
+			if n == 0 && m.future.Lag() == 0 {
 				return fn(producers)
 			}
 		}
@@ -341,61 +348,62 @@ func (m *move) whileCaughtUp(fn func(producers func() []byte) error) error {
 	})
 }
 
-// cancel ends the move, if it isn't over, and removes the copy.
+// cancel ends the move and deletes the future log, unless the move is already done.
 func (m *move) cancel() {
 	m.mu.Lock()
 	defer m.mu.Unlock()
 	if !m.done {
-		m.end()
+		m.cancelLocked()
 	}
 }
 
-// abandon stops a move after a failure. If the source is offline, the copy stays until a restart or cancel:
-// the metadata may name the destination, and then only the copy shows that the replica was never there.
+// abandon stops a move after a failure. If the source is offline, the future log is kept until a restart or
+// cancel. The metadata may already name the destination, and then only the future log shows that the replica
+// was never there.
 func (m *move) abandon() {
 	if m.to.Failed() || !m.p.Offline() {
-		m.end()
+		m.cancelLocked()
 	} else if m.caughtUp.Swap(false) {
 		m.set.ScheduleAssignments()
 	}
 }
 
-// end is cancel under mu.
-func (m *move) end() {
+// cancelLocked is cancel for a caller that holds mu.
+func (m *move) cancelLocked() {
 	m.done = true
 	m.set.moves.active.Delete(m.p)
 	if m.caughtUp.Load() { // The controller was told that the replica is in the destination.
 		m.set.ScheduleAssignments()
 	}
-	if err := m.copy.Cancel(); err != nil && !m.to.Failed() {
-		m.set.log.Error("the copy of a replica that isn't moved can't be removed", "partition", m.p.String(),
-			"path", m.copy.Target().Path(), "error", err)
+	if err := m.future.Cancel(); err != nil && !m.to.Failed() {
+		m.set.log.Error("cannot remove the future log of a cancelled move", "partition", m.p.String(),
+			"path", m.future.Target().Path(), "error", err)
 	}
 }
 
-// of returns the move of a partition, or nil.
-func (v *moves) of(p *partition.Partition) *move {
-	found, _ := v.active.Load(p)
+// lookup returns the active move of a partition, or nil.
+func (q *moveQueue) lookup(p *partition.Partition) *move {
+	found, _ := q.active.Load(p)
 	m, _ := found.(*move)
 	return m
 }
 
 // resumeMoves continues the moves that the last stop interrupted.
 func (s *Set) resumeMoves(parts []*partition.Partition) {
-	to := map[seglog.TopicPartition]*Dir{}
+	destinations := map[seglog.TopicPartition]*Dir{}
 	for _, d := range s.online() {
 		for _, name := range d.disk.Futures() {
-			to[name] = d
+			destinations[name] = d
 		}
 	}
 	for _, p := range parts {
-		if d := to[nameOf(p)]; d != nil {
+		if d := destinations[nameOf(p)]; d != nil {
 			_ = s.startMove(p, d) // It logs a failure.
 		}
 	}
 }
 
-// maxPreferredDirs bounds what is remembered for replicas that are not hosted.
+// maxPreferredDirs bounds the size of Set.preferredDirs.
 const maxPreferredDirs = 10_000
 
 // Move starts moving a replica to the directory at path, or remembers the directory for a replica that is not
@@ -414,15 +422,15 @@ func (s *Set) Move(name seglog.TopicPartition, path string) (code kerr.Code, rea
 	}
 	s.placement.Lock()
 	defer s.placement.Unlock()
-	if p := s.hosted(name); p != nil {
-		previous := s.moves.of(p)
+	if p := s.hostedPartition(name); p != nil {
+		previous := s.moves.lookup(p)
 		code = s.startMove(p, dir)
-		return code, previous != nil && previous.caughtUp.Load() && s.moves.of(p) != previous
+		return code, previous != nil && previous.caughtUp.Load() && s.moves.lookup(p) != previous
 	}
 	if s.preferredDirs[name] != nil || len(s.preferredDirs) < maxPreferredDirs {
 		s.preferredDirs[name] = dir
 	} else {
-		s.log.Warn("too many log directories requested for replicas that aren't here", "partition", name.String())
+		s.log.Warn("ignoring the log directory requested for a replica that is not hosted: too many such requests", "partition", name.String())
 	}
 	if s.cfg.Image().Topic(name.Topic).Partition(name.Partition) != nil {
 		return kerr.ReplicaNotAvailable, false

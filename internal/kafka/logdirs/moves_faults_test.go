@@ -10,50 +10,51 @@ import (
 	"github.com/kalda/kalda/internal/format/record"
 )
 
-// Moves are used to leave a failing disk, whose errors must not take the healthy one offline.
+// Operators move logs off a failing disk, whose errors must not take the healthy destination offline.
 func TestUnreadableTransactionIndexFailsOnlyTheSource(t *testing.T) {
-	m, disk := newMover(t), vfs.NewMem()
+	m, disk := newMoveFixture(t), vfs.NewMem()
 	if err := m.start(disk); err != nil || !m.append(30) {
 		t.Fatal(err)
 	}
 	txn := batch.Meta{ProducerID: 7, Transactional: true}
-	mustAppend(t, m.part(), keyed(t, txn, "key", "aborted"))
+	mustAppend(t, m.partition(), keyedBatch(t, txn, "key", "aborted"))
 	txn.BaseSequence, txn.Control = -1, true
 	marker, err := batch.Build(nil, txn, []batch.Record{record.TxnMarker(false, 0)})
-	if _, code := m.part().Leadership().AppendMarker(marker, 1); err != nil || code != kerr.None {
+	if _, code := m.partition().Leadership().AppendMarker(marker, 1); err != nil || code != kerr.None {
 		t.Fatal(err, code)
 	}
 	faults := vfs.NewFaults(disk)
 	if err := m.set.Close(7); err != nil || m.start(faults) != nil {
 		t.Fatal(err)
 	}
-	if _, err := m.part().Log().Epochs(); err != nil { // The log is loaded while it can still be read.
+	if _, err := m.partition().Log().Epochs(); err != nil { // The log is loaded while it can still be read.
 		t.Fatal(err)
 	}
-	m.set.startMove(m.part(), m.set.dirs[1])
+	m.set.startMove(m.partition(), m.set.dirs[1])
 	faults.Fail(vfs.OpRead, ".txnindex", 1, vfs.Fault{Err: syscall.EIO, Forever: true})
-	m.finish()
+	m.runMove()
 	if source, destination := m.set.dirs[0].Failed(), m.set.dirs[1].Failed(); !source || destination {
 		t.Errorf("the source has failed: %t, the destination: %t", source, destination)
 	}
 }
 
-// A full disk can refuse the rename that deletes the source. The move ends, and the source goes later.
+// A full disk can refuse the rename that deletes the source. The move finishes, and the source is deleted
+// later.
 func TestSourceOnAFullDiskIsDeletedLater(t *testing.T) {
-	m, disk := newMover(t), vfs.NewMem()
+	m, disk := newMoveFixture(t), vfs.NewMem()
 	faults := vfs.NewFaults(disk)
 	if err := m.start(faults); err != nil || !m.append(30) {
 		t.Fatal(err)
 	}
-	m.set.startMove(m.part(), m.set.dirs[1])
+	m.set.startMove(m.partition(), m.set.dirs[1])
 	faults.Fail(vfs.OpRename, "/one/t-0", 1, vfs.Fault{Err: syscall.ENOSPC, Forever: true})
-	if !m.finish() || DirOf(m.part()) != m.set.dirs[1] || !m.append(5) {
-		t.Fatal("the move doesn't end")
+	if !m.runMove() || DirOf(m.partition()) != m.set.dirs[1] || !m.append(5) {
+		t.Fatal("the move did not finish")
 	}
 	m.set.Checkpoint()
 	faults.Clear()
 	m.set.Checkpoint()
-	if err := m.check(disk); err != nil {
+	if err := m.verify(disk); err != nil {
 		t.Error(err)
 	}
 
@@ -62,22 +63,22 @@ func TestSourceOnAFullDiskIsDeletedLater(t *testing.T) {
 	if err := m.start(faults); err != nil {
 		t.Fatal(err)
 	}
-	if p := m.part(); !p.Offline() {
+	if p := m.partition(); !p.Offline() {
 		t.Errorf("serves %d of %d records", p.LEO(), m.acked)
 	}
 }
 
-// A source that cannot be renamed is not served by a start without the destination.
+// If the source cannot be renamed, a start without the destination must not serve that stale source.
 func TestMoveDoesNotLeaveAStaleSource(t *testing.T) {
 	for _, cause := range []error{syscall.ENOSPC, syscall.EIO, syscall.EACCES} {
-		m, disk := newMover(t), vfs.NewMem()
+		m, disk := newMoveFixture(t), vfs.NewMem()
 		faults := vfs.NewFaults(disk)
 		if err := m.start(faults); err != nil || !m.append(30) {
 			t.Fatal(err)
 		}
-		m.set.startMove(m.part(), m.set.dirs[1])
+		m.set.startMove(m.partition(), m.set.dirs[1])
 		faults.Fail(vfs.OpRename, "/one/t-0", 1, vfs.Fault{Err: cause, Forever: true})
-		m.finish()
+		m.runMove()
 		m.append(5)
 
 		faults = vfs.NewFaults(disk.Kill())
@@ -85,7 +86,7 @@ func TestMoveDoesNotLeaveAStaleSource(t *testing.T) {
 		if err := m.start(faults); err != nil {
 			t.Fatal(err)
 		}
-		if p := m.part(); !p.Offline() && p.LEO() != m.acked {
+		if p := m.partition(); !p.Offline() && p.LEO() != m.acked {
 			t.Errorf("%v: serves %d of %d records", cause, p.LEO(), m.acked)
 		}
 	}

@@ -13,8 +13,8 @@ import (
 	"github.com/kalda/kalda/internal/format/record"
 )
 
-// Whatever ends a move, and whichever directories the following starts lack, none serves a log without the
-// acknowledged records. A start with both directories serves them all.
+// Whatever interrupts a move, and whichever directory is offline at the following starts, no start serves a
+// log that lacks acknowledged records. A start with both directories serves all records.
 func TestNoStartServesAStaleFolder(t *testing.T) {
 	broken := vfs.Fault{Err: syscall.EIO, Forever: true}
 	causes := map[string]func(f *vfs.Faults, n int){
@@ -29,17 +29,17 @@ func TestNoStartServesAStaleFolder(t *testing.T) {
 		for _, offline := range [][]string{{"/one", "/two", ""}, {"/two", "/one", ""}, {"/one", ""}} {
 			t.Run(fmt.Sprint(name, offline), func(t *testing.T) {
 				for n, undisturbed := 1, false; !undisturbed; n++ {
-					m, disk := newMover(t), vfs.NewMem()
+					m, disk := newMoveFixture(t), vfs.NewMem()
 					m.configs = []string{"flush.messages=1"}
 					faults := vfs.NewFaults(disk)
 					if err := m.start(faults); err != nil || !m.append(3) {
 						t.Fatal(err)
 					}
-					m.set.startMove(m.part(), m.set.dirs[1])
+					m.set.startMove(m.partition(), m.set.dirs[1])
 					cause(faults, n)
-					moved := m.finish() && DirOf(m.part()) == m.set.dirs[1]
+					moved := m.runMove() && DirOf(m.partition()) == m.set.dirs[1]
 					undisturbed = moved && m.append(1) && len(faults.Hits()) == 0
-					if !moved && !m.part().Offline() && m.part().LEO() == m.acked {
+					if !moved && !m.partition().Offline() && m.partition().LEO() == m.acked {
 						m.append(1)
 					}
 					if err := m.restartWithout(disk, offline, uint64(n)); err != nil {
@@ -52,12 +52,12 @@ func TestNoStartServesAStaleFolder(t *testing.T) {
 }
 
 // restartWithout cuts the power and starts once for each entry of offline, which is the directory that
-// fails then, or "". Each run appends a record if it can. The metadata keeps naming the first directory, which
-// is also the one that ZooKeeper mode prefers.
-func (m *mover) restartWithout(disk *vfs.Mem, offline []string, seed uint64) error {
+// fails then, or "". Each run appends a record if it can. The metadata keeps naming the first directory,
+// which is also the one that ZooKeeper mode prefers.
+func (m *moveFixture) restartWithout(disk *vfs.Mem, offline []string, seed uint64) error {
 	for i, dir := range offline {
 		c := record.NewPartitionChange()
-		c.TopicID, c.Directories = topicID("t"), slices.Clone(moverDirs[:1])
+		c.TopicID, c.Directories = topicID("t"), slices.Clone(moveDirIDs[:1])
 		m.commit(c)
 		disk = disk.Crash(seed)
 		faults := vfs.NewFaults(disk)
@@ -67,14 +67,14 @@ func (m *mover) restartWithout(disk *vfs.Mem, offline []string, seed uint64) err
 		if err := m.start(faults); err != nil {
 			return err
 		}
-		if m.part().Offline() && dir != "" {
+		if m.partition().Offline() && dir != "" {
 			continue
 		}
-		if end := m.part().LEO(); end < m.acked {
+		if end := m.partition().LEO(); end < m.acked {
 			return fmt.Errorf("start %d serves %d of %d records", i+1, end, m.acked)
 		}
-		if m.acked = m.part().LEO(); !m.append(1) {
-			return fmt.Errorf("start %d takes no record", i+1)
+		if m.acked = m.partition().LEO(); !m.append(1) {
+			return fmt.Errorf("start %d accepts no append", i+1)
 		}
 	}
 	return nil
@@ -84,13 +84,13 @@ func (m *mover) restartWithout(disk *vfs.Mem, offline []string, seed uint64) err
 // folder does not show where the new log is, which would then start empty.
 func TestFolderOfAnOlderTopicDoesNotPlaceTheLog(t *testing.T) {
 	for _, offline := range [][]string{{""}, {"/two", ""}} {
-		m, disk := newMover(t), vfs.NewMem()
+		m, disk := newMoveFixture(t), vfs.NewMem()
 		m.configs = []string{"flush.messages=1"}
 		if err := m.start(disk); err != nil || !m.append(3) {
 			t.Fatal(err)
 		}
-		if m.set.startMove(m.part(), m.set.dirs[1]); !m.finish() {
-			t.Fatal("the move doesn't end")
+		if m.set.startMove(m.partition(), m.set.dirs[1]); !m.runMove() {
+			t.Fatal("the move did not finish")
 		}
 		older := seglog.Spec{Topic: "t", ID: topicID("older"), Config: seglog.DefaultConfig()}
 		l, err := m.set.dirs[0].disk.Open(older)
@@ -103,20 +103,20 @@ func TestFolderOfAnOlderTopicDoesNotPlaceTheLog(t *testing.T) {
 	}
 }
 
-// The log is gone, and an older topic's folder is the only one of its name. A move that resumed from a new,
-// empty log would truncate the copy.
-func TestFolderOfAnOlderTopicDoesNotHideTheCopyOfAMove(t *testing.T) {
+// The source of a move is missing, and the only folder with its name belongs to an older topic. A move that
+// resumed from a new, empty log would truncate the future log.
+func TestFolderOfAnOlderTopicDoesNotHideAFutureLog(t *testing.T) {
 	t.Run("a log", func(t *testing.T) { startBesideOlderTopic(t, "") })
-	t.Run("a copy", func(t *testing.T) { startBesideOlderTopic(t, "."+strings.Repeat("0", 32)+"-future") })
+	t.Run("a future log", func(t *testing.T) { startBesideOlderTopic(t, "."+strings.Repeat("0", 32)+"-future") })
 }
 
 // startCaughtUpMove starts on a disk, appends three records, and copies them to /two without ending the move.
-func (m *mover) startCaughtUpMove(disk vfs.FS) *move {
+func (m *moveFixture) startCaughtUpMove(disk vfs.FS) *move {
 	if err := m.start(disk); err != nil || !m.append(3) {
 		m.t.Fatal(err)
 	}
-	m.set.startMove(m.part(), m.set.dirs[1])
-	mv := m.set.moves.of(m.part())
+	m.set.startMove(m.partition(), m.set.dirs[1])
+	mv := m.set.moves.lookup(m.partition())
 	for !mv.caughtUp.Load() {
 		mv.advance()
 	}
@@ -124,10 +124,10 @@ func (m *mover) startCaughtUpMove(disk vfs.FS) *move {
 }
 
 func startBesideOlderTopic(t *testing.T, suffix string) {
-	m, disk := newMover(t), vfs.NewMem()
+	m, disk := newMoveFixture(t), vfs.NewMem()
 	m.configs = []string{"flush.messages=1"}
 	mv := m.startCaughtUpMove(disk)
-	if err := errors.Join(mv.copy.Settle(nil), m.part().Log().Delete()); err != nil {
+	if err := errors.Join(mv.future.Settle(nil), m.partition().Log().Delete()); err != nil {
 		t.Fatal(err)
 	}
 	older := seglog.Spec{Topic: "t", ID: topicID("older"), Config: seglog.DefaultConfig()}
@@ -137,7 +137,7 @@ func startBesideOlderTopic(t *testing.T, suffix string) {
 	disk = disk.Crash(1)
 	if suffix != "" { // The metadata does not name the right copy either.
 		change := record.NewPartitionChange()
-		change.TopicID, change.Directories = topicID("t"), moverDirs[:1]
+		change.TopicID, change.Directories = topicID("t"), moveDirIDs[:1]
 		m.commit(change)
 		if err := disk.Rename("/one/t-0", "/one/t-0"+suffix); err != nil {
 			t.Fatal(err)
@@ -146,27 +146,27 @@ func startBesideOlderTopic(t *testing.T, suffix string) {
 	if err := m.start(disk); err != nil {
 		t.Fatal(err)
 	}
-	if end := m.part().LEO(); end != m.acked {
+	if end := m.partition().LEO(); end != m.acked {
 		t.Errorf("the log has %d of %d records", end, m.acked)
 	}
 }
 
 // startAfterRecreation interrupts a move to /two of a log that starts at offset 2. The topic is then deleted
 // and created again in the directory with the given index, while the broker is down.
-func startAfterRecreation(t *testing.T, dir int) (*mover, *vfs.Mem) {
-	m, disk := newMover(t), vfs.NewMem()
+func startAfterRecreation(t *testing.T, dir int) (*moveFixture, *vfs.Mem) {
+	m, disk := newMoveFixture(t), vfs.NewMem()
 	mv := m.startCaughtUpMove(disk)
-	if err := errors.Join(m.part().Log().SetStart(2), mv.copy.Target().SetStart(2)); err != nil {
+	if err := errors.Join(m.partition().Log().SetStart(2), mv.future.Target().SetStart(2)); err != nil {
 		t.Fatal(err)
 	}
 	m.set.Checkpoint()
-	if err := m.part().Log().Delete(); err != nil { // as if only /two had been offline during the deletion
+	if err := m.partition().Log().Delete(); err != nil { // as if only /two had been offline during the deletion
 		t.Fatal(err)
 	}
 	m.commit(&record.RemoveTopic{TopicID: topicID("t")})
 	m.commit(&record.Topic{Name: "t", TopicID: topicID("newer")}, &record.Partition{
 		TopicID: topicID("newer"), Leader: 1, Replicas: []record.NodeID{1}, ISR: []record.NodeID{1},
-		Directories: []record.UUID{moverDirs[dir]},
+		Directories: []record.UUID{moveDirIDs[dir]},
 	})
 	m.acked, disk = 0, disk.Kill()
 	if err := m.start(disk); err != nil {
@@ -176,25 +176,25 @@ func startAfterRecreation(t *testing.T, dir int) (*mover, *vfs.Mem) {
 }
 
 // The broker is killed before the new log's first append or checkpoint.
-func TestNewLogDoesNotInheritTheCheckpointsOfACopy(t *testing.T) {
+func TestNewLogDoesNotInheritTheCheckpointsOfAFutureLog(t *testing.T) {
 	m, disk := startAfterRecreation(t, 1)
-	m.set.createFolder(m.part())
-	DirOf(m.part()).recordLogs()
+	m.set.createFolder(m.partition())
+	DirOf(m.partition()).recordLogs()
 	if err := m.start(disk.Kill()); err != nil {
 		t.Fatal(err)
 	}
-	if start, end := m.part().LogStart(), m.part().LEO(); start != 0 || end != 0 {
+	if start, end := m.partition().LogStart(), m.partition().LEO(); start != 0 || end != 0 {
 		t.Errorf("the log has offsets %d to %d, want none", start, end)
 	}
 }
 
-func TestCopyOfAnOlderTopicIsSetAside(t *testing.T) {
-	for dir := range moverDirs {
+func TestFutureLogOfAnOlderTopicBecomesAStray(t *testing.T) {
+	for dir := range moveDirIDs {
 		m, disk := startAfterRecreation(t, dir)
-		if m.set.moves.of(m.part()) != nil {
+		if m.set.moves.lookup(m.partition()) != nil {
 			t.Errorf("directory %d: the new topic is being moved", dir)
 		}
-		left := m.left(disk)
+		left := m.remainingFolders(disk)
 		if !slices.ContainsFunc(left, func(path string) bool { return strings.HasSuffix(path, "-stray") }) {
 			t.Errorf("directory %d: no stray in %v", dir, left)
 		}

@@ -22,35 +22,35 @@ import (
 	"github.com/kalda/kalda/internal/kafka/partition"
 )
 
-// mover is a broker with two log directories in memory and no sockets, and the controller that it tells where
-// its replicas lie. Nothing in it moves by itself.
-type mover struct {
+// moveFixture is a broker with two log directories in memory, and a fake controller that applies its
+// directory assignments at once. No background task runs, so a test advances each move itself.
+type moveFixture struct {
 	t     testing.TB
 	img   *meta.Image
 	set   *Set
 	acked batch.Offset
 	now   time.Time
 
-	configs []string // of the topic, at the next start
+	configs []string // the topic's configuration, applied at the next start
 }
 
-var moverDirs = []meta.UUID{{1, 15: 1}, {2, 15: 2}}
+var moveDirIDs = []meta.UUID{{1, 15: 1}, {2, 15: 2}}
 
-func newMover(t testing.TB) *mover {
-	m := &mover{t: t, now: time.UnixMilli(1_000_000)}
+func newMoveFixture(t testing.TB) *moveFixture {
+	m := &moveFixture{t: t, now: time.UnixMilli(1_000_000)}
 	m.img = meta.Empty()
 	m.commit(
 		&record.FeatureLevel{Name: meta.FeatureMetadata, Level: meta.LatestMetadataVersion},
-		&record.RegisterBroker{BrokerID: 1, BrokerEpoch: 7, LogDirs: moverDirs},
+		&record.RegisterBroker{BrokerID: 1, BrokerEpoch: 7, LogDirs: moveDirIDs},
 		&record.Topic{Name: "t", TopicID: topicID("t")},
 		&record.Partition{
 			TopicID: topicID("t"), Leader: 1, Replicas: []record.NodeID{1}, ISR: []record.NodeID{1},
-			Directories: []record.UUID{moverDirs[0]},
+			Directories: []record.UUID{moveDirIDs[0]},
 		})
 	return m
 }
 
-func (m *mover) commit(recs ...record.Metadata) *meta.Delta {
+func (m *moveFixture) commit(recs ...record.Metadata) *meta.Delta {
 	var raw [][]byte
 	for _, r := range recs {
 		raw = append(raw, record.AppendMetadata(nil, r, r.Latest()))
@@ -63,20 +63,20 @@ func (m *mover) commit(recs ...record.Metadata) *meta.Delta {
 	return d
 }
 
-func (m *mover) toController(req kmsg.Request, reply func(kmsg.Response)) {
+func (m *moveFixture) toController(req kmsg.Request, reply func(kmsg.Response)) {
 	for _, d := range req.(*kmsg.AssignReplicasToDirsRequest).Directories {
 		c := record.NewPartitionChange()
 		c.TopicID, c.Directories = topicID("t"), []record.UUID{d.ID}
 		m.commit(c)
-		m.part().SetRole(m.img.Topic("t").Partitions[0], true)
+		m.partition().SetRole(m.img.Topic("t").Partitions[0], true)
 	}
 	reply(kmsg.NewPtrAssignReplicasToDirsResponse())
 }
 
-// start opens the directories on a file system. An error is that of a machine that is off.
-func (m *mover) start(fsys vfs.FS) error {
+// start opens the directories on a file system. It fails only if a test has halted that file system.
+func (m *moveFixture) start(fsys vfs.FS) error {
 	s, err := openSet(Config{
-		Paths: []string{"/one", "/two"}, IDs: moverDirs, FS: fsys, ToController: m.toController,
+		Paths: []string{"/one", "/two"}, IDs: moveDirIDs, FS: fsys, ToController: m.toController,
 		Log: slog.New(slog.DiscardHandler), Now: func() time.Time { return m.now },
 		Image: func() *meta.Image { return m.img },
 	}, func(string) *partition.Config { return smallSegments(m.t, 600, m.configs...) })
@@ -88,10 +88,12 @@ func (m *mover) start(fsys vfs.FS) error {
 	return nil
 }
 
-func (m *mover) part() *partition.Partition { return m.set.cfg.Table().Topic("t").Partition(0) }
+func (m *moveFixture) partition() *partition.Partition {
+	return m.set.cfg.Table().Topic("t").Partition(0)
+}
 
-// append appends batches of an idempotent producer, as long as that goes.
-func (m *mover) append(n int) bool {
+// append appends n batches of an idempotent producer. It returns false at the first failure.
+func (m *moveFixture) append(n int) bool {
 	for range n {
 		seq := int32(m.acked)
 		b, err := batch.Build(nil, batch.Meta{ProducerID: 5, BaseSequence: seq, BaseTimestamp: m.now.UnixMilli()}, []batch.Record{
@@ -100,7 +102,7 @@ func (m *mover) append(n int) bool {
 		if err != nil {
 			m.t.Fatal(err)
 		}
-		a := m.part().AppendClient(b, partition.AppendOptions{AcksAll: true, NowMs: m.now.UnixMilli()}, new(partition.Notifications))
+		a := m.partition().AppendClient(b, partition.AppendOptions{AcksAll: true, NowMs: m.now.UnixMilli()}, new(partition.Notifications))
 		if a.Code != kerr.None {
 			return false
 		}
@@ -112,38 +114,39 @@ func (m *mover) append(n int) bool {
 	return true
 }
 
-// finish takes turns at the move, and writes meanwhile, until it is over or nothing goes any more.
-func (m *mover) finish() bool {
+// runMove advances the move and appends a record between steps. It returns false if an append fails or the
+// move does not end.
+func (m *moveFixture) runMove() bool {
 	for range 100 {
-		mv := m.set.moves.of(m.part())
+		mv := m.set.moves.lookup(m.partition())
 		if mv == nil {
 			return true
 		}
-		if _, over := mv.advance(); !over && !m.append(1) {
+		if _, done := mv.advance(); !done && !m.append(1) {
 			return false
 		}
 	}
 	return false
 }
 
-// left lists the directories that are there once everything is removed that was deleted.
-func (m *mover) left(fsys vfs.FS) (places []string) {
+// remainingFolders lets the pending deletions complete, and lists the partition folders that remain.
+func (m *moveFixture) remainingFolders(fsys vfs.FS) (folders []string) {
 	m.now = m.now.Add(time.Hour)
 	m.set.Checkpoint()
 	for _, dir := range []string{"/one", "/two"} {
 		list, _ := fsys.ReadDir(dir)
 		for _, e := range list {
 			if e.IsDir() {
-				places = append(places, dir+"/"+e.Name())
+				folders = append(folders, dir+"/"+e.Name())
 			}
 		}
 	}
-	return places
+	return folders
 }
 
-// check reads the log and looks for others.
-func (m *mover) check(fsys vfs.FS) error {
-	p := m.part()
+// verify checks that the log has all acknowledged records without gaps, and that no other folder remains.
+func (m *moveFixture) verify(fsys vfs.FS) error {
+	p := m.partition()
 	if p.Offline() || p.LEO() < m.acked || p.HW() < m.acked {
 		return fmt.Errorf("ends at %d of %d", p.LEO(), m.acked)
 	}
@@ -155,21 +158,21 @@ func (m *mover) check(fsys vfs.FS) error {
 		next = v.LastOffset() + 1
 		return nil
 	})
-	left := m.left(fsys)
+	left := m.remainingFolders(fsys)
 	if i := slices.IndexFunc(left, func(path string) bool { return strings.HasSuffix(path, "-stray") }); i >= 0 {
 		if _, err := fsys.Stat(left[i] + "/.kalda_switching"); err == nil { // The source of an interrupted move.
 			left = slices.Delete(left, i, i+1)
 		}
 	}
 	if len(left) != 1 || left[0] != p.Log().Path() {
-		return errors.Join(err, fmt.Errorf("the log is in %s and there is %v", p.Log().Path(), left))
+		return errors.Join(err, fmt.Errorf("the log is in %s, and the folders are %v", p.Log().Path(), left))
 	}
 	return err
 }
 
-// A broker that is killed after any file operation of a move has all it acknowledged, ends the move after the
-// restart, knows its producers, and leaves at most a stray where the log was. A power cut may take what
-// wasn't synced, and a move that has just begun.
+// A broker that is killed after any file operation of a move keeps all acknowledged records and its producer
+// state. It finishes the move after the restart, and leaves at most a stray in the source directory. A power
+// cut may lose unsynced records, and a move that has only just begun.
 func TestKilledWhileMoving(t *testing.T) {
 	t.Run("killed", func(t *testing.T) { killWhileMoving(t, true, (*vfs.Mem).Kill) })
 	for seed := range uint64(20) {
@@ -181,72 +184,73 @@ func TestKilledWhileMoving(t *testing.T) {
 
 func killWhileMoving(t *testing.T, keepsAll bool, kill func(*vfs.Mem) *vfs.Mem) {
 	for n := 0; ; n++ {
-		m, disk := newMover(t), vfs.NewMem()
+		m, disk := newMoveFixture(t), vfs.NewMem()
 		f := vfs.NewFaults(disk)
 		f.HaltAfter(n)
 		err := m.start(f)
-		began, over, synced := false, false, batch.Offset(0)
+		began, done, synced := false, false, batch.Offset(0)
 		if err == nil && m.append(30) {
-			if m.set.Checkpoint(); m.part().Log().RecoveryPoint() == 30 {
+			if m.set.Checkpoint(); m.partition().Log().RecoveryPoint() == 30 {
 				synced = 30
 			}
-			began = m.set.startMove(m.part(), m.set.dirs[1]) == kerr.None
-			over = began && m.finish() && m.append(1)
+			began = m.set.startMove(m.partition(), m.set.dirs[1]) == kerr.None
+			done = began && m.runMove() && m.append(1)
 		}
 		disk = kill(disk)
 		if err := m.start(disk); err != nil {
 			t.Fatalf("killed after operation %d: %v", n, err)
 		}
-		end := m.part().LEO()
+		end := m.partition().LEO()
 		if end < synced || end < m.acked && keepsAll {
 			t.Fatalf("killed after operation %d: ends at %d", n, end)
 		}
-		m.acked = end // what was written and not acknowledged may be there
-		if !m.finish() || !m.append(3) {
-			t.Fatalf("killed after operation %d: the move doesn't end", n)
+		m.acked = end // Records that were written but not acknowledged may have survived.
+		if !m.runMove() || !m.append(3) {
+			t.Fatalf("killed after operation %d: the move did not finish", n)
 		}
-		if err := m.check(disk); err != nil {
+		if err := m.verify(disk); err != nil {
 			t.Fatalf("killed after operation %d: %v", n, err)
 		}
-		if began && keepsAll && DirOf(m.part()) != m.set.dirs[1] {
+		if began && keepsAll && DirOf(m.partition()) != m.set.dirs[1] {
 			t.Fatalf("killed after operation %d: the move was forgotten", n)
 		}
-		if over {
+		if done {
 			t.Logf("%d operations", n)
 			return
 		}
 	}
 }
 
-// A topic that was deleted while its node was down, in the middle of a move, leaves its log, and no copy of it.
+// A topic is deleted while the broker is down in the middle of a move. Its log becomes a stray, and its
+// future log is deleted.
 func TestDeletedWhileMoving(t *testing.T) {
-	m, disk := newMover(t), vfs.NewMem()
+	m, disk := newMoveFixture(t), vfs.NewMem()
 	if err := m.start(disk); err != nil || !m.append(30) {
 		t.Fatal(err)
 	}
-	if code := m.set.startMove(m.part(), m.set.dirs[1]); code != kerr.None {
+	if code := m.set.startMove(m.partition(), m.set.dirs[1]); code != kerr.None {
 		t.Fatal(code)
 	}
-	m.set.moves.of(m.part()).advance()
+	m.set.moves.lookup(m.partition()).advance()
 	m.commit(&record.RemoveTopic{TopicID: topicID("t")})
 	disk = disk.Kill()
 	if err := m.start(disk); err != nil {
 		t.Fatal(err)
 	}
-	if left := m.left(disk); len(left) != 1 || !strings.HasPrefix(left[0], "/one/t-0.") ||
+	if left := m.remainingFolders(disk); len(left) != 1 || !strings.HasPrefix(left[0], "/one/t-0.") ||
 		!strings.HasSuffix(left[0], "-stray") {
 		t.Error(left)
 	}
 }
 
-// Producers try again and again when a disk is full: each minute says so once.
-func TestFullDiskIsToldOnce(t *testing.T) {
-	m, f := newMover(t), vfs.NewFaults(vfs.NewMem())
+// Producers keep retrying while a disk is full. The error is logged once a minute.
+func TestFullDiskIsLoggedOnceAMinute(t *testing.T) {
+	m, f := newMoveFixture(t), vfs.NewFaults(vfs.NewMem())
 	if err := m.start(f); err != nil || !m.append(3) {
 		t.Fatal(err)
 	}
-	var said strings.Builder
-	m.set.log = slog.New(slog.NewTextHandler(&said, nil))
+	var logged strings.Builder
+	m.set.log = slog.New(slog.NewTextHandler(&logged, nil))
 	f.Fail(vfs.OpWrite, "/one/t-0/", 1, vfs.Fault{Err: syscall.ENOSPC, Forever: true})
 	for minute := range 3 {
 		for range 20 {
@@ -254,93 +258,94 @@ func TestFullDiskIsToldOnce(t *testing.T) {
 				t.Fatal("appended to a full disk")
 			}
 		}
-		if n := strings.Count(said.String(), "append failed"); n != minute+1 {
-			t.Fatalf("said %d times in %d minutes", n, minute+1)
+		if n := strings.Count(logged.String(), "append failed"); n != minute+1 {
+			t.Fatalf("logged %d times in %d minutes", n, minute+1)
 		}
 		m.now = m.now.Add(time.Minute)
 	}
 	f.Clear()
 	if !m.append(1) {
-		t.Error("there is space again")
+		t.Error("the append failed although there is space again")
 	}
 }
 
-// A move that goes on after a restart is ready before the node has registered. The controller hears of it then.
+// A move that resumes after a restart may catch up before the broker has registered. It is reported to the
+// controller only after the registration.
 func TestMoveReadyBeforeRegistration(t *testing.T) {
-	m := newMover(t)
+	m := newMoveFixture(t)
 	if err := m.start(vfs.NewMem()); err != nil || !m.append(3) {
 		t.Fatal(err)
 	}
-	m.set.caughtUp.Store(false)
-	if code := m.set.startMove(m.part(), m.set.dirs[1]); code != kerr.None {
+	m.set.metadataCurrent.Store(false)
+	if code := m.set.startMove(m.partition(), m.set.dirs[1]); code != kerr.None {
 		t.Fatal(code)
 	}
 	for range 5 {
-		if mv := m.set.moves.of(m.part()); mv != nil {
+		if mv := m.set.moves.lookup(m.partition()); mv != nil {
 			mv.advance()
 		}
 	}
-	if at, _ := m.set.assignedDirID(m.part()); at != moverDirs[0] {
+	if at, _ := m.set.assignedDirID(m.partition()); at != moveDirIDs[0] {
 		t.Errorf("the controller was told %s", at)
 	}
 	m.set.SetStraysAside()
-	if !m.finish() || DirOf(m.part()) != m.set.dirs[1] {
-		t.Error("the move doesn't end")
+	if !m.runMove() || DirOf(m.partition()) != m.set.dirs[1] {
+		t.Error("the move did not finish")
 	}
 }
 
 func TestMoveWaitsForSpace(t *testing.T) {
-	m, disk := newMover(t), vfs.NewMem()
+	m, disk := newMoveFixture(t), vfs.NewMem()
 	f := vfs.NewFaults(disk)
 	if err := m.start(f); err != nil || !m.append(30) {
 		t.Fatal(err)
 	}
-	if code := m.set.startMove(m.part(), m.set.dirs[1]); code != kerr.None {
+	if code := m.set.startMove(m.partition(), m.set.dirs[1]); code != kerr.None {
 		t.Fatal(code)
 	}
 	f.Fail(vfs.OpWrite, "-future/", 3, vfs.Fault{Err: syscall.ENOSPC, Forever: true})
-	if m.finish() || m.set.moves.of(m.part()) == nil || m.set.dirs[1].Failed() || !m.append(10) {
+	if m.runMove() || m.set.moves.lookup(m.partition()) == nil || m.set.dirs[1].Failed() || !m.append(10) {
 		t.Fatal("a full directory should hold up the move, and nothing else")
 	}
 	f.Clear()
-	if !m.finish() {
-		t.Fatal("the move doesn't end")
+	if !m.runMove() {
+		t.Fatal("the move did not finish")
 	}
-	if err := m.check(disk); err != nil {
+	if err := m.verify(disk); err != nil {
 		t.Fatal(err)
 	}
 }
 
-// A directory that fails ends the move; the log stays.
+// A failure of the destination ends the move, and the log stays in the source directory.
 func TestMoveToAFailingDirectory(t *testing.T) {
-	m, disk := newMover(t), vfs.NewMem()
+	m, disk := newMoveFixture(t), vfs.NewMem()
 	f := vfs.NewFaults(disk)
 	if err := m.start(f); err != nil || !m.append(30) {
 		t.Fatal(err)
 	}
-	m.set.startMove(m.part(), m.set.dirs[1])
+	m.set.startMove(m.partition(), m.set.dirs[1])
 	f.Fail(vfs.OpWrite, "-future/", 3, vfs.Fault{Err: syscall.EIO, Forever: true})
-	if !m.finish() || !m.set.dirs[1].Failed() || DirOf(m.part()) != m.set.dirs[0] || !m.append(10) {
+	if !m.runMove() || !m.set.dirs[1].Failed() || DirOf(m.partition()) != m.set.dirs[0] || !m.append(10) {
 		t.Fatal("the directory should be offline, and the log where it was")
 	}
-	if code := m.set.startMove(m.part(), m.set.dirs[1]); code != kerr.KafkaStorageError {
+	if code := m.set.startMove(m.partition(), m.set.dirs[1]); code != kerr.KafkaStorageError {
 		t.Error(code)
 	}
 }
 
 // A short read at the end of a segment does not mean that the copy has caught up. The controller would
 // place the replica in a directory that has only a part of it.
-func TestMoveIsReportedOnlyWhenTheCopyHasCaughtUp(t *testing.T) {
-	m := newMover(t)
+func TestMoveIsReportedOnlyWhenTheFutureLogHasCaughtUp(t *testing.T) {
+	m := newMoveFixture(t)
 	if err := m.start(vfs.NewMem()); err != nil || !m.append(30) {
 		t.Fatal(err)
 	}
-	m.set.startMove(m.part(), m.set.dirs[1])
-	mv := m.set.moves.of(m.part())
-	for over := false; !over; {
-		_, over = mv.advance()
-		if at, _ := m.set.assignedDirID(m.part()); at == moverDirs[1] && mv.copy.Lag() > 0 {
-			t.Fatalf("reported with %d offsets missing", mv.copy.Lag())
+	m.set.startMove(m.partition(), m.set.dirs[1])
+	mv := m.set.moves.lookup(m.partition())
+	for done := false; !done; {
+		_, done = mv.advance()
+		if at, _ := m.set.assignedDirID(m.partition()); at == moveDirIDs[1] && mv.future.Lag() > 0 {
+			t.Fatalf("reported with %d offsets missing", mv.future.Lag())
 		}
 	}
 }
@@ -350,12 +355,12 @@ func TestMoveIsReportedOnlyWhenTheCopyHasCaughtUp(t *testing.T) {
 func TestSourceFailsAfterAMoveWasReported(t *testing.T) {
 	for name, whileRunning := range map[string]bool{"while running": true, "at the next start": false} {
 		t.Run(name, func(t *testing.T) {
-			m, disk := newMover(t), vfs.NewMem()
+			m, disk := newMoveFixture(t), vfs.NewMem()
 			if err := m.start(disk); err != nil || !m.append(30) {
 				t.Fatal(err)
 			}
-			m.set.startMove(m.part(), m.set.dirs[1])
-			mv := m.set.moves.of(m.part())
+			m.set.startMove(m.partition(), m.set.dirs[1])
+			mv := m.set.moves.lookup(m.partition())
 			for !mv.caughtUp.Load() {
 				mv.advance()
 			}
@@ -365,8 +370,8 @@ func TestSourceFailsAfterAMoveWasReported(t *testing.T) {
 				if mv.advance(); !m.set.assignmentsPending.Load() {
 					t.Error("the controller is not told soon that the replica stays in the failed directory")
 				}
-				if _, err := disk.Stat(mv.copy.Target().Path()); err != nil ||
-					!strings.HasSuffix(mv.copy.Target().Path(), "-future") {
+				if _, err := disk.Stat(mv.future.Target().Path()); err != nil ||
+					!strings.HasSuffix(mv.future.Target().Path(), "-future") {
 					t.Error("the copy is gone, so a start without the source would take the replica for new", err)
 				}
 			}
@@ -377,29 +382,29 @@ func TestSourceFailsAfterAMoveWasReported(t *testing.T) {
 			if err := m.start(faults); err != nil {
 				t.Fatal(err)
 			}
-			if p := m.part(); !p.Offline() {
+			if p := m.partition(); !p.Offline() {
 				t.Fatalf("serves %d of %d records", p.LEO(), m.acked)
 			}
 
 			disk = disk.Kill()
-			if err := m.start(disk); err != nil || !m.finish() {
-				t.Fatal("the move doesn't end after the repair", err)
+			if err := m.start(disk); err != nil || !m.runMove() {
+				t.Fatal("the move did not finish after the repair", err)
 			}
-			if err := m.check(disk); err != nil {
+			if err := m.verify(disk); err != nil {
 				t.Fatal(err)
 			}
 		})
 	}
 }
 
-// Compaction leaves a log alone while it is moved: of a key that was deleted meanwhile the copy could keep an
-// old value.
+// A log is not compacted while it is moved, because the future log could keep an old value of a key that was
+// deleted meanwhile.
 func TestNoCompactionWhileMoving(t *testing.T) {
-	m := newMover(t)
+	m := newMoveFixture(t)
 	if err := m.start(vfs.NewMem()); err != nil {
 		t.Fatal(err)
 	}
-	p := m.part()
+	p := m.partition()
 	rules := *p.Config()
 	rules.Log.Compact, rules.Compact.MinDirty = true, 0
 	p.SetConfig(&rules)
@@ -408,79 +413,79 @@ func TestNoCompactionWhileMoving(t *testing.T) {
 		return m.set.cleaner.cleanOne(&s)
 	}
 	for i := range 60 {
-		mustAppend(t, p, keyed(t, batch.NoProducer(0, 0, 1), "key", fmt.Sprint(i)))
+		mustAppend(t, p, keyedBatch(t, batch.NoProducer(0, 0, 1), "key", fmt.Sprint(i)))
 	}
 	if code := m.set.startMove(p, m.set.dirs[1]); code != kerr.None || clean() {
 		t.Fatal("compacted while it is moved", code)
 	}
-	for over := false; !over; {
-		_, over = m.set.moves.of(p).advance()
+	for done := false; !done; {
+		_, done = m.set.moves.lookup(p).advance()
 	}
 	if !clean() || p.Log().Cleaned() <= 0 {
 		t.Error("not compacted after the move")
 	}
-	if values, n := fold(t, p); values["key"] != "59" || n > 30 {
+	if values, n := latestValues(t, p); values["key"] != "59" || n > 30 {
 		t.Errorf("%v of %d records", values, n)
 	}
 }
 
-// The source is compacted while the destination of its move is offline. The old copy has a key whose
-// tombstone is gone.
+// The source is compacted while the destination of its move is offline. The old future log then has a key
+// whose tombstone was removed.
 func TestResumedMoveKeepsDeletedKeysDeleted(t *testing.T) {
-	m, disk := newMover(t), vfs.NewMem()
+	m, disk := newMoveFixture(t), vfs.NewMem()
 	start := func(fsys vfs.FS) {
 		if err := m.start(fsys); err != nil {
 			t.Fatal(err)
 		}
 	}
 	appendAndRoll := func(value string) {
-		mustAppend(t, m.part(), keyed(t, batch.NoProducer(0, 0, 1), "deleted", value))
+		mustAppend(t, m.partition(), keyedBatch(t, batch.NoProducer(0, 0, 1), "deleted", value))
 		for i := range 30 {
-			mustAppend(t, m.part(), keyed(t, batch.NoProducer(0, 0, 1), "other", fmt.Sprint(i)))
+			mustAppend(t, m.partition(), keyedBatch(t, batch.NoProducer(0, 0, 1), "other", fmt.Sprint(i)))
 		}
 	}
 	start(disk)
 	appendAndRoll("old")
-	m.set.startMove(m.part(), m.set.dirs[1])
-	m.set.moves.of(m.part()).step()
+	m.set.startMove(m.partition(), m.set.dirs[1])
+	m.set.moves.lookup(m.partition()).step()
 	m.set.Checkpoint()
 
 	disk = disk.Kill()
 	faults := vfs.NewFaults(disk)
 	faults.Fail(vfs.OpAny, "/two", 1, vfs.Fault{Err: syscall.EIO, Forever: true})
 	start(faults)
-	m.part().SetConfig(smallSegments(t, 600, "cleanup.policy=compact", "min.cleanable.dirty.ratio=0"))
+	m.partition().SetConfig(smallSegments(t, 600, "cleanup.policy=compact", "min.cleanable.dirty.ratio=0"))
 	appendAndRoll("-")
 	for range 3 {
 		settings := m.set.cleaner.settings()
 		m.set.cleaner.cleanOne(&settings)
 		m.now = m.now.Add(48 * time.Hour)
 	}
-	want, records := fold(t, m.part())
+	want, records := latestValues(t, m.partition())
 
 	start(disk.Kill())
-	for over := false; !over; {
-		_, over = m.set.moves.of(m.part()).advance()
+	for done := false; !done; {
+		_, done = m.set.moves.lookup(m.partition()).advance()
 	}
-	if got, n := fold(t, m.part()); got["deleted"] != want["deleted"] || n != records {
+	if got, n := latestValues(t, m.partition()); got["deleted"] != want["deleted"] || n != records {
 		t.Errorf("after the move: %v in %d records, want %v in %d", got, n, want, records)
 	}
 }
 
-// A broker that is killed after any file operation of a compaction has each key's newest value after the restart,
-// and compacts the log then.
+// A broker that is killed after any file operation of a compaction has each key's latest value after the
+// restart, and can compact the log again.
 func TestKilledWhileCompacting(t *testing.T) {
-	compacting := func(m *mover) {
-		rules := *m.part().Config()
+	compacting := func(m *moveFixture) {
+		rules := *m.partition().Config()
 		rules.Log.Compact, rules.Compact.MinDirty = true, 0
-		m.part().SetConfig(&rules)
+		m.partition().SetConfig(&rules)
 	}
-	clean := func(m *mover) bool {
+	clean := func(m *moveFixture) bool {
 		s := m.set.cleaner.settings()
 		return m.set.cleaner.cleanOne(&s)
 	}
 	for n := 0; ; n++ {
-		m, disk := newMover(t), vfs.NewMem()
+		m, disk := newMoveFixture(t), vfs.NewMem()
 		f := vfs.NewFaults(disk)
 		if err := m.start(f); err != nil {
 			t.Fatal(err)
@@ -491,24 +496,24 @@ func TestKilledWhileCompacting(t *testing.T) {
 			if i%9 == 0 {
 				value = "-"
 			}
-			mustAppend(t, m.part(), keyed(t, batch.NoProducer(0, 0, 1), fmt.Sprint("key ", i%7), value))
+			mustAppend(t, m.partition(), keyedBatch(t, batch.NoProducer(0, 0, 1), fmt.Sprint("key ", i%7), value))
 		}
-		want, _ := fold(t, m.part())
-		end := m.part().LEO()
+		want, _ := latestValues(t, m.partition())
+		end := m.partition().LEO()
 		f.HaltAfter(n)
-		over := clean(m)
+		done := clean(m)
 		if err := m.start(disk.Kill()); err != nil {
 			t.Fatalf("killed after operation %d: %v", n, err)
 		}
 		compacting(m)
 		for _, when := range []string{"after the restart", "compacted again"} {
-			if got, _ := fold(t, m.part()); !maps.Equal(got, want) || m.part().LEO() != end {
-				t.Fatalf("killed after operation %d, %s: %v up to %d, want %v up to %d", n, when, got, m.part().LEO(),
+			if got, _ := latestValues(t, m.partition()); !maps.Equal(got, want) || m.partition().LEO() != end {
+				t.Fatalf("killed after operation %d, %s: %v up to %d, want %v up to %d", n, when, got, m.partition().LEO(),
 					want, end)
 			}
 			clean(m)
 		}
-		if over {
+		if done {
 			t.Logf("%d operations", n)
 			return
 		}
@@ -516,49 +521,49 @@ func TestKilledWhileCompacting(t *testing.T) {
 }
 
 func TestMoveIsCancelled(t *testing.T) {
-	m, disk := newMover(t), vfs.NewMem()
+	m, disk := newMoveFixture(t), vfs.NewMem()
 	if err := m.start(disk); err != nil || !m.append(30) {
 		t.Fatal(err)
 	}
-	m.set.startMove(m.part(), m.set.dirs[1])
-	mv := m.set.moves.of(m.part())
+	m.set.startMove(m.partition(), m.set.dirs[1])
+	mv := m.set.moves.lookup(m.partition())
 	for !mv.caughtUp.Load() {
 		mv.advance()
 	}
-	if at := m.img.Topic("t").Partition(0).Dirs[0]; at != moverDirs[1] {
-		t.Fatalf("the controller thinks that the log is about to be in %s", at)
+	if at := m.img.Topic("t").Partition(0).Dirs[0]; at != moveDirIDs[1] {
+		t.Fatalf("before the cancellation, the metadata names directory %s", at)
 	}
-	m.set.startMove(m.part(), m.set.dirs[0])
+	m.set.startMove(m.partition(), m.set.dirs[0])
 	m.set.ReportAssignments()
-	if _, over := mv.advance(); !over || m.set.moves.of(m.part()) != nil || !m.append(10) {
-		t.Error("the move goes on")
+	if _, done := mv.advance(); !done || m.set.moves.lookup(m.partition()) != nil || !m.append(10) {
+		t.Error("the move was not cancelled")
 	}
-	if at := m.img.Topic("t").Partition(0).Dirs[0]; at != moverDirs[0] {
-		t.Errorf("the controller thinks that the log is in %s", at)
+	if at := m.img.Topic("t").Partition(0).Dirs[0]; at != moveDirIDs[0] {
+		t.Errorf("after the cancellation, the metadata names directory %s", at)
 	}
-	if err := m.check(disk); err != nil {
+	if err := m.verify(disk); err != nil {
 		t.Fatal(err)
 	}
 }
 
-// The operator has accepted the loss of a move's source, before the metadata named the destination. The copy
-// has the only records that are left. It is served, unless other replicas have a compacted log: it may hold
-// keys that they have deleted.
-func TestCopyOutlivesItsSource(t *testing.T) {
+// The operator has accepted the loss of a move's source before the metadata named the destination. The future
+// log has the only remaining records, so it is served. The exception is a compacted log with other replicas,
+// because it may hold keys that they have deleted.
+func TestFutureLogIsAdoptedWhenItsSourceIsLost(t *testing.T) {
 	for name, replicated := range map[string]bool{"only replica": false, "compacted and replicated": true} {
 		t.Run(name, func(t *testing.T) {
-			m, disk := newMover(t), vfs.NewMem()
+			m, disk := newMoveFixture(t), vfs.NewMem()
 			if err := m.start(disk); err != nil || !m.append(30) {
 				t.Fatal(err)
 			}
-			m.set.startMove(m.part(), m.set.dirs[1])
-			mv := m.set.moves.of(m.part())
+			m.set.startMove(m.partition(), m.set.dirs[1])
+			mv := m.set.moves.lookup(m.partition())
 			mv.advance()
-			served, strays := mv.copy.Target().EndOffset(), 0
+			served, strays := mv.future.Target().EndOffset(), 0
 			if replicated {
 				c := record.NewPartitionChange()
 				c.TopicID, c.Replicas = topicID("t"), []record.NodeID{1, 2}
-				c.Directories = []record.UUID{moverDirs[0], {3, 15: 3}}
+				c.Directories = []record.UUID{moveDirIDs[0], {3, 15: 3}}
 				m.commit(c)
 				m.configs, served, strays = []string{"cleanup.policy=compact"}, 0, 1
 			}
@@ -566,48 +571,48 @@ func TestCopyOutlivesItsSource(t *testing.T) {
 			if err := errors.Join(disk.Rename("/one/t-0", "/lost"), m.start(disk)); err != nil {
 				t.Fatal(err)
 			}
-			if m.part().LEO() != served || m.set.moves.of(m.part()) != nil {
-				t.Errorf("serves %d records, want %d and no move that truncates the copy", m.part().LEO(), served)
+			if m.partition().LEO() != served || m.set.moves.lookup(m.partition()) != nil {
+				t.Errorf("serves %d records, want %d and no move that truncates the copy", m.partition().LEO(), served)
 			}
-			if left := m.left(disk); strings.Count(fmt.Sprint(left), "-stray") != strays {
+			if left := m.remainingFolders(disk); strings.Count(fmt.Sprint(left), "-stray") != strays {
 				t.Errorf("left %v, want %d strays", left, strays)
 			}
 		})
 	}
 }
 
-// The inspection refuses a start that finds a copy without its source, so a power cut must not leave that.
-func TestPowerCutLeavesNoCopyWithoutItsSource(t *testing.T) {
+// The startup inspection refuses a future log without its source, so a power cut must not leave that state.
+func TestPowerCutLeavesNoFutureLogWithoutItsSource(t *testing.T) {
 	for seed := range uint64(20) {
-		m, disk := newMover(t), vfs.NewMem()
+		m, disk := newMoveFixture(t), vfs.NewMem()
 		if err := m.start(disk); err != nil {
 			t.Fatal(err)
 		}
-		m.set.startMove(m.part(), m.set.dirs[1])
-		mv := m.set.moves.of(m.part())
+		m.set.startMove(m.partition(), m.set.dirs[1])
+		mv := m.set.moves.lookup(m.partition())
 		mv.advance()
 		disk = disk.Crash(seed)
-		_, copyErr := disk.Stat(mv.copy.Target().Path())
+		_, copyErr := disk.Stat(mv.future.Target().Path())
 		if _, err := disk.Stat("/one/t-0"); err != nil && copyErr == nil {
 			t.Errorf("seed %d: only the copy is left", seed)
 		}
 	}
 }
 
-// The last piece of a log counts against the rate too. For a small log that is all of it.
+// The last chunk of a log also counts against the rate limit. For a small log it is the only chunk.
 func TestMoveOfASmallLogIsThrottled(t *testing.T) {
-	m := newMover(t)
+	m := newMoveFixture(t)
 	if err := m.start(vfs.NewMem()); err != nil || !m.append(3) {
 		t.Fatal(err)
 	}
 	rate := map[string]string{"replica.alter.log.dirs.io.max.bytes.per.second": "100"}
-	m.set.cfg.Settings = func() config.Scope { return defaults().With(config.Dynamic{Broker: rate}) }
-	m.set.startMove(m.part(), m.set.dirs[1])
-	mv, began := m.set.moves.of(m.part()), m.now
-	for pause, over := mv.advance(); !over; pause, over = mv.advance() {
+	m.set.cfg.Settings = func() config.Scope { return defaultServerConfig().With(config.Dynamic{Broker: rate}) }
+	m.set.startMove(m.partition(), m.set.dirs[1])
+	mv, began := m.set.moves.lookup(m.partition()), m.now
+	for pause, done := mv.advance(); !done; pause, done = mv.advance() {
 		m.now = m.now.Add(pause)
 	}
-	if took := m.now.Sub(began); took < 2*time.Second || DirOf(m.part()) != m.set.dirs[1] {
-		t.Errorf("over 200 bytes at 100 a second took %v, and are in %s", took, DirOf(m.part()).path)
+	if took := m.now.Sub(began); took < 2*time.Second || DirOf(m.partition()) != m.set.dirs[1] {
+		t.Errorf("over 200 bytes at 100 a second took %v, and are in %s", took, DirOf(m.partition()).path)
 	}
 }

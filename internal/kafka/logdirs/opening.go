@@ -10,9 +10,9 @@ import (
 	"github.com/kalda/kalda/internal/kafka/partition"
 )
 
-// A log that cannot be opened for lack of space, descriptors or memory is postponed: its replica is offline
-// until OpenPostponed succeeds. Its directory is not chosen again, because once the metadata is current,
-// place takes every replica for a new one. Set.placement guards Dir.postponed.
+// A log that cannot be opened for lack of space, file descriptors or memory is postponed: its replica is
+// offline until OpenPostponed succeeds. The retry keeps the directory that was chosen first, because once the
+// metadata is current, chooseDir treats every replica as new. Set.placement guards Dir.postponed.
 
 // progressInterval is how often a long recovery logs its progress.
 const progressInterval = 5 * time.Second
@@ -59,7 +59,7 @@ func (d *Dir) openAgain(p *partition.Partition) (*seglog.Log, error) {
 	switch {
 	case err == nil:
 	case !isTransient(err):
-		d.set.log.Error("a log can't be opened: its partition is offline",
+		d.set.log.Error("cannot open a log: its partition is offline",
 			"partition", p.String(), "path", d.path, "error", err)
 	case d.shouldLogTransient():
 		d.set.log.Error("cannot open a log yet: its partition is offline until a retry succeeds",
@@ -68,7 +68,7 @@ func (d *Dir) openAgain(p *partition.Partition) (*seglog.Log, error) {
 	return l, err
 }
 
-// replaceOlderTopic sets aside a log that belongs to another topic of the same name, and starts a new one.
+// replaceOlderTopic renames the log of another topic with the same name to a stray, and creates a new log.
 func (d *Dir) replaceOlderTopic(spec seglog.Spec) (*seglog.Log, error) {
 	id, err := d.disk.FoundID(spec.Topic, spec.Partition)
 	if err != nil {
@@ -81,15 +81,15 @@ func (d *Dir) replaceOlderTopic(spec seglog.Spec) (*seglog.Log, error) {
 	if err != nil {
 		return nil, fmt.Errorf("renaming the log of an older topic: %w", err)
 	}
-	d.set.log.Warn("put a log aside whose partition.metadata names another topic of that name",
+	d.set.log.Warn("renamed a partition folder to -stray: its partition.metadata names another topic with the same name",
 		"path", d.path, "log", fmt.Sprintf("%s-%d", spec.Topic, spec.Partition),
 		"itsID", meta.UUID(id).String(), "metadataHasID", meta.UUID(spec.ID).String(), "now", to)
 	return d.disk.Open(spec)
 }
 
-// OpenPostponed tries again to open the postponed logs, and calls opened for each partition that now has one,
-// to give it its role. An attempt may read a whole segment, so each directory's attempts end with the first
-// one that must be repeated. The order is random, so no log holds up the others for ever.
+// OpenPostponed retries the postponed logs, and calls opened for each partition that now has a log, so that
+// the caller can set its role. An attempt may read a whole segment, so the attempts in a directory end at the
+// first transient error. The order is random, so no log blocks the others for ever.
 func (s *Set) OpenPostponed(stop <-chan struct{}, opened func(*partition.Partition)) {
 	for _, d := range s.online() {
 		for d.postponedCount.Load() > 0 && !d.stalled.Load() && !d.Failed() && d.retryOne(opened) {
@@ -102,8 +102,8 @@ func (s *Set) OpenPostponed(stop <-chan struct{}, opened func(*partition.Partiti
 	}
 }
 
-// retryOne makes an attempt at one postponed log, and reports whether to continue with the next. The attempt
-// runs outside the placement lock, because a long recovery or a stalled disk must not hold up the metadata.
+// retryOne tries to open one postponed log, and reports whether to continue with the next. The attempt runs
+// without the placement lock, because a long recovery or a stalled disk must not hold up the metadata.
 func (d *Dir) retryOne(opened func(*partition.Partition)) bool {
 	s := d.set
 	p, result := d.beginAttempt()
@@ -119,7 +119,7 @@ func (d *Dir) retryOne(opened func(*partition.Partition)) bool {
 	attached := d.endPostponement(p) && err == nil
 	if attached {
 		s.log.Info("opened a log after a retry", "partition", p.String(), "path", d.path)
-		s.renameSecondCopiesOf(p)
+		s.renameDuplicatesOf(p)
 		s.finishOpening([]*partition.Partition{p})
 	}
 	s.placement.Unlock()
@@ -143,8 +143,8 @@ func (d *Dir) beginAttempt() (*partition.Partition, chan<- *seglog.Log) {
 	return nil, nil
 }
 
-// endPostponement waits for the latest attempt at p's log, and attaches the log if it was opened. It reports
-// whether p was postponed here. The caller holds the placement lock.
+// endPostponement waits for the latest attempt to open p's log, and attaches the log if it succeeded. It
+// reports whether p was postponed in d. The caller holds the placement lock.
 func (d *Dir) endPostponement(p *partition.Partition) bool {
 	result, postponed := d.postponed[p]
 	if result != nil {

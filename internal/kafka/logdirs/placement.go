@@ -23,8 +23,8 @@ type placementLock chan struct{}
 func (l placementLock) Lock()   { l <- struct{}{} }
 func (l placementLock) Unlock() { <-l }
 
-// WithPlacement calls fn, which may call OpenLogs and DeleteLog and publish a new table, while no move starts
-// and no log is set aside.
+// WithPlacement calls fn under the placement lock, so that no move starts and no folder is renamed to a stray
+// meanwhile. fn may call OpenLogs and DeleteLog, and publish a new partition table.
 func (s *Set) WithPlacement(fn func()) {
 	s.placement.Lock()
 	defer s.placement.Unlock()
@@ -38,16 +38,16 @@ func (s *Set) OpenLogs(parts []*partition.Partition, threads int, isNew func(*pa
 		return
 	}
 	byDir := map[*Dir][]*partition.Partition{}
-	open := avoiding(avoiding(s.online(), (*Dir).Cordoned), (*Dir).Degraded)
+	candidates := preferablyWithout(preferablyWithout(s.online(), (*Dir).Cordoned), (*Dir).Degraded)
 	deadline := time.Now().Add(topicIDTimeout)
 	for _, p := range parts {
-		s.setOlderCopiesAside(p)
-		d := s.place(p, open, s.caughtUp.Load() || isNew != nil && isNew(p), deadline)
+		s.renameFuturesOfOlderTopic(p)
+		d := s.chooseDir(p, candidates, s.metadataCurrent.Load() || isNew != nil && isNew(p), deadline)
 		if d == nil {
-			s.log.Error("a partition is offline with its log directory", "partition", p.String())
+			s.log.Error("a partition is offline because its log directory is unavailable", "partition", p.String())
 			continue
 		}
-		d.count.Add(1)
+		d.partitionCount.Add(1)
 		byDir[d] = append(byDir[d], p)
 	}
 	var wg sync.WaitGroup
@@ -63,22 +63,22 @@ func (s *Set) OpenLogs(parts []*partition.Partition, threads int, isNew func(*pa
 	s.finishOpening(parts)
 }
 
-// avoiding returns the directories that are not unsuitable, or all of them if that leaves none.
-func avoiding(dirs []*Dir, unsuitable func(*Dir) bool) []*Dir {
+// preferablyWithout returns the directories that are not unsuitable, or all of them if that leaves none.
+func preferablyWithout(dirs []*Dir, unsuitable func(*Dir) bool) []*Dir {
 	if rest := slices.DeleteFunc(slices.Clone(dirs), unsuitable); len(rest) > 0 {
 		return rest
 	}
 	return dirs
 }
 
-// hasInterruptedMove reports whether a move may have left a copy of p's log, or its mark on a folder.
+// hasInterruptedMove reports whether a move may have left a future log of p, or its marker file in a folder.
 func (s *Set) hasInterruptedMove(p *partition.Partition) bool {
-	return s.mayHaveCopyOf(p) || slices.ContainsFunc(s.online(), func(d *Dir) bool {
+	return s.mayHaveFuture(p) || slices.ContainsFunc(s.online(), func(d *Dir) bool {
 		return d.disk.MayBeStale(p.Topic(), p.Number())
 	})
 }
 
-// finishOpening resumes the moves of logs that were just opened, and has their folders created.
+// finishOpening resumes the moves of logs that were just opened, and queues the creation of their folders.
 func (s *Set) finishOpening(parts []*partition.Partition) {
 	s.resumeMoves(parts)
 	byDir := map[*Dir][]*partition.Partition{}
@@ -91,18 +91,24 @@ func (s *Set) finishOpening(parts []*partition.Partition) {
 	}
 	for d, parts := range byDir {
 		select {
-		case d.created <- parts:
+		case d.pendingFolders <- parts:
 		default:
-			d.createdOverflow.Store(true)
+			d.pendingOverflow.Store(true)
 		}
 	}
 }
 
-// place chooses a partition's directory: where its log is, else where an administrator or the metadata wants
-// it, else the emptiest of open. It returns nil if the log may be in a failed directory.
-// That holds even if the metadata names a healthy one: it names a move's destination while the source
-// still takes records. A folder's topic id is read again after a transient error until the deadline.
-func (s *Set) place(p *partition.Partition, open []*Dir, isNew bool, deadline time.Time) *Dir {
+// chooseDir returns the directory for p's log. In order of preference, that is:
+//  1. the directory that has the log's folder;
+//  2. the directory that has a usable future log of it (see adoptFuture);
+//  3. the directory requested with AlterReplicaLogDirs;
+//  4. the directory that the metadata assigns;
+//  5. the candidate with the fewest partitions.
+//
+// It returns nil if the log may be in a failed directory. That applies even if the metadata names a healthy
+// one, because the metadata names a move's destination while the source still takes appends. Reading a
+// folder's topic id is retried after a transient error until the deadline.
+func (s *Set) chooseDir(p *partition.Partition, candidates []*Dir, isNew bool, deadline time.Time) *Dir {
 	name := nameOf(p)
 	assignedID, _ := s.assignedDirID(p)
 	var assigned *Dir
@@ -117,7 +123,7 @@ func (s *Set) place(p *partition.Partition, open []*Dir, isNew bool, deadline ti
 	}
 	// An older topic's folder does not show where this log is.
 	var withoutID []*Dir
-	if len(holders) > 1 || s.anyFailed.Load() || s.mayHaveCopyOf(p) {
+	if len(holders) > 1 || s.anyFailed.Load() || s.mayHaveFuture(p) {
 		var err error
 		if holders, withoutID, err = s.withoutOtherTopics(p, holders, deadline); err != nil {
 			s.log.Error("cannot tell which folder is the log", "partition", p.String(), "error", err)
@@ -126,18 +132,19 @@ func (s *Set) place(p *partition.Partition, open []*Dir, isNew bool, deadline ti
 	}
 	if len(holders) > 0 {
 		d := s.currentHolder(name, holders, assigned)
-		// Opening a folder gives it p's topic id, after which no start could tell it from the log.
+		// Opening a folder writes p's topic id into it. After that, no start could distinguish it from the real
+		// log.
 		if slices.Contains(withoutID, d) && (len(withoutID) < len(holders) || s.anyFailed.Load() && !isNew) {
 			s.log.Error("a folder without partition.metadata is not used, because the log may be in another log directory", "partition", p.String(), "path", d.path)
 			return nil
 		}
 		return d
 	}
-	if len(open) == 0 || s.anyFailed.Load() && !isNew {
+	if len(candidates) == 0 || s.anyFailed.Load() && !isNew {
 		return nil
 	}
-	if d, err := s.rescueCopy(p, assigned, isNew, deadline); err != nil {
-		s.log.Error("a moved log can't be used", "partition", p.String(), "error", err)
+	if d, err := s.adoptFuture(p, assigned, isNew, deadline); err != nil {
+		s.log.Error("cannot use the future log that an interrupted move left", "partition", p.String(), "error", err)
 		return nil
 	} else if d != nil {
 		return d
@@ -151,23 +158,26 @@ func (s *Set) place(p *partition.Partition, open []*Dir, isNew bool, deadline ti
 			s.log.Error("the only replica was in a log directory that this node no longer has: it starts empty",
 				"partition", p.String(), "directory.id", assignedID.String())
 		}
-		return slices.MinFunc(open, func(a, b *Dir) int { return cmp.Compare(a.count.Load(), b.count.Load()) })
+		return slices.MinFunc(candidates, func(a, b *Dir) int {
+			return cmp.Compare(a.partitionCount.Load(), b.partitionCount.Load())
+		})
 	}
 	return assigned
 }
 
-// mayHaveCopyOf reports whether an interrupted move has left a copy of p's log, or one whose topic id cannot
-// be read.
-func (s *Set) mayHaveCopyOf(p *partition.Partition) bool {
+// mayHaveFuture reports whether an interrupted move has left a future log of p, or one with p's name whose
+// topic id cannot be read.
+func (s *Set) mayHaveFuture(p *partition.Partition) bool {
 	return slices.ContainsFunc(s.online(), func(d *Dir) bool {
 		id, err := d.disk.FutureID(p.Topic(), p.Number())
 		return err != nil || id == p.ID() && id != [16]byte{}
 	})
 }
 
-// withoutOtherTopics leaves out the holders whose folder has another topic id than p. It fails if an id
-// cannot be read, even that of the only holder: an older topic's folder would be replaced by an empty log.
-// withoutID lists the remaining holders whose folder has no id although p has one.
+// withoutOtherTopics filters holders, the directories that have a folder with p's name. It removes those
+// whose folder has a different topic id than p. It fails if an id cannot be read, even that of the only
+// holder, because an older topic's folder would be replaced by an empty log. withoutID lists the remaining
+// holders whose folder has no topic id although p has one.
 func (s *Set) withoutOtherTopics(
 	p *partition.Partition, holders []*Dir, deadline time.Time,
 ) (remaining, withoutID []*Dir, unreadable error) {
@@ -182,7 +192,8 @@ func (s *Set) withoutOtherTopics(
 	return remaining, withoutID, unreadable
 }
 
-// readTopicID calls read, a directory's FoundID or FutureID. It retries a transient error until the deadline.
+// readTopicID calls read, which returns the topic id in the folder of a log or a future log. It retries a
+// transient error until the deadline.
 func (s *Set) readTopicID(
 	read func(string, int32) ([16]byte, error), name seglog.TopicPartition, deadline time.Time,
 ) (meta.UUID, error) {
@@ -198,8 +209,8 @@ func isOtherTopic(found, want meta.UUID) bool {
 	return found != want && found != (meta.UUID{}) && want != (meta.UUID{})
 }
 
-// currentHolder chooses among the directories that have a folder of a log; SetStraysAside deals with the
-// others. It returns nil if a move may have left the current folder in a failed directory.
+// currentHolder chooses among the directories that have a folder of a log. RenameStrays later renames the
+// other folders. It returns nil if a move may have left the current folder in a failed directory.
 func (s *Set) currentHolder(name seglog.TopicPartition, holders []*Dir, assigned *Dir) *Dir {
 	if failed := s.anyFailed.Load(); failed || len(holders) > 1 {
 		current := slices.DeleteFunc(slices.Clone(holders), func(d *Dir) bool {
@@ -214,13 +225,14 @@ func (s *Set) currentHolder(name seglog.TopicPartition, holders []*Dir, assigned
 	return holders[max(slices.Index(holders, assigned), 0)]
 }
 
-// rescueCopy handles what a move copied of a log that is gone, and returns the directory if the copy has
-// become the log. If it were left, the move would resume and truncate it to match a new, empty log.
+// adoptFuture handles a future log whose source no longer exists. If it promotes the future log to be p's
+// log, it returns its directory. If the future log were left alone, the move would resume and truncate it to
+// match a new, empty log.
 //
-// A copy that the metadata does not name may be old. If the topic is compacted it may then hold keys that the
-// other replicas have deleted, so it is set aside. A copy whose topic id cannot be read is not adopted: an
-// older topic's would be replaced by an empty log.
-func (s *Set) rescueCopy(
+// A future log in a directory that the metadata does not name may be old. If the topic is compacted, it may
+// then hold keys that the other replicas have deleted, so it is renamed to a stray. A future log whose topic
+// id cannot be read is not adopted, because that of an older topic would be replaced by an empty log.
+func (s *Set) adoptFuture(
 	p *partition.Partition, assigned *Dir, isNew bool, deadline time.Time,
 ) (*Dir, error) {
 	name, unreadable := nameOf(p), map[*Dir]error{}
@@ -236,7 +248,7 @@ func (s *Set) rescueCopy(
 		return nil, nil
 	case p.Config().Log.Compact && len(p.Role().Replicas) > 1:
 		for _, d := range holders {
-			d.setAside(name, "set aside the copy of a compacted log whose original is gone", d.disk.SetFutureAside)
+			d.renameToStray(name, "renamed the future log of a compacted partition to -stray: the source of its move is missing", d.disk.SetFutureAside)
 		}
 		return nil, nil
 	default:
@@ -248,34 +260,35 @@ func (s *Set) rescueCopy(
 	if err := d.disk.Adopt(name.Topic, name.Partition); err != nil {
 		return nil, err
 	}
-	s.log.Warn("the original of a moved log is gone: using the copy", "partition", p.String(), "path", d.path)
+	s.log.Warn("the source of an interrupted move is missing: using the future log in its place", "partition", p.String(), "path", d.path)
 	return d, nil
 }
 
 // DeleteLog deletes the log of a partition that was removed from this broker.
 func (s *Set) DeleteLog(p *partition.Partition) {
-	if m := s.moves.of(p); m != nil {
+	if m := s.moves.lookup(p); m != nil {
 		m.cancel()
 	}
 	s.cleaner.forget(p)
 	s.interruptedMoves.Delete(p)
 	for _, d := range s.dirs {
 		if d.endPostponement(p) && p.Log() == nil {
-			d.count.Add(-1)
+			d.partitionCount.Add(-1)
 		}
 	}
 	if p.Log() == nil {
-		s.discardUnopened(p)
+		s.deleteUnopenedFolder(p)
 		return
 	}
-	DirOf(p).count.Add(-1)
+	DirOf(p).partitionCount.Add(-1)
 	if err := p.Log().Delete(); err != nil {
-		s.log.Error("a log can't be removed", "partition", p.String(), "error", err)
+		s.log.Error("cannot delete a log", "partition", p.String(), "error", err)
 	}
 }
 
-// discardUnopened deletes the folder of a removed partition whose log could not be opened, as on a full disk.
-func (s *Set) discardUnopened(p *partition.Partition) {
+// deleteUnopenedFolder deletes the folder of a removed partition whose log could not be opened, as on a full
+// disk.
+func (s *Set) deleteUnopenedFolder(p *partition.Partition) {
 	for _, d := range s.online() {
 		if !d.disk.Has(p.Topic(), p.Number()) {
 			continue
@@ -286,12 +299,12 @@ func (s *Set) discardUnopened(p *partition.Partition) {
 			delete(d.loadedHW, nameOf(p))
 		}
 		if err != nil {
-			s.log.Error("a log can't be removed", "partition", p.String(), "error", err)
+			s.log.Error("cannot delete a log", "partition", p.String(), "error", err)
 		}
 	}
 }
 
-// Replica is a log in a directory, or the copy that a move is making of it.
+// Replica is a partition's log or future log, as DescribeLogDirs reports it.
 type Replica struct {
 	*partition.Partition
 	Stored *seglog.Log
@@ -302,14 +315,14 @@ type Replica struct {
 // Replicas lists the logs of the wanted partitions by directory.
 func (s *Set) Replicas(wanted func(*partition.Partition) bool) map[*Dir][]Replica {
 	found := make(map[*Dir][]Replica)
-	s.each(func(p *partition.Partition) {
+	s.forEachPartition(func(p *partition.Partition) {
 		if !wanted(p) {
 			return
 		}
-		m, d := s.moves.of(p), DirOf(p)
+		m, d := s.moves.lookup(p), DirOf(p)
 		found[d] = append(found[d], Replica{p, p.Log(), int64(max(p.HW()-p.LEO(), 0)), false})
 		if m != nil && m.to != d {
-			found[m.to] = append(found[m.to], Replica{p, m.copy.Target(), int64(m.copy.Lag()), true})
+			found[m.to] = append(found[m.to], Replica{p, m.future.Target(), int64(m.future.Lag()), true})
 		}
 	})
 	return found

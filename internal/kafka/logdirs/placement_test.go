@@ -9,9 +9,10 @@ import (
 	"github.com/kalda/kalda/internal/disk/seglog"
 )
 
-// The inspection before a start refuses this, unless it could not read the first folder.
+// The startup inspection refuses this state, so it arises only if the inspection could not read the first
+// folder.
 func TestFolderWithoutTopicIDIsNotPreferredToOneWithIt(t *testing.T) {
-	f := start(t, func(c *Config) {
+	f := newFixture(t, func(c *Config) {
 		c.Paths = append(c.Paths, t.TempDir())
 		for _, dir := range c.Paths {
 			if err := os.Mkdir(filepath.Join(dir, "t-0"), 0o700); err != nil {
@@ -23,14 +24,14 @@ func TestFolderWithoutTopicIDIsNotPreferredToOneWithIt(t *testing.T) {
 			t.Fatal(err)
 		}
 	})
-	f.small("t", 600)
+	f.createTopic("t", 600)
 	if f.Partition("t", 0).Log() != nil || !strings.Contains(f.logs.String(), "without partition.metadata") {
 		t.Errorf("a folder was chosen; the node logged:\n%s", f.logs)
 	}
 }
 
 func TestTwoFoldersStayOfflineIfATopicIDCannotBeRead(t *testing.T) {
-	f := start(t, func(c *Config) {
+	f := newFixture(t, func(c *Config) {
 		c.Paths = append(c.Paths, t.TempDir())
 		for _, dir := range c.Paths {
 			if err := os.Mkdir(filepath.Join(dir, "t-0"), 0o700); err != nil {
@@ -42,7 +43,7 @@ func TestTwoFoldersStayOfflineIfATopicIDCannotBeRead(t *testing.T) {
 			t.Fatal(err)
 		}
 	})
-	f.small("t", 600)
+	f.createTopic("t", 600)
 	if f.Partition("t", 0).Log() != nil || !strings.Contains(f.logs.String(), "cannot tell which folder") {
 		t.Errorf("a folder was chosen; the node logged:\n%s", f.logs)
 	}

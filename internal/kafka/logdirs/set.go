@@ -22,18 +22,19 @@ import (
 	"github.com/kalda/kalda/internal/transport"
 )
 
-// Config is what a Set needs.
+// Config holds the settings and dependencies of a Set.
 type Config struct {
 	NodeID meta.NodeID
 	FS     vfs.FS
 	Files  *seglog.FileBudget
-	Paths  []string    // log.dirs, formatted
-	IDs    []meta.UUID // by position in Paths
+	Paths  []string    // the formatted entries of log.dirs
+	IDs    []meta.UUID // directory ids, in the order of Paths
 	// Unidentified are the entries of log.dirs whose meta.properties could not be read, with the reason.
 	Unidentified map[string]error
-	// Reserves are those of the directories, by cleaned path. A directory may have none.
+	// Reserves holds each directory's disk space reserve, keyed by cleaned path. A directory may have none.
 	Reserves map[string]*seglog.Reserve
-	// RequireTopicID is set in KRaft mode, where the start has identified every folder that it could read.
+	// RequireTopicID is set in KRaft mode, where the startup inspection has given a topic id to every folder
+	// that it could read.
 	RequireTopicID bool
 
 	// Table returns the hosted partitions. It changes only inside WithPlacement.
@@ -61,7 +62,7 @@ type Config struct {
 	Now     func() time.Time
 }
 
-// Metrics is what a Set counts. The zero value is ready.
+// Metrics holds the metrics of a Set. The zero value is ready to use.
 type Metrics struct {
 	OfflineLogDirs                  obs.Gauge
 	CleanedLogs, CleanedBytes       obs.Counter
@@ -70,29 +71,29 @@ type Metrics struct {
 	MaxDirty                        obs.Gauge // percent
 }
 
-// Set is the log directories of a broker and their background tasks.
+// Set holds the log directories of a broker and runs their background tasks.
 type Set struct {
 	cfg     Config
 	log     *slog.Logger
 	dirs    []*Dir
 	cleaner cleaner
-	moves   moves
+	moves   moveQueue
 
 	stop               chan struct{}
 	wg                 sync.WaitGroup
 	anyFailed          atomic.Bool // a directory failed, now or before the start
 	assignmentsPending atomic.Bool // the metadata does not show the last report yet
-	caughtUp           atomic.Bool // metadata has been current, so later partitions are new
+	metadataCurrent    atomic.Bool // the metadata has been current once, so later partitions are new
 	openedLate         atomic.Int64
 	interruptedMoves   sync.Map // hosted partitions that OpenLogs left without a log in the middle of a move
-	retaining          sync.Map // partitions for which retain is running
+	retentionRunning   sync.Map // partitions for which applyRetentionTo is running
 
-	placement placementLock // held while logs are opened, deleted or set aside, and while a move starts
+	placement placementLock // held while logs are opened, deleted or renamed, and while a move starts
 	// preferredDirs holds what AlterReplicaLogDirs asked for replicas that are not hosted yet.
 	preferredDirs map[seglog.TopicPartition]*Dir
-	doubts        seglog.Doubts // of the logs that may lack records
+	doubts        seglog.Doubts // the logs that may lack records; see doubt.go
 	doubtFiles    sync.Mutex    // taken after placement
-	recoverOnce   sync.Once     // of the logs that are not hosted
+	recoverOnce   sync.Once     // runs recoverUnopened
 }
 
 // Open locks and lists the directories, and reads no log. An unusable directory is left offline as long as
@@ -112,7 +113,7 @@ func Open(cfg Config) (*Set, error) {
 	}
 	for i, path := range cfg.Paths {
 		d := &Dir{set: s, path: path, watch: diskwatch.New(cfg.FS)}
-		d.created = make(chan []*partition.Partition, 64)
+		d.pendingFolders = make(chan []*partition.Partition, 64)
 		d.postponed = map[*partition.Partition]chan *seglog.Log{}
 		if i < len(cfg.IDs) {
 			d.id = cfg.IDs[i]
@@ -149,7 +150,7 @@ func (s *Set) IDs(match func(*Dir) bool) (ids []meta.UUID) {
 	return ids
 }
 
-// Find looks a directory up by its absolute path. An unidentified one is known, but nil.
+// Find looks up a directory by its absolute path. For an unidentified directory it returns nil and true.
 func (s *Set) Find(path string) (d *Dir, known bool) {
 	for _, d := range s.dirs {
 		if samePath(d.path, path) {
@@ -165,13 +166,13 @@ func (s *Set) Find(path string) (d *Dir, known bool) {
 }
 
 // samePath compares a configured directory with one that a client names.
-func samePath(own, named string) bool {
-	abs, err := filepath.Abs(own)
-	return err == nil && abs == named || own == named
+func samePath(configured, requested string) bool {
+	abs, err := filepath.Abs(configured)
+	return err == nil && abs == requested || configured == requested
 }
 
-// PreviousEpoch is the broker epoch with which all directories were last closed cleanly, or -1. It tells the
-// controller whether the previous run may have lost records (KIP-966).
+// PreviousEpoch returns the broker epoch with which all directories were last closed cleanly, or -1. From it
+// the controller learns whether the previous run may have lost records (KIP-966).
 func (s *Set) PreviousEpoch() int64 {
 	epoch := int64(-1)
 	for i, d := range s.dirs {
@@ -187,8 +188,8 @@ func (s *Set) PreviousEpoch() int64 {
 	return epoch
 }
 
-// each calls fn for every hosted partition that is online, until the Set stops.
-func (s *Set) each(fn func(p *partition.Partition)) {
+// forEachPartition calls fn for every hosted partition that is online. It returns early if the Set stops.
+func (s *Set) forEachPartition(fn func(p *partition.Partition)) {
 	for p := range s.cfg.Table().Partitions() {
 		if s.stopped() {
 			return

@@ -9,29 +9,30 @@ import (
 	"github.com/kalda/kalda/internal/kafka/partition"
 )
 
-// SetStraysAside renames the logs that the metadata does not place on this broker, and cleans up after
-// interrupted moves. Call it once, when the metadata is current: older metadata would make strays of newer
-// logs. Only an administrator deletes a stray, because it may be the only copy.
+// SetStraysAside renames to strays the logs that the metadata does not assign to this broker, and cleans up
+// after interrupted moves. Call it once, when the metadata is current: with older metadata, newer logs would
+// be mistaken for strays. Only an administrator deletes a stray, because it may be the only copy.
 func (s *Set) SetStraysAside() {
 	defer s.ReportAssignments() // After the unlock: the controller's answer may change the placement.
 	s.placement.Lock()
 	defer s.placement.Unlock()
-	s.caughtUp.Store(true)
-	s.setFuturesAside()
+	s.metadataCurrent.Store(true)
+	s.cleanUpUnhostedFutures()
 	for _, d := range s.online() {
 		for _, name := range d.disk.Found() {
-			switch p := s.hosted(name); {
+			switch p := s.hostedPartition(name); {
 			case p == nil:
-				d.setAside(name, "put a log aside that metadata doesn't place here", d.disk.SetAside)
+				d.renameToStray(name, "renamed a partition folder to -stray: the metadata does not assign it to this broker", d.disk.SetAside)
 			case p.Log() != nil:
-				d.renameSecondCopy(p)
+				d.renameDuplicate(p)
 			}
 		}
 	}
 }
 
-// SetCaseVariantsAside is the part of SetStraysAside that cannot wait until the logs are open. Where names
-// ignore case, the log of a deleted topic "Orders" would keep that of a new topic "orders" from opening.
+// SetCaseVariantsAside is the part of RenameStrays that cannot wait until the logs are open. On a
+// case-insensitive file system, the log of a deleted topic "Orders" would keep the log of a new topic
+// "orders" from opening.
 func (s *Set) SetCaseVariantsAside(img *meta.Image) {
 	s.placement.Lock()
 	defer s.placement.Unlock()
@@ -50,7 +51,7 @@ func (s *Set) SetCaseVariantsAside(img *meta.Image) {
 		}
 		for _, name := range d.disk.Found() {
 			if !assigned[name] && folded[strings.ToLower(name.String())] {
-				d.setAside(name, "renamed a stray log whose name differs only in case from a replica's", d.disk.SetAside)
+				d.renameToStray(name, "renamed a stray log whose name differs only in case from a replica's", d.disk.SetAside)
 			}
 		}
 	}
@@ -74,38 +75,39 @@ func (s *Set) SetUnopenedAside(name seglog.TopicPartition) error {
 	return nil
 }
 
-func (s *Set) hosted(name seglog.TopicPartition) *partition.Partition {
+func (s *Set) hostedPartition(name seglog.TopicPartition) *partition.Partition {
 	return s.cfg.Table().Topic(name.Topic).Partition(name.Partition)
 }
 
-// setFuturesAside handles the copies that moves left of partitions that are no longer hosted.
-func (s *Set) setFuturesAside() {
+// cleanUpUnhostedFutures handles the future logs of partitions that are no longer hosted. It deletes those
+// whose source still exists, and renames the others to strays.
+func (s *Set) cleanUpUnhostedFutures() {
 	for _, d := range s.online() {
 		for _, name := range d.disk.Futures() {
-			if s.hosted(name) != nil {
+			if s.hostedPartition(name) != nil {
 				continue
 			}
-			if !s.hasOriginal(d, name) {
-				d.setAside(name, "put the copy of a log aside that metadata doesn't place here", d.disk.SetFutureAside)
+			if !s.hasSourceOfFuture(d, name) {
+				d.renameToStray(name, "renamed a future log to -stray: the metadata does not assign it to this broker", d.disk.SetFutureAside)
 			} else if err := d.disk.DiscardFuture(name.Topic, name.Partition); err != nil {
-				s.log.Error("the copy of a log can't be removed", "path", d.path, "log", name.String(), "error", err)
+				s.log.Error("cannot delete a future log", "path", d.path, "log", name.String(), "error", err)
 			}
 		}
 	}
 }
 
-// setOlderCopiesAside renames the copies that moves left of an older topic with p's name. They would
+// renameFuturesOfOlderTopic renames to strays the future logs of an older topic with p's name. They would
 // otherwise start a move of p, or stay unnoticed beside its log.
-func (s *Set) setOlderCopiesAside(p *partition.Partition) {
+func (s *Set) renameFuturesOfOlderTopic(p *partition.Partition) {
 	for _, d := range s.online() {
 		if id, err := d.disk.FutureID(p.Topic(), p.Number()); err == nil && isOtherTopic(id, p.ID()) {
-			d.setAside(nameOf(p), "set aside the copy of another topic with the same name", d.disk.SetFutureAside)
+			d.renameToStray(nameOf(p), "renamed a future log to -stray: it belongs to another topic with the same name", d.disk.SetFutureAside)
 		}
 	}
 }
 
-// hasOriginal reports whether the log that a copy in d was made from still exists.
-func (s *Set) hasOriginal(d *Dir, name seglog.TopicPartition) bool {
+// hasSourceOfFuture reports whether the log from which a future log in d was copied still exists.
+func (s *Set) hasSourceOfFuture(d *Dir, name seglog.TopicPartition) bool {
 	id, err := d.disk.FutureID(name.Topic, name.Partition)
 	return err == nil && slices.ContainsFunc(s.online(), func(other *Dir) bool {
 		if !other.disk.Has(name.Topic, name.Partition) {
@@ -116,28 +118,29 @@ func (s *Set) hasOriginal(d *Dir, name seglog.TopicPartition) bool {
 	})
 }
 
-// renameSecondCopiesOf calls renameSecondCopy for a log that was not open when the others were cleaned up.
-func (s *Set) renameSecondCopiesOf(p *partition.Partition) {
+// renameDuplicatesOf renames the duplicate folders of a log that was opened only after RenameStrays.
+func (s *Set) renameDuplicatesOf(p *partition.Partition) {
 	for _, d := range s.online() {
-		if s.caughtUp.Load() && d != DirOf(p) && d.disk.Has(p.Topic(), p.Number()) {
-			d.renameSecondCopy(p)
+		if s.metadataCurrent.Load() && d != DirOf(p) && d.disk.Has(p.Topic(), p.Number()) {
+			d.renameDuplicate(p)
 		}
 	}
 }
 
-// renameSecondCopy renames p's folder in d to a stray, while the log in use is in another directory. A crash
-// in the last step of a move leaves both. It is never deleted: it may have the only intact copy of a batch.
-func (d *Dir) renameSecondCopy(p *partition.Partition) {
+// renameDuplicate renames p's folder in d to a stray, because the log in use is in another directory. A
+// crash in the last step of a move leaves both folders. The duplicate is never deleted, because it may have
+// the only intact copy of a batch.
+func (d *Dir) renameDuplicate(p *partition.Partition) {
 	const message = "renamed a duplicate partition folder, which may have records that the one in use lacks"
-	d.setAside(nameOf(p), message, d.disk.SetAside)
+	d.renameToStray(nameOf(p), message, d.disk.SetAside)
 }
 
-func (d *Dir) setAside(
+func (d *Dir) renameToStray(
 	name seglog.TopicPartition, message string, rename func(string, int32) (string, error),
 ) {
 	to, err := rename(name.Topic, name.Partition)
 	if err != nil {
-		d.set.log.Error("a log can't be put aside", "path", d.path, "log", name.String(), "error", err)
+		d.set.log.Error("cannot rename a partition folder to -stray", "path", d.path, "log", name.String(), "error", err)
 		return
 	}
 	d.set.log.Warn(message, "path", d.path, "log", name.String(), "now", to)

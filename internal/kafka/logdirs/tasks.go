@@ -75,10 +75,11 @@ func (s *Set) runTasks(tasks ...*task) {
 	}
 }
 
-// each is Set.each for the partitions in d. It takes no lock of the others. A partition that moves meanwhile
-// may be visited by both of its directories, or by neither until their next round.
-func (d *Dir) each(fn func(p *partition.Partition)) {
-	d.set.each(func(p *partition.Partition) {
+// forEachPartition is Set.forEachPartition for the partitions in d. It takes no lock of a partition in
+// another directory. A partition that moves meanwhile may be visited by both of its directories, or by
+// neither until their next run.
+func (d *Dir) forEachPartition(fn func(p *partition.Partition)) {
+	d.set.forEachPartition(func(p *partition.Partition) {
 		if DirOf(p) == d {
 			fn(p)
 		}
@@ -93,11 +94,11 @@ func (s *Set) Checkpoint() {
 }
 
 func (d *Dir) checkpoint() {
-	d.each((*partition.Partition).SnapshotProducers)
+	d.forEachPartition((*partition.Partition).SnapshotProducers)
 	if d.Failed() {
 		return
 	}
-	if d.fullChecks.Load() > 0 {
+	if d.checksUntilNotFull.Load() > 0 {
 		d.disk.SweepAll()
 	}
 	if err := d.disk.Checkpoint(d.set.cfg.Now().UnixMilli()); err != nil {
@@ -143,21 +144,21 @@ func (s *Set) ApplyRetention() {
 func (d *Dir) applyRetention() {
 	now := d.set.cfg.Now().UnixMilli()
 	due := map[*partition.Partition]bool{}
-	d.each(func(p *partition.Partition) { due[p] = p.PrepareRetention(now) })
-	d.each(func(p *partition.Partition) {
+	d.forEachPartition(func(p *partition.Partition) { due[p] = p.PrepareRetention(now) })
+	d.forEachPartition(func(p *partition.Partition) {
 		if due[p] && !d.set.cleaner.deferRetention(p) {
-			d.set.retain(p, now)
+			d.set.applyRetentionTo(p, now)
 		}
 	})
 }
 
-// retain applies retention to p, unless the cleaner or the directory that p has left is doing so. That call
-// may be rebuilding a producer snapshot from the segments that this one would delete.
-func (s *Set) retain(p *partition.Partition, nowMs int64) {
-	if _, running := s.retaining.LoadOrStore(p, true); running {
+// applyRetentionTo applies retention to p, unless the cleaner or p's previous directory is already doing so.
+// That other call may be rebuilding a producer snapshot from the segments that this one would delete.
+func (s *Set) applyRetentionTo(p *partition.Partition, nowMs int64) {
+	if _, running := s.retentionRunning.LoadOrStore(p, true); running {
 		return
 	}
-	defer s.retaining.Delete(p)
+	defer s.retentionRunning.Delete(p)
 	if n, err := p.Retain(nowMs); err != nil {
 		s.log.Error("retention failed", "partition", p.String(), "error", err)
 	} else if n > 0 {
@@ -174,12 +175,12 @@ func (s *Set) ExpireProducers() {
 
 func (d *Dir) expireProducers() {
 	now := d.set.cfg.Now().UnixMilli()
-	d.each(func(p *partition.Partition) { p.ExpireProducers(now) })
+	d.forEachPartition(func(p *partition.Partition) { p.ExpireProducers(now) })
 }
 
-// flushTimedLogs flushes the logs that have a flush.ms. Without it only the next append would.
+// flushTimedLogs flushes the logs that have flush.ms set. Otherwise only their next append would flush them.
 func (d *Dir) flushTimedLogs() {
-	d.each(func(p *partition.Partition) {
+	d.forEachPartition(func(p *partition.Partition) {
 		if l := p.Log(); l.Config().FlushMs < 1<<62 && l.RecoveryPoint() < l.EndOffset() {
 			if err := l.Flush(); err != nil {
 				DirOf(p).ReportError(p, "flush", err)
@@ -188,7 +189,8 @@ func (d *Dir) flushTimedLogs() {
 	})
 }
 
-// createFolders puts new logs on disk. They are usable before that: the first append would do it too.
+// createFolders creates the folders of new logs in the background, until the Set stops. A log is usable
+// before that, because its first append creates the folder too.
 func (d *Dir) createFolders() {
 	s := d.set
 	d.disk.CreateToolFiles()
@@ -197,18 +199,18 @@ func (d *Dir) createFolders() {
 		select {
 		case <-s.stop:
 			return
-		case parts := <-d.created:
+		case parts := <-d.pendingFolders:
 			for _, p := range parts {
 				s.createFolder(p)
 			}
-			if len(s.dirs) > 1 { // with one, the controller knows where new logs are
+			if len(s.dirs) > 1 { // With one directory, the controller knows where new logs are.
 				s.ReportAssignments()
 			}
-			if len(d.created) == 0 {
+			if len(d.pendingFolders) == 0 {
 				d.recordLogs()
 			}
-			if d.createdOverflow.Swap(false) {
-				d.each(s.createFolder)
+			if d.pendingOverflow.Swap(false) {
+				d.forEachPartition(s.createFolder)
 			}
 		}
 	}
@@ -219,7 +221,7 @@ func (s *Set) createFolder(p *partition.Partition) {
 		return
 	}
 	if err := p.Log().Materialize(); err != nil && !errors.Is(err, seglog.ErrClosed) {
-		s.log.Error("a log can't be put on disk", "partition", p.String(), "error", err)
+		s.log.Error("cannot create the folder of a log", "partition", p.String(), "error", err)
 	}
 }
 

@@ -16,9 +16,9 @@ import (
 // startTwoDirs hosts the topic "other" in /one and the topic "t" in /two.
 func startTwoDirs(t *testing.T, configs ...string) (*fixture, *vfs.Faults) {
 	faults := vfs.NewFaults(vfs.NewMem())
-	f := start(t, inMemory, func(c *Config) { c.FS, c.Paths = faults, []string{"/one", "/two"} })
-	f.small("other", 1000)
-	f.small("t", 1000, configs...)
+	f := newFixture(t, inMemory, func(c *Config) { c.FS, c.Paths = faults, []string{"/one", "/two"} })
+	f.createTopic("other", 1000)
+	f.createTopic("t", 1000, configs...)
 	f.appendOne("other")
 	f.appendOne("t")
 	return f, faults

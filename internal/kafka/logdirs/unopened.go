@@ -9,8 +9,8 @@ import (
 	"github.com/kalda/kalda/internal/kafka/partition"
 )
 
-// In ZooKeeper mode a broker never knows that it has heard of all its replicas. Logs that the controller has
-// not named stay unopened, and SetStraysAside is not called.
+// In ZooKeeper mode a broker never knows whether the controller has named all of its replicas. Logs that the
+// controller has not named stay unopened, and RenameStrays is not called.
 
 // UnopenedTopicIDs returns the topic ids in the folders of a log that is on disk but not hosted, in the order
 // of the directories. A folder without an id adds none.
@@ -30,8 +30,8 @@ func (s *Set) UnopenedTopicIDs(name seglog.TopicPartition) (ids []meta.UUID, err
 	return ids, nil
 }
 
-// DeleteUnopened deletes what is on disk of a partition that is not hosted. It fails if it finds nothing
-// while a directory is offline, because the log may be there.
+// DeleteUnopened deletes the log and the future log of a partition that is not hosted. It fails if it finds
+// no log while a directory is offline, because the log may be there.
 func (s *Set) DeleteUnopened(name seglog.TopicPartition) (err error) {
 	s.placement.Lock()
 	defer s.placement.Unlock()
@@ -51,15 +51,16 @@ func (s *Set) DeleteUnopened(name seglog.TopicPartition) (err error) {
 	return err
 }
 
-// DropSecondCopies cleans up after the interrupted moves of hosted partitions. Its first call follows the
-// controller's list of replicas, so it also recovers the logs that are not on that list.
+// DropSecondCopies renames to strays the duplicate folders that interrupted moves left of hosted partitions.
+// Its first call comes after the controller has sent its list of replicas, so that call also recovers the
+// logs that are not on the list.
 func (s *Set) DropSecondCopies() {
 	s.placement.Lock()
 	defer s.placement.Unlock()
 	for _, d := range s.online() {
 		for _, name := range d.disk.Found() {
-			if p := s.hosted(name); p != nil && p.Log() != nil {
-				d.renameSecondCopy(p)
+			if p := s.hostedPartition(name); p != nil && p.Log() != nil {
+				d.renameDuplicate(p)
 			}
 		}
 	}
@@ -67,7 +68,7 @@ func (s *Set) DropSecondCopies() {
 }
 
 func (s *Set) recoverUnopened() {
-	hosted := func(name seglog.TopicPartition) bool { return s.hosted(name) != nil }
+	hosted := func(name seglog.TopicPartition) bool { return s.hostedPartition(name) != nil }
 	for _, d := range s.online() {
 		if err := d.disk.RecoverUnopened(hosted); err != nil {
 			s.log.Error("cannot recover a log that is not in use; every stop counts as a power loss until its folder is repaired or moved away", "path", d.path, "error", err)
@@ -77,7 +78,7 @@ func (s *Set) recoverUnopened() {
 
 // unopenedHighWatermarks returns the checkpoint entries of the logs that may still be opened.
 func (d *Dir) unopenedHighWatermarks() (entries []seglog.PartitionOffset) {
-	if d.set.caughtUp.Load() && d.postponedCount.Load() == 0 {
+	if d.set.metadataCurrent.Load() && d.postponedCount.Load() == 0 {
 		return nil
 	}
 	d.set.placement.Lock()

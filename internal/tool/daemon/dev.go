@@ -12,10 +12,10 @@ import (
 const devUsage = `Usage: dev [--nodes N] [--override property=value]...
 
 Starts Kafka (clients on 9092, data in ./data) and ZooKeeper (port 2181, data in ./data-zookeeper) in one
-process, and runs until it is told to stop.
-  --nodes N                   a cluster of N Kafka nodes (9092, 9192, ...) and an ensemble of N ZooKeeper
+process, and runs until it is stopped with Ctrl-C or a signal.
+  --nodes N                   run a cluster of N Kafka nodes (9092, 9192, ...) and an ensemble of N ZooKeeper
                               servers (2181, 2182, ...) on 127.0.0.1, with data in ./data-cluster
-  --override property=value   replaces one property of every Kafka node; repeatable
+  --override property=value   override one property of every Kafka node; repeatable
 `
 
 // Dev starts Kafka and ZooKeeper in this process.
@@ -26,7 +26,7 @@ func Dev(env *cli.Env, args []string) int {
 		fmt.Fprintf(env.Err, "--nodes takes a number from 1 to %d, not %q\n", serve.MaxDevNodes, count)
 		return 1
 	}
-	s, code := startOptions(env, args, devUsage)
+	s, code := handleStartArgs(env, args, devUsage)
 	switch {
 	case code >= 0:
 		return code

@@ -50,7 +50,7 @@ func TestZKEnv(t *testing.T) {
 		check(t, os.Mkdir(dir, 0o700))
 		check(t, os.WriteFile(filepath.Join(dir, "zookeeper-env.sh"), []byte("SERVER_JVMFLAGS=-Da=1"), 0o600))
 		check(t, os.WriteFile(filepath.Join(dir, "java.env"), []byte(text), 0o600))
-		out, err := command(t, self(), "printenv", "--config", dir, "SERVER_JVMFLAGS", "JVMFLAGS").CombinedOutput()
+		out, err := command(t, executablePath(), "printenv", "--config", dir, "SERVER_JVMFLAGS", "JVMFLAGS").CombinedOutput()
 		if !strings.Contains(string(out), want) || (err != nil) != strings.HasPrefix(want, "java.env") {
 			t.Errorf("%q: %v, %q; want %q", text, err, out, want)
 		}
@@ -81,7 +81,7 @@ func TestSignals(t *testing.T) {
 	for _, c := range []struct {
 		name, launcher string
 		signals        []os.Signal
-		cause          string // empty: the log's reader goes away first
+		cause          string // empty if the log's reader closes its pipe first
 	}{
 		{"hangup", "env", []os.Signal{syscall.SIGHUP}, "hangup"},
 		{"nohup", "nohup", []os.Signal{syscall.SIGHUP, syscall.SIGQUIT, syscall.SIGINT}, "interrupt"},
@@ -90,7 +90,7 @@ func TestSignals(t *testing.T) {
 	} {
 		t.Run(c.name, func(t *testing.T) {
 			dir := t.TempDir()
-			cmd := command(t, append([]string{c.launcher, self(), "server"}, nodeArgs(dir)...)...)
+			cmd := command(t, append([]string{c.launcher, executablePath(), "server"}, nodeArgs(dir)...)...)
 			out, err := cmd.StdoutPipe()
 			check(t, errors.Join(err, cmd.Start()))
 			lines := bufio.NewScanner(out)

@@ -11,9 +11,10 @@ import (
 )
 
 const serverUsage = `USAGE: kalda server [server.properties] [--override property=value]*
-Without a file: one combined node, clients on 9092, controller on 9093, data in ./data.
-  --override property=value   replaces one property of the file; repeatable
-  --help                      this text
+Starts a Kafka node. Without a file, it is both broker (port 9092) and controller (port 9093), and
+keeps its data in ./data.
+  --override property=value   override one property of the file; repeatable
+  --help                      print this text
   --version                   print the version
 A second node on this machine, in another folder, needs ports of its own:
   kalda server --override listeners=PLAINTEXT://:9192,CONTROLLER://127.0.0.1:9193 \
@@ -22,8 +23,8 @@ A second node on this machine, in another folder, needs ports of its own:
 
 const serverStartUsage = `USAGE: kafka-server-start [-daemon] server.properties [--override property=value]*
   -daemon                     run in the background, and log to logs/server.log
-                              (LOG_DIR names another folder)
-  --override property=value   replaces one property of the file; repeatable
+                              (set LOG_DIR to use another folder)
+  --override property=value   override one property of the file; repeatable
   --version                   print the version
 `
 
@@ -34,9 +35,9 @@ type startArgs struct {
 	overrides             []string
 }
 
-// parseStart reads the arguments of the two commands that start a node. The file comes first in Apache's
-// script; here its place does not matter.
-func parseStart(args []string) (startArgs, error) {
+// parseStartArgs parses the arguments of the commands that start a node. Apache's script requires the file to
+// come first, but here it may be anywhere.
+func parseStartArgs(args []string) (startArgs, error) {
 	var s startArgs
 	for i := 0; i < len(args); i++ {
 		arg := args[i]
@@ -71,25 +72,25 @@ func parseStart(args []string) (startArgs, error) {
 	return s, nil
 }
 
-// Serve is `kalda server`: the file may be left out.
+// Serve is `kalda server`, for which the properties file is optional.
 func Serve(env *cli.Env, args []string) int {
-	s, code := startOptions(env, args, serverUsage)
+	s, code := handleStartArgs(env, args, serverUsage)
 	if code >= 0 {
 		return code
 	}
 	if s.daemon {
 		return startInBackground(env, s)
 	}
-	return startHere(env, s)
+	return startInForeground(env, s)
 }
 
-// ServerStart is kafka-server-start: the file is required, as it is in Apache's.
+// ServerStart is kafka-server-start, which requires a properties file as Apache's script does.
 func ServerStart(env *cli.Env, args []string) int {
 	if len(args) == 0 {
 		fmt.Fprint(env.Err, serverStartUsage)
 		return 1
 	}
-	s, code := startOptions(env, args, serverStartUsage)
+	s, code := handleStartArgs(env, args, serverStartUsage)
 	if code >= 0 {
 		return code
 	}
@@ -100,12 +101,13 @@ func ServerStart(env *cli.Env, args []string) int {
 	if s.daemon {
 		return startInBackground(env, s)
 	}
-	return startHere(env, s)
+	return startInForeground(env, s)
 }
 
-// startOptions parses; the code is -1 when the node shall start.
-func startOptions(env *cli.Env, args []string, usage string) (startArgs, int) {
-	s, err := parseStart(args)
+// handleStartArgs parses the arguments, and answers --help and --version. It returns the exit code, or -1 if
+// the node is to be started.
+func handleStartArgs(env *cli.Env, args []string, usage string) (startArgs, int) {
+	s, err := parseStartArgs(args)
 	switch {
 	case err != nil:
 		fmt.Fprintf(env.Err, "%v\n%s", err, usage)
@@ -120,7 +122,7 @@ func startOptions(env *cli.Env, args []string, usage string) (startArgs, int) {
 	return s, -1
 }
 
-func startHere(env *cli.Env, s startArgs) int {
+func startInForeground(env *cli.Env, s startArgs) int {
 	if env.Hooks.Server == nil {
 		fmt.Fprintln(env.Err, "kalda: this build has no server")
 		return 1
@@ -128,7 +130,7 @@ func startHere(env *cli.Env, s startArgs) int {
 	return env.Hooks.Server(s.file, s.overrides)
 }
 
-// startInBackground starts a node without a terminal, and reports whether that worked.
+// startInBackground starts a node as a detached process, and returns the exit code.
 func startInBackground(env *cli.Env, s startArgs) int {
 	args := []string{"server"}
 	if s.file != "" {
@@ -137,7 +139,7 @@ func startInBackground(env *cli.Env, s startArgs) int {
 	for _, o := range s.overrides {
 		args = append(args, "--override", o)
 	}
-	dir := cmp.Or(env.Getenv("LOG_DIR"), installed("logs"))
+	dir := cmp.Or(env.Getenv("LOG_DIR"), installationPath("logs"))
 	files := serve.LogFiles{Out: filepath.Join(dir, "kafkaServer.out"), Log: filepath.Join(dir, "server.log")}
 	pid, started, err := serve.Spawn(files, args...)
 	if err != nil {
@@ -146,7 +148,7 @@ func startInBackground(env *cli.Env, s startArgs) int {
 	}
 	fmt.Fprintf(env.Err, "Started with process id %d, output in %s\n", pid, files.Out)
 	if !started {
-		fmt.Fprintln(env.Err, "It does not serve yet: it is waiting for the controllers or recovering its logs.")
+		fmt.Fprintln(env.Err, "The node is not serving requests yet: it is waiting for the controllers or recovering its logs.")
 	}
 	return 0
 }

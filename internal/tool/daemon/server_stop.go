@@ -19,28 +19,29 @@ import (
 
 func serverStopSpec() *opt.Spec {
 	return &opt.Spec{
-		About: "Stops the Kalda nodes on this machine: all, or those of a role or an id.",
+		About: "Stops all Kalda nodes on this machine, or only those with a given role or id.",
 		Flags: []opt.Flag{
 			{
 				Name: "process-role", Arity: opt.Required, Arg: "role",
-				Help: "Only nodes with this role: broker or controller.",
+				Help: "Stop only the nodes with this role: broker or controller.",
 			},
 			{
 				Name: "node-id", Arity: opt.Required, Arg: "id",
-				Help: "Only the node with this id; wins over --process-role.",
+				Help: "Stop only the node with this id. Takes precedence over --process-role.",
 			},
 		},
 	}
 }
 
-// process is a running node.
+// process is a running Kafka node or ZooKeeper server.
 type process struct {
 	pid       int
 	file      string // its server.properties; empty for the built-in configuration
 	overrides []string
 }
 
-// ServerStop is kafka-server-stop: it signals nodes and does not wait for them. SIGNAL names another signal.
+// ServerStop is kafka-server-stop. It sends SIGTERM, or the signal in the variable SIGNAL, and does not wait
+// for the nodes to exit.
 func ServerStop(env *cli.Env, args []string) int {
 	spec := serverStopSpec()
 	o, err := spec.Parse(args)
@@ -57,18 +58,18 @@ func ServerStop(env *cli.Env, args []string) int {
 		fmt.Fprintln(env.Out, cli.KafkaVersion)
 		return 0
 	}
-	sig, err := signalOf(env.Getenv("SIGNAL"))
+	sig, err := parseSignal(env.Getenv("SIGNAL"))
 	if err != nil {
 		fmt.Fprintln(env.Err, err)
 		return 1
 	}
-	all, err := findProcesses("/proc", os.Getpid(), nodeAt)
+	all, err := findProcesses("/proc", os.Getpid(), readKafkaProcess)
 	if err != nil {
 		fmt.Fprintln(env.Err, err)
 		return 1
 	}
 	role, id := o.Or("process-role", ""), o.Or("node-id", "")
-	chosen := choose(all, role, id)
+	chosen := selectNodes(all, role, id)
 	if len(chosen) == 0 {
 		fmt.Fprintln(env.Out, nothingToStop(role, id))
 		return 1
@@ -97,7 +98,7 @@ func nothingToStop(role, id string) string {
 	return "No kafka server to stop"
 }
 
-func signalOf(name string) (syscall.Signal, error) {
+func parseSignal(name string) (syscall.Signal, error) {
 	switch strings.TrimPrefix(strings.ToUpper(name), "SIG") {
 	case "", "TERM", "15":
 		return syscall.SIGTERM, nil
@@ -110,10 +111,10 @@ func signalOf(name string) (syscall.Signal, error) {
 	case "QUIT", "3":
 		return syscall.SIGQUIT, nil
 	}
-	return 0, fmt.Errorf("SIGNAL=%s is not a signal that this tool sends", name)
+	return 0, fmt.Errorf("SIGNAL=%s is not supported; use TERM, INT, KILL, HUP or QUIT", name)
 }
 
-// findProcesses returns the other processes whose folder in proc matches.
+// findProcesses returns the processes other than self that match accepts, given their folder in proc.
 func findProcesses(proc string, self int, match func(dir string) (process, bool)) ([]process, error) {
 	dirs, err := os.ReadDir(proc)
 	if err != nil {
@@ -151,8 +152,8 @@ func commandLine(dir string) []string {
 	return words
 }
 
-// nodeAt reads a process, and reports whether it is a Kafka node.
-func nodeAt(dir string) (process, bool) {
+// readKafkaProcess reads a process's folder in /proc, and reports whether the process is a Kafka node.
+func readKafkaProcess(dir string) (process, bool) {
 	words := commandLine(dir)
 	if words == nil {
 		return process{}, false
@@ -161,7 +162,7 @@ func nodeAt(dir string) (process, bool) {
 	if !ok {
 		return process{}, false
 	}
-	s, err := parseStart(args)
+	s, err := parseStartArgs(args)
 	if err != nil || s.help || s.version || s.daemon {
 		return process{}, false
 	}
@@ -191,8 +192,8 @@ func serverArgs(words []string) ([]string, bool) {
 	return nil, false
 }
 
-// choose keeps the nodes of a role or an id.
-func choose(all []process, role, id string) []process {
+// selectNodes returns the nodes with the given id, or else with the given role, or all if both are empty.
+func selectNodes(all []process, role, id string) []process {
 	if role == "" && id == "" {
 		return all
 	}
@@ -200,12 +201,12 @@ func choose(all []process, role, id string) []process {
 	for _, p := range all {
 		settings := p.settings()
 		if id != "" {
-			if token(settings.Get("node.id", settings.Get("broker.id", ""))) == id {
+			if cleanValue(settings.Get("node.id", settings.Get("broker.id", ""))) == id {
 				chosen = append(chosen, p)
 			}
 			continue
 		}
-		for r := range strings.SplitSeq(token(settings["process.roles"]), ",") {
+		for r := range strings.SplitSeq(cleanValue(settings["process.roles"]), ",") {
 			if strings.TrimSpace(r) == role {
 				chosen = append(chosen, p)
 				break
@@ -215,7 +216,8 @@ func choose(all []process, role, id string) []process {
 	return chosen
 }
 
-// settings are the node's properties as it read them, as far as they still can be read.
+// settings returns the node's properties with its overrides. A file that can no longer be read counts as
+// empty.
 func (p process) settings() kclient.Props {
 	settings := kclient.Props{"process.roles": "broker,controller", "node.id": "1"}
 	if p.file != "" {
@@ -229,8 +231,8 @@ func (p process) settings() kclient.Props {
 	return settings
 }
 
-// token is a value as the node reads it: without blanks, quotes and a trailing comment.
-func token(value string) string {
+// cleanValue returns a value as the node reads it: without blanks, quotes and a trailing comment.
+func cleanValue(value string) string {
 	value, _ = config.BrokerKey("node.id").Clean(value)
 	return value
 }

@@ -31,7 +31,7 @@ func TestServerArgs(t *testing.T) {
 	}
 }
 
-func TestChoose(t *testing.T) {
+func TestSelectNodes(t *testing.T) {
 	dir := t.TempDir()
 	file := filepath.Join(dir, "c.properties")
 	if err := os.WriteFile(file, []byte("process.roles=controller\nnode.id=4\n"), 0o600); err != nil {
@@ -45,15 +45,12 @@ func TestChoose(t *testing.T) {
 		{"", "", []int{1, 2, 3}},
 		{"broker", "", []int{1}},
 		{"controller", "", []int{1, 2, 3}},
-		{
-			"", "5",
-			[]int{3},
-		},
+		{"", "5", []int{3}},
 		{"broker", "4", []int{2}},
 		{"", "9", nil},
 	} {
 		var got []int
-		for _, p := range choose(all, c.role, c.id) {
+		for _, p := range selectNodes(all, c.role, c.id) {
 			got = append(got, p.pid)
 		}
 		if !cmp.Equal(got, c.want) {

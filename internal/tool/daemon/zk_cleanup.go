@@ -18,15 +18,15 @@ PurgeTxnLog dataLogDir [snapDir] -n count
 	count -- the number of old snaps/logs you want to keep, value should be greater than or equal to 3
 `
 
-// ZKCleanup removes old snapshots and logs. As Apache's script it takes the directories from zoo.cfg if none
-// are given: ZOOCFG, or zoo.cfg in ZOOCFGDIR or conf.
+// ZKCleanup removes old snapshots and logs. If no directories are given, it takes them from zoo.cfg, as
+// Apache's script does.
 func ZKCleanup(env *cli.Env, args []string) int {
 	var dirs []string
 	for len(args) > 0 && args[0] != "-n" {
 		dirs, args = append(dirs, args[0]), args[1:]
 	}
 	if len(dirs) == 0 && len(args) == 2 {
-		z, _, err := serve.LoadZooKeeper([]string{zooFile(env, "")}, env.Getenv)
+		z, _, err := serve.LoadZooKeeper([]string{zooCfgPath(env, "")}, env.Getenv)
 		if err != nil {
 			fmt.Fprintln(env.Err, err)
 			return 1

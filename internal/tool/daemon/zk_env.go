@@ -19,7 +19,7 @@ import (
 //go:embed zkEnv.sh
 var zkEnvScript string
 
-// ZKEnvSourcedVariable is set in the environment once the files have been read.
+// ZKEnvSourcedVariable is set in the environment once zookeeper-env.sh and java.env have been sourced.
 const ZKEnvSourcedVariable = "KALDA_ZKENV_READ"
 
 // WithZKEnv gives a ZooKeeper tool what Apache's scripts share: a leading "--config DIR", and the settings
@@ -49,7 +49,8 @@ func WithZKEnv(tool func(*cli.Env, []string) int) func(*cli.Env, []string) int {
 	}
 }
 
-// ExecWithZKEnv returns only if the folder has no such files, or on an error.
+// ExecWithZKEnv replaces this process with a shell that sources dir's zookeeper-env.sh and java.env, and then
+// runs this binary with args. It returns only if dir has neither file, or on an error.
 func ExecWithZKEnv(dir string, args []string) error {
 	files := slices.DeleteFunc([]string{filepath.Join(dir, "zookeeper-env.sh"), filepath.Join(dir, "java.env")},
 		func(file string) bool {
@@ -69,8 +70,9 @@ func ExecWithZKEnv(dir string, args []string) error {
 		}
 	}
 	script := "ZOOCFGDIR=$1; shift\n" + zkEnvScript + `exec "$0" "$@"`
-	argv := append([]string{shell, "-c", script, self(), dir}, args...)
-	return fmt.Errorf("running %s: %w", shell, syscall.Exec(shell, argv, append(os.Environ(), ZKEnvSourcedVariable+"=1")))
+	argv := append([]string{shell, "-c", script, executablePath(), dir}, args...)
+	err = syscall.Exec(shell, argv, append(os.Environ(), ZKEnvSourcedVariable+"=1"))
+	return fmt.Errorf("running %s: %w", shell, err)
 }
 
 // checkScript refuses a file that the shell would skip in part. A server that starts without its flags can
@@ -80,8 +82,8 @@ func checkScript(shell, file string) error {
 	if err != nil {
 		return err
 	}
-	marked := bytes.HasPrefix(data, []byte("\ufeff")) && !bytes.HasPrefix(data, []byte("\ufeff#"))
-	if marked || bytes.IndexByte(data, 0) >= 0 {
+	hasBOM := bytes.HasPrefix(data, []byte("\ufeff")) && !bytes.HasPrefix(data, []byte("\ufeff#"))
+	if hasBOM || bytes.IndexByte(data, 0) >= 0 {
 		return fmt.Errorf("%s: a shell cannot read UTF-16 or a byte order mark; save it as plain UTF-8", file)
 	}
 	if out, err := exec.CommandContext(context.Background(), shell, "-n", file).CombinedOutput(); err != nil {
@@ -96,7 +98,7 @@ func ZKConfigDir(env *cli.Env) string {
 	if dir := env.Getenv("ZOOCFGDIR"); dir != "" {
 		return dir
 	}
-	for _, dir := range []string{installed("conf"), installed("etc/zookeeper")} {
+	for _, dir := range []string{installationPath("conf"), installationPath("etc/zookeeper")} {
 		if info, err := os.Stat(dir); err == nil && info.IsDir() {
 			return dir
 		}
@@ -104,11 +106,14 @@ func ZKConfigDir(env *cli.Env) string {
 	return ""
 }
 
-// installed is the path of a folder beside the bin folder that this binary is in.
-func installed(name string) string { return filepath.Join(filepath.Dir(filepath.Dir(self())), name) }
+// installationPath returns the path of a folder beside the bin folder that this binary is in.
+func installationPath(name string) string {
+	return filepath.Join(filepath.Dir(filepath.Dir(executablePath())), name)
+}
 
-// zooFile is where zoo.cfg is. A bare name is in the configuration folder.
-func zooFile(env *cli.Env, name string) string {
+// zooCfgPath returns the path of the configuration file: name, or else ZOOCFG, or else zoo.cfg. A name
+// without a directory is looked up in the configuration folder.
+func zooCfgPath(env *cli.Env, name string) string {
 	name = cmp.Or(name, env.Getenv("ZOOCFG"), "zoo.cfg")
 	if filepath.Base(name) != name {
 		return name

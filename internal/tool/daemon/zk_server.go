@@ -27,10 +27,10 @@ import (
 	"github.com/kalda/kalda/internal/version"
 )
 
-// ZKServerActions lists what zkServer can do, as its usage line does.
+// ZKServerActions lists zkServer's actions in the form of its usage line.
 const ZKServerActions = "{start|start-foreground|stop|version|restart|status|print-cmd}"
 
-// How long zkServer waits: for a server to stop, and for its answer.
+// How long zkServer waits for a server to stop, and for its answer to the status query.
 const (
 	zkStopTimeout   = 30 * time.Second
 	zkStatusTimeout = 10 * time.Second
@@ -42,8 +42,8 @@ type zkServerRun struct {
 	file string // zoo.cfg
 }
 
-// ZKServer starts and stops a ZooKeeper server in the background, as Apache's script does: the process id
-// is in the data directory, the output in ZOO_LOG_DIR.
+// ZKServer starts and stops a ZooKeeper server in the background, as Apache's script does. The pid file
+// is in the data directory, and the output goes to ZOO_LOG_DIR.
 func ZKServer(env *cli.Env, args []string) int {
 	action, file := "", ""
 	if len(args) > 0 {
@@ -52,7 +52,7 @@ func ZKServer(env *cli.Env, args []string) int {
 	if len(args) > 1 {
 		file = args[1]
 	}
-	z := &zkServerRun{env: env, file: zooFile(env, file)}
+	z := &zkServerRun{env: env, file: zooCfgPath(env, file)}
 	fmt.Fprintln(env.Err, "ZooKeeper JMX enabled by default")
 	if action != "version" && action != "" {
 		fmt.Fprintf(env.Err, "Using config: %s\n", z.file)
@@ -65,7 +65,7 @@ func ZKServer(env *cli.Env, args []string) int {
 	case "stop":
 		return z.stop()
 	case "restart":
-		if _, err := z.load(); err != nil { // rather keep the server that runs
+		if _, err := z.load(); err != nil { // With an invalid file, leave the server running.
 			fmt.Fprintln(env.Err, err)
 			return 1
 		}
@@ -81,14 +81,14 @@ func ZKServer(env *cli.Env, args []string) int {
 		fmt.Fprintln(env.Out, "Nothing to upgrade: a data directory of any 3.x release is read as it is.")
 		return 0
 	case "print-cmd":
-		fmt.Fprintf(env.Out, "%q zookeeper %q > %q 2>&1 < /dev/null\n", self(), z.file, z.logFiles().Out)
+		fmt.Fprintf(env.Out, "%q zookeeper %q > %q 2>&1 < /dev/null\n", executablePath(), z.file, z.logFiles().Out)
 		return 0
 	}
 	fmt.Fprintf(env.Err, "Usage: %s [--config <conf-dir>] %s\n", env.Name, ZKServerActions)
 	return 1
 }
 
-func self() string {
+func executablePath() string {
 	exe, err := os.Executable()
 	if err != nil {
 		return "kalda"
@@ -101,9 +101,9 @@ func (z *zkServerRun) load() (*zoocfg.Config, error) {
 	return zoo, err
 }
 
-// logFiles are named as by Apache's script.
+// logFiles returns the log files, with the names that Apache's script uses.
 func (z *zkServerRun) logFiles() serve.LogFiles {
-	dir := cmp.Or(z.env.Getenv("ZOO_LOG_DIR"), installed("logs"))
+	dir := cmp.Or(z.env.Getenv("ZOO_LOG_DIR"), installationPath("logs"))
 	account := "unknown"
 	if u, err := user.Current(); err == nil {
 		account = u.Username
@@ -116,7 +116,7 @@ func (z *zkServerRun) logFiles() serve.LogFiles {
 	}
 }
 
-// pidFile is ZOOPIDFILE, or in the data directory.
+// pidFile returns ZOOPIDFILE, or else the path of the pid file in the data directory.
 func (z *zkServerRun) pidFile() (string, error) {
 	if file := z.env.Getenv("ZOOPIDFILE"); file != "" {
 		return file, nil
@@ -130,15 +130,15 @@ func (z *zkServerRun) pidFile() (string, error) {
 	text, _ := schema.ReadFile(z.file)
 	if values, _ := textfile.Properties(text); values["dataDir"] != "" {
 		file := filepath.Join(strings.TrimSpace(values["dataDir"]), name)
-		if _, alive := running(file); alive {
+		if _, alive := readPidFile(file); alive {
 			return file, nil
 		}
 	}
 	return "", err
 }
 
-// running reads the process id of a file; alive says whether there is such a process that has not ended.
-func running(file string) (pid int, alive bool) {
+// readPidFile returns the process id in a pid file, and whether that process is still running.
+func readPidFile(file string) (pid int, alive bool) {
 	text, err := os.ReadFile(file)
 	if err != nil {
 		return 0, false
@@ -147,15 +147,15 @@ func running(file string) (pid int, alive bool) {
 	if err != nil || pid <= 1 {
 		return 0, false
 	}
-	return pid, platform.Signal(pid, 0) == nil && !defunct(pid)
+	return pid, platform.Signal(pid, 0) == nil && !isZombie(pid)
 }
 
-// defunct says whether a process has ended and is only kept for its parent to hear of it; signals still
-// reach it. It can stay for ever: the first process of many a container never asks for its children.
-// Where there is no /proc, nobody is taken for one.
-func defunct(pid int) bool {
+// isZombie reports whether a process has exited but was not yet reaped by its parent. Signalling it still
+// succeeds. It can remain for ever, because the first process of many containers never reaps its children.
+// Without /proc the result is always false.
+func isZombie(pid int) bool {
 	stat, err := os.ReadFile("/proc/" + strconv.Itoa(pid) + "/stat")
-	// 4711 (name) Z 1 ...: the name may hold anything, parentheses too.
+	// The format is "4711 (name) Z 1 ...", and the name may itself contain parentheses.
 	return err == nil && bytes.HasPrefix(stat[bytes.LastIndexByte(stat, ')')+1:], []byte(" Z"))
 }
 
@@ -167,7 +167,7 @@ func (z *zkServerRun) start() int {
 		fmt.Fprintln(z.env.Err, err)
 		return 1
 	}
-	if pid, alive := running(file); alive {
+	if pid, alive := readPidFile(file); alive {
 		fmt.Fprintf(z.env.Out, "already running as process %d.\n", pid)
 		return 1
 	}
@@ -206,7 +206,7 @@ func (z *zkServerRun) stop() int {
 		fmt.Fprintf(z.env.Out, "no zookeeper to stop (could not find file %s)\n", file)
 		return 0
 	}
-	pid, alive := running(file)
+	pid, alive := readPidFile(file)
 	if alive {
 		if err := platform.Signal(pid, syscall.SIGTERM); err != nil {
 			fmt.Fprintf(z.env.Out, "FAILED: %v\n", err)
@@ -215,10 +215,10 @@ func (z *zkServerRun) stop() int {
 	}
 	for deadline := time.Now().Add(zkStopTimeout); alive && time.Now().Before(deadline); {
 		time.Sleep(20 * time.Millisecond)
-		_, alive = running(file)
+		_, alive = readPidFile(file)
 	}
 	if alive {
-		fmt.Fprintf(z.env.Out, "process %d is still there\n", pid)
+		fmt.Fprintf(z.env.Out, "timed out: process %d is still running\n", pid)
 		return 1
 	}
 	if err := os.Remove(file); err != nil {
@@ -253,7 +253,7 @@ func (z *zkServerRun) status() int {
 	}
 	fmt.Fprintf(z.env.Out, "Client port found: %s. Client address: %s. Client SSL: %t.\n",
 		port, host, secure != nil)
-	answer, err := fourLetters(net.JoinHostPort(host, port), "srvr", secure)
+	answer, err := sendFourLetterWord(net.JoinHostPort(host, port), "srvr", secure)
 	if errors.Is(err, platform.ErrConnRefused) {
 		cli.WarnZooKeeperRefused(z.env.Err)([]string{net.JoinHostPort(host, port)})
 	} else if err != nil && secure != nil {
@@ -273,8 +273,9 @@ func (z *zkServerRun) status() int {
 	return 1
 }
 
-// fourLetters asks a server with one of the words that it answers outside of sessions.
-func fourLetters(addr, word string, secure *tls.Config) (string, error) {
+// sendFourLetterWord sends a four-letter word to a server and returns its answer. secure is nil for
+// plaintext.
+func sendFourLetterWord(addr, word string, secure *tls.Config) (string, error) {
 	ctx, cancel := context.WithTimeout(context.Background(), zkStatusTimeout)
 	defer cancel()
 	conn, err := (&net.Dialer{}).DialContext(ctx, "tcp", addr)

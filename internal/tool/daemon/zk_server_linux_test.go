@@ -10,8 +10,8 @@ import (
 	"golang.org/x/sys/unix"
 )
 
-// zombie is the id of a process that has ended and that nobody has waited for yet.
-func zombie(t *testing.T) int {
+// startZombie returns the id of a process that has exited but was not reaped.
+func startZombie(t *testing.T) int {
 	t.Helper()
 	cmd := exec.CommandContext(t.Context(), "true")
 	if err := cmd.Start(); err != nil {
@@ -24,11 +24,11 @@ func zombie(t *testing.T) int {
 	return cmd.Process.Pid
 }
 
-// A server that was killed and whose parent has not heard of it yet no longer runs, though signals reach it.
-func TestZkServer_PassesOverTheDead(t *testing.T) {
+// A killed server that was not reaped counts as stopped, although signalling it succeeds.
+func TestZkServer_TreatsAZombieAsStopped(t *testing.T) {
 	t.Setenv(asServer, "1")
 	vars, data := zkServerEnv(t)
-	dead := strconv.Itoa(zombie(t))
+	dead := strconv.Itoa(startZombie(t))
 	pidFile := filepath.Join(data, "zookeeper_server.pid")
 	t.Cleanup(func() { runZkServer(vars, "stop") })
 	for _, c := range []struct{ action, want string }{

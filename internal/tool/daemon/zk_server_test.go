@@ -13,7 +13,7 @@ import (
 	"github.com/kalda/kalda/internal/transport/porttest"
 )
 
-// asServer makes the test's binary the kalda command when a test starts it again.
+// asServer is the environment variable that makes the test binary act as the kalda command.
 const asServer = "KALDA_TEST_AS_SERVER"
 
 func TestMain(m *testing.M) {
@@ -29,7 +29,7 @@ func TestMain(m *testing.M) {
 	}[env.Name](env, os.Args[2:]))
 }
 
-// zkServerEnv is a folder of configurations with one for a server on a free port.
+// zkServerEnv writes a zoo.cfg with a free port, and returns zkServer's variables and the data directory.
 func zkServerEnv(t *testing.T) (vars map[string]string, data string) {
 	t.Helper()
 	port := porttest.Port(t)
@@ -48,7 +48,7 @@ func runZkServer(vars map[string]string, args ...string) (code int, out, errs st
 	return code, o.String(), e.String()
 }
 
-func TestZkServer_StartsAsksAndStops(t *testing.T) {
+func TestZkServer_StartStatusRestartAndStop(t *testing.T) {
 	t.Setenv(asServer, "1")
 	vars, data := zkServerEnv(t)
 	pidFile := filepath.Join(data, "zookeeper_server.pid")
@@ -62,9 +62,9 @@ func TestZkServer_StartsAsksAndStops(t *testing.T) {
 	if errs != want {
 		t.Errorf("start says %q", errs)
 	}
-	pid, alive := running(pidFile)
+	pid, alive := readPidFile(pidFile)
 	if !alive {
-		t.Fatal("no process of the id in the file")
+		t.Fatal("the process in the pid file is not running")
 	}
 	code, out, _ = runZkServer(vars, "start")
 	if code != 1 || out != fmt.Sprintf("Starting zookeeper ... already running as process %d.\n", pid) {
@@ -79,7 +79,7 @@ func TestZkServer_StartsAsksAndStops(t *testing.T) {
 	if code != 0 || out != "Stopping zookeeper ... STOPPED\nStarting zookeeper ... STARTED\n" {
 		t.Errorf("restart: %d %s", code, out)
 	}
-	if again, _ := running(pidFile); again == pid {
+	if again, _ := readPidFile(pidFile); again == pid {
 		t.Error("restart left the old process")
 	}
 	code, out, _ = runZkServer(vars, "stop")
@@ -96,7 +96,7 @@ func TestZkServer_StartsAsksAndStops(t *testing.T) {
 	}
 }
 
-func TestZkServer_SaysWhatIsWrong(t *testing.T) {
+func TestZkServer_ErrorsAndSimpleActions(t *testing.T) {
 	t.Setenv(asServer, "1")
 	vars, data := zkServerEnv(t)
 	bad := filepath.Join(vars["ZOOCFGDIR"], "bad.cfg")

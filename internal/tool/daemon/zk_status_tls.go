@@ -13,12 +13,12 @@ import (
 )
 
 // statusTLS configures the connection to secureClientPort from CLIENT_JVMFLAGS, as Apache's script does.
-// Without such flags it uses the server's own key store, and accepts only the certificate in there.
+// Without such flags it uses the server's own key store, and accepts only the certificate in that store.
 func (z *zkServerRun) statusTLS(zoo *zoocfg.Config, host string) (*tls.Config, error) {
 	flags := jaas.SystemProperties(z.env.Getenv("CLIENT_JVMFLAGS"), z.env.Getenv("JVMFLAGS"))
 	options, err := zkauth.TLSOptions("zookeeper.ssl.", func(key string) string { return flags[key] })
-	own := err == nil && options.KeyStore.IsZero() && options.TrustStore.IsZero()
-	if own {
+	useServerStore := err == nil && options.KeyStore.IsZero() && options.TrustStore.IsZero()
+	if useServerStore {
 		options, err = zkauth.TLSOptions("ssl.", zoo.Raw)
 	}
 	if err := cmp.Or(err, certs.CheckSystemProperties(flags)); err != nil {
@@ -29,7 +29,7 @@ func (z *zkServerRun) statusTLS(zoo *zoocfg.Config, host string) (*tls.Config, e
 		return nil, err
 	}
 	config := provider.ClientConfig(host)
-	if own {
+	if useServerStore {
 		config.VerifyConnection = func(state tls.ConnectionState) error {
 			presented := func(c tls.Certificate) bool { return c.Leaf.Equal(state.PeerCertificates[0]) }
 			if !slices.ContainsFunc(config.Certificates, presented) {

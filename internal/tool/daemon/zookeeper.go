@@ -9,8 +9,9 @@ import (
 const zooKeeperUsage = `Usage: zookeeper [zoo.cfg]
        zookeeper port dataDir [tickTime [maxClientCnxns]]
 
-Starts a ZooKeeper server and runs until it is told to stop. Without arguments it serves port 2181 from
-./data-zookeeper. -Dzookeeper.* settings are taken from KAFKA_OPTS, SERVER_JVMFLAGS and JVMFLAGS.
+Starts a ZooKeeper server and runs until it is stopped with Ctrl-C or a signal. Without arguments it
+listens on port 2181 and keeps its data in ./data-zookeeper.
+System properties (-Dzookeeper.*) are read from KAFKA_OPTS, SERVER_JVMFLAGS and JVMFLAGS.
 `
 
 // ServeZooKeeper starts a ZooKeeper server, with the arguments that Apache's takes.

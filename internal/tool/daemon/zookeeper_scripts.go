@@ -25,7 +25,7 @@ func ZooKeeperServerStart(env *cli.Env, args []string) int {
 	if !inBackground {
 		return env.Hooks.ZooKeeper(args)
 	}
-	dir := cmp.Or(env.Getenv("LOG_DIR"), installed("logs"))
+	dir := cmp.Or(env.Getenv("LOG_DIR"), installationPath("logs"))
 	files := serve.LogFiles{Out: filepath.Join(dir, "zookeeper.out"), Log: filepath.Join(dir, "zookeeper.log")}
 	pid, _, err := serve.Spawn(files, append([]string{"zookeeper"}, args...)...)
 	if err != nil {
@@ -36,15 +36,15 @@ func ZooKeeperServerStart(env *cli.Env, args []string) int {
 	return 0
 }
 
-// ZooKeeperServerStop is zookeeper-server-stop: it signals Kalda's ZooKeeper servers on this machine, and
-// does not wait for them. SIGNAL names another signal.
+// ZooKeeperServerStop is zookeeper-server-stop. It sends SIGTERM, or the signal in the variable SIGNAL, to
+// Kalda's ZooKeeper servers on this machine, and does not wait for them to exit.
 func ZooKeeperServerStop(env *cli.Env, args []string) int {
-	if len(args) > 0 && strings.HasPrefix(args[0], "-") { // Apache's script ignores the file that many pass.
+	if len(args) > 0 && strings.HasPrefix(args[0], "-") { // A file is ignored, as in Apache's script.
 		fmt.Fprintln(env.Err,
 			"USAGE: zookeeper-server-stop\nStops all of Kalda's ZooKeeper servers on this machine.")
 		return 1
 	}
-	sig, signalErr := signalOf(env.Getenv("SIGNAL"))
+	sig, signalErr := parseSignal(env.Getenv("SIGNAL"))
 	servers, err := findProcesses("/proc", os.Getpid(), func(dir string) (process, bool) {
 		return process{}, startsZooKeeper(commandLine(dir))
 	})

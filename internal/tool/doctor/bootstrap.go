@@ -24,40 +24,42 @@ func (x *examination) plainNetwork() transport.Network {
 	return x.rotator
 }
 
-// ask sends one Kafka request. Without an answer it gives each other address of the name its turn, to which
-// the transport.Rotator in via leads.
-func (x *examination) ask(
+// sendRequest sends one Kafka request. If there is no response, it tries once more for each further IP
+// address of the host name. The transport.Rotator in via chooses the next address.
+func (x *examination) sendRequest(
 	ctx context.Context, via transport.Network, addr string, req kmsg.Request,
 ) (resp kmsg.Response, err error) {
 	addresses := 1
 	ctx = transport.OnResolved(ctx, func(n int) { addresses = n })
 	for turn := 0; turn < addresses; turn++ {
-		if resp, err = x.host.Ask(ctx, via, addr, req); err == nil || isRefusal(err) {
+		if resp, err = x.host.SendRequest(ctx, via, addr, req); err == nil || isRefusal(err) {
 			break
 		}
 	}
 	return resp, err
 }
 
-// isRefusal excludes a hang-up during a TLS handshake, which a proxy without a backend causes too.
+// isRefusal reports whether the server rejected the client's security settings. A disconnect during a TLS
+// handshake does not count, because a proxy without a backend causes one too.
 func isRefusal(err error) bool { return peer.IsRejected(err) && !peer.IsDisconnect(err) }
 
-// bootstrapServer is what a first contact has shown about one entry of --bootstrap-server.
+// bootstrapServer is the result of contacting one entry of --bootstrap-server.
 type bootstrapServer struct {
 	addr     string
 	dialErr  error
-	security *authn.Client // the last one that was tried
-	err      error         // of ApiVersions
+	security *authn.Client // the settings that were tried last
+	err      error         // from ApiVersions, or the server's rejection of the settings
 }
 
-func (s *bootstrapServer) isSilent() bool { return errors.Is(s.err, context.DeadlineExceeded) }
+func (s *bootstrapServer) timedOut() bool { return errors.Is(s.err, context.DeadlineExceeded) }
 
-// rank is lower for a server that can tell more about the cluster, or about why it refuses.
+// rank orders servers from the most to the least useful: one that answers, one that rejects the client, one
+// that times out, and one that cannot be reached.
 func (s *bootstrapServer) rank() int {
 	switch {
 	case s.dialErr != nil:
 		return 3
-	case s.isSilent():
+	case s.timedOut():
 		return 2
 	case s.err != nil:
 		return 1
@@ -65,14 +67,14 @@ func (s *bootstrapServer) rank() int {
 	return 0
 }
 
-// contact tries the security settings in turn, until the server does not reject one.
+// contact tries the security settings in turn, until the server accepts one.
 func (x *examination) contact(ctx context.Context, s *bootstrapServer, settings []*authn.Client) {
 	if s.dialErr = x.host.Dial(ctx, s.addr); s.dialErr != nil {
 		return
 	}
 	for _, s.security = range settings {
 		// A server that wants SASL answers ApiVersions too, so only Verify shows that it rejects a client.
-		if _, s.err = x.ask(ctx, s.security, s.addr, kmsg.NewPtrApiVersionsRequest()); s.isSilent() {
+		if _, s.err = x.sendRequest(ctx, s.security, s.addr, kmsg.NewPtrApiVersionsRequest()); s.timedOut() {
 			return
 		}
 		rejection := s.security.Verify(ctx, s.addr)
@@ -83,32 +85,33 @@ func (x *examination) contact(ctx context.Context, s *bootstrapServer, settings 
 	}
 }
 
-// clientSecurities returns the settings of --command-config, or else none and then the node's own.
+// clientSecurities returns the security settings to try: those of --command-config if it is given, and
+// otherwise plaintext followed by the node's own.
 func (x *examination) clientSecurities() ([]*authn.Client, error) {
-	client, err := authn.NewClient(x.o.Client, jaas.SystemProperties(schema.KafkaFlags(x.host.Getenv)))
+	client, err := authn.NewClient(x.options.Client, jaas.SystemProperties(schema.KafkaFlags(x.host.Getenv)))
 	if err != nil {
 		return nil, err
 	}
 	client.Network = x.plainNetwork()
-	if x.o.Client == nil && x.security != nil && x.cfg.Broker {
+	if x.options.Client == nil && x.security != nil && x.cfg.Broker {
 		return []*authn.Client{client, x.security.Client(x.cfg.InterBrokerListener)}, nil
 	}
 	return []*authn.Client{client}, nil
 }
 
-// chooseServer contacts all bootstrap servers at once and reports those that do not answer or reject the
-// client. It returns the one to ask about the cluster and the settings that it accepts, which are nil if
-// there is no such server.
+// chooseServer contacts all bootstrap servers at once, and reports those that do not answer or that reject
+// the client. It returns the best server to ask about the cluster and the settings that it accepts. The
+// settings are nil if there is no such server.
 func (x *examination) chooseServer(ctx context.Context) (string, *authn.Client) {
-	const advice = "Give a client's settings for it with --command-config."
+	const advice = "Pass this listener's client TLS and SASL settings with --command-config."
 	settings, err := x.clientSecurities()
 	if err != nil {
-		x.add(Error, "security", x.o.Bootstrap, err.Error(), advice)
+		x.add(Error, "security", x.options.Bootstrap, err.Error(), advice)
 		return "", nil
 	}
 	var servers []*bootstrapServer
 	var contacts sync.WaitGroup
-	for addr := range strings.SplitSeq(x.o.Bootstrap, ",") {
+	for addr := range strings.SplitSeq(x.options.Bootstrap, ",") {
 		s := &bootstrapServer{addr: strings.TrimSpace(addr)}
 		servers = append(servers, s)
 		contacts.Go(func() { x.contact(ctx, s, settings) })
@@ -118,16 +121,16 @@ func (x *examination) chooseServer(ctx context.Context) (string, *authn.Client) 
 	for _, s := range servers {
 		switch {
 		case s.dialErr != nil:
-			x.add(Error, "cluster", s.addr, "it can't be dialled: "+reason(s.dialErr).Error(),
-				"Start the node, or correct the address; look for a firewall between.")
+			x.add(Error, "cluster", s.addr, "cannot connect to the bootstrap server: "+rootCause(s.dialErr).Error(),
+				"Start the node, or correct the address. If the node is running, check for a firewall.")
 		case s != best && peer.IsRejected(s.err):
 			x.add(Error, "security", s.addr, s.err.Error(), advice)
-		case s.isSilent() && !best.isSilent():
-			x.add(Warning, "cluster", s.addr, "it accepts connections but does not answer within "+
-				dialTimeout.String(), "Check whether its process is paused or overloaded, and any proxy before it.")
+		case s.timedOut() && !best.timedOut():
+			x.add(Warning, "cluster", s.addr, "the bootstrap server accepts connections but does not answer within "+
+				dialTimeout.String(), "Check whether its process is paused or overloaded, and check any proxy in front of it.")
 		}
 	}
-	if best.isSilent() { // It may only be slow, as with a login whose KDC is down. Verify waits longer.
+	if best.timedOut() { // It may only be slow, as with a login whose KDC is down. Verify waits longer.
 		for _, best.security = range settings {
 			if best.err = best.security.Verify(ctx, best.addr); best.err == nil {
 				break

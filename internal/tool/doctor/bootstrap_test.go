@@ -25,8 +25,8 @@ func TestHungBootstrapServers(t *testing.T) {
 		c.CreateTopicOn("t", []int32{1, 2, 3})
 		c.Net.Hang("hung", 9092, 9093)
 		c.Net.SetName("all", "hung", "node1")
-		p := healthy(t)
-		p.host.Network, p.host.Ask = c.Net.Host(clustertest.ClientHost), ask
+		p := newHealthyNode(t)
+		p.host.Network, p.host.SendRequest = c.Net.Host(clustertest.ClientHost), sendKafkaRequest
 		p.host.Now = func() time.Time { return time.Now().AddDate(27, 0, 0) } // Virtual time begins in 2000.
 		examine := func(bootstrap string) *Report {
 			return Run(t.Context(), &Options{Bootstrap: bootstrap, Host: &p.host})
@@ -44,7 +44,7 @@ func TestHungBootstrapServers(t *testing.T) {
 			t.Errorf("only a hung server: %+v", r)
 		}
 		x := newExamination(&Options{Host: &p.host})
-		if _, err := x.ask(t.Context(), x.controllerNetwork(), "all:9093", controllersRequest()); err != nil {
+		if _, err := x.sendRequest(t.Context(), x.controllerNetwork(), "all:9093", controllersRequest()); err != nil {
 			t.Errorf("a name for all controllers: %v", err)
 		}
 		time.Sleep(time.Minute) // Abandoned connection attempts end.
@@ -64,8 +64,8 @@ func TestBootstrapServerThatRejectsBesideOneThatAccepts(t *testing.T) {
 				time.AfterFunc(time.Second, func() { conn.Close() })
 			}
 		}()
-		p := healthy(t)
-		p.host.Network, p.host.Ask = c.Net.Host(clustertest.ClientHost), ask
+		p := newHealthyNode(t)
+		p.host.Network, p.host.SendRequest = c.Net.Host(clustertest.ClientHost), sendKafkaRequest
 		for _, bootstrap := range []string{"other:9092,node1:9092", "node1:9092,other:9092"} {
 			r := Run(t.Context(), &Options{Bootstrap: bootstrap, Host: &p.host})
 			if !r.has(Error, "security", "TLS", "") || !strings.Contains(strings.Join(r.Checked, "\n"), "1 broker") {
@@ -76,8 +76,8 @@ func TestBootstrapServerThatRejectsBesideOneThatAccepts(t *testing.T) {
 	})
 }
 
-func TestAskVoteGoesOnToTheNextAddress(t *testing.T) {
-	p := healthy(t)
+func TestAskVoteTriesTheNextAddress(t *testing.T) {
+	p := newHealthyNode(t)
 	p.host.AskVote = func(ctx context.Context, _ string, _ *security.Quorum) (jute.Notification, error) {
 		first := transport.Rotate(ctx, []string{"hangs", "serves"})[0]
 		if transport.RecordAccepted(ctx, first); first == "hangs" {
@@ -85,22 +85,22 @@ func TestAskVoteGoesOnToTheNextAddress(t *testing.T) {
 		}
 		return jute.Notification{}, nil
 	}
-	if _, err := newExamination(&Options{Host: &p.host}).askVote(t.Context(), "name:3888", nil); err != nil {
+	if _, err := newExamination(&Options{Host: &p.host}).askVoteAtAnyAddr(t.Context(), "name:3888", nil); err != nil {
 		t.Error(err)
 	}
 }
 
-func TestAskTriesTheNextAddressAfterAHangUpInAHandshake(t *testing.T) {
+func TestSendRequestTriesTheNextAddressAfterADisconnectInAHandshake(t *testing.T) {
 	for cause, want := range map[error]int{io.EOF: 2, errors.New("unknown certificate authority"): 1} {
 		attempts := 0
 		x := newExamination(&Options{Host: &Host{
-			Ask: func(ctx context.Context, _ transport.Network, _ string, _ kmsg.Request) (kmsg.Response, error) {
+			SendRequest: func(ctx context.Context, _ transport.Network, _ string, _ kmsg.Request) (kmsg.Response, error) {
 				attempts++
 				transport.Rotate(ctx, []string{"a:1", "b:1"})
 				return nil, fmt.Errorf("%w: %w", peer.ErrTLS, cause)
 			},
 		}})
-		if _, err := x.ask(t.Context(), nil, "name:1", nil); err == nil || attempts != want {
+		if _, err := x.sendRequest(t.Context(), nil, "name:1", nil); err == nil || attempts != want {
 			t.Errorf("%v: %d attempts, want %d", cause, attempts, want)
 		}
 	}

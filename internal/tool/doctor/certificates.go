@@ -55,7 +55,7 @@ func (x *examination) listenerHosts(name string) (hosts []string) {
 		}
 	}
 	for _, l := range slices.Concat(x.cfg.Advertised, x.cfg.AdvertisedControllers) {
-		if namedHosts(l.Host) == nil && !x.alone() {
+		if namedHosts(l.Host) == nil && !x.isSingleNode() {
 			l.Host, _ = x.host.Hostname()
 		}
 		if l.Name == name {
@@ -65,16 +65,16 @@ func (x *examination) listenerHosts(name string) (hosts []string) {
 	return hosts
 }
 
-// inspectCertificates reports on one pair of stores. where names their keys.
+// inspectCertificates reports the problems of one key store and trust store. where names their settings.
 func (x *examination) inspectCertificates(where string, options certs.Options, use certs.Use) {
 	for _, p := range certs.Inspect(options, use, x.host.Now()) {
 		severity := Warning
 		if p.Fatal {
 			severity = Error
 		}
-		x.once(severity, "tls", x.file(where), p.What, p.Remedy)
+		x.addOnce(severity, "tls", x.keyLocation(where), p.What, p.Remedy)
 	}
-	x.checked("certificates of "+where, problemAt("tls", x.file(where)))
+	x.recordCheck("certificates of "+where, problemAt("tls", x.keyLocation(where)))
 }
 
 // namedHosts returns host, or nothing for a wildcard.
@@ -85,8 +85,9 @@ func namedHosts(host string) []string {
 	return []string{host}
 }
 
-// httpsUse expects an HTTPS listener's certificate to have the host name that the listener is bound to. One
-// that is bound to an address is presumably reached under the server's other names.
+// httpsUse returns what an HTTPS listener's certificate is used for. It must have the host name that the
+// listener is bound to. A listener bound to an IP address is presumably reached under the server's other
+// names.
 func httpsUse(bound string, otherNames []string) certs.Use {
 	if bound == "" || net.ParseIP(bound) != nil {
 		return certs.Use{Hosts: otherNames}

@@ -17,14 +17,14 @@ import (
 
 func TestCertificates(t *testing.T) {
 	ca := certtest.NewCA(t)
-	kafka := func(key, trust string) *patient {
-		p := healthy(t)
+	kafka := func(key, trust string) *testNode {
+		p := newHealthyNode(t)
 		p.conf["listener.security.protocol.map"] = "PLAINTEXT:PLAINTEXT,CONTROLLER:SSL"
 		p.conf["listener.name.controller.ssl.keystore.location"], p.conf["ssl.truststore.location"] = key, trust
 		p.conf["ssl.keystore.type"], p.conf["ssl.truststore.type"] = "PEM", "PEM"
 		return p
 	}
-	dynamicStore := func(key, trust string) *patient {
+	dynamicStore := func(key, trust string) *testNode {
 		p := kafka(ca.Issue("localhost").Path, trust)
 		img, _, err := meta.Empty().Apply(0, 1, 0, zkmeta.EncodeRecords([]record.Metadata{
 			&record.FeatureLevel{Name: meta.FeatureMetadata, Level: 21},
@@ -38,28 +38,28 @@ func TestCertificates(t *testing.T) {
 		p.must(storage.WriteSnapshot(p.host.FS, p.path("__cluster_metadata-0"), img))
 		return p
 	}
-	zooKeeper := func(key, trust string) *patient {
+	zooKeeper := func(key, trust string) *testNode {
 		p, _ := stoppedMember(t)
 		p.conf["sslQuorum"], p.conf["server.1"] = "true", "localhost:2888:3888"
 		p.conf["ssl.quorum.keyStore.location"], p.conf["ssl.quorum.trustStore.location"] = key, trust
 		return p
 	}
-	kafkaHTTPS := func(key, trust string) *patient {
-		p := healthy(t)
+	kafkaHTTPS := func(key, trust string) *testNode {
+		p := newHealthyNode(t)
 		p.conf["kalda.http.listener"], p.conf["kalda.http.ssl.enable"] = "localhost:9404", "true"
 		p.conf["listener.name.http.ssl.keystore.location"], p.conf["ssl.truststore.location"] = key, trust
 		p.conf["ssl.keystore.type"], p.conf["ssl.truststore.type"] = "PEM", "PEM"
 		return p
 	}
-	zooKeeperHTTPS := func(prefix string, settings map[string]string) func(key, trust string) *patient {
-		return func(key, trust string) *patient {
+	zooKeeperHTTPS := func(prefix string, settings map[string]string) func(key, trust string) *testNode {
+		return func(key, trust string) *testNode {
 			p, _ := stoppedMember(t)
 			maps.Copy(p.conf, settings)
 			p.conf[prefix+"keyStore.location"], p.conf[prefix+"trustStore.location"] = key, trust
 			return p
 		}
 	}
-	for _, server := range []func(key, trust string) *patient{
+	for _, server := range []func(key, trust string) *testNode{
 		kafka, dynamicStore, zooKeeper, kafkaHTTPS,
 		zooKeeperHTTPS("ssl.", map[string]string{"kalda.http.listener": "localhost:9414", "kalda.http.ssl.enable": "true"}),
 		zooKeeperHTTPS("ssl.quorum.", map[string]string{"admin.forceHttps": "true", "server.1": "localhost:2888:3888"}),
@@ -71,7 +71,7 @@ func TestCertificates(t *testing.T) {
 		good, trust := ca.Issue("localhost").Path, ca.TrustStore().Path
 		late := server(good, trust)
 		late.host.Now = func() time.Time { return ca.Certificate.NotAfter.AddDate(0, 0, -7) }
-		for want, p := range map[string]*patient{
+		for want, p := range map[string]*testNode{
 			"": server(good, trust), "CN=localhost expires in 7 days": late,
 			"not for localhost": server(ca.Issue("other").Path, trust), "incomplete": server(good, certtest.NewCA(t).TrustStore().Path),
 			"no private key": server(trust, trust),
@@ -88,7 +88,7 @@ func TestCertificates(t *testing.T) {
 }
 
 func TestCertificateOfABrokerForItsControllers(t *testing.T) {
-	ca, p := certtest.NewCA(t), healthy(t)
+	ca, p := certtest.NewCA(t), newHealthyNode(t)
 	maps.Copy(p.conf, map[string]string{
 		"process.roles": "broker", "listeners": "PLAINTEXT://127.0.0.1:40011", "controller.quorum.voters": "2@c:1",
 		"listener.security.protocol.map": "PLAINTEXT:PLAINTEXT,CONTROLLER:SSL", "ssl.keystore.type": "PEM",

@@ -19,9 +19,9 @@ import (
 
 const onlineTimeout = 20 * time.Second
 
-// online examines a cluster that runs.
-func (x *examination) online(ctx context.Context) {
-	offline := len(x.Findings) // All later findings are about the cluster.
+// checkCluster runs the checks of the running cluster at Options.Bootstrap.
+func (x *examination) checkCluster(ctx context.Context) {
+	firstClusterFinding := len(x.Findings) // All later findings are about the cluster.
 	addr, security := x.chooseServer(ctx)
 	if security == nil {
 		return
@@ -31,97 +31,98 @@ func (x *examination) online(ctx context.Context) {
 	cl, err := kgo.NewClient(append(security.Options(dialTimeout), kgo.SeedBrokers(addr),
 		kgo.DisableClientMetrics(), kgo.RetryTimeout(5*time.Second))...)
 	if err != nil {
-		x.add(Error, "cluster", x.o.Bootstrap, err.Error(), "Correct --bootstrap-server.")
+		x.add(Error, "cluster", x.options.Bootstrap, err.Error(), "Correct --bootstrap-server.")
 		return
 	}
 	defer cl.Close()
 	adm := kadm.NewClient(cl)
 	md, err := adm.Metadata(ctx)
 	if err != nil {
-		x.add(Error, "cluster", x.o.Bootstrap, "it doesn't answer a metadata request: "+err.Error(),
-			"Look whether that is a listener for clients, and at the node's log.")
+		x.add(Error, "cluster", x.options.Bootstrap, "the bootstrap server did not answer a metadata request: "+err.Error(),
+			"Check that the address is a broker's client listener, and read that broker's log.")
 		return
 	}
-	x.checked(fmt.Sprintf("cluster %s at %s: %d brokers, %d topics", md.Cluster, x.o.Bootstrap, len(md.Brokers),
+	x.recordCheck(fmt.Sprintf("cluster %s at %s: %d brokers, %d topics", md.Cluster, x.options.Bootstrap, len(md.Brokers),
 		len(md.Topics)), func(f Finding) bool {
-		return f.Severity > Info && slices.Contains(x.Findings[offline:], f)
+		return f.Severity > Info && slices.Contains(x.Findings[firstClusterFinding:], f)
 	})
-	x.brokers(ctx, md.Brokers)
-	x.sameCluster(&md)
-	x.partitions(&md)
-	x.internalFactors(&md)
-	server := retrying{cl.SeedBrokers()[0]} // The client may choose a listed broker that hangs.
-	if hasQuorum(ctx, server) {
-		x.voters(ctx, server)
+	x.checkAdvertisedAddrs(ctx, md.Brokers)
+	x.checkMembership(&md)
+	x.checkPartitions(&md)
+	x.checkInternalTopics(&md)
+	server := retryingBroker{cl.SeedBrokers()[0]} // The client may choose a listed broker that hangs.
+	if isKRaftCluster(ctx, server) {
+		x.checkVoters(ctx, server)
 	} else if md.Controller < 0 {
-		x.add(Error, "zookeeper", x.o.Bootstrap, "no broker is the controller",
+		x.add(Error, "zookeeper", x.options.Bootstrap, "no broker is the controller",
 			"Check ZooKeeper and the brokers' logs.")
 	}
 	if names := md.Topics.Names(); len(names) > 0 {
 		all, err := describeTopicConfigs(ctx, server, names)
-		x.topicFactors(all, err, &md)
+		x.checkTopicMinISR(all, err, &md)
 	}
-	x.clusterFactors(len(md.Brokers))
-	if x.cfg != nil && x.o.File != "" {
+	x.checkBrokerCount(len(md.Brokers))
+	if x.cfg != nil && x.options.File != "" {
 		all, err := adm.DescribeBrokerConfigs(ctx, x.cfg.NodeID)
-		x.drift(all, err)
+		x.checkDynamicOverrides(all, err)
 	}
-	x.brokerClock(ctx, addr)
+	x.checkBrokerClock(ctx, addr)
 }
 
-// retrying repeats a request to one broker after a failure that may pass.
-type retrying struct{ *kgo.Broker }
+// retryingBroker repeats a request to one broker after a retriable error.
+type retryingBroker struct{ *kgo.Broker }
 
 // Request implements kmsg.Requestor.
-func (r retrying) Request(ctx context.Context, req kmsg.Request) (kmsg.Response, error) {
+func (r retryingBroker) Request(ctx context.Context, req kmsg.Request) (kmsg.Response, error) {
 	return r.RetriableRequest(ctx, req)
 }
 
-// brokers dials what every broker advertises, as clients must.
-func (x *examination) brokers(ctx context.Context, list kadm.BrokerDetails) {
+// checkAdvertisedAddrs connects to the address that each broker advertises, as clients do.
+func (x *examination) checkAdvertisedAddrs(ctx context.Context, list kadm.BrokerDetails) {
 	seen := map[string]int32{}
 	for i := range list {
 		b := &list[i]
 		addr := net.JoinHostPort(b.Host, strconv.Itoa(int(b.Port)))
 		where := fmt.Sprintf("broker %d", b.NodeID)
 		if other, twice := seen[addr]; twice {
-			x.add(Error, "cluster", where, fmt.Sprintf("it advertises %s, as broker %d does", addr, other),
-				"Give each its own advertised.listeners.")
+			x.add(Error, "cluster", where, fmt.Sprintf("the broker advertises %s, the same address as broker %d", addr, other),
+				"Give each broker its own address in advertised.listeners.")
 		}
 		seen[addr] = b.NodeID
 		if _, err := x.host.Lookup(ctx, b.Host); err != nil && net.ParseIP(b.Host) == nil {
-			x.add(Error, "cluster", where, fmt.Sprintf("it advertises %s, which doesn't resolve here: clients on this machine can't use it", addr),
-				"Correct its advertised.listeners, or make the name known.")
+			x.add(Error, "cluster", where, fmt.Sprintf("the broker advertises %s, which does not resolve on this machine, so clients here cannot reach it", addr),
+				"Correct the broker's advertised.listeners, or add the name to DNS or /etc/hosts.")
 			continue
 		}
 		if err := x.host.Dial(ctx, addr); err != nil {
-			x.add(Error, "cluster", where, fmt.Sprintf("it advertises %s, which can't be dialled from here: %v", addr,
-				reason(err)), "Start it. If it runs, check advertised.listeners, firewalls and port mappings.")
+			x.add(Error, "cluster", where, fmt.Sprintf("the broker advertises %s, which this machine cannot connect to: %v", addr,
+				rootCause(err)), "Start the broker. If it is running, check advertised.listeners, firewalls and port mappings.")
 		}
 	}
 }
 
-// sameCluster holds the running cluster against the data and the configuration.
-func (x *examination) sameCluster(md *kadm.Metadata) {
+// checkMembership checks that the local data belongs to the running cluster, and that a running local broker
+// is part of it.
+func (x *examination) checkMembership(md *kadm.Metadata) {
 	if x.cfg == nil {
 		return
 	}
-	if x.cluster != "" && md.Cluster != x.cluster {
-		x.add(Error, "cluster", x.o.Bootstrap, fmt.Sprintf("its cluster.id is %s, and that of the data here is %s",
-			md.Cluster, x.cluster), "Correct --bootstrap-server, or this node's quorum: they are different clusters.")
+	if x.clusterID != "" && md.Cluster != x.clusterID {
+		x.add(Error, "cluster", x.options.Bootstrap, fmt.Sprintf("the running cluster has cluster.id %s, but this node's data has %s",
+			md.Cluster, x.clusterID), "These are different clusters. Correct --bootstrap-server or this node's controller.quorum.* settings.")
 	}
-	if len(x.busy) == 0 || !x.cfg.Broker {
+	if len(x.lockedDirs) == 0 || !x.cfg.Broker {
 		return
 	}
 	if !slices.ContainsFunc(md.Brokers, func(b kadm.BrokerDetail) bool { return b.NodeID == x.cfg.NodeID }) {
-		x.add(Error, "cluster", x.o.Bootstrap, fmt.Sprintf("this node (%d) runs, and isn't among the cluster's live brokers",
-			x.cfg.NodeID), "Look at its log: it can't reach the controller, or is fenced.")
+		x.add(Error, "cluster", x.options.Bootstrap, fmt.Sprintf("this node (%d) is running, but is not among the cluster's live brokers",
+			x.cfg.NodeID), "Read the node's log: it cannot reach the controller, or it is fenced.")
 	}
 }
 
-// partitions counts those that are down or lack replicas.
-func (x *examination) partitions(md *kadm.Metadata) {
-	var offline, under []string
+// checkPartitions reports offline and under-replicated partitions.
+func (x *examination) checkPartitions(md *kadm.Metadata) {
+	var offline, underReplicated []string
 	for _, t := range md.Topics.Sorted() {
 		for _, p := range t.Partitions.Sorted() {
 			name := fmt.Sprintf("%s-%d", t.Topic, p.Partition)
@@ -129,33 +130,33 @@ func (x *examination) partitions(md *kadm.Metadata) {
 			case p.Leader < 0:
 				offline = append(offline, name)
 			case len(p.ISR) < len(p.Replicas):
-				under = append(under, name)
+				underReplicated = append(underReplicated, name)
 			}
 		}
 	}
 	if len(offline) > 0 {
-		x.add(Error, "cluster", few(offline), fmt.Sprintf("%d partitions have no leader", len(offline)),
-			"Start the brokers that hold their replicas; look at their logs and disks.")
+		x.add(Error, "cluster", abbreviateList(offline), fmt.Sprintf("%d partitions have no leader", len(offline)),
+			"Start the brokers that hold their replicas. If they are running, check their logs and disks.")
 	}
-	if len(under) > 0 {
-		x.add(Warning, "cluster", few(under), fmt.Sprintf("%d partitions lack replicas in sync", len(under)),
-			"Start the brokers that are down and repair offline log directories, or wait until they have caught up.")
+	if len(underReplicated) > 0 {
+		x.add(Warning, "cluster", abbreviateList(underReplicated), fmt.Sprintf("%d partitions are under-replicated", len(underReplicated)),
+			"Start the brokers that are down and repair offline log directories, or wait until the replicas have caught up.")
 	}
 }
 
-// internalFactors finds internal topics that make a cluster depend on every one of its brokers.
-func (x *examination) internalFactors(md *kadm.Metadata) {
+// checkInternalTopics finds internal topics that make a cluster depend on every one of its brokers.
+func (x *examination) checkInternalTopics(md *kadm.Metadata) {
 	for _, t := range md.Topics.Sorted() {
 		if t.IsInternal && len(md.Brokers) > 1 && t.Partitions.NumReplicas() == 1 {
 			x.add(Warning, "replication", "topic "+t.Topic,
-				"it has one replica: when any broker is down, some groups or transactions stop",
-				"Raise its replication factor in the brokers' files and restart them.")
+				"the internal topic has only one replica, so some groups or transactions stop whenever a broker is down",
+				"Raise the topic's replication factor in every broker's configuration file, and restart the brokers.")
 		}
 	}
 }
 
-// few names some of many.
-func few(names []string) string {
+// abbreviateList joins the first few names, and says how many more there are.
+func abbreviateList(names []string) string {
 	const show = 5
 	if len(names) <= show {
 		return strings.Join(names, ", ")
@@ -165,7 +166,7 @@ func few(names []string) string {
 
 // describeTopicConfigs asks one broker for the min.insync.replicas of topics.
 func describeTopicConfigs(
-	ctx context.Context, at kmsg.Requestor, topics []string,
+	ctx context.Context, broker kmsg.Requestor, topics []string,
 ) (kadm.ResourceConfigs, error) {
 	req := kmsg.NewPtrDescribeConfigsRequest()
 	for _, topic := range topics {
@@ -174,7 +175,7 @@ func describeTopicConfigs(
 			ConfigNames: []string{"min.insync.replicas"},
 		})
 	}
-	resp, err := req.RequestWith(ctx, at)
+	resp, err := req.RequestWith(ctx, broker)
 	if err != nil {
 		return nil, err
 	}
@@ -188,10 +189,10 @@ func describeTopicConfigs(
 	return all, nil
 }
 
-// topicFactors looks for topics that have fewer replicas than min.insync.replicas asks for.
-func (x *examination) topicFactors(all kadm.ResourceConfigs, err error, md *kadm.Metadata) {
+// checkTopicMinISR finds topics that have fewer replicas than their min.insync.replicas.
+func (x *examination) checkTopicMinISR(all kadm.ResourceConfigs, err error, md *kadm.Metadata) {
 	if err != nil {
-		x.add(Info, "cluster", x.o.Bootstrap, "configurations of topics can't be read: "+err.Error(), "Look at its log.")
+		x.add(Info, "cluster", x.options.Bootstrap, "cannot read the topic configurations: "+err.Error(), "Read the broker's log for the cause.")
 		return
 	}
 	for _, c := range all {
@@ -200,20 +201,20 @@ func (x *examination) topicFactors(all kadm.ResourceConfigs, err error, md *kadm
 			continue
 		}
 		for _, k := range c.Configs {
-			least, err := strconv.Atoi(k.MaybeValue())
+			minISR, err := strconv.Atoi(k.MaybeValue())
 			if k.Key != "min.insync.replicas" || err != nil {
 				continue
 			}
-			if n := t.Partitions.NumReplicas(); least > n {
-				x.add(Error, "replication", "topic "+c.Name, fmt.Sprintf("min.insync.replicas=%d, and it has %d replicas: acks=all is acknowledged with fewer copies than that", least, n),
-					"Lower min.insync.replicas of the topic (kafka-configs), or give it more replicas.")
+			if n := t.Partitions.NumReplicas(); minISR > n {
+				x.add(Error, "replication", "topic "+c.Name, fmt.Sprintf("min.insync.replicas=%d, but the topic has only %d replicas, so acks=all writes are acknowledged with fewer copies than configured", minISR, n),
+					"Lower the topic's min.insync.replicas with kafka-configs, or add replicas to the topic.")
 			}
 		}
 	}
 }
 
-// clusterFactors holds replication factors against the brokers that are there.
-func (x *examination) clusterFactors(brokers int) {
+// checkBrokerCount compares the configured replication factors with the number of live brokers.
+func (x *examination) checkBrokerCount(brokers int) {
 	if x.cfg == nil {
 		return
 	}
@@ -226,39 +227,40 @@ func (x *examination) clusterFactors(brokers int) {
 		{setting.TransactionStateLogReplicationFactor, Warning},
 	} {
 		n := x.cfg.Int(c.key)
-		if n <= brokers || c.s == Warning && x.alone() && !x.cfg.IsSet(c.key) {
+		if n <= brokers || c.s == Warning && x.isSingleNode() && !x.cfg.IsSet(c.key) {
 			continue
 		}
-		what := "topics can't be made with it"
+		what := "topics cannot be created with this replication factor"
 		if c.s == Warning {
-			what = "only a lone node creates the internal topic with fewer replicas; a cluster waits for brokers"
+			what = "a cluster does not create this internal topic until it has enough brokers; only a single node uses fewer replicas"
 		}
-		x.add(c.s, "replication", x.file(c.key.Name()), fmt.Sprintf("%s=%d, and %d brokers are alive: %s", c.key, n, brokers, what),
-			"Start more brokers, or lower it.")
+		x.add(c.s, "replication", x.keyLocation(c.key.Name()), fmt.Sprintf("%s=%d, but only %d brokers are alive: %s", c.key, n, brokers, what),
+			"Start more brokers, or lower this setting.")
 	}
 }
 
-// drift tells where the running node has other values than the file: set at run time, or changed since.
-func (x *examination) drift(all kadm.ResourceConfigs, err error) {
+// checkDynamicOverrides reports the keys of the file that a dynamic configuration overrides on the running
+// node.
+func (x *examination) checkDynamicOverrides(all kadm.ResourceConfigs, err error) {
 	if err != nil || len(all) == 0 || all[0].Err != nil {
-		return // not this cluster's, or not running: told elsewhere
+		return // The node is not running in this cluster, which other checks report.
 	}
 	for _, c := range all[0].Configs {
-		mine, set := x.cfg.Plain(c.Key)
+		fileValue, set := x.cfg.Plain(c.Key)
 		k := config.BrokerKey(c.Key)
 		if c.Sensitive || c.Value == nil || k == nil || !set || k.Mode == config.ReadOnly {
 			continue
 		}
-		theirs, mine := c.MaybeValue(), strings.TrimSpace(mine)
-		if mine != theirs && c.Source != kmsg.ConfigSourceStaticBrokerConfig {
-			x.add(Info, "config", x.file(c.Key), fmt.Sprintf("the running node has %s=%s, set at run time; the file says %s",
-				c.Key, theirs, mine), "Remove one of them, so that nobody is misled.")
+		liveValue, fileValue := c.MaybeValue(), strings.TrimSpace(fileValue)
+		if fileValue != liveValue && c.Source != kmsg.ConfigSourceStaticBrokerConfig {
+			x.add(Info, "config", x.keyLocation(c.Key), fmt.Sprintf("the running node uses the dynamic setting %s=%s, which overrides the file's value %s",
+				c.Key, liveValue, fileValue), "To avoid confusion, remove the key from the file, or delete the dynamic setting with kafka-configs.")
 		}
 	}
 }
 
-// brokerClock compares this clock with the broker's, whose HTTP endpoint tells it.
-func (x *examination) brokerClock(ctx context.Context, addr string) {
+// checkBrokerClock compares this machine's clock with the Date header of the broker's HTTP listener.
+func (x *examination) checkBrokerClock(ctx context.Context, addr string) {
 	if x.cfg == nil || x.cfg.HTTPListener == "" {
 		return
 	}
@@ -270,13 +272,13 @@ func (x *examination) brokerClock(ctx context.Context, addr string) {
 	if err != nil {
 		return
 	}
-	theirs, err := x.host.Date(ctx, net.JoinHostPort(host, port))
+	brokerTime, err := x.host.HTTPDate(ctx, net.JoinHostPort(host, port))
 	if err != nil {
-		return // the endpoint may be closed to us; that is no fault
+		return // The HTTP listener need not be reachable from here.
 	}
 	// The header has whole seconds.
-	if d := theirs.Sub(x.host.Now()).Abs(); d > 5*time.Second {
-		x.add(Warning, "clock", "broker at "+addr, fmt.Sprintf("its clock and this one differ by %s", d.Round(time.Second)),
+	if d := brokerTime.Sub(x.host.Now()).Abs(); d > 5*time.Second {
+		x.add(Warning, "clock", "broker at "+addr, fmt.Sprintf("the broker's clock and this machine's clock differ by %s", d.Round(time.Second)),
 			"Run a time service (chrony, systemd-timesyncd) on both machines.")
 	}
 }

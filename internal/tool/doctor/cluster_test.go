@@ -19,26 +19,27 @@ import (
 	"github.com/kalda/kalda/internal/transport/porttest"
 )
 
-// running is an examination of a healthy node's cluster, of which a test says what it answers.
-func running(t *testing.T) (*patient, *examination) {
+// newClusterExamination returns an examination of a healthy node, to which a test passes the cluster's
+// responses.
+func newClusterExamination(t *testing.T) (*testNode, *examination) {
 	t.Helper()
-	p := healthy(t)
-	p.save()
-	p.o.Bootstrap = "10.0.0.1:40011"
-	x := &examination{o: &p.o, host: &p.host, busy: map[string]int{}, cluster: "c"}
+	p := newHealthyNode(t)
+	p.saveConfig()
+	p.options.Bootstrap = "10.0.0.1:40011"
+	x := &examination{options: &p.options, host: &p.host, lockedDirs: map[string]int{}, clusterID: "c"}
 	x.loadConfig(t.Context())
 	return p, x
 }
 
-func brokers(addrs ...string) (list kadm.BrokerDetails) {
+func brokersAt(addrs ...string) (list kadm.BrokerDetails) {
 	for i, a := range addrs {
 		list = append(list, kadm.BrokerDetail{NodeID: int32(i + 1), Host: a, Port: 40011})
 	}
 	return list
 }
 
-func metadata(leader int32, isr ...int32) *kadm.Metadata {
-	return &kadm.Metadata{Cluster: "c", Brokers: brokers("10.0.0.1"), Topics: kadm.TopicDetails{"t": {
+func onePartitionMetadata(leader int32, isr ...int32) *kadm.Metadata {
+	return &kadm.Metadata{Cluster: "c", Brokers: brokersAt("10.0.0.1"), Topics: kadm.TopicDetails{"t": {
 		Topic: "t", Partitions: kadm.PartitionDetails{0: {
 			Topic: "t", Leader: leader, Replicas: []int32{1, 2},
 			ISR: isr,
@@ -46,99 +47,99 @@ func metadata(leader int32, isr ...int32) *kadm.Metadata {
 	}}}
 }
 
-func configs(name, key, value string, source kmsg.ConfigSource) kadm.ResourceConfigs {
+func oneConfig(name, key, value string, source kmsg.ConfigSource) kadm.ResourceConfigs {
 	return kadm.ResourceConfigs{{Name: name, Configs: []kadm.Config{{Key: key, Value: &value, Source: source}}}}
 }
 
-func TestEveryIllnessOfAClusterIsFound(t *testing.T) {
+func TestEveryClusterProblemIsFound(t *testing.T) {
 	ctx := t.Context()
 	for name, c := range map[string]struct {
-		examine func(p *patient, x *examination)
+		examine func(p *testNode, x *examination)
 		s       Severity
-		check   string
+		panicOn string
 		what    string
 	}{
-		"nobody there": {func(p *patient, x *examination) {
+		"an unreachable bootstrap server": {func(p *testNode, x *examination) {
 			p.host.Dial = func(context.Context, string) error { return syscall.ECONNREFUSED }
-			x.online(ctx)
-		}, Error, "cluster", "can't be dialled: connection refused"},
-		"an advertised address that is closed": {func(p *patient, x *examination) {
+			x.checkCluster(ctx)
+		}, Error, "cluster", "bootstrap server: connection refused"},
+		"an unreachable advertised address": {func(p *testNode, x *examination) {
 			p.host.Dial = func(context.Context, string) error { return syscall.ECONNREFUSED }
-			x.brokers(ctx, brokers("10.0.0.1"))
-		}, Error, "cluster", "can't be dialled from here"},
-		"an advertised name": {
-			func(_ *patient, x *examination) { x.brokers(ctx, brokers("nowhere")) }, Error,
+			x.checkAdvertisedAddrs(ctx, brokersAt("10.0.0.1"))
+		}, Error, "cluster", "this machine cannot connect to"},
+		"an advertised name that does not resolve": {
+			func(_ *testNode, x *examination) { x.checkAdvertisedAddrs(ctx, brokersAt("nowhere")) }, Error,
 			"cluster",
-			"doesn't resolve here",
+			"does not resolve on this machine",
 		},
-		"two of one address": {
-			func(_ *patient, x *examination) { x.brokers(ctx, brokers("a", "a")) }, Error,
+		"two brokers with one address": {
+			func(_ *testNode, x *examination) { x.checkAdvertisedAddrs(ctx, brokersAt("a", "a")) }, Error,
 			"cluster",
-			"as broker 1 does",
+			"the same address as broker 1",
 		},
-		"another cluster": {func(_ *patient, x *examination) {
-			x.cluster = "d"
-			x.sameCluster(metadata(1, 1, 2))
-		}, Error, "cluster", "that of the data here is d"},
-		"a node that isn't in it": {func(_ *patient, x *examination) {
-			x.busy["/d"], x.cfg.NodeID = 1, 5
-			x.sameCluster(metadata(1, 1, 2))
-		}, Error, "cluster", "isn't among"},
+		"another cluster": {func(_ *testNode, x *examination) {
+			x.clusterID = "d"
+			x.checkMembership(onePartitionMetadata(1, 1, 2))
+		}, Error, "cluster", "this node's data has d"},
+		"a running node that is not a live broker": {func(_ *testNode, x *examination) {
+			x.lockedDirs["/d"], x.cfg.NodeID = 1, 5
+			x.checkMembership(onePartitionMetadata(1, 1, 2))
+		}, Error, "cluster", "is not among"},
 		"no leader": {
-			func(_ *patient, x *examination) { x.partitions(metadata(-1)) }, Error, "cluster",
+			func(_ *testNode, x *examination) { x.checkPartitions(onePartitionMetadata(-1)) }, Error, "cluster",
 			"no leader",
 		},
-		"lacking in sync": {
-			func(_ *patient, x *examination) { x.partitions(metadata(1, 1)) }, Warning,
-			"cluster", "lack",
+		"an under-replicated partition": {
+			func(_ *testNode, x *examination) { x.checkPartitions(onePartitionMetadata(1, 1)) }, Warning,
+			"cluster", "under-replicated",
 		},
-		"min.isr of a topic": {func(_ *patient, x *examination) {
-			x.topicFactors(configs("t", "min.insync.replicas", "3", 0), nil, metadata(1, 1, 2))
-		}, Error, "replication", "it has 2 replicas"},
-		"configs that can't be read": {func(_ *patient, x *examination) {
-			x.topicFactors(nil, errors.New("no"), metadata(1, 1, 2))
-		}, Info, "cluster", "can't be read"},
-		"a factor over the brokers": {func(p *patient, x *examination) {
+		"min.isr of a topic": {func(_ *testNode, x *examination) {
+			x.checkTopicMinISR(oneConfig("t", "min.insync.replicas", "3", 0), nil, onePartitionMetadata(1, 1, 2))
+		}, Error, "replication", "has only 2 replicas"},
+		"unreadable topic configurations": {func(_ *testNode, x *examination) {
+			x.checkTopicMinISR(nil, errors.New("no"), onePartitionMetadata(1, 1, 2))
+		}, Info, "cluster", "cannot read the topic configurations"},
+		"too few brokers for the default replication factor": {func(p *testNode, x *examination) {
 			p.conf["default.replication.factor"] = "3"
-			p.save()
+			p.saveConfig()
 			x.loadConfig(t.Context())
-			x.clusterFactors(1)
+			x.checkBrokerCount(1)
 		}, Error, "replication", "1 brokers are alive"},
-		"an internal factor over the brokers": {func(p *patient, x *examination) {
+		"too few brokers for an internal topic": {func(p *testNode, x *examination) {
 			p.conf["offsets.topic.replication.factor"] = "3"
-			p.save()
+			p.saveConfig()
 			x.loadConfig(t.Context())
-			x.clusterFactors(1)
+			x.checkBrokerCount(1)
 		}, Warning, "replication", "internal topic"},
-		"set at run time": {func(p *patient, x *examination) {
+		"a dynamic override": {func(p *testNode, x *examination) {
 			p.conf["log.retention.ms"] = "1000"
-			p.save()
+			p.saveConfig()
 			x.loadConfig(t.Context())
-			x.drift(configs("1", "log.retention.ms", "2000", kmsg.ConfigSourceDynamicBrokerConfig), nil)
-		}, Info, "config", "the file says 1000"},
-		"a clock that differs": {func(p *patient, x *examination) {
-			p.host.Date = func(context.Context, string) (time.Time, error) { return time.Now().Add(time.Hour), nil }
+			x.checkDynamicOverrides(oneConfig("1", "log.retention.ms", "2000", kmsg.ConfigSourceDynamicBrokerConfig), nil)
+		}, Info, "config", "the file's value 1000"},
+		"a clock that differs": {func(p *testNode, x *examination) {
+			p.host.HTTPDate = func(context.Context, string) (time.Time, error) { return time.Now().Add(time.Hour), nil }
 			x.cfg.HTTPListener = ":40013"
-			x.brokerClock(ctx, p.o.Bootstrap)
+			x.checkBrokerClock(ctx, p.options.Bootstrap)
 		}, Warning, "clock", "differ by 1h"},
 	} {
 		t.Run(name, func(t *testing.T) {
-			p, x := running(t)
+			p, x := newClusterExamination(t)
 			c.examine(p, x)
-			if !x.has(c.s, c.check, c.what, "") {
+			if !x.has(c.s, c.panicOn, c.what, "") {
 				t.Errorf("not found; found %+v", x.Findings)
 			}
 		})
 	}
 }
 
-func TestManyNamesAreCutShort(t *testing.T) {
-	if got := few(strings.Split("a b c d e f g", " ")); got != "a, b, c, d, e and 2 more" {
+func TestAbbreviateList(t *testing.T) {
+	if got := abbreviateList(strings.Split("a b c d e f g", " ")); got != "a, b, c, d, e and 2 more" {
 		t.Error(got)
 	}
 }
 
-// A real node, examined while it runs on its data.
+// The doctor checks a real node while it is running.
 func TestARunningNode(t *testing.T) {
 	ctl := porttest.Port(t)
 	overrides := []string{
@@ -160,16 +161,16 @@ func TestARunningNode(t *testing.T) {
 			t.Error(err)
 		}
 	}()
-	h := *ThisHost()
-	// Locks exclude processes, and this is the node's own.
-	h.Holder = func(string) (int, bool, error) { return 7, true, nil }
-	h.Process = func(int) string { return "kalda server" }
+	h := *LocalHost()
+	// A process does not see its own locks as held, and the node runs in this process.
+	h.LockHolder = func(string) (int, bool, error) { return 7, true, nil }
+	h.CommandLine = func(int) string { return "kalda server" }
 	r := Run(t.Context(), &Options{
 		Overrides: overrides, Offline: true,
 		Bootstrap: n.Addr("PLAINTEXT").String(), Host: &h,
 	})
-	if r.has(Error, "", "", "") || r.has(Warning, "cluster", "", "") || !r.has(Info, "data", "a node is "+
-		"running", "") {
+	if r.has(Error, "", "", "") || r.has(Warning, "cluster", "", "") ||
+		!r.has(Info, "data", "a node is running", "") {
 		t.Errorf("%+v", r.Findings)
 	}
 	if !strings.Contains(strings.Join(r.Checked, "\n"), "1 brokers") {

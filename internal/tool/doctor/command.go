@@ -14,36 +14,37 @@ import (
 	"github.com/kalda/kalda/internal/tool/opt"
 )
 
-const about = `Looks for what will go wrong, in a configuration and its data folders (the node may run
-or not) and in a running cluster. Changes nothing without --repair or --accept-loss.
+const about = `Checks a configuration file and its data directories, or a running cluster, and reports each
+problem with advice on how to fix it. The server may be running or stopped.
+Nothing is changed unless --repair or --accept-loss is given.
 Usage: kalda doctor [server.properties | zoo.cfg] [options]
-Exit code: 0 all is well (there may be remarks), 1 warnings, 2 errors or a wrong command line.`
+Exit code: 0 no warnings or errors, 1 warnings, 2 errors or an invalid command line.`
 
 func commandSpec() *opt.Spec {
 	return &opt.Spec{About: about, Flags: []opt.Flag{
 		{
 			Name: "bootstrap-server", Short: "b", Arity: opt.Required, Arg: "host:port",
-			Help: "A running node to examine too; without a file, examine it alone.",
+			Help: "Also check the running cluster at this address. Without a file, check only the cluster.",
 		},
 		{
 			Name: "command-config", Arity: opt.Required, Arg: "file",
-			Help: "A client's TLS and SASL settings for --bootstrap-server. The default is the node's own.",
+			Help: "Client TLS and SASL settings for --bootstrap-server. By default, no security and then the node's own settings are tried.",
 		},
 		{
 			Name: "override", Arity: opt.Required, Arg: "key=value",
-			Help: "Replaces one property of the file; repeatable.",
+			Help: "Override one property of the file; repeatable.",
 		},
-		{Name: "deep", Help: "Verify all batches of the logs, not only those past the recovery points."},
+		{Name: "deep", Help: "Verify every record batch, not only those after the recovery points."},
 		{
 			Name: "repair",
-			Help: "Cut a metadata log that is damaged before its end, with which the node doesn't start. What is cut off is kept beside it.",
+			Help: "Truncate a damaged metadata log at the damage, so that the node can start. All later metadata changes are lost. The removed data is saved beside the log.",
 		},
 		{
 			Name: "accept-loss",
-			Help: "Let a stopped Kafka node start without the data that is reported as missing now. Deletes nothing.",
+			Help: "Allow a stopped Kafka node to start without the data that is now reported as missing. Nothing is deleted.",
 		},
-		{Name: "json", Help: "Write the findings as JSON."},
-		{Name: "verbose", Short: "v", Help: "List the checks too, and mark those that passed with ok."},
+		{Name: "json", Help: "Print the report as JSON."},
+		{Name: "verbose", Short: "v", Help: "Also list the checks that ran, and mark those that passed with ok."},
 	}}
 }
 
@@ -52,7 +53,7 @@ func Command(env *cli.Env, args []string) int {
 	spec := commandSpec()
 	o, err := spec.Parse(args)
 	if err == nil && len(o.Rest) > 1 {
-		err = opt.Errorf("One file is expected, not %d", len(o.Rest))
+		err = opt.Errorf("Expected at most one configuration file, but got %d", len(o.Rest))
 	}
 	switch {
 	case err != nil:
@@ -66,36 +67,36 @@ func Command(env *cli.Env, args []string) int {
 		fmt.Fprintln(env.Out, cli.VersionLine())
 		return 0
 	}
-	in := &Options{
+	options := &Options{
 		Overrides: o.All("override"), Bootstrap: o.Or("bootstrap-server", ""),
 		Deep: o.Has("deep"), Repair: o.Has("repair"), AcceptLoss: o.Has("accept-loss"),
 	}
 	if len(o.Rest) == 1 {
-		in.File = o.Rest[0]
+		options.File = o.Rest[0]
 	}
-	if err := execWithServerFlags(env, in.File, args); err != nil {
+	if err := execWithServerFlags(env, options.File, args); err != nil {
 		fmt.Fprintln(env.Err, err)
 		return 2
 	}
-	in.Offline = in.File != "" || in.Bootstrap == "" || len(in.Overrides) > 0
-	if in.Bootstrap != "" {
-		if _, err := kclient.SeedBrokers(in.Bootstrap); err != nil {
+	options.Offline = options.File != "" || options.Bootstrap == "" || len(options.Overrides) > 0
+	if options.Bootstrap != "" {
+		if _, err := kclient.SeedBrokers(options.Bootstrap); err != nil {
 			fmt.Fprintln(env.Err, err)
 			return 2
 		}
 	}
 	if file := o.Or("command-config", ""); file != "" {
-		if in.Client, err = kclient.LoadProps(env.Err, file); err != nil {
+		if options.Client, err = kclient.LoadProps(env.Err, file); err != nil {
 			fmt.Fprintln(env.Err, err)
 			return 2
 		}
 	}
 	ctx, stop := signal.NotifyContext(context.Background(), os.Interrupt)
 	defer stop()
-	r := Run(ctx, in)
+	r := Run(ctx, options)
 	if !o.Has("json") {
-		r.Text(env.Out, o.Has("verbose"))
-	} else if err := r.JSON(env.Out); err != nil {
+		r.WriteText(env.Out, o.Has("verbose"))
+	} else if err := r.WriteJSON(env.Out); err != nil {
 		fmt.Fprintln(env.Err, err)
 		return 2
 	}
@@ -103,7 +104,7 @@ func Command(env *cli.Env, args []string) int {
 }
 
 // execWithServerFlags restarts the doctor with the flags that zkServer would give to a server. Like zkServer,
-// it runs only the scripts of the configuration folder, never those that merely lie beside some file.
+// it runs only the scripts of the configuration folder, never those that happen to be beside some other file.
 func execWithServerFlags(env *cli.Env, file string, args []string) error {
 	dir := daemon.ZKConfigDir(env)
 	if dir == "" || env.Getenv(daemon.ZKEnvSourcedVariable) != "" || !isZooKeeperConfig(file) ||

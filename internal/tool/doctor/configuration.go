@@ -14,45 +14,46 @@ import (
 	"github.com/kalda/kalda/internal/format/textfile"
 )
 
-// loadConfig reads the configuration. Without one there is nothing else to examine offline.
+// loadConfig loads the Kafka configuration into x.cfg, which the other offline checks need. For a zoo.cfg it
+// runs all ZooKeeper checks instead, and leaves x.cfg nil.
 func (x *examination) loadConfig(ctx context.Context) {
 	var warnings config.Warnings
 	var err error
-	if x.o.File == "" {
+	if x.options.File == "" {
 		dir, aerr := filepath.Abs("data")
 		if aerr != nil {
 			dir = "data"
 		}
-		x.cfg, warnings, err = config.Embedded(dir, x.o.Overrides)
+		x.cfg, warnings, err = config.Embedded(dir, x.options.Overrides)
 	} else {
-		x.cfg, warnings, err = config.Load(x.o.File, x.o.Overrides)
+		x.cfg, warnings, err = config.Load(x.options.File, x.options.Overrides)
 	}
-	if err != nil && isZooKeeperConfig(x.o.File) {
+	if err != nil && isZooKeeperConfig(x.options.File) {
 		x.cfg = nil
 		x.examineZooKeeper(ctx)
 		return
 	}
-	for _, e := range flatten(err) {
-		x.badConfig(e)
+	for _, e := range splitJoinedErrors(err) {
+		x.reportConfigError(e)
 	}
 	if err != nil {
 		x.cfg = nil
 		return
 	}
-	x.checked("configuration "+x.file("as a node would read it"), func(f Finding) bool {
-		atKey := x.cfg.Key(strings.TrimPrefix(f.Where, x.file(""))) != nil
+	x.recordCheck("configuration "+x.keyLocation("loaded as a node would load it"), func(f Finding) bool {
+		atKey := x.cfg.Key(strings.TrimPrefix(f.Where, x.keyLocation(""))) != nil
 		return problemIn("config")(f) || atKey && (problemIn("jvm")(f) || problemIn("replication")(f))
 	})
 	for _, w := range warnings {
-		where, text := x.split(w)
-		if isList(text) {
-			continue // keys tells each of them
+		where, text := x.splitWarning(w)
+		if listsIneffectiveKeys(text) {
+			continue // checkIneffectiveKeys reports each of these keys.
 		}
-		do := "Correct it, or remove it."
+		advice := "Correct the setting, or remove it."
 		if _, guess, ok := strings.Cut(text, "Did you mean "); ok {
-			do = "Write " + strings.TrimSuffix(guess, "?") + ", or remove it."
+			advice = "Change the key to " + strings.TrimSuffix(guess, "?") + ", or remove it."
 		}
-		x.add(Warning, "config", where, text, do)
+		x.add(Warning, "config", where, text, advice)
 	}
 }
 
@@ -66,38 +67,37 @@ func isZooKeeperConfig(file string) bool {
 	return err == nil && p["dataDir"]+p["clientPort"]+p["tickTime"] != ""
 }
 
-// isList tells the warnings that gather keys without effect.
-func isList(text string) bool {
+// listsIneffectiveKeys recognizes the loader's warnings that list several keys without effect.
+func listsIneffectiveKeys(text string) bool {
 	return strings.HasPrefix(text, "not supported in this release, no effect: ") ||
 		strings.HasPrefix(text, "nothing to tune here, no effect")
 }
 
-func (x *examination) badConfig(err error) {
+func (x *examination) reportConfigError(err error) {
 	var e *config.Error
 	if errors.As(err, &e) && e.Path != "" {
-		x.add(Error, "config", strings.TrimSuffix((&config.Error{Path: e.Path, Line: e.Line}).Error(), ": "+
-			""), e.Reason,
-			"Correct it: a node doesn't start with it.")
+		x.add(Error, "config", strings.TrimSuffix((&config.Error{Path: e.Path, Line: e.Line}).Error(), ": "),
+			e.Reason, "Correct the configuration. The server does not start until then.")
 		return
 	}
-	x.add(Error, "config", x.file("as a whole"), err.Error(), "Correct it: a node doesn't start with it.")
+	x.add(Error, "config", x.keyLocation("the whole configuration"), err.Error(), "Correct the configuration. The server does not start until then.")
 }
 
-// flatten takes errors that were joined apart.
-func flatten(err error) []error {
+// splitJoinedErrors returns the parts of an error made by errors.Join, or else the error itself.
+func splitJoinedErrors(err error) []error {
 	if err == nil {
 		return nil
 	}
-	// What is wanted is the join itself, not what it wraps.
+	// Only a join at the top level is split, so errors.As is not used.
 	if many, ok := err.(interface{ Unwrap() []error }); ok {
 		return many.Unwrap()
 	}
 	return []error{err}
 }
 
-// split divides a warning into path:line and text.
-func (x *examination) split(w string) (where, text string) {
-	if x.o.File == "" || !strings.HasPrefix(w, x.o.File) {
+// splitWarning divides a loader's warning into its location (path:line) and its text.
+func (x *examination) splitWarning(w string) (where, text string) {
+	if x.options.File == "" || !strings.HasPrefix(w, x.options.File) {
 		return "configuration", w
 	}
 	where, text, ok := strings.Cut(w, ": ")
@@ -107,34 +107,34 @@ func (x *examination) split(w string) (where, text string) {
 	return where, text
 }
 
-// keys tells the keys that are set and do nothing.
-func (x *examination) keys() {
+// checkIneffectiveKeys reports the keys that are set but have no effect in Kalda.
+func (x *examination) checkIneffectiveKeys() {
 	for _, name := range x.cfg.Keys() {
 		k := x.cfg.Key(name)
 		value, _ := x.cfg.Plain(name)
-		if k == nil || value == k.Default || x.o.File == "" && !x.overridden(name) {
+		if k == nil || value == k.Default || x.options.File == "" && !x.isOverridden(name) {
 			continue
 		}
 		switch {
-		case isJava(k) && value != "":
-			x.add(Warning, "jvm", x.file(name), name+" names Java classes ("+value+"), and there is no JVM to load them",
-				"Remove it; what they did has to be done another way. "+k.Doc)
+		case namesJavaClasses(k) && value != "":
+			x.add(Warning, "jvm", x.keyLocation(name), name+" names Java classes ("+value+"), which Kalda cannot load",
+				"Remove the key, and find another way to do what those classes did. "+k.Doc)
 		case k.Status == config.Later:
-			x.add(Warning, "config", x.file(name), name+" has no effect in this release", "Don't rely on it: "+k.Doc)
+			x.add(Warning, "config", x.keyLocation(name), name+" has no effect in this release", "Do not rely on this setting. "+k.Doc)
 		case k.Status == config.Nothing:
-			x.add(Info, "config", x.file(name), name+" has nothing to tune here", "Remove it, or leave it: "+k.Doc)
+			x.add(Info, "config", x.keyLocation(name), name+" has no effect, because it tunes something that Kalda does not have", "No action is needed; the key can be removed. "+k.Doc)
 		}
 	}
 }
 
-// isJava tells keys whose values are names of classes, whatever their type.
-func isJava(k *config.Key) bool {
+// namesJavaClasses reports whether a key's value is a list of Java classes that Kalda ignores.
+func namesJavaClasses(k *config.Key) bool {
 	return k.Status != config.Acts && (k.Type == config.Class ||
 		slices.Contains([]string{"metric.reporters", "security.providers"}, k.Name))
 }
 
-func (x *examination) overridden(key string) bool {
-	for _, o := range x.o.Overrides {
+func (x *examination) isOverridden(key string) bool {
+	for _, o := range x.options.Overrides {
 		if name, _, _ := strings.Cut(o, "="); strings.TrimSpace(name) == key {
 			return true
 		}
@@ -142,28 +142,28 @@ func (x *examination) overridden(key string) bool {
 	return false
 }
 
-// factors holds replication factors against what else is configured.
-func (x *examination) factors() {
-	type pair struct{ factor, least setting.Int }
+// checkReplicationFactors compares the replication factors with the rest of the configuration.
+func (x *examination) checkReplicationFactors() {
+	type pair struct{ factor, minISR setting.Int }
 	for _, p := range []pair{
 		{setting.DefaultReplicationFactor, setting.MinInSyncReplicas},
 		{setting.TransactionStateLogReplicationFactor, setting.TransactionStateLogMinISR},
 	} {
-		if n, least := x.cfg.Int(p.factor), x.cfg.Int(p.least); least > n && n > 0 {
-			x.add(Error, "replication", x.file(p.least.Name()),
-				fmt.Sprintf("%s=%d is more than %s=%d: acks=all is acknowledged with fewer copies than that", p.least, least, p.factor, n),
-				"Lower "+p.least.Name()+", or raise "+p.factor.Name()+".")
+		if n, minISR := x.cfg.Int(p.factor), x.cfg.Int(p.minISR); minISR > n && n > 0 {
+			x.add(Error, "replication", x.keyLocation(p.minISR.Name()),
+				fmt.Sprintf("%s=%d is more than %s=%d, so acks=all writes are acknowledged with fewer copies than configured", p.minISR, minISR, p.factor, n),
+				"Lower "+p.minISR.Name()+", or raise "+p.factor.Name()+".")
 		}
 	}
-	if n := x.cfg.Int(setting.DefaultReplicationFactor); n > 1 && x.alone() {
-		x.add(Warning, "replication", x.file("default.replication.factor"),
-			fmt.Sprintf("default.replication.factor=%d, and this node is its own only controller: alone it can't make a topic", n),
-			"Set it to 1, or start enough brokers before topics are made.")
+	if n := x.cfg.Int(setting.DefaultReplicationFactor); n > 1 && x.isSingleNode() {
+		x.add(Warning, "replication", x.keyLocation("default.replication.factor"),
+			fmt.Sprintf("default.replication.factor=%d, but the configuration names no other node, and one broker cannot create such topics", n),
+			"Set default.replication.factor=1, or start enough brokers before topics are created.")
 	}
 }
 
-// alone tells that nothing in the configuration speaks of another node.
-func (x *examination) alone() bool {
+// isSingleNode reports whether this is a combined node whose configuration names no other node.
+func (x *examination) isSingleNode() bool {
 	if !x.cfg.Broker || !x.cfg.Controller {
 		return false
 	}
@@ -175,21 +175,21 @@ func (x *examination) alone() bool {
 	return len(x.cfg.Voters) == 1 || len(x.cfg.BootstrapServers) == 1
 }
 
-// jvmVariables are what Apache's scripts give the JVM.
-var jvmVariables = [...]struct{ name, do string }{
-	{"KAFKA_HEAP_OPTS", "There is no heap to size: kalda.memory.limit bounds memory."},
-	{"KAFKA_JVM_PERFORMANCE_OPTS", "Nothing takes its place."},
-	{"KAFKA_GC_LOG_OPTS", "Nothing takes its place."},
-	{"KAFKA_JMX_OPTS", "Metrics are at kalda.http.listener, under /metrics."},
-	{"JMX_PORT", "Metrics are at kalda.http.listener, under /metrics."},
-	{"KAFKA_OPTS", "Only the system properties in docs/security.md have an effect; agents have none."},
-	{"KAFKA_LOG4J_OPTS", "The level of logging is kalda.log.level."},
+// jvmVariables are the environment variables that Apache's scripts pass to the JVM, each with its advice.
+var jvmVariables = [...]struct{ name, advice string }{
+	{"KAFKA_HEAP_OPTS", "The variable is ignored. To limit memory, set kalda.memory.limit."},
+	{"KAFKA_JVM_PERFORMANCE_OPTS", "The variable is ignored, and needs no replacement."},
+	{"KAFKA_GC_LOG_OPTS", "The variable is ignored, and needs no replacement."},
+	{"KAFKA_JMX_OPTS", "There is no JMX. Read the metrics from /metrics on kalda.http.listener."},
+	{"JMX_PORT", "There is no JMX. Read the metrics from /metrics on kalda.http.listener."},
+	{"KAFKA_OPTS", "Only the system properties listed in docs/security.md have an effect. Java agents are ignored."},
+	{"KAFKA_LOG4J_OPTS", "The variable is ignored. To change the log level, set kalda.log.level."},
 }
 
-func (x *examination) environment() {
+func (x *examination) checkJVMVariables() {
 	for _, v := range jvmVariables {
 		if x.host.Getenv(v.name) != "" {
-			x.add(Info, "jvm", "environment: "+v.name, v.name+" is set, and there is no JVM", v.do)
+			x.add(Info, "jvm", "environment: "+v.name, v.name+" is set, but Kalda does not run on a JVM", v.advice)
 		}
 	}
 }

@@ -17,18 +17,18 @@ import (
 	"github.com/kalda/kalda/internal/zookeeper/security"
 )
 
-// Volume is the file system that a folder is on.
+// Volume describes the file system that holds a directory.
 type Volume struct {
 	Kind        string // ext4, nfs, ...; 0x... when it has no known name
-	Free, Total uint64 // bytes, free to who asks
-	FreeFiles   uint64
-	Files       uint64 // 0: the file system doesn't count them
+	Free, Total uint64 // bytes; Free is what an unprivileged user may use
+	FreeInodes  uint64 // free inodes
+	Inodes      uint64 // all inodes; 0 if the file system does not count them
 	ReadOnly    bool
 }
 
-// Host is what checks ask of the machine and the network.
+// Host is the checks' access to the machine and the network. Tests replace its functions.
 type Host struct {
-	Network  transport.Network // to ZooKeeper and Kafka; nil: the operating system's
+	Network  transport.Network // to ZooKeeper and Kafka; nil for the operating system's
 	FS       vfs.FS
 	Now      func() time.Time
 	Getenv   func(string) string
@@ -36,18 +36,20 @@ type Host struct {
 	Lookup   func(ctx context.Context, name string) ([]string, error)
 	Dial     func(ctx context.Context, addr string) error
 	Listen   func(addr string) error
-	Date     func(ctx context.Context, addr string) (time.Time, error) // by an HTTP server's clock
+	HTTPDate func(ctx context.Context, addr string) (time.Time, error) // the Date header of an HTTP server
 	// AskVote asks an election port for its vote.
 	AskVote func(ctx context.Context, addr string, q *security.Quorum) (jute.Notification, error)
-	// Ask sends one Kafka request.
-	Ask func(ctx context.Context, via transport.Network, addr string, req kmsg.Request) (kmsg.Response, error)
+	// SendRequest sends one Kafka request.
+	SendRequest func(
+		ctx context.Context, via transport.Network, addr string, req kmsg.Request,
+	) (kmsg.Response, error)
 
-	Descriptors func() (uint64, error)                            // how many files a process may have open
-	Synced      func() (bool, error)                              // the clock is kept by a time service
-	Volume      func(path string) (Volume, error)                 // of an existing folder
-	Writable    func(path string) error                           // may this user write there
-	Holder      func(file string) (pid int, held bool, err error) // of a lock file
-	Process     func(pid int) string                              // its command line, if it can be seen
+	OpenFileLimit func() (uint64, error)                            // how many files a process may have open
+	ClockSynced   func() (bool, error)                              // whether a time service sets the clock
+	Volume        func(path string) (Volume, error)                 // of an existing directory
+	Writable      func(path string) error                           // nil if this user may write there
+	LockHolder    func(file string) (pid int, held bool, err error) // the process that has locked a file
+	CommandLine   func(pid int) string                              // "" if the process is not visible
 }
 
 func (h *Host) network() transport.Network {
@@ -59,14 +61,14 @@ func (h *Host) network() transport.Network {
 
 const dialTimeout = 3 * time.Second
 
-// ThisHost asks the machine this runs on.
-func ThisHost() *Host {
+// LocalHost returns the Host for the machine that this process runs on.
+func LocalHost() *Host {
 	return &Host{
 		FS: vfs.OS(), Now: time.Now, Getenv: os.Getenv, Hostname: sync.OnceValues(fullHostName),
-		Lookup: net.DefaultResolver.LookupHost, Dial: dial, Listen: listen, Date: date,
-		Descriptors: descriptors, Synced: synced, Volume: volume, Writable: writable, Holder: holder,
-		Process: process, AskVote: askVote, Ask: ask,
-	}
+		Lookup: net.DefaultResolver.LookupHost, Dial: tryDial, Listen: tryListen, HTTPDate: httpDate,
+		OpenFileLimit: openFileLimit, ClockSynced: clockSynced, Volume: statVolume, Writable: checkWritable,
+		LockHolder: lockHolder, CommandLine: commandLine, AskVote: askVote, SendRequest: sendKafkaRequest,
+	} // checkHostNames reports a name that does not resolve.
 }
 
 func fullHostName() (string, error) {
@@ -77,7 +79,7 @@ func fullHostName() (string, error) {
 	return host, err
 }
 
-func dial(ctx context.Context, addr string) error {
+func tryDial(ctx context.Context, addr string) error {
 	ctx, cancel := context.WithTimeout(ctx, dialTimeout)
 	defer cancel()
 	c, err := transport.OS().Dial(ctx, addr)
@@ -87,8 +89,8 @@ func dial(ctx context.Context, addr string) error {
 	return c.Close()
 }
 
-// listen finds out whether an address is free, for the blink of an eye.
-func listen(addr string) error {
+// tryListen finds out whether an address is free, by binding it and closing it at once.
+func tryListen(addr string) error {
 	var lc net.ListenConfig
 	l, err := lc.Listen(context.Background(), "tcp", addr)
 	if err != nil {
@@ -97,7 +99,7 @@ func listen(addr string) error {
 	return l.Close()
 }
 
-func date(ctx context.Context, addr string) (time.Time, error) {
+func httpDate(ctx context.Context, addr string) (time.Time, error) {
 	ctx, cancel := context.WithTimeout(ctx, dialTimeout)
 	defer cancel()
 	req, err := http.NewRequestWithContext(ctx, http.MethodGet, "http://"+addr+"/health/live", http.NoBody)
@@ -112,7 +114,9 @@ func date(ctx context.Context, addr string) (time.Time, error) {
 	return http.ParseTime(resp.Header.Get("Date"))
 }
 
-func ask(ctx context.Context, via transport.Network, addr string, req kmsg.Request) (kmsg.Response, error) {
+func sendKafkaRequest(
+	ctx context.Context, via transport.Network, addr string, req kmsg.Request,
+) (kmsg.Response, error) {
 	ctx, cancel := context.WithTimeout(ctx, dialTimeout)
 	defer cancel()
 	client := peer.New(peer.Config{Addr: peer.At(addr), Network: via, ClientID: "doctor"})

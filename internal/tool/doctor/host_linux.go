@@ -9,22 +9,22 @@ import (
 	"syscall"
 )
 
-func descriptors() (uint64, error) {
+func openFileLimit() (uint64, error) {
 	var r syscall.Rlimit
 	err := syscall.Getrlimit(syscall.RLIMIT_NOFILE, &r)
 	return r.Cur, err
 }
 
-// synced asks the kernel whether something disciplines its clock.
-func synced() (bool, error) {
+// clockSynced asks the kernel whether a time service keeps its clock synchronized.
+func clockSynced() (bool, error) {
 	const unsynced = 0x40
 	var t syscall.Timex
 	_, err := syscall.Adjtimex(&t)
 	return t.Status&unsynced == 0, err
 }
 
-// kindOf names a file system by its magic number (statfs(2)).
-func kindOf(magic uint32) string {
+// fileSystemName names a file system by its magic number (statfs(2)).
+func fileSystemName(magic uint32) string {
 	switch magic {
 	case 0xef53:
 		return "ext4"
@@ -64,25 +64,25 @@ func kindOf(magic uint32) string {
 	return fmt.Sprintf("%#x", magic)
 }
 
-func volume(path string) (Volume, error) {
+func statVolume(path string) (Volume, error) {
 	const readOnly = 1
 	var s syscall.Statfs_t
 	if err := syscall.Statfs(path, &s); err != nil {
 		return Volume{}, err
 	}
 	return Volume{
-		Kind: kindOf(uint32(s.Type)), Free: s.Bavail * uint64(s.Bsize), Total: s.Blocks * uint64(s.Bsize),
-		FreeFiles: s.Ffree, Files: s.Files, ReadOnly: s.Flags&readOnly != 0,
+		Kind: fileSystemName(uint32(s.Type)), Free: s.Bavail * uint64(s.Bsize), Total: s.Blocks * uint64(s.Bsize),
+		FreeInodes: s.Ffree, Inodes: s.Files, ReadOnly: s.Flags&readOnly != 0,
 	}, nil
 }
 
-func writable(path string) error {
+func checkWritable(path string) error {
 	const write, search = 2, 1
 	return syscall.Access(path, write|search)
 }
 
-// holder asks who holds a lock, without taking it.
-func holder(file string) (pid int, held bool, err error) {
+// lockHolder returns the process that holds a lock file, without taking the lock.
+func lockHolder(file string) (pid int, held bool, err error) {
 	f, err := os.Open(file)
 	if err != nil {
 		return 0, false, err
@@ -95,7 +95,7 @@ func holder(file string) (pid int, held bool, err error) {
 	return int(lk.Pid), lk.Type != syscall.F_UNLCK, nil
 }
 
-func process(pid int) string {
+func commandLine(pid int) string {
 	b, err := os.ReadFile("/proc/" + strconv.Itoa(pid) + "/cmdline")
 	if err != nil {
 		return ""

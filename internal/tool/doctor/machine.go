@@ -11,116 +11,118 @@ import (
 	"github.com/kalda/kalda/internal/config/setting"
 )
 
-// baseFiles are for listeners, locks, checkpoints and the metadata log.
-const baseFiles = 64
+// baseOpenFiles is the number of files that a node needs for listeners, locks, checkpoints and the metadata
+// log.
+const baseOpenFiles = 64
 
-// spareFiles are for connections, when their number isn't bounded.
-const spareFiles = 4096
+// assumedConnections is the number of connections to plan for if max.connections is not set.
+const assumedConnections = 4096
 
-// limits holds the number of open files that a process may have against what the data needs.
-func (x *examination) limits() {
-	n, err := x.host.Descriptors()
+// checkOpenFileLimit compares the process's limit on open files with what the partitions and connections
+// need.
+func (x *examination) checkOpenFileLimit() {
+	limit, err := x.host.OpenFileLimit()
 	if errors.Is(err, errors.ErrUnsupported) {
 		return
 	}
 	if err != nil {
-		x.add(Info, "limits", "RLIMIT_NOFILE", "the limit of open files can't be told: "+err.Error(), "Look at ulimit -n.")
+		x.add(Info, "limits", "RLIMIT_NOFILE", "cannot determine the limit on open files: "+err.Error(), "Check the limit with ulimit -n.")
 		return
 	}
-	conns := uint64(spareFiles)
+	conns := uint64(assumedConnections)
 	if max := x.cfg.Int(setting.MaxConnections); max > 0 && max < 1<<31-1 {
 		conns = uint64(max)
 	}
 	// A busy partition keeps a segment open. Logs take at most half of the limit, and reopen files beyond it.
-	need := uint64(x.logs) + max(uint64(x.logs), conns+baseFiles)
-	x.checked(fmt.Sprintf("open files: %d allowed, %d partitions", n, x.logs),
+	need := uint64(x.partitionCount) + max(uint64(x.partitionCount), conns+baseOpenFiles)
+	x.recordCheck(fmt.Sprintf("open files: %d allowed, %d partitions", limit, x.partitionCount),
 		problemAt("limits", "RLIMIT_NOFILE"))
-	do := fmt.Sprintf("Allow at least %d: LimitNOFILE= in the systemd unit, nofile in /etc/security/limits.conf, or --ulimit nofile= of the container.", need)
+	advice := fmt.Sprintf("Raise the limit to at least %d with LimitNOFILE= in the systemd unit, nofile in /etc/security/limits.conf, or the container's --ulimit nofile=.", need)
 	switch {
-	case n < baseFiles:
+	case limit < baseOpenFiles:
 		x.add(Error, "limits", "RLIMIT_NOFILE",
-			fmt.Sprintf("%d open files are allowed, which is too few to run a node", n), do)
-	case n < need:
-		x.add(Warning, "limits", "RLIMIT_NOFILE", fmt.Sprintf("%d open files are allowed; %d partitions and %d connections need up to %d, or else logs are slower and connections are limited",
-			n, x.logs, conns, need), do)
+			fmt.Sprintf("the limit of %d open files is too low to run a node", limit), advice)
+	case limit < need:
+		x.add(Warning, "limits", "RLIMIT_NOFILE", fmt.Sprintf("the limit is %d open files, but %d partitions and %d connections need up to %d; below that, logs are slower and connections are limited",
+			limit, x.partitionCount, conns, need), advice)
 	}
 }
 
-// memory holds what requests may take against the memory limit.
-func (x *examination) memory() {
+// checkMemoryLimit compares the memory that requests may use with kalda.memory.limit.
+func (x *examination) checkMemoryLimit() {
 	limit := x.cfg.Int64(setting.KaldaMemoryLimit)
 	if limit <= 0 {
 		return
 	}
 	if n := x.cfg.Int64(setting.QueuedMaxRequestBytes); n > limit/2 {
-		x.add(Warning, "limits", x.file("queued.max.request.bytes"),
-			fmt.Sprintf("requests may take %s, and all memory is %s: there isn't room for both and the rest", size(uint64(n)), size(uint64(limit))),
-			"Remove it, for a quarter of kalda.memory.limit, or set it to at most half of that.")
+		x.add(Warning, "limits", x.keyLocation("queued.max.request.bytes"),
+			fmt.Sprintf("queued requests may use %s, which is more than half of kalda.memory.limit (%s) and leaves too little for the rest of the node", formatBytes(uint64(n)), formatBytes(uint64(limit))),
+			"Set queued.max.request.bytes to at most half of kalda.memory.limit, or remove it to get the default of a quarter.")
 	}
 	if n := int64(x.cfg.Int(setting.SocketRequestMaxBytes)); n > limit/2 {
-		x.add(Warning, "limits", x.file("socket.request.max.bytes"),
-			fmt.Sprintf("it is %s, and requests of more than half of kalda.memory.limit (%s) are refused", size(uint64(n)), size(uint64(limit))),
+		x.add(Warning, "limits", x.keyLocation("socket.request.max.bytes"),
+			fmt.Sprintf("socket.request.max.bytes is %s, but requests larger than half of kalda.memory.limit (%s) are refused", formatBytes(uint64(n)), formatBytes(uint64(limit))),
 			"Raise kalda.memory.limit to twice the largest request, or lower socket.request.max.bytes.")
 	}
 }
 
-// maxAhead is how far a file's time may be ahead of the clock.
-const maxAhead = time.Minute
+// maxFileTimeSkew is how far a file's modification time may be ahead of the clock.
+const maxFileTimeSkew = time.Minute
 
-// clock finds a clock that nobody keeps, or that can't be right.
-func (x *examination) clock() {
+// checkClock reports a clock that is clearly wrong, or that no time service synchronizes.
+func (x *examination) checkClock() {
 	now := x.host.Now()
 	if now.Year() < 2024 {
-		x.add(Error, "clock", "system clock", "it is "+now.Format(time.DateTime)+" here, which can't be: retention and record timestamps go by it",
+		x.add(Error, "clock", "system clock", "the clock is wrong: it shows "+now.Format(time.DateTime)+", and retention and record timestamps depend on it",
 			"Set the clock, and run a time service (chrony, systemd-timesyncd).")
 	}
-	ok, err := x.host.Synced()
+	ok, err := x.host.ClockSynced()
 	if err == nil && !ok {
-		x.add(Info, "clock", "system clock", "the kernel says that no time service keeps the clock (a container may not see it)", "Run a time service (chrony, systemd-timesyncd) on the machine.")
+		x.add(Info, "clock", "system clock", "the kernel reports that no time service synchronizes the clock (inside a container this may be inaccurate)", "Run a time service (chrony, systemd-timesyncd) on the machine.")
 	}
-	// Even the remark counts here: a clock that no service keeps is not known to be right.
-	x.checked("clock", func(f Finding) bool { return f.Check == "clock" })
+	// Even a remark fails this check, because an unsynchronized clock is not known to be right.
+	x.recordCheck("clock", func(f Finding) bool { return f.Check == "clock" })
 }
 
-// ahead tells of a file from the future.
-func (x *examination) ahead(file string, t time.Time) {
-	if d := t.Sub(x.host.Now()); d > maxAhead {
-		x.add(Warning, "clock", file, fmt.Sprintf("the newest file was written %s from now: the clock went back, or this machine's differs from the file server's", d.Round(time.Second)),
-			"Set the clock right before the node starts: retention by time goes by it.")
+// checkFileTime reports a file whose modification time is in the future.
+func (x *examination) checkFileTime(file string, t time.Time) {
+	if d := t.Sub(x.host.Now()); d > maxFileTimeSkew {
+		x.add(Warning, "clock", file, fmt.Sprintf("the newest file's modification time is %s in the future: the clock was set back, or differs from the file server's", d.Round(time.Second)),
+			"Correct the clock before you start the node, because time-based retention depends on it.")
 	}
 }
 
-// Least free space, as a share of the volume and in bytes.
+// Thresholds for the free space of a volume.
 const (
-	leastShare = 20 // one in
-	leastFree  = 1 << 30
-	noneFree   = 64 << 20
+	lowSpaceDivisor = 20       // Less than 1/20 of the space or inodes is a warning.
+	lowSpaceBytes   = 1 << 30  // Fewer bytes are a warning.
+	diskFullBytes   = 64 << 20 // Fewer bytes are an error.
 )
 
-// volumes looks at the file systems under the folders.
-func (x *examination) volumes() {
-	for _, dir := range x.directories() {
-		at, err := existing(x.host.FS.Stat, dir)
+// checkVolumes checks the file systems that hold the data directories.
+func (x *examination) checkVolumes() {
+	for _, dir := range x.dataDirs() {
+		at, err := nearestExisting(x.host.FS.Stat, dir)
 		if err != nil {
-			continue // folders tells
+			continue // checkDataDirs reports it.
 		}
 		v, err := x.host.Volume(at)
 		if errors.Is(err, errors.ErrUnsupported) {
 			return
 		}
 		if err != nil {
-			x.add(Warning, "disk", dir, "its file system can't be told: "+err.Error(), "Look at df.")
+			x.add(Warning, "disk", dir, "cannot examine the directory's file system: "+err.Error(), "Check its free space with df.")
 			continue
 		}
-		x.checked(fmt.Sprintf("disk of %s: %s, %s of %s free", dir, v.Kind, size(v.Free), size(v.Total)),
+		x.recordCheck(fmt.Sprintf("disk of %s: %s, %s of %s free", dir, v.Kind, formatBytes(v.Free), formatBytes(v.Total)),
 			problemAt("disk", dir))
-		x.space(dir, &v)
-		x.kind(dir, &v)
+		x.checkFreeSpace(dir, &v)
+		x.checkFileSystemKind(dir, &v)
 	}
 }
 
-// directories are all folders of the node.
-func (x *examination) directories() []string {
+// dataDirs returns the node's log directories and its metadata directory.
+func (x *examination) dataDirs() []string {
 	dirs := slices.Clone(x.cfg.LogDirs)
 	if !slices.Contains(dirs, x.cfg.MetadataLogDir) {
 		dirs = append(dirs, x.cfg.MetadataLogDir)
@@ -128,8 +130,8 @@ func (x *examination) directories() []string {
 	return dirs
 }
 
-// existing is the nearest ancestor of dir that is there.
-func existing(stat func(string) (fs.FileInfo, error), dir string) (string, error) {
+// nearestExisting returns dir if it exists, and otherwise its nearest ancestor that does.
+func nearestExisting(stat func(string) (fs.FileInfo, error), dir string) (string, error) {
 	for {
 		_, err := stat(dir)
 		up := filepath.Dir(dir)
@@ -140,36 +142,36 @@ func existing(stat func(string) (fs.FileInfo, error), dir string) (string, error
 	}
 }
 
-func (x *examination) space(dir string, v *Volume) {
-	const do = "Make room, or shorten retention (log.retention.bytes, log.retention.hours)."
+func (x *examination) checkFreeSpace(dir string, v *Volume) {
+	const advice = "Free disk space, or shorten retention (log.retention.bytes, log.retention.hours)."
 	switch {
 	case v.ReadOnly:
-		x.add(Error, "disk", dir, "the file system is mounted read-only", "Mount it writable; look at dmesg for why it isn't: a disk error does that.")
-	case v.Free < noneFree:
-		x.add(Error, "disk", dir, size(v.Free)+" are free: the disk is as good as full", do)
-	case v.Free < leastFree || v.Free < v.Total/leastShare:
-		x.add(Warning, "disk", dir, fmt.Sprintf("%s of %s are free", size(v.Free), size(v.Total)), do)
+		x.add(Error, "disk", dir, "the file system is mounted read-only", "Check dmesg first, because a disk error can cause this. Then remount the file system writable.")
+	case v.Free < diskFullBytes:
+		x.add(Error, "disk", dir, "the disk is almost full: only "+formatBytes(v.Free)+" are free", advice)
+	case v.Free < lowSpaceBytes || v.Free < v.Total/lowSpaceDivisor:
+		x.add(Warning, "disk", dir, fmt.Sprintf("disk space is low: %s of %s are free", formatBytes(v.Free), formatBytes(v.Total)), advice)
 	}
-	if v.Files > 0 && v.FreeFiles < v.Files/leastShare {
-		x.add(Warning, "disk", dir, fmt.Sprintf("%d of %d inodes are free", v.FreeFiles, v.Files),
-			"Make room for more files, or use fewer and larger segments.")
+	if v.Inodes > 0 && v.FreeInodes < v.Inodes/lowSpaceDivisor {
+		x.add(Warning, "disk", dir, fmt.Sprintf("only %d of %d inodes are free", v.FreeInodes, v.Inodes),
+			"Delete unneeded files from this file system, or use fewer and larger segments.")
 	}
 }
 
-func (x *examination) kind(dir string, v *Volume) {
+func (x *examination) checkFileSystemKind(dir string, v *Volume) {
 	switch v.Kind {
 	case "nfs", "smb", "ceph", "9p", "afs", "lustre", "gfs2", "ocfs2", "fuse":
-		x.add(Warning, "disk", dir, "it is on a network file system ("+v.Kind+"): locks, syncs and renames may not hold what they promise, and every write waits for the network", "Use a local disk.")
+		x.add(Warning, "disk", dir, "the directory is on a network file system ("+v.Kind+"), where locks, syncs and renames may be unreliable and every write waits for the network", "Use a local disk.")
 	case "tmpfs", "ramfs":
-		x.add(Warning, "disk", dir, "it is in memory ("+v.Kind+"): all of it is gone after a restart of the machine",
-			"Use a disk, unless that is meant.")
+		x.add(Warning, "disk", dir, "the directory is in memory ("+v.Kind+"), so its data is lost when the machine restarts",
+			"Use a disk, unless the data is meant to be temporary.")
 	case "overlay":
-		x.add(Warning, "disk", dir, "it is in a container's own layer (overlay): it is slow and goes with the container",
-			"Mount a volume there.")
+		x.add(Warning, "disk", dir, "the directory is in the container's writable layer (overlay), which is slow and is deleted with the container",
+			"Mount a volume at this path.")
 	}
 }
 
-func size(n uint64) string {
+func formatBytes(n uint64) string {
 	units := []string{"B", "KiB", "MiB", "GiB", "TiB", "PiB"}
 	f, i := float64(n), 0
 	for f >= 1024 && i < len(units)-1 {

@@ -17,8 +17,8 @@ import (
 
 func hostPort(host string, port int) string { return net.JoinHostPort(host, strconv.Itoa(port)) }
 
-// names resolves every host that the configuration names.
-func (x *examination) names(ctx context.Context) {
+// checkHostNames resolves every host that the configuration names.
+func (x *examination) checkHostNames(ctx context.Context) {
 	for _, v := range x.cfg.Voters {
 		x.resolve(ctx, "controller.quorum.voters", v.Host)
 	}
@@ -33,20 +33,20 @@ func (x *examination) names(ctx context.Context) {
 	advertised := slices.Concat(x.cfg.Advertised, x.cfg.AdvertisedControllers)
 	for _, l := range advertised {
 		if l.Host != "" {
-			x.advertised(ctx, l)
+			x.checkAdvertisedHost(ctx, l)
 		}
 	}
-	unnamed := func(l config.Listener) bool { // A static voter's first listener is reached at its entry instead.
+	unnamed := func(l config.Listener) bool { // A static voter's first listener has its host in the voter list.
 		listed := len(x.cfg.Voters) > 0 && slices.Index(x.cfg.ControllerListenerNames, l.Name) == 0
 		return namedHosts(l.Host) == nil && !listed
 	}
 	if slices.ContainsFunc(advertised, unnamed) {
-		x.ownName(ctx)
+		x.checkOwnHostName(ctx)
 	}
-	x.checked("names of hosts", problemIn("names"))
+	x.recordCheck("host names", problemIn("names"))
 }
 
-// resolve returns a host's addresses, or tells that it has none.
+// resolve returns a host's IP addresses, and adds a finding if it has none.
 func (x *examination) resolve(ctx context.Context, key, host string) []string {
 	if host == "" {
 		return nil
@@ -58,45 +58,45 @@ func (x *examination) resolve(ctx context.Context, key, host string) []string {
 	defer cancel()
 	addrs, err := x.host.Lookup(ctx, host)
 	if err != nil || len(addrs) == 0 {
-		x.once(Error, "names", x.file(key), fmt.Sprintf("%s doesn't resolve: %v", host, reason(err)),
-			"Correct the name, or make it known to DNS or /etc/hosts of this and every other machine.")
+		x.addOnce(Error, "names", x.keyLocation(key), fmt.Sprintf("the host name %s does not resolve: %v", host, rootCause(err)),
+			"Correct the name, or add it to DNS or to /etc/hosts on every machine.")
 	}
 	return addrs
 }
 
-// reason is an error's last part: what the system said.
-func reason(err error) error {
+// rootCause returns the system's or the resolver's own error, without the operation and address around it.
+func rootCause(err error) error {
 	var dns *net.DNSError
-	var no syscall.Errno
+	var errno syscall.Errno
 	switch {
 	case errors.As(err, &dns):
 		return errors.New(dns.Err)
-	case errors.As(err, &no):
-		return no
+	case errors.As(err, &errno):
+		return errno
 	}
 	return err
 }
 
-// once adds a finding that isn't there yet.
-func (x *examination) once(s Severity, check, where, what, do string) {
-	if f := (Finding{s, check, what, where, do}); !slices.Contains(x.Findings, f) {
+// addOnce adds a finding unless the report already has an identical one.
+func (x *examination) addOnce(s Severity, check, where, what, advice string) {
+	if f := (Finding{s, check, what, where, advice}); !slices.Contains(x.Findings, f) {
 		x.Findings = append(x.Findings, f)
 	}
 }
 
-func (x *examination) advertised(ctx context.Context, l config.Listener) {
+func (x *examination) checkAdvertisedHost(ctx context.Context, l config.Listener) {
 	addrs := x.resolve(ctx, "advertised.listeners", l.Host)
-	if len(addrs) == 0 || x.alone() || slices.ContainsFunc(addrs, remote) {
+	if len(addrs) == 0 || x.isSingleNode() || slices.ContainsFunc(addrs, isNonLoopback) {
 		return
 	}
 	severity := Warning
 	if x.allOnLoopback() {
 		severity = Info
 	}
-	x.once(severity, "names", x.file("advertised.listeners"),
-		fmt.Sprintf("%s advertises the loopback host %s: other machines that dial it reach themselves",
+	x.addOnce(severity, "names", x.keyLocation("advertised.listeners"),
+		fmt.Sprintf("listener %s advertises the loopback host %s, so other machines would connect to themselves",
 			l.Name, l.Host),
-		"Unless the cluster and its clients share this machine, advertise a name that others reach it by.")
+		"Advertise a name that other machines can reach, unless the cluster and all its clients run on this machine.")
 }
 
 // allOnLoopback reports whether the configuration names controllers, and all of them on this machine.
@@ -108,72 +108,73 @@ func (x *examination) allOnLoopback() bool {
 	})
 }
 
-func remote(addr string) bool {
+func isNonLoopback(addr string) bool {
 	a, err := netip.ParseAddr(addr)
 	return err == nil && !a.IsLoopback()
 }
 
-// ownName checks what is registered when the operator named no host.
-func (x *examination) ownName(ctx context.Context) {
+// checkOwnHostName checks the machine's host name, which a listener without a host advertises.
+func (x *examination) checkOwnHostName(ctx context.Context) {
 	name, err := x.host.Hostname()
 	if err != nil {
-		x.add(Warning, "names", "hostname", "this machine's name can't be told: "+err.Error(), "Set advertised.listeners.")
+		x.add(Warning, "names", "hostname", "cannot determine this machine's host name: "+err.Error(), "Set a host in advertised.listeners.")
 		return
 	}
 	addrs, err := x.host.Lookup(ctx, name)
 	if err != nil || len(addrs) == 0 {
-		x.once(x.unlessAlone(Error), "names", "hostname", fmt.Sprintf("advertised.listeners names no host, so this machine's name is registered, and %s doesn't resolve", name),
-			"Set advertised.listeners to what clients and other nodes reach this one by.")
-	} else if !slices.ContainsFunc(addrs, remote) && !x.alone() {
-		x.once(Warning, "names", "hostname", fmt.Sprintf("advertised.listeners names no host, so this machine's name is registered, and %s is %s here", name, strings.Join(addrs, ", ")),
-			"Set advertised.listeners to what clients and other nodes reach this one by.")
+		x.addOnce(x.infoIfSingleNode(Error), "names", "hostname", fmt.Sprintf("advertised.listeners names no host, so the node advertises this machine's name, %s, which does not resolve", name),
+			"Set advertised.listeners to an address that clients and other nodes can reach.")
+	} else if !slices.ContainsFunc(addrs, isNonLoopback) && !x.isSingleNode() {
+		x.addOnce(Warning, "names", "hostname", fmt.Sprintf("advertised.listeners names no host, so the node advertises this machine's name, %s, which resolves only to loopback (%s)", name, strings.Join(addrs, ", ")),
+			"Set advertised.listeners to an address that clients and other nodes can reach.")
 	}
 }
 
-// unlessAlone is s, or a mere remark on a single node: it tells clients the address that they dialled.
-func (x *examination) unlessAlone(s Severity) Severity {
-	if x.alone() {
+// infoIfSingleNode returns s, or Info on a single node, which advertises to each client the address that the
+// client connected to.
+func (x *examination) infoIfSingleNode(s Severity) Severity {
+	if x.isSingleNode() {
 		return Info
 	}
 	return s
 }
 
-// ports tries to bind what the node will bind.
-func (x *examination) ports() {
+// checkPorts tries to bind every address that the node listens on.
+func (x *examination) checkPorts() {
 	for _, list := range [][]config.Listener{x.cfg.BrokerListeners, x.cfg.ControllerListeners} {
 		for _, l := range list {
 			if l.Port != 0 {
-				x.bind("listeners", l.Name, hostPort(l.Host, l.Port))
+				x.checkBind("listeners", l.Name, hostPort(l.Host, l.Port))
 			}
 		}
 	}
 	if h := x.cfg.HTTPListener; h != "" && !strings.HasSuffix(h, ":0") {
-		x.bind("kalda.http.listener", "HTTP", h)
+		x.checkBind("kalda.http.listener", "HTTP", h)
 	}
-	x.checked("ports of listeners", func(f Finding) bool { // A host that does not resolve was not bound.
-		return problemIn("ports")(f) || problemAt("names", x.file("listeners"))(f)
+	x.recordCheck("listener ports", func(f Finding) bool { // A host that does not resolve was not bound.
+		return problemIn("ports")(f) || problemAt("names", x.keyLocation("listeners"))(f)
 	})
 }
 
-func (x *examination) bind(key, name, addr string) {
+func (x *examination) checkBind(key, name, addr string) {
 	err := x.host.Listen(addr)
 	switch {
 	case err == nil:
-	case errors.Is(err, platform.ErrAddrInUse) && len(x.busy) > 0:
-		// by the node that runs on this data, which locks has told already
+	case errors.Is(err, platform.ErrAddrInUse) && len(x.lockedDirs) > 0:
+		// The port presumably belongs to the running node, which checkLocks has reported.
 	case errors.Is(err, platform.ErrAddrInUse):
-		x.add(Error, "ports", x.file(key), fmt.Sprintf("%s can't listen on %s: the port is taken", name, addr),
-			"Find who has it (ss -ltnp), stop it, or choose another port.")
+		x.add(Error, "ports", x.keyLocation(key), fmt.Sprintf("listener %s cannot bind %s: the port is already in use", name, addr),
+			"Stop the process that uses the port (ss -ltnp shows it), or choose another port.")
 	case errors.Is(err, platform.ErrAddrNotAvail):
-		x.add(Error, "ports", x.file(key), fmt.Sprintf("%s can't listen on %s: no interface of this machine has that address", name, addr),
-			"Listen on 0.0.0.0 or on an address of this machine; tell clients another one with advertised.listeners.")
+		x.add(Error, "ports", x.keyLocation(key), fmt.Sprintf("listener %s cannot bind %s: no interface of this machine has that address", name, addr),
+			"Listen on 0.0.0.0 or on an address of this machine. To give clients a different address, set advertised.listeners.")
 	case errors.Is(err, syscall.EACCES):
-		x.add(Error, "ports", x.file(key), fmt.Sprintf("%s can't listen on %s: not allowed", name, addr),
-			"Choose a port from 1024 up, or grant CAP_NET_BIND_SERVICE.")
+		x.add(Error, "ports", x.keyLocation(key), fmt.Sprintf("listener %s cannot bind %s: permission denied", name, addr),
+			"Choose a port of 1024 or higher, or grant CAP_NET_BIND_SERVICE.")
 	default:
-		if _, dns := errors.AsType[*net.DNSError](err); !dns { // names tells that
-			x.add(Error, "ports", x.file(key), fmt.Sprintf("%s can't listen on %s: %v", name, addr, reason(err)),
-				"Correct the listener.")
+		if _, dns := errors.AsType[*net.DNSError](err); !dns { // checkHostNames reports those.
+			x.add(Error, "ports", x.keyLocation(key), fmt.Sprintf("listener %s cannot bind %s: %v", name, addr, rootCause(err)),
+				"Correct the listener's address.")
 		}
 	}
 }

@@ -8,8 +8,8 @@ import (
 	"strings"
 )
 
-// Text writes the report for people: the worst first.
-func (r *Report) Text(w io.Writer, verbose bool) {
+// WriteText writes the report for people, with the most serious findings first.
+func (r *Report) WriteText(w io.Writer, verbose bool) {
 	if verbose {
 		for _, line := range r.Checked {
 			label := "checked"
@@ -32,8 +32,8 @@ func (r *Report) sorted() []Finding {
 	return all
 }
 
-// JSON writes the report for programs.
-func (r *Report) JSON(w io.Writer) error {
+// WriteJSON writes the report for programs.
+func (r *Report) WriteJSON(w io.Writer) error {
 	e := json.NewEncoder(w)
 	e.SetIndent("", "  ")
 	e.SetEscapeHTML(false)

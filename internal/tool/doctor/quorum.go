@@ -37,25 +37,26 @@ func (x *examination) controllerAddrs() (addrs []string) {
 	return addrs
 }
 
-// controllers checks that the configured controllers form one quorum of this node's cluster.
-func (x *examination) controllers(ctx context.Context) {
+// checkControllers checks that the configured controllers form one quorum of this node's cluster.
+func (x *examination) checkControllers(ctx context.Context) {
 	x.checkVoterAddresses()
 	addrs, voters := x.controllerAddrs(), x.recordedVoters()
 	x.checkOwnVoter(voters)
-	leaders, answered := x.askControllers(ctx, voters)
+	leaders, answered := x.findLeaders(ctx, voters)
 	switch {
 	case len(leaders) > 1:
-		x.add(Error, "quorum", few(addrs), fmt.Sprintf("the controllers name different leaders: %v", leaders),
-			"If this lasts, they are separate clusters. "+
-				"Only one node may be formatted with --standalone, and all need the same controller.quorum.voters.")
-	case len(leaders) == 0 && (answered || len(x.busy) > 0 && (len(addrs) > 0 || len(voters) > 1)):
+		x.add(Error, "quorum", abbreviateList(addrs), fmt.Sprintf("the controllers name different leaders: %v", leaders),
+			"Run the doctor again. If the leaders still differ, the controllers have formed separate clusters. "+
+				"Only one node may be formatted with --standalone, and all nodes need the same controller.quorum.voters.")
+	case len(leaders) == 0 && (answered || len(x.lockedDirs) > 0 && (len(addrs) > 0 || len(voters) > 1)):
 		x.reportNoLeader(addrs, voters)
 	}
 }
 
-// askControllers returns the controllers that lead, and whether any of this cluster has answered. Only a
-// leader's own answer counts, because the others keep naming the last leader that they knew.
-func (x *examination) askControllers(
+// findLeaders returns the ids of the controllers that claim to be the leader, and whether any controller of
+// this cluster answered. Only a leader's own answer counts, because the others keep naming the last leader
+// that they knew.
+func (x *examination) findLeaders(
 	ctx context.Context, voters []record.Voter,
 ) (leaders []int32, answered bool) {
 	var candidates []string
@@ -71,14 +72,14 @@ func (x *examination) askControllers(
 		}
 	}
 	for _, v := range voters {
-		// A recorded address may be another cluster's by now.
+		// A recorded address may belong to another cluster by now.
 		if addr := x.voterAddr(&v); !slices.Contains(x.controllerAddrs(), addr) && x.isOwnController(ctx, addr) {
 			candidates = append(candidates, addr)
 		}
 	}
 	slices.Sort(candidates)
 	for _, addr := range slices.Compact(candidates) {
-		quorum := describeQuorum(x.ask(ctx, x.controllerNetwork(), addr, quorumRequest()))
+		quorum := leaderQuorumState(x.sendRequest(ctx, x.controllerNetwork(), addr, quorumRequest()))
 		if quorum != nil && !slices.Contains(leaders, quorum.LeaderID) {
 			leaders = append(leaders, quorum.LeaderID)
 		}
@@ -87,8 +88,8 @@ func (x *examination) askControllers(
 }
 
 func (x *examination) isOwnController(ctx context.Context, addr string) bool {
-	resp, err := x.ask(ctx, x.controllerNetwork(), addr, controllersRequest())
-	return err == nil && resp.(*kmsg.DescribeClusterResponse).ClusterID == x.cluster
+	resp, err := x.sendRequest(ctx, x.controllerNetwork(), addr, controllersRequest())
+	return err == nil && resp.(*kmsg.DescribeClusterResponse).ClusterID == x.clusterID
 }
 
 func controllersRequest() kmsg.Request {
@@ -97,7 +98,7 @@ func controllersRequest() kmsg.Request {
 
 // checkVoterAddresses finds mistakes in controller.quorum.voters that show without a running cluster.
 func (x *examination) checkVoterAddresses() {
-	where, owners := x.file("controller.quorum.voters"), map[string]int32{}
+	where, owners := x.keyLocation("controller.quorum.voters"), map[string]int32{}
 	for _, v := range x.cfg.Voters {
 		addr := hostPort(v.Host, v.Port)
 		if other, taken := owners[addr]; taken {
@@ -108,7 +109,7 @@ func (x *examination) checkVoterAddresses() {
 		onPort := func(l config.Listener) bool { return l.Port == v.Port }
 		if len(x.cfg.Voters) > 1 && v.ID == x.cfg.NodeID && slices.ContainsFunc(x.cfg.BrokerListeners, onPort) &&
 			!slices.ContainsFunc(slices.Concat(x.cfg.ControllerListeners, x.cfg.AdvertisedControllers), onPort) {
-			x.add(Error, "quorum", where, fmt.Sprintf("voter %d has the port of its broker listener", v.ID),
+			x.add(Error, "quorum", where, fmt.Sprintf("voter %d is listed with the port of its broker listener", v.ID),
 				"Use the port of the listener in controller.listener.names.")
 		}
 	}
@@ -116,25 +117,25 @@ func (x *examination) checkVoterAddresses() {
 
 // describeController returns the answer of a configured controller, or reports why there is none at addr.
 func (x *examination) describeController(ctx context.Context, addr string) *kmsg.DescribeClusterResponse {
-	resp, err := x.ask(ctx, x.controllerNetwork(), addr, controllersRequest())
+	resp, err := x.sendRequest(ctx, x.controllerNetwork(), addr, controllersRequest())
 	if err != nil {
 		severity := Warning
-		if len(x.busy) == 0 && !peer.IsRejected(err) { // The whole cluster may be stopped on purpose.
+		if len(x.lockedDirs) == 0 && !peer.IsRejected(err) { // The whole cluster may be stopped on purpose.
 			severity = Info
 		}
-		x.add(severity, "quorum", addr, "the controller does not answer: "+reason(err).Error(),
-			"Start it, or correct controller.quorum.*.")
+		x.add(severity, "quorum", addr, "the controller does not answer: "+rootCause(err).Error(),
+			"Start the controller, or correct its address in controller.quorum.*.")
 		return nil
 	}
 	switch r := resp.(*kmsg.DescribeClusterResponse); {
 	case kerr.Code(r.ErrorCode) == kerr.MismatchedEndpointType:
-		x.add(Error, "quorum", addr, "this is a broker's listener",
+		x.add(Error, "quorum", addr, "the address is a broker's listener, not a controller's",
 			"In controller.quorum.*, use the port of the listener in controller.listener.names.")
 	case r.ErrorCode != 0: // It has no metadata yet, or a metadata.version before KIP-919.
 		return r
-	case x.cluster != "" && r.ClusterID != x.cluster:
-		x.add(Error, "quorum", addr, fmt.Sprintf("its cluster.id is %s, and this node's is %s", r.ClusterID,
-			x.cluster), "Correct controller.quorum.*, or format all nodes of a new cluster with the same id.")
+	case x.clusterID != "" && r.ClusterID != x.clusterID:
+		x.add(Error, "quorum", addr, fmt.Sprintf("the controller's cluster.id is %s, but this node's is %s", r.ClusterID,
+			x.clusterID), "Correct controller.quorum.*, or format all nodes of a new cluster with the same id.")
 	default:
 		return r
 	}
@@ -147,8 +148,8 @@ func quorumRequest() kmsg.Request {
 	}}
 }
 
-// describeQuorum unpacks the answer to quorumRequest. It returns nil unless the leader gave it.
-func describeQuorum(resp kmsg.Response, err error) *kmsg.DescribeQuorumResponseTopicPartition {
+// leaderQuorumState unpacks the response to quorumRequest. It returns nil unless the leader answered.
+func leaderQuorumState(resp kmsg.Response, err error) *kmsg.DescribeQuorumResponseTopicPartition {
 	if err != nil {
 		return nil
 	}
@@ -160,20 +161,20 @@ func describeQuorum(resp kmsg.Response, err error) *kmsg.DescribeQuorumResponseT
 	return nil
 }
 
-// voters asks a running cluster for the voters that do not follow the leader.
-func (x *examination) voters(ctx context.Context, cluster kmsg.Requestor) {
+// checkVoters checks that a running cluster's quorum has a leader, and that every voter keeps up with it.
+func (x *examination) checkVoters(ctx context.Context, cluster kmsg.Requestor) {
 	ctx, cancel := context.WithTimeout(ctx, onlineTimeout/2)
 	defer cancel()
 	resp, err := cluster.Request(ctx, quorumRequest())
 	if r, ok := resp.(*kmsg.DescribeQuorumResponse); ok && err == nil &&
 		kerr.Code(r.ErrorCode) == kerr.ClusterAuthorizationFailed {
-		x.add(Warning, "quorum", x.o.Bootstrap, "this user may not describe the quorum",
-			"Grant it DESCRIBE on the cluster.")
+		x.add(Warning, "quorum", x.options.Bootstrap, "the quorum was not checked, because this user is not authorized to describe it",
+			"Grant the user DESCRIBE on the cluster.")
 		return
 	}
-	quorum := describeQuorum(resp, err)
+	quorum := leaderQuorumState(resp, err)
 	if quorum == nil {
-		x.reportNoLeader([]string{x.o.Bootstrap}, nil)
+		x.reportNoLeader([]string{x.options.Bootstrap}, nil)
 		return
 	}
 	x.compareStaticVoters(quorum.CurrentVoters)
@@ -185,18 +186,18 @@ func (x *examination) voters(ctx context.Context, cluster kmsg.Requestor) {
 		if newest-v.LastCaughtUpTimestamp > maxVoterLag.Milliseconds() {
 			where := fmt.Sprintf("voter %d, directory %s", v.ReplicaID, record.UUID(v.ReplicaDirectoryID))
 			x.add(Warning, "quorum", where,
-				"it does not keep up with the leader, so the quorum tolerates one failure less",
-				"Start it. If its disk was replaced, remove the voter and add it again.")
+				"the voter does not keep up with the leader, so the quorum tolerates one failure fewer",
+				"Start that controller. If its disk was replaced, remove the voter and add it again.")
 		}
 	}
 }
 
 // compareStaticVoters checks the file's voters against the leader's. Only dynamic voters have directory ids.
 func (x *examination) compareStaticVoters(voters []kmsg.DescribeQuorumResponseTopicPartitionReplicaState) {
-	if x.cfg == nil || x.o.File == "" {
+	if x.cfg == nil || x.options.File == "" {
 		return
 	}
-	var listed, counted []int32
+	var listed, actual []int32
 	for _, v := range x.cfg.Voters {
 		listed = append(listed, v.ID)
 	}
@@ -204,25 +205,25 @@ func (x *examination) compareStaticVoters(voters []kmsg.DescribeQuorumResponseTo
 		if v.ReplicaDirectoryID != [16]byte{} {
 			return
 		}
-		counted = append(counted, v.ReplicaID)
+		actual = append(actual, v.ReplicaID)
 	}
 	slices.Sort(listed)
-	if slices.Sort(counted); len(listed) > 0 && !slices.Equal(listed, counted) {
-		x.add(Error, "quorum", x.file("controller.quorum.voters"),
-			fmt.Sprintf("it lists the nodes %v, and the active controller counts %v", listed, counted),
+	if slices.Sort(actual); len(listed) > 0 && !slices.Equal(listed, actual) {
+		x.add(Error, "quorum", x.keyLocation("controller.quorum.voters"),
+			fmt.Sprintf("the file lists the voters %v, but the active controller has the voters %v", listed, actual),
 			"Use the active controller's list everywhere. To change voters, upgrade to kraft.version=1.")
 	}
 }
 
 // checkStaticVotersAreSet examines a node whose quorum-state file was last written in a static quorum.
 func (x *examination) checkStaticVotersAreSet(file string) {
-	const what = "the metadata was made with controller.quorum.voters, which isn't set now"
+	const what = "the quorum was created with controller.quorum.voters, which is no longer set"
 	switch {
 	case !x.cfg.Controller || len(x.cfg.Voters) > 0 || len(x.recordedVoters()) > 0:
 	case x.cfg.AsksItself():
-		x.add(Error, "data", file, what+", and controller.quorum.bootstrap.servers is this node itself: nobody may vote, and the node doesn't start", x.cfg.NameVoter(x.o.File))
+		x.add(Error, "data", file, what+", and controller.quorum.bootstrap.servers names only this node, so there are no voters and the node cannot start", x.cfg.NameVoter(x.options.File))
 	default:
-		x.add(Warning, "data", file, what+": this controller has no vote",
-			"Set that key again. Remove it only after `kalda features upgrade --feature kraft.version=1`.")
+		x.add(Warning, "data", file, what+", so this controller cannot vote",
+			"Set controller.quorum.voters again. Remove it only after `kalda features upgrade --feature kraft.version=1`.")
 	}
 }

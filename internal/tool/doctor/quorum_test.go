@@ -27,10 +27,10 @@ func TestQuorum_ConfiguredControllers(t *testing.T) {
 		"has no leader":     {"a:1": leaderless, "b:1": leaderless},
 		"recover-quorum":    {"a:1": leaderless, "b:1": good}, // Node 2 names a leader that does not lead.
 	} {
-		p, x := running(t)
-		x.Findings, x.busy["/d"] = nil, 1
+		p, x := newClusterExamination(t)
+		x.Findings, x.lockedDirs["/d"] = nil, 1
 		x.cfg.Voters = []config.Voter{{ID: 1, Host: "a", Port: 1}, {ID: 2, Host: "b", Port: 1}}
-		p.host.Ask = func(_ context.Context, _ transport.Network, addr string, req kmsg.Request) (kmsg.Response, error) {
+		p.host.SendRequest = func(_ context.Context, _ transport.Network, addr string, req kmsg.Request) (kmsg.Response, error) {
 			if answers[addr] == nil {
 				return nil, syscall.ECONNREFUSED
 			}
@@ -45,7 +45,7 @@ func TestQuorum_ConfiguredControllers(t *testing.T) {
 				{Partitions: []kmsg.DescribeQuorumResponseTopicPartition{state}},
 			}}, nil
 		}
-		x.controllers(t.Context())
+		x.checkControllers(t.Context())
 		if len(x.Findings) != min(len(want), 1) || want != "" && !strings.Contains(x.Findings[0].What+x.Findings[0].Do, want) {
 			t.Errorf("want %q, found %+v", want, x.Findings)
 		}
@@ -62,7 +62,7 @@ func (v fixedVoters) Request(context.Context, kmsg.Request) (kmsg.Response, erro
 
 func TestQuorum_VoterThatDoesNotFollow(t *testing.T) {
 	x := new(examination)
-	x.voters(t.Context(), fixedVoters{
+	x.checkVoters(t.Context(), fixedVoters{
 		{ReplicaID: 1, LastCaughtUpTimestamp: 50_000},
 		{ReplicaID: 2, LastCaughtUpTimestamp: -1},
 		{ReplicaID: 3, LastCaughtUpTimestamp: 49_500},
@@ -74,15 +74,15 @@ func TestQuorum_VoterThatDoesNotFollow(t *testing.T) {
 
 func TestUnreplicatedInternalTopic(t *testing.T) {
 	topics := kadm.TopicDetails{"o": {IsInternal: true, Partitions: kadm.PartitionDetails{0: {Replicas: []int32{1}}}}}
-	for want, list := range []kadm.BrokerDetails{brokers("a"), brokers("a", "b")} {
+	for want, list := range []kadm.BrokerDetails{brokersAt("a"), brokersAt("a", "b")} {
 		x := new(examination)
-		if x.internalFactors(&kadm.Metadata{Brokers: list, Topics: topics}); len(x.Findings) != want {
+		if x.checkInternalTopics(&kadm.Metadata{Brokers: list, Topics: topics}); len(x.Findings) != want {
 			t.Errorf("%d brokers: %+v", len(list), x.Findings)
 		}
 	}
 }
 
-func TestQuorum_StaticVotersThatTheLeaderDoesNotCount(t *testing.T) {
+func TestQuorum_StaticVotersThatDifferFromTheLeaders(t *testing.T) {
 	for _, tc := range []struct {
 		voters fixedVoters
 		want   int
@@ -91,9 +91,9 @@ func TestQuorum_StaticVotersThatTheLeaderDoesNotCount(t *testing.T) {
 		{fixedVoters{{ReplicaID: 1, ReplicaDirectoryID: [16]byte{1}}}, 0},
 		{fixedVoters{{ReplicaID: 1}}, 1},
 	} {
-		_, x := running(t)
-		x.Findings, x.o.File, x.cfg.Voters = nil, "server.properties", []config.Voter{{ID: 1}, {ID: 2}}
-		if x.voters(t.Context(), tc.voters); len(x.Findings) != tc.want {
+		_, x := newClusterExamination(t)
+		x.Findings, x.options.File, x.cfg.Voters = nil, "server.properties", []config.Voter{{ID: 1}, {ID: 2}}
+		if x.checkVoters(t.Context(), tc.voters); len(x.Findings) != tc.want {
 			t.Errorf("%+v: %+v", tc.voters, x.Findings)
 		}
 	}
@@ -105,7 +105,7 @@ func TestQuorum_VoterAddresses(t *testing.T) {
 		"both have the address":  {9093, 9093},
 		"of its broker listener": {9092, 9193},
 	} {
-		_, x := running(t)
+		_, x := newClusterExamination(t)
 		x.Findings = nil
 		x.cfg.BrokerListeners, x.cfg.ControllerListeners = []config.Listener{{Port: 9092}}, []config.Listener{{Port: 9093}}
 		x.cfg.AdvertisedControllers = nil
@@ -119,10 +119,10 @@ func TestQuorum_VoterAddresses(t *testing.T) {
 
 func TestLoopbackIsAWarningOnlyBesideAnotherMachine(t *testing.T) {
 	for peer, want := range map[string]Severity{"127.0.0.2": Info, "localhost": Info, "kafka2": Warning} {
-		_, x := running(t)
+		_, x := newClusterExamination(t)
 		x.Findings = nil
 		x.cfg.Voters = []config.Voter{{ID: x.cfg.NodeID, Host: "127.0.0.1", Port: 1}, {ID: 77, Host: peer, Port: 2}}
-		x.advertised(t.Context(), config.Listener{Name: "PLAINTEXT", Host: "127.0.0.1"})
+		x.checkAdvertisedHost(t.Context(), config.Listener{Name: "PLAINTEXT", Host: "127.0.0.1"})
 		if len(x.Findings) != 1 || x.Findings[0].Severity != want {
 			t.Errorf("beside %s: want one %v, found %+v", peer, want, x.Findings)
 		}
@@ -130,8 +130,8 @@ func TestLoopbackIsAWarningOnlyBesideAnotherMachine(t *testing.T) {
 }
 
 func TestQuorum_OwnEntryAmongTheRecordedVoters(t *testing.T) {
-	for want, controller := range map[string]bool{"another directory id": true, "lacks the controller role": false} {
-		_, x := running(t)
+	for want, controller := range map[string]bool{"different directory id": true, "lacks the controller role": false} {
+		_, x := newClusterExamination(t)
 		x.Findings, x.cfg.Controller = nil, controller
 		x.checkOwnVoter([]record.Voter{{ReplicaKey: record.ReplicaKey{ID: x.cfg.NodeID, Dir: [16]byte{7}}}})
 		if len(x.Findings) != 1 || !strings.Contains(x.Findings[0].What, want) {

@@ -7,12 +7,12 @@ import (
 	"github.com/kalda/kalda/internal/disk/seglog"
 )
 
-// maxTieredListed bounds the partitions of a log directory whose tiers are shown one by one.
+// maxTieredListed bounds the number of partitions whose remote offsets are listed individually.
 const maxTieredListed = 20
 
-// tiers shows which offsets are only in remote storage, according to the local files. It does not contact the
-// store.
-func (x *examination) tiers() {
+// checkTieredStorage lists the offsets that are only in remote storage, according to the local files. It does
+// not contact the store.
+func (x *examination) checkTieredStorage() {
 	store := x.cfg.RemoteStore
 	if store == nil {
 		return
@@ -25,21 +25,22 @@ func (x *examination) tiers() {
 	for _, dir := range x.cfg.LogDirs {
 		survey, err := seglog.SurveyDir(x.host.FS, dir)
 		if err != nil {
-			continue // The check of the folders reports it.
+			continue // checkDataDirs reports it.
 		}
 		for _, f := range survey.Folders {
 			start, listed := survey.StartOffsets[f.TopicPartition]
-			// A follower's own retention also leaves a start before the first segment, but not its epochs.
+			// A follower's own retention also leaves the log start before the first segment, but then the leader
+			// epochs do not begin before that segment.
 			if !listed || len(f.Segments) == 0 || max(start, f.EpochStart) >= f.Segments[0].Base {
 				continue
 			}
 			if remote++; remote <= maxTieredListed {
-				x.checked(fmt.Sprintf("tiers of %s: offsets %d to %d are only remote; the local log ends at %d",
+				x.recordCheck(fmt.Sprintf("tiers of %s: offsets %d to %d are only in remote storage; the local log ends at %d",
 					f.TopicPartition, start, f.Segments[0].Base-1, f.End()), problemAt("data", f.Path))
 			}
 		}
 	}
-	x.checked(fmt.Sprintf("tiered storage in %s (not contacted): %d partitions begin there", where, remote),
+	x.recordCheck(fmt.Sprintf("tiered storage in %s (not contacted): %d partitions have records that are only there", where, remote),
 		problemIn("tiers"))
 	if store.Folder == "" || remote == 0 {
 		return

@@ -23,23 +23,23 @@ import (
 
 // examineZooKeeper examines a zoo.cfg, its data directories and the servers that it lists.
 func (x *examination) examineZooKeeper(ctx context.Context) {
-	if script := zoocfg.UnreadScript(x.o.File, x.host.Getenv); script != "" {
-		x.add(Warning, "config", script, "the server's flags in this script were not examined",
-			"Run the doctor with ZOOCFGDIR="+filepath.Dir(script)+" to have it read the script.")
+	if script := zoocfg.UnreadScript(x.options.File, x.host.Getenv); script != "" {
+		x.add(Warning, "config", script, "the server flags that this script sets were not checked",
+			"Run the doctor with ZOOCFGDIR="+filepath.Dir(script)+" so that it reads the script.")
 	}
-	z, warnings, err := zoocfg.Load(x.o.File, zoocfg.JVMFlags(x.host.Getenv))
+	z, warnings, err := zoocfg.Load(x.options.File, zoocfg.JVMFlags(x.host.Getenv))
 	if err != nil {
-		for _, e := range flatten(err) {
-			x.badConfig(e)
+		for _, e := range splitJoinedErrors(err) {
+			x.reportConfigError(e)
 		}
 		return
 	}
-	x.checked("configuration "+x.file("as a ZooKeeper server would read it"), problemIn("config"))
+	x.recordCheck("configuration "+x.keyLocation("loaded as a ZooKeeper server would load it"), problemIn("config"))
 	for _, w := range warnings {
-		where, text := x.split(w)
-		x.add(Warning, "config", where, text, "Correct it, unless it is intended.")
+		where, text := x.splitWarning(w)
+		x.add(Warning, "config", where, text, "Correct the setting, unless it is intended.")
 	}
-	_, running, _ := x.host.Holder(filepath.Join(z.DataDir, "version-2", ".lock"))
+	_, running, _ := x.host.LockHolder(filepath.Join(z.DataDir, "version-2", ".lock"))
 	x.inspectZooKeeperData(z, running)
 	x.checkServerAddresses(z)
 	if !running {
@@ -50,20 +50,20 @@ func (x *examination) examineZooKeeper(ctx context.Context) {
 	}
 }
 
-// inspectZooKeeperData runs the inspection that a start runs.
+// inspectZooKeeperData checks the data directories, and runs the inspection that precedes a start.
 func (x *examination) inspectZooKeeperData(z *zoocfg.Config, running bool) {
 	for _, dir := range slices.Compact([]string{z.DataDir, z.DataLogDir}) {
-		at, err := existing(x.host.FS.Stat, dir)
+		at, err := nearestExisting(x.host.FS.Stat, dir)
 		if err == nil {
 			err = x.host.Writable(at)
 		}
 		if err != nil {
-			x.add(Error, "data", dir, "the directory is not writable: "+reason(err).Error(),
-				"Give it to the user that the server runs as.")
+			x.add(Error, "data", dir, "the directory is not writable: "+rootCause(err).Error(),
+				"Make the server's user the owner of the directory.")
 		} else if v, err := x.host.Volume(at); err == nil {
-			x.kind(dir, &v)
-			if v.Free < leastFree {
-				x.add(Warning, "disk", dir, size(v.Free)+" are free", "Run zkCleanup, and set autopurge.purgeInterval.")
+			x.checkFileSystemKind(dir, &v)
+			if v.Free < lowSpaceBytes {
+				x.add(Warning, "disk", dir, "disk space is low: "+formatBytes(v.Free)+" are free", "Run zkCleanup to remove old snapshots and logs, and set autopurge.purgeInterval.")
 			}
 		}
 	}
@@ -77,13 +77,13 @@ func (x *examination) inspectZooKeeperData(z *zoocfg.Config, running bool) {
 		return
 	case found.Empty:
 		x.add(Info, "data", z.DataDir, "there are no snapshots or logs",
-			"Nothing, if this is a new server. Otherwise check dataDir and its mount.")
+			"No action is needed if this is a new server. Otherwise check dataDir and its mount.")
 	}
 	for _, w := range found.Warnings {
 		x.add(Warning, "data", z.DataDir, w,
-			"The server starts. Unless it has crashed or was restored, check the disk.")
+			"The server can still start. Check the disk, unless a crash or a restore explains this.")
 	}
-	x.checked(fmt.Sprintf("data in %s: complete up to zxid %v", z.DataDir, found.Last), problemIn("data"))
+	x.recordCheck(fmt.Sprintf("data in %s: complete up to zxid %v", z.DataDir, found.Last), problemIn("data"))
 }
 
 // checkServerAddresses finds an election address that another server uses too. Servers may share a quorum
@@ -94,7 +94,7 @@ func (x *examination) checkServerAddresses(z *zoocfg.Config) {
 			for _, addr := range slices.Concat(s.QuorumAddrs(), s.ElectionAddrs()) {
 				if slices.Contains(other.ElectionAddrs(), addr) ||
 					slices.Contains(other.QuorumAddrs(), addr) && slices.Contains(s.ElectionAddrs(), addr) {
-					x.add(Error, "ensemble", x.file(fmt.Sprint("server.", s.ID)),
+					x.add(Error, "ensemble", x.keyLocation(fmt.Sprint("server.", s.ID)),
 						fmt.Sprintf("server.%d also has the address %s", other.ID, addr),
 						"Give each server its own host or ports.")
 				}
@@ -115,10 +115,10 @@ func (x *examination) checkZooKeeperPorts(z *zoocfg.Config) {
 		}
 		if err := x.host.Listen(port.addr); errors.Is(err, platform.ErrAddrInUse) {
 			inUse = Warning // Apache's server does not lock its folder, so it may be the one.
-			x.add(inUse, "ports", x.file(port.key), port.addr+" is in use",
-				"Unless Apache's server is running on this folder, stop what holds the port (ss -ltnp).")
+			x.add(inUse, "ports", x.keyLocation(port.key), port.addr+" is in use",
+				"Unless Apache ZooKeeper is running on this data directory, stop the process that uses the port (ss -ltnp shows it).")
 		} else if err != nil {
-			x.add(Error, "ports", x.file(port.key), err.Error(), "Correct the client address.")
+			x.add(Error, "ports", x.keyLocation(port.key), err.Error(), "Correct the client address.")
 		}
 	}
 	if z.Standalone {
@@ -133,7 +133,7 @@ func (x *examination) checkZooKeeperPorts(z *zoocfg.Config) {
 				"Check that no other server has this id.")
 		case err != nil && !z.Bool(zksetting.QuorumListenOnAllIPs):
 			x.add(Error, "ensemble", myid,
-				fmt.Sprintf("myid is %d, but this machine cannot listen on %s: %v", z.MyID, addr, reason(err)),
+				fmt.Sprintf("myid is %d, but this machine cannot listen on %s: %v", z.MyID, addr, rootCause(err)),
 				"Write the N of this machine's server.N line to myid. Behind NAT, set quorumListenOnAllIPs=true.")
 		}
 	}
@@ -142,45 +142,45 @@ func (x *examination) checkZooKeeperPorts(z *zoocfg.Config) {
 // checkEnsemble asks every server for its state and its server list.
 func (x *examination) checkEnsemble(ctx context.Context, z *zoocfg.Config, q *security.Quorum, running bool) {
 	var looking []int64
-	led := false
+	hasLeader := false
 	for _, s := range z.Servers {
 		if s.ID == z.MyID && !running {
 			continue
 		}
-		where := x.file(fmt.Sprint("server.", s.ID))
+		where := x.keyLocation(fmt.Sprint("server.", s.ID))
 		for _, a := range s.Addrs {
 			addr := hostPort(a.Host, a.ElectionPort)
-			vote, err := x.askVote(ctx, addr, q)
+			vote, err := x.askVoteAtAnyAddr(ctx, addr, q)
 			if err != nil {
 				x.add(Warning, "ensemble", where,
-					fmt.Sprintf("server %d is unreachable at its election port %s: %v", s.ID, addr, reason(err)),
+					fmt.Sprintf("server %d is unreachable at its election port %s: %v", s.ID, addr, rootCause(err)),
 					"Start it, or check the address, its myid, its sslQuorum setting and any firewall.")
 				continue
 			}
 			if vote.State == jute.Looking {
 				looking = append(looking, s.ID)
 			}
-			x.checked(fmt.Sprintf("server %d at %s: %v", s.ID, addr, vote.State), func(f Finding) bool {
+			x.recordCheck(fmt.Sprintf("server %d at %s: %v", s.ID, addr, vote.State), func(f Finding) bool {
 				// A finding at the file is about the whole ensemble: its lists disagree, or it has no leader.
-				return problemAt("ensemble", where)(f) || problemAt("ensemble", x.o.File)(f)
+				return problemAt("ensemble", where)(f) || problemAt("ensemble", x.options.File)(f)
 			})
 			x.compareServerLists(z, s.ID, vote.Config)
-			if led = led || vote.State != jute.Looking; vote.State == jute.Leading {
+			if hasLeader = hasLeader || vote.State != jute.Looking; vote.State == jute.Leading {
 				x.checkLeader(ctx, where, s.ID, vote.Vote.Leader, hostPort(a.Host, a.QuorumPort))
 			}
 		}
 	}
 	switch {
 	case len(looking) == 0:
-	case led:
+	case hasLeader:
 		for _, id := range slices.Compact(looking) {
-			x.add(Warning, "ensemble", x.file(fmt.Sprint("server.", id)),
+			x.add(Warning, "ensemble", x.keyLocation(fmt.Sprint("server.", id)),
 				fmt.Sprintf("server %d is running but has not joined the leader", id),
-				"Unless it has only just started, read the warnings in its log.")
+				"If it did not start just now, read the warnings in its log.")
 		}
 	default:
-		x.add(Error, "ensemble", x.o.File, "no server that answers has a leader, so none accepts writes",
-			"Start a quorum of the voters, and let them reach each other's two ports.")
+		x.add(Error, "ensemble", x.options.File, "none of the reachable servers has a leader, so none accepts writes",
+			"Start a majority of the voters, and make sure that they can reach each other's quorum and election ports.")
 	}
 }
 
@@ -188,11 +188,11 @@ func (x *examination) checkEnsemble(ctx context.Context, z *zoocfg.Config, q *se
 func (x *examination) checkLeader(ctx context.Context, where string, listed, actual int64, addr string) {
 	if listed != actual {
 		x.add(Error, "ensemble", where, fmt.Sprintf("the server at this address has myid %d", actual),
-			"Correct its myid, or this line.")
+			"Correct that server's myid file, or this server line.")
 	}
 	if err := x.host.Dial(ctx, addr); err != nil {
 		x.add(Error, "ensemble", where,
-			fmt.Sprintf("the leader is unreachable at its quorum port %s: %v", addr, reason(err)),
+			fmt.Sprintf("the leader is unreachable at its quorum port %s: %v", addr, rootCause(err)),
 			"Check the port and any firewall.")
 	}
 }
@@ -202,13 +202,13 @@ func (x *examination) compareServerLists(z *zoocfg.Config, peer int64, text stri
 	if err != nil || len(theirs.Servers) == 0 { // ZooKeeper 3.4 sends no list.
 		return
 	}
-	severity, advice := Error, "Give all servers the same lines: different lists can elect two leaders."
+	severity, advice := Error, "Give all servers the same server.N lines. Servers with different lists can elect two leaders."
 	if z.Bool(zksetting.ReconfigEnabled) && theirs.Version != z.Version {
 		severity, advice = Warning, "The server with the older configuration adopts the newer one when it joins."
 	}
 	report := func(s Severity, difference string) {
-		what := fmt.Sprintf("the list of server %d disagrees: %s", peer, difference)
-		x.once(s, "ensemble", x.o.File, what, advice)
+		what := fmt.Sprintf("the server list of server %d differs from this file's: %s", peer, difference)
+		x.addOnce(s, "ensemble", x.options.File, what, advice)
 	}
 	for _, s := range slices.Concat(z.Servers, theirs.Servers) {
 		here, listedHere := z.Server(s.ID)
@@ -219,9 +219,9 @@ func (x *examination) compareServerLists(z *zoocfg.Config, peer int64, text stri
 		case !listedThere:
 			report(severity, fmt.Sprintf("it lacks server.%d", s.ID))
 		case here.Observer != there.Observer:
-			report(severity, fmt.Sprintf("it has another role in server.%d=%v", s.ID, there.String()))
+			report(severity, fmt.Sprintf("it has a different role in server.%d=%v", s.ID, there.String()))
 		case !slices.EqualFunc(here.Addrs, there.Addrs, sameAddress): // Both may lead to the same server.
-			report(Warning, fmt.Sprintf("it has another address in server.%d=%v", s.ID, there.String()))
+			report(Warning, fmt.Sprintf("it has a different address in server.%d=%v", s.ID, there.String()))
 		}
 	}
 	sameSet := func(a, b []int64) bool {
@@ -240,8 +240,8 @@ func sameAddress(a, b zoocfg.Address) bool {
 	return a == b
 }
 
-// askVote gives each other address of the name its turn after a timeout.
-func (x *examination) askVote(
+// askVoteAtAnyAddr calls Host.AskVote, and tries the host name's next IP address after each timeout.
+func (x *examination) askVoteAtAnyAddr(
 	ctx context.Context, addr string, q *security.Quorum,
 ) (jute.Notification, error) {
 	var rotation transport.Rotation
@@ -264,7 +264,8 @@ func askVote(ctx context.Context, addr string, q *security.Quorum) (jute.Notific
 	}
 	defer conn.Close()
 	_ = conn.SetDeadline(time.Now().Add(dialTimeout))
-	// A server keeps only connections from higher ids. The highest has a special meaning.
+	// A server keeps only connections from higher ids. The highest id is avoided because it has a special
+	// meaning.
 	hello := jute.ElectionHello{Server: math.MaxInt64 - 1, Addrs: []string{conn.LocalAddr().String()}}
 	question := jute.Notification{
 		State: jute.Looking, Vote: jute.Vote{Leader: math.MinInt64, Zxid: math.MinInt64, Epoch: math.MinInt64},

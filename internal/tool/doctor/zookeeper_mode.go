@@ -19,8 +19,8 @@ import (
 	"github.com/kalda/kalda/internal/zkclient"
 )
 
-// zooKeeperMode compares a broker's directories with its ZooKeeper, as a start does, and writes nothing.
-func (x *examination) zooKeeperMode(ctx context.Context) {
+// checkZooKeeperMode compares a broker's directories with its ZooKeeper, as a start does, and writes nothing.
+func (x *examination) checkZooKeeperMode(ctx context.Context) {
 	if x.cfg.ZooKeeper == nil {
 		return
 	}
@@ -29,7 +29,7 @@ func (x *examination) zooKeeperMode(ctx context.Context) {
 	properties := jaas.SystemProperties(schema.KafkaFlags(x.host.Getenv))
 	session, err := zkbroker.SessionConfig(x.cfg, properties, slog.New(slog.DiscardHandler))
 	if err != nil {
-		x.add(Error, "zookeeper", x.file("zookeeper.*"), err.Error(), "Correct it: the broker does not start.")
+		x.add(Error, "zookeeper", x.keyLocation("zookeeper.*"), err.Error(), "Correct the zookeeper.* settings. The broker does not start until then.")
 		return
 	}
 	session.Network = x.host.Network
@@ -39,13 +39,14 @@ func (x *examination) zooKeeperMode(ctx context.Context) {
 	defer cancel()
 	if err := store.WaitConnected(ctx); err != nil {
 		x.add(Warning, "zookeeper", connect, "ZooKeeper does not answer: "+err.Error(),
-			"Start a majority of its servers, or correct zookeeper.connect.")
+			"Start a majority of the ZooKeeper servers, or correct zookeeper.connect.")
 	} else if err := x.readZooKeeper(ctx, store, stored); err != nil {
-		x.add(Error, "zookeeper", connect, err.Error(), "Correct it: the broker does not start.")
+		x.add(Error, "zookeeper", connect, err.Error(), "The broker does not start until this is corrected.")
 	}
 }
 
-// storedIdentity takes no locks, so it works beside a running broker. folders reports any disagreement.
+// storedIdentity reads the cluster id from the log directories, and the broker id too if none is configured.
+// It takes no locks, so it works beside a running broker. checkDataDirs reports directories that disagree.
 func (x *examination) storedIdentity() (stored storage.Stored) {
 	for _, dir := range x.cfg.LogDirs {
 		if p, err := seglog.LoadProperties(x.host.FS, dir); err == nil {
@@ -68,24 +69,24 @@ func (x *examination) readZooKeeper(ctx context.Context, store zkbroker.Store, s
 		return err
 	}
 	x.metadata = view.Image()
-	x.checked(fmt.Sprintf("ZooKeeper at %s: %d topics", connect, x.metadata.TopicCount()),
+	x.recordCheck(fmt.Sprintf("ZooKeeper at %s: %d topics", connect, x.metadata.TopicCount()),
 		problemIn("zookeeper"))
 	for _, err := range malformed {
-		x.add(Error, "zookeeper", connect, err.Error(), "Correct or delete the znode: brokers skip it.")
+		x.add(Error, "zookeeper", connect, err.Error(), "Correct or delete the znode. Until then, brokers ignore it.")
 	}
 	switch registered := x.metadata.Broker(meta.NodeID(x.cfg.NodeID)) != nil; {
-	case registered && len(x.busy) == 0:
-		x.add(Warning, "zookeeper", x.file("broker.id"),
-			"the id is registered, but no broker uses these directories",
-			"After a crash this ends with the session. Otherwise another broker has the same id.")
-	case !registered && len(x.busy) > 0:
-		x.add(Error, "zookeeper", connect, "the broker runs, but is not registered", "Look at its log.")
+	case registered && len(x.lockedDirs) == 0:
+		x.add(Warning, "zookeeper", x.keyLocation("broker.id"),
+			"this broker id is registered in ZooKeeper, but no broker is running on these directories",
+			"If the broker has just crashed, wait for its ZooKeeper session to expire. Otherwise another broker has the same id.")
+	case !registered && len(x.lockedDirs) > 0:
+		x.add(Error, "zookeeper", connect, "the broker is running, but is not registered in ZooKeeper", "Read the broker's log for the cause.")
 	}
 	return nil
 }
 
-// hasQuorum reports whether a running cluster is in KRaft mode.
-func hasQuorum(ctx context.Context, cluster kmsg.Requestor) bool {
+// isKRaftCluster reports whether a running cluster is in KRaft mode.
+func isKRaftCluster(ctx context.Context, cluster kmsg.Requestor) bool {
 	resp, err := kmsg.NewPtrApiVersionsRequest().RequestWith(ctx, cluster)
 	return err != nil || slices.ContainsFunc(resp.ApiKeys, func(api kmsg.ApiVersionsResponseApiKey) bool {
 		return api.ApiKey == int16(kmsg.DescribeQuorum)

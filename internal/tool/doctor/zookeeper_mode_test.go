@@ -12,7 +12,7 @@ func TestZooKeeperMode(t *testing.T) {
 		c.CreateTopicOn("t", []int32{1})
 		c.Produce("t", 0, "a")
 		c.Node(1).Stop()
-		p := healthy(t)
+		p := newHealthyNode(t)
 		p.host.FS, p.host.Network = c.Node(1).Disk, c.Net.Host(clustertest.ClientHost)
 		p.conf = map[string]string{"log.dirs": "/data", "zookeeper.connect": c.ZooKeeperConnect()}
 		for _, f := range p.examine().Findings {
@@ -32,10 +32,10 @@ func TestZooKeeperMode(t *testing.T) {
 
 		p.must(c.Node(1).Disk.RemoveAll("/data/t-0"))
 		want(Error, "data", "folder is missing")
-		p.o.AcceptLoss = true
+		p.options.AcceptLoss = true
 		want(Warning, "data", "folder is missing")
 		c.Start()
-		want(Warning, "zookeeper", "the id is registered")
+		want(Warning, "zookeeper", "this broker id is registered")
 
 		p.conf["zookeeper.connect"] += "/typo"
 		want(Error, "zookeeper", "holds no Kafka cluster")

@@ -17,7 +17,7 @@ import (
 func (x *examination) checkZooKeeperSecurity(ctx context.Context, z *zoocfg.Config) *security.Quorum {
 	s, err := security.Load(z, slog.New(slog.DiscardHandler))
 	if err != nil {
-		x.add(Error, "security", x.o.File, err.Error(), "The server does not start until this is corrected.")
+		x.add(Error, "security", x.options.File, err.Error(), "The server does not start until this is corrected.")
 		return nil
 	}
 	var own []string
@@ -44,7 +44,8 @@ func (x *examination) checkZooKeeperSecurity(ctx context.Context, z *zoocfg.Conf
 	return &s.Quorum
 }
 
-// certifiedAddresses replaces a host by its address if the certificate has that: the quorum accepts either.
+// certifiedAddresses replaces each host by its IP address if the certificate names that address. The other
+// servers accept either.
 func (x *examination) certifiedAddresses(ctx context.Context, t *security.TLS, hosts []string) []string {
 	pairs, err := t.Options.KeyStore.KeyPairs()
 	if err != nil {

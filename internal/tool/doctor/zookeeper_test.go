@@ -15,9 +15,9 @@ import (
 
 const threeServers = "server.1=a:2888:3888\nserver.2=b:2888:3888\nserver.3=c:2888:3888\n"
 
-// stoppedMember is server 1 of a healthy ensemble, with the answers of the other two.
-func stoppedMember(t *testing.T) (*patient, map[string]*jute.Notification) {
-	p := healthy(t)
+// stoppedMember returns server 1 of a healthy ensemble, and the election answers of the other two.
+func stoppedMember(t *testing.T) (*testNode, map[string]*jute.Notification) {
+	p := newHealthyNode(t)
 	p.conf = map[string]string{
 		"dataDir": p.dir, "clientPort": "2181", "initLimit": "5", "syncLimit": "2",
 		"server.1": "0.0.0.0:2888:3888", "server.2": "b:2888:3888", "server.3": "c:2888:3888",
@@ -38,36 +38,36 @@ func stoppedMember(t *testing.T) (*patient, map[string]*jute.Notification) {
 
 func TestZooKeeper(t *testing.T) {
 	type votes = map[string]*jute.Notification
-	electionPort := func(err error) func(*patient, votes) {
-		return func(p *patient, _ votes) {
+	electionPort := func(err error) func(*testNode, votes) {
+		return func(p *testNode, _ votes) {
 			p.host.Listen = func(addr string) error { return map[string]error{"0.0.0.0:3888": err}[addr] }
 		}
 	}
-	peerList := func(old, changed string) func(*patient, votes) {
-		return func(_ *patient, v votes) { v["b"].Config = strings.Replace(threeServers, old, changed, 1) }
+	peerList := func(old, changed string) func(*testNode, votes) {
+		return func(_ *testNode, v votes) { v["b"].Config = strings.Replace(threeServers, old, changed, 1) }
 	}
 	for want, c := range map[string]struct {
 		severity Severity
-		change   func(*patient, votes)
+		change   func(*testNode, votes)
 	}{
-		"no snapshots or logs": {Info, func(*patient, votes) {}},
-		"myid file is missing": {Error, func(p *patient, _ votes) { p.must(os.Remove(p.dir + "/myid")) }},
-		"77":                   {Error, func(p *patient, _ votes) { p.write(p.dir+"/myid", "77") }},
-		"the address c:3888":   {Error, func(p *patient, _ votes) { p.conf["server.2"] = "c:2888:3888" }},
+		"no snapshots or logs": {Info, func(*testNode, votes) {}},
+		"myid file is missing": {Error, func(p *testNode, _ votes) { p.must(os.Remove(p.dir + "/myid")) }},
+		"77":                   {Error, func(p *testNode, _ votes) { p.write(p.dir+"/myid", "77") }},
+		"the address c:3888":   {Error, func(p *testNode, _ votes) { p.conf["server.2"] = "c:2888:3888" }},
 		"cannot listen":        {Error, electionPort(syscall.EADDRNOTAVAIL)},
 		"already in use":       {Error, electionPort(syscall.EADDRINUSE)},
-		"has myid 2":           {Error, func(_ *patient, v votes) { v["c"].Vote.Leader = 2 }},
-		"2 is unreachable":     {Warning, func(_ *patient, v votes) { delete(v, "b") }},
-		"none accepts writes":  {Error, func(_ *patient, v votes) { v["b"].State, v["c"] = jute.Looking, nil }},
-		"has not joined":       {Warning, func(_ *patient, v votes) { v["b"].State = jute.Looking }},
+		"has myid 2":           {Error, func(_ *testNode, v votes) { v["c"].Vote.Leader = 2 }},
+		"2 is unreachable":     {Warning, func(_ *testNode, v votes) { delete(v, "b") }},
+		"none accepts writes":  {Error, func(_ *testNode, v votes) { v["b"].State, v["c"] = jute.Looking, nil }},
+		"has not joined":       {Warning, func(_ *testNode, v votes) { v["b"].State = jute.Looking }},
 		"lacks server.1":       {Error, peerList("server.1", "#")},
 		"has server.4=d:1:2":   {Error, peerList("\n", "\nserver.4=d:1:2\n")},
-		"another role":         {Error, peerList("\n", ":observer\n")},
-		"another address":      {Warning, peerList("c:", "d:")},
+		"different role":       {Error, peerList("\n", ":observer\n")},
+		"different address":    {Warning, peerList("c:", "d:")},
 		"the groups":           {Error, peerList("\n", "\ngroup.1=1:2:3\n")},
-		"snapshot.5":           {Error, func(p *patient, _ votes) { p.write(p.dir+"/version-2/snapshot.5", "") }},
-		"torn tail":            {Warning, func(p *patient, _ votes) { p.write(p.dir+"/version-2/log.1", "ZK") }},
-		":2281 is in use": {Warning, func(p *patient, _ votes) { // Apache's server runs, with TLS only.
+		"snapshot.5":           {Error, func(p *testNode, _ votes) { p.write(p.dir+"/version-2/snapshot.5", "") }},
+		"torn tail":            {Warning, func(p *testNode, _ votes) { p.write(p.dir+"/version-2/log.1", "ZK") }},
+		":2281 is in use": {Warning, func(p *testNode, _ votes) { // Apache's server runs, with TLS only.
 			delete(p.conf, "clientPort")
 			ca := certtest.NewCA(t)
 			p.conf["secureClientPort"] = "2281"
@@ -76,7 +76,7 @@ func TestZooKeeper(t *testing.T) {
 				return map[string]error{":2281": syscall.EADDRINUSE, "0.0.0.0:3888": syscall.EADDRINUSE}[addr]
 			}
 		}},
-		"its quorum port": {Error, func(p *patient, _ votes) {
+		"its quorum port": {Error, func(p *testNode, _ votes) {
 			p.host.Dial = func(context.Context, string) error { return syscall.ETIMEDOUT }
 		}},
 	} {

@@ -12,19 +12,19 @@ import (
 	"github.com/kalda/kalda/internal/platform"
 )
 
-// adviceFor is what to do about an error that the operating system gave to a server that starts, or nothing.
+// adviceFor returns advice on an operating system error that kept a server from starting, or "".
 func adviceFor(err error) string {
 	var file *fs.PathError
 	switch {
 	case errors.Is(err, platform.ErrAddrInUse):
-		return "Another process has this port: `ss -ltnp` names it. End it, or choose another port."
+		return "Another process is using this port; `ss -ltnp` shows which. Stop that process, or choose another port."
 	case errors.Is(err, platform.ErrAddrNotAvail):
-		return "This machine has no such address: listen on one of its own, and advertise the public one."
+		return "This machine has no such address. Listen on one of the machine's own addresses, and advertise the public one."
 	case errors.Is(err, fs.ErrPermission) && errors.As(err, &file) && exists(file.Path):
 		// The path may hold data, so another folder is no remedy. A run as root leaves such files.
 		return "This user has no access to " + file.Path + ". Start the server as its owner, or change the owner of this and the server's other files (`chown -R`)."
 	case errors.Is(err, fs.ErrPermission), errors.Is(err, syscall.EROFS):
-		return "This user can't write there: choose another folder, or have its owner changed."
+		return "This user cannot write to that path. Choose another folder, or change the owner of this one."
 	}
 	return ""
 }
@@ -34,17 +34,17 @@ func exists(path string) bool {
 	return err == nil
 }
 
-// ownCommand is how a shell in this folder calls this program, for texts that say what to try next.
+// ownCommand returns the shell command that runs this program, for use in suggested command lines.
 func ownCommand() string {
 	if _, err := exec.LookPath("kalda"); err == nil {
 		return "kalda"
 	}
-	return commandOf(os.Args[0])
+	return commandForArgv0(os.Args[0])
 }
 
-func commandOf(called string) string {
+func commandForArgv0(called string) string {
 	switch {
-	case strings.Contains(filepath.ToSlash(called), "/go-build"): // what go run builds is gone afterwards
+	case strings.Contains(filepath.ToSlash(called), "/go-build"): // go run deletes its binary afterwards.
 		return "go run ./cmd/kalda"
 	case filepath.Base(called) != "kalda" || strings.ContainsAny(called, " '\"$\\"):
 		return "kalda"

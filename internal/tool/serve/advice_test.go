@@ -44,17 +44,17 @@ func TestAdvice(t *testing.T) {
 		}
 	}
 	if got := adviceFor(fs.ErrNotExist); got != "" {
-		t.Errorf("unasked advice: %q", got)
+		t.Errorf("unexpected advice: %q", got)
 	}
 }
 
-func TestCommandOf(t *testing.T) {
+func TestCommandForArgv0(t *testing.T) {
 	for called, want := range map[string]string{
 		"./kalda": "./kalda", "dist/kalda/bin/kalda": "dist/kalda/bin/kalda",
 		"/tmp/go-build12/b001/exe/kalda": "go run ./cmd/kalda",
 		"/my tools/kalda":                "kalda", "kafka-server-start.sh": "kalda",
 	} {
-		if got := commandOf(called); got != want {
+		if got := commandForArgv0(called); got != want {
 			t.Errorf("%s: %q, want %q", called, got, want)
 		}
 	}

@@ -15,25 +15,26 @@ import (
 	"github.com/kalda/kalda/internal/platform"
 )
 
-// Spawn tells its child where to log in these variables, and waits on the pipe at parentPipe.
+// Spawn passes the paths of the log files to its child in these variables. The child reports its state on the
+// file descriptor parentPipe.
 const (
 	outVariable = "KALDA_DAEMON_OUT"
 	logVariable = "KALDA_DAEMON_LOG"
 	parentPipe  = 3
 )
 
-// What the child writes to the pipe.
+// The states that the child writes to the pipe.
 const (
 	stateStarted = 's'
-	stateWaiting = 'w' // nothing local is left to fail, but the server needs its peers
+	stateWaiting = 'w' // the local part of the start has succeeded, and the server waits for its peers
 )
 
 const (
 	// startTimeout is how long Spawn waits for a server that is still recovering its data.
 	startTimeout = time.Minute
-	// peerGrace is how long it waits for a server that needs its peers, which the caller may start next.
+	// peerGrace is how long Spawn waits for a server that needs its peers, which the caller may start next.
 	peerGrace = time.Second
-	// maxFailureText bounds what it quotes from the output of a failed start.
+	// maxFailureText bounds what Spawn quotes from the output of a failed start.
 	maxFailureText = 4 << 10
 )
 
@@ -74,7 +75,7 @@ func Spawn(files LogFiles, args ...string) (pid int, started bool, err error) {
 	if err = awaitStarted(states); errors.Is(err, io.EOF) {
 		status := cmp.Or(<-exited, err)
 		return 0, false, fmt.Errorf("the server failed to start (%w); %s ends with:\n%s", status, files.Out,
-			tail(out))
+			readTail(out))
 	}
 	return cmd.Process.Pid, err == nil, nil
 }
@@ -92,7 +93,7 @@ func awaitStarted(states *os.File) error {
 	}
 }
 
-func tail(f *os.File) []byte {
+func readTail(f *os.File) []byte {
 	size, _ := f.Seek(0, io.SeekEnd)
 	text := make([]byte, min(size, maxFailureText))
 	n, _ := f.ReadAt(text, size-int64(len(text)))
@@ -114,8 +115,8 @@ func (p *process) attachToParent() {
 	p.errs = p.out
 }
 
-// report tells Spawn, if it still waits, how far the start has come.
-func (p *process) report(state byte) {
+// reportState sends the state of the start to Spawn, if it is still waiting.
+func (p *process) reportState(state byte) {
 	if p.parent != nil {
 		_, _ = p.parent.Write([]byte{state})
 	}

@@ -6,7 +6,8 @@ import (
 	"github.com/kalda/kalda/internal/web/zkquery"
 )
 
-// defaultZooKeeperConsole is for a server without any configuration. It avoids the Kafka nodes' 9404 to 9412.
+// defaultZooKeeperConsole is the console address of a server without any configuration. It avoids the ports
+// 9404 to 9412, which Kafka nodes use.
 const defaultZooKeeperConsole = "127.0.0.1:9414"
 
 // zooKeeperSource returns a ZooKeeper server of this process for its Kafka nodes' consoles, or nil.
@@ -17,7 +18,7 @@ func (p *process) zooKeeperSource() zkquery.Source {
 	return nil
 }
 
-// consoleBanner names the first console; each shows the whole cluster.
+// consoleBanner returns a line with the first server's console URL. Each console shows the whole cluster.
 func consoleBanner(servers []*server) string {
 	for _, s := range servers {
 		if s.consoleURL != "" {

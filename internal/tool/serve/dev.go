@@ -21,8 +21,8 @@ import (
 // MaxDevNodes is the largest cluster that Dev runs.
 const MaxDevNodes = localcluster.MaxNodes
 
-// Dev runs as many Kafka nodes as ZooKeeper servers in this process, and returns the exit code. The
-// overrides apply to every Kafka node.
+// Dev runs the given number of Kafka nodes, and as many ZooKeeper servers, in this process. It returns the
+// exit code. The overrides apply to every Kafka node.
 func Dev(nodes int, overrides []string) int {
 	p := newProcess()
 	if nodes == 1 {
@@ -60,12 +60,12 @@ func (p *process) runCluster(c *localcluster.Folder, overrides []string) int {
 	return p.run(log, starters...)
 }
 
-// nodeKeys need a value of their own on each node, so they cannot be overridden for all.
-var nodeKeys = []string{"node.id", "broker.id", "listeners", "log.dir", "log.dirs", "metadata.log.dir"}
+// perNodeKeys need a value of their own on each node, so they cannot be overridden for all.
+var perNodeKeys = []string{"node.id", "broker.id", "listeners", "log.dir", "log.dirs", "metadata.log.dir"}
 
 func openCluster(c *localcluster.Folder, overrides []string) error {
 	for _, override := range overrides {
-		if key, _, _ := strings.Cut(override, "="); slices.Contains(nodeKeys, strings.TrimSpace(key)) {
+		if key, _, _ := strings.Cut(override, "="); slices.Contains(perNodeKeys, strings.TrimSpace(key)) {
 			return fmt.Errorf("--override %s would give all nodes the same value; set it in each of %s",
 				key, filepath.Join(c.Dir, "kafka-*.properties"))
 		}
@@ -83,9 +83,9 @@ func (p *process) clusterStarters(
 	if err := openCluster(c, overrides); err != nil {
 		return nil, err
 	}
-	// All nodes stop together, so there is nobody to hand leaderships to.
+	// All nodes stop together, so no node remains to take over leaderships.
 	overrides = append([]string{"controlled.shutdown.enable=false"}, overrides...)
-	p.together = newLocalServers(len(c.Ports))
+	p.localCluster = newLocalServers(len(c.Ports))
 	var starters []starter
 	var memoryShare int64
 	var brokerAddrs, zkAddrs []string
@@ -108,7 +108,7 @@ func (p *process) clusterStarters(
 		}
 		logs := obs.NewLogs(prefixWriter{p.out, fmt.Sprintf("kafka-%d", id)}, kafka.LogLevel())
 		zooLogs := obs.NewLogs(prefixWriter{p.out, fmt.Sprintf("zookeeper-%d", id)}, slog.LevelInfo)
-		p.together.logs = append(p.together.logs, logs, zooLogs)
+		p.localCluster.logs = append(p.localCluster.logs, logs, zooLogs)
 		starters = append(starters,
 			p.kafkaStarter(node.Options{Config: kafka, Logs: logs, MemoryLimit: memoryShare}),
 			p.zooKeeperStarter(zoo, zooKeeperLog(zooLogs, warnings)))

@@ -150,7 +150,7 @@ func checkControllerPortWarning(t *testing.T, ports localcluster.Ports) {
 		check(t, err)
 		client.Close()
 		if strings.Contains(out.String(), "a controller's listener") != want {
-			t.Errorf("a tool on the controller's port: %t, and it says %q", want, &out)
+			t.Errorf("on the controller's port: %t, but the tool printed %q", want, &out)
 		}
 	}
 }
@@ -164,7 +164,8 @@ func writeToEnsemble(ctx context.Context, t *testing.T, ports []localcluster.Por
 	}
 }
 
-// checkRefusals removes files from a stopped cluster that has data, and puts them back.
+// checkRefusals checks that a stopped cluster with data refuses to open without some of its files, and
+// restores them.
 func checkRefusals(t *testing.T, c *localcluster.Folder) {
 	for removed, want := range map[string]string{
 		"kafka-2 zookeeper-3":                         "<nil>",

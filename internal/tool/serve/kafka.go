@@ -47,10 +47,10 @@ func (p *process) kafkaStarter(o node.Options) starter {
 	return func(ctx context.Context) (*server, error) {
 		o.Opened = func() {
 			if !isSoleVoter(o.Config) {
-				p.report(stateWaiting)
+				p.reportState(stateWaiting)
 			}
-			if p.together != nil {
-				p.together.kafkaOpened.arriveAndWait(ctx)
+			if p.localCluster != nil {
+				p.localCluster.kafkaOpened.arriveAndWait(ctx)
 			}
 		}
 		o.Properties = jaas.SystemProperties(schema.KafkaFlags(os.Getenv))
@@ -63,7 +63,7 @@ func (p *process) kafkaStarter(o node.Options) starter {
 		for _, l := range n.Listeners() {
 			bound = append(bound, l.Name, n.Addr(l.Name))
 		}
-		took := time.Since(p.began).Milliseconds()
+		took := time.Since(p.startTime).Milliseconds()
 		o.Logs.Named("node").Info(fmt.Sprintf("Kafka Server started in %d ms", took), bound...)
 		s := &server{fatal: n.Fatal(), stop: n.Stop, consoleURL: n.ConsoleURL()}
 		if o.Config.Path == "" && o.Config.Broker {
@@ -86,7 +86,7 @@ func kafkaAdvice(cfg *config.Server, err error) string {
 	case errors.Is(err, node.ErrNoVoters):
 		return cfg.NameVoter(cmp.Or(cfg.Path, "the configuration"))
 	case !errors.Is(err, storage.ErrNotFormatted):
-		return fmt.Sprintf("`%s` looks for the cause, and says what to do.",
+		return fmt.Sprintf("Run `%s` to find the cause and get advice.",
 			strings.TrimSpace(ownCommand()+" doctor "+cfg.Path))
 	}
 	voter := ""
@@ -95,13 +95,13 @@ func kafkaAdvice(cfg *config.Server, err error) string {
 		if dynamic {
 			voter = "--standalone "
 		}
-		return fmt.Sprintf(`Format it first: %[1]s storage format %[2]s-t "$(%[1]s storage random-uuid)" -c %[3]s`,
+		return fmt.Sprintf(`Format the data directories first: %[1]s storage format %[2]s-t "$(%[1]s storage random-uuid)" -c %[3]s`,
 			ownCommand(), voter, cfg.Path)
 	}
 	if dynamic {
 		voter = "\nAdd --no-initial-controllers to join a quorum, or --standalone for the first controller."
 	}
-	return fmt.Sprintf("Format it first, with the id that all nodes share: %s storage format -t ID -c %s%s",
+	return fmt.Sprintf("Format the data directories first, with the cluster id that all nodes share: %s storage format -t ID -c %s%s",
 		ownCommand(), cfg.Path, voter)
 }
 

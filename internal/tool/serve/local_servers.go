@@ -15,8 +15,8 @@ import (
 // localServers are the servers of a cluster that all start and stop with this process. Each of them would
 // otherwise warn that the others cannot be reached.
 type localServers struct {
-	// No server dials another before all of its kind have bound their ports. The kinds do not wait for each
-	// other, because a broker in ZooKeeper mode needs the ensemble before it binds.
+	// No server dials another before all servers of its kind have bound their ports. Kafka and ZooKeeper do not
+	// wait for each other, because a broker in ZooKeeper mode needs the ensemble before it binds.
 	kafkaOpened, zooKeeperOpened *barrier
 	logs                         []*obs.Logs
 }
@@ -25,7 +25,7 @@ func newLocalServers(nodes int) *localServers {
 	return &localServers{kafkaOpened: newBarrier(nodes), zooKeeperOpened: newBarrier(nodes)}
 }
 
-// expectDisconnects is called before all servers are stopped. All other warnings keep their level.
+// expectDisconnects lowers warnings about stopped peers to INFO. It is called before all servers are stopped.
 func (s *localServers) expectDisconnects() {
 	for _, logs := range s.logs {
 		logs.Expect(reportsStoppedPeer)

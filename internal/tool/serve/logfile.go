@@ -80,7 +80,8 @@ func openLog(path string) (*os.File, error) {
 	return os.OpenFile(path, os.O_RDWR|os.O_CREATE|os.O_APPEND, 0o644)
 }
 
-// rotate renames a log to NAME.1, and the older ones onwards. An operator's link, as to /dev/null, stays.
+// rotate renames a log to NAME.1, after shifting the older ones up by one. It leaves alone an empty file and
+// anything that is not a regular file, such as a link to /dev/null.
 func rotate(path string) error {
 	if info, _ := os.Lstat(path); info == nil || !info.Mode().IsRegular() || info.Size() == 0 {
 		return nil

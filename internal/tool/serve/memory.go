@@ -15,15 +15,15 @@ import (
 	"github.com/kalda/kalda/internal/config/setting"
 )
 
-// memory is how much the process may use, and who says so; zero is no limit.
-type memory struct {
+// memoryLimit is the process's memory limit in bytes and where it was set. A limit of zero means none.
+type memoryLimit struct {
 	limit  int64
 	source string
 }
 
-// limitMemory finds the process's memory limit, has the collector work harder near it, and returns it.
+// limitMemory finds the process's memory limit, passes it to the garbage collector, and returns it.
 func limitMemory(cfg *config.Server, log *slog.Logger) int64 {
-	m := memoryLimit(cfg.Int64(setting.KaldaMemoryLimit), debug.SetMemoryLimit(-1), os.DirFS("/"))
+	m := findMemoryLimit(cfg.Int64(setting.KaldaMemoryLimit), debug.SetMemoryLimit(-1), os.DirFS("/"))
 	if m.limit == 0 {
 		return 0
 	}
@@ -35,30 +35,30 @@ func limitMemory(cfg *config.Server, log *slog.Logger) int64 {
 	return m.limit
 }
 
-// memoryLimit finds the limit: the key's, else GOMEMLIMIT's, which the runtime has taken already, else the
-// container's.
-func memoryLimit(key int64, runtime int64, root fs.FS) memory {
+// findMemoryLimit returns the first limit that is set: kalda.memory.limit, then GOMEMLIMIT, which the runtime
+// has already applied, then the container's.
+func findMemoryLimit(configured int64, goMemLimit int64, root fs.FS) memoryLimit {
 	switch {
-	case key >= 0:
-		return memory{key, "kalda.memory.limit"}
-	case runtime < math.MaxInt64:
-		return memory{runtime, "GOMEMLIMIT"}
+	case configured >= 0:
+		return memoryLimit{configured, "kalda.memory.limit"}
+	case goMemLimit < math.MaxInt64:
+		return memoryLimit{goMemLimit, "GOMEMLIMIT"}
 	}
 	if n := cgroupLimit(root); n > 0 {
-		return memory{n, "the container"}
+		return memoryLimit{n, "the container"}
 	}
-	return memory{}
+	return memoryLimit{}
 }
 
-// cgroupLimit is the least memory limit of this process's control groups; 0 if there is none. Both versions
-// are looked at: v2's memory.max, and memory.limit_in_bytes of v1, which says no limit by a huge number.
+// cgroupLimit returns the lowest memory limit of this process's control groups, or 0 if there is none. It
+// reads memory.max of cgroup v2 and memory.limit_in_bytes of v1, where a huge number means no limit.
 func cgroupLimit(root fs.FS) int64 {
 	const unlimited = 1 << 60
 	text, err := fs.ReadFile(root, "proc/self/cgroup")
 	if err != nil {
 		return 0
 	}
-	least := int64(unlimited)
+	lowest := int64(unlimited)
 	for line := range strings.Lines(string(text)) {
 		f := strings.SplitN(strings.TrimSpace(line), ":", 3)
 		if len(f) != 3 {
@@ -72,19 +72,20 @@ func cgroupLimit(root fs.FS) int64 {
 		default:
 			continue
 		}
-		// In a container the path may be the host's, which isn't there: then only the top is seen.
+		// In a container the path may be the host's, which does not exist there. Then only the root group is
+		// read.
 		for dir := path.Clean("/" + f[2]); ; dir = path.Dir(dir) {
 			b, err := fs.ReadFile(root, path.Join(base, dir, file))
 			if n, perr := strconv.ParseInt(strings.TrimSpace(string(b)), 10, 64); err == nil && perr == nil && n > 0 {
-				least = min(least, n)
+				lowest = min(lowest, n)
 			}
 			if dir == "/" {
 				break
 			}
 		}
 	}
-	if least == unlimited {
+	if lowest == unlimited {
 		return 0
 	}
-	return least
+	return lowest
 }

@@ -26,24 +26,24 @@ func TestMemoryLimit_KeyThenEnvironmentThenContainer(t *testing.T) {
 	for _, c := range []struct {
 		key, runtime int64
 		root         fstest.MapFS
-		want         memory
+		want         memoryLimit
 	}{
-		{7, 8, v2, memory{7, "kalda.memory.limit"}},
-		{0, 8, v2, memory{0, "kalda.memory.limit"}},
-		{-1, 8, v2, memory{8, "GOMEMLIMIT"}},
-		{-1, math.MaxInt64, v2, memory{1000, "the container"}},
-		{-1, math.MaxInt64, inside, memory{2000, "the container"}},
-		{-1, math.MaxInt64, v1, memory{3000, "the container"}},
-		{-1, math.MaxInt64, none, memory{}},
-		{-1, math.MaxInt64, fstest.MapFS{}, memory{}},
+		{7, 8, v2, memoryLimit{7, "kalda.memory.limit"}},
+		{0, 8, v2, memoryLimit{0, "kalda.memory.limit"}},
+		{-1, 8, v2, memoryLimit{8, "GOMEMLIMIT"}},
+		{-1, math.MaxInt64, v2, memoryLimit{1000, "the container"}},
+		{-1, math.MaxInt64, inside, memoryLimit{2000, "the container"}},
+		{-1, math.MaxInt64, v1, memoryLimit{3000, "the container"}},
+		{-1, math.MaxInt64, none, memoryLimit{}},
+		{-1, math.MaxInt64, fstest.MapFS{}, memoryLimit{}},
 	} {
-		if got := memoryLimit(c.key, c.runtime, c.root); got != c.want {
+		if got := findMemoryLimit(c.key, c.runtime, c.root); got != c.want {
 			t.Errorf("%d, %d: %+v, want %+v", c.key, c.runtime, got, c.want)
 		}
 	}
 }
 
-// A small heap may grow by its slack, a large one by what it holds.
+// A small heap may grow by up to heapSlack, and a large one may double.
 func TestGCPercent(t *testing.T) {
 	for live, want := range map[uint64]int{0: 800, 4 << 20: 800, 9 << 20: 400, 30 << 20: 200, 1 << 30: 100} {
 		if got := gcPercent(live); got != want {

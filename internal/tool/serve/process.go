@@ -1,4 +1,4 @@
-// Package serve runs servers in this process until it is told to stop. It owns all that is process-wide:
+// Package serve runs servers in this process until a signal stops them. It owns all process-wide state:
 // signals, the memory limit, the garbage collector's settings and the log files. The server packages touch
 // none of these, so that one process can hold several servers.
 package serve
@@ -26,7 +26,7 @@ const stopTimeout = 5 * time.Minute
 
 // server is a Kafka node or a ZooKeeper server that has started.
 type server struct {
-	banner string // says where it listens and what to try
+	banner string // printed after the start: its addresses and example commands
 	fatal  <-chan error
 	stop   func(context.Context) error
 
@@ -47,22 +47,22 @@ func (e *startError) Error() string { return e.cause.Error() }
 
 func (e *startError) Unwrap() error { return e.cause }
 
-// process is the running command.
+// process is the state of this process while it runs servers.
 type process struct {
 	out, errs io.Writer
 	getenv    func(string) string
-	began     time.Time
+	startTime time.Time
 	banner    string    // printed when all servers have started, after their own
 	parent    io.Writer // in the background, the pipe on which Spawn waits; else nil
 
-	together *localServers // nil unless the process holds a whole cluster
+	localCluster *localServers // nil unless the process holds a whole cluster
 
 	zooKeeper        atomic.Pointer[zkconsole.Console] // of a server that has started
-	zooKeeperConsole string                            // its address unless one is configured
+	zooKeeperConsole string                            // the console's address if none is configured
 }
 
 func newProcess() *process {
-	p := &process{out: os.Stdout, errs: os.Stderr, getenv: os.Getenv, began: time.Now()}
+	p := &process{out: os.Stdout, errs: os.Stderr, getenv: os.Getenv, startTime: time.Now()}
 	// A write to a closed standard output then fails, instead of killing the process.
 	signal.Ignore(syscall.SIGPIPE)
 	p.attachToParent()
@@ -91,7 +91,7 @@ func (p *process) run(log *slog.Logger, starters ...starter) int {
 		fmt.Fprint(p.out, s.banner)
 	}
 	fmt.Fprint(p.out, p.banner+consoleBanner(servers))
-	p.report(stateStarted)
+	p.reportState(stateStarted)
 	code := 0
 	if err := awaitStop(ctx, servers); err != nil {
 		cancel(err)
@@ -103,8 +103,8 @@ func (p *process) run(log *slog.Logger, starters ...starter) int {
 // shutDown stops the servers after ctx has ended, and returns the exit code.
 func (p *process) shutDown(ctx context.Context, log *slog.Logger, servers []*server) int {
 	log.Info("shutting down", "cause", context.Cause(ctx))
-	if p.together != nil {
-		p.together.expectDisconnects()
+	if p.localCluster != nil {
+		p.localCluster.expectDisconnects()
 	}
 	if err := stopAll(servers); err != nil {
 		log.Error("the shutdown was not clean", "error", err)

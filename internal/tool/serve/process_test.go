@@ -25,7 +25,7 @@ func check(t *testing.T, err error) {
 	}
 }
 
-// lockedBuffer is the output of several servers.
+// lockedBuffer collects the output of several servers.
 type lockedBuffer struct {
 	mu  sync.Mutex
 	buf bytes.Buffer

@@ -34,7 +34,7 @@ func (p *process) handleSignals() (ctx context.Context, release func()) {
 			case s := <-hangup:
 				cancel(fmt.Errorf("signal: %s", s))
 			case <-quit:
-				_ = pprof.Lookup("goroutine").WriteTo(p.out, 2) // the log is where a failure would be reported
+				_ = pprof.Lookup("goroutine").WriteTo(p.out, 2) // There is nowhere else to report an error.
 			case <-released:
 				return
 			}

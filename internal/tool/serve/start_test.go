@@ -24,7 +24,7 @@ func TestKafka_AdviceNamesTheVoter(t *testing.T) {
 	}
 }
 
-func TestKafka_NamesWhatIsWrongInTheFile(t *testing.T) {
+func TestKafka_ErrorNamesTheFileLineAndKey(t *testing.T) {
 	file := filepath.Join(t.TempDir(), "server.properties")
 	text := "process.roles=broker,controller\nnode.id=one\n"
 	if err := os.WriteFile(file, []byte(text), 0o644); err != nil {
@@ -41,8 +41,8 @@ func TestKafka_NamesWhatIsWrongInTheFile(t *testing.T) {
 	}
 }
 
-// What to do comes with the error.
-func TestKafka_SaysWhatToDo(t *testing.T) {
+// A failed start prints advice after the error.
+func TestKafka_FailedStartGivesAdvice(t *testing.T) {
 	dir := t.TempDir()
 	file := filepath.Join(dir, "server.properties")
 	text := "process.roles=broker,controller\nnode.id=1\ncontroller.listener.names=CONTROLLER\n" +
@@ -50,7 +50,7 @@ func TestKafka_SaysWhatToDo(t *testing.T) {
 	for quorum, want := range map[string]string{
 		"controller.quorum.bootstrap.servers=127.0.0.1:9093":         "storage format --standalone -t ",
 		"controller.quorum.voters=1@127.0.0.1:9093":                  "storage format -t \"$(",
-		"controller.quorum.voters=1@127.0.0.1:9093,2@127.0.0.1:9193": "the id that all nodes share",
+		"controller.quorum.voters=1@127.0.0.1:9093,2@127.0.0.1:9193": "the cluster id that all nodes share",
 	} {
 		if err := os.WriteFile(file, []byte(text+"\n"+quorum+"\n"), 0o644); err != nil {
 			t.Fatal(err)
@@ -64,13 +64,14 @@ func TestKafka_SaysWhatToDo(t *testing.T) {
 	var out, errs bytes.Buffer
 	none := filepath.Join(file, "data") // below a file
 	if code := testProcess(&out, &errs).runKafka("", []string{"log.dirs=" + none}); code != 1 ||
-		!strings.Contains(errs.String(), "doctor` looks for the cause") {
+		!strings.Contains(errs.String(), "doctor` to find the cause") {
 		t.Errorf("%d, %q", code, &errs)
 	}
 }
 
-// Apache's broker doesn't start on a folder that holds anything but logs: ZooKeeper's data is beside Kafka's.
-func TestDev_FoldersApart(t *testing.T) {
+// ZooKeeper's data must be outside Kafka's, because Apache's broker refuses a log directory with other
+// folders.
+func TestDev_DataDirectoriesAreSeparate(t *testing.T) {
 	kafka, _, err1 := loadKafka("", nil)
 	zoo, _, err2 := LoadZooKeeper(nil, func(string) string { return "" })
 	if err := errors.Join(err1, err2); err != nil {
@@ -81,7 +82,7 @@ func TestDev_FoldersApart(t *testing.T) {
 	}
 }
 
-// TestExitCodes are Apache's: 2 for a configuration, 3 for a directory that can't be used.
+// The exit codes are Apache ZooKeeper's: 2 for an invalid configuration, 3 for an unusable data directory.
 func TestExitCodes(t *testing.T) {
 	dir := t.TempDir()
 	file := filepath.Join(dir, "file")

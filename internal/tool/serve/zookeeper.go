@@ -24,10 +24,10 @@ const (
 	exitNoDataDir     = 3
 )
 
-// ZooKeeper runs a ZooKeeper server and returns the exit code. The arguments are a zoo.cfg, or a port, a
-// directory and so on. Without any it serves port 2181 from ./data-zookeeper.
+// ZooKeeper runs a ZooKeeper server and returns the exit code. The arguments are either a zoo.cfg or
+// "port dataDir [tickTime [maxClientCnxns]]". Without any, it uses port 2181 and ./data-zookeeper.
 func ZooKeeper(args []string) int {
-	paceCollector()
+	tuneGC()
 	return newProcess().runZooKeeper(args)
 }
 
@@ -56,7 +56,7 @@ func LoadZooKeeper(args []string, getenv func(string) string) (*zoocfg.Config, [
 	}
 	cfg, warnings, err := zoocfg.Load(args[0], flags)
 	if script := zoocfg.UnreadScript(args[0], getenv); script != "" {
-		warnings = append(warnings, script+": its flags are not in force; only zkServer reads it, from --config")
+		warnings = append(warnings, script+": the flags in this script are ignored; to apply them, start the server with zkServer and pass this folder as --config")
 	}
 	return cfg, warnings, err
 }
@@ -70,8 +70,8 @@ func zooKeeperLog(logs *obs.Logs, warnings []string) *slog.Logger {
 func (p *process) zooKeeperStarter(cfg *zoocfg.Config, log *slog.Logger) starter {
 	return func(ctx context.Context) (*server, error) {
 		o := ensemble.Options{Config: cfg, Log: log}
-		if p.together != nil {
-			o.Opened = func() { p.together.zooKeeperOpened.arriveAndWait(ctx) }
+		if p.localCluster != nil {
+			o.Opened = func() { p.localCluster.zooKeeperOpened.arriveAndWait(ctx) }
 		}
 		zk, err := ensemble.Start(ctx, o)
 		if err != nil {
@@ -88,7 +88,7 @@ func (p *process) zooKeeperStarter(cfg *zoocfg.Config, log *slog.Logger) starter
 		}
 		p.zooKeeper.Store(console)
 		web := ensemble.Operate(ctx, zk)
-		took := time.Since(p.began).Milliseconds()
+		took := time.Since(p.startTime).Milliseconds()
 		log.Info(fmt.Sprintf("ZooKeeper server started in %d ms", took),
 			"address", cmp.Or(zk.Addr(), zk.SecureAddr()))
 		s := &server{fatal: zk.Fatal(), consoleURL: console.URL(), stop: func(ctx context.Context) error {

@@ -16,24 +16,24 @@ import (
 	"github.com/kalda/kalda/internal/tool/opt"
 )
 
-const recoverQuorumAbout = `Makes a stopped controller the only voter of a quorum that has lost its
-majority for good, or was restored from a backup. It continues the newest of the metadata logs that
-it is given, and keeps the node's previous log. Run it on one controller, while all nodes are stopped.
+const recoverQuorumAbout = `Rebuilds a metadata quorum that has permanently lost its majority, or was restored
+from a backup. This controller becomes the only voter, with the newest of its own metadata log and
+those given with --from. Its previous log is kept. Run this on one controller, while all nodes are stopped.
 Usage: kalda recover-quorum server.properties [options]`
 
-// maxListedNames bounds the lists of topics and folders that the rebuilt metadata does not know.
+// maxListedNames bounds the printed lists of topics and folders that the rebuilt metadata lacks.
 const maxListedNames = 20
 
 func recoverQuorumSpec() *opt.Spec {
 	return &opt.Spec{About: recoverQuorumAbout, Flags: []opt.Flag{
-		{Name: "dry-run", Help: "Show the logs and what may be lost, and change nothing. Works on a broker too."},
+		{Name: "dry-run", Help: "Show the metadata logs and what may be lost, without changing anything. Also works on a broker."},
 		opt.Value("from", "directory", "A copy of another controller's or a broker's metadata directory, with meta.properties and "+storage.MetadataFolder+"; repeatable."),
-		{Name: "ignore-own-log", Help: "Choose only among the logs of --from."},
+		{Name: "ignore-own-log", Help: "Choose only among the logs given with --from, and ignore this node's own."},
 		{
 			Name: "join",
-			Help: "For any other node, once the rebuilt controller runs: set this node's metadata log aside, and accept the loss of the changes that only it has seen.",
+			Help: "Run this on the other nodes once the rebuilt controller is running. It renames the node's metadata log to -stray, so that the node fetches the rebuilt log. Changes that only this node has seen are lost.",
 		},
-		opt.Value("override", "key=value", "Replaces one property of the file; repeatable."),
+		opt.Value("override", "key=value", "Override one property of the file; repeatable."),
 	}}
 }
 
@@ -52,7 +52,7 @@ func RecoverQuorum(env *cli.Env, args []string) int {
 		fmt.Fprintln(env.Out, cli.VersionLine())
 		return 0
 	case len(o.Rest) != 1:
-		return env.Usage(spec, "Name the node's server.properties.")
+		return env.Usage(spec, "Expected one argument: the node's server.properties file.")
 	case o.Has("join") && o.Has("from", "ignore-own-log"):
 		return env.Usage(spec, "--join cannot be combined with --from or --ignore-own-log.")
 	}
@@ -77,10 +77,10 @@ func recoverQuorum(ctx context.Context, out io.Writer, o *opt.Options) error {
 	case err != nil:
 		return err
 	case o.Has("join") && leader < 0 && !node.ZooKeeper:
-		return errors.New("no controller in controller.quorum.* leads; start the rebuilt controller first")
+		return errors.New("none of the controllers in controller.quorum.* is the leader; start the rebuilt controller first")
 	case o.Has("join"):
 		if err = storage.JoinQuorum(vfs.OS(), node, dryRun); err == nil {
-			fmt.Fprintf(out, "The node's metadata log is kept as %s.*-stray. At its next start the node fetches that of controller %d.\n", storage.MetadataFolder, leader)
+			fmt.Fprintf(out, "The node's metadata log is kept as %s.*-stray. At its next start the node fetches the log of controller %d.\n", storage.MetadataFolder, leader)
 		}
 		return err
 	case leader >= 0:
@@ -95,9 +95,9 @@ func recoverQuorum(ctx context.Context, out io.Writer, o *opt.Options) error {
 	case err != nil:
 		return err
 	case r.Resumed:
-		fmt.Fprintln(out, "An interrupted rebuild is completed with the log that it had chosen.")
+		fmt.Fprintln(out, "An earlier rebuild was interrupted. This run completes it with the log that was chosen then.")
 	case !node.Controller:
-		fmt.Fprintln(out, "This is a broker. If its log is the newest, name a copy with --from on a controller.")
+		fmt.Fprintln(out, "This node is a broker, so it cannot become a voter. If its log is the newest, copy its metadata directory to a controller and pass it there with --from.")
 		return nil
 	default:
 		printRebuild(out, r, node)
@@ -114,8 +114,8 @@ func printCopies(out io.Writer, r *storage.Rebuild) {
 	}
 	if r.Replaced != nil {
 		printCopy(out, r.Replaced)
-		fmt.Fprint(out, `A snapshot has replaced that log, and it is not used. If most voters had new disks
-then, it is the better one: pass --ignore-own-log and name it with --from. Brokers that ran with those
+		fmt.Fprint(out, `That log is not used, because a snapshot has replaced it. If most voters had new disks
+at that time, it is the better log: pass --ignore-own-log and give it with --from. Brokers that ran with those
 voters may have renamed their partitions to -stray; docs/quorum-recovery.md says how to bring them back.
 `)
 	}
@@ -131,30 +131,30 @@ func printCopy(out io.Writer, c *storage.LogCopy) {
 }
 
 func printRebuild(out io.Writer, r *storage.Rebuild, node *storage.Node) {
-	fmt.Fprintf(out, "Node %d continues %s as the only voter, in epoch %d.\n", node.ID, r.Source.Path, r.Epoch)
+	fmt.Fprintf(out, "Node %d becomes the only voter, with the log %s, in epoch %d.\n", node.ID, r.Source.Path, r.Epoch)
 	if r.Dynamic && r.Source.Voters == nil {
 		fmt.Fprintln(out, "The quorum becomes dynamic (kraft.version=1). "+
 			"To keep it static, list only this node in controller.quorum.voters before the rebuild; "+
 			"it then stays the only controller.")
 	}
-	fmt.Fprintf(out, `What may be lost: every change of metadata after %s.
+	fmt.Fprintf(out, `What may be lost: every metadata change after %s.
 Look for a log with a higher epoch, or the same epoch and a higher end offset. Brokers hold copies too.
   - Topics and partitions created since are not served. Their folders are renamed to -stray and kept.
-  - Configs, ACLs, credentials and reassignments go back. An earlier, shorter retention deletes records.
+  - Configs, ACLs, credentials and reassignments revert. If retention was shorter then, records are deleted.
   - Topics deleted since come back empty.
 `, r.Source.Written.UTC().Format(time.RFC3339))
 	if n := len(r.Missing); n > 0 {
 		fmt.Fprintf(out, `The chosen log lacks %d topics that another log has:
   %s
 If they were not deleted, the chosen log only looks newer, for example because its controller was
-started from a backup. Leave it out: pass --ignore-own-log, and name only the others with --from.
+started from a backup. To exclude it, pass --ignore-own-log, and give only the other logs with --from.
 `, n, strings.Join(r.Missing[:min(n, maxListedNames)], "\n  "))
 	}
 	if r.SeenOffset > 0 {
-		fmt.Fprintf(out, "This node's broker has seen offset %d, so changes are certainly lost.\n", r.SeenOffset)
+		fmt.Fprintf(out, "This node's broker has seen offset %d, so some metadata changes are certainly lost.\n", r.SeenOffset)
 	}
 	if n := len(r.Unknown); n > 0 {
-		fmt.Fprintf(out, "The log does not know %d partitions with records on this node:\n  %s\n", n,
+		fmt.Fprintf(out, "%d partitions with records on this node are missing from the chosen log:\n  %s\n", n,
 			strings.Join(r.Unknown[:min(n, maxListedNames)], "\n  "))
 	}
 }
@@ -168,7 +168,7 @@ func printNextSteps(out io.Writer, node *storage.Node, file string) error {
 	}
 	for _, f := range inspection.Findings {
 		if f.Severity != storage.Warning {
-			fmt.Fprintf(out, "The data directories keep the node from starting: run `kalda doctor %s` first.\n", file)
+			fmt.Fprintf(out, "Problems in the data directories keep the node from starting: run `kalda doctor %s` first.\n", file)
 			break
 		}
 	}
@@ -179,7 +179,7 @@ func printNextSteps(out io.Writer, node *storage.Node, file string) error {
      controller.quorum.bootstrap.servers, and format new disks with --no-initial-controllers.
      Otherwise controllers with empty logs can form a second quorum. Without that list, a controller
      needs its own address in advertised.listeners.
-  3. Start all other nodes. A broker that has seen newer metadata refuses, and says what to do.
+  3. Start all other nodes. A broker that has seen newer metadata refuses to start, and says what to do.
      Partitions wait for all their replicas. If a broker or a disk will not return, end that wait with
      kalda leader-election --election-type unclean --all-topic-partitions.
   4. In a dynamic quorum, make the other controllers voters with kalda metadata-quorum add-controller.

@@ -26,11 +26,11 @@ func Storage(env *cli.Env, args []string) int {
 	}
 	release := opt.Flag{
 		Name: "release-version", Short: "r", Arity: opt.Required, Arg: "version",
-		Help: "The release whose features are meant, such as 4.4 or 4.0-IV3; default: the newest.",
+		Help: "The release that determines the feature levels, such as 4.4 or 4.0-IV3. The default is the newest.",
 	}
 	feature := opt.Flag{
 		Name: "feature", Short: "f", Arity: opt.Required, Arg: "name=level",
-		Help: "A feature's level; repeatable.",
+		Help: "A feature and its level; repeatable.",
 	}
 	return env.RunSubcommands(args, &opt.Spec{About: "The Kafka storage tool."}, []cli.Command{
 		{
@@ -45,19 +45,19 @@ func Storage(env *cli.Env, args []string) int {
 			config,
 			{
 				Name: "cluster-id", Short: "t", Arity: opt.Required, Arg: "id",
-				Help: "The cluster's id: see random-uuid.",
+				Help: "The cluster id, which is the same on all nodes. The random-uuid command generates one.",
 			},
 			{
 				Name: "add-scram", Short: "S", Arity: opt.Required, Arg: "credential",
-				Help: "A first user, such as 'SCRAM-SHA-256=[name=alice,password=secret]'; repeatable.",
+				Help: "A SCRAM user to create with the cluster, such as 'SCRAM-SHA-256=[name=alice,password=secret]'; repeatable.",
 			},
-			{Name: "ignore-formatted", Short: "g", Help: "Pass over directories that are formatted already."},
+			{Name: "ignore-formatted", Short: "g", Help: "Skip directories that are already formatted."},
 			release, feature,
-			{Name: "standalone", Short: "s", Help: "This controller is the only voter of a quorum that can grow."},
-			{Name: "no-initial-controllers", Short: "N", Help: "This controller joins a quorum that exists."},
+			{Name: "standalone", Short: "s", Help: "Make this controller the only voter of a new dynamic quorum. More voters can be added later."},
+			{Name: "no-initial-controllers", Short: "N", Help: "Format a node that joins an existing dynamic quorum."},
 			{
 				Name: "initial-controllers", Short: "I", Arity: opt.Required, Arg: "id@host:port:dir,...",
-				Help: "The first voters; the same list on each of them.",
+				Help: "The initial voters of a new dynamic quorum. Give each of them the same list.",
 			},
 		}}, Required: []string{"cluster-id", "config"}, Run: storageFormat},
 		{
@@ -85,8 +85,8 @@ func Storage(env *cli.Env, args []string) int {
 	})
 }
 
-// storageNode reads the properties file as far as formatting needs it.
-func storageNode(env *cli.Env, o *opt.Options, action string) (*config.Server, storage.Node, error) {
+// loadNodeConfig loads the properties file of --config for the given sub-command.
+func loadNodeConfig(env *cli.Env, o *opt.Options, action string) (*config.Server, storage.Node, error) {
 	var none storage.Node
 	path, err := o.One("config")
 	if err != nil {
@@ -104,7 +104,7 @@ func storageNode(env *cli.Env, o *opt.Options, action string) (*config.Server, s
 		return nil, none, err
 	}
 	for _, w := range warnings {
-		if strings.Contains(w, "log.dir") { // the node reports the others when it starts
+		if strings.Contains(w, "log.dir") { // The node reports the other warnings when it starts.
 			fmt.Fprintln(env.Err, "WARN", w)
 		}
 	}
@@ -112,7 +112,7 @@ func storageNode(env *cli.Env, o *opt.Options, action string) (*config.Server, s
 }
 
 func storageInfo(env *cli.Env, o *opt.Options) int {
-	_, n, err := storageNode(env, o, "info")
+	_, n, err := loadNodeConfig(env, o, "info")
 	if err != nil {
 		fmt.Fprintln(env.Err, err)
 		return 1
@@ -124,7 +124,7 @@ func storageInfo(env *cli.Env, o *opt.Options) int {
 }
 
 func storageFormat(env *cli.Env, o *opt.Options) int {
-	c, n, err := storageNode(env, o, "format")
+	c, n, err := loadNodeConfig(env, o, "format")
 	if err == nil && o.Count("standalone", "no-initial-controllers", "initial-controllers") > 1 {
 		err = fmt.Errorf("Only one of --standalone, --no-initial-controllers and --initial-controllers can be given.")
 	}

@@ -12,20 +12,20 @@ import (
 	"github.com/kalda/kalda/internal/kafka/storage"
 )
 
-const rebuildAdvice = "If most voters are lost for good or were formatted anew, stop all nodes, compare their logs with `kalda recover-quorum --dry-run %[1]s`, and run `kalda recover-quorum %[1]s` on one controller."
+const rebuildAdvice = "If a majority of the voters is permanently lost or was reformatted, stop all nodes, compare their logs with `kalda recover-quorum --dry-run %[1]s`, and run `kalda recover-quorum %[1]s` on one controller."
 
-// FindLeader returns the active controller of the cluster that a node belongs to, or -1 if no controller that
-// the node's configuration or log names can show one.
+// FindLeader returns the id of the active controller of a node's cluster. It asks the controllers that the
+// node's configuration or metadata log names, and returns -1 if that finds no leader.
 func FindLeader(ctx context.Context, o *Options) (int32, error) {
 	x := newExamination(o)
 	if x.loadConfig(ctx); x.cfg == nil {
 		return -1, errors.New("the file is not a valid configuration of a Kafka node; run kalda doctor on it")
 	}
 	if p, err := seglog.LoadProperties(x.host.FS, x.cfg.MetadataLogDir); err == nil {
-		x.cluster = p.ClusterID
+		x.clusterID = p.ClusterID
 	}
-	x.authentication(ctx)
-	leaders, _ := x.askControllers(ctx, x.recordedVoters())
+	x.checkSecurity(ctx)
+	leaders, _ := x.findLeaders(ctx, x.recordedVoters())
 	return append(leaders, -1)[0], nil
 }
 
@@ -57,14 +57,15 @@ func (x *examination) checkOwnVoter(voters []record.Voter) {
 		record.UUID(voters[i].Dir))
 	switch {
 	case !x.cfg.Controller:
-		x.add(Warning, "quorum", x.file("process.roles"), "the metadata log names this node as a voter, but it lacks the controller role, so the quorum tolerates one failure less",
-			"Restore the role, or run "+remove+".")
+		x.add(Warning, "quorum", x.keyLocation("process.roles"), "the metadata log names this node as a voter, but it lacks the controller role, so the quorum tolerates one failure fewer",
+			"Add controller to process.roles again, or remove the voter with "+remove+".")
 	case record.UUID(voters[i].Dir).String() != props.DirectoryID:
-		x.add(Warning, "quorum", x.cfg.MetadataLogDir, "the voter with this node's id has another directory id, so the quorum tolerates one failure less", "Run "+remove+", and then add-controller.")
+		x.add(Warning, "quorum", x.cfg.MetadataLogDir, "the quorum knows this node under a different directory id, so the node cannot vote and the quorum tolerates one failure fewer",
+			"Run "+remove+", and then `kalda metadata-quorum add-controller` for this node.")
 	}
 }
 
-// reportNoLeader explains a quorum of which some node runs and none leads.
+// reportNoLeader reports a quorum in which some node is running but none is the leader.
 func (x *examination) reportNoLeader(addrs []string, voters []record.Voter) {
 	what := "the quorum has no leader, so no metadata can change"
 	var entries []string
@@ -74,13 +75,13 @@ func (x *examination) reportNoLeader(addrs []string, voters []record.Voter) {
 	if len(entries) > 0 {
 		what += "; the voters in this node's log are " + strings.Join(entries, ", ")
 	}
-	x.add(Error, "quorum", few(addrs), what, "Start a majority of the voters with their data. If they have moved, list their new addresses in controller.quorum.* on all nodes. "+
+	x.add(Error, "quorum", abbreviateList(addrs), what, "Start a majority of the voters with their data. If they have moved, list their new addresses in controller.quorum.* on all nodes. "+
 		fmt.Sprintf(rebuildAdvice, x.configFileName()))
 }
 
 func (x *examination) configFileName() string {
-	if x.o == nil || x.o.File == "" {
+	if x.options == nil || x.options.File == "" {
 		return "server.properties"
 	}
-	return x.o.File
+	return x.options.File
 }

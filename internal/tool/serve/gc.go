@@ -7,12 +7,13 @@ import (
 	"runtime/metrics"
 )
 
-// heapSlack is how much a heap may grow between two collections, if that is more than it holds: under load, a
-// small one would be collected many times a second otherwise. An idle server's stays as it is.
+// heapSlack is how much a small heap may grow between two garbage collections. With the default GOGC, a small
+// heap under load would be collected many times a second. The heap of an idle server does not grow.
 const heapSlack = 64 << 20
 
-// paceCollector adjusts GOGC to heapSlack after each collection, unless the operator has set it.
-func paceCollector() {
+// tuneGC adjusts GOGC to heapSlack after each collection, unless the operator has set GOGC. It uses a
+// finalizer that registers itself again to run after each collection.
+func tuneGC() {
 	if os.Getenv("GOGC") != "" {
 		return
 	}
@@ -30,7 +31,8 @@ func paceCollector() {
 	adjust(new([16]byte))
 }
 
-// gcPercent is GOGC for a heap: in few steps, as each change stops the world.
+// gcPercent returns GOGC for a live heap size. It uses few distinct values, because each change stops the
+// world.
 func gcPercent(live uint64) int {
 	p := 800
 	for p > 100 && live*uint64(p) > heapSlack*100 {

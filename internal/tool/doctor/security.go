@@ -17,8 +17,8 @@ import (
 	"github.com/kalda/kalda/internal/transport"
 )
 
-// authentication loads the node's TLS and SASL settings, as its start does.
-func (x *examination) authentication(ctx context.Context) {
+// checkSecurity loads the node's TLS and SASL settings in the same way as a start does.
+func (x *examination) checkSecurity(ctx context.Context) {
 	ctx, cancel := context.WithTimeout(ctx, dialTimeout)
 	defer cancel()
 	var err error
@@ -32,14 +32,14 @@ func (x *examination) authentication(ctx context.Context) {
 		}
 	}
 	if err != nil {
-		x.add(Error, "security", x.o.File, err.Error(),
-			"Correct it, or run the doctor with the node's user and KAFKA_OPTS.")
+		x.add(Error, "security", x.options.File, err.Error(),
+			"Correct the security settings. If they work for the node, run the doctor as the node's user and with its KAFKA_OPTS.")
 	}
 	settings := x.cfg.WithSecrets(x.dynamicSettings())
 	if x.security != nil {
 		if err := x.security.Reconfigure(ctx, settings); err != nil {
 			x.add(Error, "security", "the broker's dynamic configuration", err.Error(),
-				"Put a valid file at that place. Once the broker runs, change the setting with kafka-configs.")
+				"Put a valid file at that path so that the broker can start. Then change the setting with kafka-configs.")
 		}
 	}
 	x.checkKafkaCertificates(settings)

@@ -1,0 +1,317 @@
+package logdirs
+
+import (
+	"errors"
+	"io"
+	"math"
+	"time"
+
+	"github.com/kalda/kalda/internal/clock"
+	"github.com/kalda/kalda/internal/core/compact"
+	"github.com/kalda/kalda/internal/disk/seglog"
+	"github.com/kalda/kalda/internal/disk/vfs"
+	"github.com/kalda/kalda/internal/format/batch"
+	"github.com/kalda/kalda/internal/kafka/partition"
+)
+
+// errStopped ends a round because the broker stops, or the log is being moved or is no longer compacted.
+var errStopped = errors.New("cleaning stopped")
+
+// cleanOne cleans the log that most needs it. If that is the log's first failure, it tries the next log. It
+// returns false if no log needs cleaning, or if a log has failed again.
+func (c *cleaner) cleanOne(s *cleanerSettings) bool {
+	for !c.set.stopped() {
+		now := c.set.cfg.Now().UnixMilli()
+		j := c.claimDirtiest(now, s.bufferBytes)
+		if j == nil {
+			break
+		}
+		if cleaned := c.clean(j, s, now); cleaned || j.retry.failures > 0 {
+			return cleaned
+		}
+	}
+	return false
+}
+
+// clean runs one round on a log that claimDirtiest has returned, and reports whether the round finished.
+func (c *cleaner) clean(j *cleaningJob, s *cleanerSettings, now int64) bool {
+	defer c.releaseClaim(j.p)
+	defer c.applyDeferredRetention(j.p)
+	start := time.Now()
+	r := round{cleaner: c, settings: s, cleaningJob: j, now: now}
+	err := r.run()
+	took := time.Since(start)
+	if err != nil {
+		c.onError(j.p, err)
+		c.scheduleRetry(j, err, took, s.backoff)
+		return false
+	}
+	c.clearRetry(j.p)
+	stats := &r.filter.Stats
+	m := c.set.cfg.Metrics
+	m.CleanerTime.Set(int64(took.Seconds()))
+	m.CleanerBuffer.Set(int64(100 * r.keys.Load()))
+	if stats.BytesRead > 0 {
+		m.CleanerRecopy.Set(100 * stats.BytesKept / stats.BytesRead)
+	}
+	m.CleanedLogs.Inc()
+	m.CleanedBytes.Add(stats.BytesRead)
+	c.set.log.Info("log compacted", "partition", j.p.String(), "from", j.First, "to", r.end,
+		"keys", r.keys.Len(),
+		"bytes", stats.BytesRead, "kept", stats.BytesKept, "records", stats.RecordsRead,
+		"recordsKept", stats.RecordsKept, "took", took.Round(time.Millisecond))
+	if stats.Keyless > 0 {
+		c.set.log.Warn("compaction removed records without a key", "partition", j.p.String(),
+			"records", stats.Keyless)
+	}
+	return true
+}
+
+// onError logs a failed cleaning. Unless it was stopped or the error is transient, the log is marked
+// uncleanable, because it would fail again.
+func (c *cleaner) onError(p *partition.Partition, err error) {
+	switch {
+	case wasInterrupted(err), errors.Is(err, errNoSpace): // scheduleRetry logs these.
+		return
+	case vfs.IsTransient(err):
+		c.set.log.Error("compaction of a log failed and will be retried", "partition", p.String(), "error", err)
+		return
+	}
+	bytes, _ := p.Log().Size()
+	c.mu.Lock()
+	c.uncleanable[p] = bytes
+	c.mu.Unlock()
+	c.set.log.Error("compaction of a log failed; the log will not be compacted until the broker restarts",
+		"partition", p.String(), "error", err)
+}
+
+// wasInterrupted reports whether a round ended because it was stopped, or its log was changed or closed.
+func wasInterrupted(err error) bool {
+	return errors.Is(err, errStopped) || errors.Is(err, seglog.ErrChanged) || errors.Is(err, seglog.ErrClosed)
+}
+
+// forget removes p's uncleanable mark, hold and retry state.
+func (c *cleaner) forget(p *partition.Partition) {
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	delete(c.uncleanable, p)
+	delete(c.holds, p)
+	delete(c.retries, p)
+}
+
+// round is one compaction of one log, in two passes. The first pass maps each key of the dirty range to its
+// latest offset. The second rewrites the segments without the records that the map supersedes.
+type round struct {
+	*cleaningJob
+	cleaner    *cleaner
+	settings   *cleanerSettings
+	now        int64
+	keys       *compact.Keys
+	end        batch.Offset // the log is clean up to this offset after the round
+	filter     compact.Filter
+	slowest    replicaProgress   // the slowest other replica, if the filter has polled them
+	keptAborts []compact.Aborted // transactions whose abort markers stay, not yet in the new index
+	out        []byte
+}
+
+func (r *round) run() error {
+	if r.Reset {
+		r.cleaner.set.log.Warn("the recorded cleaner offset is outside the log; compacting the whole log",
+			"partition", r.p.String(), "noted", r.state.Cleaned, "start", r.state.Start, "end", r.state.End)
+	}
+	// The marker that commits a newer value may be after the range. If a power cut lost that marker, neither
+	// the old value nor the new one would remain.
+	if err := r.log.Flush(); err != nil {
+		return err
+	}
+	if err := r.p.SecureProducers(r.Range.End); err != nil {
+		return err
+	}
+	// A hole may hide a marker, and the transaction index may then list committed records as aborted.
+	if holes := r.log.Holes(); len(holes) > 0 {
+		return r.errorOrChanged(0, holes[0])
+	}
+	// A replica that catches up cannot compare a compacted range with the logs of other replicas. After a
+	// crash, only the saved high watermark shows that the range is committed.
+	r.cleaner.set.saveHighWatermarksOf(DirOf(r.p))
+	if err := r.buildKeyMap(); err != nil {
+		return err
+	}
+	r.filter = compact.Filter{
+		Keys: r.keys, Codec: &r.config.Codec, Now: r.now, DeleteRetentionMs: r.config.Compact.DeleteRetentionMs,
+		Start: r.state.Start, End: r.Range.End, LastOf: r.p.LastOfProducer,
+		Gate: &compact.Gate{Cleaned: r.First, Others: r.askReplicas},
+	}
+	r.filter.Txns.Keep = func(a compact.Aborted) { r.keptAborts = append(r.keptAborts, a) }
+	legacyHorizon, err := r.legacyDeleteHorizon()
+	if err != nil {
+		return err
+	}
+	r.segments.AdmitWrite = DirOf(r.p).cleanerSpaceCheck(r.retry.failures)
+	first := 0
+	for _, n := range compact.Groups(r.state.Segments, r.end, r.Range.End, &r.config.Compact) {
+		if err := r.rewriteGroup(first, n, legacyHorizon); err != nil {
+			return err
+		}
+		first += n
+	}
+	if r.filter.Unmapped {
+		r.cleaner.set.log.Warn("the compacted part of a log has a tombstone that was never applied; compacting the whole log",
+			"partition", r.p.String())
+		r.cleaner.clearHold(r.p)
+		return r.segments.Finish(r.state.Start)
+	}
+	if awaited, held := r.filter.Gate.Awaited(r.end); held {
+		r.cleaner.setHold(r.p, deleteHold{awaited, r.slowest})
+	} else {
+		r.cleaner.clearHold(r.p)
+	}
+	return r.segments.Finish(r.end)
+}
+
+// askReplicas returns the offset up to which all other replicas are compacted.
+func (r *round) askReplicas() batch.Offset {
+	poll := r.cleaner.set.newReplicaPoll()
+	defer poll.close()
+	r.slowest = poll.slowest(r.p)
+	return r.slowest.offset
+}
+
+// throttle counts n bytes of I/O and sleeps as the rate limit requires. It returns errStopped if the round
+// must end.
+func (r *round) throttle(n int) error {
+	pause := r.cleaner.limiter.delay(n, r.settings.bytesPerSecond, time.Now())
+	if pause > 0 && !clock.Sleep(r.cleaner.set.stop, pause) ||
+		r.cleaner.set.stopped() || !r.p.Config().Log.Compact || r.cleaner.set.moves.lookup(r.p) != nil {
+		return errStopped
+	}
+	return nil
+}
+
+// segmentEnd returns the base offset of the segment after segment i.
+func (r *round) segmentEnd(i int) batch.Offset { return r.state.Segments[i+1].Base }
+
+// buildKeyMap is the first pass. It stops early if the map is full, and sets r.end to where it stopped.
+func (r *round) buildKeyMap() error {
+	s := r.settings
+	r.keys = compact.NewKeys(s.keyMapBytes, s.loadFactor, int64(r.Range.End-r.First), r.cleaner.seed)
+	r.keys.Cover(r.First - 1) // The dirty part may be empty.
+	m := compact.Mapper{Keys: r.keys, From: r.First, Codec: &r.config.Codec}
+	aborted, err := r.abortedTxns(r.First, r.Range.End)
+	if err != nil {
+		return err
+	}
+	m.Txns.Add(aborted)
+	for i := range r.state.Segments {
+		if r.state.Segments[i].Base >= r.Range.End {
+			break
+		}
+		if r.segmentEnd(i) <= r.First {
+			continue
+		}
+		full := false
+		err := r.segments.Walk(i, r.First, func(b []byte) (err error) {
+			if err = r.throttle(len(b)); err != nil {
+				return err
+			}
+			if full, err = m.Add(b); full {
+				return io.EOF
+			}
+			return err
+		})
+		if err != nil {
+			return r.errorOrChanged(i, err)
+		}
+		if full {
+			break
+		}
+		m.EndOfSegment(r.segmentEnd(i))
+	}
+	r.end = r.keys.Latest() + 1
+	return nil
+}
+
+// errorOrChanged returns err, or ErrChanged if segment i was replaced or truncated meanwhile.
+func (r *round) errorOrChanged(i int, err error) error {
+	if r.segments.Changed(i) {
+		return seglog.ErrChanged
+	}
+	return err
+}
+
+func (r *round) abortedTxns(from, to batch.Offset) ([]compact.Aborted, error) {
+	list, err := r.log.Aborted(from, to)
+	out := make([]compact.Aborted, len(list))
+	for i, t := range list {
+		out[i] = compact.Aborted{
+			ProducerID: t.ProducerID, First: t.First, Last: t.Last, LastStableOffset: t.LastStable,
+		}
+	}
+	return out, err
+}
+
+// rewriteGroup is the second pass for one group: it replaces n segments, starting with segment i, by one.
+func (r *round) rewriteGroup(i, n int, legacyHorizon int64) error {
+	w, err := r.segments.Rewrite(i, n)
+	if err != nil {
+		return r.errorOrChanged(i, err)
+	}
+	for j := i; j < i+n; j++ {
+		if err := r.copyKeptRecords(w, j, legacyHorizon); err != nil {
+			w.Discard()
+			return r.errorOrChanged(i, err)
+		}
+	}
+	return w.Finish()
+}
+
+func (r *round) copyKeptRecords(w *seglog.Rewriting, i int, legacyHorizon int64) error {
+	aborted, err := r.abortedTxns(r.state.Segments[i].Base, r.segmentEnd(i))
+	if err != nil {
+		return err
+	}
+	r.filter.Txns.Add(aborted)
+	modified, err := r.segments.Modified(i)
+	if err != nil {
+		return err
+	}
+	r.filter.KeepLegacyDeletes = modified > legacyHorizon
+	return r.segments.Walk(i, r.state.Segments[i].Base, func(b []byte) error {
+		var err error
+		if r.out, err = r.filter.Append(r.out[:0], b); err != nil {
+			return err
+		}
+		if err := w.Append(r.out); err != nil {
+			return err
+		}
+		for _, a := range r.keptAborts {
+			if err := w.Aborted(seglog.AbortedTxn{
+				ProducerID: a.ProducerID, First: a.First, Last: a.Last, LastStable: a.LastStableOffset,
+			}); err != nil {
+				return err
+			}
+		}
+		r.keptAborts = r.keptAborts[:0]
+		return r.throttle(len(b) + len(r.out))
+	})
+}
+
+// legacyDeleteHorizon returns the time after which a segment must have been modified to keep tombstones in
+// the old message formats, which carry no delete horizon. That time is delete.retention.ms before the last
+// clean segment was modified. It reads that segment's file, so it must be called before the first rewrite.
+func (r *round) legacyDeleteHorizon() (int64, error) {
+	lastClean := -1
+	for k := range r.state.Segments {
+		if r.state.Segments[k].Base < r.First {
+			lastClean = k
+		}
+	}
+	if lastClean < 0 {
+		return math.MinInt64, nil
+	}
+	modified, err := r.segments.Modified(lastClean)
+	if err != nil {
+		return 0, r.errorOrChanged(lastClean, err)
+	}
+	return modified - r.config.Compact.DeleteRetentionMs, nil
+}

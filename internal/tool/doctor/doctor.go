@@ -1,0 +1,189 @@
+// Package doctor implements `kalda doctor`. It checks a configuration and its data directories, and a running
+// cluster. It changes nothing unless Options.Repair or Options.AcceptLoss is set. Each finding says what is
+// wrong, where, and what to do about it.
+//
+// A check is a method of examination that adds findings. It reaches the machine and the network only through
+// Host, so that a test can provoke every finding.
+package doctor
+
+import (
+	"context"
+	"path/filepath"
+	"slices"
+	"strings"
+
+	"github.com/kalda/kalda/internal/config"
+	"github.com/kalda/kalda/internal/core/meta"
+	"github.com/kalda/kalda/internal/kafka/authn"
+	"github.com/kalda/kalda/internal/transport"
+)
+
+// Severity says how serious a finding is.
+type Severity int8
+
+// The severities.
+const (
+	Info    Severity = iota // worth knowing, but needs no action
+	Warning                 // the server works, but is likely to run into problems
+	Error                   // the server does not work, or loses data
+)
+
+func (s Severity) String() string {
+	switch s {
+	case Error:
+		return "error"
+	case Warning:
+		return "warning"
+	default:
+		return "info"
+	}
+}
+
+// MarshalText returns the severity's name.
+func (s Severity) MarshalText() ([]byte, error) { return []byte(s.String()), nil }
+
+// Finding is one problem or remark.
+type Finding struct {
+	Severity Severity `json:"severity"`
+	Check    string   `json:"check"` // config, jvm, names, ports, limits, clock, disk, data, ...
+	What     string   `json:"what"`  // the problem
+	Where    string   `json:"where"` // the file, key or address that it concerns
+	Do       string   `json:"do"`    // the advice
+}
+
+// Options say what to examine.
+type Options struct {
+	File       string   // server.properties or zoo.cfg; empty for the built-in configuration
+	Overrides  []string // key=value
+	Bootstrap  string   // host:port of running nodes; empty to skip the cluster checks
+	Offline    bool     // check the configuration and the data directories
+	Deep       bool     // verify every batch of every log
+	Repair     bool     // truncate a damaged metadata log, which keeps the node from starting
+	AcceptLoss bool     // let the node start without the data that is missing now
+	Host       *Host    // nil for this machine
+
+	Client map[string]string // security settings for Bootstrap; if nil, see clientSecurities
+}
+
+// Report is the result of Run.
+type Report struct {
+	Findings []Finding
+	Checked  []string // one line for each thing that was checked
+	Passed   []string // the lines of Checked that had no problem
+}
+
+// Worst returns the highest severity of all findings.
+func (r *Report) Worst() Severity {
+	worst := Info
+	for i := range r.Findings {
+		worst = max(worst, r.Findings[i].Severity)
+	}
+	return worst
+}
+
+// ExitCode is 0 if all is well, 1 with warnings, 2 with errors.
+func (r *Report) ExitCode() int { return int(r.Worst()) }
+
+func (r *Report) count(s Severity) (n int) {
+	for i := range r.Findings {
+		if r.Findings[i].Severity == s {
+			n++
+		}
+	}
+	return n
+}
+
+// examination is the state of one Run. Later checks use what earlier ones have stored in it.
+type examination struct {
+	security *authn.Node        // nil if the configuration's security was not loaded
+	rotator  *transport.Rotator // see plainNetwork
+
+	Report
+	options        *Options
+	host           *Host
+	cfg            *config.Server   // nil unless a Kafka configuration was loaded
+	lockedDirs     map[string]int   // the process id that holds each locked data directory
+	partitionCount int              // number of partitions found on disk
+	clusterID      string           // the cluster id in meta.properties
+	metadata       *meta.Image      // in ZooKeeper mode, if it could be read
+	failMatchers   []findingMatcher // one for each line of Checked
+}
+
+func (x *examination) add(s Severity, check, where, what, advice string) {
+	x.Findings = append(x.Findings, Finding{s, check, what, where, advice})
+}
+
+// findingMatcher reports whether a finding means that a check did not pass.
+type findingMatcher func(Finding) bool
+
+// problemIn matches the warnings and errors of a check.
+func problemIn(check string) findingMatcher {
+	return func(f Finding) bool { return f.Severity > Info && f.Check == check }
+}
+
+// problemAt matches the warnings and errors of a check at a place, or at a path below it.
+func problemAt(check, place string) findingMatcher {
+	place = filepath.Clean(place)
+	return func(f Finding) bool {
+		where := filepath.Clean(f.Where)
+		return problemIn(check)(f) && (where == place || strings.HasPrefix(where, place+string(filepath.Separator)))
+	}
+}
+
+// recordCheck adds a line to Checked. Whether it passed is decided at the end of Run, because later checks
+// can find a problem with the same thing.
+func (x *examination) recordCheck(line string, failsWith findingMatcher) {
+	x.Checked, x.failMatchers = append(x.Checked, line), append(x.failMatchers, failsWith)
+}
+
+func newExamination(o *Options) *examination {
+	x := &examination{options: o, host: o.Host, lockedDirs: map[string]int{}}
+	if x.host == nil {
+		x.host = LocalHost()
+	}
+	return x
+}
+
+// Run runs the checks that o selects. Their order matters: checkLocks finds out whether the node is running,
+// checkZooKeeperMode reads the metadata that checkDataDirs needs, checkDataDirs finds the cluster id and the
+// number of partitions, and checkSecurity loads the credentials for connecting to other nodes.
+func Run(ctx context.Context, o *Options) *Report {
+	x := newExamination(o)
+	if o.Offline {
+		x.loadConfig(ctx)
+	}
+	if x.cfg != nil {
+		x.checkIneffectiveKeys()
+		x.checkReplicationFactors()
+		x.checkHostNames(ctx)
+		x.checkLocks()
+		x.checkPorts()
+		x.checkZooKeeperMode(ctx)
+		x.checkDataDirs()
+		x.checkTieredStorage()
+		x.checkSecurity(ctx)
+		x.checkControllers(ctx)
+		x.checkVolumes()
+		x.checkOpenFileLimit()
+		x.checkMemoryLimit()
+	}
+	x.checkJVMVariables()
+	x.checkClock()
+	if o.Bootstrap != "" {
+		x.checkCluster(ctx)
+	}
+	for i, line := range x.Checked {
+		if !slices.ContainsFunc(x.Findings, x.failMatchers[i]) {
+			x.Passed = append(x.Passed, line)
+		}
+	}
+	return &x.Report
+}
+
+// keyLocation returns the Where of a finding about a key of the configuration file.
+func (x *examination) keyLocation(key string) string {
+	if x.options.File == "" {
+		return key
+	}
+	return filepath.Base(x.options.File) + ": " + key
+}
