@@ -335,7 +335,7 @@ func ignoreBehind(err error) error {
 // whileCaughtUp blocks appends, copies the last bytes and calls fn. It returns errBehind if too many remain.
 func (m *move) whileCaughtUp(fn func(producers func() []byte) error) error {
 	return m.p.Exclusive(func(producers func() []byte) error {
-		for range 3 { // Copy may need a call each for batches, the rest of a segment, and an empty end.
+		for range 3 { // One call each for new batches, the rest of a segment, and an end without records.
 			n, err := m.future.Copy(m.set.cfg.Now().UnixMilli(), moveTailBytes)
 			if err != nil {
 				return err

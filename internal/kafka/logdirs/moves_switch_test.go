@@ -135,7 +135,7 @@ func startBesideOlderTopic(t *testing.T, suffix string) {
 		t.Fatal(err)
 	}
 	disk = disk.Crash(1)
-	if suffix != "" { // The metadata does not name the right copy either.
+	if suffix != "" { // The metadata does not name the right future log either.
 		change := record.NewPartitionChange()
 		change.TopicID, change.Directories = topicID("t"), moveDirIDs[:1]
 		m.commit(change)

@@ -333,7 +333,7 @@ func TestMoveToAFailingDirectory(t *testing.T) {
 	}
 }
 
-// A short read at the end of a segment does not mean that the copy has caught up. The controller would
+// A short read at the end of a segment does not mean that the future log has caught up. The controller would
 // place the replica in a directory that has only a part of it.
 func TestMoveIsReportedOnlyWhenTheFutureLogHasCaughtUp(t *testing.T) {
 	m := newMoveFixture(t)
@@ -350,7 +350,7 @@ func TestMoveIsReportedOnlyWhenTheFutureLogHasCaughtUp(t *testing.T) {
 	}
 }
 
-// The metadata names the destination before a move ends. If the source fails then, neither the copy nor an
+// The metadata names the destination before a move ends. If the source fails then, neither the future log nor an
 // empty log may replace it: they lack acknowledged records, whose offsets would be used again (KAFKA-16234).
 func TestSourceFailsAfterAMoveWasReported(t *testing.T) {
 	for name, whileRunning := range map[string]bool{"while running": true, "at the next start": false} {
@@ -372,7 +372,7 @@ func TestSourceFailsAfterAMoveWasReported(t *testing.T) {
 				}
 				if _, err := disk.Stat(mv.future.Target().Path()); err != nil ||
 					!strings.HasSuffix(mv.future.Target().Path(), "-future") {
-					t.Error("the copy is gone, so a start without the source would take the replica for new", err)
+					t.Error("the future log is gone, so a start without the source would treat the replica as new", err)
 				}
 			}
 
@@ -572,7 +572,7 @@ func TestFutureLogIsAdoptedWhenItsSourceIsLost(t *testing.T) {
 				t.Fatal(err)
 			}
 			if m.partition().LEO() != served || m.set.moves.lookup(m.partition()) != nil {
-				t.Errorf("serves %d records, want %d and no move that truncates the copy", m.partition().LEO(), served)
+				t.Errorf("serves %d records, want %d and no move that truncates the future log", m.partition().LEO(), served)
 			}
 			if left := m.remainingFolders(disk); strings.Count(fmt.Sprint(left), "-stray") != strays {
 				t.Errorf("left %v, want %d strays", left, strays)
@@ -594,7 +594,7 @@ func TestPowerCutLeavesNoFutureLogWithoutItsSource(t *testing.T) {
 		disk = disk.Crash(seed)
 		_, copyErr := disk.Stat(mv.future.Target().Path())
 		if _, err := disk.Stat("/one/t-0"); err != nil && copyErr == nil {
-			t.Errorf("seed %d: only the copy is left", seed)
+			t.Errorf("seed %d: only the future log is left", seed)
 		}
 	}
 }
