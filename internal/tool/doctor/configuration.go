@@ -122,7 +122,8 @@ func (x *examination) checkIneffectiveKeys() {
 		case k.Status == config.Later:
 			x.add(Warning, "config", x.keyLocation(name), name+" has no effect in this release", "Do not rely on this setting. "+k.Doc)
 		case k.Status == config.Nothing:
-			x.add(Info, "config", x.keyLocation(name), name+" has no effect, because it tunes something that Kalda does not have", "No action is needed; the key can be removed. "+k.Doc)
+			x.add(Info, "config", x.keyLocation(name), name+" has no effect, because it tunes something that Kalda does not have",
+				"No action is needed; the key can be removed. "+k.Doc)
 		}
 	}
 }

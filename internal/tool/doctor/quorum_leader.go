@@ -75,8 +75,10 @@ func (x *examination) reportNoLeader(addrs []string, voters []record.Voter) {
 	if len(entries) > 0 {
 		what += "; the voters in this node's log are " + strings.Join(entries, ", ")
 	}
-	x.add(Error, "quorum", abbreviateList(addrs), what, "Start a majority of the voters with their data. If they have moved, list their new addresses in controller.quorum.* on all nodes. "+
-		fmt.Sprintf(rebuildAdvice, x.configFileName()))
+	x.add(Error, "quorum", abbreviateList(addrs), what,
+		"Start a majority of the voters with their data. "+
+			"If they have moved, list their new addresses in controller.quorum.* on all nodes. "+
+			fmt.Sprintf(rebuildAdvice, x.configFileName()))
 }
 
 func (x *examination) configFileName() string {
