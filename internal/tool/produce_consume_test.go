@@ -44,10 +44,10 @@ func TestProduceAndConsume(t *testing.T) {
 		{line: "consume missing --timeout-ms 50", errs: "The topic missing does not exist"},
 		{line: "consume missing --timeout-ms 50", errs: "The topic missing does not exist"}, // It was not created.
 		{line: "consume missing -g g --timeout-ms 50", errs: "The topic missing does not exist"},
-		{line: "produce", errs: "name a topic\n`kalda help produce`", code: 1},
-		{line: "produce t -k a --key-separator :", errs: "exclude each other", code: 1},
-		{line: "produce t a --command-property transactional.id=x", errs: "uses no transactions", code: 1},
-		{line: "consume t u", errs: "one topic is expected", code: 1},
+		{line: "produce", errs: "a topic is required\nRun `kalda help produce`", code: 1},
+		{line: "produce t -k a --key-separator :", errs: "cannot be used together", code: 1},
+		{line: "produce t a --command-property transactional.id=x", errs: "does not support transactions", code: 1},
+		{line: "consume t u", errs: "expected one topic", code: 1},
 	} {
 		var out, errs lockedText
 		env := &cli.Env{In: strings.NewReader(c.stdin), Out: &out, Err: &errs, Getenv: noVariables}
@@ -132,7 +132,7 @@ func TestConsume_FailsIfItsLastCommitFails(t *testing.T) {
 	env := &cli.Env{Out: &out, Err: &errs, Getenv: noVariables}
 	Dispatch(env, withLongTimeout("produce t a -b "+addr))
 	code := Dispatch(env, withLongTimeout("consume t -g g -n 1 -b "+addr))
-	if code != 1 || out.String() != "a\n" || !strings.Contains(errs.String(), "the last commit failed") {
+	if code != 1 || out.String() != "a\n" || !strings.Contains(errs.String(), "the final offset commit failed") {
 		t.Errorf("exit code %d, %q, %q", code, &out, &errs)
 	}
 }
@@ -141,7 +141,7 @@ func TestConsoleProducerRefusesATransactionalID(t *testing.T) {
 	var errs lockedText
 	env := &cli.Env{In: strings.NewReader("a\n"), Out: io.Discard, Err: &errs, Getenv: noVariables}
 	line := "kalda console-producer --topic t --command-property transactional.id=x --bootstrap-server " + startDefaultNode(t)
-	if code := Dispatch(env, strings.Fields(line)); code != 1 || !strings.Contains(errs.String(), "uses no transactions") {
+	if code := Dispatch(env, strings.Fields(line)); code != 1 || !strings.Contains(errs.String(), "does not support transactions") {
 		t.Errorf("exit code %d, %q", code, &errs)
 	}
 }

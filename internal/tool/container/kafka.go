@@ -34,7 +34,7 @@ const (
 
 const generatedHeader = "# Written at each start, from " + mountedConfig + " and the KAFKA_* variables.\n"
 
-// replaceGenerated writes a file unless that would replace one that this command did not write.
+// replaceGenerated writes a file, unless it would replace one that this command did not write.
 func replaceGenerated(path, text string) error {
 	switch old, err := os.ReadFile(path); {
 	case errors.Is(err, fs.ErrNotExist):
@@ -46,16 +46,16 @@ func replaceGenerated(path, text string) error {
 	return writeFile(path, text)
 }
 
-// kafkaPlan is how a Kafka node is to be configured and formatted.
+// kafkaPlan describes how to configure and format a Kafka node.
 type kafkaPlan struct {
 	settings map[string]string
 	sources  map[string]string // the variable that each key came from
 
-	clusterID      string // for formatting
+	clusterID      string // used unless CLUSTER_ID is set
 	formatArgs     []string
 	skipFormat     bool
-	mayBeSoleVoter bool        // A controller whose only bootstrap server is itself founds its quorum.
-	scramUsers     []scramUser // to create
+	mayBeSoleVoter bool        // A controller that lists only itself is formatted with --standalone.
+	scramUsers     []scramUser // created before the node starts
 }
 
 func (e *environment) runKafka(env *cli.Env, only step) int {
@@ -85,7 +85,7 @@ func (e *environment) runKafka(env *cli.Env, only step) int {
 		return code
 	}
 	code := env.Hooks.Server(file, nil)
-	// Stores, classes and logins are checked by the server, which knows only the keys.
+	// The server checks key stores, classes and logins itself, and its errors name keys, not variables.
 	if origins := describeSources(plan.sources, isSecurityKey); code != 0 && origins != "" {
 		fmt.Fprintln(env.Err, "kalda container: in the messages above,", origins)
 	}
@@ -114,12 +114,12 @@ func (e *environment) formatIfNew(env *cli.Env, cfg *config.Server, plan *kafkaP
 	case err != nil:
 		return fail(env, err)
 	}
-	// The node will not repeat findings that this check has resolved.
+	// Log the findings here, because the node will not see those that this check has resolved.
 	found.LogWarnings(obs.NewLogs(env.Out, cfg.LogLevel()).Named("container"))
 	return 0
 }
 
-// format runs the storage tool. If that fails, it adds what the message means for a container.
+// format runs the storage tool. If that fails, it adds advice for a container.
 func format(env *cli.Env, args []string) int {
 	var message strings.Builder
 	watched := *env
@@ -134,14 +134,14 @@ func format(env *cli.Env, args []string) int {
 func formatAdvice(message string) string {
 	switch {
 	case strings.Contains(message, fs.ErrPermission.Error()):
-		return fmt.Sprintf("this container runs as user %d and group %d; give them the data folder, or set `user` to its owner", os.Getuid(), os.Getgid())
+		return fmt.Sprintf("this container runs as user %d and group %d; make the data folder writable for them, or set `user` to its owner", os.Getuid(), os.Getgid())
 	case strings.Contains(message, " --"): // It names an option.
-		return "KALDA_FORMAT_ARGS takes more arguments for formatting"
+		return "set KALDA_FORMAT_ARGS to pass extra arguments for formatting"
 	}
 	return ""
 }
 
-// planKafka merges the mounted file with the variables, which win, and derives what neither sets.
+// planKafka merges the mounted file with the variables, which override it, and adds the defaults.
 func (e *environment) planKafka() (*kafkaPlan, error) {
 	plan := &kafkaPlan{settings: map[string]string{}, sources: map[string]string{}}
 	// Kafka's start script passes EXTRA_ARGS to Java.
@@ -165,7 +165,7 @@ func (e *environment) planKafka() (*kafkaPlan, error) {
 		resolveSecrets(plan.settings, e.path(secretsDir)))
 }
 
-// refuseUnreadFiles stops a start without a mounted file from which another image takes its settings.
+// refuseUnreadFiles fails if a settings file is mounted at a path that only another image reads.
 func (e *environment) refuseUnreadFiles() error {
 	for _, path := range []string{
 		"/etc/kafka/docker/server.properties", "/etc/confluent/docker/kafka.properties.template",
@@ -193,7 +193,8 @@ func (e *environment) readFile(plan *kafkaPlan, path string) error {
 	return textfile.InFile(path, err)
 }
 
-// valueOf settles the reading of an entry's bytes, which the generated file does not preserve.
+// valueOf returns an entry's value. Java and Kalda read some bytes differently, and the generated file
+// does not preserve the bytes, so for a key that controls access the ambiguity is resolved here.
 func (e *environment) valueOf(p textfile.Property) (string, error) {
 	k := config.SecretFilter().Lookup(p.Key)
 	if k == nil || !config.Guards.Has(k) || !p.HiddenFromJava && p.JavaValue() == p.Value {
@@ -207,19 +208,19 @@ func (e *environment) valueOf(p textfile.Property) (string, error) {
 }
 
 func (e *environment) setFromVariable(plan *kafkaPlan, key, variable string) {
-	if key == "advertised.listeners" && e.vars[variable] == "" { // Templates set it to nothing on controllers.
+	if key == "advertised.listeners" && e.vars[variable] == "" { // Templates leave it empty on controllers.
 		return
 	}
 	e.setPasted(plan, key, e.vars[variable])
 	plan.sources[key] = variable
 }
 
-// setPasted sets a key to a text that the other images paste into their file.
+// setPasted sets a key to text that the other images paste unescaped into their file, so escapes apply.
 func (e *environment) setPasted(plan *kafkaPlan, key, text string) {
-	plan.settings[key], _ = e.valueOf(imageenv.Pasted(key, text)) // Only a file's entry can be hidden.
+	plan.settings[key], _ = e.valueOf(imageenv.Pasted(key, text)) // Only a file's entry can fail.
 }
 
-// isSingleNode reports whether the settings only amend those of a node that runs by itself.
+// isSingleNode reports whether the settings name no roles, ZooKeeper or quorum, which means a single node.
 func isSingleNode(settings map[string]string) bool {
 	return settings["process.roles"] == "" && settings["zookeeper.connect"] == "" && !namesQuorum(settings)
 }
@@ -254,7 +255,7 @@ func namesQuorum(settings map[string]string) bool {
 	return settings["controller.quorum.voters"] != "" || settings["controller.quorum.bootstrap.servers"] != ""
 }
 
-// soleVoter returns this node as a voter, or "" if it is no controller. Testcontainers may name no voters.
+// soleVoter returns this node as a voter, or "" if it is not a controller. Testcontainers may omit voters.
 func soleVoter(settings map[string]string) string {
 	name, _, _ := strings.Cut(settings["controller.listener.names"], ",")
 	for listener := range strings.SplitSeq(settings["listeners"], ",") {

@@ -57,7 +57,7 @@ type Sender struct {
 	closed   bool
 }
 
-// NewSender creates a producer. A caller that knows the RecordBound of its largest record passes it as
+// NewSender creates a producer. A caller that knows the MaxRecordSize of its largest record passes it as
 // recordBytes, and the Client of a transactional producer is then never replaced. Other callers pass 0.
 func NewSender(env *cli.Env, p Props, recordBytes int64, hooks ...kgo.Hook) (*Sender, error) {
 	conf, err := loadSettings(env, Producer, p)
