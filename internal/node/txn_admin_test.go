@@ -88,6 +88,7 @@ func TestTxn_Listed(t *testing.T) {
 		{"whole names", pattern("p-o"), ""},
 		{"alternatives", pattern("a|p-open"), "open:Ongoing"},
 		{"flags", pattern("(?i)P-E.*"), "empty:Empty"},
+		{"a quotation without an end", pattern(`\Qp-open`), "open:Ongoing"},
 		{"bad pattern", pattern("("), "INVALID_REGULAR_EXPRESSION"},
 		{"unbalanced", pattern("p)|(p"), "INVALID_REGULAR_EXPRESSION"},
 		{"Java's own", pattern("p-(?=o).*"), "INVALID_REGULAR_EXPRESSION"},

@@ -7,6 +7,7 @@ import (
 	"time"
 
 	"github.com/kalda/kalda/internal/core/meta"
+	"github.com/kalda/kalda/internal/format/re2"
 	"github.com/kalda/kalda/internal/format/record"
 )
 
@@ -251,7 +252,7 @@ func (c *Core) isRefreshDue(r *resolvedRegex) bool {
 const regexMinRefresh = 10 * time.Second
 
 func matchingTopics(img *meta.Image, re string, mayDescribe func(string) bool) (names []string) {
-	compiled, err := compileRegex(re)
+	compiled, err := re2.CompileFullMatch(re)
 	if err != nil {
 		return nil // Another coordinator accepted this expression. Here it matches nothing.
 	}

@@ -2,17 +2,15 @@ package group
 
 import (
 	"cmp"
-	"errors"
 	"fmt"
 	"hash/fnv"
-	"regexp"
-	"regexp/syntax"
 	"slices"
 	"strings"
 	"time"
 
 	"github.com/kalda/kalda/internal/core/meta"
 	"github.com/kalda/kalda/internal/format/kerr"
+	"github.com/kalda/kalda/internal/format/re2"
 )
 
 // refusal is the error code and the message that a request fails with. A nil *refusal means success.
@@ -89,25 +87,12 @@ func (c *Core) checkConsumerHeartbeat(in *ConsumerHeartbeat) *refusal {
 // checkRegex is the last check of a heartbeat, as in Apache. It still precedes every change to the group.
 func (in *ConsumerHeartbeat) checkRegex() *refusal {
 	if in.Regex != nil && *in.Regex != "" {
-		if _, err := compileRegex(*in.Regex); err != nil {
+		if _, err := re2.CompileFullMatch(*in.Regex); err != nil {
 			return refuse(kerr.InvalidRegularExpression,
 				"SubscribedTopicRegex `%s` is not a valid regular expression: %s.", *in.Regex, err)
 		}
 	}
 	return nil
-}
-
-// compileRegex compiles an expression so that it matches only whole topic names. Go uses the RE2 syntax, as
-// does Apache Kafka (RE2/J).
-func compileRegex(s string) (*regexp.Regexp, error) {
-	parsed, err := syntax.Parse(s, syntax.Perl)
-	if err != nil {
-		if e := (*syntax.Error)(nil); errors.As(err, &e) {
-			return nil, errors.New(string(e.Code))
-		}
-		return nil, err
-	}
-	return regexp.Compile(`\A(?:` + parsed.String() + `)\z`) // s itself may end inside a \Q quotation.
 }
 
 // applyConsumerHeartbeat handles a heartbeat that joins the group or renews a membership. The reply carries

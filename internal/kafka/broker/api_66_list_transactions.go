@@ -2,7 +2,6 @@ package broker
 
 import (
 	"math"
-	"regexp"
 	"slices"
 	"time"
 
@@ -11,6 +10,7 @@ import (
 	"github.com/kalda/kalda/internal/core/acl"
 	"github.com/kalda/kalda/internal/core/txn"
 	"github.com/kalda/kalda/internal/format/kerr"
+	"github.com/kalda/kalda/internal/format/re2"
 	"github.com/kalda/kalda/internal/format/record"
 	"github.com/kalda/kalda/internal/kafka/wire"
 )
@@ -70,10 +70,11 @@ func planListing(req *kmsg.ListTransactionsRequest) (in *txn.List, unknown []str
 		in.ProducerIDs = req.ProducerIDFilters
 	}
 	if p := req.TransactionalIDPattern; p != nil && *p != "" {
-		if _, err := regexp.Compile(*p); err != nil { // Checked alone: ")(" would compile inside the group below.
+		re, err := re2.CompileFullMatch(*p)
+		if err != nil {
 			return nil, nil, kerr.InvalidRegularExpression
 		}
-		in.Match = regexp.MustCompile(`\A(?:` + *p + `)\z`).MatchString
+		in.Match = re.MatchString
 	}
 	return in, unknown, kerr.None
 }
