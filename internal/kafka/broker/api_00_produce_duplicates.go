@@ -48,7 +48,8 @@ func (q *produce) removeDuplicates() {
 	for i := range topics {
 		topics[i].first, topics[i].count = end, len(parts[i])
 		for _, s := range parts[i] {
-			q.partitions[end].index, q.partitions[end].records = s.index, s.records
+			p := &q.partitions[end]
+			p.index, p.records, p.sequence = s.index, s.records, sequenceOf(s.records)
 			end++
 		}
 	}

@@ -4,6 +4,8 @@ import (
 	"testing"
 	"time"
 
+	"github.com/twmb/franz-go/pkg/kmsg"
+
 	"github.com/kalda/kalda/internal/format/kerr"
 )
 
@@ -68,5 +70,18 @@ func TestARetryOfOldRecordsIsRecognisedAfterACrash(t *testing.T) {
 		}
 		f.crash()
 		f.run(threeDaysLater)
+	}
+}
+
+// Of two entries for one partition the later one counts, so its producer is the one whose batch was refused.
+func TestARefusalIsRecordedForTheBatchThatReplacedADuplicate(t *testing.T) {
+	f := start(t)
+	c := f.dial()
+	req := produceTo("t", 0, -1, records(1, idempotent(8, 0, 0)))
+	req.Topics = append(req.Topics, produceTo("t", 0, -1, records(1, idempotent(9, 0, 0))).Topics...)
+	checkProduceResults(t, roundTrip[*kmsg.ProduceResponse](c, req, 9), "t-0 UNKNOWN_TOPIC_OR_PARTITION -1")
+	f.topic("t", 1)
+	if p := c.produce("t", records(1, idempotent(9, 0, 1)), 9); kerr.Code(p.ErrorCode) != kerr.NotEnoughReplicas {
+		t.Errorf("the next batch got %v", kerr.Code(p.ErrorCode))
 	}
 }
