@@ -8,147 +8,154 @@ var kaldaKeys = []Key{
 	},
 	{
 		Name: "kalda.balancer.enable", Type: Boolean, Default: "false",
-		Doc: "The active controller balances the cluster and rebuilds the replicas of dead brokers; see docs/balancing.md. " +
-			"Only controllers read the kalda.balancer keys. An error in ZooKeeper mode.",
+		Doc: "Whether the active controller balances the cluster and rebuilds the replicas of dead brokers; see docs/balancing.md. " +
+			"Only controllers read the kalda.balancer keys. In ZooKeeper mode, true is an error.",
 	},
 	{
 		Name: "kalda.balancer.interval.ms", Type: Long, Default: "30000", Valid: "1000..86400000",
-		Doc: "How often an idle balancer looks at the cluster, and how long the set of brokers must be unchanged before it balances.",
+		Doc: "How often an idle balancer checks the cluster, and how long the set of brokers must stay unchanged before it starts balancing.",
 	},
 	{
 		Name: "kalda.balancer.max.disk.percent", Type: Int, Default: "85", Valid: "1..100",
-		Doc: "How full the balancer's moves may make a disk. It moves replicas off fuller ones.",
+		Doc: "The balancer fills no disk beyond this percentage, and moves replicas off disks that are fuller.",
 	},
 	{
 		Name: "kalda.balancer.max.down.percent", Type: Int, Default: "25", Valid: "0..100",
-		Doc: "The balancer does nothing while more than this share of the brokers, and more than one, are down.",
+		Doc: "The balancer pauses while more than this percentage of the brokers, and more than one broker, are down.",
 	},
 	{
 		Name: "kalda.balancer.moves.per.broker", Type: Int, Default: "5", Valid: "1..",
-		Doc: "Replicas that a broker may send, and receive, at a time for the balancer.",
+		Doc: "Maximum number of replicas that the balancer makes a broker send at the same time. The same limit applies to receiving.",
 	},
 	{
 		Name: "kalda.balancer.rebuild.delay.ms", Type: Long, Default: "1800000", Valid: "-1..",
-		Doc: "How long a broker must be fenced before the balancer rebuilds its replicas on others. -1: never.",
+		Doc: "How long a broker must be fenced before the balancer rebuilds its replicas on other brokers. -1 disables rebuilding.",
 	},
 	{
 		Name: "kalda.balancer.throttle.bytes.per.second", Type: Long, Default: "50000000", Valid: "10000..",
-		Doc: "What each broker may send, and receive, for the balancer's moves, unless it has a replication throttle of the operator's.",
+		Doc: "Maximum rate at which a broker sends, and at which it receives, the replicas that the balancer moves. " +
+			"A replication throttle that the operator has set takes precedence.",
 	},
 	{
 		Name: "kalda.console.contents", Type: Str, Default: "none", Valid: "one:none,loopback,all",
-		Doc: "To whom the web console shows records and znode data, within their ACLs. " +
-			"A server without a configuration file has loopback: only to clients on this machine that ask for localhost.",
+		Doc: "Which clients of the web console may see records and znode data, subject to their ACLs. " +
+			"With loopback, only clients on this machine that address the console as localhost may. " +
+			"That is the default for a server without a configuration file.",
 	},
 	{
 		Name: "kalda.console.enable", Type: Boolean, Default: "true",
-		Doc: "Serve the read-only web console at kalda.http.listener.",
+		Doc: "Whether the read-only web console is served at kalda.http.listener.",
 	},
 	{
 		Name: "kalda.fast.failover.enable", Type: Boolean, Default: "true",
-		Doc: "Fence a broker, or elect a new active controller, as soon as its connections are closed and its port refuses new ones. " +
-			"When false, a dead node is noticed only by its timeouts, as in Apache Kafka.",
+		Doc: "Whether a broker is fenced, or a new active controller is elected, as soon as the node's connections are closed and its port refuses new ones. " +
+			"If false, only timeouts detect a dead node, as in Apache Kafka.",
 	},
 	{
 		Name: "kalda.http.listener", Type: Str, Valid: "word", Default: "",
-		Doc: "Address of the web console, /metrics, /health/live and /health/ready, as host:port; empty is off.",
+		Doc: "Address of the web console, /metrics, /health/live and /health/ready, as host:port. If empty, they are not served.",
 	},
 	{
 		Name: "kalda.http.plaintext.login.enable", Type: Boolean, Default: "false",
-		Doc: "Accept passwords over plain HTTP from other machines, such as a proxy that provides TLS.",
+		Doc: "Whether passwords are accepted over plain HTTP from other machines, such as a proxy that terminates TLS.",
 	},
 	{
 		Name: "kalda.http.ssl.enable", Type: Boolean, Default: "false",
-		Doc: "Serve HTTPS at kalda.http.listener, with the ssl.* keys or those prefixed listener.name.http.",
+		Doc: "Whether kalda.http.listener serves HTTPS. It uses the ssl.* keys, which can be overridden with the prefix listener.name.http.",
 	},
 	{
 		Name: "kalda.log.level", Type: Str, Default: "INFO", Valid: "anycase:TRACE,DEBUG,INFO,WARN,ERROR",
-		Doc: "Least level of what is logged.",
+		Doc: "Lowest level of the messages that the server logs.",
 	},
 	{
 		Name: "kalda.log.scrub.bytes.per.second", Type: Long, Default: "8388608", Valid: "0..",
-		Doc: "Rate at which the checksums of replicated logs are verified in the background, so that damage is repaired from another replica. " +
-			"The scrub runs at most a tenth of the time. 0 turns it off.",
+		Doc: "Rate at which the checksums of replicated logs are verified in the background, so that damage can be repaired from another replica. " +
+			"This scrub runs at most a tenth of the time. 0 disables it.",
 	},
 	{
 		Name: "kalda.max.producer.ids.per.partition", Type: Int, Default: "20000", Valid: "0..",
-		Doc: "Most producers that a partition remembers, about 400 bytes each; " +
-			"of more, those that were idle longest are forgotten, as after producer.id.expiration.ms. 0 is no bound.",
+		Doc: "Maximum number of producers whose state a partition keeps, at about 400 bytes each. " +
+			"Beyond that, the producers that have been idle longest expire, as they would after producer.id.expiration.ms. 0 means no limit.",
 	},
 	{
 		Name: "kalda.max.quota.clients", Type: Int, Default: "10000", Valid: "1..",
-		Doc: "Most clients whose use is counted for each kind of quota, about 500 bytes each; " +
-			"further ones share one account. Those that did nothing for a window are forgotten first.",
+		Doc: "Maximum number of clients whose usage is tracked for each kind of quota, at about 500 bytes each. " +
+			"Clients that have been idle for a quota window are dropped to make room. " +
+			"If there is still no room, all further clients are counted together as one.",
 	},
 	{
 		Name: "kalda.max.telemetry.clients", Type: Int, Default: "1000", Valid: "0..",
-		Doc: "Most clients whose own metrics are kept for /metrics (KIP-714); " +
-			"those that were silent longest are forgotten first. " +
-			"0, or no kalda.http.listener: clients aren't asked for them.",
+		Doc: "Maximum number of clients whose pushed metrics (KIP-714) are kept for /metrics. " +
+			"Beyond that, the clients whose last push is oldest are dropped. " +
+			"With 0, or without kalda.http.listener, clients are not asked for metrics.",
 	},
 	{
 		Name: "kalda.max.telemetry.metrics.per.client", Type: Int, Default: "1000", Valid: "1..",
-		Doc: "Most metrics that one client may push, about 500 bytes each; a push of more is refused.",
+		Doc: "Maximum number of metrics that one client may push, at about 500 bytes each. A push with more is refused.",
 	},
 	{
 		Name: "kalda.memory.limit", Type: Long, Default: "-1", Valid: "-1..",
-		Doc: "Most memory of the process, in bytes. " +
-			"Requests may take a quarter of it, unless queued.max.request.bytes is set; " +
-			"at the bound the node reads slower. -1 is what GOMEMLIMIT or the container's limit says, if either does; 0 is no limit.",
+		Doc: "Memory limit of the process, in bytes. Requests may use a quarter of it, unless queued.max.request.bytes is set. " +
+			"When they have used their part, the node reads requests more slowly. " +
+			"-1 uses GOMEMLIMIT or the container's limit, if there is one. 0 means no limit.",
 	},
 	{
 		Name: "kalda.metrics.detail", Type: Str, Default: "authorized", Valid: "one:authorized,all,none",
-		Doc: "Which topics, partitions and groups have series at /metrics: those that the web console would show to the scraper, all even without a login, or none.",
+		Doc: "Which topics, partitions and groups have series at /metrics. " +
+			"With authorized, they are those that the web console would show to the scraping client. " +
+			"With all, every one has series, even without a login.",
 	},
 	{
 		Name: "kalda.metrics.topics.in.totals", Type: Boolean, Default: "false",
-		Doc: "Publish each topic's traffic and requests in bytesin_total and the other _total families, beside the broker's total, instead of in bytesinpersec and the like. " +
+		Doc: "Whether the traffic and requests of each topic are published in bytesin_total and the other _total families, next to the broker's total, instead of in bytesinpersec and similar families. " +
 			"Strimzi's Kafka dashboard needs this.",
 	},
 	{
 		Name: "kalda.remote.cache.bytes", Type: Long, Default: "33554432", Valid: "4194304..",
-		Doc: "Memory for records from remote storage. Half of it may be filled by reading ahead.",
+		Doc: "Size of the memory cache for records that are read from remote storage. Read-ahead may fill half of it.",
 	},
 	{
 		Name: "kalda.remote.storage.s3.access.key.id", Type: Str, Valid: "word", Default: "",
-		Doc: "Id of a static key for S3.",
+		Doc: "Access key id of the static credentials for S3.",
 	},
 	{
 		Name: "kalda.remote.storage.s3.credentials.endpoint", Type: Str, Valid: "word", Default: "",
-		Doc: "URL of the service that issues a role's credentials, if it is not AWS's usual one.",
+		Doc: "URL of the service that issues the credentials of a role. Set it only to replace AWS's standard endpoint.",
 	},
 	{
 		Name: "kalda.remote.storage.s3.credentials.file", Type: Str, Default: "",
-		Doc: "File with keys for S3, in AWS's format. It is read again every 10 s.",
+		Doc: "File with credentials for S3, in the format of AWS's credentials file. It is read again every 10 seconds.",
 	},
 	{
 		Name: "kalda.remote.storage.s3.credentials.source", Type: Str, Default: Null,
 		Valid: "one:static,file,environment,anonymous,web-identity,container,instance",
-		Doc:   "Where credentials for S3 come from. If unset: the static key, else the file, else the environment.",
+		Doc: "Source of the credentials for S3. " +
+			"If not set, the first of these that is configured is used: static credentials, the credentials file, the environment.",
 	},
 	{
 		Name: "kalda.remote.storage.s3.endpoint", Type: Str, Valid: "word", Default: "",
-		Doc: "URL of the S3 server. If empty: AWS_ENDPOINT_URL_S3, AWS_ENDPOINT_URL, or AWS itself.",
+		Doc: "URL of the S3 server. If empty, the variable AWS_ENDPOINT_URL_S3 or AWS_ENDPOINT_URL is used, or else AWS itself.",
 	},
 	{
 		Name: "kalda.remote.storage.s3.region", Type: Str, Valid: "word", Default: "",
-		Doc: "Region of the bucket. If empty: AWS_REGION, AWS_DEFAULT_REGION, or us-east-1.",
+		Doc: "Region of the S3 bucket. If empty, the variable AWS_REGION or AWS_DEFAULT_REGION is used, or else us-east-1.",
 	},
 	{
 		Name: "kalda.remote.storage.s3.secret.access.key", Type: Password, Default: Null,
-		Doc: "Secret of the static key for S3.",
+		Doc: "Secret access key of the static credentials for S3.",
 	},
 	{
 		Name: "kalda.remote.storage.timeout.ms", Type: Int, Default: "30000", Valid: "100..",
-		Doc: "How long a call to remote storage may make no progress.",
+		Doc: "A call to remote storage fails if it makes no progress for this long.",
 	},
 	{
 		Name: "kalda.remote.storage.url", Type: Str, Default: "",
-		Doc: "Where remote segments are kept: s3://BUCKET/PREFIX, or file:///PATH for a folder that all brokers share.",
+		Doc: "Location of the remote segments: s3://BUCKET/PREFIX, or file:///PATH for a folder that all brokers share.",
 	},
 	{
 		Name: "kalda.request.slow.ms", Type: Long, Default: "30000", Valid: "1000..",
-		Doc: "While memory is short, a connection is closed if its request has taken this long at less than 16 KiB a second, or has waited this long for memory, or if its reply has made no progress for this long.",
+		Doc: "Timeout for slow connections, which applies only while memory for requests is short. " +
+			"A connection is closed if its request has been arriving for this long at less than 16 KiB per second, if the request has waited this long for memory, or if its reply has made no progress for this long.",
 	},
 }
 
@@ -156,11 +163,11 @@ var kaldaKeys = []Key{
 var authorizerKeys = []Key{
 	{
 		Name: "allow.everyone.if.no.acl.found", Type: Boolean, Default: "false",
-		Doc: "Open a resource to everybody if no ACL applies to it.",
+		Doc: "Whether all users may access a resource to which no ACL applies.",
 	},
 	{
 		Name: "super.users", Type: Str, Default: "",
-		Doc: "Principals that may do everything, separated by semicolons.",
+		Doc: "Principals that may perform every operation regardless of ACLs, separated by semicolons.",
 	},
 }
 

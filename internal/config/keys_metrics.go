@@ -4,69 +4,70 @@ package config
 var metricsKeys = []Key{
 	{
 		Name: "alter.log.dirs.replication.quota.window.num", Type: Int, Default: "11", Valid: "1..",
-		Doc: "Samples kept for the quota of moves between directories.",
+		Doc: "Number of samples over which the throttle for moves between log directories measures the rate.",
 	},
 	{
 		Name: "alter.log.dirs.replication.quota.window.size.seconds", Type: Int, Default: "1",
 		Valid: "1..",
-		Doc:   "Length of one such sample.",
+		Doc:   "Length of each sample of the throttle for moves between log directories.",
 	},
 	{
 		Name: "client.quota.callback.class", Type: Class, Default: Null, Status: Later,
-		Doc: "Decides client quotas.",
+		Doc: "Java class that determines client quotas. " +
+			"Kalda cannot load Java classes, and does not start with one in ZooKeeper mode or if it uses ACLs, TLS or SASL.",
 	},
 	{
 		Name: "controller.quota.window.num", Type: Int, Default: "11", Valid: "1..",
-		Doc: "Samples kept for quotas of changes to the cluster.",
+		Doc: "Number of samples over which controller mutation quotas measure the rate.",
 	},
 	{
 		Name: "controller.quota.window.size.seconds", Type: Int, Default: "1", Valid: "1..",
-		Doc: "Length of one such sample.",
+		Doc: "Length of each sample of the controller mutation quotas.",
 	},
 	{
 		Name: "kafka.metrics.polling.interval.secs", Type: Int, Default: "10", Valid: "1..",
 		Status: Nothing,
-		Doc:    "Interval of reporters written in Java.",
+		Doc:    "In Apache Kafka, the polling interval of kafka.metrics.reporters. Kalda runs no Java reporters.",
 	},
 	{
 		Name: "kafka.metrics.reporters", Type: List, Default: "", Valid: "list", Status: Nothing,
-		Doc: "Metrics reporters written in Java. Metrics are at /metrics of kalda.http.listener.",
+		Doc: "In Apache Kafka, Java classes that report metrics. Kalda serves its metrics at /metrics on kalda.http.listener.",
 	},
 	{
 		Name: "metric.reporters", Type: List, Default: "org.apache.kafka.common.metrics.JmxReporter",
 		Valid: "list", Mode: ClusterWide, Status: Nothing,
-		Doc: "Metrics reporters written in Java. Metrics are at /metrics of kalda.http.listener.",
+		Doc: "In Apache Kafka, Java classes that report metrics. Kalda serves its metrics at /metrics on kalda.http.listener.",
 	},
 	{
 		Name: "metrics.num.samples", Type: Int, Default: "2", Valid: "1..", Status: Nothing,
-		Doc: "Samples of Java's rate metrics. Counters are exported and rates are taken by whoever scrapes them.",
+		Doc: "In Apache Kafka, the number of samples of a rate metric. Kalda exports counters, from which the monitoring system computes rates.",
 	},
 	{
 		Name: "metrics.recording.level", Type: Str, Default: "INFO", Status: Nothing,
-		Doc: "Level of Java's metrics.",
+		Doc: "In Apache Kafka, the level of detail of the metrics. Kalda's metrics have no levels.",
 	},
 	{
 		Name: "metrics.sample.window.ms", Type: Long, Default: "30000", Valid: "1..", Status: Nothing,
-		Doc: "Length of a sample of Java's rate metrics.",
+		Doc: "In Apache Kafka, the length of each sample of a rate metric. Kalda exports counters, from which the monitoring system computes rates.",
 	},
 	{
 		Name: "quota.window.num", Type: Int, Default: "11", Valid: "1..",
-		Doc: "Samples kept for client quotas.",
+		Doc: "Number of samples over which client quotas measure the rate.",
 	},
 	{
 		Name: "quota.window.size.seconds", Type: Int, Default: "1", Valid: "1..",
-		Doc: "Length of one such sample.",
+		Doc: "Length of each sample of the client quotas.",
 	},
 	{
 		Name: "replication.quota.window.num", Type: Int, Default: "11", Valid: "1..",
-		Doc: "Samples kept for replication quotas.",
+		Doc: "Number of samples over which replication throttles measure the rate.",
 	},
 	{
 		Name: "replication.quota.window.size.seconds", Type: Int, Default: "1", Valid: "1..",
-		Doc: "Length of one such sample.",
+		Doc: "Length of each sample of the replication throttles.",
 	},
 	{
 		Name: "telemetry.max.bytes", Type: Int, Default: "1048576", Valid: "1..",
-		Doc: "Largest push of client metrics.",
+		Doc: "Maximum size of the metrics that a client pushes in one request.",
 	},
 }

@@ -4,42 +4,42 @@ package config
 var networkKeys = []Key{
 	{
 		Name: "advertised.listeners", Type: List, Default: Null, Valid: "list+", Mode: PerBroker,
-		Doc: "Addresses that clients and other brokers are told to use, when they differ from listeners. " +
-			"When neither is set on a single node, each client is told the address it dialled.",
+		Doc: "Addresses that clients and other brokers are told to connect to, if they differ from listeners. " +
+			"If neither key names a host on a single node, each client is given the address that it connected to.",
 	},
 	{
 		Name: "background.threads", Type: Int, Default: "10", Valid: "1..", Mode: ClusterWide,
 		Status: Nothing,
-		Doc:    "Size of Apache's pool for background work. Background work runs in goroutines here.",
+		Doc:    "In Apache Kafka, the number of threads for background tasks. Kalda runs each task in a goroutine.",
 	},
 	{
 		Name: "config.providers", Type: List, Default: "", Valid: "list", Mode: ClusterWide,
 		Bound: true,
-		Doc:   "Names of providers that replace ${name:path:key} in the values of this file.",
+		Doc:   "Names of the config providers that resolve ${name:path:key} references in the values of server.properties.",
 	},
 	{
 		Name: "connection.failed.authentication.delay.ms", Type: Int, Default: "100", Valid: "0..",
-		Doc: "How long a failed authentication is left unanswered, to slow down guessing.",
+		Doc: "How long the server delays its response to a failed authentication, to slow down password guessing.",
 	},
 	{
 		Name: "connections.max.idle.ms", Type: Long, Default: "600000",
-		Doc: "A connection without traffic for this long is closed.",
+		Doc: "A connection is closed after it has been idle for this long.",
 	},
 	{
 		Name: "connections.max.reauth.ms", Type: Long, Default: "0",
-		Doc: "After this long a SASL client has to authenticate again; 0 never asks.",
+		Doc: "Maximum time after which a SASL client must authenticate again. 0 disables re-authentication.",
 	},
 	{
 		Name: "controlled.shutdown.enable", Type: Boolean, Default: "true",
-		Doc: "Hand leadership to other brokers before stopping.",
+		Doc: "Whether a broker moves its leaderships to other brokers before it stops.",
 	},
 	{
 		Name: "early.start.listeners", Type: List, Default: Null, Valid: "list",
-		Doc: "Listeners that open before the authorizer has loaded its ACLs; by default those of controllers.",
+		Doc: "Listeners that are served before the authorizer has loaded its ACLs. If not set, these are the controller listeners.",
 	},
 	{
 		Name: "inter.broker.listener.name", Type: Str, Valid: "word", Default: Null,
-		Doc: "The listener that brokers use among themselves. Excludes security.inter.broker.protocol.",
+		Doc: "Name of the listener on which brokers connect to each other. It cannot be set together with security.inter.broker.protocol.",
 	},
 	{
 		Name: "listener.security.protocol.map", Type: Str, Valid: "word",
@@ -49,48 +49,49 @@ var networkKeys = []Key{
 	},
 	{
 		Name: "listeners", Type: List, Default: "PLAINTEXT://:9092", Valid: "list+", Mode: PerBroker,
-		Doc: "Endpoints to bind, as NAME://host:port. No host binds all interfaces, port 0 takes any free one.",
+		Doc: "Endpoints to listen on, as a list of NAME://host:port. An empty host binds all interfaces, and port 0 picks a free port.",
 	},
 	{
 		Name: "max.connection.creation.rate", Type: Int, Default: "2147483647", Valid: "0..",
 		Mode: ClusterWide, Status: Later,
-		Doc: "Most connections accepted in a second, over all listeners or, under its prefix, by one. " +
-			"Neither limit is enforced; the quota connection_creation_rate for IP addresses is.",
+		Doc: "Maximum number of connections that are accepted per second, by the whole broker or, with a listener prefix, by one listener. " +
+			"Kalda enforces neither limit, but does enforce the connection_creation_rate quota of IP addresses.",
 	},
 	{
 		Name: "max.connections", Type: Int, Default: "2147483647", Valid: "0..", Mode: ClusterWide,
-		Doc: "Most open connections of the broker, as far as open files (ulimit -n) and kalda.memory.limit allow; " +
-			"each listener can have its own limit under its prefix.",
+		Doc: "Maximum number of open connections to the broker. The limit on open files (ulimit -n) and kalda.memory.limit may lower it. " +
+			"With a listener prefix, the key limits the connections of that listener.",
 	},
 	{
 		Name: "max.connections.per.ip", Type: Int, Default: "2147483647", Valid: "0..", Mode: ClusterWide,
-		Doc: "Most open connections from one address.",
+		Doc: "Maximum number of open connections from one IP address.",
 	},
 	{
 		Name: "max.connections.per.ip.overrides", Type: Str, Valid: "word", Default: "", Mode: ClusterWide,
-		Doc: "Exceptions to max.connections.per.ip, as host:count pairs.",
+		Doc: "Limits that replace max.connections.per.ip for particular hosts, as a list of host:count pairs.",
 	},
 	{
 		Name: "num.io.threads", Type: Int, Default: "8", Valid: "1..", Mode: ClusterWide, Status: Nothing,
-		Doc: "Size of Apache's pool of request handlers. Requests are handled by the goroutine of their connection here.",
+		Doc: "In Apache Kafka, the number of threads that handle requests. Kalda handles each request in the goroutine of its connection.",
 	},
 	{
 		Name: "num.network.threads", Type: Int, Default: "3", Valid: "1..", Mode: ClusterWide,
 		Status: Nothing,
-		Doc:    "Size of Apache's pool of network threads of a listener. Each connection has its own goroutine here.",
+		Doc:    "In Apache Kafka, the number of network threads of a listener. Kalda runs one goroutine for each connection.",
 	},
 	{
 		Name: "queued.max.request.bytes", Type: Long, Default: "-1",
-		Doc: "Memory for requests and replies that are read, handled and sent, over all connections; " +
-			"-1 is a quarter of kalda.memory.limit, or 256 MiB without one.",
+		Doc: "Total memory for the requests and replies that are being read, handled or sent. " +
+			"-1 uses a quarter of kalda.memory.limit, or 256 MiB if there is no limit.",
 	},
 	{
 		Name: "queued.max.requests", Type: Int, Default: "500", Valid: "1..", Status: Nothing,
-		Doc: "Most requests that wait for a handler. A connection has at most one request in work here, so max.connections is the bound.",
+		Doc: "In Apache Kafka, the maximum number of requests that wait for a handler thread. " +
+			"Kalda handles one request of a connection at a time, so max.connections is the limit.",
 	},
 	{
 		Name: "request.timeout.ms", Type: Int, Default: "30000",
-		Doc: "How long a request to another node may take before it is given up or tried again.",
+		Doc: "How long a request to another node may take before it fails or is retried.",
 	},
 	{
 		Name: "security.inter.broker.protocol", Type: Str, Default: "PLAINTEXT",
@@ -100,40 +101,41 @@ var networkKeys = []Key{
 	{
 		Name: "server.max.startup.time.ms", Type: Long, Default: "9223372036854775807", Valid: "0..",
 		Status: Later, Internal: true,
-		Doc: "Longest time the start may take before the process gives up.",
+		Doc: "The process exits if it has not finished starting within this time. Kalda does not support this yet.",
 	},
 	{
 		Name: "socket.connection.setup.timeout.max.ms", Type: Long, Default: "30000", Status: Later,
-		Doc: "Longest time that setting up a connection to another node may take after several failures.",
+		Doc: "Upper limit to which the timeout for connecting to another node grows after repeated failures. Kalda does not support this yet.",
 	},
 	{
 		Name: "socket.connection.setup.timeout.ms", Type: Long, Default: "10000", Status: Later,
-		Doc: "Time that setting up a connection to another node may take.",
+		Doc: "Timeout for connecting to another node. Kalda does not support this yet.",
 	},
 	{
 		Name: "socket.listen.backlog.size", Type: Int, Default: "50", Valid: "1..",
-		Doc: "Length of the queue of connections that wait to be accepted, within the limits of the operating system.",
+		Doc: "Maximum number of connections that wait to be accepted. The operating system may lower it.",
 	},
 	{
 		Name: "socket.receive.buffer.bytes", Type: Int, Default: "102400",
-		Doc: "Receive buffer of a server socket; -1, or no value, leaves it to the operating system, which gives busy connections more.",
+		Doc: "Size of the receive buffer of a server socket. " +
+			"If the key is -1 or not set, the operating system sizes the buffer, and enlarges it for busy connections.",
 	},
 	{
 		Name: "socket.request.max.bytes", Type: Int, Default: "104857600", Valid: "1..",
-		Doc: "Longest request that is read; a longer one closes its connection.",
+		Doc: "Maximum size of a request. A connection that sends a larger one is closed.",
 	},
 	{
 		Name: "socket.send.buffer.bytes", Type: Int, Default: "102400",
-		Doc: "Send buffer of a server socket. The operating system sizes it with -1, and for TLS with no value.",
+		Doc: "Size of the send buffer of a server socket. With -1, the operating system sizes the buffer. It also does so for TLS connections if the key is not set.",
 	},
 	{
 		Name: "unstable.api.versions.enable", Type: Boolean, Default: "false", Status: Later,
 		Internal: true,
-		Doc:      "Offer API versions that are still under development.",
+		Doc:      "Whether API versions that are still under development are offered. Kalda does not support this yet.",
 	},
 	{
 		Name: "unstable.feature.versions.enable", Type: Boolean, Default: "false", Status: Later,
 		Internal: true,
-		Doc:      "Offer feature versions that are still under development.",
+		Doc:      "Whether feature versions that are still under development are offered. Kalda does not support this yet.",
 	},
 }

@@ -4,8 +4,8 @@ package config
 var securityKeys = []Key{
 	{
 		Name: "authorizer.class.name", Type: Str, Valid: "word", Default: "",
-		Doc: "The authorizer: empty is off; " +
-			"org.apache.kafka.metadata.authorizer.StandardAuthorizer keeps ACLs in the metadata log, and kafka.security.authorizer.AclAuthorizer in ZooKeeper.",
+		Doc: "Authorizer that checks ACLs. If empty, no ACLs are checked. " +
+			"Use org.apache.kafka.metadata.authorizer.StandardAuthorizer in KRaft mode, and kafka.security.authorizer.AclAuthorizer in ZooKeeper mode.",
 	},
 	{
 		Name: "delegation.token.expiry.check.interval.ms", Type: Long, Default: "3600000", Valid: "1..",
@@ -13,43 +13,43 @@ var securityKeys = []Key{
 	},
 	{
 		Name: "delegation.token.expiry.time.ms", Type: Long, Default: "86400000", Valid: "1..",
-		Doc: "A delegation token is valid this long unless renewed.",
+		Doc: "How long a delegation token stays valid unless it is renewed.",
 	},
 	{
 		Name: "delegation.token.max.lifetime.ms", Type: Long, Default: "604800000", Valid: "1..",
-		Doc: "A delegation token can't be renewed past this age.",
+		Doc: "Maximum lifetime of a delegation token, beyond which it cannot be renewed.",
 	},
 	{
 		Name: "delegation.token.secret.key", Type: Password, Default: Null,
-		Doc: "Secret that signs delegation tokens, the same on every node; none turns tokens off.",
+		Doc: "Secret with which delegation tokens are signed. It must be the same on every node. If not set, delegation tokens are disabled.",
 	},
 	{
 		Name: "principal.builder.class", Type: Class,
 		Default: "org.apache.kafka.common.security.authenticator.DefaultKafkaPrincipalBuilder",
 		Mode:    PerBroker,
-		Doc:     "Builds the principal of a connection; only the default one exists.",
+		Doc:     "Java class that derives the principal of a connection. Only the default is supported.",
 	},
 	{
 		Name: "sasl.client.callback.handler.class", Type: Class, Default: Null,
-		Doc: "Callback handler of connections that the broker opens.",
+		Doc: "SASL callback handler for the connections that this node opens. Only Apache Kafka's built-in classes are accepted.",
 	},
 	{
 		Name: "sasl.enabled.mechanisms", Type: List, Default: "GSSAPI", Valid: "list", Mode: PerBroker,
-		Doc: "SASL mechanisms that clients may choose from.",
+		Doc: "SASL mechanisms with which clients may authenticate.",
 	},
 	{
 		Name: "sasl.jaas.config", Type: Password, Default: Null, Mode: PerBroker,
-		Doc: "Login of one mechanism in JAAS notation, under a listener and mechanism prefix.",
+		Doc: "JAAS configuration of one SASL mechanism. Write the key with the prefix listener.name.LISTENER.MECHANISM, in lower case.",
 	},
 	{
 		Name: "sasl.kerberos.kinit.cmd", Type: Str, Default: "/usr/bin/kinit", Mode: PerBroker,
 		Status: Nothing,
-		Doc:    "Path of kinit. Tickets are renewed without it here.",
+		Doc:    "In Apache Kafka, the path of the kinit command. Kalda renews Kerberos tickets without it.",
 	},
 	{
 		Name: "sasl.kerberos.min.time.before.relogin", Type: Long, Default: "60000", Mode: PerBroker,
 		Status: Nothing,
-		Doc:    "Least time between two Kerberos logins. Kalda gets tickets when it needs them.",
+		Doc:    "In Apache Kafka, the minimum time between two Kerberos logins. Kalda requests tickets when it needs them.",
 	},
 	{
 		Name: "sasl.kerberos.principal.to.local.rules", Type: List, Default: "DEFAULT", Valid: "list",
@@ -58,135 +58,135 @@ var securityKeys = []Key{
 	},
 	{
 		Name: "sasl.kerberos.service.name", Type: Str, Default: Null, Mode: PerBroker,
-		Doc: "Kerberos name of the service.",
+		Doc: "Service name in the Kerberos principal of the brokers.",
 	},
 	{
 		Name: "sasl.kerberos.ticket.renew.jitter", Type: Double, Default: "0.05", Mode: PerBroker,
 		Status: Nothing,
-		Doc:    "Random share added to the time of a ticket's renewal. Kalda gets tickets when it needs them.",
+		Doc:    "In Apache Kafka, the random variation of the time at which a Kerberos ticket is renewed. Kalda requests tickets when it needs them.",
 	},
 	{
 		Name: "sasl.kerberos.ticket.renew.window.factor", Type: Double, Default: "0.8", Mode: PerBroker,
 		Status: Nothing,
-		Doc:    "Share of a ticket's life after which it is renewed. Kalda gets tickets when it needs them.",
+		Doc:    "In Apache Kafka, the fraction of a Kerberos ticket's lifetime after which it is renewed. Kalda requests tickets when it needs them.",
 	},
 	{
 		Name: "sasl.login.callback.handler.class", Type: Class, Default: Null,
-		Doc: "Callback handler of the login of connections that the broker opens.",
+		Doc: "Callback handler for this node's own SASL login. Only Apache Kafka's built-in classes are accepted.",
 	},
 	{
 		Name: "sasl.login.class", Type: Class, Default: Null,
-		Doc: "Login of connections that the broker opens.",
+		Doc: "Java class that performs this node's own SASL login. Only Apache Kafka's built-in classes are accepted.",
 	},
 	{
 		Name: "sasl.login.connect.timeout.ms", Type: Int, Default: Null,
-		Doc: "Time to connect to an outside authentication provider.",
+		Doc: "Timeout for connecting to the OAuth identity provider.",
 	},
 	{
 		Name: "sasl.login.read.timeout.ms", Type: Int, Default: Null,
-		Doc: "Time to read from an outside authentication provider.",
+		Doc: "Timeout for reading a response from the OAuth identity provider.",
 	},
 	{
 		Name: "sasl.login.refresh.buffer.seconds", Type: Short, Default: "300", Mode: PerBroker,
-		Doc: "A credential is refreshed at least this long before it expires.",
+		Doc: "An OAuth token is refreshed at least this long before it expires.",
 	},
 	{
 		Name: "sasl.login.refresh.min.period.seconds", Type: Short, Default: "60", Mode: PerBroker,
-		Doc: "Least time between two refreshes of a credential.",
+		Doc: "Minimum time between two refreshes of an OAuth token.",
 	},
 	{
 		Name: "sasl.login.refresh.window.factor", Type: Double, Default: "0.8", Mode: PerBroker,
-		Doc: "Share of a credential's life after which it is refreshed.",
+		Doc: "Fraction of an OAuth token's lifetime after which it is refreshed.",
 	},
 	{
 		Name: "sasl.login.refresh.window.jitter", Type: Double, Default: "0.05", Mode: PerBroker,
-		Doc: "Random share added to the time of a credential's refresh.",
+		Doc: "Maximum random fraction of an OAuth token's lifetime that is added to sasl.login.refresh.window.factor.",
 	},
 	{
 		Name: "sasl.login.retry.backoff.max.ms", Type: Long, Default: "10000",
-		Doc: "Longest wait between attempts to reach an outside authentication provider.",
+		Doc: "Maximum wait between two attempts to reach the OAuth identity provider.",
 	},
 	{
 		Name: "sasl.login.retry.backoff.ms", Type: Long, Default: "100",
-		Doc: "First wait between attempts to reach an outside authentication provider.",
+		Doc: "Initial wait between two attempts to reach the OAuth identity provider.",
 	},
 	{
 		Name: "sasl.mechanism.controller.protocol", Type: Str, Default: "GSSAPI",
-		Doc: "SASL mechanism of connections to controllers.",
+		Doc: "SASL mechanism with which this node connects to controllers.",
 	},
 	{
 		Name: "sasl.mechanism.inter.broker.protocol", Type: Str, Default: "GSSAPI", Mode: PerBroker,
-		Doc: "SASL mechanism of connections between brokers.",
+		Doc: "SASL mechanism with which this broker connects to other brokers.",
 	},
 	{
 		Name: "sasl.oauthbearer.allow.unverified.audience", Type: Boolean, Default: "false",
-		Doc: "Accept a token whose audience is not checked.",
+		Doc: "Whether sasl.oauthbearer.expected.audience may be empty, so that the audience of tokens is not checked.",
 	},
 	{
 		Name: "sasl.oauthbearer.allow.unverified.issuer", Type: Boolean, Default: "false",
-		Doc: "Accept a token whose issuer is not checked.",
+		Doc: "Whether sasl.oauthbearer.expected.issuer may be left unset, so that the issuer of tokens is not checked.",
 	},
 	{
 		Name: "sasl.oauthbearer.assertion.algorithm", Type: Str, Default: "RS256",
 		Valid: "anycase:ES256,RS256",
-		Doc:   "Algorithm that signs a JWT assertion.",
+		Doc:   "Algorithm with which JWT assertions are signed.",
 	},
 	{
 		Name: "sasl.oauthbearer.assertion.claim.aud", Type: Str, Default: Null,
-		Doc: "Audience claim of a JWT assertion.",
+		Doc: "Value of the aud (audience) claim in a JWT assertion.",
 	},
 	{
 		Name: "sasl.oauthbearer.assertion.claim.exp.seconds", Type: Int, Default: "300",
 		Valid: "0..86400",
-		Doc:   "Seconds that a JWT assertion is valid.",
+		Doc:   "How long after its creation a JWT assertion expires.",
 	},
 	{
 		Name: "sasl.oauthbearer.assertion.claim.iss", Type: Str, Default: Null,
-		Doc: "Issuer claim of a JWT assertion.",
+		Doc: "Value of the iss (issuer) claim in a JWT assertion.",
 	},
 	{
 		Name: "sasl.oauthbearer.assertion.claim.jti.include", Type: Boolean, Default: "false",
-		Doc: "Give each JWT assertion a unique id.",
+		Doc: "Whether each JWT assertion gets a unique id in its jti claim.",
 	},
 	{
 		Name: "sasl.oauthbearer.assertion.claim.nbf.seconds", Type: Int, Default: "60", Valid: "0..3600",
-		Doc: "Seconds before its making from which a JWT assertion is valid.",
+		Doc: "How long before its creation a JWT assertion becomes valid, to allow for clock skew.",
 	},
 	{
 		Name: "sasl.oauthbearer.assertion.claim.sub", Type: Str, Default: Null,
-		Doc: "Subject claim of a JWT assertion.",
+		Doc: "Value of the sub (subject) claim in a JWT assertion.",
 	},
 	{
 		Name: "sasl.oauthbearer.assertion.file", Type: Str, Default: Null,
-		Doc: "File with a ready JWT assertion.",
+		Doc: "File that holds an already signed JWT assertion.",
 	},
 	{
 		Name: "sasl.oauthbearer.assertion.private.key.file", Type: Str, Default: Null,
-		Doc: "File with the key that signs JWT assertions.",
+		Doc: "File that holds the private key with which JWT assertions are signed.",
 	},
 	{
 		Name: "sasl.oauthbearer.assertion.private.key.passphrase", Type: Password, Default: Null,
-		Doc: "Passphrase of the key that signs JWT assertions.",
+		Doc: "Passphrase of the private key with which JWT assertions are signed.",
 	},
 	{
 		Name: "sasl.oauthbearer.assertion.template.file", Type: Str, Default: Null,
-		Doc: "File with the header and claims to start a JWT assertion from.",
+		Doc: "JSON file with the header fields and claims that every JWT assertion starts with.",
 	},
 	{
 		Name: "sasl.oauthbearer.client.credentials.client.id", Type: Str, Default: Null,
-		Doc: "Client id for the client-credentials grant.",
+		Doc: "Client id for the OAuth client credentials grant.",
 	},
 	{
 		Name: "sasl.oauthbearer.client.credentials.client.secret", Type: Password, Default: Null,
-		Doc: "Secret for the client-credentials grant.",
+		Doc: "Client secret for the OAuth client credentials grant.",
 	},
 	{
 		Name: "sasl.oauthbearer.clock.skew.seconds", Type: Int, Default: "30",
-		Doc: "Difference between clocks that is forgiven when a token's times are checked.",
+		Doc: "Clock difference to the identity provider that is tolerated when the times in a token are checked.",
 	},
 	{
 		Name: "sasl.oauthbearer.expected.audience", Type: List, Default: "", Valid: "list",
-		Doc: "Audiences one of which a token must name.",
+		Doc: "Accepted audiences. A token must name at least one of them.",
 	},
 	{
 		Name: "sasl.oauthbearer.expected.issuer", Type: Str, Default: Null,
@@ -194,87 +194,87 @@ var securityKeys = []Key{
 	},
 	{
 		Name: "sasl.oauthbearer.jwks.endpoint.refresh.ms", Type: Long, Default: "3600000",
-		Doc: "How often the keys that verify tokens are fetched again.",
+		Doc: "How often the key set (JWKS) that verifies tokens is fetched again.",
 	},
 	{
 		Name: "sasl.oauthbearer.jwks.endpoint.retry.backoff.max.ms", Type: Long, Default: "10000",
-		Doc: "Longest wait between attempts to fetch the keys.",
+		Doc: "Maximum wait between two attempts to fetch the key set (JWKS).",
 	},
 	{
 		Name: "sasl.oauthbearer.jwks.endpoint.retry.backoff.ms", Type: Long, Default: "100",
-		Doc: "First wait between attempts to fetch the keys.",
+		Doc: "Initial wait between two attempts to fetch the key set (JWKS).",
 	},
 	{
 		Name: "sasl.oauthbearer.jwks.endpoint.url", Type: Str, Default: Null,
-		Doc: "Where the keys that verify tokens are.",
+		Doc: "URL of the key set (JWKS) with which the signatures of tokens are verified.",
 	},
 	{
 		Name: "sasl.oauthbearer.jwt.retriever.class", Type: Class,
 		Default: "org.apache.kafka.common.security.oauthbearer.DefaultJwtRetriever",
-		Doc:     "Gets tokens. Only Apache's own classes are accepted.",
+		Doc:     "Java class that obtains OAuth tokens. Only Apache Kafka's built-in classes are accepted.",
 	},
 	{
 		Name: "sasl.oauthbearer.jwt.validator.class", Type: Class,
 		Default: "org.apache.kafka.common.security.oauthbearer.DefaultJwtValidator",
-		Doc:     "Checks tokens. Only Apache's DefaultJwtValidator and BrokerJwtValidator are accepted.",
+		Doc:     "Java class that validates OAuth tokens. Only Apache Kafka's DefaultJwtValidator and BrokerJwtValidator are accepted.",
 	},
 	{
 		Name: "sasl.oauthbearer.scope", Type: Str, Default: Null,
-		Doc: "Scope to ask the token endpoint for.",
+		Doc: "Scope that is requested from the OAuth token endpoint.",
 	},
 	{
 		Name: "sasl.oauthbearer.scope.claim.name", Type: Str, Default: "scope", Status: Nothing,
-		Doc: "Name of the claim that holds the scope. ACLs do not use scopes.",
+		Doc: "In Apache Kafka, the name of the claim that holds a token's scope. Kalda ignores scopes, because ACLs do not use them.",
 	},
 	{
 		Name: "sasl.oauthbearer.sub.claim.name", Type: Str, Default: "sub",
-		Doc: "Name of the claim that holds the subject.",
+		Doc: "Name of the claim that holds a token's subject, which becomes the principal.",
 	},
 	{
 		Name: "sasl.oauthbearer.token.endpoint.url", Type: Str, Default: Null,
-		Doc: "Where tokens are got.",
+		Doc: "URL from which OAuth tokens are requested.",
 	},
 	{
 		Name: "sasl.server.callback.handler.class", Type: Class, Default: Null,
-		Doc: "Callback handler of one mechanism, under a listener and mechanism prefix.",
+		Doc: "Server callback handler of one SASL mechanism, set with a listener and mechanism prefix. Only Apache Kafka's built-in classes are accepted.",
 	},
 	{
 		Name: "sasl.server.max.receive.size", Type: Int, Default: "524288",
-		Doc: "Longest message that is read before a SASL client is authenticated.",
+		Doc: "Maximum size of a request from a SASL client that has not authenticated yet.",
 	},
 	{
 		Name: "security.providers", Type: Str, Default: Null,
-		Doc: "Java security providers. Any value stops the start of a node with a secured listener.",
+		Doc: "Java security providers, which Kalda cannot load. A node with a TLS or SASL listener does not start if this is set.",
 	},
 	{
 		Name: "ssl.allow.dn.changes", Type: Boolean, Default: "false",
-		Doc: "Allow a new keystore of the brokers' listener to have another subject.",
+		Doc: "Whether a keystore update on the inter-broker listener may change the certificate's distinguished name.",
 	},
 	{
 		Name: "ssl.allow.san.changes", Type: Boolean, Default: "false",
-		Doc: "Allow a new keystore of the brokers' listener to have other alternative names.",
+		Doc: "Whether a keystore update on the inter-broker listener may remove subject alternative names from the certificate.",
 	},
 	{
 		Name: "ssl.cipher.suites", Type: List, Default: "", Valid: "list", Mode: PerBroker,
-		Doc: "Cipher suites to offer; empty is all safe ones.",
+		Doc: "TLS cipher suites that are enabled. If empty, all secure ones are.",
 	},
 	{
 		Name: "ssl.client.auth", Type: Str, Default: "none", Valid: "one:required,requested,none",
 		Mode: PerBroker,
-		Doc:  "Whether clients must, may or need not show a certificate.",
+		Doc:  "Whether a client certificate is required, optional (requested) or not asked for (none).",
 	},
 	{
 		Name: "ssl.enabled.protocols", Type: List, Default: "TLSv1.2,TLSv1.3", Valid: "list",
 		Mode: PerBroker,
-		Doc:  "TLS versions to offer.",
+		Doc:  "TLS versions that are enabled.",
 	},
 	{
 		Name: "ssl.endpoint.identification.algorithm", Type: Str, Default: "https", Mode: PerBroker,
-		Doc: "How a server's certificate is matched with its name; empty is not at all.",
+		Doc: "With https, the node verifies that the certificate of a server it connects to matches that server's host name. An empty value disables the check.",
 	},
 	{
 		Name: "ssl.engine.factory.class", Type: Class, Default: Null, Mode: PerBroker,
-		Doc: "Java class that makes TLS engines. Only Apache's own are accepted.",
+		Doc: "Java class that creates TLS engines. Only Apache Kafka's built-in classes are accepted.",
 	},
 	{
 		Name: "ssl.key.password", Type: Password, Default: Null, Mode: PerBroker,
@@ -282,19 +282,19 @@ var securityKeys = []Key{
 	},
 	{
 		Name: "ssl.keymanager.algorithm", Type: Str, Default: "SunX509", Mode: PerBroker,
-		Doc: "Java's algorithm of key managers. Only the JDK's own are accepted.",
+		Doc: "Algorithm of Java's key manager. Only the JDK's built-in names are accepted.",
 	},
 	{
 		Name: "ssl.keystore.certificate.chain", Type: Password, Default: Null, Mode: PerBroker,
-		Doc: "Certificate chain as PEM text.",
+		Doc: "This node's certificate chain, as PEM text.",
 	},
 	{
 		Name: "ssl.keystore.key", Type: Password, Default: Null, Mode: PerBroker,
-		Doc: "Private key as PEM text.",
+		Doc: "This node's private key, as PEM text.",
 	},
 	{
 		Name: "ssl.keystore.location", Type: Str, Default: Null, Mode: PerBroker,
-		Doc: "File with the private key and its certificates.",
+		Doc: "File that holds this node's private key and certificate chain.",
 	},
 	{
 		Name: "ssl.keystore.password", Type: Password, Default: Null, Mode: PerBroker,
@@ -306,11 +306,11 @@ var securityKeys = []Key{
 	},
 	{
 		Name: "ssl.principal.mapping.rules", Type: Str, Default: "DEFAULT",
-		Doc: "Rules that turn a certificate's subject into a principal's name.",
+		Doc: "Rules that map the distinguished name in a client certificate to a principal name.",
 	},
 	{
 		Name: "ssl.protocol", Type: Str, Default: "TLSv1.3", Mode: PerBroker,
-		Doc: "Newest TLS version of the connections that the node opens.",
+		Doc: "Highest TLS version of the connections that this node opens.",
 	},
 	{
 		Name: "ssl.provider", Type: Str, Default: Null, Mode: PerBroker,
@@ -318,19 +318,19 @@ var securityKeys = []Key{
 	},
 	{
 		Name: "ssl.secure.random.implementation", Type: Str, Default: Null, Mode: PerBroker,
-		Doc: "Java's source of random numbers. The JDK's own names all mean the operating system's.",
+		Doc: "Java's random number generator for TLS. Only the JDK's built-in names are accepted, and all of them select the operating system's generator.",
 	},
 	{
 		Name: "ssl.trustmanager.algorithm", Type: Str, Default: "PKIX", Mode: PerBroker,
-		Doc: "Java's algorithm of trust managers. Only the JDK's own are accepted.",
+		Doc: "Algorithm of Java's trust manager. Only the JDK's built-in names are accepted.",
 	},
 	{
 		Name: "ssl.truststore.certificates", Type: Password, Default: Null, Mode: PerBroker,
-		Doc: "Trusted certificates as PEM text.",
+		Doc: "The trusted certificates, as PEM text.",
 	},
 	{
 		Name: "ssl.truststore.location", Type: Str, Default: Null, Mode: PerBroker,
-		Doc: "File with the trusted certificates.",
+		Doc: "File that holds the trusted certificates.",
 	},
 	{
 		Name: "ssl.truststore.password", Type: Password, Default: Null, Mode: PerBroker,

@@ -8,107 +8,109 @@ import (
 var basicKeys = []schema.Key{
 	{
 		Name: "clientPort", Type: schema.Int, Default: schema.Null, Valid: "0..65535",
-		Doc: "Port for clients; may come from the server line instead.",
+		Doc: "Port on which the server accepts clients. It may be given in this server's server.N line instead.",
 	},
 	{
 		Name: "clientPortAddress", Type: schema.Str, Default: schema.Null, Valid: "host",
-		Doc: "Address to listen on for clients; unset is all.",
+		Doc: "Address on which the server accepts clients. If not set, it listens on all addresses.",
 	},
 	{
 		Name: "clientPortListenBacklog", Type: schema.Int, Default: "-1", Status: schema.Nothing,
-		Doc: "Connections that may wait to be accepted; -1 is the system's choice.",
+		Doc: "In Apache ZooKeeper, the maximum number of connections that wait to be accepted. Kalda uses the operating system's limit.",
 	},
 	{
 		Name: "connectToLearnerMasterLimit", Type: schema.Int, Default: "0",
 		Valid: "0..", Status: schema.Later,
-		Doc: "Ticks that a learner tries to reach its leader; 0 is initLimit.",
+		Doc: "Number of ticks for which a follower or observer tries to connect to the leader. 0 uses initLimit. Kalda does not support this yet.",
 	},
 	{
 		Name: "dataDir", Type: schema.Str, Default: schema.Required, Valid: "path",
-		Doc: "Where snapshots, myid and, without dataLogDir, transaction logs are kept.",
+		Doc: "Directory that holds the snapshots and the myid file, and the transaction logs if dataLogDir is not set.",
 	},
 	{
 		Name: "dataLogDir", Type: schema.Str, Default: schema.Null, Valid: "path",
-		Doc: "Where transaction logs are kept; unset is dataDir. A disk of its own makes writes faster.",
+		Doc: "Directory that holds the transaction logs. If not set, dataDir is used. A dedicated disk makes writes faster.",
 	},
 	{
 		Name: "dynamicConfigFile", Type: schema.Str, Default: schema.Null, Valid: "path",
-		Doc: "File with the servers of the ensemble.",
+		Doc: "File that holds the ensemble's server, group and weight lines, in place of zoo.cfg.",
 	},
 	{
 		Name: "electionAlg", Type: schema.Int, Default: "3", Valid: "3..3",
-		Doc: "Kind of leader election; there is one.",
+		Doc: "Leader election algorithm. The only one is 3, fast leader election.",
 	},
 	{
 		Name: "initLimit", Type: schema.Int, Default: schema.Null, Valid: "1..",
-		Doc: "Ticks that a follower may take to connect and synchronise. Required in an ensemble.",
+		Doc: "Number of ticks that a follower may take to connect to the leader and synchronize with it. Required in an ensemble.",
 	},
 	{
 		Name: "localSessionsEnabled", Type: schema.Boolean, Default: "false",
-		Doc: "Sessions that only their server knows, until they need more.",
+		Doc: "Whether new sessions are local, which means that only their own server knows them. " +
+			"A local session cannot create ephemeral znodes unless it is upgraded.",
 	},
 	{
 		Name: "localSessionsUpgradingEnabled", Type: schema.Boolean, Default: "false",
-		Doc: "Let a local session become a global one when it makes an ephemeral node.",
+		Doc: "Whether a local session is upgraded to a global one when it creates an ephemeral znode.",
 	},
 	{
 		Name: "maxClientCnxns", Type: schema.Int, Default: "60", Valid: "0..",
-		Doc: "Connections from one address; 0 is no limit.",
+		Doc: "Maximum number of connections from one IP address. 0 means no limit.",
 	},
 	{
 		Name: "maxCnxns", Type: schema.Int, Default: "0", Valid: "0..",
-		Doc: "Connections of all clients; 0 is no limit.",
+		Doc: "Maximum number of client connections to the server. 0 means no limit.",
 	},
 	{
 		Name: "maxSessionTimeout", Type: schema.Int, Default: "-1", Valid: "-1..",
-		Doc: "Longest session timeout that clients get, in milliseconds; -1 is 20 ticks.",
+		Doc: "Maximum session timeout that a client can negotiate, in milliseconds. -1 means 20 ticks.",
 	},
 	{
 		Name: "minSessionTimeout", Type: schema.Int, Default: "-1", Valid: "-1..",
-		Doc: "Shortest session timeout that clients get, in milliseconds; -1 is 2 ticks.",
+		Doc: "Minimum session timeout that a client can negotiate, in milliseconds. -1 means 2 ticks.",
 	},
 	{
 		Name: "observerMasterPort", Type: schema.Int, Default: "0", Valid: "0..65535", Status: schema.Later,
-		Doc: "Port on which a follower serves observers. Here it stays closed, and observers use the leader.",
+		Doc: "Port on which a follower serves observers. Kalda does not open it, and its observers connect to the leader.",
 	},
 	{
 		Name: "peerType", Type: schema.Str, Default: "participant",
 		Valid: "anycase:participant,observer",
-		Doc:   "Whether this server votes.",
+		Doc:   "Whether this server votes (participant) or not (observer). The role in its server.N line takes precedence.",
 	},
 	{
 		Name: "quorumListenOnAllIPs", Type: schema.Boolean, Default: "false",
-		Doc: "Listen to the other servers on all addresses, not only on that of the server line.",
+		Doc: "Whether the quorum and election ports listen on all addresses, instead of only the one in this server's server.N line.",
 	},
 	{
 		Name: "reconfigEnabled", Type: schema.Boolean, Default: "false",
-		Doc: "Allow the ensemble to be changed while it runs.",
+		Doc: "Whether the ensemble's membership may be changed with reconfig while it runs.",
 	},
 	{
 		Name: "secureClientPort", Type: schema.Int, Default: schema.Null,
 		Valid: "0..65535",
-		Doc:   "Port for clients that use TLS.",
+		Doc:   "Port on which the server accepts clients with TLS.",
 	},
 	{
 		Name: "secureClientPortAddress", Type: schema.Str, Default: schema.Null,
 		Valid: "host",
-		Doc:   "Address to listen on for clients that use TLS; unset is all.",
+		Doc:   "Address on which the server accepts clients with TLS. If not set, it listens on all addresses.",
 	},
 	{
 		Name: "standaloneEnabled", Type: schema.Boolean, Default: "true",
-		Doc: "Run without an ensemble if there is one server only.",
+		Doc: "Whether a server that is the only voter runs in standalone mode, instead of as an ensemble of one.",
 	},
 	{
 		Name: "syncEnabled", Type: schema.Boolean, Default: "true", Status: schema.Later,
-		Doc: "Let observers log and snapshot too. Here they always do.",
+		Doc: "Whether observers write transaction logs and snapshots. Kalda's observers always do.",
 	},
 	{
 		Name: "syncLimit", Type: schema.Int, Default: schema.Null, Valid: "1..",
-		Doc: "Ticks that a follower may be behind before it is dropped. Required in an ensemble.",
+		Doc: "Number of ticks that the leader and a follower wait for each other before they drop the connection. Required in an ensemble.",
 	},
 	{
 		Name: "tickTime", Type: schema.Int, Default: "3000", Valid: "1..",
-		Doc: "The unit of the other times, in milliseconds: heartbeats, and how exact session timeouts are.",
+		Doc: "Length of a tick, in milliseconds. " +
+			"It is the unit of initLimit and syncLimit, and determines the heartbeat interval and the precision of session timeouts.",
 	},
 }
 
@@ -116,115 +118,117 @@ var basicKeys = []schema.Key{
 var dataKeys = []schema.Key{
 	{
 		Name: "autopurge.purgeInterval", Type: schema.Int, Default: "0", Valid: "0..",
-		Doc: "Hours between two purges of old snapshots and logs; 0 is never.",
+		Doc: "Number of hours between two purges of old snapshots and transaction logs. 0 disables purging.",
 	},
 	{
 		Name: "autopurge.snapRetainCount", Type: schema.Int, Default: "3",
-		Doc: "Snapshots that a purge keeps, with the logs after them; less than 3 is 3.",
+		Doc: "Number of snapshots that a purge keeps, together with the transaction logs after them. Values below 3 count as 3.",
 	},
 	{
 		Name: "closeSessionTxn.enabled", Type: schema.Boolean, Default: "true",
-		Doc: "Log which nodes go when a session ends.",
+		Doc: "Whether the transaction that closes a session lists the ephemeral znodes that it deletes.",
 	},
 	{
 		Name: "commitLogCount", Type: schema.Int, Default: "500", Valid: "0..",
-		Doc: "Transactions kept in memory for followers that are behind.",
+		Doc: "Number of recent transactions that are kept in memory to synchronize followers that are behind.",
 	},
 	{
 		Name: "datadir.autocreate", Type: schema.Boolean, Default: "true",
-		Doc: "Make the data directories if they are missing.",
+		Doc: "Whether the data directories are created if they do not exist.",
 	},
 	{
 		Name: "db.autocreate", Type: schema.Boolean, Default: "true",
-		Doc: "Start with an empty database if there is none, and vote with it.",
+		Doc: "Whether a server without data votes in elections. If false, it votes only after a leader has sent it data, unless dataDir has a file named initialize.",
 	},
 	{
 		Name: "digest.enabled", Type: schema.Boolean, Default: "true",
-		Doc: "Keep a sum over the tree, log it, and compare it after every transaction.",
+		Doc: "Whether the server keeps a digest of the data tree, logs it with each transaction, and compares it to detect divergence.",
 	},
 	{
 		Name: "emulate353TTLNodes", Type: schema.Boolean, Default: "false",
-		Doc: "Know nodes with a time to live that 3.5.3 wrote.",
+		Doc: "Whether TTL znodes in the encoding of ZooKeeper 3.5.3 are recognized.",
 	},
 	{
 		Name: "enforceQuota", Type: schema.Boolean, Default: "false",
-		Doc: "Refuse what exceeds a hard quota, rather than log it.",
+		Doc: "Whether a write that exceeds a hard quota is refused. If false, it is only logged.",
 	},
 	{
 		Name: "extendedTypesEnabled", Type: schema.Boolean, Default: "false",
-		Doc: "Allow nodes with a time to live.",
+		Doc: "Whether znodes with a time to live (TTL) may be created.",
 	},
 	{
 		Name: "flushDelay", Type: schema.Long, Default: "0", Status: schema.Nothing,
-		Doc: "Milliseconds that a sync may wait for more transactions. Here one takes all that came while the last one ran.",
+		Doc: "In Apache ZooKeeper, how many milliseconds a sync waits for more transactions. " +
+			"Kalda does not wait: each sync covers all transactions that arrived during the previous one.",
 	},
 	{
 		Name: "forceSnapshotSync", Type: schema.Boolean, Default: "false",
-		Doc: "Always send learners a whole snapshot.",
+		Doc: "Whether the leader always synchronizes followers and observers with a full snapshot.",
 	},
 	{
 		Name: "forceSync", Type: schema.Str, Default: "yes",
-		Doc: "Sync transactions to disk before they are answered; \"no\" loses some in a power cut.",
+		Doc: "Whether transactions are synced to disk before they are acknowledged. With no, a power loss can lose acknowledged writes.",
 	},
 	{
 		Name: "fsync.warningthresholdms", Type: schema.Long, Default: "1000", Valid: "0..",
-		Doc: "A sync that takes longer is logged and counted.",
+		Doc: "A sync of the transaction log that takes longer than this many milliseconds is logged and counted.",
 	},
 	{
 		Name: "maxBatchSize", Type: schema.Int, Default: "1000", Valid: "1..",
-		Doc: "Transactions in one sync, at most, except during a stop.",
+		Doc: "Maximum number of transactions that one sync covers. The limit does not apply during shutdown.",
 	},
 	{
 		Name: "maxWriteQueuePollTime", Type: schema.Long, Default: schema.Null, Status: schema.Nothing,
-		Doc: "Milliseconds between two looks at flushDelay.",
+		Doc: "In Apache ZooKeeper, how many milliseconds the log writer waits for another transaction within flushDelay. Kalda does not wait.",
 	},
 	{
 		Name: "preAllocSize", Type: schema.Long, Default: "65536",
-		Doc: "KiB that a log file grows by ahead of need; 0 or less is off.",
+		Doc: "Number of KiB by which a transaction log file is preallocated at a time. 0 or less disables preallocation.",
 	},
 	{
 		Name: "serializeLastProcessedZxidEnabled", Type: schema.Boolean, Default: "true",
-		Doc: "End snapshots with the last transaction that is in them.",
+		Doc: "Whether a snapshot ends with the zxid of the last transaction that it contains.",
 	},
 	{
 		Name: "skipACL", Type: schema.Str, Default: "no",
-		Doc: "\"yes\" grants everything to everybody.",
+		Doc: "With yes, ACLs are not checked, so every client has full access.",
 	},
 	{
 		Name: "snapCount", Type: schema.Int, Default: "100000", Valid: "2..",
-		Doc: "Transactions between two snapshots: from half of it to all of it, by chance.",
+		Doc: "Number of transactions between two snapshots. The actual number is chosen at random between half this value and the full value.",
 	},
 	{
 		Name: "snapSizeLimitInKb", Type: schema.Long, Default: "4194304",
-		Doc: "KiB of log between two snapshots, in the same way; 0 or less is no limit.",
+		Doc: "Number of KiB of transaction log between two snapshots, randomized like snapCount. 0 or less means no limit.",
 	},
 	{
 		Name: "snapshot.compression.method", Type: schema.Str, Default: "", Valid: "anycase:,gz,snappy",
-		Doc: "Compression of snapshots.",
+		Doc: "Compression of snapshot files: gz, snappy, or empty for none.",
 	},
 	{
 		Name: "snapshot.trust.empty", Type: schema.Boolean, Default: "false",
-		Doc: "Start from logs alone when there is no snapshot.",
+		Doc: "Whether the server may start from the transaction logs alone if there is no snapshot.",
 	},
 	{
 		Name: "snapshotSizeFactor", Type: schema.Double, Default: "0.33",
-		Doc: "Share of the snapshot's size up to which a learner gets logs rather than the snapshot.",
+		Doc: "The leader synchronizes a follower from the transaction log if the missing part is at most this fraction of the snapshot's size. " +
+			"Otherwise it sends a snapshot.",
 	},
 	{
 		Name: "txnLogSizeLimitInKb", Type: schema.Long, Default: "-1",
-		Doc: "KiB at which a new log file begins; 0 or less is no limit.",
+		Doc: "Size in KiB at which a new transaction log file is started. 0 or less means no limit.",
 	},
 	{
 		Name: "znode.container.checkIntervalMs", Type: schema.Long, Default: "60000", Valid: "1..2147483647",
-		Doc: "How often containers and nodes past their time to live are looked for.",
+		Doc: "How often empty container znodes and expired TTL znodes are deleted.",
 	},
 	{
 		Name: "znode.container.maxNeverUsedIntervalMs", Type: schema.Long, Default: "0", Valid: "0..",
-		Doc: "How long a container without any child so far is kept; 0 is for ever.",
+		Doc: "How long a container znode that has never had a child is kept. 0 keeps it forever.",
 	},
 	{
 		Name: "znode.container.maxPerMinute", Type: schema.Int, Default: "10000", Valid: "1..",
-		Doc: "How many of them are deleted in a minute.",
+		Doc: "Maximum number of container and TTL znodes that are deleted per minute.",
 	},
 }
 
@@ -232,136 +236,137 @@ var dataKeys = []schema.Key{
 var ensembleKeys = []schema.Key{
 	{
 		Name: "cnxTimeout", Type: schema.Int, Default: "5000", Valid: "1..",
-		Doc: "Milliseconds to connect to a server for election.",
+		Doc: "Timeout, in milliseconds, for connecting to the election port of another server.",
 	},
 	{
 		Name: "electionPortBindRetry", Type: schema.Int, Default: "3", Valid: "0..",
-		Doc: "Seconds that a starting server tries to bind its election port before it exits; 0 is for ever.",
+		Doc: "Number of seconds for which a starting server tries to bind its election port before it exits. With 0, it never gives up.",
 	},
 	{
 		Name: "fastleader.maxNotificationInterval", Type: schema.Int, Default: "60000",
 		Valid: "1..",
-		Doc:   "Longest wait between two votes, in milliseconds.",
+		Doc:   "Maximum wait, in milliseconds, before a server sends its vote again during an election. Kalda waits at most one tick, unless the minimum is longer.",
 	},
 	{
 		Name: "fastleader.minNotificationInterval", Type: schema.Int, Default: "200",
 		Valid: "1..",
-		Doc:   "Shortest wait between two votes, in milliseconds.",
+		Doc:   "Initial wait, in milliseconds, before a server sends its vote again during an election.",
 	},
 	{
 		Name: "kalda.maxQuorumQueueBytes", Type: schema.Int, Default: "268435456", Valid: "4194304..",
-		Doc: "Bytes that may wait for one learner's connection or disk; beyond that it is dropped and synchronizes again. " +
-			"At least 16 MiB, and 8 MiB more than four times jute.maxbuffer, are used.",
+		Doc: "Maximum number of bytes that may be queued for the connection or the disk of one follower or observer. " +
+			"Beyond that, it is disconnected and synchronizes again. " +
+			"The value is raised to at least 16 MiB, and to at least four times jute.maxbuffer plus 8 MiB.",
 	},
 	{
 		Name: "leader.closeSocketAsync", Type: schema.Boolean, Default: "false", Status: schema.Nothing,
-		Doc: "Java's threads.",
+		Doc: "In Apache ZooKeeper, whether the leader closes sockets on a separate thread. Kalda has no such thread.",
 	},
 	{
 		Name: "leader.maxConcurrentDiffSyncs", Type: schema.Int, Default: "100",
 		Valid: "1..",
-		Doc:   "Learners that get logs at a time.",
+		Doc:   "Maximum number of followers and observers that the leader synchronizes with transactions at the same time.",
 	},
 	{
 		Name: "leader.maxConcurrentSnapSyncs", Type: schema.Int, Default: "10",
 		Valid: "1..",
-		Doc:   "Learners that get a snapshot at a time.",
+		Doc:   "Maximum number of followers and observers to which the leader sends a snapshot at the same time.",
 	},
 	{
 		Name: "leader.maxTimeToWaitForEpoch", Type: schema.Int, Default: "-1",
 		Valid: "-1..", Status: schema.Later,
-		Doc: "Milliseconds that a leader waits for a quorum; -1 is initLimit.",
+		Doc: "How many milliseconds a new leader waits for a quorum to accept its epoch. -1 uses initLimit. Kalda does not support this yet.",
 	},
 	{
 		Name: "leader.snapPingIntervalInSeconds", Type: schema.Int, Default: "-1", Status: schema.Later,
-		Doc: "Seconds between two snapshots that all servers take together; -1 is off.",
+		Doc: "Number of seconds between two snapshots that the leader coordinates across all servers. -1 disables them. Kalda does not support this yet.",
 	},
 	{
 		Name: "leaderServes", Type: schema.Str, Default: "yes", Valid: "one:yes,no",
-		Doc: "Whether the leader has clients.",
+		Doc: "Whether the leader accepts client connections.",
 	},
 	{
 		Name: "learner.asyncSending", Type: schema.Boolean, Default: "false", Status: schema.Nothing,
-		Doc: "Java's threads.",
+		Doc: "In Apache ZooKeeper, whether a follower or observer sends packets on a separate thread. Kalda has no such option.",
 	},
 	{
 		Name: "learner.closeSocketAsync", Type: schema.Boolean, Default: "false", Status: schema.Nothing,
-		Doc: "Java's threads.",
+		Doc: "In Apache ZooKeeper, whether a follower or observer closes its socket on a separate thread. Kalda has no such thread.",
 	},
 	{
 		Name: "multiAddress.enabled", Type: schema.Boolean, Default: "false",
-		Doc: "Allow several addresses of a server, separated by |.",
+		Doc: "Whether a server.N line may list several addresses, separated by |.",
 	},
 	{
 		Name: "multiAddress.reachabilityCheckEnabled", Type: schema.Boolean, Default: "true",
 		Status: schema.Later,
-		Doc:    "Try which of them can be reached.",
+		Doc:    "Whether a server probes which addresses of another server are reachable before it connects. Kalda does not support this yet.",
 	},
 	{
 		Name: "multiAddress.reachabilityCheckTimeoutMs", Type: schema.Int, Default: "1000",
 		Valid: "1..", Status: schema.Later,
-		Doc: "How long that may take.",
+		Doc: "Timeout of the probe that checks whether an address of another server is reachable. Kalda does not support this yet.",
 	},
 	{
 		Name: "observer.election.DelayMs", Type: schema.Int, Default: "200",
 		Valid: "0..", Status: schema.Later,
-		Doc: "Milliseconds that an observer waits before it looks for a leader.",
+		Doc: "How long an observer that has lost its leader waits before it looks for a new one. Kalda does not support this yet.",
 	},
 	{
 		Name: "observer.reconnectDelayMs", Type: schema.Long, Default: "0",
 		Valid: "0..", Status: schema.Later,
-		Doc: "Most milliseconds, by chance, that an observer waits before it connects.",
+		Doc: "Maximum random time that an observer waits before it reconnects to the leader. Kalda does not support this yet.",
 	},
 	{
 		Name: "oraclePath", Type: schema.Str, Default: schema.Null, Status: schema.Later,
-		Doc: "File that lets one of two voters go on alone. With two voters, it stops the start.",
+		Doc: "File that decides which of two voters may continue alone. Kalda does not support this, and does not start if it is set in an ensemble of two voters.",
 	},
 	{
 		Name: "portUnification", Type: schema.Boolean, Default: "false",
-		Doc: "Accept TLS and plain connections of other servers on one port.",
+		Doc: "Whether the quorum and election ports accept both TLS and plaintext connections.",
 	},
 	{
 		Name: "quorum.auth.enableSasl", Type: schema.Boolean, Default: "false",
-		Doc: "SASL between servers.",
+		Doc: "Whether the servers of the ensemble authenticate to each other with SASL.",
 	},
 	{
 		Name: "quorum.auth.kerberos.servicePrincipal", Type: schema.Str, Default: "zkquorum/localhost",
-		Doc: "Kerberos principal of the other servers.",
+		Doc: "Kerberos service principal of the other servers of the ensemble.",
 	},
 	{
 		Name: "quorum.auth.learner.saslLoginContext", Type: schema.Str, Default: "QuorumLearner",
-		Doc: "JAAS section of a learner.",
+		Doc: "JAAS section with which this server logs in to other servers.",
 	},
 	{
 		Name: "quorum.auth.learnerRequireSasl", Type: schema.Boolean, Default: "false",
-		Doc: "Log in when connecting to another server.",
+		Doc: "Whether this server logs in with SASL when it connects to another server.",
 	},
 	{
 		Name: "quorum.auth.server.saslLoginContext", Type: schema.Str, Default: "QuorumServer",
-		Doc: "JAAS section of a leader.",
+		Doc: "JAAS section with which this server verifies the logins of other servers.",
 	},
 	{
 		Name: "quorum.auth.serverRequireSasl", Type: schema.Boolean, Default: "false",
-		Doc: "Refuse servers that do not log in.",
+		Doc: "Whether connections from servers that do not log in with SASL are refused.",
 	},
 	{
 		Name: "quorum.cnxn.threads.size", Type: schema.Int, Default: "20", Status: schema.Nothing,
-		Doc: "Java's threads.",
+		Doc: "In Apache ZooKeeper, the number of threads that set up connections between servers. Kalda runs one goroutine for each connection.",
 	},
 	{
 		Name: "quorumCnxnTimeoutMs", Type: schema.Int, Default: "-1", Valid: "-1..",
-		Doc: "Milliseconds of silence after which an election connection is closed; -1 is by syncLimit.",
+		Doc: "How long a server waits for the first message on a connection from another server, and for the answer to a vote. -1 uses syncLimit.",
 	},
 	{
 		Name: "sslQuorum", Type: schema.Boolean, Default: "false",
-		Doc: "TLS between servers.",
+		Doc: "Whether the servers of the ensemble connect to each other with TLS.",
 	},
 	{
 		Name: "sslQuorumReloadCertFiles", Type: schema.Boolean, Default: "false",
-		Doc: "Kalda reloads changed stores whether this is set or not.",
+		Doc: "In Apache ZooKeeper, whether the quorum's keystore and truststore are reloaded when they change. Kalda always reloads them.",
 	},
 	{
 		Name: "tcpKeepAlive", Type: schema.Boolean, Default: "false", Status: schema.Later,
-		Doc: "TCP keep-alive between servers.",
+		Doc: "Whether TCP keep-alive is enabled on the connections between servers. Kalda does not support this yet.",
 	},
 }

@@ -8,180 +8,183 @@ import (
 var clientKeys = []schema.Key{
 	{
 		Name: "clientTcpKeepAlive", Type: schema.Boolean, Default: "false",
-		Doc: "TCP keep-alive on clients' connections.",
+		Doc: "Whether TCP keep-alive is enabled on client connections.",
 	},
 	{
 		Name: "commitProcessor.maxCommitBatchSize", Type: schema.Int, Default: "1", Status: schema.Nothing,
-		Doc: "Java's queues.",
+		Doc: "In Apache ZooKeeper, how many commits the commit processor applies between reads. Kalda has no commit processor.",
 	},
 	{
 		Name: "commitProcessor.maxReadBatchSize", Type: schema.Int, Default: "-1", Status: schema.Nothing,
-		Doc: "Java's queues.",
+		Doc: "In Apache ZooKeeper, how many reads the commit processor answers between commits. Kalda has no commit processor.",
 	},
 	{
 		Name: "commitProcessor.numWorkerThreads", Type: schema.Int, Default: schema.Null,
 		Status: schema.Nothing,
-		Doc:    "Java's threads. Here reads are answered by their connections.",
+		Doc:    "In Apache ZooKeeper, the number of worker threads of the commit processor. Kalda answers each read in the goroutine of its connection.",
 	},
 	{
 		Name: "commitProcessor.shutdownTimeout", Type: schema.Long, Default: "5000", Status: schema.Nothing,
-		Doc: "Java's threads.",
+		Doc: "In Apache ZooKeeper, how long a shutdown waits for the threads of the commit processor. Kalda has no commit processor.",
 	},
 	{
 		Name: "connection_throttle_decrease_ratio", Type: schema.Double, Default: "0", Valid: "0..1",
-		Doc: "Share of tokens that may be gone while it shrinks.",
+		Doc: "The connection throttle lowers its drop probability while at most this fraction of its tokens is used.",
 	},
 	{
 		Name: "connection_throttle_drop_decrease", Type: schema.Double, Default: "0.002", Valid: "0..1",
-		Doc: "What it shrinks by.",
+		Doc: "Amount by which the connection throttle lowers its drop probability in each adjustment.",
 	},
 	{
 		Name: "connection_throttle_drop_increase", Type: schema.Double, Default: "0.02", Valid: "0..1",
-		Doc: "What the chance to drop grows by.",
+		Doc: "Amount by which the connection throttle raises its drop probability in each adjustment while it has no tokens left.",
 	},
 	{
 		Name: "connection_throttle_fill_count", Type: schema.Int, Default: "1", Valid: "1..",
-		Doc: "Tokens that come back each time.",
+		Doc: "Number of tokens that each refill adds to the connection throttle.",
 	},
 	{
 		Name: "connection_throttle_fill_time", Type: schema.Int, Default: "1", Valid: "1..",
-		Doc: "Milliseconds after which tokens come back.",
+		Doc: "Number of milliseconds between two refills of the connection throttle.",
 	},
 	{
 		Name: "connection_throttle_freeze_time", Type: schema.Int, Default: "-1", Valid: "-1..",
-		Doc: "Milliseconds between two changes of the chance to drop; -1 is off.",
+		Doc: "Number of milliseconds between two adjustments of the probability with which the connection throttle drops a connection at random. " +
+			"-1 disables random drops.",
 	},
 	{
 		Name: "connection_throttle_global_session_weight", Type: schema.Int, Default: "3", Valid: "1..",
-		Doc: "Weight of a new session.",
+		Doc: "Number of tokens that a new global session costs, if connection_throttle_weight_enabled is true.",
 	},
 	{
 		Name: "connection_throttle_local_session_weight", Type: schema.Int, Default: "1",
 		Valid: "1..", Status: schema.Later,
-		Doc: "Weight of a local session.",
+		Doc: "Number of tokens that a new local session costs. Kalda charges the weight of a global session instead.",
 	},
 	{
 		Name: "connection_throttle_renew_session_weight", Type: schema.Int, Default: "2", Valid: "1..",
-		Doc: "Weight of a session that comes back.",
+		Doc: "Number of tokens that reconnecting to an existing session costs, if connection_throttle_weight_enabled is true.",
 	},
 	{
 		Name: "connection_throttle_tokens", Type: schema.Int, Default: "0", Valid: "0..",
-		Doc: "Sessions that may begin at once, before they are throttled; 0 is off.",
+		Doc: "Capacity of the connection throttle, a token bucket that limits the rate of session handshakes. 0 disables the throttle.",
 	},
 	{
 		Name: "connection_throttle_weight_enabled", Type: schema.Boolean, Default: "false",
-		Doc: "Weigh sessions by what they cost.",
+		Doc: "Whether the connection throttle charges a handshake the weight of its kind of session. If false, each costs one token.",
 	},
 	{
 		Name: "enableEagerACLCheck", Type: schema.Boolean, Default: "false", Status: schema.Later,
-		Doc: "Let a learner check ACLs before it forwards a write.",
+		Doc: "Whether a follower or observer checks the ACLs of a write before it forwards the write to the leader. Kalda does not support this yet.",
 	},
 	{
 		Name: "globalOutstandingLimit", Type: schema.Int, Default: "1000", Valid: "1..",
-		Doc: "Requests in process before connections that have one are not read further.",
+		Doc: "Maximum number of outstanding requests. At the limit, the server stops reading from the connections that already have one.",
 	},
 	{
 		Name: "jute.maxbuffer", Type: schema.Int, Default: "1048575", Valid: "1..",
-		Doc: "Bytes of a client's frame, at most.",
+		Doc: "Maximum size, in bytes, of a client's request. It also limits the data of a znode.",
 	},
 	{
 		Name: "jute.maxbuffer.extrasize", Type: schema.Int, Default: schema.Null, Status: schema.Nothing,
-		Doc: "What a record may be longer than that. Here records are bounded by their frames.",
+		Doc: "In Apache ZooKeeper, the number of bytes by which a record may exceed jute.maxbuffer. Kalda limits a record only by the frame that holds it.",
 	},
 	{
 		Name: "kalda.maxIdentitiesPerConnection", Type: schema.Int, Default: "1000", Valid: "1..",
-		Doc: "Identities that one connection may have, its address among them; one more fails and disconnects it. Together they may have 1 MiB.",
+		Doc: "Maximum number of authenticated identities of one connection, including its IP address. " +
+			"Adding one more fails and closes the connection. Their total size is limited to 1 MiB.",
 	},
 	{
 		Name: "kalda.maxOutgoingBytes", Type: schema.Int, Default: "67108864", Valid: "65536..",
-		Doc: "Bytes of replies and notifications that wait for one client to read them; beyond that it is disconnected. " +
-			"A multiRead whose reply exceeds this and jute.maxbuffer gets QUOTAEXCEEDED.",
+		Doc: "Maximum number of bytes of replies and notifications that may be queued for one client. Beyond that, the client is disconnected. " +
+			"A multiRead whose reply exceeds both this limit and jute.maxbuffer fails with QUOTAEXCEEDED.",
 	},
 	{
 		Name: "kalda.maxWatchesPerConnection", Type: schema.Int, Default: "1000000", Valid: "0..",
-		Doc: "Paths that one connection may watch; " +
-			"one more gets QUOTAEXCEEDED. Paths of over 256 bytes may total 256 bytes times this, and at least 64 MiB. Apache's clients ignore that error when they restore their watches, so use one value on all servers. 0 is no limit.",
+		Doc: "Maximum number of paths that one connection may watch. A request for one more fails with QUOTAEXCEEDED. " +
+			"Paths longer than 256 bytes may total 256 bytes times this value, and at least 64 MiB. " +
+			"Apache's clients ignore the error when they restore their watches, so use the same value on all servers. 0 means no limit.",
 	},
 	{
 		Name: "largeRequestMaxBytes", Type: schema.Int, Default: "104857600", Valid: "1..",
-		Doc: "Bytes of all large requests in process.",
+		Doc: "Maximum total size, in bytes, of the large requests in progress. See largeRequestThreshold.",
 	},
 	{
 		Name: "largeRequestThreshold", Type: schema.Int, Default: "-1", Valid: "-1..",
-		Doc: "Bytes from which a request is large; -1 is off.",
+		Doc: "Size in bytes above which a request counts toward largeRequestMaxBytes. -1 disables that limit.",
 	},
 	{
 		Name: "maxGetChildrenResponseCacheSize", Type: schema.Int, Default: "400", Status: schema.Nothing,
-		Doc: "Cached lists of children. Here replies are made from the tree as fast.",
+		Doc: "In Apache ZooKeeper, the number of cached getChildren responses. Kalda builds each response from the tree, and needs no cache.",
 	},
 	{
 		Name: "maxResponseCacheSize", Type: schema.Int, Default: "400", Status: schema.Nothing,
-		Doc: "Cached replies. Here replies are made from the tree as fast.",
+		Doc: "In Apache ZooKeeper, the number of cached getData responses. Kalda builds each response from the tree, and needs no cache.",
 	},
 	{
 		Name: "netty.advancedFlowControl.enabled", Type: schema.Boolean, Default: "false",
 		Status: schema.Nothing,
-		Doc:    "Java's other network library.",
+		Doc:    "In Apache ZooKeeper, a flow control option of the Netty transport. Kalda does not use Netty.",
 	},
 	{
 		Name: "nio.directBufferBytes", Type: schema.Int, Default: "65536", Status: schema.Nothing,
-		Doc: "Java's buffers.",
+		Doc: "In Apache ZooKeeper, the size of the write buffer of each NIO thread. Kalda does not use Java NIO.",
 	},
 	{
 		Name: "nio.numSelectorThreads", Type: schema.Int, Default: schema.Null, Status: schema.Nothing,
-		Doc: "Java's threads.",
+		Doc: "In Apache ZooKeeper, the number of NIO selector threads. Kalda serves each connection with goroutines.",
 	},
 	{
 		Name: "nio.numWorkerThreads", Type: schema.Int, Default: schema.Null, Status: schema.Nothing,
-		Doc: "Java's threads.",
+		Doc: "In Apache ZooKeeper, the number of NIO worker threads. Kalda serves each connection with goroutines.",
 	},
 	{
 		Name: "nio.sessionlessCnxnTimeout", Type: schema.Int, Default: "10000", Valid: "1..",
-		Doc: "Milliseconds after which a connection without a session is closed.",
+		Doc: "A connection is closed if it has not established a session after this many milliseconds.",
 	},
 	{
 		Name: "nio.shutdownTimeout", Type: schema.Long, Default: "5000", Status: schema.Nothing,
-		Doc: "Java's threads.",
+		Doc: "In Apache ZooKeeper, how long a shutdown waits for the NIO worker threads. Kalda does not use Java NIO.",
 	},
 	{
 		Name: "readonlymode.enabled", Type: schema.Boolean, Default: "false",
-		Doc: "Serve reads to clients that ask for it while there is no quorum.",
+		Doc: "Whether a server without a quorum serves reads to the clients that allow read-only mode.",
 	},
 	{
 		Name: "request_stale_connection_check", Type: schema.Boolean, Default: "true",
-		Doc: "Drop requests whose connection is closed.",
+		Doc: "Whether a queued request counts as stale once its connection has closed. See request_throttle_drop_stale.",
 	},
 	{
 		Name: "request_stale_latency_check", Type: schema.Boolean, Default: "false",
-		Doc: "Drop requests that waited longer than their session's timeout.",
+		Doc: "Whether a queued request counts as stale once it has waited longer than its session timeout. See request_throttle_drop_stale.",
 	},
 	{
 		Name: "request_throttle_drop_stale", Type: schema.Boolean, Default: "true",
-		Doc: "Drop stale requests when requests are throttled.",
+		Doc: "Whether stale write requests are dropped. This applies only if request_throttle_max_requests is set.",
 	},
 	{
 		Name: "request_throttle_max_requests", Type: schema.Int, Default: "0", Valid: "0..",
-		Doc: "Requests in process before others wait; 0 is no limit.",
+		Doc: "Maximum number of writes in progress, beyond which further ones wait. With 0, Kalda uses twice maxBatchSize.",
 	},
 	{
 		Name: "request_throttle_stall_time", Type: schema.Int, Default: "100", Status: schema.Nothing,
-		Doc: "Milliseconds that they wait. Here they go on when there is room.",
+		Doc: "In Apache ZooKeeper, how many milliseconds a throttled request sleeps between checks. Kalda resumes it as soon as there is room.",
 	},
 	{
 		Name: "serverCnxnFactory", Type: schema.Str, Default: schema.Null, Status: schema.Nothing,
-		Doc: "Java's network library: there is one here, which does TLS too.",
+		Doc: "In Apache ZooKeeper, the choice between the NIO and Netty transports. Kalda has one transport, which also supports TLS.",
 	},
 	{
 		Name: "throttledOpEnforcementInterval", Type: schema.Int, Default: "0", Status: schema.Nothing,
-		Doc: "How often that is looked at.",
+		Doc: "How often throttled_op_wait_time is enforced. Kalda checks it for each request, so it needs no interval.",
 	},
 	{
 		Name: "throttled_op_wait_time", Type: schema.Int, Default: "0", Valid: "0..",
-		Doc: "Milliseconds in the queue after which a request is refused; 0 is off.",
+		Doc: "A write that has been queued for more than this many milliseconds fails with THROTTLEDOP. 0 means no limit.",
 	},
 	{
 		Name: "watchManagerName", Type: schema.Str, Default: schema.Null, Status: schema.Nothing,
-		Doc: "Java's watch tables: there is one kind here.",
+		Doc: "In Apache ZooKeeper, the Java class that stores watches. Kalda has only one implementation.",
 	},
 }
 
@@ -189,162 +192,163 @@ var clientKeys = []schema.Key{
 var adminKeys = []schema.Key{
 	{
 		Name: "4lw.commands.whitelist", Type: schema.List, Default: "srvr",
-		Doc: "Four-letter words that are answered; * is all.",
+		Doc: "Four-letter commands that the server answers. * enables all of them.",
 	},
 	{
 		Name: "admin.commandURL", Type: schema.Str, Default: "/commands", Valid: "word",
-		Doc: "Path of the commands over HTTP.",
+		Doc: "URL path under which the AdminServer serves its commands.",
 	},
 	{
 		Name: "admin.enableServer", Type: schema.Boolean, Default: "true",
-		Doc: "Serve commands over HTTP.",
+		Doc: "Whether the AdminServer, which serves commands over HTTP, is started.",
 	},
 	{
 		Name: "admin.forceHttps", Type: schema.Boolean, Default: "false",
-		Doc: "Serve HTTPS only, with the stores of ssl.quorum.*.",
+		Doc: "Whether the AdminServer accepts only HTTPS. It uses the keystore and truststore of ssl.quorum.*.",
 	},
 	{
 		Name: "admin.idleTimeout", Type: schema.Int, Default: "30000", Valid: "1..",
-		Doc: "Milliseconds after which an idle HTTP connection is closed.",
+		Doc: "Number of milliseconds after which the AdminServer closes an idle connection.",
 	},
 	{
 		Name: "admin.needClientAuth", Type: schema.Boolean, Default: "false",
-		Doc: "Require a certificate from HTTPS clients.",
+		Doc: "Whether the AdminServer requires a certificate from HTTPS clients.",
 	},
 	{
 		Name: "admin.portUnification", Type: schema.Boolean, Default: "false",
-		Doc: "HTTP and HTTPS on one port.",
+		Doc: "Whether the AdminServer accepts both HTTP and HTTPS on its port.",
 	},
 	{
 		Name: "admin.rateLimiterIntervalInMS", Type: schema.Int, Default: "300000", Valid: "0..",
-		Doc: "Milliseconds between two snapshots or restores that are asked for.",
+		Doc: "Minimum time between two snapshot commands, or two restore commands, on the AdminServer.",
 	},
 	{
 		Name: "admin.restore.enabled", Type: schema.Boolean, Default: "true",
-		Doc: "Allow the tree to be replaced over HTTP.",
+		Doc: "Whether the AdminServer's restore command, which replaces the whole data tree, is enabled.",
 	},
 	{
 		Name: "admin.serverAddress", Type: schema.Str, Default: "0.0.0.0", Valid: "host",
-		Doc: "Address of the commands over HTTP.",
+		Doc: "Address on which the AdminServer listens.",
 	},
 	{
 		Name: "admin.serverPort", Type: schema.Int, Default: "8080", Valid: "0..65535",
-		Doc: "Port of the commands over HTTP.",
+		Doc: "Port on which the AdminServer listens.",
 	},
 	{
 		Name: "admin.snapshot.enabled", Type: schema.Boolean, Default: "true",
-		Doc: "Allow snapshots to be asked for over HTTP.",
+		Doc: "Whether the AdminServer's snapshot command is enabled.",
 	},
 	{
 		Name: "jvm.pause.info-threshold.ms", Type: schema.Long, Default: "1000", Status: schema.Nothing,
-		Doc: "There is no JVM that pauses.",
+		Doc: "In Apache ZooKeeper, the length of a JVM pause that is logged as information. Kalda has no JVM.",
 	},
 	{
 		Name: "jvm.pause.monitor", Type: schema.Boolean, Default: "false", Status: schema.Nothing,
-		Doc: "There is no JVM that pauses.",
+		Doc: "In Apache ZooKeeper, whether JVM pauses are monitored. Kalda has no JVM.",
 	},
 	{
 		Name: "jvm.pause.sleep.time.ms", Type: schema.Long, Default: "500", Status: schema.Nothing,
-		Doc: "There is no JVM that pauses.",
+		Doc: "In Apache ZooKeeper, how often the JVM pause monitor checks for a pause. Kalda has no JVM.",
 	},
 	{
 		Name: "jvm.pause.warn-threshold.ms", Type: schema.Long, Default: "10000", Status: schema.Nothing,
-		Doc: "There is no JVM that pauses.",
+		Doc: "In Apache ZooKeeper, the length of a JVM pause that is logged as a warning. Kalda has no JVM.",
 	},
 	{
 		Name: "kalda.console.contents", Type: schema.Str, Default: "none", Valid: "one:none,loopback,all",
-		Doc: "To whom the web console shows znode data, within their ACLs. " +
-			"A server without a configuration file has loopback: only to clients on this machine that ask for localhost.",
+		Doc: "Which clients of the web console may see znode data, subject to their ACLs. " +
+			"With loopback, only clients on this machine that address the console as localhost may. " +
+			"That is the default for a server without a configuration file.",
 	},
 	{
 		Name: "kalda.console.enable", Type: schema.Boolean, Default: "true",
-		Doc: "Serve the read-only web console at kalda.http.listener.",
+		Doc: "Whether the read-only web console is served at kalda.http.listener.",
 	},
 	{
 		Name: "kalda.http.listener", Type: schema.Str, Valid: "word", Default: "",
-		Doc: "Address of the web console, /metrics, /health/live and /health/ready, as host:port; empty is off.",
+		Doc: "Address of the web console, /metrics, /health/live and /health/ready, as host:port. If empty, they are not served.",
 	},
 	{
 		Name: "kalda.http.plaintext.login.enable", Type: schema.Boolean, Default: "false",
-		Doc: "Accept passwords over plain HTTP from other machines, such as a proxy that provides TLS.",
+		Doc: "Whether passwords are accepted over plain HTTP from other machines, such as a proxy that terminates TLS.",
 	},
 	{
 		Name: "kalda.http.ssl.enable", Type: schema.Boolean, Default: "false",
-		Doc: "Serve HTTPS at kalda.http.listener, with the ssl.* keys of the client port.",
+		Doc: "Whether kalda.http.listener serves HTTPS. It uses the ssl.* keys of the client port.",
 	},
 	{
 		Name: "metricsProvider.className", Type: schema.Str,
 		Default: "org.apache.zookeeper.metrics.impl.DefaultMetricsProvider", Valid: "word",
-		Doc: "Where metrics go: a name that ends in PrometheusMetricsProvider serves them over HTTP.",
+		Doc: "Metrics provider. If the class name ends in PrometheusMetricsProvider, the server serves Prometheus metrics over HTTP.",
 	},
 	{
 		Name: "metricsProvider.exportJvmInfo", Type: schema.Boolean, Default: "true", Status: schema.Nothing,
-		Doc: "There is no JVM to tell about.",
+		Doc: "In Apache ZooKeeper, whether JVM metrics are exported. Kalda has no JVM.",
 	},
 	{
 		Name: "metricsProvider.httpHost", Type: schema.Str, Default: "0.0.0.0", Valid: "host",
-		Doc: "Address of the metrics.",
+		Doc: "Address on which the Prometheus metrics are served.",
 	},
 	{
 		Name: "metricsProvider.httpPort", Type: schema.Int, Default: schema.Null, Valid: "0..65535",
-		Doc: "Port of the metrics; Apache's default is 7000.",
+		Doc: "Port on which the Prometheus metrics are served over HTTP. If neither this nor metricsProvider.httpsPort is set, it is 7000.",
 	},
 	{
 		Name: "metricsProvider.httpsPort", Type: schema.Int, Default: schema.Null,
 		Valid: "0..65535",
-		Doc:   "Port of the metrics over HTTPS.",
+		Doc:   "Port on which the Prometheus metrics are served over HTTPS.",
 	},
 	{
 		Name: "metricsProvider.maxQueueSize", Type: schema.Int, Default: "1000000", Status: schema.Nothing,
-		Doc: "Java's queues.",
+		Doc: "In Apache ZooKeeper, the size of the Prometheus provider's task queue. Kalda has no such queue.",
 	},
 	{
 		Name: "metricsProvider.numWorkerThreads", Type: schema.Int, Default: "1", Status: schema.Nothing,
-		Doc: "Java's threads.",
+		Doc: "In Apache ZooKeeper, the number of worker threads of the Prometheus provider. Kalda has no such threads.",
 	},
 	{
 		Name: "metricsProvider.ssl.ciphersuites", Type: schema.List, Default: schema.Null, Valid: "list",
-		Doc: "Cipher suites of httpsPort.",
+		Doc: "TLS cipher suites that are enabled on metricsProvider.httpsPort.",
 	},
 	{
 		Name: "metricsProvider.ssl.enabledProtocols", Type: schema.List, Default: schema.Null, Valid: "list",
-		Doc: "TLS versions of httpsPort.",
+		Doc: "TLS versions that are enabled on metricsProvider.httpsPort.",
 	},
 	{
 		Name: "metricsProvider.ssl.keyStore.location", Type: schema.Str, Default: schema.Null, Valid: "path",
-		Doc: "Key store of httpsPort.",
+		Doc: "File that holds the private key and certificate for metricsProvider.httpsPort.",
 	},
 	{
 		Name: "metricsProvider.ssl.keyStore.password", Type: schema.Password, Default: schema.Null,
-		Doc: "Its password.",
+		Doc: "Password of the keystore for metricsProvider.httpsPort.",
 	},
 	{
 		Name: "metricsProvider.ssl.keyStore.type", Type: schema.Str, Default: schema.Null, Valid: "word",
-		Doc: "JKS, PKCS12 or PEM.",
+		Doc: "Format of the keystore for metricsProvider.httpsPort: JKS, PKCS12 or PEM.",
 	},
 	{
 		Name: "metricsProvider.ssl.need.client.auth", Type: schema.Boolean, Default: "true",
-		Doc: "Require a client certificate on httpsPort.",
+		Doc: "Whether metricsProvider.httpsPort requires a client certificate.",
 	},
 	{
 		Name: "metricsProvider.ssl.trustStore.location", Type: schema.Str, Default: schema.Null, Valid: "path",
-		Doc: "Trust store of httpsPort.",
+		Doc: "File that holds the trusted certificates for metricsProvider.httpsPort.",
 	},
 	{
 		Name: "metricsProvider.ssl.trustStore.password", Type: schema.Password, Default: schema.Null,
-		Doc: "Its password.",
+		Doc: "Password of the truststore for metricsProvider.httpsPort.",
 	},
 	{
 		Name: "metricsProvider.ssl.trustStore.type", Type: schema.Str, Default: schema.Null, Valid: "word",
-		Doc: "JKS, PKCS12 or PEM.",
+		Doc: "Format of the truststore for metricsProvider.httpsPort: JKS, PKCS12 or PEM.",
 	},
 	{
 		Name: "metricsProvider.ssl.want.client.auth", Type: schema.Boolean, Default: "true",
-		Doc: "Ask for a client certificate on httpsPort.",
+		Doc: "Whether metricsProvider.httpsPort asks for an optional client certificate.",
 	},
 	{
 		Name: "metricsProvider.workerShutdownTimeoutMs", Type: schema.Long, Default: "1000",
 		Status: schema.Nothing,
-		Doc:    "Java's threads.",
+		Doc:    "In Apache ZooKeeper, how long a shutdown waits for the threads of the Prometheus provider. Kalda has no such threads.",
 	},
 }

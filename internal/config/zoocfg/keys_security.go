@@ -9,99 +9,100 @@ var securityKeys = []schema.Key{
 	{
 		Name: "DigestAuthenticationProvider.digestAlg", Type: schema.Str, Default: "SHA1",
 		Valid: "word",
-		Doc:   "Hash of the digest scheme: MD5, SHA-1, or any of the SHA-2 and SHA-3 families, by Java's name.",
+		Doc:   "Hash algorithm of the digest scheme, by its Java name: MD5, SHA-1, or any of the SHA-2 and SHA-3 families.",
 	},
 	{
 		Name: "DigestAuthenticationProvider.enabled", Type: schema.Boolean, Default: "true",
-		Doc: "Offer the digest scheme.",
+		Doc: "Whether clients may authenticate with the digest scheme.",
 	},
 	{
 		Name: "DigestAuthenticationProvider.superDigest", Type: schema.Password, Default: schema.Null,
-		Doc: "super:<hash> of the one that may do everything.",
+		Doc: "Digest identity of the superuser, in the form super:HASH. ACLs do not apply to the superuser.",
 	},
 	{
 		Name: "IPAuthenticationProvider.usexforwardedfor", Type: schema.Boolean, Default: "false",
-		Doc: "Take the address from X-Forwarded-For, for commands over HTTP.",
+		Doc: "Whether the AdminServer takes a client's IP address from the X-Forwarded-For header.",
 	},
 	{
 		Name: "SASLAuthenticationProvider.superPassword", Type: schema.Password, Default: schema.Null,
-		Doc: "Replaces the password of user_super in the JAAS section.",
+		Doc: "Password of the SASL user super. It replaces user_super in the JAAS section.",
 	},
 	{
 		Name: "X509AuthenticationProvider.superUser", Type: schema.Str, Default: schema.Null,
-		Doc: "Certificate's name of the one that may do everything.",
+		Doc: "Distinguished name in the certificate of the superuser. ACLs do not apply to the superuser.",
 	},
 	{
 		Name: "allowSaslFailedClients", Type: schema.Boolean, Default: "false",
-		Doc: "Let a client go on whose SASL login failed.",
+		Doc: "Whether a client whose SASL login has failed may continue without authentication.",
 	},
 	{
 		Name: "audit.enable", Type: schema.Boolean, Default: "false",
-		Doc: "Log each write of this server's clients, with user, address and result.",
+		Doc: "Whether each write by a client of this server is logged, with its user, address and result.",
 	},
 	{
 		Name: "audit.impl.class", Type: schema.Str, Default: schema.Null, Status: schema.Nothing,
-		Doc: "Audit events go to the server log; a custom class stops the start.",
+		Doc: "In Apache ZooKeeper, the Java class that logs audit events. " +
+			"Kalda writes them to the server log, and does not start with a custom class if audit.enable is true.",
 	},
 	{
 		Name: "client.certReload", Type: schema.Boolean, Default: "false",
-		Doc: "Kalda reloads changed stores whether this is set or not.",
+		Doc: "In Apache ZooKeeper, whether the client port's keystore and truststore are reloaded when they change. Kalda always reloads them.",
 	},
 	{
 		Name: "client.portUnification", Type: schema.Boolean, Default: "false",
-		Doc: "Accept TLS and plain connections of clients on one port.",
+		Doc: "Whether clientPort accepts both TLS and plaintext connections.",
 	},
 	{
 		Name: "enforce.auth.enabled", Type: schema.Boolean, Default: "false",
-		Doc: "Refuse requests of clients that did not authenticate.",
+		Doc: "Whether requests are refused unless the client has authenticated with one of enforce.auth.schemes.",
 	},
 	{
 		Name: "enforce.auth.schemes", Type: schema.List, Default: "", Valid: "list",
-		Doc: "With which of these schemes.",
+		Doc: "Authentication schemes of which a client must use at least one, if enforce.auth.enabled is true.",
 	},
 	{
 		Name: "ensembleAuthName", Type: schema.List, Default: "", Valid: "list",
-		Doc: "Names by which clients may call this ensemble.",
+		Doc: "Names of this ensemble. A client that gives another name with the ensemble authentication scheme is refused.",
 	},
 	{
 		Name: "fips-mode", Type: schema.Boolean, Default: "true",
-		Doc: "When false, a name in a certificate may have only one wildcard. Host name verification and DIGEST-MD5 work whatever this says.",
+		Doc: "If false, a name in a certificate may contain only one wildcard. Host name verification and DIGEST-MD5 work with either value.",
 	},
 	{
 		Name: "kerberos.canonicalizeHostNames", Type: schema.Boolean, Default: "false",
-		Doc: "Use the servers' canonical DNS names in the quorum's Kerberos principals.",
+		Doc: "Whether the Kerberos principals of the other servers are formed with their canonical DNS names.",
 	},
 	{
 		Name: "kerberos.removeHostFromPrincipal", Type: schema.Boolean, Default: "false",
-		Doc: "Leave the host out of a Kerberos identity.",
+		Doc: "Whether the host is removed from a client's Kerberos principal to form its identity.",
 	},
 	{
 		Name: "kerberos.removeRealmFromPrincipal", Type: schema.Boolean, Default: "false",
-		Doc: "Leave the realm out of a Kerberos identity.",
+		Doc: "Whether the realm is removed from a client's Kerberos principal to form its identity.",
 	},
 	{
 		Name: "letAnySaslUserDoX", Type: schema.Str, Default: schema.Null,
-		Doc: "A sasl ACL entry with this name applies to every SASL user.",
+		Doc: "An ACL entry of the sasl scheme that has this id applies to every SASL user.",
 	},
 	{
 		Name: "sasl.serverconfig", Type: schema.Str, Default: "Server",
-		Doc: "JAAS section for clients' logins.",
+		Doc: "JAAS section with which the server verifies the SASL logins of clients.",
 	},
 	{
 		Name: "security.auth_to_local", Type: schema.Str, Default: "DEFAULT",
-		Doc: "Rules that map Kerberos principals to names, separated by blanks.",
+		Doc: "Rules that map Kerberos principals to short names, separated by spaces.",
 	},
 	{
 		Name: "sessionRequireClientSASLAuth", Type: schema.Boolean, Default: "false",
-		Doc: "Refuse sessions without a SASL login.",
+		Doc: "Whether sessions that have not authenticated with SASL are refused.",
 	},
 	{
 		Name: "ssl.authProvider", Type: schema.Str, Default: "x509",
-		Doc: "Scheme of client certificates; only x509 is supported.",
+		Doc: "Authentication scheme for client certificates. Only x509 is supported.",
 	},
 	{
 		Name: "superUser", Type: schema.Str, Default: schema.Null,
-		Doc: "SASL user that may do everything; superUser.N for more.",
+		Doc: "SASL user to whom ACLs do not apply. Use superUser.1, superUser.2 and so on for further users.",
 	},
 }
 
@@ -109,170 +110,170 @@ var securityKeys = []schema.Key{
 var tlsKeys = []schema.Key{
 	{
 		Name: "ssl.allowReverseDnsLookup", Type: schema.Boolean, Default: "false",
-		Doc: "Look names up to verify a host.",
+		Doc: "Whether host name verification on the client port may find the peer's name with a reverse DNS lookup.",
 	},
 	{
 		Name: "ssl.ciphersuites", Type: schema.List, Default: schema.Null,
 		Valid: "list",
-		Doc:   "Ciphers.",
+		Doc:   "TLS cipher suites that are enabled on the client port.",
 	},
 	{
 		Name: "ssl.clientAuth", Type: schema.Str, Default: "need",
 		Valid: "anycase:none,want,need",
-		Doc:   "Whether certificates are asked for, for clients.",
+		Doc:   "Whether a certificate is required (need), optional (want) or not asked for (none) when a client connects.",
 	},
 	{
 		Name: "ssl.clientHostnameVerification", Type: schema.Boolean, Default: "false",
-		Doc: "Verify the host that connects.",
+		Doc: "Whether the certificate of a client that connects must match its address or host name.",
 	},
 	{
 		Name: "ssl.context.supplier.class", Type: schema.Str, Default: schema.Null,
-		Doc: "Java classes cannot be loaded: setting it stops the start.",
+		Doc: "Java class that supplies the TLS context. Kalda cannot load Java classes, and does not start if this is set.",
 	},
 	{
 		Name: "ssl.crl", Type: schema.Boolean, Default: "false",
-		Doc: "Revocation checks are not supported: true stops the start.",
+		Doc: "Whether certificate revocation lists are checked. Kalda cannot do that, and does not start if this is true.",
 	},
 	{
 		Name: "ssl.enabledProtocols", Type: schema.List, Default: schema.Null,
 		Valid: "list",
-		Doc:   "Versions of TLS.",
+		Doc:   "TLS versions that are enabled on the client port.",
 	},
 	{
 		Name: "ssl.handshakeDetectionTimeoutMillis", Type: schema.Int, Default: "5000",
 		Valid: "1..", Status: schema.Nothing,
-		Doc: "The first bytes decide, within the port's usual timeout.",
+		Doc: "In Apache ZooKeeper, how long a unified port waits for the first bytes that tell TLS from plaintext. Kalda uses the usual timeout of the port.",
 	},
 	{
 		Name: "ssl.hostnameVerification", Type: schema.Boolean, Default: "true",
-		Doc: "Verify the host that was connected to.",
+		Doc: "Whether the certificate of the server that is connected to must match its host name.",
 	},
 	{
 		Name: "ssl.keyStore.location", Type: schema.Str, Default: schema.Null, Valid: "path",
-		Doc: "File with the own certificate and key, for clients.",
+		Doc: "File that holds this server's private key and certificate for the client port.",
 	},
 	{
 		Name: "ssl.keyStore.password", Type: schema.Password, Default: schema.Null,
-		Doc: "Password of that file.",
+		Doc: "Password of the keystore for the client port.",
 	},
 	{
 		Name: "ssl.keyStore.passwordPath", Type: schema.Str, Default: schema.Null, Valid: "path",
-		Doc: "File that holds that password.",
+		Doc: "File that holds the password of the keystore for the client port.",
 	},
 	{
 		Name: "ssl.keyStore.type", Type: schema.Str, Default: schema.Null,
 		Valid: "anycase:JKS,PEM,PKCS12,BCFKS",
-		Doc:   "JKS, PKCS12 and PEM are recognized by content; BCFKS stops the start.",
+		Doc:   "Format of the keystore. Kalda recognizes JKS, PKCS12 and PEM by their content, and does not start with BCFKS.",
 	},
 	{
 		Name: "ssl.ocsp", Type: schema.Boolean, Default: "false",
-		Doc: "Revocation checks are not supported: true stops the start.",
+		Doc: "Whether certificates are checked with OCSP. Kalda cannot do that, and does not start if this is true.",
 	},
 	{
 		Name: "ssl.protocol", Type: schema.Str, Default: schema.Null,
-		Doc: "Version of TLS; unset is the newest of both sides.",
+		Doc: "TLS version on the client port, if ssl.enabledProtocols is not set. Without either, the newest version that both sides support is used.",
 	},
 	{
 		Name: "ssl.quorum.allowReverseDnsLookup", Type: schema.Boolean, Default: "true",
-		Doc: "Look names up to verify a host.",
+		Doc: "Whether host name verification between servers may find the peer's name with a reverse DNS lookup.",
 	},
 	{
 		Name: "ssl.quorum.ciphersuites", Type: schema.List, Default: schema.Null,
 		Valid: "list",
-		Doc:   "Ciphers.",
+		Doc:   "TLS cipher suites that are enabled between servers.",
 	},
 	{
 		Name: "ssl.quorum.clientAuth", Type: schema.Str, Default: "need",
 		Valid: "anycase:none,want,need",
-		Doc:   "Whether certificates are asked for, between servers.",
+		Doc:   "Whether a certificate is required (need), optional (want) or not asked for (none) when another server connects.",
 	},
 	{
 		Name: "ssl.quorum.clientHostnameVerification", Type: schema.Boolean, Default: "true",
-		Doc: "Verify the host that connects.",
+		Doc: "Whether the certificate of another server that connects must match its address or host name.",
 	},
 	{
 		Name: "ssl.quorum.context.supplier.class", Type: schema.Str, Default: schema.Null,
-		Doc: "Java classes cannot be loaded: setting it stops the start.",
+		Doc: "Java class that supplies the TLS context. Kalda cannot load Java classes, and does not start if this is set.",
 	},
 	{
 		Name: "ssl.quorum.crl", Type: schema.Boolean, Default: "false",
-		Doc: "Revocation checks are not supported: true stops the start.",
+		Doc: "Whether certificate revocation lists are checked. Kalda cannot do that, and does not start if this is true.",
 	},
 	{
 		Name: "ssl.quorum.enabledProtocols", Type: schema.List, Default: schema.Null,
 		Valid: "list",
-		Doc:   "Versions of TLS.",
+		Doc:   "TLS versions that are enabled between servers.",
 	},
 	{
 		Name: "ssl.quorum.handshakeDetectionTimeoutMillis", Type: schema.Int, Default: "5000", Valid: "1..",
 		Status: schema.Nothing,
-		Doc:    "The first bytes decide, within the port's usual timeout.",
+		Doc:    "In Apache ZooKeeper, how long a unified port waits for the first bytes that tell TLS from plaintext. Kalda uses the usual timeout of the port.",
 	},
 	{
 		Name: "ssl.quorum.hostnameVerification", Type: schema.Boolean, Default: "true",
-		Doc: "Verify the host that was connected to.",
+		Doc: "Whether the certificate of the server that is connected to must match its host name.",
 	},
 	{
 		Name: "ssl.quorum.keyStore.location", Type: schema.Str, Default: schema.Null, Valid: "path",
-		Doc: "File with the own certificate and key, between servers.",
+		Doc: "File that holds this server's private key and certificate for connections between servers.",
 	},
 	{
 		Name: "ssl.quorum.keyStore.password", Type: schema.Password, Default: schema.Null,
-		Doc: "Password of that file.",
+		Doc: "Password of the keystore for connections between servers.",
 	},
 	{
 		Name: "ssl.quorum.keyStore.passwordPath", Type: schema.Str, Default: schema.Null, Valid: "path",
-		Doc: "File that holds that password.",
+		Doc: "File that holds the password of the keystore for connections between servers.",
 	},
 	{
 		Name: "ssl.quorum.keyStore.type", Type: schema.Str, Default: schema.Null,
 		Valid: "anycase:JKS,PEM,PKCS12,BCFKS",
-		Doc:   "JKS, PKCS12 and PEM are recognized by content; BCFKS stops the start.",
+		Doc:   "Format of the keystore. Kalda recognizes JKS, PKCS12 and PEM by their content, and does not start with BCFKS.",
 	},
 	{
 		Name: "ssl.quorum.ocsp", Type: schema.Boolean, Default: "false",
-		Doc: "Revocation checks are not supported: true stops the start.",
+		Doc: "Whether certificates are checked with OCSP. Kalda cannot do that, and does not start if this is true.",
 	},
 	{
 		Name: "ssl.quorum.protocol", Type: schema.Str, Default: schema.Null,
-		Doc: "Version of TLS; unset is the newest of both sides.",
+		Doc: "TLS version between servers, if ssl.quorum.enabledProtocols is not set. Without either, the newest version that both sides support is used.",
 	},
 	{
 		Name: "ssl.quorum.trustStore.location", Type: schema.Str, Default: schema.Null, Valid: "path",
-		Doc: "File with the certificates that are trusted, between servers.",
+		Doc: "File that holds the trusted certificates for connections between servers.",
 	},
 	{
 		Name: "ssl.quorum.trustStore.password", Type: schema.Password, Default: schema.Null,
-		Doc: "Password of that file.",
+		Doc: "Password of the truststore for connections between servers.",
 	},
 	{
 		Name: "ssl.quorum.trustStore.passwordPath", Type: schema.Str, Default: schema.Null, Valid: "path",
-		Doc: "File that holds that password.",
+		Doc: "File that holds the password of the truststore for connections between servers.",
 	},
 	{
 		Name: "ssl.quorum.trustStore.type", Type: schema.Str, Default: schema.Null,
 		Valid: "anycase:JKS,PEM,PKCS12,BCFKS",
-		Doc:   "JKS, PKCS12 and PEM are recognized by content; BCFKS stops the start.",
+		Doc:   "Format of the truststore. Kalda recognizes JKS, PKCS12 and PEM by their content, and does not start with BCFKS.",
 	},
 	{
 		Name: "ssl.sslProvider", Type: schema.Str, Default: schema.Null, Status: schema.Nothing,
-		Doc: "Java's TLS.",
+		Doc: "In Apache ZooKeeper, the choice between the JDK's TLS implementation and OpenSSL. Kalda uses Go's.",
 	},
 	{
 		Name: "ssl.trustStore.location", Type: schema.Str, Default: schema.Null, Valid: "path",
-		Doc: "File with the certificates that are trusted, for clients.",
+		Doc: "File that holds the trusted certificates for the client port.",
 	},
 	{
 		Name: "ssl.trustStore.password", Type: schema.Password, Default: schema.Null,
-		Doc: "Password of that file.",
+		Doc: "Password of the truststore for the client port.",
 	},
 	{
 		Name: "ssl.trustStore.passwordPath", Type: schema.Str, Default: schema.Null, Valid: "path",
-		Doc: "File that holds that password.",
+		Doc: "File that holds the password of the truststore for the client port.",
 	},
 	{
 		Name: "ssl.trustStore.type", Type: schema.Str, Default: schema.Null,
 		Valid: "anycase:JKS,PEM,PKCS12,BCFKS",
-		Doc:   "JKS, PKCS12 and PEM are recognized by content; BCFKS stops the start.",
+		Doc:   "Format of the truststore. Kalda recognizes JKS, PKCS12 and PEM by their content, and does not start with BCFKS.",
 	},
 }
