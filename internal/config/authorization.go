@@ -38,8 +38,8 @@ func (s *Server) StartsEarly(listener string) bool {
 			func(l string) bool { return strings.EqualFold(l, listener) })
 }
 
-// authorization refuses an authorizer whose decisions Kalda could not reproduce.
-func (l *loader) authorization() {
+// checkAuthorization rejects authorizer settings that Kalda could not enforce as Apache Kafka does.
+func (l *loader) checkAuthorization() {
 	listeners := slices.Concat(l.BrokerListeners, l.ControllerListeners)
 	for _, name := range l.List(setting.EarlyStartListeners) {
 		name = strings.ToUpper(name)
@@ -64,10 +64,10 @@ func (l *loader) authorization() {
 	}
 	for _, p := range l.SuperUsers() {
 		if p.Type != "User" || strings.Contains(p.Name, "User:") {
-			l.warn("super.users", "no client is "+p.String()+": write User:NAME, with semicolons between the principals and without quotes")
+			l.warn("super.users", "no client can have the principal "+p.String()+": write User:NAME, with semicolons between the principals and without quotes")
 		}
 	}
-	// Reading the ACLs from another ensemble than the one that has them could open every resource.
+	// Reading the ACLs from an ensemble that does not have them could allow access to every resource.
 	const ensembleKey = "authorizer.zookeeper.url"
 	if url, set := l.values[ensembleKey]; set && l.zooKeeper && url != l.String(setting.ZooKeeperConnect) {
 		l.fail(setting.AuthorizerClassName.Name(), "Kalda reads ACLs only from zookeeper.connect, and "+ensembleKey+" differs from it")

@@ -23,21 +23,22 @@ var deletionKeys = []Key{
 
 const keyRemoteStorage = "remote.storage.enable"
 
-// concernsDeletion reports whether an unknown topic key looks like one that keeps records: a misspelling, a
-// broker's key, or one of a later release. Other unknown keys must not fill the disk: clusters carry keys
-// that Kafka 4 has dropped, such as message.format.version, and those of other distributions.
-func concernsDeletion(name string) bool {
+// looksLikeRetentionKey reports whether an unknown topic key looks as if it was meant to keep records: a
+// misspelling, a broker key, or a key of a later release. Other unknown keys must not turn retention off and
+// so fill the disk. Clusters carry keys that Kafka 4 has dropped, such as message.format.version, and keys of
+// other distributions.
+func looksLikeRetentionKey(name string) bool {
 	words := []string{"retention", "cleanup", "compact", "remote", "tier"}
 	inName := func(word string) bool { return strings.Contains(strings.ToLower(name), word) }
 	return slices.ContainsFunc(words, inName) || schema.Nearest(name, []*[]Key{&deletionKeys}) != ""
 }
 
-// checkDeletionSettings returns an error if a setting that decides what a topic deletes cannot be used. The
-// value that would stand in for it may delete records that the setting was meant to keep.
+// checkDeletionSettings returns an error if a setting that decides what a topic deletes cannot be used.
+// Falling back to the default could delete records that the setting was meant to keep.
 func (s *Server) checkDeletionSettings(overrides map[string]string, dyn Dynamic) error {
 	for name := range overrides {
-		if schema.Find(s.topicTable(), name) == nil && concernsDeletion(name) {
-			return fmt.Errorf("%s is unknown", name)
+		if schema.Find(s.topicTable(), name) == nil && looksLikeRetentionKey(name) {
+			return fmt.Errorf("the topic config %s is unknown", name)
 		}
 	}
 	for i := range deletionKeys {
@@ -60,12 +61,12 @@ func (s *Server) checkDynamicDefault(k *Key, dyn Dynamic) error {
 		if !ok {
 			value, ok = dyn.Default[synonym.Name]
 		}
-		if b := s.plainKey(synonym.Name); ok && b != nil && b.Check(value) != nil {
+		if b := s.unprefixedKey(synonym.Name); ok && b != nil && b.Check(value) != nil {
 			return fmt.Errorf("the dynamic broker config %s=%s is not valid", b.Name, value)
 		}
 	}
 	if k.Name == "retention.ms" { // Unlike a topic's own value, a broker's must not be 0.
-		if name, value := s.synonym(s.With(dyn), k); value == "0" {
+		if name, value := s.inheritedValue(s.With(dyn), k); value == "0" {
 			return fmt.Errorf("the dynamic broker config %s=0 is not valid", name)
 		}
 	}
@@ -86,11 +87,11 @@ func IsTiered(overrides map[string]string) bool { return isTrue(overrides[keyRem
 
 func isTrue(value string) bool { return strings.EqualFold(strings.TrimSpace(value), "true") }
 
-// checkTieringDisabled follows KIP-950. Brokers give up a topic's remote segments when its tiering
-// ends, so the request must say that it means that.
+// checkTieringDisabled follows KIP-950. Brokers delete a topic's remote segments when its tiering ends, so
+// the request must confirm that with remote.log.delete.on.disable.
 func checkTieringDisabled(before, after map[string]string) *Refusal {
 	if IsTiered(before) && !IsTiered(after) && !isTrue(after["remote.log.delete.on.disable"]) {
-		return &Refusal{invalidConfig, "Turning remote.storage.enable off deletes the topic's remote segments. To do that, set remote.log.delete.on.disable=true with it."}
+		return &Refusal{invalidConfig, "Turning remote.storage.enable off deletes the topic's remote segments. To confirm that, also set remote.log.delete.on.disable=true."}
 	}
 	return nil
 }

@@ -31,7 +31,7 @@ func TestTopic_KeepsAllRecordsUnderUnusableSettings(t *testing.T) {
 		"timestamps of Kafka 3": {own: values{"message.timestamp.difference.max.ms": "5"}},
 		"unrelated value":       {own: values{"segment.bytes": "100"}},
 	} {
-		got, _ := golden(t).Topic(c.own, c.dyn)
+		got, _ := loadGoldenServer(t).Topic(c.own, c.dyn)
 		keeps := got.RetentionMs == -1 && got.RetentionBytes == -1 && got.MinCompactionLagMs == math.MaxInt64
 		if keeps != c.keep {
 			t.Errorf("%s: the topic keeps all records: %v, want %v", name, keeps, c.keep)
@@ -40,7 +40,7 @@ func TestTopic_KeepsAllRecordsUnderUnusableSettings(t *testing.T) {
 }
 
 func TestValidate_TieringEndsOnlyWithConsentToDeletion(t *testing.T) {
-	s, tiered := golden(t), map[string]string{"remote.storage.enable": "true"}
+	s, tiered := loadGoldenServer(t), map[string]string{"remote.storage.enable": "true"}
 	for _, after := range []map[string]string{{}, {"remote.storage.enable": "false"}} {
 		if s.Validate(ResourceTopic, "t", tiered, after) == nil {
 			t.Errorf("%v was accepted", after)

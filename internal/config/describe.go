@@ -8,11 +8,11 @@ import (
 
 // Entry is one effective value as DescribeConfigs shows it.
 type Entry struct {
-	Key      *Key    // Type 0: a key that the table does not know
-	Value    *string // nil: null, or not to be shown
+	Key      *Key    // Its Type is 0 if the key is unknown.
+	Value    *string // nil if the value is null or sensitive
 	Source   Source
 	ReadOnly bool
-	Synonyms []Origin // by precedence, the one in force first
+	Synonyms []Origin // by precedence, so the first is in effect
 }
 
 // Origin is one of the places where a value is set.
@@ -22,8 +22,8 @@ type Origin struct {
 	Source Source
 }
 
-// visible is a value as it may be shown.
-func visible(k *Key, value string) *string {
+// displayValue returns a value as DescribeConfigs may show it, or nil if it is null or sensitive.
+func displayValue(k *Key, value string) *string {
 	if k.Sensitive() || value == Null || value == Required {
 		return nil
 	}
@@ -31,18 +31,18 @@ func visible(k *Key, value string) *string {
 	return &value
 }
 
-// families are broker keys of which the first that is set wins.
-var families = [...][]string{
+// synonymFamilies lists the groups of broker keys that set the same thing. The first one that is set applies.
+var synonymFamilies = [...][]string{
 	{"log.roll.ms", "log.roll.hours"},
 	{"log.roll.jitter.ms", "log.roll.jitter.hours"},
 	{"log.flush.interval.ms", "log.flush.scheduler.interval.ms"},
 	{"log.retention.ms", "log.retention.minutes", "log.retention.hours"},
 }
 
-// brokerSynonyms are the names that can give a broker key its value, by precedence.
+// brokerSynonyms returns the names that can give a broker key its value, by precedence.
 func brokerSynonyms(name string) []string {
-	if name != "log.flush.scheduler.interval.ms" { // gives a default, takes none
-		for _, f := range families {
+	if name != "log.flush.scheduler.interval.ms" { // This key is another's default, but has no synonyms itself.
+		for _, f := range synonymFamilies {
 			if slices.Contains(f, name) {
 				return f
 			}
@@ -54,8 +54,9 @@ func brokerSynonyms(name string) []string {
 	return []string{name}
 }
 
-// origins lists where a broker key is set. Places before the first of the key's own name are left out, as
-// Apache's broker does: a base key does not show its overrides.
+// origins lists the places where a broker key or one of its synonyms is set, by precedence. Like Apache
+// Kafka, it starts at the first place that uses the key's own name, so a key does not list the synonyms that
+// override it.
 func (s *Server) origins(name string, dyn Dynamic) []Origin {
 	var list []Origin
 	for _, layer := range []struct {
@@ -71,12 +72,13 @@ func (s *Server) origins(name string, dyn Dynamic) []Origin {
 			k := s.keyOrUnknown(syn)
 			v, ok := layer.values[syn]
 			if layer.source == SourceDefault {
-				if p := s.plainKey(syn); p != nil && p.Default != Null && p.Default != Required && p.Mode != DynamicOnly {
+				if p := s.unprefixedKey(syn); p != nil && p.Default != Null && p.Default != Required &&
+					p.Mode != DynamicOnly {
 					v, ok = p.Default, true
 				}
 			}
 			if ok {
-				list = append(list, Origin{syn, visible(k, v), layer.source})
+				list = append(list, Origin{syn, displayValue(k, v), layer.source})
 			}
 		}
 	}
@@ -95,8 +97,7 @@ func (s *Server) keyOrUnknown(name string) *Key {
 	return &Key{Name: name}
 }
 
-// DescribeBroker returns the effective values of this broker: of every key of the table that is not
-// internal, and of all that is set.
+// DescribeBroker returns this broker's effective values of all keys that are set or are not internal.
 func (s *Server) DescribeBroker(dyn Dynamic) []Entry {
 	scope := s.With(dyn)
 	var list []Entry
@@ -110,14 +111,14 @@ func (s *Server) DescribeBroker(dyn Dynamic) []Entry {
 		}
 	}
 	for i := range zooKeeperKeys {
-		if name := zooKeeperKeys[i].Name; s.zooKeeper && plainKey(name) == nil {
+		if name := zooKeeperKeys[i].Name; s.zooKeeper && unprefixedBrokerKey(name) == nil {
 			list = append(list, s.brokerEntry(scope, name, dyn))
 		}
 	}
 	extra := map[string]bool{}
 	for _, layer := range []map[string]string{s.values, dyn.Default, dyn.Broker} {
 		for name := range layer {
-			if s.plainKey(name) == nil && !extra[name] {
+			if s.unprefixedKey(name) == nil && !extra[name] {
 				extra[name] = true
 				list = append(list, s.brokerEntry(scope, name, dyn))
 			}
@@ -128,19 +129,19 @@ func (s *Server) DescribeBroker(dyn Dynamic) []Entry {
 
 func (s *Server) brokerEntry(scope Scope, name string, dyn Dynamic) Entry {
 	k := s.keyOrUnknown(name)
-	plain := s.plainKey(name)
+	plain := s.unprefixedKey(name)
 	e := Entry{Key: k, Source: SourceDefault, Synonyms: s.origins(name, dyn)}
 	if plain == nil && k.Type != 0 {
-		renamed := *k // a listener's own value
+		renamed := *k // The name has a listener prefix.
 		renamed.Name, renamed.Doc = name, ""
 		e.Key = &renamed
 	}
 	e.ReadOnly = plain == nil || plain.Mode == ReadOnly
-	switch v, ok := scope.raw(k, name); {
+	switch v, ok := scope.textOrDefault(k, name); {
 	case plain == nil && len(e.Synonyms) > 0:
 		e.Value = e.Synonyms[0].Value
 	case ok:
-		e.Value = visible(k, v)
+		e.Value = displayValue(k, v)
 	}
 	if len(e.Synonyms) > 0 {
 		e.Source = e.Synonyms[0].Source
@@ -153,7 +154,7 @@ func (s *Server) DescribeDefaultBroker(dyn Dynamic) []Entry {
 	list := make([]Entry, 0, len(dyn.Default))
 	for name, v := range dyn.Default {
 		k := s.keyOrUnknown(name)
-		shown := visible(k, v)
+		shown := displayValue(k, v)
 		list = append(list, Entry{
 			Key: k, Value: shown, Source: SourceDynamicDefault,
 			ReadOnly: k.Type == 0 || k.Mode == ReadOnly,
@@ -179,7 +180,7 @@ func (s *Server) DescribeClientMetrics(overrides map[string]string) []Entry {
 }
 
 func (s *Server) describe(table []Key, overrides map[string]string, dyn Dynamic, source Source) []Entry {
-	v := &values{table, overrides, s, s.With(dyn)}
+	v := &resourceValues{table, overrides, s, s.With(dyn)}
 	list := make([]Entry, 0, len(table))
 	for i := range table {
 		k := &table[i]
@@ -187,16 +188,16 @@ func (s *Server) describe(table []Key, overrides map[string]string, dyn Dynamic,
 		if k.Internal && !set {
 			continue
 		}
-		e := Entry{Key: k, Value: visible(k, v.raw(k.Name)), Source: SourceDefault}
+		e := Entry{Key: k, Value: displayValue(k, v.raw(k.Name)), Source: SourceDefault}
 		if set {
-			e.Synonyms = append(e.Synonyms, Origin{k.Name, visible(k, own), source})
+			e.Synonyms = append(e.Synonyms, Origin{k.Name, displayValue(k, own), source})
 		}
 		if len(k.Synonyms) > 0 {
 			first := k.Synonyms[0].Name
-			if s.plainKey(first) != nil {
+			if s.unprefixedKey(first) != nil {
 				e.Synonyms = append(e.Synonyms, s.origins(first, dyn)...)
 			} else if k.Default != Null {
-				e.Synonyms = append(e.Synonyms, Origin{k.Name, visible(k, k.Default), SourceDefault})
+				e.Synonyms = append(e.Synonyms, Origin{k.Name, displayValue(k, k.Default), SourceDefault})
 			}
 		}
 		if len(e.Synonyms) > 0 {

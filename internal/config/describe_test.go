@@ -11,7 +11,7 @@ import (
 	"github.com/google/go-cmp/cmp"
 )
 
-// goldenDynamic is what testdata/golden/MANIFEST says was altered.
+// goldenDynamic holds the dynamic configs that testdata/golden/MANIFEST lists.
 var goldenDynamic = Dynamic{
 	Default: map[string]string{
 		"log.retention.ms": "7777", "log.cleaner.threads": "2", "foo.dyn": "x", "message.max.bytes": "3000000",
@@ -24,7 +24,7 @@ var goldenDynamic = Dynamic{
 	},
 }
 
-func golden(t *testing.T) *Server {
+func loadGoldenServer(t *testing.T) *Server {
 	t.Helper()
 	s, _, err := Load("testdata/golden/server.properties", nil)
 	if err != nil {
@@ -33,7 +33,7 @@ func golden(t *testing.T) *Server {
 	return s
 }
 
-func dump(list []Entry) string {
+func formatEntries(list []Entry) string {
 	quote := func(s *string) string {
 		if s == nil {
 			return "null"
@@ -57,8 +57,9 @@ func dump(list []Entry) string {
 	return strings.Join(lines, "\n") + "\n"
 }
 
-// differs are the lines of which ours are meant to differ from Apache's, by file and key.
-var differs = map[string]string{
+// intendedDifferences lists the lines that are meant to differ from Apache Kafka's, by file and key, with the
+// reason.
+var intendedDifferences = map[string]string{
 	"broker_1.txt advertised.listeners":              "it can change at run time, as in ZooKeeper mode",
 	"broker_1.txt leader.replication.throttled.rate": "we document it",
 	"broker_1.txt log.retention.hours": "Apache shows the default when a finer unit is set at " +
@@ -101,7 +102,7 @@ var differs = map[string]string{
 }
 
 func TestDescribeAsApache(t *testing.T) {
-	s := golden(t)
+	s := loadGoldenServer(t)
 	t1 := map[string]string{
 		"retention.ms": "1000", "cleanup.policy": " compact , delete ", "min.cleanable.dirty.ratio": "0.50",
 	}
@@ -121,12 +122,12 @@ func TestDescribeAsApache(t *testing.T) {
 			drop := func(lines string) []string {
 				return slices.DeleteFunc(strings.Split(lines, "\n"), func(l string) bool {
 					name, _, _ := strings.Cut(l, "=")
-					return differs[file+" "+name] != ""
+					return intendedDifferences[file+" "+name] != ""
 				})
 			}
-			// Apache keeps the spaces around a string in a synonym; nobody means them.
+			// Apache Kafka keeps the spaces around a string in a synonym, and Kalda trims them.
 			trimmed := strings.ReplaceAll(string(want), `"lz4 "`, `"lz4"`)
-			if diff := cmp.Diff(drop(trimmed), drop(dump(list))); diff != "" {
+			if diff := cmp.Diff(drop(trimmed), drop(formatEntries(list))); diff != "" {
 				t.Error("-Apache +ours\n" + diff)
 			}
 		})
@@ -134,9 +135,9 @@ func TestDescribeAsApache(t *testing.T) {
 }
 
 func TestNoSecretIsDescribed(t *testing.T) {
-	s := golden(t)
+	s := loadGoldenServer(t)
 	for _, list := range [][]Entry{s.DescribeBroker(goldenDynamic), s.DescribeDefaultBroker(goldenDynamic)} {
-		text := dump(list)
+		text := formatEntries(list)
 		for _, secret := range []string{`"secret"`, `"zzz"`, `"baz"`} {
 			if strings.Contains(text, secret) {
 				t.Errorf("%s is shown", secret)

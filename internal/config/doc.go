@@ -1,12 +1,18 @@
-// Package config is server.properties as a typed table.
+// Package config loads and validates the configuration of a Kafka node: server.properties, and the dynamic
+// configs of brokers, topics, groups and client metrics subscriptions.
 //
-// One table holds every key: its name, type, default, range, whether it may change while the node runs,
-// what it does and whether it acts in this release. The table answers DescribeConfigs, validates files and
-// altered values, and generates docs/configuration.md, so that these can never disagree. Code reads a
-// value by passing a key that package setting declares to a getter of Scope.
+// The key tables in keys_*.go list every key with its type, default, range, update mode, status and
+// description. The same tables answer DescribeConfigs, validate files and altered values, and generate
+// docs/configuration.md, so these cannot disagree. Code reads a value by passing a key that package setting
+// declares to a getter of Scope.
 //
-// A Server is one node's static configuration, immutable after Load. What may change at run time lives in
-// the metadata log; it is passed in as a Dynamic, and the precedence is: the topic's (or group's) own
-// value, this broker's dynamic value, the cluster-wide dynamic default, server.properties, the built-in
-// default.
+// A Server is one node's static configuration, and is immutable after Load. The values that can change at run
+// time are stored in the cluster's metadata, and are passed in as a Dynamic. The first of these that is set
+// applies:
+//
+//  1. the topic's or group's own value
+//  2. this broker's dynamic value
+//  3. the cluster-wide dynamic default
+//  4. server.properties
+//  5. the built-in default
 package config

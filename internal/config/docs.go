@@ -5,51 +5,58 @@ import (
 	"strings"
 )
 
-// docSections are the parts of docs/configuration.md.
+// docSections lists the sections of docs/configuration.md.
 var docSections = [...]struct {
 	title, intro string
 	table        *[]Key
 }{
 	{"Node, quorum and registration", "", &kraftKeys},
-	{"Listeners, sockets and requests", "Each listener can have its own value of a key of sockets, connections, TLS or SASL under `listener.name.<name>.`, the name in lower case.", &networkKeys},
+	{"Listeners, sockets and requests", "A key for sockets, connections, TLS or SASL can be set for one listener with the prefix `listener.name.<name>.`, where the listener's name is in lower case.", &networkKeys},
 	{"Log", "", &logKeys},
-	{"Replicas and reading", "", &replicationKeys},
+	{"Replication and fetching", "", &replicationKeys},
 	{"Groups", "", &coordinatorKeys},
 	{"Transactions and share state", "", &transactionKeys},
 	{"Security", "", &securityKeys},
 	{"Authorizer", "", &authorizerKeys},
 	{"Metrics and quotas", "", &metricsKeys},
 	{"Tiered storage", "", &remoteKeys},
-	{"Kalda's own", "Apache Kafka warns that it does not know these and starts all the same.", &kaldaKeys},
-	{"Topics", "Set when a topic is created, or with `kafka-configs --entity-type topics`. A topic without a value of its own takes the broker's, from the first key under *broker key* that is set.", &topicKeys},
+	{"Keys that only Kalda has", "Apache Kafka ignores these keys, and starts with a file that contains them.", &kaldaKeys},
+	{"Topics", "Set these keys when you create a topic, or with `kafka-configs --entity-type topics`. A topic that does not set a key inherits the value of the first key in the *broker key* column that is set.", &topicKeys},
 	{
-		"ZooKeeper mode", "In [ZooKeeper mode](zookeeper-mode.md) these rows add to or replace those above.",
+		"ZooKeeper mode", "In [ZooKeeper mode](zookeeper-mode.md), these broker keys are added, or replace the rows of the same name above.",
 		&zooKeeperKeys,
 	},
-	{"Topics in ZooKeeper mode", "", &zooKeeperTopicKeys},
-	{"Groups' own", "Set with `kafka-configs --entity-type groups`.", &groupKeys},
-	{"Client metrics subscriptions", "Set with `kafka-configs --entity-type client-metrics`.", &clientMetricsKeys},
+	{"Topics in ZooKeeper mode", "In ZooKeeper mode, these topic keys are added, or replace the rows of the same name above.", &zooKeeperTopicKeys},
+	{"Per-group settings", "Set these keys with `kafka-configs --entity-type groups`.", &groupKeys},
+	{"Client metrics subscriptions", "Set these keys with `kafka-configs --entity-type client-metrics`.", &clientMetricsKeys},
 }
 
 const docIntro = `# Configuration
 
-<!-- Made from the table in internal/config by "go test ./internal/config -update". Change it there. -->
+<!-- Generated from the key tables in internal/config by "go test ./internal/config -update". Do not edit. -->
 
-Kalda reads Apache Kafka's ` + "`server.properties`" + `: all keys of Apache Kafka 4.4 are known, with its
-types, defaults and ranges. The column *act* says what a key does in this release:
+Kalda reads Apache Kafka's ` + "`server.properties`" + `. It knows all keys of Apache Kafka 4.4, with the same
+types, defaults and ranges. The *supported* column says whether a key has an effect in this release:
 
-- **yes**: it acts.
-- **at the start**: it acts in ` + "`server.properties`" + ` only, unlike with Apache's broker.
-- **later**: it is checked, and has no effect yet. Setting it to anything but its default is warned about,
-  once, at the start.
-- **none**: there is nothing to tune here; the text says why. The same warning.
+- **yes**: the key works as described.
+- **at startup**: only the value in ` + "`server.properties`" + ` is used. Unlike in Apache Kafka, a dynamic
+  update has no effect.
+- **not yet**: the value is validated, but has no effect.
+- **not applicable**: the key tunes something that Kalda does not have. The description says what.
 
-*Change* says how a broker key can change while the node runs: **-** not at all, **broker** for one broker,
-**cluster** for one or for all (` + "`kafka-configs --entity-type brokers`" + `).
+A node logs a warning at startup if a key without effect is set to anything but its default.
 
-An unknown key is warned about, with the nearest known name. A value that can't be is an error that names
-file, line, key, value and reason. [Input files](input-files.md) describes encodings, comments after values,
-paths and config providers.
+The *dynamic* column says how ` + "`kafka-configs --entity-type brokers`" + ` can change a broker key while
+the node runs:
+
+- **no**: a change needs a restart.
+- **per broker**: the key can be set for one broker.
+- **cluster-wide**: the key can be set for one broker, or as the default for all.
+- **dynamic only**: the key can be set only at run time, and is ignored in the file.
+
+An unknown key causes a warning that suggests the nearest known name. An invalid value is an error that names
+the file, the line, the key, the value and the reason. [Input files](input-files.md) describes encodings,
+comments after values, paths and config providers.
 `
 
 // Markdown renders docs/configuration.md.
@@ -61,20 +68,20 @@ func Markdown() string {
 		if s.intro != "" {
 			b.WriteString(s.intro + "\n\n")
 		}
-		last := "change"
+		last := "dynamic"
 		if s.table == &topicKeys || s.table == &groupKeys || s.table == &clientMetricsKeys ||
 			s.table == &zooKeeperTopicKeys {
 			last = "broker key"
 		}
-		fmt.Fprintf(&b, "| key | type | default | range | %s | act | what it does |\n|---|---|---|---|---|---|---|\n", last)
+		fmt.Fprintf(&b, "| key | type | default | range | %s | supported | description |\n|---|---|---|---|---|---|---|\n", last)
 		for i := range *s.table {
 			k := &(*s.table)[i]
-			cell := k.ChangeCell()
+			cell := k.ModeCell()
 			if last == "broker key" {
 				cell = k.SynonymCell()
 			}
 			fmt.Fprintf(&b, "| `%s` | %s | %s | %s | %s | %s | %s |\n", k.Name, strings.ToLower(k.Type.String()),
-				k.DefaultCell(), k.RangeCell(), cell, k.ActCell(), strings.ReplaceAll(k.Doc, "|", `\|`))
+				k.DefaultCell(), k.RangeCell(), cell, k.StatusCell(), strings.ReplaceAll(k.Doc, "|", `\|`))
 		}
 	}
 	return b.String()

@@ -6,19 +6,19 @@ import (
 	"strconv"
 )
 
-// Dynamic is what the metadata log holds for this broker.
+// Dynamic holds the dynamic broker configs that apply to this broker.
 type Dynamic struct {
-	Broker  map[string]string // of this broker
-	Default map[string]string // of all brokers
+	Broker  map[string]string // set for this broker
+	Default map[string]string // set as the default of all brokers
 }
 
-// CheckDynamic refuses a change of dynamic values that breaks a rule between keys, as a start would refuse
-// the file. Only a broker can tell, because one of the keys may come from its file. A rule that the stored
-// values break already blocks no change.
+// CheckDynamic rejects a change of dynamic values that breaks a rule between keys, which would also be an
+// error in the file. Only a broker can check this, because one of the keys may come from its file. A rule
+// that the stored values already break does not block a change.
 func (s *Server) CheckDynamic(before, after Dynamic) error {
-	known := s.brokenRules(before)
+	alreadyBroken := s.brokenRules(before)
 	for _, err := range s.brokenRules(after) {
-		if !slices.ContainsFunc(known, func(old error) bool { return old.Error() == err.Error() }) {
+		if !slices.ContainsFunc(alreadyBroken, func(old error) bool { return old.Error() == err.Error() }) {
 			return err
 		}
 	}
@@ -27,21 +27,22 @@ func (s *Server) CheckDynamic(before, after Dynamic) error {
 
 func (s *Server) brokenRules(dyn Dynamic) []error {
 	l := &loader{Server: &Server{Scope: s.With(dyn)}}
-	l.retention()
-	l.limits()
-	l.bounds()
-	l.localRetention("ms")
-	l.localRetention("bytes")
+	l.checkRetentionAndRollTimes()
+	l.checkRelatedKeys()
+	l.checkGroupLimits()
+	l.checkLocalRetention("ms")
+	l.checkLocalRetention("bytes")
 	return l.errs
 }
 
-// localRetention checks the limits of tiered storage against the retention.
-func (l *loader) localRetention(unit string) {
-	_, value := l.synonym(l.Scope, TopicKey("retention."+unit))
+// checkLocalRetention checks that the copy lag, the local retention and the total retention are in ascending
+// order.
+func (l *loader) checkLocalRetention(unit string) {
+	_, value := l.inheritedValue(l.Scope, TopicKey("retention."+unit))
 	total, _ := strconv.ParseInt(value, 10, 64)
 	localKey, lagKey := "log.local.retention."+unit, "log.remote.copy.lag."+unit
 	local := l.integer(localKey)
-	if local == sameAsTotal {
+	if local == sameAsTotalRetention {
 		local = total
 	}
 	if total >= 0 && (local == unlimited || local > total) {

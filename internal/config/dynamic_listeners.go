@@ -12,7 +12,7 @@ import (
 	"github.com/kalda/kalda/internal/config/setting"
 )
 
-// ListenerKeys are the keys that say what a broker binds and advertises. They can be set at run time.
+// ListenerKeys returns the keys that decide what a broker binds and advertises. They can be set at run time.
 func ListenerKeys() []string {
 	return []string{"listeners", "advertised.listeners", "listener.security.protocol.map"}
 }
@@ -31,17 +31,17 @@ func FindListener(listeners []Listener, name string) (l Listener, ok bool) {
 	return l, false
 }
 
-// WithListeners returns s with the BrokerListeners, Advertised and Protocols that now, a scope with dynamic
-// values, asks for (KIP-226). The controller listeners are always the file's: the node needs them before it
-// can read any dynamic value.
-func (s *Server) WithListeners(now Scope) (*Server, error) {
+// WithListeners returns a copy of s whose BrokerListeners, Advertised and Protocols are derived from current,
+// a scope with dynamic values (KIP-226). The controller listeners always come from the file, because the node
+// needs them before it can read any dynamic value.
+func (s *Server) WithListeners(current Scope) (*Server, error) {
 	if !s.Broker {
 		return s, nil
 	}
-	l := s.listenerLoader(now)
+	l := s.listenerLoader(current)
 	entries := slices.DeleteFunc(l.List(setting.Listeners), func(entry string) bool {
 		name, _, _ := strings.Cut(entry, "://")
-		return l.isController(strings.ToUpper(name))
+		return l.isControllerListener(strings.ToUpper(name))
 	})
 	for _, own := range s.ControllerListeners {
 		entries = append(entries, own.String())
@@ -50,7 +50,7 @@ func (s *Server) WithListeners(now Scope) (*Server, error) {
 	for _, name := range s.ControllerListenerNames {
 		l.Protocols = append(l.Protocols, Protocol{name, s.ProtocolOf(name)})
 	}
-	for _, step := range []func(){l.listeners, l.checkListenerValues, l.failClosed} {
+	for _, step := range []func(){l.deriveListeners, l.checkListenerValues, l.rejectUnenforceableSecurity} {
 		if len(l.errs) == 0 {
 			step()
 		}
@@ -58,7 +58,7 @@ func (s *Server) WithListeners(now Scope) (*Server, error) {
 	if len(l.errs) > 0 {
 		return nil, errors.Join(l.errs...)
 	}
-	for _, name := range s.linkListeners() {
+	for _, name := range s.interNodeListeners() {
 		if _, ok := FindListener(l.Advertised, name); !ok {
 			return nil, fmt.Errorf("the listener %s must be advertised, because other nodes connect to it", name)
 		}
@@ -68,11 +68,12 @@ func (s *Server) WithListeners(now Scope) (*Server, error) {
 	return &next, nil
 }
 
-// checkListenerValues fails for an invalid value under a listener's prefix. The start only warns of one if
-// the file lacks that listener, and a listener with an invalid ssl.client.auth would ask for no certificate.
+// checkListenerValues fails for an invalid value under a listener's prefix. If the file lacks that listener,
+// Load has only warned about the value. A listener with an invalid ssl.client.auth would ask for no
+// certificate.
 func (l *loader) checkListenerValues() {
 	listeners := l.listenerNames()
-	for _, name := range l.keys() {
+	for _, name := range l.keysInFileOrder() {
 		if k := l.Key(name); k != nil && k.Mode != DynamicOnly && listenerOf(name, listeners) != "" {
 			if err := k.Check(l.values[name]); err != nil {
 				l.fail(name, err.Error())
@@ -81,11 +82,11 @@ func (l *loader) checkListenerValues() {
 	}
 }
 
-// listenerLoader returns a loader for the values of now that has read the protocol map.
-func (s *Server) listenerLoader(now Scope) *loader {
-	l := &loader{Server: &Server{Scope: now, Broker: s.Broker, Controller: s.Controller}}
-	l.values = maps.Clone(now.values)
-	l.protocols()
+// listenerLoader returns a loader for the values of a scope, with the protocol map already derived.
+func (s *Server) listenerLoader(current Scope) *loader {
+	l := &loader{Server: &Server{Scope: current, Broker: s.Broker, Controller: s.Controller}}
+	l.values = maps.Clone(current.values)
+	l.deriveProtocols()
 	return l
 }
 
@@ -94,8 +95,8 @@ func (s *Server) IsLinkListener(name string) bool {
 	return name == s.InterBrokerListener || s.ZooKeeper != nil && name == s.ZooKeeper.ControlListener
 }
 
-// linkListeners are the broker listeners that other brokers and the controller dial.
-func (s *Server) linkListeners() []string {
+// interNodeListeners returns the broker listeners that other brokers and the controller dial.
+func (s *Server) interNodeListeners() []string {
 	if s.ZooKeeper != nil {
 		return []string{s.InterBrokerListener, s.ZooKeeper.ControlListener}
 	}
@@ -103,9 +104,9 @@ func (s *Server) linkListeners() []string {
 }
 
 // CheckListenerChange is WithListeners for a request to a running broker, whose listeners are those of s. It
-// also refuses what would not take effect, or would lock a listener's clients out.
-func (s *Server) CheckListenerChange(now Scope) (*Server, error) {
-	next, err := s.WithListeners(now)
+// also rejects a change that would not take effect, or that would lock a listener's clients out.
+func (s *Server) CheckListenerChange(current Scope) (*Server, error) {
+	next, err := s.WithListeners(current)
 	if err != nil {
 		return nil, err
 	}
@@ -114,11 +115,12 @@ func (s *Server) CheckListenerChange(now Scope) (*Server, error) {
 			return nil, fmt.Errorf("the security protocol of listener %s cannot change; add a listener with another name, and then remove this one", e.Name)
 		}
 	}
-	return next, s.checkControllerListeners(now)
+	return next, s.checkControllerListeners(current)
 }
 
-// CheckListenersStayValid refuses a change of this broker's stored values after which WithListeners would
-// fail, such as deleting one that corrects the file's. Listeners that are invalid already block no change.
+// CheckListenersStayValid rejects a change of this broker's stored values after which WithListeners would
+// fail, such as deleting a value that corrects the file. If the listeners are already invalid, it accepts any
+// change.
 func (s *Server) CheckListenersStayValid(before, after map[string]string) error {
 	if !s.hasValidListeners(before) {
 		return nil
@@ -133,11 +135,11 @@ func (s *Server) hasValidListeners(stored map[string]string) bool {
 }
 
 // checkControllerListeners refuses dynamic listeners that drop or change a controller listener of this node.
-func (s *Server) checkControllerListeners(now Scope) error {
-	l := s.listenerLoader(now)
-	asked, _ := l.endpoints("listeners", l.List(setting.Listeners), true)
+func (s *Server) checkControllerListeners(current Scope) error {
+	l := s.listenerLoader(current)
+	requested, _ := l.parseEndpoints("listeners", l.List(setting.Listeners), true)
 	for _, own := range s.ControllerListeners {
-		if len(l.errs) == 0 && !slices.Contains(asked, own) {
+		if len(l.errs) == 0 && !slices.Contains(requested, own) {
 			return fmt.Errorf("listeners must keep %s: a controller listener can change only in the file", own)
 		}
 	}

@@ -6,7 +6,7 @@ import (
 	"github.com/kalda/kalda/internal/config/setting"
 )
 
-func TestWith_TakesTheSecuritySettingsThatApacheTakes(t *testing.T) {
+func TestWith_AppliesTheSecuritySettingsThatApacheApplies(t *testing.T) {
 	for _, c := range []struct {
 		key, value           string
 		ofBroker, ofAllNodes bool

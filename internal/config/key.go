@@ -4,9 +4,9 @@ import (
 	"github.com/kalda/kalda/internal/config/schema"
 )
 
-// The key tables and their users write the schema's vocabulary without its package name.
+// These aliases let the key tables omit the name of package schema.
 type (
-	// Key is one row of a table.
+	// Key describes one configuration key.
 	Key = schema.Key
 	// Type is the type of a key's values.
 	Type = schema.Type
@@ -14,7 +14,7 @@ type (
 	Synonym = schema.Synonym
 )
 
-// Types, modes, states and default markers; package schema describes them.
+// Types, modes, statuses and default markers. Package schema describes them.
 const (
 	Boolean     = schema.Boolean
 	Str         = schema.Str
@@ -29,9 +29,9 @@ const (
 	PerBroker   = schema.PerBroker
 	ClusterWide = schema.ClusterWide
 	DynamicOnly = schema.DynamicOnly
-	Acts        = schema.Acts
-	Later       = schema.Later
-	Nothing     = schema.Nothing
+	Acts        = schema.Implemented
+	Later       = schema.Unimplemented
+	Nothing     = schema.Inapplicable
 	Null        = schema.Null
 	Required    = schema.Required
 )

@@ -1,6 +1,6 @@
 package config
 
-// coordinatorKeys are the keys about the group coordinator, by name.
+// coordinatorKeys lists the keys for the group coordinator.
 var coordinatorKeys = []Key{
 	{
 		Name: "errors.deadletterqueue.auto.create.topics.enable", Type: Boolean, Default: "false",
@@ -133,8 +133,8 @@ var coordinatorKeys = []Key{
 	},
 	{
 		Name: "group.share.dlq.manager.class.name", Type: Str,
-		Default: letterClass, Internal: true,
-		Valid: "one:" + letterClass + ",org.apache.kafka.server.share.dlq.NoOpShareGroupDLQManager,",
+		Default: deadLetterManagerClass, Internal: true,
+		Valid: "one:" + deadLetterManagerClass + ",org.apache.kafka.server.share.dlq.NoOpShareGroupDLQManager,",
 		Doc: "The default class writes the failed records of share groups to their dead-letter topics. " +
 			"With the NoOp class or an empty value, failed records are only archived.",
 	},

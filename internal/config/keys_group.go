@@ -1,6 +1,6 @@
 package config
 
-// groupKeys are the keys of groups, by name.
+// groupKeys lists the keys of groups.
 var groupKeys = []Key{
 	{
 		Name: "consumer.assignment.interval.ms", Type: Int, Default: "1000", Valid: "0..",
@@ -146,7 +146,7 @@ var groupKeys = []Key{
 	},
 }
 
-// clientMetricsKeys are the keys of client metrics subscriptions, by name.
+// clientMetricsKeys lists the keys of client metrics subscriptions.
 var clientMetricsKeys = []Key{
 	{
 		Name: "interval.ms", Type: Int, Default: "300000",

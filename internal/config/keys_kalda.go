@@ -1,6 +1,6 @@
 package config
 
-// kaldaKeys are the keys of our own, by name. Apache's broker would only warn that it does not know them.
+// kaldaKeys lists the keys that only Kalda has.
 var kaldaKeys = []Key{
 	{
 		Name: "kalda.authentication.timeout.ms", Type: Int, Default: "30000", Valid: "1..",
@@ -159,7 +159,7 @@ var kaldaKeys = []Key{
 	},
 }
 
-// authorizerKeys are keys that Apache's authorizer owns and its broker does not know, by name.
+// authorizerKeys lists the keys that in Apache Kafka belong to the authorizer, and not to the broker.
 var authorizerKeys = []Key{
 	{
 		Name: "allow.everyone.if.no.acl.found", Type: Boolean, Default: "false",
@@ -171,7 +171,7 @@ var authorizerKeys = []Key{
 	},
 }
 
-// removedKeys are what older brokers knew, with what to do instead.
+// removedKeys lists the keys that Kafka 4.0 has removed, with advice for each.
 var removedKeys = []struct{ name, advice string }{
 	{"broker.id.generation.enable", "set node.id"},
 	{"control.plane.listener.name", "requests of controllers come through controller.listener.names"},

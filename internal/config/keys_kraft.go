@@ -1,6 +1,6 @@
 package config
 
-// kraftKeys are the keys about the node, the metadata quorum and the registration of brokers, by name.
+// kraftKeys lists the keys for the node, the metadata quorum and the registration of brokers.
 var kraftKeys = []Key{
 	{
 		Name: "broker.heartbeat.interval.ms", Type: Int, Default: "2000",

@@ -1,6 +1,6 @@
 package config
 
-// logKeys are the keys about the log of a broker, by name.
+// logKeys lists the keys for the log of a broker.
 var logKeys = []Key{
 	{
 		Name: "alter.config.policy.class.name", Type: Class, Default: Null, Status: Later,

@@ -1,6 +1,6 @@
 package config
 
-// metricsKeys are the keys about metrics and quotas, by name.
+// metricsKeys lists the keys for metrics and quotas.
 var metricsKeys = []Key{
 	{
 		Name: "alter.log.dirs.replication.quota.window.num", Type: Int, Default: "11", Valid: "1..",

@@ -1,6 +1,6 @@
 package config
 
-// networkKeys are the keys about listeners, sockets, requests and the process, by name.
+// networkKeys lists the keys for listeners, sockets, requests and the process.
 var networkKeys = []Key{
 	{
 		Name: "advertised.listeners", Type: List, Default: Null, Valid: "list+", Mode: PerBroker,
@@ -14,8 +14,8 @@ var networkKeys = []Key{
 	},
 	{
 		Name: "config.providers", Type: List, Default: "", Valid: "list", Mode: ClusterWide,
-		Bound: true,
-		Doc:   "Names of the config providers that resolve ${name:path:key} references in the values of server.properties.",
+		StartupOnly: true,
+		Doc:         "Names of the config providers that resolve ${name:path:key} references in the values of server.properties.",
 	},
 	{
 		Name: "connection.failed.authentication.delay.ms", Type: Int, Default: "100", Valid: "0..",

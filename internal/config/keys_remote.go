@@ -1,6 +1,6 @@
 package config
 
-// remoteKeys are the keys about tiered storage, by name.
+// remoteKeys lists the keys for tiered storage.
 var remoteKeys = []Key{
 	{
 		Name: "remote.fetch.max.wait.ms", Type: Int, Default: "500", Valid: "1..", Mode: ClusterWide,

@@ -1,6 +1,6 @@
 package config
 
-// replicationKeys are the keys about replicas and reading from them, by name.
+// replicationKeys lists the keys for replicas and reading from them.
 var replicationKeys = []Key{
 	{
 		Name: "auto.leader.rebalance.enable", Type: Boolean, Default: "true",

@@ -1,6 +1,6 @@
 package config
 
-// securityKeys are the keys about authentication and authorization, by name.
+// securityKeys lists the keys for authentication and authorization.
 var securityKeys = []Key{
 	{
 		Name: "authorizer.class.name", Type: Str, Valid: "word", Default: "",

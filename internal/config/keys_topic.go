@@ -1,6 +1,6 @@
 package config
 
-// topicKeys are the keys of topics, by name.
+// topicKeys lists the keys of topics.
 var topicKeys = []Key{
 	{
 		Name: "cleanup.policy", Type: List, Default: "delete", Valid: "list:compact,delete",

@@ -1,6 +1,6 @@
 package config
 
-// transactionKeys are the keys about transactions and share state, by name.
+// transactionKeys lists the keys for transactions and share state.
 var transactionKeys = []Key{
 	{
 		Name: "add.partitions.to.txn.retry.backoff.max.ms", Type: Int, Default: "100", Valid: "0..",

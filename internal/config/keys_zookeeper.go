@@ -2,8 +2,8 @@ package config
 
 const maxLong = "9223372036854775807"
 
-// zooKeeperKeys are the broker keys that exist only in ZooKeeper mode, or that have Kafka 2.8's default or
-// range there, by name.
+// zooKeeperKeys lists the broker keys that exist only in ZooKeeper mode, or that have Kafka 2.8's default or
+// range in that mode.
 var zooKeeperKeys = []Key{
 	{
 		Name: "advertised.host.name", Type: Str, Default: Null,
@@ -222,7 +222,7 @@ var zooKeeperKeys = []Key{
 	},
 }
 
-// zooKeeperTopicKeys are the same for topics.
+// zooKeeperTopicKeys lists the topic keys that exist only in ZooKeeper mode, or differ in that mode.
 var zooKeeperTopicKeys = []Key{
 	{
 		Name: "flush.messages", Type: Long, Default: maxLong,

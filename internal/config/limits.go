@@ -10,12 +10,13 @@ import (
 	"github.com/kalda/kalda/internal/config/setting"
 )
 
-// retention checks the families of keys of which the finest unit that is set wins.
-func (l *loader) retention() {
+// checkRetentionAndRollTimes checks the retention time, the roll time and the roll jitter. Each can be set in
+// several units, of which the finest one that is set applies.
+func (l *loader) checkRetentionAndRollTimes() {
 	for _, f := range []struct {
 		topic, name string
 		least       int64
-		forever     bool // any negative time
+		forever     bool // A negative time is valid, and means no limit.
 		reason      string
 	}{
 		{"retention.ms", "log.retention.ms", 1, true, "must be unlimited (-1) or, greater than or equal to 1"},
@@ -23,16 +24,16 @@ func (l *loader) retention() {
 		{"segment.jitter.ms", "log.roll.jitter.ms", 0, false, "must be greater than or equal to 0"},
 	} {
 		k := TopicKey(f.topic)
-		set, value := l.synonym(l.Scope, k)
+		setKey, value := l.inheritedValue(l.Scope, k)
 		n, _ := strconv.ParseInt(value, 10, 64)
 		if n < f.least && !(f.forever && n < 0) {
-			l.fail(set, f.name+" "+f.reason)
+			l.fail(setKey, f.name+" "+f.reason)
 		}
 	}
 }
 
-// limits checks rules between two keys.
-func (l *loader) limits() {
+// checkRelatedKeys checks the rules that relate two keys, and the values that Key.Valid cannot describe.
+func (l *loader) checkRelatedKeys() {
 	idle := l.Int64(setting.ConnectionsMaxIdleMs)
 	queued := l.Int64(setting.QueuedMaxRequestBytes)
 	threads := max(l.Int64(setting.LogCleanerThreads), 1)
@@ -80,12 +81,12 @@ func (l *loader) limits() {
 	}
 	for _, least := range []string{"group.min.session.timeout.ms", "log.cleaner.min.compaction.lag.ms"} {
 		if most := strings.Replace(least, ".min.", ".max.", 1); l.integer(least) > l.integer(most) {
-			l.warn(least, least+" is greater than "+most) // Apache Kafka starts all the same
+			l.warn(least, least+" is greater than "+most) // Apache Kafka starts with this too.
 		}
 	}
 	for _, name := range l.List(setting.GroupConsumerAssignors) {
 		if AssignorName(name) == "" {
-			l.fail("group.consumer.assignors", name+" is not an assignor: uniform and range are")
+			l.fail("group.consumer.assignors", name+" is not a known assignor; use uniform or range")
 		}
 	}
 	if _, err := ParseIPOverrides(l.String(setting.MaxConnectionsPerIPOverrides)); err != nil {
@@ -93,8 +94,8 @@ func (l *loader) limits() {
 	}
 }
 
-// AssignorName is the short name of a server-side assignor of consumer groups, which may also be told by
-// Apache's class; empty if there is no such assignor.
+// AssignorName returns the short name of a server-side assignor of consumer groups, given that name or the
+// name of Apache's class. It returns "" if there is no such assignor.
 func AssignorName(s string) string {
 	switch s {
 	case "uniform", "org.apache.kafka.coordinator.group.assignor.UniformAssignor":
@@ -105,11 +106,11 @@ func AssignorName(s string) string {
 	return ""
 }
 
-// bounds checks keys of groups that have a smallest and a largest allowed value in two other keys.
-func (l *loader) bounds() {
+// checkGroupLimits checks the group keys whose minimum and maximum are set by two other keys.
+func (l *loader) checkGroupLimits() {
 	for _, kind := range []struct {
-		prefix string
-		names  []string
+		locationOf string
+		names      []string
 	}{
 		{"group.consumer.", []string{"session.timeout.ms", "heartbeat.interval.ms", "assignment.interval.ms"}},
 		{"group.streams.", []string{"session.timeout.ms", "heartbeat.interval.ms", "assignment.interval.ms"}},
@@ -119,7 +120,7 @@ func (l *loader) bounds() {
 		}},
 	} {
 		for _, name := range kind.names {
-			key, lo, hi := kind.prefix+name, kind.prefix+"min."+name, kind.prefix+"max."+name
+			key, lo, hi := kind.locationOf+name, kind.locationOf+"min."+name, kind.locationOf+"max."+name
 			switch n := l.integer(key); {
 			case l.integer(hi) < l.integer(lo):
 				l.fail(hi, "must be greater than or equal to "+lo)
@@ -129,9 +130,9 @@ func (l *loader) bounds() {
 				l.fail(key, "must be less than or equal to "+hi)
 			}
 		}
-		beat, session := kind.prefix+"heartbeat.interval.ms", kind.prefix+"session.timeout.ms"
-		if l.integer(beat) >= l.integer(session) {
-			l.fail(beat, "must be less than "+session)
+		heartbeat, session := kind.locationOf+"heartbeat.interval.ms", kind.locationOf+"session.timeout.ms"
+		if l.integer(heartbeat) >= l.integer(session) {
+			l.fail(heartbeat, "must be less than "+session)
 		}
 	}
 }

@@ -10,25 +10,26 @@ import (
 	"github.com/kalda/kalda/internal/config/setting"
 )
 
-// listeners reads listeners and advertised.listeners and divides them by role.
-func (l *loader) listeners() {
+// deriveListeners parses listeners and advertised.listeners, and divides them into broker and controller
+// listeners.
+func (l *loader) deriveListeners() {
 	if len(l.ControllerListenerNames) == 0 && !l.zooKeeper {
 		l.fail("controller.listener.names",
 			`Missing required configuration "controller.listener.names" which has no default value.`)
 		return
 	}
-	bound, ok := l.endpoints("listeners", l.List(setting.Listeners), true)
+	bound, ok := l.parseEndpoints("listeners", l.List(setting.Listeners), true)
 	if !ok {
 		return
 	}
 	for _, e := range bound {
-		if l.isController(e.Name) {
+		if l.isControllerListener(e.Name) {
 			l.ControllerListeners = append(l.ControllerListeners, e)
 		} else {
 			l.BrokerListeners = append(l.BrokerListeners, e)
 		}
 	}
-	if !l.roleListeners() {
+	if !l.checkListenersFitRoles() {
 		return
 	}
 	l.Advertised, l.AdvertisedControllers = slices.Clone(l.BrokerListeners), slices.Clone(l.ControllerListeners)
@@ -38,22 +39,22 @@ func (l *loader) listeners() {
 		}
 	}
 	if l.IsSet(setting.AdvertisedListeners) {
-		l.advertised()
+		l.deriveAdvertised()
 	}
 }
 
-func (l *loader) isController(name string) bool {
+func (l *loader) isControllerListener(name string) bool {
 	return slices.Contains(l.ControllerListenerNames, name)
 }
 
-// roleListeners checks that listeners fit process.roles.
-func (l *loader) roleListeners() bool {
+// checkListenersFitRoles checks that the listeners fit process.roles, and reports whether they do.
+func (l *loader) checkListenersFitRoles() bool {
 	n := len(l.errs)
 	switch {
 	case !l.Controller && len(l.ControllerListeners) > 0:
 		l.fail("listeners", "controller.listener.names must not contain a value appearing in the 'listeners' configuration when running KRaft with just the broker role")
 	case l.Controller && len(l.ControllerListeners) == 0:
-		l.fail("listeners", "controller.listener.names must contain at least one value appearing in the 'listeners' configuration when running the KRaft controller role, as in listeners="+l.withController())
+		l.fail("listeners", "controller.listener.names must contain at least one value appearing in the 'listeners' configuration when running the KRaft controller role, as in listeners="+l.suggestListeners())
 	case l.Controller && !l.Broker && len(l.BrokerListeners) > 0:
 		l.fail("listeners", "The listeners config must only contain KRaft controller listeners from controller.listener.names when process.roles=controller")
 	case l.Controller && len(l.ControllerListeners) < len(l.ControllerListenerNames):
@@ -64,20 +65,21 @@ func (l *loader) roleListeners() bool {
 	return len(l.errs) == n
 }
 
-// withController is an example: the listeners that there are, and one for controllers, where voters have it.
-func (l *loader) withController() string {
-	at := ":9093"
+// suggestListeners returns a value of listeners to suggest in an error: the configured listeners, and a
+// controller listener at this node's address in controller.quorum.voters.
+func (l *loader) suggestListeners() string {
+	address := ":9093"
 	for _, v := range l.Voters {
 		if v.ID == l.NodeID {
-			at = net.JoinHostPort(v.Host, strconv.Itoa(v.Port))
+			address = net.JoinHostPort(v.Host, strconv.Itoa(v.Port))
 		}
 	}
-	return strings.Join(l.List(setting.Listeners), ",") + "," + l.ControllerListenerNames[0] + "://" + at
+	return strings.Join(l.List(setting.Listeners), ",") + "," + l.ControllerListenerNames[0] + "://" + address
 }
 
-func (l *loader) advertised() {
+func (l *loader) deriveAdvertised() {
 	key := setting.AdvertisedListeners
-	all, ok := l.endpoints(key.Name(), l.List(key), false)
+	all, ok := l.parseEndpoints(key.Name(), l.List(key), false)
 	if !ok {
 		return
 	}
@@ -89,7 +91,7 @@ func (l *loader) advertised() {
 			l.fail(key.Name(), key.Name()+" cannot use the nonroutable meta-address "+e.Host+". Use a routable IP address.")
 			return
 		}
-		if !l.isController(e.Name) {
+		if !l.isControllerListener(e.Name) {
 			l.Advertised = append(l.Advertised, e)
 			continue
 		}
@@ -110,15 +112,15 @@ func (l *loader) advertised() {
 	for _, e := range l.Advertised {
 		if !slices.ContainsFunc(l.BrokerListeners, func(b Listener) bool { return b.Name == e.Name }) {
 			l.fail(key.Name(), "advertised.listeners may only name listeners that are in listeners, and "+e.Name+" is not. "+
-				"The valid options based on currently configured listeners are "+names(l.BrokerListeners))
+				"The valid options based on currently configured listeners are "+joinListenerNames(l.BrokerListeners))
 			return
 		}
 	}
 }
 
-// endpoints reads NAME://host:port entries. Bound ones must not share a port, unless one is IPv4 and the
-// other IPv6.
-func (l *loader) endpoints(key string, entries []string, bound bool) ([]Listener, bool) {
+// parseEndpoints parses NAME://host:port entries. If they are to be bound, no two may share a port, unless
+// one is IPv4 and the other IPv6.
+func (l *loader) parseEndpoints(key string, entries []string, toBind bool) ([]Listener, bool) {
 	var list []Listener
 	for _, e := range entries {
 		name, addr, _ := strings.Cut(e, "://")
@@ -138,7 +140,7 @@ func (l *loader) endpoints(key string, entries []string, bound bool) ([]Listener
 			case o.Name == name:
 				l.fail(key, "Each listener must have a different name, listeners: "+strings.Join(entries, ","))
 				return nil, false
-			case bound && o.Port == port && port != 0 && !differentFamilies(o.Host, host):
+			case toBind && o.Port == port && port != 0 && !differInIPVersion(o.Host, host):
 				l.fail(key, "Each listener must have a different port, listeners: "+strings.Join(entries, ","))
 				return nil, false
 			}
@@ -148,7 +150,7 @@ func (l *loader) endpoints(key string, entries []string, bound bool) ([]Listener
 	return list, true
 }
 
-func differentFamilies(a, b string) bool {
+func differInIPVersion(a, b string) bool {
 	x, err1 := netip.ParseAddr(a)
 	y, err2 := netip.ParseAddr(b)
 	return err1 == nil && err2 == nil && x.Is4() != y.Is4()
@@ -159,7 +161,7 @@ func isUnspecified(host string) bool {
 	return err == nil && a.IsUnspecified()
 }
 
-func (l *loader) interBroker() {
+func (l *loader) deriveInterBrokerListener() {
 	byName, byProtocol := setting.InterBrokerListenerName, setting.SecurityInterBrokerProtocol
 	if l.IsSet(byName) && l.IsSet(byProtocol) {
 		l.fail(byName.Name(), "Only one of inter.broker.listener.name and security.inter.broker.protocol should be set.")
@@ -180,15 +182,15 @@ func (l *loader) interBroker() {
 	}
 	if !slices.ContainsFunc(l.Advertised, func(e Listener) bool { return e.Name == l.InterBrokerListener }) {
 		if !l.IsSet(key) && len(l.Advertised) == 1 {
-			l.InterBrokerListener = l.Advertised[0].Name // nothing else can be meant
+			l.InterBrokerListener = l.Advertised[0].Name // It is the only candidate.
 			return
 		}
 		l.fail(key.Name(), "inter.broker.listener.name must be a listener name defined in advertised.listeners. "+
-			"The valid options based on currently configured listeners are "+names(l.Advertised))
+			"The valid options based on currently configured listeners are "+joinListenerNames(l.Advertised))
 	}
 }
 
-func names(list []Listener) string {
+func joinListenerNames(list []Listener) string {
 	all := make([]string, len(list))
 	for i, e := range list {
 		all[i] = e.Name

@@ -13,23 +13,22 @@ import (
 	"github.com/kalda/kalda/internal/format/textfile"
 )
 
-// Warnings are remarks about a file that loads all the same, one line each.
+// Warnings describes problems that do not prevent a file from loading, one line each.
 type Warnings = []string
 
-// Error is a property that can't be used. Line is 0 when it came from --override or is missing.
+// Error describes a property that cannot be used. Its Line is 0 if the property is missing or is an override.
 type Error = textfile.Error
 
 // loader builds a Server.
 type loader struct {
 	*Server
-	lines    map[string]int // of each key in the file
+	lines    map[string]int // the line of each key in the file
 	warnings Warnings
 	errs     []error
 }
 
-// Load reads a server.properties file, replaces properties by the overrides ("key=value"), and checks the
-// whole. An error names the file, the line, the key, the value and the reason; all that are found are
-// joined.
+// Load reads a server.properties file, applies the overrides ("key=value") and validates the result. Each
+// error names the file, the line, the key, the value and the reason. Several errors are joined.
 func Load(path string, overrides []string) (*Server, Warnings, error) {
 	text, err := schema.ReadFile(path)
 	if err != nil {
@@ -43,8 +42,8 @@ func Parse(path, text string, overrides []string) (*Server, Warnings, error) {
 	return parse(path, text, overrides)
 }
 
-// embeddedFile is what a node without a file runs with. 9404 is the port that Prometheus' JMX exporter made
-// usual.
+// embeddedFile is the configuration of a node that is started without a file. 9404 is the customary port of
+// Prometheus' JMX exporter.
 const embeddedFile = `process.roles=broker,controller
 node.id=1
 listeners=PLAINTEXT://:9092,CONTROLLER://127.0.0.1:9093
@@ -56,8 +55,9 @@ kalda.http.listener=:9404
 kalda.console.contents=loopback
 `
 
-// Embedded is the configuration of a node started without a file: broker and controller in one, clients on
-// 9092, controller on 9093, data in dataDir, metrics and health on 9404.
+// Embedded returns the configuration of a node that is started without a file. The node is both broker and
+// controller, and keeps its data in dataDir. It serves clients on port 9092, the quorum on 9093, and HTTP on
+// 9404.
 func Embedded(dataDir string, overrides []string) (*Server, Warnings, error) {
 	overrides = append([]string{"log.dirs=" + dataDir}, overrides...)
 	return parse("", embeddedFile, overrides)
@@ -107,7 +107,7 @@ func parse(path, text string, overrides []string) (*Server, Warnings, error) {
 		l.derive()
 	}
 	if len(l.errs) > 0 && l.IsSet(setting.ZooKeeperConnect) && !l.zooKeeper {
-		l.errs = slices.Insert(l.errs, 0, errors.New(l.prefix("zookeeper.connect")+zooKeeperIgnored))
+		l.errs = slices.Insert(l.errs, 0, errors.New(l.locationOf("zookeeper.connect")+zooKeeperIgnoredMessage))
 	}
 	if len(l.errs) > 0 {
 		return nil, nil, errors.Join(l.errs...)
@@ -115,8 +115,8 @@ func parse(path, text string, overrides []string) (*Server, Warnings, error) {
 	return l.Server, l.warnings, nil
 }
 
-// keys returns the keys that are set, by their place in the file.
-func (l *loader) keys() []string {
+// keysInFileOrder returns the keys that are set, in the order of their lines.
+func (l *loader) keysInFileOrder() []string {
 	keys := make([]string, 0, len(l.values))
 	for k := range l.values {
 		keys = append(keys, k)
@@ -129,15 +129,15 @@ func (l *loader) keys() []string {
 }
 
 func (l *loader) checkValues() {
-	var later, nothing []string
-	for _, name := range l.keys() {
+	var unimplemented, inapplicable []string
+	for _, name := range l.keysInFileOrder() {
 		k := l.Key(name)
 		if k == nil {
-			l.unknown(name)
+			l.warnUnknown(name)
 			continue
 		}
 		if k.Mode == DynamicOnly {
-			l.warn(name, name+" can only be set while the node runs (kafka-configs); it is ignored here")
+			l.warn(name, name+" is ignored in this file; it can only be set at run time, with kafka-configs")
 			continue
 		}
 		if err := k.Check(l.values[name]); err != nil {
@@ -149,26 +149,26 @@ func (l *loader) checkValues() {
 			continue
 		}
 		if k.Canonical(l.values[name]) == k.Default {
-			continue // asks for what happens anyway
+			continue // The default needs no warning.
 		}
 		switch k.Status {
 		case Later:
-			later = append(later, name)
+			unimplemented = append(unimplemented, name)
 		case Nothing:
-			nothing = append(nothing, name)
+			inapplicable = append(inapplicable, name)
 		}
 	}
-	if len(later) > 0 {
-		l.warnings = append(l.warnings, l.prefix("")+"not supported in this release, no effect: "+l.places(later))
+	if len(unimplemented) > 0 {
+		l.warnings = append(l.warnings, l.locationOf("")+"not supported in this release, no effect: "+l.formatKeysWithLines(unimplemented))
 	}
-	if len(nothing) > 0 {
+	if len(inapplicable) > 0 {
 		l.warnings = append(l.warnings,
-			l.prefix("")+"nothing to tune here, no effect (docs/configuration.md says why): "+l.places(nothing))
+			l.locationOf("")+"not applicable to Kalda, no effect (docs/configuration.md says why): "+l.formatKeysWithLines(inapplicable))
 	}
 }
 
-// places lists keys with their lines.
-func (l *loader) places(keys []string) string {
+// formatKeysWithLines formats a list of keys with their line numbers.
+func (l *loader) formatKeysWithLines(keys []string) string {
 	var b strings.Builder
 	for i, k := range keys {
 		if i > 0 {
@@ -182,10 +182,10 @@ func (l *loader) places(keys []string) string {
 	return b.String()
 }
 
-// pluginPrefixes are of keys that plugins read, which no table can know.
+// pluginPrefixes lists the prefixes of keys that plug-ins read, which are in no table.
 var pluginPrefixes = [...]string{"rlmm.config.", "rsm.config.", "confluent."}
 
-func (l *loader) unknown(name string) {
+func (l *loader) warnUnknown(name string) {
 	if strings.HasPrefix(name, "config.providers.") || l.isTieringPluginKey(name) {
 		return
 	}
@@ -196,7 +196,7 @@ func (l *loader) unknown(name string) {
 		}
 	}
 	if name == "zookeeper.connect" {
-		l.warn(name, zooKeeperIgnored)
+		l.warn(name, zooKeeperIgnoredMessage)
 		return
 	}
 	if strings.HasPrefix(name, "zookeeper.") && !l.zooKeeper {
@@ -216,15 +216,16 @@ func (l *loader) unknown(name string) {
 	l.warn(name, text)
 }
 
-// prefix is path:line: of a key.
-func (l *loader) prefix(key string) string {
+// locationOf returns the "path:line: " with which a message about a key starts.
+func (l *loader) locationOf(key string) string {
 	e := Error{Path: l.Path, Line: l.lines[key]}
 	return e.Error()
 }
 
-func (l *loader) warn(key, text string) { l.warnings = append(l.warnings, l.prefix(key)+text) }
+func (l *loader) warn(key, text string) { l.warnings = append(l.warnings, l.locationOf(key)+text) }
 
-// fail notes that a key can't be used as it is set.
+// fail records an error for a key. It adds the key and its value unless the reason has them, and points out a
+// misspelling if the key is missing.
 func (l *loader) fail(key, reason string) {
 	v, set := l.values[key]
 	secret := l.Key(key).Type == Password
@@ -234,9 +235,9 @@ func (l *loader) fail(key, reason string) {
 	case !strings.Contains(reason, key):
 		reason = key + ": " + reason
 	}
-	for _, other := range l.keys() {
-		if !set && l.Key(other) == nil && nearest(other) == key {
-			reason += " Is " + l.places([]string{other}) + " a misspelling of it?"
+	for _, other := range l.keysInFileOrder() {
+		if !set && l.Key(other) == nil && nearestBrokerKey(other) == key {
+			reason += " Is " + l.formatKeysWithLines([]string{other}) + " a misspelling of it?"
 		}
 	}
 	path := l.Path
@@ -246,16 +247,16 @@ func (l *loader) fail(key, reason string) {
 	l.errs = append(l.errs, &Error{Path: path, Line: l.lines[key], Reason: reason})
 }
 
-// absolute makes a directory's name independent of where the process is.
-func absolute(dir string) string {
+// absolutePath returns the absolute path of a directory, or dir if that cannot be determined.
+func absolutePath(dir string) string {
 	if a, err := filepath.Abs(dir); err == nil {
 		return a
 	}
 	return dir
 }
 
-// IsKnown reports whether a key of server.properties has a meaning in the given mode, whether or not it has
-// an effect here.
+// IsKnown reports whether a key of server.properties exists in the given mode, even if it has no effect in
+// Kalda.
 func IsKnown(key string, zooKeeperMode bool) bool {
 	return Scope{zooKeeper: zooKeeperMode}.Key(key) != nil || strings.HasPrefix(key, "config.providers.")
 }

@@ -13,31 +13,35 @@ import (
 	"github.com/kalda/kalda/internal/config/setting"
 )
 
-// combined is the file that the cases of golden/load.txt change.
-const combined = "process.roles=broker,controller;node.id=1;controller.quorum.voters=1@127.0.0.1:9093;" +
+// combinedNode is the configuration of a combined node, which each case of golden/load.txt modifies.
+const combinedNode = "process.roles=broker,controller;node.id=1;controller.quorum.voters=1@127.0.0.1:9093;" +
 	"controller.listener.names=CONTROLLER;listeners=PLAINTEXT://:9092,CONTROLLER://127.0.0.1:9093;" +
 	"log.dirs=/tmp/x"
 
-// stricter are cases that Apache lets pass and that can only be mistakes, or that this release can't do.
-var stricter = map[string]bool{
+// stricterThanApache lists the cases that Apache Kafka accepts and Kalda rejects, as mistakes or as
+// unsupported.
+var stricterThanApache = map[string]bool{
 	"authorizer.class.name=foo":                       true,
 	"listeners=PLAINTEXT://:99999,CONTROLLER://:9093": true,
 	"listeners=PLAINTEXT://:-1,CONTROLLER://:9093":    true,
 	"controller.quorum.voters=1@h:1,1@g:2":            true,
 }
 
-// looser are cases that Apache refuses, about keys that have no effect yet: they are warned about.
-var looser = map[string]bool{
+// looserThanApache lists the cases that Apache Kafka rejects while it loads the file, and that Load may
+// accept.
+var looserThanApache = map[string]bool{
 	"group.consumer.assignors=foo": true,
 	"principal.builder.class=foo":  true,
 	"cordoned.log.dirs=/nope":      true,
 }
 
+// applyCase returns the combined configuration with the changes in spec: key=value sets a key, -key removes
+// it, and semicolons separate the changes.
 func applyCase(spec string) string {
 	var lines []string
 	props := map[string]string{}
 	var order []string
-	for _, kv := range append(strings.Split(combined, ";"), strings.Split(spec, ";")...) {
+	for _, kv := range append(strings.Split(combinedNode, ";"), strings.Split(spec, ";")...) {
 		if gone, ok := strings.CutPrefix(kv, "-"); ok {
 			delete(props, gone)
 			continue
@@ -58,7 +62,7 @@ func applyCase(spec string) string {
 
 var update = flag.Bool("update", false, "rewrite the files that tests compare with")
 
-// TestLoadAsApache loads what Apache loads and refuses what it refuses; load_errors.txt shows both texts.
+// Kalda accepts and rejects the same files as Apache Kafka. load_errors.txt shows the errors of both.
 func TestLoadAsApache(t *testing.T) {
 	cases, err := os.ReadFile("testdata/golden/load.txt")
 	if err != nil {
@@ -69,7 +73,7 @@ func TestLoadAsApache(t *testing.T) {
 		spec, apache, _ := strings.Cut(strings.TrimSuffix(line, "\n"), " => ")
 		_, _, err := parse("server.properties", applyCase(spec), nil)
 		refused := apache != "OK"
-		if refused != (err != nil) && !(err != nil && stricter[spec]) && !(err == nil && looser[spec]) {
+		if refused != (err != nil) && !(err != nil && stricterThanApache[spec]) && !(err == nil && looserThanApache[spec]) {
 			t.Errorf("%s\n  Apache: %s\n  ours:   %v", spec, apache, err)
 		}
 		if err != nil {
@@ -161,11 +165,11 @@ socket.connection.setup.timeout.ms=1
 	}
 	want := Warnings{
 		"server.properties:16: unknown key log.retentoin.ms; no effect. Did you mean log.retention.ms?",
-		"server.properties:17: " + zooKeeperIgnored,
+		"server.properties:17: " + zooKeeperIgnoredMessage,
 		"server.properties:18: inter.broker.protocol.version was removed in Kafka 4.0 and has no effect: " +
 			"metadata.version took its place; see kafka-features",
 		"server.properties: not supported in this release, no effect: socket.connection.setup.timeout.ms (line 19)",
-		"server.properties: nothing to tune here, no effect (docs/configuration.md says why): num.io.threads " +
+		"server.properties: not applicable to Kalda, no effect (docs/configuration.md says why): num.io.threads " +
 			"(line 14)",
 	}
 	if diff := cmp.Diff(want, warnings); diff != "" {
@@ -214,7 +218,7 @@ func TestEmbedded(t *testing.T) {
 	}
 }
 
-// Who changes the clients' listener alone is shown the controllers'.
+// If an override of listeners omits the controller listener, the error shows how to add it.
 func TestEmbedded_ListenersWithoutController(t *testing.T) {
 	_, _, err := Embedded("/data", []string{"listeners=PLAINTEXT://:9192"})
 	const want = "as in listeners=PLAINTEXT://:9192,CONTROLLER://127.0.0.1:9093"
@@ -223,7 +227,7 @@ func TestEmbedded_ListenersWithoutController(t *testing.T) {
 	}
 }
 
-func TestServer_AsksItself(t *testing.T) {
+func TestServer_BootstrapsFromItself(t *testing.T) {
 	const at = "controller.quorum.bootstrap.servers="
 	for spec, want := range map[string]string{
 		at + "localhost:9093":                                                                                 "false 1@127.0.0.1:9093",
@@ -237,7 +241,7 @@ func TestServer_AsksItself(t *testing.T) {
 		if err != nil {
 			t.Fatal(err)
 		}
-		if got := fmt.Sprint(s.AsksItself(), " ", s.OwnVoter()); got != want {
+		if got := fmt.Sprint(s.AsksItself(), " ", s.SoleVoterEntry()); got != want {
 			t.Errorf("%s: %s, want %s", spec, got, want)
 		}
 	}

@@ -6,28 +6,28 @@ import (
 	"github.com/kalda/kalda/internal/config/schema"
 )
 
-// brokerTables are the keys of server.properties, in the order of the documentation.
+// brokerTables lists the key tables of server.properties, in the order of the documentation.
 var brokerTables = [...]*[]Key{
 	&kraftKeys, &networkKeys, &logKeys, &replicationKeys, &coordinatorKeys, &transactionKeys,
 	&securityKeys, &metricsKeys, &remoteKeys, &authorizerKeys, &kaldaKeys,
 }
 
-// BrokerKey returns the row of a key of server.properties, or nil. A per-listener name such as
-// listener.name.internal.ssl.keystore.location gives the row of what it overrides.
+// BrokerKey looks up a key of server.properties, and returns nil if it is unknown. For a name with a listener
+// prefix, such as listener.name.internal.ssl.keystore.location, it returns the key that the name overrides.
 func BrokerKey(name string) *Key {
-	if k := plainKey(name); k != nil {
+	if k := unprefixedBrokerKey(name); k != nil {
 		return k
 	}
 	// The listener's name may hold dots, and a SASL mechanism may follow it.
 	for _, rest := cutListener(name); rest != ""; _, rest, _ = strings.Cut(rest, ".") {
-		if k := plainKey(rest); k != nil {
+		if k := unprefixedBrokerKey(rest); k != nil {
 			return k
 		}
 	}
 	return nil
 }
 
-func plainKey(name string) *Key {
+func unprefixedBrokerKey(name string) *Key {
 	for _, t := range brokerTables {
 		if k := schema.Find(*t, name); k != nil {
 			return k
@@ -36,8 +36,9 @@ func plainKey(name string) *Key {
 	return nil
 }
 
-// cutListener splits listener.name.<listener>.<rest>; both are empty for other names. Of a listener whose
-// name holds a dot it returns only the first part, so use listenerOf to find the listener itself.
+// cutListener splits listener.name.<listener>.<rest>. Both results are empty for any other name. If the
+// listener's name contains a dot, only its first part is returned, so use listenerOf to find the listener
+// itself.
 func cutListener(name string) (listener, rest string) {
 	after, ok := strings.CutPrefix(name, "listener.name.")
 	if !ok {
@@ -47,7 +48,8 @@ func cutListener(name string) (listener, rest string) {
 	return listener, rest
 }
 
-// listenerOf returns the longest of the listeners whose prefix a name has, in lower case, or "".
+// listenerOf returns, in lower case, the listener whose prefix a key name has, or "". If several match, it
+// returns the longest.
 func listenerOf(name string, listeners []string) (found string) {
 	for _, listener := range listeners {
 		listener = strings.ToLower(listener)
@@ -58,16 +60,16 @@ func listenerOf(name string, listeners []string) (found string) {
 	return found
 }
 
-// TopicKey returns the row of a key of topics, or nil.
+// TopicKey looks up a topic key, and returns nil if it is unknown.
 func TopicKey(name string) *Key { return schema.Find(topicKeys, name) }
 
-// GroupKey returns the row of a key of groups, or nil.
+// GroupKey looks up a group key, and returns nil if it is unknown.
 func GroupKey(name string) *Key { return schema.Find(groupKeys, name) }
 
-// ClientMetricsKey returns the row of a key of client metrics subscriptions, or nil.
+// ClientMetricsKey looks up a key of client metrics subscriptions, and returns nil if it is unknown.
 func ClientMetricsKey(name string) *Key { return schema.Find(clientMetricsKeys, name) }
 
-// resourceKey returns the row of a key of a kind of resource, or nil.
+// resourceKey looks up a key of a resource type, and returns nil if it is unknown.
 func resourceKey(r Resource, name string) *Key {
 	switch r {
 	case ResourceTopic:
@@ -82,27 +84,28 @@ func resourceKey(r Resource, name string) *Key {
 	return nil
 }
 
-// ListDefault is what APPEND and SUBTRACT start from when a key isn't set on a resource: the value that is
-// in force then. ok is false for a key that holds no list.
+// ListDefault returns the value that a resource inherits for a list key that it does not set. The APPEND and
+// SUBTRACT operations start from that value. ok is false if the key is not a list.
 func (s *Server) ListDefault(r Resource, name string, dyn Dynamic) (value string, ok bool) {
 	k := resourceKey(r, name)
 	if k == nil || k.Type != List {
 		return "", false
 	}
 	if r == ResourceBroker {
-		value, _ = s.With(dyn).raw(k, name)
+		value, _ = s.With(dyn).textOrDefault(k, name)
 		return value, true
 	}
-	if _, value = s.synonym(s.With(dyn), k); value == Null {
+	if _, value = s.inheritedValue(s.With(dyn), k); value == Null {
 		value = ""
 	}
 	return value, true
 }
 
-// nearest returns the known broker key that a misspelt one most likely means, or "".
-func nearest(name string) string { return schema.Nearest(name, brokerTables[:]) }
+// nearestBrokerKey returns the known broker key that a misspelt one most likely means, or "".
+func nearestBrokerKey(name string) string { return schema.Nearest(name, brokerTables[:]) }
 
-// Suggest is nearest for a name that may have the prefixes of a listener and a mechanism, which it keeps.
+// Suggest returns the broker key that a misspelt name most likely means, or "". It keeps the name's listener
+// and mechanism prefixes.
 func Suggest(name string) string {
 	_, base := cutListener(name)
 	if _, key, _ := strings.Cut(base, "."); strings.HasPrefix(key, "sasl.") {
@@ -113,21 +116,21 @@ func Suggest(name string) string {
 	if schema.Find(zooKeeperKeys, name) != nil {
 		return name
 	}
-	if n := nearest(base); n != "" {
+	if n := nearestBrokerKey(base); n != "" {
 		return strings.TrimSuffix(name, base) + n
 	}
 	return ""
 }
 
-// Idle reports whether a key that is set at run time has no effect in this release: it has none at all, or
-// it is a broker's that is only read at the start.
+// Idle reports whether setting a key at run time has no effect in this release. That holds for a key without
+// any effect, and for a broker key that is read only at startup.
 func (s Scope) Idle(r Resource, name string) bool {
 	k := resourceKey(r, name)
 	if r == ResourceTopic {
 		k = schema.Find(s.topicTable(), name)
 	}
 	if k == nil {
-		return r != ResourceBroker // a broker's custom keys are nobody's business
+		return r != ResourceBroker // A broker may have custom keys.
 	}
-	return k.Status != Acts || r == ResourceBroker && (k.Mode == ReadOnly || k.Bound)
+	return k.Status != Acts || r == ResourceBroker && (k.Mode == ReadOnly || k.StartupOnly)
 }

@@ -8,9 +8,9 @@ import (
 	"strconv"
 )
 
-// AsksItself tells that a controller has nobody but itself to hear of voters from: controller.quorum.voters
-// isn't set, and controller.quorum.bootstrap.servers names its own listener only. That is right if they stand
-// in its log, as with kraft.version 1.
+// AsksItself reports whether a controller's configuration names no other controller to learn the voters from:
+// controller.quorum.voters is not set, and controller.quorum.bootstrap.servers names only its own listener.
+// That works only if the voters are in its metadata log, as they are with kraft.version 1.
 func (s *Server) AsksItself() bool {
 	if !s.Controller || len(s.Voters) > 0 {
 		return false
@@ -22,7 +22,7 @@ func (s *Server) AsksItself() bool {
 	})
 }
 
-// reaches reports whether dialling a host leads to this node's listener on another. Several nodes of one
+// reaches reports whether dialling a host leads to this node's listener on the host own. Several nodes of one
 // machine can share a port on different loopback addresses, such as 127.0.0.1 and 127.0.0.2.
 func reaches(dialled, own string) bool {
 	a, _ := netip.ParseAddr(dialled)
@@ -33,8 +33,8 @@ func reaches(dialled, own string) bool {
 	return dialled == own || IsLoopback(dialled)
 }
 
-// OwnVoter is what controller.quorum.voters is when this node is the only one.
-func (s *Server) OwnVoter() string {
+// SoleVoterEntry returns the value of controller.quorum.voters that makes this node the only voter.
+func (s *Server) SoleVoterEntry() string {
 	l := s.AdvertisedControllers[0]
 	if l.Host == "" {
 		l.Host = "localhost"
@@ -42,10 +42,10 @@ func (s *Server) OwnVoter() string {
 	return fmt.Sprintf("%d@%s", s.NodeID, net.JoinHostPort(l.Host, strconv.Itoa(l.Port)))
 }
 
-// NameVoter is what to do when AsksItself is wrong.
+// NameVoter returns the advice for a controller that has only itself to ask, and no voters in its log.
 func (s *Server) NameVoter(file string) string {
-	return "Put controller.quorum.voters=" + s.OwnVoter() + " into " + file +
-		", and take controller.quorum.bootstrap.servers out."
+	return "Put controller.quorum.voters=" + s.SoleVoterEntry() + " into " + file +
+		", and remove controller.quorum.bootstrap.servers."
 }
 
 // IsLoopback reports whether a host is localhost or a loopback address. It resolves no names.

@@ -23,11 +23,11 @@ const (
 // RemoteStore says where a broker keeps remote segments: in Folder, or else in Bucket.
 type RemoteStore struct {
 	Folder, Bucket string
-	Prefix         string // of all keys
-	UploadRate     int64  // the plug-in's own limit in bytes per second, or 0
+	Prefix         string // of all object keys
+	UploadRate     int64  // the limit that is set for Aiven's plug-in, in bytes per second, or 0
 
 	Endpoint, Region string
-	PathStyle        *bool // nil: chosen by the endpoint
+	PathStyle        *bool // If nil, the endpoint decides.
 	StorageClass     string
 	SkipCertificate  bool
 
@@ -63,8 +63,8 @@ func (s Scope) metadataTopicSetting(name string) (n int, err error) {
 	return n, nil
 }
 
-// remoteStore derives Server.RemoteStore.
-func (l *loader) remoteStore() {
+// deriveRemoteStore derives Server.RemoteStore.
+func (l *loader) deriveRemoteStore() {
 	system, storeURL := setting.RemoteLogStorageSystemEnable, l.String(setting.KaldaRemoteStorageURL)
 	switch named := storeURL+l.String(setting.RemoteLogStorageManagerClassName) != ""; {
 	case !l.Bool(system):
@@ -73,7 +73,7 @@ func (l *loader) remoteStore() {
 		}
 	case l.zooKeeper:
 		l.warn(system.Name(), "remote.log.storage.system.enable has no effect: tiered storage needs KRaft mode")
-	case l.Broker && !named: // Release 5baad62 starts with such a file.
+	case l.Broker && !named: // Release 0.2.0 starts with such a file.
 		l.warn(system.Name(), "remote.log.storage.system.enable has no effect until kalda.remote.storage.url names a store")
 	case l.Broker:
 		l.readRemoteStore()
@@ -93,7 +93,7 @@ func (l *loader) readRemoteStore() {
 	store := l.s3Settings()
 	switch plugin := l.String(setting.RemoteLogStorageManagerClassName); {
 	case plugin != "" && plugin != aivenPlugin:
-		l.fail(setting.RemoteLogStorageManagerClassName.Name(), "Kalda runs no Java plug-ins, and only knows the objects of "+aivenPlugin)
+		l.fail(setting.RemoteLogStorageManagerClassName.Name(), "Kalda runs no Java plug-ins, and supports only the storage format of "+aivenPlugin)
 	case plugin != "" && l.String(setting.KaldaRemoteStorageURL) != "":
 		l.fail(setting.KaldaRemoteStorageURL.Name(), "only one of this key and remote.log.storage.manager.class.name may name the store")
 	case plugin != "":
@@ -103,7 +103,7 @@ func (l *loader) readRemoteStore() {
 	default:
 		if err := store.parseURL(l.String(setting.KaldaRemoteStorageURL)); err != nil {
 			key := setting.KaldaRemoteStorageURL.Name()
-			l.errs = append(l.errs, errors.New(l.prefix(key)+key+": "+err.Error()))
+			l.errs = append(l.errs, errors.New(l.locationOf(key)+key+": "+err.Error()))
 		}
 	}
 	l.RemoteStore = store
@@ -135,7 +135,8 @@ func (l *loader) s3Settings() *RemoteStore {
 	return store
 }
 
-// parseURL never repeats the URL in an error, since a wrong one may hold a password.
+// parseURL sets the bucket and prefix, or the folder. Its error never quotes the URL, which may hold a
+// password.
 func (store *RemoteStore) parseURL(text string) error {
 	u, err := url.Parse(text)
 	switch {
@@ -151,11 +152,11 @@ func (store *RemoteStore) parseURL(text string) error {
 		}
 		return nil
 	}
-	return errors.New("it must be s3://BUCKET/PREFIX or file:///PATH; a server's address belongs in kalda.remote.storage.s3.endpoint")
+	return errors.New("the URL must be s3://BUCKET/PREFIX or file:///PATH; a server's address belongs in kalda.remote.storage.s3.endpoint")
 }
 
-// credentialsProviders maps the classes of AWS's Java SDK to sources. Of its default chain only the
-// environment is used.
+// credentialsProviders maps the provider classes of AWS's Java SDK to credential sources. Of the SDK's
+// default chain, only the environment is used.
 var credentialsProviders = map[string]string{
 	"DefaultCredentialsProvider":              "environment",
 	"EnvironmentVariableCredentialsProvider":  "environment",
@@ -177,7 +178,7 @@ func (l *loader) readPluginStore(store *RemoteStore) error {
 		return unsupported("segment.format")
 	}
 	if isTrue(l.pluginSetting("compression.enabled")) {
-		l.warn(prefix+"compression.enabled", "Kalda reads compressed segments, but copies its own uncompressed")
+		l.warn(prefix+"compression.enabled", "Kalda reads compressed remote segments, but does not compress the segments that it copies")
 	}
 	const provider = "storage.aws.credentials.provider.class"
 	if class := l.pluginSetting(provider); class != "" && store.CredentialsSource == "" {
@@ -208,7 +209,7 @@ func (l *loader) readPluginStore(store *RemoteStore) error {
 	return nil
 }
 
-// isTieringPluginKey reports whether a key configures one of tiered storage's two plug-ins, while that is on.
+// isTieringPluginKey reports whether tiered storage is on and a key configures one of its two plug-ins.
 func (l *loader) isTieringPluginKey(name string) bool {
 	return !l.zooKeeper && isTrue(l.values[setting.RemoteLogStorageSystemEnable.Name()]) &&
 		(strings.HasPrefix(name, l.String(setting.RemoteLogStorageManagerImplPrefix)) ||

@@ -35,7 +35,7 @@ func TestRemoteStore_IsChosenByURLOrByThePluginsKeys(t *testing.T) {
 	}
 }
 
-func TestRemoteStore_WhatIsUnsupportedStopsTheStartByName(t *testing.T) {
+func TestRemoteStore_UnsupportedSettingsAreNamedInTheError(t *testing.T) {
 	for text, want := range map[string]string{
 		"kalda.remote.storage.url=/a":                                           "file:///PATH",
 		"kalda.remote.storage.url=gs://b":                                       "s3://BUCKET/PREFIX",

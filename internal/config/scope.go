@@ -12,21 +12,22 @@ import (
 	"github.com/kalda/kalda/internal/config/setting"
 )
 
-// Scope reads typed values: of a whole node, of one of its listeners, or with the dynamic values laid over
-// them. The getters take the keys that package setting declares. They look a row of the table up on every
-// call, so keep what is needed often.
+// Scope reads the typed values of a node or of one of its listeners, optionally with dynamic values applied.
+// The getters take the keys that package setting declares. They search the key tables on every call, so a
+// caller should keep a value that it needs often.
 type Scope struct {
 	values    map[string]string
 	prefix    string // listener.name.x. or empty
 	mechanism string // what follows prefix for one SASL mechanism, such as "plain."
 
-	references map[string]reference // by the full name of a secret key
+	secrets map[string]secretInfo // by the full name of a secret key
 
 	zooKeeper bool // The keys of ZooKeeper mode apply.
 }
 
-// raw returns what is set, or the default; ok is false for null.
-func (s Scope) raw(k *Key, name string) (value string, ok bool) {
+// textOrDefault returns the text that is set for a key, or else its default. ok is false if the value is
+// null.
+func (s Scope) textOrDefault(k *Key, name string) (value string, ok bool) {
 	if v, ok := s.values[s.spelling(name)]; ok {
 		return v, true
 	}
@@ -37,12 +38,12 @@ func (s Scope) raw(k *Key, name string) (value string, ok bool) {
 }
 
 func (s Scope) get(name string, types ...Type) (string, bool) {
-	k := s.plainKey(name)
+	k := s.unprefixedKey(name)
 	if k == nil {
 		panic("config: no key " + name)
 	}
 	if slices.Contains(types, k.Type) {
-		return s.raw(k, name)
+		return s.textOrDefault(k, name)
 	}
 	panic(fmt.Sprintf("config: %s is a %s", name, k.Type.String()))
 }
@@ -95,12 +96,12 @@ func (s Scope) Bool(key setting.Bool) bool {
 // String returns the value of a string, a class or a password; "" for null.
 func (s Scope) String(key setting.String) string { return s.text(key.Name()) }
 
-// StringOf is String for code that walks the key table.
+// StringOf is String for code that iterates over a key table.
 func (s Scope) StringOf(k *Key) string { return s.text(k.Name) }
 
 func (s Scope) text(name string) string {
 	v, _ := s.get(name, Str, Class, Password)
-	if Guards.Has(s.plainKey(name)) {
+	if Guards.Has(s.unprefixedKey(name)) {
 		return schema.Trim(v)
 	}
 	return strings.TrimSpace(v)
@@ -112,13 +113,14 @@ func (s Scope) List(key setting.List) []string {
 	return schema.ParseList(v)
 }
 
-// OnListener is the scope of one listener: its listener.name.<name>. values first.
+// OnListener returns the scope of one listener, in which keys with its listener.name.<name>. prefix take
+// precedence.
 func (s Scope) OnListener(name string) Scope {
 	s.prefix, s.mechanism = "listener.name."+strings.ToLower(name)+".", ""
 	return s
 }
 
-// With is the scope with this broker's dynamic values laid over it, except those that Apache Kafka ignores.
+// With returns the scope with the dynamic values applied, except for those that Apache Kafka ignores.
 func (s Scope) With(dyn Dynamic) Scope {
 	if len(dyn.Broker) == 0 && len(dyn.Default) == 0 {
 		return s
@@ -130,7 +132,7 @@ func (s Scope) With(dyn Dynamic) Scope {
 		}
 	}
 	for name, v := range dyn.Broker {
-		if v = withoutEmptyElements(name, v); s.takesStoredValue(name, v) {
+		if v = withoutEmptyElements(name, v); s.storedValueApplies(name, v) {
 			values[name] = v
 		}
 	}
@@ -138,8 +140,8 @@ func (s Scope) With(dyn Dynamic) Scope {
 	return s
 }
 
-// withoutEmptyElements makes a stored TLS or SASL list of a listener valid. Kafka 3 applies one with an
-// empty element, and ignoring it would leave the listener with the file's list, which may admit others.
+// withoutEmptyElements makes a stored TLS or SASL list of a listener valid. Kafka 3 applies a list that has
+// an empty element. Ignoring it would leave the listener with the file's list, which may admit more clients.
 func withoutEmptyElements(name, value string) string {
 	listener, _ := cutListener(name)
 	k := BrokerKey(name)
@@ -150,9 +152,10 @@ func withoutEmptyElements(name, value string) string {
 	return cmp.Or(strings.Join(elements, ","), value)
 }
 
-// takesStoredValue reports whether a dynamic value of this broker applies. Apache's brokers store any key
-// under a listener's prefix, and a listener without some of them, such as its JWKS URL, would admit more.
-func (s Scope) takesStoredValue(name, value string) bool {
+// storedValueApplies reports whether a dynamic value of this broker applies. Apache's brokers store any key
+// under a listener's prefix. Ignoring some of them, such as the JWKS URL, would make the listener admit more
+// clients.
+func (s Scope) storedValueApplies(name, value string) bool {
 	listener, _ := cutListener(name)
 	switch k := s.Key(name); {
 	case k == nil:
@@ -166,10 +169,11 @@ func (s Scope) takesStoredValue(name, value string) bool {
 	}
 }
 
-// Keys are the names of all keys that are set, in order.
+// Keys returns the sorted names of all keys that are set.
 func (s Scope) Keys() []string { return slices.Sorted(maps.Keys(s.values)) }
 
-// Plain is the text of what is set, and whether it is. A password's is hidden.
+// Plain returns the text that a key is set to, and whether it is set. The value of a password or an unknown
+// key is hidden.
 func (s Scope) Plain(key string) (value string, set bool) {
 	value, set = s.values[key]
 	if k := s.Key(key); set && (k == nil || k.Type == Password) {

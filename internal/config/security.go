@@ -30,7 +30,7 @@ func (s *Server) ProtocolOf(listener string) int16 {
 func ClientScope(values map[string]string) (Scope, error) {
 	s := Scope{values: values}
 	for _, name := range s.Keys() {
-		if k := plainKey(name); k != nil && isAuthentication(k) {
+		if k := unprefixedBrokerKey(name); k != nil && isAuthentication(k) {
 			if err := k.Check(values[name]); err != nil {
 				return s, err
 			}
@@ -89,8 +89,8 @@ func (s Scope) SameSecurity(other Scope) bool {
 	return true
 }
 
-// CheckListenerSecurity fails for an invalid TLS or SASL value under the prefix of the listener of s. The
-// start only warns of one if the file lacks that listener, and the getters do not report it.
+// CheckListenerSecurity fails for an invalid TLS or SASL value under the prefix of the listener of s. If the
+// file lacks that listener, Load has only warned about the value, and the getters report no errors.
 func (s Scope) CheckListenerSecurity() error {
 	for _, name := range s.Keys() {
 		if k := BrokerKey(name); k != nil && strings.HasPrefix(name, s.prefix) && isListenerSecurity(k) {
@@ -106,25 +106,26 @@ func isListenerSecurity(k *Key) bool {
 	return isAuthentication(k) || k.Name == "connections.max.reauth.ms"
 }
 
-// authentication checks what no single listener's settings show.
-func (l *loader) authentication() {
+// checkAuthentication checks the security settings that no single listener can check: that each controller
+// listener has a protocol, and that each prefixed key is read by some listener.
+func (l *loader) checkAuthentication() {
 	for _, name := range l.ControllerListenerNames {
-		if _, known := l.protocolOf(name); !known && l.secured() {
+		if _, known := l.protocolOf(name); !known && l.hasSecureListenerName() {
 			l.fail("controller.listener.names", "Controller listener with name "+name+" defined in controller.listener.names not found in listener.security.protocol.map")
 		}
 	}
-	for _, name := range l.keys() {
+	for _, name := range l.keysInFileOrder() {
 		if k := BrokerKey(name); k != nil && isAuthentication(k) {
-			if why := l.unusedPrefix(name, k); why != "" {
+			if why := l.whyPrefixIsUnused(name, k); why != "" {
 				l.warn(name, name+" has no effect: "+why)
 			}
 		}
 	}
 }
 
-// unusedPrefix returns why no listener reads a prefixed key, or "". A misspelt prefix leaves the listener
-// with the defaults, which ask for no client certificate.
-func (l *loader) unusedPrefix(name string, k *Key) string {
+// whyPrefixIsUnused returns why no listener reads a prefixed key, or "". A misspelt prefix leaves the
+// listener with the defaults, which ask for no client certificate.
+func (l *loader) whyPrefixIsUnused(name string, k *Key) string {
 	listener, rest := cutListener(name)
 	if own := listenerOf(name, l.listenerNames()); own != "" {
 		listener, rest = own, strings.TrimPrefix(name, "listener.name."+own+".")
@@ -138,7 +139,7 @@ func (l *loader) unusedPrefix(name string, k *Key) string {
 	case !known && listener != "http" && !slices.Contains(l.ControllerListenerNames, strings.ToUpper(listener)):
 		return "there is no listener " + strings.ToUpper(listener) + " in listener.security.protocol.map"
 	case hasMechanism && !slices.Contains(sasl.Mechanisms(), strings.ToUpper(mechanism)):
-		return "the mechanisms are " + strings.ToLower(strings.Join(sasl.Mechanisms(), ", "))
+		return "the mechanism is unknown; the mechanisms are " + strings.ToLower(strings.Join(sasl.Mechanisms(), ", "))
 	case hasMechanism && (!strings.HasPrefix(k.Name, "sasl.") || k.Name == "sasl.enabled.mechanisms" ||
 		k.Name == "sasl.kerberos.principal.to.local.rules"):
 		return "write it without the mechanism"
@@ -152,9 +153,10 @@ func (l *loader) usesSecurity() bool {
 		func(x Listener) bool { return x.Protocol != Plaintext })
 }
 
-// failClosed refuses the settings that would leave a node more open than its operator thinks. A KRaft node
-// without security only warns of them, because the first release started with them.
-func (l *loader) failClosed() {
+// rejectUnenforceableSecurity rejects the settings that Kalda cannot enforce, and that would leave a node
+// less protected than its operator thinks. A KRaft node without security only warns about them, because
+// release 0.1.0 started with them.
+func (l *loader) rejectUnenforceableSecurity() {
 	if !l.usesSecurity() && !l.zooKeeper {
 		return
 	}
@@ -162,7 +164,7 @@ func (l *loader) failClosed() {
 		setting.CreateTopicPolicyClassName, setting.AlterConfigPolicyClassName, setting.ClientQuotaCallbackClass,
 	} {
 		if l.String(key) != "" {
-			l.fail(key.Name(), "Kalda cannot load Java classes, so it would allow what this one forbids; remove the key")
+			l.fail(key.Name(), "Kalda cannot load Java classes, so it would allow what this class forbids; remove the key")
 		}
 	}
 	for _, key := range []setting.String{setting.DelegationTokenSecretKey, setting.DelegationTokenMasterKey} {
@@ -172,18 +174,18 @@ func (l *loader) failClosed() {
 	}
 }
 
-// reference is the outcome of reading a secret and resolving its references to config providers.
-type reference struct {
-	err     error
-	dynamic bool
-	latin1  bool
+// secretInfo is the outcome of reading a secret and resolving its references to config providers.
+type secretInfo struct {
+	err     error // why a reference is unresolved
+	dynamic bool  // The secret is a dynamic value, and a provider has supplied part of it.
+	latin1  bool  // The secret is UTF-8 in the file, and was decoded as Latin-1.
 }
 
-// IsReadAsLatin1 reports whether a secret is written in UTF-8 in the file, and has Java's reading of that.
-func (s Scope) IsReadAsLatin1(key setting.String) bool { return s.references[s.Spelling(key)].latin1 }
+// IsReadAsLatin1 reports whether a secret is UTF-8 in the file, and was decoded as Latin-1, as Java does.
+func (s Scope) IsReadAsLatin1(key setting.String) bool { return s.secrets[s.Spelling(key)].latin1 }
 
-// WithUTF8Reading returns the scope in which some secrets have their textfile.UTF8Reading, and whether that
-// changes any.
+// WithUTF8Reading returns the scope with textfile.UTF8Reading applied to the given secrets, and whether that
+// changes any of them.
 func (s Scope) WithUTF8Reading(keys ...setting.String) (_ Scope, differs bool) {
 	s.values = maps.Clone(s.values)
 	for _, key := range keys {
@@ -197,28 +199,28 @@ func (s Scope) WithUTF8Reading(keys ...setting.String) (_ Scope, differs bool) {
 
 // Unresolved returns why a secret still holds a reference to a config provider. Such a value must not become
 // a credential: everybody who has seen the configuration knows it.
-func (s Scope) Unresolved(key setting.String) error { return s.references[s.Spelling(key)].err }
+func (s Scope) Unresolved(key setting.String) error { return s.secrets[s.Spelling(key)].err }
 
 // IsProvidedDynamically reports whether a client chose the files or variables that a secret was read from.
 // An error that quoted any part of it would let that client read them.
 func (s Scope) IsProvidedDynamically(key setting.String) bool {
-	return s.references[s.Spelling(key)].dynamic
+	return s.secrets[s.Spelling(key)].dynamic
 }
 
 // WithSecrets is With, and resolves the references to config providers in dynamic passwords. Other values
 // are left alone, because errors quote them.
 func (s *Server) WithSecrets(dyn Dynamic) Scope {
-	references := map[string]reference{}
-	maps.Copy(references, s.references)
+	secrets := map[string]secretInfo{}
+	maps.Copy(secrets, s.secrets)
 	dyn.Broker = maps.Clone(dyn.Broker)
 	for name, written := range dyn.Broker {
 		if k := BrokerKey(name); k != nil && k.Type == Password {
 			value, err := schema.Providers(s.values).ResolveSecret(written)
-			dyn.Broker[name], references[name] = value, reference{err: err, dynamic: value != written}
+			dyn.Broker[name], secrets[name] = value, secretInfo{err: err, dynamic: value != written}
 		}
 	}
 	scope := s.With(dyn)
-	scope.references = references
+	scope.secrets = secrets
 	return scope
 }
 
@@ -234,21 +236,22 @@ func (s Scope) IsStoredEncrypted(name string) bool {
 	}, func(key string) bool { return strings.HasSuffix(name, key) })
 }
 
-// SecretFilter returns the filter for a broker's keys, which include a client's secret ones.
+// SecretFilter returns the filter for a broker's keys. Those include all secret keys of a client.
 func SecretFilter() schema.SecretFilter {
 	return schema.SecretFilter{Suggest: Suggest, Lookup: func(name string) *Key {
 		if k := cmp.Or(BrokerKey(name), schema.Find(zooKeeperKeys, name)); k != nil {
 			return k
 		}
-		if isReadWithoutRow(name) {
+		if isKnownOutsideTables(name) {
 			return &Key{Name: name, Type: Str}
 		}
 		return nil
 	}}
 }
 
-// isReadWithoutRow reports whether a key that is in no table has an effect, or a warning of its own.
-func isReadWithoutRow(name string) bool {
+// isKnownOutsideTables reports whether a key that is in no table still has an effect, or a warning of its
+// own.
+func isKnownOutsideTables(name string) bool {
 	for _, removed := range removedKeys {
 		if removed.name == name {
 			return true

@@ -71,7 +71,7 @@ func TestMisplacedSecretsAreNotShown(t *testing.T) {
 	}
 }
 
-func TestOnlyANodeWithoutSecurityStartsWithWhatItCannotHonour(t *testing.T) {
+func TestUnenforceableSettingsStopOnlyASecuredNode(t *testing.T) {
 	for key, value := range map[string]string{
 		"create.topic.policy.class.name": "a.B", "alter.config.policy.class.name": "a.B",
 		"client.quota.callback.class": "a.B", "delegation.token.secret.key": "${file:secrets:key}",
@@ -90,7 +90,7 @@ func TestOnlyANodeWithoutSecurityStartsWithWhatItCannotHonour(t *testing.T) {
 	}
 }
 
-func TestSecuritySettingsThatMatchNothingAreNamed(t *testing.T) {
+func TestUnusedSecuritySettingsGetAWarning(t *testing.T) {
 	const acls = "authorizer.class.name=org.apache.kafka.metadata.authorizer.StandardAuthorizer\nsuper.users="
 	for text, want := range map[string]string{
 		"listener.name.mtsl.ssl.client.auth=required":               "there is no listener MTSL",
@@ -100,9 +100,9 @@ func TestSecuritySettingsThatMatchNothingAreNamed(t *testing.T) {
 		"listener.name.sasl_ssl.plain.sasl.jaas.config=M required;": "",
 		"listener.name.controller.ssl.client.auth=required":         "",
 		"listener.name.http.ssl.client.auth=required":               "",
-		acls + "User:a,User:b":                                      "no client is User:a,User:b",
+		acls + "User:a,User:b":                                      "the principal User:a,User:b",
 		acls + `"User:a;User:b"`:                                    "without quotes",
-		acls + "user:a":                                             "no client is user:a",
+		acls + "user:a":                                             "the principal user:a",
 		acls + "User:CN=a,O=b;User:c":                               "",
 	} {
 		_, warnings, err := parse("f", embeddedFile+text, nil)

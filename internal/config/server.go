@@ -1,6 +1,6 @@
 package config
 
-// Security protocols, with the wire's numbers.
+// The security protocols, numbered as in the Kafka protocol.
 const (
 	Plaintext     int16 = 0
 	SSL           int16 = 1
@@ -11,7 +11,7 @@ const (
 // Listener is one endpoint to bind or to advertise.
 type Listener struct {
 	Name     string // upper case
-	Host     string // empty: all interfaces, or what the client dialled
+	Host     string // If empty, all interfaces are bound, or the address that the client dialled is advertised.
 	Port     int
 	Protocol int16
 }
@@ -35,8 +35,8 @@ type Server struct {
 
 	Path       string // of the file; empty for Embedded
 	NodeID     int32
-	Broker     bool // process.roles holds broker
-	Controller bool // process.roles holds controller
+	Broker     bool // process.roles includes broker.
+	Controller bool // process.roles includes controller.
 	// ZooKeeper is nil in KRaft mode. Otherwise NodeID may be -1; see WithNodeID.
 	ZooKeeper *ZooKeeper
 
@@ -45,9 +45,9 @@ type Server struct {
 	ControllerListenerNames []string   // upper case; the first is the one to connect to
 	InterBrokerListener     string     // upper case
 
-	// Advertised is what a broker registers: advertised.listeners, or else BrokerListeners. An empty host
-	// means that the operator named none: register the machine's name, and tell a client of a single node what
-	// it dialled.
+	// Advertised lists the endpoints that a broker registers: advertised.listeners, or else BrokerListeners. An
+	// empty host means that the operator named none. The broker then registers the machine's name, and a single
+	// node gives each client the address that it dialled.
 	Advertised            []Listener
 	AdvertisedControllers []Listener // what a controller registers
 	Protocols             []Protocol // listener.security.protocol.map
@@ -57,7 +57,7 @@ type Server struct {
 
 	LogDirs        []string // absolute, without duplicates
 	MetadataLogDir string   // absolute
-	HTTPListener   string   // host:port of metrics and health; empty is off
+	HTTPListener   string   // host:port of the web console, metrics and health checks, or empty
 
 	RemoteStore *RemoteStore // nil unless this is a broker with tiered storage
 }
@@ -68,7 +68,8 @@ type Protocol struct {
 	Protocol int16
 }
 
-// Registers reports whether the operator chose what clients are told on a listener; see Server.Advertised.
+// Registers reports whether the configuration names the host to advertise for a listener. See
+// Server.Advertised.
 func (s *Server) Registers(listener string) bool {
 	for _, a := range s.Advertised {
 		if a.Name == listener {

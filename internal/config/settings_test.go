@@ -30,9 +30,9 @@ func declarations(t *testing.T, pkg string) (all []declaration) {
 }
 
 func TestDeclaredSettingsMatchTheTables(t *testing.T) {
-	used := usedSettings(sources(t, "../.."))
+	used := usedSettings(readSources(t, "../.."))
 	for pkg, lookups := range map[string][]func(string) *Key{
-		"setting":   {plainKey, func(name string) *Key { return schema.Find(zooKeeperKeys, name) }},
+		"setting":   {unprefixedBrokerKey, func(name string) *Key { return schema.Find(zooKeeperKeys, name) }},
 		"zksetting": {zoocfg.Lookup},
 	} {
 		for _, d := range declarations(t, pkg) {
@@ -58,7 +58,7 @@ func TestDeclaredSettingsMatchTheTables(t *testing.T) {
 	}
 }
 
-// kindsOf returns the types of setting that fit a row.
+// kindsOf returns the types in package pkg with which a key may be declared.
 func kindsOf(k *Key, pkg string) []string {
 	kind := map[Type]string{
 		Boolean: "Bool", Int: "Int", Short: "Int", Long: "Long", Double: "Float", List: "List",
@@ -75,7 +75,7 @@ func kindsOf(k *Key, pkg string) []string {
 			return []string{unit}
 		}
 	}
-	if pkg == "zksetting" { // Most of ZooKeeper's times are milliseconds without saying so.
+	if pkg == "zksetting" { // Most of ZooKeeper's times are in milliseconds, but their names do not say so.
 		return []string{kind, "Millis"}
 	}
 	return []string{kind}

@@ -10,39 +10,39 @@ import (
 // ShareConfig is the effective configuration of a share group, as the leaders of its partitions need it.
 type ShareConfig struct {
 	Lock          time.Duration
-	Deliveries    int // before a record is given up
-	Locks         int // records of a partition in flight
+	Deliveries    int // of a record before it is archived
+	Locks         int // in-flight records per partition
 	ReadCommitted bool
-	Renew         bool // members may prolong their locks
-	// Reset is where a new group starts: latest, earliest, or by_duration with how far Back.
+	Renew         bool // Members may renew their locks.
+	// Reset is where a new group starts: "latest", "earliest", or "by_duration" with the duration below.
 	Reset string
 	Back  time.Duration
 
 	Letters LetterConfig
 }
 
-// LetterConfig is where a share group's dead letters go (KIP-1191).
+// LetterConfig describes a share group's dead-letter topic (KIP-1191).
 type LetterConfig struct {
-	Topic  string // "": there are none
-	Copy   bool   // key and value of the record, too
-	Prefix string // that Topic must have
-	Create bool   // Topic, when it is missing
+	Topic  string // empty if the group has none
+	Copy   bool   // Dead letters include the record's key and value.
+	Prefix string // the prefix that the topic's name must have
+	Create bool   // The topic is created if it does not exist.
 }
 
-// Share returns the effective configuration of a share group with these overrides. What is out of the
-// broker's bounds counts as the bound.
+// Share returns the effective configuration of a share group with these overrides. A value outside the
+// broker's minimum and maximum is clamped to them.
 func (s *Server) Share(overrides map[string]string, dyn Dynamic) ShareConfig {
-	v := &values{groupKeys, overrides, s, s.With(dyn)}
-	within := func(name string, least, most setting.Integer) int {
+	v := &resourceValues{groupKeys, overrides, s, s.With(dyn)}
+	clamped := func(name string, least, most setting.Integer) int {
 		return min(max(v.int(name), int(s.Int64(least))), int(s.Int64(most)))
 	}
-	lock := within("share.record.lock.duration.ms",
+	lock := clamped("share.record.lock.duration.ms",
 		setting.GroupShareMinRecordLockDurationMs, setting.GroupShareMaxRecordLockDurationMs)
 	c := ShareConfig{
 		Lock: time.Duration(lock) * time.Millisecond,
-		Deliveries: within("share.delivery.count.limit",
+		Deliveries: clamped("share.delivery.count.limit",
 			setting.GroupShareMinDeliveryCountLimit, setting.GroupShareMaxDeliveryCountLimit),
-		Locks: within("share.partition.max.record.locks",
+		Locks: clamped("share.partition.max.record.locks",
 			setting.GroupShareMinPartitionMaxRecordLocks, setting.GroupShareMaxPartitionMaxRecordLocks),
 		ReadCommitted: v.raw("share.isolation.level") == "read_committed",
 		Renew:         v.bool("share.renew.acknowledge.enable"),
@@ -51,7 +51,7 @@ func (s *Server) Share(overrides map[string]string, dyn Dynamic) ShareConfig {
 	if back, ok := schema.ParseResetDuration(c.Reset); ok {
 		c.Reset, c.Back = "by_duration", back
 	}
-	if s.String(setting.GroupShareDLQManagerClassName) == letterClass {
+	if s.String(setting.GroupShareDLQManagerClassName) == deadLetterManagerClass {
 		c.Letters = LetterConfig{
 			Topic:  v.raw("errors.deadletterqueue.topic.name"),
 			Copy:   v.bool("errors.deadletterqueue.copy.record.enable"),
@@ -62,5 +62,6 @@ func (s *Server) Share(overrides map[string]string, dyn Dynamic) ShareConfig {
 	return c
 }
 
-// letterClass is what writes dead letters; the other classes that Apache has write none.
-const letterClass = "org.apache.kafka.server.share.dlq.DefaultShareGroupDLQManager"
+// deadLetterManagerClass is the only value of group.share.dlq.manager.class.name with which dead letters are
+// written.
+const deadLetterManagerClass = "org.apache.kafka.server.share.dlq.DefaultShareGroupDLQManager"

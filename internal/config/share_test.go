@@ -9,8 +9,8 @@ import (
 	"github.com/kalda/kalda/internal/config/schema"
 )
 
-// A group's own values hold, then the broker's; neither beyond what the broker allows.
-func TestShare_OwnValuesThenTheBrokers(t *testing.T) {
+// A group's own values take precedence over the broker's, and both are clamped to the broker's limits.
+func TestShare_GroupValuesOverrideTheBrokers(t *testing.T) {
 	text := "process.roles=broker,controller\nnode.id=1\nlisteners=PLAINTEXT://:9092,CONTROLLER://:9093\n" +
 		"controller.listener.names=CONTROLLER\ncontroller.quorum.voters=1@localhost:9093\nlog.dirs=/a\n"
 	s, _, err := load(t, text, "group.share.record.lock.duration.ms=20000", "group.share.max.delivery.count.limit=6")
@@ -42,13 +42,13 @@ func TestShare_OwnValuesThenTheBrokers(t *testing.T) {
 	}
 	for _, bad := range []string{"", "by_duration:", "by_duration:P", "by_duration:PT", "by_duration:PT1.5H", "by_duration:-PT1S", "P1D"} {
 		if _, ok := schema.ParseResetDuration(bad); ok {
-			t.Errorf("%q is a duration", bad)
+			t.Errorf("%q was accepted as a duration", bad)
 		}
 	}
 }
 
-// Of the classes that may take dead letters only Apache's default one does.
-func TestShare_LettersOfNoOp(t *testing.T) {
+// Dead letters are written only with Apache Kafka's default manager class.
+func TestShare_NoOpManagerWritesNoDeadLetters(t *testing.T) {
 	text := "process.roles=broker,controller\nnode.id=1\nlisteners=PLAINTEXT://:9092,CONTROLLER://:9093\n" +
 		"controller.listener.names=CONTROLLER\ncontroller.quorum.voters=1@localhost:9093\nlog.dirs=/a\n"
 	const key = "group.share.dlq.manager.class.name="
@@ -63,6 +63,6 @@ func TestShare_LettersOfNoOp(t *testing.T) {
 		}
 	}
 	if _, _, err := load(t, text, key+"my.Own"); err == nil {
-		t.Error("a class that nobody has is taken")
+		t.Error("an unknown class was accepted")
 	}
 }

@@ -15,10 +15,10 @@ const (
 	SourceGroup          Source = 8
 )
 
-// Resource is a kind of thing that has configs, with the wire's numbers.
+// Resource is a type of config resource, numbered as in the Kafka protocol.
 type Resource int8
 
-// The kinds of resources.
+// The resource types.
 const (
 	ResourceTopic         Resource = 2
 	ResourceBroker        Resource = 4

@@ -14,8 +14,8 @@ func allTables() map[string][]Key {
 	return m
 }
 
-// TestTable checks what the compiler can't: order, names, defaults within ranges.
-func TestTable(t *testing.T) {
+// The tables are sorted and free of duplicates, and their defaults and synonyms are valid.
+func TestKeyTablesAreConsistent(t *testing.T) {
 	for title, table := range allTables() {
 		if !sort.SliceIsSorted(table, func(i, j int) bool { return table[i].Name < table[j].Name }) {
 			t.Errorf("%s: not sorted by name", title)
@@ -23,10 +23,10 @@ func TestTable(t *testing.T) {
 		for i := range table {
 			k := &table[i]
 			if i > 0 && table[i-1].Name == k.Name {
-				t.Errorf("%s: twice", k.Name)
+				t.Errorf("%s is listed twice", k.Name)
 			}
 			if k.Doc == "" || !strings.HasSuffix(k.Doc, ".") {
-				t.Errorf("%s: the text is no sentence", k.Name)
+				t.Errorf("%s: Doc does not end in a period", k.Name)
 			}
 			if k.Default != Null && k.Default != Required {
 				if err := k.Check(k.Default); err != nil && !strings.Contains(err.Error(), "must not be empty") {
@@ -37,12 +37,12 @@ func TestTable(t *testing.T) {
 				}
 			}
 			for _, s := range k.Synonyms {
-				b := Scope{zooKeeper: true}.plainKey(s.Name)
+				b := Scope{zooKeeper: true}.unprefixedKey(s.Name)
 				if b == nil && s.Name != k.Name {
 					t.Errorf("%s: no synonym %s", k.Name, s.Name)
 				}
 				if b != nil && (b.Status == Acts) != (k.Status == Acts) {
-					t.Errorf("%s acts, %s does not, or the other way", k.Name, s.Name)
+					t.Errorf("only one of %s and its synonym %s is implemented", k.Name, s.Name)
 				}
 			}
 		}
@@ -68,13 +68,13 @@ func TestNearest(t *testing.T) {
 		"log.retention.hour": "log.retention.hours", "advertised.listener": "advertised.listeners",
 		"num.partition": "num.partitions", "message.max.byte": "message.max.bytes", "nothing.like.it.at.all": "",
 	} {
-		if got := nearest(name); got != want {
+		if got := nearestBrokerKey(name); got != want {
 			t.Errorf("%s: %q", name, got)
 		}
 	}
 }
 
-func TestIdle(t *testing.T) {
+func TestHasNoDynamicEffect(t *testing.T) {
 	for _, c := range []struct {
 		r    Resource
 		name string

@@ -24,7 +24,7 @@ type TopicConfig struct {
 	SegmentIndexBytes              int
 	IndexIntervalBytes             int
 	FlushMessages, FlushMs         int64
-	RetentionBytes, RetentionMs    int64 // -1: for ever
+	RetentionBytes, RetentionMs    int64 // -1 means no limit.
 	DeleteRetentionMs              int64
 	MinCompactionLagMs             int64
 	MaxCompactionLagMs             int64
@@ -35,33 +35,33 @@ type TopicConfig struct {
 	UncleanLeaderElection          bool
 	Tiering                        TopicTiering
 	NoDownConversion               bool // message.downconversion.enable is false
-	DeadLetters                    bool // share groups may write theirs to it
+	DeadLetters                    bool // Share groups may use it as their dead-letter topic.
 	LeaderThrottledReplicas        []string
 	FollowerThrottledReplicas      []string
 }
 
-// synonym returns the broker key that gives a topic or group key its value, and the value in the topic
-// key's unit. The first synonym that is not null wins, wherever it is set: a log.roll.hours set at run time
-// loses to a log.roll.ms in the file.
-func (s *Server) synonym(scope Scope, k *Key) (name, value string) {
+// inheritedValue returns the broker key that gives a topic or group key its value, and that value in the unit
+// of k. The first synonym that is not null applies, wherever it is set. So log.roll.ms in the file overrides
+// a log.roll.hours that is set at run time.
+func (s *Server) inheritedValue(scope Scope, k *Key) (name, value string) {
 	for _, y := range k.Synonyms {
-		b := s.plainKey(y.Name)
+		b := s.unprefixedKey(y.Name)
 		if b == nil {
 			continue // a group key that is its own synonym
 		}
-		v, ok := scope.raw(b, y.Name)
+		v, ok := scope.textOrDefault(b, y.Name)
 		if !ok {
 			continue
 		}
 		if k.Name == "retention.ms" {
-			return y.Name, retention(b, v, y.Factor)
+			return y.Name, convertRetention(b, v, y.Factor)
 		}
-		return y.Name, scale(b, v, y.Factor)
+		return y.Name, convertUnit(b, v, y.Factor)
 	}
 	return k.Name, k.Default
 }
 
-func scale(k *Key, value string, factor int64) string {
+func convertUnit(k *Key, value string, factor int64) string {
 	if factor == 1 {
 		return k.Canonical(value)
 	}
@@ -69,23 +69,23 @@ func scale(k *Key, value string, factor int64) string {
 	return strconv.FormatInt(n*factor, 10)
 }
 
-// retention is scale for a time of which every negative value means for ever.
-func retention(k *Key, value string, factor int64) string {
+// convertRetention is like convertUnit, but returns -1 for every negative time, since they all mean no limit.
+func convertRetention(k *Key, value string, factor int64) string {
 	if n, _ := schema.ParseInt(Long, value); n < 0 {
 		return "-1"
 	}
-	return scale(k, value, factor)
+	return convertUnit(k, value, factor)
 }
 
-// values are the effective values of a resource's keys.
-type values struct {
+// resourceValues reads the effective values of a topic's, group's or subscription's keys.
+type resourceValues struct {
 	table     []Key
 	overrides map[string]string
 	server    *Server
 	scope     Scope
 }
 
-func (v *values) raw(name string) string {
+func (v *resourceValues) raw(name string) string {
 	k := schema.Find(v.table, name)
 	if k == nil {
 		panic("config: no key " + name)
@@ -93,42 +93,43 @@ func (v *values) raw(name string) string {
 	if o, ok := v.overrides[name]; ok && k.Check(o) == nil {
 		return k.Canonical(o)
 	}
-	_, value := v.server.synonym(v.scope, k)
+	_, value := v.server.inheritedValue(v.scope, k)
 	return value
 }
 
-func (v *values) int(name string) int {
+func (v *resourceValues) int(name string) int {
 	n, _ := strconv.Atoi(v.raw(name))
 	return n
 }
 
-func (v *values) int64(name string) int64 {
+func (v *resourceValues) int64(name string) int64 {
 	n, _ := strconv.ParseInt(v.raw(name), 10, 64)
 	return n
 }
 
-func (v *values) float(name string) float64 {
+func (v *resourceValues) float(name string) float64 {
 	f, _ := schema.ParseFloat(v.raw(name))
 	return f
 }
 
-func (v *values) bool(name string) bool { return v.raw(name) == "true" }
+func (v *resourceValues) bool(name string) bool { return v.raw(name) == "true" }
 
-func (v *values) list(name string) []string { return schema.ParseList(v.raw(name)) }
+func (v *resourceValues) list(name string) []string { return schema.ParseList(v.raw(name)) }
 
-// Topic returns the effective configuration of a topic with these overrides. Overrides that are not valid
-// are passed over, and reported: another release may have written them, and a topic has to work all the
-// same. If such a value decides which records are deleted, the topic keeps them all instead.
+// Topic returns the effective configuration of a topic with these overrides. The configuration is usable even
+// if there is an error. Invalid overrides are skipped and reported, because another release may have written
+// them, and the topic must still work. If such a value decides which records are deleted, the topic keeps all
+// records.
 func (s *Server) Topic(overrides map[string]string, dyn Dynamic) (TopicConfig, error) {
-	var bad []error
+	var problems []error
 	for name, value := range overrides {
 		if k := schema.Find(s.topicTable(), name); k == nil {
-			bad = append(bad, fmt.Errorf("Unknown topic config name: %s", name))
+			problems = append(problems, fmt.Errorf("Unknown topic config name: %s", name))
 		} else if err := k.Check(value); err != nil {
-			bad = append(bad, err)
+			problems = append(problems, err)
 		}
 	}
-	v := &values{s.topicTable(), overrides, s, s.With(dyn)}
+	v := &resourceValues{s.topicTable(), overrides, s, s.With(dyn)}
 	policy := v.list("cleanup.policy")
 	c := TopicConfig{
 		CleanupDelete:             slices.Contains(policy, "delete"),
@@ -172,13 +173,13 @@ func (s *Server) Topic(overrides map[string]string, dyn Dynamic) (TopicConfig, e
 		c.NoDownConversion = !v.bool("message.downconversion.enable")
 	}
 	if err := s.checkDeletionSettings(overrides, dyn); err != nil {
-		bad = append(bad, fmt.Errorf("retention and compaction are off until this is corrected: %w", err))
+		problems = append(problems, fmt.Errorf("retention and compaction are off until this is corrected: %w", err))
 		c.keepAllRecords()
 	} else if c.Tiering.Enabled && c.CleanupCompact {
-		bad = append(bad, errors.New("a tiered topic cannot be compacted; it keeps all records until cleanup.policy is corrected"))
+		problems = append(problems, errors.New("a tiered topic cannot be compacted; it keeps all records until cleanup.policy is corrected"))
 		c.keepAllRecords()
 	} else if c.Tiering.Unavailable {
 		c.keepAllRecords()
 	}
-	return c, errors.Join(bad...)
+	return c, errors.Join(problems...)
 }

@@ -7,13 +7,13 @@ import (
 
 // The special values of retention and of the copy lag.
 const (
-	unlimited   = -1
-	sameAsTotal = -2 // of local.retention.*
-	sameAsLocal = -1 // of remote.copy.lag.*
+	unlimited            = -1
+	sameAsTotalRetention = -2 // of local.retention.*
+	sameAsLocalRetention = -1 // of remote.copy.lag.*
 )
 
-// TopicTiering is a topic's settings for tiered storage, with their special values resolved. A limit of -1 is
-// none.
+// TopicTiering holds a topic's settings for tiered storage, with their special values resolved. A limit of -1
+// means no limit.
 type TopicTiering struct {
 	// Enabled is set if the topic has remote segments or may get them. TopicConfig's retention then bounds both
 	// tiers together.
@@ -28,28 +28,28 @@ type TopicTiering struct {
 }
 
 // localRetention resolves local.retention.ms or .bytes.
-func (v *values) localRetention(unit string) int64 {
-	if local := v.int64("local.retention." + unit); local != sameAsTotal {
+func (v *resourceValues) localRetention(unit string) int64 {
+	if local := v.int64("local.retention." + unit); local != sameAsTotalRetention {
 		return local
 	}
 	return v.int64("retention." + unit)
 }
 
-func (v *values) copyLag(unit string) int64 {
-	if lag := v.int64("remote.copy.lag." + unit); lag != sameAsLocal {
+func (v *resourceValues) copyLag(unit string) int64 {
+	if lag := v.int64("remote.copy.lag." + unit); lag != sameAsLocalRetention {
 		return lag
 	}
 	return v.localRetention(unit)
 }
 
-func (v *values) tiering() TopicTiering {
+func (v *resourceValues) tiering() TopicTiering {
 	t := TopicTiering{Enabled: v.bool(keyRemoteStorage)}
 	if !v.server.Tiers() {
 		t.Unavailable = t.Enabled
 		return t
 	}
 	if value, set := v.overrides[keyRemoteStorage]; set && TopicKey(keyRemoteStorage).Check(value) != nil {
-		t.Enabled = true // Taking it for false would give up the remote segments.
+		t.Enabled = true // Treating the invalid value as false would delete the remote segments.
 	}
 	t.CopyDisabled, t.DeleteOnDisable = v.bool("remote.log.copy.disable"), v.bool("remote.log.delete.on.disable")
 	t.LocalRetentionMs, t.LocalRetentionBytes = v.localRetention("ms"), v.localRetention("bytes")
@@ -58,7 +58,7 @@ func (v *values) tiering() TopicTiering {
 }
 
 // validateTiered applies Apache's rules for a tiered topic.
-func validateTiered(v *values) *Refusal {
+func validateTiered(v *resourceValues) *Refusal {
 	if slices.Contains(v.list("cleanup.policy"), "compact") {
 		return &Refusal{invalidConfig, "Remote log storage is unsupported for the compacted topics"}
 	}

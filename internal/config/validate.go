@@ -12,7 +12,7 @@ import (
 	"github.com/kalda/kalda/internal/config/setting"
 )
 
-// Refusal is an altered configuration that can't be accepted, with the error code and the text of the answer.
+// Refusal says why a change of configs is rejected, with the error code and the message for the response.
 type Refusal struct {
 	Code    int16
 	Message string
@@ -21,7 +21,7 @@ type Refusal struct {
 // Error implements error.
 func (r *Refusal) Error() string { return r.Message }
 
-// ErrorCode is the code, for those who only know that an error may have one.
+// ErrorCode returns the code, for callers that look for this method on any error.
 func (r *Refusal) ErrorCode() int16 { return r.Code }
 
 // The error codes of refusals.
@@ -30,11 +30,11 @@ const (
 	invalidRequest int16 = 42
 )
 
-// Validate checks the configuration that a resource is about to get, as a whole. before is what it has now:
-// values that do not change are not judged again, so that what another release wrote does not block every
-// change.
+// Validate checks the whole configuration that a resource is about to get. before is its current
+// configuration. Values that do not change are not checked again, so that a value that another release wrote
+// does not block every change.
 func (s *Server) Validate(r Resource, name string, before, after map[string]string) *Refusal {
-	if f := checkName(r, name); f != nil {
+	if f := checkResourceName(r, name); f != nil {
 		return f
 	}
 	if s.zooKeeper && r != ResourceTopic && r != ResourceBroker {
@@ -60,7 +60,7 @@ func (s *Server) Validate(r Resource, name string, before, after map[string]stri
 	return &Refusal{invalidRequest, fmt.Sprintf("Unexpected resource type %d", r)}
 }
 
-func checkName(r Resource, name string) *Refusal {
+func checkResourceName(r Resource, name string) *Refusal {
 	switch {
 	case r == ResourceTopic && name == "":
 		return &Refusal{invalidRequest, "Default topic resources are not allowed."}
@@ -86,7 +86,7 @@ func (s *Server) validateTopic(changed []string, before, after map[string]string
 			return &Refusal{invalidConfig, err.Error()}
 		}
 	}
-	v := &values{s.topicTable(), after, s, s.Scope}
+	v := &resourceValues{s.topicTable(), after, s, s.Scope}
 	if lo, hi := v.int64("min.compaction.lag.ms"), v.int64("max.compaction.lag.ms"); lo > hi {
 		return &Refusal{invalidConfig, fmt.Sprintf(
 			"conflict topic config setting min.compaction.lag.ms (%d) > max.compaction.lag.ms (%d)", lo, hi)}
@@ -101,18 +101,18 @@ func (s *Server) validateTopic(changed []string, before, after map[string]string
 }
 
 func (s *Server) validateBroker(name string, changed []string, before, after map[string]string) *Refusal {
-	var fixed, perBroker, unscoped []string
+	var readOnly, perBroker, needListenerPrefix []string
 	for _, key := range changed {
 		k := s.Key(key)
 		if k == nil {
-			continue // custom keys are kept for whoever reads them
+			continue // Custom keys are stored without a check.
 		}
 		_, rest := cutListener(key)
 		switch {
 		case k.Mode == ReadOnly && (rest == "" || isAuthentication(k)):
-			fixed = append(fixed, key)
+			readOnly = append(readOnly, key)
 		case rest == "" && perListenerOnly(k):
-			unscoped = append(unscoped, key)
+			needListenerPrefix = append(needListenerPrefix, key)
 		case name == "" && k.Mode == PerBroker:
 			perBroker = append(perBroker, key)
 		}
@@ -121,8 +121,8 @@ func (s *Server) validateBroker(name string, changed []string, before, after map
 		keys []string
 		text string
 	}{
-		{fixed, "Cannot update these configs dynamically"},
-		{unscoped, "These security configs can be dynamically updated only per-listener using the listener prefix"},
+		{readOnly, "Cannot update these configs dynamically"},
+		{needListenerPrefix, "These security configs can be dynamically updated only per-listener using the listener prefix"},
 		{perBroker, "Cannot update these configs at default cluster level, broker id must be specified"},
 	} {
 		if len(f.keys) > 0 {
@@ -148,16 +148,17 @@ func (s *Server) validateBroker(name string, changed []string, before, after map
 			return &Refusal{invalidRequest, err.Error()}
 		}
 	}
-	return s.validateBrokerWhole(after)
+	return s.validateBrokerRules(after)
 }
 
-// perListenerOnly reports whether a key of TLS stores can only change under a listener's prefix.
+// perListenerOnly reports whether k is a keystore or truststore key, which can be updated only with a
+// listener's prefix.
 func perListenerOnly(k *Key) bool {
 	return strings.HasPrefix(k.Name, "ssl.keystore.") || strings.HasPrefix(k.Name, "ssl.truststore.") ||
 		k.Name == "ssl.key.password"
 }
 
-func (s *Server) validateBrokerWhole(after map[string]string) *Refusal {
+func (s *Server) validateBrokerRules(after map[string]string) *Refusal {
 	scope := s.With(Dynamic{Broker: after})
 	lo := scope.Int64(setting.LogCleanerMinCompactionLagMs)
 	hi := scope.Int64(setting.LogCleanerMaxCompactionLagMs)
@@ -180,7 +181,7 @@ func (s *Server) validateGroup(changed []string, after map[string]string) *Refus
 		if err := k.Check(after[name]); err != nil {
 			return &Refusal{invalidConfig, err.Error()}
 		}
-		if f := s.groupBounds(k, after[name]); f != nil {
+		if f := s.checkGroupValueLimits(k, after[name]); f != nil {
 			return f
 		}
 		if k.Name == "streams.assignor.name" && strings.TrimSpace(after[name]) != "sticky" {
@@ -190,18 +191,19 @@ func (s *Server) validateGroup(changed []string, after map[string]string) *Refus
 			return &Refusal{invalidConfig, k.Name + ": DLQ topic name must not start with '__'"}
 		}
 	}
-	v := &values{groupKeys, after, s, s.Scope}
+	v := &resourceValues{groupKeys, after, s, s.Scope}
 	for _, protocol := range []string{"consumer", "share", "streams"} {
-		session, beat := protocol+".session.timeout.ms", protocol+".heartbeat.interval.ms"
-		if v.int64(session) <= v.int64(beat) {
-			return &Refusal{invalidConfig, session + " must be greater than " + beat}
+		session, heartbeat := protocol+".session.timeout.ms", protocol+".heartbeat.interval.ms"
+		if v.int64(session) <= v.int64(heartbeat) {
+			return &Refusal{invalidConfig, session + " must be greater than " + heartbeat}
 		}
 	}
 	return nil
 }
 
-// groupBounds holds a group's value against the broker's group.<protocol>.min. and .max. keys.
-func (s *Server) groupBounds(k *Key, value string) *Refusal {
+// checkGroupValueLimits checks a group's value against the broker's group.<protocol>.min.* and
+// group.<protocol>.max.* keys.
+func (s *Server) checkGroupValueLimits(k *Key, value string) *Refusal {
 	protocol, rest, _ := strings.Cut(k.Name, ".")
 	if k.Type != Int && k.Type != Long {
 		return nil
@@ -215,7 +217,7 @@ func (s *Server) groupBounds(k *Key, value string) *Refusal {
 		return nil
 	}
 	lo, hi := "group."+protocol+".min."+rest, "group."+protocol+".max."+rest
-	if s.plainKey(lo) == nil || s.plainKey(hi) == nil {
+	if s.unprefixedKey(lo) == nil || s.unprefixedKey(hi) == nil {
 		return nil
 	}
 	if least, most := s.integer(lo), s.integer(hi); n < least || n > most {

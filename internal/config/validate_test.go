@@ -7,9 +7,10 @@ import (
 	"testing"
 )
 
-// otherwise are the golden cases that are somebody else's to answer: existence of topics and brokers,
-// operations and null values (the controller), levels of loggers (the broker), features.
-func otherwise(kind, name, op, key, value string) bool {
+// isDecidedElsewhere reports whether another package decides a golden case. The controller checks that topics
+// and brokers exist, and handles operations, null values and features. The broker checks the levels of
+// loggers.
+func isDecidedElsewhere(kind, name, op, key, value string) bool {
 	switch {
 	case kind == "logger", name == "nope", name == "2", strings.ContainsAny(name, "/"), value == "NULL":
 		return true
@@ -23,9 +24,9 @@ func otherwise(kind, name, op, key, value string) bool {
 	return false
 }
 
-// wordedOtherwise are golden cases with another outcome or text, and why.
-var wordedOtherwise = map[string]string{
-	// There are no thread pools whose size could be doubled at most.
+// differentOutcomes lists the golden cases for which Kalda has a different outcome or message.
+var differentOutcomes = map[string]string{
+	// Apache Kafka lets a thread pool grow to at most twice its size. Kalda has no such limit.
 	"broker 1 set num.io.threads 100":      "OK",
 	"broker - set num.io.threads 100":      "OK",
 	"broker 1 set log.cleaner.threads 100": "OK",
@@ -58,7 +59,7 @@ func TestValidateAsApache(t *testing.T) {
 		spec, want, _ := strings.Cut(strings.TrimSuffix(line, "\n"), " => ")
 		f := append(strings.SplitN(spec, " ", 5), "")
 		kind, name, op, key, value := f[0], f[1], f[2], f[3], f[4]
-		if otherwise(kind, name, op, key, value) {
+		if isDecidedElsewhere(kind, name, op, key, value) {
 			continue
 		}
 		checked++
@@ -83,7 +84,7 @@ func TestValidateAsApache(t *testing.T) {
 			got = map[int16]string{invalidConfig: "INVALID_CONFIG", invalidRequest: "INVALID_REQUEST"}[r.Code] + " " +
 				"" + r.Message
 		}
-		if w, ok := wordedOtherwise[spec]; ok {
+		if w, ok := differentOutcomes[spec]; ok {
 			want = strings.Replace(w, "OK", "OK <nil>", 1)
 		}
 		if got != want {
@@ -95,7 +96,7 @@ func TestValidateAsApache(t *testing.T) {
 	}
 }
 
-func TestValidateJudgesChangesOnly(t *testing.T) {
+func TestValidateChecksOnlyChangedValues(t *testing.T) {
 	s, _, err := Embedded(t.TempDir(), nil)
 	if err != nil {
 		t.Fatal(err)

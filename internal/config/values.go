@@ -13,17 +13,17 @@ import (
 	"github.com/kalda/kalda/internal/format/textfile"
 )
 
-// readValues turns what was written into what is meant: it removes trailing comments and quotes, resolves
-// references to config providers, and chooses among the readings of a path.
+// readValues replaces the text of each known key with its value. It removes trailing comments and quotes,
+// resolves references to config providers, and decides what an ambiguous path means.
 func (l *loader) readValues(entries map[string]textfile.Property) {
 	providers := schema.Providers(maps.Clone(l.values))
-	l.references = map[string]reference{}
-	for _, name := range l.keys() {
+	l.secrets = map[string]secretInfo{}
+	for _, name := range l.keysInFileOrder() {
 		k := l.Key(name)
 		if k == nil {
 			continue
 		}
-		written := l.readWritten(k, name, entries)
+		written := l.readUnresolved(k, name, entries)
 		value, err := providers.Resolve(written)
 		if k.Type == List && strings.HasPrefix(k.Valid, "list") {
 			value = l.withoutDuplicates(name, value)
@@ -33,13 +33,13 @@ func (l *loader) readValues(entries map[string]textfile.Property) {
 		}
 		l.values[name] = value
 		switch {
-		case name == "log.dir" && len(schema.ParseList(l.values["log.dirs"])) > 0: // it is not used
+		case name == "log.dir" && len(schema.ParseList(l.values["log.dirs"])) > 0: // log.dirs overrides it.
 		case k.IsPath():
 			l.readPaths(k, entries[name], written, err)
 		case err == nil:
 		case k.Sensitive():
 			_, err = providers.ResolveSecret(written)
-			l.references[name] = reference{err: err}
+			l.secrets[name] = secretInfo{err: err}
 			l.warn(name, name+": a ${...} in the value was not resolved by config.providers")
 		case k.Check(value) != nil || k.Status == Acts && k.Type == List:
 			l.fail(name, err.Error())
@@ -47,7 +47,7 @@ func (l *loader) readValues(entries map[string]textfile.Property) {
 			l.warn(name, name+": "+err.Error())
 		}
 		if p := entries[name]; k.Type == Password && p.JavaValue() != p.Value {
-			l.references[name] = reference{err: l.references[name].err, latin1: true}
+			l.secrets[name] = secretInfo{err: l.secrets[name].err, latin1: true}
 		}
 	}
 }
@@ -60,13 +60,13 @@ func (l *loader) withoutSecret(k *Key, name, value string) string {
 	return value
 }
 
-// readPaths decides which directories a key names. The entry of an override has no line. An unresolved
-// reference is an error, unless a server has already stored data under that very name.
+// readPaths decides which directories a key names. An entry without a line is an override. An unresolved
+// reference is an error, unless a server has already stored data under that literal name.
 func (l *loader) readPaths(k *Key, entry textfile.Property, written string, unresolved error) {
 	if entry.Value = l.values[k.Name]; entry.Value != written {
 		entry.Alternate = written
 	} else if entry.Line == 0 && unresolved == nil {
-		return // the shell has dealt with quotes and comments
+		return // The shell has already removed quotes and comments.
 	}
 	value, warning, err := k.ChoosePaths(entry, isFormatted)
 	if err == nil && slices.ContainsFunc(schema.ParseList(value), func(dir string) bool {

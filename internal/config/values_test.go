@@ -9,7 +9,7 @@ import (
 	"testing"
 )
 
-const providers = "config.providers=env,file,dir;" +
+const declaredProviders = "config.providers=env,file,dir;" +
 	"config.providers.env.class=org.apache.kafka.common.config.provider.EnvVarConfigProvider;" +
 	"config.providers.file.class=org.apache.kafka.common.config.provider.FileConfigProvider;" +
 	"config.providers.dir.class=org.apache.kafka.common.config.provider.DirectoryConfigProvider;"
@@ -21,28 +21,29 @@ func writeFile(t *testing.T, path, text string) {
 	}
 }
 
-// expect loads a case, and checks the value of its last key ("" for a refusal) and what is said about it.
-func expect(t *testing.T, spec, want, says string) {
+// expectValue loads a case of applyCase, and checks the value of its last key, which is "" after an error.
+// The warnings or the error must contain wantMessage. If that is empty, there must be none.
+func expectValue(t *testing.T, spec, want, wantMessage string) {
 	t.Helper()
 	key, _, _ := strings.Cut(spec[strings.LastIndexByte(spec, ';')+1:], "=")
 	s, warnings, err := parse("f", applyCase(spec), nil)
-	got, said := "", fmt.Sprint(err)
+	got, message := "", fmt.Sprint(err)
 	if err == nil {
-		got, said = s.values[key], strings.Join(warnings, "\n")
+		got, message = s.values[key], strings.Join(warnings, "\n")
 	}
-	if got != want || !strings.Contains(said, says) || says == "" && said != "" {
-		t.Errorf("%s: %q, saying %q; want %q, saying %q", strings.TrimPrefix(spec, providers), got, said, want, says)
+	if got != want || !strings.Contains(message, wantMessage) || wantMessage == "" && message != "" {
+		t.Errorf("%s: %q with message %q; want %q with %q", strings.TrimPrefix(spec, declaredProviders), got, message, want, wantMessage)
 	}
 }
 
 func TestCommentsAndQuotes(t *testing.T) {
-	expect(t, "num.partitions=3  # more", "3", "f:7: num.partitions: ignoring the comment")
-	expect(t, `process.roles="broker,controller"`, "broker,controller", "ignoring the quotes")
-	expect(t, "inter.broker.listener.name=PLAINTEXT#x", "PLAINTEXT", "comment")
-	expect(t, "broker.rack=row #2", "row #2", "part of the value")
-	expect(t, "ssl.key.password='a #b'", "'a #b'", "part of the value")
-	expect(t, "-node.id;node.ID=1", "", "node.ID (line 6) a misspelling")
-	expect(t, "process.roles=broker;node.id=2;listeners=SSL://:1;listener.security.protocol.map=SSL:SSL",
+	expectValue(t, "num.partitions=3  # more", "3", "f:7: num.partitions: ignoring the comment")
+	expectValue(t, `process.roles="broker,controller"`, "broker,controller", "ignoring the quotes")
+	expectValue(t, "inter.broker.listener.name=PLAINTEXT#x", "PLAINTEXT", "comment")
+	expectValue(t, "broker.rack=row #2", "row #2", "part of the value")
+	expectValue(t, "ssl.key.password='a #b'", "'a #b'", "part of the value")
+	expectValue(t, "-node.id;node.ID=1", "", "node.ID (line 6) a misspelling")
+	expectValue(t, "process.roles=broker;node.id=2;listeners=SSL://:1;listener.security.protocol.map=SSL:SSL",
 		"", "CONTROLLER defined in controller.listener.names not found")
 }
 
@@ -52,15 +53,15 @@ func TestProviders(t *testing.T) {
 	t.Setenv("RACK", "r1")
 	writeFile(t, "secrets/rack", "r2")
 	writeFile(t, "values", "rack=${env:RACK}\nn=4")
-	expect(t, providers+"broker.rack=${env:RACK}-${dir:secrets:rack}-${file:values:rack}", "r1-r2-${env:RACK}", "")
-	expect(t, providers+"num.partitions=${file:values:n} # four", "4", "comment")
-	expect(t, providers+"num.partitions=${file:values:m}", "", "values has no key m")
-	expect(t, providers+"log.dirs=${dir:secrets:../values}", "", "a file in it")
-	expect(t, "log.dirs=${env:RACK}", "", "env is not in config.providers")
-	expect(t, providers+"config.providers.env.param.allowlist.pattern=R;log.dirs=${env:RACK}", "", "allowlist.pattern")
-	restricted := providers + "config.providers.dir.param.allowed.paths=" + dir + "/secrets;log.dirs=${dir:" + dir
-	expect(t, restricted+"/secrets:rack}", "r2", "")
-	expect(t, restricted+"/secrets/..:values}", "", "allowed.paths")
+	expectValue(t, declaredProviders+"broker.rack=${env:RACK}-${dir:secrets:rack}-${file:values:rack}", "r1-r2-${env:RACK}", "")
+	expectValue(t, declaredProviders+"num.partitions=${file:values:n} # four", "4", "comment")
+	expectValue(t, declaredProviders+"num.partitions=${file:values:m}", "", "values has no key m")
+	expectValue(t, declaredProviders+"log.dirs=${dir:secrets:../values}", "", "a file in it")
+	expectValue(t, "log.dirs=${env:RACK}", "", "env is not in config.providers")
+	expectValue(t, declaredProviders+"config.providers.env.param.allowlist.pattern=R;log.dirs=${env:RACK}", "", "allowlist.pattern")
+	restricted := declaredProviders + "config.providers.dir.param.allowed.paths=" + dir + "/secrets;log.dirs=${dir:" + dir
+	expectValue(t, restricted+"/secrets:rack}", "r2", "")
+	expectValue(t, restricted+"/secrets/..:values}", "", "allowed.paths")
 }
 
 func TestPathReadings(t *testing.T) {
@@ -87,7 +88,7 @@ func TestPathReadings(t *testing.T) {
 		for dir := range strings.SplitSeq(c.formatted, "|") {
 			writeFile(t, filepath.Join(dir, "meta.properties"), "")
 		}
-		expect(t, providers+"log.dirs="+c.value, c.want, c.says)
+		expectValue(t, declaredProviders+"log.dirs="+c.value, c.want, c.says)
 	}
 }
 
@@ -104,17 +105,17 @@ func TestAddressForms(t *testing.T) {
 
 func TestPoliciesGetAWarning(t *testing.T) {
 	for _, key := range []string{"create.topic.policy.class.name", "alter.config.policy.class.name"} {
-		expect(t, key+"=x.P", "x.P", "no effect")
+		expectValue(t, key+"=x.P", "x.P", "no effect")
 	}
 }
 
 func TestUnusedLogDirIsNotResolved(t *testing.T) {
-	expect(t, "log.dirs=/data;log.dir=${HOME}/logs", "${HOME}/logs", "")
+	expectValue(t, "log.dirs=/data;log.dir=${HOME}/logs", "${HOME}/logs", "")
 }
 
-func TestConnectionCreationRateIsSaidToHaveNoEffect(t *testing.T) {
+func TestConnectionCreationRateGetsAWarning(t *testing.T) {
 	for _, key := range []string{"max.connection.creation.rate", "listener.name.plaintext.max.connection.creation.rate"} {
-		expect(t, key+"=5", "5", "no effect: "+key)
+		expectValue(t, key+"=5", "5", "no effect: "+key)
 		if !(Scope{}).Idle(ResourceBroker, key) {
 			t.Errorf("%s can be set at run time without a warning", key)
 		}

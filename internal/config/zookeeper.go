@@ -25,7 +25,8 @@ type ZooKeeper struct {
 	ControlListener string
 }
 
-// zooKeeperTopicTable returns topicKeys with zooKeeperTopicKeys laid over it.
+// zooKeeperTopicTable returns topicKeys, with the rows of zooKeeperTopicKeys added or in place of their
+// namesakes.
 var zooKeeperTopicTable = sync.OnceValue(func() []Key { return overlay(topicKeys, zooKeeperTopicKeys) })
 
 func overlay(base, changes []Key) []Key {
@@ -34,8 +35,9 @@ func overlay(base, changes []Key) []Key {
 	return slices.CompactFunc(all, func(a, b Key) bool { return a.Name == b.Name })
 }
 
-// zooKeeperIgnored is for whoever adds zookeeper.connect to the KRaft sample, following an older guide.
-const zooKeeperIgnored = "zookeeper.connect has no effect, because process.roles selects KRaft. " +
+// zooKeeperIgnoredMessage is the message for a KRaft configuration that also sets zookeeper.connect, as older
+// guides suggest.
+const zooKeeperIgnoredMessage = "zookeeper.connect has no effect, because process.roles selects KRaft. " +
 	"For ZooKeeper mode, remove process.roles, the controller.* keys and the controller's listener, or start from config/zookeeper/server.properties"
 
 func isZooKeeperMode(values map[string]string) bool {
@@ -43,8 +45,8 @@ func isZooKeeperMode(values map[string]string) bool {
 	return connect && strings.TrimSpace(values["process.roles"]) == ""
 }
 
-// modeKey returns the row that replaces the usual one in this scope's mode, or nil.
-func (s Scope) modeKey(name string) *Key {
+// zooKeeperModeKey returns the key from zooKeeperKeys if the scope is in ZooKeeper mode, or nil.
+func (s Scope) zooKeeperModeKey(name string) *Key {
 	if !s.zooKeeper {
 		return nil
 	}
@@ -52,9 +54,11 @@ func (s Scope) modeKey(name string) *Key {
 }
 
 // Key is BrokerKey for this scope's mode.
-func (s Scope) Key(name string) *Key { return cmp.Or(s.modeKey(name), BrokerKey(name)) }
+func (s Scope) Key(name string) *Key { return cmp.Or(s.zooKeeperModeKey(name), BrokerKey(name)) }
 
-func (s Scope) plainKey(name string) *Key { return cmp.Or(s.modeKey(name), plainKey(name)) }
+func (s Scope) unprefixedKey(name string) *Key {
+	return cmp.Or(s.zooKeeperModeKey(name), unprefixedBrokerKey(name))
+}
 
 func (s Scope) topicTable() []Key {
 	if s.zooKeeper {
@@ -75,7 +79,7 @@ func (s *Server) WithNodeID(id int32) *Server {
 func (s *Server) ZooKeeperSettings() map[string]string {
 	settings := map[string]string{}
 	for key, value := range s.values {
-		// Apache Kafka ignores ZooKeeper's own name of the switch in this file, and goes on verifying.
+		// Apache Kafka ignores this ZooKeeper spelling of the key in server.properties, and still verifies hosts.
 		if strings.HasPrefix(key, "zookeeper.") && key != "zookeeper.ssl.hostnameVerification" {
 			settings[key] = schema.Trim(value)
 		}
@@ -93,15 +97,15 @@ func (s *Server) PasswordEncoder() znode.PasswordEncoder {
 	}
 }
 
-// metadataSteps are the first steps of derive, which depend on where the metadata is kept.
+// metadataSteps returns the first steps of derive, which differ between KRaft and ZooKeeper mode.
 func (l *loader) metadataSteps() []func() {
 	if l.zooKeeper {
-		return []func(){l.zooKeeperMode, l.brokerID, l.protocolVersion, l.legacyKeys}
+		return []func(){l.deriveZooKeeperMode, l.deriveBrokerID, l.deriveProtocolVersion, l.translateLegacyKeys}
 	}
-	return []func(){l.roles, l.quorum}
+	return []func(){l.deriveRoles, l.deriveQuorum}
 }
 
-func (l *loader) zooKeeperMode() {
+func (l *loader) deriveZooKeeperMode() {
 	l.Broker, l.ZooKeeper = true, new(ZooKeeper)
 	if servers, _, _ := strings.Cut(l.String(setting.ZooKeeperConnect), "/"); strings.Trim(servers, ", ") == "" {
 		l.fail("zookeeper.connect", "host:port[,host:port...][/chroot] is expected")
@@ -119,7 +123,7 @@ func (l *loader) zooKeeperMode() {
 	}
 }
 
-func (l *loader) brokerID() {
+func (l *loader) deriveBrokerID() {
 	id, alias, limit := l.Int(setting.BrokerID), l.Int(setting.NodeID), l.Int(setting.ReservedBrokerMaxID)
 	if id == -1 {
 		id = alias
@@ -135,19 +139,19 @@ func (l *loader) brokerID() {
 	l.NodeID = int32(id)
 }
 
-func (l *loader) protocolVersion() {
+func (l *loader) deriveProtocolVersion() {
 	key := setting.InterBrokerProtocolVersion
 	supportedProtocol := regexp.MustCompile(`^(2\.8|3\.[0-9])(-IV[0-9]|(\.[0-9]+)*)$`)
 	version := l.String(key)
 	if !supportedProtocol.MatchString(version) || version == "2.8-IV0" { // 2.8-IV1 sends topic ids.
-		l.fail(key.Name(), "versions 2.8 to 3.9 are supported; raise an older one on Apache's brokers first")
+		l.fail(key.Name(), "only versions 2.8 to 3.9 are supported; raise an older version on the Apache Kafka brokers first")
 		return
 	}
 	l.ZooKeeper.Protocol, _ = strconv.Atoi(version[:1] + version[2:3])
 }
 
-// legacyKeys translates the keys that Kafka 2.8 still reads when their successors are not set.
-func (l *loader) legacyKeys() {
+// translateLegacyKeys translates the keys that Kafka 2.8 still reads when their successors are not set.
+func (l *loader) translateLegacyKeys() {
 	endpoint := func(host string, port int) string {
 		return "PLAINTEXT://" + net.JoinHostPort(schema.NormalizeHost(host), strconv.Itoa(port))
 	}
@@ -171,7 +175,7 @@ func (l *loader) legacyKeys() {
 	}
 }
 
-func (l *loader) controlPlane() {
+func (l *loader) deriveControlListener() {
 	if !l.zooKeeper {
 		return
 	}
@@ -179,11 +183,12 @@ func (l *loader) controlPlane() {
 	name := strings.ToUpper(l.String(key))
 	l.ZooKeeper.ControlListener = cmp.Or(name, l.InterBrokerListener)
 	if name != "" && !slices.ContainsFunc(l.Advertised, func(e Listener) bool { return e.Name == name }) {
-		l.fail(key.Name(), "must be one of the advertised listeners: "+names(l.Advertised))
+		l.fail(key.Name(), "must be one of the advertised listeners: "+joinListenerNames(l.Advertised))
 	}
 }
 
-// applyTimestampDifference lets the older key bound each direction whose own key is not set (KIP-937).
+// applyTimestampDifference applies message.timestamp.difference.max.ms to each direction whose own, newer key
+// is not set (KIP-937).
 func (c *TopicConfig) applyTimestampDifference(ms int64) {
 	for _, bound := range []*int64{&c.TimestampBeforeMaxMs, &c.TimestampAfterMaxMs} {
 		if *bound == math.MaxInt64 {

@@ -62,7 +62,7 @@ func TestZooKeeperMode_Refusals(t *testing.T) {
 func TestZooKeeperConnectInAKRaftFile_PointsToZooKeeperMode(t *testing.T) {
 	const file = "process.roles=broker,controller\nnode.id=1\ncontroller.quorum.voters=1@h:9093\n" +
 		"controller.listener.names=CONTROLLER\nzookeeper.connect=zk1\nlisteners=PLAINTEXT://:9092"
-	if _, _, err := Parse("f", file, nil); err == nil || !strings.HasPrefix(err.Error(), "f:5: "+zooKeeperIgnored) {
+	if _, _, err := Parse("f", file, nil); err == nil || !strings.HasPrefix(err.Error(), "f:5: "+zooKeeperIgnoredMessage) {
 		t.Errorf("the refusal is %v", err)
 	}
 	if _, warnings, err := Parse("f", file+",CONTROLLER://:9093", nil); len(warnings) != 1 ||

@@ -27,8 +27,8 @@ func Parse(environ []string) Variables {
 	return vars
 }
 
-// notASetting matches the variables of Apache's scripts, and those that Kubernetes sets for a service
-// whose name begins like them.
+// notASetting matches the variables that configure Apache's scripts, and those that Kubernetes sets for a
+// service whose name starts with "kafka" or "zookeeper".
 var notASetting = sync.OnceValue(func() *regexp.Regexp {
 	return regexp.MustCompile(
 		`^(KAFKA|ZOO|ZOOKEEPER)_(VERSION|HOME|DEBUG|JMX_.*)$|` +
@@ -56,8 +56,9 @@ func KafkaKey(name string) string {
 	return separators.Replace(strings.ToLower(strings.TrimPrefix(name, "KAFKA_")))
 }
 
-// Pasted returns the entry that a variable gives. The images paste a value into the file, so escapes and
-// continuation lines work in it. A value with plain line breaks would be cut there, and is taken as it is.
+// Pasted returns the property that a variable sets. The images paste the value into the file, so escapes and
+// continuation lines work in it. A value with plain line breaks would be cut at the first one, so it is used
+// literally.
 func Pasted(key, value string) textfile.Property {
 	p := textfile.Property{Key: key, Value: value}
 	if parsed, err := textfile.ParseProperties([]byte("key=" + value)); err == nil && len(parsed) == 1 {
@@ -102,7 +103,7 @@ func (vars Variables) ZooKeeperConfig() string {
 	if given := vars["ZOO_PORT"]; given != "" && !vars.IsServiceLink("ZOO_PORT") {
 		port = given
 	}
-	// The images of ZooKeeper 3.4 had the client port apart from the servers.
+	// The images of ZooKeeper 3.4 set the client port outside the server lines.
 	if servers := vars["ZOO_SERVERS"]; servers != "" && !strings.Contains(servers, ";") &&
 		!strings.Contains(strings.ToLower(vars["ZOO_CFG_EXTRA"]), "clientport") {
 		fmt.Fprintf(&text, "clientPort=%s\n", textfile.Escape(port))

@@ -13,7 +13,7 @@ import (
 	"github.com/kalda/kalda/internal/format/textfile"
 )
 
-// Key.Valid is a small notation, read only when a value is checked:
+// Key.Valid describes the valid values in this notation, which is parsed each time a value is checked:
 //
 //	1..           at least 1
 //	0..1          from 0 to 1
@@ -22,16 +22,17 @@ import (
 //	anycase:a,b   the same, in any case
 //	list          a list without empty elements
 //	list+         the same, with at least one element
-//	list:a,b      a list of a and b; list+:a,b likewise
+//	list:a,b      a list whose elements are a or b; list+:a,b has at least one
 //	nonempty      a string that is not empty
 //	word          a string that cannot contain "#" or quotes
 //	host          a word that is a host name or an address
 //	path          a file or directory, or a list of them; path+ has at least one
 //	replicas      * or a list of partition:broker
-//	reset         where a share group starts
+//	reset         a value of share.auto.offset.reset
 
-// invalid is a value that its key can't have, in the words of Apache's brokers: people search for them.
-func invalid(k *Key, value, reason string) error {
+// invalidValueError returns the error for an invalid value. It has Apache Kafka's wording, because users
+// search for that.
+func invalidValueError(k *Key, value, reason string) error {
 	if strings.HasSuffix(k.Name, "Store.type") { // A store's type and its password are easily swapped.
 		value = Hidden
 	}
@@ -39,7 +40,7 @@ func invalid(k *Key, value, reason string) error {
 		k.HideSecret(value), k.Name, HideSecret(reason))
 }
 
-// Check parses a value and holds it against its row.
+// Check returns an error if a value does not have the key's type or is not among its valid values.
 func (k *Key) Check(value string) error {
 	if err := k.checkPath(value); err != nil {
 		return err
@@ -47,12 +48,12 @@ func (k *Key) Check(value string) error {
 	switch k.Type {
 	case Boolean:
 		if _, ok := ParseBool(value); !ok {
-			return invalid(k, value, "Expected value to be either true or false")
+			return invalidValueError(k, value, "Expected value to be either true or false")
 		}
 	case Int, Short, Long:
 		n, ok := ParseInt(k.Type, value)
 		if !ok {
-			return invalid(k, value, "Not a number of type "+k.Type.String())
+			return invalidValueError(k, value, "Not a number of type "+k.Type.String())
 		}
 		return k.checkRange(strconv.FormatInt(n, 10), func(bound string) int {
 			b, _ := strconv.ParseInt(bound, 10, 64)
@@ -61,7 +62,7 @@ func (k *Key) Check(value string) error {
 	case Double:
 		f, ok := ParseFloat(value)
 		if !ok {
-			return invalid(k, value, "Not a number of type DOUBLE")
+			return invalidValueError(k, value, "Not a number of type DOUBLE")
 		}
 		return k.checkRange(value, func(bound string) int {
 			b, _ := strconv.ParseFloat(bound, 64)
@@ -75,12 +76,12 @@ func (k *Key) Check(value string) error {
 	return nil
 }
 
-// checkRange holds a number against Valid; versus compares the number with a bound.
-func (k *Key) checkRange(value string, versus func(bound string) int) error {
-	spec, also := k.Valid, ""
+// checkRange checks a number against the range in Valid. compareTo compares the number with a bound.
+func (k *Key) checkRange(value string, compareTo func(bound string) int) error {
+	spec, exception := k.Valid, ""
 	if before, after, ok := strings.Cut(spec, "|"); ok {
-		also, spec = before, after
-		if versus(also) == 0 {
+		exception, spec = before, after
+		if compareTo(exception) == 0 {
 			return nil
 		}
 	}
@@ -88,14 +89,14 @@ func (k *Key) checkRange(value string, versus func(bound string) int) error {
 	if !ok {
 		return nil
 	}
-	low, high := lo != "" && versus(lo) < 0, hi != "" && versus(hi) > 0
+	tooLow, tooHigh := lo != "" && compareTo(lo) < 0, hi != "" && compareTo(hi) > 0
 	switch {
-	case (low || high) && also != "":
-		return invalid(k, value, "Value must be between "+lo+" and "+hi+" or equal to "+also)
-	case low:
-		return invalid(k, value, "Value must be at least "+lo)
-	case high:
-		return invalid(k, value, "Value must be no more than "+hi)
+	case (tooLow || tooHigh) && exception != "":
+		return invalidValueError(k, value, "Value must be between "+lo+" and "+hi+" or equal to "+exception)
+	case tooLow:
+		return invalidValueError(k, value, "Value must be at least "+lo)
+	case tooHigh:
+		return invalidValueError(k, value, "Value must be no more than "+hi)
 	}
 	return nil
 }
@@ -104,34 +105,34 @@ func (k *Key) checkString(value string) error {
 	kind, names, _ := strings.Cut(k.Valid, ":")
 	switch kind {
 	case "one":
-		if !oneOf(names, value, false) {
-			return invalid(k, value, "String must be one of: "+strings.ReplaceAll(names, ",", ", "))
+		if !isOneOf(names, value, false) {
+			return invalidValueError(k, value, "String must be one of: "+strings.ReplaceAll(names, ",", ", "))
 		}
 	case "anycase":
-		if !oneOf(names, value, true) {
-			return invalid(k, value,
+		if !isOneOf(names, value, true) {
+			return invalidValueError(k, value,
 				"String must be one of (case insensitive): "+strings.ReplaceAll(names, ",", ", "))
 		}
 	case "nonempty":
 		if value == "" {
-			return invalid(k, value, "String must be non-empty")
+			return invalidValueError(k, value, "String must be non-empty")
 		}
 	case "reset":
-		if _, back := ParseResetDuration(value); value != "latest" && value != "earliest" && !back {
-			return invalid(k, value, "Invalid value `"+value+"` for configuration "+k.Name+". The value must be either 'earliest', 'latest' or of the format 'by_duration:<PnDTnHnMn.nS>'.")
+		if _, isDuration := ParseResetDuration(value); value != "latest" && value != "earliest" && !isDuration {
+			return invalidValueError(k, value, "Invalid value `"+value+"` for configuration "+k.Name+". The value must be either 'earliest', 'latest' or of the format 'by_duration:<PnDTnHnMn.nS>'.")
 		}
 	}
 	return nil
 }
 
 func (k *Key) checkList(values []string) error {
-	kind, names, some := strings.Cut(k.Valid, ":")
+	kind, names, hasNames := strings.Cut(k.Valid, ":")
 	if kind == "replicas" {
 		return k.checkReplicas(values)
 	}
 	if strings.HasSuffix(kind, "+") && len(values) == 0 {
 		valid := "any non-empty value"
-		if some {
+		if hasNames {
 			valid = "[" + strings.ReplaceAll(names, ",", ", ") + "]"
 		}
 		return fmt.Errorf("Configuration '%s' must not be empty. Valid values include: %s",
@@ -141,8 +142,8 @@ func (k *Key) checkList(values []string) error {
 		if v == "" {
 			return fmt.Errorf("Configuration '%s' values must not be empty.", k.Name)
 		}
-		if some && !oneOf(names, v, false) {
-			return invalid(k, v, "String must be one of: "+strings.ReplaceAll(names, ",", ", "))
+		if hasNames && !isOneOf(names, v, false) {
+			return invalidValueError(k, v, "String must be one of: "+strings.ReplaceAll(names, ",", ", "))
 		}
 	}
 	return nil
@@ -154,14 +155,14 @@ func (k *Key) checkReplicas(values []string) error {
 	}
 	for _, v := range values {
 		p, b, ok := strings.Cut(v, ":")
-		if !ok || !digits(p) || !digits(b) {
-			return invalid(k, "["+strings.Join(values, ", ")+"]", k.Name+" must be the literal '*' or a list of replicas in the following format: [partitionId]:[brokerId],[partitionId]:[brokerId],...")
+		if !ok || !isDecimalID(p) || !isDecimalID(b) {
+			return invalidValueError(k, "["+strings.Join(values, ", ")+"]", k.Name+" must be the literal '*' or a list of replicas in the following format: [partitionId]:[brokerId],[partitionId]:[brokerId],...")
 		}
 	}
 	return nil
 }
 
-func digits(s string) bool {
+func isDecimalID(s string) bool {
 	for i := range len(s) {
 		if s[i] < '0' || s[i] > '9' {
 			return false
@@ -170,7 +171,7 @@ func digits(s string) bool {
 	return s != "" && len(s) < 11
 }
 
-func oneOf(names, value string, anyCase bool) bool {
+func isOneOf(names, value string, anyCase bool) bool {
 	for n := range strings.SplitSeq(names, ",") {
 		if n == value || (anyCase && strings.EqualFold(n, value)) {
 			return true
@@ -218,7 +219,7 @@ func ParseFloat(s string) (float64, bool) {
 	return max(-math.MaxFloat64, min(f, math.MaxFloat64)), err == nil || errors.Is(err, strconv.ErrRange)
 }
 
-// ParseList splits at commas and takes the spaces around them away. No text is no elements.
+// ParseList splits a list at its commas and trims the elements. A blank text is an empty list.
 func ParseList(s string) []string {
 	if strings.TrimFunc(s, isJavaSpace) == "" {
 		return nil
@@ -241,7 +242,7 @@ func Distinct(list []string) []string {
 	})
 }
 
-// Canonical is a valid value as DescribeConfigs shows it.
+// Canonical returns a valid value in the form in which DescribeConfigs shows it.
 func (k *Key) Canonical(value string) string {
 	switch k.Type {
 	case Boolean:
@@ -282,8 +283,8 @@ func (t Type) String() string {
 	return [...]string{"", "BOOLEAN", "STRING", "INT", "SHORT", "LONG", "DOUBLE", "LIST", "CLASS", "PASSWORD"}[t]
 }
 
-// ParseResetDuration reads by_duration: and an ISO 8601 duration of days and smaller units that is not
-// negative.
+// ParseResetDuration parses "by_duration:" followed by a non-negative ISO 8601 duration whose largest unit is
+// days.
 func ParseResetDuration(s string) (time.Duration, bool) {
 	s, ok := strings.CutPrefix(s, "by_duration:P")
 	if !ok || s == "" {
@@ -302,7 +303,7 @@ func ParseResetDuration(s string) (time.Duration, bool) {
 			if at < 0 || err != nil || c != 'S' && strings.Contains(number, ".") {
 				return 0, false
 			}
-			seconds += n * secondsOf[c]
+			seconds += n * secondsPerUnit[c]
 			units, number = units[at+1:], ""
 		}
 	}
@@ -315,7 +316,7 @@ func ParseResetDuration(s string) (time.Duration, bool) {
 	return time.Duration(seconds * float64(time.Second)), true
 }
 
-var secondsOf = map[byte]float64{'D': 86400, 'H': 3600, 'M': 60, 'S': 1}
+var secondsPerUnit = map[byte]float64{'D': 86400, 'H': 3600, 'M': 60, 'S': 1}
 
 // isJavaSpace reports whether Java's String.trim removes a character.
 func isJavaSpace(r rune) bool { return r <= ' ' }

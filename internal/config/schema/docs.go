@@ -19,9 +19,9 @@ func (k *Key) DefaultCell() string {
 
 // RangeCell renders the key's range for a table of the manual.
 func (k *Key) RangeCell() string {
-	kind, names, some := strings.Cut(k.Valid, ":")
+	kind, names, hasNames := strings.Cut(k.Valid, ":")
 	switch {
-	case some:
+	case hasNames:
 		return strings.ReplaceAll(names, ",", ", ")
 	case kind == "list" || kind == "nonempty" || kind == "word" || kind == "host" || kind == "path" ||
 		kind == "":
@@ -33,30 +33,30 @@ func (k *Key) RangeCell() string {
 	case kind == "reset":
 		return "latest, earliest, by_duration:PnDTnHnMn.nS"
 	}
-	also, spec, either := strings.Cut(kind, "|")
-	if !either {
-		also, spec = "", kind
+	exception, spec, hasException := strings.Cut(kind, "|")
+	if !hasException {
+		exception, spec = "", kind
 	} else {
-		also += " or "
+		exception += " or "
 	}
 	lo, hi, _ := strings.Cut(spec, "..")
 	if hi == "" {
-		return also + "≥ " + lo
+		return exception + "≥ " + lo
 	}
-	return also + lo + " … " + hi
+	return exception + lo + " … " + hi
 }
 
-// ChangeCell renders the key's mode for a table of the manual.
-func (k *Key) ChangeCell() string {
+// ModeCell renders the key's mode for a table of the manual.
+func (k *Key) ModeCell() string {
 	switch k.Mode {
 	case PerBroker:
-		return "broker"
+		return "per broker"
 	case ClusterWide:
-		return "cluster"
+		return "cluster-wide"
 	case DynamicOnly:
-		return "only so"
+		return "dynamic only"
 	}
-	return "-"
+	return "no"
 }
 
 // SynonymCell renders the key's synonyms for a table of the manual.
@@ -68,16 +68,16 @@ func (k *Key) SynonymCell() string {
 	return strings.Join(names, ", ")
 }
 
-// ActCell renders the key's status for a table of the manual.
-func (k *Key) ActCell() string {
+// StatusCell renders the key's status for a table of the manual.
+func (k *Key) StatusCell() string {
 	switch k.Status {
-	case Later:
-		return "later"
-	case Nothing:
-		return "none"
+	case Unimplemented:
+		return "not yet"
+	case Inapplicable:
+		return "not applicable"
 	}
-	if k.Bound {
-		return "at the start"
+	if k.StartupOnly {
+		return "at startup"
 	}
 	return "yes"
 }

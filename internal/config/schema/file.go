@@ -33,9 +33,9 @@ func ReadUpTo(path string, limit int) ([]byte, error) {
 	return data, err
 }
 
-// Clean removes a trailing comment and enclosing quotes from a value that can contain neither. Java takes
-// both for part of the value, so there is a warning. Free text stays as it is, with a warning if it seems
-// to end in a comment. Paths are left to ChoosePaths.
+// Clean removes a trailing comment and enclosing quotes from a value that can contain neither. It returns a
+// warning if it does, because Java treats both as part of the value. Free text is not changed, but gets a
+// warning if it seems to end in a comment. Paths are left to ChoosePaths.
 func (k *Key) Clean(value string) (cleaned, warning string) {
 	if k.IsPath() {
 		return value, ""
@@ -67,8 +67,9 @@ func (k *Key) isFreeText() bool {
 }
 
 // ChoosePaths decides which paths a setting names. A value with a trailing comment, quotes or non-ASCII
-// characters has several readings, and a server may have stored data under any of them. The result is the
-// most natural reading that includes every path with data; if there is none, that is an error.
+// characters can be interpreted in several ways, called readings, and a server may have stored data under any
+// of them. ChoosePaths returns the most natural reading that includes every path that holds data, or an error
+// if no reading does.
 func (k *Key) ChoosePaths(
 	p textfile.Property, holdsData func(path string) bool,
 ) (value, warning string, err error) {
@@ -76,27 +77,27 @@ func (k *Key) ChoosePaths(
 	if len(readings) == 1 {
 		return strings.Join(readings[0], ","), "", nil
 	}
-	var used []string
+	var withData []string
 	for _, path := range slices.Concat(readings...) {
-		if path != "" && !includesFile(used, path) && holdsData(path) {
-			used = append(used, path)
+		if path != "" && !includesFile(withData, path) && holdsData(path) {
+			withData = append(withData, path)
 		}
 	}
-	const ambiguous = " has more than one reading (comment, quotes, encoding or provider)"
+	const ambiguous = " is ambiguous because of a comment, quotes, its encoding or a config provider"
 	for _, paths := range readings {
-		if slices.ContainsFunc(used, func(path string) bool { return !includesFile(paths, path) }) {
+		if slices.ContainsFunc(withData, func(path string) bool { return !includesFile(paths, path) }) {
 			continue
 		}
 		value = strings.Join(paths, ",")
 		warning = fmt.Sprintf("%s%s; using %q", k.Name, ambiguous, value)
-		if len(used) > 0 {
+		if len(withData) > 0 {
 			warning += ", which holds data"
 		}
-		return value, warning + ". Apache's software reads the same from " + k.Name + "=" + textfile.Escape(value),
+		return value, warning + ". To make Apache's software use the same path, write " + k.Name + "=" + textfile.Escape(value),
 			nil
 	}
-	return "", "", fmt.Errorf("%s%s, and each of %q holds data; move the one that is not wanted away",
-		k.Name, ambiguous, used)
+	return "", "", fmt.Errorf("%s%s, and each of %q holds data; move away the directory that should not be used",
+		k.Name, ambiguous, withData)
 }
 
 // pathReadings returns the distinct readings of a value, the most natural one first.
@@ -144,8 +145,8 @@ func SameFile(a, b string) bool {
 	return errA == nil && errB == nil && os.SameFile(x, y)
 }
 
-// NormalizeHost rewrites the address forms that Java accepts and Go does not: IPv6 in brackets, and IPv4
-// with leading zeros (decimal all the same) or fewer than four parts, as in "127.1" and "0".
+// NormalizeHost rewrites the address forms that Java accepts and Go does not: IPv6 in brackets, and IPv4 with
+// leading zeros, which are still decimal, or with fewer than four parts, as in "127.1" and "0".
 func NormalizeHost(host string) string {
 	if strings.HasPrefix(host, "[") && strings.HasSuffix(host, "]") && len(host) > 2 {
 		return host[1 : len(host)-1]

@@ -6,8 +6,8 @@ import (
 	"github.com/kalda/kalda/internal/format/textfile"
 )
 
-// JVMFlags returns the flags that Java would get from a script that passes the given variables, together
-// with those of the variables that Java reads by itself. Later flags win.
+// JVMFlags returns the flags that Java would get from a script that passes the given variables, together with
+// those of the variables that Java reads by itself. A later flag overrides an earlier one.
 func JVMFlags(getenv func(string) string, variables ...string) string {
 	flags := []string{unquoteFlags(getenv("JAVA_TOOL_OPTIONS")), unquoteFlags(getenv("JDK_JAVA_OPTIONS"))}
 	for _, name := range variables {
@@ -16,8 +16,8 @@ func JVMFlags(getenv func(string) string, variables ...string) string {
 	return strings.TrimSpace(strings.Join(append(flags, unquoteFlags(getenv("_JAVA_OPTIONS"))), " "))
 }
 
-// unquoteFlags removes the quotes that group nothing. Java interprets quotes in the variables that it reads
-// by itself, but gets those in a script's variables as part of the flag.
+// unquoteFlags removes the quotes that are not needed to keep a flag together. Java interprets quotes in the
+// variables that it reads by itself, whereas quotes in a script's variables reach it as part of the flag.
 func unquoteFlags(flags string) string {
 	words := textfile.SplitWords(flags)
 	for i, word := range words {

@@ -1,5 +1,5 @@
-// Package schema describes configuration keys, and reads their values as Java does. Kafka's key tables
-// (package config) and ZooKeeper's (package zoocfg) are both written in its terms.
+// Package schema describes configuration keys, and parses their values as Java does. The key tables of Kafka
+// (package config) and of ZooKeeper (package zoocfg) both use its types.
 package schema
 
 import (
@@ -23,42 +23,42 @@ const (
 	Password Type = 9
 )
 
-// Mode is how a broker key may change.
+// Mode says whether and how a broker key can be changed while the broker runs.
 type Mode int8
 
-// The modes of change.
+// The update modes.
 const (
 	ReadOnly    Mode = iota // only by a restart
 	PerBroker               // at run time, for one broker
 	ClusterWide             // at run time, for one broker or for all
-	DynamicOnly             // only at run time: has no place in server.properties
+	DynamicOnly             // only at run time; ignored in server.properties
 )
 
-// Status is what a key does in this release.
+// Status says whether a key has an effect in this release.
 type Status int8
 
-// The states of a key.
+// The statuses of a key. Setting a key without effect to anything but its default causes a warning.
 const (
-	Acts    Status = iota // does what Doc says
-	Later                 // known and validated; setting it has no effect yet, which is warned about
-	Nothing               // tunes what this implementation does not have; warned about when set
+	Implemented   Status = iota // does what Doc says
+	Unimplemented               // validated, but has no effect yet
+	Inapplicable                // tunes something that Kalda does not have, such as a Java thread pool
 )
 
-// Key is one row of the table.
+// Key describes one configuration key. A key table is a slice of them, sorted by name.
 type Key struct {
-	Name     string
-	Type     Type
-	Default  string // Null and Required are not values
-	Valid    string // see check.go for the notation
-	Mode     Mode
-	Status   Status
-	Bound    bool      // may be set at run time, and is read at the start only
-	Internal bool      // not shown by DescribeConfigs unless set
-	Synonyms []Synonym // of a topic key: the broker keys it defaults to, by precedence
-	Doc      string
+	Name        string
+	Type        Type
+	Default     string // a value, or the marker Null or Required
+	Valid       string // see check.go for the notation
+	Mode        Mode
+	Status      Status
+	StartupOnly bool      // A dynamic update is accepted, but only the value at startup is used.
+	Internal    bool      // DescribeConfigs shows the key only if it is set.
+	Synonyms    []Synonym // the broker keys that give a topic or group key its default, by precedence
+	Doc         string
 }
 
-// Markers that stand in Default for the absence of a value.
+// Markers in Key.Default for a key that has no default value.
 const (
 	Null     = "\x00null"
 	Required = "\x00required"
@@ -70,7 +70,7 @@ type Synonym = struct {
 	Factor int64
 }
 
-// Sensitive reports whether values of the key are kept secret: passwords, and whatever is not known.
+// Sensitive reports whether the key's values are kept secret. That holds for passwords and unknown keys.
 func (k *Key) Sensitive() bool { return k.Type == Password || k.Type == 0 }
 
 // Find looks a name up in a table that is sorted by name.
@@ -82,13 +82,13 @@ func Find(table []Key, name string) *Key {
 	return nil
 }
 
-// Nearest returns the key of the tables that a misspelt name most likely means, or "".
+// Nearest returns the key in the tables that a misspelt name most likely means, or "".
 func Nearest(name string, tables []*[]Key) string {
 	best, bestDist := "", len(name)/4+2 // a quarter of the name may be wrong
 	for _, t := range tables {
 		for i := range *t {
 			known := (*t)[i].Name
-			if d := distance(strings.ToLower(name), strings.ToLower(known), bestDist); d < bestDist {
+			if d := editDistance(strings.ToLower(name), strings.ToLower(known), bestDist); d < bestDist {
 				best, bestDist = known, d
 			}
 		}
@@ -96,8 +96,8 @@ func Nearest(name string, tables []*[]Key) string {
 	return best
 }
 
-// distance is the edit distance of two names, or anything from limit up once it can't be less.
-func distance(a, b string, limit int) int {
+// editDistance returns the edit distance of two names. It may return limit in place of any larger distance.
+func editDistance(a, b string, limit int) int {
 	if len(a)-len(b) >= limit || len(b)-len(a) >= limit {
 		return limit
 	}

@@ -15,7 +15,7 @@ import (
 	"github.com/kalda/kalda/internal/format/textfile"
 )
 
-// Providers resolves ${provider:[path:]key} references in values (KIP-297, KIP-421). It is the whole
+// Providers resolves ${provider:[path:]key} references in values (KIP-297, KIP-421). The map holds the whole
 // configuration, in which config.providers and config.providers.NAME.* declare the providers.
 type Providers map[string]string
 
@@ -28,15 +28,15 @@ func (p Providers) Resolve(value string) (string, error) {
 // ResolveSecret is Resolve for a value that may hold "${...}" by chance, which an error must not quote. It
 // reports only references to a declared provider, to one with a customary name, or to an absolute path.
 func (p Providers) ResolveSecret(value string) (string, error) {
-	names := append(ParseList(p.word("config.providers")), "env", "file", "dir", "directory")
+	names := append(ParseList(p.nameSetting("config.providers")), "env", "file", "dir", "directory")
 	return p.resolve(value, func(reference string) bool {
 		name, rest, qualified := strings.Cut(reference, ":")
-		return qualified && !strings.ContainsAny(rest, `"=`) && // a missing "}" takes in the next option
+		return qualified && !strings.ContainsAny(rest, `"=`) && // Without its "}", it includes the next option.
 			(slices.Contains(names, name) || p["config.providers."+name+".class"] != "" || filepath.IsAbs(rest))
 	})
 }
 
-func (p Providers) resolve(value string, reported func(reference string) bool) (string, error) {
+func (p Providers) resolve(value string, shouldReport func(reference string) bool) (string, error) {
 	var out strings.Builder
 	var firstErr error
 	for {
@@ -49,7 +49,7 @@ func (p Providers) resolve(value string, reported func(reference string) bool) (
 		if err != nil {
 			text = "${" + reference + "}"
 		}
-		if err != nil && reported(reference) {
+		if err != nil && shouldReport(reference) {
 			firstErr = cmp.Or(firstErr, fmt.Errorf("cannot resolve %s: %w", text, err))
 		}
 		out.WriteString(before + text)
@@ -57,8 +57,8 @@ func (p Providers) resolve(value string, reported func(reference string) bool) (
 	}
 }
 
-// word returns a setting that is a name or a list of names, without a trailing comment.
-func (p Providers) word(key string) string {
+// nameSetting returns a setting that is a name or a list of names, without quotes or a trailing comment.
+func (p Providers) nameSetting(key string) string {
 	value, _ := (&Key{Type: Class}).Clean(p[key])
 	return value
 }
@@ -69,11 +69,11 @@ func (p Providers) lookup(reference string) (string, error) {
 	if !hasPath {
 		path, key = "", rest
 	}
-	if !slices.Contains(ParseList(p.word("config.providers")), name) {
+	if !slices.Contains(ParseList(p.nameSetting("config.providers")), name) {
 		return "", fmt.Errorf("%s is not in config.providers", name)
 	}
 	prefix := "config.providers." + name
-	class, allowed := p.word(prefix+".class"), ParseList(p[prefix+".param.allowed.paths"])
+	class, allowed := p.nameSetting(prefix+".class"), ParseList(p[prefix+".param.allowed.paths"])
 	switch class {
 	case "org.apache.kafka.common.config.provider.EnvVarConfigProvider", "io.strimzi.kafka.EnvVarConfigProvider":
 		pattern, restricted := p[prefix+".param.allowlist.pattern"]
@@ -85,7 +85,7 @@ func (p Providers) lookup(reference string) (string, error) {
 		return fromProperties(path, key, allowed)
 	case "org.apache.kafka.common.config.provider.DirectoryConfigProvider":
 		if path == "" || key != filepath.Base(key) {
-			return "", errors.New("a directory and the name of a file in it are expected")
+			return "", errors.New("the reference must name a directory and a file in it, as in ${provider:directory:file}")
 		}
 		data, err := readAllowed(filepath.Join(path, key), allowed)
 		if err == nil && (!utf8.Valid(data) || bytes.HasPrefix(data, []byte("\ufeff"))) {
@@ -93,7 +93,7 @@ func (p Providers) lookup(reference string) (string, error) {
 		}
 		return string(data), err
 	}
-	return "", fmt.Errorf("%s.class=%s is not Apache's EnvVar, File or DirectoryConfigProvider", prefix, class)
+	return "", fmt.Errorf("%s.class=%s is not supported; use Apache Kafka's EnvVarConfigProvider, FileConfigProvider or DirectoryConfigProvider", prefix, class)
 }
 
 func fromEnvironment(name, pattern string) (string, error) {

@@ -9,10 +9,10 @@ import (
 	"github.com/kalda/kalda/internal/format/textfile"
 )
 
-// Hidden stands in a value or a message for a secret.
+// Hidden replaces a secret in a value or a message.
 const Hidden = "[hidden]"
 
-// secretForms matches the start of a text that is a secret under whatever key it stands.
+// secretForms matches the start of a text that is a secret, whichever key it is set under.
 var secretForms = lazyRegexp(strings.Join([]string{
 	`-*BEGIN [A-Z0-9 ]*PRIVATE KEY`,
 	// Base64 of a private key or a PKCS12 store, of a PEM file, or of a JKS store.
@@ -35,7 +35,8 @@ var keyMaterialLine = lazyRegexp(`^[#!\s]*[A-Za-z0-9+/]{20,}=*[\s\\]*$`)
 // IsKeyMaterial reports whether a line of a file looks like one from the middle of a private key.
 func IsKeyMaterial(line string) bool { return keyMaterialLine().MatchString(line) }
 
-// HideSecret cuts a text where a secret starts that can be told by its form, such as a private key.
+// HideSecret replaces the rest of a text with Hidden, from the first secret that is recognizable by its form,
+// such as a private key.
 func HideSecret(text string) string {
 	const shortestForm = len("password=")
 	if len(text) < shortestForm {
@@ -47,8 +48,8 @@ func HideSecret(text string) string {
 	return text
 }
 
-// HideSecret is the function of that name for a value of this key. The value of a password is not changed,
-// because nothing shows it. A URL keeps its password only under a key for URLs.
+// HideSecret hides the recognizable secrets in a value of this key. It leaves the value of a password key
+// alone, because that is never shown. The password in a URL is kept only under a key that ends in ".url".
 func (k *Key) HideSecret(value string) string {
 	if k.Type == Password {
 		return value
@@ -64,10 +65,9 @@ func (k *Key) HideSecret(value string) string {
 	return HideSecret(value)
 }
 
-// RemoveSecret returns a value without the secret that was put into it by mistake, and then also a warning.
-// The secret is removed where the configuration is read, so that no later message has to take care. A path
-// that exists stays as it is, since a server may have stored data under that name. Check refuses one that
-// was cut.
+// RemoveSecret removes a secret that was put into a value by mistake, and returns a warning if it did. Doing
+// so while the configuration is read means that no later message can leak the secret. A path that exists is
+// not changed, since a server may have stored data under that name. Check rejects a path that was changed.
 func (f SecretFilter) RemoveSecret(k *Key, value string) (cleaned, warning string) {
 	existsWithSecret := func(path string) bool {
 		_, err := os.Stat(path)
@@ -87,7 +87,7 @@ func (f SecretFilter) removeSecret(k *Key, value string) (cleaned, warning strin
 	}
 	if end, joined := f.findJoinedSecret(value); joined != nil {
 		return k.HideSecret(value[:end]) + Hidden,
-			fmt.Sprintf("the value of %s runs on into %s, which needs a line of its own", k.Name, joined.Name)
+			fmt.Sprintf("the value of %s includes a setting of %s, which needs a line of its own", k.Name, joined.Name)
 	}
 	if cleaned = k.HideSecret(value); cleaned != value {
 		warning = "the value of " + k.Name + " holds a private key, a password or a token, which is neither used nor shown; it belongs under another key"
@@ -109,10 +109,11 @@ func (f SecretFilter) findJoinedSecret(value string) (end int, joined *Key) {
 	return 0, nil
 }
 
-// checkPath refuses a path from which RemoveSecret has cut something, so that no directory gets that name.
+// checkPath rejects a path from which RemoveSecret has removed something, so that no directory gets that
+// name.
 func (k *Key) checkPath(value string) error {
 	if k.IsPath() && strings.Contains(value, Hidden) {
-		return invalid(k, value, "The path holds a secret, or runs on into a secret key")
+		return invalidValueError(k, value, "The path contains a secret, or the setting of a secret key")
 	}
 	return nil
 }

@@ -8,11 +8,11 @@ import (
 	"github.com/kalda/kalda/internal/format/textfile"
 )
 
-// SecretFilter finds the secrets that a typing mistake has put where messages would quote them: into a key,
-// after a wrong separator or a missing backslash, or into the value of another key.
+// SecretFilter finds secrets that a typing mistake has put where messages would quote them. A wrong separator
+// or a missing backslash can make a secret part of a key's name, or of another key's value.
 type SecretFilter struct {
-	Lookup  func(name string) *Key   // nil for a key that nothing reads
-	Suggest func(name string) string // the key that a misspelt name means, or ""
+	Lookup  func(name string) *Key   // returns nil for an unknown key
+	Suggest func(name string) string // returns the key that a misspelt name means, or ""
 }
 
 func lazyRegexp(expr string) func() *regexp.Regexp {
@@ -43,8 +43,8 @@ func CutAfterSecretName(line string) (start string, found bool) {
 	return line[:at[1]], true
 }
 
-// Apply returns the entries without misplaced secrets, and a warning for each one that it removed or changed.
-// It removes only entries that nothing reads.
+// Apply returns the entries without misplaced secrets, and a warning for each entry that it removed or
+// changed. It removes only entries with unknown keys.
 func (f SecretFilter) Apply(path string, entries []textfile.Property) ([]textfile.Property, []string) {
 	var kept []textfile.Property
 	var warnings []string
@@ -56,7 +56,7 @@ func (f SecretFilter) Apply(path string, entries []textfile.Property) ([]textfil
 				p.Alternate = ""
 			}
 		} else if f.mayHoldSecret(p, afterSecret) {
-			reason = f.explain(p.Key, afterSecret)
+			reason = f.unknownKeyWarning(p.Key, afterSecret)
 		}
 		if k != nil || reason == "" {
 			kept = append(kept, p)
@@ -73,21 +73,21 @@ func (f SecretFilter) Apply(path string, entries []textfile.Property) ([]textfil
 // mayHoldSecret reports whether the name of an unknown key is unsafe to show.
 func (f SecretFilter) mayHoldSecret(p textfile.Property, afterSecret bool) bool {
 	const shortestKeyMaterial = 32
-	bare := strings.Trim(p.Value, "= ") == "" // base64 may end in "="
+	hasNoValue := strings.Trim(p.Value, "= ") == "" // base64 may end in "="
 	if name := secretKeyName().FindString(p.Key); name != "" && strings.Contains(name, ".") {
-		return name != p.Key && (bare || !dottedWords().MatchString(p.Key))
+		return name != p.Key && (hasNoValue || !dottedWords().MatchString(p.Key))
 	} else if name != "" {
 		return true // a JAAS option, or a password that begins with such a word
 	}
 	if k := f.Lookup(f.Suggest(p.Key)); k != nil {
-		return bare && k.Type == Password
+		return hasNoValue && k.Type == Password
 	}
 	switch {
 	case !keyName().MatchString(p.Key) || HideSecret(p.Key) != p.Key:
 		return true
 	case strings.ContainsAny(p.Key, "0123456789") && !dottedPrefix().MatchString(p.Key):
 		return true // a password with a separator in it
-	case bare:
+	case hasNoValue:
 		return afterSecret || !dottedWords().MatchString(p.Key)
 	case afterSecret:
 		return !dottedKeyName().MatchString(p.Key)
@@ -95,8 +95,9 @@ func (f SecretFilter) mayHoldSecret(p textfile.Property, afterSecret bool) bool 
 	return len(p.Key) >= shortestKeyMaterial && !strings.ContainsAny(p.Key, "._-")
 }
 
-// explain describes an unknown key with nothing but the names of known ones.
-func (f SecretFilter) explain(name string, afterSecret bool) string {
+// unknownKeyWarning returns the warning for an unknown key that may hold a secret. It quotes only known key
+// names.
+func (f SecretFilter) unknownKeyWarning(name string, afterSecret bool) string {
 	const unknown = "unknown key, not shown because it may hold a secret; no effect. "
 	if prefix := secretKeyName().FindString(name); prefix != "" {
 		name = prefix
@@ -105,7 +106,7 @@ func (f SecretFilter) explain(name string, afterSecret bool) string {
 	case meant != "":
 		return unknown + "Did you mean " + meant + "=...?"
 	case afterSecret:
-		return unknown + "If it continues the line before, end that line with a backslash and no space"
+		return unknown + "If it continues the previous line, end that line with a backslash and no space"
 	}
-	return unknown + "Is a = missing?"
+	return unknown + "Is the = between key and value missing?"
 }

@@ -19,7 +19,7 @@ import (
 
 // failMissing reports a required key, and points at an unknown one that may be its misspelling.
 func (l *loader) failMissing(key string) {
-	for _, name := range l.keys() {
+	for _, name := range l.keysInFileOrder() {
 		if Lookup(name) == nil && schema.Nearest(name, tables[:]) == key {
 			l.fail(name, "%s is not set; is %s a misspelling of it?", key, name)
 			return
@@ -62,7 +62,7 @@ func (l *loader) deriveTimeouts() {
 // deriveMembers reads the ensemble from zoo.cfg, or from dynamicConfigFile.
 func (l *loader) deriveMembers() {
 	var list []textfile.Property
-	for _, name := range l.keys() {
+	for _, name := range l.keysInFileOrder() {
 		if isMemberKey(name) {
 			list = append(list, textfile.Property{Key: name, Value: l.values[name], Line: l.entries[name].Line})
 		}
@@ -126,7 +126,7 @@ func (l *loader) deriveMode() {
 	l.Standalone = len(l.Servers) == 0 || voters == 1 && l.Bool(zksetting.StandaloneEnabled)
 	switch {
 	case l.Standalone && len(l.Servers) > 1:
-		l.fail("standaloneEnabled", "with one voter only, observers need standaloneEnabled=false")
+		l.fail("standaloneEnabled", "an ensemble with observers and only one voter needs standaloneEnabled=false")
 	case l.Standalone && !l.Bool(zksetting.StandaloneEnabled):
 		l.warn("standaloneEnabled", "standaloneEnabled=false has no effect without server lines")
 	case l.Standalone:
@@ -165,8 +165,8 @@ func (l *loader) deriveIdentity() {
 	}
 }
 
-// checkFormerMember looks for a member's data under a standalone configuration. The server's writes would get
-// zxids that the ensemble uses too, so no leader could tell that its history differs.
+// checkFormerMember detects the data of an ensemble's member under a standalone configuration. The server's
+// writes would get zxids that the ensemble uses too, so no leader could tell that its history differs.
 func (l *loader) checkFormerMember() {
 	epochFile := filepath.Join(l.DataDir, "version-2", "currentEpoch")
 	if _, err := os.Stat(epochFile); err != nil {
@@ -181,7 +181,8 @@ func (l *loader) checkFormerMember() {
 		"otherwise remove acceptedEpoch and currentEpoch from %s", filepath.Dir(epochFile))
 }
 
-// checkWildcards warns of an address that works only as long as each server keeps its own list.
+// checkWildcards warns about a wildcard address in a server line. It works only as long as each server has
+// its own copy of the lines, which reconfiguration ends.
 func (l *loader) checkWildcards() {
 	if l.Standalone || !l.Bool(zksetting.ReconfigEnabled) {
 		return
@@ -194,8 +195,8 @@ func (l *loader) checkWildcards() {
 	}
 }
 
-// checkSessionPrefixes warns of servers that can give out the same session id, which begins with the low
-// byte of the server's id.
+// checkSessionPrefixes warns about servers that can issue the same session id. A session id starts with the
+// low byte of the server's id.
 func (l *loader) checkSessionPrefixes() {
 	byPrefix := map[uint8]int64{}
 	for _, s := range l.Servers {
@@ -207,14 +208,15 @@ func (l *loader) checkSessionPrefixes() {
 	}
 }
 
-// checkUnsupportedModes reports the keys without which an existing ensemble would be less available.
+// checkUnsupportedModes reports the unsupported keys on which the availability of an existing ensemble
+// depends.
 func (l *loader) checkUnsupportedModes() {
 	voters := l.countVoters()
 	if key := zksetting.OraclePath; l.Text(key) != "" && voters == 2 {
 		l.fail(key.Name(), "%s is not supported, so the loss of either voter would stop writes; add a third voter, or remove the key to accept that", key)
 	}
 	if key := zksetting.ObserverMasterPort; l.Int(key) > 0 && !l.Observer && voters < len(l.Servers) {
-		l.warn(key.Name(), "%s stays closed: Apache's observers that have this key cannot use this server; remove it from their files, or replace them first", key)
+		l.warn(key.Name(), "%s is not supported, so the port stays closed, and Apache ZooKeeper observers that set this key cannot connect to this server; remove the key from their files, or replace them first", key)
 	}
 }
 
@@ -250,20 +252,20 @@ func (l *loader) deriveClientAddr() {
 
 // listenAddr combines a port's key and its address key with the address in this server's line.
 // If only one of them names a host, that host is bound.
-func (l *loader) listenAddr(key zksetting.Int, hostKey zksetting.String, id int64, inLine string) string {
+func (l *loader) listenAddr(key zksetting.Int, hostKey zksetting.String, id int64, lineAddr string) string {
 	host, port := l.Text(hostKey), strconv.Itoa(l.Int(key))
-	lineHost, linePort, _ := net.SplitHostPort(inLine)
+	lineHost, linePort, _ := net.SplitHostPort(lineAddr)
 	switch {
 	case !l.IsSet(key) && host != "":
 		l.fail(hostKey.Name(), "%s is set but %s is not set", hostKey, key)
 	case !l.IsSet(key), linePort == port && (host == "" || net.ParseIP(host).IsUnspecified()):
-		return inLine
+		return lineAddr
 	case linePort != "" && linePort != port && !l.Standalone:
-		l.fail(key.Name(), "%s=%s differs from %s in server.%d", key, port, inLine, id)
+		l.fail(key.Name(), "%s=%s differs from %s in server.%d", key, port, lineAddr, id)
 	}
 	addr := net.JoinHostPort(cmp.Or(host, lineHost), port)
-	if linePort != "" && addr != inLine {
-		l.warn(key.Name(), "listening on %s, although server.%d says %s", addr, id, inLine)
+	if linePort != "" && addr != lineAddr {
+		l.warn(key.Name(), "listening on %s, although the line server.%d has %s", addr, id, lineAddr)
 	}
 	return addr
 }

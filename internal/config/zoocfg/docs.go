@@ -7,13 +7,13 @@ import (
 	"github.com/kalda/kalda/internal/config/schema"
 )
 
-// sections are the parts of docs/zoo-configuration.md.
-var sections = [...]struct {
+// docSections lists the sections of docs/zoo-configuration.md.
+var docSections = [...]struct {
 	title string
 	table *[]schema.Key
 }{
 	{"Server", &basicKeys},
-	{"Tree and disk", &dataKeys},
+	{"Data tree and disk", &dataKeys},
 	{"Clients and requests", &clientKeys},
 	{"Commands and metrics", &adminKeys},
 	{"Ensemble", &ensembleKeys},
@@ -21,41 +21,44 @@ var sections = [...]struct {
 	{"TLS", &tlsKeys},
 }
 
-const intro = `# ZooKeeper configuration
+const docIntro = `# ZooKeeper configuration
 
-<!-- Made from the table by "go test ./internal/config/zoocfg -update". Change it there. -->
+<!-- Generated from the key tables by "go test ./internal/config/zoocfg -update". Do not edit. -->
 
-Kalda reads Apache ZooKeeper's ` + "`zoo.cfg`" + `: all keys of 3.9 are known, with its types and defaults.
-The column *act* says what a key does in this release:
+Kalda reads Apache ZooKeeper's ` + "`zoo.cfg`" + `. It knows all keys of ZooKeeper 3.9, with the same types
+and defaults. The *supported* column says whether a key has an effect in this release:
 
-- **yes**: it acts.
-- **later**: it is checked, and has no effect yet. Setting it to anything but its default is warned about,
-  once, at the start.
-- **none**: there is nothing to tune here; the text says why. The same warning.
+- **yes**: the key works as described.
+- **not yet**: the value is validated, but has no effect.
+- **not applicable**: the key tunes something that Kalda does not have. The description says what.
 
-` + "`-Dzookeeper.<key>=<value>` in `SERVER_JVMFLAGS` or `JVMFLAGS`" + ` sets a key too, where the file
-doesn't. A few have no ` + "`zookeeper.`" + ` before them (` + "`-Djute.maxbuffer=…`" + `): these are
-taken from the file as well here, though Apache ZooKeeper doesn't. Other flags for Java are left alone.
+A server logs a warning at startup if a key without effect is set to anything but its default.
 
-An unknown key is warned about, with the nearest known name. A value that can't be is an error that names
-file, line, key, value and reason. Where Apache ZooKeeper starts with such a value, Kalda warns and uses its
-equivalent. [Input files](input-files.md) has those rules, and describes encodings, comments and java.env.
+A key that the file does not set can be set with
+` + "`-Dzookeeper.<key>=<value>` in `SERVER_JVMFLAGS` or `JVMFLAGS`" + `. A few of these system properties have
+no ` + "`zookeeper.`" + ` prefix, such as ` + "`-Djute.maxbuffer`" + `. Kalda also reads those from the file,
+although Apache ZooKeeper does not. Flags that only configure the JVM are ignored.
 
-The ensemble's lines are ` + "`server.N`, `group.N` and `weight.N`" + `; ` + "`superUser.N`" + ` and
+An unknown key causes a warning that suggests the nearest known name. An invalid value is an error that names
+the file, the line, the key, the value and the reason. If Apache ZooKeeper would start with that value, Kalda
+logs a warning instead, and uses the valid value that behaves the same. [Input files](input-files.md) has
+those rules, and describes encodings, comments and java.env.
+
+The lines ` + "`server.N`, `group.N` and `weight.N`" + ` define the ensemble. ` + "`superUser.N`" + ` and
 ` + "`authProvider.N`" + ` may be set for any N.
 `
 
 // Markdown renders docs/zoo-configuration.md.
 func Markdown() string {
 	var b strings.Builder
-	b.WriteString(intro)
-	for _, s := range sections {
+	b.WriteString(docIntro)
+	for _, s := range docSections {
 		fmt.Fprintf(&b, "\n## %s\n\n", s.title)
-		b.WriteString("| key | type | default | range | act | what it does |\n|---|---|---|---|---|---|\n")
+		b.WriteString("| key | type | default | range | supported | description |\n|---|---|---|---|---|---|\n")
 		for i := range *s.table {
 			k := &(*s.table)[i]
 			fmt.Fprintf(&b, "| `%s` | %s | %s | %s | %s | %s |\n", k.Name, strings.ToLower(k.Type.String()),
-				k.DefaultCell(), k.RangeCell(), k.ActCell(), strings.ReplaceAll(k.Doc, "|", `\|`))
+				k.DefaultCell(), k.RangeCell(), k.StatusCell(), strings.ReplaceAll(k.Doc, "|", `\|`))
 		}
 	}
 	return b.String()

@@ -38,12 +38,13 @@ func (m *Members) Lines() string {
 // Each list is separated by commas.
 type Change struct{ Members, Joining, Leaving string }
 
-// Reconfigure returns the membership that a change makes of the current one. The caller sets its version.
+// Reconfigure returns the membership that results from applying a change to the current one. The caller sets
+// its version.
 func (z *Config) Reconfigure(current Members, c Change) (next Members, err error) {
 	if c.Members != "" {
 		next, err = ParseMembers(strings.ReplaceAll(c.Members, ",", "\n"))
 	} else {
-		next, err = applyIncrement(current, c)
+		next, err = applyIncrementalChange(current, c)
 	}
 	if err != nil {
 		return next, err
@@ -69,14 +70,15 @@ func (z *Config) Reconfigure(current Members, c Change) (next Members, err error
 	return next, nil
 }
 
-// namesOneHost is false for wildcard and loopback addresses, which mean something else on each machine.
+// namesOneHost reports whether an address means the same on every machine. Wildcard and loopback addresses do
+// not.
 func namesOneHost(addr string) bool {
 	host, _, _ := net.SplitHostPort(addr)
 	ip := net.ParseIP(host)
 	return host != "" && host != "localhost" && !ip.IsUnspecified() && !ip.IsLoopback()
 }
 
-func applyIncrement(current Members, c Change) (Members, error) {
+func applyIncrementalChange(current Members, c Change) (Members, error) {
 	joining, err := ParseMembers(strings.ReplaceAll(c.Joining, ",", "\n"))
 	if err != nil {
 		return Members{}, err
@@ -101,7 +103,7 @@ func applyIncrement(current Members, c Change) (Members, error) {
 }
 
 // PointToDynamicFile returns the text of a zoo.cfg with its membership replaced by a reference to the given
-// file. The client port goes too if the server's own line has one. Comments and other keys stay.
+// file. It also removes the client port if the server's own line has one. Comments and other keys stay.
 func PointToDynamicFile(static []byte, dynamicPath string, self Server) ([]byte, error) {
 	text, err := textfile.EditableProperties(static)
 	if err != nil {

@@ -4,7 +4,7 @@ import (
 	"github.com/kalda/kalda/internal/config/schema"
 )
 
-// basicKeys are what a server is told first: ports, times, directories, the ensemble.
+// basicKeys lists the keys for ports, timeouts, directories and the server's role.
 var basicKeys = []schema.Key{
 	{
 		Name: "clientPort", Type: schema.Int, Default: schema.Null, Valid: "0..65535",
@@ -15,12 +15,12 @@ var basicKeys = []schema.Key{
 		Doc: "Address on which the server accepts clients. If not set, it listens on all addresses.",
 	},
 	{
-		Name: "clientPortListenBacklog", Type: schema.Int, Default: "-1", Status: schema.Nothing,
+		Name: "clientPortListenBacklog", Type: schema.Int, Default: "-1", Status: schema.Inapplicable,
 		Doc: "In Apache ZooKeeper, the maximum number of connections that wait to be accepted. Kalda uses the operating system's limit.",
 	},
 	{
 		Name: "connectToLearnerMasterLimit", Type: schema.Int, Default: "0",
-		Valid: "0..", Status: schema.Later,
+		Valid: "0..", Status: schema.Unimplemented,
 		Doc: "Number of ticks for which a follower or observer tries to connect to the leader. 0 uses initLimit. Kalda does not support this yet.",
 	},
 	{
@@ -69,7 +69,7 @@ var basicKeys = []schema.Key{
 		Doc: "Minimum session timeout that a client can negotiate, in milliseconds. -1 means 2 ticks.",
 	},
 	{
-		Name: "observerMasterPort", Type: schema.Int, Default: "0", Valid: "0..65535", Status: schema.Later,
+		Name: "observerMasterPort", Type: schema.Int, Default: "0", Valid: "0..65535", Status: schema.Unimplemented,
 		Doc: "Port on which a follower serves observers. Kalda does not open it, and its observers connect to the leader.",
 	},
 	{
@@ -100,7 +100,7 @@ var basicKeys = []schema.Key{
 		Doc: "Whether a server that is the only voter runs in standalone mode, instead of as an ensemble of one.",
 	},
 	{
-		Name: "syncEnabled", Type: schema.Boolean, Default: "true", Status: schema.Later,
+		Name: "syncEnabled", Type: schema.Boolean, Default: "true", Status: schema.Unimplemented,
 		Doc: "Whether observers write transaction logs and snapshots. Kalda's observers always do.",
 	},
 	{
@@ -114,7 +114,7 @@ var basicKeys = []schema.Key{
 	},
 }
 
-// dataKeys are about the tree and what is on disk.
+// dataKeys lists the keys for the data tree, snapshots and transaction logs.
 var dataKeys = []schema.Key{
 	{
 		Name: "autopurge.purgeInterval", Type: schema.Int, Default: "0", Valid: "0..",
@@ -157,7 +157,7 @@ var dataKeys = []schema.Key{
 		Doc: "Whether znodes with a time to live (TTL) may be created.",
 	},
 	{
-		Name: "flushDelay", Type: schema.Long, Default: "0", Status: schema.Nothing,
+		Name: "flushDelay", Type: schema.Long, Default: "0", Status: schema.Inapplicable,
 		Doc: "In Apache ZooKeeper, how many milliseconds a sync waits for more transactions. " +
 			"Kalda does not wait: each sync covers all transactions that arrived during the previous one.",
 	},
@@ -178,7 +178,7 @@ var dataKeys = []schema.Key{
 		Doc: "Maximum number of transactions that one sync covers. The limit does not apply during shutdown.",
 	},
 	{
-		Name: "maxWriteQueuePollTime", Type: schema.Long, Default: schema.Null, Status: schema.Nothing,
+		Name: "maxWriteQueuePollTime", Type: schema.Long, Default: schema.Null, Status: schema.Inapplicable,
 		Doc: "In Apache ZooKeeper, how many milliseconds the log writer waits for another transaction within flushDelay. Kalda does not wait.",
 	},
 	{
@@ -232,7 +232,7 @@ var dataKeys = []schema.Key{
 	},
 }
 
-// ensembleKeys are about the other servers.
+// ensembleKeys lists the keys for elections and for the connections between servers.
 var ensembleKeys = []schema.Key{
 	{
 		Name: "cnxTimeout", Type: schema.Int, Default: "5000", Valid: "1..",
@@ -259,7 +259,7 @@ var ensembleKeys = []schema.Key{
 			"The value is raised to at least 16 MiB, and to at least four times jute.maxbuffer plus 8 MiB.",
 	},
 	{
-		Name: "leader.closeSocketAsync", Type: schema.Boolean, Default: "false", Status: schema.Nothing,
+		Name: "leader.closeSocketAsync", Type: schema.Boolean, Default: "false", Status: schema.Inapplicable,
 		Doc: "In Apache ZooKeeper, whether the leader closes sockets on a separate thread. Kalda has no such thread.",
 	},
 	{
@@ -274,11 +274,11 @@ var ensembleKeys = []schema.Key{
 	},
 	{
 		Name: "leader.maxTimeToWaitForEpoch", Type: schema.Int, Default: "-1",
-		Valid: "-1..", Status: schema.Later,
+		Valid: "-1..", Status: schema.Unimplemented,
 		Doc: "How many milliseconds a new leader waits for a quorum to accept its epoch. -1 uses initLimit. Kalda does not support this yet.",
 	},
 	{
-		Name: "leader.snapPingIntervalInSeconds", Type: schema.Int, Default: "-1", Status: schema.Later,
+		Name: "leader.snapPingIntervalInSeconds", Type: schema.Int, Default: "-1", Status: schema.Unimplemented,
 		Doc: "Number of seconds between two snapshots that the leader coordinates across all servers. -1 disables them. Kalda does not support this yet.",
 	},
 	{
@@ -286,11 +286,11 @@ var ensembleKeys = []schema.Key{
 		Doc: "Whether the leader accepts client connections.",
 	},
 	{
-		Name: "learner.asyncSending", Type: schema.Boolean, Default: "false", Status: schema.Nothing,
+		Name: "learner.asyncSending", Type: schema.Boolean, Default: "false", Status: schema.Inapplicable,
 		Doc: "In Apache ZooKeeper, whether a follower or observer sends packets on a separate thread. Kalda has no such option.",
 	},
 	{
-		Name: "learner.closeSocketAsync", Type: schema.Boolean, Default: "false", Status: schema.Nothing,
+		Name: "learner.closeSocketAsync", Type: schema.Boolean, Default: "false", Status: schema.Inapplicable,
 		Doc: "In Apache ZooKeeper, whether a follower or observer closes its socket on a separate thread. Kalda has no such thread.",
 	},
 	{
@@ -299,26 +299,26 @@ var ensembleKeys = []schema.Key{
 	},
 	{
 		Name: "multiAddress.reachabilityCheckEnabled", Type: schema.Boolean, Default: "true",
-		Status: schema.Later,
+		Status: schema.Unimplemented,
 		Doc:    "Whether a server probes which addresses of another server are reachable before it connects. Kalda does not support this yet.",
 	},
 	{
 		Name: "multiAddress.reachabilityCheckTimeoutMs", Type: schema.Int, Default: "1000",
-		Valid: "1..", Status: schema.Later,
+		Valid: "1..", Status: schema.Unimplemented,
 		Doc: "Timeout of the probe that checks whether an address of another server is reachable. Kalda does not support this yet.",
 	},
 	{
 		Name: "observer.election.DelayMs", Type: schema.Int, Default: "200",
-		Valid: "0..", Status: schema.Later,
+		Valid: "0..", Status: schema.Unimplemented,
 		Doc: "How long an observer that has lost its leader waits before it looks for a new one. Kalda does not support this yet.",
 	},
 	{
 		Name: "observer.reconnectDelayMs", Type: schema.Long, Default: "0",
-		Valid: "0..", Status: schema.Later,
+		Valid: "0..", Status: schema.Unimplemented,
 		Doc: "Maximum random time that an observer waits before it reconnects to the leader. Kalda does not support this yet.",
 	},
 	{
-		Name: "oraclePath", Type: schema.Str, Default: schema.Null, Status: schema.Later,
+		Name: "oraclePath", Type: schema.Str, Default: schema.Null, Status: schema.Unimplemented,
 		Doc: "File that decides which of two voters may continue alone. Kalda does not support this, and does not start if it is set in an ensemble of two voters.",
 	},
 	{
@@ -350,7 +350,7 @@ var ensembleKeys = []schema.Key{
 		Doc: "Whether connections from servers that do not log in with SASL are refused.",
 	},
 	{
-		Name: "quorum.cnxn.threads.size", Type: schema.Int, Default: "20", Status: schema.Nothing,
+		Name: "quorum.cnxn.threads.size", Type: schema.Int, Default: "20", Status: schema.Inapplicable,
 		Doc: "In Apache ZooKeeper, the number of threads that set up connections between servers. Kalda runs one goroutine for each connection.",
 	},
 	{
@@ -366,7 +366,7 @@ var ensembleKeys = []schema.Key{
 		Doc: "In Apache ZooKeeper, whether the quorum's keystore and truststore are reloaded when they change. Kalda always reloads them.",
 	},
 	{
-		Name: "tcpKeepAlive", Type: schema.Boolean, Default: "false", Status: schema.Later,
+		Name: "tcpKeepAlive", Type: schema.Boolean, Default: "false", Status: schema.Unimplemented,
 		Doc: "Whether TCP keep-alive is enabled on the connections between servers. Kalda does not support this yet.",
 	},
 }

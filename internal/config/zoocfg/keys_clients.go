@@ -4,27 +4,27 @@ import (
 	"github.com/kalda/kalda/internal/config/schema"
 )
 
-// clientKeys are about connections and requests.
+// clientKeys lists the keys for client connections and requests.
 var clientKeys = []schema.Key{
 	{
 		Name: "clientTcpKeepAlive", Type: schema.Boolean, Default: "false",
 		Doc: "Whether TCP keep-alive is enabled on client connections.",
 	},
 	{
-		Name: "commitProcessor.maxCommitBatchSize", Type: schema.Int, Default: "1", Status: schema.Nothing,
+		Name: "commitProcessor.maxCommitBatchSize", Type: schema.Int, Default: "1", Status: schema.Inapplicable,
 		Doc: "In Apache ZooKeeper, how many commits the commit processor applies between reads. Kalda has no commit processor.",
 	},
 	{
-		Name: "commitProcessor.maxReadBatchSize", Type: schema.Int, Default: "-1", Status: schema.Nothing,
+		Name: "commitProcessor.maxReadBatchSize", Type: schema.Int, Default: "-1", Status: schema.Inapplicable,
 		Doc: "In Apache ZooKeeper, how many reads the commit processor answers between commits. Kalda has no commit processor.",
 	},
 	{
 		Name: "commitProcessor.numWorkerThreads", Type: schema.Int, Default: schema.Null,
-		Status: schema.Nothing,
+		Status: schema.Inapplicable,
 		Doc:    "In Apache ZooKeeper, the number of worker threads of the commit processor. Kalda answers each read in the goroutine of its connection.",
 	},
 	{
-		Name: "commitProcessor.shutdownTimeout", Type: schema.Long, Default: "5000", Status: schema.Nothing,
+		Name: "commitProcessor.shutdownTimeout", Type: schema.Long, Default: "5000", Status: schema.Inapplicable,
 		Doc: "In Apache ZooKeeper, how long a shutdown waits for the threads of the commit processor. Kalda has no commit processor.",
 	},
 	{
@@ -58,7 +58,7 @@ var clientKeys = []schema.Key{
 	},
 	{
 		Name: "connection_throttle_local_session_weight", Type: schema.Int, Default: "1",
-		Valid: "1..", Status: schema.Later,
+		Valid: "1..", Status: schema.Unimplemented,
 		Doc: "Number of tokens that a new local session costs. Kalda charges the weight of a global session instead.",
 	},
 	{
@@ -74,7 +74,7 @@ var clientKeys = []schema.Key{
 		Doc: "Whether the connection throttle charges a handshake the weight of its kind of session. If false, each costs one token.",
 	},
 	{
-		Name: "enableEagerACLCheck", Type: schema.Boolean, Default: "false", Status: schema.Later,
+		Name: "enableEagerACLCheck", Type: schema.Boolean, Default: "false", Status: schema.Unimplemented,
 		Doc: "Whether a follower or observer checks the ACLs of a write before it forwards the write to the leader. Kalda does not support this yet.",
 	},
 	{
@@ -86,7 +86,7 @@ var clientKeys = []schema.Key{
 		Doc: "Maximum size, in bytes, of a client's request. It also limits the data of a znode.",
 	},
 	{
-		Name: "jute.maxbuffer.extrasize", Type: schema.Int, Default: schema.Null, Status: schema.Nothing,
+		Name: "jute.maxbuffer.extrasize", Type: schema.Int, Default: schema.Null, Status: schema.Inapplicable,
 		Doc: "In Apache ZooKeeper, the number of bytes by which a record may exceed jute.maxbuffer. Kalda limits a record only by the frame that holds it.",
 	},
 	{
@@ -114,28 +114,28 @@ var clientKeys = []schema.Key{
 		Doc: "Size in bytes above which a request counts toward largeRequestMaxBytes. -1 disables that limit.",
 	},
 	{
-		Name: "maxGetChildrenResponseCacheSize", Type: schema.Int, Default: "400", Status: schema.Nothing,
+		Name: "maxGetChildrenResponseCacheSize", Type: schema.Int, Default: "400", Status: schema.Inapplicable,
 		Doc: "In Apache ZooKeeper, the number of cached getChildren responses. Kalda builds each response from the tree, and needs no cache.",
 	},
 	{
-		Name: "maxResponseCacheSize", Type: schema.Int, Default: "400", Status: schema.Nothing,
+		Name: "maxResponseCacheSize", Type: schema.Int, Default: "400", Status: schema.Inapplicable,
 		Doc: "In Apache ZooKeeper, the number of cached getData responses. Kalda builds each response from the tree, and needs no cache.",
 	},
 	{
 		Name: "netty.advancedFlowControl.enabled", Type: schema.Boolean, Default: "false",
-		Status: schema.Nothing,
+		Status: schema.Inapplicable,
 		Doc:    "In Apache ZooKeeper, a flow control option of the Netty transport. Kalda does not use Netty.",
 	},
 	{
-		Name: "nio.directBufferBytes", Type: schema.Int, Default: "65536", Status: schema.Nothing,
+		Name: "nio.directBufferBytes", Type: schema.Int, Default: "65536", Status: schema.Inapplicable,
 		Doc: "In Apache ZooKeeper, the size of the write buffer of each NIO thread. Kalda does not use Java NIO.",
 	},
 	{
-		Name: "nio.numSelectorThreads", Type: schema.Int, Default: schema.Null, Status: schema.Nothing,
+		Name: "nio.numSelectorThreads", Type: schema.Int, Default: schema.Null, Status: schema.Inapplicable,
 		Doc: "In Apache ZooKeeper, the number of NIO selector threads. Kalda serves each connection with goroutines.",
 	},
 	{
-		Name: "nio.numWorkerThreads", Type: schema.Int, Default: schema.Null, Status: schema.Nothing,
+		Name: "nio.numWorkerThreads", Type: schema.Int, Default: schema.Null, Status: schema.Inapplicable,
 		Doc: "In Apache ZooKeeper, the number of NIO worker threads. Kalda serves each connection with goroutines.",
 	},
 	{
@@ -143,7 +143,7 @@ var clientKeys = []schema.Key{
 		Doc: "A connection is closed if it has not established a session after this many milliseconds.",
 	},
 	{
-		Name: "nio.shutdownTimeout", Type: schema.Long, Default: "5000", Status: schema.Nothing,
+		Name: "nio.shutdownTimeout", Type: schema.Long, Default: "5000", Status: schema.Inapplicable,
 		Doc: "In Apache ZooKeeper, how long a shutdown waits for the NIO worker threads. Kalda does not use Java NIO.",
 	},
 	{
@@ -167,15 +167,15 @@ var clientKeys = []schema.Key{
 		Doc: "Maximum number of writes in progress, beyond which further ones wait. With 0, Kalda uses twice maxBatchSize.",
 	},
 	{
-		Name: "request_throttle_stall_time", Type: schema.Int, Default: "100", Status: schema.Nothing,
+		Name: "request_throttle_stall_time", Type: schema.Int, Default: "100", Status: schema.Inapplicable,
 		Doc: "In Apache ZooKeeper, how many milliseconds a throttled request sleeps between checks. Kalda resumes it as soon as there is room.",
 	},
 	{
-		Name: "serverCnxnFactory", Type: schema.Str, Default: schema.Null, Status: schema.Nothing,
+		Name: "serverCnxnFactory", Type: schema.Str, Default: schema.Null, Status: schema.Inapplicable,
 		Doc: "In Apache ZooKeeper, the choice between the NIO and Netty transports. Kalda has one transport, which also supports TLS.",
 	},
 	{
-		Name: "throttledOpEnforcementInterval", Type: schema.Int, Default: "0", Status: schema.Nothing,
+		Name: "throttledOpEnforcementInterval", Type: schema.Int, Default: "0", Status: schema.Inapplicable,
 		Doc: "How often throttled_op_wait_time is enforced. Kalda checks it for each request, so it needs no interval.",
 	},
 	{
@@ -183,12 +183,12 @@ var clientKeys = []schema.Key{
 		Doc: "A write that has been queued for more than this many milliseconds fails with THROTTLEDOP. 0 means no limit.",
 	},
 	{
-		Name: "watchManagerName", Type: schema.Str, Default: schema.Null, Status: schema.Nothing,
+		Name: "watchManagerName", Type: schema.Str, Default: schema.Null, Status: schema.Inapplicable,
 		Doc: "In Apache ZooKeeper, the Java class that stores watches. Kalda has only one implementation.",
 	},
 }
 
-// adminKeys are about commands and metrics.
+// adminKeys lists the keys for four-letter commands, the AdminServer, the web console and metrics.
 var adminKeys = []schema.Key{
 	{
 		Name: "4lw.commands.whitelist", Type: schema.List, Default: "srvr",
@@ -239,19 +239,19 @@ var adminKeys = []schema.Key{
 		Doc: "Whether the AdminServer's snapshot command is enabled.",
 	},
 	{
-		Name: "jvm.pause.info-threshold.ms", Type: schema.Long, Default: "1000", Status: schema.Nothing,
+		Name: "jvm.pause.info-threshold.ms", Type: schema.Long, Default: "1000", Status: schema.Inapplicable,
 		Doc: "In Apache ZooKeeper, the length of a JVM pause that is logged as information. Kalda has no JVM.",
 	},
 	{
-		Name: "jvm.pause.monitor", Type: schema.Boolean, Default: "false", Status: schema.Nothing,
+		Name: "jvm.pause.monitor", Type: schema.Boolean, Default: "false", Status: schema.Inapplicable,
 		Doc: "In Apache ZooKeeper, whether JVM pauses are monitored. Kalda has no JVM.",
 	},
 	{
-		Name: "jvm.pause.sleep.time.ms", Type: schema.Long, Default: "500", Status: schema.Nothing,
+		Name: "jvm.pause.sleep.time.ms", Type: schema.Long, Default: "500", Status: schema.Inapplicable,
 		Doc: "In Apache ZooKeeper, how often the JVM pause monitor checks for a pause. Kalda has no JVM.",
 	},
 	{
-		Name: "jvm.pause.warn-threshold.ms", Type: schema.Long, Default: "10000", Status: schema.Nothing,
+		Name: "jvm.pause.warn-threshold.ms", Type: schema.Long, Default: "10000", Status: schema.Inapplicable,
 		Doc: "In Apache ZooKeeper, the length of a JVM pause that is logged as a warning. Kalda has no JVM.",
 	},
 	{
@@ -282,7 +282,7 @@ var adminKeys = []schema.Key{
 		Doc: "Metrics provider. If the class name ends in PrometheusMetricsProvider, the server serves Prometheus metrics over HTTP.",
 	},
 	{
-		Name: "metricsProvider.exportJvmInfo", Type: schema.Boolean, Default: "true", Status: schema.Nothing,
+		Name: "metricsProvider.exportJvmInfo", Type: schema.Boolean, Default: "true", Status: schema.Inapplicable,
 		Doc: "In Apache ZooKeeper, whether JVM metrics are exported. Kalda has no JVM.",
 	},
 	{
@@ -299,11 +299,11 @@ var adminKeys = []schema.Key{
 		Doc:   "Port on which the Prometheus metrics are served over HTTPS.",
 	},
 	{
-		Name: "metricsProvider.maxQueueSize", Type: schema.Int, Default: "1000000", Status: schema.Nothing,
+		Name: "metricsProvider.maxQueueSize", Type: schema.Int, Default: "1000000", Status: schema.Inapplicable,
 		Doc: "In Apache ZooKeeper, the size of the Prometheus provider's task queue. Kalda has no such queue.",
 	},
 	{
-		Name: "metricsProvider.numWorkerThreads", Type: schema.Int, Default: "1", Status: schema.Nothing,
+		Name: "metricsProvider.numWorkerThreads", Type: schema.Int, Default: "1", Status: schema.Inapplicable,
 		Doc: "In Apache ZooKeeper, the number of worker threads of the Prometheus provider. Kalda has no such threads.",
 	},
 	{
@@ -348,7 +348,7 @@ var adminKeys = []schema.Key{
 	},
 	{
 		Name: "metricsProvider.workerShutdownTimeoutMs", Type: schema.Long, Default: "1000",
-		Status: schema.Nothing,
+		Status: schema.Inapplicable,
 		Doc:    "In Apache ZooKeeper, how long a shutdown waits for the threads of the Prometheus provider. Kalda has no such threads.",
 	},
 }

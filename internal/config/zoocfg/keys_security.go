@@ -4,7 +4,7 @@ import (
 	"github.com/kalda/kalda/internal/config/schema"
 )
 
-// securityKeys are about who may do what.
+// securityKeys lists the keys for authentication, authorization and auditing.
 var securityKeys = []schema.Key{
 	{
 		Name: "DigestAuthenticationProvider.digestAlg", Type: schema.Str, Default: "SHA1",
@@ -40,7 +40,7 @@ var securityKeys = []schema.Key{
 		Doc: "Whether each write by a client of this server is logged, with its user, address and result.",
 	},
 	{
-		Name: "audit.impl.class", Type: schema.Str, Default: schema.Null, Status: schema.Nothing,
+		Name: "audit.impl.class", Type: schema.Str, Default: schema.Null, Status: schema.Inapplicable,
 		Doc: "In Apache ZooKeeper, the Java class that logs audit events. " +
 			"Kalda writes them to the server log, and does not start with a custom class if audit.enable is true.",
 	},
@@ -106,7 +106,7 @@ var securityKeys = []schema.Key{
 	},
 }
 
-// tlsKeys are about TLS.
+// tlsKeys lists the keys for TLS on the client port and between servers.
 var tlsKeys = []schema.Key{
 	{
 		Name: "ssl.allowReverseDnsLookup", Type: schema.Boolean, Default: "false",
@@ -141,7 +141,7 @@ var tlsKeys = []schema.Key{
 	},
 	{
 		Name: "ssl.handshakeDetectionTimeoutMillis", Type: schema.Int, Default: "5000",
-		Valid: "1..", Status: schema.Nothing,
+		Valid: "1..", Status: schema.Inapplicable,
 		Doc: "In Apache ZooKeeper, how long a unified port waits for the first bytes that tell TLS from plaintext. Kalda uses the usual timeout of the port.",
 	},
 	{
@@ -206,7 +206,7 @@ var tlsKeys = []schema.Key{
 	},
 	{
 		Name: "ssl.quorum.handshakeDetectionTimeoutMillis", Type: schema.Int, Default: "5000", Valid: "1..",
-		Status: schema.Nothing,
+		Status: schema.Inapplicable,
 		Doc:    "In Apache ZooKeeper, how long a unified port waits for the first bytes that tell TLS from plaintext. Kalda uses the usual timeout of the port.",
 	},
 	{
@@ -256,7 +256,7 @@ var tlsKeys = []schema.Key{
 		Doc:   "Format of the truststore. Kalda recognizes JKS, PKCS12 and PEM by their content, and does not start with BCFKS.",
 	},
 	{
-		Name: "ssl.sslProvider", Type: schema.Str, Default: schema.Null, Status: schema.Nothing,
+		Name: "ssl.sslProvider", Type: schema.Str, Default: schema.Null, Status: schema.Inapplicable,
 		Doc: "In Apache ZooKeeper, the choice between the JDK's TLS implementation and OpenSSL. Kalda uses Go's.",
 	},
 	{

@@ -13,19 +13,19 @@ import (
 	"github.com/kalda/kalda/internal/format/textfile"
 )
 
-// Config is one server's configuration. It is immutable. The getters return the keys that have no field.
+// Config is one server's configuration. It is immutable. Keys that have no field are read with the getters.
 type Config struct {
 	Members // the ensemble; empty without server lines
 
 	Path   string // of zoo.cfg; empty without a file
 	values map[string]string
 
-	Properties map[string]string // all -D flags, which name the JAAS file and krb5.conf
+	Properties map[string]string // all -D flags, including those that name the JAAS file and krb5.conf
 
 	DataDir, DataLogDir string // absolute; equal if they lead to the same directory
-	ClientAddr          string // host:port to bind for clients, an empty host for all; empty for none
+	ClientAddr          string // host:port to bind for clients, or empty; an empty host binds all
 	SecureAddr          string // the same for clients that use TLS
-	TickTime            int    // milliseconds, as are the next two
+	TickTime            int    // in milliseconds, like the session timeouts
 	MinSessionTimeout   int
 	MaxSessionTimeout   int
 
@@ -43,13 +43,13 @@ func (z *Config) Self() Server {
 // loader builds a Config.
 type loader struct {
 	*Config
-	entries  map[string]textfile.Property // the file's entries that are in force, by canonical name
+	entries  map[string]textfile.Property // the file's entries that are in effect, by canonical name
 	warnings []string
 	errs     []error
 }
 
 // Load reads zoo.cfg, and returns the configuration and warnings about it. jvmFlags are the flags that
-// Apache's scripts would give to Java: their -D settings count where the file sets nothing.
+// Apache's scripts would give to Java. Their -D settings apply to the keys that the file does not set.
 func Load(path, jvmFlags string) (*Config, []string, error) {
 	text, err := schema.ReadFile(path)
 	if err != nil {
@@ -58,15 +58,16 @@ func Load(path, jvmFlags string) (*Config, []string, error) {
 	return parse(path, string(text), jvmFlags)
 }
 
-// Embedded is the configuration of a server started without a file: clients on 2181.
+// Embedded returns the configuration of a server that is started without a file. It serves clients on port
+// 2181.
 func Embedded(dataDir, jvmFlags string) (*Config, []string, error) {
 	return FromArgs([]string{"2181", dataDir, "2000"}, jvmFlags)
 }
 
-// FromArgs is the configuration given on the command line: port, dataDir [, tickTime [, maxClientCnxns]].
+// FromArgs returns the configuration given on the command line: port dataDir [tickTime [maxClientCnxns]].
 func FromArgs(args []string, jvmFlags string) (*Config, []string, error) {
 	if len(args) < 2 || len(args) > 4 {
-		return nil, nil, errors.New("invalid number of arguments: port, dataDir, tickTime, maxClientCnxns")
+		return nil, nil, errors.New("invalid number of arguments: expected port dataDir [tickTime [maxClientCnxns]]")
 	}
 	var list []textfile.Property
 	for i, key := range []string{"clientPort", "dataDir", "tickTime", "maxClientCnxns"}[:len(args)] {
@@ -121,16 +122,16 @@ func (l *loader) fail(key, format string, args ...any) {
 }
 
 // addEntry adds an entry of the file. Apache ZooKeeper ignores a key that is written like its system
-// property, with "zookeeper." in front. Here it acts, unless that could weaken the server.
+// property, with the prefix "zookeeper.". Kalda applies it, unless that could weaken the server.
 func (l *loader) addEntry(p textfile.Property) {
 	name := canonicalName(p.Key)
 	earlier, repeated := l.entries[name]
 	if strings.HasPrefix(p.Key, "zookeeper.") && (Lookup(name) != nil || couldWeaken(name, p.Value)) {
 		if couldWeaken(name, p.Value) || repeated && earlier.Key != p.Key {
-			l.warnAt(p.Line, "%s is ignored, as Apache ZooKeeper does; in this file the key is %s", p.Key, name)
+			l.warnAt(p.Line, "%s is ignored, as in Apache ZooKeeper; in this file the key is %s", p.Key, name)
 			return
 		}
-		l.warnAt(p.Line, "%s acts here, but Apache ZooKeeper ignores it; write %s", p.Key, name)
+		l.warnAt(p.Line, "%s takes effect in Kalda, but Apache ZooKeeper ignores it; write %s", p.Key, name)
 	}
 	if repeated {
 		l.warnAt(p.Line, "%s is set again; line %d is ignored", p.Key, earlier.Line)
@@ -138,8 +139,8 @@ func (l *loader) addEntry(p textfile.Property) {
 	l.values[name], l.entries[name] = strings.TrimSpace(p.Value), p
 }
 
-// addFlags adds the -D settings, of which the last wins. The file overrides them, except for the keys that
-// Apache ZooKeeper never reads from it.
+// addFlags adds the -D settings. If one is repeated, the last applies. The file overrides them, except for
+// the keys that Apache ZooKeeper never reads from the file.
 func (l *loader) addFlags(flags string) {
 	for _, f := range textfile.SplitWords(flags) {
 		setting, ok := strings.CutPrefix(f, "-D")
@@ -148,8 +149,9 @@ func (l *loader) addFlags(flags string) {
 			l.Properties[property] = value
 		}
 		name, prefixed := strings.CutPrefix(property, "zookeeper.")
-		ours := prefixed && !isJVMOnly(name) || isUnprefixed(name) || name == "fsync.warningthresholdms"
-		if !ok || !ours || strings.HasPrefix(name, "zookeeper.") && couldWeaken(canonicalName(name), value) {
+		isServerKey := prefixed && !isNonServerProperty(name) || isUnprefixed(name) ||
+			name == "fsync.warningthresholdms"
+		if !ok || !isServerKey || strings.HasPrefix(name, "zookeeper.") && couldWeaken(canonicalName(name), value) {
 			continue
 		}
 		kept, warnings := secretFilter().Apply("a -D flag", []textfile.Property{{Key: name, Value: value}})
@@ -157,17 +159,17 @@ func (l *loader) addFlags(flags string) {
 			continue
 		}
 		value = kept[0].Value
-		fileOnly := l.Path != "" && isFileKey(name) && !strings.HasPrefix(name, "multiAddress.")
+		fileOnly := l.Path != "" && isParsedFromFile(name) && !strings.HasPrefix(name, "multiAddress.")
 		name = canonicalName(name)
 		if _, inFile := l.entries[name]; inFile && !isUnprefixed(name) {
 			continue
 		}
 		if fileOnly && couldWeaken(name, value) {
-			l.warnAt(0, "-D%s is ignored, as Apache ZooKeeper does; set %s in the file", property, name)
+			l.warnAt(0, "-D%s is ignored, as in Apache ZooKeeper; set %s in the file", property, name)
 			continue
 		}
 		if fileOnly {
-			l.warnAt(0, "-D%s acts here, but Apache ZooKeeper reads %s from the file only", property, name)
+			l.warnAt(0, "-D%s takes effect in Kalda, but Apache ZooKeeper reads %s from the file only", property, name)
 		}
 		if err := checkFlagSpelling(flags, f, name); err != nil {
 			l.errs = append(l.errs, err)
@@ -177,8 +179,8 @@ func (l *loader) addFlags(flags string) {
 	}
 }
 
-// keys are the names that are set, by their place.
-func (l *loader) keys() []string {
+// keysInFileOrder returns the keys that are set, in the order of their lines.
+func (l *loader) keysInFileOrder() []string {
 	keys := make([]string, 0, len(l.values))
 	for k := range l.values {
 		keys = append(keys, k)

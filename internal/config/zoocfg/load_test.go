@@ -24,11 +24,11 @@ func TestZooTable(t *testing.T) {
 		for i := range *table {
 			k := &(*table)[i]
 			if seen[k.Name] {
-				t.Errorf("%s: twice", k.Name)
+				t.Errorf("%s is listed twice", k.Name)
 			}
 			seen[k.Name] = true
 			if k.Doc == "" || !strings.HasSuffix(k.Doc, ".") {
-				t.Errorf("%s: the text is no sentence", k.Name)
+				t.Errorf("%s: Doc does not end in a period", k.Name)
 			}
 			if k.Default != schema.Null && k.Default != schema.Required {
 				if err := k.Check(k.Default); err != nil {
@@ -36,7 +36,7 @@ func TestZooTable(t *testing.T) {
 				}
 			}
 			if canonicalName(k.Name) != k.Name || Lookup(k.Name) != k {
-				t.Errorf("%s isn't found", k.Name)
+				t.Errorf("Lookup does not find %s", k.Name)
 			}
 		}
 	}
@@ -73,7 +73,7 @@ func loadZoo(t *testing.T, text, flags string) (*Config, []string, error) {
 	return z, w, err
 }
 
-const zooSeed = `# the seed deployment's keys
+const typicalConfig = `# a typical configuration
 tickTime=2000
 initLimit=10
 syncLimit=5
@@ -85,8 +85,8 @@ autopurge.snapRetainCount=5
 autopurge.purgeInterval=24
 `
 
-func TestZoo_Seed(t *testing.T) {
-	z, w, err := loadZoo(t, zooSeed+"server.1=zk1:2888:3888\n", "-Xmx1g -Dzookeeper.snapCount=7 -Djute.maxbuffer=99")
+func TestZoo_TypicalConfiguration(t *testing.T) {
+	z, w, err := loadZoo(t, typicalConfig+"server.1=zk1:2888:3888\n", "-Xmx1g -Dzookeeper.snapCount=7 -Djute.maxbuffer=99")
 	if err != nil || len(w) > 0 {
 		t.Fatal(w, err)
 	}
@@ -100,7 +100,7 @@ func TestZoo_Seed(t *testing.T) {
 }
 
 func TestZoo_Ensemble(t *testing.T) {
-	z, w, err := loadZoo(t, strings.Replace(zooSeed, "/var/lib/zookeeper", "$DIR", 1)+`server.2=[::1]:2888:3888:participant;127.0.0.1:2182
+	z, w, err := loadZoo(t, strings.Replace(typicalConfig, "/var/lib/zookeeper", "$DIR", 1)+`server.2=[::1]:2888:3888:participant;127.0.0.1:2182
 server.1=zk1:2888:3888;2181
 server.3=zk3:2888:3888|zk3b:2889:3889:observer;;2281
 server.4=zk4:2888:3888
@@ -122,7 +122,7 @@ weight.2=3
 	}
 }
 
-func TestZoo_Complaints(t *testing.T) {
+func TestZoo_WarningsAndErrors(t *testing.T) {
 	base := "dataDir=$DIR\nclientPort=2181\n"
 	for _, c := range []struct{ text, flags, warn, err string }{
 		{"clientPort=2181", "", "", "zoo.cfg: dataDir is not set"},
@@ -134,9 +134,9 @@ func TestZoo_Complaints(t *testing.T) {
 		{base, "-Dzookeeper.snapCont=5", "zoo.cfg: unknown key snapCont", ""},
 		{base, "-Dzookeeper.log.dir=/x -Dcom.sun=1 '-Dzookeeper.snapCount=9'", "", ""},
 		{base + "snapCount=5", "-Dzookeeper.snapCount=9", "", ""},
-		{base + "jute.maxbuffer=5", "", "Apache ZooKeeper takes it from -Djute.maxbuffer alone", ""},
+		{base + "jute.maxbuffer=5", "", "Apache ZooKeeper reads it only from -Djute.maxbuffer", ""},
 		{base + "observerMasterPort=1", "", "not supported in this release, no effect: observerMasterPort", ""},
-		{base + "nio.numWorkerThreads=3", "", "nothing to tune here", ""},
+		{base + "nio.numWorkerThreads=3", "", "not applicable to Kalda", ""},
 		{base + "tickTime=2\ntickTime=3", "", "zoo.cfg:4: tickTime is set again; line 3 is ignored", ""},
 		{"dataDir=/d\nclientPortAddress=::1", "", "", "clientPort is not set"},
 		{"dataDir=/d", "", "no client can connect", ""},
@@ -146,7 +146,7 @@ func TestZoo_Complaints(t *testing.T) {
 		{base + "server.1=a:1:1", "", "", "must be different"},
 		{base + "server.1=a:1", "", "", "is expected"},
 		{base + "server.1=a:1:2:chief", "", "", "is not a valid role"},
-		{base + "server.1=a:1:2\nserver.2=b:1:2:observer", "", "", "one voter only"},
+		{base + "server.1=a:1:2\nserver.2=b:1:2:observer", "", "", "only one voter"},
 		{base + "a=\\uzz", "", "", "malformed"},
 		{base + "enforce.auth.enabled=true", "", "", "zoo.cfg:3: enforce.auth.enabled needs enforce.auth.schemes"},
 		{base, "-Dzookeeper.sessionRequireClientSASLAuth=true", "", "the scheme sasl is not available"},
@@ -159,18 +159,18 @@ func TestZoo_Complaints(t *testing.T) {
 		case !strings.Contains(all, c.warn), c.warn == "" && all != "":
 			t.Errorf("%q: %s", c.text, all)
 		case strings.HasSuffix(c.text, "snapCount=5") && z.Int(zksetting.SnapCount) != 5:
-			t.Errorf("a flag beats the file")
+			t.Errorf("a -D flag has overridden the file")
 		}
 	}
 }
 
-func TestZoo_OtherForms(t *testing.T) {
+func TestZoo_WithoutAFile(t *testing.T) {
 	z, _, err := FromArgs([]string{"2185", "/d", "500"}, "")
 	if err != nil || z.ClientAddr != ":2185" || z.TickTime != 500 || z.DataDir != "/d" {
 		t.Error(z, err)
 	}
 	if _, _, err := FromArgs([]string{"2185"}, ""); err == nil {
-		t.Error("one argument is enough")
+		t.Error("a single argument was accepted")
 	}
 	if z, w, err := Embedded("/x", ""); err != nil || len(w) > 0 || z.ClientAddr != ":2181" || !z.Standalone {
 		t.Error(z, w, err)
@@ -178,7 +178,7 @@ func TestZoo_OtherForms(t *testing.T) {
 }
 
 func FuzzZooCfg(f *testing.F) {
-	f.Add(zooSeed, "-Dzookeeper.snapCount=7 '-Da=b c'")
+	f.Add(typicalConfig, "-Dzookeeper.snapCount=7 '-Da=b c'")
 	f.Add("server.1=[::1]:1:2:observer;;5\ngroup.1=1\nweight.1=x", "")
 	f.Fuzz(func(_ *testing.T, text, flags string) {
 		if strings.Contains(text, "dynamicConfigFile") {

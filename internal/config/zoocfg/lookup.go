@@ -9,12 +9,12 @@ import (
 	"github.com/kalda/kalda/internal/config/zksetting"
 )
 
-// tables are the keys of zoo.cfg, in the order of the documentation.
+// tables lists the key tables of zoo.cfg, in the order of the documentation.
 var tables = [...]*[]schema.Key{
 	&basicKeys, &dataKeys, &clientKeys, &adminKeys, &ensembleKeys, &securityKeys, &tlsKeys,
 }
 
-// Lookup returns the row of a key of zoo.cfg, or nil. superUser.1 and the like have the row of superUser.
+// Lookup returns a key of zoo.cfg, or nil if it is unknown. For superUser.N it returns superUser.
 func Lookup(name string) *schema.Key {
 	for _, t := range tables {
 		if k := schema.Find(*t, name); k != nil {
@@ -37,7 +37,7 @@ func Names() (names []string) {
 	return names
 }
 
-// canonicalName is the name in the table of what a file or a property calls a key.
+// canonicalName returns the name that the tables use for a key of the file or a system property.
 func canonicalName(name string) string {
 	name = strings.TrimPrefix(name, "zookeeper.")
 	switch name {
@@ -73,8 +73,8 @@ func canonicalName(name string) string {
 	return name
 }
 
-// isUnprefixed reports whether a key's Java property has no "zookeeper." before it, so that Apache's servers
-// ignore it in the file.
+// isUnprefixed reports whether a key's system property lacks the "zookeeper." prefix. Apache ZooKeeper
+// ignores such a key in the file.
 func isUnprefixed(name string) bool {
 	switch name {
 	case "jute.maxbuffer", "readonlymode.enabled", "znode.container.checkIntervalMs",
@@ -84,8 +84,9 @@ func isUnprefixed(name string) bool {
 	return false
 }
 
-// isJVMOnly are properties that are about Java's logging and the like: not worth a word.
-func isJVMOnly(name string) bool {
+// isNonServerProperty reports whether a system property configures Java's logging, JMX or client, and so
+// needs no warning.
+func isNonServerProperty(name string) bool {
 	for _, p := range []string{
 		"log.", "root.logger", "console.", "tracelog.", "auditlog.", "jmx.", "client.",
 		"sasl.client", "server.principal", "disableAutoWatchReset", "clientCnxnSocket",
@@ -97,9 +98,9 @@ func isJVMOnly(name string) bool {
 	return false
 }
 
-// isFileKey reports whether Apache's parser knows a key itself. What a wrong value of such a key gets is an
-// error; the others are properties, whose wrong values Java takes for the default.
-func isFileKey(name string) bool {
+// isParsedFromFile reports whether Apache ZooKeeper parses a key of the file itself, and so rejects an
+// invalid value. It turns all other keys into system properties, where an invalid value selects the default.
+func isParsedFromFile(name string) bool {
 	if schema.Find(basicKeys, name) != nil && name != "maxCnxns" ||
 		name == "sslQuorum" || name == "portUnification" {
 		return true
@@ -126,13 +127,13 @@ func (z *Config) get(name string, types ...schema.Type) (string, bool) {
 	return k.Default, true
 }
 
-// IsSet reports whether the file or a -D sets a key.
+// IsSet reports whether the file or a -D flag sets a key.
 func (z *Config) IsSet(key zksetting.Any) bool {
 	_, ok := z.values[key.Name()]
 	return ok
 }
 
-// Int returns the value of an int, 0 where it has none.
+// Int returns the value of an int, or 0 if it has no value.
 func (z *Config) Int(key zksetting.Int) int {
 	v, _ := z.get(key.Name(), schema.Int)
 	n, _ := schema.ParseInt(schema.Int, v)
@@ -170,7 +171,7 @@ func (z *Config) String(key zksetting.String) (string, bool) {
 	return z.get(key.Name(), schema.Str, schema.Password)
 }
 
-// Text is String without telling "" from nothing.
+// Text is like String, but returns "" for a key that has no value.
 func (z *Config) Text(key zksetting.String) string {
 	v, _ := z.get(key.Name(), schema.Str, schema.Password)
 	return v
@@ -185,7 +186,8 @@ func (z *Config) List(key zksetting.List) []string {
 	return schema.ParseList(v)
 }
 
-// Indexed returns the values of prefix, prefix.1 and so on, by name: superUser, authProvider.
+// Indexed returns the values of the keys prefix and prefix.*, such as authProvider.1, in the order of their
+// names.
 func (z *Config) Indexed(prefix string) (out []string) {
 	var names []string
 	for name := range z.values {
@@ -203,7 +205,8 @@ func (z *Config) Indexed(prefix string) (out []string) {
 // Setting is one value that was set.
 type Setting struct{ Name, Value string }
 
-// Settings are all that were set, by name, except for passwords and unknown keys, which may be misspelt ones.
+// Settings returns the values that were set, sorted by name. It omits passwords, and unknown keys, which may
+// be misspelt passwords.
 func (z *Config) Settings() []Setting {
 	out := make([]Setting, 0, len(z.values))
 	for name, value := range z.values {

@@ -19,7 +19,7 @@ type Server struct {
 	ID         int64
 	Addrs      []Address // more than one with multiAddress.enabled
 	Observer   bool
-	ClientAddr string // host:port for clients; empty: not in the line
+	ClientAddr string // host:port for clients, or empty if the line has none
 	SecureAddr string // the same with TLS
 }
 
@@ -108,7 +108,7 @@ func newMembers(list []textfile.Property) (Members, error) {
 
 func (m *Members) set(name, value string) (err error) {
 	if !isMemberKey(name) {
-		return errors.New("only server, group and weight lines belong here")
+		return errors.New("only server, group and weight lines are allowed in a membership")
 	}
 	if name == "version" {
 		m.Version, err = parseNumber(value, 16)
@@ -193,7 +193,7 @@ func ParseServer(id int64, text string) (Server, error) {
 		}
 		host := "0.0.0.0"
 		if len(fields) == 2 {
-			host = cmp.Or(schema.NormalizeHost(fields[0]), "127.0.0.1") // to Java, no name is loopback
+			host = cmp.Or(schema.NormalizeHost(fields[0]), "127.0.0.1") // Java resolves an empty host to loopback.
 		}
 		port, err := parsePort(fields[len(fields)-1])
 		if err != nil {
@@ -237,7 +237,7 @@ func addAddr(s *Server, text string) error {
 	return nil
 }
 
-// splitAddr splits at colons; a host in brackets keeps its own.
+// splitAddr splits an address at its colons, except for those of a host in brackets.
 func splitAddr(s string) ([]string, error) {
 	if !strings.HasPrefix(s, "[") {
 		return strings.Split(s, ":"), nil

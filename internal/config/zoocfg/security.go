@@ -53,9 +53,9 @@ func (z *Config) ServesPrometheus() bool {
 	return strings.HasSuffix(z.Text(zksetting.MetricsProviderClassName), "PrometheusMetricsProvider")
 }
 
-// isProtection reports whether a key must have a valid value. Java takes "yes" for false, and would start
-// without the protection that the operator meant to switch on.
-func isProtection(name string) bool {
+// enablesProtection reports whether a key turns on a protection, so that an invalid value must be an error.
+// Java reads "yes" as false, and would start without the protection that the operator meant to enable.
+func enablesProtection(name string) bool {
 	return strings.HasPrefix(name, "ssl.") || slices.Contains([]string{
 		"enforce.auth.enabled", "sessionRequireClientSASLAuth", "admin.forceHttps", "admin.needClientAuth",
 		"audit.enable",
@@ -64,7 +64,7 @@ func isProtection(name string) bool {
 
 // checkJavaSecurity refuses settings that only a JVM can honour.
 func (l *loader) checkJavaSecurity() {
-	for _, key := range l.keys() {
+	for _, key := range l.keysInFileOrder() {
 		if class := l.values[key]; strings.HasPrefix(key, "authProvider.") && providerSchemes[class] == "" {
 			l.fail(key, "%s: Kalda cannot load the Java class %s", key, class)
 		}
@@ -122,7 +122,7 @@ func (l *loader) checkAuthentication() {
 	}
 	// Many guides recommend this key, but no release of Apache ZooKeeper has it.
 	if key := "requireClientAuthScheme"; l.IsSet(zksetting.Key(key)) && len(l.RequiredSchemes()) == 0 {
-		l.warn(key, "%s does not keep anyone out, nor does it in Apache ZooKeeper; set enforce.auth.enabled", key)
+		l.warn(key, "%s does not restrict access, neither in Kalda nor in Apache ZooKeeper; set enforce.auth.enabled", key)
 	}
 	https := l.Bool(zksetting.AdminForceHTTPS) || l.Bool(zksetting.AdminPortUnification)
 	if key := zksetting.AdminNeedClientAuth; l.Bool(key) && l.Bool(zksetting.AdminEnableServer) && !https {
@@ -131,7 +131,7 @@ func (l *loader) checkAuthentication() {
 	}
 	plainHTTP := l.Bool(zksetting.AdminEnableServer) && !l.Bool(zksetting.AdminForceHTTPS)
 	if key := zksetting.AdminNeedClientAuth; l.Bool(key) && plainHTTP {
-		l.warn(key.Name(), "%s keeps nobody out while plain HTTP is accepted too; set admin.forceHttps", key)
+		l.warn(key.Name(), "%s does not restrict access while plain HTTP is accepted too; set admin.forceHttps", key)
 	}
 }
 
@@ -166,7 +166,8 @@ func Redact(file []byte) string {
 	return b.String()
 }
 
-// hiddenEntries returns, by line, what may be shown of the entries that cannot be shown whole.
+// hiddenEntries returns, by line number, the part that may be shown of each entry that cannot be shown in
+// full.
 func hiddenEntries(file []byte) map[int]string {
 	all, _ := textfile.ParseProperties(file)
 	kept, _ := secretFilter().Apply("", all)

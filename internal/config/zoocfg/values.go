@@ -15,8 +15,8 @@ import (
 
 // checkValues brings every value into its canonical form, and reports the keys that have no effect.
 func (l *loader) checkValues() {
-	idle := map[schema.Status][]string{}
-	for _, name := range l.keys() {
+	byStatus := map[schema.Status][]string{}
+	for _, name := range l.keysInFileOrder() {
 		k := Lookup(name)
 		if k == nil {
 			l.warnUnknown(name)
@@ -24,28 +24,28 @@ func (l *loader) checkValues() {
 		}
 		l.checkValue(k, name)
 		if l.entries[name].Line > 0 && isUnprefixed(name) {
-			l.warn(name, "%s acts here; Apache ZooKeeper takes it from -D%s alone", name, name)
+			l.warn(name, "%s takes effect in Kalda, but Apache ZooKeeper reads it only from -D%s", name, name)
 		}
 		if value, set := l.values[name]; set && k.Canonical(value) != k.Default {
-			idle[k.Status] = append(idle[k.Status], name)
+			byStatus[k.Status] = append(byStatus[k.Status], name)
 		}
 	}
-	if names := strings.Join(idle[schema.Later], ", "); names != "" {
+	if names := strings.Join(byStatus[schema.Unimplemented], ", "); names != "" {
 		l.warnAt(0, "not supported in this release, no effect: %s", names)
 	}
-	if names := strings.Join(idle[schema.Nothing], ", "); names != "" {
-		l.warnAt(0, "nothing to tune here, no effect (docs/zoo-configuration.md says why): %s", names)
+	if names := strings.Join(byStatus[schema.Inapplicable], ", "); names != "" {
+		l.warnAt(0, "not applicable to Kalda, no effect (docs/zoo-configuration.md says why): %s", names)
 	}
 }
 
-// IsKnown reports whether a key of zoo.cfg has a meaning, whether or not it has an effect here.
+// IsKnown reports whether a key of zoo.cfg exists, even if it has no effect in Kalda.
 func IsKnown(key string) bool {
 	name := canonicalName(key)
-	return Lookup(name) != nil || isOpenEnded(name)
+	return Lookup(name) != nil || isNumberedKey(name)
 }
 
-// isOpenEnded reports whether a name belongs to a family of keys that no table can list.
-func isOpenEnded(name string) bool {
+// isNumberedKey reports whether a name belongs to a family of keys that no table can list.
+func isNumberedKey(name string) bool {
 	return isMemberKey(name) || strings.HasPrefix(name, "authProvider.")
 }
 
@@ -53,7 +53,7 @@ func isOpenEnded(name string) bool {
 func Suggest(name string) string { return schema.Nearest(name, tables[:]) }
 
 func (l *loader) warnUnknown(name string) {
-	if isOpenEnded(name) {
+	if isNumberedKey(name) {
 		return
 	}
 	hint := ""
@@ -73,12 +73,12 @@ func (l *loader) checkValue(k *schema.Key, name string) {
 	if err = k.Check(value); err == nil {
 		return
 	}
-	if value == "" && (isFileKey(name) && !Guards.Has(k) || k.Type != schema.Boolean) {
+	if value == "" && (isParsedFromFile(name) && !Guards.Has(k) || k.Type != schema.Boolean) {
 		l.warn(name, "%s is empty and is ignored", name)
 		delete(l.values, name)
 		return
 	}
-	switch meant, ok := substitute(k, value); {
+	switch meant, ok := equivalentValue(k, value); {
 	case !ok:
 		l.fail(name, "%v", err)
 	case meant == schema.Null:
@@ -94,7 +94,7 @@ func (l *loader) checkValue(k *schema.Key, name string) {
 func (l *loader) readValue(k *schema.Key, name string) (value string, err error) {
 	value, warning := k.Clean(decodeInteger(k, l.values[name]))
 	if entry := l.entries[name]; Guards.Has(k) {
-		value, warning, err = l.readGuard(k, name)
+		value, warning, err = l.readStrictKey(k, name)
 	} else if k.IsPath() && entry.Line > 0 {
 		value, warning, err = k.ChoosePaths(entry, holdsData)
 	}
@@ -103,7 +103,7 @@ func (l *loader) readValue(k *schema.Key, name string) (value string, err error)
 	}
 	switch {
 	case k.Valid == "host":
-		value = cmp.Or(schema.NormalizeHost(value), "127.0.0.1") // to Java, an empty name is loopback
+		value = cmp.Or(schema.NormalizeHost(value), "127.0.0.1") // Java resolves an empty host to loopback.
 	case strings.HasPrefix(k.Valid, "anycase:"):
 		value = strings.ToLower(value)
 	case k.Type == schema.List:
@@ -133,7 +133,7 @@ func decodeInteger(k *schema.Key, value string) string {
 	case "preAllocSize", "commitLogCount", "cnxTimeout", "admin.rateLimiterIntervalInMS":
 		return value
 	}
-	if k.Type != schema.Int && k.Type != schema.Long || isFileKey(k.Name) {
+	if k.Type != schema.Int && k.Type != schema.Long || isParsedFromFile(k.Name) {
 		return value
 	}
 	goOnly := strings.ContainsAny(value, "_oO") || strings.HasPrefix(strings.ToLower(value), "0b")
@@ -143,38 +143,38 @@ func decodeInteger(k *schema.Key, value string) string {
 	return value
 }
 
-// substitute returns the valid value that behaves as an invalid one does in Apache ZooKeeper, or false if
-// that would not start with it.
-func substitute(k *schema.Key, value string) (string, bool) {
+// equivalentValue returns the valid value that behaves as an invalid one does in Apache ZooKeeper. It returns
+// false if Apache ZooKeeper would not start with the invalid value.
+func equivalentValue(k *schema.Key, value string) (string, bool) {
 	if _, isNumber := schema.ParseInt(k.Type, value); isNumber && (k.Type == schema.Int ||
 		k.Type == schema.Long) {
-		return substituteOutOfRange(k)
+		return equivalentInRange(k)
 	}
 	if f, isNumber := schema.ParseFloat(value); isNumber && k.Valid == "0..1" {
 		return fmt.Sprint(max(0, min(f, 1))), true
 	}
 	switch {
-	case isFileKey(k.Name), isProtection(k.Name):
+	case isParsedFromFile(k.Name), enablesProtection(k.Name):
 		return "", false
 	case k.Type == schema.Boolean && k.Name != "admin.enableServer":
-		return "false", true // to Java, whatever is not "true"
+		return "false", true // Java reads everything but "true" as false.
 	}
 	return k.Default, true
 }
 
-func substituteOutOfRange(k *schema.Key) (string, bool) {
+func equivalentInRange(k *schema.Key) (string, bool) {
 	least, most, _ := strings.Cut(k.Valid, "..")
 	switch k.Name {
 	case "tickTime":
 		return "", false
-	case "maxBatchSize", "admin.idleTimeout": // zero or less is no limit
+	case "maxBatchSize", "admin.idleTimeout": // Zero or less means no limit.
 		return strconv.Itoa(math.MaxInt32), true
 	case "snapCount", "globalOutstandingLimit", "observerMasterPort":
 		return least, true
 	case "electionPortBindRetry", "commitLogCount", "znode.container.checkIntervalMs":
 		return k.Default, true
 	}
-	if least == "0" || least == "-1" { // the bound means "off", and so does anything below it
+	if least == "0" || least == "-1" { // The lower bound disables the feature, and so does anything below it.
 		return least, most == ""
 	}
 	return k.Default, most == ""

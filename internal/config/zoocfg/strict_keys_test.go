@@ -2,7 +2,7 @@ package zoocfg
 
 import "testing"
 
-func TestGuardsHaveJavasReading(t *testing.T) {
+func TestStrictKeysAreReadAsJavaReadsThem(t *testing.T) {
 	const refused = "(refused)"
 	for _, c := range []struct{ line, flags, key, want string }{
 		{`skipACL="yes"`, "", "skipACL", `"yes"`},

@@ -9,33 +9,34 @@ import (
 	"testing"
 )
 
-// TestKeysThatActAreRead holds the table to its word: a key of the broker that is said to act must be read
-// by name somewhere, or give topics or groups a default. (That their keys act is for tests of what they do.)
-func TestKeysThatActAreRead(t *testing.T) {
-	// The rules in limits.go and load.go only hold keys against each other.
-	text := sources(t, "../..", "limits.go", "load.go")
+// Every broker key that is marked as implemented must be read by name somewhere, or be the default of a topic
+// or group key. Other tests check what the keys do.
+func TestImplementedKeysAreRead(t *testing.T) {
+	// The rules in limits.go and load.go only compare keys with each other, so they do not count as a use.
+	text := readSources(t, "../..", "limits.go", "load.go")
 	used, read := usedSettings(text), map[string]bool{}
 	for _, d := range declarations(t, "setting") {
 		read[d.key] = used["setting."+d.variable]
 	}
-	gives := map[string]bool{}
+	givesDefault := map[string]bool{}
 	for _, k := range append(slices.Clone(topicKeys), groupKeys...) {
 		for _, s := range k.Synonyms {
-			gives[s.Name] = gives[s.Name] || k.Status == Acts
+			givesDefault[s.Name] = givesDefault[s.Name] || k.Status == Acts
 		}
 	}
 	for _, table := range brokerTables {
 		for i := range *table {
 			k := &(*table)[i]
-			if k.Status == Acts && !gives[k.Name] && !read[k.Name] && !strings.Contains(text, `"`+k.Name+`"`) {
-				t.Errorf("%s is said to act and nobody reads it", k.Name)
+			if k.Status == Acts && !givesDefault[k.Name] && !read[k.Name] && !strings.Contains(text, `"`+k.Name+`"`) {
+				t.Errorf("%s is marked as implemented, but no code reads it", k.Name)
 			}
 		}
 	}
 }
 
-// sources is all Go code but tests, the key tables, the declared settings, and files of the given names.
-func sources(t *testing.T, root string, except ...string) string {
+// readSources returns all Go code except for tests, the key tables, package setting, and files with the given
+// names.
+func readSources(t *testing.T, root string, except ...string) string {
 	t.Helper()
 	var b strings.Builder
 	err := filepath.WalkDir(root, func(path string, d fs.DirEntry, err error) error {

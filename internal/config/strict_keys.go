@@ -8,7 +8,7 @@ import (
 	"github.com/kalda/kalda/internal/format/textfile"
 )
 
-// Guards are the keys of server.properties that control access, besides the passwords.
+// Guards lists the keys of server.properties that control access. Passwords are read strictly too.
 var Guards = schema.Guards{
 	"authorizer.class.name": "org.apache.kafka.metadata.authorizer.StandardAuthorizer|" +
 		"kafka.security.authorizer.AclAuthorizer|kafka.security.auth.SimpleAclAuthorizer",
@@ -40,8 +40,8 @@ var Guards = schema.Guards{
 	"zookeeper.ssl.endpoint.identification.algorithm": "",
 }
 
-// readWritten returns the value of a key before references to config providers are resolved.
-func (l *loader) readWritten(k *Key, name string, entries map[string]textfile.Property) string {
+// readUnresolved returns the value of a key before references to config providers are resolved.
+func (l *loader) readUnresolved(k *Key, name string, entries map[string]textfile.Property) string {
 	if !Guards.Has(k) {
 		value, warning := k.Clean(l.values[name])
 		if warning != "" {

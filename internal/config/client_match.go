@@ -5,7 +5,7 @@ import (
 	"strings"
 )
 
-// isClientMatch checks one pattern of a client metrics subscription: selector=regular expression.
+// isClientMatch reports whether s is a valid selector=regex pattern of a client metrics subscription.
 func isClientMatch(s string) bool {
 	selector, pattern, ok := strings.Cut(s, "=")
 	if !ok {

@@ -12,12 +12,14 @@ import (
 	"github.com/kalda/kalda/internal/config/setting"
 )
 
-// derive fills the typed fields and checks what concerns several keys. The texts are close to Apache's:
-// people look for them. It stops at the first part that fails, because the next ones build on it.
+// derive fills the typed fields of the Server, and checks the rules that involve several keys. Its errors are
+// close to Apache Kafka's, because users search for those. It stops at the first step that fails, because
+// each step builds on the earlier ones.
 func (l *loader) derive() {
 	for _, step := range append(l.metadataSteps(),
-		l.protocols, l.listeners, l.interBroker, l.dirs, l.http, l.retention,
-		l.limits, l.bounds, l.controlPlane, l.authentication, l.authorization, l.failClosed, l.remoteStore,
+		l.deriveProtocols, l.deriveListeners, l.deriveInterBrokerListener, l.deriveDirs, l.deriveHTTPListener,
+		l.checkRetentionAndRollTimes, l.checkRelatedKeys, l.checkGroupLimits, l.deriveControlListener,
+		l.checkAuthentication, l.checkAuthorization, l.rejectUnenforceableSecurity, l.deriveRemoteStore,
 	) {
 		if step(); len(l.errs) > 0 {
 			return
@@ -25,7 +27,7 @@ func (l *loader) derive() {
 	}
 }
 
-func (l *loader) roles() {
+func (l *loader) deriveRoles() {
 	if !l.IsSet(setting.ProcessRoles) {
 		l.fail("process.roles", `Missing required configuration "process.roles" which has no default value.`)
 		return
@@ -48,7 +50,7 @@ func (l *loader) roles() {
 	}
 }
 
-func (l *loader) quorum() {
+func (l *loader) deriveQuorum() {
 	for _, e := range l.List(setting.ControllerQuorumVoters) {
 		id, addr, _ := strings.Cut(e, "@")
 		host, port, ok := splitHostPort(addr)
@@ -58,7 +60,7 @@ func (l *loader) quorum() {
 			return
 		}
 		if slices.ContainsFunc(l.Voters, func(v Voter) bool { return v.ID == int32(n) }) {
-			l.fail("controller.quorum.voters", "voter "+id+" is there twice")
+			l.fail("controller.quorum.voters", "voter "+id+" is listed twice")
 			return
 		}
 		l.Voters = append(l.Voters, Voter{int32(n), host, port})
@@ -96,13 +98,13 @@ func (l *loader) voterIDs() string {
 	return "[" + strings.Join(ids, ", ") + "]"
 }
 
-// protocolNames are the security protocols by number.
+// protocolNames lists the security protocols, indexed by their numbers.
 var protocolNames = [...]string{"PLAINTEXT", "SSL", "SASL_PLAINTEXT", "SASL_SSL"}
 
 // ProtocolName returns the name of a security protocol.
 func ProtocolName(protocol int16) string { return protocolNames[protocol] }
 
-func (l *loader) protocols() {
+func (l *loader) deriveProtocols() {
 	key := setting.ListenerSecurityProtocolMap
 	for _, e := range parsePairs(l.String(key)) {
 		at := strings.LastIndexByte(e, ':')
@@ -121,15 +123,15 @@ func (l *loader) protocols() {
 	for _, name := range l.List(setting.ControllerListenerNames) {
 		name = strings.ToUpper(name)
 		l.ControllerListenerNames = append(l.ControllerListenerNames, name)
-		if _, known := l.protocolOf(name); !known && !l.IsSet(key) && !l.secured() {
+		if _, known := l.protocolOf(name); !known && !l.IsSet(key) && !l.hasSecureListenerName() {
 			l.Protocols = append(l.Protocols, Protocol{name, Plaintext})
 		}
 	}
 }
 
-// secured reports whether listeners name anything but PLAINTEXT: then a controller's listener has to be
-// mapped by hand, rather than stay open by default.
-func (l *loader) secured() bool {
+// hasSecureListenerName reports whether a listener is named SSL or SASL_*. A controller listener must then be
+// in listener.security.protocol.map, instead of defaulting to PLAINTEXT.
+func (l *loader) hasSecureListenerName() bool {
 	for _, key := range []setting.List{setting.Listeners, setting.AdvertisedListeners} {
 		for _, e := range l.List(key) {
 			name, _, _ := strings.Cut(strings.ToUpper(e), "://")
@@ -142,7 +144,7 @@ func (l *loader) secured() bool {
 }
 
 func (l *loader) protocolOf(listener string) (int16, bool) {
-	for _, v := range slices.Backward(l.Protocols) { // the last one counts, as in Apache's map
+	for _, v := range slices.Backward(l.Protocols) { // The last entry applies, as in Apache Kafka.
 		if v.Listener == listener {
 			return v.Protocol, true
 		}
@@ -150,7 +152,7 @@ func (l *loader) protocolOf(listener string) (int16, bool) {
 	return 0, false
 }
 
-func (l *loader) dirs() {
+func (l *loader) deriveDirs() {
 	key, dirs := "log.dirs", l.List(setting.LogDirs)
 	if len(dirs) == 0 {
 		key, dirs = "log.dir", l.List(setting.LogDir)
@@ -160,17 +162,17 @@ func (l *loader) dirs() {
 		return
 	}
 	for _, d := range dirs {
-		if d = absolute(d); !slices.Contains(l.LogDirs, d) {
+		if d = absolutePath(d); !slices.Contains(l.LogDirs, d) {
 			l.LogDirs = append(l.LogDirs, d)
 		}
 	}
 	l.MetadataLogDir = l.LogDirs[0]
 	if m := l.String(setting.MetadataLogDir); m != "" && !l.zooKeeper {
-		l.MetadataLogDir = absolute(m)
+		l.MetadataLogDir = absolutePath(m)
 	}
 }
 
-func (l *loader) http() {
+func (l *loader) deriveHTTPListener() {
 	key := setting.KaldaHTTPListener
 	if l.HTTPListener = l.String(key); l.HTTPListener == "" {
 		return

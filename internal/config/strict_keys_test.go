@@ -9,25 +9,25 @@ import (
 	"github.com/kalda/kalda/internal/config/setting"
 )
 
-func TestGuardsHaveJavasReading(t *testing.T) {
+func TestStrictKeysAreReadAsJavaReadsThem(t *testing.T) {
 	const everyone = "allow.everyone.if.no.acl.found"
 	for _, value := range []string{`"true"`, "'true'", "true # for now", "true\u00a0"} {
-		expect(t, everyone+"="+value, "", everyone)
+		expectValue(t, everyone+"="+value, "", everyone)
 	}
-	expect(t, everyone+"=TRUE ", "TRUE", "")
-	expect(t, everyone+`="false"`, "false", "ignoring the quotes")
-	expect(t, "ssl.client.auth=required # always", "required", "ignoring the comment")
-	expect(t, "ssl.client.auth=none # for now", "", "ssl.client.auth")
-	expect(t, "sasl.oauthbearer.expected.audience=api#1", "api#1", "part of the value")
-	expect(t, "super.users=User:jürgen", "User:jÃ¼rgen", "Latin-1")
-	expect(t, `super.users=User:j\u00fcrgen`, "User:jürgen", "")
-	expect(t, "ssl.key.password=grün", "grÃ¼n", "f:7: ssl.key.password: the characters outside ASCII")
+	expectValue(t, everyone+"=TRUE ", "TRUE", "")
+	expectValue(t, everyone+`="false"`, "false", "ignoring the quotes")
+	expectValue(t, "ssl.client.auth=required # always", "required", "ignoring the comment")
+	expectValue(t, "ssl.client.auth=none # for now", "", "ssl.client.auth")
+	expectValue(t, "sasl.oauthbearer.expected.audience=api#1", "api#1", "part of the value")
+	expectValue(t, "super.users=User:jürgen", "User:jÃ¼rgen", "Latin-1")
+	expectValue(t, `super.users=User:j\u00fcrgen`, "User:jürgen", "")
+	expectValue(t, "ssl.key.password=grün", "grÃ¼n", "f:7: ssl.key.password: the characters outside ASCII")
 	t.Setenv("OPEN", "true")
-	expect(t, providers+everyone+"=${env:OPEN}", "true", "")
-	expect(t, providers+"config.providers=env # only;"+everyone+"=${env:OPEN}", "", "config.providers must have no")
+	expectValue(t, declaredProviders+everyone+"=${env:OPEN}", "true", "")
+	expectValue(t, declaredProviders+"config.providers=env # only;"+everyone+"=${env:OPEN}", "", "config.providers must have no")
 }
 
-func TestGuardsThatJavaDoesNotFind(t *testing.T) {
+func TestStrictKeysHiddenFromJavaAreRejected(t *testing.T) {
 	const open = "allow.everyone.if.no.acl.found=true\n"
 	for _, line := range []string{"\ufeff" + open, "\u00a0" + open, "\u200bsuper.users=User:a\n"} {
 		if _, _, err := parse("f", line+embeddedFile, nil); err == nil || !strings.Contains(err.Error(), "f:1: ") {
@@ -39,11 +39,11 @@ func TestGuardsThatJavaDoesNotFind(t *testing.T) {
 	}
 	s, _, err := parse("f", "\ufeffssl.client.auth=required\nssl.key.password=voilà\n"+embeddedFile, nil)
 	if err != nil || s.String(setting.SSLClientAuth) != "required" || s.String(setting.SSLKeyPassword) != "voilÃ\u00a0" {
-		t.Errorf("a closed value after a byte order mark, or a password that ends in byte A0: %v", err)
+		t.Errorf("a restrictive value after a byte order mark, or a password that ends in byte A0: %v", err)
 	}
 }
 
-func TestGuardsAreKeys(t *testing.T) {
+func TestStrictKeysExist(t *testing.T) {
 	for name := range Guards {
 		if BrokerKey(name) == nil && schema.Find(zooKeeperKeys, name) == nil {
 			t.Errorf("there is no key %s", name)

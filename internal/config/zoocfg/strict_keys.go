@@ -9,7 +9,7 @@ import (
 	"github.com/kalda/kalda/internal/format/textfile"
 )
 
-// Guards are the keys of zoo.cfg that control access or durability, besides the passwords.
+// Guards lists the keys of zoo.cfg that control access or durability. Passwords are read strictly too.
 var Guards = schema.Guards{
 	"4lw.commands.whitelist":                    "",
 	"DigestAuthenticationProvider.digestAlg":    "",
@@ -59,8 +59,8 @@ const (
 	removeRealmKey = "kerberos.removeRealmFromPrincipal"
 )
 
-// couldWeaken reports whether a setting could widen access or weaken durability. Such a setting acts only
-// where Apache ZooKeeper reads it too.
+// couldWeaken reports whether a setting could widen access or weaken durability. Such a setting takes effect
+// only if it is written where Apache ZooKeeper reads it too.
 func couldWeaken(name, value string) bool {
 	if slices.Contains([]string{"clientPort", "maxClientCnxns", "quorumListenOnAllIPs"}, name) ||
 		strings.HasPrefix(name, "authProvider.") {
@@ -70,12 +70,12 @@ func couldWeaken(name, value string) bool {
 	if k == nil || !Guards.Has(k) || k.Type == schema.Password && !strings.Contains(name, ".super") {
 		return false
 	}
-	_, closed := Guards.Closed(k, value)
-	return !closed
+	_, restrictive := Guards.Closed(k, value)
+	return !restrictive
 }
 
-// readGuard returns the value of a guard, from the file or from a -D flag.
-func (l *loader) readGuard(k *schema.Key, name string) (value, warning string, err error) {
+// readStrictKey returns the value of a strict key, from the file or from a -D flag.
+func (l *loader) readStrictKey(k *schema.Key, name string) (value, warning string, err error) {
 	p, inFile := l.entries[name]
 	if !inFile {
 		p = textfile.Property{Value: l.values[name]}
@@ -84,8 +84,8 @@ func (l *loader) readGuard(k *schema.Key, name string) (value, warning string, e
 	cleaned, _ := k.Clean(p.Value)
 	switch {
 	case err != nil:
-	case k.Type == schema.Boolean && !isFileKey(name) && strings.EqualFold(cleaned, "false"):
-		value = "false" // Java takes any spelling of it for false too.
+	case k.Type == schema.Boolean && !isParsedFromFile(name) && strings.EqualFold(cleaned, "false"):
+		value = "false" // Java reads it as false too, with or without quotes or a comment.
 	case name != removeHostKey && name != removeRealmKey:
 	case value != "true" && strings.EqualFold(value, "true"):
 		value, warning = "false", name+` must be "true" in lower case; using "false", as Apache ZooKeeper does`
@@ -93,18 +93,19 @@ func (l *loader) readGuard(k *schema.Key, name string) (value, warning string, e
 	return value, warning, err
 }
 
-// checkFlagSpelling refuses a -D flag for a guard that Java would get with its quotes or padding. Apache's
-// scripts split their variables at white space, and a shell removes no quotes from a variable's value. A flag
-// with a space inside can only be meant for JAVA_TOOL_OPTIONS, where quotes do group words.
+// checkFlagSpelling rejects a -D flag for a strict key if Java would get its quotes or padding as part of the
+// value. Apache's scripts split their variables at white space, and a shell removes no quotes from a
+// variable's value. A flag that contains a space can only be meant for JAVA_TOOL_OPTIONS, where quotes do
+// group words.
 func checkFlagSpelling(flags, flag, name string) error {
 	property, value, _ := strings.Cut(flag, "=")
 	k := Lookup(name)
 	if k == nil || !Guards.Has(k) {
 		return nil
 	}
-	_, closed := Guards.Closed(k, value)
+	_, restrictive := Guards.Closed(k, value)
 	quoted := len(strings.Fields(flag)) == 1 && !slices.Contains(strings.FieldsFunc(flags, isShellSpace), flag)
-	if !closed && (quoted || value != schema.Trim(value)) {
+	if !restrictive && (quoted || value != schema.Trim(value)) {
 		return fmt.Errorf("%s controls access, and Apache's scripts would pass its quotes or padding to Java as part of the value; remove them", property)
 	}
 	return nil
