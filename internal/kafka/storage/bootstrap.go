@@ -10,35 +10,35 @@ import (
 )
 
 const (
-	metadataDir       = "__cluster_metadata-0"
-	bootstrapSnapshot = "00000000000000000000-0000000000.checkpoint"
-	snapshotName      = "%020d-%010d.checkpoint" // end offset and epoch
+	metadataFolderName = "__cluster_metadata-0"
+	bootstrapSnapshot  = "00000000000000000000-0000000000.checkpoint"
+	snapshotName       = "%020d-%010d.checkpoint" // end offset and epoch
 	// snapshotBatchBytes keeps batches far below the 8 MiB that readers of a snapshot accept.
 	snapshotBatchBytes = 1 << 20
 )
 
-// bootstrapBytes is the first snapshot: a header, the records, a footer. A dynamic quorum has its version in
-// the header's batch, and its voters if they are known.
-func (p *plan) bootstrapBytes(ms int64) ([]byte, error) {
-	head := []batch.Record{control(record.ControlSnapshotHeader, record.EncodeSnapshotHeader(ms))}
+// encodeSnapshot encodes a snapshot of the plan's records, between a header and a footer. For a dynamic
+// quorum, the header's batch also has kraft.version, and the voters if they are known.
+func (p *formatPlan) encodeSnapshot(nowMs int64) ([]byte, error) {
+	header := []batch.Record{controlRecord(record.ControlSnapshotHeader, record.EncodeSnapshotHeader(nowMs))}
 	if p.dynamic {
-		head = append(head, control(record.ControlKRaftVersion, record.EncodeKRaftVersion(1)))
+		header = append(header, controlRecord(record.ControlKRaftVersion, record.EncodeKRaftVersion(1)))
 	}
 	if len(p.voters) > 0 {
-		head = append(head, control(record.ControlKRaftVoters, record.EncodeKRaftVoters(p.voters)))
+		header = append(header, controlRecord(record.ControlKRaftVoters, record.EncodeKRaftVoters(p.voters)))
 	}
-	parts, size := [][]batch.Record{head}, snapshotBatchBytes
+	batches, size := [][]batch.Record{header}, snapshotBatchBytes
 	for _, r := range p.records {
 		if size >= snapshotBatchBytes {
-			parts, size = append(parts, nil), 0
+			batches, size = append(batches, nil), 0
 		}
-		parts[len(parts)-1], size = append(parts[len(parts)-1], batch.Record{Value: r}), size+len(r)
+		batches[len(batches)-1], size = append(batches[len(batches)-1], batch.Record{Value: r}), size+len(r)
 	}
-	foot := []batch.Record{control(record.ControlSnapshotFooter, record.EncodeSnapshotFooter())}
+	footer := []batch.Record{controlRecord(record.ControlSnapshotFooter, record.EncodeSnapshotFooter())}
 	var out []byte
 	next := batch.Offset(0)
-	for _, part := range append(parts, foot) {
-		m := batch.NoProducer(next, batch.Epoch(p.epoch), ms)
+	for _, part := range append(batches, footer) {
+		m := batch.NoProducer(next, batch.Epoch(p.epoch), nowMs)
 		m.Control = part[0].Key != nil
 		for i := range part {
 			part[i].OffsetDelta = int32(i)
@@ -52,11 +52,11 @@ func (p *plan) bootstrapBytes(ms int64) ([]byte, error) {
 	return out, nil
 }
 
-func control(t record.ControlType, value []byte) batch.Record {
+func controlRecord(t record.ControlType, value []byte) batch.Record {
 	return batch.Record{Key: record.ControlKey(t), Value: value}
 }
 
-// writeSnapshot puts a snapshot into a metadata log's folder, whole or not at all.
+// writeSnapshot atomically writes a snapshot into a metadata log's folder.
 func writeSnapshot(fsys vfs.FS, dir, file string, content []byte) error {
 	if err := fsys.MkdirAll(dir, 0o755); err != nil {
 		return err

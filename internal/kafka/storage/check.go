@@ -20,26 +20,26 @@ import (
 	"github.com/kalda/kalda/internal/format/record"
 )
 
-// ErrNotFormatted says that no directory has a meta.properties.
+// ErrNotFormatted means that the metadata directory has no meta.properties.
 var ErrNotFormatted = errors.New("not formatted")
 
-// Directory is one log directory that is this node's.
+// Directory is a usable log directory of this node.
 type Directory struct {
 	Path string
 	ID   record.UUID
 }
 
-// Checked is what Check found.
+// Checked is the result of Check.
 type Checked struct {
 	ClusterID string
 	Dirs      []Directory // in the order of log.dirs, then the metadata directory if it is another one
 	Metadata  Directory
-	Failed    map[string]error // directories that can't be read, by path; never the metadata directory
+	Failed    map[string]error // the unusable directories, by path; never the metadata directory
 	Warnings  []Finding
 	History   *History // nil if no directory for it is usable
 }
 
-// LogWarnings logs the first findings that did not stop the start.
+// LogWarnings logs the findings that did not stop the start, up to maxListed of them.
 func (c *Checked) LogWarnings(log *slog.Logger) {
 	for i, f := range c.Warnings {
 		if i == maxListed {
@@ -50,9 +50,10 @@ func (c *Checked) LogWarnings(log *slog.Logger) {
 	}
 }
 
-// Check inspects the directories, and refuses unless they belong to this node and to one cluster (clusterID,
-// if not empty) and hold what they should. Only then does it write: it formats directories that were added,
-// gives ids to those without one, and corrects checkpoints.
+// Check inspects the directories. It fails unless they belong to this node and to one cluster, and hold the
+// data that they should. If clusterID is not empty, they must belong to that cluster. Check writes only after
+// these checks have passed: it formats the directories that were added, gives an id to those without one, and
+// corrects checkpoints.
 func Check(fsys vfs.FS, n *Node, clusterID string) (*Checked, error) {
 	unlock, err := lockAll(fsys, n)
 	if err != nil {
@@ -67,7 +68,7 @@ func Check(fsys vfs.FS, n *Node, clusterID string) (*Checked, error) {
 	if err := c.checkIdentities(in); err != nil {
 		return nil, err
 	}
-	if err := in.refusal(); err != nil {
+	if err := in.blockingError(); err != nil {
 		return nil, err
 	}
 	if !n.ZooKeeper && in.metadataDirectory().props == nil {
@@ -91,12 +92,13 @@ func Check(fsys vfs.FS, n *Node, clusterID string) (*Checked, error) {
 			c.Metadata = Directory{d.Path, d.id}
 		}
 	}
-	c.History = in.history(c.Failed)
-	return c, in.saveAccepted() // there are no new ones, so this only forgets those that are over
+	c.History = in.newHistory(c.Failed)
+	return c, in.saveAccepted() // No loss is new, so this only drops those that no longer apply.
 }
 
 // lockAll locks the directories that a node has used before, so that the files of a running node are neither
-// judged nor changed. It creates nothing. A directory that fails otherwise is left to the inspection.
+// inspected nor changed. It creates no files. Errors other than a held lock are left for the inspection to
+// find.
 func lockAll(fsys vfs.FS, n *Node) (unlock func(), err error) {
 	var locks []io.Closer
 	var seen []fs.FileInfo
@@ -105,7 +107,7 @@ func lockAll(fsys vfs.FS, n *Node) (unlock func(), err error) {
 			_ = l.Close()
 		}
 	}
-	for _, dir := range n.ordered() {
+	for _, dir := range n.dirsInConfigOrder() {
 		name := filepath.Join(dir, ".lock")
 		info, err := fsys.Stat(name)
 		if err != nil || slices.ContainsFunc(seen, func(s fs.FileInfo) bool { return os.SameFile(s, info) }) {
@@ -122,8 +124,8 @@ func lockAll(fsys vfs.FS, n *Node) (unlock func(), err error) {
 	return unlock, nil
 }
 
-// ordered are the directories in the order of the configuration.
-func (n *Node) ordered() (out []string) {
+// dirsInConfigOrder returns all directories, each once, in the order of the configuration.
+func (n *Node) dirsInConfigOrder() (out []string) {
 	seen := map[string]bool{}
 	for _, dir := range append(append([]string(nil), n.LogDirs...), n.metadataDir()) {
 		if dir = filepath.Clean(dir); !seen[dir] {
@@ -152,7 +154,8 @@ func (c *Checked) checkIdentities(in *Inspection) error {
 	return nil
 }
 
-// checkIdentity accepts version 0, which a migration from ZooKeeper leaves and whose ids are optional.
+// checkIdentity checks a directory's meta.properties against the node and the cluster. It accepts version 0,
+// in which the ids are optional, because a migration from ZooKeeper leaves that version.
 func (c *Checked) checkIdentity(n *Node, d *directory) error {
 	p, file := d.props, filepath.Join(d.Path, "meta.properties")
 	switch {
@@ -180,7 +183,8 @@ func (in *Inspection) notFormatted() error {
 	return fmt.Errorf("%w: No `meta.properties` found in %s (have you run `kafka-storage.sh` to format the directory?)", ErrNotFormatted, in.node.metadataDir())
 }
 
-// prepare writes what the inspection decided for a directory.
+// prepare applies the changes that the inspection has decided on for a directory. The doubts are saved before
+// the checkpoints are corrected; see saveDoubts.
 func (in *Inspection) prepare(d *directory, clusterID string) error {
 	if err := in.saveIdentity(d, clusterID); err != nil {
 		return err
@@ -196,8 +200,8 @@ func (in *Inspection) prepare(d *directory, clusterID string) error {
 	if err := in.saveIdentifications(d); err != nil {
 		return err
 	}
-	if in.unclean && d.Clean {
-		d.BrokerEpoch, d.amended = -1, true // the controller takes that for an unclean shutdown (KIP-966)
+	if in.treatAsUnclean && d.Clean {
+		d.BrokerEpoch, d.checkpointsChanged = -1, true // To the controller, -1 is an unclean shutdown (KIP-966).
 	}
 	if d.refetchMetadata {
 		drop := d.MetadataLog.SetAside
@@ -208,14 +212,14 @@ func (in *Inspection) prepare(d *directory, clusterID string) error {
 			return err
 		}
 	}
-	if d.amended {
+	if d.checkpointsChanged {
 		return in.withReserve(d, func() error { return d.Save(in.fs) })
 	}
 	return nil
 }
 
-// withReserve repeats work with space from the reserve that the last run left, if the disk is full. The node
-// restores the reserve's full size, and reports its state, once it has started.
+// withReserve runs work. If the disk is full, it frees space from the reserve that the last run left, and
+// runs work again. Once the node has started, it restores the reserve's full size and reports its state.
 func (in *Inspection) withReserve(d *directory, work func() error) error {
 	return seglog.NewReserve(in.fs, d.Path, seglog.MinReserve, slog.New(slog.DiscardHandler)).Use(work)
 }
@@ -234,15 +238,15 @@ func MakeDirectory(fsys vfs.FS, path string) error {
 	return fsys.SyncDir(filepath.Dir(path))
 }
 
-// Ready is Check, after formatting a node that was never formatted and needs no decision for it: a combined
-// node with the built-in configuration. It says whether it formatted.
+// Ready is like Check, but first formats a node that was never formatted, and reports whether it did. It is
+// for a node that needs no formatting options: a combined node with the built-in configuration.
 func Ready(fsys vfs.FS, n *Node) (c *Checked, formatted bool, err error) {
 	c, err = Check(fsys, n, "")
 	if !errors.Is(err, ErrNotFormatted) {
 		return c, false, err
 	}
 	o := &Options{Node: *n, ClusterID: RandomUUID(), Ignore: true, NoInitial: false}
-	for _, dir := range n.dirs() {
+	for _, dir := range n.sortedDirs() {
 		if p, err := seglog.LoadProperties(fsys, dir); err == nil { // an earlier format was interrupted
 			o.ClusterID = cmp.Or(p.ClusterID, o.ClusterID)
 		}
@@ -257,17 +261,17 @@ func Ready(fsys vfs.FS, n *Node) (c *Checked, formatted bool, err error) {
 	return c, true, err
 }
 
-func seeded() *rand.Rand {
+func newSeededRand() *rand.Rand {
 	var b [16]byte
 	crand.Read(b[:])
 	return rand.New(rand.NewPCG(binary.BigEndian.Uint64(b[:8]), binary.BigEndian.Uint64(b[8:])))
 }
 
-// RandomUUID is what kafka-storage random-uuid prints.
+// RandomUUID returns an id as kafka-storage random-uuid prints it.
 func RandomUUID() string { return NewID().String() }
 
-// NewID is a random id for a directory or an incarnation.
-func NewID() record.UUID { return meta.NewUUID(seeded()) }
+// NewID returns a random id for a directory or a broker incarnation.
+func NewID() record.UUID { return meta.NewUUID(newSeededRand()) }
 
 // saveIdentity completes a directory's meta.properties.
 func (in *Inspection) saveIdentity(d *directory, clusterID string) error {

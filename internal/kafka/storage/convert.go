@@ -10,7 +10,7 @@ import (
 )
 
 // MetadataFolder is the name of the metadata log's folder.
-const MetadataFolder = metadataDir
+const MetadataFolder = metadataFolderName
 
 // MetadataLog is the content of a stopped node's metadata log, including records that may be uncommitted.
 type MetadataLog struct {
@@ -20,7 +20,7 @@ type MetadataLog struct {
 	DynamicQuorum bool  // kraft.version is above 0
 }
 
-// ReadMetadataLog replays a metadata log. It leaves out a metadata transaction that was not finished.
+// ReadMetadataLog replays a metadata log. It omits a metadata transaction that was not finished.
 func ReadMetadataLog(fsys vfs.FS, log *seglog.Folder) (*MetadataLog, error) {
 	m := newLocalMetadata()
 	if file, err := m.replay(fsys, log); err != nil {
@@ -32,11 +32,11 @@ func ReadMetadataLog(fsys vfs.FS, log *seglog.Folder) (*MetadataLog, error) {
 
 // WriteSnapshot creates dir as the metadata log of a static quorum, with only a snapshot of the image in it.
 func WriteSnapshot(fsys vfs.FS, dir string, image *meta.Image) error {
-	p := plan{epoch: image.Epoch}
+	p := formatPlan{epoch: image.Epoch}
 	for r := range image.Snapshot() {
 		p.records = append(p.records, r)
 	}
-	content, err := p.bootstrapBytes(time.Now().UnixMilli())
+	content, err := p.encodeSnapshot(time.Now().UnixMilli())
 	if err != nil {
 		return err
 	}

@@ -10,9 +10,9 @@ import (
 	"github.com/kalda/kalda/internal/format/record"
 )
 
-// describe prints the bootstrap records as Apache's tool does: scripts have been seen to look for the
-// version in it.
-func (p *plan) describe() string {
+// describe formats the bootstrap records as Apache Kafka's tool prints them, because scripts search that
+// output for the version.
+func (p *formatPlan) describe() string {
 	var out []string
 	add := func(text string) { out = append(out, "ApiMessageAndVersion("+text+" at version 0)") }
 	level := func(name string) {
@@ -31,7 +31,7 @@ func (p *plan) describe() string {
 		strings.Join(out, ", "), p.levels[meta.FeatureMetadata])
 }
 
-// describeScram leaves the keys out: they are as good as the password.
+// describeScram formats a credential without its keys, which are as sensitive as the password.
 func describeScram(c *record.UserScramCredential) string {
 	return fmt.Sprintf("UserScramCredentialRecord(name='%s', mechanism=%d, iterations=%d)",
 		c.Name, c.Mechanism, c.Iterations)

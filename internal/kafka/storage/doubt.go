@@ -7,14 +7,14 @@ import (
 	"github.com/kalda/kalda/internal/disk/seglog"
 )
 
-// doubt notes that a replica lacks records which it once had.
-func (in *Inspection) doubt(tp seglog.TopicPartition) {
-	in.unclean = true
+// markInDoubt records that a replica may lack records that it once had, which also makes the start unclean.
+func (in *Inspection) markInDoubt(tp seglog.TopicPartition) {
+	in.treatAsUnclean = true
 	in.inDoubt = append(in.inDoubt, tp)
 }
 
-// saveDoubts records the replicas in doubt. It runs before any checkpoint is corrected, because that
-// may be the only evidence of the loss.
+// saveDoubts writes the replicas in doubt to a directory. It must run before any checkpoint is corrected,
+// because the checkpoint may be the only evidence of the loss.
 func (in *Inspection) saveDoubts(d *directory) error {
 	if len(in.inDoubt) == 0 || !slices.ContainsFunc(d.Folders, func(f *seglog.Folder) bool {
 		return f.State == seglog.FolderLive

@@ -16,12 +16,12 @@ type Severity int8
 
 // The severities.
 const (
-	Warning  Severity = iota // the node starts and logs it
-	Loss                     // the node starts only after the operator has accepted it
-	Conflict                 // the node does not start until the folders are corrected
+	Warning  Severity = iota // The node logs it and starts.
+	Loss                     // The node starts only after the operator has accepted the loss.
+	Conflict                 // The node does not start until the folders are corrected.
 )
 
-// Finding is data that is missing, or that is where it should not be.
+// Finding describes data that is missing or in the wrong place.
 type Finding struct {
 	Severity Severity
 	Path     string
@@ -30,10 +30,12 @@ type Finding struct {
 	accepted bool // a Loss that the operator turned into a Warning
 }
 
+// key identifies a finding in acceptedFile. Changing the Problem text of a Loss therefore voids the
+// acceptances that are stored on disk.
 func (f *Finding) key() string { return f.Path + ": " + f.Problem }
 
 const (
-	// acceptedFile lists the accepted losses, one a line, in the metadata directory.
+	// acceptedFile lists the keys of the accepted losses, one per line. It is in the metadata directory.
 	acceptedFile = ".kalda_accepted_loss"
 	// maxListed bounds the findings in an error message or in the log of one start.
 	maxListed = 10
@@ -53,8 +55,8 @@ func (in *Inspection) report(s Severity, path, problem, remedy string) {
 	in.Findings = append(in.Findings, f)
 }
 
-// refusal returns the reasons not to start, or nil.
-func (in *Inspection) refusal() error {
+// blockingError returns an error that lists the findings that prevent the start, or nil.
+func (in *Inspection) blockingError() error {
 	var reasons []string
 	for _, f := range in.Findings {
 		if f.Severity != Warning {
@@ -71,7 +73,7 @@ func (in *Inspection) refusal() error {
 }
 
 func (in *Inspection) acceptedPath() string {
-	if in.failed[in.node.metadataDir()] != nil { // Only ZooKeeper mode goes on without that directory.
+	if in.failed[in.node.metadataDir()] != nil { // Only ZooKeeper mode can start without it.
 		return filepath.Join(in.dirs[0].Path, acceptedFile)
 	}
 	return filepath.Join(in.node.metadataDir(), acceptedFile)
@@ -89,12 +91,14 @@ func (in *Inspection) loadAccepted() error {
 	return err
 }
 
-// AcceptLosses lets the node start despite the losses found now, and no others. It touches no data.
+// AcceptLosses lets the node start despite the losses that this inspection has found, but no others. It
+// changes no data.
 func (in *Inspection) AcceptLosses() error {
 	return errors.Join(in.acceptRollback(), in.saveAccepted())
 }
 
-// saveAccepted forgets accepted losses that no longer apply, so that they are refused if they happen again.
+// saveAccepted writes the current losses to acceptedFile. That drops the accepted losses that no longer
+// apply, so they stop the start if they happen again.
 func (in *Inspection) saveAccepted() error {
 	var lines []string
 	for _, f := range in.Findings {

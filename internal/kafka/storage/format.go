@@ -29,16 +29,16 @@ type Node struct {
 	Tiers          bool   // Tiered storage is on.
 
 	ZooKeeper bool        // ZooKeeper mode: there is no metadata log and no format step
-	Metadata  *meta.Image // what ZooKeeper holds; without it, partitions are not inspected in that mode
+	Metadata  *meta.Image // as read from ZooKeeper; without it, that mode inspects no partitions
 
 	SoleVoter    bool   // the configuration names no other controller
 	StaticVoters bool   // controller.quorum.voters is set
 	Listener     string // first of controller.listener.names
-	Host         string // where that listener is reached; empty: localhost
+	Host         string // the host of that listener; empty means localhost
 	Port         uint16
 }
 
-// NodeOf takes a Node from a server's configuration.
+// NodeOf returns the Node for a server's configuration.
 func NodeOf(c *config.Server) *Node {
 	n := &Node{
 		ID: c.NodeID, Controller: c.Controller, ControllerOnly: !c.Broker, ZooKeeper: c.ZooKeeper != nil,
@@ -66,8 +66,8 @@ func (n *Node) holdsPartitions(dir string) bool {
 		slices.ContainsFunc(n.LogDirs, func(d string) bool { return filepath.Clean(d) == dir })
 }
 
-// dirs are all directories, each once, sorted.
-func (n *Node) dirs() []string {
+// sortedDirs returns all directories, each once, sorted by path.
+func (n *Node) sortedDirs() []string {
 	all := append([]string(nil), n.LogDirs...)
 	if n.MetadataDir != "" {
 		all = append(all, n.MetadataDir)
@@ -79,8 +79,7 @@ func (n *Node) dirs() []string {
 	return slices.Compact(all)
 }
 
-// Options are kafka-storage format's. Errors of Format are one line for a person, as Apache's tool prints
-// them.
+// Options holds the options of kafka-storage format.
 type Options struct {
 	Node
 	ClusterID string   // -t
@@ -96,28 +95,31 @@ type Options struct {
 	Unstable bool // unstable.feature.versions.enable
 }
 
-// Format formats the directories that aren't yet and says so to out.
+// Format formats the directories that are not formatted yet, and reports its progress to out. Its errors are
+// single lines, worded as Apache Kafka's tool prints them.
 func Format(fsys vfs.FS, o *Options, out io.Writer) error {
 	p, err := o.plan()
 	if err != nil {
 		return err
 	}
-	todo, err := unformatted(fsys, o, out)
+	toFormat, err := unformattedDirs(fsys, o, out)
 	if err != nil {
 		return err
 	}
-	if len(todo) == 0 {
+	if len(toFormat) == 0 {
 		fmt.Fprintln(out, "All of the log directories are already formatted.")
 		return nil
 	}
-	if err := checkSiblings(fsys, o); err != nil {
+	if err := checkAgainstFormattedDirs(fsys, o); err != nil {
 		return err
 	}
 	fmt.Fprintf(out, "Bootstrap metadata: %s\n", p.describe())
-	// Data directories come first: without the metadata directory the node isn't formatted.
-	meta0 := o.metadataDir()
-	slices.SortStableFunc(todo, func(a, b string) int { return rank(a == meta0) - rank(b == meta0) })
-	for _, dir := range todo {
+	// The metadata directory comes last, because the node counts as formatted once that directory is.
+	metadataDir := o.metadataDir()
+	slices.SortStableFunc(toFormat, func(a, b string) int {
+		return boolToInt(a == metadataDir) - boolToInt(b == metadataDir)
+	})
+	for _, dir := range toFormat {
 		if err := formatDir(fsys, o, p, dir, out); err != nil {
 			return err
 		}
@@ -125,15 +127,15 @@ func Format(fsys vfs.FS, o *Options, out io.Writer) error {
 	return nil
 }
 
-// checkSiblings refuses a format that would contradict the directories that are already in use.
-func checkSiblings(fsys vfs.FS, o *Options) error {
-	for _, dir := range o.dirs() {
+// checkAgainstFormattedDirs refuses a format that would contradict the directories that are already in use.
+func checkAgainstFormattedDirs(fsys vfs.FS, o *Options) error {
+	for _, dir := range o.sortedDirs() {
 		if p, err := seglog.LoadProperties(fsys, dir); err == nil && p.ClusterID != "" &&
 			p.ClusterID != o.ClusterID {
 			return refuse("Invalid cluster.id in: %s. Expected %s, but read %s",
 				filepath.Join(dir, "meta.properties"), o.ClusterID, p.ClusterID)
 		}
-		if _, err := fsys.Stat(filepath.Join(dir, metadataDir)); err == nil && dir != o.metadataDir() {
+		if _, err := fsys.Stat(filepath.Join(dir, metadataFolderName)); err == nil && dir != o.metadataDir() {
 			return refuse("The metadata log is in %s, not in %s. Put that directory first in log.dirs, or set metadata.log.dir to it.", dir, o.metadataDir())
 		}
 	}
@@ -153,35 +155,35 @@ func existingMetadata(fsys vfs.FS, dir string) (*localMetadata, error) {
 	return m, nil
 }
 
-func rank(last bool) int {
-	if last {
+func boolToInt(b bool) int {
+	if b {
 		return 1
 	}
 	return 0
 }
 
-// unformatted are the directories without meta.properties.
-func unformatted(fsys vfs.FS, o *Options, out io.Writer) (todo []string, err error) {
-	bad := 0
-	dirs := o.dirs()
+// unformattedDirs returns the directories that have no meta.properties.
+func unformattedDirs(fsys vfs.FS, o *Options, out io.Writer) (toFormat []string, err error) {
+	unreadable := 0
+	dirs := o.sortedDirs()
 	for _, dir := range dirs {
 		switch has, err := seglog.HasProperties(fsys, dir); {
 		case err != nil:
 			fmt.Fprintf(out, "I/O error trying to read log directory %s. Ignoring...\n", dir)
-			bad++
+			unreadable++
 		case has && !o.Ignore:
 			return nil, refuse("Log directory %s is already formatted. Use --ignore-formatted to ignore this directory and format the others.", dir)
 		case !has:
-			todo = append(todo, dir)
+			toFormat = append(toFormat, dir)
 		}
 	}
-	if bad == len(dirs) {
+	if unreadable == len(dirs) {
 		return nil, refuse("No available log directories to format.")
 	}
-	return todo, nil
+	return toFormat, nil
 }
 
-func formatDir(fsys vfs.FS, o *Options, p *plan, dir string, out io.Writer) error {
+func formatDir(fsys vfs.FS, o *Options, p *formatPlan, dir string, out io.Writer) error {
 	kind, id := "data directory", NewID()
 	isMeta := dir == o.metadataDir()
 	bootstrap := isMeta && o.Controller
@@ -191,7 +193,7 @@ func formatDir(fsys vfs.FS, o *Options, p *plan, dir string, out io.Writer) erro
 			return err
 		}
 		voters := p.voters
-		if old.end > 0 { // the log stays as it is, and this node stays the voter that it names
+		if old.end > 0 { // The log is kept, and with it this node's identity as a voter.
 			voters, bootstrap = old.voters, false
 		}
 		kind = "metadata directory"
@@ -210,11 +212,12 @@ func formatDir(fsys vfs.FS, o *Options, p *plan, dir string, out io.Writer) erro
 		return refuse("Error while creating %s: %v", dir, err)
 	}
 	if bootstrap {
-		content, err := p.bootstrapBytes(time.Now().UnixMilli())
+		content, err := p.encodeSnapshot(time.Now().UnixMilli())
 		if err != nil {
 			return err
 		}
-		if err := writeSnapshot(fsys, filepath.Join(dir, metadataDir), bootstrapSnapshot, content); err != nil {
+		if err := writeSnapshot(fsys, filepath.Join(dir, metadataFolderName), bootstrapSnapshot,
+			content); err != nil {
 			return err
 		}
 	}
@@ -225,17 +228,17 @@ func formatDir(fsys vfs.FS, o *Options, p *plan, dir string, out io.Writer) erro
 	return nil
 }
 
-// plan is what a format writes.
-type plan struct {
+// formatPlan holds what Format writes into the bootstrap snapshot.
+type formatPlan struct {
 	levels  map[string]int16
 	dynamic bool // kraft.version 1
 	voters  []record.Voter
 	records [][]byte
 	epoch   int32    // of the snapshot; 0 unless the cluster comes from ZooKeeper mode
-	scram   []string // described
+	scram   []string // the SCRAM credentials, as describeScram formats them
 }
 
-func (o *Options) plan() (*plan, error) {
+func (o *Options) plan() (*formatPlan, error) {
 	if o.ID < 0 {
 		return nil, refuse("You must specify a valid non-negative node ID.")
 	}
@@ -246,7 +249,7 @@ func (o *Options) plan() (*plan, error) {
 	if err != nil {
 		return nil, err
 	}
-	p := &plan{dynamic: dynamic}
+	p := &formatPlan{dynamic: dynamic}
 	if p.levels, err = o.features(dynamic); err != nil {
 		return nil, err
 	}
@@ -268,11 +271,12 @@ func (o *Options) plan() (*plan, error) {
 	return p, nil
 }
 
-// checkQuorum says whether the voters are to be found in the log instead of the configuration.
+// checkQuorum validates the quorum options. It reports whether the quorum is dynamic, which means that the
+// voters are in the metadata log and not in the configuration.
 func (o *Options) checkQuorum() (dynamic bool, err error) {
 	count := 0
 	for _, set := range []bool{o.Standalone, o.NoInitial, o.Initial != ""} {
-		count += rank(set)
+		count += boolToInt(set)
 	}
 	switch {
 	case count > 1:
@@ -295,7 +299,7 @@ func (o *Options) features(dynamic bool) (map[string]int16, error) {
 	}
 	levels := meta.DefaultFeatures(mv)
 	delete(levels, meta.FeatureKRaft)
-	kraft := int16(rank(dynamic))
+	kraft := int16(boolToInt(dynamic))
 	for _, arg := range o.Features {
 		name, level, err := parseFeature(arg)
 		if err != nil {
@@ -325,7 +329,8 @@ func (o *Options) features(dynamic bool) (map[string]int16, error) {
 	return levels, nil
 }
 
-// metadataVersion is what --release-version says or, without one, --feature metadata.version=N.
+// metadataVersion returns the version that --release-version or --feature metadata.version=N selects, or else
+// the latest.
 func (o *Options) metadataVersion() (int16, error) {
 	mv := meta.LatestMetadataVersion
 	if o.Release != "" {

@@ -16,11 +16,11 @@ import (
 	"github.com/kalda/kalda/internal/disk/vfs"
 )
 
-// HistoryFile holds a Seen as JSON, in one of a node's directories. It moves to another one when a write
-// fails, which may leave an outdated copy behind.
+// HistoryFile is the file that holds a SeenMetadata as JSON, in one of a node's directories. If a write
+// fails, the file moves to another directory, which may leave an outdated copy behind.
 const HistoryFile = ".kalda_metadata_seen"
 
-// historyWriteTimeout bounds a wait for the file, so that a stalled disk holds up nothing else.
+// historyWriteTimeout bounds the wait for a write of the file, so that a stalled disk blocks nothing else.
 const historyWriteTimeout = 2 * time.Second
 
 // ErrRollback means that the controllers or ZooKeeper have lost metadata that this broker has acted on.
@@ -28,22 +28,25 @@ var ErrRollback = errors.New("the cluster's metadata is older than this broker's
 
 const rollbackRemedy = "If the controllers or ZooKeeper were restored from a backup, restore a copy as new as this broker's last run; " +
 	"in KRaft mode, `kalda recover-quorum --ignore-own-log --from` on a controller takes it from this broker's directory. " +
-	"To go on with the older metadata instead, run `kalda doctor --accept-loss` on the configuration file: the older configs and ISRs then apply, and the logs of topics that it lacks are kept, but not served."
+	"To continue with the older metadata instead, run `kalda doctor --accept-loss` on the configuration file: the older configs and ISRs then apply, and the logs of topics that the metadata lacks are kept, but not served."
 
-// Seen is how far a node has seen the cluster's metadata get. It holds only what was committed, and is
-// written afterwards. So after any crash it may be behind the cluster, but never ahead of a healthy one.
+// Seen records the newest cluster metadata that a node has seen. It covers only committed metadata, and is
+// written after the commit. So after any crash it may be behind the cluster, but never ahead of a healthy
+// one.
 type Seen struct {
-	// ClusterID and DirectoryID are those of meta.properties. `rm -r *` leaves this file behind.
+	// ClusterID and DirectoryID are those of meta.properties. They identify a stale file, since `rm -r *` does
+	// not remove a hidden one.
 	ClusterID, DirectoryID string
 	// Version orders the copies in a node's directories; the offset cannot, since an accepted loss lowers it.
 	// It grows with each write. It is also at least the time in nanoseconds, so that it exceeds that of a copy
 	// which the start could not read.
 	Version int64 `json:",omitempty"`
-	// Begun is when the node started this record without an earlier one, in nanoseconds. Copies differ in it
-	// if a start could not read the earlier record. Version then does not make that one outdated.
+	// Begun is the time, in nanoseconds, at which the node started this record without an earlier one. Two
+	// copies have different values if a start could not read the earlier record. In that case a higher Version
+	// does not make the earlier record outdated.
 	Begun int64 `json:",omitempty"`
 
-	// The last offset, the epoch and the timestamp of a batch of the metadata log. Offset is 0 for none.
+	// These are the last offset, the epoch and the timestamp of a metadata batch. Offset is 0 if there is none.
 	Offset    int64
 	Epoch     int32
 	Timestamp int64
@@ -52,42 +55,43 @@ type Seen struct {
 	NextProducerID int64
 
 	Rollback string `json:",omitempty"` // why the last run ended with ErrRollback
-	Accepted bool   `json:",omitempty"` // the operator wants to go on with the older metadata
+	Accepted bool   `json:",omitempty"` // The operator has chosen to continue with the older metadata.
 }
 
 // ZnodeChanges is how often a znode's data and children have changed. Czxid and Ctime identify the znode: one
 // that was created again, or copied to another ensemble, counts from zero.
 type ZnodeChanges struct{ Czxid, Ctime, Changes int64 }
 
-// History lets a broker notice metadata that has gone back in time, which would hand out its leader epochs
-// and producer ids again. It is safe for concurrent use.
+// History lets a broker detect metadata that was rolled back, and that would issue leader epochs and producer
+// ids a second time. It is safe for concurrent use.
 type History struct {
 	fs  vfs.FS
 	Log *slog.Logger // for write errors; set before the first Record
-	// zooKeeper makes Compare count unassigned logs too: nothing else shows a lost reassignment there.
+	// zooKeeper makes Compare include the logs that are not assigned to this broker. In ZooKeeper mode, nothing
+	// else reveals a lost reassignment.
 	zooKeeper bool
 
 	// Only the goroutine that runs write uses these, and there is one at a time.
-	places  []historyPlace
-	current int   // index in places of the one that is tried first
-	version int64 // of the last attempt to write
+	locations []historyLocation
+	current   int   // index in places of the one that is tried first
+	version   int64 // of the last attempt to write
 
-	mu      sync.Mutex
-	seen    Seen
-	folders []*seglog.Folder // as the inspection found them; nil after Settle
-	saved   []byte           // the encoding of seen when it was last saved
-	written chan struct{}    // closed when the file is up to date; nil while nothing is being written
-	closed  bool
+	mu        sync.Mutex
+	seen      Seen
+	folders   []*seglog.Folder // as the inspection found them; nil once the metadata agrees with them
+	saved     []byte           // the encoding of seen when it was last saved
+	writeDone chan struct{}    // closed when the file is up to date; nil while nothing is being written
+	closed    bool
 }
 
-// historyPlace is where a History can keep its file.
-type historyPlace struct {
+// historyLocation is a location where a History can keep its file.
+type historyLocation struct {
 	path        string
 	identity    seglog.Properties // of its directory
 	mayHaveCopy bool
 }
 
-// Seen returns what has been recorded. Its map is not to be changed.
+// Seen returns what has been recorded. The caller must not modify its map.
 func (h *History) Seen() Seen {
 	h.mu.Lock()
 	defer h.mu.Unlock()
@@ -98,8 +102,8 @@ func (h *History) Seen() Seen {
 func (h *History) Record(change func(*Seen)) {
 	h.mu.Lock()
 	defer h.mu.Unlock()
-	if change(&h.seen); h.written == nil && !h.closed {
-		h.written = make(chan struct{})
+	if change(&h.seen); h.writeDone == nil && !h.closed {
+		h.writeDone = make(chan struct{})
 		go h.write()
 	}
 }
@@ -117,44 +121,44 @@ func (h *History) write() {
 		}
 		h.saved = content
 	}
-	close(h.written)
-	h.written = nil
+	close(h.writeDone)
+	h.writeDone = nil
 }
 
-// save writes seen to the first place that takes it, beginning with the one that did last.
+// save writes seen to the first location where that succeeds, starting with the last one that worked.
 func (h *History) save(seen Seen) bool {
-	for range h.places {
-		place := &h.places[h.current]
+	for range h.locations {
+		location := &h.locations[h.current]
 		h.version = max(h.version+1, time.Now().UnixNano())
 		seen.Version = h.version
-		seen.ClusterID, seen.DirectoryID = place.identity.ClusterID, place.identity.DirectoryID
-		place.mayHaveCopy = true // A write can fail after its rename.
-		err := vfs.WriteFile(h.fs, place.path, seen.encode())
+		seen.ClusterID, seen.DirectoryID = location.identity.ClusterID, location.identity.DirectoryID
+		location.mayHaveCopy = true // A write can fail after its rename.
+		err := vfs.WriteFile(h.fs, location.path, seen.encode())
 		if err == nil {
 			h.removeOutdatedCopies()
 			return true
 		}
-		h.Log.Warn("cannot record how far the metadata has got", "path", place.path, "error", err)
-		h.current = (h.current + 1) % len(h.places)
+		h.Log.Warn("cannot save the position of the newest metadata seen", "path", location.path, "error", err)
+		h.current = (h.current + 1) % len(h.locations)
 	}
 	return false
 }
 
 // removeOutdatedCopies keeps a start that cannot read the current file from using an older one, which may
-// describe a history that was given up, or hold an acceptance that has ended. It tries each copy once, since
-// its disk may have failed. The next run tries again.
+// describe an abandoned history or hold an acceptance that has ended. It tries to remove each copy only once,
+// since its disk may have failed. The next run tries again.
 func (h *History) removeOutdatedCopies() {
-	for i := range h.places {
-		if place := &h.places[i]; i != h.current && place.mayHaveCopy {
-			_ = h.fs.Remove(place.path)
-			place.mayHaveCopy = false
+	for i := range h.locations {
+		if location := &h.locations[i]; i != h.current && location.mayHaveCopy {
+			_ = h.fs.Remove(location.path)
+			location.mayHaveCopy = false
 		}
 	}
 }
 
-// include adds the evidence of a record that s does not descend from. Each may know of metadata that the
-// other has never seen, so the further position of the two counts.
-func (s *Seen) include(other *Seen) {
+// merge merges a record with a different Begun into s. Each may know of metadata that the other has never
+// seen, so the later position of the two is kept.
+func (s *Seen) merge(other *Seen) {
 	s.Begun, s.NextProducerID = other.Begun, max(s.NextProducerID, other.NextProducerID)
 	if other.Accepted {
 		return
@@ -180,11 +184,11 @@ func (s *Seen) encode() []byte {
 // Flush waits until what was recorded is on disk, unless the disk stalls or fails.
 func (h *History) Flush() {
 	h.mu.Lock()
-	written := h.written
+	writeDone := h.writeDone
 	h.mu.Unlock()
-	if written != nil {
+	if writeDone != nil {
 		select {
-		case <-written:
+		case <-writeDone:
 		case <-time.After(historyWriteTimeout):
 		}
 	}
@@ -198,14 +202,14 @@ func (h *History) Close() {
 	h.closed = true
 }
 
-// Refuse returns an ErrRollback with its evidence and advice, and notes it for `kalda doctor`.
+// Refuse returns an ErrRollback with its evidence and advice, and saves the evidence for `kalda doctor`.
 func (h *History) Refuse(evidence string) error {
 	h.Record(func(s *Seen) { s.Rollback, s.Accepted = evidence, false })
 	h.Flush()
 	return fmt.Errorf("%w: %s. %s", ErrRollback, evidence, rollbackRemedy)
 }
 
-// Settle notes that the metadata agrees with the data, which ends a refusal and its acceptance.
+// Settle records that the metadata agrees with the data, which clears a saved rollback and its acceptance.
 func (h *History) Settle() {
 	h.Record(func(s *Seen) { s.Rollback, s.Accepted, h.folders = "", false, nil })
 }
@@ -217,10 +221,10 @@ type LogAhead struct {
 	Epoch   int32
 }
 
-// Rollback is what metadata must catch up with before a broker can use it.
+// Rollback lists what the metadata must catch up with before a broker can use it.
 type Rollback struct {
 	Logs           []LogAhead
-	NextProducerID int64 // 0 unless the metadata would hand out lower ids than this
+	NextProducerID int64 // 0 unless the metadata would issue producer ids below this
 }
 
 // Evidence describes r. It is empty if the metadata lacks nothing.
@@ -235,8 +239,8 @@ func (r *Rollback) Evidence() string {
 	return ""
 }
 
-// Compare holds the broker's data against metadata that was read after its last run ended. An epoch is
-// committed before any batch is written in it, so healthy metadata lacks none.
+// Compare checks the broker's data against metadata that was read after its last run ended. A leader epoch is
+// committed before any batch is written in it, so healthy metadata has every epoch of the logs.
 func (h *History) Compare(image *meta.Image, self meta.NodeID, nextProducerID int64) (r Rollback) {
 	h.mu.Lock()
 	folders, seenID := h.folders, h.seen.NextProducerID

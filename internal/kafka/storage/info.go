@@ -13,12 +13,12 @@ import (
 	"github.com/kalda/kalda/internal/disk/vfs"
 )
 
-// Info prints what is in the directories, as kafka-storage info does, and says whether it found no problem.
+// Info describes the directories as kafka-storage info does, and reports whether they are free of problems.
 func Info(fsys vfs.FS, n *Node, out io.Writer) bool {
 	var found, problems []string
 	var last, first *seglog.Properties
-	for _, dir := range n.dirs() {
-		p, problem := inspect(fsys, dir)
+	for _, dir := range n.sortedDirs() {
+		p, problem := readPropertiesForInfo(fsys, dir)
 		if problem != "" {
 			problems = append(problems, problem)
 		}
@@ -41,7 +41,7 @@ func Info(fsys vfs.FS, n *Node, out io.Writer) bool {
 		}
 		last = p
 	}
-	if len(n.dirs()) == 0 {
+	if len(n.sortedDirs()) == 0 {
 		fmt.Fprintln(out, "No directories specified.")
 		return true
 	}
@@ -68,7 +68,7 @@ func printList(out io.Writer, lines []string, one, several string) {
 	fmt.Fprintln(out)
 }
 
-func inspect(fsys vfs.FS, dir string) (p *seglog.Properties, problem string) {
+func readPropertiesForInfo(fsys vfs.FS, dir string) (p *seglog.Properties, problem string) {
 	st, err := fsys.Stat(dir)
 	switch {
 	case errors.Is(err, fs.ErrNotExist):

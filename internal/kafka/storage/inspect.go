@@ -14,36 +14,36 @@ import (
 )
 
 // Inspection compares a node's directories with each other, with their checkpoints and with the node's copy
-// of the metadata log. The start and `kalda doctor` both use it.
+// of the metadata log. Both Check and `kalda doctor` use it.
 type Inspection struct {
 	Findings []Finding
 
-	fs       vfs.FS
-	node     *Node
-	dirs     []*directory     // those that can be read, in the order of the configuration
-	failed   map[string]error // the others
-	metadata *localMetadata
-	folders  map[seglog.TopicPartition][]folder
-	accepted map[string]bool         // keys of findings
-	unclean  bool                    // a replica may lack records, so the broker must leave the ISR and the ELR
-	inDoubt  []seglog.TopicPartition // the replicas of which that is known
+	fs             vfs.FS
+	node           *Node
+	dirs           []*directory     // the readable directories, in the order of the configuration
+	failed         map[string]error // the unreadable directories, by path
+	metadata       *localMetadata
+	folders        map[seglog.TopicPartition][]folder
+	accepted       map[string]bool         // the keys of the accepted losses
+	treatAsUnclean bool                    // A replica may lack records, so the broker leaves the ISR and ELR.
+	inDoubt        []seglog.TopicPartition // the replicas that are known to be affected
 
-	seen   Seen // from the HistoryFile in seenIn, if there is one
-	seenIn *directory
+	seen   Seen       // the content of the newest HistoryFile
+	seenIn *directory // the directory of that file, or nil if there is none
 }
 
-// directory is a log directory or the metadata directory.
+// directory is a log directory or the metadata directory, with the changes that Check is to make in it.
 type directory struct {
 	*seglog.Survey
-	props           *seglog.Properties // nil if it is not formatted
-	id              record.UUID        // zero if it has none
-	hasHistory      bool               // it holds a HistoryFile of its own
-	refetchMetadata bool               // its metadata log is to be set aside
-	discardMetadata bool               // or removed, so that refused starts do not pile up copies
-	amended         bool               // the survey was corrected and is to be saved
-	superseded      []*seglog.Folder   // those that are to get the mark of a move
-	identified      []*seglog.Folder   // those that are to get a topic id
-	unidentified    []*seglog.Folder   // those that are to be set aside for lack of one
+	props              *seglog.Properties // nil if it is not formatted
+	id                 record.UUID        // zero if it has none
+	hasHistory         bool               // It holds a HistoryFile that belongs to it.
+	refetchMetadata    bool               // Its metadata log is to be set aside.
+	discardMetadata    bool               // That log is removed instead, so that refused starts leave one copy.
+	checkpointsChanged bool               // Its checkpoints were corrected, and are to be saved.
+	superseded         []*seglog.Folder   // the folders to mark as the source of a move
+	identified         []*seglog.Folder   // the folders that are to get a topic id
+	unidentified       []*seglog.Folder   // the folders to set aside because they have no topic id
 }
 
 // folder is a partition's folder and the directory that holds it.
@@ -57,7 +57,7 @@ func Inspect(fsys vfs.FS, n *Node) (*Inspection, error) {
 	in := &Inspection{
 		fs: fsys, node: n, failed: map[string]error{}, folders: map[seglog.TopicPartition][]folder{},
 	}
-	for _, path := range n.ordered() {
+	for _, path := range n.dirsInConfigOrder() {
 		switch err := in.readDirectory(path); {
 		case err == nil:
 		case path == n.metadataDir() && !n.ZooKeeper:
@@ -76,7 +76,7 @@ func Inspect(fsys vfs.FS, n *Node) (*Inspection, error) {
 	}
 	in.loadHistory()
 	in.checkRollback()
-	// A stage runs only if the earlier ones passed: it would bury the cause under its consequences.
+	// A conflict ends the inspection, because the later stages would only report its consequences.
 	for _, stage := range in.stages() {
 		if stage(); slices.ContainsFunc(in.Findings, func(f Finding) bool { return f.Severity == Conflict }) {
 			break
@@ -116,7 +116,7 @@ func (d *directory) hasData() bool {
 	return d.MetadataLog != nil && d.MetadataLog.HasData() || d.hasPartitions()
 }
 
-// checkLayout finds what is wrong whatever the metadata says.
+// checkLayout finds the problems that do not depend on the metadata.
 func (in *Inspection) checkLayout() {
 	restore := "Restore it. If the data is certainly this node's, `kafka-storage format --ignore-formatted` with the cluster's id writes a new one and keeps the data."
 	if in.node.ZooKeeper {
@@ -126,7 +126,7 @@ func (in *Inspection) checkLayout() {
 	for _, d := range in.dirs {
 		if d.MetadataLog != nil && d.Path != in.node.metadataDir() {
 			in.report(Conflict, d.MetadataLog.Path,
-				"a metadata log lies outside the metadata directory "+in.node.metadataDir(),
+				"a metadata log is outside the metadata directory "+in.node.metadataDir(),
 				fmt.Sprintf("Put %s first in log.dirs again, or set metadata.log.dir to it. If this is an unwanted copy, move it out of the log directories.", d.Path))
 		}
 		if d.props == nil && d.hasData() {
@@ -166,6 +166,8 @@ func (in *Inspection) checkAliases() {
 	}
 }
 
+// stages returns the checks to run, in order. The checks of partitions need the metadata that an earlier
+// stage loads.
 func (in *Inspection) stages() []func() {
 	switch {
 	case !in.node.ZooKeeper:

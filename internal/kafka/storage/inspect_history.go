@@ -20,7 +20,7 @@ func (n *Node) historyPath(dir string) string {
 	case n.holdsPartitions(dir):
 		return filepath.Join(dir, HistoryFile)
 	case n.ControllerOnly && dir == n.metadataDir():
-		return filepath.Join(dir, metadataDir, HistoryFile)
+		return filepath.Join(dir, metadataFolderName, HistoryFile)
 	}
 	return ""
 }
@@ -48,11 +48,12 @@ func (in *Inspection) loadHistory() {
 	}
 	delete(newest, in.seen.Begun)
 	for _, other := range newest {
-		in.seen.include(&other)
+		in.seen.merge(&other)
 	}
 }
 
-// checkRollback repeats why the last run refused the metadata. Only a start can tell if that still holds.
+// checkRollback reports why the last run refused the metadata. Only a start can tell whether that still
+// holds.
 func (in *Inspection) checkRollback() {
 	if in.seen.Rollback == "" {
 		return
@@ -65,7 +66,7 @@ func (in *Inspection) checkRollback() {
 		"in the last run, "+ErrRollback.Error()+": "+in.seen.Rollback, remedy)
 }
 
-// acceptRollback lets the next start go on with the metadata that the last run refused.
+// acceptRollback lets the next start continue with the metadata that the last run refused.
 func (in *Inspection) acceptRollback() error {
 	if in.seen.Rollback == "" {
 		return nil
@@ -74,10 +75,11 @@ func (in *Inspection) acceptRollback() error {
 	return vfs.WriteFile(in.fs, in.node.historyPath(in.seenIn.Path), in.seen.encode())
 }
 
-// forgetLostHistory drops the positions in a history that the operator has given up.
+// forgetLostHistory drops the recorded positions if the operator has accepted their loss, and those that
+// belong to the other metadata mode.
 func (in *Inspection) forgetLostHistory() {
-	// A broker's copy of the metadata log must not be continued with another history. It is of the lost one,
-	// or, if no position stopped the last run from fetching, of the one that was refused.
+	// A broker's copy of the metadata log must not be continued with a different history. The copy belongs to
+	// the lost history or, if no recorded position kept the last run from fetching, to the one that was refused.
 	if in.seen.Rollback != "" && (in.seen.Accepted || in.seen.Offset == 0) &&
 		!in.node.ZooKeeper && !in.node.Controller {
 		d := in.metadataDirectory()
@@ -85,7 +87,7 @@ func (in *Inspection) forgetLostHistory() {
 		d.discardMetadata = !in.seen.Accepted && in.hasStrayMetadata()
 	}
 	// The inspection has compared a sole voter's log with the data already, and any loss was accepted.
-	in.seen.Accepted = in.seen.Accepted || in.metadata != nil && in.metadata.sole
+	in.seen.Accepted = in.seen.Accepted || in.metadata != nil && in.metadata.isSoleVoter
 	if in.seen.Accepted || in.node.ZooKeeper {
 		in.seen.Offset, in.seen.Epoch, in.seen.Timestamp = 0, 0, 0
 	}
@@ -98,12 +100,13 @@ func (in *Inspection) forgetLostHistory() {
 func (in *Inspection) hasStrayMetadata() bool {
 	entries, _ := in.fs.ReadDir(in.node.metadataDir()) // The survey has just listed it.
 	return slices.ContainsFunc(entries, func(e fs.DirEntry) bool {
-		return strings.HasPrefix(e.Name(), metadataDir+".") && strings.HasSuffix(e.Name(), "-stray")
+		return strings.HasPrefix(e.Name(), metadataFolderName+".") && strings.HasSuffix(e.Name(), "-stray")
 	})
 }
 
-// history returns the History of a node whose directories are prepared, or nil without a usable one.
-func (in *Inspection) history(failed map[string]error) *History {
+// newHistory returns the History of a node whose directories are prepared, or nil if no directory can hold
+// it.
+func (in *Inspection) newHistory(failed map[string]error) *History {
 	h := &History{fs: in.fs, seen: in.seen, Log: slog.Default(), zooKeeper: in.node.ZooKeeper}
 	h.version = in.seen.Version
 	if in.seenIn == nil {
@@ -114,16 +117,16 @@ func (in *Inspection) history(failed map[string]error) *History {
 			continue
 		}
 		if d == in.seenIn {
-			h.current = len(h.places)
+			h.current = len(h.locations)
 		}
-		h.places = append(h.places, historyPlace{in.node.historyPath(d.Path), *d.props, d.hasHistory})
+		h.locations = append(h.locations, historyLocation{in.node.historyPath(d.Path), *d.props, d.hasHistory})
 		for _, f := range d.Folders {
 			if f.State == seglog.FolderLive && f.LastEpoch > 0 {
 				h.folders = append(h.folders, f)
 			}
 		}
 	}
-	if len(h.places) == 0 {
+	if len(h.locations) == 0 {
 		return nil
 	}
 	return h

@@ -19,17 +19,17 @@ import (
 
 // localMetadata is the result of replaying the node's own copy of the metadata log.
 type localMetadata struct {
-	image       *meta.Image
-	end         batch.Offset
-	epoch       int32              // of the record before end
-	written     int64              // the newest timestamp of a batch, in ms
-	deleted     map[meta.UUID]bool // topics deleted since the snapshot
-	compacted   map[string]bool    // topics that had cleanup.policy=compact before a change since the snapshot
-	voters      []record.Voter     // nil in a static quorum
-	lastControl record.ControlType
-	tornFile    string // a segment that ends in a damaged or incomplete batch
-	sole        bool   // this node is the only voter
-	complete    bool   // no other node can know more: a topic that is not here does not exist
+	image           *meta.Image
+	end             batch.Offset
+	epoch           int32              // of the record before end
+	lastTimestamp   int64              // the newest timestamp of a batch, in ms
+	deleted         map[meta.UUID]bool // topics deleted since the snapshot
+	compacted       map[string]bool    // topics that were compacted before a config change since the snapshot
+	voters          []record.Voter     // nil in a static quorum
+	lastControl     record.ControlType
+	tornFile        string // a segment that ends in a damaged or incomplete batch
+	isSoleVoter     bool   // This node is the only voter.
+	isAuthoritative bool   // No other node can have more, so a topic that is not here does not exist.
 }
 
 func newLocalMetadata() *localMetadata {
@@ -37,31 +37,32 @@ func newLocalMetadata() *localMetadata {
 }
 
 const (
-	restoreMetadata = "This node is the only controller, so restore the metadata log, or correct metadata.log.dir, log.dirs or the mounts."
+	restoreMetadataRemedy = "This node is the only controller, so restore the metadata log, or correct metadata.log.dir, log.dirs or the mounts."
 
-	unsupportedMetadata = "The log is not damaged: keep it, and start the software that wrote it."
+	unsupportedMetadataRemedy = "The log is not damaged: keep it, and start the software that wrote it."
 
-	refetchMetadata = "Restore it. If other controllers hold the log, move " + metadataDir + " away instead, and it is fetched again. Otherwise `kalda doctor --repair` cuts a damaged log and keeps what it cuts."
+	refetchMetadataRemedy = "Restore it. If other controllers hold the log, move " + metadataFolderName + " away instead, and it is fetched again. Otherwise `kalda doctor --repair` truncates a damaged log and saves the part that it removes."
 )
 
-// checkMetadataLog replays the metadata log. If there is no other copy, it must also be whole.
+// checkMetadataLog replays the metadata log. If there is no other copy, it also checks that nothing is
+// missing.
 func (in *Inspection) checkMetadataLog() {
 	in.metadata = newLocalMetadata()
 	m, d := in.metadata, in.metadataDirectory()
-	log, path := d.MetadataLog, filepath.Join(d.Path, metadataDir)
+	log, path := d.MetadataLog, filepath.Join(d.Path, metadataFolderName)
 	if log != nil {
 		switch file, err := m.replay(in.fs, log); {
 		case errors.Is(err, seglog.ErrCorrupt) && !in.node.Controller:
-			// A broker's copy is only a cache. It is not synced, so a power cut can leave holes in it.
+			// A broker's copy is only a cache. It is not synced, so a power loss can damage it.
 			in.report(Warning, file, "the broker's copy of the metadata log is damaged: "+err.Error(),
 				"It is renamed to -stray and fetched again from the controllers.")
-			d.refetchMetadata, in.unclean = true, true
+			d.refetchMetadata, in.treatAsUnclean = true, true
 			return
 		case errors.Is(err, meta.ErrUnsupported):
-			in.report(Conflict, file, cmp.Or(m.image.CheckFeatures(0), err).Error(), unsupportedMetadata)
+			in.report(Conflict, file, cmp.Or(m.image.CheckFeatures(0), err).Error(), unsupportedMetadataRemedy)
 			return
 		case err != nil:
-			in.report(Conflict, file, "the metadata log cannot be read: "+err.Error(), refetchMetadata)
+			in.report(Conflict, file, "the metadata log cannot be read: "+err.Error(), refetchMetadataRemedy)
 			return
 		}
 	}
@@ -69,24 +70,24 @@ func (in *Inspection) checkMetadataLog() {
 	if m.voters != nil {
 		sole = len(m.voters) == 1 && m.voters[0].ID == in.node.ID
 	}
-	if m.sole = sole; !sole || log != nil && log.WasCut { // an operator who cut the log has accepted the loss
+	if m.isSoleVoter = sole; !sole || log != nil && log.WasCut { // Truncating the log accepted the loss.
 		return
 	}
-	m.complete = true
+	m.isAuthoritative = true
 	if err := m.image.CheckController(0); err != nil {
-		in.report(Conflict, path, err.Error(), unsupportedMetadata)
+		in.report(Conflict, path, err.Error(), unsupportedMetadataRemedy)
 		return
 	}
 	reached, evidence := batch.Offset(0), "a snapshot in it"
 	if log != nil {
 		reached = log.SnapshotEnd // written at the end of the log when it is closed
 	}
-	neverRan := m.end == 0 && !in.has(filepath.Join(metadataDir, "quorum-state"))
+	neverRan := m.end == 0 && !in.metadataDirHasAny(filepath.Join(metadataFolderName, "quorum-state"))
 	for _, d := range in.dirs {
 		if neverRan && len(d.Folders) == 0 && d.RecoveryPoints == nil {
-			continue // "rm -rf DIR/*" keeps dot files, so the marker is from before the format
+			continue // The marker predates the format, since "rm -rf DIR/*" keeps hidden files.
 		}
-		if registered := batch.Offset(d.BrokerEpoch); registered > reached { // the offset of that record
+		if registered := batch.Offset(d.BrokerEpoch); registered > reached { // The epoch is an offset.
 			reached, evidence = registered, "the clean shutdown marker in "+d.Path
 		}
 	}
@@ -96,13 +97,13 @@ func (in *Inspection) checkMetadataLog() {
 	switch {
 	case m.end == 0 && slices.ContainsFunc(in.dirs, (*directory).hasPartitions):
 		in.report(Conflict, path, "the metadata log is missing or empty, but there are partitions with records",
-			restoreMetadata+" Folders from ZooKeeper mode must first be converted with `kalda migrate`. To start a new cluster, move the partitions away.")
+			restoreMetadataRemedy+" Folders from ZooKeeper mode must first be converted with `kalda migrate`. To start a new cluster, move the partitions away.")
 	case m.end < reached:
 		in.report(Loss, path, fmt.Sprintf("the metadata log ends at offset %d, but had reached %d, says %s",
-			m.end, reached, evidence), m.likelyCause()+restoreMetadata)
-	case m.end == 0 && d.props != nil && in.has(".lock") &&
-		!in.has(filepath.Join(metadataDir, bootstrapSnapshot), "bootstrap.checkpoint"):
-		in.report(Loss, path, "a node has run in this directory, but the metadata log is missing", restoreMetadata)
+			m.end, reached, evidence), m.likelyCause()+restoreMetadataRemedy)
+	case m.end == 0 && d.props != nil && in.metadataDirHasAny(".lock") &&
+		!in.metadataDirHasAny(filepath.Join(metadataFolderName, bootstrapSnapshot), "bootstrap.checkpoint"):
+		in.report(Loss, path, "a node has run in this directory, but the metadata log is missing", restoreMetadataRemedy)
 	}
 }
 
@@ -110,8 +111,8 @@ func (d *directory) hasPartitions() bool {
 	return slices.ContainsFunc(d.Folders, (*seglog.Folder).HasData)
 }
 
-// has reports whether the metadata directory holds any of these files.
-func (in *Inspection) has(names ...string) bool {
+// metadataDirHasAny reports whether the metadata directory holds any of these files.
+func (in *Inspection) metadataDirHasAny(names ...string) bool {
 	return slices.ContainsFunc(names, func(name string) bool {
 		_, err := in.fs.Stat(filepath.Join(in.node.metadataDir(), name))
 		return err == nil
@@ -160,7 +161,7 @@ func (m *localMetadata) replay(fsys vfs.FS, log *seglog.Folder) (file string, er
 	return "", nil
 }
 
-// likelyCause begins the advice on metadata that is missing. It is empty if the log shows no damage.
+// likelyCause returns the first sentence of the advice on missing metadata, or "" if the log shows no damage.
 func (m *localMetadata) likelyCause() string {
 	if m.tornFile == "" {
 		return ""
@@ -191,13 +192,13 @@ func (m *localMetadata) loadSnapshot(fsys vfs.FS, file string) error {
 	if torn || err == nil && m.lastControl != record.ControlSnapshotFooter {
 		return fmt.Errorf("%w: the snapshot is incomplete", seglog.ErrCorrupt)
 	}
-	if err == nil && m.end > 0 { // the bootstrap snapshot only proposes records
+	if err == nil && m.end > 0 { // The bootstrap snapshot's records are not committed yet.
 		m.image, _, err = m.image.FromSnapshot(int64(m.end)-1, 0, 0, slices.Values(all))
 	}
 	return err
 }
 
-// apply takes the next batch of the log, without the records that the snapshot covers.
+// apply applies the next batch of the log, except for the records that the snapshot covers.
 func (m *localMetadata) apply(v batch.View) error {
 	records, err := m.records(v)
 	first := m.end
@@ -223,14 +224,14 @@ func (m *localMetadata) apply(v batch.View) error {
 	return nil
 }
 
-// records returns copies of a batch's metadata records. From a control batch it takes the voters.
+// records returns copies of a batch's metadata records. For a control batch, it updates the voters instead.
 func (m *localMetadata) records(v batch.View) (values [][]byte, err error) {
 	r, err := v.Records(nil)
 	if err != nil {
 		return nil, err
 	}
 	defer r.Close()
-	m.written = max(m.written, v.MaxTimestamp())
+	m.lastTimestamp = max(m.lastTimestamp, v.MaxTimestamp())
 	var rec batch.Record
 	for err == nil && r.Next(&rec) {
 		if !v.Control() {

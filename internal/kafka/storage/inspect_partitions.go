@@ -20,7 +20,7 @@ type replica struct {
 	dirID       meta.UUID // where the metadata places it
 	compacted   bool
 	tiered      bool
-	refetchable bool // another replica has everything that was committed
+	refetchable bool // Another replica has all committed records.
 }
 
 // checkPartitions compares the partitions' folders with the metadata, in both directions.
@@ -30,7 +30,7 @@ func (in *Inspection) checkPartitions() {
 	for _, d := range in.dirs {
 		for _, f := range d.Folders {
 			if f.State == seglog.FolderLive && (f.HasData() || f.Err != nil) {
-				in.checkExpected(f)
+				in.checkFolderIsKnown(f)
 			}
 		}
 	}
@@ -61,12 +61,13 @@ func (in *Inspection) checkPartitions() {
 	}
 }
 
-// checkUnaccounted covers a node whose copy of the metadata is older than its data, or gone. Then only the
-// checkpoint says which replicas should be here, and nothing says whether they have other copies.
+// checkUnaccounted checks the replicas that the node's copy of the metadata does not know, because that copy
+// is older than the data or is missing. Only the checkpoint then shows which replicas should be here, and
+// nothing shows whether they have other copies.
 func (in *Inspection) checkUnaccounted(d *directory) {
-	in.unclean = in.unclean || d.BrokerEpoch > int64(in.metadata.end)
+	in.treatAsUnclean = in.treatAsUnclean || d.BrokerEpoch > int64(in.metadata.end)
 	for tp, end := range d.RecoveryPoints {
-		// An entry may be left from a folder that is not live, but not once d has a live one of that name.
+		// A folder that is not live can explain the entry, unless d also has a live folder of that name.
 		hasLive := slices.ContainsFunc(in.folders[tp], func(f folder) bool {
 			return f.dir == d && f.State == seglog.FolderLive
 		})
@@ -77,7 +78,7 @@ func (in *Inspection) checkUnaccounted(d *directory) {
 			return f.End() >= end
 		}
 		if end > 0 && in.isUnaccounted(tp, d) && !slices.ContainsFunc(in.folders[tp], intact) {
-			in.doubt(tp)
+			in.markInDoubt(tp)
 			in.report(Warning, filepath.Join(d.Path, tp.String()),
 				fmt.Sprintf("the partition had reached offset %d, but is missing or shorter now", end),
 				"Its records are lost unless another replica has them.")
@@ -109,8 +110,8 @@ func (in *Inspection) isAssigned(tp seglog.TopicPartition, topicID meta.UUID) bo
 		(t.ID == topicID || topicID == meta.UUID{})
 }
 
-// isRefetchable is false for the last replica that may lead. It would be elected with whatever it has left,
-// and the others would truncate their logs to match.
+// isRefetchable reports whether another replica may lead. If not, this one would be elected with whatever it
+// has left, and the others would truncate their logs to match.
 func isRefetchable(p *meta.Partition, self meta.NodeID) bool {
 	candidates := slices.Concat(p.ISR, p.ELR)
 	if len(candidates) == 0 {
@@ -132,8 +133,9 @@ func (in *Inspection) cleanupPolicy(topic string) string {
 	return in.node.CleanupPolicy
 }
 
-// checkExpected reports a folder that the metadata cannot account for. It has records, or cannot be read.
-func (in *Inspection) checkExpected(f *seglog.Folder) {
+// checkFolderIsKnown reports a folder that the metadata cannot account for. It is called for the folders that
+// have records or cannot be read.
+func (in *Inspection) checkFolderIsKnown(f *seglog.Folder) {
 	m, id := in.metadata, meta.UUID(f.TopicID)
 	topic := m.image.TopicByID(id)
 	if id == (meta.UUID{}) {
@@ -144,18 +146,19 @@ func (in *Inspection) checkExpected(f *seglog.Folder) {
 		in.report(Conflict, f.Path, "its partition.metadata says that it belongs to the topic "+topic.Name,
 			"Give the folder its former name, or move it out of the log directories.")
 	case topic.Partition(f.Partition) != nil, m.deleted[id]:
-	case m.complete && f.Err != nil:
+	case m.isAuthoritative && f.Err != nil:
 		in.report(Loss, f.Path, "the metadata log does not know the partition, and its folder would be renamed to -stray, but cannot be read: "+f.Err.Error(),
 			"Check the disk and the permissions, or move the folder out of the log directories.")
-	case m.complete:
+	case m.isAuthoritative:
 		in.report(Loss, f.Path, "it holds records of a partition that the metadata log does not know (topic id "+id.String()+"), and would be renamed to -stray",
 			m.likelyCause()+"If the metadata log is older than the data, restore the newer one. "+
 				"Otherwise correct the folder's partition.metadata, or move the folder out of the log directories.")
-	case m.image.Topic(f.Topic) != nil: // it may have replaced this node's replica
-		in.doubt(f.TopicPartition)
+	case m.image.Topic(f.Topic) != nil: // It may have replaced this node's replica.
+		in.markInDoubt(f.TopicPartition)
 	}
 }
 
+// checkReplica chooses the folder that the broker will use for a replica, and checks it.
 func (in *Inspection) checkReplica(r *replica) {
 	var live []folder // in the order in which the broker prefers them
 	moving := false
@@ -185,13 +188,13 @@ func (in *Inspection) checkReplica(r *replica) {
 			f.Switching, f.dir.superseded = true, append(f.dir.superseded, f.Folder)
 		}
 	}
-	at := max(slices.IndexFunc(live, func(f folder) bool { return !f.Switching }), 0)
-	used := live[at]
+	usedIndex := max(slices.IndexFunc(live, func(f folder) bool { return !f.Switching }), 0)
+	used := live[usedIndex]
 	if used.Switching && len(in.failed) == 0 && (in.mayBeInMissingDir(r) || in.lacksRegisteredDir()) {
 		in.reportLoss(r, used.Path, "a move may have continued the partition in a log directory that is missing",
 			"Correct log.dirs or the mounts.")
 	}
-	for _, other := range slices.Delete(live, at, at+1) {
+	for _, other := range slices.Delete(live, usedIndex, usedIndex+1) {
 		// A move that is interrupted in its last step leaves the source behind, but never with more records.
 		_, listed := other.dir.RecoveryPoints[r.TopicPartition]
 		mayBeOlderTopic := lacksTopicID(used.Folder) && other.TopicID != used.TopicID
@@ -207,7 +210,7 @@ func (in *Inspection) checkReplica(r *replica) {
 		return
 	}
 	if used.Err != nil {
-		in.doubt(r.TopicPartition)
+		in.markInDoubt(r.TopicPartition)
 		in.report(Warning, used.Path, "the partition cannot be read: "+used.Err.Error(),
 			"Check the disk and the permissions.")
 		return
@@ -219,8 +222,9 @@ func (in *Inspection) checkReplica(r *replica) {
 // and back. Such a folder is treated like the source of a move. That is needed even if the new log is here,
 // because its directory can still fail when the broker opens it.
 //
-// A folder that was moved to d by hand is not in its checkpoint. A directory that only has a new id looks
-// like one that had failed, so that takes more evidence: an old clean stop, or another offline directory.
+// A folder that was moved to d by hand is not in d's checkpoint. A directory that merely has a new id looks
+// like one that was offline, so more evidence is required: an old clean shutdown, or another offline
+// directory.
 func (in *Inspection) mayBeSuperseded(r *replica, d *directory, preferred folder) bool {
 	if _, listed := d.RecoveryPoints[r.TopicPartition]; !listed || r.dirID.Reserved() {
 		return false
@@ -249,7 +253,7 @@ func (in *Inspection) checkpointsOf(r *replica, f folder) *directory {
 			if f.dir.StartOffsets == nil {
 				f.dir.StartOffsets = map[seglog.TopicPartition]batch.Offset{}
 			}
-			f.dir.StartOffsets[tp], f.dir.amended = start, true
+			f.dir.StartOffsets[tp], f.dir.checkpointsChanged = start, true
 		}
 		return d
 	}
@@ -270,7 +274,7 @@ func (d *directory) explainsEntry(r *replica) bool {
 	})
 }
 
-// checkAbsent judges a replica without a folder. A new partition has none yet, so a loss needs evidence.
+// checkAbsent checks a replica that has no folder. A new partition has none yet, so a loss needs evidence.
 func (in *Inspection) checkAbsent(r *replica) {
 	const remedy = "Restore the folder in any of log.dirs, or correct log.dirs or the mounts."
 	for _, f := range in.folders[r.TopicPartition] {
@@ -292,12 +296,12 @@ func (in *Inspection) checkAbsent(r *replica) {
 	for _, d := range in.dirs {
 		end, listed := d.RecoveryPoints[r.TopicPartition]
 		listed = listed && !d.explainsEntry(r)
-		// A folder is listed before it is synced, so a power cut may take one that had no durable records.
+		// A folder is listed before it is synced, so a power loss may remove one that had no durable records.
 		if listed && (end > 0 || !d.Clean && d.SameBoot) {
 			in.reportLoss(r, filepath.Join(d.Path, r.String()), "the partition's folder is missing", remedy)
 			return
 		} else if listed {
-			if !d.Clean { // the checkpoint may be older than the partition's first records
+			if !d.Clean { // The checkpoint may be older than the partition's first records.
 				in.reportEmpty(r)
 			}
 			return
@@ -308,7 +312,7 @@ func (in *Inspection) checkAbsent(r *replica) {
 	}
 	switch {
 	case len(in.failed) > 0: // It may be in a failed directory, so it stays offline.
-	case in.mayBeInMissingDir(r), in.wouldEmptyOthers(r):
+	case in.mayBeInMissingDir(r), in.wouldTruncateOtherReplicas(r):
 		in.reportLoss(r, r.String(), "the partition is in none of "+strings.Join(in.node.LogDirs, ", ")+
 			", and a log directory of the last run is missing or was emptied", remedy)
 	case assigned != nil && assigned.RecoveryPoints == nil && assigned.Clean:
@@ -357,7 +361,7 @@ func (in *Inspection) reportEmpty(r *replica) {
 
 // checkRestoredDirs finds a directory that was replaced by an older copy. Its checkpoints agree with its
 // logs, but it was last closed before the broker last registered with it. A start that failed before it
-// opened the directory can leave the same picture, so this is only a warning.
+// opened the directory can leave the same state, so this is only a warning.
 func (in *Inspection) checkRestoredDirs() {
 	self := in.metadata.image.Broker(meta.NodeID(in.node.ID))
 	if self == nil {
@@ -365,9 +369,9 @@ func (in *Inspection) checkRestoredDirs() {
 	}
 	for _, d := range in.dirs {
 		if d.BrokerEpoch >= 0 && d.BrokerEpoch < self.Epoch && slices.Contains(self.LogDirs, d.id) {
-			in.unclean = true
+			in.treatAsUnclean = true
 			for _, f := range d.Folders {
-				in.doubt(f.TopicPartition)
+				in.markInDoubt(f.TopicPartition)
 			}
 			in.report(Warning, d.Path, fmt.Sprintf("the directory is older than the metadata log: it was closed in broker epoch %d, and the last run had epoch %d", d.BrokerEpoch, self.Epoch),
 				"If it was restored from a backup, the records written since then are missing.")
@@ -385,7 +389,7 @@ func (in *Inspection) lacksRegisteredDir() bool {
 
 // reportLoss reports that a replica lacks its newest records, or all of them.
 func (in *Inspection) reportLoss(r *replica, path, problem, remedy string) {
-	in.doubt(r.TopicPartition)
+	in.markInDoubt(r.TopicPartition)
 	if r.refetchable {
 		in.report(Warning, path, problem, "The replica leaves the ISR and fetches the records from the leader.")
 		return

@@ -11,9 +11,10 @@ import (
 	"github.com/kalda/kalda/internal/format/record"
 )
 
-// The destination's checkpoint lists the copy of a move. While the source is offline that is no missing
-// folder, and the broker starts with its other partitions. Without an offline directory the source is lost.
-func TestCopyWithoutItsSourceIsALossUnlessADirectoryIsOffline(t *testing.T) {
+// The destination's checkpoint lists the future log of a move. While the source directory is offline, the
+// folder does not count as missing, and the broker starts with its other partitions. If no directory is
+// offline, the source is lost.
+func TestFutureLogWithoutItsSourceIsALossUnlessADirectoryIsOffline(t *testing.T) {
 	tp := seglog.TopicPartition{Topic: "t"}
 	r := &replica{TopicPartition: tp, topicID: meta.UUID{7}, dirID: meta.UUID{1, 15: 1}}
 	future := &seglog.Folder{TopicPartition: tp, TopicID: r.topicID, State: seglog.FolderFuture}
@@ -27,16 +28,17 @@ func TestCopyWithoutItsSourceIsALossUnlessADirectoryIsOffline(t *testing.T) {
 			folders: map[seglog.TopicPartition][]folder{tp: {{future, destination}}},
 		}
 		in.checkReplica(r)
-		if err := in.refusal(); (err != nil) != (failed == nil) {
+		if err := in.blockingError(); (err != nil) != (failed == nil) {
 			t.Errorf("with the offline directories %v: refusal %v", failed, err)
 		}
 	}
 }
 
-// A folder with the mark of a move yields to one without, and is a loss if that may be in a missing directory.
+// A folder that is marked as the source of a move yields to an unmarked one. It is a loss if the unmarked one
+// may be in a missing directory.
 func TestFolderThatAMoveMayHaveSuperseded(t *testing.T) {
 	tp, one, two := seglog.TopicPartition{Topic: "t"}, meta.UUID{1, 15: 1}, meta.UUID{2, 15: 2}
-	in := func(id meta.UUID, end batch.Offset, switching bool) folder {
+	folderIn := func(id meta.UUID, end batch.Offset, switching bool) folder {
 		f := &seglog.Folder{TopicPartition: tp, Switching: switching, Segments: []seglog.SegmentExtent{{End: end}}}
 		return folder{f, &directory{id: id, Survey: &seglog.Survey{}}}
 	}
@@ -45,7 +47,7 @@ func TestFolderThatAMoveMayHaveSuperseded(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	for _, folders := range [][]folder{{in(one, 5, true), in(two, 9, false)}, {in(one, 5, true)}} {
+	for _, folders := range [][]folder{{folderIn(one, 5, true), folderIn(two, 9, false)}, {folderIn(one, 5, true)}} {
 		inspection := &Inspection{
 			node: &Node{ID: 1}, metadata: &localMetadata{image: image},
 			folders: map[seglog.TopicPartition][]folder{tp: folders},
@@ -54,7 +56,7 @@ func TestFolderThatAMoveMayHaveSuperseded(t *testing.T) {
 			inspection.dirs = append(inspection.dirs, f.dir)
 		}
 		inspection.checkReplica(&replica{TopicPartition: tp, dirID: one})
-		if err := inspection.refusal(); (err != nil) != (len(folders) == 1) {
+		if err := inspection.blockingError(); (err != nil) != (len(folders) == 1) {
 			t.Errorf("with %d directories: refusal %v", len(folders), err)
 		}
 	}

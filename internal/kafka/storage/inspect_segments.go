@@ -12,7 +12,7 @@ import (
 // checkRecords compares the segments of a replica with each other and with the checkpoints in source.
 func (in *Inspection) checkRecords(r *replica, f folder, source *directory) {
 	if !f.Swapping && len(f.Segments) > 0 {
-		in.checkHead(r, f, source)
+		in.checkOldestSegments(r, f, source)
 		for i := range f.Segments {
 			in.checkSegment(r, f, source, i)
 		}
@@ -20,13 +20,13 @@ func (in *Inspection) checkRecords(r *replica, f folder, source *directory) {
 	in.checkEnd(r, f, source)
 }
 
-// checkHead looks for missing oldest segments.
-func (in *Inspection) checkHead(r *replica, f folder, source *directory) {
+// checkOldestSegments looks for missing oldest segments.
+func (in *Inspection) checkOldestSegments(r *replica, f folder, source *directory) {
 	first, start := f.Segments[0].Base, f.EpochStart
 	if r.tiered { // The broker finds out whether the remote tier has them.
 		return
 	}
-	certain := source.Clean // after a crash the epochs may not yet show what retention deleted
+	certain := source.Clean // After a crash, the leader epochs may not reflect retention yet.
 	if len(f.OrphanIndexes) > 0 && f.OrphanIndexes[0] < first {
 		start, certain = min(start, f.OrphanIndexes[0]), source.Clean || source.SameBoot
 	}
@@ -50,10 +50,10 @@ func (in *Inspection) checkSegment(r *replica, f folder, source *directory, i in
 		return
 	}
 	if !source.Clean && !source.SameBoot && s.End >= source.RecoveryPoints[tp] {
-		return // it was not synced when the machine stopped: recovery handles that
+		return // It was not synced at the power loss, which recovery handles.
 	}
 	if s.Damaged {
-		in.unclean = true
+		in.treatAsUnclean = true
 		in.report(Warning, f.SegmentPath(s.Base), fmt.Sprintf("the segment is damaged at offset %d", s.End),
 			"The intact batches are served. `kalda doctor --deep` verifies all of them.")
 	}
@@ -63,15 +63,15 @@ func (in *Inspection) checkSegment(r *replica, f folder, source *directory, i in
 	next := f.Segments[i+1].Base
 	_, cleaned := source.CleanedOffsets[tp]
 	mayHaveGaps := r.compacted || cleaned || f.Sparse
-	// If the log ended here at the clean shutdown, a backup was unpacked over newer segments.
-	point, listed := source.RecoveryPoints[tp]
-	traces := s.Torn || s.IndexedEnd > s.End || source.Clean && listed && s.End == point ||
+	// If the log ended here at the clean shutdown, a backup has been restored over newer segments.
+	recoveryPoint, listed := source.RecoveryPoints[tp]
+	hasEvidenceOfLoss := s.Torn || s.IndexedEnd > s.End || source.Clean && listed && s.End == recoveryPoint ||
 		slices.ContainsFunc(f.OrphanIndexes, func(o batch.Offset) bool { return o >= s.End && o < next })
-	if s.End >= next || next <= source.StartOffsets[tp] || mayHaveGaps && !traces {
+	if s.End >= next || next <= source.StartOffsets[tp] || mayHaveGaps && !hasEvidenceOfLoss {
 		return
 	}
 	remedy := "Restore the segment that held them."
-	if !traces {
+	if !hasEvidenceOfLoss {
 		remedy += " If the topic was once compacted, another broker may have written this gap, and nothing is lost."
 	}
 	if r.refetchable {
@@ -88,28 +88,28 @@ func (in *Inspection) checkEnd(r *replica, f folder, source *directory) {
 	if n := len(f.Segments); n > 0 {
 		last = f.Segments[n-1]
 	}
-	reached, witness := source.RecoveryPoints[tp], filepath.Join(source.Path, "recovery-point-offset-checkpoint")
+	reached, evidence := source.RecoveryPoints[tp], filepath.Join(source.Path, "recovery-point-offset-checkpoint")
 	if start := source.StartOffsets[tp]; source.Clean && start > reached {
-		reached, witness = start, filepath.Join(source.Path, "log-start-offset-checkpoint")
+		reached, evidence = start, filepath.Join(source.Path, "log-start-offset-checkpoint")
 	}
 	if (source.Clean || source.SameBoot && !last.Torn) && f.SnapshotEnd > reached {
-		reached, witness = f.SnapshotEnd, "its producer snapshot"
+		reached, evidence = f.SnapshotEnd, "its producer snapshot"
 	}
 	if last.Damaged {
 		if end = f.EndPastDamage; end == 0 || end >= reached {
 			return // Recovery keeps the damage and the offsets that it held.
 		}
 	}
-	point, listed := source.RecoveryPoints[tp]
-	if source.Clean && !last.Damaged && listed && end-last.LastGap == point {
-		end = point // Loading the log corrects the last batch's base offset by the recovery point.
+	recoveryPoint, listed := source.RecoveryPoints[tp]
+	if source.Clean && !last.Damaged && listed && end-last.LastGap == recoveryPoint {
+		end = recoveryPoint // Loading the log corrects the last batch's base offset by the recovery point.
 	}
 	switch {
 	case f.Resetting:
-		in.doubt(tp) // The broker itself was discarding these records.
+		in.markInDoubt(tp) // The broker itself was discarding these records.
 	case end < reached:
 		in.reportLoss(r, f.Path, fmt.Sprintf("offsets %d to %d are missing at the end, according to %s",
-			end, reached-1, witness), "Restore the partition's files.")
+			end, reached-1, evidence), "Restore the partition's files.")
 	case len(f.Segments) == 0 && listed && !source.Clean && source.SameBoot:
 		in.reportLoss(r, f.Path, "the partition's segments are missing", "Restore the partition's files.")
 	case !f.Swapping:
@@ -118,8 +118,9 @@ func (in *Inspection) checkEnd(r *replica, f folder, source *directory) {
 	f.correctRecoveryPoint(end)
 }
 
-// correctRecoveryPoint amends the checkpoint for a log that ends at end. After a clean shutdown the recovery
-// point is taken for the end of the log, and bounds its high watermark, so a wrong one must go.
+// correctRecoveryPoint corrects the checkpoint for a log that ends at end. After a clean shutdown, the
+// recovery point is trusted as the end of the log and bounds its high watermark, so a wrong one must be
+// removed.
 func (f folder) correctRecoveryPoint(end batch.Offset) {
 	tp := f.TopicPartition
 	if point, ok := f.dir.RecoveryPoints[tp]; ok && (point > end || point < end && f.dir.Clean) {
@@ -127,7 +128,7 @@ func (f folder) correctRecoveryPoint(end batch.Offset) {
 		if !f.dir.Clean {
 			f.dir.RecoveryPoints[tp] = end
 		}
-		f.dir.amended = true
+		f.dir.checkpointsChanged = true
 	}
 }
 
@@ -141,6 +142,6 @@ func (in *Inspection) checkNewestSegment(r *replica, f folder, source *directory
 	if path := f.SegmentPath(f.OrphanIndexes[i]); source.SameBoot && !source.Clean {
 		in.reportLoss(r, path, problem, "Restore the segment.")
 	} else {
-		in.report(Warning, path, problem, "Restore the segment, unless a power cut took it before it was synced.")
+		in.report(Warning, path, problem, "Restore the segment, unless it was lost in a power loss before it was synced.")
 	}
 }

@@ -12,12 +12,12 @@ import (
 
 // The checkpoint says that the log has three batches of one record each.
 func TestCheckEndLooksPastDamage(t *testing.T) {
-	var whole []byte
+	var intact []byte
 	for offset := range batch.Offset(3) {
 		v, _ := batch.Build(nil, batch.Meta{BaseOffset: offset}, []batch.Record{{Value: []byte("value")}})
-		whole = append(whole, v...)
+		intact = append(intact, v...)
 	}
-	size := len(whole) / 3
+	size := len(intact) / 3
 	for name, c := range map[string]struct {
 		length  int
 		flipped []int
@@ -31,7 +31,7 @@ func TestCheckEndLooksPastDamage(t *testing.T) {
 		"damaged and cut in a header":    {2*size + 20, []int{size - 2}, true},
 		"damaged and cut in the records": {3*size - 3, []int{size - 2}, true},
 	} {
-		disk, segment := vfs.NewMem(), append([]byte(nil), whole[:c.length]...)
+		disk, segment := vfs.NewMem(), append([]byte(nil), intact[:c.length]...)
 		for _, pos := range c.flipped {
 			segment[pos] ^= 2
 		}
@@ -44,13 +44,13 @@ func TestCheckEndLooksPastDamage(t *testing.T) {
 		}
 		in, d, f := new(Inspection), &directory{Survey: survey}, survey.Folders[0]
 		in.checkEnd(&replica{TopicPartition: f.TopicPartition}, folder{f, d}, d)
-		if inDoubt := len(in.inDoubt) > 0; inDoubt != c.lost || (in.refusal() != nil) != c.lost {
+		if inDoubt := len(in.inDoubt) > 0; inDoubt != c.lost || (in.blockingError() != nil) != c.lost {
 			t.Errorf("%s: in doubt: %v, findings: %v", name, inDoubt, in.Findings)
 		}
 	}
 }
 
-// A follower discards its log, and the first batch that it then receives lies behind a gap.
+// A follower discards its log, and the first batch that it then receives comes after a gap.
 func TestKillWhileSegmentsAreReplacedIsNoLoss(t *testing.T) {
 	must := func(err error) {
 		t.Helper()
@@ -74,7 +74,7 @@ func TestKillWhileSegmentsAreReplacedIsNoLoss(t *testing.T) {
 		must(err)
 		in, d, f := new(Inspection), &directory{Survey: survey}, survey.Folders[0]
 		in.checkEnd(&replica{TopicPartition: f.TopicPartition}, folder{f, d}, d)
-		return f, in.refusal()
+		return f, in.blockingError()
 	}
 	for ops, done := 0, false; !done; ops++ {
 		mem := vfs.NewMem()

@@ -9,8 +9,9 @@ import (
 
 const problemNoTopicID = "the folder has no partition.metadata"
 
-// identifyFolders decides about the folders without a partition.metadata. The broker would take them for the
-// current topic of that name, which may have been deleted and created again since.
+// identifyFolders decides what happens to the folders that have no partition.metadata. The broker would
+// otherwise treat them as logs of the current topic of that name, which may have been deleted and created
+// again since.
 func (in *Inspection) identifyFolders() {
 	if in.node.ZooKeeper { // Logs from before Apache Kafka 2.8 have no topic id.
 		return
@@ -21,10 +22,10 @@ func (in *Inspection) identifyFolders() {
 			switch {
 			case !lacksTopicID(f):
 			case f.State == seglog.FolderFuture:
-				in.setAsideUnidentified(folder{f, d}, Warning, "It is renamed to -stray. Repeat the move that made it.")
+				in.setAsideUnidentified(folder{f, d}, Warning, "It is renamed to -stray. Repeat the move that created it.")
 			case f.State == seglog.FolderLive && (f.HasData() || f.End() > 0 || listed):
 				in.identifyFolder(folder{f, d})
-			case f.State == seglog.FolderLive: // It must not stand in for a log in another directory.
+			case f.State == seglog.FolderLive: // It must not replace a log in another directory.
 				in.setAsideUnidentified(folder{f, d}, Warning,
 					"It has no records. It is removed if it is empty, and otherwise renamed to -stray.")
 			}
@@ -37,28 +38,30 @@ func lacksTopicID(f *seglog.Folder) bool {
 	return f.TopicID == [16]byte{} && f.Err == nil && f.TopicIDErr == nil
 }
 
-// identifyFolder takes the id from the node's own copy of the metadata if that relies on this folder, which
-// shows that the broker had it open for that topic. If the topic has been replaced since, the broker then
-// sees the difference. Any other folder is set aside, as Apache Kafka does with all of them.
+// identifyFolder gives a folder the topic id from the node's own copy of the metadata, if that metadata
+// relies on the folder. That shows that the broker had the folder open for that topic. If the topic has been
+// replaced since, the broker then sees that the ids differ. Any other folder is set aside, as Apache Kafka
+// does with all of them.
 func (in *Inspection) identifyFolder(f folder) {
 	topic := in.metadata.image.Topic(f.Topic)
 	switch p := topic.Partition(f.Partition); {
-	case p == nil && in.metadata.complete && f.HasData(): // checkExpected refuses it.
-	case p != nil && in.reliesOn(p, f):
+	case p == nil && in.metadata.isAuthoritative && f.HasData(): // checkFolderIsKnown refuses it.
+	case p != nil && in.metadataReliesOn(p, f):
 		f.TopicID, f.dir.identified = topic.ID, append(f.dir.identified, f.Folder)
 		in.report(Warning, f.Path, problemNoTopicID, "It is written again with the topic id "+topic.ID.String()+".")
 	case in.metadata.image.Broker(meta.NodeID(in.node.ID)) == nil:
-		in.doubt(f.TopicPartition)
+		in.markInDoubt(f.TopicPartition)
 		in.setAsideUnidentified(f, Loss, "This node has no copy of the metadata that would name its topic. "+
 			"Restore the file, or move the folder out of the log directories if other replicas have its records.")
 	default:
-		in.doubt(f.TopicPartition)
-		in.setAsideUnidentified(f, Warning, "It may be a deleted topic's, so it is renamed to -stray.")
+		in.markInDoubt(f.TopicPartition)
+		in.setAsideUnidentified(f, Warning, "It may belong to a deleted topic, so it is renamed to -stray.")
 	}
 }
 
-// reliesOn reports whether p may elect this node, and has its replica in f rather than in another folder.
-func (in *Inspection) reliesOn(p *meta.Partition, f folder) bool {
+// metadataReliesOn reports whether p may elect this node, and has its replica in f rather than in another
+// folder.
+func (in *Inspection) metadataReliesOn(p *meta.Partition, f folder) bool {
 	self := meta.NodeID(in.node.ID)
 	i := slices.Index(p.Replicas, self)
 	if i < 0 || isRefetchable(p, self) && !slices.Contains(slices.Concat(p.ISR, p.ELR), self) {

@@ -29,7 +29,7 @@ var errEmptyLog = errors.New("it holds no metadata")
 
 // ReadOwnLog reads a node's copy of the metadata log without changing it. The node may be running.
 func ReadOwnLog(fsys vfs.FS, n *Node) *LogCopy {
-	return readLogCopy(fsys, filepath.Join(n.metadataDir(), metadataDir))
+	return readLogCopy(fsys, filepath.Join(n.metadataDir(), metadataFolderName))
 }
 
 func readLogCopy(fsys vfs.FS, path string) *LogCopy {
@@ -41,7 +41,7 @@ func readLogCopy(fsys vfs.FS, path string) *LogCopy {
 		return &LogCopy{Path: path, Err: fmt.Errorf("%s: %w", filepath.Base(file), err)}
 	}
 	return &LogCopy{
-		Path: path, End: int64(m.end), Epoch: m.epoch, Written: time.UnixMilli(m.written), Image: m.image,
+		Path: path, End: int64(m.end), Epoch: m.epoch, Written: time.UnixMilli(m.lastTimestamp), Image: m.image,
 		Voters: m.voters,
 	}
 }
@@ -51,10 +51,10 @@ func compareCopies(a, b *LogCopy) int {
 	return cmp.Or(cmp.Compare(a.Epoch, b.Epoch), cmp.Compare(a.End, b.End))
 }
 
-// readOtherLog reads the log that an operator has named, by its folder or by the directory above. Only the
-// meta.properties in that directory tells which cluster a log belongs to, so it is required.
+// readOtherLog reads the log that an operator has named, either by its folder or by the parent directory.
+// Only the meta.properties in that directory shows which cluster a log belongs to, so that file is required.
 func readOtherLog(fsys vfs.FS, path, clusterID string) (*LogCopy, error) {
-	dir, folder := filepath.Clean(path), filepath.Join(path, metadataDir)
+	dir, folder := filepath.Clean(path), filepath.Join(path, metadataFolderName)
 	if _, err := fsys.Stat(folder); errors.Is(err, fs.ErrNotExist) {
 		dir, folder = filepath.Dir(dir), dir
 	}
@@ -64,7 +64,7 @@ func readOtherLog(fsys vfs.FS, path, clusterID string) (*LogCopy, error) {
 	props, err := seglog.LoadProperties(fsys, dir)
 	if err != nil {
 		return nil, fmt.Errorf("%s must hold %s and the meta.properties of the same node: %w",
-			path, metadataDir, err)
+			path, metadataFolderName, err)
 	}
 	if props.ClusterID != clusterID {
 		return nil, fmt.Errorf("%s belongs to cluster %s, and this node to %s", path, props.ClusterID, clusterID)

@@ -19,33 +19,34 @@ import (
 	"github.com/kalda/kalda/internal/quorum"
 )
 
-// RebuildOptions say from which logs RebuildQuorum chooses.
+// RebuildOptions selects the logs from which RebuildQuorum chooses.
 type RebuildOptions struct {
 	From      []string // copies of other nodes' metadata directories
-	IgnoreOwn bool     // this node's log is not chosen, however new it is
+	IgnoreOwn bool     // This node's log is not chosen, even if it is the newest.
 	DryRun    bool
 }
 
 // Rebuild is what RebuildQuorum has found and done.
 type Rebuild struct {
-	Resumed bool       // an interrupted run was completed; nothing else is set
+	Resumed bool       // An interrupted run was completed, and no other field is set.
 	Copies  []*LogCopy // the node's own comes first
 	Source  *LogCopy   // the one that is continued
 	Epoch   int32      // of the new quorum; 0 for a dry run on a plain broker
 	Dynamic bool
 	Unknown []string // folders with records on this node whose partitions Source lacks
-	// Missing names the topics that only other copies have. Source has deleted them, or it is of a controller
-	// that ran on after a restore, which makes an old log look like the newest.
+	// Missing names the topics that only other copies have. Either Source has deleted them, or Source comes from
+	// a controller that kept running after a restore, which makes an old log look like the newest.
 	Missing []string
-	// SeenOffset is a change that this node's broker has acted on and Source lacks, or 0.
+	// SeenOffset is the offset of a change that this node's broker has acted on and Source lacks, or 0.
 	SeenOffset int64
 	// Replaced is the node's copy of a log that a leader's snapshot has replaced, if it is readable and not
-	// among Copies. It is never chosen unasked, since a healthy node has one too after a long absence.
+	// among Copies. It is chosen only if the operator names it, since a healthy node also has one after a long
+	// absence.
 	Replaced *LogCopy
 }
 
 // RebuildQuorum makes a stopped controller the only voter of its quorum, with the newest of the given logs.
-// The node's previous log is renamed to a stray. With an error, the result tells what had been found by then.
+// The node's previous log is set aside. After an error, the result holds what had been found until then.
 func RebuildQuorum(fsys vfs.FS, n *Node, o *RebuildOptions) (*Rebuild, error) {
 	r := new(Rebuild)
 	dirs := slices.Clone(n.LogDirs)
@@ -182,7 +183,8 @@ func (r *Rebuild) plan(n *Node, props *seglog.Properties) (*kraft.Takeover, erro
 		return nil, fmt.Errorf("the quorum's epoch %d is too close to its limit to be raised", lastEpoch)
 	}
 	records, err := planRebuildRecords(r.Source, meta.NodeID(n.ID), margin, images)
-	// Nodes with empty logs could outvote this one in a static list, so a longer list is replaced by the log's.
+	// In a static list of several voters, nodes with empty logs could outvote this one. So the quorum becomes
+	// dynamic unless this node is the only static voter.
 	r.Epoch, r.Dynamic = int32(epoch), r.Source.Voters != nil || !n.StaticVoters || !n.SoleVoter
 	voter := (&Options{Node: *n}).voter(n.ID, dirID, cmp.Or(n.Host, "localhost"), n.Port)
 	return &kraft.Takeover{Voter: voter, Epoch: kraft.Epoch(epoch), Dynamic: r.Dynamic, Records: records}, err
@@ -228,8 +230,8 @@ func (r *Rebuild) findLosses(fsys vfs.FS, n *Node) error {
 	return nil
 }
 
-// JoinQuorum makes a stopped node give up its metadata for that of a rebuilt quorum: its log is renamed to a
-// stray, and its broker accepts metadata that is older than what it has seen. It may be repeated.
+// JoinQuorum prepares a stopped node to take its metadata from a rebuilt quorum. Its log is set aside, and
+// its broker accepts metadata that is older than what it has seen. The call may be repeated.
 func JoinQuorum(fsys vfs.FS, n *Node, dryRun bool) error {
 	_, unlock, err := lockStopped(fsys, n, n.LogDirs, dryRun)
 	if err != nil {

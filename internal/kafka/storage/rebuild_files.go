@@ -15,7 +15,7 @@ import (
 //
 //  1. The new log is written and synced in stagingDir, which a start ignores and the next run removes.
 //  2. stagingDir is renamed to rebuiltDir. This commits the rebuild.
-//  3. The old log is renamed to a stray, the new one takes its place, and rebuiltDir is removed.
+//  3. The old log is set aside, the new one takes its place, and rebuiltDir is removed.
 const (
 	stagingDir = ".kalda_rebuild.tmp"
 	rebuiltDir = ".kalda_rebuild"
@@ -36,7 +36,7 @@ func (in *Inspection) checkRebuild() {
 // stageRebuilt does steps 1 and 2.
 func stageRebuilt(fsys vfs.FS, dir string, source *LogCopy, t *kraft.Takeover) error {
 	staging := filepath.Join(dir, stagingDir)
-	folder := filepath.Join(staging, metadataDir)
+	folder := filepath.Join(staging, metadataFolderName)
 	if err := fsys.RemoveAll(staging); err != nil {
 		return err
 	}
@@ -59,7 +59,7 @@ func stageRebuilt(fsys vfs.FS, dir string, source *LogCopy, t *kraft.Takeover) e
 // installRebuilt does step 3, or what is left of it.
 func installRebuilt(fsys vfs.FS, dir string) error {
 	rebuilt := filepath.Join(dir, rebuiltDir)
-	if staged := filepath.Join(rebuilt, metadataDir); exists(fsys, staged) {
+	if staged := filepath.Join(rebuilt, metadataFolderName); exists(fsys, staged) {
 		survey, err := seglog.SurveyDir(fsys, dir)
 		if err == nil && survey.MetadataLog != nil {
 			err = survey.MetadataLog.SetAside(fsys)
@@ -67,7 +67,7 @@ func installRebuilt(fsys vfs.FS, dir string) error {
 		if err != nil {
 			return err
 		}
-		if err := fsys.Rename(staged, filepath.Join(dir, metadataDir)); err != nil {
+		if err := fsys.Rename(staged, filepath.Join(dir, metadataFolderName)); err != nil {
 			return err
 		}
 	}

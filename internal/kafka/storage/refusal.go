@@ -2,17 +2,17 @@ package storage
 
 import "fmt"
 
-// Refusal is an error that a person can act on, worded as Apache's tools word it: a whole sentence, for
-// scripts know it.
+// Refusal is an error that an operator can act on. Its message is a full sentence, and has the wording of
+// Apache Kafka's tools where they have the same error, because scripts match on it.
 type Refusal struct {
 	message string
 	cause   error
 }
 
-// Error is the sentence.
+// Error implements error.
 func (r *Refusal) Error() string { return r.message }
 
-// Unwrap is what led to it, if anything did.
+// Unwrap returns the error that caused the refusal, or nil.
 func (r *Refusal) Unwrap() error { return r.cause }
 
 func refuse(format string, args ...any) error {

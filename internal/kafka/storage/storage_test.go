@@ -17,8 +17,9 @@ import (
 
 const cluster = "MkU3OEVBNTcwNTJENDM2Qg"
 
-// retime sets every time in a 0-0 snapshot to t, so that two of them can be compared.
-func retime(t *testing.T, b []byte) []byte {
+// normalizeTimestamps sets every timestamp in a bootstrap snapshot to 1, so that two snapshots can be
+// compared.
+func normalizeTimestamps(t *testing.T, b []byte) []byte {
 	t.Helper()
 	b = bytes.Clone(b)
 	for rest := b; len(rest) > 0; {
@@ -27,7 +28,7 @@ func retime(t *testing.T, b []byte) []byte {
 			t.Fatal(err)
 		}
 		if v.Checksum() != v.CRC() {
-			t.Fatal("checksum")
+			t.Fatal("a batch of the snapshot fails its checksum")
 		}
 		binary.BigEndian.PutUint64(v[27:], 1)
 		binary.BigEndian.PutUint64(v[35:], 1)
@@ -40,7 +41,7 @@ func retime(t *testing.T, b []byte) []byte {
 	return b
 }
 
-func golden(t *testing.T, name string) []byte {
+func readGolden(t *testing.T, name string) []byte {
 	t.Helper()
 	b, err := os.ReadFile(filepath.Join("testdata", "golden", name))
 	if err != nil {
@@ -51,29 +52,29 @@ func golden(t *testing.T, name string) []byte {
 
 func snapshotOf(t *testing.T, fsys vfs.FS, dir string) []byte {
 	t.Helper()
-	b, err := vfs.ReadFile(fsys, filepath.Join(dir, metadataDir, bootstrapSnapshot))
+	b, err := vfs.ReadFile(fsys, filepath.Join(dir, metadataFolderName, bootstrapSnapshot))
 	if err != nil {
 		t.Fatal(err)
 	}
 	return b
 }
 
-func node(dirs ...string) Node {
+func controllerNode(dirs ...string) Node {
 	return Node{
 		ID: 1, Controller: true, LogDirs: dirs, StaticVoters: true,
 		Listener: "controller", Host: "127.0.0.1", Port: 33001,
 	}
 }
 
-// TestFormatAgainstApache compares the 0-0 snapshot with what Apache's kafka-storage wrote, times aside.
+// The bootstrap snapshot equals the one that Apache Kafka's kafka-storage wrote, except for its timestamps.
 func TestFormatAgainstApache(t *testing.T) {
-	dynamic := node("/d")
+	dynamic := controllerNode("/d")
 	dynamic.StaticVoters = false
 	for _, c := range []struct {
 		file string
 		o    Options
 	}{
-		{"static.bin", Options{Node: node("/d")}},
+		{"static.bin", Options{Node: controllerNode("/d")}},
 		{"initial.bin", Options{
 			Node:    dynamic,
 			Initial: "1@127.0.0.1:33001:Oq_AWqS9SQy28lWvNFLq2g,2@h:1:ZwKBMI0wlpBY3ytArM461w",
@@ -86,7 +87,7 @@ func TestFormatAgainstApache(t *testing.T) {
 		if err := Format(fsys, &c.o, &out); err != nil {
 			t.Fatal(err)
 		}
-		got, want := retime(t, snapshotOf(t, fsys, "/d")), retime(t, golden(t, c.file))
+		got, want := normalizeTimestamps(t, snapshotOf(t, fsys, "/d")), normalizeTimestamps(t, readGolden(t, c.file))
 		if !bytes.Equal(got, want) {
 			t.Errorf("%s\n got %x\nwant %x", c.file, got, want)
 		}
@@ -95,14 +96,14 @@ func TestFormatAgainstApache(t *testing.T) {
 			t.Errorf("%+v %v", p, err)
 		}
 		if c.o.Initial != "" && p.DirectoryID != "Oq_AWqS9SQy28lWvNFLq2g" {
-			t.Error("the list gives the directory's id", p.DirectoryID)
+			t.Error("the directory id is not the one in --initial-controllers:", p.DirectoryID)
 		}
 	}
 }
 
-// TestScramAgainstApache: the credential that Apache derived from the same argument.
+// The SCRAM credential equals the one that Apache Kafka derived from the same argument.
 func TestScramAgainstApache(t *testing.T) {
-	dynamic := node("/d")
+	dynamic := controllerNode("/d")
 	dynamic.StaticVoters = false
 	o := Options{Node: dynamic, ClusterID: cluster, Standalone: true, Release: "4.2", Scram: []string{
 		`SCRAM-SHA-256=[name=alice,salt="c2FsdHNhbHRzYWx0",` +
@@ -112,7 +113,7 @@ func TestScramAgainstApache(t *testing.T) {
 	if err := Format(fsys, &o, &strings.Builder{}); err != nil {
 		t.Fatal(err)
 	}
-	got, want := retime(t, snapshotOf(t, fsys, "/d")), retime(t, golden(t, "standalone-scram.bin"))
+	got, want := normalizeTimestamps(t, snapshotOf(t, fsys, "/d")), normalizeTimestamps(t, readGolden(t, "standalone-scram.bin"))
 	_, got, _ = batch.Next(got) // the voter's directory id is random
 	_, want, _ = batch.Next(want)
 	if !bytes.Equal(got, want) {
@@ -120,9 +121,9 @@ func TestScramAgainstApache(t *testing.T) {
 	}
 }
 
-func TestFormatSays(t *testing.T) {
+func TestFormatAndInfoOutput(t *testing.T) {
 	fsys := vfs.NewMem()
-	o := Options{Node: node("/a", "/b"), ClusterID: cluster}
+	o := Options{Node: controllerNode("/a", "/b"), ClusterID: cluster}
 	var out strings.Builder
 	if err := Format(fsys, &o, &out); err != nil {
 		t.Fatal(err)
@@ -151,16 +152,16 @@ func TestFormatSays(t *testing.T) {
 		t.Error(out.String())
 	}
 	out.Reset()
-	n := node("/none")
+	n := controllerNode("/none")
 	if Info(fsys, &n, &out) || out.String() != "Found problem:\n  /none does not exist\n\n" {
 		t.Error(out.String())
 	}
 }
 
 func TestFormatRefuses(t *testing.T) {
-	dynamic := node("/d")
+	dynamic := controllerNode("/d")
 	dynamic.StaticVoters = false
-	broker := node("/d")
+	broker := controllerNode("/d")
 	broker.Controller = false
 	for _, c := range []struct {
 		o    Options
@@ -168,28 +169,28 @@ func TestFormatRefuses(t *testing.T) {
 	}{
 		{Options{Node: dynamic}, "Because controller.quorum.voters is not set on this controller"},
 		{Options{Node: broker, Standalone: true}, "You cannot specify controller.quorum.voters"},
-		{Options{Node: node("/d"), Release: "9.9"}, "Unknown metadata.version '9.9'"},
+		{Options{Node: controllerNode("/d"), Release: "9.9"}, "Unknown metadata.version '9.9'"},
 		{
-			Options{Node: node("/d"), Release: "4.2", Features: []string{"metadata.version=20"}},
+			Options{Node: controllerNode("/d"), Release: "4.2", Features: []string{"metadata.version=20"}},
 			"Use --release-version",
 		},
 		{
-			Options{Node: node("/d"), Features: []string{"foo=1"}},
+			Options{Node: controllerNode("/d"), Features: []string{"foo=1"}},
 			"Unsupported feature: foo. Supported features are: elig",
 		},
 		{
-			Options{Node: node("/d"), Features: []string{"share.version=9"}},
+			Options{Node: controllerNode("/d"), Features: []string{"share.version=9"}},
 			"No feature:share.version with feature level 9",
 		},
 		{
 			Options{Node: dynamic, NoInitial: true, Features: []string{"kraft.version=0"}},
 			"Cannot set kraft.version to 0",
 		},
-		{Options{Node: node("/d"), Features: []string{"kraft.version=1"}}, "Cannot set kraft.version to 1 unless"},
-		{Options{Node: node("/d"), Scram: []string{"SCRAM-SHA-256=[name=a]"}}, "You must supply one of 'password'"},
+		{Options{Node: controllerNode("/d"), Features: []string{"kraft.version=1"}}, "Cannot set kraft.version to 1 unless"},
+		{Options{Node: controllerNode("/d"), Scram: []string{"SCRAM-SHA-256=[name=a]"}}, "You must supply one of 'password'"},
 		{Options{Node: dynamic, Initial: "1@h:1:x"}, "Failed to parse directory ID"},
 		{
-			Options{Node: node("/d"), Release: "3.6", Features: []string{"eligible.leader.replicas.version=1"}},
+			Options{Node: controllerNode("/d"), Release: "3.6", Features: []string{"eligible.leader.replicas.version=1"}},
 			"eligible.leader.replicas.version could not be set to 1 because it depends on metadata.version level 23",
 		},
 	} {
@@ -203,7 +204,7 @@ func TestFormatRefuses(t *testing.T) {
 
 func TestCheck(t *testing.T) {
 	fsys := vfs.NewMem()
-	n := node("/a", "/b")
+	n := controllerNode("/a", "/b")
 	if _, err := Check(fsys, &n, ""); !errors.Is(err, ErrNotFormatted) {
 		t.Error(err)
 	}
@@ -217,7 +218,7 @@ func TestCheck(t *testing.T) {
 	}
 	n.LogDirs = append(n.LogDirs, "/c")
 	if more, err := Check(fsys, &n, ""); err != nil || len(more.Dirs) != 3 {
-		t.Error("a directory that was added", more, err)
+		t.Error("the added directory was not formatted:", more, err)
 	}
 	n.ID = 7
 	if _, err := Check(fsys, &n, ""); err == nil ||
@@ -250,19 +251,19 @@ func TestMetadataVersionNames(t *testing.T) {
 		}
 	}
 	if meta.MetadataVersionName(33) != "4.4-IV2" || meta.MetadataVersionName(99) != "unknown" {
-		t.Error("names")
+		t.Error("MetadataVersionName returns wrong names")
 	}
 }
 
 func TestFormatRespectsDirectoriesInUse(t *testing.T) {
-	fsys, n := vfs.NewMem(), node("/a")
+	fsys, n := vfs.NewMem(), controllerNode("/a")
 	c, _, err := Ready(fsys, &n)
 	if err != nil {
 		t.Fatal(err)
 	}
 	for want, o := range map[string]Options{
-		"Invalid cluster.id":        {Node: node("/a", "/b"), ClusterID: "other"},
-		"The metadata log is in /a": {Node: node("/b", "/a"), ClusterID: c.ClusterID},
+		"Invalid cluster.id":        {Node: controllerNode("/a", "/b"), ClusterID: "other"},
+		"The metadata log is in /a": {Node: controllerNode("/b", "/a"), ClusterID: c.ClusterID},
 	} {
 		o.Ignore, o.Standalone = true, !o.StaticVoters
 		if err := Format(fsys, &o, new(strings.Builder)); err == nil || !strings.Contains(err.Error(), want) {
@@ -270,6 +271,6 @@ func TestFormatRespectsDirectoriesInUse(t *testing.T) {
 		}
 	}
 	if _, err := Check(fsys.Crash(0), &n, c.ClusterID); err != nil {
-		t.Errorf("a power cut undid the format: %v", err)
+		t.Errorf("a power loss undid the format: %v", err)
 	}
 }

@@ -11,7 +11,7 @@ import (
 // could not serve the offsets in between, nor restore a follower from them.
 const (
 	tieredProblem = "the topic uses tiered storage (remote.storage.enable=true), which is off on this broker"
-	tieredRemedy  = "Set remote.log.storage.system.enable=true and the cluster's store (KRaft mode only), or reassign the topic to brokers that have them. Its files are unchanged."
+	tieredRemedy  = "Set remote.log.storage.system.enable=true and configure the cluster's remote store (KRaft mode only), or reassign the topic to brokers that have tiered storage. Its files are unchanged."
 )
 
 // CheckTiered refuses the start of a broker without tiered storage that has a replica of a tiered topic in
@@ -38,15 +38,15 @@ func isTiered(image *meta.Image, topic string) bool {
 	return config.IsTiered(image.Config(meta.ConfigTopic, topic))
 }
 
-// checkTiered reports the tiered topics. If other nodes may know more, the topic may have been reassigned
-// since this node stopped, so the decision is left to CheckTiered.
+// checkTiered reports the tiered topics on a broker without tiered storage. If other nodes may have newer
+// metadata, a topic may have been reassigned since this node stopped, so the decision is left to CheckTiered.
 func (in *Inspection) checkTiered() {
 	if in.node.ControllerOnly || in.node.Tiers {
 		return
 	}
 	severity, remedy := Conflict, tieredRemedy
-	if !in.node.ZooKeeper && !in.metadata.complete {
-		severity, remedy = Warning, "The broker does not start while it has a replica of it. "+tieredRemedy
+	if !in.node.ZooKeeper && !in.metadata.isAuthoritative {
+		severity, remedy = Warning, "The broker does not start while it has a replica of this topic. "+tieredRemedy
 	}
 	for _, name := range tieredTopics(in.metadata.image, meta.NodeID(in.node.ID)) {
 		in.report(severity, name, tieredProblem, remedy)

@@ -7,7 +7,7 @@ import (
 	"github.com/kalda/kalda/internal/format/record"
 )
 
-// voters are the members of a dynamic quorum, as --standalone or --initial-controllers says.
+// voters returns the voters of a dynamic quorum, from --standalone or --initial-controllers.
 func (o *Options) voters() ([]record.Voter, error) {
 	if o.Standalone {
 		host := o.Host
@@ -49,7 +49,7 @@ func (o *Options) voter(id int32, dir record.UUID, host string, port uint16) rec
 	}
 }
 
-// parseVoter reads id@host:port:directory; an IPv6 host stands in brackets.
+// parseVoter parses id@host:port:directory. An IPv6 host is in brackets.
 func (o *Options) parseVoter(text string) (v record.Voter, err error) {
 	idText, rest, ok := strings.Cut(text, "@")
 	switch {

@@ -10,7 +10,7 @@ import (
 	"github.com/kalda/kalda/internal/disk/vfs"
 )
 
-// Stored is what the directories of a broker in ZooKeeper mode say about it.
+// Stored is the identity that the directories of a broker in ZooKeeper mode record.
 type Stored struct {
 	ClusterID string // empty in new directories, and in those last used before Kafka 2.4
 	BrokerID  int32  // the configured id, else the stored one, else -1
@@ -35,7 +35,7 @@ func ReadStored(fsys vfs.FS, n Node) (Stored, error) {
 		}
 	}
 	var c Checked
-	err = cmp.Or(in.refusal(), c.checkIdentities(in))
+	err = cmp.Or(in.blockingError(), c.checkIdentities(in))
 	return Stored{c.ClusterID, n.ID, slices.ContainsFunc(in.dirs, (*directory).hasPartitions)}, err
 }
 
@@ -57,11 +57,10 @@ func (s Stored) CheckCluster(connect, clusterID string) error {
 	return nil
 }
 
-// lostZooKeeperAdvice is the way to a start when there is no backup. The logs stay, but are not served.
+// lostZooKeeperAdvice explains how to start without a backup of ZooKeeper. The logs are kept, but not served.
 func lostZooKeeperAdvice(clusterID string) string {
-	return `If ZooKeeper's data is lost for good, create the znodes /cluster and /cluster/id under the ` +
-		`chroot, the latter with {"version":"1","id":"` + clusterID + `"}. ` +
-		`The topics then have to be created again.`
+	return "If ZooKeeper's data is permanently lost, create the znodes /cluster and /cluster/id under the chroot, the latter with " +
+		`{"version":"1","id":"` + clusterID + `"}. The topics then have to be created again.`
 }
 
 func (in *Inspection) checkNotKRaft() {
@@ -76,13 +75,13 @@ func (in *Inspection) checkNotKRaft() {
 // checkMigrated finds directories of ZooKeeper mode under a KRaft configuration. Version 0 alone does not
 // show that: Apache's online migration leaves it, but also leaves a metadata log.
 func (in *Inspection) checkMigrated() {
-	if d := in.metadataDirectory(); d.MetadataLog == nil && in.has(metadataDir) {
-		in.report(Conflict, filepath.Join(d.Path, metadataDir), "the node was converted back to ZooKeeper mode",
+	if d := in.metadataDirectory(); d.MetadataLog == nil && in.metadataDirHasAny(metadataFolderName) {
+		in.report(Conflict, filepath.Join(d.Path, metadataFolderName), "the node was converted back to ZooKeeper mode",
 			"Start with zookeeper.connect and without process.roles, or run `kalda migrate` again.")
 	}
 	for _, d := range in.dirs {
 		if d.props != nil && d.props.Version == 0 && d.props.DirectoryID == "" &&
-			in.metadataDirectory().MetadataLog == nil && !in.has("bootstrap.checkpoint") {
+			in.metadataDirectory().MetadataLog == nil && !in.metadataDirHasAny("bootstrap.checkpoint") {
 			in.report(Conflict, filepath.Join(d.Path, "meta.properties"),
 				"the directory is in ZooKeeper mode, but the configuration is for KRaft",
 				"Start with zookeeper.connect and without process.roles, or convert the cluster with `kalda migrate`.")
@@ -109,16 +108,16 @@ func (in *Inspection) checkAgainstZooKeeper() {
 	}
 }
 
-// hasLiveSuccessor is isRefetchable for ZooKeeper mode. A registration there cannot say that records were
-// lost, so the replica leaves the ISR only if another member is running to take over.
+// hasLiveSuccessor is isRefetchable for ZooKeeper mode. A broker's registration in that mode cannot report
+// lost records, so the replica leaves the ISR only if another member is running to take over.
 func hasLiveSuccessor(image *meta.Image, p *meta.Partition, self meta.NodeID) bool {
 	return !slices.Contains(p.ISR, self) ||
 		slices.ContainsFunc(p.ISR, func(id meta.NodeID) bool { return id != self && image.Broker(id).Active() })
 }
 
-// wouldEmptyOthers reports whether r may have been on a disk that is empty now, and would still be elected.
-// The other replicas would then truncate their logs to nothing.
-func (in *Inspection) wouldEmptyOthers(r *replica) bool {
+// wouldTruncateOtherReplicas reports whether r may have been on a disk that is empty now, and would still be
+// elected. The other replicas would then truncate their logs to nothing.
+func (in *Inspection) wouldTruncateOtherReplicas(r *replica) bool {
 	p := in.metadata.image.Topic(r.Topic).Partition(r.Partition)
 	hasBeenLed := p.Leader != meta.NoNode || p.LeaderEpoch > 0
 	return in.node.ZooKeeper && !r.refetchable && len(p.Replicas) > 1 && hasBeenLed &&
