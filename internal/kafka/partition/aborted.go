@@ -8,13 +8,14 @@ import (
 	"github.com/kalda/kalda/internal/format/batch"
 )
 
-// Damage can hide a marker, change it, or make another batch look like one. A replay then gives a wrong
-// outcome to the transaction that was open there, and the transaction index keeps it until the repair replays
-// the log again. Records after the damage are not affected, because their own marker follows them.
+// Damage can hide a transaction marker, change it, or make another batch look like one. A replay then gives a
+// wrong outcome to the transaction that was open there, and the transaction index keeps that outcome until
+// the repair replays the log again. Records after the damage are not affected, because their own marker
+// follows them.
 
-// AbortedIn lists the aborted transactions for a slice that was read for the offsets from and bound. If the
-// slice reaches a transaction that was open at a hole, it returns that hole as its error, until the hole is
-// repaired or no replica can repair it.
+// AbortedIn lists the aborted transactions for a slice that was read between the offsets from and bound. If
+// the slice reaches a transaction that was open at a hole, it returns that hole as its error. It does so
+// until the hole is repaired, or no replica can repair it.
 func (p *Partition) AbortedIn(s *seglog.Slice, from, bound batch.Offset) ([]seglog.AbortedTxn, error) {
 	log := p.Log()
 	aborted, err := log.AbortedIn(s, from, bound)
@@ -48,8 +49,8 @@ func (p *Partition) checkOutcomesKnown(s *seglog.Slice, from batch.Offset) error
 	return err
 }
 
-// boundOfKnownOutcomes is the same check for a read of the remote tier, which is made before it. It lowers
-// the read's bound to the first such transaction.
+// boundOfKnownOutcomes is the counterpart of checkOutcomesKnown for the remote tier, and runs before the
+// read. It lowers the read's bound to the first transaction that is open at a hole.
 func (p *Partition) boundOfKnownOutcomes(from, bound batch.Offset) (batch.Offset, error) {
 	if !p.Log().WasDamagedAfter(from) {
 		return bound, nil
@@ -78,7 +79,7 @@ func (p *Partition) firstUnknownOutcome(from batch.Offset) (batch.Offset, *seglo
 		if hole.First <= from || !p.awaitsRepair(hole) {
 			continue
 		}
-		first, err := p.firstOpenAt(hole)
+		first, err := p.firstOpenTransactionAt(hole)
 		if err != nil || first >= hole.First {
 			return 0, nil, err
 		}
@@ -87,9 +88,9 @@ func (p *Partition) firstUnknownOutcome(from batch.Offset) (batch.Offset, *seglo
 	return 0, nil, nil
 }
 
-// firstOpenAt returns the first offset of the transactions that are open at a hole, according to the log or
-// to the transaction index, or math.MaxInt64. The caller holds mu.
-func (p *Partition) firstOpenAt(hole *seglog.HoleError) (batch.Offset, error) {
+// firstOpenTransactionAt returns the first offset of the transactions that are open at a hole, according to
+// the log or to the transaction index, or math.MaxInt64. The caller holds mu.
+func (p *Partition) firstOpenTransactionAt(hole *seglog.HoleError) (batch.Offset, error) {
 	if first, known := p.openAtHoles[hole]; known {
 		return first, nil
 	}

@@ -34,13 +34,14 @@ func (f hookedFile) ReadAt(b []byte, at int64) (int, error) {
 	return f.File.ReadAt(b, at)
 }
 
-// A consumer waits at the hole. Its fetch runs while the repair reads the disk, after it has removed the hole.
+// A consumer waits at the hole. Its fetch runs while the repair reads the disk, after it has removed the
+// hole.
 func TestAFetchDuringARepairGetsTheRepairedAborts(t *testing.T) {
 	log := []batch.View{plainBatch(0, 1), txnBatch(1, 1, 7, 0), markerBatch(2, 1, 7, false), plainBatch(3, 1)}
 	disk, onRead := vfs.NewMem(), func() {}
-	must(t, start(t, disk).Log().Append(1, log[0]))
+	must(t, mustStart(t, disk).Log().Append(1, log[0]))
 	overwrite(t, disk, len(log[0]), slices.Concat(make([]byte, len(log[1])), log[2], log[3]))
-	p := start(t, hookedFS{disk, &onRead})
+	p := mustStart(t, hookedFS{disk, &onRead})
 	must(t, p.LoadProducers())
 	p.fetch(t, plainBatch(4, 1))
 	done := make(chan struct{})

@@ -23,12 +23,12 @@ type AppendResult struct {
 	Faults   []batch.RecordError
 }
 
-// Refused is the result of an append that wrote nothing.
+// Refused returns the result of an append that wrote nothing.
 func Refused(code kerr.Code) AppendResult {
 	return AppendResult{Code: code, Base: -1, Time: -1, LogStart: -1}
 }
 
-// AppendOptions are the terms of an append.
+// AppendOptions holds the parameters of an append.
 type AppendOptions struct {
 	AcksAll bool
 	NowMs   int64
@@ -36,7 +36,7 @@ type AppendOptions struct {
 	// AfterRefusal means that an earlier batch of the producer was refused and will be sent again.
 	AfterRefusal bool
 
-	coordinator bool // The batch has no sequence numbers.
+	coordinator bool // A coordinator built the batch, so it has no sequence numbers.
 }
 
 // AppendClient validates a client's batch, stamps it in place and appends it. The caller delivers n while the
@@ -48,7 +48,7 @@ func (p *Partition) AppendClient(v batch.View, o AppendOptions, n *Notifications
 	cfg := p.Config()
 	checked, reject := batch.Check(v, o.NowMs, &cfg.Batch, &cfg.Codec) // The costly part needs no lock.
 	if reject != nil {
-		return p.invalidBatch(reject)
+		return p.rejectInvalidBatch(reject)
 	}
 	v = checked.Batch
 	p.mu.Lock()
@@ -72,7 +72,7 @@ func (p *Partition) checkWritable(acksAll bool) kerr.Code {
 	return kerr.None
 }
 
-func (p *Partition) invalidBatch(reject *batch.Reject) AppendResult {
+func (p *Partition) rejectInvalidBatch(reject *batch.Reject) AppendResult {
 	a := Refused(reject.Code)
 	if reject.Code == kerr.InvalidRecord && len(reject.Records) > 0 {
 		p.describeRecordErrors(reject)
@@ -124,7 +124,7 @@ func (p *Partition) appendLocked(v batch.View, o AppendOptions, n *Notifications
 	}
 	switch verdict := p.checkAgainstDamage(v.ProducerID(), p.checkSequence(v, o)); {
 	case verdict.Duplicate:
-		a := p.appendedAt(verdict.Base, v)
+		a := p.resultOfAppend(verdict.Base, v)
 		a.Time = verdict.Timestamp
 		return a
 	case verdict.Code != kerr.None:
@@ -173,17 +173,17 @@ func (p *Partition) write(v batch.View, nowMs int64, n *Notifications) AppendRes
 	case p.LeadershipEnded(): // The append hung. Its batch stays in the log, but is not acknowledged.
 		return Refused(kerr.NotLeaderOrFollower)
 	}
-	view := p.view()
-	p.uncommittedBytes = min(p.uncommittedBytes+len(v), anyBytes)
-	p.followers.Credit(len(v), n)
+	view := p.leaderView()
+	p.uncommittedBytes = min(p.uncommittedBytes+len(v), enoughForAnyFetch)
+	p.followers.AddReadableBytes(len(v), n)
 	p.advanceHighWatermark(p.leader.HighWatermark(&view), n)
 	if n.pending != nil {
-		n.pending.fresh = FreshBatch{p, v}
+		n.pending.freshBatch = FreshBatch{p, v}
 	}
-	return p.appendedAt(base, v)
+	return p.resultOfAppend(base, v)
 }
 
-func (p *Partition) appendedAt(base batch.Offset, v batch.View) AppendResult {
+func (p *Partition) resultOfAppend(base batch.Offset, v batch.View) AppendResult {
 	end := base + batch.Offset(v.LastOffsetDelta()) + 1
 	return AppendResult{Base: base, End: end, Epoch: p.LeaderEpoch(), Time: -1, LogStart: p.LogStart()}
 }

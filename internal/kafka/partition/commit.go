@@ -8,8 +8,9 @@ import (
 	"github.com/kalda/kalda/internal/format/kerr"
 )
 
-// anyBytes satisfies any fetch.min.bytes. A fetch that is woken too early counts again and goes on waiting.
-const anyBytes = 1 << 30
+// enoughForAnyFetch is a byte count that satisfies any fetch.min.bytes. A fetch that is woken too early
+// counts the available bytes itself, and waits again.
+const enoughForAnyFetch = 1 << 30
 
 // maxCommitWaiters bounds the appends that wait for one partition's high watermark. A leader that is cut off
 // can neither commit nor shrink its ISR, while producers keep retrying.
@@ -23,7 +24,8 @@ type offsetWaiter struct {
 
 func (w offsetWaiter) compare(o batch.Offset) int { return cmp.Compare(w.offset, o) }
 
-// advanceHighWatermark raises the high watermark and collects those who waited for it. The caller holds mu.
+// advanceHighWatermark raises the high watermark, and adds the requests that waited for it to n. The caller
+// holds mu.
 func (p *Partition) advanceHighWatermark(hw batch.Offset, n *Notifications) {
 	oldHW, oldLSO := p.HW(), p.LSO()
 	if hw <= oldHW {
@@ -33,26 +35,26 @@ func (p *Partition) advanceHighWatermark(hw batch.Offset, n *Notifications) {
 	p.updateLastStable()
 	done := 0
 	for ; done < len(p.commitWaiters) && p.commitWaiters[done].offset <= hw; done++ {
-		n.complete(p.commitWaiters[done].fn, kerr.None)
+		n.addCompletion(p.commitWaiters[done].fn, kerr.None)
 	}
 	p.commitWaiters = slices.Delete(p.commitWaiters, 0, done)
 	readable := p.uncommittedBytes
 	if p.leader == nil || oldLSO < oldHW && p.LSO() > oldLSO { // A marker releases its whole transaction.
-		readable = anyBytes
+		readable = enoughForAnyFetch
 	}
 	if hw == p.LEO() {
 		p.uncommittedBytes = 0
 	}
-	p.consumers.Credit(readable, n)
+	p.consumers.AddReadableBytes(readable, n)
 	if p.env.FollowerReads {
-		p.followers.Credit(anyBytes, n)
+		p.followers.AddReadableBytes(enoughForAnyFetch, n)
 	}
 }
 
 // Committed reports whether what this broker appended below offset in a leader epoch is committed. The high
-// watermark alone does not tell: after a change of leader, other records may have these offsets.
+// watermark alone does not show that, because after a change of leader, other records may have these offsets.
 func (p *Partition) Committed(epoch int32, offset batch.Offset) bool {
-	return p.HW() >= offset && p.Role().LeadsSince(epoch) // The role is read last, so it covers the first read.
+	return p.HW() >= offset && p.Role().LeadsSince(epoch) // Reading the role last validates the watermark.
 }
 
 // Await calls fn once: with None when Committed holds, or with an error when the leadership ends. fn may run
@@ -69,9 +71,9 @@ func (p *Partition) Await(epoch int32, offset batch.Offset, fn func(kerr.Code)) 
 	defer p.mu.Unlock()
 	switch {
 	case !p.Role().LeadsSince(epoch):
-		n.complete(fn, kerr.NotLeaderOrFollower)
+		n.addCompletion(fn, kerr.NotLeaderOrFollower)
 	case p.HW() >= offset:
-		n.complete(fn, kerr.None)
+		n.addCompletion(fn, kerr.None)
 	default:
 		i, _ := slices.BinarySearchFunc(p.commitWaiters, offset+1, offsetWaiter.compare)
 		p.commitWaiters = slices.Insert(p.commitWaiters, i, offsetWaiter{offset, fn})

@@ -61,7 +61,7 @@ func NewConfig(c config.TopicConfig) *Config {
 	return r
 }
 
-// codecOf is the codec that compression.type asks for, nil for the producer's, and its level.
+// codecOf returns the codec and the level that compression.type selects. The codec is nil for "producer".
 func codecOf(c *config.TopicConfig) (*batch.Codec, int) {
 	codec, level := batch.None, batch.DefaultLevel
 	switch c.CompressionType {

@@ -9,14 +9,14 @@ import (
 	"github.com/kalda/kalda/internal/format/kerr"
 )
 
-// roundWaiter waits for a round of confirmation.
-type roundWaiter struct {
+// confirmationWaiter is a call of ConfirmLeadership that waits for the followers to confirm its round.
+type confirmationWaiter struct {
 	round replica.Round
 	fn    func(kerr.Code)
 }
 
-// ConfirmLeadership calls fn once: with None when the in-sync followers have shown that this broker still
-// led at the time of the call, or with an error. fn runs as that of Await does.
+// ConfirmLeadership calls fn once: with None when the in-sync followers have shown that this broker still led
+// at the time of the call, or with an error. The rules for the fn of Await apply.
 func (p *Partition) ConfirmLeadership(fn func(kerr.Code)) {
 	var n Notifications
 	defer n.Wake()
@@ -24,14 +24,15 @@ func (p *Partition) ConfirmLeadership(fn func(kerr.Code)) {
 	defer p.mu.Unlock()
 	switch {
 	case p.leader == nil || p.Offline():
-		n.complete(fn, kerr.NotLeaderOrFollower)
-	case len(p.roundWaiters) >= maxCommitWaiters:
-		n.complete(fn, kerr.NotEnoughReplicas)
+		n.addCompletion(fn, kerr.NotLeaderOrFollower)
+	case len(p.confirmationWaiters) >= maxCommitWaiters:
+		n.addCompletion(fn, kerr.NotEnoughReplicas)
 	default:
-		p.roundWaiters = append(p.roundWaiters, roundWaiter{p.leader.BeginRound(time.Now()), fn})
+		p.confirmationWaiters = append(p.confirmationWaiters,
+			confirmationWaiter{p.leader.BeginRound(time.Now()), fn})
 		p.confirming.Store(true)
 		p.wakeFollowers()
-		p.completeRoundWaiters(&n)
+		p.completeConfirmationWaiters(&n)
 	}
 }
 
@@ -46,27 +47,28 @@ func (p *Partition) OwesConfirmation(id meta.NodeID) bool {
 }
 
 func (p *Partition) owesConfirmation(id meta.NodeID) bool {
-	return len(p.roundWaiters) > 0 && p.leader.OwesConfirmation(id)
+	return len(p.confirmationWaiters) > 0 && p.leader.OwesConfirmation(id)
 }
 
-// completeRoundWaiters collects those whose round is confirmed. The caller holds mu and leads.
-func (p *Partition) completeRoundWaiters(n *Notifications) {
-	if len(p.roundWaiters) == 0 {
+// completeConfirmationWaiters adds the waiters whose round is confirmed to n. The caller holds mu and leads.
+func (p *Partition) completeConfirmationWaiters(n *Notifications) {
+	if len(p.confirmationWaiters) == 0 {
 		return
 	}
 	confirmed, done := p.leader.ConfirmedRound(), 0
-	for ; done < len(p.roundWaiters) && p.roundWaiters[done].round <= confirmed; done++ {
-		n.complete(p.roundWaiters[done].fn, kerr.None)
+	for ; done < len(p.confirmationWaiters) && p.confirmationWaiters[done].round <= confirmed; done++ {
+		n.addCompletion(p.confirmationWaiters[done].fn, kerr.None)
 	}
-	p.roundWaiters = slices.Delete(p.roundWaiters, 0, done)
-	p.confirming.Store(len(p.roundWaiters) > 0)
+	p.confirmationWaiters = slices.Delete(p.confirmationWaiters, 0, done)
+	p.confirming.Store(len(p.confirmationWaiters) > 0)
 }
 
-// failRoundWaiters is due whenever p.leader changes, since rounds belong to one epoch. The caller holds mu.
-func (p *Partition) failRoundWaiters(code kerr.Code, n *Notifications) {
-	for _, w := range p.roundWaiters {
-		n.complete(w.fn, code)
+// failConfirmationWaiters must be called whenever p.leader changes, since a round belongs to one leader
+// epoch. The caller holds mu.
+func (p *Partition) failConfirmationWaiters(code kerr.Code, n *Notifications) {
+	for _, w := range p.confirmationWaiters {
+		n.addCompletion(w.fn, code)
 	}
-	p.roundWaiters = nil
+	p.confirmationWaiters = nil
 	p.confirming.Store(false)
 }

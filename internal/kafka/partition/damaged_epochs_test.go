@@ -14,7 +14,7 @@ var threeEpochs = []seglog.EpochEntry{{Epoch: 1, Start: 0}, {Epoch: 3, Start: 3}
 // closedLogOfThreeEpochs has three batches of equal size in each of threeEpochs.
 func closedLogOfThreeEpochs(t *testing.T) *vfs.Mem {
 	disk := vfs.NewMem()
-	p := start(t, disk)
+	p := mustStart(t, disk)
 	for o := range batch.Offset(9) {
 		p.fetch(t, plainBatch(o, threeEpochs[o/3].Epoch))
 	}
@@ -32,7 +32,7 @@ func flipBit(t *testing.T, disk vfs.FS, batchNumber, pos, bit int) {
 func TestADamagedHeaderChangesNoEpoch(t *testing.T) {
 	for n := range 8 { // The last batch is in the next segment.
 		for bit := range 17 * 8 {
-			if bit/8 >= 12 && bit/8 < 16 { // The base offset, the length and the magic byte remain.
+			if bit/8 >= 12 && bit/8 < 16 { // Skip the epoch; test the base offset, length and magic byte.
 				continue
 			}
 			for _, hasFile := range []bool{true, false} {
@@ -41,7 +41,7 @@ func TestADamagedHeaderChangesNoEpoch(t *testing.T) {
 				if !hasFile {
 					must(t, disk.Remove(epochFile))
 				}
-				got, err := start(t, disk).Log().Epochs()
+				got, err := mustStart(t, disk).Log().Epochs()
 				late := slices.Clone(threeEpochs) // Without the file, nothing tells the epoch of an unreadable batch.
 				if !hasFile && n%3 == 0 {
 					late[n/3].Start++

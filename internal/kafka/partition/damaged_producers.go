@@ -9,14 +9,16 @@ import (
 	"github.com/kalda/kalda/internal/format/kerr"
 )
 
-// A replay reads headers without their checksums, and applies those of known holes too, since most damage
-// leaves the header intact. The producer state may therefore be wrong until a repair replays the log again.
-// This file checks the decisions that a client or a coordinator would never ask for a second time: that a
-// batch is a duplicate, that a batch or marker is refused, and that a transaction needs no coordinator.
-// The callers hold mu.
+// A replay reads batch headers without verifying checksums. It also applies the headers in known holes, since
+// most damage leaves the header intact. The producer state may therefore be wrong until a repair replays the
+// log again.
+//
+// This file double-checks the decisions that are final for a client or a coordinator: that a batch is a
+// duplicate, that a batch or marker is refused, and that a transaction needs no verification by its
+// coordinator. All callers hold mu.
 
-// replayedHoles verifies the batch at offset o, if it was replayed, and returns the holes that the producer
-// state may stem from.
+// replayedHoles verifies the batch at offset o, if it was replayed, and returns the holes that may have
+// affected the producer state.
 func (p *Partition) replayedHoles(o batch.Offset) []*seglog.HoleError {
 	if o >= p.LogStart() && o < p.replayedTo {
 		if _, _, err := p.Log().Scrub(o, 1); err != nil {
@@ -26,7 +28,7 @@ func (p *Partition) replayedHoles(o batch.Offset) []*seglog.HoleError {
 	return slices.DeleteFunc(p.Log().Holes(), func(h *seglog.HoleError) bool { return h.First >= p.replayedTo })
 }
 
-// holesOfProducer returns the holes that a producer's epoch, sequence and transaction may stem from.
+// holesOfProducer returns the holes that may have affected a producer's epoch, sequence and transaction.
 func (p *Partition) holesOfProducer(id int64) []*seglog.HoleError {
 	basis, known := p.producers.Basis(id)
 	if !known || basis >= p.replayedTo {
@@ -35,26 +37,29 @@ func (p *Partition) holesOfProducer(id int64) []*seglog.HoleError {
 	return p.replayedHoles(basis)
 }
 
-// refusal returns code, or a retriable one if the repair of a hole may change it.
-func (p *Partition) refusal(code kerr.Code, holes []*seglog.HoleError) kerr.Code {
+// retriableIfRepairPending returns code, or a retriable one if the repair of a hole may change it.
+func (p *Partition) retriableIfRepairPending(code kerr.Code, holes []*seglog.HoleError) kerr.Code {
 	if slices.ContainsFunc(holes, p.awaitsRepair) {
 		return kerr.NotEnoughReplicas
 	}
 	return code
 }
 
-// checkAgainstDamage returns the verdict on a producer's batch, unless it may stem from a hole. A batch is
-// never acknowledged as the duplicate of a damaged one, whose sequence may be what is damaged.
+// checkAgainstDamage returns the verdict on a producer's batch, and replaces one that a hole may have caused.
+// A batch is never acknowledged as the duplicate of a damaged batch, because the damage may be in its
+// sequence.
 func (p *Partition) checkAgainstDamage(id int64, verdict replica.Verdict) replica.Verdict {
 	if verdict.Code != kerr.None {
-		return replica.Verdict{Code: p.refusal(verdict.Code, p.holesOfProducer(id))}
+		return replica.Verdict{Code: p.retriableIfRepairPending(verdict.Code, p.holesOfProducer(id))}
 	}
 	if !verdict.Duplicate {
 		return verdict
 	}
 	for _, hole := range p.replayedHoles(verdict.Base) {
 		if hole.First <= verdict.Base && verdict.Base < hole.Next {
-			return replica.Verdict{Code: p.refusal(kerr.OutOfOrderSequenceNumber, []*seglog.HoleError{hole})}
+			return replica.Verdict{
+				Code: p.retriableIfRepairPending(kerr.OutOfOrderSequenceNumber, []*seglog.HoleError{hole}),
+			}
 		}
 	}
 	return verdict
@@ -66,7 +71,7 @@ func (p *Partition) checkMarker(v batch.View, coordinatorEpoch int32, version in
 	code := p.producers.CheckMarker(v.ProducerID(), v.ProducerEpoch(), coordinatorEpoch, version)
 	if code != kerr.None {
 		basis, _ := p.producers.Basis(v.ProducerID())
-		code = p.refusal(code, p.replayedHoles(basis))
+		code = p.retriableIfRepairPending(code, p.replayedHoles(basis))
 	}
 	return code
 }

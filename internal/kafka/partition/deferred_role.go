@@ -6,8 +6,9 @@ import (
 	"github.com/kalda/kalda/internal/core/meta"
 )
 
-// stallPoll is how often TrySetRole asks whether the directory has stalled while it waits for the mutex.
-const stallPoll = 10 * time.Millisecond
+// stallPollInterval is how often TrySetRole asks whether the directory has stalled while it waits for the
+// mutex.
+const stallPollInterval = 10 * time.Millisecond
 
 // TrySetRole is SetRole, except that it changes nothing and returns false if stalled reports true while it
 // waits for the mutex.
@@ -34,7 +35,7 @@ func (p *Partition) lockUnless(stalled func() bool) bool {
 			p.mu.Unlock()
 		}
 	}()
-	ticker := time.NewTicker(stallPoll)
+	ticker := time.NewTicker(stallPollInterval)
 	defer ticker.Stop()
 	for {
 		select {
@@ -55,8 +56,8 @@ func (p *Partition) AwaitUnlocked() {
 	defer p.mu.Unlock()
 }
 
-// DeferRole announces the arguments of a later TrySetRole. It takes no lock. If they end the current
-// leadership, LeadershipEnded holds from now on.
+// DeferRole records the arguments of a TrySetRole that is postponed because the directory has stalled. It
+// takes no lock. If the new role ends the current leadership, LeadershipEnded is true from now on.
 func (p *Partition) DeferRole(state *meta.Partition, active bool) {
 	p.deferredRole.Store(&Role{Partition: state, Leading: active && state.Leader == p.env.NodeID})
 }

@@ -8,7 +8,7 @@ import (
 )
 
 func TestTrySetRoleGivesUpOnlyDuringAStall(t *testing.T) {
-	p := open(t, ledBy(1, 0))
+	p := openReplica(t, ledBy(1, 0))
 	p.mu.Lock()
 	if p.TrySetRole(ledBy(2, 1), true, func() bool { return true }) || !p.IsLeader() {
 		t.Fatal("the role changed without the mutex")
@@ -37,7 +37,7 @@ func TestDeferredRoleRefusesAppendsIfItEndsTheLeadership(t *testing.T) {
 		"another leader": {ledBy(2, 1), true, kerr.NotLeaderOrFollower},
 		"inactive":       {ledBy(1, 0), false, kerr.NotLeaderOrFollower},
 	} {
-		p := open(t, ledBy(1, 0))
+		p := openReplica(t, ledBy(1, 0))
 		p.DeferRole(c.state, c.active)
 		if got := produce(p, 0).Code; got != c.want {
 			t.Errorf("%s: got %v, want %v", name, got, c.want)

@@ -10,7 +10,7 @@ import (
 	"github.com/kalda/kalda/internal/obs"
 )
 
-// Env is what all partitions of a broker share.
+// Env holds what all partitions of a broker share.
 type Env struct {
 	NodeID  meta.NodeID
 	Log     *slog.Logger
@@ -34,12 +34,12 @@ type Env struct {
 	MaxLag           time.Duration // replica.lag.time.max.ms
 	MaxProducers     int           // remembered per partition; 0 is no limit
 	ProducerExpiryMs atomic.Int64  // producer.id.expiration.ms
-	// FollowerReads says that consumers are sent to followers in their rack (KIP-392). Followers then learn a
+	// FollowerReads is set if consumers are sent to followers in their rack (KIP-392). Followers then learn a
 	// new high watermark at once, not with their next records.
 	FollowerReads bool
 }
 
-// Metrics is what partitions count. The zero value is ready.
+// Metrics holds the counters of all partitions. The zero value is ready to use.
 type Metrics struct {
 	InvalidCRC, InvalidOffsetOrSequence      obs.Counter
 	FailedFetch                              obs.Counter

@@ -12,7 +12,7 @@ import (
 // ErrRoleChanged means that a fetch was answered for a leader epoch that this replica no longer follows.
 var ErrRoleChanged = errors.New("the replica no longer follows this leader epoch")
 
-// Position is where a follower's log stands.
+// Position is the start, the end and the last leader epoch of a follower's log.
 type Position = replica.Position
 
 // Fetched is a leader's answer for one partition.
@@ -53,35 +53,35 @@ func (p *Partition) StoppedPosition() (Position, error) {
 	return p.position()
 }
 
-// position returns where the log stands. The caller holds mu.
+// position returns the position that the replica reports to a leader. The caller holds mu.
 func (p *Partition) position() (pos Position, err error) {
 	pos.LastEpoch = seglog.NoEpoch
 	if p.LEO() > p.LogStart() {
 		if _, err := p.Log().LatestEpoch(); err != nil { // Loading the log may move its end.
-			return pos, p.reported("reading leader epochs", err)
+			return pos, p.reportIfError("reading leader epochs", err)
 		}
 		if err := p.dropDamagedTail(); err != nil {
 			return pos, err
 		}
-		if hole := p.withdrawnAt(); hole != nil {
+		if hole := p.holeKeepingOutOfISR(); hole != nil {
 			return p.positionBefore(hole)
 		}
 		pos.LastEpoch, err = p.Log().EpochAt(p.LEO() - 1)
 	} else if p.LEO() > 0 && !p.Role().CatchingUp { // A log that never had records stays unread.
-		// The deleted records may be ones that an unclean election has lost. Their offsets then hold others.
+		// An unclean election may have lost the deleted records, so the leader may have others at their offsets.
 		pos.LastEpoch, err = p.Log().LatestEpoch()
-		err = p.reported("reading leader epochs", err)
+		err = p.reportIfError("reading leader epochs", err)
 	}
 	if err != nil {
 		return pos, err
 	}
-	// The leader acknowledges DeleteRecords on the strength of this log start.
+	// The leader acknowledges DeleteRecords once it sees this log start, so the start must be durable.
 	pos.LogStart, pos.LogEnd = p.LogStart(), p.LEO()
-	return pos, p.reported("saving the log's start", p.Log().SaveStart())
+	return pos, p.reportIfError("saving the log's start", p.Log().SaveStart())
 }
 
-// reported passes an error of the log, if there is one, to the directory and returns it.
-func (p *Partition) reported(operation string, err error) error {
+// reportIfError passes an error of the log, if there is one, to the directory and returns it.
+func (p *Partition) reportIfError(operation string, err error) error {
 	if err != nil {
 		_ = p.StorageError(operation, err)
 	}
@@ -105,9 +105,9 @@ func (p *Partition) AppendFetched(leaderEpoch int32, offset batch.Offset, f Fetc
 		if err := p.discardIfUnverifiable(f.LogStart); err != nil {
 			return err
 		}
-		switch err := p.reported("append", p.appendReplicated(ordered, f.LogStart)); {
+		switch err := p.reportIfError("append", p.appendReplicated(ordered, f.LogStart)); {
 		case err == nil:
-			p.reviewDoubt(f)
+			p.updateDoubtAfterFetch(f)
 		case seglog.LacksSpace(err): // The watermarks let retention and DeleteRecords free space here.
 			damage = err
 		default:
@@ -130,7 +130,7 @@ func (p *Partition) discardIfUnverifiable(leaderStart batch.Offset) error {
 	}
 	last, err := p.Log().EpochAt(end - 1)
 	if err != nil {
-		return p.reported("reading leader epochs", err)
+		return p.reportIfError("reading leader epochs", err)
 	}
 	local := Position{LogEnd: end, LastEpoch: last}
 	if !replica.TailIsUnverifiable(local, p.HW(), leaderStart, batch.Epoch(role.LeaderEpoch)) {
@@ -140,17 +140,18 @@ func (p *Partition) discardIfUnverifiable(leaderStart batch.Offset) error {
 }
 
 // discardAll deletes all records and producers of a log that ends at or before the leader's log start. The
-// replica may be in the ISR, so its end stays even if it is killed meanwhile. Its last epoch stays too, and
-// reveals a later unclean election. The caller holds mu.
+// replica may be in the ISR, so the log keeps its end offset even if the process is killed meanwhile. It also
+// keeps its last epoch, which reveals a later unclean election. The caller holds mu.
 func (p *Partition) discardAll(leaderStart batch.Offset) error {
 	log, end := p.Log(), p.LEO()
 	if err := log.WithSpace(func() error { return log.RollExpired(p.env.Now().UnixMilli()) }); err != nil {
 		// Retention can then delete the committed segments, which frees an inode for the next attempt.
-		return errors.Join(p.reported("roll", err), p.raiseLogStart(leaderStart))
+		return errors.Join(p.reportIfError("roll", err), p.raiseLogStart(leaderStart))
 	}
-	// Without the batches, only the epoch file has the last epoch. As in Retain, a full disk does not wait.
+	// Once the batches are deleted, only the epoch checkpoint has the last epoch, so it is synced first. As in
+	// retention, the deletion proceeds without that sync if the disk is full.
 	if err := log.WithSpace(func() error { return log.Secure(end) }); err != nil && !seglog.LacksSpace(err) {
-		return p.reported("emptying the log", err)
+		return p.reportIfError("emptying the log", err)
 	}
 	p.env.Log.Info("the leader has deleted all offsets of this replica: emptying its log",
 		"partition", p.String(), "logEnd", end, "leaderLogStart", leaderStart)
@@ -165,10 +166,10 @@ func (p *Partition) discardAll(leaderStart batch.Offset) error {
 	}
 	p.hw.Store(int64(max(p.HW(), p.LogStart())))
 	p.consumers.WakeAll()
-	return p.reported("emptying the log", err)
+	return p.reportIfError("emptying the log", err)
 }
 
-// validPrefix returns the leading batches that are whole and pass their checksums.
+// validPrefix returns the leading batches that are intact.
 //
 // It also stops at a batch of a later epoch than the one followed. A leader sends from its file without a
 // lock; if it is deposed meanwhile, the file may already hold its successor's records (KAFKA-18723).
@@ -183,7 +184,7 @@ func validPrefix(records []byte, leaderEpoch batch.Epoch) ([]byte, error) {
 			err = batch.VerifyEntry(entry)
 		}
 		if err == nil && !batch.IsLegacy(entry) && batch.View(entry).LeaderEpoch() > leaderEpoch {
-			err = fmt.Errorf("batch of leader epoch %d in epoch %d", batch.View(entry).LeaderEpoch(), leaderEpoch)
+			err = fmt.Errorf("its leader epoch %d is later than the followed epoch %d", batch.View(entry).LeaderEpoch(), leaderEpoch)
 		}
 		if err != nil {
 			return records[:size], fmt.Errorf("the leader sent an invalid batch: %w", err)
@@ -199,7 +200,7 @@ func (p *Partition) appendReplicated(records []byte, leaderStart batch.Offset) e
 		return nil
 	}
 	// After DeleteRecords the leader's log can start in the middle of a batch. A follower whose log ends there
-	// holds only deleted offsets, and gives them up for the whole batch.
+	// holds only deleted offsets, and discards them so that it can append the whole batch.
 	if base := batch.View(records).BaseOffset(); base < p.LEO() && max(p.LogStart(), leaderStart) >= p.LEO() {
 		if err := p.truncate(base, true); err != nil {
 			return err
@@ -210,7 +211,7 @@ func (p *Partition) appendReplicated(records []byte, leaderStart batch.Offset) e
 	}
 	for len(records) > 0 {
 		size := segmentPrefix(records, p.Config().Log.SegmentBytes)
-		if err := p.appendRun(records[:size]); err != nil {
+		if err := p.appendBatches(records[:size]); err != nil {
 			return err
 		}
 		records = records[size:]
@@ -233,8 +234,8 @@ func segmentPrefix(records []byte, segmentBytes int64) (size int) {
 	return size
 }
 
-// appendRun appends batches with one write and applies them to the producer state. The caller holds mu.
-func (p *Partition) appendRun(records []byte) error {
+// appendBatches appends batches with one write and applies them to the producer state. The caller holds mu.
+func (p *Partition) appendBatches(records []byte) error {
 	log := p.Log()
 	if cfg := p.Config().Log; int64(len(records)) > cfg.SegmentBytes { // segment.bytes was lowered since.
 		cfg.SegmentBytes = int64(len(records))
@@ -263,7 +264,7 @@ func (p *Partition) TruncateDiverged(leaderEpoch int32, leader replica.EpochEnd)
 	return p.asFollower(leaderEpoch, func() error {
 		epoch, end, err := p.Log().EndOffsetForEpoch(leader.Epoch)
 		if err != nil {
-			return p.reported("reading leader epochs", err)
+			return p.reportIfError("reading leader epochs", err)
 		}
 		offset := replica.PlanTruncation(leader, replica.EpochEnd{Epoch: epoch, End: end}, p.LEO())
 		if offset == p.LEO() && offset == p.LogStart() && leader.Epoch >= 0 {
@@ -284,19 +285,19 @@ func (p *Partition) ResetToLeader(leaderEpoch int32, leaderStart, leaderEnd batc
 		}
 		p.env.Log.Info("the leader has deleted all offsets of this replica: starting at its log start",
 			"partition", p.String(), "logEnd", p.LEO(), "leaderLogStart", offset)
-		return p.reported("truncate", p.truncate(offset, true))
+		return p.reportIfError("truncate", p.truncate(offset, true))
 	})
 }
 
 // truncateTail logs and carries out a truncation that the leader asked for. The caller holds mu.
 func (p *Partition) truncateTail(offset batch.Offset) error {
 	if offset < 0 || offset >= p.LEO() {
-		return fmt.Errorf("the leader rejects offset %d, but its answer leads to offset %d", p.LEO(), offset)
+		return fmt.Errorf("the leader rejects a fetch at offset %d, but its response gives the invalid truncation offset %d", p.LEO(), offset)
 	}
 	// A gap before the offset may come from a damaged base offset, so it is fetched again.
 	offset, err := p.Log().EndBefore(offset)
 	if err != nil {
-		return p.reported("truncate", err)
+		return p.reportIfError("truncate", err)
 	}
 	log := p.env.Log.With("partition", p.String(), "from", p.LEO(), "to", offset, "leader", p.Role().Leader)
 	if offset < p.HW() {
@@ -305,7 +306,7 @@ func (p *Partition) truncateTail(offset batch.Offset) error {
 		log.Info("truncating records that the leader does not have")
 	}
 	p.env.Metrics.Truncations.Inc()
-	return p.reported("truncate", p.truncate(offset, false))
+	return p.reportIfError("truncate", p.truncate(offset, false))
 }
 
 // truncate makes offset the end of the log, or of a new empty log, and drops the state that was derived from
@@ -314,8 +315,8 @@ func (p *Partition) truncate(offset batch.Offset, discard bool) (err error) {
 	p.producersLoaded.Store(false)
 	p.lso.Store(0)
 	if !discard && p.Log().Tiered() && offset < p.LocalStart() {
-		// The epochs and producers at that offset are gone. The leader's answer to a fetch of the log start has
-		// them restored from remote storage.
+		// The leader epochs and producers at that offset are gone. The next fetch is at the log start, and the
+		// leader's response makes the follower restore them from remote storage.
 		offset, discard = min(offset, p.LogStart()), true
 	}
 	p.hw.Store(int64(min(p.HW(), offset)))

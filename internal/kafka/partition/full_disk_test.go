@@ -15,7 +15,7 @@ import (
 // Retention on a full disk makes the producers durable first, whichever file operation a crash follows.
 func TestRetentionOnAFullDiskKeepsProducersThroughACrash(t *testing.T) {
 	for ops, done := 0, false; !done; ops++ {
-		h := &history{rnd: rand.New(rand.NewPCG(1, 0)), disk: vfs.NewMem(), epochStarts: map[batch.Epoch]batch.Offset{}}
+		h := &randomHistory{rnd: rand.New(rand.NewPCG(1, 0)), disk: vfs.NewMem(), epochStarts: map[batch.Epoch]batch.Offset{}}
 		faults := vfs.NewFaults(h.disk)
 		var err error
 		h.process, err = startProcess(faults, io.Discard)
@@ -36,7 +36,7 @@ func TestRetentionOnAFullDiskKeepsProducersThroughACrash(t *testing.T) {
 			disk.SetLimit(vfs.Usage{})
 			p, err := startProcess(disk, io.Discard)
 			must(t, err)
-			must(t, model.adopt(p.Partition, true))
+			must(t, model.adoptRecoveredLog(p.Partition, true))
 			must(t, model.check(p.Partition))
 		}
 	}
@@ -46,7 +46,7 @@ func TestRetentionOnAFullDiskKeepsProducersThroughACrash(t *testing.T) {
 func TestRetentionWithoutAReserveRevivesNoTransaction(t *testing.T) {
 	for seed := range uint64(3) {
 		for ops, done := 0, false; !done; ops++ {
-			h := &history{rnd: rand.New(rand.NewPCG(seed, 0)), disk: vfs.NewMem()}
+			h := &randomHistory{rnd: rand.New(rand.NewPCG(seed, 0)), disk: vfs.NewMem()}
 			h.epochStarts = map[batch.Epoch]batch.Offset{}
 			faults := vfs.NewFaults(h.disk)
 			var err error
@@ -70,7 +70,7 @@ func TestRetentionWithoutAReserveRevivesNoTransaction(t *testing.T) {
 	}
 }
 
-// checkTransactions compares the fate of each transactional batch that is left with the model's.
+// checkTransactions compares the outcome of each remaining transactional batch with the model's.
 func checkTransactions(t *testing.T, m *logModel, p *Partition) {
 	t.Helper()
 	producers, want := m.derive()
@@ -105,7 +105,7 @@ func TestRetentionWithoutAReserve(t *testing.T) {
 		p, err := startProcess(disk, io.Discard)
 		must(t, err)
 		for offset := int32(0); offset < 40; offset += 2 {
-			must(t, p.AppendFetched(followedEpoch, p.LEO(), Fetched{Records: pair(offset, 0), HighWatermark: 40}))
+			must(t, p.AppendFetched(followedEpoch, p.LEO(), Fetched{Records: twoRecordBatch(offset, 0), HighWatermark: 40}))
 		}
 		limit, rounds := disk.Usage(), 2
 		if !inodesToo {

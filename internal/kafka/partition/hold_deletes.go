@@ -4,7 +4,8 @@ package partition
 // is for a reader that builds state from the whole log, however long that takes: having read a value, it must
 // also get to see the value's tombstone.
 //
-// A round that is under way may still remove some. Their values went in an earlier round.
+// A round of compaction that is in progress may still remove some, but an earlier round has already removed
+// the values that they delete.
 func (p *Partition) HoldDeletes() (release func()) {
 	p.deleteHolds.Add(1)
 	return func() { p.deleteHolds.Add(-1) }

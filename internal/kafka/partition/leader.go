@@ -9,8 +9,8 @@ import (
 	"github.com/kalda/kalda/internal/format/kerr"
 )
 
-// view collects the inputs of the leader's decisions. The caller holds mu.
-func (p *Partition) view() replica.View {
+// leaderView collects the inputs of the leader's decisions. The caller holds mu.
+func (p *Partition) leaderView() replica.View {
 	v := replica.View{
 		LogEnd: p.LEO(), HighWatermark: p.HW(), MinISR: p.Config().MinISR, MaxLag: p.env.MaxLag,
 		LogStart: p.LogStart(), AllowUnclean: p.Config().AllowUnclean, Brokers: p.env.Brokers(),
@@ -21,16 +21,17 @@ func (p *Partition) view() replica.View {
 	return v
 }
 
-// reconcile proposes an ISR change if one is due and advances both watermarks. The caller holds mu and leads.
-func (p *Partition) reconcile(v replica.View, n *Notifications) {
+// updateISRAndWatermarks proposes an ISR change if one is due and advances both watermarks. The caller holds
+// mu and leads.
+func (p *Partition) updateISRAndWatermarks(v replica.View, n *Notifications) {
 	change := p.leader.PlanISR(&v)
 	p.memberBehind.Store(p.leader.HasMemberBehind())
 	if change != nil {
 		p.env.ProposeISR(p, change)
 	}
 	p.advanceHighWatermark(p.leader.HighWatermark(&v), n)
-	p.completeLowWaiters(n)
-	p.completeRoundWaiters(n)
+	p.completeLowWatermarkWaiters(n)
+	p.completeConfirmationWaiters(n)
 }
 
 // RoleAndMemberBehind returns the role, and the result of replica.Leader.HasMemberBehind while that role was
@@ -43,7 +44,8 @@ func (p *Partition) RoleAndMemberBehind() (*Role, bool) {
 	}
 }
 
-// publishLeaderState shows the leader's committed state to readers and acts on it. The caller holds mu.
+// publishLeaderState stores the leader's committed state in the Role, where readers see it, and then updates
+// the ISR and the watermarks. The caller holds mu.
 func (p *Partition) publishLeaderState(n *Notifications) {
 	if old, state := p.Role(), p.leader.State(); old.Partition != state {
 		r := *old
@@ -57,7 +59,7 @@ func (p *Partition) publishLeaderState(n *Notifications) {
 		}
 		p.wakeFollowers()
 	}
-	p.reconcile(p.view(), n)
+	p.updateISRAndWatermarks(p.leaderView(), n)
 }
 
 // CheckISR re-evaluates the ISR and the watermarks after time has passed or brokers have changed.
@@ -67,11 +69,11 @@ func (p *Partition) CheckISR() {
 	p.mu.Lock()
 	defer p.mu.Unlock()
 	if p.leader != nil && !p.Offline() {
-		p.reconcile(p.view(), &n)
+		p.updateISRAndWatermarks(p.leaderView(), &n)
 	}
 }
 
-// OnISRResult takes the controller's answer to a proposed change, and reports whether it has proposed the
+// OnISRResult handles the controller's answer to a proposed change, and reports whether it has proposed the
 // change again. That happens under the mutex, so an outdated change never displaces its successor.
 func (p *Partition) OnISRResult(change *replica.ISRChange, result replica.ISRResult) (retry bool) {
 	if result.Code != kerr.None {
@@ -102,10 +104,10 @@ func (p *Partition) UpdateFollowerState(
 	if p.leader == nil || p.LeaderEpoch() != leaderEpoch {
 		return kerr.NotLeaderOrFollower
 	}
-	v := p.view()
+	v := p.leaderView()
 	code := p.leader.OnFetch(&v, f)
 	if code == kerr.None {
-		p.reconcile(v, n)
+		p.updateISRAndWatermarks(v, n)
 	}
 	return code
 }
@@ -127,10 +129,12 @@ type idleFollower struct {
 	resume func() (lastFetch time.Time)
 }
 
-// SuspendFollower arranges for resume to be called once, at the next change that concerns an in-sync follower
-// which has seen the log from start to end, all of it committed, under the role seen. It returns false if
-// there is such a change already. resume is called with the partition's mutex held, and returns when the
-// session last fetched. The follower counts as caught up until then.
+// SuspendFollower lets a follower's fetch session skip this partition until something changes. The follower
+// must be in sync, and must have seen the log from start to end, all of it committed, under the role seen.
+// SuspendFollower returns false if any of that has already changed.
+//
+// At the next change, resume is called once, with the partition's mutex held. It returns the time of the
+// session's last fetch, and the follower counts as caught up until then.
 func (p *Partition) SuspendFollower(
 	id meta.NodeID, seen *Role, start, end batch.Offset, resume func() (lastFetch time.Time),
 ) bool {

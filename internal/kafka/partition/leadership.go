@@ -35,7 +35,7 @@ func (l Leadership) MaxBatchBytes() int {
 	return int(min(int64(cfg.Batch.MaxBytes), cfg.Log.SegmentBytes))
 }
 
-// AppendLocal appends one batch that a coordinator built, on the terms of acks=all. It does not keep b.
+// AppendLocal appends one batch that a coordinator built, as if with acks=all. It does not keep b.
 func (l Leadership) AppendLocal(b []byte) (base batch.Offset, code kerr.Code) {
 	return l.AppendTxn(b, 0)
 }

@@ -74,19 +74,19 @@ func (p *Partition) raiseLogStart(leaderStart batch.Offset) error {
 		// Later snapshots replace the pruned share state, so they must be durable before the new start is.
 		if p.Topic() == meta.ShareStateTopic {
 			if err := p.Log().Flush(); err != nil && !vfs.IsFull(err) {
-				return p.reported("flush", err)
+				return p.reportIfError("flush", err)
 			}
 		}
 		if err := p.Log().SetStart(start); err != nil {
-			return p.reported("moving the log's start", err)
+			return p.reportIfError("moving the log's start", err)
 		}
 		p.updateLastStable()
 	}
 	return nil
 }
 
-// PrepareRetention reports whether Retain has work. Calling it for all partitions first lets one checkpoint
-// save their leaders' log starts.
+// PrepareRetention reports whether ApplyRetention has work. Calling it for all partitions first lets one
+// checkpoint save their leaders' log starts.
 func (p *Partition) PrepareRetention(nowMs int64) bool {
 	p.mu.Lock()
 	defer p.mu.Unlock()
@@ -108,8 +108,9 @@ func (p *Partition) expiresLocally(end batch.Offset) bool {
 
 // Retain deletes the segments that are past retention and returns their number.
 //
-// Their producers are made durable first. On a full disk that takes space from the directory's reserve. Only
-// if that is used up, or the log is damaged, does retention go on without: nothing else would end the wait.
+// The state of their producers is made durable first. On a full disk, that takes space from the directory's
+// reserve. If the reserve is used up, or the log is damaged, the segments are deleted without a durable
+// snapshot, because waiting would never end.
 func (p *Partition) Retain(nowMs int64) (int, error) {
 	end, attempts := seglog.NoOffset, 0
 	err := p.Log().WithSpace(func() (err error) {
@@ -118,18 +119,18 @@ func (p *Partition) Retain(nowMs int64) (int, error) {
 			return err
 		}
 		if p.Log().Tiered() && end > p.LogStart() {
-			end, err = p.secureSegmentEnds(end, attempts > 1)
+			end, err = p.syncSnapshotsAtSegmentEnds(end, attempts > 1)
 			return err
 		}
 		return p.SecureProducers(end)
 	})
-	insecure := end != seglog.NoOffset && (vfs.IsFull(err) || errors.Is(err, seglog.ErrCorrupt)) &&
+	noSnapshot := end != seglog.NoOffset && (vfs.IsFull(err) || errors.Is(err, seglog.ErrCorrupt)) &&
 		(!p.Log().Tiered() || end <= p.LogStart()) // A transaction that spans both tiers needs the snapshot.
 	switch {
 	case errors.Is(err, seglog.ErrChanged), errors.Is(err, seglog.ErrClosed):
 		return 0, nil
-	case insecure:
-		p.env.Log.Warn("deleting segments without a durable producer snapshot: a crash may forget their producers",
+	case noSnapshot:
+		p.env.Log.Warn("deleting segments without a durable producer snapshot: a crash may lose the state of their producers",
 			"partition", p.String(), "error", err)
 		// Without an inode for a new segment, the active one stays until the others have made room.
 		if end, err = p.sealExpired(nowMs, (*seglog.Log).RollExpired); err != nil && !vfs.IsFull(err) {
@@ -145,7 +146,7 @@ func (p *Partition) Retain(nowMs int64) (int, error) {
 	}
 	n, err := p.deleteExpired(end)
 	if n > 0 {
-		p.snapshotOverdue = p.snapshotOverdue || insecure
+		p.snapshotOverdue = p.snapshotOverdue || noSnapshot
 		p.updateLastStable()
 		p.wakeFollowers()
 	}
@@ -213,16 +214,17 @@ func (p *Partition) AwaitLowWatermark(offset batch.Offset, fn func(kerr.Code)) (
 	p.mu.Lock()
 	defer p.mu.Unlock()
 	if p.leader == nil {
-		n.complete(fn, kerr.NotLeaderOrFollower)
+		n.addCompletion(fn, kerr.NotLeaderOrFollower)
 		return func() {}
 	}
 	w := &offsetWaiter{offset, fn}
-	p.lowWaiters = append(p.lowWaiters, w)
-	p.completeLowWaiters(&n)
+	p.lowWatermarkWaiters = append(p.lowWatermarkWaiters, w)
+	p.completeLowWatermarkWaiters(&n)
 	return func() {
 		p.mu.Lock()
 		defer p.mu.Unlock()
-		p.lowWaiters = slices.DeleteFunc(p.lowWaiters, func(other *offsetWaiter) bool { return other == w })
+		p.lowWatermarkWaiters = slices.DeleteFunc(p.lowWatermarkWaiters,
+			func(other *offsetWaiter) bool { return other == w })
 	}
 }
 
@@ -230,18 +232,19 @@ func (p *Partition) AwaitLowWatermark(offset batch.Offset, fn func(kerr.Code)) (
 func (p *Partition) LowWatermarkWaiters() int {
 	p.mu.Lock()
 	defer p.mu.Unlock()
-	return len(p.lowWaiters)
+	return len(p.lowWatermarkWaiters)
 }
 
-// completeLowWaiters collects the waits that the low watermark has reached. The caller holds mu and leads.
-func (p *Partition) completeLowWaiters(n *Notifications) {
-	if len(p.lowWaiters) == 0 {
+// completeLowWatermarkWaiters adds the waiters whose offset the low watermark has reached to n. The caller
+// holds mu and leads.
+func (p *Partition) completeLowWatermarkWaiters(n *Notifications) {
+	if len(p.lowWatermarkWaiters) == 0 {
 		return
 	}
 	low := p.leader.LowWatermark(p.env.Brokers(), p.Described(), p.LogStart())
-	p.lowWaiters = slices.DeleteFunc(p.lowWaiters, func(w *offsetWaiter) bool {
+	p.lowWatermarkWaiters = slices.DeleteFunc(p.lowWatermarkWaiters, func(w *offsetWaiter) bool {
 		if w.offset <= low {
-			n.complete(w.fn, kerr.None)
+			n.addCompletion(w.fn, kerr.None)
 		}
 		return w.offset <= low
 	})

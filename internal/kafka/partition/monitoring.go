@@ -15,9 +15,10 @@ type Traffic struct {
 }
 
 const (
-	// timeToleranceMs is the span of a batch's timestamps up to which its first one stands for all.
+	// timeToleranceMs is the largest span of timestamps in a batch for which RecordTime uses the first one
+	// instead of decoding the records.
 	timeToleranceMs = 1000
-	// maxSkippedBatches bounds the markers and emptied batches that RecordTime passes.
+	// maxSkippedBatches bounds the markers and emptied batches that RecordTime skips.
 	maxSkippedBatches = 64
 )
 
@@ -64,17 +65,17 @@ func (p *Partition) timeInBatch(slice *seglog.Slice, header batch.View, offset b
 	if err != nil {
 		return montag.UnknownTime
 	}
-	whole, _, err := batch.Next(data)
+	fullBatch, _, err := batch.Next(data)
 	if err != nil {
 		return montag.UnknownTime
 	}
-	records, err := whole.Records(&p.Config().Codec)
+	records, err := fullBatch.Records(&p.Config().Codec)
 	if err != nil {
 		return montag.UnknownTime
 	}
 	defer records.Close()
 	for r := new(batch.Span); records.NextSpan(r); {
-		if whole.BaseOffset()+batch.Offset(r.OffsetDelta) >= offset {
+		if fullBatch.BaseOffset()+batch.Offset(r.OffsetDelta) >= offset {
 			return max(base+r.TimestampDelta, montag.UnknownTime)
 		}
 	}

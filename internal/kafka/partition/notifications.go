@@ -8,17 +8,18 @@ import (
 	"github.com/kalda/kalda/internal/format/kerr"
 )
 
-// MaxInlineFetches is how many fetches one goroutine answers. Further ones are woken on their own goroutines.
+// MaxInlineFetches is how many fetches Resume answers on its caller's goroutine. Further ones are woken on
+// their own goroutines.
 const MaxInlineFetches = 8
 
-// Notifications collects, under a partition's mutex, the requests that can go on. Its holder calls Resume or
-// Wake once the mutex is released. The zero value is empty.
-type Notifications struct{ pending *pending }
+// Notifications collects, under a partition's mutex, the waiting requests that can now proceed. Its owner
+// calls Resume or Wake after releasing the mutex. The zero value is empty.
+type Notifications struct{ pending *pendingNotifications }
 
-type pending struct {
+type pendingNotifications struct {
 	fetches     []Waker
 	completions []completion
-	fresh       FreshBatch
+	freshBatch  FreshBatch
 }
 
 type completion struct {
@@ -33,22 +34,22 @@ type FreshBatch struct {
 	Batch     batch.View
 }
 
-var pendingPool = sync.Pool{New: func() any { return new(pending) }}
+var pendingPool = sync.Pool{New: func() any { return new(pendingNotifications) }}
 
-func (n *Notifications) get() *pending {
+func (n *Notifications) ensurePending() *pendingNotifications {
 	if n.pending == nil {
-		n.pending = pendingPool.Get().(*pending)
+		n.pending = pendingPool.Get().(*pendingNotifications)
 	}
 	return n.pending
 }
 
-func (n *Notifications) complete(fn func(kerr.Code), code kerr.Code) {
-	p := n.get()
+func (n *Notifications) addCompletion(fn func(kerr.Code), code kerr.Code) {
+	p := n.ensurePending()
 	p.completions = append(p.completions, completion{fn, code})
 }
 
-func (n *Notifications) resume(conn Waker) {
-	switch p := n.get(); {
+func (n *Notifications) addFetch(conn Waker) {
+	switch p := n.ensurePending(); {
 	case slices.Contains(p.fetches, conn):
 	case len(p.fetches) == MaxInlineFetches:
 		conn.Wake()
@@ -72,17 +73,18 @@ func (n *Notifications) deliver(inline bool) {
 	n.pending = nil
 	for _, conn := range p.fetches {
 		if inline {
-			conn.Offer(&p.fresh)
+			conn.Offer(&p.freshBatch)
 		} else {
 			conn.Wake()
 		}
 	}
-	// Newest first: a connection's replies leave in order, so they share one write if the oldest is ready last.
+	// The newest completion runs first. A connection sends its replies in order, so they share one write if the
+	// oldest is the last to become ready.
 	for _, c := range slices.Backward(p.completions) {
 		c.fn(c.code)
 	}
 	clear(p.fetches)
 	clear(p.completions)
-	*p = pending{fetches: p.fetches[:0], completions: p.completions[:0]}
+	*p = pendingNotifications{fetches: p.fetches[:0], completions: p.completions[:0]}
 	pendingPool.Put(p)
 }

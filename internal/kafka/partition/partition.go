@@ -16,43 +16,45 @@ import (
 // ErrOffline is returned for a partition whose log directory has failed.
 var ErrOffline = errors.New("the log's directory is offline")
 
-// Partition is this broker's replica of one partition. Lock order: mu, then the log's locks, then Waiters'.
+// Partition is this broker's replica of one partition. Locks are taken in this order: mu, the log's locks,
+// and Waiters.mu. The atomic fields can be read without a lock. mu guards the fields in its own block, and
+// openAtHoles.
 type Partition struct {
 	env    *Env
 	topic  string
 	id     meta.UUID
 	number int32
 
-	storage         atomic.Pointer[storage]
+	location        atomic.Pointer[logLocation]
 	role            atomic.Pointer[Role]
 	deferredRole    atomic.Pointer[Role] // see DeferRole
 	config          atomic.Pointer[Config]
 	hw              atomic.Int64
 	lso             atomic.Int64 // valid while producersLoaded
 	producersLoaded atomic.Bool
-	confirming      atomic.Bool // roundWaiters is not empty
+	confirming      atomic.Bool // confirmationWaiters is not empty
 	failedRepairs   atomic.Pointer[FailedRepairs]
-	doubt           atomic.Uint32 // a replica.Doubt; it falls only under mu
+	doubt           atomic.Uint32 // a replica.Doubt; lowered only under mu
 	memberBehind    atomic.Bool   // see RoleAndMemberBehind
 	lowestRead      atomic.Int64  // see NoteRead; the offset plus one, or 0
 	remoteVersion   atomic.Uint64
 
-	mu               sync.Mutex
-	matched          *matchedLeader // see reviewDoubt
-	removed          bool
-	leader           *replica.Leader   // nil unless leading
-	recovery         *replica.Recovery // while catching up
-	producers        *replica.Producers
-	replayedTo       batch.Offset    // the log end when the producers were loaded
-	sinceSnapshot    int64           // at least the batches after the newest producer snapshot
-	snapshotOverdue  bool            // Retention has deleted batches that no snapshot covers.
-	uncommittedBytes int             // at least the bytes above the high watermark
-	commitWaiters    []offsetWaiter  // sorted by offset
-	lowWaiters       []*offsetWaiter // for the low watermark
-	roundWaiters     []roundWaiter   // sorted by round
-	idleFollowers    []idleFollower
+	mu                   sync.Mutex
+	matched              *matchedLeader // see updateDoubtAfterFetch
+	removed              bool
+	leader               *replica.Leader   // nil unless leading
+	recovery             *replica.Recovery // while catching up
+	producers            *replica.Producers
+	replayedTo           batch.Offset         // the log end when the producers were loaded
+	batchesSinceSnapshot int64                // an upper bound on the batches after the newest producer snapshot
+	snapshotOverdue      bool                 // Retention has deleted batches that no snapshot covers.
+	uncommittedBytes     int                  // an upper bound on the bytes above the high watermark
+	commitWaiters        []offsetWaiter       // sorted by offset
+	lowWatermarkWaiters  []*offsetWaiter      // for the low watermark
+	confirmationWaiters  []confirmationWaiter // sorted by round
+	idleFollowers        []idleFollower
 
-	openAtHoles map[*seglog.HoleError]batch.Offset // caches firstOpenAt until a replay or repair; under mu
+	openAtHoles map[*seglog.HoleError]batch.Offset // caches firstOpenTransactionAt until a replay or repair
 
 	consumers Waiters // woken when the high watermark moves
 	followers Waiters // woken by appends
@@ -62,8 +64,8 @@ type Partition struct {
 	Traffic Traffic
 }
 
-// storage is where the log is. A move to another directory replaces it.
-type storage struct {
+// logLocation is the log and its directory. A move to another directory replaces both at once.
+type logLocation struct {
 	dir Dir
 	log *seglog.Log
 }
@@ -72,32 +74,32 @@ type storage struct {
 // SetRole.
 func New(env *Env, t *meta.Topic, n int32, config *Config) *Partition {
 	p := &Partition{env: env, topic: t.Name, id: t.ID, number: n}
-	p.storage.Store(&storage{})
+	p.location.Store(&logLocation{})
 	p.config.Store(config)
 	p.role.Store(&Role{Partition: t.Partitions[n]})
 	return p
 }
 
-// Topic is the topic's name.
+// Topic returns the topic's name.
 func (p *Partition) Topic() string { return p.topic }
 
-// ID is the topic's id.
+// ID returns the topic's id.
 func (p *Partition) ID() meta.UUID { return p.id }
 
-// Number is the partition's number in its topic.
+// Number returns the partition's number in its topic.
 func (p *Partition) Number() int32 { return p.number }
 
 func (p *Partition) String() string { return fmt.Sprintf("%s-%d", p.topic, p.number) }
 
-// Log is the partition's log, or nil if it could not be opened.
-func (p *Partition) Log() *seglog.Log { return p.storage.Load().log }
+// Log returns the partition's log, or nil if it could not be opened.
+func (p *Partition) Log() *seglog.Log { return p.location.Load().log }
 
-// Dir is the directory of the log, or nil if the log could not be opened.
-func (p *Partition) Dir() Dir { return p.storage.Load().dir }
+// Dir returns the directory of the log, or nil if the log could not be opened.
+func (p *Partition) Dir() Dir { return p.location.Load().dir }
 
 // Offline reports whether the log is missing or its directory has failed.
 func (p *Partition) Offline() bool {
-	s := p.storage.Load()
+	s := p.location.Load()
 	return s.log == nil || s.dir.Failed()
 }
 
@@ -108,10 +110,10 @@ func (p *Partition) LogSpec() seglog.Spec {
 	}
 }
 
-// SetLog attaches a log, with the last known high watermark. A move replaces the log inside Exclusive.
+// SetLog attaches a log, with the last known high watermark. A move calls it while it holds the mutex.
 func (p *Partition) SetLog(dir Dir, log *seglog.Log, highWatermark batch.Offset) {
 	p.hw.Store(int64(max(min(highWatermark, log.EndOffset()), log.StartOffset())))
-	p.storage.Store(&storage{dir, log})
+	p.location.Store(&logLocation{dir, log})
 }
 
 // AttachLog is SetLog for a log that was just opened. The configuration may have changed since LogSpec.
@@ -136,7 +138,7 @@ func (p *Partition) Exclusive(fn func(producers func() []byte) error) error {
 	return fn(p.producers.Snapshot)
 }
 
-// LEO is the log end offset, which the next record gets. It is -1 without a log.
+// LEO returns the log end offset, which the next record gets. It is -1 without a log.
 func (p *Partition) LEO() batch.Offset {
 	if l := p.Log(); l != nil {
 		return l.EndOffset()
@@ -144,10 +146,10 @@ func (p *Partition) LEO() batch.Offset {
 	return -1
 }
 
-// HW is the high watermark: everything below it is committed.
+// HW returns the high watermark, below which all records are committed.
 func (p *Partition) HW() batch.Offset { return batch.Offset(p.hw.Load()) }
 
-// LogStart is the first offset, which may be in remote storage. It is -1 without a log.
+// LogStart returns the first offset, which may be in remote storage. It is -1 without a log.
 func (p *Partition) LogStart() batch.Offset {
 	if l := p.Log(); l != nil {
 		return l.LogStart()
@@ -155,7 +157,7 @@ func (p *Partition) LogStart() batch.Offset {
 	return -1
 }
 
-// Config is the topic's current configuration.
+// Config returns the topic's current configuration.
 func (p *Partition) Config() *Config { return p.config.Load() }
 
 // SetConfig changes the configuration.
@@ -164,7 +166,7 @@ func (p *Partition) SetConfig(c *Config) {
 	p.mu.Lock() // excludes AttachLog
 	if l := p.Log(); l != nil {
 		if c.Log.Tiered && !l.Tiered() && p.IsLeader() { // The log start that clients have seen must stay.
-			_ = p.reported("moving the log's start", l.SetStart(l.StartOffset()))
+			_ = p.reportIfError("moving the log's start", l.SetStart(l.StartOffset()))
 		}
 		start := l.LogStart()
 		if l.SetConfig(c.Log); l.LogStart() != start { // Tiering has ended.

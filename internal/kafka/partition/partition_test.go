@@ -27,8 +27,8 @@ func ledBy(leader meta.NodeID, epoch int32) *meta.Partition {
 	return &meta.Partition{Leader: leader, LeaderEpoch: epoch, PartitionEpoch: epoch, Replicas: both, ISR: both}
 }
 
-// open returns broker 1's replica of a partition that broker 2 also has, with segments of 1000 bytes.
-func open(t *testing.T, state *meta.Partition) *Partition {
+// openReplica returns broker 1's replica of a partition that broker 2 also has, with segments of 1000 bytes.
+func openReplica(t *testing.T, state *meta.Partition) *Partition {
 	env := &Env{
 		NodeID: 1, Log: slog.New(slog.DiscardHandler), Metrics: new(Metrics), Now: time.Now, MaxLag: time.Hour,
 		Brokers: func() replica.Brokers { return meta.Empty() },
@@ -57,8 +57,8 @@ func must(t *testing.T, err error) {
 	}
 }
 
-// pair is a batch of two records of producer 5, whose sequence equals its offset.
-func pair(offset int32, epoch batch.Epoch) batch.View {
+// twoRecordBatch is a batch of two records of producer 5, whose sequence equals its offset.
+func twoRecordBatch(offset int32, epoch batch.Epoch) batch.View {
 	v, _ := batch.Build(nil, batch.Meta{ProducerID: 5, BaseSequence: offset}, []batch.Record{{}, {OffsetDelta: 1}})
 	batch.Stamp(v, batch.Offset(offset), epoch)
 	return v
@@ -67,48 +67,48 @@ func pair(offset int32, epoch batch.Epoch) batch.View {
 func produce(p *Partition, sequence int32) AppendResult {
 	var n Notifications
 	defer n.Wake()
-	v := pair(sequence, 0)
+	v := twoRecordBatch(sequence, 0)
 	batch.Stamp(v, 0, 0)
 	return p.AppendClient(v, AppendOptions{AcksAll: true}, &n)
 }
 
-func followerAt(p *Partition, offset batch.Offset) {
+func followerFetchesAt(p *Partition, offset batch.Offset) {
 	var n Notifications
 	p.UpdateFollowerState(p.LeaderEpoch(), replica.FollowerFetch{Replica: 2, LogEnd: offset}, &n)
 	n.Wake()
 }
 
 func TestAppendOfAnEarlierLeadershipIsNeverAcknowledged(t *testing.T) {
-	p := open(t, ledBy(1, 0))
+	p := openReplica(t, ledBy(1, 0))
 	old, a := p.Leadership(), produce(p, 0)
 	p.SetRole(ledBy(2, 1), true)
 	must(t, p.TruncateDiverged(1, replica.EpochEnd{Epoch: 0, End: 0}))
-	must(t, p.AppendFetched(1, 0, Fetched{Records: pair(0, 1), HighWatermark: 2}))
+	must(t, p.AppendFetched(1, 0, Fetched{Records: twoRecordBatch(0, 1), HighWatermark: 2}))
 	p.SetRole(ledBy(1, 2), true)
 	var got kerr.Code
 	p.Await(a.Epoch, a.End, func(code kerr.Code) { got = code })
 	if p.HW() != a.End || got != kerr.NotLeaderOrFollower {
 		t.Errorf("%v with the high watermark at %d", got, p.HW())
 	}
-	if _, code := old.AppendLocal(pair(2, 0)); code != kerr.NotLeaderOrFollower {
+	if _, code := old.AppendLocal(twoRecordBatch(2, 0)); code != kerr.NotLeaderOrFollower {
 		t.Errorf("a coordinator of the old epoch appended: %v", code)
 	}
 }
 
 func TestWaitSurvivesANewEpochOfTheSameLeader(t *testing.T) {
-	p := open(t, ledBy(1, 0))
+	p := openReplica(t, ledBy(1, 0))
 	a := produce(p, 0)
 	var got []kerr.Code
 	p.Await(a.Epoch, a.End, func(code kerr.Code) { got = append(got, code) })
 	p.SetRole(ledBy(1, 1), true)
-	followerAt(p, 2)
+	followerFetchesAt(p, 2)
 	if !slices.Equal(got, []kerr.Code{kerr.None}) {
 		t.Error(got)
 	}
 }
 
 func TestProducersFollowTruncation(t *testing.T) {
-	p := open(t, ledBy(1, 0))
+	p := openReplica(t, ledBy(1, 0))
 	produce(p, 0)
 	produce(p, 2)
 	p.SnapshotProducers()
@@ -130,7 +130,7 @@ func (c *wakeCounter) Wake()     { *c++ }
 func (c *wakeCounter) Offer(any) { *c++ }
 
 func TestAppendWakesFollowersAndCommitWakesConsumers(t *testing.T) {
-	p := open(t, ledBy(1, 0))
+	p := openReplica(t, ledBy(1, 0))
 	park := func(isolation Isolation, minBytes int) *wakeCounter {
 		woken := new(wakeCounter)
 		f := &ParkedFetch{Conn: woken}
@@ -138,37 +138,37 @@ func TestAppendWakesFollowersAndCommitWakesConsumers(t *testing.T) {
 		p.Waiters(isolation).Add(&Waiter{Fetch: f})
 		return woken
 	}
-	follower, consumer, greedy := park(ReadLogEnd, 1), park(ReadUncommitted, len(pair(0, 0))), park(ReadUncommitted, 500)
+	follower, consumer, greedy := park(ReadLogEnd, 1), park(ReadUncommitted, len(twoRecordBatch(0, 0))), park(ReadUncommitted, 500)
 	if produce(p, 0); *follower != 1 || *consumer != 0 {
 		t.Fatalf("the append woke the follower %d times and the consumer %d times", *follower, *consumer)
 	}
-	if followerAt(p, 2); *consumer != 1 || *greedy != 0 {
+	if followerFetchesAt(p, 2); *consumer != 1 || *greedy != 0 {
 		t.Fatalf("the commit woke the consumers %d and %d times", *consumer, *greedy)
 	}
 }
 
 func TestFollowerAppendsOnlyValidBatches(t *testing.T) {
-	damaged := pair(2, 1)
+	damaged := twoRecordBatch(2, 1)
 	damaged[len(damaged)-1] ^= 1
-	for name, second := range map[string]batch.View{"damaged": damaged, "later epoch": pair(2, 2), "cut": pair(2, 1)[:30]} {
-		p := open(t, ledBy(2, 1))
-		err := p.AppendFetched(1, 0, Fetched{Records: append(pair(0, 1), second...), HighWatermark: 4})
+	for name, second := range map[string]batch.View{"damaged": damaged, "later epoch": twoRecordBatch(2, 2), "cut": twoRecordBatch(2, 1)[:30]} {
+		p := openReplica(t, ledBy(2, 1))
+		err := p.AppendFetched(1, 0, Fetched{Records: append(twoRecordBatch(0, 1), second...), HighWatermark: 4})
 		if (err == nil) != (name == "cut") || p.LEO() != 2 || p.HW() != 2 {
 			t.Errorf("%s: log end %d, high watermark %d, %v", name, p.LEO(), p.HW(), err)
 		}
-		if err := p.AppendFetched(0, 2, Fetched{Records: pair(2, 0)}); !errors.Is(err, ErrRoleChanged) {
+		if err := p.AppendFetched(0, 2, Fetched{Records: twoRecordBatch(2, 0)}); !errors.Is(err, ErrRoleChanged) {
 			t.Errorf("a response of the previous leader: %v", err)
 		}
 	}
 }
 
 func TestFollowerDoesNotSkipRecordsAfterADamagedBaseOffset(t *testing.T) {
-	p := open(t, ledBy(2, 1))
+	p := openReplica(t, ledBy(2, 1))
 	fetch := func(wantEnd batch.Offset, wantErr error, offsets ...int32) {
 		t.Helper()
 		var records []byte
 		for _, offset := range offsets {
-			records = append(records, pair(offset, 1)...)
+			records = append(records, twoRecordBatch(offset, 1)...)
 		}
 		if err := p.AppendFetched(1, p.LEO(), Fetched{Records: records}); !errors.Is(err, wantErr) || p.LEO() != wantEnd {
 			t.Fatalf("after %v: log end %d, %v", offsets, p.LEO(), err)
@@ -182,11 +182,11 @@ func TestFollowerDoesNotSkipRecordsAfterADamagedBaseOffset(t *testing.T) {
 }
 
 func TestFollowerStartsInsideABatchAndSplitsSegments(t *testing.T) {
-	p := open(t, ledBy(2, 1))
+	p := openReplica(t, ledBy(2, 1))
 	must(t, p.ResetToLeader(1, 11, 110))
 	var records []byte
 	for offset := int32(10); offset < 110; offset += 2 {
-		records = append(records, pair(offset, 1)...)
+		records = append(records, twoRecordBatch(offset, 1)...)
 	}
 	must(t, p.AppendFetched(1, 11, Fetched{Records: records, HighWatermark: 110, LogStart: 11}))
 	if pos, err := p.FetchPosition(1); pos != (Position{LogStart: 11, LogEnd: 110, LastEpoch: 1}) || err != nil || p.Log().Segments() != 4 {
@@ -195,24 +195,24 @@ func TestFollowerStartsInsideABatchAndSplitsSegments(t *testing.T) {
 }
 
 func TestLeadershipWithoutAppendsLeavesNoEpochBehind(t *testing.T) {
-	p := open(t, ledBy(2, 1))
-	must(t, p.AppendFetched(1, 0, Fetched{Records: pair(0, 1)}))
+	p := openReplica(t, ledBy(2, 1))
+	must(t, p.AppendFetched(1, 0, Fetched{Records: twoRecordBatch(0, 1)}))
 	p.SetRole(ledBy(1, 2), true)
 	p.SetRole(ledBy(2, 3), true)
-	must(t, p.AppendFetched(3, 2, Fetched{Records: pair(2, 1)}))
+	must(t, p.AppendFetched(3, 2, Fetched{Records: twoRecordBatch(2, 1)}))
 	if got, _ := p.Log().Epochs(); !slices.Equal(got, []seglog.EpochEntry{{Epoch: 1, Start: 0}}) {
 		t.Error(got)
 	}
 }
 
 func TestWaitsForACommitAreBounded(t *testing.T) {
-	p := open(t, ledBy(1, 0))
+	p := openReplica(t, ledBy(1, 0))
 	a := produce(p, 0)
 	for range maxCommitWaiters {
 		p.Await(a.Epoch, a.End, func(kerr.Code) {})
 	}
 	full := produce(p, 2).Code
-	followerAt(p, 2)
+	followerFetchesAt(p, 2)
 	if drained := produce(p, 2).Code; full != kerr.NotEnoughReplicas || drained != kerr.None {
 		t.Errorf("%v, then %v", full, drained)
 	}

@@ -16,15 +16,15 @@ import (
 	"github.com/kalda/kalda/internal/format/kerr"
 )
 
-// MaxReplay is how many offsets may be replayed without writing a snapshot right away. Without one, a broker
-// that crashes again before its next checkpoint would replay them once more.
+// MaxReplay is the number of offsets that loading the producers may replay before it writes a snapshot.
+// Without that snapshot, a broker that crashes again before its next checkpoint would replay them again.
 const MaxReplay = 1000
 
 // loadProducers builds the producer state from the newest snapshot and the log after it. It runs on first
 // use, so that an idle partition costs nothing at start. The caller holds mu.
 //
-// It expires nobody. A producer's age is that of its records' timestamps, so one that copies old records
-// would be forgotten by every crash or truncation, which is just when it retries.
+// It expires no producers. A producer's age comes from the timestamps of its records. One that copies old
+// records would therefore expire at every crash or truncation, which is exactly when it retries.
 func (p *Partition) loadProducers() error {
 	if p.producersLoaded.Load() {
 		return nil
@@ -38,18 +38,19 @@ func (p *Partition) loadProducers() error {
 	if p.producers != nil {
 		state.InheritGuards(p.producers)
 	}
-	p.producers, p.replayedTo, p.sinceSnapshot = state, log.EndOffset(), int64(log.EndOffset()-from)
+	p.producers, p.replayedTo, p.batchesSinceSnapshot = state, log.EndOffset(), int64(log.EndOffset()-from)
 	p.lso.Store(int64(state.LastStable(p.HW(), log.LogStart())))
 	p.producersLoaded.Store(true)
 	if log.EndOffset()-from > MaxReplay {
-		p.storeProducers()
+		p.writeProducerSnapshot()
 	}
 	return nil
 }
 
-// replayProducers builds the producer state at offset end from the newest snapshot up to there, whose offset
-// it returns, and the batches after it. Those before the log start count too: a transaction, or even a batch,
-// may span the start. onBatch, unless it is nil, gets each batch and the transaction that it aborts, if any.
+// replayProducers builds the producer state at offset end. It loads the newest snapshot up to end, whose
+// offset it returns as from, and applies the batches after that. Batches before the log start are applied
+// too, because a transaction or even a batch may span the start. If onBatch is not nil, it gets each batch
+// and the transaction that the batch aborts, if any.
 func (p *Partition) replayProducers(
 	log *seglog.Log, end batch.Offset, onBatch func(batch.View, *replica.Aborted) error,
 ) (state *replica.Producers, from batch.Offset, err error) {
@@ -65,12 +66,12 @@ func (p *Partition) replayProducers(
 		return nil, 0, err // The log has checked the snapshot.
 	}
 	if !log.HasProducers(first) && !continuesRemoteTier(log) {
-		// Segments were deleted without a snapshot at their end, so this one may stem from a replay that missed
-		// their markers.
+		// Segments were deleted without a snapshot at their end, so this snapshot may come from a replay that
+		// missed their markers.
 		state.ForgetTransactionsBefore(first)
 	}
-	// A replay reads headers without their checksums. In a tiered log its result decides about records that
-	// outlive the local batches, on all replicas.
+	// A replay reads headers without verifying checksums. In a tiered log, its result decides the outcome of
+	// records that outlive the local batches, on all replicas. So the batches are verified first.
 	if log.Tiered() {
 		if err := log.ScrubRange(from, end); err != nil {
 			return nil, 0, err
@@ -89,8 +90,9 @@ func (p *Partition) replayProducers(
 	return state, from, nil
 }
 
-// continuesRemoteTier reports whether a log's first segment follows remote records. Those before it were then
-// deleted only after a later snapshot was durable, and the transactions in that one may have remote records.
+// continuesRemoteTier reports whether a log's first segment follows remote records. If so, the earlier
+// segments were deleted only after a later snapshot was durable, and the transactions in that snapshot may
+// have remote records.
 func continuesRemoteTier(log *seglog.Log) bool {
 	return log.Tiered() && log.FirstSegmentBase() > log.LogStart()
 }
@@ -100,7 +102,7 @@ func replayBatches(
 	log *seglog.Log, state *replica.Producers, from, end batch.Offset,
 	onBatch func(batch.View, *replica.Aborted) error,
 ) error {
-	next := from // follows the batches applied
+	next := from // the offset after the last applied batch
 	err := log.VisitHeaders(from, func(v batch.View) error {
 		if v.BaseOffset() < from {
 			return nil
@@ -109,10 +111,10 @@ func replayBatches(
 			return io.EOF
 		}
 		if isDeletedDamage(log, v) {
-			closeAtDeletedGap(log, state, next, math.MaxInt64)
+			endTransactionsAtDeletedGap(log, state, next, math.MaxInt64)
 			return nil
 		}
-		closeAtDeletedGap(log, state, next, v.BaseOffset())
+		endTransactionsAtDeletedGap(log, state, next, v.BaseOffset())
 		next = v.LastOffset() + 1
 		if aborted := state.Append(v); onBatch != nil {
 			return onBatch(v, aborted)
@@ -122,15 +124,16 @@ func replayBatches(
 	if err != nil && !errors.Is(err, io.EOF) {
 		return err
 	}
-	closeAtDeletedGap(log, state, next, end)
+	endTransactionsAtDeletedGap(log, state, next, end)
 	return nil
 }
 
-// closeAtDeletedGap is called where a replay skips the offsets from first to end-1, if any.
+// endTransactionsAtDeletedGap handles a replay that skips the offsets from first to end-1. That range may be
+// empty.
 //
 // Before the log start, a marker may be lost in a hole, or in the gap that the repair of one leaves. The
 // transactions that are open there are closed, which is safe because their records so far are deleted.
-func closeAtDeletedGap(log *seglog.Log, state *replica.Producers, first, end batch.Offset) {
+func endTransactionsAtDeletedGap(log *seglog.Log, state *replica.Producers, first, end batch.Offset) {
 	if first < end && first < log.StartOffset() {
 		state.ForgetTransactionsBefore(first)
 	}
@@ -178,21 +181,22 @@ func forgetCompactedTransactions(log *seglog.Log, state *replica.Producers, end 
 	return nil
 }
 
-// SecureProducers must succeed before retention or compaction removes batches before offset o, the base of a
-// segment. The log cannot give their producers back afterwards, so it makes a snapshot at o durable.
+// SecureProducers makes a producer snapshot at offset o durable, where o is the base offset of a segment. It
+// must succeed before retention or compaction removes batches before o, because their producers cannot be
+// rebuilt from the log afterwards.
 func (p *Partition) SecureProducers(o batch.Offset) error {
 	p.mu.Lock()
-	err := p.loadProducers() // A snapshot also promises that the aborts before it are indexed.
+	err := p.loadProducers() // A snapshot also implies that the aborts before it are indexed.
 	log, loaded := p.Log(), p.producers
 	p.mu.Unlock()
 	if err != nil {
 		return err
 	}
 	newest, _, err := log.LatestProducers(o)
-	if err == nil && newest != o { // A power cut or a move leaves segments without their snapshots.
+	if err == nil && newest != o { // A power loss or a move leaves segments without their snapshots.
 		err = p.rebuildSnapshot(log, o, loaded)
 	}
-	if err == nil && log.Tiered() && o > log.LogStart() { // The snapshot may stem from damaged batches.
+	if err == nil && log.Tiered() && o > log.LogStart() { // It may come from damaged batches.
 		err = p.CheckRepaired(log.StartOffset(), o)
 	}
 	if err != nil {
@@ -201,14 +205,14 @@ func (p *Partition) SecureProducers(o batch.Offset) error {
 	return log.Secure(o)
 }
 
-// rebuildSnapshot writes the snapshot at offset o. Appends go on while it reads the log. A truncation or a
-// repair replaces the loaded producers, and makes it fail.
+// rebuildSnapshot writes the snapshot at offset o. Appends continue while it reads the log. It fails if a
+// truncation or a repair replaces the loaded producers meanwhile.
 func (p *Partition) rebuildSnapshot(log *seglog.Log, o batch.Offset, loaded *replica.Producers) error {
 	state, from, err := p.replayProducers(log, o, nil)
 	p.mu.Lock()
 	defer p.mu.Unlock()
-	outrun := err == nil && log.FirstSegmentBase() > from // Retention has deleted batches under the replay.
-	if !p.producersLoaded.Load() || p.producers != loaded || p.Log() != log || outrun {
+	batchesDeleted := err == nil && log.FirstSegmentBase() > from // by retention, during the replay
+	if !p.producersLoaded.Load() || p.producers != loaded || p.Log() != log || batchesDeleted {
 		return seglog.ErrChanged
 	}
 	if err != nil {
@@ -218,17 +222,17 @@ func (p *Partition) rebuildSnapshot(log *seglog.Log, o batch.Offset, loaded *rep
 	return log.PutProducers(o, state.Snapshot())
 }
 
-// restoreSpan is how many offsets before a producer's last batch restoreRecentBatches searches.
-const restoreSpan = 1 << 20
+// restoreLookback is how many offsets before a producer's last batch restoreRecentBatches searches.
+const restoreLookback = 1 << 20
 
-// restoreRecentBatches reads the batches that a snapshot omitted of a producer, at most once. A snapshot has
-// only the last batch, but a producer may retry its last five. The caller holds mu.
+// restoreRecentBatches reads from the log the recent batches of a producer that a snapshot omitted, at most
+// once. A snapshot has only the last batch, but a producer may retry its last five. The caller holds mu.
 func (p *Partition) restoreRecentBatches(producer int64) error {
 	restore := p.producers.BeginRestore(producer)
 	if restore == nil {
 		return nil
 	}
-	err := p.Log().VisitHeadersFor(producer, max(restore.Before-restoreSpan, 0), func(v batch.View) error {
+	err := p.Log().VisitHeadersFor(producer, max(restore.Before-restoreLookback, 0), func(v batch.View) error {
 		if !isDeletedDamage(p.Log(), v) && !restore.Add(v) {
 			return io.EOF
 		}
@@ -254,7 +258,7 @@ func (p *Partition) LoadProducers() error {
 // recordProducer applies an appended batch to the producer state. If an abort cannot be indexed, the state is
 // dropped: loading it again repairs the index before anybody reads past the marker. The caller holds mu.
 func (p *Partition) recordProducer(v batch.View) error {
-	p.sinceSnapshot++
+	p.batchesSinceSnapshot++
 	err := p.indexAborted(p.producers.Append(v))
 	if err != nil {
 		p.producersLoaded.Store(false)
@@ -283,8 +287,8 @@ func (p *Partition) updateLastStable() {
 	}
 }
 
-// LSO is the last stable offset to report. It is the high watermark until the producers are loaded, so reads
-// use Bound instead.
+// LSO returns the last stable offset to report. It is the high watermark until the producers are loaded, so
+// reads must use Bound instead.
 func (p *Partition) LSO() batch.Offset {
 	if !p.producersLoaded.Load() {
 		return p.HW()
@@ -293,7 +297,7 @@ func (p *Partition) LSO() batch.Offset {
 }
 
 // encodeProducers is called by the log when it rolls, with mu held, and when it closes. It returns nil if the
-// producers are not loaded: an older snapshot and the batches after it give them back.
+// producers are not loaded, since they can then be rebuilt from an older snapshot and the batches after it.
 func (p *Partition) encodeProducers(batch.Offset) []byte {
 	if !p.producersLoaded.Load() {
 		return nil
@@ -301,9 +305,10 @@ func (p *Partition) encodeProducers(batch.Offset) []byte {
 	return p.producers.Snapshot()
 }
 
-// A snapshot holds all producers, however few of them have written. So one that is larger than a page waits
-// until the log has grown by several batches for each producer: snapshots then add less than a tenth to the
-// bytes written, and a start after a crash replays a number of batch headers in proportion to the state.
+// A snapshot holds all producers, even if few of them have written since the last one. So a snapshot that is
+// larger than a page is postponed until the log has grown by several batches for each producer. Snapshots
+// then add less than a tenth to the bytes written, and the replay after a crash is proportional to the size
+// of the state.
 const (
 	producersInAPage   = 88
 	batchesPerProducer = 8
@@ -319,21 +324,21 @@ func (p *Partition) SnapshotProducers() {
 	if p.removed || !p.producersLoaded.Load() {
 		return
 	}
-	wait := batchesPerProducer * max(p.producers.Len()-producersInAPage, 0)
-	if p.snapshotOverdue || p.sinceSnapshot > int64(wait) {
-		p.storeProducers()
+	minBatches := batchesPerProducer * max(p.producers.Len()-producersInAPage, 0)
+	if p.snapshotOverdue || p.batchesSinceSnapshot > int64(minBatches) {
+		p.writeProducerSnapshot()
 	}
 }
 
-// storeProducers writes a snapshot at the log end. The caller holds mu.
-func (p *Partition) storeProducers() {
+// writeProducerSnapshot writes a snapshot at the log end. The caller holds mu.
+func (p *Partition) writeProducerSnapshot() {
 	if err := p.Log().PutProducers(p.LEO(), p.producers.Snapshot()); err != nil {
 		if !vfs.IsFull(err) { // The directory reports that, once for all partitions.
 			p.env.Log.Warn("writing a producer snapshot failed", "partition", p.String(), "error", err)
 		}
 		return
 	}
-	p.sinceSnapshot, p.snapshotOverdue = 0, false
+	p.batchesSinceSnapshot, p.snapshotOverdue = 0, false
 }
 
 // ExpireProducers forgets the producers that have been idle for producer.id.expiration.ms.
@@ -373,13 +378,15 @@ func (p *Partition) LastOfProducer(id int64) (compact.LastOf, bool) {
 }
 
 // BeginVerification reports whether the transaction coordinator must be asked before an append that may open
-// a transaction here (KIP-890), and returns the guard to append with. v is the batch, if there is one yet: a
-// duplicate needs no verification. If asking also adds the partition to the transaction, it cannot be turned
-// off, because no marker would ever arrive.
-func (p *Partition) BeginVerification(producer int64, epoch int16, adds bool, v batch.View) (
+// a transaction here (KIP-890), and returns the guard to append with. v is the batch, or nil if there is none
+// yet. A duplicate batch needs no verification.
+//
+// addsPartition means that asking also adds the partition to the transaction. The request is then needed even
+// if verification is turned off, because no marker would ever arrive without it.
+func (p *Partition) BeginVerification(producer int64, epoch int16, addsPartition bool, v batch.View) (
 	g replica.Guard, needed bool, code kerr.Code,
 ) {
-	if !adds && !p.env.VerifyTransactions() {
+	if !addsPartition && !p.env.VerifyTransactions() {
 		return replica.Trusted, false, p.checkWritable(true)
 	}
 	if p.LeadershipEnded() { // An append that hangs holds the mutex.
@@ -394,12 +401,12 @@ func (p *Partition) BeginVerification(producer int64, epoch int16, adds bool, v 
 		return 0, false, kerr.None
 	}
 	if p.producers.IsFenced(producer, epoch) {
-		return 0, false, p.refusal(kerr.InvalidProducerEpoch, p.holesOfProducer(producer))
+		return 0, false, p.retriableIfRepairPending(kerr.InvalidProducerEpoch, p.holesOfProducer(producer))
 	}
 	now := p.env.Now().UnixMilli()
-	g, needed = p.producers.Verify(producer, epoch, adds, now)
+	g, needed = p.producers.Verify(producer, epoch, addsPartition, now)
 	if !needed && len(p.holesOfProducer(producer)) > 0 { // The transaction may only look open.
-		g, needed = p.producers.NewGuard(producer, epoch, adds, now), true
+		g, needed = p.producers.NewGuard(producer, epoch, addsPartition, now), true
 	}
 	if needed && v != nil {
 		p.producers.NoteSequence(v)

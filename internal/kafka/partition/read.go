@@ -9,14 +9,14 @@ import (
 	"github.com/kalda/kalda/internal/format/kerr"
 )
 
-// Isolation is how far a reader may see.
+// Isolation selects the offset up to which a reader may read.
 type Isolation int8
 
 // The isolation levels of consumers, and that of replicas.
 const (
 	ReadUncommitted Isolation = iota // up to the high watermark
 	ReadCommitted                    // up to the last stable offset
-	ReadLogEnd
+	ReadLogEnd                       // up to the log end, for followers
 )
 
 // ConsumerIsolation returns the isolation level of a consumer.
@@ -27,7 +27,8 @@ func ConsumerIsolation(readCommitted bool) Isolation {
 	return ReadUncommitted
 }
 
-// Bound is the offset up to which a reader may read. ReadCommitted advances only after LoadProducers.
+// Bound returns the offset up to which a reader may read. For ReadCommitted it advances only after
+// LoadProducers.
 func (p *Partition) Bound(isolation Isolation) batch.Offset {
 	switch isolation {
 	case ReadLogEnd:
@@ -86,7 +87,7 @@ const (
 var noOffset = seglog.TimedOffset{Offset: -1, Timestamp: -1, Epoch: seglog.NoEpoch}
 
 // OffsetForTimestamp answers ListOffsets. Until a new leader's high watermark reaches the start of its epoch,
-// consumers get OFFSET_NOT_AVAILABLE, so that they never see the end of the log go back (KIP-207).
+// consumers get OFFSET_NOT_AVAILABLE, so that they never see the latest offset decrease (KIP-207).
 func (p *Partition) OffsetForTimestamp(ts int64, isolation Isolation) (seglog.TimedOffset, kerr.Code) {
 	if isolation == ReadCommitted {
 		if err := p.LoadProducers(); err != nil {

@@ -9,20 +9,22 @@ import (
 	"github.com/kalda/kalda/internal/format/batch"
 )
 
-// Doubt says whether the replica may lack records that it once had.
+// Doubt returns how likely it is that the replica lacks records that it once had.
 func (p *Partition) Doubt() replica.Doubt { return replica.Doubt(p.doubt.Load()) }
 
 // SetDoubt is called with the doubt found on disk, before the replica takes a role.
 func (p *Partition) SetDoubt(d replica.Doubt) { p.doubt.Store(uint32(d)) }
 
-// matchedLeader is a serving leader of whose log a follower in doubt has a prefix.
+// matchedLeader describes the leader from which a follower in doubt has fetched successfully, which shows
+// that the follower's log is a prefix of the leader's.
 type matchedLeader struct {
 	epoch int32
-	end   batch.Offset // of its log, or -1: see SetLeaderEnd
+	end   batch.Offset // the leader's log end offset, or -1 until SetLeaderEnd
 }
 
-// reviewDoubt takes the outcome of a successful fetch, after its records were appended. The caller holds mu.
-func (p *Partition) reviewDoubt(f Fetched) {
+// updateDoubtAfterFetch lowers the doubt after a successful fetch whose records have been appended. The
+// caller holds mu.
+func (p *Partition) updateDoubtAfterFetch(f Fetched) {
 	role := p.Role()
 	if p.Doubt() == replica.NoDoubt || !role.Following {
 		return
@@ -45,8 +47,8 @@ func (p *Partition) reviewDoubt(f Fetched) {
 	}
 }
 
-// NeedsLeaderEnd returns the role of a follower whose doubt waits for SetLeaderEnd, or nil. It need not be in
-// the ISR yet: the answer should be there before the follower can be elected.
+// NeedsLeaderEnd returns the role of a follower that needs SetLeaderEnd to end its doubt, or nil. The
+// follower need not be in the ISR yet, because the answer should arrive before it can be elected.
 func (p *Partition) NeedsLeaderEnd() *Role {
 	if p.Doubt() == replica.NoDoubt {
 		return nil
@@ -60,7 +62,7 @@ func (p *Partition) NeedsLeaderEnd() *Role {
 	return r
 }
 
-// SetLeaderEnd takes the end of the log of an epoch's leader. The doubt ends when the follower reaches it.
+// SetLeaderEnd records the log end offset of an epoch's leader. The doubt ends when the follower reaches it.
 func (p *Partition) SetLeaderEnd(leaderEpoch int32, end batch.Offset) {
 	p.mu.Lock()
 	defer p.mu.Unlock()
@@ -70,19 +72,19 @@ func (p *Partition) SetLeaderEnd(leaderEpoch int32, end batch.Offset) {
 	}
 }
 
-// catchUpOrLead takes a state that names this broker as the leader. In doubt or after an unclean election the
-// replica first catches up with the others: see replica.Recovery. The caller holds mu.
+// catchUpOrLead applies a state that names this broker as the leader. If the replica is in doubt, or the
+// election was unclean, it first catches up with the others; see replica.Recovery. The caller holds mu.
 func (p *Partition) catchUpOrLead(state *meta.Partition, n *Notifications) {
 	switch old := p.Role(); {
 	case old.Leading || len(state.Replicas) == 1:
 		p.recovery = nil
 	case !old.CatchingUp || old.LeaderEpoch != state.LeaderEpoch:
 		p.recovery = replica.NewRecovery(time.Now(), p.doubtAsLeader(state), old.Partition, state, p.env.ZooKeeper)
-	case old.Recovering && !state.Recovering: // The controller passes on an operator's unclean election.
+	case old.Recovering && !state.Recovering: // An operator has asked for an unclean election.
 		p.recovery.Force()
 	}
 	if p.recovery == nil {
-		p.lead(state, n)
+		p.becomeLeader(state, n)
 		return
 	}
 	p.role.Store(&Role{Partition: state, CatchingUp: true})
@@ -103,12 +105,12 @@ func (p *Partition) WhileCatchingUp(leaderEpoch int32, fn func(*replica.Recovery
 	p.mu.Lock()
 	defer p.mu.Unlock()
 	if r := p.Role(); r.CatchingUp && r.LeaderEpoch == leaderEpoch {
-		fn(p.recovery, new(p.view()))
+		fn(p.recovery, new(p.leaderView()))
 	}
 }
 
-// RecordPosition notes where another replica's log stands, from a fetch that is refused. expired is
-// its replica.ExpiredLocallyTag.
+// RecordPosition records another replica's position, from a fetch that is refused because this replica is
+// still catching up. expired is the fetch's replica.ExpiredLocallyTag.
 func (p *Partition) RecordPosition(leaderEpoch int32, id meta.NodeID, at Position, expired batch.Offset) {
 	p.WhileCatchingUp(leaderEpoch, func(r *replica.Recovery, _ *replica.View) {
 		if id != p.env.NodeID && slices.Contains(p.Role().Replicas, id) {
@@ -124,6 +126,6 @@ func (p *Partition) FinishCatchUp(leaderEpoch int32) {
 	defer n.Wake()
 	p.WhileCatchingUp(leaderEpoch, func(*replica.Recovery, *replica.View) {
 		p.recovery = nil
-		p.lead(p.Role().Partition, &n)
+		p.becomeLeader(p.Role().Partition, &n)
 	})
 }

@@ -11,15 +11,15 @@ import (
 	"github.com/kalda/kalda/internal/format/batch"
 )
 
-// logModel is the reference for TestStartServesWhatTheBatchesSay. It keeps every batch, also the deleted
-// ones, and derives all else from them without any of the product's code.
+// logModel is the reference for TestRecoveryMatchesTheModel. It keeps every batch, including the deleted
+// ones, and derives all other state from them without using the code under test.
 type logModel struct {
 	batches []batch.View
 	base    batch.Offset // where batches begin
 
 	truncated []batch.View // the batches before a truncation that has not returned, which may survive
 
-	flushed   batch.Offset // A power cut keeps the log up to here,
+	flushed   batch.Offset // A power loss keeps the log up to here,
 	appended  batch.Offset // and a kill up to here.
 	committed batch.Offset // The high watermark is at most this.
 
@@ -33,8 +33,8 @@ func (m *logModel) end() batch.Offset {
 	return m.batches[len(m.batches)-1].LastOffset() + 1
 }
 
-// cutTo drops what lies at and after offset o.
-func (m *logModel) cutTo(o batch.Offset) {
+// truncateTo drops the batches at and after offset o.
+func (m *logModel) truncateTo(o batch.Offset) {
 	m.batches = slices.DeleteFunc(slices.Clone(m.batches), func(v batch.View) bool { return v.LastOffset() >= o })
 	m.flushed, m.appended = min(m.flushed, o), min(m.appended, o)
 }
@@ -72,8 +72,8 @@ func (m *logModel) derive() (producers map[int64]modelProducer, aborted []seglog
 	return producers, aborted
 }
 
-// adopt checks the extent of a recovered log, and makes it the model's.
-func (m *logModel) adopt(p *Partition, powerCut bool) error {
+// adoptRecoveredLog checks the extent of a recovered log, and makes it the model's.
+func (m *logModel) adoptRecoveredLog(p *Partition, powerLoss bool) error {
 	if _, err := p.Log().Epochs(); err != nil {
 		return err
 	}
@@ -82,7 +82,7 @@ func (m *logModel) adopt(p *Partition, powerCut bool) error {
 		m.batches = m.truncated
 	}
 	kept := m.appended
-	if powerCut {
+	if powerLoss {
 		kept = m.flushed
 	}
 	emptied := start == end && p.Log().FirstSegmentBase() == end
@@ -90,11 +90,11 @@ func (m *logModel) adopt(p *Partition, powerCut bool) error {
 		return fmt.Errorf("the log is %d to %d; want a start from %d to %d and an end from %d to %d", start, end,
 			m.minStart, m.maxStart, kept, m.end())
 	}
-	if m.cutTo(end); emptied && end > m.flushed && !p.Log().HasProducers(end) { // It ended before its start.
+	if m.truncateTo(end); emptied && end > m.flushed && !p.Log().HasProducers(end) { // It ended before its start.
 		m.batches, m.base = nil, end
 	}
 	m.truncated, m.appended, m.committed = nil, end, max(min(m.committed, end), start)
-	if powerCut {
+	if powerLoss {
 		m.flushed = end
 	}
 	return nil

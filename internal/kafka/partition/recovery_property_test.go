@@ -20,15 +20,15 @@ import (
 )
 
 var (
-	recoverySeeds = flag.Uint64("recovery-seeds", 60, "histories that TestStartServesWhatTheBatchesSay plays")
+	recoverySeeds = flag.Uint64("recovery-seeds", 60, "histories that TestRecoveryMatchesTheModel plays")
 	firstSeed     = flag.Uint64("recovery-seed", 0, "the seed of the first of them")
 )
 
-// After any operations, and a kill or a power cut at any file operation, also of the recovery before, a start
-// serves the state of the reference model.
-func TestStartServesWhatTheBatchesSay(t *testing.T) {
+// The test runs random operations, and ends them with a kill or a power loss at any file operation, including
+// those of a recovery. The next start must serve the state of the reference model.
+func TestRecoveryMatchesTheModel(t *testing.T) {
 	for seed := *firstSeed; seed < *firstSeed+*recoverySeeds; seed++ {
-		h := &history{rnd: rand.New(rand.NewPCG(seed, 0)), disk: vfs.NewMem(), epochStarts: map[batch.Epoch]batch.Offset{}}
+		h := &randomHistory{rnd: rand.New(rand.NewPCG(seed, 0)), disk: vfs.NewMem(), epochStarts: map[batch.Epoch]batch.Offset{}}
 		must(t, errors.Join(h.disk.MkdirAll("/data", 0o755), h.disk.SyncDir("/")))
 		for range 12 {
 			if err := h.runUntilCrash(); err != nil {
@@ -50,7 +50,7 @@ type process struct {
 	reserve *seglog.Reserve // empty until its first Refill
 }
 
-// unlockedFS lets a process follow a killed one on the same disk, with what that left unsynced.
+// unlockedFS ignores locks, so that a process can use the disk of a killed one, with its unsynced writes.
 type unlockedFS struct{ vfs.FS }
 
 func (unlockedFS) Lock(string) (io.Closer, error) { return io.NopCloser(nil), nil }
@@ -126,13 +126,13 @@ func markerBatch(at batch.Offset, epoch batch.Epoch, producer int64, commit bool
 	return v
 }
 
-// history plays random operations on a process and on the model.
-type history struct {
+// randomHistory plays random operations on a process and on the model.
+type randomHistory struct {
 	process
 	rnd         *rand.Rand
 	disk        *vfs.Mem
 	model       logModel
-	unrecovered *logModel                    // as a kill left it: until a start succeeds, a power cut may undo a truncation
+	unrecovered *logModel                    // as a kill left it: until a start succeeds, a power loss may undo a truncation
 	epochStarts map[batch.Epoch]batch.Offset // An epoch begins at one offset in every log.
 	killed      bool
 	mayBeStale  bool
@@ -140,41 +140,41 @@ type history struct {
 	trace       strings.Builder
 }
 
-func (h *history) logf(format string, args ...any) { fmt.Fprintf(&h.trace, format+"\n", args...) }
+func (h *randomHistory) logf(format string, args ...any) { fmt.Fprintf(&h.trace, format+"\n", args...) }
 
-// runUntilCrash starts a process, ends it in some way, and checks a start on a copy of what it left. The
-// check would complete what is lazy, so the next process gets the original.
-func (h *history) runUntilCrash() error {
+// runUntilCrash starts a process, ends it in a random way, and checks a start on a copy of its disk. The
+// check would finish the work that a start defers, so the next process gets the original disk.
+func (h *randomHistory) runUntilCrash() error {
 	faults := vfs.NewFaults(h.disk)
 	faults.HaltAfter(h.rnd.IntN([]int{15, 60, 300}[h.rnd.IntN(3)]))
 	err := h.play(faults)
 	if err != nil && !errors.Is(err, vfs.ErrHalted) {
 		return err
 	}
-	powerCut := h.rnd.IntN(2) == 0
-	if h.logf("ended by %v; power cut: %v", err, powerCut); powerCut {
+	powerLoss := h.rnd.IntN(2) == 0
+	if h.logf("ended by %v; power loss: %v", err, powerLoss); powerLoss {
 		h.disk = h.disk.Crash(h.rnd.Uint64N(8))
 	}
-	if h.unrecovered = nil; !powerCut {
+	if h.unrecovered = nil; !powerLoss {
 		h.unrecovered = new(h.model)
 	}
 	p, err := startProcess(h.disk.Kill(), &h.trace)
 	if err == nil {
-		err = h.model.adopt(p.Partition, powerCut)
+		err = h.model.adoptRecoveredLog(p.Partition, powerLoss)
 	}
 	if err == nil {
 		err = h.model.check(p.Partition)
 	}
-	// A power cut may undo the last rename of a killed process. Only then does a start find a stale file.
-	h.killed = h.killed || !powerCut
-	h.mayBeStale = h.mayBeStale || h.killed && powerCut
+	// A power loss may undo the last rename of a killed process. Only then does a start find a stale file.
+	h.killed = h.killed || !powerLoss
+	h.mayBeStale = h.mayBeStale || h.killed && powerLoss
 	if err == nil && !h.mayBeStale && strings.Contains(h.trace.String(), "disagrees with the batches") {
 		err = errors.New("a stale file was left for the start to find")
 	}
 	return err
 }
 
-func (h *history) play(disk vfs.FS) (err error) {
+func (h *randomHistory) play(disk vfs.FS) (err error) {
 	if h.process, err = startProcess(disk, io.Discard); err != nil {
 		if h.unrecovered != nil {
 			h.model = *h.unrecovered
@@ -184,7 +184,7 @@ func (h *history) play(disk vfs.FS) (err error) {
 	h.logf("started with %d to %d", h.LogStart(), h.LEO())
 	operations := []func() error{
 		h.append, h.append, h.append, h.append, h.append, h.append, h.append, h.append, h.commit, h.commit,
-		h.truncate, h.leadIdly, h.retain, h.deleteRecords, h.checkpoint, h.snapshot, h.flush,
+		h.truncate, h.leadWithoutWriting, h.retain, h.deleteRecords, h.checkpoint, h.snapshot, h.flush,
 	}
 	for range h.rnd.IntN(40) {
 		if err := operations[h.rnd.IntN(len(operations))](); err != nil {
@@ -201,12 +201,12 @@ func (h *history) play(disk vfs.FS) (err error) {
 	return err
 }
 
-func (h *history) between(low, high batch.Offset) batch.Offset {
+func (h *randomHistory) randomOffset(low, high batch.Offset) batch.Offset {
 	return low + batch.Offset(h.rnd.Int64N(int64(high-low)+1))
 }
 
 // nextEpoch returns the last batch's epoch, or if advance is set a later one that may begin here.
-func (h *history) nextEpoch(advance bool) (epoch batch.Epoch) {
+func (h *randomHistory) nextEpoch(advance bool) (epoch batch.Epoch) {
 	if n := len(h.model.batches); n > 0 {
 		if epoch = h.model.batches[n-1].LeaderEpoch(); !advance {
 			return epoch
@@ -221,7 +221,7 @@ func (h *history) nextEpoch(advance bool) (epoch batch.Epoch) {
 	}
 }
 
-func (h *history) append() error {
+func (h *randomHistory) append() error {
 	at, epoch, id := h.LEO(), h.nextEpoch(h.rnd.IntN(6) == 0), h.rnd.Int64N(4)-1
 	producers, _ := h.model.derive()
 	known, ok := producers[id]
@@ -240,8 +240,8 @@ func (h *history) append() error {
 	return err
 }
 
-// boundary returns the base of a batch at or after offset o, or the end of the log.
-func (h *history) boundary(o batch.Offset) batch.Offset {
+// nextBatchBoundary returns the base of a batch at or after offset o, or the end of the log.
+func (h *randomHistory) nextBatchBoundary(o batch.Offset) batch.Offset {
 	for _, v := range h.model.batches {
 		if v.BaseOffset() >= o {
 			return v.BaseOffset()
@@ -250,22 +250,22 @@ func (h *history) boundary(o batch.Offset) batch.Offset {
 	return h.LEO()
 }
 
-func (h *history) commit() error {
-	hw := h.boundary(h.between(h.HW(), h.LEO()))
+func (h *randomHistory) commit() error {
+	hw := h.nextBatchBoundary(h.randomOffset(h.HW(), h.LEO()))
 	h.logf("commit %d", hw)
 	h.model.committed = max(h.model.committed, hw)
 	return errors.Join(h.AppendFetched(followedEpoch, h.LEO(), Fetched{HighWatermark: hw}), h.saveHighWatermark())
 }
 
-func (h *history) truncate() error {
+func (h *randomHistory) truncate() error {
 	lowest := h.HW()
 	if h.rnd.IntN(4) == 0 { // after an unclean election
 		lowest = h.LogStart()
 	}
-	o := h.boundary(h.between(lowest, h.LEO()))
+	o := h.nextBatchBoundary(h.randomOffset(lowest, h.LEO()))
 	h.logf("truncate to %d", o)
 	h.model.truncated = h.model.batches
-	h.model.cutTo(o)
+	h.model.truncateTo(o)
 	err := h.asFollower(followedEpoch, func() error { return h.Partition.truncate(o, false) })
 	if err == nil {
 		h.model.truncated, h.model.committed = nil, min(h.model.committed, o)
@@ -273,8 +273,8 @@ func (h *history) truncate() error {
 	return err
 }
 
-// leadIdly leads for an epoch without writing anything.
-func (h *history) leadIdly() error {
+// leadWithoutWriting leads for an epoch without writing anything.
+func (h *randomHistory) leadWithoutWriting() error {
 	epoch := h.nextEpoch(true)
 	h.logf("lead in epoch %d", epoch)
 	h.SetRole(ledBy(1, int32(epoch)), true)
@@ -282,7 +282,7 @@ func (h *history) leadIdly() error {
 	return nil
 }
 
-func (h *history) retain() error {
+func (h *randomHistory) retain() error {
 	h.model.maxStart = max(h.model.maxStart, h.HW())
 	err := h.retainBytes(h.rnd.Int64N(3) * 500)
 	if h.logf("retention up to %d", h.Log().FirstSegmentBase()); err == nil {
@@ -292,8 +292,8 @@ func (h *history) retain() error {
 }
 
 // deleteRecords learns a log start from the leader, and acknowledges it with the next fetch.
-func (h *history) deleteRecords() error {
-	start := h.between(h.LogStart(), h.HW())
+func (h *randomHistory) deleteRecords() error {
+	start := h.randomOffset(h.LogStart(), h.HW())
 	h.logf("delete before %d", start)
 	h.model.maxStart = max(h.model.maxStart, start)
 	if err := h.AppendFetched(followedEpoch, h.LEO(), Fetched{LogStart: start}); err != nil {
@@ -306,20 +306,20 @@ func (h *history) deleteRecords() error {
 	return err
 }
 
-func (h *history) checkpoint() error {
+func (h *randomHistory) checkpoint() error {
 	h.logf("checkpoint")
 	h.now += h.rnd.Int64N(2) * 60_000
 	return h.dir.Checkpoint(h.now)
 }
 
-func (h *history) snapshot() error {
+func (h *randomHistory) snapshot() error {
 	h.logf("snapshot")
 	err := h.LoadProducers()
 	h.SnapshotProducers()
 	return err
 }
 
-func (h *history) flush() error {
+func (h *randomHistory) flush() error {
 	h.logf("flush")
 	err := h.Log().Flush()
 	if err == nil {

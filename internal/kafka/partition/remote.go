@@ -53,7 +53,7 @@ type RemoteRecords struct {
 	LocalFrom batch.Offset // 0 unless the read continues in the local log
 }
 
-// LocalStart is the first offset on this replica's disk. It is -1 without a log.
+// LocalStart returns the first offset on this replica's disk. It is -1 without a log.
 func (p *Partition) LocalStart() batch.Offset {
 	if l := p.Log(); l != nil {
 		return l.StartOffset()
@@ -69,7 +69,7 @@ func (p *Partition) IsRemote(o batch.Offset) bool {
 // RemoteVersion changes whenever a read that got ErrRemotePending may succeed.
 func (p *Partition) RemoteVersion() uint64 { return p.remoteVersion.Load() }
 
-// OnRemoteProgress has the readers that wait for the remote tier try again.
+// OnRemoteProgress wakes the readers that wait for the remote tier, so that they try again.
 func (p *Partition) OnRemoteProgress() {
 	p.remoteVersion.Add(1)
 	p.consumers.WakeAll()
@@ -116,7 +116,7 @@ func (p *Partition) offsetForTime(ts int64) (t seglog.TimedOffset, found bool, e
 			}
 		}
 		t, found, err = p.Log().OffsetForTime(ts, &p.Config().Codec)
-		if !p.Log().Tiered() || p.LocalStart() == localStart { // Otherwise neither search saw some segment.
+		if !p.Log().Tiered() || p.LocalStart() == localStart { // Otherwise both may have missed a segment.
 			return t, found, err
 		}
 	}
@@ -142,7 +142,7 @@ func (p *Partition) tierBoundary(ts int64) batch.Offset {
 	return -1
 }
 
-// retentionBound is the offset up to which retention may delete local segments. The caller holds mu.
+// retentionBound returns the offset up to which retention may delete local segments. The caller holds mu.
 func (p *Partition) retentionBound() batch.Offset {
 	if !p.Log().Tiered() {
 		return p.HW()
@@ -181,7 +181,7 @@ func (p *Partition) AdvanceLogStart(leaderEpoch int32, o batch.Offset) error {
 	if err != nil {
 		return err
 	}
-	return p.reported("saving the log's start", p.Log().SaveStart())
+	return p.reportIfError("saving the log's start", p.Log().SaveStart())
 }
 
 // ProducersAt returns the producer snapshot at offset o, the base of a segment. It also completes the
@@ -206,33 +206,34 @@ func (p *Partition) ProducersAt(o batch.Offset) ([]byte, error) {
 	return state.Snapshot(), err
 }
 
-// secureSegmentEnds secures the producers wherever a crash can interrupt the deletion of the segments before
-// offset end. Only the snapshot at a tiered log's first segment knows the transactions that began before it.
+// syncSnapshotsAtSegmentEnds makes a producer snapshot durable at the end of each segment before offset end,
+// since a crash can interrupt their deletion after any of them. Only the snapshot at a tiered log's first
+// segment knows the transactions that began before that segment.
 //
-// It returns how far retention may go, which is less than end if a later snapshot fails. onlyFirst spares the
-// reserve of a full disk. With an error, it returns end.
-func (p *Partition) secureSegmentEnds(end batch.Offset, onlyFirst bool) (batch.Offset, error) {
+// It returns the offset up to which retention may delete, which is less than end if a later snapshot fails.
+// With an error, it returns end. onlyFirst stops after one snapshot, to save the reserve of a full disk.
+func (p *Partition) syncSnapshotsAtSegmentEnds(end batch.Offset, onlyFirst bool) (batch.Offset, error) {
 	sealed, err := p.Log().SealedFrom(p.LogStart())
 	if err != nil {
 		return end, err
 	}
-	secured := seglog.NoOffset
+	syncedEnd := seglog.NoOffset
 	if len(sealed) > 0 && sealed[0].Base > p.Log().FirstSegmentBase() { // Earlier ones are before the start.
 		sealed = slices.Insert(sealed, 0, seglog.SealedSegment{End: sealed[0].Base})
 	}
 	for _, s := range sealed {
-		if s.End > end || onlyFirst && secured != seglog.NoOffset {
+		if s.End > end || onlyFirst && syncedEnd != seglog.NoOffset {
 			break
 		}
 		if err = p.SecureProducers(s.End); err != nil {
 			break
 		}
-		secured = s.End
+		syncedEnd = s.End
 	}
-	if secured == seglog.NoOffset && err != nil {
+	if syncedEnd == seglog.NoOffset && err != nil {
 		return end, err
 	}
-	return secured, nil
+	return syncedEnd, nil
 }
 
 // AbortsIn returns the transactions that a sealed segment's markers abort. It replays the batches, because
@@ -261,7 +262,7 @@ func (p *Partition) AbortsIn(s *seglog.SealedSegment) (aborts []seglog.AbortedTx
 	switch {
 	case err != nil:
 		return nil, err
-	case log.FirstSegmentBase() > from: // Retention has deleted batches under the replay.
+	case log.FirstSegmentBase() > from: // Retention has deleted batches during the replay.
 		return nil, seglog.ErrChanged
 	case lostSnapshot || len(log.Holes()) > 0:
 		return indexed, indexErr
@@ -271,8 +272,7 @@ func (p *Partition) AbortsIn(s *seglog.SealedSegment) (aborts []seglog.AbortedTx
 
 func compareMarker(t seglog.AbortedTxn, o batch.Offset) int { return cmp.Compare(t.Last, o) }
 
-// CheckRepaired fails if there is damage between two offsets that another replica may
-// still repair.
+// CheckRepaired fails if there is damage between two offsets that another replica may still repair.
 func (p *Partition) CheckRepaired(from, to batch.Offset) error {
 	for _, hole := range p.Log().Holes() {
 		if hole.First < to && hole.Next > from && p.awaitsRepair(hole) {
@@ -298,6 +298,6 @@ func (p *Partition) RestartAfterRemote(
 		err := p.Log().RestartAfter(prefix, o)
 		p.hw.Store(int64(p.LocalStart()))
 		p.consumers.WakeAll()
-		return p.reported("restarting the log", err)
+		return p.reportIfError("restarting the log", err)
 	})
 }

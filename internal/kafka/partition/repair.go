@@ -20,7 +20,7 @@ type FailedRepair struct {
 // FailedRepairs has an entry for each hole whose repair has failed. Others count as replica.DamageLocal.
 type FailedRepairs map[*seglog.HoleError]FailedRepair
 
-// FailedRepairs returns what SetFailedRepairs stored, read-only.
+// FailedRepairs returns what SetFailedRepairs stored. The caller must not modify it.
 func (p *Partition) FailedRepairs() FailedRepairs {
 	if failed := p.failedRepairs.Load(); failed != nil {
 		return *failed
@@ -31,16 +31,17 @@ func (p *Partition) FailedRepairs() FailedRepairs {
 // SetFailedRepairs replaces the entries of all holes.
 func (p *Partition) SetFailedRepairs(failed FailedRepairs) { p.failedRepairs.Store(&failed) }
 
-// CanRepair reports whether a hole may be filled now. Above its high watermark a follower may still diverge
-// from the leader, so one in the ISR waits for that to advance. One outside cannot: fetching would admit it.
+// CanRepair reports whether a hole may be filled now. Above its high watermark, a follower may still diverge
+// from the leader, so a follower in the ISR waits until the watermark has passed the hole. A follower outside
+// the ISR cannot wait, because fetching past the hole would admit it to the ISR.
 func (p *Partition) CanRepair(role *Role, hole *seglog.HoleError) bool {
 	return role.Leading || role.Following && (hole.Next <= p.HW() || !role.InISR(p.env.NodeID))
 }
 
 // HasLocalDamage reports whether the log has a hole that the other in-sync replicas are not known to share.
 //
-// On a leader, a repair must have failed in this epoch. So if all replicas are damaged, the followers leave
-// the ISR first and the leader stays. Otherwise they could leave and return together without end.
+// On a leader, a repair must also have failed in this epoch. So if all replicas are damaged, the followers
+// leave the ISR first and the leader stays. Otherwise they could all leave and rejoin together forever.
 func (p *Partition) HasLocalDamage() bool {
 	return !p.Offline() && slices.ContainsFunc(p.Log().Holes(), func(hole *seglog.HoleError) bool {
 		role := p.Role()
@@ -53,11 +54,12 @@ func (p *Partition) HasLocalDamage() bool {
 }
 
 // Withdrawn reports whether this follower keeps itself out of the ISR because of damage.
-func (p *Partition) Withdrawn() bool { return p.withdrawnAt() != nil }
+func (p *Partition) Withdrawn() bool { return p.holeKeepingOutOfISR() != nil }
 
-// withdrawnAt returns the first hole that keeps this follower out of the ISR, or nil. A member leaves only
-// after a repair has failed. A leader that recovers from an unclean election is told of the whole log.
-func (p *Partition) withdrawnAt() *seglog.HoleError {
+// holeKeepingOutOfISR returns the first hole that keeps this follower out of the ISR, or nil. A member of the
+// ISR leaves only after a repair has failed. While the leader recovers from an unclean election, the follower
+// reports its whole log, so the result is nil.
+func (p *Partition) holeKeepingOutOfISR() *seglog.HoleError {
 	role := p.Role()
 	if !role.Following || role.Recovering {
 		return nil
@@ -80,7 +82,7 @@ func (p *Partition) positionBefore(hole *seglog.HoleError) (Position, error) {
 	return replica.WithdrawnPosition(hole.First, epoch), err
 }
 
-// ReportDamage has the batch at an offset verified, and reports whether another replica may still have it.
+// ReportDamage verifies the batch at an offset, and reports whether another replica may still have it.
 func (p *Partition) ReportDamage(at batch.Offset) (repairable bool) {
 	if replicated := len(p.Role().Replicas) > 1; !replicated || p.Offline() {
 		return replicated
@@ -93,7 +95,7 @@ func (p *Partition) ReportDamage(at batch.Offset) (repairable bool) {
 	return i < 0 || p.awaitsRepair(holes[i]) // Without a hole, it was repaired since the read.
 }
 
-// ChecksumError has the batch at an offset verified, after a reader found it damaged, and returns the code
+// ChecksumError verifies the batch at an offset after a reader found it damaged, and returns the error code
 // for that reader.
 func (p *Partition) ChecksumError(at batch.Offset) kerr.Code {
 	if _, _, err := p.Log().Scrub(at, 1); err != nil {
@@ -120,10 +122,10 @@ func (p *Partition) Repair(leaderEpoch int32, hole *seglog.HoleError, entries []
 		return ErrRoleChanged
 	}
 	entries = p.withoutObsoleteBatches(hole, entries)
-	if err := p.checkReopensNothing(hole, entries); err != nil {
+	if err := p.checkReopensNoTransaction(hole, entries); err != nil {
 		return err
 	}
-	first, err := p.firstOpenAt(hole)
+	first, err := p.firstOpenTransactionAt(hole)
 	p.openAtHoles = nil
 	replay, err := p.Log().Splice(p.env.Now().UnixMilli(), hole, entries, err != nil || first < hole.Next)
 	if !replay {
@@ -145,7 +147,7 @@ func (p *Partition) LaggingFollowers() []replica.FollowerPosition {
 	return p.leader.FollowersBehind(p.LEO())
 }
 
-// NoteRead remembers the lowest offset that consumers have fetched. It is a hint, so a race may lose one.
+// NoteRead remembers the lowest offset that consumers have fetched. It is only a hint, so it tolerates races.
 func (p *Partition) NoteRead(offset batch.Offset) {
 	if lowest := p.lowestRead.Load(); lowest == 0 || int64(offset)+1 < lowest {
 		p.lowestRead.Store(int64(offset) + 1)
@@ -158,15 +160,15 @@ func (p *Partition) LowestRead() batch.Offset { return batch.Offset(p.lowestRead
 // ForgetReads resets LowestRead.
 func (p *Partition) ForgetReads() { p.lowestRead.Store(0) }
 
-// dropDamagedTail cuts a hole off the end of a follower that is out of sync. How many offsets such a hole
-// held is an estimate, so the next fetch might begin in the middle of a batch. An eligible leader replica
-// keeps it: if it were elected with a shorter log, the others would truncate their intact copies. The caller
-// holds mu.
+// dropDamagedTail truncates a hole at the end of a follower that is out of sync. The number of offsets in
+// such a hole is an estimate, so the next fetch might begin in the middle of a batch. An eligible leader
+// replica keeps the hole, because if it were elected with a shorter log, the others would truncate their
+// intact copies. The caller holds mu.
 func (p *Partition) dropDamagedTail() error {
 	for _, hole := range p.Log().Holes() {
 		r, self := p.Role(), p.env.NodeID
 		if hole.Next == p.LEO() && !r.InISR(self) && !slices.Contains(r.ELR, self) {
-			return p.reported("truncate", p.truncate(hole.First, false))
+			return p.reportIfError("truncate", p.truncate(hole.First, false))
 		}
 	}
 	return nil

@@ -11,12 +11,13 @@ import (
 	"github.com/kalda/kalda/internal/format/batch"
 )
 
-// Replicas compact independently, so another one's copy of a damaged range may not fit the batches around it.
+// Replicas compact independently, so another replica's copy of a damaged range may not fit the batches around
+// that range in this log.
 
 // withoutObsoleteBatches removes the emptied transactional batches that another replica keeps as a producer's
-// last, although that producer has expired or moved on here. Their markers may be gone from this log, and
-// they would then open a transaction for ever. The first batch of a leader epoch stays, as it does in
-// compaction, which also keeps its marker. The caller holds mu.
+// last batch, although on this replica the producer has expired or has a later batch or epoch. Their markers
+// may be gone from this log, so they would open a transaction that never ends. The first batch of a leader
+// epoch stays, as it does in compaction, which also keeps its marker. The caller holds mu.
 func (p *Partition) withoutObsoleteBatches(hole *seglog.HoleError, entries []byte) []byte {
 	kept := make([]byte, 0, len(entries))
 	epoch, _ := p.Log().EpochAt(hole.First - 1) // If it is unknown, the first batch stays.
@@ -44,11 +45,13 @@ func (p *Partition) isObsolete(v batch.View) bool {
 	return !known || last > v.LastOffset() || epoch > v.ProducerEpoch()
 }
 
-// checkReopensNothing refuses a copy that would leave a finished transaction without its marker, because
-// one replica has compacted the marker away and the other still has a batch. Such a transaction would hold
-// up read_committed for ever. One that begins in the copy, and that no removal follows, is still open: the
-// damaged header has hidden it from the producer state. The caller holds mu.
-func (p *Partition) checkReopensNothing(hole *seglog.HoleError, entries []byte) error {
+// checkReopensNoTransaction rejects a copy that would leave a finished transaction without its marker,
+// because one replica has compacted the marker away and the other still has a batch. Such a transaction would
+// block read_committed consumers forever. The caller holds mu.
+//
+// A transaction that begins in the copy is accepted if no marker can have been removed after it. It really is
+// open, and the damaged header has hidden it from the producer state.
+func (p *Partition) checkReopensNoTransaction(hole *seglog.HoleError, entries []byte) error {
 	log := p.Log()
 	if !p.mayBeCompacted(log) || p.loadProducers() != nil {
 		return nil //nolint:nilerr // The repair may be what lets the producers load.
@@ -60,15 +63,15 @@ func (p *Partition) checkReopensNothing(hole *seglog.HoleError, entries []byte) 
 	if err != nil {
 		return err
 	}
-	removed := removals{next: hole.First}
+	removed := markerRemovalTracker{next: hole.First}
 	for entry, rest, err := batch.NextEntry(entries); err == nil; entry, rest, err = batch.NextEntry(rest) {
 		if !batch.IsLegacy(entry) {
-			closeAtDeletedGap(log, state, removed.next, batch.View(entry).BaseOffset())
+			endTransactionsAtDeletedGap(log, state, removed.next, batch.View(entry).BaseOffset())
 			state.Append(entry)
 			removed.observe(entry)
 		}
 	}
-	closeAtDeletedGap(log, state, removed.next, hole.Next)
+	endTransactionsAtDeletedGap(log, state, removed.next, hole.Next)
 	reopened := state.OpenTransactions()
 	for id := range p.producers.OpenTransactions() {
 		delete(reopened, id)
@@ -101,20 +104,21 @@ func (p *Partition) checkReopensNothing(hole *seglog.HoleError, entries []byte) 
 	return fmt.Errorf("the copy is compacted differently, and would leave the transaction at offset %d without its marker", first)
 }
 
-// removals finds the last place in a sequence of batches where compaction may have removed a marker.
-type removals struct {
-	next batch.Offset // follows the batches observed
-	end  batch.Offset // follows the last gap or emptied control batch
+// markerRemovalTracker finds the last place in a sequence of batches where compaction may have removed a
+// marker.
+type markerRemovalTracker struct {
+	next batch.Offset // the offset after the last observed batch
+	end  batch.Offset // the offset after the last gap or emptied control batch
 }
 
-func (r *removals) observe(v batch.View) {
+func (r *markerRemovalTracker) observe(v batch.View) {
 	r.skipTo(v.BaseOffset())
 	if r.next = v.LastOffset() + 1; v.Control() && v.Count() == 0 {
 		r.end = r.next
 	}
 }
 
-func (r *removals) skipTo(offset batch.Offset) {
+func (r *markerRemovalTracker) skipTo(offset batch.Offset) {
 	if offset > r.next {
 		r.next, r.end = offset, offset
 	}

@@ -10,8 +10,8 @@ import (
 )
 
 func TestARepairKeepsAnEmptiedBatchOnlyIfItBeginsALeaderEpoch(t *testing.T) {
-	p := open(t, ledBy(2, 2))
-	must(t, p.AppendFetched(2, 0, Fetched{Records: pair(0, 1)}))
+	p := openReplica(t, ledBy(2, 2))
+	must(t, p.AppendFetched(2, 0, Fetched{Records: twoRecordBatch(0, 1)}))
 	emptied := func(at batch.Offset, epoch batch.Epoch) []byte {
 		header := dataBatch(at, epoch, batch.Meta{ProducerID: 9, Transactional: true}, 1)[:61]
 		binary.BigEndian.PutUint32(header[8:], 61-12) // the length

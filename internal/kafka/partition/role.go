@@ -40,13 +40,13 @@ func (r *Role) InISR(id meta.NodeID) bool { return slices.Contains(r.ISR, id) }
 // LeadsSince reports whether this replica has led without interruption since epoch.
 func (r *Role) LeadsSince(epoch int32) bool { return r.Leading && r.leaderSince <= epoch }
 
-// Role is the current role.
+// Role returns the current role.
 func (p *Partition) Role() *Role { return p.role.Load() }
 
 // IsLeader reports whether this broker leads the partition.
 func (p *Partition) IsLeader() bool { return p.Role().Leading }
 
-// LeaderEpoch is the newest leader epoch known here.
+// LeaderEpoch returns the newest leader epoch that this replica knows.
 func (p *Partition) LeaderEpoch() int32 { return p.Role().LeaderEpoch }
 
 // UnderMinISR reports whether the ISR is too small for acks=all.
@@ -97,8 +97,8 @@ func (p *Partition) endRole(n *Notifications) {
 	p.failWaiters(kerr.NotLeaderOrFollower, n)
 }
 
-// lead starts or continues a leadership. The caller holds mu.
-func (p *Partition) lead(state *meta.Partition, n *Notifications) {
+// becomeLeader starts or continues a leadership. The caller holds mu.
+func (p *Partition) becomeLeader(state *meta.Partition, n *Notifications) {
 	old := p.Role()
 	if old.Leading && old.LeaderEpoch == state.LeaderEpoch {
 		p.leader.Update(time.Now(), state)
@@ -112,21 +112,21 @@ func (p *Partition) lead(state *meta.Partition, n *Notifications) {
 		r.leaderSince, r.inheritedEnd = old.leaderSince, old.inheritedEnd
 		leader.KeepBackoffs(p.leader)
 	}
-	p.failRoundWaiters(kerr.NotLeaderOrFollower, n)
+	p.failConfirmationWaiters(kerr.NotLeaderOrFollower, n)
 	p.leader = leader
 	p.uncommittedBytes = 0
 	p.SetDoubt(replica.NoDoubt)
 	if p.HW() < r.epochStart {
-		p.uncommittedBytes = anyBytes
+		p.uncommittedBytes = enoughForAnyFetch
 	}
 	p.Log().AssignEpoch(batch.Epoch(state.LeaderEpoch), r.epochStart)
 	p.role.Store(r)
 	p.consumers.WakeAll()
 	p.wakeFollowers()
-	p.reconcile(p.view(), n)
+	p.updateISRAndWatermarks(p.leaderView(), n)
 }
 
-// Remove ends the replica for good and fails the requests that wait on it. The caller deletes the log.
+// Remove stops the replica permanently and fails the requests that wait on it. The caller deletes the log.
 func (p *Partition) Remove() {
 	p.mu.Lock()
 	p.removed = true
@@ -146,13 +146,13 @@ func (p *Partition) FailWaiters() {
 // failWaiters completes all waits with an error and wakes all fetches. The caller holds mu.
 func (p *Partition) failWaiters(code kerr.Code, n *Notifications) {
 	for _, w := range p.commitWaiters {
-		n.complete(w.fn, code)
+		n.addCompletion(w.fn, code)
 	}
-	for _, w := range p.lowWaiters {
-		n.complete(w.fn, code)
+	for _, w := range p.lowWatermarkWaiters {
+		n.addCompletion(w.fn, code)
 	}
-	p.commitWaiters, p.lowWaiters = nil, nil
-	p.failRoundWaiters(code, n)
+	p.commitWaiters, p.lowWatermarkWaiters = nil, nil
+	p.failConfirmationWaiters(code, n)
 	p.consumers.WakeAll()
 	p.wakeFollowers()
 }

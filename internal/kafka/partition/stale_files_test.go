@@ -18,7 +18,7 @@ const (
 	firstTxnIndex = "/data/t-0/00000000000000000000.txnindex"
 )
 
-func start(t *testing.T, disk vfs.FS) process {
+func mustStart(t *testing.T, disk vfs.FS) process {
 	t.Helper()
 	p, err := startProcess(disk, io.Discard)
 	must(t, err)
@@ -33,13 +33,13 @@ func (p process) fetch(t *testing.T, batches ...batch.View) {
 	}
 }
 
-func (p process) cut(t *testing.T, o batch.Offset) {
+func (p process) truncateTo(t *testing.T, o batch.Offset) {
 	t.Helper()
 	must(t, p.asFollower(followedEpoch, func() error { return p.truncate(o, false) }))
 }
 
-// want compares all that the partition serves with what follows from the batches.
-func (p process) want(t *testing.T, batches ...batch.View) {
+// requireServes compares all that the partition serves with what the model derives from the batches.
+func (p process) requireServes(t *testing.T, batches ...batch.View) {
 	t.Helper()
 	must(t, (&logModel{batches: batches, committed: p.LEO()}).check(p.Partition))
 }
@@ -52,8 +52,8 @@ func txnBatch(at batch.Offset, epoch batch.Epoch, producer int64, sequence int32
 	return dataBatch(at, epoch, batch.Meta{ProducerID: producer, BaseSequence: sequence, Transactional: true}, 1)
 }
 
-// keepFile returns a function that puts a file back as it is now, which is what earlier releases left.
-func keepFile(t *testing.T, disk vfs.FS, name string) (restore func()) {
+// saveFile returns a function that restores a file's current content. Earlier releases left such stale files.
+func saveFile(t *testing.T, disk vfs.FS, name string) (restore func()) {
 	t.Helper()
 	b, err := vfs.ReadFile(disk, name)
 	must(t, err)
@@ -62,30 +62,30 @@ func keepFile(t *testing.T, disk vfs.FS, name string) (restore func()) {
 
 func TestTruncatedEpochDoesNotSurvive(t *testing.T) {
 	disk := vfs.NewMem()
-	p := start(t, disk)
+	p := mustStart(t, disk)
 	p.fetch(t, plainBatch(0, 1), plainBatch(1, 2))
 	must(t, p.dir.Checkpoint(1))
-	restore := keepFile(t, disk, epochFile)
-	p.cut(t, 1)
+	restore := saveFile(t, disk, epochFile)
+	p.truncateTo(t, 1)
 	log := []batch.View{plainBatch(0, 1), plainBatch(1, 1), plainBatch(2, 1), plainBatch(3, 3)}
 	p.fetch(t, log[1:]...)
 	if b, _ := vfs.ReadFile(disk, epochFile); string(b) != "0\n1\n1 0\n" {
 		t.Errorf("the file holds %q", b)
 	}
-	start(t, disk.Kill()).want(t, log...)
+	mustStart(t, disk.Kill()).requireServes(t, log...)
 	must(t, p.dir.Close(1))
 	restore()
-	start(t, disk).want(t, log...)
+	mustStart(t, disk).requireServes(t, log...)
 }
 
 func TestDamagedEpochOfABatchDoesNotSpoilTheOthers(t *testing.T) {
 	for _, damaged := range []batch.Epoch{0, 4, 1 << 19} {
 		disk := vfs.NewMem()
-		p := start(t, disk)
+		p := mustStart(t, disk)
 		p.fetch(t, plainBatch(0, 1), plainBatch(1, 1), plainBatch(2, 3), plainBatch(3, 4))
 		must(t, p.dir.Close(1))
 		overwrite(t, disk, len(plainBatch(0, 1)), plainBatch(1, damaged))
-		got, err := start(t, disk).Log().Epochs()
+		got, err := mustStart(t, disk).Log().Epochs()
 		want := []seglog.EpochEntry{{Epoch: 1, Start: 0}, {Epoch: 3, Start: 2}, {Epoch: 4, Start: 3}}
 		if !slices.Equal(got, want) {
 			t.Errorf("with epoch %d: %v, %v", damaged, got, err)
@@ -109,30 +109,30 @@ func TestStaleTransactionIndexIsRebuilt(t *testing.T) {
 	} {
 		t.Run(name, func(t *testing.T) {
 			disk := vfs.NewMem()
-			p := start(t, disk)
+			p := mustStart(t, disk)
 			p.fetch(t, txnBatch(0, 1, 7, 0), plainBatch(1, 1), plainBatch(2, 1), markerBatch(3, 1, 7, false))
-			restore := keepFile(t, disk, firstTxnIndex)
-			p.cut(t, 1)
+			restore := saveFile(t, disk, firstTxnIndex)
+			p.truncateTo(t, 1)
 			p.fetch(t, tail...)
 			must(t, p.dir.Close(1))
 			restore()
-			start(t, disk).want(t, append([]batch.View{txnBatch(0, 1, 7, 0)}, tail...)...)
+			mustStart(t, disk).requireServes(t, append([]batch.View{txnBatch(0, 1, 7, 0)}, tail...)...)
 		})
 	}
 }
 
 // killedAfterCommit returns a restarted process whose newest snapshot has a transaction open that has ended.
 func killedAfterCommit(t *testing.T, disk vfs.FS) process {
-	p := start(t, disk)
+	p := mustStart(t, disk)
 	p.fetch(t, txnBatch(0, 1, 7, 0))
 	p.SnapshotProducers()
 	p.fetch(t, markerBatch(1, 1, 7, true))
 	must(t, p.saveHighWatermark())
 	must(t, p.dir.Checkpoint(1))
-	return start(t, disk)
+	return mustStart(t, disk)
 }
 
-func wantStable(t *testing.T, p process, want batch.Offset) {
+func requireLastStable(t *testing.T, p process, want batch.Offset) {
 	t.Helper()
 	p.fetch(t, plainBatch(p.LEO(), 1))
 	if p.LSO() != want {
@@ -143,9 +143,9 @@ func wantStable(t *testing.T, p process, want batch.Offset) {
 func TestRetentionKeepsTheProducersOfWhatItDeletes(t *testing.T) {
 	disk := vfs.NewMem()
 	must(t, killedAfterCommit(t, disk).retainBytes(0))
-	p := start(t, disk.Crash(0))
-	p.want(t, txnBatch(0, 1, 7, 0), markerBatch(1, 1, 7, true))
-	wantStable(t, p, 3)
+	p := mustStart(t, disk.Crash(0))
+	p.requireServes(t, txnBatch(0, 1, 7, 0), markerBatch(1, 1, 7, true))
+	requireLastStable(t, p, 3)
 }
 
 func TestRetentionFreesAFullDisk(t *testing.T) {
@@ -155,13 +155,14 @@ func TestRetentionFreesAFullDisk(t *testing.T) {
 	faults.Fail(vfs.OpWrite, "", 1, vfs.Fault{Err: syscall.ENOSPC, Forever: true})
 	must(t, p.retainBytes(0))
 	faults.Clear()
-	if p = start(t, faults); p.Log().FirstSegmentBase() != 2 {
+	if p = mustStart(t, faults); p.Log().FirstSegmentBase() != 2 {
 		t.Error("nothing was deleted")
 	}
-	wantStable(t, p, 3)
+	requireLastStable(t, p, 3)
 }
 
-// An earlier release deleted the marker while the older snapshot stood, and copied that into later snapshots.
+// An earlier release deleted the marker but kept the older snapshot, and copied its open transaction into
+// later snapshots.
 func TestRevivedTransactionOfAnEarlierReleaseEnds(t *testing.T) {
 	disk := vfs.NewMem()
 	p := killedAfterCommit(t, disk)
@@ -173,27 +174,27 @@ func TestRevivedTransactionOfAnEarlierReleaseEnds(t *testing.T) {
 	must(t, p.Log().Append(1, plainBatch(2, 1)))
 	must(t, p.Log().PutProducers(3, stale))
 	must(t, p.dir.Close(1))
-	wantStable(t, start(t, disk), 4)
+	requireLastStable(t, mustStart(t, disk), 4)
 }
 
-func TestOpenTransactionOutlastsRetentionAndAPowerCut(t *testing.T) {
+func TestOpenTransactionOutlastsRetentionAndAPowerLoss(t *testing.T) {
 	disk := vfs.NewMem()
-	p := start(t, disk)
+	p := mustStart(t, disk)
 	p.fetch(t, txnBatch(0, 1, 7, 0))
 	must(t, p.retainBytes(0))
-	wantStable(t, start(t, disk.Crash(0)), 1)
+	requireLastStable(t, mustStart(t, disk.Crash(0)), 1)
 }
 
 func TestHighWatermarkOfADeletedTopicIsNotInherited(t *testing.T) {
 	disk := vfs.NewMem()
-	p := start(t, disk)
+	p := mustStart(t, disk)
 	p.fetch(t, plainBatch(0, 1))
 	must(t, p.saveHighWatermark())
 	must(t, p.Log().Delete())
 	log, err := p.dir.Open(p.LogSpec())
 	must(t, err)
 	must(t, log.Append(1, plainBatch(0, 1)))
-	if p = start(t, disk); p.HW() != 0 || p.LEO() != 1 {
+	if p = mustStart(t, disk); p.HW() != 0 || p.LEO() != 1 {
 		t.Errorf("%d of %d records count as committed", p.HW(), p.LEO())
 	}
 }
@@ -206,22 +207,22 @@ func TestRepairCorrectsTheTransactionIndexOverAnyCrash(t *testing.T) {
 	for _, extra := range []int{0, 9} { // The other replica's copy has the same size, or another.
 		for n, done := 0, false; !done; n++ {
 			disk := vfs.NewMem()
-			must(t, start(t, disk).Log().Append(1, log[0]))
+			must(t, mustStart(t, disk).Log().Append(1, log[0]))
 			garbage := make([]byte, len(log[1])+extra)
 			overwrite(t, disk, len(log[0]), slices.Concat(garbage, log[2], log[3]))
 			faults := vfs.NewFaults(disk)
-			p := start(t, faults)
+			p := mustStart(t, faults)
 			must(t, p.LoadProducers())
 			p.SnapshotProducers()
 			must(t, p.dir.Checkpoint(1))
 			faults.HaltAfter(n)
 			done = p.Repair(followedEpoch, p.Log().Holes()[0], log[1]) == nil
 			for seed := range uint64(4) {
-				p := start(t, disk.Crash(seed))
+				p := mustStart(t, disk.Crash(seed))
 				if holes := p.Log().Holes(); len(holes) > 0 {
 					must(t, p.Repair(followedEpoch, holes[0], log[1]))
 				}
-				p.want(t, log...)
+				p.requireServes(t, log...)
 			}
 		}
 	}
@@ -230,7 +231,7 @@ func TestRepairCorrectsTheTransactionIndexOverAnyCrash(t *testing.T) {
 // The leader's log was compacted before its topic got cleanup.policy=delete.
 func TestGapsAndSparseBatchesWithoutCompaction(t *testing.T) {
 	disk := vfs.NewMem()
-	p := start(t, disk)
+	p := mustStart(t, disk)
 	var log []batch.View
 	for at := batch.Offset(0); at < 200; at += 10 {
 		v, _ := batch.Build(nil, batch.Meta{ProducerID: -1}, []batch.Record{{}, {OffsetDelta: 4}})
@@ -238,17 +239,17 @@ func TestGapsAndSparseBatchesWithoutCompaction(t *testing.T) {
 		log = append(log, v)
 	}
 	p.fetch(t, log...)
-	p = start(t, disk.Crash(1))
-	p.want(t, log...)
+	p = mustStart(t, disk.Crash(1))
+	p.requireServes(t, log...)
 	must(t, p.dir.Close(1))
-	p = start(t, disk)
-	p.cut(t, 35)
-	p.want(t, log[:4]...)
+	p = mustStart(t, disk)
+	p.truncateTo(t, 35)
+	p.requireServes(t, log[:4]...)
 }
 
-func TestPowerCutLeavesNoGapInACompactedLog(t *testing.T) {
+func TestPowerLossLeavesNoGapInACompactedLog(t *testing.T) {
 	disk := vfs.NewMem()
-	p := start(t, disk)
+	p := mustStart(t, disk)
 	p.fetch(t, plainBatch(0, 1))
 	must(t, p.dir.Checkpoint(1))
 	for p.Log().Segments() < 2 {
@@ -269,15 +270,16 @@ func TestPowerCutLeavesNoGapInACompactedLog(t *testing.T) {
 }
 
 // A deleted marker and the batch after it end a segment, and are damaged. The other replica has compacted
-// that batch away, so the repair leaves a gap at the segment's end. The cleaner then asks for a snapshot there.
-func TestASnapshotAtTheEndOfADeletedGapReopensNothing(t *testing.T) {
+// that batch away, so the repair leaves a gap at the segment's end. The cleaner then asks for a snapshot
+// there.
+func TestASnapshotAtTheEndOfADeletedGapReopensNoTransaction(t *testing.T) {
 	disk := vfs.NewMem()
 	compacted := func(p process) process {
 		p.Config().Log.Compact = true
 		p.Log().SetConfig(p.Config().Log)
 		return p
 	}
-	p := compacted(start(t, disk))
+	p := compacted(mustStart(t, disk))
 	p.fetch(t, txnBatch(0, 1, 7, 0), markerBatch(1, 1, 7, true), plainBatch(2, 1))
 	must(t, p.Log().Roll(1))
 	p.fetch(t, plainBatch(3, 1))
@@ -290,7 +292,7 @@ func TestASnapshotAtTheEndOfADeletedGapReopensNothing(t *testing.T) {
 	must(t, p.Repair(followedEpoch, p.Log().Holes()[0], nil))
 	must(t, p.SecureProducers(3))
 	disk = disk.Kill()
-	p = compacted(start(t, disk))
+	p = compacted(mustStart(t, disk))
 	must(t, p.LoadProducers())
-	wantStable(t, p, 5)
+	requireLastStable(t, p, 5)
 }

@@ -23,7 +23,8 @@ type ParkedFetch struct {
 type Waiter struct {
 	Fetch *ParkedFetch
 	// Turn, if set, is shared by waiters that compete for the same records, as the members of a share group do.
-	// Credit wakes only the one that sets it. That one clears it and wakes the next if records are left.
+	// AddReadableBytes sets it and wakes one of them, and wakes no other while it is set. The woken fetch clears
+	// it, and wakes the next if records are left.
 	Turn *atomic.Bool
 
 	list  *Waiters
@@ -32,7 +33,7 @@ type Waiter struct {
 
 // Waiters is a list of parked fetches. The zero value is empty.
 type Waiters struct {
-	count   atomic.Int32 // lets an append skip the mutex when nobody waits
+	count   atomic.Int32 // lets an append skip the mutex if the list is empty
 	mu      sync.Mutex
 	entries []*Waiter
 }
@@ -45,7 +46,7 @@ func (p *Partition) Waiters(isolation Isolation) *Waiters {
 	return &p.consumers
 }
 
-// Len is the number of parked fetches.
+// Len returns the number of parked fetches.
 func (l *Waiters) Len() int { return int(l.count.Load()) }
 
 // Add parks w. The caller then checks its condition again, in case it became true in between.
@@ -71,8 +72,8 @@ func (w *Waiter) Leave() {
 	*w = Waiter{}
 }
 
-// Credit announces that more bytes can be read, and collects the fetches that now have enough.
-func (l *Waiters) Credit(bytes int, n *Notifications) {
+// AddReadableBytes announces that more bytes can be read, and collects the fetches that now have enough.
+func (l *Waiters) AddReadableBytes(bytes int, n *Notifications) {
 	if l.Len() == 0 {
 		return
 	}
@@ -80,15 +81,15 @@ func (l *Waiters) Credit(bytes int, n *Notifications) {
 	defer l.mu.Unlock()
 	for _, w := range l.entries {
 		if w.Fetch.Missing.Add(-int64(bytes)) <= 0 && (w.Turn == nil || w.Turn.CompareAndSwap(false, true)) {
-			n.resume(w.Fetch.Conn)
+			n.addFetch(w.Fetch.Conn)
 		}
 	}
 }
 
-// Wake is Credit that wakes the fetches on their own goroutines.
+// Wake is like AddReadableBytes, but wakes the fetches on their own goroutines.
 func (l *Waiters) Wake(bytes int) {
 	var n Notifications
-	l.Credit(bytes, &n)
+	l.AddReadableBytes(bytes, &n)
 	n.Wake()
 }
 
