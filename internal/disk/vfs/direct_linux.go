@@ -7,9 +7,9 @@ import (
 	"syscall"
 )
 
-// Direct is a flag of OpenFile: writes go past the page cache, which takes a third of their time where the
-// cache's pages are new to the machine. It is for whoever writes whole Blocks, at multiples of Block, from
-// memory that Aligned gave. Where the system has no such way, the usual one is taken.
+// Direct is a flag of OpenFile with which writes bypass the page cache. That takes a third of the time where
+// the cache would need pages that the machine has not used before. The caller should write whole blocks, at
+// block boundaries, from aligned buffers. If the file system does not support that, the page cache is used.
 const Direct = syscall.O_DIRECT
 
 // directFile is a file that was opened with Direct.
@@ -29,7 +29,7 @@ func openDirect(name string, flag int, perm fs.FileMode) (File, error) {
 
 func (f directFile) WriteAt(b []byte, at int64) (int, error) {
 	n, err := f.File.WriteAt(b, at)
-	if f.refused(err) {
+	if f.disableDirectIfRejected(err) {
 		return f.File.WriteAt(b, at)
 	}
 	return n, err
@@ -37,15 +37,15 @@ func (f directFile) WriteAt(b []byte, at int64) (int, error) {
 
 func (f directFile) writeSync(b []byte, at int64) error {
 	err := f.osFile.writeSync(b, at)
-	if f.refused(err) {
+	if f.disableDirectIfRejected(err) {
 		return f.osFile.writeSync(b, at)
 	}
 	return err
 }
 
-// refused says that a write failed for being direct, and that the next won't be: some file systems take only
-// larger blocks.
-func (f directFile) refused(err error) bool {
+// disableDirectIfRejected turns Direct off if err shows that the file system has rejected a direct write, and
+// reports whether it did. Some file systems accept only larger blocks.
+func (f directFile) disableDirectIfRejected(err error) bool {
 	if !errors.Is(err, syscall.EINVAL) {
 		return false
 	}

@@ -11,15 +11,15 @@ import (
 	"time"
 )
 
-// ErrHalted is what every operation gets after Faults.HaltAfter's: the machine is off.
+// ErrHalted is the error of every operation once a Faults has halted, which simulates a machine that is off.
 var ErrHalted = errors.New("halted")
 
-// Op is a kind of operation that a fault can hit.
+// Op is a kind of operation into which a fault can be injected.
 type Op string
 
 // The operations of FS and File.
 const (
-	OpAny      Op = "" // in a rule: whatever comes
+	OpAny      Op = "" // in a rule, matches every operation
 	OpOpen     Op = "open"
 	OpRename   Op = "rename"
 	OpRemove   Op = "remove"
@@ -33,97 +33,98 @@ const (
 	OpTruncate Op = "truncate"
 )
 
-// Fault is what befalls an operation.
+// Fault describes how an operation fails.
 type Fault struct {
-	Err     error // what it returns: syscall.EIO, syscall.ENOSPC, ...
-	Short   int   // bytes that a write writes all the same
-	Forever bool  // hits every later match too
-	// Until makes an operation of FS wait for its close, while others continue. Err may then be nil.
+	Err     error // the error to return, such as syscall.EIO or syscall.ENOSPC
+	Short   int   // the number of bytes that a write writes before it fails
+	Forever bool  // The fault also applies to every later operation that matches.
+	// Until blocks an operation of FS until the channel is closed, while others continue. Err may then be nil.
 	Until <-chan struct{}
 }
 
-// Faults is a file system with scripted faults over another one.
+// Faults wraps a file system and injects scripted faults. It counts the mutating operations, which are all
+// but OpRead, OpStat and OpReadDir.
 type Faults struct {
-	under FS
+	base FS
 
-	mu    sync.Mutex
-	count int
-	halt  int
-	rules []*faultRule
-	hits  []string
-	watch func(n int, op Op, name string)
-	until func(op Op, name string) bool
+	mu       sync.Mutex
+	count    int // the mutating operations so far
+	haltAt   int // the number of the first operation that fails with ErrHalted, or 0
+	rules    []*faultRule
+	hits     []string
+	watch    func(n int, op Op, name string)
+	haltWhen func(op Op, name string) bool
 }
 
 type faultRule struct {
-	op    Op
-	part  string
-	left  int
-	fault Fault
+	op        Op
+	namePart  string
+	remaining int
+	fault     Fault
 }
 
-// NewFaults puts a layer of faults, none yet, over fsys.
-func NewFaults(fsys FS) *Faults { return &Faults{under: fsys} }
+// NewFaults wraps fsys, initially without any faults.
+func NewFaults(fsys FS) *Faults { return &Faults{base: fsys} }
 
-// Fail lets the nth operation (1 is the next) of kind op on a name that contains part meet the fault.
+// Fail injects a fault into the nth operation of kind op on a name that contains part. nth is 1 for the next.
 func (f *Faults) Fail(op Op, part string, nth int, fault Fault) {
 	f.mu.Lock()
 	defer f.mu.Unlock()
-	f.rules = append(f.rules, &faultRule{op: op, part: part, left: nth, fault: fault})
+	f.rules = append(f.rules, &faultRule{op: op, namePart: part, remaining: nth, fault: fault})
 }
 
-// Clear forgets all faults.
+// Clear removes the rules of Fail, and ends a halt.
 func (f *Faults) Clear() {
 	f.mu.Lock()
 	defer f.mu.Unlock()
-	f.rules, f.halt = nil, 0
+	f.rules, f.haltAt = nil, 0
 }
 
-// HaltAfter lets n more changing operations happen and none after them.
+// HaltAfter lets n more mutating operations succeed, and halts the file system at the next one.
 func (f *Faults) HaltAfter(n int) {
 	f.mu.Lock()
 	defer f.mu.Unlock()
-	f.halt = f.count + n + 1
+	f.haltAt = f.count + n + 1
 }
 
-// HaltWhen asks fn before every operation that changes something. Once it returns true, that operation and
-// all later ones fail. fn must not call the methods of f.
+// HaltWhen calls fn before every mutating operation. Once fn returns true, that operation and all later ones
+// fail. fn must not call the methods of f.
 func (f *Faults) HaltWhen(fn func(op Op, name string) bool) {
 	f.mu.Lock()
 	defer f.mu.Unlock()
-	f.until = fn
+	f.haltWhen = fn
 }
 
-// ClearRules forgets the faults of Fail. A halted file system stays halted.
+// ClearRules removes the rules of Fail. A halted file system stays halted.
 func (f *Faults) ClearRules() {
 	f.mu.Lock()
 	defer f.mu.Unlock()
 	f.rules = nil
 }
 
-// Watch calls fn before every operation that changes something, with its number.
+// Watch calls fn before every mutating operation, with that operation's number.
 func (f *Faults) Watch(fn func(n int, op Op, name string)) {
 	f.mu.Lock()
 	defer f.mu.Unlock()
 	f.watch = fn
 }
 
-// Ops is the number of changing operations so far.
+// Ops returns the number of mutating operations so far.
 func (f *Faults) Ops() int {
 	f.mu.Lock()
 	defer f.mu.Unlock()
 	return f.count
 }
 
-// Hits are the operations that rules of Fail met, as "write /data/x".
+// Hits returns the operations into which a rule of Fail has injected a fault, in the form "write /data/x".
 func (f *Faults) Hits() []string {
 	f.mu.Lock()
 	defer f.mu.Unlock()
 	return slices.Clone(f.hits)
 }
 
-// hit counts an operation and says whether a fault meets it.
-func (f *Faults) hit(op Op, name string) *Fault {
+// nextFault counts an operation, and returns the fault to inject into it, or nil.
+func (f *Faults) nextFault(op Op, name string) *Fault {
 	f.mu.Lock()
 	defer f.mu.Unlock()
 	if op != OpRead && op != OpStat && op != OpReadDir {
@@ -131,19 +132,19 @@ func (f *Faults) hit(op Op, name string) *Fault {
 		if f.watch != nil {
 			f.watch(f.count, op, name)
 		}
-		if f.until != nil && f.halt == 0 && f.until(op, name) {
-			f.halt = f.count
+		if f.haltWhen != nil && f.haltAt == 0 && f.haltWhen(op, name) {
+			f.haltAt = f.count
 		}
 	}
-	if f.halt > 0 && f.count >= f.halt {
+	if f.haltAt > 0 && f.count >= f.haltAt {
 		return &Fault{Err: ErrHalted}
 	}
 	for _, r := range f.rules {
-		if r.op != OpAny && r.op != op || !strings.Contains(name, r.part) {
+		if r.op != OpAny && r.op != op || !strings.Contains(name, r.namePart) {
 			continue
 		}
-		r.left--
-		if r.left == 0 || r.left < 0 && r.fault.Forever {
+		r.remaining--
+		if r.remaining == 0 || r.remaining < 0 && r.fault.Forever {
 			f.hits = append(f.hits, string(op)+" "+name)
 			return &r.fault
 		}
@@ -151,23 +152,23 @@ func (f *Faults) hit(op Op, name string) *Fault {
 	return nil
 }
 
-func (f *Faults) check(op Op, name string) error {
-	ft := f.hit(op, name)
-	if ft != nil && ft.Until != nil {
-		<-ft.Until
+func (f *Faults) injectFault(op Op, name string) error {
+	fault := f.nextFault(op, name)
+	if fault != nil && fault.Until != nil {
+		<-fault.Until
 	}
-	if ft == nil || ft.Err == nil {
+	if fault == nil || fault.Err == nil {
 		return nil
 	}
-	return &fs.PathError{Op: string(op), Path: name, Err: ft.Err}
+	return &fs.PathError{Op: string(op), Path: name, Err: fault.Err}
 }
 
 // OpenFile implements FS.
 func (f *Faults) OpenFile(name string, flag int, perm fs.FileMode) (File, error) {
-	if err := f.check(OpOpen, name); err != nil {
+	if err := f.injectFault(OpOpen, name); err != nil {
 		return nil, err
 	}
-	u, err := f.under.OpenFile(name, flag, perm)
+	u, err := f.base.OpenFile(name, flag, perm)
 	if err != nil {
 		return nil, err
 	}
@@ -176,66 +177,66 @@ func (f *Faults) OpenFile(name string, flag int, perm fs.FileMode) (File, error)
 
 // Rename implements FS.
 func (f *Faults) Rename(from, to string) error {
-	return errorsOr(f.check(OpRename, from), func() error { return f.under.Rename(from, to) })
+	return runUnlessError(f.injectFault(OpRename, from), func() error { return f.base.Rename(from, to) })
 }
 
 // Remove implements FS.
 func (f *Faults) Remove(name string) error {
-	return errorsOr(f.check(OpRemove, name), func() error { return f.under.Remove(name) })
+	return runUnlessError(f.injectFault(OpRemove, name), func() error { return f.base.Remove(name) })
 }
 
 // RemoveAll implements FS.
 func (f *Faults) RemoveAll(name string) error {
-	return errorsOr(f.check(OpRemove, name), func() error { return f.under.RemoveAll(name) })
+	return runUnlessError(f.injectFault(OpRemove, name), func() error { return f.base.RemoveAll(name) })
 }
 
 // MkdirAll implements FS.
 func (f *Faults) MkdirAll(name string, perm fs.FileMode) error {
-	return errorsOr(f.check(OpMkdir, name), func() error { return f.under.MkdirAll(name, perm) })
+	return runUnlessError(f.injectFault(OpMkdir, name), func() error { return f.base.MkdirAll(name, perm) })
 }
 
 // ReadDir implements FS.
 func (f *Faults) ReadDir(name string) ([]fs.DirEntry, error) {
-	if err := f.check(OpReadDir, name); err != nil {
+	if err := f.injectFault(OpReadDir, name); err != nil {
 		return nil, err
 	}
-	return f.under.ReadDir(name)
+	return f.base.ReadDir(name)
 }
 
 // Stat implements FS.
 func (f *Faults) Stat(name string) (fs.FileInfo, error) {
-	if err := f.check(OpStat, name); err != nil {
+	if err := f.injectFault(OpStat, name); err != nil {
 		return nil, err
 	}
-	return f.under.Stat(name)
+	return f.base.Stat(name)
 }
 
 // Chmod implements FS.
-func (f *Faults) Chmod(name string, perm fs.FileMode) error { return f.under.Chmod(name, perm) }
+func (f *Faults) Chmod(name string, perm fs.FileMode) error { return f.base.Chmod(name, perm) }
 
 // Chtime implements FS.
-func (f *Faults) Chtime(name string, modified time.Time) error { return f.under.Chtime(name, modified) }
+func (f *Faults) Chtime(name string, modified time.Time) error { return f.base.Chtime(name, modified) }
 
 // SyncDir implements FS.
 func (f *Faults) SyncDir(name string) error {
-	return errorsOr(f.check(OpSyncDir, name), func() error { return f.under.SyncDir(name) })
+	return runUnlessError(f.injectFault(OpSyncDir, name), func() error { return f.base.SyncDir(name) })
 }
 
 // Lock implements FS.
 func (f *Faults) Lock(name string) (io.Closer, error) {
-	if err := f.check(OpOpen, name); err != nil {
+	if err := f.injectFault(OpOpen, name); err != nil {
 		return nil, err
 	}
-	return f.under.Lock(name)
+	return f.base.Lock(name)
 }
 
 // Boot implements FS.
-func (f *Faults) Boot() string { return f.under.Boot() }
+func (f *Faults) Boot() string { return f.base.Boot() }
 
 // Space implements FS.
-func (f *Faults) Space(name string) (total, usable int64) { return f.under.Space(name) }
+func (f *Faults) Space(name string) (total, usable int64) { return f.base.Space(name) }
 
-func errorsOr(err error, fn func() error) error {
+func runUnlessError(err error, fn func() error) error {
 	if err != nil {
 		return err
 	}
@@ -249,34 +250,34 @@ type faultyFile struct {
 }
 
 func (f *faultyFile) ReadAt(p []byte, at int64) (int, error) {
-	if err := f.f.check(OpRead, f.name); err != nil {
+	if err := f.f.injectFault(OpRead, f.name); err != nil {
 		return 0, err
 	}
 	return f.File.ReadAt(p, at)
 }
 
 func (f *faultyFile) WriteAt(p []byte, at int64) (int, error) {
-	ft := f.f.hit(OpWrite, f.name)
-	if ft == nil {
+	fault := f.f.nextFault(OpWrite, f.name)
+	if fault == nil {
 		return f.File.WriteAt(p, at)
 	}
 	n := 0
-	if ft.Short > 0 {
-		n, _ = f.File.WriteAt(p[:min(ft.Short, len(p))], at)
+	if fault.Short > 0 {
+		n, _ = f.File.WriteAt(p[:min(fault.Short, len(p))], at)
 	}
-	return n, &fs.PathError{Op: string(OpWrite), Path: f.name, Err: ft.Err}
+	return n, &fs.PathError{Op: string(OpWrite), Path: f.name, Err: fault.Err}
 }
 
 func (f *faultyFile) Sync() error {
-	return errorsOr(f.f.check(OpSync, f.name), f.File.Sync)
+	return runUnlessError(f.f.injectFault(OpSync, f.name), f.File.Sync)
 }
 
 func (f *faultyFile) Datasync() error {
-	return errorsOr(f.f.check(OpSync, f.name), f.File.Datasync)
+	return runUnlessError(f.f.injectFault(OpSync, f.name), f.File.Datasync)
 }
 
 func (f *faultyFile) Truncate(size int64) error {
-	return errorsOr(f.f.check(OpTruncate, f.name), func() error { return f.File.Truncate(size) })
+	return runUnlessError(f.f.injectFault(OpTruncate, f.name), func() error { return f.File.Truncate(size) })
 }
 
 func (f *faultyFile) OS() *os.File { return f.File.OS() }

@@ -15,8 +15,7 @@ import (
 	"github.com/kalda/kalda/internal/platform"
 )
 
-// Mem is a file system in memory that remembers what was synced: Crash makes the one that a power cut would
-// leave.
+// Mem is an in-memory file system that tracks what has been synced, so that it can simulate a power loss.
 type Mem struct {
 	mu    sync.Mutex
 	root  *node
@@ -26,58 +25,59 @@ type Mem struct {
 	limit Usage
 }
 
-// NewMem makes an empty memory file system with the directory "/".
+// NewMem returns an in-memory file system that has only the directory "/".
 func NewMem() *Mem {
 	return &Mem{root: newDir(), locks: map[string]bool{}, now: time.Now}
 }
 
-// node is a file or directory, once as programs see it and once as the disk has it, with the steps between.
+// node is a file or a directory. It holds the state that programs see, the state that has been synced, and
+// the unsynced changes that lead from the latter to the former.
 type node struct {
 	mode  fs.FileMode
 	mtime time.Time
 
-	names, diskNames map[string]*node // of a directory
-	edits            []edit
+	entries, syncedEntries map[string]*node // of a directory
+	unsyncedEdits          []dirEdit
 
-	data, disk []byte // of a file
-	writes     []write
+	data, syncedData []byte // of a file
+	unsyncedWrites   []fileWrite
 }
 
-// edit is one change of a directory: several names at once for a rename. A nil node removes.
-type edit map[string]*node
+// dirEdit is one atomic change of a directory. It has two names for a rename. A nil node removes its name.
+type dirEdit map[string]*node
 
-// write is one change of a file: bytes at a position, or a new size.
-type write struct {
+// fileWrite is one change of a file: bytes at a position, or a new size.
+type fileWrite struct {
 	at       int64
 	data     []byte
 	truncate bool
 }
 
 func newDir() *node {
-	return &node{mode: fs.ModeDir | 0o755, names: map[string]*node{}, diskNames: map[string]*node{}}
+	return &node{mode: fs.ModeDir | 0o755, entries: map[string]*node{}, syncedEntries: map[string]*node{}}
 }
 
-func (n *node) edit(e edit) {
-	applyEdit(n.names, e)
-	n.edits = append(n.edits, e)
+func (n *node) recordEdit(e dirEdit) {
+	applyEdit(n.entries, e)
+	n.unsyncedEdits = append(n.unsyncedEdits, e)
 }
 
-func applyEdit(names map[string]*node, e edit) {
+func applyEdit(entries map[string]*node, e dirEdit) {
 	for name, c := range e {
 		if c == nil {
-			delete(names, name)
+			delete(entries, name)
 		} else {
-			names[name] = c
+			entries[name] = c
 		}
 	}
 }
 
-func (n *node) change(w write) {
+func (n *node) recordWrite(w fileWrite) {
 	n.data = applyWrite(n.data, w)
-	n.writes = append(n.writes, w)
+	n.unsyncedWrites = append(n.unsyncedWrites, w)
 }
 
-func applyWrite(b []byte, w write) []byte {
+func applyWrite(b []byte, w fileWrite) []byte {
 	end := w.at + int64(len(w.data))
 	if grow := end - int64(len(b)); grow > 0 {
 		b = append(b, make([]byte, grow)...)
@@ -90,29 +90,30 @@ func applyWrite(b []byte, w write) []byte {
 }
 
 func (n *node) sync() {
-	for _, w := range n.writes {
-		n.disk = applyWrite(n.disk, w)
+	for _, w := range n.unsyncedWrites {
+		n.syncedData = applyWrite(n.syncedData, w)
 	}
-	n.writes = nil
+	n.unsyncedWrites = nil
 }
 
-func split(name string) []string {
+func splitPath(name string) []string {
 	return strings.FieldsFunc(filepath.Clean("/"+name), func(r rune) bool { return r == '/' })
 }
 
-// find walks to name; its parent comes too, nil above the root.
+// find returns the node with that name, its parent directory and its base name. Nodes that do not exist are
+// nil.
 func (m *Mem) find(name string) (n, parent *node, base string) {
 	n = m.root
-	for _, base = range split(name) {
-		if n == nil || n.names == nil {
+	for _, base = range splitPath(name) {
+		if n == nil || n.entries == nil {
 			return nil, nil, base
 		}
-		parent, n = n, n.names[base]
+		parent, n = n, n.entries[base]
 	}
 	return n, parent, base
 }
 
-func fail(op, name string, err error) error { return &fs.PathError{Op: op, Path: name, Err: err} }
+func pathError(op, name string, err error) error { return &fs.PathError{Op: op, Path: name, Err: err} }
 
 // OpenFile implements FS.
 func (m *Mem) OpenFile(name string, flag int, perm fs.FileMode) (File, error) {
@@ -121,19 +122,19 @@ func (m *Mem) OpenFile(name string, flag int, perm fs.FileMode) (File, error) {
 	n, parent, base := m.find(name)
 	switch {
 	case n == nil && parent == nil, n == nil && flag&os.O_CREATE == 0:
-		return nil, fail("open", name, fs.ErrNotExist)
+		return nil, pathError("open", name, fs.ErrNotExist)
 	case n == nil:
 		if err := m.checkInode("open", name); err != nil {
 			return nil, err
 		}
 		n = &node{mode: perm, mtime: m.now()}
-		parent.edit(edit{base: n})
+		parent.recordEdit(dirEdit{base: n})
 	case flag&os.O_EXCL != 0:
-		return nil, fail("open", name, fs.ErrExist)
-	case n.names != nil:
-		return nil, fail("open", name, fs.ErrInvalid)
+		return nil, pathError("open", name, fs.ErrExist)
+	case n.entries != nil:
+		return nil, pathError("open", name, fs.ErrInvalid)
 	case flag&os.O_TRUNC != 0:
-		n.change(write{truncate: true})
+		n.recordWrite(fileWrite{truncate: true})
 	}
 	return &memFile{m: m, n: n, name: name}, nil
 }
@@ -142,21 +143,21 @@ func (m *Mem) OpenFile(name string, flag int, perm fs.FileMode) (File, error) {
 func (m *Mem) Rename(from, to string) error {
 	m.mu.Lock()
 	defer m.mu.Unlock()
-	n, p, base := m.find(from)
-	old, q, target := m.find(to)
-	if n == nil || q == nil {
-		return fail("rename", from, fs.ErrNotExist)
+	n, fromDir, base := m.find(from)
+	replaced, toDir, target := m.find(to)
+	if n == nil || toDir == nil {
+		return pathError("rename", from, fs.ErrNotExist)
 	}
-	if old != nil && old.names != nil && len(old.names) > 0 {
-		return fail("rename", to, fs.ErrExist)
+	if replaced != nil && replaced.entries != nil && len(replaced.entries) > 0 {
+		return pathError("rename", to, fs.ErrExist)
 	}
 	switch {
-	case n == old:
-	case p == q:
-		p.edit(edit{base: nil, target: n})
+	case n == replaced:
+	case fromDir == toDir:
+		fromDir.recordEdit(dirEdit{base: nil, target: n})
 	default:
-		q.edit(edit{target: n})
-		p.edit(edit{base: nil})
+		toDir.recordEdit(dirEdit{target: n})
+		fromDir.recordEdit(dirEdit{base: nil})
 	}
 	return nil
 }
@@ -167,12 +168,12 @@ func (m *Mem) Remove(name string) error {
 	defer m.mu.Unlock()
 	n, p, base := m.find(name)
 	if n == nil || p == nil {
-		return fail("remove", name, fs.ErrNotExist)
+		return pathError("remove", name, fs.ErrNotExist)
 	}
-	if len(n.names) > 0 {
-		return fail("remove", name, fs.ErrExist)
+	if len(n.entries) > 0 {
+		return pathError("remove", name, fs.ErrExist)
 	}
-	p.edit(edit{base: nil})
+	p.recordEdit(dirEdit{base: nil})
 	return nil
 }
 
@@ -181,7 +182,7 @@ func (m *Mem) RemoveAll(name string) error {
 	m.mu.Lock()
 	defer m.mu.Unlock()
 	if n, p, base := m.find(name); n != nil && p != nil {
-		p.edit(edit{base: nil})
+		p.recordEdit(dirEdit{base: nil})
 	}
 	return nil
 }
@@ -191,18 +192,18 @@ func (m *Mem) MkdirAll(name string, _ fs.FileMode) error {
 	m.mu.Lock()
 	defer m.mu.Unlock()
 	n := m.root
-	for _, base := range split(name) {
-		c := n.names[base]
+	for _, base := range splitPath(name) {
+		c := n.entries[base]
 		if c == nil {
 			if err := m.checkInode("mkdir", name); err != nil {
 				return err
 			}
 			c = newDir()
 			c.mtime = m.now()
-			n.edit(edit{base: c})
+			n.recordEdit(dirEdit{base: c})
 		}
-		if c.names == nil {
-			return fail("mkdir", name, fs.ErrExist)
+		if c.entries == nil {
+			return pathError("mkdir", name, fs.ErrExist)
 		}
 		n = c
 	}
@@ -214,12 +215,12 @@ func (m *Mem) ReadDir(name string) ([]fs.DirEntry, error) {
 	m.mu.Lock()
 	defer m.mu.Unlock()
 	n, _, _ := m.find(name)
-	if n == nil || n.names == nil {
-		return nil, fail("readdir", name, fs.ErrNotExist)
+	if n == nil || n.entries == nil {
+		return nil, pathError("readdir", name, fs.ErrNotExist)
 	}
 	var out []fs.DirEntry
-	for _, base := range slices.Sorted(maps.Keys(n.names)) {
-		out = append(out, fs.FileInfoToDirEntry(n.names[base].info(base)))
+	for _, base := range slices.Sorted(maps.Keys(n.entries)) {
+		out = append(out, fs.FileInfoToDirEntry(n.entries[base].info(base)))
 	}
 	return out, nil
 }
@@ -230,7 +231,7 @@ func (m *Mem) Stat(name string) (fs.FileInfo, error) {
 	defer m.mu.Unlock()
 	n, _, base := m.find(name)
 	if n == nil {
-		return nil, fail("stat", name, fs.ErrNotExist)
+		return nil, pathError("stat", name, fs.ErrNotExist)
 	}
 	return n.info(base), nil
 }
@@ -241,7 +242,7 @@ func (m *Mem) Chmod(name string, perm fs.FileMode) error {
 	defer m.mu.Unlock()
 	n, _, _ := m.find(name)
 	if n == nil {
-		return fail("chmod", name, fs.ErrNotExist)
+		return pathError("chmod", name, fs.ErrNotExist)
 	}
 	n.mode = n.mode&fs.ModeDir | perm
 	return nil
@@ -253,7 +254,7 @@ func (m *Mem) Chtime(name string, modified time.Time) error {
 	defer m.mu.Unlock()
 	n, _, _ := m.find(name)
 	if n == nil {
-		return fail("chtimes", name, fs.ErrNotExist)
+		return pathError("chtimes", name, fs.ErrNotExist)
 	}
 	n.mtime = modified
 	return nil
@@ -264,10 +265,10 @@ func (m *Mem) SyncDir(name string) error {
 	m.mu.Lock()
 	defer m.mu.Unlock()
 	n, _, _ := m.find(name)
-	if n == nil || n.names == nil {
-		return fail("sync", name, fs.ErrNotExist)
+	if n == nil || n.entries == nil {
+		return pathError("sync", name, fs.ErrNotExist)
 	}
-	n.diskNames, n.edits = maps.Clone(n.names), nil
+	n.syncedEntries, n.unsyncedEdits = maps.Clone(n.entries), nil
 	return nil
 }
 
@@ -283,7 +284,7 @@ func (m *Mem) Lock(name string) (io.Closer, error) {
 	m.mu.Lock()
 	defer m.mu.Unlock()
 	if m.locks[name] {
-		return nil, fail("lock", name, ErrLocked)
+		return nil, pathError("lock", name, ErrLocked)
 	}
 	m.locks[name] = true
 	return memLock{File: f, m: m, name: name}, nil
@@ -312,7 +313,7 @@ func (f *memFile) ReadAt(p []byte, at int64) (int, error) {
 	f.m.mu.Lock()
 	defer f.m.mu.Unlock()
 	if at < 0 {
-		return 0, fail("read", f.name, fs.ErrInvalid)
+		return 0, pathError("read", f.name, fs.ErrInvalid)
 	}
 	if at >= int64(len(f.n.data)) {
 		return 0, io.EOF
@@ -327,13 +328,13 @@ func (f *memFile) ReadAt(p []byte, at int64) (int, error) {
 func (f *memFile) WriteAt(p []byte, at int64) (int, error) {
 	f.m.mu.Lock()
 	defer f.m.mu.Unlock()
-	n := f.m.fitting(f.n, at, len(p))
+	n := f.m.bytesThatFit(f.n, at, len(p))
 	if n > 0 || len(p) == 0 {
-		f.n.change(write{at: at, data: slices.Clone(p[:n])})
+		f.n.recordWrite(fileWrite{at: at, data: slices.Clone(p[:n])})
 		f.n.mtime = f.m.now()
 	}
 	if n < len(p) {
-		return 0, fail("write", f.name, platform.ErrNoSpace) // os.File does not count the part either.
+		return 0, pathError("write", f.name, platform.ErrNoSpace) // os.File does not count the part either.
 	}
 	return n, nil
 }
@@ -341,7 +342,7 @@ func (f *memFile) WriteAt(p []byte, at int64) (int, error) {
 func (f *memFile) Truncate(size int64) error {
 	f.m.mu.Lock()
 	defer f.m.mu.Unlock()
-	f.n.change(write{at: size, truncate: true})
+	f.n.recordWrite(fileWrite{at: size, truncate: true})
 	f.n.mtime = f.m.now()
 	return nil
 }
@@ -364,21 +365,21 @@ func (f *memFile) Stat() (fs.FileInfo, error) {
 func (f *memFile) OS() *os.File { return nil }
 func (f *memFile) Close() error { return nil }
 
-// info is a node's fs.FileInfo, as it was when asked.
-type info struct {
+// memFileInfo is a snapshot of a node that implements fs.FileInfo.
+type memFileInfo struct {
 	name  string
 	size  int64
 	mode  fs.FileMode
 	mtime time.Time
 }
 
-func (n *node) info(name string) info {
-	return info{name: name, size: int64(len(n.data)), mode: n.mode, mtime: n.mtime}
+func (n *node) info(name string) memFileInfo {
+	return memFileInfo{name: name, size: int64(len(n.data)), mode: n.mode, mtime: n.mtime}
 }
 
-func (i info) Name() string       { return i.name }
-func (i info) Size() int64        { return i.size }
-func (i info) Mode() fs.FileMode  { return i.mode }
-func (i info) ModTime() time.Time { return i.mtime }
-func (i info) IsDir() bool        { return i.mode.IsDir() }
-func (i info) Sys() any           { return nil }
+func (i memFileInfo) Name() string       { return i.name }
+func (i memFileInfo) Size() int64        { return i.size }
+func (i memFileInfo) Mode() fs.FileMode  { return i.mode }
+func (i memFileInfo) ModTime() time.Time { return i.mtime }
+func (i memFileInfo) IsDir() bool        { return i.mode.IsDir() }
+func (i memFileInfo) Sys() any           { return nil }

@@ -2,17 +2,17 @@ package vfs
 
 import "github.com/kalda/kalda/internal/platform"
 
-// Usage is an amount of a Mem. Files take whole blocks, and each file and directory takes an inode.
+// Usage is an amount of space in a Mem. Files take whole blocks, and each file and directory takes an inode.
 type Usage struct{ Bytes, Inodes int64 }
 
-// SetLimit makes operations that would exceed limit fail as on a full disk. A field of zero is no limit.
+// SetLimit makes operations that would exceed limit fail as on a full disk. A zero field means no limit.
 func (m *Mem) SetLimit(limit Usage) {
 	m.mu.Lock()
 	defer m.mu.Unlock()
 	m.limit = limit
 }
 
-// Usage returns what the files that have a name take.
+// Usage returns the space in use. Deleted files that are still open do not count.
 func (m *Mem) Usage() Usage {
 	m.mu.Lock()
 	defer m.mu.Unlock()
@@ -31,7 +31,7 @@ func (m *Mem) Space(string) (total, usable int64) {
 
 func (n *node) usage() Usage {
 	u := Usage{Bytes: wholeBlocks(int64(len(n.data))), Inodes: 1}
-	for _, child := range n.names {
+	for _, child := range n.entries {
 		c := child.usage()
 		u.Bytes, u.Inodes = u.Bytes+c.Bytes, u.Inodes+c.Inodes
 	}
@@ -43,13 +43,13 @@ func wholeBlocks(size int64) int64 { return (size + Block - 1) / Block * Block }
 // checkInode fails if no further file or directory can be created.
 func (m *Mem) checkInode(op, name string) error {
 	if m.limit.Inodes > 0 && m.root.usage().Inodes >= m.limit.Inodes {
-		return fail(op, name, platform.ErrNoSpace)
+		return pathError(op, name, platform.ErrNoSpace)
 	}
 	return nil
 }
 
-// fitting returns how many of size bytes can be written to a file at a position.
-func (m *Mem) fitting(n *node, at int64, size int) int {
+// bytesThatFit returns how many of size bytes can be written to a file at a position.
+func (m *Mem) bytesThatFit(n *node, at int64, size int) int {
 	if m.limit.Bytes == 0 {
 		return size
 	}

@@ -58,7 +58,7 @@ func IsLink(e fs.DirEntry) bool {
 // IsBrokenLink reports whether an entry from FS.ReadDir is a symbolic link whose target cannot be reached.
 func IsBrokenLink(e fs.DirEntry) bool { return e.Type()&fs.ModeSymlink != 0 }
 
-// Boot is Linux's boot id.
+// Boot returns Linux's boot id, and "" on other systems.
 func (osFS) Boot() string {
 	b, err := os.ReadFile("/proc/sys/kernel/random/boot_id")
 	if err != nil {

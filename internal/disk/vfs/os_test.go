@@ -12,7 +12,7 @@ import (
 	"time"
 )
 
-// However the bytes are got, ReadAt keeps the contract of io.ReaderAt.
+// ReadAt keeps the contract of io.ReaderAt.
 func TestReadAt(t *testing.T) {
 	name := filepath.Join(t.TempDir(), "f")
 	if err := WriteNew(OS(), name, []byte("0123456789"), false); err != nil {
@@ -42,7 +42,7 @@ func TestReadAt(t *testing.T) {
 		}
 	}
 	if _, err := f.ReadAt(make([]byte, 1), -1); err == nil {
-		t.Error("a negative offset is taken")
+		t.Error("a negative offset was accepted")
 	}
 	if err := f.Close(); err != nil {
 		t.Fatal(err)
@@ -52,7 +52,7 @@ func TestReadAt(t *testing.T) {
 	}
 }
 
-// A file that is opened with Direct takes whole blocks, and whatever the system refuses to write that way.
+// A file that is opened with Direct accepts aligned writes, and unaligned ones too.
 func TestDirect(t *testing.T) {
 	name := filepath.Join(t.TempDir(), "f")
 	f, err := OS().OpenFile(name, os.O_RDWR|os.O_CREATE|Direct, 0o644)
@@ -83,7 +83,8 @@ func TestDirect(t *testing.T) {
 	}
 }
 
-// However the bytes go, WriteAt keeps the contract of io.WriterAt: at rest and in haste, small and large.
+// WriteAt keeps the contract of io.WriterAt, for small and large writes, with and without pauses between
+// them.
 func TestWriteAt(t *testing.T) {
 	name := filepath.Join(t.TempDir(), "f")
 	f, err := OS().OpenFile(name, os.O_RDWR|os.O_CREATE, 0o644)
@@ -106,22 +107,22 @@ func TestWriteAt(t *testing.T) {
 		t.Errorf("%d bytes, want %d; %v", len(got), len(want), err)
 	}
 	if _, err := f.WriteAt([]byte("x"), -1); err == nil {
-		t.Error("a negative offset is taken")
+		t.Error("a negative offset was accepted")
 	}
 	if err := f.Close(); err != nil {
 		t.Fatal(err)
 	}
-	only, err := OS().OpenFile(name, os.O_RDONLY, 0)
+	readOnly, err := OS().OpenFile(name, os.O_RDONLY, 0)
 	if err != nil {
 		t.Fatal(err)
 	}
-	defer only.Close()
+	defer readOnly.Close()
 	for range 3 {
 		time.Sleep(time.Millisecond)
 		if _, err := f.WriteAt([]byte("x"), 0); !errors.Is(err, os.ErrClosed) {
 			t.Errorf("after Close: %v", err)
 		}
-		if n, err := only.WriteAt([]byte("x"), 0); n != 0 || !errors.Is(err, syscall.EBADF) {
+		if n, err := readOnly.WriteAt([]byte("x"), 0); n != 0 || !errors.Is(err, syscall.EBADF) {
 			t.Errorf("opened for reading: %d, %v", n, err)
 		}
 	}

@@ -11,7 +11,7 @@ import (
 	"golang.org/x/sys/unix"
 )
 
-// OS is the operating system's file system.
+// OS returns the operating system's file system.
 func OS() FS { return osFS{} }
 
 func openFile(name string, flag int, perm fs.FileMode) (*os.File, error) {
@@ -40,7 +40,7 @@ func lockFile(f *os.File) error {
 }
 
 // SkipHole returns the first offset from pos on that may hold data, or size if the rest of the file is a
-// hole.
+// sparse hole.
 func SkipHole(file File, pos, size int64) int64 {
 	if f := file.OS(); f != nil {
 		if next, err := f.Seek(pos, unix.SEEK_DATA); err == nil {

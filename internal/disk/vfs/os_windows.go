@@ -10,10 +10,10 @@ import (
 	"golang.org/x/sys/windows"
 )
 
-// system is shared, because a file that anyone in the process has open keeps its folder from being renamed.
+// system is shared by the whole process, because any open file keeps its folder from being renamed.
 var system = ReopenOnRename(osFS{})
 
-// OS is the operating system's file system.
+// OS returns the operating system's file system.
 func OS() FS { return system }
 
 // openFile goes through os.Root, whose files can be renamed and deleted while they are open, as on Unix.

@@ -15,8 +15,8 @@ func ReopenOnRename(fsys FS) FS { return &reopeningFS{FS: fsys} }
 
 type reopeningFS struct {
 	FS
-	naming sync.RWMutex // held exclusively while a name changes
-	files  sync.Map     // from each open *reopeningFile that still has a name, to that name
+	renameMu sync.RWMutex // held exclusively while a name changes
+	files    sync.Map     // from each open *reopeningFile that still has a name, to that name
 }
 
 type reopeningFile struct {
@@ -28,8 +28,8 @@ type reopeningFile struct {
 }
 
 func (r *reopeningFS) OpenFile(name string, flag int, perm fs.FileMode) (File, error) {
-	r.naming.RLock()
-	defer r.naming.RUnlock()
+	r.renameMu.RLock()
+	defer r.renameMu.RUnlock()
 	file, err := r.FS.OpenFile(name, flag, perm)
 	if err != nil {
 		return nil, err
@@ -39,8 +39,8 @@ func (r *reopeningFS) OpenFile(name string, flag int, perm fs.FileMode) (File, e
 	return f, nil
 }
 
-// openAt returns the open files at or below a path, each with the rest of its name.
-func (r *reopeningFS) openAt(path string) map[*reopeningFile]string {
+// openFilesUnder returns the open files at or below a path, each with the rest of its name.
+func (r *reopeningFS) openFilesUnder(path string) map[*reopeningFile]string {
 	found, path := map[*reopeningFile]string{}, filepath.Clean(path)
 	for f, name := range r.files.Range {
 		if rest, ok := strings.CutPrefix(name.(string), path); ok && (rest == "" || os.IsPathSeparator(rest[0])) {
@@ -50,17 +50,18 @@ func (r *reopeningFS) openAt(path string) map[*reopeningFile]string {
 	return found
 }
 
-// forget stops tracking files that have lost their name, so that they are never reopened as its next owner.
+// forget stops tracking the files at or below a path, so that a new file of the same name is never opened in
+// their place.
 func (r *reopeningFS) forget(path string) {
-	for f := range r.openAt(path) {
+	for f := range r.openFilesUnder(path) {
 		r.files.Delete(f)
 	}
 }
 
 func (r *reopeningFS) Rename(from, to string) error {
-	r.naming.Lock()
-	defer r.naming.Unlock()
-	moved := r.openAt(from)
+	r.renameMu.Lock()
+	defer r.renameMu.Unlock()
+	moved := r.openFilesUnder(from)
 	for f, rest := range moved {
 		if rest != "" {
 			f.mu.Lock()
@@ -68,13 +69,13 @@ func (r *reopeningFS) Rename(from, to string) error {
 			_ = f.file.Close() // Unsynced data stays in the system's cache, and the next Sync covers it.
 		}
 	}
-	at, err := from, r.FS.Rename(from, to)
+	current, err := from, r.FS.Rename(from, to)
 	if err == nil {
-		at = to
+		current = to
 		r.forget(to)
 	}
 	for f, rest := range moved {
-		name := filepath.Join(at, rest)
+		name := filepath.Join(current, rest)
 		if r.files.Store(f, name); rest == "" {
 			continue
 		}
@@ -90,15 +91,15 @@ func (r *reopeningFS) Remove(name string) error    { return r.remove(name, r.FS.
 func (r *reopeningFS) RemoveAll(name string) error { return r.remove(name, r.FS.RemoveAll) }
 
 func (r *reopeningFS) remove(name string, remove func(string) error) error {
-	r.naming.Lock()
-	defer r.naming.Unlock()
+	r.renameMu.Lock()
+	defer r.renameMu.Unlock()
 	r.forget(name)
 	return remove(name)
 }
 
 func (f *reopeningFile) Close() error {
-	f.fsys.naming.RLock()
-	defer f.fsys.naming.RUnlock()
+	f.fsys.renameMu.RLock()
+	defer f.fsys.renameMu.RUnlock()
 	f.fsys.files.Delete(f)
 	return f.file.Close()
 }
@@ -110,8 +111,8 @@ func (f *reopeningFile) Sync() error {
 		defer f.mu.RUnlock()
 		return f.file.Sync()
 	}
-	f.fsys.naming.RLock()
-	defer f.fsys.naming.RUnlock()
+	f.fsys.renameMu.RLock()
+	defer f.fsys.renameMu.RUnlock()
 	name, exists := f.fsys.files.Load(f)
 	if !exists {
 		return nil

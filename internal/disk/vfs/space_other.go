@@ -2,5 +2,5 @@
 
 package vfs
 
-// Space isn't known here.
+// Space returns -1, because the space of a file system is unknown on this platform.
 func Space(string) (total, usable int64) { return -1, -1 }

@@ -4,7 +4,8 @@ package vfs
 
 import "syscall"
 
-// Space is the size of the file system that holds path and what is left of it for us; -1 if unknown.
+// Space returns the size of the file system that holds path, and the bytes that this process can still use.
+// Both are -1 if they are unknown.
 func Space(path string) (total, usable int64) {
 	var s syscall.Statfs_t
 	if err := syscall.Statfs(path, &s); err != nil {

@@ -10,8 +10,8 @@ import (
 	"golang.org/x/sys/unix"
 )
 
-// Every file operation goes through the scheduler. A raw system call is cheaper, but one that waits for a
-// stalled disk blocks the next garbage collection, and with it the whole process.
+// Every file operation tells the Go scheduler that it may block. A raw system call is cheaper, but one that
+// waits for a stalled disk blocks the next garbage collection, and with it the whole process.
 
 func (f osFile) Datasync() error {
 	for {
@@ -21,7 +21,7 @@ func (f osFile) Datasync() error {
 	}
 }
 
-// writeSync is a write that returns when it is durable: one call instead of two.
+// writeSync writes b and waits until it is durable, with one system call instead of two.
 func (f osFile) writeSync(b []byte, at int64) error {
 	defer runtime.KeepAlive(f.File)
 	for len(b) > 0 {

@@ -7,7 +7,7 @@ import (
 	"io/fs"
 )
 
-// Direct is of Linux.
+// Direct has no effect on this platform. See direct_linux.go.
 const Direct = 0
 
 func openDirect(name string, flag int, perm fs.FileMode) (File, error) {

@@ -1,5 +1,6 @@
-// Package vfs is the one seam between durable things and the file system: the OS, a memory file system that
-// can crash, and scripted faults over either.
+// Package vfs is the file system interface through which all durable state is read and written. It has three
+// implementations: OS for the operating system, Mem for an in-memory file system that can simulate a power
+// loss, and Faults, which injects scripted errors into either.
 package vfs
 
 import (
@@ -16,10 +17,10 @@ import (
 	"github.com/kalda/kalda/internal/platform"
 )
 
-// ErrLocked says that another process holds a lock file.
+// ErrLocked means that another process holds a lock file.
 var ErrLocked = errors.New("locked by another process")
 
-// IsTransient reports whether err is a lack of space, descriptors or memory, and so no fault of the disk.
+// IsTransient reports whether err is a lack of space, file descriptors or memory, and so not a disk failure.
 func IsTransient(err error) bool {
 	var e syscall.Errno
 	if !errors.As(err, &e) {
@@ -37,9 +38,8 @@ func IsFull(err error) bool {
 	return errors.Is(err, platform.ErrNoSpace) || errors.Is(err, syscall.EDQUOT)
 }
 
-// FS is a file system. Names are slash-separated paths, absolute or relative to the process, as package os
-// takes them. What a file holds is durable after File.Sync; that it is there under its name, after SyncDir
-// of its directory.
+// FS is a file system. Names are absolute or relative paths, as in package os. A file's content is durable
+// after File.Sync. Its name is durable only after SyncDir of its directory.
 type FS interface {
 	OpenFile(name string, flag int, perm fs.FileMode) (File, error)
 	Rename(from, to string) error
@@ -51,30 +51,30 @@ type FS interface {
 	Chmod(name string, perm fs.FileMode) error
 	Chtime(name string, modified time.Time) error
 	SyncDir(name string) error
-	Lock(name string) (io.Closer, error) // creates the file; ErrLocked
+	Lock(name string) (io.Closer, error) // creates the file; fails with ErrLocked if it is locked
 
-	// Space is the size of the file system that holds name and its usable bytes, or -1 if they are unknown.
+	// Space returns the size and the usable bytes of the file system that holds name, or -1 if they are unknown.
 	Space(name string) (total, usable int64)
 
-	// Boot names the time since the machine last started: within it nothing that was written is lost, whatever
-	// becomes of processes. Empty: unknown.
+	// Boot returns an id that changes each time the machine starts, or "" if it is unknown. As long as the id is
+	// the same, no write has been lost, even if a process was killed.
 	Boot() string
 }
 
-// File is an open file. WriteAt and ReadAt at different places may run concurrently.
+// File is an open file. WriteAt and ReadAt may run concurrently on different ranges.
 type File interface {
 	io.ReaderAt
 	io.WriterAt
 	io.Closer
-	Sync() error     // content and metadata
-	Datasync() error // content and what is needed to read it back
+	Sync() error     // makes the content and all metadata durable
+	Datasync() error // makes the content durable, and the metadata that is needed to read it
 	Truncate(size int64) error
 	Stat() (fs.FileInfo, error)
-	OS() *os.File // for sendfile; nil if there is none behind it
+	OS() *os.File // for sendfile; nil if there is no underlying os.File
 }
 
-// WriteSync writes b and makes it durable, and nothing else that was written: WriteAt and Datasync at the
-// price of one, where the system has that.
+// WriteSync writes b and makes it durable, with one system call where that is possible. Earlier writes may
+// remain unsynced.
 func WriteSync(f File, b []byte, at int64) error {
 	if o, ok := f.(interface {
 		writeSync(b []byte, at int64) error
@@ -87,17 +87,17 @@ func WriteSync(f File, b []byte, at int64) error {
 	return f.Datasync()
 }
 
-// Block is what files are written in that are opened with Direct.
+// Block is the size and alignment, in bytes, of writes to a file that is opened with Direct.
 const Block = 4096
 
-// Aligned is memory that such a file can be written from.
+// Aligned returns a buffer whose address is aligned for writes to a file that is opened with Direct.
 func Aligned(size int) []byte {
 	b := make([]byte, size+Block)
 	skip := -address(b) % Block
 	return b[skip : int(skip)+size : int(skip)+size]
 }
 
-// IsAligned tells whether b is such memory.
+// IsAligned reports whether the address of b is aligned for such writes.
 func IsAligned(b []byte) bool { return address(b)%Block == 0 }
 
 func address(b []byte) uintptr { return uintptr(unsafe.Pointer(unsafe.SliceData(b))) }
@@ -138,7 +138,7 @@ func ReadFile(fsys FS, name string) ([]byte, error) {
 	return b[:n], err
 }
 
-// CopyFile copies a file from position start on into a new one, and syncs that.
+// CopyFile copies a file, from position start to its end, into a new file, and syncs the copy.
 func CopyFile(fsys FS, from, to string, start int64) error {
 	src, err := fsys.OpenFile(from, os.O_RDONLY, 0)
 	if err != nil {
@@ -153,8 +153,8 @@ func CopyFile(fsys FS, from, to string, start int64) error {
 	return errors.Join(err, dst.Sync(), dst.Close())
 }
 
-// WriteFile makes data the content of name: all of it or, after a crash, what was there before. It goes
-// through a file of the same name with .tmp, a sync, a rename, and a sync of the directory.
+// WriteFile replaces a file atomically, so a crash leaves either the old content or the new. It writes and
+// syncs name.tmp, renames that file, and syncs the directory.
 func WriteFile(fsys FS, name string, data []byte) error {
 	tmp := name + ".tmp"
 	if err := WriteNew(fsys, tmp, data, true); err != nil {
@@ -167,7 +167,8 @@ func WriteFile(fsys FS, name string, data []byte) error {
 	return fsys.SyncDir(filepath.Dir(name))
 }
 
-// WriteNew writes a file in place, replacing what there was, and syncs its content if asked to.
+// WriteNew creates or truncates a file and writes data to it. If sync is set, it syncs the content. Unlike
+// WriteFile, it is not atomic.
 func WriteNew(fsys FS, name string, data []byte, sync bool) error {
 	f, err := fsys.OpenFile(name, os.O_WRONLY|os.O_CREATE|os.O_TRUNC, 0o644)
 	if err != nil {

@@ -21,11 +21,11 @@ func TestOperations(t *testing.T) {
 		fs   FS
 		root string
 	}{"os": {OS(), t.TempDir()}, "mem": {mem, "/root"}, "faults": {NewFaults(OS()), t.TempDir()}} {
-		t.Run(name, func(t *testing.T) { operate(t, c.fs, c.root) })
+		t.Run(name, func(t *testing.T) { checkOperations(t, c.fs, c.root) })
 	}
 }
 
-func operate(t *testing.T, fsys FS, root string) {
+func checkOperations(t *testing.T, fsys FS, root string) {
 	ok := func(err error) {
 		t.Helper()
 		if err != nil {
@@ -63,16 +63,16 @@ func operate(t *testing.T, fsys FS, root string) {
 		t.Fatal(info, err)
 	}
 	for _, err := range []error{
-		fsys.Remove(p("a/b")), fsys.Rename(p("a/b"), p("q")), ignore(fsys.Stat(p("a/b"))),
-		ignore(fsys.ReadDir(p("nowhere"))), ignore(fsys.OpenFile(p("a/x"), os.O_RDONLY, 0)),
-		ignore(fsys.OpenFile(p("no/x"), os.O_CREATE|os.O_WRONLY, 0o644)),
+		fsys.Remove(p("a/b")), fsys.Rename(p("a/b"), p("q")), errorOf(fsys.Stat(p("a/b"))),
+		errorOf(fsys.ReadDir(p("nowhere"))), errorOf(fsys.OpenFile(p("a/x"), os.O_RDONLY, 0)),
+		errorOf(fsys.OpenFile(p("no/x"), os.O_CREATE|os.O_WRONLY, 0o644)),
 	} {
 		if !errors.Is(err, fs.ErrNotExist) {
 			t.Fatal(err)
 		}
 	}
 	if fsys.Remove(p("a")) == nil {
-		t.Fatal("removed a full directory")
+		t.Fatal("a non-empty directory was removed")
 	}
 	ok(fsys.SyncDir(p("a")))
 	ok(fsys.RemoveAll(p("a")))
@@ -85,10 +85,10 @@ func operate(t *testing.T, fsys FS, root string) {
 	ok(lock.Close())
 }
 
-func ignore[T any](_ T, err error) error { return err }
+func errorOf[T any](_ T, err error) error { return err }
 
-// What a crash leaves: all that was synced, in every seed; the rest by chance.
-func TestCrash(t *testing.T) {
+// What was synced survives a power loss with every seed. The seed decides what else survives.
+func TestPowerLoss(t *testing.T) {
 	m := NewMem()
 	_ = m.MkdirAll("/d", 0o755)
 	_ = m.SyncDir("/")
@@ -99,7 +99,7 @@ func TestCrash(t *testing.T) {
 	_, _ = f.WriteAt([]byte("durable"), 0)
 	_ = f.Sync()
 	if _, err := m.Crash(0).Stat("/d/f"); err == nil {
-		t.Fatal("a name that was never synced is there")
+		t.Fatal("a name that was never synced has survived")
 	}
 	_ = m.SyncDir("/d")
 	_, _ = f.WriteAt([]byte("-lost-or-torn"), 7)
@@ -110,7 +110,7 @@ func TestCrash(t *testing.T) {
 		b, err := ReadFile(c, "/d/f")
 		if err != nil {
 			if b, err = ReadFile(c, "/d/g"); err != nil {
-				t.Fatal("neither the old name nor the new one")
+				t.Fatal("neither the old name nor the new one has survived")
 			}
 			seen["renamed"] = true
 		}
@@ -120,7 +120,7 @@ func TestCrash(t *testing.T) {
 		seen[fmt.Sprint(len(b))] = true
 		again, err := ReadFile(m.Crash(seed), "/d/f")
 		if err == nil && !bytes.Equal(again, b) {
-			t.Fatal("the same seed, another outcome")
+			t.Fatal("the same seed gave different outcomes")
 		}
 	}
 	if !seen["renamed"] || !seen["7"] || !seen["20"] || len(seen) < 5 {
@@ -160,8 +160,8 @@ func TestFaults(t *testing.T) {
 	}
 	for _, err := range []error{
 		f.Remove("/d/x.log"), f.RemoveAll("/d"), f.Rename("/d", "/e"), f.MkdirAll("/e", 0),
-		f.SyncDir("/d"), x.Truncate(0), ignore(f.ReadDir("/d")), ignore(f.Stat("/d")), ignore(f.Lock("/d/l")),
-		ignore(f.OpenFile("/d/y", os.O_CREATE, 0)), ignore(x.ReadAt(make([]byte, 1), 0)),
+		f.SyncDir("/d"), x.Truncate(0), errorOf(f.ReadDir("/d")), errorOf(f.Stat("/d")), errorOf(f.Lock("/d/l")),
+		errorOf(f.OpenFile("/d/y", os.O_CREATE, 0)), errorOf(x.ReadAt(make([]byte, 1), 0)),
 	} {
 		if !errors.Is(err, ErrHalted) {
 			t.Fatal(err)

@@ -11,8 +11,8 @@ import (
 	"time"
 )
 
-// TestRefusals: what the operating system refuses, or answers in its own way, the others do too.
-func TestRefusals(t *testing.T) {
+// All implementations reject the operations that the operating system rejects, and agree on its edge cases.
+func TestInvalidOperationsFail(t *testing.T) {
 	mem := NewMem()
 	if err := mem.MkdirAll("/root", 0o755); err != nil {
 		t.Fatal(err)
@@ -21,28 +21,28 @@ func TestRefusals(t *testing.T) {
 		fs   FS
 		root string
 	}{"os": {OS(), t.TempDir()}, "mem": {mem, "/root"}, "faults": {NewFaults(OS()), t.TempDir()}} {
-		t.Run(name, func(t *testing.T) { refuse(t, c.fs, c.root) })
+		t.Run(name, func(t *testing.T) { checkInvalidOperations(t, c.fs, c.root) })
 	}
 }
 
-func refuse(t *testing.T, fsys FS, root string) {
+func checkInvalidOperations(t *testing.T, fsys FS, root string) {
 	p := func(s string) string { return filepath.Join(root, s) }
 	if err := errors.Join(fsys.MkdirAll(p("d/full"), 0o755), WriteNew(fsys, p("f"), []byte("hello"), false),
 		WriteNew(fsys, p("d/full/g"), nil, false), fsys.MkdirAll(p("other"), 0o755)); err != nil {
 		t.Fatal(err)
 	}
 	for name, err := range map[string]error{
-		"a new file where one is":     ignore(fsys.OpenFile(p("f"), os.O_WRONLY|os.O_CREATE|os.O_EXCL, 0o644)),
-		"writing to a directory":      ignore(fsys.OpenFile(p("d"), os.O_WRONLY, 0)),
-		"a directory in a file":       fsys.MkdirAll(p("f/d"), 0o755),
-		"a name in a file":            ignore(fsys.Stat(p("f/x"))),
-		"a directory over a full one": fsys.Rename(p("other"), p("d")),
-		"access of nothing":           fsys.Chmod(p("none"), 0o600),
-		"a time of nothing":           fsys.Chtime(p("none"), time.Now()),
-		"syncing no directory":        fsys.SyncDir(p("none")),
-		"a lock nowhere":              ignore(fsys.Lock(p("none/lock"))),
-		"a file nowhere":              WriteFile(fsys, p("none/f"), nil),
-		"reading nothing":             ignore(ReadFile(fsys, p("none"))),
+		"exclusive create of an existing file": errorOf(fsys.OpenFile(p("f"), os.O_WRONLY|os.O_CREATE|os.O_EXCL, 0o644)),
+		"open a directory for writing":         errorOf(fsys.OpenFile(p("d"), os.O_WRONLY, 0)),
+		"mkdir below a file":                   fsys.MkdirAll(p("f/d"), 0o755),
+		"stat below a file":                    errorOf(fsys.Stat(p("f/x"))),
+		"rename over a non-empty directory":    fsys.Rename(p("other"), p("d")),
+		"chmod of a missing file":              fsys.Chmod(p("none"), 0o600),
+		"chtime of a missing file":             fsys.Chtime(p("none"), time.Now()),
+		"sync of a missing directory":          fsys.SyncDir(p("none")),
+		"lock in a missing directory":          errorOf(fsys.Lock(p("none/lock"))),
+		"write in a missing directory":         WriteFile(fsys, p("none/f"), nil),
+		"read of a missing file":               errorOf(ReadFile(fsys, p("none"))),
 	} {
 		if err == nil {
 			t.Errorf("%s: not refused", name)
@@ -62,7 +62,7 @@ func refuse(t *testing.T, fsys FS, root string) {
 	defer f.Close()
 	b := make([]byte, 4)
 	if n, err := f.ReadAt(b, 3); n != 2 || !errors.Is(err, io.EOF) || string(b[:n]) != "lo" {
-		t.Errorf("over the end: %d %v %q", n, err, b)
+		t.Errorf("read across the end: %d %v %q", n, err, b)
 	}
 	if n, err := f.ReadAt(b, 5); n != 0 || !errors.Is(err, io.EOF) {
 		t.Errorf("at the end: %d %v", n, err)
@@ -71,7 +71,7 @@ func refuse(t *testing.T, fsys FS, root string) {
 		t.Errorf("before the start: %v", err)
 	}
 	if boot := fsys.Boot(); boot != fsys.Boot() {
-		t.Error("the machine starts again and again")
+		t.Error("the boot id changed between two calls")
 	}
 	lock, err := fsys.Lock(p("lock"))
 	if err != nil {
@@ -81,44 +81,44 @@ func refuse(t *testing.T, fsys FS, root string) {
 		t.Error(err)
 	}
 	if lock, err = fsys.Lock(p("lock")); err != nil {
-		t.Error("a lock stays when it was given back:", err)
+		t.Error("a released lock cannot be taken again:", err)
 	} else {
 		_ = lock.Close()
 	}
 }
 
-// TestBoot: a kill leaves the machine running, and all that was written; a power cut doesn't.
+// A kill keeps the boot id and everything that was written. A power loss changes the boot id.
 func TestBoot(t *testing.T) {
 	m := NewMem()
 	if err := WriteNew(m, "/f", []byte("unsynced"), false); err != nil {
 		t.Fatal(err)
 	}
 	if k := m.Kill(); k.Boot() != m.Boot() {
-		t.Error("a kill starts the machine again")
+		t.Error("a kill changed the boot id")
 	} else if b, err := ReadFile(k, "/f"); err != nil || string(b) != "unsynced" {
 		t.Errorf("after a kill: %q %v", b, err)
 	}
 	if m.Crash(1).Boot() == m.Boot() {
-		t.Error("nobody can tell a power cut")
+		t.Error("a power loss did not change the boot id")
 	}
 }
 
-// TestIsTransient tells what ends by itself from what is broken.
 func TestIsTransient(t *testing.T) {
 	wrap := func(err error) error { return &fs.PathError{Op: "write", Path: "f", Err: err} }
 	for _, err := range []error{syscall.ENOSPC, syscall.EDQUOT, syscall.EMFILE, syscall.ENFILE, syscall.ENOMEM} {
 		if !IsTransient(wrap(err)) {
-			t.Errorf("%v passes", err)
+			t.Errorf("%v does not count as transient", err)
 		}
 	}
 	for _, err := range []error{syscall.EIO, syscall.EROFS, fs.ErrNotExist, nil} {
 		if IsTransient(wrap(err)) {
-			t.Errorf("%v doesn't pass", err)
+			t.Errorf("%v counts as transient", err)
 		}
 	}
 }
 
-// TestWriteFile_Fails at each step: the old content stays, and the new one is there only when that was said.
+// If WriteFile fails before or at its rename, the old content stays. If it fails later, the new one is
+// complete.
 func TestWriteFile_Fails(t *testing.T) {
 	for _, op := range []Op{OpOpen, OpWrite, OpSync, OpRename, OpSyncDir} {
 		f := NewFaults(NewMem())
