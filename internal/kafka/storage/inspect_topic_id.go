@@ -55,7 +55,7 @@ func (in *Inspection) identifyFolder(f folder) {
 			"Restore the file, or move the folder out of the log directories if other replicas have its records.")
 	default:
 		in.markInDoubt(f.TopicPartition)
-		in.setAsideUnidentified(f, Warning, "It may belong to a deleted topic, so it is renamed to -stray.")
+		in.setAsideUnidentified(f, Warning, "The folder may be a deleted topic's, so it is renamed to -stray.")
 	}
 }
 
