@@ -33,7 +33,7 @@ func (r *TokenRules) HMAC(tokenID string) []byte {
 	return mac.Sum(nil)
 }
 
-// AcceptedHMACs returns a token's password and, if it differs, the one that release 5baad62 issued. That
+// AcceptedHMACs returns a token's password and, if it differs, the one that release 0.2.0 issued. That
 // release read a secret outside ASCII as UTF-8.
 func (r *TokenRules) AcceptedHMACs(tokenID string) [][]byte {
 	earlier := TokenRules{Secret: []byte(textfile.UTF8Reading(string(r.Secret)))}

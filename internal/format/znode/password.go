@@ -87,7 +87,7 @@ func (e PasswordEncoder) Encode(password string) (string, error) {
 // Decode decrypts a stored password with the algorithms that the value itself names.
 func (e PasswordEncoder) Decode(value string) (string, error) {
 	password, err := decodePassword(e.Secret, value)
-	// Release 5baad62 read the secrets in server.properties as UTF-8.
+	// Release 0.2.0 read the secrets in server.properties as UTF-8.
 	secrets := []string{e.Secret, textfile.UTF8Reading(e.Secret), e.OldSecret, textfile.UTF8Reading(e.OldSecret)}
 	for _, secret := range slices.Compact(secrets)[1:] {
 		if err != nil && secret != "" {

@@ -2,7 +2,7 @@ package authn
 
 // A secret outside ASCII in a properties file has two readings. Java decodes the file as Latin-1, so Apache's
 // nodes and clients agree on "grÃ¼n". Other clients, SCRAM credentials from a command line and the nodes of
-// release 5baad62 have "grün". Whoever knows one reading knows the other, so both are accepted and tried.
+// release 0.2.0 have "grün". Whoever knows one reading knows the other, so both are accepted and tried.
 
 import (
 	"context"
@@ -37,7 +37,7 @@ func (s settings) utf8Users(users sasl.Passwords) sasl.Passwords {
 	for name, password := range users {
 		others[name] = textfile.UTF8Reading(password)
 		if written := textfile.UTF8Reading(name); written != name && s.IsReadAsLatin1(setting.SASLJAASConfig) {
-			s.log.Warn("a user's name outside ASCII is read only as Latin-1, as in Apache Kafka. Release 5baad62 "+
+			s.log.Warn("a user's name outside ASCII is read only as Latin-1, as in Apache Kafka. Release 0.2.0 "+
 				`read it as UTF-8; to keep that meaning, write each such character as \uXXXX`,
 				"key", s.Spelling(setting.SASLJAASConfig), "written", written, "user", name)
 		}

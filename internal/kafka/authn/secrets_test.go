@@ -214,7 +214,7 @@ func TestADataPathIsNeverChangedSilently(t *testing.T) {
 	t.Chdir(t.TempDir())
 	kafka := readers(t)[0]
 	const path = "data ssl.key.password=a"
-	if messages, _ := kafka.load(t, "log.dirs="+path); !strings.Contains(messages, "The path holds a secret") {
+	if messages, _ := kafka.load(t, "log.dirs="+path); !strings.Contains(messages, "The path contains a secret") {
 		t.Errorf("a new directory: %s", messages)
 	}
 	if err := os.Mkdir(path, 0o700); err != nil {

@@ -70,7 +70,7 @@ func isZooKeeperConfig(file string) bool {
 // listsIneffectiveKeys recognizes the loader's warnings that list several keys without effect.
 func listsIneffectiveKeys(text string) bool {
 	return strings.HasPrefix(text, "not supported in this release, no effect: ") ||
-		strings.HasPrefix(text, "nothing to tune here, no effect")
+		strings.HasPrefix(text, "not applicable to Kalda, no effect")
 }
 
 func (x *examination) reportConfigError(err error) {
