@@ -12,6 +12,7 @@ import (
 	"testing"
 
 	"github.com/kalda/kalda/internal/security/certs/certtest"
+	"github.com/kalda/kalda/test/suite"
 )
 
 const (
@@ -22,7 +23,7 @@ const (
 func scrape(t testing.TB, servers []server) (texts []string) {
 	for _, s := range servers {
 		text, err := get(s.url + "/metrics")
-		check(t, err)
+		suite.Must(t, err)
 		texts = append(texts, text)
 	}
 	return texts
@@ -30,7 +31,7 @@ func scrape(t testing.TB, servers []server) (texts []string) {
 
 func findAll(t *testing.T, file, pattern string) (found []string) {
 	text, err := os.ReadFile(file)
-	check(t, err)
+	suite.Must(t, err)
 	for _, match := range regexp.MustCompile(pattern).FindAllStringSubmatch(string(text), -1) {
 		found = append(found, match[1])
 	}

@@ -13,6 +13,8 @@ import (
 	"time"
 
 	"github.com/twmb/franz-go/pkg/kgo"
+
+	"github.com/kalda/kalda/test/suite"
 )
 
 var benchTopics = flag.Int("topics", 100, "topics of the benchmark, each with 100 partitions and 10 groups")
@@ -32,7 +34,7 @@ func BenchmarkPages(b *testing.B) {
 				Topic: fmt.Sprint("topic-", i/100), Partition: int32(i % 100), Value: make([]byte, 100),
 			})
 		}
-		check(b, client.ProduceSync(b.Context(), records...).FirstErr())
+		suite.Must(b, client.ProduceSync(b.Context(), records...).FirstErr())
 	}
 	for i := range *benchTopics * 10 {
 		commit(b, client, fmt.Sprint("group-", i), fmt.Sprint("topic-", i/10), i%10*10, slices.Repeat([]int64{1}, 10)...)
@@ -52,7 +54,7 @@ func BenchmarkPages(b *testing.B) {
 	if n := strings.Count(strings.Join(scrape(b, nodes), ""), "\nkafka_consumergroup_lag_seconds{"); n != *benchTopics*100 {
 		b.Errorf("%d partitions have their lag in seconds", n)
 	}
-	check(b, nodes[2].Signal(syscall.SIGSTOP))
+	suite.Must(b, nodes[2].Signal(syscall.SIGSTOP))
 	measure(b, "overview-with-a-paused-broker", nodes[0].url, "Broker 3 is")
 	measure(b, "scrape-with-a-paused-broker", nodes[0].url+"/metrics", "kafka_log_log_size{")
 }
@@ -64,7 +66,7 @@ func measure(b *testing.B, name, url, want string) {
 			start := time.Now()
 			body, err := get(url)
 			slowest = max(slowest, time.Since(start))
-			if check(b, err); !strings.Contains(body, want) ||
+			if suite.Must(b, err); !strings.Contains(body, want) ||
 				!strings.Contains(name, "paused") && strings.Contains(body, `id="warnings"`) {
 				b.Fatalf("the answer is incomplete: %.2000s", body)
 			}
@@ -88,19 +90,16 @@ func BenchmarkUnusedConsole(b *testing.B) {
 func medianResidentKiB(b *testing.B, servers []server) float64 {
 	sizes := make([]float64, len(servers))
 	for i, s := range servers {
-		sizes[i] = statusKiB(b, s, "VmRSS")
+		sizes[i] = kibibytes(b, s.ResidentKiB)
 	}
 	slices.Sort(sizes)
 	return sizes[len(sizes)/2]
 }
 
-func statusKiB(b *testing.B, s server, field string) (kib float64) {
-	status, err := os.ReadFile(fmt.Sprintf("/proc/%d/status", s.Pid))
-	check(b, err)
-	_, rest, _ := strings.Cut(string(status), field+":")
-	_, err = fmt.Sscan(rest, &kib)
-	check(b, err)
-	return kib
+func kibibytes(b *testing.B, read func() (int64, error)) float64 {
+	kib, err := read()
+	suite.Must(b, err)
+	return float64(kib)
 }
 
 // BenchmarkSearch finds one record among a million of about 200 bytes, in the page cache. MB/s counts keys and
@@ -114,15 +113,15 @@ func BenchmarkSearch(b *testing.B) {
 			node := startKafka(b, 1)[0]
 			client := newClient(b, node, kgo.ProducerBatchCompression(codec.CompressionCodec))
 			b.SetBytes(fillMillion(b, client, 140, &kgo.Record{Value: []byte(`{"customer":"needle"}`)}))
-			check(b, os.WriteFile(fmt.Sprintf("/proc/%d/clear_refs", node.Pid), []byte("5"), 0)) // Resets VmHWM.
-			before := statusKiB(b, node, "VmRSS")
+			suite.Must(b, os.WriteFile(fmt.Sprintf("/proc/%d/clear_refs", node.Pid()), []byte("5"), 0)) // Resets VmHWM.
+			before := kibibytes(b, node.ResidentKiB)
 			for b.Loop() {
 				body, err := get(node.url + `/topics/events/search?value="customer":"needle"`)
-				if check(b, err); !strings.Contains(body, "1 record found, newest first. Read 1,000,000 ") {
+				if suite.Must(b, err); !strings.Contains(body, "1 record found, newest first. Read 1,000,000 ") {
 					b.Fatalf("the answer is incomplete: %s", body)
 				}
 			}
-			b.ReportMetric((statusKiB(b, node, "VmHWM")-before)/1024, "added-MiB")
+			b.ReportMetric((kibibytes(b, node.PeakResidentKiB)-before)/1024, "added-MiB")
 		})
 	}
 }

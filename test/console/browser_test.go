@@ -14,6 +14,8 @@ import (
 	"time"
 
 	"github.com/twmb/franz-go/pkg/kgo"
+
+	"github.com/kalda/kalda/test/suite"
 )
 
 var (
@@ -34,7 +36,7 @@ func fillOrders(t *testing.T, client *kgo.Client) (first time.Time) {
 			Key: fmt.Append(nil, "order-", i), Value: fmt.Appendf(nil, `{"id":%d,"total":%d.50}`, i, i*37%200),
 		})
 	}
-	check(t, client.ProduceSync(t.Context(), records...).FirstErr())
+	suite.Must(t, client.ProduceSync(t.Context(), records...).FirstErr())
 	commit(t, client, "billing", "orders", 0, 100, 113, 120)
 	return first
 }
@@ -88,10 +90,10 @@ func TestBrowser_Kafka(t *testing.T) {
 	browseMarkup(b, client)
 
 	b.open(nodes[0].url)
-	check(t, nodes[2].Signal(syscall.SIGSTOP))
+	suite.Must(t, nodes[2].Signal(syscall.SIGSTOP))
 	b.expect("#brokers", `1 up .* 2 up .* 3 (unreachable|down) `)
 	b.inspect("overview-paused")
-	check(t, nodes[2].Kill())
+	suite.Must(t, nodes[2].Kill())
 	b.emulate(1280, "dark")
 	b.expect("#health", `^Unhealthy .*Broker 3 is down\..* Controller 3 does not .* 16 partitions under-replicated`)
 	b.expect("#brokers", `1 up .* 2 up .* 3 down `)
@@ -132,7 +134,7 @@ func browseTopics(b *browser, first time.Time) {
 
 // compareLag checks the pages and the metrics against kafka-consumer-groups.
 func compareLag(b *browser, nodes []server) {
-	tool := []string{*kalda, "consumer-groups"}
+	tool := []string{nodes[0].Env.Kalda, "consumer-groups"}
 	if *groupsTool != "" {
 		tool = strings.Fields(*groupsTool)
 	}
@@ -161,7 +163,7 @@ func compareLag(b *browser, nodes []server) {
 func browseMarkup(b *browser, client *kgo.Client) {
 	text, literal := []byte(markup), regexp.QuoteMeta(markup)
 	createTopic(b.t, client, "odd", 1)
-	check(b.t, client.ProduceSync(b.t.Context(),
+	suite.Must(b.t, client.ProduceSync(b.t.Context(),
 		&kgo.Record{Topic: "odd", Key: text, Value: text, Headers: []kgo.RecordHeader{{Key: markup, Value: text}}},
 		&kgo.Record{Topic: "odd", Value: []byte("\x00\xff" + markup)},
 		&kgo.Record{Topic: "odd", Key: []byte("a\u202eb"), Value: []byte(strings.Repeat("x", 900<<10))},
@@ -191,7 +193,7 @@ func TestBrowser_ZooKeeper(t *testing.T) {
 	servers := startZooKeeper(t, 3)
 	name := strings.ReplaceAll(markup, "/", " ")
 	for _, path := range []string{"/app", "/app/locks", "/app/" + name} {
-		run(t, *kalda, "zkCli", "-server", servers[0].addr, "create", path, markup)
+		run(t, servers[0].Env.Kalda, "zkCli", "-server", servers[0].addr, "create", path, markup)
 	}
 	b := startBrowser(t)
 	for _, s := range servers {
@@ -211,10 +213,10 @@ func TestBrowser_ZooKeeper(t *testing.T) {
 	b.expect("#data", "^"+regexp.QuoteMeta(markup)+"$")
 	b.inspect("znode-markup")
 
-	check(t, servers[0].Kill())
+	suite.Must(t, servers[0].Kill())
 	b.click("Ensemble")
 	b.expect("#health", `^Unhealthy ZooKeeper server 1 is unreachable\.$`)
-	check(t, servers[1].Kill())
+	suite.Must(t, servers[1].Kill())
 	b.expect("#health", `not part of a quorum`)
 	b.inspect("ensemble-killed")
 }

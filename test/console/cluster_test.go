@@ -3,15 +3,13 @@
 package console
 
 import (
-	"flag"
 	"fmt"
 	"io"
 	"net/http"
 	"os"
 	"os/exec"
-	"path/filepath"
+	"slices"
 	"strings"
-	"syscall"
 	"testing"
 	"time"
 
@@ -19,31 +17,21 @@ import (
 	"github.com/twmb/franz-go/pkg/kgo"
 
 	"github.com/kalda/kalda/internal/transport/porttest"
+	"github.com/kalda/kalda/test/launch"
+	"github.com/kalda/kalda/test/suite"
+	"github.com/kalda/kalda/test/zookeeper"
 )
 
-var kalda = flag.String("kalda", "../../bin/kalda", "the binary to test")
-
-const patience = 2 * time.Minute
-
-func check(t testing.TB, err error) {
-	t.Helper()
-	if err != nil {
-		t.Fatal(err)
-	}
-}
+const waitLimit = 2 * time.Minute
 
 func eventually(t testing.TB, try func() error) {
 	t.Helper()
-	eventuallyWithin(t, patience, try)
+	eventuallyWithin(t, waitLimit, try)
 }
 
 func eventuallyWithin(t testing.TB, limit time.Duration, try func() error) {
 	t.Helper()
-	err := try()
-	for deadline := time.Now().Add(limit); err != nil && time.Now().Before(deadline); err = try() {
-		time.Sleep(200 * time.Millisecond)
-	}
-	check(t, err)
+	suite.Must(t, launch.Poll(suite.Context(), limit, 200*time.Millisecond, try))
 }
 
 func run(t testing.TB, command ...string) string {
@@ -56,28 +44,13 @@ func run(t testing.TB, command ...string) string {
 }
 
 // spawn starts a process that is killed, with its children, when the test ends.
-func spawn(t testing.TB, command ...string) *os.Process {
+func spawn(t testing.TB, command ...string) {
 	t.Helper()
-	log, err := os.Create(filepath.Join(t.TempDir(), "log"))
-	check(t, err)
-	cmd := exec.Command(command[0], command[1:]...)
-	cmd.Stdout, cmd.Stderr, cmd.SysProcAttr = log, log, &syscall.SysProcAttr{Setpgid: true}
-	check(t, cmd.Start())
-	t.Cleanup(func() {
-		syscall.Kill(-cmd.Process.Pid, syscall.SIGKILL)
-		cmd.Wait()
-		log.Close()
-		if text, _ := os.ReadFile(log.Name()); t.Failed() {
-			t.Logf("%v:\n%s", command, text[max(0, len(text)-1000):])
-		}
-	})
-	return cmd.Process
+	suite.Must(t, suite.New(t).NewProcess(command[0]).Spawn(nil, command...))
 }
 
-func portOf(addr string) string { return strings.TrimPrefix(addr, "127.0.0.1:") }
-
 func get(url string) (string, error) {
-	resp, err := (&http.Client{Timeout: patience}).Get(url)
+	resp, err := (&http.Client{Timeout: waitLimit}).Get(url)
 	if err != nil {
 		return "", err
 	}
@@ -90,7 +63,7 @@ func get(url string) (string, error) {
 }
 
 type server struct {
-	*os.Process
+	*launch.Process
 	addr, url string
 	file      string // a Kafka node's configuration
 }
@@ -103,46 +76,36 @@ func awaitReady(t testing.TB, servers []server) {
 }
 
 func writeLines(t testing.TB, path string, lines ...string) string {
-	check(t, os.WriteFile(path, []byte(strings.Join(lines, "\n")), 0o600))
+	suite.Must(t, os.WriteFile(path, []byte(strings.Join(lines, "\n")), 0o600))
 	return path
 }
 
 // startKafka starts nodes 1 to n, with both roles.
-func startKafka(t testing.TB, n int, settings ...string) []server {
-	servers, voters := make([]server, n), make([]string, n)
-	for i := range n {
-		servers[i].addr = porttest.Addr(t)
+func startKafka(t testing.TB, n int, settings ...string) (servers []server) {
+	e, nodes := suite.New(t), make([]*launch.Kafka, n)
+	for i := range nodes {
+		nodes[i] = e.NewKafka(fmt.Sprint("node", i+1), launch.Kalda, i+1)
 	}
-	for i := range n {
-		voters[i] = fmt.Sprintf("%d@%s", i+1, porttest.Addr(t))
-	}
-	for i := range servers {
-		s, dir, web := &servers[i], t.TempDir(), porttest.Addr(t)
-		id, controller, _ := strings.Cut(voters[i], "@")
-		file := writeLines(t, dir+"/server.properties", "process.roles=broker,controller", "node.id="+id,
-			"listeners=PLAINTEXT://"+s.addr+",CONTROLLER://"+controller, "controller.listener.names=CONTROLLER",
-			"controller.quorum.voters="+strings.Join(voters, ","), "log.dirs="+dir+"/data",
-			"group.initial.rebalance.delay.ms=0", "kalda.http.listener="+web, "kalda.console.contents=loopback",
-			strings.Join(settings, "\n"))
-		run(t, *kalda, "storage", "format", "-t", "MkU3OEVBNTcwNTJENDM2Qg", "-c", file)
-		s.Process, s.url, s.file = spawn(t, *kalda, "server", file), "http://"+web, file
+	for _, k := range nodes {
+		text := launch.StaticQuorum(nodes...) + "group.initial.rebalance.delay.ms=0\n" + consoleSettings(k.HTTPAddress())
+		suite.Must(t, k.ConfigureKRaft(text+strings.Join(settings, "\n")), k.Format(), k.Launch())
+		servers = append(servers, server{k.Process, k.Address(), "http://" + k.HTTPAddress(), k.ConfigFile})
 	}
 	awaitReady(t, servers)
 	return servers
 }
 
-func startZooKeeper(t testing.TB, n int) []server {
-	servers, members := make([]server, n), ""
-	for i := range n {
-		servers[i].addr = porttest.Addr(t)
-		members += fmt.Sprintf("server.%d=%s:%s;%s\n", i+1, porttest.Addr(t), portOf(porttest.Addr(t)), servers[i].addr)
-	}
-	for i := range servers {
-		dir, web := t.TempDir(), porttest.Addr(t)
-		writeLines(t, dir+"/myid", fmt.Sprint(i+1))
-		file := writeLines(t, dir+"/zoo.cfg", "dataDir="+dir, "tickTime=2000", "initLimit=10", "syncLimit=5",
-			"admin.enableServer=false", "kalda.http.listener="+web, "kalda.console.contents=loopback", members)
-		servers[i].Process, servers[i].url = spawn(t, *kalda, "zookeeper", file), "http://"+web
+func consoleSettings(address string) string {
+	return "kalda.http.listener=" + address + "\nkalda.console.contents=loopback\n"
+}
+
+func startZooKeeper(t testing.TB, n int) (servers []server) {
+	e := zookeeper.NewEnsemble(t, slices.Repeat([]string{launch.Kalda}, n)...)
+	for _, z := range e {
+		web := porttest.Addr(t)
+		z.ConfigureMember(e, "4lw.commands.whitelist=srvr", consoleSettings(web)) // The console must not need more words.
+		z.Boot()
+		servers = append(servers, server{Process: z.Process, addr: z.Address(), url: "http://" + web})
 	}
 	awaitReady(t, servers)
 	return servers
@@ -151,7 +114,7 @@ func startZooKeeper(t testing.TB, n int) []server {
 func newClient(t testing.TB, s server, options ...kgo.Opt) *kgo.Client {
 	client, err := kgo.NewClient(append(options, kgo.SeedBrokers(s.addr), kgo.UnknownTopicRetries(-1),
 		kgo.MetadataMinAge(100*time.Millisecond), kgo.RecordPartitioner(kgo.ManualPartitioner()))...)
-	check(t, err)
+	suite.Must(t, err)
 	t.Cleanup(client.Close)
 	return client
 }
@@ -159,7 +122,7 @@ func newClient(t testing.TB, s server, options ...kgo.Opt) *kgo.Client {
 func createTopic(t testing.TB, client *kgo.Client, name string, partitions int32) {
 	settings := map[string]*string{"min.insync.replicas": new("2")}
 	_, err := kadm.NewClient(client).CreateTopic(t.Context(), partitions, 3, settings, name)
-	check(t, err)
+	suite.Must(t, err)
 }
 
 // commit stores a group's offsets for consecutive partitions.

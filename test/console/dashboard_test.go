@@ -16,12 +16,13 @@ import (
 	"time"
 
 	"github.com/kalda/kalda/internal/transport/porttest"
+	"github.com/kalda/kalda/test/suite"
 )
 
 const (
 	dashboardFile = "../../packaging/grafana/kalda.json"
 	// Prometheus takes five seconds to find its targets, and a rate needs two scrapes.
-	dashboardPatience = 40 * time.Second
+	dashboardWaitLimit = 40 * time.Second
 )
 
 // dashboard is the part of Grafana's model that holds queries.
@@ -43,8 +44,8 @@ type panel struct {
 
 func loadDashboard(t *testing.T) (d dashboard) {
 	text, err := os.ReadFile(dashboardFile)
-	check(t, err)
-	check(t, json.Unmarshal(text, &d))
+	suite.Must(t, err)
+	suite.Must(t, json.Unmarshal(text, &d))
 	for _, row := range d.Panels {
 		d.Panels = append(d.Panels, row.Panels...)
 	}
@@ -171,7 +172,7 @@ func TestDashboard_EveryQueryHasData(t *testing.T) {
 		{"job": "in-totals", "ensemble": "zookeeper"},
 		{"job": "default", "ensemble": "zookeeper", "topic": "page-views", "group": oddGroup},
 	} {
-		eventuallyWithin(t, dashboardPatience, func() error { return p.run(d, choices) })
+		eventuallyWithin(t, dashboardWaitLimit, func() error { return p.run(d, choices) })
 	}
 	// The checks themselves must be able to fail.
 	for _, query := range []string{"kalda_no_such_series", "sum(", "0 / (0 * kalda_ready)"} {

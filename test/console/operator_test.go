@@ -14,13 +14,15 @@ import (
 
 	"github.com/twmb/franz-go/pkg/kadm"
 	"github.com/twmb/franz-go/pkg/kgo"
+
+	"github.com/kalda/kalda/test/suite"
 )
 
 // startProxy serves a console below a sub-path, and fails the test for a request outside it.
 func startProxy(t *testing.T, s server) string {
 	const prefix = "/tools/kafka"
 	target, err := url.Parse(s.url)
-	check(t, err)
+	suite.Must(t, err)
 	mux := http.NewServeMux()
 	mux.Handle(prefix+"/", http.StripPrefix(prefix, httputil.NewSingleHostReverseProxy(target)))
 	mux.HandleFunc("/", func(_ http.ResponseWriter, r *http.Request) { t.Errorf("the browser asked for %s", r.URL) })
@@ -35,13 +37,13 @@ func startSlowMove(t *testing.T, client *kgo.Client) {
 	admin := kadm.NewClient(client)
 	throttled := map[string]*string{"follower.replication.throttled.replicas": new("*")}
 	_, err := admin.CreateTopic(t.Context(), 1, 1, throttled, "archive")
-	check(t, err)
+	suite.Must(t, err)
 	moveTo := func(broker int32) {
 		var move kadm.AlterPartitionAssignmentsReq
 		move.Assign("archive", 0, []int32{broker})
 		results, err := admin.AlterPartitionAssignments(t.Context(), move)
-		check(t, err)
-		check(t, results.Error())
+		suite.Must(t, err)
+		suite.Must(t, results.Error())
 	}
 	moveTo(1)
 	eventually(t, func() error {
@@ -52,11 +54,11 @@ func startSlowMove(t *testing.T, client *kgo.Client) {
 		return err
 	})
 	for range 300 {
-		check(t, client.ProduceSync(t.Context(), &kgo.Record{Topic: "archive", Value: make([]byte, 10_000)}).FirstErr())
+		suite.Must(t, client.ProduceSync(t.Context(), &kgo.Record{Topic: "archive", Value: make([]byte, 10_000)}).FirstErr())
 	}
 	rate := []kadm.AlterConfig{{Name: "follower.replication.throttled.rate", Value: new("1")}}
 	_, err = admin.AlterBrokerConfigs(t.Context(), rate, 2)
-	check(t, err)
+	suite.Must(t, err)
 	moveTo(2)
 }
 
@@ -70,7 +72,7 @@ func TestBrowser_Operator(t *testing.T) {
 	startSlowMove(t, client)
 	_, err := kadm.NewClient(client).CreateACLs(t.Context(), kadm.NewACLs().Allow("User:"+markup).Deny("User:eve").
 		Topics("ord").ResourcePatternType(kadm.ACLPatternPrefixed).Operations(kadm.OpRead))
-	check(t, err)
+	suite.Must(t, err)
 	b, root := startBrowser(t), startProxy(t, nodes[0])
 	b.setTimeZone("Asia/Kolkata")
 	look := func(name, selector, pattern string) {
@@ -111,6 +113,6 @@ func TestBrowser_Operator(t *testing.T) {
 	b.expect("#records tbody", `^\d 17 `)
 	b.click("Live tail")
 	record := &kgo.Record{Topic: "orders", Timestamp: first.Add(33 * time.Minute), Value: []byte("new")}
-	check(t, client.ProduceSync(t.Context(), record).FirstErr())
+	suite.Must(t, client.ProduceSync(t.Context(), record).FirstErr())
 	b.await("#records tbody", `^0 120 `+at)
 }

@@ -13,13 +13,15 @@ import (
 
 	"github.com/twmb/franz-go/pkg/kadm"
 	"github.com/twmb/franz-go/pkg/kgo"
+
+	"github.com/kalda/kalda/test/suite"
 )
 
 // fillMillion writes a million records to the four partitions of topic "events", and returns the size of
 // their keys and values. The needle is at offset 30,864 of partition 1.
 func fillMillion(t testing.TB, client *kgo.Client, padding int, needle *kgo.Record) (size int64) {
 	_, err := kadm.NewClient(client).CreateTopic(t.Context(), 4, 1, nil, "events")
-	check(t, err)
+	suite.Must(t, err)
 	random, note := rand.New(rand.NewPCG(1, 2)), strings.Repeat("lorem ipsum ", padding)[:padding]
 	results := kgo.AbortingFirstErrPromise(client)
 	for i := range 1_000_000 {
@@ -33,7 +35,7 @@ func fillMillion(t testing.TB, client *kgo.Client, padding int, needle *kgo.Reco
 		r.Topic, r.Partition, size = "events", int32(i%4), size+int64(len(r.Key)+len(r.Value))
 		client.Produce(t.Context(), r, results.Promise())
 	}
-	check(t, results.Err())
+	suite.Must(t, results.Err())
 	return size
 }
 
@@ -65,7 +67,7 @@ func TestBrowser_Search(t *testing.T) {
 		Key, Value        string
 		Headers           []struct{ Key, Value string }
 	}
-	check(t, json.Unmarshal(file, &got)) // It refuses a second line.
+	suite.Must(t, json.Unmarshal(file, &got)) // It refuses a second line.
 	if want := fmt.Sprintf("{1 30864 %s %s [{%[1]s %[1]s}]}", markup, value); fmt.Sprint(got) != want || bytes.ContainsAny(file, "<>") {
 		t.Errorf("downloaded %s", file)
 	}
@@ -80,12 +82,12 @@ func TestBrowser_Search(t *testing.T) {
 	rows := "$"
 	for i := range int32(2) {
 		record := &kgo.Record{Topic: "events", Partition: i, Key: fmt.Append(nil, "live-", i), Value: text}
-		check(t, client.ProduceSync(t.Context(), record).FirstErr())
+		suite.Must(t, client.ProduceSync(t.Context(), record).FirstErr())
 		rows = fmt.Sprintf(`%d 250,000 \S+ \S+ live-%[1]d %s \d+ B ?%s`, i, literal, rows)
 		b.await("#records tbody", "^"+rows)
 	}
 	b.inspect("tail")
 	_, err := kadm.NewClient(client).DeleteTopic(t.Context(), "events")
-	check(t, err)
+	suite.Must(t, err)
 	b.await("#outcome", `^Stopped: There is no topic events`)
 }

@@ -12,6 +12,8 @@ import (
 
 	"github.com/twmb/franz-go/pkg/kadm"
 	"github.com/twmb/franz-go/pkg/kgo"
+
+	"github.com/kalda/kalda/test/suite"
 )
 
 func TestTiers_AreShownByTheConsoleTheMetricsAndTheTools(t *testing.T) {
@@ -22,9 +24,9 @@ func TestTiers_AreShownByTheConsoleTheMetricsAndTheTools(t *testing.T) {
 	client := newClient(t, node)
 	_, err := kadm.NewClient(client).CreateTopic(t.Context(), 1, 1,
 		map[string]*string{"remote.storage.enable": new("true"), "local.retention.ms": new("500")}, "old")
-	check(t, err)
+	suite.Must(t, err)
 	for i := range 7 {
-		check(t, client.ProduceSync(t.Context(), &kgo.Record{Topic: "old", Value: fmt.Append(nil, "v", i)}).FirstErr())
+		suite.Must(t, client.ProduceSync(t.Context(), &kgo.Record{Topic: "old", Value: fmt.Append(nil, "v", i)}).FirstErr())
 	}
 	expect := func(source func() string, patterns ...string) {
 		t.Helper()
@@ -43,7 +45,7 @@ func TestTiers_AreShownByTheConsoleTheMetricsAndTheTools(t *testing.T) {
 	}
 	tool := func(arguments string) func() string {
 		return func() string {
-			out, _ := exec.Command(*kalda, strings.Fields(arguments)...).CombinedOutput()
+			out, _ := exec.Command(node.Env.Kalda, strings.Fields(arguments)...).CombinedOutput()
 			return string(out)
 		}
 	}
@@ -61,10 +63,10 @@ func TestTiers_MissingMetadataTopicTriggersTheAlertsCondition(t *testing.T) {
 	client := newClient(t, node)
 	_, err := kadm.NewClient(client).CreateTopic(t.Context(), 2, 1,
 		map[string]*string{"remote.storage.enable": new("true"), "segment.ms": new("1")}, "old")
-	check(t, err)
+	suite.Must(t, err)
 	eventually(t, func() error {
 		records := []*kgo.Record{{Topic: "old"}, {Topic: "old", Partition: 1}}
-		check(t, client.ProduceSync(t.Context(), records...).FirstErr())
+		suite.Must(t, client.ProduceSync(t.Context(), records...).FirstErr())
 		text, _ := get(node.url + "/metrics")
 		if !regexp.MustCompile(`(?s)remotecopyerrors_total [1-9].*remotecopylagbytes [1-9]`).MatchString(text) {
 			return errors.New("no copy errors, or no lag")

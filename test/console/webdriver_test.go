@@ -17,12 +17,10 @@ import (
 	"testing"
 
 	"github.com/kalda/kalda/internal/transport/porttest"
+	"github.com/kalda/kalda/test/suite"
 )
 
-var (
-	chromium = flag.String("chromium", "chromium", "the browser; chromedriver must be on the PATH")
-	shots    = flag.String("shots", "", "a directory for screenshots")
-)
+var chromium = flag.String("chromium", "chromium", "the browser; chromedriver must be on the PATH")
 
 type object = map[string]any
 
@@ -35,7 +33,7 @@ type browser struct {
 
 func startBrowser(t *testing.T) *browser {
 	binary, err := exec.LookPath(*chromium)
-	check(t, err)
+	suite.Must(t, err)
 	args := []string{
 		"--headless", "--disable-gpu", "--disable-quic", "--no-first-run", "--disable-background-networking",
 		"--disable-component-update", "--disable-sync", "--disable-dev-shm-usage", "--hide-scrollbars",
@@ -45,7 +43,7 @@ func startBrowser(t *testing.T) *browser {
 		args = append(args, "--no-sandbox")
 	}
 	addr := porttest.Addr(t)
-	spawn(t, "chromedriver", "--port="+portOf(addr))
+	spawn(t, "chromedriver", "--port="+strings.TrimPrefix(addr, "127.0.0.1:"))
 	eventually(t, func() error { _, err := get("http://" + addr + "/status"); return err })
 	b := &browser{t, "http://" + addr + "/session", t.TempDir()}
 	var created struct{ SessionID string }
@@ -66,18 +64,18 @@ func (b *browser) call(method, path string, in object, out any) {
 	b.t.Helper()
 	var body bytes.Buffer
 	if in != nil {
-		check(b.t, json.NewEncoder(&body).Encode(in))
+		suite.Must(b.t, json.NewEncoder(&body).Encode(in))
 	}
 	req, err := http.NewRequest(method, b.session+path, &body)
-	check(b.t, err)
+	suite.Must(b.t, err)
 	resp, err := http.DefaultClient.Do(req)
-	check(b.t, err)
+	suite.Must(b.t, err)
 	defer resp.Body.Close()
 	answer, _ := io.ReadAll(resp.Body)
 	if resp.StatusCode != http.StatusOK {
 		b.t.Fatalf("%s %v: %.400s", path, in, answer)
 	}
-	check(b.t, json.Unmarshal(answer, &struct{ Value any }{out}))
+	suite.Must(b.t, json.Unmarshal(answer, &struct{ Value any }{out}))
 }
 
 func (b *browser) emulate(width int, scheme string) {
@@ -195,10 +193,10 @@ func (b *browser) inspect(name string) {
 			b.t.Errorf("page %s %s", name, fault)
 		}
 	}
-	if *shots != "" {
+	if *suite.Shots != "" {
 		var png []byte
 		b.call(http.MethodGet, "/screenshot", nil, &png)
-		check(b.t, os.MkdirAll(*shots, 0o755))
-		check(b.t, os.WriteFile(filepath.Join(*shots, name+".png"), png, 0o644))
+		suite.Must(b.t, os.MkdirAll(*suite.Shots, 0o755))
+		suite.Must(b.t, os.WriteFile(filepath.Join(*suite.Shots, name+".png"), png, 0o644))
 	}
 }

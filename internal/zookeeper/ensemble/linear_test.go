@@ -6,7 +6,6 @@ import (
 	"log/slog"
 	"math/rand/v2"
 	"os"
-	"os/exec"
 	"path/filepath"
 	"strconv"
 	"strings"
@@ -33,16 +32,6 @@ type target interface {
 func TestLinearizable_PowerCut(t *testing.T) {
 	r := rand.New(rand.NewPCG(1, 1))
 	runLinear(t, &powerCut{disk: vfs.NewMem(), rand: r}, 6, 40*time.Millisecond)
-}
-
-// TestLinearizable_Kill is the same with a process that gets kill -9, on a real disk: `make linear`. The server may be
-// another's: KALDA_LINEAR_SERVER is a command, to which the path of a zoo.cfg is added.
-func TestLinearizable_Kill(t *testing.T) {
-	rounds, err := strconv.Atoi(os.Getenv("KALDA_LINEAR"))
-	if err != nil {
-		t.Skip("KALDA_LINEAR is the number of rounds: make linear")
-	}
-	runLinear(t, newProcess(t), rounds, 300*time.Millisecond)
 }
 
 // runLinear has clients work, ends the server among that, and checks each round's history.
@@ -302,73 +291,5 @@ func (p *powerCut) kill() error {
 	}
 	_ = p.server.Stop() // it can't be clean
 	p.disk = p.disk.Crash(p.rand.Uint64())
-	return nil
-}
-
-// process is a server of its own, on a real disk.
-type process struct {
-	t    *testing.T
-	argv []string
-	addr string
-	cmd  *exec.Cmd
-	log  *os.File
-}
-
-func newProcess(t *testing.T) *process {
-	t.Helper()
-	dir := t.TempDir()
-	p := &process{t: t, argv: strings.Fields(os.Getenv("KALDA_LINEAR_SERVER"))}
-	if len(p.argv) == 0 {
-		bin := filepath.Join(dir, "kalda")
-		if out, err := exec.Command("go", "build", "-o", bin, "../../../cmd/kalda").CombinedOutput(); err != nil {
-			t.Fatalf("%v\n%s", err, out)
-		}
-		p.argv = []string{bin, "zookeeper"}
-	}
-	port := 23100 + os.Getpid()%800
-	p.addr = fmt.Sprintf("127.0.0.1:%d", port)
-	cfg := fmt.Sprintf("tickTime=2000\ndataDir=%s\nclientPort=%d\nclientPortAddress=127.0.0.1\nadmin.enableServer=false\n"+
-		"maxClientCnxns=0\nsnapCount=2000\n", filepath.Join(dir, "data"), port)
-	path := filepath.Join(dir, "zoo.cfg")
-	if err := os.WriteFile(path, []byte(cfg), 0o600); err != nil {
-		t.Fatal(err)
-	}
-	p.argv = append(p.argv, path)
-	var err error
-	if p.log, err = os.Create(filepath.Join(dir, "server.log")); err != nil {
-		t.Fatal(err)
-	}
-	t.Cleanup(func() {
-		p.log.Close()
-		if text, err := os.ReadFile(p.log.Name()); err == nil && t.Failed() {
-			t.Logf("the server's last lines:\n%s", text[max(0, len(text)-4000):])
-		}
-	})
-	return p
-}
-
-func (p *process) start() (string, error) {
-	p.cmd = exec.Command(p.argv[0], p.argv[1:]...)
-	p.cmd.Stdout, p.cmd.Stderr = p.log, p.log
-	if err := p.cmd.Start(); err != nil {
-		return "", err
-	}
-	for end := time.Now().Add(time.Minute); ; time.Sleep(20 * time.Millisecond) {
-		c, err := dial(p.addr, nil)
-		if err == nil {
-			c.close()
-			return p.addr, nil
-		}
-		if time.Now().After(end) {
-			return "", err
-		}
-	}
-}
-
-func (p *process) kill() error {
-	if err := p.cmd.Process.Kill(); err != nil {
-		return err
-	}
-	_ = p.cmd.Wait() // it says that it was killed
 	return nil
 }

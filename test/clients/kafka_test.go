@@ -1,0 +1,101 @@
+//go:build processes
+
+package clients
+
+import (
+	"context"
+	"errors"
+	"syscall"
+	"testing"
+	"time"
+
+	"github.com/kalda/kalda/test/launch"
+	"github.com/kalda/kalda/test/suite"
+)
+
+// runScript runs a client's own checks in a subfolder of this one.
+func runScript(e *suite.Env, folder string, env []string, args ...string) {
+	ctx, cancel := context.WithTimeout(e.Ctx, 15*time.Minute)
+	defer cancel()
+	suite.Must(e.T, e.Script(ctx, e.Path("clients/"+folder), env, args...))
+}
+
+func runPython(e *suite.Env, script string, env ...string) {
+	python, err := e.Python()
+	suite.Must(e.T, err)
+	runScript(e, "python", env, python, "-B", "-W", "ignore", script)
+}
+
+// runNode runs suite.js of a folder, with the packages of its package.json.
+func runNode(e *suite.Env, folder string, env ...string) {
+	list := e.Path("clients/" + folder + "/package.json")
+	dir, err := e.Fetch(folder, list, func(dir string) error {
+		return errors.Join(e.Run(dir, nil, "cp", list, "."),
+			e.Run(dir, nil, "npm", "install", "--no-audit", "--no-fund", "--no-package-lock"))
+	})
+	suite.Must(e.T, err)
+	runScript(e, folder, append(env, "NODE_PATH="+dir+"/node_modules"), "node", "suite.js")
+}
+
+// withKafka returns the test's Env and the address of -bootstrap, or else of a new node.
+func withKafka(t *testing.T) (e *suite.Env, address string) {
+	if e = suite.New(t); *suite.Bootstrap != "" {
+		return e, *suite.Bootstrap
+	}
+	n, err := e.SingleKafka("node", *suite.Node, "")
+	suite.Must(t, err, n.Start())
+	t.Cleanup(func() { suite.Must(t, n.Stop(syscall.SIGTERM)) })
+	return e, n.Address()
+}
+
+func TestJavaSmoke(t *testing.T) { runJavaTools(t, "smoke") }
+func TestJavaTools(t *testing.T) { runJavaTools(t, "") }
+
+func runJavaTools(t *testing.T, mode string) {
+	e, address := withKafka(t)
+	libs, err := e.Jars(launch.LatestKafka)
+	suite.Must(t, err)
+	runScript(e, "java", []string{"LIBS=" + libs, "BOOTSTRAP=" + address}, "./tools.sh", mode)
+}
+
+func TestJavaClients(t *testing.T) { runJavaClass(t, "Clients") }
+func TestJavaGroups(t *testing.T)  { runJavaClass(t, "Groups") }
+func TestJavaShare(t *testing.T)   { runJavaClass(t, "Shares") }
+
+func runJavaClass(t *testing.T, class string) {
+	e, address := withKafka(t)
+	libs, err := e.Jars(launch.LatestKafka)
+	suite.Must(t, err, e.Run(e.Path("clients/java"), nil,
+		"javac", "-J-XX:TieredStopAtLevel=1", "-d", e.Work, "-cp", libs+"/*", "Checks.java", class+".java"))
+	runScript(e, "java", []string{"LIBS=" + libs, "CLASSES=" + e.Work}, e.ApacheScript(), "run", class, address)
+}
+
+func TestKcat(t *testing.T) {
+	e, address := withKafka(t)
+	runScript(e, "kcat", []string{"BOOTSTRAP=" + address}, "./suite.sh")
+}
+
+func TestKafkaPython(t *testing.T) {
+	e, address := withKafka(t)
+	runPython(e, "kafka_python_suite.py", "BOOTSTRAP="+address)
+}
+
+func TestConfluent(t *testing.T) {
+	e, address := withKafka(t)
+	runPython(e, "confluent_suite.py", "BOOTSTRAP="+address)
+}
+
+func TestKafkaJS(t *testing.T) {
+	e, address := withKafka(t)
+	runNode(e, "kafkajs", "BOOTSTRAP="+address, "KAFKAJS_NO_PARTITIONER_WARNING=1")
+}
+
+func TestSarama(t *testing.T)  { runGoClient(t, "sarama") }
+func TestFranzGo(t *testing.T) { runGoClient(t, "franz") }
+
+func runGoClient(t *testing.T, name string) {
+	e, address := withKafka(t)
+	binary, err := e.BuildGoClient(name)
+	suite.Must(t, err)
+	runScript(e, "go", []string{"BOOTSTRAP=" + address}, binary)
+}

@@ -1,5 +1,0 @@
-module github.com/kalda/kalda/test/compat/rdkafka
-
-go 1.26.0
-
-require github.com/confluentinc/confluent-kafka-go/v2 v2.14.1 // indirect

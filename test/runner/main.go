@@ -1,0 +1,224 @@
+// Command runner runs the named suites, each as a command of its own, and prints a table of the results.
+// test/run builds and starts it, and test/README.md is its manual.
+package main
+
+import (
+	"bufio"
+	"context"
+	"errors"
+	"flag"
+	"fmt"
+	"io"
+	"os"
+	"os/exec"
+	"os/signal"
+	"path/filepath"
+	"regexp"
+	"slices"
+	"strings"
+	"sync"
+	"syscall"
+	"text/tabwriter"
+	"time"
+
+	"github.com/kalda/kalda/test/launch"
+	"github.com/kalda/kalda/test/suite"
+)
+
+// The runner's own flags. Those of package suite are passed on to the tests.
+var (
+	short   = flag.Bool("short", false, "run the short form of each suite and group")
+	jobs    = flag.Int("jobs", 1, "how many suites run at once")
+	verbose = flag.Bool("v", false, "show all output, not only that of failed suites")
+	list    = flag.Bool("list", false, "list the suites and groups")
+	jars    = flag.String("jars", "", "fetch the jars of test/launch/jars/`NAME`.xml and print their folder")
+)
+
+func main() {
+	flag.Usage = func() {
+		fmt.Fprintln(os.Stderr, "usage: test/run [FLAGS] NAME...")
+		flag.PrintDefaults()
+	}
+	var names []string
+	for flag.Parse(); flag.NArg() > 0; _ = flag.CommandLine.Parse(flag.Args()[1:]) { // Flags may follow names.
+		names = append(names, flag.Arg(0))
+	}
+	ctx, stop := signal.NotifyContext(context.Background(), os.Interrupt, syscall.SIGTERM)
+	err := run(ctx, names)
+	if stop(); err != nil {
+		fmt.Fprintln(os.Stderr, "test/run:", err)
+		os.Exit(1)
+	}
+}
+
+func run(ctx context.Context, names []string) error {
+	if *list {
+		return printList(os.Stdout)
+	}
+	root, err := launch.Root()
+	if err != nil {
+		return err
+	}
+	env := &launch.Env{Ctx: ctx, Root: root}
+	if *jars != "" {
+		dir, err := env.Jars(*jars)
+		if err == nil {
+			fmt.Println(dir)
+		}
+		return err
+	}
+	chosen, err := choose(names, *short)
+	if err != nil {
+		return err
+	}
+	if *jobs < 1 {
+		return errors.New("-jobs must be at least 1")
+	}
+	if *suite.Kalda == "" && slices.ContainsFunc(chosen, func(s spec) bool { return s.pkg != "" }) {
+		// A private copy, so that a build during the run does not change what is tested.
+		dir, err := os.MkdirTemp("", "kalda-run-")
+		if err != nil {
+			return err
+		}
+		defer os.RemoveAll(dir)
+		if err := errors.Join(flag.Set("kalda", dir+"/kalda"), env.Build(dir+"/kalda")); err != nil {
+			return err
+		}
+	}
+	for _, path := range []*string{suite.Kalda, suite.Baseline, suite.Shots} { // The tests run in other folders.
+		if *path != "" {
+			if *path, err = filepath.Abs(*path); err != nil {
+				return err
+			}
+		}
+	}
+	return printResults(runAll(env, chosen))
+}
+
+// result is the outcome of one suite.
+type result struct {
+	name      string
+	passed    int // tests and checks
+	took, cpu time.Duration
+	err       error
+}
+
+// runAll starts the suites in order, up to -jobs at once. An exclusive suite takes all of these slots.
+func runAll(env *launch.Env, chosen []spec) []result {
+	results, slots := make([]result, len(chosen)), make(chan struct{}, *jobs)
+	var running sync.WaitGroup
+	for i, s := range chosen {
+		need := 1
+		if s.exclusive {
+			need = *jobs
+		}
+		for range need {
+			slots <- struct{}{}
+		}
+		running.Go(func() {
+			results[i] = runSuite(env, s)
+			for range need {
+				<-slots
+			}
+		})
+	}
+	running.Wait()
+	return results
+}
+
+var (
+	passLine     = regexp.MustCompile(`^\s*(--- PASS|ok\s|found )|^Benchmark\S+\s+\d`)
+	progressLine = regexp.MustCompile(`^\s*=== (RUN|PAUSE|CONT|NAME)`)
+	// go test ends with such a line even if it skipped every test or found none.
+	packageLine = regexp.MustCompile(`^ok\s+github.com/`)
+)
+
+func runSuite(env *launch.Env, s spec) (r result) {
+	r.name = s.name
+	if r.err = errors.Join(env.Ctx.Err(), s.checkNeeds()); r.err != nil {
+		return r
+	}
+	args := s.commandLine()
+	fmt.Printf("--- %s: %s\n", s.name, s.about)
+	began := time.Now()
+	output, writer := io.Pipe()
+	cmd := launch.Command(env.Ctx, env.Root, []string{"CGO_ENABLED=0"}, writer, args...)
+	// On SIGINT, unlike SIGTERM, go test waits until the test has stopped its servers.
+	cmd.Cancel, cmd.WaitDelay = func() error { return syscall.Kill(-cmd.Process.Pid, syscall.SIGINT) }, time.Minute
+	go func() {
+		r.err = cmd.Run()
+		_ = writer.Close()
+	}()
+	var hidden strings.Builder
+	for lines := bufio.NewReader(output); ; {
+		line, err := lines.ReadString('\n')
+		if line = strings.TrimSuffix(line, "\n"); err != nil && line == "" {
+			break
+		}
+		if passLine.MatchString(line) && (s.pkg == "" || !packageLine.MatchString(line)) {
+			r.passed++
+		}
+		switch {
+		case progressLine.MatchString(line):
+		case *verbose || s.isBenchmark():
+			fmt.Printf("%s: %s\n", s.name, line)
+		default:
+			fmt.Fprintf(&hidden, "%s: %s\n", s.name, line)
+		}
+	}
+	if r.took = time.Since(began); cmd.ProcessState != nil {
+		r.cpu = cmd.ProcessState.UserTime() + cmd.ProcessState.SystemTime()
+	}
+	if r.err == nil && r.passed == 0 && !s.isBenchmark() {
+		r.err = errors.New("no test ran")
+	}
+	if r.err != nil {
+		fmt.Printf("%s--- %s FAILED: %s\n", hidden.String(), s.name, strings.Join(args, " "))
+	}
+	return r
+}
+
+func (s spec) checkNeeds() error {
+	var missing []string
+	for need := range strings.FieldsSeq(s.needs) {
+		if _, err := exec.LookPath(need); need == "root" && os.Geteuid() != 0 || need != "root" && err != nil {
+			missing = append(missing, need)
+		}
+	}
+	if missing != nil {
+		return errors.New("needs " + strings.Join(missing, ", "))
+	}
+	return nil
+}
+
+func printResults(results []result) error {
+	table := tabwriter.NewWriter(os.Stdout, 0, 0, 2, ' ', 0)
+	fmt.Fprintln(table, "\nsuite\tchecks passed\tseconds\tCPU seconds\tresult")
+	failed := 0
+	for _, r := range results {
+		verdict := "ok"
+		if r.err != nil {
+			verdict, failed = "FAILED: "+r.err.Error(), failed+1
+		}
+		fmt.Fprintf(table, "%s\t%d\t%.0f\t%.0f\t%s\n", r.name, r.passed, r.took.Seconds(), r.cpu.Seconds(), verdict)
+	}
+	fmt.Fprintf(table, "%d passed, %d failed\n", len(results)-failed, failed)
+	if err := table.Flush(); err != nil || failed == 0 {
+		return err
+	}
+	return errors.New("some suites failed")
+}
+
+func printList(out io.Writer) error {
+	table := tabwriter.NewWriter(out, 0, 0, 2, ' ', 0)
+	fmt.Fprintln(table, "suite\twhat it checks [what it needs besides Go]")
+	for _, s := range suites {
+		needs := strings.Join(append(strings.Fields(s.needs), s.libraries...), ", ")
+		fmt.Fprintf(table, "%s\t%s\n", s.name, strings.TrimSuffix(s.about+" ["+needs+"]", " []"))
+	}
+	fmt.Fprintln(table, "\ngroup\tmembers")
+	for _, g := range groups {
+		fmt.Fprintf(table, "%s\t%s\n", g.name, strings.TrimSuffix(g.members+" (short: "+g.short+")", " (short: )"))
+	}
+	return table.Flush()
+}

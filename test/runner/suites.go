@@ -1,0 +1,244 @@
+package main
+
+import (
+	"cmp"
+	"errors"
+	"flag"
+	"fmt"
+	"slices"
+	"strings"
+
+	"github.com/kalda/kalda/test/suite"
+)
+
+// spec describes a suite. It is either tests of a package that uses package suite, or any other command.
+type spec struct {
+	name, about string
+	needs       string   // programs on the PATH, and "root"; checked before the suite runs
+	libraries   []string // what else it needs; only listed
+	exclusive   bool     // it measures, or loads the whole machine, so no other suite runs at the same time
+
+	pkg, pattern string // the folder of the tests, and the pattern for their names after "Test"
+	shortPattern string // replaces pattern in a short run
+	command      func() string
+}
+
+const (
+	java       = "java javac mvn"
+	workload   = java + " gcc"
+	namespaces = workload + " root unshare ip nft mkfs.ext4"
+	kerberos   = java + " keytool krb5kdc kadmin.local kinit"
+)
+
+func tests(name, pkg, pattern, needs, about string) spec {
+	return spec{name: name, pkg: pkg, pattern: pattern, needs: needs, about: about}
+}
+
+func shell(name, about string, command func() string) spec {
+	return spec{name: name, about: about, command: command}
+}
+
+func (s spec) with(libraries ...string) spec { s.libraries = libraries; return s }
+func (s spec) ifShort(pattern string) spec   { s.shortPattern = pattern; return s }
+func (s spec) alone() spec                   { s.exclusive = true; return s }
+func (s spec) isBenchmark() bool             { return strings.HasPrefix(s.name, "bench-") }
+
+var suites = []spec{
+	tests("java-smoke", "test/clients", "JavaSmoke", java, "the main uses of Apache's command-line tools"),
+	tests("java-tools", "test/clients", "JavaTools", java, "Apache's command-line tools"),
+	tests("java-clients", "test/clients", "JavaClients", java, "Apache's admin client, producer and consumer"),
+	tests("java-groups", "test/clients", "JavaGroups", java, "Apache's consumers in the consumer protocol, also rolled from the classic one"),
+	tests("java-share", "test/clients", "JavaShare", java, "Apache's share consumer"),
+	tests("kcat", "test/clients", "Kcat", "kcat", "kcat"),
+	tests("kafka-python", "test/clients", "KafkaPython", "python3", "kafka-python"),
+	tests("confluent", "test/clients", "Confluent", "python3", "confluent-kafka for Python"),
+	tests("kafkajs", "test/clients", "KafkaJS", "node npm", "kafkajs"),
+	tests("sarama", "test/clients", "Sarama", "", "sarama"),
+	tests("franz-go", "test/clients", "FranzGo", "", "franz-go"),
+	tests("go-zookeeper", "test/clients", "GoZooKeeper", "", "the integration tests of go-zookeeper/zk"),
+	tests("zk-c", "test/clients", "ZooKeeperC", "gcc", "Apache's C client").with("libzookeeper-mt-dev"),
+	tests("zk-node", "test/clients", "ZooKeeperNode", "node npm", "node-zookeeper-client"),
+	tests("kazoo", "test/clients", "Kazoo", "python3", "kazoo: nodes, watches, transactions, recipes"),
+	tests("zk-java", "test/clients", "ZooKeeperJava", java, "Apache ZooKeeper's Java client and shell"),
+	tests("curator", "test/clients", "CuratorRecipes", java, "Curator's recipes"),
+	tests("curator-tests", "test/curator", "Curator", java, "the tests that Curator publishes, on Kalda's servers"),
+	tests("recipes", "test/recipes", "Recipes", java, "package recipes on both kinds of ensemble, and sharing locks with Curator").
+		ifShort("Recipes$/^apache"),
+
+	tests("disk-from-kalda", "test/storage", "KafkaFromKalda", java, "a log directory of Kalda's passes to Apache Kafka and back"),
+	tests("disk-from-apache", "test/storage", "KafkaFromApache", java, "a log directory of Apache Kafka's passes to Kalda and back"),
+	tests("zk-disk-from-kalda", "test/storage", "ZooKeeperFromKalda", java, "a data directory of Kalda's passes to Apache ZooKeeper and back"),
+	tests("zk-disk-from-apache", "test/storage", "ZooKeeperFromApache", java, "a data directory of Apache ZooKeeper's passes to Kalda and back"),
+	tests("compaction", "test/storage", "Compaction", java, "Apache and Kalda compact one log directory to the same result"),
+
+	tests("differential", "test/differential", "KafkaRandomRequests", java, "random requests get the same answers from Kalda and Apache Kafka"),
+	tests("kafka-responses", "test/differential", "KafkaResponses", java, "so does every API in every version, also with unusual fields"),
+	tests("zk-differential", "test/differential", "ZooKeeperRandomRequests", java, "random requests get the same answers from Kalda and Apache ZooKeeper"),
+	tests("zk-words", "test/differential", "FourLetterWords", java, "so do the four-letter words"),
+
+	tests("exactly-once", "test/exactlyonce", "Pipeline", java+" python3", "transactions copy each record once while the node and the clients are killed"),
+	tests("streams", "test/exactlyonce", "Streams", java, "Kafka Streams counts each word once while it and the node are killed"),
+	tests("streams-groups", "test/exactlyonce", "StreamsGroups", java, "a streams group's coordinator moves between Apache and Kalda"),
+
+	tests("chaos-kraft", "test/chaos", "KRaft", namespaces, "three nodes under faults of processes, network and disks lose nothing"),
+	tests("chaos-zkmode", "test/chaos", "ZKMode", namespaces, "the same in ZooKeeper mode, with faults of ZooKeeper too"),
+	tests("chaos-canary", "test/chaos", "Canary", namespaces, "the chaos suite finds a planted bug"),
+	tests("clock-jumps", "test/chaos", "ClockJumps", workload, "timeouts stay right when the nodes' wall clocks jump"),
+
+	tests("mixed-44", "test/migration", "Mixed$/^4.4", workload, "three nodes of Apache Kafka 4.4 become Kalda and back, under load"),
+	tests("mixed-43", "test/migration", "Mixed$/^4.3", workload, "the same from 4.3"),
+	tests("mixed-42", "test/migration", "Mixed$/^4.2", workload, "the same from 4.2"),
+	tests("mixed-41", "test/migration", "Mixed$/^4.1", workload, "the same from 4.1"),
+	tests("mixed-40", "test/migration", "Mixed$/^4.0", workload, "the same from 4.0"),
+	tests("mixed-39", "test/migration", "Mixed$/^3.9", workload, "the same from 3.9"),
+	tests("zkmode-28", "test/migration", "MixedZKMode$/^2.8", workload, "the same from 2.8 in ZooKeeper mode"),
+	tests("zkmode-39", "test/migration", "MixedZKMode$/^3.9", workload, "the same from 3.9 in ZooKeeper mode"),
+	tests("migrate-28", "test/migration", "Migrate$/^apache", workload, "kalda migrate converts a cluster of Apache Kafka 2.8 to KRaft and back"),
+	tests("migrate-kalda", "test/migration", "Migrate$/^kalda", workload, "the same for a cluster of Kalda"),
+	tests("migrate-online", "test/migration", "MigrateOnline", workload, "Apache Kafka 3.9 on ZooKeeper becomes Kalda in KRaft mode, under load"),
+	tests("zkmode-dist", "test/quickstart", "KaldaOnly", "", "the usual tutorial for ZooKeeper mode works with the folder of make dist"),
+	tests("zkmode-tools", "test/quickstart", "ApacheTools", java, "the same with the tools of Apache Kafka 2.8"),
+	tests("zkmode-on-zk", "test/quickstart", "ApacheZooKeeper", java, "the same on Apache ZooKeeper"),
+
+	tests("tiered-file", "test/tiered", "FileStore", "", "tiered storage in a folder"),
+	tests("tiered-s3", "test/tiered", "S3Store", "", "tiered storage on SeaweedFS").with("weed or micromamba"),
+	tests("tiered-mixed", "test/tiered", "Mixed", java, "Apache with Aiven's plug-in and Kalda read each other's remote segments"),
+
+	tests("acl", "test/security/acl", ".*", java, "every API with no, partial and full rights, on Kalda and on Apache Kafka"),
+	tests("logins", "test/security", "Logins", kerberos+" gcc kcat", "every SASL mechanism and TLS, with four clients").
+		with("libsasl2-modules", "libsasl2-modules-gssapi-mit"),
+	tests("key-stores", "test/security", "Stores", java+" openssl", "key stores and certificate chains are accepted as by Apache Kafka"),
+	tests("security-parsers", "test/security/parsers", ".*", java, "security settings, JAAS text and principal rules are read as by Java"),
+	tests("mixed-secure", "test/security", "MixedCluster", workload+" keytool", "a cluster of Kalda and Apache over SASL_SSL, with ACLs and new certificates"),
+	tests("security-zk", "test/security", "ZooKeeper_.*", kerberos, "ZooKeeper's clients and quorum over TLS and SASL").
+		with("python3-kazoo", "python3-pure-sasl", "python3-kerberos"),
+
+	tests("linearizability-standalone", "internal/zookeeper/ensemble", "Linearizable_Kill", "", "the history of one ZooKeeper server that is killed"),
+	tests("linearizability-ensemble", "test/zookeeper", "Linearizable", "", "the history of 3 and of 5 servers under kills, pauses and partitions"),
+	tests("zk-mixed", "test/zookeeper", "(Mixed_.*|Kafka_.*)", java, "ensembles of Kalda and Apache ZooKeeper; Apache Kafka on Kalda's").
+		ifShort("Mixed_RollingReplacement"),
+	tests("kafka-39-on-zk", "test/zookeeper", "KafkaOnStandalone", java, "Apache Kafka 3.9 on one server of Kalda's, while each of them is killed"),
+
+	tests("console", "test/console", ".*", "chromium chromedriver prometheus promtool", "the web console in a browser, the alert rules and the dashboard"),
+	tests("memory-limit", "test/memory", "MemoryLimit", "", "a node stays within its memory limit under overload").alone(),
+
+	shell("sim", "the metadata quorum in a simulation: -rounds seeds, or one -seed", func() string {
+		return goTest + "./internal/testing/sim" + simFlags("-run TestKRaft")
+	}),
+	shell("sim-zab", "the ZooKeeper ensemble in a simulation: -rounds seeds, or one -seed with a trace", func() string {
+		return goTest + "./internal/testing/sim/zabsim" + simFlags("-v -run TestZab")
+	}),
+	shell("disk-faults", "a crash after every file operation, and damage in every file", func() string {
+		return fmt.Sprintf("KALDA_FAULTS=%d %s-timeout 5m -run Faults ./internal/node", rounds(12, 1), goTest)
+	}),
+	shell("embed-leaks", "starts and stops of each embedded server leave no goroutine, descriptor or file", func() string {
+		return fmt.Sprint(goTest, "-timeout 30m -run NoLeaks ./embed -starts ", rounds(500, 20))
+	}),
+	shell("raftkv", "the history of three processes of examples/raftkv under kills and pauses", func() string {
+		return fmt.Sprint("cd examples/raftkv && ", goTest, "-timeout 30m -v -rounds ", rounds(100, 10), " -seed ", seedOr1())
+	}),
+	shell("stress", "all unit tests in random order, with more threads than cores", func() string {
+		return fmt.Sprintf("for round in $(seq %d); do GOMAXPROCS=$((round * 8)) go test -p 6 -count=1 -shuffle=on ./... || exit; done",
+			rounds(5, 1))
+	}).alone(),
+	shell("canaries-kafka", "the fault explorer finds each planted bug", canaries("internal/testing/explorer")),
+	shell("canaries-zookeeper", "so does the explorer for ZooKeeper", canaries("internal/testing/explorer/zookeeper")),
+
+	tests("bench-tiered", "test/tiered", "Speed", java, "measures remote reads and produce").with("weed or micromamba").alone(),
+	shell("bench-console", "measures the console's pages, a scrape and a search", func() string {
+		return "go test -tags processes -run '^$' -bench . -benchtime 7x ./test/console"
+	}).alone(),
+	shell("bench-raft", "compares package raft with hashicorp/raft", func() string { return "go -C bench/raft run ." }).alone(),
+}
+
+// group is a name for several suites or other groups. With -short, short replaces members if it is set.
+type group struct{ name, members, short string }
+
+var groups = []group{
+	{"smoke", "java-smoke java-clients", ""},
+	{"kafka-clients", "java-tools java-clients java-groups java-share kcat kafka-python confluent kafkajs sarama franz-go", ""},
+	{"zk", "zk-words zk-differential go-zookeeper zk-c zk-node kazoo zk-java curator", ""},
+	{"storage", "disk-from-kalda disk-from-apache zk-disk-from-kalda zk-disk-from-apache compaction", ""},
+	{"compat", "kafka-clients zk storage kafka-responses kafka-39-on-zk exactly-once streams", ""},
+	{"chaos", "chaos-kraft chaos-zkmode chaos-canary", ""},
+	{"mixed", "mixed-44 mixed-39", "mixed-44"},
+	{"mixed-versions", "mixed-40 mixed-41 mixed-42 mixed-43", ""},
+	{"zkmode", "zkmode-dist zkmode-tools zkmode-on-zk zkmode-28 zkmode-39 migrate-28 migrate-kalda migrate-online", "zkmode-28 zkmode-dist"},
+	{"tiered", "tiered-file tiered-s3 tiered-mixed", "tiered-file"},
+	{"security-kafka", "mixed-secure logins key-stores security-parsers", ""},
+	{"security", "security-zk security-kafka acl", ""},
+	{"linearizability", "linearizability-ensemble linearizability-standalone", ""},
+	{"faults", "disk-faults memory-limit", ""},
+	{"canaries", "canaries-kafka canaries-zookeeper", ""},
+	// The longest come first, so that the jobs end at about the same time.
+	{"ci", "zkmode clock-jumps chaos mixed console smoke recipes security differential zk-mixed linearizability curator-tests tiered raftkv", ""},
+}
+
+// choose returns the suites that the names stand for, each once.
+func choose(names []string, short bool) (chosen []spec, _ error) {
+	if len(names) == 0 {
+		return nil, errors.New("name a suite or a group; -list shows them")
+	}
+	for len(names) > 0 {
+		name := names[0]
+		names = names[1:]
+		named := func(s spec) bool { return s.name == name }
+		if i := slices.IndexFunc(groups, func(g group) bool { return g.name == name }); i >= 0 {
+			members := groups[i].members
+			if short {
+				members = cmp.Or(groups[i].short, members)
+			}
+			names = append(strings.Fields(members), names...)
+		} else if i := slices.IndexFunc(suites, named); i < 0 {
+			return nil, fmt.Errorf("there is no suite or group %q; -list shows them", name)
+		} else if !slices.ContainsFunc(chosen, named) {
+			chosen = append(chosen, suites[i])
+		}
+	}
+	return chosen, nil
+}
+
+// commandLine returns the command that runs the suite with the flags that the runner was given.
+func (s spec) commandLine() []string {
+	if s.pkg == "" {
+		return []string{"sh", "-c", s.command()}
+	}
+	pattern := s.pattern
+	if *short {
+		pattern = cmp.Or(s.shortPattern, pattern)
+	}
+	args := []string{
+		"go", "test", "-tags=processes", "-vet=off", "-count=1", "-timeout=0", "-v", "./" + s.pkg,
+		"-run=^Test" + pattern + "$", fmt.Sprint("-short=", *short),
+	}
+	flag.Visit(func(f *flag.Flag) {
+		if !slices.Contains([]string{"short", "jobs", "v"}, f.Name) {
+			args = append(args, "-"+f.Name+"="+f.Value.String())
+		}
+	})
+	return args
+}
+
+const goTest = "go test -count=1 -timeout 0 "
+
+func rounds(full, ifShort int) int {
+	if *short {
+		full = ifShort
+	}
+	return cmp.Or(*suite.RoundsFlag, full)
+}
+
+func seedOr1() int64 { return cmp.Or(*suite.SeedFlag, 1) }
+
+func simFlags(forOneSeed string) string {
+	if *suite.SeedFlag != 0 {
+		return fmt.Sprintf(" %s -sim.seed=%d", forOneSeed, *suite.SeedFlag)
+	}
+	return fmt.Sprint(" -sim.seeds=", rounds(200, 200))
+}
+
+func canaries(explorer string) func() string {
+	return func() string {
+		return fmt.Sprintf("EXPLORER=%s SEED=%d tools/canaries.sh %s", explorer, seedOr1(), strings.ReplaceAll(*suite.Only, ",", " "))
+	}
+}

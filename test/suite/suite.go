@@ -1,0 +1,181 @@
+// Package suite connects Go tests to package launch. It defines the flags that test/run passes on to them, and
+// gives each test an Env that is cleaned up when the test ends.
+package suite
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"flag"
+	"fmt"
+	"io"
+	"math/rand/v2"
+	"os"
+	"os/signal"
+	"path/filepath"
+	"regexp"
+	"strings"
+	"sync"
+	"syscall"
+	"testing"
+	"time"
+
+	"github.com/kalda/kalda/test/launch"
+)
+
+// The flags of test/run and of every test that uses this package.
+var (
+	Kalda      = flag.String("kalda", "", "the `binary` under test (default: built from the repository)")
+	Node       = flag.String("node", launch.Kalda, "whose servers to test: kalda, or apache to check the tests themselves")
+	Keep       = flag.Bool("keep", false, "keep logs and data, as after a failure")
+	SeedFlag   = flag.Int64("seed", 0, "chooses the faults or requests (default: the suite's own, mostly random)")
+	RoundsFlag = flag.Int("rounds", 0, "rounds of faults, or seeds of a simulation (default: the suite's own)")
+	Only       = flag.String("only", "", "canaries, memory-limit: the bugs or scenarios to run, separated by commas; bench/ensemble.sh: one kind")
+	Bootstrap  = flag.String("bootstrap", "", "client suites: test the server at `host:port` instead of starting one")
+	Faults     = flag.String("faults", "", "chaos: the faults to inject, separated by commas (default: all)")
+	Requests   = flag.Int("requests", 0, "differential: how many requests to compare (default: 103000, short: 3000)")
+	Classes    = flag.String("classes", "", "curator-tests: a `regexp` for the test classes")
+	Standalone = flag.Bool("standalone", false, "curator-tests, bench/ensemble.sh: one standalone server instead of three members")
+	Baseline   = flag.String("baseline", "", "zk-mixed, bench/ensemble.sh: another Kalda `binary` in place of Apache")
+	Shots      = flag.String("shots", "", "console: a `folder` for a screenshot of each page")
+)
+
+// Rounds returns -rounds, or else the default for a full or a short run.
+func Rounds(full, short int) int {
+	if testing.Short() {
+		full = short
+	}
+	return cmp.Or(*RoundsFlag, full)
+}
+
+// Seed returns -seed, or else one random seed for all tests of this process.
+var Seed = sync.OnceValue(func() int64 { return cmp.Or(*SeedFlag, rand.Int64()) })
+
+// Context ends on SIGINT or SIGTERM. Every wait then fails, so the tests end and clean up.
+var Context = sync.OnceValue(func() context.Context {
+	ctx, _ := signal.NotifyContext(context.Background(), os.Interrupt, syscall.SIGTERM)
+	return ctx
+})
+
+// Env is the launch.Env of a test.
+type Env struct {
+	*launch.Env
+	T   testing.TB
+	Out io.Writer // the test's log
+}
+
+// New returns an Env that is closed when the test ends. A process that crashed fails the test. A failed test
+// prints the end of every log and keeps its folder.
+func New(t testing.TB) *Env {
+	t.Helper()
+	if *Node != launch.Kalda && *Node != launch.Apache {
+		t.Fatalf("-node %s: want kalda or apache", *Node)
+	}
+	ctx, cancel := context.WithCancel(Context())
+	env, err := launch.New(ctx, *Kalda)
+	t.Cleanup(cancel)
+	Must(t, err, ctx.Err())
+	t.Cleanup(func() {
+		if *Keep || t.Failed() {
+			env.Keep = true
+			t.Log("kept", env.Work)
+		}
+		for _, p := range env.Processes() {
+			if t.Failed() {
+				t.Logf("end of %s:\n%s", p.LogFile(), p.LogTail())
+			}
+		}
+		Must(t, env.Close())
+	})
+	return &Env{env, t, t.Output()}
+}
+
+// Run runs a test that returns an error if it cannot continue.
+func Run(t *testing.T, test func(*Env) error) {
+	t.Helper()
+	Must(t, test(New(t)))
+}
+
+// Must ends the test if there is an error.
+func Must(t testing.TB, errs ...error) {
+	t.Helper()
+	if err := errors.Join(errs...); err != nil {
+		t.Fatal(err)
+	}
+}
+
+// Eventually calls try until it succeeds, and ends the test after two minutes.
+func Eventually(t testing.TB, try func() error) {
+	t.Helper()
+	Must(t, launch.Poll(Context(), 2*time.Minute, 2*time.Millisecond, try))
+}
+
+// Check runs one named step and reports whether it passed. The test goes on after a failure.
+func (e *Env) Check(name string, step func() error) bool {
+	e.T.Helper()
+	if err := step(); err != nil {
+		e.T.Errorf("FAIL %s: %v", name, err)
+		return false
+	}
+	fmt.Fprintln(e.Out, "ok", name)
+	return true
+}
+
+var (
+	checkPassed = regexp.MustCompile(`(?m)^(ok |[1-9]\d* passed, )`)
+	checkFailed = regexp.MustCompile(`(?m)^\d+ passed, [1-9]\d* failed$`)
+)
+
+// Script runs a program that makes its own checks. It must print "ok NAME" or "FAIL NAME" for each, and last
+// "N passed, M failed". Script returns an error unless some check passed and none failed.
+func (e *Env) Script(ctx context.Context, dir string, env []string, args ...string) error {
+	var out strings.Builder
+	err := launch.Command(ctx, dir, env, io.MultiWriter(e.Out, &out), args...).Run()
+	if err == nil && (!checkPassed.MatchString(out.String()) || checkFailed.MatchString(out.String())) {
+		err = errors.New("a check failed, or none ran")
+	}
+	if err != nil {
+		return fmt.Errorf("%s: %w", filepath.Base(args[0]), err)
+	}
+	return nil
+}
+
+// BuildGoClient builds a command of the module in test/clients/go, and returns its path.
+func (e *Env) BuildGoClient(name string) (string, error) {
+	binary := filepath.Join(e.Work, "client-"+name)
+	return binary, e.Run(e.Path("clients/go"), nil, "go", "build", "-o", binary, "./"+name)
+}
+
+// Python returns the interpreter of a virtual environment with the Python clients.
+func (e *Env) Python() (string, error) {
+	list := e.Path("clients/python/requirements.txt")
+	dir, err := e.Fetch("python", list, func(dir string) error {
+		if err := e.Run(dir, nil, "python3", "-m", "venv", dir); err != nil {
+			return err
+		}
+		return e.Run(dir, nil, dir+"/bin/pip", "install", "-q", "--disable-pip-version-check", "-r", list)
+	})
+	return dir + "/bin/python", err
+}
+
+// FrequentSnapshots makes a node write a metadata snapshot after a few records.
+const FrequentSnapshots = "metadata.log.max.record.bytes.between.snapshots=4000\n"
+
+// SingleKafka returns a formatted node that is a cluster by itself. It is not started.
+func (e *Env) SingleKafka(name, kind, settings string) (*launch.Kafka, error) {
+	n := e.NewKafka(name, kind, 1)
+	return n, n.ConfigureSingle(FrequentSnapshots + settings)
+}
+
+// ZooKeeperSettings allow long sessions and TTL nodes, and make snapshots frequent.
+const ZooKeeperSettings = "maxSessionTimeout=1200000\nsnapCount=1000\nextendedTypesEnabled=true"
+
+// ZooKeeperSuperUser adds the user super with the password test.
+const ZooKeeperSuperUser = "DigestAuthenticationProvider.superDigest=super:D/InIHSb7yEEbrWz8b9l71RjZJU="
+
+// SingleZooKeeper returns a configured standalone server with a separate dataLogDir. It is not started.
+func (e *Env) SingleZooKeeper(name, kind string, settings ...string) (*launch.ZooKeeper, error) {
+	z := e.NewZooKeeper(name, kind, 0)
+	z.JVM = "-Xms512m -Xmx2g" // for a million nodes
+	return z, z.Configure(append([]string{ZooKeeperSettings, "dataLogDir=" + z.Dir + "/log"}, settings...)...)
+}
