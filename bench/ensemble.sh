@@ -5,7 +5,6 @@
 # -expiry measures the CPU time to expire 2,000 and 20,000 sessions, and needs 10 GB of memory.
 set -euo pipefail
 cd "$(dirname "$0")/.."
-make -s build
 echo "# $(date -u +%F) $(git rev-parse --short HEAD), $(nproc) cores," \
   "$(awk '/MemTotal/ {print $2}' /proc/meminfo) kB, $(uname -sr): bench/ensemble.sh $*"
-go test -tags processes ./test/zab -timeout 0 -run '^$' -bench Ensemble -benchtime 1x "$@"
+go test -tags processes ./bench/ensemble -timeout 0 -run '^$' -bench Ensemble -benchtime 1x "$@"

@@ -62,14 +62,14 @@ func (f failover) silence(ctx context.Context, c *cluster, topics ...*topic) (fi
 		}
 	}
 	time.Sleep(rampUp)
-	victim.kill()
+	err = victim.Kill()
 	killed.Store(true)
 	running.Wait()
 	var longest time.Duration
 	for _, p := range probes {
 		longest = max(longest, p.longestGap)
 	}
-	return figure{"silence ms", milliseconds(longest)}, context.Cause(ctx)
+	return figure{"silence ms", milliseconds(longest)}, errors.Join(err, context.Cause(ctx))
 }
 
 func (c *cluster) activeController(ctx context.Context) (id int, err error) {

@@ -6,7 +6,6 @@ import (
 	"context"
 	"errors"
 	"fmt"
-	"os"
 	"time"
 )
 
@@ -116,11 +115,7 @@ func (g *growthRun) addTopic(partitions int32) error {
 func (c *cluster) renew(ctx context.Context, properties string) error {
 	c.remove()
 	for _, n := range c.nodes {
-		text, err := os.ReadFile(n.path + ".properties")
-		if err == nil {
-			err = os.WriteFile(n.path+".properties", append(text, properties...), 0o600)
-		}
-		if err := errors.Join(err, n.format(ctx, c.command)); err != nil {
+		if err := errors.Join(n.AppendConfig(properties), n.Format()); err != nil {
 			return err
 		}
 	}

@@ -6,35 +6,21 @@ import (
 	"fmt"
 	"io"
 	"os"
-	"strings"
 	"syscall"
 	"time"
 	"unsafe"
-)
 
-// procNumber reads a number from a file of /proc: the field with that index after the label.
-func procNumber(path, label string, index int) (n int64, err error) {
-	text, err := os.ReadFile(path)
-	if err != nil {
-		return 0, err
-	}
-	_, rest, _ := strings.Cut(string(text), label)
-	fields := strings.Fields(rest)
-	if index >= len(fields) {
-		return 0, fmt.Errorf("%s has no field %d after %q", path, index, label)
-	}
-	_, err = fmt.Sscan(fields[index], &n)
-	return n, err
-}
+	"github.com/kalda/kalda/test/launch"
+)
 
 // sumProc adds up fields of a file in each running node's folder of /proc.
 func (c *cluster) sumProc(file, label string, indexes ...int) (sum int64, err error) {
 	for _, n := range c.nodes {
-		if n.process == nil {
+		if !n.Running() {
 			continue
 		}
 		for _, index := range indexes {
-			value, err := procNumber(fmt.Sprintf("/proc/%d/%s", n.process.Pid, file), label, index)
+			value, err := launch.ProcNumber(fmt.Sprintf("/proc/%d/%s", n.Pid(), file), label, index)
 			if err != nil {
 				return 0, err
 			}
@@ -47,15 +33,15 @@ func (c *cluster) sumProc(file, label string, indexes ...int) (sum int64, err er
 // cpu is the user and system time of all nodes so far.
 func (c *cluster) cpu() (sum time.Duration, err error) {
 	for _, n := range c.nodes {
-		if n.process == nil {
+		if !n.Running() {
 			continue
 		}
 		// This is what clock_getcpuclockid(3) returns. /proc has only ticks of 10 ms.
-		clock := ^n.process.Pid<<3 | 2
+		clock := ^n.Pid()<<3 | 2
 		var t syscall.Timespec
 		_, _, errno := syscall.Syscall(syscall.SYS_CLOCK_GETTIME, uintptr(clock), uintptr(unsafe.Pointer(&t)), 0)
 		if errno != 0 {
-			return 0, fmt.Errorf("CPU time of process %d: %w", n.process.Pid, errno)
+			return 0, fmt.Errorf("CPU time of process %d: %w", n.Pid(), errno)
 		}
 		sum += time.Duration(t.Nano())
 	}
@@ -79,7 +65,7 @@ func checkApacheLimits(replicas int) error {
 	if need := uint64(replicas + spare); files.Max < need {
 		return fmt.Errorf("it needs %d open files, and ulimit -Hn is %d", need, files.Max)
 	}
-	maps, err := procNumber("/proc/sys/vm/max_map_count", "", 0)
+	maps, err := launch.ProcNumber("/proc/sys/vm/max_map_count", "", 0)
 	if need := int64(2*replicas + spare); err == nil && maps < need {
 		return fmt.Errorf("it needs %d memory maps, and vm.max_map_count is %d", need, maps)
 	}
@@ -95,7 +81,7 @@ type pageCache struct {
 }
 
 func (p *pageCache) fill() error {
-	freeKB, err := procNumber("/proc/meminfo", "MemFree:", 0)
+	freeKB, err := launch.ProcNumber("/proc/meminfo", "MemFree:", 0)
 	if err != nil {
 		return err
 	}

@@ -13,10 +13,13 @@ import (
 	"fmt"
 	"os"
 	"os/signal"
+	"path/filepath"
 	"slices"
 	"strings"
 	"syscall"
 	"time"
+
+	"github.com/kalda/kalda/test/launch"
 )
 
 // The sides of a comparison. The control is Apache's cluster measured a second time in each round.
@@ -34,18 +37,17 @@ type options struct {
 	kalda, apache    string
 	baseline         string
 	properties       string
-	dir              string
-	port, rounds     int
+	env              *launch.Env
+	rounds           int
 	duration, warmup time.Duration
 	fillCache        bool
 }
 
 func main() {
 	var o options
-	flag.StringVar(&o.kalda, "kalda", "bin/kalda", "Kalda's `binary`")
-	flag.StringVar(&o.apache, "apache", "", "`script` that runs Apache's server and tools (default: Kalda alone)")
+	flag.StringVar(&o.kalda, "kalda", "", "Kalda's `binary` (default: built from the repository)")
+	flag.StringVar(&o.apache, "apache", "", "the `release` of Apache Kafka to compare with, such as kafka-4.4 (default: Kalda alone)")
 	flag.StringVar(&o.baseline, "baseline", "", "a Kalda `binary` to compare with, in place of Apache")
-	flag.IntVar(&o.port, "port", 27600, "first of 20 free ports")
 	flag.IntVar(&o.rounds, "rounds", 0, "measurements of each side (default: the row's own)")
 	flag.DurationVar(&o.duration, "duration", 0, "length of a measurement (default: the row's own)")
 	flag.DurationVar(&o.warmup, "warmup", 15*time.Second, "unmeasured load before a row, for the JVM's compiler")
@@ -76,13 +78,16 @@ func run(o *options, names []string) error {
 	base := "Apache"
 	if o.baseline != "" {
 		base, o.apache, o.warmup = "baseline", o.baseline, 0
-	}
-	if o.dir, err = os.MkdirTemp("", "kalda-bench-"); err != nil {
-		return err
+		if o.baseline, err = filepath.Abs(o.baseline); err != nil {
+			return err
+		}
 	}
 	ctx, stop := signal.NotifyContext(context.Background(), os.Interrupt, syscall.SIGTERM)
 	defer stop()
-	b := &benchmark{options: o, clusters: map[string]*cluster{}, cache: pageCache{dir: o.dir}}
+	if o.env, err = launch.New(ctx, o.kalda); err != nil {
+		return err
+	}
+	b := &benchmark{options: o, clusters: map[string]*cluster{}, cache: pageCache{dir: o.env.Work}}
 	var failures []error
 	for _, r := range rows {
 		if err := b.runRow(ctx, r); err != nil {
@@ -95,10 +100,10 @@ func run(o *options, names []string) error {
 	}
 	b.stopClusters()
 	b.results.print(os.Stdout, base)
-	if len(failures) > 0 {
-		return fmt.Errorf("%w\nthe servers' logs are in %s", errors.Join(failures...), o.dir)
+	if o.env.Keep = len(failures) > 0; o.env.Keep {
+		failures = append(failures, errors.New("the servers' logs are in "+o.env.Work))
 	}
-	return os.RemoveAll(o.dir)
+	return errors.Join(append(failures, o.env.Close())...)
 }
 
 // benchmark is one run. Clusters stay up from row to row, so that Apache's stays warm.
@@ -184,7 +189,7 @@ func (b *benchmark) cluster(ctx context.Context, kind string, r row) (*cluster, 
 		}
 	}
 	if b.clusters[kind] == nil {
-		c, err := newCluster(ctx, b.options, kind, r)
+		c, err := newCluster(b.options, kind, r)
 		if err != nil {
 			return nil, err
 		}

@@ -6,7 +6,6 @@ import (
 	"context"
 	"errors"
 	"fmt"
-	"os/exec"
 	"slices"
 	"sync"
 	"syscall"
@@ -53,12 +52,9 @@ func (rate throttle) measureMoves(ctx context.Context, c *cluster, d time.Durati
 	}
 	start := time.Now()
 	moving, err := p99During(ctx, client, func() error {
-		out, err := exec.CommandContext(ctx, c.tool, "balance", "--bootstrap-server", c.nodes[0].addr,
-			"--execute", "--max-disk-percent", "99", "--throttle", fmt.Sprint(rate)).CombinedOutput()
-		if err != nil {
-			return fmt.Errorf("kalda balance: %w\n%s", err, out)
-		}
-		return nil
+		env := c.nodes[0].Env
+		return env.Run("", nil, env.Kalda, "balance", "--bootstrap-server", c.nodes[0].addr,
+			"--execute", "--max-disk-percent", "99", "--throttle", fmt.Sprint(rate))
 	})
 	if err != nil {
 		return nil, err

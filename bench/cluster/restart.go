@@ -24,11 +24,12 @@ func (r restart) measure(ctx context.Context, c *cluster, idle time.Duration) ([
 		return nil, err
 	}
 	n := c.nodes[0]
-	if err := n.stop(ctx); err != nil {
+	syscall.Sync() // faster than the node's own sync of each file
+	if err := n.Stop(syscall.SIGTERM); err != nil {
 		return nil, err
 	}
 	began := time.Now()
-	if err := n.start(ctx, c.command, "server"); err != nil {
+	if err := n.Launch(); err != nil {
 		return nil, err
 	}
 	request := encode(produceRequest(topics[len(topics)/2].name, encodeBatch(1, randomValue(100)), 0))
@@ -84,19 +85,4 @@ func (n *node) produceOnce(ctx context.Context, request []byte) error {
 		return err
 	}
 	return c.produce(request)
-}
-
-// stop shuts the node down cleanly.
-func (n *node) stop(ctx context.Context) error {
-	syscall.Sync() // faster than the node's own sync of each file
-	if err := n.process.Signal(syscall.SIGTERM); err != nil {
-		return err
-	}
-	select {
-	case <-n.exited:
-		n.process, n.exited = nil, nil
-		return nil
-	case <-ctx.Done():
-		return context.Cause(ctx)
-	}
 }

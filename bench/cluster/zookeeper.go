@@ -6,8 +6,6 @@ import (
 	"context"
 	"errors"
 	"fmt"
-	"os"
-	"path/filepath"
 	"slices"
 	"time"
 
@@ -15,40 +13,16 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"github.com/kalda/kalda/internal/zkclient"
+	"github.com/kalda/kalda/test/launch"
 )
 
-const zooKeeperModeProperties = `broker.id=%d
-zookeeper.connect=%s
-listeners=PLAINTEXT://%s
-log.dirs=%s
-log.retention.check.interval.ms=10000
-log.segment.delete.delay.ms=100
-auto.create.topics.enable=false
-%s`
-
-// newZooKeeperCluster configures the brokers and starts a ZooKeeper server. That is Kalda's for both kinds of
-// brokers, so that only the brokers differ.
-func newZooKeeperCluster(ctx context.Context, o *options, kind string, size int) (*cluster, error) {
-	c, port := &cluster{kind: kind, command: o.kalda}, o.port+6
-	if kind == apacheZK {
-		c.command, port = o.apache, port+10
-	}
-	newNode := func(i int) *node {
-		return &node{addr: fmt.Sprint("127.0.0.1:", port+i), path: filepath.Join(o.dir, fmt.Sprint(kind, "-", i))}
-	}
-	c.zooKeeper = newNode(size)
-	err := os.WriteFile(c.zooKeeper.path+".properties", fmt.Appendf(nil,
-		"clientPortAddress=127.0.0.1\nclientPort=%d\ndataDir=%s\nadmin.enableServer=false\n",
-		port+size, c.zooKeeper.path), 0o600)
-	for id := range size {
-		n := newNode(id)
-		text := fmt.Appendf(nil, zooKeeperModeProperties, id, c.zooKeeper.addr, n.addr, n.path, o.properties)
-		c.nodes, err = append(c.nodes, n), errors.Join(err, os.WriteFile(n.path+".properties", text, 0o600))
-	}
-	if err != nil {
-		return nil, err
-	}
-	return c, c.zooKeeper.start(ctx, o.kalda, "zookeeper")
+// useZooKeeper starts a ZooKeeper server and configures the brokers for it. The server is Kalda's for both kinds
+// of brokers, so that only the brokers differ.
+func (c *cluster) useZooKeeper(o *options) error {
+	c.zooKeeper = o.env.NewZooKeeper(c.kind+"-zookeeper", launch.Kalda, 0)
+	return errors.Join(c.zooKeeper.Configure("tickTime=3000"), c.zooKeeper.Start(), launch.Each(c.nodes, func(n *node) error {
+		return n.ConfigureZKMode(c.zooKeeper.Address(), serverProperties+"auto.create.topics.enable=false\n"+o.properties)
+	}))
 }
 
 // adminNode returns the node that Metadata names as the controller. In ZooKeeper mode no other one creates or
@@ -81,13 +55,15 @@ func (n takeover) measure(ctx context.Context, c *cluster, _ time.Duration) ([]f
 	for i, t := range topics {
 		names[i] = t.name
 	}
-	session := zkclient.Open(zkclient.Config{Servers: []string{c.zooKeeper.addr}})
+	session := zkclient.Open(zkclient.Config{Servers: []string{c.zooKeeper.Address()}})
 	defer session.Close()
 	victim, err := c.adminNode(ctx)
 	if err := errors.Join(err, session.WaitConnected(ctx)); err != nil {
 		return nil, err
 	}
-	victim.kill()
+	if err := victim.Kill(); err != nil {
+		return nil, err
+	}
 	cpuBefore, err := c.cpu()
 	start := time.Now()
 	// This is what the expiry of its session does, without the wait.
@@ -114,7 +90,7 @@ func (n takeover) measure(ctx context.Context, c *cluster, _ time.Duration) ([]f
 // checkTakenOver checks that each survivor names a live leader and ISR for every partition, and that it serves
 // those that it leads in their new leader epoch.
 func (c *cluster) checkTakenOver(ctx context.Context, topics []string) error {
-	dead := func(id int32) bool { return id < 0 || c.nodes[id].process == nil }
+	dead := func(id int32) bool { return id < 0 || !c.nodes[id].Running() }
 	for id, n := range c.nodes {
 		if dead(int32(id)) {
 			continue

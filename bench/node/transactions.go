@@ -22,14 +22,15 @@ func (l *load) transactions(d time.Duration) error {
 				return err
 			}
 			name := fmt.Sprintf("transactions-of-%d-by-%d", records, producers)
-			fmt.Printf("%s %.1f 1/s\n", name, float64(n)/d.Seconds())
-			fmt.Printf("%s-cpu %.1f us\n", name, float64(used.Microseconds())/float64(n))
+			report(l.round, l.node, name, float64(n)/d.Seconds(), "1/s")
+			report(l.round, l.node, name+"-cpu", float64(used.Microseconds())/float64(n), "us")
 		}
 	}
 	return nil
 }
 
-// transact lets producers commit one transaction after another, each on a partition of its own. used is the server's time.
+// transact lets producers commit one transaction after another, each on a partition of its own. used is the
+// server's CPU time.
 func (l *load) transact(producers, records int, d time.Duration) (done int64, used time.Duration, err error) {
 	var n atomic.Int64
 	var wg sync.WaitGroup
@@ -58,11 +59,11 @@ func (l *load) transact(producers, records int, d time.Duration) (done int64, us
 	for range producers {
 		<-ready
 	}
-	before, err := l.cpu()
+	before, err := l.node.CPU()
 	end = time.Now().Add(d)
 	close(begin)
 	wg.Wait()
-	after, err2 := l.cpu()
+	after, err2 := l.node.CPU()
 	return n.Load(), after - before, errors.Join(err, err2, errors.Join(errs...))
 }
 

@@ -16,7 +16,8 @@ const (
 	partitions = 400
 )
 
-// member is one of a group, by hand: a client library would wait for its next heartbeat, and that isn't the server's time.
+// member is a group member that speaks the protocol directly. A client library would wait for its next
+// heartbeat, which is not the server's time.
 type member struct {
 	l     *load
 	cl    *kgo.Client
@@ -54,7 +55,7 @@ func (l *load) rebalance(rounds int) error {
 		for round := range rounds + 1 {
 			if round == 1 {
 				var err error
-				if before, err = l.cpu(); err != nil {
+				if before, err = l.node.CPU(); err != nil {
 					return err
 				}
 			}
@@ -66,16 +67,16 @@ func (l *load) rebalance(rounds int) error {
 			if err := each(all, func(m *member) error { return protocol.settle(m, round) }); err != nil {
 				return fmt.Errorf("%s, round %d: %w", protocol.name, round, err)
 			}
-			if round > 0 { // in the first they come to an empty group
+			if round > 0 { // In the first round, the members join an empty group.
 				times = append(times, time.Since(start))
 			}
 		}
-		after, err := l.cpu()
+		after, err := l.node.CPU()
 		if err != nil {
 			return err
 		}
-		fmt.Printf("rebalance-%s %.1f ms\n", protocol.name, float64(median(times).Microseconds())/1000)
-		fmt.Printf("rebalance-%s-cpu %.1f ms\n", protocol.name, float64((after-before).Milliseconds())/float64(rounds))
+		report(l.round, l.node, "rebalance-"+protocol.name, float64(median(times).Microseconds())/1000, "ms")
+		report(l.round, l.node, "rebalance-"+protocol.name+"-cpu", float64((after-before).Milliseconds())/float64(rounds), "ms")
 	}
 	return nil
 }
@@ -90,7 +91,7 @@ func each(all []*member, fn func(*member) error) error {
 	return errors.Join(errs...)
 }
 
-// find has everybody connected to the coordinator.
+// find connects every member to the coordinator.
 func (l *load) find(all []*member, group string) error {
 	return each(all, func(m *member) error {
 		req := kmsg.NewPtrFindCoordinatorRequest()
@@ -104,15 +105,15 @@ func (l *load) find(all []*member, group string) error {
 				*m = member{l: l, cl: m.cl, at: m.cl.Broker(int(c.NodeID))}
 				break
 			}
-			time.Sleep(100 * time.Millisecond) // __consumer_offsets is being made
+			time.Sleep(100 * time.Millisecond) // __consumer_offsets is being created.
 		}
 		_, err := kmsg.NewPtrApiVersionsRequest().RequestWith(l.ctx, m.at)
 		return err
 	})
 }
 
-// rejoin is a whole rebalance of the classic protocol, as one member sees it. What it says of itself changes with the
-// round, else it would be told its old part if it came before the leader.
+// rejoin is one member's part in a rebalance of the classic protocol. Its metadata changes with the round;
+// otherwise it would get its old assignment if it joined before the leader.
 func (m *member) rejoin(round int) error {
 	group := m.l.name + "-classic"
 	join := kmsg.NewPtrJoinGroupRequest()
@@ -142,7 +143,7 @@ func (m *member) rejoin(round int) error {
 		sync.Group, sync.Generation, sync.MemberID = group, m.epoch, m.id
 		sync.ProtocolType, sync.Protocol = new("consumer"), new("range")
 		if j.LeaderID == m.id {
-			sync.GroupAssignment = m.share(j.Members)
+			sync.GroupAssignment = m.assign(j.Members)
 		}
 		s, err := sync.RequestWith(m.l.ctx, m.at)
 		if err == nil {
@@ -150,7 +151,7 @@ func (m *member) rejoin(round int) error {
 		}
 		if err == nil {
 			var whole bool
-			if whole, err = m.whole(s.MemberAssignment); whole || err != nil {
+			if whole, err = m.allJoined(s.MemberAssignment); whole || err != nil {
 				return err
 			}
 		} else if !errors.Is(err, kerr.RebalanceInProgress) {
@@ -159,8 +160,8 @@ func (m *member) rejoin(round int) error {
 	}
 }
 
-// whole says whether everybody is in the group. If not it waits for the next one to come.
-func (m *member) whole(assignment []byte) (bool, error) {
+// allJoined reports whether every member is in the group. If not, it waits for the next one to join.
+func (m *member) allJoined(assignment []byte) (bool, error) {
 	a := kmsg.NewConsumerMemberAssignment()
 	if err := a.ReadFrom(assignment); err != nil {
 		return false, err
@@ -184,8 +185,8 @@ func (m *member) whole(assignment []byte) (bool, error) {
 	}
 }
 
-// share is the leader's work.
-func (m *member) share(all []kmsg.JoinGroupResponseMember) (out []kmsg.SyncGroupRequestGroupAssignment) {
+// assign is the leader's work.
+func (m *member) assign(all []kmsg.JoinGroupResponseMember) (out []kmsg.SyncGroupRequestGroupAssignment) {
 	for i := range all {
 		t := kmsg.NewConsumerMemberAssignmentTopic()
 		t.Topic = m.l.name
@@ -201,8 +202,8 @@ func (m *member) share(all []kmsg.JoinGroupResponseMember) (out []kmsg.SyncGroup
 	return out
 }
 
-// reconcile is a whole rebalance of the consumer protocol: everybody leaves and comes back, and beats until all own their
-// parts of the partitions.
+// reconcile is one member's part in a rebalance of the consumer protocol. All members leave and join again,
+// and send heartbeats until each owns its partitions.
 func (m *member) reconcile(round int) error {
 	group := m.l.name + "-consumer"
 	beat := func(epoch int32) (*kmsg.ConsumerGroupHeartbeatResponse, error) {
