@@ -4,6 +4,7 @@ package differential
 
 import (
 	"fmt"
+	"regexp"
 	"strings"
 	"syscall"
 	"testing"
@@ -84,5 +85,6 @@ func maskAnswer(text, dir string) string {
 			number = digit
 		}
 	}
-	return b.String()
+	// Apache also lists the empty expiry buckets of earlier connections, whose number depends on the clock.
+	return regexp.MustCompile(`(# expire at DATE\n)+`).ReplaceAllString(b.String(), "$1")
 }
