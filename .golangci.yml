@@ -100,14 +100,14 @@ linters:
       # every state and message of a core is handled; elsewhere enums are other people's, with a hundred values
       - { path-except: internal/core/, linters: [exhaustive] }
       # what a tool prints, and what is wrong with a configuration, is Apache's text
-      - { path: (internal/tool|internal/config|test/compat)/, linters: [revive], text: "error-strings" }
+      - { path: (internal/tool|internal/config|test)/, linters: [revive], text: "error-strings" }
       # container/heap wants both kinds of receivers, and so do codecs
       - { path: internal/(testing/sim/world|format/jute/codec).go, linters: [recvcheck] }
       # the helpers of the tests wait for what they started
       - { path: test/, linters: [noctx, errcheck] }
       - { path: (cmd|internal/tool|bench|test)/, linters: [forbidigo], text: "print: " }
       - { path: _test\.go, linters: [forbidigo, funlen, noctx, nestif, errcheck, godoclint] }
-      - { path: (_test\.go|test/compat/), linters: [revive], text: "argument-limit|exported" }
+      - { path: (_test\.go|test/), linters: [revive], text: "argument-limit|exported" }
 
 formatters:
   enable: [gofumpt, gci]

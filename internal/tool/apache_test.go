@@ -19,7 +19,7 @@ import (
 	"github.com/kalda/kalda/internal/tool/cli"
 	"github.com/kalda/kalda/internal/tool/serve"
 	"github.com/kalda/kalda/internal/transport/porttest"
-	"github.com/kalda/kalda/test/compat/tools/transcript"
+	"github.com/kalda/kalda/test/tools/transcript"
 )
 
 // asTool is the environment variable that makes the test binary act as the kalda command.

@@ -44,7 +44,7 @@ func toolsOnNode(t *testing.T) func(line, stdin string) (out, errs string) {
 }
 
 // Each tool's clients have the effective settings that Apache Kafka 4.4.0 logs for the same command line.
-// test/compat/tools/ClientSettings.java recorded those that differ from the defaults, which kclient compares.
+// test/tools/ClientSettings.java recorded those that differ from the defaults, which kclient compares.
 func TestClientSettings_AsApache(t *testing.T) {
 	t.Parallel()
 	golden, err := os.ReadFile("testdata/client-settings.txt")

@@ -15,7 +15,7 @@ import (
 	"github.com/kalda/kalda/internal/format/znode"
 	"github.com/kalda/kalda/internal/tool/kafkazk"
 	"github.com/kalda/kalda/internal/zkclient"
-	"github.com/kalda/kalda/test/compat/tools/transcript"
+	"github.com/kalda/kalda/test/tools/transcript"
 )
 
 var jars28 = flag.String("record-2.8", "", "the folder of Apache Kafka 2.8.2's jars; records its tools' answers")
@@ -134,7 +134,7 @@ func recordKafka28(t *testing.T, steps []transcript.Step) {
 			t.Fatal(err)
 		}
 	}
-	source, err := os.ReadFile("../../test/compat/tools/Oracle.java")
+	source, err := os.ReadFile("../../test/tools/Oracle.java")
 	must(err)
 	oracle, logging := filepath.Join(t.TempDir(), "Oracle.java"), filepath.Join(t.TempDir(), "log4j.properties")
 	must(os.WriteFile(oracle, bytes.ReplaceAll(source, []byte("internals.Exit"), []byte("Exit")), 0o600))

@@ -55,7 +55,7 @@ func TestTiers_AreShownByTheConsoleTheMetricsAndTheTools(t *testing.T) {
 	expect(page("/topics/old/records?partition=0"), `v0`, `v6`)
 	expect(page("/metrics"), `remotelogsizebytes{topic="old"} 490\n`, `remotecopybytes_total 490\n`,
 		`remotecopylagbytes{topic="old"} 0\n`, `remotefetchbytespersec{topic="old"} [1-9]`)
-	expect(tool("doctor -v "+node.file), `tiers of old-0: offsets 0 to 6 are only remote`)
+	expect(tool("doctor -v "+node.file), `tiers of old-0: offsets 0 to 6 are only in remote storage`)
 }
 
 func TestTiers_MissingMetadataTopicTriggersTheAlertsCondition(t *testing.T) {

@@ -19,7 +19,7 @@ import (
 	"github.com/kalda/kalda/internal/security/certs/certtest"
 )
 
-// These tests keep the main results of the comparison with Apache's SslFactory in test/compat.
+// These tests keep the main results of the comparison with Apache's SslFactory in test/security.
 
 func TestChainsAreJudgedAsInJava(t *testing.T) {
 	root := certtest.NewCA(t)

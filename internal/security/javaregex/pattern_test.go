@@ -8,7 +8,7 @@ import (
 	"testing"
 )
 
-// The expected results are OpenJDK 17's, recorded by test/compat/tools/Patterns.java.
+// The expected results are OpenJDK 17's, recorded by test/tools/Patterns.java.
 func TestPattern_AsJava(t *testing.T) {
 	golden, err := os.ReadFile("testdata/patterns.txt")
 	if err != nil {

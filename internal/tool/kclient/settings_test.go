@@ -44,7 +44,7 @@ func openTestClient(t *testing.T, s *settings) (*kgo.Client, error) {
 }
 
 // Every key of Apache Kafka 4.4.0's clients has the same default and range here, and franz-go starts with
-// every value in that range. test/compat/tools/ClientSettings.java recorded the file.
+// every value in that range. test/tools/ClientSettings.java recorded the file.
 func TestKeys_MatchApacheDefaultsAndRanges(t *testing.T) {
 	golden, err := os.ReadFile("testdata/settings.txt")
 	if err != nil {
