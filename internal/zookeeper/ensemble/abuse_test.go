@@ -11,7 +11,7 @@ import (
 	"github.com/kalda/kalda/internal/format/jute"
 )
 
-// request is one's frame.
+// request returns the frame of a request.
 func request(xid int32, op jute.OpCode, body jute.Record) []byte {
 	b := (&jute.RequestHeader{Xid: xid, Type: op}).Append(nil)
 	if body != nil {
@@ -20,9 +20,9 @@ func request(xid int32, op jute.OpCode, body jute.Record) []byte {
 	return append(binary.BigEndian.AppendUint32(nil, uint32(len(b))), b...)
 }
 
-// heap is how much more than before the process has had in use, in MiB, looked at now and then while body runs and for
-// some time after.
-func heap(body func()) (most uint64) {
+// peakHeapGrowth returns the largest growth of the heap, in MiB, that it samples while body runs and shortly
+// afterwards.
+func peakHeapGrowth(body func()) (most uint64) {
 	runtime.GC()
 	var m runtime.MemStats
 	runtime.ReadMemStats(&m)
@@ -44,13 +44,13 @@ func heap(body func()) (most uint64) {
 	}
 }
 
-// largeNode is a node whose data is a few times as large as what may wait for a client.
+// largeNode is the size of a znode of which two replies exceed the limit of a client's unsent output.
 const largeNode = 800 << 10
 
-// TestSmallRequestsLargeReplies: a client that asks for much in few bytes, and reads nothing of it, costs the server no
-// more than what may wait for it, and gets all as soon as it reads.
+// A client that requests large replies and does not read them costs the server no more than the limit of
+// unsent output. It gets the replies as soon as it reads.
 func TestSmallRequestsLargeReplies(t *testing.T) {
-	s := onDisk(t, vfs.NewMem(), "")
+	s := serveOnFS(t, vfs.NewMem(), "")
 	c := session(t, s)
 	if _, code, err := c.create("/large", 0, string(make([]byte, largeNode))); err != nil || code != jute.OK {
 		t.Fatal(code, err)
@@ -59,8 +59,8 @@ func TestSmallRequestsLargeReplies(t *testing.T) {
 	for i := range int32(3000) {
 		all = append(all, request(i, jute.OpGetData, &jute.PathWatch{Path: "/large"})...)
 	}
-	_ = c.nc.SetDeadline(time.Now().Add(patience))
-	most := heap(func() {
+	_ = c.nc.SetDeadline(time.Now().Add(testTimeout))
+	most := peakHeapGrowth(func() {
 		if _, err := c.nc.Write(all); err != nil {
 			t.Error(err)
 		}
@@ -76,9 +76,9 @@ func TestSmallRequestsLargeReplies(t *testing.T) {
 	}
 }
 
-// TestLargeRepliesBehindAWrite: the same behind a write, where the engine answers.
+// The memory is also bounded for reads behind a write, which the engine answers.
 func TestLargeRepliesBehindAWrite(t *testing.T) {
-	s := onDisk(t, vfs.NewMem(), "-Dzookeeper.kalda.maxOutgoingBytes=20000000")
+	s := serveOnFS(t, vfs.NewMem(), "-Dzookeeper.kalda.maxOutgoingBytes=20000000")
 	c := session(t, s)
 	if _, code, err := c.create("/large", 0, string(make([]byte, largeNode))); err != nil || code != jute.OK {
 		t.Fatal(code, err)
@@ -87,7 +87,7 @@ func TestLargeRepliesBehindAWrite(t *testing.T) {
 	for i := range int32(600) {
 		all = append(all, request(2+i, jute.OpGetData, &jute.PathWatch{Path: "/large"})...)
 	}
-	most := heap(func() {
+	most := peakHeapGrowth(func() {
 		if _, err := c.nc.Write(all); err != nil {
 			t.Error(err)
 		}
@@ -98,7 +98,7 @@ func TestLargeRepliesBehindAWrite(t *testing.T) {
 	if _, code, err := session(t, s).create("/next", 0, ""); err != nil || code != jute.OK {
 		t.Error("others are not served:", code, err)
 	}
-	_ = c.nc.SetDeadline(time.Now().Add(patience))
+	_ = c.nc.SetDeadline(time.Now().Add(testTimeout))
 	for xid := uint32(1); xid <= 100; xid++ {
 		if b, err := c.receive(); err != nil || binary.BigEndian.Uint32(b) != xid {
 			t.Fatalf("reply %d: %d bytes, %v", xid, len(b), err)
@@ -106,12 +106,12 @@ func TestLargeRepliesBehindAWrite(t *testing.T) {
 	}
 }
 
-// TestWritesWithOddNumbersAreThrottled: pings, identities and restored watches have numbers below 1 and are let through
-// when the server has its hands full; a write that calls itself so is not.
-func TestWritesWithOddNumbersAreThrottled(t *testing.T) {
+// Pings, authentication and setWatches have xids below 1 and are exempt from globalOutstandingLimit. A write
+// with such an xid is not.
+func TestWritesWithReservedXidsAreThrottled(t *testing.T) {
 	const limit = 20
 	faults := vfs.NewFaults(vfs.NewMem())
-	s := onDisk(t, faults, fmt.Sprint("-Dzookeeper.globalOutstandingLimit=", limit))
+	s := serveOnFS(t, faults, fmt.Sprint("-Dzookeeper.globalOutstandingLimit=", limit))
 	c := session(t, s)
 	faults.Watch(func(_ int, op vfs.Op, _ string) {
 		if op == vfs.OpSync {
@@ -139,9 +139,9 @@ func TestWritesWithOddNumbersAreThrottled(t *testing.T) {
 	}
 }
 
-// TestIdentitiesAreBounded: each packet of a name adds one to what every check of the connection goes through.
+// Each new identity makes every ACL check of the connection slower.
 func TestIdentitiesAreBounded(t *testing.T) {
-	s := onDisk(t, vfs.NewMem(), "-Dzookeeper.kalda.maxIdentitiesPerConnection=50")
+	s := serveOnFS(t, vfs.NewMem(), "-Dzookeeper.kalda.maxIdentitiesPerConnection=50")
 	c := session(t, s)
 	added := 0
 	for ; added < 200; added++ {
@@ -154,16 +154,16 @@ func TestIdentitiesAreBounded(t *testing.T) {
 			t.Fatal(code, err)
 		}
 	}
-	if added != 49 { // and its address
+	if added != 49 { // The 50th identity is its address.
 		t.Errorf("%d names", added)
 	}
-	if err := closed(c.nc); err != nil {
+	if err := expectClosed(c.nc); err != nil {
 		t.Error(err)
 	}
 }
 
 func TestIdentitiesAreBoundedInBytes(t *testing.T) {
-	c := session(t, onDisk(t, vfs.NewMem(), ""))
+	c := session(t, serveOnFS(t, vfs.NewMem(), ""))
 	for i, want := range []jute.Code{jute.OK, jute.AuthFailed} {
 		auth := &jute.AuthPacket{Scheme: "digest", Auth: fmt.Appendf(nil, "%600000d:x", i)}
 		if code, err := c.call(jute.OpAuth, auth, nil); err != nil || code != want {
@@ -172,10 +172,10 @@ func TestIdentitiesAreBoundedInBytes(t *testing.T) {
 	}
 }
 
-// TestAnnouncedFrames: a length alone reserves nothing.
+// Announcing a large frame reserves no memory.
 func TestAnnouncedFrames(t *testing.T) {
-	s := onDisk(t, vfs.NewMem(), "-Dzookeeper.jute.maxbuffer=50000000 -Dzookeeper.maxClientCnxns=0")
-	most := heap(func() {
+	s := serveOnFS(t, vfs.NewMem(), "-Dzookeeper.jute.maxbuffer=50000000 -Dzookeeper.maxClientCnxns=0")
+	most := peakHeapGrowth(func() {
 		for range 100 {
 			c, err := dial(s.Addr().String(), nil)
 			if err != nil {

@@ -53,7 +53,7 @@ func requestAs(t *testing.T, authorization, method, url, body string) (int, stri
 	return resp.StatusCode, string(reply)
 }
 
-func TestAdminServer_KeepsOutWhomTheClientPortsDo(t *testing.T) {
+func TestAdminServer_RequiresAuthenticationLikeTheClientPorts(t *testing.T) {
 	const plain = "clientPort=0\nclientPortAddress=127.0.0.1\n"
 	const enforce = plain + "enforce.auth.enabled=true\nenforce.auth.schemes=x509"
 	ca := certtest.NewCA(t)

@@ -201,7 +201,7 @@ func TestAdvice_NoStartFromIncompleteLogs(t *testing.T) {
 	}
 }
 
-// memberAdvice is a refusal of the first of three members, while the other two go on.
+// memberAdvice is a refusal of the first of three members, while the other two keep running.
 type memberAdvice struct {
 	advice  string // a pattern
 	provoke func(*member)

@@ -15,25 +15,26 @@ type applier struct {
 	s         *Server
 	tree      *ztree.Tree
 	digests   digestLog
-	appliedAt int64 // when the present chunk began, on the server's clock
-	work      int   // done so far, in the units of maxTurnWork
+	appliedAt int64 // when the current chunk began, on the server's clock
+	work      int   // the work done so far, in the units of maxTurnWork
 
-	staged       []*conn // have bytes in conn.staged
-	toDisconnect []*conn // after the release
+	staged       []*conn // the connections that have bytes in conn.staged
+	toDisconnect []*conn // the connections to disconnect after the next release
 
-	// Counted here, and added to the shared metrics once for each chunk.
+	// These are counted here, and added to the shared metrics once for each chunk.
 	written          metrics.Tally
 	latency, updates obs.Streak
 	replies          int64
 
-	rd       reader
+	reader   queryReader
 	frame    []byte
 	watchers []*conn
 }
 
 func newApplier(s *Server) applier { return applier{s: s, written: metrics.Tally{Writes: true}} }
 
-// apply changes the tree. o is the request, if this server has it. The caller holds watchMu.
+// apply applies a transaction to the tree. o is its request, or nil if another server received that. The
+// caller holds watchMu.
 func (a *applier) apply(txn *jute.Txn, kept ztree.Kept, o *op) {
 	r := a.tree.ApplyPlanned(txn, kept)
 	a.s.checkDigest(a.tree, txn, &a.digests)
@@ -53,14 +54,15 @@ func (a *applier) apply(txn *jute.Txn, kept ztree.Kept, o *op) {
 	}
 }
 
-// From this many watchers on, they share the bytes of a notification instead of taking a buffer each.
+// With at least minSharedWatchers watchers, they share the bytes of a notification instead of taking a buffer
+// each.
 const minSharedWatchers = 16
 
 // stageNotification stages an event for the watchers that may read its node.
 func (a *applier) stageNotification(n *ztree.Notice) {
 	a.frame = beginReply(a.frame[:0], jute.XidNotification, n.Zxid, jute.OK)
 	a.frame = endFrame(n.Event.Append(a.frame), 0)
-	t := &a.s.table
+	t := &a.s.conns
 	t.mu.RLock()
 	a.watchers = a.watchers[:0]
 	for _, id := range n.Watchers {
@@ -103,8 +105,8 @@ func (a *applier) stage(c *conn, zxid jute.Zxid) bool {
 	if c.closing || c.dead.Load() {
 		return false
 	}
-	if !c.listed {
-		c.listed, c.stagedZxid = true, zxid
+	if !c.inStagedList {
+		c.inStagedList, c.stagedZxid = true, zxid
 		a.staged = append(a.staged, c)
 	}
 	return true
@@ -123,9 +125,9 @@ func (a *applier) stageReply(o *op, r *ztree.Result) {
 		a.toDisconnect = append(a.toDisconnect, c)
 		return
 	}
-	c.pop()
+	c.popRequest()
 	if c.staged == nil {
-		c.staged = takeBuf()
+		c.staged = getWriteBuf()
 	}
 	at := len(c.staged)
 	if o.req.Op == jute.OpCreateSession {
@@ -133,9 +135,9 @@ func (a *applier) stageReply(o *op, r *ztree.Result) {
 	} else {
 		c.staged = endFrame(r.Response(beginReply(c.staged, o.req.Cxid, r.Header.Zxid, r.Code)), at)
 	}
-	a.rd.sizes.Observe(int64(len(c.staged) - at - 4))
-	a.updates.Observe(&a.s.metrics.UpdateLatency, a.appliedAt-o.at)
-	a.countReply(c, o.req.Op, o.req.Cxid, o.at)
+	a.reader.sizes.Observe(int64(len(c.staged) - at - 4))
+	a.updates.Observe(&a.s.metrics.UpdateLatency, a.appliedAt-o.arrivedAt)
+	a.countReply(c, o.req.Op, o.req.Cxid, o.arrivedAt)
 	for c.readIsNext() && len(c.staged) <= a.s.opts.maxOut {
 		c.staged = a.answerRead(c, c.staged)
 	}
@@ -144,25 +146,25 @@ func (a *applier) stageReply(o *op, r *ztree.Result) {
 // answerRead appends the reply to a connection's oldest request, from the tree as it is now: a View for each
 // such read would make every following write copy its path. The caller holds watchMu and c.mu.
 func (a *applier) answerRead(c *conn, dst []byte) []byte {
-	o := c.pop()
-	a.countReply(c, o.q.op, o.q.xid, o.at)
+	o := c.popRequest()
+	a.countReply(c, o.q.op, o.q.xid, o.arrivedAt)
 	at := len(dst)
-	dst = a.s.answer(&a.rd, dst, c, o.q, a.tree.Peek())
+	dst = a.s.answer(&a.reader, dst, c, o.q, a.tree.Peek())
 	a.work += 1 + (len(dst)-at)>>10
 	return dst
 }
 
 func (a *applier) countReply(c *conn, op jute.OpCode, xid int32, arrived int64) {
 	ms := max(0, a.appliedAt-arrived)
-	c.stats.answered(op, xid, a.tree.Zxid())
-	c.stats.took(a.s.clock.wall(a.appliedAt), 1, ms)
+	c.stats.recordReply(op, xid, a.tree.Zxid())
+	c.stats.recordLatency(a.s.clock.wall(a.appliedAt), 1, ms)
 	a.latency.Observe(&a.s.metrics.Latency, ms)
 	a.replies++
 }
 
 func (a *applier) flushMetrics() {
 	m := &a.s.metrics
-	a.rd.count(m)
+	a.reader.flushMetrics(m)
 	a.written.Flush()
 	a.latency.Flush(&m.Latency)
 	a.updates.Flush(&m.UpdateLatency)
@@ -177,7 +179,7 @@ const (
 	sendsPerGoroutine = 64
 )
 
-// release sends what is staged. The View must show it by now.
+// release sends the staged bytes. The published View must already contain the changes that they report.
 func (a *applier) release() {
 	a.flushMetrics() // A client that has its reply finds it counted.
 	for _, c := range a.staged {
@@ -195,7 +197,7 @@ func (a *applier) release() {
 	}
 	clear(a.staged)
 	a.staged, a.toDisconnect = a.staged[:0], nil
-	a.s.table.unthrottle(a.s)
+	a.s.conns.unthrottle(a.s)
 }
 
 func sendTo(conns []*conn) {
@@ -217,7 +219,7 @@ func (a *applier) releaseTo(c *conn) {
 		}
 		a.flushMetrics()
 	}
-	c.listed = false
+	c.inStagedList = false
 	c.releaseStaged()
 	if c.popped > 0 {
 		c.markHeard() // Its pings may not have been read while it waited.
@@ -228,7 +230,7 @@ func (a *applier) releaseTo(c *conn) {
 	c.mu.Unlock()
 }
 
-// killIfOverflowing ends a connection for which too much output waits. The caller holds mu.
+// killIfOverflowing ends a connection that has too much unsent output. The caller holds mu.
 func (c *conn) killIfOverflowing() {
 	if limit := c.s.opts.maxOut; len(c.out)+len(c.held)+len(c.staged) > limit && !c.dead.Load() {
 		c.s.log.Warn("closing connection: more than kalda.maxOutgoingBytes wait for it", "remote", c.remote,

@@ -72,9 +72,9 @@ func (s *Server) CertificateIdentities(cert *x509.Certificate) []jute.ID {
 // onAuth adds an identity to the connection, for the requests that follow.
 func (c *conn) onAuth(h jute.RequestHeader, body []byte) bool {
 	var p jute.AuthPacket
-	c.rd.dec.Reset(body)
-	c.rd.dec.Alias(false)
-	if p.Decode(&c.rd.dec); c.rd.dec.Err() != nil {
+	c.reader.dec.Reset(body)
+	c.reader.dec.Alias(false)
+	if p.Decode(&c.reader.dec); c.reader.dec.Err() != nil {
 		c.closeReason = "an authentication packet that is malformed"
 		return false
 	}
@@ -102,14 +102,14 @@ func (c *conn) onAuth(h jute.RequestHeader, body []byte) bool {
 	return true
 }
 
-// Authenticate gives the identities a packet proves; none for schemes that need no packet. Who may do
-// everything is somebody as well: "auth" in an ACL stands for that one.
+// Authenticate returns the identities that a packet proves, which are none for schemes that need no packet.
+// The super user also gets its digest identity, which is what "auth" in an ACL then stands for.
 func (s *Server) Authenticate(p *jute.AuthPacket) (ids []jute.ID, ok bool) {
 	switch p.Scheme {
 	case "ip":
 		return nil, true
 	case "digest":
-		if !s.opts.digestScheme || p.Auth == nil { // a null isn't an empty one: Apache refuses it
+		if !s.opts.digestScheme || p.Auth == nil { // Apache refuses null credentials, but not empty ones.
 			return nil, false
 		}
 		digest := digestOf(string(p.Auth), s.opts.digestAlg)
@@ -121,8 +121,8 @@ func (s *Server) Authenticate(p *jute.AuthPacket) (ids []jute.ID, ok bool) {
 	return nil, false
 }
 
-// digestOf is the id of user:password in ACLs: user:base64(hash(user:password)). The user is made valid
-// UTF-8, or the ACL would change on its way to another server or from the disk.
+// digestOf returns the id of user:password in ACLs, which is user:base64(hash(user:password)). The user name
+// is made valid UTF-8, or the ACL would change when another server or a restart decodes it.
 func digestOf(secret, alg string) string {
 	user, _, _ := strings.Cut(secret, ":")
 	h := zoocfg.NewDigest(alg)
@@ -186,7 +186,7 @@ func (c *conn) stepSASL(body []byte) (challenge []byte, err error) {
 	return challenge, err
 }
 
-// printable keeps what a client sends from making the log unreadable.
+// printable shortens text from a client and replaces its control characters, so that it is safe to log.
 func printable(s string) string {
 	if len(s) > 40 {
 		s = s[:40] + "..."

@@ -5,35 +5,36 @@ import (
 	"time"
 )
 
-// A client that takes its replies more slowly than it asks for them makes its connection stop handling
-// requests, pings among them. Its session must not expire for that, so two other signs of life count
-// meanwhile: that bytes arrive, and that it takes replies.
+// If a client reads its replies more slowly than it requests them, its connection stops handling requests,
+// including pings. Its session must not expire for that, so meanwhile two other events count as activity:
+// bytes arrive from the client, or the client reads replies.
 const (
-	maxUnsent    = 1 << 20   // may wait for a client before its next request is looked at
-	maxReadAhead = 256 << 10 // of requests that are buffered meanwhile
-	writePiece   = 64 << 10  // of replies that make a sign of life
+	maxUnsent    = 1 << 20   // unsent bytes beyond which the next request is not handled
+	maxReadAhead = 256 << 10 // bytes of requests that are buffered meanwhile
+	writePiece   = 64 << 10  // bytes of replies that the client must read to count as active
 
 	readAheadsPerTimeout = 8
 	readAheadWait        = 10 * time.Millisecond
 )
 
-// awaitReplyRoom waits until the client has taken most of what it asked for: a few bytes can ask for many.
+// awaitReplyRoom waits until the client has read most of its replies. A small request can cause a large
+// reply.
 func (c *conn) awaitReplyRoom() bool {
 	if c.hasReplyRoom() {
 		return true
 	}
-	if c.send(); !c.admitted { // Its read deadline limits the time to authenticate.
+	if c.submitAndFlush(); !c.admitted { // Its read deadline limits the time to authenticate.
 		return c.park(c.hasReplyRoom)
 	}
-	look := time.NewTicker(max(readAheadWait, time.Duration(c.timeout)*time.Millisecond/readAheadsPerTimeout))
-	defer look.Stop()
-	return c.parkAndPoll(c.hasReplyRoom, look.C, c.readAhead)
+	ticker := time.NewTicker(max(readAheadWait, time.Duration(c.timeout)*time.Millisecond/readAheadsPerTimeout))
+	defer ticker.Stop()
+	return c.parkAndPoll(c.hasReplyRoom, ticker.C, c.readAhead)
 }
 
 func (c *conn) hasReplyRoom() bool {
 	c.mu.Lock()
 	defer c.mu.Unlock()
-	return len(c.out)+len(c.direct)+len(c.staged)+c.expected <= maxUnsent
+	return len(c.out)+len(c.direct)+len(c.staged)+c.replyEstimate <= maxUnsent
 }
 
 // readAhead buffers the input that has arrived, without handling it. A lasting error is left for fill to

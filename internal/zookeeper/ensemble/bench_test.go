@@ -6,7 +6,7 @@ import (
 	"github.com/kalda/kalda/internal/format/jute"
 )
 
-// BenchmarkWrite is one client that writes one request after the other, synced.
+// BenchmarkWrite measures one client that waits for each synced write before it sends the next.
 func BenchmarkWrite(b *testing.B) {
 	s := serveOn(b, nil, testConfig(b, "", "preAllocSize=65536"))
 	c := open(b, s)
@@ -17,7 +17,7 @@ func BenchmarkWrite(b *testing.B) {
 	}
 }
 
-// BenchmarkPipelined is writes of many clients at once, without a disk to wait for.
+// BenchmarkPipelined measures pipelined writes without fsync.
 func BenchmarkPipelined(b *testing.B) {
 	s := serveOn(b, nil, testConfig(b, "", "preAllocSize=65536", "forceSync=no"))
 	c := open(b, s)
@@ -27,7 +27,7 @@ func BenchmarkPipelined(b *testing.B) {
 	var frames []byte
 	for i := range int32(depth) {
 		r := &jute.SetDataRequest{Path: "/n", Data: data, Version: -1}
-		frames = append(frames, bytesOf(i+1, jute.OpSetData, r)...)
+		frames = append(frames, requestFrame(i+1, jute.OpSetData, r)...)
 	}
 	for n := 0; n < b.N; n += depth {
 		go c.write(frames)
@@ -39,7 +39,7 @@ func BenchmarkPipelined(b *testing.B) {
 	}
 }
 
-// BenchmarkRead is pipelined reads of one client.
+// BenchmarkRead measures pipelined reads of one client.
 func BenchmarkRead(b *testing.B) {
 	s := serve(b)
 	c := open(b, s)
@@ -47,7 +47,7 @@ func BenchmarkRead(b *testing.B) {
 	const depth = 500
 	var frames []byte
 	for i := range int32(depth) {
-		frames = append(frames, bytesOf(i+1, jute.OpGetData, &jute.PathWatch{Path: "/n"})...)
+		frames = append(frames, requestFrame(i+1, jute.OpGetData, &jute.PathWatch{Path: "/n"})...)
 	}
 	for n := 0; n < b.N; n += depth {
 		go c.write(frames)

@@ -8,46 +8,46 @@ import (
 	"github.com/kalda/kalda/internal/format/jute"
 )
 
-// Buffers are pooled: a connection that waits holds none.
+// Buffers are pooled, so that an idle connection holds none.
 const (
 	smallBuf   = 4 << 10
 	largeBuf   = 64 << 10 // what a busy connection reads at once
 	maxKeptBuf = 256 << 10
 )
 
-var bufs sync.Pool // of *[]byte, for what is sent
+var writeBufs sync.Pool // of *[]byte
 
-var boxes sync.Pool // of *[]byte without anything in them
+var sliceHeaders sync.Pool // of *[]byte that point to nil; reusing them saves an allocation for each Put
 
-func takeBuf() []byte {
-	if p, ok := bufs.Get().(*[]byte); ok {
+func getWriteBuf() []byte {
+	if p, ok := writeBufs.Get().(*[]byte); ok {
 		b := *p
 		*p = nil
-		boxes.Put(p)
+		sliceHeaders.Put(p)
 		return b[:0]
 	}
 	return make([]byte, 0, smallBuf)
 }
 
-func giveBuf(b []byte) {
-	if cap(b) < smallBuf || cap(b) > maxKeptBuf { // small ones may be shared
+func putWriteBuf(b []byte) {
+	if cap(b) < smallBuf || cap(b) > maxKeptBuf { // Small buffers may be shared between connections.
 		return
 	}
-	p, ok := boxes.Get().(*[]byte)
+	p, ok := sliceHeaders.Get().(*[]byte)
 	if !ok {
 		p = new([]byte)
 	}
 	*p = b[:0]
-	bufs.Put(p)
+	writeBufs.Put(p)
 }
 
-// appendOut adds to what waits to be sent, which may be in no buffer yet.
+// appendOut appends b to unsent output, and takes a buffer from the pool if out is nil.
 func appendOut(out, b []byte) []byte {
 	if len(b) == 0 {
 		return out
 	}
 	if out == nil {
-		out = takeBuf()
+		out = getWriteBuf()
 	}
 	return append(out, b...)
 }
@@ -58,12 +58,12 @@ func moveBuf(to, from *[]byte) {
 		*to = *from
 	} else if *from != nil {
 		*to = append(*to, *from...)
-		giveBuf(*from)
+		putWriteBuf(*from)
 	}
 	*from = nil
 }
 
-// beginReply starts a frame with a header; endFrame, given where it began, puts its length before it.
+// beginReply appends a placeholder for the frame's length, and a reply header. endFrame fills in the length.
 func beginReply(dst []byte, xid int32, zxid jute.Zxid, code jute.Code) []byte {
 	dst = jute.AppendInt(dst, 0)
 	return (&jute.ReplyHeader{Xid: xid, Zxid: zxid, Err: code}).Append(dst)
@@ -74,34 +74,34 @@ func endFrame(dst []byte, at int) []byte {
 	return dst
 }
 
-var smallIns, largeIns sync.Pool // of *[]byte, for what is read
+var smallReadBufs, largeReadBufs sync.Pool // of *[]byte
 
-func takeIn(n int) []byte {
-	pool := &smallIns
+func getReadBuf(n int) []byte {
+	pool := &smallReadBufs
 	if n >= largeBuf {
-		pool, n = &largeIns, largeBuf
+		pool, n = &largeReadBufs, largeBuf
 	} else {
 		n = smallBuf
 	}
 	if p, ok := pool.Get().(*[]byte); ok {
 		b := *p
 		*p = nil
-		boxes.Put(p)
+		sliceHeaders.Put(p)
 		return b
 	}
 	return make([]byte, n)
 }
 
-func giveIn(b []byte) {
-	pool := &smallIns
+func putReadBuf(b []byte) {
+	pool := &smallReadBufs
 	switch cap(b) {
 	case smallBuf:
 	case largeBuf:
-		pool = &largeIns
+		pool = &largeReadBufs
 	default:
 		return
 	}
-	p, ok := boxes.Get().(*[]byte)
+	p, ok := sliceHeaders.Get().(*[]byte)
 	if !ok {
 		p = new([]byte)
 	}

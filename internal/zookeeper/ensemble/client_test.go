@@ -11,7 +11,7 @@ import (
 	"github.com/kalda/kalda/internal/format/jute"
 )
 
-// client is the least that speaks to a server: one request at a time, nothing done again by itself.
+// client is a minimal ZooKeeper client. It sends one request at a time and never retries.
 type client struct {
 	nc       net.Conn
 	xid      int32
@@ -21,12 +21,12 @@ type client struct {
 	events   []jute.WatcherEvent
 }
 
-// patience bounds every wait of a client, so that a test ends.
-const patience = 20 * time.Second
+// testTimeout bounds every wait of a client, so that a failing test ends.
+const testTimeout = 20 * time.Second
 
 // dial connects with a new session, or with the one that old had.
 func dial(addr string, old *client) (*client, error) {
-	nc, err := net.DialTimeout("tcp", addr, patience)
+	nc, err := net.DialTimeout("tcp", addr, testTimeout)
 	if err != nil {
 		return nil, err
 	}
@@ -64,7 +64,7 @@ func (c *client) exchange(payload []byte) ([]byte, error) {
 }
 
 func (c *client) send(payload []byte) error {
-	_ = c.nc.SetDeadline(time.Now().Add(patience))
+	_ = c.nc.SetDeadline(time.Now().Add(testTimeout))
 	_, err := c.nc.Write(append(binary.BigEndian.AppendUint32(nil, uint32(len(payload))), payload...))
 	return err
 }
@@ -79,7 +79,8 @@ func (c *client) receive() ([]byte, error) {
 	return b, err
 }
 
-// call sends a request and waits for its reply; into may be nil. An error says that the connection is of no use any more.
+// call sends a request and decodes its reply into into, which may be nil. After an error, the connection is
+// unusable.
 func (c *client) call(op jute.OpCode, body, into jute.Record) (jute.Code, error) {
 	c.xid++
 	b := (&jute.RequestHeader{Xid: c.xid, Type: op}).Append(nil)

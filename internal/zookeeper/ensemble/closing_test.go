@@ -34,7 +34,7 @@ func TestCloseSession_BehindUnreadReplies(t *testing.T) {
 					}
 				}
 				time.Sleep(5 * timeout)
-				if n := m.table.count(); n != 0 {
+				if n := m.conns.count(); n != 0 {
 					t.Errorf("%d connections are open", n)
 				}
 			})

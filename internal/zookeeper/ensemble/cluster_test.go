@@ -125,7 +125,7 @@ func (m *member) start() *member {
 // crash loses what is not synced. The other servers see the connections break.
 func (m *member) crash() {
 	m.c.net.Host(m.name).Kill()
-	m.loseMemory()
+	m.loseUnsyncedData()
 }
 
 // powerOff crashes servers at one moment and in silence.
@@ -134,11 +134,11 @@ func (c *cluster) powerOff(members ...*member) {
 		c.net.Host(m.name).PowerOff()
 	}
 	for _, m := range members {
-		m.loseMemory()
+		m.loseUnsyncedData()
 	}
 }
 
-func (m *member) loseMemory() {
+func (m *member) loseUnsyncedData() {
 	m.c.crashes++
 	m.disk = m.disk.Crash(m.c.crashes)
 	_ = m.Stop()

@@ -27,7 +27,7 @@ type conn struct {
 
 	securePort bool // accepted on secureClientPort
 
-	// Set by the handshake, before the engine hears of the connection.
+	// The handshake sets these before the connection's first request reaches the engine.
 	stream      net.Conn // nc, or TLS on top of it
 	sock        socket
 	service     *service
@@ -36,25 +36,25 @@ type conn struct {
 	// Owned by the connection's goroutine.
 	in          []byte // nil while it is empty
 	r, w        int    // in[r:w] is not handled yet
-	want        int    // size of the next buffer
-	rd          reader
-	direct      []byte      // replies to reads, not yet merged into out
-	directView  *ztree.View // what they were read from
+	nextBufSize int    // size of the next read buffer
+	reader      queryReader
+	direct      []byte      // replies to reads that this goroutine answered, not yet merged into out
+	directView  *ztree.View // the View that those reads saw
 	directCount int64
-	directOp    jute.OpCode // of the last one
+	directOp    jute.OpCode // the type of the last of those reads
 	directXid   int32
-	ops         []*op // to be submitted
+	ops         []*op // writes that are not yet submitted to the engine
 	frames      int64 // received and not yet counted
-	large       int   // size of the present frame, if it counts against largeRequestMaxBytes
+	largeBytes  int   // size of the current frame, if it counts against largeRequestMaxBytes
 	maxWrite    int   // size of the largest write since fifo was last empty
-	now         int64 // when the present bytes arrived, on the server's clock
+	now         int64 // when the buffered bytes arrived, on the server's clock
 	closeReason string
 	maxFrame    int  // small until the connection is admitted
 	admitted    bool // it has a session and any identity that the server requires
 	sasl        zkauth.ServerExchange
 
 	// Owned by the engine.
-	reported int64 // the last activity that the leader was told of
+	reported int64 // the last activity that was reported to the leader
 	fenced   bool  // its requests that are not yet proposed or forwarded never will be
 
 	auth    atomic.Pointer[[]jute.ID] // its identities; a new list for each change
@@ -64,26 +64,26 @@ type conn struct {
 	pending atomic.Int32 // len(fifo) + popped; changes under mu
 	wake    chan struct{}
 
-	mu         sync.Mutex
-	session    jute.SessionID
-	timeout    int32
-	fifo       []*op  // unanswered requests, from the oldest write on
-	popped     int    // answered and not yet released
-	expected   int    // estimated size of the replies to the reads in fifo
-	staged     []byte // the engine's output, held until the View shows it
-	stagedZxid jute.Zxid
-	listed     bool   // in applier.staged
-	reading    bool   // direct is being filled from directView
-	held       []byte // notifications that are newer than directView, and follow direct
-	out        []byte // to be sent
-	writing    bool   // a goroutine is sending out
-	closing    bool   // the connection ends once out is sent
-	gone       bool   // sets no more watches; guarded by watchMu
-	stats      connCounters
+	mu             sync.Mutex
+	session        jute.SessionID
+	timeout        int32
+	fifo           []*op  // unanswered requests, from the oldest write on
+	popped         int    // answered and not yet released
+	replyEstimate  int    // estimated size of the replies to the reads in fifo
+	staged         []byte // the engine's output, held until the View shows it
+	stagedZxid     jute.Zxid
+	inStagedList   bool   // in applier.staged
+	reading        bool   // direct is being filled from directView
+	held           []byte // notifications that are newer than directView, and follow direct
+	out            []byte // to be sent
+	writing        bool   // a goroutine is sending out
+	closing        bool   // the connection ends once out is sent
+	watchesDropped bool   // no more watches may be set; guarded by watchMu
+	stats          connCounters
 }
 
 func newConn(s *Server, nc net.Conn) *conn {
-	c := &conn{s: s, nc: nc, since: time.Now(), wake: make(chan struct{}, 1), want: smallBuf}
+	c := &conn{s: s, nc: nc, since: time.Now(), wake: make(chan struct{}, 1), nextBufSize: smallBuf}
 	addr := nc.RemoteAddr().(*net.TCPAddr).AddrPort()
 	c.remote = netip.AddrPortFrom(addr.Addr().Unmap(), addr.Port())
 	c.auth.Store(&[]jute.ID{{Scheme: "ip", ID: c.remote.Addr().WithZone("").String()}})
@@ -127,13 +127,13 @@ const lingerTimeout = time.Second
 // disconnect ends the connection once the replies that are already released have been sent.
 func (c *conn) disconnect() {
 	c.mu.Lock()
-	idle, again := !c.writing && len(c.out) == 0, c.closing
+	idle, wasClosing := !c.writing && len(c.out) == 0, c.closing
 	c.closing = true
 	c.mu.Unlock()
 	switch {
 	case idle:
 		c.kill()
-	case !again:
+	case !wasClosing:
 		_ = c.nc.SetWriteDeadline(time.Now().Add(lingerTimeout))
 	}
 }
@@ -168,7 +168,7 @@ func (c *conn) parkAndPoll(until func() bool, ticks <-chan time.Time, poll func(
 // serve is the connection's goroutine.
 func (c *conn) serve() {
 	defer c.cleanup()
-	err := c.loop()
+	err := c.readLoop()
 	session := c.sessionID()
 	if session != 0 && !c.admitted && errors.Is(err, os.ErrDeadlineExceeded) {
 		c.closeReason = "it did not authenticate within nio.sessionlessCnxnTimeout"
@@ -185,13 +185,13 @@ func (c *conn) serve() {
 	}
 }
 
-func (c *conn) loop() error {
+func (c *conn) readLoop() error {
 	if err := c.handshake(); err != nil || c.session == 0 {
 		return err
 	}
 	c.updateAdmission()
 	for {
-		if c.r == c.w || !c.wholeFrame() {
+		if c.r == c.w || !c.hasWholeFrame() {
 			if err := c.fill(); err != nil {
 				if errors.Is(err, io.EOF) { // The client may have closed only its own direction.
 					c.park(c.allSent)
@@ -199,8 +199,8 @@ func (c *conn) loop() error {
 				return err
 			}
 		}
-		ok := c.process()
-		c.send()
+		ok := c.handleFrames()
+		c.submitAndFlush()
 		if !ok {
 			c.linger()
 			return nil
@@ -208,16 +208,16 @@ func (c *conn) loop() error {
 	}
 }
 
-// dropAtOnce is how many watches of a closed connection are removed under one hold of watchMu.
-const dropAtOnce = 2000
+// watchDropBatch is how many watches of a closed connection are removed under one hold of watchMu.
+const watchDropBatch = 2000
 
-// cleanup takes the connection out of everything.
+// cleanup releases the watches, queued requests and buffers of a connection that has ended, and closes it.
 func (c *conn) cleanup() {
 	c.dead.Store(true)
 	for more := true; more; {
 		c.s.watchMu.Lock()
-		c.gone = true
-		more = c.s.watches.DropSome(ztree.WatcherID(c.id), dropAtOnce)
+		c.watchesDropped = true
+		more = c.s.watches.DropSome(ztree.WatcherID(c.id), watchDropBatch)
 		c.s.watchMu.Unlock()
 	}
 	c.mu.Lock()
@@ -226,17 +226,17 @@ func (c *conn) cleanup() {
 			c.s.outstanding.Add(-1)
 		}
 	}
-	c.s.large.Add(-int64(c.large))
+	c.s.largeBytes.Add(-int64(c.largeBytes))
 	c.fifo, c.staged, c.held = nil, nil, nil
 	c.mu.Unlock()
 	c.releaseBuffer()
-	c.s.table.remove(c)
+	c.s.conns.remove(c)
 	c.s.metrics.Drops.Inc()
 	_ = c.nc.Close()
 }
 
-// wholeFrame reports whether the buffer holds a whole frame or an invalid length.
-func (c *conn) wholeFrame() bool {
+// hasWholeFrame reports whether the buffer holds a whole frame or an invalid length.
+func (c *conn) hasWholeFrame() bool {
 	if c.w-c.r < 4 {
 		return false
 	}
@@ -244,8 +244,9 @@ func (c *conn) wholeFrame() bool {
 	return n < 0 || int(n) > c.maxFrame || c.w-c.r-4 >= int(n)
 }
 
-// frame takes the next frame, which is valid until the next fill. It is nil if the frame is incomplete.
-func (c *conn) frame() (b []byte, ok bool) {
+// nextFrame consumes the next frame, which is valid until the next fill. b is nil if the frame is incomplete.
+// If ok is false, the frame is refused and closeReason is set.
+func (c *conn) nextFrame() (b []byte, ok bool) {
 	if c.w-c.r < 4 {
 		return nil, true
 	}
@@ -271,13 +272,13 @@ func (c *conn) frame() (b []byte, ok bool) {
 	return b, true
 }
 
-// fill reads what has come, waiting for it without holding a buffer if nothing is in it.
+// fill reads more bytes from the socket. If no input is buffered, it holds no buffer while it waits.
 func (c *conn) fill() error {
 	if c.dead.Load() {
 		return io.EOF
 	}
 	if c.r < c.w {
-		c.room()
+		c.growReadBuffer()
 	}
 	n, err := c.sock.read(c)
 	if err != nil {
@@ -289,8 +290,8 @@ func (c *conn) fill() error {
 	return nil
 }
 
-// room makes space for the rest of the frame at r, which is not all there.
-func (c *conn) room() {
+// growReadBuffer makes space for the rest of the incomplete frame that starts at r.
+func (c *conn) growReadBuffer() {
 	have := c.w - c.r
 	need := smallBuf
 	if have >= 4 {
@@ -302,10 +303,10 @@ func (c *conn) room() {
 		copy(c.in, c.in[c.r:c.w])
 		c.r, c.w = 0, have
 	default:
-		// It grows as bytes come: a length that is only announced costs nothing.
-		in := takeIn(largeBuf)
+		// The buffer grows only as bytes arrive, so a client cannot reserve memory by announcing a large frame.
+		in := getReadBuf(largeBuf)
 		if n := min(need, 4*have); n > len(in) {
-			giveIn(in)
+			putReadBuf(in)
 			in = make([]byte, n)
 		}
 		copy(in, c.in[c.r:c.w])
@@ -314,10 +315,10 @@ func (c *conn) room() {
 	}
 }
 
-// space is where the next read goes.
-func (c *conn) space() []byte {
+// readSpace returns the free part of the read buffer, and takes a buffer from the pool if there is none.
+func (c *conn) readSpace() []byte {
 	if c.in == nil {
-		c.in = takeIn(c.want)
+		c.in = getReadBuf(c.nextBufSize)
 		c.r, c.w = 0, 0
 	}
 	if c.r == c.w {
@@ -326,13 +327,13 @@ func (c *conn) space() []byte {
 	return c.in[c.w:]
 }
 
-// adapt sizes the next buffer after a read of n bytes into a space of the given size.
-func (c *conn) adapt(n, size int) {
+// adaptBufferSize sizes the next buffer after a read of n bytes into a space of the given size.
+func (c *conn) adaptBufferSize(n, size int) {
 	switch {
 	case n == size:
-		c.want = largeBuf
+		c.nextBufSize = largeBuf
 	case n < smallBuf/2:
-		c.want = smallBuf
+		c.nextBufSize = smallBuf
 	}
 }
 
@@ -344,7 +345,7 @@ func (c *conn) releaseIdleBuffer() {
 }
 
 func (c *conn) releaseBuffer() {
-	giveIn(c.in)
+	putReadBuf(c.in)
 	c.in, c.r, c.w = nil, 0, 0
 }
 
@@ -392,7 +393,7 @@ func (c *conn) releaseStaged() {
 }
 
 // beginReading picks the View for the next direct replies. The notifications of the changes that it shows go
-// ahead of those replies, and all later ones are held until merge.
+// ahead of those replies, and all later ones are held until mergeDirectReplies.
 //
 // It reports false if the connection is closing. That can outlast a new synchronization with the leader,
 // whose snapshot changes the tree without notifying the watches.
@@ -410,8 +411,8 @@ func (c *conn) beginReading() bool {
 	return true
 }
 
-// merge moves the direct replies to out, followed by the notifications that were held for them.
-func (c *conn) merge() {
+// mergeDirectReplies moves the direct replies to out, followed by the notifications that were held for them.
+func (c *conn) mergeDirectReplies() {
 	if c.directCount == 0 && c.frames == 0 {
 		return
 	}
@@ -424,8 +425,8 @@ func (c *conn) merge() {
 	c.reading = false
 	c.stats.received += c.frames
 	if c.directCount > 0 {
-		c.stats.answered(c.directOp, c.directXid, c.directView.Zxid())
-		c.stats.took(c.s.clock.wall(now), c.directCount, ms)
+		c.stats.recordReply(c.directOp, c.directXid, c.directView.Zxid())
+		c.stats.recordLatency(c.s.clock.wall(now), c.directCount, ms)
 	}
 	c.mu.Unlock()
 	if c.frames > 0 {
@@ -438,12 +439,12 @@ func (c *conn) merge() {
 		m.ReadLatency.ObserveN(ms, c.directCount)
 	}
 	c.directCount, c.frames, c.directView = 0, 0, nil
-	c.rd.count(m)
+	c.reader.flushMetrics(m)
 }
 
-// send submits the writes that were read, and flushes the replies.
-func (c *conn) send() {
-	c.merge()
+// submitAndFlush submits the writes that were read, and flushes the replies.
+func (c *conn) submitAndFlush() {
+	c.mergeDirectReplies()
 	if len(c.ops) > 0 {
 		c.s.engine.submit(c.ops...)
 		clear(c.ops)
@@ -466,7 +467,7 @@ func (c *conn) flush() {
 	c.writeOut(b, 0, false)
 }
 
-// writeOut sends b from an offset on, then whatever has been added to out, and gives up the writing flag.
+// writeOut sends b[sent:], then whatever has been added to out, and finally clears the writing flag.
 func (c *conn) writeOut(b []byte, sent int, block bool) {
 	closing := false
 	for ; len(b) > 0; sent = 0 {
@@ -477,7 +478,7 @@ func (c *conn) writeOut(b []byte, sent int, block bool) {
 			go c.writeOut(b, sent, true)
 			return
 		}
-		if giveBuf(b); err != nil {
+		if putWriteBuf(b); err != nil {
 			c.kill()
 		}
 		c.mu.Lock()
@@ -496,15 +497,15 @@ func (c *conn) writeOut(b []byte, sent int, block bool) {
 // readIsNext reports whether the oldest unanswered request can be answered now. The caller holds mu.
 func (c *conn) readIsNext() bool { return len(c.fifo) > 0 && c.fifo[0].kind == opQuery }
 
-// pop takes the oldest unanswered request. The caller holds mu.
-func (c *conn) pop() *op {
+// popRequest takes the oldest unanswered request. The caller holds mu.
+func (c *conn) popRequest() *op {
 	o := popFront(&c.fifo)
 	if len(c.fifo) == 0 {
 		c.fifo = nil
 	}
 	c.popped++
 	if o.kind == opQuery {
-		c.expected -= o.q.expected
+		c.replyEstimate -= o.q.replyEstimate
 		c.s.outstanding.Add(-1)
 	}
 	return o

@@ -122,7 +122,7 @@ func (s *Server) checkDigest(t *ztree.Tree, txn *jute.Txn, recent *digestLog) {
 	if !s.opts.digest {
 		return
 	}
-	recent.note(txn.Header.Zxid, t)
+	recent.record(txn.Header.Zxid, t)
 	d := txn.Digest
 	if d == nil || d.Version != jute.DigestVersion || d.Tree == t.Digest() {
 		return

@@ -11,18 +11,18 @@ import (
 
 // op is one request in the pipeline. It came from a client, from a learner, or from the server itself.
 type op struct {
-	kind   opKind
-	conn   *conn      // the client's
-	link   zab.LinkID // the learner's
-	req    ztree.Request
-	body   []byte // req.Body as the client sent it
-	buffer []byte // empty, with body inside its capacity; see newWriteOp
-	kept   ztree.Kept
-	q      *query // of an opQuery
-	at     int64  // when it arrived, on the server's clock
+	kind      opKind
+	conn      *conn      // set if the request came from a client of this server
+	link      zab.LinkID // set if a learner forwarded the request
+	req       ztree.Request
+	body      []byte // req.Body as the client sent it
+	buffer    []byte // empty, with body inside its capacity; see newWriteOp
+	kept      ztree.Kept
+	q         *query // set for an opQuery
+	arrivedAt int64  // when it arrived, on the server's clock
 
-	timeout int32 // that a new or resumed session asks for
-	large   int   // its size, if it counts against largeRequestMaxBytes
+	timeout    int32 // the timeout that a new or resumed session asks for
+	largeBytes int   // its size, if it counts against largeRequestMaxBytes
 
 	set jute.SetDataRequest // req.Body of the most frequent request, to save an allocation
 }
@@ -63,8 +63,8 @@ func createSessionOp(id jute.SessionID, timeout int32, owner ztree.Owner) *op {
 // maxInFlightBytes bounds the requests that are proposed or forwarded and not yet applied.
 const maxInFlightBytes = 16 << 20
 
-// hasRoom reports whether the next request can leave the queue.
-func (e *engine) hasRoom() bool {
+// canDispatch reports whether the limits on requests in flight let the next request leave the queue.
+func (e *engine) canDispatch() bool {
 	switch limit := min(maxInFlightBytes, e.s.opts.maxQueued/4); {
 	case e.restoring:
 		return false
@@ -83,11 +83,11 @@ func (e *engine) dispatchQueue() {
 		return
 	}
 	n := 0
-	for start := e.work; n < len(e.queue) && e.hasRoom() && e.work-start < maxTurnWork; n++ {
+	for start := e.work; n < len(e.queue) && e.canDispatch() && e.work-start < maxTurnWork; n++ {
 		e.work++
 		e.dispatch(e.queue[n])
 	}
-	if e.queue = slices.Delete(e.queue, 0, n); len(e.queue) > 0 && e.s.opts.throttle.inProcess > 0 {
+	if e.queue = slices.Delete(e.queue, 0, n); len(e.queue) > 0 && e.s.opts.throttle.maxInProcess > 0 {
 		e.s.metrics.ThrottleWaits.Inc()
 	}
 	if n > 0 {

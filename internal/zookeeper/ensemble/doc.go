@@ -33,14 +33,14 @@
 // the change, after every reply that does not, and not before the View has the change. So the engine stages
 // its output (conn.staged) before it publishes a View and releases it afterwards. A connection that begins to
 // read from a View first releases what that View shows (conn.beginReading), and later notifications are held
-// until its replies are queued (conn.merge). A watch is set under watchMu, so no change slips in after its
-// read.
+// until its replies are queued (conn.mergeDirectReplies). A watch is set under watchMu, so no change can come
+// between it and its read.
 //
 // A session's order also spans its connections. When it is resumed, the old connection is fenced, and the new
 // one is not read until the writes that the old one had in flight are applied (engine.awaitEarlierWrites).
 //
 // # Locks
 //
-// engine.turnMu comes first, then Server.watchMu, then table.mu or conn.mu, which are never held together.
-// None is held across I/O that may block.
+// engine.turnMu comes first, then Server.watchMu, then connTable.mu or conn.mu, which are never held
+// together. None is held across I/O that may block.
 package ensemble

@@ -114,10 +114,11 @@ func (e *engine) turn() {
 	for e.backlog > maxApplyBacklog || e.backlog > 0 && e.status.Phase != zab.Broadcast {
 		e.applySome()
 	}
-	if len(e.committed) > 0 || len(e.queue) > 0 && e.hasRoom() {
+	if len(e.committed) > 0 || len(e.queue) > 0 && e.canDispatch() {
 		signal(in.wake)
 	}
-	// Deadlines mostly move away. Waking early now and then is cheaper than resetting the timer each turn.
+	// A deadline usually moves later. Waking early now and then is cheaper than resetting the timer in each
+	// turn.
 	if at := e.deadline(); at < e.timerAt || e.timerAt <= e.now {
 		e.timerAt = at
 		e.timer.Reset(at - e.now)

@@ -322,7 +322,7 @@ func TestEnsemble_ForwardedRequestsFitIntoALinksQueue(t *testing.T) {
 				s := followers[0].session()
 				s.must(jute.OpAuth, &jute.AuthPacket{Scheme: "digest", Auth: []byte(r.user + ":secret")}, nil)
 				c.net.Block(followers[0].name, leader.name)
-				go func() { _, _ = s.nc.Write(slices.Repeat(bytesOf(1, r.op, r.body), requests)) }()
+				go func() { _, _ = s.nc.Write(slices.Repeat(requestFrame(1, r.op, r.body), requests)) }()
 				time.Sleep(500 * time.Millisecond)
 				c.net.Heal()
 				for range requests {
@@ -336,7 +336,7 @@ func TestEnsemble_ForwardedRequestsFitIntoALinksQueue(t *testing.T) {
 func TestEnsemble_WriteLargerThanALinksQueue(t *testing.T) {
 	withCluster(t, 3, "kalda.maxQuorumQueueBytes=4194304\njute.maxbuffer=8000000", func(_ *testing.T, c *cluster) {
 		leader, _ := c.settle()
-		leader.session().write(bytesOf(1, jute.OpCreate, createOf("/large", strings.Repeat("x", 5<<20), 0)))
+		leader.session().write(requestFrame(1, jute.OpCreate, createOf("/large", strings.Repeat("x", 5<<20), 0)))
 		time.Sleep(time.Second)
 		if now, _ := c.settle(); !now.has("/large") || now.View().Zxid().Epoch() != 1 {
 			c.t.Errorf("the write has not committed in the first epoch: %s leads at %v", now.name, now.View().Zxid())
@@ -505,7 +505,7 @@ func TestEnsemble_GrowsFromStandalonePast32Bits(t *testing.T) {
 		first := c.members[0]
 		tree := ztree.New(treeConfig(first.zoo))
 		tree.SetZxid(1<<32 - 3)
-		_, err := first.save(tree.View())
+		_, err := first.saveSnapshot(tree.View())
 		c.check(err)
 		first.crash()
 		first.start().session().fill(5)

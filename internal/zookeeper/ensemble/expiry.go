@@ -43,7 +43,7 @@ func (e *engine) TouchedSessions() []byte {
 	return data
 }
 
-// queuedResumes lists the handshakes of clients that have come back and wait for room in the pipeline.
+// queuedResumes lists the handshakes of reconnecting clients that wait for room in the pipeline.
 func (e *engine) queuedResumes() (resumes []*op) {
 	for _, o := range e.queue {
 		if o.kind == opResume {
@@ -53,7 +53,7 @@ func (e *engine) queuedResumes() (resumes []*op) {
 	return resumes
 }
 
-// nextDue returns when a table has sessions to look at, on the engine's clock.
+// nextDue returns when the next session of a table may expire, on the engine's clock.
 func (e *engine) nextDue(table *ztree.Sessions) zab.Time {
 	at, ok := table.Deadline()
 	if !ok {
@@ -106,7 +106,7 @@ func (e *engine) expireLocalSessions() {
 // is alive until its closeSession is proposed, so a client that is told of the expiry and opens a new session
 // never finds its old ephemerals.
 type expiry struct {
-	due      []jute.SessionID // not looked at yet
+	due      []jute.SessionID // sessions that may have expired and are not checked yet
 	batchEnd jute.Zxid        // of the last closeSession proposed
 	reports  map[zab.LinkID]learnerReports
 }

@@ -10,7 +10,7 @@ import (
 
 func (c *client) ping() {
 	c.t.Helper()
-	c.write(bytesOf(jute.XidPing, jute.OpPing, nil))
+	c.write(requestFrame(jute.XidPing, jute.OpPing, nil))
 	c.reply()
 }
 
@@ -40,7 +40,7 @@ func TestExpiry_ManySessionsGoInBatches(t *testing.T) {
 			rack = append(rack, s)
 		}
 		for _, s := range rack { // All are heard at the same time.
-			s.write(bytesOf(jute.XidPing, jute.OpPing, nil))
+			s.write(requestFrame(jute.XidPing, jute.OpPing, nil))
 		}
 		time.Sleep(5 * time.Second)
 		for left := int32(sessions * each); left > 0; {
@@ -174,13 +174,13 @@ func TestExpiry_BusyReader(t *testing.T) {
 				s.create("/large", string(make([]byte, size)), 0)
 				var requests []byte
 				for xid := range int32(c.requests) {
-					requests = append(requests, bytesOf(1+xid, jute.OpGetData, &jute.PathWatch{Path: "/large"})...)
+					requests = append(requests, requestFrame(1+xid, jute.OpGetData, &jute.PathWatch{Path: "/large"})...)
 				}
 				go func() { _, _ = s.nc.Write(requests) }()
 				for range 30 {
 					time.Sleep(timeout / 8)
 					if c.pings {
-						s.write(bytesOf(jute.XidPing, jute.OpPing, nil))
+						s.write(requestFrame(jute.XidPing, jute.OpPing, nil))
 					}
 					if c.reads {
 						s.reply()
@@ -215,7 +215,7 @@ func TestExpiry_PingsAreReadWhileSmallRepliesFillTheSocket(t *testing.T) {
 			if !m.has("/owned") {
 				t.Fatal("the session has expired")
 			}
-			s.write(bytesOf(jute.XidPing, jute.OpPing, nil))
+			s.write(requestFrame(jute.XidPing, jute.OpPing, nil))
 		}
 	})
 }

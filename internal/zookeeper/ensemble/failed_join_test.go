@@ -117,7 +117,7 @@ func abortFirstEpoch(c *cluster, zxid jute.Zxid, followerWrites int32) {
 	first := c.members[0]
 	tree := ztree.New(treeConfig(first.zoo))
 	tree.SetZxid(zxid)
-	_, err := first.save(tree.View())
+	_, err := first.saveSnapshot(tree.View())
 	c.check(err)
 	first.crash()
 	first.start().session().create("/acked", "", 0)
@@ -160,7 +160,7 @@ func TestEnsemble_RebuildsCurrentEpochOfOldMember(t *testing.T) {
 		old := c.members[0]
 		tree := ztree.New(treeConfig(old.zoo))
 		tree.SetZxid(1<<32 + 1)
-		_, err := old.save(tree.View())
+		_, err := old.saveSnapshot(tree.View())
 		c.check(err)
 		old.crash()
 		old.configure(serverLines(3))

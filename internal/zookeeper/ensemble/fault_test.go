@@ -26,9 +26,9 @@ import (
 	"github.com/kalda/kalda/internal/transport/porttest"
 )
 
-// attempt creates nodes /n0, /n1 and so on until the server fails it; it gives how many were acknowledged and
-// how many asked for.
-func attempt(addr net.Addr, from, n int) (acked, asked int) {
+// createUntilFailure creates up to n znodes, /n<from> and onwards, until one fails. It returns the index
+// after the last acknowledged znode, and the index after the last requested one.
+func createUntilFailure(addr net.Addr, from, n int) (acked, asked int) {
 	acked, asked = from, from
 	nc, err := net.Dial("tcp", addr.String())
 	if err != nil {
@@ -46,7 +46,7 @@ func attempt(addr net.Addr, from, n int) (acked, asked int) {
 	for ; asked < from+n; asked++ {
 		data := strings.Repeat("d", 50+asked*13%200)
 		r := createOf(fmt.Sprintf("/n%d", asked), data, 0)
-		if _, err := nc.Write(bytesOf(int32(asked+1), jute.OpCreate, r)); err != nil {
+		if _, err := nc.Write(requestFrame(int32(asked+1), jute.OpCreate, r)); err != nil {
 			return acked, asked + 1
 		}
 		b, err := c.read()
@@ -60,8 +60,9 @@ func attempt(addr net.Addr, from, n int) (acked, asked int) {
 	return acked, asked
 }
 
-// holds says how many of /n0, /n1 and so on a server has, which are to be the first ones without a gap.
-func holds(t *testing.T, s *Server, acked, asked int) int {
+// checkCreated checks that a server has /n0, /n1 and so on without a gap, at least acked and at most asked of
+// them. It returns their number.
+func checkCreated(t *testing.T, s *Server, acked, asked int) int {
 	t.Helper()
 	n := 0
 	for ; n <= asked; n++ {
@@ -79,17 +80,17 @@ func holds(t *testing.T, s *Server, acked, asked int) int {
 	return n
 }
 
-// TestPowerCut cuts the power at every operation on the disk of a scripted history, snapshots among them. What
-// was acknowledged is there afterwards, and the server goes on.
+// TestPowerCut cuts the power at the disk operations of a scripted history that includes snapshots.
+// Afterwards the acknowledged writes are there, and the server accepts more.
 func TestPowerCut(t *testing.T) {
 	history := []string{"snapCount=6", "txnLogSizeLimitInKb=2", "preAllocSize=4"}
 	all := vfs.NewFaults(vfs.NewMem())
 	s := serveOn(t, all, testConfig(t, "/d", history...))
-	attempt(s.Addr(), 0, 30)
+	createUntilFailure(s.Addr(), 0, 30)
 	if err := s.Stop(); err != nil {
 		t.Fatal(err)
 	}
-	// A third of all places in each run, by chance; KALDA_POWERCUT=all is all of them.
+	// Each run tries a random third of the operations. With KALDA_POWERCUT=all it tries all of them.
 	total, step, first := all.Ops(), 3, 1+rand.IntN(3)
 	if os.Getenv("KALDA_POWERCUT") == "all" {
 		step, first = 1, 1
@@ -100,15 +101,15 @@ func TestPowerCut(t *testing.T) {
 		faults.HaltAfter(cut)
 		acked, asked := 0, 0
 		if s, err := startOn(faults, testConfig(t, "/d", history...)); err == nil {
-			acked, asked = attempt(s.Addr(), 0, 30)
+			acked, asked = createUntilFailure(s.Addr(), 0, 30)
 			_ = s.Stop()
 		}
 		s, err := startOn(mem.Crash(uint64(cut)), testConfig(t, "/d", history...))
 		if err != nil {
 			t.Fatalf("cut at %d of %d: %v", cut, total, err)
 		}
-		n := holds(t, s, acked, asked)
-		if more, _ := attempt(s.Addr(), n, 3); more != n+3 {
+		n := checkCreated(t, s, acked, asked)
+		if more, _ := createUntilFailure(s.Addr(), n, 3); more != n+3 {
 			t.Errorf("cut at %d: %d writes after it", cut, more-n)
 		}
 		if err := s.Stop(); err != nil || t.Failed() {
@@ -121,8 +122,8 @@ func startOn(fs vfs.FS, cfg *zoocfg.Config) (*Server, error) {
 	return Start(context.Background(), Options{Config: cfg, Log: logTo(io.Discard), FS: fs})
 }
 
-// TestDiskFails: a log that can't be written or synced ends service. Nothing that isn't on the disk is
-// acknowledged, and what was acknowledged is there after a restart.
+// A log that cannot be written or synced stops the server. No write is acknowledged without being on the
+// disk, and the acknowledged ones are there after a restart.
 func TestDiskFails(t *testing.T) {
 	for name, f := range map[string]struct {
 		op  vfs.Op
@@ -144,7 +145,7 @@ func TestDiskFails(t *testing.T) {
 				t.Fatal(err)
 			}
 			faults.Fail(f.op, "log.", 12, vfs.Fault{Err: f.err, Short: 20, Forever: true})
-			acked, asked := attempt(s.Addr(), 0, 1000)
+			acked, asked := createUntilFailure(s.Addr(), 0, 1000)
 			if err := <-s.Fatal(); !errors.Is(err, f.err) {
 				t.Error("the reason is", err)
 			}
@@ -157,7 +158,7 @@ func TestDiskFails(t *testing.T) {
 				t.Error("the log says:", log.String())
 			}
 			mu.Unlock()
-			holds(t, serveOn(t, mem.Crash(1), testConfig(t, "/d")), acked, asked)
+			checkCreated(t, serveOn(t, mem.Crash(1), testConfig(t, "/d")), acked, asked)
 		})
 	}
 }
@@ -173,16 +174,16 @@ func (l lockedWriter) Write(p []byte) (int, error) {
 	return l.w.Write(p)
 }
 
-// written makes a data directory with 40 nodes, several snapshots and logs.
-func written(t *testing.T) (dir string, digest uint64) {
+// writeDataDir makes a data directory with 40 nodes, and several snapshots and logs.
+func writeDataDir(t *testing.T) (dir string, digest uint64) {
 	dir = t.TempDir()
 	s := serveOn(t, nil, testConfig(t, dir, "snapCount=8", "forceSync=no"))
-	for n := 0; n < 40; n += 5 { // a snapshot is left out while the last one is being written
-		attempt(s.Addr(), n, 5)
+	for n := 0; n < 40; n += 5 { // A snapshot would be skipped while the previous one is being written.
+		createUntilFailure(s.Addr(), n, 5)
 		flushed := make(chan struct{})
 		s.engine.post(func() { s.engine.disk.afterWrites(func() { close(flushed) }) })
 		<-flushed
-		s.snaps.wg.Wait()
+		s.snapshots.wg.Wait()
 	}
 	digest = s.View().Digest()
 	if err := s.Stop(); err != nil {
@@ -205,7 +206,7 @@ func newest(t *testing.T, dir, prefix string) string {
 	return files[len(files)-1]
 }
 
-// logWith is the log file in which that stands.
+// logWith returns the log file that contains part.
 func logWith(t *testing.T, dir, part string) string {
 	files, err := filepath.Glob(filepath.Join(dir, "log.*"))
 	if err != nil {
@@ -220,8 +221,8 @@ func logWith(t *testing.T, dir, part string) string {
 	return ""
 }
 
-// flip changes one byte of a file, at the place where part stands, plus off.
-func flip(t *testing.T, path, part string, off int) {
+// flipBit changes one bit of a file, off bytes after the first occurrence of part.
+func flipBit(t *testing.T, path, part string, off int) {
 	b, err := os.ReadFile(path)
 	if err != nil {
 		t.Fatal(err)
@@ -236,13 +237,13 @@ func flip(t *testing.T, path, part string, off int) {
 	}
 }
 
-// TestDamagedFiles: a log that is damaged before its end is refused, with its name and the offset; a torn tail
-// is cut; a damaged newest snapshot is passed over for the one before.
+// A log that is damaged before its end is refused, with its name and the offset. A torn tail is truncated. If
+// the newest snapshot is damaged, the previous one is used.
 func TestDamagedFiles(t *testing.T) {
 	t.Run("log", func(t *testing.T) {
-		dir, _ := written(t)
+		dir, _ := writeDataDir(t)
 		path := logWith(t, dir, "/n37")
-		for { // without a snapshot that has n37 already: what it covers is not read
+		for { // Remove the snapshots that contain n37, because the log that they cover is not read.
 			files, _ := filepath.Glob(filepath.Join(dir, "snapshot.*"))
 			if len(files) == 1 {
 				break
@@ -251,7 +252,7 @@ func TestDamagedFiles(t *testing.T) {
 				t.Fatal(err)
 			}
 		}
-		flip(t, path, "/n37", 2)
+		flipBit(t, path, "/n37", 2)
 		_, err := startOn(nil, testConfig(t, filepath.Dir(dir)))
 		if !errors.Is(err, zklog.ErrCorrupt) || !strings.Contains(err.Error(), path) ||
 			!regexp.MustCompile(`offset \d+`).MatchString(err.Error()) {
@@ -259,7 +260,7 @@ func TestDamagedFiles(t *testing.T) {
 		}
 	})
 	t.Run("tail", func(t *testing.T) {
-		dir, _ := written(t)
+		dir, _ := writeDataDir(t)
 		path := newest(t, dir, "log.")
 		f, err := os.OpenFile(path, os.O_RDWR, 0)
 		if err != nil {
@@ -267,18 +268,18 @@ func TestDamagedFiles(t *testing.T) {
 		}
 		all, _ := io.ReadAll(f)
 		end := int64(bytes.LastIndexByte(bytes.TrimRight(all[:bytes.Index(all, []byte("/n39"))+40], "\x00"), 'd'))
-		if err := f.Truncate(end); err != nil { // within the last record, and what says how far it was synced is gone
+		if err := f.Truncate(end); err != nil { // This cuts the last record, and the marker of the synced position.
 			t.Fatal(err)
 		}
 		f.Close()
 		s := serveOn(t, nil, testConfig(t, filepath.Dir(dir)))
-		holds(t, s, 39, 40)
+		checkCreated(t, s, 39, 40)
 	})
 	t.Run("snapshot", func(t *testing.T) {
-		dir, digest := written(t)
-		flip(t, newest(t, dir, "snapshot."), "/n1", 2)
+		dir, digest := writeDataDir(t)
+		flipBit(t, newest(t, dir, "snapshot."), "/n1", 2)
 		s := serveOn(t, nil, testConfig(t, filepath.Dir(dir)))
-		holds(t, s, 40, 40)
+		checkCreated(t, s, 40, 40)
 		if s.View().Digest() != digest {
 			t.Error("the digest differs")
 		}
@@ -287,7 +288,7 @@ func TestDamagedFiles(t *testing.T) {
 
 const childEnv = "KALDA_TEST_ZOOKEEPER"
 
-// TestMain lets the test's program be the server that TestKill kills.
+// TestMain lets the test binary act as the server that TestKill kills.
 func TestMain(m *testing.M) {
 	if path := os.Getenv(childEnv); path != "" {
 		cfg, _, err := zoocfg.Load(path, "")
@@ -330,18 +331,20 @@ func TestKill(t *testing.T) {
 			}
 			return err == nil
 		})
+		// Some writes precede the timer, so that each round has acknowledged ones however slow the machine is.
+		acked, _ = createUntilFailure(addr, countCreated(addr, asked), 10)
 		time.AfterFunc(time.Duration(50+round*60)*time.Millisecond, func() { _ = cmd.Process.Kill() })
-		acked, asked = attempt(addr, present(addr, asked), 100_000)
+		acked, asked = createUntilFailure(addr, acked, 100_000)
 		_ = cmd.Wait()
 	}
 	if acked == 0 {
-		t.Fatal("it was always killed too soon")
+		t.Fatal("no write was acknowledged")
 	}
-	holds(t, serveOn(t, nil, testConfig(t, dir)), acked, asked)
+	checkCreated(t, serveOn(t, nil, testConfig(t, dir)), acked, asked)
 }
 
-// present is how many of the nodes up to asked a server has: the last one may have got lost.
-func present(addr net.Addr, asked int) int {
+// countCreated returns how many of the first asked znodes a server has. Only the last one may have been lost.
+func countCreated(addr net.Addr, asked int) int {
 	nc, err := net.Dial("tcp", addr.String())
 	if err != nil || asked == 0 {
 		return asked
@@ -350,7 +353,7 @@ func present(addr net.Addr, asked int) int {
 	c := client{nc: nc}
 	_, _ = nc.Write(frameOf((&jute.ConnectRequest{Timeout: 30000, Password: make([]byte, 16)}).Append(nil)))
 	_, _ = c.read()
-	_, _ = nc.Write(bytesOf(1, jute.OpExists, &jute.PathWatch{Path: fmt.Sprintf("/n%d", asked-1)}))
+	_, _ = nc.Write(requestFrame(1, jute.OpExists, &jute.PathWatch{Path: fmt.Sprintf("/n%d", asked-1)}))
 	b, err := c.read()
 	var h jute.ReplyHeader
 	h.Decode(jute.NewDecoder(b, 0))

@@ -12,10 +12,10 @@ import (
 type forwarder struct {
 	*engine
 	writes  map[jute.SessionID][]*op // each session's, oldest first
-	count   int                      // of all writes
-	bytes   int                      // of all writes and syncs; see forwardedSize
-	syncs   []*op                    // of clients, and one for each resumption
-	resumes map[jute.SessionID][]*op // that wait for REVALIDATE, oldest first
+	count   int                      // the number of requests in writes
+	bytes   int                      // the size of writes and syncs; see forwardedSize
+	syncs   []*op                    // the syncs of clients, and one for each resumed session
+	resumes map[jute.SessionID][]*op // handshakes that wait for REVALIDATE, oldest first
 	scratch []byte
 }
 
@@ -40,8 +40,8 @@ func (f *forwarder) forward(o *op) {
 	f.send(jute.ForwardedRequest{Session: r.Session, Cxid: r.Cxid, Op: r.Op, Body: o.body}, r.Auth)
 }
 
-// forwardedSize is about what a request takes in the link's queue. Each carries all of its client's
-// identities.
+// forwardedSize estimates the bytes that a request takes in the link's queue. Each request carries all of its
+// client's identities.
 func (o *op) forwardedSize() int { return len(o.body) + identityBytes(o.req.Auth) }
 
 func (f *forwarder) send(request jute.ForwardedRequest, auth []jute.ID) {

@@ -12,9 +12,10 @@ import (
 	"github.com/kalda/kalda/internal/zookeeper/admin"
 )
 
-// handshake reads a four-letter word or a ConnectRequest. The connection goes on only if it gets a session.
+// handshake reads a four-letter word or a ConnectRequest. The connection stays open only if it gets a
+// session.
 func (c *conn) handshake() (err error) {
-	_ = c.nc.SetDeadline(time.Now().Add(c.s.opts.sessionless))
+	_ = c.nc.SetDeadline(time.Now().Add(c.s.opts.sessionlessTimeout))
 	defer func() {
 		if errors.Is(err, os.ErrDeadlineExceeded) {
 			c.s.metrics.Sessionless.Inc()
@@ -31,12 +32,12 @@ func (c *conn) handshake() (err error) {
 		c.s.metrics.Received.Add(1)
 		return c.onWord(word)
 	}
-	for !c.wholeFrame() {
+	for !c.hasWholeFrame() {
 		if err := c.fill(); err != nil {
 			return err
 		}
 	}
-	b, ok := c.frame()
+	b, ok := c.nextFrame()
 	if !ok {
 		return nil
 	}
@@ -76,9 +77,9 @@ func (s *Server) awaitService() *service {
 	return s.service.Load()
 }
 
-// refusal returns why a client has to try another server, or "".
-func (c *conn) refusal(r *jute.ConnectRequest) string {
-	used, _ := c.s.admission.state()
+// refusalReason returns why a client has to try another server, or "".
+func (c *conn) refusalReason(r *jute.ConnectRequest) string {
+	used, _ := c.s.handshakeThrottle.state()
 	c.s.metrics.TokenDeficit.Observe(int64(used))
 	// Apache's leader shows the start of its epoch as a zxid, although no transaction has it.
 	seen := r.LastZxidSeen
@@ -86,7 +87,7 @@ func (c *conn) refusal(r *jute.ConnectRequest) string {
 	switch {
 	case c.service.refusal != "":
 		return c.service.refusal
-	case !c.s.admission.pass(c.now, r.SessionID != 0):
+	case !c.s.handshakeThrottle.allow(c.now, r.SessionID != 0):
 		c.s.metrics.Rejected.Inc()
 		return "too many sessions begin: connection_throttle_tokens"
 	case c.service.readOnly && !r.ReadOnly:
@@ -101,12 +102,12 @@ func (c *conn) refusal(r *jute.ConnectRequest) string {
 func (c *conn) connect(r *jute.ConnectRequest) error {
 	c.s.metrics.Connects.Inc()
 	c.service, c.hasReadOnly = c.s.awaitService(), r.HasReadOnly
-	if c.closeReason = c.refusal(r); c.closeReason != "" {
+	if c.closeReason = c.refusalReason(r); c.closeReason != "" {
 		return nil
 	}
 	timeout := min(max(r.Timeout, c.s.opts.minTimeout), c.s.opts.maxTimeout)
 	o := createSessionOp(0, timeout, ztree.Owner(c.id))
-	o.conn, o.at = c, c.now
+	o.conn, o.arrivedAt = c, c.now
 	if r.SessionID != 0 {
 		if password := ztree.Password(r.SessionID); !bytes.Equal(password[:], r.Password) {
 			c.s.limitedLog.Warn("wrong password for a session", "remote", c.remote, "session", r.SessionID)
@@ -116,7 +117,7 @@ func (c *conn) connect(r *jute.ConnectRequest) error {
 		}
 		o.kind, o.req = opResume, ztree.Request{Session: r.SessionID, Owner: o.req.Owner}
 	}
-	c.merge() // This counts the frame.
+	c.mergeDirectReplies() // This counts the frame.
 	c.mu.Lock()
 	c.timeout, c.fifo = timeout, []*op{o}
 	c.pending.Store(1)
@@ -126,7 +127,7 @@ func (c *conn) connect(r *jute.ConnectRequest) error {
 	if !c.park(func() bool { return c.pending.Load() == 0 }) {
 		return io.EOF
 	}
-	if c.send(); c.sessionID() == 0 {
+	if c.submitAndFlush(); c.sessionID() == 0 {
 		c.s.limitedLog.Info("rejecting expired session", "remote", c.remote, "session", r.SessionID)
 		c.linger()
 	}
@@ -150,8 +151,8 @@ func (c *conn) sendConnectResponse(id jute.SessionID, valid bool) {
 	c.mu.Lock()
 	if valid {
 		c.out = c.appendConnected(nil, id)
-		c.stats.answered(jute.OpCreateSession, 0, c.s.View().Zxid())
-		c.stats.took(time.Now(), 1, 0)
+		c.stats.recordReply(jute.OpCreateSession, 0, c.s.View().Zxid())
+		c.stats.recordLatency(time.Now(), 1, 0)
 	} else {
 		r := jute.ConnectResponse{Password: make([]byte, 16), HasReadOnly: c.hasReadOnly}
 		c.out = endFrame(r.Append(jute.AppendInt(nil, 0)), 0)

@@ -19,10 +19,10 @@ import (
 	"github.com/kalda/kalda/internal/obs"
 )
 
-// patience is how long a test waits for what has to come.
-const patience = 20 * time.Second
+// testTimeout bounds every wait, so that a failing test ends.
+const testTimeout = 20 * time.Second
 
-// testConfig is a configuration with these lines added; the directory is dir, or one of the test's.
+// testConfig returns a configuration with these lines added. If dir is empty, it uses a temporary directory.
 func testConfig(t testing.TB, dir string, lines ...string) *zoocfg.Config {
 	t.Helper()
 	if dir == "" {
@@ -61,7 +61,7 @@ func serveOn(t testing.TB, fs vfs.FS, cfg *zoocfg.Config) *Server {
 	return s
 }
 
-// client is a client by hand: it sends what it is told to, and reads what comes.
+// client is a minimal ZooKeeper client, which sends only the frames that the test gives it.
 type client struct {
 	t       testing.TB
 	nc      net.Conn
@@ -75,7 +75,7 @@ type client struct {
 
 func dial(t testing.TB, s *Server) *client {
 	t.Helper()
-	nc, err := net.DialTimeout("tcp", s.Addr().String(), patience)
+	nc, err := net.DialTimeout("tcp", s.Addr().String(), testTimeout)
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -93,8 +93,8 @@ func open(t testing.TB, s *Server) *client {
 	return c
 }
 
-// again opens another connection to a client's session.
-func (c *client) again(s *Server) *client {
+// reconnect opens another connection to a client's session.
+func (c *client) reconnect(s *Server) *client {
 	c.t.Helper()
 	n := dial(c.t, s)
 	r := n.connect(&jute.ConnectRequest{
@@ -125,15 +125,15 @@ func frameOf(b []byte) []byte {
 
 func (c *client) write(b []byte) {
 	c.t.Helper()
-	_ = c.nc.SetWriteDeadline(time.Now().Add(patience))
+	_ = c.nc.SetWriteDeadline(time.Now().Add(testTimeout))
 	if _, err := c.nc.Write(b); err != nil {
 		c.t.Fatal(err)
 	}
 }
 
-// read gives the next frame.
+// read returns the next frame.
 func (c *client) read() ([]byte, error) {
-	_ = c.nc.SetReadDeadline(time.Now().Add(patience))
+	_ = c.nc.SetReadDeadline(time.Now().Add(testTimeout))
 	var n [4]byte
 	if _, err := io.ReadFull(c.nc, n[:]); err != nil {
 		return nil, err
@@ -143,8 +143,8 @@ func (c *client) read() ([]byte, error) {
 	return b, err
 }
 
-// bytesOf is a request's frame.
-func bytesOf(xid int32, op jute.OpCode, r jute.Record) []byte {
+// requestFrame returns the frame of a request.
+func requestFrame(xid int32, op jute.OpCode, r jute.Record) []byte {
 	b := (&jute.RequestHeader{Xid: xid, Type: op}).Append(nil)
 	if r != nil {
 		b = r.Append(b)
@@ -155,11 +155,11 @@ func bytesOf(xid int32, op jute.OpCode, r jute.Record) []byte {
 func (c *client) send(op jute.OpCode, r jute.Record) int32 {
 	c.t.Helper()
 	c.xid++
-	c.write(bytesOf(c.xid, op, r))
+	c.write(requestFrame(c.xid, op, r))
 	return c.xid
 }
 
-// reply is the next frame that is no event.
+// reply returns the next reply, and collects the notifications before it in events.
 func (c *client) reply() (h jute.ReplyHeader, body []byte) {
 	c.t.Helper()
 	for {
@@ -179,7 +179,7 @@ func (c *client) reply() (h jute.ReplyHeader, body []byte) {
 	}
 }
 
-// call sends a request and gives its outcome; resp is filled in if it went well.
+// call sends a request and returns the header of its reply. On success it decodes the body into resp.
 func (c *client) call(op jute.OpCode, r, resp jute.Record) (h jute.ReplyHeader) {
 	c.t.Helper()
 	xid := c.send(op, r)
@@ -223,8 +223,8 @@ func (c *client) get(path string, watch bool) (string, jute.Stat, jute.Code) {
 	return string(r.Data), r.Stat, h.Err
 }
 
-// closed waits until the server closes the connection; what comes before is dropped.
-func (c *client) closed() {
+// awaitClosed waits until the server closes the connection, and discards any frames before that.
+func (c *client) awaitClosed() {
 	c.t.Helper()
 	for {
 		if _, err := c.read(); err != nil {
@@ -236,7 +236,7 @@ func (c *client) closed() {
 	}
 }
 
-// event is the next event, which may have come already.
+// event returns the next notification, which may have arrived already.
 func (c *client) event() jute.WatcherEvent {
 	c.t.Helper()
 	if len(c.events) == 0 {
@@ -258,12 +258,12 @@ func (c *client) event() jute.WatcherEvent {
 	return e
 }
 
-// eventually waits until something is so.
+// eventually polls until ok returns true.
 func eventually(t testing.TB, what string, ok func() bool) {
 	t.Helper()
-	for end := time.Now().Add(patience); !ok(); time.Sleep(2 * time.Millisecond) {
+	for end := time.Now().Add(testTimeout); !ok(); time.Sleep(2 * time.Millisecond) {
 		if time.Now().After(end) {
-			t.Fatalf("it never came: %s", what)
+			t.Fatalf("timed out waiting until: %s", what)
 		}
 	}
 }

@@ -9,10 +9,10 @@ import (
 	"github.com/kalda/kalda/internal/format/jute"
 )
 
-// What clients did and were told, and what may be told if all operations happened one after another, each between its
-// request and its reply.
+// This file is the model for the linearizability check: the replies that clients may get if each operation
+// takes effect at one moment between its request and its reply.
 
-// kind is what a client does.
+// kind is the type of an operation.
 type kind uint8
 
 const (
@@ -26,20 +26,20 @@ const (
 
 // input is a request. The registers of a pair are a and b; sequential nodes have a parent of their own.
 type input struct {
-	object  string // the pair's or the parent's path: what is checked on its own
+	object  string // the path of the pair or the parent; each object is checked on its own
 	kind    kind
-	second  bool // of the pair
+	second  bool // the operation uses the second register of the pair
 	value   string
-	version int32 // that CAS and Both want
+	version int32 // the version that kindCAS and kindBoth expect
 }
 
-// output is a reply. lost: there was none, since the server died.
+// output is a reply. lost is set if there was none, because the server died.
 type output struct {
 	lost    bool
 	code    jute.Code
 	value   string
 	version int32
-	n       int // the number in a sequential name; of children
+	n       int // the number in a sequential name, or the number of children
 }
 
 // register is one of a pair.
@@ -54,8 +54,8 @@ type state struct {
 	made int
 }
 
-// does gives the state after an operation, and the reply to it.
-func (s state) does(in input) (state, output) {
+// apply returns the state after an operation, and the reply to it.
+func (s state) apply(in input) (state, output) {
 	r := &s.of[0]
 	if in.second {
 		r = &s.of[1]
@@ -86,7 +86,7 @@ func (s state) does(in input) (state, output) {
 	return s, output{n: s.made}
 }
 
-// zooKeeper is one server's promise: every operation at one moment, in the order of all.
+// zooKeeper returns the model of a standalone server, whose operations are all linearizable.
 func zooKeeper() porcupine.Model {
 	m := porcupine.NondeterministicModel{
 		Partition: func(history []porcupine.Operation) (out [][]porcupine.Operation) {
@@ -106,11 +106,11 @@ func zooKeeper() porcupine.Model {
 		Init: func() []any { return []any{state{}} },
 		Step: func(from, in, out any) []any {
 			s, told := from.(state), out.(output)
-			after, want := s.does(in.(input))
+			after, want := s.apply(in.(input))
 			switch {
 			case told.lost && after == s:
 				return []any{s}
-			case told.lost: // it happened or it didn't
+			case told.lost: // It may or may not have taken effect.
 				return []any{s, after}
 			case told == want:
 				return []any{after}
@@ -122,7 +122,7 @@ func zooKeeper() porcupine.Model {
 	return m.ToModel()
 }
 
-// TestLinear_FindsViolations: the checker is no yes-man.
+// The model must reject histories that are not linearizable.
 func TestLinear_FindsViolations(t *testing.T) {
 	op := func(from, to int64, in input, out output) porcupine.Operation {
 		return porcupine.Operation{Input: in, Output: out, Call: from, Return: to}

@@ -9,15 +9,15 @@ import (
 
 // startMaintenance starts the periodic tasks.
 func (s *Server) startMaintenance() {
-	s.wg.Go(s.reap)
-	if s.opts.purgeEvery > 0 {
+	s.wg.Go(s.deleteIdleNodes)
+	if s.opts.purgeInterval > 0 {
 		s.wg.Go(s.purge)
 	} else {
 		s.log.Info("old snapshots and logs are never removed: autopurge.purgeInterval is 0")
 	}
 }
 
-// every runs fn at intervals until the server stops or fn says so.
+// every calls fn at intervals of d, until the server stops or fn returns false.
 func (s *Server) every(d time.Duration, fn func() bool) {
 	tick := time.NewTicker(d)
 	defer tick.Stop()
@@ -33,10 +33,10 @@ func (s *Server) every(d time.Duration, fn func() bool) {
 	}
 }
 
-// purge removes old snapshots and logs, first at the start.
+// purge removes old snapshots and logs, once at the start and then at each autopurge.purgeInterval.
 func (s *Server) purge() {
 	once := func() bool {
-		gone, err := s.store.Purge(s.opts.retain)
+		gone, err := s.store.Purge(s.opts.retainSnapshots)
 		for _, path := range gone {
 			s.log.Info("removed", "file", path)
 		}
@@ -46,17 +46,18 @@ func (s *Server) purge() {
 		return true
 	}
 	once()
-	s.every(s.opts.purgeEvery, once)
+	s.every(s.opts.purgeInterval, once)
 }
 
-// reap has the leader delete empty containers and expired TTL nodes, at znode.container.maxPerMinute.
-func (s *Server) reap() {
-	between := max(time.Minute/time.Duration(s.opts.reapMinute), time.Millisecond)
-	s.every(s.opts.reapEvery, func() bool {
+// deleteIdleNodes has the leader delete empty containers and expired TTL nodes, at most
+// znode.container.maxPerMinute of them in a minute.
+func (s *Server) deleteIdleNodes() {
+	between := max(time.Minute/time.Duration(s.opts.maxIdleDeletesPerMinute), time.Millisecond)
+	s.every(s.opts.containerCheckInterval, func() bool {
 		if !s.service.Load().leading {
 			return true
 		}
-		paths := s.View().Idle(time.Now().UnixMilli(), s.opts.reapMinute)
+		paths := s.View().Idle(time.Now().UnixMilli(), s.opts.maxIdleDeletesPerMinute)
 		if len(paths) == 0 {
 			return true
 		}
@@ -64,8 +65,8 @@ func (s *Server) reap() {
 		s.every(between, func() bool {
 			s.log.Debug("deleting an idle node", "path", paths[i])
 			s.engine.submit(&op{
-				req: ztree.Request{Op: jute.OpDeleteContainer, Body: &jute.PathOnly{Path: paths[i]}},
-				at:  s.clock.now(),
+				req:       ztree.Request{Op: jute.OpDeleteContainer, Body: &jute.PathOnly{Path: paths[i]}},
+				arrivedAt: s.clock.now(),
 			})
 			i++
 			return i < len(paths)

@@ -8,8 +8,9 @@ import (
 	"github.com/kalda/kalda/internal/format/jute"
 )
 
-// told are mntr's lines with that part, without what Apache and we have in common before and behind.
-func toldOf(t *testing.T, s *Server, part string) string {
+// mntrLines returns the lines of mntr whose names contain part, without the prefix zk_ and the suffix
+// _per_namespace.
+func mntrLines(t *testing.T, s *Server, part string) string {
 	t.Helper()
 	var out []string
 	for line := range strings.Lines(ask(t, s, "mntr")) {
@@ -21,13 +22,13 @@ func toldOf(t *testing.T, s *Server, part string) string {
 	return strings.Join(out, "\n")
 }
 
-// TestNamespaces: the same requests gave these numbers on Apache 3.9.5.
+// The same requests gave these numbers on Apache ZooKeeper 3.9.5.
 func TestNamespaces(t *testing.T) {
 	s := serve(t, "enforceQuota=true")
 	c := open(t, s)
 	c.create("/nsx", "12345", 0)
 	c.create("/nsx/ab", "123", 0)
-	c.call(jute.OpCreate, createOf("/nsx", "12345", 0), nil) // there already: not counted
+	c.call(jute.OpCreate, createOf("/nsx", "12345", 0), nil) // It fails, and is not counted.
 	c.must(jute.OpSetData, setOf("/nsx", 7), nil)
 	c.must(jute.OpSetData, &jute.SetDataRequest{Path: "/nsx", Version: -1}, nil)
 	c.must(jute.OpSetACL, &jute.SetACLRequest{Path: "/nsx", ACL: jute.OpenACL(), Version: -1}, nil)
@@ -59,14 +60,15 @@ min_nsx_write 4
 max_nsx_write 11
 cnt_nsx_write 6
 sum_nsx_write 47`
-	if got := toldOf(t, s, "nsx"); got != want {
+	if got := mntrLines(t, s, "nsx"); got != want {
 		t.Errorf("%s\nnot\n%s", got, want)
 	}
-	quotas(t, s, c)
+	checkQuotaMetrics(t, s, c)
 }
 
-// quotas are told as limits and use; the hard limit, if there is one. What exceeds it is refused and counted.
-func quotas(t *testing.T, s *Server, c *client) {
+// checkQuotaMetrics checks that mntr reports the usage and limit of a quota, preferring the hard limit, and
+// that writes beyond a hard limit are refused and counted.
+func checkQuotaMetrics(t *testing.T, s *Server, c *client) {
 	t.Helper()
 	const at = "/zookeeper/quota/nsx"
 	c.create(at, "", 0)
@@ -86,7 +88,7 @@ nsx_quota_bytes_limit 8
 nsx_quota_count_usage 3
 nsx_quota_bytes_usage 4
 nsx_quota_exceeded_error 2`
-	if got := toldOf(t, s, "nsx_quota"); got != want {
+	if got := mntrLines(t, s, "nsx_quota"); got != want {
 		t.Errorf("%s\nnot\n%s", got, want)
 	}
 	c.must(jute.OpSetData, &jute.SetDataRequest{
@@ -95,15 +97,15 @@ nsx_quota_exceeded_error 2`
 	c.create("/nsx/q4", "1", 0)
 	c.create("/nsx/q5", "1", 0) // a soft limit refuses nothing
 	c.must(jute.OpDelete, &jute.PathVersion{Path: at + "/zookeeper_limits", Version: -1}, nil)
-	if got := toldOf(t, s, "nsx_quota"); got != `nsx_quota_count_usage 5
+	if got := mntrLines(t, s, "nsx_quota"); got != `nsx_quota_count_usage 5
 nsx_quota_bytes_usage 6
 nsx_quota_exceeded_error 2` {
 		t.Errorf("without limits: %s", got)
 	}
 }
 
-// TestSuperIsSomebody: "auth" in an ACL stands for the user that a super user logged in as.
-func TestSuperIsSomebody(t *testing.T) {
+// "auth" in an ACL stands for the user that a super user logged in as.
+func TestAuthACLOfSuperUser(t *testing.T) {
 	s := serve(t, "DigestAuthenticationProvider.superDigest=super:D/InIHSb7yEEbrWz8b9l71RjZJU=")
 	c := open(t, s)
 	c.must(jute.OpAuth, &jute.AuthPacket{Scheme: "digest", Auth: []byte("super:test")}, nil)

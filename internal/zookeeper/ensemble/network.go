@@ -175,7 +175,7 @@ func (n *network) Close(link zab.LinkID) {
 	n.links = slices.DeleteFunc(n.links, (*zabnet.Link).Closed)
 }
 
-// SendCatchUp implements zab.Network. A View is immutable, so commits go on while it is streamed.
+// SendCatchUp implements zab.Network. A View is immutable, so commits continue while it is streamed.
 func (n *network) SendCatchUp(link zab.LinkID, c zab.CatchUp) {
 	n.e.applyCommitted()
 	view, voter := n.s.View(), n.e.node.Membership().IsVoter(c.Learner)

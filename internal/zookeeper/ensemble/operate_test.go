@@ -24,7 +24,7 @@ import (
 	"github.com/kalda/kalda/internal/zookeeper/ensemble"
 )
 
-// serve starts a server with its HTTP side on free ports.
+// serve starts a server with its HTTP endpoints on free ports.
 func serve(t *testing.T, more string) (*ensemble.Server, *admin.Endpoints) {
 	t.Helper()
 	file := filepath.Join(t.TempDir(), "zoo.cfg")
@@ -52,8 +52,8 @@ func serve(t *testing.T, more string) (*ensemble.Server, *admin.Endpoints) {
 	return s, o
 }
 
-// visitors opens the two sessions that were open when Apache's answers were recorded.
-func visitors(t *testing.T, s *ensemble.Server) {
+// openRecordedSessions opens the two sessions that were open when Apache's answers were recorded.
+func openRecordedSessions(t *testing.T, s *ensemble.Server) {
 	t.Helper()
 	open := func() *zkclient.Session {
 		c := zkclient.Open(zkclient.Config{Servers: []string{s.Addr().String()}, SessionTimeout: 30 * time.Second})
@@ -148,8 +148,8 @@ func recorded(t *testing.T, file string) (out [][2]string) {
 	return out
 }
 
-// sorted is a text by its lines, for answers that Apache gives in the order of a hash table. What is there twice
-// stands once: sessions are due together, or one after the other.
+// sorted sorts the lines of an answer that Apache gives in the order of a hash table. It removes duplicates,
+// because sessions may expire in one bucket or in two.
 func sorted(text string) string {
 	lines := strings.Split(strings.ReplaceAll(text, "[ # # ]", "[ # ]"), "\n")
 	slices.Sort(lines)
@@ -158,10 +158,10 @@ func sorted(text string) string {
 
 func TestWords_AnswerAsApache(t *testing.T) {
 	s, _ := serve(t, "")
-	visitors(t, s)
+	openRecordedSessions(t, s)
 	for _, r := range recorded(t, "words-3.9.5.txt") {
 		for deadline := time.Now().Add(20 * time.Second); s.Stats().Connections > 2 && time.Now().Before(deadline); {
-			time.Sleep(time.Millisecond) // the one before goes when its client has
+			time.Sleep(time.Millisecond) // Wait until the connection of the previous word is closed.
 		}
 		want, got := r[1], mask(ask(t, s, r[0]))
 		switch r[0] {
@@ -197,7 +197,7 @@ func fetch(t *testing.T, url string, header ...string) (int, http.Header, string
 
 func TestCommands_AnswerAsApache(t *testing.T) {
 	s, o := serve(t, "")
-	visitors(t, s)
+	openRecordedSessions(t, s)
 	base := "http://" + o.Admin.String() + "/commands/"
 	for _, r := range recorded(t, "commands-3.9.5.txt") {
 		status, header, body := fetch(t, base+r[0])
@@ -224,7 +224,7 @@ func TestCommands_AnswerAsApache(t *testing.T) {
 
 func TestCommands_Snapshot(t *testing.T) {
 	s, o := serve(t, "admin.rateLimiterIntervalInMS=0\n")
-	visitors(t, s)
+	openRecordedSessions(t, s)
 	url := "http://" + o.Admin.String() + "/commands/snap"
 	status, header, body := fetch(t, url, "Authorization", "digest u:p")
 	if status != http.StatusOK || header.Get("last_zxid") != s.View().Zxid().String() || len(body) < 100 ||
@@ -275,15 +275,15 @@ func TestCommands_Limits(t *testing.T) {
 	}
 }
 
-// prometheus are the lines that send metrics there.
+// prometheus holds the lines of zoo.cfg that enable the Prometheus endpoint.
 const prometheus = "metricsProvider.className=org.apache.zookeeper.metrics.prometheus.PrometheusMetricsProvider\n" +
 	"metricsProvider.httpPort=0\nmetricsProvider.httpHost=127.0.0.1\n"
 
 func TestMetrics_HaveMntrsNames(t *testing.T) {
 	plain, _ := serve(t, "")
-	visitors(t, plain)
+	openRecordedSessions(t, plain)
 	s, o := serve(t, prometheus)
-	visitors(t, s)
+	openRecordedSessions(t, s)
 	_, _, body := fetch(t, "http://"+o.Metrics.String()+"/metrics")
 	for line := range strings.Lines(ask(t, plain, "mntr")) {
 		name, _, _ := strings.Cut(strings.TrimPrefix(line, "zk_"), "\t")
@@ -314,10 +314,10 @@ func TestMetrics_HaveMntrsNames(t *testing.T) {
 	}
 }
 
-// TestMonitor_OfPrometheus: with that provider, Apache's mntr and monitor tell what the provider has.
-func TestMonitor_OfPrometheus(t *testing.T) {
+// With the Prometheus provider, Apache's mntr and monitor print that provider's series.
+func TestMonitor_WithPrometheusProvider(t *testing.T) {
 	s, o := serve(t, prometheus)
-	visitors(t, s)
+	openRecordedSessions(t, s)
 	word := ask(t, s, "mntr")
 	for _, line := range []string{
 		"zk_server_state\tstandalone\n", "zk_znode_count\t8.0\n", "zk_readlatency{quantile=\"0.99\"}\t",
@@ -336,7 +336,7 @@ func TestMonitor_OfPrometheus(t *testing.T) {
 	}
 }
 
-func TestOperate_GoesOnWithoutItsPort(t *testing.T) {
+func TestOperate_ContinuesWithoutItsPort(t *testing.T) {
 	ln, err := (&net.ListenConfig{}).Listen(context.Background(), "tcp", "127.0.0.1:0")
 	if err != nil {
 		t.Fatal(err)

@@ -48,7 +48,7 @@ func TestOrder_OldConnectionIsFencedDuringRevalidation(t *testing.T) {
 		first := m.session()
 		c.net.Block(leader.name, m.name)
 		second := m.beginResume(first)
-		_, _ = first.nc.Write(bytesOf(1, jute.OpCreate, createOf("/first", "", 0)))
+		_, _ = first.nc.Write(requestFrame(1, jute.OpCreate, createOf("/first", "", 0)))
 		second.send(jute.OpCreate, createOf("/second", "", 0))
 		third := m.beginResume(first)
 		c.net.Heal()
@@ -162,7 +162,7 @@ func TestOrder_NoOldReplyAfterNotification(t *testing.T) {
 		c := m.engine.owners[s.session] // Its goroutine waits for input, so the test can take its place.
 		c.onRead(query{xid: 7, op: jute.OpGetData, body: (&jute.PathWatch{Path: "/n"}).Append(nil)})
 		writer.must(jute.OpSetData, setOf("/n", 1), nil)
-		c.send()
+		c.submitAndFlush()
 		if h, _ := s.reply(); h.Xid != 7 || len(s.events) > 0 {
 			t.Fatalf("the reply %+v with the old data came after the events %v", h, s.events)
 		}
@@ -215,7 +215,7 @@ func TestOrder_OldConnectionIsClosedOnEveryServer(t *testing.T) {
 			for _, to := range c.members {
 				old := from.session()
 				s := to.resume(old)
-				old.closed()
+				old.awaitClosed()
 				s.fill(1)
 			}
 		}

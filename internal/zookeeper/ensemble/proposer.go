@@ -20,11 +20,11 @@ type proposer struct {
 	*engine
 	planner  *ztree.Planner
 	sessions *ztree.Sessions
-	proposed []*op // not yet applied, in zxid order
-	bytes    int   // of their transactions
+	proposed []*op // the requests that are not yet applied, in zxid order
+	bytes    int   // the size of their transactions
 	expiry   expiry
 
-	wall   int64    // the time in the last transaction
+	wall   int64    // the wall-clock time in the last transaction
 	wallAt zab.Time // the turn in which it was read
 	arena  []byte   // free space that transactions are encoded into
 
@@ -47,7 +47,7 @@ func newProposer(e *engine) *proposer {
 }
 
 func (p *proposer) closeSessionOp(id jute.SessionID) *op {
-	return &op{req: ztree.Request{Session: id, Op: jute.OpCloseSession}, at: p.nowMs()}
+	return &op{req: ztree.Request{Session: id, Op: jute.OpCloseSession}, arrivedAt: p.nowMs()}
 }
 
 func (p *proposer) handle(o *op) {
@@ -131,7 +131,8 @@ func (p *proposer) propose(o *op) {
 	p.node.Propose(p.now, proposal)
 }
 
-// isOfLocalSession takes a session that a learner brings and the leader does not know to be local there.
+// isOfLocalSession reports whether a request belongs to a local session. A session that a learner names and
+// the leader does not know is assumed to be local to that learner.
 func (p *proposer) isOfLocalSession(o *op) bool {
 	id := o.req.Session
 	return !p.sessions.Has(id) && (o.link != 0 || p.local.Has(id)) && !createsEphemeral(o.req.Body)
@@ -157,7 +158,7 @@ func (p *proposer) takeProposed(committed zab.Proposal) *op {
 	p.bytes -= len(committed.Data)
 	o := popFront(&p.proposed)
 	if p.peers != nil {
-		p.ackLatency.Observe(&p.s.metrics.QuorumAckLatency, p.appliedAt-o.at)
+		p.ackLatency.Observe(&p.s.metrics.QuorumAckLatency, p.appliedAt-o.arrivedAt)
 	}
 	return o
 }
@@ -182,7 +183,7 @@ func (p *proposer) onPacket(link zab.LinkID, packet jute.Packet) error {
 		return nil
 	}
 	// Connections own sessions by their positive ids, and learners by the negative of their link's.
-	o := &op{link: link, at: p.nowMs(), req: ztree.Request{Owner: ztree.Owner(-link), Auth: packet.Auth}}
+	o := &op{link: link, arrivedAt: p.nowMs(), req: ztree.Request{Owner: ztree.Owner(-link), Auth: packet.Auth}}
 	if packet.Type == jute.PacketRevalidate {
 		touch.Decode(d)
 		o.kind, o.req.Session, o.timeout = opResume, touch.Session, touch.Timeout

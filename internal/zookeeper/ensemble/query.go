@@ -18,13 +18,13 @@ type query struct {
 	op   jute.OpCode
 	body []byte
 	auth []jute.ID
-	code jute.Code // not OK: the answer, whatever the rest
+	code jute.Code // if not OK, the reply is this error and the request is not executed
 
-	expected int // estimated size of the reply, while it waits behind a write
+	replyEstimate int // estimated size of the reply, while it waits behind a write
 }
 
-// watching says that the query is about watches, so that it is answered under their lock.
-func (q *query) watching() bool {
+// needsWatchLock reports whether the query sets, checks or removes watches, and so is answered under watchMu.
+func (q *query) needsWatchLock() bool {
 	switch q.op {
 	case jute.OpExists, jute.OpGetData, jute.OpGetChildren, jute.OpGetChildren2:
 		if q.code != jute.OK || len(q.body) < 5 {
@@ -38,46 +38,46 @@ func (q *query) watching() bool {
 	return false
 }
 
-// reader decodes queries without an allocation. Strings alias the frame.
-type reader struct {
-	dec jute.Decoder
-	pw  jute.PathWatch
-	po  jute.PathOnly
+// queryReader decodes queries without allocating, and collects their metrics. Strings alias the frame.
+type queryReader struct {
+	dec       jute.Decoder
+	pathWatch jute.PathWatch
+	pathOnly  jute.PathOnly
 
-	tally metrics.Tally // of what was read with it
-	sizes obs.Batch     // of the replies
+	tally metrics.Tally // the bytes read, by namespace
+	sizes obs.Batch     // the sizes of the replies
 
-	watchMu *sync.Mutex // the server's, while it is held for just the present query
+	watchMu *sync.Mutex // Server.watchMu while it is held for only the current query, otherwise nil
 }
 
-func (rd *reader) lockWatches(s *Server) {
+func (rd *queryReader) lockWatches(s *Server) {
 	rd.watchMu = &s.watchMu
 	rd.watchMu.Lock()
 }
 
-// unlockWatches undoes lockWatches, if that is still to do.
-func (rd *reader) unlockWatches() {
+// unlockWatches undoes lockWatches. It does nothing if the lock is not held.
+func (rd *queryReader) unlockWatches() {
 	if rd.watchMu != nil {
 		rd.watchMu.Unlock()
 		rd.watchMu = nil
 	}
 }
 
-// count adds to the shared counters what was counted here.
-func (rd *reader) count(m *metrics.Set) {
+// flushMetrics adds the collected values to the shared metrics.
+func (rd *queryReader) flushMetrics(m *metrics.Set) {
 	rd.tally.Flush()
 	rd.sizes.Flush(&m.ReplySize)
 }
 
-// answer adds the reply to a query. The lock of the watches is held if it is about them.
-func (s *Server) answer(rd *reader, dst []byte, c *conn, q *query, v *ztree.View) []byte {
+// answer appends the reply to a query. If q.needsWatchLock, the caller holds watchMu.
+func (s *Server) answer(rd *queryReader, dst []byte, c *conn, q *query, v *ztree.View) []byte {
 	code := q.code
 	rd.dec.Reset(q.body)
 	rd.dec.Alias(true)
-	a := asked{s: s, c: c, q: q, v: v, rd: rd}
+	a := queryHandler{s: s, c: c, q: q, v: v, reader: rd}
 	restores := q.op == jute.OpSetWatches || q.op == jute.OpSetWatches2
 	if restores {
-		dst, code = a.restore(dst)
+		dst, code = a.restoreWatches(dst)
 	}
 	at := len(dst)
 	xid := q.xid
@@ -94,47 +94,47 @@ func (s *Server) answer(rd *reader, dst []byte, c *conn, q *query, v *ztree.View
 	return endFrame(dst, at)
 }
 
-// asked is a query being answered.
-type asked struct {
-	s  *Server
-	c  *conn
-	q  *query
-	v  *ztree.View
-	rd *reader
+// queryHandler holds what is needed to answer one query.
+type queryHandler struct {
+	s      *Server
+	c      *conn
+	q      *query
+	v      *ztree.View
+	reader *queryReader
 }
 
-func (a *asked) answer(dst []byte) ([]byte, jute.Code) {
+func (a *queryHandler) answer(dst []byte) ([]byte, jute.Code) {
 	switch a.q.op {
 	case jute.OpPing, jute.OpCloseSession: // Closing a local session needs no transaction.
 		return dst, jute.OK
 	case jute.OpExists, jute.OpGetData, jute.OpGetChildren, jute.OpGetChildren2:
-		return a.node(dst)
+		return a.answerNodeRead(dst)
 	case jute.OpGetACL, jute.OpSync, jute.OpGetAllChildrenNumber:
-		return a.path(dst)
+		return a.answerPathRead(dst)
 	case jute.OpMultiRead:
-		return a.multi(dst)
+		return a.answerMultiRead(dst)
 	case jute.OpGetEphemerals:
 		var r jute.GetEphemeralsRequest
-		if r.Decode(&a.rd.dec); a.rd.dec.Err() != nil {
+		if r.Decode(&a.reader.dec); a.reader.dec.Err() != nil {
 			return dst, jute.MarshallingError
 		}
 		return jute.AppendStrings(dst, a.v.Ephemerals(a.c.session, r.Prefix.S)), jute.OK
 	case jute.OpWhoAmI:
-		return a.whoAmI(dst), jute.OK
+		return a.answerWhoAmI(dst), jute.OK
 	}
-	return a.watches(dst)
+	return a.answerWatchRequest(dst)
 }
 
-// node answers the four queries that may set a watch.
-func (a *asked) node(dst []byte) ([]byte, jute.Code) {
-	r := &a.rd.pw
-	if r.Decode(&a.rd.dec); a.rd.dec.Err() != nil {
+// answerNodeRead answers exists, getData, getChildren and getChildren2, each of which may set a watch.
+func (a *queryHandler) answerNodeRead(dst []byte) ([]byte, jute.Code) {
+	r := &a.reader.pathWatch
+	if r.Decode(&a.reader.dec); a.reader.dec.Err() != nil {
 		return dst, jute.MarshallingError
 	}
-	if a.q.op == jute.OpExists && strings.IndexByte(r.Path, 0) >= 0 { // which the others just don't find
+	if a.q.op == jute.OpExists && strings.IndexByte(r.Path, 0) >= 0 { // The other reads answer NoNode.
 		return dst, jute.BadArguments
 	}
-	if r.Watch && a.full(r.Path) {
+	if r.Watch && a.exceedsWatchLimit(r.Path) {
 		return dst, jute.QuotaExceeded
 	}
 	n, code := a.v.Read(r.Path, a.q.auth)
@@ -143,9 +143,9 @@ func (a *asked) node(dst []byte) ([]byte, jute.Code) {
 		if a.q.op == jute.OpExists || a.q.op == jute.OpGetData {
 			kind = ztree.WatchData
 		}
-		a.add(r.Path, kind)
+		a.addWatch(r.Path, kind)
 	}
-	a.rd.unlockWatches() // The engine must not wait while a long list of children is encoded.
+	a.reader.unlockWatches() // The engine must not wait while a long list of children is encoded.
 	if code != jute.OK {
 		return dst, code
 	}
@@ -166,7 +166,7 @@ func resultSize(op jute.OpCode, n ztree.Node) int {
 }
 
 // appendResult adds what exists, getData, getChildren or getChildren2 returns for a znode.
-func (a *asked) appendResult(dst []byte, op jute.OpCode, path string, n ztree.Node) []byte {
+func (a *queryHandler) appendResult(dst []byte, op jute.OpCode, path string, n ztree.Node) []byte {
 	at := len(dst)
 	switch op {
 	case jute.OpGetData:
@@ -177,13 +177,14 @@ func (a *asked) appendResult(dst []byte, op jute.OpCode, path string, n ztree.No
 	if op != jute.OpGetChildren {
 		dst = n.AppendStat(dst)
 	}
-	a.counted(path, op, n, len(dst)-at)
+	a.countRead(path, op, n, len(dst)-at)
 	return dst
 }
 
-// tooLarge reports whether the reply to a multiRead has to be refused for its size. Other replies are not:
-// they name nothing twice, and a folder that cannot be listed cannot be emptied either.
-func (a *asked) tooLarge(size int) bool {
+// multiReadTooLarge reports whether the reply to a multiRead has to be refused for its size. Other replies
+// are never refused: they contain nothing twice, and a znode whose children cannot be listed could not be
+// emptied either.
+func (a *queryHandler) multiReadTooLarge(size int) bool {
 	limit := max(a.s.opts.maxOut, a.s.opts.maxFrame)
 	if size > limit {
 		a.s.limitedLog.Warn("refusing a multiRead whose reply would exceed kalda.maxOutgoingBytes",
@@ -192,8 +193,9 @@ func (a *asked) tooLarge(size int) bool {
 	return size > limit
 }
 
-// counted notes what was read as Apache counts it: the path, data or names, and a stat in any case.
-func (a *asked) counted(path string, op jute.OpCode, n ztree.Node, reply int) {
+// countRead adds a read to its namespace's metrics as Apache does: the path, the data or the children's
+// names, and always a stat.
+func (a *queryHandler) countRead(path string, op jute.OpCode, n ztree.Node, reply int) {
 	size := len(path) + jute.StatSize
 	switch op {
 	case jute.OpGetData:
@@ -203,16 +205,17 @@ func (a *asked) counted(path string, op jute.OpCode, n ztree.Node, reply int) {
 	case jute.OpGetChildren2:
 		size += reply - jute.StatSize - 4 - 4*n.NumChildren()
 	}
-	a.s.metrics.Namespaces.Count(&a.rd.tally, path, size)
+	a.s.metrics.Namespaces.Count(&a.reader.tally, path, size)
 }
 
 // minWatchedLongPathBytes is what a connection's watches on long paths may take under any limit.
 const minWatchedLongPathBytes = 64 << 20
 
-// full reports whether watching these paths too would exceed the connection's limit. Each path counts once,
-// and their order does not matter, so a client can restore all that it had. Watched paths need not exist, so
-// long ones are also bounded by their bytes: they may take as many as the permitted number of short ones can.
-func (a *asked) full(paths ...string) bool {
+// exceedsWatchLimit reports whether watching these paths too would exceed the connection's limit. Each path
+// counts once, and their order does not matter, so a client can restore all that it had. Watched paths need
+// not exist, so long ones are also bounded by their bytes: they may take as many as the permitted number of
+// short ones can.
+func (a *queryHandler) exceedsWatchLimit(paths ...string) bool {
 	limit, id, w := a.s.opts.maxWatches, ztree.WatcherID(a.c.id), a.s.watches
 	if limit == 0 {
 		return false
@@ -222,16 +225,16 @@ func (a *asked) full(paths ...string) bool {
 	return w.CountOf(id)+count > limit || int64(w.LongPathBytesOf(id)+longBytes) > maxBytes
 }
 
-func (a *asked) add(path string, kind ztree.Kind) {
-	if !a.c.gone {
+func (a *queryHandler) addWatch(path string, kind ztree.Kind) {
+	if !a.c.watchesDropped {
 		a.s.watches.Add(ztree.WatcherID(a.c.id), path, kind)
 	}
 }
 
-// path answers what is about a path alone.
-func (a *asked) path(dst []byte) ([]byte, jute.Code) {
-	r := &a.rd.po
-	if r.Decode(&a.rd.dec); a.rd.dec.Err() != nil {
+// answerPathRead answers getACL, getAllChildrenNumber and sync, whose requests hold only a path.
+func (a *queryHandler) answerPathRead(dst []byte) ([]byte, jute.Code) {
+	r := &a.reader.pathOnly
+	if r.Decode(&a.reader.dec); a.reader.dec.Err() != nil {
 		return dst, jute.MarshallingError
 	}
 	switch a.q.op {
@@ -248,11 +251,11 @@ func (a *asked) path(dst []byte) ([]byte, jute.Code) {
 	return jute.AppendString(dst, r.Path), jute.OK
 }
 
-// multi answers each read on its own. A small request can name a large znode many times, so the reply is
-// measured before it is built.
-func (a *asked) multi(dst []byte) ([]byte, jute.Code) {
+// answerMultiRead answers each read on its own. A small request can name a large znode many times, so the
+// reply is measured before it is built.
+func (a *queryHandler) answerMultiRead(dst []byte) ([]byte, jute.Code) {
 	const headerSize, errorSize = 9, 4
-	record, err := jute.DecodeRequest(jute.OpMultiRead, &a.rd.dec)
+	record, err := jute.DecodeRequest(jute.OpMultiRead, &a.reader.dec)
 	if err != nil {
 		return dst, jute.MarshallingError
 	}
@@ -263,7 +266,7 @@ func (a *asked) multi(dst []byte) ([]byte, jute.Code) {
 		} else {
 			size += headerSize + errorSize
 		}
-		if a.tooLarge(size) {
+		if a.multiReadTooLarge(size) {
 			return dst, jute.QuotaExceeded
 		}
 	}
@@ -279,8 +282,8 @@ func (a *asked) multi(dst []byte) ([]byte, jute.Code) {
 	return jute.AppendMultiEnd(dst), jute.OK
 }
 
-// whoAmI tells the identities; of digest ones, the user alone.
-func (a *asked) whoAmI(dst []byte) []byte {
+// answerWhoAmI lists the connection's identities, without the password hash of a digest identity.
+func (a *queryHandler) answerWhoAmI(dst []byte) []byte {
 	var r jute.WhoAmIResponse
 	for _, id := range a.q.auth {
 		r.Clients = append(r.Clients, jute.ClientInfo{Scheme: id.Scheme, User: userOf(id)})
@@ -288,9 +291,9 @@ func (a *asked) whoAmI(dst []byte) []byte {
 	return r.Append(dst)
 }
 
-// watches answers what is about watches alone.
-func (a *asked) watches(dst []byte) ([]byte, jute.Code) {
-	record, err := jute.DecodeRequest(a.q.op, &a.rd.dec)
+// answerWatchRequest answers addWatch, checkWatches and removeWatches.
+func (a *queryHandler) answerWatchRequest(dst []byte) ([]byte, jute.Code) {
+	record, err := jute.DecodeRequest(a.q.op, &a.reader.dec)
 	if err != nil {
 		return dst, jute.MarshallingError
 	}
@@ -310,26 +313,27 @@ func (a *asked) watches(dst []byte) ([]byte, jute.Code) {
 		default:
 			return dst, jute.MarshallingError
 		}
-		if a.full(r.Path) {
+		if a.exceedsWatchLimit(r.Path) {
 			return dst, jute.QuotaExceeded
 		}
-		a.add(r.Path, kind)
+		a.addWatch(r.Path, kind)
 		return jute.AppendInt(dst, 0), jute.OK
 	}
 	return dst, jute.Unimplemented
 }
 
-// restore is setWatches: it adds the events of what was missed, as frames of their own.
-func (a *asked) restore(dst []byte) ([]byte, jute.Code) {
+// restoreWatches executes setWatches. It appends a notification frame for each event that the client has
+// missed.
+func (a *queryHandler) restoreWatches(dst []byte) ([]byte, jute.Code) {
 	r := jute.SetWatches{Two: a.q.op == jute.OpSetWatches2}
-	if r.Decode(&a.rd.dec); a.rd.dec.Err() != nil {
+	if r.Decode(&a.reader.dec); a.reader.dec.Err() != nil {
 		return dst, jute.MarshallingError
 	}
-	if a.full(slices.Concat(r.Data, r.Exist, r.Child, r.Persistent, r.PersistentRecursive)...) {
+	if a.exceedsWatchLimit(slices.Concat(r.Data, r.Exist, r.Child, r.Persistent, r.PersistentRecursive)...) {
 		a.s.limitedLog.Warn("refusing to restore more watches than kalda.maxWatchesPerConnection allows; the client may not notice that they never fire", "remote", a.c.remote, "session", a.c.session)
 		return dst, jute.QuotaExceeded
 	}
-	if a.c.gone {
+	if a.c.watchesDropped {
 		return dst, jute.OK
 	}
 	for _, e := range a.s.watches.Restore(ztree.WatcherID(a.c.id), a.v, &r, a.q.auth) {

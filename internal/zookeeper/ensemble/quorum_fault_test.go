@@ -27,7 +27,7 @@ func writeUntilRefused(ctx context.Context, m *member, prefix string) (acked []s
 	_, _ = nc.Write(frameOf((&jute.ConnectRequest{Timeout: 2000}).Append(nil)))
 	const depth = 3
 	for i := 0; ; i++ {
-		_, _ = nc.Write(bytesOf(int32(i+1), jute.OpCreate, createOf(fmt.Sprint(prefix, i), "", 0)))
+		_, _ = nc.Write(requestFrame(int32(i+1), jute.OpCreate, createOf(fmt.Sprint(prefix, i), "", 0)))
 		if i < depth-1 {
 			continue
 		}
@@ -232,14 +232,14 @@ func TestEnsemble_ForeignProtocols(t *testing.T) {
 			} {
 				stranger := leader.dial(port)
 				stranger.write([]byte(bytes))
-				stranger.closed()
+				stranger.awaitClosed()
 				if name == "a TLS handshake" {
 					c.awaitLog("the other server uses TLS, but sslQuorum is off here")
 					continue
 				}
 				c.awaitLog("expected " + expected + ", got " + name)
 			}
-			leader.dial(port).closed() // It says nothing.
+			leader.dial(port).awaitClosed() // It says nothing.
 		}
 		s.fill(1)
 	})

@@ -98,12 +98,12 @@ func TestEnsemble_SessionLifetime(t *testing.T) {
 			s.get("/e", false)
 		}
 		moved := followers[1].resume(s)
-		_, _ = s.nc.Write(bytesOf(99, jute.OpCreate, createOf("/stale", "", 0)))
-		s.closed()
+		_, _ = s.nc.Write(requestFrame(99, jute.OpCreate, createOf("/stale", "", 0)))
+		s.awaitClosed()
 
 		leader.crash()
 		crashed := time.Now()
-		moved.closed()
+		moved.awaitClosed()
 		s = followers[0].resume(moved)
 		s.create("/after", "", 0)
 		if gap := time.Since(crashed); gap > 100*time.Millisecond { // The clock is fake.
@@ -113,7 +113,7 @@ func TestEnsemble_SessionLifetime(t *testing.T) {
 		if !followers[1].has("/e") || followers[1].has("/stale") {
 			t.Error("the session ended early, or its old connection could write")
 		}
-		s.closed()
+		s.awaitClosed()
 		if c.settle(); followers[1].has("/e") {
 			t.Error("the ephemeral outlived its session")
 		}
@@ -145,7 +145,7 @@ func TestEnsemble_LocalSessions(t *testing.T) {
 				}
 				s.must(jute.OpCloseSession, nil, nil)
 				idle, _ := m.connect(jute.ConnectRequest{Timeout: 1000})
-				if idle.closed(); m.Stats().LocalSessions != 0 || m.has("/e") {
+				if idle.awaitClosed(); m.Stats().LocalSessions != 0 || m.has("/e") {
 					t.Errorf("%s keeps a session that has ended", m.name)
 				}
 			}
@@ -169,7 +169,7 @@ func TestEnsemble_ReadOnlyMode(t *testing.T) {
 			t.Error("a write or a writing client got through:", h.Err)
 		}
 		c.net.Heal()
-		s.closed()
+		s.awaitClosed()
 		c.settle()
 	})
 }

@@ -72,7 +72,7 @@ func TestQueuedReadsAreBoundedByTheirSize(t *testing.T) {
 		s := m.session()
 		defer m.stallDisk()()
 		s.send(jute.OpCreate, createOf("/slow", "", 0))
-		read := bytesOf(-20, jute.OpGetData, &jute.PathWatch{Path: "/" + strings.Repeat("n", maxUnsent/4)})
+		read := requestFrame(-20, jute.OpGetData, &jute.PathWatch{Path: "/" + strings.Repeat("n", maxUnsent/4)})
 		go func() { _, _ = s.nc.Write(slices.Repeat(read, 20)) }()
 		time.Sleep(time.Second)
 		if n := m.outstanding.Load(); n > 5 {

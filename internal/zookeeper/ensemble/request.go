@@ -7,10 +7,10 @@ import (
 	"github.com/kalda/kalda/internal/format/jute"
 )
 
-// process handles the buffered frames. It reports false to end the connection.
-func (c *conn) process() bool {
+// handleFrames handles the buffered frames. It reports false to end the connection.
+func (c *conn) handleFrames() bool {
 	for {
-		b, ok := c.frame()
+		b, ok := c.nextFrame()
 		if !ok {
 			return false
 		}
@@ -21,23 +21,23 @@ func (c *conn) process() bool {
 			c.closeReason = "a frame of " + itoa(len(b)) + " bytes is no request"
 			return false
 		}
-		c.rd.dec.Reset(b)
+		c.reader.dec.Reset(b)
 		var h jute.RequestHeader
-		h.Decode(&c.rd.dec)
+		h.Decode(&c.reader.dec)
 		if !c.handle(h, b[jute.RequestHeaderSize:]) {
 			return false
 		}
-		if c.large > 0 { // not of a write: it is its op's by now
-			c.s.large.Add(-int64(c.large))
-			c.large = 0
+		if c.largeBytes > 0 { // It was not a write. The op of a write takes over the reservation.
+			c.s.largeBytes.Add(-int64(c.largeBytes))
+			c.largeBytes = 0
 		}
-		if !c.admit(h) {
+		if !c.awaitCapacity(h) {
 			return false
 		}
 	}
 }
 
-// handle takes one request; false ends the connection.
+// handle handles one request. It reports false to end the connection.
 func (c *conn) handle(h jute.RequestHeader, body []byte) bool {
 	switch {
 	case h.Type == jute.OpAuth:
@@ -77,7 +77,7 @@ func isRead(op jute.OpCode) bool {
 
 // onWrite queues a request for the engine. A malformed one is answered like a read, and gets no zxid.
 func (c *conn) onWrite(h jute.RequestHeader, body []byte) bool {
-	d := &c.rd.dec
+	d := &c.reader.dec
 	o := newWriteOp(body)
 	d.Reset(o.body)
 	d.Alias(false)
@@ -85,14 +85,14 @@ func (c *conn) onWrite(h jute.RequestHeader, body []byte) bool {
 	if d.Reset(nil); err != nil {
 		return c.onRead(query{xid: h.Xid, op: h.Type, code: jute.MarshallingError})
 	}
-	o.conn, o.at, o.large = c, c.now, c.large
-	c.large = 0
+	o.conn, o.arrivedAt, o.largeBytes = c, c.now, c.largeBytes
+	c.largeBytes = 0
 	o.req = ztree.Request{
 		Session: c.session, Cxid: h.Xid, Op: h.Type, Body: record, Auth: c.identities(),
 		Owner: ztree.Owner(c.id),
 	}
-	if c.directCount > 0 { // replies that come before this one's
-		c.merge()
+	if c.directCount > 0 { // The replies to earlier reads must precede this request's.
+		c.mergeDirectReplies()
 	}
 	c.mu.Lock()
 	if len(c.fifo) == 0 {
@@ -106,7 +106,7 @@ func (c *conn) onWrite(h jute.RequestHeader, body []byte) bool {
 	if h.Type != jute.OpCloseSession {
 		return true
 	}
-	c.send() // Requests after closeSession are not read.
+	c.submitAndFlush() // Requests after closeSession are not read.
 	c.park(func() bool { return c.pending.Load() == 0 })
 	return false
 }
@@ -116,53 +116,53 @@ func (c *conn) onWrite(h jute.RequestHeader, body []byte) bool {
 func (c *conn) onRead(q query) bool {
 	q.auth = c.identities()
 	if c.pending.Load() > 0 {
-		if q.expected = c.estimateReply(&q); q.expected < maxUnsent && c.large == 0 && c.queue(q) {
+		if q.replyEstimate = c.estimateReply(&q); q.replyEstimate < maxUnsent && c.largeBytes == 0 && c.queueRead(q) {
 			return true
 		}
-		if c.send(); !c.park(func() bool { return c.pending.Load() == 0 }) {
+		if c.submitAndFlush(); !c.park(func() bool { return c.pending.Load() == 0 }) {
 			return false
 		}
 	}
 	if !c.answerDirectly(&q) {
 		return false
 	}
-	if q.op == jute.OpGetAllChildrenNumber { // Its replies take too long to wait for a buffer full of them.
-		c.send()
+	if q.op == jute.OpGetAllChildrenNumber { // It is slow to compute, so its reply is not held back.
+		c.submitAndFlush()
 	}
 	return true
 }
 
 // answerDirectly reports false, and does not answer, if the connection is closing.
 func (c *conn) answerDirectly(q *query) bool {
-	if q.watching() {
-		c.rd.lockWatches(c.s)
-		defer c.rd.unlockWatches()
+	if q.needsWatchLock() {
+		c.reader.lockWatches(c.s)
+		defer c.reader.unlockWatches()
 	}
 	if c.directView != nil && c.directView != c.s.View() || len(c.direct) > largeBuf {
-		c.merge()
+		c.mergeDirectReplies()
 	}
 	if c.directView == nil {
 		if !c.beginReading() {
 			return false
 		}
-		c.direct = takeBuf()
+		c.direct = getWriteBuf()
 	}
-	c.direct = c.s.answer(&c.rd, c.direct, c, q, c.directView)
+	c.direct = c.s.answer(&c.reader, c.direct, c, q, c.directView)
 	c.directOp, c.directXid = q.op, q.xid
 	c.directCount++
 	return true
 }
 
-// queue puts a read behind the connection's unanswered writes. It reports false if there are none any more.
-func (c *conn) queue(q query) bool {
+// queueRead puts a read behind the connection's unanswered writes. It reports false if there are none left.
+func (c *conn) queueRead(q query) bool {
 	q.body = bytes.Clone(q.body)
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	if c.pending.Load() == 0 {
 		return false
 	}
-	c.fifo = append(c.fifo, &op{kind: opQuery, conn: c, q: &q, at: c.now})
-	c.expected += q.expected
+	c.fifo = append(c.fifo, &op{kind: opQuery, conn: c, q: &q, arrivedAt: c.now})
+	c.replyEstimate += q.replyEstimate
 	c.pending.Add(1)
 	c.s.outstanding.Add(1)
 	return true
@@ -176,14 +176,14 @@ func (c *conn) estimateReply(q *query) int {
 	case jute.OpGetData, jute.OpGetChildren, jute.OpGetChildren2:
 	case jute.OpMultiRead, jute.OpGetEphemerals, jute.OpGetACL, jute.OpGetAllChildrenNumber, jute.OpSetWatches,
 		jute.OpSetWatches2, jute.OpWhoAmI:
-		return maxUnsent // The request does not tell what it costs.
+		return maxUnsent // The request does not show the size of its reply.
 	default:
 		return entrySize + len(q.body)
 	}
-	c.rd.dec.Reset(q.body)
-	c.rd.dec.Alias(true)
+	c.reader.dec.Reset(q.body)
+	c.reader.dec.Alias(true)
 	size := 0
-	if n, ok := c.s.View().Lookup(c.rd.dec.String()); ok && q.op == jute.OpGetData {
+	if n, ok := c.s.View().Lookup(c.reader.dec.String()); ok && q.op == jute.OpGetData {
 		size = n.DataLen()
 	} else if ok {
 		if size = n.NumChildren() * entrySize; size < maxUnsent { // Few enough to look for long names.
@@ -195,27 +195,28 @@ func (c *conn) estimateReply(q *query) int {
 
 // reply answers a request that does not wait for earlier writes, such as authentication.
 func (c *conn) reply(xid int32, zxid jute.Zxid, code jute.Code, body []byte) {
-	c.merge()
-	b := beginReply(takeBuf(), xid, zxid, code)
+	c.mergeDirectReplies()
+	b := beginReply(getWriteBuf(), xid, zxid, code)
 	b = endFrame(append(b, body...), 0)
 	c.mu.Lock()
 	c.out = appendOut(c.out, b)
 	c.stats.sent++
 	c.mu.Unlock()
 	c.s.metrics.Sent.Add(1)
-	giveBuf(b)
+	putWriteBuf(b)
 }
 
-// admit waits while the server is at globalOutstandingLimit and this connection has a request in process.
-// Pings, authentication and setWatches are exempt.
-func (c *conn) admit(h jute.RequestHeader) bool {
+// awaitCapacity waits while the server is at globalOutstandingLimit and this connection has a request in
+// process. Pings, authentication and setWatches are exempt. It then waits for room for replies, and reports
+// false if the connection has ended.
+func (c *conn) awaitCapacity(h jute.RequestHeader) bool {
 	exempt := h.Xid <= 0 && !isWrite(h.Type) && h.Type != jute.OpSync
-	if c.pending.Load() == 0 || c.s.outstanding.Load() < c.s.opts.outstanding || exempt {
+	if c.pending.Load() == 0 || c.s.outstanding.Load() < c.s.opts.maxOutstanding || exempt {
 		return c.awaitReplyRoom()
 	}
-	c.send()
-	c.s.table.throttle(c)
+	c.submitAndFlush()
+	c.s.conns.throttle(c)
 	return c.park(func() bool {
-		return c.pending.Load() == 0 || c.s.outstanding.Load() < c.s.opts.outstanding
+		return c.pending.Load() == 0 || c.s.outstanding.Load() < c.s.opts.maxOutstanding
 	}) && c.awaitReplyRoom()
 }

@@ -63,7 +63,7 @@ func (e *engine) restore(t *ztree.Tree) (jute.Zxid, error) {
 	zxid := max(e.s.View().Zxid(), t.Zxid()) + 1
 	t.SetZxid(zxid)
 	dropOrphans(t)
-	_, err := e.s.save(t.View())
+	_, err := e.s.saveSnapshot(t.View())
 	e.call(func() {
 		if e.restoring = false; err == nil {
 			e.stopServing()

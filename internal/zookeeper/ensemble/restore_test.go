@@ -18,7 +18,8 @@ import (
 	"github.com/kalda/kalda/internal/zookeeper/ensemble"
 )
 
-// post sends a body to a command, as a super user or as who the last argument says.
+// post sends a body to a command. The optional last argument is the Authorization header, which defaults to
+// the super user.
 func post(t *testing.T, url, body string, who ...string) (int, string) {
 	t.Helper()
 	req, err := http.NewRequestWithContext(t.Context(), http.MethodPost, url, strings.NewReader(body))
@@ -38,8 +39,8 @@ func post(t *testing.T, url, body string, who ...string) (int, string) {
 
 const superTest = "DigestAuthenticationProvider.superDigest=super:D/InIHSb7yEEbrWz8b9l71RjZJU=\n"
 
-// TestRestore: a snapshot that was taken over HTTP takes the place of the tree, for everybody and for good. Who
-// had a session then has it again, with what it owned.
+// A snapshot that was taken over HTTP replaces the tree. The sessions in it are restored with their ephemeral
+// nodes.
 func TestRestore(t *testing.T) {
 	s, o := serve(t, superTest+"admin.rateLimiterIntervalInMS=0\n")
 	c := zkclient.Open(zkclient.Config{Servers: []string{s.Addr().String()}, SessionTimeout: 30 * time.Second})
@@ -80,7 +81,7 @@ func TestRestore(t *testing.T) {
 		}
 	}
 	if status, text := post(t, base+"rest", snapshot, "digest u:p"); status != http.StatusOK {
-		t.Errorf("who may do everything at the root: %s", text)
+		t.Errorf("a user with all permissions on the root: %s", text)
 	}
 	if status, text := post(t, base+"restore", snapshot); status != http.StatusOK || !strings.Contains(text, `"last_zxid" : `) {
 		t.Fatal(text)
@@ -101,19 +102,19 @@ func TestRestore(t *testing.T) {
 	}
 	if text := ask(t, s, "mntr"); !strings.Contains(text, "zk_restore_error_count\t3\n") ||
 		!strings.Contains(text, "zk_cnt_restore_time\t2\n") {
-		t.Error("the metrics don't know of it")
+		t.Error("mntr does not count the restores")
 	}
 }
 
-// TestRestore_Lasts over a restart, with what was written since.
-func TestRestore_Lasts(t *testing.T) {
+// The restored tree, and the writes after the restore, survive a restart.
+func TestRestore_SurvivesARestart(t *testing.T) {
 	disk := vfs.NewMem()
-	other := onDisk(t, vfs.NewMem(), "")
+	other := serveOnFS(t, vfs.NewMem(), "")
 	a := session(t, other)
 	if code, err := a.call(jute.OpCreate, &jute.CreateRequest{Path: "/restored", ACL: jute.OpenACL()}, nil); err != nil || code != 0 {
 		t.Fatal(code, err)
 	}
-	s := onDisk(t, disk, "")
+	s := serveOnFS(t, disk, "")
 	b := session(t, s)
 	for range 5 {
 		if code, err := b.call(jute.OpCreate, &jute.CreateRequest{
@@ -133,20 +134,20 @@ func TestRestore_Lasts(t *testing.T) {
 	if err := s.Stop(); err != nil {
 		t.Fatal(err)
 	}
-	s = onDisk(t, disk, "")
+	s = serveOnFS(t, disk, "")
 	if got := s.View().Digest(); got != digest {
 		t.Errorf("another tree after a restart: digest %x, not %x", got, digest)
 	}
 	if _, ok := s.View().Lookup("/old0000000001"); ok {
-		t.Error("what was before the restore is back")
+		t.Error("a znode from before the restore exists")
 	}
 }
 
-// TestRestore_AmongWrites of clients that come back at once: each restore says where its own tree stands, whatever
-// is written by then.
+// Clients reconnect and write at once. Each restore must return the zxid of its own snapshot, whatever has
+// been written since.
 func TestRestore_AmongWrites(t *testing.T) {
 	disk := vfs.NewMem()
-	s := onDisk(t, disk, "-Dzookeeper.maxBatchSize=2")
+	s := serveOnFS(t, disk, "-Dzookeeper.maxBatchSize=2")
 	snapshot := snapshotOf(t, s)
 	stop := make(chan struct{})
 	var wg sync.WaitGroup
@@ -175,13 +176,13 @@ func TestRestore_AmongWrites(t *testing.T) {
 		if err != nil {
 			t.Error(err)
 		}
-		time.Sleep(5 * time.Millisecond) // they write on
+		time.Sleep(5 * time.Millisecond) // Let the clients write.
 	}
 	close(stop)
 	wg.Wait()
 }
 
-// snapshotOf is what a server's tree is saved as.
+// snapshotOf encodes a server's tree as a snapshot.
 func snapshotOf(t *testing.T, s *ensemble.Server) []byte {
 	t.Helper()
 	v := s.View()
@@ -194,12 +195,12 @@ func snapshotOf(t *testing.T, s *ensemble.Server) []byte {
 	return b.Bytes()
 }
 
-// TestRestore_Fails at the disk's last word: the tree is as it was, also after a restart, with what was written
-// since.
+// If the restore's last disk operation fails, the tree stays as it was. It survives a restart, with the
+// writes after the failure.
 func TestRestore_Fails(t *testing.T) {
-	snapshot := snapshotOf(t, onDisk(t, vfs.NewMem(), ""))
+	snapshot := snapshotOf(t, serveOnFS(t, vfs.NewMem(), ""))
 	disk := vfs.NewFaults(vfs.NewMem())
-	s := onDisk(t, disk, "")
+	s := serveOnFS(t, disk, "")
 	c := session(t, s)
 	create := func(path string) {
 		t.Helper()
@@ -217,13 +218,13 @@ func TestRestore_Fails(t *testing.T) {
 	if err := s.Stop(); err != nil {
 		t.Fatal(err)
 	}
-	if got := onDisk(t, disk, "").View().Digest(); got != digest {
+	if got := serveOnFS(t, disk, "").View().Digest(); got != digest {
 		t.Errorf("another tree after a restart: digest %x, not %x", got, digest)
 	}
 }
 
-// TestRestore_Off as the configuration says, or too soon.
-func TestRestore_Off(t *testing.T) {
+// A restore is refused if the configuration disables it, or if it follows the previous one too soon.
+func TestRestore_DisabledOrRateLimited(t *testing.T) {
 	for lines, want := range map[string]int{
 		"admin.restore.enabled=false\n": http.StatusServiceUnavailable, "": http.StatusTooManyRequests,
 	} {

@@ -114,8 +114,8 @@ func TestSecurity_LimitsBeforeAuthentication(t *testing.T) {
 		stalled.write([]byte("\x16\x03\x01\x02\x00"))
 		admitted.must(jute.OpAuth, &jute.AuthPacket{Scheme: "digest", Auth: []byte("u:p")}, nil)
 		c.awaitLog("bytes before authentication")
-		idle.closed()
-		stalled.closed()
+		idle.awaitClosed()
+		stalled.awaitClosed()
 		c.awaitLog("did not authenticate within")
 		time.Sleep(time.Minute)
 		admitted.create("/large", strings.Repeat("x", 2*maxUnauthenticatedFrame), 0)
@@ -233,7 +233,7 @@ func TestSecurity_EnsembleName(t *testing.T) {
 	c := open(t, serve(t, strings.Replace(saslProvider, "SASL", "Ensemble", 1), "ensembleAuthName=a,b"))
 	c.must(jute.OpAuth, &jute.AuthPacket{Scheme: "ensemble", Auth: []byte("b")}, nil)
 	c.send(jute.OpAuth, &jute.AuthPacket{Scheme: "ensemble", Auth: []byte("c")})
-	c.closed()
+	c.awaitClosed()
 }
 
 func TestSecurity_HTTPS(t *testing.T) {

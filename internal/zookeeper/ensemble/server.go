@@ -34,35 +34,35 @@ type Server struct {
 	metrics metrics.Set
 
 	view    atomic.Pointer[ztree.View]
-	watchMu sync.Mutex // guards watches, and that no change slips between a read and its watch
+	watchMu sync.Mutex // guards watches, and keeps changes out from between a read and its watch
 	watches *ztree.Watches
 
 	sessionClock sessionClock
 
-	engine      *engine
-	service     atomic.Pointer[service]
-	outstanding atomic.Int64 // requests in the pipeline
-	large       atomic.Int64 // bytes of the large ones among them
-	admission   connectionThrottle
-	table       table
-	snaps       snapshots
-	admin       *admin.Admin
-	limitedLog  *slog.Logger // for messages that clients can provoke
+	engine            *engine
+	service           atomic.Pointer[service]
+	outstanding       atomic.Int64 // requests in the pipeline
+	largeBytes        atomic.Int64 // bytes of the requests above largeRequestThreshold
+	handshakeThrottle connectionThrottle
+	conns             connTable
+	snapshots         snapshotter
+	admin             *admin.Admin
+	limitedLog        *slog.Logger // for messages that clients can provoke
 
 	security               *security.Settings
 	clients, secureClients zabnet.Port
 
-	ready  chan struct{} // closed when Start is done
-	stop   chan struct{}
-	once   sync.Once
-	ended  sync.Once
-	endErr error
-	fatal  chan error
-	wg     sync.WaitGroup // connections, the engine, its storage and maintenance
-	failed atomic.Bool
+	ready        chan struct{} // closed when Start is done
+	stop         chan struct{}
+	shutdownOnce sync.Once
+	stopOnce     sync.Once
+	stopErr      error
+	fatal        chan error
+	wg           sync.WaitGroup // connections, the engine, its storage and maintenance
+	failed       atomic.Bool
 }
 
-// ErrDataDir says that the data directory can't be used.
+// ErrDataDir is returned by Start if the data directory cannot be opened.
 var ErrDataDir = errors.New("unable to access datadir")
 
 // Start loads the data directory and opens the ports. It does not wait for a quorum.
@@ -76,8 +76,8 @@ func Start(_ context.Context, o Options) (*Server, error) {
 		return nil, err
 	}
 	s.sessionClock.start(s.clock, s.opts.tick)
-	s.table.init()
-	s.admission.init(o.Config)
+	s.conns.init()
+	s.handshakeThrottle.init(o.Config)
 	s.admin, s.limitedLog = admin.New(s, &s.metrics, o.Config, o.Log), obs.RateLimited(o.Log)
 	s.ready = make(chan struct{})
 	sockets := cmp.Or(o.Network, transport.OS())
@@ -90,7 +90,7 @@ func Start(_ context.Context, o Options) (*Server, error) {
 	}
 	s.store = store
 	if err = s.open(o.Opened); err != nil {
-		s.quit()
+		s.beginShutdown()
 	}
 	if close(s.ready); err != nil {
 		return nil, errors.Join(err, s.Stop())
@@ -147,32 +147,32 @@ func (s *Server) stopping() bool {
 	}
 }
 
-// Addr is where clients connect, nil without a client port.
+// Addr returns the address of the client port, or nil if there is none.
 func (s *Server) Addr() *net.TCPAddr { return s.clients.Addr() }
 
-// SecureAddr is where clients connect with TLS, nil without secureClientPort.
+// SecureAddr returns the address of secureClientPort, or nil if there is none.
 func (s *Server) SecureAddr() *net.TCPAddr { return s.secureClients.Addr() }
 
 // Fatal delivers the error that made the server stop serving.
 func (s *Server) Fatal() <-chan error { return s.fatal }
 
-// fail ends service: nothing that isn't on disk may be acknowledged.
+// fail stops the server after a fatal error, so that no write is acknowledged without being on disk.
 func (s *Server) fail(err error) {
 	if s.failed.Swap(true) {
 		return
 	}
 	s.log.Error("the server can't go on: no more writes are acknowledged, and it stops", "error", err)
-	s.quit()
+	s.beginShutdown()
 	s.fatal <- err
 }
 
-// quit closes the ports and connections. The sessions stay, for their clients to resume.
-func (s *Server) quit() {
-	s.once.Do(func() {
+// beginShutdown closes the ports and connections. The sessions stay, for their clients to resume.
+func (s *Server) beginShutdown() {
+	s.shutdownOnce.Do(func() {
 		close(s.stop)
 		s.clients.Close()
 		s.secureClients.Close()
-		for _, c := range s.table.close() {
+		for _, c := range s.conns.close() {
 			c.kill()
 		}
 	})
@@ -180,13 +180,13 @@ func (s *Server) quit() {
 
 // Stop disconnects the clients, finishes the queued disk writes and unlocks the data directory.
 func (s *Server) Stop() error {
-	s.ended.Do(func() {
-		s.quit()
+	s.stopOnce.Do(func() {
+		s.beginShutdown()
 		s.wg.Wait()
-		s.snaps.wg.Wait()
-		s.endErr = s.store.Close()
+		s.snapshots.wg.Wait()
+		s.stopErr = s.store.Close()
 	})
-	return s.endErr
+	return s.stopErr
 }
 
 func (s *Server) acceptPlain(nc net.Conn) { s.accept(nc, false) }
@@ -199,7 +199,7 @@ func (s *Server) accept(nc net.Conn, securePort bool) {
 	}
 	c := newConn(s, nc)
 	c.securePort = securePort
-	if why := s.table.admit(c, s.opts.maxPerIP, s.opts.maxConns); why != "" {
+	if why := s.conns.tryAdd(c, s.opts.maxPerIP, s.opts.maxConns); why != "" {
 		s.metrics.Rejected.Inc()
 		s.limitedLog.Warn("connection refused", "remote", c.remote, "reason", why)
 		_ = nc.Close()

@@ -11,8 +11,8 @@ import (
 type sessionClock struct {
 	clock   clock
 	maxStep int64
-	limit   atomic.Int64 // where it stops until the next turn
-	behind  atomic.Int64 // for how long it has stood still in all
+	limit   atomic.Int64 // the time at which it stops until the next turn
+	behind  atomic.Int64 // the total time for which it has been stopped
 }
 
 func (c *sessionClock) start(clock clock, tick int64) {

@@ -9,71 +9,92 @@ import (
 	"github.com/kalda/kalda/internal/format/jute"
 )
 
-// TestExpiry: a silent session goes, with its ephemerals and its connection; one that pings stays, whatever
-// else it does.
+// A silent session expires, and loses its ephemeral nodes and its connection. One that pings stays.
 func TestExpiry(t *testing.T) {
-	s := serve(t, "minSessionTimeout=300")
-	silent, alive := dial(t, s), dial(t, s)
-	silent.connect(&jute.ConnectRequest{Timeout: 300})
-	alive.connect(&jute.ConnectRequest{Timeout: 300})
-	silent.create("/silent", "", jute.FlagEphemeral)
-	alive.create("/alive", "", jute.FlagEphemeral)
-	eventually(t, "the silent session's node goes", func() bool {
-		alive.write(bytesOf(jute.XidPing, jute.OpPing, nil))
-		alive.reply()
-		_, there := s.View().Lookup("/silent")
-		return !there
-	})
-	silent.closed()
-	if _, _, code := alive.get("/alive", false); code != jute.OK {
-		t.Error("the session that pinged:", code)
-	}
-	if n := s.Stats().Sessions; n != 1 {
-		t.Errorf("%d sessions", n)
-	}
-}
-
-// TestSessionStorm: sessions that are opened and dropped, closed, or half opened, leave nothing.
-func TestSessionStorm(t *testing.T) {
-	s := serve(t, "maxClientCnxns=0", "minSessionTimeout=200")
-	var wg sync.WaitGroup
-	for w := range 8 {
-		wg.Go(func() {
-			for i := range 40 {
-				c := dial(t, s)
-				if i%4 == 3 {
-					c.write([]byte{0, 0, 0, 45, 0})
-				} else {
-					c.connect(&jute.ConnectRequest{Timeout: 200})
-					c.send(jute.OpCreate, createOf(fmt.Sprintf("/s%d-%d", w, i), "", jute.FlagEphemeral))
-				}
-				if i%4 == 1 {
-					c.send(jute.OpCloseSession, nil)
-				}
-				_ = c.nc.Close()
-			}
+	withStandalone(t, "", func(t *testing.T, m *member) {
+		silent, alive := m.owner("/silent", time.Second), m.owner("/alive", time.Second)
+		eventually(t, "the silent session's node is deleted", func() bool {
+			alive.ping()
+			return !m.has("/silent")
 		})
-	}
-	wg.Wait()
-	eventually(t, "nothing is left", func() bool {
-		st := s.Stats()
-		return st.Connections == 0 && st.Sessions == 0 && s.View().EphemeralCount() == 0 && st.Outstanding == 0
+		silent.awaitClosed()
+		if _, _, code := alive.get("/alive", false); code != jute.OK {
+			t.Error("the session that pinged:", code)
+		}
+		if n := m.Stats().Sessions; n != 1 {
+			t.Errorf("%d sessions", n)
+		}
 	})
 }
 
-// TestMovedSession: the old connection is closed, the new one writes.
+// Sessions that are abandoned, closed, or never finish their handshake leave nothing behind.
+func TestSessionStorm(t *testing.T) {
+	withStandalone(t, "", func(t *testing.T, m *member) {
+		var wg sync.WaitGroup
+		for w := range 8 {
+			wg.Go(func() {
+				for i := range 40 {
+					c := m.dial(2181)
+					if i%4 == 3 {
+						c.write([]byte{0, 0, 0, 45, 0})
+					} else {
+						c.connect(&jute.ConnectRequest{Timeout: 1000})
+						c.send(jute.OpCreate, createOf(fmt.Sprintf("/s%d-%d", w, i), "", jute.FlagEphemeral))
+					}
+					if i%4 == 1 {
+						c.send(jute.OpCloseSession, nil)
+					}
+					_ = c.nc.Close()
+				}
+			})
+		}
+		wg.Wait()
+		eventually(t, "nothing is left", func() bool {
+			st := m.Stats()
+			return st.Connections == 0 && st.Sessions == 0 && m.View().EphemeralCount() == 0 && st.Outstanding == 0
+		})
+	})
+}
+
+// Hundreds of sessions whose connections were dropped, some within a request, all expire.
+func TestExpiry_ManyAbandonedSessions(t *testing.T) {
+	withStandalone(t, "", func(t *testing.T, m *member) {
+		nodes := m.View().NodeCount()
+		for i := range 600 {
+			c, _ := m.connect(jute.ConnectRequest{Timeout: 5000})
+			if i%3 == 0 {
+				c.create(fmt.Sprintf("/e%d", i), "", jute.FlagEphemeral)
+			}
+			if i%7 == 0 { // half a request
+				c.write([]byte{0, 0, 0, 9, 1, 2})
+			}
+			_ = c.nc.Close()
+		}
+		if n := m.View().SessionCount(); n < 100 {
+			t.Fatalf("only %d sessions exist at once", n)
+		}
+		eventually(t, "no session or connection is left", func() bool {
+			return m.View().SessionCount() == 0 && m.Stats().Connections == 0
+		})
+		if v := m.View(); v.EphemeralCount() > 0 || v.NodeCount() != nodes {
+			t.Errorf("%d ephemerals and %d nodes are left", v.EphemeralCount(), v.NodeCount())
+		}
+	})
+}
+
+// Resuming a session closes its old connection, and the new one can write.
 func TestMovedSession(t *testing.T) {
 	s := serve(t)
 	a := open(t, s)
-	b := a.again(s)
-	a.closed()
+	b := a.reconnect(s)
+	a.awaitClosed()
 	b.create("/mine", "", 0)
 	if _, _, code := b.get("/mine", false); code != jute.OK {
 		t.Error(code)
 	}
 }
 
-// TestMovedSession_Timeout: who comes back says how long the session lives from then on.
+// The handshake that resumes a session sets its timeout from then on.
 func TestMovedSession_Timeout(t *testing.T) {
 	s := serve(t)
 	c, n := open(t, s), dial(t, s)
@@ -81,45 +102,40 @@ func TestMovedSession_Timeout(t *testing.T) {
 	if r.SessionID != c.session || r.Timeout != 200 {
 		t.Fatalf("%+v", r)
 	}
-	n.closed()
+	n.awaitClosed()
 }
 
-// TestExpiry_WhoComesBack: a session doesn't expire while its client, who came back in time, waits for a disk
-// that is slow.
-func TestExpiry_WhoComesBack(t *testing.T) {
-	s, disk := serveSlow(t, "maxBatchSize=1")
-	x, y, c := open(t, s), open(t, s), dial(t, s)
-	r := c.connect(&jute.ConnectRequest{Timeout: 300})
-	disk.stall()
-	x.send(jute.OpCreate, createOf("/x", "", 0))
-	<-disk.began
-	y.send(jute.OpCreate, createOf("/y", "", 0))
-	eventually(t, "the next batch is full", func() bool { return pipelineHolds(s, 2, 0) })
-	n := dial(t, s)
-	back := jute.ConnectRequest{Timeout: 300, SessionID: r.SessionID, Password: r.Password}
-	n.write(frameOf(back.Append(nil)))
-	time.Sleep(time.Second) // it would have expired
-	close(disk.goOn)
-	b, err := n.read()
-	if r.Decode(jute.NewDecoder(b, 0)); err != nil || r.SessionID != c.session {
-		t.Errorf("%+v, %v", r, err)
-	}
+// The client reconnects in time, but its handshake waits in the queue behind writes to a stalled disk.
+func TestExpiry_NotWhileTheHandshakeIsQueued(t *testing.T) {
+	withStandalone(t, "tickTime=100\nmaxBatchSize=1", func(t *testing.T, m *member) {
+		x, y := m.session(), m.session()
+		old, _ := m.connect(jute.ConnectRequest{Timeout: 300})
+		resumeDisk := m.stallDisk()
+		defer resumeDisk()
+		x.send(jute.OpCreate, createOf("/x", "", 0))
+		y.send(jute.OpCreate, createOf("/y", "", 0))
+		eventually(t, "the pipeline is full", func() bool { return pipelineHolds(m.Server, 2, 0) })
+		next := m.beginResume(old)
+		time.Sleep(time.Second)
+		resumeDisk()
+		next.awaitResumed()
+	})
 }
 
-// TestExpiry_AfterWait: who waited for the server for longer than its timeout has all of that again.
+// A client that has waited for the server for longer than its timeout gets its whole timeout again.
 func TestExpiry_AfterWait(t *testing.T) {
-	s := serve(t)
-	c := dial(t, s)
-	c.connect(&jute.ConnectRequest{Timeout: 300})
-	for i := range 4 {
-		resume := pauseEngine(s)
-		c.send(jute.OpCreate, createOf(fmt.Sprintf("/%d", i), "", 0))
-		time.Sleep(time.Duration(600+50*i) * time.Millisecond)
-		resume()
-		c.reply()
-		time.Sleep(200 * time.Millisecond)
-	}
-	c.get("/1", false)
+	withStandalone(t, "tickTime=100", func(_ *testing.T, m *member) {
+		c, _ := m.connect(jute.ConnectRequest{Timeout: 300})
+		for i := range 4 {
+			resume := pauseEngine(m.Server)
+			c.send(jute.OpCreate, createOf(fmt.Sprintf("/%d", i), "", 0))
+			time.Sleep(time.Duration(600+50*i) * time.Millisecond)
+			resume()
+			c.reply()
+			time.Sleep(200 * time.Millisecond)
+		}
+		c.get("/1", false)
+	})
 }
 
 func pipelineHolds(s *Server, proposed, queued int) (ok bool) {
@@ -139,7 +155,7 @@ func pauseEngine(s *Server) (resume func()) {
 	return func() { close(gate) }
 }
 
-// TestRestart: sessions, ephemerals and watches of a client that comes back to a restarted server.
+// A session and its ephemeral nodes survive a restart of the server.
 func TestRestart(t *testing.T) {
 	dir := t.TempDir()
 	s := serveOn(t, nil, testConfig(t, dir))
@@ -154,7 +170,7 @@ func TestRestart(t *testing.T) {
 	if v := s.View(); v.Zxid() != zxid || v.Digest() != digest {
 		t.Errorf("zxid %v, digest %x: was %v, %x", v.Zxid(), v.Digest(), zxid, digest)
 	}
-	n := c.again(s)
+	n := c.reconnect(s)
 	if _, stat, code := n.get("/e", false); code != jute.OK || stat.EphemeralOwner != c.session {
 		t.Error(code, stat)
 	}
@@ -167,8 +183,8 @@ func TestRestart(t *testing.T) {
 	}
 }
 
-// TestReaper: containers and nodes with a time to live.
-func TestReaper(t *testing.T) {
+// Empty containers and nodes whose TTL has passed are deleted.
+func TestIdleNodesAreDeleted(t *testing.T) {
 	s := serve(t, "znode.container.checkIntervalMs=20", "extendedTypesEnabled=true",
 		"znode.container.maxPerMinute=60000")
 	c := open(t, s)
@@ -182,16 +198,16 @@ func TestReaper(t *testing.T) {
 		_, there := s.View().Lookup(path)
 		return !there
 	}
-	eventually(t, "the node outlives its time", func() bool { return gone("/ttl") })
+	eventually(t, "the TTL node is deleted", func() bool { return gone("/ttl") })
 	if gone("/box") {
-		t.Error("a container with a child went")
+		t.Error("a container with a child was deleted")
 	}
 	c.must(jute.OpDelete, &jute.PathVersion{Path: "/box/a", Version: -1}, nil)
-	eventually(t, "the container goes", func() bool { return gone("/box") })
+	eventually(t, "the empty container is deleted", func() bool { return gone("/box") })
 }
 
-// TestThrottle: far more requests than globalOutstandingLimit, from many connections, are all answered, in
-// order, and never many more at once.
+// Several connections send far more requests than globalOutstandingLimit. All are answered in order, and the
+// pipeline exceeds the limit by at most one request for each connection.
 func TestThrottle(t *testing.T) {
 	s := serve(t, "globalOutstandingLimit=20", "maxBatchSize=7", "maxClientCnxns=0")
 	open(t, s).create("/n", "", 0)
@@ -218,7 +234,7 @@ func TestThrottle(t *testing.T) {
 			go func() {
 				for range n {
 					c.xid++
-					_, _ = c.nc.Write(bytesOf(c.xid, jute.OpSetData, &jute.SetDataRequest{Path: "/n", Version: -1}))
+					_, _ = c.nc.Write(requestFrame(c.xid, jute.OpSetData, &jute.SetDataRequest{Path: "/n", Version: -1}))
 				}
 			}()
 			for i := range int32(n) {

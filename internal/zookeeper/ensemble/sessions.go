@@ -38,7 +38,7 @@ func (e *engine) handleLocally(o *op) bool {
 	default:
 		e.local.Remove(r.Session)
 		upgrade := createSessionOp(r.Session, c.timeout, r.Owner)
-		upgrade.at = o.at
+		upgrade.arrivedAt = o.arrivedAt
 		e.replicate(upgrade)
 		return false
 	}

@@ -27,50 +27,51 @@ type Options struct {
 	Opened func()
 }
 
-// settings are the values of zoo.cfg that are looked at often.
+// settings caches the values of zoo.cfg that are read often.
 type settings struct {
-	maxFrame    int
-	maxPerIP    int
-	maxConns    int
-	maxWatches  int
-	maxIDs      int // identities of a connection, its address among them
-	maxOut      int // bytes that wait for a connection to take them
-	outstanding int64
-	large       int // bytes from which on a request is large; -1: none is
-	largeSum    int64
-	throttle    requestThrottle
-	maxInFlight int // requests that are proposed or forwarded and not applied
-	maxQueued   int // bytes that wait for another server
-	batch       int
-	sessionless time.Duration
-	slowSync    time.Duration
-	minTimeout  int32
-	maxTimeout  int32
-	tick        int64
-	keepAlive   bool
-	audit       bool
+	maxFrame           int
+	maxPerIP           int
+	maxConns           int
+	maxWatches         int
+	maxIDs             int // identities of a connection, including its address
+	maxOut             int // unsent bytes of a connection
+	maxOutstanding     int64
+	largeThreshold     int // the size above which a request is large, or -1 for none
+	maxLargeBytes      int64
+	throttle           requestThrottle
+	maxInFlight        int // requests that are proposed or forwarded and not applied
+	maxQueued          int // unsent bytes of a link to another server
+	maxBatch           int
+	sessionlessTimeout time.Duration
+	slowSyncThreshold  time.Duration
+	minTimeout         int32
+	maxTimeout         int32
+	tick               int64
+	keepAlive          bool
+	audit              bool
 
 	sessionPrefix   uint8 // the top byte of session ids
 	localSessions   bool
 	upgradeSessions bool
 
-	snapCount    int
-	snapBytes    int64
-	logSize      int64
-	digest       bool
-	lastInSnap   bool
-	retain       int
-	purgeEvery   time.Duration
-	reapEvery    time.Duration
-	reapMinute   int
-	superDigest  string
-	digestAlg    string
-	digestScheme bool
+	snapCount               int
+	snapBytes               int64
+	maxLogBytes             int64
+	digest                  bool
+	lastZxidInSnapshot      bool
+	retainSnapshots         int
+	purgeInterval           time.Duration
+	containerCheckInterval  time.Duration
+	maxIdleDeletesPerMinute int
+	superDigest             string
+	digestAlg               string
+	digestScheme            bool
 }
 
-// minQueued is the least that a learner's queue holds, whatever its limit is set to. Otherwise one large
-// write would make the leader drop every learner. The proposals in flight take a quarter (see hasRoom).
-// The rest holds the largest request, the ACLs that its "auth" entries expand to, and a batch of expiries.
+// minQueued returns the smallest capacity of a learner's queue, whatever its limit is set to. With less, one
+// large write would make the leader drop every learner. The proposals in flight take a quarter (see
+// canDispatch). The rest holds the largest request, the ACLs that its "auth" entries expand to, and a batch
+// of expiries.
 func minQueued(maxFrame int) int {
 	return ztree.MaxExpandedACLBytes + max(4*maxFrame, ztree.MaxExpandedACLBytes)
 }
@@ -90,21 +91,21 @@ func newSettings(o Options) settings {
 		maxFrame:        z.Int(zksetting.JuteMaxBuffer), maxPerIP: z.Int(zksetting.MaxClientCnxns),
 		maxConns: z.Int(zksetting.MaxCnxns), maxWatches: z.Int(zksetting.KaldaMaxWatchesPerConnection),
 		maxIDs: z.Int(zksetting.KaldaMaxIdentitiesPerConnection),
-		maxOut: z.Int(zksetting.KaldaMaxOutgoingBytes), outstanding: int64(z.Int(zksetting.GlobalOutstandingLimit)),
-		batch: z.Int(zksetting.MaxBatchSize), large: z.Int(zksetting.LargeRequestThreshold),
-		largeSum: int64(z.Int(zksetting.LargeRequestMaxBytes)), throttle: newRequestThrottle(z),
-		sessionless: z.Duration(zksetting.NIOSessionlessCnxnTimeout),
-		slowSync:    z.Duration(zksetting.FsyncWarningThresholdMs),
-		minTimeout:  int32(z.MinSessionTimeout), maxTimeout: int32(z.MaxSessionTimeout), tick: int64(z.TickTime),
+		maxOut: z.Int(zksetting.KaldaMaxOutgoingBytes), maxOutstanding: int64(z.Int(zksetting.GlobalOutstandingLimit)),
+		maxBatch: z.Int(zksetting.MaxBatchSize), largeThreshold: z.Int(zksetting.LargeRequestThreshold),
+		maxLargeBytes: int64(z.Int(zksetting.LargeRequestMaxBytes)), throttle: newRequestThrottle(z),
+		sessionlessTimeout: z.Duration(zksetting.NIOSessionlessCnxnTimeout),
+		slowSyncThreshold:  z.Duration(zksetting.FsyncWarningThresholdMs),
+		minTimeout:         int32(z.MinSessionTimeout), maxTimeout: int32(z.MaxSessionTimeout), tick: int64(z.TickTime),
 		keepAlive: z.Bool(zksetting.ClientTCPKeepAlive), audit: z.Bool(zksetting.AuditEnable),
 		snapCount: z.Int(zksetting.SnapCount), snapBytes: z.Long(zksetting.SnapSizeLimitInKb) * 1024,
-		logSize: z.Long(zksetting.TxnLogSizeLimitInKb) * 1024, digest: z.Bool(zksetting.DigestEnabled),
-		lastInSnap:  z.Bool(zksetting.SerializeLastProcessedZxidEnabled),
-		retain:      max(zklog.MinRetain, z.Int(zksetting.AutopurgeSnapRetainCount)),
-		purgeEvery:  z.Duration(zksetting.AutopurgePurgeInterval),
-		reapEvery:   time.Duration(z.Long(zksetting.ZnodeContainerCheckIntervalMs)) * time.Millisecond,
-		reapMinute:  z.Int(zksetting.ZnodeContainerMaxPerMinute),
-		superDigest: super, digestAlg: hashName(z.Text(zksetting.DigestAuthenticationProviderDigestAlg)),
+		maxLogBytes: z.Long(zksetting.TxnLogSizeLimitInKb) * 1024, digest: z.Bool(zksetting.DigestEnabled),
+		lastZxidInSnapshot:      z.Bool(zksetting.SerializeLastProcessedZxidEnabled),
+		retainSnapshots:         max(zklog.MinRetain, z.Int(zksetting.AutopurgeSnapRetainCount)),
+		purgeInterval:           z.Duration(zksetting.AutopurgePurgeInterval),
+		containerCheckInterval:  time.Duration(z.Long(zksetting.ZnodeContainerCheckIntervalMs)) * time.Millisecond,
+		maxIdleDeletesPerMinute: z.Int(zksetting.ZnodeContainerMaxPerMinute),
+		superDigest:             super, digestAlg: hashName(z.Text(zksetting.DigestAuthenticationProviderDigestAlg)),
 		digestScheme: z.Bool(zksetting.DigestAuthenticationProviderEnabled),
 	}
 }
@@ -157,7 +158,7 @@ func storeOptions(z *zoocfg.Config, fs vfs.FS) zklog.Options {
 	}
 }
 
-// clock is the server's: it starts as the wall clock and goes on with the machine's steady one, in ms.
+// clock is the server's time in ms. It starts at the wall-clock time and advances with the monotonic clock.
 type clock struct{ base time.Time }
 
 func (c clock) elapsed() time.Duration { return time.Since(c.base) }
@@ -166,10 +167,10 @@ func (c clock) at(elapsed time.Duration) int64 { return c.base.UnixMilli() + ela
 
 func (c clock) now() int64 { return c.at(c.elapsed()) }
 
-// wall is a moment of the clock as the wall clock would have had it.
+// wall converts a time of this clock to a time.Time.
 func (c clock) wall(ms int64) time.Time {
 	return c.base.Add(time.Duration(ms-c.base.UnixMilli()) * time.Millisecond)
 }
 
-// hashName is the name of a hash without its case and dash: sha-1 is SHA1.
+// hashName normalizes the name of a hash algorithm: sha-1 becomes SHA1.
 func hashName(s string) string { return strings.ToUpper(strings.ReplaceAll(s, "-", "")) }

@@ -13,13 +13,13 @@ import (
 	"github.com/kalda/kalda/internal/format/jute"
 )
 
-// snapshots schedules snapshots and writes them in the background, from immutable Views.
-type snapshots struct {
+// snapshotter schedules snapshots and writes them in the background, from immutable Views.
+type snapshotter struct {
 	s       *Server
 	wg      sync.WaitGroup
 	running atomic.Bool
 
-	// Owned by the engine: when the next one is due.
+	// The next snapshot is due when the log has grown by more than either of these. The engine owns them.
 	txns  int
 	bytes int64
 
@@ -28,8 +28,8 @@ type snapshots struct {
 	lastAt time.Time
 }
 
-// draw picks the next thresholds at random, so that the servers do not all write snapshots at once.
-func (p *snapshots) draw() {
+// pickThresholds picks the next thresholds at random, so that the servers do not all write snapshots at once.
+func (p *snapshotter) pickThresholds() {
 	half := p.s.opts.snapCount / 2
 	p.txns = half + rand.IntN(max(1, half))
 	p.bytes = 0
@@ -39,29 +39,29 @@ func (p *snapshots) draw() {
 }
 
 // due reports whether this much log since the last snapshot calls for a new one.
-func (p *snapshots) due(txns int, bytes int64) bool {
+func (p *snapshotter) due(txns int, bytes int64) bool {
 	if txns <= p.txns && (p.bytes == 0 || bytes <= p.bytes) {
 		return false
 	}
-	p.draw()
+	p.pickThresholds()
 	return true
 }
 
-// begin writes one in the background, unless the last one is still being written.
-func (p *snapshots) begin(v *ztree.View) {
+// startWrite writes a snapshot in the background, unless the previous one is still being written.
+func (p *snapshotter) startWrite(v *ztree.View) {
 	if p.running.Swap(true) {
 		p.s.log.Warn("no snapshot now: the last one is still being written")
 		return
 	}
 	p.wg.Go(func() {
 		defer p.running.Store(false)
-		if _, err := p.s.save(v); err != nil {
+		if _, err := p.s.saveSnapshot(v); err != nil {
 			p.s.log.Error("no snapshot: the logs are kept, and the next one is tried in its time", "error", err)
 		}
 	})
 }
 
-func (p *snapshots) record(zxid jute.Zxid, began time.Time) {
+func (p *snapshotter) record(zxid jute.Zxid, began time.Time) {
 	p.s.metrics.SnapshotTime.ObserveMs(time.Since(began))
 	p.mu.Lock()
 	defer p.mu.Unlock()
@@ -74,21 +74,21 @@ func (s *Server) snapshotOf(v *ztree.View) *zklog.Snapshot {
 	if s.opts.digest {
 		snap.Digest = &zklog.Digest{Zxid: zxid, Value: v.Digest()}
 	}
-	if s.opts.lastInSnap {
+	if s.opts.lastZxidInSnapshot {
 		snap.Last = &zxid
 	}
 	return snap
 }
 
-// save writes a snapshot of a View.
-func (s *Server) save(v *ztree.View) (path string, err error) {
+// saveSnapshot writes a snapshot of a View.
+func (s *Server) saveSnapshot(v *ztree.View) (path string, err error) {
 	began := time.Now()
 	path, size, err := s.store.SaveSnapshot(s.snapshotOf(v))
 	if err != nil {
 		return "", err
 	}
 	s.metrics.Snapshots.Inc()
-	s.snaps.record(v.Zxid(), began)
+	s.snapshots.record(v.Zxid(), began)
 	s.log.Info("snapshot written", "file", path, "bytes", size, "ms", time.Since(began).Milliseconds())
 	return path, nil
 }
@@ -96,17 +96,17 @@ func (s *Server) save(v *ztree.View) (path string, err error) {
 // firstSnapshot writes the snapshot that a start needs. A log without any snapshot would not be trusted.
 // Otherwise a member of an ensemble writes none, because the end of its log may never commit.
 func (s *Server) firstSnapshot(db *database) error {
-	s.snaps.s = s
-	s.snaps.draw()
+	s.snapshots.s = s
+	s.snapshots.pickThresholds()
 	outdated := s.zoo.Standalone && (dropOrphans(db.tree) || db.recovery.Txns > 0)
 	switch {
 	case db.blank:
 	case db.recovery.Info == nil:
-		_, err := s.save(db.tree.View())
+		_, err := s.saveSnapshot(db.tree.View())
 		return err
 	default:
-		if s.snaps.last = db.recovery.Info.Zxid; outdated {
-			s.snaps.begin(db.tree.View())
+		if s.snapshots.last = db.recovery.Info.Zxid; outdated {
+			s.snapshots.startWrite(db.tree.View())
 		}
 	}
 	return nil
@@ -125,8 +125,8 @@ func (s *Server) TakeSnapshot() (path string, zxid jute.Zxid, err error) {
 			return
 		}
 		e.disk.enqueue(func() error {
-			s.snaps.wg.Go(func() {
-				saved, saveErr = s.save(view)
+			s.snapshots.wg.Go(func() {
+				saved, saveErr = s.saveSnapshot(view)
 				close(done)
 			})
 			return nil

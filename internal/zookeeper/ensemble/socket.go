@@ -2,7 +2,7 @@ package ensemble
 
 // socket is how a connection's bytes are read and written.
 type socket interface {
-	// read waits for bytes and puts them into c.space().
+	// read waits for bytes and puts them into c.readSpace().
 	read(c *conn) (int, error)
 	// tryWrite writes what can be written without waiting.
 	tryWrite(b []byte) (int, error)
@@ -14,10 +14,10 @@ type plainSocket struct{ c *conn }
 
 func (plainSocket) read(c *conn) (int, error) {
 	c.releaseIdleBuffer()
-	b := c.space()
+	b := c.readSpace()
 	n, err := c.stream.Read(b)
 	if n > 0 {
-		c.adapt(n, len(b))
+		c.adaptBufferSize(n, len(b))
 		return n, nil
 	}
 	return 0, err

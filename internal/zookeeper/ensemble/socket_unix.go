@@ -19,7 +19,7 @@ type rawSocket struct {
 	n       int
 	err     error
 
-	b    []byte // of a write, which one goroutine at a time does
+	b    []byte // The state of the current write. Only one goroutine writes at a time.
 	wait bool
 	sent int
 	werr error
@@ -51,11 +51,11 @@ func (k *rawSocket) read(c *conn) (int, error) {
 
 func (k *rawSocket) readReady(c *conn, fd int) bool {
 	for {
-		b := c.space()
+		b := c.readSpace()
 		n, err := transport.ReadNonBlocking(fd, b)
 		switch {
 		case n > 0:
-			c.adapt(n, len(b))
+			c.adaptBufferSize(n, len(b))
 			k.n = n
 			return true
 		case n == 0:
@@ -72,15 +72,15 @@ func (k *rawSocket) readReady(c *conn, fd int) bool {
 }
 
 // tryWrite writes what the socket takes at once.
-func (k *rawSocket) tryWrite(b []byte) (int, error) { return k.put(b, false) }
+func (k *rawSocket) tryWrite(b []byte) (int, error) { return k.writeBytes(b, false) }
 
 // write writes all of b.
 func (k *rawSocket) write(b []byte) error {
-	_, err := k.put(b, true)
+	_, err := k.writeBytes(b, true)
 	return err
 }
 
-func (k *rawSocket) put(b []byte, wait bool) (int, error) {
+func (k *rawSocket) writeBytes(b []byte, wait bool) (int, error) {
 	k.b, k.wait, k.sent, k.werr = b, wait, 0, nil
 	err := k.raw.Write(k.onWrite)
 	k.b = nil

@@ -65,7 +65,7 @@ func (e *engine) describeRole(r *admin.Role) {
 // Stats returns the current totals.
 func (s *Server) Stats() admin.Stats {
 	st := admin.Stats{
-		Start: s.started, ClientPort: -1, Outstanding: s.outstanding.Load(), Connections: s.table.count(),
+		Start: s.started, ClientPort: -1, Outstanding: s.outstanding.Load(), Connections: s.conns.count(),
 		Sessions: s.View().SessionCount(), SecurePort: -1,
 	}
 	if addr := s.Addr(); addr != nil {
@@ -77,32 +77,32 @@ func (s *Server) Stats() admin.Stats {
 	if !s.zoo.Standalone {
 		s.engine.call(func() { st.LocalSessions = s.engine.local.Len() })
 	}
-	_, st.DropProbability = s.admission.state()
-	s.snaps.mu.Lock()
-	st.SnapshotZxid, st.SnapshotTime = s.snaps.last, s.snaps.lastAt
-	s.snaps.mu.Unlock()
+	_, st.DropProbability = s.handshakeThrottle.state()
+	s.snapshots.mu.Lock()
+	st.SnapshotZxid, st.SnapshotTime = s.snapshots.last, s.snapshots.lastAt
+	s.snapshots.mu.Unlock()
 	s.watchMu.Lock()
 	st.Watches = s.watches.Count()
 	s.watchMu.Unlock()
 	return st
 }
 
-// View is the newest state of the tree.
+// View returns the newest published state of the tree.
 func (s *Server) View() *ztree.View { return s.view.Load() }
 
-// Config is what the server was started with.
+// Config returns the configuration that the server was started with.
 func (s *Server) Config() *zoocfg.Config { return s.zoo }
 
 // ResetConnections resets the counters of every connection.
 func (s *Server) ResetConnections() {
-	for _, c := range s.table.all() {
+	for _, c := range s.conns.all() {
 		c.mu.Lock()
 		c.stats.reset()
 		c.mu.Unlock()
 	}
 }
 
-// connCounters are a connection's, under its lock.
+// connCounters holds the statistics of one connection. conn.mu guards them.
 type connCounters struct {
 	received, sent int64
 	lastOp         jute.OpCode
@@ -119,13 +119,13 @@ func (n *connCounters) reset() {
 	n.lastOp, n.lastCxid, n.lastZxid, n.lastReply, n.lastLatency = 0, -1, -1, time.Time{}, 0
 }
 
-// answered notes one reply.
-func (n *connCounters) answered(op jute.OpCode, xid int32, zxid jute.Zxid) {
+// recordReply records the most recent reply.
+func (n *connCounters) recordReply(op jute.OpCode, xid int32, zxid jute.Zxid) {
 	n.lastOp, n.lastCxid, n.lastZxid = op, xid, zxid
 }
 
-// took notes that count replies took ms each.
-func (n *connCounters) took(now time.Time, count, ms int64) {
+// recordLatency records count replies that took ms each.
+func (n *connCounters) recordLatency(now time.Time, count, ms int64) {
 	n.lastReply, n.lastLatency = now, ms
 	n.sent += count
 	n.count += count
@@ -133,18 +133,18 @@ func (n *connCounters) took(now time.Time, count, ms int64) {
 	n.min, n.max = min(n.min, ms), max(n.max, ms)
 }
 
-// Connections are all connections, by their number. Interest is 0 for one that is throttled.
+// Connections returns all connections, ordered by id. Interest is 0 for one that is throttled.
 func (s *Server) Connections() []admin.ConnStats {
-	all := s.table.all()
+	all := s.conns.all()
 	out := make([]admin.ConnStats, 0, len(all))
 	for _, c := range all {
-		out = append(out, c.snapshot())
+		out = append(out, c.currentStats())
 	}
 	slices.SortFunc(out, func(a, b admin.ConnStats) int { return cmp.Compare(a.ID, b.ID) })
 	return out
 }
 
-func (c *conn) snapshot() admin.ConnStats {
+func (c *conn) currentStats() admin.ConnStats {
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	n := &c.stats
@@ -159,7 +159,7 @@ func (c *conn) snapshot() admin.ConnStats {
 	}
 	idle := int64(c.timeout)
 	if c.session == 0 {
-		idle = c.s.opts.sessionless.Milliseconds()
+		idle = c.s.opts.sessionlessTimeout.Milliseconds()
 	}
 	st.Expires = c.s.sessionClock.wall(c.heard.Load() + idle)
 	switch {
@@ -200,7 +200,7 @@ func (s *Server) WatchSummary() (connections, paths, watches int) {
 
 // WatchesBySession lists the watched paths of each connection, in order.
 func (s *Server) WatchesBySession() []admin.SessionPaths {
-	sessions, paths := s.table.sessionsByConn(), map[ztree.WatcherID][]string{}
+	sessions, paths := s.conns.sessionsByConn(), map[ztree.WatcherID][]string{}
 	s.eachWatchedPath(func(path string, watchers []ztree.WatcherID) {
 		for _, id := range watchers {
 			paths[id] = append(paths[id], path)
@@ -234,11 +234,11 @@ const (
 	digestKept  = 1024
 )
 
-// digestLog is the tree's digests, as the word hash tells them.
+// digestLog holds recent digests of the tree, which the four-letter word hash prints.
 type digestLog []admin.DigestEntry
 
-// note adds the tree's digest if it is one of those that are kept.
-func (l *digestLog) note(zxid jute.Zxid, t *ztree.Tree) {
+// record adds the tree's digest if zxid is a multiple of digestEvery.
+func (l *digestLog) record(zxid jute.Zxid, t *ztree.Tree) {
 	if zxid%digestEvery != 0 {
 		return
 	}

@@ -12,13 +12,13 @@ import (
 
 // storage is the engine's zab.Storage: a queue of writes, and the goroutine that carries them out in order.
 // The transactions that queue up during one sync share the next. Any error stops the server, because only a
-// restart can tell what is on the disk then.
+// restart can determine what is on the disk then.
 type storage struct {
 	e *engine
 	s *Server
 
 	// Owned by the engine.
-	pending       []diskWrite // of this turn
+	pending       []diskWrite // the writes of this turn
 	backlog       int         // bytes of transactions that are not durable yet
 	sinceSnapshot struct {
 		txns  int
@@ -93,7 +93,7 @@ func (d *storage) Flush(token uint64) { d.afterWrites(func() { d.e.node.Flushed(
 func (d *storage) Truncate(zxid jute.Zxid) {
 	e := d.e
 	d.enqueue(func() error {
-		d.s.snaps.wg.Wait()
+		d.s.snapshots.wg.Wait()
 		var db *database
 		err := d.s.store.TruncateTo(zxid)
 		if err == nil {
@@ -124,12 +124,12 @@ func (d *storage) InstallSnapshot(link zab.LinkID, committed []zab.Proposal) {
 	d.sinceSnapshot.txns, d.sinceSnapshot.bytes = 0, 0
 	view := tree.View()
 	d.enqueue(func() error {
-		d.s.snaps.wg.Wait()
+		d.s.snapshots.wg.Wait()
 		began := time.Now()
 		if err := d.s.store.InstallSnapshot(d.s.snapshotOf(view)); err != nil {
 			return err
 		}
-		d.s.snaps.record(view.Zxid(), began)
+		d.s.snapshots.record(view.Zxid(), began)
 		if oldZxid > 0 { // Zxids cannot tell whether the leader's history includes ours.
 			d.s.log.Warn("the leader's snapshot replaced this server's history, which moved to version-2/superseded.N; if a majority of the servers has lost its data, that is the only copy: save it before a purge",
 				"old_zxid", oldZxid, "old_nodes", oldNodes, "zxid", view.Zxid(), "nodes", view.NodeCount())
@@ -141,13 +141,13 @@ func (d *storage) InstallSnapshot(link zab.LinkID, committed []zab.Proposal) {
 // snapshotIfDue starts a new log file and a snapshot. It goes through the queue because a quorum can commit
 // what this server has not logged yet, and a snapshot that is ahead of the log would leave a gap in it.
 func (d *storage) snapshotIfDue() {
-	if !d.s.snaps.due(d.sinceSnapshot.txns, d.sinceSnapshot.bytes) {
+	if !d.s.snapshots.due(d.sinceSnapshot.txns, d.sinceSnapshot.bytes) {
 		return
 	}
 	d.sinceSnapshot.txns, d.sinceSnapshot.bytes = 0, 0
 	view := d.s.View()
 	d.enqueue(func() error {
-		d.s.snaps.begin(view)
+		d.s.snapshots.startWrite(view)
 		return d.s.store.Roll()
 	})
 	d.submit()
@@ -182,18 +182,18 @@ func (d *storage) writeSome(writes []diskWrite) (n int, err error) {
 		return 1, writes[0].run()
 	}
 	store, e := d.s.store, d.e
-	if limit := d.s.opts.logSize; limit > 0 && store.FileSize() > limit {
+	if limit := d.s.opts.maxLogBytes; limit > 0 && store.FileSize() > limit {
 		if err := store.Roll(); err != nil {
 			return 0, err
 		}
 	}
 	defer d.batch.Reset()
 	store.Place(&d.batch)
-	bytes, most := 0, min(len(writes), d.s.opts.batch)
-	if d.s.stopping() { // The stop waits for all of them, and no client for any.
-		most = len(writes)
+	bytes, maxTxns := 0, min(len(writes), d.s.opts.maxBatch)
+	if d.s.stopping() { // Shutdown waits for all of them, and no client waits for any.
+		maxTxns = len(writes)
 	}
-	for ; n < most && writes[n].run == nil; n++ {
+	for ; n < maxTxns && writes[n].run == nil; n++ {
 		d.batch.Add(&writes[n])
 		bytes += len(writes[n].txn)
 	}
@@ -219,7 +219,7 @@ func (d *storage) recordSync(txns int, took time.Duration) {
 	m := &d.s.metrics
 	m.FsyncTime.ObserveMs(took)
 	m.BatchSize.Observe(int64(txns))
-	if limit := d.s.opts.slowSync; limit > 0 && took > limit {
+	if limit := d.s.opts.slowSyncThreshold; limit > 0 && took > limit {
 		m.SlowSyncs.Inc()
 		d.s.log.Warn("syncing the transaction log took long: writes wait for it", "ms", took.Milliseconds(),
 			"limit", limit.Milliseconds())

@@ -13,125 +13,125 @@ import (
 // connectionThrottle is a token bucket for handshakes. It can also drop some at random, with a probability
 // that grows while the bucket is empty and shrinks while it is nearly full. Both are off by default.
 type connectionThrottle struct {
-	tokens     int // at most; 0: everybody passes
-	fill       int // tokens that come back after each fillMs
-	fillMs     int64
-	freezeMs   int64 // between two changes of the chance; -1: no chance
-	more, less float64
-	ratio      float64 // the share of tokens that may be gone while the chance shrinks
-	renewed    int     // tokens that a session costs that comes back
-	fresh      int     // and a new one
-	roll       func() float64
+	tokens                     int // the capacity of the bucket; 0 turns the throttle off
+	fill                       int // tokens that are added every fillMs
+	fillMs                     int64
+	freezeMs                   int64 // least time between two changes of dropChance; -1 turns random drops off
+	dropIncrease, dropDecrease float64
+	decreaseRatio              float64 // dropChance shrinks while at most this share of the tokens is used
+	resumeCost                 int     // tokens that resuming a session costs
+	createCost                 int     // tokens that a new session costs
+	random                     func() float64
 
-	mu       sync.Mutex
-	left     int
-	filled   int64
-	adjusted int64
-	refuse   float64
+	mu         sync.Mutex
+	available  int
+	filledAt   int64
+	adjustedAt int64
+	dropChance float64
 }
 
 func (d *connectionThrottle) init(z *zoocfg.Config) {
 	d.tokens, d.fill = z.Int(zksetting.ConnectionThrottleTokens), z.Int(zksetting.ConnectionThrottleFillCount)
 	d.fillMs = z.Long(zksetting.ConnectionThrottleFillTime)
 	d.freezeMs = z.Long(zksetting.ConnectionThrottleFreezeTime)
-	d.more = z.Float(zksetting.ConnectionThrottleDropIncrease)
-	d.less = z.Float(zksetting.ConnectionThrottleDropDecrease)
-	d.ratio = z.Float(zksetting.ConnectionThrottleDecreaseRatio)
-	d.renewed, d.fresh, d.left, d.roll = 1, 1, d.tokens, rand.Float64
+	d.dropIncrease = z.Float(zksetting.ConnectionThrottleDropIncrease)
+	d.dropDecrease = z.Float(zksetting.ConnectionThrottleDropDecrease)
+	d.decreaseRatio = z.Float(zksetting.ConnectionThrottleDecreaseRatio)
+	d.resumeCost, d.createCost, d.available, d.random = 1, 1, d.tokens, rand.Float64
 	if z.Bool(zksetting.ConnectionThrottleWeightEnabled) {
-		d.renewed = z.Int(zksetting.ConnectionThrottleRenewSessionWeight)
-		d.fresh = z.Int(zksetting.ConnectionThrottleGlobalSessionWeight)
+		d.resumeCost = z.Int(zksetting.ConnectionThrottleRenewSessionWeight)
+		d.createCost = z.Int(zksetting.ConnectionThrottleGlobalSessionWeight)
 	}
 }
 
-// pass says whether a session may begin, or come back, now.
-func (d *connectionThrottle) pass(now int64, comesBack bool) bool {
+// allow reports whether a session may be created, or resumed, now. If so, it takes the tokens.
+func (d *connectionThrottle) allow(now int64, resumes bool) bool {
 	if d.tokens == 0 {
 		return true
 	}
 	d.mu.Lock()
 	defer d.mu.Unlock()
-	if times := (now - d.filled) / d.fillMs; times > 0 {
-		d.left = int(min(int64(d.tokens), int64(d.left)+times*int64(d.fill)))
-		d.filled += times * d.fillMs
+	if times := (now - d.filledAt) / d.fillMs; times > 0 {
+		d.available = int(min(int64(d.tokens), int64(d.available)+times*int64(d.fill)))
+		d.filledAt += times * d.fillMs
 	}
-	if d.freezeMs >= 0 && d.roll() < d.dropProbability(now) {
+	if d.freezeMs >= 0 && d.random() < d.dropProbability(now) {
 		return false
 	}
-	cost := d.fresh
-	if comesBack {
-		cost = d.renewed
+	cost := d.createCost
+	if resumes {
+		cost = d.resumeCost
 	}
-	if d.left < cost {
+	if d.available < cost {
 		return false
 	}
-	d.left -= cost
+	d.available -= cost
 	return true
 }
 
 // dropProbability adjusts the probability if that is due, and returns it.
 func (d *connectionThrottle) dropProbability(now int64) float64 {
-	if now-d.adjusted > d.freezeMs {
-		d.adjusted = now
-		switch gone := d.tokens - d.left; {
-		case gone == d.tokens:
-			d.refuse = min(1, d.refuse+d.more)
-		case float64(gone) <= math.Round(float64(d.tokens)*d.ratio):
-			d.refuse = max(0, d.refuse-d.less)
+	if now-d.adjustedAt > d.freezeMs {
+		d.adjustedAt = now
+		switch used := d.tokens - d.available; {
+		case used == d.tokens:
+			d.dropChance = min(1, d.dropChance+d.dropIncrease)
+		case float64(used) <= math.Round(float64(d.tokens)*d.decreaseRatio):
+			d.dropChance = max(0, d.dropChance-d.dropDecrease)
 		}
 	}
-	return d.refuse
+	return d.dropChance
 }
 
-// state is for the metrics: tokens that are gone, and the chance to be refused.
-func (d *connectionThrottle) state() (gone int, refuse float64) {
+// state returns the number of used tokens and the probability of a random drop, for the metrics.
+func (d *connectionThrottle) state() (used int, dropChance float64) {
 	d.mu.Lock()
 	defer d.mu.Unlock()
-	return d.tokens - d.left, d.refuse
+	return d.tokens - d.available, d.dropChance
 }
 
-// requestThrottle is how long a request may wait for the engine, and what is done about it.
+// requestThrottle holds the settings for requests that wait too long for the engine.
 type requestThrottle struct {
-	inProcess int   // requests that may be prepared and not applied; 0: no limit
-	refuseMs  int64 // one that waited longer is refused; 0: none is
-	drop      bool  // with a limit: requests that nobody waits for any more are dropped
-	ended     bool  // that is when the connection has ended,
-	late      bool  // or when they waited longer than the session's timeout
+	maxInProcess  int   // limit of requests that are prepared and not applied; 0 is no limit
+	maxWaitMs     int64 // a request that has waited longer is refused; 0 is no limit
+	dropStale     bool  // drop stale requests; applies only if maxInProcess is set
+	staleIfClosed bool  // a request is stale if its connection has ended
+	staleIfLate   bool  // a request is stale if it has waited longer than its session's timeout
 }
 
 func newRequestThrottle(z *zoocfg.Config) requestThrottle {
 	return requestThrottle{
-		inProcess: z.Int(zksetting.RequestThrottleMaxRequests), refuseMs: z.Long(zksetting.ThrottledOpWaitTime),
-		drop: z.Bool(zksetting.RequestThrottleDropStale), ended: z.Bool(zksetting.RequestStaleConnectionCheck),
-		late: z.Bool(zksetting.RequestStaleLatencyCheck),
+		maxInProcess: z.Int(zksetting.RequestThrottleMaxRequests), maxWaitMs: z.Long(zksetting.ThrottledOpWaitTime),
+		dropStale: z.Bool(zksetting.RequestThrottleDropStale), staleIfClosed: z.Bool(zksetting.RequestStaleConnectionCheck),
+		staleIfLate: z.Bool(zksetting.RequestStaleLatencyCheck),
 	}
 }
 
 // shed drops or refuses a request that has waited too long, and reports whether it did.
 func (e *engine) shed(o *op) bool {
 	p := &e.s.opts.throttle
-	if p.inProcess == 0 && p.refuseMs == 0 {
+	if p.maxInProcess == 0 && p.maxWaitMs == 0 {
 		return false
 	}
 	if o.kind != opWrite || o.req.Op == jute.OpCloseSession {
 		return false
 	}
-	c, waited := o.conn, e.s.clock.now()-o.at
-	if p.inProcess > 0 {
+	c, waited := o.conn, e.s.clock.now()-o.arrivedAt
+	if p.maxInProcess > 0 {
 		e.s.metrics.QueueTime.Observe(waited)
 		c.mu.Lock()
-		stale := p.ended && c.dead.Load() || p.late && waited > int64(c.timeout)
+		stale := p.staleIfClosed && c.dead.Load() || p.staleIfLate && waited > int64(c.timeout)
 		c.mu.Unlock()
 		if stale {
 			e.s.metrics.Stale.Inc()
 		}
-		if stale && p.drop {
+		if stale && p.dropStale {
 			e.s.metrics.StaleDropped.Inc()
 			e.discard(o)
 			return true
 		}
 	}
-	if p.refuseMs == 0 || waited <= p.refuseMs || o.req.Op == jute.OpCreateSession {
+	if p.maxWaitMs == 0 || waited <= p.maxWaitMs || o.req.Op == jute.OpCreateSession {
 		return false
 	}
 	e.s.metrics.ThrottledOps.Inc()
@@ -147,25 +147,25 @@ func (s *Server) retire(o *op) {
 
 // reserveLarge counts a large frame against largeRequestMaxBytes, or reports false if it does not fit.
 func (c *conn) reserveLarge(n int) bool {
-	limit := c.s.opts.large
+	limit := c.s.opts.largeThreshold
 	if limit < 0 || n <= limit {
 		return true
 	}
-	if c.s.large.Load()+int64(n) > c.s.opts.largeSum {
+	if c.s.largeBytes.Load()+int64(n) > c.s.opts.maxLargeBytes {
 		c.s.metrics.LargeRejected.Inc()
 		return false
 	}
-	if c.w-c.r-4 >= n { // it is all there
-		c.s.large.Add(int64(n))
-		c.large = n
+	if c.w-c.r-4 >= n { // The whole frame has arrived.
+		c.s.largeBytes.Add(int64(n))
+		c.largeBytes = n
 	}
 	return true
 }
 
 // releaseLarge undoes reserveLarge.
 func (s *Server) releaseLarge(o *op) {
-	if o.large > 0 {
-		s.large.Add(-int64(o.large))
-		o.large = 0
+	if o.largeBytes > 0 {
+		s.largeBytes.Add(-int64(o.largeBytes))
+		o.largeBytes = 0
 	}
 }

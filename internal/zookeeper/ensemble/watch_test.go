@@ -13,8 +13,7 @@ import (
 	"github.com/kalda/kalda/internal/format/jute"
 )
 
-// TestWatchOrder checks that a notification comes before what shows the change; for an own
-// write, before its reply.
+// A notification precedes any reply that shows the change, including the reply to the client's own write.
 func TestWatchOrder(t *testing.T) {
 	s := serve(t)
 	c := open(t, s)
@@ -30,8 +29,8 @@ func TestWatchOrder(t *testing.T) {
 	}
 }
 
-// TestWatchRace: readers watch while a writer writes. Whoever read value n, and is notified, reads n+1 or
-// later; whoever sees a value that is newer than the one it watches was notified before.
+// Readers watch a znode while a writer increments it. A reader that saw n and is notified must then read a
+// higher value, and a reader must be notified before it sees a value that is newer than the one it watches.
 func TestWatchRace(t *testing.T) {
 	s := serve(t)
 	w := open(t, s)
@@ -40,8 +39,8 @@ func TestWatchRace(t *testing.T) {
 	var wg sync.WaitGroup
 	for range 4 {
 		r, plain := open(t, s), open(t, s)
-		wg.Go(func() { readAll(t, r, last) })
-		wg.Go(func() { readForward(t, plain, last) })
+		wg.Go(func() { readAfterEachEvent(t, r, last) })
+		wg.Go(func() { pollWithWatch(t, plain, last) })
 	}
 	for i := 1; i <= last; i++ {
 		w.must(jute.OpSetData, &jute.SetDataRequest{Path: "/n", Data: []byte(strconv.Itoa(i)), Version: -1}, nil)
@@ -49,7 +48,7 @@ func TestWatchRace(t *testing.T) {
 	wg.Wait()
 }
 
-func readAll(t *testing.T, c *client, last int) {
+func readAfterEachEvent(t *testing.T, c *client, last int) {
 	for {
 		before, _, _ := c.get("/n", true)
 		n, _ := strconv.Atoi(before)
@@ -60,7 +59,7 @@ func readAll(t *testing.T, c *client, last int) {
 		if n == last {
 			return
 		}
-		// Without another request: the event has to come by itself.
+		// The notification must arrive without a further request.
 		if e := c.event(); e.Type != jute.EventNodeDataChanged {
 			t.Error(e)
 			return
@@ -73,8 +72,8 @@ func readAll(t *testing.T, c *client, last int) {
 	}
 }
 
-// readForward polls with a watch set: a newer value without an event before it is a broken promise.
-func readForward(t *testing.T, c *client, last int) {
+// pollWithWatch polls with a watch set, and fails if it reads a newer value before the notification.
+func pollWithWatch(t *testing.T, c *client, last int) {
 	for {
 		before, _, _ := c.get("/n", true)
 		for {
@@ -94,8 +93,8 @@ func readForward(t *testing.T, c *client, last int) {
 	}
 }
 
-// TestWatchesGoWithConnection: they are the connection's, not the session's.
-func TestWatchesGoWithConnection(t *testing.T) {
+// Watches belong to the connection, not to the session.
+func TestWatchesEndWithTheirConnection(t *testing.T) {
 	s := serve(t)
 	a := open(t, s)
 	for i := range 20 {
@@ -104,7 +103,7 @@ func TestWatchesGoWithConnection(t *testing.T) {
 	if n := s.Stats().Watches; n != 20 {
 		t.Errorf("%d watches", n)
 	}
-	b := a.again(s)
+	b := a.reconnect(s)
 	eventually(t, "the old connection's watches go", func() bool { return s.Stats().Watches == 0 })
 	b.create("/w1", "", 0)
 	if len(b.events) > 0 {
@@ -112,7 +111,7 @@ func TestWatchesGoWithConnection(t *testing.T) {
 	}
 }
 
-// TestWatchLimit: one connection's watches are bounded by a key; those that it has it may set again.
+// kalda.maxWatchesPerConnection applies to every request that sets a watch.
 func TestWatchLimit(t *testing.T) {
 	s := serve(t, "kalda.maxWatchesPerConnection=3")
 	c := open(t, s)
@@ -169,13 +168,13 @@ func TestWatchLimit_AllWatchesSurviveAReconnection(t *testing.T) {
 	})
 }
 
-// TestPersistentWatches: both modes, by two connections, one of which may not read a part.
+// Two connections use the two modes of addWatch. Neither may read one of the znodes.
 func TestPersistentWatches(t *testing.T) {
 	s := serve(t)
 	a, b, w := open(t, s), open(t, s), open(t, s)
 	a.must(jute.OpAddWatch, &jute.AddWatchRequest{Path: "/p", Mode: jute.AddPersistentRecursive}, nil)
 	b.must(jute.OpAddWatch, &jute.AddWatchRequest{Path: "/p", Mode: jute.AddPersistent}, nil)
-	w.write(bytesOf(jute.XidAuth, jute.OpAuth, &jute.AuthPacket{Scheme: "digest", Auth: []byte("w:w")}))
+	w.write(requestFrame(jute.XidAuth, jute.OpAuth, &jute.AuthPacket{Scheme: "digest", Auth: []byte("w:w")}))
 	w.reply()
 	w.create("/p", "", 0)
 	w.must(jute.OpCreate, &jute.CreateRequest{
@@ -206,8 +205,8 @@ func TestPersistentWatches(t *testing.T) {
 	}
 }
 
-// TestSlowReader: who doesn't read its notifications is disconnected when too much waits for it, and costs
-// nobody else anything.
+// A client that does not read its notifications is disconnected at kalda.maxOutgoingBytes, and other clients
+// are not affected.
 func TestSlowReader(t *testing.T) {
 	s := serve(t, "kalda.maxOutgoingBytes=65536")
 	slow, w := open(t, s), open(t, s)

@@ -17,10 +17,10 @@ import (
 
 // TestHandshake covers the connect request and its reply.
 func TestHandshake(t *testing.T) {
-	s := serve(t, "minSessionTimeout=1000", "maxSessionTimeout=5000")
-	for _, c := range []struct{ asked, got int32 }{{1, 1000}, {2000, 2000}, {60000, 5000}, {-1, 1000}} {
-		if r := dial(t, s).connect(&jute.ConnectRequest{Timeout: c.asked}); r.Timeout != c.got || r.HasReadOnly {
-			t.Errorf("timeout %d: %+v", c.asked, r)
+	s := serve(t, "minSessionTimeout=10000", "maxSessionTimeout=50000")
+	for _, c := range []struct{ queryHandler, got int32 }{{1, 10000}, {20000, 20000}, {60000, 50000}, {-1, 10000}} {
+		if r := dial(t, s).connect(&jute.ConnectRequest{Timeout: c.queryHandler}); r.Timeout != c.got || r.HasReadOnly {
+			t.Errorf("timeout %d: %+v", c.queryHandler, r)
 		}
 	}
 	c := open(t, s)
@@ -29,7 +29,7 @@ func TestHandshake(t *testing.T) {
 		t.Errorf("session %v, password %x", c.session, c.passwd)
 	}
 
-	// The byte is answered if it was sent, also when the session is refused.
+	// The reply has the readOnly byte if the request had it, even when the session is refused.
 	for _, has := range []bool{true, false} {
 		n := dial(t, s)
 		r := n.connect(&jute.ConnectRequest{
@@ -38,7 +38,7 @@ func TestHandshake(t *testing.T) {
 		if diff := cmp.Diff(jute.ConnectResponse{Password: make([]byte, 16), HasReadOnly: has}, r); diff != "" {
 			t.Error("wrong password", diff)
 		}
-		n.closed()
+		n.awaitClosed()
 	}
 	if _, _, code := c.get("/", false); code != jute.OK {
 		t.Error("a wrong password took the session away:", code)
@@ -46,9 +46,9 @@ func TestHandshake(t *testing.T) {
 
 	n := dial(t, s)
 	if r := n.connect(&jute.ConnectRequest{SessionID: 12345, Password: passwordOf(12345)}); r.Timeout != 0 {
-		t.Error("a session that never was:", r)
+		t.Error("an unknown session was resumed:", r)
 	}
-	n.closed()
+	n.awaitClosed()
 
 	n = dial(t, s)
 	n.write(frameOf((&jute.ConnectRequest{LastZxidSeen: 1 << 40, Timeout: 2000}).Append(nil)))
@@ -62,18 +62,18 @@ func passwordOf(id jute.SessionID) []byte {
 	return p[:]
 }
 
-// TestReconnect: the new connection takes the session over, ephemerals stay, the old one is closed.
+// The new connection takes over the session with its ephemeral nodes, and the old one is closed.
 func TestReconnect(t *testing.T) {
 	s := serve(t)
 	a := open(t, s)
 	a.create("/e", "", jute.FlagEphemeral)
-	b := a.again(s)
-	a.closed()
+	b := a.reconnect(s)
+	a.awaitClosed()
 	if _, stat, code := b.get("/e", false); code != jute.OK || stat.EphemeralOwner != b.session {
 		t.Error(code, stat)
 	}
 	b.must(jute.OpCloseSession, nil, nil)
-	b.closed()
+	b.awaitClosed()
 	n := dial(t, s)
 	if r := n.connect(&jute.ConnectRequest{SessionID: b.session, Password: b.passwd}); r.Timeout != 0 {
 		t.Error("a closed session came back:", r)
@@ -134,8 +134,8 @@ func multiOf(op jute.OpCode, r jute.Record) []byte {
 	return (&jute.MultiRequest{Ops: []jute.Op{{Type: op, Body: r}}}).Append(nil)
 }
 
-// TestUnanswered: what ends the connection at once, without a reply.
-func TestUnanswered(t *testing.T) {
+// These frames end the connection at once, without a reply.
+func TestInvalidFramesCloseTheConnection(t *testing.T) {
 	s := serve(t, "jute.maxbuffer=4096")
 	for name, b := range map[string][]byte{
 		"negative length":    {0xff, 0xff, 0xff, 0xfe},
@@ -166,18 +166,18 @@ func TestUnanswered(t *testing.T) {
 	}
 }
 
-// TestRefusedOps: opcodes that no client may send are answered with zxid -1, and end the connection.
+// Opcodes that no client may send are answered with zxid -1, and end the connection.
 func TestRefusedOps(t *testing.T) {
 	s := serve(t)
 	for _, op := range []jute.OpCode{13, 20, -10, 999, 0, -1, 108} {
 		c := open(t, s)
 		before := s.View().Zxid()
-		c.write(bytesOf(3, op, &jute.PathVersion{Path: "/"}))
+		c.write(requestFrame(3, op, &jute.PathVersion{Path: "/"}))
 		h, body := c.reply()
 		if h != (jute.ReplyHeader{Xid: 3, Zxid: -1, Err: jute.Unimplemented}) || len(body) > 0 {
 			t.Errorf("op %d: %+v %x", op, h, body)
 		}
-		c.closed()
+		c.awaitClosed()
 		if s.View().Zxid() != before {
 			t.Errorf("op %d used a zxid", op)
 		}
@@ -190,15 +190,15 @@ func TestSpecialXids(t *testing.T) {
 	c := open(t, s)
 	c.create("/a", "", 0)
 	last := s.View().Zxid()
-	c.write(bytesOf(jute.XidPing, jute.OpPing, nil))
+	c.write(requestFrame(jute.XidPing, jute.OpPing, nil))
 	if h, body := c.reply(); h != (jute.ReplyHeader{Xid: jute.XidPing, Zxid: last}) || len(body) > 0 {
 		t.Errorf("ping: %+v", h)
 	}
-	c.write(bytesOf(jute.XidAuth, jute.OpAuth, &jute.AuthPacket{Scheme: "digest", Auth: []byte("u:p")}))
+	c.write(requestFrame(jute.XidAuth, jute.OpAuth, &jute.AuthPacket{Scheme: "digest", Auth: []byte("u:p")}))
 	if h, _ := c.reply(); h != (jute.ReplyHeader{Xid: jute.XidAuth}) {
 		t.Errorf("auth: %+v", h)
 	}
-	c.write(bytesOf(jute.XidSetWatches, jute.OpSetWatches, &jute.SetWatches{
+	c.write(requestFrame(jute.XidSetWatches, jute.OpSetWatches, &jute.SetWatches{
 		Data: []string{"/gone"}, Exist: []string{"/a", "/b"}, Child: []string{"/a"},
 	}))
 	h, body := c.reply()
@@ -213,21 +213,21 @@ func TestSpecialXids(t *testing.T) {
 	if diff := cmp.Diff(want, c.events); diff != "" {
 		t.Error(diff)
 	}
-	c.write(bytesOf(jute.XidAuth, jute.OpAuth, &jute.AuthPacket{Scheme: "kerberos"}))
+	c.write(requestFrame(jute.XidAuth, jute.OpAuth, &jute.AuthPacket{Scheme: "kerberos"}))
 	if h, _ := c.reply(); h != (jute.ReplyHeader{Xid: jute.XidAuth, Err: jute.AuthFailed}) {
 		t.Errorf("unknown scheme: %+v", h)
 	}
-	c.closed()
+	c.awaitClosed()
 }
 
-// TestFrameInPieces: however a stream is cut, it means the same.
+// The requests are decoded alike however the stream is split into reads.
 func TestFrameInPieces(t *testing.T) {
 	s := serve(t)
 	c := dial(t, s)
 	var all []byte
 	all = append(all, frameOf((&jute.ConnectRequest{Timeout: 10000}).Append(nil))...)
-	all = append(all, bytesOf(1, jute.OpCreate, createOf("/a", strings.Repeat("x", 9000), 0))...)
-	all = append(all, bytesOf(2, jute.OpGetData, &jute.PathWatch{Path: "/a"})...)
+	all = append(all, requestFrame(1, jute.OpCreate, createOf("/a", strings.Repeat("x", 9000), 0))...)
+	all = append(all, requestFrame(2, jute.OpGetData, &jute.PathWatch{Path: "/a"})...)
 	for len(all) > 0 {
 		n := min(len(all), 1+len(all)%97)
 		c.write(all[:n])
@@ -247,12 +247,12 @@ func TestFrameInPieces(t *testing.T) {
 	}
 }
 
-// TestSilentConnection: who opens no session is disconnected.
+// A connection that does not complete its handshake is closed.
 func TestSilentConnection(t *testing.T) {
 	s := serve(t, "nio.sessionlessCnxnTimeout=50")
 	c := dial(t, s)
 	c.write([]byte{0, 0})
-	c.closed()
+	c.awaitClosed()
 	eventually(t, "the connection is forgotten", func() bool { return s.Stats().Connections == 0 })
 }
 
@@ -260,16 +260,16 @@ func TestConnectionLimits(t *testing.T) {
 	s := serve(t, "maxClientCnxns=2")
 	open(t, s)
 	b := open(t, s)
-	dial(t, s).closed()
+	dial(t, s).awaitClosed()
 	_ = b.nc.Close()
 	eventually(t, "a place is free again", func() bool { return s.Stats().Connections == 1 })
 	open(t, s)
 	s = serve(t, "maxCnxns=1", "maxClientCnxns=0")
 	open(t, s)
-	dial(t, s).closed()
+	dial(t, s).awaitClosed()
 }
 
-// TestWords: four-letter words on the client port, by the whitelist.
+// The client port answers the four-letter words that are in the whitelist.
 func TestWords(t *testing.T) {
 	s := serve(t, "4lw.commands.whitelist=ruok")
 	for word, want := range map[string]string{
@@ -280,7 +280,7 @@ func TestWords(t *testing.T) {
 			t.Fatal(err)
 		}
 		_, _ = nc.Write([]byte(word + "\n"))
-		_ = nc.SetReadDeadline(time.Now().Add(patience))
+		_ = nc.SetReadDeadline(time.Now().Add(testTimeout))
 		if b, err := io.ReadAll(nc); string(b) != want || err != nil {
 			t.Errorf("%s: %q %v", word, b, err)
 		}
@@ -288,8 +288,8 @@ func TestWords(t *testing.T) {
 	}
 }
 
-// TestPipelinedOrder: replies come in the order of requests, and a read between two writes of its session
-// sees the first and not the second, however they are batched.
+// Replies come in the order of the requests, and a read between two writes of its session sees the first and
+// not the second, however they are batched.
 func TestPipelinedOrder(t *testing.T) {
 	s := serve(t)
 	c := open(t, s)
@@ -298,10 +298,10 @@ func TestPipelinedOrder(t *testing.T) {
 	go func() {
 		var b []byte
 		for i := range int32(rounds) {
-			b = append(b, bytesOf(1000+2*i, jute.OpSetData, &jute.SetDataRequest{
+			b = append(b, requestFrame(1000+2*i, jute.OpSetData, &jute.SetDataRequest{
 				Path: "/n", Data: binary.BigEndian.AppendUint32(nil, uint32(i)), Version: -1,
 			})...)
-			b = append(b, bytesOf(1001+2*i, jute.OpGetData, &jute.PathWatch{Path: "/n"})...)
+			b = append(b, requestFrame(1001+2*i, jute.OpGetData, &jute.PathWatch{Path: "/n"})...)
 			if i%7 == 0 {
 				_, _ = c.nc.Write(b)
 				b = nil

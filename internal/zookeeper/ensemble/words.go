@@ -26,7 +26,7 @@ func (r wordReader) Read(p []byte) (int, error) {
 	return c.stream.Read(p)
 }
 
-// wordWriter sends an answer as it grows: some are long.
+// wordWriter sends the answer to a four-letter word in pieces, because some answers are long.
 type wordWriter struct {
 	c   *conn
 	buf []byte
