@@ -1,9 +1,9 @@
-// Package obs is what a node says about itself: counters, gauges and histograms under the names that
-// operators of Apache Kafka know, and the log.
+// Package obs provides a node's logs and metrics: counters, gauges and histograms under the names that
+// operators of Apache Kafka know.
 //
-// A metric is an atomic word in the struct of whoever counts. The Registry only knows where the words are;
-// names are rendered when /metrics is scraped, and the Prometheus library is first touched by that scrape,
-// so metrics cost nothing at start and an atomic add afterwards.
+// A metric is an atomic field in the struct that updates it, and the Registry only points to it. Names are
+// rendered, and the Prometheus library is set up, only when /metrics is scraped. So a metric costs nothing at
+// startup, and one atomic addition for each update.
 //
 // Names are those of the usual JMX exporter rules:
 // kafka.server:type=BrokerTopicMetrics,name=MessagesInPerSec,topic=x becomes

@@ -10,8 +10,8 @@ import (
 	"time"
 )
 
-// Logs writes one line a record, in the layout that Apache Kafka's default log4j pattern has, because
-// people and their scripts read it:
+// Logs writes one line for each record. It uses the layout of Apache Kafka's default log4j pattern, because
+// operators and their scripts expect that:
 //
 //	[2026-01-02 15:04:05,000] INFO [log] Rolled segment topic=orders partition=3
 //
@@ -34,7 +34,7 @@ func NewLogs(w io.Writer, level slog.Level) *Logs {
 	return l
 }
 
-// Expect lowers the warnings that expected accepts to INFO from now on.
+// Expect lowers to INFO, from now on, each warning for which expected returns true.
 func (l *Logs) Expect(expected func(slog.Record) bool) { l.expected.Store(&expected) }
 
 // Root returns the logger without a component.
@@ -73,13 +73,13 @@ func (l *Logs) Levels() map[string]slog.Level {
 	return m
 }
 
-// SetLevel changes the level of a component, or of "root". It reports false for a component nobody asked
-// for yet.
+// SetLevel changes the level of a component, or of "root". It reports false if the component has no logger
+// yet.
 func (l *Logs) SetLevel(component string, level slog.Level) bool {
 	if component = componentOf(component); component == "root" {
 		old := l.root.Level()
 		l.root.Set(level)
-		l.levels.Range(func(_, v any) bool { // those that nobody changed follow
+		l.levels.Range(func(_, v any) bool { // Components at the root's old level follow it.
 			if lv := v.(*slog.LevelVar); lv.Level() == old {
 				lv.Set(level)
 			}
@@ -131,7 +131,7 @@ func (h *handler) Handle(ctx context.Context, r slog.Record) error {
 		return true
 	})
 	b = append(b, '\n')
-	if cap(b) <= 64<<10 { // one huge line must not be kept for good
+	if cap(b) <= 64<<10 { // The buffer of an unusually long line is not kept.
 		h.logs.buf = b
 	}
 	_, err := h.logs.w.Write(b)

@@ -30,7 +30,7 @@ func (g *Gauge) Add(n int64) { g.n.Add(n) }
 // Load returns the value.
 func (g *Gauge) Load() int64 { return g.n.Load() }
 
-// buckets is how many powers of two a Histogram tells apart: 2^0 .. 2^(buckets-1).
+// buckets is the number of a Histogram's upper bounds, which are 2^0 to 2^(buckets-1).
 const buckets = 36
 
 // Histogram counts observations by the power of two they fall under. The zero value is ready; it must not

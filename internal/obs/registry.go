@@ -39,9 +39,10 @@ type Sample struct {
 	Summary *SummaryValues
 }
 
-// Registry knows the metrics of a process. The zero value is ready.
+// Registry holds the metrics of a process. The zero value is ready.
 type Registry struct {
-	// Hide, if set before the first scrape, says which labels keep a series of OnScrape out of an HTTP response.
+	// Hide reports whether a series of OnScrape with this label is left out of an HTTP response. It may be nil,
+	// and must be set before the first scrape.
 	Hide func(request context.Context, label, value string) bool
 
 	mu      sync.Mutex
@@ -66,22 +67,22 @@ func (r *Registry) OnScrape(fn func(emit func(Sample))) {
 	r.scrapes = append(r.scrapes, fn)
 }
 
-// Counter shows c under d with these label values.
+// Counter exposes c as the metric d with these label values.
 func (r *Registry) Counter(d *Desc, c *Counter, values ...string) {
 	r.OnScrape(func(emit func(Sample)) { emit(Sample{Desc: d, Values: values, Value: float64(c.Load())}) })
 }
 
-// Gauge shows g under d with these label values.
+// Gauge exposes g as the metric d with these label values.
 func (r *Registry) Gauge(d *Desc, g *Gauge, values ...string) {
 	r.OnScrape(func(emit func(Sample)) { emit(Sample{Desc: d, Values: values, Value: float64(g.Load())}) })
 }
 
-// Func shows what fn returns under d with these label values.
+// Func exposes the result of fn as the metric d with these label values.
 func (r *Registry) Func(d *Desc, fn func() float64, values ...string) {
 	r.OnScrape(func(emit func(Sample)) { emit(Sample{Desc: d, Values: values, Value: fn()}) })
 }
 
-// Histogram shows h under d with these label values.
+// Histogram exposes h as the metric d with these label values.
 func (r *Registry) Histogram(d *Desc, h *Histogram, values ...string) {
 	r.OnScrape(func(emit func(Sample)) { emit(Sample{Desc: d, Values: values, Hist: h}) })
 }

@@ -8,12 +8,12 @@ import (
 // Summary is a quantity's count, sum, extremes and quantiles. The zero value is ready.
 type Summary struct {
 	count, sum atomic.Int64
-	min, max   atomic.Int64 // of v+1; 0: none yet
+	min, max   atomic.Int64 // stored as the value plus 1, so that 0 means no value yet
 	last       atomic.Int64
 	hist       Histogram
 }
 
-// SummaryValues are a Summary's at one moment.
+// SummaryValues is a snapshot of a Summary.
 type SummaryValues struct {
 	Count, Sum, Min, Max, Last int64
 	quantile                   func(q float64) int64

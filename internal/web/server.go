@@ -32,18 +32,18 @@ const (
 	closeTimeout  = 500 * time.Millisecond // A connection that a browser opened in advance counts as busy.
 )
 
-// Config is what the console shows.
+// Config configures the HTTP listener.
 type Config struct {
 	Addr    string       // host:port, kalda.http.listener
 	Metrics http.Handler // obs.Registry.Handler
 	Pages   http.Handler // nil without the web console
 	TLS     *tls.Config  // nil for plain HTTP
-	// Ready says why the node isn't ready; nil: it is.
+	// Ready returns why the node is not ready, or nil if it is.
 	Ready func() error
 	Log   *slog.Logger
 }
 
-// Server is a listening console.
+// Server is the running HTTP listener.
 type Server struct {
 	http *http.Server
 	l    net.Listener
@@ -81,7 +81,7 @@ func Start(cfg Config) (*Server, error) {
 	return s, nil
 }
 
-// Addr is where the console listens.
+// Addr returns the address that the server listens on.
 func (s *Server) Addr() net.Addr { return s.l.Addr() }
 
 // PagesURL is where a browser on this machine finds the web console, or empty. s may be nil.
@@ -110,7 +110,7 @@ func RegisterReady(registry *obs.Registry, ready func() error) {
 	})
 }
 
-// Close stops the console; answers under way get closeTimeout, or until ctx ends.
+// Close stops the server. Requests in progress may finish until closeTimeout has passed or ctx ends.
 func (s *Server) Close(ctx context.Context) error {
 	ctx, cancel := context.WithTimeout(ctx, closeTimeout)
 	defer cancel()

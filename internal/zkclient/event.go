@@ -54,10 +54,10 @@ func (s State) Prompt() string {
 	}
 }
 
-// Alive says whether the session can still get answers.
+// Alive reports whether the session can still get replies.
 func (s State) Alive() bool { return s == Disconnected || s == SyncConnected || s == ConnectedReadOnly }
 
-// Events that a client makes itself, when it drops watches.
+// The events that the client generates itself when it removes watches.
 const (
 	DataWatchRemoved       jute.EventType = 5
 	ChildWatchRemoved      jute.EventType = 6

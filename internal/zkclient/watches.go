@@ -50,7 +50,7 @@ func (w watchTable) onEvent(t jute.EventType, path string) bool {
 	return w.drop(path, used)|stays != 0 || t != jute.EventNodeChildrenChanged && w.recursive(path)
 }
 
-// recursive says whether the path or one above it has a recursive watch.
+// recursive reports whether the path or one of its ancestors has a recursive watch.
 func (w watchTable) recursive(path string) bool {
 	for {
 		if w[path]&watchRecursive != 0 {
@@ -94,7 +94,7 @@ func (w watchTable) restore(zxid jute.Zxid) (out []*jute.SetWatches) {
 	return out
 }
 
-// addTo puts the path into the lists that it belongs to, and says how many those are.
+// addTo adds the path to the request's list for each kind of watch, and returns the number of lists.
 func (w watchTable) addTo(r *jute.SetWatches, path string) (n int) {
 	lists := []struct {
 		kind watchKinds

@@ -14,7 +14,7 @@ import (
 	"github.com/kalda/kalda/internal/format/batch"
 )
 
-func TestKeys(t *testing.T) {
+func TestOffsetMap(t *testing.T) {
 	rnd := rand.New(rand.NewPCG(1, 2))
 	for _, size := range []int{2, 30, 5000} {
 		k := NewKeys(int64(size*slotBytes), 0.9, math.MaxInt32, [2]uint64{rnd.Uint64(), rnd.Uint64()})
@@ -38,13 +38,13 @@ func TestKeys(t *testing.T) {
 			}
 		}
 		if got := k.Get([]byte("another")); got != -1 || k.Len() != len(want) {
-			t.Errorf("a key that isn't there is at %d of %d", got, k.Len())
+			t.Errorf("an absent key has offset %d, and the map has %d keys", got, k.Len())
 		}
 	}
 	small := NewKeys(1<<30, 0.9, 100, [2]uint64{1, 2})
 	for i := range batch.Offset(100) {
 		if !small.Put(binary.BigEndian.AppendUint64(nil, uint64(i)), i) {
-			t.Fatal("no room for what was announced")
+			t.Fatal("the expected keys do not fit")
 		}
 	}
 	if len(small.slots) > 1000 {
@@ -52,13 +52,13 @@ func TestKeys(t *testing.T) {
 	}
 }
 
-// Keys that are alike are told apart, and lie apart: their probes are short.
-func TestKeysThatAreAlike(t *testing.T) {
+// Similar keys have different hashes, and spread over the table so that probe sequences are short.
+func TestOffsetMap_SimilarKeys(t *testing.T) {
 	k := NewKeys(60_000*slotBytes, 0.9, math.MaxInt32, [2]uint64{77, 78})
 	sums := map[[2]uint64]string{}
 	for i := range 20_000 {
 		for _, key := range []string{fmt.Sprint(i), string(make([]byte, i%600)) + fmt.Sprint(i)} {
-			h := k.sum([]byte(key))
+			h := k.hashKey([]byte(key))
 			if h[0] == 0 || sums[h] != "" && sums[h] != key {
 				t.Fatalf("%q and %q have one hash", key, sums[h])
 			}
@@ -193,8 +193,8 @@ func TestGroups(t *testing.T) {
 	}
 }
 
-// bed is a log in memory that is cleaned.
-type bed struct {
+// testLog is an in-memory log with helpers to append to it and clean it.
+type testLog struct {
 	t       testing.TB
 	log     []byte
 	end     batch.Offset
@@ -205,7 +205,7 @@ type bed struct {
 	codec   batch.Decompressor
 }
 
-func (b *bed) add(m batch.Meta, recs ...batch.Record) {
+func (b *testLog) add(m batch.Meta, recs ...batch.Record) {
 	b.t.Helper()
 	m.BaseOffset = b.end
 	for i := range recs {
@@ -218,13 +218,13 @@ func (b *bed) add(m batch.Meta, recs ...batch.Record) {
 	b.end += batch.Offset(len(recs))
 }
 
-func (b *bed) txn(id int64, recs ...batch.Record) {
+func (b *testLog) txn(id int64, recs ...batch.Record) {
 	m := batch.NoProducer(0, 0, 1000)
 	m.ProducerID, m.ProducerEpoch, m.BaseSequence, m.Transactional = id, 1, 0, true
 	b.add(m, recs...)
 }
 
-func (b *bed) marker(id int64, kind byte, first batch.Offset) {
+func (b *testLog) marker(id int64, kind byte, first batch.Offset) {
 	m := batch.NoProducer(0, 0, 1000)
 	m.ProducerID, m.ProducerEpoch, m.Transactional, m.Control = id, 1, true, true
 	if kind == abortMarker {
@@ -233,8 +233,9 @@ func (b *bed) marker(id int64, kind byte, first batch.Offset) {
 	b.add(m, batch.Record{Key: []byte{0, 0, 0, kind}, Value: make([]byte, 6)})
 }
 
-// clean does one round over everything, and returns the aborted transactions that are kept.
-func (b *bed) clean(memory int64) (kept []Aborted, upTo batch.Offset) {
+// clean runs one round over the whole log. It returns the aborted transactions that are kept, and the end of
+// the mapped range.
+func (b *testLog) clean(memory int64) (kept []Aborted, upTo batch.Offset) {
 	b.t.Helper()
 	k := NewKeys(memory, 0.9, math.MaxInt32, [2]uint64{3, 4})
 	m := Mapper{Keys: k, Codec: &b.codec}
@@ -275,8 +276,8 @@ func (b *bed) clean(memory int64) (kept []Aborted, upTo batch.Offset) {
 	return kept, k.Latest() + 1
 }
 
-// show lists what is in the log.
-func (b *bed) show() (lines []string) {
+// describe returns one line for each batch of the log.
+func (b *testLog) describe() (lines []string) {
 	b.t.Helper()
 	for rest := b.log; len(rest) > 0; {
 		if batch.IsLegacy(rest) {
@@ -323,9 +324,9 @@ func (b *bed) show() (lines []string) {
 	return lines
 }
 
-func (b *bed) want(what string, lines ...string) {
+func (b *testLog) want(what string, lines ...string) {
 	b.t.Helper()
-	if diff := cmp.Diff(lines, b.show()); diff != "" {
+	if diff := cmp.Diff(lines, b.describe()); diff != "" {
 		b.t.Errorf("%s:\n%s", what, diff)
 	}
 }
@@ -338,10 +339,10 @@ func rec(key, value string, delta int64) batch.Record {
 	return r
 }
 
-func newBed(t testing.TB) *bed { return &bed{t: t, now: 5000, last: map[int64]LastOf{}} }
+func newTestLog(t testing.TB) *testLog { return &testLog{t: t, now: 5000, last: map[int64]LastOf{}} }
 
-func TestNewestStay(t *testing.T) {
-	b := newBed(t)
+func TestNewestRecordsAreKept(t *testing.T) {
+	b := newTestLog(t)
 	plain := batch.NoProducer(0, 0, 1000)
 	b.add(plain, rec("a", "1", 0), rec("b", "1", 5), rec("c", "1", 9))
 	b.add(plain, rec("a", "2", 10), rec("a", "3", 11))
@@ -349,7 +350,7 @@ func TestNewestStay(t *testing.T) {
 	b.add(plain, rec("d", "1", 30))
 	b.add(plain, rec("d", "2", 40))
 	b.clean(1 << 20)
-	// Times stay what they were, whatever they are counted from; the tombstone gets its horizon.
+	// The timestamps stay the same although their base changes, and the tombstone gets its delete horizon.
 	b.want("first", "0-2 2:c=1@1009", "3-4 4:a=3@1011", "5-6 horizon 5100 5:b=@1020", "8-8 8:d=2@1040")
 	b.now = 5099
 	b.clean(1 << 20)
@@ -359,9 +360,10 @@ func TestNewestStay(t *testing.T) {
 	b.want("at the horizon", "0-2 2:c=1@1009", "3-4 4:a=3@1011", "8-8 8:d=2@1040")
 }
 
-// The last batch of a round stays, if only as a header: it tells where the log goes on.
-func TestTheEndStays(t *testing.T) {
-	b := newBed(t)
+// The last batch of a round stays, if only as a header, because it shows the offset at which the log
+// continues.
+func TestLastBatchIsKept(t *testing.T) {
+	b := newTestLog(t)
 	plain := batch.NoProducer(0, 0, 1000)
 	b.add(plain, rec("a", "1", 0))
 	b.add(plain, batch.Record{Value: []byte("no key")})
@@ -370,7 +372,7 @@ func TestTheEndStays(t *testing.T) {
 }
 
 func TestTheFirstBatchOfALeaderEpochStays(t *testing.T) {
-	b := newBed(t)
+	b := newTestLog(t)
 	for _, epoch := range []batch.Epoch{0, 0, 1, 1, 4, 4, 4} {
 		m := batch.NoProducer(0, 0, 1000)
 		m.LeaderEpoch = epoch
@@ -382,9 +384,9 @@ func TestTheFirstBatchOfALeaderEpochStays(t *testing.T) {
 	}
 }
 
-// A table that is too small covers less: what comes after it stays as it is.
-func TestFullTable(t *testing.T) {
-	b := newBed(t)
+// A full map ends the round early, and the batches after that stay as they are.
+func TestFullOffsetMap(t *testing.T) {
+	b := newTestLog(t)
 	plain := batch.NoProducer(0, 0, 1000)
 	for range 3 {
 		b.add(plain, rec("a", "1", 0), rec("b", "1", 0), rec("c", "1", 0), rec("d", "1", 0))
@@ -397,7 +399,7 @@ func TestFullTable(t *testing.T) {
 }
 
 func TestTransactions(t *testing.T) {
-	b := newBed(t)
+	b := newTestLog(t)
 	b.add(batch.NoProducer(0, 0, 1000), rec("a", "0", 0))
 	b.txn(1, rec("a", "aborted", 0)) // 1
 	b.txn(2, rec("b", "1", 0))       // 2
@@ -407,8 +409,8 @@ func TestTransactions(t *testing.T) {
 	b.marker(2, commitMarker, 5)     // 6
 	b.add(batch.NoProducer(0, 0, 1000), rec("z", "0", 0))
 	kept, _ := b.clean(1 << 20)
-	// The aborted record doesn't count. Its marker stays with its index entry as long as it has just gone,
-	// and so does that of a committed transaction.
+	// The aborted record is dropped. A marker gets no horizon in the round that drops the last data of its
+	// transaction, and an abort marker keeps its index entry for that round.
 	b.want("first", "0-0 0:a=0@1000", "3-3 p1 marker", "4-4 p2 marker", "5-5 p2 5:b=2@1000", "6-6 p2 marker",
 		"7-7 7:z=0@1000")
 	if len(kept) != 1 || kept[0].Last != 3 {
@@ -425,10 +427,10 @@ func TestTransactions(t *testing.T) {
 	b.want("third", "0-0 0:a=0@1000", "5-5 p2 5:b=2@1000", "6-6 p2 marker", "7-7 7:z=0@1000")
 }
 
-// What tells the last sequence of a live producer stays as an empty batch, and what tells its epoch alone
-// as a marker.
-func TestLiveProducersStay(t *testing.T) {
-	b := newBed(t)
+// The batch with an active producer's last sequence stays as an empty batch. If the producer has only an
+// epoch, its marker stays.
+func TestActiveProducersKeepTheirLastBatch(t *testing.T) {
+	b := newTestLog(t)
 	b.last = map[int64]LastOf{1: {Data: 2, Epoch: 1}, 2: {Data: -1, Epoch: 1}}
 	b.txn(1, rec("a", "1", 0), rec("a", "2", 0), rec("a", "3", 0))
 	b.marker(1, commitMarker, 0)
@@ -448,7 +450,7 @@ func TestLiveProducersStay(t *testing.T) {
 	b.want("gone", "6-6 6:a=4@1000")
 }
 
-// legacy is a message of magic 0 or 1.
+// legacy returns a message of magic 0 or 1.
 func legacy(magic byte, offset batch.Offset, attributes byte, key, value []byte) []byte {
 	be := binary.BigEndian
 	body := []byte{magic, attributes}
@@ -469,7 +471,7 @@ func legacy(magic byte, offset batch.Offset, attributes byte, key, value []byte)
 }
 
 func TestLegacyMessages(t *testing.T) {
-	b := newBed(t)
+	b := newTestLog(t)
 	b.log = append(b.log, legacy(0, 0, 0, []byte("a"), []byte("1"))...)
 	b.log = append(b.log, legacy(1, 1, 0, []byte("b"), nil)...)
 	inner := append(legacy(1, 0, 0, []byte("a"), []byte("2")), legacy(1, 1, 0, []byte("c"), []byte("2"))...)
@@ -482,7 +484,8 @@ func TestLegacyMessages(t *testing.T) {
 	b.end = 5
 	b.add(batch.NoProducer(0, 0, 1000), rec("a", "3", 0))
 	b.clean(1 << 20)
-	// The wrapper loses its outdated message, which could otherwise outlive a tombstone. The unreadable stays.
+	// The wrapper loses its outdated message, which could otherwise outlive a tombstone. The unreadable entry
+	// stays.
 	b.want("legacy", "legacy true 3:c=2", "legacy false", "5-5 5:a=3@1000")
 	b.add(batch.NoProducer(0, 0, 1000), rec("c", "3", 0))
 	b.clean(1 << 20)

@@ -7,15 +7,16 @@ import (
 	"github.com/kalda/kalda/internal/format/batch"
 )
 
-// Mapper is the first pass over a log: it fills a table of keys.
+// Mapper is the first pass over a log. It fills an OffsetMap.
 type Mapper struct {
 	Keys  *Keys
 	Txns  Txns
-	From  batch.Offset // what lies before is clean
+	From  batch.Offset // the first dirty offset
 	Codec *batch.Decompressor
 }
 
-// Add takes the next batch, of any magic. Full: the table is, and the pass is over.
+// Add maps the keys of the next batch, of any magic. If full is true, the map has no more room and the pass
+// is over.
 func (m *Mapper) Add(b []byte) (full bool, err error) {
 	if batch.IsLegacy(b) {
 		return m.addLegacy(b)
@@ -23,8 +24,8 @@ func (m *Mapper) Add(b []byte) (full bool, err error) {
 	v := batch.View(b)
 	switch {
 	case v.Control():
-		m.Txns.control(v)
-	case m.Txns.data(v):
+		m.Txns.onControlBatch(v)
+	case m.Txns.onDataBatch(v):
 	default:
 		if full, err = m.addRecords(v); full || err != nil {
 			return full, err
@@ -52,28 +53,28 @@ func (m *Mapper) addRecords(v batch.View) (full bool, err error) {
 	return false, r.Err()
 }
 
-// EndOfSegment says that a segment is over and the next one starts at offset next: gaps between them hold
-// nothing (KAFKA-8764).
+// EndOfSegment records that a segment has ended and the next one starts at offset next. The gap between them
+// holds no records, so it counts as mapped (KAFKA-8764).
 func (m *Mapper) EndOfSegment(next batch.Offset) { m.Keys.Cover(next - 1) }
 
-// LastOf is the last that a live producer wrote.
+// LastWrite describes the last write of an active producer.
 type LastOf struct {
-	Data    batch.Offset // its last batch's last offset, -1 if only its marker is known
+	Data    batch.Offset // the last offset of its last batch, or -1 if only its marker is known
 	Epoch   int16
 	Unknown bool // the producers are not loaded, so any batch may be the last
 }
 
-// Filter is the second pass over a log: of each batch it keeps what is the newest.
+// Filter is the second pass over a log. It keeps the newest record of each key.
 type Filter struct {
 	Keys              *Keys
 	Txns              Txns
 	Codec             *batch.Decompressor
 	Now               int64
 	DeleteRetentionMs int64
-	Start             batch.Offset                        // of the log
-	End               batch.Offset                        // of the round: see Range
-	KeepLegacyDeletes bool                                // tombstones of magic 0 and 1 in this segment
-	LastOf            func(producer int64) (LastOf, bool) // ok only for live producers
+	Start             batch.Offset                        // the log start offset
+	End               batch.Offset                        // the end of the round; see Range
+	KeepLegacyDeletes bool                                // keep this segment's tombstones of magic 0 and 1
+	LastOf            func(producer int64) (LastOf, bool) // true only for an active producer
 	Gate              *Gate
 	Stats             Stats
 
@@ -85,11 +86,11 @@ type Filter struct {
 	epoch batch.Epoch // of the previous batch
 }
 
-// Stats is what a pass met.
+// Stats counts what a Filter has read and kept.
 type Stats struct {
 	BytesRead, BytesKept     int64
 	RecordsRead, RecordsKept int64
-	Keyless                  int64 // dropped: a topic that is compacted can't have them
+	Keyless                  int64 // records that were dropped because they have no key
 }
 
 // Append appends what is kept of the next batch, of any magic, to dst.
@@ -99,29 +100,29 @@ func (f *Filter) Append(dst, b []byte) ([]byte, error) {
 	if batch.IsLegacy(b) {
 		dst, err = f.appendLegacy(dst, b)
 	} else {
-		dst, err = f.append(dst, batch.View(b))
+		dst, err = f.appendBatch(dst, batch.View(b))
 	}
 	f.Stats.BytesRead += int64(len(b))
 	f.Stats.BytesKept += int64(len(dst) - start)
 	return dst, err
 }
 
-func (f *Filter) append(dst []byte, v batch.View) ([]byte, error) {
+func (f *Filter) appendBatch(dst []byte, v batch.View) ([]byte, error) {
 	control := v.Control()
-	var useless bool // all records in it
+	var discardable bool // no record of the batch is needed
 	if control {
-		useless = f.Txns.control(v)
+		discardable = f.Txns.onControlBatch(v)
 	} else {
-		useless = f.Txns.data(v)
+		discardable = f.Txns.onDataBatch(v)
 	}
 	horizon := v.Horizon()
-	setHorizon := control && useless
-	if setHorizon { // a marker waits for its horizon, for readers to see it
-		useless = horizon >= 0 && horizon <= f.Now && (v.Count() == 0 || f.Gate.mayRemoveMarker(v.LastOffset()))
+	setHorizon := control && discardable
+	if setHorizon { // A marker stays until its delete horizon, so that consumers can see it.
+		discardable = horizon >= 0 && horizon <= f.Now && (v.Count() == 0 || f.Gate.mayRemoveMarker(v.LastOffset()))
 	}
-	keepEmpty := f.beginsEpoch(v) || f.lastOfProducer(v) || v.LastOffset()+1 == f.End
+	keepEmpty := f.beginsEpoch(v) || f.isLastOfProducer(v) || v.LastOffset()+1 == f.End
 	f.Stats.RecordsRead += int64(v.Count())
-	if useless {
+	if discardable {
 		if keepEmpty {
 			dst = v.AppendEmpty(dst)
 		}
@@ -132,7 +133,7 @@ func (f *Filter) append(dst []byte, v batch.View) ([]byte, error) {
 		return dst, fmt.Errorf("records of the batch at offset %d: %w", v.BaseOffset(), err)
 	}
 	defer r.Close()
-	tombstones := f.pick(v, &r)
+	tombstones := f.selectRecords(v, &r)
 	if err := r.Err(); err != nil {
 		return dst, fmt.Errorf("records of the batch at offset %d: %w", v.BaseOffset(), err)
 	}
@@ -155,8 +156,9 @@ func (f *Filter) append(dst []byte, v batch.View) ([]byte, error) {
 	return v.AppendRetained(dst, r.Bytes(), f.kept, horizon)
 }
 
-// pick fills kept, and says whether there are tombstones among them.
-func (f *Filter) pick(v batch.View, r *batch.Reader) (tombstones bool) {
+// selectRecords fills kept with the records of a batch that stay, and reports whether any of them is a
+// tombstone.
+func (f *Filter) selectRecords(v batch.View, r *batch.Reader) (tombstones bool) {
 	f.kept = f.kept[:0]
 	base, latest := v.BaseOffset(), f.Keys.Latest()
 	control, horizon := v.Control(), v.Horizon()
@@ -198,9 +200,9 @@ func (f *Filter) beginsEpoch(v batch.View) bool {
 	return f.epoch > 0 && f.epoch != previous
 }
 
-// lastOfProducer says whether the batch has what is to be known of a live producer: its last sequence or, if
-// it has none, the marker with its epoch.
-func (f *Filter) lastOfProducer(v batch.View) bool {
+// isLastOfProducer reports whether the batch is needed to rebuild an active producer's state. That is the
+// batch with its last sequence or, if it has none, the marker with its epoch.
+func (f *Filter) isLastOfProducer(v batch.View) bool {
 	if v.ProducerID() < 0 {
 		return false
 	}

@@ -9,10 +9,10 @@ import (
 	"github.com/kalda/kalda/internal/format/batch"
 )
 
-// FuzzClean cleans any log whose batches have a good checksum, twice. What is left can be read, isn't more
-// than there was, and ends where the log did.
+// FuzzClean cleans an arbitrary log with valid checksums twice. The result must be readable, no longer than
+// the input, and end at the same offset.
 func FuzzClean(f *testing.F) {
-	b := newBed(f)
+	b := newTestLog(f)
 	b.txn(1, rec("a", "aborted", 0), rec("b", "", 3))
 	b.marker(1, abortMarker, 0)
 	packedToo := batch.NoProducer(0, 0, 1000)
@@ -26,7 +26,7 @@ func FuzzClean(f *testing.F) {
 	f.Add(append(legacy(0, 0, 0, []byte("a"), []byte("1")), legacy(1, 3, byte(batch.Gzip), nil, packed)...))
 	f.Fuzz(func(t *testing.T, log []byte) {
 		for range 2 {
-			batches, end := cut(log)
+			batches, end := splitBatches(log)
 			k := NewKeys(1<<12, 0.9, math.MaxInt32, [2]uint64{3, 4})
 			m := Mapper{Keys: k, Codec: new(batch.Decompressor)}
 			for _, b := range batches {
@@ -43,7 +43,7 @@ func FuzzClean(f *testing.F) {
 					return
 				}
 			}
-			kept, now := cut(out)
+			kept, now := splitBatches(out)
 			if len(batches) > 0 && now != end || len(kept) > len(batches) || c.Stats.RecordsKept > c.Stats.RecordsRead {
 				t.Fatalf("%d batches up to %d became %d up to %d: %+v", len(batches), end, len(kept), now, c.Stats)
 			}
@@ -52,8 +52,8 @@ func FuzzClean(f *testing.F) {
 	})
 }
 
-// cut gives the batches of a log, their checksums made good, and the offset after the last.
-func cut(log []byte) (out [][]byte, end batch.Offset) {
+// splitBatches returns the batches of a log with corrected checksums, and the offset after the last one.
+func splitBatches(log []byte) (out [][]byte, end batch.Offset) {
 	for {
 		b, rest, err := batch.NextEntry(log)
 		if err != nil || !batch.IsLegacy(b) && batch.View(b).Magic() != 2 {

@@ -3,8 +3,8 @@ package compact
 import "github.com/kalda/kalda/internal/format/batch"
 
 // Gate keeps a tombstone or a transaction marker beyond its delete horizon while any replica may still need
-// it. Apache goes by the horizon alone, so a replica that was away for longer keeps a deleted value for ever,
-// or takes the producer's next marker for the end of an aborted transaction.
+// it. Apache Kafka looks only at the horizon, so a replica that was away for longer keeps a deleted value for
+// ever, or takes the producer's next marker for the end of an aborted transaction.
 //
 // The test is that every assigned replica has compacted past the record, which is more than having fetched
 // it. What a replica has compacted is synced, so a power loss does not take the tombstone back. And it no

@@ -8,7 +8,7 @@ import (
 )
 
 // cleanGated runs a round in which this replica and the others are compacted up to the given offsets.
-func (b *bed) cleanGated(own, others batch.Offset) (awaited batch.Offset, held bool) {
+func (b *testLog) cleanGated(own, others batch.Offset) (awaited batch.Offset, held bool) {
 	asked := false
 	b.gate = &Gate{Cleaned: own, Others: func() batch.Offset {
 		if asked {
@@ -22,7 +22,7 @@ func (b *bed) cleanGated(own, others batch.Offset) (awaited batch.Offset, held b
 }
 
 func TestATombstoneStaysUntilAllReplicasHaveCompactedPastIt(t *testing.T) {
-	b := newBed(t)
+	b := newTestLog(t)
 	for _, r := range []batch.Record{rec("a", "1", 0), rec("a", "", 0), rec("b", "", 0), rec("z", "1", 0)} {
 		b.add(batch.NoProducer(0, 0, 1000), r)
 	}
@@ -48,7 +48,7 @@ func TestATombstoneStaysUntilAllReplicasHaveCompactedPastIt(t *testing.T) {
 }
 
 func TestAMarkerStaysWhileAReplicaMayHaveItsTransaction(t *testing.T) {
-	b := newBed(t)
+	b := newTestLog(t)
 	b.txn(1, rec("a", "aborted", 0))
 	b.marker(1, abortMarker, 0)
 	b.txn(2, rec("b", "1", 0))
@@ -68,18 +68,18 @@ func TestAMarkerStaysWhileAReplicaMayHaveItsTransaction(t *testing.T) {
 }
 
 func TestALegacyTombstoneIsGatedToo(t *testing.T) {
-	b := newBed(t)
+	b := newTestLog(t)
 	b.log, b.end = legacy(1, 0, 0, []byte("a"), nil), 1
 	b.add(batch.NoProducer(0, 0, 1000), rec("z", "1", 0))
-	if b.cleanGated(2, 0); len(b.show()) != 2 {
-		t.Errorf("held: %q", b.show())
+	if b.cleanGated(2, 0); len(b.describe()) != 2 {
+		t.Errorf("held: %q", b.describe())
 	}
 	b.cleanGated(2, 1)
 	b.want("released", "1-1 1:z=1@1000")
 }
 
 func TestAProducersBatchesStayEmptyWhileItsStateIsUnknown(t *testing.T) {
-	b := newBed(t)
+	b := newTestLog(t)
 	b.txn(1, rec("a", "1", 0))
 	b.marker(1, commitMarker, 0)
 	b.add(batch.NoProducer(0, 0, 1000), rec("a", "2", 0))
@@ -109,7 +109,7 @@ func TestAReleasedLogIsDueOnlyBelowItsStableOffsetAndActiveSegment(t *testing.T)
 }
 
 func TestATombstoneThatNoRoundHasAppliedGetsNoHorizon(t *testing.T) {
-	b := newBed(t)
+	b := newTestLog(t)
 	b.add(batch.NoProducer(0, 0, 1000), rec("a", "", 0), rec("b", "1", 0))
 	for name, test := range map[string]struct {
 		start             batch.Offset

@@ -6,7 +6,7 @@ import (
 	"github.com/kalda/kalda/internal/format/batch"
 )
 
-// Config is a topic's configuration, as far as compaction acts on it, named after its keys.
+// Config holds the settings of a topic that affect compaction.
 type Config struct {
 	MinLagMs, MaxLagMs int64   // min.compaction.lag.ms, max.compaction.lag.ms
 	MinDirty           float64 // min.cleanable.dirty.ratio
@@ -15,35 +15,35 @@ type Config struct {
 	IndexBytes         int64   // segment.index.bytes
 }
 
-// Segment is what a plan needs to know of a segment.
+// Segment is what Plan and Groups need to know about a segment.
 type Segment struct {
 	Base             batch.Offset
 	Size             int64
-	Index, TimeIndex int64 // bytes
-	First            int64 // its first batch's timestamp; looked at if MaxLagMs is finite
-	Largest          int64 // largest timestamp; looked at if MinLagMs isn't 0
+	Index, TimeIndex int64 // sizes in bytes
+	First            int64 // the timestamp of its first batch; used only if MaxLagMs is finite
+	Largest          int64 // its largest timestamp; used only if MinLagMs is not 0
 }
 
-// State is a log as a plan sees it.
+// State is what Plan needs to know about a log.
 type State struct {
-	Segments   []Segment // in order; the last one is being written to
+	Segments   []Segment // in order; the last one is the active segment
 	Start, End batch.Offset
 	Stable     batch.Offset // the last stable offset
-	Cleaned    batch.Offset // up to where it is clean; -1: never cleaned
-	Released   bool         // tombstones or markers that a Gate kept may go now
+	Cleaned    batch.Offset // the cleaner's checkpoint, or -1 if the log was never cleaned
+	Released   bool         // tombstones or markers that a Gate kept may be removed now
 }
 
-// Range is what of a log can be cleaned now.
+// Range is the part of a log that can be cleaned now.
 type Range struct {
 	First, End   batch.Offset // the dirty part; End is the start of a segment
 	Clean, Dirty int64        // bytes before First, and from there to End
-	Late         int64        // ms since the oldest dirty record should have been compacted; 0: it isn't due
-	Reset        bool         // what was noted as cleaned can't be: First is to be noted instead
+	Late         int64        // ms since the oldest dirty record should have been compacted, or 0
+	Reset        bool         // the checkpoint is outside the log, and must be set to First
 	Revisit      bool         // a round is due for the clean part, however little is dirty
 }
 
-// Plan finds what can be cleaned. Nothing is that a transaction may still undo, that is in the segment being
-// written, or that is younger than the minimum lag.
+// Plan returns the part of a log that can be cleaned. That excludes the offsets from the last stable offset
+// on, the active segment, and segments that are younger than the minimum lag.
 func Plan(s *State, c *Config, now int64) Range {
 	r := Range{First: s.Cleaned}
 	if s.Cleaned < 0 {
@@ -56,7 +56,7 @@ func Plan(s *State, c *Config, now int64) Range {
 		r.End = r.First
 		return r
 	}
-	dirty := max(floor(s.Segments, r.First), 0)
+	dirty := max(segmentIndexFor(s.Segments, r.First), 0)
 	end := min(s.Stable, s.Segments[last].Base)
 	cleanUntil := now - max(c.MaxLagMs, 0)
 	for i := dirty; i < last; i++ {
@@ -68,10 +68,10 @@ func Plan(s *State, c *Config, now int64) Range {
 			r.Late = max(r.Late, cleanUntil-seg.First)
 		}
 	}
-	// Whole segments are cleaned, or what the table of keys covers of them.
-	stop := max(floor(s.Segments, max(end, r.First)), 0)
+	// The range ends at a segment boundary, although a full OffsetMap may end the round earlier.
+	stop := max(segmentIndexFor(s.Segments, max(end, r.First)), 0)
 	r.End = max(s.Segments[stop].Base, r.First)
-	for i := range s.Segments[:last] { // a segment of which a part is clean counts as both, as Apache counts it
+	for i := range s.Segments[:last] { // As in Apache Kafka, a partly clean segment counts as both.
 		if s.Segments[i].Base < r.First {
 			r.Clean += s.Segments[i].Size
 		}
@@ -83,7 +83,7 @@ func Plan(s *State, c *Config, now int64) Range {
 	return r
 }
 
-// Ratio is which part of the log is dirty.
+// Ratio returns the fraction of the log that is dirty.
 func (r *Range) Ratio() float64 {
 	if r.Clean+r.Dirty == 0 {
 		return 0
@@ -91,7 +91,7 @@ func (r *Range) Ratio() float64 {
 	return float64(r.Dirty) / float64(r.Clean+r.Dirty)
 }
 
-// Due says whether the log is to be cleaned.
+// Due reports whether the log should be cleaned.
 func (r *Range) Due(c *Config) bool {
 	return r.Revisit || r.Dirty > 0 && (r.Late > 0 || r.Ratio() > c.MinDirty)
 }
@@ -100,8 +100,8 @@ func (r *Range) Due(c *Config) bool {
 // one with a short max.compaction.lag.ms is late after every round, and would starve the others.
 func (r *Range) Before(o *Range) bool { return r.Ratio() > o.Ratio() }
 
-// floor is the index of the segment that offset o belongs to, -1 if all start after it.
-func floor(segs []Segment, o batch.Offset) int {
+// segmentIndexFor returns the index of the segment that contains offset o, or -1 if all start after it.
+func segmentIndexFor(segs []Segment, o batch.Offset) int {
 	i := len(segs) - 1
 	for i >= 0 && segs[i].Base > o {
 		i--
@@ -109,9 +109,10 @@ func floor(segs []Segment, o batch.Offset) int {
 	return i
 }
 
-// Groups divides the segments before offset end, all of them before offset bound, into those that become
-// one: numbers of neighbours. No group can become larger than a segment, or its indexes than theirs, and
-// no offset in it lies too far from its first for the indexes.
+// Groups divides the segments that start before offset end into groups of neighbours, each of which is
+// cleaned into one segment, and returns the length of each group. bound is the offset after the last of these
+// segments. A group never exceeds segment.bytes or segment.index.bytes, and its offsets fit into an index as
+// 32-bit deltas.
 func Groups(segs []Segment, end, bound batch.Offset, c *Config) (groups []int) {
 	n := 0
 	for n < len(segs) && segs[n].Base < end {
@@ -122,12 +123,12 @@ func Groups(segs []Segment, end, bound batch.Offset, c *Config) (groups []int) {
 		j := i + 1
 		for ; j < n; j++ {
 			s := &segs[j]
-			top := bound - 1 // the worst that s may hold
+			maxOffset := bound - 1 // the highest offset that s may hold
 			if j+1 < n {
-				top = segs[j+1].Base - 1
+				maxOffset = segs[j+1].Base - 1
 			}
 			if sum.Size+s.Size > c.SegmentBytes || sum.Index+s.Index > c.IndexBytes ||
-				sum.TimeIndex+s.TimeIndex > c.IndexBytes || s.Size > 0 && top-first.Base > math.MaxInt32 {
+				sum.TimeIndex+s.TimeIndex > c.IndexBytes || s.Size > 0 && maxOffset-first.Base > math.MaxInt32 {
 				break
 			}
 			sum.Size += s.Size

@@ -1,7 +1,8 @@
-// Package quota decides how long a client of a broker has to wait: pure, with time as an argument
-// (KIP-13, KIP-124, KIP-219, KIP-599, KIP-612).
+// Package quota computes how long a broker throttles a client (KIP-13, KIP-124, KIP-219, KIP-599, KIP-612).
+// It does no I/O, and takes the time as an argument.
 //
-// Limits is what the cluster's metadata says, immutable. A Meter keeps what clients used of one Kind in the
-// last window and tells the delay when they use too much; Tokens is its sibling for changes of the cluster,
-// which may come in bursts. Both remember a bounded number of clients, and are for one goroutine at a time.
+// Limits is an immutable set of the quotas in the cluster's metadata. A Meter measures the clients' usage of
+// one Kind over a sliding window, and returns the delay for a client that exceeds its limit. TokenBuckets
+// does the same for controller mutations, which may come in bursts. Both track a bounded number of clients,
+// and neither is safe for concurrent use.
 package quota

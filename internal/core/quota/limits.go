@@ -1,6 +1,6 @@
 package quota
 
-// Kind is what a quota is on.
+// Kind is the resource that a quota limits.
 type Kind uint8
 
 // The kinds of quotas.
@@ -10,19 +10,19 @@ const (
 	Request                 // percent of one thread's time
 	Mutation                // partitions created and deleted a second
 	Connections             // connections a second from one address
-	kinds
+	numKinds
 )
 
 // Keys are the configuration keys of the kinds, as clients name them.
-var Keys = [kinds]string{
+var Keys = [numKinds]string{
 	Produce: "producer_byte_rate", Fetch: "consumer_byte_rate", Request: "request_percentage",
 	Mutation: "controller_mutation_rate", Connections: "connection_creation_rate",
 }
 
-// Part is one part of whom a quota is for.
+// Part is one component of the entity that a quota applies to.
 type Part struct {
 	Type string  // user, client-id or ip
-	Name *string // nil: the default entity
+	Name *string // nil for the default entity
 }
 
 // The types of parts.
@@ -32,32 +32,32 @@ const (
 	IP       = "ip"
 )
 
-// Who is one account: whose use is added up. The empty string is "whatever the user" (or client).
+// Account identifies the clients that share one quota. An empty field stands for any user, or any client id.
 type Who struct{ User, Client string }
 
-// entity is a key of a table; a level's default has the name "" and its bit set.
+// entity is the key of a configured quota. A default has an empty name, and defaultUser or defaultClient set.
 type entity struct {
-	user, client       string
-	hasUser, hasClient bool
-	anyUser, anyClient bool
+	user, client               string
+	hasUser, hasClient         bool
+	defaultUser, defaultClient bool
 }
 
-// Limits is a set of quotas. The zero value has none. Not to be changed once in use.
+// Limits is a set of quotas. The zero value has none. It must not be changed once it is in use.
 type Limits struct {
-	table [kinds]map[entity]float64
-	ips   map[string]float64
-	anyIP *float64
+	table     [numKinds]map[entity]float64
+	ips       map[string]float64
+	defaultIP *float64
 }
 
-// Set adds one quota; false: it isn't one (an unknown key or part).
+// Set adds one quota. It reports false if the key or the entity is not valid.
 func (l *Limits) Set(parts []Part, key string, value float64) bool {
-	kind := kinds
+	kind := numKinds
 	for k, name := range Keys {
 		if name == key {
 			kind = Kind(k)
 		}
 	}
-	if kind == kinds || len(parts) == 0 {
+	if kind == numKinds || len(parts) == 0 {
 		return false
 	}
 	if kind == Connections {
@@ -67,12 +67,12 @@ func (l *Limits) Set(parts []Part, key string, value float64) bool {
 	for _, p := range parts {
 		switch p.Type {
 		case User:
-			e.hasUser, e.anyUser = true, p.Name == nil
+			e.hasUser, e.defaultUser = true, p.Name == nil
 			if p.Name != nil {
 				e.user = *p.Name
 			}
 		case ClientID:
-			e.hasClient, e.anyClient = true, p.Name == nil
+			e.hasClient, e.defaultClient = true, p.Name == nil
 			if p.Name != nil {
 				e.client = *p.Name
 			}
@@ -92,7 +92,7 @@ func (l *Limits) setIP(parts []Part, value float64) bool {
 		return false
 	}
 	if parts[0].Name == nil {
-		l.anyIP = &value
+		l.defaultIP = &value
 		return true
 	}
 	if l.ips == nil {
@@ -102,21 +102,22 @@ func (l *Limits) setIP(parts []Part, value float64) bool {
 	return true
 }
 
-// Any tells whether there is a quota of a kind at all.
+// Any reports whether any quota of a kind is set.
 func (l *Limits) Any(kind Kind) bool {
 	if l == nil {
 		return false
 	}
 	if kind == Connections {
-		return l.anyIP != nil || len(l.ips) > 0
+		return l.defaultIP != nil || len(l.ips) > 0
 	}
 	return len(l.table[kind]) > 0
 }
 
-// Find returns the quota that holds for a user and client id, and on whose account their use goes: the first
-// that is set of user with client, user with any client, user, any user with client, any user with any
-// client, any user, client, any client. ok is false when none is set.
-func (l *Limits) Find(kind Kind, user, client string) (limit float64, who Who, ok bool) {
+// Find returns the quota for a user and client id, and the account that their usage is charged to. ok is
+// false if no quota applies. The first of these that is set applies: the user with the client id, the user
+// with the default client id, the user alone; the same three for the default user; the client id alone; the
+// default client id.
+func (l *Limits) Find(kind Kind, user, client string) (limit float64, account Who, ok bool) {
 	if l == nil || len(l.table[kind]) == 0 {
 		return 0, Who{}, false
 	}
@@ -126,13 +127,13 @@ func (l *Limits) Find(kind Kind, user, client string) (limit float64, who Who, o
 		who Who
 	}{
 		{entity{user: user, client: client, hasUser: true, hasClient: true}, both},
-		{entity{user: user, hasUser: true, hasClient: true, anyClient: true}, both},
+		{entity{user: user, hasUser: true, hasClient: true, defaultClient: true}, both},
 		{entity{user: user, hasUser: true}, onlyUser},
-		{entity{client: client, hasUser: true, hasClient: true, anyUser: true}, both},
-		{entity{hasUser: true, hasClient: true, anyUser: true, anyClient: true}, both},
-		{entity{hasUser: true, anyUser: true}, onlyUser},
+		{entity{client: client, hasUser: true, hasClient: true, defaultUser: true}, both},
+		{entity{hasUser: true, hasClient: true, defaultUser: true, defaultClient: true}, both},
+		{entity{hasUser: true, defaultUser: true}, onlyUser},
 		{entity{client: client, hasClient: true}, onlyClient},
-		{entity{hasClient: true, anyClient: true}, onlyClient},
+		{entity{hasClient: true, defaultClient: true}, onlyClient},
 	}
 	for i := range levels {
 		if v, found := l.table[kind][levels[i].e]; found {
@@ -142,7 +143,7 @@ func (l *Limits) Find(kind Kind, user, client string) (limit float64, who Who, o
 	return 0, Who{}, false
 }
 
-// OfIP is the quota on new connections of an address.
+// ConnectionRate returns the limit on new connections a second from an address.
 func (l *Limits) OfIP(ip string) (limit float64, ok bool) {
 	if l == nil {
 		return 0, false
@@ -150,8 +151,8 @@ func (l *Limits) OfIP(ip string) (limit float64, ok bool) {
 	if v, found := l.ips[ip]; found {
 		return v, true
 	}
-	if l.anyIP != nil {
-		return *l.anyIP, true
+	if l.defaultIP != nil {
+		return *l.defaultIP, true
 	}
 	return 0, false
 }

@@ -5,50 +5,51 @@ import (
 	"time"
 )
 
-// Window is how use is measured: Samples of Each, the newest of them running.
+// Window is the period over which usage is measured. It consists of samples, the newest of which is still
+// being filled.
 type Window struct {
 	Samples int           // quota.window.num; at least 2
 	Each    time.Duration // quota.window.size.seconds
-	// Prompt says that use is measured over the time that has passed, one sample at least, as quotas on
-	// replication are: who begins gets no more at once than who has been there for long.
+	// NoInitialBurst measures the rate over the time that has actually passed, at least one sample, as
+	// replication quotas do. A new client then cannot use a whole window's allowance at once.
 	Prompt bool
 }
 
-func (w Window) whole() time.Duration { return time.Duration(w.Samples) * w.Each }
+func (w Window) length() time.Duration { return time.Duration(w.Samples) * w.Each }
 
-// account is what one client used.
-type account struct {
-	start []time.Time // of each sample
-	sum   []float64
-	at    int // the running one
-	last  time.Time
+// usage holds the samples of one Account.
+type usage struct {
+	start   []time.Time // when each sample began
+	sum     []float64
+	current int // the index of the current sample
+	last    time.Time
 }
 
-func newAccount(w Window, now time.Time) *account {
-	a := &account{start: make([]time.Time, w.Samples), sum: make([]float64, w.Samples)}
+func newUsage(w Window, now time.Time) *usage {
+	a := &usage{start: make([]time.Time, w.Samples), sum: make([]float64, w.Samples)}
 	for i := range a.start {
 		a.start[i] = now
 	}
 	return a
 }
 
-// add records use at a time. Samples that are due are begun first.
-func (a *account) add(w Window, now time.Time, n float64) {
-	if now.Sub(a.start[a.at]) >= w.Each {
-		a.at = (a.at + 1) % len(a.sum)
-		a.start[a.at], a.sum[a.at] = now, 0
+// add records usage at a time. It begins a new sample first if the current one is over.
+func (a *usage) add(w Window, now time.Time, n float64) {
+	if now.Sub(a.start[a.current]) >= w.Each {
+		a.current = (a.current + 1) % len(a.sum)
+		a.start[a.current], a.sum[a.current] = now, 0
 	}
-	a.sum[a.at] += n
+	a.sum[a.current] += n
 	if now.After(a.last) {
 		a.last = now
 	}
 }
 
-// rate is the use a second and the time it is measured over.
-func (a *account) rate(w Window, now time.Time) (float64, time.Duration) {
+// rate returns the usage per second, and the period that it is measured over.
+func (a *usage) rate(w Window, now time.Time) (float64, time.Duration) {
 	oldest, total := now, 0.0
 	for i := range a.sum {
-		if now.Sub(a.start[i]) >= w.whole() {
+		if now.Sub(a.start[i]) >= w.length() {
 			a.start[i], a.sum[i] = now, 0
 		}
 		total += a.sum[i]
@@ -56,7 +57,7 @@ func (a *account) rate(w Window, now time.Time) (float64, time.Duration) {
 			oldest = a.start[i]
 		}
 	}
-	// At least all samples but one: who begins gets no less than who has been there for long.
+	// The period counts as at least all samples but one, so a new client gets the same allowance as an old one.
 	elapsed := now.Sub(oldest)
 	if w.Prompt {
 		elapsed = max(elapsed, w.Each)
@@ -68,80 +69,79 @@ func (a *account) rate(w Window, now time.Time) (float64, time.Duration) {
 	return total / elapsed.Seconds(), elapsed
 }
 
-// Meter adds up the use of one Kind. The zero value isn't ready: see NewMeter.
+// Meter measures the usage of one Kind. Use NewMeter to create one.
 type Meter struct {
-	w    Window
-	most time.Duration
-	max  int
+	w           Window
+	maxDelay    time.Duration
+	maxAccounts int
 
-	accounts map[Who]*account
-	sweep    time.Time // when idle accounts were last looked for
+	accounts map[Who]*usage
+	sweptAt  time.Time // when idle accounts were last removed
 }
 
-// NewMeter makes a Meter that remembers at most clients accounts. Delays are at most most; zero: without an
-// end, as quotas on bytes are. Clients that aren't remembered any more because there are too many share one
-// account.
-func NewMeter(w Window, most time.Duration, clients int) *Meter {
+// NewMeter returns a Meter that tracks at most clients accounts. Further clients share one account. maxDelay
+// caps the delays, unless it is zero, as it is for byte rates.
+func NewMeter(w Window, maxDelay time.Duration, clients int) *Meter {
 	w.Samples = max(w.Samples, 2)
 	if w.Each <= 0 {
 		w.Each = time.Second
 	}
-	return &Meter{w: w, most: most, max: max(clients, 1), accounts: map[Who]*account{}}
+	return &Meter{w: w, maxDelay: maxDelay, maxAccounts: max(clients, 1), accounts: map[Who]*usage{}}
 }
 
-// Window is what the meter measures in.
+// Window returns the window that the meter measures over.
 func (m *Meter) Window() Window { return m.w }
 
-// Record adds n to an account and returns how long its client has to wait to come down to limit.
-func (m *Meter) Record(who Who, n, limit float64, now time.Time) time.Duration {
-	a := m.account(who, now)
+// Record adds n to an account, and returns how long its client has to wait for its rate to fall to limit.
+func (m *Meter) Record(account Who, n, limit float64, now time.Time) time.Duration {
+	a := m.usageOf(account, now)
 	a.add(m.w, now, n)
 	rate, over := a.rate(m.w, now)
 	if rate <= limit {
 		return 0
 	}
-	delay := time.Duration(math.MaxInt32) * time.Millisecond // what throttle_time_ms can say
+	delay := time.Duration(math.MaxInt32) * time.Millisecond // the largest throttle_time_ms
 	if ms := math.Round((rate - limit) / limit * float64(over.Milliseconds())); limit > 0 && ms < math.MaxInt32 {
 		delay = time.Duration(ms) * time.Millisecond
 	}
-	if m.most > 0 {
-		delay = min(delay, m.most)
+	if m.maxDelay > 0 {
+		delay = min(delay, m.maxDelay)
 	}
 	return delay
 }
 
-// Take takes n back that Record added: what was measured is not sent after all.
-func (m *Meter) Take(who Who, n float64, now time.Time) {
-	a := m.account(who, now)
+// Unrecord takes back n that Record has added, for bytes that are not sent after all.
+func (m *Meter) Take(account Who, n float64, now time.Time) {
+	a := m.usageOf(account, now)
 	a.add(m.w, now, -n)
 }
 
-// Len is how many accounts are remembered.
+// Len returns the number of tracked accounts.
 func (m *Meter) Len() int {
 	return len(m.accounts)
 }
 
-// account finds or opens an account. One that was idle for a window is as good as none, so it is forgotten
-// when room is needed.
-func (m *Meter) account(who Who, now time.Time) *account {
-	if a := m.accounts[who]; a != nil {
+// usageOf finds or creates the usage of an account. An account that was idle for a whole window equals a new
+// one, so it is removed when room is needed.
+func (m *Meter) usageOf(account Who, now time.Time) *usage {
+	if a := m.accounts[account]; a != nil {
 		return a
 	}
-	if len(m.accounts) >= m.max && now.Sub(m.sweep) >= m.w.Each {
-		m.sweep = now
+	if len(m.accounts) >= m.maxAccounts && now.Sub(m.sweptAt) >= m.w.Each {
+		m.sweptAt = now
 		for k, a := range m.accounts {
-			if now.Sub(a.last) >= m.w.whole() {
+			if now.Sub(a.last) >= m.w.length() {
 				delete(m.accounts, k)
 			}
 		}
 	}
-	if len(m.accounts) >= m.max {
-		who = Who{}
-		if a := m.accounts[who]; a != nil {
+	if len(m.accounts) >= m.maxAccounts {
+		account = Who{}
+		if a := m.accounts[account]; a != nil {
 			return a
 		}
 	}
-	a := newAccount(m.w, now)
-	m.accounts[who] = a
+	a := newUsage(m.w, now)
+	m.accounts[account] = a
 	return a
 }

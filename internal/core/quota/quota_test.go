@@ -13,7 +13,7 @@ import (
 //go:fix inline
 var t0 = time.UnixMilli(1_700_000_000_000)
 
-func TestFindFirstThatIsSet(t *testing.T) {
+func TestFindPrecedence(t *testing.T) {
 	levels := []struct {
 		parts []Part
 		who   Who
@@ -35,23 +35,23 @@ func TestFindFirstThatIsSet(t *testing.T) {
 		if !l.Set(level.parts, "consumer_byte_rate", float64(i+1)) {
 			t.Fatalf("level %d refused", i)
 		}
-		limit, who, ok := l.Find(Fetch, "u", "c")
-		if !ok || limit != float64(i+1) || who != level.who {
-			t.Errorf("level %d: %v %v %v", i, limit, who, ok)
+		limit, account, ok := l.Find(Fetch, "u", "c")
+		if !ok || limit != float64(i+1) || account != level.who {
+			t.Errorf("level %d: %v %v %v", i, limit, account, ok)
 		}
 	}
-	if limit, who, _ := l.Find(Fetch, "u", "other"); limit != 7 || who != (Who{"u", "other"}) {
-		t.Errorf("another client of the user: %v %v", limit, who)
+	if limit, account, _ := l.Find(Fetch, "u", "other"); limit != 7 || account != (Who{"u", "other"}) {
+		t.Errorf("another client of the user: %v %v", limit, account)
 	}
-	if limit, who, _ := l.Find(Fetch, "v", "c"); limit != 5 || who != (Who{"v", "c"}) {
-		t.Errorf("the client with another user: %v %v", limit, who)
+	if limit, account, _ := l.Find(Fetch, "v", "c"); limit != 5 || account != (Who{"v", "c"}) {
+		t.Errorf("the client with another user: %v %v", limit, account)
 	}
 	if _, _, ok := l.Find(Produce, "u", "c"); ok || l.Any(Produce) || !l.Any(Fetch) {
 		t.Error("a quota of another kind")
 	}
 }
 
-func TestSetRefusesWhatIsNoQuota(t *testing.T) {
+func TestSetRefusesInvalidQuotas(t *testing.T) {
 	var l Limits
 	for _, c := range []struct {
 		parts []Part
@@ -77,7 +77,7 @@ func TestSetRefusesWhatIsNoQuota(t *testing.T) {
 	}
 }
 
-// A rate over the limit: the delay brings it down to the limit. 11 samples of 1 s count as at least 10 s.
+// The delay brings the rate down to the limit. 11 samples of 1 s count as at least 10 s.
 func TestRecordDelays(t *testing.T) {
 	m := NewMeter(Window{Samples: 11, Each: time.Second}, 0, 10)
 	if d := m.Record(Who{}, 10_000, 1000, t0); d != 0 {
@@ -112,7 +112,7 @@ func TestRecordBounds(t *testing.T) {
 	}
 }
 
-// Over any long time a client that waits as told gets its limit, and no more.
+// In the long run, a client that observes its delays gets its limit and no more.
 func TestRecordSettlesAtTheLimit(t *testing.T) {
 	r := rand.New(rand.NewPCG(1, 2))
 	m := NewMeter(Window{Samples: 11, Each: time.Second}, 0, 10)
@@ -128,8 +128,8 @@ func TestRecordSettlesAtTheLimit(t *testing.T) {
 	}
 }
 
-// Prompt quotas give no credit for the time before somebody began, or was idle.
-func TestPromptFromTheBeginning(t *testing.T) {
+// With NoInitialBurst, a client gets no credit for the time before it began, or while it was idle.
+func TestNoInitialBurst(t *testing.T) {
 	m := NewMeter(Window{Samples: 11, Each: time.Second, Prompt: true}, 0, 1)
 	for _, begin := range []time.Time{t0, t0.Add(time.Hour)} {
 		sum := 0.0
@@ -165,7 +165,7 @@ func TestAccountsAreBounded(t *testing.T) {
 	}
 }
 
-// An idle account is forgotten only when it is as good as a new one.
+// Only an account that has been idle for a whole window is removed.
 func TestBusyAccountsAreKept(t *testing.T) {
 	m := NewMeter(Window{Samples: 11, Each: time.Second}, 0, 2)
 	m.Record(Who{Client: "busy"}, 1e6, 1000, t0)
@@ -177,7 +177,7 @@ func TestBusyAccountsAreKept(t *testing.T) {
 		t.Errorf("kept: %v", m.accounts)
 	}
 	if d := m.Record(Who{Client: "busy"}, 0, 1000, now); d == 0 {
-		t.Error("the busy one was let off")
+		t.Error("the busy account is no longer throttled")
 	}
 }
 
@@ -203,7 +203,7 @@ func TestTokens(t *testing.T) {
 	}
 }
 
-// The records of the cluster's metadata become limits; what isn't known is passed over.
+// Metadata records become limits, and unknown quotas are ignored.
 func TestLimitsFromRecords(t *testing.T) {
 	entity := func(kind string, name *string) []record.QuotaEntity {
 		return []record.QuotaEntity{{Type: kind, Name: name}}
@@ -214,8 +214,8 @@ func TestLimitsFromRecords(t *testing.T) {
 		{Entity: entity("ip", new("10.0.0.1")), Name: "connection_creation_rate", Value: 5},
 		{Entity: entity("user", nil), Name: "of_the_future", Value: 1},
 	}))
-	if limit, who, ok := l.Find(Produce, "u", "c"); !ok || limit != 7 || who != (Who{User: "u"}) {
-		t.Errorf("%v %v %t", limit, who, ok)
+	if limit, account, ok := l.Find(Produce, "u", "c"); !ok || limit != 7 || account != (Who{User: "u"}) {
+		t.Errorf("%v %v %t", limit, account, ok)
 	}
 	for ip, want := range map[string]float64{"10.0.0.1": 5, "10.0.0.2": 3} {
 		if limit, ok := l.OfIP(ip); !ok || limit != want {

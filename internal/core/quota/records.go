@@ -6,8 +6,8 @@ import (
 	"github.com/kalda/kalda/internal/format/record"
 )
 
-// FromRecords makes Limits of the quotas in the cluster's metadata; nil when there are none. Those that
-// aren't known here are passed over.
+// FromRecords returns the Limits for the quota records of the cluster's metadata, or nil if there are none.
+// It ignores unknown quotas.
 func FromRecords(in iter.Seq[*record.ClientQuota]) *Limits {
 	var l *Limits
 	for r := range in {

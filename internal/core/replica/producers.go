@@ -10,30 +10,31 @@ import (
 	"github.com/kalda/kalda/internal/format/kerr"
 )
 
-// window is how many batches of a producer are remembered to recognise a repetition (KIP-98: five in flight
-// at most).
-const window = 5
+// rememberedBatches is how many batches of a producer are remembered to recognise a duplicate. A producer has
+// at most five in flight (KIP-98).
+const rememberedBatches = 5
 
-// noEpoch is the epoch of a producer that hasn't got one yet.
+// noEpoch is the epoch of a producer that does not have one yet.
 const noEpoch int16 = -1
 
-// entry is a batch as far as recognising it again needs. lastSeq may be smaller than first: sequences wrap.
-type entry struct {
+// batchEntry holds what is needed to recognise a duplicate of a batch. Sequences wrap, so lastSeq may be
+// smaller than firstSeq.
+type batchEntry struct {
 	lastSeq    int32
 	delta      int32 // last offset - first offset
 	lastOffset batch.Offset
 	timestamp  int64
 }
 
-func entryOf(v batch.View) entry {
-	return entry{
+func newBatchEntry(v batch.View) batchEntry {
+	return batchEntry{
 		lastSeq: addSequence(v.BaseSequence(), v.LastOffsetDelta()), delta: v.LastOffsetDelta(),
 		lastOffset: v.LastOffset(), timestamp: v.MaxTimestamp(),
 	}
 }
 
-func (e *entry) firstSeq() int32          { return backSequence(e.lastSeq, e.delta) }
-func (e *entry) baseOffset() batch.Offset { return e.lastOffset - batch.Offset(e.delta) }
+func (e *batchEntry) firstSeq() int32          { return subtractSequence(e.lastSeq, e.delta) }
+func (e *batchEntry) baseOffset() batch.Offset { return e.lastOffset - batch.Offset(e.delta) }
 
 type producer struct {
 	id               int64
@@ -44,19 +45,19 @@ type producer struct {
 	lastMarker       batch.Offset // -1 if none was appended since the state was loaded from a snapshot
 	n                int8         // batches remembered
 	fromSnapshot     bool         // earlier batches may be in the log; see Restore
-	batches          [window]entry
-	older, newer     *producer // by last append, for the bound
+	batches          [rememberedBatches]batchEntry
+	older, newer     *producer // the list of producers, ordered by their last append
 }
 
-func (p *producer) last() *entry {
+func (p *producer) last() *batchEntry {
 	if p.n == 0 {
 		return nil
 	}
 	return &p.batches[p.n-1]
 }
 
-func (p *producer) remember(e entry) {
-	if p.n == window {
+func (p *producer) remember(e batchEntry) {
+	if p.n == rememberedBatches {
 		copy(p.batches[:], p.batches[1:])
 		p.n--
 	}
@@ -64,7 +65,7 @@ func (p *producer) remember(e entry) {
 	p.n++
 }
 
-// txn is a transaction that isn't stable yet: open, or ended by a marker that isn't replicated yet.
+// txn is a transaction that is not stable yet: it is open, or its marker is not replicated yet.
 type txn struct {
 	id          int64
 	first, last batch.Offset // last is the marker's offset, -1 while open
@@ -79,7 +80,7 @@ type Aborted struct {
 
 // Producers is the producer state of one partition (KIP-98).
 type Producers struct {
-	max      int // producers kept, 0: no bound
+	max      int // the limit on the number of producers, or 0 for none
 	byID     map[int64]*producer
 	oldest   *producer
 	newest   *producer
@@ -105,13 +106,13 @@ func (p *Producers) Knows(id int64) bool { return p.byID[id] != nil }
 // Verdict is what Check decides about a batch.
 type Verdict struct {
 	Code      kerr.Code
-	Duplicate bool         // it is in the log already: Base and Timestamp tell where
+	Duplicate bool         // the batch is already in the log, at Base and with Timestamp
 	Base      batch.Offset // of the batch when it was first appended
 	Timestamp int64
 }
 
-// Check decides whether a client's batch may be appended now (in Apache's order of checks). g is what Verify
-// gave for it. It changes nothing.
+// Check decides whether a client's batch may be appended now, with the checks in Apache Kafka's order. g is
+// the guard that Verify returned for it. Check changes nothing.
 func (p *Producers) Check(v batch.View, g Guard) Verdict {
 	id := v.ProducerID()
 	if id < 0 {
@@ -119,7 +120,7 @@ func (p *Producers) Check(v batch.View, g Guard) Verdict {
 	}
 	known := p.byID[id]
 	if known != nil {
-		if e := known.find(v); e != nil {
+		if e := known.findDuplicate(v); e != nil {
 			return Verdict{Duplicate: true, Base: e.baseOffset(), Timestamp: e.timestamp}
 		}
 		if v.ProducerEpoch() < known.epoch { // Clients recover from this, unlike from INVALID_TXN_STATE.
@@ -130,12 +131,12 @@ func (p *Producers) Check(v batch.View, g Guard) Verdict {
 		return Verdict{Code: p.refuseGuard(g)}
 	}
 	if v.Transactional() && known == nil && p.overtakes(v) {
-		return Verdict{Code: kerr.OutOfOrderSequenceNumber} // one before it was refused, and will come again
+		return Verdict{Code: kerr.OutOfOrderSequenceNumber} // An earlier batch was refused, and will be retried.
 	}
-	return Verdict{Code: known.check(v)}
+	return Verdict{Code: known.checkSequence(v)}
 }
 
-// CheckOwn is Check for a batch that a coordinator of this node made: it has no sequences, and comes once.
+// CheckOwn is Check for a batch from a coordinator of this node, which has no sequences and is never retried.
 func (p *Producers) CheckOwn(v batch.View, g Guard) kerr.Code {
 	known := p.byID[v.ProducerID()]
 	switch {
@@ -149,8 +150,8 @@ func (p *Producers) CheckOwn(v batch.View, g Guard) kerr.Code {
 	return kerr.None
 }
 
-// find is the remembered batch with v's epoch and sequences.
-func (p *producer) find(v batch.View) *entry {
+// findDuplicate returns the remembered batch with v's epoch and sequences, or nil.
+func (p *producer) findDuplicate(v batch.View) *batchEntry {
 	if p.epoch != v.ProducerEpoch() {
 		return nil
 	}
@@ -164,9 +165,9 @@ func (p *producer) find(v batch.View) *entry {
 	return nil
 }
 
-func (p *producer) check(v batch.View) kerr.Code {
+func (p *producer) checkSequence(v batch.View) kerr.Code {
 	if p == nil {
-		return kerr.None // what was known may have expired: any first sequence will do (KIP-360)
+		return kerr.None // Its state may have expired, so any first sequence is accepted (KIP-360).
 	}
 	epoch := v.ProducerEpoch()
 	switch {
@@ -183,7 +184,7 @@ func (p *producer) check(v batch.View) kerr.Code {
 	return kerr.None
 }
 
-// inTxn says whether the producer has an open transaction in an epoch.
+// inTxn reports whether the producer has an open transaction in an epoch.
 func (p *producer) inTxn(epoch int16) bool { return p != nil && p.txnFirst >= 0 && p.epoch == epoch }
 
 func (p *producer) nextSequence() int32 {
@@ -193,8 +194,9 @@ func (p *producer) nextSequence() int32 {
 	return 0
 }
 
-// Append takes a batch that was appended, stamped with its offset: a client's, a marker, or one replayed from
-// the log. It returns the aborted transaction that a marker ended, nil for none.
+// Append updates the state for a batch that was appended and has its offset: a client's batch, a marker, or
+// one that is replayed from the log. If it is an abort marker, Append returns the transaction that it ended,
+// and otherwise nil.
 func (p *Producers) Append(v batch.View) *Aborted {
 	id := v.ProducerID()
 	if id < 0 {
@@ -203,16 +205,16 @@ func (p *Producers) Append(v batch.View) *Aborted {
 	known := p.touch(id)
 	known.timestamp = v.MaxTimestamp()
 	if v.Control() {
-		return p.end(known, v)
+		return p.applyMarker(known, v)
 	}
 	if epoch := v.ProducerEpoch(); epoch != known.epoch {
 		known.epoch, known.n = epoch, 0
 	}
-	known.remember(entryOf(v))
+	known.remember(newBatchEntry(v))
 	p.dropGuard(v)
 	if v.Transactional() && known.txnFirst < 0 {
 		known.txnFirst = v.BaseOffset()
-		p.open = insert(p.open, txn{id: id, first: known.txnFirst, last: -1})
+		p.open = insertTxn(p.open, txn{id: id, first: known.txnFirst, last: -1})
 	}
 	return nil
 }
@@ -232,7 +234,7 @@ func Marker(v batch.View) (commit bool, coordinatorEpoch int32, ok bool) {
 	return kind == 1, int32(binary.BigEndian.Uint32(rec.Value[2:])), kind <= 1
 }
 
-func (p *Producers) end(known *producer, v batch.View) *Aborted {
+func (p *Producers) applyMarker(known *producer, v batch.View) *Aborted {
 	commit, coordinatorEpoch, ok := Marker(v)
 	if !ok {
 		return nil
@@ -247,9 +249,9 @@ func (p *Producers) end(known *producer, v batch.View) *Aborted {
 		return nil
 	}
 	known.txnFirst = -1
-	p.open = remove(p.open, txn{id: known.id, first: first})
+	p.open = removeTxn(p.open, txn{id: known.id, first: first})
 	marker := v.BaseOffset()
-	p.unstable = insert(p.unstable, txn{id: known.id, first: first, last: marker})
+	p.unstable = insertTxn(p.unstable, txn{id: known.id, first: first, last: marker})
 	if commit {
 		return nil
 	}
@@ -264,13 +266,13 @@ func byFirstOffset(a, b txn) int {
 	return cmp.Or(cmp.Compare(a.first, b.first), cmp.Compare(a.id, b.id))
 }
 
-func insert(list []txn, t txn) []txn {
+func insertTxn(list []txn, t txn) []txn {
 	i, _ := slices.BinarySearchFunc(list, t, byFirstOffset)
 	return slices.Insert(list, i, t)
 }
 
-// remove takes t out of a sorted list. The oldest transaction usually ends first, which copies nothing.
-func remove(list []txn, t txn) []txn {
+// removeTxn takes t out of a sorted list. The oldest transaction usually ends first, which copies nothing.
+func removeTxn(list []txn, t txn) []txn {
 	switch i, found := slices.BinarySearchFunc(list, t, byFirstOffset); {
 	case !found:
 		return list
@@ -331,11 +333,12 @@ func (p *Producers) OpenTransactions() map[int64]batch.Offset {
 // ForgetTransaction closes a producer's open transaction, of which the log has no batch left.
 func (p *Producers) ForgetTransaction(id int64) {
 	q := p.byID[id]
-	p.open = remove(p.open, txn{id: id, first: q.txnFirst})
+	p.open = removeTxn(p.open, txn{id: id, first: q.txnFirst})
 	q.txnFirst = -1
 }
 
-// Truncate forgets everything, for a log that was cut: its owner loads a snapshot and replays.
+// Truncate clears the state after the log was truncated. The caller then loads a snapshot and replays the
+// log.
 func (p *Producers) Truncate() {
 	*p = Producers{max: p.max}
 }
@@ -366,7 +369,8 @@ func (p *Producers) touch(id int64) *producer {
 	return known
 }
 
-// makeRoom keeps the bound by forgetting who appended longest ago; those in a transaction stay.
+// makeRoom evicts the producer that has been idle longest if the limit is reached. It skips those with an
+// open transaction.
 func (p *Producers) makeRoom() {
 	if p.max <= 0 || len(p.byID) < p.max {
 		return
@@ -406,8 +410,8 @@ func addSequence(seq, n int32) int32 {
 	return seq + n
 }
 
-// backSequence is addSequence's inverse.
-func backSequence(seq, n int32) int32 {
+// subtractSequence is addSequence's inverse.
+func subtractSequence(seq, n int32) int32 {
 	if seq < n {
 		return math.MaxInt32 - (n - seq) + 1
 	}

@@ -8,8 +8,8 @@ import (
 	"github.com/kalda/kalda/internal/format/kerr"
 )
 
-// made is a batch of n records of producer id at an offset.
-func made(
+// producerBatch returns a batch of n records of producer id at an offset.
+func producerBatch(
 	t *testing.T, id int64, epoch int16, seq int32, n int, at batch.Offset, opts ...func(*batch.Meta),
 ) batch.View {
 	t.Helper()
@@ -43,8 +43,8 @@ const (
 
 func TestProducers_CheckFollowsSequences(t *testing.T) {
 	p := NewProducers(0)
-	p.Append(made(t, 9, 0, 0, 10, 0))
-	p.Append(made(t, 9, 0, 10, 1, 10))
+	p.Append(producerBatch(t, 9, 0, 0, 10, 0))
+	p.Append(producerBatch(t, 9, 0, 10, 1, 10))
 	for _, c := range []struct {
 		name  string
 		epoch int16
@@ -59,14 +59,14 @@ func TestProducers_CheckFollowsSequences(t *testing.T) {
 		{"a newer epoch from zero", 1, 0, 1, kerr.None},
 		{"a newer epoch not from zero", 1, 11, 1, kerr.OutOfOrderSequenceNumber},
 	} {
-		if got := p.Check(made(t, 9, c.epoch, c.seq, c.n, 0), 0); got.Code != c.want || got.Duplicate {
+		if got := p.Check(producerBatch(t, 9, c.epoch, c.seq, c.n, 0), 0); got.Code != c.want || got.Duplicate {
 			t.Errorf("%s: %+v, want %v", c.name, got, c.want)
 		}
 	}
-	if got := p.Check(made(t, 10, 3, 77, 1, 0), 0); got.Code != kerr.None {
+	if got := p.Check(producerBatch(t, 10, 3, 77, 1, 0), 0); got.Code != kerr.None {
 		t.Errorf("an unknown producer may start anywhere: %v", got.Code)
 	}
-	if got := p.Check(made(t, -1, -1, -1, 1, 0), 0); got.Code != kerr.None || got.Duplicate {
+	if got := p.Check(producerBatch(t, -1, -1, -1, 1, 0), 0); got.Code != kerr.None || got.Duplicate {
 		t.Errorf("a batch without producer: %+v", got)
 	}
 }
@@ -74,10 +74,10 @@ func TestProducers_CheckFollowsSequences(t *testing.T) {
 func TestProducers_RecognisesTheLastFiveBatches(t *testing.T) {
 	p := NewProducers(0)
 	for i := range int32(7) {
-		p.Append(made(t, 4, 2, 2*i, 2, batch.Offset(100+2*i)))
+		p.Append(producerBatch(t, 4, 2, 2*i, 2, batch.Offset(100+2*i)))
 	}
 	for i := range int32(7) {
-		got := p.Check(made(t, 4, 2, 2*i, 2, 0), 0)
+		got := p.Check(producerBatch(t, 4, 2, 2*i, 2, 0), 0)
 		if i < 2 {
 			if got.Duplicate || got.Code != kerr.OutOfOrderSequenceNumber {
 				t.Errorf("batch %d has left the window: %+v", i, got)
@@ -92,28 +92,28 @@ func TestProducers_RecognisesTheLastFiveBatches(t *testing.T) {
 
 func TestProducers_SequencesWrap(t *testing.T) {
 	p := NewProducers(0)
-	p.Append(made(t, 4, 0, math.MaxInt32-1, 4, 0)) // ends at 1
-	if got := p.Check(made(t, 4, 0, 2, 1, 0), 0); got.Code != kerr.None {
+	p.Append(producerBatch(t, 4, 0, math.MaxInt32-1, 4, 0)) // ends at 1
+	if got := p.Check(producerBatch(t, 4, 0, 2, 1, 0), 0); got.Code != kerr.None {
 		t.Errorf("after the wrap: %v", got.Code)
 	}
-	if got := p.Check(made(t, 4, 0, math.MaxInt32-1, 4, 0), 0); !got.Duplicate || got.Base != 0 {
+	if got := p.Check(producerBatch(t, 4, 0, math.MaxInt32-1, 4, 0), 0); !got.Duplicate || got.Base != 0 {
 		t.Errorf("the batch that wraps, again: %+v", got)
 	}
 }
 
 func TestProducers_SnapshotKeepsTheLastBatch(t *testing.T) {
 	p := NewProducers(0)
-	p.Append(made(t, 4, 2, 0, 5, 0))
-	p.Append(made(t, 4, 2, 5, 5, 5))
-	p.Append(made(t, 6, 0, 0, 1, 10, inTxn))
+	p.Append(producerBatch(t, 4, 2, 0, 5, 0))
+	p.Append(producerBatch(t, 4, 2, 5, 5, 5))
+	p.Append(producerBatch(t, 6, 0, 0, 1, 10, inTxn))
 	q := NewProducers(0)
 	if err := q.Load(p.Snapshot()); err != nil {
 		t.Fatal(err)
 	}
-	if got := q.Check(made(t, 4, 2, 5, 5, 0), 0); !got.Duplicate || got.Base != 5 {
+	if got := q.Check(producerBatch(t, 4, 2, 5, 5, 0), 0); !got.Duplicate || got.Base != 5 {
 		t.Errorf("the last batch: %+v", got)
 	}
-	if got := q.Check(made(t, 4, 2, 0, 5, 0), 0); got.Code != kerr.OutOfOrderSequenceNumber {
+	if got := q.Check(producerBatch(t, 4, 2, 0, 5, 0), 0); got.Code != kerr.OutOfOrderSequenceNumber {
 		t.Errorf("the one before: %+v", got)
 	}
 	if got := q.LastStable(11, 0); got != 10 {
@@ -126,9 +126,9 @@ func TestProducers_SnapshotKeepsTheLastBatch(t *testing.T) {
 
 func TestProducers_LastStableWaitsForTheMarker(t *testing.T) {
 	p := NewProducers(0)
-	p.Append(made(t, 1, 0, 0, 10, 0, inTxn))
-	p.Append(made(t, 2, 0, 0, 10, 10, inTxn))
-	if a := p.Append(made(t, 1, 0, abort, 1, 20, marker)); a == nil || *a != (Aborted{1, 0, 20, 10}) {
+	p.Append(producerBatch(t, 1, 0, 0, 10, 0, inTxn))
+	p.Append(producerBatch(t, 2, 0, 0, 10, 10, inTxn))
+	if a := p.Append(producerBatch(t, 1, 0, abort, 1, 20, marker)); a == nil || *a != (Aborted{1, 0, 20, 10}) {
 		t.Errorf("aborted: %+v", a)
 	}
 	if got := p.LastStable(20, 0); got != 0 {
@@ -137,22 +137,22 @@ func TestProducers_LastStableWaitsForTheMarker(t *testing.T) {
 	if got := p.LastStable(21, 0); got != 10 {
 		t.Errorf("marker replicated: %d, want 10", got)
 	}
-	if a := p.Append(made(t, 2, 0, commit, 1, 21, marker)); a != nil {
+	if a := p.Append(producerBatch(t, 2, 0, commit, 1, 21, marker)); a != nil {
 		t.Errorf("a commit is no abort: %+v", a)
 	}
 	if got := p.LastStable(22, 0); got != 22 {
 		t.Errorf("nothing open: %d, want 22", got)
 	}
-	if got := p.Check(made(t, 1, 0, 10, 1, 0, inTxn), 0); got.Code != kerr.InvalidTxnState {
+	if got := p.Check(producerBatch(t, 1, 0, 10, 1, 0, inTxn), 0); got.Code != kerr.InvalidTxnState {
 		t.Errorf("a transactional batch out of the blue: %v", got.Code)
 	}
 }
 
 func TestProducers_BoundForgetsTheLongestIdle(t *testing.T) {
 	p := NewProducers(2)
-	p.Append(made(t, 1, 0, 0, 1, 0, inTxn))
-	p.Append(made(t, 2, 0, 0, 1, 1))
-	p.Append(made(t, 3, 0, 0, 1, 2))
+	p.Append(producerBatch(t, 1, 0, 0, 1, 0, inTxn))
+	p.Append(producerBatch(t, 2, 0, 0, 1, 1))
+	p.Append(producerBatch(t, 3, 0, 0, 1, 2))
 	if p.Len() != 2 || p.byID[1] == nil || p.byID[3] == nil {
 		t.Errorf("kept %v, want 1 (in a transaction) and 3", p.byID)
 	}
@@ -164,7 +164,7 @@ func TestProducers_BoundForgetsTheLongestIdle(t *testing.T) {
 
 func TestProducers_CheckAndAppendAllocateNothing(t *testing.T) {
 	p := NewProducers(0)
-	v := made(t, 1, 0, 0, 1, 0)
+	v := producerBatch(t, 1, 0, 0, 1, 0)
 	p.Append(v)
 	if n := testing.AllocsPerRun(100, func() { p.Check(v, 0); p.Append(v) }); n != 0 {
 		t.Errorf("%v allocations", n)

@@ -29,7 +29,7 @@ type PartKey struct {
 // Part is one partition that a session fetches.
 type Part struct {
 	PartKey
-	Name         string // of the topic, filled in by whoever resolves ID; empty while unknown
+	Name         string // the topic's name, which the caller resolves from ID; empty while unknown
 	FetchOffset  batch.Offset
 	LogStart     batch.Offset // the follower's, -1 for consumers
 	MaxBytes     int32
@@ -44,8 +44,8 @@ type Part struct {
 	prev, next   *Part
 }
 
-// Session is what one client fetches, in the order of its turns. The zero value is an empty one without a
-// cache.
+// Session holds the partitions that one client fetches, in the order in which they are read. The zero value
+// is an empty session that is not in a cache.
 type Session struct {
 	// Attachment is for the owner of the cache.
 	Attachment any
@@ -61,19 +61,19 @@ type Session struct {
 	first, last *Part
 }
 
-// ID is the session's id, 0 without a cache.
+// ID returns the session's id, or 0 if it is not in a cache.
 func (s *Session) ID() int32 { return s.id }
 
 // Len is the number of partitions.
 func (s *Session) Len() int { return len(s.parts) }
 
-// First is the partition whose turn is next.
+// First returns the partition that is read first.
 func (s *Session) First() *Part { return s.first }
 
 // Next is the partition after p.
 func (p *Part) Next() *Part { return p.next }
 
-// Put adds a partition or changes what is asked of it; a new one goes to the end.
+// Put adds a partition at the end, or updates the fetch parameters of one that is in the session.
 func (s *Session) Put(p Part) {
 	if old := s.parts[p.PartKey]; old != nil {
 		if s.privileged && old.LeaderEpoch != p.LeaderEpoch {
@@ -88,13 +88,13 @@ func (s *Session) Put(p Part) {
 		s.parts = make(map[PartKey]*Part)
 	}
 	n := &p
-	n.Topic = strings.Clone(p.Topic) // the caller's may lie in a request that is soon gone
+	n.Topic = strings.Clone(p.Topic) // The caller's string may alias a request buffer that is reused.
 	n.highWater, n.sentLogStart = -1, -1
 	s.parts[n.PartKey] = n
 	s.link(n)
 }
 
-// Forget takes a partition out.
+// Forget removes a partition from the session.
 func (s *Session) Forget(k PartKey) {
 	if p := s.parts[k]; p != nil {
 		s.Resume(p)
@@ -122,33 +122,34 @@ func (s *Session) Resume(p *Part) bool {
 // IdleRounds is the number of consecutive responses that did not hold the partition.
 func (p *Part) IdleRounds() int32 { return p.idleRounds }
 
-// LastTold returns the offsets of the last response that held the partition, or -1.
+// LastSent returns the offsets of the last response that held the partition, or -1.
 func (p *Part) LastTold() (highWatermark, logStart batch.Offset) { return p.highWater, p.sentLogStart }
 
-// Answer is what a read of a partition gave.
+// Answer is the result of reading a partition.
 type Answer struct {
 	HighWatermark, LogStart batch.Offset
 	Data, Failed            bool
-	Always                  bool // a preferred replica, or a log start that the follower lacks, is to be told
+	Always                  bool // a preferred replica, or a log start that the follower lacks, must be sent
 }
 
-// Tell says whether an incremental response holds the partition, and remembers what it then tells. One that
-// returned data goes to the end of the queue, so that each gets its turn: who walks the parts takes Next
-// before Tell, and stops after Len parts.
+// RecordAnswer reports whether an incremental response must hold the partition, and remembers the offsets
+// that it then sends. A partition that returned data moves to the end of the list, so that each gets its
+// turn. A caller that walks the list must therefore call Next before RecordAnswer, and stop after Len
+// partitions.
 func (s *Session) Tell(p *Part, a Answer) bool {
-	tell := a.Data || a.Failed || a.Always || a.HighWatermark != p.highWater || a.LogStart != p.sentLogStart
+	include := a.Data || a.Failed || a.Always || a.HighWatermark != p.highWater || a.LogStart != p.sentLogStart
 	p.highWater, p.sentLogStart = a.HighWatermark, a.LogStart
-	if p.idleRounds++; tell {
+	if p.idleRounds++; include {
 		p.idleRounds = 0
 	}
 	if a.Failed {
-		p.highWater = -1 // so that the next answer is told whatever it is
+		p.highWater = -1 // This forces the next answer to be sent.
 	}
 	if a.Data && p.next != nil {
 		s.unlink(p)
 		s.link(p)
 	}
-	return tell
+	return include
 }
 
 func (s *Session) link(p *Part) {
@@ -202,11 +203,11 @@ func (c *Sessions) Partitions() int {
 	return n
 }
 
-// Evictions counts the sessions that made room for others.
+// Evictions returns the number of sessions that were evicted to make room for others.
 func (c *Sessions) Evictions() int64 { return c.evictions }
 
-// Begin finds the session of an incremental request and takes it until End. The errors are those of the whole
-// response.
+// Begin finds the session of an incremental request and marks it busy until End. An error code applies to the
+// whole response.
 func (c *Sessions) Begin(now time.Time, id, epoch int32, byID bool) (*Session, kerr.Code) {
 	s := c.byID[id]
 	switch {
@@ -222,10 +223,11 @@ func (c *Sessions) Begin(now time.Time, id, epoch int32, byID bool) (*Session, k
 	return s, kerr.None
 }
 
-// Hold takes a session that was just created until End.
+// Hold marks a session that was just created as busy until End.
 func (c *Sessions) Hold(s *Session) { s.busy = true }
 
-// End gives a session back. An empty one is closed, and the response says that there is none any more.
+// End releases a busy session. It closes an empty one, and the response must then report that there is no
+// session.
 func (c *Sessions) End(s *Session) {
 	s.busy = false
 	if len(s.parts) == 0 {
@@ -236,8 +238,8 @@ func (c *Sessions) End(s *Session) {
 // Close forgets a session; an unknown one is no error.
 func (c *Sessions) Close(id int32) { delete(c.byID, id) }
 
-// Create puts a session that a full request filled into the cache. False: the cache is full of ones that may
-// not go.
+// Create adds the session of a full request to the cache. It reports false if the session is empty, or if the
+// cache is full and no session may be evicted.
 func (c *Sessions) Create(now time.Time, s *Session, byID, privileged bool) bool {
 	if len(s.parts) == 0 || c.slots <= 0 {
 		return false
@@ -252,8 +254,8 @@ func (c *Sessions) Create(now time.Time, s *Session, byID, privileged bool) bool
 	return true
 }
 
-// evict makes room: the longest idle session, else the smallest one that has existed long enough and is worth
-// less.
+// evict removes the longest idle session, if it has been idle for idleLimit. Otherwise it removes the one
+// with the lowest priority among those older than idleLimit, if that is below the new session's.
 func (c *Sessions) evict(now time.Time, s *Session, privileged bool) bool {
 	var idle, small *Session
 	for _, o := range c.byID {
@@ -261,7 +263,7 @@ func (c *Sessions) evict(now time.Time, s *Session, privileged bool) bool {
 			idle = o
 		}
 		if privileged || !o.privileged {
-			if now.Sub(o.created) > idleLimit && (small == nil || o.worthLess(small)) {
+			if now.Sub(o.created) > idleLimit && (small == nil || o.hasLowerPriority(small)) {
 				small = o
 			}
 		}
@@ -279,7 +281,7 @@ func (c *Sessions) evict(now time.Time, s *Session, privileged bool) bool {
 	return true
 }
 
-func (s *Session) worthLess(o *Session) bool {
+func (s *Session) hasLowerPriority(o *Session) bool {
 	if s.privileged != o.privileged {
 		return !s.privileged
 	}

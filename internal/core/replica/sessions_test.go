@@ -62,7 +62,7 @@ func TestSessions_EpochsAndErrors(t *testing.T) {
 	}
 }
 
-func TestSession_TellsWhatChanged(t *testing.T) {
+func TestSession_SendsOnlyChanges(t *testing.T) {
 	s := filled(3)
 	first := s.First()
 	for i, step := range []struct {

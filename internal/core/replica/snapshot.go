@@ -9,7 +9,7 @@ func (p *Producers) Snapshot() []byte {
 }
 
 func (p *producer) entry() batch.ProducerEntry {
-	e := entry{lastSeq: -1, lastOffset: -1}
+	e := batchEntry{lastSeq: -1, lastOffset: -1}
 	if last := p.last(); last != nil {
 		e = *last
 	}
@@ -37,13 +37,13 @@ func (p *Producers) loadProducer(s *batch.ProducerEntry) {
 	q.epoch, q.timestamp, q.coordinatorEpoch = s.Epoch, s.Timestamp, s.CoordinatorEpoch
 	q.n, q.fromSnapshot = 0, true
 	if s.LastOffset >= 0 && s.LastSequence >= 0 {
-		q.remember(entry{
+		q.remember(batchEntry{
 			lastSeq: s.LastSequence, lastOffset: s.LastOffset, delta: s.OffsetDelta, timestamp: s.Timestamp,
 		})
 	}
 	q.txnFirst = s.TxnFirstOffset
 	if q.txnFirst >= 0 {
-		p.open = insert(p.open, txn{id: q.id, first: q.txnFirst, last: -1})
+		p.open = insertTxn(p.open, txn{id: q.id, first: q.txnFirst, last: -1})
 	}
 }
 
@@ -57,7 +57,7 @@ type Restore struct {
 // BeginRestore returns nil if nothing can be missing.
 func (p *Producers) BeginRestore(id int64) *Restore {
 	known := p.byID[id]
-	if known == nil || !known.fromSnapshot || known.n == 0 || known.n == window {
+	if known == nil || !known.fromSnapshot || known.n == 0 || known.n == rememberedBatches {
 		return nil
 	}
 	return &Restore{Before: known.batches[0].baseOffset(), known: known}
@@ -69,7 +69,7 @@ func (r *Restore) Add(v batch.View) bool {
 		return false
 	}
 	if v.ProducerID() == r.known.id && v.ProducerEpoch() == r.known.epoch && !v.Control() {
-		r.earlier.remember(entryOf(v))
+		r.earlier.remember(newBatchEntry(v))
 	}
 	return true
 }

@@ -7,54 +7,54 @@ import (
 	"github.com/kalda/kalda/internal/format/kerr"
 )
 
-// Guard stands for one verification of a producer's transaction with its coordinator (KIP-890). It closes a
-// hole: a batch that is late, and arrives after the marker that ended its transaction, would open one that
-// nobody ever ends. A batch that opens a transaction needs the guard of a verification that no marker has
-// crossed.
+// Guard identifies one verification of a producer's transaction with its coordinator (KIP-890). Without it, a
+// late batch that arrives after its transaction's marker would open a transaction that never ends. So a batch
+// that opens a transaction needs the guard of a verification since which no marker has been appended.
 type Guard uint64
 
-// Trusted is the guard of batches that need none: verification is off.
+// Trusted is the guard for batches that need none, because verification is off.
 const Trusted Guard = 1<<64 - 1
 
 // maxFailedGuards bounds the entries that are kept after a failed verification.
 const maxFailedGuards = 1000
 
 type guard struct {
-	id     Guard // 0 once every verification that used it has failed
-	users  int   // those verifications
-	since  int64 // ms
-	epoch  int16 // the highest that was verified
-	fresh  bool  // the producer has a new epoch for each transaction: its first sequence is 0
-	lowest int32 // of the sequences seen in epoch
+	id          Guard // 0 once every verification that used it has failed
+	users       int   // the number of verifications that use id
+	since       int64 // ms
+	epoch       int16 // the highest that was verified
+	epochPerTxn bool  // the producer has a new epoch for each transaction: its first sequence is 0
+	lowestSeq   int32 // the lowest sequence seen in epoch
 }
 
 // outlives reports whether a batch or marker of an epoch belongs to an earlier transaction than the guard.
 // Under transaction.version 2 a marker carries the next transaction's epoch, and may arrive after that
 // transaction's first batch.
 func (g guard) outlives(epoch int16, marker bool) bool {
-	return g.epoch > epoch || marker && g.fresh && g.epoch == epoch
+	return g.epoch > epoch || marker && g.epochPerTxn && g.epoch == epoch
 }
 
-// Verify says whether the producer's transaction must be verified before its next batch is appended, and the
-// guard to append it with. fresh: by a client with a new epoch for each transaction (transaction.version 2).
-func (p *Producers) Verify(id int64, epoch int16, fresh bool, now int64) (g Guard, needed bool) {
+// Verify reports whether the producer's transaction must be verified before its next batch is appended, and
+// returns the guard to append it with. epochPerTxn is set for a client that has a new epoch for each
+// transaction (transaction.version 2).
+func (p *Producers) Verify(id int64, epoch int16, epochPerTxn bool, now int64) (g Guard, needed bool) {
 	if p.byID[id].inTxn(epoch) {
 		return 0, false
 	}
-	return p.NewGuard(id, epoch, fresh, now), true
+	return p.NewGuard(id, epoch, epochPerTxn, now), true
 }
 
 // NewGuard begins a verification, whether or not the transaction is open.
-func (p *Producers) NewGuard(id int64, epoch int16, fresh bool, now int64) Guard {
+func (p *Producers) NewGuard(id int64, epoch int16, epochPerTxn bool, now int64) Guard {
 	if p.guards == nil {
 		p.guards = map[int64]guard{}
 	}
 	entry, found := p.guards[id]
 	if !found || epoch > entry.epoch || entry.id == 0 && epoch != entry.epoch {
-		entry.epoch, entry.lowest = epoch, math.MaxInt32
+		entry.epoch, entry.lowestSeq = epoch, math.MaxInt32
 	}
 	if epoch == entry.epoch {
-		entry.fresh, entry.since = fresh, now
+		entry.epochPerTxn, entry.since = epochPerTxn, now
 	}
 	if entry.id == 0 {
 		p.lastGuard++
@@ -75,7 +75,7 @@ func (p *Producers) IsFenced(id int64, epoch int16) bool {
 // producer sent behind it must not overtake its retry, although the producer is unknown here.
 func (p *Producers) NoteSequence(v batch.View) {
 	if g, found := p.guards[v.ProducerID()]; found && g.epoch == v.ProducerEpoch() {
-		g.lowest = min(g.lowest, v.BaseSequence())
+		g.lowestSeq = min(g.lowestSeq, v.BaseSequence())
 		p.guards[v.ProducerID()] = g
 	}
 }
@@ -83,7 +83,7 @@ func (p *Producers) NoteSequence(v batch.View) {
 // overtakes reports whether an unknown producer has an earlier batch than v outstanding.
 func (p *Producers) overtakes(v batch.View) bool {
 	g, found := p.guards[v.ProducerID()]
-	return found && (g.fresh && v.BaseSequence() != 0 || v.BaseSequence() > g.lowest)
+	return found && (g.epochPerTxn && v.BaseSequence() != 0 || v.BaseSequence() > g.lowestSeq)
 }
 
 // dropGuard ends the verifications of the transaction that an appended batch or marker belongs to.
@@ -103,7 +103,7 @@ func (p *Producers) Unverified(id int64, g Guard) {
 		entry.id = 0
 	}
 	p.guards[id] = entry
-	if entry.id == 0 && (entry.lowest == math.MaxInt32 || len(p.guards) > maxFailedGuards) {
+	if entry.id == 0 && (entry.lowestSeq == math.MaxInt32 || len(p.guards) > maxFailedGuards) {
 		delete(p.guards, id)
 	}
 }
@@ -139,9 +139,10 @@ func (p *Producers) expireGuards(now, retention int64) {
 	}
 }
 
-// CheckMarker decides whether a transaction's marker may be appended: the marker of an older incarnation of
-// the producer, or from an older coordinator, may not. Since transaction.version 2 a marker's
-// epoch is greater than that of the data; an equal one is the same marker again, whose answer got lost.
+// CheckMarker decides whether a transaction's marker may be appended. It refuses a marker with an older
+// producer epoch or coordinator epoch. Since transaction.version 2, a marker's epoch is greater than that of
+// its data, so a marker with the epoch of the open transaction is a retry of the previous transaction's
+// marker.
 func (p *Producers) CheckMarker(id int64, epoch int16, coordinator int32, version int8) kerr.Code {
 	known := p.byID[id]
 	switch {

@@ -11,7 +11,7 @@ import (
 // A guard is good for the first batch of a transaction, and for nothing after a marker.
 func TestProducers_Guards(t *testing.T) {
 	p := NewProducers(0)
-	first := made(t, 1, 0, 0, 1, 0, inTxn)
+	first := producerBatch(t, 1, 0, 0, 1, 0, inTxn)
 	if got := p.Check(first, 0); got.Code != kerr.InvalidTxnState {
 		t.Errorf("unverified: %v", got.Code)
 	}
@@ -26,13 +26,13 @@ func TestProducers_Guards(t *testing.T) {
 	if _, needed := p.Verify(1, 0, false, 0); needed {
 		t.Error("an open transaction is to be verified")
 	}
-	p.Append(made(t, 1, 1, abort, 1, 1, marker))
-	late := made(t, 1, 1, 0, 1, 2, inTxn)
+	p.Append(producerBatch(t, 1, 1, abort, 1, 1, marker))
+	late := producerBatch(t, 1, 1, 0, 1, 2, inTxn)
 	if got := p.Check(late, g); got.Code != kerr.InvalidTxnState {
 		t.Errorf("an old guard: %v", got.Code)
 	}
 	g, _ = p.Verify(1, 1, false, 0)
-	p.Append(made(t, 1, 1, commit, 1, 2, marker))
+	p.Append(producerBatch(t, 1, 1, commit, 1, 2, marker))
 	if got := p.Check(late, g); got.Code != kerr.InvalidTxnState {
 		t.Errorf("a guard that a marker crossed: %v", got.Code)
 	}
@@ -57,7 +57,7 @@ func TestProducers_Guards(t *testing.T) {
 // A repair reloads the producer state between a verification and its append.
 func TestProducers_ReloadMakesAVerifiedBatchRetry(t *testing.T) {
 	before, after := NewProducers(0), NewProducers(0)
-	first, second := made(t, 1, 0, 0, 1, 0, inTxn), made(t, 1, 0, 1, 1, 0, inTxn)
+	first, second := producerBatch(t, 1, 0, 0, 1, 0, inTxn), producerBatch(t, 1, 0, 1, 1, 0, inTxn)
 	old, _ := before.Verify(1, 0, false, 0)
 	before.NoteSequence(first)
 	after.InheritGuards(before)
@@ -76,12 +76,12 @@ func TestProducers_ReloadMakesAVerifiedBatchRetry(t *testing.T) {
 	}
 }
 
-// With a new epoch for each transaction a producer begins at sequence 0: if its first batch was refused, what
-// was on its way behind it must not take its place.
+// With a new epoch for each transaction, a producer begins at sequence 0. If its first batch was refused, the
+// batches in flight behind it must not take its place.
 func TestProducers_FirstBatchRefused(t *testing.T) {
 	for _, fresh := range []bool{true, false} {
 		p := NewProducers(0)
-		first, second := made(t, 1, 0, 0, 1, 0, inTxn), made(t, 1, 0, 1, 1, 0, inTxn)
+		first, second := producerBatch(t, 1, 0, 0, 1, 0, inTxn), producerBatch(t, 1, 0, 1, 1, 0, inTxn)
 		g, _ := p.Verify(1, 0, fresh, 0)
 		p.Unverified(1, g)
 		g, _ = p.Verify(1, 0, fresh, 0)
@@ -99,7 +99,7 @@ func TestProducers_Markers(t *testing.T) {
 	if got := p.CheckMarker(1, 0, 0, 2); got != kerr.None {
 		t.Errorf("of an unknown producer: %v", got)
 	}
-	p.Append(made(t, 1, 4, 0, 1, 0, inTxn))
+	p.Append(producerBatch(t, 1, 4, 0, 1, 0, inTxn))
 	for _, c := range []struct {
 		what    string
 		epoch   int16
@@ -117,7 +117,7 @@ func TestProducers_Markers(t *testing.T) {
 			t.Errorf("%s, transaction.version %d: %v, want %v", c.what, c.version, got, c.want)
 		}
 	}
-	p.Append(made(t, 1, 5, commit, 1, 1, marker))
+	p.Append(producerBatch(t, 1, 5, commit, 1, 1, marker))
 	if got := p.CheckMarker(1, 5, 100, 2); got != kerr.None {
 		t.Errorf("the same again: %v", got)
 	}
@@ -133,13 +133,13 @@ func TestProducers_Markers(t *testing.T) {
 func TestProducers_CheckOwn(t *testing.T) {
 	p := NewProducers(0)
 	g, _ := p.Verify(1, 2, false, 0)
-	v := made(t, 1, 2, 0, 1, 0, inTxn)
+	v := producerBatch(t, 1, 2, 0, 1, 0, inTxn)
 	for what, c := range map[string]struct {
 		v    batch.View
 		g    Guard
 		want kerr.Code
 	}{
-		"plain":      {made(t, -1, -1, 0, 1, 0), 0, kerr.None},
+		"plain":      {producerBatch(t, -1, -1, 0, 1, 0), 0, kerr.None},
 		"verified":   {v, g, kerr.None},
 		"unverified": {v, 0, kerr.InvalidTxnState},
 	} {
@@ -151,21 +151,21 @@ func TestProducers_CheckOwn(t *testing.T) {
 	if got := p.CheckOwn(v, 0); got != kerr.None {
 		t.Errorf("the next of the transaction: %v", got)
 	}
-	if got := p.CheckOwn(made(t, 1, 1, 0, 1, 0, inTxn), Trusted); got != kerr.InvalidProducerEpoch {
+	if got := p.CheckOwn(producerBatch(t, 1, 1, 0, 1, 0, inTxn), Trusted); got != kerr.InvalidProducerEpoch {
 		t.Errorf("of an older epoch: %v", got)
 	}
 }
 
 func TestProducers_GuardOutlivesThePreviousMarker(t *testing.T) {
 	p := NewProducers(0)
-	p.Append(made(t, 1, 0, 0, 1, 0, inTxn))
-	next := made(t, 1, 1, 0, 1, 2, inTxn)
+	p.Append(producerBatch(t, 1, 0, 0, 1, 0, inTxn))
+	next := producerBatch(t, 1, 1, 0, 1, 2, inTxn)
 	g, _ := p.Verify(1, 1, true, 0)
-	p.Append(made(t, 1, 1, commit, 1, 1, marker))
+	p.Append(producerBatch(t, 1, 1, commit, 1, 1, marker))
 	if got := p.Check(next, g); got.Code != kerr.None {
 		t.Errorf("after the previous transaction's marker: %v", got.Code)
 	}
-	p.Append(made(t, 1, 2, abort, 1, 2, marker))
+	p.Append(producerBatch(t, 1, 2, abort, 1, 2, marker))
 	if got := p.Check(next, g); got.Code != kerr.InvalidProducerEpoch || len(p.guards) > 0 {
 		t.Errorf("after its own marker: %v, %d guards", got.Code, len(p.guards))
 	}
@@ -173,7 +173,7 @@ func TestProducers_GuardOutlivesThePreviousMarker(t *testing.T) {
 
 func TestProducers_AnEarlierEpochIsFencedWithoutVerification(t *testing.T) {
 	p := NewProducers(0)
-	p.Append(made(t, 1, 3, 0, 1, 0, inTxn))
+	p.Append(producerBatch(t, 1, 3, 0, 1, 0, inTxn))
 	if earlier, same, unknown := p.IsFenced(1, 2), p.IsFenced(1, 3), p.IsFenced(2, 0); !earlier || same || unknown {
 		t.Errorf("fenced: an earlier epoch %v, the same %v, an unknown producer %v", earlier, same, unknown)
 	}
@@ -186,7 +186,7 @@ func TestProducers_UnreachableCoordinator(t *testing.T) {
 		p.NoteSequence(v)
 		return g
 	}
-	first, second := made(t, 1, 0, 5, 1, 0, inTxn), made(t, 1, 0, 6, 1, 0, inTxn)
+	first, second := producerBatch(t, 1, 0, 5, 1, 0, inTxn), producerBatch(t, 1, 0, 6, 1, 0, inTxn)
 	p.Unverified(1, verify(first))
 	if got := p.Check(second, verify(second)); got.Code != kerr.OutOfOrderSequenceNumber {
 		t.Errorf("the second batch overtook the first: %v", got.Code)
@@ -197,7 +197,7 @@ func TestProducers_UnreachableCoordinator(t *testing.T) {
 		t.Errorf("the retry failed with the attempt before it: %v", got.Code)
 	}
 	for id := range int64(2 * maxFailedGuards) {
-		p.Unverified(id, verify(made(t, id, 0, 0, 1, 0, inTxn)))
+		p.Unverified(id, verify(producerBatch(t, id, 0, 0, 1, 0, inTxn)))
 	}
 	if len(p.guards) > maxFailedGuards {
 		t.Errorf("%d failed verifications are remembered", len(p.guards))

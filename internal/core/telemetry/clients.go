@@ -7,66 +7,67 @@ import (
 	"github.com/kalda/kalda/internal/format/kerr"
 )
 
-// Clients remembers the instances of clients, up to a bound; those that were silent longest are forgotten
-// first, and start over.
+// Clients tracks a bounded number of client instances. At the bound, it evicts the one that has been silent
+// longest, which then starts over as a new instance.
 type Clients struct {
-	max   int
-	byID  map[[16]byte]*list.Element
-	order list.List // of *instance, the newest first
-	gone  func(id [16]byte)
+	max     int
+	byID    map[[16]byte]*list.Element
+	order   list.List // of *instance, the most recently seen first
+	onEvict func(id [16]byte)
 }
 
 type instance struct {
 	client      Client
-	generation  uint64 // of the subscriptions that plan was made of
+	generation  uint64 // the Set.Generation that plan was computed from
 	plan        Plan
 	asked       time.Time // when it last asked for its plan
 	pushed      time.Time
 	seen        time.Time
-	stale       bool // was told to ask again
+	stale       bool // a push was refused with UNKNOWN_SUBSCRIPTION_ID, so it must ask again
 	terminating bool
 }
 
-// NewClients makes a memory of at most most instances, at least one. gone is told who is forgotten.
-func NewClients(most int, gone func(id [16]byte)) *Clients {
-	return &Clients{max: max(most, 1), byID: map[[16]byte]*list.Element{}, gone: gone}
+// NewClients returns Clients that track at most limit instances, but at least one. onEvict, if not nil, is
+// called for each instance that is removed.
+func NewClients(limit int, onEvict func(id [16]byte)) *Clients {
+	return &Clients{max: max(limit, 1), byID: map[[16]byte]*list.Element{}, onEvict: onEvict}
 }
 
-// Knows tells whether an instance is remembered.
+// Knows reports whether an instance is tracked.
 func (c *Clients) Knows(id [16]byte) bool { return c.byID[id] != nil }
 
-// silentFor is how many intervals a client may be silent before it is forgotten.
-const silentFor = 3
+// maxSilentIntervals is how many push intervals a client may be silent before it is removed.
+const maxSilentIntervals = 3
 
-// Expire forgets who has been silent for three intervals.
+// Expire removes the instances that have been silent for maxSilentIntervals.
 func (c *Clients) Expire(now time.Time) {
 	for e := c.order.Back(); e != nil; e = c.order.Back() {
-		if i := e.Value.(*instance); now.Sub(i.seen) < silentFor*max(i.plan.Interval, time.Second) {
+		if i := e.Value.(*instance); now.Sub(i.seen) < maxSilentIntervals*max(i.plan.Interval, time.Second) {
 			return
 		}
-		c.drop(e)
+		c.evict(e)
 	}
 }
 
-func (c *Clients) drop(e *list.Element) {
+func (c *Clients) evict(e *list.Element) {
 	id := e.Value.(*instance).client.Instance
 	c.order.Remove(e)
 	delete(c.byID, id)
-	if c.gone != nil {
-		c.gone(id)
+	if c.onEvict != nil {
+		c.onEvict(id)
 	}
 }
 
-// find returns who has that id, made if need be, with a plan of the subscriptions as they are now.
-func (c *Clients) find(now time.Time, who *Client, set *Set) *instance {
-	e := c.byID[who.Instance]
+// touch finds or creates a client's instance, marks it as seen, and brings its plan up to date with set.
+func (c *Clients) touch(now time.Time, client *Client, set *Set) *instance {
+	e := c.byID[client.Instance]
 	if e == nil {
 		for len(c.byID) >= c.max {
-			c.drop(c.order.Back())
+			c.evict(c.order.Back())
 		}
-		i := &instance{client: *who, generation: set.Generation, plan: set.Plan(who)}
+		i := &instance{client: *client, generation: set.Generation, plan: set.Plan(client)}
 		e = c.order.PushFront(i)
-		c.byID[who.Instance] = e
+		c.byID[client.Instance] = e
 	}
 	i := e.Value.(*instance)
 	if i.generation != set.Generation {
@@ -77,10 +78,10 @@ func (c *Clients) find(now time.Time, who *Client, set *Set) *instance {
 	return i
 }
 
-// Ask is a GetTelemetrySubscriptions: what the client is to push. One that asks again before its interval is
-// over is refused, unless it was told to ask.
-func (c *Clients) Ask(now time.Time, who *Client, set *Set) (Plan, kerr.Code) {
-	i := c.find(now, who, set)
+// Subscribe handles GetTelemetrySubscriptions, and returns what the client should push. A client that asks
+// again within its interval is refused, unless its last push had an outdated subscription id.
+func (c *Clients) Ask(now time.Time, client *Client, set *Set) (Plan, kerr.Code) {
+	i := c.touch(now, client, set)
 	last := i.asked
 	if i.pushed.After(last) {
 		last = i.pushed
@@ -92,12 +93,12 @@ func (c *Clients) Ask(now time.Time, who *Client, set *Set) (Plan, kerr.Code) {
 	return i.plan, kerr.None
 }
 
-// Push is a PushTelemetry, before its bytes are looked at: whether they are to be.
-func (c *Clients) Push(now time.Time, who *Client, set *Set, id int32, terminating bool) kerr.Code {
-	i := c.find(now, who, set)
+// Push decides whether a PushTelemetry request is accepted, before its payload is decoded.
+func (c *Clients) Push(now time.Time, client *Client, set *Set, id int32, terminating bool) kerr.Code {
+	i := c.touch(now, client, set)
 	switch {
 	case i.terminating:
-		return kerr.InvalidRequest // it said that the last push was the last
+		return kerr.InvalidRequest // Its previous push was marked as the last.
 	case id != i.plan.ID:
 		i.stale = true
 		return kerr.UnknownSubscriptionID

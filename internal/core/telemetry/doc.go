@@ -1,6 +1,6 @@
-// Package telemetry decides which of their own metrics clients push to a broker, how often, and whether a
-// push is to be taken (KIP-714): pure, with time as an argument.
+// Package telemetry decides which of their metrics clients push to a broker, how often, and whether a push is
+// accepted (KIP-714). It does no I/O, and takes the time as an argument.
 //
-// A Set is what the cluster's configuration says, immutable. Clients is the memory of who was told
-// what: bounded, for one goroutine at a time.
+// A Set is an immutable list of the configured subscriptions. Clients tracks the plan that each client
+// instance was given. It is bounded, and not safe for concurrent use.
 package telemetry

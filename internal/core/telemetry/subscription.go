@@ -34,8 +34,8 @@ type Subscription struct {
 	match    map[string]*regexp.Regexp
 }
 
-// NewSubscription makes a Subscription of what is configured. What isn't valid counts as not set: the
-// controller accepts no such value.
+// NewSubscription parses the configuration of a subscription. It ignores invalid values, which the controller
+// does not accept anyway.
 func NewSubscription(name string, values map[string]string) *Subscription {
 	s := &Subscription{Name: name, Interval: DefaultInterval, match: map[string]*regexp.Regexp{}}
 	if ms, err := strconv.Atoi(values["interval.ms"]); err == nil && ms > 0 {
@@ -60,17 +60,17 @@ func split(list string) (out []string) {
 	return out
 }
 
-// Matches tells whether a client is one of those that the subscription is for: all its patterns fit.
+// Matches reports whether a client matches all of the subscription's patterns.
 func (s *Subscription) Matches(c *Client) bool {
 	for selector, re := range s.match {
-		if !re.MatchString(c.selected(selector)) {
+		if !re.MatchString(c.selectorValue(selector)) {
 			return false
 		}
 	}
 	return true
 }
 
-func (c *Client) selected(selector string) string {
+func (c *Client) selectorValue(selector string) string {
 	switch selector {
 	case "client_instance_id":
 		return hex.EncodeToString(c.Instance[:])
@@ -88,21 +88,21 @@ func (c *Client) selected(selector string) string {
 	return ""
 }
 
-// Set is all subscriptions that are configured. Another set has another generation.
+// Set holds all configured subscriptions. Generation changes whenever they do.
 type Set struct {
 	Subscriptions []*Subscription
 	Generation    uint64
 }
 
-// Plan is what one client is told.
+// Plan is the subscription that one client gets: what to push, and how often.
 type Plan struct {
 	ID       int32
-	Metrics  []string // sorted prefixes; just All for everything; empty for nothing
+	Metrics  []string // sorted prefixes; only All for every metric; empty for none
 	Interval time.Duration
 }
 
-// Plan puts the subscriptions that match a client together: all their metrics, as often as the most eager
-// wants.
+// Plan merges the subscriptions that match a client: all of their metrics, at the shortest of their
+// intervals.
 func (s *Set) Plan(c *Client) Plan {
 	p := Plan{Interval: DefaultInterval}
 	found := false
@@ -121,12 +121,12 @@ func (s *Set) Plan(c *Client) Plan {
 	}
 	slices.Sort(p.Metrics)
 	p.Metrics = slices.Compact(p.Metrics)
-	p.ID = p.id(c)
+	p.ID = p.subscriptionID(c)
 	return p
 }
 
-// id changes with the plan: a client whose plan is no longer the one it was told asks anew.
-func (p *Plan) id(c *Client) int32 {
+// subscriptionID is a checksum of the plan, so a push shows whether its client has the current plan.
+func (p *Plan) subscriptionID(c *Client) int32 {
 	b := append([]byte(nil), c.Instance[:]...)
 	b = binary.BigEndian.AppendUint64(b, uint64(p.Interval))
 	for _, m := range p.Metrics {

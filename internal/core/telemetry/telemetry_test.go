@@ -43,7 +43,7 @@ func TestMatches(t *testing.T) {
 	}
 }
 
-func TestPlanPutsSubscriptionsTogether(t *testing.T) {
+func TestPlanMergesSubscriptions(t *testing.T) {
 	a := NewSubscription("a", map[string]string{"metrics": "b.x,a.", "interval.ms": "60000"})
 	b := NewSubscription("b", map[string]string{"metrics": "a.", "interval.ms": "1000", "match": "client_id=app-1"})
 	other := NewSubscription("c", map[string]string{"metrics": "z", "interval.ms": "100", "match": "client_id=no"})
@@ -64,7 +64,7 @@ func TestPlanPutsSubscriptionsTogether(t *testing.T) {
 	}
 }
 
-func TestAskAndPush(t *testing.T) {
+func TestSubscribeAndPush(t *testing.T) {
 	one := set(1, NewSubscription("a", map[string]string{"metrics": "*", "interval.ms": "1000"}))
 	c := NewClients(10, nil)
 	plan, code := c.Ask(t0, &java, one)
@@ -96,12 +96,12 @@ func TestClientsAreBounded(t *testing.T) {
 	one := set(1, NewSubscription("a", map[string]string{"metrics": "*", "interval.ms": "1000"}))
 	var gone int
 	c := NewClients(100, func([16]byte) { gone++ })
-	who := java
+	client := java
 	for i := range 1000 {
-		binary.BigEndian.PutUint32(who.Instance[:], uint32(i))
-		c.Ask(t0.Add(time.Duration(i)), &who, one)
+		binary.BigEndian.PutUint32(client.Instance[:], uint32(i))
+		c.Ask(t0.Add(time.Duration(i)), &client, one)
 	}
-	if len(c.byID) != 100 || c.order.Len() != 100 || gone != 900 || !c.Knows(who.Instance) {
+	if len(c.byID) != 100 || c.order.Len() != 100 || gone != 900 || !c.Knows(client.Instance) {
 		t.Errorf("%d remembered, %d in order, %d gone", len(c.byID), c.order.Len(), gone)
 	}
 	c.Expire(t0.Add(2900 * time.Millisecond))

@@ -7,11 +7,11 @@ import (
 	"unsafe"
 )
 
-// ErrMalformed says that bytes are no such record: too short, a length that cannot be, a null where none may
-// be.
+// ErrMalformed is returned for a record that is too short, has an impossible length, or has a null where none
+// is allowed.
 var ErrMalformed = errors.New("jute: malformed record")
 
-// Record is what has a form in bytes.
+// Record is a value with a Jute encoding.
 type Record interface {
 	// Append adds the record's bytes to dst.
 	Append(dst []byte) []byte
@@ -19,52 +19,53 @@ type Record interface {
 	Decode(d *Decoder)
 }
 
-// Decoder reads fields off a slice. The zero value with Reset is ready.
+// Decoder reads fields from a byte slice. The zero value is ready after Reset.
 //
 // Buffers alias the slice that was given. Strings are copies, or alias it too with Alias.
 type Decoder struct {
-	buf   []byte
-	off   int
-	max   int
-	bad   bool
-	alias bool
+	buf       []byte
+	off       int
+	max       int
+	malformed bool
+	alias     bool
 }
 
-// NewDecoder reads b. A string or buffer longer than limit is malformed; 0: bounded by b alone.
+// NewDecoder returns a Decoder for b. A string or buffer longer than limit is malformed. A limit of 0 means
+// none.
 func NewDecoder(b []byte, limit int) *Decoder { return &Decoder{buf: b, max: limit} }
 
 // Reset starts over with b, keeping limit and Alias.
-func (d *Decoder) Reset(b []byte) { d.buf, d.off, d.bad = b, 0, false }
+func (d *Decoder) Reset(b []byte) { d.buf, d.off, d.malformed = b, 0, false }
 
-// Limit sets the longest string or buffer; 0 is none.
+// Limit sets the maximum length of a string or buffer. 0 means no limit.
 func (d *Decoder) Limit(n int) { d.max = n }
 
 // Alias makes strings alias the bytes too, for records that do not outlive their frame.
 func (d *Decoder) Alias(on bool) { d.alias = on }
 
-// Err is ErrMalformed when anything so far was.
+// Err returns ErrMalformed if any field so far was malformed.
 func (d *Decoder) Err() error {
-	if d.bad {
+	if d.malformed {
 		return ErrMalformed
 	}
 	return nil
 }
 
-// Remaining is how many bytes are left.
+// Remaining returns the number of unread bytes.
 func (d *Decoder) Remaining() int { return len(d.buf) - d.off }
 
-// Rest is what is left, unread.
+// Rest returns the unread bytes without consuming them.
 func (d *Decoder) Rest() []byte { return d.buf[d.off:] }
 
-// Offset is how many bytes were read.
+// Offset returns the number of bytes read.
 func (d *Decoder) Offset() int { return d.off }
 
 // Fail marks what was read as malformed.
-func (d *Decoder) Fail() { d.bad = true }
+func (d *Decoder) Fail() { d.malformed = true }
 
 func (d *Decoder) take(n int) []byte {
-	if d.bad || n > len(d.buf)-d.off {
-		d.bad = true
+	if d.malformed || n > len(d.buf)-d.off {
+		d.malformed = true
 		return nil
 	}
 	b := d.buf[d.off : d.off+n : d.off+n]
@@ -97,17 +98,17 @@ func (d *Decoder) Long() int64 {
 // Buffer reads a length and its bytes, which alias the input; nil for null.
 func (d *Decoder) Buffer() []byte {
 	n := int(d.Int())
-	if d.bad || n == -1 {
+	if d.malformed || n == -1 {
 		return nil
 	}
 	if n < 0 || d.max > 0 && n > d.max {
-		d.bad = true
+		d.malformed = true
 		return nil
 	}
 	return d.take(n)
 }
 
-// Text reads a string and whether it was there (not null).
+// Text reads a string, and reports false if it is null.
 func (d *Decoder) Text() (string, bool) {
 	b := d.Buffer()
 	if b == nil {
@@ -122,16 +123,17 @@ func (d *Decoder) Text() (string, bool) {
 	return string(b), true
 }
 
-// AsText is b as a string that shares its memory: nobody may change b as long as that is in use.
+// AsText returns a string that shares b's memory. b must not be changed while the string is in use.
 func AsText(b []byte) string { return unsafe.String(unsafe.SliceData(b), len(b)) }
 
-// TextAt is the text of size bytes that begins at a byte: Start gave it.
+// TextAt returns the string of size bytes at a pointer that TextPointer returned.
 func TextAt(at *byte, size uint32) string { return unsafe.String(at, size) }
 
-// Start is the first byte of s. With a size of four bytes it takes less room than s.
+// TextPointer returns a pointer to the first byte of s. Together with a 32-bit size, it takes less memory
+// than s.
 func Start(s string) *byte { return unsafe.StringData(s) }
 
-// AsBytes are the bytes of s: nobody may change them.
+// AsBytes returns a slice that shares the memory of s. It must not be changed.
 func AsBytes(s string) []byte { return unsafe.Slice(unsafe.StringData(s), len(s)) }
 
 // String reads a string; null is "".
@@ -144,22 +146,23 @@ func (d *Decoder) String() string {
 func (d *Decoder) Path() string {
 	s, ok := d.Text()
 	if !ok {
-		d.bad = true
+		d.malformed = true
 	}
 	return s
 }
 
-// Count reads a vector's length and bounds it by what the rest can hold, elements being at least size bytes;
-// null: -1. As with Apache, any other negative length is a vector of none.
+// Count reads a vector's length, and returns -1 for null. size is the smallest size of an element, and a
+// length that cannot fit into the remaining bytes is malformed. As in Apache ZooKeeper, any other negative
+// length means an empty vector.
 func (d *Decoder) Count(size int) int {
 	n := int(d.Int())
 	switch {
-	case d.bad || n == -1:
+	case d.malformed || n == -1:
 		return -1
 	case n < 0:
 		return 0
 	case n > d.Remaining()/size:
-		d.bad = true
+		d.malformed = true
 		return -1
 	}
 	return n
@@ -175,15 +178,15 @@ func (d *Decoder) Strings() []string {
 	for range n {
 		out = append(out, d.String())
 	}
-	if d.bad {
+	if d.malformed {
 		return nil
 	}
 	return out
 }
 
-// RepairText returns the UTF-8 that a Decoder makes of b. Apache's writers send what is beyond 16 bits as two
-// surrogates of three bytes each: these become the character they mean. Any other byte that fits nowhere
-// becomes U+FFFD.
+// RepairText converts b to valid UTF-8, as a Decoder does. Apache's writers encode a character beyond U+FFFF
+// as two surrogates of three bytes each, and these become that character. Any other invalid byte becomes
+// U+FFFD.
 func RepairText(b []byte) string {
 	out := make([]byte, 0, len(b)+8)
 	for len(b) > 0 {
@@ -249,13 +252,13 @@ func AppendStrings(dst []byte, v []string) []byte {
 	return dst
 }
 
-// Text is a string that may be null, where the difference is kept.
+// Text is a nullable string.
 type Text struct {
 	S     string
 	Valid bool
 }
 
-// TextOf is a string that is there.
+// TextOf returns a Text that is not null.
 func TextOf(s string) Text { return Text{s, true} }
 
 // Append adds the string or null.

@@ -68,8 +68,8 @@ func TestLimit(t *testing.T) {
 	}
 }
 
-// TestStrings: what is no UTF-8 decodes all the same; surrogates of three bytes, which Apache's writers
-// send, pair up.
+// Invalid UTF-8 is repaired, and the pairs of three-byte surrogates that Apache's writers send become one
+// character.
 func TestStrings(t *testing.T) {
 	for _, c := range []struct{ bytes, want string }{
 		{"/plain", "/plain"},
@@ -93,7 +93,7 @@ func TestStrings(t *testing.T) {
 	}
 }
 
-// TestNullAndEmpty stay distinct.
+// Null and empty values stay distinct.
 func TestNullAndEmpty(t *testing.T) {
 	for _, data := range [][]byte{nil, {}} {
 		r := SetDataRequest{Path: "/a", Data: data}
@@ -112,7 +112,7 @@ func TestNullAndEmpty(t *testing.T) {
 	}
 }
 
-// TestOldConnect: clients before 3.4 send no read-only byte, and get none.
+// Clients before 3.4 send no readOnly byte, and get none.
 func TestOldConnect(t *testing.T) {
 	whole := (&ConnectRequest{Timeout: 1, Password: make([]byte, 16), HasReadOnly: true, ReadOnly: true}).Append(nil)
 	for _, n := range []int{44, 45} {
@@ -128,7 +128,7 @@ func TestOldConnect(t *testing.T) {
 	}
 }
 
-// TestOldTxns: what releases before 3.6 wrote.
+// The transactions of releases before 3.6 decode.
 func TestOldTxns(t *testing.T) {
 	head := TxnHeader{ClientID: 1, Zxid: 2, Type: OpCloseSession}
 	digest := TxnDigest{Version: DigestVersion, Tree: 99}
@@ -166,7 +166,7 @@ func TestOldTxns(t *testing.T) {
 	}
 }
 
-// TestNames: whatever prints them gets a word.
+// Opcodes, error codes and zxids have a printable form, even when they are unknown.
 func TestNames(t *testing.T) {
 	if s := OpCreateTTL.String() + " " + OpCode(55).String(); s != "createTtl unknown 55" {
 		t.Error(s)
@@ -179,7 +179,7 @@ func TestNames(t *testing.T) {
 	}
 }
 
-// TestAllocations: a read's request costs nothing.
+// Decoding a read request allocates nothing.
 func TestAllocations(t *testing.T) {
 	b := AppendBool(AppendString(nil, "/a/path/of/some/length"), true)
 	d := NewDecoder(nil, 0)

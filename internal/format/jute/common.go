@@ -1,9 +1,9 @@
 package jute
 
-// ID is an identity, or whom an ACL's entry is about.
+// ID is an identity of a client, or the identity that an ACL entry applies to.
 type ID struct{ Scheme, ID string }
 
-// ACL is one entry: what an identity may do.
+// ACL is one entry of an access control list.
 type ACL struct {
 	Perms int32
 	ID    ID
@@ -49,7 +49,7 @@ func (d *Decoder) ACLs() []ACL {
 	for i := range out {
 		out[i].Decode(d)
 	}
-	if d.bad {
+	if d.malformed {
 		return nil
 	}
 	return out
@@ -94,8 +94,8 @@ func (s *Stat) Decode(d *Decoder) {
 // StatPersistedSize is the length of a StatPersisted.
 const StatPersistedSize = 60
 
-// StatPersisted is a node's stat as snapshots have it: the child counter raw, the owner as a kind
-// (0, container, TTL or session).
+// StatPersisted is a node's stat as snapshots store it. Cversion is the raw counter, and EphemeralOwner also
+// encodes the node's type: 0 for persistent, or a container, a TTL or a session.
 type StatPersisted struct {
 	Czxid, Mzxid                Zxid
 	Ctime, Mtime                int64
@@ -120,8 +120,8 @@ func (s *StatPersisted) Decode(d *Decoder) {
 	s.EphemeralOwner, s.Pzxid = d.Long(), Zxid(d.Long())
 }
 
-// DataNode is a node as snapshots have it, after its path. ACL is the key of the snapshot's table, -1 for
-// open.
+// DataNode is a node as snapshots store it, after its path. ACL is a key of the snapshot's ACL table, or -1
+// for the open ACL.
 type DataNode struct {
 	Data []byte
 	ACL  int64
@@ -145,7 +145,7 @@ type RequestHeader struct {
 	Type OpCode
 }
 
-// RequestHeaderSize is its length.
+// RequestHeaderSize is the encoded size of a RequestHeader.
 const RequestHeaderSize = 8
 
 // Append adds the header.
@@ -163,7 +163,7 @@ type ReplyHeader struct {
 	Err  Code
 }
 
-// ReplyHeaderSize is its length.
+// ReplyHeaderSize is the encoded size of a ReplyHeader.
 const ReplyHeaderSize = 16
 
 // Append adds the header.
@@ -223,7 +223,7 @@ func (r *ConnectRequest) Decode(d *Decoder) {
 	}
 }
 
-// ConnectResponse is a server's first frame. A Timeout of 0 says that the session is no more.
+// ConnectResponse is a server's first frame. A Timeout of 0 means that the session has expired.
 type ConnectResponse struct {
 	ProtocolVersion int32
 	Timeout         int32

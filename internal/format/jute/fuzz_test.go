@@ -5,9 +5,9 @@ import (
 	"testing"
 )
 
-// again checks that what decoded encodes to something that decodes to the same bytes: decoding may repair,
-// once.
-func again(t *testing.T, r, fresh Record) {
+// checkRoundTrip checks that a decoded record encodes to bytes that decode and encode unchanged. Only the
+// first decoding may repair the input.
+func checkRoundTrip(t *testing.T, r, fresh Record) {
 	t.Helper()
 	first := r.Append(nil)
 	d := NewDecoder(first, 0)
@@ -31,12 +31,12 @@ func FuzzRequest(f *testing.F) {
 		h.Decode(d)
 		r, err := DecodeRequest(h.Type, d)
 		if err == nil && r != nil && d.Err() == nil {
-			again(t, r, NewRequest(h.Type))
+			checkRoundTrip(t, r, NewRequest(h.Type))
 		}
 		var c ConnectRequest
 		d = NewDecoder(b, 1024)
 		if c.Decode(d); d.Err() == nil {
-			again(t, &c, &ConnectRequest{})
+			checkRoundTrip(t, &c, &ConnectRequest{})
 		}
 	})
 }
@@ -56,7 +56,7 @@ func FuzzReply(f *testing.F) {
 		}
 		d := NewDecoder(b, 0)
 		if r.Decode(d); d.Err() == nil {
-			again(t, r, NewResponse(OpCode(op)))
+			checkRoundTrip(t, r, NewResponse(OpCode(op)))
 		}
 	})
 }
@@ -87,7 +87,7 @@ func FuzzDataNode(f *testing.F) {
 		var n DataNode
 		d := NewDecoder(b, 0)
 		if n.Decode(d); d.Err() == nil {
-			again(t, &n, &DataNode{})
+			checkRoundTrip(t, &n, &DataNode{})
 		}
 	})
 }

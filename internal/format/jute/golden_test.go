@@ -8,7 +8,7 @@ import (
 	"testing"
 )
 
-// frame is one of the captured conversation.
+// frame is one frame of the captured traffic.
 type frame struct {
 	from    string // "C1": the client of the first session
 	payload []byte
@@ -47,8 +47,7 @@ func unhex(t testing.TB, s string) []byte {
 	return b
 }
 
-// TestGoldenTraffic: every frame that Apache's client and server exchanged decodes, and encodes to the same
-// bytes.
+// Every frame that Apache's client and server exchanged decodes, and encodes to the same bytes.
 func TestGoldenTraffic(t *testing.T) {
 	pending := map[string]map[int32]OpCode{}
 	seen := map[OpCode]int{}
@@ -123,7 +122,7 @@ func goldenReply(t *testing.T, d *Decoder, pending map[int32]OpCode) []byte {
 	return r.Append(got)
 }
 
-// TestGoldenTxns: every entry of Apache's log decodes, and encodes to the same bytes.
+// Every entry of Apache's log decodes, and encodes to the same bytes.
 func TestGoldenTxns(t *testing.T) {
 	seen := map[OpCode]int{}
 	for i, b := range readTxns(t) {

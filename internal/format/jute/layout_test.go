@@ -30,7 +30,7 @@ func raw(t *testing.T, fields ...any) (b []byte) {
 	return b
 }
 
-// TestLayout_Requests: the fields in their order, for the requests that the captured conversation lacks.
+// TestLayout_Requests checks the field order of the requests that the captured traffic lacks.
 func TestLayout_Requests(t *testing.T) {
 	for _, c := range []struct {
 		op   OpCode
@@ -89,7 +89,7 @@ func TestLayout_Requests(t *testing.T) {
 	}
 }
 
-// TestLayout_Replies: the same of replies.
+// TestLayout_Replies checks the field order of replies.
 func TestLayout_Replies(t *testing.T) {
 	stat := []any{int64(1), int64(2), int64(3), int64(4), 5, 6, 7, int64(8), 9, 10, int64(11)}
 	s := Stat{1, 2, 3, 4, 5, 6, 7, 8, 9, 10, 11}
@@ -144,7 +144,8 @@ func TestLayout_Replies(t *testing.T) {
 	}
 }
 
-// TestLayout_Txns: multis as the log holds them, and those that no server can have written.
+// TestLayout_Txns checks multi transactions as the log holds them, and transactions that no server can have
+// written.
 func TestLayout_Txns(t *testing.T) {
 	head := func(op OpCode) []byte { return raw(t, int64(1), 2, int64(3), int64(4), int(op)) }
 	join := func(parts ...[]byte) []byte { return bytes.Join(parts, nil) }

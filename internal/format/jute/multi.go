@@ -1,6 +1,6 @@
 package jute
 
-// MultiHeader stands before each operation and result of a multi, and with Done at the end.
+// MultiHeader precedes each operation and result of a multi. One with Done set ends the list.
 type MultiHeader struct {
 	Type OpCode
 	Done bool
@@ -28,7 +28,7 @@ type Op struct {
 	Body Record
 }
 
-// MultiRequest is several operations that happen together, or several reads (multiRead).
+// MultiRequest is the body of a multi, whose operations are atomic, or of a multiRead.
 type MultiRequest struct{ Ops []Op }
 
 // Append adds the operations and the end.
@@ -46,7 +46,7 @@ func (r *MultiRequest) Decode(d *Decoder) {
 	for {
 		var h MultiHeader
 		h.Decode(d)
-		if d.bad || h.Done {
+		if d.malformed || h.Done {
 			return
 		}
 		if !inMulti(h.Type) && !inMultiRead(h.Type) {
@@ -69,8 +69,8 @@ func inMulti(op OpCode) bool {
 
 func inMultiRead(op OpCode) bool { return op == OpGetData || op == OpGetChildren }
 
-// fits says whether all operations are of the kind that op holds.
-func (r *MultiRequest) fits(op OpCode) bool {
+// allowedIn reports whether all operations are allowed in op, which is OpMulti or OpMultiRead.
+func (r *MultiRequest) allowedIn(op OpCode) bool {
 	for _, o := range r.Ops {
 		if op == OpMulti && !inMulti(o.Type) || op == OpMultiRead && !inMultiRead(o.Type) {
 			return false
@@ -150,7 +150,7 @@ func (r *MultiResponse) Decode(d *Decoder) {
 	for {
 		var h MultiHeader
 		h.Decode(d)
-		if d.bad || h.Done {
+		if d.malformed || h.Done {
 			return
 		}
 		var o OpResult

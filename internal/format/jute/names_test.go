@@ -6,7 +6,7 @@ import (
 	"testing"
 )
 
-// TestEveryName: names are those that Apache's logs and tools print, each of one number; what has none shows its number.
+// Each known value has a name of its own, and an unknown one prints its number.
 func TestEveryName(t *testing.T) {
 	seen := map[string]int32{}
 	name := func(n int32, s string, known bool) {

@@ -1,7 +1,6 @@
 package jute
 
-// CreateRequest makes a node: create, create2 and createContainer, and createTTL, whose records alone have
-// the last field.
+// CreateRequest is the body of create, create2 and createContainer.
 type CreateRequest struct {
 	Path  string
 	Data  []byte
@@ -20,7 +19,8 @@ func (r *CreateRequest) Decode(d *Decoder) {
 	r.Path, r.Data, r.ACL, r.Flags = d.Path(), d.Buffer(), d.ACLs(), d.Int()
 }
 
-// CreateTTLRequest makes a node that goes when it was left alone for TTL milliseconds.
+// CreateTTLRequest creates a node that is deleted once it has no children and has not changed for TTL
+// milliseconds.
 type CreateTTLRequest struct {
 	CreateRequest
 	TTL int64
@@ -104,7 +104,7 @@ func (r *PathOnly) Append(dst []byte) []byte { return AppendString(dst, r.Path) 
 // Decode reads the path.
 func (r *PathOnly) Decode(d *Decoder) { r.Path = d.Path() }
 
-// GetEphemeralsRequest asks for the session's ephemerals; a null prefix is all.
+// GetEphemeralsRequest asks for the session's ephemeral nodes. A null prefix matches all of them.
 type GetEphemeralsRequest struct{ Prefix Text }
 
 // Append adds the request.
@@ -146,7 +146,7 @@ func (r *WatchesRequest) Append(dst []byte) []byte {
 // Decode reads the request.
 func (r *WatchesRequest) Decode(d *Decoder) { r.Path, r.Type = d.Path(), WatcherType(d.Int()) }
 
-// AddWatchRequest sets a watch that stays.
+// AddWatchRequest sets a persistent watch.
 type AddWatchRequest struct {
 	Path string
 	Mode AddWatchMode
@@ -160,7 +160,8 @@ func (r *AddWatchRequest) Append(dst []byte) []byte {
 // Decode reads the request.
 func (r *AddWatchRequest) Decode(d *Decoder) { r.Path, r.Mode = d.Path(), AddWatchMode(d.Int()) }
 
-// SetWatches restores a client's watches: setWatches, and setWatches2 with Two.
+// SetWatches restores a client's watches. It is the body of setWatches or, if Version2 is set, of
+// setWatches2.
 type SetWatches struct {
 	RelativeZxid                    Zxid
 	Data, Exist, Child              []string
@@ -178,7 +179,7 @@ func (r *SetWatches) Append(dst []byte) []byte {
 	return dst
 }
 
-// Decode reads the request; Two says which one it is.
+// Decode reads the request. The caller sets Version2 first.
 func (r *SetWatches) Decode(d *Decoder) {
 	r.RelativeZxid = Zxid(d.Long())
 	r.Data, r.Exist, r.Child = d.Strings(), d.Strings(), d.Strings()
@@ -202,7 +203,7 @@ func (r *AuthPacket) Append(dst []byte) []byte {
 // Decode reads the packet.
 func (r *AuthPacket) Decode(d *Decoder) { r.Type, r.Scheme, r.Auth = d.Int(), d.String(), d.Buffer() }
 
-// Token is a SASL token, both ways.
+// Token is a SASL token, in a request or a reply.
 type Token struct{ Token []byte }
 
 // Append adds the token.
@@ -215,7 +216,7 @@ func (r *Token) Decode(d *Decoder) { r.Token = d.Buffer() }
 // transaction.
 type CreateSessionRequest = CreateSessionTxn
 
-// NewRequest is an empty record of the request's type: nil for those without a body and for the unknown.
+// NewRequest returns an empty body for a request, or nil if op has no body or is unknown.
 func NewRequest(op OpCode) Record {
 	switch op {
 	case OpCreate, OpCreate2, OpCreateContainer:
@@ -256,16 +257,16 @@ func NewRequest(op OpCode) Record {
 	return nil
 }
 
-// DecodeRequest reads the body of a request; nil for those without. Bytes after the record are ignored, as
-// Apache does. The record aliases what d reads: buffers always, strings with Alias. A write outlives its
-// frame: decode it from a copy.
+// DecodeRequest reads the body of a request, and returns nil if op has none. Like Apache ZooKeeper, it
+// ignores bytes after the record. The record's buffers alias d's input, and so do its strings if Alias is on.
+// A write outlives its frame, so it must be decoded from a copy.
 func DecodeRequest(op OpCode, d *Decoder) (Record, error) {
 	r := NewRequest(op)
 	if r == nil {
 		return nil, d.Err()
 	}
 	r.Decode(d)
-	if m, ok := r.(*MultiRequest); ok && !m.fits(op) {
+	if m, ok := r.(*MultiRequest); ok && !m.allowedIn(op) {
 		return nil, ErrMalformed
 	}
 	return r, d.Err()

@@ -89,7 +89,7 @@ func (r *IntResponse) Append(dst []byte) []byte { return AppendInt(dst, r.N) }
 // Decode reads the number.
 func (r *IntResponse) Decode(d *Decoder) { r.N = d.Int() }
 
-// ClientInfo is one identity as whoAmI tells it.
+// ClientInfo is one identity in the reply to whoAmI.
 type ClientInfo struct{ Scheme, User string }
 
 // WhoAmIResponse lists a connection's identities.
@@ -120,8 +120,7 @@ func (r *WhoAmIResponse) Decode(d *Decoder) {
 	}
 }
 
-// NewResponse is an empty record of a successful reply's type; nil for those without a body and for the
-// unknown.
+// NewResponse returns an empty body for a successful reply, or nil if op has no body or is unknown.
 func NewResponse(op OpCode) Record {
 	switch op {
 	case OpCreate, OpSync:

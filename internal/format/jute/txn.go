@@ -23,10 +23,11 @@ func (h *TxnHeader) Decode(d *Decoder) {
 	h.Time, h.Type = d.Long(), OpCode(d.Int())
 }
 
-// DigestVersion is the version of the tree digest that 3.9 makes. Another one is not comparable.
+// DigestVersion is the version of ZooKeeper 3.9's tree digest. Digests of other versions cannot be compared
+// with it.
 const DigestVersion int32 = 2
 
-// TxnDigest is what the tree's digest is after a transaction.
+// TxnDigest is the tree's digest after a transaction.
 type TxnDigest struct {
 	Version int32
 	Tree    uint64
@@ -64,8 +65,8 @@ func (t *CloseSessionTxn) Append(dst []byte) []byte { return AppendStrings(dst, 
 // Decode reads the body.
 func (t *CloseSessionTxn) Decode(d *Decoder) { t.Paths = d.Strings() }
 
-// CreateTxn makes a node: create and create2. Old says that ParentCVersion is not there (ZooKeeper 3.3), and
-// is -1.
+// CreateTxn is the transaction of create and create2. Old marks the format of ZooKeeper 3.3, which lacks
+// ParentCVersion. That field is then -1.
 type CreateTxn struct {
 	Path           string
 	Data           []byte
@@ -87,14 +88,15 @@ func (t *CreateTxn) Append(dst []byte) []byte {
 // Decode reads the body, of either form when nothing follows it.
 func (t *CreateTxn) Decode(d *Decoder) {
 	t.Path, t.Data, t.ACL, t.Ephemeral = d.Path(), d.Buffer(), d.ACLs(), d.Bool()
-	if t.Old = d.Remaining() == 0 && !d.bad; t.Old {
+	if t.Old = d.Remaining() == 0 && !d.malformed; t.Old {
 		t.ParentCVersion = -1
 		return
 	}
 	t.ParentCVersion = d.Int()
 }
 
-// CreateTTLTxn makes a node that goes when it was left alone for TTL milliseconds.
+// CreateTTLTxn creates a node that is deleted once it has no children and has not changed for TTL
+// milliseconds.
 type CreateTTLTxn struct {
 	Path           string
 	Data           []byte
@@ -114,7 +116,7 @@ func (t *CreateTTLTxn) Decode(d *Decoder) {
 	t.Path, t.Data, t.ACL, t.ParentCVersion, t.TTL = d.Path(), d.Buffer(), d.ACLs(), d.Int(), d.Long()
 }
 
-// CreateContainerTxn makes a node that goes when its last child went.
+// CreateContainerTxn creates a node that is deleted after its last child has been.
 type CreateContainerTxn struct {
 	Path           string
 	Data           []byte
@@ -142,7 +144,7 @@ func (t *DeleteTxn) Append(dst []byte) []byte { return AppendString(dst, t.Path)
 // Decode reads the body.
 func (t *DeleteTxn) Decode(d *Decoder) { t.Path = d.Path() }
 
-// SetDataTxn changes data; Version is the new one. Also reconfig's.
+// SetDataTxn is the transaction of setData and reconfig. Version is the node's new version.
 type SetDataTxn struct {
 	Path    string
 	Data    []byte
@@ -186,7 +188,7 @@ func (t *CheckVersionTxn) Append(dst []byte) []byte {
 // Decode reads the body.
 func (t *CheckVersionTxn) Decode(d *Decoder) { t.Path, t.Version = d.Path(), d.Int() }
 
-// ErrorTxn is a request that failed, and used a zxid.
+// ErrorTxn is the transaction of a request that failed. It uses a zxid and changes nothing.
 type ErrorTxn struct{ Err Code }
 
 // Append adds the body.
@@ -201,7 +203,7 @@ type SubTxn struct {
 	Body Record
 }
 
-// MultiTxn is several operations under one zxid. When any is an error, none happens.
+// MultiTxn holds several operations under one zxid. If any of them is an error, none takes effect.
 type MultiTxn struct{ Txns []SubTxn }
 
 // Append adds the body.
@@ -233,11 +235,11 @@ func (t *MultiTxn) Decode(d *Decoder) {
 		op := OpCode(d.Int())
 		body := newTxn(op, true)
 		sub := Decoder{buf: d.Buffer(), alias: d.alias}
-		if d.bad || body == nil {
+		if d.malformed || body == nil {
 			d.Fail()
 			return
 		}
-		if body.Decode(&sub); sub.bad {
+		if body.Decode(&sub); sub.malformed {
 			d.Fail()
 			return
 		}
@@ -245,7 +247,7 @@ func (t *MultiTxn) Decode(d *Decoder) {
 	}
 }
 
-// newTxn is an empty body of the type; nil for those that no transaction has.
+// newTxn returns an empty body for a transaction, or nil if op is not valid there.
 func newTxn(op OpCode, inMulti bool) Record {
 	switch op {
 	case OpCreate, OpCreate2:
@@ -280,12 +282,12 @@ func newTxn(op OpCode, inMulti bool) Record {
 	return nil
 }
 
-// Txn is a whole transaction, as the log and proposals have it. Body is nil for a closeSession without its
-// paths.
+// Txn is a whole transaction, as the log and proposals hold it. Body is nil for a closeSession that does not
+// list its paths.
 type Txn struct {
 	Header TxnHeader
 	Body   Record
-	Digest *TxnDigest // nil when its producer made none
+	Digest *TxnDigest // nil if the leader added none
 }
 
 // Append adds header, body and digest.
@@ -304,7 +306,7 @@ func (t *Txn) Append(dst []byte) []byte {
 func DecodeTxn(b []byte) (*Txn, error) {
 	d := NewDecoder(b, 0)
 	t := &Txn{}
-	if t.Header.Decode(d); d.bad {
+	if t.Header.Decode(d); d.malformed {
 		return nil, fmt.Errorf("transaction header: %w", ErrMalformed)
 	}
 	body := newTxn(t.Header.Type, false)
@@ -312,8 +314,8 @@ func DecodeTxn(b []byte) (*Txn, error) {
 		return nil, fmt.Errorf("transaction %v of type %v: %w", t.Header.Zxid, t.Header.Type, ErrMalformed)
 	}
 	start := *d
-	if body.Decode(d); d.bad {
-		// Writers before 3.6, and later ones when told so, leave out what closeSession deletes.
+	if body.Decode(d); d.malformed {
+		// Servers before 3.6, and later ones with closeSessionTxn.enabled=false, do not list the deleted paths.
 		if n := start.Remaining(); t.Header.Type != OpCloseSession || n != 0 && n != TxnDigestSize {
 			return nil, fmt.Errorf("transaction %v, body of %v: %w", t.Header.Zxid, t.Header.Type, ErrMalformed)
 		}

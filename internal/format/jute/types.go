@@ -14,10 +14,10 @@ func (z Zxid) Epoch() int64 { return int64(uint64(z) >> 32) }
 // Counter is the lower half.
 func (z Zxid) Counter() int64 { return int64(z & 0xffffffff) }
 
-// String is the hexadecimal form that file names and logs have.
+// String returns the hexadecimal form that logs use.
 func (z Zxid) String() string { return "0x" + strconv.FormatUint(uint64(z), 16) }
 
-// SessionID names a session for ever. Its top byte is the server that made it.
+// SessionID identifies a session, and is never reused. Its top byte is the id of the server that created it.
 type SessionID int64
 
 // String is the hexadecimal form that logs and four-letter words have.
@@ -102,12 +102,6 @@ func (o OpCode) String() string {
 		return "checkWatches"
 	case OpRemoveWatches:
 		return "removeWatches"
-	}
-	return o.laterName()
-}
-
-func (o OpCode) laterName() string {
-	switch o {
 	case OpCreateContainer:
 		return "createContainer"
 	case OpDeleteContainer:
@@ -142,10 +136,10 @@ func (o OpCode) laterName() string {
 	return "unknown " + strconv.Itoa(int(o))
 }
 
-// Code is the outcome of a request, as the reply's header says it. Zero is success.
+// Code is the error code in a reply's header. Zero means success.
 type Code int32
 
-// All codes a server sends; those that only clients make are left out.
+// The codes that a server sends. Those that only clients generate are left out.
 const (
 	OK                           Code = 0
 	SystemError                  Code = -1
@@ -220,7 +214,7 @@ func (c Code) String() string {
 	return fmt.Sprintf("CODE(%d)", int32(c))
 }
 
-// Xids that are not a client's running number.
+// The reserved xids, which are outside a client's sequence of request numbers.
 const (
 	XidNotification int32 = -1
 	XidPing         int32 = -2

@@ -12,63 +12,64 @@ import (
 // Label is one attribute of a point.
 type Label struct{ Name, Value string }
 
-// Point is one number.
+// Point is one value of a metric.
 type Point struct {
 	Name   string
 	Labels []Label
 	Value  float64
-	// Total: a sum that only grows. Delta: Value is what it grew by since the last push, else all of it.
+	// Total is set for a monotonic sum. Delta is set if Value is the increase since the last push, and not the
+	// cumulative value.
 	Total, Delta bool
 }
 
-// ErrMany says that a message has more points or labels than the reader accepts.
+// ErrTooManyMetrics is returned for a message with more points, labels or text than the limits allow.
 var ErrMany = errors.New("too many metrics")
 
-var errCut = errors.New("a field is cut off or of the wrong type")
+var errMalformedField = errors.New("a field is cut off or of the wrong type")
 
 // maxLabels bounds the labels of one point.
 const maxLabels = 32
 
 // decoder collects points up to a bound.
 type decoder struct {
-	most int
-	text int // bytes of names and labels that may still come
-	out  []Point
+	maxPoints  int
+	textBudget int // bytes of names and labels that are still allowed
+	out        []Point
 }
 
-// textOf is how much text there may be for each point that is accepted, over all of them: what is packed
-// tightly may unpack to names of megabytes.
-const textOf = 400
+// textBytesPerPoint is the average size of the name and labels that a point may have. A small compressed
+// payload could otherwise expand to megabytes of names.
+const textBytesPerPoint = 400
 
-// Decode reads at most most points of a MetricsData. The bytes aren't kept.
-func Decode(b []byte, most int) ([]Point, error) {
-	d := decoder{most: most, text: most * textOf}
-	err := each(b, func(field protowire.Number, v []byte, _ uint64) error {
+// Decode reads a MetricsData message of at most maxPoints points. The result does not alias b.
+func Decode(b []byte, maxPoints int) ([]Point, error) {
+	d := decoder{maxPoints: maxPoints, textBudget: maxPoints * textBytesPerPoint}
+	err := forEachField(b, func(field protowire.Number, v []byte, _ uint64) error {
 		if field != 1 { // resource_metrics
 			return nil
 		}
-		return each(v, func(field protowire.Number, v []byte, _ uint64) error {
+		return forEachField(v, func(field protowire.Number, v []byte, _ uint64) error {
 			if field != 2 { // scope_metrics
 				return nil
 			}
-			return each(v, func(field protowire.Number, v []byte, _ uint64) error {
+			return forEachField(v, func(field protowire.Number, v []byte, _ uint64) error {
 				if field != 2 { // metrics
 					return nil
 				}
-				return d.metric(v)
+				return d.readMetric(v)
 			})
 		})
 	})
 	return d.out, err
 }
 
-// each calls fn for every field of a message: with the bytes of a field that has a length, or the number of
-// one that has none. Groups are refused.
-func each(b []byte, fn func(field protowire.Number, v []byte, n uint64) error) error {
+// forEachField calls fn for every field of a protobuf message, with the bytes of a length-delimited field or
+// the value of a numeric one. It refuses groups.
+func forEachField(b []byte, fn func(field protowire.Number, v []byte, n uint64) error) error {
 	for len(b) > 0 {
 		field, kind, n := protowire.ConsumeTag(b)
 		if n < 0 {
-			return errCut
+			return errMalformedField
 		}
 		b = b[n:]
 		var v []byte
@@ -88,10 +89,10 @@ func each(b []byte, fn func(field protowire.Number, v []byte, n uint64) error) e
 			small, n = protowire.ConsumeFixed32(b)
 			num = uint64(small)
 		default:
-			return fmt.Errorf("%w: wire type %d", errCut, kind)
+			return fmt.Errorf("%w: wire type %d", errMalformedField, kind)
 		}
 		if n < 0 {
-			return errCut
+			return errMalformedField
 		}
 		b = b[n:]
 		if err := fn(field, v, num); err != nil {
@@ -110,9 +111,9 @@ const (
 	temporalDelta  = 1
 )
 
-func (d *decoder) metric(b []byte) error {
+func (d *decoder) readMetric(b []byte) error {
 	var name string
-	err := each(b, func(field protowire.Number, v []byte, _ uint64) error {
+	err := forEachField(b, func(field protowire.Number, v []byte, _ uint64) error {
 		if field == fieldName {
 			name = string(v)
 		}
@@ -121,31 +122,31 @@ func (d *decoder) metric(b []byte) error {
 	if err != nil {
 		return err
 	}
-	return each(b, func(field protowire.Number, v []byte, _ uint64) error {
+	return forEachField(b, func(field protowire.Number, v []byte, _ uint64) error {
 		switch field {
 		case fieldGauge:
-			return d.points(Point{Name: name}, v, d.number)
+			return d.readPoints(Point{Name: name}, v, d.readNumberPoint)
 		case fieldSum:
 			p := Point{Name: name}
-			if err := temporality(v, &p); err != nil {
+			if err := readTemporality(v, &p); err != nil {
 				return err
 			}
-			return d.points(p, v, d.number)
+			return d.readPoints(p, v, d.readNumberPoint)
 		case fieldHistogram:
 			p := Point{Name: name, Total: true}
-			if err := temporality(v, &p); err != nil {
+			if err := readTemporality(v, &p); err != nil {
 				return err
 			}
 			p.Total = true
-			return d.points(p, v, d.histogram)
+			return d.readPoints(p, v, d.readHistogramPoint)
 		}
 		return nil
 	})
 }
 
-// temporality reads what a Sum or a Histogram says about all its points.
-func temporality(b []byte, p *Point) error {
-	return each(b, func(field protowire.Number, _ []byte, n uint64) error {
+// readTemporality reads the fields of a Sum or a Histogram that apply to all its points.
+func readTemporality(b []byte, p *Point) error {
+	return forEachField(b, func(field protowire.Number, _ []byte, n uint64) error {
 		switch field {
 		case 2: // aggregation_temporality
 			p.Delta = n == temporalDelta
@@ -156,9 +157,9 @@ func temporality(b []byte, p *Point) error {
 	})
 }
 
-// points reads the data_points of a Gauge, Sum or Histogram.
-func (d *decoder) points(p Point, b []byte, read func(p Point, b []byte) error) error {
-	return each(b, func(field protowire.Number, v []byte, _ uint64) error {
+// readPoints reads the data_points of a Gauge, Sum or Histogram.
+func (d *decoder) readPoints(p Point, b []byte, read func(p Point, b []byte) error) error {
+	return forEachField(b, func(field protowire.Number, v []byte, _ uint64) error {
 		if field != 1 || v == nil {
 			return nil
 		}
@@ -166,24 +167,24 @@ func (d *decoder) points(p Point, b []byte, read func(p Point, b []byte) error) 
 	})
 }
 
-func (d *decoder) put(p Point) error {
-	d.text -= len(p.Name)
+func (d *decoder) addPoint(p Point) error {
+	d.textBudget -= len(p.Name)
 	for _, l := range p.Labels {
-		d.text -= len(l.Name) + len(l.Value)
+		d.textBudget -= len(l.Name) + len(l.Value)
 	}
-	if len(d.out) >= d.most || d.text < 0 {
+	if len(d.out) >= d.maxPoints || d.textBudget < 0 {
 		return ErrMany
 	}
 	d.out = append(d.out, p)
 	return nil
 }
 
-// number reads a NumberDataPoint.
-func (d *decoder) number(p Point, b []byte) error {
-	err := each(b, func(field protowire.Number, v []byte, n uint64) error {
+// readNumberPoint reads a NumberDataPoint.
+func (d *decoder) readNumberPoint(p Point, b []byte) error {
+	err := forEachField(b, func(field protowire.Number, v []byte, n uint64) error {
 		switch field {
 		case 7:
-			return p.label(v)
+			return p.readLabel(v)
 		case 4: // as_double
 			p.Value = math.Float64frombits(n)
 		case 6: // as_int
@@ -194,17 +195,17 @@ func (d *decoder) number(p Point, b []byte) error {
 	if err != nil {
 		return err
 	}
-	return d.put(p)
+	return d.addPoint(p)
 }
 
-// histogram reads a HistogramDataPoint.
-func (d *decoder) histogram(p Point, b []byte) error {
+// readHistogramPoint reads a HistogramDataPoint.
+func (d *decoder) readHistogramPoint(p Point, b []byte) error {
 	count, sum := p, p
 	count.Name, sum.Name = p.Name+".count", p.Name+".sum"
-	err := each(b, func(field protowire.Number, v []byte, n uint64) error {
+	err := forEachField(b, func(field protowire.Number, v []byte, n uint64) error {
 		switch field {
 		case 9:
-			return p.label(v)
+			return p.readLabel(v)
 		case 4:
 			count.Value = float64(n)
 		case 5:
@@ -216,16 +217,16 @@ func (d *decoder) histogram(p Point, b []byte) error {
 		return err
 	}
 	count.Labels, sum.Labels = p.Labels, p.Labels
-	if err := d.put(count); err != nil {
+	if err := d.addPoint(count); err != nil {
 		return err
 	}
-	return d.put(sum)
+	return d.addPoint(sum)
 }
 
-// label reads a KeyValue. Values that are neither text nor a number nor a bool become empty.
-func (p *Point) label(b []byte) error {
+// readLabel reads a KeyValue. Values that are neither text nor a number nor a bool become empty.
+func (p *Point) readLabel(b []byte) error {
 	var l Label
-	err := each(b, func(field protowire.Number, v []byte, _ uint64) error {
+	err := forEachField(b, func(field protowire.Number, v []byte, _ uint64) error {
 		switch field {
 		case 1:
 			l.Name = string(v)
@@ -247,7 +248,7 @@ func (p *Point) label(b []byte) error {
 }
 
 func anyValue(b []byte) (text string, err error) {
-	err = each(b, func(field protowire.Number, v []byte, n uint64) error {
+	err = forEachField(b, func(field protowire.Number, v []byte, n uint64) error {
 		switch field {
 		case 1:
 			text = string(v)

@@ -9,7 +9,7 @@ import (
 	"google.golang.org/protobuf/encoding/protowire"
 )
 
-// message puts fields of bytes, text or numbers together.
+// message encodes a protobuf message from pairs of a field number and a value.
 func message(fields ...any) (b []byte) {
 	for i := 0; i < len(fields); i += 2 {
 		n := protowire.Number(fields[i].(int))
@@ -29,8 +29,8 @@ func message(fields ...any) (b []byte) {
 
 func bits(v float64) uint64 { return math.Float64bits(v) }
 
-// pushed is a MetricsData of four metrics.
-func pushed() []byte {
+// sampleMetricsData is a MetricsData of four metrics.
+func sampleMetricsData() []byte {
 	attr := message(1, "node_id", 2, message(1, "7"))
 	gauge := message(1, "fetch.latency.avg", 2, "help", 5, message(1, message(7, attr, 4, bits(1.5))))
 	sum := message(1, "records.total", 7, message(
@@ -43,7 +43,7 @@ func pushed() []byte {
 }
 
 func TestDecode(t *testing.T) {
-	got, err := Decode(pushed(), 100)
+	got, err := Decode(sampleMetricsData(), 100)
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -61,10 +61,10 @@ func TestDecode(t *testing.T) {
 }
 
 func TestDecodeBounds(t *testing.T) {
-	if _, err := Decode(pushed(), 3); !errors.Is(err, ErrMany) {
+	if _, err := Decode(sampleMetricsData(), 3); !errors.Is(err, ErrMany) {
 		t.Errorf("more points than wanted: %v", err)
 	}
-	long := message(1, message(2, message(2, message(1, string(make([]byte, 3*textOf)), 5, message(1, message(4, bits(1)))))))
+	long := message(1, message(2, message(2, message(1, string(make([]byte, 3*textBytesPerPoint)), 5, message(1, message(4, bits(1)))))))
 	if _, err := Decode(long, 3); err != nil {
 		t.Errorf("a long name: %v", err)
 	}
@@ -82,7 +82,7 @@ func TestDecodeBounds(t *testing.T) {
 }
 
 func TestDecodeRefusesWhatIsCutOff(t *testing.T) {
-	b := pushed()
+	b := sampleMetricsData()
 	for n := 1; n < len(b); n++ {
 		if _, err := Decode(b[:n], 100); err == nil {
 			t.Fatalf("the first %d of %d bytes are accepted", n, len(b))
@@ -94,7 +94,7 @@ func TestDecodeRefusesWhatIsCutOff(t *testing.T) {
 }
 
 func FuzzDecode(f *testing.F) {
-	f.Add(pushed())
+	f.Add(sampleMetricsData())
 	f.Fuzz(func(t *testing.T, b []byte) {
 		points, err := Decode(b, 50)
 		if len(points) > 50 {

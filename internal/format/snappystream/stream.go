@@ -1,5 +1,5 @@
-// Package snappystream is the stream that Java's SnappyOutputStream writes: a header, then blocks of
-// snappy's own format, each with its length before it. ZooKeeper's compressed snapshots are such streams.
+// Package snappystream reads and writes the format of Java's SnappyOutputStream: a header, then snappy
+// blocks, each preceded by its length. ZooKeeper's compressed snapshots have this format.
 package snappystream
 
 import (
@@ -16,20 +16,20 @@ const Magic = "\x82SNAPPY\x00"
 const (
 	header     = Magic + "\x00\x00\x00\x01\x00\x00\x00\x01" // version, lowest compatible version
 	writeBlock = 32 << 10
-	maxBlock   = 64 << 20 // decoded; Java's default is 32 KiB, and what is larger was asked for
+	maxBlock   = 64 << 20 // decoded size; Java's default is 32 KiB, but it can be configured
 )
 
-// ErrCorrupt says that bytes are no such stream.
+// ErrCorrupt is returned for input that is not a valid stream.
 var ErrCorrupt = errors.New("snappy stream: malformed")
 
 // Reader decompresses a stream.
 type Reader struct {
-	r     io.Reader
-	in    []byte
-	block []byte
-	left  []byte
-	begun bool
-	err   error
+	r      io.Reader
+	in     []byte
+	block  []byte
+	unread []byte
+	begun  bool
+	err    error
 }
 
 // NewReader reads from r.
@@ -37,19 +37,20 @@ func NewReader(r io.Reader) *Reader { return &Reader{r: r} }
 
 // Read implements io.Reader.
 func (r *Reader) Read(p []byte) (int, error) {
-	for len(r.left) == 0 && r.err == nil {
-		r.err = r.next()
+	for len(r.unread) == 0 && r.err == nil {
+		r.err = r.nextBlock()
 	}
-	if len(r.left) == 0 {
+	if len(r.unread) == 0 {
 		return 0, r.err
 	}
-	n := copy(p, r.left)
-	r.left = r.left[n:]
+	n := copy(p, r.unread)
+	r.unread = r.unread[n:]
 	return n, nil
 }
 
-// next decodes a block. Streams may be concatenated: a header may stand wherever a block may.
-func (r *Reader) next() error {
+// nextBlock decodes a block or a header. Streams may be concatenated, so a header may appear in place of any
+// block.
+func (r *Reader) nextBlock() error {
 	var b [4]byte
 	if _, err := io.ReadFull(r.r, b[:]); err != nil {
 		if err == io.EOF && !r.begun {
@@ -60,7 +61,7 @@ func (r *Reader) next() error {
 	if string(b[:]) == header[:4] {
 		rest := make([]byte, len(header)-4)
 		if _, err := io.ReadFull(r.r, rest); err != nil {
-			return unexpected(err)
+			return noEOF(err)
 		}
 		if string(rest[:len(Magic)-4]) != Magic[4:] {
 			return ErrCorrupt
@@ -80,20 +81,20 @@ func (r *Reader) decode(n int) error {
 	}
 	var err error
 	if r.in, err = readGrowing(r.r, r.in[:0], n); err != nil {
-		return unexpected(err)
+		return noEOF(err)
 	}
 	size, err := snappy.DecodedLen(r.in)
-	if err != nil || size > maxBlock || size > 64*n+64 { // a snappy block grows by less than 64 to 3
+	if err != nil || size > maxBlock || size > 64*n+64 { // Snappy expands 3 bytes to at most 64.
 		return ErrCorrupt
 	}
 	if r.block, err = snappy.Decode(r.block[:cap(r.block)], r.in); err != nil {
 		return ErrCorrupt
 	}
-	r.left = r.block
+	r.unread = r.block
 	return nil
 }
 
-// readGrowing reads n bytes, taking memory only as they come.
+// readGrowing reads n bytes, and allocates memory only as they arrive.
 func readGrowing(r io.Reader, dst []byte, n int) ([]byte, error) {
 	for len(dst) < n {
 		at := len(dst)
@@ -109,7 +110,7 @@ func readGrowing(r io.Reader, dst []byte, n int) ([]byte, error) {
 	return dst, nil
 }
 
-func unexpected(err error) error {
+func noEOF(err error) error {
 	if errors.Is(err, io.EOF) {
 		return io.ErrUnexpectedEOF
 	}
@@ -162,5 +163,5 @@ func (w *Writer) flush() error {
 	return err
 }
 
-// Close ends the stream; the writer below stays open.
+// Close writes the buffered bytes. It does not close the underlying writer.
 func (w *Writer) Close() error { return w.flush() }

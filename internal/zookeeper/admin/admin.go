@@ -81,13 +81,13 @@ type Stats struct {
 	SnapshotTime    time.Time
 }
 
-// ConnStats is one connection at one moment. Without a session, SessionID is 0, and what is about requests
-// means nothing.
+// ConnStats is a snapshot of one connection. Without a session, SessionID is 0 and the fields about requests
+// are meaningless.
 type ConnStats struct {
 	ID          int64
 	Remote      netip.AddrPort
 	Secure      bool // on secureClientPort
-	Interest    int  // as Java's selector has it: 1 is read, 5 is written to as well, 0 is not read
+	Interest    int  // Java's interest set: 1 while reading, 5 while also writing, 0 while throttled
 	Queued      int64
 	Received    int64
 	Sent        int64

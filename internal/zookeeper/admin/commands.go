@@ -260,7 +260,7 @@ func watchesByPathCommand(q *request) {
 	q.out.put("path_to_session_ids", all)
 }
 
-// snapshotCommand writes a snapshot and sends it, or with streaming=false keeps it where snapshots are.
+// snapshotCommand writes a snapshot to the data directory and, unless streaming=false, also sends it.
 func snapshotCommand(q *request) {
 	z, o := q.config, &q.snapshots
 	if !z.Bool(zksetting.AdminSnapshotEnabled) {
@@ -303,7 +303,7 @@ func (q *request) rateLimit() time.Duration {
 
 var restoreNames = []string{"restore", "rest"}
 
-// restoreCommand makes the snapshot that was sent the server's tree.
+// restoreCommand replaces the server's tree by the snapshot in the request's body.
 func restoreCommand(q *request) {
 	o := &q.restores
 	switch {

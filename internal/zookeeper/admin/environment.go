@@ -63,7 +63,7 @@ func osRelease() string {
 	return strings.TrimSpace(string(text))
 }
 
-// memory is what the process uses of what it has from the system.
+// memory reports the process's memory usage.
 func memory() (used, total int64) {
 	samples := []metrics.Sample{
 		{Name: "/memory/classes/heap/objects:bytes"}, {Name: "/memory/classes/total:bytes"},

@@ -196,7 +196,7 @@ type request struct {
 	out    object
 	status int
 	header http.Header
-	stream io.ReadCloser // instead of out
+	stream io.ReadCloser // if set, it is sent in place of out
 }
 
 func (q *request) fail(status int, text string) {
@@ -204,7 +204,7 @@ func (q *request) fail(status int, text string) {
 	q.out.set("error", text)
 }
 
-// refuse is fail before the command has run. Apache then prints the command's name first.
+// refuse is like fail, for a command that has not run. Apache then prints the command's name first.
 func (q *request) refuse(status int, command, text string) {
 	q.out.put("command", command)
 	q.fail(status, text)
@@ -274,8 +274,9 @@ func (q *request) identities(header string) ([]jute.ID, bool) {
 
 // authorize returns the refusal for a request that lacks any permission on the root.
 //
-// Where clients must authenticate, world:anyone means anyone who has. A made-up digest password must not
-// read or replace the whole tree there, so the caller needs a verified certificate or an entry of its own.
+// Where clients must authenticate, world:anyone means any authenticated client. A made-up digest password
+// must not read or replace the whole tree there, so the caller needs a verified certificate or an ACL entry
+// of its own.
 func (q *request) authorize() (status int, refusal string) {
 	header := q.http.Header.Get("Authorization")
 	if header == "" {

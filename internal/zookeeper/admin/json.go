@@ -16,7 +16,7 @@ type field struct {
 
 func (o *object) put(name string, value any) { *o = append(*o, field{name, value}) }
 
-// set replaces a field that is there already, at its place.
+// set replaces the value of an existing field, and keeps its position.
 func (o *object) set(name string, value any) {
 	for i := range *o {
 		if (*o)[i].name == name {
@@ -90,6 +90,6 @@ func appendText(b []byte, s string) []byte {
 	var w strings.Builder
 	e := json.NewEncoder(&w)
 	e.SetEscapeHTML(false)
-	_ = e.Encode(s) // a string can always be
+	_ = e.Encode(s) // Encoding a string cannot fail.
 	return append(b, strings.TrimSuffix(w.String(), "\n")...)
 }

@@ -151,7 +151,8 @@ func (a *Admin) gauges() []metric {
 	}
 }
 
-// descriptors are how many files and sockets are open, and may be; -1 where the system doesn't say.
+// descriptors returns the number of open file descriptors and their limit, or -1 where the system does not
+// report them.
 func descriptors() (open, limit int64) {
 	open, limit = -1, -1
 	if d, err := os.Open("/proc/self/fd"); err == nil {
@@ -166,8 +167,8 @@ func descriptors() (open, limit int64) {
 	return open, limit
 }
 
-// counterNames are Apache's, in its order. Those of stages, queues and caches that only
-// Apache's server has, stay 0.
+// counterNames lists Apache's counters in its order. Those for stages, queues and caches that only Apache's
+// server has stay 0.
 const counterNames = `watch_bytes stale_requests_dropped throttled_ops insecure_admin_count
 connection_rejected sessionless_connections_expired dead_watchers_queued stale_requests
 connection_drop_count response_packet_cache_hits bytes_received_count
@@ -268,7 +269,7 @@ func (a *Admin) summaries() (out []metric) {
 		"fsynctime":                          fsync,
 		"request_throttle_queue_time_ms":     m.QueueTime.Values(),
 		"connection_token_deficit":           m.TokenDeficit.Values(),
-		"sync_processor_queue_flush_time_ms": fsync, // a flush is a sync, and what waits for it was written
+		"sync_processor_queue_flush_time_ms": fsync, // Kalda's flush is its fsync.
 		"sync_processor_batch_size":          m.BatchSize.Values(),
 		"prep_process_time":                  m.PrepTime.Values(),
 		"snapshottime":                       m.SnapshotTime.Values(),
@@ -281,7 +282,7 @@ func (a *Admin) summaries() (out []metric) {
 		"startup_snap_load_time":             m.LoadTime.Values(),
 		"startup_txns_load_time":             m.ReplayTime.Values(),
 		"startup_txns_loaded":                m.ReplayTxns.Values(),
-		"dbinittime":                         added(m.LoadTime.Values(), m.ReplayTime.Values()),
+		"dbinittime":                         addStages(m.LoadTime.Values(), m.ReplayTime.Values()),
 		"node_created_watch_count":           unitSummary(m.NodesCreated.Load()),
 		"node_deleted_watch_count":           unitSummary(m.NodesDeleted.Load()),
 		"node_changed_watch_count":           unitSummary(m.NodesChanged.Load()),
@@ -296,8 +297,8 @@ func (a *Admin) summaries() (out []metric) {
 	return out
 }
 
-// added is the time of two steps that follow each other once.
-func added(a, b obs.SummaryValues) obs.SummaryValues {
+// addStages returns the summary of two consecutive stages, by adding their times.
+func addStages(a, b obs.SummaryValues) obs.SummaryValues {
 	if a.Count == 0 {
 		return b
 	}

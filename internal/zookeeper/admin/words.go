@@ -129,7 +129,7 @@ func (a *Admin) writeStatus(w io.Writer, role *Role, clients bool) {
 	}
 }
 
-// decimal is a number as Java prints one that was rounded to four places.
+// decimal formats a number as Java prints one that was rounded to four places.
 func decimal(f float64) string {
 	text := strconv.FormatFloat(f, 'f', 4, 64)
 	text = strings.TrimRight(text, "0")

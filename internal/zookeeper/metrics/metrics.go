@@ -32,7 +32,7 @@ type Set struct {
 	WatchBytes       obs.Counter  // watch_bytes
 	StaleReplies     obs.Counter  // stale_replies: the client has disconnected
 	Sessionless      obs.Counter  // sessionless_connections_expired
-	Stale            obs.Counter  // stale_requests: nobody waits for them any more
+	Stale            obs.Counter  // stale_requests: the client no longer waits for them
 	StaleDropped     obs.Counter  // stale_requests_dropped
 	ThrottledOps     obs.Counter  // throttled_ops
 	ThrottleWaits    obs.Counter  // request_throttle_wait_count

@@ -5,7 +5,7 @@ import (
 	"testing"
 )
 
-// TestNamespaces_AreBounded: nodes with numbers at the root don't fill the memory with counters.
+// Numbered znodes below the root must not fill the memory with counters.
 func TestNamespaces_AreBounded(t *testing.T) {
 	var n Namespaces
 	for i := range 3 * maxNamespaces {

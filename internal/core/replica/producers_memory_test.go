@@ -8,8 +8,8 @@ import (
 	"github.com/kalda/kalda/internal/format/batch"
 )
 
-// Producer ids by the million, as clients make them that begin anew for every record, take no more memory
-// than the bound allows; nor do transactions that nobody knows of.
+// A client that creates a producer for every record uses millions of producer ids. Neither those nor failed
+// verifications may take more memory than the limit allows.
 func TestProducers_AMillion(t *testing.T) {
 	const limit, many = 20_000, 1_000_000
 	heap := func() uint64 {
@@ -19,7 +19,7 @@ func TestProducers_AMillion(t *testing.T) {
 		return m.HeapAlloc
 	}
 	p := NewProducers(limit)
-	v := made(t, 0, 0, 0, 1, 0)
+	v := producerBatch(t, 0, 0, 0, 1, 0)
 	before := heap()
 	for id := range uint64(many) {
 		binary.BigEndian.PutUint64(v[43:], id) // the producer id
