@@ -152,6 +152,7 @@ func pull[T any](f fixture, watch iter.Seq2[T, error]) func() T {
 // client is a recipes.Client on a network that the test controls.
 type client struct {
 	*recipes.Client
+	baseDial      func(ctx context.Context, network, address string) (net.Conn, error)
 	partitioned   atomic.Bool
 	loseReplyTo   atomic.Int32 // the connection breaks instead of delivering the next success of this operation
 	staysDown     atomic.Bool  // and the client is then partitioned
@@ -164,7 +165,10 @@ func (f fixture) connect() *client {
 }
 
 func (f fixture) connectWith(cfg recipes.Config) *client {
-	c := new(client)
+	c := &client{baseDial: cfg.Dial}
+	if c.baseDial == nil {
+		c.baseDial = new(net.Dialer).DialContext
+	}
 	if cfg.Dial = c.dial; cfg.Servers == nil {
 		cfg.Servers = servers
 	}
@@ -179,7 +183,7 @@ func (c *client) dial(ctx context.Context, network, address string) (net.Conn, e
 	if c.partitioned.Load() {
 		return nil, errors.New("no route to host")
 	}
-	conn, err := new(net.Dialer).DialContext(ctx, network, address)
+	conn, err := c.baseDial(ctx, network, address)
 	return &faultyConn{Conn: conn, client: c}, err
 }
 

@@ -2,6 +2,7 @@ package recipes_test
 
 import (
 	"context"
+	"net"
 	"strings"
 	"sync"
 	"sync/atomic"
@@ -10,6 +11,7 @@ import (
 
 	"github.com/kalda/kalda/embed"
 	"github.com/kalda/kalda/internal/format/jute"
+	"github.com/kalda/kalda/internal/testing/clustertest"
 	"github.com/kalda/kalda/recipes"
 )
 
@@ -115,14 +117,33 @@ func testPartition(f fixture, cfg recipes.Config) {
 	f.held(holder.Lock(f.ctx, f.path))
 }
 
+// testPartitionOnVirtualClock runs testPartition against a server with these lines in its zoo.cfg. On a real
+// clock, a stalled machine could delay the holder past the expiry of its session.
+func testPartitionOnVirtualClock(t *testing.T, timeout time.Duration, properties ...string) {
+	config := clustertest.Config{ZooKeepers: 1, ZooKeeperProperties: properties}
+	clustertest.Run(t, config, func(t *testing.T, c *clustertest.Cluster) {
+		ctx, cancel := context.WithTimeout(t.Context(), 2*time.Minute)
+		defer cancel()
+		server, _, _ := strings.Cut(c.ZooKeeperConnect(), "/")
+		testPartition(fixture{t, ctx, "/lock"}, recipes.Config{
+			Servers: []string{server}, SessionTimeout: timeout,
+			Dial: func(ctx context.Context, _, address string) (net.Conn, error) {
+				return c.Net.Host(clustertest.ClientHost).Dial(ctx, address)
+			},
+		})
+	})
+}
+
 func TestLock_PartitionedHolderStopsFirst(t *testing.T) {
-	testPartition(newFixture(t), recipes.Config{SessionTimeout: 3 * time.Second})
+	if *external != "" {
+		testPartition(newFixture(t), recipes.Config{SessionTimeout: 3 * time.Second})
+		return
+	}
+	testPartitionOnVirtualClock(t, 3*time.Second)
 }
 
 func TestLock_UsesNegotiatedTimeout(t *testing.T) {
-	f := newFixture(t)
-	zoo := embed.ZooKeeper(t, embed.Set("maxSessionTimeout", "3000"))
-	testPartition(f, recipes.Config{Servers: zoo.Addrs(), SessionTimeout: time.Hour})
+	testPartitionOnVirtualClock(t, time.Hour, "minSessionTimeout=1000", "maxSessionTimeout=3000")
 }
 
 func TestConnect_TakesAListOfAddresses(t *testing.T) {
