@@ -140,7 +140,7 @@ func (c *Cluster) Start(ctx context.Context, ids ...int) error {
 	return c.exclusively(ctx, ids, func(ctx context.Context, ids []int) error {
 		stopped := slices.DeleteFunc(ids, func(id int) bool { return c.servers[id-1] != nil })
 		if running := c.running() + len(stopped); len(stopped) > 0 && !c.hasQuorum(running) {
-			return fmt.Errorf("%d of %d nodes are no majority; start more of them in one call", running, c.nodes)
+			return fmt.Errorf("%d of %d nodes are not a majority; start more of them in one call", running, c.nodes)
 		}
 		ctx, cancel := context.WithCancel(ctx)
 		defer cancel()

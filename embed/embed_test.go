@@ -167,7 +167,7 @@ func TestBadInput(t *testing.T) {
 		must(t, err)
 		wantError(t, c.Kill(0), "no node 0")
 		must(t, c.Kill())
-		wantError(t, c.Start(ctx, 1), "no majority")
+		wantError(t, c.Start(ctx, 1), "not a majority")
 		_, err = c.Leader(ctx)
 		wantError(t, err, "0 of 3 nodes run")
 		must(t, errors.Join(c.Close(), c.Close()))

@@ -44,7 +44,7 @@ func (n *Node) identify(ctx context.Context, p Peer) *introduction {
 	case in.Identity.ID != p.ID:
 		in.err = fmt.Errorf("the node at %s is member %d, not %d", p.Addr, in.Identity.ID, p.ID)
 	case in.Identity.Name != n.cfg.Cluster:
-		in.err = fmt.Errorf("member %d is of cluster %q, not %q", p.ID, in.Identity.Name, n.cfg.Cluster)
+		in.err = fmt.Errorf("member %d belongs to cluster %q, not %q", p.ID, in.Identity.Name, n.cfg.Cluster)
 	}
 	return in
 }
@@ -81,7 +81,7 @@ func (n *Node) checkCluster() (confirmed bool, err error) {
 		}
 	}
 	if len(foreign) > len(n.cfg.Peers)/2 {
-		return false, fmt.Errorf("%w: %s is of cluster %s, and the peers %v are not",
+		return false, fmt.Errorf("%w: %s belongs to cluster %s, but the peers %v do not",
 			ErrWrongCluster, n.cfg.Dir, own, foreign)
 	}
 	return confirmed || len(n.cfg.Peers) == 1, nil
@@ -142,7 +142,7 @@ func (n *Node) bootstrap() error {
 		}
 		n.waitingFor.Store(new(err.Error()))
 		if time.Now().After(warnAt) {
-			n.cfg.Logger.Warn("waiting to found or join a cluster", "reason", err)
+			n.cfg.Logger.Warn("waiting to create or join a cluster", "reason", err)
 			warnAt = time.Now().Add(time.Minute)
 		}
 		if err := n.backOff(n.ctx, attempt); err != nil {

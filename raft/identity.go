@@ -73,7 +73,7 @@ func loadIdentity(fsys vfs.FS, cfg *Config) (*identity, error) {
 		id.Name = cfg.Cluster // A wrong name can be corrected until the node is in a cluster.
 		return id, nil
 	case id.Name != cfg.Cluster:
-		return nil, fmt.Errorf("%w: %s is of cluster %q, but Config.Cluster is %q",
+		return nil, fmt.Errorf("%w: %s belongs to cluster %q, but Config.Cluster is %q",
 			ErrWrongCluster, cfg.Dir, id.Name, cfg.Cluster)
 	}
 	if err := quorum.CheckFormatted(fsys, cfg.Dir); err != nil {

@@ -58,7 +58,7 @@ func (n *Node) callEngine(ctx context.Context, req kraft.Request) response {
 	if err == nil || errors.Is(err, quorum.ErrBusy) {
 		return failure(retriable, "the leader has changed or is overloaded")
 	}
-	return failure(unknown, "the change was in progress")
+	return failure(unknown, "the change was interrupted while in progress")
 }
 
 func voterOutcome(r *kraft.VoterResponse) outcome {
@@ -107,7 +107,7 @@ func (n *Node) addVoter(ctx context.Context, p Peer) response {
 	case i >= 0 && voters[i].Dir == in.Identity.Folder:
 		return response{Outcome: succeeded}
 	case i >= 0:
-		return failure(rejected, "member %d is a voter with another folder; remove it first", p.ID)
+		return failure(rejected, "member %d is already a voter with a different data folder; remove it first", p.ID)
 	}
 	return n.callEngine(ctx, &kraft.AddVoterRequest{
 		Voter: p.voter(in.Identity.Folder), Timeout: n.cfg.ElectionTimeout, AckWhenCommitted: true,

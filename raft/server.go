@@ -163,7 +163,7 @@ func (s *server) handleCall(data []byte) response {
 	case req.Op == opIdentify:
 		return response{Outcome: succeeded, Introduction: n.introduce()}
 	case n.quorum.Load() == nil || req.ClusterID != n.identity.Load().ClusterID:
-		resp := failure(retriable, "the node at the leader's address is starting, or is of another cluster")
+		resp := failure(retriable, "the node at the leader's address is starting, or belongs to another cluster")
 		resp.NotLeader = true
 		return resp
 	case len(req.Command) > MaxCommandSize:

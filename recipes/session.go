@@ -23,7 +23,7 @@ const (
 
 var (
 	errExpired     = fmt.Errorf("%w: %w", ErrLost, zk.ErrSessionExpired)
-	errUnreachable = fmt.Errorf("%w: ZooKeeper is out of reach", ErrLost)
+	errUnreachable = fmt.Errorf("%w: ZooKeeper is unreachable", ErrLost)
 	errDeleted     = fmt.Errorf("%w: its znode was deleted", ErrLost)
 )
 

@@ -75,7 +75,7 @@ func Start(cfg Config) (*Server, error) {
 	go func() { // ends with Close
 		defer close(s.done)
 		if err := s.http.Serve(s.l); !errors.Is(err, http.ErrServerClosed) && cfg.Log != nil {
-			cfg.Log.Error("the console stopped", "error", err)
+			cfg.Log.Error("the HTTP listener (kalda.http.listener) has stopped", "error", err)
 		}
 	}()
 	return s, nil
@@ -126,28 +126,28 @@ func handler(cfg Config) http.Handler {
 	mux := http.NewServeMux()
 	mux.Handle("GET /metrics", cfg.Metrics)
 	mux.HandleFunc("GET /health/live", func(w http.ResponseWriter, _ *http.Request) {
-		text(w, http.StatusOK, "live")
+		writeText(w, http.StatusOK, "live")
 	})
 	mux.HandleFunc("GET /health/ready", func(w http.ResponseWriter, _ *http.Request) {
 		if cfg.Ready != nil {
 			if err := cfg.Ready(); err != nil {
-				text(w, http.StatusServiceUnavailable, err.Error())
+				writeText(w, http.StatusServiceUnavailable, err.Error())
 				return
 			}
 		}
-		text(w, http.StatusOK, "ready")
+		writeText(w, http.StatusOK, "ready")
 	})
 	if cfg.Pages != nil {
 		mux.Handle("GET /", cfg.Pages)
 		return mux
 	}
 	mux.HandleFunc("GET /{$}", func(w http.ResponseWriter, _ *http.Request) {
-		text(w, http.StatusOK, "/metrics\n/health/live\n/health/ready")
+		writeText(w, http.StatusOK, "/metrics\n/health/live\n/health/ready")
 	})
 	return mux
 }
 
-func text(w http.ResponseWriter, status int, s string) {
+func writeText(w http.ResponseWriter, status int, s string) {
 	w.Header().Set("Content-Type", "text/plain; charset=utf-8")
 	w.Header().Set("Cache-Control", "no-store")
 	w.WriteHeader(status)

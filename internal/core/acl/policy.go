@@ -40,7 +40,7 @@ func (d Decision) Allowed() bool { return d >= AllowedByACL }
 
 func (d Decision) String() string {
 	return [...]string{
-		"no ACL allows it", "an ACL denies it", "the ACLs are not loaded yet and the principal is no super user",
+		"no ACL allows it", "an ACL denies it", "the ACLs are not loaded yet and the principal is not a super user",
 		"an ACL allows it", "the resource has no ACL", "the principal is a super user",
 	}[d]
 }

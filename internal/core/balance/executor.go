@@ -178,7 +178,7 @@ func (e *Executor) ThrottleRefused(topic, refusal string) {
 	e.pending = slices.DeleteFunc(e.pending, func(m Move) bool {
 		fails := m.ID.Topic == topic && len(m.Added()) > 0
 		if fails {
-			e.fail(m.ID, "its topic's throttles were refused: "+refusal)
+			e.fail(m.ID, "the replication throttles of its topic could not be set: "+refusal)
 		}
 		return fails
 	})

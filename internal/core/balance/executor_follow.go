@@ -37,7 +37,7 @@ func (s *step) followMoves() {
 		case p == nil: // The topic was deleted.
 			delete(s.running, id)
 		case p.Reassigning() && !slices.Equal(without(p.Replicas, p.Removing), f.To):
-			s.fail(id, "somebody else keeps reassigning it")
+			s.fail(id, "another client keeps reassigning it")
 		case p.Reassigning():
 			f.seenAt = s.now
 			s.giveUpIfStuck(f, p)
@@ -64,7 +64,7 @@ func (s *step) hindranceOf(p *Partition) hindrance {
 	}
 	for _, id := range copying {
 		if slices.Contains(p.NoLog, id) {
-			why := fmt.Sprintf("destination broker %d has no working log of it", id)
+			why := fmt.Sprintf("destination broker %d has no online log of the partition", id)
 			return hindrance{why: why, atDestination: true}
 		}
 	}
@@ -73,9 +73,9 @@ func (s *step) hindranceOf(p *Partition) hindrance {
 	}
 	// Older controllers end a reassignment only when the whole target is in sync.
 	if behind := without(without(p.Replicas, p.Removing), p.ISR); len(behind) > 0 {
-		return hindrance{why: fmt.Sprintf("the controller waits for its replica on broker %d", behind[0])}
+		return hindrance{why: fmt.Sprintf("the controller waits for its replica on broker %d to join the ISR", behind[0])}
 	}
-	return hindrance{why: "the controller does not end its reassignment"}
+	return hindrance{why: "the controller has not completed its reassignment"}
 }
 
 // giveUpIfStuck bounds the wait for any hindrance. Then it cancels the move if that helps and is safe, and
@@ -100,7 +100,7 @@ func (s *step) giveUpIfStuck(f *flight, p *Partition) {
 	switch {
 	case lasted < limit:
 		if s.status.Waiting == "" {
-			s.status.Waiting = fmt.Sprintf("the move of %v cannot end, because %s", p.ID, f.stuck.why)
+			s.status.Waiting = fmt.Sprintf("the move of %v cannot finish, because %s", p.ID, f.stuck.why)
 		}
 	case f.stuck.atDestination && s.safeToCancel(p) && f.cancels < maxCancels:
 		f.cancels++

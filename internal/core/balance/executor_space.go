@@ -58,7 +58,7 @@ func (s *step) waitForSpace() bool {
 	for _, b := range s.cluster.Brokers {
 		if room, _ := b.room(s.cfg.MaxDiskPercent); room < 0 && freeing[b.ID] > 0 && !b.Down && !b.Drain {
 			if s.status.Waiting == "" {
-				s.status.Waiting = fmt.Sprintf("broker %d may have yet to delete the replicas that left it", b.ID)
+				s.status.Waiting = fmt.Sprintf("broker %d lacks space until it has deleted the replicas that were moved off it", b.ID)
 			}
 			return true
 		}

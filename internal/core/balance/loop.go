@@ -202,7 +202,7 @@ func (l *Loop) judgeCalm(now time.Time, c *Cluster) (why string) {
 	for i := range c.Partitions {
 		if p := &c.Partitions[i]; p.Reassigning() && !l.owns(c, p) {
 			l.calmSince = now
-			return "somebody else's reassignment is in progress"
+			return "another client's reassignment is in progress"
 		}
 	}
 	if now.Sub(l.calmSince) < l.cfg.Interval {

@@ -100,7 +100,7 @@ func (l *layout) repairRacks() {
 			to := l.destination(p, from, 1)
 			if to == nil {
 				if slices.ContainsFunc(l.open, func(b *broker) bool { return p.rackGain(from, b) > 0 }) {
-					p.blocked = fmt.Sprintf("it could use another rack, but would fill each disk there nearly to %d%% or beyond", l.goals.MaxDiskPercent)
+					p.blocked = fmt.Sprintf("a replica could move to another rack, but would fill each disk there to about %d%% or more", l.goals.MaxDiskPercent)
 				}
 				break
 			}

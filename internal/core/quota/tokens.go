@@ -32,7 +32,9 @@ func NewTokens(w Window, clients int) *Tokens {
 
 // Take takes n tokens from an account's bucket. If strict is set and the bucket is overdrawn, it takes none
 // and ok is false. wait is the time until the bucket is no longer overdrawn.
-func (t *Tokens) Take(account Who, n, limit float64, strict bool, now time.Time) (wait time.Duration, ok bool) {
+func (t *Tokens) Take(
+	account Who, n, limit float64, strict bool, now time.Time,
+) (wait time.Duration, ok bool) {
 	b := t.bucket(account, limit, now)
 	if strict && b.tokens < 0 {
 		return b.wait(), false

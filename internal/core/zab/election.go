@@ -247,7 +247,7 @@ func (e *election) mayLoseStandaloneData(candidate jute.Vote) bool {
 	}
 	e.warnf("not following server %d: this server holds standalone data up to zxid %v, and the ensemble may have formed without it. "+
 		"If the others lack that data, stop them, move their version-2 directories away and start them again. "+
-		"To take their data instead, do so with this server", candidate.Leader, last)
+		"To take their data instead, move this server's version-2 directories away and restart it", candidate.Leader, last)
 	return true
 }
 

@@ -377,7 +377,7 @@ func (l *leader) checkLeadership() error {
 	case l.step == stepServing && !l.isQuorum(l.selfAnd(l.upholds)):
 		return errors.New("the leader lost its quorum")
 	case l.epochExhausted():
-		return errors.New("the epoch has run out of zxids")
+		return errors.New("the epoch has run out of zxids, so a new election is needed")
 	}
 	return l.checkDisk()
 }

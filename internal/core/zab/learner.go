@@ -165,7 +165,7 @@ func (l *learner) decodeProposal(zxid Zxid, data []byte) (p Proposal, err error)
 		return p, err
 	}
 	if p.Txn.Header.Zxid != zxid || zxid.Epoch() > l.epoch {
-		return p, fmt.Errorf("proposal %v holds transaction %v in epoch %d", zxid, p.Txn.Header.Zxid, l.epoch)
+		return p, fmt.Errorf("proposal %v does not match its transaction's zxid %v, or is ahead of epoch %d", zxid, p.Txn.Header.Zxid, l.epoch)
 	}
 	if set, ok := p.Txn.Body.(*jute.SetDataTxn); ok && p.Txn.Header.Type == jute.OpReconfig && l.cfg.Reconfig {
 		p.Membership, err = l.cfg.ParseMembership(string(set.Data))

@@ -29,7 +29,7 @@ type EpochFloor int32
 // reset the cversion. It must precede any use of f.
 func (f EpochFloor) Claim(topic string) (Write, error) {
 	if f < 1 || f >= math.MaxInt32/leaderEpochsPerLoss {
-		return Write{}, fmt.Errorf("the znode was deleted, and the topic's cversion of %d gives no leader epoch", f)
+		return Write{}, fmt.Errorf("the znode was deleted, and no safe leader epoch can be derived from the topic's cversion of %d", f)
 	}
 	// The child can exist already if the tree was copied, which resets the cversion.
 	return Write{Kind: Ensure, Path: znode.EpochFloorPath(topic, int32(f)*leaderEpochsPerLoss)}, nil

@@ -25,7 +25,7 @@ type Point struct {
 // ErrTooManyMetrics is returned for a message with more points, labels or text than the limits allow.
 var ErrMany = errors.New("too many metrics")
 
-var errMalformedField = errors.New("a field is cut off or of the wrong type")
+var errMalformedField = errors.New("a protobuf field is truncated or has the wrong type")
 
 // maxLabels bounds the labels of one point.
 const maxLabels = 32

@@ -66,7 +66,7 @@ func splitRows(text string, separator rune) ([]Row, error) {
 		used := 0
 		for i, cell := range cells {
 			if _, later, _ := strings.Cut(cell, "\n"); strings.ContainsRune(later, separator) {
-				return rows, &Error{Line: line, Reason: "a quote is not closed, and takes in the rows below"}
+				return rows, &Error{Line: line, Reason: "a quote is not closed, so the rows below are read as part of this cell"}
 			}
 			if strings.HasPrefix(cell, `="`) { // keeps a spreadsheet from rounding a number
 				cell = Unquote(cell[1:])

@@ -55,7 +55,7 @@ func dropsProtection(old, next int16) bool {
 // checkNextStart refuses settings that the node could take now, but not when it starts again.
 func (n *Node) checkNextStart(ctx context.Context, l *listener, scope config.Scope) error {
 	if l.state.Load() == nil && n.cfg.Server.ZooKeeper == nil && n.weakensFile(l.name, l.protocol) {
-		return errors.New("a stored protocol cannot lack the TLS or SASL that the file gives this listener; use another name")
+		return errors.New("a dynamic setting cannot remove the TLS or SASL that the properties file gives this listener; use another listener name")
 	}
 	if l.initial == nil {
 		return nil

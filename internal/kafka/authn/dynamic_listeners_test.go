@@ -102,7 +102,7 @@ func TestAListenerOfTheFileIsNotAddedAgainWithLessProtection(t *testing.T) {
 	f.serve("SASL_PLAINTEXT", offer("PLAIN", plainModule+"user_a=b"))
 	f.node.StartServing()
 	f.contains(f.reconfigure(storedListeners("X", "")), "<nil>")
-	f.contains(f.validate(storedListeners("X", "PLAINTEXT")), "another name")
+	f.contains(f.validate(storedListeners("X", "PLAINTEXT")), "another listener name")
 	f.contains(f.validate(storedListeners("X", "SASL_PLAINTEXT")), "<nil>")
 	f.contains(f.validate(storedListeners("N", "PLAINTEXT")), "<nil>")
 }

@@ -70,7 +70,7 @@ func (n *Node) server(
 		}
 	}
 	if len(server.Mechanisms) == 0 {
-		return nil, errors.New(s.Spelling(setting.SASLEnabledMechanisms) + " is empty, or has none that can be offered")
+		return nil, errors.New(s.Spelling(setting.SASLEnabledMechanisms) + " is empty, or has no mechanism that this listener can offer")
 	}
 	l.keepSessionLimits(server)
 	return server, nil

@@ -30,7 +30,7 @@ func (l *listener) keepClientAuth(s settings) settings {
 		TLSOptions(s.Scope, l.protocol, nil).ClientAuth == certs.ClientAuthRequired {
 		return s
 	}
-	s.log.Warn("the listener keeps requiring client certificates; ssl.client.auth is not lowered while it runs")
+	s.log.Warn("the listener keeps requiring client certificates; ssl.client.auth cannot be relaxed without a restart")
 	key := "listener.name." + strings.ToLower(l.name) + ".ssl.client.auth"
 	s.Scope = s.With(config.Dynamic{Broker: map[string]string{key: "required"}})
 	return s

@@ -172,7 +172,7 @@ func (b *Balancer) markDecommissioned(ctx context.Context, id int32) error {
 	outcome := "It is marked with " + decommissionedKey + ", so that balancing does not fill it again."
 	if err := b.alterBroker(ctx, id, mark); errors.Is(err, kerr.InvalidConfig) ||
 		errors.Is(err, kerr.InvalidRequest) || errors.Is(err, kerr.PolicyViolation) {
-		outcome = fmt.Sprintf("It cannot be marked either, so do not balance until it is stopped (%v).", err)
+		outcome = fmt.Sprintf("It cannot be marked as decommissioned either, so do not balance until it is stopped (%v).", err)
 	} else if err != nil {
 		return err
 	}
@@ -205,7 +205,7 @@ func (b *Balancer) finish(ctx context.Context, ids []int32, unregister bool) (em
 				b.events.Notice(fmt.Sprintf("Broker %d holds no replicas. Once it is stopped, repeat this command to unregister it.", id))
 			case running:
 				told[id] = true
-				b.events.Notice(fmt.Sprintf("Broker %d holds no replicas. Stop it now; waiting for that.", id))
+				b.events.Notice(fmt.Sprintf("Broker %d holds no replicas. Stop it now; this command waits until it has stopped.", id))
 			default:
 				if err := b.unregister(ctx, id); err != nil {
 					return false, err

@@ -332,7 +332,7 @@ func (b *Balancer) readMetadata(ctx context.Context, topics []string) (parts []b
 func (v *View) addSizes(r brokerReport, parts map[balance.PartitionID]*balance.Partition) {
 	v.cordons[r.ID] = r.dirs.Version >= 5
 	if len(r.Disks) == 0 && !r.Drain {
-		v.Warnings = append(v.Warnings, fmt.Sprintf("Broker %d does not report its free space, so no move to it is checked against that.", r.ID))
+		v.Warnings = append(v.Warnings, fmt.Sprintf("Broker %d does not report its free space, so moves to it are not checked for disk space.", r.ID))
 	}
 	for _, d := range r.dirs.Dirs {
 		for _, t := range d.Topics {

@@ -169,7 +169,7 @@ func (t *term) publish(s *balance.LoopStatus) {
 		log.Info("the balancer is " + s.State.String())
 	}
 	if s.Stalled && !t.last.Stalled {
-		log.Warn("the bytes left have not fallen for a minute; partitions may grow faster than the throttle lets them be copied", "bytesLeft", s.BytesLeft)
+		log.Warn("the bytes left to copy have not decreased for a minute; partitions may grow faster than the throttle lets them be copied", "bytesLeft", s.BytesLeft)
 	}
 	byReason := map[string][]string{}
 	for _, b := range s.NewlyBlocked {

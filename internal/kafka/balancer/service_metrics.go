@@ -27,7 +27,7 @@ func (s *Service) RegisterMetrics(reg *obs.Registry) {
 	describe := func(name, help string, labels ...string) *obs.Desc {
 		return &obs.Desc{Name: prefix + name, Help: help, Kind: obs.KindGauge, Labels: labels}
 	}
-	gauge(describe("moves_in_flight", "Moves that the balancer waits for."),
+	gauge(describe("moves_in_flight", "Moves of the balancer that are in progress."),
 		func(st *status) int64 { return int64(st.Running) })
 	gauge(describe("bytes_left", "Bytes that the balancer's planned moves have yet to copy."),
 		func(st *status) int64 { return st.BytesLeft })
@@ -35,7 +35,7 @@ func (s *Service) RegisterMetrics(reg *obs.Registry) {
 		func(st *status) int64 { return int64(len(st.Blocked)) })
 	gauge(describe("dead_brokers", "Brokers that count as dead and still have replicas."),
 		func(st *status) int64 { return int64(len(st.Dead)) })
-	states := describe("state", "1 for the balancer's state, on the node that runs it.", "state")
+	states := describe("state", "1 for the balancer's current state and 0 for the others, on the node that runs it.", "state")
 	for state := balance.LoopIdle; state <= balance.LoopHalted; state++ {
 		gauge(states, func(st *status) int64 {
 			if st.State == state {

@@ -92,7 +92,7 @@ func (q quorum) nextRemoval(ids []int32) (v voter, found bool, err error) {
 		}
 		silent = slices.DeleteFunc(silent, func(other int32) bool { return other == id })
 		if remaining := len(q.voters) - 1; remaining-len(silent) <= remaining/2 {
-			return v, true, fmt.Errorf("removing voter %d would end the quorum, because the voters %v do not fetch",
+			return v, true, fmt.Errorf("removing voter %d would leave the quorum without a majority, because the voters %v are not fetching from the leader",
 				id, silent)
 		}
 		return v, true, nil

@@ -32,7 +32,7 @@ var (
 	errUncommitted = errors.New("no committed records")
 	errThrottled   = errors.New("a client quota throttles the copy; " +
 		"raise consumer_byte_rate for the client id broker-ID-repair before you consider an unclean election")
-	errUnverified = errors.New("leader epochs do not show that it has the same records")
+	errUnverified = errors.New("its leader epochs do not prove that it has the same records as this replica")
 )
 
 func (r *repairer) newClient(broker meta.NodeID) *peer.Client {

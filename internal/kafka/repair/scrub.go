@@ -49,7 +49,7 @@ func (r *repairer) scrubLoop(ctx context.Context) {
 func (r *repairer) scrub(p *partition.Partition, from batch.Offset) (next batch.Offset, read int64) {
 	next, read, err := p.Log().Scrub(from, scrubStep)
 	if err != nil && !errors.Is(err, fs.ErrNotExist) && !errors.Is(err, seglog.ErrClosed) { // else deleted
-		r.limitedLog.Error("cannot verify a log", "partition", p.String(), "offset", from, "error", err)
+		r.limitedLog.Error("cannot verify the checksums of a log", "partition", p.String(), "offset", from, "error", err)
 	}
 	return next, read
 }

@@ -15,7 +15,7 @@ import (
 // firstUse is the nonce count. Every exchange has a fresh nonce.
 const firstUse = "00000001"
 
-var errExchangeOver = errors.New("the DIGEST-MD5 exchange is over")
+var errExchangeOver = errors.New("unexpected token after the end of the DIGEST-MD5 exchange")
 
 // Service identifies what is logged in to. Both sides must agree on it.
 type Service struct{ Protocol, Server string }
@@ -43,7 +43,7 @@ func (s *Server) Principal() string { return s.user }
 func (s *Server) Step(token []byte) (challenge []byte, done bool, err error) {
 	switch s.steps++; {
 	case s.steps == 1 && len(token) > 0:
-		return nil, false, errors.New("the client uses another SASL mechanism than this server's DIGEST-MD5")
+		return nil, false, errors.New("the client uses a SASL mechanism other than this server's DIGEST-MD5")
 	case s.steps == 1:
 		return fmt.Appendf(nil, `realm=%s,nonce=%s,qop="auth",charset=utf-8,algorithm=md5-sess`,
 			quote(s.service.Server), quote(s.nonce)), false, nil
@@ -55,7 +55,7 @@ func (s *Server) Step(token []byte) (challenge []byte, done bool, err error) {
 	case err != nil:
 		return nil, false, err
 	case d["nonce"] != s.nonce || d["nc"] != firstUse || d["cnonce"] == "":
-		return nil, false, errors.New("the DIGEST-MD5 response does not belong to the challenge")
+		return nil, false, errors.New("the nonce of the DIGEST-MD5 response does not match the challenge")
 	case cmp.Or(d["qop"], "auth") != "auth":
 		return nil, false, errors.New("the client requires a SASL security layer; only qop=auth is supported")
 	case !strings.EqualFold(d["digest-uri"], s.service.uri()):

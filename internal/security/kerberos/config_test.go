@@ -69,7 +69,7 @@ func TestConfigErrorsNameTheLineAndQuoteNothing(t *testing.T) {
 	for text, want := range map[string]string{
 		"[realms]\nhunter2":                    "krb5.conf:2: a = is missing",
 		"[hunter2":                             "krb5.conf:1: a ] is missing",
-		"[realms]\n}":                          "krb5.conf:2: a } closes nothing",
+		"[realms]\n}":                          "krb5.conf:2: a } has no matching {",
 		"[realms]\nA = {\n[next]":              "krb5.conf:3: a } is missing",
 		"[realms]\nA = {":                      "a } is missing at the end",
 		"include " + path:                      "include itself",

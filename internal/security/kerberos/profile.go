@@ -139,7 +139,7 @@ func (p *profileParser) parseLine(line string) error {
 		return p.parseLine(strings.TrimSpace(line[1:]))
 	case syntax == "}" || syntax == "}*":
 		if len(p.open) == 1 {
-			return errors.New("a } closes nothing")
+			return errors.New("a } has no matching {")
 		}
 		p.open = p.open[:len(p.open)-1]
 	default:

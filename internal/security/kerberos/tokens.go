@@ -34,7 +34,7 @@ const (
 	noSecurityLayer    = 1
 )
 
-var errExchangeOver = errors.New("the GSSAPI exchange is over")
+var errExchangeOver = errors.New("unexpected token after the end of the GSSAPI exchange")
 
 func encodeContextToken(prefix string, message []byte) []byte {
 	return asn1tools.AddASNAppTag(append([]byte(prefix), message...), 0)

@@ -64,7 +64,7 @@ func ExplainCertificate(err error) error {
 	_, untrusted := errors.AsType[x509.UnknownAuthorityError](err)
 	switch alert := alertText(err); {
 	case untrusted:
-		return fmt.Errorf("the peer's certificate does not lead to the trust store: %w", err)
+		return fmt.Errorf("the peer's certificate is not signed by an authority in the trust store: %w", err)
 	case alert == "certificate required":
 		return fmt.Errorf("the peer did not get a certificate that it accepts: "+withheld+": %w", err)
 	case strings.HasSuffix(err.Error(), "client didn't provide a certificate"):

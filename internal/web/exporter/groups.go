@@ -47,7 +47,7 @@ func WriteGroups(
 // WriteLagComplete tells alert rules whether missing lag series mean that something has failed.
 func WriteLagComplete(w *obs.TextWriter, complete bool) {
 	const name = "kalda_consumergroup_lag_complete"
-	w.Family(name, "gauge", "0 if lag is missing, because a broker did not answer or the scrape needs a login.")
+	w.Family(name, "gauge", "1 if all lag series are present; 0 if a broker did not answer or the scrape needs a login.")
 	w.Sample(name, float64(oneIf(complete)))
 }
 
@@ -63,7 +63,7 @@ var (
 		func(o kafkaquery.Offset) float64 { return float64(o.Committed) },
 	}
 	lagGauge = offsetGauge{
-		consumerGroup + "lag", "High watermark minus committed offset, or minus log start without a commit.", false,
+		consumerGroup + "lag", "High watermark minus the committed offset, or minus the log start offset if nothing is committed.", false,
 		func(o kafkaquery.Offset) float64 { return float64(o.Lag) },
 	}
 	// Alerts use the age. Without a commit it would be as high as the retention time for a healthy consumer

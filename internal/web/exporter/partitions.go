@@ -59,7 +59,7 @@ func WriteTopics(w *obs.TextWriter, totals Totals, table *partition.Table, user 
 	writeGauges(w, replicaGauges, replicas)
 	writeGauges(w, leaderGauges, leaders)
 	const partitions = "kafka_topic_partitions"
-	w.Family(partitions, "gauge", "Partitions of the topic, reported by the leader of the first.")
+	w.Family(partitions, "gauge", "Partitions of the topic. Only the leader of its first partition reports this.")
 	for _, t := range topics {
 		if first := t.Partition(0); first != nil && first.Role().Leading {
 			w.Sample(partitions, float64(len(t.Partitions)), "topic", t.Name)
@@ -80,14 +80,14 @@ func writeTraffic(w *obs.TextWriter, totals Totals, topics []topicTraffic, inTot
 		{"messagesin", "Records appended by clients.", func(t Totals) int64 { return t.MessagesIn }},
 		{"bytesin", "Bytes that clients produced.", func(t Totals) int64 { return t.BytesIn }},
 		{"bytesout", "Bytes that clients fetched.", func(t Totals) int64 { return t.BytesOut }},
-		{"totalproducerequests", "Partitions in Produce requests.", func(t Totals) int64 { return t.Produces }},
-		{"totalfetchrequests", "Partitions in Fetch requests.", func(t Totals) int64 { return t.Fetches }},
+		{"totalproducerequests", "Produce requests, counted once for each partition in them.", func(t Totals) int64 { return t.Produces }},
+		{"totalfetchrequests", "Fetch requests, counted once for each partition in them.", func(t Totals) int64 { return t.Fetches }},
 		{
-			"failedproducerequests", "Produce requests that failed unexpectedly, by partition.",
+			"failedproducerequests", "Produce requests that failed unexpectedly, counted once for each partition.",
 			func(t Totals) int64 { return t.FailedProduces },
 		},
 		{
-			"failedfetchrequests", "Fetch requests that failed unexpectedly, by partition.",
+			"failedfetchrequests", "Fetch requests that failed unexpectedly, counted once for each partition.",
 			func(t Totals) int64 { return t.FailedFetches },
 		},
 	} {
@@ -126,8 +126,8 @@ type replicaGauge struct {
 var replicaGauges = []replicaGauge{
 	{"kafka_log_log_size", "Bytes of the replica's log.", replica.size},
 	{"kafka_log_log_logstartoffset", "First offset of the replica's log.", replica.start},
-	{"kafka_log_log_logendoffset", "End of the replica's log.", func(r replica) int64 { return int64(r.LEO()) }},
-	{"kafka_log_log_numlogsegments", "Segments.", func(r replica) int64 { return int64(r.Log().Segments()) }},
+	{"kafka_log_log_logendoffset", "Log end offset of the replica.", func(r replica) int64 { return int64(r.LEO()) }},
+	{"kafka_log_log_numlogsegments", "Segments of the replica's log.", func(r replica) int64 { return int64(r.Log().Segments()) }},
 }
 
 const (
@@ -137,21 +137,21 @@ const (
 
 var leaderGauges = []replicaGauge{
 	{topicPartition + "current_offset", "High watermark.", func(r replica) int64 { return int64(r.HW()) }},
-	{topicPartition + "oldest_offset", "First offset.", replica.start},
+	{topicPartition + "oldest_offset", "Log start offset of the partition.", replica.start},
 	{topicPartition + "leader", "Id of the leader.", func(r replica) int64 { return int64(r.role.Leader) }},
-	{topicPartition + "replicas", "Replicas.", replica.replicaCount},
+	{topicPartition + "replicas", "Replicas assigned to the partition.", replica.replicaCount},
 	{topicPartition + "in_sync_replica", "ISR size.", func(r replica) int64 { return int64(len(r.role.ISR)) }},
 	{topicPartition + "under_replicated_partition", "1 if a replica is out of sync.", func(r replica) int64 {
 		return oneIf(len(r.role.ISR) < len(r.role.Replicas)-len(r.role.Adding))
 	}},
-	{topicPartition + "leader_is_preferred", "1 if the first replica leads.", func(r replica) int64 {
+	{topicPartition + "leader_is_preferred", "1 if the preferred replica is the leader.", func(r replica) int64 {
 		return oneIf(r.role.Leader == r.role.PreferredLeader())
 	}},
-	{clusterPartition + "replicascount", "Replicas.", replica.replicaCount},
-	{clusterPartition + "atminisr", "1 at exactly min.insync.replicas.", func(r replica) int64 {
+	{clusterPartition + "replicascount", "Replicas assigned to the partition.", replica.replicaCount},
+	{clusterPartition + "atminisr", "1 if the ISR size equals min.insync.replicas.", func(r replica) int64 {
 		return oneIf(r.AtMinISR())
 	}},
-	{clusterPartition + "underminisr", "1 below min.insync.replicas.", func(r replica) int64 {
+	{clusterPartition + "underminisr", "1 if the ISR size is below min.insync.replicas.", func(r replica) int64 {
 		return oneIf(r.UnderMinISR())
 	}},
 }

@@ -49,20 +49,20 @@ func writeRemoteCounters(w *obs.TextWriter, totals *remotelog.Counters, topics [
 		name, help string
 		counter    func(counters) *obs.Counter
 	}{
-		{"remotecopybytes", "Bytes copied.", func(c counters) *obs.Counter { return &c.CopyBytes }},
-		{"remotecopyrequests", "Attempts to copy.", func(c counters) *obs.Counter { return &c.CopyRequests }},
-		{"remotecopyerrors", "Copies that failed.", func(c counters) *obs.Counter { return &c.CopyErrors }},
-		{"remotefetchbytes", "Remote bytes served.", func(c counters) *obs.Counter { return &c.FetchBytes }},
-		{"remotefetchrequests", "Remote reads served.", func(c counters) *obs.Counter { return &c.FetchRequests }},
+		{"remotecopybytes", "Bytes copied to remote storage.", func(c counters) *obs.Counter { return &c.CopyBytes }},
+		{"remotecopyrequests", "Attempts to copy a segment to remote storage.", func(c counters) *obs.Counter { return &c.CopyRequests }},
+		{"remotecopyerrors", "Failed attempts to copy a segment to remote storage.", func(c counters) *obs.Counter { return &c.CopyErrors }},
+		{"remotefetchbytes", "Bytes served from remote storage.", func(c counters) *obs.Counter { return &c.FetchBytes }},
+		{"remotefetchrequests", "Reads served from remote storage.", func(c counters) *obs.Counter { return &c.FetchRequests }},
 		{"remotefetcherrors", "Remote reads that failed.", func(c counters) *obs.Counter { return &c.FetchErrors }},
-		{"remotedeleterequests", "Attempts to delete.", func(c counters) *obs.Counter { return &c.DeleteRequests }},
-		{"remotedeleteerrors", "Deletions that failed.", func(c counters) *obs.Counter { return &c.DeleteErrors }},
+		{"remotedeleterequests", "Attempts to delete a segment from remote storage.", func(c counters) *obs.Counter { return &c.DeleteRequests }},
+		{"remotedeleteerrors", "Failed attempts to delete a segment from remote storage.", func(c counters) *obs.Counter { return &c.DeleteErrors }},
 		{
 			"buildremotelogauxstaterequests", "Attempts to restore a follower from remote storage.",
 			func(c counters) *obs.Counter { return &c.RestoreRequests },
 		},
 		{
-			"buildremotelogauxstateerrors", "Restores that failed.",
+			"buildremotelogauxstateerrors", "Failed attempts to restore a follower from remote storage.",
 			func(c counters) *obs.Counter { return &c.RestoreErrors },
 		},
 	} {
@@ -79,15 +79,15 @@ func writeRemoteGauges(w *obs.TextWriter, led []*remotelog.Usage, topics []remot
 		name, help string
 		value      func(usage) int64
 	}{
-		{"remotecopylagbytes", "Sealed bytes to be copied.", func(u usage) int64 { return u.CopyLagBytes }},
-		{"remotecopylagsegments", "Segments to be copied.", func(u usage) int64 { return u.CopyLagSegments }},
-		{"remotedeletelagbytes", "Expired bytes not yet deleted.", func(u usage) int64 { return u.DeleteLagBytes }},
+		{"remotecopylagbytes", "Bytes of closed segments not yet copied to remote storage.", func(u usage) int64 { return u.CopyLagBytes }},
+		{"remotecopylagsegments", "Closed segments not yet copied to remote storage.", func(u usage) int64 { return u.CopyLagSegments }},
+		{"remotedeletelagbytes", "Expired bytes not yet deleted from remote storage.", func(u usage) int64 { return u.DeleteLagBytes }},
 		{
-			"remotedeletelagsegments", "Expired segments not yet deleted.",
+			"remotedeletelagsegments", "Expired segments not yet deleted from remote storage.",
 			func(u usage) int64 { return u.DeleteLagSegments },
 		},
 		{"remotelogsizebytes", "Bytes in remote storage.", func(u usage) int64 { return u.Bytes }},
-		{"remotelogmetadatacount", "Segments in the metadata.", func(u usage) int64 { return u.MetadataCount }},
+		{"remotelogmetadatacount", "Segments listed in the remote log metadata.", func(u usage) int64 { return u.MetadataCount }},
 	} {
 		sum := func(list []*remotelog.Usage) (total float64) {
 			for _, u := range list {

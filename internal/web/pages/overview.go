@@ -81,7 +81,7 @@ func overviewPage(ctx context.Context, r *request) (any, error) {
 		o.addQuorum(r, quorumErr)
 		o.Ensemble = describeEnsemble(&o.Health, ensemble)
 		if err := r.Kafka.CheckACLs(); err != nil {
-			o.Health.add(critical, "", "Other brokers are not asked, because %v.", err)
+			o.Health.add(critical, "", "Other brokers are not queried, because %v.", err)
 		}
 		if err := r.Ready(); err != nil {
 			o.Health.add(warning, "", "This node is not ready: %v.", err)

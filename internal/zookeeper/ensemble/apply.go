@@ -233,7 +233,7 @@ func (a *applier) releaseTo(c *conn) {
 // killIfOverflowing ends a connection that has too much unsent output. The caller holds mu.
 func (c *conn) killIfOverflowing() {
 	if limit := c.s.opts.maxOut; len(c.out)+len(c.held)+len(c.staged) > limit && !c.dead.Load() {
-		c.s.log.Warn("closing connection: more than kalda.maxOutgoingBytes wait for it", "remote", c.remote,
+		c.s.log.Warn("closing connection: its unsent replies and notifications exceed kalda.maxOutgoingBytes", "remote", c.remote,
 			"session", c.session, "limit", limit)
 		c.kill()
 	}

@@ -52,7 +52,7 @@ func (c *conn) addIdentities(proved []jute.ID) bool {
 		}
 	}
 	if len(ids) > c.s.opts.maxIDs {
-		c.closeReason = "more identities than kalda.maxIdentitiesPerConnection allows"
+		c.closeReason = "it has more identities than kalda.maxIdentitiesPerConnection allows"
 		return false
 	}
 	if identityBytes(ids) > maxIdentityBytes {
@@ -75,7 +75,7 @@ func (c *conn) onAuth(h jute.RequestHeader, body []byte) bool {
 	c.reader.dec.Reset(body)
 	c.reader.dec.Alias(false)
 	if p.Decode(&c.reader.dec); c.reader.dec.Err() != nil {
-		c.closeReason = "an authentication packet that is malformed"
+		c.closeReason = "its authentication packet is malformed"
 		return false
 	}
 	proved, ok := c.s.Authenticate(&p)
@@ -84,7 +84,7 @@ func (c *conn) onAuth(h jute.RequestHeader, body []byte) bool {
 		ok = slices.ContainsFunc(c.identities(), func(id jute.ID) bool { return id.Scheme == p.Scheme })
 	case p.Scheme == "ensemble" && c.s.zoo.HasScheme(p.Scheme):
 		if ok = c.s.isEnsembleName(string(p.Auth)); !ok {
-			c.closeReason = "the client wants the ensemble " + printable(string(p.Auth))
+			c.closeReason = "ensembleAuthName does not include the name that the client expects: " + printable(string(p.Auth))
 			return false // without a reply, so that it tries its next server
 		}
 	}

@@ -260,7 +260,7 @@ func (c *conn) nextFrame() (b []byte, ok bool) {
 		return nil, false
 	}
 	if !c.reserveLarge(n) {
-		c.closeReason = "a request of " + itoa(n) + " bytes, and largeRequestMaxBytes are in process"
+		c.closeReason = "a request of " + itoa(n) + " bytes would take the large requests in process above largeRequestMaxBytes"
 		return nil, false
 	}
 	if c.w-c.r-4 < n {

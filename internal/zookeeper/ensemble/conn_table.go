@@ -33,7 +33,7 @@ func (t *connTable) tryAdd(c *conn, maxPerIP, maxTotal int) (why string) {
 	ip := c.remote.Addr()
 	switch {
 	case t.closed:
-		return "the server stops"
+		return "the server is stopping"
 	case maxTotal > 0 && len(t.byID) >= maxTotal:
 		return fmt.Sprintf("too many connections, maxCnxns is %d", maxTotal)
 	case maxPerIP > 0 && t.perIP[ip] >= maxPerIP:

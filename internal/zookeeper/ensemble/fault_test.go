@@ -154,7 +154,7 @@ func TestDiskFails(t *testing.T) {
 			}
 			_ = s.Stop()
 			mu.Lock()
-			if !strings.Contains(log.String(), "can't go on") || !strings.Contains(log.String(), f.err.Error()) {
+			if !strings.Contains(log.String(), "fatal error") || !strings.Contains(log.String(), f.err.Error()) {
 				t.Error("the log says:", log.String())
 			}
 			mu.Unlock()

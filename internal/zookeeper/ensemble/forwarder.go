@@ -100,7 +100,7 @@ func (f *forwarder) onPacket(p jute.Packet) error {
 	switch p.Type {
 	case jute.PacketSync:
 		if len(f.syncs) == 0 {
-			return errors.New("its SYNC answers no request")
+			return errors.New("it sent a SYNC that matches no pending request")
 		}
 		o := popFront(&f.syncs)
 		f.bytes -= o.forwardedSize()
@@ -110,7 +110,7 @@ func (f *forwarder) onPacket(p jute.Packet) error {
 	default:
 		var answer jute.SessionValidity
 		if answer.Decode(d); d.Err() != nil || len(f.resumes[answer.Session]) == 0 {
-			return errors.New("its REVALIDATE answers no request")
+			return errors.New("it sent a REVALIDATE that matches no pending request")
 		}
 		f.answerHandshake(popOldest(f.resumes, answer.Session), answer.Valid)
 	}

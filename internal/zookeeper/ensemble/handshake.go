@@ -45,7 +45,7 @@ func (c *conn) handshake() (err error) {
 	d := jute.NewDecoder(b, 0)
 	r.Decode(d)
 	if d.Err() != nil {
-		c.closeReason = "a first frame that is no handshake"
+		c.closeReason = "its first frame is not a valid connect request"
 		return io.EOF
 	}
 	_ = c.nc.SetWriteDeadline(time.Time{})
@@ -89,7 +89,7 @@ func (c *conn) refusalReason(r *jute.ConnectRequest) string {
 		return c.service.refusal
 	case !c.s.handshakeThrottle.allow(c.now, r.SessionID != 0):
 		c.s.metrics.Rejected.Inc()
-		return "too many sessions begin: connection_throttle_tokens"
+		return "the rate of new connections exceeds connection_throttle_tokens"
 	case c.service.readOnly && !r.ReadOnly:
 		return noQuorum + ", and the client does not accept read-only mode"
 	case seen > c.s.View().Zxid() && !epochStart:

@@ -38,10 +38,10 @@ func (s *Server) purge() {
 	once := func() bool {
 		gone, err := s.store.Purge(s.opts.retainSnapshots)
 		for _, path := range gone {
-			s.log.Info("removed", "file", path)
+			s.log.Info("removed an old snapshot or log", "file", path)
 		}
 		if err != nil {
-			s.log.Error("can't remove old snapshots and logs", "error", err)
+			s.log.Error("cannot remove old snapshots and logs", "error", err)
 		}
 		return true
 	}
@@ -63,7 +63,7 @@ func (s *Server) deleteIdleNodes() {
 		}
 		i := 0
 		s.every(between, func() bool {
-			s.log.Debug("deleting an idle node", "path", paths[i])
+			s.log.Debug("deleting an empty container or an expired TTL node", "path", paths[i])
 			s.engine.submit(&op{
 				req:       ztree.Request{Op: jute.OpDeleteContainer, Body: &jute.PathOnly{Path: paths[i]}},
 				arrivedAt: s.clock.now(),

@@ -203,7 +203,7 @@ func (n *network) writeCatchUp(w io.Writer, c zab.CatchUp, view *ztree.View, vot
 		err = n.s.snapshotOf(view).EncodeStream(w)
 	}
 	if err == nil {
-		n.s.log.Info("sent the history to a learner", "server", c.Learner, "by", packets[0].Type,
+		n.s.log.Info("sent a learner the data that it lacks", "server", c.Learner, "by", packets[0].Type,
 			"zxid", view.Zxid(), "ms", time.Since(began).Milliseconds())
 	}
 	return err

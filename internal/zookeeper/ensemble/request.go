@@ -18,7 +18,7 @@ func (c *conn) handleFrames() bool {
 			return true
 		}
 		if len(b) < jute.RequestHeaderSize {
-			c.closeReason = "a frame of " + itoa(len(b)) + " bytes is no request"
+			c.closeReason = "a frame of " + itoa(len(b)) + " bytes is shorter than a request header"
 			return false
 		}
 		c.reader.dec.Reset(b)
@@ -116,7 +116,8 @@ func (c *conn) onWrite(h jute.RequestHeader, body []byte) bool {
 func (c *conn) onRead(q query) bool {
 	q.auth = c.identities()
 	if c.pending.Load() > 0 {
-		if q.replyEstimate = c.estimateReply(&q); q.replyEstimate < maxUnsent && c.largeBytes == 0 && c.queueRead(q) {
+		q.replyEstimate = c.estimateReply(&q)
+		if q.replyEstimate < maxUnsent && c.largeBytes == 0 && c.queueRead(q) {
 			return true
 		}
 		if c.submitAndFlush(); !c.park(func() bool { return c.pending.Load() == 0 }) {

@@ -27,7 +27,7 @@ func (s *Server) Restore(r io.Reader) (jute.Zxid, error) {
 		return 0, err
 	}
 	if info.Last == nil {
-		return 0, fmt.Errorf("the snapshot doesn't say which transaction is its last: %w", zklog.ErrCorrupt)
+		return 0, fmt.Errorf("the snapshot does not record its last zxid: %w", zklog.ErrCorrupt)
 	}
 	tree, err := loader.Finish(*info.Last)
 	if err != nil {
@@ -38,7 +38,7 @@ func (s *Server) Restore(r io.Reader) (jute.Zxid, error) {
 		return 0, err
 	}
 	s.metrics.RestoreTime.ObserveMs(time.Since(began))
-	s.log.Warn("the tree was replaced by a snapshot's", "last", *info.Last, "zxid", zxid,
+	s.log.Warn("restored a snapshot, which replaced the whole tree", "last", *info.Last, "zxid", zxid,
 		"nodes", info.Nodes, "sessions", info.Sessions)
 	return zxid, nil
 }

@@ -83,7 +83,7 @@ func (e *engine) startServing() {
 	if !next.leading {
 		e.learner = newForwarder(e)
 	} else if e.leader = newProposer(e); !e.s.zoo.Standalone && e.s.zoo.Text(zksetting.LeaderServes) == "no" {
-		next.refusal = "this server leads, and leaderServes is no"
+		next.refusal = "this server is the leader, and leaderServes=no"
 	}
 	e.s.setService(next)
 }

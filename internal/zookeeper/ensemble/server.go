@@ -161,7 +161,7 @@ func (s *Server) fail(err error) {
 	if s.failed.Swap(true) {
 		return
 	}
-	s.log.Error("the server can't go on: no more writes are acknowledged, and it stops", "error", err)
+	s.log.Error("stopping after a fatal error; no more writes are acknowledged", "error", err)
 	s.beginShutdown()
 	s.fatal <- err
 }

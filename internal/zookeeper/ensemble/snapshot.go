@@ -50,13 +50,13 @@ func (p *snapshotter) due(txns int, bytes int64) bool {
 // startWrite writes a snapshot in the background, unless the previous one is still being written.
 func (p *snapshotter) startWrite(v *ztree.View) {
 	if p.running.Swap(true) {
-		p.s.log.Warn("no snapshot now: the last one is still being written")
+		p.s.log.Warn("skipping a snapshot: the previous one is still being written")
 		return
 	}
 	p.wg.Go(func() {
 		defer p.running.Store(false)
 		if _, err := p.s.saveSnapshot(v); err != nil {
-			p.s.log.Error("no snapshot: the logs are kept, and the next one is tried in its time", "error", err)
+			p.s.log.Error("cannot write a snapshot; keeping the logs, and trying again when the next one is due", "error", err)
 		}
 	})
 }

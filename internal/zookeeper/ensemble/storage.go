@@ -221,7 +221,7 @@ func (d *storage) recordSync(txns int, took time.Duration) {
 	m.BatchSize.Observe(int64(txns))
 	if limit := d.s.opts.slowSyncThreshold; limit > 0 && took > limit {
 		m.SlowSyncs.Inc()
-		d.s.log.Warn("syncing the transaction log took long: writes wait for it", "ms", took.Milliseconds(),
+		d.s.log.Warn("slow fsync of the transaction log is delaying writes (fsync.warningthresholdms)", "ms", took.Milliseconds(),
 			"limit", limit.Milliseconds())
 	}
 }

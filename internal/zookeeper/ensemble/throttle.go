@@ -102,8 +102,9 @@ type requestThrottle struct {
 func newRequestThrottle(z *zoocfg.Config) requestThrottle {
 	return requestThrottle{
 		maxInProcess: z.Int(zksetting.RequestThrottleMaxRequests), maxWaitMs: z.Long(zksetting.ThrottledOpWaitTime),
-		dropStale: z.Bool(zksetting.RequestThrottleDropStale), staleIfClosed: z.Bool(zksetting.RequestStaleConnectionCheck),
-		staleIfLate: z.Bool(zksetting.RequestStaleLatencyCheck),
+		dropStale:     z.Bool(zksetting.RequestThrottleDropStale),
+		staleIfClosed: z.Bool(zksetting.RequestStaleConnectionCheck),
+		staleIfLate:   z.Bool(zksetting.RequestStaleLatencyCheck),
 	}
 }
 

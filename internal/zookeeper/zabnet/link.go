@@ -221,7 +221,7 @@ func (l *Link) Stream(write func(io.Writer) error) {
 	l.queued += len(l.pending)
 	switch last := len(l.queue) - 1; {
 	case l.queued > l.peers.cfg.MaxQueued:
-		l.fail(fmt.Errorf("it is too slow: more than %d bytes wait for it (kalda.maxQuorumQueueBytes)",
+		l.fail(fmt.Errorf("it is too slow: more than %d bytes are waiting to be sent to it (kalda.maxQuorumQueueBytes)",
 			l.peers.cfg.MaxQueued))
 		l.pending = nil
 	case last >= 0 && l.queue[last].stream == nil && len(l.queue[last].packets) < maxSpareBuffer:

@@ -103,9 +103,9 @@ func (b *binder) bind() error {
 		b.cfg.Handler.OnQuorumPort(open)
 	}
 	if err != nil && !b.failing {
-		b.cfg.Log.Warn("cannot listen on an address of this server's line; retrying", "error", err)
+		b.cfg.Log.Warn("cannot listen on an address in this server's server.N line; retrying", "error", err)
 	} else if err == nil && b.failing {
-		b.cfg.Log.Info("listening on all addresses of this server's line")
+		b.cfg.Log.Info("listening on all addresses in this server's server.N line")
 	}
 	b.failing = err != nil
 	return err

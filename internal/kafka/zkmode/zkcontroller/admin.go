@@ -173,7 +173,7 @@ func (l *leader) readPreferredElection(ctx context.Context) error {
 
 func (l *leader) logRejection(path string, p znode.TopicPartition, f meta.Failure) {
 	if !f.OK() && f.Code != kerr.ElectionNotNeeded {
-		l.log.Warn("rejecting an entry of an admin request", "path", path, "topic", p.Topic,
+		l.log.Warn("rejecting a partition's entry in an admin znode", "path", path, "topic", p.Topic,
 			"partition", p.Partition, "reason", f.Message)
 	}
 }

@@ -33,7 +33,7 @@ func (c *Controller) Run(ctx context.Context, session *zkclient.Session) {
 		switch won, err := c.elect(ctx, session); {
 		case err != nil:
 			if retry.isNew(err) && ctx.Err() == nil {
-				c.log.Warn("cannot stand for controller; retrying", "error", err)
+				c.log.Warn("cannot take part in the controller election; retrying", "error", err)
 			}
 			retry.wait(ctx)
 		case won != nil:

@@ -81,7 +81,7 @@ func TestLostStateFreezesItsPartitionIfNoEpochIsLeft(t *testing.T) {
 		}
 		r.deleteZnodes(znode.PartitionStatePath("t", 0))
 		r.want("t-1", "leader 2 isr [2] of [2]")
-		r.wantLogged("cversion of 2147 gives no leader epoch")
+		r.wantLogged("no safe leader epoch can be derived from the topic's cversion of 2147")
 		r.equal("the state exists", r.exists(znode.PartitionStatePath("t", 0)), false)
 	})
 }
