@@ -309,7 +309,7 @@ func TestTheBalancerSaysWhenTheBytesLeftDoNotFall(t *testing.T) {
 	Run(t, config, func(t *testing.T, c *Cluster) {
 		c.createLarge("t", 2)
 		c.setBrokerConfig("cordoned.log.dirs", "*", 2)
-		for i := 0; c.logged("the bytes left have not fallen") == 0; i++ {
+		for i := 0; c.logged("the bytes left to copy have not decreased") == 0; i++ {
 			if c.fill("t", 1); i > 60 {
 				t.Fatal("the stall was not reported")
 			}

@@ -152,7 +152,7 @@ func TestATopicWhoseThrottlesAreRefusedIsNamedAndHoldsUpNoOthers(t *testing.T) {
 		list := kadm.AlterConfig{Name: balance.LeaderSide.ReplicasKey(), Value: new(strings.Join(entries, ","))}
 		_, err := c.Admin().AlterTopicConfigs(t.Context(), []kadm.AlterConfig{list}, "full")
 		c.must(err)
-		c.startBalancing("decommission 2").wantExit(1, "throttles were refused", "full-0")
+		c.startBalancing("decommission 2").wantExit(1, "throttles of its topic could not be set", "full-0")
 		c.awaitReplicas("full", 2)
 		c.awaitReplicas("other", 3)
 	})
