@@ -101,7 +101,7 @@ func (t topic) request() (*kmsg.CreateTopicsRequest, error) {
 }
 
 func sendCreateTopic(ctx context.Context, addr string, req *kmsg.CreateTopicsRequest) error {
-	client := peer.New(peer.Config{Addr: peer.At(addr), ClientID: "embed"})
+	client := peer.New(peer.Config{Addr: peer.FixedAddr(addr), ClientID: "embed"})
 	defer client.Close()
 	resp, err := req.RequestWith(ctx, requestor{client})
 	if err != nil {

@@ -84,7 +84,7 @@ func runFaults(c *cluster, rng *rand.Rand) {
 			time.Sleep(time.Second)
 			c.net.Host(host(id)).PowerOff()
 			synctest.Wait() // The node must acknowledge nothing after its disk is copied.
-			c.disks[id] = c.disks[id].Crash(rng.Uint64())
+			c.disks[id] = c.disks[id].AfterPowerLoss(rng.Uint64())
 			c.nodes[id].Close()
 			c.start(id)
 			use(id)

@@ -90,7 +90,7 @@ func TestPowerLossAtEveryFileOperation(t *testing.T) {
 				n.Close()
 			}
 			finished = faults.Ops() < limit
-			c.disks[1] = disk.Crash(uint64(limit))
+			c.disks[1] = disk.AfterPowerLoss(uint64(limit))
 			c.start(1)
 			if got := c.read(1); len(got) < acknowledged || !slices.Equal(got, commands[:len(got)]) {
 				c.Errorf("after %d operations and %d commands: %q", limit, acknowledged, got)

@@ -46,7 +46,7 @@ type response struct {
 
 func (n *Node) newClient(addr string) *peer.Client {
 	return peer.New(peer.Config{
-		Addr: peer.At(addr), Network: n.network, MaxResponseBytes: maxFrameBytes,
+		Addr: peer.FixedAddr(addr), Network: n.network, MaxResponseBytes: maxFrameBytes,
 		MaxBackoff: n.cfg.ElectionTimeout / 20,
 	})
 }

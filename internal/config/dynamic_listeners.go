@@ -90,8 +90,8 @@ func (s *Server) listenerLoader(current Scope) *loader {
 	return l
 }
 
-// IsLinkListener reports whether other brokers or the controller dial the broker listener of that name.
-func (s *Server) IsLinkListener(name string) bool {
+// IsInterNodeListener reports whether other brokers or the controller dial the broker listener of that name.
+func (s *Server) IsInterNodeListener(name string) bool {
 	return name == s.InterBrokerListener || s.ZooKeeper != nil && name == s.ZooKeeper.ControlListener
 }
 

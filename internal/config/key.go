@@ -16,22 +16,22 @@ type (
 
 // Types, modes, statuses and default markers. Package schema describes them.
 const (
-	Boolean     = schema.Boolean
-	Str         = schema.Str
-	Int         = schema.Int
-	Short       = schema.Short
-	Long        = schema.Long
-	Double      = schema.Double
-	List        = schema.List
-	Class       = schema.Class
-	Password    = schema.Password
-	ReadOnly    = schema.ReadOnly
-	PerBroker   = schema.PerBroker
-	ClusterWide = schema.ClusterWide
-	DynamicOnly = schema.DynamicOnly
-	Acts        = schema.Implemented
-	Later       = schema.Unimplemented
-	Nothing     = schema.Inapplicable
-	Null        = schema.Null
-	Required    = schema.Required
+	Boolean       = schema.Boolean
+	Str           = schema.Str
+	Int           = schema.Int
+	Short         = schema.Short
+	Long          = schema.Long
+	Double        = schema.Double
+	List          = schema.List
+	Class         = schema.Class
+	Password      = schema.Password
+	ReadOnly      = schema.ReadOnly
+	PerBroker     = schema.PerBroker
+	ClusterWide   = schema.ClusterWide
+	DynamicOnly   = schema.DynamicOnly
+	Implemented   = schema.Implemented
+	Unimplemented = schema.Unimplemented
+	Inapplicable  = schema.Inapplicable
+	Null          = schema.Null
+	Required      = schema.Required
 )

@@ -19,7 +19,7 @@ var coordinatorKeys = []Key{
 	},
 	{
 		Name: "group.consumer.assignor.offload.enable", Type: Boolean, Default: "true", Mode: ClusterWide,
-		Status: Later, Internal: true,
+		Status: Unimplemented, Internal: true,
 		Doc: "Whether the assignments of consumer groups are computed on a background thread. Kalda does not support this yet.",
 	},
 	{
@@ -79,7 +79,7 @@ var coordinatorKeys = []Key{
 	},
 	{
 		Name: "group.coordinator.background.threads", Type: Int, Default: "2", Valid: "1..",
-		Status: Nothing,
+		Status: Inapplicable,
 		Doc:    "In Apache Kafka, the number of threads for the group coordinator's background work. Kalda has no such thread pool.",
 	},
 	{
@@ -93,7 +93,7 @@ var coordinatorKeys = []Key{
 		Doc:   "Group protocols that are enabled. In Kalda, only `consumer` can be disabled with this key.",
 	},
 	{
-		Name: "group.coordinator.threads", Type: Int, Default: "4", Valid: "1..", Status: Nothing,
+		Name: "group.coordinator.threads", Type: Int, Default: "4", Valid: "1..", Status: Inapplicable,
 		Doc: "In Apache Kafka, the number of threads of the group coordinator. Kalda runs one goroutine for each partition of __consumer_offsets.",
 	},
 	{
@@ -120,11 +120,11 @@ var coordinatorKeys = []Key{
 	},
 	{
 		Name: "group.share.assignor.offload.enable", Type: Boolean, Default: "true", Mode: ClusterWide,
-		Status: Nothing, Internal: true,
+		Status: Inapplicable, Internal: true,
 		Doc: "In Apache Kafka, whether the assignments of share groups are computed on a background thread. Kalda computes them in the coordinator.",
 	},
 	{
-		Name: "group.share.assignors", Type: List, Default: "simple", Valid: "list+", Status: Later,
+		Name: "group.share.assignors", Type: List, Default: "simple", Valid: "list+", Status: Unimplemented,
 		Doc: "Server-side assignors of share groups. Kalda always uses the simple assignor.",
 	},
 	{
@@ -212,7 +212,7 @@ var coordinatorKeys = []Key{
 	},
 	{
 		Name: "group.share.persister.class.name", Type: Str,
-		Default: "org.apache.kafka.server.share.persister.DefaultStatePersister", Status: Later,
+		Default: "org.apache.kafka.server.share.persister.DefaultStatePersister", Status: Unimplemented,
 		Internal: true,
 		Doc:      "Java class that stores the state of share groups. Kalda always stores it in __share_group_state, as the default class does.",
 	},
@@ -236,11 +236,11 @@ var coordinatorKeys = []Key{
 	},
 	{
 		Name: "group.streams.assignor.offload.enable", Type: Boolean, Default: "true", Mode: ClusterWide,
-		Status: Later, Internal: true,
+		Status: Unimplemented, Internal: true,
 		Doc: "Whether the assignments of streams groups are computed on a background thread. Kalda does not support this yet.",
 	},
 	{
-		Name: "group.streams.assignors", Type: List, Default: "sticky", Valid: "list+", Status: Nothing,
+		Name: "group.streams.assignors", Type: List, Default: "sticky", Valid: "list+", Status: Inapplicable,
 		Doc: "In Apache Kafka, the server-side assignors of streams groups. Kalda has only the sticky assignor.",
 	},
 	{
@@ -272,7 +272,7 @@ var coordinatorKeys = []Key{
 		Doc: "Maximum value that a group may set for streams.num.standby.replicas.",
 	},
 	{
-		Name: "group.streams.max.warmup.replicas", Type: Int, Default: "20", Valid: "0..", Status: Nothing,
+		Name: "group.streams.max.warmup.replicas", Type: Int, Default: "20", Valid: "0..", Status: Inapplicable,
 		Internal: true,
 		Doc:      "Maximum value that a group may set for streams.num.warmup.replicas. Kalda assigns no warm-up tasks.",
 	},
@@ -298,7 +298,7 @@ var coordinatorKeys = []Key{
 		Doc: "Number of standby replicas for each stateful task of a streams group.",
 	},
 	{
-		Name: "group.streams.num.warmup.replicas", Type: Int, Default: "2", Valid: "0..", Status: Nothing,
+		Name: "group.streams.num.warmup.replicas", Type: Int, Default: "2", Valid: "0..", Status: Inapplicable,
 		Internal: true,
 		Doc:      "In Apache Kafka, the maximum number of warm-up tasks in a streams group. Kalda assigns none.",
 	},
@@ -317,7 +317,7 @@ var coordinatorKeys = []Key{
 	},
 	{
 		Name: "group.streams.topology.description.plugin.class", Type: Class, Default: Null,
-		Status: Nothing,
+		Status: Inapplicable,
 		Doc:    "In Apache Kafka, a Java plug-in that receives the topology descriptions of streams groups. Kalda cannot load Java classes.",
 	},
 	{

@@ -8,7 +8,7 @@ var groupKeys = []Key{
 		Doc:      "Minimum time between two computations of the consumer group's assignment.",
 	},
 	{
-		Name: "consumer.assignor.offload.enable", Type: Boolean, Default: "true", Status: Later,
+		Name: "consumer.assignor.offload.enable", Type: Boolean, Default: "true", Status: Unimplemented,
 		Internal: true,
 		Synonyms: []Synonym{{"group.consumer.assignor.offload.enable", 1}},
 		Doc:      "Whether the consumer group's assignment is computed on a background thread. Kalda does not support this yet.",
@@ -39,7 +39,7 @@ var groupKeys = []Key{
 		Doc:      "Minimum time between two computations of the share group's assignment.",
 	},
 	{
-		Name: "share.assignor.offload.enable", Type: Boolean, Default: "true", Status: Nothing,
+		Name: "share.assignor.offload.enable", Type: Boolean, Default: "true", Status: Inapplicable,
 		Internal: true,
 		Synonyms: []Synonym{{"group.share.assignor.offload.enable", 1}},
 		Doc:      "In Apache Kafka, whether the share group's assignment is computed on a background thread. Kalda computes it in the coordinator.",
@@ -97,12 +97,12 @@ var groupKeys = []Key{
 		Doc:      "Minimum time between two computations of the streams group's assignment.",
 	},
 	{
-		Name: "streams.assignor.name", Type: Str, Default: Null, Status: Nothing,
+		Name: "streams.assignor.name", Type: Str, Default: Null, Status: Inapplicable,
 		Synonyms: []Synonym{{"group.streams.assignors", 1}},
 		Doc:      "In Apache Kafka, the assignor of the streams group. Kalda has only the sticky assignor.",
 	},
 	{
-		Name: "streams.assignor.offload.enable", Type: Boolean, Default: "true", Status: Later,
+		Name: "streams.assignor.offload.enable", Type: Boolean, Default: "true", Status: Unimplemented,
 		Internal: true,
 		Synonyms: []Synonym{{"group.streams.assignor.offload.enable", 1}},
 		Doc:      "Whether the streams group's assignment is computed on a background thread. Kalda does not support this yet.",
@@ -123,7 +123,7 @@ var groupKeys = []Key{
 		Doc:      "Number of standby replicas for each stateful task.",
 	},
 	{
-		Name: "streams.num.warmup.replicas", Type: Int, Default: "2", Valid: "0..", Status: Nothing,
+		Name: "streams.num.warmup.replicas", Type: Int, Default: "2", Valid: "0..", Status: Inapplicable,
 		Internal: true,
 		Synonyms: []Synonym{{"group.streams.num.warmup.replicas", 1}},
 		Doc:      "In Apache Kafka, the maximum number of warm-up tasks in the streams group. Kalda assigns none.",

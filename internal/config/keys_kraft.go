@@ -20,16 +20,16 @@ var kraftKeys = []Key{
 	},
 	{
 		Name: "controller.performance.always.log.threshold.ms", Type: Long, Default: "2000", Valid: "0..",
-		Status: Later, Internal: true,
+		Status: Unimplemented, Internal: true,
 		Doc: "A controller event that takes at least this long is always logged. Kalda does not support this yet.",
 	},
 	{
 		Name: "controller.performance.sample.period.ms", Type: Long, Default: "60000", Valid: "100..",
-		Status: Later, Internal: true,
+		Status: Unimplemented, Internal: true,
 		Doc: "How often the controller logs its slowest event. Kalda does not support this yet.",
 	},
 	{
-		Name: "controller.quorum.append.linger.ms", Type: Int, Default: "25", Valid: "0..", Status: Nothing,
+		Name: "controller.quorum.append.linger.ms", Type: Int, Default: "25", Valid: "0..", Status: Inapplicable,
 		Doc: "In Apache Kafka, how long the leader collects metadata records before it writes them. " +
 			"Kalda does not wait: it writes all pending records with one sync.",
 	},
@@ -78,17 +78,17 @@ var kraftKeys = []Key{
 		Doc: "A starting broker exits if it cannot register with the controller within this time.",
 	},
 	{
-		Name: "internal.metadata.delete.delay.millis", Type: Long, Default: "60000", Status: Later,
+		Name: "internal.metadata.delete.delay.millis", Type: Long, Default: "60000", Status: Unimplemented,
 		Internal: true,
 		Doc:      "For tests: how long a deleted file of the metadata log stays on disk. Kalda does not support this yet.",
 	},
 	{
-		Name: "internal.metadata.log.segment.bytes", Type: Int, Default: Null, Status: Later,
+		Name: "internal.metadata.log.segment.bytes", Type: Int, Default: Null, Status: Unimplemented,
 		Internal: true,
 		Doc:      "For tests: the segment size of the metadata log, without the usual minimum. Kalda does not support this yet.",
 	},
 	{
-		Name: "internal.metadata.max.batch.size.in.bytes", Type: Int, Default: "8388608", Status: Later,
+		Name: "internal.metadata.max.batch.size.in.bytes", Type: Int, Default: "8388608", Status: Unimplemented,
 		Internal: true,
 		Doc:      "For tests: the maximum size of a batch in the metadata log. Kalda does not support this yet.",
 	},

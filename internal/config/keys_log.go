@@ -3,7 +3,7 @@ package config
 // logKeys lists the keys for the log of a broker.
 var logKeys = []Key{
 	{
-		Name: "alter.config.policy.class.name", Type: Class, Default: Null, Status: Later,
+		Name: "alter.config.policy.class.name", Type: Class, Default: Null, Status: Unimplemented,
 		Doc: "Java class that validates changes of configs. " +
 			"Kalda cannot load Java classes, and does not start with one in ZooKeeper mode or if it uses ACLs, TLS or SASL.",
 	},
@@ -33,7 +33,7 @@ var logKeys = []Key{
 		Doc: "Log directories in which no new partitions are placed. * selects all directories.",
 	},
 	{
-		Name: "create.topic.policy.class.name", Type: Class, Default: Null, Status: Later,
+		Name: "create.topic.policy.class.name", Type: Class, Default: Null, Status: Unimplemented,
 		Doc: "Java class that validates new topics. Kalda cannot load Java classes, and does not start with one in ZooKeeper mode or if it uses ACLs, TLS or SASL.",
 	},
 	{
@@ -103,7 +103,7 @@ var logKeys = []Key{
 		Doc: "Log directory that is used if log.dirs is not set.",
 	},
 	{
-		Name: "log.dir.failure.timeout.ms", Type: Long, Default: "30000", Valid: "1..", Status: Later,
+		Name: "log.dir.failure.timeout.ms", Type: Long, Default: "30000", Valid: "1..", Status: Unimplemented,
 		Doc: "A broker stops if it cannot report a failed log directory to the controller within this time. Kalda does not support this yet.",
 	},
 	{
@@ -167,7 +167,7 @@ var logKeys = []Key{
 		Doc: "Whether a record's timestamp is set by the producer (CreateTime) or by the broker (LogAppendTime).",
 	},
 	{
-		Name: "log.preallocate", Type: Boolean, Default: "false", Mode: ClusterWide, Status: Later,
+		Name: "log.preallocate", Type: Boolean, Default: "false", Mode: ClusterWide, Status: Unimplemented,
 		Doc: "Whether the disk space of a segment is allocated when the segment is created. Kalda does not support this yet.",
 	},
 	{

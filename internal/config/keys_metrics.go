@@ -12,7 +12,7 @@ var metricsKeys = []Key{
 		Doc:   "Length of each sample of the throttle for moves between log directories.",
 	},
 	{
-		Name: "client.quota.callback.class", Type: Class, Default: Null, Status: Later,
+		Name: "client.quota.callback.class", Type: Class, Default: Null, Status: Unimplemented,
 		Doc: "Java class that determines client quotas. " +
 			"Kalda cannot load Java classes, and does not start with one in ZooKeeper mode or if it uses ACLs, TLS or SASL.",
 	},
@@ -26,28 +26,28 @@ var metricsKeys = []Key{
 	},
 	{
 		Name: "kafka.metrics.polling.interval.secs", Type: Int, Default: "10", Valid: "1..",
-		Status: Nothing,
+		Status: Inapplicable,
 		Doc:    "In Apache Kafka, the polling interval of kafka.metrics.reporters. Kalda runs no Java reporters.",
 	},
 	{
-		Name: "kafka.metrics.reporters", Type: List, Default: "", Valid: "list", Status: Nothing,
+		Name: "kafka.metrics.reporters", Type: List, Default: "", Valid: "list", Status: Inapplicable,
 		Doc: "In Apache Kafka, Java classes that report metrics. Kalda serves its metrics at /metrics on kalda.http.listener.",
 	},
 	{
 		Name: "metric.reporters", Type: List, Default: "org.apache.kafka.common.metrics.JmxReporter",
-		Valid: "list", Mode: ClusterWide, Status: Nothing,
+		Valid: "list", Mode: ClusterWide, Status: Inapplicable,
 		Doc: "In Apache Kafka, Java classes that report metrics. Kalda serves its metrics at /metrics on kalda.http.listener.",
 	},
 	{
-		Name: "metrics.num.samples", Type: Int, Default: "2", Valid: "1..", Status: Nothing,
+		Name: "metrics.num.samples", Type: Int, Default: "2", Valid: "1..", Status: Inapplicable,
 		Doc: "In Apache Kafka, the number of samples of a rate metric. Kalda exports counters, from which the monitoring system computes rates.",
 	},
 	{
-		Name: "metrics.recording.level", Type: Str, Default: "INFO", Status: Nothing,
+		Name: "metrics.recording.level", Type: Str, Default: "INFO", Status: Inapplicable,
 		Doc: "In Apache Kafka, the level of detail of the metrics. Kalda's metrics have no levels.",
 	},
 	{
-		Name: "metrics.sample.window.ms", Type: Long, Default: "30000", Valid: "1..", Status: Nothing,
+		Name: "metrics.sample.window.ms", Type: Long, Default: "30000", Valid: "1..", Status: Inapplicable,
 		Doc: "In Apache Kafka, the length of each sample of a rate metric. Kalda exports counters, from which the monitoring system computes rates.",
 	},
 	{

@@ -9,7 +9,7 @@ var networkKeys = []Key{
 	},
 	{
 		Name: "background.threads", Type: Int, Default: "10", Valid: "1..", Mode: ClusterWide,
-		Status: Nothing,
+		Status: Inapplicable,
 		Doc:    "In Apache Kafka, the number of threads for background tasks. Kalda runs each task in a goroutine.",
 	},
 	{
@@ -53,7 +53,7 @@ var networkKeys = []Key{
 	},
 	{
 		Name: "max.connection.creation.rate", Type: Int, Default: "2147483647", Valid: "0..",
-		Mode: ClusterWide, Status: Later,
+		Mode: ClusterWide, Status: Unimplemented,
 		Doc: "Maximum number of connections that are accepted per second, by the whole broker or, with a listener prefix, by one listener. " +
 			"Kalda enforces neither limit, but does enforce the connection_creation_rate quota of IP addresses.",
 	},
@@ -71,12 +71,12 @@ var networkKeys = []Key{
 		Doc: "Limits that replace max.connections.per.ip for particular hosts, as a list of host:count pairs.",
 	},
 	{
-		Name: "num.io.threads", Type: Int, Default: "8", Valid: "1..", Mode: ClusterWide, Status: Nothing,
+		Name: "num.io.threads", Type: Int, Default: "8", Valid: "1..", Mode: ClusterWide, Status: Inapplicable,
 		Doc: "In Apache Kafka, the number of threads that handle requests. Kalda handles each request in the goroutine of its connection.",
 	},
 	{
 		Name: "num.network.threads", Type: Int, Default: "3", Valid: "1..", Mode: ClusterWide,
-		Status: Nothing,
+		Status: Inapplicable,
 		Doc:    "In Apache Kafka, the number of network threads of a listener. Kalda runs one goroutine for each connection.",
 	},
 	{
@@ -85,7 +85,7 @@ var networkKeys = []Key{
 			"-1 uses a quarter of kalda.memory.limit, or 256 MiB if there is no limit.",
 	},
 	{
-		Name: "queued.max.requests", Type: Int, Default: "500", Valid: "1..", Status: Nothing,
+		Name: "queued.max.requests", Type: Int, Default: "500", Valid: "1..", Status: Inapplicable,
 		Doc: "In Apache Kafka, the maximum number of requests that wait for a handler thread. " +
 			"Kalda handles one request of a connection at a time, so max.connections is the limit.",
 	},
@@ -100,15 +100,15 @@ var networkKeys = []Key{
 	},
 	{
 		Name: "server.max.startup.time.ms", Type: Long, Default: "9223372036854775807", Valid: "0..",
-		Status: Later, Internal: true,
+		Status: Unimplemented, Internal: true,
 		Doc: "The process exits if it has not finished starting within this time. Kalda does not support this yet.",
 	},
 	{
-		Name: "socket.connection.setup.timeout.max.ms", Type: Long, Default: "30000", Status: Later,
+		Name: "socket.connection.setup.timeout.max.ms", Type: Long, Default: "30000", Status: Unimplemented,
 		Doc: "Upper limit to which the timeout for connecting to another node grows after repeated failures. Kalda does not support this yet.",
 	},
 	{
-		Name: "socket.connection.setup.timeout.ms", Type: Long, Default: "10000", Status: Later,
+		Name: "socket.connection.setup.timeout.ms", Type: Long, Default: "10000", Status: Unimplemented,
 		Doc: "Timeout for connecting to another node. Kalda does not support this yet.",
 	},
 	{
@@ -129,12 +129,12 @@ var networkKeys = []Key{
 		Doc: "Size of the send buffer of a server socket. With -1, the operating system sizes the buffer. It also does so for TLS connections if the key is not set.",
 	},
 	{
-		Name: "unstable.api.versions.enable", Type: Boolean, Default: "false", Status: Later,
+		Name: "unstable.api.versions.enable", Type: Boolean, Default: "false", Status: Unimplemented,
 		Internal: true,
 		Doc:      "Whether API versions that are still under development are offered. Kalda does not support this yet.",
 	},
 	{
-		Name: "unstable.feature.versions.enable", Type: Boolean, Default: "false", Status: Later,
+		Name: "unstable.feature.versions.enable", Type: Boolean, Default: "false", Status: Unimplemented,
 		Internal: true,
 		Doc:      "Whether feature versions that are still under development are offered. Kalda does not support this yet.",
 	},

@@ -21,13 +21,13 @@ func TestImplementedKeysAreRead(t *testing.T) {
 	givesDefault := map[string]bool{}
 	for _, k := range append(slices.Clone(topicKeys), groupKeys...) {
 		for _, s := range k.Synonyms {
-			givesDefault[s.Name] = givesDefault[s.Name] || k.Status == Acts
+			givesDefault[s.Name] = givesDefault[s.Name] || k.Status == Implemented
 		}
 	}
 	for _, table := range brokerTables {
 		for i := range *table {
 			k := &(*table)[i]
-			if k.Status == Acts && !givesDefault[k.Name] && !read[k.Name] && !strings.Contains(text, `"`+k.Name+`"`) {
+			if k.Status == Implemented && !givesDefault[k.Name] && !read[k.Name] && !strings.Contains(text, `"`+k.Name+`"`) {
 				t.Errorf("%s is marked as implemented, but no code reads it", k.Name)
 			}
 		}

@@ -18,7 +18,7 @@ var remoteKeys = []Key{
 	},
 	{
 		Name: "remote.log.index.file.cache.ttl.ms", Type: Long, Default: "900000", Valid: "-1..",
-		Status: Nothing, Internal: true,
+		Status: Inapplicable, Internal: true,
 		Doc: "In Apache Kafka, how long an unused index of a remote segment stays cached. Kalda drops it after a minute.",
 	},
 	{
@@ -68,27 +68,27 @@ var remoteKeys = []Key{
 	},
 	{
 		Name: "remote.log.manager.task.retry.backoff.max.ms", Type: Long, Default: "30000", Valid: "1..",
-		Status: Nothing, Internal: true,
+		Status: Inapplicable, Internal: true,
 		Doc: "In Apache Kafka, the maximum wait before a failed remote storage task is retried. Kalda retries it after remote.log.manager.task.interval.ms.",
 	},
 	{
 		Name: "remote.log.manager.task.retry.backoff.ms", Type: Long, Default: "500", Valid: "1..",
-		Status: Nothing, Internal: true,
+		Status: Inapplicable, Internal: true,
 		Doc: "In Apache Kafka, the initial wait before a failed remote storage task is retried. Kalda retries it after remote.log.manager.task.interval.ms.",
 	},
 	{
 		Name: "remote.log.manager.task.retry.jitter", Type: Double, Default: "0.2", Valid: "0..0.5",
-		Status: Nothing, Internal: true,
+		Status: Inapplicable, Internal: true,
 		Doc: "In Apache Kafka, the random variation of the wait before a failed remote storage task is retried. " +
 			"Kalda retries it after remote.log.manager.task.interval.ms.",
 	},
 	{
-		Name: "remote.log.manager.thread.pool.size", Type: Int, Default: "2", Valid: "1..", Status: Nothing,
+		Name: "remote.log.manager.thread.pool.size", Type: Int, Default: "2", Valid: "1..", Status: Inapplicable,
 		Doc: "In Apache Kafka, a deprecated size of the thread pool for remote storage. Kalda reads only the copier, expiration and follower pool sizes.",
 	},
 	{
 		Name: "remote.log.metadata.custom.metadata.max.bytes", Type: Int, Default: "128", Valid: "0..",
-		Status: Nothing,
+		Status: Inapplicable,
 		Doc:    "In Apache Kafka, the maximum size of the custom metadata of a remote segment. Kalda attaches none.",
 	},
 	{
@@ -98,7 +98,7 @@ var remoteKeys = []Key{
 		Doc:     "Java class that stores the metadata of remote segments. Only the default is supported, which stores it in __remote_log_metadata.",
 	},
 	{
-		Name: "remote.log.metadata.manager.class.path", Type: Str, Default: Null, Status: Nothing,
+		Name: "remote.log.metadata.manager.class.path", Type: Str, Default: Null, Status: Inapplicable,
 		Doc: "In Apache Kafka, the Java class path of the remote log metadata manager. Kalda loads no Java classes.",
 	},
 	{
@@ -108,7 +108,7 @@ var remoteKeys = []Key{
 	},
 	{
 		Name: "remote.log.metadata.manager.listener.name", Type: Str, Default: Null, Valid: "nonempty",
-		Status: Nothing,
+		Status: Inapplicable,
 		Doc:    "In Apache Kafka, the listener through which __remote_log_metadata is accessed. Kalda uses the inter-broker listener.",
 	},
 	{
@@ -125,7 +125,7 @@ var remoteKeys = []Key{
 			"Kalda then takes the store from that plug-in's keys instead of kalda.remote.storage.url.",
 	},
 	{
-		Name: "remote.log.storage.manager.class.path", Type: Str, Default: Null, Status: Nothing,
+		Name: "remote.log.storage.manager.class.path", Type: Str, Default: Null, Status: Inapplicable,
 		Doc: "In Apache Kafka, the Java class path of the remote storage plug-in. Kalda loads no Java classes.",
 	},
 	{

@@ -11,12 +11,12 @@ var replicationKeys = []Key{
 		Doc: "Rack of this broker. The replicas of a partition are spread across racks.",
 	},
 	{
-		Name: "controller.socket.timeout.ms", Type: Int, Default: "30000", Status: Nothing,
+		Name: "controller.socket.timeout.ms", Type: Int, Default: "30000", Status: Inapplicable,
 		Doc: "Timeout of the controller's requests to brokers in ZooKeeper mode. A KRaft controller sends no such requests.",
 	},
 	{
 		Name: "delete.records.purgatory.purge.interval.requests", Type: Int, Default: "1",
-		Status: Nothing,
+		Status: Inapplicable,
 		Doc:    "In Apache Kafka, how often the purgatory of DeleteRecords requests is purged. Kalda has no purgatory: requests wait at their partition.",
 	},
 	{
@@ -24,7 +24,7 @@ var replicationKeys = []Key{
 		Doc: "Maximum number of bytes of records in the response to a Fetch request.",
 	},
 	{
-		Name: "fetch.purgatory.purge.interval.requests", Type: Int, Default: "1000", Status: Nothing,
+		Name: "fetch.purgatory.purge.interval.requests", Type: Int, Default: "1000", Status: Inapplicable,
 		Doc: "In Apache Kafka, how often the purgatory of Fetch requests is purged. Kalda has no purgatory: requests wait at their partition.",
 	},
 	{
@@ -59,7 +59,7 @@ var replicationKeys = []Key{
 		Doc: "Number of connections over which this broker replicates from each other broker.",
 	},
 	{
-		Name: "producer.purgatory.purge.interval.requests", Type: Int, Default: "1000", Status: Nothing,
+		Name: "producer.purgatory.purge.interval.requests", Type: Int, Default: "1000", Status: Inapplicable,
 		Doc: "In Apache Kafka, how often the purgatory of Produce requests is purged. Kalda has no purgatory: requests wait at their partition.",
 	},
 	{
@@ -100,7 +100,7 @@ var replicationKeys = []Key{
 		Doc: "Set this to org.apache.kafka.common.replica.RackAwareReplicaSelector to let consumers fetch from a replica in their own rack.",
 	},
 	{
-		Name: "replica.socket.receive.buffer.bytes", Type: Int, Default: "65536", Status: Nothing,
+		Name: "replica.socket.receive.buffer.bytes", Type: Int, Default: "65536", Status: Inapplicable,
 		Doc: "In Apache Kafka, the size of the receive buffer of a follower's connection. Kalda lets the operating system size it.",
 	},
 	{
@@ -109,7 +109,7 @@ var replicationKeys = []Key{
 	},
 	{
 		Name: "share.fetch.purgatory.purge.interval.requests", Type: Int, Default: "1000",
-		Status: Nothing,
+		Status: Inapplicable,
 		Doc:    "In Apache Kafka, how often the purgatory of ShareFetch requests is purged. Kalda has no purgatory: requests wait at their partition.",
 	},
 	{

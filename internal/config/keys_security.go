@@ -43,12 +43,12 @@ var securityKeys = []Key{
 	},
 	{
 		Name: "sasl.kerberos.kinit.cmd", Type: Str, Default: "/usr/bin/kinit", Mode: PerBroker,
-		Status: Nothing,
+		Status: Inapplicable,
 		Doc:    "In Apache Kafka, the path of the kinit command. Kalda renews Kerberos tickets without it.",
 	},
 	{
 		Name: "sasl.kerberos.min.time.before.relogin", Type: Long, Default: "60000", Mode: PerBroker,
-		Status: Nothing,
+		Status: Inapplicable,
 		Doc:    "In Apache Kafka, the minimum time between two Kerberos logins. Kalda requests tickets when it needs them.",
 	},
 	{
@@ -62,12 +62,12 @@ var securityKeys = []Key{
 	},
 	{
 		Name: "sasl.kerberos.ticket.renew.jitter", Type: Double, Default: "0.05", Mode: PerBroker,
-		Status: Nothing,
+		Status: Inapplicable,
 		Doc:    "In Apache Kafka, the random variation of the time at which a Kerberos ticket is renewed. Kalda requests tickets when it needs them.",
 	},
 	{
 		Name: "sasl.kerberos.ticket.renew.window.factor", Type: Double, Default: "0.8", Mode: PerBroker,
-		Status: Nothing,
+		Status: Inapplicable,
 		Doc:    "In Apache Kafka, the fraction of a Kerberos ticket's lifetime after which it is renewed. Kalda requests tickets when it needs them.",
 	},
 	{
@@ -223,7 +223,7 @@ var securityKeys = []Key{
 		Doc: "Scope that is requested from the OAuth token endpoint.",
 	},
 	{
-		Name: "sasl.oauthbearer.scope.claim.name", Type: Str, Default: "scope", Status: Nothing,
+		Name: "sasl.oauthbearer.scope.claim.name", Type: Str, Default: "scope", Status: Inapplicable,
 		Doc: "In Apache Kafka, the name of the claim that holds a token's scope. Kalda ignores scopes, because ACLs do not use them.",
 	},
 	{

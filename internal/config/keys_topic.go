@@ -127,7 +127,7 @@ var topicKeys = []Key{
 		Doc:      "Minimum number of in-sync replicas that a partition needs to accept a write with acks=all.",
 	},
 	{
-		Name: "preallocate", Type: Boolean, Default: "false", Status: Later,
+		Name: "preallocate", Type: Boolean, Default: "false", Status: Unimplemented,
 		Synonyms: []Synonym{{"log.preallocate", 1}},
 		Doc:      "Whether the disk space of a segment is allocated when the segment is created. Kalda does not support this yet.",
 	},

@@ -61,7 +61,7 @@ var transactionKeys = []Key{
 		Doc:   "Segment size of __share_group_state.",
 	},
 	{
-		Name: "share.coordinator.threads", Type: Int, Default: "1", Valid: "1..", Status: Nothing,
+		Name: "share.coordinator.threads", Type: Int, Default: "1", Valid: "1..", Status: Inapplicable,
 		Doc: "In Apache Kafka, the number of threads of the share coordinator. Kalda runs one goroutine for each partition of __share_group_state.",
 	},
 	{
@@ -108,7 +108,7 @@ var transactionKeys = []Key{
 		Doc: "Segment size of __transaction_state.",
 	},
 	{
-		Name: "transaction.two.phase.commit.enable", Type: Boolean, Default: "false", Status: Later,
+		Name: "transaction.two.phase.commit.enable", Type: Boolean, Default: "false", Status: Unimplemented,
 		Doc: "Whether producers may take part in a two-phase commit that an external coordinator controls. Kalda does not support this yet.",
 	},
 	{

@@ -54,7 +54,7 @@ var zooKeeperKeys = []Key{
 		Doc: "Kafka release whose request and znode formats all brokers understand, from 2.8 to 3.9.",
 	},
 	{
-		Name: "leader.imbalance.per.broker.percentage", Type: Int, Default: "10", Status: Nothing,
+		Name: "leader.imbalance.per.broker.percentage", Type: Int, Default: "10", Status: Inapplicable,
 		Doc: "In Apache Kafka, the leader imbalance that the controller tolerates. Kalda moves every leadership back to its preferred replica.",
 	},
 	{
@@ -67,7 +67,7 @@ var zooKeeperKeys = []Key{
 		Doc:  "Whether records are converted to the old message formats for consumers older than Kafka 0.11. If false, those consumers get UNSUPPORTED_VERSION.",
 	},
 	{
-		Name: "log.message.format.version", Type: Str, Default: "3.0-IV1", Status: Nothing,
+		Name: "log.message.format.version", Type: Str, Default: "3.0-IV1", Status: Inapplicable,
 		Doc: "In Apache Kafka, the message format of new records. Kalda always writes the format of Kafka 0.11 and later.",
 	},
 	{
@@ -89,7 +89,7 @@ var zooKeeperKeys = []Key{
 		Doc: "Newer name for broker.id.",
 	},
 	{
-		Name: "offsets.commit.required.acks", Type: Short, Default: "-1", Status: Nothing,
+		Name: "offsets.commit.required.acks", Type: Short, Default: "-1", Status: Inapplicable,
 		Doc: "In Apache Kafka, the acks with which offset commits are written. Kalda always writes them with acks=all.",
 	},
 	{
@@ -125,11 +125,11 @@ var zooKeeperKeys = []Key{
 		Doc: "Selects KRaft mode. It must be empty in ZooKeeper mode.",
 	},
 	{
-		Name: "quota.consumer.default", Type: Long, Default: maxLong, Status: Later,
+		Name: "quota.consumer.default", Type: Long, Default: maxLong, Status: Unimplemented,
 		Doc: "Deprecated default fetch quota, which Kalda ignores. Set a quota for the default client with kafka-configs instead.",
 	},
 	{
-		Name: "quota.producer.default", Type: Long, Default: maxLong, Status: Later,
+		Name: "quota.producer.default", Type: Long, Default: maxLong, Status: Unimplemented,
 		Doc: "Deprecated default produce quota, which Kalda ignores. Set a quota for the default client with kafka-configs instead.",
 	},
 	{
@@ -137,7 +137,7 @@ var zooKeeperKeys = []Key{
 		Doc: "Highest broker.id that may be configured. Generated ids are above it.",
 	},
 	{
-		Name: "zookeeper.clientCnxnSocket", Type: Str, Default: Null, Status: Nothing,
+		Name: "zookeeper.clientCnxnSocket", Type: Str, Default: Null, Status: Inapplicable,
 		Doc: "In Apache Kafka, the socket class of ZooKeeper's Java client. Kalda needs none, not even for TLS.",
 	},
 	{
@@ -217,7 +217,7 @@ var zooKeeperKeys = []Key{
 		Doc: "Format of the truststore for connections to ZooKeeper.",
 	},
 	{
-		Name: "zookeeper.sync.time.ms", Type: Int, Default: "2000", Status: Nothing,
+		Name: "zookeeper.sync.time.ms", Type: Int, Default: "2000", Status: Inapplicable,
 		Doc: "An obsolete key, which Apache Kafka ignores too.",
 	},
 }
@@ -237,7 +237,7 @@ var zooKeeperTopicKeys = []Key{
 	},
 	{
 		Name: "message.format.version", Type: Str, Default: "3.0-IV1",
-		Status:   Nothing,
+		Status:   Inapplicable,
 		Synonyms: []Synonym{{"log.message.format.version", 1}},
 		Doc:      "In Apache Kafka, the message format of new records. Kalda always writes the format of Kafka 0.11 and later.",
 	},

@@ -152,9 +152,9 @@ func (l *loader) checkValues() {
 			continue // The default needs no warning.
 		}
 		switch k.Status {
-		case Later:
+		case Unimplemented:
 			unimplemented = append(unimplemented, name)
-		case Nothing:
+		case Inapplicable:
 			inapplicable = append(inapplicable, name)
 		}
 	}

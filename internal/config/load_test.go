@@ -206,7 +206,7 @@ func TestEmbedded(t *testing.T) {
 		t.Fatal(err, warnings)
 	}
 	if s.NodeID != 1 || len(s.BrokerListeners) != 1 || len(s.ControllerListeners) != 1 ||
-		s.Registers("PLAINTEXT") ||
+		s.HasAdvertisedHost("PLAINTEXT") ||
 		s.HTTPListener == "" || !strings.HasSuffix(s.LogDirs[0], "/data") || !filepath.IsAbs(s.LogDirs[0]) {
 		t.Errorf("%+v", s)
 	}
@@ -241,7 +241,7 @@ func TestServer_BootstrapsFromItself(t *testing.T) {
 		if err != nil {
 			t.Fatal(err)
 		}
-		if got := fmt.Sprint(s.AsksItself(), " ", s.SoleVoterEntry()); got != want {
+		if got := fmt.Sprint(s.BootstrapsFromItself(), " ", s.SoleVoterEntry()); got != want {
 			t.Errorf("%s: %s, want %s", spec, got, want)
 		}
 	}

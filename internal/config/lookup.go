@@ -122,9 +122,9 @@ func Suggest(name string) string {
 	return ""
 }
 
-// Idle reports whether setting a key at run time has no effect in this release. That holds for a key without
-// any effect, and for a broker key that is read only at startup.
-func (s Scope) Idle(r Resource, name string) bool {
+// HasNoDynamicEffect reports whether setting a key at run time has no effect in this release. That holds for
+// a key without any effect, and for a broker key that is read only at startup.
+func (s Scope) HasNoDynamicEffect(r Resource, name string) bool {
 	k := resourceKey(r, name)
 	if r == ResourceTopic {
 		k = schema.Find(s.topicTable(), name)
@@ -132,5 +132,5 @@ func (s Scope) Idle(r Resource, name string) bool {
 	if k == nil {
 		return r != ResourceBroker // A broker may have custom keys.
 	}
-	return k.Status != Acts || r == ResourceBroker && (k.Mode == ReadOnly || k.StartupOnly)
+	return k.Status != Implemented || r == ResourceBroker && (k.Mode == ReadOnly || k.StartupOnly)
 }

@@ -8,10 +8,10 @@ import (
 	"strconv"
 )
 
-// AsksItself reports whether a controller's configuration names no other controller to learn the voters from:
-// controller.quorum.voters is not set, and controller.quorum.bootstrap.servers names only its own listener.
-// That works only if the voters are in its metadata log, as they are with kraft.version 1.
-func (s *Server) AsksItself() bool {
+// BootstrapsFromItself reports whether a controller's configuration names no other controller to learn the
+// voters from: controller.quorum.voters is not set, and controller.quorum.bootstrap.servers names only its
+// own listener. That works only if the voters are in its metadata log, as they are with kraft.version 1.
+func (s *Server) BootstrapsFromItself() bool {
 	if !s.Controller || len(s.Voters) > 0 {
 		return false
 	}
@@ -42,8 +42,8 @@ func (s *Server) SoleVoterEntry() string {
 	return fmt.Sprintf("%d@%s", s.NodeID, net.JoinHostPort(l.Host, strconv.Itoa(l.Port)))
 }
 
-// NameVoter returns the advice for a controller that has only itself to ask, and no voters in its log.
-func (s *Server) NameVoter(file string) string {
+// SoleVoterAdvice returns the advice for a controller that has only itself to ask, and no voters in its log.
+func (s *Server) SoleVoterAdvice(file string) string {
 	return "Put controller.quorum.voters=" + s.SoleVoterEntry() + " into " + file +
 		", and remove controller.quorum.bootstrap.servers."
 }

@@ -35,8 +35,9 @@ type RemoteStore struct {
 	KeyID, SecretKey, SessionToken                          string
 }
 
-// Tiers reports whether tiered storage is on. A controller only needs to know that the brokers have a store.
-func (s *Server) Tiers() bool {
+// HasTieredStorage reports whether tiered storage is on. A controller only needs to know that the brokers
+// have a store.
+func (s *Server) HasTieredStorage() bool {
 	return s.RemoteStore != nil || !s.zooKeeper && !s.Broker && s.Bool(setting.RemoteLogStorageSystemEnable)
 }
 

@@ -82,7 +82,7 @@ func TestTieredTopic_KeepsItsRecordsWhenASettingIsUnusable(t *testing.T) {
 
 func TestRemoteStore_MissingLeavesTieringOff(t *testing.T) {
 	s, warnings, err := Parse("server.properties", tieredNode, nil)
-	if err != nil || s.Tiers() || !strings.Contains(strings.Join(warnings, ""), "kalda.remote.storage.url") {
+	if err != nil || s.HasTieredStorage() || !strings.Contains(strings.Join(warnings, ""), "kalda.remote.storage.url") {
 		t.Errorf("got %q, %v", warnings, err)
 	}
 }

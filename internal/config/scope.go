@@ -101,7 +101,7 @@ func (s Scope) StringOf(k *Key) string { return s.text(k.Name) }
 
 func (s Scope) text(name string) string {
 	v, _ := s.get(name, Str, Class, Password)
-	if Guards.Has(s.unprefixedKey(name)) {
+	if StrictKeys.Has(s.unprefixedKey(name)) {
 		return schema.Trim(v)
 	}
 	return strings.TrimSpace(v)
@@ -172,9 +172,9 @@ func (s Scope) storedValueApplies(name, value string) bool {
 // Keys returns the sorted names of all keys that are set.
 func (s Scope) Keys() []string { return slices.Sorted(maps.Keys(s.values)) }
 
-// Plain returns the text that a key is set to, and whether it is set. The value of a password or an unknown
-// key is hidden.
-func (s Scope) Plain(key string) (value string, set bool) {
+// DisplayText returns the text that a key is set to, and whether it is set. The value of a password or an
+// unknown key is hidden.
+func (s Scope) DisplayText(key string) (value string, set bool) {
 	value, set = s.values[key]
 	if k := s.Key(key); set && (k == nil || k.Type == Password) {
 		value = "[hidden]"

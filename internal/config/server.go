@@ -68,9 +68,9 @@ type Protocol struct {
 	Protocol int16
 }
 
-// Registers reports whether the configuration names the host to advertise for a listener. See
+// HasAdvertisedHost reports whether the configuration names the host to advertise for a listener. See
 // Server.Advertised.
-func (s *Server) Registers(listener string) bool {
+func (s *Server) HasAdvertisedHost(listener string) bool {
 	for _, a := range s.Advertised {
 		if a.Name == listener {
 			return a.Host != ""

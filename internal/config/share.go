@@ -9,24 +9,24 @@ import (
 
 // ShareConfig is the effective configuration of a share group, as the leaders of its partitions need it.
 type ShareConfig struct {
-	Lock          time.Duration
-	Deliveries    int // of a record before it is archived
-	Locks         int // in-flight records per partition
+	LockDuration  time.Duration
+	MaxDeliveries int // of a record before it is archived
+	MaxInFlight   int // in-flight records per partition
 	ReadCommitted bool
 	Renew         bool // Members may renew their locks.
 	// Reset is where a new group starts: "latest", "earliest", or "by_duration" with the duration below.
-	Reset string
-	Back  time.Duration
+	Reset         string
+	ResetDuration time.Duration
 
-	Letters LetterConfig
+	DeadLetters DeadLetterConfig
 }
 
-// LetterConfig describes a share group's dead-letter topic (KIP-1191).
-type LetterConfig struct {
-	Topic  string // empty if the group has none
-	Copy   bool   // Dead letters include the record's key and value.
-	Prefix string // the prefix that the topic's name must have
-	Create bool   // The topic is created if it does not exist.
+// DeadLetterConfig describes a share group's dead-letter topic (KIP-1191).
+type DeadLetterConfig struct {
+	Topic      string // empty if the group has none
+	CopyRecord bool   // Dead letters include the record's key and value.
+	Prefix     string // the prefix that the topic's name must have
+	AutoCreate bool   // The topic is created if it does not exist.
 }
 
 // Share returns the effective configuration of a share group with these overrides. A value outside the
@@ -39,24 +39,24 @@ func (s *Server) Share(overrides map[string]string, dyn Dynamic) ShareConfig {
 	lock := clamped("share.record.lock.duration.ms",
 		setting.GroupShareMinRecordLockDurationMs, setting.GroupShareMaxRecordLockDurationMs)
 	c := ShareConfig{
-		Lock: time.Duration(lock) * time.Millisecond,
-		Deliveries: clamped("share.delivery.count.limit",
+		LockDuration: time.Duration(lock) * time.Millisecond,
+		MaxDeliveries: clamped("share.delivery.count.limit",
 			setting.GroupShareMinDeliveryCountLimit, setting.GroupShareMaxDeliveryCountLimit),
-		Locks: clamped("share.partition.max.record.locks",
+		MaxInFlight: clamped("share.partition.max.record.locks",
 			setting.GroupShareMinPartitionMaxRecordLocks, setting.GroupShareMaxPartitionMaxRecordLocks),
 		ReadCommitted: v.raw("share.isolation.level") == "read_committed",
 		Renew:         v.bool("share.renew.acknowledge.enable"),
 		Reset:         v.raw("share.auto.offset.reset"),
 	}
 	if back, ok := schema.ParseResetDuration(c.Reset); ok {
-		c.Reset, c.Back = "by_duration", back
+		c.Reset, c.ResetDuration = "by_duration", back
 	}
 	if s.String(setting.GroupShareDLQManagerClassName) == deadLetterManagerClass {
-		c.Letters = LetterConfig{
-			Topic:  v.raw("errors.deadletterqueue.topic.name"),
-			Copy:   v.bool("errors.deadletterqueue.copy.record.enable"),
-			Prefix: v.scope.String(setting.ErrorsDeadletterqueueTopicNamePrefix),
-			Create: v.scope.Bool(setting.ErrorsDeadletterqueueAutoCreateTopicsEnable),
+		c.DeadLetters = DeadLetterConfig{
+			Topic:      v.raw("errors.deadletterqueue.topic.name"),
+			CopyRecord: v.bool("errors.deadletterqueue.copy.record.enable"),
+			Prefix:     v.scope.String(setting.ErrorsDeadletterqueueTopicNamePrefix),
+			AutoCreate: v.scope.Bool(setting.ErrorsDeadletterqueueAutoCreateTopicsEnable),
 		}
 	}
 	return c

@@ -18,8 +18,8 @@ func TestShare_GroupValuesOverrideTheBrokers(t *testing.T) {
 		t.Fatal(err)
 	}
 	want := ShareConfig{
-		Lock: 20 * time.Second, Deliveries: 5, Locks: 2000, Renew: true, Reset: "latest",
-		Letters: LetterConfig{Prefix: "dlq."},
+		LockDuration: 20 * time.Second, MaxDeliveries: 5, MaxInFlight: 2000, Renew: true, Reset: "latest",
+		DeadLetters: DeadLetterConfig{Prefix: "dlq."},
 	}
 	if d := cmp.Diff(want, s.Share(nil, Dynamic{})); d != "" {
 		t.Error(d)
@@ -33,9 +33,9 @@ func TestShare_GroupValuesOverrideTheBrokers(t *testing.T) {
 		"errors.deadletterqueue.topic.name.prefix": "", "errors.deadletterqueue.auto.create.topics.enable": "true",
 	}})
 	want = ShareConfig{
-		Lock: 15 * time.Second, Deliveries: 6, Locks: 300, ReadCommitted: true, Reset: "by_duration",
-		Back:    26*time.Hour + 3*time.Minute + 4500*time.Millisecond,
-		Letters: LetterConfig{Topic: "bad", Copy: true, Create: true},
+		LockDuration: 15 * time.Second, MaxDeliveries: 6, MaxInFlight: 300, ReadCommitted: true, Reset: "by_duration",
+		ResetDuration: 26*time.Hour + 3*time.Minute + 4500*time.Millisecond,
+		DeadLetters:   DeadLetterConfig{Topic: "bad", CopyRecord: true, AutoCreate: true},
 	}
 	if d := cmp.Diff(want, got); d != "" {
 		t.Error(d)
@@ -57,8 +57,8 @@ func TestShare_NoOpManagerWritesNoDeadLetters(t *testing.T) {
 		if err != nil {
 			t.Fatal(err)
 		}
-		got := s.Share(map[string]string{"errors.deadletterqueue.topic.name": "dlq.x"}, Dynamic{}).Letters
-		if got != (LetterConfig{}) {
+		got := s.Share(map[string]string{"errors.deadletterqueue.topic.name": "dlq.x"}, Dynamic{}).DeadLetters
+		if got != (DeadLetterConfig{}) {
 			t.Errorf("%q: %+v", class, got)
 		}
 	}

@@ -8,8 +8,8 @@ import (
 	"github.com/kalda/kalda/internal/format/textfile"
 )
 
-// Guards lists the keys of server.properties that control access. Passwords are read strictly too.
-var Guards = schema.Guards{
+// StrictKeys lists the keys of server.properties that control access. Passwords are read strictly too.
+var StrictKeys = schema.StrictKeys{
 	"authorizer.class.name": "org.apache.kafka.metadata.authorizer.StandardAuthorizer|" +
 		"kafka.security.authorizer.AclAuthorizer|kafka.security.auth.SimpleAclAuthorizer",
 	"allow.everyone.if.no.acl.found":                  "false",
@@ -42,14 +42,14 @@ var Guards = schema.Guards{
 
 // readUnresolved returns the value of a key before references to config providers are resolved.
 func (l *loader) readUnresolved(k *Key, name string, entries map[string]textfile.Property) string {
-	if !Guards.Has(k) {
+	if !StrictKeys.Has(k) {
 		value, warning := k.Clean(l.values[name])
 		if warning != "" {
 			l.warn(name, warning)
 		}
 		return value
 	}
-	value, warning, err := Guards.Read(k, entries[name])
+	value, warning, err := StrictKeys.Read(k, entries[name])
 	if err == nil && strings.Contains(value, "${") {
 		err = checkProviderSpelling(entries)
 	}

@@ -44,7 +44,7 @@ func TestStrictKeysHiddenFromJavaAreRejected(t *testing.T) {
 }
 
 func TestStrictKeysExist(t *testing.T) {
-	for name := range Guards {
+	for name := range StrictKeys {
 		if BrokerKey(name) == nil && schema.Find(zooKeeperKeys, name) == nil {
 			t.Errorf("there is no key %s", name)
 		}

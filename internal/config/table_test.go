@@ -41,7 +41,7 @@ func TestKeyTablesAreConsistent(t *testing.T) {
 				if b == nil && s.Name != k.Name {
 					t.Errorf("%s: no synonym %s", k.Name, s.Name)
 				}
-				if b != nil && (b.Status == Acts) != (k.Status == Acts) {
+				if b != nil && (b.Status == Implemented) != (k.Status == Implemented) {
 					t.Errorf("only one of %s and its synonym %s is implemented", k.Name, s.Name)
 				}
 			}
@@ -95,7 +95,7 @@ func TestHasNoDynamicEffect(t *testing.T) {
 		{ResourceTopic, "foo", true},
 		{ResourceGroup, "streams.num.warmup.replicas", true},
 	} {
-		if got := (Scope{}).Idle(c.r, c.name); got != c.want {
+		if got := (Scope{}).HasNoDynamicEffect(c.r, c.name); got != c.want {
 			t.Errorf("%+v: %v", c, got)
 		}
 	}

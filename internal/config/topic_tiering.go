@@ -44,7 +44,7 @@ func (v *resourceValues) copyLag(unit string) int64 {
 
 func (v *resourceValues) tiering() TopicTiering {
 	t := TopicTiering{Enabled: v.bool(keyRemoteStorage)}
-	if !v.server.Tiers() {
+	if !v.server.HasTieredStorage() {
 		t.Unavailable = t.Enabled
 		return t
 	}

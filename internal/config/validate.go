@@ -94,7 +94,7 @@ func (s *Server) validateTopic(changed []string, before, after map[string]string
 	switch {
 	case !IsTiered(after):
 		return nil
-	case !IsTiered(before) && !s.Tiers():
+	case !IsTiered(before) && !s.HasTieredStorage():
 		return &Refusal{invalidConfig, "Tiered Storage functionality is disabled in the broker. Topic cannot be configured with remote log storage."}
 	}
 	return validateTiered(v)

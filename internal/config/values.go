@@ -41,7 +41,7 @@ func (l *loader) readValues(entries map[string]textfile.Property) {
 			_, err = providers.ResolveSecret(written)
 			l.secrets[name] = secretInfo{err: err}
 			l.warn(name, name+": a ${...} in the value was not resolved by config.providers")
-		case k.Check(value) != nil || k.Status == Acts && k.Type == List:
+		case k.Check(value) != nil || k.Status == Implemented && k.Type == List:
 			l.fail(name, err.Error())
 		default:
 			l.warn(name, name+": "+err.Error())

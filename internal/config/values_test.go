@@ -116,7 +116,7 @@ func TestUnusedLogDirIsNotResolved(t *testing.T) {
 func TestConnectionCreationRateGetsAWarning(t *testing.T) {
 	for _, key := range []string{"max.connection.creation.rate", "listener.name.plaintext.max.connection.creation.rate"} {
 		expectValue(t, key+"=5", "5", "no effect: "+key)
-		if !(Scope{}).Idle(ResourceBroker, key) {
+		if !(Scope{}).HasNoDynamicEffect(ResourceBroker, key) {
 			t.Errorf("%s can be set at run time without a warning", key)
 		}
 	}

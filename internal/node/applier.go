@@ -36,7 +36,7 @@ func (a *applier) submit(img *meta.Image, d *meta.Delta) {
 	if a.delta == nil {
 		a.delta, a.queuedAt = d, time.Now()
 	} else {
-		a.delta.Then(d)
+		a.delta.Merge(d)
 	}
 	a.mu.Unlock()
 	select {

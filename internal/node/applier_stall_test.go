@@ -51,7 +51,7 @@ func TestNode_QuorumCommitsWhileTheBrokerWaitsForItsLogs(t *testing.T) {
 	go kadm.NewClient(cl).DeleteTopic(ctx, "t")
 	<-stalled.Done()
 
-	controller := peer.New(peer.Config{Addr: peer.At(n.Addr("CONTROLLER").String())})
+	controller := peer.New(peer.Config{Addr: peer.FixedAddr(n.Addr("CONTROLLER").String())})
 	defer controller.Close()
 	req := kmsg.NewPtrCreateTopicsRequest()
 	req.Topics = []kmsg.CreateTopicsRequestTopic{{Topic: "next", NumPartitions: 1, ReplicationFactor: 1}}

@@ -121,7 +121,7 @@ func (c *brokerClients) clientOf(id meta.NodeID) (*peer.Client, error) {
 	if c.clients[id] == nil {
 		c.clients[id] = peer.New(peer.Config{
 			Addr:    func() (string, error) { return c.node.brokerAddr(id) },
-			Network: c.network, Identity: peer.Expect(c.node.id.cluster, id),
+			Network: c.network, Identity: peer.FixedIdentity(c.node.id.cluster, id),
 			ClientID: fmt.Sprintf("controller-%d-balancer", c.node.cfg.NodeID),
 		})
 	}

@@ -49,7 +49,7 @@ const compatTablesStart = "\n## Clients' and brokers' listeners"
 
 func rows(t *wire.Table) served {
 	out := served{}
-	for _, r := range t.Rows() {
+	for _, r := range t.APIVersions() {
 		out[r.ApiKey] = r
 	}
 	return out

@@ -37,7 +37,7 @@ func (n *Node) limitConnections(now config.Scope) {
 			return
 		}
 		w.MaxConns = min(w.MaxConns, n.memoryForListeners().connections(platform.MaxOpenFiles()))
-		n.wire.Limit(&w)
+		n.wire.SetConnectionLimits(&w)
 	})
 }
 
@@ -46,7 +46,7 @@ func limitsText(s config.Scope) string {
 	var b strings.Builder
 	for _, name := range s.Keys() {
 		if strings.Contains(name, "max.connections") || name == "listeners" {
-			v, _ := s.Plain(name)
+			v, _ := s.DisplayText(name)
 			b.WriteString(name + "=" + v + "\n")
 		}
 	}
@@ -60,10 +60,10 @@ func limitConnections(w *wire.Config, s config.Scope) error {
 	if err != nil {
 		return err
 	}
-	w.PerIP = make(map[string]int, len(limits))
+	w.PerIPOverrides = make(map[string]int, len(limits))
 	for _, l := range limits {
 		for _, addr := range addresses(l.Host) {
-			w.PerIP[addr] = l.Max
+			w.PerIPOverrides[addr] = l.Max
 		}
 	}
 	for i := range w.Listeners {

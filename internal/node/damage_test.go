@@ -50,11 +50,11 @@ func TestFaults_FlippedBytes(t *testing.T) {
 	if err := errors.Join(l.play(r), l.commit(r), l.commit(r), l.commit(r)); err != nil {
 		t.Fatal(err)
 	}
-	images := map[string]*vfs.Mem{"killed": m.Kill()}
+	images := map[string]*vfs.Mem{"killed": m.AfterKill()}
 	if err := r.end(); err != nil {
 		t.Fatal(err)
 	}
-	images["stopped"] = m.Kill()
+	images["stopped"] = m.AfterKill()
 	flips, files, every := 0, 0, 97/thorough()
 	for how, image := range images {
 		for _, name := range filesOf(t, image, "/") {
@@ -70,14 +70,14 @@ func TestFaults_FlippedBytes(t *testing.T) {
 				if strings.HasSuffix(name, ".log") && !strings.Contains(name, "__cluster_m") && unprotected(b, at) {
 					continue
 				}
-				if err := l.flip(t, image.Kill(), name, at); err != nil {
+				if err := l.flip(t, image.AfterKill(), name, at); err != nil {
 					t.Errorf("%s, byte %d of %d of %s: %v", how, at, len(b), name, err)
 				}
 			}
 		}
 	}
 	// Here the broker epoch comes to lie beyond the end of the metadata log.
-	if err := l.flip(t, images["stopped"].Kill(), "/b/.kafka_cleanshutdown", 27); err != nil {
+	if err := l.flip(t, images["stopped"].AfterKill(), "/b/.kafka_cleanshutdown", 27); err != nil {
 		t.Error(err)
 	}
 	t.Logf("%d flips in %d files", flips, files)
@@ -105,7 +105,7 @@ func (l *ledger) flip(t *testing.T, m *vfs.Mem, name string, at int) error {
 		return err
 	}
 	b[at] ^= 1 << (at % 8)
-	if err := vfs.WriteNew(m, name, b, true); err != nil {
+	if err := vfs.WriteInPlace(m, name, b, true); err != nil {
 		return err
 	}
 	r, err := boot(t, m)
@@ -335,13 +335,13 @@ func TestFaults_ForeignDirectories(t *testing.T) {
 		"Duplicate":              {ids["/c"], ids["/b"]},
 		"last did not register:": {ids["/c"], "mnopqrstuvwxyzABCDEFGA"},
 	} {
-		disk := m.Kill()
+		disk := m.AfterKill()
 		b, err := vfs.ReadFile(disk, file)
 		if err != nil {
 			t.Fatal(err)
 		}
 		b = bytes.Replace(b, []byte(change[0]), []byte(change[1]), 1)
-		if err := vfs.WriteNew(disk, file, b, true); err != nil {
+		if err := vfs.WriteInPlace(disk, file, b, true); err != nil {
 			t.Fatal(err)
 		}
 		r, err := boot(t, disk)

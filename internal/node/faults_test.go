@@ -246,9 +246,9 @@ func crashAt(t *testing.T, n int) {
 	f.HaltAfter(n)
 	_ = l.play(r)
 	r.kill(f)
-	left := map[string]*vfs.Mem{"killed": m.Kill()}
+	left := map[string]*vfs.Mem{"killed": m.AfterKill()}
 	for _, seed := range []uint64{0, uint64(n) + 2} {
-		left[fmt.Sprintf("power cut, seed %d", seed)] = m.Crash(seed)
+		left[fmt.Sprintf("power cut, seed %d", seed)] = m.AfterPowerLoss(seed)
 	}
 	for what, fsys := range left {
 		l := l.copy()
@@ -336,11 +336,11 @@ func TestFaults_UnusableDir(t *testing.T) {
 	for part, op := range map[string]vfs.Op{
 		"/c/": vfs.OpOpen, "/c/.lock": vfs.OpOpen, "/c/meta.properties": vfs.OpOpen, "/c/s": vfs.OpWrite,
 	} {
-		f := vfs.NewFaults(m.Kill())
+		f := vfs.NewFaults(m.AfterKill())
 		f.Fail(op, part, 1, vfs.Fault{Err: eio, Forever: true})
 		unusable(t, f, l.copy())
 	}
-	r = mustBoot(t, m.Kill())
+	r = mustBoot(t, m.AfterKill())
 	if err := l.check(r, true); err != nil {
 		t.Fatal(err)
 	}

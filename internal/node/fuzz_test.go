@@ -36,7 +36,7 @@ func (g *target) boot(t testing.TB) {
 	}
 	g.asked = 0
 	if g.disk != nil && g.keep {
-		g.disk = g.disk.Kill()
+		g.disk = g.disk.AfterKill()
 	} else {
 		g.disk = vfs.NewMem()
 	}

@@ -26,14 +26,14 @@ func (g groups) Lead(number, epoch int32, log partition.Leadership) {
 func (n *Node) buildGroups() groups {
 	c := n.cfg
 	cfg := coordinator.Config{
-		LoadBuffer:   c.Int(setting.OffsetsLoadBufferSize),
-		WriteTimeout: c.Duration(setting.OffsetsCommitTimeoutMs),
-		Linger:       c.Duration(setting.GroupCoordinatorAppendLingerMs),
-		KeepBuffer:   func() int { return int(n.groupBuffer.Load()) },
-		MaxBatch:     c.Int(setting.MessageMaxBytes),
-		Codec:        batch.Codec(c.Int(setting.OffsetsTopicCompressionCodec)),
-		ZooKeeper:    c.ZooKeeper != nil,
-		Log:          n.logs.Named("group-coordinator"),
+		LoadBuffer:    c.Int(setting.OffsetsLoadBufferSize),
+		WriteTimeout:  c.Duration(setting.OffsetsCommitTimeoutMs),
+		Linger:        c.Duration(setting.GroupCoordinatorAppendLingerMs),
+		MaxKeptBuffer: func() int { return int(n.groupBuffer.Load()) },
+		MaxBatch:      c.Int(setting.MessageMaxBytes),
+		Codec:         batch.Codec(c.Int(setting.OffsetsTopicCompressionCodec)),
+		ZooKeeper:     c.ZooKeeper != nil,
+		Log:           n.logs.Named("group-coordinator"),
 	}
 	rules := groupConfig(c)
 	rules.Image = n.image.Load
@@ -68,7 +68,7 @@ func groupConfig(c *config.Server) group.Config {
 	g.Streams = streamsConfig(c)
 	g.ShareMaxSize = c.Int(setting.GroupShareMaxSize)
 	g.ShareRetry = c.Duration(setting.GroupShareInitializeRetryIntervalMs)
-	g.Node = strconv.Itoa(int(c.NodeID))
+	g.BrokerID = strconv.Itoa(int(c.NodeID))
 	g.ConsumerMaxSize = c.Int(setting.GroupConsumerMaxSize)
 	g.Assignors = nil
 	for _, name := range c.List(setting.GroupConsumerAssignors) {

@@ -27,7 +27,7 @@ func identify(fsys vfs.FS, c *config.Server, log *slog.Logger) (identity, error)
 	var found *storage.Checked
 	var err error
 	if c.Path == "" {
-		found, _, err = storage.Ready(fsys, storage.NodeOf(c))
+		found, _, err = storage.CheckOrFormat(fsys, storage.NodeOf(c))
 	} else {
 		found, err = storage.Check(fsys, storage.NodeOf(c), "")
 	}

@@ -43,7 +43,7 @@ func (n *kraftNode) applyImage(img *meta.Image, d *meta.Delta) error {
 		if usable, err := n.checkRollback(img); !usable {
 			return err
 		}
-		d = img.Whole()
+		d = img.DeltaFromEmpty()
 	case other != nil && !n.isRegistered(img):
 		return fmt.Errorf("another process has registered as broker %d; node.id must be unique", other.ID)
 	case other == nil && d.Snapshot:

@@ -193,7 +193,7 @@ func (n *kraftNode) runBroker(ctx context.Context) error {
 	if err := n.checkAddressStillFree(); err != nil {
 		return err
 	}
-	n.broker.LogDirs().SetStraysAside()
+	n.broker.LogDirs().RenameStrays()
 	return n.serveClients()
 }
 

@@ -84,7 +84,7 @@ func TestFaults_ManyPartitions(t *testing.T) {
 		}
 	}
 	write()
-	image := m.Kill()
+	image := m.AfterKill()
 	r.kill(f)
 	for range 2 { // the second time after a clean stop
 		r = mustBoot(t, image)

@@ -75,7 +75,7 @@ func (n *kraftNode) callBroker(ctx context.Context, id meta.NodeID, req kmsg.Req
 	listener := n.cfg.InterBrokerListener
 	client := peer.New(peer.Config{
 		Addr:    func() (string, error) { return interbroker.Address(n.broker.Image(), id, listener) },
-		Network: n.security.Client(listener), Identity: peer.Expect(n.id.cluster, id),
+		Network: n.security.Client(listener), Identity: peer.FixedIdentity(n.id.cluster, id),
 		ClientID: fmt.Sprintf("broker-%d-lifecycle", n.cfg.NodeID),
 	})
 	defer client.Close()

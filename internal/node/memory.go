@@ -21,7 +21,7 @@ type memory struct {
 // bound fits the sockets' bounds into the memory that this process may use.
 func (n *Node) bound(w *wire.Config) {
 	n.memoryForListeners().bound(n.cfg, w, platform.MaxOpenFiles(), n.log)
-	w.Descriptors = n.descriptors.forConnections
+	w.MaxConnsByFileLimit = n.descriptors.forConnections
 	n.conns.text = limitsText(n.cfg.Scope)
 }
 
@@ -59,10 +59,10 @@ const (
 
 // bound fits the bounds of the sockets into the memory, and into the files that may be open.
 func (m memory) bound(c *config.Server, w *wire.Config, files uint64, log *slog.Logger) {
-	w.MaxRequestBytes = c.Int64(setting.QueuedMaxRequestBytes)
+	w.MemoryBudget = c.Int64(setting.QueuedMaxRequestBytes)
 	if m.limit > 0 {
-		if w.MaxRequestBytes <= 0 {
-			w.MaxRequestBytes = m.limit / requestShare
+		if w.MemoryBudget <= 0 {
+			w.MemoryBudget = m.limit / requestShare
 		}
 		if most := m.limit / frameShare; int64(w.MaxFrame) > most {
 			w.MaxFrame = int32(most)

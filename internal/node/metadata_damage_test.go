@@ -25,7 +25,7 @@ func TestFaults_DamagedMetadataLog(t *testing.T) {
 	if err := l.play(r); err != nil {
 		t.Fatal(err)
 	}
-	image := m.Kill()
+	image := m.AfterKill()
 	if err := r.end(); err != nil {
 		t.Fatal(err)
 	}
@@ -44,14 +44,14 @@ func TestFaults_DamagedMetadataLog(t *testing.T) {
 		t.Fatal(len(rest), err)
 	}
 	for _, at := range []int{0, 11, 20, len(first) + 17, len(first) + batch.HeaderSize} {
-		disk := image.Kill()
+		disk := image.AfterKill()
 		flip := func() {
 			b, err := vfs.ReadFile(disk, names[0])
 			if err != nil {
 				t.Fatal(err)
 			}
 			b[at] ^= 1
-			if err := vfs.WriteNew(disk, names[0], b, true); err != nil {
+			if err := vfs.WriteInPlace(disk, names[0], b, true); err != nil {
 				t.Fatal(err)
 			}
 		}
@@ -106,7 +106,7 @@ func TestFaults_CutMetadataLog(t *testing.T) {
 	}
 	const name = "/a/__cluster_metadata-0/00000000000000000000.log"
 	log := seglog.TopicPartition{Topic: "__cluster_metadata"}
-	if _, ok, err := seglog.CutOff(m, "/a", log); ok || err != nil {
+	if _, ok, err := seglog.TruncateAtDamage(m, "/a", log); ok || err != nil {
 		t.Fatal("cut a good log", err)
 	}
 	raw, err := vfs.ReadFile(m, name)
@@ -125,21 +125,21 @@ func TestFaults_CutMetadataLog(t *testing.T) {
 		at += len(v)
 	}
 	for _, in := range []int{7, 9, 20, 70} {
-		disk := m.Kill()
+		disk := m.AfterKill()
 		b := bytes.Clone(raw)
 		b[at+in] ^= 4
-		if err := vfs.WriteNew(disk, name, b, true); err != nil {
+		if err := vfs.WriteInPlace(disk, name, b, true); err != nil {
 			t.Fatal(err)
 		}
 		if r, err := boot(t, disk); err == nil {
 			_ = r.end()
 			t.Fatalf("byte %d: it started", in)
 		}
-		cut, ok, err := seglog.CutOff(disk, "/a", log)
-		if !ok || err != nil || cut.File != name || cut.At != int64(at) {
+		cut, ok, err := seglog.TruncateAtDamage(disk, "/a", log)
+		if !ok || err != nil || cut.File != name || cut.Position != int64(at) {
 			t.Fatalf("byte %d: %+v %v", in, cut, err)
 		}
-		if kept, err := vfs.ReadFile(disk, cut.Kept[0]); err != nil || !bytes.Equal(kept, b) {
+		if kept, err := vfs.ReadFile(disk, cut.SavedFiles[0]); err != nil || !bytes.Equal(kept, b) {
 			t.Fatal("not kept", err)
 		}
 		r := mustBoot(t, disk)
@@ -173,7 +173,7 @@ func TestFaults_DamagedPartition(t *testing.T) {
 			t.Fatal(err)
 		}
 	}
-	disk := m.Kill()
+	disk := m.AfterKill()
 	if err := r.end(); err != nil {
 		t.Fatal(err)
 	}
@@ -186,7 +186,7 @@ func TestFaults_DamagedPartition(t *testing.T) {
 	}
 	at := 2 * len(b) / 6
 	b[at+300] ^= 1
-	if err := vfs.WriteNew(disk, name, b, true); err != nil {
+	if err := vfs.WriteInPlace(disk, name, b, true); err != nil {
 		t.Fatal(err)
 	}
 	for round := range 3 {
@@ -208,7 +208,7 @@ func TestFaults_DamagedPartition(t *testing.T) {
 			t.Fatal(err)
 		}
 		if round == 1 { // a kill between two clean stops
-			disk = disk.Kill()
+			disk = disk.AfterKill()
 		}
 		if err := r.end(); err != nil {
 			t.Fatal(err)
@@ -223,7 +223,7 @@ func TestFaults_DamagedLastMetadataBatchIsNamed(t *testing.T) {
 	r := mustBoot(t, m)
 	l := newLedger()
 	err := errors.Join(l.producer(r), l.create(r, "newest", 1), l.put(r, "newest", 0, 10))
-	disk := m.Kill()
+	disk := m.AfterKill()
 	raw, errRead := vfs.ReadFile(disk, name)
 	if err := errors.Join(err, errRead, r.end()); err != nil {
 		t.Fatal(err)
@@ -233,7 +233,7 @@ func TestFaults_DamagedLastMetadataBatchIsNamed(t *testing.T) {
 		end += batch.View(raw[end:]).Size()
 	}
 	raw[at] ^= 1
-	if err := vfs.WriteNew(disk, name, raw[:end], true); err != nil {
+	if err := vfs.WriteInPlace(disk, name, raw[:end], true); err != nil {
 		t.Fatal(err)
 	}
 	r, err = boot(t, disk)

@@ -39,18 +39,18 @@ func (n *Node) registerGroups() {
 		name, help string
 		count      *obs.Counter
 	}{
-		{"offset_commit_count", "Offsets committed.", &n.groups.Wrote.Offsets},
+		{"offset_commit_count", "Offsets committed.", &n.groups.RecordMetrics.Offsets},
 		{
 			"consumer_group_rebalance_count", "Epochs that members began of consumer groups.",
-			&n.groups.Wrote.ConsumerRebalances,
+			&n.groups.RecordMetrics.ConsumerRebalances,
 		},
 		{
 			"share_group_rebalance_count", "Epochs that members began of share groups.",
-			&n.groups.Wrote.ShareRebalances,
+			&n.groups.RecordMetrics.ShareRebalances,
 		},
 		{
 			"streams_group_rebalance_count", "Epochs that members began of streams groups.",
-			&n.groups.Wrote.StreamsRebalances,
+			&n.groups.RecordMetrics.StreamsRebalances,
 		},
 	} {
 		n.reg.Counter(counter(groupMetrics+c.name, c.help), c.count)

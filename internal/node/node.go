@@ -206,10 +206,10 @@ func (n *Node) buildBroker() error {
 	c.Authorizer, c.Tokens = n.authorizer, tokenRules(n.cfg)
 	c.Announced = map[string]bool{}
 	for _, l := range n.cfg.BrokerListeners {
-		c.Announced[l.Name] = n.cfg.Registers(l.Name)
+		c.Announced[l.Name] = n.cfg.HasAdvertisedHost(l.Name)
 	}
 	c.Reserves = n.reserves
-	c.FS, c.UnpackBytes = n.fs, n.memory.unpacked()
+	c.FS, c.MaxDecompressedBytes = n.fs, n.memory.unpacked()
 	c.ValidateSecurity = func(values map[string]string) error { return n.validateSettings(n.running, values) }
 	n.groups = n.buildGroups()
 	c.Groups = n.groups
@@ -217,7 +217,7 @@ func (n *Node) buildBroker() error {
 	c.Transactions, c.VerifyTransactions = n.txns, n.verifyTxns.Load
 	n.shares = n.buildShares()
 	c.Shares, c.ShareSessions = n.shares, n.cfg.Int(setting.GroupShareMaxShareSessions)
-	c.ShareWait = 2 * n.cfg.Duration(setting.ShareCoordinatorWriteTimeoutMs)
+	c.ShareRetryTimeout = 2 * n.cfg.Duration(setting.ShareCoordinatorWriteTimeoutMs)
 	c.ShareRefresh = n.cfg.Duration(setting.ShareCoordinatorColdPartitionSnapshotIntervalMs)
 	c.SharePrune = n.cfg.Duration(setting.ShareCoordinatorStateTopicPruneIntervalMs)
 	c.TxnRetry = n.cfg.Duration(setting.AddPartitionsToTxnRetryBackoffMs)

@@ -30,10 +30,10 @@ func (g producerIDGuard) Forward(req kmsg.Request, from broker.Origin, reply fun
 		switch block, ok := resp.(*kmsg.AllocateProducerIDsResponse); {
 		case !ok || block.ErrorCode != 0:
 		case block.ProducerIDStart < used:
-			g.n.fail(history.Refuse(fmt.Sprintf("the controller hands out producer ids below %d again", used)))
+			g.n.fail(history.ReportRollback(fmt.Sprintf("the controller hands out producer ids below %d again", used)))
 			resp = &kmsg.AllocateProducerIDsResponse{ErrorCode: int16(kerr.UnknownServerError)}
 		default:
-			history.Record(func(s *storage.Seen) {
+			history.Record(func(s *storage.SeenMetadata) {
 				s.NextProducerID = max(s.NextProducerID, block.ProducerIDStart+int64(block.ProducerIDLen))
 			})
 			history.Flush()

@@ -43,7 +43,7 @@ func (n *kraftNode) verifyControllerHistory(ctx context.Context) error {
 	if err := n.verifyHistory(ctx, make(chan struct{})); err != nil {
 		return err
 	}
-	n.id.history.Settle()
+	n.id.history.ClearRollback()
 	return nil
 }
 
@@ -52,7 +52,7 @@ func (n *kraftNode) verifyControllerHistory(ctx context.Context) error {
 func (n *kraftNode) verifyHistory(ctx context.Context, verified chan<- struct{}) error {
 	v := n.quorum.NewVerifier(obs.RateLimited(n.logs.Named("raft")))
 	defer v.Close()
-	verify := func(s storage.Seen) error {
+	verify := func(s storage.SeenMetadata) error {
 		if s.Offset == 0 {
 			return nil
 		}
@@ -71,7 +71,7 @@ func (n *kraftNode) verifyHistory(ctx context.Context, verified chan<- struct{})
 			return fmt.Errorf("%w, so most voters have lost metadata. To keep it, stop all nodes and run `kalda recover-quorum` on this one. "+
 				"To give it up, run `kalda recover-quorum --join`", err)
 		}
-		if err = n.id.history.Refuse(err.Error()); n.ctl != nil {
+		if err = n.id.history.ReportRollback(err.Error()); n.ctl != nil {
 			return fmt.Errorf("%w If this controller's own log has that batch, give it up with `kalda recover-quorum --join` instead, or rebuild the quorum from it", err)
 		}
 		return err
@@ -104,7 +104,7 @@ func (n *kraftNode) checkKnown(img *meta.Image) error {
 	if img.Broker(meta.NodeID(n.cfg.NodeID)) != nil {
 		return nil
 	}
-	return n.id.history.Refuse("it is a snapshot that lacks this broker's registration, so either the broker was unregistered, or most voters have lost metadata")
+	return n.id.history.ReportRollback("it is a snapshot that lacks this broker's registration, so either the broker was unregistered, or most voters have lost metadata")
 }
 
 // recordHistory notes an image that the node is about to act on, unless only NoOp records lead to it. A new
@@ -113,7 +113,7 @@ func (n *kraftNode) recordHistory(img *meta.Image, d *meta.Delta) {
 	if d.Empty() && img.Epoch == n.id.history.Seen().Epoch {
 		return
 	}
-	n.id.history.Record(func(s *storage.Seen) {
+	n.id.history.Record(func(s *storage.SeenMetadata) {
 		s.NextProducerID = max(s.NextProducerID, img.NextProducerID())
 		if !d.Snapshot { // A snapshot does not tell its last batch exactly.
 			s.Offset, s.Epoch, s.Timestamp = img.Offset, img.Epoch, img.Timestamp
@@ -129,10 +129,10 @@ func (n *kraftNode) rollbackIn(img *meta.Image) storage.Rollback {
 func (n *kraftNode) checkRollback(img *meta.Image) (usable bool, err error) {
 	switch r := n.rollbackIn(img); {
 	case r.Evidence() == "":
-		n.id.history.Settle()
+		n.id.history.ClearRollback()
 		return true, nil
 	case !n.id.history.Seen().Accepted:
-		return false, n.id.history.Refuse(r.Evidence())
+		return false, n.id.history.ReportRollback(r.Evidence())
 	}
 	return false, nil
 }

@@ -58,20 +58,20 @@ func quorumConfig(c *config.Server, id identity) quorum.Config {
 func controllerConfig(c *config.Server, id identity) controller.Config {
 	return controller.Config{
 		NodeID: meta.NodeID(c.NodeID), ClusterID: id.cluster, Broker: c.Broker,
-		FastFailover:      c.Bool(setting.KaldaFastFailoverEnable),
-		SessionTimeout:    c.Duration(setting.BrokerSessionTimeoutMs),
-		MaxIdle:           orNever(c.Duration(setting.MetadataMaxIdleIntervalMs)),
-		Partitions:        int32(c.Int(setting.NumPartitions)),
-		ReplicationFactor: int16(c.Int(setting.DefaultReplicationFactor)),
-		RebalanceInterval: c.Duration(setting.LeaderImbalanceCheckIntervalSeconds),
-		KeepLeaders:       !c.Bool(setting.AutoLeaderRebalanceEnable),
-		UncleanInterval:   c.Duration(setting.UncleanLeaderElectionIntervalMs),
-		MinISR:            c.Int(setting.MinInSyncReplicas),
-		Unclean:           c.Bool(setting.UncleanLeaderElectionEnable),
-		KeepTopics:        !c.Bool(setting.DeleteTopicEnable),
-		QuotaSamples:      c.Int(setting.ControllerQuotaWindowNum),
-		QuotaWindow:       c.Duration(setting.ControllerQuotaWindowSizeSeconds),
-		QuotaClients:      c.Int(setting.KaldaMaxQuotaClients),
+		FastFailover:          c.Bool(setting.KaldaFastFailoverEnable),
+		SessionTimeout:        c.Duration(setting.BrokerSessionTimeoutMs),
+		MaxIdle:               orNever(c.Duration(setting.MetadataMaxIdleIntervalMs)),
+		Partitions:            int32(c.Int(setting.NumPartitions)),
+		ReplicationFactor:     int16(c.Int(setting.DefaultReplicationFactor)),
+		RebalanceInterval:     c.Duration(setting.LeaderImbalanceCheckIntervalSeconds),
+		AutoRebalanceDisabled: !c.Bool(setting.AutoLeaderRebalanceEnable),
+		UncleanInterval:       c.Duration(setting.UncleanLeaderElectionIntervalMs),
+		MinISR:                c.Int(setting.MinInSyncReplicas),
+		Unclean:               c.Bool(setting.UncleanLeaderElectionEnable),
+		TopicDeletionDisabled: !c.Bool(setting.DeleteTopicEnable),
+		QuotaSamples:          c.Int(setting.ControllerQuotaWindowNum),
+		QuotaWindow:           c.Duration(setting.ControllerQuotaWindowSizeSeconds),
+		QuotaClients:          c.Int(setting.KaldaMaxQuotaClients),
 	}
 }
 
@@ -145,11 +145,11 @@ func orNone(n int) int {
 // wireConfig is the sockets' configuration; limits are where those of connections are looked up.
 func wireConfig(c *config.Server, limits config.Scope) (wire.Config, error) {
 	w := wire.Config{
-		MaxFrame:   int32(c.Int(setting.SocketRequestMaxBytes)),
-		MaxIdle:    orNever(c.Duration(setting.ConnectionsMaxIdleMs)),
-		SlowFrame:  c.Duration(setting.KaldaRequestSlowMs),
-		Backlog:    c.Int(setting.SocketListenBacklogSize),
-		SendBuffer: c.Int(setting.SocketSendBufferBytes),
+		MaxFrame:         int32(c.Int(setting.SocketRequestMaxBytes)),
+		MaxIdle:          orNever(c.Duration(setting.ConnectionsMaxIdleMs)),
+		SlowFrameTimeout: c.Duration(setting.KaldaRequestSlowMs),
+		Backlog:          c.Int(setting.SocketListenBacklogSize),
+		SendBuffer:       c.Int(setting.SocketSendBufferBytes),
 	}
 	w.InterBrokerListener = c.InterBrokerListener
 	w.BareGSSAPI = c.ZooKeeper != nil

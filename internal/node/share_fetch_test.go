@@ -406,7 +406,7 @@ func TestShareFetch_KilledAnywhere(t *testing.T) {
 		}
 		ops = f.Ops() - before
 		r.kill(f)
-		return accepted, ops, disk.Kill()
+		return accepted, ops, disk.AfterKill()
 	}
 	_, total, _ := killed(0)
 	step := max(total/(8*thorough()), 1)

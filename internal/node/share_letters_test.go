@@ -313,7 +313,7 @@ func TestLetters_KilledAnywhere(t *testing.T) {
 		}
 		ops = f.Ops() - before
 		r.kill(f)
-		return gone, ops, disk.Kill()
+		return gone, ops, disk.AfterKill()
 	}
 	_, total, _ := killed(0)
 	step := max(total/(8*thorough()), 1)

@@ -125,7 +125,7 @@ func TestShareState_KeptOverKills(t *testing.T) {
 		p := r.n.broker.Partition("__share_group_state", 0)
 		await(t, "old state to be deleted", func() bool { return p.LogStart() > p.LEO()-30 })
 		r.kill(faults)
-		disk = disk.Kill()
+		disk = disk.AfterKill()
 	}
 	r := mustBoot(t, disk, shareKeys...)
 	defer r.end()

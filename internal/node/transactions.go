@@ -25,9 +25,9 @@ func (n *Node) buildTransactions() transactions {
 	}
 	t := txn.Defaults()
 	t.MaxTimeout = c.Duration(setting.TransactionMaxTimeoutMs)
-	t.AbortEvery = c.Duration(setting.TransactionAbortTimedOutTransactionCleanupIntervalMs)
-	t.ExpireEvery = c.Duration(setting.TransactionRemoveExpiredTransactionCleanupIntervalMs)
+	t.AbortInterval = c.Duration(setting.TransactionAbortTimedOutTransactionCleanupIntervalMs)
+	t.ExpiryInterval = c.Duration(setting.TransactionRemoveExpiredTransactionCleanupIntervalMs)
 	t.Expiration = c.Duration(setting.TransactionalIDExpirationMs)
-	t.Level = func() int16 { return n.image.Load().Feature(meta.FeatureTransaction) }
+	t.TransactionVersion = func() int16 { return n.image.Load().Feature(meta.FeatureTransaction) }
 	return transactions{coordinator.NewTransactions(cfg, t)}
 }

@@ -347,7 +347,7 @@ func TestTxn_OpenOverRollsAndRestarts(t *testing.T) {
 		big := strings.Repeat("n", 400<<10)
 		must(t, x.send("a", 0, "y1"), y.send("a", 0, big), y.send("a", 0, big), y.send("a", 0, big))
 		r.kill(f)
-		r = mustBoot(t, m.Kill())
+		r = mustBoot(t, m.AfterKill())
 		must(t, x.on(r).send("a", 0, "y2"), y.on(r).send("a", 0, big), y.end(false))
 		if values, stable, _, err := r.decided("a", 0); err != nil || stable != 0 || values != nil {
 			t.Errorf("open: stable %d, %v, %v", stable, values, err)
@@ -476,7 +476,7 @@ func TestTxn_TornStateLog(t *testing.T) {
 	x := &tx{r: r, id: "x", v2: true}
 	must(t, r.create("a", 1), x.init(time.Minute), x.send("a", 0, "1"), x.end(true), x.send("a", 0, "2"))
 	r.kill(f)
-	m = m.Crash(0)
+	m = m.AfterPowerLoss(0)
 	for _, d := range []string{"/a", "/b", "/c"} {
 		name := d + "/__transaction_state-0/00000000000000000000.log"
 		info, err := m.Stat(name)
@@ -524,7 +524,7 @@ func killTxnAt(t *testing.T, n int) {
 	f.HaltAfter(n)
 	done, _ := transact(r)
 	r.kill(f)
-	r, err := boot(t, m.Kill())
+	r, err := boot(t, m.AfterKill())
 	if err != nil {
 		t.Fatalf("operation %d: %v\n%s", n, err, r.log)
 	}

@@ -21,7 +21,7 @@ func (n *kraftNode) checkVoters() error {
 	}
 	what := fmt.Sprintf("the metadata in %s was made with controller.quorum.voters, which isn't set now",
 		n.cfg.MetadataLogDir)
-	if n.cfg.AsksItself() {
+	if n.cfg.BootstrapsFromItself() {
 		return fmt.Errorf("%s, and controller.quorum.bootstrap.servers=%s is this node itself: %w", what,
 			strings.Join(n.cfg.List(setting.ControllerQuorumBootstrapServers), ","), ErrNoVoters)
 	}

@@ -30,8 +30,9 @@ var (
 	// ErrUnsupportedVersion means that the two nodes have no version of the request in common. The request
 	// was not sent.
 	ErrUnsupportedVersion = errors.New("no common API version")
-	// ErrDropped means that an idle connection failed the check of Config.CheckIdle. The request was not sent.
-	ErrDropped = errors.New("the peer no longer answers on a connection that was idle")
+	// ErrIdleConnDropped means that an idle connection failed the check of Config.CheckIdle. The request was not
+	// sent.
+	ErrIdleConnDropped = errors.New("the peer no longer answers on a connection that was idle")
 )
 
 const (
@@ -81,8 +82,8 @@ type Config struct {
 // the overhead of TLS.
 type Traffic struct{ Requests, Responses, BytesOut, BytesIn atomic.Int64 }
 
-// At returns a Config.Addr for a peer whose address never changes.
-func At(addr string) func() (string, error) {
+// FixedAddr returns a Config.Addr for a peer whose address never changes.
+func FixedAddr(addr string) func() (string, error) {
 	return func() (string, error) { return addr, nil }
 }
 
@@ -290,7 +291,7 @@ func (c *Client) renewOrCheckConn(ctx context.Context) error {
 	defer cancel()
 	if check(ctx) != nil {
 		if c.disconnect(); mustCheck {
-			return ErrDropped
+			return ErrIdleConnDropped
 		}
 	}
 	return nil
@@ -319,10 +320,10 @@ func (c *Client) dial(
 	// The next dial starts with another address only if this one accepted the connection and then failed. If
 	// Dial timed out after the connection was accepted, the TLS handshake went unanswered.
 	handshakeTimedOut := rotation.Accepted() && errors.Is(err, context.DeadlineExceeded)
-	if connected || IsRejected(err) || handshakeTimedOut {
+	if connected || IsSecurityError(err) || handshakeTimedOut {
 		rotation.Advance()
 	}
-	if secure, ok := c.cfg.Network.(SecureNetwork); ok && IsRejected(err) {
+	if secure, ok := c.cfg.Network.(SecureNetwork); ok && IsSecurityError(err) {
 		secure.Rejected(addr, err)
 	}
 	return nil, err

@@ -28,7 +28,7 @@ func serveOldRelease(t *testing.T, host *memnet.Host) {
 	t.Cleanup(func() { s.Shutdown(t.Context()) })
 	err = s.Serve("L", wire.NewTable(
 		wire.API{Key: int16(kmsg.ApiVersions), Access: wire.Public, Serve: func(r *wire.Request) {
-			r.Reply(&kmsg.ApiVersionsResponse{ApiKeys: r.Conn.Table().Rows()})
+			r.Reply(&kmsg.ApiVersionsResponse{ApiKeys: r.Conn.Table().APIVersions()})
 		}},
 		wire.API{Key: int16(kmsg.BrokerHeartbeat), Max: 1, Access: wire.Public, Serve: func(r *wire.Request) {
 			if req := kmsg.NewPtrBrokerHeartbeatRequest(); r.Decode(req) {
@@ -50,7 +50,7 @@ func withClient(t *testing.T, cfg Config, test func(*testing.T, *Client, *memnet
 	synctest.Test(t, func(t *testing.T) {
 		network := memnet.New()
 		serveOldRelease(t, network.Host("server"))
-		cfg.Network, cfg.Addr = network.Host("client"), At("server:1")
+		cfg.Network, cfg.Addr = network.Host("client"), FixedAddr("server:1")
 		c := New(cfg)
 		defer c.Close()
 		test(t, c, network)
@@ -148,14 +148,14 @@ func TestOnlyIdempotentRequestsAreResent(t *testing.T) {
 
 func TestFailuresBackOffUntilTheAddressChanges(t *testing.T) {
 	withClient(t, Config{}, func(t *testing.T, c *Client, _ *memnet.Network) {
-		c.cfg.Addr = At("server:2")
+		c.cfg.Addr = FixedAddr("server:2")
 		began := time.Now()
 		for range 4 {
-			if err := heartbeat(t, c); !IsRefused(err) {
+			if err := heartbeat(t, c); !IsConnRefused(err) {
 				t.Fatal(err)
 			}
 		}
-		c.cfg.Addr = At("server:1")
+		c.cfg.Addr = FixedAddr("server:1")
 		if err := heartbeat(t, c); err != nil || time.Since(began) != (1+2+4)*minBackoff {
 			t.Errorf("after %v on the virtual clock: %v", time.Since(began), err)
 		}

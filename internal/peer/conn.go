@@ -178,5 +178,5 @@ func IsDisconnect(err error) bool {
 		errors.Is(err, platform.ErrConnReset) || errors.Is(err, platform.ErrBrokenPipe)
 }
 
-// IsRefused reports whether err says that the peer's host is up and nothing listens on the port.
-func IsRefused(err error) bool { return errors.Is(err, platform.ErrConnRefused) }
+// IsConnRefused reports whether err says that the peer's host is up and nothing listens on the port.
+func IsConnRefused(err error) bool { return errors.Is(err, platform.ErrConnRefused) }

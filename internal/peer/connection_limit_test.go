@@ -30,7 +30,7 @@ func serveHeartbeats(t *testing.T, host *memnet.Host, l wire.Listener, code kerr
 	t.Cleanup(func() { s.Shutdown(t.Context()) })
 	err = s.Serve("L", wire.NewTable(append(wire.SASLAPIs(),
 		wire.API{Key: int16(kmsg.ApiVersions), Access: wire.Public, Serve: func(r *wire.Request) {
-			r.Reply(&kmsg.ApiVersionsResponse{ApiKeys: r.Conn.Table().Rows()})
+			r.Reply(&kmsg.ApiVersionsResponse{ApiKeys: r.Conn.Table().APIVersions()})
 		}},
 		wire.API{Key: int16(kmsg.BrokerHeartbeat), Access: wire.Public, Serve: func(r *wire.Request) {
 			r.Reply(&kmsg.BrokerHeartbeatResponse{ErrorCode: int16(code)})
@@ -63,7 +63,7 @@ func TestRefusalsDoNotDropTheConnectionToAPeerAtItsLimit(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		network := memnet.New()
 		serveHeartbeats(t, network.Host("server"), wire.Listener{MaxConns: 1}, kerr.ProducerFenced)
-		c := New(Config{Addr: At("server:1"), Network: network.Host("client")})
+		c := New(Config{Addr: FixedAddr("server:1"), Network: network.Host("client")})
 		defer c.Close()
 		wantPromptAnswersAtTheLimit(t, c, 2*time.Second)
 	})
@@ -80,7 +80,7 @@ func TestRefusalsMoveTheClientPastAHungAddressToOneThatServes(t *testing.T) {
 			t.Fatal(err)
 		}
 		defer hangs.Close()
-		c := New(Config{Addr: At("name:1"), Network: network.Host("client")})
+		c := New(Config{Addr: FixedAddr("name:1"), Network: network.Host("client")})
 		defer c.Close()
 		for began := time.Now(); ; time.Sleep(100 * time.Millisecond) {
 			resp, err := c.Call(t.Context(), kmsg.NewPtrBrokerHeartbeatRequest())
@@ -142,7 +142,7 @@ func withSession(t *testing.T, cfg Config, test func(*testing.T, *Client, *login
 		login := &loginNetwork{Network: network.Host("client"), user: "a"}
 		login.session.Store(int64(10 * time.Second))
 		serveHeartbeats(t, network.Host("server"), wire.Listener{MaxConns: 1, Security: login.security}, kerr.None)
-		cfg.Addr, cfg.Network = At("server:1"), login
+		cfg.Addr, cfg.Network = FixedAddr("server:1"), login
 		c := New(cfg)
 		defer c.Close()
 		if err := heartbeat(t, c); err != nil {
@@ -194,7 +194,7 @@ func TestARenewalServesAsTheIdleCheck(t *testing.T) {
 		c.conn.socket = droppedConn{c.conn.socket}
 		time.Sleep(time.Minute)
 		began := time.Now()
-		if err := heartbeat(t, c); !errors.Is(err, ErrDropped) || time.Since(began) != checkTimeout {
+		if err := heartbeat(t, c); !errors.Is(err, ErrIdleConnDropped) || time.Since(began) != checkTimeout {
 			t.Errorf("%v after %v", err, time.Since(began))
 		}
 	})

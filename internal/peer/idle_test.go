@@ -32,7 +32,7 @@ func TestAnIdleConnectionIsReplacedOnlyIfItWasDropped(t *testing.T) {
 			ctx, cancel := context.WithTimeout(t.Context(), 5*time.Second)
 			defer cancel()
 			_, err := c.Call(ctx, kmsg.NewPtrBrokerHeartbeatRequest())
-			if dropped && errors.Is(err, ErrDropped) {
+			if dropped && errors.Is(err, ErrIdleConnDropped) {
 				err = heartbeat(t, c)
 			}
 			if replaced := c.conn != first; err != nil || replaced != dropped {

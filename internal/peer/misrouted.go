@@ -40,8 +40,8 @@ type Identity struct {
 	NodeID    int32
 }
 
-// Expect returns a Config.Identity for a peer that is always the same node.
-func Expect[ID ~int32](clusterID string, node ID) func() Identity {
+// FixedIdentity returns a Config.Identity for a peer that is always the same node.
+func FixedIdentity[ID ~int32](clusterID string, node ID) func() Identity {
 	return func() Identity { return Identity{clusterID, int32(node)} }
 }
 

@@ -58,7 +58,7 @@ func (c *conn) setUp(ctx context.Context, mechanism sasl.Mechanism, addr string,
 		if tlsinfo.IsAlert(err) {
 			return fmt.Errorf("%w: %w", ErrTLS, tlsinfo.ExplainHandshake(err))
 		}
-		if IsRejected(err) {
+		if IsSecurityError(err) {
 			return err
 		}
 		return fmt.Errorf("negotiating versions: %w", err)
@@ -157,5 +157,5 @@ func (c *conn) call(ctx context.Context, req kmsg.Request, resp kmsg.Response) e
 	return DecodeResponse(resp, body)
 }
 
-// IsRejected reports whether err is an ErrTLS or an ErrSASL.
-func IsRejected(err error) bool { return errors.Is(err, ErrTLS) || errors.Is(err, ErrSASL) }
+// IsSecurityError reports whether err is an ErrTLS or an ErrSASL.
+func IsSecurityError(err error) bool { return errors.Is(err, ErrTLS) || errors.Is(err, ErrSASL) }

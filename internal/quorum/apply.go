@@ -87,7 +87,7 @@ func (e *Engine) updateMachine() (progressed bool, err error) {
 		}
 		progressed = true
 	}
-	if !e.caughtUp && s.Learned != kraft.NoOffset && e.applied >= s.Learned {
+	if !e.caughtUp && s.FirstHighWatermark != kraft.NoOffset && e.applied >= s.FirstHighWatermark {
 		e.caughtUp, e.tickNeeded, progressed = true, true, true
 		e.machine.CaughtUp()
 	}
@@ -122,7 +122,7 @@ func (e *Engine) readUnapplied(bound kraft.Offset) ([]kraft.Batch, error) {
 	if err != nil {
 		return nil, fmt.Errorf("reading the metadata log at offset %d: %w", e.applied, err)
 	}
-	batches, err := kraft.Split(raw)
+	batches, err := kraft.ParseBatches(raw)
 	if err == nil && (len(batches) == 0 || batches[0].Base != e.applied) {
 		err = errors.New("no batch begins at that offset")
 	}
@@ -238,7 +238,7 @@ func (e *Engine) startSnapshot() {
 				e.cfg.Logger.Error("cannot write a metadata snapshot", "snapshot", id.String(), "error", err)
 				return
 			}
-			e.core.Step(e.now, kraft.Taken{ID: id})
+			e.core.Step(e.now, kraft.SnapshotTaken{ID: id})
 			if e.cfg.KeepSnapshots > 0 {
 				e.nextTrimAt = e.now
 			}
@@ -276,7 +276,7 @@ func (e *Engine) maybeTrim() error {
 		if err := e.store.Trim(ids[1].Offset); err != nil {
 			return fmt.Errorf("deleting old metadata snapshots and segments: %w", err)
 		}
-		e.core.Step(e.now, kraft.Trimmed{Start: ids[1].Offset})
+		e.core.Step(e.now, kraft.LogTrimmed{Start: ids[1].Offset})
 	}
 }
 

@@ -65,7 +65,7 @@ func (d *requestDecoder) vote(r *kmsg.VoteRequest) kraft.Request {
 	out := &kraft.VoteRequest{
 		Candidate: kraft.Key{ID: p.CandidateID}, Voter: kraft.Key{ID: kraft.NoID},
 		Epoch: kraft.Epoch(p.CandidateEpoch), LastEpoch: kraft.Epoch(p.LastOffsetEpoch),
-		End: kraft.Offset(p.LastOffset), Pre: r.Version >= 2 && p.PreVote,
+		End: kraft.Offset(p.LastOffset), PreVote: r.Version >= 2 && p.PreVote,
 	}
 	if r.Version >= 1 {
 		out.Candidate.Dir = p.CandidateDirectoryID
@@ -82,13 +82,13 @@ func (d *requestDecoder) beginQuorumEpoch(r *kmsg.BeginQuorumEpochRequest) kraft
 	}
 	p := &r.Topics[0].Partitions[0]
 	d.checkPartition(len(r.Topics), len(r.Topics[0].Partitions), r.Topics[0].Topic, p.Partition)
-	out := &kraft.BeginRequest{
+	out := &kraft.BeginQuorumEpochRequest{
 		Voter: kraft.Key{ID: kraft.NoID}, Leader: p.LeaderID, Epoch: kraft.Epoch(p.LeaderEpoch),
 	}
 	if r.Version >= 1 {
 		out.Voter = kraft.Key{ID: r.VoterID, Dir: p.VoterDirectoryID}
 		for _, e := range r.LeaderEndpoints {
-			out.At = append(out.At, kraft.Endpoint{Name: e.Name, Host: e.Host, Port: e.Port})
+			out.Endpoints = append(out.Endpoints, kraft.Endpoint{Name: e.Name, Host: e.Host, Port: e.Port})
 		}
 	}
 	return out
@@ -102,7 +102,7 @@ func (d *requestDecoder) endQuorumEpoch(r *kmsg.EndQuorumEpochRequest) kraft.Req
 	}
 	p := &r.Topics[0].Partitions[0]
 	d.checkPartition(len(r.Topics), len(r.Topics[0].Partitions), r.Topics[0].Topic, p.Partition)
-	out := &kraft.EndRequest{Leader: p.LeaderID, Epoch: kraft.Epoch(p.LeaderEpoch)}
+	out := &kraft.EndQuorumEpochRequest{Leader: p.LeaderID, Epoch: kraft.Epoch(p.LeaderEpoch)}
 	if r.Version == 0 {
 		for _, id := range p.PreferredSuccessors {
 			out.Successors = append(out.Successors, kraft.Key{ID: id})
@@ -113,7 +113,7 @@ func (d *requestDecoder) endQuorumEpoch(r *kmsg.EndQuorumEpochRequest) kraft.Req
 		out.Successors = append(out.Successors, kraft.Key{ID: c.CandidateID, Dir: c.CandidateDirectoryID})
 	}
 	for _, e := range r.LeaderEndpoints {
-		out.At = append(out.At, kraft.Endpoint{Name: e.Name, Host: e.Host, Port: e.Port})
+		out.Endpoints = append(out.Endpoints, kraft.Endpoint{Name: e.Name, Host: e.Host, Port: e.Port})
 	}
 	return out
 }
@@ -156,7 +156,7 @@ func (d *requestDecoder) fetchSnapshot(r *kmsg.FetchSnapshotRequest) kraft.Reque
 	}
 	p := &r.Topics[0].Partitions[0]
 	id := kraft.SnapshotID{Offset: kraft.Offset(p.SnapshotID.EndOffset), Epoch: kraft.Epoch(p.SnapshotID.Epoch)}
-	return &kraft.SnapshotRequest{
+	return &kraft.FetchSnapshotRequest{
 		From: kraft.Key{ID: r.ReplicaID, Dir: p.ReplicaDirectoryID}, Epoch: kraft.Epoch(p.CurrentLeaderEpoch),
 		ID: id, Position: p.Position, MaxBytes: r.MaxBytes,
 	}
@@ -169,13 +169,13 @@ func (e requestEncoder) encode(body kraft.Request) kmsg.Request {
 	switch r := body.(type) {
 	case *kraft.VoteRequest:
 		return e.vote(r)
-	case *kraft.BeginRequest:
+	case *kraft.BeginQuorumEpochRequest:
 		return e.beginQuorumEpoch(r)
-	case *kraft.EndRequest:
+	case *kraft.EndQuorumEpochRequest:
 		return e.endQuorumEpoch(r)
 	case *kraft.FetchRequest:
 		return e.fetch(r)
-	case *kraft.SnapshotRequest:
+	case *kraft.FetchSnapshotRequest:
 		return e.fetchSnapshot(r)
 	}
 	return e.membershipRequest(body)
@@ -186,20 +186,20 @@ func (e requestEncoder) vote(r *kraft.VoteRequest) kmsg.Request {
 	req.Version, req.ClusterID, req.VoterID = 2, e.clusterID, r.Voter.ID
 	p.CandidateEpoch, p.CandidateID, p.CandidateDirectoryID = int32(r.Epoch), r.Candidate.ID, r.Candidate.Dir
 	p.VoterDirectoryID, p.LastOffsetEpoch, p.LastOffset = r.Voter.Dir, int32(r.LastEpoch), int64(r.End)
-	p.PreVote = r.Pre
+	p.PreVote = r.PreVote
 	t.Topic, t.Partitions = topicName, append(t.Partitions, p)
 	req.Topics = append(req.Topics, t)
 	return req
 }
 
-func (e requestEncoder) beginQuorumEpoch(r *kraft.BeginRequest) kmsg.Request {
+func (e requestEncoder) beginQuorumEpoch(r *kraft.BeginQuorumEpochRequest) kmsg.Request {
 	req := kmsg.NewPtrBeginQuorumEpochRequest()
 	t, p := kmsg.NewBeginQuorumEpochRequestTopic(), kmsg.NewBeginQuorumEpochRequestTopicPartition()
 	req.Version, req.ClusterID, req.VoterID = 1, e.clusterID, r.Voter.ID
 	p.VoterDirectoryID, p.LeaderID, p.LeaderEpoch = r.Voter.Dir, r.Leader, int32(r.Epoch)
 	t.Topic, t.Partitions = topicName, append(t.Partitions, p)
 	req.Topics = append(req.Topics, t)
-	for _, at := range r.At {
+	for _, at := range r.Endpoints {
 		le := kmsg.NewBeginQuorumEpochRequestLeaderEndpoint()
 		le.Name, le.Host, le.Port = at.Name, at.Host, at.Port
 		req.LeaderEndpoints = append(req.LeaderEndpoints, le)
@@ -207,7 +207,7 @@ func (e requestEncoder) beginQuorumEpoch(r *kraft.BeginRequest) kmsg.Request {
 	return req
 }
 
-func (e requestEncoder) endQuorumEpoch(r *kraft.EndRequest) kmsg.Request {
+func (e requestEncoder) endQuorumEpoch(r *kraft.EndQuorumEpochRequest) kmsg.Request {
 	req := kmsg.NewPtrEndQuorumEpochRequest()
 	t, p := kmsg.NewEndQuorumEpochRequestTopic(), kmsg.NewEndQuorumEpochRequestTopicPartition()
 	req.Version, req.ClusterID = 1, e.clusterID
@@ -220,7 +220,7 @@ func (e requestEncoder) endQuorumEpoch(r *kraft.EndRequest) kmsg.Request {
 	}
 	t.Topic, t.Partitions = topicName, append(t.Partitions, p)
 	req.Topics = append(req.Topics, t)
-	for _, at := range r.At {
+	for _, at := range r.Endpoints {
 		le := kmsg.NewEndQuorumEpochRequestLeaderEndpoint()
 		le.Name, le.Host, le.Port = at.Name, at.Host, at.Port
 		req.LeaderEndpoints = append(req.LeaderEndpoints, le)
@@ -241,7 +241,7 @@ func (e requestEncoder) fetch(r *kraft.FetchRequest) kmsg.Request {
 	return req
 }
 
-func (e requestEncoder) fetchSnapshot(r *kraft.SnapshotRequest) kmsg.Request {
+func (e requestEncoder) fetchSnapshot(r *kraft.FetchSnapshotRequest) kmsg.Request {
 	req := kmsg.NewPtrFetchSnapshotRequest()
 	t, p := kmsg.NewFetchSnapshotRequestTopic(), kmsg.NewFetchSnapshotRequestTopicPartition()
 	req.Version, req.ClusterID, req.ReplicaID, req.MaxBytes = 1, e.clusterID, r.From.ID, r.MaxBytes

@@ -103,7 +103,7 @@ func voterResponse(req kmsg.Request, b *kraft.VoterResponse) kmsg.Response {
 	resp := Refuse(req, b.Error, b.Message)
 	if r, ok := resp.(*kmsg.UpdateRaftVoterResponse); ok {
 		r.CurrentLeader.LeaderID, r.CurrentLeader.LeaderEpoch = b.Leader, int32(b.Epoch)
-		for _, at := range b.At {
+		for _, at := range b.Endpoints {
 			r.CurrentLeader.Host, r.CurrentLeader.Port = at.Host, int32(at.Port)
 		}
 	}
@@ -124,7 +124,7 @@ func decodeVoterResponse(resp kmsg.Response) kraft.Response {
 	case *kmsg.UpdateRaftVoterResponse:
 		return outcome(r.ErrorCode, nil)
 	case *kmsg.ApiVersionsResponse:
-		out := &kraft.VersionsResponse{Status: kraft.Status{Top: kerr.Code(r.ErrorCode)}}
+		out := &kraft.VersionsResponse{Status: kraft.Status{TopLevelError: kerr.Code(r.ErrorCode)}}
 		for _, f := range r.SupportedFeatures {
 			if f.Name == record.FeatureKRaft {
 				out.Min, out.Max = f.MinVersion, f.MaxVersion

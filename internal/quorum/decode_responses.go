@@ -30,15 +30,15 @@ func (d responseDecoder) status(
 	topLevelError int16, partitions int, code int16, leader, epoch int32,
 ) (kraft.Status, bool) {
 	s := kraft.Status{
-		Top: kerr.Code(topLevelError), Error: kerr.Code(code), Leader: leader, Epoch: kraft.Epoch(epoch),
+		TopLevelError: kerr.Code(topLevelError), Error: kerr.Code(code), Leader: leader, Epoch: kraft.Epoch(epoch),
 	}
 	return s, topLevelError != 0 || partitions == 1
 }
 
 // setLeaderEndpoint records a node's address in s, if that node is the leader and s has no address yet.
 func (d responseDecoder) setLeaderEndpoint(s *kraft.Status, id int32, host string, port int32) {
-	if id == s.Leader && id >= 0 && port > 0 && port <= 0xffff && len(s.At) == 0 {
-		s.At = []kraft.Endpoint{{Name: d.listener, Host: host, Port: uint16(port)}}
+	if id == s.Leader && id >= 0 && port > 0 && port <= 0xffff && len(s.Endpoints) == 0 {
+		s.Endpoints = []kraft.Endpoint{{Name: d.listener, Host: host, Port: uint16(port)}}
 	}
 }
 
@@ -70,7 +70,7 @@ func (d responseDecoder) decode(resp kmsg.Response) kraft.Response {
 			d.setLeaderEndpoint(&s, e.NodeID, e.Host, int32(e.Port))
 		}
 		if ok {
-			return &kraft.BeginResponse{Status: s}
+			return &kraft.BeginQuorumEpochResponse{Status: s}
 		}
 	case *kmsg.EndQuorumEpochResponse:
 		p, n := kmsg.NewEndQuorumEpochResponseTopicPartition(), 0
@@ -84,7 +84,7 @@ func (d responseDecoder) decode(resp kmsg.Response) kraft.Response {
 			d.setLeaderEndpoint(&s, e.NodeID, e.Host, int32(e.Port))
 		}
 		if ok {
-			return &kraft.EndResponse{Status: s}
+			return &kraft.EndQuorumEpochResponse{Status: s}
 		}
 	case *kmsg.FetchResponse:
 		return d.fetch(r)
@@ -122,8 +122,8 @@ func (d responseDecoder) fetch(r *kmsg.FetchResponse) kraft.Response {
 		}
 	}
 	var err error
-	out.Batches, err = kraft.Split(p.RecordBatches)
-	out.Bad = err != nil
+	out.Batches, err = kraft.ParseBatches(p.RecordBatches)
+	out.HasInvalidData = err != nil
 	return out
 }
 
@@ -142,7 +142,7 @@ func (d responseDecoder) fetchSnapshot(r *kmsg.FetchSnapshotResponse) kraft.Resp
 		d.setLeaderEndpoint(&s, e.NodeID, e.Host, int32(e.Port))
 	}
 	id := kraft.SnapshotID{Offset: kraft.Offset(p.SnapshotID.EndOffset), Epoch: kraft.Epoch(p.SnapshotID.Epoch)}
-	return &kraft.SnapshotResponse{
+	return &kraft.FetchSnapshotResponse{
 		Status: s, ID: id, Size: p.Size, Position: p.Position, Data: p.Bytes,
 	}
 }

@@ -78,14 +78,14 @@ func openDiskStore(cfg *Config) (*diskStore, error) {
 	}
 	c.RetentionBytes, c.RetentionMs, c.Delete = -1, -1, false
 	err := s.reserve.Use(func() (err error) {
-		s.log, err = seglog.OpenLog(s.fs, cfg.Dir, seglog.Spec{Topic: topicName, ID: topicID, Config: c},
+		s.log, err = seglog.OpenStandalone(s.fs, cfg.Dir, seglog.Spec{Topic: topicName, ID: topicID, Config: c},
 			seglog.DirOptions{Logger: cfg.Logger})
 		return err
 	})
 	if err != nil {
 		return nil, err
 	}
-	return s, s.reserve.Use(s.log.Materialize)
+	return s, s.reserve.Use(s.log.CreateOnDisk)
 }
 
 // createFolder durably creates the partition's folder. If a crash lost the folder, it would lose the vote
@@ -128,8 +128,8 @@ func (s *diskStore) forEachFile(fn func(name string) error) error {
 }
 
 // Load implements Store. It reads and checks every batch of the log.
-func (s *diskStore) Load() (kraft.Loaded, error) {
-	out := kraft.Loaded{Election: kraft.Election{Leader: kraft.NoID, Voted: kraft.Key{ID: kraft.NoID}}}
+func (s *diskStore) Load() (kraft.DiskState, error) {
+	out := kraft.DiskState{Election: kraft.Election{Leader: kraft.NoID, Voted: kraft.Key{ID: kraft.NoID}}}
 	name := filepath.Join(s.dir, quorumStateFile)
 	data, err := vfs.ReadFile(s.fs, name)
 	if err == nil {
@@ -243,7 +243,7 @@ func (s *diskStore) removeSnapshots(ids []kraft.SnapshotID) error {
 
 // scanLog checks that the log's offsets are contiguous and that its epochs never decrease. It adds the epochs
 // and the control records to out.
-func (s *diskStore) scanLog(out *kraft.Loaded) error {
+func (s *diskStore) scanLog(out *kraft.DiskState) error {
 	l := &out.Log
 	next := l.Start
 	if next == l.End {
@@ -256,7 +256,7 @@ func (s *diskStore) scanLog(out *kraft.Loaded) error {
 		if v.BaseOffset() != next && next != l.Start || v.BaseOffset() > next {
 			return fmt.Errorf("%w: found offset %d, expected %d", batch.ErrCorrupt, v.BaseOffset(), next)
 		}
-		batches, err := kraft.Split(v)
+		batches, err := kraft.ParseBatches(v)
 		if err != nil {
 			return err
 		}
@@ -278,7 +278,7 @@ func (s *diskStore) SaveElection(e kraft.Election) error {
 	name := filepath.Join(s.dir, quorumStateFile)
 	s.needsDirSync = true
 	return s.retryWhileFull(func() error {
-		if err := vfs.WriteNew(s.fs, name+".tmp", encodeElection(&e), true); err != nil {
+		if err := vfs.WriteInPlace(s.fs, name+".tmp", encodeElection(&e), true); err != nil {
 			return err
 		}
 		return s.fs.Rename(name+".tmp", name)
@@ -387,7 +387,7 @@ func (s *diskStore) Trim(start kraft.Offset) error {
 	if err := s.log.SetStart(start); err != nil {
 		return err
 	}
-	if _, err := s.log.Retain(s.now().UnixMilli(), math.MaxInt64); err != nil {
+	if _, err := s.log.ApplyRetention(s.now().UnixMilli(), math.MaxInt64); err != nil {
 		return err
 	}
 	ids, err := s.listSnapshots()

@@ -30,7 +30,7 @@ func storeWithSnapshot(t *testing.T, id kraft.SnapshotID, truncated bool) *diskS
 	if truncated {
 		file.Truncate(file.Len() - 1)
 	}
-	if err := errors.Join(err, vfs.WriteNew(cfg.FS, s.snapshotPath(id), file.Bytes(), true)); err != nil {
+	if err := errors.Join(err, vfs.WriteInPlace(cfg.FS, s.snapshotPath(id), file.Bytes(), true)); err != nil {
 		t.Fatal(err)
 	}
 	return s

@@ -56,13 +56,13 @@ func encodeResponse(req kmsg.Request, body kraft.Response) kmsg.Response {
 	switch b := body.(type) {
 	case *kraft.VoteResponse:
 		return voteResponse(req, b)
-	case *kraft.BeginResponse:
+	case *kraft.BeginQuorumEpochResponse:
 		return beginQuorumEpochResponse(req, &b.Status)
-	case *kraft.EndResponse:
+	case *kraft.EndQuorumEpochResponse:
 		return endQuorumEpochResponse(req, &b.Status)
 	case *kraft.FetchResponse:
 		return fetchResponse(req.(*kmsg.FetchRequest), b)
-	case *kraft.SnapshotResponse:
+	case *kraft.FetchSnapshotResponse:
 		return fetchSnapshotResponse(req, b)
 	case *kraft.DescribeResponse:
 		return describeResponse(req, b)
@@ -87,7 +87,7 @@ func voteResponse(req kmsg.Request, b *kraft.VoteResponse) kmsg.Response {
 	p.ErrorCode, p.LeaderID, p.LeaderEpoch, p.VoteGranted = int16(b.Error), b.Leader, int32(b.Epoch), b.Granted
 	t.Topic, t.Partitions = topicName, append(t.Partitions, p)
 	resp.Topics = append(resp.Topics, t)
-	for _, at := range leaderEndpoints(req, 1, b.At) {
+	for _, at := range leaderEndpoints(req, 1, b.Endpoints) {
 		e := kmsg.NewVoteResponseNodeEndpoint()
 		e.NodeID, e.Host, e.Port = b.Leader, at.Host, at.Port
 		resp.NodeEndpoints = append(resp.NodeEndpoints, e)
@@ -101,7 +101,7 @@ func beginQuorumEpochResponse(req kmsg.Request, b *kraft.Status) kmsg.Response {
 	p.ErrorCode, p.LeaderID, p.LeaderEpoch = int16(b.Error), b.Leader, int32(b.Epoch)
 	t.Topic, t.Partitions = topicName, append(t.Partitions, p)
 	resp.Topics = append(resp.Topics, t)
-	for _, at := range leaderEndpoints(req, 1, b.At) {
+	for _, at := range leaderEndpoints(req, 1, b.Endpoints) {
 		e := kmsg.NewBeginQuorumEpochResponseNodeEndpoint()
 		e.NodeID, e.Host, e.Port = b.Leader, at.Host, at.Port
 		resp.NodeEndpoints = append(resp.NodeEndpoints, e)
@@ -115,7 +115,7 @@ func endQuorumEpochResponse(req kmsg.Request, b *kraft.Status) kmsg.Response {
 	p.ErrorCode, p.LeaderID, p.LeaderEpoch = int16(b.Error), b.Leader, int32(b.Epoch)
 	t.Topic, t.Partitions = topicName, append(t.Partitions, p)
 	resp.Topics = append(resp.Topics, t)
-	for _, at := range leaderEndpoints(req, 1, b.At) {
+	for _, at := range leaderEndpoints(req, 1, b.Endpoints) {
 		e := kmsg.NewEndQuorumEpochResponseNodeEndpoint()
 		e.NodeID, e.Host, e.Port = b.Leader, at.Host, at.Port
 		resp.NodeEndpoints = append(resp.NodeEndpoints, e)
@@ -141,7 +141,7 @@ func fetchResponse(req *kmsg.FetchRequest, b *kraft.FetchResponse) kmsg.Response
 	}
 	t.Topic, t.TopicID, t.Partitions = topicName, topicID, append(t.Partitions, p)
 	resp.Topics = append(resp.Topics, t)
-	for _, at := range leaderEndpoints(req, 16, b.At) {
+	for _, at := range leaderEndpoints(req, 16, b.Endpoints) {
 		e := kmsg.NewFetchResponseBroker()
 		e.NodeID, e.Host, e.Port = b.Leader, at.Host, int32(at.Port)
 		resp.Brokers = append(resp.Brokers, e)
@@ -149,7 +149,7 @@ func fetchResponse(req *kmsg.FetchRequest, b *kraft.FetchResponse) kmsg.Response
 	return resp
 }
 
-func fetchSnapshotResponse(req kmsg.Request, b *kraft.SnapshotResponse) kmsg.Response {
+func fetchSnapshotResponse(req kmsg.Request, b *kraft.FetchSnapshotResponse) kmsg.Response {
 	resp := req.ResponseKind().(*kmsg.FetchSnapshotResponse)
 	t, p := kmsg.NewFetchSnapshotResponseTopic(), kmsg.NewFetchSnapshotResponseTopicPartition()
 	p.ErrorCode, p.Size, p.Position, p.Bytes = int16(b.Error), b.Size, b.Position, b.Data
@@ -160,7 +160,7 @@ func fetchSnapshotResponse(req kmsg.Request, b *kraft.SnapshotResponse) kmsg.Res
 	p.CurrentLeader.LeaderID, p.CurrentLeader.LeaderEpoch = b.Leader, int32(b.Epoch)
 	t.Topic, t.Partitions = topicName, append(t.Partitions, p)
 	resp.Topics = append(resp.Topics, t)
-	for _, at := range leaderEndpoints(req, 1, b.At) {
+	for _, at := range leaderEndpoints(req, 1, b.Endpoints) {
 		e := kmsg.NewFetchSnapshotResponseNodeEndpoint()
 		e.NodeID, e.Host, e.Port = b.Leader, at.Host, at.Port
 		resp.NodeEndpoints = append(resp.NodeEndpoints, e)

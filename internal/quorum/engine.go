@@ -233,14 +233,14 @@ func (e *Engine) sendMessages(eff *kraft.Effects) {
 
 func (e *Engine) syncLog() error {
 	end := e.core.State().Log.End
-	if e.cfg.Core.CanVote || e.core.Counted() {
+	if e.cfg.Core.CanVote || e.core.InVoterSet() {
 		// An observer skips the sync. No commit depends on its copy, which is fetched again if it is lost.
 		if err := e.store.Sync(); err != nil {
 			return fmt.Errorf("syncing the metadata log: %w", err)
 		}
 		e.needsSync = false
 	}
-	e.core.Step(e.now, kraft.Synced{End: end})
+	e.core.Step(e.now, kraft.LogSynced{End: end})
 	return nil
 }
 
@@ -283,11 +283,11 @@ func (e *Engine) performNonAppend(op kraft.DiskOp) error {
 	case kraft.Truncate:
 		e.cache.truncate(op.To)
 		return e.store.Truncate(op.To)
-	case kraft.WritePart:
+	case kraft.WriteSnapshotChunk:
 		return e.store.WriteSnapshotChunk(op.ID, op.Position, op.Data)
-	case kraft.Discard:
+	case kraft.DiscardSnapshot:
 		return e.store.DiscardSnapshot(op.ID)
-	case kraft.Install:
+	case kraft.InstallSnapshot:
 		return e.installSnapshot(op.ID)
 	}
 	return nil
@@ -299,7 +299,7 @@ func (e *Engine) installSnapshot(id kraft.SnapshotID) error {
 			return err
 		}
 		e.cfg.Logger.Error("cannot install the snapshot that was fetched from the leader", "snapshot", id.String(), "error", err)
-		e.core.Step(e.now, kraft.Installed{ID: id, Broken: true})
+		e.core.Step(e.now, kraft.SnapshotInstalled{ID: id, Corrupt: true})
 		return nil
 	}
 	e.cache = batchCache{}
@@ -307,7 +307,7 @@ func (e *Engine) installSnapshot(id kraft.SnapshotID) error {
 	if err != nil {
 		return err
 	}
-	e.core.Step(e.now, kraft.Installed{ID: id, Control: h.controls()})
+	e.core.Step(e.now, kraft.SnapshotInstalled{ID: id, Control: h.controls()})
 	return e.restoreSnapshot(id)
 }
 
@@ -326,14 +326,14 @@ func (e *Engine) readReplyData(r *kraft.Reply) {
 			e.cfg.Logger.Error("cannot read the metadata log for a follower", "offset", b.ReadFrom, "error", err)
 			b.Error = kerr.UnknownServerError
 		}
-	case *kraft.SnapshotResponse:
-		if b.Error == kerr.None && b.Top == kerr.None {
+	case *kraft.FetchSnapshotResponse:
+		if b.Error == kerr.None && b.TopLevelError == kerr.None {
 			b.Error = e.readSnapshotChunk(b)
 		}
 	}
 }
 
-func (e *Engine) readSnapshotChunk(b *kraft.SnapshotResponse) kerr.Code {
+func (e *Engine) readSnapshotChunk(b *kraft.FetchSnapshotResponse) kerr.Code {
 	f, err := e.store.OpenSnapshot(b.ID)
 	if err != nil {
 		return kerr.SnapshotNotFound

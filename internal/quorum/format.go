@@ -15,7 +15,7 @@ import (
 // Format creates the empty log of a dynamic quorum in cfg.Dir. A founding voter passes the initial voters,
 // and a node that joins passes none. It may be repeated after a crash, until the quorum has run.
 func Format(cfg Config, voters []kraft.Voter) error {
-	return withOfflineStore(cfg, func(s *diskStore, disk kraft.Loaded) error {
+	return withOfflineStore(cfg, func(s *diskStore, disk kraft.DiskState) error {
 		if disk.Log.End > 0 || disk.Election.Epoch > 0 {
 			return fmt.Errorf("%s already holds a log", s.dir)
 		}

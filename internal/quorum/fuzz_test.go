@@ -18,7 +18,7 @@ func FuzzSnapshot(f *testing.F) {
 	f.Add(b)
 	f.Fuzz(func(_ *testing.T, b []byte) {
 		_, _ = readSnapshot(memSnapshotFile{bytes.NewReader(b)}, kraft.SnapshotID{Offset: 48, Epoch: 1}, ignoreRecord)
-		_, _ = kraft.Split(b)
+		_, _ = kraft.ParseBatches(b)
 	})
 }
 
@@ -47,10 +47,10 @@ func FuzzResponses(f *testing.F) {
 		resp kraft.Response
 	}{
 		{&kraft.VoteRequest{}, &kraft.VoteResponse{Granted: true}},
-		{&kraft.BeginRequest{}, &kraft.BeginResponse{}},
-		{&kraft.EndRequest{}, &kraft.EndResponse{}},
+		{&kraft.BeginQuorumEpochRequest{}, &kraft.BeginQuorumEpochResponse{}},
+		{&kraft.EndQuorumEpochRequest{}, &kraft.EndQuorumEpochResponse{}},
 		{&kraft.FetchRequest{}, &kraft.FetchResponse{Diverging: &kraft.EpochEnd{Epoch: 1, End: 2}}},
-		{&kraft.SnapshotRequest{}, &kraft.SnapshotResponse{Size: 3, Data: []byte("abc")}},
+		{&kraft.FetchSnapshotRequest{}, &kraft.FetchSnapshotResponse{Size: 3, Data: []byte("abc")}},
 		{&kraft.AddVoterRequest{}, &kraft.VoterResponse{Message: "m"}},
 		{&kraft.RemoveVoterRequest{}, &kraft.VoterResponse{Message: "m"}},
 		{&kraft.UpdateVoterRequest{}, &kraft.VoterResponse{Message: "m"}},

@@ -66,14 +66,14 @@ func (s *MemStore) end() kraft.Offset {
 }
 
 // Load implements Store.
-func (s *MemStore) Load() (kraft.Loaded, error) {
+func (s *MemStore) Load() (kraft.DiskState, error) {
 	if ids := sortedSnapshotIDs(s.snapshots); len(ids) > 0 && ids[len(ids)-1].Offset > s.end() {
 		// The power failed after a snapshot was stored and before the log was synced or emptied.
 		s.start, s.batches = ids[len(ids)-1].Offset, nil
 		s.removeSnapshotsBelow(s.start)
 	}
 	s.synced = min(s.synced, len(s.batches))
-	out := kraft.Loaded{Election: kraft.Election{Leader: kraft.NoID, Voted: kraft.Key{ID: kraft.NoID}}}
+	out := kraft.DiskState{Election: kraft.Election{Leader: kraft.NoID, Voted: kraft.Key{ID: kraft.NoID}}}
 	if s.election != nil {
 		out.Election = *s.election
 	}
@@ -92,7 +92,7 @@ func (s *MemStore) Load() (kraft.Loaded, error) {
 
 // loadSnapshotControls verifies the newest snapshot, or the bootstrap snapshot if there is no other, and puts
 // its voter set and kraft.version at the front of out.Control.
-func loadSnapshotControls(s Store, out *kraft.Loaded) error {
+func loadSnapshotControls(s Store, out *kraft.DiskState) error {
 	id := newestSnapshot(out.Log.Snapshots)
 	f, err := s.OpenSnapshot(id)
 	if errors.Is(err, errNoSnapshot) && id == (kraft.SnapshotID{}) {

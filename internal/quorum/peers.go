@@ -84,7 +84,7 @@ func (p *peers) send(s kraft.Send) {
 		p.links[s.To] = l
 	}
 	l.abandon()
-	l.addr.Store(new(net.JoinHostPort(s.At.Host, strconv.Itoa(int(s.At.Port)))))
+	l.addr.Store(new(net.JoinHostPort(s.Endpoint.Host, strconv.Itoa(int(s.Endpoint.Port)))))
 	ctx, cancel := context.WithTimeout(p.ctx, p.cfg.RequestTimeout)
 	l.abandon = cancel
 	request := func() {
@@ -120,13 +120,13 @@ func (p *peers) call(ctx context.Context, l *link, s *kraft.Send) kraft.Input {
 	}
 	if err == nil {
 		l.failing.Store(false)
-		return kraft.Answered{Tag: s.Tag, Body: body}
+		return kraft.IncomingResponse{Tag: s.Tag, Body: body}
 	}
 	unsupported := errors.Is(err, peer.ErrUnsupportedVersion)
 	if !unsupported && !errors.Is(err, context.Canceled) && !l.failing.Swap(true) {
 		p.cfg.Logger.Warn("cannot reach a member of the quorum; retrying", "error", err)
 	}
-	return kraft.Failed{Tag: s.Tag, Unsupported: unsupported, Refused: peer.IsRefused(err)}
+	return kraft.RequestFailed{Tag: s.Tag, Unsupported: unsupported, Refused: peer.IsConnRefused(err)}
 }
 
 // close abandons all requests and waits for their goroutines.

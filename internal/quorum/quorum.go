@@ -290,7 +290,7 @@ func (q *Quorum) Handle(r RaftRequest) {
 	err := q.tryEnqueue(func(now time.Time) {
 		q.lastTag++
 		q.pending[q.lastTag] = pendingRequest{req: r.Request, reply: r.Reply}
-		q.engine.Step(now, kraft.Received{Tag: q.lastTag, Listener: r.Listener, Body: body})
+		q.engine.Step(now, kraft.IncomingRequest{Tag: q.lastTag, Listener: r.Listener, Body: body})
 	})
 	if err != nil {
 		r.Reply(errorResponse(r.Request, kerr.BrokerNotAvailable))
@@ -304,7 +304,7 @@ func (q *Quorum) Call(ctx context.Context, req kraft.Request) (kraft.Response, e
 	err := q.tryEnqueue(func(now time.Time) {
 		q.lastTag++
 		q.pending[q.lastTag] = pendingRequest{local: answer}
-		q.engine.Step(now, kraft.Received{Tag: q.lastTag, Body: req})
+		q.engine.Step(now, kraft.IncomingRequest{Tag: q.lastTag, Body: req})
 	})
 	if err != nil {
 		return nil, err
@@ -427,7 +427,7 @@ func (q *Quorum) Resign(ctx context.Context) {
 	complete := make(chan struct{})
 	var check func(now time.Time)
 	check = func(now time.Time) {
-		if q.engine.Core().Quiet() || ctx.Err() != nil {
+		if q.engine.Core().ShutdownComplete() || ctx.Err() != nil {
 			close(complete)
 			return
 		}

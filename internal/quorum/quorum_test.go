@@ -268,7 +268,7 @@ func TestSingleVoter(t *testing.T) {
 			t.Errorf("run %d: %v", run, n.m.recs)
 		}
 		if run == 1 {
-			fsys = fsys.Crash(0)
+			fsys = fsys.AfterPowerLoss(0)
 			continue // The power failed, so the node is not stopped.
 		}
 		n.stop()
@@ -323,7 +323,7 @@ func TestPowerFailures(t *testing.T) {
 				}
 				want = append(want, rec)
 			}
-			mem = mem.Crash(seed)
+			mem = mem.AfterPowerLoss(seed)
 			n.kill()
 		}
 	}
@@ -462,7 +462,7 @@ func TestThreeVotersOverLoopback(t *testing.T) {
 	// The leader's power fails. The others elect a new leader, and the old one restarts with what its disk has
 	// kept.
 	l = awaitLeader(t, nodes)
-	l.cfg.FS = l.cfg.FS.(*vfs.Mem).Crash(7)
+	l.cfg.FS = l.cfg.FS.(*vfs.Mem).AfterPowerLoss(7)
 	l.kill()
 	rest = slices.DeleteFunc(slices.Clone(nodes), func(n *testNode) bool { return n == l })
 	writeRecords(rest, 5)

@@ -55,13 +55,13 @@ func (q *Quorum) publishStatus() {
 	if status.Leader == q.cfg.NodeID && s.Role != kraft.Leader {
 		status.Leader = -1
 	}
-	for i, at := range s.LeaderAt {
+	for i, at := range s.LeaderEndpoints {
 		if status.Leader >= 0 && (i == 0 || at.Name == q.cfg.listenerName()) {
 			status.LeaderAddr = net.JoinHostPort(at.Host, strconv.Itoa(int(at.Port)))
 		}
 	}
 	if status.Applied >= status.HighWatermark {
-		q.caughtUpAt.Store(new(q.engine.Core().CurrentAt()))
+		q.caughtUpAt.Store(new(q.engine.Core().CaughtUpAt()))
 	}
 	old := q.published.Load()
 	if old != nil && old.status == status {

@@ -11,7 +11,7 @@ import (
 type Store interface {
 	// Load verifies the stored state and returns what the core must know of it. A process that died may have
 	// left that state in the page cache, so it is durable only after the first Sync.
-	Load() (kraft.Loaded, error)
+	Load() (kraft.DiskState, error)
 	// SaveElection replaces the election state. Until Sync, a crash may leave either the new or the old state.
 	SaveElection(e kraft.Election) error
 	// Append writes batches at the end of the log, in one write if possible.

@@ -12,7 +12,7 @@ import (
 // No node may be using that log, and it must end at the offset end. After an error or a crash the log must be
 // discarded.
 func AppendTakeover(cfg Config, end kraft.Offset, t *kraft.Takeover) error {
-	return withOfflineStore(cfg, func(s *diskStore, disk kraft.Loaded) error {
+	return withOfflineStore(cfg, func(s *diskStore, disk kraft.DiskState) error {
 		if disk.Log.End != end {
 			return fmt.Errorf("%s ends at offset %d, and %d was expected", s.dir, disk.Log.End, end)
 		}
@@ -23,7 +23,7 @@ func AppendTakeover(cfg Config, end kraft.Offset, t *kraft.Takeover) error {
 
 // withOfflineStore opens and loads a store for a command, calls fn, and closes the store. It fails at once
 // where a node would wait for disk space.
-func withOfflineStore(cfg Config, fn func(*diskStore, kraft.Loaded) error) (err error) {
+func withOfflineStore(cfg Config, fn func(*diskStore, kraft.DiskState) error) (err error) {
 	cfg.setDefaults()
 	s, err := openDiskStore(&cfg)
 	if err != nil {

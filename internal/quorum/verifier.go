@@ -62,7 +62,7 @@ func (q *Quorum) NewVerifier(log *slog.Logger) *Verifier {
 
 // MarkVerified lets the node append a leader's records, once a Verifier has found Config.Committed.
 func (q *Quorum) MarkVerified() {
-	q.enqueue(func(now time.Time) { q.engine.Step(now, kraft.Verified{}) })
+	q.enqueue(func(now time.Time) { q.engine.Step(now, kraft.HistoryVerified{}) })
 }
 
 // Close closes the connection.
@@ -136,17 +136,18 @@ func (v *Verifier) checkAt(ctx context.Context, addr string, epoch kraft.Epoch, 
 		}
 		resp := v.fetch(ctx, addr, req)
 		switch {
-		case resp != nil && (resp.Top == kerr.InconsistentClusterID || resp.Top == kerr.ClusterAuthorizationFailed):
+		case resp != nil && (resp.TopLevelError == kerr.InconsistentClusterID ||
+			resp.TopLevelError == kerr.ClusterAuthorizationFailed):
 			return true, nil // Replication gets the same error, and stops the node with its own advice.
-		case resp == nil || resp.Top != kerr.None || resp.Error != kerr.None && resp.Leader == kraft.NoID:
+		case resp == nil || resp.TopLevelError != kerr.None || resp.Error != kerr.None && resp.Leader == kraft.NoID:
 			return false, nil //nolint:nilerr // An error response is no verdict, and Verify retries.
 		case resp.Error == kerr.None && int32(epoch) >= at.Epoch:
 			return checkFetchedBatch(resp, at)
 		case resp.Error == kerr.None:
 			return v.observeOldLeader(epoch, resp.HighWatermark, at)
 		}
-		if epoch = resp.Epoch; len(resp.At) > 0 {
-			addr = address(resp.At[0])
+		if epoch = resp.Epoch; len(resp.Endpoints) > 0 {
+			addr = address(resp.Endpoints[0])
 		}
 	}
 	return false, nil
@@ -170,8 +171,8 @@ func (v *Verifier) fetch(ctx context.Context, addr string, req *kraft.FetchReque
 		body, err = v.q.peers.encoder.decodeResponse(resp, v.q.cfg.listenerName())
 	}
 	fetched, _ := body.(*kraft.FetchResponse)
-	if fetched != nil && fetched.Top != kerr.None {
-		err = fetched.Top
+	if fetched != nil && fetched.TopLevelError != kerr.None {
+		err = fetched.TopLevelError
 	}
 	if err != nil && !errors.Is(err, context.Canceled) {
 		v.log.Warn("cannot fetch from a controller to verify its metadata log; retrying", "address", addr, "error", err)

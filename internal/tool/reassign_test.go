@@ -32,7 +32,7 @@ func registerDeadBroker(t *testing.T, n *node.Node, id int32) {
 	req := kmsg.NewPtrBrokerRegistrationRequest()
 	req.BrokerID, req.ClusterID, req.IncarnationID = id, cluster.ClusterID, [16]byte{1}
 	req.LogDirs = [][16]byte{{byte(id), 7}}
-	for name, r := range meta.Supported() {
+	for name, r := range meta.SupportedFeatures() {
 		req.Features = append(req.Features, kmsg.BrokerRegistrationRequestFeature{
 			Name: name, MinSupportedVersion: r.Min, MaxSupportedVersion: r.Max,
 		})

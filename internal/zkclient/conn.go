@@ -171,7 +171,7 @@ func (s *Session) onConnect(c *conn, state State) error {
 	}
 	for _, r := range s.watches.restore(s.lastZxid) {
 		op := jute.OpSetWatches
-		if r.Two {
+		if r.Version2 {
 			op = jute.OpSetWatches2
 		}
 		c.send(jute.XidSetWatches, op, r.Append(nil))

@@ -162,12 +162,12 @@ func TestSession_ComesBackWithIdentitiesAndWatches(t *testing.T) {
 		t.Errorf("the session comes back as %+v", req)
 	}
 	second.expect(jute.OpAuth, nil)
-	restored := jute.SetWatches{Two: true}
+	restored := jute.SetWatches{Version2: true}
 	if h := second.expect(jute.OpSetWatches2, &restored); h.Xid != jute.XidSetWatches {
 		t.Errorf("xid %d", h.Xid)
 	}
 	want := jute.SetWatches{
-		Two: true, RelativeZxid: 41, Data: []string{"/app/a"}, Exist: []string{}, Child: []string{},
+		Version2: true, RelativeZxid: 41, Data: []string{"/app/a"}, Exist: []string{}, Child: []string{},
 		Persistent: []string{}, PersistentRecursive: []string{"/app/b"},
 	}
 	if diff := cmp.Diff(want, restored); diff != "" {
@@ -268,7 +268,7 @@ func TestWatchTable_RestoresInPieces(t *testing.T) {
 		if size := len(r.Append(nil)); size > 2*restoreBytes {
 			t.Errorf("a request of %d bytes", size)
 		}
-		if r.Two {
+		if r.Version2 {
 			t.Error("setWatches2 without need: servers before 3.6 don't know it")
 		}
 	}

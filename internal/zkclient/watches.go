@@ -89,7 +89,7 @@ func (w watchTable) restore(zxid jute.Zxid) (out []*jute.SetWatches) {
 		size += w.addTo(r, path) * (len(path) + 4)
 	}
 	for _, r := range out {
-		r.Two = len(r.Persistent)+len(r.PersistentRecursive) > 0
+		r.Version2 = len(r.Persistent)+len(r.PersistentRecursive) > 0
 	}
 	return out
 }

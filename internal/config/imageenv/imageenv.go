@@ -56,10 +56,10 @@ func KafkaKey(name string) string {
 	return separators.Replace(strings.ToLower(strings.TrimPrefix(name, "KAFKA_")))
 }
 
-// Pasted returns the property that a variable sets. The images paste the value into the file, so escapes and
-// continuation lines work in it. A value with plain line breaks would be cut at the first one, so it is used
-// literally.
-func Pasted(key, value string) textfile.Property {
+// PropertyFromVariable returns the property that a variable sets. The images paste the value into the file,
+// so escapes and continuation lines work in it. A value with plain line breaks would be cut at the first one,
+// so it is used literally.
+func PropertyFromVariable(key, value string) textfile.Property {
 	p := textfile.Property{Key: key, Value: value}
 	if parsed, err := textfile.ParseProperties([]byte("key=" + value)); err == nil && len(parsed) == 1 {
 		p.Value, p.Alternate = parsed[0].Value, parsed[0].Alternate

@@ -7,22 +7,22 @@ import (
 	"github.com/kalda/kalda/internal/format/textfile"
 )
 
-// Guards lists the keys that control access, which are read as strictly as Java reads them. Each key maps to
-// its most restrictive values, separated by "|", or to "" if it has none.
+// StrictKeys lists the keys that control access, which are read as strictly as Java reads them. Each key maps
+// to its most restrictive values, separated by "|", or to "" if it has none.
 //
 // Other keys are read leniently: trailing comments, quotes and invisible characters are removed. That must
 // never grant what Apache's software denies. For example, Java reads allow.everyone.if.no.acl.found="true" as
 // false. So a strict key is read leniently only if that gives its most restrictive value.
-type Guards map[string]string
+type StrictKeys map[string]string
 
 // Has reports whether a key is read strictly. Every password is.
-func (g Guards) Has(k *Key) bool {
+func (g StrictKeys) Has(k *Key) bool {
 	_, listed := g[k.Name]
 	return listed || k.Type == Password
 }
 
-// Closed returns the key's most restrictive value, if a lenient reading of text gives that value.
-func (g Guards) Closed(k *Key, text string) (value string, ok bool) {
+// MostRestrictive returns the key's most restrictive value, if a lenient reading of text gives that value.
+func (g StrictKeys) MostRestrictive(k *Key, text string) (value string, ok bool) {
 	cleaned, _ := k.Clean(text)
 	for restrictive := range strings.SplitSeq(g[k.Name], "|") {
 		if restrictive != "" && strings.EqualFold(textfile.Trim(cleaned), restrictive) {
@@ -33,9 +33,9 @@ func (g Guards) Closed(k *Key, text string) (value string, ok bool) {
 }
 
 // Read returns the value of a strict key. Its messages never quote the value, which may be a secret.
-func (g Guards) Read(k *Key, p textfile.Property) (value, warning string, err error) {
+func (g StrictKeys) Read(k *Key, p textfile.Property) (value, warning string, err error) {
 	cleaned, warning := k.Clean(p.Value)
-	if restrictive, ok := g.Closed(k, p.Value); ok {
+	if restrictive, ok := g.MostRestrictive(k, p.Value); ok {
 		return restrictive, warning, nil
 	}
 	const reason = ", as in Apache's software, because the key controls access"

@@ -9,8 +9,8 @@ import (
 	"github.com/kalda/kalda/internal/format/textfile"
 )
 
-// Guards lists the keys of zoo.cfg that control access or durability. Passwords are read strictly too.
-var Guards = schema.Guards{
+// StrictKeys lists the keys of zoo.cfg that control access or durability. Passwords are read strictly too.
+var StrictKeys = schema.StrictKeys{
 	"4lw.commands.whitelist":                    "",
 	"DigestAuthenticationProvider.digestAlg":    "",
 	"DigestAuthenticationProvider.enabled":      "false",
@@ -67,10 +67,10 @@ func couldWeaken(name, value string) bool {
 		return true
 	}
 	k := Lookup(name)
-	if k == nil || !Guards.Has(k) || k.Type == schema.Password && !strings.Contains(name, ".super") {
+	if k == nil || !StrictKeys.Has(k) || k.Type == schema.Password && !strings.Contains(name, ".super") {
 		return false
 	}
-	_, restrictive := Guards.Closed(k, value)
+	_, restrictive := StrictKeys.MostRestrictive(k, value)
 	return !restrictive
 }
 
@@ -80,7 +80,7 @@ func (l *loader) readStrictKey(k *schema.Key, name string) (value, warning strin
 	if !inFile {
 		p = textfile.Property{Value: l.values[name]}
 	}
-	value, warning, err = Guards.Read(k, p)
+	value, warning, err = StrictKeys.Read(k, p)
 	cleaned, _ := k.Clean(p.Value)
 	switch {
 	case err != nil:
@@ -100,10 +100,10 @@ func (l *loader) readStrictKey(k *schema.Key, name string) (value, warning strin
 func checkFlagSpelling(flags, flag, name string) error {
 	property, value, _ := strings.Cut(flag, "=")
 	k := Lookup(name)
-	if k == nil || !Guards.Has(k) {
+	if k == nil || !StrictKeys.Has(k) {
 		return nil
 	}
-	_, restrictive := Guards.Closed(k, value)
+	_, restrictive := StrictKeys.MostRestrictive(k, value)
 	quoted := len(strings.Fields(flag)) == 1 && !slices.Contains(strings.FieldsFunc(flags, isShellSpace), flag)
 	if !restrictive && (quoted || value != schema.Trim(value)) {
 		return fmt.Errorf("%s controls access, and Apache's scripts would pass its quotes or padding to Java as part of the value; remove them", property)

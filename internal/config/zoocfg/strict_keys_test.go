@@ -33,7 +33,7 @@ func TestStrictKeysAreReadAsJavaReadsThem(t *testing.T) {
 			t.Errorf("%q %s: got %q (%v), want %q", c.line, c.flags, got, err, c.want)
 		}
 	}
-	for name := range Guards {
+	for name := range StrictKeys {
 		if Lookup(name) == nil {
 			t.Errorf("there is no key %s", name)
 		}

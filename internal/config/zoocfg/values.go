@@ -73,7 +73,7 @@ func (l *loader) checkValue(k *schema.Key, name string) {
 	if err = k.Check(value); err == nil {
 		return
 	}
-	if value == "" && (isParsedFromFile(name) && !Guards.Has(k) || k.Type != schema.Boolean) {
+	if value == "" && (isParsedFromFile(name) && !StrictKeys.Has(k) || k.Type != schema.Boolean) {
 		l.warn(name, "%s is empty and is ignored", name)
 		delete(l.values, name)
 		return
@@ -93,7 +93,7 @@ func (l *loader) checkValue(k *schema.Key, name string) {
 // readValue returns a value without comment and quotes, with numbers and addresses in their usual form.
 func (l *loader) readValue(k *schema.Key, name string) (value string, err error) {
 	value, warning := k.Clean(decodeInteger(k, l.values[name]))
-	if entry := l.entries[name]; Guards.Has(k) {
+	if entry := l.entries[name]; StrictKeys.Has(k) {
 		value, warning, err = l.readStrictKey(k, name)
 	} else if k.IsPath() && entry.Line > 0 {
 		value, warning, err = k.ChoosePaths(entry, holdsData)

@@ -17,7 +17,7 @@ import (
 func TestOffsetMap(t *testing.T) {
 	rnd := rand.New(rand.NewPCG(1, 2))
 	for _, size := range []int{2, 30, 5000} {
-		k := NewKeys(int64(size*slotBytes), 0.9, math.MaxInt32, [2]uint64{rnd.Uint64(), rnd.Uint64()})
+		k := NewOffsetMap(int64(size*slotBytes), 0.9, math.MaxInt32, [2]uint64{rnd.Uint64(), rnd.Uint64()})
 		want := map[string]batch.Offset{}
 		for o := batch.Offset(0); ; o++ {
 			key := fmt.Appendf(nil, "%0*d", rnd.IntN(40), rnd.IntN(size))
@@ -41,7 +41,7 @@ func TestOffsetMap(t *testing.T) {
 			t.Errorf("an absent key has offset %d, and the map has %d keys", got, k.Len())
 		}
 	}
-	small := NewKeys(1<<30, 0.9, 100, [2]uint64{1, 2})
+	small := NewOffsetMap(1<<30, 0.9, 100, [2]uint64{1, 2})
 	for i := range batch.Offset(100) {
 		if !small.Put(binary.BigEndian.AppendUint64(nil, uint64(i)), i) {
 			t.Fatal("the expected keys do not fit")
@@ -54,7 +54,7 @@ func TestOffsetMap(t *testing.T) {
 
 // Similar keys have different hashes, and spread over the table so that probe sequences are short.
 func TestOffsetMap_SimilarKeys(t *testing.T) {
-	k := NewKeys(60_000*slotBytes, 0.9, math.MaxInt32, [2]uint64{77, 78})
+	k := NewOffsetMap(60_000*slotBytes, 0.9, math.MaxInt32, [2]uint64{77, 78})
 	sums := map[[2]uint64]string{}
 	for i := range 20_000 {
 		for _, key := range []string{fmt.Sprint(i), string(make([]byte, i%600)) + fmt.Sprint(i)} {
@@ -81,7 +81,7 @@ func TestOffsetMap_SimilarKeys(t *testing.T) {
 func TestPlan(t *testing.T) {
 	segs := func(bases ...batch.Offset) (out []Segment) {
 		for _, b := range bases {
-			out = append(out, Segment{Base: b, Size: 100, First: int64(b), Largest: int64(b) + 99})
+			out = append(out, Segment{Base: b, Size: 100, FirstTimestamp: int64(b), MaxTimestamp: int64(b) + 99})
 		}
 		return out
 	}
@@ -129,13 +129,13 @@ func TestPlan(t *testing.T) {
 		"the start moved on": {
 			State{Segments: segs(0, 100, 200), Start: 120, End: 250, Stable: 250, Cleaned: 50},
 			nil,
-			Range{First: 120, End: 200, Clean: 200, Dirty: 100, Reset: true},
+			Range{First: 120, End: 200, Clean: 200, Dirty: 100, ResetCheckpoint: true},
 			false,
 		},
 		"the end moved back": {
 			State{Segments: segs(0, 100, 200), End: 250, Stable: 250, Cleaned: 900},
 			nil,
-			Range{End: 200, Dirty: 200, Reset: true},
+			Range{End: 200, Dirty: 200, ResetCheckpoint: true},
 			true,
 		},
 		"too young": {
@@ -147,7 +147,7 @@ func TestPlan(t *testing.T) {
 		"too old": {
 			State{Segments: segs(0, 100, 200, 300), End: 350, Stable: 350, Cleaned: 200},
 			func(c *Config) { c.MaxLagMs = 700 },
-			Range{First: 200, End: 300, Clean: 200, Dirty: 100, Late: 100},
+			Range{First: 200, End: 300, Clean: 200, Dirty: 100, OverdueMs: 100},
 			true,
 		},
 	} {
@@ -199,7 +199,7 @@ type testLog struct {
 	log     []byte
 	end     batch.Offset
 	aborted []Aborted
-	last    map[int64]LastOf
+	last    map[int64]LastWrite
 	now     int64
 	gate    *Gate
 	codec   batch.Decompressor
@@ -237,7 +237,7 @@ func (b *testLog) marker(id int64, kind byte, first batch.Offset) {
 // the mapped range.
 func (b *testLog) clean(memory int64) (kept []Aborted, upTo batch.Offset) {
 	b.t.Helper()
-	k := NewKeys(memory, 0.9, math.MaxInt32, [2]uint64{3, 4})
+	k := NewOffsetMap(memory, 0.9, math.MaxInt32, [2]uint64{3, 4})
 	m := Mapper{Keys: k, Codec: &b.codec}
 	m.Txns.Add(b.aborted)
 	each := func(fn func(v []byte) bool) {
@@ -261,7 +261,7 @@ func (b *testLog) clean(memory int64) (kept []Aborted, upTo batch.Offset) {
 		m.EndOfSegment(b.end)
 	}
 	f := Filter{Keys: k, Codec: &b.codec, Now: b.now, DeleteRetentionMs: 100, End: b.end, Gate: b.gate}
-	f.LastOf = func(id int64) (LastOf, bool) { l, ok := b.last[id]; return l, ok }
+	f.LastWriteOf = func(id int64) (LastWrite, bool) { l, ok := b.last[id]; return l, ok }
 	f.Txns.Add(b.aborted)
 	f.Txns.Keep = func(a Aborted) { kept = append(kept, a) }
 	var out []byte
@@ -339,7 +339,7 @@ func rec(key, value string, delta int64) batch.Record {
 	return r
 }
 
-func newTestLog(t testing.TB) *testLog { return &testLog{t: t, now: 5000, last: map[int64]LastOf{}} }
+func newTestLog(t testing.TB) *testLog { return &testLog{t: t, now: 5000, last: map[int64]LastWrite{}} }
 
 func TestNewestRecordsAreKept(t *testing.T) {
 	b := newTestLog(t)
@@ -431,7 +431,7 @@ func TestTransactions(t *testing.T) {
 // epoch, its marker stays.
 func TestActiveProducersKeepTheirLastBatch(t *testing.T) {
 	b := newTestLog(t)
-	b.last = map[int64]LastOf{1: {Data: 2, Epoch: 1}, 2: {Data: -1, Epoch: 1}}
+	b.last = map[int64]LastWrite{1: {LastOffset: 2, Epoch: 1}, 2: {LastOffset: -1, Epoch: 1}}
 	b.txn(1, rec("a", "1", 0), rec("a", "2", 0), rec("a", "3", 0))
 	b.marker(1, commitMarker, 0)
 	b.marker(2, commitMarker, 0)

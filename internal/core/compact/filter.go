@@ -9,8 +9,8 @@ import (
 
 // Mapper is the first pass over a log. It fills an OffsetMap.
 type Mapper struct {
-	Keys  *Keys
-	Txns  Txns
+	Keys  *OffsetMap
+	Txns  TxnTracker
 	From  batch.Offset // the first dirty offset
 	Codec *batch.Decompressor
 }
@@ -58,23 +58,23 @@ func (m *Mapper) addRecords(v batch.View) (full bool, err error) {
 func (m *Mapper) EndOfSegment(next batch.Offset) { m.Keys.Cover(next - 1) }
 
 // LastWrite describes the last write of an active producer.
-type LastOf struct {
-	Data    batch.Offset // the last offset of its last batch, or -1 if only its marker is known
-	Epoch   int16
-	Unknown bool // the producers are not loaded, so any batch may be the last
+type LastWrite struct {
+	LastOffset batch.Offset // the last offset of its last batch, or -1 if only its marker is known
+	Epoch      int16
+	Unknown    bool // the producers are not loaded, so any batch may be the last
 }
 
 // Filter is the second pass over a log. It keeps the newest record of each key.
 type Filter struct {
-	Keys              *Keys
-	Txns              Txns
+	Keys              *OffsetMap
+	Txns              TxnTracker
 	Codec             *batch.Decompressor
 	Now               int64
 	DeleteRetentionMs int64
-	Start             batch.Offset                        // the log start offset
-	End               batch.Offset                        // the end of the round; see Range
-	KeepLegacyDeletes bool                                // keep this segment's tombstones of magic 0 and 1
-	LastOf            func(producer int64) (LastOf, bool) // true only for an active producer
+	Start             batch.Offset                           // the log start offset
+	End               batch.Offset                           // the end of the round; see Range
+	KeepLegacyDeletes bool                                   // keep this segment's tombstones of magic 0 and 1
+	LastWriteOf       func(producer int64) (LastWrite, bool) // true only for an active producer
 	Gate              *Gate
 	Stats             Stats
 
@@ -206,12 +206,12 @@ func (f *Filter) isLastOfProducer(v batch.View) bool {
 	if v.ProducerID() < 0 {
 		return false
 	}
-	last, ok := f.LastOf(v.ProducerID())
+	last, ok := f.LastWriteOf(v.ProducerID())
 	if !ok || last.Unknown {
 		return ok
 	}
-	if last.Data >= 0 {
-		return v.LastOffset() == last.Data
+	if last.LastOffset >= 0 {
+		return v.LastOffset() == last.LastOffset
 	}
 	return v.Control() && v.ProducerEpoch() == last.Epoch
 }

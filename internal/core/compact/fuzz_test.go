@@ -27,7 +27,7 @@ func FuzzClean(f *testing.F) {
 	f.Fuzz(func(t *testing.T, log []byte) {
 		for range 2 {
 			batches, end := splitBatches(log)
-			k := NewKeys(1<<12, 0.9, math.MaxInt32, [2]uint64{3, 4})
+			k := NewOffsetMap(1<<12, 0.9, math.MaxInt32, [2]uint64{3, 4})
 			m := Mapper{Keys: k, Codec: new(batch.Decompressor)}
 			for _, b := range batches {
 				if full, err := m.Add(b); err != nil || full {
@@ -35,7 +35,7 @@ func FuzzClean(f *testing.F) {
 				}
 			}
 			c := Filter{Keys: k, Codec: m.Codec, Now: 5000, DeleteRetentionMs: 100, End: end}
-			c.LastOf = func(id int64) (LastOf, bool) { return LastOf{Data: batch.Offset(id)}, id%2 == 0 }
+			c.LastWriteOf = func(id int64) (LastWrite, bool) { return LastWrite{LastOffset: batch.Offset(id)}, id%2 == 0 }
 			var out []byte
 			for _, b := range batches {
 				var err error

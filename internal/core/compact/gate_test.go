@@ -83,7 +83,7 @@ func TestAProducersBatchesStayEmptyWhileItsStateIsUnknown(t *testing.T) {
 	b.txn(1, rec("a", "1", 0))
 	b.marker(1, commitMarker, 0)
 	b.add(batch.NoProducer(0, 0, 1000), rec("a", "2", 0))
-	b.last[1] = LastOf{Unknown: true}
+	b.last[1] = LastWrite{Unknown: true}
 	b.clean(1 << 20)
 	b.want("unknown", "0-0 p1", "1-1 p1 marker", "2-2 2:a=2@1000")
 }
@@ -120,7 +120,7 @@ func TestATombstoneThatNoRoundHasAppliedGetsNoHorizon(t *testing.T) {
 		"before the log start":  {start: 1, retention: 100, horizon: true},
 		"kept for ever":         {retention: math.MaxInt64},
 	} {
-		keys := NewKeys(1<<20, 0.9, 1, [2]uint64{3, 4})
+		keys := NewOffsetMap(1<<20, 0.9, 1, [2]uint64{3, 4})
 		keys.Cover(1)
 		f := Filter{
 			Keys: keys, Codec: &b.codec, Now: 5000, DeleteRetentionMs: test.retention, Start: test.start,

@@ -17,7 +17,7 @@ const prime = 1<<61 - 1
 // would be taken for one, and the older record would be lost. So the hash has 122 bits and a proven bound on
 // collisions: it is a polynomial over a prime field, with the key's bytes as coefficients, evaluated at two
 // secret points. Any two keys of n bytes collide with a probability of at most (n/7)^2 / 2^122.
-type Keys struct {
+type OffsetMap struct {
 	points   [2]uint64
 	slots    []slot
 	used     int
@@ -33,14 +33,14 @@ type slot struct {
 
 // NewOffsetMap returns a map of at most the given size in bytes, of which the fraction load, in (0, 1], may
 // be filled. It allocates less if expectedKeys need less. seed must be random and secret.
-func NewKeys(bytes int64, load float64, expectedKeys int64, seed [2]uint64) *Keys {
+func NewOffsetMap(bytes int64, load float64, expectedKeys int64, seed [2]uint64) *OffsetMap {
 	maxSlots := max(bytes/slotBytes, 2)
 	limit := int64(float64(maxSlots) * load)
 	n := maxSlots
 	if expectedKeys < limit { // All keys fit, so allocate enough for the map to be half full.
 		n = min(maxSlots, max(2*expectedKeys, 16))
 	}
-	k := &Keys{maxSlots: maxSlots, limit: int(min(max(limit, 1), n-1)), slots: make([]slot, n), latest: -1}
+	k := &OffsetMap{maxSlots: maxSlots, limit: int(min(max(limit, 1), n-1)), slots: make([]slot, n), latest: -1}
 	for i, s := range seed {
 		k.points[i] = 1<<32 + s%(prime-1<<33) // The points must not be small.
 	}
@@ -48,17 +48,17 @@ func NewKeys(bytes int64, load float64, expectedKeys int64, seed [2]uint64) *Key
 }
 
 // Latest returns the last offset that has been mapped, or -1.
-func (k *Keys) Latest() batch.Offset { return k.latest }
+func (k *OffsetMap) Latest() batch.Offset { return k.latest }
 
 // Len returns the number of keys.
-func (k *Keys) Len() int { return k.used }
+func (k *OffsetMap) Len() int { return k.used }
 
 // Load returns the fraction of the configured memory that is in use.
-func (k *Keys) Load() float64 { return float64(k.used) / float64(k.maxSlots) }
+func (k *OffsetMap) Load() float64 { return float64(k.used) / float64(k.maxSlots) }
 
 // Put records that a key is at offset o, which must be above all earlier offsets. It reports false if the map
 // is full.
-func (k *Keys) Put(key []byte, o batch.Offset) bool {
+func (k *OffsetMap) Put(key []byte, o batch.Offset) bool {
 	if k.used >= k.limit {
 		return false
 	}
@@ -72,7 +72,7 @@ func (k *Keys) Put(key []byte, o batch.Offset) bool {
 }
 
 // Get returns the newest offset of a key, or -1 if the key is not in the map.
-func (k *Keys) Get(key []byte) batch.Offset {
+func (k *OffsetMap) Get(key []byte) batch.Offset {
 	s, found := k.findOrClaimSlot(k.hashKey(key))
 	if !found {
 		s.hash = [2]uint64{}
@@ -82,10 +82,10 @@ func (k *Keys) Get(key []byte) batch.Offset {
 }
 
 // Cover records that all offsets up to and including o have been mapped.
-func (k *Keys) Cover(o batch.Offset) { k.latest = max(k.latest, o) }
+func (k *OffsetMap) Cover(o batch.Offset) { k.latest = max(k.latest, o) }
 
 // findOrClaimSlot returns the slot of a hash. If the hash is new, it stores it in a free slot.
-func (k *Keys) findOrClaimSlot(h [2]uint64) (s *slot, found bool) {
+func (k *OffsetMap) findOrClaimSlot(h [2]uint64) (s *slot, found bool) {
 	at, _ := bits.Mul64(scatter(h[0]), uint64(len(k.slots)))
 	for i := int(at); ; i++ {
 		if i == len(k.slots) {
@@ -109,7 +109,7 @@ func scatter(h uint64) uint64 {
 }
 
 // hashKey returns the hash of a key. Each coefficient has seven bytes, so that it is below the prime.
-func (k *Keys) hashKey(b []byte) [2]uint64 {
+func (k *OffsetMap) hashKey(b []byte) [2]uint64 {
 	p, q := k.points[0], k.points[1]
 	h, g := uint64(len(b))+1, uint64(len(b))+1
 	for len(b) >= 8 {

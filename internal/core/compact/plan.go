@@ -20,8 +20,8 @@ type Segment struct {
 	Base             batch.Offset
 	Size             int64
 	Index, TimeIndex int64 // sizes in bytes
-	First            int64 // the timestamp of its first batch; used only if MaxLagMs is finite
-	Largest          int64 // its largest timestamp; used only if MinLagMs is not 0
+	FirstTimestamp   int64 // the timestamp of its first batch; used only if MaxLagMs is finite
+	MaxTimestamp     int64 // its largest timestamp; used only if MinLagMs is not 0
 }
 
 // State is what Plan needs to know about a log.
@@ -35,11 +35,11 @@ type State struct {
 
 // Range is the part of a log that can be cleaned now.
 type Range struct {
-	First, End   batch.Offset // the dirty part; End is the start of a segment
-	Clean, Dirty int64        // bytes before First, and from there to End
-	Late         int64        // ms since the oldest dirty record should have been compacted, or 0
-	Reset        bool         // the checkpoint is outside the log, and must be set to First
-	Revisit      bool         // a round is due for the clean part, however little is dirty
+	First, End      batch.Offset // the dirty part; End is the start of a segment
+	Clean, Dirty    int64        // bytes before First, and from there to End
+	OverdueMs       int64        // ms since the oldest dirty record should have been compacted, or 0
+	ResetCheckpoint bool         // the checkpoint is outside the log, and must be set to First
+	Revisit         bool         // a round is due for the clean part, however little is dirty
 }
 
 // Plan returns the part of a log that can be cleaned. That excludes the offsets from the last stable offset
@@ -49,7 +49,7 @@ func Plan(s *State, c *Config, now int64) Range {
 	if s.Cleaned < 0 {
 		r.First = s.Start
 	} else if s.Cleaned < s.Start || s.Cleaned > s.End {
-		r.First, r.Reset = s.Start, true
+		r.First, r.ResetCheckpoint = s.Start, true
 	}
 	last := len(s.Segments) - 1
 	if last < 0 {
@@ -61,11 +61,11 @@ func Plan(s *State, c *Config, now int64) Range {
 	cleanUntil := now - max(c.MaxLagMs, 0)
 	for i := dirty; i < last; i++ {
 		seg := &s.Segments[i]
-		if c.MinLagMs > 0 && seg.Largest > now-c.MinLagMs {
+		if c.MinLagMs > 0 && seg.MaxTimestamp > now-c.MinLagMs {
 			end = min(end, seg.Base)
 		}
-		if c.MaxLagMs < math.MaxInt64 && seg.First > 0 {
-			r.Late = max(r.Late, cleanUntil-seg.First)
+		if c.MaxLagMs < math.MaxInt64 && seg.FirstTimestamp > 0 {
+			r.OverdueMs = max(r.OverdueMs, cleanUntil-seg.FirstTimestamp)
 		}
 	}
 	// The range ends at a segment boundary, although a full OffsetMap may end the round earlier.
@@ -93,7 +93,7 @@ func (r *Range) Ratio() float64 {
 
 // Due reports whether the log should be cleaned.
 func (r *Range) Due(c *Config) bool {
-	return r.Revisit || r.Dirty > 0 && (r.Late > 0 || r.Ratio() > c.MinDirty)
+	return r.Revisit || r.Dirty > 0 && (r.OverdueMs > 0 || r.Ratio() > c.MinDirty)
 }
 
 // Before reports whether r is to be cleaned before o. As in Apache Kafka, being late only makes a log due:

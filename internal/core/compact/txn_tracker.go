@@ -16,7 +16,7 @@ type Aborted struct {
 
 // TxnTracker follows the transactions of a log during one pass, from its start and across all groups of
 // segments. The zero value is ready.
-type Txns struct {
+type TxnTracker struct {
 	upcoming  abortedHeap             // aborted transactions that the pass has not reached
 	aborted   map[int64]*ongoingAbort // aborted transactions that the pass is inside, by producer
 	committed map[int64]bool          // producers whose current transaction has data and is not aborted
@@ -30,14 +30,14 @@ type ongoingAbort struct {
 }
 
 // Add registers the aborted transactions that overlap the next batches. The same one may be added again.
-func (t *Txns) Add(list []Aborted) {
+func (t *TxnTracker) Add(list []Aborted) {
 	for _, a := range list {
 		heap.Push(&t.upcoming, a)
 	}
 }
 
 // advanceTo moves the aborted transactions that begin at or before offset o from upcoming to aborted.
-func (t *Txns) advanceTo(o batch.Offset) {
+func (t *TxnTracker) advanceTo(o batch.Offset) {
 	for len(t.upcoming) > 0 && t.upcoming[0].First <= o {
 		a, _ := heap.Pop(&t.upcoming).(Aborted)
 		if t.aborted[a.ProducerID] == nil {
@@ -50,7 +50,7 @@ func (t *Txns) advanceTo(o batch.Offset) {
 }
 
 // onDataBatch records a batch of records, and reports whether it belongs to an aborted transaction.
-func (t *Txns) onDataBatch(v batch.View) bool {
+func (t *TxnTracker) onDataBatch(v batch.View) bool {
 	t.advanceTo(v.LastOffset())
 	if !v.Transactional() {
 		return false
@@ -68,7 +68,7 @@ func (t *Txns) onDataBatch(v batch.View) bool {
 
 // onControlBatch records a control batch, and reports whether it is no longer needed, because it is empty or
 // no data of its transaction is left.
-func (t *Txns) onControlBatch(v batch.View) bool {
+func (t *TxnTracker) onControlBatch(v batch.View) bool {
 	t.advanceTo(v.LastOffset())
 	if v.Count() == 0 {
 		return true
@@ -99,7 +99,7 @@ const (
 )
 
 // markerType returns the type of a control batch's record, or -1 if it cannot be decoded.
-func (t *Txns) markerType(v batch.View) int {
+func (t *TxnTracker) markerType(v batch.View) int {
 	r, err := v.Records(&t.codec)
 	if err != nil {
 		return -1

@@ -113,7 +113,7 @@ func (m *classicSimulation) input(t *rapid.T) Input {
 		in := &Join{
 			Group: id, Member: member, Instance: instance, SessionTimeout: 10 * time.Second,
 			RebalanceTimeout: 30 * time.Second,
-			ProtocolType:     "consumer", RequireMember: rapid.Bool().Draw(t, "v4"), CanSkip: true,
+			ProtocolType:     "consumer", RequireKnownMemberID: rapid.Bool().Draw(t, "v4"), CanSkipAssignment: true,
 		}
 		for _, n := range names {
 			in.Protocols = append(in.Protocols, Protocol{string(n), encodeSubscription([]string{"t"})})

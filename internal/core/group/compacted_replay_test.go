@@ -28,7 +28,7 @@ func TestLoadDuringCompactionKeepsPartitionOwners(t *testing.T) {
 	}
 	s.core.Loaded(s.now)
 	out := s.step(&ConsumerHeartbeat{Group: "g", Member: "a", Epoch: 4, RebalanceTimeout: -1, Image: s.image})
-	if beat := out.(*ConsumerBeat); beat.Code != 0 || len(beat.Assignment) > 0 {
+	if beat := out.(*ConsumerHeartbeatReply); beat.Code != 0 || len(beat.Assignment) > 0 {
 		t.Errorf("b still has the partition, but a got the reply %+v", beat)
 	}
 }

@@ -31,7 +31,7 @@ func (c *Core) dynamicSetting(id, key string, b *Bounds) (time.Duration, bool) {
 		name, key string
 	}{
 		{meta.ConfigGroup, id, key},
-		{meta.ConfigBroker, c.cfg.Node, "group." + key},
+		{meta.ConfigBroker, c.cfg.BrokerID, "group." + key},
 		{meta.ConfigBroker, "", "group." + key},
 	} {
 		if ms, err := strconv.ParseInt(c.image.Config(r.kind, r.name)[r.key], 10, 32); err == nil {

@@ -60,7 +60,7 @@ func (c *Core) checkClassicJoin(s *consumerGroup, in *Join) kerr.Code {
 		return kerr.GroupMaxSizeReached
 	case in.ProtocolType != consumerType || !s.supportsProtocols(in):
 		return kerr.InconsistentGroupProtocol
-	case in.Instance == nil && in.Member == "" && in.RequireMember:
+	case in.Instance == nil && in.Member == "" && in.RequireKnownMemberID:
 		return kerr.MemberIDRequired
 	case in.Instance != nil && in.Member != "":
 		_, code := s.findMember(in.Member, in.Instance)
@@ -192,8 +192,8 @@ func (s *consumerGroup) awaitsUnreleased(m *consumerMember) bool {
 
 // leaveConsumerGroup handles LeaveGroup, and removes the members in one change of the group. They may use
 // either protocol, because administrators send LeaveGroup too.
-func (c *Core) leaveConsumerGroup(g *group, in *Leave) *Left {
-	s, out := g.consumer, &Left{Codes: make([]kerr.Code, len(in.Members))}
+func (c *Core) leaveConsumerGroup(g *group, in *Leave) *LeaveReply {
+	s, out := g.consumer, &LeaveReply{Codes: make([]kerr.Code, len(in.Members))}
 	var ids []string
 	for i, l := range in.Members {
 		if l.Member == "" && l.Instance != nil {

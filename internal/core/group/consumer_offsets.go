@@ -13,7 +13,7 @@ func (c *Core) checkConsumerCommit(s *consumerGroup, in *Commit) kerr.Code {
 	switch {
 	case m == nil:
 		return kerr.UnknownMemberID
-	case m.classic == nil && !in.Epochs:
+	case m.classic == nil && !in.SupportsMemberEpochs:
 		return kerr.UnsupportedVersion // The request cannot be answered with STALE_MEMBER_EPOCH.
 	case in.Generation == m.epoch:
 		return kerr.None
@@ -45,7 +45,7 @@ func (m *consumerMember) staleEpochCode() kerr.Code {
 }
 
 func (s *consumerGroup) checkFetch(in *Fetch) kerr.Code {
-	if in.Member == "" && !in.EmptyMember && in.MemberEpoch < 0 {
+	if in.Member == "" && !in.HasEmptyMemberID && in.MemberEpoch < 0 {
 		return kerr.None
 	}
 	m := s.member(in.Member)

@@ -120,7 +120,7 @@ func partitionsText(ps partitionSet) string {
 	return "[" + strings.Join(out, " ") + "]"
 }
 
-func (w *harness) consumerHeartbeatText(o *ConsumerBeat) string {
+func (w *harness) consumerHeartbeatText(o *ConsumerHeartbeatReply) string {
 	if o.Code != kerr.None {
 		return fmt.Sprintf("%v %s", o.Code, o.Message)
 	}
@@ -146,7 +146,7 @@ func (w *harness) consumerGroupText(o *ConsumersDescribed) string {
 		if m.Classic {
 			kind = " classic"
 		}
-		s += fmt.Sprintf("\n    %s%s epoch=%d has=%s target=%s", w.alias(m.Member), kind, m.Epoch, partitionsText(m.Has),
+		s += fmt.Sprintf("\n    %s%s epoch=%d has=%s target=%s", w.alias(m.Member), kind, m.Epoch, partitionsText(m.Assigned),
 			partitionsText(m.Target))
 	}
 	return s
@@ -306,7 +306,7 @@ func (f *consumerSimulation) heartbeatWith(t *rapid.T, s *simulatedConsumer, epo
 			in.Topics = []string{}
 		}
 	}
-	out := f.send(t, in).(*ConsumerBeat)
+	out := f.send(t, in).(*ConsumerHeartbeatReply)
 	s.sendFullRequest = false
 	lost := !f.settling && rapid.IntRange(0, 9).Draw(t, "lost") == 0
 	switch {
@@ -527,7 +527,7 @@ func TestConsumersLarge(t *testing.T) {
 				e := c.Drain()
 				c.Forget()
 				written += len(e.Append)
-				out := e.Replies[0].Out.(*ConsumerBeat)
+				out := e.Replies[0].Out.(*ConsumerHeartbeatReply)
 				if out.Code != kerr.None {
 					t.Fatal(out)
 				}
@@ -627,7 +627,7 @@ func TestEmptyGroupIDIsInvalid(t *testing.T) {
 	if out := c.onDescribeConsumers(&DescribeConsumers{}).(*ConsumersDescribed); out.Code != kerr.InvalidGroupID {
 		t.Error("describe:", out.Code)
 	}
-	if out := c.onDeleteOffsets(&DeleteOffsets{}).(*Codes); out.Code != kerr.InvalidGroupID {
+	if out := c.onDeleteOffsets(&DeleteOffsets{}).(*PartitionCodes); out.Code != kerr.InvalidGroupID {
 		t.Error("delete offsets:", out.Code)
 	}
 }

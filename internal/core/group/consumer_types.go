@@ -32,8 +32,8 @@ func (p Partition) Topic() UUID { return p.topic }
 // Number returns the partition number.
 func (p Partition) Number() int32 { return p.number }
 
-// ConsumerBeat is the reply to ConsumerHeartbeat.
-type ConsumerBeat struct {
+// ConsumerHeartbeatReply is the reply to ConsumerHeartbeat.
+type ConsumerHeartbeatReply struct {
 	Code       kerr.Code
 	Message    string
 	Member     string
@@ -66,16 +66,16 @@ type DescribedConsumer struct {
 	ClientID, ClientHost string
 	Topics               []string
 	Regex                string
-	Has, Target          []Partition // Assigned includes the partitions that it has yet to revoke.
+	Assigned, Target     []Partition // Assigned includes the partitions that it has yet to revoke.
 	Classic              bool        // The member uses the classic protocol.
 }
 
-func (*ConsumerBeat) output()       {}
-func (*ConsumersDescribed) output() {}
+func (*ConsumerHeartbeatReply) output() {}
+func (*ConsumersDescribed) output()     {}
 
 // Reject implements Input.
 func (*ConsumerHeartbeat) Reject(c kerr.Code) Output {
-	return &ConsumerBeat{Code: mapMessageTooLarge(c)}
+	return &ConsumerHeartbeatReply{Code: mapMessageTooLarge(c)}
 }
 
 // Reject implements Input.
@@ -103,7 +103,7 @@ func (c *Core) onDescribeConsumers(in *DescribeConsumers) Output {
 		out.Members = append(out.Members, DescribedConsumer{
 			Member: m.id, Instance: m.instance, Rack: m.rack, Epoch: m.epoch, ClientID: m.clientID,
 			ClientHost: m.clientHost, Topics: m.topics, Regex: m.regex,
-			Has: m.assigned.merge(m.revoking).partitions(), Target: s.target[m.id], Classic: m.classic != nil,
+			Assigned: m.assigned.merge(m.revoking).partitions(), Target: s.target[m.id], Classic: m.classic != nil,
 		})
 	}
 	return out

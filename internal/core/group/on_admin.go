@@ -71,9 +71,9 @@ func (c *Core) onDelete(in *Delete) Output {
 		return &Deleted{Code: kerr.GroupIDNotFound}
 	case g.state != stateEmpty || g.hasNewProtocolMembers():
 		return &Deleted{Code: kerr.NonEmptyGroup}
-	case g.share != nil && g.share.mayHaveShareState(in.Forgotten):
+	case g.share != nil && g.share.mayHaveShareState(in.StateDeleted):
 		if ps := c.markAllTopicsDeleting(g); len(ps) > 0 {
-			return &Deleted{Forget: ps}
+			return &Deleted{StateToDelete: ps}
 		}
 	}
 	c.deleteOffsets(g, g.partitionsWhere(func(TopicPartition) bool { return true }))

@@ -25,7 +25,7 @@ func refuse(code kerr.Code, format string, args ...any) *refusal {
 
 func (c *Core) onConsumerHeartbeat(in *ConsumerHeartbeat) Output {
 	c.observeImage(in.Image)
-	out, refused := &ConsumerBeat{}, c.checkConsumerHeartbeat(in)
+	out, refused := &ConsumerHeartbeatReply{}, c.checkConsumerHeartbeat(in)
 	switch {
 	case refused != nil:
 	case in.Epoch < 0:
@@ -34,7 +34,7 @@ func (c *Core) onConsumerHeartbeat(in *ConsumerHeartbeat) Output {
 		out, refused = c.applyConsumerHeartbeat(in)
 	}
 	if refused != nil {
-		return &ConsumerBeat{Code: refused.code, Message: refused.message}
+		return &ConsumerHeartbeatReply{Code: refused.code, Message: refused.message}
 	}
 	return out
 }
@@ -97,7 +97,7 @@ func (in *ConsumerHeartbeat) checkRegex() *refusal {
 
 // applyConsumerHeartbeat handles a heartbeat that joins the group or renews a membership. The reply carries
 // the assignment only if the member is joining, sent a full request, or has different partitions now.
-func (c *Core) applyConsumerHeartbeat(in *ConsumerHeartbeat) (*ConsumerBeat, *refusal) {
+func (c *Core) applyConsumerHeartbeat(in *ConsumerHeartbeat) (*ConsumerHeartbeatReply, *refusal) {
 	g, refused := c.findOrCreateConsumerGroup(in)
 	if refused != nil {
 		return nil, refused
@@ -113,7 +113,7 @@ func (c *Core) applyConsumerHeartbeat(in *ConsumerHeartbeat) (*ConsumerBeat, *re
 	slices.SortFunc(r.owned, comparePartitions)
 	r.mayDescribe = in.MayDescribe
 	reconciled := c.advanceConsumer(g, old, &updated, &r)
-	out := &ConsumerBeat{
+	out := &ConsumerHeartbeatReply{
 		Member: updated.id, Epoch: reconciled.epoch, Interval: c.consumerHeartbeatInterval(g.id),
 	}
 	if in.Epoch == 0 || isFullRequest ||
@@ -313,7 +313,7 @@ func (m *classicMetadata) equal(other *classicMetadata) bool {
 }
 
 // applyConsumerLeave removes a member. With epoch -2 it keeps a static member's assignment instead.
-func (c *Core) applyConsumerLeave(in *ConsumerHeartbeat) (*ConsumerBeat, *refusal) {
+func (c *Core) applyConsumerLeave(in *ConsumerHeartbeat) (*ConsumerHeartbeatReply, *refusal) {
 	g := c.group(in.Group)
 	if g == nil {
 		return nil, refuse(kerr.GroupIDNotFound, "Group %s not found.", in.Group)
@@ -335,7 +335,7 @@ func (c *Core) applyConsumerLeave(in *ConsumerHeartbeat) (*ConsumerBeat, *refusa
 	} else {
 		c.removeConsumerMembers(g, m.id)
 	}
-	return &ConsumerBeat{Member: in.Member, Epoch: in.Epoch}, nil
+	return &ConsumerHeartbeatReply{Member: in.Member, Epoch: in.Epoch}, nil
 }
 
 // leaveTemporarily keeps a static member's partitions for its successor, until its session expires.

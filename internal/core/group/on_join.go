@@ -112,7 +112,7 @@ func (c *Core) joinNewMember(g *group, ref Ref, in *Join) {
 		return
 	}
 	id := c.newMemberID(in.ClientID)
-	if !in.RequireMember {
+	if !in.RequireKnownMemberID {
 		c.addMember(g, id, ref, in)
 		return
 	}
@@ -244,7 +244,7 @@ func (c *Core) replaceStaticMember(g *group, m *classicMember, id string, ref Re
 		return
 	}
 	out := c.joinReply(g, m)
-	if in.CanSkip {
+	if in.CanSkipAssignment {
 		out.SkipAssignment = g.leader == id
 	} else {
 		// The old leader id makes the client act as a follower, so it computes no assignment that would be ignored.

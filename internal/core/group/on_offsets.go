@@ -46,19 +46,19 @@ func compareTopicPartition(a, b TopicPartition) int {
 
 func (c *Core) onCommit(in *Commit) Output {
 	if tooLong(in.Group) {
-		return &Codes{Code: kerr.InvalidGroupID}
+		return &PartitionCodes{Code: kerr.InvalidGroupID}
 	}
 	g := c.group(in.Group)
 	if code := c.checkCommit(g, in); code != kerr.None {
-		return &Codes{Code: code}
+		return &PartitionCodes{Code: code}
 	}
 	created := g == nil
-	out := &Codes{Each: make([]kerr.Code, len(in.Offsets))}
+	out := &PartitionCodes{PerPartition: make([]kerr.Code, len(in.Offsets))}
 	undo := make([]offsetUndo, 0, len(in.Offsets))
 	for i := range in.Offsets {
 		o := &in.Offsets[i]
 		if c.metadataTooLarge(in, o.Metadata) {
-			out.Each[i] = kerr.OffsetMetadataTooLarge
+			out.PerPartition[i] = kerr.OffsetMetadataTooLarge
 			continue
 		}
 		if g == nil {
@@ -98,7 +98,7 @@ func (c *Core) checkCommit(g *group, in *Commit) kerr.Code {
 		switch {
 		case in.Generation < 0:
 			return kerr.None // The commit creates a simple group.
-		case in.Epochs:
+		case in.SupportsMemberEpochs:
 			return kerr.GroupIDNotFound
 		}
 		return kerr.IllegalGeneration
@@ -268,20 +268,20 @@ func (g *group) committedPartitions() []TopicPartition {
 
 func (c *Core) onDeleteOffsets(in *DeleteOffsets) Output {
 	if in.Group == "" {
-		return &Codes{Code: kerr.InvalidGroupID}
+		return &PartitionCodes{Code: kerr.InvalidGroupID}
 	}
 	g := c.group(in.Group)
 	if g == nil || g.share != nil {
-		return &Codes{Code: kerr.GroupIDNotFound}
+		return &PartitionCodes{Code: kerr.GroupIDNotFound}
 	}
 	if g.state != stateEmpty && g.protocolType != consumerType { // Only classic groups have another state.
-		return &Codes{Code: kerr.NonEmptyGroup}
+		return &PartitionCodes{Code: kerr.NonEmptyGroup}
 	}
-	out := &Codes{Each: make([]kerr.Code, len(in.Partitions))}
+	out := &PartitionCodes{PerPartition: make([]kerr.Code, len(in.Partitions))}
 	var deletable []TopicPartition
 	for i, tp := range in.Partitions {
 		if g.isSubscribedTo(tp.Topic) {
-			out.Each[i] = kerr.GroupSubscribedToTopic
+			out.PerPartition[i] = kerr.GroupSubscribedToTopic
 		} else {
 			deletable = append(deletable, tp)
 		}

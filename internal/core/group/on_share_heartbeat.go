@@ -10,7 +10,7 @@ import (
 
 func (c *Core) onShareHeartbeat(in *ShareHeartbeat) Output {
 	c.observeImage(in.Image)
-	out, refused := &ShareBeat{}, in.check()
+	out, refused := &ShareHeartbeatReply{}, in.check()
 	switch {
 	case refused != nil:
 	case in.Epoch < 0:
@@ -19,7 +19,7 @@ func (c *Core) onShareHeartbeat(in *ShareHeartbeat) Output {
 		out, refused = c.applyShareHeartbeat(in)
 	}
 	if refused != nil {
-		return &ShareBeat{Code: refused.code, Message: refused.message}
+		return &ShareHeartbeatReply{Code: refused.code, Message: refused.message}
 	}
 	return out
 }
@@ -73,7 +73,7 @@ func (c *Core) findOrCreateShareGroup(in *ShareHeartbeat) (*group, *refusal) {
 
 // applyShareHeartbeat handles a heartbeat that joins the group or renews a membership. The member's previous
 // epoch is accepted too, because the reply with the new one may have been lost.
-func (c *Core) applyShareHeartbeat(in *ShareHeartbeat) (*ShareBeat, *refusal) {
+func (c *Core) applyShareHeartbeat(in *ShareHeartbeat) (*ShareHeartbeatReply, *refusal) {
 	g, refused := c.findOrCreateShareGroup(in)
 	if refused != nil {
 		return nil, refused
@@ -95,8 +95,8 @@ func (c *Core) applyShareHeartbeat(in *ShareHeartbeat) (*ShareBeat, *refusal) {
 	}
 	in.applyTo(&updated)
 	reconciled := c.advanceShareMember(g, old, &updated)
-	out := &ShareBeat{
-		Member: updated.id, Epoch: reconciled.epoch, Begin: c.requestInitialization(g),
+	out := &ShareHeartbeatReply{
+		Member: updated.id, Epoch: reconciled.epoch, ToInitialize: c.requestInitialization(g),
 		Interval: c.groupSetting(g.id, "share.heartbeat.interval.ms", &c.cfg.ShareHeartbeat),
 	}
 	if in.Topics != nil || !slices.Equal(reconciled.assigned, updated.assigned) {
@@ -195,7 +195,7 @@ func (c *Core) subscribedPartitions(m *shareMember, ps partitionSet) (out partit
 	return out
 }
 
-func (c *Core) applyShareLeave(in *ShareHeartbeat) (*ShareBeat, *refusal) {
+func (c *Core) applyShareLeave(in *ShareHeartbeat) (*ShareHeartbeatReply, *refusal) {
 	g, refused := c.findOrCreateShareGroup(in)
 	if refused != nil {
 		return nil, refused
@@ -204,7 +204,7 @@ func (c *Core) applyShareLeave(in *ShareHeartbeat) (*ShareBeat, *refusal) {
 		return nil, refuse(kerr.UnknownMemberID, "Member %s is not a member of group %s.", in.Member, g.id)
 	}
 	c.removeShareMember(g, in.Member)
-	return &ShareBeat{Member: in.Member, Epoch: in.Epoch}, nil
+	return &ShareHeartbeatReply{Member: in.Member, Epoch: in.Epoch}, nil
 }
 
 func (c *Core) onDescribeShare(in *DescribeShare) Output {
@@ -222,9 +222,9 @@ func (c *Core) onDescribeShare(in *DescribeShare) Output {
 	s := g.share
 	out := &ShareDescribed{State: s.state(), Epoch: s.epoch, AssignmentEpoch: s.assignmentEpoch}
 	s.members.Scan(func(_ string, m *shareMember) bool {
-		out.Members = append(out.Members, DescribedSharer{
+		out.Members = append(out.Members, DescribedShareMember{
 			Member: m.id, Rack: m.rack, Epoch: m.epoch, ClientID: m.clientID, ClientHost: m.clientHost,
-			Topics: m.topics, Has: m.assigned,
+			Topics: m.topics, Assigned: m.assigned,
 		})
 		return true
 	})

@@ -111,7 +111,7 @@ func (c *Core) applyStreamsHeartbeat(
 		Interval: settings.heartbeatInterval, TaskOffsetInterval: settings.taskOffsetInterval,
 		AcceptableRecoveryLag: settings.acceptableLag, EndpointEpoch: s.endpointEpoch,
 	}
-	if status := reconciled.missingTags(settings.rackTags); status != nil && in.KnowsTagStatus {
+	if status := reconciled.missingTags(settings.rackTags); status != nil && in.SupportsTagStatus {
 		out.Statuses = append(out.Statuses, *status)
 	}
 	// A member that reports other tasks may have missed a reply. Clients report them after every failure.

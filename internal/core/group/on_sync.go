@@ -134,13 +134,13 @@ func (c *Core) onHeartbeat(in *Heartbeat) kerr.Code {
 
 func (c *Core) onLeave(in *Leave) Output {
 	if code := checkGroupID(in.Group); code != kerr.None {
-		return &Left{Code: code}
+		return &LeaveReply{Code: code}
 	}
 	g := c.group(in.Group)
 	if g != nil && g.consumer != nil {
 		return c.leaveConsumerGroup(g, in)
 	}
-	out := &Left{Codes: make([]kerr.Code, len(in.Members))}
+	out := &LeaveReply{Codes: make([]kerr.Code, len(in.Members))}
 	anyLeft := false
 	for i, l := range in.Members {
 		out.Codes[i] = c.leaveMember(g, l)

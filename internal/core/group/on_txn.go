@@ -39,19 +39,19 @@ func (*EndTxn) Reject(c kerr.Code) Output { return &Status{Code: mapMessageTooLa
 // onTxnCommit stores pending offsets, which take effect if the producer's transaction commits (KIP-98).
 func (c *Core) onTxnCommit(in *TxnCommit) Output {
 	if tooLong(in.Group) {
-		return &Codes{Code: kerr.InvalidGroupID}
+		return &PartitionCodes{Code: kerr.InvalidGroupID}
 	}
 	g := c.group(in.Group)
 	if code := c.checkTxnCommit(g, in); code != kerr.None {
-		return &Codes{Code: code}
+		return &PartitionCodes{Code: code}
 	}
 	created := g == nil
-	out := &Codes{Each: make([]kerr.Code, len(in.Offsets))}
+	out := &PartitionCodes{PerPartition: make([]kerr.Code, len(in.Offsets))}
 	var undo []pendingOffsetUndo
 	for i := range in.Offsets {
 		o := &in.Offsets[i]
 		if c.metadataTooLarge(&in.Commit, o.Metadata) {
-			out.Each[i] = kerr.OffsetMetadataTooLarge
+			out.PerPartition[i] = kerr.OffsetMetadataTooLarge
 			continue
 		}
 		if g == nil {
@@ -80,11 +80,11 @@ func (c *Core) checkTxnCommit(g *group, in *TxnCommit) kerr.Code {
 	if in.Generation < 0 && in.Member == "" && in.Instance == nil {
 		return kerr.None
 	}
-	commit.Epochs = true
+	commit.SupportsMemberEpochs = true
 	switch code := c.checkCommit(g, &commit); {
 	case code == kerr.RebalanceInProgress:
 		return kerr.None
-	case code == kerr.StaleMemberEpoch && !in.Epochs:
+	case code == kerr.StaleMemberEpoch && !in.SupportsMemberEpochs:
 		return kerr.IllegalGeneration
 	default:
 		return code

@@ -38,7 +38,7 @@ func (s *scaleHarness) wait(d time.Duration) []Reply {
 
 func TestARefusedDeletionLetsUnusedMemberIDsExpire(t *testing.T) {
 	s, first := newScaleHarness(1, 1), classicJoin()
-	first.RequireMember = true
+	first.RequireKnownMemberID = true
 	s.step(s.commitAll("g"))
 	s.step(first) // Its client never returns.
 	s.stepAndRollBack(&Delete{Group: "g"})
@@ -63,7 +63,7 @@ func TestARefusedFirstCommitAnswersAParkedJoin(t *testing.T) {
 
 func TestARefusedUpgradeKeepsTheInitialDelay(t *testing.T) {
 	s, join := newScaleHarness(1, 1), classicJoin()
-	join.RequireMember = true
+	join.RequireKnownMemberID = true
 	join.Member = s.step(join).(*Joined).Member
 	s.step(join)
 	s.stepAndRollBack(&ConsumerHeartbeat{Group: "g", Member: "m", Topics: s.topics, Owned: []Partition{}, Image: s.image})

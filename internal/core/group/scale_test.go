@@ -106,9 +106,9 @@ var scaleWorkloads = map[string]func(n int){
 	"share-partitions": func(n int) {
 		s := newScaleHarness(1, int32(n))
 		beat := &ShareHeartbeat{Group: "g", Member: "m", Topics: s.topics, Image: s.image}
-		begun := &ShareBegun{Group: "g"}
-		for _, p := range s.step(beat).(*ShareBeat).Begin {
-			begun.Done = append(begun.Done, p.Partition)
+		begun := &ShareStateInitialized{Group: "g"}
+		for _, p := range s.step(beat).(*ShareHeartbeatReply).ToInitialize {
+			begun.Succeeded = append(begun.Succeeded, p.Partition)
 		}
 		s.step(begun)
 		s.now = s.now.Add(2 * time.Second)

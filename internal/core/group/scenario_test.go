@@ -102,15 +102,15 @@ type harness struct {
 	settings        map[string]string
 	image           *meta.Image
 	imageOffset     int64
-	epochs          map[string]int32       // the last member epoch that each member received
-	initRequests    map[string][]ShareInit // unanswered requests to the share coordinator, by group
+	epochs          map[string]int32            // the last member epoch that each member received
+	initRequests    map[string][]ShareStateInit // unanswered requests to the share coordinator, by group
 }
 
 func newHarness(cfg Config) *harness {
 	w := &harness{cfg: cfg, now: time.UnixMilli(1_000_000), aliases: map[string]string{}, labels: []string{""}}
 	w.cfg.Image = func() *meta.Image { return w.image }
 	w.core = New(w.cfg, [32]byte{7})
-	w.initRequests = map[string][]ShareInit{}
+	w.initRequests = map[string][]ShareStateInit{}
 	w.partitionCounts, w.settings, w.epochs = map[string]int32{}, map[string]string{}, map[string]int32{}
 	return w
 }
@@ -381,7 +381,7 @@ func (w *harness) join(p *command, group, member string) *Join {
 		Group: group, Member: member, Instance: p.instance(), ClientID: client, ClientHost: "/h",
 		SessionTimeout: p.duration("session", 10*time.Second), RebalanceTimeout: p.duration("rebalance",
 			time.Minute),
-		ProtocolType: "consumer", RequireMember: p.int("v", 9) >= 4, CanSkip: p.int("v", 9) >= 9,
+		ProtocolType: "consumer", RequireKnownMemberID: p.int("v", 9) >= 4, CanSkipAssignment: p.int("v", 9) >= 9,
 	}
 	if v, ok := p.options["type"]; ok {
 		in.ProtocolType = v
@@ -429,8 +429,8 @@ func (w *harness) offsetInput(t *testing.T, p *command, group, member string, ge
 	case "commit":
 		in := &Commit{
 			Group: group, Member: member, Instance: p.instance(), Generation: generation,
-			Epochs:    p.int("v", 9) >= 9,
-			Retention: p.duration("retention", -1),
+			SupportsMemberEpochs: p.int("v", 9) >= 9,
+			Retention:            p.duration("retention", -1),
 		}
 		for o := range strings.SplitSeq(p.options["offsets"], ",") {
 			tp, at, _ := strings.Cut(o, ":")
@@ -444,7 +444,7 @@ func (w *harness) offsetInput(t *testing.T, p *command, group, member string, ge
 	case "fetch":
 		in := &Fetch{
 			Group: group, Member: p.options["member"], MemberEpoch: int32(p.int("epoch", -1)),
-			RequireStable: p.options["stable"] != "", EmptyMember: equalOptional(p.option("member"), new("")),
+			RequireStable: p.options["stable"] != "", HasEmptyMemberID: equalOptional(p.option("member"), new("")),
 		}
 		if in.All = p.options["partitions"] == ""; !in.All {
 			in.Partitions = parseTopicPartitions(p.options["partitions"])
@@ -458,7 +458,7 @@ func (w *harness) offsetInput(t *testing.T, p *command, group, member string, ge
 	case "deleteoffsets":
 		return &DeleteOffsets{Group: group, Partitions: parseTopicPartitions(p.options["partitions"])}
 	case "delete":
-		return &Delete{Group: group, Forgotten: slices.Contains(p.args, "state-deleted")}
+		return &Delete{Group: group, StateDeleted: slices.Contains(p.args, "state-deleted")}
 	case "describe":
 		return &Describe{Group: group}
 	case "list":
@@ -547,7 +547,7 @@ func (w *harness) replyText(out Output) string {
 			s += " +" + w.alias(m.Member)
 		}
 		return s
-	case *ConsumerBeat:
+	case *ConsumerHeartbeatReply:
 		return w.consumerHeartbeatText(o)
 	case *ConsumersDescribed:
 		return w.consumerGroupText(o)
@@ -555,10 +555,10 @@ func (w *harness) replyText(out Output) string {
 		return fmt.Sprintf("sync %v %q", o.Code, o.Assignment)
 	case *Status:
 		return strings.TrimSpace(o.Code.String() + " " + o.Message)
-	case *Left:
+	case *LeaveReply:
 		return codesText(o.Code, o.Codes)
-	case *Codes:
-		return codesText(o.Code, o.Each)
+	case *PartitionCodes:
+		return codesText(o.Code, o.PerPartition)
 	case *Fetched:
 		s := o.Code.String()
 		for _, f := range o.Offsets {

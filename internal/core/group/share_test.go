@@ -40,37 +40,37 @@ func (w *harness) shareInput(p *command, group string) Input {
 	case "share-describe":
 		return &DescribeShare{Group: group}
 	case "initialized":
-		in := &ShareBegun{Group: group}
+		in := &ShareStateInitialized{Group: group}
 		for _, b := range w.initRequests[group] {
 			if slices.Contains(p.args, "failed") {
-				in.Not = append(in.Not, b.Partition)
+				in.Failed = append(in.Failed, b.Partition)
 			} else {
-				in.Done = append(in.Done, b.Partition)
+				in.Succeeded = append(in.Succeeded, b.Partition)
 			}
 		}
 		delete(w.initRequests, group)
 		return in
 	case "alter-share-offsets":
-		in := &AlterShare{Group: group, Image: w.image}
+		in := &AlterShareOffsets{Group: group, Image: w.image}
 		for _, tp := range slices.Sorted(maps.Keys(p.options)) {
-			in.Each = append(in.Each, ShareStart{parseTopicPartition(tp), int64(p.int(tp, 0))})
+			in.Offsets = append(in.Offsets, ShareStartOffset{parseTopicPartition(tp), int64(p.int(tp, 0))})
 		}
 		return in
 	case "delete-share-offsets":
-		return &ForgetShare{Group: group, Topics: p.args[3:], Image: w.image}
+		return &DeleteShareOffsets{Group: group, Topics: p.args[3:], Image: w.image}
 	case "state-deleted":
-		in := &ShareForgotten{Group: group}
+		in := &ShareStateDeleted{Group: group}
 		for _, t := range p.args[3:] {
 			in.Topics = append(in.Topics, topicID(t))
 		}
 		return in
 	case "list-share-partitions":
-		return &ShareStates{Group: group}
+		return &ListSharePartitions{Group: group}
 	}
 	return nil
 }
 
-func (w *harness) recordInitRequests(group string, requests []ShareInit) (s string) {
+func (w *harness) recordInitRequests(group string, requests []ShareStateInit) (s string) {
 	for _, b := range requests {
 		s += fmt.Sprintf(" initialize %s-%d epoch=%d start=%d", topicText(b.topic), b.number, b.Epoch, b.Start)
 	}
@@ -80,7 +80,7 @@ func (w *harness) recordInitRequests(group string, requests []ShareInit) (s stri
 
 func (w *harness) shareReplyText(out Output) string {
 	switch o := out.(type) {
-	case *ShareBeat:
+	case *ShareHeartbeatReply:
 		if o.Code != kerr.None {
 			return strings.TrimSpace(o.Code.String() + " " + o.Message)
 		}
@@ -92,30 +92,30 @@ func (w *harness) shareReplyText(out Output) string {
 		if o.Assignment != nil {
 			s += " " + partitionsText(o.Assignment)
 		}
-		return s + w.recordInitRequests("g", o.Begin)
+		return s + w.recordInitRequests("g", o.ToInitialize)
 	case *ShareDescribed:
 		s := strings.TrimSpace(o.Code.String() + " " + o.Message)
 		if o.Code == kerr.None {
 			s += fmt.Sprintf(" %s epoch=%d assignment=%d", o.State, o.Epoch, o.AssignmentEpoch)
 		}
 		for _, m := range o.Members {
-			s += fmt.Sprintf("\n    %s epoch=%d %v has=%s", m.Member, m.Epoch, m.Topics, partitionsText(m.Has))
+			s += fmt.Sprintf("\n    %s epoch=%d %v has=%s", m.Member, m.Epoch, m.Topics, partitionsText(m.Assigned))
 		}
 		return s
-	case *ShareParts:
-		return o.Code.String() + " " + partitionsText(o.Parts)
-	case *ShareAltered:
-		return strings.TrimSpace(codesText(o.Code, o.Each)+" "+o.Message) + w.recordInitRequests("g", o.Begin)
-	case *ShareForgetting:
+	case *ListSharePartitionsReply:
+		return o.Code.String() + " " + partitionsText(o.Partitions)
+	case *AlterShareOffsetsReply:
+		return strings.TrimSpace(codesText(o.Code, o.PerPartition)+" "+o.Message) + w.recordInitRequests("g", o.ToInitialize)
+	case *DeleteShareOffsetsReply:
 		s := strings.TrimSpace(o.Code.String() + " " + o.Message)
-		for _, t := range o.Each {
+		for _, t := range o.PerTopic {
 			s += " " + strings.TrimSpace(t.Code.String()+" "+t.Message)
 		}
-		return s + " delete-state " + partitionsText(o.Parts)
+		return s + " delete-state " + partitionsText(o.StateToDelete)
 	case *Deleted:
 		s := strings.TrimSpace(o.Code.String() + " " + o.Message)
-		if o.Forget != nil {
-			s += " delete-state " + partitionsText(o.Forget)
+		if o.StateToDelete != nil {
+			s += " delete-state " + partitionsText(o.StateToDelete)
 		}
 		return s
 	}
@@ -194,11 +194,11 @@ func TestShareGroupRecordsMatchApache(t *testing.T) {
 		{9700, beat("a", 2)},
 		{10000, beat("a", 0, "st")},
 		{10281, beat("b", 0, "st", "su")},
-		{10517, &ShareBegun{Group: "g2", Done: []Partition{su}}},
+		{10517, &ShareStateInitialized{Group: "g2", Succeeded: []Partition{su}}},
 		{11006, beat("b", 3)},
 		{11009, beat("a", 2)},
 		{11013, beat("d", 0, "nosuch")},
-		{11046, &ShareBegun{Group: "g2", Done: []Partition{st0, st1}}},
+		{11046, &ShareStateInitialized{Group: "g2", Succeeded: []Partition{st0, st1}}},
 		{11317, beat("d", 3)},
 		{11326, beat("a", 3, "su")},
 		{11627, beat("a", 5)},
@@ -207,7 +207,7 @@ func TestShareGroupRecordsMatchApache(t *testing.T) {
 		{11675, beat("d", -1)},
 		{11762, &TopicsDeleted{Topics: []string{"su"}, IDs: []UUID{ids["su"]}}},
 		{12248, &Delete{Group: "g2"}},
-		{12265, &Delete{Group: "g2", Forgotten: true}},
+		{12265, &Delete{Group: "g2", StateDeleted: true}},
 	} {
 		c.Step(time.UnixMilli(step.at), 1, step.in)
 		e := c.Drain()
@@ -218,7 +218,7 @@ func TestShareGroupRecordsMatchApache(t *testing.T) {
 			}
 			got = append(got, shareRecordText(&k, r.Value))
 		}
-		if b, ok := e.Replies[0].Out.(*ShareBeat); ok && b.Code != kerr.None {
+		if b, ok := e.Replies[0].Out.(*ShareHeartbeatReply); ok && b.Code != kerr.None {
 			t.Errorf("at %d: %v %s", step.at, b.Code, b.Message)
 		}
 	}
@@ -301,7 +301,7 @@ type shareSimulation struct {
 	maxPartitions   map[string]int32 // a recreated topic keeps its id here, so it must not shrink
 	imageOffset     int64
 	epochs          map[string]int32
-	initRequests    []ShareInit
+	initRequests    []ShareStateInit
 	settling        bool // the final phase, without injected failures
 }
 
@@ -357,11 +357,11 @@ func (h *shareSimulation) step(t *rapid.T) {
 	case 5, 6:
 		h.answerInitRequests(t)
 	case 7:
-		h.send(t, &AlterShare{Group: "g", Each: []ShareStart{{TopicPartition{"a", 1}, 7}}, Image: h.image})
+		h.send(t, &AlterShareOffsets{Group: "g", Offsets: []ShareStartOffset{{TopicPartition{"a", 1}, 7}}, Image: h.image})
 	case 8:
 		out := h.send(t, &Delete{Group: "g"}).(*Deleted)
-		if out.Forget != nil && rapid.Bool().Draw(t, "state deleted") {
-			h.send(t, &Delete{Group: "g", Forgotten: true})
+		if out.StateToDelete != nil && rapid.Bool().Draw(t, "state deleted") {
+			h.send(t, &Delete{Group: "g", StateDeleted: true})
 		}
 	default:
 		h.heartbeat(t, member, h.epochs[member], nil)
@@ -374,20 +374,20 @@ func (h *shareSimulation) heartbeat(t *rapid.T, member string, epoch int32, topi
 	}
 	out, ok := h.send(t, &ShareHeartbeat{
 		Group: "g", Member: member, Epoch: epoch, Topics: topics, Image: h.image,
-	}).(*ShareBeat)
+	}).(*ShareHeartbeatReply)
 	if h.epochs[member] = 0; ok && out.Code == kerr.None && epoch >= 0 {
 		h.epochs[member] = out.Epoch
-		h.initRequests = append(h.initRequests, out.Begin...)
+		h.initRequests = append(h.initRequests, out.ToInitialize...)
 	}
 }
 
 func (h *shareSimulation) answerInitRequests(t *rapid.T) {
-	in := &ShareBegun{Group: "g"}
+	in := &ShareStateInitialized{Group: "g"}
 	for _, b := range h.initRequests {
 		if h.settling || rapid.IntRange(0, 3).Draw(t, "initialized") > 0 {
-			in.Done = append(in.Done, b.Partition)
+			in.Succeeded = append(in.Succeeded, b.Partition)
 		} else {
-			in.Not = append(in.Not, b.Partition)
+			in.Failed = append(in.Failed, b.Partition)
 		}
 	}
 	h.initRequests = nil

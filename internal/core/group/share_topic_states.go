@@ -109,7 +109,7 @@ func (s *shareGroup) sortedTopicIDs() []UUID {
 // requestInitialization marks the uninitialized partitions of the subscribed topics as initializing, and
 // returns the requests for the share coordinator. A request is repeated if it got no result within the retry
 // interval, or if the previous group coordinator made it.
-func (c *Core) requestInitialization(g *group) (requests []ShareInit) {
+func (c *Core) requestInitialization(g *group) (requests []ShareStateInit) {
 	s, current := g.share, stateVersion{c.image, g.share.version}
 	if s.allInitializedAt == current {
 		return nil
@@ -138,7 +138,7 @@ func (c *Core) requestInitialization(g *group) (requests []ShareInit) {
 			start = 0 // The partition was added to a topic that the group reads, so no record may be skipped.
 		}
 		for _, n := range missing {
-			requests = append(requests, ShareInit{Partition{id, n}, s.epoch, start})
+			requests = append(requests, ShareStateInit{Partition{id, n}, s.epoch, start})
 		}
 		state.initializing = union(state.initializing, missing)
 		changed[id], s.initRequestedAt[id] = &state, c.now
@@ -165,14 +165,14 @@ func (c *Core) partitionsToInitialize(
 	return missing
 }
 
-func (c *Core) onShareStateInitialized(in *ShareBegun) Output {
+func (c *Core) onShareStateInitialized(in *ShareStateInitialized) Output {
 	g := c.group(in.Group)
 	if g == nil || g.share == nil {
 		return &Status{}
 	}
 	s, changed := g.share, map[UUID]*shareTopicState{}
-	succeeded := numbersByTopic(in.Done)
-	for id, answered := range numbersByTopic(slices.Concat(in.Done, in.Not)) {
+	succeeded := numbersByTopic(in.Succeeded)
+	for id, answered := range numbersByTopic(slices.Concat(in.Succeeded, in.Failed)) {
 		old := s.topicStates[id]
 		if old == nil {
 			continue // The topic was deleted in the meantime.
@@ -192,30 +192,30 @@ func (c *Core) onShareStateInitialized(in *ShareBegun) Output {
 	return &Status{}
 }
 
-func (c *Core) onListSharePartitions(in *ShareStates) Output {
-	out := &ShareParts{}
+func (c *Core) onListSharePartitions(in *ListSharePartitions) Output {
+	out := &ListSharePartitionsReply{}
 	if g := c.group(in.Group); g != nil && g.share != nil {
 		for _, id := range g.share.sortedTopicIDs() {
 			for _, n := range g.share.topicStates[id].initialized {
-				out.Parts = append(out.Parts, Partition{id, n})
+				out.Partitions = append(out.Partitions, Partition{id, n})
 			}
 		}
 	}
 	return out
 }
 
-func (c *Core) onAlterShareOffsets(in *AlterShare) Output {
+func (c *Core) onAlterShareOffsets(in *AlterShareOffsets) Output {
 	c.observeImage(in.Image)
 	g, refused := c.findEmptyShareGroup(in.Group, true)
 	if refused != nil {
-		return &ShareAltered{Code: refused.code, Message: refused.message}
+		return &AlterShareOffsetsReply{Code: refused.code, Message: refused.message}
 	}
-	out := &ShareAltered{Each: make([]kerr.Code, len(in.Each))}
+	out := &AlterShareOffsetsReply{PerPartition: make([]kerr.Code, len(in.Offsets))}
 	changed := map[UUID]*shareTopicState{}
-	for i, p := range in.Each {
+	for i, p := range in.Offsets {
 		t := topicOf(c.image, p.Topic)
 		if t == nil || p.Partition < 0 || int(p.Partition) >= len(t.Partitions) {
-			out.Each[i] = kerr.UnknownTopicOrPartition
+			out.PerPartition[i] = kerr.UnknownTopicOrPartition
 			continue
 		}
 		id := UUID(t.ID)
@@ -229,8 +229,8 @@ func (c *Core) onAlterShareOffsets(in *AlterShare) Output {
 			changed[id], g.share.initRequestedAt[id] = state, c.now
 		}
 		state.initializing = append(state.initializing, p.Partition)
-		out.Begin = append(out.Begin,
-			ShareInit{Partition{id, p.Partition}, g.share.epoch, p.Start})
+		out.ToInitialize = append(out.ToInitialize,
+			ShareStateInit{Partition{id, p.Partition}, g.share.epoch, p.Start})
 	}
 	for _, state := range changed {
 		state.initializing = union(state.initializing, nil)
@@ -263,16 +263,16 @@ func (c *Core) findEmptyShareGroup(id string, create bool) (*group, *refusal) {
 	return g, nil
 }
 
-func (c *Core) onDeleteShareOffsets(in *ForgetShare) Output {
+func (c *Core) onDeleteShareOffsets(in *DeleteShareOffsets) Output {
 	c.observeImage(in.Image)
 	g, refused := c.findEmptyShareGroup(in.Group, false)
 	if refused != nil {
-		return &ShareForgetting{Code: refused.code, Message: refused.message}
+		return &DeleteShareOffsetsReply{Code: refused.code, Message: refused.message}
 	}
-	out := &ShareForgetting{Each: make([]ShareTopicStatus, len(in.Topics))}
+	out := &DeleteShareOffsetsReply{PerTopic: make([]ShareTopicStatus, len(in.Topics))}
 	changed := map[UUID]*shareTopicState{}
 	for i, name := range in.Topics {
-		status, t := &out.Each[i], topicOf(c.image, name)
+		status, t := &out.PerTopic[i], topicOf(c.image, name)
 		if t == nil {
 			status.Code, status.Message = kerr.UnknownTopicOrPartition, "This server does not host this topic-partition."
 			continue
@@ -285,7 +285,7 @@ func (c *Core) onDeleteShareOffsets(in *ForgetShare) Output {
 		}
 		if status.ID = id; changed[id] == nil {
 			changed[id] = &shareTopicState{name: state.name, deleting: true}
-			out.Parts = append(out.Parts, c.partitionsWithState(id, state)...)
+			out.StateToDelete = append(out.StateToDelete, c.partitionsWithState(id, state)...)
 		}
 	}
 	if len(changed) > 0 {
@@ -335,7 +335,7 @@ func (c *Core) partitionsWithState(id UUID, state *shareTopicState) (ps []Partit
 	return ps
 }
 
-func (c *Core) onShareStateDeleted(in *ShareForgotten) Output {
+func (c *Core) onShareStateDeleted(in *ShareStateDeleted) Output {
 	if g := c.group(in.Group); g != nil && g.share != nil {
 		changed := map[UUID]*shareTopicState{}
 		for _, id := range in.Topics {

@@ -19,17 +19,17 @@ type ShareHeartbeat struct {
 	Image                *meta.Image
 }
 
-// ShareBeat is the reply to ShareHeartbeat.
-type ShareBeat struct {
+// ShareHeartbeatReply is the reply to ShareHeartbeat.
+type ShareHeartbeatReply struct {
 	Code       kerr.Code
 	Message    string
 	Member     string
 	Epoch      int32
 	Interval   time.Duration
 	Assignment []Partition // nil: unchanged
-	// Begin is not for the member. The driver sends it to the share coordinator, and reports the result
-	// with ShareBegun.
-	Begin []ShareInit
+	// ToInitialize is not for the member. The driver sends it to the share coordinator, and reports the result
+	// with ShareStateInitialized.
+	ToInitialize []ShareStateInit
 }
 
 // DescribeShare is a ShareGroupDescribe request for one group.
@@ -41,79 +41,79 @@ type ShareDescribed struct {
 	Message                string
 	State                  string
 	Epoch, AssignmentEpoch int32
-	Members                []DescribedSharer
+	Members                []DescribedShareMember
 }
 
-// DescribedSharer is one member of ShareDescribed.
-type DescribedSharer struct {
+// DescribedShareMember is one member of ShareDescribed.
+type DescribedShareMember struct {
 	Member               string
 	Rack                 *string
 	Epoch                int32
 	ClientID, ClientHost string
 	Topics               []string
-	Has                  []Partition
+	Assigned             []Partition
 }
 
-// ShareInit asks the share coordinator to initialize or reset the state of one share partition.
-type ShareInit struct {
+// ShareStateInit asks the share coordinator to initialize or reset the state of one share partition.
+type ShareStateInit struct {
 	Partition
 	Epoch int32 // the group epoch, which becomes the state epoch
 	Start int64 // the start offset; -1 lets the partition's leader choose it
 }
 
-// ShareBegun reports the share coordinator's results for the partitions that it was asked to
+// ShareStateInitialized reports the share coordinator's results for the partitions that it was asked to
 // initialize.
-type ShareBegun struct {
-	Group string
-	Done  []Partition
-	Not   []Partition // A later heartbeat may request these again.
+type ShareStateInitialized struct {
+	Group     string
+	Succeeded []Partition
+	Failed    []Partition // A later heartbeat may request these again.
 }
 
-// ShareStates asks for the initialized partitions of a share group.
-type ShareStates struct{ Group string }
+// ListSharePartitions asks for the initialized partitions of a share group.
+type ListSharePartitions struct{ Group string }
 
-// ShareParts is the reply to ShareStates.
-type ShareParts struct {
-	Code  kerr.Code
-	Parts []Partition
+// ListSharePartitionsReply is the reply to ListSharePartitions.
+type ListSharePartitionsReply struct {
+	Code       kerr.Code
+	Partitions []Partition
 }
 
-// AlterShare sets the start offsets of an empty share group. It creates the group if necessary.
-type AlterShare struct {
-	Group string
-	Each  []ShareStart
-	Image *meta.Image
+// AlterShareOffsets sets the start offsets of an empty share group. It creates the group if necessary.
+type AlterShareOffsets struct {
+	Group   string
+	Offsets []ShareStartOffset
+	Image   *meta.Image
 }
 
-// ShareStart is a partition's new start offset.
-type ShareStart struct {
+// ShareStartOffset is a partition's new start offset.
+type ShareStartOffset struct {
 	TopicPartition
 	Start int64
 }
 
-// ShareAltered is the reply to AlterShare. The offsets change only when the driver has sent
-// ToInitialize to the share coordinator. It then reports the result with ShareBegun.
-type ShareAltered struct {
-	Code    kerr.Code
-	Message string
-	Each    []kerr.Code
-	Begin   []ShareInit
+// AlterShareOffsetsReply is the reply to AlterShareOffsets. The offsets change only when the driver has sent
+// ToInitialize to the share coordinator. It then reports the result with ShareStateInitialized.
+type AlterShareOffsetsReply struct {
+	Code         kerr.Code
+	Message      string
+	PerPartition []kerr.Code
+	ToInitialize []ShareStateInit
 }
 
-// ForgetShare deletes an empty share group's state for the given topics.
-type ForgetShare struct {
+// DeleteShareOffsets deletes an empty share group's state for the given topics.
+type DeleteShareOffsets struct {
 	Group  string
 	Topics []string
 	Image  *meta.Image
 }
 
-// ShareForgetting is the reply to ForgetShare. The driver sends StateToDelete to the share
-// coordinator, and then reports the result with ShareForgotten.
-type ShareForgetting struct {
-	Code    kerr.Code
-	Message string
-	Each    []ShareTopicStatus
-	Parts   []Partition
+// DeleteShareOffsetsReply is the reply to DeleteShareOffsets. The driver sends StateToDelete to the share
+// coordinator, and then reports the result with ShareStateDeleted.
+type DeleteShareOffsetsReply struct {
+	Code          kerr.Code
+	Message       string
+	PerTopic      []ShareTopicStatus
+	StateToDelete []Partition
 }
 
 // ShareTopicStatus is the result for one topic.
@@ -123,8 +123,8 @@ type ShareTopicStatus struct {
 	Message string
 }
 
-// ShareForgotten reports the topics whose state the share coordinator has deleted.
-type ShareForgotten struct {
+// ShareStateDeleted reports the topics whose state the share coordinator has deleted.
+type ShareStateDeleted struct {
 	Group  string
 	Topics []UUID
 }
@@ -135,13 +135,13 @@ type shareInput interface {
 	isShareInput()
 }
 
-func (*ShareHeartbeat) isShareInput() {}
-func (*DescribeShare) isShareInput()  {}
-func (*ShareBegun) isShareInput()     {}
-func (*ShareStates) isShareInput()    {}
-func (*AlterShare) isShareInput()     {}
-func (*ForgetShare) isShareInput()    {}
-func (*ShareForgotten) isShareInput() {}
+func (*ShareHeartbeat) isShareInput()        {}
+func (*DescribeShare) isShareInput()         {}
+func (*ShareStateInitialized) isShareInput() {}
+func (*ListSharePartitions) isShareInput()   {}
+func (*AlterShareOffsets) isShareInput()     {}
+func (*DeleteShareOffsets) isShareInput()    {}
+func (*ShareStateDeleted) isShareInput()     {}
 
 func (c *Core) onShare(in shareInput) Output {
 	switch in := in.(type) {
@@ -149,49 +149,49 @@ func (c *Core) onShare(in shareInput) Output {
 		return c.onShareHeartbeat(in)
 	case *DescribeShare:
 		return c.onDescribeShare(in)
-	case *ShareBegun:
+	case *ShareStateInitialized:
 		return c.onShareStateInitialized(in)
-	case *ShareStates:
+	case *ListSharePartitions:
 		return c.onListSharePartitions(in)
-	case *AlterShare:
+	case *AlterShareOffsets:
 		return c.onAlterShareOffsets(in)
-	case *ForgetShare:
+	case *DeleteShareOffsets:
 		return c.onDeleteShareOffsets(in)
-	case *ShareForgotten:
+	case *ShareStateDeleted:
 		return c.onShareStateDeleted(in)
 	}
 	panic(fmt.Sprintf("group: unknown input %T", in))
 }
 
-func (*ShareBeat) output()       {}
-func (*ShareDescribed) output()  {}
-func (*ShareParts) output()      {}
-func (*ShareAltered) output()    {}
-func (*ShareForgetting) output() {}
+func (*ShareHeartbeatReply) output()      {}
+func (*ShareDescribed) output()           {}
+func (*ListSharePartitionsReply) output() {}
+func (*AlterShareOffsetsReply) output()   {}
+func (*DeleteShareOffsetsReply) output()  {}
 
 // Reject implements Input.
 func (*ShareHeartbeat) Reject(c kerr.Code) Output {
-	return &ShareBeat{Code: mapMessageTooLarge(c)}
+	return &ShareHeartbeatReply{Code: mapMessageTooLarge(c)}
 }
 
 // Reject implements Input.
 func (*DescribeShare) Reject(c kerr.Code) Output { return &ShareDescribed{Code: c} }
 
 // Reject implements Input.
-func (*ShareBegun) Reject(c kerr.Code) Output { return &Status{Code: mapMessageTooLarge(c)} }
+func (*ShareStateInitialized) Reject(c kerr.Code) Output { return &Status{Code: mapMessageTooLarge(c)} }
 
 // Reject implements Input.
-func (*ShareStates) Reject(c kerr.Code) Output { return &ShareParts{Code: c} }
+func (*ListSharePartitions) Reject(c kerr.Code) Output { return &ListSharePartitionsReply{Code: c} }
 
 // Reject implements Input.
-func (*AlterShare) Reject(c kerr.Code) Output {
-	return &ShareAltered{Code: mapMessageTooLarge(c)}
+func (*AlterShareOffsets) Reject(c kerr.Code) Output {
+	return &AlterShareOffsetsReply{Code: mapMessageTooLarge(c)}
 }
 
 // Reject implements Input.
-func (*ForgetShare) Reject(c kerr.Code) Output {
-	return &ShareForgetting{Code: mapMessageTooLarge(c)}
+func (*DeleteShareOffsets) Reject(c kerr.Code) Output {
+	return &DeleteShareOffsetsReply{Code: mapMessageTooLarge(c)}
 }
 
 // Reject implements Input.
-func (*ShareForgotten) Reject(c kerr.Code) Output { return &Status{Code: mapMessageTooLarge(c)} }
+func (*ShareStateDeleted) Reject(c kerr.Code) Output { return &Status{Code: mapMessageTooLarge(c)} }

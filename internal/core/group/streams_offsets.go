@@ -14,7 +14,7 @@ func (c *Core) checkStreamsCommit(s *streamsGroup, in *Commit) kerr.Code {
 		return kerr.None // The client is an administrator.
 	case m == nil:
 		return kerr.UnknownMemberID
-	case !in.Epochs:
+	case !in.SupportsMemberEpochs:
 		return kerr.UnsupportedVersion // The request cannot be answered with STALE_MEMBER_EPOCH.
 	case in.Generation == m.epoch:
 		return kerr.None
@@ -37,7 +37,7 @@ func (c *Core) checkStreamsCommit(s *streamsGroup, in *Commit) kerr.Code {
 func (s *streamsGroup) checkFetch(in *Fetch) kerr.Code {
 	m := s.member(in.Member)
 	switch {
-	case in.Member == "" && !in.EmptyMember && in.MemberEpoch < 0:
+	case in.Member == "" && !in.HasEmptyMemberID && in.MemberEpoch < 0:
 		return kerr.None
 	case m == nil:
 		return kerr.UnknownMemberID

@@ -253,7 +253,7 @@ func TestStreamsGroupUnderRandomEvents(t *testing.T) {
 
 func (a *streamsApp) commit(th *streamThread, epoch, partition int32) kerr.Code {
 	offsets := []CommitOffset{{TopicPartition: TopicPartition{"in", partition}, Offset: 7}}
-	return a.step(&Commit{Group: "g", Member: th.id, Generation: epoch, Epochs: true, Retention: -1, Offsets: offsets}).(*Codes).Code
+	return a.step(&Commit{Group: "g", Member: th.id, Generation: epoch, SupportsMemberEpochs: true, Retention: -1, Offsets: offsets}).(*PartitionCodes).Code
 }
 
 func TestStreamsCommitsAreFencedByTheEpochOfTheTask(t *testing.T) {
@@ -311,7 +311,7 @@ func TestEmptyGroupsChangeBetweenClassicAndStreamsWithTheirOffsets(t *testing.T)
 		}
 	}
 	join := classicJoin()
-	join.Group, join.RequireMember = "g", true
+	join.Group, join.RequireKnownMemberID = "g", true
 	a.commit(&streamThread{}, -1, 0)
 	a.settle(th)
 	want("streams")

@@ -36,7 +36,7 @@ type StreamsHeartbeat struct {
 	Offsets, EndOffsets     map[streams.Task]int64
 	EndpointEpoch           int32 // of the endpoints that the member knows
 	Shutdown                bool  // asks all members to end the application
-	KnowsTagStatus          bool  // The request version allows streams.MissingClientTags.
+	SupportsTagStatus       bool  // The request version allows streams.MissingClientTags.
 	Image                   *meta.Image
 	// MayDescribe reports whether the client may see a topic; nil allows all.
 	MayDescribe func(topic string) bool

@@ -32,7 +32,7 @@ type Config struct {
 	ConsumerSession        Bounds        // group.consumer.session.timeout.ms
 	ConsumerHeartbeat      Bounds        // group.consumer.heartbeat.interval.ms
 	AssignmentInterval     Interval      // group.consumer.assignment.interval.ms
-	Node                   string        // names the broker's dynamic configs in the image
+	BrokerID               string        // names the broker's dynamic configs in the image
 	ConsumerMaxSize        int           // group.consumer.max.size
 	Assignors              []string      // group.consumer.assignors; the first is the default
 	RegexRefresh           time.Duration // group.consumer.regex.refresh.interval.ms
@@ -139,17 +139,17 @@ type Protocol struct {
 
 // Join is a JoinGroup request, which asks for membership in the group's next generation.
 type Join struct {
-	Group, Member    string
-	Instance         *string // static membership (KIP-345)
-	ClientID         string
-	ClientHost       string
-	SessionTimeout   time.Duration
-	RebalanceTimeout time.Duration
-	ProtocolType     string
-	Protocols        []Protocol
-	RequireMember    bool // v4+: a new member first gets MEMBER_ID_REQUIRED (KIP-394)
-	CanSkip          bool // v9+: the client understands SkipAssignment (KIP-814)
-	Image            *meta.Image
+	Group, Member        string
+	Instance             *string // static membership (KIP-345)
+	ClientID             string
+	ClientHost           string
+	SessionTimeout       time.Duration
+	RebalanceTimeout     time.Duration
+	ProtocolType         string
+	Protocols            []Protocol
+	RequireKnownMemberID bool // v4+: a new member first gets MEMBER_ID_REQUIRED (KIP-394)
+	CanSkipAssignment    bool // v9+: the client understands SkipAssignment (KIP-814)
+	Image                *meta.Image
 	// MayDescribe filters the topics that regular expressions match; nil allows all.
 	MayDescribe func(topic string) bool
 }
@@ -222,9 +222,9 @@ type LeaveMember struct {
 	Instance *string
 }
 
-// Left is the reply to Leave. Codes has one element per requested member, in the same order. It is nil
+// LeaveReply is the reply to Leave. Codes has one element per requested member, in the same order. It is nil
 // unless Code is None.
-type Left struct {
+type LeaveReply struct {
 	Code  kerr.Code
 	Codes []kerr.Code
 }
@@ -237,12 +237,12 @@ type TopicPartition struct {
 
 // Commit is an OffsetCommit request.
 type Commit struct {
-	Group, Member string
-	Instance      *string
-	Generation    int32         // or the member epoch; negative if the client is not a member
-	Epochs        bool          // the version has GROUP_ID_NOT_FOUND and STALE_MEMBER_EPOCH
-	Retention     time.Duration // negative: offsets.retention.minutes applies
-	Offsets       []CommitOffset
+	Group, Member        string
+	Instance             *string
+	Generation           int32         // or the member epoch; negative if the client is not a member
+	SupportsMemberEpochs bool          // the version has GROUP_ID_NOT_FOUND and STALE_MEMBER_EPOCH
+	Retention            time.Duration // negative: offsets.retention.minutes applies
+	Offsets              []CommitOffset
 }
 
 // CommitOffset is one offset of a Commit.
@@ -255,23 +255,23 @@ type CommitOffset struct {
 	CommitTime  int64 // in ms, from OffsetCommit v1; unless it is positive, the coordinator's time is used
 }
 
-// Codes is the reply to Commit and DeleteOffsets. If Code is not None, the whole request failed.
+// PartitionCodes is the reply to Commit and DeleteOffsets. If Code is not None, the whole request failed.
 // Otherwise PerPartition has one element per requested partition, in the same order.
-type Codes struct {
-	Code kerr.Code
-	Each []kerr.Code
+type PartitionCodes struct {
+	Code         kerr.Code
+	PerPartition []kerr.Code
 }
 
 // Fetch is an OffsetFetch request for one group.
 type Fetch struct {
-	Group         string
-	Member        string
-	EmptyMember   bool  // the member id of the request is empty rather than null
-	MemberEpoch   int32 // negative: the request has none
-	All           bool  // fetch every offset of the group, instead of Partitions
-	Partitions    []TopicPartition
-	RequireStable bool
-	Image         *meta.Image // offsets of topics that it lacks are omitted; nil omits none
+	Group            string
+	Member           string
+	HasEmptyMemberID bool  // the member id of the request is empty rather than null
+	MemberEpoch      int32 // negative: the request has none
+	All              bool  // fetch every offset of the group, instead of Partitions
+	Partitions       []TopicPartition
+	RequireStable    bool
+	Image            *meta.Image // offsets of topics that it lacks are omitted; nil omits none
 }
 
 // Fetched is the reply to Fetch. Offsets is in the order of the request or, for Fetch.All, sorted by topic
@@ -302,17 +302,17 @@ type DeleteOffsets struct {
 // coordinator must delete, and the second request confirms that it has.
 type Delete struct {
 	Group string
-	// Forgotten confirms that the share coordinator has deleted the partitions that an earlier reply named.
-	Forgotten bool
+	// StateDeleted confirms that the share coordinator has deleted the partitions that an earlier reply named.
+	StateDeleted bool
 }
 
 // Deleted is the reply to Delete.
 type Deleted struct {
 	Code    kerr.Code
 	Message string
-	// Forget lists the partitions of a share group whose state the share coordinator must delete first.
+	// StateToDelete lists the partitions of a share group whose state the share coordinator must delete first.
 	// If there are any, the group still exists.
-	Forget []Partition
+	StateToDelete []Partition
 }
 
 // List is a ListGroups request. Its filters are in lower case, and a nil filter matches every group.
@@ -355,15 +355,15 @@ type TopicsDeleted struct {
 	IDs    []UUID
 }
 
-func (*Joined) output()    {}
-func (*Synced) output()    {}
-func (*Status) output()    {}
-func (*Deleted) output()   {}
-func (*Left) output()      {}
-func (*Codes) output()     {}
-func (*Fetched) output()   {}
-func (*Listed) output()    {}
-func (*Described) output() {}
+func (*Joined) output()         {}
+func (*Synced) output()         {}
+func (*Status) output()         {}
+func (*Deleted) output()        {}
+func (*LeaveReply) output()     {}
+func (*PartitionCodes) output() {}
+func (*Fetched) output()        {}
+func (*Listed) output()         {}
+func (*Described) output()      {}
 
 // mapMessageTooLarge returns the error code for the client. MESSAGE_TOO_LARGE means that the coordinator's
 // own records did not fit into a batch, which clients see as UNKNOWN_SERVER_ERROR.
@@ -393,21 +393,21 @@ func (*Heartbeat) Reject(c kerr.Code) Output {
 }
 
 // Reject implements Input.
-func (*Leave) Reject(c kerr.Code) Output { return &Left{Code: mapMessageTooLarge(c)} }
+func (*Leave) Reject(c kerr.Code) Output { return &LeaveReply{Code: mapMessageTooLarge(c)} }
 
 // Reject implements Input. Offsets that do not fit into a batch have an error code of their own.
 func (*Commit) Reject(c kerr.Code) Output {
 	if c == kerr.MessageTooLarge {
 		c = kerr.InvalidCommitOffsetSize
 	}
-	return &Codes{Code: c}
+	return &PartitionCodes{Code: c}
 }
 
 // Reject implements Input.
 func (*Fetch) Reject(c kerr.Code) Output { return &Fetched{Code: c} }
 
 // Reject implements Input.
-func (*DeleteOffsets) Reject(c kerr.Code) Output { return &Codes{Code: mapMessageTooLarge(c)} }
+func (*DeleteOffsets) Reject(c kerr.Code) Output { return &PartitionCodes{Code: mapMessageTooLarge(c)} }
 
 // Reject implements Input.
 func (*Delete) Reject(c kerr.Code) Output { return &Deleted{Code: mapMessageTooLarge(c)} }

@@ -9,10 +9,10 @@ import (
 	"github.com/kalda/kalda/internal/format/record"
 )
 
-// Split splits raw bytes into batches, verifies their checksums and decodes their control records. It
+// ParseBatches splits raw bytes into batches, verifies their checksums and decodes their control records. It
 // returns the valid batches at the start, and an error if an invalid one follows. An incomplete last batch is
 // not an error, because some servers cut a Fetch response at any byte.
-func Split(raw []byte) (batches []Batch, err error) {
+func ParseBatches(raw []byte) (batches []Batch, err error) {
 	for len(raw) > 0 {
 		v, rest, err := batch.Next(raw)
 		if errors.Is(err, batch.ErrShort) {
@@ -41,12 +41,12 @@ func parseBatch(v batch.View) (Batch, error) {
 		return b, nil
 	}
 	var err error
-	b.Control, err = Controls(v)
+	b.Control, err = ParseControls(v)
 	return b, err
 }
 
-// Controls decodes the voter sets, kraft.versions and leader changes of a control batch.
-func Controls(v batch.View) (out []Control, err error) {
+// ParseControls decodes the voter sets, kraft.versions and leader changes of a control batch.
+func ParseControls(v batch.View) (out []Control, err error) {
 	r, err := v.Records(nil)
 	if err != nil {
 		return nil, err

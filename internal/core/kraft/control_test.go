@@ -16,7 +16,7 @@ func TestParseBatchesOnApachesLog(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	all, err := Split(raw)
+	all, err := ParseBatches(raw)
 	if err != nil || len(all) < 3 {
 		t.Fatal(len(all), err)
 	}
@@ -45,14 +45,14 @@ func TestParseBatchesOnApachesLog(t *testing.T) {
 	complete := 0
 	for n := range min(len(raw), 2000) {
 		complete = max(complete, batchesByEnd[n])
-		if got, err := Split(raw[:n]); err != nil || len(got) != complete {
+		if got, err := ParseBatches(raw[:n]); err != nil || len(got) != complete {
 			t.Fatalf("%d bytes: %d batches, %v; want %d", n, len(got), err, complete)
 		}
 	}
 	for at := 21; at < len(all[0].Data); at++ { // The checksum covers the bytes from the attributes on.
 		bad := bytes.Clone(raw)
 		bad[at] ^= 1
-		if got, err := Split(bad); !errors.Is(err, batch.ErrCorrupt) || len(got) != 0 {
+		if got, err := ParseBatches(bad); !errors.Is(err, batch.ErrCorrupt) || len(got) != 0 {
 			t.Fatalf("byte %d flipped: %d batches, %v", at, len(got), err)
 		}
 	}

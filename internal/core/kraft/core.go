@@ -65,7 +65,7 @@ type Core struct {
 
 // New returns a replica that starts from the state on disk. Its first Drain returns the election state even
 // if that has not changed, so that the quorum-state file exists from then on.
-func New(cfg Config, disk Loaded, now time.Time) (*Core, error) {
+func New(cfg Config, disk DiskState, now time.Time) (*Core, error) {
 	c := &Core{
 		cfg: cfg, rng: rand.New(rand.NewPCG(cfg.Seed, uint64(uint32(cfg.Self.ID)))), log: disk.Log,
 		syncedEnd: disk.Log.End,
@@ -127,22 +127,22 @@ func (c *Core) Step(now time.Time, in Input) {
 	bootstrapping, epoch := c.isBootstrappingAlone(), c.epoch
 	switch in := in.(type) {
 	case nil:
-	case Received:
+	case IncomingRequest:
 		c.onRequest(in)
-	case Answered:
+	case IncomingResponse:
 		c.onResponse(in)
-	case Failed:
+	case RequestFailed:
 		c.onFailure(in)
-	case Synced:
+	case LogSynced:
 		c.syncedEnd = max(c.syncedEnd, min(in.End, c.log.End))
-	case Installed:
+	case SnapshotInstalled:
 		c.onSnapshotInstalled(in)
-	case Taken:
+	case SnapshotTaken:
 		c.log.addSnapshot(in.ID)
-	case Trimmed:
+	case LogTrimmed:
 		c.log.trim(in.Start)
 		c.history.trim(in.Start)
-	case Verified:
+	case HistoryVerified:
 		c.historyVerified = true
 	case Resign:
 		if c.role == Leader && c.epoch == in.Epoch {
@@ -161,17 +161,17 @@ func (c *Core) Step(now time.Time, in Input) {
 	c.poll()
 }
 
-func (c *Core) onRequest(in Received) {
+func (c *Core) onRequest(in IncomingRequest) {
 	switch r := in.Body.(type) {
 	case *VoteRequest:
 		c.onVote(in, r)
-	case *BeginRequest:
+	case *BeginQuorumEpochRequest:
 		c.onBeginQuorumEpoch(in, r)
-	case *EndRequest:
+	case *EndQuorumEpochRequest:
 		c.onEndQuorumEpoch(in, r)
 	case *FetchRequest:
 		c.onFetch(in, r)
-	case *SnapshotRequest:
+	case *FetchSnapshotRequest:
 		c.onFetchSnapshot(in, r)
 	case DescribeRequest:
 		c.onDescribe(in)
@@ -190,7 +190,7 @@ func (c *Core) onRequest(in Received) {
 	}
 }
 
-func (c *Core) onResponse(in Answered) {
+func (c *Core) onResponse(in IncomingResponse) {
 	p := c.peerByTag(in.Tag)
 	if p == nil {
 		return // The request belongs to an earlier state, or has timed out.
@@ -202,26 +202,26 @@ func (c *Core) onResponse(in Answered) {
 	switch r := in.Body.(type) {
 	case *VoteResponse:
 		c.onVoteResponse(p, r)
-	case *BeginResponse:
+	case *BeginQuorumEpochResponse:
 		c.onBeginQuorumEpochResponse(p, in.Tag, r)
-	case *EndResponse:
+	case *EndQuorumEpochResponse:
 		c.onEndQuorumEpochResponse(p, r)
 	case *FetchResponse:
 		c.onFetchResponse(p, r)
-	case *SnapshotResponse:
+	case *FetchSnapshotResponse:
 		c.onSnapshotResponse(p, r)
 	case *VoterResponse:
 		c.onVoterResponse(p, r)
 	case *VersionsResponse:
 		if c.role == Leader {
 			c.onVersionsResponse(r)
-		} else if r.Top == kerr.None {
+		} else if r.TopLevelError == kerr.None {
 			c.onOldVoterAlive(p)
 		}
 	}
 }
 
-func (c *Core) onFailure(in Failed) {
+func (c *Core) onFailure(in RequestFailed) {
 	p := c.peerByTag(in.Tag)
 	if p == nil {
 		return
@@ -329,9 +329,9 @@ func (c *Core) Deadline() time.Time {
 	return next
 }
 
-// Quiet reports whether a graceful shutdown may finish. Only a leader has to wait, until it has
+// ShutdownComplete reports whether a graceful shutdown may finish. Only a leader has to wait, until it has
 // resigned and the other voters know that.
-func (c *Core) Quiet() bool {
+func (c *Core) ShutdownComplete() bool {
 	if c.role != Resigned {
 		return c.role != Leader
 	}
@@ -342,27 +342,27 @@ func (c *Core) Quiet() bool {
 
 // State is the part of a replica's state that its driver may read.
 type State struct {
-	Role          Role
-	Observer      bool
-	Epoch         Epoch
-	Leader        ID
-	LeaderAt      []Endpoint
-	Voted         Key
-	HighWatermark Offset
-	Version       int16  // kraft.version
-	EpochStart    Offset // Leader: the offset of its LeaderChange record.
-	Established   bool   // Leader: it has committed a record of its epoch.
-	Transferring  bool   // Leader: a transfer is in progress, so appends are refused.
-	InSync        bool   // It is an established leader, or a caught-up follower of a live one.
-	Learned       Offset // The first high watermark from a leader in this run, or NoOffset.
-	Log           Log    // It shares memory with the Core and must not be changed.
+	Role               Role
+	Observer           bool
+	Epoch              Epoch
+	Leader             ID
+	LeaderEndpoints    []Endpoint
+	Voted              Key
+	HighWatermark      Offset
+	Version            int16  // kraft.version
+	EpochStart         Offset // Leader: the offset of its LeaderChange record.
+	Established        bool   // Leader: it has committed a record of its epoch.
+	Transferring       bool   // Leader: a transfer is in progress, so appends are refused.
+	InSync             bool   // It is an established leader, or a caught-up follower of a live one.
+	FirstHighWatermark Offset // The first high watermark from a leader in this run, or NoOffset.
+	Log                Log    // It shares memory with the Core and must not be changed.
 }
 
 // State returns the replica's current state.
 func (c *Core) State() State {
 	s := State{
-		Role: c.role, Observer: !c.isVoter(), Epoch: c.epoch, Leader: c.leader, LeaderAt: c.leaderEndpoints,
-		Voted: c.votedFor, HighWatermark: c.hw, Learned: c.firstHW, Version: c.history.version(),
+		Role: c.role, Observer: !c.isVoter(), Epoch: c.epoch, Leader: c.leader, LeaderEndpoints: c.leaderEndpoints,
+		Voted: c.votedFor, HighWatermark: c.hw, FirstHighWatermark: c.firstHW, Version: c.history.version(),
 		Log: c.log,
 	}
 	if l := c.leading; l != nil {
@@ -372,8 +372,8 @@ func (c *Core) State() State {
 	return s
 }
 
-// CurrentAt returns when this node sent the latest fetch that brought it up to its leader's high watermark.
-func (c *Core) CurrentAt() time.Time { return c.caughtUpAt }
+// CaughtUpAt returns when this node sent the latest fetch that brought it up to its leader's high watermark.
+func (c *Core) CaughtUpAt() time.Time { return c.caughtUpAt }
 
 // Voters returns the voter set that is in force. The caller must not change it.
 func (c *Core) Voters() []Voter { return c.voters() }
@@ -396,9 +396,9 @@ func (c *Core) voterIDs() []ID {
 
 func (c *Core) isVoter() bool { return c.cfg.CanVote && findVoter(c.voters(), c.cfg.Self) != nil }
 
-// Counted reports whether a leader counts this node's fetches as a voter's. That includes a voter that was
+// InVoterSet reports whether a leader counts this node's fetches as a voter's. That includes a voter that was
 // restarted without the controller role, which must therefore still sync what it fetches.
-func (c *Core) Counted() bool { return findVoter(c.voters(), c.cfg.Self) != nil }
+func (c *Core) InVoterSet() bool { return findVoter(c.voters(), c.cfg.Self) != nil }
 
 func (c *Core) endpointsOf(id ID) []Endpoint {
 	if v := voterByID(c.voters(), id); v != nil && id != NoID {
@@ -426,13 +426,13 @@ func (c *Core) warn(format string, args ...any) {
 	}
 }
 
-func (c *Core) reply(in Received, body Response) {
+func (c *Core) reply(in IncomingRequest, body Response) {
 	c.out.Replies = append(c.out.Replies, Reply{in.Tag, body})
 }
 
 // responseStatus returns the Status for a response: the code, and this node's view of the epoch and the
 // leader.
-func (c *Core) responseStatus(in Received, code kerr.Code) Status {
+func (c *Core) responseStatus(in IncomingRequest, code kerr.Code) Status {
 	s := Status{Error: code, Leader: c.leader, Epoch: c.epoch}
 	listener := in.Listener
 	if listener == "" {
@@ -443,9 +443,9 @@ func (c *Core) responseStatus(in Received, code kerr.Code) Status {
 		endpoints = c.cfg.Endpoints
 	}
 	if e, ok := endpointOf(endpoints, listener); ok {
-		s.At = []Endpoint{e}
+		s.Endpoints = []Endpoint{e}
 	} else if e, ok := endpointOf(c.endpointsOf(c.leader), listener); ok {
-		s.At = []Endpoint{e}
+		s.Endpoints = []Endpoint{e}
 	}
 	return s
 }

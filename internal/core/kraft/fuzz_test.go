@@ -24,7 +24,7 @@ func FuzzStep(f *testing.F) {
 			cfg.Static = append(cfg.Static, Voter{ReplicaKey: Key{ID: id}, Endpoints: at(id)})
 		}
 		now := time.Unix(1, 0)
-		c, err := New(cfg, Loaded{Election: Election{Leader: NoID, Voted: Key{ID: NoID}}}, now)
+		c, err := New(cfg, DiskState{Election: Election{Leader: NoID, Voted: Key{ID: NoID}}}, now)
 		if err != nil {
 			t.Fatal(err)
 		}
@@ -48,12 +48,12 @@ func FuzzStep(f *testing.F) {
 					tags = append(tags, s.Tag)
 				}
 				for _, op := range e.Disk {
-					if i, ok := op.(Install); ok {
-						c.Step(now, Installed{ID: i.ID})
+					if i, ok := op.(InstallSnapshot); ok {
+						c.Step(now, SnapshotInstalled{ID: i.ID})
 					}
 				}
 				if r.intN(2) == 0 {
-					c.Step(now, Synced{c.log.End})
+					c.Step(now, LogSynced{c.log.End})
 				}
 			}
 			s := c.State()
@@ -80,31 +80,31 @@ func (r *fuzzReader) status() Status {
 	s := Status{Error: codes[r.intN(len(codes))]}
 	s.Leader, s.Epoch = ID(r.intN(4))-1, Epoch(r.intN(6))
 	if s.Leader > 0 {
-		s.At = []Endpoint{{Name: "C", Host: "h", Port: 7}}
+		s.Endpoints = []Endpoint{{Name: "C", Host: "h", Port: 7}}
 	}
 	return s
 }
 
 func (r *fuzzReader) input(tags []uint64) Input {
-	in := Received{Tag: uint64(r.intN(200))}
+	in := IncomingRequest{Tag: uint64(r.intN(200))}
 	k := func() Key { return Key{ID: ID(r.intN(5)) - 1} }
 	switch r.intN(10) {
 	case 0:
 		in.Body = &VoteRequest{
 			Candidate: k(), Voter: k(), Epoch: Epoch(r.intN(6)), LastEpoch: Epoch(r.intN(6)),
-			End: Offset(r.intN(9)), Pre: r.intN(2) == 0,
+			End: Offset(r.intN(9)), PreVote: r.intN(2) == 0,
 		}
 	case 1:
-		in.Body = &BeginRequest{Voter: k(), Leader: k().ID, Epoch: Epoch(r.intN(6))}
+		in.Body = &BeginQuorumEpochRequest{Voter: k(), Leader: k().ID, Epoch: Epoch(r.intN(6))}
 	case 2:
-		in.Body = &EndRequest{Leader: k().ID, Epoch: Epoch(r.intN(6)), Successors: []Key{k(), k()}}
+		in.Body = &EndQuorumEpochRequest{Leader: k().ID, Epoch: Epoch(r.intN(6)), Successors: []Key{k(), k()}}
 	case 3:
 		in.Body = &FetchRequest{
 			From: k(), Epoch: Epoch(r.intN(6)), Offset: Offset(r.intN(9)), LastEpoch: Epoch(r.intN(6)),
 			MaxWait: time.Duration(r.intN(2)) * time.Second,
 		}
 	case 4:
-		in.Body = &SnapshotRequest{From: k(), Epoch: Epoch(r.intN(6)), ID: SnapshotID{Offset(r.intN(4)), Epoch(r.intN(4))}}
+		in.Body = &FetchSnapshotRequest{From: k(), Epoch: Epoch(r.intN(6)), ID: SnapshotID{Offset(r.intN(4)), Epoch(r.intN(4))}}
 	case 5:
 		in.Body = DescribeRequest{}
 	case 6:
@@ -113,7 +113,7 @@ func (r *fuzzReader) input(tags []uint64) Input {
 		if len(tags) == 0 {
 			return nil
 		}
-		return Answered{Tag: tags[max(0, len(tags)-1-r.intN(3))], Body: r.response()}
+		return IncomingResponse{Tag: tags[max(0, len(tags)-1-r.intN(3))], Body: r.response()}
 	}
 	return in
 }
@@ -124,12 +124,12 @@ func (r *fuzzReader) response() Response {
 	case 0, 1:
 		return &VoteResponse{Status: s, Granted: r.intN(3) > 0}
 	case 2:
-		return &BeginResponse{s}
+		return &BeginQuorumEpochResponse{s}
 	case 3:
-		return &EndResponse{s}
+		return &EndQuorumEpochResponse{s}
 	case 4:
 		id := SnapshotID{Offset(r.intN(9)), Epoch(r.intN(4))}
-		return &SnapshotResponse{
+		return &FetchSnapshotResponse{
 			Status: s, ID: id, Size: int64(r.intN(3)), Position: int64(r.intN(2)), Data: make([]byte, r.intN(3)),
 		}
 	}

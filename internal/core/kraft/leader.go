@@ -180,8 +180,8 @@ func (c *Core) sendBeginQuorumEpoch() {
 }
 
 func (c *Core) sendBeginQuorumEpochTo(v *Voter) {
-	c.sendToVoter(v, &BeginRequest{
-		Voter: v.ReplicaKey, Leader: c.cfg.Self.ID, Epoch: c.epoch, At: c.cfg.Endpoints,
+	c.sendToVoter(v, &BeginQuorumEpochRequest{
+		Voter: v.ReplicaKey, Leader: c.cfg.Self.ID, Epoch: c.epoch, Endpoints: c.cfg.Endpoints,
 	})
 }
 

@@ -109,7 +109,7 @@ func (c *Core) mayCampaign() bool {
 // warnOfLostRole reports a voter that was restarted as a plain broker. It fetches as before, so the leader
 // shows it as a healthy follower.
 func (c *Core) warnOfLostRole() {
-	if !c.cfg.CanVote && c.caughtUp() && c.Counted() {
+	if !c.cfg.CanVote && c.caughtUp() && c.InVoterSet() {
 		c.warn("this node is a voter of the metadata quorum, but cannot vote without the controller role; " +
 			"restore process.roles, or remove the voter with metadata-quorum remove-controller")
 	}

@@ -9,46 +9,46 @@ import (
 // Input is an event for Core.Step: a request, a response, or a report or command from the driver.
 type Input interface{ input() }
 
-// Received is a request from another node or from the driver. Its Reply carries the same tag.
-type Received struct {
+// IncomingRequest is a request from another node or from the driver. Its Reply carries the same tag.
+type IncomingRequest struct {
 	Tag      uint64
 	Listener string // The listener on which it arrived. Empty means Config.Listener.
 	Body     Request
 }
 
-// Answered is the response to the request that was sent with this tag.
-type Answered struct {
+// IncomingResponse is the response to the request that was sent with this tag.
+type IncomingResponse struct {
 	Tag  uint64
 	Body Response
 }
 
-// Failed reports that the request that was sent with this tag will get no response.
-type Failed struct {
+// RequestFailed reports that the request that was sent with this tag will get no response.
+type RequestFailed struct {
 	Tag         uint64
 	Unsupported bool // The peer does not support this version of the request.
 	Refused     bool // The peer refused the connection.
 }
 
-// Synced reports that the log is durable below End.
-type Synced struct{ End Offset }
+// LogSynced reports that the log is durable below End.
+type LogSynced struct{ End Offset }
 
-// Installed reports the result of an InstallSnapshot. The log now starts and ends at ID.Offset, and
+// SnapshotInstalled reports the result of an InstallSnapshot. The log now starts and ends at ID.Offset, and
 // Control holds the snapshot's control records. If Corrupt is set, the snapshot was deleted and the log is
 // unchanged.
-type Installed struct {
+type SnapshotInstalled struct {
 	ID      SnapshotID
 	Control []Control
-	Broken  bool
+	Corrupt bool
 }
 
-// Taken reports that a snapshot of this node's own state machine is on disk.
-type Taken struct{ ID SnapshotID }
+// SnapshotTaken reports that a snapshot of this node's own state machine is on disk.
+type SnapshotTaken struct{ ID SnapshotID }
 
-// Trimmed reports that the log now starts at Start, and that the snapshots below it were deleted.
-type Trimmed struct{ Start Offset }
+// LogTrimmed reports that the log now starts at Start, and that the snapshots below it were deleted.
+type LogTrimmed struct{ Start Offset }
 
-// Verified reports that a leader has shown that it has the batch of Config.Committed.
-type Verified struct{}
+// HistoryVerified reports that a leader has shown that it has the batch of Config.Committed.
+type HistoryVerified struct{}
 
 // Resign makes a leader resign, if Epoch is still the current epoch.
 type Resign struct{ Epoch Epoch }
@@ -65,11 +65,11 @@ type Response interface{ status() *Status }
 
 // Status is the part that all responses have in common.
 type Status struct {
-	Top    kerr.Code // The error of the whole request. If it is set, the other fields mean nothing.
-	Error  kerr.Code // The error of the metadata partition.
-	Leader ID        // The leader as the responder knows it, or NoID.
-	Epoch  Epoch
-	At     []Endpoint // The leader's endpoint for the listener of the request.
+	TopLevelError kerr.Code // The error of the whole request. If it is set, the other fields mean nothing.
+	Error         kerr.Code // The error of the metadata partition.
+	Leader        ID        // The leader as the responder knows it, or NoID.
+	Epoch         Epoch
+	Endpoints     []Endpoint // The leader's endpoint for the listener of the request.
 }
 
 func (s *Status) status() *Status { return s }
@@ -81,7 +81,7 @@ type VoteRequest struct {
 	Epoch     Epoch
 	LastEpoch Epoch  // The epoch of the candidate's last record.
 	End       Offset // The candidate's log end offset.
-	Pre       bool
+	PreVote   bool
 }
 
 // VoteResponse answers a VoteRequest.
@@ -90,27 +90,27 @@ type VoteResponse struct {
 	Granted bool
 }
 
-// BeginRequest announces a leader to a voter.
-type BeginRequest struct {
-	Voter  Key
-	Leader ID
-	Epoch  Epoch
-	At     []Endpoint
+// BeginQuorumEpochRequest announces a leader to a voter.
+type BeginQuorumEpochRequest struct {
+	Voter     Key
+	Leader    ID
+	Epoch     Epoch
+	Endpoints []Endpoint
 }
 
-// BeginResponse answers a BeginRequest.
-type BeginResponse struct{ Status }
+// BeginQuorumEpochResponse answers a BeginQuorumEpochRequest.
+type BeginQuorumEpochResponse struct{ Status }
 
-// EndRequest announces that a leader has resigned, and names its preferred successors.
-type EndRequest struct {
+// EndQuorumEpochRequest announces that a leader has resigned, and names its preferred successors.
+type EndQuorumEpochRequest struct {
 	Leader     ID
 	Epoch      Epoch
 	Successors []Key // The best successor is first.
-	At         []Endpoint
+	Endpoints  []Endpoint
 }
 
-// EndResponse answers an EndRequest.
-type EndResponse struct{ Status }
+// EndQuorumEpochResponse answers an EndQuorumEpochRequest.
+type EndQuorumEpochResponse struct{ Status }
 
 // FetchRequest asks for the log from Offset on, and acknowledges everything below Offset.
 type FetchRequest struct {
@@ -142,12 +142,12 @@ type FetchResponse struct {
 	MaxBytes int32
 	Records  []byte
 
-	Batches []Batch // Incoming: the complete batches with valid checksums.
-	Bad     bool    // Incoming: something invalid followed those batches.
+	Batches        []Batch // Incoming: the complete batches with valid checksums.
+	HasInvalidData bool    // Incoming: something invalid followed those batches.
 }
 
-// SnapshotRequest asks for a chunk of a snapshot (KIP-630).
-type SnapshotRequest struct {
+// FetchSnapshotRequest asks for a chunk of a snapshot (KIP-630).
+type FetchSnapshotRequest struct {
 	From     Key
 	Epoch    Epoch
 	ID       SnapshotID
@@ -155,9 +155,9 @@ type SnapshotRequest struct {
 	MaxBytes int32
 }
 
-// SnapshotResponse answers a SnapshotRequest. In an outgoing response without an error, the driver
+// FetchSnapshotResponse answers a FetchSnapshotRequest. In an outgoing response without an error, the driver
 // fills in Size and Data, or sets the error SnapshotNotFound or PositionOutOfRange.
-type SnapshotResponse struct {
+type FetchSnapshotResponse struct {
 	Status
 	ID       SnapshotID
 	Size     int64
@@ -236,28 +236,28 @@ type VersionsResponse struct {
 	Min, Max int16
 }
 
-func (Received) input()              {}
-func (Answered) input()              {}
-func (Failed) input()                {}
-func (Synced) input()                {}
-func (Installed) input()             {}
-func (Taken) input()                 {}
-func (Trimmed) input()               {}
-func (Verified) input()              {}
-func (Resign) input()                {}
-func (Shutdown) input()              {}
-func (*VoteRequest) request()        {}
-func (*BeginRequest) request()       {}
-func (*EndRequest) request()         {}
-func (*FetchRequest) request()       {}
-func (*SnapshotRequest) request()    {}
-func (DescribeRequest) request()     {}
-func (*AddVoterRequest) request()    {}
-func (*RemoveVoterRequest) request() {}
-func (*UpdateVoterRequest) request() {}
-func (TransferRequest) request()     {}
-func (ReadRequest) request()         {}
-func (VersionsRequest) request()     {}
+func (IncomingRequest) input()            {}
+func (IncomingResponse) input()           {}
+func (RequestFailed) input()              {}
+func (LogSynced) input()                  {}
+func (SnapshotInstalled) input()          {}
+func (SnapshotTaken) input()              {}
+func (LogTrimmed) input()                 {}
+func (HistoryVerified) input()            {}
+func (Resign) input()                     {}
+func (Shutdown) input()                   {}
+func (*VoteRequest) request()             {}
+func (*BeginQuorumEpochRequest) request() {}
+func (*EndQuorumEpochRequest) request()   {}
+func (*FetchRequest) request()            {}
+func (*FetchSnapshotRequest) request()    {}
+func (DescribeRequest) request()          {}
+func (*AddVoterRequest) request()         {}
+func (*RemoveVoterRequest) request()      {}
+func (*UpdateVoterRequest) request()      {}
+func (TransferRequest) request()          {}
+func (ReadRequest) request()              {}
+func (VersionsRequest) request()          {}
 
 // Effects lists what the driver has to do, in this order: make Election durable, perform the Disk operations
 // in order, and then send Replies and Sends in any order.
@@ -286,25 +286,25 @@ type Append struct{ Batch Batch }
 // Truncate removes everything at and after To.
 type Truncate struct{ To Offset }
 
-// WritePart adds bytes to the partial snapshot ID. Position 0 starts it from the beginning.
-type WritePart struct {
+// WriteSnapshotChunk adds bytes to the partial snapshot ID. Position 0 starts it from the beginning.
+type WriteSnapshotChunk struct {
 	ID       SnapshotID
 	Position int64
 	Data     []byte
 }
 
-// Install replaces the state and the log by the downloaded snapshot. The driver then reports
+// InstallSnapshot replaces the state and the log by the downloaded snapshot. The driver then reports
 // SnapshotInstalled.
-type Install struct{ ID SnapshotID }
+type InstallSnapshot struct{ ID SnapshotID }
 
-// Discard deletes a partial snapshot.
-type Discard struct{ ID SnapshotID }
+// DiscardSnapshot deletes a partial snapshot.
+type DiscardSnapshot struct{ ID SnapshotID }
 
-func (Append) diskOp()    {}
-func (Truncate) diskOp()  {}
-func (WritePart) diskOp() {}
-func (Install) diskOp()   {}
-func (Discard) diskOp()   {}
+func (Append) diskOp()             {}
+func (Truncate) diskOp()           {}
+func (WriteSnapshotChunk) diskOp() {}
+func (InstallSnapshot) diskOp()    {}
+func (DiscardSnapshot) diskOp()    {}
 
 // Reply answers the request received under Tag.
 type Reply struct {
@@ -314,8 +314,8 @@ type Reply struct {
 
 // Send is a request to another node. It abandons any earlier request to that node.
 type Send struct {
-	Tag  uint64
-	To   ID
-	At   Endpoint
-	Body Request
+	Tag      uint64
+	To       ID
+	Endpoint Endpoint
+	Body     Request
 }

@@ -63,7 +63,8 @@ func (c *Core) possibleAddresses(id ID, recorded Endpoint) []Endpoint {
 // confirmRoute keeps a voter's route unless the response shows that another node has received the request.
 func (c *Core) confirmRoute(p *peer, s *Status) {
 	if r, ok := c.routes[p.id]; ok && r.current == p.endpoint {
-		r.answered = s.Top == kerr.None && s.Error != kerr.InvalidVoterKey && s.Error != kerr.InvalidRequest
+		r.answered = s.TopLevelError == kerr.None && s.Error != kerr.InvalidVoterKey &&
+			s.Error != kerr.InvalidRequest
 		c.routes[p.id] = r
 	}
 }

@@ -9,7 +9,7 @@ import (
 )
 
 // onDescribe answers DescribeQuorum, which only the leader serves.
-func (c *Core) onDescribe(in Received) {
+func (c *Core) onDescribe(in IncomingRequest) {
 	if c.role != Leader {
 		c.reply(in, &DescribeResponse{
 			Status: c.responseStatus(in, kerr.NotLeaderOrFollower), HighWatermark: NoOffset,

@@ -15,13 +15,13 @@ const maxParkedFetches = 4096
 
 // parkedFetch is a Fetch that waits for new records, a higher high watermark, or its deadline.
 type parkedFetch struct {
-	in       Received
+	in       IncomingRequest
 	req      *FetchRequest
 	deadline time.Time
 }
 
 // onFetch serves the log to a replica.
-func (c *Core) onFetch(in Received, r *FetchRequest) {
+func (c *Core) onFetch(in IncomingRequest, r *FetchRequest) {
 	if code := c.checkFetch(r); code != kerr.None {
 		c.reply(in, &FetchResponse{Status: c.responseStatus(in, code), HighWatermark: NoOffset, LogStart: NoOffset})
 		return
@@ -76,7 +76,7 @@ func (c *Core) hasOldHighWatermark(r *FetchRequest) bool {
 	return r.HighWatermark != NoHighWatermark && c.reportedHW() > r.HighWatermark
 }
 
-func (c *Core) answerFetch(in Received, r *FetchRequest) {
+func (c *Core) answerFetch(in IncomingRequest, r *FetchRequest) {
 	diverging, snapshot := c.log.validateFetchPosition(r.Offset, r.LastEpoch)
 	resp := &FetchResponse{
 		Status: c.responseStatus(in, kerr.None), HighWatermark: c.reportedHW(), LogStart: c.log.Start,

@@ -53,14 +53,14 @@ func (c *Core) appendFetched(p *peer, r *FetchResponse) {
 	for i := range r.Batches {
 		b := &r.Batches[i]
 		if b.Base != c.log.End || b.Last < b.Base || b.Epoch > c.epoch || b.Epoch < c.log.lastEpoch() {
-			r.Bad = true
+			r.HasInvalidData = true
 			break
 		}
 		c.log.append(b)
 		c.history.add(b.Control)
 		c.out.Disk = append(c.out.Disk, Append{*b})
 	}
-	if r.Bad {
+	if r.HasInvalidData {
 		c.info("ignoring records from node %d that are corrupt or do not continue the log at offset %d", p.id, c.log.End)
 		c.backOff(p)
 	}

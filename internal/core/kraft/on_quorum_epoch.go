@@ -8,17 +8,17 @@ import (
 )
 
 // onBeginQuorumEpoch handles a leader's announcement of its epoch.
-func (c *Core) onBeginQuorumEpoch(in Received, r *BeginRequest) {
+func (c *Core) onBeginQuorumEpoch(in IncomingRequest, r *BeginQuorumEpochRequest) {
 	if c.isFromRivalQuorum(r.Voter) {
-		c.reply(in, &BeginResponse{Status{Error: kerr.InvalidVoterKey, Leader: NoID, Epoch: r.Epoch}})
+		c.reply(in, &BeginQuorumEpochResponse{Status{Error: kerr.InvalidVoterKey, Leader: NoID, Epoch: r.Epoch}})
 		c.onRivalQuorum()
 		return
 	}
-	code := c.acceptLeader(r.Leader, r.Epoch, r.At)
+	code := c.acceptLeader(r.Leader, r.Epoch, r.Endpoints)
 	if code == kerr.None && !c.isAddressee(r.Voter) {
 		code = kerr.InvalidVoterKey
 	}
-	c.reply(in, &BeginResponse{c.responseStatus(in, code)})
+	c.reply(in, &BeginQuorumEpochResponse{c.responseStatus(in, code)})
 }
 
 // acceptLeader checks and applies the epoch and the id that a leader states in its own request.
@@ -35,16 +35,16 @@ func (c *Core) acceptLeader(leader ID, e Epoch, endpoints []Endpoint) kerr.Code 
 
 // onEndQuorumEpoch handles a leader's resignation. A follower then starts an election after a delay that
 // depends on its rank among the successors.
-func (c *Core) onEndQuorumEpoch(in Received, r *EndRequest) {
+func (c *Core) onEndQuorumEpoch(in IncomingRequest, r *EndQuorumEpochRequest) {
 	if slices.ContainsFunc(r.Successors, c.isFromRivalQuorum) {
-		c.reply(in, &EndResponse{Status{Error: kerr.InvalidVoterKey, Leader: NoID, Epoch: r.Epoch}})
+		c.reply(in, &EndQuorumEpochResponse{Status{Error: kerr.InvalidVoterKey, Leader: NoID, Epoch: r.Epoch}})
 		return
 	}
-	code := c.acceptLeader(r.Leader, r.Epoch, r.At)
+	code := c.acceptLeader(r.Leader, r.Epoch, r.Endpoints)
 	if code == kerr.None && c.role == Follower && c.leader == r.Leader {
 		c.suspectLeader(c.successorDelay(r.Successors))
 	}
-	c.reply(in, &EndResponse{c.responseStatus(in, code)})
+	c.reply(in, &EndQuorumEpochResponse{c.responseStatus(in, code)})
 }
 
 // successorDelay lets the first successor start an election at once, and doubles the delay with each further
@@ -72,13 +72,13 @@ func (c *Core) sendEndQuorumEpoch() {
 		if v.ID == c.cfg.Self.ID || c.resignationAcks[v.ID] {
 			continue
 		}
-		c.sendToVoter(v, &EndRequest{
-			Leader: c.cfg.Self.ID, Epoch: c.epoch, Successors: c.successors, At: c.cfg.Endpoints,
+		c.sendToVoter(v, &EndQuorumEpochRequest{
+			Leader: c.cfg.Self.ID, Epoch: c.epoch, Successors: c.successors, Endpoints: c.cfg.Endpoints,
 		})
 	}
 }
 
-func (c *Core) onEndQuorumEpochResponse(p *peer, r *EndResponse) {
+func (c *Core) onEndQuorumEpochResponse(p *peer, r *EndQuorumEpochResponse) {
 	if c.processStatus(p, r) && c.role == Resigned {
 		c.resignationAcks[p.id] = true
 	}

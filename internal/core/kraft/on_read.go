@@ -14,11 +14,11 @@ import "github.com/kalda/kalda/internal/format/kerr"
 const maxPendingReads = 4096
 
 type pendingRead struct {
-	in       Received
+	in       IncomingRequest
 	afterTag uint64 // The tag of the last request that was sent before the read arrived.
 }
 
-func (c *Core) onRead(in Received) {
+func (c *Core) onRead(in IncomingRequest) {
 	switch {
 	case c.role != Leader:
 		c.replyRead(in, kerr.NotLeaderOrFollower)
@@ -29,11 +29,11 @@ func (c *Core) onRead(in Received) {
 	}
 }
 
-func (c *Core) replyRead(in Received, code kerr.Code) {
+func (c *Core) replyRead(in IncomingRequest, code kerr.Code) {
 	c.reply(in, &ReadResponse{Status: c.responseStatus(in, code), HighWatermark: c.hw})
 }
 
-func (c *Core) onBeginQuorumEpochResponse(p *peer, tag uint64, r *BeginResponse) {
+func (c *Core) onBeginQuorumEpochResponse(p *peer, tag uint64, r *BeginQuorumEpochResponse) {
 	if c.processStatus(p, r) && c.role == Leader {
 		c.leading.voter(p.id).confirmedTag = tag
 	}

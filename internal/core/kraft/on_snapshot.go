@@ -12,7 +12,7 @@ type snapshotDownload struct {
 func (c *Core) installing() bool { return c.download != nil && c.download.complete }
 
 // onFetchSnapshot serves a chunk of a snapshot. The driver checks that the snapshot and the position exist.
-func (c *Core) onFetchSnapshot(in Received, r *SnapshotRequest) {
+func (c *Core) onFetchSnapshot(in IncomingRequest, r *FetchSnapshotRequest) {
 	code := c.checkLeader(r.Epoch)
 	if code == kerr.None && r.ID.Offset == 0 && r.ID.Epoch == 0 {
 		code = kerr.SnapshotNotFound
@@ -20,7 +20,7 @@ func (c *Core) onFetchSnapshot(in Received, r *SnapshotRequest) {
 	if code == kerr.None && r.Position < 0 {
 		code = kerr.PositionOutOfRange
 	}
-	resp := &SnapshotResponse{Status: c.responseStatus(in, code), ID: r.ID, Position: r.Position}
+	resp := &FetchSnapshotResponse{Status: c.responseStatus(in, code), ID: r.ID, Position: r.Position}
 	if code == kerr.None {
 		c.markVoterActive(r.From)
 		resp.MaxBytes = maxFetchBytes
@@ -34,19 +34,19 @@ func (c *Core) onFetchSnapshot(in Received, r *SnapshotRequest) {
 func (c *Core) startDownload(id SnapshotID) {
 	c.info("fetching snapshot %v", id)
 	c.download = &snapshotDownload{id: id}
-	c.out.Disk = append(c.out.Disk, WritePart{ID: id})
+	c.out.Disk = append(c.out.Disk, WriteSnapshotChunk{ID: id})
 }
 
 func (c *Core) abortDownload() {
 	if c.download == nil || c.download.complete {
 		return
 	}
-	c.out.Disk = append(c.out.Disk, Discard{c.download.id})
+	c.out.Disk = append(c.out.Disk, DiscardSnapshot{c.download.id})
 	c.download = nil
 }
 
 func (c *Core) fetchSnapshot() {
-	sent := c.send(c.leader, c.leaderEndpoint(), &SnapshotRequest{
+	sent := c.send(c.leader, c.leaderEndpoint(), &FetchSnapshotRequest{
 		From: c.cfg.Self, Epoch: c.epoch, ID: c.download.id, Position: c.download.position,
 		MaxBytes: c.cfg.SnapshotMaxBytes,
 	})
@@ -55,9 +55,9 @@ func (c *Core) fetchSnapshot() {
 	}
 }
 
-func (c *Core) onSnapshotResponse(p *peer, r *SnapshotResponse) {
+func (c *Core) onSnapshotResponse(p *peer, r *FetchSnapshotResponse) {
 	gone := r.Error == kerr.SnapshotNotFound || r.Error == kerr.PositionOutOfRange
-	if gone && r.Epoch == c.epoch && r.Top == kerr.None {
+	if gone && r.Epoch == c.epoch && r.TopLevelError == kerr.None {
 		// The leader has deleted the snapshot, and the next Fetch will name a newer one. The response shows that
 		// the leader is alive, so the fetch timer restarts.
 		c.abortDownload()
@@ -74,19 +74,19 @@ func (c *Core) onSnapshotResponse(p *peer, r *SnapshotResponse) {
 		c.backOff(p)
 		return
 	}
-	c.out.Disk = append(c.out.Disk, WritePart{ID: d.id, Position: d.position, Data: r.Data})
+	c.out.Disk = append(c.out.Disk, WriteSnapshotChunk{ID: d.id, Position: d.position, Data: r.Data})
 	d.position += int64(len(r.Data))
 	if d.position == r.Size {
 		d.complete = true
-		c.out.Disk = append(c.out.Disk, Install{d.id})
+		c.out.Disk = append(c.out.Disk, InstallSnapshot{d.id})
 	}
 }
 
 // onSnapshotInstalled continues the log after the snapshot. It does so in any state, because the disk has
 // already changed.
-func (c *Core) onSnapshotInstalled(in Installed) {
+func (c *Core) onSnapshotInstalled(in SnapshotInstalled) {
 	c.download = nil
-	if in.Broken {
+	if in.Corrupt {
 		c.info("discarded the fetched snapshot %v because it is unreadable", in.ID)
 		return
 	}

@@ -11,13 +11,13 @@ import (
 // appends meanwhile. It resigns only once its whole log is committed, and the successor has all of it and has
 // answered a new request. So a transfer to a dead voter causes no election.
 type transfer struct {
-	in       Received
+	in       IncomingRequest
 	to       ID     // NoID means any voter.
 	afterTag uint64 // The tag of the last request that was sent before the transfer began.
 	deadline time.Time
 }
 
-func (c *Core) onTransfer(in Received, r TransferRequest) {
+func (c *Core) onTransfer(in IncomingRequest, r TransferRequest) {
 	switch refused := c.checkChangeAllowed(c.cfg.Self, 0); {
 	case refused.code != kerr.None:
 		c.replyVoterResponse(in, refused)

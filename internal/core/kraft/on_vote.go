@@ -3,7 +3,7 @@ package kraft
 import "github.com/kalda/kalda/internal/format/kerr"
 
 // onVote answers a request for a vote or a pre-vote.
-func (c *Core) onVote(in Received, r *VoteRequest) {
+func (c *Core) onVote(in IncomingRequest, r *VoteRequest) {
 	// A new node that lists a sole static voter is told who the leader is, so that it does not start a rival
 	// quorum.
 	isNew := c.isSoleStaticVoter() && r.End == 0 && r.Epoch < c.epoch
@@ -25,7 +25,7 @@ func (c *Core) onVote(in Received, r *VoteRequest) {
 		return
 	}
 	granted := c.canGrantVote(r)
-	if granted && !r.Pre {
+	if granted && !r.PreVote {
 		c.votedFor = r.Candidate
 		c.electionDeadline = c.randomElectionDeadline()
 	}
@@ -40,7 +40,7 @@ func (c *Core) isAddressee(k Key) bool {
 
 func (c *Core) checkVote(r *VoteRequest) kerr.Code {
 	switch {
-	case r.End < 0 || r.LastEpoch < 0 || r.LastEpoch > r.Epoch || r.LastEpoch == r.Epoch && !r.Pre:
+	case r.End < 0 || r.LastEpoch < 0 || r.LastEpoch > r.Epoch || r.LastEpoch == r.Epoch && !r.PreVote:
 		return kerr.InvalidRequest
 	case r.Epoch < c.epoch:
 		return kerr.FencedLeaderEpoch
@@ -56,7 +56,7 @@ func (c *Core) canGrantVote(r *VoteRequest) bool {
 	switch {
 	case c.role == Leader:
 		return false
-	case r.Pre:
+	case r.PreVote:
 		// A follower that is fetching from its leader rejects pre-votes (KIP-996).
 		return logUpToDate && !(c.role == Follower && c.fetchedFromLeader)
 	case c.role != Unattached && c.role != Prospective:
@@ -75,7 +75,7 @@ func (c *Core) requestVotes(preVote bool) {
 		}
 		c.sendToVoter(v, &VoteRequest{
 			Candidate: c.cfg.Self, Voter: v.ReplicaKey, Epoch: c.epoch, LastEpoch: c.log.lastEpoch(),
-			End: c.log.End, Pre: preVote,
+			End: c.log.End, PreVote: preVote,
 		})
 	}
 }

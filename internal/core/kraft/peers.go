@@ -43,7 +43,7 @@ func (c *Core) send(id ID, at Endpoint, body Request) bool {
 	}
 	c.lastTag++
 	p.endpoint, p.tag, p.sentAt, p.busyUntil = at, c.lastTag, c.now, c.now.Add(c.cfg.RequestTimeout)
-	c.out.Sends = append(c.out.Sends, Send{Tag: p.tag, To: id, At: at, Body: body})
+	c.out.Sends = append(c.out.Sends, Send{Tag: p.tag, To: id, Endpoint: at, Body: body})
 	return true
 }
 
@@ -80,13 +80,13 @@ func (c *Core) processStatus(p *peer, r Response) bool {
 	p.busyUntil = time.Time{}
 	role, epoch := c.role, c.epoch
 	if c.confirmRoute(p, s); p.id == c.leader {
-		c.leaderUnreachable = s.Top != kerr.None || s.Error != kerr.None
+		c.leaderUnreachable = s.TopLevelError != kerr.None || s.Error != kerr.None
 	}
-	if s.Top != kerr.None {
-		if s.Top == kerr.ClusterAuthorizationFailed {
+	if s.TopLevelError != kerr.None {
+		if s.TopLevelError == kerr.ClusterAuthorizationFailed {
 			c.fatal("this node is not authorized to take part in the cluster: add its principal, which the controller logs with the denial, to the controllers' super.users")
 		}
-		if s.Top == kerr.InconsistentClusterID {
+		if s.TopLevelError == kerr.InconsistentClusterID {
 			c.onForeignCluster(p.endpoint)
 		}
 		c.backOff(p)
@@ -97,10 +97,10 @@ func (c *Core) processStatus(p *peer, r Response) bool {
 	switch {
 	case s.Epoch < c.epoch || s.Error == kerr.UnknownLeaderEpoch:
 	case s.Epoch > c.epoch || s.Error == kerr.FencedLeaderEpoch || s.Error == kerr.NotLeaderOrFollower:
-		c.observeLeader(s.Leader, s.Epoch, s.At)
+		c.observeLeader(s.Leader, s.Epoch, s.Endpoints)
 	default:
 		if s.Leader != NoID {
-			c.observeLeader(s.Leader, s.Epoch, s.At)
+			c.observeLeader(s.Leader, s.Epoch, s.Endpoints)
 		}
 		if s.Error == kerr.None {
 			return c.out.Fatal == nil

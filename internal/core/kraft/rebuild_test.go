@@ -14,9 +14,9 @@ func TestTakeover_Plan(t *testing.T) {
 			Records: slices.Repeat([][]byte{make([]byte, takeoverBatchBytes/2)}, 5),
 		}
 		batches, election := takeover.Plan(100, time.Unix(1, 0))
-		disk := Loaded{Election: election, Log: Log{End: 100}}
+		disk := DiskState{Election: election, Log: Log{End: 100}}
 		for _, b := range batches {
-			parsed, err := Split(b.Data)
+			parsed, err := ParseBatches(b.Data)
 			if err != nil || parsed[0].Base != disk.Log.End || parsed[0].Epoch != 9 {
 				t.Fatalf("after offset %d: %v", disk.Log.End, err)
 			}
@@ -126,7 +126,7 @@ func TestFollower_AppendsOnlyOnceItsHistoryIsVerified(t *testing.T) {
 		if c.log.End != want || !c.fetchedFromLeader {
 			t.Fatalf("the log ends at %d, want %d; fetched from the leader: %v", c.log.End, want, c.fetchedFromLeader)
 		}
-		c.Step(c.now, Verified{})
+		c.Step(c.now, HistoryVerified{})
 	}
 }
 

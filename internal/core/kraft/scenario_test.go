@@ -70,7 +70,7 @@ type scenario struct {
 type scenarioNode struct {
 	core             *Core
 	cfg              Config
-	disk             Loaded
+	disk             DiskState
 	batches          []Batch
 	tag              uint64
 	unanswered       map[uint64]message // The requests that await this node's reply, by tag.
@@ -146,12 +146,12 @@ func (s *scenario) run(d *datadriven.TestData) {
 		st := n.core.State()
 		id := SnapshotID{st.HighWatermark, st.Log.endOfEpoch(st.Epoch).Epoch}
 		n.snapshots[id] = []byte("snapshot " + id.String())
-		s.step(n, Taken{id})
+		s.step(n, SnapshotTaken{id})
 	case "trim":
 		n := s.node(ids[0])
 		at, _ := n.core.log.latestSnapshot()
 		n.batches = slices.DeleteFunc(n.batches, func(b Batch) bool { return b.Last < at.Offset })
-		s.step(n, Trimmed{at.Offset})
+		s.step(n, LogTrimmed{at.Offset})
 	case "restart":
 		n := s.node(ids[0])
 		for _, a := range d.CmdArgs {
@@ -190,9 +190,9 @@ func (s *scenario) runFaultCommand(d *datadriven.TestData, ids []ID) {
 		s.step(n, Resign{n.core.epoch})
 	case "shutdown":
 		s.step(n, Shutdown{})
-		fmt.Fprintf(&s.out, "shutdown complete: %t\n", n.core.Quiet())
+		fmt.Fprintf(&s.out, "shutdown complete: %t\n", n.core.ShutdownComplete())
 	case "shutdown-complete":
-		fmt.Fprintln(&s.out, n.core.Quiet())
+		fmt.Fprintln(&s.out, n.core.ShutdownComplete())
 	default:
 		s.runOperatorCommand(d, ids)
 	}
@@ -200,9 +200,9 @@ func (s *scenario) runFaultCommand(d *datadriven.TestData, ids []ID) {
 
 func failure(d *datadriven.TestData, tag uint64) Input {
 	if d.HasArg("foreign") {
-		return Answered{Tag: tag, Body: &FetchResponse{Status: Status{Top: kerr.InconsistentClusterID}}}
+		return IncomingResponse{Tag: tag, Body: &FetchResponse{Status: Status{TopLevelError: kerr.InconsistentClusterID}}}
 	}
-	return Failed{Tag: tag, Unsupported: d.HasArg("unsupported"), Refused: d.HasArg("refused")}
+	return RequestFailed{Tag: tag, Unsupported: d.HasArg("unsupported"), Refused: d.HasArg("refused")}
 }
 
 // runOperatorCommand runs the commands of an operator.
@@ -219,7 +219,7 @@ func (s *scenario) runOperatorCommand(d *datadriven.TestData, ids []ID) {
 	ask := func(r Request) {
 		n.tag++
 		n.unanswered[n.tag] = message{from: NoID}
-		s.step(n, Received{Tag: n.tag, Body: r})
+		s.step(n, IncomingRequest{Tag: n.tag, Body: r})
 	}
 	switch d.Cmd {
 	case "describe":
@@ -236,7 +236,7 @@ func (s *scenario) runOperatorCommand(d *datadriven.TestData, ids []ID) {
 		s.printf(n, "error: %v", n.core.UpgradeVersion(s.now, false))
 		s.flush(n)
 	case "wipe":
-		*n = scenarioNode{cfg: n.cfg, disk: Loaded{Election: Election{Leader: NoID, Voted: Key{ID: NoID}}}}
+		*n = scenarioNode{cfg: n.cfg, disk: DiskState{Election: Election{Leader: NoID, Voted: Key{ID: NoID}}}}
 		n.cfg.Self.Dir[1]++
 		s.restart(n)
 	default:
@@ -346,9 +346,9 @@ func (s *scenario) deliver(ids []ID) {
 		if w.req != nil {
 			n.tag++
 			n.unanswered[n.tag] = w
-			s.step(n, Received{Tag: n.tag, Body: w.req.Body})
+			s.step(n, IncomingRequest{Tag: n.tag, Body: w.req.Body})
 		} else {
-			s.step(n, Answered{Tag: w.tag, Body: w.resp})
+			s.step(n, IncomingResponse{Tag: w.tag, Body: w.resp})
 		}
 	}
 	fmt.Fprintln(&s.out, "the nodes never stop sending messages")
@@ -389,14 +389,14 @@ func (s *scenario) flush(n *scenarioNode) {
 		for _, m := range e.Sends {
 			to := m.To
 			if to < 0 { // The id of a bootstrap server follows from its host name.
-				id, _ := strconv.Atoi(strings.TrimPrefix(m.At.Host, "host"))
+				id, _ := strconv.Atoi(strings.TrimPrefix(m.Endpoint.Host, "host"))
 				to = ID(id)
 			}
 			s.printf(n, "  -> %d %s", to, formatMessage(m.Body))
 			s.inFlight = append(s.inFlight, message{from: n.cfg.Self.ID, to: to, req: &m, tag: m.Tag})
 		}
 		if len(e.Disk) > 0 {
-			n.core.Step(s.now, Synced{n.core.log.End})
+			n.core.Step(s.now, LogSynced{n.core.log.End})
 		}
 	}
 }
@@ -409,20 +409,20 @@ func (s *scenario) performDiskOp(n *scenarioNode, op DiskOp) {
 	case Truncate:
 		s.printf(n, "  truncates to %d", op.To)
 		n.batches = slices.DeleteFunc(n.batches, func(b Batch) bool { return b.Last >= op.To })
-	case WritePart:
+	case WriteSnapshotChunk:
 		s.printf(n, "  writes %d bytes at %d of snapshot %v", len(op.Data), op.Position, op.ID)
 		n.partialSnapshot = append(n.partialSnapshot[:op.Position], op.Data...)
-	case Discard:
+	case DiscardSnapshot:
 		s.printf(n, "  discards snapshot %v", op.ID)
-	case Install:
+	case InstallSnapshot:
 		if n.corruptSnapshots {
 			s.printf(n, "  cannot install snapshot %v", op.ID)
-			n.core.Step(s.now, Installed{ID: op.ID, Broken: true})
+			n.core.Step(s.now, SnapshotInstalled{ID: op.ID, Corrupt: true})
 			return
 		}
 		s.printf(n, "  installs snapshot %v: %q", op.ID, n.partialSnapshot)
 		n.snapshots[op.ID], n.batches = n.partialSnapshot, nil
-		n.core.Step(s.now, Installed{ID: op.ID})
+		n.core.Step(s.now, SnapshotInstalled{ID: op.ID})
 	}
 }
 
@@ -438,7 +438,7 @@ func (s *scenario) reply(n *scenarioNode, r Reply) {
 				b.Batches = append(b.Batches, l)
 			}
 		}
-	case *SnapshotResponse:
+	case *FetchSnapshotResponse:
 		if data, ok := n.snapshots[b.ID]; ok && b.Error == kerr.None {
 			b.Size = int64(len(data))
 			b.Data = data[b.Position:min(b.Size, b.Position+int64(b.MaxBytes))]
@@ -469,28 +469,28 @@ func formatMessage(body any) string {
 	switch m := body.(type) {
 	case *VoteRequest:
 		kind := "Vote"
-		if m.Pre {
+		if m.PreVote {
 			kind = "PreVote"
 		}
 		return fmt.Sprintf("%s: epoch %d, log end %d, last epoch %d", kind, m.Epoch, m.End, m.LastEpoch)
 	case *VoteResponse:
 		return fmt.Sprintf("Vote: granted %t%s", m.Granted, m.Status.format())
-	case *BeginRequest:
+	case *BeginQuorumEpochRequest:
 		return fmt.Sprintf("BeginQuorumEpoch: leader %d, epoch %d", m.Leader, m.Epoch)
-	case *BeginResponse:
+	case *BeginQuorumEpochResponse:
 		return "BeginQuorumEpoch" + m.Status.format()
-	case *EndRequest:
+	case *EndQuorumEpochRequest:
 		return fmt.Sprintf("EndQuorumEpoch: leader %d, epoch %d, successors %v", m.Leader, m.Epoch, keyIDs(m.Successors))
-	case *EndResponse:
+	case *EndQuorumEpochResponse:
 		return "EndQuorumEpoch" + m.Status.format()
 	case *FetchRequest:
 		return fmt.Sprintf("Fetch: epoch %d, offset %d, last epoch %d, hw %d", m.Epoch, m.Offset, m.LastEpoch,
 			m.HighWatermark)
 	case *FetchResponse:
 		return formatFetchResponse(m)
-	case *SnapshotRequest:
+	case *FetchSnapshotRequest:
 		return fmt.Sprintf("FetchSnapshot: %v, position %d", m.ID, m.Position)
-	case *SnapshotResponse:
+	case *FetchSnapshotResponse:
 		return fmt.Sprintf("FetchSnapshot: %v, %d of %d bytes at %d%s", m.ID, len(m.Data), m.Size, m.Position,
 			m.Status.format())
 	case *AddVoterRequest:

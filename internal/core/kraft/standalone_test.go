@@ -13,16 +13,16 @@ func TestStandaloneNodeNeverMixesWithARivalQuorum(t *testing.T) {
 		fatal bool
 	}{
 		"silence":         {nil, false},
-		"a candidate":     {Received{Body: &VoteRequest{Candidate: Key{ID: 2}, Voter: earlierDisk, Epoch: 7}}, false},
-		"a resignation":   {Received{Body: &EndRequest{Leader: 2, Successors: []Key{earlierDisk}, Epoch: 7}}, false},
-		"a leader":        {Received{Body: &BeginRequest{Leader: 2, Voter: earlierDisk, Epoch: 7}}, true},
-		"an older leader": {Received{Body: &BeginRequest{Leader: 2, Voter: Key{ID: NoID}, Epoch: 7}}, true},
+		"a candidate":     {IncomingRequest{Body: &VoteRequest{Candidate: Key{ID: 2}, Voter: earlierDisk, Epoch: 7}}, false},
+		"a resignation":   {IncomingRequest{Body: &EndQuorumEpochRequest{Leader: 2, Successors: []Key{earlierDisk}, Epoch: 7}}, false},
+		"a leader":        {IncomingRequest{Body: &BeginQuorumEpochRequest{Leader: 2, Voter: earlierDisk, Epoch: 7}}, true},
+		"an older leader": {IncomingRequest{Body: &BeginQuorumEpochRequest{Leader: 2, Voter: Key{ID: NoID}, Epoch: 7}}, true},
 	} {
 		now := time.Unix(1000, 0)
 		c, err := New(Config{
 			Self: self, CanVote: true, Listener: "C", Endpoints: at[:1], Bootstrap: at,
 			FetchTimeout: time.Second, ElectionTimeout: time.Second, RequestTimeout: time.Second,
-		}, Loaded{
+		}, DiskState{
 			Election: Election{Leader: NoID, Voted: Key{ID: NoID}},
 			Control:  []Control{{Offset: -1, Version: 1, Voters: []Voter{{ReplicaKey: self, Endpoints: at[:1]}}}},
 		}, now)

@@ -144,9 +144,9 @@ type Config struct {
 	Canary Canary
 }
 
-// Loaded is the state that the driver has read from disk. Control is in log order. The control records of
+// DiskState is the state that the driver has read from disk. Control is in log order. The control records of
 // the latest snapshot come first, with the snapshot's end offset minus 1 as their offset.
-type Loaded struct {
+type DiskState struct {
 	Election Election
 	Log      Log
 	Control  []Control

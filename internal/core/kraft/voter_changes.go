@@ -35,7 +35,7 @@ const (
 
 // voterChange is the one request to change the voter set that has not been answered yet.
 type voterChange struct {
-	in       Received
+	in       IncomingRequest
 	voter    Voter
 	phase    changePhase
 	deadline time.Time // When the current phase times out.
@@ -52,7 +52,7 @@ func refuse(code kerr.Code, format string, args ...any) refusal {
 	return refusal{code, fmt.Sprintf(format, args...)}
 }
 
-func (c *Core) replyVoterResponse(in Received, r refusal) {
+func (c *Core) replyVoterResponse(in IncomingRequest, r refusal) {
 	c.reply(in, &VoterResponse{Status: c.responseStatus(in, r.code), Message: r.message})
 }
 
@@ -96,7 +96,7 @@ func checkVersion(v *Voter, version int16) refusal {
 	return refusal{}
 }
 
-func (c *Core) onAddVoter(in Received, r *AddVoterRequest) {
+func (c *Core) onAddVoter(in IncomingRequest, r *AddVoterRequest) {
 	refused := cmp.Or(c.checkChangeAllowed(r.Voter.ReplicaKey, 1), c.checkListener(&r.Voter))
 	if refused.code == kerr.None && voterByID(c.voters(), r.Voter.ID) != nil {
 		refused = refuse(kerr.DuplicateVoter, "Node %d is already a voter. If its disk was replaced, remove the voter with the old directory id first.", r.Voter.ID)
@@ -108,7 +108,7 @@ func (c *Core) onAddVoter(in Received, r *AddVoterRequest) {
 	c.probeVoter(in, r.Voter)
 }
 
-func (c *Core) onRemoveVoter(in Received, r *RemoveVoterRequest) {
+func (c *Core) onRemoveVoter(in IncomingRequest, r *RemoveVoterRequest) {
 	switch refused := c.checkChangeAllowed(r.Voter, 1); {
 	case refused.code != kerr.None:
 		c.replyVoterResponse(in, refused)
@@ -147,7 +147,7 @@ func (c *Core) advanceRemoval(change *voterChange, expired bool) {
 	}
 }
 
-func (c *Core) onUpdateVoter(in Received, r *UpdateVoterRequest) {
+func (c *Core) onUpdateVoter(in IncomingRequest, r *UpdateVoterRequest) {
 	old := findVoter(c.voters(), r.Voter.ReplicaKey)
 	refused := cmp.Or(refusal{code: c.checkLeader(r.Epoch)}, c.checkChangeAllowed(r.Voter.ReplicaKey, 0),
 		c.checkListener(&r.Voter), checkVersion(&r.Voter, c.history.version()))
@@ -179,7 +179,7 @@ func (c *Core) updateVoter(v Voter) {
 }
 
 // probeVoter starts a change by asking the node, at the endpoint that it named, for its supported versions.
-func (c *Core) probeVoter(in Received, v Voter) {
+func (c *Core) probeVoter(in IncomingRequest, v Voter) {
 	c.leading.change = &voterChange{in: in, voter: v, deadline: c.now.Add(c.cfg.RequestTimeout)}
 	at, _ := endpointOf(v.Endpoints, c.cfg.Listener)
 	delete(c.peers, sideChannel)
@@ -188,7 +188,7 @@ func (c *Core) probeVoter(in Received, v Voter) {
 
 func (c *Core) onVersionsResponse(r *VersionsResponse) {
 	change := c.leading.change
-	if change == nil || change.phase != probing || r.Top != kerr.None {
+	if change == nil || change.phase != probing || r.TopLevelError != kerr.None {
 		return
 	}
 	change.voter.MinVersion, change.voter.MaxVersion = r.Min, r.Max

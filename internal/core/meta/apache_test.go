@@ -52,7 +52,7 @@ func (a *apacheReplay) applyNext() {
 
 func (a *apacheReplay) planner(next int64) *meta.Planner {
 	return &meta.Planner{
-		Image: a.img, Next: next, Rand: rand.New(rand.NewPCG(1, 1)),
+		Image: a.img, NextOffset: next, Rand: rand.New(rand.NewPCG(1, 1)),
 		Rules: &meta.Rules{ClusterID: "MkU3OEVBNTcwNTJENDM2Qg", Partitions: 1, ReplicationFactor: 1, MinISR: 1},
 	}
 }
@@ -161,7 +161,7 @@ func (a *apacheReplay) clusterSteps() {
 	a.remaining[0].recs[0] = record.AppendMetadata(nil, want, 0)
 	a.expectPlan(12, func(p *meta.Planner) [][]byte {
 		recs, f := p.RegisterController(&meta.Controller{
-			ID: 1, Incarnation: want.IncarnationID, Features: meta.Supported(),
+			ID: 1, Incarnation: want.IncarnationID, Features: meta.SupportedFeatures(),
 			Endpoints: []meta.Endpoint{{Name: "CONTROLLER", Host: "127.0.0.1", Port: 33001}},
 		})
 		if !f.OK() {
@@ -175,10 +175,10 @@ func (a *apacheReplay) clusterSteps() {
 	a.remaining[0].recs[0] = record.AppendMetadata(nil, broker, 4)
 	a.expectPlan(16, func(p *meta.Planner) [][]byte {
 		recs, epoch, f := p.RegisterBroker(&meta.Registration{
-			ClusterID: "MkU3OEVBNTcwNTJENDM2Qg", PreviousEpoch: -1, Fresh: true,
+			ClusterID: "MkU3OEVBNTcwNTJENDM2Qg", PreviousEpoch: -1, MayReplace: true,
 			Broker: meta.Broker{
 				ID: 1, Incarnation: broker.IncarnationID, Rack: "r1",
-				LogDirs: broker.LogDirs, Features: meta.Supported(),
+				LogDirs: broker.LogDirs, Features: meta.SupportedFeatures(),
 				Endpoints: []meta.Endpoint{{Name: "PLAINTEXT", Host: "127.0.0.1", Port: 33000}},
 			},
 		})
@@ -256,9 +256,9 @@ func TestUncleanRestartWritesApachesRecords(t *testing.T) {
 	a.remaining[2].recs[0] = record.AppendMetadata(nil, want, 4)
 	a.expectPlan(55, func(p *meta.Planner) [][]byte {
 		recs, epoch, f := p.RegisterBroker(&meta.Registration{
-			ClusterID: "MkU3OEVBNTcwNTJENDM2Qg", PreviousEpoch: -1, Fresh: true,
+			ClusterID: "MkU3OEVBNTcwNTJENDM2Qg", PreviousEpoch: -1, MayReplace: true,
 			Broker: meta.Broker{
-				ID: 1, Incarnation: want.IncarnationID, LogDirs: want.LogDirs, Features: meta.Supported(),
+				ID: 1, Incarnation: want.IncarnationID, LogDirs: want.LogDirs, Features: meta.SupportedFeatures(),
 				Endpoints: []meta.Endpoint{{Name: "PLAINTEXT", Host: "127.0.0.1", Port: 33010}},
 			},
 		})

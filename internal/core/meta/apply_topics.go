@@ -70,7 +70,7 @@ func (b *imageBuilder) applyPartition(r *record.Partition) error {
 	}
 	p := &Partition{
 		Replicas: r.Replicas, ISR: r.ISR, Adding: r.Adding, Removing: r.Removing,
-		ELR: r.ELR, LastELR: r.LastKnownELR, Dirs: r.Directories,
+		ELR: r.ELR, LastKnownELR: r.LastKnownELR, Dirs: r.Directories,
 		Leader: r.Leader, LeaderEpoch: r.LeaderEpoch, PartitionEpoch: r.PartitionEpoch,
 		Recovering: r.RecoveryState == recovering,
 	}
@@ -156,7 +156,7 @@ func (p *Partition) merge(r *record.PartitionChange) (*Partition, error) {
 	setIfPresent(&q.Removing, r.Removing)
 	setIfPresent(&q.Adding, r.Adding)
 	setIfPresent(&q.ELR, r.ELR)
-	setIfPresent(&q.LastELR, r.LastKnownELR)
+	setIfPresent(&q.LastKnownELR, r.LastKnownELR)
 	if r.Replicas != nil {
 		q.Replicas = r.Replicas
 		if r.Directories == nil {
@@ -208,7 +208,7 @@ func (b *imageBuilder) applyClearELR(r *record.ClearELR) error {
 
 func (b *imageBuilder) clearELR(t *Topic) error {
 	for n, p := range t.Partitions {
-		if len(p.ELR) == 0 && len(p.LastELR) == 0 {
+		if len(p.ELR) == 0 && len(p.LastKnownELR) == 0 {
 			continue
 		}
 		writable, err := b.writableTopic(t.ID)
@@ -216,7 +216,7 @@ func (b *imageBuilder) clearELR(t *Topic) error {
 			return err
 		}
 		q := *p
-		q.ELR, q.LastELR = nil, nil
+		q.ELR, q.LastKnownELR = nil, nil
 		q.PartitionEpoch++ // Apache's nodes count this as a partition change.
 		writable.Partitions[n] = &q
 	}

@@ -20,7 +20,7 @@ const (
 // It would misread the records of that level, and drop their new fields from its snapshots. Only an
 // up-to-date image should be checked, because an old log begins at levels that the cluster left long ago.
 func (i *Image) CheckFeatures(kraftVersion int16) error {
-	levels, supported := i.FinalizedFeatures(kraftVersion), Supported()
+	levels, supported := i.FinalizedFeatures(kraftVersion), SupportedFeatures()
 	for _, name := range sortedKeys(levels) {
 		if reason := unsupportedReason(supported, name, levels[name]); reason != "" {
 			return fmt.Errorf("%w: %s is at level %d, and this node %s. Run a release that supports that level",

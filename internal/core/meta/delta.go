@@ -20,8 +20,8 @@ func newDelta() *Delta {
 	}
 }
 
-// Whole returns the delta from an empty image to i.
-func (i *Image) Whole() *Delta {
+// DeltaFromEmpty returns the delta from an empty image to i.
+func (i *Image) DeltaFromEmpty() *Delta {
 	d := newDelta()
 	for t := range i.Topics() {
 		d.Topics[t.ID] = struct{}{}
@@ -56,8 +56,8 @@ func (d *Delta) Empty() bool {
 		!d.ACLs && !d.Scram && !d.Tokens
 }
 
-// Then adds the following delta to d, so that d leads from its own earlier image to the later image of next.
-func (d *Delta) Then(next *Delta) {
+// Merge adds the following delta to d, so that d leads from its own earlier image to the later image of next.
+func (d *Delta) Merge(next *Delta) {
 	for _, t := range next.Deleted {
 		delete(d.Topics, t.ID)
 		d.Deleted = append(d.Deleted, t)

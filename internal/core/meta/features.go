@@ -70,8 +70,9 @@ func partitionRecordVersion(mv int16) int16 {
 	}
 }
 
-// Supported returns the levels of each feature that this software supports. They are those of Kafka 4.4.
-func Supported() map[string]FeatureRange {
+// SupportedFeatures returns the levels of each feature that this software supports. They are those of Kafka
+// 4.4.
+func SupportedFeatures() map[string]FeatureRange {
 	return map[string]FeatureRange{
 		FeatureMetadata:    {MinMetadataVersion, LatestMetadataVersion},
 		FeatureKRaft:       {0, 1},
@@ -112,8 +113,9 @@ func ParseMetadataVersion(name string) (level int16, ok bool) {
 	return level, ok
 }
 
-// FeatureNeeds returns the lowest metadata.version that allows a level of another feature, or 0 if any does.
-func FeatureNeeds(name string, level int16) int16 {
+// RequiredMetadataVersion returns the lowest metadata.version that allows a level of another feature, or 0 if
+// any does.
+func RequiredMetadataVersion(name string, level int16) int16 {
 	if name == FeatureELR && level >= 1 {
 		return mvELR
 	}

@@ -21,7 +21,7 @@ func TestMetadataVersionNames(t *testing.T) {
 			t.Errorf("level %d is called %s, want %s", level, got, name)
 		}
 	}
-	if meta.FeatureNeeds(meta.FeatureELR, 1) != 23 || meta.FeatureNeeds(meta.FeatureGroup, 1) != 0 {
+	if meta.RequiredMetadataVersion(meta.FeatureELR, 1) != 23 || meta.RequiredMetadataVersion(meta.FeatureGroup, 1) != 0 {
 		t.Error("only eligible leader replicas must require a metadata.version, and that is 23")
 	}
 }

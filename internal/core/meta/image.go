@@ -86,11 +86,11 @@ func (i *Image) MetadataVersion() int16 {
 	return MinMetadataVersion
 }
 
-// Directories reports whether the metadata records the log directory of each replica (KIP-858).
-func (i *Image) Directories() bool { return i.MetadataVersion() >= mvDirectories }
+// RecordsDirectories reports whether the metadata records the log directory of each replica (KIP-858).
+func (i *Image) RecordsDirectories() bool { return i.MetadataVersion() >= mvDirectories }
 
-// Cordons reports whether the metadata records cordoned directories (KIP-1066).
-func (i *Image) Cordons() bool { return i.MetadataVersion() >= mvCordoned }
+// RecordsCordons reports whether the metadata records cordoned directories (KIP-1066).
+func (i *Image) RecordsCordons() bool { return i.MetadataVersion() >= mvCordoned }
 
 // InTransaction reports whether a metadata transaction is open. Such an image must not be published.
 func (i *Image) InTransaction() bool { return i.tx != nil }

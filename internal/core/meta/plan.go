@@ -21,16 +21,16 @@ type ListKey func(kind ConfigKind, name string) (def string, isList bool)
 
 // Rules is the static configuration that a Planner follows.
 type Rules struct {
-	ClusterID         string
-	Self              NodeID // The id of the controller that plans.
-	Partitions        int32  // num.partitions
-	ReplicationFactor int16  // default.replication.factor
-	MinISR            int    // min.insync.replicas
-	Unclean           bool   // unclean.leader.election.enable
-	KeepTopics        bool   // delete.topic.enable=false
-	Validate          ValidateConfig
-	Tokens            TokenRules
-	ListKeys          ListKey
+	ClusterID             string
+	Self                  NodeID // The id of the controller that plans.
+	Partitions            int32  // num.partitions
+	ReplicationFactor     int16  // default.replication.factor
+	MinISR                int    // min.insync.replicas
+	Unclean               bool   // unclean.leader.election.enable
+	TopicDeletionDisabled bool   // delete.topic.enable=false
+	Validate              ValidateConfig
+	Tokens                TokenRules
+	ListKeys              ListKey
 
 	ZooKeeper        bool // ZooKeeper holds the metadata, and brokers follow control requests.
 	NoLeaderRecovery bool // The brokers predate the leader recovery state (KIP-704).
@@ -42,10 +42,10 @@ type Rules struct {
 // that carry out the change and the result for the response. It does not change the image: the caller appends
 // the records and builds the next image from them.
 type Planner struct {
-	Image *Image
-	Rules *Rules
-	Next  int64      // The offset that the next record will get.
-	Rand  *rand.Rand // The source of ids and of replica placement.
+	Image      *Image
+	Rules      *Rules
+	NextOffset int64      // The offset that the next record will get.
+	Rand       *rand.Rand // The source of ids and of replica placement.
 	// AllowMutations is called with the number of partitions that are about to be created or deleted. It returns
 	// false if the client has exceeded its quota (KIP-599). If it is nil, there is no quota.
 	AllowMutations func(partitions int) bool
@@ -177,12 +177,12 @@ func (p *Planner) afterApplying(recs [][]byte) *Planner {
 	if len(recs) == 0 {
 		return p
 	}
-	img, _, err := p.Image.Apply(p.Next, p.Image.Epoch, p.Image.Timestamp, recs)
+	img, _, err := p.Image.Apply(p.NextOffset, p.Image.Epoch, p.Image.Timestamp, recs)
 	if err != nil {
 		panic(fmt.Sprintf("meta: planned records do not apply: %v", err))
 	}
 	next := *p
-	next.Image, next.Next = img, p.Next+int64(len(recs))
+	next.Image, next.NextOffset = img, p.NextOffset+int64(len(recs))
 	return &next
 }
 

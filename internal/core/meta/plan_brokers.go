@@ -14,7 +14,7 @@ type Registration struct {
 	ClusterID     string
 	Migrating     bool
 	PreviousEpoch int64 // The epoch of its last clean shutdown, or -1 if the shutdown was unclean.
-	Fresh         bool  // This registration may replace that of another incarnation.
+	MayReplace    bool  // This registration may replace that of another incarnation.
 }
 
 // RegisterBroker plans a registration. A new incarnation's epoch is the offset of the first record.
@@ -25,7 +25,7 @@ func (p *Planner) RegisterBroker(in *Registration) (recs [][]byte, epoch int64, 
 	old := p.Image.Broker(in.Broker.ID)
 	o := p.newOutput()
 	b := in.Broker
-	b.Fenced, b.InControlledShutdown, b.Epoch = true, false, p.Next
+	b.Fenced, b.InControlledShutdown, b.Epoch = true, false, p.NextOffset
 	switch {
 	case old != nil && old.Incarnation == b.Incarnation:
 		b.Fenced, b.InControlledShutdown, b.Epoch = old.Fenced, old.InControlledShutdown, old.Epoch
@@ -48,7 +48,7 @@ func (p *Planner) CheckRegistration(in *Registration) Failure {
 		return failf(kerr.InconsistentClusterID, "Expected cluster ID %s, but got cluster ID %s",
 			p.Rules.ClusterID, in.ClusterID)
 	}
-	if old != nil && old.Incarnation != in.Broker.Incarnation && !in.Fresh {
+	if old != nil && old.Incarnation != in.Broker.Incarnation && !in.MayReplace {
 		return failf(kerr.DuplicateBrokerRegistration, "Another broker is registered with that broker id. "+
 			"If the broker was recently restarted this should self-resolve once the heartbeat manager expires the broker's session.")
 	}
@@ -145,7 +145,7 @@ func (p *Planner) removeAfterUncleanShutdown(o *planOutput, b *Broker) {
 	for t := range p.Image.Topics() {
 		for n, part := range t.Partitions {
 			if !slices.Contains(part.ISR, b.ID) && !slices.Contains(part.ELR, b.ID) &&
-				!slices.Contains(part.LastELR, b.ID) {
+				!slices.Contains(part.LastKnownELR, b.ID) {
 				continue
 			}
 			c := p.newChange(t, int32(n))

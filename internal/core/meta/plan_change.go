@@ -47,7 +47,7 @@ func (p *Planner) newChangeFrom(t *Topic, index int32, old *Partition) *changeBu
 		p: p, topic: t, index: index, old: old,
 		isr: old.ISR, replicas: old.Replicas, adding: old.Adding, removing: old.Removing,
 		dirs: map[NodeID]UUID{}, recovering: old.Recovering,
-		elr: old.ELR, lastELR: old.LastELR, uncleanShutdown: NoNode, wiped: NoNode,
+		elr: old.ELR, lastELR: old.LastKnownELR, uncleanShutdown: NoNode, wiped: NoNode,
 	}
 	if p.allowsUncleanElection(t.Name) {
 		c.election = electUnclean
@@ -263,17 +263,18 @@ func (c *changeBuilder) setISR(r *record.PartitionChange) {
 // it from one that was elected automatically, which would wait for the replicas that the operator has given
 // up.
 func (c *changeBuilder) setLastKnownELR(r *record.PartitionChange) {
-	mayRecord := c.p.elrEnabled() && len(c.old.LastELR) == 0 // Without the feature, an entry is still cleared.
+	// Without the feature, an entry is still cleared.
+	mayRecord := c.p.elrEnabled() && len(c.old.LastKnownELR) == 0
 	switch {
 	case mayRecord && r.Leader == NoNode && c.old.Leader != NoNode && c.old.Leader != c.wiped:
 		r.LastKnownELR = []NodeID{c.old.Leader}
 	case mayRecord && c.old.Leader == NoNode && len(c.old.ISR) == 1 && len(c.isr) == 0 &&
 		c.old.ISR[0] != c.wiped:
 		r.LastKnownELR = c.old.ISR // It went offline before the feature was enabled.
-	case c.byOperator && c.recovering && slices.Contains(c.old.LastELR, r.Leader) &&
+	case c.byOperator && c.recovering && slices.Contains(c.old.LastKnownELR, r.Leader) &&
 		c.p.Image.Broker(r.Leader).catchesUpBeforeLeading():
-	case len(c.old.LastELR) > 0 && (r.Leader >= 0 || c.old.Recovering && !c.recovering),
-		slices.Contains(c.old.LastELR, c.wiped):
+	case len(c.old.LastKnownELR) > 0 && (r.Leader >= 0 || c.old.Recovering && !c.recovering),
+		slices.Contains(c.old.LastKnownELR, c.wiped):
 		r.LastKnownELR = []NodeID{}
 	}
 }

@@ -8,8 +8,8 @@ import (
 	"github.com/kalda/kalda/internal/format/record"
 )
 
-// ProducerBlock is how many producer ids a broker gets at a time.
-const ProducerBlock = 1000
+// ProducerIDBlockSize is how many producer ids a broker gets at a time.
+const ProducerIDBlockSize = 1000
 
 // AllocateProducerIDs plans a block of producer ids for a broker.
 func (p *Planner) AllocateProducerIDs(broker NodeID, epoch int64) (recs [][]byte, start int64, f Failure) {
@@ -17,12 +17,12 @@ func (p *Planner) AllocateProducerIDs(broker NodeID, epoch int64) (recs [][]byte
 		return nil, -1, f
 	}
 	start = p.Image.NextProducerID()
-	if start > math.MaxInt64-ProducerBlock {
+	if start > math.MaxInt64-ProducerIDBlockSize {
 		return nil, -1, failf(kerr.UnknownServerError,
 			"Exhausted all producerIds as the next block's end producerId has exceeded the int64 type limit")
 	}
 	o := p.newOutput()
-	o.add(&record.ProducerIDs{BrokerID: broker, BrokerEpoch: epoch, NextProducerID: start + ProducerBlock})
+	o.add(&record.ProducerIDs{BrokerID: broker, BrokerEpoch: epoch, NextProducerID: start + ProducerIDBlockSize})
 	return o.recs, start, Failure{}
 }
 

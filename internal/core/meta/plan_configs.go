@@ -101,12 +101,12 @@ func (p *Planner) clearELR(o *planOutput, changed []ConfigResource) {
 // candidate is safe under any minimum, because the high watermark cannot move before it is elected.
 func keepOfflineCandidates(o *planOutput, t *Topic) {
 	for n, part := range t.Partitions {
-		if len(part.ISR) > 0 || len(part.ELR)+len(part.LastELR) == 0 {
+		if len(part.ISR) > 0 || len(part.ELR)+len(part.LastKnownELR) == 0 {
 			continue
 		}
 		r := record.NewPartitionChange()
 		r.TopicID, r.PartitionID = t.ID, int32(n)
-		r.ELR, r.LastKnownELR = part.ELR[max(len(part.ELR)-1, 0):], part.LastELR
+		r.ELR, r.LastKnownELR = part.ELR[max(len(part.ELR)-1, 0):], part.LastKnownELR
 		o.add(r)
 	}
 }
@@ -202,7 +202,7 @@ func (p *Planner) addConfigRecords(
 // checkKeyAllowed refuses the changes of cordoned.log.dirs and min.insync.replicas that the finalized
 // features forbid. has is false if the key is being removed.
 func (p *Planner) checkKeyAllowed(res ConfigResource, name string, has bool) Failure {
-	if name == keyCordoned && !p.Image.Cordons() {
+	if name == keyCordoned && !p.Image.RecordsCordons() {
 		return failf(kerr.InvalidConfig, "The cordoned.log.dirs configuration value cannot be set because it requires metadata.version >= %d", mvCordoned)
 	}
 	if name != keyMinISR || res.Kind != ConfigBroker || !p.elrEnabled() {

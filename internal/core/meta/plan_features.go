@@ -85,7 +85,7 @@ func (p *Planner) featureUpdateError(u *FeatureUpdate, levels map[string]int16) 
 	case u.Level > current && u.Kind != UpgradeOnly:
 		return "Can't downgrade to a newer version."
 	}
-	if needs := FeatureNeeds(u.Name, u.Level); levels[FeatureMetadata] < needs {
+	if needs := RequiredMetadataVersion(u.Name, u.Level); levels[FeatureMetadata] < needs {
 		return fmt.Sprintf("%s could not be set to %d because it depends on %s level %d",
 			u.Name, u.Level, FeatureMetadata, needs)
 	}
@@ -110,7 +110,7 @@ func metadataDowngradeError(current, level int16, kind int8) string {
 // unsupportedByAnyNode returns a message that names a node which does not support a feature level, or "" if
 // all nodes support it.
 func (p *Planner) unsupportedByAnyNode(name string, level int16) string {
-	if reason := unsupportedReason(Supported(), name, level); reason != "" {
+	if reason := unsupportedReason(SupportedFeatures(), name, level); reason != "" {
 		return "Local controller " + strconv.Itoa(int(p.Rules.Self)) + " " + reason
 	}
 	for b := range p.Image.Brokers() {
@@ -156,7 +156,7 @@ func (p *Planner) moveMinISRToClusterLevel(o *planOutput) {
 // feature. Nothing has kept them current since, so they may lack committed records. A partition with an empty
 // ISR has been offline all that time, and keeps its candidates.
 func (p *Planner) clearOutdatedELR(o *planOutput) {
-	hasCandidates := func(part *Partition) bool { return len(part.ELR)+len(part.LastELR) > 0 }
+	hasCandidates := func(part *Partition) bool { return len(part.ELR)+len(part.LastKnownELR) > 0 }
 	for t := range p.Image.Topics() {
 		if slices.ContainsFunc(t.Partitions, hasCandidates) {
 			o.add(&record.ClearELR{TopicName: t.Name})

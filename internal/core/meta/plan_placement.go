@@ -112,9 +112,9 @@ func (pl *placer) shuffle() {
 	}
 }
 
-// Spread proposes replicas on the given brokers, in the way that a new topic gets them. It reads only each
-// broker's ID, Rack and Fenced.
-func Spread(r *rand.Rand, brokers []*Broker, partitions, replicas int) ([][]NodeID, Failure) {
+// PlaceReplicas proposes replicas on the given brokers, in the way that a new topic gets them. It reads only
+// each broker's ID, Rack and Fenced.
+func PlaceReplicas(r *rand.Rand, brokers []*Broker, partitions, replicas int) ([][]NodeID, Failure) {
 	return newPlacer(r, slices.Values(brokers)).spread(partitions, replicas)
 }
 

@@ -8,12 +8,13 @@ import (
 
 // Reassignment requests new replicas for a partition, or the cancellation of such a request.
 type Reassignment struct {
-	Topic     string
-	Partition int32
-	Replicas  []NodeID
-	Cancel    bool // If it is set, Replicas is ignored.
-	KeepSize  bool // Refuse a change of the number of replicas.
-	AllowDown bool // In ZooKeeper mode, accept new replicas on brokers that are down, and wait for them.
+	Topic                 string
+	Partition             int32
+	Replicas              []NodeID
+	Cancel                bool // If it is set, Replicas is ignored.
+	KeepReplicationFactor bool // Refuse a change of the number of replicas.
+	// In ZooKeeper mode, accept new replicas on brokers that are down, and wait for them.
+	AllowDown bool
 }
 
 // Reassign plans one reassignment (KIP-455). It ends when all the new replicas are in sync, which may be at
@@ -56,7 +57,7 @@ func (c *changeBuilder) reassign(in *Reassignment) Failure {
 		return f
 	}
 	size := len(c.old.Replicas) - len(c.old.Removing)
-	if in.KeepSize && len(in.Replicas) != size {
+	if in.KeepReplicationFactor && len(in.Replicas) != size {
 		return failf(kerr.InvalidReplicationFactor, "The replication factor is changed from %d to %d",
 			size, len(in.Replicas))
 	}

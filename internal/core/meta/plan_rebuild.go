@@ -13,7 +13,7 @@ const (
 	minRebuildMargin = 10_000
 	maxRebuildAge    = 365 * 24 * time.Hour
 	// producerIDsPerEpoch scales a margin of epochs to one of producer ids.
-	producerIDsPerEpoch = 10 * ProducerBlock
+	producerIDsPerEpoch = 10 * ProducerIDBlockSize
 )
 
 // RebuildMargin returns how many epochs a lost history may have used after a log of that age was written. It
@@ -83,7 +83,7 @@ func (p *Planner) withoutLeader(old *Partition) Partition {
 		}
 	}
 	if p.elrEnabled() {
-		next.ISR, next.ELR, next.LastELR = []NodeID{}, slices.Concat(old.ISR, old.ELR), []NodeID{last}
+		next.ISR, next.ELR, next.LastKnownELR = []NodeID{}, slices.Concat(old.ISR, old.ELR), []NodeID{last}
 	} else {
 		next.ISR = []NodeID{last}
 	}

@@ -42,7 +42,7 @@ func TestRebuild(t *testing.T) {
 			t.Fatal(err)
 		}
 		got := img.Topic("t").Partition(0)
-		if fmt.Sprint(got.ISR, got.ELR, got.LastELR, got.Recovering) != tc.want || got.Leader != meta.NoNode ||
+		if fmt.Sprint(got.ISR, got.ELR, got.LastKnownELR, got.Recovering) != tc.want || got.Leader != meta.NoNode ||
 			got.LeaderEpoch != 107 || got.PartitionEpoch != 108 {
 			t.Errorf("%+v became %+v, want %s", tc.old, got, tc.want)
 		}

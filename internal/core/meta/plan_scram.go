@@ -23,11 +23,11 @@ const (
 
 // ScramUpsertion sets a credential. Clients send the salted password, never the password.
 type ScramUpsertion struct {
-	User       string
-	Mechanism  int8
-	Iterations int32
-	Salt       []byte
-	Salted     []byte
+	User           string
+	Mechanism      int8
+	Iterations     int32
+	Salt           []byte
+	SaltedPassword []byte
 }
 
 // ScramDeletion removes a credential.
@@ -117,14 +117,14 @@ func checkUpsertion(u *ScramUpsertion) Failure {
 		return failf(kerr.UnacceptableCredential, "Too few iterations")
 	case u.Iterations > MaxScramIterations:
 		return failf(kerr.UnacceptableCredential, "Too many iterations")
-	case len(u.Salted) == 0:
+	case len(u.SaltedPassword) == 0:
 		return failf(kerr.UnacceptableCredential, "The salted password must not be empty")
 	}
 	return f
 }
 
 func (u *ScramUpsertion) record() *record.UserScramCredential {
-	stored, server := ScramKeys(u.Mechanism, u.Salted)
+	stored, server := ScramKeys(u.Mechanism, u.SaltedPassword)
 	return &record.UserScramCredential{
 		Name: u.User, Mechanism: u.Mechanism, Salt: u.Salt, StoredKey: stored, ServerKey: server,
 		Iterations: u.Iterations,

@@ -35,7 +35,7 @@ func TestScram(t *testing.T) {
 	}
 	set := func(user string, mechanism int8, iterations int32, salted []byte) meta.ScramUpsertion {
 		return meta.ScramUpsertion{
-			User: user, Mechanism: mechanism, Iterations: iterations, Salt: salt, Salted: salted,
+			User: user, Mechanism: mechanism, Iterations: iterations, Salt: salt, SaltedPassword: salted,
 		}
 	}
 	const mechSHA256, mechSHA512 = meta.ScramSHA256, meta.ScramSHA512

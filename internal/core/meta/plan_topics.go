@@ -317,7 +317,7 @@ func (p *Planner) DeleteTopics(refs []TopicRef) (recs [][]byte, results []TopicR
 			r.Failure = failf(kerr.InvalidRequest, "You may not specify both topic name and topic id.")
 		case !ref.hasName() && ref.ID == UUID{}:
 			r.Failure = failf(kerr.InvalidRequest, "Neither topic name nor id were specified.")
-		case p.Rules.KeepTopics:
+		case p.Rules.TopicDeletionDisabled:
 			r.Failure = failf(kerr.TopicDeletionDisabled, "%s", "")
 		case ref.hasName() && names[ref.Name] > 1:
 			r.Failure = failf(kerr.InvalidRequest, "Duplicate topic name.")

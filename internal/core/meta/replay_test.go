@@ -89,7 +89,7 @@ func TestDeltasAddUp(t *testing.T) {
 		if sum == nil {
 			sum = d
 		} else {
-			sum.Then(d)
+			sum.Merge(d)
 		}
 	}
 	_, whole, err := meta.Empty().Apply(0, 1, 0, all)

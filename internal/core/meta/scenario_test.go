@@ -34,7 +34,7 @@ type scenario struct {
 }
 
 func (s *scenario) planner() *meta.Planner {
-	return &meta.Planner{Image: s.img, Rules: &s.rules, Next: s.next, Rand: s.rand}
+	return &meta.Planner{Image: s.img, Rules: &s.rules, NextOffset: s.next, Rand: s.rand}
 }
 
 func (s *scenario) run(t *testing.T, d *datadriven.TestData) string {
@@ -82,7 +82,7 @@ func (s *scenario) run(t *testing.T, d *datadriven.TestData) string {
 	case "reassign", "cancel":
 		recs, f := p.Reassign(&meta.Reassignment{
 			Topic: a.text("name", ""), Partition: int32(a.int("partition", 0)), Replicas: a.nodes("replicas"),
-			Cancel: d.Cmd == "cancel", KeepSize: a.has("keep-size"),
+			Cancel: d.Cmd == "cancel", KeepReplicationFactor: a.has("keep-size"),
 		})
 		return s.apply(t, recs, formatFailure(f))
 	case "features":
@@ -131,7 +131,7 @@ func (s *scenario) runClusterCommand(t *testing.T, d *datadriven.TestData, a arg
 		recs, start, f := p.AllocateProducerIDs(a.node("broker"), epoch)
 		return s.apply(t, recs, fmt.Sprintf("from %d: %s", start, formatFailure(f)))
 	case "controller":
-		recs, f := p.RegisterController(&meta.Controller{ID: a.node("id"), Features: meta.Supported()})
+		recs, f := p.RegisterController(&meta.Controller{ID: a.node("id"), Features: meta.SupportedFeatures()})
 		return s.apply(t, recs, formatFailure(f))
 	case "unregister-controller":
 		recs, f := p.UnregisterController(a.node("id"))
@@ -191,10 +191,10 @@ func (s *scenario) updateFeatures(t *testing.T, a args) string {
 func (s *scenario) register(t *testing.T, a args) string {
 	id := a.node("id")
 	in := &meta.Registration{
-		ClusterID: a.text("cluster", "c"), Fresh: !a.has("alive"), PreviousEpoch: int64(a.int("previous", -1)),
+		ClusterID: a.text("cluster", "c"), MayReplace: !a.has("alive"), PreviousEpoch: int64(a.int("previous", -1)),
 		Broker: meta.Broker{
 			ID: id, Incarnation: meta.UUID{1: byte(a.int("incarnation", 1))}, Rack: a.text("rack", ""),
-			Features: meta.Supported(),
+			Features: meta.SupportedFeatures(),
 		},
 	}
 	for n := range a.int("dirs", 1) {
@@ -391,8 +391,8 @@ func formatPartition(p *meta.Partition) string {
 	if len(p.ELR) > 0 {
 		out += fmt.Sprintf(" elr %v", p.ELR)
 	}
-	if len(p.LastELR) > 0 {
-		out += fmt.Sprintf(" last %v", p.LastELR)
+	if len(p.LastKnownELR) > 0 {
+		out += fmt.Sprintf(" last %v", p.LastKnownELR)
 	}
 	if p.Recovering {
 		out += " recovering"

@@ -114,8 +114,8 @@ func (p *Partition) record(topic UUID, index int32) *record.Partition {
 	if len(p.ELR) > 0 {
 		r.ELR = p.ELR
 	}
-	if len(p.LastELR) > 0 {
-		r.LastKnownELR = p.LastELR
+	if len(p.LastKnownELR) > 0 {
+		r.LastKnownELR = p.LastKnownELR
 	}
 	return r
 }

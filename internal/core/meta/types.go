@@ -60,14 +60,14 @@ type Controller struct {
 
 // Partition is one partition's placement and leadership. It is immutable once it is in an Image.
 type Partition struct {
-	Replicas, ISR    []NodeID
-	Adding, Removing []NodeID
-	ELR, LastELR     []NodeID // The eligible leader replicas, and the last known leader (KIP-966).
-	Dirs             []UUID   // The directory of each replica, in the order of Replicas.
-	Leader           NodeID   // It is NoNode if the partition is offline.
-	LeaderEpoch      int32
-	PartitionEpoch   int32
-	Recovering       bool // The leader may lack records, as after an unclean election.
+	Replicas, ISR     []NodeID
+	Adding, Removing  []NodeID
+	ELR, LastKnownELR []NodeID // The eligible leader replicas, and the last known leader (KIP-966).
+	Dirs              []UUID   // The directory of each replica, in the order of Replicas.
+	Leader            NodeID   // It is NoNode if the partition is offline.
+	LeaderEpoch       int32
+	PartitionEpoch    int32
+	Recovering        bool // The leader may lack records, as after an unclean election.
 }
 
 // Topic is a topic with its partitions in order of index. It is immutable once it is in an Image.

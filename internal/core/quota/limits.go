@@ -33,7 +33,7 @@ const (
 )
 
 // Account identifies the clients that share one quota. An empty field stands for any user, or any client id.
-type Who struct{ User, Client string }
+type Account struct{ User, Client string }
 
 // entity is the key of a configured quota. A default has an empty name, and defaultUser or defaultClient set.
 type entity struct {
@@ -117,14 +117,14 @@ func (l *Limits) Any(kind Kind) bool {
 // false if no quota applies. The first of these that is set applies: the user with the client id, the user
 // with the default client id, the user alone; the same three for the default user; the client id alone; the
 // default client id.
-func (l *Limits) Find(kind Kind, user, client string) (limit float64, account Who, ok bool) {
+func (l *Limits) Find(kind Kind, user, client string) (limit float64, account Account, ok bool) {
 	if l == nil || len(l.table[kind]) == 0 {
-		return 0, Who{}, false
+		return 0, Account{}, false
 	}
-	both, onlyUser, onlyClient := Who{user, client}, Who{User: user}, Who{Client: client}
+	both, onlyUser, onlyClient := Account{user, client}, Account{User: user}, Account{Client: client}
 	levels := [...]struct {
 		e   entity
-		who Who
+		who Account
 	}{
 		{entity{user: user, client: client, hasUser: true, hasClient: true}, both},
 		{entity{user: user, hasUser: true, hasClient: true, defaultClient: true}, both},
@@ -140,11 +140,11 @@ func (l *Limits) Find(kind Kind, user, client string) (limit float64, account Wh
 			return v, levels[i].who, true
 		}
 	}
-	return 0, Who{}, false
+	return 0, Account{}, false
 }
 
 // ConnectionRate returns the limit on new connections a second from an address.
-func (l *Limits) OfIP(ip string) (limit float64, ok bool) {
+func (l *Limits) ConnectionRate(ip string) (limit float64, ok bool) {
 	if l == nil {
 		return 0, false
 	}

@@ -8,14 +8,14 @@ import (
 // Window is the period over which usage is measured. It consists of samples, the newest of which is still
 // being filled.
 type Window struct {
-	Samples int           // quota.window.num; at least 2
-	Each    time.Duration // quota.window.size.seconds
+	Samples      int           // quota.window.num; at least 2
+	SampleLength time.Duration // quota.window.size.seconds
 	// NoInitialBurst measures the rate over the time that has actually passed, at least one sample, as
 	// replication quotas do. A new client then cannot use a whole window's allowance at once.
-	Prompt bool
+	NoInitialBurst bool
 }
 
-func (w Window) length() time.Duration { return time.Duration(w.Samples) * w.Each }
+func (w Window) length() time.Duration { return time.Duration(w.Samples) * w.SampleLength }
 
 // usage holds the samples of one Account.
 type usage struct {
@@ -35,7 +35,7 @@ func newUsage(w Window, now time.Time) *usage {
 
 // add records usage at a time. It begins a new sample first if the current one is over.
 func (a *usage) add(w Window, now time.Time, n float64) {
-	if now.Sub(a.start[a.current]) >= w.Each {
+	if now.Sub(a.start[a.current]) >= w.SampleLength {
 		a.current = (a.current + 1) % len(a.sum)
 		a.start[a.current], a.sum[a.current] = now, 0
 	}
@@ -59,12 +59,12 @@ func (a *usage) rate(w Window, now time.Time) (float64, time.Duration) {
 	}
 	// The period counts as at least all samples but one, so a new client gets the same allowance as an old one.
 	elapsed := now.Sub(oldest)
-	if w.Prompt {
-		elapsed = max(elapsed, w.Each)
+	if w.NoInitialBurst {
+		elapsed = max(elapsed, w.SampleLength)
 		return total / elapsed.Seconds(), elapsed
 	}
-	if missing := w.Samples - 1 - int(elapsed/w.Each); missing > 0 {
-		elapsed += time.Duration(missing) * w.Each
+	if missing := w.Samples - 1 - int(elapsed/w.SampleLength); missing > 0 {
+		elapsed += time.Duration(missing) * w.SampleLength
 	}
 	return total / elapsed.Seconds(), elapsed
 }
@@ -75,7 +75,7 @@ type Meter struct {
 	maxDelay    time.Duration
 	maxAccounts int
 
-	accounts map[Who]*usage
+	accounts map[Account]*usage
 	sweptAt  time.Time // when idle accounts were last removed
 }
 
@@ -83,17 +83,17 @@ type Meter struct {
 // caps the delays, unless it is zero, as it is for byte rates.
 func NewMeter(w Window, maxDelay time.Duration, clients int) *Meter {
 	w.Samples = max(w.Samples, 2)
-	if w.Each <= 0 {
-		w.Each = time.Second
+	if w.SampleLength <= 0 {
+		w.SampleLength = time.Second
 	}
-	return &Meter{w: w, maxDelay: maxDelay, maxAccounts: max(clients, 1), accounts: map[Who]*usage{}}
+	return &Meter{w: w, maxDelay: maxDelay, maxAccounts: max(clients, 1), accounts: map[Account]*usage{}}
 }
 
 // Window returns the window that the meter measures over.
 func (m *Meter) Window() Window { return m.w }
 
 // Record adds n to an account, and returns how long its client has to wait for its rate to fall to limit.
-func (m *Meter) Record(account Who, n, limit float64, now time.Time) time.Duration {
+func (m *Meter) Record(account Account, n, limit float64, now time.Time) time.Duration {
 	a := m.usageOf(account, now)
 	a.add(m.w, now, n)
 	rate, over := a.rate(m.w, now)
@@ -111,7 +111,7 @@ func (m *Meter) Record(account Who, n, limit float64, now time.Time) time.Durati
 }
 
 // Unrecord takes back n that Record has added, for bytes that are not sent after all.
-func (m *Meter) Take(account Who, n float64, now time.Time) {
+func (m *Meter) Unrecord(account Account, n float64, now time.Time) {
 	a := m.usageOf(account, now)
 	a.add(m.w, now, -n)
 }
@@ -123,11 +123,11 @@ func (m *Meter) Len() int {
 
 // usageOf finds or creates the usage of an account. An account that was idle for a whole window equals a new
 // one, so it is removed when room is needed.
-func (m *Meter) usageOf(account Who, now time.Time) *usage {
+func (m *Meter) usageOf(account Account, now time.Time) *usage {
 	if a := m.accounts[account]; a != nil {
 		return a
 	}
-	if len(m.accounts) >= m.maxAccounts && now.Sub(m.sweptAt) >= m.w.Each {
+	if len(m.accounts) >= m.maxAccounts && now.Sub(m.sweptAt) >= m.w.SampleLength {
 		m.sweptAt = now
 		for k, a := range m.accounts {
 			if now.Sub(a.last) >= m.w.length() {
@@ -136,7 +136,7 @@ func (m *Meter) usageOf(account Who, now time.Time) *usage {
 		}
 	}
 	if len(m.accounts) >= m.maxAccounts {
-		account = Who{}
+		account = Account{}
 		if a := m.accounts[account]; a != nil {
 			return a
 		}

@@ -16,16 +16,16 @@ var t0 = time.UnixMilli(1_700_000_000_000)
 func TestFindPrecedence(t *testing.T) {
 	levels := []struct {
 		parts []Part
-		who   Who
+		who   Account
 	}{
-		{[]Part{{ClientID, nil}}, Who{Client: "c"}},
-		{[]Part{{ClientID, new("c")}}, Who{Client: "c"}},
-		{[]Part{{User, nil}}, Who{User: "u"}},
-		{[]Part{{User, nil}, {ClientID, nil}}, Who{"u", "c"}},
-		{[]Part{{User, nil}, {ClientID, new("c")}}, Who{"u", "c"}},
-		{[]Part{{User, new("u")}}, Who{User: "u"}},
-		{[]Part{{User, new("u")}, {ClientID, nil}}, Who{"u", "c"}},
-		{[]Part{{User, new("u")}, {ClientID, new("c")}}, Who{"u", "c"}},
+		{[]Part{{ClientID, nil}}, Account{Client: "c"}},
+		{[]Part{{ClientID, new("c")}}, Account{Client: "c"}},
+		{[]Part{{User, nil}}, Account{User: "u"}},
+		{[]Part{{User, nil}, {ClientID, nil}}, Account{"u", "c"}},
+		{[]Part{{User, nil}, {ClientID, new("c")}}, Account{"u", "c"}},
+		{[]Part{{User, new("u")}}, Account{User: "u"}},
+		{[]Part{{User, new("u")}, {ClientID, nil}}, Account{"u", "c"}},
+		{[]Part{{User, new("u")}, {ClientID, new("c")}}, Account{"u", "c"}},
 	}
 	var l Limits
 	if _, _, ok := l.Find(Fetch, "u", "c"); ok {
@@ -40,10 +40,10 @@ func TestFindPrecedence(t *testing.T) {
 			t.Errorf("level %d: %v %v %v", i, limit, account, ok)
 		}
 	}
-	if limit, account, _ := l.Find(Fetch, "u", "other"); limit != 7 || account != (Who{"u", "other"}) {
+	if limit, account, _ := l.Find(Fetch, "u", "other"); limit != 7 || account != (Account{"u", "other"}) {
 		t.Errorf("another client of the user: %v %v", limit, account)
 	}
-	if limit, account, _ := l.Find(Fetch, "v", "c"); limit != 5 || account != (Who{"v", "c"}) {
+	if limit, account, _ := l.Find(Fetch, "v", "c"); limit != 5 || account != (Account{"v", "c"}) {
 		t.Errorf("the client with another user: %v %v", limit, account)
 	}
 	if _, _, ok := l.Find(Produce, "u", "c"); ok || l.Any(Produce) || !l.Any(Fetch) {
@@ -69,45 +69,45 @@ func TestSetRefusesInvalidQuotas(t *testing.T) {
 	}
 	l.Set([]Part{{IP, nil}}, "connection_creation_rate", 5)
 	l.Set([]Part{{IP, new("10.0.0.1")}}, "connection_creation_rate", 9)
-	if v, ok := l.OfIP("10.0.0.1"); !ok || v != 9 {
+	if v, ok := l.ConnectionRate("10.0.0.1"); !ok || v != 9 {
 		t.Errorf("ip: %v %v", v, ok)
 	}
-	if v, ok := l.OfIP("10.0.0.2"); !ok || v != 5 {
+	if v, ok := l.ConnectionRate("10.0.0.2"); !ok || v != 5 {
 		t.Errorf("default ip: %v %v", v, ok)
 	}
 }
 
 // The delay brings the rate down to the limit. 11 samples of 1 s count as at least 10 s.
 func TestRecordDelays(t *testing.T) {
-	m := NewMeter(Window{Samples: 11, Each: time.Second}, 0, 10)
-	if d := m.Record(Who{}, 10_000, 1000, t0); d != 0 {
+	m := NewMeter(Window{Samples: 11, SampleLength: time.Second}, 0, 10)
+	if d := m.Record(Account{}, 10_000, 1000, t0); d != 0 {
 		t.Errorf("10 s worth at once: %v", d)
 	}
-	if d := m.Record(Who{}, 5000, 1000, t0); d != 5*time.Second {
+	if d := m.Record(Account{}, 5000, 1000, t0); d != 5*time.Second {
 		t.Errorf("half as much more: %v", d)
 	}
-	if d := m.Record(Who{}, 0, 1000, t0.Add(4*time.Second)); d != 5*time.Second {
+	if d := m.Record(Account{}, 0, 1000, t0.Add(4*time.Second)); d != 5*time.Second {
 		t.Errorf("after 4 s, which the window doesn't count yet: %v", d)
 	}
-	if d := m.Record(Who{}, 0, 1000, t0.Add(10500*time.Millisecond)); d != 4500*time.Millisecond {
+	if d := m.Record(Account{}, 0, 1000, t0.Add(10500*time.Millisecond)); d != 4500*time.Millisecond {
 		t.Errorf("after 10.5 s: %v", d)
 	}
-	if d := m.Record(Who{}, 0, 1000, t0.Add(11*time.Second)); d != 0 {
+	if d := m.Record(Account{}, 0, 1000, t0.Add(11*time.Second)); d != 0 {
 		t.Errorf("after the window: %v", d)
 	}
 }
 
 func TestRecordBounds(t *testing.T) {
-	m := NewMeter(Window{Samples: 11, Each: time.Second}, time.Second, 10)
-	if d := m.Record(Who{}, 1e6, 1, t0); d != time.Second {
+	m := NewMeter(Window{Samples: 11, SampleLength: time.Second}, time.Second, 10)
+	if d := m.Record(Account{}, 1e6, 1, t0); d != time.Second {
 		t.Errorf("not bounded: %v", d)
 	}
-	free := NewMeter(Window{Samples: 11, Each: time.Second}, 0, 10)
-	if d := free.Record(Who{}, 1, 0, t0); d.Milliseconds() != 1<<31-1 {
+	free := NewMeter(Window{Samples: 11, SampleLength: time.Second}, 0, 10)
+	if d := free.Record(Account{}, 1, 0, t0); d.Milliseconds() != 1<<31-1 {
 		t.Errorf("a limit of zero: %v", d)
 	}
-	free.Take(Who{}, 1, t0)
-	if d := free.Record(Who{}, 0, 1, t0); d != 0 {
+	free.Unrecord(Account{}, 1, t0)
+	if d := free.Record(Account{}, 0, 1, t0); d != 0 {
 		t.Errorf("taken back: %v", d)
 	}
 }
@@ -115,13 +115,13 @@ func TestRecordBounds(t *testing.T) {
 // In the long run, a client that observes its delays gets its limit and no more.
 func TestRecordSettlesAtTheLimit(t *testing.T) {
 	r := rand.New(rand.NewPCG(1, 2))
-	m := NewMeter(Window{Samples: 11, Each: time.Second}, 0, 10)
+	m := NewMeter(Window{Samples: 11, SampleLength: time.Second}, 0, 10)
 	const limit, seconds = 1000.0, 600
 	now, sent := t0, 0.0
 	for now.Sub(t0) < seconds*time.Second {
 		n := float64(1 + r.IntN(4000))
 		sent += n
-		now = now.Add(m.Record(Who{"u", ""}, n, limit, now)).Add(time.Duration(r.IntN(5)) * time.Millisecond)
+		now = now.Add(m.Record(Account{"u", ""}, n, limit, now)).Add(time.Duration(r.IntN(5)) * time.Millisecond)
 	}
 	if rate := sent / now.Sub(t0).Seconds(); rate < limit*0.8 || rate > limit*1.2 {
 		t.Errorf("%v a second with a limit of %v", rate, limit)
@@ -130,15 +130,15 @@ func TestRecordSettlesAtTheLimit(t *testing.T) {
 
 // With NoInitialBurst, a client gets no credit for the time before it began, or while it was idle.
 func TestNoInitialBurst(t *testing.T) {
-	m := NewMeter(Window{Samples: 11, Each: time.Second, Prompt: true}, 0, 1)
+	m := NewMeter(Window{Samples: 11, SampleLength: time.Second, NoInitialBurst: true}, 0, 1)
 	for _, begin := range []time.Time{t0, t0.Add(time.Hour)} {
 		sum := 0.0
 		for now := begin; now.Before(begin.Add(30 * time.Second)); {
-			if rest := m.Record(Who{}, 0, 1000, now); rest > 0 {
+			if rest := m.Record(Account{}, 0, 1000, now); rest > 0 {
 				now = now.Add(rest)
 				continue
 			}
-			m.Record(Who{}, 250, 1000, now)
+			m.Record(Account{}, 250, 1000, now)
 			sum += 250
 			if most := 1250 + 1000*now.Sub(begin).Seconds(); sum > most {
 				t.Fatalf("%v after %s, want at most %v", sum, now.Sub(begin), most)
@@ -152,12 +152,12 @@ func TestNoInitialBurst(t *testing.T) {
 }
 
 func TestAccountsAreBounded(t *testing.T) {
-	m := NewMeter(Window{Samples: 11, Each: time.Second}, 0, 100)
-	tokens := NewTokens(Window{Samples: 11, Each: time.Second}, 100)
+	m := NewMeter(Window{Samples: 11, SampleLength: time.Second}, 0, 100)
+	tokens := NewTokenBuckets(Window{Samples: 11, SampleLength: time.Second}, 100)
 	now := t0
 	for i := range 10_000 {
-		m.Record(Who{Client: fmt.Sprint(i)}, 1, 1000, now)
-		tokens.Take(Who{Client: fmt.Sprint(i)}, 1, 1000, true, now)
+		m.Record(Account{Client: fmt.Sprint(i)}, 1, 1000, now)
+		tokens.Take(Account{Client: fmt.Sprint(i)}, 1, 1000, true, now)
 		now = now.Add(10 * time.Millisecond)
 	}
 	if len(m.accounts) > 101 || len(tokens.buckets) > 101 {
@@ -167,24 +167,24 @@ func TestAccountsAreBounded(t *testing.T) {
 
 // Only an account that has been idle for a whole window is removed.
 func TestBusyAccountsAreKept(t *testing.T) {
-	m := NewMeter(Window{Samples: 11, Each: time.Second}, 0, 2)
-	m.Record(Who{Client: "busy"}, 1e6, 1000, t0)
-	m.Record(Who{Client: "idle"}, 1, 1000, t0)
+	m := NewMeter(Window{Samples: 11, SampleLength: time.Second}, 0, 2)
+	m.Record(Account{Client: "busy"}, 1e6, 1000, t0)
+	m.Record(Account{Client: "idle"}, 1, 1000, t0)
 	now := t0.Add(12 * time.Second)
-	m.Record(Who{Client: "busy"}, 1e6, 1000, now)
-	m.Record(Who{Client: "new"}, 1, 1000, now)
-	if m.accounts[Who{Client: "idle"}] != nil || m.accounts[Who{Client: "busy"}] == nil {
+	m.Record(Account{Client: "busy"}, 1e6, 1000, now)
+	m.Record(Account{Client: "new"}, 1, 1000, now)
+	if m.accounts[Account{Client: "idle"}] != nil || m.accounts[Account{Client: "busy"}] == nil {
 		t.Errorf("kept: %v", m.accounts)
 	}
-	if d := m.Record(Who{Client: "busy"}, 0, 1000, now); d == 0 {
+	if d := m.Record(Account{Client: "busy"}, 0, 1000, now); d == 0 {
 		t.Error("the busy account is no longer throttled")
 	}
 }
 
 func TestTokens(t *testing.T) {
-	tokens := NewTokens(Window{Samples: 10, Each: time.Second}, 10)
+	tokens := NewTokenBuckets(Window{Samples: 10, SampleLength: time.Second}, 10)
 	take := func(n float64, strict bool, after time.Duration) (time.Duration, bool) {
-		return tokens.Take(Who{User: "u"}, n, 2, strict, t0.Add(after))
+		return tokens.Take(Account{User: "u"}, n, 2, strict, t0.Add(after))
 	}
 	if wait, ok := take(30, true, 0); !ok || wait != 5*time.Second { // 20 in the bucket
 		t.Errorf("first: %v %v", wait, ok)
@@ -214,16 +214,16 @@ func TestLimitsFromRecords(t *testing.T) {
 		{Entity: entity("ip", new("10.0.0.1")), Name: "connection_creation_rate", Value: 5},
 		{Entity: entity("user", nil), Name: "of_the_future", Value: 1},
 	}))
-	if limit, account, ok := l.Find(Produce, "u", "c"); !ok || limit != 7 || account != (Who{User: "u"}) {
+	if limit, account, ok := l.Find(Produce, "u", "c"); !ok || limit != 7 || account != (Account{User: "u"}) {
 		t.Errorf("%v %v %t", limit, account, ok)
 	}
 	for ip, want := range map[string]float64{"10.0.0.1": 5, "10.0.0.2": 3} {
-		if limit, ok := l.OfIP(ip); !ok || limit != want {
+		if limit, ok := l.ConnectionRate(ip); !ok || limit != want {
 			t.Errorf("%s: %v %t, want %v", ip, limit, ok, want)
 		}
 	}
 	none := FromRecords(slices.Values([]*record.ClientQuota{}))
-	if _, ok := none.OfIP("10.0.0.1"); ok || none.Any(Connections) || !l.Any(Connections) {
+	if _, ok := none.ConnectionRate("10.0.0.1"); ok || none.Any(Connections) || !l.Any(Connections) {
 		t.Error("limits without records")
 	}
 }

@@ -7,11 +7,11 @@ import (
 
 // TokenBuckets holds one token bucket for each account (KIP-599). A bucket fills at limit tokens a second, up
 // to the amount of a whole window. A client is throttled while its bucket is overdrawn.
-type Tokens struct {
+type TokenBuckets struct {
 	w          Window
 	maxBuckets int
 
-	buckets map[Who]*bucket
+	buckets map[Account]*bucket
 	sweptAt time.Time
 }
 
@@ -22,18 +22,18 @@ type bucket struct {
 }
 
 // NewTokenBuckets returns TokenBuckets that track at most clients accounts. Further clients share one bucket.
-func NewTokens(w Window, clients int) *Tokens {
+func NewTokenBuckets(w Window, clients int) *TokenBuckets {
 	w.Samples = max(w.Samples, 2)
-	if w.Each <= 0 {
-		w.Each = time.Second
+	if w.SampleLength <= 0 {
+		w.SampleLength = time.Second
 	}
-	return &Tokens{w: w, maxBuckets: max(clients, 1), buckets: map[Who]*bucket{}}
+	return &TokenBuckets{w: w, maxBuckets: max(clients, 1), buckets: map[Account]*bucket{}}
 }
 
 // Take takes n tokens from an account's bucket. If strict is set and the bucket is overdrawn, it takes none
 // and ok is false. wait is the time until the bucket is no longer overdrawn.
-func (t *Tokens) Take(
-	account Who, n, limit float64, strict bool, now time.Time,
+func (t *TokenBuckets) Take(
+	account Account, n, limit float64, strict bool, now time.Time,
 ) (wait time.Duration, ok bool) {
 	b := t.bucket(account, limit, now)
 	if strict && b.tokens < 0 {
@@ -43,7 +43,7 @@ func (t *Tokens) Take(
 	return b.wait(), true
 }
 
-func (t *Tokens) burst(limit float64) float64 { return limit * t.w.length().Seconds() }
+func (t *TokenBuckets) burst(limit float64) float64 { return limit * t.w.length().Seconds() }
 
 func (b *bucket) wait() time.Duration {
 	if b.tokens >= 0 {
@@ -56,10 +56,10 @@ func (b *bucket) wait() time.Duration {
 	return time.Duration(ms) * time.Millisecond
 }
 
-func (t *Tokens) bucket(account Who, limit float64, now time.Time) *bucket {
+func (t *TokenBuckets) bucket(account Account, limit float64, now time.Time) *bucket {
 	b := t.buckets[account]
 	if b == nil {
-		if len(t.buckets) >= t.maxBuckets && now.Sub(t.sweptAt) >= t.w.Each {
+		if len(t.buckets) >= t.maxBuckets && now.Sub(t.sweptAt) >= t.w.SampleLength {
 			t.sweptAt = now
 			for k, b := range t.buckets {
 				if now.Sub(b.last) >= t.w.length() && b.tokens+b.limit*now.Sub(b.last).Seconds() >= t.burst(b.limit) {
@@ -68,7 +68,7 @@ func (t *Tokens) bucket(account Who, limit float64, now time.Time) *bucket {
 			}
 		}
 		if len(t.buckets) >= t.maxBuckets {
-			account = Who{}
+			account = Account{}
 			b = t.buckets[account]
 		}
 	}

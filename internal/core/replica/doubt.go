@@ -71,5 +71,6 @@ func (d Doubt) AfterISRChange(self meta.NodeID, old, next *meta.Partition, zooKe
 // isCandidate reports whether the controller may elect a replica although unclean elections are off. Such a
 // replica had all committed records when it last ran.
 func isCandidate(state *meta.Partition, id meta.NodeID) bool {
-	return slices.Contains(state.ISR, id) || slices.Contains(state.ELR, id) || slices.Contains(state.LastELR, id)
+	return slices.Contains(state.ISR, id) || slices.Contains(state.ELR, id) ||
+		slices.Contains(state.LastKnownELR, id)
 }

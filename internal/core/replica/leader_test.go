@@ -221,9 +221,9 @@ func TestSuspendedPartitionsAreSkipped(t *testing.T) {
 	var s Session
 	s.Put(Part{})
 	p := s.First()
-	s.Tell(p, Answer{HighWatermark: 5})
-	s.Tell(p, Answer{HighWatermark: 5})
-	if hw, _ := p.LastTold(); hw != 5 || p.IdleRounds() != 1 {
+	s.RecordAnswer(p, Answer{HighWatermark: 5})
+	s.RecordAnswer(p, Answer{HighWatermark: 5})
+	if hw, _ := p.LastSent(); hw != 5 || p.IdleRounds() != 1 {
 		t.Fatalf("%+v", p)
 	}
 	if s.Suspend(p); s.First() != nil || s.Len() != 1 {

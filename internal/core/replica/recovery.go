@@ -70,7 +70,8 @@ func NewRecovery(now time.Time, doubt Doubt, old, state *meta.Partition, zooKeep
 		// In ZooKeeper mode only an unclean election sets the flag, and the broker may have seen no state before.
 		r.outsider = zooKeeper || !isCandidate(old, state.Leader)
 		// Only an operator's unclean election leaves a leader listed as the last known one.
-		r.doubt, r.forced = max(doubt, DoubtCrashed), r.outsider || slices.Contains(state.LastELR, state.Leader)
+		r.doubt, r.forced = max(doubt, DoubtCrashed), r.outsider ||
+			slices.Contains(state.LastKnownELR, state.Leader)
 	}
 	return r
 }

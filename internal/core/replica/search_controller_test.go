@@ -118,7 +118,7 @@ func (c *controller) intern(img *meta.Image) uint16 {
 }
 
 func candidatesOf(p *meta.Partition) (set nodeSet) {
-	for _, id := range slices.Concat(p.ISR, p.ELR, p.LastELR) {
+	for _, id := range slices.Concat(p.ISR, p.ELR, p.LastKnownELR) {
 		set |= 1 << id
 	}
 	return set
@@ -137,7 +137,7 @@ func (m *metadata) String() string {
 	// The order of the ISR decides nothing but that of the ELR, and each member of that is as good as another.
 	p := m.state
 	return fmt.Sprint("leader ", p.Leader, " isr ", slices.Sorted(slices.Values(p.ISR)),
-		" elr ", slices.Sorted(slices.Values(p.ELR)), " last ", p.LastELR, " recovering ", p.Recovering,
+		" elr ", slices.Sorted(slices.Values(p.ELR)), " last ", p.LastKnownELR, " recovering ", p.Recovering,
 		" min ", m.minISR, " active ", active, " online ", online)
 }
 
@@ -168,7 +168,7 @@ func (c *controller) activateOthers(img *meta.Image) *meta.Image {
 }
 
 func (c *controller) planner(img *meta.Image) *meta.Planner {
-	return &meta.Planner{Image: img, Rules: &c.rules, Next: img.Offset + 1}
+	return &meta.Planner{Image: img, Rules: &c.rules, NextOffset: img.Offset + 1}
 }
 
 func (c *controller) plan(m *metadata, e event) *meta.Image {
@@ -211,8 +211,8 @@ func (c *controller) plan(m *metadata, e event) *meta.Image {
 // register plans a broker's registration, and the report of its directory if the disk is new.
 func (c *controller) register(m *metadata, old *meta.Broker, kind restartKind) *meta.Image {
 	unique := meta.UUID{2, byte(m.image.Offset), byte(m.image.Offset >> 8)}
-	in := &meta.Registration{PreviousEpoch: -1, Fresh: true, Broker: meta.Broker{
-		ID: old.ID, Incarnation: unique, LogDirs: old.LogDirs, Features: meta.Supported(),
+	in := &meta.Registration{PreviousEpoch: -1, MayReplace: true, Broker: meta.Broker{
+		ID: old.ID, Incarnation: unique, LogDirs: old.LogDirs, Features: meta.SupportedFeatures(),
 	}}
 	if c.mode != apacheWithoutELR { // Apache's controller ignores the feature.
 		in.Broker.Features[meta.FeatureCatchUp] = meta.FeatureRange{Max: 1}

@@ -123,21 +123,21 @@ func (s *Session) Resume(p *Part) bool {
 func (p *Part) IdleRounds() int32 { return p.idleRounds }
 
 // LastSent returns the offsets of the last response that held the partition, or -1.
-func (p *Part) LastTold() (highWatermark, logStart batch.Offset) { return p.highWater, p.sentLogStart }
+func (p *Part) LastSent() (highWatermark, logStart batch.Offset) { return p.highWater, p.sentLogStart }
 
 // Answer is the result of reading a partition.
 type Answer struct {
 	HighWatermark, LogStart batch.Offset
 	Data, Failed            bool
-	Always                  bool // a preferred replica, or a log start that the follower lacks, must be sent
+	MustSend                bool // a preferred replica, or a log start that the follower lacks, must be sent
 }
 
 // RecordAnswer reports whether an incremental response must hold the partition, and remembers the offsets
 // that it then sends. A partition that returned data moves to the end of the list, so that each gets its
 // turn. A caller that walks the list must therefore call Next before RecordAnswer, and stop after Len
 // partitions.
-func (s *Session) Tell(p *Part, a Answer) bool {
-	include := a.Data || a.Failed || a.Always || a.HighWatermark != p.highWater || a.LogStart != p.sentLogStart
+func (s *Session) RecordAnswer(p *Part, a Answer) bool {
+	include := a.Data || a.Failed || a.MustSend || a.HighWatermark != p.highWater || a.LogStart != p.sentLogStart
 	p.highWater, p.sentLogStart = a.HighWatermark, a.LogStart
 	if p.idleRounds++; include {
 		p.idleRounds = 0

@@ -75,14 +75,14 @@ func TestSession_SendsOnlyChanges(t *testing.T) {
 		{Answer{HighWatermark: 6, LogStart: 2}, true},
 		{Answer{HighWatermark: 6, LogStart: 2, Failed: true}, true},
 		{Answer{HighWatermark: 6, LogStart: 2}, true},
-		{Answer{HighWatermark: 6, LogStart: 2, Always: true}, true},
+		{Answer{HighWatermark: 6, LogStart: 2, MustSend: true}, true},
 		{Answer{HighWatermark: 6, LogStart: 2}, false},
 	} {
-		if got := s.Tell(first, step.a); got != step.want {
+		if got := s.RecordAnswer(first, step.a); got != step.want {
 			t.Errorf("step %d: told %v, want %v", i, got, step.want)
 		}
 	}
-	s.Tell(first, Answer{HighWatermark: 7, Data: true})
+	s.RecordAnswer(first, Answer{HighWatermark: 7, Data: true})
 	if got := order(s); got[0] != 1 || got[2] != 0 {
 		t.Errorf("order %v: the one with data goes last", got)
 	}
@@ -121,11 +121,11 @@ func TestAFollowerIsToldTheHighWatermarkAgainInANewEpoch(t *testing.T) {
 	s, answer := new(Session), Answer{HighWatermark: 8}
 	s.Put(Part{LeaderEpoch: 1})
 	NewSessions(1, 0).Create(t0, s, true, true)
-	s.Tell(s.First(), answer)
-	if s.Put(Part{LeaderEpoch: 1}); s.Tell(s.First(), answer) {
+	s.RecordAnswer(s.First(), answer)
+	if s.Put(Part{LeaderEpoch: 1}); s.RecordAnswer(s.First(), answer) {
 		t.Error("told again in the same epoch")
 	}
-	if s.Put(Part{LeaderEpoch: 2}); !s.Tell(s.First(), answer) {
+	if s.Put(Part{LeaderEpoch: 2}); !s.RecordAnswer(s.First(), answer) {
 		t.Error("not told in the new epoch")
 	}
 }

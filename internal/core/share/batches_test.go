@@ -11,7 +11,7 @@ import (
 )
 
 func storedAfter(writes []record.ShareBatch) []record.ShareBatch {
-	s, key := NewStates(3), Key{Group: "g"}
+	s, key := NewCoordinator(3), Key{Group: "g"}
 	s.Step(time.Time{}, 0, &Initialize{Key: key})
 	for i := range writes {
 		s.Step(time.Time{}, 0, &Write{Key: key, Batches: writes[i : i+1]})

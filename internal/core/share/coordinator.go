@@ -9,7 +9,7 @@ import (
 	"github.com/kalda/kalda/internal/format/record"
 )
 
-// States is the share coordinator for one partition of __share_group_state. It stores each share
+// Coordinator is the share coordinator for one partition of __share_group_state. It stores each share
 // partition as a snapshot record with the whole state, followed by update records with the changes. Its
 // driver, the caller that does the I/O, appends the records and holds back each reply until they are
 // committed.
@@ -17,7 +17,7 @@ import (
 // Two epochs fence writers. The state epoch comes from the group, and an older one dates from before the
 // state was deleted or reset. The leader epoch comes from the partition, and an older one belongs to a leader
 // that was replaced.
-type States struct {
+type Coordinator struct {
 	updatesPerSnapshot int
 	states             map[record.ShareKey]*partitionState
 	undo               []func()
@@ -98,7 +98,7 @@ type Write struct {
 	Key
 	StateEpoch, LeaderEpoch int32
 	Start                   int64 // -1: unchanged
-	Complete                int32
+	DeliveryComplete        int32
 	Batches                 []record.ShareBatch
 }
 
@@ -106,15 +106,15 @@ type Write struct {
 type Delete struct{ Key }
 
 // DeleteTopics deletes the state of all share partitions of deleted topics.
-type DeleteTopics struct{ Gone func(record.UUID) bool }
+type DeleteTopics struct{ IsDeleted func(record.UUID) bool }
 
-// Refresh writes a new snapshot of each share partition whose last one is at least OlderThan old, so
+// SnapshotCold writes a new snapshot of each share partition whose last one is at least OlderThan old, so
 // that the records before it can be pruned. It writes nothing if no share partition has changed since its
 // last such snapshot, because that would not shorten the log.
-type Refresh struct{ Older time.Duration }
+type SnapshotCold struct{ OlderThan time.Duration }
 
-// Needed asks for the offset of the first record that a new coordinator would have to replay.
-type Needed struct{}
+// FirstNeededOffset asks for the offset of the first record that a new coordinator would have to replay.
+type FirstNeededOffset struct{}
 
 // Reject implements Input.
 func (*Initialize) Reject(c kerr.Code) *Answer { return &Answer{Code: c} }
@@ -135,22 +135,22 @@ func (*Delete) Reject(c kerr.Code) *Answer { return &Answer{Code: c} }
 func (*DeleteTopics) Reject(c kerr.Code) *Answer { return &Answer{Code: c} }
 
 // Reject implements Input.
-func (*Refresh) Reject(c kerr.Code) *Answer { return &Answer{Code: c} }
+func (*SnapshotCold) Reject(c kerr.Code) *Answer { return &Answer{Code: c} }
 
 // Reject implements Input.
-func (*Needed) Reject(c kerr.Code) *Answer { return &Answer{Code: c} }
+func (*FirstNeededOffset) Reject(c kerr.Code) *Answer { return &Answer{Code: c} }
 
-// NewStates returns an empty coordinator that writes a snapshot after the given number of updates
+// NewCoordinator returns an empty coordinator that writes a snapshot after the given number of updates
 // (share.coordinator.snapshot.update.records.per.snapshot).
-func NewStates(updatesPerSnapshot int) *States {
-	return &States{
+func NewCoordinator(updatesPerSnapshot int) *Coordinator {
+	return &Coordinator{
 		updatesPerSnapshot: updatesPerSnapshot, states: map[record.ShareKey]*partitionState{},
 		snapshots: snapshotIndex{offsets: map[record.ShareKey]int64{}},
 	}
 }
 
 // Step handles one request. The next Drain returns its reply.
-func (s *States) Step(now time.Time, ref Ref, in Input) {
+func (s *Coordinator) Step(now time.Time, ref Ref, in Input) {
 	var out *Answer
 	switch in := in.(type) {
 	case *Write:
@@ -165,9 +165,9 @@ func (s *States) Step(now time.Time, ref Ref, in Input) {
 		out = s.onDelete(in.recordKey())
 	case *DeleteTopics:
 		out = s.onDeleteTopics(in)
-	case *Refresh:
+	case *SnapshotCold:
 		out = s.onSnapshotCold(now, in)
-	case *Needed:
+	case *FirstNeededOffset:
 		out = &Answer{Offset: s.snapshots.firstNeededOffset()}
 	default:
 		panic(fmt.Sprintf("share: unknown input %T", in))
@@ -178,17 +178,17 @@ func (s *States) Step(now time.Time, ref Ref, in Input) {
 }
 
 // Drain returns the effects since the last Drain. The caller owns the slices.
-func (s *States) Drain() Effects {
+func (s *Coordinator) Drain() Effects {
 	e := s.effects
 	s.effects = Effects{}
 	return e
 }
 
 // Mark identifies the current state, so that Rollback can return to it.
-func (s *States) Mark() int { return len(s.undo) }
+func (s *Coordinator) Mark() int { return len(s.undo) }
 
 // Rollback undoes the changes since mark, because their records could not be appended.
-func (s *States) Rollback(_ time.Time, mark int) {
+func (s *Coordinator) Rollback(_ time.Time, mark int) {
 	for i := len(s.undo) - 1; i >= mark; i-- {
 		s.undo[i]()
 	}
@@ -198,16 +198,16 @@ func (s *States) Rollback(_ time.Time, mark int) {
 
 // Forget discards the undo log, and so invalidates all marks. The driver calls it when all drained records
 // were appended.
-func (s *States) Forget() {
+func (s *Coordinator) Forget() {
 	clear(s.undo)
 	s.undo = s.undo[:0]
 }
 
 // Placed reports that the next n drained records were appended at the offsets from first on.
-func (s *States) Placed(first int64, n int) { s.snapshots.place(first, n) }
+func (s *Coordinator) Placed(first int64, n int) { s.snapshots.place(first, n) }
 
 // Count returns the number of share partitions that have a state.
-func (s *States) Count() int { return len(s.states) }
+func (s *Coordinator) Count() int { return len(s.states) }
 
 func (k *Key) recordKey() record.ShareKey {
 	return record.ShareKey{
@@ -215,20 +215,20 @@ func (k *Key) recordKey() record.ShareKey {
 	}
 }
 
-// Coordinator returns the partition of __share_group_state that stores k, given that topic's
+// CoordinatorPartition returns the partition of __share_group_state that stores k, given that topic's
 // partition count.
-func (k *Key) Coordinator(partitions int32) int32 {
+func (k *Key) CoordinatorPartition(partitions int32) int32 {
 	key := k.recordKey()
 	return key.Coordinator(partitions)
 }
 
-func (s *States) setWithUndo(key record.ShareKey, state *partitionState) {
+func (s *Coordinator) setWithUndo(key record.ShareKey, state *partitionState) {
 	old := s.states[key]
 	s.set(key, state)
 	s.undo = append(s.undo, func() { s.set(key, old) })
 }
 
-func (s *States) set(key record.ShareKey, state *partitionState) {
+func (s *Coordinator) set(key record.ShareKey, state *partitionState) {
 	if state == nil {
 		delete(s.states, key)
 	} else {
@@ -236,7 +236,7 @@ func (s *States) set(key record.ShareKey, state *partitionState) {
 	}
 }
 
-func (s *States) appendRecord(key record.ShareKey, kind record.ShareKind, value []byte) {
+func (s *Coordinator) appendRecord(key record.ShareKey, kind record.ShareKind, value []byte) {
 	before := s.snapshots.writtenCount
 	s.undo = append(s.undo, func() { s.snapshots.rollBackTo(before) })
 	s.snapshots.addUnplaced(indexEntry{key, kind == record.KindShareSnapshot, value == nil})
@@ -245,12 +245,12 @@ func (s *States) appendRecord(key record.ShareKey, kind record.ShareKind, value 
 }
 
 // allowBatchSplit declares that the records so far describe a valid state without those that follow.
-func (s *States) allowBatchSplit() {
+func (s *Coordinator) allowBatchSplit() {
 	s.effects.Splits = append(s.effects.Splits, Split{Records: len(s.effects.Append), Mark: s.Mark()})
 }
 
 // writeSnapshot stores a state, and appends the snapshot record that supersedes the earlier records of key.
-func (s *States) writeSnapshot(key record.ShareKey, state *partitionState) {
+func (s *Coordinator) writeSnapshot(key record.ShareKey, state *partitionState) {
 	state.updates = 0
 	s.setWithUndo(key, state)
 	s.appendRecord(key, record.KindShareSnapshot, state.Encode(record.KindShareSnapshot))
@@ -262,7 +262,7 @@ func (s *partitionState) stampNewSnapshot(now time.Time, snapshotEpoch int32) {
 	s.SnapshotEpoch, s.CreateTimestamp, s.WriteTimestamp = snapshotEpoch, now.UnixMilli(), now.UnixMilli()
 }
 
-func (s *States) onInitialize(now time.Time, in *Initialize) *Answer {
+func (s *Coordinator) onInitialize(now time.Time, in *Initialize) *Answer {
 	key := in.recordKey()
 	state := &partitionState{ShareState: record.ShareState{StateEpoch: in.StateEpoch, StartOffset: in.Start}}
 	if in.Start == -1 {
@@ -288,7 +288,7 @@ func rejectUninitialized(operation string) *Answer {
 	}
 }
 
-func (s *States) onWrite(now time.Time, in *Write) *Answer {
+func (s *Coordinator) onWrite(now time.Time, in *Write) *Answer {
 	key := in.recordKey()
 	old := s.states[key]
 	switch {
@@ -307,7 +307,7 @@ func (s *States) onWrite(now time.Time, in *Write) *Answer {
 	start := max(in.Start, old.StartOffset)
 	update := record.ShareState{
 		SnapshotEpoch: old.SnapshotEpoch, LeaderEpoch: old.LeaderEpoch, StartOffset: start,
-		Batches: trimAndCoalesce(sortAndMerge(in.Batches), start), DeliveryComplete: in.Complete,
+		Batches: trimAndCoalesce(sortAndMerge(in.Batches), start), DeliveryComplete: in.DeliveryComplete,
 	}
 	// The count in a late write is relative to a start offset that is out of date.
 	if in.Start >= 0 && in.Start < start {
@@ -335,7 +335,7 @@ func (s *partitionState) withUpdate(update *record.ShareState) *partitionState {
 }
 
 // onRead returns the stored state. It records a newer leader epoch, which fences the previous leaders.
-func (s *States) onRead(in *Read) *Answer {
+func (s *Coordinator) onRead(in *Read) *Answer {
 	key := in.recordKey()
 	state := s.states[key]
 	switch {
@@ -355,7 +355,7 @@ func (s *States) onRead(in *Read) *Answer {
 	return &Answer{State: state.ShareState}
 }
 
-func (s *States) onSummary(in *Summary) *Answer {
+func (s *Coordinator) onSummary(in *Summary) *Answer {
 	state := s.states[in.recordKey()]
 	if state == nil {
 		return &Answer{State: record.ShareState{StartOffset: -1, DeliveryComplete: -1}}
@@ -365,7 +365,7 @@ func (s *States) onSummary(in *Summary) *Answer {
 	return out
 }
 
-func (s *States) onDelete(key record.ShareKey) *Answer {
+func (s *Coordinator) onDelete(key record.ShareKey) *Answer {
 	if s.states[key] != nil {
 		s.setWithUndo(key, nil)
 		s.appendRecord(key, record.KindShareSnapshot, nil)
@@ -373,9 +373,9 @@ func (s *States) onDelete(key record.ShareKey) *Answer {
 	return &Answer{}
 }
 
-func (s *States) onDeleteTopics(in *DeleteTopics) *Answer {
+func (s *Coordinator) onDeleteTopics(in *DeleteTopics) *Answer {
 	for _, key := range s.sortedKeys() {
-		if in.Gone(key.TopicID) {
+		if in.IsDeleted(key.TopicID) {
 			s.onDelete(key)
 			s.allowBatchSplit()
 		}
@@ -383,7 +383,7 @@ func (s *States) onDeleteTopics(in *DeleteTopics) *Answer {
 	return &Answer{}
 }
 
-func (s *States) onSnapshotCold(now time.Time, in *Refresh) *Answer {
+func (s *Coordinator) onSnapshotCold(now time.Time, in *SnapshotCold) *Answer {
 	active := false
 	for _, state := range s.states {
 		active = active || state.updates > 0 || state.CreateTimestamp == state.WriteTimestamp
@@ -393,7 +393,7 @@ func (s *States) onSnapshotCold(now time.Time, in *Refresh) *Answer {
 	}
 	for _, key := range s.sortedKeys() {
 		old := s.states[key]
-		if now.UnixMilli()-old.WriteTimestamp < in.Older.Milliseconds() {
+		if now.UnixMilli()-old.WriteTimestamp < in.OlderThan.Milliseconds() {
 			continue
 		}
 		state := *old

@@ -46,7 +46,7 @@ func forEachGoldenRecord(t *testing.T, name string, each func(r *batch.Record, a
 // of the records yields the same state as the requests.
 func TestCoordinatorRecordsMatchApache(t *testing.T) {
 	for _, name := range []string{"share_group_state-11.log", "share_group_state-12.log"} {
-		s, replayed := NewStates(500), NewStates(500)
+		s, replayed := NewCoordinator(500), NewCoordinator(500)
 		n, leader := 0, int32(0)
 		forEachGoldenRecord(t, name, func(r *batch.Record, at time.Time) {
 			k, err := record.DecodeShareKey(r.Key)
@@ -91,7 +91,7 @@ func TestCoordinatorRecordsMatchApache(t *testing.T) {
 	}
 }
 
-func stateTexts(s *States) (out []string) {
+func stateTexts(s *Coordinator) (out []string) {
 	for k, x := range s.states {
 		out = append(out, fmt.Sprintf("%v %+v %d", k, x.ShareState, x.updates))
 	}
@@ -102,7 +102,7 @@ func stateTexts(s *States) (out []string) {
 // An old leader epoch or state epoch is fenced. Each result shows the error code, the state epoch and leader
 // epoch, the start offset, the batches, and the number of records written.
 func TestFencing(t *testing.T) {
-	s := NewStates(2)
+	s := NewCoordinator(2)
 	now := time.UnixMilli(1e12)
 	k := Key{"g", record.UUID{1}, 3}
 	send := func(in Input) string {
@@ -143,7 +143,7 @@ func TestFencing(t *testing.T) {
 // The log is needed from the oldest current snapshot on. An idle share partition gets a new snapshot so that
 // the log can be pruned, but that stops once all share partitions are idle.
 func TestFirstNeededOffset(t *testing.T) {
-	s := NewStates(3)
+	s := NewCoordinator(3)
 	now, logEnd := time.UnixMilli(1e12), int64(0)
 	send := func(in Input, fails bool) int64 {
 		mark := s.Mark()
@@ -160,7 +160,7 @@ func TestFirstNeededOffset(t *testing.T) {
 	}
 	wantFirstNeeded := func(want int64) {
 		t.Helper()
-		if got := send(&Needed{}, false); got != want {
+		if got := send(&FirstNeededOffset{}, false); got != want {
 			t.Fatalf("the first needed offset is %d with log end %d, want %d", got, logEnd, want)
 		}
 	}
@@ -175,15 +175,15 @@ func TestFirstNeededOffset(t *testing.T) {
 		send(w, false)
 	}
 	wantFirstNeeded(0)
-	send(&Refresh{5 * time.Second}, false)
+	send(&SnapshotCold{5 * time.Second}, false)
 	wantFirstNeeded(9) // The busy partition has snapshots at 1, 5 and 9, and the quiet one now at 12.
 	wantText(t, logEnd, "13")
 	now = now.Add(5 * time.Second)
-	send(&Refresh{5 * time.Second}, false)
+	send(&SnapshotCold{5 * time.Second}, false)
 	wantFirstNeeded(13)
 	for range 3 {
 		now = now.Add(5 * time.Second)
-		send(&Refresh{5 * time.Second}, false)
+		send(&SnapshotCold{5 * time.Second}, false)
 	}
 	wantText(t, logEnd, "15")
 	send(&Delete{quiet}, false)
@@ -196,7 +196,7 @@ func TestFirstNeededOffset(t *testing.T) {
 // that equals a map with the state of each record.
 func TestCoordinatorAgainstRandomModel(t *testing.T) {
 	rapid.Check(t, func(t *rapid.T) {
-		s := NewStates(rapid.IntRange(1, 5).Draw(t, "updates per snapshot"))
+		s := NewCoordinator(rapid.IntRange(1, 5).Draw(t, "updates per snapshot"))
 		k := Key{"g", record.UUID{1}, 0}
 		var log []batch.Record
 		model, start := map[int64]int8{}, int64(-1)
@@ -251,8 +251,8 @@ func TestCoordinatorAgainstRandomModel(t *testing.T) {
 	})
 }
 
-func compareStates(t *rapid.T, s *States, log []batch.Record, model map[int64]int8) {
-	replayed := NewStates(s.updatesPerSnapshot)
+func compareStates(t *rapid.T, s *Coordinator, log []batch.Record, model map[int64]int8) {
+	replayed := NewCoordinator(s.updatesPerSnapshot)
 	for i, r := range log {
 		if err := replayed.Replay(int64(i), -1, r.Key, r.Value); err != nil {
 			t.Fatal(err)
@@ -281,9 +281,9 @@ func compareStates(t *rapid.T, s *States, log []batch.Record, model map[int64]in
 
 // The lag is computed from the start offset and the count of completed records, so they must belong together.
 func TestLateWriteKeepsTheCompletedCount(t *testing.T) {
-	s, key := NewStates(500), Key{Group: "g"}
+	s, key := NewCoordinator(500), Key{Group: "g"}
 	for _, in := range []Input{
-		&Initialize{Key: key}, &Write{Key: key, Start: 10, Complete: 2}, &Write{Key: key, Start: 0, Complete: 9},
+		&Initialize{Key: key}, &Write{Key: key, Start: 10, DeliveryComplete: 2}, &Write{Key: key, Start: 0, DeliveryComplete: 9},
 	} {
 		s.Step(time.UnixMilli(1), 0, in)
 	}

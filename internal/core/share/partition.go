@@ -10,10 +10,10 @@ import (
 
 // Limits are the settings of a share group. They may change at any time.
 type Limits struct {
-	Lock       time.Duration // share.record.lock.duration.ms
-	Deliveries int16         // share.delivery.count.limit
-	InFlight   int64         // share.partition.max.record.locks
-	Letters    bool          // rejected and undeliverable records go to that topic (KIP-1191)
+	LockDuration       time.Duration // share.record.lock.duration.ms
+	MaxDeliveries      int16         // share.delivery.count.limit
+	MaxInFlight        int64         // share.partition.max.record.locks
+	HasDeadLetterTopic bool          // rejected and undeliverable records go to that topic (KIP-1191)
 }
 
 // Range is a range of offsets that includes both First and Last.
@@ -22,19 +22,19 @@ type Range struct{ First, Last int64 }
 // Batch is the offset range of a record batch in the log.
 type Batch struct {
 	Range
-	Void bool // no consumer may see its records, as in an aborted or a control batch
+	Invisible bool // no consumer may see its records, as in an aborted or a control batch
 }
 
-// Found lists the batches that a read of the log found from an offset on, in order. The offsets between
+// LogRead lists the batches that a read of the log found from an offset on, in order. The offsets between
 // them have no records.
-type Found struct {
+type LogRead struct {
 	From    int64
 	Batches []Batch
 }
 
-// Demand say how many records a ShareFetch asks for.
-type Demand struct {
-	Records int
+// FetchOptions say how many records a ShareFetch asks for.
+type FetchOptions struct {
+	MaxRecords int
 	// Strict makes MaxRecords a hard limit. Otherwise whole batches are acquired, because clients decode them
 	// anyway.
 	Strict    bool
@@ -158,9 +158,9 @@ func (p *Partition) Start() int64 { return p.start }
 // End returns the offset after the last record that is, or was, in flight.
 func (p *Partition) End() int64 { return p.end }
 
-// Next returns the offset at which a fetch should read: the first available record, or else the
+// NextFetchOffset returns the offset at which a fetch should read: the first available record, or else the
 // end. It returns false if no record is available and the limit on records in flight is reached.
-func (p *Partition) Next() (int64, bool) {
+func (p *Partition) NextFetchOffset() (int64, bool) {
 	for i := range p.runs {
 		if r := &p.runs[i]; r.state == record.ShareAvailable {
 			return r.First, true
@@ -172,7 +172,7 @@ func (p *Partition) Next() (int64, bool) {
 // inFlightCapacity returns how many more records may be in flight. Offsets without a record do not count,
 // because there may be very many and they take no memory.
 func (p *Partition) inFlightCapacity() int64 {
-	capacity := p.limits.InFlight
+	capacity := p.limits.MaxInFlight
 	for i := range p.runs {
 		if r := &p.runs[i]; r.deliveries > 0 || !isTerminal(r.state) {
 			capacity -= r.len()
@@ -185,8 +185,8 @@ func (p *Partition) inFlightCapacity() int64 {
 // The last batch may exceed the limit on records in flight. Records that were delivered many times are not
 // mixed with others, and come in ever smaller ranges, so that a bad record does not cause good ones to be
 // archived with it.
-func (p *Partition) Acquire(now time.Time, member string, read Found, options Demand) []Acquired {
-	acq := acquisition{p: p, now: now, member: member, remaining: int64(options.Records), options: options}
+func (p *Partition) Acquire(now time.Time, member string, read LogRead, options FetchOptions) []Acquired {
+	acq := acquisition{p: p, now: now, member: member, remaining: int64(options.MaxRecords), options: options}
 	end := int64(math.MaxInt64)
 	if capacity := p.inFlightCapacity(); capacity > 0 {
 		acq.remaining = min(acq.remaining, capacity)
@@ -204,7 +204,7 @@ func (p *Partition) Acquire(now time.Time, member string, read Found, options De
 			break
 		}
 		from = b.Last + 1
-		if b.Void {
+		if b.Invisible {
 			p.archiveGap(b.Range)
 			continue
 		}
@@ -237,7 +237,7 @@ type acquisition struct {
 	now       time.Time
 	member    string
 	remaining int64 // how many more records may be acquired
-	options   Demand
+	options   FetchOptions
 	acquired  []Acquired
 
 	throttled bool // it acquires only records to which redeliveryLimit applies
@@ -270,7 +270,7 @@ func (a *acquisition) acquireRange(in Range) {
 			p.splitRunAt(r.First + limit)
 			r = &p.runs[i]
 		}
-		r.state, r.member, r.lockDeadline = record.ShareAcquired, a.member, a.now.Add(p.limits.Lock)
+		r.state, r.member, r.lockDeadline = record.ShareAcquired, a.member, a.now.Add(p.limits.LockDuration)
 		r.deliveries++
 		limit -= r.len()
 		a.remaining -= r.len()
@@ -282,11 +282,11 @@ func (a *acquisition) acquireRange(in Range) {
 // Once half of the allowed deliveries are used, the limit is half of firstDeliverySize, and it halves again
 // with each delivery. The last delivery has a single record.
 func (p *Partition) redeliveryLimit(r *offsetRun) int64 {
-	threshold := max(2, (p.limits.Deliveries+1)/2)
+	threshold := max(2, (p.limits.MaxDeliveries+1)/2)
 	switch {
 	case r.deliveries < threshold:
 		return 0
-	case r.deliveries >= p.limits.Deliveries-1:
+	case r.deliveries >= p.limits.MaxDeliveries-1:
 		return 1
 	}
 	return max(int64(r.firstDeliverySize)>>min(r.deliveries-threshold+1, 31), 1)
@@ -379,8 +379,8 @@ func (p *Partition) advanceStart() {
 	p.end = max(p.end, p.start)
 }
 
-// LogStart drops the records before the log start offset, whatever their state.
-func (p *Partition) LogStart(offset int64) {
+// AdvanceLogStart drops the records before the log start offset, whatever their state.
+func (p *Partition) AdvanceLogStart(offset int64) {
 	if offset <= p.start {
 		return
 	}

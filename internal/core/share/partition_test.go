@@ -12,13 +12,13 @@ import (
 	"github.com/kalda/kalda/internal/format/record"
 )
 
-var limits = Limits{Lock: 30 * time.Second, Deliveries: 3, InFlight: 40}
+var limits = Limits{LockDuration: 30 * time.Second, MaxDeliveries: 3, MaxInFlight: 40}
 
 func ack(first, last int64, types ...AckType) Ack { return Ack{Range{first, last}, types} }
 
 // logRead returns a read that found these batches from an offset on.
-func logRead(from int64, batches ...Range) Found {
-	f := Found{From: from}
+func logRead(from int64, batches ...Range) LogRead {
+	f := LogRead{From: from}
 	for _, b := range batches {
 		f.Batches = append(f.Batches, Batch{Range: b})
 	}
@@ -28,8 +28,8 @@ func logRead(from int64, batches ...Range) Found {
 // These requests were sent to Apache Kafka 4.4, and the plans are what it stored.
 func TestAcquireAndAcknowledgeMatchApache(t *testing.T) {
 	now := time.UnixMilli(1e12)
-	p := New(0, Limits{Lock: 30 * time.Second, Deliveries: 5, InFlight: 2000})
-	got := p.Acquire(now, "A", logRead(0, Range{0, 9}), Demand{Records: 500})
+	p := New(0, Limits{LockDuration: 30 * time.Second, MaxDeliveries: 5, MaxInFlight: 2000})
+	got := p.Acquire(now, "A", logRead(0, Range{0, 9}), FetchOptions{MaxRecords: 500})
 	wantText(t, got, "[{{0 9} 1}]")
 	plan, refused := p.Acknowledge(now, "A", []Ack{ack(0, 2, Accept)})
 	wantText(t, refused, "<nil>")
@@ -38,7 +38,7 @@ func TestAcquireAndAcknowledgeMatchApache(t *testing.T) {
 	plan, _ = p.Acknowledge(now, "A", []Ack{ack(5, 5, Release), ack(6, 6, Reject), ack(7, 8, Accept, Release)})
 	wantText(t, *plan, "{2 3 [{5 5 0 1 []} {6 6 4 1 []} {7 7 2 1 []} {8 8 0 1 []}] 2 []}")
 	p.Commit(plan)
-	wantText(t, p.Acquire(now, "A", logRead(5, Range{0, 9}), Demand{Records: 500}), "[{{5 5} 2} {{8 8} 2}]")
+	wantText(t, p.Acquire(now, "A", logRead(5, Range{0, 9}), FetchOptions{MaxRecords: 500}), "[{{5 5} 2} {{8 8} 2}]")
 	plan, refused = p.Acknowledge(now, "A", []Ack{ack(2, 4, Accept)})
 	wantText(t, refused, "<nil>")
 	wantText(t, *plan, "{3 3 [{3 4 2 1 []}] 4 []}")
@@ -59,10 +59,10 @@ func TestAcquireAndAcknowledgeMatchApache(t *testing.T) {
 	plan, _ = p.Acknowledge(now, "A", []Ack{ack(9, 9, Accept)})
 	wantText(t, *plan, "{5 5 [{9 9 2 1 []}] 3 []}")
 	p.Commit(plan)
-	plan = p.Leave("A")
+	plan = p.ReleaseMember("A")
 	wantText(t, *plan, "{6 5 [{5 5 0 2 []} {8 8 0 2 []}] 3 []}")
 	p.Commit(plan)
-	wantText(t, p.Acquire(now, "B", logRead(5, Range{5, 9}), Demand{Records: 500}), "[{{5 5} 3} {{8 8} 3}]")
+	wantText(t, p.Acquire(now, "B", logRead(5, Range{5, 9}), FetchOptions{MaxRecords: 500}), "[{{5 5} 3} {{8 8} 3}]")
 }
 
 // While nothing is in flight, Apache Kafka 4.4 gives this error for every offset that is not before the
@@ -84,19 +84,19 @@ func TestAcknowledgementWithNothingInFlight(t *testing.T) {
 func TestConcurrentPlansCorrectTheCompleteCount(t *testing.T) {
 	now := time.UnixMilli(0)
 	p := New(0, limits)
-	p.Acquire(now, "A", logRead(0, Range{0, 9}), Demand{Records: 5, Strict: true})
-	p.Acquire(now, "B", logRead(5, Range{5, 9}), Demand{Records: 5, Strict: true})
+	p.Acquire(now, "A", logRead(0, Range{0, 9}), FetchOptions{MaxRecords: 5, Strict: true})
+	p.Acquire(now, "B", logRead(5, Range{5, 9}), FetchOptions{MaxRecords: 5, Strict: true})
 	a, _ := p.Acknowledge(now, "A", []Ack{ack(0, 4, Accept)})
 	b, _ := p.Acknowledge(now, "B", []Ack{ack(5, 9, Accept)})
-	wantText(t, []int32{a.Complete, b.Complete}, "[5 10]")
+	wantText(t, []int32{a.DeliveryComplete, b.DeliveryComplete}, "[5 10]")
 	p.Commit(b)
-	if correction := p.Correct(b); correction != nil {
+	if correction := p.CorrectCompleteCount(b); correction != nil {
 		t.Errorf("got a correction while A has acquired records: %+v", correction)
 	}
 	p.Commit(a)
-	correction := p.Correct(a)
+	correction := p.CorrectCompleteCount(a)
 	wantText(t, *correction, "{3 10 [] 0 []}")
-	if p.Commit(correction); p.Correct(correction) != nil {
+	if p.Commit(correction); p.CorrectCompleteCount(correction) != nil {
 		t.Error("the count was corrected twice")
 	}
 }
@@ -105,10 +105,10 @@ func TestConcurrentPlansCorrectTheCompleteCount(t *testing.T) {
 func TestCompleteCountSaturatesOverALongGap(t *testing.T) {
 	const far = 3 << 30
 	p := New(0, limits)
-	got := p.Acquire(time.UnixMilli(0), "A", logRead(0, Range{0, 0}, Range{far, far}), Demand{Records: 9, Strict: true})
+	got := p.Acquire(time.UnixMilli(0), "A", logRead(0, Range{0, 0}, Range{far, far}), FetchOptions{MaxRecords: 9, Strict: true})
 	wantText(t, got, "[{{0 0} 1} {{3221225472 3221225472} 1}]")
 	plan, _ := p.Acknowledge(time.UnixMilli(0), "A", []Ack{ack(far, far, Accept)})
-	wantText(t, plan.Complete, "2147483647")
+	wantText(t, plan.DeliveryComplete, "2147483647")
 }
 
 // wantText fails the test unless got prints as want.
@@ -130,14 +130,14 @@ func TestLoadAndGaps(t *testing.T) {
 	}, limits)
 	wantText(t, fmt.Sprint(p.Start(), p.End()), "4 8")
 	f := logRead(4, Range{5, 5}, Range{7, 9}, Range{12, 14})
-	wantText(t, p.Acquire(now, "A", f, Demand{Records: 100}), "[{{5 5} 1}]")
-	wantText(t, p.Acquire(now, "A", f, Demand{Records: 100}), "[{{7 7} 3}]") // The last delivery comes alone.
-	wantText(t, p.Acquire(now, "A", f, Demand{Records: 100}), "[{{8 9} 1} {{12 14} 1}]")
+	wantText(t, p.Acquire(now, "A", f, FetchOptions{MaxRecords: 100}), "[{{5 5} 1}]")
+	wantText(t, p.Acquire(now, "A", f, FetchOptions{MaxRecords: 100}), "[{{7 7} 3}]") // The last delivery comes alone.
+	wantText(t, p.Acquire(now, "A", f, FetchOptions{MaxRecords: 100}), "[{{8 9} 1} {{12 14} 1}]")
 	wantText(t, p.Start(), "5")
 	plan, _ := p.Acknowledge(now, "A", []Ack{ack(5, 5, Accept)})
 	p.Commit(plan)
 	wantText(t, p.Start(), "7")
-	p.LogStart(13)
+	p.AdvanceLogStart(13)
 	wantText(t, fmt.Sprint(p.Start(), p.End()), "13 15")
 	_, refused := p.Acknowledge(now, "A", []Ack{ack(7, 14, Accept)})
 	wantText(t, refused, "<nil>")
@@ -146,14 +146,14 @@ func TestLoadAndGaps(t *testing.T) {
 // The expected ranges are what Apache Kafka 4.4 acquires under these fetch sizes and in-flight limits.
 func TestFetchAndInFlightLimits(t *testing.T) {
 	now := time.UnixMilli(1e12)
-	log := func(from int64) Found {
+	log := func(from int64) LogRead {
 		return logRead(from, Range{0, 89}, Range{90, 119}, Range{120, 149}, Range{150, 249})
 	}
-	p := New(0, Limits{Lock: time.Second, Deliveries: 5, InFlight: 100})
+	p := New(0, Limits{LockDuration: time.Second, MaxDeliveries: 5, MaxInFlight: 100})
 	acquire := func(strict bool, want string) {
 		t.Helper()
-		from, _ := p.Next()
-		wantText(t, p.Acquire(now, "A", log(from), Demand{Records: 500, Strict: strict}), want)
+		from, _ := p.NextFetchOffset()
+		wantText(t, p.Acquire(now, "A", log(from), FetchOptions{MaxRecords: 500, Strict: strict}), want)
 	}
 	acknowledge := func(first, last int64, ackType AckType) {
 		t.Helper()
@@ -162,7 +162,7 @@ func TestFetchAndInFlightLimits(t *testing.T) {
 		p.Commit(plan)
 	}
 	acquire(false, "[{{0 119} 1}]")
-	if _, ok := p.Next(); ok {
+	if _, ok := p.NextFetchOffset(); ok {
 		t.Fatal("a fetch is allowed although the in-flight limit is reached")
 	}
 	acknowledge(0, 30, Accept)
@@ -178,15 +178,15 @@ func TestFetchAndInFlightLimits(t *testing.T) {
 	acquire(true, "[{{120 130} 1}]")
 	acknowledge(31, 89, Accept)
 	acquire(true, "[{{131 170} 1}]")
-	wantText(t, New(5, limits).Acquire(now, "A", logRead(5, Range{5, 9}, Range{10, 19}), Demand{Records: 7, Strict: true}), "[{{5 11} 1}]")
+	wantText(t, New(5, limits).Acquire(now, "A", logRead(5, Range{5, 9}, Range{10, 19}), FetchOptions{MaxRecords: 7, Strict: true}), "[{{5 11} 1}]")
 	f := logRead(5, Range{5, 9}, Range{10, 19}, Range{20, 29})
-	wantText(t, New(5, limits).Acquire(now, "A", f, Demand{Records: 7}), "[{{5 19} 1}]")
+	wantText(t, New(5, limits).Acquire(now, "A", f, FetchOptions{MaxRecords: 7}), "[{{5 19} 1}]")
 	p = New(0, limits)
-	wantText(t, p.Acquire(now, "A", logRead(0, Range{0, 0}, Range{1e9, 1e9 + 1}), Demand{Records: 500}), "[{{0 0} 1} {{1000000000 1000000001} 1}]")
-	_, ok := p.Next()
+	wantText(t, p.Acquire(now, "A", logRead(0, Range{0, 0}, Range{1e9, 1e9 + 1}), FetchOptions{MaxRecords: 500}), "[{{0 0} 1} {{1000000000 1000000001} 1}]")
+	_, ok := p.NextFetchOffset()
 	wantText(t, ok, "true") // Offsets without a record do not count against the limit.
-	f = Found{0, []Batch{{Range{0, 2}, false}, {Range{3, 5}, true}, {Range{6, 6}, false}}}
-	wantText(t, New(0, limits).Acquire(now, "A", f, Demand{Records: 500}), "[{{0 2} 1} {{6 6} 1}]")
+	f = LogRead{0, []Batch{{Range{0, 2}, false}, {Range{3, 5}, true}, {Range{6, 6}, false}}}
+	wantText(t, New(0, limits).Acquire(now, "A", f, FetchOptions{MaxRecords: 500}), "[{{0 2} 1} {{6 6} 1}]")
 }
 
 // Records that are released repeatedly are delivered in ever smaller ranges, as by Apache Kafka 4.4.
@@ -200,17 +200,17 @@ func TestRedeliveriesAreThrottled(t *testing.T) {
 		10: "0-159*1 0-159*2 0-159*3 0-159*4 0-159*5 0-79*6 0-39*7 0-19*8 0-9*9 0-0*10 1-1*10 ",
 	} {
 		now, got := time.UnixMilli(1e12), ""
-		p := New(0, Limits{Lock: time.Second, Deliveries: limit, InFlight: 2000})
+		p := New(0, Limits{LockDuration: time.Second, MaxDeliveries: limit, MaxInFlight: 2000})
 		for len(got) < len(want) {
-			from, _ := p.Next()
-			parts := p.Acquire(now, "A", logRead(from, Range{0, 99}, Range{100, 159}), Demand{Records: 500})
+			from, _ := p.NextFetchOffset()
+			parts := p.Acquire(now, "A", logRead(from, Range{0, 99}, Range{100, 159}), FetchOptions{MaxRecords: 500})
 			if parts == nil {
 				break
 			}
 			for _, a := range parts {
 				got += fmt.Sprintf("%d-%d*%d ", a.First, a.Last, a.Deliveries)
 			}
-			p.Commit(p.Leave("A"))
+			p.Commit(p.ReleaseMember("A"))
 		}
 		if got != want {
 			t.Errorf("limit %d:\n%s, want\n%s", limit, got, want)
@@ -234,7 +234,7 @@ type model struct {
 	plannedStates map[*Plan]map[int64]int8
 	givenUpState  int8           // the state after a rejection or the last delivery
 	archiving     map[int64]bool // the record waits for its dead letter
-	deadLetters   []Letter
+	deadLetters   []DeadLetter
 }
 
 // TestPartitionAgainstRandomModel compares the runs with the model through acquisitions, acknowledgements,
@@ -243,7 +243,7 @@ func TestPartitionAgainstRandomModel(t *testing.T) {
 	rapid.Check(t, func(t *rapid.T) {
 		w := &model{now: time.UnixMilli(1e12), isGap: map[int64]bool{}, archiving: map[int64]bool{}}
 		l := limits
-		if w.givenUpState, l.Letters = record.ShareArchived, rapid.Bool().Draw(t, "letters"); l.Letters {
+		if w.givenUpState, l.HasDeadLetterTopic = record.ShareArchived, rapid.Bool().Draw(t, "letters"); l.HasDeadLetterTopic {
 			w.givenUpState = record.ShareArchiving
 		}
 		w.p = New(0, l)
@@ -282,9 +282,9 @@ func (w *model) step(t *rapid.T) {
 		w.acknowledge(t, member)
 	case 6:
 		w.now = w.now.Add(rapid.SampledFrom([]time.Duration{time.Second, 31 * time.Second}).Draw(t, "wait"))
-		w.expectRelease(t, w.p.Expire(w.now), func(at int64) bool { return !w.lockDeadline[at].After(w.now) })
+		w.expectRelease(t, w.p.ExpireLocks(w.now), func(at int64) bool { return !w.lockDeadline[at].After(w.now) })
 	case 7:
-		w.expectRelease(t, w.p.Leave(member), func(at int64) bool { return w.owner[at] == member })
+		w.expectRelease(t, w.p.ReleaseMember(member), func(at int64) bool { return w.owner[at] == member })
 	case 8:
 		if len(w.plans) > 0 {
 			w.finishPlan(rapid.IntRange(0, len(w.plans)-1).Draw(t, "plan"), rapid.Bool().Draw(t, "commit"))
@@ -298,13 +298,13 @@ func (w *model) step(t *rapid.T) {
 		for at := range start {
 			w.done[at] = true
 		}
-		w.p.LogStart(start)
+		w.p.AdvanceLogStart(start)
 	}
 }
 
 func (w *model) fetch(t *rapid.T, member string, maxRecords int, strict bool) {
-	from, ok := w.p.Next()
-	read := Found{From: from}
+	from, ok := w.p.NextFetchOffset()
+	read := LogRead{From: from}
 	for _, b := range w.log {
 		if b.Last >= from && ok {
 			read.Batches = append(read.Batches, Batch{Range: b})
@@ -312,14 +312,14 @@ func (w *model) fetch(t *rapid.T, member string, maxRecords int, strict bool) {
 	}
 	read.Batches = read.Batches[:min(len(read.Batches), 4)]
 	total := 0
-	for _, a := range w.p.Acquire(w.now, member, read, Demand{Records: maxRecords, Strict: strict}) {
+	for _, a := range w.p.Acquire(w.now, member, read, FetchOptions{MaxRecords: maxRecords, Strict: strict}) {
 		for at := a.First; at <= a.Last; at++ {
 			if w.owner[at] != "" || w.done[at] || w.isGap[at] || w.archiving[at] {
 				t.Fatalf("offset %d was acquired by %s: owner %q, complete %v, gap %v", at, member, w.owner[at], w.done[at], w.isGap[at])
 			}
-			w.owner[at], w.lockDeadline[at] = member, w.now.Add(limits.Lock)
+			w.owner[at], w.lockDeadline[at] = member, w.now.Add(limits.LockDuration)
 			w.deliveries[at]++
-			if w.deliveries[at] != a.Deliveries || a.Deliveries > limits.Deliveries {
+			if w.deliveries[at] != a.Deliveries || a.Deliveries > limits.MaxDeliveries {
 				t.Fatalf("offset %d: delivery %d was reported as %d", at, w.deliveries[at], a.Deliveries)
 			}
 			total++
@@ -359,8 +359,8 @@ func (w *model) acknowledge(t *rapid.T, member string) {
 		switch {
 		case at < w.p.Start():
 		case kind == Renew:
-			w.lockDeadline[at] = w.now.Add(limits.Lock)
-		case kind == Release && w.deliveries[at] < limits.Deliveries:
+			w.lockDeadline[at] = w.now.Add(limits.LockDuration)
+		case kind == Release && w.deliveries[at] < limits.MaxDeliveries:
 			w.planned[at], w.plannedStates[plan][at] = plan, record.ShareAvailable
 		case kind == Accept:
 			w.planned[at], w.plannedStates[plan][at] = plan, record.ShareAcknowledged
@@ -380,7 +380,7 @@ func (w *model) expectRelease(t *rapid.T, plan *Plan, released func(int64) bool)
 		if at < w.p.Start() || w.owner[at] == "" || w.planned[at] != nil || !released(at) {
 			continue
 		}
-		if next[at] = record.ShareAvailable; w.deliveries[at] >= limits.Deliveries {
+		if next[at] = record.ShareAvailable; w.deliveries[at] >= limits.MaxDeliveries {
 			next[at] = w.givenUpState
 		}
 	}
@@ -394,7 +394,7 @@ func (w *model) archiveDeadLetter(t *rapid.T, i int) {
 	for at := max(l.First, w.p.Start()); at <= l.Last; at++ {
 		next[at] = record.ShareArchived
 	}
-	w.expectPlan(t, w.p.Bury([]Letter{l}), next)
+	w.expectPlan(t, w.p.ArchiveDeadLetters([]DeadLetter{l}), next)
 }
 
 func (w *model) expectPlan(t *rapid.T, plan *Plan, next map[int64]int8) {
@@ -439,11 +439,11 @@ func (w *model) finishPlan(i int, commit bool) {
 			w.archiving[at] = state == record.ShareArchiving
 			w.done[at] = w.done[at] || state != record.ShareAvailable && !w.archiving[at]
 		} else if w.archiving[at] {
-			w.deadLetters = append(w.deadLetters, Letter{Range: Range{at, at}}) // Its archiving is tried again.
+			w.deadLetters = append(w.deadLetters, DeadLetter{Range: Range{at, at}}) // Its archiving is tried again.
 		}
 	}
 	if delete(w.plannedStates, plan); commit {
-		w.deadLetters = append(w.deadLetters, plan.Letters...)
+		w.deadLetters = append(w.deadLetters, plan.DeadLetters...)
 		w.p.Commit(plan)
 	} else {
 		w.p.Fail(plan)
@@ -471,7 +471,7 @@ func (w *model) check(t *rapid.T) {
 			}
 		}
 	}
-	if at != w.p.End() || w.p.End()-w.p.Start() > limits.InFlight+120 { // Gaps and one batch may exceed the limit.
+	if at != w.p.End() || w.p.End()-w.p.Start() > limits.MaxInFlight+120 { // Gaps and one batch may exceed the limit.
 		t.Fatalf("[%d, %d) is in flight, and the runs end at %d", w.p.Start(), w.p.End(), at)
 	}
 }
@@ -483,7 +483,7 @@ func (w *model) consumeRest(t *rapid.T) {
 			w.finishPlan(0, true)
 		}
 		w.now = w.now.Add(31 * time.Second)
-		w.expectRelease(t, w.p.Expire(w.now), func(int64) bool { return true })
+		w.expectRelease(t, w.p.ExpireLocks(w.now), func(int64) bool { return true })
 		for len(w.plans) > 0 {
 			w.finishPlan(0, true)
 		}
@@ -516,14 +516,14 @@ func (w *model) consumeRest(t *rapid.T) {
 // written, also under the next leader. A gap needs no dead letter.
 func TestDeadLetters(t *testing.T) {
 	now := time.UnixMilli(1e12)
-	l := Limits{Lock: time.Second, Deliveries: 2, InFlight: 100, Letters: true}
+	l := Limits{LockDuration: time.Second, MaxDeliveries: 2, MaxInFlight: 100, HasDeadLetterTopic: true}
 	p := New(0, l)
-	wantText(t, p.Acquire(now, "A", logRead(0, Range{0, 5}), Demand{Records: 500}), "[{{0 5} 1}]")
+	wantText(t, p.Acquire(now, "A", logRead(0, Range{0, 5}), FetchOptions{MaxRecords: 500}), "[{{0 5} 1}]")
 	plan, _ := p.Acknowledge(now, "A", []Ack{ack(0, 1, Reject), ack(2, 2, Gap), ack(3, 3, Accept), ack(4, 5, Release)})
 	wantText(t, *plan, "{1 0 [{0 1 3 1 []} {2 2 4 1 []} {3 3 2 1 []} {4 5 0 1 []}] 2 [{{0 1} 1 true}]}")
 	p.Commit(plan)
-	wantText(t, p.Acquire(now, "A", logRead(4, Range{0, 5}), Demand{Records: 500, Strict: true}), "[{{4 5} 2}]")
-	plan = p.Expire(now.Add(time.Second))
+	wantText(t, p.Acquire(now, "A", logRead(4, Range{0, 5}), FetchOptions{MaxRecords: 500, Strict: true}), "[{{4 5} 2}]")
+	plan = p.ExpireLocks(now.Add(time.Second))
 	wantText(t, *plan, "{2 0 [{4 5 3 2 []}] 2 [{{4 5} 2 false}]}")
 	p.Commit(plan)
 	_, refused := p.Acknowledge(now, "A", []Ack{ack(0, 0, Accept)})
@@ -535,15 +535,15 @@ func TestDeadLetters(t *testing.T) {
 		{First: 4, Last: 5, State: record.ShareArchiving, DeliveryCount: 2},
 	}, l)
 	for _, p := range []*Partition{p, next} {
-		wantText(t, p.Letters(), "[{{0 1} 1 true} {{4 5} 2 false}]")
-		plan = p.Bury([]Letter{{Range: Range{0, 1}}})
+		wantText(t, p.PendingDeadLetters(), "[{{0 1} 1 true} {{4 5} 2 false}]")
+		plan = p.ArchiveDeadLetters([]DeadLetter{{Range: Range{0, 1}}})
 		wantText(t, plan.Batches, "[{0 1 4 1 []}]")
 		p.Fail(plan)
 		wantText(t, p.Start(), "0")
-		p.Commit(p.Bury([]Letter{{Range: Range{0, 1}}}))
+		p.Commit(p.ArchiveDeadLetters([]DeadLetter{{Range: Range{0, 1}}}))
 		wantText(t, p.Start(), "4")
-		p.LogStart(6)
-		if plan := p.Bury([]Letter{{Range: Range{4, 5}}}); plan != nil {
+		p.AdvanceLogStart(6)
+		if plan := p.ArchiveDeadLetters([]DeadLetter{{Range: Range{4, 5}}}); plan != nil {
 			t.Fatalf("got a plan to archive deleted records: %+v", plan)
 		}
 	}
@@ -552,10 +552,10 @@ func TestDeadLetters(t *testing.T) {
 // A fetch's batch size divides new records into ranges, at the boundaries of the log's batches.
 func TestBatchSize(t *testing.T) {
 	f := logRead(0, Range{0, 0}, Range{1, 2}, Range{3, 9}, Range{10, 10}, Range{11, 11})
-	for want, d := range map[string]Demand{
-		"[{{0 0} 1} {{1 2} 1} {{3 9} 1}]":   {Records: 5, BatchSize: 1},
-		"[{{0 2} 1} {{3 9} 1} {{10 11} 1}]": {Records: 50, BatchSize: 3},
-		"[{{0 4} 1}]":                       {Records: 5, BatchSize: 1, Strict: true},
+	for want, d := range map[string]FetchOptions{
+		"[{{0 0} 1} {{1 2} 1} {{3 9} 1}]":   {MaxRecords: 5, BatchSize: 1},
+		"[{{0 2} 1} {{3 9} 1} {{10 11} 1}]": {MaxRecords: 50, BatchSize: 3},
+		"[{{0 4} 1}]":                       {MaxRecords: 5, BatchSize: 1, Strict: true},
 	} {
 		wantText(t, New(0, limits).Acquire(time.UnixMilli(0), "A", f, d), want)
 	}
@@ -563,9 +563,9 @@ func TestBatchSize(t *testing.T) {
 
 func TestAcknowledgementOfADeletedRecordStoresTheStart(t *testing.T) {
 	now := time.UnixMilli(1e12)
-	p := New(4, Limits{Lock: time.Second, Deliveries: 5, InFlight: 100})
-	p.Acquire(now, "A", logRead(4, Range{4, 4}), Demand{Records: 1})
-	p.LogStart(5)
+	p := New(4, Limits{LockDuration: time.Second, MaxDeliveries: 5, MaxInFlight: 100})
+	p.Acquire(now, "A", logRead(4, Range{4, 4}), FetchOptions{MaxRecords: 1})
+	p.AdvanceLogStart(5)
 	for _, finish := range []func(*Plan){p.Fail, p.Commit} {
 		plan, refusal := p.Acknowledge(now, "A", []Ack{ack(4, 4, Accept)})
 		if refusal != nil || plan == nil || plan.Start != 5 {
@@ -581,12 +581,12 @@ func TestAcknowledgementOfADeletedRecordStoresTheStart(t *testing.T) {
 func TestAcknowledgementBeforeAnUnstoredStartStoresIt(t *testing.T) {
 	now := time.UnixMilli(1e12)
 	for name, moveStart := range map[string]func(*Partition){
-		"compacted": func(p *Partition) { p.Acquire(now, "B", logRead(3, Range{5, 5}), Demand{Records: 1}) },
+		"compacted": func(p *Partition) { p.Acquire(now, "B", logRead(3, Range{5, 5}), FetchOptions{MaxRecords: 1}) },
 		"emptied batch": func(p *Partition) {
-			p.Acquire(now, "B", Found{3, []Batch{{Range{3, 4}, true}}}, Demand{Records: 1})
+			p.Acquire(now, "B", LogRead{3, []Batch{{Range{3, 4}, true}}}, FetchOptions{MaxRecords: 1})
 		},
 		"compacted after a record in flight": func(p *Partition) {
-			p.Acquire(now, "B", logRead(3, Range{3, 3}, Range{5, 5}), Demand{Records: 2})
+			p.Acquire(now, "B", logRead(3, Range{3, 3}, Range{5, 5}), FetchOptions{MaxRecords: 2})
 			plan, _ := p.Acknowledge(now, "B", []Ack{ack(3, 3, Accept)})
 			p.Commit(plan)
 		},
@@ -597,8 +597,8 @@ func TestAcknowledgementBeforeAnUnstoredStartStoresIt(t *testing.T) {
 	} {
 		t.Run(name, func(t *testing.T) {
 			p := New(3, limits)
-			p.Acquire(now, "A", logRead(3, Range{3, 4}), Demand{Records: 2})
-			p.Commit(p.Expire(now.Add(limits.Lock)))
+			p.Acquire(now, "A", logRead(3, Range{3, 4}), FetchOptions{MaxRecords: 2})
+			p.Commit(p.ExpireLocks(now.Add(limits.LockDuration)))
 			moveStart(p)
 			late := []Ack{ack(0, 0, Accept), ack(4, 4, Accept)}
 			for _, finish := range []func(*Plan){p.Fail, p.Commit} {
@@ -620,16 +620,16 @@ func TestFullWindowPassesRecordsThatAreGone(t *testing.T) {
 	windows := map[string]func() *Partition{
 		"released": func() *Partition {
 			p := New(0, limits)
-			p.Acquire(now, "A", logRead(0, Range{0, 39}), Demand{Records: 40})
-			p.Commit(p.Leave("A"))
+			p.Acquire(now, "A", logRead(0, Range{0, 39}), FetchOptions{MaxRecords: 40})
+			p.Commit(p.ReleaseMember("A"))
 			return p
 		},
 		"one slow record": func() *Partition {
 			p := New(0, limits)
-			p.Acquire(now, "A", logRead(0, Range{0, 39}), Demand{Records: 40})
+			p.Acquire(now, "A", logRead(0, Range{0, 39}), FetchOptions{MaxRecords: 40})
 			plan, _ := p.Acknowledge(now, "A", []Ack{ack(1, 39, Accept)})
 			p.Commit(plan)
-			p.Commit(p.Leave("A"))
+			p.Commit(p.ReleaseMember("A"))
 			return p
 		},
 		"loaded": func() *Partition {
@@ -646,9 +646,9 @@ func TestFullWindowPassesRecordsThatAreGone(t *testing.T) {
 				p, all := fill(), append(batches, Batch{Range: Range{100, 104}})
 				var got []Acquired
 				for range 2 { // The first fetch only makes room.
-					from, _ := p.Next()
+					from, _ := p.NextFetchOffset()
 					rest := slices.DeleteFunc(slices.Clone(all), func(b Batch) bool { return b.Last < from })
-					got = append(got, p.Acquire(now, "B", Found{from, rest}, Demand{Records: 10})...)
+					got = append(got, p.Acquire(now, "B", LogRead{from, rest}, FetchOptions{MaxRecords: 10})...)
 				}
 				wantText(t, got, "[{{100 104} 1}]")
 			})
@@ -660,11 +660,11 @@ func TestFullWindowPassesRecordsThatAreGone(t *testing.T) {
 func TestFullWindowPassesAGapAtTheLogEnd(t *testing.T) {
 	now := time.UnixMilli(1e12)
 	p := New(0, limits)
-	p.Acquire(now, "A", logRead(0, Range{0, 39}), Demand{Records: 40})
-	p.Commit(p.Leave("A"))
-	wantText(t, p.Acquire(now, "B", Found{0, []Batch{{Range{90, 99}, true}}}, Demand{Records: 10}), "[]")
-	wantText(t, fmt.Sprint(p.Next()), "90 true")
-	wantText(t, p.Acquire(now, "B", Found{90, []Batch{{Range{90, 99}, true}}}, Demand{Records: 10}), "[]")
+	p.Acquire(now, "A", logRead(0, Range{0, 39}), FetchOptions{MaxRecords: 40})
+	p.Commit(p.ReleaseMember("A"))
+	wantText(t, p.Acquire(now, "B", LogRead{0, []Batch{{Range{90, 99}, true}}}, FetchOptions{MaxRecords: 10}), "[]")
+	wantText(t, fmt.Sprint(p.NextFetchOffset()), "90 true")
+	wantText(t, p.Acquire(now, "B", LogRead{90, []Batch{{Range{90, 99}, true}}}, FetchOptions{MaxRecords: 10}), "[]")
 	wantText(t, p.Start(), "100")
 }
 

@@ -14,17 +14,17 @@ type Plan struct {
 	id uint64
 
 	// Start, Batches and DeliveryComplete are the fields of WriteShareGroupState.
-	Start    int64
-	Batches  []record.ShareBatch
-	Complete int32 // how many in-flight records will be Acknowledged or Archived
+	Start            int64
+	Batches          []record.ShareBatch
+	DeliveryComplete int32 // how many in-flight records will be Acknowledged or Archived
 
-	// Letters must be written to the dead-letter topic after the plan is committed, and then be passed to
+	// DeadLetters must be written to the dead-letter topic after the plan is committed, and then be passed to
 	// ArchiveDeadLetters.
-	Letters []Letter
+	DeadLetters []DeadLetter
 }
 
-// Letter is a range of records for the dead-letter topic.
-type Letter struct {
+// DeadLetter is a range of records for the dead-letter topic.
+type DeadLetter struct {
 	Range
 	Deliveries int16
 	Rejected   bool // a member rejected them; otherwise they reached the delivery limit
@@ -49,9 +49,9 @@ var (
 	errNotAcquired = &Refusal{
 		kerr.InvalidRecordState, "The offset cannot be acknowledged. The offset is not acquired.",
 	}
-	// ErrNothing refuses records that no member can have acquired, because nothing is in flight or the
+	// ErrNothingInFlight refuses records that no member can have acquired, because nothing is in flight or the
 	// partition's state is not loaded yet.
-	ErrNothing = &Refusal{
+	ErrNothingInFlight = &Refusal{
 		kerr.InvalidRecordState, "Batch record not found. The request batch offsets are not found in the cache.",
 	}
 )
@@ -87,7 +87,7 @@ func (p *Partition) Acknowledge(now time.Time, member string, acks []Ack) (*Plan
 	plan := p.buildPlan(id)
 	if plan == nil && slices.ContainsFunc(acks, p.reliesOnUnstoredStart) {
 		// The next leader may still have records that were deleted or compacted here, and would deliver them again.
-		plan = &Plan{id: id, Start: p.start, Complete: p.completeCount()}
+		plan = &Plan{id: id, Start: p.start, DeliveryComplete: p.completeCount()}
 	}
 	return plan, nil
 }
@@ -104,7 +104,7 @@ func (p *Partition) checkOwnership(member string, in Range) *Refusal {
 	case in.Last < p.start:
 		return nil
 	case p.start == p.end:
-		return ErrNothing
+		return ErrNothingInFlight
 	case in.First >= p.end:
 		return errPastFirst
 	case in.Last >= p.end:
@@ -126,7 +126,7 @@ func (p *Partition) applyAck(now time.Time, id uint64, in Range, t AckType) {
 	p.forEachRun(in, func(r *offsetRun) {
 		switch t {
 		case Renew:
-			r.lockDeadline = now.Add(p.limits.Lock)
+			r.lockDeadline = now.Add(p.limits.LockDuration)
 		case Accept:
 			r.planID, r.plannedState = id, record.ShareAcknowledged
 		case Release:
@@ -143,7 +143,7 @@ func (p *Partition) applyAck(now time.Time, id uint64, in Range, t AckType) {
 // planRelease plans to make a run available again, or to archive it if it has reached the delivery limit.
 func (p *Partition) planRelease(r *offsetRun, id uint64) {
 	r.planID, r.plannedState = id, record.ShareAvailable
-	if r.deliveries >= p.limits.Deliveries {
+	if r.deliveries >= p.limits.MaxDeliveries {
 		p.planArchival(r, id)
 	}
 }
@@ -151,25 +151,25 @@ func (p *Partition) planRelease(r *offsetRun, id uint64) {
 // planArchival plans to end the delivery of a run. With a dead-letter topic, it first becomes Archiving.
 func (p *Partition) planArchival(r *offsetRun, id uint64) {
 	r.planID, r.plannedState = id, record.ShareArchived
-	if p.limits.Letters {
+	if p.limits.HasDeadLetterTopic {
 		r.plannedState = record.ShareArchiving
 	}
 }
 
-// Letters returns the records in the state Archiving. It is called right after Load, to find the
+// PendingDeadLetters returns the records in the state Archiving. It is called right after Load, to find the
 // dead letters that the previous leader left unwritten. Their cause is not stored, so it is inferred from the
 // delivery count, as in Apache Kafka.
-func (p *Partition) Letters() (all []Letter) {
+func (p *Partition) PendingDeadLetters() (all []DeadLetter) {
 	for i := range p.runs {
 		if r := &p.runs[i]; r.state == record.ShareArchiving {
-			all = append(all, Letter{r.Range, r.deliveries, r.deliveries < p.limits.Deliveries})
+			all = append(all, DeadLetter{r.Range, r.deliveries, r.deliveries < p.limits.MaxDeliveries})
 		}
 	}
 	return all
 }
 
-// Bury plans to archive records whose dead letters were written, or cannot be written.
-func (p *Partition) Bury(letters []Letter) *Plan {
+// ArchiveDeadLetters plans to archive records whose dead letters were written, or cannot be written.
+func (p *Partition) ArchiveDeadLetters(letters []DeadLetter) *Plan {
 	id := p.newPlanID()
 	for _, l := range letters {
 		p.forEachRun(l.Range, func(r *offsetRun) {
@@ -181,8 +181,8 @@ func (p *Partition) Bury(letters []Letter) *Plan {
 	return p.buildPlan(id)
 }
 
-// Leave plans to release all records of a member whose share session has ended.
-func (p *Partition) Leave(member string) *Plan {
+// ReleaseMember plans to release all records of a member whose share session has ended.
+func (p *Partition) ReleaseMember(member string) *Plan {
 	id := p.newPlanID()
 	for i := range p.runs {
 		if r := &p.runs[i]; r.isLocked() && r.member == member {
@@ -192,8 +192,8 @@ func (p *Partition) Leave(member string) *Plan {
 	return p.buildPlan(id)
 }
 
-// Expire plans to release the records whose acquisition locks have expired.
-func (p *Partition) Expire(now time.Time) *Plan {
+// ExpireLocks plans to release the records whose acquisition locks have expired.
+func (p *Partition) ExpireLocks(now time.Time) *Plan {
 	id := p.newPlanID()
 	for i := range p.runs {
 		if r := &p.runs[i]; r.isLocked() && !r.lockDeadline.After(now) {
@@ -211,7 +211,7 @@ func (p *Partition) newPlanID() uint64 {
 // buildPlan collects the runs that are marked with a plan id. It returns nil if there are none.
 func (p *Partition) buildPlan(id uint64) *Plan {
 	p.mergeRuns()
-	plan := &Plan{id: id, Start: p.start, Complete: p.completeCount()}
+	plan := &Plan{id: id, Start: p.start, DeliveryComplete: p.completeCount()}
 	for i := range p.runs {
 		r := &p.runs[i]
 		if r.planID == id {
@@ -219,7 +219,7 @@ func (p *Partition) buildPlan(id uint64) *Plan {
 				First: r.First, Last: r.Last, State: r.plannedState, DeliveryCount: r.deliveries,
 			})
 			if r.plannedState == record.ShareArchiving {
-				plan.Letters = append(plan.Letters, Letter{r.Range, r.deliveries, r.rejected})
+				plan.DeadLetters = append(plan.DeadLetters, DeadLetter{r.Range, r.deliveries, r.rejected})
 			}
 		}
 	}
@@ -241,18 +241,18 @@ func (p *Partition) completeCount() int32 {
 	return int32(min(n, math.MaxInt32)) // A gap in a compacted log can be arbitrarily long.
 }
 
-// Correct returns a plan that stores the count of complete records again, or nil if the stored
+// CorrectCompleteCount returns a plan that stores the count of complete records again, or nil if the stored
 // count is right. last is the plan that was stored last. Its count may be wrong, because concurrent plans may
 // have been stored in another order, or have failed. While any record is acquired there is no correction,
 // because the plan for that record will store the count.
-func (p *Partition) Correct(last *Plan) *Plan {
+func (p *Partition) CorrectCompleteCount(last *Plan) *Plan {
 	for i := range p.runs {
 		if p.runs[i].state == record.ShareAcquired {
 			return nil
 		}
 	}
-	if n := p.completeCount(); p.start+int64(n) != last.Start+int64(last.Complete) {
-		return &Plan{id: p.newPlanID(), Start: p.start, Complete: n}
+	if n := p.completeCount(); p.start+int64(n) != last.Start+int64(last.DeliveryComplete) {
+		return &Plan{id: p.newPlanID(), Start: p.start, DeliveryComplete: n}
 	}
 	return nil
 }

@@ -67,7 +67,7 @@ func (s *snapshotIndex) firstNeededOffset() int64 {
 }
 
 // sortedKeys returns the keys of all share partitions in a fixed order, so that runs are deterministic.
-func (s *States) sortedKeys() []record.ShareKey {
+func (s *Coordinator) sortedKeys() []record.ShareKey {
 	keys := make([]record.ShareKey, 0, len(s.states))
 	for k := range s.states {
 		keys = append(keys, k)
@@ -80,7 +80,7 @@ func (s *States) sortedKeys() []record.ShareKey {
 }
 
 // Replay applies a record read from the log. An update applies only to the snapshot with its snapshot epoch.
-func (s *States) Replay(offset, _ int64, key, value []byte) error {
+func (s *Coordinator) Replay(offset, _ int64, key, value []byte) error {
 	k, err := record.DecodeShareKey(key)
 	if err != nil {
 		return fmt.Errorf("offset %d: %w", offset, err)

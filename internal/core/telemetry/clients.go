@@ -80,7 +80,7 @@ func (c *Clients) touch(now time.Time, client *Client, set *Set) *instance {
 
 // Subscribe handles GetTelemetrySubscriptions, and returns what the client should push. A client that asks
 // again within its interval is refused, unless its last push had an outdated subscription id.
-func (c *Clients) Ask(now time.Time, client *Client, set *Set) (Plan, kerr.Code) {
+func (c *Clients) Subscribe(now time.Time, client *Client, set *Set) (Plan, kerr.Code) {
 	i := c.touch(now, client, set)
 	last := i.asked
 	if i.pushed.After(last) {

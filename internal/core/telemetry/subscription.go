@@ -19,11 +19,11 @@ const All = "*"
 
 // Client is what is known about a client.
 type Client struct {
-	Instance               [16]byte
-	ID                     string // client.id
-	Software, SoftwareVers string
-	Address                string
-	Port                   uint16
+	Instance                  [16]byte
+	ID                        string // client.id
+	Software, SoftwareVersion string
+	Address                   string
+	Port                      uint16
 }
 
 // Subscription is one configuration of kind CLIENT_METRICS.
@@ -79,7 +79,7 @@ func (c *Client) selectorValue(selector string) string {
 	case "client_software_name":
 		return c.Software
 	case "client_software_version":
-		return c.SoftwareVers
+		return c.SoftwareVersion
 	case "client_source_address":
 		return c.Address
 	case "client_source_port":

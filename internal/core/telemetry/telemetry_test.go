@@ -12,7 +12,7 @@ import (
 var (
 	t0   = time.UnixMilli(1_700_000_000_000)
 	java = Client{
-		Instance: [16]byte{1}, ID: "app-1", Software: "apache-kafka-java", SoftwareVers: "4.4.0",
+		Instance: [16]byte{1}, ID: "app-1", Software: "apache-kafka-java", SoftwareVersion: "4.4.0",
 		Address: "10.0.0.1", Port: 555,
 	}
 )
@@ -67,7 +67,7 @@ func TestPlanMergesSubscriptions(t *testing.T) {
 func TestSubscribeAndPush(t *testing.T) {
 	one := set(1, NewSubscription("a", map[string]string{"metrics": "*", "interval.ms": "1000"}))
 	c := NewClients(10, nil)
-	plan, code := c.Ask(t0, &java, one)
+	plan, code := c.Subscribe(t0, &java, one)
 	if code != kerr.None {
 		t.Fatal(code)
 	}
@@ -78,14 +78,14 @@ func TestSubscribeAndPush(t *testing.T) {
 		}
 	}
 	at := func(ms int) time.Time { return t0.Add(time.Duration(ms) * time.Millisecond) }
-	_, code = c.Ask(at(10), &java, one)
+	_, code = c.Subscribe(at(10), &java, one)
 	step("ask again at once", code, kerr.ThrottlingQuotaExceeded)
 	step("push", c.Push(at(20), &java, one, plan.ID, false), kerr.None)
 	step("push too early", c.Push(at(500), &java, one, plan.ID, false), kerr.ThrottlingQuotaExceeded)
 	step("push in time", c.Push(at(1020), &java, one, plan.ID, false), kerr.None)
 	two := set(2, NewSubscription("a", map[string]string{"metrics": "x", "interval.ms": "1000"}))
 	step("push of an old plan", c.Push(at(2020), &java, two, plan.ID, false), kerr.UnknownSubscriptionID)
-	plan, code = c.Ask(at(2021), &java, two)
+	plan, code = c.Subscribe(at(2021), &java, two)
 	step("ask when told to", code, kerr.None)
 	step("push of the new one", c.Push(at(2030), &java, two, plan.ID, false), kerr.None)
 	step("the last push, early", c.Push(at(2040), &java, two, plan.ID, true), kerr.None)
@@ -99,7 +99,7 @@ func TestClientsAreBounded(t *testing.T) {
 	client := java
 	for i := range 1000 {
 		binary.BigEndian.PutUint32(client.Instance[:], uint32(i))
-		c.Ask(t0.Add(time.Duration(i)), &client, one)
+		c.Subscribe(t0.Add(time.Duration(i)), &client, one)
 	}
 	if len(c.byID) != 100 || c.order.Len() != 100 || gone != 900 || !c.Knows(client.Instance) {
 		t.Errorf("%d remembered, %d in order, %d gone", len(c.byID), c.order.Len(), gone)

@@ -19,7 +19,7 @@ func TestTimeoutUnderANewCoordinatorWithAnotherClock(t *testing.T) {
 		if w.wait(wantLeft, false); w.core.get("x").status != record.TxnOngoing {
 			t.Errorf("clock shifted by %v: aborted within %v", shift, wantLeft)
 		}
-		if w.wait(w.config().AbortEvery, false); w.core.get("x").status != record.TxnPrepareAbort {
+		if w.wait(w.config().AbortInterval, false); w.core.get("x").status != record.TxnPrepareAbort {
 			t.Errorf("clock shifted by %v: not aborted after %v", shift, wantLeft)
 		}
 	}

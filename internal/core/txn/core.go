@@ -78,8 +78,8 @@ func New(cfg Config) *Core {
 	if cfg.Warn == nil {
 		cfg.Warn = func(string, ...any) {}
 	}
-	if cfg.Level == nil {
-		cfg.Level = func() int16 { return 2 }
+	if cfg.TransactionVersion == nil {
+		cfg.TransactionVersion = func() int16 { return 2 }
 	}
 	return &Core{cfg: cfg, awaitingID: map[string]parkedRequest{}, sendingMarkers: map[string]bool{}}
 }
@@ -89,18 +89,18 @@ func New(cfg Config) *Core {
 func (c *Core) Step(now time.Time, ref Ref, in Input) {
 	c.Tick(now)
 	switch in := in.(type) {
-	case *Add:
+	case *AddPartitions:
 		c.reply(ref, c.onAddPartitions(in))
 	case *End:
 		c.onEnd(ref, in, -1)
 	case *MarkersDone:
 		c.onMarkersDone(in)
-		c.reply(ref, &Done{})
+		c.reply(ref, &EventReply{})
 	case *Init:
 		c.onInit(ref, in, -1)
-	case *GotID:
+	case *ProducerIDAllocated:
 		c.onProducerIDAllocated(in)
-		c.reply(ref, &Done{})
+		c.reply(ref, &EventReply{})
 	case *Describe:
 		c.reply(ref, c.onDescribe(in))
 	case *List:
@@ -139,10 +139,10 @@ func isDue(at, now time.Time) bool { return !at.IsZero() && !at.After(now) }
 // scheduleChecks schedules the checks for timeouts and for expiry, if there is anything to check.
 func (c *Core) scheduleChecks() {
 	if c.abortAt.IsZero() && c.ongoing.Len() > 0 {
-		c.abortAt = c.now.Add(c.cfg.AbortEvery)
+		c.abortAt = c.now.Add(c.cfg.AbortInterval)
 	}
 	if c.expireAt.IsZero() && c.ids.Len() > 0 {
-		c.expireAt = c.now.Add(c.cfg.ExpireEvery)
+		c.expireAt = c.now.Add(c.cfg.ExpiryInterval)
 	}
 }
 
@@ -232,7 +232,7 @@ func (c *Core) writeState(id string, s *txnState) {
 	c.set(id, s)
 	var value []byte
 	if s != nil {
-		value = s.encodeRecord(c.cfg.Level())
+		value = s.encodeRecord(c.cfg.TransactionVersion())
 	}
 	c.effects.Append = append(c.effects.Append, batch.Record{Key: record.TxnKey(id), Value: value})
 	c.scheduleChecks()
@@ -260,7 +260,7 @@ func (c *Core) sendMarkers(id string, s *txnState) {
 	c.undo = append(c.undo, undoEntry{id: id, old: s, sentMarkers: true})
 	c.effects.Send = append(c.effects.Send, Markers{
 		ID: id, ProducerID: s.producerID, ProducerEpoch: s.epoch,
-		Commit: s.status == record.TxnPrepareCommit, Client: s.clientVersion, Topics: s.topics,
+		Commit: s.status == record.TxnPrepareCommit, ClientVersion: s.clientVersion, Topics: s.topics,
 	})
 }
 

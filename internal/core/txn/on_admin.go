@@ -11,20 +11,20 @@ import (
 func (c *Core) onDescribe(in *Describe) Output {
 	s := c.get(in.ID)
 	if s == nil {
-		return &Described{Code: kerr.TransactionalIDNotFound}
+		return &DescribeReply{Code: kerr.TransactionalIDNotFound}
 	}
-	return &Described{
+	return &DescribeReply{
 		Timeout: time.Duration(s.timeoutMs) * time.Millisecond, Start: s.startTime,
-		Listed: s.summary(in.ID), Topics: s.topics,
+		Summary: s.summary(in.ID), Topics: s.topics,
 	}
 }
 
-func (s *txnState) summary(id string) Listed {
-	return Listed{ID: id, ProducerID: s.producerID, Epoch: s.epoch, Status: s.status}
+func (s *txnState) summary(id string) Summary {
+	return Summary{ID: id, ProducerID: s.producerID, Epoch: s.epoch, Status: s.status}
 }
 
 func (c *Core) onList(in *List) Output {
-	out, now := &Listing{}, cmp.Or(in.At, c.now).UnixMilli()
+	out, now := &ListReply{}, cmp.Or(in.At, c.now).UnixMilli()
 	c.ids.Scan(func(id string, s *txnState) bool {
 		if in.matches(id, s, now) {
 			out.IDs = append(out.IDs, s.summary(id))

@@ -35,18 +35,18 @@ func (c *Core) onInit(ref Ref, in *Init, newID int64) {
 		c.reply(ref, in.Reject(code))
 		return
 	}
-	c.reply(ref, &Inited{ProducerID: next.producerID, Epoch: next.epoch})
+	c.reply(ref, &InitReply{ProducerID: next.producerID, Epoch: next.epoch})
 }
 
 // parkForProducerID asks the driver for a new producer id, and keeps the request until that arrives.
 func (c *Core) parkForProducerID(ref Ref, id string, in Input) {
 	c.awaitingID[id] = parkedRequest{ref, in}
-	c.effects.NeedIDs = append(c.effects.NeedIDs, id)
+	c.effects.NeedProducerID = append(c.effects.NeedProducerID, id)
 }
 
 // onProducerIDAllocated resumes the parked request. It is handled again from the start, because the state may
 // have changed in the meantime.
-func (c *Core) onProducerIDAllocated(in *GotID) {
+func (c *Core) onProducerIDAllocated(in *ProducerIDAllocated) {
 	p, isParked := c.awaitingID[in.ID]
 	if !isParked {
 		return
@@ -97,7 +97,7 @@ func (c *Core) planInit(s *txnState, in *Init, newID int64) (*txnState, kerr.Cod
 	case s.isOngoing():
 		// The transaction is aborted first, with an epoch that no client is given. The client then retries.
 		next := c.planFencingAbort(s)
-		if !bumpsEpochAtEnd(c.cfg.Level()) {
+		if !bumpsEpochAtEnd(c.cfg.TransactionVersion()) {
 			next.lastEpoch = -1 // Before transaction.version 2, the fenced producer cannot ask for the new epoch.
 		}
 		return next, kerr.ConcurrentTransactions

@@ -5,35 +5,35 @@ import (
 	"github.com/kalda/kalda/internal/format/record"
 )
 
-func (c *Core) onAddPartitions(in *Add) Output {
+func (c *Core) onAddPartitions(in *AddPartitions) Output {
 	s := c.get(in.ID)
 	switch {
 	case s != nil && s.isPreparing() && (!in.VerifyOnly || in.ProducerID == s.nextID):
 		// This comes first, because the client may already use the producer id that follows this transaction.
-		return &Added{Code: kerr.ConcurrentTransactions}
+		return &AddPartitionsReply{Code: kerr.ConcurrentTransactions}
 	case s == nil || s.producerID != in.ProducerID:
-		return &Added{Code: kerr.InvalidProducerIDMapping}
+		return &AddPartitionsReply{Code: kerr.InvalidProducerIDMapping}
 	case !s.isCurrentEpoch(in.Epoch):
-		return &Added{Code: kerr.ProducerFenced}
+		return &AddPartitionsReply{Code: kerr.ProducerFenced}
 	case s.isPreparing():
-		return &Added{Code: kerr.ConcurrentTransactions}
+		return &AddPartitionsReply{Code: kerr.ConcurrentTransactions}
 	}
 	missing := missingPartitions(in.Topics, s.topics)
 	if in.VerifyOnly {
-		return &Added{Missing: missing}
+		return &AddPartitionsReply{Missing: missing}
 	}
 	if s.status == record.TxnOngoing && len(missing) == 0 {
-		return &Added{}
+		return &AddPartitionsReply{}
 	}
 	next := *s
 	next.updateTime = c.now.UnixMilli()
 	if s.status != record.TxnOngoing {
 		next.status, next.startTime, next.monotonicStart = record.TxnOngoing, next.updateTime, c.now
 	}
-	next.previousID, next.clientVersion = s.producerID, in.Client
+	next.previousID, next.clientVersion = s.producerID, in.ClientVersion
 	next.topics = unionOfPartitions(s.topics, missing)
 	c.writeState(in.ID, &next)
-	return &Added{}
+	return &AddPartitionsReply{}
 }
 
 // bumpsEpochAtEnd reports whether every transaction ends with an epoch bump in this transaction.version
@@ -50,12 +50,12 @@ func (c *Core) onEnd(ref Ref, in *End, newID int64) {
 		return
 	}
 	// The reply names the epoch of the next transaction, which must not be the one reserved for fencing.
-	needsID := bumpsEpochAtEnd(in.Client) && s.isEpochExhausted() &&
+	needsID := bumpsEpochAtEnd(in.ClientVersion) && s.isEpochExhausted() &&
 		(changesState || s.epoch > maxClientEpoch)
 	_, isParked := c.awaitingID[in.ID]
 	switch {
 	case !changesState && !needsID:
-		c.reply(ref, &Ended{ProducerID: s.producerID, Epoch: s.epoch})
+		c.reply(ref, &EndReply{ProducerID: s.producerID, Epoch: s.epoch})
 	case isParked:
 		c.reply(ref, in.Reject(kerr.ConcurrentTransactions))
 	case needsID && newID < 0:
@@ -66,7 +66,7 @@ func (c *Core) onEnd(ref Ref, in *End, newID int64) {
 		next := *s
 		next.producerID, next.epoch, next.previousID, next.updateTime = newID, 0, s.producerID, c.now.UnixMilli()
 		c.writeState(in.ID, &next)
-		c.reply(ref, &Ended{ProducerID: next.producerID, Epoch: next.epoch})
+		c.reply(ref, &EndReply{ProducerID: next.producerID, Epoch: next.epoch})
 	}
 }
 
@@ -78,12 +78,12 @@ func (c *Core) prepareEnd(ref Ref, in *End, s *txnState, newID int64) {
 	if in.Commit {
 		next.status = record.TxnPrepareCommit
 	}
-	next.updateTime, next.previousID, next.clientVersion = c.now.UnixMilli(), s.producerID, in.Client
+	next.updateTime, next.previousID, next.clientVersion = c.now.UnixMilli(), s.producerID, in.ClientVersion
 	if !s.isOngoing() {
 		next.startTime, next.topics = next.updateTime, nil
 	}
-	out := &Ended{ProducerID: s.producerID, Epoch: s.epoch}
-	if bumpsEpochAtEnd(in.Client) {
+	out := &EndReply{ProducerID: s.producerID, Epoch: s.epoch}
+	if bumpsEpochAtEnd(in.ClientVersion) {
 		next.epoch, next.lastEpoch = s.epoch+1, s.epoch
 		out.Epoch = next.epoch
 		if s.isEpochExhausted() {
@@ -101,7 +101,7 @@ func checkEnd(s *txnState, in *End) (code kerr.Code, changesState bool) {
 	if s == nil {
 		return kerr.InvalidProducerIDMapping, false
 	}
-	if !bumpsEpochAtEnd(in.Client) {
+	if !bumpsEpochAtEnd(in.ClientVersion) {
 		return checkEndBeforeVersion2(s, in)
 	}
 	isCurrent := s.producerID == in.ProducerID && s.isCurrentEpoch(in.Epoch)

@@ -78,7 +78,7 @@ func newHarness() *harness {
 
 func (w *harness) config() Config {
 	cfg := Defaults()
-	cfg.Level = func() int16 { return w.txnVersion }
+	cfg.TransactionVersion = func() int16 { return w.txnVersion }
 	return cfg
 }
 
@@ -157,7 +157,7 @@ func (w *harness) runLine(t *testing.T, line string) {
 		w.awaitingID = nil
 		for _, id := range awaiting {
 			code := kerr.Code(p.int("code", 0))
-			w.step(&GotID{ID: id, ProducerID: w.nextProducerID, Code: code}, false)
+			w.step(&ProducerIDAllocated{ID: id, ProducerID: w.nextProducerID, Code: code}, false)
 			w.nextProducerID++
 		}
 	case "put-record":
@@ -189,12 +189,12 @@ func (w *harness) input(t *testing.T, p *command) Input {
 			Epoch: int16(p.int("epoch", -1)),
 		}
 	case "add", "verify":
-		return &Add{
-			ID: id, ProducerID: pid, Epoch: epoch, Client: client, VerifyOnly: p.args[0] == "verify",
+		return &AddPartitions{
+			ID: id, ProducerID: pid, Epoch: epoch, ClientVersion: client, VerifyOnly: p.args[0] == "verify",
 			Topics: parsePartitions(p.args[2]),
 		}
 	case "commit", "abort":
-		return &End{ID: id, ProducerID: pid, Epoch: epoch, Client: client, Commit: p.args[0] == "commit"}
+		return &End{ID: id, ProducerID: pid, Epoch: epoch, ClientVersion: client, Commit: p.args[0] == "commit"}
 	case "markers-done", "markers-stale":
 		return &MarkersDone{ID: id, ProducerID: pid, ProducerEpoch: epoch, StaleEpoch: p.args[0] == "markers-stale"}
 	case "describe":
@@ -257,20 +257,20 @@ func (w *harness) drain(failing bool, mark int) {
 		if m.Commit {
 			outcome = "commit"
 		}
-		w.printf("  send %s %s pid=%d epoch=%d tv=%d to %s", m.ID, outcome, m.ProducerID, m.ProducerEpoch, m.Client,
+		w.printf("  send %s %s pid=%d epoch=%d tv=%d to %s", m.ID, outcome, m.ProducerID, m.ProducerEpoch, m.ClientVersion,
 			partitionsText(m.Topics))
 	}
 	for _, r := range e.Replies {
 		w.printf("  %s", replyText(r.Out))
 	}
-	for _, id := range e.NeedIDs {
+	for _, id := range e.NeedProducerID {
 		if w.holdIDs {
 			w.printf("  needs a producer id for %s", id)
 			w.awaitingID = append(w.awaitingID, id)
 			continue
 		}
 		w.nextProducerID++
-		w.step(&GotID{ID: id, ProducerID: w.nextProducerID - 1}, failing)
+		w.step(&ProducerIDAllocated{ID: id, ProducerID: w.nextProducerID - 1}, failing)
 	}
 }
 
@@ -298,19 +298,19 @@ func recordText(r *batch.Record) string {
 
 func replyText(out Output) string {
 	switch out := out.(type) {
-	case *Inited:
+	case *InitReply:
 		return fmt.Sprintf("%v pid=%d epoch=%d", out.Code, out.ProducerID, out.Epoch)
-	case *Ended:
+	case *EndReply:
 		return fmt.Sprintf("%v pid=%d epoch=%d", out.Code, out.ProducerID, out.Epoch)
-	case *Added:
+	case *AddPartitionsReply:
 		if out.Missing != nil {
 			return fmt.Sprintf("%v missing %s", out.Code, partitionsText(out.Missing))
 		}
 		return out.Code.Error()
-	case *Described:
+	case *DescribeReply:
 		return fmt.Sprintf("%v %v pid=%d epoch=%d timeout=%v start=%d %s", out.Code, out.Status, out.ProducerID, out.Epoch,
 			out.Timeout, out.Start, partitionsText(out.Topics))
-	case *Listing:
+	case *ListReply:
 		var all []string
 		for _, l := range out.IDs {
 			all = append(all, fmt.Sprintf("%s:%v", l.ID, l.Status))

@@ -25,7 +25,7 @@ func (c *Core) abortTimedOut() {
 	// If the log refuses a record as too large, the later ones are rolled back too, so the largest go last.
 	sizes := make(map[string]int, len(timedOut))
 	for _, id := range timedOut {
-		sizes[id] = len(id) + len(c.get(id).encodeRecord(c.cfg.Level()))
+		sizes[id] = len(id) + len(c.get(id).encodeRecord(c.cfg.TransactionVersion()))
 	}
 	slices.SortStableFunc(timedOut, func(a, b string) int { return sizes[a] - sizes[b] })
 	for _, id := range timedOut {

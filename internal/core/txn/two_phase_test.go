@@ -13,7 +13,7 @@ func TestTwoPhaseTransactionNeverTimesOut(t *testing.T) {
 	w.reload(t)
 	w.core.get("x").timeoutMs = twoPhaseTimeout
 	w.now = w.now.Add(30 * 24 * time.Hour)
-	if w.wait(2*w.config().AbortEvery, false); w.core.get("x").status != record.TxnOngoing {
+	if w.wait(2*w.config().AbortInterval, false); w.core.get("x").status != record.TxnOngoing {
 		t.Error("the transaction was aborted")
 	}
 }

@@ -10,21 +10,21 @@ import (
 
 // Config holds the broker's settings for transactions.
 type Config struct {
-	MaxTimeout  time.Duration // transaction.max.timeout.ms
-	AbortEvery  time.Duration // transaction.abort.timed.out.transaction.cleanup.interval.ms
-	ExpireEvery time.Duration // transaction.remove.expired.transaction.cleanup.interval.ms
-	Expiration  time.Duration // transactional.id.expiration.ms
-	Level       func() int16  // returns the finalized level of transaction.version
-	Warn        func(msg string, args ...any)
+	MaxTimeout         time.Duration // transaction.max.timeout.ms
+	AbortInterval      time.Duration // transaction.abort.timed.out.transaction.cleanup.interval.ms
+	ExpiryInterval     time.Duration // transaction.remove.expired.transaction.cleanup.interval.ms
+	Expiration         time.Duration // transactional.id.expiration.ms
+	TransactionVersion func() int16  // returns the finalized level of transaction.version
+	Warn               func(msg string, args ...any)
 }
 
 // Defaults returns the default settings of Apache Kafka.
 func Defaults() Config {
 	return Config{
-		MaxTimeout:  15 * time.Minute,
-		AbortEvery:  10 * time.Second,
-		ExpireEvery: time.Hour,
-		Expiration:  7 * 24 * time.Hour,
+		MaxTimeout:     15 * time.Minute,
+		AbortInterval:  10 * time.Second,
+		ExpiryInterval: time.Hour,
+		Expiration:     7 * 24 * time.Hour,
 	}
 }
 
@@ -53,7 +53,7 @@ type Markers struct {
 	ProducerID    int64
 	ProducerEpoch int16
 	Commit        bool
-	Client        int16 // the transaction.version that the client uses
+	ClientVersion int16 // the transaction.version that the client uses
 	Topics        []record.TxnTopic
 }
 
@@ -62,11 +62,11 @@ type Markers struct {
 type Effects struct {
 	Append []batch.Record
 	Send   []Markers
-	// NeedIDs lists the transactional ids that need a new producer id. The driver allocates these without
-	// waiting for the commit, and reports each with GotID.
-	NeedIDs []string
-	Replies []Reply
-	Splits  []Split
+	// NeedProducerID lists the transactional ids that need a new producer id. The driver allocates these without
+	// waiting for the commit, and reports each with ProducerIDAllocated.
+	NeedProducerID []string
+	Replies        []Reply
+	Splits         []Split
 }
 
 // Split is a boundary between two independent changes. The driver may end a batch there, and nowhere else.
@@ -84,49 +84,49 @@ type Init struct {
 	Epoch      int16
 }
 
-// Inited is the reply to Init.
-type Inited struct {
+// InitReply is the reply to Init.
+type InitReply struct {
 	Code       kerr.Code
 	ProducerID int64
 	Epoch      int16
 }
 
-// GotID delivers a producer id that was never used, or the error that prevented its allocation.
-type GotID struct {
+// ProducerIDAllocated delivers a producer id that was never used, or the error that prevented its allocation.
+type ProducerIDAllocated struct {
 	ID         string
 	Code       kerr.Code
 	ProducerID int64
 }
 
-// Add is an AddPartitionsToTxn request. It adds partitions to the transaction, which it begins if
+// AddPartitions is an AddPartitionsToTxn request. It adds partitions to the transaction, which it begins if
 // necessary. With VerifyOnly it only checks that the transaction includes them.
-type Add struct {
-	ID         string
-	ProducerID int64
-	Epoch      int16
-	Client     int16 // the transaction.version that the client uses
-	VerifyOnly bool
-	Topics     []record.TxnTopic
+type AddPartitions struct {
+	ID            string
+	ProducerID    int64
+	Epoch         int16
+	ClientVersion int16 // the transaction.version that the client uses
+	VerifyOnly    bool
+	Topics        []record.TxnTopic
 }
 
-// Added is the reply to AddPartitions. If a VerifyOnly request has no error, Missing lists the
+// AddPartitionsReply is the reply to AddPartitions. If a VerifyOnly request has no error, Missing lists the
 // partitions that are not part of the transaction.
-type Added struct {
+type AddPartitionsReply struct {
 	Code    kerr.Code
 	Missing []record.TxnTopic
 }
 
 // End is an EndTxn request, which commits or aborts the transaction.
 type End struct {
-	ID         string
-	ProducerID int64
-	Epoch      int16
-	Commit     bool
-	Client     int16 // the transaction.version that the client uses
+	ID            string
+	ProducerID    int64
+	Epoch         int16
+	Commit        bool
+	ClientVersion int16 // the transaction.version that the client uses
 }
 
-// Ended is the reply to End. It has the producer id and epoch for the client's next transaction.
-type Ended struct {
+// EndReply is the reply to End. It has the producer id and epoch for the client's next transaction.
+type EndReply struct {
 	Code       kerr.Code
 	ProducerID int64
 	Epoch      int16
@@ -140,19 +140,19 @@ type MarkersDone struct {
 	StaleEpoch    bool // some partition refused its marker because it knows a higher producer epoch
 }
 
-// Done is the reply to GotID and MarkersDone. Its code is None if the core handled the
+// EventReply is the reply to ProducerIDAllocated and MarkersDone. Its code is None if the core handled the
 // event.
-type Done struct{ Code kerr.Code }
+type EventReply struct{ Code kerr.Code }
 
 // Describe is a DescribeTransactions request for one transactional id.
 type Describe struct{ ID string }
 
-// Described is the reply to Describe.
-type Described struct {
+// DescribeReply is the reply to Describe.
+type DescribeReply struct {
 	Code    kerr.Code
 	Timeout time.Duration
 	Start   int64 // when the transaction began, in ms; -1 if there was none
-	Listed
+	Summary
 	Topics []record.TxnTopic
 }
 
@@ -167,26 +167,26 @@ type List struct {
 	At time.Time
 }
 
-// Listing is the reply to List. IDs is sorted by transactional id.
-type Listing struct {
+// ListReply is the reply to List. IDs is sorted by transactional id.
+type ListReply struct {
 	Code kerr.Code
-	IDs  []Listed
+	IDs  []Summary
 }
 
-// Listed holds the producer and the state of one transactional id.
-type Listed struct {
+// Summary holds the producer and the state of one transactional id.
+type Summary struct {
 	ID         string
 	ProducerID int64
 	Epoch      int16
 	Status     record.TxnStatus
 }
 
-func (*Inited) output()    {}
-func (*Added) output()     {}
-func (*Ended) output()     {}
-func (*Done) output()      {}
-func (*Described) output() {}
-func (*Listing) output()   {}
+func (*InitReply) output()          {}
+func (*AddPartitionsReply) output() {}
+func (*EndReply) output()           {}
+func (*EventReply) output()         {}
+func (*DescribeReply) output()      {}
+func (*ListReply) output()          {}
 
 // mapMessageTooLarge returns the error code for the client. MESSAGE_TOO_LARGE means that the coordinator's
 // own record did not fit into a batch, which clients see as UNKNOWN_SERVER_ERROR.
@@ -199,27 +199,27 @@ func mapMessageTooLarge(c kerr.Code) kerr.Code {
 
 // Reject implements Input.
 func (*Init) Reject(c kerr.Code) Output {
-	return &Inited{Code: mapMessageTooLarge(c), ProducerID: -1, Epoch: -1}
+	return &InitReply{Code: mapMessageTooLarge(c), ProducerID: -1, Epoch: -1}
 }
 
 // Reject implements Input.
-func (*Add) Reject(c kerr.Code) Output {
-	return &Added{Code: mapMessageTooLarge(c)}
+func (*AddPartitions) Reject(c kerr.Code) Output {
+	return &AddPartitionsReply{Code: mapMessageTooLarge(c)}
 }
 
 // Reject implements Input.
 func (*End) Reject(c kerr.Code) Output {
-	return &Ended{Code: mapMessageTooLarge(c), ProducerID: -1, Epoch: -1}
+	return &EndReply{Code: mapMessageTooLarge(c), ProducerID: -1, Epoch: -1}
 }
 
 // Reject implements Input.
-func (*GotID) Reject(c kerr.Code) Output { return &Done{Code: c} }
+func (*ProducerIDAllocated) Reject(c kerr.Code) Output { return &EventReply{Code: c} }
 
 // Reject implements Input. If this node is no longer the coordinator, the new one sends the markers again.
-func (*MarkersDone) Reject(c kerr.Code) Output { return &Done{Code: c} }
+func (*MarkersDone) Reject(c kerr.Code) Output { return &EventReply{Code: c} }
 
 // Reject implements Input.
-func (*Describe) Reject(c kerr.Code) Output { return &Described{Code: c} }
+func (*Describe) Reject(c kerr.Code) Output { return &DescribeReply{Code: c} }
 
 // Reject implements Input. If the partition has moved to another coordinator, the list is empty and there is
 // no error.
@@ -227,5 +227,5 @@ func (*List) Reject(c kerr.Code) Output {
 	if c == kerr.NotCoordinator {
 		c = kerr.None
 	}
-	return &Listing{Code: c}
+	return &ListReply{Code: c}
 }

@@ -78,7 +78,7 @@ func (s *Store) Writes(img *meta.Image, sequence int64) []Write {
 		out = s.appendDeletionMarkers(out, img)
 	}
 	if next := img.NextProducerID(); next != s.NextProducerID {
-		block := znode.ProducerIDBlock{Broker: s.Controller, Start: next - meta.ProducerBlock, End: next - 1}
+		block := znode.ProducerIDBlock{Broker: s.Controller, Start: next - meta.ProducerIDBlockSize, End: next - 1}
 		out = append(out, Write{
 			Kind: Set, Path: znode.ProducerIDBlockPath, Data: block.Encode(), Version: s.ProducerVersion,
 		})

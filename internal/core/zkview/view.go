@@ -61,7 +61,7 @@ func New(cfg Config, tree znode.Tree) (*View, []error) {
 	}
 	recs, errs := zkmeta.FromTree(tree)
 	v.apply(append(recs, &record.FeatureLevel{Name: meta.FeatureMetadata, Level: metadataVersion})...)
-	v.delta = v.image.Whole()
+	v.delta = v.image.DeltaFromEmpty()
 	return v, errs
 }
 
@@ -115,6 +115,6 @@ func (v *View) apply(recs ...record.Metadata) {
 	if v.image = image; v.delta == nil {
 		v.delta = delta
 	} else {
-		v.delta.Then(delta)
+		v.delta.Merge(delta)
 	}
 }

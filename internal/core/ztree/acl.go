@@ -86,7 +86,7 @@ type aclChecker struct {
 func newACLChecker(cfg *Config) aclChecker {
 	g := aclChecker{skipACL: cfg.SkipACL, schemes: cfg.Schemes}
 	if g.schemes == nil {
-		g.schemes = Builtin{}
+		g.schemes = BuiltinSchemes{}
 	}
 	return g
 }
@@ -134,7 +134,7 @@ func (g *aclChecker) fixup(acl []jute.ACL, ids []jute.ID) []jute.ACL {
 		case e.ID.Scheme == "auth":
 			n := len(out)
 			for _, id := range ids {
-				if g.schemes.Expands(id.Scheme) {
+				if g.schemes.ExpandsAuth(id.Scheme) {
 					out = append(out, jute.ACL{Perms: e.Perms, ID: id})
 				}
 			}
@@ -172,7 +172,7 @@ func (g *aclChecker) expansionSize(acl []jute.ACL, ids []jute.ID) (size int) {
 			continue
 		}
 		for _, id := range ids {
-			if g.schemes.Expands(id.Scheme) {
+			if g.schemes.ExpandsAuth(id.Scheme) {
 				size += overhead + len(id.Scheme) + len(id.ID)
 			}
 		}
@@ -192,14 +192,14 @@ func maskDigests(acl []jute.ACL) []jute.ACL {
 	return out
 }
 
-// Builtin implements Apache ZooKeeper's own ACL schemes. The zero value supports digest and ip.
-type Builtin struct {
+// BuiltinSchemes implements Apache ZooKeeper's own ACL schemes. The zero value supports digest and ip.
+type BuiltinSchemes struct {
 	NoDigest, X509, SASL bool
 	AnySASLUser          string // letAnySaslUserDoX: an entry with this name matches every SASL user
 }
 
 // Valid implements Schemes.
-func (b Builtin) Valid(id jute.ID) bool {
+func (b BuiltinSchemes) Valid(id jute.ID) bool {
 	switch id.Scheme {
 	case "digest":
 		user, hash, ok := strings.Cut(id.ID, ":")
@@ -216,7 +216,7 @@ func (b Builtin) Valid(id jute.ID) bool {
 }
 
 // Matches implements Schemes.
-func (b Builtin) Matches(identity, entry jute.ID) bool {
+func (b BuiltinSchemes) Matches(identity, entry jute.ID) bool {
 	switch identity.Scheme {
 	case "ip":
 		return matchPrefix(identity.ID, entry.ID)
@@ -232,8 +232,8 @@ func (b Builtin) Matches(identity, entry jute.ID) bool {
 	return false
 }
 
-// Expands implements Schemes.
-func (b Builtin) Expands(scheme string) bool {
+// ExpandsAuth implements Schemes.
+func (b BuiltinSchemes) ExpandsAuth(scheme string) bool {
 	switch scheme {
 	case "digest":
 		return !b.NoDigest

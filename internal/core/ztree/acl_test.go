@@ -51,7 +51,7 @@ func TestIPPrefixes(t *testing.T) {
 		{"::1", "1:2:3:4:5:6:7:8::", false, false},
 		{"::1", "1:2:3:4:5:6:7:1.2.3.4", false, false},
 	} {
-		b := Builtin{}
+		b := BuiltinSchemes{}
 		entry := jute.ID{Scheme: "ip", ID: c.prefix}
 		if b.Valid(entry) != c.valid || b.Matches(jute.ID{Scheme: "ip", ID: c.address}, entry) != c.checkModelVersion {
 			t.Errorf("%s in %s: valid %v, matches %v", c.address, c.prefix, b.Valid(entry), !c.checkModelVersion)
@@ -61,7 +61,7 @@ func TestIPPrefixes(t *testing.T) {
 
 // A disabled scheme is treated as unknown, and the scheme super is never valid in an ACL.
 func TestSchemes(t *testing.T) {
-	all, none := Builtin{X509: true, SASL: true}, Builtin{NoDigest: true}
+	all, none := BuiltinSchemes{X509: true, SASL: true}, BuiltinSchemes{NoDigest: true}
 	for _, c := range []struct {
 		id                 string
 		scheme             string
@@ -81,8 +81,8 @@ func TestSchemes(t *testing.T) {
 		{"127.0.0.1", "ip", true, true, false},
 	} {
 		id := jute.ID{Scheme: c.scheme, ID: c.id}
-		if all.Valid(id) != c.all || none.Valid(id) != c.none || all.Expands(c.scheme) != c.expands || none.Expands(c.scheme) {
-			t.Errorf("%+v: %v %v %v", id, all.Valid(id), none.Valid(id), all.Expands(c.scheme))
+		if all.Valid(id) != c.all || none.Valid(id) != c.none || all.ExpandsAuth(c.scheme) != c.expands || none.ExpandsAuth(c.scheme) {
+			t.Errorf("%+v: %v %v %v", id, all.Valid(id), none.Valid(id), all.ExpandsAuth(c.scheme))
 		}
 		if c.all && (!all.Matches(id, id) || all.Matches(id, jute.ID{Scheme: c.scheme, ID: "9"}) || none.Matches(id, id) != c.none) {
 			t.Errorf("%+v doesn't match itself, or matches another", id)

@@ -29,8 +29,8 @@ type Schemes interface {
 	Valid(id jute.ID) bool
 	// Matches reports whether an identity of a connection matches an ACL entry of the same scheme.
 	Matches(identity, entry jute.ID) bool
-	// Expands reports whether identities of the scheme replace an "auth" entry.
-	Expands(scheme string) bool
+	// ExpandsAuth reports whether identities of the scheme replace an "auth" entry.
+	ExpandsAuth(scheme string) bool
 }
 
 // Request is a decoded write. It comes from a client, or is a createSession, closeSession or deleteContainer
@@ -73,24 +73,24 @@ type Change struct {
 type Quota struct {
 	CountLimit, BytesLimit int64
 	Count, Bytes           int64
-	Limits, Counts         bool // Whether the znodes zookeeper_limits and zookeeper_stats exist.
+	HasLimits, HasStats    bool // Whether the znodes zookeeper_limits and zookeeper_stats exist.
 }
 
-// Breach describes a quota limit that a request exceeded, or would have exceeded had it not been
+// QuotaBreach describes a quota limit that a request exceeded, or would have exceeded had it not been
 // refused.
-type Breach struct {
-	Path       string // The subtree that the quota applies to.
-	Name       string // Apache's name for the limit, such as softCountLimit or hardByteLimit.
-	Limit, Now int64
-	Refused    bool
+type QuotaBreach struct {
+	Path         string // The subtree that the quota applies to.
+	Name         string // Apache's name for the limit, such as softCountLimit or hardByteLimit.
+	Limit, Usage int64
+	Refused      bool
 }
 
 // WatcherID identifies a connection. The driver chooses the numbers.
 type WatcherID int64
 
-// Notice is a watch event and the connections that watch for it. The driver sends it to those that ACL
+// Notification is a watch event and the connections that watch for it. The driver sends it to those that ACL
 // allows to read.
-type Notice struct {
+type Notification struct {
 	Zxid     Zxid
 	Event    jute.WatcherEvent
 	ACL      []jute.ACL

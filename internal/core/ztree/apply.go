@@ -10,10 +10,10 @@ import (
 // replay, is skipped, and Result.Code says why. A transaction at or below the last zxid is applied too,
 // because a replay starts before the end of a fuzzy snapshot, but the tree's zxid never decreases. The result
 // is valid until the next change of the tree.
-func (t *Tree) Apply(txn *jute.Txn) *Result { return t.ApplyPlanned(txn, Kept{}) }
+func (t *Tree) Apply(txn *jute.Txn) *Result { return t.ApplyPlanned(txn, ApplyHint{}) }
 
 // ApplyPlanned is Apply with a hint that saves work for a setData.
-func (t *Tree) ApplyPlanned(txn *jute.Txn, hint Kept) *Result {
+func (t *Tree) ApplyPlanned(txn *jute.Txn, hint ApplyHint) *Result {
 	r := t.beginChange(txn.Header)
 	a := applier{tree: t, header: &txn.Header, result: r, hint: hint}
 	switch body := txn.Body.(type) {
@@ -63,7 +63,7 @@ type applier struct {
 	tree   *Tree
 	header *jute.TxnHeader
 	result *Result
-	hint   Kept
+	hint   ApplyHint
 }
 
 // applyOp applies one operation, alone or as part of a multi.

@@ -15,7 +15,7 @@ func BenchmarkSetData(b *testing.B) {
 	var zxid Zxid
 	do := func(op jute.OpCode, body jute.Record) *jute.Txn {
 		zxid++
-		return p.Prep(&Request{Op: op, Body: body}, zxid, int64(zxid))
+		return p.Plan(&Request{Op: op, Body: body}, zxid, int64(zxid))
 	}
 	const nodes = 1000
 	paths := make([]string, nodes)
@@ -28,13 +28,13 @@ func BenchmarkSetData(b *testing.B) {
 	t.View()
 	data := make([]byte, 1024)
 	const batch = 64
-	txns, hints := make([]*jute.Txn, batch), make([]Kept, batch)
+	txns, hints := make([]*jute.Txn, batch), make([]ApplyHint, batch)
 	b.ReportAllocs()
 	for n := 0; n < b.N; n += batch {
 		for i := range txns {
 			path := paths[(n+i)*7%nodes]
 			txns[i] = do(jute.OpSetData, &jute.SetDataRequest{Path: path, Data: data, Version: -1})
-			hints[i] = p.Kept()
+			hints[i] = p.LastHint()
 		}
 		for i, txn := range txns {
 			if r := t.ApplyPlanned(txn, hints[i]); r.Code != jute.OK {
@@ -51,7 +51,7 @@ func BenchmarkCloseSession(b *testing.B) {
 	const each, batch = 100, 80
 	tree, zxid := New(Config{Digest: true}), Zxid(1)
 	p := NewPlanner(tree.View(), NewSessions(1, 0, 100))
-	tree.Apply(p.Prep(&Request{Op: jute.OpCreate, Body: createOpen("/svc")}, zxid, 0))
+	tree.Apply(p.Plan(&Request{Op: jute.OpCreate, Body: createOpen("/svc")}, zxid, 0))
 	for id := SessionID(1); int(id) <= b.N; id++ {
 		for i := range each {
 			zxid++
@@ -65,7 +65,7 @@ func BenchmarkCloseSession(b *testing.B) {
 		var txns []*jute.Txn
 		for ; int(id) <= b.N && len(txns) < batch; id++ {
 			zxid++
-			txns = append(txns, p.Prep(&Request{Session: id, Op: jute.OpCloseSession}, zxid, 0))
+			txns = append(txns, p.Plan(&Request{Session: id, Op: jute.OpCloseSession}, zxid, 0))
 		}
 		for _, txn := range txns {
 			tree.Apply(txn)

@@ -103,9 +103,9 @@ func FuzzPlan(f *testing.F) {
 		zxid := Zxid(0)
 		for len(b) > 0 && zxid < 200 {
 			zxid++
-			txn := p.Prep(b.request(), zxid, int64(zxid))
+			txn := p.Plan(b.request(), zxid, int64(zxid))
 			pending = append(pending, txn)
-			hinted.ApplyPlanned(txn, p.Kept())
+			hinted.ApplyPlanned(txn, p.LastHint())
 			if txn.Digest != nil && txn.Digest.Tree != hinted.Digest() {
 				t.Fatalf("%+v: planned digest %#x, applied at once %#x", txn.Header, txn.Digest.Tree, hinted.Digest())
 			}
@@ -181,7 +181,7 @@ func FuzzApply(f *testing.F) {
 			n := min(int(in[0])<<8|int(in[1]), len(in)-2)
 			if txn, err := jute.DecodeTxn(in[2 : 2+n]); err == nil {
 				r := tree.Apply(txn)
-				r.Response(nil)
+				r.AppendResponse(nil)
 			}
 			in = in[2+n:]
 		}

@@ -140,7 +140,7 @@ func (s *goldenServer) request(conn string, frame []byte) {
 		jute.OpSetACL, jute.OpMulti, jute.OpCloseSession:
 		r := s.write(conn, h, body)
 		reply.Zxid, reply.Err = r.Header.Zxid, r.Code
-		s.send(conn, r.Response(reply.Append(nil)))
+		s.send(conn, r.AppendResponse(reply.Append(nil)))
 	case jute.OpAuth:
 		s.auth[conn] = append(s.auth[conn], jute.ID{Scheme: "digest", ID: "bob:fyVmFCwVbTJYrznoSu1koqYEYF0="})
 		reply.Zxid = 0
@@ -171,7 +171,7 @@ func (s *goldenServer) write(conn string, h jute.RequestHeader, body jute.Record
 	want := s.txns[0]
 	s.txns = s.txns[1:]
 	owner := Owner(1)
-	got := s.planner.Prep(&Request{s.ids[conn], h.Xid, h.Type, body, s.auth[conn], owner}, want.Header.Zxid, want.Header.Time)
+	got := s.planner.Plan(&Request{s.ids[conn], h.Xid, h.Type, body, s.auth[conn], owner}, want.Header.Zxid, want.Header.Time)
 	if diff := cmp.Diff(want, withApachePathOrder(want, got)); diff != "" {
 		s.t.Fatalf("the transaction (-Apache's +ours):\n%s", diff)
 	}
@@ -222,7 +222,7 @@ func (s *goldenServer) read(conn string, op jute.OpCode, body jute.Record) ([]by
 	case *jute.GetEphemeralsRequest:
 		return jute.AppendStrings(nil, v.Ephemerals(s.ids[conn], b.Prefix.S)), jute.OK
 	case *jute.AddWatchRequest:
-		s.watches.Add(watcher, b.Path, map[jute.AddWatchMode]Kind{0: WatchPersistent, 1: WatchRecursive}[b.Mode])
+		s.watches.Add(watcher, b.Path, map[jute.AddWatchMode]WatchKind{0: WatchPersistent, 1: WatchRecursive}[b.Mode])
 		return jute.AppendInt(nil, 0), jute.OK
 	case *jute.WatchesRequest:
 		if op == jute.OpCheckWatches {

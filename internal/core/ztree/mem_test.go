@@ -20,7 +20,7 @@ func TestCloseSession_FreesMemory(t *testing.T) {
 	p := NewPlanner(tree.View(), s)
 	do := func(op jute.OpCode, body jute.Record) {
 		zxid++
-		tree.Apply(p.Prep(&Request{Session: 1, Op: op, Body: body}, zxid, 1))
+		tree.Apply(p.Plan(&Request{Session: 1, Op: op, Body: body}, zxid, 1))
 		if zxid%500 == 0 || op == jute.OpCloseSession {
 			p.Rebase(tree.View())
 		}

@@ -179,7 +179,7 @@ func newHarness() *harness {
 
 func (m *harness) prep(id SessionID, op jute.OpCode, body jute.Record, want string) {
 	m.zxid++
-	txn := m.planner.Prep(&Request{Session: id, Op: op, Body: body, Owner: 1}, m.zxid, int64(m.zxid))
+	txn := m.planner.Plan(&Request{Session: id, Op: op, Body: body, Owner: 1}, m.zxid, int64(m.zxid))
 	m.pending, m.want = append(m.pending, txn), append(m.want, want)
 }
 

@@ -36,7 +36,9 @@ type nodeData struct {
 	crc   uint32 // The CRC-32 of the znode's path and data, or 0 if it has not been computed.
 }
 
-func newNodeData(s string) nodeData { return nodeData{start: jute.Start(s), size: uint32(len(s))} }
+func newNodeData(s string) nodeData {
+	return nodeData{start: jute.TextPointer(s), size: uint32(len(s))}
+}
 
 func (t *nodeData) String() string { return jute.TextAt(t.start, t.size) }
 

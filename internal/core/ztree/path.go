@@ -2,11 +2,11 @@ package ztree
 
 import "strings"
 
-// CheckPath reports whether path is valid by Apache ZooKeeper's rules. A path starts with a slash and, except
+// ValidPath reports whether path is valid by Apache ZooKeeper's rules. A path starts with a slash and, except
 // for the root, does not end with one. It has no empty, "." or ".." component, and no control character,
 // surrogate, private-use character or Unicode special. Because the rules apply to UTF-16 units, every
 // character above U+FFFF is invalid too.
-func CheckPath(path string) bool {
+func ValidPath(path string) bool {
 	if path == "/" {
 		return true
 	}

@@ -17,8 +17,8 @@ type Planner struct {
 	free        []*changeRecord          // Records that can be reused.
 	digest      uint64                   // The tree's digest after all outstanding changes.
 	digests     digestCalculator
-	breach      *Breach // The limit that the latest request exceeded, if any.
-	hint        Kept
+	breach      *QuotaBreach // The limit that the latest request exceeded, if any.
+	hint        ApplyHint
 
 	ephemerals plannedEphemerals
 }
@@ -48,14 +48,14 @@ func NewPlanner(v *View, s *Sessions) *Planner {
 // Pending returns the number of outstanding changes.
 func (p *Planner) Pending() int { return len(p.outstanding) }
 
-// Prep returns the transaction for a request. A request that fails gets an error transaction, so zxid is
+// Plan returns the transaction for a request. A request that fails gets an error transaction, so zxid is
 // always used. The transaction's data aliases the request's, and the tree may keep it, so the caller must
 // never change it. now is the wall clock in ms, and should not run backwards.
-func (p *Planner) Prep(r *Request, zxid Zxid, now int64) *jute.Txn {
+func (p *Planner) Plan(r *Request, zxid Zxid, now int64) *jute.Txn {
 	if len(p.outstanding) == 0 {
 		p.digest = p.view.digest // This picks up changes that were made without a transaction.
 	}
-	p.breach, p.hint = nil, Kept{}
+	p.breach, p.hint = nil, ApplyHint{}
 	var alloc *txnAlloc
 	pl := requestPlan{planner: p, req: r, zxid: zxid, now: now}
 	if r.Op == jute.OpSetData {
@@ -95,16 +95,16 @@ type (
 	}
 )
 
-// Breach returns the quota limit that the latest request exceeded, or nil. It includes limits that are
+// LastBreach returns the quota limit that the latest request exceeded, or nil. It includes limits that are
 // soft or not enforced.
-func (p *Planner) Breach() *Breach { return p.breach }
+func (p *Planner) LastBreach() *QuotaBreach { return p.breach }
 
 // Fail returns the error transaction for a request that the driver rejects, such as one that it cannot
 // decode.
 func (p *Planner) Fail(r *Request, code jute.Code, zxid Zxid, now int64) *jute.Txn {
 	q := *r
 	q.Op, q.Body = jute.OpError, &jute.ErrorTxn{Err: code}
-	return p.Prep(&q, zxid, now)
+	return p.Plan(&q, zxid, now)
 }
 
 // Rebase switches to a newer View, and forgets the outstanding changes that it includes.
@@ -186,22 +186,22 @@ func (p *Planner) newRecord() *changeRecord {
 	return rec
 }
 
-// Kept saves the tree from repeating work when it applies a setData. It holds the data with its
+// ApplyHint saves the tree from repeating work when it applies a setData. It holds the data with its
 // checksum, and the effect on the digest. The zero value is an empty hint.
-type Kept struct {
+type ApplyHint struct {
 	planned     bool   // A Planner made the hint, so digestDelta is valid.
 	shared      bool   // The tree keeps data instead of copying it. See worthSharing.
 	digestDelta uint64 // The transaction adds this to the tree's digest.
 	data        nodeData
 }
 
-// Adopt returns a hint that lets the tree keep the data of a setData instead of copying it. The
+// SharedDataHint returns a hint that lets the tree keep the data of a setData instead of copying it. The
 // transaction must have been decoded from a buffer of its own that never changes.
-func Adopt(txn *jute.Txn) Kept {
+func SharedDataHint(txn *jute.Txn) ApplyHint {
 	if b, ok := txn.Body.(*jute.SetDataTxn); ok && worthSharing(b.Path, b.Data) {
-		return Kept{shared: true, data: newNodeData(jute.AsText(b.Data))}
+		return ApplyHint{shared: true, data: newNodeData(jute.AsText(b.Data))}
 	}
-	return Kept{}
+	return ApplyHint{}
 }
 
 // worthSharing reports whether data is most of the buffer that it would keep alive.
@@ -210,8 +210,8 @@ func worthSharing(path string, data []byte) bool {
 	return len(data) >= 8*(len(path)+overhead)
 }
 
-// Kept returns the hint for the latest transaction that was planned.
-func (p *Planner) Kept() Kept { return p.hint }
+// LastHint returns the hint for the latest transaction that was planned.
+func (p *Planner) LastHint() ApplyHint { return p.hint }
 
 // rollback removes the outstanding changes of zxid, which must be the latest transaction.
 func (p *Planner) rollback(zxid Zxid) {
@@ -377,7 +377,7 @@ func (pl *requestPlan) setData(b *jute.SetDataRequest) (jute.Record, jute.Code) 
 	if code := pl.checkSession(); code != jute.OK {
 		return nil, code
 	}
-	if !CheckPath(b.Path) {
+	if !ValidPath(b.Path) {
 		return nil, jute.BadArguments
 	}
 	n, numChildren := pl.planner.plannedNode(b.Path)
@@ -401,7 +401,7 @@ func (pl *requestPlan) setData(b *jute.SetDataRequest) (jute.Record, jute.Code) 
 	pl.planner.addChange(pl.zxid, b.Path, n, &updated, numChildren)
 	if pl.req.Op == jute.OpSetData {
 		shared, delta := worthSharing(b.Path, b.Data), pl.planner.digest-oldDigest
-		pl.planner.hint = Kept{planned: true, shared: shared, digestDelta: delta, data: updated.data}
+		pl.planner.hint = ApplyHint{planned: true, shared: shared, digestDelta: delta, data: updated.data}
 	}
 	set := pl.setDataBody
 	if set == nil {
@@ -415,7 +415,7 @@ func (pl *requestPlan) setACL(b *jute.SetACLRequest) (jute.Record, jute.Code) {
 	if code := pl.checkSession(); code != jute.OK {
 		return nil, code
 	}
-	if !CheckPath(b.Path) {
+	if !ValidPath(b.Path) {
 		return nil, jute.BadArguments
 	}
 	acl := pl.fixupACL(b.ACL)
@@ -446,7 +446,7 @@ func (pl *requestPlan) check(b *jute.PathVersion) (jute.Record, jute.Code) {
 	if code := pl.checkSession(); code != jute.OK {
 		return nil, code
 	}
-	if !CheckPath(b.Path) {
+	if !ValidPath(b.Path) {
 		return nil, jute.BadArguments
 	}
 	n, _ := pl.planner.plannedNode(b.Path)

@@ -16,7 +16,7 @@ func TestCloseSession_ListsPlannedEphemerals(t *testing.T) {
 	zxid := Zxid(0)
 	prep := func(id SessionID, op jute.OpCode, body jute.Record) *jute.Txn {
 		zxid++
-		planned = append(planned, p.Prep(&Request{Session: id, Op: op, Body: body}, zxid, 0))
+		planned = append(planned, p.Plan(&Request{Session: id, Op: op, Body: body}, zxid, 0))
 		return planned[len(planned)-1]
 	}
 	applyAll := func() {
@@ -70,10 +70,10 @@ func TestCloseSession_FitsIntoAPacketAndDeletesAll(t *testing.T) {
 		Path: "/" + strings.Repeat("x", 10_000), ACL: jute.OpenACL(), Flags: jute.FlagEphemeralSequential,
 	}
 	for zxid := range Zxid(200) {
-		tree.Apply(p.Prep(&Request{Session: 1, Op: jute.OpCreate, Body: create}, zxid+1, 0))
+		tree.Apply(p.Plan(&Request{Session: 1, Op: jute.OpCreate, Body: create}, zxid+1, 0))
 	}
 	p.Rebase(tree.View())
-	txn := p.Prep(&Request{Session: 1, Op: jute.OpCloseSession}, 201, 0)
+	txn := p.Plan(&Request{Session: 1, Op: jute.OpCloseSession}, 201, 0)
 	if size := len(txn.Append(nil)); size > 0xfffff {
 		t.Errorf("closeSession has %d bytes", size)
 	}

@@ -109,7 +109,7 @@ func (pl *requestPlan) checkNewPath(path string, parent *node, sequential bool) 
 	if sequential {
 		path += fmt.Sprintf("%010d", parent.cversion)
 	}
-	if !CheckPath(path) {
+	if !ValidPath(path) {
 		return "", jute.BadArguments
 	}
 	if n, _ := pl.planner.plannedNode(path); n != nil {

@@ -66,7 +66,7 @@ func TestPlan_RefusesInvalidRequests(t *testing.T) {
 	} {
 		before := m.tree.Digest()
 		m.zxid++
-		txn := m.planner.Prep(&Request{Session: c.session, Owner: c.owner, Op: c.op, Body: c.body}, m.zxid, 1)
+		txn := m.planner.Plan(&Request{Session: c.session, Owner: c.owner, Op: c.op, Body: c.body}, m.zxid, 1)
 		r := m.tree.Apply(txn)
 		m.planner.Rebase(m.tree.View())
 		got := r.Code
@@ -76,10 +76,10 @@ func TestPlan_RefusesInvalidRequests(t *testing.T) {
 		if got != c.want || m.tree.Digest() != before || m.tree.Zxid() != m.zxid || m.planner.Pending() != 0 {
 			t.Errorf("%s: %v", c.name, got)
 		}
-		if moved := c.want == jute.SessionMoved; r.Moved() != moved {
-			t.Errorf("%s: moved %v", c.name, r.Moved())
+		if moved := c.want == jute.SessionMoved; r.SessionMoved() != moved {
+			t.Errorf("%s: moved %v", c.name, r.SessionMoved())
 		}
-		if len(r.Response(nil)) > 0 && c.op != jute.OpMulti {
+		if len(r.AppendResponse(nil)) > 0 && c.op != jute.OpMulti {
 			t.Errorf("%s: the error reply has a body", c.name)
 		}
 	}
@@ -89,8 +89,8 @@ func TestPlan_RefusesInvalidRequests(t *testing.T) {
 func TestSessionMovedInMulti(t *testing.T) {
 	m := newHarness()
 	ops := []jute.Op{{Type: jute.OpDelete, Body: &jute.PathVersion{Path: "/a"}}}
-	r := m.tree.Apply(m.planner.Prep(&Request{Session: 1, Owner: 8, Op: jute.OpMulti, Body: &jute.MultiRequest{Ops: ops}}, 9, 9))
-	if r.Code != jute.OK || !r.Moved() {
+	r := m.tree.Apply(m.planner.Plan(&Request{Session: 1, Owner: 8, Op: jute.OpMulti, Body: &jute.MultiRequest{Ops: ops}}, 9, 9))
+	if r.Code != jute.OK || !r.SessionMoved() {
 		t.Errorf("%+v", r)
 	}
 }
@@ -103,17 +103,17 @@ func TestFailAndReset(t *testing.T) {
 	if r := m.tree.Apply(txn); txn.Header != want || r.Code != jute.MarshallingError || m.tree.Zxid() != 3 {
 		t.Errorf("%+v", txn)
 	}
-	m.planner.Prep(&Request{Session: 1, Owner: 1, Op: jute.OpCreate, Body: createOpen("/a")}, 4, 4)
-	m.planner.Prep(&Request{Session: 1, Owner: 1, Op: jute.OpCreate, Body: createOpen("/a/b")}, 5, 5)
+	m.planner.Plan(&Request{Session: 1, Owner: 1, Op: jute.OpCreate, Body: createOpen("/a")}, 4, 4)
+	m.planner.Plan(&Request{Session: 1, Owner: 1, Op: jute.OpCreate, Body: createOpen("/a/b")}, 5, 5)
 	if m.planner.Pending() != 4 {
 		t.Errorf("%d changes pending", m.planner.Pending())
 	}
 	m.planner.Reset()
-	txn = m.planner.Prep(&Request{Session: 1, Owner: 1, Op: jute.OpCreate, Body: createOpen("/a/b")}, 4, 4)
+	txn = m.planner.Plan(&Request{Session: 1, Owner: 1, Op: jute.OpCreate, Body: createOpen("/a/b")}, 4, 4)
 	if r := m.tree.Apply(txn); r.Code != jute.NoNode {
 		t.Errorf("the parent planned before Reset still exists: %v", r.Code)
 	}
-	txn = m.planner.Prep(&Request{Session: 1, Owner: 1, Op: jute.OpCreate, Body: createOpen("/b")}, 5, 5)
+	txn = m.planner.Plan(&Request{Session: 1, Owner: 1, Op: jute.OpCreate, Body: createOpen("/b")}, 5, 5)
 	if m.tree.Apply(txn); txn.Digest.Tree != m.tree.Digest() {
 		t.Error("after Reset the planned digest differs from the tree's")
 	}
@@ -141,13 +141,13 @@ func TestConfigZnode(t *testing.T) {
 		Body:   &jute.SetDataTxn{Path: configPath, Data: []byte("server.2=y"), Version: -1},
 	})
 	var reply jute.GetDataResponse
-	reply.Decode(jute.NewDecoder(r.Response(nil), 0))
+	reply.Decode(jute.NewDecoder(r.AppendResponse(nil), 0))
 	if string(reply.Data) != "server.2=y" || reply.Stat.Version != -1 || reply.Stat.Mzxid != 0x200000001 {
 		t.Errorf("%+v", reply)
 	}
 	p := NewPlanner(tree.View(), NewSessions(1, 0, 10))
 	for owner, want := range map[Owner]jute.Code{1: jute.SessionExpired, 0: jute.Unimplemented} {
-		txn := p.Prep(&Request{Owner: owner, Op: jute.OpReconfig, Body: &jute.ReconfigRequest{}}, 0x200000002, 1)
+		txn := p.Plan(&Request{Owner: owner, Op: jute.OpReconfig, Body: &jute.ReconfigRequest{}}, 0x200000002, 1)
 		if e, ok := txn.Body.(*jute.ErrorTxn); !ok || e.Err != want {
 			t.Errorf("%+v", txn.Body)
 		}
@@ -226,14 +226,14 @@ func TestApplyHint(t *testing.T) {
 		bodies = append(bodies, &jute.SetDataRequest{Path: "/a", Data: data, Version: -1})
 	}
 	var txns []*jute.Txn
-	var hints []Kept
+	var hints []ApplyHint
 	for i, body := range bodies {
 		op := jute.OpSetData
 		if i == 0 {
 			op = jute.OpCreate
 		}
-		txns, hints = append(txns, p.Prep(&Request{Op: op, Body: body}, Zxid(i+1), 1)), append(hints, p.Kept())
-		if (hints[i] == Kept{}) != (i == 0) {
+		txns, hints = append(txns, p.Plan(&Request{Op: op, Body: body}, Zxid(i+1), 1)), append(hints, p.LastHint())
+		if (hints[i] == ApplyHint{}) != (i == 0) {
 			t.Errorf("transaction %d has the hint %v", i, hints[i])
 		}
 	}
@@ -270,7 +270,7 @@ func TestPlan_SetDataAllocations(t *testing.T) {
 	zxid := m.zxid
 	if n := testing.AllocsPerRun(500, func() {
 		zxid++
-		m.planner.Prep(r, zxid, 1)
+		m.planner.Plan(r, zxid, 1)
 	}); n > 2 {
 		t.Errorf("%v allocations", n)
 	}
@@ -288,7 +288,7 @@ func TestPlan_ExpandedACLsAreBounded(t *testing.T) {
 		}
 		longName := []jute.ID{{Scheme: "digest", ID: strings.Repeat("u", 100_000) + ":hash"}}
 		p := NewPlanner(New(Config{}).View(), NewSessions(1, 0, 100))
-		txn := p.Prep(&Request{Op: jute.OpMulti, Body: multi, Auth: longName}, 1, 0)
+		txn := p.Plan(&Request{Op: jute.OpMulti, Body: multi, Auth: longName}, 1, 0)
 		last, size := txn.Body.(*jute.MultiTxn).Txns[creates-1], len(txn.Append(nil))
 		if last.Type != want || size > MaxExpandedACLBytes+1<<20 {
 			t.Errorf("%d creates: the last is %v, and the transaction has %d bytes", creates, last.Type, size)

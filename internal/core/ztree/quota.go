@@ -176,7 +176,7 @@ func (p *Planner) checkQuota(path string, bytes, count int64) jute.Code {
 			continue
 		}
 		refused := p.view.cfg.EnforceQuota && strings.HasPrefix(l.name, "hard")
-		p.breach = &Breach{Path: prefix, Name: l.name, Limit: l.limit, Now: l.usage, Refused: refused}
+		p.breach = &QuotaBreach{Path: prefix, Name: l.name, Limit: l.limit, Usage: l.usage, Refused: refused}
 		if refused {
 			return jute.QuotaExceeded
 		}
@@ -196,12 +196,12 @@ func (v *View) Quotas() iter.Seq2[string, Quota] {
 			if limits == nil && stats == nil {
 				return true
 			}
-			out := Quota{Limits: limits != nil, Counts: stats != nil}
-			if out.Counts {
+			out := Quota{HasLimits: limits != nil, HasStats: stats != nil}
+			if out.HasStats {
 				usage := parseQuota(stats.data.String())
 				out.Count, out.Bytes = usage.count, usage.bytes
 			}
-			if out.Limits {
+			if out.HasLimits {
 				l := parseQuota(limits.data.String())
 				if out.CountLimit = l.hardCount; l.hardCount < 0 {
 					out.CountLimit = l.count

@@ -17,7 +17,7 @@ func TestReconfig(t *testing.T) {
 		{"ip", jute.OK, jute.NoAuth, ""},
 	} {
 		tree := New(Config{ReconfigEnabled: true})
-		r := tree.Apply(NewPlanner(tree.View(), NewSessions(1, 0, 1)).Prep(&Request{
+		r := tree.Apply(NewPlanner(tree.View(), NewSessions(1, 0, 1)).Plan(&Request{
 			Op: jute.OpReconfig, Body: &Reconfig{Code: c.verdict, Config: []byte("new")},
 			Auth: []jute.ID{{Scheme: c.scheme}},
 		}, 1, 0))

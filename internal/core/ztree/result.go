@@ -2,9 +2,9 @@ package ztree
 
 import "github.com/kalda/kalda/internal/format/jute"
 
-// Response appends the body of the reply, which follows the header. It appends nothing if Code is not
+// AppendResponse appends the body of the reply, which follows the header. It appends nothing if Code is not
 // OK, and nothing for a createSession, which the driver answers because only it knows the connection.
-func (r *Result) Response(dst []byte) []byte {
+func (r *Result) AppendResponse(dst []byte) []byte {
 	if r.Code != jute.OK {
 		return dst
 	}
@@ -26,9 +26,9 @@ func (r *Result) Response(dst []byte) []byte {
 	return dst
 }
 
-// Moved reports whether the request, or an operation of a multi, failed because the session has moved.
+// SessionMoved reports whether the request, or an operation of a multi, failed because the session has moved.
 // The driver then closes the connection without a reply.
-func (r *Result) Moved() bool {
+func (r *Result) SessionMoved() bool {
 	if r.Code == jute.SessionMoved {
 		return true
 	}

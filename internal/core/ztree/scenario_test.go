@@ -136,7 +136,7 @@ func (s *scenario) write(op jute.OpCode, body jute.Record) string {
 	if op == jute.OpDeleteContainer {
 		r.Session, r.Owner = 0, 0
 	}
-	res := s.tree.Apply(s.planner.Prep(r, s.zxid, s.clock))
+	res := s.tree.Apply(s.planner.Plan(r, s.zxid, s.clock))
 	s.planner.Rebase(s.tree.View())
 	var out strings.Builder
 	for i := range res.Changes {
@@ -173,13 +173,13 @@ func (s *scenario) query(t *testing.T, w []string) string {
 		}
 		return out.String()
 	case "watch":
-		kinds := map[string]Kind{
+		kinds := map[string]WatchKind{
 			"data": WatchData, "child": WatchChild, "persistent": WatchPersistent, "recursive": WatchRecursive,
 		}
 		s.watches.Add(WatcherID(s.id), w[2], kinds[w[1]])
 		return fmt.Sprintf("  %d in all\n", s.watches.Count())
 	case "idle":
-		return fmt.Sprintf("  %v\n", v.Idle(number(w[1]), 10))
+		return fmt.Sprintf("  %v\n", v.ExpiredNodes(number(w[1]), 10))
 	case "due":
 		return fmt.Sprintf("  %v\n", s.sessions.Due(number(w[1])))
 	}

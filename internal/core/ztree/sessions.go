@@ -123,9 +123,9 @@ func (s *Sessions) unschedule(id SessionID, sess *session) {
 	sess.bucket = 0
 }
 
-// Own moves a session to a new owner when its client reconnects, and applies the newly negotiated
+// SetOwner moves a session to a new owner when its client reconnects, and applies the newly negotiated
 // timeout. It returns false if the session is unknown or closing.
-func (s *Sessions) Own(id SessionID, timeout int32, owner Owner, now int64) bool {
+func (s *Sessions) SetOwner(id SessionID, timeout int32, owner Owner, now int64) bool {
 	sess := s.byID[id]
 	if sess == nil || sess.closing {
 		return false

@@ -51,8 +51,8 @@ func TestSessionLifecycle(t *testing.T) {
 			t.Errorf("%d of %d: %v", c.id, c.owner, got)
 		}
 	}
-	if !s.Own(2, 90, 7, 1001) || s.Check(2, 7) != jute.OK || s.Check(2, 5) != jute.SessionMoved ||
-		s.Own(9, 90, 7, 1001) {
+	if !s.SetOwner(2, 90, 7, 1001) || s.Check(2, 7) != jute.OK || s.Check(2, 5) != jute.SessionMoved ||
+		s.SetOwner(9, 90, 7, 1001) {
 		t.Error("a reconnect must move an existing session, and fail for an unknown one")
 	}
 	got := map[int64][]SessionID{}
@@ -70,7 +70,7 @@ func TestSessionLifecycle(t *testing.T) {
 		t.Error("the due session 1 cannot be touched")
 	}
 	s.Close(2)
-	if s.Touch(2, 1100) || s.Own(2, 90, 7, 1100) || s.Check(2, 7) != jute.SessionExpired {
+	if s.Touch(2, 1100) || s.SetOwner(2, 90, 7, 1100) || s.Check(2, 7) != jute.SessionExpired {
 		t.Error("a closing session is still accepted")
 	}
 	s.Remove(2)

@@ -192,9 +192,9 @@ func (v *View) DeadSessions() (dead []SessionID) {
 	return dead
 }
 
-// Idle returns at most limit containers and TTL znodes that have expired at now. The driver submits a
+// ExpiredNodes returns at most limit containers and TTL znodes that have expired at now. The driver submits a
 // deleteContainer request for each, which checks again that the znode has no children.
-func (v *View) Idle(now int64, limit int) []string {
+func (v *View) ExpiredNodes(now int64, limit int) []string {
 	var out []string
 	v.owned.Scan(func(key string, _ struct{}) bool {
 		owner, path := splitOwnedKey(key)

@@ -9,15 +9,15 @@ import (
 	"github.com/kalda/kalda/internal/format/jute"
 )
 
-// Kind is a set of watch types, one bit for each.
-type Kind uint8
+// WatchKind is a set of watch types, one bit for each.
+type WatchKind uint8
 
 // A connection may have all four types of watch on one path.
 const (
-	WatchData       Kind = 1 << iota // Set by getData and exists. It fires once.
-	WatchChild                       // Set by getChildren and getChildren2. It fires once.
-	WatchPersistent                  // Set by addWatch with mode 0.
-	WatchRecursive                   // Set by addWatch with mode 1. It also covers all descendants.
+	WatchData       WatchKind = 1 << iota // Set by getData and exists. It fires once.
+	WatchChild                            // Set by getChildren and getChildren2. It fires once.
+	WatchPersistent                       // Set by addWatch with mode 0.
+	WatchRecursive                        // Set by addWatch with mode 1. It also covers all descendants.
 )
 
 const (
@@ -39,12 +39,12 @@ type Watches struct {
 	longBytes map[WatcherID]int // The total length of each connection's long paths.
 
 	ids           []WatcherID // The notifications of the latest Trigger point into this slice.
-	notifications []Notice
+	notifications []Notification
 }
 
 type watcher struct {
 	id    WatcherID
-	kinds Kind
+	kinds WatchKind
 }
 
 // NewWatches returns an empty table.
@@ -54,13 +54,13 @@ func NewWatches() *Watches {
 	}
 }
 
-// ShortPath is the length up to which a limit on the number of watches also bounds their memory well
+// MaxShortPathLen is the length up to which a limit on the number of watches also bounds their memory well
 // enough. Longer paths are counted by their bytes too.
-const ShortPath = 256
+const MaxShortPathLen = 256
 
 // countLongPath updates longBytes. delta is 1 when a connection starts to watch path, and -1 when it stops.
 func (w *Watches) countLongPath(id WatcherID, path string, delta int) {
-	if len(path) <= ShortPath {
+	if len(path) <= MaxShortPathLen {
 		return
 	}
 	if w.longBytes[id] += delta * len(path); w.longBytes[id] == 0 {
@@ -73,7 +73,7 @@ func findWatcher(list []watcher, id WatcherID) (int, bool) {
 }
 
 // apacheWatchCount returns the number of Apache's two tables in which the kinds k would have an entry.
-func apacheWatchCount(k Kind) (n int) {
+func apacheWatchCount(k WatchKind) (n int) {
 	if k&dataTableKinds != 0 {
 		n++
 	}
@@ -92,7 +92,7 @@ func eventPath(path string) string {
 }
 
 // Add sets a watch. The path is copied.
-func (w *Watches) Add(id WatcherID, path string, kind Kind) {
+func (w *Watches) Add(id WatcherID, path string, kind WatchKind) {
 	path = eventPath(path)
 	list := w.paths[path]
 	i, found := findWatcher(list, id)
@@ -113,7 +113,7 @@ func (w *Watches) Add(id WatcherID, path string, kind Kind) {
 }
 
 // updateTotals updates the counters when a connection's kinds of watch on a path change.
-func (w *Watches) updateTotals(from, to Kind) {
+func (w *Watches) updateTotals(from, to WatchKind) {
 	w.count += apacheWatchCount(to) - apacheWatchCount(from)
 	switch {
 	case to&WatchRecursive > from&WatchRecursive:
@@ -124,7 +124,7 @@ func (w *Watches) updateTotals(from, to Kind) {
 }
 
 // kindsOf converts the watcher type of a request. It returns 0 for an unknown type.
-func kindsOf(t jute.WatcherType) Kind {
+func kindsOf(t jute.WatcherType) WatchKind {
 	switch t {
 	case jute.WatcherChildren:
 		return WatchChild
@@ -163,7 +163,7 @@ func (w *Watches) Remove(id WatcherID, path string, t jute.WatcherType) jute.Cod
 }
 
 // removeKinds removes the given kinds of watch on path from each watcher for which selected returns true.
-func (w *Watches) removeKinds(path string, kinds Kind, selected func(WatcherID) bool) {
+func (w *Watches) removeKinds(path string, kinds WatchKind, selected func(WatcherID) bool) {
 	list := w.paths[path]
 	kept := list[:0]
 	for _, x := range list {
@@ -224,7 +224,7 @@ func (w *Watches) DropSome(id WatcherID, maxPaths int) bool {
 // Trigger returns the notifications for one change, in order, and removes the one-shot watches that have
 // fired. It does not check permissions: the driver skips the watchers that a notification's ACL does not
 // allow to read. The result is valid until the next call.
-func (w *Watches) Trigger(zxid Zxid, c *Change) []Notice {
+func (w *Watches) Trigger(zxid Zxid, c *Change) []Notification {
 	w.ids, w.notifications = w.ids[:0], w.notifications[:0]
 	if len(w.paths) == 0 {
 		return nil
@@ -242,8 +242,8 @@ func (w *Watches) Trigger(zxid Zxid, c *Change) []Notice {
 
 // notification returns the notification for a change, without watchers. A NodeChildrenChanged event has the
 // path and the ACL of the parent.
-func (c *Change) notification(zxid Zxid, e jute.EventType) Notice {
-	n := Notice{Zxid: zxid, ACL: c.ACL}
+func (c *Change) notification(zxid Zxid, e jute.EventType) Notification {
+	n := Notification{Zxid: zxid, ACL: c.ACL}
 	n.Event = jute.WatcherEvent{Type: e, State: jute.StateSyncConnected, Path: c.Path}
 	if e == jute.EventNodeChildrenChanged {
 		n.ACL = c.ParentACL
@@ -255,7 +255,7 @@ func (c *Change) notification(zxid Zxid, e jute.EventType) Notice {
 
 // fire triggers an event in one of Apache's two tables: WatchData selects the data watches, and WatchChild
 // the child watches. It skips the watchers in the sorted list notified, and returns the event's watchers.
-func (w *Watches) fire(n Notice, table Kind, notified []WatcherID) []WatcherID {
+func (w *Watches) fire(n Notification, table WatchKind, notified []WatcherID) []WatcherID {
 	path, tableKinds := n.Event.Path, childTableKinds
 	if table == WatchData {
 		tableKinds = dataTableKinds
@@ -363,7 +363,7 @@ func (w *Watches) CountUnwatched(id WatcherID, paths []string) (count, longPathB
 			continue
 		}
 		unwatched[path] = true
-		if len(path) > ShortPath {
+		if len(path) > MaxShortPathLen {
 			longPathBytes += len(path)
 		}
 	}

@@ -185,7 +185,7 @@ func TestCountUnwatched(t *testing.T) {
 	w := NewWatches()
 	w.Add(1, "/", WatchData)
 	w.Add(2, "/a", WatchData)
-	long := "/" + strings.Repeat("n", ShortPath)
+	long := "/" + strings.Repeat("n", MaxShortPathLen)
 	if n, size := w.CountUnwatched(1, []string{"", "/", "/a", long, "/a", long}); n != 2 || size != len(long) {
 		t.Errorf("%d paths and %d bytes, want /a and the long one", n, size)
 	}

@@ -164,8 +164,8 @@ func (l *Log) segmentFor(now, n int64, info appendInfo) (*segment, error) {
 	return s, nil
 }
 
-// Materialize creates the log's folder and first segment without waiting for an append.
-func (l *Log) Materialize() error {
+// CreateOnDisk creates the log's folder and first segment without waiting for an append.
+func (l *Log) CreateOnDisk() error {
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	if err := l.prepareForChange(); err != nil || l.active() != nil {

@@ -159,7 +159,7 @@ func TestBaseOffsets_RaisedOneIsNotTakenForAnUnsyncedTail(t *testing.T) {
 		want := readAll(t, l)
 		noErrors(t, l.Flush(), l.dir.Checkpoint(1), l.dir.saveCheckpoints())
 		flipBaseOffset(t, l, base, 20)
-		l = openLog(t, openDir(t, m.Crash(1)))
+		l = openLog(t, openDir(t, m.AfterPowerLoss(1)))
 		if scrubAll(t, l); !bytes.Equal(readAll(t, l), want) {
 			t.Errorf("offset %d: the log differs and ends at %d", base, l.EndOffset())
 		}

@@ -37,7 +37,7 @@ func BenchmarkAppend(b *testing.B) {
 					b.Fatal(err)
 				}
 				if l.Segments() > 2 {
-					_, _ = l.Retain(1000, l.EndOffset())
+					_, _ = l.ApplyRetention(1000, l.EndOffset())
 					_ = l.dir.PurgeDeleted(1 << 60)
 				}
 			}
@@ -103,7 +103,7 @@ func BenchmarkOpen(b *testing.B) {
 		l.mu.Lock()
 		l.folderExists = true
 		_ = d.fs.MkdirAll(l.Path(), 0o755)
-		_ = vfs.WriteNew(d.fs, l.filePath(filePartition), encodePartitionMetadata(testID), false)
+		_ = vfs.WriteInPlace(d.fs, l.filePath(filePartition), encodePartitionMetadata(testID), false)
 		_ = l.addSegment(1, 0)
 		l.mu.Unlock()
 		raw, _ := batch.Build(nil, batch.NoProducer(0, 0, 1000), []batch.Record{{Value: make([]byte, 1000)}})
@@ -120,7 +120,7 @@ func BenchmarkOpen(b *testing.B) {
 			_ = d.lock.Close()
 			for b.Loop() {
 				if clean {
-					_ = vfs.WriteNew(d.fs, path+"/"+fileCleanShutdown, encodeCleanShutdown(1), false)
+					_ = vfs.WriteInPlace(d.fs, path+"/"+fileCleanShutdown, encodeCleanShutdown(1), false)
 				}
 				if d, err = OpenDir(vfs.OS(), path, quietOptions); err != nil {
 					b.Fatal(err)

@@ -73,15 +73,15 @@ func writeLargeLogWith(t *testing.T, m *vfs.Mem, n int, checkpoint func(*Dir) er
 // CheckpointNewLogs is enough for a log to be trusted after a kill, but not after a power loss.
 func TestKillBeforeTheFirstCheckpoint(t *testing.T) {
 	m := vfs.NewMem()
-	writeLargeLogWith(t, m, 400, (*Dir).Note)
-	want := describeLog(t, m.Crash(1))
-	if got := describeLog(t, m.Kill()); got != want {
+	writeLargeLogWith(t, m, 400, (*Dir).CheckpointNewLogs)
+	want := describeLog(t, m.AfterPowerLoss(1))
+	if got := describeLog(t, m.AfterKill()); got != want {
 		t.Error("the log after a kill differs from the log after a full scan")
 	}
 	for _, c := range []struct {
 		m        *vfs.Mem
 		min, max int
-	}{{m.Kill(), 0, tailVerifyBytes + 1<<20}, {m.Crash(1), 7 << 20, 40 << 20}} {
+	}{{m.AfterKill(), 0, tailVerifyBytes + 1<<20}, {m.AfterPowerLoss(1), 7 << 20, 40 << 20}} {
 		fsys := &readCountingFS{FS: c.m}
 		openLog(t, openDir(t, fsys))
 		if fsys.bytesRead < c.min || fsys.bytesRead > c.max {
@@ -114,7 +114,7 @@ func TestKillWithCorruptIndexes(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	want := describeLog(t, m.Kill())
+	want := describeLog(t, m.AfterKill())
 	name := "/data/t-0/" + segmentName(0)
 	for _, suffix := range []string{suffixIndex, suffixTimeIndex} {
 		b, err := vfs.ReadFile(m, name+suffix)
@@ -131,8 +131,8 @@ func TestKillWithCorruptIndexes(t *testing.T) {
 			"trailing zeros": append(slices.Clone(b), make([]byte, 10000*width)...), "a damaged entry": damaged,
 			"part of an entry": b[:len(b)-5], "nothing": nil,
 		} {
-			k := m.Kill()
-			if err := vfs.WriteNew(k, name+suffix, content, false); err != nil {
+			k := m.AfterKill()
+			if err := vfs.WriteInPlace(k, name+suffix, content, false); err != nil {
 				t.Fatal(err)
 			}
 			if describeLog(t, k) != want {
@@ -146,19 +146,19 @@ func TestKillWithCorruptIndexes(t *testing.T) {
 func TestPreallocatedIndexesAreNotReadInFull(t *testing.T) {
 	m := vfs.NewMem()
 	writeLargeLog(t, m, 50)
-	for what, fsys := range map[string]*vfs.Mem{"kill": m.Kill(), "power loss": m.Crash(1)} {
-		want := describeLog(t, fsys.Kill())
+	for what, fsys := range map[string]*vfs.Mem{"kill": m.AfterKill(), "power loss": m.AfterPowerLoss(1)} {
+		want := describeLog(t, fsys.AfterKill())
 		for _, suffix := range []string{suffixIndex, suffixTimeIndex} {
 			name := "/data/t-0/" + segmentName(0) + suffix
 			b, err := vfs.ReadFile(fsys, name)
 			if err != nil && !errors.Is(err, fs.ErrNotExist) {
 				t.Fatal(err)
 			}
-			if err := vfs.WriteNew(fsys, name, append(b, make([]byte, 10<<20)...), false); err != nil {
+			if err := vfs.WriteInPlace(fsys, name, append(b, make([]byte, 10<<20)...), false); err != nil {
 				t.Fatal(err)
 			}
 		}
-		if got := describeLog(t, fsys.Kill()); got != want {
+		if got := describeLog(t, fsys.AfterKill()); got != want {
 			t.Errorf("after a %s: the log differs from the one with trimmed indexes", what)
 		}
 		counted := &readCountingFS{FS: fsys}
@@ -193,24 +193,24 @@ func describeLog(t *testing.T, fsys vfs.FS) string {
 func TestKillReadsTheTailOnly(t *testing.T) {
 	m := vfs.NewMem()
 	writeLargeLog(t, m, 1500) // 30 MB in 4 segments
-	want := describeLog(t, m.Crash(1))
-	if got := describeLog(t, m.Kill()); got != want {
+	want := describeLog(t, m.AfterPowerLoss(1))
+	if got := describeLog(t, m.AfterKill()); got != want {
 		t.Fatal("the log after a kill differs from the log after a full scan")
 	}
-	afterKill := &readCountingFS{FS: m.Kill()}
+	afterKill := &readCountingFS{FS: m.AfterKill()}
 	openLog(t, openDir(t, afterKill))
-	afterPowerLoss := &readCountingFS{FS: m.Crash(1)}
+	afterPowerLoss := &readCountingFS{FS: m.AfterPowerLoss(1)}
 	openLog(t, openDir(t, afterPowerLoss))
 	if afterKill.bytesRead > tailVerifyBytes+1<<20 || afterPowerLoss.bytesRead < 20<<20 {
 		t.Fatalf("%d bytes read after a kill, %d after a power loss", afterKill.bytesRead, afterPowerLoss.bytesRead)
 	}
 	// A batch that was being written is truncated.
-	torn := m.Kill()
+	torn := m.AfterKill()
 	b, err := vfs.ReadFile(torn, "/data/t-0/"+segmentName(lastBase(t, torn))+suffixLog)
 	if err != nil {
 		t.Fatal(err)
 	}
-	if err := vfs.WriteNew(torn, "/data/t-0/"+segmentName(lastBase(t, torn))+suffixLog, b[:len(b)-9], true); err != nil {
+	if err := vfs.WriteInPlace(torn, "/data/t-0/"+segmentName(lastBase(t, torn))+suffixLog, b[:len(b)-9], true); err != nil {
 		t.Fatal(err)
 	}
 	if l := openLog(t, openDir(t, torn)); l.EndOffset() != 1499 {
@@ -227,9 +227,9 @@ func lastBase(t *testing.T, m *vfs.Mem) batch.Offset {
 func TestPowerCutThenKill(t *testing.T) {
 	m := vfs.NewMem()
 	writeLargeLog(t, m, 300)
-	afterPowerLoss := m.Crash(1)
+	afterPowerLoss := m.AfterPowerLoss(1)
 	openDir(t, afterPowerLoss) // The process is killed before it opens a log.
-	afterKill := &readCountingFS{FS: afterPowerLoss.Kill()}
+	afterKill := &readCountingFS{FS: afterPowerLoss.AfterKill()}
 	d := openDir(t, afterKill)
 	if d.sameBoot {
 		t.Fatal("the directory is trusted before its log was verified")
@@ -241,7 +241,7 @@ func TestPowerCutThenKill(t *testing.T) {
 	if err := d.Checkpoint(1); err != nil {
 		t.Fatal(err)
 	}
-	if d = openDir(t, afterKill.FS.(*vfs.Mem).Kill()); !d.sameBoot {
+	if d = openDir(t, afterKill.FS.(*vfs.Mem).AfterKill()); !d.sameBoot {
 		t.Fatal("the directory is not trusted after its log was verified")
 	}
 }

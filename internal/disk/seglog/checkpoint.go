@@ -66,9 +66,9 @@ func (d *Dir) canPostponeRecoveryPoints(now int64) bool {
 	return false
 }
 
-// Note writes the checkpoints if a log on disk has no entry yet. It syncs no batches. A log
+// CheckpointNewLogs writes the checkpoints if a log on disk has no entry yet. It syncs no batches. A log
 // without an entry would be verified in full after a kill, whereas one with an entry is trusted. See boot.go.
-func (d *Dir) Note() error {
+func (d *Dir) CheckpointNewLogs() error {
 	d.mu.Lock()
 	allListed := true
 	for tp, l := range d.logs {
@@ -137,9 +137,9 @@ func (d *Dir) removeDue(now int64) (found bool, err error) {
 	return len(due) > 0, err
 }
 
-// SweepAll removes deleted files and folders without their delay, for a full disk, and reports whether that
-// freed anything. It takes no lock of a log, because its caller may hold one.
-func (d *Dir) SweepAll() bool {
+// PurgeDeletedNow removes deleted files and folders without their delay, for a full disk, and reports whether
+// that freed anything. It takes no lock of a log, because its caller may hold one.
+func (d *Dir) PurgeDeletedNow() bool {
 	found, err := d.removeDue(math.MaxInt64)
 	return found && err == nil // The next checkpoint reports an error.
 }
@@ -195,7 +195,7 @@ func (d *Dir) writeCheckpoints(postponeRecoveryPoints bool) error {
 		if int64(start) != l.durableStart.Load() {
 			moved[l] = start
 		}
-		if o := l.Cleaned(); o >= 0 {
+		if o := l.CleanedOffset(); o >= 0 {
 			cleaned = append(cleaned, PartitionOffset{tp, o})
 		}
 	}
@@ -271,7 +271,7 @@ func (d *Dir) lowerCheckpoints(l *Log) error {
 	d.mu.Lock()
 	cleaned, compacted := d.cleanedOffsets[tp]
 	ahead := d.recoveryPoints[tp] > l.RecoveryPoint() || d.startOffsets[tp] > l.LeaderStart() ||
-		compacted && cleaned > l.Cleaned()
+		compacted && cleaned > l.CleanedOffset()
 	d.mu.Unlock()
 	if d.standalone || !ahead {
 		return nil

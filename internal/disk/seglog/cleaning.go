@@ -12,8 +12,8 @@ import (
 // Compaction replaces segments with smaller ones while the log is in use. The log's owner decides which
 // records stay. This file lets it read the segments, and rewrite.go lets it replace them.
 
-// Cleaned returns the offset up to which the log is compacted, or -1 if it never was.
-func (l *Log) Cleaned() batch.Offset { return batch.Offset(l.cleanedOffset.Load()) }
+// CleanedOffset returns the offset up to which the log is compacted, or -1 if it never was.
+func (l *Log) CleanedOffset() batch.Offset { return batch.Offset(l.cleanedOffset.Load()) }
 
 // Finish durably records that the log is compacted up to offset o. It returns ErrChanged if a hole was found
 // or repaired since StartCleaning.

@@ -136,8 +136,8 @@ func TestCompactionKeepsLatestRecordsAndOpenSlices(t *testing.T) {
 	if err := compact(l, 3); err != nil {
 		t.Fatal(err)
 	}
-	if l.Segments() >= segments || l.Cleaned() == 0 {
-		t.Errorf("%d segments became %d, clean up to %d", segments, l.Segments(), l.Cleaned())
+	if l.Segments() >= segments || l.CleanedOffset() == 0 {
+		t.Errorf("%d segments became %d, clean up to %d", segments, l.Segments(), l.CleanedOffset())
 	}
 	if info, err := fsys.Stat(l.segments()[0].filePath(suffixLog)); err != nil || !info.ModTime().Equal(stamp) {
 		t.Errorf("modified %v, %v; want %v", info.ModTime(), err, stamp)
@@ -161,21 +161,21 @@ func TestCompactionKeepsLatestRecordsAndOpenSlices(t *testing.T) {
 		}
 	}
 	check(l)
-	cleaned := l.Cleaned()
+	cleaned := l.CleanedOffset()
 	if err := d.Close(1); err != nil {
 		t.Fatal(err)
 	}
 	d = openDir(t, fsys)
 	l = openLog(t, d)
-	if l.Cleaned() != cleaned {
-		t.Errorf("clean up to %d after a restart, not to %d", l.Cleaned(), cleaned)
+	if l.CleanedOffset() != cleaned {
+		t.Errorf("clean up to %d after a restart, not to %d", l.CleanedOffset(), cleaned)
 	}
 	check(l)
 	if err := l.TruncateTo(cleaned - 10); err != nil {
 		t.Fatal(err)
 	}
-	if l.Cleaned() != cleaned-10 {
-		t.Errorf("clean up to %d after the log was truncated to %d", l.Cleaned(), cleaned-10)
+	if l.CleanedOffset() != cleaned-10 {
+		t.Errorf("clean up to %d after the log was truncated to %d", l.CleanedOffset(), cleaned-10)
 	}
 }
 
@@ -204,7 +204,7 @@ func TestRewriteIntoMoreSegments(t *testing.T) {
 func TestCleaningOfAChangedLog(t *testing.T) {
 	for name, change := range map[string]func(l *Log) error{
 		"truncation": func(l *Log) error { return l.TruncateTo(20) },
-		"retention":  func(l *Log) error { _, err := l.Retain(1, l.EndOffset()); return err },
+		"retention":  func(l *Log) error { _, err := l.ApplyRetention(1, l.EndOffset()); return err },
 		"deletion":   func(l *Log) error { return l.Delete() },
 	} {
 		t.Run(name, func(t *testing.T) {
@@ -271,7 +271,7 @@ func TestCleanerKilledAtEveryStep(t *testing.T) {
 			fsys.HaltAfter(nth)
 			done := compact(l, 2) == nil
 			steps = max(steps, fsys.Ops()-before)
-			checkCompactedLog(t, mem.Crash(seed), want, end, fmt.Sprintf("seed %d, step %d", seed, nth))
+			checkCompactedLog(t, mem.AfterPowerLoss(seed), want, end, fmt.Sprintf("seed %d, step %d", seed, nth))
 			if done {
 				break
 			}

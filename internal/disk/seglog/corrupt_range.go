@@ -29,8 +29,8 @@ func (e *HoleError) Error() string {
 		ErrCorrupt, e.Pos, e.End, e.First, e.Next-1)
 }
 
-// Behind returns the first offset after the hole, where reading can resume.
-func (e *HoleError) Behind() batch.Offset { return e.Next }
+// ResumeOffset returns the first offset after the hole, where reading can resume.
+func (e *HoleError) ResumeOffset() batch.Offset { return e.Next }
 
 // Unwrap returns ErrCorrupt.
 func (e *HoleError) Unwrap() error { return ErrCorrupt }

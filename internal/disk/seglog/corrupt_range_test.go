@@ -96,7 +96,7 @@ func disksWithoutPowerLoss(t *testing.T) (all map[string]*vfs.Mem, want []byte) 
 			t.Fatal(err)
 		}
 		appendBatches(t, l, 40-at)
-		all[name] = m.Kill()
+		all[name] = m.AfterKill()
 	}
 	return all, want
 }
@@ -117,10 +117,10 @@ func TestFlippedBitCostsOneBatch(t *testing.T) {
 					if byteInBatch < 8 && (last || shutdown != "killed before a checkpoint") {
 						continue
 					}
-					m := image.Kill()
+					m := image.AfterKill()
 					b := bytes.Clone(raw)
 					b[pos+byteInBatch] ^= 1 << (pos % 8)
-					if err := vfs.WriteNew(m, name, b, true); err != nil {
+					if err := vfs.WriteInPlace(m, name, b, true); err != nil {
 						t.Fatal(err)
 					}
 					if err := checkSurvivesDamage(t, m, want, batch.View(raw[pos:]).BaseOffset()); err != nil {
@@ -156,7 +156,7 @@ func checkSurvivesDamage(t *testing.T, m *vfs.Mem, want []byte, damaged batch.Of
 		if err := d.Abandon(); err != nil {
 			return err
 		}
-		m = m.Kill()
+		m = m.AfterKill()
 	}
 	return nil
 }
@@ -204,7 +204,7 @@ func TestDamageFoundByAReader(t *testing.T) {
 // If no single damaged field explains the order of the batches, the log refuses to open and does not guess.
 func TestReorderedBatchesKeepTheLogClosed(t *testing.T) {
 	m, _ := diskWithLog(t, false)
-	m = m.Kill()
+	m = m.AfterKill()
 	name, raw := readLogFile(t, m, 0)
 	at := batchPositions(t, raw)
 	var mixed []byte // intact batches in the wrong order
@@ -212,11 +212,11 @@ func TestReorderedBatchesKeepTheLogClosed(t *testing.T) {
 		mixed = append(mixed, raw[at[i]:at[i+1]]...)
 	}
 	mixed = append(mixed, raw[at[4]:]...)
-	if err := vfs.WriteNew(m, name, mixed, true); err != nil {
+	if err := vfs.WriteInPlace(m, name, mixed, true); err != nil {
 		t.Fatal(err)
 	}
 	for range 2 {
-		_, err := openDir(t, m.Kill()).Open(Spec{Topic: "t", ID: testID, Config: testConfig()})
+		_, err := openDir(t, m.AfterKill()).Open(Spec{Topic: "t", ID: testID, Config: testConfig()})
 		if !errors.Is(err, ErrCorrupt) || !bytes.Contains([]byte(err.Error()), []byte(name)) {
 			t.Fatal(err)
 		}

@@ -67,12 +67,12 @@ func (h *crashHistory) run(fsys vfs.FS) (err error) {
 		func() error { return h.appendSome(l, 15, 4) },
 		func() error { return d.Checkpoint(2) },
 		func() error { h.recordDurable(l); return h.appendSome(l, 20, 5) },
-		func() error { _, err := l.Retain(1, l.EndOffset()); h.start = l.StartOffset(); return err },
+		func() error { _, err := l.ApplyRetention(1, l.EndOffset()); h.start = l.StartOffset(); return err },
 		func() error { return d.Checkpoint(2_000_000) },
 		func() error { h.recordDurable(l); return h.appendSome(l, 5, 5) },
 		func() error { return h.truncate(l, l.EndOffset()-2) },
 		func() error { return h.appendSome(l, 3, 6) },
-		func() error { return l.PutProducers(l.EndOffset(), batch.AppendProducers(nil, nil)) },
+		func() error { return l.WriteProducerSnapshot(l.EndOffset(), batch.AppendProducers(nil, nil)) },
 		func() error { return d.Close(3) },
 		func() error { h.recordDurable(l); return nil },
 	}
@@ -167,7 +167,7 @@ func TestCrashAfterEveryOperation(t *testing.T) {
 			t.Fatalf("operation %d: %v", n, err)
 		}
 		for seed := range uint64(6) {
-			if err := h.check(m.Crash(seed)); err != nil {
+			if err := h.check(m.AfterPowerLoss(seed)); err != nil {
 				t.Fatalf("crash after operation %d, seed %d: %v", n, seed, err)
 			}
 		}
@@ -190,7 +190,7 @@ func TestKillAfterEveryOperation(t *testing.T) {
 		if len(h.versions) == 1 && len(h.current()) > 1 {
 			h.durable = batch.View(h.current()[len(h.current())-2]).LastOffset() + 1
 		}
-		if err := h.check(m.Kill()); err != nil {
+		if err := h.check(m.AfterKill()); err != nil {
 			t.Fatalf("killed after operation %d: %v", n, err)
 		}
 		if err == nil {
@@ -260,7 +260,7 @@ func TestFailedSync(t *testing.T) {
 		t.Fatal("Close succeeded after a failed sync")
 	}
 	d = openDir(t, m)
-	if clean, _ := d.Clean(); clean || openLog(t, d).EndOffset() != 30 {
+	if clean, _ := d.CleanShutdown(); clean || openLog(t, d).EndOffset() != 30 {
 		t.Fatal("the shutdown counts as clean, or the log has lost records")
 	}
 }

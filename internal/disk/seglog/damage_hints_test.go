@@ -43,12 +43,12 @@ func TestDamageHints_SurviveRestarts(t *testing.T) {
 	m := vfs.NewMem()
 	l := logWithTwoHoles(t, m)
 	scrubAll(t, l)
-	disks := []*vfs.Mem{m.Kill(), m.Crash(0), m}
+	disks := []*vfs.Mem{m.AfterKill(), m.AfterPowerLoss(0), m}
 	noErrors(t, l.dir.Close(1))
 	for _, disk := range disks {
 		var interrupted []*vfs.Mem // The next startup loses power too, at each of its operations.
 		faults := vfs.NewFaults(disk)
-		faults.Watch(func(int, vfs.Op, string) { interrupted = append(interrupted, disk.Crash(0)) })
+		faults.Watch(func(int, vfs.Op, string) { interrupted = append(interrupted, disk.AfterPowerLoss(0)) })
 		wantHoles(t, openLog(t, openDir(t, faults)), firstHole, secondHole)
 		for _, disk := range interrupted {
 			wantHoles(t, openLog(t, openDir(t, disk)), firstHole, secondHole)
@@ -92,9 +92,9 @@ func TestDamageHints_EndWithTheirHoles(t *testing.T) {
 		l := logWithTwoHoles(t, m)
 		scrubAll(t, l)
 		noErrors(t, l.TruncateTo(30))
-		wantHoles(t, openLog(t, openDir(t, m.Kill())), firstHole)
+		wantHoles(t, openLog(t, openDir(t, m.AfterKill())), firstHole)
 		noErrors(t, removeHole(l), l.dir.Checkpoint(2))
-		faults := vfs.NewFaults(m.Kill())
+		faults := vfs.NewFaults(m.AfterKill())
 		faults.Watch(func(_ int, op vfs.Op, file string) {
 			if strings.Contains(file, fileDamage) {
 				t.Errorf("%s: opening an intact log did %s %s", name, op, file)
@@ -117,7 +117,7 @@ func TestDamageHints_OutlastDiskErrors(t *testing.T) {
 
 	faults.Fail(vfs.OpRead, segmentName(0)+suffixLog, 1, vfs.Fault{Err: syscall.EIO, Forever: true})
 	wantHoles(t, openLog(t, openDir(t, faults)), secondHole)
-	wantHoles(t, openLog(t, openDir(t, m.Kill())), firstHole, secondHole)
+	wantHoles(t, openLog(t, openDir(t, m.AfterKill())), firstHole, secondHole)
 }
 
 func TestDamageHints_FollowAMove(t *testing.T) {
@@ -135,9 +135,9 @@ func TestDamageHints_FollowAMove(t *testing.T) {
 		noErrors(t, r.copyAll(300))
 		wantHoles(t, l, firstHole, secondHole)
 		_, err = l.Splice(1, l.Holes()[0], oneBatch(t, 6, 3, 1020, 0), false)
-		noErrors(t, err, r.copyAll(300), move.Settle(batch.AppendProducers(nil, nil)), move.Finish())
+		noErrors(t, err, r.copyAll(300), move.SyncTarget(batch.AppendProducers(nil, nil)), move.Finish())
 
-		to, err = OpenDir(m.Crash(0), "/two", quietOptions)
+		to, err = OpenDir(m.AfterPowerLoss(0), "/two", quietOptions)
 		noErrors(t, err)
 		l = openLog(t, to)
 		wantHoles(t, l, secondHole)

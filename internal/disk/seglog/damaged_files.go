@@ -16,18 +16,18 @@ import (
 // broker reads them.
 const suffixDamaged = ".damaged"
 
-// Cut describes what TruncateAtDamage did.
-type Cut struct {
-	File string       // the segment that was truncated
-	At   int64        // its new size
-	End  batch.Offset // the new end of the log
-	Kept []string     // the .damaged files that hold the removed data
+// Truncation describes what TruncateAtDamage did.
+type Truncation struct {
+	File       string       // the segment that was truncated
+	Position   int64        // its new size
+	End        batch.Offset // the new end of the log
+	SavedFiles []string     // the .damaged files that hold the removed data
 }
 
-// CutOff truncates a standalone log at the first batch that is damaged or out of sequence, even if
+// TruncateAtDamage truncates a standalone log at the first batch that is damaged or out of sequence, even if
 // intact batches follow. Recovery refuses to do that. Everything that it removes is first saved in .damaged
 // files. The log must not be open. ok is false if the log has no damage.
-func CutOff(fsys vfs.FS, parent string, tp TopicPartition) (c Cut, ok bool, err error) {
+func TruncateAtDamage(fsys vfs.FS, parent string, tp TopicPartition) (c Truncation, ok bool, err error) {
 	dir := filepath.Join(parent, tp.String())
 	ents, err := fsys.ReadDir(dir)
 	if err != nil {
@@ -47,7 +47,7 @@ func CutOff(fsys vfs.FS, parent string, tp TopicPartition) (c Cut, ok bool, err 
 				return c, false, err
 			}
 			if c.End = s.end; s.pos < s.size {
-				c.File, c.At = s.file, s.pos
+				c.File, c.Position = s.file, s.pos
 			}
 		}
 	}
@@ -60,7 +60,7 @@ func CutOff(fsys vfs.FS, parent string, tp TopicPartition) (c Cut, ok bool, err 
 // saveAndTruncate renames the later segments to .damaged, newest first, copies the damaged segment, and syncs
 // the folder. Only then does it truncate. A crash in between leaves the damage in the log, so the operation
 // can be repeated.
-func (c *Cut) saveAndTruncate(fsys vfs.FS, dir string, later []string) error {
+func (c *Truncation) saveAndTruncate(fsys vfs.FS, dir string, later []string) error {
 	for _, l := range slices.Backward(later) {
 		to, err := unusedDamagedName(fsys, l)
 		if err != nil {
@@ -69,7 +69,7 @@ func (c *Cut) saveAndTruncate(fsys vfs.FS, dir string, later []string) error {
 		if err := fsys.Rename(l, to); err != nil {
 			return err
 		}
-		c.Kept = append(c.Kept, to)
+		c.SavedFiles = append(c.SavedFiles, to)
 	}
 	to, err := unusedDamagedName(fsys, c.File)
 	if err == nil {
@@ -78,7 +78,7 @@ func (c *Cut) saveAndTruncate(fsys vfs.FS, dir string, later []string) error {
 	if err != nil {
 		return fmt.Errorf("save a copy of %s: %w", c.File, err)
 	}
-	c.Kept = append(c.Kept, to)
+	c.SavedFiles = append(c.SavedFiles, to)
 	if err := fsys.SyncDir(dir); err != nil {
 		return err
 	}
@@ -86,7 +86,7 @@ func (c *Cut) saveAndTruncate(fsys vfs.FS, dir string, later []string) error {
 	if err != nil {
 		return err
 	}
-	if err = f.Truncate(c.At); err == nil {
+	if err = f.Truncate(c.Position); err == nil {
 		err = f.Sync()
 	}
 	return errors.Join(err, f.Close())

@@ -20,7 +20,7 @@ func damagedStandaloneLog(t *testing.T, segment int) (m *vfs.Mem, spec Spec, goo
 	at := batchPositions(t, raw)[1]
 	good = all[:bytes.Index(all, raw[at:at+8])]
 	raw[at+70] ^= 1
-	if err := vfs.WriteNew(m, name, raw, true); err != nil {
+	if err := vfs.WriteInPlace(m, name, raw, true); err != nil {
 		t.Fatal(err)
 	}
 	return m, spec, good
@@ -36,16 +36,16 @@ func TestTruncateAtDamage(t *testing.T) {
 			before := readFiles(t, m, suffixLog)
 			f := vfs.NewFaults(m)
 			f.Fail(vfs.OpAny, "", n, vfs.Fault{Err: syscall.EIO, Short: 10, Forever: true})
-			_, _, err := CutOff(f, "/data", tp)
+			_, _, err := TruncateAtDamage(f, "/data", tp)
 			if err != nil && !errors.Is(err, syscall.EIO) {
 				t.Fatalf("operation %d: %v", n, err)
 			}
-			m = m.Kill()
+			m = m.AfterKill()
 			done := err == nil
-			if _, ok, err := CutOff(m, "/data", tp); err != nil || ok && done {
+			if _, ok, err := TruncateAtDamage(m, "/data", tp); err != nil || ok && done {
 				t.Fatalf("second call, after operation %d failed: %t, %v", n, ok, err)
 			}
-			l, err := OpenLog(m, "/data", spec, quietOptions)
+			l, err := OpenStandalone(m, "/data", spec, quietOptions)
 			if err != nil {
 				t.Fatalf("operation %d: %v", n, err)
 			}
@@ -69,7 +69,7 @@ func TestTruncateAtDamage(t *testing.T) {
 		}
 	}
 	m, _, _ := standaloneLog(t)
-	if _, ok, err := CutOff(m, "/data", tp); ok || err != nil {
+	if _, ok, err := TruncateAtDamage(m, "/data", tp); ok || err != nil {
 		t.Fatal("an intact log was truncated", err)
 	}
 }

@@ -39,7 +39,7 @@ func TestSpliceCorrectsTheEpochs(t *testing.T) {
 		}
 		leading := EpochEntry{9, l.EndOffset()}
 		want := append(slices.Clone(l.epochs.entries()), leading)
-		m = m.Kill()
+		m = m.AfterKill()
 		damage := func(batches []int) {
 			for _, i := range batches {
 				first := 0

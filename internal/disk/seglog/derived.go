@@ -61,11 +61,11 @@ func (l *Log) invalidateBeyondEnd(epoch batch.Epoch) error {
 	return err
 }
 
-// Secure prepares for the removal of batches before offset o, the base of a segment. It flushes
+// SyncBeforeRemoval prepares for the removal of batches before offset o, the base of a segment. It flushes
 // the log up to o, syncs the producer snapshot at o, and then moves the recovery point on disk at least to o.
 // Recovery will therefore neither discard the snapshot nor blame the missing batches on a power loss. The
 // caller holds neither flushMu nor mu.
-func (l *Log) Secure(o batch.Offset) error {
+func (l *Log) SyncBeforeRemoval(o batch.Offset) error {
 	if l.dir.standalone {
 		return nil
 	}

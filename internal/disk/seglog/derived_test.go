@@ -18,7 +18,7 @@ func TestLoadingDiscardsWhatTheBatchesContradict(t *testing.T) {
 			batch.Meta{BaseOffset: 2, LeaderEpoch: 3, ProducerID: 7, Transactional: true, Control: true},
 			[]batch.Record{{Key: []byte{0, 0, 0, kind}}})
 		noErrors(t, err, l.Append(1, oneBatch(t, 0, 2, 1, 1)), l.Append(1, marker), l.Flush(),
-			l.AppendAborted(AbortedTxn{ProducerID: 7, Last: 2}), l.PutProducers(3, batch.AppendProducers(nil, nil)),
+			l.AppendAborted(AbortedTxn{ProducerID: 7, Last: 2}), l.WriteProducerSnapshot(3, batch.AppendProducers(nil, nil)),
 			l.dir.Close(1), vfs.WriteFile(m, l.filePath(fileEpochs), encodeEpochs([]EpochEntry{{1, 0}, {2, 1}})))
 
 		l, err = openDir(t, m).Open(spec)
@@ -27,8 +27,8 @@ func TestLoadingDiscardsWhatTheBatchesContradict(t *testing.T) {
 			t.Errorf("epochs %v, %v", got, err)
 		}
 		aborted, err := l.Aborted(0, 3)
-		if isAbort := kind == 0; err != nil || (len(aborted) == 1) != isAbort || l.HasProducers(3) != isAbort {
-			t.Errorf("marker of type %d: aborted %v, snapshot kept: %v, %v", kind, aborted, l.HasProducers(3), err)
+		if isAbort := kind == 0; err != nil || (len(aborted) == 1) != isAbort || l.HasProducerSnapshot(3) != isAbort {
+			t.Errorf("marker of type %d: aborted %v, snapshot kept: %v, %v", kind, aborted, l.HasProducerSnapshot(3), err)
 		}
 	}
 }
@@ -42,7 +42,7 @@ func TestCheckpointsAreCorrectedBeforeTheLogGrowsAgain(t *testing.T) {
 	noErrors(t, l.Append(1, oneBatch(t, 9, 1, 1, 5)), l.SetStart(2), l.SaveStart(), d.Checkpoint(1),
 		d.SaveHighWatermarks(func() map[TopicPartition]batch.Offset { return marks }),
 		l.TruncateTo(6), l.Append(1, oneBatch(t, 6, 4, 1, 1)))
-	m = m.Crash(0)
+	m = m.AfterPowerLoss(0)
 	d = openDir(t, m)
 	marks, err := d.LoadHighWatermarks()
 	epochs, _ := vfs.ReadFile(m, l.filePath(fileEpochs))

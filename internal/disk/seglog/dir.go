@@ -131,9 +131,9 @@ func (d *Dir) warn(msg string, args ...any) { d.opts.Logger.Warn(msg, args...) }
 // Path returns the path of the log directory.
 func (d *Dir) Path() string { return d.path }
 
-// Clean reports whether the last run shut down cleanly. It also returns that run's broker epoch, or
+// CleanShutdown reports whether the last run shut down cleanly. It also returns that run's broker epoch, or
 // -1 if it is unknown.
-func (d *Dir) Clean() (bool, int64) { return d.cleanShutdown, d.shutdownEpoch }
+func (d *Dir) CleanShutdown() (bool, int64) { return d.cleanShutdown, d.shutdownEpoch }
 
 func (d *Dir) load() error {
 	if err := d.detectIgnoredCase(); err != nil {
@@ -223,15 +223,15 @@ func (d *Dir) listFolders() error {
 // MayHaveLostWrites reports whether the machine may have stopped while the last run had unsynced writes.
 func (d *Dir) MayHaveLostWrites() bool { return !d.cleanShutdown && !d.sameBoot }
 
-// Found returns the logs that are on disk and not open, sorted by name.
-func (d *Dir) Found() []TopicPartition {
+// UnopenedLogs returns the logs that are on disk and not open, sorted by name.
+func (d *Dir) UnopenedLogs() []TopicPartition {
 	d.mu.Lock()
 	defer d.mu.Unlock()
 	return slices.SortedFunc(maps.Keys(d.unopened), compareTopicPartitions)
 }
 
-// Aside returns the names of the stray folders that existed when the directory was opened.
-func (d *Dir) Aside() []string { return d.strays }
+// Strays returns the names of the stray folders that existed when the directory was opened.
+func (d *Dir) Strays() []string { return d.strays }
 
 // Has reports whether the log is on disk or open in this directory. A future log does not count.
 func (d *Dir) Has(topic string, partition int32) bool {
@@ -241,8 +241,8 @@ func (d *Dir) Has(topic string, partition int32) bool {
 	return d.unopened[tp] || d.logs[tp] != nil && !d.logs[tp].isFuture.Load()
 }
 
-// FoundID returns the topic id in a log's folder, or zero if it has none.
-func (d *Dir) FoundID(topic string, partition int32) ([16]byte, error) {
+// TopicIDOnDisk returns the topic id in a log's folder, or zero if it has none.
+func (d *Dir) TopicIDOnDisk(topic string, partition int32) ([16]byte, error) {
 	return readTopicID(d.fs, filepath.Join(d.path, logName(topic, partition)))
 }
 
@@ -266,7 +266,7 @@ func readTopicID(fsys vfs.FS, path string) ([16]byte, error) {
 // returns ErrTopicIDMismatch if the folder belongs to another topic of that name. After an unclean shutdown
 // it also recovers the log, which can take long. See OpenAll.
 func (d *Dir) Open(s Spec) (l *Log, err error) {
-	err = d.WithSpace(func() error { // Retention needs an open log.
+	err = d.RetryIfDiskFull(func() error { // Retention needs an open log.
 		l, err = d.open(s, false)
 		return err
 	})
@@ -414,7 +414,7 @@ func (l *Log) matchTopicID() error {
 		l.spec.ID = id
 		return nil
 	case id != none:
-		return fmt.Errorf("%s: %w: found %x, expected %x", l.filePath(filePartition), ErrTopicID, id, l.spec.ID)
+		return fmt.Errorf("%s: %w: found %x, expected %x", l.filePath(filePartition), ErrTopicIDMismatch, id, l.spec.ID)
 	case l.dir.opts.RequireTopicID:
 		return fmt.Errorf("%s is missing, so the folder may be a deleted topic's; it is checked when the node next starts",
 			l.filePath(filePartition))
@@ -435,9 +435,9 @@ func (l *Log) closeSegmentFiles() {
 	}
 }
 
-// OpenLog opens a standalone log in the directory parent. It takes no lock and uses no checkpoints, so
+// OpenStandalone opens a standalone log in the directory parent. It takes no lock and uses no checkpoints, so
 // the whole log is verified.
-func OpenLog(fsys vfs.FS, parent string, s Spec, o DirOptions) (*Log, error) {
+func OpenStandalone(fsys vfs.FS, parent string, s Spec, o DirOptions) (*Log, error) {
 	d := newDir(fsys, parent, o)
 	d.standalone = true
 	if err := makeDir(fsys, parent); err != nil {
@@ -498,15 +498,15 @@ func (d *Dir) eraseStaleCheckpointEntries(l *Log) error {
 	return d.saveCheckpoints()
 }
 
-// Discard deletes a log that is on disk and not open, as Log.Delete does.
-func (d *Dir) Discard(topic string, partition int32) error {
+// DeleteUnopened deletes a log that is on disk and not open, as Log.Delete does.
+func (d *Dir) DeleteUnopened(topic string, partition int32) error {
 	_, err := d.retireLog(TopicPartition{topic, partition}, suffixDirDelete)
 	return err
 }
 
-// SetAside renames the folder of a log that is on disk and not open to end in -stray, and returns its
+// RenameToStray renames the folder of a log that is on disk and not open to end in -stray, and returns its
 // new path.
-func (d *Dir) SetAside(topic string, partition int32) (path string, err error) {
+func (d *Dir) RenameToStray(topic string, partition int32) (path string, err error) {
 	return d.retireLog(TopicPartition{topic, partition}, suffixDirStray)
 }
 
@@ -532,7 +532,7 @@ func (d *Dir) retireLog(tp TopicPartition, suffix string) (path string, err erro
 
 func (d *Dir) renameToUniqueName(path, topic string, partition int32, suffix string) (string, error) {
 	to := filepath.Join(d.path, uniqueFolderName(topic, partition, suffix))
-	if err := d.WithSpace(func() error { return d.fs.Rename(path, to) }); err != nil {
+	if err := d.RetryIfDiskFull(func() error { return d.fs.Rename(path, to) }); err != nil {
 		return "", err
 	}
 	return to, d.fs.SyncDir(d.path)

@@ -49,7 +49,7 @@ func TestOpenDirClassifiesFolders(t *testing.T) {
 		}
 	}
 	d := openDir(t, m)
-	if got := fmt.Sprint(d.Found(), d.Aside(), d.Futures()); got != "[a--1 a-b-7] [a-1."+hex+"-stray] [a-2]" {
+	if got := fmt.Sprint(d.UnopenedLogs(), d.Strays(), d.UnopenedFutures()); got != "[a--1 a-b-7] [a-1."+hex+"-stray] [a-2]" {
 		t.Fatal(got)
 	}
 	if err := d.Checkpoint(0); err != nil {
@@ -62,7 +62,7 @@ func TestOpenDirClassifiesFolders(t *testing.T) {
 	if !d.Has("a-b", 7) || d.Has("a", 1) {
 		t.Fatal("Has must report a-b-7, and not the stray a-1")
 	}
-	if _, err := d.SetAside("a-b", 7); err != nil || d.Has("a-b", 7) {
+	if _, err := d.RenameToStray("a-b", 7); err != nil || d.Has("a-b", 7) {
 		t.Fatal(err)
 	}
 }
@@ -109,10 +109,10 @@ func TestWrongTopicID(t *testing.T) {
 		t.Fatal(err)
 	}
 	d = openDir(t, m)
-	if _, err := d.Open(Spec{Topic: "t", ID: [16]byte{9}, Config: testConfig()}); !errors.Is(err, ErrTopicID) {
+	if _, err := d.Open(Spec{Topic: "t", ID: [16]byte{9}, Config: testConfig()}); !errors.Is(err, ErrTopicIDMismatch) {
 		t.Fatal(err)
 	}
-	if err := d.Discard("t", 0); err != nil {
+	if err := d.DeleteUnopened("t", 0); err != nil {
 		t.Fatal(err)
 	}
 	l, err := d.Open(Spec{Topic: "t", ID: [16]byte{9}, Config: testConfig()})
@@ -132,7 +132,7 @@ func TestUnreadableCheckpoints(t *testing.T) {
 			t.Fatal(err)
 		}
 		for _, name := range []string{fileRecoveryPoints, fileStartOffsets, "t-0/" + fileEpochs} {
-			if err := vfs.WriteNew(m, "/data/"+name, []byte(bad), true); err != nil {
+			if err := vfs.WriteInPlace(m, "/data/"+name, []byte(bad), true); err != nil {
 				t.Fatal(err)
 			}
 		}
@@ -171,7 +171,7 @@ func TestCleanOpenReadsLittle(t *testing.T) {
 	c.opened = nil
 	l = openLog(t, d)
 	l.AssignEpoch(50, l.EndOffset())
-	if n, err := l.Retain(0, l.EndOffset()); n != 0 || err != nil {
+	if n, err := l.ApplyRetention(0, l.EndOffset()); n != 0 || err != nil {
 		t.Fatal(n, err)
 	}
 	if l.EndOffset() != 150 || l.loaded.Load() {
@@ -208,7 +208,7 @@ func TestProducerSnapshots(t *testing.T) {
 		t.Fatalf("%d calls, %d segments", calls, l.Segments())
 	}
 	latest := func(upTo batch.Offset) (batch.Offset, int64) {
-		o, b, err := l.LatestProducers(upTo)
+		o, b, err := l.LatestProducerSnapshot(upTo)
 		if err != nil {
 			t.Fatal(err)
 		}
@@ -220,7 +220,7 @@ func TestProducerSnapshots(t *testing.T) {
 	}
 	for range 3 {
 		appendBatches(t, l, 1)
-		if err := l.PutProducers(l.EndOffset(), batch.AppendProducers(nil, []batch.ProducerEntry{{ID: 7}})); err != nil {
+		if err := l.WriteProducerSnapshot(l.EndOffset(), batch.AppendProducers(nil, []batch.ProducerEntry{{ID: 7}})); err != nil {
 			t.Fatal(err)
 		}
 	}
@@ -235,7 +235,7 @@ func TestProducerSnapshots(t *testing.T) {
 		t.Fatal(l.snapshotOffsets)
 	}
 	// A corrupt snapshot is skipped.
-	if err := vfs.WriteNew(m, l.filePath(segmentName(l.EndOffset())+suffixSnapshot), []byte("junk"), true); err != nil {
+	if err := vfs.WriteInPlace(m, l.filePath(segmentName(l.EndOffset())+suffixSnapshot), []byte("junk"), true); err != nil {
 		t.Fatal(err)
 	}
 	if o, _ := latest(l.EndOffset()); o != base {
@@ -251,7 +251,7 @@ func TestStandaloneLog(t *testing.T) {
 	m := vfs.NewMem()
 	spec := Spec{Topic: "__cluster_metadata", ID: testID, Config: testConfig()}
 	for round := range 3 {
-		l, err := OpenLog(m, "/meta", spec, quietOptions)
+		l, err := OpenStandalone(m, "/meta", spec, quietOptions)
 		if err != nil {
 			t.Fatal(err)
 		}
@@ -264,7 +264,7 @@ func TestStandaloneLog(t *testing.T) {
 		}
 		readAll(t, l)
 		if round == 1 {
-			m = m.Crash(0)
+			m = m.AfterPowerLoss(0)
 			continue
 		}
 		if err := l.Close(); err != nil {
@@ -295,7 +295,7 @@ func TestOpenAll(t *testing.T) {
 	d = openDir(t, m)
 	last, failed := 0, 0
 	logs := d.OpenAll(specs, 3, func(done, total int, l *Log, err error) {
-		if done != last+1 || total != len(specs) || (l == nil) != errors.Is(err, ErrTopicID) {
+		if done != last+1 || total != len(specs) || (l == nil) != errors.Is(err, ErrTopicIDMismatch) {
 			t.Errorf("%d after %d of %d: %v, %v", done, last, total, l, err)
 		}
 		if last = done; err != nil {

@@ -55,7 +55,7 @@ func SaveDoubts(fsys vfs.FS, dir string, doubts Doubts) error {
 // DoubtAll records that every log in a directory is in doubt. It writes an empty file, so it works on a full
 // disk.
 func DoubtAll(fsys vfs.FS, dir string) error {
-	if err := vfs.WriteNew(fsys, filepath.Join(dir, fileDoubt), nil, true); err != nil {
+	if err := vfs.WriteInPlace(fsys, filepath.Join(dir, fileDoubt), nil, true); err != nil {
 		return err
 	}
 	return fsys.SyncDir(dir)

@@ -22,10 +22,10 @@ func TestDoubtsSurviveAPowerLoss(t *testing.T) {
 	check(seglog.SaveDoubts(disk, "/", nil), nil, false)
 	doubts := seglog.Doubts{{Topic: "t", Partition: 1}: 3, {Topic: "u"}: 2}
 	err := seglog.SaveDoubts(disk, "/", doubts)
-	disk = disk.Crash(0)
+	disk = disk.AfterPowerLoss(0)
 	check(err, doubts, false)
 	err = seglog.DoubtAll(disk, "/")
-	disk = disk.Crash(0)
+	disk = disk.AfterPowerLoss(0)
 	check(err, nil, true)
 	check(vfs.WriteFile(disk, "/.kalda_doubt", []byte("7\nunknown\n")), nil, true)
 	check(seglog.SaveDoubts(disk, "/", nil), nil, false)

@@ -12,8 +12,8 @@ func TestDropProducersSurvivesAPowerCut(t *testing.T) {
 	l := openLog(t, openDir(t, m))
 	appendBatches(t, l, 4)
 	end := l.EndOffset()
-	noErrors(t, l.PutProducers(end, batch.AppendProducers(nil, nil)), l.Secure(end), l.DropProducers())
-	if at, _, err := openLog(t, openDir(t, m.Crash(1))).LatestProducers(end); at != NoOffset || err != nil {
+	noErrors(t, l.WriteProducerSnapshot(end, batch.AppendProducers(nil, nil)), l.SyncBeforeRemoval(end), l.DeleteProducerSnapshots())
+	if at, _, err := openLog(t, openDir(t, m.AfterPowerLoss(1))).LatestProducerSnapshot(end); at != NoOffset || err != nil {
 		t.Errorf("a snapshot is left at offset %d, %v", at, err)
 	}
 }

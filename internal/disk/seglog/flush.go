@@ -278,7 +278,7 @@ func (l *Log) renameAndClose(suffix string) error {
 	if l.folderExists {
 		to := filepath.Join(l.dir.path, uniqueFolderName(l.spec.Topic, l.spec.Partition, suffix))
 		// The longer name may need another block.
-		err := l.WithSpace(func() error { return l.renameFolder(to) })
+		err := l.RetryIfDiskFull(func() error { return l.renameFolder(to) })
 		if err == nil {
 			err = l.wrapErr("sync directory", l.dir.fs.SyncDir(l.dir.path))
 		}

@@ -23,7 +23,7 @@ func TestFlushWithoutSpaceSyncsTheBatches(t *testing.T) {
 			if err := l.Flush(); !LacksSpace(err) {
 				t.Fatalf("without space for %s, the flush returned %v", file, err)
 			}
-			if got := openLog(t, openDir(t, m.Crash(seed))).EndOffset(); got != l.EndOffset() {
+			if got := openLog(t, openDir(t, m.AfterPowerLoss(seed))).EndOffset(); got != l.EndOffset() {
 				t.Errorf("without space for %s, the log ends at %d, want %d", file, got, l.EndOffset())
 			}
 		}
@@ -93,7 +93,7 @@ func TestARequiredFlushAfterAnUnfinishedCompactionFailsTheLog(t *testing.T) {
 		t.Fatalf("the batch is not in the log: %v", err)
 	}
 	for seed := range uint64(8) {
-		got := openLog(t, openDir(t, m.Crash(seed))).EndOffset()
+		got := openLog(t, openDir(t, m.AfterPowerLoss(seed))).EndOffset()
 		if got != l.EndOffset() && !errors.Is(err, ErrSync) {
 			t.Fatalf("a power loss leaves %d of %d offsets, but the log did not fail: %v", got, l.EndOffset(), err)
 		}

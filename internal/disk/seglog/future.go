@@ -36,21 +36,21 @@ func (d *Dir) warnUnusedFuture(name string) {
 		"path", filepath.Join(d.path, name))
 }
 
-// Futures returns the future logs that are on disk and not open, sorted by name.
-func (d *Dir) Futures() []TopicPartition {
+// UnopenedFutures returns the future logs that are on disk and not open, sorted by name.
+func (d *Dir) UnopenedFutures() []TopicPartition {
 	d.mu.Lock()
 	defer d.mu.Unlock()
 	return slices.SortedFunc(maps.Keys(d.unopenedFutures), compareTopicPartitions)
 }
 
-// SetFutureAside renames the folder of a future log that is not open to end in -stray, and returns its
+// RenameFutureToStray renames the folder of a future log that is not open to end in -stray, and returns its
 // new path.
-func (d *Dir) SetFutureAside(topic string, partition int32) (path string, err error) {
+func (d *Dir) RenameFutureToStray(topic string, partition int32) (path string, err error) {
 	return d.renameFuture(TopicPartition{topic, partition}, uniqueFolderName(topic, partition, suffixDirStray))
 }
 
-// DiscardFuture deletes a future log that is not open, as Log.Delete does.
-func (d *Dir) DiscardFuture(topic string, partition int32) error {
+// DeleteFuture deletes a future log that is not open, as Log.Delete does.
+func (d *Dir) DeleteFuture(topic string, partition int32) error {
 	path, err := d.renameFuture(TopicPartition{topic, partition},
 		uniqueFolderName(topic, partition, suffixDirDelete))
 	if err == nil {
@@ -59,8 +59,8 @@ func (d *Dir) DiscardFuture(topic string, partition int32) error {
 	return err
 }
 
-// FutureID returns the topic id of a future log that is not open, or zero if it has none.
-func (d *Dir) FutureID(topic string, partition int32) ([16]byte, error) {
+// FutureTopicID returns the topic id of a future log that is not open, or zero if it has none.
+func (d *Dir) FutureTopicID(topic string, partition int32) ([16]byte, error) {
 	d.mu.Lock()
 	name, ok := d.unopenedFutures[TopicPartition{topic, partition}]
 	d.mu.Unlock()
@@ -70,9 +70,9 @@ func (d *Dir) FutureID(topic string, partition int32) ([16]byte, error) {
 	return readTopicID(d.fs, filepath.Join(d.path, name))
 }
 
-// Adopt turns a future log that is not open into the partition's log. It is used when the source of
+// PromoteFuture turns a future log that is not open into the partition's log. It is used when the source of
 // the move is gone.
-func (d *Dir) Adopt(topic string, partition int32) error {
+func (d *Dir) PromoteFuture(topic string, partition int32) error {
 	tp := TopicPartition{topic, partition}
 	if _, err := d.renameFuture(tp, tp.String()); err != nil {
 		return err
@@ -108,8 +108,8 @@ func (d *Dir) renameFuture(tp TopicPartition, name string) (path string, err err
 func (d *Dir) openFuture(s Spec) (*Log, error) {
 	tp := TopicPartition{s.Topic, s.Partition}
 	l, err := d.open(s, true)
-	if errors.Is(err, ErrTopicID) { // It belongs to an older topic of that name.
-		if err := d.DiscardFuture(s.Topic, s.Partition); err != nil {
+	if errors.Is(err, ErrTopicIDMismatch) { // It belongs to an older topic of that name.
+		if err := d.DeleteFuture(s.Topic, s.Partition); err != nil {
 			return nil, fmt.Errorf("remove an outdated future log of %s: %w", tp, err)
 		}
 		return d.open(s, true)

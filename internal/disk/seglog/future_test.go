@@ -19,10 +19,10 @@ func TestDiscardedCopyLeavesNoCheckpointEntry(t *testing.T) {
 		t.Fatal(err)
 	}
 	d = openDir(t, disk)
-	if err := errors.Join(d.DiscardFuture("t", 0), openLog(t, d).Materialize()); err != nil {
+	if err := errors.Join(d.DeleteFuture("t", 0), openLog(t, d).CreateOnDisk()); err != nil {
 		t.Fatal(err)
 	}
-	if start := openLog(t, openDir(t, disk.Kill())).StartOffset(); start != 0 {
+	if start := openLog(t, openDir(t, disk.AfterKill())).StartOffset(); start != 0 {
 		t.Errorf("the new log starts at %d", start)
 	}
 }

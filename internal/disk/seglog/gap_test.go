@@ -33,7 +33,7 @@ func TestPowerCutLeavesNoGapBeforeACheckpoint(t *testing.T) {
 		},
 		"after an I/O error": func(disk *vfs.Mem) *vfs.Mem {
 			checkpointed(disk).dir.MarkFailed()
-			disk = disk.Kill()
+			disk = disk.AfterKill()
 			appendBatches(t, open(disk), 12)
 			return disk
 		},
@@ -50,7 +50,7 @@ func TestPowerCutLeavesNoGapBeforeACheckpoint(t *testing.T) {
 		},
 	} {
 		for seed := range uint64(100) {
-			l := open(write(vfs.NewMem()).Crash(seed))
+			l := open(write(vfs.NewMem()).AfterPowerLoss(seed))
 			next := l.StartOffset()
 			for _, s := range l.segments() {
 				if s.base != next {

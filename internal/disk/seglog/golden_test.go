@@ -30,7 +30,7 @@ func goldenFS(t testing.TB, kind string) *vfs.Mem {
 		if err != nil {
 			return err
 		}
-		return vfs.WriteNew(m, to, b, true)
+		return vfs.WriteInPlace(m, to, b, true)
 	})
 	if err != nil {
 		t.Fatal(err)
@@ -51,8 +51,8 @@ func openGolden(t testing.TB, m vfs.FS) (*Dir, []*Log) {
 	t.Helper()
 	d := openDir(t, m)
 	var logs []*Log
-	for _, tp := range d.Found() {
-		id, err := d.FoundID(tp.Topic, tp.Partition)
+	for _, tp := range d.UnopenedLogs() {
+		id, err := d.TopicIDOnDisk(tp.Topic, tp.Partition)
 		if err != nil || id == [16]byte{} {
 			t.Fatal(id, err)
 		}
@@ -121,7 +121,7 @@ func TestGoldenReadsEveryRecord(t *testing.T) {
 	}
 	for _, kind := range []string{"clean", "unclean"} {
 		d, logs := openGolden(t, goldenFS(t, kind))
-		if clean, epoch := d.Clean(); clean != (kind == "clean") || clean && epoch != 12 {
+		if clean, epoch := d.CleanShutdown(); clean != (kind == "clean") || clean && epoch != 12 {
 			t.Fatalf("%s: clean %v, epoch %d", kind, clean, epoch)
 		}
 		for _, l := range logs {
@@ -298,7 +298,7 @@ func TestGoldenAborted(t *testing.T) {
 	if err != nil || len(last) != 1 || last[0] != (AbortedTxn{ProducerID: 5, First: 30, Last: 38, LastStable: 39}) {
 		t.Fatal(last, err)
 	}
-	o, b, err := l.LatestProducers(l.EndOffset())
+	o, b, err := l.LatestProducerSnapshot(l.EndOffset())
 	if err != nil || o != 39 {
 		t.Fatal(o, err)
 	}

@@ -116,7 +116,7 @@ func noErrors(t *testing.T, errs ...error) {
 func editFile(t *testing.T, fsys vfs.FS, name string, edit func([]byte) []byte) {
 	t.Helper()
 	b, err := vfs.ReadFile(fsys, name)
-	noErrors(t, err, vfs.WriteNew(fsys, name, edit(b), true))
+	noErrors(t, err, vfs.WriteInPlace(fsys, name, edit(b), true))
 }
 
 func segmentFile(base batch.Offset) string { return "/data/t-0/" + segmentName(base) + suffixLog }

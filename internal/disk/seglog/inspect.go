@@ -22,10 +22,10 @@ type DamageKind int8
 const (
 	// DamageTail is an invalid end of a log, after the recovery point. The next startup truncates it.
 	DamageTail DamageKind = iota
-	// DamageBody is damage before the recovery point, in records that were durable.
-	DamageBody
-	// DamageInside is damage after the recovery point that intact batches or later segments follow.
-	DamageInside
+	// DamageSynced is damage before the recovery point, in records that were durable.
+	DamageSynced
+	// DamageUnsynced is damage after the recovery point that intact batches or later segments follow.
+	DamageUnsynced
 	// DamageEnd means that a log does not end at the offset that the clean shutdown recorded.
 	DamageEnd
 	// DamageCheckpoint is a corrupt offset checkpoint or leader epoch file. The next run rebuilds it.
@@ -55,7 +55,7 @@ type Inspection struct {
 	Bytes      int64     // the total size of the segments
 	Newest     time.Time // the modification time of NewestFile
 	NewestFile string    // the file that changed last
-	Aside      []string  // stray folders, future logs and .damaged files, none of which are served
+	Unserved   []string  // stray folders, future logs and .damaged files, none of which are served
 	Deleted    []string  // the folders of deleted logs that are not removed yet
 	Damage     []Damage
 }
@@ -127,7 +127,7 @@ func (in *inspector) inspectEntry(e fs.DirEntry) error {
 	case isUniqueFolderName(name, suffixDirDelete):
 		in.Deleted = append(in.Deleted, name)
 	case isUniqueFolderName(name, suffixDirFuture), isUniqueFolderName(name, suffixDirStray):
-		in.Aside = append(in.Aside, name)
+		in.Unserved = append(in.Unserved, name)
 	case isLog:
 		return in.inspectLog(TopicPartition{topic, partition})
 	}
@@ -160,7 +160,7 @@ func (in *inspector) inspectLog(tp TopicPartition) error {
 		case ok && suffix == suffixLog:
 			segs = append(segs, base)
 		case ok && strings.HasPrefix(suffix, suffixLog+suffixDamaged):
-			in.Aside = append(in.Aside, filepath.Join(tp.String(), e.Name()))
+			in.Unserved = append(in.Unserved, filepath.Join(tp.String(), e.Name()))
 		case ok && suffix == suffixIndex:
 			in.inspectIndex(file, e, offsetEntrySize)
 		case ok && suffix == suffixTimeIndex:
@@ -270,7 +270,7 @@ func (in *inspector) inspectSegments(dir string, tp TopicPartition, segs []batch
 				return err
 			}
 			if kind == DamageTail && sealed {
-				kind = DamageInside
+				kind = DamageUnsynced
 			}
 			in.addDamage(kind, file, s.pos, s.size, s.problem)
 		case !sealed && hasRecoveryPoint && in.Clean && s.end != recoveryPoint:
@@ -295,7 +295,7 @@ type segmentCheck struct {
 
 func (s *segmentCheck) damageKind(fsys vfs.FS) (DamageKind, error) {
 	if s.end < s.recoveryPoint {
-		return DamageBody, nil
+		return DamageSynced, nil
 	}
 	f, err := fsys.OpenFile(s.file, os.O_RDONLY, 0)
 	if err != nil {
@@ -303,7 +303,7 @@ func (s *segmentCheck) damageKind(fsys vfs.FS) (DamageKind, error) {
 	}
 	defer f.Close()
 	if at, err := findIntactEntry(f, s.pos+1, s.size); at >= 0 || err != nil {
-		return DamageInside, err
+		return DamageUnsynced, err
 	}
 	return DamageTail, nil
 }

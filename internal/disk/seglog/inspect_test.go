@@ -53,8 +53,8 @@ func TestInspectNamesDamage(t *testing.T) {
 	}{
 		{"a torn end", false, "", cut(3), InspectOptions{}, DamageTail, "no valid batch"},
 		{"zeros at the end", false, "", zeros, InspectOptions{}, DamageTail, "zeros"},
-		{"damage that good batches follow", false, "", flip(70), InspectOptions{}, DamageInside, "checksum"},
-		{"damage in what was durable", true, "", flip(70), InspectOptions{Deep: true}, DamageBody, "checksum"},
+		{"damage that good batches follow", false, "", flip(70), InspectOptions{}, DamageUnsynced, "checksum"},
+		{"damage in what was durable", true, "", flip(70), InspectOptions{Deep: true}, DamageSynced, "checksum"},
 		{"a clean log that is shorter", true, "", last, InspectOptions{}, DamageEnd, "clean shutdown recorded"},
 		{"recovery points", true, fileRecoveryPoints, garbage, InspectOptions{}, DamageCheckpoint, fileRecoveryPoints},
 		{"epochs", true, "t-0/" + fileEpochs, garbage, InspectOptions{}, DamageCheckpoint, "version"},
@@ -67,7 +67,7 @@ func TestInspectNamesDamage(t *testing.T) {
 		},
 	} {
 		m, _ := diskWithLog(t, c.compact)
-		m = m.Kill()
+		m = m.AfterKill()
 		bases := segmentBases(t, m)
 		file := "/data/" + c.file
 		if c.file == "" {
@@ -77,7 +77,7 @@ func TestInspectNamesDamage(t *testing.T) {
 		if err != nil && c.kind != DamageSnapshot {
 			t.Fatal(err)
 		}
-		if err := vfs.WriteNew(m, file, c.damage(b), true); err != nil {
+		if err := vfs.WriteInPlace(m, file, c.damage(b), true); err != nil {
 			t.Fatal(err)
 		}
 		before := readFiles(t, m, "")

@@ -124,11 +124,11 @@ func (r *faultyLog) runWorkload() {
 	r.replay = func() error { return r.l.AppendAborted(aborted) }
 	r.retry("record an aborted transaction", r.replay)
 	r.append(20, 5)
-	r.retry("retain", func() error { _, err := r.l.Retain(1, r.l.EndOffset()); return err })
+	r.retry("retain", func() error { _, err := r.l.ApplyRetention(1, r.l.EndOffset()); return err })
 	r.check("retention")
 	r.retry("checkpoint", func() error { return r.d.Checkpoint(2_000_000) })
 	r.retry("put producers", func() error {
-		return r.l.PutProducers(r.l.EndOffset(), batch.AppendProducers(nil, nil))
+		return r.l.WriteProducerSnapshot(r.l.EndOffset(), batch.AppendProducers(nil, nil))
 	})
 	var txns []AbortedTxn
 	r.retry("list aborted", func() (err error) { txns, err = r.l.Aborted(0, r.l.EndOffset()); return err })
@@ -216,6 +216,6 @@ func TestCleaningFailsAnywhere(t *testing.T) {
 		if err := l.TruncateTo(end); err != nil {
 			t.Fatalf("%v: %v", f.Hits(), err)
 		}
-		checkCompactedLog(t, m.Kill(), want, end, fmt.Sprint(f.Hits()))
+		checkCompactedLog(t, m.AfterKill(), want, end, fmt.Sprint(f.Hits()))
 	}
 }

@@ -31,7 +31,7 @@ func mixedFormats(t *testing.T) [][]byte {
 func TestLegacyEntriesOnEveryPath(t *testing.T) {
 	m, all := vfs.NewMem(), slices.Concat(mixedFormats(t)...)
 	mustAppend(t, openLog(t, openDir(t, m)), all)
-	m = m.Crash(1)
+	m = m.AfterPowerLoss(1)
 	l := openLog(t, openDir(t, m))
 	if at, _, err := l.OffsetForTime(21, nil); at.Offset != 4 {
 		t.Errorf("time 21 is at offset %d, %v", at.Offset, err)
@@ -64,7 +64,7 @@ func TestLegacyEntriesOnEveryPath(t *testing.T) {
 func TestDamagedLegacyMessageCostsOnlyItself(t *testing.T) {
 	m := vfs.NewMem()
 	mustAppend(t, openLog(t, openDir(t, m)), slices.Concat(mixedFormats(t)[1:4]...))
-	m = m.Kill()
+	m = m.AfterKill()
 	editFile(t, m, segmentFile(0), func(b []byte) []byte { b[bytes.Index(b, []byte("first"))]++; return b })
 	l := openLog(t, openDir(t, m))
 	if holes := l.Holes(); l.EndOffset() != 6 || len(holes) != 1 || holes[0].Next != 2 {

@@ -269,7 +269,7 @@ func (l *Log) load() error {
 	if l.RecoveryPoint() > end {
 		l.recoveryPoint.Store(int64(end))
 	}
-	if l.Cleaned() > end { // The checkpoint describes other files, so nothing is known to be compacted.
+	if l.CleanedOffset() > end { // The checkpoint describes other files, so nothing is known to be compacted.
 		l.cleanedOffset.Store(int64(l.StartOffset()))
 	}
 	if err := l.reconcileDerivedFiles(); err != nil {
@@ -392,7 +392,7 @@ func (l *Log) loadSegments() (end batch.Offset, err error) {
 			l.segs.Store(&kept)
 			return end, l.renameToDamaged(segs[i+1:])
 		}
-		if sealed && end < next && l.mayBeUnsynced(end) && l.spec.policyUnknown && l.Cleaned() < 0 {
+		if sealed && end < next && l.mayBeUnsynced(end) && l.spec.policyUnknown && l.CleanedOffset() < 0 {
 			return 0, errAmbiguousGap
 		}
 		if sealed {
@@ -409,10 +409,10 @@ func (l *Log) loadSegments() (end batch.Offset, err error) {
 // disk (see SyncBeforeRemoval). So that requires a lost checkpoint, or a directory that Apache's broker
 // wrote, which has no boot file.
 func (l *Log) compactionExplainsGap(end batch.Offset) bool {
-	if l.dir.standalone || end < l.Cleaned() {
+	if l.dir.standalone || end < l.CleanedOffset() {
 		return true
 	}
-	if !l.cfg.Load().Compact && !l.spec.policyUnknown && l.Cleaned() < 0 {
+	if !l.cfg.Load().Compact && !l.spec.policyUnknown && l.CleanedOffset() < 0 {
 		return false
 	}
 	l.dir.mu.Lock()

@@ -61,7 +61,7 @@ func TestInterruptedSwapsAreCompletedOrDiscarded(t *testing.T) {
 		both = append(both, raw...)
 	}
 	put := func(name string, b []byte) {
-		if err := vfs.WriteNew(m, "/data/t-0/"+name, b, true); err != nil {
+		if err := vfs.WriteInPlace(m, "/data/t-0/"+name, b, true); err != nil {
 			t.Fatal(err)
 		}
 	}
@@ -91,7 +91,7 @@ func TestUnsyncedDamageEndsTheLog(t *testing.T) {
 	bases := segmentBases(t, m)
 	name := "/data/t-0/" + segmentName(bases[1]) + suffixLog
 	for i := range 400 {
-		broken := m.Crash(1)
+		broken := m.AfterPowerLoss(1)
 		raw, err := vfs.ReadFile(m, name)
 		if err != nil {
 			t.Fatal(err)
@@ -101,7 +101,7 @@ func TestUnsyncedDamageEndsTheLog(t *testing.T) {
 			v, rest, _ = batch.Next(rest)
 		}
 		raw[i] ^= 0x10
-		if err := vfs.WriteNew(broken, name, raw, true); err != nil {
+		if err := vfs.WriteInPlace(broken, name, raw, true); err != nil {
 			t.Fatal(err)
 		}
 		d := openDir(t, broken)
@@ -128,14 +128,14 @@ func TestUnsyncedDamageEndsTheLog(t *testing.T) {
 func TestCloseWithUnrecoveredLogsIsNotClean(t *testing.T) {
 	for _, clean := range []bool{false, true} {
 		m, want := diskWithLog(t, clean)
-		m = m.Kill()
+		m = m.AfterKill()
 		for range 2 {
 			if err := openDir(t, m).Close(1); err != nil {
 				t.Fatal(err)
 			}
 		}
 		d := openDir(t, m)
-		if got, _ := d.Clean(); got != clean {
+		if got, _ := d.CleanShutdown(); got != clean {
 			t.Fatalf("clean: %v, want %v", got, clean)
 		}
 		if got := readAll(t, openLog(t, d)); !bytes.Equal(got, want) {
@@ -161,14 +161,14 @@ func TestFlippedIndexBytes(t *testing.T) {
 		}
 		return append(out, o)
 	}
-	l := openLog(t, openDir(t, m.Crash(1)))
+	l := openLog(t, openDir(t, m.AfterPowerLoss(1)))
 	wantTimes := times(l)
 	for name, content := range readFiles(t, m, suffixIndex, suffixTimeIndex) {
 		for i := range content {
 			bad := []byte(content)
 			bad[i] ^= 1 << (i % 8)
-			broken := m.Crash(1)
-			if err := vfs.WriteNew(broken, "/data/"+name, bad, true); err != nil {
+			broken := m.AfterPowerLoss(1)
+			if err := vfs.WriteInPlace(broken, "/data/"+name, bad, true); err != nil {
 				t.Fatal(err)
 			}
 			l := openLog(t, openDir(t, broken))
@@ -245,7 +245,7 @@ func TestConcurrentReadersAndWriter(t *testing.T) {
 		}
 		switch i % 100 {
 		case 40:
-			_, err = l.Retain(1, l.EndOffset())
+			_, err = l.ApplyRetention(1, l.EndOffset())
 		case 60:
 			err = l.Flush()
 		case 80:
@@ -333,7 +333,7 @@ func TestSliceOutlivesItsSegment(t *testing.T) {
 	if err := l.SetStart(l.EndOffset()); err != nil {
 		t.Fatal(err)
 	}
-	if n, err := l.Retain(1, l.EndOffset()); n == 0 || err != nil {
+	if n, err := l.ApplyRetention(1, l.EndOffset()); n == 0 || err != nil {
 		t.Fatal(n, err)
 	}
 	if err := d.PurgeDeleted(1 << 60); err != nil {
@@ -392,14 +392,14 @@ func FuzzSegment(f *testing.F) {
 		m := vfs.NewMem()
 		d := openDir(t, m)
 		l := openLog(t, d)
-		if err := l.Materialize(); err != nil {
+		if err := l.CreateOnDisk(); err != nil {
 			t.Fatal(err)
 		}
 		if err := d.Close(1); err != nil {
 			t.Fatal(err)
 		}
 		for suffix, b := range map[string][]byte{suffixLog: log, suffixIndex: index, suffixTimeIndex: times} {
-			if err := vfs.WriteNew(m, "/data/t-0/"+segmentName(0)+suffix, b, true); err != nil {
+			if err := vfs.WriteInPlace(m, "/data/t-0/"+segmentName(0)+suffix, b, true); err != nil {
 				t.Fatal(err)
 			}
 		}
@@ -454,7 +454,7 @@ func TestPowerCutKeepsRemovedBatchesInDamagedFiles(t *testing.T) {
 	} {
 		m := vfs.NewMem()
 		appendBatches(t, openLog(t, openDir(t, m)), 60)
-		m = m.Crash(1)
+		m = m.AfterPowerLoss(1)
 		editFile(t, m, segmentFile(0), edit)
 		stored := func() (total int64) {
 			entries, _ := m.ReadDir("/data/t-0")

@@ -23,8 +23,8 @@ var (
 	// ErrSync means that a sync failed. It is then unknown what is durable, so the log refuses all changes until
 	// it is reopened.
 	ErrSync = errors.New("sync failed")
-	// ErrTopicID means that the folder on disk belongs to another topic of the same name.
-	ErrTopicID = errors.New("folder belongs to another topic id")
+	// ErrTopicIDMismatch means that the folder on disk belongs to another topic of the same name.
+	ErrTopicIDMismatch = errors.New("folder belongs to another topic id")
 )
 
 // Spec identifies a log to open, and configures it.
@@ -307,7 +307,7 @@ func (l *Log) SaveStart() error {
 	if l.durableStart.Load() == int64(l.LeaderStart()) {
 		return nil
 	}
-	if err := l.Materialize(); err != nil {
+	if err := l.CreateOnDisk(); err != nil {
 		return err
 	}
 	return l.dir.writeCheckpoints(true)

@@ -28,7 +28,7 @@ func TestAppendReadReopen(t *testing.T) {
 			t.Fatal(err)
 		}
 		d = openDir(t, fsys)
-		if clean, _ := d.Clean(); clean != (round != 1) {
+		if clean, _ := d.CleanShutdown(); clean != (round != 1) {
 			t.Fatalf("round %d: clean %v", round, clean)
 		}
 		l = openLog(t, d)
@@ -81,8 +81,8 @@ func TestReadEveryOffsetAndBound(t *testing.T) {
 func TestNewLogLeavesAnExistingSegmentAlone(t *testing.T) {
 	m := vfs.NewMem()
 	l := openLog(t, openDir(t, m))
-	noErrors(t, m.MkdirAll("/data/t-0", 0o755), vfs.WriteNew(m, segmentFile(0), []byte("copied in"), true))
-	err := l.Materialize()
+	noErrors(t, m.MkdirAll("/data/t-0", 0o755), vfs.WriteInPlace(m, segmentFile(0), []byte("copied in"), true))
+	err := l.CreateOnDisk()
 	if b, _ := vfs.ReadFile(m, segmentFile(0)); !errors.Is(err, fs.ErrExist) || string(b) != "copied in" {
 		t.Errorf("%v; the segment holds %q", err, b)
 	}

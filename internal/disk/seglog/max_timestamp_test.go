@@ -43,7 +43,7 @@ func TestRetentionVerifiesTheAgeOfASegment(t *testing.T) {
 		l, err = openDir(t, m).Open(spec)
 		noErrors(t, err, l.ensureLoaded())
 		for now, want := range map[int64]batch.Offset{19_000: NoOffset, 21_000: 6} {
-			if got, err := l.Expired(now, 6); got != want || err != nil {
+			if got, err := l.ExpiredUpTo(now, 6); got != want || err != nil {
 				t.Errorf("%s: at %d, expired up to %d, want %d: %v", name, now, got, want, err)
 			}
 		}
@@ -83,7 +83,7 @@ func checkRetentionWithOneFlippedBit(t *testing.T) {
 			if r.IntN(2) == 0 {
 				scrubAll(t, l)
 			}
-			if got, err := l.Expired(newest+retention, end); got != NoOffset || err != nil {
+			if got, err := l.ExpiredUpTo(newest+retention, end); got != NoOffset || err != nil {
 				t.Fatalf("seed %d: expired early, up to %d: %v", seed, got, err)
 			}
 			noErrors(t, d.Close(1))
@@ -91,8 +91,8 @@ func checkRetentionWithOneFlippedBit(t *testing.T) {
 		l, err = openDir(t, m).Open(spec)
 		noErrors(t, err)
 		due := time.Now().UnixMilli() + maxClockSkewMs + retention + 1
-		first, _ := l.Expired(due, end)
-		if later, err := l.Expired(due+retention+1, end); first != end && later != end {
+		first, _ := l.ExpiredUpTo(due, end)
+		if later, err := l.ExpiredUpTo(due+retention+1, end); first != end && later != end {
 			t.Fatalf("seed %d: never expires: %v", seed, err)
 		}
 	}
@@ -114,7 +114,7 @@ func TestRetentionWaitsAfterATransientErrorInItsCheck(t *testing.T) {
 		l, err = openDir(t, faults).Open(spec)
 		noErrors(t, err, l.ensureLoaded())
 		faults.Fail(vfs.OpRead, segmentFile(0), n, vfs.Fault{Err: syscall.ENOMEM})
-		if got, err := l.Expired(15_000, 4); got != NoOffset {
+		if got, err := l.ExpiredUpTo(15_000, 4); got != NoOffset {
 			t.Errorf("read %d fails: expired up to %d: %v", n, got, err)
 		}
 	}

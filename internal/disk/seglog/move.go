@@ -10,8 +10,8 @@ import (
 	"github.com/kalda/kalda/internal/format/batch"
 )
 
-// ErrTarget marks an error in the directory that a log is being moved to. The source log is unaffected.
-var ErrTarget = errors.New("cannot write to the target directory of the move")
+// ErrMoveTarget marks an error in the directory that a log is being moved to. The source log is unaffected.
+var ErrMoveTarget = errors.New("cannot write to the target directory of the move")
 
 // Move copies a log to another log directory while it is being read and written, and then replaces it with
 // the copy (KIP-113). Until then the copy is a future log, in a folder named TOPIC-N.UNIQUE-future as in
@@ -31,15 +31,15 @@ type Move struct {
 	buf         []byte
 }
 
-// MoveFits reports whether the folder name of a future log can hold the topic's name without shortening
+// FutureNameFits reports whether the folder name of a future log can hold the topic's name without shortening
 // it.
-func MoveFits(topic string, partition int32) bool {
+func FutureNameFits(topic string, partition int32) bool {
 	return len(topic)+len(uniqueNameTail(partition, strings.Repeat("0", 32), suffixDirFuture)) <= maxDirName
 }
 
 // SyncFolder creates the log's folder if it has none, and makes its name durable.
 func (l *Log) SyncFolder() error {
-	if err := l.Materialize(); err != nil {
+	if err := l.CreateOnDisk(); err != nil {
 		return err
 	}
 	return l.wrapErr("sync directory", l.dir.fs.SyncDir(l.dir.path))
@@ -57,7 +57,7 @@ func (d *Dir) Move(from *Log, producers func(batch.Offset) []byte) (*Move, error
 		}
 	}
 	if err != nil {
-		return nil, fmt.Errorf("%w: %w", ErrTarget, err)
+		return nil, fmt.Errorf("%w: %w", ErrMoveTarget, err)
 	}
 	from.takeLowestEnd()
 	// A power loss may have taken records from the source that the copy had synced.
@@ -102,7 +102,7 @@ func (l *Log) prepareAsTarget(sourceHoles []*HoleError) error {
 			return err
 		}
 	}
-	return l.Materialize()
+	return l.CreateOnDisk()
 }
 
 // Target returns the copy, which is the partition's log after Finish.
@@ -115,8 +115,8 @@ func (m *Move) Lag() batch.Offset { return max(m.source.EndOffset()-m.target.End
 // caught up.
 func (m *Move) Copy(now int64, limit int) (int, error) {
 	if !m.checkpointed {
-		if err := m.target.dir.Note(); err != nil {
-			return 0, fmt.Errorf("%w: %w", ErrTarget, err)
+		if err := m.target.dir.CheckpointNewLogs(); err != nil {
+			return 0, fmt.Errorf("%w: %w", ErrMoveTarget, err)
 		}
 		m.checkpointed = true
 	}
@@ -152,7 +152,7 @@ func (m *Move) Copy(now int64, limit int) (int, error) {
 		err = m.target.SetStart(min(m.source.LogStart(), m.target.EndOffset()))
 	}
 	if err != nil {
-		return 0, fmt.Errorf("%w: %w", ErrTarget, err)
+		return 0, fmt.Errorf("%w: %w", ErrMoveTarget, err)
 	}
 	err = m.copyAborted()
 	if m.mustRestart = cfg.Tiered && m.source.StartOffset() > at; m.mustRestart && err == nil {
@@ -281,7 +281,7 @@ func (m *Move) alignTarget() error {
 		return m.alignTarget()
 	}
 	if err := m.target.TruncateTo(truncateAt); err != nil {
-		return fmt.Errorf("%w: %w", ErrTarget, err)
+		return fmt.Errorf("%w: %w", ErrMoveTarget, err)
 	}
 	return m.alignTarget()
 }
@@ -301,7 +301,7 @@ func (m *Move) resetTarget(base batch.Offset) error {
 		err = m.target.TruncateFully(base)
 	}
 	if err != nil {
-		return fmt.Errorf("%w: %w", ErrTarget, err)
+		return fmt.Errorf("%w: %w", ErrMoveTarget, err)
 	}
 	m.staleFrom, m.mustRestart = math.MaxInt64, false
 	return nil
@@ -360,7 +360,7 @@ func (m *Move) copyAborted() error {
 			break
 		}
 		if err := m.target.AppendAborted(t); err != nil {
-			return fmt.Errorf("%w: %w", ErrTarget, err)
+			return fmt.Errorf("%w: %w", ErrMoveTarget, err)
 		}
 		m.abortsCopiedTo = t.Last + 1
 	}
@@ -385,15 +385,15 @@ func (l *Log) skipTo(now int64, o batch.Offset) error {
 	return nil
 }
 
-// Settle makes the copy durable up to its current end. producers is the encoded producer state at that
+// SyncTarget makes the copy durable up to its current end. producers is the encoded producer state at that
 // offset.
-func (m *Move) Settle(producers []byte) error {
+func (m *Move) SyncTarget(producers []byte) error {
 	m.abortsCopiedTo = 0 // The replay that gave the producers may have added aborted transactions anywhere.
 	if err := m.copyAborted(); err != nil {
 		return err
 	}
 	m.flushSource() // This leaves little for Finish to sync.
-	err := m.target.PutProducers(m.target.EndOffset(), producers)
+	err := m.target.WriteProducerSnapshot(m.target.EndOffset(), producers)
 	if err == nil {
 		err = m.target.Flush()
 	}
@@ -402,7 +402,7 @@ func (m *Move) Settle(producers []byte) error {
 		err = m.target.dir.saveCheckpoints()
 	}
 	if err != nil {
-		return fmt.Errorf("%w: %w", ErrTarget, err)
+		return fmt.Errorf("%w: %w", ErrMoveTarget, err)
 	}
 	return nil
 }
@@ -452,11 +452,11 @@ func (m *Move) Finish() error {
 		err = m.target.markSwitching()
 	}
 	if err != nil {
-		return fmt.Errorf("%w: %w", ErrTarget, err)
+		return fmt.Errorf("%w: %w", ErrMoveTarget, err)
 	}
 	if err = m.source.markSwitching(); err == nil {
 		if err = m.target.promote(); err != nil {
-			err = fmt.Errorf("%w: %w", ErrTarget, err)
+			err = fmt.Errorf("%w: %w", ErrMoveTarget, err)
 		}
 	}
 	if err != nil {

@@ -71,7 +71,7 @@ func (r *moveFixture) move() (err error) {
 		func() error { _, err := r.mover.Copy(1_000_000, 500); return err },
 		func() error { return r.append(3) },
 		func() error { return r.copyAll(300) },
-		func() error { return r.mover.Settle(batch.AppendProducers(nil, nil)) },
+		func() error { return r.mover.SyncTarget(batch.AppendProducers(nil, nil)) },
 		func() error { return r.append(2) },
 		r.flush,
 		func() error { return r.copyAll(1 << 20) },
@@ -161,14 +161,14 @@ func TestMoveSurvivesACrashAtEveryStep(t *testing.T) {
 			t.Fatalf("operation %d: %v", n, err)
 		}
 		for seed := range uint64(5) {
-			if err := r.check(m.Crash(seed)); err != nil {
+			if err := r.check(m.AfterPowerLoss(seed)); err != nil {
 				t.Fatalf("crash after operation %d, seed %d: %v", n, seed, err)
 			}
 		}
 		if r.started { // A kill loses no writes, flushed or not.
 			r.durable = 90
 		}
-		if err := r.check(m.Kill()); err != nil {
+		if err := r.check(m.AfterKill()); err != nil {
 			t.Fatalf("killed after operation %d: %v", n, err)
 		}
 		if err == nil {
@@ -191,7 +191,7 @@ func TestMoveToAFullDirectory(t *testing.T) {
 			}
 			return
 		}
-		if !errors.Is(err, syscall.ENOSPC) || !errors.Is(err, ErrTarget) {
+		if !errors.Is(err, syscall.ENOSPC) || !errors.Is(err, ErrMoveTarget) {
 			t.Fatalf("write %d: %v", nth, err)
 		}
 		f.Clear()
@@ -248,15 +248,15 @@ func TestMoveFollowsTheLog(t *testing.T) {
 	if lag := r.mover.Lag(); lag != 0 {
 		t.Fatalf("the copy is %d offsets behind", lag)
 	}
-	must(r.mover.Settle(batch.AppendProducers(nil, nil)))
+	must(r.mover.SyncTarget(batch.AppendProducers(nil, nil)))
 	must(r.mover.Finish())
 	for range 2 { // The second round follows a restart.
 		l := r.mover.Target()
 		got, _ := l.Epochs()
-		if !bytes.Equal(readAll(t, l), want) || l.StartOffset() != 25 || l.Cleaned() != 30 ||
+		if !bytes.Equal(readAll(t, l), want) || l.StartOffset() != 25 || l.CleanedOffset() != 30 ||
 			fmt.Sprint(l.Aborted(25, 180)) != aborted || !slices.Equal(got, epochs) {
 			t.Fatalf("from %d to %d, cleaned up to %d, aborted %v %v, epochs %v; want %s, %v", l.StartOffset(),
-				l.EndOffset(), l.Cleaned(), fmt.Sprint(l.Aborted(25, 180)), err, got, aborted, epochs)
+				l.EndOffset(), l.CleanedOffset(), fmt.Sprint(l.Aborted(25, 180)), err, got, aborted, epochs)
 		}
 		epochs = epochs[:len(epochs)-1] // A restart forgets the epoch of a leader that wrote nothing.
 		must(errors.Join(r.from.Close(1), r.to.Close(1)))
@@ -264,7 +264,7 @@ func TestMoveFollowsTheLog(t *testing.T) {
 		r.mover.target, err = r.to.Open(Spec{Topic: "t", ID: testID, Config: testConfig()})
 		must(err)
 	}
-	if r.from.Has("t", 0) || len(r.from.Futures())+len(r.to.Futures()) != 0 {
+	if r.from.Has("t", 0) || len(r.from.UnopenedFutures())+len(r.to.UnopenedFutures()) != 0 {
 		t.Error("the source or a future log is left")
 	}
 }
@@ -283,11 +283,11 @@ func TestMoveKeepsDeletedRecordsDeleted(t *testing.T) {
 	if r.mover, err = r.to.Move(r.log, noProducers); err != nil {
 		t.Fatal(err)
 	}
-	if err := errors.Join(r.copyAll(1<<20), r.mover.Settle(nil), r.log.SetStart(25), r.from.saveCheckpoints(), r.copyAll(1<<20),
+	if err := errors.Join(r.copyAll(1<<20), r.mover.SyncTarget(nil), r.log.SetStart(25), r.from.saveCheckpoints(), r.copyAll(1<<20),
 		r.mover.Finish()); err != nil {
 		t.Fatal(err)
 	}
-	if err := r.open(m.Kill()); err != nil {
+	if err := r.open(m.AfterKill()); err != nil {
 		t.Fatal(err)
 	}
 	l, err := r.to.Open(Spec{Topic: "t", ID: testID, Config: testConfig()})
@@ -357,7 +357,7 @@ func TestMoveSkipsAbortsBeforeTheLogStart(t *testing.T) {
 func TestKillWhileCopyingReadsTheTailOnly(t *testing.T) {
 	m := vfs.NewMem()
 	writeLargeLog(t, m, 800) // 16 MB
-	m = m.Kill()
+	m = m.AfterKill()
 	var fsys vfs.FS = m
 	for _, maxRead := range []int{math.MaxInt, tailVerifyBytes + 3<<20} {
 		counted := &readCountingFS{FS: fsys}
@@ -381,7 +381,7 @@ func TestKillWhileCopyingReadsTheTailOnly(t *testing.T) {
 				t.Fatal(err)
 			}
 		}
-		fsys = m.Kill()
+		fsys = m.AfterKill()
 	}
 }
 

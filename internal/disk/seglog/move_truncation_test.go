@@ -46,7 +46,7 @@ func TestMoveFollowsRewritesThatEpochsDoNotShow(t *testing.T) {
 			copyAll()
 			must(r.to.Checkpoint(1))
 			for seed := uint64(0); r.log.EndOffset() == 30; seed++ {
-				restart(disk.Crash(seed))
+				restart(disk.AfterPowerLoss(seed))
 			}
 			begin()
 			fill(45, 2, 0)
@@ -60,10 +60,10 @@ func TestMoveFollowsRewritesThatEpochsDoNotShow(t *testing.T) {
 		"the log is rewritten in its epoch while the move is interrupted": func(disk *vfs.Mem) {
 			fill(30, 1, 0)
 			copyAll()
-			must(r.mover.Settle(nil))
+			must(r.mover.SyncTarget(nil))
 			must(r.log.TruncateTo(15))
 			fill(45, 2, 0)
-			restart(disk.Kill())
+			restart(disk.AfterKill())
 			begin()
 		},
 		"an empty log goes back to an earlier start": func(*vfs.Mem) {
@@ -77,7 +77,7 @@ func TestMoveFollowsRewritesThatEpochsDoNotShow(t *testing.T) {
 			copyAll()
 			must(r.log.TruncateFully(15))
 			fill(45, 2, 1)
-			restart(disk.Kill())
+			restart(disk.AfterKill())
 			begin()
 		},
 		"an empty log gets the batch in which it starts": func(*vfs.Mem) {
@@ -93,7 +93,7 @@ func TestMoveFollowsRewritesThatEpochsDoNotShow(t *testing.T) {
 			must(r.log.TruncateTo(15))
 			fill(45, 2, 1)
 			must(errors.Join(r.log.SetStart(19), r.log.SaveStart()))
-			restart(disk.Kill())
+			restart(disk.AfterKill())
 			begin()
 		},
 	} {

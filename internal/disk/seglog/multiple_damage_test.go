@@ -59,8 +59,8 @@ func TestSeveralDamagedBatches(t *testing.T) {
 			r := rand.New(rand.NewPCG(seed, 1))
 			name, raw := readLogFile(t, image, bases[r.IntN(len(bases))])
 			b, damaged, what := damageHeaders(r, raw, batchPositions(t, raw), shutdown == "killed before a checkpoint")
-			m := image.Kill()
-			if err := vfs.WriteNew(m, name, b, true); err != nil {
+			m := image.AfterKill()
+			if err := vfs.WriteInPlace(m, name, b, true); err != nil {
 				t.Fatal(err)
 			}
 			l, err := openDir(t, m).Open(Spec{Topic: "t", ID: testID, Config: testConfig()})
@@ -88,8 +88,8 @@ func TestReadersOfDamagedBaseOffsets(t *testing.T) {
 			raw[pos+7] ^= 1 << r.IntN(8)
 			raw[pos+17] ^= byte(r.IntN(2))
 		}
-		m := image.Kill()
-		if err := vfs.WriteNew(m, name, raw, true); err != nil {
+		m := image.AfterKill()
+		if err := vfs.WriteInPlace(m, name, raw, true); err != nil {
 			t.Fatal(err)
 		}
 		l := openLog(t, openDir(t, m))
@@ -137,11 +137,11 @@ func TestBaseOffsetBeyondTheIndexRangeIsCorrected(t *testing.T) {
 	name, raw := readLogFile(t, image, bases[len(bases)-1])
 	at := batchPositions(t, raw)
 	for _, far := range []batch.Offset{math.MaxInt32, 1 << 40, 1 << 62} {
-		m := image.Kill()
+		m := image.AfterKill()
 		b := bytes.Clone(raw)
 		last := b[at[len(at)-1]:]
 		binary.BigEndian.PutUint64(last, uint64(batch.View(last).BaseOffset()+far))
-		if err := vfs.WriteNew(m, name, b, true); err != nil {
+		if err := vfs.WriteInPlace(m, name, b, true); err != nil {
 			t.Fatal(err)
 		}
 		if err := checkOnlyBatchLost(openLog(t, openDir(t, m)), want, -1); err != nil {

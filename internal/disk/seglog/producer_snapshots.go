@@ -38,7 +38,7 @@ func (l *Log) writeSnapshot(o batch.Offset, b []byte) error {
 	}
 	l.fileNamesDirty = true
 	name := l.filePath(segmentName(o) + suffixSnapshot)
-	if err := vfs.WriteNew(l.dir.fs, name, b, false); err != nil {
+	if err := vfs.WriteInPlace(l.dir.fs, name, b, false); err != nil {
 		_ = l.dir.fs.Remove(name) // It is not in snapshotOffsets, so nothing else would remove it.
 		return err
 	}
@@ -47,9 +47,9 @@ func (l *Log) writeSnapshot(o batch.Offset, b []byte) error {
 	return nil
 }
 
-// PutProducers writes the producer state at offset o as a snapshot, so that a restart replays only
+// WriteProducerSnapshot writes the producer state at offset o as a snapshot, so that a restart replays only
 // later batches. It removes the older snapshots that are not at the base offset of a segment.
-func (l *Log) PutProducers(o batch.Offset, b []byte) error {
+func (l *Log) WriteProducerSnapshot(o batch.Offset, b []byte) error {
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	if err := l.prepareForChange(); err != nil {
@@ -68,11 +68,11 @@ func (l *Log) PutProducers(o batch.Offset, b []byte) error {
 	}))
 }
 
-// LatestProducers returns the offset and the content of the newest readable producer snapshot at or
+// LatestProducerSnapshot returns the offset and the content of the newest readable producer snapshot at or
 // before offset upTo. batch.DecodeProducers decodes the content. It returns NoOffset if there is none, and
 // the owner must then replay the whole log from an empty state. A snapshot from before the first segment is
 // ignored, because the batches that may have ended its transactions are gone.
-func (l *Log) LatestProducers(upTo batch.Offset) (batch.Offset, []byte, error) {
+func (l *Log) LatestProducerSnapshot(upTo batch.Offset) (batch.Offset, []byte, error) {
 	if err := l.ensureLoaded(); err != nil {
 		return NoOffset, nil, err
 	}
@@ -101,8 +101,8 @@ func (l *Log) LatestProducers(upTo batch.Offset) (batch.Offset, []byte, error) {
 	return NoOffset, nil, nil
 }
 
-// HasProducers reports whether there is a producer snapshot at offset o.
-func (l *Log) HasProducers(o batch.Offset) bool {
+// HasProducerSnapshot reports whether there is a producer snapshot at offset o.
+func (l *Log) HasProducerSnapshot(o batch.Offset) bool {
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	return slices.Contains(l.snapshotOffsets, o)

@@ -43,7 +43,7 @@ func (c *segmentScan) accept(b *header) bool {
 		c.gapPos, c.endBeforeGap = 0, c.end
 	case b.base > c.end && c.end > 0:
 		// A log that was once compacted may have a gap after every batch, so only the first is reported.
-		if c.gapPos <= 0 && !c.l.cfg.Load().Compact && b.base > c.l.Cleaned() {
+		if c.gapPos <= 0 && !c.l.cfg.Load().Compact && b.base > c.l.CleanedOffset() {
 			c.l.dir.warn("gap in the offsets of a log that is not compacted: a batch's base offset may be damaged",
 				"file", c.s.filePath(suffixLog), "position", b.pos, "from", c.end, "to", b.base)
 		}

@@ -26,21 +26,21 @@ func TestRecreatedLogInheritsNoCheckpoints(t *testing.T) {
 	appendBatches(t, l, 4)
 	want := readAll(t, l)
 	for torn := range 2 { // The second kill interrupts an append.
-		m := m.Kill()
+		m := m.AfterKill()
 		name := "/data/t-0/" + segmentName(0) + suffixLog
 		raw := bytes.Clone(want)
 		if torn == 1 {
 			raw = append(raw, oneBatch(t, 12, 3, 5000, 0)[:70]...)
 		}
-		if err := vfs.WriteNew(m, name, raw, true); err != nil {
+		if err := vfs.WriteInPlace(m, name, raw, true); err != nil {
 			t.Fatal(err)
 		}
 		l, err := openDir(t, m).Open(Spec{Topic: "t", ID: id, Config: testConfig()})
 		if err != nil {
 			t.Fatal(err)
 		}
-		if l.StartOffset() != 0 || l.EndOffset() != 12 || l.Cleaned() > 0 || !bytes.Equal(readAll(t, l), want) {
-			t.Errorf("the log has offsets %d to %d and is compacted up to %d, want a fresh log with its own records", l.StartOffset(), l.EndOffset(), l.Cleaned())
+		if l.StartOffset() != 0 || l.EndOffset() != 12 || l.CleanedOffset() > 0 || !bytes.Equal(readAll(t, l), want) {
+			t.Errorf("the log has offsets %d to %d and is compacted up to %d, want a fresh log with its own records", l.StartOffset(), l.EndOffset(), l.CleanedOffset())
 		}
 	}
 }

@@ -75,7 +75,7 @@ func TestDiscardCompletesADeletionThatAFullDiskRefused(t *testing.T) {
 	if l.Delete() == nil {
 		t.Fatal("the rename did not fail")
 	}
-	if err := d.Discard("t", 0); err != nil || d.Has("t", 0) {
+	if err := d.DeleteUnopened("t", 0); err != nil || d.Has("t", 0) {
 		t.Error("the log is still there", err)
 	}
 	if err := d.PurgeDeleted(0); err != nil {
@@ -98,7 +98,7 @@ func TestDiscardOnADiskThatStaysFullReturns(t *testing.T) {
 	if l.Delete() == nil || other.Delete() != nil {
 		t.Fatal("only the first deletion should fail")
 	}
-	if err := d.Discard("t", 0); !LacksSpace(err) {
+	if err := d.DeleteUnopened("t", 0); !LacksSpace(err) {
 		t.Errorf("got %v, want a full disk", err)
 	}
 	f.Clear()

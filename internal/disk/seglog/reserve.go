@@ -179,17 +179,17 @@ func (r *Reserve) Admit() error {
 	return nil
 }
 
-// WithSpace runs work that will free space but needs some first. work must be safe to repeat. If the
+// RetryIfDiskFull runs work that will free space but needs some first. work must be safe to repeat. If the
 // disk is full, it first removes the files that wait for file.delete.delay.ms, and then uses the reserve.
-func (d *Dir) WithSpace(work func() error) error {
+func (d *Dir) RetryIfDiskFull(work func() error) error {
 	return d.opts.Reserve.Use(func() error {
 		err := work()
-		if LacksSpace(err) && d.SweepAll() {
+		if LacksSpace(err) && d.PurgeDeletedNow() {
 			err = work()
 		}
 		return err
 	})
 }
 
-// WithSpace calls the method of that name on the log's directory.
-func (l *Log) WithSpace(work func() error) error { return l.dir.WithSpace(work) }
+// RetryIfDiskFull calls the method of that name on the log's directory.
+func (l *Log) RetryIfDiskFull(work func() error) error { return l.dir.RetryIfDiskFull(work) }

@@ -32,7 +32,7 @@ func TestReserveReleasesWhatIsNeededAndComesBeforeAppends(t *testing.T) {
 		l, r := openWithReserve(t, m)
 		full := limit(m.Usage())
 		m.SetLimit(full)
-		if err := r.Use(func() error { return vfs.WriteNew(m, "/data/x", make([]byte, 20<<10), false) }); err != nil {
+		if err := r.Use(func() error { return vfs.WriteInPlace(m, "/data/x", make([]byte, 20<<10), false) }); err != nil {
 			t.Fatalf("%s: %v", name, err)
 		}
 		if used := limit(m.Usage()); used != full || !r.Depleted() {
@@ -71,7 +71,7 @@ func TestDeletedFilesAreRemovedBeforeTheReserveIsUsed(t *testing.T) {
 		t.Fatal(n, err)
 	}
 	m.SetLimit(m.Usage())
-	if err := l.WithSpace(func() error { return l.Roll(0) }); err != nil || r.Depleted() {
+	if err := l.RetryIfDiskFull(func() error { return l.Roll(0) }); err != nil || r.Depleted() {
 		t.Errorf("%v; depleted: %v", err, r.Depleted())
 	}
 }
@@ -90,7 +90,7 @@ func TestSegmentsAreDeletedOnAFullDisk(t *testing.T) {
 	if _, errDelete := l.DeleteBefore(180); errors.Join(err, errDelete) != nil {
 		t.Fatal(err, errDelete)
 	}
-	if l = openLog(t, openDir(t, m.Kill())); l.StartOffset() != 180 || l.EndOffset() != 180 {
+	if l = openLog(t, openDir(t, m.AfterKill())); l.StartOffset() != 180 || l.EndOffset() != 180 {
 		t.Errorf("%d to %d", l.StartOffset(), l.EndOffset())
 	}
 }

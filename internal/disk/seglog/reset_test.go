@@ -10,7 +10,7 @@ import (
 func TestStartOfANewLogSurvivesAPowerCut(t *testing.T) {
 	for name, prepare := range map[string]func(*Log) error{
 		"no folder":       func(*Log) error { return nil },
-		"unsynced folder": (*Log).Materialize,
+		"unsynced folder": (*Log).CreateOnDisk,
 	} {
 		t.Run(name, func(t *testing.T) {
 			spec := Spec{Topic: "t", ID: testID, Config: testConfig()}
@@ -19,7 +19,7 @@ func TestStartOfANewLogSurvivesAPowerCut(t *testing.T) {
 			noErrors(t, err)
 			noErrors(t, prepare(l), l.TruncateFully(7))
 			for seed := range uint64(20) {
-				l, err := openDir(t, m.Crash(seed)).Open(spec)
+				l, err := openDir(t, m.AfterPowerLoss(seed)).Open(spec)
 				noErrors(t, err)
 				if l.StartOffset() != 7 || l.EndOffset() != 7 {
 					t.Fatalf("seed %d: the log is from %d to %d, want 7", seed, l.StartOffset(), l.EndOffset())
@@ -34,13 +34,13 @@ func TestStartupSyncsAFirstSegmentBeforeItsRecoveryPointIsSaved(t *testing.T) {
 	m := vfs.NewMem()
 	l, err := openDir(t, m).Open(spec)
 	noErrors(t, err)
-	noErrors(t, l.Materialize(), l.dir.Note(), l.dir.Abandon())
+	noErrors(t, l.CreateOnDisk(), l.dir.CheckpointNewLogs(), l.dir.Abandon())
 	// This is what a kill leaves just before TruncateFully(7) syncs.
-	noErrors(t, m.Remove(segmentFile(0)), vfs.WriteNew(m, segmentFile(7), nil, false))
+	noErrors(t, m.Remove(segmentFile(0)), vfs.WriteInPlace(m, segmentFile(7), nil, false))
 	d := openDir(t, m)
 	_, err = d.Open(spec)
 	noErrors(t, err, d.Checkpoint(1))
-	if _, err := m.Crash(0).Stat(segmentFile(7)); err != nil {
+	if _, err := m.AfterPowerLoss(0).Stat(segmentFile(7)); err != nil {
 		t.Error(err)
 	}
 }
@@ -53,7 +53,7 @@ func TestStartIsSavedAgainAfterAResetBelowIt(t *testing.T) {
 	noErrors(t, err)
 	noErrors(t, l.TruncateFully(3), l.SaveStart(), l.TruncateFully(1), l.Append(1, oneBatch(t, 1, 3, 1, 1)),
 		l.SetStart(3), l.SaveStart())
-	l, err = openDir(t, m.Kill()).Open(spec)
+	l, err = openDir(t, m.AfterKill()).Open(spec)
 	noErrors(t, err)
 	if l.StartOffset() != 3 {
 		t.Errorf("the log starts at %d, want 3", l.StartOffset())

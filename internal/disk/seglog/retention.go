@@ -9,11 +9,11 @@ import (
 	"github.com/kalda/kalda/internal/format/batch"
 )
 
-// Retain deletes the segments that retention no longer covers, and returns how many. It combines
+// ApplyRetention deletes the segments that retention no longer covers, and returns how many. It combines
 // ExpiredUpTo, Roll, SyncBeforeRemoval and DeleteBefore, for an owner that has no producer state to update in
 // between.
-func (l *Log) Retain(now int64, hw batch.Offset) (int, error) {
-	o, err := l.Expired(now, hw)
+func (l *Log) ApplyRetention(now int64, hw batch.Offset) (int, error) {
+	o, err := l.ExpiredUpTo(now, hw)
 	if o == NoOffset {
 		return 0, err
 	}
@@ -22,16 +22,16 @@ func (l *Log) Retain(now int64, hw batch.Offset) (int, error) {
 			return 0, err
 		}
 	}
-	if err := l.Secure(o); err != nil {
+	if err := l.SyncBeforeRemoval(o); err != nil {
 		return 0, err
 	}
 	return l.DeleteBefore(o)
 }
 
-// Expired returns the offset before which all segments may be deleted, or NoOffset if none may. The
+// ExpiredUpTo returns the offset before which all segments may be deleted, or NoOffset if none may. The
 // offset is at most hw, the high watermark. If it is the end of the log, the log must roll before
 // DeleteBefore.
-func (l *Log) Expired(now int64, hw batch.Offset) (batch.Offset, error) {
+func (l *Log) ExpiredUpTo(now int64, hw batch.Offset) (batch.Offset, error) {
 	if skip, err := l.canSkipRetention(now); skip || err != nil {
 		return NoOffset, l.wrapErr("retain", err)
 	}
@@ -74,8 +74,8 @@ func (l *Log) DeleteBefore(o batch.Offset) (int, error) {
 	return n, l.wrapErr("retain", l.completeOnDisk(func() error { return l.deleteOldestSegments(segs, n) }))
 }
 
-// DropProducers removes all producer snapshots, and makes the folder's names durable.
-func (l *Log) DropProducers() error {
+// DeleteProducerSnapshots removes all producer snapshots, and makes the folder's names durable.
+func (l *Log) DeleteProducerSnapshots() error {
 	l.flushMu.Lock()
 	defer l.flushMu.Unlock()
 	l.mu.Lock()

@@ -185,7 +185,7 @@ func (w *Rewriting) Finish() error {
 	// returned only after the checks below.
 	prepareErr := w.finishSegment()
 	if i := slices.Index(w.c.segs, w.oldSegs[0]) + len(w.oldSegs); prepareErr == nil && i < len(w.c.segs) {
-		prepareErr = l.Secure(w.c.segs[i].base)
+		prepareErr = l.SyncBeforeRemoval(w.c.segs[i].base)
 	}
 	l.flushMu.Lock()
 	defer l.flushMu.Unlock()

@@ -116,7 +116,7 @@ func (s *scenario) runChange(c *datadriven.TestData) (string, error) {
 		err = s.l.Roll(s.now)
 	case "retain":
 		var n int
-		n, err = s.l.Retain(s.now, batch.Offset(intArg(c, "hw", int64(s.l.EndOffset()))))
+		n, err = s.l.ApplyRetention(s.now, batch.Offset(intArg(c, "hw", int64(s.l.EndOffset()))))
 		return fmt.Sprintf("deleted %d\n", n), err
 	case "close":
 		err = s.d.Close(1)

@@ -72,8 +72,8 @@ func TestSpliceMakesTheLogDirtyAgain(t *testing.T) {
 		t.Errorf("a compaction that began before the repair: %v", err)
 	}
 	noErrors(t, d.Abandon())
-	if l = openLog(t, openDir(t, m)); l.Cleaned() != 6 {
-		t.Errorf("compacted up to offset %d, want 6", l.Cleaned())
+	if l = openLog(t, openDir(t, m)); l.CleanedOffset() != 6 {
+		t.Errorf("compacted up to offset %d, want 6", l.CleanedOffset())
 	}
 	round, err = l.StartCleaning(0)
 	noErrors(t, err)

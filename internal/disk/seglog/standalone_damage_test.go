@@ -17,7 +17,7 @@ func standaloneLog(t *testing.T) (m *vfs.Mem, spec Spec, want []byte) {
 	t.Helper()
 	m = vfs.NewMem()
 	spec = Spec{Topic: "t", ID: testID, Config: testConfig()}
-	l, err := OpenLog(m, "/data", spec, quietOptions)
+	l, err := OpenStandalone(m, "/data", spec, quietOptions)
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -25,7 +25,7 @@ func standaloneLog(t *testing.T) (m *vfs.Mem, spec Spec, want []byte) {
 	if err := l.Flush(); err != nil {
 		t.Fatal(err)
 	}
-	return m.Kill(), spec, readAll(t, l)
+	return m.AfterKill(), spec, readAll(t, l)
 }
 
 // readLogFile returns the path and the content of the log file of the segment that begins at base.
@@ -72,7 +72,7 @@ func TestStandaloneLogRefusesToOpenWithDamage(t *testing.T) {
 		}
 		for _, pos := range at {
 			for _, byteInBatch := range []int{0, 8, 11, 16, 17, 23, 60, 70} {
-				checkRefusesToOpen(t, m.Kill(), spec, name, pos, byteInBatch)
+				checkRefusesToOpen(t, m.AfterKill(), spec, name, pos, byteInBatch)
 			}
 		}
 	}
@@ -86,12 +86,12 @@ func checkRefusesToOpen(t *testing.T, m *vfs.Mem, spec Spec, name string, pos, b
 		t.Fatal(err)
 	}
 	raw[pos+byteInBatch] ^= 0x10
-	if err := vfs.WriteNew(m, name, raw, true); err != nil {
+	if err := vfs.WriteInPlace(m, name, raw, true); err != nil {
 		t.Fatal(err)
 	}
 	before := fmt.Sprint(readLogFiles(t, m))
 	for range 2 {
-		_, err = OpenLog(m, "/data", spec, quietOptions)
+		_, err = OpenStandalone(m, "/data", spec, quietOptions)
 		if !errors.Is(err, ErrCorrupt) || !strings.Contains(err.Error(), name) ||
 			!strings.Contains(err.Error(), fmt.Sprintf("at position %d,", pos)) {
 			t.Fatalf("byte %d of the batch at %d of %s: %v", byteInBatch, pos, name, err)
@@ -112,15 +112,15 @@ func TestStandaloneLogTruncatesATornTail(t *testing.T) {
 	kept := want[:len(want)-(len(raw)-last)]
 	for n := last + 1; n < len(raw); n++ {
 		for _, zeros := range []int{0, len(raw) - n} { // The file is short, or only its size reached the disk.
-			torn := m.Kill()
+			torn := m.AfterKill()
 			b := append(bytes.Clone(raw[:n]), make([]byte, zeros)...)
 			if bytes.Equal(b, raw) {
 				continue
 			}
-			if err := vfs.WriteNew(torn, name, b, true); err != nil {
+			if err := vfs.WriteInPlace(torn, name, b, true); err != nil {
 				t.Fatal(err)
 			}
-			l, err := OpenLog(torn, "/data", spec, quietOptions)
+			l, err := OpenStandalone(torn, "/data", spec, quietOptions)
 			if err != nil {
 				t.Fatal(n, err)
 			}

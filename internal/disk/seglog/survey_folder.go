@@ -24,17 +24,17 @@ type Folder struct {
 	TopicIDErr error    // why partition.metadata is unreadable
 	Err        error    // why the folder could not be read completely
 
-	Segments      []SegmentExtent // sorted by base offset
-	OrphanIndexes []batch.Offset  // the base offsets of segments that have a time index but no log file
-	SnapshotEnd   batch.Offset    // the offset of the newest producer snapshot
-	EndPastDamage batch.Offset    // where a damaged last segment ends; 0 if the damage includes its end
-	EpochStart    batch.Offset    // where the leader epochs say that the log starts; at most its first base
-	LastEpoch     batch.Epoch     // the leader epoch in the header of the last batch; 0 without one
-	Swapping      bool            // A compaction was interrupted, so segments may be absent or overlap.
-	Resetting     bool            // The removal of all segments was interrupted.
-	Switching     bool            // A move may have continued the log in another folder.
-	Sparse        bool            // Batches next to a gap show that the log was compacted at some time.
-	WasCut        bool            // The folder holds .damaged files.
+	Segments        []SegmentExtent // sorted by base offset
+	OrphanIndexes   []batch.Offset  // the base offsets of segments that have a time index but no log file
+	SnapshotEnd     batch.Offset    // the offset of the newest producer snapshot
+	EndPastDamage   batch.Offset    // where a damaged last segment ends; 0 if the damage includes its end
+	EpochStart      batch.Offset    // where the leader epochs say that the log starts; at most its first base
+	LastEpoch       batch.Epoch     // the leader epoch in the header of the last batch; 0 without one
+	Swapping        bool            // A compaction was interrupted, so segments may be absent or overlap.
+	Resetting       bool            // The removal of all segments was interrupted.
+	Switching       bool            // A move may have continued the log in another folder.
+	ShowsCompaction bool            // Batches next to a gap show that the log was compacted at some time.
+	HasDamagedFiles bool            // The folder holds .damaged files.
 }
 
 // SegmentExtent is the range of offsets in a segment file.
@@ -67,16 +67,16 @@ func (f *Folder) HasData() bool {
 	return slices.ContainsFunc(f.Segments, func(s SegmentExtent) bool { return s.Size > 0 })
 }
 
-// Names reports whether the folder is named after tp, allowing for a topic name shortened to fit a
+// IsNamedAfter reports whether the folder is named after tp, allowing for a topic name shortened to fit a
 // suffix.
-func (f *Folder) Names(tp TopicPartition) bool {
+func (f *Folder) IsNamedAfter(tp TopicPartition) bool {
 	shortened := f.State != FolderLive && len(filepath.Base(f.Path)) == maxDirName
 	return f.Partition == tp.Partition &&
 		(f.Topic == tp.Topic || shortened && strings.HasPrefix(tp.Topic, f.Topic))
 }
 
-// SetAside durably renames the folder to end in -stray. Its log must not be open.
-func (f *Folder) SetAside(fsys vfs.FS) error {
+// RenameToStray durably renames the folder to end in -stray. Its log must not be open.
+func (f *Folder) RenameToStray(fsys vfs.FS) error {
 	dir := filepath.Dir(f.Path)
 	if err := fsys.Rename(f.Path, filepath.Join(dir, uniqueFolderName(f.Topic, f.Partition,
 		suffixDirStray))); err != nil {
@@ -138,7 +138,7 @@ func (f *Folder) list(fsys vfs.FS) error {
 		case suffix == suffixLog:
 			f.Segments, lastLog = append(f.Segments, SegmentExtent{Base: base, End: base}), base
 		case strings.HasPrefix(suffix, suffixLog+suffixDamaged):
-			f.WasCut, lastLog = true, base
+			f.HasDamagedFiles, lastLog = true, base
 		case strings.HasSuffix(suffix, suffixSwap):
 			f.Swapping = true
 		case suffix == suffixLog+suffixDeleted:
@@ -176,7 +176,7 @@ func (f *Folder) measureSegment(fsys vfs.FS, i int) error {
 		if end := s.Base + batch.Offset(e.val) + 1; ok && end <= next {
 			s.IndexedEnd = end
 		}
-		if err != nil || f.Sparse {
+		if err != nil || f.ShowsCompaction {
 			return err
 		}
 		return errors.Join(f.detectCompaction(fsys, s.Base), f.detectCompaction(fsys, next))
@@ -256,7 +256,7 @@ func endPastDamage(file vfs.File, pos int64, s *SegmentExtent) (batch.Offset, er
 
 // lastIndexedPosition returns the position of the last batch in the offset index, or 0.
 func (f *Folder) lastIndexedPosition(fsys vfs.FS, file vfs.File, s *SegmentExtent) (int64, error) {
-	if s.Size <= 2*vfs.Block {
+	if s.Size <= 2*vfs.BlockSize {
 		return 0, nil
 	}
 	e, ok, err := f.lastIndexEntry(fsys, s.Base, &index{suffix: suffixIndex, width: offsetEntrySize})
@@ -302,8 +302,8 @@ func (f *Folder) detectCompaction(fsys vfs.FS, base batch.Offset) error {
 	defer file.Close()
 	end := base
 	_, err = walk(file, 0, math.MaxInt32, func(h *header) bool {
-		f.Sparse, end = f.Sparse || h.sparse || h.base > end, h.last+1
-		return !f.Sparse && h.pos < compactionSampleBytes
+		f.ShowsCompaction, end = f.ShowsCompaction || h.sparse || h.base > end, h.last+1
+		return !f.ShowsCompaction && h.pos < compactionSampleBytes
 	})
 	return err
 }

@@ -42,7 +42,7 @@ func TestSurveyTellsLossFromDamage(t *testing.T) {
 			SegmentExtent{End: 601, Misplaced: true},
 		},
 	} {
-		m := disk.Kill()
+		m := disk.AfterKill()
 		editFile(t, m, segmentFile(300), c.edit)
 		s, err := SurveyDir(m, "/data")
 		noErrors(t, err)
@@ -59,15 +59,15 @@ func TestSurveyOfAMissingSegment(t *testing.T) {
 	s, err := SurveyDir(m, "/data")
 	noErrors(t, err)
 	f := s.Folders[0]
-	if !s.Clean || s.BrokerEpoch != 7 || s.RecoveryPoints[tp] != 900 || !f.Names(tp) || !f.HasData() ||
+	if !s.Clean || s.BrokerEpoch != 7 || s.RecoveryPoints[tp] != 900 || !f.IsNamedAfter(tp) || !f.HasData() ||
 		f.End() != 900 || f.EpochStart != 0 || len(f.OrphanIndexes) != 1 || f.TopicID != testID {
 		t.Fatalf("%+v\n%+v", s, f)
 	}
 	s.BrokerEpoch = -1
-	noErrors(t, s.Save(m), f.SetAside(m))
+	noErrors(t, s.Save(m), f.RenameToStray(m))
 	d := openDir(t, m)
-	if clean, epoch := d.Clean(); !clean || epoch != -1 || len(d.Aside()) != 1 {
-		t.Errorf("clean %t, epoch %d, strays %v", clean, epoch, d.Aside())
+	if clean, epoch := d.CleanShutdown(); !clean || epoch != -1 || len(d.Strays()) != 1 {
+		t.Errorf("clean %t, epoch %d, strays %v", clean, epoch, d.Strays())
 	}
 }
 

@@ -16,8 +16,8 @@ import (
 // markSwitching durably marks the log's folder as one that another folder may supersede.
 func (l *Log) markSwitching() error {
 	l.switchMarked.Store(true)
-	err := l.WithSpace(func() error {
-		if err := l.Materialize(); err != nil {
+	err := l.RetryIfDiskFull(func() error {
+		if err := l.CreateOnDisk(); err != nil {
 			return err
 		}
 		return createIfMissing(l.dir.fs, l.filePath(fileSwitching))

@@ -29,7 +29,7 @@ func TestOnlyTheCurrentFolderLosesItsSwitchMarker(t *testing.T) {
 		}
 		r.log = openLog(t, r.from)
 		appendBatches(t, r.log, 5)
-		if r.mover, err = r.to.Move(r.log, noProducers); err != nil || errors.Join(r.copyAll(1<<20), r.mover.Settle(nil)) != nil {
+		if r.mover, err = r.to.Move(r.log, noProducers); err != nil || errors.Join(r.copyAll(1<<20), r.mover.SyncTarget(nil)) != nil {
 			t.Fatal("cannot copy", err)
 		}
 		f.Fail(c.op, c.path, 1, vfs.Fault{Err: syscall.EIO, Forever: true})
@@ -56,7 +56,7 @@ func TestSwitchMarkerOfAClosedFolderSurvivesAPowerCut(t *testing.T) {
 		t.Fatal(err)
 	}
 	for seed := range uint64(8) {
-		if !SurveyFolder(disk.Crash(seed), f.Path).Switching {
+		if !SurveyFolder(disk.AfterPowerLoss(seed), f.Path).Switching {
 			t.Errorf("seed %d: the mark is lost", seed)
 		}
 	}

@@ -73,7 +73,7 @@ type RemotePrefix struct {
 // RestartAfter empties the log, which then continues a remote prefix at offset o. The prefix is durable
 // before the new segment is created, so after a crash a log that has a segment at o also has the prefix.
 func (l *Log) RestartAfter(prefix *RemotePrefix, o batch.Offset) error {
-	if err := l.Materialize(); err != nil {
+	if err := l.CreateOnDisk(); err != nil {
 		return err
 	}
 	l.flushMu.Lock()
@@ -108,7 +108,7 @@ func (l *Log) remotePrefix(base batch.Offset) (*RemotePrefix, error) {
 	if prefix.LogStart >= base {
 		return nil, nil //nolint:nilnil // See above.
 	}
-	at, snapshot, err := l.LatestProducers(base)
+	at, snapshot, err := l.LatestProducerSnapshot(base)
 	switch {
 	case l.StartOffset() > base:
 		return nil, ErrChanged

@@ -11,7 +11,7 @@ func TestFilesThatToolsExpectExistWhileTheLogIsOpen(t *testing.T) {
 	m := vfs.NewMem()
 	l := openLog(t, openDir(t, m))
 	l.dir.CreateToolFiles()
-	if err := l.Materialize(); err != nil {
+	if err := l.CreateOnDisk(); err != nil {
 		t.Fatal(err)
 	}
 	index := l.active().filePath(suffixIndex)
@@ -27,7 +27,7 @@ func TestFilesThatToolsExpectExistWhileTheLogIsOpen(t *testing.T) {
 		t.Errorf("after a checkpoint, the index has %d bytes: %v", len(b), err)
 	}
 	// A killed process of an earlier release leaves no index files.
-	m = m.Kill()
+	m = m.AfterKill()
 	err = errors.Join(m.Remove(names[0]), m.Remove(names[1]))
 	openLog(t, openDir(t, m))
 	if _, errStat := m.Stat(index); errors.Join(err, errStat) != nil {

@@ -227,7 +227,7 @@ func (l *Log) prepareReset() error {
 // createMarker creates an empty file. It ignores a lack of space or descriptors, because the truncation that
 // the marker announces may be what frees space.
 func createMarker(fsys vfs.FS, path string) error {
-	if err := vfs.WriteNew(fsys, path, nil, false); !vfs.IsTransient(err) {
+	if err := vfs.WriteInPlace(fsys, path, nil, false); !vfs.IsTransient(err) {
 		return err
 	}
 	return nil

@@ -15,7 +15,7 @@ func TestZeroedTxnIndexAbortsNothing(t *testing.T) {
 	appendBatches(t, l, 2)
 	name := l.active().filePath(suffixTxnIndex)
 	noErrors(t, l.Flush(), l.dir.saveCheckpoints(), vfs.WriteFile(m, name, make([]byte, txnEntrySize)))
-	if got, err := openLog(t, openDir(t, m.Crash(1))).Aborted(0, 6); len(got) > 0 || err != nil {
+	if got, err := openLog(t, openDir(t, m.AfterPowerLoss(1))).Aborted(0, 6); len(got) > 0 || err != nil {
 		t.Error(got, err)
 	}
 }

@@ -27,8 +27,8 @@ func TestInvalidOperationsFail(t *testing.T) {
 
 func checkInvalidOperations(t *testing.T, fsys FS, root string) {
 	p := func(s string) string { return filepath.Join(root, s) }
-	if err := errors.Join(fsys.MkdirAll(p("d/full"), 0o755), WriteNew(fsys, p("f"), []byte("hello"), false),
-		WriteNew(fsys, p("d/full/g"), nil, false), fsys.MkdirAll(p("other"), 0o755)); err != nil {
+	if err := errors.Join(fsys.MkdirAll(p("d/full"), 0o755), WriteInPlace(fsys, p("f"), []byte("hello"), false),
+		WriteInPlace(fsys, p("d/full/g"), nil, false), fsys.MkdirAll(p("other"), 0o755)); err != nil {
 		t.Fatal(err)
 	}
 	for name, err := range map[string]error{
@@ -90,15 +90,15 @@ func checkInvalidOperations(t *testing.T, fsys FS, root string) {
 // A kill keeps the boot id and everything that was written. A power loss changes the boot id.
 func TestBoot(t *testing.T) {
 	m := NewMem()
-	if err := WriteNew(m, "/f", []byte("unsynced"), false); err != nil {
+	if err := WriteInPlace(m, "/f", []byte("unsynced"), false); err != nil {
 		t.Fatal(err)
 	}
-	if k := m.Kill(); k.Boot() != m.Boot() {
+	if k := m.AfterKill(); k.Boot() != m.Boot() {
 		t.Error("a kill changed the boot id")
 	} else if b, err := ReadFile(k, "/f"); err != nil || string(b) != "unsynced" {
 		t.Errorf("after a kill: %q %v", b, err)
 	}
-	if m.Crash(1).Boot() == m.Boot() {
+	if m.AfterPowerLoss(1).Boot() == m.Boot() {
 		t.Error("a power loss did not change the boot id")
 	}
 }

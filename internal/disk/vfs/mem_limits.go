@@ -26,7 +26,7 @@ func (m *Mem) Space(string) (total, usable int64) {
 	if m.limit.Bytes == 0 {
 		return -1, -1
 	}
-	return m.limit.Bytes, max(m.limit.Bytes-m.root.usage().Bytes, 0) / Block * Block
+	return m.limit.Bytes, max(m.limit.Bytes-m.root.usage().Bytes, 0) / BlockSize * BlockSize
 }
 
 func (n *node) usage() Usage {
@@ -38,7 +38,7 @@ func (n *node) usage() Usage {
 	return u
 }
 
-func wholeBlocks(size int64) int64 { return (size + Block - 1) / Block * Block }
+func wholeBlocks(size int64) int64 { return (size + BlockSize - 1) / BlockSize * BlockSize }
 
 // checkInode fails if no further file or directory can be created.
 func (m *Mem) checkInode(op, name string) error {
@@ -53,6 +53,6 @@ func (m *Mem) bytesThatFit(n *node, at int64, size int) int {
 	if m.limit.Bytes == 0 {
 		return size
 	}
-	end := wholeBlocks(int64(len(n.data))) + max(m.limit.Bytes-m.root.usage().Bytes, 0)/Block*Block
+	end := wholeBlocks(int64(len(n.data))) + max(m.limit.Bytes-m.root.usage().Bytes, 0)/BlockSize*BlockSize
 	return int(min(max(end-at, 0), int64(size)))
 }

@@ -8,20 +8,20 @@ import (
 
 func TestMemIsFullAtItsLimit(t *testing.T) {
 	m := NewMem()
-	m.SetLimit(Usage{Bytes: 2 * Block, Inodes: 3})
-	if err := WriteFile(m, "/large", make([]byte, 2*Block+1)); !IsFull(err) {
+	m.SetLimit(Usage{Bytes: 2 * BlockSize, Inodes: 3})
+	if err := WriteFile(m, "/large", make([]byte, 2*BlockSize+1)); !IsFull(err) {
 		t.Errorf("too many bytes: %v", err)
 	}
 	if _, err := m.Stat("/large.tmp"); !errors.Is(err, fs.ErrNotExist) {
 		t.Errorf("the failed write left its temporary file: %v", err)
 	}
-	if err := errors.Join(WriteFile(m, "/a", []byte("a")), WriteFile(m, "/b", make([]byte, Block))); err != nil {
+	if err := errors.Join(WriteFile(m, "/a", []byte("a")), WriteFile(m, "/b", make([]byte, BlockSize))); err != nil {
 		t.Fatal(err)
 	}
-	if got := m.Usage(); got != (Usage{2 * Block, 3}) {
+	if got := m.Usage(); got != (Usage{2 * BlockSize, 3}) {
 		t.Errorf("usage: %+v", got)
 	}
-	if m = m.Kill(); !IsFull(WriteNew(m, "/c", nil, false)) || !IsFull(m.MkdirAll("/d", 0o755)) {
+	if m = m.AfterKill(); !IsFull(WriteInPlace(m, "/c", nil, false)) || !IsFull(m.MkdirAll("/d", 0o755)) {
 		t.Error("a fourth inode was used")
 	}
 }
@@ -33,8 +33,8 @@ func TestAllocateExtendsAFileOrFails(t *testing.T) {
 		t.Fatal(err)
 	}
 	defer f.Close()
-	allocated := Allocate(f, Block) == nil
-	if info, err := f.Stat(); err != nil || allocated != (info.Size() == Block) {
+	allocated := Allocate(f, BlockSize) == nil
+	if info, err := f.Stat(); err != nil || allocated != (info.Size() == BlockSize) {
 		t.Errorf("allocated: %v; %v, %v", allocated, info, err)
 	}
 	if total, usable := Space(dir); usable > total {

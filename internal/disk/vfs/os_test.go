@@ -15,7 +15,7 @@ import (
 // ReadAt keeps the contract of io.ReaderAt.
 func TestReadAt(t *testing.T) {
 	name := filepath.Join(t.TempDir(), "f")
-	if err := WriteNew(OS(), name, []byte("0123456789"), false); err != nil {
+	if err := WriteInPlace(OS(), name, []byte("0123456789"), false); err != nil {
 		t.Fatal(err)
 	}
 	f, err := OS().OpenFile(name, os.O_RDONLY, 0)
@@ -60,23 +60,23 @@ func TestDirect(t *testing.T) {
 		t.Fatal(err)
 	}
 	defer f.Close()
-	block := Aligned(2 * Block)
+	block := AlignedBuffer(2 * BlockSize)
 	for i := range block {
 		block[i] = byte(i>>8) + 1
 	}
 	if err := WriteSync(f, block, 0); err != nil {
 		t.Fatal(err)
 	}
-	if _, err := f.WriteAt(block[:Block], 2*Block); err != nil {
+	if _, err := f.WriteAt(block[:BlockSize], 2*BlockSize); err != nil {
 		t.Fatal(err)
 	}
 	if err := WriteSync(f, []byte("odd"), 1); err != nil {
 		t.Fatal(err)
 	}
-	if _, err := f.WriteAt([]byte("odder"), 3*Block+7); err != nil {
+	if _, err := f.WriteAt([]byte("odder"), 3*BlockSize+7); err != nil {
 		t.Fatal(err)
 	}
-	want := slices.Concat(block, block[:Block], make([]byte, 7), []byte("odder"))
+	want := slices.Concat(block, block[:BlockSize], make([]byte, 7), []byte("odder"))
 	copy(want[1:], "odd")
 	if got, err := ReadFile(OS(), name); err != nil || !bytes.Equal(got, want) {
 		t.Errorf("%d bytes, %v", len(got), err)

@@ -6,24 +6,24 @@ import (
 	"slices"
 )
 
-// Crash returns a new file system with what a power loss at this moment could leave on the disk. It does not
-// change m. Everything that was synced survives, and seed decides about the rest:
+// AfterPowerLoss returns a new file system with what a power loss at this moment could leave on the disk. It
+// does not change m. Everything that was synced survives, and seed decides about the rest:
 //
 //   - With seed 0, all of it is lost.
 //   - With seed 1, all of it survives.
 //   - With any other seed, each directory keeps a random prefix of its changes. Each write to a file is kept,
 //     lost or torn at random. A lost write leaves zeros if a later one is kept.
-func (m *Mem) Crash(seed uint64) *Mem {
+func (m *Mem) AfterPowerLoss(seed uint64) *Mem {
 	m.mu.Lock()
 	defer m.mu.Unlock()
 	c := &powerLoss{seed: seed, rnd: rand.New(rand.NewPCG(seed, 0)), clones: map[*node]*node{}}
 	return &Mem{root: c.clone(m.root), locks: map[string]bool{}, now: m.now, boot: m.boot + 1, limit: m.limit}
 }
 
-// Kill returns a new file system with what killing all processes would leave: everything that was written,
-// whether or not it was synced.
-func (m *Mem) Kill() *Mem {
-	c := m.Crash(1)
+// AfterKill returns a new file system with what killing all processes would leave: everything that was
+// written, whether or not it was synced.
+func (m *Mem) AfterKill() *Mem {
+	c := m.AfterPowerLoss(1)
 	c.boot = m.boot
 	return c
 }

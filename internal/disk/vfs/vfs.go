@@ -87,18 +87,18 @@ func WriteSync(f File, b []byte, at int64) error {
 	return f.Datasync()
 }
 
-// Block is the size and alignment, in bytes, of writes to a file that is opened with Direct.
-const Block = 4096
+// BlockSize is the size and alignment, in bytes, of writes to a file that is opened with Direct.
+const BlockSize = 4096
 
-// Aligned returns a buffer whose address is aligned for writes to a file that is opened with Direct.
-func Aligned(size int) []byte {
-	b := make([]byte, size+Block)
-	skip := -address(b) % Block
+// AlignedBuffer returns a buffer whose address is aligned for writes to a file that is opened with Direct.
+func AlignedBuffer(size int) []byte {
+	b := make([]byte, size+BlockSize)
+	skip := -address(b) % BlockSize
 	return b[skip : int(skip)+size : int(skip)+size]
 }
 
 // IsAligned reports whether the address of b is aligned for such writes.
-func IsAligned(b []byte) bool { return address(b)%Block == 0 }
+func IsAligned(b []byte) bool { return address(b)%BlockSize == 0 }
 
 func address(b []byte) uintptr { return uintptr(unsafe.Pointer(unsafe.SliceData(b))) }
 
@@ -157,7 +157,7 @@ func CopyFile(fsys FS, from, to string, start int64) error {
 // syncs name.tmp, renames that file, and syncs the directory.
 func WriteFile(fsys FS, name string, data []byte) error {
 	tmp := name + ".tmp"
-	if err := WriteNew(fsys, tmp, data, true); err != nil {
+	if err := WriteInPlace(fsys, tmp, data, true); err != nil {
 		_ = fsys.Remove(tmp) // A full disk needs the space.
 		return err
 	}
@@ -167,9 +167,9 @@ func WriteFile(fsys FS, name string, data []byte) error {
 	return fsys.SyncDir(filepath.Dir(name))
 }
 
-// WriteNew creates or truncates a file and writes data to it. If sync is set, it syncs the content. Unlike
-// WriteFile, it is not atomic.
-func WriteNew(fsys FS, name string, data []byte, sync bool) error {
+// WriteInPlace creates or truncates a file and writes data to it. If sync is set, it syncs the content.
+// Unlike WriteFile, it is not atomic.
+func WriteInPlace(fsys FS, name string, data []byte, sync bool) error {
 	f, err := fsys.OpenFile(name, os.O_WRONLY|os.O_CREATE|os.O_TRUNC, 0o644)
 	if err != nil {
 		return err

@@ -98,7 +98,7 @@ func TestPowerLoss(t *testing.T) {
 	}
 	_, _ = f.WriteAt([]byte("durable"), 0)
 	_ = f.Sync()
-	if _, err := m.Crash(0).Stat("/d/f"); err == nil {
+	if _, err := m.AfterPowerLoss(0).Stat("/d/f"); err == nil {
 		t.Fatal("a name that was never synced has survived")
 	}
 	_ = m.SyncDir("/d")
@@ -106,7 +106,7 @@ func TestPowerLoss(t *testing.T) {
 	_ = m.Rename("/d/f", "/d/g")
 	seen := map[string]bool{}
 	for seed := range uint64(200) {
-		c := m.Crash(seed)
+		c := m.AfterPowerLoss(seed)
 		b, err := ReadFile(c, "/d/f")
 		if err != nil {
 			if b, err = ReadFile(c, "/d/g"); err != nil {
@@ -118,7 +118,7 @@ func TestPowerLoss(t *testing.T) {
 			t.Fatalf("seed %d: %q", seed, b)
 		}
 		seen[fmt.Sprint(len(b))] = true
-		again, err := ReadFile(m.Crash(seed), "/d/f")
+		again, err := ReadFile(m.AfterPowerLoss(seed), "/d/f")
 		if err == nil && !bytes.Equal(again, b) {
 			t.Fatal("the same seed gave different outcomes")
 		}

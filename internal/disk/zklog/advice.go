@@ -27,32 +27,32 @@ func (in *inspection) acceptLossAdvice(badLog string) string {
 	s := in.store
 	logs, logsErr := listFiles(s.fs, s.logDir, logPrefix)
 	snapshots, err := listFiles(s.fs, s.snapDir, snapPrefix)
-	if logsErr != nil || err != nil || in.Info == nil && in.Txns == 0 {
+	if logsErr != nil || err != nil || in.Info == nil && in.ReplayedTxns == 0 {
 		return ""
 	}
 	var steps, moveAway []string
 	for _, f := range logs {
 		switch {
 		case f.path == badLog && f.path == in.newestLog:
-			steps = append(steps, fmt.Sprintf("run `zkTxnLogToolkit.sh --chop --zxid %d %s`, put its output in that log's place", int64(in.Last), f.path))
-		case f.path == badLog || f.zxid > in.Last:
+			steps = append(steps, fmt.Sprintf("run `zkTxnLogToolkit.sh --chop --zxid %d %s`, put its output in that log's place", int64(in.LastZxid), f.path))
+		case f.path == badLog || f.zxid > in.LastZxid:
 			moveAway = append(moveAway, f.path)
 		}
 	}
 	if len(moveAway) == len(logs) && in.manifest.Epochs.Current <= 0 { // See checkLogsExist.
 		for _, f := range snapshots {
-			if 0 < f.zxid && f.zxid < in.Last {
+			if 0 < f.zxid && f.zxid < in.LastZxid {
 				moveAway = append(moveAway, f.path)
 			}
 		}
 	}
 	for _, r := range in.required {
-		if r.zxid > in.Last && !slices.Contains(moveAway, r.provenBy) {
+		if r.zxid > in.LastZxid && !slices.Contains(moveAway, r.provenBy) {
 			moveAway = append(moveAway, r.provenBy)
 		}
 	}
 	if len(moveAway) > 0 {
 		steps = append(steps, "move these files away: "+strings.Join(moveAway, " "))
 	}
-	return fmt.Sprintf("; to give up everything after %v instead, %s", in.Last, strings.Join(steps, ", and "))
+	return fmt.Sprintf("; to give up everything after %v instead, %s", in.LastZxid, strings.Join(steps, ", and "))
 }

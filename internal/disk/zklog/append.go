@@ -126,7 +126,7 @@ func (a *appender) write(batch *Batch, durable bool) error {
 	if err := a.sync(); err != nil {
 		return err
 	}
-	a.store.Place(batch)
+	a.store.PositionAtEnd(batch)
 	b := a.appendTrailer(batch.buf, a.syncedEnd)
 	offset, end := batch.offset-int64(batch.prefixLen), batch.offset+int64(batch.Size())
 	wroteZeros, err := a.preallocate(offset + int64(len(b)))
@@ -145,7 +145,7 @@ func (a *appender) write(batch *Batch, durable bool) error {
 	if a.recordsEnd = end; durable {
 		a.syncedEnd = end
 	}
-	a.partialBlock = append(a.partialBlock[:0], b[end/vfs.Block*vfs.Block-offset:end-offset]...)
+	a.partialBlock = append(a.partialBlock[:0], b[end/vfs.BlockSize*vfs.BlockSize-offset:end-offset]...)
 	a.publishReadLimit()
 	return nil
 }
@@ -166,7 +166,7 @@ func (a *appender) appendTrailer(b []byte, synced int64) []byte {
 		b = appendSyncMarker(b, synced)
 	}
 	if a.store.opts.PreAlloc > 0 {
-		b = append(b, make([]byte, -len(b)&(vfs.Block-1))...)
+		b = append(b, make([]byte, -len(b)&(vfs.BlockSize-1))...)
 	}
 	return b
 }
@@ -245,7 +245,7 @@ func (a *appender) preallocate(end int64) (wroteZeros bool, err error) {
 	}
 	from := max(a.writtenEnd, end)
 	to := min(a.fileSize, (from+zeroFillStep/4)/zeroFillStep*zeroFillStep+zeroFillStep)
-	zeros := vfs.Aligned(int(min(to-from, 64<<10)))
+	zeros := vfs.AlignedBuffer(int(min(to-from, 64<<10)))
 	for from < to {
 		n, err := a.f.WriteAt(zeros[:min(to-from, int64(len(zeros)))], from)
 		if err != nil {

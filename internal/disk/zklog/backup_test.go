@@ -15,7 +15,7 @@ import (
 func TestBackupUnderAnotherName(t *testing.T) {
 	last := jute.Zxid(0x600000009)
 	snap := &Snapshot{
-		Zxid: last, Last: &last, Sessions: maps.All(map[jute.SessionID]int32{}), ACLs: maps.All(map[int64][]jute.ACL{}),
+		Zxid: last, LastZxid: &last, Sessions: maps.All(map[jute.SessionID]int32{}), ACLs: maps.All(map[int64][]jute.ACL{}),
 		Nodes: maps.All(map[string]jute.DataNode{"": {}}),
 	}
 	for _, method := range []string{"", "gz", "snappy"} {
@@ -35,7 +35,7 @@ func TestBackupUnderAnotherName(t *testing.T) {
 			if found, err := Inspect(o); err != nil || found.Empty {
 				t.Errorf("%q at %v, standalone: %+v, %v", method, zxid, found, err)
 			}
-			o.Member = true
+			o.InEnsemble = true
 			if _, err := Inspect(o); !strings.Contains(fmt.Sprint(err), want) {
 				t.Errorf("%q at %v: %v, want %s", method, zxid, err, want)
 			}

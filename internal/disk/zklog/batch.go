@@ -49,13 +49,13 @@ func (b *Batch) Add(txn txnEncoder) {
 }
 
 // maxTrailerSize is the space for a sync marker and for the padding up to the end of a block.
-const maxTrailerSize = syncMarkerPadding + syncMarkerSize + vfs.Block
+const maxTrailerSize = syncMarkerPadding + syncMarkerSize + vfs.BlockSize
 
 // grow ensures that the buffer has space for n more bytes and the trailer, and that it is aligned for direct
 // I/O.
 func (b *Batch) grow(n int) {
 	if need := len(b.buf) + n + maxTrailerSize; cap(b.buf) < need || !vfs.IsAligned(b.buf) {
-		b.buf = append(vfs.Aligned(max(2*need, 4*vfs.Block))[:0], b.buf...)
+		b.buf = append(vfs.AlignedBuffer(max(2*need, 4*vfs.BlockSize))[:0], b.buf...)
 	}
 }
 
@@ -80,9 +80,9 @@ const (
 	maxKeptBytes = 2 << 20
 )
 
-// Place positions a batch at the end of the log. Transactions that the batch already holds are moved
+// PositionAtEnd positions a batch at the end of the log. Transactions that the batch already holds are moved
 // within memory, so calling it before Add saves a copy.
-func (s *Store) Place(b *Batch) {
+func (s *Store) PositionAtEnd(b *Batch) {
 	if end, blockPrefix := s.log.nextPosition(); b.offset != end {
 		b.positionAt(end, blockPrefix)
 	}
@@ -95,7 +95,7 @@ func (b *Batch) positionAt(from int64, blockPrefix []byte) {
 	if len(records) == 0 && cap(b.buf) >= len(blockPrefix)+maxTrailerSize {
 		b.buf = append(b.buf[:0], blockPrefix...)
 	} else {
-		buf := vfs.Aligned(max(len(blockPrefix)+len(records)+maxTrailerSize, 4*vfs.Block))
+		buf := vfs.AlignedBuffer(max(len(blockPrefix)+len(records)+maxTrailerSize, 4*vfs.BlockSize))
 		b.buf = append(append(buf[:0], blockPrefix...), records...)
 	}
 	b.offset, b.prefixLen = from, len(blockPrefix)

@@ -27,7 +27,7 @@ func TestBatches_AreRecoveredInOrder(t *testing.T) {
 			var b Batch
 			for range 30 {
 				if rnd.IntN(2) == 0 {
-					s.Place(&b)
+					s.PositionAtEnd(&b)
 				}
 				for range rnd.IntN(6) {
 					size := rnd.IntN(200)
@@ -48,7 +48,7 @@ func TestBatches_AreRecoveredInOrder(t *testing.T) {
 				b.Reset()
 			}
 			// Every committed batch survives a crash.
-			s, err = Open(Options{FS: fsys.Crash(seed), DataDir: "/d", TrustEmpty: true})
+			s, err = Open(Options{FS: fsys.AfterPowerLoss(seed), DataDir: "/d", TrustEmpty: true})
 			if err != nil {
 				t.Fatal(err)
 			}

@@ -35,7 +35,7 @@ func (t *fakeTree) apply(zxid jute.Zxid) { t.last, t.sum = zxid, t.sum+int64(zxi
 func (t *fakeTree) snapshot() *Snapshot {
 	s := *t
 	return &Snapshot{
-		Zxid: t.last, Last: &s.last, Digest: &Digest{s.last, uint64(s.sum)},
+		Zxid: t.last, LastZxid: &s.last, Digest: &Digest{s.last, uint64(s.sum)},
 		Sessions: func(yield func(jute.SessionID, int32) bool) { yield(1, 2) },
 		ACLs:     func(func(int64, []jute.ACL) bool) {},
 		Nodes: func(yield func(string, jute.DataNode) bool) {
@@ -152,7 +152,7 @@ func TestPowerCutAtEveryOperation(t *testing.T) {
 			faults.HaltAfter(n)
 			l := &workload{}
 			_ = l.run(faults)
-			disk := mem.Crash(seed)
+			disk := mem.AfterPowerLoss(seed)
 			for again := range 2 {
 				var got fakeTree
 				last, err := recoverAndAppend(disk, &got)
@@ -162,7 +162,7 @@ func TestPowerCutAtEveryOperation(t *testing.T) {
 				if last < l.acked || last > l.sent+jute.Zxid(again) || got != treeAfter(last) {
 					t.Fatalf("operation %d, seed %d, start %d: got %v of %v..%v", n, seed, again, last, l.acked, l.sent)
 				}
-				disk, l.acked = disk.Crash(seed+1), last
+				disk, l.acked = disk.AfterPowerLoss(seed+1), last
 			}
 		}
 	}
@@ -183,10 +183,10 @@ func recoverAndAppend(fsys vfs.FS, into *fakeTree) (jute.Zxid, error) {
 			return 0, err
 		}
 	}
-	if err := errors.Join(s.Append(testTxn(rec.Last+1, 20)), s.Sync()); err != nil {
+	if err := errors.Join(s.Append(testTxn(rec.LastZxid+1, 20)), s.Sync()); err != nil {
 		return 0, err
 	}
-	return rec.Last, nil
+	return rec.LastZxid, nil
 }
 
 // If any one byte is changed, either the start is refused or no synced transaction is lost.
@@ -263,10 +263,10 @@ func checkFlippedBytes(t *testing.T, base *vfs.Mem, name string, l *workload) {
 			if mask == 0 {
 				continue
 			}
-			disk := base.Crash(1)
+			disk := base.AfterPowerLoss(1)
 			b := slices.Clone(intact)
 			b[offset] ^= mask
-			if err := vfs.WriteNew(disk, path, b, true); err != nil {
+			if err := vfs.WriteInPlace(disk, path, b, true); err != nil {
 				t.Fatal(err)
 			}
 			var got fakeTree
@@ -279,8 +279,8 @@ func checkFlippedBytes(t *testing.T, base *vfs.Mem, name string, l *workload) {
 				}
 			case err != nil:
 				t.Fatalf("%s, byte %d: %v", name, offset, err)
-			case got != treeAfter(rec.Last) || rec.Last < l.acked:
-				t.Fatalf("%s, byte %d ^ %#x: %v instead of %v: %v", name, offset, mask, rec.Last, l.acked, rec.Warnings)
+			case got != treeAfter(rec.LastZxid) || rec.LastZxid < l.acked:
+				t.Fatalf("%s, byte %d ^ %#x: %v instead of %v: %v", name, offset, mask, rec.LastZxid, l.acked, rec.Warnings)
 			}
 			if err := s.Close(); err != nil {
 				t.Fatal(err)

@@ -42,7 +42,7 @@ func threeLogs(t *testing.T) *vfs.Mem {
 	if err := errors.Join(s.Close(), mem.Remove(s.manifestPath())); err != nil {
 		t.Fatal(err)
 	}
-	return mem.Kill()
+	return mem.AfterKill()
 }
 
 // recordOffset finds the record of a transaction in the content of a log that threeLogs wrote.
@@ -136,7 +136,7 @@ func TestDamage(t *testing.T) {
 	base := threeLogs(t)
 	for _, c := range cases {
 		t.Run(c.name, func(t *testing.T) {
-			fsys := base.Kill()
+			fsys := base.AfterKill()
 			path := "/d/version-2/" + c.dataFile
 			b, err := vfs.ReadFile(fsys, path)
 			if err != nil {
@@ -151,7 +151,7 @@ func TestDamage(t *testing.T) {
 			if c.namedRecord != 0 {
 				offset = recordOffset(t, b, c.namedRecord)
 			}
-			if err := vfs.WriteNew(fsys, path, c.change(t, b), true); err != nil {
+			if err := vfs.WriteInPlace(fsys, path, c.change(t, b), true); err != nil {
 				t.Fatal(err)
 			}
 			var got fakeTree
@@ -163,7 +163,7 @@ func TestDamage(t *testing.T) {
 				}
 				return
 			}
-			if err != nil || rec.Last != c.treeAfter || got != treeAfter(c.treeAfter) {
+			if err != nil || rec.LastZxid != c.treeAfter || got != treeAfter(c.treeAfter) {
 				t.Fatalf("%+v %v", rec, err)
 			}
 			if c.namedRecord != 0 && (len(rec.Warnings) != 1 || !strings.Contains(rec.Warnings[0], fmt.Sprintf("%s: offset %d:", path, offset))) {
@@ -173,7 +173,7 @@ func TestDamage(t *testing.T) {
 				t.Fatal(err)
 			}
 			s = openStore(t, fsys)
-			if rec, err = s.Recover(&got); err != nil || rec.Last != c.treeAfter+1 || len(rec.Warnings) > 0 {
+			if rec, err = s.Recover(&got); err != nil || rec.LastZxid != c.treeAfter+1 || len(rec.Warnings) > 0 {
 				t.Errorf("the next start: %+v %v", rec, err)
 			}
 		})
@@ -189,15 +189,15 @@ func TestDamage_LaterEpoch(t *testing.T) {
 		t.Fatal(err)
 	}
 	next := appendRecord(appendFileHeader(nil), testTxn(0x100000001, 5))
-	err = errors.Join(vfs.WriteNew(mem, path, b[:recordOffset(t, b, 30)+20], true),
-		vfs.WriteNew(mem, "/d/version-2/log.100000001", next, true))
+	err = errors.Join(vfs.WriteInPlace(mem, path, b[:recordOffset(t, b, 30)+20], true),
+		vfs.WriteInPlace(mem, "/d/version-2/log.100000001", next, true))
 	if err != nil {
 		t.Fatal(err)
 	}
 	k := &recorder{}
 	s := openStore(t, mem)
 	rec, err := s.Recover(k)
-	if err != nil || rec.Last != 0x100000001 || len(k.txns) != 10 || len(rec.Warnings) != 1 {
+	if err != nil || rec.LastZxid != 0x100000001 || len(k.txns) != 10 || len(rec.Warnings) != 1 {
 		t.Errorf("%+v %d %v", rec, len(k.txns), err)
 	}
 }
@@ -229,7 +229,7 @@ func TestDamage_LargeRecords(t *testing.T) {
 			b = appendRecord(b, testTxn(zxid, c.size))
 		}
 		b = c.change(append(b, make([]byte, 300<<10)...), starts)
-		if err := vfs.WriteNew(fsys, "/d/version-2/log.1", b, true); err != nil {
+		if err := vfs.WriteInPlace(fsys, "/d/version-2/log.1", b, true); err != nil {
 			t.Fatal(err)
 		}
 		var got fakeTree
@@ -239,7 +239,7 @@ func TestDamage_LargeRecords(t *testing.T) {
 			if !errors.Is(err, ErrCorrupt) || !strings.Contains(err.Error(), fmt.Sprintf("log.1: offset %d:", starts[1])) {
 				t.Errorf("%s: %+v %v", c.name, rec, err)
 			}
-		case err != nil || rec.Last != c.treeAfter || got != treeAfter(c.treeAfter):
+		case err != nil || rec.LastZxid != c.treeAfter || got != treeAfter(c.treeAfter):
 			t.Errorf("%s: %+v %v", c.name, rec, err)
 		}
 	}
@@ -316,18 +316,18 @@ func TestDamage_OlderSnapshots(t *testing.T) {
 		b, err := vfs.ReadFile(fsys, path)
 		if err == nil {
 			b[len(b)/2] ^= 1
-			err = vfs.WriteNew(fsys, path, b, true)
+			err = vfs.WriteInPlace(fsys, path, b, true)
 		}
 		if err != nil {
 			t.Fatal(err)
 		}
 	}
-	fsys := base.Kill()
+	fsys := base.AfterKill()
 	for i, name := range []string{"snapshot.14", "snapshot.a"} {
 		flipBit(fsys, name)
 		var got fakeTree
-		rec, err := openStore(t, fsys.Kill()).Recover(&got)
-		if err != nil || rec.Last != 30 || got != treeAfter(30) || rec.Txns != 20+10*i || len(rec.Warnings) != i+1 {
+		rec, err := openStore(t, fsys.AfterKill()).Recover(&got)
+		if err != nil || rec.LastZxid != 30 || got != treeAfter(30) || rec.ReplayedTxns != 20+10*i || len(rec.Warnings) != i+1 {
 			t.Errorf("without %s: %+v %v", name, rec, err)
 		}
 	}
@@ -337,7 +337,7 @@ func TestDamage_OlderSnapshots(t *testing.T) {
 	if _, err := openStore(t, fsys).Recover(new(fakeTree)); err == nil {
 		t.Error("the start succeeded although transactions are missing")
 	}
-	fsys = base.Kill()
+	fsys = base.AfterKill()
 	flipBit(fsys, "snapshot.14")
 	if err := fsys.Remove("/d/version-2/log.b"); err != nil {
 		t.Fatal(err)
@@ -345,7 +345,7 @@ func TestDamage_OlderSnapshots(t *testing.T) {
 	if _, err := openStore(t, fsys).Recover(new(fakeTree)); !errors.Is(err, ErrCorrupt) || !strings.Contains(err.Error(), "0xb on are missing") {
 		t.Error(err)
 	}
-	fsys = base.Kill()
+	fsys = base.AfterKill()
 	for _, name := range []string{"snapshot.14", "snapshot.a", "snapshot.0"} {
 		if err := fsys.Remove("/d/version-2/" + name); err != nil {
 			t.Fatal(err)
@@ -374,10 +374,10 @@ func TestDamage_RestoredSnapshot(t *testing.T) {
 			t.Fatal(err)
 		}
 		b[len(b)/2] ^= 1
-		if err := vfs.WriteNew(fsys, path, b, true); err != nil {
+		if err := vfs.WriteInPlace(fsys, path, b, true); err != nil {
 			t.Fatal(err)
 		}
-		if _, err := openStore(t, fsys.Kill()).Recover(new(fakeTree)); !errors.Is(err, ErrCorrupt) {
+		if _, err := openStore(t, fsys.AfterKill()).Recover(new(fakeTree)); !errors.Is(err, ErrCorrupt) {
 			t.Errorf("later transactions were applied to the tree from before the restore: %v", err)
 		}
 	}
@@ -386,7 +386,7 @@ func TestDamage_RestoredSnapshot(t *testing.T) {
 // An I/O error is not corruption, so nothing is truncated or skipped because of it.
 func TestDamage_IOErrorIsNotCorruption(t *testing.T) {
 	base := threeLogs(t)
-	total := vfs.NewFaults(base.Kill())
+	total := vfs.NewFaults(base.AfterKill())
 	if s, err := Open(Options{FS: total, DataDir: "/d"}); err != nil {
 		t.Fatal(err)
 	} else if _, err := s.Recover(new(fakeTree)); err != nil {
@@ -394,7 +394,7 @@ func TestDamage_IOErrorIsNotCorruption(t *testing.T) {
 	}
 	for _, op := range []vfs.Op{vfs.OpRead, vfs.OpOpen, vfs.OpStat, vfs.OpReadDir} {
 		for nth := range total.Ops() {
-			fsys := base.Kill()
+			fsys := base.AfterKill()
 			faults := vfs.NewFaults(fsys)
 			faults.Fail(op, "", nth+1, vfs.Fault{Err: syscall.EIO})
 			s, err := Open(Options{FS: faults, DataDir: "/d"})
@@ -405,7 +405,7 @@ func TestDamage_IOErrorIsNotCorruption(t *testing.T) {
 				t.Errorf("%s %d: %v", op, nth, err)
 			}
 			var got fakeTree
-			if rec, err := openStore(t, fsys.Kill()).Recover(&got); err != nil || rec.Last != 30 || got != treeAfter(30) || len(rec.Warnings) > 0 {
+			if rec, err := openStore(t, fsys.AfterKill()).Recover(&got); err != nil || rec.LastZxid != 30 || got != treeAfter(30) || len(rec.Warnings) > 0 {
 				t.Fatalf("%s %d, the next start: %+v %v", op, nth, rec, err)
 			}
 		}
@@ -417,24 +417,24 @@ func TestDamage_IOErrorIsNotCorruption(t *testing.T) {
 func TestTruncateTo(t *testing.T) {
 	base := threeLogs(t)
 	for _, zxid := range []jute.Zxid{0, 9, 10, 11, 20, 25, 29} {
-		ops := vfs.NewFaults(base.Kill())
+		ops := vfs.NewFaults(base.AfterKill())
 		if _, err := recoverAndTruncate(ops, zxid); err != nil {
 			t.Fatalf("to %v: %v", zxid, err)
 		}
 		for n := range ops.Ops() + 1 {
-			disk := base.Kill()
+			disk := base.AfterKill()
 			faults := vfs.NewFaults(disk)
 			if n < ops.Ops() {
 				faults.HaltAfter(n)
 			}
 			done, err := recoverAndTruncate(faults, zxid)
-			after := disk.Crash(uint64(n))
+			after := disk.AfterPowerLoss(uint64(n))
 			var got fakeTree
 			rec, rerr := openStore(t, after).Recover(&got)
 			if rerr != nil {
 				t.Fatalf("to %v, operation %d: %v", zxid, n, rerr)
 			}
-			if got != treeAfter(rec.Last) || rec.Last < zxid || rec.Last > 30 || done && rec.Last != zxid {
+			if got != treeAfter(rec.LastZxid) || rec.LastZxid < zxid || rec.LastZxid > 30 || done && rec.LastZxid != zxid {
 				t.Fatalf("to %v, operation %d (%v): %+v", zxid, n, err, rec)
 			}
 			for _, name := range fileNames(t, after) {
@@ -444,7 +444,7 @@ func TestTruncateTo(t *testing.T) {
 			}
 		}
 	}
-	s := openStore(t, base.Kill())
+	s := openStore(t, base.AfterKill())
 	if _, err := s.Recover(new(fakeTree)); err != nil {
 		t.Fatal(err)
 	}
@@ -479,7 +479,7 @@ func recoverAndTruncate(fsys vfs.FS, zxid jute.Zxid) (done bool, err error) {
 		return false, err
 	}
 	rec, err := s.Recover(&got)
-	if err == nil && (rec.Last != zxid || got != treeAfter(zxid)) {
+	if err == nil && (rec.LastZxid != zxid || got != treeAfter(zxid)) {
 		err = fmt.Errorf("%+v", rec)
 	}
 	return true, err

@@ -106,9 +106,9 @@ func (s *Store) StoreEpoch(e Epoch, n int64) error {
 	return nil
 }
 
-// TakeInitialize removes the file "initialize" from dataDir, and reports whether it existed. An
+// ConsumeInitializeFile removes the file "initialize" from dataDir, and reports whether it existed. An
 // operator creates that file to declare that the database is meant to be empty.
-func (s *Store) TakeInitialize() (bool, error) {
+func (s *Store) ConsumeInitializeFile() (bool, error) {
 	err := s.fs.Remove(filepath.Join(s.opts.DataDir, "initialize"))
 	if errors.Is(err, fs.ErrNotExist) {
 		return false, nil

@@ -51,7 +51,7 @@ func FuzzLog(f *testing.F) {
 		if err != nil {
 			t.Fatal(err)
 		}
-		if err := vfs.WriteNew(fsys, "/d/version-2/log.24", b, false); err != nil {
+		if err := vfs.WriteInPlace(fsys, "/d/version-2/log.24", b, false); err != nil {
 			t.Fatal(err)
 		}
 		_, _, err = s.SaveSnapshot((&fakeTree{last: 0x23}).snapshot())
@@ -62,7 +62,7 @@ func FuzzLog(f *testing.F) {
 			return
 		}
 		n := len(k.txns)
-		if again, err := s.Recover(k); err != nil || again.Last != rec.Last || len(k.txns) != n {
+		if again, err := s.Recover(k); err != nil || again.LastZxid != rec.LastZxid || len(k.txns) != n {
 			t.Fatalf("%+v, then %+v: %v", rec, again, err)
 		}
 	})

@@ -59,7 +59,7 @@ func (k *recorder) Node(path string, n *jute.DataNode) error {
 
 func (k *recorder) snapshot() *Snapshot {
 	return &Snapshot{
-		Zxid: k.info.Zxid, Digest: k.info.Digest, Last: k.info.Last,
+		Zxid: k.info.Zxid, Digest: k.info.Digest, LastZxid: k.info.LastZxid,
 		Sessions: func(yield func(jute.SessionID, int32) bool) {
 			for _, s := range k.sessions {
 				yield(s.id, s.timeout)
@@ -145,8 +145,8 @@ func TestGolden_SnapshotsAreWrittenAsTheyWereRead(t *testing.T) {
 			if want := readUncompressed(t, path); !bytes.Equal(out.Bytes(), want) {
 				t.Errorf("written again: %d bytes, read: %d", out.Len(), len(want))
 			}
-			if info.Digest == nil || info.Last == nil || *info.Last != info.Zxid {
-				t.Fatalf("%+v %+v %v", info, info.Digest, *info.Last)
+			if info.Digest == nil || info.LastZxid == nil || *info.LastZxid != info.Zxid {
+				t.Fatalf("%+v %+v %v", info, info.Digest, *info.LastZxid)
 			}
 			if got := k.digest(); got != info.Digest.Value && info.Digest.Zxid > 0 {
 				t.Errorf("the tree's digest is %d, the snapshot says %d", got, info.Digest.Value)
@@ -205,7 +205,7 @@ func TestGolden_RecoversWithAnyOfTheSnapshots(t *testing.T) {
 			if err != nil {
 				t.Fatal(err)
 			}
-			if rec.Last != 0x29 || rec.Txns != c.txns || rec.Info.Zxid != c.from || rec.Empty || len(rec.Warnings) > 0 {
+			if rec.LastZxid != 0x29 || rec.ReplayedTxns != c.txns || rec.Info.Zxid != c.from || rec.Empty || len(rec.Warnings) > 0 {
 				t.Errorf("%+v %+v", rec, rec.Info)
 			}
 			if err := s.Close(); err != nil {

@@ -179,7 +179,7 @@ func (s *Store) inspect(r Restorer) (*inspection, error) {
 	if err := in.replay(r); err != nil {
 		return nil, err
 	}
-	in.Empty = in.Info == nil && in.Txns == 0
+	in.Empty = in.Info == nil && in.ReplayedTxns == 0
 	if in.Empty && epochs.Current > 0 && !s.opts.TrustEmpty {
 		// Its epoch could win this server an election, and the others would adopt its empty tree.
 		return nil, fmt.Errorf("%s has epoch files but neither snapshots nor logs: restore them, or empty the directory so that the server copies the leader's data", s.snapDir)
@@ -191,11 +191,11 @@ func (s *Store) inspect(r Restorer) (*inspection, error) {
 // snapshot.0. The member would look empty or outdated, and the others would never get its data. Within an
 // epoch a low name proves nothing, because Apache's snapshots are fuzzy.
 func (in *inspection) checkSnapshotName() error {
-	if !in.store.opts.Member || in.Txns > 0 || in.Info == nil || in.Info.Last == nil {
+	if !in.store.opts.InEnsemble || in.ReplayedTxns > 0 || in.Info == nil || in.Info.LastZxid == nil {
 		return nil
 	}
-	end := *in.Info.Last
-	if end.Counter() > 0 && (in.Last == 0 || in.Last.Epoch() < end.Epoch()) {
+	end := *in.Info.LastZxid
+	if end.Counter() > 0 && (in.LastZxid == 0 || in.LastZxid.Epoch() < end.Epoch()) {
 		return fmt.Errorf("%s holds transactions up to %v: if it is a backup, rename it to %s; otherwise %s",
 			in.Snapshot, end, snapName(end), restoreAdvice)
 	}
@@ -209,7 +209,7 @@ func (in *inspection) loadSnapshot(r Restorer, files []dataFile, optional bool) 
 	for _, f := range slices.Backward(files[max(0, len(files)-maxSnapshotsTried):]) {
 		info, err := readNamedSnapshot(in.store.fs, f, r.Begin())
 		if err == nil {
-			in.Snapshot, in.Info, in.Last = f.path, info, info.Zxid
+			in.Snapshot, in.Info, in.LastZxid = f.path, info, info.Zxid
 			return r.Loaded(info)
 		}
 		if !errors.Is(err, ErrCorrupt) {
@@ -236,12 +236,12 @@ func (in *inspection) loadRequiredTxns() error {
 		err = in.store.checkLogSuffixes()
 	}
 	for _, zxid := range durable {
-		if zxid <= in.Last {
+		if zxid <= in.LastZxid {
 			in.manifest.add(zxid)
 		}
 		in.required = append(in.required, requiredTxn{zxid, in.store.manifestPath()})
 	}
-	in.required = slices.DeleteFunc(in.required, func(r requiredTxn) bool { return r.zxid <= in.Last })
+	in.required = slices.DeleteFunc(in.required, func(r requiredTxn) bool { return r.zxid <= in.LastZxid })
 	slices.SortStableFunc(in.required, func(a, b requiredTxn) int { return cmp.Compare(a.zxid, b.zxid) })
 	return err
 }
@@ -253,12 +253,12 @@ func contiguous(prev, next jute.Zxid) bool {
 
 // replay passes the transactions after the snapshot to r, and verifies that none is missing.
 func (in *inspection) replay(r Restorer) error {
-	reader, err := in.store.Read(in.Last + 1)
+	reader, err := in.store.Read(in.LastZxid + 1)
 	if err != nil {
 		return err
 	}
 	defer reader.closeFile()
-	if len(reader.files) == 0 && in.Last > 0 && len(in.manifest.Durable) == 0 {
+	if len(reader.files) == 0 && in.LastZxid > 0 && len(in.manifest.Durable) == 0 {
 		in.warn("%s has no transaction log: any write after %s is missing", in.store.logDir, in.Snapshot)
 	}
 	for e := (Entry{}); reader.Next(&e); {
@@ -270,13 +270,13 @@ func (in *inspection) replay(r Restorer) error {
 			at := reader.pos - recordSize(e.Data)
 			return fmt.Errorf("%s: offset %d: transaction %v: %w", reader.current.path, at, e.Zxid, err)
 		}
-		in.Txns++
-		in.Last, in.newestLog = max(in.Last, e.Zxid), reader.current.path
+		in.ReplayedTxns++
+		in.LastZxid, in.newestLog = max(in.LastZxid, e.Zxid), reader.current.path
 		in.manifest.add(e.Zxid)
 	}
 	in.tornTails = reader.tornTails
 	switch err := reader.Err(); {
-	case in.store.opts.Live && len(reader.files) == 0 && len(in.required) == 0 &&
+	case in.store.opts.ServerRunning && len(reader.files) == 0 && len(in.required) == 0 &&
 		(err == nil || errors.Is(err, ErrCorrupt)):
 		return nil
 	case errors.Is(err, ErrCorrupt):
@@ -297,7 +297,7 @@ func (in *inspection) checkNoGapBefore(zxid jute.Zxid, log string) error {
 	if s := in.store; in.Info == nil && !s.opts.TrustEmpty {
 		return fmt.Errorf("%s holds transactions, but there is no snapshot in %s: correct dataDir, or %s%s", s.logDir, s.snapDir, restoreAdvice, in.trustEmptyAdvice())
 	}
-	if !contiguous(in.Last, zxid) {
+	if !contiguous(in.LastZxid, zxid) {
 		return in.missingHistoryError(fmt.Sprintf("%s continues at %v", log, zxid), log)
 	}
 	for ; len(in.required) > 0 && in.required[0].zxid <= zxid; in.required = in.required[1:] {
@@ -322,6 +322,6 @@ func (in *inspection) missingHistoryError(evidence, badLog string) error {
 		where = fmt.Sprintf("%s: offset %d: %s", c.file.path, c.offset, c.reason)
 	}
 	return fmt.Errorf("%s: transactions from %v on are missing (%s): %w; check dataDir and dataLogDir, and %s%s",
-		where, in.Last+1, strings.Join(append([]string{evidence}, in.Warnings...), "; "), ErrCorrupt,
+		where, in.LastZxid+1, strings.Join(append([]string{evidence}, in.Warnings...), "; "), ErrCorrupt,
 		restoreAdvice, in.acceptLossAdvice(badLog))
 }

@@ -23,13 +23,13 @@ func threeEpochs(t *testing.T) *vfs.Mem {
 		must(t, s.StoreEpoch(AcceptedEpoch, int64(n+1)), s.StoreEpoch(CurrentEpoch, int64(n+1)),
 			s.Append(testTxn(epoch+1, 5)), s.Roll(), s.Append(testTxn(epoch+2, 5)), s.Roll())
 	}
-	return fsys.Kill()
+	return fsys.AfterKill()
 }
 
 func TestInspect_FindsEveryMissingLog(t *testing.T) {
 	base := threeEpochs(t)
 	for _, zxid := range []jute.Zxid{epoch1 + 1, epoch1 + 2, epoch2 + 1, epoch2 + 2, epoch3 + 1, epoch3 + 2} {
-		fsys := base.Kill()
+		fsys := base.AfterKill()
 		must(t, fsys.Remove("/d/version-2/"+logName(zxid)))
 		if _, err := Inspect(Options{FS: fsys, DataDir: "/d"}); !errors.Is(err, ErrCorrupt) {
 			t.Errorf("without %s: %v", logName(zxid), err)
@@ -66,7 +66,7 @@ func TestInspect(t *testing.T) {
 			return errors.Join(fsys.Remove(dir+ManifestName), fsys.Rename(dir+"log.300000002", dir+"log.300000002.fixed"))
 		}, "restore it as log.300000002"},
 		"a log that is being written": {func(fsys vfs.FS, o *Options) error {
-			o.Live = true
+			o.ServerRunning = true
 			return write(fsys, "log.300000003", strings.Repeat("x", 50))
 		}, ""},
 		"a log in the manifest's place": {func(fsys vfs.FS, _ *Options) error {
@@ -96,7 +96,7 @@ func TestRecover_SavesRecordsAfterATornOne(t *testing.T) {
 	must(t, s.Append(testTxn(31, 51)), s.Sync(), s.Append(testTxn(32, 52), testTxn(33, 53)))
 	b, err := vfs.ReadFile(fsys, path)
 	clear(b[recordOffset(t, b, 32):][:30])
-	fsys = fsys.Kill()
+	fsys = fsys.AfterKill()
 	must(t, err, vfs.WriteFile(fsys, path, b))
 	last := recoverStore(t, fsys).LastLogged()
 	if saved, err := vfs.ReadFile(fsys, "/d/version-2/torn.log.1f.1"); last != 31 || !bytes.Contains(saved, testTxn(33, 53)) {
@@ -108,7 +108,7 @@ func TestRecover_SavesRecordsAfterATornOne(t *testing.T) {
 func TestSynchronization_WithDiskErrors(t *testing.T) {
 	base := threeLogs(t)
 	for nth := 1; ; nth++ {
-		disk := base.Kill()
+		disk := base.AfterKill()
 		faults := vfs.NewFaults(disk)
 		s := recoverStore(t, faults)
 		faults.Fail(vfs.OpAny, "", nth, vfs.Fault{Err: syscall.EIO})
@@ -118,7 +118,7 @@ func TestSynchronization_WithDiskErrors(t *testing.T) {
 		_, purgeErr := s.Purge(MinRetain)
 		err := errors.Join(epochErr, diffErr, purgeErr, s.TruncateTo(15), s.InstallSnapshot(leader.snapshot()))
 		var got fakeTree
-		last, startErr := recoverAndAppend(disk.Kill(), &got)
+		last, startErr := recoverAndAppend(disk.AfterKill(), &got)
 		if startErr != nil || got != treeAfter(last) || last < 15 || !errors.Is(err, syscall.EIO) && last != 40 {
 			t.Fatalf("%q (%v): ends at %v, %v", faults.Hits(), err, last, startErr)
 		}
@@ -135,7 +135,7 @@ func TestInspect_LinksAndHoles(t *testing.T) {
 	log := writeLogFile(t, 5)
 	must(t, os.MkdirAll(root+"/data/version-2", 0o755), os.Symlink(o.DataDir, o.LogDir),
 		os.Symlink(log, root+"/data/version-2/log.1"), os.Truncate(log, 8<<20))
-	if found, err := Inspect(o); err != nil || found.Last != 5 || len(found.Warnings) > 0 {
+	if found, err := Inspect(o); err != nil || found.LastZxid != 5 || len(found.Warnings) > 0 {
 		t.Errorf("%+v, %v", found, err)
 	}
 	f, err := os.OpenFile(log, os.O_WRONLY, 0)
@@ -174,7 +174,7 @@ func TestInspect_SnapshotsWithoutLogs(t *testing.T) {
 		t.Errorf("several snapshots: %v", err)
 	}
 	must(t, fsys.Remove("/d/version-2/snapshot.a"))
-	if found, err := Inspect(o); err != nil || found.Last != 20 {
+	if found, err := Inspect(o); err != nil || found.LastZxid != 20 {
 		t.Errorf("one snapshot: %+v, %v", found, err)
 	}
 }

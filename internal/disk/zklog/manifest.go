@@ -82,7 +82,7 @@ func (s *Store) updateManifest(change func(*manifest)) {
 	}
 	s.manifest.Checksum = s.manifest.checksum()
 	tmp := s.manifestPath() + tmpSuffix
-	if b, err := json.Marshal(&s.manifest); err == nil && vfs.WriteNew(s.fs, tmp, b, false) == nil {
+	if b, err := json.Marshal(&s.manifest); err == nil && vfs.WriteInPlace(s.fs, tmp, b, false) == nil {
 		_ = s.fs.Rename(tmp, s.manifestPath())
 	}
 }

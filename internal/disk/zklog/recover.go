@@ -26,12 +26,12 @@ type Restorer interface {
 
 // Recovery describes what Recover found.
 type Recovery struct {
-	Empty    bool          // There was no snapshot and no transaction, as on a new server.
-	Snapshot string        // The path of the snapshot that was loaded.
-	Info     *SnapshotInfo // Describes that snapshot. It is nil if there was none.
-	Last     jute.Zxid     // The zxid of the newest transaction.
-	Txns     int           // The number of transactions that were replayed.
-	Warnings []string      // Problems that do not prevent a start, each with file, offset and reason.
+	Empty        bool          // There was no snapshot and no transaction, as on a new server.
+	Snapshot     string        // The path of the snapshot that was loaded.
+	Info         *SnapshotInfo // Describes that snapshot. It is nil if there was none.
+	LastZxid     jute.Zxid     // The zxid of the newest transaction.
+	ReplayedTxns int           // The number of transactions that were replayed.
+	Warnings     []string      // Problems that do not prevent a start, each with file, offset and reason.
 }
 
 // Recover restores the newest valid snapshot and all transactions after it. If anything durable is damaged or
@@ -51,8 +51,8 @@ func (s *Store) Recover(r Restorer) (*Recovery, error) {
 	if found.Info != nil {
 		s.verifiedFrom.Store(int64(found.Info.Zxid))
 	}
-	s.log.setLastZxid(found.Last)
-	found.manifest.add(found.Last)
+	s.log.setLastZxid(found.LastZxid)
+	found.manifest.add(found.LastZxid)
 	s.updateManifest(func(m *manifest) { *m = found.manifest })
 	return &found.Recovery, nil
 }

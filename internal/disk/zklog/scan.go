@@ -16,8 +16,8 @@ import (
 // Record is a record of a log file, as Scan reports it.
 type Record struct {
 	Entry
-	At    int64 // The record's offset in the file.
-	Valid bool  // The record's checksum matches.
+	Offset int64 // The record's offset in the file.
+	Valid  bool  // The record's checksum matches.
 }
 
 // Scan calls visit for each record of one log file, including those whose checksum is wrong. A record with an
@@ -79,7 +79,7 @@ func Chop(path, to string, last jute.Zxid) (records int, err error) {
 	var end int64
 	err = Scan(path, func(r Record) error {
 		if !r.Valid {
-			return corruptError(path, r.At, "the record's checksum does not match")
+			return corruptError(path, r.Offset, "the record's checksum does not match")
 		}
 		if records++; r.Zxid == last {
 			end = r.End()
@@ -127,4 +127,4 @@ func Rewrite(path, to string) (err error) {
 }
 
 // End returns the offset at which the next record begins.
-func (r *Record) End() int64 { return r.At + recordSize(r.Data) }
+func (r *Record) End() int64 { return r.Offset + recordSize(r.Data) }

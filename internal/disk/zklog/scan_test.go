@@ -44,10 +44,10 @@ func TestScan_ReportsRecordsWithWrongChecksums(t *testing.T) {
 		t.Fatal(err)
 	}
 	intact, err := scanAll(path)
-	if err != nil || len(intact) != 5 || intact[0].At != fileHeaderSize || intact[4].Zxid != 5 || intact[4].End() != int64(len(b)-100) {
+	if err != nil || len(intact) != 5 || intact[0].Offset != fileHeaderSize || intact[4].Zxid != 5 || intact[4].End() != int64(len(b)-100) {
 		t.Fatalf("%+v %v", intact, err)
 	}
-	b[intact[2].At+recordHeaderSize+txnHeaderSize] ^= 1
+	b[intact[2].Offset+recordHeaderSize+txnHeaderSize] ^= 1
 	if err := os.WriteFile(path, b, 0o600); err != nil {
 		t.Fatal(err)
 	}
@@ -56,8 +56,8 @@ func TestScan_ReportsRecordsWithWrongChecksums(t *testing.T) {
 		t.Fatal(got, err)
 	}
 	for i, r := range got {
-		if r.Valid != (i != 2) || i > 0 && r.At != got[i-1].End() {
-			t.Errorf("%v at %d is valid: %v", r.Zxid, r.At, r.Valid)
+		if r.Valid != (i != 2) || i > 0 && r.Offset != got[i-1].End() {
+			t.Errorf("%v at %d is valid: %v", r.Zxid, r.Offset, r.Valid)
 		}
 	}
 	to := path + ".fixed"
@@ -99,10 +99,10 @@ func TestScan_StopsAtIncompleteRecord(t *testing.T) {
 		"header alone":       {func(b []byte) []byte { return b[:fileHeaderSize] }, 0, false},
 		"no trailing zeros":  {func(b []byte) []byte { return b[:last.End()] }, 3, false},
 		"torn":               {func(b []byte) []byte { return b[:last.End()-1] }, 2, false},
-		"torn header":        {func(b []byte) []byte { return b[:last.At+5] }, 2, false},
+		"torn header":        {func(b []byte) []byte { return b[:last.Offset+5] }, 2, false},
 		"no end mark":        {func(b []byte) []byte { b[last.End()-1] = 0; return b }, 2, false},
-		"a negative length":  {func(b []byte) []byte { b[last.At+8] = 0xff; return b }, 2, false},
-		"a length too large": {func(b []byte) []byte { b[last.At+9] = 0xff; return b }, 2, false},
+		"a negative length":  {func(b []byte) []byte { b[last.Offset+8] = 0xff; return b }, 2, false},
+		"a length too large": {func(b []byte) []byte { b[last.Offset+9] = 0xff; return b }, 2, false},
 	} {
 		if err := os.WriteFile(path, c.change(bytes.Clone(intact)), 0o600); err != nil {
 			t.Fatal(err)
@@ -207,7 +207,7 @@ func TestSnapshotsAndSizes(t *testing.T) {
 		}
 		sizes[path] = size
 	}
-	if err := vfs.WriteNew(fsys, "/d/version-2/snapshot.9", []byte("half of one"), true); err != nil {
+	if err := vfs.WriteInPlace(fsys, "/d/version-2/snapshot.9", []byte("half of one"), true); err != nil {
 		t.Fatal(err)
 	}
 	list, err := s.Snapshots()
@@ -243,13 +243,13 @@ func TestChop_CopiesWhatPrecedesDamage(t *testing.T) {
 	records, scanErr := scanAll(path)
 	b, err := os.ReadFile(path)
 	must(t, scanErr, err)
-	clear(b[records[2].At:records[3].At])
+	clear(b[records[2].Offset:records[3].Offset])
 	must(t, os.WriteFile(path, b, 0o600))
 	if _, err := Chop(path, path+".new", 5); !errors.Is(err, ErrCorrupt) {
 		t.Errorf("beyond the damage: %v", err)
 	}
 	n, err := Chop(path, path+".new", 2)
-	if chopped, _ := os.ReadFile(path + ".new"); err != nil || n != 2 || !bytes.Equal(chopped, b[:records[2].At]) {
+	if chopped, _ := os.ReadFile(path + ".new"); err != nil || n != 2 || !bytes.Equal(chopped, b[:records[2].Offset]) {
 		t.Errorf("%d records in %d bytes: %v", n, len(chopped), err)
 	}
 	if _, err := Chop(path, path+".new", 1); !errors.Is(err, fs.ErrExist) {

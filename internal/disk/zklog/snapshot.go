@@ -21,7 +21,7 @@ type Snapshot struct {
 	ACLs     iter.Seq2[int64, []jute.ACL]
 	Nodes    iter.Seq2[string, jute.DataNode] // Parents precede their children. The root's path is "".
 	Digest   *Digest                          // It is omitted if nil.
-	Last     *jute.Zxid                       // The lastProcessedZxid at the end. It is omitted if nil.
+	LastZxid *jute.Zxid                       // The lastProcessedZxid at the end. It is omitted if nil.
 }
 
 // Digest is the digest of a tree, and the transaction after which it was computed. Apache's server writes
@@ -73,8 +73,8 @@ func (s *Snapshot) Encode(w io.Writer) error {
 		enc.buf = jute.AppendLong(enc.buf, int64(d.Value))
 		enc.appendSeal()
 	}
-	if s.Last != nil {
-		enc.buf = jute.AppendLong(enc.buf, int64(*s.Last))
+	if s.LastZxid != nil {
+		enc.buf = jute.AppendLong(enc.buf, int64(*s.LastZxid))
 		enc.appendSeal()
 	}
 	enc.flush()

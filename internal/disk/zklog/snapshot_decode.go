@@ -23,7 +23,7 @@ type SnapshotVisitor interface {
 type SnapshotInfo struct {
 	Zxid     jute.Zxid  // From the file name. All transactions up to it are included, later ones may be.
 	Digest   *Digest    // nil if there is none, or if its version cannot be compared.
-	Last     *jute.Zxid // The lastProcessedZxid at the end of the file. Older versions omit it.
+	LastZxid *jute.Zxid // The lastProcessedZxid at the end of the file. Older versions omit it.
 	Sessions int
 	Nodes    int
 }
@@ -304,7 +304,7 @@ func (s *snapshotDecoder) readTrailer(info *SnapshotInfo) {
 		}
 	}
 	last := jute.Zxid(s.readLong())
-	info.Last = &last
+	info.LastZxid = &last
 	s.checkSeal()
 	if s.fill(1) {
 		s.fail("unexpected bytes follow the end of the snapshot")

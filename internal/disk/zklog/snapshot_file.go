@@ -167,8 +167,8 @@ func looksComplete(fsys vfs.FS, f dataFile) (bool, error) {
 // readNamedSnapshot reads a snapshot file, and verifies that its content reaches the zxid in its name.
 func readNamedSnapshot(fsys vfs.FS, f dataFile, v SnapshotVisitor) (*SnapshotInfo, error) {
 	info, err := readSnapshotFile(fsys, f, v)
-	if err == nil && info.Last != nil && *info.Last < f.zxid {
-		return nil, corruptError(f.path, 0, "the snapshot ends at %v, so it was renamed from %s", *info.Last, snapName(*info.Last))
+	if err == nil && info.LastZxid != nil && *info.LastZxid < f.zxid {
+		return nil, corruptError(f.path, 0, "the snapshot ends at %v, so it was renamed from %s", *info.LastZxid, snapName(*info.LastZxid))
 	}
 	return info, err
 }

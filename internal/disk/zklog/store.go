@@ -27,9 +27,9 @@ type Options struct {
 	NoAutoCreate bool   // Missing directories are an error (zookeeper.datadir.autocreate=false).
 	TrustEmpty   bool   // Logs without any snapshot are accepted (zookeeper.snapshot.trust.empty).
 	Compression  string // The compression of snapshots: "", "gz" or "snappy".
-	Member       bool   // The server belongs to an ensemble, whose members compare their zxids.
+	InEnsemble   bool   // The server belongs to an ensemble, whose members compare their zxids.
 
-	Live bool // For Inspect: a server is writing, so the newest log may end anywhere.
+	ServerRunning bool // For Inspect: a server is writing, so the newest log may end anywhere.
 }
 
 const defaultPreAlloc = 64 << 20

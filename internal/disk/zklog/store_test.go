@@ -33,7 +33,7 @@ func TestOpen_RefusesInvalidSetup(t *testing.T) {
 			}
 		}
 		for _, f := range c.files {
-			if err := vfs.WriteNew(fsys, f, []byte("x"), true); err != nil {
+			if err := vfs.WriteInPlace(fsys, f, []byte("x"), true); err != nil {
 				t.Fatal(err)
 			}
 		}
@@ -60,13 +60,13 @@ func TestTakeInitialize(t *testing.T) {
 	s := openStore(t, fsys)
 	write := func(name, text string) {
 		t.Helper()
-		if err := vfs.WriteNew(fsys, "/d/"+name, []byte(text), true); err != nil {
+		if err := vfs.WriteInPlace(fsys, "/d/"+name, []byte(text), true); err != nil {
 			t.Fatal(err)
 		}
 	}
 	write("initialize", "")
 	for _, want := range []bool{true, false} {
-		if ok, err := s.TakeInitialize(); ok != want || err != nil {
+		if ok, err := s.ConsumeInitializeFile(); ok != want || err != nil {
 			t.Errorf("%v %v", ok, err)
 		}
 	}
@@ -118,11 +118,11 @@ func TestStore_StaysFailedAfterDiskError(t *testing.T) {
 		_ = s.Close()
 		for seed := range uint64(4) {
 			var got fakeTree
-			s, err := Open(Options{FS: mem.Crash(seed), DataDir: "/d", TrustEmpty: true})
+			s, err := Open(Options{FS: mem.AfterPowerLoss(seed), DataDir: "/d", TrustEmpty: true})
 			if err != nil {
 				t.Fatal(err)
 			}
-			if rec, err := s.Recover(&got); err != nil || rec.Last < 1 || rec.Last > 2 || got != treeAfter(rec.Last) {
+			if rec, err := s.Recover(&got); err != nil || rec.LastZxid < 1 || rec.LastZxid > 2 || got != treeAfter(rec.LastZxid) {
 				t.Errorf("%+v, after a restart: %+v %v", c, rec, err)
 			}
 		}
@@ -176,7 +176,7 @@ func TestNoSync(t *testing.T) {
 	if s, err = Open(Options{FS: fsys, DataDir: "/d", TrustEmpty: true}); err != nil {
 		t.Fatal(err)
 	}
-	if rec, err := s.Recover(&got); err != nil || rec.Last != 2 || got != treeAfter(2) {
+	if rec, err := s.Recover(&got); err != nil || rec.LastZxid != 2 || got != treeAfter(2) {
 		t.Errorf("%+v %v", rec, err)
 	}
 }
@@ -202,9 +202,9 @@ func TestNoSync_PowerCut(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	clear(intact[vfs.Block : 2*vfs.Block]) // This block never reached the disk, but its neighbors did.
-	disk := fsys.Kill()
-	if err := vfs.WriteNew(disk, path, intact, true); err != nil {
+	clear(intact[vfs.BlockSize : 2*vfs.BlockSize]) // This block never reached the disk, but its neighbors did.
+	disk := fsys.AfterKill()
+	if err := vfs.WriteInPlace(disk, path, intact, true); err != nil {
 		t.Fatal(err)
 	}
 	var got fakeTree
@@ -244,7 +244,7 @@ func TestSnapshotCompression(t *testing.T) {
 			t.Fatal(err)
 		}
 		for _, n := range []int{0, 5, 100, len(intact) / 2, len(intact) - 1} {
-			if err := vfs.WriteNew(fsys, paths[1], intact[:n], true); err != nil {
+			if err := vfs.WriteInPlace(fsys, paths[1], intact[:n], true); err != nil {
 				t.Fatal(err)
 			}
 			rec, err := s.Recover(k)
@@ -252,7 +252,7 @@ func TestSnapshotCompression(t *testing.T) {
 				t.Errorf("%q cut to %d: %+v %v", method, n, rec, err)
 			}
 		}
-		if err := errors.Join(vfs.WriteNew(fsys, paths[1], intact[:50], true), vfs.WriteNew(fsys, paths[0], intact[:90], true)); err != nil {
+		if err := errors.Join(vfs.WriteInPlace(fsys, paths[1], intact[:50], true), vfs.WriteInPlace(fsys, paths[0], intact[:90], true)); err != nil {
 			t.Fatal(err)
 		}
 		if _, err := s.Recover(k); !errors.Is(err, ErrCorrupt) || !strings.Contains(err.Error(), paths[1]) {

@@ -56,7 +56,7 @@ func TestLoadEpochs(t *testing.T) {
 		if got != c.treeAfter || (err == nil) != (c.refusal == "") || err != nil && !strings.Contains(err.Error(), c.refusal) {
 			t.Errorf("%s: %+v, %v", name, got, err)
 		}
-		if stored, _ := openStore(t, fsys.Crash(0)).readEpochs(); err == nil && stored != got {
+		if stored, _ := openStore(t, fsys.AfterPowerLoss(0)).readEpochs(); err == nil && stored != got {
 			t.Errorf("%s: %+v after a power cut", name, stored)
 		}
 	}
@@ -128,19 +128,19 @@ func TestInstallSnapshot_IsAtomic(t *testing.T) {
 	base := threeLogs(t)
 	for _, leader := range []fakeTree{{15, -1}, {30, -1}, {epoch2, -1}} {
 		for n, done := 0, false; !done; n++ {
-			disk := base.Kill()
+			disk := base.AfterKill()
 			faults := vfs.NewFaults(disk)
 			s := recoverStore(t, faults)
 			faults.HaltAfter(n)
 			done = s.InstallSnapshot(leader.snapshot()) == nil
 			for seed := range uint64(5) {
 				var got fakeTree
-				after := disk.Crash(seed)
+				after := disk.AfterPowerLoss(seed)
 				last, err := recoverAndAppend(after, &got)
 				if err != nil || got != leader && (done || got != treeAfter(30)) {
 					t.Fatalf("%+v, step %d, seed %d: %+v, %v", leader, n, seed, got, err)
 				}
-				if next := recoverStore(t, after.Crash(0)).LastLogged(); next != last+1 {
+				if next := recoverStore(t, after.AfterPowerLoss(0)).LastLogged(); next != last+1 {
 					t.Fatalf("%+v, step %d, seed %d: the next start ends at %v", leader, n, seed, next)
 				}
 			}
@@ -199,7 +199,7 @@ func TestAppend_SurvivesALackOfDescriptors(t *testing.T) {
 		faults.Fail(op, "", 1, vfs.Fault{Err: syscall.EMFILE, Forever: true})
 		must(t, s.Append(testTxn(32, 5)), s.Sync())
 		var got fakeTree
-		if _, err := recoverAndAppend(disk.Crash(0), &got); err != nil || got != treeAfter(32) {
+		if _, err := recoverAndAppend(disk.AfterPowerLoss(0), &got); err != nil || got != treeAfter(32) {
 			t.Errorf("%s: %+v, %v", op, got, err)
 		}
 	}

@@ -17,7 +17,7 @@ func TestTruncatedHistoryCanBePutBack(t *testing.T) {
 		if _, err := recoverAndTruncate(disk, zxid); err != nil {
 			t.Fatal(err)
 		}
-		disk = disk.Crash(uint64(zxid))
+		disk = disk.AfterPowerLoss(uint64(zxid))
 		entries, err := disk.ReadDir(superseded)
 		for _, e := range entries {
 			err = errors.Join(err, disk.Rename(filepath.Join(superseded, e.Name()), filepath.Join(dir, e.Name())))
@@ -27,7 +27,7 @@ func TestTruncatedHistoryCanBePutBack(t *testing.T) {
 		}
 		removeSnapshotsAfterFirst(t, disk)
 		var got fakeTree
-		if rec, err := openStore(t, disk).Recover(&got); err != nil || rec.Txns != 30 || got != treeAfter(30) {
+		if rec, err := openStore(t, disk).Recover(&got); err != nil || rec.ReplayedTxns != 30 || got != treeAfter(30) {
 			t.Errorf("to %v: %+v, %v", zxid, rec, err)
 		}
 	}

@@ -137,7 +137,7 @@ func TestGoldenVersions(t *testing.T) {
 				if i < len(c.snapshots) && filepath.Base(rec.Snapshot) != c.snapshots[i] {
 					t.Errorf("restored from %s", rec.Snapshot)
 				}
-				if rec.Last != c.last || r.tree.Zxid() != c.last {
+				if rec.LastZxid != c.last || r.tree.Zxid() != c.last {
 					t.Errorf("%+v", rec)
 				}
 				if i == len(c.snapshots) && r.digests != c.digests {
@@ -189,7 +189,7 @@ func checkVersionsTree(t *testing.T, v *ztree.View, hasContainersAndTTL bool) {
 			t.Errorf("/container: %v", ok)
 		}
 	}
-	if got := v.Idle(1<<50, 10); !slices.Equal(got, expired) {
+	if got := v.ExpiredNodes(1<<50, 10); !slices.Equal(got, expired) {
 		t.Errorf("the expired znodes are %q", got)
 	}
 	n, _ := v.Lookup("/acl2")

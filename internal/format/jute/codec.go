@@ -131,7 +131,7 @@ func TextAt(at *byte, size uint32) string { return unsafe.String(at, size) }
 
 // TextPointer returns a pointer to the first byte of s. Together with a 32-bit size, it takes less memory
 // than s.
-func Start(s string) *byte { return unsafe.StringData(s) }
+func TextPointer(s string) *byte { return unsafe.StringData(s) }
 
 // AsBytes returns a slice that shares the memory of s. It must not be changed.
 func AsBytes(s string) []byte { return unsafe.Slice(unsafe.StringData(s), len(s)) }

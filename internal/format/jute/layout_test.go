@@ -48,7 +48,7 @@ func TestLayout_Requests(t *testing.T) {
 		{
 			OpSetWatches2, &SetWatches{
 				RelativeZxid: 9, Data: []string{"/a"}, Exist: []string{}, Child: nil, Persistent: []string{"/p", "/q"},
-				PersistentRecursive: []string{"/r"}, Two: true,
+				PersistentRecursive: []string{"/r"}, Version2: true,
 			},
 			raw(t, int64(9), 1, "/a", 0, nil, 2, "/p", "/q", 1, "/r"),
 		},

@@ -166,14 +166,14 @@ type SetWatches struct {
 	RelativeZxid                    Zxid
 	Data, Exist, Child              []string
 	Persistent, PersistentRecursive []string
-	Two                             bool
+	Version2                        bool
 }
 
 // Append adds the request.
 func (r *SetWatches) Append(dst []byte) []byte {
 	dst = AppendStrings(AppendLong(dst, int64(r.RelativeZxid)), r.Data)
 	dst = AppendStrings(AppendStrings(dst, r.Exist), r.Child)
-	if r.Two {
+	if r.Version2 {
 		dst = AppendStrings(AppendStrings(dst, r.Persistent), r.PersistentRecursive)
 	}
 	return dst
@@ -183,7 +183,7 @@ func (r *SetWatches) Append(dst []byte) []byte {
 func (r *SetWatches) Decode(d *Decoder) {
 	r.RelativeZxid = Zxid(d.Long())
 	r.Data, r.Exist, r.Child = d.Strings(), d.Strings(), d.Strings()
-	if r.Two {
+	if r.Version2 {
 		r.Persistent, r.PersistentRecursive = d.Strings(), d.Strings()
 	}
 }
@@ -244,7 +244,7 @@ func NewRequest(op OpCode) Record {
 	case OpSetWatches:
 		return &SetWatches{}
 	case OpSetWatches2:
-		return &SetWatches{Two: true}
+		return &SetWatches{Version2: true}
 	case OpMulti, OpMultiRead:
 		return &MultiRequest{}
 	case OpAuth:

@@ -23,7 +23,7 @@ type Point struct {
 }
 
 // ErrTooManyMetrics is returned for a message with more points, labels or text than the limits allow.
-var ErrMany = errors.New("too many metrics")
+var ErrTooManyMetrics = errors.New("too many metrics")
 
 var errMalformedField = errors.New("a protobuf field is truncated or has the wrong type")
 
@@ -173,7 +173,7 @@ func (d *decoder) addPoint(p Point) error {
 		d.textBudget -= len(l.Name) + len(l.Value)
 	}
 	if len(d.out) >= d.maxPoints || d.textBudget < 0 {
-		return ErrMany
+		return ErrTooManyMetrics
 	}
 	d.out = append(d.out, p)
 	return nil
@@ -241,7 +241,7 @@ func (p *Point) readLabel(b []byte) error {
 		return err
 	}
 	if len(p.Labels) >= maxLabels {
-		return ErrMany
+		return ErrTooManyMetrics
 	}
 	p.Labels = append(p.Labels, l)
 	return nil

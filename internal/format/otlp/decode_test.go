@@ -61,14 +61,14 @@ func TestDecode(t *testing.T) {
 }
 
 func TestDecodeBounds(t *testing.T) {
-	if _, err := Decode(sampleMetricsData(), 3); !errors.Is(err, ErrMany) {
+	if _, err := Decode(sampleMetricsData(), 3); !errors.Is(err, ErrTooManyMetrics) {
 		t.Errorf("more points than wanted: %v", err)
 	}
 	long := message(1, message(2, message(2, message(1, string(make([]byte, 3*textBytesPerPoint)), 5, message(1, message(4, bits(1)))))))
 	if _, err := Decode(long, 3); err != nil {
 		t.Errorf("a long name: %v", err)
 	}
-	if _, err := Decode(append(long, long...), 3); !errors.Is(err, ErrMany) {
+	if _, err := Decode(append(long, long...), 3); !errors.Is(err, ErrTooManyMetrics) {
 		t.Errorf("long names: %v", err)
 	}
 	var labels []any
@@ -76,7 +76,7 @@ func TestDecodeBounds(t *testing.T) {
 		labels = append(labels, 7, message(1, "a", 2, message(1, "b")))
 	}
 	point := message(1, message(2, message(2, message(1, "m", 5, message(1, message(labels...))))))
-	if _, err := Decode(point, 3); !errors.Is(err, ErrMany) {
+	if _, err := Decode(point, 3); !errors.Is(err, ErrTooManyMetrics) {
 		t.Errorf("more labels than wanted: %v", err)
 	}
 }

@@ -212,9 +212,9 @@ func (c *Client) Options(timeout time.Duration) []kgo.Opt {
 // Verify connects to a server once. It returns a peer.ErrTLS or peer.ErrSASL that says how the two sides
 // disagree, and nil if they agree or the server cannot be reached.
 func (c *Client) Verify(ctx context.Context, addr string) error {
-	client := peer.New(peer.Config{Addr: peer.At(addr), Network: c, ClientID: "security-check"})
+	client := peer.New(peer.Config{Addr: peer.FixedAddr(addr), Network: c, ClientID: "security-check"})
 	defer client.Close()
-	if err := client.Verify(ctx); peer.IsRejected(err) {
+	if err := client.Verify(ctx); peer.IsSecurityError(err) {
 		return errors.Unwrap(err)
 	}
 	return nil

@@ -127,7 +127,7 @@ func (f *fixture) serve(protocol string, settings ...string) {
 	f.addr = must(fmt.Sprint("localhost:", server.Addr("X").Port), server.Serve("X", wire.NewTable(append(
 		wire.SASLAPIs(),
 		wire.API{Key: int16(kmsg.ApiVersions), Access: wire.Public, Serve: func(r *wire.Request) {
-			r.Reply(&kmsg.ApiVersionsResponse{ApiKeys: r.Conn.Table().Rows()})
+			r.Reply(&kmsg.ApiVersionsResponse{ApiKeys: r.Conn.Table().APIVersions()})
 		}},
 		wire.API{Key: int16(kmsg.DescribeCluster), Access: wire.Public, Serve: func(r *wire.Request) {
 			p := r.Conn.Principal
@@ -144,7 +144,7 @@ func (f *fixture) expect(want string, settings ...string) {
 		f.contains(err, want)
 		return
 	}
-	client := peer.New(peer.Config{Addr: peer.At(f.addr), Network: security})
+	client := peer.New(peer.Config{Addr: peer.FixedAddr(f.addr), Network: security})
 	defer client.Close()
 	resp, err := client.Call(f.t.Context(), new(kmsg.DescribeClusterRequest))
 	if peer.IsDisconnect(err) { // The next attempt finds out why.

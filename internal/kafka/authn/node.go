@@ -166,7 +166,8 @@ func (n *Node) link(s settings, l *listener, p *certs.Provider) (*clientSecurity
 	if p != nil && l.bound {
 		// Only a list of voters shows that there are other nodes. A lone node serves its clients all the same.
 		c := n.cfg.Server
-		if err := p.CheckBetweenNodes(); err != nil && c.Controller && len(c.Voters) != 1 && !c.AsksItself() {
+		if err := p.CheckBetweenNodes(); err != nil && c.Controller && len(c.Voters) != 1 &&
+			!c.BootstrapsFromItself() {
 			return nil, err
 		} else if err != nil {
 			s.log.Error("other nodes cannot connect to this listener", "error", err)

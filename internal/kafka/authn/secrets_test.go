@@ -66,7 +66,7 @@ func showKafka(t *testing.T, path string) (messages, pages string) {
 	var log strings.Builder
 	_, err = authn.NewNode(t.Context(), authn.NodeConfig{Server: server, Image: meta.Empty, Log: slog.New(slog.NewTextHandler(&log, nil))})
 	for _, name := range server.Keys() {
-		value, _ := server.Plain(name) // what kalda doctor shows
+		value, _ := server.DisplayText(name) // what kalda doctor shows
 		pages += name + "=" + value + "\n"
 	}
 	return fmt.Sprint(warnings, err, log.String()), pages

@@ -26,10 +26,10 @@ func (a *Authorizer) CheckTopic(r *wire.Request, name string) kerr.Code {
 	}
 	// Read before the index, so that an answer is never filed under a newer generation than its own.
 	generation := a.generation.Load()
-	g, _ := r.Conn.Grants.(*grants)
+	g, _ := r.Conn.AuthorizerCache.(*grants)
 	if g == nil || g.generation != generation || !g.principal.Is(r.Conn.Principal) {
 		g = &grants{generation, r.Conn.Principal, map[string]uint16{}}
-		r.Conn.Grants = g
+		r.Conn.AuthorizerCache = g
 	}
 	needs, _ := r.Access().(Needs)
 	bit := uint16(1) << needs.Topic

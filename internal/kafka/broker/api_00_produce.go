@@ -369,8 +369,8 @@ func (q *produce) appendPartitionResponse(b []byte, t *produceTopic, p *produceP
 		b = kbin.AppendInt64(b, int64(p.LogStart))
 	}
 	if q.version >= 8 {
-		b = wirecodec.AppendLength(b, len(p.Faults), flex)
-		for _, e := range p.Faults {
+		b = wirecodec.AppendLength(b, len(p.RecordErrors), flex)
+		for _, e := range p.RecordErrors {
 			b = kbin.AppendInt32(b, e.Index)
 			b = wirecodec.AppendStringOrNull(b, e.Message, flex)
 			b = wirecodec.AppendNoTags(b, flex)

@@ -34,7 +34,7 @@ func (t *produceTopic) stream(p *producePartition) replica.ProducerStream {
 
 // refusals returns the batches that were refused on the request's connection, or nil.
 func (q *produce) refusals() *replica.Refusals {
-	refusals, _ := q.conn.Refusals.(*replica.Refusals)
+	refusals, _ := q.conn.RefusedBatches.(*replica.Refusals)
 	return refusals
 }
 
@@ -60,7 +60,7 @@ func (q *produce) recordRefusals(nowMs int64) {
 			case replica.WillBeResent(p.Code):
 				if refusals == nil {
 					refusals = new(replica.Refusals)
-					q.conn.Refusals = refusals
+					q.conn.RefusedBatches = refusals
 				}
 				refusals.Add(t.stream(p), p.sequence.first, nowMs)
 			}

@@ -184,7 +184,7 @@ func (q *fetch) isSatisfied() bool {
 func (q *fetch) park() bool {
 	q.releaseRecords()
 	q.fresh = nil
-	q.parked.Missing.Store(int64(max(q.minBytes-q.totalBytes, 1)))
+	q.parked.MissingBytes.Store(int64(max(q.minBytes-q.totalBytes, 1)))
 	q.waiters = slices.Grow(q.waiters[:0], len(q.partitions)+1)[:len(q.partitions)]
 	for i := range q.partitions {
 		w := &q.waiters[i]
@@ -227,19 +227,19 @@ func (q *fetch) unpark() {
 // disconnected.
 func (q *fetch) resume(r *wire.Request) {
 	late := !time.Now().Before(q.deadline())
-	if !r.Gone() && !late && q.parked.Missing.Load() > 0 {
+	if !r.Abandoned() && !late && q.parked.MissingBytes.Load() > 0 {
 		return
 	}
 	q.unpark()
 	q.b.metrics.ParkedFetch.Add(-1)
-	if r.Gone() {
+	if r.Abandoned() {
 		q.free()
 		return
 	}
 	if q.timedOut = late; late {
 		q.b.metrics.FetchExpired.Inc()
 	}
-	q.fresh, _ = r.Offered().(*partition.FreshBatch)
+	q.fresh, _ = r.ResumeValue().(*partition.FreshBatch)
 	q.serve(r)
 }
 

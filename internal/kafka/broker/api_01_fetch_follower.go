@@ -77,7 +77,7 @@ func (q *fetch) hasNewsForFollower(f *fetchPartition) bool {
 	if q.replicaID < 0 || f.sessionEntry == nil {
 		return false
 	}
-	hw, start := f.sessionEntry.LastTold()
+	hw, start := f.sessionEntry.LastSent()
 	return start >= 0 && f.result.logStart != start || q.b.env.FollowerReads && f.result.hw != hw
 }
 

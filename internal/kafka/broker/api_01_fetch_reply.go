@@ -50,7 +50,7 @@ func (c *copySizes) add(s *seglog.Slice, n int) {
 
 // growReply makes room for a reply's headers and, if memory allows, for copies of its records. It returns the
 // length of o.B from which no more records may be copied.
-func growReply(o *wire.Out, headers int, copies copySizes) int {
+func growReply(o *wire.ReplyWriter, headers int, copies copySizes) int {
 	if !o.Grow(headers, min(copies.optional, maxCopiedTotal+maxCopiedRange)+copies.remote) {
 		return 0
 	}
@@ -160,9 +160,10 @@ func (q *fetch) selectForReply() {
 		// A follower ignores the offsets in a diverging answer, so what it was sent says nothing about what it
 		// knows. It cannot join the ISR without the log start.
 		lacksStart := q.replicaID >= 0 && f.logStart >= 0 && f.logStart < f.result.logStart
-		changed := q.session.Tell(f.sessionEntry, replica.Answer{
+		changed := q.session.RecordAnswer(f.sessionEntry, replica.Answer{
 			HighWatermark: f.result.hw, LogStart: f.result.logStart, Data: f.result.size() > 0,
-			Failed: f.result.code != kerr.None || f.result.diverging, Always: lacksStart || f.result.readReplica >= 0,
+			Failed: f.result.code != kerr.None || f.result.diverging, MustSend: lacksStart ||
+				f.result.readReplica >= 0,
 		})
 		f.inReply = changed || q.full
 	}
@@ -187,7 +188,7 @@ func (f *fetchPartition) sameTopic(o *fetchPartition) bool { return f.id == o.id
 
 // appendTopic appends the first topic entry at or after index i, and returns the index at which the next one
 // may start. It adds the leaders that it hints at to leaders.
-func (q *fetch) appendTopic(o *wire.Out, i int, leaders *[]int32) int {
+func (q *fetch) appendTopic(o *wire.ReplyWriter, i int, leaders *[]int32) int {
 	for i < len(q.partitions) && !q.partitions[i].inReply {
 		i++
 	}
@@ -219,7 +220,7 @@ func (q *fetch) appendTopic(o *wire.Out, i int, leaders *[]int32) int {
 
 // appendPartition appends a partition. If its records cannot be read, it gets a retriable error in their
 // place.
-func (q *fetch) appendPartition(o *wire.Out, f *fetchPartition) {
+func (q *fetch) appendPartition(o *wire.ReplyWriter, f *fetchPartition) {
 	start := len(o.B)
 	err := q.tryAppendPartition(o, f)
 	if err == nil {
@@ -241,7 +242,7 @@ func (q *fetch) appendPartition(o *wire.Out, f *fetchPartition) {
 	q.appendPartition(o, f)
 }
 
-func (q *fetch) tryAppendPartition(o *wire.Out, f *fetchPartition) (err error) {
+func (q *fetch) tryAppendPartition(o *wire.ReplyWriter, f *fetchPartition) (err error) {
 	flex := q.version >= 12
 	code := f.result.code
 	if code == kerr.KafkaStorageError && q.version <= 5 {
@@ -269,7 +270,7 @@ func (q *fetch) tryAppendPartition(o *wire.Out, f *fetchPartition) (err error) {
 		o.B = b
 	case f.result.fresh != nil:
 		o.B = b
-		o.Lend(f.result.fresh)
+		o.AppendBorrowed(f.result.fresh)
 	case n <= maxCopiedRange && mayCopy || f.result.slice.File() == nil:
 		if b, err = f.result.slice.AppendRange(b, 0, n); err == nil {
 			err = q.dropDamaged(f, b[len(b)-n:])
@@ -288,7 +289,7 @@ func (q *fetch) tryAppendPartition(o *wire.Out, f *fetchPartition) (err error) {
 // appendFileRecords adds records to the reply as a file range for sendfile. That moves 16 pages at a time,
 // and a partial page at either end costs it an extra round. So those partial pages are copied, if copyEdges
 // is set.
-func (q *fetch) appendFileRecords(o *wire.Out, f *fetchPartition, copyEdges bool) error {
+func (q *fetch) appendFileRecords(o *wire.ReplyWriter, f *fetchPartition, copyEdges bool) error {
 	s := f.result.slice
 	from, to := 0, s.Len()
 	if copyEdges {
@@ -306,7 +307,7 @@ func (q *fetch) appendFileRecords(o *wire.Out, f *fetchPartition, copyEdges bool
 	}
 	o.B = b[:middle]
 	s.Cut(from, to-from)
-	o.File(newFileRange(s)) // The connection releases the file once the reply is sent.
+	o.AppendFile(newFileRange(s)) // The connection releases the file once the reply is sent.
 	o.B = b
 	f.result.slice = seglog.Slice{}
 	return nil
@@ -329,7 +330,7 @@ func (q *fetch) appendAborted(b []byte, f *fetchPartition) []byte {
 	return b
 }
 
-func (q *fetch) appendPartitionTags(o *wire.Out, f *fetchPartition, leaders *[]int32) {
+func (q *fetch) appendPartitionTags(o *wire.ReplyWriter, f *fetchPartition, leaders *[]int32) {
 	if q.version < 12 {
 		return
 	}

@@ -47,7 +47,7 @@ func (b *Broker) replyListOffsets(
 			return code != partition.RemotePending
 		})
 		switch {
-		case r.Gone():
+		case r.Abandoned():
 		case len(pending) == 0 || !time.Now().Before(until):
 			r.Reply(resp)
 		default:

@@ -26,7 +26,7 @@ func (b *Broker) serveOffsetCommit(r *wire.Request) {
 		r.Reply(resp)
 		return
 	}
-	submitToGroup(b, in.Group, in, func(out *group.Codes) {
+	submitToGroup(b, in.Group, in, func(out *group.PartitionCodes) {
 		setErrorCodes(codeFields, out)
 		r.Reply(resp)
 	})
@@ -40,12 +40,12 @@ func (b *Broker) planCommit(client authorizer.Session, req *kmsg.OffsetCommitReq
 ) {
 	img := b.Image()
 	in := &group.Commit{
-		Group:      req.Group,
-		Member:     req.MemberID,
-		Instance:   req.InstanceID,
-		Generation: req.Generation,
-		Epochs:     req.Version >= 9,
-		Retention:  -1,
+		Group:                req.Group,
+		Member:               req.MemberID,
+		Instance:             req.InstanceID,
+		Generation:           req.Generation,
+		SupportsMemberEpochs: req.Version >= 9,
+		Retention:            -1,
 	}
 	if req.RetentionTimeMillis >= 0 && req.Version <= 4 {
 		in.Retention = schema.Duration(req.RetentionTimeMillis, time.Millisecond)
@@ -99,11 +99,11 @@ func (b *Broker) offsetToCommit(
 }
 
 // setErrorCodes writes the coordinator's results to the error fields that planCommit returned.
-func setErrorCodes(codeFields []*int16, out *group.Codes) {
+func setErrorCodes(codeFields []*int16, out *group.PartitionCodes) {
 	for i, code := range codeFields {
 		*code = int16(out.Code)
 		if out.Code == kerr.None {
-			*code = int16(out.Each[i])
+			*code = int16(out.PerPartition[i])
 		}
 	}
 }

@@ -111,7 +111,7 @@ func (b *Broker) fetchOffsets(
 		Group: g.Group, MemberEpoch: -1, All: g.Topics == nil, RequireStable: req.RequireStable, Image: img,
 	}
 	if g.MemberID != nil && req.Version >= 9 {
-		in.Member, in.EmptyMember, in.MemberEpoch = *g.MemberID, *g.MemberID == "", g.MemberEpoch
+		in.Member, in.HasEmptyMemberID, in.MemberEpoch = *g.MemberID, *g.MemberID == "", g.MemberEpoch
 	}
 	var unknown []kmsg.OffsetFetchResponseGroupTopic
 	for _, t := range g.Topics {

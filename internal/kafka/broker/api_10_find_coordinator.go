@@ -73,7 +73,7 @@ func afterEarlierReplies(r *wire.Request, answer func()) {
 	}
 	until := time.Now().Add(coordinatorReplyGap)
 	r.Park(until, func(r *wire.Request) {
-		if !r.Gone() && !time.Now().Before(until) {
+		if !r.Abandoned() && !time.Now().Before(until) {
 			answer()
 		}
 	})
@@ -96,7 +96,7 @@ func coordinatorPartition(req *kmsg.FindCoordinatorRequest, key string, n int32)
 		return record.Coordinator(key, n), true
 	}
 	k, ok := parseShareKey(key)
-	return k.Coordinator(n), ok && req.Version >= 6
+	return k.CoordinatorPartition(n), ok && req.Version >= 6
 }
 
 func parseShareKey(s string) (k share.Key, ok bool) {

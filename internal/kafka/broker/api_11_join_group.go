@@ -15,18 +15,18 @@ func (b *Broker) serveJoinGroup(r *wire.Request) {
 		return
 	}
 	in := &group.Join{
-		Group:            req.Group,
-		Member:           req.MemberID,
-		Instance:         req.InstanceID,
-		ClientID:         r.ClientID,
-		ClientHost:       clientHost(r),
-		SessionTimeout:   time.Duration(req.SessionTimeoutMillis) * time.Millisecond,
-		RebalanceTimeout: time.Duration(req.RebalanceTimeoutMillis) * time.Millisecond,
-		ProtocolType:     req.ProtocolType,
-		RequireMember:    req.Version >= 4,
-		CanSkip:          req.Version >= 9,
-		Image:            b.Image(),
-		MayDescribe:      topicFilter(b.client(r)),
+		Group:                req.Group,
+		Member:               req.MemberID,
+		Instance:             req.InstanceID,
+		ClientID:             r.ClientID,
+		ClientHost:           clientHost(r),
+		SessionTimeout:       time.Duration(req.SessionTimeoutMillis) * time.Millisecond,
+		RebalanceTimeout:     time.Duration(req.RebalanceTimeoutMillis) * time.Millisecond,
+		ProtocolType:         req.ProtocolType,
+		RequireKnownMemberID: req.Version >= 4,
+		CanSkipAssignment:    req.Version >= 9,
+		Image:                b.Image(),
+		MayDescribe:          topicFilter(b.client(r)),
 	}
 	if req.Version < 1 {
 		in.RebalanceTimeout = -1 // The session timeout applies.

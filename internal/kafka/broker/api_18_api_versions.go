@@ -26,7 +26,7 @@ func (b *Broker) ServeApiVersions(r *wire.Request) {
 			r.Reply(resp)
 			return
 		}
-		r.Conn.Software, r.Conn.SoftwareVers = req.ClientSoftwareName, req.ClientSoftwareVersion
+		r.Conn.Software, r.Conn.SoftwareVersion = req.ClientSoftwareName, req.ClientSoftwareVersion
 	}
 	self := peer.Identity{ClusterID: b.cfg.ClusterID, NodeID: int32(b.cfg.NodeID)}
 	if code := self.Check(req); code != kerr.None {
@@ -34,7 +34,7 @@ func (b *Broker) ServeApiVersions(r *wire.Request) {
 		r.Reply(resp)
 		return
 	}
-	resp.ApiKeys = r.Conn.Table().Rows()
+	resp.ApiKeys = r.Conn.Table().APIVersions()
 	if b.cfg.TelemetryQuiet && !b.telemetry.HasSubscriptions() {
 		resp.ApiKeys = slices.DeleteFunc(resp.ApiKeys, func(k kmsg.ApiVersionsResponseApiKey) bool {
 			return k.ApiKey == int16(kmsg.GetTelemetrySubscriptions) || k.ApiKey == int16(kmsg.PushTelemetry)
@@ -84,7 +84,7 @@ func (b *Broker) fillFeatures(resp *kmsg.ApiVersionsResponse, version int16) {
 	if version < 3 || b.cfg.ControlPlane != nil { // ZooKeeper mode has no features.
 		return
 	}
-	supported := meta.Supported()
+	supported := meta.SupportedFeatures()
 	for _, name := range slices.Sorted(maps.Keys(supported)) {
 		f := supported[name]
 		// Clients of v3 take a minimum of 0 for an error (KAFKA-17011).

@@ -114,7 +114,7 @@ func (d *deletion) awaitFollowers(r *wire.Request, timeoutMs int32) {
 	}
 	d.deadline = time.Now().Add(time.Duration(max(timeoutMs, 0)) * time.Millisecond)
 	resume := func(r *wire.Request) {
-		if d.waiting.Load() == 0 || r.Gone() || !time.Now().Before(d.deadline) {
+		if d.waiting.Load() == 0 || r.Abandoned() || !time.Now().Before(d.deadline) {
 			d.reply(r)
 		}
 	}

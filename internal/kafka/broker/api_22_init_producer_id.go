@@ -34,7 +34,7 @@ func (b *Broker) serveInitProducerID(r *wire.Request) {
 			ID: *req.TransactionalID, Timeout: time.Duration(req.TransactionTimeoutMillis) * time.Millisecond,
 			ProducerID: req.ProducerID, Epoch: req.ProducerEpoch,
 		}
-		b.initTransactional(in, func(out *txn.Inited) {
+		b.initTransactional(in, func(out *txn.InitReply) {
 			reply(out.ProducerID, out.Epoch, downgradeFenced(out.Code, r.Version < 4))
 		})
 	default:
@@ -62,10 +62,10 @@ func authorizeProducerID(client authorizer.Session, transactionalID *string) ker
 }
 
 // initTransactional asks the coordinator of the transactional id.
-func (b *Broker) initTransactional(in *txn.Init, reply func(*txn.Inited)) {
+func (b *Broker) initTransactional(in *txn.Init, reply func(*txn.InitReply)) {
 	if b.cfg.Transactions == nil {
 		// This broker has no transaction coordinator. Producers do not retry this error.
-		reply(&txn.Inited{Code: kerr.TransactionalIDAuthorizationFailed, ProducerID: -1, Epoch: -1})
+		reply(&txn.InitReply{Code: kerr.TransactionalIDAuthorizationFailed, ProducerID: -1, Epoch: -1})
 		return
 	}
 	submitToTxn(b, in.ID, in, reply)

@@ -32,7 +32,7 @@ func (b *Broker) serveAddPartitionsToTxn(r *wire.Request) {
 		b.addPartitionsBatched(req, resp, func() { r.Reply(resp) })
 		return
 	}
-	in := &txn.Add{ID: req.TransactionalID, ProducerID: req.ProducerID, Epoch: req.ProducerEpoch}
+	in := &txn.AddPartitions{ID: req.TransactionalID, ProducerID: req.ProducerID, Epoch: req.ProducerEpoch}
 	for _, t := range req.Topics {
 		in.Topics = append(in.Topics, record.TxnTopic{Topic: t.Topic, Partitions: t.Partitions})
 	}
@@ -60,9 +60,9 @@ func (b *Broker) addPartitionsBatched(
 	for i := range req.Transactions {
 		t, out := &req.Transactions[i], &resp.Transactions[i]
 		out.TransactionalID = t.TransactionalID
-		in := &txn.Add{
+		in := &txn.AddPartitions{
 			ID: t.TransactionalID, ProducerID: t.ProducerID, Epoch: t.ProducerEpoch, VerifyOnly: t.VerifyOnly,
-			Client: 2,
+			ClientVersion: 2,
 		}
 		for _, topic := range t.Topics {
 			in.Topics = append(in.Topics, record.TxnTopic{Topic: topic.Topic, Partitions: topic.Partitions})
@@ -84,7 +84,9 @@ func (b *Broker) addPartitionsBatched(
 }
 
 // addPartitions adds all of in's partitions to the transaction or, if one of them does not exist, none.
-func (b *Broker) addPartitions(in *txn.Add, reply func(codes func(topic string, partition int32) kerr.Code)) {
+func (b *Broker) addPartitions(
+	in *txn.AddPartitions, reply func(codes func(topic string, partition int32) kerr.Code),
+) {
 	if unknown := b.unknownPartitions(in.Topics); unknown != nil {
 		isUnknown := partitionSet(unknown)
 		reply(func(topic string, partition int32) kerr.Code {
@@ -99,7 +101,7 @@ func (b *Broker) addPartitions(in *txn.Add, reply func(codes func(topic string, 
 		reply(func(string, int32) kerr.Code { return kerr.InvalidRequest })
 		return
 	}
-	submitToTxn(b, in.ID, in, func(out *txn.Added) {
+	submitToTxn(b, in.ID, in, func(out *txn.AddPartitionsReply) {
 		isMissing := partitionSet(out.Missing)
 		reply(func(topic string, partition int32) kerr.Code {
 			if out.Code == kerr.None && isMissing(topic, partition) {
@@ -112,7 +114,8 @@ func (b *Broker) addPartitions(in *txn.Add, reply func(codes func(topic string, 
 
 // addClientPartitions is addPartitions for a producer, which must be allowed to write to every topic.
 func (b *Broker) addClientPartitions(
-	client authorizer.Session, in *txn.Add, reply func(codes func(topic string, partition int32) kerr.Code),
+	client authorizer.Session, in *txn.AddPartitions,
+	reply func(codes func(topic string, partition int32) kerr.Code),
 ) {
 	if code := client.Check(acl.TransactionalID, in.ID); code != kerr.None {
 		reply(func(string, int32) kerr.Code { return code })

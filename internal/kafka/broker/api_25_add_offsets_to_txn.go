@@ -31,7 +31,7 @@ func (b *Broker) addOffsets(r *wire.Request, req *kmsg.AddOffsetsToTxnRequest) {
 		r.Reply(resp)
 		return
 	}
-	in := &txn.Add{
+	in := &txn.AddPartitions{
 		ID: req.TransactionalID, ProducerID: req.ProducerID, Epoch: req.ProducerEpoch,
 		Topics: []record.TxnTopic{{Topic: offsetsTopic, Partitions: []int32{index}}},
 	}

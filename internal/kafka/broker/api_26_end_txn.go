@@ -17,7 +17,7 @@ func (b *Broker) serveEndTxn(r *wire.Request) {
 	if !r.Decode(req) {
 		return
 	}
-	reply := func(out *txn.Ended) {
+	reply := func(out *txn.EndReply) {
 		resp := kmsg.NewPtrEndTxnResponse()
 		resp.ErrorCode = int16(downgradeFenced(out.Code, r.Version < 2))
 		resp.ProducerID, resp.ProducerEpoch = out.ProducerID, out.Epoch
@@ -27,14 +27,14 @@ func (b *Broker) serveEndTxn(r *wire.Request) {
 		ID: req.TransactionalID, ProducerID: req.ProducerID, Epoch: req.ProducerEpoch, Commit: req.Commit,
 	}
 	if r.Version >= epochBumpSince {
-		in.Client = 2
+		in.ClientVersion = 2
 	}
 	if code := b.client(r).Check(acl.TransactionalID, in.ID); code != kerr.None {
-		reply(in.Reject(code).(*txn.Ended))
+		reply(in.Reject(code).(*txn.EndReply))
 		return
 	}
 	if in.ID == "" {
-		reply(in.Reject(kerr.InvalidRequest).(*txn.Ended))
+		reply(in.Reject(kerr.InvalidRequest).(*txn.EndReply))
 		return
 	}
 	submitToTxn(b, in.ID, in, reply)

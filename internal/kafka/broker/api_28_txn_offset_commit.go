@@ -22,7 +22,7 @@ func (b *Broker) serveTxnOffsetCommit(r *wire.Request) {
 		return
 	}
 	in, resp, codeFields := b.planTxnCommit(b.client(r), req)
-	answer := func(out *group.Codes) {
+	answer := func(out *group.PartitionCodes) {
 		out.Code = txnCommitCode(out.Code, req.Version)
 		setErrorCodes(codeFields, out)
 		r.Reply(resp)
@@ -31,7 +31,7 @@ func (b *Broker) serveTxnOffsetCommit(r *wire.Request) {
 		r.Reply(resp)
 		return
 	}
-	fail := func(code kerr.Code) { answer(&group.Codes{Code: code}) }
+	fail := func(code kerr.Code) { answer(&group.PartitionCodes{Code: code}) }
 	if req.Group == "" {
 		fail(kerr.InvalidGroupID)
 		return
@@ -102,7 +102,7 @@ func (b *Broker) planTxnCommit(client authorizer.Session, req *kmsg.TxnOffsetCom
 	img := b.Image()
 	in := &group.TxnCommit{ProducerID: req.ProducerID, ProducerEpoch: req.ProducerEpoch}
 	in.Group, in.Member, in.Instance, in.Generation = req.Group, req.MemberID, req.InstanceID, req.Generation
-	in.Epochs, in.Retention = req.Version >= 6, -1
+	in.SupportsMemberEpochs, in.Retention = req.Version >= 6, -1
 	resp := kmsg.NewPtrTxnOffsetCommitResponse()
 	resp.Topics = make([]kmsg.TxnOffsetCommitResponseTopic, len(req.Topics))
 	var codeFields []*int16

@@ -23,7 +23,7 @@ func (b *Broker) serveDescribeLogDirs(r *wire.Request) {
 	found := b.LogDirs().Replicas(logDirFilter(req.Topics))
 	for _, d := range b.LogDirs().Dirs() {
 		dir := kmsg.NewDescribeLogDirsResponseDir()
-		dir.Dir, dir.IsCordoned = d.Path(), d.Cordoned() && b.Image().Cordons()
+		dir.Dir, dir.IsCordoned = d.Path(), d.Cordoned() && b.Image().RecordsCordons()
 		if d.Failed() {
 			dir.ErrorCode = int16(kerr.KafkaStorageError)
 		} else {
@@ -70,7 +70,7 @@ func logDirTopics(parts []logdirs.Replica) []kmsg.DescribeLogDirsResponseDirTopi
 	})
 	var topics []kmsg.DescribeLogDirsResponseDirTopic
 	for _, p := range parts {
-		size, err := p.Stored.Size()
+		size, err := p.DiskLog.Size()
 		if err != nil {
 			continue
 		}

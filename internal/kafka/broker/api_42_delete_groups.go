@@ -38,17 +38,17 @@ func (b *Broker) serveDeleteGroups(r *wire.Request) {
 func (b *Broker) deleteGroup(client authorizer.Session, in *group.Delete, done func(kerr.Code, string)) {
 	authorizeAndSubmit(b, client, in.Group, in, func(out *group.Deleted) {
 		switch {
-		case len(out.Forget) == 0:
+		case len(out.StateToDelete) == 0:
 			done(out.Code, out.Message)
 		case b.cfg.Shares == nil:
 			done(kerr.GroupDeletionFailed, "This node has no share coordinator.")
 		default:
-			b.deleteShareState(in.Group, out.Forget, func(failed map[meta.UUID]share.Answer) {
+			b.deleteShareState(in.Group, out.StateToDelete, func(failed map[meta.UUID]share.Answer) {
 				for _, failure := range failed { // Report any one of the failures.
 					done(failure.Code, failure.Message)
 					return
 				}
-				b.deleteGroup(client, &group.Delete{Group: in.Group, Forgotten: true}, done)
+				b.deleteGroup(client, &group.Delete{Group: in.Group, StateDeleted: true}, done)
 			})
 		}
 	})

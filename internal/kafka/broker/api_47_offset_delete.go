@@ -39,12 +39,12 @@ func (b *Broker) serveOffsetDelete(r *wire.Request) {
 			codeFields = append(codeFields, &out.ErrorCode)
 		}
 	}
-	submitToGroup(b, req.Group, in, func(out *group.Codes) {
+	submitToGroup(b, req.Group, in, func(out *group.PartitionCodes) {
 		if resp.ErrorCode = int16(out.Code); out.Code != kerr.None {
 			resp.Topics = nil
 		} else {
 			for i, code := range codeFields {
-				*code = int16(out.Each[i])
+				*code = int16(out.PerPartition[i])
 			}
 		}
 		r.Reply(resp)

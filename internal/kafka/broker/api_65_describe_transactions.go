@@ -29,7 +29,7 @@ func (b *Broker) serveDescribeTransactions(r *wire.Request) {
 			oneDone()
 			continue
 		}
-		submitToTxn(b, id, &txn.Describe{ID: id}, func(out *txn.Described) {
+		submitToTxn(b, id, &txn.Describe{ID: id}, func(out *txn.DescribeReply) {
 			fillTransaction(x, out)
 			x.Topics = slices.DeleteFunc(x.Topics,
 				func(t kmsg.DescribeTransactionsResponseTransactionStateTopic) bool {
@@ -40,7 +40,7 @@ func (b *Broker) serveDescribeTransactions(r *wire.Request) {
 	}
 }
 
-func fillTransaction(x *kmsg.DescribeTransactionsResponseTransactionState, out *txn.Described) {
+func fillTransaction(x *kmsg.DescribeTransactionsResponseTransactionState, out *txn.DescribeReply) {
 	if x.ErrorCode = int16(out.Code); out.Code != kerr.None {
 		return
 	}

@@ -30,9 +30,9 @@ func (b *Broker) serveListTransactions(r *wire.Request) {
 		return
 	}
 	in.At = b.cfg.Now()
-	b.cfg.Transactions.Each(in, false, func(outs []txn.Output) {
+	b.cfg.Transactions.SubmitToAll(in, false, func(outs []txn.Output) {
 		for _, out := range outs {
-			l := out.(*txn.Listing)
+			l := out.(*txn.ListReply)
 			if l.Code != kerr.None { // A partial list would be taken for the whole.
 				resp.ErrorCode, resp.TransactionStates = int16(l.Code), nil
 				r.Reply(resp)

@@ -35,7 +35,7 @@ func (b *Broker) serveConsumerGroupHeartbeat(r *wire.Request) {
 	in := planConsumerHeartbeat(req)
 	in.ClientID, in.ClientHost, in.Image = r.ClientID, clientHost(r), img
 	in.MayDescribe = topicFilter(b.client(r))
-	submitToGroup(b, in.Group, in, func(out *group.ConsumerBeat) {
+	submitToGroup(b, in.Group, in, func(out *group.ConsumerHeartbeatReply) {
 		resp.ErrorCode, resp.MemberEpoch = int16(out.Code), out.Epoch
 		resp.HeartbeatIntervalMillis = int32(out.Interval.Milliseconds())
 		if out.Message != "" {

@@ -34,7 +34,8 @@ func (b *Broker) serveConsumerGroupDescribe(r *wire.Request) {
 		in := &group.DescribeConsumers{Group: id, Image: img}
 		authorizeAndSubmit(b, client, id, in, func(out *group.ConsumersDescribed) {
 			for i := range out.Members {
-				if m := &out.Members[i]; hasHiddenTopic(client, img, m.Has) || hasHiddenTopic(client, img, m.Target) {
+				if m := &out.Members[i]; hasHiddenTopic(client, img, m.Assigned) ||
+					hasHiddenTopic(client, img, m.Target) {
 					out = &group.ConsumersDescribed{Code: kerr.TopicAuthorizationFailed, Message: hiddenTopicsMessage}
 					break
 				}
@@ -62,7 +63,7 @@ func fillConsumerGroup(
 		x.MemberID, x.InstanceID, x.RackID, x.MemberEpoch = m.Member, m.Instance, m.Rack, m.Epoch
 		x.ClientID, x.ClientHost, x.SubscribedTopics = m.ClientID, m.ClientHost, m.Topics
 		x.SubscribedTopicRegex = &m.Regex
-		x.Assignment.TopicPartitions = namedPartitions(img, m.Has)
+		x.Assignment.TopicPartitions = namedPartitions(img, m.Assigned)
 		x.TargetAssignment.TopicPartitions = namedPartitions(img, m.Target)
 		if x.MemberType = 1; m.Classic {
 			x.MemberType = 0

@@ -13,7 +13,7 @@ import (
 
 func telemetryClient(r *wire.Request, instance [16]byte) telemetry.Client {
 	return telemetry.Client{
-		Instance: instance, ID: r.ClientID, Software: r.Conn.Software, SoftwareVers: r.Conn.SoftwareVers,
+		Instance: instance, ID: r.ClientID, Software: r.Conn.Software, SoftwareVersion: r.Conn.SoftwareVersion,
 		Address: r.Conn.Remote.Addr().Unmap().String(), Port: r.Conn.Remote.Port(),
 	}
 }

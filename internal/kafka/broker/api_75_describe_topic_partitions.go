@@ -153,7 +153,7 @@ func (p *topicPage) partition(n int32, m *meta.Partition) kmsg.DescribeTopicPart
 	o.Partition, o.LeaderEpoch = n, m.LeaderEpoch
 	o.LeaderID, o.ErrorCode = p.leader(m)
 	o.Replicas, o.ISR = toInt32s(m.Replicas), toInt32s(m.ISR)
-	o.EligibleLeaderReplicas, o.LastKnownELR = toInt32s(m.ELR), toInt32s(m.LastELR)
+	o.EligibleLeaderReplicas, o.LastKnownELR = toInt32s(m.ELR), toInt32s(m.LastKnownELR)
 	o.OfflineReplicas = p.offlineReplicas(m)
 	return o
 }

@@ -31,7 +31,7 @@ func (b *Broker) serveShareGroupHeartbeat(r *wire.Request) {
 		Group: req.GroupID, Member: req.MemberID, Epoch: req.MemberEpoch, Rack: req.RackID,
 		ClientID: r.ClientID, ClientHost: clientHost(r), Topics: req.SubscribedTopicNames, Image: img,
 	}
-	submitToGroup(b, in.Group, in, func(out *group.ShareBeat) {
+	submitToGroup(b, in.Group, in, func(out *group.ShareHeartbeatReply) {
 		resp.ErrorCode, resp.MemberEpoch = int16(out.Code), out.Epoch
 		resp.HeartbeatIntervalMillis = int32(out.Interval.Milliseconds())
 		resp.ErrorMessage = strOrNil(out.Message)
@@ -48,8 +48,9 @@ func (b *Broker) serveShareGroupHeartbeat(r *wire.Request) {
 			}
 		}
 		r.Reply(resp)
-		if len(out.Begin) > 0 { // The reply does not wait for this. A later heartbeat assigns the partitions.
-			b.initializeShareState(in.Group, out.Begin, func([]share.Answer) {})
+		// The reply does not wait for this. A later heartbeat assigns the partitions.
+		if len(out.ToInitialize) > 0 {
+			b.initializeShareState(in.Group, out.ToInitialize, func([]share.Answer) {})
 		}
 	})
 }

@@ -33,7 +33,7 @@ func (b *Broker) serveShareGroupDescribe(r *wire.Request) {
 		}
 		authorizeAndSubmit(b, client, id, &group.DescribeShare{Group: id}, func(out *group.ShareDescribed) {
 			for i := range out.Members {
-				if m := &out.Members[i]; hasHiddenTopic(client, img, m.Has) {
+				if m := &out.Members[i]; hasHiddenTopic(client, img, m.Assigned) {
 					out = &group.ShareDescribed{Code: kerr.TopicAuthorizationFailed, Message: hiddenTopicsMessage}
 					break
 				}
@@ -59,7 +59,7 @@ func fillShareGroup(g *kmsg.ShareGroupDescribeResponseGroup, out *group.ShareDes
 		x := kmsg.NewShareGroupDescribeResponseGroupMember()
 		x.MemberID, x.RackID, x.MemberEpoch = m.Member, m.Rack, m.Epoch
 		x.ClientID, x.ClientHost, x.SubscribedTopicNames = m.ClientID, m.ClientHost, m.Topics
-		for _, p := range namedPartitions(img, m.Has) {
+		for _, p := range namedPartitions(img, m.Assigned) {
 			t := kmsg.NewShareGroupDescribeResponseGroupMemberAssignmentTopicPartition()
 			t.TopicID, t.Topic, t.Partitions = p.TopicID, p.Topic, p.Partitions
 			x.Assignment.TopicPartitions = append(x.Assignment.TopicPartitions, t)

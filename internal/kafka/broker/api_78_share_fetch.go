@@ -93,7 +93,7 @@ func (f *shareFetch) start(r *wire.Request) {
 		return
 	}
 	r.Park(time.Time{}, func(r *wire.Request) {
-		if f.pendingAcks.Load() == 0 && !r.Gone() {
+		if f.pendingAcks.Load() == 0 && !r.Abandoned() {
 			f.serve(r)
 		}
 	})
@@ -104,10 +104,10 @@ func (f *shareFetch) start(r *wire.Request) {
 // started again.
 func (f *shareFetch) replyError(r *wire.Request, code kerr.Code) {
 	switch {
-	case r.Gone():
+	case r.Abandoned():
 	case code == kerr.ShareSessionLimitReached && time.Now().Before(f.deadline):
 		r.Park(f.deadline, func(r *wire.Request) {
-			if !r.Gone() && !time.Now().Before(f.deadline) {
+			if !r.Abandoned() && !time.Now().Before(f.deadline) {
 				f.start(r)
 			}
 		})
@@ -338,7 +338,7 @@ func (f *shareFetch) readPartition(p *shareFetchPartition, left int) {
 // park registers the fetch as a waiter on its partitions, both for appends and for records that other members
 // release. If a partition has changed since the read, it unregisters the fetch and returns false.
 func (f *shareFetch) park() bool {
-	f.parked.Missing.Store(int64(max(f.req.MinBytes, 1)) - int64(f.totalBytes))
+	f.parked.MissingBytes.Store(int64(max(f.req.MinBytes, 1)) - int64(f.totalBytes))
 	for _, p := range f.partitions {
 		if p.slice.Release(); p.fetch && p.state != nil {
 			p.state.Park(&f.parked, &p.waiters)
@@ -379,13 +379,13 @@ func (f *shareFetch) passTurn() {
 // disconnected.
 func (f *shareFetch) resume(r *wire.Request) {
 	late := !time.Now().Before(f.deadline)
-	if !r.Gone() && !late && f.parked.Missing.Load() > 0 {
+	if !r.Abandoned() && !late && f.parked.MissingBytes.Load() > 0 {
 		return
 	}
 	f.unpark()
 	f.b.metrics.ParkedShareFetch.Add(-1)
 	f.b.metrics.ShareFetchResumes.Inc()
-	if r.Gone() {
+	if r.Abandoned() {
 		f.passTurn()
 	} else {
 		f.serve(r)
@@ -399,7 +399,7 @@ func (f *shareFetch) acquire() {
 		if p.slice.Len() == 0 {
 			continue
 		}
-		found, ends, err := p.scanBatches(left+f.config.Locks, f.config.ReadCommitted)
+		found, ends, err := p.scanBatches(left+f.config.MaxInFlight, f.config.ReadCommitted)
 		if hole, ok := errors.AsType[*seglog.HoleError](err); ok {
 			p.code = p.state.Replica().ReadError(batch.Offset(p.from), hole)
 		} else if err != nil && !isOutOfRange(err) && !errors.Is(err, seglog.ErrChanged) {
@@ -407,8 +407,8 @@ func (f *shareFetch) acquire() {
 			f.b.log.Error("cannot read batch headers for a ShareFetch", "partition", p.state.Replica().String(), "offset", p.from, "error", err)
 			p.code = kerr.KafkaStorageError
 		} else if err == nil && left > 0 {
-			p.acquired = p.state.Acquire(f.session, found, share.Demand{
-				Records: left, Strict: f.req.ShareAcquireMode == 1, BatchSize: int(f.req.BatchSize),
+			p.acquired = p.state.Acquire(f.session, found, share.FetchOptions{
+				MaxRecords: left, Strict: f.req.ShareAcquireMode == 1, BatchSize: int(f.req.BatchSize),
 			})
 		}
 		if len(p.acquired) == 0 {
@@ -432,7 +432,7 @@ func (f *shareFetch) acquire() {
 // ends.
 func (p *shareFetchPartition) scanBatches(
 	maxOffsets int, committed bool,
-) (f share.Found, ends []int, err error) {
+) (f share.LogRead, ends []int, err error) {
 	var aborted []seglog.AbortedTxn
 	if log := p.state.Replica(); p.remote {
 		aborted = p.aborted
@@ -445,12 +445,12 @@ func (p *shareFetchPartition) scanBatches(
 	abortedUntil := map[int64]batch.Offset{} // by producer: the marker of its latest abort that has begun
 	err = p.slice.Headers(func(v batch.View, end int) bool {
 		b := share.Batch{Range: share.Range{First: int64(v.BaseOffset()), Last: int64(v.LastOffset())}}
-		b.Void = v.Control() || v.Count() == 0
+		b.Invisible = v.Control() || v.Count() == 0
 		for ; len(aborted) > 0 && aborted[0].First <= v.BaseOffset(); aborted = aborted[1:] {
 			abortedUntil[aborted[0].ProducerID] = aborted[0].Last
 		}
 		if last, ok := abortedUntil[v.ProducerID()]; ok && v.Transactional() && v.LastOffset() <= last {
-			b.Void = true
+			b.Invisible = true
 		}
 		f.Batches, ends = append(f.Batches, b), append(ends, end)
 		return b.Last-p.from < int64(maxOffsets)

@@ -35,7 +35,7 @@ func (f *shareFetch) reply(r *wire.Request) {
 	b := kbin.AppendInt32(o.B, int32(throttle.Milliseconds()))
 	b = kbin.AppendInt16(b, 0)
 	b = wirecodec.AppendStringOrNull(b, "", true)
-	b = kbin.AppendInt32(b, int32(f.config.Lock.Milliseconds()))
+	b = kbin.AppendInt32(b, int32(f.config.LockDuration.Milliseconds()))
 	o.B = wirecodec.AppendLength(b, countTopics(parts), true)
 	var leaders []int32
 	for i := 0; i < len(parts); {
@@ -79,7 +79,9 @@ func countTopics(parts []*shareFetchPartition) (n int) {
 	return n
 }
 
-func (f *shareFetch) appendPartition(o *wire.Out, p *shareFetchPartition, mayCopy bool, leaders *[]int32) {
+func (f *shareFetch) appendPartition(
+	o *wire.ReplyWriter, p *shareFetchPartition, mayCopy bool, leaders *[]int32,
+) {
 	b := kbin.AppendInt32(o.B, p.id.Partition)
 	b = kbin.AppendInt16(b, int16(p.code))
 	b = wirecodec.AppendStringOrNull(b, "", true)
@@ -96,7 +98,7 @@ func (f *shareFetch) appendPartition(o *wire.Out, p *shareFetchPartition, mayCop
 	n := p.slice.Len()
 	o.B = wirecodec.AppendLength(b, n, true)
 	if n > maxCopiedRange && p.slice.File() != nil || n > 0 && !mayCopy && p.slice.File() != nil {
-		o.File(newFileRange(p.slice))
+		o.AppendFile(newFileRange(p.slice))
 		p.slice = seglog.Slice{}
 	} else if n > 0 {
 		f.copyRecords(o, p)
@@ -111,7 +113,7 @@ func (f *shareFetch) appendPartition(o *wire.Out, p *shareFetchPartition, mayCop
 	o.B = append(b, 0)
 }
 
-func (f *shareFetch) copyRecords(o *wire.Out, p *shareFetchPartition) {
+func (f *shareFetch) copyRecords(o *wire.ReplyWriter, p *shareFetchPartition) {
 	at, n := len(o.B), p.slice.Len()
 	b, err := p.slice.AppendTo(o.B)
 	if err != nil {

@@ -33,7 +33,7 @@ func (b *Broker) serveShareAcknowledge(r *wire.Request) {
 		return
 	}
 	groupConfig := b.shares.GroupConfig(m.Group)
-	resp.AcquisitionLockTimeoutMillis = int32(groupConfig.Lock.Milliseconds())
+	resp.AcquisitionLockTimeoutMillis = int32(groupConfig.LockDuration.Milliseconds())
 	n := 1 // This extra count prevents a reply before all acknowledgements are submitted.
 	for i := range req.Topics {
 		n += len(req.Topics[i].Partitions)

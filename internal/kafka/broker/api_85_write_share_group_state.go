@@ -29,7 +29,7 @@ func (b *Broker) serveWriteShareGroupState(r *wire.Request) {
 			key := share.Key{Group: req.GroupID, TopicID: t.TopicID, Partition: p.Partition}
 			in := &share.Write{
 				Key: key, StateEpoch: p.StateEpoch, LeaderEpoch: p.LeaderEpoch, Start: p.StartOffset,
-				Complete: p.DeliveryCompleteCount,
+				DeliveryComplete: p.DeliveryCompleteCount,
 			}
 			for _, s := range p.StateBatches {
 				in.Batches = append(in.Batches, record.ShareBatch{

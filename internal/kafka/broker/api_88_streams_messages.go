@@ -14,7 +14,7 @@ func planStreamsHeartbeat(req *kmsg.StreamsGroupHeartbeatRequest) *group.Streams
 		Group: req.Group, Member: req.MemberID, Epoch: req.MemberEpoch, Instance: req.InstanceID, Rack: req.RackID,
 		Process: req.ProcessID, RebalanceTimeout: req.RebalanceTimeoutMillis, Shutdown: req.ShutdownApplication,
 		Offsets: offsetsByTask(req.TaskOffsets), EndOffsets: offsetsByTask(req.TaskEndOffsets),
-		EndpointEpoch: req.EndpointInformationEpoch, KnowsTagStatus: req.Version >= 1,
+		EndpointEpoch: req.EndpointInformationEpoch, SupportsTagStatus: req.Version >= 1,
 		ClientTags: convertAll(req.ClientTags, func(t *kmsg.StreamsGroupHeartbeatRequestClientTag) record.KeyValue {
 			return record.KeyValue{Key: t.Key, Value: t.Value}
 		}),

@@ -37,16 +37,17 @@ func (b *Broker) serveDescribeShareGroupOffsets(r *wire.Request) {
 		case query.Topics != nil:
 			b.describeNamedShareOffsets(client, img, query, g, oneDone)
 		default:
-			submitToGroup(b, query.GroupID, &group.ShareStates{Group: query.GroupID}, func(out *group.ShareParts) {
-				g.ErrorCode = int16(out.Code)
-				var ps []sharepartition.ID
-				for id, ns := range partitionsByTopic(out.Parts) {
-					if t := img.TopicByID(id); t != nil && client.Permits(acl.Topic, t.Name) {
-						ps = append(ps, addShareOffsetsTopic(g, t.Name, id, ns)...)
+			submitToGroup(b, query.GroupID, &group.ListSharePartitions{Group: query.GroupID},
+				func(out *group.ListSharePartitionsReply) {
+					g.ErrorCode = int16(out.Code)
+					var ps []sharepartition.ID
+					for id, ns := range partitionsByTopic(out.Partitions) {
+						if t := img.TopicByID(id); t != nil && client.Permits(acl.Topic, t.Name) {
+							ps = append(ps, addShareOffsetsTopic(g, t.Name, id, ns)...)
+						}
 					}
-				}
-				b.fillShareOffsets(g, ps, oneDone)
-			})
+					b.fillShareOffsets(g, ps, oneDone)
+				})
 		}
 	}
 }

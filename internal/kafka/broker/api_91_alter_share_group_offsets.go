@@ -32,7 +32,7 @@ func (b *Broker) serveAlterShareGroupOffsets(r *wire.Request) {
 		r.Reply(resp)
 		return
 	}
-	in := &group.AlterShare{Group: req.GroupID, Image: img}
+	in := &group.AlterShareOffsets{Group: req.GroupID, Image: img}
 	resp.Topics = make([]kmsg.AlterShareGroupOffsetsResponseTopic, len(req.Topics))
 	var at []*kmsg.AlterShareGroupOffsetsResponseTopicPartition
 	for i := range req.Topics {
@@ -50,26 +50,26 @@ func (b *Broker) serveAlterShareGroupOffsets(r *wire.Request) {
 				continue
 			}
 			at = append(at, &out.Partitions[j])
-			in.Each = append(in.Each, group.ShareStart{
+			in.Offsets = append(in.Offsets, group.ShareStartOffset{
 				TopicPartition: group.TopicPartition{Topic: t.Topic, Partition: p.Partition}, Start: p.StartOffset,
 			})
 		}
 	}
-	submitToGroup(b, req.GroupID, in, func(out *group.ShareAltered) {
+	submitToGroup(b, req.GroupID, in, func(out *group.AlterShareOffsetsReply) {
 		if out.Code != kerr.None {
 			resp.ErrorCode, resp.ErrorMessage, resp.Topics = int16(out.Code), strOrNil(out.Message), nil
 			r.Reply(resp)
 			return
 		}
 		var begun []*kmsg.AlterShareGroupOffsetsResponseTopicPartition // in the order of out.Begin
-		for i, code := range out.Each {
+		for i, code := range out.PerPartition {
 			if at[i].ErrorCode = int16(code); code == kerr.None {
 				begun = append(begun, at[i])
 			} else {
 				at[i].ErrorMessage = strOrNil(unknownPartitionMessage)
 			}
 		}
-		b.initializeShareState(req.GroupID, out.Begin, func(outs []share.Answer) {
+		b.initializeShareState(req.GroupID, out.ToInitialize, func(outs []share.Answer) {
 			for i := range outs {
 				begun[i].ErrorCode, begun[i].ErrorMessage = int16(outs[i].Code), strOrNil(outs[i].Message)
 			}

@@ -31,7 +31,7 @@ func (b *Broker) serveDeleteShareGroupOffsets(r *wire.Request) {
 		r.Reply(resp)
 		return
 	}
-	in := &group.ForgetShare{Group: req.GroupID, Image: img}
+	in := &group.DeleteShareOffsets{Group: req.GroupID, Image: img}
 	var denied []kmsg.DeleteShareGroupOffsetsResponseTopic
 	for _, t := range req.Topics {
 		out := kmsg.DeleteShareGroupOffsetsResponseTopic{Topic: t.Topic}
@@ -41,15 +41,15 @@ func (b *Broker) serveDeleteShareGroupOffsets(r *wire.Request) {
 		}
 		in.Topics = append(in.Topics, t.Topic)
 	}
-	submitToGroup(b, req.GroupID, in, func(out *group.ShareForgetting) {
+	submitToGroup(b, req.GroupID, in, func(out *group.DeleteShareOffsetsReply) {
 		if out.Code != kerr.None {
 			resp.ErrorCode, resp.ErrorMessage = int16(out.Code), strOrNil(out.Message)
 			r.Reply(resp)
 			return
 		}
-		b.deleteShareState(req.GroupID, out.Parts, func(failed map[meta.UUID]share.Answer) {
-			resp.Topics = slices.Concat(denied, deletedOffsetsResults(in.Topics, out.Each, failed))
-			done := &group.ShareForgotten{Group: req.GroupID}
+		b.deleteShareState(req.GroupID, out.StateToDelete, func(failed map[meta.UUID]share.Answer) {
+			resp.Topics = slices.Concat(denied, deletedOffsetsResults(in.Topics, out.PerTopic, failed))
+			done := &group.ShareStateDeleted{Group: req.GroupID}
 			for i := range resp.Topics {
 				if resp.Topics[i].ErrorCode == 0 {
 					done.Topics = append(done.Topics, resp.Topics[i].TopicID)

@@ -35,11 +35,11 @@ func (b *Broker) dataAPIs() []wire.API {
 	zero := int16(0)
 	return []wire.API{
 		{
-			Key: 0, Min: 3, Max: 13, AdvertiseMin: &zero, MaxBody: math.MaxInt, Reuse: true, Pipelined: true,
+			Key: 0, Min: 3, Max: 13, AdvertiseMin: &zero, MaxBody: math.MaxInt, ReuseRequest: true, Pipelined: true,
 			Serve: b.serveProduce, Access: needs{Txn: acl.Write, Topic: acl.Write},
 		},
 		{
-			Key: 1, Min: 4, Max: 18, Reuse: true, Serve: b.serveFetch,
+			Key: 1, Min: 4, Max: 18, ReuseRequest: true, Serve: b.serveFetch,
 			Access: needs{Topic: acl.Read, Cluster: acl.ClusterAction},
 		},
 		{Key: 2, Min: 1, Max: 11, Serve: b.serveListOffsets, Access: needs{Topic: acl.Describe}},

@@ -23,7 +23,7 @@ func (b *Broker) HostPartitions(img *meta.Image, d *meta.Delta) {
 	u := b.beginUpdate(img, d)
 	table := b.host.Table()
 	if d.Snapshot {
-		b.LogDirs().SetCaseVariantsAside(img)
+		b.LogDirs().RenameCaseVariantsToStrays(img)
 		u.Topics = slices.Collect(img.Topics())
 		for t := range table.Topics() {
 			if img.TopicByID(t.ID) == nil {
@@ -70,7 +70,7 @@ func (b *Broker) Publish(img *meta.Image, d *meta.Delta) {
 	b.settings.WarnIneffective(img, d)
 	if b.cfg.Groups != nil {
 		if gone := deletedTopics(old, img, d); len(gone.Topics) > 0 {
-			b.cfg.Groups.Deleted(gone)
+			b.cfg.Groups.DeleteTopicOffsets(gone)
 		}
 	}
 	if b.cfg.Shares != nil && len(d.Deleted) > 0 {

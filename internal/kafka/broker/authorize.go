@@ -171,7 +171,7 @@ func (authenticatedOnly) Admit(r *wire.Request) bool {
 // can make its header look like a broker's, so the listener and the principal have to be a broker's too. A
 // cluster with one listener and no authorizer cannot tell the two apart, here or anywhere else.
 func (b *Broker) isFromNode(r *wire.Request) bool {
-	return claimsToBeNode(r) && b.cfg.Node.IsLinkListener(r.Conn.Listener) &&
+	return claimsToBeNode(r) && b.cfg.Node.IsInterNodeListener(r.Conn.Listener) &&
 		b.cfg.Authorizer.Session(r.Conn.Principal, r.Conn.Remote.Addr()).
 			Allows(acl.ClusterAction, acl.Cluster, acl.ClusterName)
 }

@@ -73,11 +73,12 @@ func New(cfg Config) (*Broker, error) {
 		NodeID: cfg.NodeID, Image: b.Image, Forward: cfg.Forward.Forward, Stop: b.stop,
 		Blocks: &b.metrics.ProducerIDBlocks, Log: b.log,
 	}
-	b.quotas.Init(quota.Window{Samples: cfg.QuotaSamples, Each: cfg.QuotaWindow}, cfg.QuotaClients, cfg.Now)
+	b.quotas.Init(quota.Window{Samples: cfg.QuotaSamples, SampleLength: cfg.QuotaWindow}, cfg.QuotaClients,
+		cfg.Now)
 	b.telemetry.Init(cfg.TelemetryClients, cfg.TelemetryMaxBytes, cfg.Now)
 	b.settings = dynconfig.Settings{
 		NodeID: cfg.NodeID, Node: cfg.Node, Image: b.Image, LogDirs: b.LogDirs, Logs: cfg.Logs, Log: cfg.Log,
-		ValidateSecurity: cfg.ValidateSecurity, MaxDecompressedBytes: cfg.UnpackBytes,
+		ValidateSecurity: cfg.ValidateSecurity, MaxDecompressedBytes: cfg.MaxDecompressedBytes,
 	}
 	b.creator = b.newCreator()
 	b.initCoordination()
@@ -86,7 +87,7 @@ func New(cfg Config) (*Broker, error) {
 	}
 	if cfg.Shares != nil {
 		b.shareCleaner = &sharepartition.StateCleaner{
-			Host: b.host, Image: b.Image, Log: b.log, Submit: cfg.Shares.Submit, SubmitToAll: cfg.Shares.Each,
+			Host: b.host, Image: b.Image, Log: b.log, Submit: cfg.Shares.Submit, SubmitToAll: cfg.Shares.SubmitToAll,
 		}
 	}
 	return b, nil

@@ -64,8 +64,8 @@ func (b *Broker) configureReplication() fetcher.Config {
 			"supported", rackAwareSelector)
 	}
 	window := quota.Window{
-		Samples: s.Int(setting.ReplicationQuotaWindowNum), Prompt: true,
-		Each: s.Duration(setting.ReplicationQuotaWindowSizeSeconds),
+		Samples: s.Int(setting.ReplicationQuotaWindowNum), NoInitialBurst: true,
+		SampleLength: s.Duration(setting.ReplicationQuotaWindowSizeSeconds),
 	}
 	b.leaderThrottle, b.followerThrottle = partition.NewThrottle(window), partition.NewThrottle(window)
 	return fetcher.Config{
@@ -121,7 +121,7 @@ func (b *Broker) initCoordination() {
 		RetryBackoff: c.TxnRetry, RetryTimeout: c.TxnRetryMax,
 	})
 	b.persister = sharepartition.NewPersister(sharepartition.PersisterConfig{
-		Config: peers, RetryTimeout: c.ShareWait, SubmitLocal: b.submitToShareCoordinator,
+		Config: peers, RetryTimeout: c.ShareRetryTimeout, SubmitLocal: b.submitToShareCoordinator,
 		CreateTopic: func(done func()) {
 			b.creator.CreateByName([]string{shareTopic}, Origin{Internal: true}, done)
 		},

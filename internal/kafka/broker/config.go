@@ -67,7 +67,7 @@ type Config struct {
 	RetentionCheck        time.Duration // log.retention.check.interval.ms; 5 min
 	InitialTaskDelay      time.Duration // log.initial.task.delay.ms; 30 s
 	FlushCheck            time.Duration // log.flush.scheduler.interval.ms; never
-	UnpackBytes           int           // bound on a decompressed batch; derived from max.message.bytes
+	MaxDecompressedBytes  int           // bound on a decompressed batch; derived from max.message.bytes
 	RecoveryThreads       int           // num.recovery.threads.per.data.dir; 2
 	AutoCreateTopics      bool          // auto.create.topics.enable
 	DefaultPartitions     int32         // num.partitions, or -1 to let the controller choose; 1
@@ -94,8 +94,8 @@ type Config struct {
 	// ShareSessions is group.share.max.share.sessions, the number of share group members that may fetch here at
 	// a time. The default is 2000.
 	ShareSessions int
-	// ShareWait bounds the retries of a request to a share coordinator. The default is 10 s.
-	ShareWait time.Duration
+	// ShareRetryTimeout bounds the retries of a request to a share coordinator. The default is 10 s.
+	ShareRetryTimeout time.Duration
 	// ShareRefresh is share.coordinator.cold.partition.snapshot.interval.ms, after which unchanged share state
 	// is written again. SharePrune is share.coordinator.state.topic.prune.interval.ms, the interval at which
 	// superseded share state is deleted. Both default to 5 min.
@@ -148,7 +148,7 @@ func (c *Config) fillDefaults() {
 		c.Now = time.Now
 	}
 	orDefault(&c.ShareSessions, 2000)
-	orDefault(&c.ShareWait, 10*time.Second)
+	orDefault(&c.ShareRetryTimeout, 10*time.Second)
 	orDefault(&c.ShareRefresh, 5*time.Minute)
 	orDefault(&c.SharePrune, 5*time.Minute)
 	orDefault(&c.TxnRetry, 20*time.Millisecond)

@@ -25,8 +25,8 @@ type Groups interface {
 	Resign(partition, epoch int32)
 	// Close resigns from all partitions and waits until no timer or write is left.
 	Close()
-	// Deleted removes the committed offsets of deleted topics.
-	Deleted(in *group.TopicsDeleted)
+	// DeleteTopicOffsets removes the committed offsets of deleted topics.
+	DeleteTopicOffsets(in *group.TopicsDeleted)
 }
 
 // Transactions is the broker's view of the transaction coordinator.
@@ -34,9 +34,9 @@ type Transactions interface {
 	// Submit passes a request to the coordinator of a partition of __transaction_state. reply is called once, on
 	// any goroutine, possibly before Submit returns.
 	Submit(partition int32, in txn.Input, reply func(txn.Output))
-	// Each passes a request to all partitions that this node coordinates and that may hold state. With
+	// SubmitToAll passes a request to all partitions that this node coordinates and that may hold state. With
 	// mustDeliver, it waits for those that are loading.
-	Each(in txn.Input, mustDeliver bool, reply func([]txn.Output))
+	SubmitToAll(in txn.Input, mustDeliver bool, reply func([]txn.Output))
 	// Lead is called when this node becomes the leader of a partition of __transaction_state.
 	Lead(number, epoch int32, log partition.Leadership)
 	// Resign is called when that leadership ends.
@@ -50,9 +50,9 @@ type Shares interface {
 	// Submit passes a request to the coordinator of a partition of __share_group_state. reply is called once, on
 	// any goroutine, possibly before Submit returns.
 	Submit(partition int32, in share.Input, reply func(*share.Answer))
-	// Each passes a request to all partitions that this node coordinates and that may hold state. With
+	// SubmitToAll passes a request to all partitions that this node coordinates and that may hold state. With
 	// mustDeliver, it waits for those that are loading.
-	Each(in share.Input, mustDeliver bool, reply func([]*share.Answer))
+	SubmitToAll(in share.Input, mustDeliver bool, reply func([]*share.Answer))
 	// Lead is called when this node becomes the leader of a partition of __share_group_state.
 	Lead(number, epoch int32, log partition.Leadership)
 	// Resign is called when that leadership ends.

@@ -98,7 +98,7 @@ func TestReplayedProducerStateIsSaved(t *testing.T) {
 	if err := part.LoadProducers(); err != nil {
 		t.Fatal(err)
 	}
-	from, _, err := part.Log().LatestProducers(part.LEO())
+	from, _, err := part.Log().LatestProducerSnapshot(part.LEO())
 	if err != nil || from != part.LEO() || producerCount(part) != 1 {
 		t.Errorf("snapshot at %d of %d, %v", from, part.LEO(), err)
 	}

@@ -500,7 +500,7 @@ func TestRecreatedTopicDoesNotReuseTheOldLog(t *testing.T) {
 	f.stop()
 	f.img = nil
 	f.run()
-	f.LogDirs().SetStraysAside()
+	f.LogDirs().RenameStrays()
 	var names []string
 	entries, err := os.ReadDir(f.dirs[0])
 	if err != nil {

@@ -43,7 +43,7 @@ func TestALaggingImageDeletesNoShareState(t *testing.T) {
 		return (<-answer).State.StartOffset
 	}
 	ask(&share.Initialize{Key: key, Start: 7}) // as the previous coordinator would have
-	publish := f.electBeforePublishing(shareTopic, key.Coordinator(partitionCount(f.img, shareTopic)))
+	publish := f.electBeforePublishing(shareTopic, key.CoordinatorPartition(partitionCount(f.img, shareTopic)))
 	f.shareCleaner.DeleteStateOfDeletedTopics()
 	if got := ask(&share.Summary{Key: key}); got != 7 {
 		t.Errorf("the start offset is %d before the image is published", got)
@@ -57,12 +57,12 @@ func TestALaggingImageDeletesNoShareState(t *testing.T) {
 
 func TestALaggingImageHidesNoOffset(t *testing.T) {
 	f := startWithGroups(t)
-	committed := make(chan *group.Codes, 1)
+	committed := make(chan *group.PartitionCodes, 1)
 	submitToGroup(f.Broker, "g", &group.Commit{
 		Group: "g", Generation: -1, Retention: -1, Offsets: []group.CommitOffset{
 			{TopicPartition: group.TopicPartition{Topic: "new"}, TopicID: topicID("new"), Offset: 7},
 		},
-	}, func(out *group.Codes) { committed <- out })
+	}, func(out *group.PartitionCodes) { committed <- out })
 	<-committed
 	fetch := func() kmsg.OffsetFetchResponseGroup {
 		answer := make(chan kmsg.OffsetFetchResponseGroup, 1)

@@ -61,7 +61,7 @@ func TestUnreadFetchRepliesDoNotBlockOtherConsumers(t *testing.T) {
 	f.topic("t", partitions)
 	server, err := wire.Listen(wire.Config{
 		Listeners: []wire.Listener{{Name: "PLAINTEXT", Host: "127.0.0.1"}}, Log: f.log,
-		MaxRequestBytes: budget, SendBuffer: 4 << 10,
+		MemoryBudget: budget, SendBuffer: 4 << 10,
 	})
 	if err != nil || server.Serve("PLAINTEXT", f.Table()) != nil {
 		t.Fatal("no server:", err)

@@ -238,7 +238,7 @@ func TestIdempotenceWindow(t *testing.T) {
 }
 
 func TestDecompressedLimitIsForEachRecord(t *testing.T) {
-	f := start(t, func(c *Config) { c.UnpackBytes = 100_000 })
+	f := start(t, func(c *Config) { c.MaxDecompressedBytes = 100_000 })
 	f.topic("t", 1, "max.decompressed.message.bytes=1000")
 	gzip := func(m *batch.Meta) { m.Codec = batch.Gzip }
 	meta := batch.NoProducer(0, 0, time.Now().UnixMilli())

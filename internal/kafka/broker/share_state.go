@@ -32,7 +32,7 @@ func (b *Broker) submitToShareCoordinator(key *share.Key, in share.Input, done f
 			next(out)
 		}
 	}
-	b.cfg.Shares.Submit(key.Coordinator(n), in, done)
+	b.cfg.Shares.Submit(key.CoordinatorPartition(n), in, done)
 }
 
 // stateRequest is one share partition of a request to the share coordinator.
@@ -95,24 +95,24 @@ func nameIfNegative(name string, epoch int32) string {
 // initializeShareState has the share coordinators initialize the state of partitions, and then reports the
 // results to the group coordinator. done gets a result for each partition, in order. If the report fails, the
 // partitions that had succeeded get its error.
-func (b *Broker) initializeShareState(id string, inits []group.ShareInit, done func([]share.Answer)) {
+func (b *Broker) initializeShareState(id string, inits []group.ShareStateInit, done func([]share.Answer)) {
 	if len(inits) == 0 {
 		done(nil)
 		return
 	}
 	parts := convertAll(inits,
-		func(p *group.ShareInit) sharepartition.ID { return sharePartitionID(&p.Partition) })
+		func(p *group.ShareStateInit) sharepartition.ID { return sharePartitionID(&p.Partition) })
 	request := func(i int, key share.Key) share.Input {
 		return &share.Initialize{Key: key, StateEpoch: inits[i].Epoch, Start: inits[i].Start}
 	}
 	b.persister.SubmitAll(id, parts, request, func(outs []share.Answer) {
-		in := &group.ShareBegun{Group: id}
+		in := &group.ShareStateInitialized{Group: id}
 		for i := range outs {
 			if outs[i].Code == kerr.None {
-				in.Done = append(in.Done, inits[i].Partition)
+				in.Succeeded = append(in.Succeeded, inits[i].Partition)
 				continue
 			}
-			in.Not = append(in.Not, inits[i].Partition)
+			in.Failed = append(in.Failed, inits[i].Partition)
 			b.log.Warn("cannot initialize the state of a share partition", "group", id, "topic", parts[i].Topic,
 				"partition", parts[i].Partition, "error", outs[i].Code, "message", outs[i].Message)
 		}

@@ -41,7 +41,8 @@ func (b *Broker) commitToZnodes(in *group.Commit, codes []*int16) {
 			offsets, pending = append(offsets, o), append(pending, codes[i])
 		}
 	}
-	setErrorCodes(pending, &group.Codes{Each: b.cfg.ControlPlane.StoreOffsets(in.Group, offsets)})
+	setErrorCodes(pending, &group.PartitionCodes{PerPartition: b.cfg.ControlPlane.StoreOffsets(in.Group,
+		offsets)})
 }
 
 func (b *Broker) fetchFromZnodes(

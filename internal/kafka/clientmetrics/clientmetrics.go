@@ -82,7 +82,7 @@ func (m *Manager) Subscribe(who *telemetry.Client) (telemetry.Plan, kerr.Code) {
 	defer m.mu.Unlock()
 	now := m.now()
 	m.clients.Expire(now)
-	return m.clients.Ask(now, who, m.subscriptions)
+	return m.clients.Subscribe(now, who, m.subscriptions)
 }
 
 // AdmitPush checks that a client's push belongs to its current subscription, and is not too early.

@@ -35,8 +35,8 @@ func (q *Manager) Init(w quota.Window, maxClients int, now func() time.Time) {
 	q.meters[quota.Produce].Meter = quota.NewMeter(w, 0, maxClients)
 	q.meters[quota.Fetch].Meter = quota.NewMeter(w, 0, maxClients)
 	// As in Apache Kafka, the throttle time of these two kinds is at most one sample.
-	q.meters[quota.Request].Meter = quota.NewMeter(w, w.Each, maxClients)
-	q.meters[quota.Connections].Meter = quota.NewMeter(w, w.Each, maxClients)
+	q.meters[quota.Request].Meter = quota.NewMeter(w, w.SampleLength, maxClients)
+	q.meters[quota.Connections].Meter = quota.NewMeter(w, w.SampleLength, maxClients)
 }
 
 // ApplyImage loads the quotas of an image, if d says that they changed.
@@ -63,7 +63,7 @@ func (q *Manager) refund(kind quota.Kind, r *wire.Request, n float64) {
 	if _, who, ok := q.limits.Load().Find(kind, r.Conn.Principal.Name, r.ClientID); ok {
 		m := &q.meters[kind]
 		m.mu.Lock()
-		m.Take(who, n, q.now())
+		m.Unrecord(who, n, q.now())
 		m.mu.Unlock()
 	}
 }
@@ -80,12 +80,12 @@ func (q *Manager) MaxFetchBytes(r *wire.Request) (int, bool) {
 		return 0, false
 	}
 	w := q.meters[quota.Fetch].Window()
-	n := limit * float64(w.Samples-1) * w.Each.Seconds()
+	n := limit * float64(w.Samples-1) * w.SampleLength.Seconds()
 	return int(min(n, 1<<31-1)), true
 }
 
-// On reports whether any request_percentage quota is set.
-func (q *Manager) On() bool { return q.limits.Load().Any(quota.Request) }
+// HasRequestQuota reports whether any request_percentage quota is set.
+func (q *Manager) HasRequestQuota() bool { return q.limits.Load().Any(quota.Request) }
 
 // isInterBroker reports whether only brokers send a request. Client quotas do not apply to those.
 // AddPartitionsToTxn is such a request since version 4 (KIP-890).
@@ -95,33 +95,34 @@ func isInterBroker(r *wire.Request) bool {
 		key >= kmsg.InitializeShareGroupState && key <= kmsg.ReadShareGroupStateSummary
 }
 
-// Busy charges the time spent on a request, in percent of one thread's second, and returns the throttle time.
-func (q *Manager) Busy(r *wire.Request, busy time.Duration) time.Duration {
-	if isInterBroker(r) || !q.On() {
+// RecordRequestTime charges the time spent on a request, in percent of one thread's second, and returns the
+// throttle time.
+func (q *Manager) RecordRequestTime(r *wire.Request, busy time.Duration) time.Duration {
+	if isInterBroker(r) || !q.HasRequestQuota() {
 		return 0
 	}
 	return q.charge(quota.Request, r, busy.Seconds()*100)
 }
 
-// Connect charges a new connection to its address, and returns the throttle time. A throttled connection is
-// not counted.
-func (q *Manager) Connect(from netip.Addr) time.Duration {
+// RecordConnection charges a new connection to its address, and returns the throttle time. A throttled
+// connection is not counted.
+func (q *Manager) RecordConnection(from netip.Addr) time.Duration {
 	l := q.limits.Load()
 	if !l.Any(quota.Connections) {
 		return 0
 	}
 	ip := from.String()
-	limit, ok := l.OfIP(ip)
+	limit, ok := l.ConnectionRate(ip)
 	if !ok {
 		return 0
 	}
 	m := &q.meters[quota.Connections]
 	m.mu.Lock()
 	defer m.mu.Unlock()
-	who, now := quota.Who{Client: ip}, q.now()
+	who, now := quota.Account{Client: ip}, q.now()
 	d := m.Record(who, 1, limit, now)
 	if d > 0 {
-		m.Take(who, 1, now)
+		m.Unrecord(who, 1, now)
 	}
 	return d
 }
@@ -138,7 +139,7 @@ func (q *Manager) ThrottleProduce(r *wire.Request, acks int16) time.Duration {
 		d = q.charge(quota.Produce, r, float64(r.Size))
 	}
 	if acks != 0 {
-		d = max(d, q.Busy(r, r.Busy()))
+		d = max(d, q.RecordRequestTime(r, r.BusyTime()))
 	}
 	r.Mute(d)
 	return d
@@ -155,7 +156,7 @@ func (q *Manager) ThrottleFetch(r *wire.Request, n int) time.Duration {
 	if l.Any(quota.Fetch) {
 		d = q.charge(quota.Fetch, r, float64(n))
 	}
-	busy := q.Busy(r, r.Busy())
+	busy := q.RecordRequestTime(r, r.BusyTime())
 	if d = max(d, busy); d > 0 && l.Any(quota.Fetch) {
 		q.refund(quota.Fetch, r, float64(n))
 	}
@@ -170,7 +171,7 @@ func (q *Manager) ThrottleShareFetch(r *wire.Request, n int) time.Duration {
 	if l == nil {
 		return 0
 	}
-	d := q.Busy(r, r.Busy())
+	d := q.RecordRequestTime(r, r.BusyTime())
 	if l.Any(quota.Fetch) {
 		d = max(d, q.charge(quota.Fetch, r, float64(n)))
 	}

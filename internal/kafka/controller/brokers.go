@@ -66,7 +66,7 @@ func (c *Controller) registerBroker(r *request, q *kmsg.BrokerRegistrationReques
 	}
 	p := c.planner(r.w)
 	old := p.Image.Broker(b.ID)
-	in.Fresh = old == nil || c.mayReplace(old, b, r.arrivalTime(), r.w.Now())
+	in.MayReplace = old == nil || c.mayReplace(old, b, r.arrivalTime(), r.w.Now())
 	if p.CheckRegistration(in).OK() && c.deferRegistration(p, old, b, r.w.Now()) {
 		r.reply(Refuse(q, kerr.BrokerNotAvailable, "The other in-sync replicas have not been heard from."))
 		return
@@ -163,7 +163,7 @@ func (c *Controller) allocateProducerIDs(r *request, q *kmsg.AllocateProducerIDs
 		return
 	}
 	resp := kmsg.NewPtrAllocateProducerIDsResponse()
-	resp.Version, resp.ProducerIDStart, resp.ProducerIDLen = q.Version, start, meta.ProducerBlock
+	resp.Version, resp.ProducerIDStart, resp.ProducerIDLen = q.Version, start, meta.ProducerIDBlockSize
 	c.commitAndReply(r, recs, resp)
 }
 

@@ -22,20 +22,20 @@ type Config struct {
 	Broker       bool // This process also has the broker role.
 	FastFailover bool // kalda.fast.failover.enable
 
-	SessionTimeout    time.Duration // broker.session.timeout.ms, 9 s
-	MaxIdle           time.Duration // metadata.max.idle.interval.ms, 500 ms; negative for no NoOp records
-	Partitions        int32         // num.partitions, 1
-	ReplicationFactor int16         // default.replication.factor, 1
-	RebalanceInterval time.Duration // leader.imbalance.check.interval.seconds, 300 s
-	KeepLeaders       bool          // auto.leader.rebalance.enable=false
-	UncleanInterval   time.Duration // unclean.leader.election.interval.ms, 300 s
-	MinISR            int           // min.insync.replicas, 1
-	Unclean           bool          // unclean.leader.election.enable
-	KeepTopics        bool          // delete.topic.enable=false
-	MaxRequestRecords int           // the most records that one request may write, 10000
-	QuotaSamples      int           // controller.quota.window.num, 11
-	QuotaWindow       time.Duration // controller.quota.window.size.seconds, 1 s
-	QuotaClients      int           // kalda.max.quota.clients, 10000
+	SessionTimeout        time.Duration // broker.session.timeout.ms, 9 s
+	MaxIdle               time.Duration // metadata.max.idle.interval.ms, 500 ms; negative for no NoOp records
+	Partitions            int32         // num.partitions, 1
+	ReplicationFactor     int16         // default.replication.factor, 1
+	RebalanceInterval     time.Duration // leader.imbalance.check.interval.seconds, 300 s
+	AutoRebalanceDisabled bool          // auto.leader.rebalance.enable=false
+	UncleanInterval       time.Duration // unclean.leader.election.interval.ms, 300 s
+	MinISR                int           // min.insync.replicas, 1
+	Unclean               bool          // unclean.leader.election.enable
+	TopicDeletionDisabled bool          // delete.topic.enable=false
+	MaxRequestRecords     int           // the most records that one request may write, 10000
+	QuotaSamples          int           // controller.quota.window.num, 11
+	QuotaWindow           time.Duration // controller.quota.window.size.seconds, 1 s
+	QuotaClients          int           // kalda.max.quota.clients, 10000
 
 	// These three fields are for ZooKeeper mode. See meta.Rules.
 	ZooKeeper, NoLeaderRecovery bool

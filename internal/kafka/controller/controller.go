@@ -39,7 +39,7 @@ type Controller struct {
 	connLosses      map[meta.NodeID]connectionLoss
 	previousActive  meta.NodeID // The latest active controller, unless that was this one.
 	quotaLimits     *quota.Limits
-	mutationBuckets *quota.Tokens
+	mutationBuckets *quota.TokenBuckets
 
 	delegationTokens meta.TokenIndex
 }
@@ -49,12 +49,12 @@ func New(cfg Config, publish Publish) *Controller {
 	cfg.setDefaults()
 	c := &Controller{cfg: cfg, committed: meta.Empty(), connLosses: map[meta.NodeID]connectionLoss{}}
 	c.Inbound, c.previousActive = liveness.NewInbound(c.onHangUp), meta.NoNode
-	c.mutationBuckets = quota.NewTokens(
-		quota.Window{Samples: cfg.QuotaSamples, Each: cfg.QuotaWindow}, cfg.QuotaClients)
+	c.mutationBuckets = quota.NewTokenBuckets(
+		quota.Window{Samples: cfg.QuotaSamples, SampleLength: cfg.QuotaWindow}, cfg.QuotaClients)
 	c.rules = meta.Rules{
 		ClusterID: cfg.ClusterID, Self: cfg.NodeID, Tokens: cfg.Tokens,
 		Partitions: cfg.Partitions, ReplicationFactor: cfg.ReplicationFactor,
-		MinISR: cfg.MinISR, Unclean: cfg.Unclean, KeepTopics: cfg.KeepTopics,
+		MinISR: cfg.MinISR, Unclean: cfg.Unclean, TopicDeletionDisabled: cfg.TopicDeletionDisabled,
 		Validate: cfg.Validate, ListKeys: cfg.ListKeys,
 		ZooKeeper: cfg.ZooKeeper, NoLeaderRecovery: cfg.NoLeaderRecovery, Reserved: cfg.Reserved,
 	}

@@ -122,7 +122,7 @@ func registration(id int32, incarnation byte) *kmsg.BrokerRegistrationRequest {
 	req := kmsg.NewPtrBrokerRegistrationRequest()
 	req.BrokerID, req.ClusterID, req.IncarnationID = id, clusterID, [16]byte{incarnation}
 	req.LogDirs = [][16]byte{{byte(id), 7}}
-	for name, r := range meta.Supported() {
+	for name, r := range meta.SupportedFeatures() {
 		f := kmsg.NewBrokerRegistrationRequestFeature()
 		f.Name, f.MinSupportedVersion, f.MaxSupportedVersion = name, r.Min, r.Max
 		req.Features = append(req.Features, f)
@@ -203,7 +203,7 @@ func TestLostLeadershipDropsWhatIsPending(t *testing.T) {
 	f.c.Handle(req, controller.Origin{}, func(r kmsg.Response) { got = r })
 	f.leading = false
 	f.c.Follow(2, f.epoch+1)
-	if got == nil || !controller.NotController(got) {
+	if got == nil || !controller.IsNotController(got) {
 		t.Fatal("a parked reply must fail", got)
 	}
 	f.batches = f.batches[:f.applied]

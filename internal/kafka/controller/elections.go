@@ -19,7 +19,7 @@ func (c *Controller) runElections(now time.Time, w quorum.Writer) time.Time {
 		recs := c.planner(w).ElectOfflineLeaders(maxElectionsPerRound)
 		l.nextOfflineCheck = now.Add(c.appendElections(w, recs, c.cfg.UncleanInterval))
 	}
-	if c.cfg.KeepLeaders {
+	if c.cfg.AutoRebalanceDisabled {
 		return l.nextOfflineCheck
 	}
 	if !now.Before(l.nextRebalance) {

@@ -20,9 +20,9 @@ func (c *Controller) notController(req kmsg.Request) kmsg.Response {
 	return Refuse(req, kerr.NotController, message)
 }
 
-// NotController reports whether a response has the error NOT_CONTROLLER. The node that forwarded the request
-// should then try another controller.
-func NotController(resp kmsg.Response) bool {
+// IsNotController reports whether a response has the error NOT_CONTROLLER. The node that forwarded the
+// request should then try another controller.
+func IsNotController(resp kmsg.Response) bool {
 	const code = int16(kerr.NotController)
 	switch r := resp.(type) {
 	case *kmsg.CreateTopicsResponse:

@@ -105,7 +105,7 @@ func hasZeroTimeout(req kmsg.Request) bool {
 // planner returns a planner on the pending image.
 func (c *Controller) planner(w quorum.Writer) *meta.Planner {
 	return &meta.Planner{
-		Image: c.active.pending, Rules: &c.rules, Next: w.EndOffset(), Rand: c.cfg.Rand,
+		Image: c.active.pending, Rules: &c.rules, NextOffset: w.EndOffset(), Rand: c.cfg.Rand,
 		TokenIndex: &c.delegationTokens,
 	}
 }

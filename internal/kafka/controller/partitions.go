@@ -11,7 +11,7 @@ import (
 
 func (c *Controller) assignDirectories(r *request, q *kmsg.AssignReplicasToDirsRequest) {
 	p := c.planner(r.w)
-	if !p.Image.Directories() {
+	if !p.Image.RecordsDirectories() {
 		r.reply(Refuse(q, kerr.UnsupportedVersion, ""))
 		return
 	}

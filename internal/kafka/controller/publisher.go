@@ -32,7 +32,7 @@ func (p *publisher) maybePublish(img *meta.Image, d *meta.Delta) {
 		return
 	}
 	if p.img.Load().Offset < 0 {
-		d = img.Whole() // No earlier image was published, so everything is new.
+		d = img.DeltaFromEmpty() // No earlier image was published, so everything is new.
 	} else if p.log != nil {
 		p.uncleanElections.Add(logChanges(p.log, p.img.Load(), img, d))
 	}

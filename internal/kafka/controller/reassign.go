@@ -21,7 +21,7 @@ func (c *Controller) reassign(r *request, q *kmsg.AlterPartitionAssignmentsReque
 		}
 		more, f := p.Reassign(&meta.Reassignment{
 			Topic: topic, Partition: want.Partition, Replicas: nodeIDs(want.Replicas), Cancel: want.Replicas == nil,
-			KeepSize: q.Version >= 1 && !q.AllowReplicationFactorChange,
+			KeepReplicationFactor: q.Version >= 1 && !q.AllowReplicationFactorChange,
 		})
 		recs = append(recs, more...)
 		return f

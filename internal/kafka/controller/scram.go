@@ -18,7 +18,8 @@ func scramChanges(
 	for i := range q.Upsertions {
 		u := &q.Upsertions[i]
 		set = append(set, meta.ScramUpsertion{
-			User: u.Name, Mechanism: u.Mechanism, Iterations: u.Iterations, Salt: u.Salt, Salted: u.SaltedPassword,
+			User: u.Name, Mechanism: u.Mechanism, Iterations: u.Iterations, Salt: u.Salt,
+			SaltedPassword: u.SaltedPassword,
 		})
 	}
 	for _, d := range q.Deletions {

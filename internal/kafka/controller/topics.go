@@ -105,7 +105,7 @@ func topicsToDelete(q *kmsg.DeleteTopicsRequest) (out []meta.TopicRef) {
 }
 
 func (c *Controller) deleteTopics(r *request, q *kmsg.DeleteTopicsRequest) {
-	if c.cfg.KeepTopics && q.Version < 3 { // These clients do not know TOPIC_DELETION_DISABLED.
+	if c.cfg.TopicDeletionDisabled && q.Version < 3 { // These clients do not know TOPIC_DELETION_DISABLED.
 		r.reply(Refuse(q, kerr.InvalidRequest, "This version does not support topic deletion."))
 		return
 	}

@@ -114,7 +114,7 @@ func (s *Server) Table(extra ...wire.API) *wire.Table {
 			wire.API{Key: int16(key), Min: a.min, Max: a.max, Access: authorizer.ByController, Serve: s.serve})
 	}
 	rows = append(rows, wire.SASLAPIs()...)
-	return wire.NewTable(append(rows, extra...)...).Vital().IdentifyNodes(s.isFromNode)
+	return wire.NewTable(append(rows, extra...)...).ForController().IdentifyNodes(s.isFromNode)
 }
 
 // isFromNode reports whether a request may use the memory that is kept for traffic between nodes. The
@@ -177,5 +177,5 @@ func Misdirected(resp kmsg.Response) bool {
 	case *kmsg.RemoveRaftVoterResponse:
 		return r.ErrorCode == notLeader
 	}
-	return controller.NotController(resp)
+	return controller.IsNotController(resp)
 }

@@ -24,8 +24,8 @@ func (s *Server) serveAPIVersions(r *wire.Request) {
 		r.Reply(resp)
 		return
 	}
-	resp.ApiKeys = r.Conn.Table().Rows()
-	supported := meta.Supported()
+	resp.ApiKeys = r.Conn.Table().APIVersions()
+	supported := meta.SupportedFeatures()
 	for _, name := range slices.Sorted(maps.Keys(supported)) {
 		levels := supported[name]
 		if levels.Min == 0 && r.Version < 4 {

@@ -163,7 +163,7 @@ func (c *Client) attempt(
 		defer func() { pool.idle <- conn }()
 		// In a later epoch this attempt is about to be canceled, perhaps after the request has taken effect.
 		for c.cfg.Quorum.Status().Epoch == status.Epoch {
-			if resp, err := send(ctx, conn, req, from); !errors.Is(err, peer.ErrDropped) {
+			if resp, err := send(ctx, conn, req, from); !errors.Is(err, peer.ErrIdleConnDropped) {
 				return resp, err
 			}
 		}

@@ -84,7 +84,7 @@ func serveCreateTopics(t *testing.T, host *memnet.Host) {
 	var created sync.Map
 	err = s.Serve("L", wire.NewTable(
 		wire.API{Key: int16(kmsg.ApiVersions), Access: wire.Public, Serve: func(r *wire.Request) {
-			r.Reply(&kmsg.ApiVersionsResponse{ApiKeys: r.Conn.Table().Rows()})
+			r.Reply(&kmsg.ApiVersionsResponse{ApiKeys: r.Conn.Table().APIVersions()})
 		}},
 		wire.API{Key: int16(kmsg.CreateTopics), Max: 7, Access: wire.Public, Serve: func(r *wire.Request) {
 			if req := kmsg.NewPtrCreateTopicsRequest(); r.Decode(req) {

@@ -27,7 +27,7 @@ func serveAfter(t *testing.T, host *memnet.Host, handle func(kmsg.Key)) {
 			handle(key)
 			resp := key.Response()
 			if versions, ok := resp.(*kmsg.ApiVersionsResponse); ok {
-				versions.ApiKeys = r.Conn.Table().Rows()
+				versions.ApiKeys = r.Conn.Table().APIVersions()
 			}
 			r.Reply(resp)
 		}})

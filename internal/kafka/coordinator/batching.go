@@ -152,7 +152,7 @@ func (s *shard[In, Out]) appendRecords(now time.Time, records []batch.Record, t 
 		return kerr.UnknownServerError
 	}
 	s.encodeBuffer = b
-	if cap(b) > s.rt.cfg.KeepBuffer() {
+	if cap(b) > s.rt.cfg.MaxKeptBuffer() {
 		s.encodeBuffer = nil
 	}
 	base, code := s.appendToLog(b, t)

@@ -130,7 +130,7 @@ func TestAStepIsAppendedWholeOrNotAtAll(t *testing.T) {
 			g, log := newGroups(t, Config{}), &strictLog{failAt: 2}
 			g.Lead(0, 0, log)
 			want := int(count)
-			if ask[*group.Codes](t, g, 0, commitManyRequest("a", 0, count)).Code != kerr.None {
+			if ask[*group.PartitionCodes](t, g, 0, commitManyRequest("a", 0, count)).Code != kerr.None {
 				want = 0
 			}
 			g.Lead(0, 1, log)
@@ -148,7 +148,7 @@ func TestALargeDeletionMatchesTheLog(t *testing.T) {
 			g, log := newGroups(t, Config{}), &strictLog{}
 			g.Lead(0, 0, log)
 			for i := range int32(20) {
-				ask[*group.Codes](t, g, 0, commitManyRequest("a", 10*i, 10))
+				ask[*group.PartitionCodes](t, g, 0, commitManyRequest("a", 10*i, 10))
 			}
 			log.failAt = failAt
 			code := ask[*group.Deleted](t, g, 0, &group.Delete{Group: "a"}).Code
@@ -172,8 +172,8 @@ func TestManyTimeoutsSendEachMarkerOnce(t *testing.T) {
 			x.Lead(0, 0, log)
 			for i := range count {
 				id := fmt.Sprint("x", i)
-				p := askTxn[*txn.Inited](t, x, &txn.Init{ID: id, Timeout: time.Second, ProducerID: -1, Epoch: -1})
-				askTxn[*txn.Added](t, x, &txn.Add{ID: id, ProducerID: p.ProducerID, Topics: oneTopic})
+				p := askTxn[*txn.InitReply](t, x, &txn.Init{ID: id, Timeout: time.Second, ProducerID: -1, Epoch: -1})
+				askTxn[*txn.AddPartitionsReply](t, x, &txn.AddPartitions{ID: id, ProducerID: p.ProducerID, Topics: oneTopic})
 			}
 			log.failMu.Lock()
 			log.failAt = failAt
@@ -204,7 +204,7 @@ func TestShareStateOfALargeTopicIsDeleted(t *testing.T) {
 		for n := range int32(100) {
 			askShares(&share.Initialize{Key: share.Key{Group: "g", Partition: n}})
 		}
-		code := askShares(&share.DeleteTopics{Gone: func(record.UUID) bool { return true }}).Code
+		code := askShares(&share.DeleteTopics{IsDeleted: func(record.UUID) bool { return true }}).Code
 		if last := askShares(&share.Summary{Key: share.Key{Group: "g", Partition: 99}}); code != kerr.None ||
 			last.State.StartOffset != -1 {
 			t.Errorf("%v, and the last partition has %+v", code, last)

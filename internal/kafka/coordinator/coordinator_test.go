@@ -170,12 +170,12 @@ func fetchOffsets(t *testing.T, g *Groups, id string) (at []int64) {
 func TestAShardServesOnlyBetweenLeadAndResign(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		g := newGroups(t, Config{})
-		if c := ask[*group.Codes](t, g, 0, commitRequest("a", 1)); c.Code != kerr.NotCoordinator {
+		if c := ask[*group.PartitionCodes](t, g, 0, commitRequest("a", 1)); c.Code != kerr.NotCoordinator {
 			t.Fatalf("before leadership: %v", c.Code)
 		}
 		log := &memLog{}
 		g.Lead(0, 3, log)
-		if c := ask[*group.Codes](t, g, 0, commitRequest("a", 5)); c.Code != kerr.None || c.Each[0] != kerr.None {
+		if c := ask[*group.PartitionCodes](t, g, 0, commitRequest("a", 5)); c.Code != kerr.None || c.PerPartition[0] != kerr.None {
 			t.Fatalf("commit: %+v", c)
 		}
 		g.Resign(0, 2) // This epoch is stale, so the call is ignored.
@@ -183,7 +183,7 @@ func TestAShardServesOnlyBetweenLeadAndResign(t *testing.T) {
 			t.Fatalf("fetched %v", at)
 		}
 		g.Resign(0, 3)
-		if c := ask[*group.Codes](t, g, 0, commitRequest("a", 1)); c.Code != kerr.NotCoordinator {
+		if c := ask[*group.PartitionCodes](t, g, 0, commitRequest("a", 1)); c.Code != kerr.NotCoordinator {
 			t.Fatalf("after resignation: %v", c.Code)
 		}
 		g.Lead(0, 5, log)
@@ -229,7 +229,7 @@ func TestRepliesWaitForCommit(t *testing.T) {
 		log := &memLog{holdCommits: true}
 		g.Lead(0, 0, log)
 		got := make(chan kerr.Code, 4)
-		g.Submit(0, commitRequest("a", 1), func(out group.Output) { got <- out.(*group.Codes).Code })
+		g.Submit(0, commitRequest("a", 1), func(out group.Output) { got <- out.(*group.PartitionCodes).Code })
 		// A read waits too, because it sees the uncommitted offset.
 		g.Submit(0, fetchRequest("a"), func(out group.Output) { got <- out.(*group.Fetched).Code })
 		synctest.Wait()
@@ -255,7 +255,7 @@ func TestWaitingRepliesFailOnTimeoutAndOnLossOfLeadership(t *testing.T) {
 		g := newGroups(t, Config{WriteTimeout: 20 * time.Millisecond})
 		log := &memLog{holdCommits: true}
 		g.Lead(0, 0, log)
-		if c := ask[*group.Codes](t, g, 0, commitRequest("a", 1)); c.Code != kerr.CoordinatorNotAvailable {
+		if c := ask[*group.PartitionCodes](t, g, 0, commitRequest("a", 1)); c.Code != kerr.CoordinatorNotAvailable {
 			t.Fatalf("timed out: %v", c.Code)
 		}
 		log.releaseCommits(kerr.None)
@@ -266,7 +266,7 @@ func TestWaitingRepliesFailOnTimeoutAndOnLossOfLeadership(t *testing.T) {
 		log.holdCommits = true
 		log.mu.Unlock()
 		got := make(chan kerr.Code, 1)
-		g.Submit(0, commitRequest("a", 2), func(out group.Output) { got <- out.(*group.Codes).Code })
+		g.Submit(0, commitRequest("a", 2), func(out group.Output) { got <- out.(*group.PartitionCodes).Code })
 		synctest.Wait()
 		log.releaseCommits(kerr.NotLeaderOrFollower)
 		if c := <-got; c != kerr.NotCoordinator {
@@ -280,16 +280,16 @@ func TestFailedAppendRollsBack(t *testing.T) {
 		g := newGroups(t, Config{})
 		log := &memLog{}
 		g.Lead(0, 0, log)
-		ask[*group.Codes](t, g, 0, commitRequest("a", 1))
+		ask[*group.PartitionCodes](t, g, 0, commitRequest("a", 1))
 		for from, want := range map[kerr.Code]kerr.Code{
 			kerr.NotEnoughReplicas: kerr.CoordinatorNotAvailable, kerr.NotLeaderOrFollower: kerr.NotCoordinator,
 			kerr.MessageTooLarge: kerr.InvalidCommitOffsetSize, kerr.KafkaStorageError: kerr.NotCoordinator,
 		} {
 			log.failAppends(from)
-			if c := ask[*group.Codes](t, g, 0, commitRequest("a", 2)); c.Code != want {
+			if c := ask[*group.PartitionCodes](t, g, 0, commitRequest("a", 2)); c.Code != want {
 				t.Errorf("append %v: commit %v, want %v", from, c.Code, want)
 			}
-			if c := ask[*group.Codes](t, g, 0, commitRequest("b", 2)); c.Code != want {
+			if c := ask[*group.PartitionCodes](t, g, 0, commitRequest("b", 2)); c.Code != want {
 				t.Errorf("append %v: commit of a new group %v, want %v", from, c.Code, want)
 			}
 		}
@@ -315,7 +315,7 @@ func TestConcurrentCommitsAreBatchedWithinTheLimit(t *testing.T) {
 			for i := range 500 {
 				wg.Add(1)
 				g.Submit(0, commitRequest(fmt.Sprint("g", i%50), int64(i)), func(out group.Output) {
-					if c := out.(*group.Codes); c.Code != kerr.None {
+					if c := out.(*group.PartitionCodes); c.Code != kerr.None {
 						t.Errorf("commit %d: %v", i, c.Code)
 					}
 					wg.Done()
@@ -352,16 +352,16 @@ func TestRequestsWhileAShardIsLoading(t *testing.T) {
 			log.AppendLocal(b)
 		}
 		g.Lead(0, 0, log)
-		if c := ask[*group.Codes](t, g, 0, commitRequest("a", 1)); c.Code != kerr.CoordinatorLoadInProgress {
+		if c := ask[*group.PartitionCodes](t, g, 0, commitRequest("a", 1)); c.Code != kerr.CoordinatorLoadInProgress {
 			t.Fatalf("commit while loading: %v", c.Code)
 		}
 		if s := ask[*group.Status](t, g, 0, &group.Heartbeat{Group: "a"}); s.Code != kerr.None {
 			t.Fatalf("heartbeat while loading: %v", s.Code)
 		}
-		g.Deleted(&group.TopicsDeleted{Topics: []string{"t"}}) // It waits for the load.
+		g.DeleteTopicOffsets(&group.TopicsDeleted{Topics: []string{"t"}}) // It waits for the load.
 		close(log.readGate)
 		synctest.Wait()
-		if c := ask[*group.Codes](t, g, 0, commitRequest("a", 1)); c.Code != kerr.None {
+		if c := ask[*group.PartitionCodes](t, g, 0, commitRequest("a", 1)); c.Code != kerr.None {
 			t.Fatalf("commit after loading: %v", c.Code)
 		}
 		if g.Metrics.LoadedRecords.Load() != maxInlineLoadOffsets+1 || g.Metrics.Active.Load() != 1 ||

@@ -23,8 +23,8 @@ type holedLog struct {
 
 type holeError batch.Offset
 
-func (h holeError) Error() string        { return "damaged" }
-func (h holeError) Behind() batch.Offset { return batch.Offset(h) }
+func (h holeError) Error() string              { return "damaged" }
+func (h holeError) ResumeOffset() batch.Offset { return batch.Offset(h) }
 
 func (l *holedLog) ReadLocal(from batch.Offset, max int, dst []byte) ([]byte, error) {
 	if from >= l.holeStart && from < l.holeEnd {
@@ -58,7 +58,7 @@ func TestLogThatEndsInAGapLoads(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		g, log := newGroups(t, Config{}), &memLog{}
 		g.Lead(0, 0, log)
-		if c := ask[*group.Codes](t, g, 0, commitRequest("a", 7)); c.Code != kerr.None {
+		if c := ask[*group.PartitionCodes](t, g, 0, commitRequest("a", 7)); c.Code != kerr.None {
 			t.Fatal(c.Code)
 		}
 		g = newGroups(t, Config{})
@@ -76,7 +76,7 @@ func checkLoadWithDamage(t *testing.T, damaged int, damageKind string, chunk int
 	g.Lead(0, 0, log)
 	want := map[string]int64{}
 	for i, id := range []string{"a", "b", "a"} {
-		if c := ask[*group.Codes](t, g, 0, commitRequest(id, int64(10*i))); c.Code != kerr.None {
+		if c := ask[*group.PartitionCodes](t, g, 0, commitRequest(id, int64(10*i))); c.Code != kerr.None {
 			t.Fatal(c.Code)
 		}
 		if i != damaged {
@@ -114,7 +114,7 @@ func checkLoadWithDamage(t *testing.T, damaged int, damageKind string, chunk int
 	if g.Metrics.Skipped.Load() == 0 {
 		t.Errorf("batch %d, %s: the damage was not counted", damaged, damageKind)
 	}
-	if c := ask[*group.Codes](t, g, 0, commitRequest("a", 99)); c.Code != kerr.None {
+	if c := ask[*group.PartitionCodes](t, g, 0, commitRequest("a", 99)); c.Code != kerr.None {
 		t.Error(c.Code)
 	}
 }

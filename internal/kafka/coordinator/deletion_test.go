@@ -13,7 +13,7 @@ func TestADeletionSurvivesTheRollbackOfAnEarlierCommit(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		g, log := newGroups(t, Config{Linger: 5 * time.Millisecond}), &memLog{}
 		g.Lead(0, 0, log)
-		ask[*group.Codes](t, g, 0, commitRequest("a", 1))
+		ask[*group.PartitionCodes](t, g, 0, commitRequest("a", 1))
 		log.failAppends(kerr.NotEnoughReplicas)
 		submitTogether(g, commitRequest("a", 2), &group.TopicsDeleted{Topics: []string{"t"}})
 		log.failAppends(kerr.None)
@@ -31,7 +31,7 @@ func TestADeletionIsNotRefusedByAFullQueue(t *testing.T) {
 		g.Submit(0, commitRequest("a", 1), func(group.Output) { <-release }) // This blocks the shard's goroutine.
 		synctest.Wait()
 		g.Submit(0, commitRequest("b", 1), func(group.Output) {})
-		g.Deleted(&group.TopicsDeleted{Topics: []string{"t"}})
+		g.DeleteTopicOffsets(&group.TopicsDeleted{Topics: []string{"t"}})
 		close(release)
 		time.Sleep(time.Minute)
 		if at := fetchOffsets(t, g, "a"); len(at) > 0 {

@@ -18,7 +18,7 @@ func preparedLog(t *testing.T) *memLog {
 	o.neverComplete = true
 	log := &memLog{}
 	x.Lead(0, 1, log)
-	askTxn[*txn.Ended](t, x, beginTxn(t, x))
+	askTxn[*txn.EndReply](t, x, beginTxn(t, x))
 	x.Close()
 	return log
 }
@@ -30,13 +30,13 @@ func TestNewLeaderSendsNoMarkersForAnUnreplicatedDecision(t *testing.T) {
 			log.holdCommits = true
 			x, o := newTransactions(t)
 			x.Lead(0, 2, log)
-			d := askTxn[*txn.Described](t, x, &txn.Describe{ID: "x"})
+			d := askTxn[*txn.DescribeReply](t, x, &txn.Describe{ID: "x"})
 			if d.Status != record.TxnPrepareCommit || o.markerCount() != 0 { // Apache Kafka also shows what it has loaded.
 				t.Fatalf("before the commit: %+v, %d markers", d, o.markerCount())
 			}
 			log.releaseCommits(outcome)
 			synctest.Wait()
-			d = askTxn[*txn.Described](t, x, &txn.Describe{ID: "x"})
+			d = askTxn[*txn.DescribeReply](t, x, &txn.Describe{ID: "x"})
 			if o.markerCount() != want || (d.Code == kerr.None) != (outcome == kerr.None) {
 				t.Errorf("after %v: %v, %d markers", outcome, d.Code, o.markerCount())
 			}
@@ -50,10 +50,10 @@ func TestMarkersAreResentOnlyIfTheirCompletionFailed(t *testing.T) {
 		x, o := newTransactions(t)
 		o.neverComplete = true
 		x.Lead(0, 2, log)
-		y := askTxn[*txn.Inited](t, x, &txn.Init{ID: "y", Timeout: time.Minute, ProducerID: -1, Epoch: -1})
-		end := askTxn[*txn.Ended](t, x, &txn.End{ID: "y", ProducerID: y.ProducerID, Epoch: y.Epoch, Client: 2})
+		y := askTxn[*txn.InitReply](t, x, &txn.Init{ID: "y", Timeout: time.Minute, ProducerID: -1, Epoch: -1})
+		end := askTxn[*txn.EndReply](t, x, &txn.End{ID: "y", ProducerID: y.ProducerID, Epoch: y.Epoch, ClientVersion: 2})
 		log.failAppends(kerr.NotEnoughReplicas)
-		askTxn[*txn.Done](t, x, &txn.MarkersDone{ID: "y", ProducerID: y.ProducerID, ProducerEpoch: end.Epoch})
+		askTxn[*txn.EventReply](t, x, &txn.MarkersDone{ID: "y", ProducerID: y.ProducerID, ProducerEpoch: end.Epoch})
 		time.Sleep(time.Minute)
 		x.Close()
 		var ids []string
@@ -70,9 +70,9 @@ func TestLeadershipReturnsWithoutAResign(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		a, b, log := newGroups(t, Config{}), newGroups(t, Config{}), &memLog{}
 		a.Lead(0, 1, log)
-		ask[*group.Codes](t, a, 0, commitRequest("g", 1))
+		ask[*group.PartitionCodes](t, a, 0, commitRequest("g", 1))
 		b.Lead(0, 2, log)
-		ask[*group.Codes](t, b, 0, commitRequest("g", 2))
+		ask[*group.PartitionCodes](t, b, 0, commitRequest("g", 2))
 		a.Lead(0, 3, log)
 		if got := fetchOffsets(t, a, "g"); !slices.Equal(got, []int64{2}) {
 			t.Errorf("offsets %v, want the other leader's commit", got)
@@ -84,8 +84,8 @@ func TestDamageIsSkippedOnlyWithoutAnotherReplica(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		g, log := newGroups(t, Config{}), &memLog{}
 		g.Lead(0, 1, log)
-		ask[*group.Codes](t, g, 0, commitRequest("g", 1))
-		ask[*group.Codes](t, g, 0, commitRequest("g", 2))
+		ask[*group.PartitionCodes](t, g, 0, commitRequest("g", 1))
+		ask[*group.PartitionCodes](t, g, 0, commitRequest("g", 2))
 		log.batches[1][70] ^= 1
 		log.replicated.Store(true)
 		g.Lead(0, 2, log)

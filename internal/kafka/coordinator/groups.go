@@ -14,7 +14,7 @@ import (
 // Groups is the group coordinator, which runs over __consumer_offsets.
 type Groups struct {
 	*Runtime[group.Input, group.Output]
-	Wrote *GroupMetrics
+	RecordMetrics *GroupMetrics
 }
 
 // GroupMetrics holds the counters that are derived from the records that the group coordinator writes.
@@ -89,7 +89,8 @@ func classifyZooKeeperGroupInput(in group.Input) requestKind {
 // state.
 func classifyGroupInput(in group.Input) requestKind {
 	switch in := in.(type) {
-	case *group.List, *group.Describe, *group.DescribeConsumers, *group.DescribeShare, *group.ShareStates,
+	case *group.List, *group.Describe, *group.DescribeConsumers, *group.DescribeShare,
+		*group.ListSharePartitions,
 		*group.DescribeStreams:
 		return advisoryRead
 	case *group.TopicsDeleted:
@@ -105,7 +106,7 @@ func classifyGroupInput(in group.Input) requestKind {
 // List asks every shard for its groups, and calls done with all of them. If shards fail, the result carries
 // the error of the lowest such partition.
 func (g *Groups) List(in *group.List, done func(*group.Listed)) {
-	g.Each(in, false, func(outs []group.Output) {
+	g.SubmitToAll(in, false, func(outs []group.Output) {
 		all := &group.Listed{}
 		for _, out := range outs {
 			l := out.(*group.Listed)
@@ -118,9 +119,9 @@ func (g *Groups) List(in *group.List, done func(*group.Listed)) {
 	})
 }
 
-// Deleted removes the committed offsets of deleted topics from all groups.
-func (g *Groups) Deleted(in *group.TopicsDeleted) {
-	g.Each(in, true, func([]group.Output) {})
+// DeleteTopicOffsets removes the committed offsets of deleted topics from all groups.
+func (g *Groups) DeleteTopicOffsets(in *group.TopicsDeleted) {
+	g.SubmitToAll(in, true, func([]group.Output) {})
 }
 
 // groupCore adapts group.Core to the Core interface.

@@ -93,7 +93,7 @@ func (s *shard[In, Out]) replay(ctx context.Context, from, end batch.Offset) (Co
 			if err := s.skipDamage(from, damage); err != nil {
 				return nil, err
 			}
-			from = max(from+1, damage.Behind())
+			from = max(from+1, damage.ResumeOffset())
 			continue
 		} else if err != nil {
 			return nil, err
@@ -117,7 +117,7 @@ func (s *shard[In, Out]) replay(ctx context.Context, from, end batch.Offset) (Co
 // Its method returns the next offset that can be read.
 type damagedRangeError interface {
 	error
-	Behind() batch.Offset
+	ResumeOffset() batch.Offset
 }
 
 // skipDamage decides what happens to records that cannot be read. If another replica may have them, it

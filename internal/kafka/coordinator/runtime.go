@@ -123,10 +123,10 @@ func (r *Runtime[In, Out]) Submit(partition int32, in In, done func(Out)) {
 	r.Metrics.Requests.Inc()
 }
 
-// Each queues a request for every shard that may have state, and calls done with all replies in the order of
-// their partitions. Shards that have never had a core are left out. If mustDeliver is set, the request waits
-// for shards that are loading, and is not refused by a full queue.
-func (r *Runtime[In, Out]) Each(in In, mustDeliver bool, done func([]Out)) {
+// SubmitToAll queues a request for every shard that may have state, and calls done with all replies in the
+// order of their partitions. Shards that have never had a core are left out. If mustDeliver is set, the
+// request waits for shards that are loading, and is not refused by a full queue.
+func (r *Runtime[In, Out]) SubmitToAll(in In, mustDeliver bool, done func([]Out)) {
 	r.mu.RLock()
 	shards := make([]*shard[In, Out], 0, len(r.shards))
 	for _, s := range r.shards {

@@ -16,16 +16,16 @@ type Shares struct {
 func NewShares(cfg Config, updatesPerSnapshot int) *Shares {
 	cfg.Name = "__share_group_state"
 	return &Shares{newRuntime(cfg, func(*shard[share.Input, *share.Answer]) Core[share.Input, *share.Answer] {
-		return &shareCore{share.NewStates(updatesPerSnapshot)}
+		return &shareCore{share.NewCoordinator(updatesPerSnapshot)}
 	})}
 }
 
 // shareCore adapts share.States to the Core interface. It has no timers: its periodic work arrives as
 // requests.
-type shareCore struct{ *share.States }
+type shareCore struct{ *share.Coordinator }
 
 func (c *shareCore) Step(now time.Time, ref uint64, in share.Input) {
-	c.States.Step(now, share.Ref(ref), in)
+	c.Coordinator.Step(now, share.Ref(ref), in)
 }
 
 func (c *shareCore) ReplayEnd(int64, bool) {}
@@ -37,7 +37,7 @@ func (c *shareCore) Tick(time.Time) {}
 func (c *shareCore) Deadline() time.Time { return time.Time{} }
 
 func (c *shareCore) Drain() Effects[*share.Answer] {
-	e := c.States.Drain()
+	e := c.Coordinator.Drain()
 	out := Effects[*share.Answer]{Append: e.Append}
 	for _, at := range e.Splits {
 		out.Splits = append(out.Splits, Split{Records: at.Records, Mark: at.Mark})

@@ -30,7 +30,7 @@ func listedGroups(t *testing.T, g *Groups) (names []string) {
 func stalledLog(t *testing.T, g *Groups) *memLog {
 	log := &memLog{}
 	g.Lead(0, 0, log)
-	ask[*group.Codes](t, g, 0, commitRequest("a", 1))
+	ask[*group.PartitionCodes](t, g, 0, commitRequest("a", 1))
 	log.holdCommits = true
 	for _, id := range []string{"a", "b"} {
 		g.Submit(0, commitRequest(id, 2), func(group.Output) {})
@@ -78,7 +78,7 @@ func TestReadsThatWaitForTheLastCommitAreAnsweredWhenTheStallEnds(t *testing.T) 
 			log := stalledLog(t, g)
 			log.readGate = make(chan struct{})
 			defer close(log.readGate)
-			ask[*group.Codes](t, g, 0, commitRequest("a", 3)) // times out
+			ask[*group.PartitionCodes](t, g, 0, commitRequest("a", 3)) // times out
 			reply := make(chan group.Output, 1)
 			g.Submit(0, fetchRequest("a"), func(out group.Output) { reply <- out })
 			synctest.Wait()
@@ -107,7 +107,7 @@ func TestAListingDoesNotFailWithARefusedWrite(t *testing.T) {
 			x.Submit(0, end, func(txn.Output) {})
 			x.Submit(0, &txn.List{LongerThan: -1}, func(out txn.Output) { listing <- out })
 		})
-		if got := (<-listing).(*txn.Listing); len(got.IDs) != 1 || got.IDs[0].Status != record.TxnOngoing {
+		if got := (<-listing).(*txn.ListReply); len(got.IDs) != 1 || got.IDs[0].Status != record.TxnOngoing {
 			t.Errorf("%+v, want the committed state Ongoing", got)
 		}
 	})
@@ -129,7 +129,7 @@ func TestAListingDoesNotTimeOutWhileCommitsAreSlow(t *testing.T) {
 				time.Sleep(x.cfg.WriteTimeout * 4 / 5)
 				committed(kerr.None)
 			}
-			if got := (<-listing).(*txn.Listing); len(got.IDs) != commits {
+			if got := (<-listing).(*txn.ListReply); len(got.IDs) != commits {
 				t.Errorf("%+v after %d commits", got, commits)
 			}
 		})
@@ -222,7 +222,7 @@ func TestAStalledShardStepsADeletionOnceInEachCore(t *testing.T) {
 		stalledLog(t, g)
 		listedGroups(t, g)
 		for i := range topics {
-			g.Deleted(&group.TopicsDeleted{Topics: []string{strconv.Itoa(i)}})
+			g.DeleteTopicOffsets(&group.TopicsDeleted{Topics: []string{strconv.Itoa(i)}})
 			synctest.Wait()
 		}
 		if steps > 2*topics {
@@ -236,7 +236,7 @@ func TestAStalledShardKeepsItsLatestDeletions(t *testing.T) {
 		g := newGroups(t, Config{QueueSize: 3})
 		stalledLog(t, g)
 		for i := range 5 {
-			g.Deleted(&group.TopicsDeleted{Topics: []string{strconv.Itoa(i)}})
+			g.DeleteTopicOffsets(&group.TopicsDeleted{Topics: []string{strconv.Itoa(i)}})
 			synctest.Wait()
 		}
 		var kept []string

@@ -44,7 +44,7 @@ func classifyTxnInput(in txn.Input) requestKind {
 	switch in.(type) {
 	case *txn.List, *txn.Describe:
 		return advisoryRead
-	case *txn.Add:
+	case *txn.AddPartitions:
 		return multiShardWrite
 	}
 	return ordinaryRequest
@@ -76,9 +76,9 @@ func (c *txnCore) Drain() Effects[txn.Output] {
 				func(done *txn.MarkersDone) { c.shard.notify(done) })
 		})
 	}
-	for _, id := range e.NeedIDs {
+	for _, id := range e.NeedProducerID {
 		c.outbox.NewProducerID(func(producer int64, code kerr.Code) {
-			c.shard.notify(&txn.GotID{ID: id, ProducerID: producer, Code: code})
+			c.shard.notify(&txn.ProducerIDAllocated{ID: id, ProducerID: producer, Code: code})
 		})
 	}
 	for _, r := range e.Replies {

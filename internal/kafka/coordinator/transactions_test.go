@@ -75,15 +75,15 @@ var oneTopic = []record.TxnTopic{{Topic: "t", Partitions: []int32{0}}}
 // beginTxn opens a transaction with the transactional id x, and returns the request that commits it.
 func beginTxn(t *testing.T, x *Transactions) *txn.End {
 	t.Helper()
-	i := askTxn[*txn.Inited](t, x, &txn.Init{ID: "x", Timeout: time.Minute, ProducerID: -1, Epoch: -1})
+	i := askTxn[*txn.InitReply](t, x, &txn.Init{ID: "x", Timeout: time.Minute, ProducerID: -1, Epoch: -1})
 	if i.Code != kerr.None {
 		t.Fatal(i.Code)
 	}
-	a := askTxn[*txn.Added](t, x, &txn.Add{ID: "x", ProducerID: i.ProducerID, Epoch: i.Epoch, Client: 2, Topics: oneTopic})
+	a := askTxn[*txn.AddPartitionsReply](t, x, &txn.AddPartitions{ID: "x", ProducerID: i.ProducerID, Epoch: i.Epoch, ClientVersion: 2, Topics: oneTopic})
 	if a.Code != kerr.None {
 		t.Fatal(a.Code)
 	}
-	return &txn.End{ID: "x", ProducerID: i.ProducerID, Epoch: i.Epoch, Client: 2, Commit: true}
+	return &txn.End{ID: "x", ProducerID: i.ProducerID, Epoch: i.Epoch, ClientVersion: 2, Commit: true}
 }
 
 // The markers are sent before the reply to EndTxn, so the producer can begin its next transaction at once.
@@ -94,13 +94,13 @@ func TestTransactions_CompleteBeforeTheReply(t *testing.T) {
 		x.Lead(0, 1, log)
 		end := beginTxn(t, x)
 		for range 20 {
-			e := askTxn[*txn.Ended](t, x, end)
+			e := askTxn[*txn.EndReply](t, x, end)
 			if e.Code != kerr.None {
 				t.Fatal(e.Code)
 			}
 			end.ProducerID, end.Epoch = e.ProducerID, e.Epoch
-			a := askTxn[*txn.Added](t, x, &txn.Add{
-				ID: "x", ProducerID: e.ProducerID, Epoch: e.Epoch, Client: 2, Topics: oneTopic,
+			a := askTxn[*txn.AddPartitionsReply](t, x, &txn.AddPartitions{
+				ID: "x", ProducerID: e.ProducerID, Epoch: e.Epoch, ClientVersion: 2, Topics: oneTopic,
 			})
 			if a.Code != kerr.None {
 				t.Fatalf("the next transaction: %v", a.Code)
@@ -125,12 +125,12 @@ func TestTransactions_MarkersWaitForTheCommit(t *testing.T) {
 		log.mu.Lock()
 		log.holdCommits = true
 		log.mu.Unlock()
-		if e := askTxn[*txn.Ended](t, x, end); e.Code != kerr.CoordinatorNotAvailable || o.markerCount() != 0 {
+		if e := askTxn[*txn.EndReply](t, x, end); e.Code != kerr.CoordinatorNotAvailable || o.markerCount() != 0 {
 			t.Fatalf("uncommitted: %v, %d markers", e.Code, o.markerCount())
 		}
 		log.releaseCommits(kerr.None)
 		synctest.Wait()
-		if d := askTxn[*txn.Described](t, x, &txn.Describe{ID: "x"}); d.Status != record.TxnCompleteCommit || o.markerCount() != 1 {
+		if d := askTxn[*txn.DescribeReply](t, x, &txn.Describe{ID: "x"}); d.Status != record.TxnCompleteCommit || o.markerCount() != 1 {
 			t.Errorf("%v, %d markers", d.Status, o.markerCount())
 		}
 	})
@@ -144,7 +144,7 @@ func TestTransactions_NextCoordinatorSendsTheMarkers(t *testing.T) {
 		x.Lead(0, 1, log)
 		o.neverComplete = true
 		end := beginTxn(t, x)
-		if e := askTxn[*txn.Ended](t, x, end); e.Code != kerr.None {
+		if e := askTxn[*txn.EndReply](t, x, end); e.Code != kerr.None {
 			t.Fatal(e.Code)
 		}
 		x.Resign(0, 1)
@@ -153,7 +153,7 @@ func TestTransactions_NextCoordinatorSendsTheMarkers(t *testing.T) {
 		o.mu.Unlock()
 		x.Lead(0, 2, log)
 		synctest.Wait()
-		if d := askTxn[*txn.Described](t, x, &txn.Describe{ID: "x"}); d.Status != record.TxnCompleteCommit {
+		if d := askTxn[*txn.DescribeReply](t, x, &txn.Describe{ID: "x"}); d.Status != record.TxnCompleteCommit {
 			t.Errorf("the next coordinator left the transaction in the state %v", d.Status)
 		}
 	})
@@ -214,11 +214,11 @@ func TestGroups_TransactionsRollBack(t *testing.T) {
 		g := newGroups(t, Config{})
 		log := &memLog{}
 		g.Lead(0, 0, log)
-		ask[*group.Codes](t, g, 0, commitRequest("a", 1))
+		ask[*group.PartitionCodes](t, g, 0, commitRequest("a", 1))
 		c := &group.TxnCommit{Commit: *commitRequest("a", 7), ProducerID: 1}
 		end := &group.EndTxn{ProducerID: 1, Committed: true}
 		log.failAppends(kerr.InvalidProducerEpoch)
-		if got := ask[*group.Codes](t, g, 0, c); got.Code != kerr.InvalidProducerEpoch {
+		if got := ask[*group.PartitionCodes](t, g, 0, c); got.Code != kerr.InvalidProducerEpoch {
 			t.Errorf("commit: %v", got.Code)
 		}
 		log.failAppends(kerr.None)
@@ -226,7 +226,7 @@ func TestGroups_TransactionsRollBack(t *testing.T) {
 		if at := fetchOffsets(t, g, "a"); !slices.Equal(at, []int64{1}) {
 			t.Errorf("offsets %v of a commit that was refused", at)
 		}
-		ask[*group.Codes](t, g, 0, c)
+		ask[*group.PartitionCodes](t, g, 0, c)
 		log.failAppends(kerr.TransactionCoordinatorFenced)
 		if got := ask[*group.Status](t, g, 0, end); got.Code != kerr.TransactionCoordinatorFenced {
 			t.Errorf("end: %v", got.Code)
@@ -249,15 +249,15 @@ func TestTransactions_StalledShardRefusesAddsAtOnce(t *testing.T) {
 		x.Lead(0, 1, log)
 		end := beginTxn(t, x)
 		log.holdCommits = true
-		add := &txn.Add{ID: end.ID, ProducerID: end.ProducerID, Epoch: end.Epoch}
+		add := &txn.AddPartitions{ID: end.ID, ProducerID: end.ProducerID, Epoch: end.Epoch}
 		add.Topics = []record.TxnTopic{{Topic: "other", Partitions: []int32{0}}}
-		askTxn[*txn.Added](t, x, add) // This one times out.
+		askTxn[*txn.AddPartitionsReply](t, x, add) // This one times out.
 		began := time.Now()
-		if got := askTxn[*txn.Added](t, x, add); got.Code != kerr.CoordinatorNotAvailable || time.Since(began) > 0 {
+		if got := askTxn[*txn.AddPartitionsReply](t, x, add); got.Code != kerr.CoordinatorNotAvailable || time.Since(began) > 0 {
 			t.Errorf("stalled: %v after %v", got.Code, time.Since(began))
 		}
 		log.releaseCommits(kerr.None)
-		if got := askTxn[*txn.Added](t, x, add); got.Code != kerr.None {
+		if got := askTxn[*txn.AddPartitionsReply](t, x, add); got.Code != kerr.None {
 			t.Errorf("recovered: %v", got.Code)
 		}
 	})

@@ -126,11 +126,11 @@ type Config struct {
 	Sequence     int32         // base sequence of batches: 0, or -1 in __transaction_state
 	// Linger is how long an open batch waits for more records. If it is zero or less, the batch is appended as
 	// soon as the queued requests have been stepped.
-	Linger     time.Duration
-	KeepBuffer func() int   // the largest encoding buffer that a shard keeps; default: 64 KiB
-	ZooKeeper  bool         // the broker is in ZooKeeper mode
-	Clock      Clock        // default: the real clock
-	Log        *slog.Logger // default: slog.Default()
+	Linger        time.Duration
+	MaxKeptBuffer func() int   // the largest encoding buffer that a shard keeps; default: 64 KiB
+	ZooKeeper     bool         // the broker is in ZooKeeper mode
+	Clock         Clock        // default: the real clock
+	Log           *slog.Logger // default: slog.Default()
 }
 
 func (c *Config) applyDefaults() {
@@ -146,8 +146,8 @@ func (c *Config) applyDefaults() {
 	if c.MaxBatch <= 0 {
 		c.MaxBatch = 1<<20 + 12
 	}
-	if c.KeepBuffer == nil {
-		c.KeepBuffer = func() int { return 64 << 10 }
+	if c.MaxKeptBuffer == nil {
+		c.MaxKeptBuffer = func() int { return 64 << 10 }
 	}
 	if c.Clock == nil {
 		c.Clock = realClock{}

@@ -91,7 +91,7 @@ func (s *Settings) WarnIneffective(img *meta.Image, d *meta.Delta) {
 			continue
 		}
 		for name := range img.Config(res.Kind, res.Name) {
-			if !s.Node.Idle(config.Resource(res.Kind), name) || s.warnedKeys[name] {
+			if !s.Node.HasNoDynamicEffect(config.Resource(res.Kind), name) || s.warnedKeys[name] {
 				continue
 			}
 			if s.warnedKeys == nil {

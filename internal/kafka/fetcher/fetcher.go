@@ -123,7 +123,7 @@ func newClient(cfg *Config, id fetcherID) *peer.Client {
 	return peer.New(peer.Config{
 		Addr: func() (string, error) { return cfg.Addr(id.leader) }, Network: cfg.Network,
 		ClientID: fmt.Sprintf("broker-%d-fetcher-%d", cfg.NodeID, id.index),
-		Identity: peer.Expect(cfg.ClusterID, id.leader),
+		Identity: peer.FixedIdentity(cfg.ClusterID, id.leader),
 		// One batch may exceed the limits of the request, and only the leader knows how large batches get.
 		MaxResponseBytes: math.MaxInt32,
 	})

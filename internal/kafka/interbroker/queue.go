@@ -112,7 +112,7 @@ func (q *Queue[T]) enqueue(to meta.NodeID, item T) error {
 		d = &destination[T]{id: to, client: peer.New(peer.Config{
 			Addr: func() (string, error) { return Address(q.cfg.Image(), to, q.cfg.Listener) }, Network: q.cfg.Network,
 			ClientID: fmt.Sprintf("broker-%d-%s", q.cfg.Self, q.name), Idempotent: true,
-			Identity: peer.Expect(q.cfg.ClusterID, to),
+			Identity: peer.FixedIdentity(q.cfg.ClusterID, to),
 		})}
 		q.brokers[to] = d
 	}

@@ -62,7 +62,7 @@ func (b *Broker) registerOnce(ctx context.Context) error {
 			Name: e.Name, Host: e.Host, Port: e.Port, SecurityProtocol: e.Protocol,
 		})
 	}
-	for name, r := range meta.Supported() {
+	for name, r := range meta.SupportedFeatures() {
 		req.Features = append(req.Features, kmsg.BrokerRegistrationRequestFeature{
 			Name: name, MinSupportedVersion: r.Min, MaxSupportedVersion: r.Max,
 		})
@@ -90,7 +90,8 @@ func (b *Broker) amendRegistration(ctx context.Context) {
 	if own == nil || own.Epoch != b.Epoch() {
 		return
 	}
-	if slices.Equal(b.registeredEndpoints, *b.endpoints.Load()) && (!img.Directories() || len(own.LogDirs) > 0) {
+	if slices.Equal(b.registeredEndpoints, *b.endpoints.Load()) &&
+		(!img.RecordsDirectories() || len(own.LogDirs) > 0) {
 		return
 	}
 	if err := b.registerOnce(ctx); err != nil {
@@ -139,7 +140,7 @@ func registerController(ctx context.Context, id Identity, call Caller) error {
 			Name: e.Name, Host: e.Host, Port: e.Port, SecurityProtocol: e.Protocol,
 		})
 	}
-	for name, r := range meta.Supported() {
+	for name, r := range meta.SupportedFeatures() {
 		req.Features = append(req.Features, kmsg.ControllerRegistrationRequestFeature{
 			Name: name, MinSupportedVersion: r.Min, MaxSupportedVersion: r.Max,
 		})

@@ -117,7 +117,7 @@ func (w *Watcher) watch(ctx context.Context, b *meta.Broker) {
 			report(Disconnected)
 		case last == 0:
 			i = (i + 1) % len(b.Endpoints)
-		case last != Refused && peer.IsRefused(err) && !(w.reachedSelf.Load() && w.ownAddressFails(ctx)):
+		case last != Refused && peer.IsConnRefused(err) && !(w.reachedSelf.Load() && w.ownAddressFails(ctx)):
 			report(Refused)
 		}
 		clock.Sleep(ctx.Done(), backoff)

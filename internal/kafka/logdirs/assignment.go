@@ -18,7 +18,7 @@ const (
 // ReportAssignments sends the controller the directory of each partition for which the metadata names another
 // directory (KIP-858).
 func (s *Set) ReportAssignments() {
-	if !s.cfg.Image().Directories() {
+	if !s.cfg.Image().RecordsDirectories() {
 		return
 	}
 	var parts []*partition.Partition
@@ -86,7 +86,7 @@ func (s *Set) shouldReportLost(p *partition.Partition) bool {
 func (s *Set) sendAssignments(parts []*partition.Partition) {
 	img := s.cfg.Image()
 	self := img.Broker(s.cfg.NodeID)
-	if !s.metadataCurrent.Load() || len(parts) == 0 || self == nil || !img.Directories() {
+	if !s.metadataCurrent.Load() || len(parts) == 0 || self == nil || !img.RecordsDirectories() {
 		return
 	}
 	req := kmsg.NewPtrAssignReplicasToDirsRequest()

@@ -152,7 +152,7 @@ func (c *cleaner) claimDirtiest(now int64, bufferBytes int) *cleaningJob {
 		if j == nil {
 			return
 		}
-		dirtiest, maxDelayMs = max(dirtiest, j.Ratio()), max(maxDelayMs, j.Late)
+		dirtiest, maxDelayMs = max(dirtiest, j.Ratio()), max(maxDelayMs, j.OverdueMs)
 		switch j.retry = c.retryOf(p); {
 		case !j.Due(&j.config.Compact), time.Now().Before(j.retry.at):
 		case j.retry.failures > 0:
@@ -233,7 +233,7 @@ func (c *cleaner) plan(p *partition.Partition, now int64, bufferBytes int) (*cle
 	}
 	cfg := &j.config.Compact
 	j.state = compact.State{
-		Start: l.StartOffset(), End: l.EndOffset(), Stable: p.HW(), Cleaned: l.Cleaned(),
+		Start: l.StartOffset(), End: l.EndOffset(), Stable: p.HW(), Cleaned: l.CleanedOffset(),
 		Released: c.holdReleased(p),
 	}
 	infos := j.segments.Segments()
@@ -242,7 +242,7 @@ func (c *cleaner) plan(p *partition.Partition, now int64, bufferBytes int) (*cle
 		seg := compact.Segment{Base: s.Base, Size: s.Size, Index: s.Index, TimeIndex: s.TimeIndex}
 		hasLagLimit := cfg.MinLagMs > 0 || cfg.MaxLagMs < math.MaxInt64
 		if hasLagLimit && i+1 < len(infos) && infos[i+1].Base > j.state.Cleaned {
-			if seg.First, seg.Largest, err = j.segments.Times(i); err != nil {
+			if seg.FirstTimestamp, seg.MaxTimestamp, err = j.segments.Times(i); err != nil {
 				return nil, err
 			}
 		}

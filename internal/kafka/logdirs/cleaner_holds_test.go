@@ -26,7 +26,7 @@ func TestTombstoneIsHeldWhileACoordinatorLoadsAndThenRemoved(t *testing.T) {
 		now = now.Add(time.Minute)
 	}
 	_, records := latestValues(t, p)
-	end := p.Log().Cleaned()
+	end := p.Log().CleanedOffset()
 	f.cleaner.refreshHolds()
 	if held, _ := f.HeldLogs(); held != 1 || f.clean() {
 		t.Fatalf("%d logs are held, or a held log was compacted again", held)
@@ -37,8 +37,8 @@ func TestTombstoneIsHeldWhileACoordinatorLoadsAndThenRemoved(t *testing.T) {
 		t.Fatal("the release did not cause exactly one round")
 	}
 	_, left := latestValues(t, p)
-	if held, behind := f.HeldLogs(); left != records-1 || held+behind > 0 || p.Log().Cleaned() != end {
+	if held, behind := f.HeldLogs(); left != records-1 || held+behind > 0 || p.Log().CleanedOffset() != end {
 		t.Errorf("%d of %d records are left, %d logs are held, compacted up to %d, not %d",
-			left, records, held+behind, p.Log().Cleaned(), end)
+			left, records, held+behind, p.Log().CleanedOffset(), end)
 	}
 }

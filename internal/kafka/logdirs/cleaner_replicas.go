@@ -39,7 +39,7 @@ type replicaProgress struct {
 // this broker, so that the other replicas do not wait for it.
 func (s *Set) CompactionProgress(p *partition.Partition) (answer montag.Progress, ok bool) {
 	answer = montag.Progress{TopicID: p.ID(), Cleaned: int64(p.LogStart())}
-	if cleaned := p.Log().Cleaned(); cleaned <= p.LEO() { // Otherwise the next round starts over.
+	if cleaned := p.Log().CleanedOffset(); cleaned <= p.LEO() { // Otherwise the next round starts over.
 		answer.Cleaned = max(answer.Cleaned, int64(cleaned))
 	}
 	for _, id := range p.Role().Replicas {
@@ -118,7 +118,7 @@ func (r *replicaPoll) ask(id meta.NodeID, p *partition.Partition) (*listedOffset
 		r.clients[id] = peer.New(peer.Config{
 			Addr: func() (string, error) { return cfg.BrokerAddr(id) }, Network: cfg.Network,
 			ClientID: fmt.Sprintf("broker-%d-cleaner", cfg.NodeID), MaxResponseBytes: 1 << 20,
-			Identity: peer.Expect(cfg.ClusterID, id),
+			Identity: peer.FixedIdentity(cfg.ClusterID, id),
 		})
 	}
 	part := kmsg.NewListOffsetsRequestTopicPartition()

@@ -89,7 +89,7 @@ func (d *Dir) cleanerSpaceCheck(failures int) func(n int64) error {
 	}
 	return func(n int64) error {
 		// The segments that this round has replaced may still wait for file.delete.delay.ms.
-		if fits(n) || d.disk.SweepAll() && fits(n) {
+		if fits(n) || d.disk.PurgeDeletedNow() && fits(n) {
 			return nil
 		}
 		return fmt.Errorf("%w in %s: %d bytes were free, of which %d are reserved for appends",

@@ -104,10 +104,10 @@ func TestCompactionThatDoesNotFitWaitsForSpace(t *testing.T) {
 		shrinks := f.dirtyLog("shrinks", 900_000, 1)
 		time.Sleep(time.Second)
 		f.limitFreeSpace(400_000)
-		if !f.clean() || shrinks.Log().Cleaned() <= 0 {
+		if !f.clean() || shrinks.Log().CleanedOffset() <= 0 {
 			t.Fatalf("the log whose output fits was not compacted\n%s", f.logs)
 		}
-		DirOf(big).disk.SweepAll()
+		DirOf(big).disk.PurgeDeletedNow()
 		f.limitFreeSpace(400_000)
 		for range 240 {
 			time.Sleep(15 * time.Second)

@@ -106,7 +106,7 @@ type round struct {
 	cleaner    *cleaner
 	settings   *cleanerSettings
 	now        int64
-	keys       *compact.Keys
+	keys       *compact.OffsetMap
 	end        batch.Offset // the log is clean up to this offset after the round
 	filter     compact.Filter
 	slowest    replicaProgress   // the slowest other replica, if the filter has polled them
@@ -115,7 +115,7 @@ type round struct {
 }
 
 func (r *round) run() error {
-	if r.Reset {
+	if r.ResetCheckpoint {
 		r.cleaner.set.log.Warn("the recorded cleaner offset is outside the log; compacting the whole log",
 			"partition", r.p.String(), "noted", r.state.Cleaned, "start", r.state.Start, "end", r.state.End)
 	}
@@ -124,7 +124,7 @@ func (r *round) run() error {
 	if err := r.log.Flush(); err != nil {
 		return err
 	}
-	if err := r.p.SecureProducers(r.Range.End); err != nil {
+	if err := r.p.SyncProducerSnapshot(r.Range.End); err != nil {
 		return err
 	}
 	// A hole may hide a marker, and the transaction index may then list committed records as aborted.
@@ -139,7 +139,7 @@ func (r *round) run() error {
 	}
 	r.filter = compact.Filter{
 		Keys: r.keys, Codec: &r.config.Codec, Now: r.now, DeleteRetentionMs: r.config.Compact.DeleteRetentionMs,
-		Start: r.state.Start, End: r.Range.End, LastOf: r.p.LastOfProducer,
+		Start: r.state.Start, End: r.Range.End, LastWriteOf: r.p.LastOfProducer,
 		Gate: &compact.Gate{Cleaned: r.First, Others: r.askReplicas},
 	}
 	r.filter.Txns.Keep = func(a compact.Aborted) { r.keptAborts = append(r.keptAborts, a) }
@@ -194,7 +194,7 @@ func (r *round) segmentEnd(i int) batch.Offset { return r.state.Segments[i+1].Ba
 // buildKeyMap is the first pass. It stops early if the map is full, and sets r.end to where it stopped.
 func (r *round) buildKeyMap() error {
 	s := r.settings
-	r.keys = compact.NewKeys(s.keyMapBytes, s.loadFactor, int64(r.Range.End-r.First), r.cleaner.seed)
+	r.keys = compact.NewOffsetMap(s.keyMapBytes, s.loadFactor, int64(r.Range.End-r.First), r.cleaner.seed)
 	r.keys.Cover(r.First - 1) // The dirty part may be empty.
 	m := compact.Mapper{Keys: r.keys, From: r.First, Codec: &r.config.Codec}
 	aborted, err := r.abortedTxns(r.First, r.Range.End)

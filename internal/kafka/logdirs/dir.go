@@ -74,9 +74,9 @@ func (d *Dir) open() error {
 		d.disk = nil
 		return errors.Join(err, disk.Abandon())
 	}
-	if clean, _ := disk.Clean(); !clean && len(disk.Found()) > 0 {
+	if clean, _ := disk.CleanShutdown(); !clean && len(disk.UnopenedLogs()) > 0 {
 		cfg.Log.Info("the last shutdown was not clean: verifying logs from their recovery points",
-			"path", d.path, "logs", len(disk.Found()))
+			"path", d.path, "logs", len(disk.UnopenedLogs()))
 	}
 	return nil
 }

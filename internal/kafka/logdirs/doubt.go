@@ -29,12 +29,12 @@ func (d *Dir) loadDoubts() (err error) {
 		d.set.raiseDoubt(name, min(replica.Doubt(level), replica.DoubtLost))
 	}
 	level := replica.NoDoubt
-	if clean, _ := d.disk.Clean(); allInDoubt || d.disk.MayHaveLostWrites() {
+	if clean, _ := d.disk.CleanShutdown(); allInDoubt || d.disk.MayHaveLostWrites() {
 		level = replica.DoubtLost
 	} else if !clean {
 		level = replica.DoubtCrashed
 	}
-	for _, name := range slices.Concat(d.disk.Found(), d.disk.Futures()) {
+	for _, name := range slices.Concat(d.disk.UnopenedLogs(), d.disk.UnopenedFutures()) {
 		d.set.raiseDoubt(name, level)
 	}
 	if allInDoubt {
@@ -83,7 +83,7 @@ func (s *Set) hasLogOnDisk(name seglog.TopicPartition, id meta.UUID, deadline ti
 		if has := !d.Failed() && d.disk.Has(name.Topic, name.Partition); !has || id == (meta.UUID{}) {
 			return has
 		}
-		found, err := s.readTopicID(d.disk.FoundID, name, deadline)
+		found, err := s.readTopicID(d.disk.TopicIDOnDisk, name, deadline)
 		return err == nil && !isOtherTopic(found, id)
 	})
 }

@@ -38,7 +38,7 @@ func TestRetentionDoesNotWaitForThePlacementLock(t *testing.T) {
 func TestDeletingATopicRemovesALogThatWasNotOpened(t *testing.T) {
 	f := newFixture(t, inMemory)
 	f.createTopic("t", 1000)
-	if err := f.Partition("t", 0).Log().Materialize(); err != nil {
+	if err := f.Partition("t", 0).Log().CreateOnDisk(); err != nil {
 		t.Fatal(err)
 	}
 	f.crash()
@@ -58,7 +58,7 @@ func TestSecondDeletionOfALogKeepsTheDirectoryOnline(t *testing.T) {
 	faults := vfs.NewFaults(vfs.NewMem())
 	f := newFixture(t, inMemory, func(c *Config) { c.FS = faults })
 	f.createTopic("t", 1000)
-	if err := f.Partition("t", 0).Log().Materialize(); err != nil {
+	if err := f.Partition("t", 0).Log().CreateOnDisk(); err != nil {
 		t.Fatal(err)
 	}
 	faults.Fail(vfs.OpRename, "/data/t-0", 1, vfs.Fault{Err: syscall.ENOSPC, Forever: true})

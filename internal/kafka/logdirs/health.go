@@ -90,7 +90,7 @@ func (d *Dir) checkHealth() {
 func (d *Dir) probeSpace() {
 	defer d.probing.Store(false)
 	name := filepath.Join(d.path, probeFile)
-	err := vfs.WriteNew(d.watch, name, make([]byte, probeBytes), false)
+	err := vfs.WriteInPlace(d.watch, name, make([]byte, probeBytes), false)
 	if errors.Join(err, d.watch.Remove(name)) == nil {
 		d.checksUntilNotFull.Add(-1)
 	}

@@ -56,11 +56,11 @@ const (
 
 func (q *moveQueue) init(s *Set) {
 	q.set, q.wake = s, make(chan struct{}, 1)
-	w := quota.Window{Samples: 11, Each: time.Second, Prompt: true}
+	w := quota.Window{Samples: 11, SampleLength: time.Second, NoInitialBurst: true}
 	if s.cfg.Settings != nil {
 		n := s.cfg.Settings()
 		w.Samples = n.Int(setting.AlterLogDirsReplicationQuotaWindowNum)
-		w.Each = n.Duration(setting.AlterLogDirsReplicationQuotaWindowSizeSeconds)
+		w.SampleLength = n.Duration(setting.AlterLogDirsReplicationQuotaWindowSizeSeconds)
 	}
 	q.meter = quota.NewMeter(w, 0, 1)
 }
@@ -85,7 +85,7 @@ func (q *moveQueue) throttleDelay(bytes int) time.Duration {
 	}
 	q.mu.Lock()
 	defer q.mu.Unlock()
-	return min(q.meter.Record(quota.Who{}, float64(bytes), float64(rate), q.set.cfg.Now()), maxMoveThrottle)
+	return min(q.meter.Record(quota.Account{}, float64(bytes), float64(rate), q.set.cfg.Now()), maxMoveThrottle)
 }
 
 // push puts a move at the end of the queue.
@@ -204,11 +204,11 @@ func (s *Set) startMove(p *partition.Partition, to *Dir) kerr.Code {
 // it never receives.
 func (d *Dir) deleteFutureIfCompacted(p *partition.Partition) error {
 	name := nameOf(p)
-	compacted := p.Config().Log.Compact || p.Log().Cleaned() >= 0
-	if !compacted || !slices.Contains(d.disk.Futures(), name) {
+	compacted := p.Config().Log.Compact || p.Log().CleanedOffset() >= 0
+	if !compacted || !slices.Contains(d.disk.UnopenedFutures(), name) {
 		return nil
 	}
-	return d.disk.DiscardFuture(name.Topic, name.Partition)
+	return d.disk.DeleteFuture(name.Topic, name.Partition)
 }
 
 // advance runs one step, and reports the destination to the controller when the future log has caught up.
@@ -248,7 +248,7 @@ func (m *move) step() (pause time.Duration, done bool) {
 		switch {
 		case !m.caughtUp.Swap(true):
 			return movePollDelay, false
-		case s.cfg.Image().Directories() && !s.isAssignmentCurrent(m.p):
+		case s.cfg.Image().RecordsDirectories() && !s.isAssignmentCurrent(m.p):
 			return movePollDelay, false
 		}
 		if done, err = m.finish(); done {
@@ -274,7 +274,7 @@ func (m *move) onError(err error) (pause time.Duration, done bool) {
 		return moveRetryDelay, false
 	}
 	s.log.Error("cannot move a replica to another log directory", "partition", m.p.String(), "to", m.to.path, "error", err)
-	if errors.Is(err, seglog.ErrTarget) {
+	if errors.Is(err, seglog.ErrMoveTarget) {
 		m.to.failOnIOError(err)
 	} else {
 		DirOf(m.p).failOnIOError(err)
@@ -292,7 +292,7 @@ func (m *move) finish() (done bool, err error) {
 	if err != nil {
 		return false, ignoreBehind(err)
 	}
-	if err := m.future.Settle(producers); err != nil {
+	if err := m.future.SyncTarget(producers); err != nil {
 		return false, err
 	}
 	for n := moveTailBytes; n >= moveTailBytes; { // Copy what was appended during the sync.
@@ -334,7 +334,7 @@ func ignoreBehind(err error) error {
 
 // whileCaughtUp blocks appends, copies the last bytes and calls fn. It returns errBehind if too many remain.
 func (m *move) whileCaughtUp(fn func(producers func() []byte) error) error {
-	return m.p.Exclusive(func(producers func() []byte) error {
+	return m.p.WithWritesBlocked(func(producers func() []byte) error {
 		for range 3 { // One call each for new batches, the rest of a segment, and an end without records.
 			n, err := m.future.Copy(m.set.cfg.Now().UnixMilli(), moveTailBytes)
 			if err != nil {
@@ -392,7 +392,7 @@ func (q *moveQueue) lookup(p *partition.Partition) *move {
 func (s *Set) resumeMoves(parts []*partition.Partition) {
 	destinations := map[seglog.TopicPartition]*Dir{}
 	for _, d := range s.online() {
-		for _, name := range d.disk.Futures() {
+		for _, name := range d.disk.UnopenedFutures() {
 			destinations[name] = d
 		}
 	}
@@ -411,7 +411,7 @@ const maxPreferredDirs = 10_000
 func (s *Set) Move(name seglog.TopicPartition, path string) (code kerr.Code, reassign bool) {
 	dir, known := s.Find(path)
 	switch {
-	case !seglog.MoveFits(name.Topic, name.Partition):
+	case !seglog.FutureNameFits(name.Topic, name.Partition):
 		return kerr.InvalidTopicException, false
 	case !known:
 		return kerr.LogDirNotFound, false

@@ -58,7 +58,7 @@ func TestSourceOnAFullDiskIsDeletedLater(t *testing.T) {
 		t.Error(err)
 	}
 
-	faults = vfs.NewFaults(disk.Kill())
+	faults = vfs.NewFaults(disk.AfterKill())
 	faults.Fail(vfs.OpAny, "/two", 1, vfs.Fault{Err: syscall.EIO, Forever: true})
 	if err := m.start(faults); err != nil {
 		t.Fatal(err)
@@ -81,7 +81,7 @@ func TestMoveDoesNotLeaveAStaleSource(t *testing.T) {
 		m.runMove()
 		m.append(5)
 
-		faults = vfs.NewFaults(disk.Kill())
+		faults = vfs.NewFaults(disk.AfterKill())
 		faults.Fail(vfs.OpAny, "/two", 1, vfs.Fault{Err: syscall.EIO, Forever: true})
 		if err := m.start(faults); err != nil {
 			t.Fatal(err)

@@ -59,7 +59,7 @@ func (m *moveFixture) restartWithout(disk *vfs.Mem, offline []string, seed uint6
 		c := record.NewPartitionChange()
 		c.TopicID, c.Directories = topicID("t"), slices.Clone(moveDirIDs[:1])
 		m.commit(c)
-		disk = disk.Crash(seed)
+		disk = disk.AfterPowerLoss(seed)
 		faults := vfs.NewFaults(disk)
 		if dir != "" {
 			faults.Fail(vfs.OpAny, dir, 1, vfs.Fault{Err: syscall.EIO, Forever: true})
@@ -127,14 +127,14 @@ func startBesideOlderTopic(t *testing.T, suffix string) {
 	m, disk := newMoveFixture(t), vfs.NewMem()
 	m.configs = []string{"flush.messages=1"}
 	mv := m.startCaughtUpMove(disk)
-	if err := errors.Join(mv.future.Settle(nil), m.partition().Log().Delete()); err != nil {
+	if err := errors.Join(mv.future.SyncTarget(nil), m.partition().Log().Delete()); err != nil {
 		t.Fatal(err)
 	}
 	older := seglog.Spec{Topic: "t", ID: topicID("older"), Config: seglog.DefaultConfig()}
 	if l, err := m.set.dirs[0].disk.Open(older); err != nil || l.SyncFolder() != nil {
 		t.Fatal(err)
 	}
-	disk = disk.Crash(1)
+	disk = disk.AfterPowerLoss(1)
 	if suffix != "" { // The metadata does not name the right future log either.
 		change := record.NewPartitionChange()
 		change.TopicID, change.Directories = topicID("t"), moveDirIDs[:1]
@@ -168,7 +168,7 @@ func startAfterRecreation(t *testing.T, dir int) (*moveFixture, *vfs.Mem) {
 		TopicID: topicID("newer"), Leader: 1, Replicas: []record.NodeID{1}, ISR: []record.NodeID{1},
 		Directories: []record.UUID{moveDirIDs[dir]},
 	})
-	m.acked, disk = 0, disk.Kill()
+	m.acked, disk = 0, disk.AfterKill()
 	if err := m.start(disk); err != nil {
 		t.Fatal(err)
 	}
@@ -180,7 +180,7 @@ func TestNewLogDoesNotInheritTheCheckpointsOfAFutureLog(t *testing.T) {
 	m, disk := startAfterRecreation(t, 1)
 	m.set.createFolder(m.partition())
 	DirOf(m.partition()).recordLogs()
-	if err := m.start(disk.Kill()); err != nil {
+	if err := m.start(disk.AfterKill()); err != nil {
 		t.Fatal(err)
 	}
 	if start, end := m.partition().LogStart(), m.partition().LEO(); start != 0 || end != 0 {

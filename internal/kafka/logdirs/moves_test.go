@@ -84,7 +84,7 @@ func (m *moveFixture) start(fsys vfs.FS) error {
 		return err
 	}
 	m.set = s
-	s.SetStraysAside()
+	s.RenameStrays()
 	return nil
 }
 
@@ -174,10 +174,10 @@ func (m *moveFixture) verify(fsys vfs.FS) error {
 // state. It finishes the move after the restart, and leaves at most a stray in the source directory. A power
 // cut may lose unsynced records, and a move that has only just begun.
 func TestKilledWhileMoving(t *testing.T) {
-	t.Run("killed", func(t *testing.T) { killWhileMoving(t, true, (*vfs.Mem).Kill) })
+	t.Run("killed", func(t *testing.T) { killWhileMoving(t, true, (*vfs.Mem).AfterKill) })
 	for seed := range uint64(20) {
 		t.Run(fmt.Sprint("power cut ", seed), func(t *testing.T) {
-			killWhileMoving(t, false, func(m *vfs.Mem) *vfs.Mem { return m.Crash(seed) })
+			killWhileMoving(t, false, func(m *vfs.Mem) *vfs.Mem { return m.AfterPowerLoss(seed) })
 		})
 	}
 }
@@ -233,7 +233,7 @@ func TestDeletedWhileMoving(t *testing.T) {
 	}
 	m.set.moves.lookup(m.partition()).advance()
 	m.commit(&record.RemoveTopic{TopicID: topicID("t")})
-	disk = disk.Kill()
+	disk = disk.AfterKill()
 	if err := m.start(disk); err != nil {
 		t.Fatal(err)
 	}
@@ -288,7 +288,7 @@ func TestMoveReadyBeforeRegistration(t *testing.T) {
 	if at, _ := m.set.assignedDirID(m.partition()); at != moveDirIDs[0] {
 		t.Errorf("the controller was told %s", at)
 	}
-	m.set.SetStraysAside()
+	m.set.RenameStrays()
 	if !m.runMove() || DirOf(m.partition()) != m.set.dirs[1] {
 		t.Error("the move did not finish")
 	}
@@ -376,7 +376,7 @@ func TestSourceFailsAfterAMoveWasReported(t *testing.T) {
 				}
 			}
 
-			disk = disk.Kill()
+			disk = disk.AfterKill()
 			faults := vfs.NewFaults(disk)
 			faults.Fail(vfs.OpAny, "/one", 1, vfs.Fault{Err: syscall.EIO, Forever: true})
 			if err := m.start(faults); err != nil {
@@ -386,7 +386,7 @@ func TestSourceFailsAfterAMoveWasReported(t *testing.T) {
 				t.Fatalf("serves %d of %d records", p.LEO(), m.acked)
 			}
 
-			disk = disk.Kill()
+			disk = disk.AfterKill()
 			if err := m.start(disk); err != nil || !m.runMove() {
 				t.Fatal("the move did not finish after the repair", err)
 			}
@@ -421,7 +421,7 @@ func TestNoCompactionWhileMoving(t *testing.T) {
 	for done := false; !done; {
 		_, done = m.set.moves.lookup(p).advance()
 	}
-	if !clean() || p.Log().Cleaned() <= 0 {
+	if !clean() || p.Log().CleanedOffset() <= 0 {
 		t.Error("not compacted after the move")
 	}
 	if values, n := latestValues(t, p); values["key"] != "59" || n > 30 {
@@ -450,7 +450,7 @@ func TestResumedMoveKeepsDeletedKeysDeleted(t *testing.T) {
 	m.set.moves.lookup(m.partition()).step()
 	m.set.Checkpoint()
 
-	disk = disk.Kill()
+	disk = disk.AfterKill()
 	faults := vfs.NewFaults(disk)
 	faults.Fail(vfs.OpAny, "/two", 1, vfs.Fault{Err: syscall.EIO, Forever: true})
 	start(faults)
@@ -463,7 +463,7 @@ func TestResumedMoveKeepsDeletedKeysDeleted(t *testing.T) {
 	}
 	want, records := latestValues(t, m.partition())
 
-	start(disk.Kill())
+	start(disk.AfterKill())
 	for done := false; !done; {
 		_, done = m.set.moves.lookup(m.partition()).advance()
 	}
@@ -502,7 +502,7 @@ func TestKilledWhileCompacting(t *testing.T) {
 		end := m.partition().LEO()
 		f.HaltAfter(n)
 		done := clean(m)
-		if err := m.start(disk.Kill()); err != nil {
+		if err := m.start(disk.AfterKill()); err != nil {
 			t.Fatalf("killed after operation %d: %v", n, err)
 		}
 		compacting(m)
@@ -567,7 +567,7 @@ func TestFutureLogIsAdoptedWhenItsSourceIsLost(t *testing.T) {
 				m.commit(c)
 				m.configs, served, strays = []string{"cleanup.policy=compact"}, 0, 1
 			}
-			disk = disk.Kill()
+			disk = disk.AfterKill()
 			if err := errors.Join(disk.Rename("/one/t-0", "/lost"), m.start(disk)); err != nil {
 				t.Fatal(err)
 			}
@@ -591,7 +591,7 @@ func TestPowerCutLeavesNoFutureLogWithoutItsSource(t *testing.T) {
 		m.set.startMove(m.partition(), m.set.dirs[1])
 		mv := m.set.moves.lookup(m.partition())
 		mv.advance()
-		disk = disk.Crash(seed)
+		disk = disk.AfterPowerLoss(seed)
 		_, copyErr := disk.Stat(mv.future.Target().Path())
 		if _, err := disk.Stat("/one/t-0"); err != nil && copyErr == nil {
 			t.Errorf("seed %d: only the future log is left", seed)

@@ -23,7 +23,7 @@ func (d *Dir) openLogs(parts []*partition.Partition, threads int) {
 		specs[i] = p.LogSpec()
 	}
 	last := time.Now()
-	clean, _ := d.disk.Clean()
+	clean, _ := d.disk.CleanShutdown()
 	logs := d.disk.OpenAll(specs, threads, func(done, total int, _ *seglog.Log, _ error) {
 		if now := time.Now(); !clean && now.Sub(last) > progressInterval {
 			last = now
@@ -53,7 +53,7 @@ func (d *Dir) attach(p *partition.Partition, l *seglog.Log) {
 // openAgain opens a log after a failed attempt, and logs a failure.
 func (d *Dir) openAgain(p *partition.Partition) (*seglog.Log, error) {
 	l, err := d.disk.Open(p.LogSpec())
-	if errors.Is(err, seglog.ErrTopicID) {
+	if errors.Is(err, seglog.ErrTopicIDMismatch) {
 		l, err = d.replaceOlderTopic(p.LogSpec())
 	}
 	switch {
@@ -70,14 +70,14 @@ func (d *Dir) openAgain(p *partition.Partition) (*seglog.Log, error) {
 
 // replaceOlderTopic renames the log of another topic with the same name to a stray, and creates a new log.
 func (d *Dir) replaceOlderTopic(spec seglog.Spec) (*seglog.Log, error) {
-	id, err := d.disk.FoundID(spec.Topic, spec.Partition)
+	id, err := d.disk.TopicIDOnDisk(spec.Topic, spec.Partition)
 	if err != nil {
 		return nil, err
 	}
 	if !isOtherTopic(id, spec.ID) {
-		return nil, seglog.ErrTopicID
+		return nil, seglog.ErrTopicIDMismatch
 	}
-	to, err := d.disk.SetAside(spec.Topic, spec.Partition)
+	to, err := d.disk.RenameToStray(spec.Topic, spec.Partition)
 	if err != nil {
 		return nil, fmt.Errorf("renaming the log of an older topic: %w", err)
 	}

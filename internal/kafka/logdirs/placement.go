@@ -169,7 +169,7 @@ func (s *Set) chooseDir(p *partition.Partition, candidates []*Dir, isNew bool, d
 // topic id cannot be read.
 func (s *Set) mayHaveFuture(p *partition.Partition) bool {
 	return slices.ContainsFunc(s.online(), func(d *Dir) bool {
-		id, err := d.disk.FutureID(p.Topic(), p.Number())
+		id, err := d.disk.FutureTopicID(p.Topic(), p.Number())
 		return err != nil || id == p.ID() && id != [16]byte{}
 	})
 }
@@ -182,7 +182,7 @@ func (s *Set) withoutOtherTopics(
 	p *partition.Partition, holders []*Dir, deadline time.Time,
 ) (remaining, withoutID []*Dir, unreadable error) {
 	remaining = slices.DeleteFunc(holders, func(d *Dir) bool {
-		found, err := s.readTopicID(d.disk.FoundID, nameOf(p), deadline)
+		found, err := s.readTopicID(d.disk.TopicIDOnDisk, nameOf(p), deadline)
 		unreadable = errors.Join(unreadable, err)
 		if found == (meta.UUID{}) && found != p.ID() {
 			withoutID = append(withoutID, d)
@@ -237,9 +237,9 @@ func (s *Set) adoptFuture(
 ) (*Dir, error) {
 	name, unreadable := nameOf(p), map[*Dir]error{}
 	holders := slices.DeleteFunc(s.online(), func(d *Dir) bool {
-		id, err := s.readTopicID(d.disk.FutureID, name, deadline)
+		id, err := s.readTopicID(d.disk.FutureTopicID, name, deadline)
 		unreadable[d] = err
-		return !slices.Contains(d.disk.Futures(), name) || err == nil && isOtherTopic(id, p.ID())
+		return !slices.Contains(d.disk.UnopenedFutures(), name) || err == nil && isOtherTopic(id, p.ID())
 	})
 	d := assigned
 	switch {
@@ -248,7 +248,7 @@ func (s *Set) adoptFuture(
 		return nil, nil
 	case p.Config().Log.Compact && len(p.Role().Replicas) > 1:
 		for _, d := range holders {
-			d.renameToStray(name, "renamed the future log of a compacted partition to -stray: the source of its move is missing", d.disk.SetFutureAside)
+			d.renameToStray(name, "renamed the future log of a compacted partition to -stray: the source of its move is missing", d.disk.RenameFutureToStray)
 		}
 		return nil, nil
 	default:
@@ -257,7 +257,7 @@ func (s *Set) adoptFuture(
 	if err := unreadable[d]; err != nil {
 		return nil, err
 	}
-	if err := d.disk.Adopt(name.Topic, name.Partition); err != nil {
+	if err := d.disk.PromoteFuture(name.Topic, name.Partition); err != nil {
 		return nil, err
 	}
 	s.log.Warn("the source of an interrupted move is missing: using the future log in its place", "partition", p.String(), "path", d.path)
@@ -293,9 +293,9 @@ func (s *Set) deleteUnopenedFolder(p *partition.Partition) {
 		if !d.disk.Has(p.Topic(), p.Number()) {
 			continue
 		}
-		id, err := d.disk.FoundID(p.Topic(), p.Number())
+		id, err := d.disk.TopicIDOnDisk(p.Topic(), p.Number())
 		if err == nil && id == p.ID() {
-			err = d.disk.Discard(p.Topic(), p.Number())
+			err = d.disk.DeleteUnopened(p.Topic(), p.Number())
 			delete(d.loadedHW, nameOf(p))
 		}
 		if err != nil {
@@ -307,9 +307,9 @@ func (s *Set) deleteUnopenedFolder(p *partition.Partition) {
 // Replica is a partition's log or future log, as DescribeLogDirs reports it.
 type Replica struct {
 	*partition.Partition
-	Stored *seglog.Log
-	Lag    int64 // offsets
-	Future bool
+	DiskLog *seglog.Log
+	Lag     int64 // offsets
+	Future  bool
 }
 
 // Replicas lists the logs of the wanted partitions by directory.

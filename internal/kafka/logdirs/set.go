@@ -179,7 +179,7 @@ func (s *Set) PreviousEpoch() int64 {
 		if d.disk == nil {
 			return -1
 		}
-		clean, e := d.disk.Clean()
+		clean, e := d.disk.CleanShutdown()
 		if !clean || i > 0 && e != epoch {
 			return -1
 		}

@@ -9,20 +9,20 @@ import (
 	"github.com/kalda/kalda/internal/kafka/partition"
 )
 
-// SetStraysAside renames to strays the logs that the metadata does not assign to this broker, and cleans up
+// RenameStrays renames to strays the logs that the metadata does not assign to this broker, and cleans up
 // after interrupted moves. Call it once, when the metadata is current: with older metadata, newer logs would
 // be mistaken for strays. Only an administrator deletes a stray, because it may be the only copy.
-func (s *Set) SetStraysAside() {
+func (s *Set) RenameStrays() {
 	defer s.ReportAssignments() // After the unlock: the controller's answer may change the placement.
 	s.placement.Lock()
 	defer s.placement.Unlock()
 	s.metadataCurrent.Store(true)
 	s.cleanUpUnhostedFutures()
 	for _, d := range s.online() {
-		for _, name := range d.disk.Found() {
+		for _, name := range d.disk.UnopenedLogs() {
 			switch p := s.hostedPartition(name); {
 			case p == nil:
-				d.renameToStray(name, "renamed a partition folder to -stray: the metadata does not assign it to this broker", d.disk.SetAside)
+				d.renameToStray(name, "renamed a partition folder to -stray: the metadata does not assign it to this broker", d.disk.RenameToStray)
 			case p.Log() != nil:
 				d.renameDuplicate(p)
 			}
@@ -30,10 +30,10 @@ func (s *Set) SetStraysAside() {
 	}
 }
 
-// SetCaseVariantsAside is the part of RenameStrays that cannot wait until the logs are open. On a
+// RenameCaseVariantsToStrays is the part of RenameStrays that cannot wait until the logs are open. On a
 // case-insensitive file system, the log of a deleted topic "Orders" would keep the log of a new topic
 // "orders" from opening.
-func (s *Set) SetCaseVariantsAside(img *meta.Image) {
+func (s *Set) RenameCaseVariantsToStrays(img *meta.Image) {
 	s.placement.Lock()
 	defer s.placement.Unlock()
 	for _, d := range s.online() {
@@ -49,23 +49,23 @@ func (s *Set) SetCaseVariantsAside(img *meta.Image) {
 				}
 			}
 		}
-		for _, name := range d.disk.Found() {
+		for _, name := range d.disk.UnopenedLogs() {
 			if !assigned[name] && folded[strings.ToLower(name.String())] {
-				d.renameToStray(name, "renamed a stray log whose name differs only in case from a replica's", d.disk.SetAside)
+				d.renameToStray(name, "renamed a stray log whose name differs only in case from a replica's", d.disk.RenameToStray)
 			}
 		}
 	}
 }
 
-// SetUnopenedAside renames the log of a partition that is not hosted to a stray.
-func (s *Set) SetUnopenedAside(name seglog.TopicPartition) error {
+// RenameUnopenedToStray renames the log of a partition that is not hosted to a stray.
+func (s *Set) RenameUnopenedToStray(name seglog.TopicPartition) error {
 	s.placement.Lock()
 	defer s.placement.Unlock()
 	for _, d := range s.online() {
 		if !d.disk.Has(name.Topic, name.Partition) {
 			continue
 		}
-		to, err := d.disk.SetAside(name.Topic, name.Partition)
+		to, err := d.disk.RenameToStray(name.Topic, name.Partition)
 		if err != nil {
 			return err
 		}
@@ -83,13 +83,13 @@ func (s *Set) hostedPartition(name seglog.TopicPartition) *partition.Partition {
 // whose source still exists, and renames the others to strays.
 func (s *Set) cleanUpUnhostedFutures() {
 	for _, d := range s.online() {
-		for _, name := range d.disk.Futures() {
+		for _, name := range d.disk.UnopenedFutures() {
 			if s.hostedPartition(name) != nil {
 				continue
 			}
 			if !s.hasSourceOfFuture(d, name) {
-				d.renameToStray(name, "renamed a future log to -stray: the metadata does not assign it to this broker", d.disk.SetFutureAside)
-			} else if err := d.disk.DiscardFuture(name.Topic, name.Partition); err != nil {
+				d.renameToStray(name, "renamed a future log to -stray: the metadata does not assign it to this broker", d.disk.RenameFutureToStray)
+			} else if err := d.disk.DeleteFuture(name.Topic, name.Partition); err != nil {
 				s.log.Error("cannot delete a future log", "path", d.path, "log", name.String(), "error", err)
 			}
 		}
@@ -100,20 +100,20 @@ func (s *Set) cleanUpUnhostedFutures() {
 // otherwise start a move of p, or stay unnoticed beside its log.
 func (s *Set) renameFuturesOfOlderTopic(p *partition.Partition) {
 	for _, d := range s.online() {
-		if id, err := d.disk.FutureID(p.Topic(), p.Number()); err == nil && isOtherTopic(id, p.ID()) {
-			d.renameToStray(nameOf(p), "renamed a future log to -stray: it belongs to another topic with the same name", d.disk.SetFutureAside)
+		if id, err := d.disk.FutureTopicID(p.Topic(), p.Number()); err == nil && isOtherTopic(id, p.ID()) {
+			d.renameToStray(nameOf(p), "renamed a future log to -stray: it belongs to another topic with the same name", d.disk.RenameFutureToStray)
 		}
 	}
 }
 
 // hasSourceOfFuture reports whether the log from which a future log in d was copied still exists.
 func (s *Set) hasSourceOfFuture(d *Dir, name seglog.TopicPartition) bool {
-	id, err := d.disk.FutureID(name.Topic, name.Partition)
+	id, err := d.disk.FutureTopicID(name.Topic, name.Partition)
 	return err == nil && slices.ContainsFunc(s.online(), func(other *Dir) bool {
 		if !other.disk.Has(name.Topic, name.Partition) {
 			return false
 		}
-		found, err := other.disk.FoundID(name.Topic, name.Partition)
+		found, err := other.disk.TopicIDOnDisk(name.Topic, name.Partition)
 		return err == nil && found == id
 	})
 }
@@ -132,7 +132,7 @@ func (s *Set) renameDuplicatesOf(p *partition.Partition) {
 // the only intact copy of a batch.
 func (d *Dir) renameDuplicate(p *partition.Partition) {
 	const message = "renamed a duplicate partition folder, which may have records that the one in use lacks"
-	d.renameToStray(nameOf(p), message, d.disk.SetAside)
+	d.renameToStray(nameOf(p), message, d.disk.RenameToStray)
 }
 
 func (d *Dir) renameToStray(

@@ -99,7 +99,7 @@ func (d *Dir) checkpoint() {
 		return
 	}
 	if d.checksUntilNotFull.Load() > 0 {
-		d.disk.SweepAll()
+		d.disk.PurgeDeletedNow()
 	}
 	if err := d.disk.Checkpoint(d.set.cfg.Now().UnixMilli()); err != nil {
 		d.onCheckpointError(err)
@@ -159,7 +159,7 @@ func (s *Set) applyRetentionTo(p *partition.Partition, nowMs int64) {
 		return
 	}
 	defer s.retentionRunning.Delete(p)
-	if n, err := p.Retain(nowMs); err != nil {
+	if n, err := p.ApplyRetention(nowMs); err != nil {
 		s.log.Error("retention failed", "partition", p.String(), "error", err)
 	} else if n > 0 {
 		s.log.Info("retention deleted segments", "partition", p.String(), "segments", n, "start", p.LocalStart())
@@ -220,7 +220,7 @@ func (s *Set) createFolder(p *partition.Partition) {
 	if s.stopped() || p.Log() == nil {
 		return
 	}
-	if err := p.Log().Materialize(); err != nil && !errors.Is(err, seglog.ErrClosed) {
+	if err := p.Log().CreateOnDisk(); err != nil && !errors.Is(err, seglog.ErrClosed) {
 		s.log.Error("cannot create the folder of a log", "partition", p.String(), "error", err)
 	}
 }
@@ -230,7 +230,7 @@ func (d *Dir) recordLogs() {
 	if d.Failed() {
 		return
 	}
-	if err := d.disk.Note(); err != nil {
+	if err := d.disk.CheckpointNewLogs(); err != nil {
 		d.onCheckpointError(err)
 	}
 }

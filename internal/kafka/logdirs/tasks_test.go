@@ -87,7 +87,7 @@ func TestRetentionOfAPartitionDoesNotRunTwiceAtOnce(t *testing.T) {
 		f, faults := startTwoDirs(t, "retention.ms=1")
 		p, release := f.Partition("t", 0), make(chan struct{})
 		f.Checkpoint()
-		if err := p.Exclusive(func(func() []byte) error { return p.Log().Roll(0) }); err != nil {
+		if err := p.WithWritesBlocked(func(func() []byte) error { return p.Log().Roll(0) }); err != nil {
 			t.Fatal(err)
 		}
 		time.Sleep(time.Second)

@@ -19,7 +19,7 @@ func (s *Set) UnopenedTopicIDs(name seglog.TopicPartition) (ids []meta.UUID, err
 		if !d.disk.Has(name.Topic, name.Partition) {
 			continue
 		}
-		id, err := d.disk.FoundID(name.Topic, name.Partition)
+		id, err := d.disk.TopicIDOnDisk(name.Topic, name.Partition)
 		if err != nil {
 			return nil, err
 		}
@@ -37,11 +37,11 @@ func (s *Set) DeleteUnopened(name seglog.TopicPartition) (err error) {
 	defer s.placement.Unlock()
 	found := false
 	for _, d := range s.online() {
-		if slices.Contains(d.disk.Futures(), name) {
-			err = errors.Join(err, d.disk.DiscardFuture(name.Topic, name.Partition))
+		if slices.Contains(d.disk.UnopenedFutures(), name) {
+			err = errors.Join(err, d.disk.DeleteFuture(name.Topic, name.Partition))
 		}
 		if d.disk.Has(name.Topic, name.Partition) {
-			found, err = true, errors.Join(err, d.disk.Discard(name.Topic, name.Partition))
+			found, err = true, errors.Join(err, d.disk.DeleteUnopened(name.Topic, name.Partition))
 			delete(d.loadedHW, name)
 		}
 	}
@@ -51,14 +51,14 @@ func (s *Set) DeleteUnopened(name seglog.TopicPartition) (err error) {
 	return err
 }
 
-// DropSecondCopies renames to strays the duplicate folders that interrupted moves left of hosted partitions.
-// Its first call comes after the controller has sent its list of replicas, so that call also recovers the
-// logs that are not on the list.
-func (s *Set) DropSecondCopies() {
+// RenameDuplicateFolders renames to strays the duplicate folders that interrupted moves left of hosted
+// partitions. Its first call comes after the controller has sent its list of replicas, so that call also
+// recovers the logs that are not on the list.
+func (s *Set) RenameDuplicateFolders() {
 	s.placement.Lock()
 	defer s.placement.Unlock()
 	for _, d := range s.online() {
-		for _, name := range d.disk.Found() {
+		for _, name := range d.disk.UnopenedLogs() {
 			if p := s.hostedPartition(name); p != nil && p.Log() != nil {
 				d.renameDuplicate(p)
 			}

@@ -166,7 +166,7 @@ func TestFolder_IsDurableAndStaysInItsRoot(t *testing.T) {
 	must(t, err)
 	c := &Client{store, time.Minute}
 	must(t, put(t, c, "a/0/x", "content"))
-	if got, err := vfs.ReadFile(disk.Crash(0), "/mount/store/a/0/x"); err != nil || string(got) != "content" {
+	if got, err := vfs.ReadFile(disk.AfterPowerLoss(0), "/mount/store/a/0/x"); err != nil || string(got) != "content" {
 		t.Errorf("after a power cut: %q, %v", got, err)
 	}
 	if put(t, c, "../x", "") == nil || c.Delete(t.Context(), "/etc/x") == nil {

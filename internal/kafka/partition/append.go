@@ -13,14 +13,14 @@ import (
 
 // AppendResult is the outcome of an append on the leader.
 type AppendResult struct {
-	Code     kerr.Code
-	Base     batch.Offset
-	End      batch.Offset // with Epoch, the arguments for Await
-	Epoch    int32
-	Time     int64 // the batch's timestamp on a LogAppendTime topic, else -1
-	LogStart batch.Offset
-	Message  string
-	Faults   []batch.RecordError
+	Code         kerr.Code
+	Base         batch.Offset
+	End          batch.Offset // with Epoch, the arguments for Await
+	Epoch        int32
+	Time         int64 // the batch's timestamp on a LogAppendTime topic, else -1
+	LogStart     batch.Offset
+	Message      string
+	RecordErrors []batch.RecordError
 }
 
 // Refused returns the result of an append that wrote nothing.
@@ -77,7 +77,7 @@ func (p *Partition) rejectInvalidBatch(reject *batch.Reject) AppendResult {
 	if reject.Code == kerr.InvalidRecord && len(reject.Records) > 0 {
 		p.describeRecordErrors(reject)
 	}
-	a.Message, a.Faults = reject.Message, reject.Records
+	a.Message, a.RecordErrors = reject.Message, reject.Records
 	switch a.Code {
 	case kerr.CorruptMessage:
 		p.env.Metrics.InvalidCRC.Inc()

@@ -19,7 +19,7 @@ func TestAbortsSurviveIndexesDeletedAfterACrash(t *testing.T) {
 	must(t, p.AppendFetched(followedEpoch, 0, Fetched{Records: append(aborted, markerBatch(1, 0, 1, false)...)}))
 	p.SnapshotProducers()
 	must(t, p.dir.Checkpoint(1))
-	for name, left := range map[string]*vfs.Mem{"kill": disk.Kill(), "power loss": disk.Crash(1)} {
+	for name, left := range map[string]*vfs.Mem{"kill": disk.AfterKill(), "power loss": disk.AfterPowerLoss(1)} {
 		entries, err := left.ReadDir("/data/t-0")
 		for _, e := range entries {
 			if strings.HasSuffix(e.Name(), "index") {

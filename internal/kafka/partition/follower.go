@@ -144,20 +144,21 @@ func (p *Partition) discardIfUnverifiable(leaderStart batch.Offset) error {
 // keeps its last epoch, which reveals a later unclean election. The caller holds mu.
 func (p *Partition) discardAll(leaderStart batch.Offset) error {
 	log, end := p.Log(), p.LEO()
-	if err := log.WithSpace(func() error { return log.RollExpired(p.env.Now().UnixMilli()) }); err != nil {
+	if err := log.RetryIfDiskFull(func() error { return log.RollExpired(p.env.Now().UnixMilli()) }); err != nil {
 		// Retention can then delete the committed segments, which frees an inode for the next attempt.
 		return errors.Join(p.reportIfError("roll", err), p.raiseLogStart(leaderStart))
 	}
 	// Once the batches are deleted, only the epoch checkpoint has the last epoch, so it is synced first. As in
 	// retention, the deletion proceeds without that sync if the disk is full.
-	if err := log.WithSpace(func() error { return log.Secure(end) }); err != nil && !seglog.LacksSpace(err) {
+	if err := log.RetryIfDiskFull(func() error { return log.SyncBeforeRemoval(end) }); err != nil &&
+		!seglog.LacksSpace(err) {
 		return p.reportIfError("emptying the log", err)
 	}
 	p.env.Log.Info("the leader has deleted all offsets of this replica: emptying its log",
 		"partition", p.String(), "logEnd", end, "leaderLogStart", leaderStart)
 	p.producersLoaded.Store(false)
 	p.lso.Store(0)
-	err := log.DropProducers()
+	err := log.DeleteProducerSnapshots()
 	if err == nil {
 		_, err = log.DeleteBefore(end)
 	}

@@ -32,7 +32,7 @@ func TestRetentionOnAFullDiskKeepsProducersThroughACrash(t *testing.T) {
 			t.Fatalf("%d to %d are left", h.LogStart(), h.LEO())
 		}
 		for seed := range uint64(4) {
-			model, disk := h.model, h.disk.Crash(seed)
+			model, disk := h.model, h.disk.AfterPowerLoss(seed)
 			disk.SetLimit(vfs.Usage{})
 			p, err := startProcess(disk, io.Discard)
 			must(t, err)
@@ -60,7 +60,7 @@ func TestRetentionWithoutAReserveRevivesNoTransaction(t *testing.T) {
 			faults.HaltAfter(ops)
 			done = h.retainBytes(int64(seed%3*500)) == nil
 			for crash := range uint64(4) {
-				disk := h.disk.Crash(crash)
+				disk := h.disk.AfterPowerLoss(crash)
 				disk.SetLimit(vfs.Usage{})
 				p, err := startProcess(disk, io.Discard)
 				must(t, err)
@@ -115,8 +115,8 @@ func TestRetentionWithoutAReserve(t *testing.T) {
 		for range rounds {
 			must(t, p.retainBytes(0))
 		}
-		p.dir.SweepAll()
-		if p.SnapshotProducers(); p.LogStart() != 40 || !p.Log().HasProducers(40) {
+		p.dir.PurgeDeletedNow()
+		if p.SnapshotProducers(); p.LogStart() != 40 || !p.Log().HasProducerSnapshot(40) {
 			t.Errorf("inodes too: %v; the log starts at %d", inodesToo, p.LogStart())
 		}
 	}
@@ -134,7 +134,7 @@ func TestSnapshotsGrowWithTheLogNotWithTheProducers(t *testing.T) {
 	for i := range 20 * producers {
 		v := dataBatch(p.LEO(), 0, batch.Meta{ProducerID: int64(min(i, producers))}, 1)
 		must(t, p.AppendFetched(followedEpoch, p.LEO(), Fetched{Records: v}))
-		if p.SnapshotProducers(); i >= producers && p.Log().HasProducers(p.LEO()) {
+		if p.SnapshotProducers(); i >= producers && p.Log().HasProducerSnapshot(p.LEO()) {
 			snapshots++
 		}
 	}

@@ -42,9 +42,10 @@ func (p *Partition) DeleteRecords(o batch.Offset) (batch.Offset, kerr.Code) {
 	return o, kerr.None
 }
 
-// Described returns the partition as the latest UpdateMetadata request described it, or nil in KRaft mode.
-// Unlike the role, it marks the offline replicas, and names the leader of a replica that was stopped.
-func (p *Partition) Described() *meta.Partition {
+// MetadataState returns the partition as the latest UpdateMetadata request described it, or nil in
+// KRaft mode. Unlike the role, it marks the offline replicas, and names the leader of a replica that was
+// stopped.
+func (p *Partition) MetadataState() *meta.Partition {
 	if !p.env.ZooKeeper {
 		return nil
 	}
@@ -93,7 +94,7 @@ func (p *Partition) PrepareRetention(nowMs int64) bool {
 	if p.removed {
 		return false
 	}
-	end, err := p.Log().Expired(nowMs, p.retentionBound())
+	end, err := p.Log().ExpiredUpTo(nowMs, p.retentionBound())
 	if p.expiresLocally(end) {
 		p.Log().KeepLeaderStart()
 	}
@@ -106,14 +107,14 @@ func (p *Partition) expiresLocally(end batch.Offset) bool {
 	return (!p.IsLeader() || p.Log().Tiered()) && end > p.LogStart()
 }
 
-// Retain deletes the segments that are past retention and returns their number.
+// ApplyRetention deletes the segments that are past retention and returns their number.
 //
 // The state of their producers is made durable first. On a full disk, that takes space from the directory's
 // reserve. If the reserve is used up, or the log is damaged, the segments are deleted without a durable
 // snapshot, because waiting would never end.
-func (p *Partition) Retain(nowMs int64) (int, error) {
+func (p *Partition) ApplyRetention(nowMs int64) (int, error) {
 	end, attempts := seglog.NoOffset, 0
-	err := p.Log().WithSpace(func() (err error) {
+	err := p.Log().RetryIfDiskFull(func() (err error) {
 		attempts++
 		if end, err = p.sealExpired(nowMs, (*seglog.Log).Roll); err != nil || end == seglog.NoOffset {
 			return err
@@ -122,7 +123,7 @@ func (p *Partition) Retain(nowMs int64) (int, error) {
 			end, err = p.syncSnapshotsAtSegmentEnds(end, attempts > 1)
 			return err
 		}
-		return p.SecureProducers(end)
+		return p.SyncProducerSnapshot(end)
 	})
 	noSnapshot := end != seglog.NoOffset && (vfs.IsFull(err) || errors.Is(err, seglog.ErrCorrupt)) &&
 		(!p.Log().Tiered() || end <= p.LogStart()) // A transaction that spans both tiers needs the snapshot.
@@ -190,7 +191,7 @@ func (p *Partition) sealExpired(nowMs int64, roll func(*seglog.Log, int64) error
 	if p.removed {
 		return seglog.NoOffset, nil
 	}
-	end, err := p.Log().Expired(nowMs, p.retentionBound())
+	end, err := p.Log().ExpiredUpTo(nowMs, p.retentionBound())
 	if err == nil && end == p.LEO() {
 		err = roll(p.Log(), nowMs)
 	}
@@ -204,7 +205,7 @@ func (p *Partition) LowWatermark() batch.Offset {
 	if p.leader == nil {
 		return p.LogStart()
 	}
-	return p.leader.LowWatermark(p.env.Brokers(), p.Described(), p.LogStart())
+	return p.leader.LowWatermark(p.env.Brokers(), p.MetadataState(), p.LogStart())
 }
 
 // AwaitLowWatermark is like Await for the low watermark. cancel withdraws the wait.
@@ -241,7 +242,7 @@ func (p *Partition) completeLowWatermarkWaiters(n *Notifications) {
 	if len(p.lowWatermarkWaiters) == 0 {
 		return
 	}
-	low := p.leader.LowWatermark(p.env.Brokers(), p.Described(), p.LogStart())
+	low := p.leader.LowWatermark(p.env.Brokers(), p.MetadataState(), p.LogStart())
 	p.lowWatermarkWaiters = slices.DeleteFunc(p.lowWatermarkWaiters, func(w *offsetWaiter) bool {
 		if w.offset <= low {
 			n.addCompletion(w.fn, kerr.None)

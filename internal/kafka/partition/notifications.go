@@ -73,7 +73,7 @@ func (n *Notifications) deliver(inline bool) {
 	n.pending = nil
 	for _, conn := range p.fetches {
 		if inline {
-			conn.Offer(&p.freshBatch)
+			conn.ResumeWith(&p.freshBatch)
 		} else {
 			conn.Wake()
 		}

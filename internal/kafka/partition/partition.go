@@ -124,9 +124,9 @@ func (p *Partition) AttachLog(dir Dir, log *seglog.Log, highWatermark batch.Offs
 	p.SetLog(dir, log, highWatermark)
 }
 
-// Exclusive calls fn while nothing is appended or truncated. producers encodes the producer state at the end
-// of the log.
-func (p *Partition) Exclusive(fn func(producers func() []byte) error) error {
+// WithWritesBlocked calls fn while nothing is appended or truncated. producers encodes the producer state at
+// the end of the log.
+func (p *Partition) WithWritesBlocked(fn func(producers func() []byte) error) error {
 	p.mu.Lock()
 	defer p.mu.Unlock()
 	if p.removed {

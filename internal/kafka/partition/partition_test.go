@@ -126,15 +126,15 @@ func TestProducersFollowTruncation(t *testing.T) {
 
 type wakeCounter int
 
-func (c *wakeCounter) Wake()     { *c++ }
-func (c *wakeCounter) Offer(any) { *c++ }
+func (c *wakeCounter) Wake()          { *c++ }
+func (c *wakeCounter) ResumeWith(any) { *c++ }
 
 func TestAppendWakesFollowersAndCommitWakesConsumers(t *testing.T) {
 	p := openReplica(t, ledBy(1, 0))
 	park := func(isolation Isolation, minBytes int) *wakeCounter {
 		woken := new(wakeCounter)
 		f := &ParkedFetch{Conn: woken}
-		f.Missing.Store(int64(minBytes))
+		f.MissingBytes.Store(int64(minBytes))
 		p.Waiters(isolation).Add(&Waiter{Fetch: f})
 		return woken
 	}

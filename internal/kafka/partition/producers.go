@@ -54,7 +54,7 @@ func (p *Partition) loadProducers() error {
 func (p *Partition) replayProducers(
 	log *seglog.Log, end batch.Offset, onBatch func(batch.View, *replica.Aborted) error,
 ) (state *replica.Producers, from batch.Offset, err error) {
-	from, snapshot, err := log.LatestProducers(end)
+	from, snapshot, err := log.LatestProducerSnapshot(end)
 	if err != nil {
 		return nil, 0, err
 	}
@@ -65,7 +65,7 @@ func (p *Partition) replayProducers(
 	} else if err := state.Load(snapshot); err != nil {
 		return nil, 0, err // The log has checked the snapshot.
 	}
-	if !log.HasProducers(first) && !continuesRemoteTier(log) {
+	if !log.HasProducerSnapshot(first) && !continuesRemoteTier(log) {
 		// Segments were deleted without a snapshot at their end, so this snapshot may come from a replay that
 		// missed their markers.
 		state.ForgetTransactionsBefore(first)
@@ -143,7 +143,7 @@ func endTransactionsAtDeletedGap(log *seglog.Log, state *replica.Producers, firs
 func (p *Partition) MayBeCompacted() bool { return p.mayBeCompacted(p.Log()) }
 
 func (p *Partition) mayBeCompacted(log *seglog.Log) bool {
-	return log.Cleaned() >= 0 || p.Config().Log.Compact
+	return log.CleanedOffset() >= 0 || p.Config().Log.Compact
 }
 
 // forgetCompactedTransactions closes the transactions that are open in the snapshot at offset end, and have
@@ -156,7 +156,7 @@ func forgetCompactedTransactions(log *seglog.Log, state *replica.Producers, end 
 	unseen := state.OpenTransactions()
 	isRemote := func(first batch.Offset) bool { return log.Tiered() && first < log.StartOffset() }
 	maps.DeleteFunc(unseen, func(_ int64, first batch.Offset) bool {
-		return isRemote(first) && first >= log.Cleaned()
+		return isRemote(first) && first >= log.CleanedOffset()
 	})
 	if len(unseen) == 0 {
 		return nil
@@ -181,10 +181,10 @@ func forgetCompactedTransactions(log *seglog.Log, state *replica.Producers, end 
 	return nil
 }
 
-// SecureProducers makes a producer snapshot at offset o durable, where o is the base offset of a segment. It
-// must succeed before retention or compaction removes batches before o, because their producers cannot be
-// rebuilt from the log afterwards.
-func (p *Partition) SecureProducers(o batch.Offset) error {
+// SyncProducerSnapshot makes a producer snapshot at offset o durable, where o is the base offset of a
+// segment. It must succeed before retention or compaction removes batches before o, because their producers
+// cannot be rebuilt from the log afterwards.
+func (p *Partition) SyncProducerSnapshot(o batch.Offset) error {
 	p.mu.Lock()
 	err := p.loadProducers() // A snapshot also implies that the aborts before it are indexed.
 	log, loaded := p.Log(), p.producers
@@ -192,7 +192,7 @@ func (p *Partition) SecureProducers(o batch.Offset) error {
 	if err != nil {
 		return err
 	}
-	newest, _, err := log.LatestProducers(o)
+	newest, _, err := log.LatestProducerSnapshot(o)
 	if err == nil && newest != o { // A power loss or a move leaves segments without their snapshots.
 		err = p.rebuildSnapshot(log, o, loaded)
 	}
@@ -202,7 +202,7 @@ func (p *Partition) SecureProducers(o batch.Offset) error {
 	if err != nil {
 		return err
 	}
-	return log.Secure(o)
+	return log.SyncBeforeRemoval(o)
 }
 
 // rebuildSnapshot writes the snapshot at offset o. Appends continue while it reads the log. It fails if a
@@ -219,7 +219,7 @@ func (p *Partition) rebuildSnapshot(log *seglog.Log, o batch.Offset, loaded *rep
 		return err
 	}
 	state.Expire(p.env.Now().UnixMilli(), p.env.ProducerExpiryMs.Load())
-	return log.PutProducers(o, state.Snapshot())
+	return log.WriteProducerSnapshot(o, state.Snapshot())
 }
 
 // restoreLookback is how many offsets before a producer's last batch restoreRecentBatches searches.
@@ -332,7 +332,7 @@ func (p *Partition) SnapshotProducers() {
 
 // writeProducerSnapshot writes a snapshot at the log end. The caller holds mu.
 func (p *Partition) writeProducerSnapshot() {
-	if err := p.Log().PutProducers(p.LEO(), p.producers.Snapshot()); err != nil {
+	if err := p.Log().WriteProducerSnapshot(p.LEO(), p.producers.Snapshot()); err != nil {
 		if !vfs.IsFull(err) { // The directory reports that, once for all partitions.
 			p.env.Log.Warn("writing a producer snapshot failed", "partition", p.String(), "error", err)
 		}
@@ -367,14 +367,14 @@ func (p *Partition) ActiveProducers() ([]batch.ProducerEntry, kerr.Code) {
 }
 
 // LastOfProducer tells the cleaner which batch of a producer it must keep.
-func (p *Partition) LastOfProducer(id int64) (compact.LastOf, bool) {
+func (p *Partition) LastOfProducer(id int64) (compact.LastWrite, bool) {
 	p.mu.Lock()
 	defer p.mu.Unlock()
 	if !p.producersLoaded.Load() {
-		return compact.LastOf{Unknown: true}, true
+		return compact.LastWrite{Unknown: true}, true
 	}
 	data, epoch, ok := p.producers.Last(id)
-	return compact.LastOf{Data: data, Epoch: epoch}, ok
+	return compact.LastWrite{LastOffset: data, Epoch: epoch}, ok
 }
 
 // BeginVerification reports whether the transaction coordinator must be asked before an append that may open

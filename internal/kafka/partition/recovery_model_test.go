@@ -90,7 +90,7 @@ func (m *logModel) adoptRecoveredLog(p *Partition, powerLoss bool) error {
 		return fmt.Errorf("the log is %d to %d; want a start from %d to %d and an end from %d to %d", start, end,
 			m.minStart, m.maxStart, kept, m.end())
 	}
-	if m.truncateTo(end); emptied && end > m.flushed && !p.Log().HasProducers(end) { // It ended before its start.
+	if m.truncateTo(end); emptied && end > m.flushed && !p.Log().HasProducerSnapshot(end) { // It ended before its start.
 		m.batches, m.base = nil, end
 	}
 	m.truncated, m.appended, m.committed = nil, end, max(min(m.committed, end), start)

@@ -100,7 +100,7 @@ func (p process) retainBytes(limit int64) error {
 	config := p.Config().Log
 	config.RetentionBytes = limit
 	p.Log().SetConfig(config)
-	_, err := p.Retain(0)
+	_, err := p.ApplyRetention(0)
 	return err
 }
 
@@ -153,12 +153,12 @@ func (h *randomHistory) runUntilCrash() error {
 	}
 	powerLoss := h.rnd.IntN(2) == 0
 	if h.logf("ended by %v; power loss: %v", err, powerLoss); powerLoss {
-		h.disk = h.disk.Crash(h.rnd.Uint64N(8))
+		h.disk = h.disk.AfterPowerLoss(h.rnd.Uint64N(8))
 	}
 	if h.unrecovered = nil; !powerLoss {
 		h.unrecovered = new(h.model)
 	}
-	p, err := startProcess(h.disk.Kill(), &h.trace)
+	p, err := startProcess(h.disk.AfterKill(), &h.trace)
 	if err == nil {
 		err = h.model.adoptRecoveredLog(p.Partition, powerLoss)
 	}

@@ -162,7 +162,7 @@ func (p *Partition) RollIfExpired(nowMs int64) error {
 	if p.removed || p.Offline() {
 		return nil
 	}
-	end, err := p.Log().Expired(nowMs, p.HW())
+	end, err := p.Log().ExpiredUpTo(nowMs, p.HW())
 	if err == nil && end == p.LEO() {
 		err = p.Log().Roll(nowMs)
 	}
@@ -187,11 +187,11 @@ func (p *Partition) AdvanceLogStart(leaderEpoch int32, o batch.Offset) error {
 // ProducersAt returns the producer snapshot at offset o, the base of a segment. It also completes the
 // transaction indexes before o.
 func (p *Partition) ProducersAt(o batch.Offset) ([]byte, error) {
-	if err := p.SecureProducers(o); err != nil {
+	if err := p.SyncProducerSnapshot(o); err != nil {
 		return nil, err
 	}
 	log := p.Log()
-	at, snapshot, err := log.LatestProducers(o)
+	at, snapshot, err := log.LatestProducerSnapshot(o)
 	if err == nil && at != o {
 		err = seglog.ErrChanged
 	}
@@ -225,7 +225,7 @@ func (p *Partition) syncSnapshotsAtSegmentEnds(end batch.Offset, onlyFirst bool)
 		if s.End > end || onlyFirst && syncedEnd != seglog.NoOffset {
 			break
 		}
-		if err = p.SecureProducers(s.End); err != nil {
+		if err = p.SyncProducerSnapshot(s.End); err != nil {
 			break
 		}
 		syncedEnd = s.End
@@ -248,7 +248,7 @@ func (p *Partition) AbortsIn(s *seglog.SealedSegment) (aborts []seglog.AbortedTx
 	if err != nil {
 		return nil, err
 	}
-	lostSnapshot := from > log.LogStart() && !log.HasProducers(from)
+	lostSnapshot := from > log.LogStart() && !log.HasProducerSnapshot(from)
 	indexed, indexErr := s.IndexedAborts()
 	err = replayBatches(log, state, s.Base, s.End, func(v batch.View, a *replica.Aborted) error {
 		if a != nil {

@@ -72,7 +72,7 @@ func TestTruncatedEpochDoesNotSurvive(t *testing.T) {
 	if b, _ := vfs.ReadFile(disk, epochFile); string(b) != "0\n1\n1 0\n" {
 		t.Errorf("the file holds %q", b)
 	}
-	mustStart(t, disk.Kill()).requireServes(t, log...)
+	mustStart(t, disk.AfterKill()).requireServes(t, log...)
 	must(t, p.dir.Close(1))
 	restore()
 	mustStart(t, disk).requireServes(t, log...)
@@ -143,7 +143,7 @@ func requireLastStable(t *testing.T, p process, want batch.Offset) {
 func TestRetentionKeepsTheProducersOfWhatItDeletes(t *testing.T) {
 	disk := vfs.NewMem()
 	must(t, killedAfterCommit(t, disk).retainBytes(0))
-	p := mustStart(t, disk.Crash(0))
+	p := mustStart(t, disk.AfterPowerLoss(0))
 	p.requireServes(t, txnBatch(0, 1, 7, 0), markerBatch(1, 1, 7, true))
 	requireLastStable(t, p, 3)
 }
@@ -166,13 +166,13 @@ func TestRetentionFreesAFullDisk(t *testing.T) {
 func TestRevivedTransactionOfAnEarlierReleaseEnds(t *testing.T) {
 	disk := vfs.NewMem()
 	p := killedAfterCommit(t, disk)
-	_, stale, err := p.Log().LatestProducers(2)
+	_, stale, err := p.Log().LatestProducerSnapshot(2)
 	must(t, err)
 	must(t, p.Log().Roll(1))
 	_, err = p.Log().DeleteBefore(2)
 	must(t, err)
 	must(t, p.Log().Append(1, plainBatch(2, 1)))
-	must(t, p.Log().PutProducers(3, stale))
+	must(t, p.Log().WriteProducerSnapshot(3, stale))
 	must(t, p.dir.Close(1))
 	requireLastStable(t, mustStart(t, disk), 4)
 }
@@ -182,7 +182,7 @@ func TestOpenTransactionOutlastsRetentionAndAPowerLoss(t *testing.T) {
 	p := mustStart(t, disk)
 	p.fetch(t, txnBatch(0, 1, 7, 0))
 	must(t, p.retainBytes(0))
-	requireLastStable(t, mustStart(t, disk.Crash(0)), 1)
+	requireLastStable(t, mustStart(t, disk.AfterPowerLoss(0)), 1)
 }
 
 func TestHighWatermarkOfADeletedTopicIsNotInherited(t *testing.T) {
@@ -218,7 +218,7 @@ func TestRepairCorrectsTheTransactionIndexOverAnyCrash(t *testing.T) {
 			faults.HaltAfter(n)
 			done = p.Repair(followedEpoch, p.Log().Holes()[0], log[1]) == nil
 			for seed := range uint64(4) {
-				p := mustStart(t, disk.Crash(seed))
+				p := mustStart(t, disk.AfterPowerLoss(seed))
 				if holes := p.Log().Holes(); len(holes) > 0 {
 					must(t, p.Repair(followedEpoch, holes[0], log[1]))
 				}
@@ -239,7 +239,7 @@ func TestGapsAndSparseBatchesWithoutCompaction(t *testing.T) {
 		log = append(log, v)
 	}
 	p.fetch(t, log...)
-	p = mustStart(t, disk.Crash(1))
+	p = mustStart(t, disk.AfterPowerLoss(1))
 	p.requireServes(t, log...)
 	must(t, p.dir.Close(1))
 	p = mustStart(t, disk)
@@ -255,7 +255,7 @@ func TestPowerLossLeavesNoGapInACompactedLog(t *testing.T) {
 	for p.Log().Segments() < 2 {
 		p.fetch(t, plainBatch(p.LEO(), 1))
 	}
-	disk = disk.Crash(1)
+	disk = disk.AfterPowerLoss(1)
 	f, err := disk.OpenFile(firstSegment, os.O_RDWR, 0)
 	must(t, err)
 	must(t, f.Truncate(2*int64(len(plainBatch(0, 1)))))
@@ -290,8 +290,8 @@ func TestASnapshotAtTheEndOfADeletedGapReopensNoTransaction(t *testing.T) {
 	_, _, err := p.Log().Scrub(2, 1<<20)
 	must(t, err)
 	must(t, p.Repair(followedEpoch, p.Log().Holes()[0], nil))
-	must(t, p.SecureProducers(3))
-	disk = disk.Kill()
+	must(t, p.SyncProducerSnapshot(3))
+	disk = disk.AfterKill()
 	p = compacted(mustStart(t, disk))
 	must(t, p.LoadProducers())
 	requireLastStable(t, p, 5)

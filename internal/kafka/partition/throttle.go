@@ -34,7 +34,8 @@ func (t *Throttle) SetRate(rate int64) {
 func (t *Throttle) Record(bytes int) (exceeded bool) {
 	t.mu.Lock()
 	defer t.mu.Unlock()
-	return t.rate < math.MaxInt64 && t.meter.Record(quota.Who{}, float64(bytes), float64(t.rate), time.Now()) > 0
+	return t.rate < math.MaxInt64 && t.meter.Record(quota.Account{}, float64(bytes), float64(t.rate),
+		time.Now()) > 0
 }
 
 // throttledReplicas is a parsed list of "partition:broker" pairs, or "*".

@@ -9,14 +9,14 @@ import (
 type Waker interface {
 	// Wake resumes the request on its own goroutine.
 	Wake()
-	// Offer resumes it on the caller's goroutine if possible, and passes it a value.
-	Offer(any)
+	// ResumeWith resumes it on the caller's goroutine if possible, and passes it a value.
+	ResumeWith(any)
 }
 
 // ParkedFetch is a fetch that waits for data, on any number of partitions.
 type ParkedFetch struct {
-	Conn    Waker
-	Missing atomic.Int64 // bytes until fetch.min.bytes
+	Conn         Waker
+	MissingBytes atomic.Int64 // bytes until fetch.min.bytes
 }
 
 // Waiter is the entry of one parked fetch in one list.
@@ -80,7 +80,7 @@ func (l *Waiters) AddReadableBytes(bytes int, n *Notifications) {
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	for _, w := range l.entries {
-		if w.Fetch.Missing.Add(-int64(bytes)) <= 0 && (w.Turn == nil || w.Turn.CompareAndSwap(false, true)) {
+		if w.Fetch.MissingBytes.Add(-int64(bytes)) <= 0 && (w.Turn == nil || w.Turn.CompareAndSwap(false, true)) {
 			n.addFetch(w.Fetch.Conn)
 		}
 	}
@@ -101,7 +101,7 @@ func (l *Waiters) WakeAll() {
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	for _, w := range l.entries {
-		w.Fetch.Missing.Store(0)
+		w.Fetch.MissingBytes.Store(0)
 		w.Fetch.Conn.Wake()
 	}
 }

@@ -59,7 +59,7 @@ func (t *Tier) retainedStart(r *replica, l *tier.Lineage) (batch.Offset, error) 
 	// the total then, unless a broker's default has changed since the topic's settings were checked.
 	if cfg.Tiering.CopyDisabled && start >= copied && cfg.Log.RetentionMs == cfg.RetentionMs &&
 		cfg.Log.RetentionBytes == cfg.RetentionBytes {
-		expired, err := r.Log().Expired(now, r.HW())
+		expired, err := r.Log().ExpiredUpTo(now, r.HW())
 		if expired > copied || err != nil {
 			return expired, err
 		}

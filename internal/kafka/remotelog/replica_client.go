@@ -41,7 +41,8 @@ func (t *Tier) replicaClient(p tiering.Partition, broker meta.NodeID, epoch, rep
 	if t.clients[broker] == nil {
 		t.clients[broker] = peer.New(peer.Config{
 			Addr: func() (string, error) { return t.cfg.Addr(broker) }, Network: t.cfg.Network, Idempotent: true,
-			ClientID: fmt.Sprintf("broker-%d-remote-log", t.self), Identity: peer.Expect(t.cfg.ClusterID, broker),
+			ClientID: fmt.Sprintf("broker-%d-remote-log", t.self),
+			Identity: peer.FixedIdentity(t.cfg.ClusterID, broker),
 		})
 		if t.closed {
 			t.clients[broker].Close()

@@ -107,7 +107,7 @@ func New(cfg *Config) *Tier {
 	t.restorers.pause, t.restorers.failure = time.Second, "restoring a replica from remote storage failed"
 	throttle := func(samples setting.Int, size setting.Seconds) *partition.Throttle {
 		return partition.NewThrottle(quota.Window{
-			Samples: node.Int(samples), Each: node.Duration(size), Prompt: true,
+			Samples: node.Int(samples), SampleLength: node.Duration(size), NoInitialBurst: true,
 		})
 	}
 	t.copyQuota = throttle(setting.RemoteLogManagerCopyQuotaWindowNum,

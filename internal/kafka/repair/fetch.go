@@ -39,7 +39,7 @@ func (r *repairer) newClient(broker meta.NodeID) *peer.Client {
 	return peer.New(peer.Config{
 		Addr: func() (string, error) { return r.Addr(broker) }, Network: r.Network,
 		ClientID: fmt.Sprintf("broker-%d-repair", r.NodeID), MaxResponseBytes: maxRangeBytes,
-		Identity: peer.Expect(r.ClusterID, broker),
+		Identity: peer.FixedIdentity(r.ClusterID, broker),
 	})
 }
 

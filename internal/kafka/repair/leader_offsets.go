@@ -51,7 +51,7 @@ func (r *repairer) logStartLoop(ctx context.Context) {
 			if !p.Role().Stopped() || !r.OnDegradedDisk(p) {
 				continue
 			}
-			if state := p.Described(); state != nil && state.Leader != meta.NoNode && state.Leader != r.NodeID {
+			if state := p.MetadataState(); state != nil && state.Leader != meta.NoNode && state.Leader != r.NodeID {
 				asks.add(p, state)
 			}
 		}

@@ -229,7 +229,7 @@ func (c *Cache) GroupConfig(group string) config.ShareConfig {
 	}
 	cfg := c.cfg.GroupConfig(img, group)
 	if img.Feature(meta.FeatureShare) < 2 {
-		cfg.Letters = config.LetterConfig{}
+		cfg.DeadLetters = config.DeadLetterConfig{}
 	}
 	if g != nil {
 		g.config, g.image = cfg, img

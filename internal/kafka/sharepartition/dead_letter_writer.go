@@ -27,7 +27,7 @@ type deadLetterWriter struct {
 	source    *Partition
 	originals recordReader
 
-	config   config.LetterConfig
+	config   config.DeadLetterConfig
 	topic    *meta.Topic
 	maxBytes int
 
@@ -36,7 +36,7 @@ type deadLetterWriter struct {
 	scratch []byte
 }
 
-func writeDeadLetters(source *Partition, letters []share.Letter) error {
+func writeDeadLetters(source *Partition, letters []share.DeadLetter) error {
 	c := source.cache
 	w := deadLetterWriter{cache: c, source: source, originals: recordReader{log: source.log, logger: c.cfg.Log}}
 	defer w.originals.close()
@@ -74,7 +74,7 @@ func (w *deadLetterWriter) retry(attempt func() error) error {
 // resolveTopic looks up the group's current dead-letter topic, and creates it if it is missing.
 func (w *deadLetterWriter) resolveTopic() error {
 	cfg := &w.cache.cfg
-	w.config = w.cache.GroupConfig(w.source.key.Group).Letters
+	w.config = w.cache.GroupConfig(w.source.key.Group).DeadLetters
 	img, name := cfg.Image(), w.config.Topic
 	w.topic = img.Topic(name)
 	topicConfig := cfg.TopicConfig(img, name)
@@ -106,7 +106,7 @@ func (w *deadLetterWriter) checkConfig(enabled bool) string {
 			c.Prefix + "."
 	case w.topic != nil && !enabled:
 		return "DLQ is not enabled on configured DLQ topic for " + of + "."
-	case w.topic == nil && !c.Create:
+	case w.topic == nil && !c.AutoCreate:
 		return "DLQ topic does not exist and auto create is disabled on cluster for " + of + "."
 	}
 	return ""
@@ -130,9 +130,9 @@ func (w *deadLetterWriter) createTopic(done func(kerr.Code)) {
 }
 
 // add puts the dead letter for one offset into the batch, after sending the batch if it is full.
-func (w *deadLetterWriter) add(l *share.Letter, offset int64) error {
+func (w *deadLetterWriter) add(l *share.DeadLetter, offset int64) error {
 	r := batch.Record{Headers: w.headers(l, offset)}
-	if w.config.Copy {
+	if w.config.CopyRecord {
 		err := w.retry(func() (err error) {
 			r.Key, r.Value, err = w.originals.read(batch.Offset(offset))
 			return err
@@ -160,7 +160,7 @@ func (w *deadLetterWriter) encodedSize(r *batch.Record) int {
 }
 
 // headers returns the headers of KIP-1191, in Apache Kafka's order.
-func (w *deadLetterWriter) headers(l *share.Letter, offset int64) []batch.Header {
+func (w *deadLetterWriter) headers(l *share.DeadLetter, offset int64) []batch.Header {
 	reason := "Offset delivery count exceeded the threshold."
 	if l.Rejected {
 		reason = "Offset rejected by client."

@@ -27,10 +27,10 @@ type deadLetterQueues struct {
 // unavailable topic delays no other group.
 type deadLetterQueue struct {
 	source  *Partition // the newest: the partition may be loaded again before the queue is empty
-	letters []share.Letter
+	letters []share.DeadLetter
 }
 
-func (p *Partition) queueDeadLetters(letters []share.Letter) {
+func (p *Partition) queueDeadLetters(letters []share.DeadLetter) {
 	if len(letters) == 0 {
 		return
 	}
@@ -53,7 +53,7 @@ func (p *Partition) queueDeadLetters(letters []share.Letter) {
 }
 
 // add queues the offsets of l that are not queued yet.
-func (q *deadLetterQueue) add(l share.Letter) {
+func (q *deadLetterQueue) add(l share.DeadLetter) {
 	for queued := q.letters; l.First <= l.Last; {
 		part := l
 		for _, x := range queued {
@@ -95,7 +95,7 @@ func (c *Cache) drainDeadLetters(q *deadLetterQueue) {
 }
 
 // nextDeadLetters returns what is queued. If there is nothing left to do, it removes the queue.
-func (c *Cache) nextDeadLetters(q *deadLetterQueue) (*Partition, []share.Letter) {
+func (c *Cache) nextDeadLetters(q *deadLetterQueue) (*Partition, []share.DeadLetter) {
 	c.deadLetters.mu.Lock()
 	defer c.deadLetters.mu.Unlock()
 	if len(q.letters) > 0 && q.source.leads() && !c.closed() {
@@ -120,10 +120,10 @@ func (c *Cache) dequeueDeadLetters(q *deadLetterQueue, p *Partition, n int) *Par
 }
 
 // archive marks the records as done, and waits until that is stored or cannot be.
-func (p *Partition) archive(letters []share.Letter) {
+func (p *Partition) archive(letters []share.DeadLetter) {
 	for {
 		p.mu.Lock()
-		plan := p.core.Bury(letters)
+		plan := p.core.ArchiveDeadLetters(letters)
 		p.mu.Unlock()
 		if plan == nil {
 			return

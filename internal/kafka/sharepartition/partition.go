@@ -89,7 +89,7 @@ func (p *Partition) PassTurn(isolation partition.Isolation) {
 	p.mu.Lock()
 	left := false
 	if !p.closed && p.core != nil {
-		from, ok := p.core.Next()
+		from, ok := p.core.NextFetchOffset()
 		left = ok && batch.Offset(from) < p.log.Bound(isolation)
 	}
 	p.mu.Unlock()
@@ -171,14 +171,15 @@ func (p *Partition) NextOffset(cfg *config.ShareConfig) (from int64, ok bool, co
 		return 0, false, p.loadErr
 	}
 	p.core.SetLimits(limitsOf(cfg))
-	p.core.LogStart(int64(p.log.LogStart()))
-	from, ok = p.core.Next()
+	p.core.AdvanceLogStart(int64(p.log.LogStart()))
+	from, ok = p.core.NextFetchOffset()
 	return from, ok, kerr.None
 }
 
 func limitsOf(c *config.ShareConfig) share.Limits {
 	return share.Limits{
-		Lock: c.Lock, Deliveries: int16(c.Deliveries), InFlight: int64(c.Locks), Letters: c.Letters.Topic != "",
+		LockDuration: c.LockDuration, MaxDeliveries: int16(c.MaxDeliveries), MaxInFlight: int64(c.MaxInFlight),
+		HasDeadLetterTopic: c.DeadLetters.Topic != "",
 	}
 }
 
@@ -205,7 +206,7 @@ func (p *Partition) initialize(cfg *config.ShareConfig) bool {
 		p.core.MarkStartUnstored()
 	}
 	p.warnIfAheadOfLog()
-	p.queueDeadLetters(p.core.Letters())
+	p.queueDeadLetters(p.core.PendingDeadLetters())
 	return true
 }
 
@@ -230,7 +231,7 @@ func (p *Partition) resetOffset(cfg *config.ShareConfig) (int64, kerr.Code) {
 	case "earliest":
 		timestamp = partition.Earliest
 	case "by_duration": // Without a record that recent, the group starts at the next one.
-		at, code := p.log.OffsetForTimestamp(p.cache.cfg.Now().Add(-cfg.Back).UnixMilli(), isolation)
+		at, code := p.log.OffsetForTimestamp(p.cache.cfg.Now().Add(-cfg.ResetDuration).UnixMilli(), isolation)
 		if code != kerr.None || at.Offset >= 0 {
 			return int64(at.Offset), code
 		}
@@ -240,7 +241,7 @@ func (p *Partition) resetOffset(cfg *config.ShareConfig) (int64, kerr.Code) {
 }
 
 // Acquire locks records that were found in the log for a member: about limit, or at most that if strict.
-func (p *Partition) Acquire(s *Session, found share.Found, d share.Demand) []share.Acquired {
+func (p *Partition) Acquire(s *Session, found share.LogRead, d share.FetchOptions) []share.Acquired {
 	p.mu.Lock()
 	defer p.mu.Unlock()
 	if p.closed || p.core == nil || s.ended.Load() {
@@ -271,9 +272,9 @@ func (p *Partition) planAcknowledgements(member string, acks []share.Ack) (*shar
 	case p.closed || p.loadErr != kerr.None:
 		return nil, Result{kerr.UnknownTopicOrPartition, notHostedMessage}
 	case p.core == nil:
-		return nil, Result{share.ErrNothing.Code, share.ErrNothing.Message}
+		return nil, Result{share.ErrNothingInFlight.Code, share.ErrNothingInFlight.Message}
 	}
-	p.core.LogStart(int64(p.log.LogStart()))
+	p.core.AdvanceLogStart(int64(p.log.LogStart()))
 	plan, refusal := p.core.Acknowledge(time.Now(), member, acks)
 	if refusal != nil {
 		return nil, Result{refusal.Code, refusal.Message}
@@ -285,7 +286,7 @@ func (p *Partition) planAcknowledgements(member string, acks []share.Ack) (*shar
 func (p *Partition) expireLocks() {
 	p.release(func() *share.Plan {
 		p.lockDeadline = time.Time{}
-		plan := p.core.Expire(time.Now())
+		plan := p.core.ExpireLocks(time.Now())
 		p.setLockTimer(0)
 		if plan != nil {
 			for _, b := range plan.Batches {
@@ -314,22 +315,22 @@ func (p *Partition) release(decide func() *share.Plan) {
 func (p *Partition) persist(plan *share.Plan, done func(Result)) {
 	in := &share.Write{
 		Key: p.key, StateEpoch: p.stateEpoch, LeaderEpoch: p.leaderEpoch, Start: plan.Start,
-		Complete: plan.Complete, Batches: plan.Batches,
+		DeliveryComplete: plan.DeliveryComplete, Batches: plan.Batches,
 	}
 	p.cache.cfg.Persister.Submit(p.key, in, func(out *share.Answer) {
 		var correction *share.Plan
 		p.mu.Lock()
-		_, wasAvailable := p.core.Next()
+		_, wasAvailable := p.core.NextFetchOffset()
 		if out.Code == kerr.None {
 			p.core.Commit(plan)
-			correction = p.core.Correct(plan)
+			correction = p.core.CorrectCompleteCount(plan)
 			p.setLockTimer(0)
 		} else {
 			p.core.Fail(plan)
 			p.setLockTimer(stateRetryPause)
 			p.closed = p.closed || out.Code != kerr.CoordinatorNotAvailable
 		}
-		from, ok := p.core.Next()
+		from, ok := p.core.NextFetchOffset()
 		closed, released := p.closed, ok && (!wasAvailable || from < p.core.End())
 		p.mu.Unlock()
 		switch {
@@ -342,7 +343,7 @@ func (p *Partition) persist(plan *share.Plan, done func(Result)) {
 			done(stateFailure("write", out))
 			return
 		}
-		p.queueDeadLetters(plan.Letters)
+		p.queueDeadLetters(plan.DeadLetters)
 		done(Result{})
 		if correction != nil {
 			p.persist(correction, func(Result) {})

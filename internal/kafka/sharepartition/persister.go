@@ -165,7 +165,7 @@ func (p *Persister) attempt(r stateRequest, deadline time.Time, pause time.Durat
 			r.done(out)
 		}
 	}
-	switch leader := t.Partitions[r.key.Coordinator(int32(len(t.Partitions)))].Leader; leader {
+	switch leader := t.Partitions[r.key.CoordinatorPartition(int32(len(t.Partitions)))].Leader; leader {
 	case meta.NoNode:
 		retry()
 	case p.cfg.Self:

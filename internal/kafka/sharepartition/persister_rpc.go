@@ -133,7 +133,8 @@ func (b *stateBatch) sendWrite() {
 			in := input.(*share.Write)
 			t.Partitions = append(t.Partitions, kmsg.WriteShareGroupStateRequestTopicPartition{
 				Partition: in.Partition, StateEpoch: in.StateEpoch, LeaderEpoch: in.LeaderEpoch,
-				StartOffset: in.Start, DeliveryCompleteCount: in.Complete, StateBatches: encodeBatches(in.Batches),
+				StartOffset: in.Start, DeliveryCompleteCount: in.DeliveryComplete,
+				StateBatches: encodeBatches(in.Batches),
 			})
 		}
 		req.Topics = append(req.Topics, t)

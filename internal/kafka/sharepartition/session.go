@@ -137,7 +137,7 @@ func (c *Cache) EndSession(s *Session) {
 	}
 	c.mu.Unlock()
 	for _, p := range held {
-		p.release(func() *share.Plan { return p.core.Leave(s.ID) })
+		p.release(func() *share.Plan { return p.core.ReleaseMember(s.ID) })
 	}
 	if last {
 		for _, p := range g.partitions { // Nothing else can reach the map now.

@@ -33,13 +33,13 @@ func (c *StateCleaner) DeleteStateOfDeletedTopics() {
 		img := c.Image()
 		return img.TopicByID(id) == nil && !c.Host.LagsBehindElection(img, StateTopic)
 	}
-	c.SubmitToAll(&share.DeleteTopics{Gone: gone}, true, func([]*share.Answer) {})
+	c.SubmitToAll(&share.DeleteTopics{IsDeleted: gone}, true, func([]*share.Answer) {})
 }
 
 // SnapshotColdState has old share state written again, so that Prune can delete the records before it.
 func (c *StateCleaner) SnapshotColdState(olderThan time.Duration) {
 	c.DeleteStateOfDeletedTopics() // A node that was killed may have missed a deletion.
-	c.SubmitToAll(&share.Refresh{Older: olderThan}, false, func([]*share.Answer) {})
+	c.SubmitToAll(&share.SnapshotCold{OlderThan: olderThan}, false, func([]*share.Answer) {})
 }
 
 // Prune deletes the superseded records from the logs of this broker's share coordinators. Each log is pruned
@@ -61,7 +61,7 @@ func (c *StateCleaner) Prune(wg *sync.WaitGroup, stop <-chan struct{}) {
 		wg.Go(func() {
 			defer c.pruning.Delete(p)
 			answer := make(chan *share.Answer, 1)
-			c.Submit(n, &share.Needed{}, func(out *share.Answer) { answer <- out })
+			c.Submit(n, &share.FirstNeededOffset{}, func(out *share.Answer) { answer <- out })
 			select {
 			case out := <-answer:
 				if out.Code == kerr.None {

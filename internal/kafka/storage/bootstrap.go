@@ -63,7 +63,7 @@ func writeSnapshot(fsys vfs.FS, dir, file string, content []byte) error {
 	}
 	name := filepath.Join(dir, file)
 	part := name + ".part"
-	if err := vfs.WriteNew(fsys, part, content, true); err != nil {
+	if err := vfs.WriteInPlace(fsys, part, content, true); err != nil {
 		return fmt.Errorf("write %s: %w", part, err)
 	}
 	if err := fsys.Chmod(part, 0o400); err != nil {

@@ -204,7 +204,7 @@ func (in *Inspection) prepare(d *directory, clusterID string) error {
 		d.BrokerEpoch, d.checkpointsChanged = -1, true // To the controller, -1 is an unclean shutdown (KIP-966).
 	}
 	if d.refetchMetadata {
-		drop := d.MetadataLog.SetAside
+		drop := d.MetadataLog.RenameToStray
 		if d.discardMetadata {
 			drop = func(fsys vfs.FS) error { return fsys.RemoveAll(d.MetadataLog.Path) }
 		}
@@ -238,14 +238,14 @@ func MakeDirectory(fsys vfs.FS, path string) error {
 	return fsys.SyncDir(filepath.Dir(path))
 }
 
-// Ready is like Check, but first formats a node that was never formatted, and reports whether it did. It is
-// for a node that needs no formatting options: a combined node with the built-in configuration.
-func Ready(fsys vfs.FS, n *Node) (c *Checked, formatted bool, err error) {
+// CheckOrFormat is like Check, but first formats a node that was never formatted, and reports whether it did.
+// It is for a node that needs no formatting options: a combined node with the built-in configuration.
+func CheckOrFormat(fsys vfs.FS, n *Node) (c *Checked, formatted bool, err error) {
 	c, err = Check(fsys, n, "")
 	if !errors.Is(err, ErrNotFormatted) {
 		return c, false, err
 	}
-	o := &Options{Node: *n, ClusterID: RandomUUID(), Ignore: true, NoInitial: false}
+	o := &Options{Node: *n, ClusterID: RandomUUID(), IgnoreFormatted: true, NoInitialControllers: false}
 	for _, dir := range n.sortedDirs() {
 		if p, err := seglog.LoadProperties(fsys, dir); err == nil { // an earlier format was interrupted
 			o.ClusterID = cmp.Or(p.ClusterID, o.ClusterID)

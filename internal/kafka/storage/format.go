@@ -26,7 +26,7 @@ type Node struct {
 
 	ControllerOnly bool   // process.roles lacks "broker"
 	CleanupPolicy  string // log.cleanup.policy
-	Tiers          bool   // Tiered storage is on.
+	TieredStorage  bool   // Tiered storage is on.
 
 	ZooKeeper bool        // ZooKeeper mode: there is no metadata log and no format step
 	Metadata  *meta.Image // as read from ZooKeeper; without it, that mode inspects no partitions
@@ -43,8 +43,8 @@ func NodeOf(c *config.Server) *Node {
 	n := &Node{
 		ID: c.NodeID, Controller: c.Controller, ControllerOnly: !c.Broker, ZooKeeper: c.ZooKeeper != nil,
 		LogDirs: c.LogDirs, MetadataDir: c.MetadataLogDir, StaticVoters: len(c.Voters) > 0,
-		SoleVoter:     c.Controller && len(c.Voters) == 1 || c.AsksItself(),
-		CleanupPolicy: strings.Join(c.List(setting.LogCleanupPolicy), ","), Tiers: c.Tiers(),
+		SoleVoter:     c.Controller && len(c.Voters) == 1 || c.BootstrapsFromItself(),
+		CleanupPolicy: strings.Join(c.List(setting.LogCleanupPolicy), ","), TieredStorage: c.HasTieredStorage(),
 	}
 	if len(c.AdvertisedControllers) > 0 {
 		l := c.AdvertisedControllers[0]
@@ -82,15 +82,15 @@ func (n *Node) sortedDirs() []string {
 // Options holds the options of kafka-storage format.
 type Options struct {
 	Node
-	ClusterID string   // -t
-	Ignore    bool     // -g
-	Release   string   // -r
-	Features  []string // -f, name=level each
-	Scram     []string // -S
+	ClusterID       string   // -t
+	IgnoreFormatted bool     // -g
+	Release         string   // -r
+	Features        []string // -f, name=level each
+	Scram           []string // -S
 
-	Standalone bool   // -s
-	NoInitial  bool   // -N
-	Initial    string // -I
+	Standalone           bool   // -s
+	NoInitialControllers bool   // -N
+	InitialControllers   string // -I
 
 	Unstable bool // unstable.feature.versions.enable
 }
@@ -171,7 +171,7 @@ func unformattedDirs(fsys vfs.FS, o *Options, out io.Writer) (toFormat []string,
 		case err != nil:
 			fmt.Fprintf(out, "I/O error trying to read log directory %s. Ignoring...\n", dir)
 			unreadable++
-		case has && !o.Ignore:
+		case has && !o.IgnoreFormatted:
 			return nil, refuse("Log directory %s is already formatted. Use --ignore-formatted to ignore this directory and format the others.", dir)
 		case !has:
 			toFormat = append(toFormat, dir)
@@ -275,13 +275,13 @@ func (o *Options) plan() (*formatPlan, error) {
 // voters are in the metadata log and not in the configuration.
 func (o *Options) checkQuorum() (dynamic bool, err error) {
 	count := 0
-	for _, set := range []bool{o.Standalone, o.NoInitial, o.Initial != ""} {
+	for _, set := range []bool{o.Standalone, o.NoInitialControllers, o.InitialControllers != ""} {
 		count += boolToInt(set)
 	}
 	switch {
 	case count > 1:
 		return false, refuse("argument -s/--standalone: not allowed with argument -N/--no-initial-controllers or -I/--initial-controllers")
-	case o.StaticVoters && (o.Standalone || o.Initial != ""):
+	case o.StaticVoters && (o.Standalone || o.InitialControllers != ""):
 		return false, refuse("You cannot specify controller.quorum.voters and format the node with --initial-controllers or --standalone. " +
 			"If you want to use dynamic quorum, please remove controller.quorum.voters and specify controller.quorum.bootstrap.servers instead.")
 	case o.Standalone && !o.Controller:
@@ -370,7 +370,7 @@ func parseFeature(arg string) (name string, level int16, err error) {
 }
 
 func checkFeature(name string, level, mv int16) error {
-	known := meta.Supported()
+	known := meta.SupportedFeatures()
 	r, ok := known[name]
 	if !ok {
 		var names []string
@@ -385,7 +385,7 @@ func checkFeature(name string, level, mv int16) error {
 	if level < r.Min || level > r.Max {
 		return refuse("No feature:%s with feature level %d", name, level)
 	}
-	if dep := meta.FeatureNeeds(name, level); mv < dep {
+	if dep := meta.RequiredMetadataVersion(name, level); mv < dep {
 		return refuse("%s could not be set to %d because it depends on metadata.version level %d",
 			name, level, dep)
 	}

@@ -30,10 +30,10 @@ const rollbackRemedy = "If the controllers or ZooKeeper were restored from a bac
 	"in KRaft mode, `kalda recover-quorum --ignore-own-log --from` on a controller takes it from this broker's directory. " +
 	"To continue with the older metadata instead, run `kalda doctor --accept-loss` on the configuration file: the older configs and ISRs then apply, and the logs of topics that the metadata lacks are kept, but not served."
 
-// Seen records the newest cluster metadata that a node has seen. It covers only committed metadata, and is
-// written after the commit. So after any crash it may be behind the cluster, but never ahead of a healthy
-// one.
-type Seen struct {
+// SeenMetadata records the newest cluster metadata that a node has seen. It covers only committed metadata,
+// and is written after the commit. So after any crash it may be behind the cluster, but never ahead of a
+// healthy one.
+type SeenMetadata struct {
 	// ClusterID and DirectoryID are those of meta.properties. They identify a stale file, since `rm -r *` does
 	// not remove a hidden one.
 	ClusterID, DirectoryID string
@@ -77,7 +77,7 @@ type History struct {
 	version   int64 // of the last attempt to write
 
 	mu        sync.Mutex
-	seen      Seen
+	seen      SeenMetadata
 	folders   []*seglog.Folder // as the inspection found them; nil once the metadata agrees with them
 	saved     []byte           // the encoding of seen when it was last saved
 	writeDone chan struct{}    // closed when the file is up to date; nil while nothing is being written
@@ -92,14 +92,14 @@ type historyLocation struct {
 }
 
 // Seen returns what has been recorded. The caller must not modify its map.
-func (h *History) Seen() Seen {
+func (h *History) Seen() SeenMetadata {
 	h.mu.Lock()
 	defer h.mu.Unlock()
 	return h.seen
 }
 
 // Record changes what has been seen, and saves it in the background.
-func (h *History) Record(change func(*Seen)) {
+func (h *History) Record(change func(*SeenMetadata)) {
 	h.mu.Lock()
 	defer h.mu.Unlock()
 	if change(&h.seen); h.writeDone == nil && !h.closed {
@@ -126,7 +126,7 @@ func (h *History) write() {
 }
 
 // save writes seen to the first location where that succeeds, starting with the last one that worked.
-func (h *History) save(seen Seen) bool {
+func (h *History) save(seen SeenMetadata) bool {
 	for range h.locations {
 		location := &h.locations[h.current]
 		h.version = max(h.version+1, time.Now().UnixNano())
@@ -158,7 +158,7 @@ func (h *History) removeOutdatedCopies() {
 
 // merge merges a record with a different Begun into s. Each may know of metadata that the other has never
 // seen, so the later position of the two is kept.
-func (s *Seen) merge(other *Seen) {
+func (s *SeenMetadata) merge(other *SeenMetadata) {
 	s.Begun, s.NextProducerID = other.Begun, max(s.NextProducerID, other.NextProducerID)
 	if other.Accepted {
 		return
@@ -176,7 +176,7 @@ func (s *Seen) merge(other *Seen) {
 	s.Znodes = znodes
 }
 
-func (s *Seen) encode() []byte {
+func (s *SeenMetadata) encode() []byte {
 	content, _ := json.Marshal(s) // It has only numbers and strings.
 	return append(content, '\n')
 }
@@ -202,16 +202,18 @@ func (h *History) Close() {
 	h.closed = true
 }
 
-// Refuse returns an ErrRollback with its evidence and advice, and saves the evidence for `kalda doctor`.
-func (h *History) Refuse(evidence string) error {
-	h.Record(func(s *Seen) { s.Rollback, s.Accepted = evidence, false })
+// ReportRollback returns an ErrRollback with its evidence and advice, and saves the evidence for `kalda
+// doctor`.
+func (h *History) ReportRollback(evidence string) error {
+	h.Record(func(s *SeenMetadata) { s.Rollback, s.Accepted = evidence, false })
 	h.Flush()
 	return fmt.Errorf("%w: %s. %s", ErrRollback, evidence, rollbackRemedy)
 }
 
-// Settle records that the metadata agrees with the data, which clears a saved rollback and its acceptance.
-func (h *History) Settle() {
-	h.Record(func(s *Seen) { s.Rollback, s.Accepted, h.folders = "", false, nil })
+// ClearRollback records that the metadata agrees with the data, which clears a saved rollback and its
+// acceptance.
+func (h *History) ClearRollback() {
+	h.Record(func(s *SeenMetadata) { s.Rollback, s.Accepted, h.folders = "", false, nil })
 }
 
 // LogAhead is a log with a leader epoch that the metadata has not reached.

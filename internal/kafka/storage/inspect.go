@@ -28,8 +28,8 @@ type Inspection struct {
 	treatAsUnclean bool                    // A replica may lack records, so the broker leaves the ISR and ELR.
 	inDoubt        []seglog.TopicPartition // the replicas that are known to be affected
 
-	seen   Seen       // the content of the newest HistoryFile
-	seenIn *directory // the directory of that file, or nil if there is none
+	seen   SeenMetadata // the content of the newest HistoryFile
+	seenIn *directory   // the directory of that file, or nil if there is none
 }
 
 // directory is a log directory or the metadata directory, with the changes that Check is to make in it.

@@ -28,14 +28,14 @@ func (n *Node) historyPath(dir string) string {
 // loadHistory reads the newest HistoryFile that belongs to its directory. The file is only evidence, so one
 // that cannot be read counts as absent.
 func (in *Inspection) loadHistory() {
-	newest := map[int64]Seen{} // by Begun
+	newest := map[int64]SeenMetadata{} // by Begun
 	for _, d := range in.dirs {
 		path := in.node.historyPath(d.Path)
 		if path == "" {
 			continue
 		}
 		content, err := vfs.ReadFile(in.fs, path)
-		var seen Seen
+		var seen SeenMetadata
 		if err == nil && json.Unmarshal(content, &seen) == nil &&
 			d.props != nil && seen.ClusterID == d.props.ClusterID && seen.DirectoryID == d.props.DirectoryID {
 			if d.hasHistory = true; in.seenIn == nil || seen.Version > in.seen.Version {

@@ -70,7 +70,8 @@ func (in *Inspection) checkMetadataLog() {
 	if m.voters != nil {
 		sole = len(m.voters) == 1 && m.voters[0].ID == in.node.ID
 	}
-	if m.isSoleVoter = sole; !sole || log != nil && log.WasCut { // Truncating the log accepted the loss.
+	// Truncating the log accepted the loss.
+	if m.isSoleVoter = sole; !sole || log != nil && log.HasDamagedFiles {
 		return
 	}
 	m.isAuthoritative = true

@@ -42,7 +42,7 @@ func (in *Inspection) checkPartitions() {
 		compacted := strings.Contains(in.cleanupPolicy(t.Name), "compact") || in.metadata.compacted[t.Name]
 		tiered := isTiered(image, t.Name)
 		for n, p := range t.Partitions {
-			if p == nil || !slices.Contains(p.Replicas, self) || tiered && !in.node.Tiers {
+			if p == nil || !slices.Contains(p.Replicas, self) || tiered && !in.node.TieredStorage {
 				continue
 			}
 			r := replica{topicID: t.ID, compacted: compacted, tiered: tiered, refetchable: isRefetchable(p, self)}
@@ -265,7 +265,7 @@ func (in *Inspection) checkpointsOf(r *replica, f folder) *directory {
 func (d *directory) explainsEntry(r *replica) bool {
 	return slices.ContainsFunc(d.Folders, func(f *seglog.Folder) bool {
 		switch {
-		case !f.Names(r.TopicPartition):
+		case !f.IsNamedAfter(r.TopicPartition):
 			return false
 		case f.State == seglog.FolderLive, f.State == seglog.FolderFuture:
 			return f.TopicID != r.topicID

@@ -62,7 +62,7 @@ func (in *Inspection) checkSegment(r *replica, f folder, source *directory, i in
 	}
 	next := f.Segments[i+1].Base
 	_, cleaned := source.CleanedOffsets[tp]
-	mayHaveGaps := r.compacted || cleaned || f.Sparse
+	mayHaveGaps := r.compacted || cleaned || f.ShowsCompaction
 	// If the log ended here at the clean shutdown, a backup has been restored over newer segments.
 	recoveryPoint, listed := source.RecoveryPoints[tp]
 	hasEvidenceOfLoss := s.Torn || s.IndexedEnd > s.End || source.Clean && listed && s.End == recoveryPoint ||

@@ -84,7 +84,7 @@ func TestKillWhileSegmentsAreReplacedIsNoLoss(t *testing.T) {
 		disk.HaltAfter(ops)
 		done = l.TruncateFully(10) == nil && d.Checkpoint(1<<41) == nil && appendAt(l, 1<<40) == nil
 
-		mem = mem.Kill()
+		mem = mem.AfterKill()
 		if _, err := inspect(mem); err != nil {
 			t.Errorf("killed after %d operations: %v", ops, err)
 		}

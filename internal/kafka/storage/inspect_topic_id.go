@@ -93,7 +93,7 @@ func (in *Inspection) saveIdentifications(d *directory) error {
 		if _, listed := d.RecoveryPoints[f.TopicPartition]; !listed && !f.Link && in.fs.Remove(f.Path) == nil {
 			continue
 		}
-		if err := in.withReserve(d, func() error { return f.SetAside(in.fs) }); err != nil {
+		if err := in.withReserve(d, func() error { return f.RenameToStray(in.fs) }); err != nil {
 			return err
 		}
 	}

@@ -28,12 +28,12 @@ type RebuildOptions struct {
 
 // Rebuild is what RebuildQuorum has found and done.
 type Rebuild struct {
-	Resumed bool       // An interrupted run was completed, and no other field is set.
-	Copies  []*LogCopy // the node's own comes first
-	Source  *LogCopy   // the one that is continued
-	Epoch   int32      // of the new quorum; 0 for a dry run on a plain broker
-	Dynamic bool
-	Unknown []string // folders with records on this node whose partitions Source lacks
+	Resumed        bool       // An interrupted run was completed, and no other field is set.
+	Copies         []*LogCopy // the node's own comes first
+	Source         *LogCopy   // the one that is continued
+	Epoch          int32      // of the new quorum; 0 for a dry run on a plain broker
+	Dynamic        bool
+	UnknownFolders []string // folders with records on this node whose partitions Source lacks
 	// Missing names the topics that only other copies have. Either Source has deleted them, or Source comes from
 	// a controller that kept running after a restore, which makes an old log look like the newest.
 	Missing []string
@@ -91,7 +91,7 @@ func lockStopped(fsys vfs.FS, n *Node, dirs []string, dryRun bool) (*seglog.Prop
 		return nil, nil, fmt.Errorf("%w; a new disk must first be formatted with the cluster's id", err)
 	}
 	if lockFile := filepath.Join(n.metadataDir(), ".lock"); !dryRun && !exists(fsys, lockFile) {
-		if err := vfs.WriteNew(fsys, lockFile, nil, false); err != nil {
+		if err := vfs.WriteInPlace(fsys, lockFile, nil, false); err != nil {
 			return nil, nil, err
 		}
 	}
@@ -222,11 +222,11 @@ func (r *Rebuild) findLosses(fsys vfs.FS, n *Node) error {
 		for _, f := range d.Folders {
 			known := r.Source.Image.TopicByID(f.TopicID).Partition(f.Partition) != nil
 			if f.State == seglog.FolderLive && f.HasData() && !known {
-				r.Unknown = append(r.Unknown, f.Path)
+				r.UnknownFolders = append(r.UnknownFolders, f.Path)
 			}
 		}
 	}
-	slices.SortFunc(r.Unknown, strings.Compare)
+	slices.SortFunc(r.UnknownFolders, strings.Compare)
 	return nil
 }
 
@@ -249,7 +249,7 @@ func JoinQuorum(fsys vfs.FS, n *Node, dryRun bool) error {
 		}
 	}
 	if log := in.metadataDirectory().MetadataLog; log != nil {
-		return log.SetAside(fsys)
+		return log.RenameToStray(fsys)
 	}
 	return nil
 }

@@ -62,7 +62,7 @@ func installRebuilt(fsys vfs.FS, dir string) error {
 	if staged := filepath.Join(rebuilt, metadataFolderName); exists(fsys, staged) {
 		survey, err := seglog.SurveyDir(fsys, dir)
 		if err == nil && survey.MetadataLog != nil {
-			err = survey.MetadataLog.SetAside(fsys)
+			err = survey.MetadataLog.RenameToStray(fsys)
 		}
 		if err != nil {
 			return err

@@ -76,10 +76,10 @@ func TestFormatAgainstApache(t *testing.T) {
 	}{
 		{"static.bin", Options{Node: controllerNode("/d")}},
 		{"initial.bin", Options{
-			Node:    dynamic,
-			Initial: "1@127.0.0.1:33001:Oq_AWqS9SQy28lWvNFLq2g,2@h:1:ZwKBMI0wlpBY3ytArM461w",
+			Node:               dynamic,
+			InitialControllers: "1@127.0.0.1:33001:Oq_AWqS9SQy28lWvNFLq2g,2@h:1:ZwKBMI0wlpBY3ytArM461w",
 		}},
-		{"no-initial.bin", Options{Node: dynamic, NoInitial: true, Features: []string{"metadata.version=20"}}},
+		{"no-initial.bin", Options{Node: dynamic, NoInitialControllers: true, Features: []string{"metadata.version=20"}}},
 	} {
 		fsys := vfs.NewMem()
 		c.o.ClusterID = cluster
@@ -95,7 +95,7 @@ func TestFormatAgainstApache(t *testing.T) {
 		if err != nil || p.ClusterID != cluster || p.NodeID != 1 || p.Version != 1 {
 			t.Errorf("%+v %v", p, err)
 		}
-		if c.o.Initial != "" && p.DirectoryID != "Oq_AWqS9SQy28lWvNFLq2g" {
+		if c.o.InitialControllers != "" && p.DirectoryID != "Oq_AWqS9SQy28lWvNFLq2g" {
 			t.Error("the directory id is not the one in --initial-controllers:", p.DirectoryID)
 		}
 	}
@@ -141,7 +141,7 @@ func TestFormatAndInfoOutput(t *testing.T) {
 		t.Error(err)
 	}
 	out.Reset()
-	o.Ignore = true
+	o.IgnoreFormatted = true
 	const all = "All of the log directories are already formatted.\n"
 	if err := Format(fsys, &o, &out); err != nil || out.String() != all {
 		t.Error(err, out.String())
@@ -183,12 +183,12 @@ func TestFormatRefuses(t *testing.T) {
 			"No feature:share.version with feature level 9",
 		},
 		{
-			Options{Node: dynamic, NoInitial: true, Features: []string{"kraft.version=0"}},
+			Options{Node: dynamic, NoInitialControllers: true, Features: []string{"kraft.version=0"}},
 			"Cannot set kraft.version to 0",
 		},
 		{Options{Node: controllerNode("/d"), Features: []string{"kraft.version=1"}}, "Cannot set kraft.version to 1 unless"},
 		{Options{Node: controllerNode("/d"), Scram: []string{"SCRAM-SHA-256=[name=a]"}}, "You must supply one of 'password'"},
-		{Options{Node: dynamic, Initial: "1@h:1:x"}, "Failed to parse directory ID"},
+		{Options{Node: dynamic, InitialControllers: "1@h:1:x"}, "Failed to parse directory ID"},
 		{
 			Options{Node: controllerNode("/d"), Release: "3.6", Features: []string{"eligible.leader.replicas.version=1"}},
 			"eligible.leader.replicas.version could not be set to 1 because it depends on metadata.version level 23",
@@ -208,11 +208,11 @@ func TestCheck(t *testing.T) {
 	if _, err := Check(fsys, &n, ""); !errors.Is(err, ErrNotFormatted) {
 		t.Error(err)
 	}
-	c, formatted, err := Ready(fsys, &n)
+	c, formatted, err := CheckOrFormat(fsys, &n)
 	if err != nil || !formatted || len(c.Dirs) != 2 || c.Metadata.Path != "/a" {
 		t.Fatal(c, formatted, err)
 	}
-	again, formatted, err := Ready(fsys, &n)
+	again, formatted, err := CheckOrFormat(fsys, &n)
 	if err != nil || formatted || again.ClusterID != c.ClusterID || again.Dirs[1] != c.Dirs[1] {
 		t.Error(again, formatted, err)
 	}
@@ -257,7 +257,7 @@ func TestMetadataVersionNames(t *testing.T) {
 
 func TestFormatRespectsDirectoriesInUse(t *testing.T) {
 	fsys, n := vfs.NewMem(), controllerNode("/a")
-	c, _, err := Ready(fsys, &n)
+	c, _, err := CheckOrFormat(fsys, &n)
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -265,12 +265,12 @@ func TestFormatRespectsDirectoriesInUse(t *testing.T) {
 		"Invalid cluster.id":        {Node: controllerNode("/a", "/b"), ClusterID: "other"},
 		"The metadata log is in /a": {Node: controllerNode("/b", "/a"), ClusterID: c.ClusterID},
 	} {
-		o.Ignore, o.Standalone = true, !o.StaticVoters
+		o.IgnoreFormatted, o.Standalone = true, !o.StaticVoters
 		if err := Format(fsys, &o, new(strings.Builder)); err == nil || !strings.Contains(err.Error(), want) {
 			t.Errorf("%v, want %s", err, want)
 		}
 	}
-	if _, err := Check(fsys.Crash(0), &n, c.ClusterID); err != nil {
+	if _, err := Check(fsys.AfterPowerLoss(0), &n, c.ClusterID); err != nil {
 		t.Errorf("a power loss undid the format: %v", err)
 	}
 }

@@ -17,7 +17,7 @@ const (
 // CheckTiered refuses the start of a broker without tiered storage that has a replica of a tiered topic in
 // the current metadata.
 func CheckTiered(image *meta.Image, c *config.Server) error {
-	if topics := tieredTopics(image, meta.NodeID(c.NodeID)); len(topics) > 0 && !c.Tiers() {
+	if topics := tieredTopics(image, meta.NodeID(c.NodeID)); len(topics) > 0 && !c.HasTieredStorage() {
 		return refuse("%s: %s. %s", topics[0], tieredProblem, tieredRemedy)
 	}
 	return nil
@@ -41,7 +41,7 @@ func isTiered(image *meta.Image, topic string) bool {
 // checkTiered reports the tiered topics on a broker without tiered storage. If other nodes may have newer
 // metadata, a topic may have been reassigned since this node stopped, so the decision is left to CheckTiered.
 func (in *Inspection) checkTiered() {
-	if in.node.ControllerOnly || in.node.Tiers {
+	if in.node.ControllerOnly || in.node.TieredStorage {
 		return
 	}
 	severity, remedy := Conflict, tieredRemedy

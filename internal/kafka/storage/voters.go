@@ -16,11 +16,11 @@ func (o *Options) voters() ([]record.Voter, error) {
 		}
 		return []record.Voter{o.voter(o.ID, NewID(), host, o.Port)}, nil
 	}
-	if o.Initial == "" {
+	if o.InitialControllers == "" {
 		return nil, nil
 	}
 	var out []record.Voter
-	for text := range strings.SplitSeq(o.Initial, ",") {
+	for text := range strings.SplitSeq(o.InitialControllers, ",") {
 		if text = strings.TrimSpace(text); text == "" {
 			continue
 		}

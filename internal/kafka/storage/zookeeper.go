@@ -10,24 +10,24 @@ import (
 	"github.com/kalda/kalda/internal/disk/vfs"
 )
 
-// Stored is the identity that the directories of a broker in ZooKeeper mode record.
-type Stored struct {
+// StoredIdentity is the identity that the directories of a broker in ZooKeeper mode record.
+type StoredIdentity struct {
 	ClusterID string // empty in new directories, and in those last used before Kafka 2.4
 	BrokerID  int32  // the configured id, else the stored one, else -1
 	HasData   bool
 }
 
-// ReadStored reads the identity of a broker in ZooKeeper mode. It changes nothing and needs no ZooKeeper, so
-// that a broker with the wrong directories leaves no trace there.
-func ReadStored(fsys vfs.FS, n Node) (Stored, error) {
+// ReadStoredIdentity reads the identity of a broker in ZooKeeper mode. It changes nothing and needs no
+// ZooKeeper, so that a broker with the wrong directories leaves no trace there.
+func ReadStoredIdentity(fsys vfs.FS, n Node) (StoredIdentity, error) {
 	unlock, err := lockAll(fsys, &n)
 	if err != nil {
-		return Stored{}, err
+		return StoredIdentity{}, err
 	}
 	defer unlock()
 	in, err := Inspect(fsys, &n)
 	if err != nil {
-		return Stored{}, err
+		return StoredIdentity{}, err
 	}
 	for _, d := range in.dirs {
 		if n.ID < 0 && d.props != nil {
@@ -36,12 +36,12 @@ func ReadStored(fsys vfs.FS, n Node) (Stored, error) {
 	}
 	var c Checked
 	err = cmp.Or(in.blockingError(), c.checkIdentities(in))
-	return Stored{c.ClusterID, n.ID, slices.ContainsFunc(in.dirs, (*directory).hasPartitions)}, err
+	return StoredIdentity{c.ClusterID, n.ID, slices.ContainsFunc(in.dirs, (*directory).hasPartitions)}, err
 }
 
 // CheckCluster refuses a ZooKeeper that is not the one these directories were used with. clusterID is empty
 // if ZooKeeper has none.
-func (s Stored) CheckCluster(connect, clusterID string) error {
+func (s StoredIdentity) CheckCluster(connect, clusterID string) error {
 	const advice = "Check the servers and the chroot in zookeeper.connect, or restore ZooKeeper's data. Nothing was changed."
 	switch {
 	case clusterID == "" && s.ClusterID != "":

@@ -29,7 +29,7 @@ type Config struct {
 	// WriteLocal appends a marker to a partition that this broker leads, and reports when it is committed.
 	WriteLocal func(m *Marker, topic string, partition int32, done func(kerr.Code))
 	// AddLocal passes a request to the coordinator on this broker.
-	AddLocal func(in *txn.Add, done func(Codes))
+	AddLocal func(in *txn.AddPartitions, done func(Codes))
 
 	RetryBackoff time.Duration // add.partitions.to.txn.retry.backoff.ms
 	RetryTimeout time.Duration // add.partitions.to.txn.retry.backoff.max.ms

@@ -21,7 +21,7 @@ func TestVerificationsShareARequest(t *testing.T) {
 	var got []kerr.Code
 	item := func(id string) verifyItem {
 		topics := appendPartition(appendPartition(appendPartition(nil, "t", 0), "u", 0), "t", 1)
-		return verifyItem{&txn.Add{ID: id, Topics: topics}, func(codes Codes) { got = append(got, codes("t", 0)) }}
+		return verifyItem{&txn.AddPartitions{ID: id, Topics: topics}, func(codes Codes) { got = append(got, codes("t", 0)) }}
 	}
 	deferred := sendVerifications(func(req kmsg.Request) (kmsg.Response, error) {
 		sent := req.(*kmsg.AddPartitionsToTxnRequest).Transactions

@@ -30,9 +30,9 @@ type GuardedPartition struct {
 // VerifyPartitions sends a Verification and calls done once, on any goroutine, with a code for each
 // partition. It cancels the guards of the partitions that failed.
 func (c *Client) VerifyPartitions(v *Verification, done func([]kerr.Code)) {
-	in := &txn.Add{ID: v.TransactionalID, ProducerID: v.ProducerID, Epoch: v.Epoch, VerifyOnly: !v.Add}
+	in := &txn.AddPartitions{ID: v.TransactionalID, ProducerID: v.ProducerID, Epoch: v.Epoch, VerifyOnly: !v.Add}
 	if v.Add {
-		in.Client = 2
+		in.ClientVersion = 2
 	}
 	for _, u := range v.Partitions {
 		in.Topics = append(in.Topics,

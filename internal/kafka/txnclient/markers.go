@@ -64,7 +64,7 @@ func (c *Client) WriteMarkers(
 ) {
 	j := &markerJob{client: c, ctx: ctx, id: m.ID, done: done, marker: Marker{
 		ProducerID: m.ProducerID, ProducerEpoch: m.ProducerEpoch, Commit: m.Commit,
-		CoordinatorEpoch: coordinatorEpoch, Version: int8(m.Client),
+		CoordinatorEpoch: coordinatorEpoch, Version: int8(m.ClientVersion),
 	}}
 	for _, t := range m.Topics {
 		j.remaining += len(t.Partitions)

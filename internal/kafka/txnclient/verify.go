@@ -21,11 +21,11 @@ const firstVerifyPause = time.Millisecond
 // Verify asks a transaction's coordinator whether partitions belong to it or, unless in.VerifyOnly is set, to
 // add them. in names at least one partition. done is called once, on any goroutine, with the codes that a
 // Produce response should carry.
-func (c *Client) Verify(in *txn.Add, done func(Codes)) {
+func (c *Client) Verify(in *txn.AddPartitions, done func(Codes)) {
 	c.verify(in, time.Now().Add(c.cfg.RetryTimeout), firstVerifyPause, done)
 }
 
-func (c *Client) verify(in *txn.Add, deadline time.Time, pause time.Duration, done func(Codes)) {
+func (c *Client) verify(in *txn.AddPartitions, deadline time.Time, pause time.Duration, done func(Codes)) {
 	onResult := func(codes Codes) {
 		first := codes(in.Topics[0].Topic, in.Topics[0].Partitions[0])
 		if first == kerr.ConcurrentTransactions && !in.VerifyOnly && time.Now().Before(deadline) {
@@ -59,7 +59,7 @@ func produceCode(code kerr.Code) kerr.Code {
 }
 
 type verifyItem struct {
-	add  *txn.Add
+	add  *txn.AddPartitions
 	done func(Codes)
 }
 

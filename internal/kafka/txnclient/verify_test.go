@@ -19,7 +19,7 @@ func TestAnErrorForAWholeVerificationRequestIsRetriable(t *testing.T) {
 		done := func(codes Codes) { got = append(got, produceCode(codes("t", 0))) }
 		sendVerifications(func(kmsg.Request) (kmsg.Response, error) {
 			return &kmsg.AddPartitionsToTxnResponse{ErrorCode: int16(failure)}, nil
-		}, []verifyItem{{&txn.Add{ID: "a"}, done}, {&txn.Add{ID: "b"}, done}})
+		}, []verifyItem{{&txn.AddPartitions{ID: "a"}, done}, {&txn.AddPartitions{ID: "b"}, done}})
 		if !slices.Equal(got, []kerr.Code{want, want}) {
 			t.Errorf("%v became %v, want %v", failure, got, want)
 		}

@@ -85,7 +85,7 @@ func (s *Server) connectionDelay(c *Conn) time.Duration {
 	if s.cfg.Quotas == nil {
 		return 0
 	}
-	return s.cfg.Quotas.Connect(c.Remote.Addr().Unmap())
+	return s.cfg.Quotas.RecordConnection(c.Remote.Addr().Unmap())
 }
 
 // waitForConnectionSlot waits until the server's and the listener's limits allow another connection of
@@ -108,8 +108,8 @@ func (s *Server) maxConns() int {
 	if s.cfg.MaxConns > 0 {
 		limit = s.cfg.MaxConns
 	}
-	if s.cfg.Descriptors != nil {
-		limit = min(limit, s.cfg.Descriptors())
+	if s.cfg.MaxConnsByFileLimit != nil {
+		limit = min(limit, s.cfg.MaxConnsByFileLimit())
 	}
 	return limit
 }
@@ -144,12 +144,12 @@ func (s *Server) evictLowerPriority(p priority) {
 	}
 }
 
-// Limit replaces the limits on connections (in total, per listener and per address) with those in c.
-// Connections that are already open stay open.
-func (s *Server) Limit(c *Config) {
+// SetConnectionLimits replaces the limits on connections (in total, per listener and per address) with those
+// in c. Connections that are already open stay open.
+func (s *Server) SetConnectionLimits(c *Config) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	s.cfg.MaxConns, s.cfg.MaxConnsPerIP, s.cfg.PerIP = c.MaxConns, c.MaxConnsPerIP, c.PerIP
+	s.cfg.MaxConns, s.cfg.MaxConnsPerIP, s.cfg.PerIPOverrides = c.MaxConns, c.MaxConnsPerIP, c.PerIPOverrides
 	for i := range c.Listeners {
 		if l := s.listeners[c.Listeners[i].Name]; l != nil {
 			l.MaxConns = c.Listeners[i].MaxConns
@@ -187,7 +187,7 @@ func (s *Server) register(l *listener, c *Conn, throttled bool) bool {
 		return false
 	}
 	from := c.perIPKey()
-	limit, hasOverride := s.cfg.PerIP[from.ip.String()]
+	limit, hasOverride := s.cfg.PerIPOverrides[from.ip.String()]
 	if !hasOverride {
 		limit = s.cfg.MaxConnsPerIP
 	}

@@ -16,7 +16,7 @@ func startCombined(t *testing.T, cfg Config) *fixture {
 	cfg.Network, cfg.InterBrokerListener = memnet.New().Host("h"), "BROKERS"
 	cfg.Listeners = []Listener{{Name: "L"}, {Name: "BROKERS"}, {Name: "CONTROLLER"}}
 	f := startServer(t, cfg)
-	for name, table := range map[string]*Table{"BROKERS": f.table(), "CONTROLLER": f.table().Vital()} {
+	for name, table := range map[string]*Table{"BROKERS": f.table(), "CONTROLLER": f.table().ForController()} {
 		if err := f.Serve(name, table); err != nil {
 			t.Fatal(err)
 		}
@@ -59,7 +59,7 @@ func TestNodesEvictClientsAtMaxConnections(t *testing.T) {
 
 func TestFewerDescriptorsLowerMaxConnections(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		f := startCombined(t, Config{MaxConns: 100, Descriptors: func() int { return 2 }})
+		f := startCombined(t, Config{MaxConns: 100, MaxConnsByFileLimit: func() int { return 2 }})
 		idle, active := f.dial().touch(), f.dial().touch()
 		f.dialListener("BROKERS").touch()
 		f.wantClosed(idle, "a node needs its slot")
@@ -71,7 +71,7 @@ func TestWaitingClientsAreAcceptedWhenDescriptorsReturn(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		var free atomic.Int32
 		free.Store(1)
-		f := startCombined(t, Config{Descriptors: func() int { return int(free.Load()) }})
+		f := startCombined(t, Config{MaxConnsByFileLimit: func() int { return int(free.Load()) }})
 		f.dial().touch()
 		waiting := f.dial()
 		time.Sleep(2 * time.Second)
@@ -93,9 +93,9 @@ type connectionQuota struct {
 	exceeded atomic.Bool
 }
 
-func (*connectionQuota) On() bool { return false }
+func (*connectionQuota) HasRequestQuota() bool { return false }
 
-func (q *connectionQuota) Connect(netip.Addr) time.Duration {
+func (q *connectionQuota) RecordConnection(netip.Addr) time.Duration {
 	if q.exceeded.Load() {
 		return time.Second
 	}

@@ -50,9 +50,9 @@ func serveFetch(r *Request) {
 	}
 	o.B = append(o.B, make([]byte, headers+copied)...)
 	if file := zeroRange(records - copied); len(r.Body) == removedFetchBytes {
-		o.File(removedRange{file})
+		o.AppendFile(removedRange{file})
 	} else {
-		o.File(file)
+		o.AppendFile(file)
 	}
 	r.End(o)
 }
@@ -73,7 +73,7 @@ func withSmallBudget(t *testing.T, test func(*testing.T, *fixture)) {
 	for name, start := range map[string]func(testing.TB, Config) *fixture{"plaintext": startServer, "tls": startWithTLS} {
 		t.Run(name, func(t *testing.T) {
 			synctest.Test(t, func(t *testing.T) {
-				test(t, start(t, Config{Network: memnet.New().Host("h"), MaxRequestBytes: testBudget}))
+				test(t, start(t, Config{Network: memnet.New().Host("h"), MemoryBudget: testBudget}))
 			})
 		})
 	}
@@ -260,7 +260,7 @@ func TestProducersOvertakeStalledLargeFrames(t *testing.T) {
 		if f.dial().roundTrip(zeroFrame(0, 1<<20)) > 0 {
 			t.Error("the producer had to wait")
 		}
-		time.Sleep(f.cfg.SlowFrame + 2*time.Second)
+		time.Sleep(f.cfg.SlowFrameTimeout + 2*time.Second)
 		if f.budget.queueLength(largeFrames) > 0 || !strings.Contains(f.logs.String(), "no memory for its request") {
 			t.Errorf("stalled frames still wait:\n%s", f.logs)
 		}

@@ -26,10 +26,10 @@ type API struct {
 	AdvertiseMin *int16
 	// MaxBody limits the size of the request body. If it is 0, Config.MaxBody applies.
 	MaxBody int
-	// Reuse promises that Serve answers, defers or parks before it returns. The connection then uses the same
-	// Request value for the next request, which saves an allocation. Other APIs get a new Request each time, so
-	// that a mistaken second answer cannot reach a later request.
-	Reuse bool
+	// ReuseRequest promises that Serve answers, defers or parks before it returns. The connection then uses the
+	// same Request value for the next request, which saves an allocation. Other APIs get a new Request each
+	// time, so that a mistaken second answer cannot reach a later request.
+	ReuseRequest bool
 	// Pipelined requests are served while the replies to earlier ones are still deferred. See Request.Defer.
 	Pipelined bool
 	// Hidden APIs are served, but ApiVersions does not list them.
@@ -81,9 +81,9 @@ func (t *Table) IdentifyNodes(isFromNode func(*Request) bool) *Table {
 	return t
 }
 
-// Vital marks t as the table of a controller listener. Its requests are exempt from quotas and never wait for
-// reply memory. Its connections have the highest priority, and Server.Suspend leaves them open.
-func (t *Table) Vital() *Table {
+// ForController marks t as the table of a controller listener. Its requests are exempt from quotas and never
+// wait for reply memory. Its connections have the highest priority, and Server.Suspend leaves them open.
+func (t *Table) ForController() *Table {
 	t.isController = true
 	return t
 }
@@ -128,8 +128,8 @@ func (t *Table) unsupportedReason(key, version int16) string {
 	return fmt.Sprintf("%s v%d is not supported (newest: v%d)", name, version, a.Max)
 }
 
-// Rows returns the version ranges that ApiVersions reports for the table, ordered by API key.
-func (t *Table) Rows() []kmsg.ApiVersionsResponseApiKey {
+// APIVersions returns the version ranges that ApiVersions reports for the table, ordered by API key.
+func (t *Table) APIVersions() []kmsg.ApiVersionsResponseApiKey {
 	rows := make([]kmsg.ApiVersionsResponseApiKey, 0, maxKey+1)
 	for _, a := range t.apis {
 		if a != nil && !a.Hidden {

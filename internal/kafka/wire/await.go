@@ -127,11 +127,11 @@ func (c *Conn) Wake() {
 
 // Resume is like Wake, but runs the resume function on the caller's goroutine if it can. The caller must hold
 // no lock that the function takes, and none that other goroutines need promptly.
-func (c *Conn) Resume() { c.Offer(nil) }
+func (c *Conn) Resume() { c.ResumeWith(nil) }
 
-// Offer is like Resume, and passes a value to the resume function if that runs on the caller's goroutine. The
-// function gets it from Request.ResumeValue, and may use it only until it returns.
-func (c *Conn) Offer(value any) {
+// ResumeWith is like Resume, and passes a value to the resume function if that runs on the caller's
+// goroutine. The function gets it from Request.ResumeValue, and may use it only until it returns.
+func (c *Conn) ResumeWith(value any) {
 	c.resumeRequested.Store(true)
 	for c.resumeRequested.Load() && !c.closing.Load() &&
 		c.resumeOwner.CompareAndSwap(ownedByNone, ownedByOther) {

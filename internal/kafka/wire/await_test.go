@@ -46,7 +46,7 @@ func (h *parkingHandler) serve(r *Request) {
 			h.t.Error("a request was resumed after it was answered or abandoned")
 			return
 		}
-		if r.Gone() {
+		if r.Abandoned() {
 			p.finished = true
 			h.abandoned.Add(1)
 			return
@@ -57,13 +57,13 @@ func (h *parkingHandler) serve(r *Request) {
 		p.finished = true
 		all := bytes.Repeat([]byte{byte(p.size)}, p.size)
 		o := r.Begin()
-		if r.Offered() == nil {
+		if r.ResumeValue() == nil {
 			o.B = append(o.B, all...)
 			r.End(o)
 			return
 		}
 		o.B = append(o.B, all[:p.size/3]...)
-		o.Lend(all[p.size/3 : p.size/2])
+		o.AppendBorrowed(all[p.size/3 : p.size/2])
 		o.B = append(o.B, all[p.size/2:]...)
 		r.End(o)
 		clear(all) // After End, the reply must no longer depend on the borrowed bytes.
@@ -90,7 +90,7 @@ func (h *parkingHandler) resumeAtRandom(seed uint64) {
 		case rnd.IntN(3) == 0:
 			c.Wake()
 		case rnd.IntN(2) == 0:
-			c.Offer(h)
+			c.ResumeWith(h)
 		default:
 			c.Resume()
 		}
@@ -106,7 +106,7 @@ func startParkingServer(t testing.TB) (*parkingHandler, *Server) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	if err := s.Serve("L", NewTable(API{Key: keyHandOver, Reuse: true, Access: Public, Serve: h.serve})); err != nil {
+	if err := s.Serve("L", NewTable(API{Key: keyHandOver, ReuseRequest: true, Access: Public, Serve: h.serve})); err != nil {
 		t.Fatal(err)
 	}
 	for i := range 3 {

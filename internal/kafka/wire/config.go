@@ -13,9 +13,9 @@ type Config struct {
 	Listeners []Listener
 	Network   transport.Network // default: the operating system's network
 
-	// Descriptors returns how many connections the limit on open files allows at the moment. The lower of that
-	// and MaxConns applies. It may be nil.
-	Descriptors func() int
+	// MaxConnsByFileLimit returns how many connections the limit on open files allows at the moment. The lower
+	// of that and MaxConns applies. It may be nil.
+	MaxConnsByFileLimit func() int
 	// InterBrokerListener names the listener whose new connections evict client connections when MaxConns is
 	// reached.
 	InterBrokerListener string
@@ -23,15 +23,15 @@ type Config struct {
 	MaxFrame int32 // socket.request.max.bytes; default: 100 MiB
 	// MaxBody limits the request bodies of APIs that do not set API.MaxBody. The default is 16 MiB.
 	MaxBody int
-	// MaxRequestBytes is the memory for the requests and replies of all connections. The default is 256 MiB.
-	MaxRequestBytes int64
+	// MemoryBudget is the memory for the requests and replies of all connections. The default is 256 MiB.
+	MemoryBudget int64
 
-	MaxConns      int            // max.connections; default: no limit
-	MaxConnsPerIP int            // max.connections.per.ip; default: no limit
-	PerIP         map[string]int // max.connections.per.ip.overrides, keyed by IP address
+	MaxConns       int            // max.connections; default: no limit
+	MaxConnsPerIP  int            // max.connections.per.ip; default: no limit
+	PerIPOverrides map[string]int // max.connections.per.ip.overrides, keyed by IP address
 
-	MaxIdle   time.Duration // connections.max.idle.ms; default: 10 min; negative: no limit
-	SlowFrame time.Duration // kalda.request.slow.ms; default: 30 s; see deadline.go
+	MaxIdle          time.Duration // connections.max.idle.ms; default: 10 min; negative: no limit
+	SlowFrameTimeout time.Duration // kalda.request.slow.ms; default: 30 s; see deadline.go
 
 	// For these sizes, zero or less leaves the choice to the operating system.
 	Backlog       int  // socket.listen.backlog.size
@@ -84,14 +84,14 @@ func (c *Config) applyDefaults() {
 	if c.MaxBody <= 0 {
 		c.MaxBody = defaultMaxBody
 	}
-	if c.MaxRequestBytes <= 0 {
-		c.MaxRequestBytes = 256 << 20
+	if c.MemoryBudget <= 0 {
+		c.MemoryBudget = 256 << 20
 	}
 	if c.MaxIdle == 0 {
 		c.MaxIdle = 10 * time.Minute
 	}
-	if c.SlowFrame <= 0 {
-		c.SlowFrame = 30 * time.Second
+	if c.SlowFrameTimeout <= 0 {
+		c.SlowFrameTimeout = 30 * time.Second
 	}
 	if c.Network == nil {
 		c.Network = transport.OS()

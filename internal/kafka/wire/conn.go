@@ -33,12 +33,12 @@ import (
 // then checks its condition, whereas other goroutines change the condition first and then call signalWakeup.
 // With that order no wakeup is lost. A wakeup can be spurious, so every wait is a loop.
 type Conn struct {
-	ID                     int64
-	Listener               string
-	Protocol               int16 // the listener's security protocol
-	Local, Remote          netip.AddrPort
-	Principal              principal.Principal // anonymous until the client authenticates
-	Software, SoftwareVers string              // set by ApiVersions v3+
+	ID                        int64
+	Listener                  string
+	Protocol                  int16 // the listener's security protocol
+	Local, Remote             netip.AddrPort
+	Principal                 principal.Principal // anonymous until the client authenticates
+	Software, SoftwareVersion string              // set by ApiVersions v3+
 
 	srv      *Server
 	table    *Table
@@ -74,7 +74,7 @@ type Conn struct {
 
 	// These belong to the goroutine that is answering the current request, and at all other times to the
 	// connection's goroutine.
-	out                Out         // the replies that have not been written yet
+	out                ReplyWriter // the replies that have not been written yet
 	replyBuffer        *buffer     // the pooled buffer in which out.B began; nil while out is empty
 	replySizeHint      int         // the size of the next reply buffer
 	replyMemory        reservation // for out
@@ -86,8 +86,8 @@ type Conn struct {
 	pipeline pipeline
 
 	// Other packages keep their state for this connection here. This package does not read it.
-	Grants   any // the authorizer's cache of permissions
-	Refusals any // the batches that the Produce handler has refused
+	AuthorizerCache any // the authorizer's cache of permissions
+	RefusedBatches  any // the batches that the Produce handler has refused
 
 	onClose  func()
 	onHangUp func()

@@ -17,7 +17,7 @@ const (
 	// requestStallTimeout is how long a partial request may make no progress.
 	requestStallTimeout = 5 * time.Second
 	// minRequestRate is the lowest average rate, in bytes a second, at which a request may arrive once it is
-	// older than Config.SlowFrame.
+	// older than Config.SlowFrameTimeout.
 	minRequestRate = 16 << 10
 )
 
@@ -116,9 +116,9 @@ func (c *Conn) frameOverdue(now int64, contended *contention) string {
 	// A stalled request cannot be recognized until it is read. Without this limit, a queue of thousands of them
 	// would advance by only a few requests every requestStallTimeout.
 	if until := c.inbound.memoryDeadlineMs.Load(); until != 0 && now > until {
-		return fmt.Sprintf("no memory for its request became available within %v (see queued.max.request.bytes)", c.srv.cfg.SlowFrame)
+		return fmt.Sprintf("no memory for its request became available within %v (see queued.max.request.bytes)", c.srv.cfg.SlowFrameTimeout)
 	}
-	switch limit := c.srv.cfg.SlowFrame; {
+	switch limit := c.srv.cfg.SlowFrameTimeout; {
 	case c.idleTime(now) > limit && c.outboundFiles.anyRemoved():
 		return fmt.Sprintf("no progress on a reply from a deleted segment for %v", limit)
 	case contended[c.inbound.share.Load()]:
@@ -135,7 +135,7 @@ func (c *Conn) requestOverdue(now int64) string {
 	// to resume.
 	waited := time.Duration(c.inbound.memoryWaitMs.Load()) * time.Millisecond
 	age := time.Duration(now-c.inbound.startMs.Load())*time.Millisecond - waited
-	switch slow := c.srv.cfg.SlowFrame; {
+	switch slow := c.srv.cfg.SlowFrameTimeout; {
 	case c.idleTime(now) > requestStallTimeout+min(waited, slow):
 		return fmt.Sprintf("no progress on a partial request for %v while memory is short", requestStallTimeout)
 	case age > slow && float64(c.inbound.receivedBytes.Load()) < age.Seconds()*minRequestRate:
@@ -148,7 +148,7 @@ func (c *Conn) requestOverdue(now int64) string {
 // requestOverdue, because a write makes progress only after the client has read a large part of the socket's
 // buffer. For the same reason it needs no minimum rate.
 func (c *Conn) replyOverdue(now int64) string {
-	if limit := c.srv.cfg.SlowFrame; c.idleTime(now) > limit {
+	if limit := c.srv.cfg.SlowFrameTimeout; c.idleTime(now) > limit {
 		return fmt.Sprintf("no progress on a reply for %v while memory is short", limit)
 	}
 	return ""

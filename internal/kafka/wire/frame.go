@@ -126,7 +126,7 @@ func (c *Conn) serveFrame(frame []byte) bool {
 	r.resume = nil
 	r.state.Store(requestPending)
 	c.resumeRequested.Store(false)
-	if !r.api.Reuse {
+	if !r.api.ReuseRequest {
 		c.req = new(Request)
 	}
 	c.serveRequest(r)
@@ -145,7 +145,7 @@ func (c *Conn) serveRequest(r *Request) {
 		r.serveStart = time.Time{}
 		r.serveNanos.Store(0)
 	}
-	if q := c.srv.cfg.Quotas; q == nil || c.table.isController || !q.On() {
+	if q := c.srv.cfg.Quotas; q == nil || c.table.isController || !q.HasRequestQuota() {
 		r.api.Serve(r)
 		return
 	}

@@ -24,7 +24,7 @@ func TestOverloadServesClientsAndReleasesAllMemory(t *testing.T) {
 	killTicker := time.NewTicker(3 * time.Millisecond) // It is created outside the bubble, so that it ticks.
 	defer killTicker.Stop()
 	synctest.Test(t, func(t *testing.T) {
-		f := startServer(t, Config{MaxRequestBytes: 1 << 20})
+		f := startServer(t, Config{MemoryBudget: 1 << 20})
 		var wg sync.WaitGroup
 		for i := range uint64(clients) {
 			c, rnd := f.dial(), rand.New(rand.NewPCG(seed, i))

@@ -90,7 +90,7 @@ func (c *Conn) reserveWholeFrame() bool {
 		}
 	}
 	s := c.frameShare(c.readBuffer.b[c.readPos:c.writePos], c.partialFrameSize)
-	c.inbound.memoryDeadlineMs.Store(c.srv.uptimeMs(time.Now().Add(c.srv.cfg.SlowFrame)))
+	c.inbound.memoryDeadlineMs.Store(c.srv.uptimeMs(time.Now().Add(c.srv.cfg.SlowFrameTimeout)))
 	ok := c.waitForMemory(&c.nextReadMemory, s, bufferSize(c.partialFrameSize))
 	c.inbound.memoryDeadlineMs.Store(0)
 	c.recordActivity()

@@ -20,9 +20,9 @@ type FileRange interface {
 	Release()
 }
 
-// Out collects replies before they are written to the socket. A handler appends the bytes of its reply to B,
-// and calls AppendFile where a range of a file belongs.
-type Out struct {
+// ReplyWriter collects replies before they are written to the socket. A handler appends the bytes of its
+// reply to B, and calls AppendFile where a range of a file belongs.
+type ReplyWriter struct {
 	B     []byte
 	files []fileInsertion
 	conn  *Conn // set only for Conn.out, whose B begins in a pooled buffer
@@ -45,8 +45,8 @@ type fileInsertion struct {
 	file     FileRange
 }
 
-// File adds a range of a file to the reply, after the bytes that B holds now.
-func (o *Out) File(f FileRange) {
+// AppendFile adds a range of a file to the reply, after the bytes that B holds now.
+func (o *ReplyWriter) AppendFile(f FileRange) {
 	o.files = append(o.files, fileInsertion{len(o.B), f})
 	o.externalBytes += f.Len()
 }
@@ -54,7 +54,7 @@ func (o *Out) File(f FileRange) {
 // Grow makes room in B for required more bytes and, if the budget allows, for optional bytes beyond those. It
 // reports whether the optional bytes were allowed. They are for copies of records that could also be sent
 // from their file.
-func (o *Out) Grow(required, optional int) bool {
+func (o *ReplyWriter) Grow(required, optional int) bool {
 	c, size := o.conn, len(o.B)+required+optional
 	if c == nil {
 		return false
@@ -73,9 +73,9 @@ func (o *Out) Grow(required, optional int) bool {
 	return true
 }
 
-// Lend adds b to the reply, after the bytes that B holds now. b is not copied if the reply can be sent at
-// once, so it must stay valid until Request.End returns.
-func (o *Out) Lend(b []byte) {
+// AppendBorrowed adds b to the reply, after the bytes that B holds now. b is not copied if the reply can be
+// sent at once, so it must stay valid until Request.End returns.
+func (o *ReplyWriter) AppendBorrowed(b []byte) {
 	if o.borrowed != nil {
 		o.B = append(o.B, b...)
 		return
@@ -85,7 +85,7 @@ func (o *Out) Lend(b []byte) {
 }
 
 // copyBorrowed copies the borrowed bytes into their place in B.
-func (o *Out) copyBorrowed() {
+func (o *ReplyWriter) copyBorrowed() {
 	if o.borrowed != nil {
 		o.B = slices.Insert(o.B, o.borrowedAt, o.borrowed...)
 		for i := o.filesBefore; i < len(o.files); i++ {
@@ -96,12 +96,12 @@ func (o *Out) copyBorrowed() {
 }
 
 // requiredMemory returns the memory that the current reply would take without its optional bytes.
-func (o *Out) requiredMemory() int {
+func (o *ReplyWriter) requiredMemory() int {
 	return max(len(o.B)-o.start-o.optionalBytes, 0) + (len(o.files)-o.firstFile)*fileRangeBytes
 }
 
 // discard empties o and releases its files.
-func (o *Out) discard() {
+func (o *ReplyWriter) discard() {
 	for i := range o.files {
 		o.files[i].file.Release()
 		o.files[i].file = nil
@@ -112,12 +112,12 @@ func (o *Out) discard() {
 }
 
 // moveFrom appends the contents of other, and empties it.
-func (o *Out) moveFrom(other *Out) {
+func (o *ReplyWriter) moveFrom(other *ReplyWriter) {
 	for _, f := range other.files {
 		o.files = append(o.files, fileInsertion{len(o.B) + f.position, f.file})
 	}
 	o.B = append(o.B, other.B...)
-	*other = Out{}
+	*other = ReplyWriter{}
 }
 
 // ensureReplyBuffer gives c.out a buffer if it has none.

@@ -16,7 +16,7 @@ func (r bytesRange) Len() int { return len(r.content) }
 
 func TestReplyKeepsTheOrderOfCopiedBorrowedAndFileBytes(t *testing.T) {
 	for seed := range uint64(500) {
-		random, o := rand.New(rand.NewPCG(seed, 0)), new(Out)
+		random, o := rand.New(rand.NewPCG(seed, 0)), new(ReplyWriter)
 		var want, got []byte
 		for range 1 + random.IntN(3) { // replies in one buffer
 			for range random.IntN(8) {
@@ -25,9 +25,9 @@ func TestReplyKeepsTheOrderOfCopiedBorrowedAndFileBytes(t *testing.T) {
 				case 0:
 					o.B = append(o.B, part...)
 				case 1:
-					o.Lend(part)
+					o.AppendBorrowed(part)
 				default:
-					o.File(bytesRange{content: part})
+					o.AppendFile(bytesRange{content: part})
 				}
 			}
 			o.copyBorrowed()

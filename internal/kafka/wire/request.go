@@ -33,7 +33,7 @@ type Request struct {
 	serveStart       time.Time      // when Serve was called; zero unless a request quota applies
 	serveNanos       atomic.Int64   // how long Serve took, if it returned without answering; else 0
 	resume           func(*Request) // set by Park
-	replyDuringFlush Out            // holds an answer that began in the state requestFlushing
+	replyDuringFlush ReplyWriter    // holds an answer that began in the state requestFlushing
 }
 
 // The states of a Request. It begins as pending. If its handler returns without an answer, it is flushing
@@ -78,8 +78,8 @@ func (r *Request) ReplyRaw(fn func(dst []byte) []byte) {
 }
 
 // Begin starts a reply and writes its header. The caller appends the body to the result, and then calls End.
-func (r *Request) Begin() *Out {
-	var o *Out
+func (r *Request) Begin() *ReplyWriter {
+	var o *ReplyWriter
 	switch r.claimAnswer() {
 	case requestPending:
 		r.Conn.ensureReplyBuffer()
@@ -87,7 +87,7 @@ func (r *Request) Begin() *Out {
 	case requestFlushing:
 		o = &r.replyDuringFlush
 	default:
-		return new(Out) // The request is abandoned or answered, so this is never sent.
+		return new(ReplyWriter) // The request is abandoned or answered, so this is never sent.
 	}
 	o.start, o.firstFile, o.externalBytes, o.optionalBytes, o.willBeSent = len(o.B), len(o.files), 0, 0, true
 	o.B = appendReplyHeader(o.B, r.Key, r.Version, r.CorrelationID)
@@ -104,7 +104,7 @@ func appendReplyHeader(b []byte, key, version int16, correlationID int32) []byte
 }
 
 // End finishes the reply that Begin returned.
-func (r *Request) End(o *Out) {
+func (r *Request) End(o *ReplyWriter) {
 	if !o.willBeSent {
 		o.discard()
 		return
@@ -183,8 +183,8 @@ func (r *Request) Park(until time.Time, resume func(*Request)) {
 // must check whether its condition holds.
 func (r *Request) Waker() *Conn { return r.Conn }
 
-// Offered returns the value that Conn.ResumeWith passed to the running resume function, or nil.
-func (r *Request) Offered() any { return r.Conn.resumeValue }
+// ResumeValue returns the value that Conn.ResumeWith passed to the running resume function, or nil.
+func (r *Request) ResumeValue() any { return r.Conn.resumeValue }
 
-// Gone tells a resume function that the connection is closing, so no answer will be sent.
-func (r *Request) Gone() bool { return r.Conn.waitAbandoned }
+// Abandoned tells a resume function that the connection is closing, so no answer will be sent.
+func (r *Request) Abandoned() bool { return r.Conn.waitAbandoned }

@@ -198,7 +198,7 @@ func TestTLSRepliesSurviveAFullSocket(t *testing.T) {
 			r := <-f.unanswered
 			waitUntil(t, "the connection is reading", r.Conn.readingWhileWaiting.Load)
 			o := r.Begin()
-			o.Lend(body(i))
+			o.AppendBorrowed(body(i))
 			r.End(o)
 		}
 		if !bytes.Equal(c.readReply(i), body(i)) {

@@ -44,7 +44,7 @@ func Listen(cfg Config) (*Server, error) {
 		started: time.Now(), limitedLog: obs.RateLimited(cfg.Log),
 	}
 	s.changed.L = &s.mu
-	s.budget.init(cfg.MaxRequestBytes)
+	s.budget.init(cfg.MemoryBudget)
 	for _, l := range cfg.Listeners {
 		if err := s.Open(l); err != nil {
 			s.Shutdown(context.Background())

@@ -9,13 +9,15 @@ import (
 
 // Quotas decides how long clients are throttled. Its methods are called concurrently.
 type Quotas interface {
-	// On reports whether any request quota is configured. Without one, the time of requests is not measured.
-	On() bool
-	// Busy charges the time that a request kept a thread busy to its client, and returns the client's throttle
-	// time.
-	Busy(r *Request, busy time.Duration) time.Duration
-	// Connect charges a new connection to its address, and returns how long the connection must be delayed.
-	Connect(from netip.Addr) time.Duration
+	// HasRequestQuota reports whether any request quota is configured. Without one, the time of requests is not
+	// measured.
+	HasRequestQuota() bool
+	// RecordRequestTime charges the time that a request kept a thread busy to its client, and returns the
+	// client's throttle time.
+	RecordRequestTime(r *Request, busy time.Duration) time.Duration
+	// RecordConnection charges a new connection to its address, and returns how long the connection must be
+	// delayed.
+	RecordConnection(from netip.Addr) time.Duration
 }
 
 // Mute keeps the connection from serving further requests until d has passed. The reply to r is still sent at
@@ -27,9 +29,9 @@ func (r *Request) Mute(d time.Duration) {
 	}
 }
 
-// Busy returns how long the request has kept a thread busy: the duration of its Serve function, or the time
-// so far if that is still running. It returns 0 if the time is not being measured.
-func (r *Request) Busy() time.Duration {
+// BusyTime returns how long the request has kept a thread busy: the duration of its Serve function, or the
+// time so far if that is still running. It returns 0 if the time is not being measured.
+func (r *Request) BusyTime() time.Duration {
 	if d := r.serveNanos.Load(); d > 0 {
 		return time.Duration(d)
 	}
@@ -51,7 +53,7 @@ func (r *Request) throttle(resp kmsg.Response) {
 		return
 	}
 	ms, _ := throttled.Throttle() // A forwarded request already has the controller's throttle time.
-	d := max(q.Busy(r, r.Busy()), time.Duration(ms)*time.Millisecond)
+	d := max(q.RecordRequestTime(r, r.BusyTime()), time.Duration(ms)*time.Millisecond)
 	if d <= 0 {
 		return
 	}

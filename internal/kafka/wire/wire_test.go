@@ -131,7 +131,7 @@ func (f *fixture) table() *Table {
 			o.B = binary.BigEndian.AppendUint32(o.B, uint32(len(r.Body)))
 			r.End(o)
 		}},
-		API{Key: keyEcho, Min: 0, Max: 3, Reuse: true, Access: Public, Serve: func(r *Request) {
+		API{Key: keyEcho, Min: 0, Max: 3, ReuseRequest: true, Access: Public, Serve: func(r *Request) {
 			o := r.Begin()
 			o.B = append(o.B, r.Body...)
 			r.End(o)
@@ -140,11 +140,11 @@ func (f *fixture) table() *Table {
 		API{Key: keyFile, Min: 0, Max: 0, Access: Public, Serve: func(r *Request) {
 			o := r.Begin()
 			o.B = append(o.B, "head"...)
-			o.File(&fileRange{f.file, 10, int(binary.BigEndian.Uint32(r.Body))})
+			o.AppendFile(&fileRange{f.file, 10, int(binary.BigEndian.Uint32(r.Body))})
 			o.B = append(o.B, "tail"...)
 			r.End(o)
 		}},
-		API{Key: keyFetch, Max: 0, Reuse: true, Access: Public, Serve: serveFetch},
+		API{Key: keyFetch, Max: 0, ReuseRequest: true, Access: Public, Serve: serveFetch},
 		API{Key: keyList, Max: 0, Access: Public, Serve: func(r *Request) {
 			r.ReplyRaw(func(b []byte) []byte { return append(b, make([]byte, listingBytes)...) })
 		}},
@@ -153,12 +153,12 @@ func (f *fixture) table() *Table {
 				f.unanswered <- r
 			}
 		}},
-		API{Key: keyDefer, Reuse: true, Pipelined: true, Access: Public, Serve: f.serveDeferred},
+		API{Key: keyDefer, ReuseRequest: true, Pipelined: true, Access: Public, Serve: f.serveDeferred},
 		API{Key: keyNoReply, Min: 0, Max: 0, Access: Public, Serve: func(r *Request) { r.NoReply() }},
-		API{Key: keyParkUntilDeadline, Min: 0, Max: 0, Reuse: true, Access: Public, Serve: func(r *Request) {
+		API{Key: keyParkUntilDeadline, Min: 0, Max: 0, ReuseRequest: true, Access: Public, Serve: func(r *Request) {
 			until := time.Now().Add(5 * time.Millisecond)
 			r.Park(until, func(r *Request) {
-				if r.Gone() || time.Now().Before(until) {
+				if r.Abandoned() || time.Now().Before(until) {
 					return
 				}
 				r.ReplyRaw(func(b []byte) []byte { return append(b, "late"...) })
@@ -177,7 +177,7 @@ func (f *fixture) table() *Table {
 		}},
 		API{Key: 18, Min: 0, Max: 4, Access: Public, Serve: func(r *Request) {
 			resp := kmsg.NewPtrApiVersionsResponse()
-			resp.ApiKeys = r.Conn.Table().Rows()
+			resp.ApiKeys = r.Conn.Table().APIVersions()
 			r.Reply(resp)
 		}},
 	).IdentifyNodes(func(r *Request) bool { return r.ClientID == "node" })
@@ -295,7 +295,7 @@ func TestRepliesKeepTheOrderOfRequests(t *testing.T) {
 }
 
 func TestFramesOfAllSizes(t *testing.T) {
-	f := startServer(t, Config{MaxRequestBytes: 8 << 20})
+	f := startServer(t, Config{MemoryBudget: 8 << 20})
 	for _, n := range []int{0, 1, 4000, 4096, 65536, 65550, 262144, 1 << 20, 5 << 20, 20 << 20} {
 		c := f.dial()
 		for i := range int32(3) {
@@ -477,7 +477,7 @@ func TestPerIPConnectionLimits(t *testing.T) {
 	replacement := f.dial()
 	replacement.send(frame(keyEcho, 0, 1, nil))
 	replacement.readReply(1)
-	g := startServer(t, Config{PerIP: map[string]int{"127.0.0.1": 0}})
+	g := startServer(t, Config{PerIPOverrides: map[string]int{"127.0.0.1": 0}})
 	g.wantClosed(g.dial(), "limit=0")
 }
 
@@ -508,7 +508,7 @@ func TestShutdownClosesIdleAndWaitingConnections(t *testing.T) {
 
 func TestShutdownClosesAClientThatDoesNotRead(t *testing.T) {
 	shutDownDuringReply := func(ctx context.Context, t *testing.T, network transport.Network) {
-		f := startServer(t, Config{Network: network, MaxIdle: -1, SlowFrame: time.Hour})
+		f := startServer(t, Config{Network: network, MaxIdle: -1, SlowFrameTimeout: time.Hour})
 		c := f.dial()
 		c.send(frame(keyHandOver, 0, 1, nil))
 		r := <-f.unanswered
@@ -645,7 +645,7 @@ func TestConnectionLimitsChangeAtRuntime(t *testing.T) {
 	a.readReply(1)
 	b := f.dial() // in the backlog
 	b.send(frame(keyEcho, 0, 2, nil))
-	f.Limit(&Config{MaxConnsPerIP: 2})
+	f.SetConnectionLimits(&Config{MaxConnsPerIP: 2})
 	b.readReply(2)
 	f.wantClosed(f.dial(), "too many connections from one address")
 	a.send(frame(keyEcho, 0, 3, nil))

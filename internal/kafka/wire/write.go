@@ -39,7 +39,7 @@ func (c *Conn) flushReplies() error {
 
 // writeReplies sends o in one write or, if it contains ranges of files, by alternating between writes and
 // sendfile.
-func (c *Conn) writeReplies(o *Out) error {
+func (c *Conn) writeReplies(o *ReplyWriter) error {
 	if len(o.files) > 0 {
 		c.recordActivity() // The fetch may have waited for records for longer than the reply's deadline.
 		c.outboundFiles.set(o.files)

@@ -115,7 +115,8 @@ func (f *Folder) PrepareKafka(id int, overrides []string) (*config.Server, confi
 	}
 	n := storage.NodeOf(cfg)
 	if _, err = storage.Check(vfs.OS(), n, f.clusterID); errors.Is(err, storage.ErrNotFormatted) {
-		err = storage.Format(vfs.OS(), &storage.Options{Node: *n, ClusterID: f.clusterID, Ignore: true}, io.Discard)
+		err = storage.Format(vfs.OS(), &storage.Options{Node: *n, ClusterID: f.clusterID, IgnoreFormatted: true},
+			io.Discard)
 	}
 	return cfg, warnings, err
 }

@@ -50,12 +50,12 @@ func loseRecordOnLastLeader(c *Cluster) {
 	c.Isolate(c.Node(6)) // It stands for a replica that is slow to copy.
 	c.Eventually(func(ctx context.Context) error { return assignOrCancel(ctx, c, 2, 5, 6) })
 	c.AwaitISR("t", 0, 2, 5)
-	before := c.Node(2).Disk.Kill()
+	before := c.Node(2).Disk.AfterKill()
 	c.Produce("t", 0, "b")
 	c.Node(5).Kill()
 	c.AwaitISR("t", 0, 2)
 	c.Node(2).Kill()
-	c.Node(2).Disk = before.Crash(KeepUnsynced)
+	c.Node(2).Disk = before.AfterPowerLoss(KeepUnsynced)
 	time.Sleep(30 * time.Second)
 	c.Net.Heal()
 }

@@ -22,7 +22,7 @@ func TestCatchUp_CompactionIsNoDispute(t *testing.T) {
 		producer := c.Producer()
 		c.put(producer, "first", "kept")
 		time.Sleep(20 * time.Second)
-		early := c.Node(2).Disk.Crash(1)
+		early := c.Node(2).Disk.AfterPowerLoss(1)
 		c.put(producer, "key", "superseded")
 		c.put(producer, "key", "superseded too")
 		c.Node(2).Stop()

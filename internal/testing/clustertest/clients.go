@@ -83,7 +83,10 @@ func (n *Node) Request(ctx context.Context, req kmsg.Request) (kmsg.Response, er
 func (c *Cluster) Request(ctx context.Context, addr string, req kmsg.Request) (kmsg.Response, error) {
 	ctx, cancel := context.WithTimeout(ctx, Patience)
 	defer cancel()
-	client := peer.New(peer.Config{Addr: peer.At(addr), Network: c.Net.Host(ClientHost), ClientID: "test"})
+	client := peer.New(peer.Config{
+		Addr: peer.FixedAddr(addr), Network: c.Net.Host(ClientHost),
+		ClientID: "test",
+	})
 	defer client.Close()
 	return client.Call(ctx, req)
 }

@@ -81,7 +81,7 @@ func New(t testing.TB, config Config) *Cluster {
 			return fmt.Sprintf("%d@node%d:%d:%s", id, id, controllerPort, storage.NewID())
 		})
 		for _, n := range c.Nodes[:c.voters()] {
-			n.Format.Initial = initial
+			n.Format.InitialControllers = initial
 		}
 	}
 	if !config.Stopped {
@@ -145,7 +145,7 @@ func (c *Cluster) PowerOff(seed uint64, nodes ...*Node) {
 	}
 	for _, n := range nodes {
 		n.reap()
-		n.Disk = n.Disk.Crash(seed)
+		n.Disk = n.Disk.AfterPowerLoss(seed)
 	}
 }
 
@@ -160,7 +160,7 @@ func (c *Cluster) PowerOffMidWrite(seed uint64, operations int, nodes ...*Node) 
 	p.disk.Watch(func(int, vfs.Op, string) {
 		if operations--; operations == -1 {
 			p.host.PowerOff()
-			crashed <- disk.Crash(seed)
+			crashed <- disk.AfterPowerLoss(seed)
 			reached()
 		}
 	})

@@ -23,7 +23,7 @@ func copyFolder(c *Cluster, n *Node, folder string) (restore func()) {
 		c.must(n.Disk.RemoveAll(folder))
 		c.must(n.Disk.MkdirAll(folder, 0o755))
 		for name, data := range files {
-			c.must(vfs.WriteNew(n.Disk, folder+"/"+name, data, true))
+			c.must(vfs.WriteInPlace(n.Disk, folder+"/"+name, data, true))
 		}
 	}
 }

@@ -106,7 +106,7 @@ func TestLateReleaseUndoesNoAcknowledgement(t *testing.T) {
 			GroupID: new("s"), MemberID: new("first"), MaxWaitMillis: 500, MaxBytes: 1 << 20, MaxRecords: 1, ShareAcquireMode: 1,
 			Topics: []kmsg.ShareFetchRequestTopic{{TopicID: s.topicID, Partitions: make([]kmsg.ShareFetchRequestTopicPartition, 1)}},
 		}
-		first := peer.New(peer.Config{Addr: peer.At(c.Node(5).Addr()), Network: c.Net.Host(ClientHost)})
+		first := peer.New(peer.Config{Addr: peer.FixedAddr(c.Node(5).Addr()), Network: c.Net.Host(ClientHost)})
 		c.Eventually(func(ctx context.Context) error {
 			resp, err := first.Call(ctx, fetch)
 			if err == nil && len(resp.(*kmsg.ShareFetchResponse).Topics[0].Partitions[0].AcquiredRecords) == 0 {

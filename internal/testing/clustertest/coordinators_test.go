@@ -43,7 +43,7 @@ func askLeader[R kmsg.Response](c *Cluster, topic string, req kmsg.Request, code
 	limit := map[kmsg.Key]int16{kmsg.Key(req.Key()): cmp.Or(req.GetVersion(), req.MaxVersion())}
 	c.Eventually(func(ctx context.Context) error {
 		client := peer.New(peer.Config{
-			Addr: peer.At(c.Leader(topic, 0).Addr()), Network: c.Net.Host(ClientHost), MaxVersions: limit,
+			Addr: peer.FixedAddr(c.Leader(topic, 0).Addr()), Network: c.Net.Host(ClientHost), MaxVersions: limit,
 		})
 		defer client.Close()
 		answer, err := client.Call(ctx, req)

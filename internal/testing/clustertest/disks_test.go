@@ -34,7 +34,7 @@ func editSegment(t *testing.T, n *Node, name string, edit func([]byte) []byte) {
 	t.Helper()
 	b, err := vfs.ReadFile(n.Disk, name)
 	if err == nil {
-		err = vfs.WriteNew(n.Disk, name, edit(b), true)
+		err = vfs.WriteInPlace(n.Disk, name, edit(b), true)
 	}
 	if err != nil {
 		t.Fatal(err)

@@ -57,7 +57,7 @@ func awaitLogged(c *Cluster, n *Node, text string) {
 func commitTwoAndKillAll(c *Cluster) (early *vfs.Mem) {
 	c.CreateTopicOn("t", []int32{2, 3, 4}, "min.insync.replicas=2")
 	c.Produce("t", 0, "a")
-	early = c.Node(2).Disk.Kill()
+	early = c.Node(2).Disk.AfterKill()
 	c.Produce("t", 0, "b")
 	c.Node(4).Kill()
 	c.AwaitISR("t", 0, 2, 3)
@@ -77,8 +77,8 @@ func wantLog(t *testing.T, c *Cluster, values ...string) {
 func TestDoubt_PowerLossOutlastsRestartsAndAnyWait(t *testing.T) {
 	runInAllModes(t, func(t *testing.T, c *Cluster) {
 		leader := c.Node(2)
-		leader.Disk = commitTwoAndKillAll(c).Crash(KeepUnsynced)
-		c.Node(3).Disk, c.Node(4).Disk = c.Node(3).Disk.Crash(KeepUnsynced), c.Node(4).Disk.Crash(KeepUnsynced)
+		leader.Disk = commitTwoAndKillAll(c).AfterPowerLoss(KeepUnsynced)
+		c.Node(3).Disk, c.Node(4).Disk = c.Node(3).Disk.AfterPowerLoss(KeepUnsynced), c.Node(4).Disk.AfterPowerLoss(KeepUnsynced)
 		for _, end := range []func(){leader.Stop, leader.Kill} {
 			time.Sleep(20 * time.Second)
 			leader.Start()
@@ -132,7 +132,7 @@ func TestDoubt_OldCopyWithoutATraceCatchesUpWithLiveReplicas(t *testing.T) {
 		c.CreateTopicOn("t", []int32{2, 3, 4})
 		c.Produce("t", 0, "a")
 		c.Node(2).Stop()
-		early := c.Node(2).Disk.Kill()
+		early := c.Node(2).Disk.AfterKill()
 		c.Start()
 		c.AwaitISR("t", 0, 2, 3, 4)
 		c.Produce("t", 0, "b")
@@ -154,7 +154,7 @@ func TestDoubt_FolderOfAnOlderTopicCountsAsMissing(t *testing.T) {
 		c.CreateTopicOn("t", []int32{2, 3, 4})
 		c.Produce("t", 0, "old")
 		c.Node(2).Stop()
-		early := c.Node(2).Disk.Kill()
+		early := c.Node(2).Disk.AfterKill()
 		c.Start()
 		c.Eventually(func(ctx context.Context) error {
 			_, err := c.Admin().DeleteTopic(ctx, "t")
@@ -197,7 +197,7 @@ func TestDoubt_MissingFolderInZooKeeperMode(t *testing.T) {
 
 func TestDoubt_OperatorEndsTheWaitForADeadReplica(t *testing.T) {
 	runInAllModes(t, func(t *testing.T, c *Cluster) {
-		c.Node(2).Disk = commitTwoAndKillAll(c).Crash(KeepUnsynced)
+		c.Node(2).Disk = commitTwoAndKillAll(c).AfterPowerLoss(KeepUnsynced)
 		time.Sleep(20 * time.Second)
 		c.Start(c.Node(3))
 		if len(c.ZooKeepers) == 0 {
@@ -271,7 +271,7 @@ func TestCatchUp_KeepsCommittedRecordsAgainstALaterEpoch(t *testing.T) {
 	for _, mode := range []string{modeELR, modeNoELR} {
 		runInMode(t, mode, func(t *testing.T, c *Cluster) {
 			figureEight(t, c)
-			c.Node(4).Disk = c.Node(4).Disk.Crash(KeepUnsynced)
+			c.Node(4).Disk = c.Node(4).Disk.AfterPowerLoss(KeepUnsynced)
 			c.Start()
 			wantLog(t, c, "a", "x")
 		})

@@ -76,7 +76,7 @@ func TestCatchUp_LearnsADeletionBehindAFollowersRetention(t *testing.T) {
 		expireOnOneFollower(c)
 		backUp := func(n *Node) *vfs.Mem {
 			n.Stop()
-			old := n.Disk.Kill()
+			old := n.Disk.AfterKill()
 			n.Start()
 			c.AwaitISR("t", 0, 2, 3, 4)
 			return old

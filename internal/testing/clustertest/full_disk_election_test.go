@@ -70,7 +70,7 @@ func TestFullDisk_CatchUpCopiesFromAFullFollower(t *testing.T) {
 		c.Produce("t", 0, "a")
 		time.Sleep(20 * time.Second)
 		leader, full := c.Node(2), c.Node(3)
-		early := leader.Disk.Crash(1)
+		early := leader.Disk.AfterPowerLoss(1)
 		c.Produce("t", 0, "b")
 		full.Disk.SetLimit(vfs.Usage{Bytes: full.Disk.Usage().Bytes})
 		produceOnce(t, leader, 1, incompressible(600_000))

@@ -102,7 +102,7 @@ func TestShareSessionLimitIsReportedAfterTheWait(t *testing.T) {
 		Combined: 1, Properties: []string{"group.share.max.share.sessions=1", "group.share.max.size=1"},
 	}
 	Run(t, config, func(t *testing.T, c *Cluster) {
-		client := peer.New(peer.Config{Addr: peer.At(c.Node(1).Addr()), Network: c.Net.Host(ClientHost)})
+		client := peer.New(peer.Config{Addr: peer.FixedAddr(c.Node(1).Addr()), Network: c.Net.Host(ClientHost)})
 		defer client.Close()
 		open := func(member string) kerr.Code {
 			req := &kmsg.ShareFetchRequest{GroupID: new("g"), MemberID: &member, MaxWaitMillis: 500}
@@ -125,7 +125,7 @@ func TestShareSessionOpensIfAnotherEndsDuringTheWait(t *testing.T) {
 	}
 	Run(t, config, func(t *testing.T, c *Cluster) {
 		for _, member := range []string{"a", "b"} {
-			client := peer.New(peer.Config{Addr: peer.At(c.Node(1).Addr()), Network: c.Net.Host(ClientHost)})
+			client := peer.New(peer.Config{Addr: peer.FixedAddr(c.Node(1).Addr()), Network: c.Net.Host(ClientHost)})
 			req := &kmsg.ShareFetchRequest{GroupID: new("g"), MemberID: &member, MaxWaitMillis: 500}
 			resp, err := client.Call(t.Context(), req)
 			c.must(err)

@@ -110,7 +110,7 @@ func TestDeletedRecordsStayDeletedOnAnOldCopy(t *testing.T) {
 	runInAllModes(t, func(t *testing.T, c *Cluster) {
 		c.CreateTopicOn("t", []int32{2, 3})
 		c.Produce("t", 0, "a", "b", "c")
-		early := c.Node(2).Disk.Kill()
+		early := c.Node(2).Disk.AfterKill()
 		c.must(deleteRecordsBefore(t, c.Node(2), 2))
 		c.Node(3).Stop()
 		c.AwaitISR("t", 0, 2)

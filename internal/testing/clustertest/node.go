@@ -67,7 +67,7 @@ func (n *Node) ControllerAddr() string { return fmt.Sprint(n.Host, ":", controll
 func (n *Node) Wipe() {
 	n.Kill()
 	n.cluster.Logf("%s: disk replaced", n.Host)
-	n.Disk, n.Format.Initial, n.Format.Standalone = vfs.NewMem(), "", false
+	n.Disk, n.Format.InitialControllers, n.Format.Standalone = vfs.NewMem(), "", false
 }
 
 // baseProperties keeps the product's defaults, timeouts included, except to make internal topics small.
@@ -124,6 +124,6 @@ func (n *Node) formatIfEmpty() error {
 		ID: n.ID, Controller: cfg.Controller, LogDirs: cfg.LogDirs, MetadataDir: cfg.MetadataLogDir,
 		StaticVoters: len(cfg.Voters) > 0, Listener: "CONTROLLER", Host: n.Host, Port: controllerPort,
 	}
-	o.NoInitial = o.Controller && !o.StaticVoters && !o.Standalone && o.Initial == ""
+	o.NoInitialControllers = o.Controller && !o.StaticVoters && !o.Standalone && o.InitialControllers == ""
 	return storage.Format(n.Disk, &o, io.Discard)
 }

@@ -35,7 +35,7 @@ func (c *Cluster) unpackOnto(n *Node, archive string) {
 			c.must(n.Disk.MkdirAll(name, 0o755))
 		} else {
 			data, err := io.ReadAll(files)
-			c.must(errors.Join(err, vfs.WriteNew(n.Disk, name, data, true)))
+			c.must(errors.Join(err, vfs.WriteInPlace(n.Disk, name, data, true)))
 		}
 	}
 }

@@ -262,7 +262,7 @@ func TestAVoterRecoversFromDamagedMetadata(t *testing.T) {
 			data, err = vfs.ReadFile(n.Disk, name)
 			c.must(err)
 			data[len(data)-3] ^= 1
-			c.must(errors.Join(n.Disk.Remove(name), vfs.WriteNew(n.Disk, name, data, true)))
+			c.must(errors.Join(n.Disk.Remove(name), vfs.WriteInPlace(n.Disk, name, data, true)))
 			return name, data
 		}
 		damageNewest(".log") // A bad last batch is a torn write, and is fetched again.

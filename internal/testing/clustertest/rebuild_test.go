@@ -373,7 +373,7 @@ func TestRebuild_NamesTheTopicsThatARestoredLogLacks(t *testing.T) {
 		controller, broker := c.Node(1), c.Node(2)
 		c.CreateTopicOn("t", []int32{2})
 		time.Sleep(time.Second)
-		backup := controller.Disk.Crash(KeepUnsynced)
+		backup := controller.Disk.AfterPowerLoss(KeepUnsynced)
 		c.CreateTopicOn("new", []int32{2})
 		c.Produce("new", 0, "kept")
 		c.PowerOff(KeepUnsynced, c.Nodes...)
@@ -398,7 +398,7 @@ func TestRebuild_FromABackupKeepsAcknowledgedRecords(t *testing.T) {
 		c.CreateTopicOn("again", []int32{3})
 		c.Produce("t", 0, "a")
 		time.Sleep(time.Second)
-		backup := controller.Disk.Crash(KeepUnsynced)
+		backup := controller.Disk.AfterPowerLoss(KeepUnsynced)
 		stale.Kill()
 		c.AwaitISR("t", 0, 3)
 		c.Produce("t", 0, "b")
@@ -445,7 +445,7 @@ func TestRebuild_WaitsForALateReplica(t *testing.T) {
 					c.CreateTopicOn("t", []int32{2, 3})
 					c.Produce("t", 0, "a")
 					time.Sleep(time.Second)
-					backup := controller.Disk.Crash(KeepUnsynced)
+					backup := controller.Disk.AfterPowerLoss(KeepUnsynced)
 					stale.Stop()
 					c.AwaitISR("t", 0, 3)
 					c.Produce("t", 0, "b")
@@ -524,12 +524,12 @@ func TestRebuild_SurvivesACrashAtEveryFileOperation(t *testing.T) {
 		oldLog := storage.ReadOwnLog(original, node)
 		for step, finished := 0, false; !finished; step++ {
 			for seed := range uint64(4) {
-				disk := original.Crash(KeepUnsynced)
+				disk := original.AfterPowerLoss(KeepUnsynced)
 				faulty := vfs.NewFaults(unlockedFS{disk})
 				faulty.HaltAfter(step)
 				_, err := storage.RebuildQuorum(faulty, node, &storage.RebuildOptions{})
-				finished, n.Disk = err == nil, disk.Crash(seed)
-				_, refusal := storage.Check(n.Disk.Crash(KeepUnsynced), node, "")
+				finished, n.Disk = err == nil, disk.AfterPowerLoss(seed)
+				_, refusal := storage.Check(n.Disk.AfterPowerLoss(KeepUnsynced), node, "")
 				log := storage.ReadOwnLog(n.Disk, node)
 				switch {
 				case refusal != nil && (finished || !strings.Contains(refusal.Error(), "recover-quorum")):

@@ -94,7 +94,7 @@ func TestEmptyMemberIDIsAnUnknownMember(t *testing.T) {
 			Group: "g", InstanceID: new("i"), MemberEpoch: -2, RebalanceTimeoutMillis: -1,
 		}
 		client := peer.New(peer.Config{
-			Addr: peer.At(c.Node(2).Addr()), Network: c.Net.Host(ClientHost),
+			Addr: peer.FixedAddr(c.Node(2).Addr()), Network: c.Net.Host(ClientHost),
 			MaxVersions: map[kmsg.Key]int16{kmsg.ConsumerGroupHeartbeat: 0},
 		})
 		defer client.Close()

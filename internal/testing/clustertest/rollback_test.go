@@ -33,7 +33,7 @@ func (s metadataStore) replace(disk *vfs.Mem) (former *vfs.Mem) {
 func (s metadataStore) backup() *vfs.Mem {
 	s.stop()
 	defer s.start()
-	return (*s.disk).Crash(KeepUnsynced)
+	return (*s.disk).AfterPowerLoss(KeepUnsynced)
 }
 
 // runWithMetadataStore runs a test with two brokers, in each mode. The topic t is on both.
@@ -159,7 +159,7 @@ func TestRollback_OfProducerIDsIsFoundAfterPowerLoss(t *testing.T) {
 		backup := store.backup()
 		c.Eventually(func(context.Context) error { return brokers[0].Server().Ready() })
 		client := c.Client().Broker(int(brokers[0].ID))
-		for range meta.ProducerBlock + 1 { // more than the block that the broker has already
+		for range meta.ProducerIDBlockSize + 1 { // more than the block that the broker has already
 			_, err := kmsg.NewPtrInitProducerIDRequest().RequestWith(t.Context(), client)
 			c.must(err)
 		}
@@ -246,7 +246,7 @@ func TestRollback_IsNotHiddenByAnEarlierSnapshot(t *testing.T) {
 				c.CreateTopicOn("t", []int32{2})
 				c.Produce("t", 0, "a")
 				time.Sleep(time.Second)
-				backup := controller.Disk.Crash(KeepUnsynced)
+				backup := controller.Disk.AfterPowerLoss(KeepUnsynced)
 				time.Sleep(5 * time.Minute)
 				c.CreateTopicOn("new", []int32{2})
 				c.Produce("new", 0, "kept")
@@ -297,7 +297,7 @@ func TestRollback_BehindABrokersSnapshotLeavesItsLogUsable(t *testing.T) {
 				c.CreateTopicOn("t", []int32{2})
 				c.Produce("t", 0, "a")
 				time.Sleep(time.Second)
-				backup := controller.Disk.Crash(KeepUnsynced)
+				backup := controller.Disk.AfterPowerLoss(KeepUnsynced)
 				time.Sleep(10 * time.Minute)
 				broker.Kill()
 				controller.Kill()

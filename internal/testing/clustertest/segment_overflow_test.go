@@ -33,7 +33,7 @@ func TestDisk_AnOverflowedSegmentIsNotRenumbered(t *testing.T) {
 					want = bytes.Clone(log)
 					return log
 				})
-				c.must(vfs.WriteNew(n.Disk, fmt.Sprintf("/data/t-0/%020d.log", far+100), nil, true))
+				c.must(vfs.WriteInPlace(n.Disk, fmt.Sprintf("/data/t-0/%020d.log", far+100), nil, true))
 				c.must(n.Disk.Remove("/data/t-0/00000000000000000003.snapshot"))
 				n.Start()
 				time.Sleep(30 * time.Second)

@@ -47,7 +47,7 @@ func rewindShareGroup(c *Cluster) {
 // process opens a session, checks that the next record has the given offset, and acknowledges it.
 func (s *shareConsumer) process(offset int64, how share.AckType) {
 	s.t.Helper()
-	client := peer.New(peer.Config{Addr: peer.At(s.c.Leader("t", 0).Addr()), Network: s.c.Net.Host(ClientHost)})
+	client := peer.New(peer.Config{Addr: peer.FixedAddr(s.c.Leader("t", 0).Addr()), Network: s.c.Net.Host(ClientHost)})
 	defer client.Close()
 	s.c.Eventually(func(ctx context.Context) error {
 		resp, err := client.Call(ctx, &kmsg.ShareFetchRequest{

@@ -53,7 +53,7 @@ type shareSession struct {
 }
 
 func (n shareNode) openSession(member string) *shareSession {
-	client := peer.New(peer.Config{Addr: peer.At(n.Node(1).Addr()), Network: n.Net.Host(ClientHost)})
+	client := peer.New(peer.Config{Addr: peer.FixedAddr(n.Node(1).Addr()), Network: n.Net.Host(ClientHost)})
 	n.t.Cleanup(func() { client.Close() })
 	return &shareSession{node: n, client: client, member: member}
 }

@@ -95,7 +95,7 @@ func killWhileStartingOver(t *testing.T, c *Cluster, nth int) (reached bool) {
 	n.Faults().Watch(func(_ int, op vfs.Op, name string) {
 		isChange := op == vfs.OpRename || op == vfs.OpRemove || op == vfs.OpOpen && strings.HasSuffix(name, ".log")
 		if isChange && strings.Contains(name, "/t-0/") && changes.Add(1) == int64(nth) {
-			atKill <- n.Disk.Kill()
+			atKill <- n.Disk.AfterKill()
 		}
 	})
 	c.Net.Heal()

@@ -147,7 +147,7 @@ func call[R kmsg.Response](
 ) (reply[R], error) {
 	if c.connections[n] == nil {
 		c.connections[n] = peer.New(peer.Config{
-			Addr: peer.At(addrUnder(n, directName(n))), Network: c.cluster.Net.Host(clustertest.ClientHost),
+			Addr: peer.FixedAddr(addrUnder(n, directName(n))), Network: c.cluster.Net.Host(clustertest.ClientHost),
 			ClientID: c.name, MaxVersions: c.maxVersions, MaxBackoff: 20 * time.Millisecond,
 		})
 	}
@@ -157,7 +157,7 @@ func call[R kmsg.Response](
 	fillTopicIDs(req, r.before)
 	resp, err := c.connections[n].Call(ctx, req)
 	if r.after = imageOf(n); err != nil {
-		if !peer.IsRefused(err) {
+		if !peer.IsConnRefused(err) {
 			c.unanswered++
 		}
 		return r, err

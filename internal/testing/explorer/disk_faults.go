@@ -61,7 +61,7 @@ type backup struct {
 func (r *run) backUp(s Step) {
 	for _, n := range r.plainBrokers(s) {
 		if n.Server() != nil {
-			r.backup = &backup{n, n.Disk.Crash(clustertest.KeepUnsynced)}
+			r.backup = &backup{n, n.Disk.AfterPowerLoss(clustertest.KeepUnsynced)}
 			r.backup.disk.SetLimit(vfs.Usage{})
 		}
 	}

@@ -154,5 +154,5 @@ func describe(p *meta.Partition) string {
 		return "nothing"
 	}
 	return fmt.Sprintf("leader %d in epoch %d, replicas %v, ISR %v, ELR %v, last ELR %v, recovering %v",
-		p.Leader, p.LeaderEpoch, p.Replicas, p.ISR, p.ELR, p.LastELR, p.Recovering)
+		p.Leader, p.LeaderEpoch, p.Replicas, p.ISR, p.ELR, p.LastKnownELR, p.Recovering)
 }

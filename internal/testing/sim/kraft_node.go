@@ -129,12 +129,12 @@ func (n *kraftNode) step(in kraft.Input) {
 
 // Send implements quorum.Outbox.
 func (n *kraftNode) Send(s kraft.Send) {
-	to := n.k.nodes[s.At.Port-1]
+	to := n.k.nodes[s.Endpoint.Port-1]
 	boot := n.boots
 	answer := func(r kraft.Response) {
 		n.k.carry(to.id, n.id, func() {
 			if n.boots == boot {
-				n.step(kraft.Answered{Tag: s.Tag, Body: received(r)})
+				n.step(kraft.IncomingResponse{Tag: s.Tag, Body: received(r)})
 			}
 		})
 	}
@@ -143,7 +143,7 @@ func (n *kraftNode) Send(s kraft.Send) {
 			if n.k.chance(70) {
 				n.k.carry(to.id, n.id, func() {
 					if n.boots == boot {
-						n.step(kraft.Failed{Tag: s.Tag, Refused: true})
+						n.step(kraft.RequestFailed{Tag: s.Tag, Refused: true})
 					}
 				})
 			}
@@ -151,7 +151,7 @@ func (n *kraftNode) Send(s kraft.Send) {
 		}
 		to.tags++
 		to.pending[to.tags] = answer
-		to.step(kraft.Received{Tag: to.tags, Body: s.Body})
+		to.step(kraft.IncomingRequest{Tag: to.tags, Body: s.Body})
 	})
 }
 
@@ -171,8 +171,8 @@ func received(r kraft.Response) kraft.Response {
 	}
 	c := *f
 	var err error
-	c.Batches, err = kraft.Split(slices.Clone(f.Records))
-	c.Bad = err != nil
+	c.Batches, err = kraft.ParseBatches(slices.Clone(f.Records))
+	c.HasInvalidData = err != nil
 	return &c
 }
 

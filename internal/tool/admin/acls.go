@@ -26,7 +26,7 @@ func ACLs(env *cli.Env, args []string) int {
 	if err != nil {
 		return env.Usage(spec, err.Error())
 	}
-	if code := env.Preamble(spec, o, args); code >= 0 {
+	if code := env.HandleHelpAndVersion(spec, o, args); code >= 0 {
 		return code
 	}
 	if err = runACLs(env, o); err == nil {

@@ -50,7 +50,7 @@ func ClientMetrics(env *cli.Env, args []string) int {
 	if err != nil {
 		return env.Usage(spec, err.Error())
 	}
-	if code := env.Preamble(spec, o, args); code >= 0 {
+	if code := env.HandleHelpAndVersion(spec, o, args); code >= 0 {
 		return code
 	}
 	if o.Count("alter", "delete", "describe", "list") != 1 {
@@ -71,7 +71,7 @@ func ClientMetrics(env *cli.Env, args []string) int {
 		fmt.Fprintln(env.Err, err)
 		return 1
 	}
-	p, client, err := kclient.AdminFor(env, o)
+	p, client, err := kclient.AdminFromOptions(env, o)
 	if err != nil {
 		fmt.Fprintln(env.Err, err)
 		return 1

@@ -134,7 +134,7 @@ func loadCommandConfig(env *cli.Env, o *opt.Options) (kclient.Props, error) {
 	case 2:
 		return nil, errors.New("--config and --command-config cannot be specified together.")
 	case 1:
-		env.Renamed(o, "config", "command-config")
+		env.WarnIfRenamed(o, "config", "command-config")
 		return kclient.LoadProps(env.Err, o.Or("command-config", o.Or("config", "")))
 	}
 	return make(kclient.Props), nil
@@ -301,11 +301,11 @@ func printAPIVersions(ctx context.Context, env *cli.Env, c *clusterClient, _ *op
 		fmt.Fprintf(env.Out, "%s (id: %d rack: %s isFenced: %t) -> ", address, n.NodeID, rackOf(n.Rack), n.IsFenced)
 		node := kmsg.Requestor(c.Broker(int(n.NodeID)))
 		if c.toControllers {
-			if node, err = kclient.NodeAt(c.Client, address); err != nil {
+			if node, err = kclient.UseOnlySeed(c.Client, address); err != nil {
 				return err
 			}
 		}
-		resp, err := kclient.AskVersions(ctx, node)
+		resp, err := kclient.RequestVersions(ctx, node)
 		if err != nil {
 			fmt.Fprintf(env.Out, "ERROR: %s\n", java.Throwable(err, "apiVersions"))
 			continue

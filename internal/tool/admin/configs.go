@@ -78,7 +78,7 @@ func Configs(env *cli.Env, args []string) int {
 		fmt.Fprintln(env.Err, err)
 		return 1
 	}
-	if code := env.Preamble(spec, o, args); code >= 0 {
+	if code := env.HandleHelpAndVersion(spec, o, args); code >= 0 {
 		return code
 	}
 	if o.Count("describe", "alter") != 1 {
@@ -140,7 +140,7 @@ func redactArgs(args []string) string {
 // connectForConfigs connects to the brokers, or to the controllers that --bootstrap-controller names.
 func connectForConfigs(env *cli.Env, o *opt.Options) (kclient.Props, *kgo.Client, error) {
 	if !o.Has("bootstrap-controller") {
-		return kclient.AdminFor(env, o)
+		return kclient.AdminFromOptions(env, o)
 	}
 	p := make(kclient.Props)
 	if file := o.Or("command-config", ""); file != "" {

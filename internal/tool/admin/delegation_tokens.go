@@ -42,7 +42,7 @@ func DelegationTokens(env *cli.Env, args []string) int {
 	spec := tokenSpec()
 	o, err := spec.Parse(args)
 	if err == nil {
-		if code := env.Preamble(spec, o, args); code >= 0 {
+		if code := env.HandleHelpAndVersion(spec, o, args); code >= 0 {
 			return code
 		}
 		err = checkTokenOptions(o)

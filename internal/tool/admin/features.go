@@ -65,7 +65,7 @@ func describeFeatures(ctx context.Context, env *cli.Env, c *clusterClient, o *op
 			}
 		}
 	}
-	resp, err := kclient.AskVersions(ctx, node)
+	resp, err := kclient.RequestVersions(ctx, node)
 	if err != nil {
 		return err
 	}

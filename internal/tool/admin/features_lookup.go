@@ -81,7 +81,7 @@ func printDependencies(env *cli.Env, spec string) error {
 		return fmt.Errorf("Invalid feature format: %s. Expected format: 'feature=version' (e.g. 'group.version=1')", spec)
 	}
 	level := int16(n)
-	r, known := meta.Supported()[name]
+	r, known := meta.SupportedFeatures()[name]
 	label := fmt.Sprintf("%s=%d", name, level)
 	switch {
 	case !known:
@@ -94,7 +94,7 @@ func printDependencies(env *cli.Env, spec string) error {
 	case level < r.Min || level > r.Max:
 		return fmt.Errorf("Feature level %d is not supported for feature %s", level, name)
 	}
-	if needs := meta.FeatureNeeds(name, level); needs > 0 {
+	if needs := meta.RequiredMetadataVersion(name, level); needs > 0 {
 		fmt.Fprintf(env.Out, "%s requires:\n    %s=%d (%s)\n", label, meta.FeatureMetadata, needs,
 			meta.MetadataVersionName(needs))
 		return nil

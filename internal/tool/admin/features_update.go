@@ -74,7 +74,7 @@ func requestedLevels(env *cli.Env, o *opt.Options, c featureChange) (map[string]
 	version := o.Or("release-version", o.Or("metadata", ""))
 	if o.Has("release-version") {
 		if o.Has("metadata") || o.Has("feature") {
-			return nil, cli.Handledf(env, "Can not specify `release-version` with other feature flags.")
+			return nil, cli.Failf(env, "Can not specify `release-version` with other feature flags.")
 		}
 	} else if o.Has("metadata") {
 		fmt.Fprintln(env.Out, " `metadata` flag is deprecated and may be removed in a future release.")
@@ -82,7 +82,7 @@ func requestedLevels(env *cli.Env, o *opt.Options, c featureChange) (map[string]
 	if version != "" {
 		mv, ok := meta.ParseMetadataVersion(version)
 		if !ok {
-			return nil, cli.Handledf(env, "Unknown metadata.version '%s'. Supported metadata.version are: %s", version,
+			return nil, cli.Failf(env, "Unknown metadata.version '%s'. Supported metadata.version are: %s", version,
 				strings.Join(meta.MetadataVersionNames(), ", "))
 		}
 		levels[meta.FeatureMetadata] = mv
@@ -96,15 +96,15 @@ func requestedLevels(env *cli.Env, o *opt.Options, c featureChange) (map[string]
 	for _, spec := range o.All("feature") {
 		name, text, ok := strings.Cut(spec, "=")
 		if !ok {
-			return nil, cli.Handledf(env, "Can't parse feature=level string %s: equals sign not found.", spec)
+			return nil, cli.Failf(env, "Can't parse feature=level string %s: equals sign not found.", spec)
 		}
 		n, err := strconv.ParseInt(strings.TrimSpace(text), 10, 16)
 		if err != nil {
-			return nil, cli.Handledf(env, "Can't parse feature=level string %s: unable to parse %s as a short.", spec,
+			return nil, cli.Failf(env, "Can't parse feature=level string %s: unable to parse %s as a short.", spec,
 				strings.TrimSpace(text))
 		}
 		if _, duplicate := levels[strings.TrimSpace(name)]; duplicate {
-			return nil, cli.Handledf(env, "Feature %s was specified more than once.", strings.TrimSpace(name))
+			return nil, cli.Failf(env, "Feature %s was specified more than once.", strings.TrimSpace(name))
 		}
 		levels[strings.TrimSpace(name)] = int16(n)
 	}
@@ -119,14 +119,14 @@ func changeFeatures(
 		return err
 	}
 	if len(levels) == 0 {
-		return cli.Handledf(env, "You must specify at least one feature to %s", c.verb)
+		return cli.Failf(env, "You must specify at least one feature to %s", c.verb)
 	}
 	if o.Has("unsafe") {
 		c.upgradeType = meta.UnsafeDowngrade
 	}
 	for _, name := range slices.Sorted(maps.Keys(levels)) {
 		if levels[name] < 1 && c.upgradeType == meta.UpgradeOnly {
-			return cli.Handledf(env,
+			return cli.Failf(env,
 				"The upgradeType flag should be set to SAFE_DOWNGRADE or UNSAFE_DOWNGRADE when the provided maxVersionLevel:%d is < 1.", levels[name])
 		}
 	}

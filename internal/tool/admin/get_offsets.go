@@ -36,7 +36,7 @@ func GetOffsets(env *cli.Env, args []string) int {
 	spec := getOffsetsSpec()
 	o, err := spec.Parse(args)
 	if err == nil {
-		if code := env.Preamble(spec, o, args); code >= 0 {
+		if code := env.HandleHelpAndVersion(spec, o, args); code >= 0 {
 			return code
 		}
 		err = printOffsets(env, o)
@@ -70,7 +70,7 @@ func printOffsets(env *cli.Env, o *opt.Options) error {
 			return err
 		}
 	}
-	client, err := kclient.ConnectAdmin(env, kclient.BootstrapOf(o), p)
+	client, err := kclient.ConnectAdmin(env, kclient.BootstrapServers(o), p)
 	if err != nil {
 		return err
 	}

@@ -60,7 +60,7 @@ func describeLogDirs(ctx context.Context, env *cli.Env, client *kgo.Client, o *o
 	}
 	if len(unknown) > 0 {
 		return fmt.Errorf("ERROR: The given brokers do not exist from --broker-list: %s. Current existent brokers: %s",
-			cli.Commas(unknown), cli.Commas(all))
+			cli.JoinIDs(unknown), cli.JoinIDs(all))
 	}
 	if len(ids) == 0 {
 		ids = all
@@ -73,7 +73,7 @@ func describeLogDirs(ctx context.Context, env *cli.Env, client *kgo.Client, o *o
 	if err != nil {
 		return err
 	}
-	fmt.Fprintf(env.Out, "Received log directory information from brokers %s\n%s\n", cli.Commas(ids), text)
+	fmt.Fprintf(env.Out, "Received log directory information from brokers %s\n%s\n", cli.JoinIDs(ids), text)
 	return nil
 }
 

@@ -33,7 +33,7 @@ func PreferredReplicaElection(env *cli.Env, args []string) int {
 	if err != nil {
 		return env.Usage(spec, err.Error())
 	}
-	if code := env.Preamble(spec, o, args); code >= 0 {
+	if code := env.HandleHelpAndVersion(spec, o, args); code >= 0 {
 		return code
 	}
 	if o.Count("bootstrap-server", "zookeeper") != 1 {

@@ -110,7 +110,7 @@ func ReassignPartitions(env *cli.Env, args []string) int {
 	if err != nil {
 		return env.Usage(spec, err.Error())
 	}
-	if code := env.Preamble(spec, o, args); code >= 0 {
+	if code := env.HandleHelpAndVersion(spec, o, args); code >= 0 {
 		return code
 	}
 	action, err := selectReassignAction(spec, o)
@@ -232,12 +232,12 @@ func (r *reassignRun) list(ctx context.Context) error {
 	fmt.Fprintln(r.Out, "Current partition reassignments:")
 	for _, p := range sortedPartitions(all) {
 		m := all[p]
-		fmt.Fprintf(r.Out, "%s: replicas: %s.", p, cli.Commas(m.Replicas))
+		fmt.Fprintf(r.Out, "%s: replicas: %s.", p, cli.JoinIDs(m.Replicas))
 		if len(m.AddingReplicas) > 0 {
-			fmt.Fprintf(r.Out, " adding: %s.", cli.Commas(m.AddingReplicas))
+			fmt.Fprintf(r.Out, " adding: %s.", cli.JoinIDs(m.AddingReplicas))
 		}
 		if len(m.RemovingReplicas) > 0 {
-			fmt.Fprintf(r.Out, " removing: %s.", cli.Commas(m.RemovingReplicas))
+			fmt.Fprintf(r.Out, " removing: %s.", cli.JoinIDs(m.RemovingReplicas))
 		}
 		fmt.Fprintln(r.Out)
 	}

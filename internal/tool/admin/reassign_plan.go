@@ -66,7 +66,7 @@ func (a *assignment) String() string {
 			}
 		}
 		fmt.Fprintf(&b, `{"topic":%s,"partition":%d,"replicas":[%s],"log_dirs":[%s]}`, layout.Quote(p.topic),
-			p.number, cli.Commas(a.replicas[p]), strings.Join(dirs, ","))
+			p.number, cli.JoinIDs(a.replicas[p]), strings.Join(dirs, ","))
 	}
 	b.WriteString(`]}`)
 	return b.String()
@@ -219,7 +219,7 @@ func (r *reassignRun) describeReplicaDirs(
 			t.Partitions = append(t.Partitions, p.number)
 		}
 		resp, err := req.RequestWith(ctx, kclient.Broker{Client: r.Client, ID: id})
-		if kclient.IsDown(err) {
+		if kclient.IsBrokerDown(err) {
 			continue
 		}
 		if err == nil {
@@ -296,7 +296,7 @@ func (r *reassignRun) printProposal(current *assignment, brokers []*meta.Broker)
 			n++
 		}
 		random := rand.New(rand.NewPCG(rand.Uint64(), rand.Uint64()))
-		placed, failure := meta.Spread(random, brokers, n, len(current.replicas[list[0]]))
+		placed, failure := meta.PlaceReplicas(random, brokers, n, len(current.replicas[list[0]]))
 		if !failure.OK() {
 			return errors.New(failure.Message)
 		}

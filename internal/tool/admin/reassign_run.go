@@ -341,7 +341,7 @@ func (r *reassignRun) printStatus(target, current *assignment, active reassignme
 		case slices.Equal(current.replicas[p], target.replicas[p]):
 			fmt.Fprintf(r.Out, "Reassignment of partition %s is %s.\n", p, doneWord)
 		default:
-			fmt.Fprintf(r.Out, "There is no active reassignment of partition %s, but replica set is %s rather than %s.\n", p, cli.Commas(current.replicas[p]), cli.Commas(target.replicas[p]))
+			fmt.Fprintf(r.Out, "There is no active reassignment of partition %s, but replica set is %s rather than %s.\n", p, cli.JoinIDs(current.replicas[p]), cli.JoinIDs(target.replicas[p]))
 		}
 	}
 }
@@ -462,7 +462,7 @@ func (r *reassignRun) throttleRoutes(ctx context.Context, all map[partition]copy
 	// A broker that is down cannot handle the request, but it also sends no records.
 	for _, id := range slices.Sorted(maps.Keys(brokers)) {
 		limits := []setting{{keyLeaderRate, rate}, {keyFollowerRate, rate}}
-		if err := r.alterBrokerConfig(ctx, id, limits, nil); err != nil && !kclient.IsDown(err) {
+		if err := r.alterBrokerConfig(ctx, id, limits, nil); err != nil && !kclient.IsBrokerDown(err) {
 			return err
 		}
 	}
@@ -516,11 +516,11 @@ func (r *reassignRun) clearThrottlesOn(ctx context.Context, nodes []int32, targe
 		}
 	}
 	ids, names := slices.Sorted(maps.Keys(brokers)), slices.Sorted(maps.Keys(topics))
-	fmt.Fprintf(r.Out, "Clearing broker-level throttles on broker%s %s\n", plural(len(ids)), cli.Commas(ids))
+	fmt.Fprintf(r.Out, "Clearing broker-level throttles on broker%s %s\n", plural(len(ids)), cli.JoinIDs(ids))
 	var unreachable error // Returned last, so that all other throttles are still removed.
 	for _, id := range ids {
 		err := r.alterBrokerConfig(ctx, id, nil, []string{keyLeaderRate, keyFollowerRate, keyLogDirRate})
-		if kclient.IsDown(err) {
+		if kclient.IsBrokerDown(err) {
 			unreachable = err
 		} else if err != nil {
 			return err

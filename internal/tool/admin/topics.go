@@ -72,7 +72,7 @@ func Topics(env *cli.Env, args []string) int {
 		fmt.Fprintln(env.Err, err)
 		return 1
 	}
-	if code := env.Preamble(spec, o, args); code >= 0 {
+	if code := env.HandleHelpAndVersion(spec, o, args); code >= 0 {
 		return code
 	}
 	var usageErr *cli.UsageError
@@ -85,7 +85,7 @@ func Topics(env *cli.Env, args []string) int {
 	if o.Has("zookeeper") {
 		return topicsOnZooKeeper(env, o)
 	}
-	p, client, err := kclient.AdminFor(env, o)
+	p, client, err := kclient.AdminFromOptions(env, o)
 	if err != nil {
 		fmt.Fprintln(env.Err, err)
 		return 1
@@ -282,7 +282,7 @@ func parseAssignment(text string) ([][]int32, error) {
 				strings.Join(dups, ","))
 		}
 		if len(all) > 0 && len(ids) != len(all[0]) {
-			return nil, fmt.Errorf("Partition %d has different replication factor: [%s]", i, cli.Commas(ids))
+			return nil, fmt.Errorf("Partition %d has different replication factor: [%s]", i, cli.JoinIDs(ids))
 		}
 		all = append(all, ids)
 	}

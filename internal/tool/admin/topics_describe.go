@@ -340,16 +340,16 @@ func (p *partitionView) format(topic string) string {
 		leader = strconv.Itoa(int(p.leader))
 	}
 	return fmt.Sprintf("\tTopic: %s\tPartition: %d\tLeader: %s\tReplicas: %s\tIsr: %s",
-		topic, p.number, leader, cli.Commas(p.replicas), cli.Commas(p.isr))
+		topic, p.number, leader, cli.JoinIDs(p.replicas), cli.JoinIDs(p.isr))
 }
 
 func writePartition(w io.Writer, topic string, p *partitionView) {
 	fmt.Fprint(w, p.format(topic))
 	if len(p.adding) > 0 || len(p.removing) > 0 {
-		fmt.Fprintf(w, "\tAdding Replicas: %s\tRemoving Replicas: %s", cli.Commas(p.adding), cli.Commas(p.removing))
+		fmt.Fprintf(w, "\tAdding Replicas: %s\tRemoving Replicas: %s", cli.JoinIDs(p.adding), cli.JoinIDs(p.removing))
 	}
 	if p.hasELR {
-		fmt.Fprintf(w, "\tElr: %s\tLastKnownElr: %s\n", cli.Commas(p.elr), cli.Commas(p.lastELR))
+		fmt.Fprintf(w, "\tElr: %s\tLastKnownElr: %s\n", cli.JoinIDs(p.elr), cli.JoinIDs(p.lastELR))
 		return
 	}
 	fmt.Fprint(w, "\tElr: N/A\tLastKnownElr: N/A\n")

@@ -173,7 +173,7 @@ func (t *txnRun) describeTransactions(ctx context.Context, ids []string,
 	if err := kclient.AwaitCoordinators(ctx, t.client, kclient.TransactionCoordinator, ids...); err != nil {
 		return err
 	}
-	for _, s := range kclient.AskLeaders(ctx, t.client, req) {
+	for _, s := range kclient.SendToLeaders(ctx, t.client, req) {
 		if s.Err != nil {
 			return s.Err
 		}

@@ -56,7 +56,7 @@ func (t *txnRun) fetchProducers(
 		}
 		return handle(resp)
 	}
-	for _, s := range kclient.AskLeaders(ctx, t.client, req) {
+	for _, s := range kclient.SendToLeaders(ctx, t.client, req) {
 		if s.Err != nil {
 			return s.Err
 		}

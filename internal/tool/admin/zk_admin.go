@@ -228,7 +228,7 @@ func placeReplicas(o *opt.Options, brokers []*meta.Broker, partitions, replicas 
 		return nil, err
 	}
 	random := rand.New(rand.NewPCG(rand.Uint64(), rand.Uint64()))
-	placed, failure := meta.Spread(random, brokers, partitions, replicas)
+	placed, failure := meta.PlaceReplicas(random, brokers, partitions, replicas)
 	if !failure.OK() {
 		return nil, errors.New(failure.Message)
 	}

@@ -116,14 +116,14 @@ func runCommand(env *cli.Env, args []string, spec *opt.Spec, takesIDs bool,
 		spec.WriteHelp(env.Out)
 		return 0
 	}
-	if code := env.Preamble(spec, o, args); code >= 0 {
+	if code := env.HandleHelpAndVersion(spec, o, args); code >= 0 {
 		return code
 	}
 	s := &commandRun{out: newPrinter(env)}
 	if s.cfg, err = parseConfig(o, takesIDs); err != nil {
 		return env.Usage(spec, err.Error())
 	}
-	_, client, err := kclient.AdminFor(env, o)
+	_, client, err := kclient.AdminFromOptions(env, o)
 	if err == nil {
 		defer client.Close()
 		ctx := context.Background()

@@ -58,7 +58,7 @@ func (p *printer) printPlan(plan *balance.Plan, view *balancer.View, listMoves b
 			if n := len(m.Added()); n > 0 {
 				copies = formatBytes(int64(n) * m.Size)
 			}
-			fmt.Fprintf(table, "%v\t%s\t%s\t%s\t%v\n", m.ID, cli.Commas(m.From), cli.Commas(m.To), copies, m.Reason)
+			fmt.Fprintf(table, "%v\t%s\t%s\t%s\t%v\n", m.ID, cli.JoinIDs(m.From), cli.JoinIDs(m.To), copies, m.Reason)
 		}
 		_ = table.Flush()
 		fmt.Fprintln(p.w)

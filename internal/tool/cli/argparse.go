@@ -156,7 +156,7 @@ func (env *Env) RunArgparse(args []string, spec *opt.Spec, required []string,
 	case len(o.Rest) > 0:
 		err = Usagef("unrecognized arguments: '%s'", strings.Join(o.Rest, " "))
 	default:
-		if err = o.NeedArgument(required...); err == nil {
+		if err = o.NeedArgparse(required...); err == nil {
 			err = do(o)
 		}
 	}
@@ -174,9 +174,9 @@ func (env *Env) RunArgparse(args []string, spec *opt.Spec, required []string,
 	return 1
 }
 
-// ArgNumber returns the value of an option as an integer of 32 or 64 bits, or def if it was not given. Its
+// ArgparseInt returns the value of an option as an integer of 32 or 64 bits, or def if it was not given. Its
 // error has argparse4j's text.
-func ArgNumber(o *opt.Options, name string, def int64, bits int) (int64, error) {
+func ArgparseInt(o *opt.Options, name string, def int64, bits int) (int64, error) {
 	text := o.Or(name, "")
 	if !o.Has(name) {
 		return def, nil

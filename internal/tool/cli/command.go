@@ -36,9 +36,9 @@ func FirstError(errs ...error) error {
 	return nil
 }
 
-// Preamble handles --help, --version and an empty command line. It returns the exit code,
+// HandleHelpAndVersion handles --help, --version and an empty command line. It returns the exit code,
 // or -1 if the tool should continue. As in Apache's tools, help goes to standard error with exit code 1.
-func (env *Env) Preamble(s *opt.Spec, o *opt.Options, args []string) int {
+func (env *Env) HandleHelpAndVersion(s *opt.Spec, o *opt.Options, args []string) int {
 	if len(args) == 0 || o.Has("help") {
 		return env.Usage(s, s.About)
 	}
@@ -56,10 +56,10 @@ func (env *Env) Usage(s *opt.Spec, message string) int {
 	return 1
 }
 
-// Deprecated prints a notice for each deprecated option that was given, to standard output as
+// CheckDeprecated prints a notice for each deprecated option that was given, to standard output as
 // Apache's tools do. pairs alternates old and new names, and format takes them in that order. It fails if an
 // option was given under both names.
-func (env *Env) Deprecated(o *opt.Options, format string, pairs ...string) error {
+func (env *Env) CheckDeprecated(o *opt.Options, format string, pairs ...string) error {
 	for i := 0; i+1 < len(pairs); i += 2 {
 		oldName, newName := pairs[i], pairs[i+1]
 		if !o.Has(oldName) {
@@ -73,20 +73,20 @@ func (env *Env) Deprecated(o *opt.Options, format string, pairs ...string) error
 	return nil
 }
 
-// Renamed prints Apache's deprecation notice if an option was given under its old name.
-func (env *Env) Renamed(o *opt.Options, oldName, newName string) {
+// WarnIfRenamed prints Apache's deprecation notice if an option was given under its old name.
+func (env *Env) WarnIfRenamed(o *opt.Options, oldName, newName string) {
 	if o.Has(oldName) {
 		fmt.Fprintf(env.Out, "Option --%s has been deprecated and will be removed in a future version. Use --%s instead.\n", oldName, newName)
 	}
 }
 
-// Either returns the values given under an option's old name, followed by those under its new name.
-func Either(o *opt.Options, newName, oldName string) []string {
+// RenamedValues returns the values given under an option's old name, followed by those under its new name.
+func RenamedValues(o *opt.Options, newName, oldName string) []string {
 	return append(append([]string(nil), o.All(oldName)...), o.All(newName)...)
 }
 
-// Handledf prints an error message to standard error, without an exception name, and returns ErrHandled.
-func Handledf(env *Env, format string, args ...any) error {
+// Failf prints an error message to standard error, without an exception name, and returns ErrHandled.
+func Failf(env *Env, format string, args ...any) error {
 	fmt.Fprintf(env.Err, format+"\n", args...)
 	return ErrHandled
 }

@@ -15,8 +15,8 @@ func Sorted(p []int32) []int32 {
 	return p
 }
 
-// Commas joins the ids with commas.
-func Commas(ids []int32) string {
+// JoinIDs joins the ids with commas.
+func JoinIDs(ids []int32) string {
 	words := make([]string, len(ids))
 	for i, id := range ids {
 		words[i] = strconv.Itoa(int(id))

@@ -91,7 +91,7 @@ func runConsoleTool(env *cli.Env, spec *opt.Spec, args []string,
 	if err != nil {
 		return env.Usage(spec, err.Error())
 	}
-	if code := env.Preamble(spec, o, args); code >= 0 {
+	if code := env.HandleHelpAndVersion(spec, o, args); code >= 0 {
 		return code
 	}
 	code, err := do(env, o)
@@ -176,7 +176,7 @@ func checkConsumerOptions(env *cli.Env, o *opt.Options) (p kclient.Props, group 
 	if o.Count("topic", "include") != 1 {
 		return nil, "", cli.Usagef("Exactly one of the following arguments is required: [topic], [include]")
 	}
-	err = env.Deprecated(o, "Option --%s is deprecated and will be removed in a future version. Use --%s instead.",
+	err = env.CheckDeprecated(o, "Option --%s is deprecated and will be removed in a future version. Use --%s instead.",
 		"consumer-property", "command-property", "property", "formatter-property", "consumer.config",
 		"command-config")
 	if err != nil {
@@ -201,14 +201,14 @@ func checkConsumerOptions(env *cli.Env, o *opt.Options) (p kclient.Props, group 
 
 func consumerProps(env *cli.Env, o *opt.Options) (p kclient.Props, group string, err error) {
 	p = make(kclient.Props)
-	for _, file := range cli.Either(o, "command-config", "consumer.config") {
+	for _, file := range cli.RenamedValues(o, "command-config", "consumer.config") {
 		if p, err = kclient.LoadProps(env.Err, file); err != nil {
 			return nil, "", errors.New(java.Throwable(err, ""))
 		}
 	}
 	delete(p, "bootstrap.servers")
 	extra := make(kclient.Props)
-	extra.AddPairs(cli.Either(o, "command-property", "consumer-property"))
+	extra.AddPairs(cli.RenamedValues(o, "command-property", "consumer-property"))
 	group, err = resolveGroupID(o.All("group"), extra, p)
 	if err != nil {
 		return nil, "", err

@@ -33,7 +33,7 @@ func formatterFromOptions(env *cli.Env, o *opt.Options) (formatter, error) {
 			return nil, errors.New(java.Throwable(err, ""))
 		}
 	}
-	p.AddPairs(cli.Either(o, "formatter-property", "property"))
+	p.AddPairs(cli.RenamedValues(o, "formatter-property", "property"))
 	for _, side := range []string{"key", "value"} {
 		if class := o.Or(side+"-deserializer", ""); class != "" {
 			p[side+".deserializer"] = class

@@ -46,7 +46,7 @@ func newLineReader(env *cli.Env, o *opt.Options, in io.Reader) (*lineReader, err
 			return nil, errors.New(java.Throwable(err, ""))
 		}
 	}
-	p.AddPairs(cli.Either(o, "reader-property", "property"))
+	p.AddPairs(cli.RenamedValues(o, "reader-property", "property"))
 	topic, err := o.One("topic")
 	if err != nil {
 		return nil, err

@@ -150,10 +150,10 @@ func checkProducerOptions(env *cli.Env, o *opt.Options) error {
 	if err := o.Need("topic"); err != nil {
 		return cli.AsUsage(err)
 	}
-	if kclient.BootstrapOf(o) == "" {
+	if kclient.BootstrapServers(o) == "" {
 		return cli.Usagef("Error while validating the bootstrap address\n")
 	}
-	return env.Deprecated(o, "Warning: --%s is deprecated and will be removed in a future version. Use --%s instead.",
+	return env.CheckDeprecated(o, "Warning: --%s is deprecated and will be removed in a future version. Use --%s instead.",
 		"property", "reader-property", "producer-property", "command-property", "producer.config", "command-config")
 }
 
@@ -161,15 +161,15 @@ func checkProducerOptions(env *cli.Env, o *opt.Options) error {
 // defaults, the file, --command-property and the tool's other options.
 func producerProps(env *cli.Env, o *opt.Options) (kclient.Props, error) {
 	p := make(kclient.Props)
-	for _, file := range cli.Either(o, "command-config", "producer.config") {
+	for _, file := range cli.RenamedValues(o, "command-config", "producer.config") {
 		loaded, err := kclient.LoadProps(env.Err, file)
 		if err != nil {
 			return nil, errors.New(java.Throwable(err, ""))
 		}
 		p = loaded
 	}
-	p.AddPairs(cli.Either(o, "command-property", "producer-property"))
-	p["bootstrap.servers"] = kclient.BootstrapOf(o)
+	p.AddPairs(cli.RenamedValues(o, "command-property", "producer-property"))
+	p["bootstrap.servers"] = kclient.BootstrapServers(o)
 	flags := []struct {
 		flag, key string
 		def       int64
@@ -212,7 +212,7 @@ func producerProps(env *cli.Env, o *opt.Options) (kclient.Props, error) {
 func sendLines(env *cli.Env, s *kclient.Sender, r *lineReader, synchronous bool) error {
 	done := func(rec *kgo.Record, err error) {
 		if err != nil {
-			err = java.NameDenied(err, r.topic, "")
+			err = java.WithDeniedResource(err, r.topic, "")
 			fmt.Fprintf(env.Err, "ERROR Error when sending message to topic %s with key: %s, value: %s with error:\n%s\n",
 				r.topic, sizeText(rec.Key), sizeText(rec.Value), java.Throwable(err, "produce"))
 		}

@@ -79,7 +79,7 @@ func checkShareConsumerOptions(env *cli.Env, o *opt.Options) (kclient.Props, err
 	if !o.Has("topic") {
 		return nil, cli.Usagef("--topic is a required argument")
 	}
-	err := env.Deprecated(o, "Option --%s is deprecated and will be removed in a future version. Use --%s instead.",
+	err := env.CheckDeprecated(o, "Option --%s is deprecated and will be removed in a future version. Use --%s instead.",
 		"consumer-property", "command-property", "property", "formatter-property", "consumer-config",
 		"command-config")
 	if err != nil {
@@ -92,14 +92,14 @@ func checkShareConsumerOptions(env *cli.Env, o *opt.Options) (kclient.Props, err
 		return nil, cli.Usagef("At most one of --reject and --release may be specified.")
 	}
 	p := kclient.Props{}
-	for _, file := range cli.Either(o, "command-config", "consumer-config") {
+	for _, file := range cli.RenamedValues(o, "command-config", "consumer-config") {
 		if p, err = kclient.LoadProps(env.Err, file); err != nil {
 			return nil, errors.New(java.Throwable(err, ""))
 		}
 	}
 	delete(p, "bootstrap.servers")
 	extra := make(kclient.Props)
-	extra.AddPairs(cli.Either(o, "command-property", "consumer-property"))
+	extra.AddPairs(cli.RenamedValues(o, "command-property", "consumer-property"))
 	group, err := resolveGroupID(o.All("group"), extra, p)
 	if err != nil {
 		if usageErr, ok := errors.AsType[*cli.UsageError](err); ok {

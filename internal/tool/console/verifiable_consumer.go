@@ -78,9 +78,9 @@ func newVerifiableConsumer(env *cli.Env, o *opt.Options) (*verifiableConsumer, k
 		Env: env, eventPrinter: newEventPrinter(env.Out), verbose: o.Has("verbose"),
 		autoCommit: o.Has("enable-autocommit"),
 	}
-	limit, err1 := cli.ArgNumber(o, "max-messages", -1, 32)
-	session, err2 := cli.ArgNumber(o, "session-timeout", 0, 32)
-	closeTimeout, err3 := cli.ArgNumber(o, "close-timeout", 30000, 32)
+	limit, err1 := cli.ArgparseInt(o, "max-messages", -1, 32)
+	session, err2 := cli.ArgparseInt(o, "session-timeout", 0, 32)
+	closeTimeout, err3 := cli.ArgparseInt(o, "close-timeout", 30000, 32)
 	if err := cli.FirstError(err1, err2, err3); err != nil {
 		return nil, nil, err
 	}

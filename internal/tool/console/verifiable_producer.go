@@ -85,7 +85,7 @@ func newVerifiableProducer(env *cli.Env, o *opt.Options) (*verifiableProducer, k
 		{"repeating-keys", 0, 32, &v.keyCount},
 	} {
 		var err error
-		if *n.to, err = cli.ArgNumber(o, n.flag, n.def, n.bits); err != nil {
+		if *n.to, err = cli.ArgparseInt(o, n.flag, n.def, n.bits); err != nil {
 			return nil, nil, err
 		}
 	}
@@ -215,8 +215,8 @@ func loadVerifiableConfig(env *cli.Env, o *opt.Options, p kclient.Props, depreca
 	if o.Has(deprecatedFlag) && o.Has("command-config") {
 		return cli.Usagef("Options --%s and --command-config are mutually exclusive.", deprecatedFlag)
 	}
-	env.Renamed(o, deprecatedFlag, "command-config")
-	for _, file := range cli.Either(o, "command-config", deprecatedFlag) {
+	env.WarnIfRenamed(o, deprecatedFlag, "command-config")
+	for _, file := range cli.RenamedValues(o, "command-config", deprecatedFlag) {
 		loaded, err := kclient.LoadProps(env.Err, file)
 		if err != nil {
 			return cli.Usagef("%s", java.Message(err, ""))

@@ -66,7 +66,7 @@ type verifiableShareConsumer struct {
 }
 
 func newVerifiableShareConsumer(env *cli.Env, o *opt.Options) (*verifiableShareConsumer, error) {
-	limit, err := cli.ArgNumber(o, "max-messages", -1, 32)
+	limit, err := cli.ArgparseInt(o, "max-messages", -1, 32)
 	if err != nil {
 		return nil, err
 	}
@@ -157,7 +157,7 @@ func (v *verifiableShareConsumer) setOffsetReset(ctx context.Context) error {
 	if strategy == "" {
 		return nil
 	}
-	_, client, err := kclient.AdminFor(v.Env, v.options)
+	_, client, err := kclient.AdminFromOptions(v.Env, v.options)
 	if err != nil {
 		return err
 	}

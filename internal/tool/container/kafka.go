@@ -34,8 +34,8 @@ const (
 
 const generatedHeader = "# Written at each start, from " + mountedConfig + " and the KAFKA_* variables.\n"
 
-// replaceGenerated writes a file, unless it would replace one that this command did not write.
-func replaceGenerated(path, text string) error {
+// writeGeneratedConfig writes a file, unless it would replace one that this command did not write.
+func writeGeneratedConfig(path, text string) error {
 	switch old, err := os.ReadFile(path); {
 	case errors.Is(err, fs.ErrNotExist):
 	case err != nil:
@@ -65,7 +65,7 @@ func (e *environment) runKafka(env *cli.Env, only step) int {
 	}
 	file := e.path(finalConfig)
 	if only != launchOnly || !exists(file) {
-		if err := replaceGenerated(file, generatedHeader+propertiesText(plan.settings)); err != nil {
+		if err := writeGeneratedConfig(file, generatedHeader+propertiesText(plan.settings)); err != nil {
 			return fail(env, fmt.Errorf("%w; that path is for a generated file: put your own at %s", err,
 				mountedConfig))
 		}
@@ -104,13 +104,13 @@ func (e *environment) formatIfNew(env *cli.Env, cfg *config.Server, plan *kafkaP
 		id := cmp.Or(e.vars["CLUSTER_ID"], plan.clusterID, defaultClusterID)
 		args := slices.Concat([]string{"format", "--config", cfg.Path, "--cluster-id=" + id}, plan.formatArgs,
 			strings.Fields(e.vars["KALDA_FORMAT_ARGS"]))
-		if plan.mayBeSoleVoter && cfg.AsksItself() {
+		if plan.mayBeSoleVoter && cfg.BootstrapsFromItself() {
 			args = append(args, "--standalone")
 		}
 		for _, u := range plan.scramUsers {
 			args = append(args, "--add-scram", u.mechanism+"=[name="+u.name+",password="+u.password+"]")
 		}
-		return format(env, args)
+		return runStorageFormat(env, args)
 	case err != nil:
 		return fail(env, err)
 	}
@@ -119,8 +119,8 @@ func (e *environment) formatIfNew(env *cli.Env, cfg *config.Server, plan *kafkaP
 	return 0
 }
 
-// format runs the storage tool. If that fails, it adds advice for a container.
-func format(env *cli.Env, args []string) int {
+// runStorageFormat runs the storage tool. If that fails, it adds advice for a container.
+func runStorageFormat(env *cli.Env, args []string) int {
 	var message strings.Builder
 	watched := *env
 	watched.Err = io.MultiWriter(env.Err, &message)
@@ -146,12 +146,12 @@ func (e *environment) planKafka() (*kafkaPlan, error) {
 	plan := &kafkaPlan{settings: map[string]string{}, sources: map[string]string{}}
 	// Kafka's start script passes EXTRA_ARGS to Java.
 	err := cmp.Or(e.addJVMFlags("KAFKA_OPTS", e.vars["EXTRA_ARGS"]), e.refuseUnreadFiles(),
-		e.readFile(plan, e.path(mountedConfig)))
+		e.loadFile(plan, e.path(mountedConfig)))
 	if err != nil {
 		return nil, err
 	}
-	if sign := e.findBitnamiSign(); sign.name != "" {
-		return plan, e.planBitnamiKafka(plan, sign)
+	if evidence := e.findBitnamiSign(); evidence.name != "" {
+		return plan, e.planBitnamiKafka(plan, evidence)
 	}
 	for _, name := range e.vars.KafkaNames() {
 		e.setFromVariable(plan, imageenv.KafkaKey(name), name)
@@ -178,29 +178,29 @@ func (e *environment) refuseUnreadFiles() error {
 	return nil
 }
 
-// readFile adds the entries of a server.properties, if it exists.
-func (e *environment) readFile(plan *kafkaPlan, path string) error {
+// loadFile adds the entries of a server.properties, if it exists.
+func (e *environment) loadFile(plan *kafkaPlan, path string) error {
 	data, err := schema.ReadFile(path)
 	if err != nil && !errors.Is(err, fs.ErrNotExist) {
 		return err
 	}
 	entries, err := textfile.ParseProperties(data)
 	for _, p := range entries {
-		if plan.settings[p.Key], err = e.valueOf(p); err != nil {
+		if plan.settings[p.Key], err = e.resolveValue(p); err != nil {
 			return &textfile.Error{Path: path, Line: p.Line, Reason: err.Error()}
 		}
 	}
 	return textfile.InFile(path, err)
 }
 
-// valueOf returns an entry's value. Java and Kalda read some bytes differently, and the generated file
+// resolveValue returns an entry's value. Java and Kalda read some bytes differently, and the generated file
 // does not preserve the bytes, so for a key that controls access the ambiguity is resolved here.
-func (e *environment) valueOf(p textfile.Property) (string, error) {
+func (e *environment) resolveValue(p textfile.Property) (string, error) {
 	k := config.SecretFilter().Lookup(p.Key)
-	if k == nil || !config.Guards.Has(k) || !p.HiddenFromJava && p.JavaValue() == p.Value {
+	if k == nil || !config.StrictKeys.Has(k) || !p.HiddenFromJava && p.JavaValue() == p.Value {
 		return p.Value, nil
 	}
-	value, warning, err := config.Guards.Read(k, p)
+	value, warning, err := config.StrictKeys.Read(k, p)
 	if warning != "" {
 		e.warn("%s", warning)
 	}
@@ -211,13 +211,14 @@ func (e *environment) setFromVariable(plan *kafkaPlan, key, variable string) {
 	if key == "advertised.listeners" && e.vars[variable] == "" { // Templates leave it empty on controllers.
 		return
 	}
-	e.setPasted(plan, key, e.vars[variable])
+	e.setRawValue(plan, key, e.vars[variable])
 	plan.sources[key] = variable
 }
 
-// setPasted sets a key to text that the other images paste unescaped into their file, so escapes apply.
-func (e *environment) setPasted(plan *kafkaPlan, key, text string) {
-	plan.settings[key], _ = e.valueOf(imageenv.Pasted(key, text)) // Only a file's entry can fail.
+// setRawValue sets a key to text that the other images paste unescaped into their file, so escapes apply.
+func (e *environment) setRawValue(plan *kafkaPlan, key, text string) {
+	// Only a file's entry can fail.
+	plan.settings[key], _ = e.resolveValue(imageenv.PropertyFromVariable(key, text))
 }
 
 // isSingleNode reports whether the settings name no roles, ZooKeeper or quorum, which means a single node.

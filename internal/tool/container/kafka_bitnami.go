@@ -70,10 +70,10 @@ func (e *environment) planBitnamiKafka(plan *kafkaPlan, evidence bitnamiEvidence
 	}
 	if exists(filepath.Join(mounted, "server.properties")) {
 		e.warnIgnored(e.vars.KafkaNames(), "as in Bitnami's image, a mounted server.properties replaces the variables")
-		return cmp.Or(e.readFile(plan, e.bitnamiFile("server.properties")),
+		return cmp.Or(e.loadFile(plan, e.bitnamiFile("server.properties")),
 			e.chooseLogDirs(plan.settings, bitnamiKafkaData))
 	}
-	if err := cmp.Or(e.readFile(plan, e.bitnamiFile("server.properties")), e.readBitnamiKeys(plan)); err != nil {
+	if err := cmp.Or(e.loadFile(plan, e.bitnamiFile("server.properties")), e.readBitnamiKeys(plan)); err != nil {
 		return err
 	}
 	if kraft, err := e.isYes("KAFKA_ENABLE_KRAFT"); err != nil {

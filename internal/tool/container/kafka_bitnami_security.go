@@ -247,7 +247,7 @@ func (b *bitnamiLogins) addListener(listener string) error {
 		}
 		key := prefix + strings.ToLower(mechanism) + ".sasl.jaas.config"
 		if _, set := settings[key]; !set && !b.namesJAASFile() {
-			b.setPasted(b.plan, key, strings.ReplaceAll(module, `\`, `\\`))
+			b.setRawValue(b.plan, key, strings.ReplaceAll(module, `\`, `\\`))
 			b.plan.sources[key] = "KAFKA_CLIENT_USERS"
 		}
 	}

@@ -98,8 +98,8 @@ func couldWidenAccessOrDelete(key, value string) bool {
 	if k == nil {
 		return false
 	}
-	if _, listed := config.Guards[k.Name]; listed {
-		_, closed := config.Guards.Closed(k, value)
+	if _, listed := config.StrictKeys[k.Name]; listed {
+		_, closed := config.StrictKeys.MostRestrictive(k, value)
 		return !closed
 	}
 	return k.Name == "sasl.jaas.config" || k.Name == "log.cleanup.policy" ||
@@ -115,5 +115,5 @@ func isWithinDefault(key, value string, evidence bitnamiEvidence) bool {
 		})
 	}
 	k := config.SecretFilter().Lookup(key)
-	return k != nil && !config.Guards.Has(k) && value == k.Default
+	return k != nil && !config.StrictKeys.Has(k) && value == k.Default
 }

@@ -52,11 +52,11 @@ var confluentAccessKeys = []string{
 // grantsMoreThanConfluent reports whether a setting could widen access although that image ignores its
 // variable, as it does ZOOKEEPER_4LW_COMMANDS_WHITELIST.
 func grantsMoreThanConfluent(key, value string) bool {
-	_, listed := zoocfg.Guards[key]
+	_, listed := zoocfg.StrictKeys[key]
 	if !listed || slices.Contains(confluentAccessKeys, key) || key == "enforce.auth.schemes" {
 		return strings.HasSuffix(key, ".superDigest") || strings.HasSuffix(key, ".superPassword")
 	}
-	_, closed := zoocfg.Guards.Closed(zoocfg.Lookup(key), value)
+	_, closed := zoocfg.StrictKeys.MostRestrictive(zoocfg.Lookup(key), value)
 	return !closed
 }
 

@@ -41,7 +41,7 @@ func (x *examination) sendRequest(
 
 // isRefusal reports whether the server rejected the client's security settings. A disconnect during a TLS
 // handshake does not count, because a proxy without a backend causes one too.
-func isRefusal(err error) bool { return peer.IsRejected(err) && !peer.IsDisconnect(err) }
+func isRefusal(err error) bool { return peer.IsSecurityError(err) && !peer.IsDisconnect(err) }
 
 // bootstrapServer is the result of contacting one entry of --bootstrap-server.
 type bootstrapServer struct {
@@ -123,7 +123,7 @@ func (x *examination) chooseServer(ctx context.Context) (string, *authn.Client) 
 		case s.dialErr != nil:
 			x.add(Error, "cluster", s.addr, "cannot connect to the bootstrap server: "+rootCause(s.dialErr).Error(),
 				"Start the node, or correct the address. If the node is running, check for a firewall.")
-		case s != best && peer.IsRejected(s.err):
+		case s != best && peer.IsSecurityError(s.err):
 			x.add(Error, "security", s.addr, s.err.Error(), advice)
 		case s.timedOut() && !best.timedOut():
 			x.add(Warning, "cluster", s.addr, "the bootstrap server accepts connections but does not answer within "+
@@ -137,7 +137,7 @@ func (x *examination) chooseServer(ctx context.Context) (string, *authn.Client) 
 			}
 		}
 	}
-	if peer.IsRejected(best.err) {
+	if peer.IsSecurityError(best.err) {
 		x.add(Error, "security", best.addr, best.err.Error(), advice)
 		return "", nil
 	}

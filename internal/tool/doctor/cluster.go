@@ -246,7 +246,7 @@ func (x *examination) checkDynamicOverrides(all kadm.ResourceConfigs, err error)
 		return // The node is not running in this cluster, which other checks report.
 	}
 	for _, c := range all[0].Configs {
-		fileValue, set := x.cfg.Plain(c.Key)
+		fileValue, set := x.cfg.DisplayText(c.Key)
 		k := config.BrokerKey(c.Key)
 		if c.Sensitive || c.Value == nil || k == nil || !set || k.Mode == config.ReadOnly {
 			continue

@@ -111,7 +111,7 @@ func (x *examination) splitWarning(w string) (where, text string) {
 func (x *examination) checkIneffectiveKeys() {
 	for _, name := range x.cfg.Keys() {
 		k := x.cfg.Key(name)
-		value, _ := x.cfg.Plain(name)
+		value, _ := x.cfg.DisplayText(name)
 		if k == nil || value == k.Default || x.options.File == "" && !x.isOverridden(name) {
 			continue
 		}
@@ -119,9 +119,9 @@ func (x *examination) checkIneffectiveKeys() {
 		case namesJavaClasses(k) && value != "":
 			x.add(Warning, "jvm", x.keyLocation(name), name+" names Java classes ("+value+"), which Kalda cannot load",
 				"Remove the key, and find another way to do what those classes did. "+k.Doc)
-		case k.Status == config.Later:
+		case k.Status == config.Unimplemented:
 			x.add(Warning, "config", x.keyLocation(name), name+" has no effect in this release", "Do not rely on this setting. "+k.Doc)
-		case k.Status == config.Nothing:
+		case k.Status == config.Inapplicable:
 			x.add(Info, "config", x.keyLocation(name), name+" has no effect, because it tunes something that Kalda does not have",
 				"No action is needed; the key can be removed. "+k.Doc)
 		}
@@ -130,7 +130,7 @@ func (x *examination) checkIneffectiveKeys() {
 
 // namesJavaClasses reports whether a key's value is a list of Java classes that Kalda ignores.
 func namesJavaClasses(k *config.Key) bool {
-	return k.Status != config.Acts && (k.Type == config.Class ||
+	return k.Status != config.Implemented && (k.Type == config.Class ||
 		slices.Contains([]string{"metric.reporters", "security.providers"}, k.Name))
 }
 

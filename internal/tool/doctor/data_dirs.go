@@ -211,7 +211,7 @@ func (x *examination) checkLogs(dir string) {
 	x.recordCheck(fmt.Sprintf("data in %s: %d partitions, %d segments, %s, %s", dir, len(found.Logs), found.Segments,
 		formatBytes(uint64(found.Bytes)), state), problemAt("data", dir))
 	x.checkFileTime(found.NewestFile, found.Newest)
-	for _, name := range found.Aside {
+	for _, name := range found.Unserved {
 		x.reportUnusedPath(filepath.Join(dir, name))
 	}
 	for i := range found.Damage {
@@ -239,21 +239,21 @@ func (x *examination) handleMetadataDamage(d *seglog.Damage) bool {
 	case err != nil:
 		x.add(Error, "data", d.File, "cannot repair the metadata log: "+err.Error(), "Restore the file from a backup.")
 	case ok:
-		x.add(Warning, "data", cut.File, fmt.Sprintf("the metadata log was truncated at byte %d, and now ends at offset %d", cut.At,
+		x.add(Warning, "data", cut.File, fmt.Sprintf("the metadata log was truncated at byte %d, and now ends at offset %d", cut.Position,
 			cut.End-1), "Start the node, and check whether topics are missing. The removed data is saved in "+
-			strings.Join(cut.Kept, ", ")+".")
+			strings.Join(cut.SavedFiles, ", ")+".")
 	}
 	return true
 }
 
 func (x *examination) truncateAtDamage(
 	dir string, log seglog.TopicPartition,
-) (c seglog.Cut, ok bool, err error) {
+) (c seglog.Truncation, ok bool, err error) {
 	lock, err := x.host.FS.Lock(filepath.Join(dir, ".lock"))
 	if err != nil {
 		return c, false, err
 	}
-	c, ok, err = seglog.CutOff(x.host.FS, dir, log)
+	c, ok, err = seglog.TruncateAtDamage(x.host.FS, dir, log)
 	return c, ok, errors.Join(err, lock.Close())
 }
 
@@ -288,7 +288,7 @@ func (x *examination) reportDamage(d *seglog.Damage, clean bool) {
 		x.add(severity, "data", d.File, fmt.Sprintf("the segment has an invalid tail at byte %d: its last %d bytes are not complete batches: %s", d.At, d.Bytes, why),
 			"The node truncates these bytes at its next start. Other replicas have all records that were acknowledged with acks=all. "+
 				"If this is the only replica, copy the file first.")
-	case seglog.DamageBody, seglog.DamageInside:
+	case seglog.DamageSynced, seglog.DamageUnsynced:
 		if x.handleMetadataDamage(d) {
 			return
 		}

@@ -119,7 +119,7 @@ func sendKafkaRequest(
 ) (kmsg.Response, error) {
 	ctx, cancel := context.WithTimeout(ctx, dialTimeout)
 	defer cancel()
-	client := peer.New(peer.Config{Addr: peer.At(addr), Network: via, ClientID: "doctor"})
+	client := peer.New(peer.Config{Addr: peer.FixedAddr(addr), Network: via, ClientID: "doctor"})
 	defer client.Close()
 	return client.Call(ctx, req)
 }

@@ -31,7 +31,7 @@ func (x *examination) controllerAddrs() (addrs []string) {
 	}
 	slices.Sort(addrs)
 	addrs = slices.Compact(addrs)
-	if len(addrs) == 1 && x.cfg.Controller && (len(x.cfg.Voters) == 1 || x.cfg.AsksItself()) {
+	if len(addrs) == 1 && x.cfg.Controller && (len(x.cfg.Voters) == 1 || x.cfg.BootstrapsFromItself()) {
 		return nil
 	}
 	return addrs
@@ -120,7 +120,7 @@ func (x *examination) describeController(ctx context.Context, addr string) *kmsg
 	resp, err := x.sendRequest(ctx, x.controllerNetwork(), addr, controllersRequest())
 	if err != nil {
 		severity := Warning
-		if len(x.lockedDirs) == 0 && !peer.IsRejected(err) { // The whole cluster may be stopped on purpose.
+		if len(x.lockedDirs) == 0 && !peer.IsSecurityError(err) { // The whole cluster may be stopped on purpose.
 			severity = Info
 		}
 		x.add(severity, "quorum", addr, "the controller does not answer: "+rootCause(err).Error(),
@@ -220,8 +220,8 @@ func (x *examination) checkStaticVotersAreSet(file string) {
 	const what = "the quorum was created with controller.quorum.voters, which is no longer set"
 	switch {
 	case !x.cfg.Controller || len(x.cfg.Voters) > 0 || len(x.recordedVoters()) > 0:
-	case x.cfg.AsksItself():
-		x.add(Error, "data", file, what+", and controller.quorum.bootstrap.servers names only this node, so there are no voters and the node cannot start", x.cfg.NameVoter(x.options.File))
+	case x.cfg.BootstrapsFromItself():
+		x.add(Error, "data", file, what+", and controller.quorum.bootstrap.servers names only this node, so there are no voters and the node cannot start", x.cfg.SoleVoterAdvice(x.options.File))
 	default:
 		x.add(Warning, "data", file, what+", so this controller cannot vote",
 			"Set controller.quorum.voters again. Remove it only after `kalda features upgrade --feature kraft.version=1`.")

@@ -69,7 +69,7 @@ func (x *examination) inspectZooKeeperData(z *zoocfg.Config, running bool) {
 	}
 	found, err := zklog.Inspect(zklog.Options{
 		FS: x.host.FS, DataDir: z.DataDir, LogDir: z.DataLogDir, TrustEmpty: z.Bool(zksetting.SnapshotTrustEmpty),
-		NoAutoCreate: !z.Bool(zksetting.DatadirAutocreate), Live: running, Member: !z.Standalone,
+		NoAutoCreate: !z.Bool(zksetting.DatadirAutocreate), ServerRunning: running, InEnsemble: !z.Standalone,
 	})
 	switch {
 	case err != nil:
@@ -83,7 +83,7 @@ func (x *examination) inspectZooKeeperData(z *zoocfg.Config, running bool) {
 		x.add(Warning, "data", z.DataDir, w,
 			"The server can still start. Check the disk, unless a crash or a restore explains this.")
 	}
-	x.recordCheck(fmt.Sprintf("data in %s: complete up to zxid %v", z.DataDir, found.Last), problemIn("data"))
+	x.recordCheck(fmt.Sprintf("data in %s: complete up to zxid %v", z.DataDir, found.LastZxid), problemIn("data"))
 }
 
 // checkServerAddresses finds an election address that another server uses too. Servers may share a quorum

@@ -47,7 +47,7 @@ func (x *examination) checkZooKeeperMode(ctx context.Context) {
 
 // storedIdentity reads the cluster id from the log directories, and the broker id too if none is configured.
 // It takes no locks, so it works beside a running broker. checkDataDirs reports directories that disagree.
-func (x *examination) storedIdentity() (stored storage.Stored) {
+func (x *examination) storedIdentity() (stored storage.StoredIdentity) {
 	for _, dir := range x.cfg.LogDirs {
 		if p, err := seglog.LoadProperties(x.host.FS, dir); err == nil {
 			if stored.ClusterID = cmp.Or(stored.ClusterID, p.ClusterID); x.cfg.NodeID < 0 {
@@ -58,7 +58,9 @@ func (x *examination) storedIdentity() (stored storage.Stored) {
 	return stored
 }
 
-func (x *examination) readZooKeeper(ctx context.Context, store zkbroker.Store, stored storage.Stored) error {
+func (x *examination) readZooKeeper(
+	ctx context.Context, store zkbroker.Store, stored storage.StoredIdentity,
+) error {
 	connect := x.cfg.String(setting.ZooKeeperConnect)
 	id, err := store.ClusterID(ctx)
 	if err := cmp.Or(err, stored.CheckCluster(connect, id)); err != nil {

@@ -42,7 +42,7 @@ func Log(env *cli.Env, args []string) int {
 	if err != nil {
 		return env.Usage(spec, err.Error())
 	}
-	if code := env.Preamble(spec, o, args); code >= 0 {
+	if code := env.HandleHelpAndVersion(spec, o, args); code >= 0 {
 		return code
 	}
 	if err := o.Need("files"); err != nil {

@@ -380,7 +380,7 @@ func assignmentText(a kclient.TopicPartitions) string {
 	}
 	var parts []string
 	for _, t := range a.Topics() {
-		parts = append(parts, t+":"+cli.Commas(a[t]))
+		parts = append(parts, t+":"+cli.JoinIDs(a[t]))
 	}
 	return strings.Join(parts, ";")
 }

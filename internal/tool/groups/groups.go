@@ -101,7 +101,7 @@ func runGroupsTool(env *cli.Env, args []string, spec *opt.Spec, check func(*cli.
 		fmt.Fprintln(env.Err, err)
 		return 1
 	}
-	if code := env.Preamble(spec, o, args); code >= 0 {
+	if code := env.HandleHelpAndVersion(spec, o, args); code >= 0 {
 		return code
 	}
 	var usageErr *cli.UsageError
@@ -115,7 +115,7 @@ func runGroupsTool(env *cli.Env, args []string, spec *opt.Spec, check func(*cli.
 		validateRegex(env, o.Or("validate-regex", ""))
 		return 0
 	}
-	_, client, err := kclient.AdminFor(env, o)
+	_, client, err := kclient.AdminFromOptions(env, o)
 	if err != nil {
 		printGroupError(env, "Executing %s group command failed due to %v", kind, err)
 		return failureCode

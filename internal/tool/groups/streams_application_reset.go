@@ -61,7 +61,7 @@ func ResetStreams(env *cli.Env, args []string) int {
 		return env.Usage(spec, err.Error())
 	}
 	// The extra argument makes an empty command line an error, instead of a request for help.
-	if code := env.Preamble(spec, o, append(args, "")); code >= 0 {
+	if code := env.HandleHelpAndVersion(spec, o, append(args, "")); code >= 0 {
 		return code
 	}
 	if err := checkStreamsReset(o); err != nil {
@@ -99,9 +99,9 @@ type streamsReset struct {
 }
 
 func resetApplication(env *cli.Env, o *opt.Options) (code int, err error) {
-	env.Renamed(o, "config-file", "command-config")
+	env.WarnIfRenamed(o, "config-file", "command-config")
 	p := kclient.Props{}
-	for _, file := range cli.Either(o, "command-config", "config-file") {
+	for _, file := range cli.RenamedValues(o, "command-config", "config-file") {
 		if p, err = kclient.LoadProps(env.Err, file); err != nil {
 			return 1, err
 		}

@@ -24,7 +24,7 @@ type streamsView struct {
 func (g *streamsRun) describeGroup(ctx context.Context, id string) (*streamsView, error) {
 	req := kmsg.NewPtrStreamsGroupDescribeRequest()
 	req.Groups, req.IncludeTopologyDescription = []string{id}, g.Has("topology")
-	resp, node, err := kclient.AskCoordinator(ctx, g.client, id, req,
+	resp, node, err := kclient.SendToCoordinator(ctx, g.client, id, req,
 		func(r *kmsg.StreamsGroupDescribeResponse) int16 { return onlyGroup(r).ErrorCode })
 	if err != nil {
 		return nil, err
@@ -188,7 +188,7 @@ func tasksText(prefix string, a *kmsg.StreamsAssignment) string {
 			text.WriteString(prefix + roles[i] + ": ")
 		}
 		for _, t := range tasks {
-			fmt.Fprintf(&text, "%s:[%s]; ", t.SubtopologyID, cli.Commas(t.Partitions))
+			fmt.Fprintf(&text, "%s:[%s]; ", t.SubtopologyID, cli.JoinIDs(t.Partitions))
 		}
 	}
 	return text.String()

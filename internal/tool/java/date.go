@@ -17,8 +17,8 @@ type datePart struct {
 	text   string
 }
 
-// DateFormatOf parses a pattern of SimpleDateFormat.
-func DateFormatOf(pattern string) (DateFormat, error) {
+// ParseDateFormat parses a pattern of SimpleDateFormat.
+func ParseDateFormat(pattern string) (DateFormat, error) {
 	var f DateFormat
 	literal := func(s string) { f = append(f, datePart{text: s}) }
 	for i := 0; i < len(pattern); {

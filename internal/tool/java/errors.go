@@ -52,9 +52,9 @@ func ErrorFor(code int16, message *string) error {
 	return f
 }
 
-// NameDenied adds the name of the topic or the group to an authorization error, as Java's clients do. It
-// returns other errors unchanged.
-func NameDenied(err error, topic, group string) error {
+// WithDeniedResource adds the name of the topic or the group to an authorization error, as Java's clients do.
+// It returns other errors unchanged.
+func WithDeniedResource(err error, topic, group string) error {
 	cause := err
 	if answer, ok := errors.AsType[*APIError](err); ok {
 		cause = kerr.ErrorForCode(answer.Code)

@@ -16,14 +16,14 @@ func TestDateFormat(t *testing.T) {
 		"yyyy'T'HH":                         "2026T15",
 		"dd.MM.yyyy, HH 'Uhr' mm 'Minuten'": "07.03.2026, 15 Uhr 04 Minuten",
 	} {
-		f, err := DateFormatOf(pattern)
+		f, err := ParseDateFormat(pattern)
 		if err != nil {
 			t.Errorf("%s: %v", pattern, err)
 		} else if got := f.Format(at); got != want {
 			t.Errorf("%s: %s, want %s", pattern, got, want)
 		}
 	}
-	if _, err := DateFormatOf("x"); err == nil || err.Error() != "Illegal pattern character 'x'" {
+	if _, err := ParseDateFormat("x"); err == nil || err.Error() != "Illegal pattern character 'x'" {
 		t.Error(err)
 	}
 }

@@ -32,7 +32,7 @@ func SecurityMigration(env *cli.Env, args []string) int {
 	if err != nil {
 		return env.Usage(spec, err.Error())
 	}
-	if code := env.Preamble(spec, o, args); code >= 0 {
+	if code := env.HandleHelpAndVersion(spec, o, args); code >= 0 {
 		return code
 	}
 	if mode := o.Or("zookeeper.acl", ""); mode != "secure" && mode != "unsecure" {

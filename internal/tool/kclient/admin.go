@@ -36,7 +36,7 @@ func RunAdmin(env *cli.Env, args []string, spec *opt.Spec, required []string,
 ) int {
 	o, err := spec.Parse(args)
 	if err == nil {
-		if code := env.Preamble(spec, o, args); code >= 0 {
+		if code := env.HandleHelpAndVersion(spec, o, args); code >= 0 {
 			return code
 		}
 		err = o.Need(required...)
@@ -45,8 +45,8 @@ func RunAdmin(env *cli.Env, args []string, spec *opt.Spec, required []string,
 		return env.Usage(spec, err.Error())
 	}
 	p := make(Props)
-	env.Renamed(o, "admin.config", "command-config") // Only kafka-leader-election has --admin.config.
-	for _, file := range cli.Either(o, "command-config", "admin.config") {
+	env.WarnIfRenamed(o, "admin.config", "command-config") // Only kafka-leader-election has --admin.config.
+	for _, file := range cli.RenamedValues(o, "command-config", "admin.config") {
 		if p, err = LoadProps(env.Err, file); err != nil {
 			fmt.Fprintln(env.Err, java.Message(err, ""))
 			return 1
@@ -92,14 +92,14 @@ func ClusterNodes(ctx context.Context, client *kgo.Client) (*kmsg.MetadataRespon
 	return req.RequestWith(ctx, client)
 }
 
-// BootstrapOf joins the values of --bootstrap-server and --broker-list.
-func BootstrapOf(o *opt.Options) string {
+// BootstrapServers joins the values of --bootstrap-server and --broker-list.
+func BootstrapServers(o *opt.Options) string {
 	return strings.Join(append(append([]string(nil), o.All("bootstrap-server")...), o.All("broker-list")...),
 		",")
 }
 
-// AdminFor creates an admin client from --bootstrap-server and --command-config.
-func AdminFor(env *cli.Env, o *opt.Options) (Props, *kgo.Client, error) {
+// AdminFromOptions creates an admin client from --bootstrap-server and --command-config.
+func AdminFromOptions(env *cli.Env, o *opt.Options) (Props, *kgo.Client, error) {
 	bootstrap, err := o.One("bootstrap-server")
 	if err != nil {
 		return nil, nil, err

@@ -118,7 +118,7 @@ func awaitServer(env *cli.Env, s *settings, client *kgo.Client, wantBroker bool)
 	// An admin client keeps only the seed that answered. Otherwise it would keep returning to a dead seed, and
 	// wait for it each time. A producer may outlive the brokers that it knows, so it keeps all seeds.
 	if seeds := client.OptValue(kgo.SeedBrokers).([]string); err == nil && s.kind == Admin && len(seeds) > 1 {
-		_, err = NodeAt(client, seeds[first])
+		_, err = UseOnlySeed(client, seeds[first])
 	}
 	if java.IsTimeout(err) {
 		client.Close()
@@ -163,8 +163,8 @@ func isTransient(err error) bool {
 		errors.Is(err, context.DeadlineExceeded) || errors.Is(err, context.Canceled)
 }
 
-// AskVersions sends an ApiVersions request.
-func AskVersions(ctx context.Context, at kmsg.Requestor) (*kmsg.ApiVersionsResponse, error) {
+// RequestVersions sends an ApiVersions request.
+func RequestVersions(ctx context.Context, at kmsg.Requestor) (*kmsg.ApiVersionsResponse, error) {
 	req := kmsg.NewPtrApiVersionsRequest()
 	req.ClientSoftwareName, req.ClientSoftwareVersion = "kalda", cli.KafkaVersion
 	resp, err := req.RequestWith(ctx, at)
@@ -250,14 +250,14 @@ func (d *connectHook) OnBrokerConnect(b kgo.BrokerMetadata, _ time.Duration, con
 	}
 	id, addr := max(b.NodeID, -1), net.JoinHostPort(b.Host, strconv.Itoa(int(b.Port)))
 	cause, firstRefusal := "", false
-	if peer.IsRefused(err) {
+	if peer.IsConnRefused(err) {
 		_, reported := d.refused.LoadOrStore(addr, true)
 		cause, firstRefusal = " Cause: connection refused.", !reported
 	}
 	if errors.Is(err, context.Canceled) || d.lastFailure.Swap(now) == now && !firstRefusal {
 		return
 	}
-	if peer.IsRejected(err) || errors.Is(err, kerr.SaslAuthenticationFailed) {
+	if peer.IsSecurityError(err) || errors.Is(err, kerr.SaslAuthenticationFailed) {
 		fmt.Fprintf(d.env.Err, "ERROR Connection to node %d (%s) failed authentication due to: %v\n", id, addr, err)
 		return
 	}
@@ -277,7 +277,7 @@ type Controller struct{ *kgo.Broker }
 
 // Request implements kmsg.Requestor.
 func (c *Controller) Request(ctx context.Context, req kmsg.Request) (kmsg.Response, error) {
-	versions, err := AskVersions(ctx, c.Broker)
+	versions, err := RequestVersions(ctx, c.Broker)
 	if err != nil {
 		return nil, err
 	}
@@ -303,11 +303,11 @@ func ActiveController(ctx context.Context, client *kgo.Client) (*Controller, err
 			if addresses = append(addresses, address); n.NodeID != nodes.ControllerID {
 				continue
 			}
-			leader, err := NodeAt(client, address)
+			leader, err := UseOnlySeed(client, address)
 			if err != nil {
 				return nil, err
 			}
-			if _, err = AskVersions(ctx, leader); !isTransient(err) {
+			if _, err = RequestVersions(ctx, leader); !isTransient(err) {
 				return &Controller{leader}, nil
 			}
 			nodeErr = &java.NodeError{Node: n.NodeID, Cause: err}
@@ -339,12 +339,12 @@ func ControllerWithID(ctx context.Context, client *kgo.Client, id int32) (*Contr
 		return nil, &java.NodeError{Node: id, Cause: errNotAController}
 	}
 	n := nodes.Brokers[i]
-	node, err := NodeAt(client, net.JoinHostPort(n.Host, strconv.Itoa(int(n.Port))))
+	node, err := UseOnlySeed(client, net.JoinHostPort(n.Host, strconv.Itoa(int(n.Port))))
 	if err != nil {
 		return nil, err
 	}
 	for {
-		if _, err = AskVersions(ctx, node); !isTransient(err) {
+		if _, err = RequestVersions(ctx, node); !isTransient(err) {
 			return &Controller{node}, nil
 		}
 		if !sleepBeforeRetry(ctx) {

@@ -19,8 +19,8 @@ import (
 )
 
 // Apache's producer estimates 2,000,088 bytes for a value of 2,000,000.
-func TestRecordBound(t *testing.T) {
-	if n := RecordBound(&kgo.Record{Value: make([]byte, 2000000)}); n != 2000088 {
+func TestMaxRecordSize(t *testing.T) {
+	if n := MaxRecordSize(&kgo.Record{Value: make([]byte, 2000000)}); n != 2000088 {
 		t.Error(n)
 	}
 	s := &Sender{topicFound: true, maxRequestBytes: 1 << 20, bufferMemory: 1 << 20}

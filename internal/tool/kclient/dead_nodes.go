@@ -44,7 +44,7 @@ func firstToAnswer(ctx context.Context, nodes []*kgo.Broker) (int, *kmsg.ApiVers
 	answers := make(chan answer, len(nodes))
 	for i, node := range nodes {
 		go func() {
-			versions, err := AskVersions(ctx, node)
+			versions, err := RequestVersions(ctx, node)
 			answers <- answer{i, versions, err}
 		}()
 	}
@@ -57,8 +57,8 @@ func firstToAnswer(ctx context.Context, nodes []*kgo.Broker) (int, *kmsg.ApiVers
 	return a.index, a.served, a.err
 }
 
-// NodeAt makes an address the client's only seed, and returns the node there.
-func NodeAt(client *kgo.Client, address string) (*kgo.Broker, error) {
+// UseOnlySeed makes an address the client's only seed, and returns the node there.
+func UseOnlySeed(client *kgo.Client, address string) (*kgo.Broker, error) {
 	if err := client.UpdateSeedBrokers(address); err != nil {
 		return nil, err
 	}
@@ -68,8 +68,8 @@ func NodeAt(client *kgo.Client, address string) (*kgo.Broker, error) {
 // errNotListed is the cause in a java.NodeError for a broker that is missing from the cluster's metadata.
 var errNotListed = errors.New("it is not among the cluster's live brokers")
 
-// IsDown reports whether a request failed because its broker is missing from the cluster's metadata.
-func IsDown(err error) bool {
+// IsBrokerDown reports whether a request failed because its broker is missing from the cluster's metadata.
+func IsBrokerDown(err error) bool {
 	node, ok := errors.AsType[*java.NodeError](err)
 	return ok && errors.Is(node.Cause, errNotListed)
 }
@@ -124,9 +124,9 @@ func (r Retrying) Request(ctx context.Context, req kmsg.Request) (kmsg.Response,
 	return UntilReachable(ctx, func() (kmsg.Response, error) { return r.Client.Request(ctx, req) })
 }
 
-// AskLeaders sends an idempotent request to the partition leaders or coordinators that it concerns. If one of
-// them does not answer, the error of its shard is a java.NodeError.
-func AskLeaders(ctx context.Context, client *kgo.Client, req kmsg.Request) []kgo.ResponseShard {
+// SendToLeaders sends an idempotent request to the partition leaders or coordinators that it concerns. If one
+// of them does not answer, the error of its shard is a java.NodeError.
+func SendToLeaders(ctx context.Context, client *kgo.Client, req kmsg.Request) []kgo.ResponseShard {
 	shards, _ := UntilReachable(ctx, func() (shards []kgo.ResponseShard, failures error) {
 		shards = client.RequestSharded(ctx, req)
 		for _, s := range shards {
@@ -154,8 +154,8 @@ func ShardError(s kgo.ResponseShard) error {
 func AwaitBrokers(ctx context.Context, client *kgo.Client) error {
 	ids, _ := BrokerIDs(ctx, client)
 	for _, id := range ids {
-		_, err := AskVersions(ctx, Broker{client, id})
-		if isNodeError(err) && !IsDown(err) {
+		_, err := RequestVersions(ctx, Broker{client, id})
+		if isNodeError(err) && !IsBrokerDown(err) {
 			return err
 		}
 	}
@@ -185,7 +185,7 @@ func AwaitCoordinators(ctx context.Context, client *kgo.Client, kind int8, keys 
 			if c.ErrorCode != 0 {
 				return nil
 			}
-			if _, err := AskVersions(ctx, Broker{client, c.NodeID}); isNodeError(err) {
+			if _, err := RequestVersions(ctx, Broker{client, c.NodeID}); isNodeError(err) {
 				nodeErr = err
 				break
 			}
@@ -220,9 +220,9 @@ func coordinatorIsChanging(code int16) bool {
 		code == kerr.NotCoordinator.Code
 }
 
-// AskCoordinator is like UntilCoordinated, for a request that franz-go does not route to the group's
+// SendToCoordinator is like UntilCoordinated, for a request that franz-go does not route to the group's
 // coordinator. It also returns that coordinator.
-func AskCoordinator[R kmsg.Response](
+func SendToCoordinator[R kmsg.Response](
 	ctx context.Context, client *kgo.Client, group string, req kmsg.Request, codeOf func(R) int16,
 ) (resp R, _ kgo.BrokerMetadata, _ error) {
 	find := &kmsg.FindCoordinatorRequest{CoordinatorType: GroupCoordinator, CoordinatorKeys: []string{group}}
@@ -238,7 +238,7 @@ func AskCoordinator[R kmsg.Response](
 		}
 		untyped, err := Broker{client, c.NodeID}.Request(ctx, req)
 		resp, _ = untyped.(R)
-		if moved := IsDown(err) || err == nil && coordinatorIsChanging(codeOf(resp)); !moved ||
+		if moved := IsBrokerDown(err) || err == nil && coordinatorIsChanging(codeOf(resp)); !moved ||
 			!sleepBeforeRetry(ctx) {
 			return resp, kgo.BrokerMetadata{NodeID: c.NodeID, Host: c.Host, Port: c.Port}, err
 		}

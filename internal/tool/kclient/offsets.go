@@ -112,7 +112,7 @@ func ListOffsets(
 			listed[topic][p] = result
 		}
 	}
-	for _, shard := range AskLeaders(ctx, client, ListOffsetsRequest(parts, at)) {
+	for _, shard := range SendToLeaders(ctx, client, ListOffsetsRequest(parts, at)) {
 		if shard.Err != nil {
 			for _, t := range shard.Req.(*kmsg.ListOffsetsRequest).Topics {
 				for _, p := range t.Partitions {

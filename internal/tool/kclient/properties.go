@@ -65,7 +65,7 @@ func ReadProps(warnings io.Writer, path string) (Props, error) {
 			// A client's file grants no access, so an invisible character next to a key is tolerated. But its
 			// passwords must be read exactly as the broker reads them.
 			entry.HiddenFromJava = false
-			value, warning, _ = config.Guards.Read(k, entry)
+			value, warning, _ = config.StrictKeys.Read(k, entry)
 		}
 		if warning = cmp.Or(misspeltSecurityKey(entry.Key), warning); warning != "" {
 			fmt.Fprintf(warnings, "WARN %s:%d: %s\n", path, entry.Line, warning)

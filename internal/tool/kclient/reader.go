@@ -148,7 +148,7 @@ func (r *Reader) handleFetchError(topic string, partition int32, err error) erro
 		errors.Is(err, kerr.FencedMemberEpoch), errors.Is(err, kerr.StaleMemberEpoch):
 		fmt.Fprintln(r.env.Err, "WARN", err)
 	case errors.Is(err, kerr.CorruptMessage), !isTransient(err):
-		return java.NameDenied(err, topic, r.settings.values["group.id"])
+		return java.WithDeniedResource(err, topic, r.settings.values["group.id"])
 	}
 	return nil
 }

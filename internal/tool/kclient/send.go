@@ -168,7 +168,7 @@ func (s *Sender) prepare(rec *kgo.Record) error {
 			return err
 		}
 	}
-	bound, batch := RecordBound(rec), s.batchBytes.Load()
+	bound, batch := MaxRecordSize(rec), s.batchBytes.Load()
 	switch {
 	case bound > s.maxRequestBytes:
 		return recordTooLargeError(bound, fmt.Sprintf("%d, which is the value of the max.request.size", s.maxRequestBytes))
@@ -249,9 +249,9 @@ func bufferedSize(r *kgo.Record) int64 {
 
 const batchHeaderBytes, maxRecordHeaderBytes = 61, 21
 
-// RecordBound returns an upper bound for the size of a batch that holds only r, calculated as Apache's
+// MaxRecordSize returns an upper bound for the size of a batch that holds only r, calculated as Apache's
 // producer does: the batch header, the largest record header, and the record's fields with their lengths.
-func RecordBound(r *kgo.Record) int64 {
+func MaxRecordSize(r *kgo.Record) int64 {
 	n := int64(batchHeaderBytes + maxRecordHeaderBytes)
 	field := func(b []byte, null bool) {
 		if null {

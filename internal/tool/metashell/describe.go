@@ -19,7 +19,7 @@ func describePartition(p *meta.Partition) entry {
 	}
 	return file(fmt.Sprintf("PartitionRegistration(replicas=%s, directories=%s, isr=%s, removingReplicas=%s, addingReplicas=%s, elr=%s, lastKnownElr=%s, leader=%d, leaderRecoveryState=%s, leaderEpoch=%d, partitionEpoch=%d)",
 		formatList(p.Replicas), formatList(p.Dirs), formatList(p.ISR), formatList(p.Removing),
-		formatList(p.Adding), formatList(p.ELR), formatList(p.LastELR), p.Leader, state,
+		formatList(p.Adding), formatList(p.ELR), formatList(p.LastKnownELR), p.Leader, state,
 		p.LeaderEpoch, p.PartitionEpoch))
 }
 

@@ -54,7 +54,7 @@ func Run(env *cli.Env, args []string) int {
 		s.println(cli.KafkaVersion)
 		return 0
 	default:
-		err = o.NeedArgument("snapshot")
+		err = o.NeedArgparse("snapshot")
 	}
 	if err != nil {
 		fmt.Fprintln(env.Err, usage)

@@ -40,7 +40,7 @@ func Command(env *cli.Env, args []string) int {
 		spec().WriteHelp(env.Out)
 		return 0
 	}
-	if code := env.Preamble(spec(), o, args); code >= 0 {
+	if code := env.HandleHelpAndVersion(spec(), o, args); code >= 0 {
 		return code
 	}
 	if err := checkOptions(o); err != nil {

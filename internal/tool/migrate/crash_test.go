@@ -100,7 +100,7 @@ func (f fixture) crashAtEveryStep(n *clustertest.Node, o options, seeds ...uint6
 			disk.HaltAfter(count)
 			faulty.fs = disk
 			done = f.run(n, faulty) == nil
-			n.Disk = n.Disk.Crash(seed)
+			n.Disk = n.Disk.AfterPowerLoss(seed)
 			complete("file operations", count)
 		}
 	}

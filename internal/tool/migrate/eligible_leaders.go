@@ -98,8 +98,8 @@ func isrWithoutELR(p *meta.Partition) []meta.NodeID {
 	switch {
 	case len(p.ISR) > 0:
 		return p.ISR
-	case len(p.LastELR) > 0 && (len(p.ELR) == 0 || slices.Contains(p.ELR, p.LastELR[0])):
-		return p.LastELR[:1]
+	case len(p.LastKnownELR) > 0 && (len(p.ELR) == 0 || slices.Contains(p.ELR, p.LastKnownELR[0])):
+		return p.LastKnownELR[:1]
 	}
 	return p.ELR
 }

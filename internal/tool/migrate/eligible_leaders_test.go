@@ -55,12 +55,12 @@ func TestELR_SnapshotNamesALastKnownLeader(t *testing.T) {
 		log, err := storage.ReadMetadataLog(f.Nodes[0].Disk, seglog.SurveyFolder(f.Nodes[0].Disk, "/data/"+liveFolder))
 		f.must(err)
 		p := log.Image.Topic("t").Partition(0)
-		if len(p.LastELR) != 1 || !slices.Contains(p.ISR, p.LastELR[0]) {
+		if len(p.LastKnownELR) != 1 || !slices.Contains(p.ISR, p.LastKnownELR[0]) {
 			f.t.Errorf("the partition is %+v; want an in-sync replica as its last known leader", p)
 		}
 		f.start(kraftFile)
 		f.expectValues("t", "a")
-		if p := f.Nodes[0].Server().Image().Topic("t").Partition(0); len(p.LastELR) > 0 || p.Recovering {
+		if p := f.Nodes[0].Server().Image().Topic("t").Partition(0); len(p.LastKnownELR) > 0 || p.Recovering {
 			f.t.Errorf("after the election the partition is %+v", p)
 		}
 	})
@@ -94,9 +94,9 @@ func TestISRWithoutELR(t *testing.T) {
 	type ids = []meta.NodeID
 	for want, p := range map[string]meta.Partition{
 		"[1]":   {ISR: ids{1}, ELR: ids{2}},
-		"[2]":   {ELR: ids{1, 2}, LastELR: ids{2}},
-		"[1 2]": {ELR: ids{1, 2}, LastELR: ids{3}},
-		"[3]":   {LastELR: ids{3}},
+		"[2]":   {ELR: ids{1, 2}, LastKnownELR: ids{2}},
+		"[1 2]": {ELR: ids{1, 2}, LastKnownELR: ids{3}},
+		"[3]":   {LastKnownELR: ids{3}},
 	} {
 		if got := fmt.Sprint(isrWithoutELR(&p)); got != want {
 			t.Errorf("%+v gives %s, want %s", p, got, want)

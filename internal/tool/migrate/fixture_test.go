@@ -165,14 +165,14 @@ func (f fixture) putZnode(at string, data []byte) {
 // checkpoint returns a function that brings ZooKeeper and the stopped nodes back to their present state.
 func (f fixture) checkpoint() (restore func()) {
 	zk := f.ZooKeepers[0]
-	disks := map[**vfs.Mem]*vfs.Mem{&zk.Disk: zk.Disk.Crash(clustertest.KeepUnsynced)}
+	disks := map[**vfs.Mem]*vfs.Mem{&zk.Disk: zk.Disk.AfterPowerLoss(clustertest.KeepUnsynced)}
 	for _, n := range f.Nodes {
-		disks[&n.Disk] = n.Disk.Crash(clustertest.KeepUnsynced)
+		disks[&n.Disk] = n.Disk.AfterPowerLoss(clustertest.KeepUnsynced)
 	}
 	return func() {
 		zk.Stop()
 		for disk, saved := range disks {
-			*disk = saved.Crash(clustertest.KeepUnsynced)
+			*disk = saved.AfterPowerLoss(clustertest.KeepUnsynced)
 		}
 		zk.Start()
 	}

@@ -152,7 +152,7 @@ func effectiveValue(s config.Scope, k *config.Key) string {
 	if k.Type == config.Password {
 		return s.StringOf(k)
 	}
-	if value, set := s.Plain(s.Spelling(setting.Key(k.Name))); set {
+	if value, set := s.DisplayText(s.Spelling(setting.Key(k.Name))); set {
 		return value
 	}
 	return k.Default

@@ -169,7 +169,7 @@ func (m *migration) wantedTree(image *meta.Image) znode.Tree {
 	editConfigs(tree, m.restoreConfig)
 	m.restoreDynamicListeners(tree, image)
 	for _, at := range tree.Paths() {
-		if !ztree.CheckPath(at) || len(tree[at].Data) > maxZnodeBytes {
+		if !ztree.ValidPath(at) || len(tree[at].Data) > maxZnodeBytes {
 			m.refuse("ZooKeeper cannot store %q: the path is invalid, or the data exceeds 1 MB", at)
 		}
 		for parent := path.Dir(at); parent != "/"; parent = path.Dir(parent) {

@@ -288,8 +288,8 @@ func (o *Options) Need(names ...string) error {
 	return nil
 }
 
-// NeedArgument is like Need, but with the error message of argparse4j.
-func (o *Options) NeedArgument(names ...string) error {
+// NeedArgparse is like Need, but with the error message of argparse4j.
+func (o *Options) NeedArgparse(names ...string) error {
 	for _, n := range names {
 		if !o.Has(n) {
 			return Errorf("argument --%s is required", n)

@@ -63,7 +63,7 @@ func runConsumePerf(env *cli.Env, spec *opt.Spec, args []string, check func(*cli
 ) int {
 	o, err := spec.Parse(args)
 	if err == nil {
-		if code := env.Preamble(spec, o, args); code >= 0 {
+		if code := env.HandleHelpAndVersion(spec, o, args); code >= 0 {
 			return code
 		}
 		err = check(env, o)
@@ -89,7 +89,7 @@ func checkConsumePerf(env *cli.Env, o *opt.Options) error {
 
 // checkPerfOptions checks the options of both consumer tests, and that exactly one of each pair is given.
 func checkPerfOptions(env *cli.Env, o *opt.Options, pairs ...[2]string) error {
-	if err := env.Deprecated(o, "Warning: --%s is deprecated. Use --%s instead.", "consumer.config",
+	if err := env.CheckDeprecated(o, "Warning: --%s is deprecated. Use --%s instead.", "consumer.config",
 		"command-config"); err != nil {
 		return err
 	}
@@ -175,14 +175,14 @@ func (t *consumeTest) run(o *opt.Options) error {
 // commonPerfProps returns the settings that both consumer tests derive from their options.
 func commonPerfProps(env *cli.Env, o *opt.Options) (kclient.Props, error) {
 	p := make(kclient.Props)
-	for _, file := range cli.Either(o, "command-config", "consumer.config") {
+	for _, file := range cli.RenamedValues(o, "command-config", "consumer.config") {
 		var err error
 		if p, err = kclient.LoadProps(env.Err, file); err != nil {
 			return nil, err
 		}
 	}
 	p.AddPairs(o.All("command-property"))
-	p["bootstrap.servers"], p["check.crcs"] = kclient.BootstrapOf(o), "false"
+	p["bootstrap.servers"], p["check.crcs"] = kclient.BootstrapServers(o), "false"
 	p["receive.buffer.bytes"] = o.Or("socket-buffer-size", "2097152")
 	return p, nil
 }
@@ -220,7 +220,7 @@ func (t *consumeLimits) parseLimits(o *opt.Options) error {
 	}
 	t.limit = limit
 	t.timeout, t.interval = time.Duration(timeout)*time.Millisecond, time.Duration(interval)*time.Millisecond
-	t.dateFormat, err = java.DateFormatOf(o.Or("date-format", "yyyy-MM-dd HH:mm:ss:SSS"))
+	t.dateFormat, err = java.ParseDateFormat(o.Or("date-format", "yyyy-MM-dd HH:mm:ss:SSS"))
 	return err
 }
 

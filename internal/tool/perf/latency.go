@@ -53,7 +53,7 @@ func EndToEnd(env *cli.Env, args []string) int {
 		return 1
 	}
 	if o, err = spec.Parse(args); err == nil {
-		if code := env.Preamble(spec, o, args); code >= 0 {
+		if code := env.HandleHelpAndVersion(spec, o, args); code >= 0 {
 			return code
 		}
 		err = o.Need("bootstrap-server", "topic", "num-records", "producer-acks", "record-size")
@@ -172,7 +172,7 @@ func (t *latencyTest) run(o *opt.Options) error {
 	}
 	defer consumer.Close(time.Second)
 	p["acks"], p["linger.ms"], p["max.block.ms"] = t.acks, "0", strconv.FormatInt(math.MaxInt64, 10)
-	producer, err := kclient.NewSender(t.Env, p, kclient.RecordBound(t.newRecord(rand.New(rand.NewPCG(0, 0)))))
+	producer, err := kclient.NewSender(t.Env, p, kclient.MaxRecordSize(t.newRecord(rand.New(rand.NewPCG(0, 0)))))
 	if err != nil {
 		return err
 	}

@@ -26,7 +26,7 @@ type payloadGenerator struct {
 }
 
 func newPayloadGenerator(env *cli.Env, o *opt.Options) (*payloadGenerator, error) {
-	seed, err := cli.ArgNumber(o, "random-seed", 0, 64)
+	seed, err := cli.ArgparseInt(o, "random-seed", 0, 64)
 	if err != nil {
 		return nil, err
 	}
@@ -43,7 +43,7 @@ func newPayloadGenerator(env *cli.Env, o *opt.Options) (*payloadGenerator, error
 	if !o.Has("record-size") {
 		return g, nil
 	}
-	size, err := cli.ArgNumber(o, "record-size", 0, 64)
+	size, err := cli.ArgparseInt(o, "record-size", 0, 64)
 	switch {
 	case err != nil:
 		return nil, err
@@ -68,7 +68,7 @@ func (g *payloadGenerator) readKeyOptions(o *opt.Options) error {
 		return cli.Usagef("argument --key-distribution: invalid choice: '%s' (choose from {none,range,random})",
 			distribution)
 	}
-	n, err := cli.ArgNumber(o, "record-key-range", 0, 64)
+	n, err := cli.ArgparseInt(o, "record-key-range", 0, 64)
 	switch {
 	case err != nil:
 		return err

@@ -99,7 +99,7 @@ func newProduceTest(env *cli.Env, o *opt.Options) (*produceTest, kclient.Props, 
 		{"reporting-interval", 5000, &interval},
 	} {
 		var err error
-		if *n.to, err = cli.ArgNumber(o, n.flag, n.def, 64); err != nil {
+		if *n.to, err = cli.ArgparseInt(o, n.flag, n.def, 64); err != nil {
 			return nil, nil, err
 		}
 	}
@@ -157,16 +157,16 @@ func (t *produceTest) checkOptions(o *opt.Options) error {
 // producePerfProps returns the producer's properties. --bootstrap-server overrides --command-property, which
 // overrides the file.
 func producePerfProps(env *cli.Env, o *opt.Options) (kclient.Props, error) {
-	env.Renamed(o, "producer-props", "command-property")
-	env.Renamed(o, "producer.config", "command-config")
+	env.WarnIfRenamed(o, "producer-props", "command-property")
+	env.WarnIfRenamed(o, "producer.config", "command-config")
 	p := make(kclient.Props)
-	for _, file := range cli.Either(o, "command-config", "producer.config") {
+	for _, file := range cli.RenamedValues(o, "command-config", "producer.config") {
 		var err error
 		if p, err = kclient.LoadProps(env.Err, file); err != nil {
 			return nil, err
 		}
 	}
-	p.AddPairs(cli.Either(o, "command-property", "producer-props"))
+	p.AddPairs(cli.RenamedValues(o, "command-property", "producer-props"))
 	if at := o.Or("bootstrap-server", ""); at != "" {
 		p["bootstrap.servers"] = at
 	}
@@ -179,7 +179,7 @@ func producePerfProps(env *cli.Env, o *opt.Options) (kclient.Props, error) {
 // configureTransactions returns the duration of a transaction, or 0 if the test uses none. It sets
 // transactional.id in p, to a random one if only a duration was given.
 func configureTransactions(o *opt.Options, p kclient.Props) (time.Duration, error) {
-	ms, err := cli.ArgNumber(o, "transaction-duration-ms", 3000, 64)
+	ms, err := cli.ArgparseInt(o, "transaction-duration-ms", 3000, 64)
 	if err != nil {
 		return 0, err
 	}
@@ -202,7 +202,7 @@ func (t *produceTest) run(p kclient.Props) error {
 	const maxKeyBytes = 20 // a decimal number
 	largest := &kgo.Record{Key: make([]byte, maxKeyBytes), Value: make([]byte, t.payloads.maxValueSize)}
 	var err error
-	if t.Sender, err = kclient.NewSender(t.Env, p, kclient.RecordBound(largest), t.metrics); err != nil {
+	if t.Sender, err = kclient.NewSender(t.Env, p, kclient.MaxRecordSize(largest), t.metrics); err != nil {
 		return err
 	}
 	defer t.Close()

@@ -48,7 +48,7 @@ func Run(env *cli.Env, args []string) int {
 	if err != nil {
 		return env.Usage(spec(), err.Error())
 	}
-	if code := env.Preamble(spec(), o, args); code >= 0 {
+	if code := env.HandleHelpAndVersion(spec(), o, args); code >= 0 {
 		return code
 	}
 	v, err := newVerifier(env, o)
@@ -78,11 +78,11 @@ func (v *verifier) connect(o *opt.Options) (client *kgo.Client, err error) {
 	if v.network, err = kclient.Security(v.env, props); err != nil {
 		return nil, err
 	}
-	return kclient.ConnectAdmin(v.env, kclient.BootstrapOf(o), props)
+	return kclient.ConnectAdmin(v.env, kclient.BootstrapServers(o), props)
 }
 
 func newVerifier(env *cli.Env, o *opt.Options) (*verifier, error) {
-	if kclient.BootstrapOf(o) == "" {
+	if kclient.BootstrapServers(o) == "" {
 		return nil, cmp.Or(o.Need("broker-list"), errors.New("--broker-list is empty"))
 	}
 	v := &verifier{env: env, once: o.Has("once"), clients: map[string]*peer.Client{}}

@@ -92,7 +92,7 @@ func (f *brokerFetch) send(ctx context.Context, client *peer.Client) {
 func (v *verifier) clientFor(addr string) *peer.Client {
 	if v.clients[addr] == nil {
 		v.clients[addr] = peer.New(peer.Config{
-			Addr: peer.At(addr), Network: v.network, ClientID: "replica-verification", Idempotent: true,
+			Addr: peer.FixedAddr(addr), Network: v.network, ClientID: "replica-verification", Idempotent: true,
 			MaxVersions: map[kmsg.Key]int16{kmsg.Fetch: fetchVersion},
 		})
 	}

@@ -75,7 +75,7 @@ func (p *process) kafkaStarter(o node.Options) starter {
 
 // isSoleVoter reports whether the configuration names no controller but this node.
 func isSoleVoter(cfg *config.Server) bool {
-	return cfg.AsksItself() || cfg.Controller && len(cfg.Voters) == 1
+	return cfg.BootstrapsFromItself() || cfg.Controller && len(cfg.Voters) == 1
 }
 
 // kafkaAdvice says what to do about a node that failed to start.
@@ -84,7 +84,7 @@ func kafkaAdvice(cfg *config.Server, err error) string {
 	case advice != "":
 		return advice
 	case errors.Is(err, node.ErrNoVoters):
-		return cfg.NameVoter(cmp.Or(cfg.Path, "the configuration"))
+		return cfg.SoleVoterAdvice(cmp.Or(cfg.Path, "the configuration"))
 	case !errors.Is(err, storage.ErrNotFormatted):
 		return fmt.Sprintf("Run `%s` to find the cause and get advice.",
 			strings.TrimSpace(ownCommand()+" doctor "+cfg.Path))

@@ -153,9 +153,9 @@ started from a backup. To exclude it, pass --ignore-own-log, and give only the o
 	if r.SeenOffset > 0 {
 		fmt.Fprintf(out, "This node's broker has seen offset %d, so some metadata changes are certainly lost.\n", r.SeenOffset)
 	}
-	if n := len(r.Unknown); n > 0 {
+	if n := len(r.UnknownFolders); n > 0 {
 		fmt.Fprintf(out, "%d partitions with records on this node are missing from the chosen log:\n  %s\n", n,
-			strings.Join(r.Unknown[:min(n, maxListedNames)], "\n  "))
+			strings.Join(r.UnknownFolders[:min(n, maxListedNames)], "\n  "))
 	}
 }
 

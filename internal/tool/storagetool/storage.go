@@ -130,10 +130,11 @@ func storageFormat(env *cli.Env, o *opt.Options) int {
 	}
 	if err == nil {
 		err = storage.Format(vfs.OS(), &storage.Options{
-			Node: n, ClusterID: o.Or("cluster-id", ""), Ignore: o.Has("ignore-formatted"),
+			Node: n, ClusterID: o.Or("cluster-id", ""), IgnoreFormatted: o.Has("ignore-formatted"),
 			Release: o.Or("release-version", ""), Features: o.All("feature"), Scram: o.All("add-scram"),
-			Standalone: o.Has("standalone"), NoInitial: o.Has("no-initial-controllers"),
-			Initial: o.Or("initial-controllers", ""), Unstable: c.Bool(setting.UnstableFeatureVersionsEnable),
+			Standalone: o.Has("standalone"), NoInitialControllers: o.Has("no-initial-controllers"),
+			InitialControllers: o.Or("initial-controllers", ""),
+			Unstable:           c.Bool(setting.UnstableFeatureVersionsEnable),
 		}, env.Out)
 	}
 	if err != nil {

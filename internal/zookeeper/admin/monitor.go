@@ -327,11 +327,11 @@ func (a *Admin) quotas() (out []metric) {
 	}
 	for _, key := range slices.Sorted(maps.Keys(quotas)) {
 		q := quotas[key]
-		if q.Limits {
+		if q.HasLimits {
 			add("quota_count_limit", key, obs.KindGauge, q.CountLimit)
 			add("quota_bytes_limit", key, obs.KindGauge, q.BytesLimit)
 		}
-		if q.Counts {
+		if q.HasStats {
 			add("quota_count_usage", key, obs.KindGauge, q.Count)
 			add("quota_bytes_usage", key, obs.KindGauge, q.Bytes)
 		}

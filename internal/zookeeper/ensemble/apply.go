@@ -35,7 +35,7 @@ func newApplier(s *Server) applier { return applier{s: s, written: metrics.Tally
 
 // apply applies a transaction to the tree. o is its request, or nil if another server received that. The
 // caller holds watchMu.
-func (a *applier) apply(txn *jute.Txn, kept ztree.Kept, o *op) {
+func (a *applier) apply(txn *jute.Txn, kept ztree.ApplyHint, o *op) {
 	r := a.tree.ApplyPlanned(txn, kept)
 	a.s.checkDigest(a.tree, txn, &a.digests)
 	a.work += 1 + len(r.Changes)
@@ -59,7 +59,7 @@ func (a *applier) apply(txn *jute.Txn, kept ztree.Kept, o *op) {
 const minSharedWatchers = 16
 
 // stageNotification stages an event for the watchers that may read its node.
-func (a *applier) stageNotification(n *ztree.Notice) {
+func (a *applier) stageNotification(n *ztree.Notification) {
 	a.frame = beginReply(a.frame[:0], jute.XidNotification, n.Zxid, jute.OK)
 	a.frame = endFrame(n.Event.Append(a.frame), 0)
 	t := &a.s.conns
@@ -121,7 +121,7 @@ func (a *applier) stageReply(o *op, r *ztree.Result) {
 		a.s.metrics.StaleReplies.Inc()
 		return
 	}
-	if r.Moved() || c.fifo[0] != o { // Once a request goes unanswered, so must all later ones.
+	if r.SessionMoved() || c.fifo[0] != o { // Once a request goes unanswered, so must all later ones.
 		a.toDisconnect = append(a.toDisconnect, c)
 		return
 	}
@@ -133,7 +133,7 @@ func (a *applier) stageReply(o *op, r *ztree.Result) {
 	if o.req.Op == jute.OpCreateSession {
 		c.staged = c.appendConnected(c.staged, o.req.Session)
 	} else {
-		c.staged = endFrame(r.Response(beginReply(c.staged, o.req.Cxid, r.Header.Zxid, r.Code)), at)
+		c.staged = endFrame(r.AppendResponse(beginReply(c.staged, o.req.Cxid, r.Header.Zxid, r.Code)), at)
 	}
 	a.reader.sizes.Observe(int64(len(c.staged) - at - 4))
 	a.updates.Observe(&a.s.metrics.UpdateLatency, a.appliedAt-o.arrivedAt)

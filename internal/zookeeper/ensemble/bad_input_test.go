@@ -359,7 +359,7 @@ func TestWatchesAreBounded(t *testing.T) {
 	if n := watches(s); refused != limit || n != limit {
 		t.Errorf("%d refused, %d are set", refused, n)
 	}
-	all := &jute.SetWatches{Two: true}
+	all := &jute.SetWatches{Version2: true}
 	for i := range limit + 1 {
 		all.Persistent = append(all.Persistent, fmt.Sprintf("/p/%d", i))
 	}
@@ -441,7 +441,7 @@ func TestNoRoomForASnapshot(t *testing.T) {
 	if err := s.Stop(); err != nil {
 		t.Error(err)
 	}
-	s = serveOnFS(t, disk.Kill(), "")
+	s = serveOnFS(t, disk.AfterKill(), "")
 	if n := s.View().NodeCount(); n != 105 {
 		t.Errorf("%d nodes", n)
 	}

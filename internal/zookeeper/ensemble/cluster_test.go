@@ -140,7 +140,7 @@ func (c *cluster) powerOff(members ...*member) {
 
 func (m *member) loseUnsyncedData() {
 	m.c.crashes++
-	m.disk = m.disk.Crash(m.c.crashes)
+	m.disk = m.disk.AfterPowerLoss(m.c.crashes)
 	_ = m.Stop()
 	m.Server = nil
 }

@@ -38,16 +38,16 @@ func (s *Server) loadDatabase() (*database, error) {
 		s.log.Warn(w)
 	}
 	s.metrics.ReplayTime.ObserveMs(time.Since(r.loaded))
-	s.metrics.ReplayTxns.Observe(int64(rec.Txns))
-	if rec.Last > r.tree.Zxid() {
-		r.tree.SetZxid(rec.Last)
+	s.metrics.ReplayTxns.Observe(int64(rec.ReplayedTxns))
+	if rec.LastZxid > r.tree.Zxid() {
+		r.tree.SetZxid(rec.LastZxid)
 	}
 	if r.history.Last() != r.tree.Zxid() {
 		r.history = zab.History{Base: r.tree.Zxid()}
 	}
 	r.recovery = rec
 	view := r.tree.View()
-	s.log.Info("data loaded", "snapshot", rec.Snapshot, "transactions", rec.Txns, "zxid", view.Zxid(),
+	s.log.Info("data loaded", "snapshot", rec.Snapshot, "transactions", rec.ReplayedTxns, "zxid", view.Zxid(),
 		"nodes", view.NodeCount(), "sessions", view.SessionCount(), "ms", time.Since(r.began).Milliseconds())
 	return &r.database, nil
 }

@@ -17,7 +17,7 @@ type op struct {
 	req       ztree.Request
 	body      []byte // req.Body as the client sent it
 	buffer    []byte // empty, with body inside its capacity; see newWriteOp
-	kept      ztree.Kept
+	kept      ztree.ApplyHint
 	q         *query // set for an opQuery
 	arrivedAt int64  // when it arrived, on the server's clock
 

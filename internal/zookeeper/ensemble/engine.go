@@ -57,7 +57,7 @@ func newEngine(s *Server, db *database) (*engine, error) {
 	e.turnMu.Lock()
 	e.disk = newStorage(e)
 	if !s.zoo.Standalone { // A standalone server takes a snapshot at its start.
-		e.disk.sinceSnapshot.txns = db.recovery.Txns
+		e.disk.sinceSnapshot.txns = db.recovery.ReplayedTxns
 	}
 	e.replaceTree(db.tree, db.digests)
 	recovered := zab.Recovered{History: db.history, Blank: db.blank}
@@ -190,13 +190,13 @@ func (e *engine) applyChunk(proposals []zab.Proposal) (n int) {
 		p := proposals[n]
 		e.backlog -= len(p.Data)
 		var o *op
-		var kept ztree.Kept
+		var kept ztree.ApplyHint
 		switch {
 		case e.leader != nil:
 			o = e.leader.takeProposed(p)
 			kept = o.kept
 		case e.learner != nil:
-			o, kept = e.learner.takeForwarded(&p.Txn.Header), ztree.Adopt(p.Txn)
+			o, kept = e.learner.takeForwarded(&p.Txn.Header), ztree.SharedDataHint(p.Txn)
 		}
 		e.apply(p.Txn, kept, o)
 		if p.Txn.Header.Type == jute.OpCloseSession {

@@ -104,7 +104,7 @@ func TestPowerCut(t *testing.T) {
 			acked, asked = createUntilFailure(s.Addr(), 0, 30)
 			_ = s.Stop()
 		}
-		s, err := startOn(mem.Crash(uint64(cut)), testConfig(t, "/d", history...))
+		s, err := startOn(mem.AfterPowerLoss(uint64(cut)), testConfig(t, "/d", history...))
 		if err != nil {
 			t.Fatalf("cut at %d of %d: %v", cut, total, err)
 		}
@@ -158,7 +158,7 @@ func TestDiskFails(t *testing.T) {
 				t.Error("the log says:", log.String())
 			}
 			mu.Unlock()
-			checkCreated(t, serveOn(t, mem.Crash(1), testConfig(t, "/d")), acked, asked)
+			checkCreated(t, serveOn(t, mem.AfterPowerLoss(1), testConfig(t, "/d")), acked, asked)
 		})
 	}
 }

@@ -22,7 +22,7 @@ func FuzzConn(f *testing.F) {
 	}}))
 	f.Add(true, append(requestFrame(3, jute.OpGetData, &jute.PathWatch{Path: "/a", Watch: true}), 0, 0, 0, 8))
 	f.Add(true, requestFrame(-8, jute.OpSetWatches2, &jute.SetWatches{
-		Two: true, Data: []string{"/b"}, Persistent: []string{"/"},
+		Version2: true, Data: []string{"/b"}, Persistent: []string{"/"},
 	}))
 	f.Add(false, []byte("mntr"))
 	f.Add(false, []byte{0, 0, 0, 45, 0, 0})

@@ -290,6 +290,6 @@ func (p *powerCut) kill() error {
 	case <-time.After(2 * time.Second): // nobody writes
 	}
 	_ = p.server.Stop() // it can't be clean
-	p.disk = p.disk.Crash(p.rand.Uint64())
+	p.disk = p.disk.AfterPowerLoss(p.rand.Uint64())
 	return nil
 }

@@ -57,7 +57,7 @@ func (s *Server) deleteIdleNodes() {
 		if !s.service.Load().leading {
 			return true
 		}
-		paths := s.View().Idle(time.Now().UnixMilli(), s.opts.maxIdleDeletesPerMinute)
+		paths := s.View().ExpiredNodes(time.Now().UnixMilli(), s.opts.maxIdleDeletesPerMinute)
 		if len(paths) == 0 {
 			return true
 		}

@@ -74,7 +74,7 @@ func (p *proposer) resume(o *op) {
 		moved.Data = jute.AppendLong(nil, int64(id))
 		p.node.SendAfterCommit(zab.LinkID(-old), moved)
 	}
-	valid := p.sessions.Own(id, o.timeout, o.req.Owner, p.sessionNow)
+	valid := p.sessions.SetOwner(id, o.timeout, o.req.Owner, p.sessionNow)
 	if o.conn != nil {
 		p.answerHandshake(o, valid)
 		p.awaitEarlierWrites(o)
@@ -114,13 +114,13 @@ func (p *proposer) propose(o *op) {
 		p.wall, p.wallAt = max(p.wall, time.Now().UnixMilli()), p.now
 	}
 	pending := p.planner.Pending()
-	proposal.Txn = p.planner.Prep(r, proposal.Zxid, p.wall)
+	proposal.Txn = p.planner.Plan(r, proposal.Zxid, p.wall)
 	p.work += p.planner.Pending() - pending
-	proposal.Data, o.kept = p.encode(proposal.Txn, o), p.planner.Kept()
+	proposal.Data, o.kept = p.encode(proposal.Txn, o), p.planner.LastHint()
 	if proposal.Txn.Header.Type != jute.OpReconfig {
 		proposal.Membership = nil
 	}
-	if b := p.planner.Breach(); b != nil {
+	if b := p.planner.LastBreach(); b != nil {
 		p.s.reportQuotaBreach(b)
 	}
 	p.proposed, p.bytes = append(p.proposed, o), p.bytes+len(proposal.Data)

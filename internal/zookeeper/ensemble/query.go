@@ -221,11 +221,11 @@ func (a *queryHandler) exceedsWatchLimit(paths ...string) bool {
 		return false
 	}
 	count, longBytes := w.CountUnwatched(id, paths)
-	maxBytes := max(minWatchedLongPathBytes, int64(limit)*ztree.ShortPath)
+	maxBytes := max(minWatchedLongPathBytes, int64(limit)*ztree.MaxShortPathLen)
 	return w.CountOf(id)+count > limit || int64(w.LongPathBytesOf(id)+longBytes) > maxBytes
 }
 
-func (a *queryHandler) addWatch(path string, kind ztree.Kind) {
+func (a *queryHandler) addWatch(path string, kind ztree.WatchKind) {
 	if !a.c.watchesDropped {
 		a.s.watches.Add(ztree.WatcherID(a.c.id), path, kind)
 	}
@@ -325,7 +325,7 @@ func (a *queryHandler) answerWatchRequest(dst []byte) ([]byte, jute.Code) {
 // restoreWatches executes setWatches. It appends a notification frame for each event that the client has
 // missed.
 func (a *queryHandler) restoreWatches(dst []byte) ([]byte, jute.Code) {
-	r := jute.SetWatches{Two: a.q.op == jute.OpSetWatches2}
+	r := jute.SetWatches{Version2: a.q.op == jute.OpSetWatches2}
 	if r.Decode(&a.reader.dec); a.reader.dec.Err() != nil {
 		return dst, jute.MarshallingError
 	}

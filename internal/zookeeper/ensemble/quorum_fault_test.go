@@ -192,7 +192,7 @@ func TestEnsemble_TornEpochFiles(t *testing.T) {
 		m.session().fill(1)
 		m.crash()
 		for _, name := range []string{"currentEpoch.tmp", "acceptedEpoch.tmp"} {
-			c.check(vfs.WriteNew(m.disk, m.dir+"/version-2/"+name, []byte{0}, true))
+			c.check(vfs.WriteInPlace(m.disk, m.dir+"/version-2/"+name, []byte{0}, true))
 		}
 		m.start()
 		c.settle()

@@ -26,10 +26,10 @@ func (s *Server) Restore(r io.Reader) (jute.Zxid, error) {
 	if err != nil {
 		return 0, err
 	}
-	if info.Last == nil {
+	if info.LastZxid == nil {
 		return 0, fmt.Errorf("the snapshot does not record its last zxid: %w", zklog.ErrCorrupt)
 	}
-	tree, err := loader.Finish(*info.Last)
+	tree, err := loader.Finish(*info.LastZxid)
 	if err != nil {
 		return 0, err
 	}
@@ -38,7 +38,7 @@ func (s *Server) Restore(r io.Reader) (jute.Zxid, error) {
 		return 0, err
 	}
 	s.metrics.RestoreTime.ObserveMs(time.Since(began))
-	s.log.Warn("restored a snapshot, which replaced the whole tree", "last", *info.Last, "zxid", zxid,
+	s.log.Warn("restored a snapshot, which replaced the whole tree", "last", *info.LastZxid, "zxid", zxid,
 		"nodes", info.Nodes, "sessions", info.Sessions)
 	return zxid, nil
 }

@@ -188,7 +188,7 @@ func snapshotOf(t *testing.T, s *ensemble.Server) []byte {
 	v := s.View()
 	zxid := v.Zxid()
 	var b bytes.Buffer
-	snap := zklog.Snapshot{Sessions: v.Sessions(), ACLs: v.ACLs(), Nodes: v.Nodes(), Last: &zxid}
+	snap := zklog.Snapshot{Sessions: v.Sessions(), ACLs: v.ACLs(), Nodes: v.Nodes(), LastZxid: &zxid}
 	if err := snap.Encode(&b); err != nil {
 		t.Fatal(err)
 	}

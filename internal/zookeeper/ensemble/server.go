@@ -104,7 +104,7 @@ func (s *Server) open(opened func()) error {
 		return err
 	}
 	if !s.zoo.Standalone {
-		intended, err := s.store.TakeInitialize()
+		intended, err := s.store.ConsumeInitializeFile()
 		if err != nil {
 			return err
 		}

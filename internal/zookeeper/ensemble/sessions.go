@@ -22,7 +22,7 @@ func (e *engine) handleLocally(o *op) bool {
 		e.answerHandshake(o, true)
 		e.beginServing(o)
 	case local && o.kind == opResume:
-		e.answerHandshake(o, e.local.Own(r.Session, o.timeout, r.Owner, e.sessionNow))
+		e.answerHandshake(o, e.local.SetOwner(r.Session, o.timeout, r.Owner, e.sessionNow))
 		e.awaitEarlierWrites(o)
 	case local && r.Op == jute.OpCloseSession:
 		e.forgetSession(r.Session, o)

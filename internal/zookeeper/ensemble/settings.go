@@ -139,7 +139,7 @@ func treeConfig(z *zoocfg.Config) ztree.Config {
 		OmitClosePaths:    !z.Bool(zksetting.CloseSessionTxnEnabled),
 		NeverUsedInterval: z.Long(zksetting.ZnodeContainerMaxNeverUsedIntervalMs),
 		ReconfigEnabled:   z.Bool(zksetting.ReconfigEnabled),
-		Schemes: ztree.Builtin{
+		Schemes: ztree.BuiltinSchemes{
 			NoDigest: !z.HasScheme("digest"), X509: z.HasScheme("x509"), SASL: z.HasScheme("sasl"),
 			AnySASLUser: z.Text(zksetting.LetAnySASLUserDoX),
 		},
@@ -157,7 +157,7 @@ func storeOptions(z *zoocfg.Config, fs vfs.FS) zklog.Options {
 		NoAutoCreate: !z.Bool(zksetting.DatadirAutocreate),
 		TrustEmpty:   z.Bool(zksetting.SnapshotTrustEmpty),
 		Compression:  z.Text(zksetting.SnapshotCompressionMethod),
-		Member:       !z.Standalone,
+		InEnsemble:   !z.Standalone,
 	}
 }
 

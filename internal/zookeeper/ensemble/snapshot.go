@@ -75,7 +75,7 @@ func (s *Server) snapshotOf(v *ztree.View) *zklog.Snapshot {
 		snap.Digest = &zklog.Digest{Zxid: zxid, Value: v.Digest()}
 	}
 	if s.opts.lastZxidInSnapshot {
-		snap.Last = &zxid
+		snap.LastZxid = &zxid
 	}
 	return snap
 }
@@ -98,7 +98,7 @@ func (s *Server) saveSnapshot(v *ztree.View) (path string, err error) {
 func (s *Server) firstSnapshot(db *database) error {
 	s.snapshots.s = s
 	s.snapshots.pickThresholds()
-	outdated := s.zoo.Standalone && (dropOrphans(db.tree) || db.recovery.Txns > 0)
+	outdated := s.zoo.Standalone && (dropOrphans(db.tree) || db.recovery.ReplayedTxns > 0)
 	switch {
 	case db.blank:
 	case db.recovery.Info == nil:

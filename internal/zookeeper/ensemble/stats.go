@@ -257,10 +257,10 @@ func (s *Server) Digests() (digests []admin.DigestEntry) {
 func (s *Server) DirSizes() (data, logs int64, err error) { return s.store.Sizes() }
 
 // reportQuotaBreach counts and logs a request that exceeded a quota.
-func (s *Server) reportQuotaBreach(b *ztree.Breach) {
+func (s *Server) reportQuotaBreach(b *ztree.QuotaBreach) {
 	if n := s.metrics.Namespaces.Of(b.Path); n != nil && b.Refused {
 		n.QuotaExceeded.Inc()
 	}
-	s.limitedLog.Warn("quota exceeded", "path", b.Path, "quota", b.Name, "limit", b.Limit, "usage", b.Now,
+	s.limitedLog.Warn("quota exceeded", "path", b.Path, "quota", b.Name, "limit", b.Limit, "usage", b.Usage,
 		"refused", b.Refused)
 }

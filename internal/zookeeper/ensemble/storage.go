@@ -188,7 +188,7 @@ func (d *storage) writeSome(writes []diskWrite) (n int, err error) {
 		}
 	}
 	defer d.batch.Reset()
-	store.Place(&d.batch)
+	store.PositionAtEnd(&d.batch)
 	bytes, maxTxns := 0, min(len(writes), d.s.opts.maxBatch)
 	if d.s.stopping() { // Shutdown waits for all of them, and no client waits for any.
 		maxTxns = len(writes)

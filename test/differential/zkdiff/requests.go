@@ -136,7 +136,7 @@ func (r generator) watchOrSession() (jute.OpCode, jute.Record) {
 		two := r.one(2)
 		return pick(r, jute.OpSetWatches, jute.OpSetWatches2), &jute.SetWatches{
 			RelativeZxid: jute.Zxid(r.IntN(500)), Data: r.paths(), Exist: r.paths(), Child: r.paths(),
-			Persistent: r.paths(), PersistentRecursive: r.paths(), Two: two,
+			Persistent: r.paths(), PersistentRecursive: r.paths(), Version2: two,
 		}
 	case 5:
 		return jute.OpGetEphemerals, &jute.GetEphemeralsRequest{

@@ -75,7 +75,7 @@ const (
 )
 
 func (g *generator) kafkaKeys() (questions []question) {
-	names := append(slices.Sorted(maps.Keys(config.Guards)), "sasl.jaas.config", "delegation.token.secret.key")
+	names := append(slices.Sorted(maps.Keys(config.StrictKeys)), "sasl.jaas.config", "delegation.token.secret.key")
 	for _, name := range names {
 		k, node := config.SecretFilter().Lookup(name), kraftNode
 		if strings.HasPrefix(name, "zookeeper.") {
@@ -90,7 +90,7 @@ func (g *generator) kafkaKeys() (questions []question) {
 			}
 			fields := append([]string{"kafka", name, k.Type.String(), strings.TrimPrefix(k.Default, schema.Null), file},
 				overrides...)
-			questions = append(questions, question{fields, kalda, false, neverMoreOpen(kalda, config.Guards[name])})
+			questions = append(questions, question{fields, kalda, false, neverMoreOpen(kalda, config.StrictKeys[name])})
 		}
 		for _, value := range values(k) {
 			for _, line := range g.spellings(name, value) {
@@ -128,7 +128,7 @@ func (g *generator) zooKeeperKeys() (questions []question) {
 		"quorum.auth.learnerRequireSasl": "quorum.auth.enableSasl=true\n",
 		"quorum.auth.serverRequireSasl":  "quorum.auth.enableSasl=true\nquorum.auth.learnerRequireSasl=true\n",
 	}
-	for _, name := range append(slices.Sorted(maps.Keys(zoocfg.Guards)), "DigestAuthenticationProvider.superDigest") {
+	for _, name := range append(slices.Sorted(maps.Keys(zoocfg.StrictKeys)), "DigestAuthenticationProvider.superDigest") {
 		k := zoocfg.Lookup(name)
 		ask := func(file, flag string) {
 			kalda := refused
@@ -136,7 +136,7 @@ func (g *generator) zooKeeperKeys() (questions []question) {
 				kalda = zooKeeperValue(z, k)
 			}
 			fields := []string{"zookeeper", name, k.Type.String(), strings.TrimPrefix(k.Default, schema.Null), file, flag}
-			accept := neverMoreOpen(kalda, zoocfg.Guards[name])
+			accept := neverMoreOpen(kalda, zoocfg.StrictKeys[name])
 			questions = append(questions, question{fields, kalda, false, accept})
 		}
 		for _, value := range values(k) {

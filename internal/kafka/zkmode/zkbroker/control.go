@@ -108,7 +108,7 @@ func (m *Member) leaderAndISR(ctx context.Context, req *kmsg.LeaderAndISRRequest
 		m.publish(func(p *partition.Partition) bool {
 			return isNew[seglog.TopicPartition{Topic: p.Topic(), Partition: p.Number()}]
 		})
-		b.LogDirs().DropSecondCopies()
+		b.LogDirs().RenameDuplicateFolders()
 		for i, t := range resp.Topics {
 			for j, result := range t.Partitions {
 				if p := b.Partition(topics[i].Name, result.Partition); p != nil && m.countsAsOffline(p) {
@@ -282,14 +282,14 @@ func (m *Member) keepOtherTopicsLogs(ctx context.Context, req *kmsg.StopReplicaR
 			stored, err := dirs.UnopenedTopicIDs(name)
 			if err != nil && !vfs.IsTransient(err) {
 				m.log.Error("cannot read a log's topic id: it is not deleted", "partition", name.String(), "error", err)
-				err = dirs.SetUnopenedAside(name)
+				err = dirs.RenameUnopenedToStray(name)
 			} else if len(stored) > 0 && tree == nil {
 				tree, err = m.store().read(ctx, znode.TopicPath(t.Topic))
 			}
 			a, _ := znode.DecodeAssignment(tree[znode.TopicPath(t.Topic)].Data) // Without an id, the name decides.
 			isOther := func(id meta.UUID) bool { return id != a.TopicID }
 			if a.TopicID != (meta.UUID{}) && slices.ContainsFunc(stored, isOther) {
-				err = dirs.SetUnopenedAside(name)
+				err = dirs.RenameUnopenedToStray(name)
 			}
 			if err != nil {
 				return err

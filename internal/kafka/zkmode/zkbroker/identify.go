@@ -25,7 +25,7 @@ var errDuplicateID = errors.New("broker.id must be unique")
 // Identify connects to ZooKeeper, compares it with the log directories and prepares both. It returns the
 // configuration with the broker's id. If the two belong to different clusters, it changes neither.
 func (m *Member) Identify(ctx context.Context) (*config.Server, *storage.Checked, error) {
-	stored, err := storage.ReadStored(m.cfg.FS, *storage.NodeOf(m.cfg.Node))
+	stored, err := storage.ReadStoredIdentity(m.cfg.FS, *storage.NodeOf(m.cfg.Node))
 	if err != nil {
 		return nil, nil, err
 	}
@@ -80,7 +80,7 @@ func (m *Member) connect(ctx context.Context) error {
 	return nil
 }
 
-func (m *Member) readCluster(ctx context.Context, stored storage.Stored) (err error) {
+func (m *Member) readCluster(ctx context.Context, stored storage.StoredIdentity) (err error) {
 	if m.clusterID, err = m.store().ClusterID(ctx); err != nil {
 		return err
 	}

@@ -21,7 +21,7 @@ import (
 // atVersion sends requests to the first broker in one version.
 func atVersion(t *testing.T, c *clustertest.Cluster, version int16) kmsg.Requestor {
 	client := peer.New(peer.Config{
-		Addr: peer.At(c.Node(1).Addr()), Network: c.Net.Host(clustertest.ClientHost),
+		Addr: peer.FixedAddr(c.Node(1).Addr()), Network: c.Net.Host(clustertest.ClientHost),
 		Adapt: func(req kmsg.Request) error { req.SetVersion(version); return nil },
 	})
 	t.Cleanup(client.Close)

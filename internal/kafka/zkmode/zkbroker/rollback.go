@@ -57,7 +57,7 @@ func (s Store) readProgress(ctx context.Context) (progress, error) {
 }
 
 // lacks describes something that was seen earlier and is missing from p, or returns "".
-func (p *progress) lacks(seen *storage.Seen) string {
+func (p *progress) lacks(seen *storage.SeenMetadata) string {
 	for _, path := range countedZnodes() {
 		was, now := seen.Znodes[path], p.znodes[path]
 		// The versions are 32 bits wide, and may wrap around.
@@ -81,9 +81,9 @@ func (m *Member) checkProgress(ctx context.Context) error {
 		return err
 	}
 	if evidence := now.lacks(&seen); evidence != "" {
-		return m.history.Refuse(evidence)
+		return m.history.ReportRollback(evidence)
 	}
-	m.history.Record(func(s *storage.Seen) {
+	m.history.Record(func(s *storage.SeenMetadata) {
 		if s.Znodes = now.znodes; now.nextProducerID < math.MaxInt64 {
 			s.NextProducerID = max(s.NextProducerID, now.nextProducerID)
 		}
@@ -118,7 +118,7 @@ func (m *Member) checkRollback(ctx context.Context) error {
 	seen, r := m.history.Seen(), m.history.Compare(m.view.Image(), m.id, now.nextProducerID)
 	evidence := cmp.Or(r.Evidence(), now.lacks(&seen))
 	if evidence != "" && !seen.Accepted {
-		return m.history.Refuse(evidence)
+		return m.history.ReportRollback(evidence)
 	}
 	if seen.Accepted {
 		m.log.Warn("going on with metadata that is older than this broker's data", "reason", seen.Rollback)
@@ -126,7 +126,7 @@ func (m *Member) checkRollback(ctx context.Context) error {
 			return err
 		}
 	}
-	m.history.Settle()
+	m.history.ClearRollback()
 	return nil
 }
 

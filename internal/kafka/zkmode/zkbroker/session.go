@@ -95,7 +95,7 @@ func (m *Member) register(ctx context.Context, first bool) error {
 	if err != nil {
 		return err
 	}
-	stored := storage.Stored{ClusterID: m.clusterID}
+	stored := storage.StoredIdentity{ClusterID: m.clusterID}
 	if err := stored.CheckCluster(m.cfg.Node.String(setting.ZooKeeperConnect), id); err != nil {
 		return err
 	}

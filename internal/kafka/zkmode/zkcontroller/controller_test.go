@@ -205,7 +205,7 @@ func TestAssignmentMayNameABrokerThatIsDown(t *testing.T) {
 
 func TestDeletionDisabled(t *testing.T) {
 	run(t, func(r *rig) {
-		r.config.Controller.KeepTopics = true
+		r.config.Controller.TopicDeletionDisabled = true
 		r.create("t", []int32{1})
 		r.put("/admin/delete_topics/t", "")
 		r.AwaitNoZnode("/admin/delete_topics/t")

@@ -35,7 +35,7 @@ func TestPausedControllerIsFenced(t *testing.T) {
 			r.settle()
 			before := r.tree()
 			r.equal("it believes that it leads", old.Active(), true)
-			r.equal("NOT_CONTROLLER", controller.NotController(old.call(req)), true)
+			r.equal("NOT_CONTROLLER", controller.IsNotController(old.call(req)), true)
 			r.verify()
 			r.equal("it still believes that it leads", old.Active(), false)
 			r.equal("the tree", r.tree(), before)

@@ -14,7 +14,7 @@ import (
 // restoreLostStates writes the state znodes of t that somebody has deleted, and adds them to t. Afterwards a
 // partition without a state is one that never had a leader.
 func (l *leader) restoreLostStates(ctx context.Context, t *topicZnode) error {
-	if slices.Contains(l.markers, t.name) && !l.cfg.Controller.KeepTopics {
+	if slices.Contains(l.markers, t.name) && !l.cfg.Controller.TopicDeletionDisabled {
 		return nil // An earlier controller has begun to remove the topic's znodes.
 	}
 	var unknown []int32

@@ -198,7 +198,7 @@ func (c *candidate) call(req kmsg.Request) kmsg.Response {
 // call retries after NOT_CONTROLLER, as clients do.
 func (r *rig) call(req kmsg.Request) (resp kmsg.Response) {
 	r.Eventually(func(context.Context) error {
-		if resp = r.active().call(req); controller.NotController(resp) {
+		if resp = r.active().call(req); controller.IsNotController(resp) {
 			return kerr.NotController
 		}
 		return nil

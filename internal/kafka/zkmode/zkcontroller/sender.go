@@ -62,7 +62,7 @@ func startSender(ctx context.Context, c *Controller, epoch int32, b *meta.Broker
 	s.client = c.cfg.NewPeer(peer.Config{
 		Addr: s.address, ClientID: strconv.Itoa(int(c.cfg.Controller.NodeID)), Idempotent: true,
 		MaxVersions: requestVersions(c.cfg.Protocol), Adapt: refuseOldVersion,
-		Identity: peer.Expect(c.cfg.Controller.ClusterID, b.ID),
+		Identity: peer.FixedIdentity(c.cfg.Controller.ClusterID, b.ID),
 	})
 	ctx, s.cancel = context.WithCancel(ctx)
 	s.running.Go(func() { s.run(ctx) })

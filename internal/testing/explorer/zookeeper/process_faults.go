@@ -46,7 +46,7 @@ func (r *run) powerOffServers(s search.Step, servers []*server) {
 	}
 	r.killServers(s, servers)
 	for _, server := range servers {
-		server.disk = server.disk.Crash(uint64(s.Number("seed")))
+		server.disk = server.disk.AfterPowerLoss(uint64(s.Number("seed")))
 	}
 }
 

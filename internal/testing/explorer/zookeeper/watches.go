@@ -58,7 +58,7 @@ func (c *client) onEvent(zxid jute.Zxid, event jute.WatcherEvent) {
 
 // restoreWatches is the first request on a new connection.
 func (c *client) restoreWatches() *request {
-	body := &jute.SetWatches{Two: true, RelativeZxid: c.session.lastZxid}
+	body := &jute.SetWatches{Version2: true, RelativeZxid: c.session.lastZxid}
 	for w := range c.session.watches {
 		switch {
 		case w.persistent:
