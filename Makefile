@@ -38,7 +38,7 @@ RACE := ./raft ./embed ./recipes ./internal/peer ./internal/quorum ./internal/no
 RACE_CLUSTERS := ./internal/testing/clustertest ./internal/kafka/zkmode/zkbroker ./internal/kafka/zkmode/zkcontroller
 
 # These repeat one sequential case for every byte or file operation, which takes minutes under the race detector.
-RACE_SKIP := TestAnyOperationFailsOnce|TestCrashAfterEveryOperation|TestDamagedMiddle|TestFlippedBitCostsOneBatch|TestOneByteFlipped
+RACE_SKIP := TestAnyOperationFailsOnce|TestCrashAfterEveryOperation|TestUnsyncedDamageEndsTheLog|TestFlippedBitCostsOneBatch|TestOneByteFlipped
 
 # These copy megabytes to a full disk for minutes of virtual time. Other FullDisk tests run the same code.
 RACE_CLUSTERS_SKIP := TestFullDisk_(AllFull|CatchUpSays|FollowerDoesNotJoin|FollowerStaysOut|LeaderRestart|NoHandOver)

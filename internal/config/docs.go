@@ -5,7 +5,7 @@ import (
 	"strings"
 )
 
-// docSections lists the sections of docs/configuration.md.
+// docSections lists the sections of docs/reference/configuration.md.
 var docSections = [...]struct {
 	title, intro string
 	table        *[]Key
@@ -23,7 +23,7 @@ var docSections = [...]struct {
 	{"Keys that only Kalda has", "Apache Kafka ignores these keys, and starts with a file that contains them.", &kaldaKeys},
 	{"Topics", "Set these keys when you create a topic, or with `kafka-configs --entity-type topics`. A topic that does not set a key inherits the value of the first key in the *broker key* column that is set.", &topicKeys},
 	{
-		"ZooKeeper mode", "In [ZooKeeper mode](zookeeper-mode.md), these broker keys are added, or replace the rows of the same name above.",
+		"ZooKeeper mode", "In [ZooKeeper mode](../how-to/kafka-cluster.md#run-brokers-in-zookeeper-mode), these broker keys are added, or replace the rows of the same name above.",
 		&zooKeeperKeys,
 	},
 	{"Topics in ZooKeeper mode", "In ZooKeeper mode, these topic keys are added, or replace the rows of the same name above.", &zooKeeperTopicKeys},
@@ -55,11 +55,12 @@ the node runs:
 - **dynamic only**: the key can be set only at run time, and is ignored in the file.
 
 An unknown key causes a warning that suggests the nearest known name. An invalid value is an error that names
-the file, the line, the key, the value and the reason. [Input files](input-files.md) describes encodings,
+the file, the line, the key, the value and the reason.
+[Input files](command-line.md#input-files) describes encodings,
 comments after values, paths and config providers.
 `
 
-// Markdown renders docs/configuration.md.
+// Markdown renders docs/reference/configuration.md.
 func Markdown() string {
 	var b strings.Builder
 	b.WriteString(docIntro)

@@ -8,7 +8,7 @@ var kaldaKeys = []Key{
 	},
 	{
 		Name: "kalda.balancer.enable", Type: Boolean, Default: "false",
-		Doc: "Whether the active controller balances the cluster and rebuilds the replicas of dead brokers; see docs/balancing.md. " +
+		Doc: "Whether the active controller balances the cluster and rebuilds the replicas of dead brokers; see docs/how-to/balance.md. " +
 			"Only controllers read the kalda.balancer keys. In ZooKeeper mode, true is an error.",
 	},
 	{

@@ -163,7 +163,7 @@ func (l *loader) checkValues() {
 	}
 	if len(inapplicable) > 0 {
 		l.warnings = append(l.warnings,
-			l.locationOf("")+"not applicable to Kalda, no effect (docs/configuration.md says why): "+l.formatKeysWithLines(inapplicable))
+			l.locationOf("")+"not applicable to Kalda, no effect (docs/reference/configuration.md says why): "+l.formatKeysWithLines(inapplicable))
 	}
 }
 

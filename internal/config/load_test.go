@@ -169,7 +169,7 @@ socket.connection.setup.timeout.ms=1
 		"server.properties:18: inter.broker.protocol.version was removed in Kafka 4.0 and has no effect: " +
 			"metadata.version took its place; see kafka-features",
 		"server.properties: not supported in this release, no effect: socket.connection.setup.timeout.ms (line 19)",
-		"server.properties: not applicable to Kalda, no effect (docs/configuration.md says why): num.io.threads " +
+		"server.properties: not applicable to Kalda, no effect (docs/reference/configuration.md says why): num.io.threads " +
 			"(line 14)",
 	}
 	if diff := cmp.Diff(want, warnings); diff != "" {

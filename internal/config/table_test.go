@@ -60,7 +60,7 @@ func TestKeyTablesAreConsistent(t *testing.T) {
 }
 
 func TestMarkdownIsFresh(t *testing.T) {
-	compareFile(t, "../../docs/configuration.md", Markdown())
+	compareFile(t, "../../docs/reference/configuration.md", Markdown())
 }
 
 func TestNearest(t *testing.T) {

@@ -15,16 +15,17 @@ import (
 	"github.com/kalda/kalda/internal/kafka/wire"
 )
 
-var updatePage = flag.Bool("update-compat-page", false, "rewrite docs/compat.md")
+var updatePage = flag.Bool("update-compat-page", false, "rewrite docs/reference/compatibility.md")
 
 // served is the versions of APIs by key, and their names.
 type served map[int16]kmsg.ApiVersionsResponseApiKey
 
-// TestCompatPage_SaysWhatIsServed compares docs/compat.md with what the listeners' tables hold.
+// TestCompatPage_SaysWhatIsServed compares docs/reference/compatibility.md with what the listeners' tables
+// hold.
 func TestCompatPage_SaysWhatIsServed(t *testing.T) {
 	n, _ := started(t, embedded(t, t.TempDir()))
 	defer stop(t, n)
-	page := filepath.Join("..", "..", "docs", "compat.md")
+	page := filepath.Join("..", "..", "docs", "reference", "compatibility.md")
 	text, err := os.ReadFile(page)
 	if err != nil {
 		t.Fatal(err)
@@ -40,7 +41,7 @@ func TestCompatPage_SaysWhatIsServed(t *testing.T) {
 			t.Fatal(err)
 		}
 	} else if string(text) != b.String() {
-		t.Error("docs/compat.md is not what the tables say: go test ./internal/node -run CompatPage -update-compat-page")
+		t.Error("docs/reference/compatibility.md is not what the tables say: go test ./internal/node -run CompatPage -update-compat-page")
 	}
 }
 

@@ -35,8 +35,9 @@ broker.heartbeat.interval.ms=500
 `
 )
 
-// onlineMigration follows "Without downtime" in docs/migration.md, while the workload runs: Apache 3.9's
-// controllers copy the metadata (KIP-866), and Kalda comes in with the restarts that this needs anyway.
+// onlineMigration follows "Convert without downtime" in docs/how-to/migrate.md, while the workload runs:
+// Apache 3.9's controllers copy the metadata (KIP-866), and Kalda comes in with the restarts that this needs
+// anyway.
 type onlineMigration struct {
 	*cluster.Workload
 	controllers []*launch.Kafka

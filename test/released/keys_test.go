@@ -35,7 +35,7 @@ func TestConfigurationKeys(t *testing.T) {
 	}
 	candidates := func() (items []string) {
 		// These pages are generated from the tables of keys, and have a row for each.
-		for _, page := range []string{"docs/configuration.md", "docs/zoo-configuration.md"} {
+		for _, page := range []string{"docs/reference/configuration.md", "docs/reference/zoo-configuration.md"} {
 			for kind := range isKnown {
 				items = append(items, withPrefix(kind, findInSource(t, page, "(?m)^\\| `([^`]+)` \\|"))...)
 			}

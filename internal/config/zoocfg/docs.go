@@ -7,7 +7,7 @@ import (
 	"github.com/kalda/kalda/internal/config/schema"
 )
 
-// docSections lists the sections of docs/zoo-configuration.md.
+// docSections lists the sections of docs/reference/zoo-configuration.md.
 var docSections = [...]struct {
 	title string
 	table *[]schema.Key
@@ -41,14 +41,15 @@ although Apache ZooKeeper does not. Flags that only configure the JVM are ignore
 
 An unknown key causes a warning that suggests the nearest known name. An invalid value is an error that names
 the file, the line, the key, the value and the reason. If Apache ZooKeeper would start with that value, Kalda
-logs a warning instead, and uses the valid value that behaves the same. [Input files](input-files.md) has
+logs a warning instead, and uses the valid value that behaves the same.
+[Input files](command-line.md#input-files) has
 those rules, and describes encodings, comments and java.env.
 
 The lines ` + "`server.N`, `group.N` and `weight.N`" + ` define the ensemble. ` + "`superUser.N`" + ` and
 ` + "`authProvider.N`" + ` may be set for any N.
 `
 
-// Markdown renders docs/zoo-configuration.md.
+// Markdown renders docs/reference/zoo-configuration.md.
 func Markdown() string {
 	var b strings.Builder
 	b.WriteString(docIntro)

@@ -1,6 +1,6 @@
 // Package zoocfg loads a ZooKeeper server's configuration: zoo.cfg, the -D flags that Apache's scripts pass
 // to Java, the dynamic configuration file and myid. One table of keys checks the values and generates
-// docs/zoo-configuration.md.
+// docs/reference/zoo-configuration.md.
 package zoocfg
 
 import (

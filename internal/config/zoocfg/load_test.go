@@ -43,7 +43,7 @@ func TestZooTable(t *testing.T) {
 }
 
 func TestMarkdownIsFresh(t *testing.T) {
-	const path = "../../../docs/zoo-configuration.md"
+	const path = "../../../docs/reference/zoo-configuration.md"
 	if *update {
 		writeFile(t, path, Markdown())
 	}

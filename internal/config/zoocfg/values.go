@@ -34,7 +34,7 @@ func (l *loader) checkValues() {
 		l.warnAt(0, "not supported in this release, no effect: %s", names)
 	}
 	if names := strings.Join(byStatus[schema.Inapplicable], ", "); names != "" {
-		l.warnAt(0, "not applicable to Kalda, no effect (docs/zoo-configuration.md says why): %s", names)
+		l.warnAt(0, "not applicable to Kalda, no effect (docs/reference/zoo-configuration.md says why): %s", names)
 	}
 }
 

@@ -25,7 +25,7 @@ const (
 	Zstd
 )
 
-// Sizes and positions inside a v2 batch (docs/disk.md).
+// Sizes and positions inside a v2 batch (docs/dev/internals.md).
 const (
 	// LogOverhead is the size of the fields baseOffset and batchLength, which batchLength does not include.
 	LogOverhead = 12

@@ -1,4 +1,5 @@
-// Package re2 compiles the regular expressions that clients send. Go uses the RE2 syntax, as does Apache Kafka.
+// Package re2 compiles the regular expressions that clients send. Go uses the RE2 syntax, as does Apache
+// Kafka.
 package re2
 
 import (
@@ -7,8 +8,8 @@ import (
 	"regexp/syntax"
 )
 
-// CompileFullMatch compiles an expression so that it matches only whole strings. A syntax error does not repeat
-// the expression.
+// CompileFullMatch compiles an expression so that it matches only whole strings. A syntax error does not
+// repeat the expression.
 func CompileFullMatch(expr string) (*regexp.Regexp, error) {
 	parsed, err := syntax.Parse(expr, syntax.Perl)
 	if e, ok := errors.AsType[*syntax.Error](err); ok {

@@ -1,6 +1,6 @@
 // Package remotelog drives tiered storage (KIP-405) on a broker. It copies sealed segments to an object
 // store, expires them there, serves reads from them, and restores followers from them. Package tier makes the
-// decisions, and docs/tiered-storage.md describes the behaviour.
+// decisions, and docs/how-to/tiered-storage.md describes the behaviour.
 //
 // Work happens in rounds. A round reads each partition of __remote_log_metadata that a hosted replica maps to
 // up to its end, then reviews those replicas, and starts a task for each that has something to copy or

@@ -6,9 +6,9 @@
 // offset 0 and epoch 0, with the records that an empty metadata log begins with.
 //
 // Before a start, an Inspection compares the directories with each other and with the metadata, and reports
-// each inconsistency as a Finding. Check changes nothing unless all findings allow the start. docs/disk.md
-// lists what is refused. While the node runs, a History records how far it has seen the metadata advance, so
-// that a later start can detect metadata that was rolled back.
+// each inconsistency as a Finding. Check changes nothing unless all findings allow the start.
+// docs/reference/failures.md lists what is refused. While the node runs, a History records how far it has
+// seen the metadata advance, so that a later start can detect metadata that was rolled back.
 //
 // RebuildQuorum and JoinQuorum implement `kalda recover-quorum`.
 //

@@ -40,9 +40,9 @@ func (c *Cluster) unpackOnto(n *Node, archive string) {
 	}
 }
 
-// This follows "Growing one node into a cluster" in docs/cluster.md. Release 957038b wrote the folders, one
-// with controller.quorum.voters=1@localhost:9093 and one without a configuration file. Each holds the topic
-// orders with three records, which the group billing has consumed.
+// This follows "Grow one node into a cluster" in docs/how-to/kafka-cluster.md. Release 957038b wrote the
+// folders, one with controller.quorum.voters=1@localhost:9093 and one without a configuration file. Each
+// holds the topic orders with three records, which the group billing has consumed.
 func TestAReleasedFolderGrowsToThreeNodesAndOutlivesTheFirst(t *testing.T) {
 	for kind, offsetsPartitions := range map[string]int32{"static": 3, "dev": 50} {
 		t.Run(kind, func(t *testing.T) {

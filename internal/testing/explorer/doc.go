@@ -1,5 +1,6 @@
-// Package explorer searches for violations of docs/guarantees.md by running short, random schedules of client
-// requests, operator actions and faults on whole Kafka nodes (package clustertest, on its virtual clock).
+// Package explorer searches for violations of docs/reference/guarantees.md by running short, random schedules
+// of client requests, operator actions and faults on whole Kafka nodes (package clustertest, on its virtual
+// clock).
 //
 //   - Generate turns a seed into a Schedule: a cluster, its topics, and a list of steps. It is pure. Each
 //     seed enables a random subset of the actions, so that rare combinations become common (swarm testing).
@@ -11,5 +12,5 @@
 //   - Package search runs many seeds, and removes steps from a schedule while it still fails.
 //
 // A schedule fixes the steps but not the order in which goroutines run, so a failure may need several runs to
-// repeat. See docs/explorer.md.
+// repeat. See docs/dev/testing.md.
 package explorer

@@ -136,8 +136,8 @@ func (c *client) fetchOffset(n *clustertest.Node, group, topic string) (err erro
 	if err != nil || !known {
 		return err
 	}
-	// docs/guarantees.md excepts recreated topics in ZooKeeper mode, whose offsets have no topic id, and a
-	// deposed coordinator that was alone in its ISR.
+	// docs/reference/guarantees.md excepts recreated topics in ZooKeeper mode, whose offsets have no topic
+	// id, and a deposed coordinator that was alone in its ISR.
 	if c.zooKeeperMode() && c.policy(topic) == "recreated" {
 		return nil
 	}

@@ -48,9 +48,9 @@ func checkDecisions(r *repo) (out []complaint) {
 
 var apiName = regexp.MustCompile(`^internal/kafka/broker/api_(\d+)_[a-z0-9_]+\.go$`)
 
-// checkAPIs: one file per API key, and docs/compat.md has a row for each, by its key.
+// checkAPIs: one file per API key, and docs/reference/compatibility.md has a row for each, by its key.
 func checkAPIs(r *repo) (out []complaint) {
-	const page = "docs/compat.md"
+	const page = "docs/reference/compatibility.md"
 	text := ""
 	if s := r.index[page]; s != nil {
 		text = s.text

@@ -84,8 +84,8 @@ func TestRules_LetGoodThingsBe(t *testing.T) {
 	r := made(t, map[string]string{
 		"docs/adr/README.md":                               "# decisions\n- [one](0001-one.md)\n",
 		"docs/adr/0001-one.md":                             "# 1. One\n",
-		"docs/compat.md":                                   "# Compatibility\n\n## What & why\n\n| key |\n|---|\n| 0 | Produce |\n",
-		"README.md":                                        "# k\n[x](docs/compat.md#what--why) [y](docs) [z](https://example.org/z)\n```\n# no title\n[q](q.md)\n```\n",
+		"docs/reference/compatibility.md":                  "# Compatibility\n\n## What & why\n\n| key |\n|---|\n| 0 | Produce |\n",
+		"README.md":                                        "# k\n[x](docs/reference/compatibility.md#what--why) [y](docs) [z](https://example.org/z)\n```\n# no title\n[q](q.md)\n```\n",
 		"internal/core/meta/meta.go":                       "// Package meta is.\npackage meta\nimport \"time\"\nfunc f(now time.Time) time.Time { return now } // TODO(#4): more\n",
 		"internal/core/group/group.go":                     "// Package group is.\npackage group\nimport _ \"" + module + "/internal/core/meta\"\n",
 		"internal/kafka/broker/api_00_produce.go":          "// Package broker is.\npackage broker\n",

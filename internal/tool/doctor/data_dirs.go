@@ -270,7 +270,7 @@ func (x *examination) reportUnusedPath(path string) {
 	}
 	if strings.HasSuffix(path, "-stray") {
 		x.add(Warning, "data", path, "the folder is a stray partition log, which the node does not use",
-			"If the quorum has lost metadata, this may be the only copy of its records: see docs/quorum-recovery.md. "+
+			"If the quorum has lost metadata, this may be the only copy of its records: see docs/how-to/recover.md. "+
 				"If the records are not needed, delete the folder. It is never deleted automatically.")
 		return
 	}

@@ -1,5 +1,5 @@
 // Package migrate is `kalda migrate`: it converts a stopped cluster from ZooKeeper mode to KRaft, or rolls it
-// back to ZooKeeper mode. docs/migration.md describes its use.
+// back to ZooKeeper mode. docs/how-to/migrate.md describes its use.
 //
 // The command runs once on each host. A run first reads and checks everything and makes a list of steps; only
 // then does it write. Every step is atomic or can be repeated, and the next run finds out from the files and

@@ -29,7 +29,7 @@ func (m *migration) checkQuorumSecurity(n *node, target *config.Server) {
 		strings.HasPrefix(target.String(setting.SASLMechanismControllerProtocol), "SCRAM") {
 		m.refuse("%s: controllers cannot use SCRAM with each other. "+
 			"Configure another sasl.mechanism.controller.protocol in that file, or with --override; "+
-			"docs/migration.md has an example",
+			"docs/how-to/migrate.md has an example",
 			n.config.Path)
 	}
 }

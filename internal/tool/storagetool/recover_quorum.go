@@ -116,7 +116,7 @@ func printCopies(out io.Writer, r *storage.Rebuild) {
 		printCopy(out, r.Replaced)
 		fmt.Fprint(out, `That log is not used, because a snapshot has replaced it. If most voters had new disks
 at that time, it is the better log: pass --ignore-own-log and give it with --from. Brokers that ran with those
-voters may have renamed their partitions to -stray; docs/quorum-recovery.md says how to bring them back.
+voters may have renamed their partitions to -stray; docs/how-to/recover.md says how to bring them back.
 `)
 	}
 }

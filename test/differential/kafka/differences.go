@@ -11,7 +11,8 @@ import (
 	"github.com/kalda/kalda/internal/format/kerr"
 )
 
-// difference is one accepted way in which the nodes differ. docs/compat.md gives the reasons.
+// difference is one accepted way in which the nodes differ. docs/reference/compatibility.md gives the
+// reasons.
 type difference struct {
 	name   string
 	effect effect
