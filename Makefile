@@ -81,7 +81,7 @@ bench: ## microbenchmarks, in benchstat's format; bench/README.md has the compar
 dist: build ## a folder laid out like Apache's: dist/kalda-VERSION, and a link dist/kalda
 	packaging/dist.sh
 
-release: build ## archives and checksums in dist/release-VERSION; VERSION=1.2.3, PLATFORMS="linux/arm64". It needs GNU tar and zip
+release: build ## archives and checksums in dist/release-VERSION; PLATFORMS="linux/arm64". It needs GNU tar and zip
 	packaging/release.sh $(PLATFORMS)
 
 clean: ## remove what the other targets made
