@@ -13,7 +13,7 @@ var recoveryPaths = map[string]string{
 	"learner gets a TRUNC":          "mode=TRUNC",
 	"learner gets a SNAP":           "mode=SNAP",
 	"leader steps down":             "was=leading",
-	"snapshot skipped":              "no snapshot now",
+	"snapshot skipped":              "skipping a snapshot",
 	"client ahead of its server":    "which this server has not reached",
 	"leader expires a session":      "session expired",
 	"expired session cannot resume": "rejecting expired session",
