@@ -318,7 +318,7 @@ func memberConfigAdvice() []memberAdvice {
 			"remove the key to accept that", with(serverLines(2) + reconfigurable + "oraclePath=/o"),
 			change(serverLines(2) + reconfigurable),
 		},
-		{`observers need (\S+)`, with(serverLine(2) + "\n" + observerLine(1) + "\nreconfigEnabled=true"), addLine},
+		{`one voter needs (\S+)`, with(serverLine(2) + "\n" + observerLine(1) + "\nreconfigEnabled=true"), addLine},
 		{
 			`the scheme sasl is not available; set (\S+) and give (\S+) a file with a Server section`,
 			with(lines + "sessionRequireClientSASLAuth=true"), func(m *member, g []string) {
