@@ -87,7 +87,7 @@ func TestDecommissionNamesAMoveThatWaitsForAStayingReplica(t *testing.T) {
 		c.CreateTopicOn("t", []int32{3, 2})
 		c.Node(2).Stop()
 		const line = "decommission 3 --no-unregister --down-timeout 5"
-		c.startBalancing(line).wantExit(1, "waits for its replica on broker 2 (the move is not cancelled): t-0")
+		c.startBalancing(line).wantExit(1, "waits for its replica on broker 2 to join the ISR (the move is not cancelled): t-0")
 		c.Node(2).Start()
 		c.startBalancing(line).wantExit(0)
 		c.wantNoThrottles()
