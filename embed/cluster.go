@@ -140,7 +140,7 @@ func (c *Cluster) Start(ctx context.Context, ids ...int) error {
 	return c.exclusively(ctx, ids, func(ctx context.Context, ids []int) error {
 		stopped := slices.DeleteFunc(ids, func(id int) bool { return c.servers[id-1] != nil })
 		if running := c.running() + len(stopped); len(stopped) > 0 && !c.hasQuorum(running) {
-			return fmt.Errorf("%d of %d nodes are not a majority; start more of them in one call", running, c.nodes)
+			return fmt.Errorf("only %d of %d nodes would be running, which is not a majority; start more of them in one call", running, c.nodes)
 		}
 		ctx, cancel := context.WithCancel(ctx)
 		defer cancel()
@@ -209,7 +209,7 @@ func (c *Cluster) killNode(id int) error {
 func (c *Cluster) Leader(ctx context.Context) (id int, err error) {
 	err = c.exclusively(ctx, nil, func(ctx context.Context, _ []int) error {
 		if !c.hasQuorum(c.running()) {
-			return fmt.Errorf("there is no leader while only %d of %d nodes run", c.running(), c.nodes)
+			return fmt.Errorf("there is no leader while only %d of %d nodes are running", c.running(), c.nodes)
 		}
 		return c.poll(ctx, func() error {
 			if id = 1 + slices.IndexFunc(c.servers, func(s server) bool { return s != nil && s.IsLeader() }); id == 0 {

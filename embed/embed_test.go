@@ -169,7 +169,7 @@ func TestBadInput(t *testing.T) {
 		must(t, c.Kill())
 		wantError(t, c.Start(ctx, 1), "not a majority")
 		_, err = c.Leader(ctx)
-		wantError(t, err, "0 of 3 nodes run")
+		wantError(t, err, "0 of 3 nodes are running")
 		must(t, errors.Join(c.Close(), c.Close()))
 		if err := c.Start(ctx); !errors.Is(err, embed.ErrClosed) {
 			t.Errorf("Start after Close: %v", err)

@@ -57,7 +57,7 @@ func newOptions(k kind, list []Option) (options, error) {
 		apply(&o)
 	}
 	if o.nodes < 1 || o.nodes > localcluster.MaxNodes {
-		return o, fmt.Errorf("%d nodes: a cluster has 1 to %d", o.nodes, localcluster.MaxNodes)
+		return o, fmt.Errorf("invalid number of nodes %d: must be between 1 and %d", o.nodes, localcluster.MaxNodes)
 	}
 	for _, setting := range o.settings {
 		if key, _, _ := strings.Cut(setting, "="); isPerNodeKey(strings.TrimSpace(key)) {

@@ -59,7 +59,7 @@ func (c *Cluster) createTopic(ctx context.Context, t topic) error {
 		return err
 	}
 	if !c.hasQuorum(c.running()) {
-		return fmt.Errorf("only %d of %d nodes run", c.running(), c.nodes)
+		return fmt.Errorf("only %d of %d nodes are running, which is not a majority", c.running(), c.nodes)
 	}
 	// In ZooKeeper mode no other broker than the controller takes the request.
 	var outcome error

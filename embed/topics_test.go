@@ -71,7 +71,7 @@ func TestTopics_Errors(t *testing.T) {
 		"Unknown topic config name: bogus": c.CreateTopic(ctx, "b", 1, "bogus=1"),
 	}
 	must(t, c.Stop(ctx))
-	outcomes["only 0 of 1 nodes run"] = c.CreateTopic(ctx, "b", 1)
+	outcomes["only 0 of 1 nodes are running"] = c.CreateTopic(ctx, "b", 1)
 	for want, err := range outcomes {
 		if !strings.Contains(fmt.Sprint(err), want) {
 			t.Errorf("%v, want %q", err, want)

@@ -31,7 +31,7 @@ func readRequest(in io.Reader) (req kmsg.Request, correlationID int32, err error
 	}
 	size := binary.BigEndian.Uint32(prefix[:])
 	if size > maxFrameBytes {
-		return nil, 0, fmt.Errorf("request of %d bytes: the caller uses TLS or another protocol", size)
+		return nil, 0, fmt.Errorf("request size of %d bytes exceeds the limit; the caller probably uses TLS or another protocol", size)
 	}
 	r := kbin.Reader{Src: make([]byte, size)}
 	if _, err := io.ReadFull(in, r.Src); err != nil {

@@ -24,7 +24,7 @@ func (n *Node) execute(ctx context.Context, req request) response {
 	// Membership changes begin with a read too: a deposed leader must not answer from its old voter set.
 	read := n.callEngine(ctx, kraft.ReadRequest{})
 	if read.Outcome != succeeded {
-		return failure(retriable, "a majority has not confirmed the leader")
+		return failure(retriable, "a majority of the voters has not confirmed that the leader still leads")
 	}
 	switch req.Op {
 	case opRead:
@@ -128,7 +128,7 @@ func (n *Node) removeVoter(ctx context.Context, id int) response {
 		if _, _, ok := n.findVoter(ctx, id); !ok || n.interrupted(ctx) != nil {
 			return changeInProgress()
 		}
-		return failure(rejected, "a majority of the voters other than %d is not reachable", id)
+		return failure(rejected, "cannot remove member %d: a majority of the remaining voters is not reachable", id)
 	case id == n.cfg.ID:
 		// A leader that removed itself would leave its last proposals with an unknown outcome.
 		resp := n.callEngine(ctx, kraft.TransferRequest{To: kraft.NoID})

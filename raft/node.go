@@ -156,7 +156,7 @@ func (n *Node) supervise() {
 	defer n.shutdown()
 	n.stop(n.run())
 	if err := n.Err(); err != nil {
-		n.cfg.Logger.Error("the node stops", "error", err)
+		n.cfg.Logger.Error("stopping the node after a fatal error", "error", err)
 	}
 }
 

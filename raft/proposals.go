@@ -64,9 +64,9 @@ func (n *Node) propose(ctx context.Context, command []byte) response {
 		return resp
 	case <-ctx.Done():
 		if q.withdraw(p) {
-			return failure(retriable, "the command was waiting for earlier ones to commit")
+			return failure(retriable, "the call ended while the command was still queued behind earlier commands")
 		}
-		return failure(unknown, "the command is in the leader's log")
+		return failure(unknown, "the call ended when the command was already in the leader's log, so it may still be committed")
 	}
 }
 

@@ -21,7 +21,7 @@ const maxParties = 1000
 func (c *Client) Barrier(ctx context.Context, path string, parties int) error {
 	return c.run(ctx, operation{name: "barrier", path: path}, func(s *session) error {
 		if parties < 1 || parties > maxParties {
-			return fmt.Errorf("%d parties: there must be 1 to %d", parties, maxParties)
+			return fmt.Errorf("cannot wait for %d parties: the number must be between 1 and %d", parties, maxParties)
 		}
 		return markUnknown(s.passBarrier(ctx, path, parties))
 	})

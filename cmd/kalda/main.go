@@ -11,5 +11,6 @@ import (
 )
 
 func main() {
-	os.Exit(tool.Main(os.Args, cli.Hooks{Server: serve.Kafka, ZooKeeper: serve.ZooKeeper, Dev: serve.Dev}))
+	os.Exit(tool.Main(os.Args,
+		cli.Hooks{Server: serve.Kafka, ZooKeeper: serve.ZooKeeper, Dev: serve.Dev}))
 }

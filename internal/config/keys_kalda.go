@@ -96,7 +96,7 @@ var kaldaKeys = []Key{
 	{
 		Name: "kalda.memory.limit", Type: Long, Default: "-1", Valid: "-1..",
 		Doc: "Memory limit of the process, in bytes. Requests may use a quarter of it, unless queued.max.request.bytes is set. " +
-			"When they have used their part, the node reads requests more slowly. " +
+			"When requests have used up that memory, the node reads new requests more slowly. " +
 			"-1 uses GOMEMLIMIT or the container's limit, if there is one. 0 means no limit.",
 	},
 	{
@@ -174,7 +174,7 @@ var authorizerKeys = []Key{
 // removedKeys lists the keys that Kafka 4.0 has removed, with advice for each.
 var removedKeys = []struct{ name, advice string }{
 	{"broker.id.generation.enable", "set node.id"},
-	{"control.plane.listener.name", "requests of controllers come through controller.listener.names"},
+	{"control.plane.listener.name", "in KRaft mode, traffic to controllers uses the listeners in controller.listener.names"},
 	{"delegation.token.master.key", "it is called delegation.token.secret.key now"},
 	{"inter.broker.protocol.version", "metadata.version took its place; see kafka-features"},
 	{"log.message.downconversion.enable", "old record formats are no longer served"},

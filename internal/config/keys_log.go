@@ -5,7 +5,7 @@ var logKeys = []Key{
 	{
 		Name: "alter.config.policy.class.name", Type: Class, Default: Null, Status: Unimplemented,
 		Doc: "Java class that validates changes of configs. " +
-			"Kalda cannot load Java classes, and does not start with one in ZooKeeper mode or if it uses ACLs, TLS or SASL.",
+			"Kalda cannot load Java classes, and refuses to start if this is set on a node that runs in ZooKeeper mode or uses ACLs, TLS or SASL.",
 	},
 	{
 		Name: "auto.create.topics.enable", Type: Boolean, Default: "true",
@@ -34,7 +34,7 @@ var logKeys = []Key{
 	},
 	{
 		Name: "create.topic.policy.class.name", Type: Class, Default: Null, Status: Unimplemented,
-		Doc: "Java class that validates new topics. Kalda cannot load Java classes, and does not start with one in ZooKeeper mode or if it uses ACLs, TLS or SASL.",
+		Doc: "Java class that validates new topics. Kalda cannot load Java classes, and refuses to start if this is set on a node that runs in ZooKeeper mode or uses ACLs, TLS or SASL.",
 	},
 	{
 		Name: "default.replication.factor", Type: Int, Default: "1",

@@ -5,7 +5,7 @@ var networkKeys = []Key{
 	{
 		Name: "advertised.listeners", Type: List, Default: Null, Valid: "list+", Mode: PerBroker,
 		Doc: "Addresses that clients and other brokers are told to connect to, if they differ from listeners. " +
-			"If neither key names a host on a single node, each client is given the address that it connected to.",
+			"In a cluster of one node, if neither key names a host, each client is given the address that it connected to.",
 	},
 	{
 		Name: "background.threads", Type: Int, Default: "10", Valid: "1..", Mode: ClusterWide,

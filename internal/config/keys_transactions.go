@@ -8,7 +8,7 @@ var transactionKeys = []Key{
 	},
 	{
 		Name: "add.partitions.to.txn.retry.backoff.ms", Type: Int, Default: "20", Valid: "1..",
-		Doc: "Wait between two attempts to add a partition to a transaction while the producer's previous transaction completes.",
+		Doc: "Time to wait between two attempts to add a partition to a transaction while the producer's previous transaction completes.",
 	},
 	{
 		Name: "share.coordinator.append.linger.ms", Type: Int, Default: "-1", Valid: "-1..",

@@ -142,7 +142,7 @@ func (l *loader) whyPrefixIsUnused(name string, k *Key) string {
 		return "the mechanism is unknown; the mechanisms are " + strings.ToLower(strings.Join(sasl.Mechanisms(), ", "))
 	case hasMechanism && (!strings.HasPrefix(k.Name, "sasl.") || k.Name == "sasl.enabled.mechanisms" ||
 		k.Name == "sasl.kerberos.principal.to.local.rules"):
-		return "write it without the mechanism"
+		return "this key cannot be set for a single mechanism; write it without the mechanism"
 	}
 	return ""
 }

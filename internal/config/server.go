@@ -33,7 +33,7 @@ type HostPort struct {
 type Server struct {
 	Scope
 
-	Path       string // of the file; empty for Embedded
+	Path       string // of the file; empty for BuiltIn
 	NodeID     int32
 	Broker     bool // process.roles includes broker.
 	Controller bool // process.roles includes controller.

@@ -20,7 +20,8 @@ func (n *kraftNode) awaitFreeAddress(ctx context.Context) error {
 	if other == nil {
 		return nil
 	}
-	// Only the controller knows the session timeout, so this allows as long as for a duplicate node.id.
+	// Only the controller knows the session timeout, so this waits as long as a broker with a duplicate node.id
+	// would.
 	limited, cancel := context.WithTimeout(ctx, n.cfg.Duration(setting.InitialBrokerRegistrationTimeoutMs))
 	defer cancel()
 	address := net.JoinHostPort(own.Host, strconv.Itoa(int(own.Port)))
@@ -32,8 +33,9 @@ func (n *kraftNode) awaitFreeAddress(ctx context.Context) error {
 	return err
 }
 
-// checkAddressStillFree finds a broker that started at the same time as this one, so that both were fenced
-// in awaitFreeAddress. This broker is unfenced, so of two such brokers at least the later one sees the other.
+// checkAddressStillFree detects a broker with the same address that started at the same time as this one.
+// Both were still fenced during awaitFreeAddress. This broker is unfenced by now, so at least the later of
+// the two sees the other.
 func (n *kraftNode) checkAddressStillFree() error {
 	own := n.interBrokerEndpoint(n.listeners.applied.Load())
 	if other := addressHolder(n.image.Load(), meta.NodeID(n.cfg.NodeID), own); other != nil {

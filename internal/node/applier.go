@@ -9,9 +9,9 @@ import (
 	"github.com/kalda/kalda/internal/core/meta"
 )
 
-// applier applies metadata images on a goroutine of its own. Applying one may open and recover logs, and the
-// quorum's goroutine must keep voting and replicating meanwhile. Images that arrive while it is busy are
-// merged, so it holds at most one.
+// applier applies metadata images on its own goroutine. Applying an image may open and recover logs, and the
+// quorum's goroutine must keep voting and replicating meanwhile. Images that arrive while the applier is busy
+// are merged, so at most one is queued.
 type applier struct {
 	wake chan struct{}
 

@@ -47,14 +47,16 @@ func (n *kraftNode) newestImage() *meta.Image { return n.applier.submitted() }
 
 func (n *zooKeeperNode) newestImage() *meta.Image { return n.image.Load() }
 
-// maxACLAge is long enough for a usual election of a controller.
+// maxACLAge is how far the node's ACLs may lag before checkACLs fails. It is long enough for a usual election
+// of a controller.
 const maxACLAge = 5 * time.Second
 
-// checkACLs trusts an active controller, which resigns 1.5 fetch timeouts after it loses its majority.
-// The listeners' dynamic settings, which may hold passwords, also have to pass the applier.
+// checkACLs implements metadataSource. An active controller counts as current, because it resigns 1.5 fetch
+// timeouts after it loses its majority. The applier must not lag either, because it applies the listeners'
+// dynamic settings, which may hold passwords.
 func (n *kraftNode) checkACLs() error {
 	if n.applier.lag() >= maxACLAge {
-		return fmt.Errorf("it has been applying a change of the metadata for more than %v", maxACLAge)
+		return fmt.Errorf("it has been applying a metadata change for more than %v", maxACLAge)
 	}
 	leads := n.quorum.Stalled() < maxACLAge && n.quorum.Status().Active
 	if leads || n.quorum.IsCurrentSince(time.Now().Add(-maxACLAge)) {

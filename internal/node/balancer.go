@@ -26,7 +26,7 @@ func (n *kraftNode) buildBalancer() error {
 		return nil
 	}
 	if n.ctl == nil {
-		n.log.Info("kalda.balancer.enable has no effect on a broker: the controllers' setting counts")
+		n.log.Info("kalda.balancer.enable has no effect on a broker; set it on the controllers")
 		return nil
 	}
 	network, err := n.security.BrokerClient(n.running)
@@ -86,7 +86,7 @@ type brokerClients struct {
 
 	mu      sync.Mutex
 	clients map[meta.NodeID]*peer.Client
-	turn    int // counts the calls of any broker, so that one that does not answer is not asked for ever
+	turn    int // rotates the calls to AnyBroker, so that an unresponsive broker is not asked forever
 }
 
 // call implements balancer.Admin.
@@ -116,7 +116,7 @@ func (c *brokerClients) clientOf(id meta.NodeID) (*peer.Client, error) {
 		c.turn++
 	}
 	if b := image.Broker(id); b == nil || b.Fenced { // It may still answer, with outdated metadata.
-		return nil, errors.New("it is fenced")
+		return nil, errors.New("the broker is fenced or not registered")
 	}
 	if c.clients[id] == nil {
 		c.clients[id] = peer.New(peer.Config{

@@ -12,15 +12,15 @@ import (
 	"github.com/kalda/kalda/internal/platform"
 )
 
-// connLimits brings the keys about the number of connections, which may change at run time, to the sockets.
+// connLimits is the state for applying the connection limits, which may change at run time, to the listeners.
 type connLimits struct {
-	text string // of the keys, as last seen; publish's
+	text string // the latest result of limitsText; used only by the goroutine that applies images
 
-	mu sync.Mutex // held while they are brought over
+	mu sync.Mutex // held while new limits are applied
 }
 
-// limitConnections takes over the limits of now if they changed. Addresses may have to be looked up: nobody
-// waits for that.
+// limitConnections applies the connection limits in now, if they have changed. It works in the background,
+// because host names may have to be resolved.
 func (n *Node) limitConnections(now config.Scope) {
 	text := limitsText(now)
 	if text == n.conns.text {
@@ -30,10 +30,10 @@ func (n *Node) limitConnections(now config.Scope) {
 	n.wg.Go(func() {
 		n.conns.mu.Lock()
 		defer n.conns.mu.Unlock()
-		// There may be a newer image than that of now.
+		// Read the settings again, because a newer image may have arrived in the meantime.
 		w, err := wireConfig(n.listeners.applied.Load(), n.cfg.With(n.dynamic()))
 		if err != nil {
-			n.log.Error("limits of connections stay as they were", "error", err)
+			n.log.Error("cannot apply the new connection limits; keeping the previous ones", "error", err)
 			return
 		}
 		w.MaxConns = min(w.MaxConns, n.memoryForListeners().connections(platform.MaxOpenFiles()))
@@ -41,7 +41,8 @@ func (n *Node) limitConnections(now config.Scope) {
 	})
 }
 
-// limitsText is all that is set about numbers of connections, and the listeners that they apply to.
+// limitsText returns the settings for connection limits and listeners as one text, which is compared to
+// detect changes.
 func limitsText(s config.Scope) string {
 	var b strings.Builder
 	for _, name := range s.Keys() {
@@ -53,7 +54,7 @@ func limitsText(s config.Scope) string {
 	return b.String()
 }
 
-// limitConnections sets how many connections there may be, by the values of s.
+// limitConnections sets the connection limits of w from the settings in s.
 func limitConnections(w *wire.Config, s config.Scope) error {
 	w.MaxConns, w.MaxConnsPerIP = s.Int(setting.MaxConnections), s.Int(setting.MaxConnectionsPerIP)
 	limits, err := config.ParseIPOverrides(s.String(setting.MaxConnectionsPerIPOverrides))
@@ -73,8 +74,8 @@ func limitConnections(w *wire.Config, s config.Scope) error {
 	return nil
 }
 
-// addresses are those that a host name stands for now; an address stands for itself, and so does what
-// can't be resolved.
+// addresses resolves a host name to its IP addresses. It returns host itself if that is an IP address or
+// cannot be resolved.
 func addresses(host string) []string {
 	if net.ParseIP(host) != nil {
 		return []string{host}

@@ -66,7 +66,7 @@ func (n *Node) startConsole(zooKeeper func() zkquery.Source) error {
 	}
 	n.console, err = web.Start(cfg)
 	if err != nil && n.cfg.Path == "" { // The port is only a default, which another node may have taken.
-		n.log.Warn("no metrics and health over HTTP", "error", err)
+		n.log.Warn("cannot open the default HTTP listener; continuing without the web console, metrics and health checks", "error", err)
 		return nil
 	}
 	return err
@@ -88,7 +88,8 @@ func (n *Node) closeAtStop(closeClient func()) {
 	})
 }
 
-// ConsoleURL is where a browser on this machine finds the web console, or empty.
+// ConsoleURL returns the URL at which a browser on this machine finds the web console, or "" if there is
+// none.
 func (n *Node) ConsoleURL() string { return n.console.PagesURL() }
 
 func (n *Node) minISR(topic string) int {
@@ -100,12 +101,13 @@ func (n *Node) describeTopic(overrides map[string]string) []config.Entry {
 	return n.cfg.DescribeTopic(overrides, n.dynamic())
 }
 
-// brokerAddr returns where the console calls a broker. A controller need not know the name of the
-// inter-broker listener, and then takes the first with the right protocol.
+// brokerAddr returns the address at which the console and the balancer call a broker. A controller need not
+// know the name of the inter-broker listener. It then uses the broker's first listener that has the right
+// protocol.
 func (n *Node) brokerAddr(id meta.NodeID) (string, error) {
 	b := n.image.Load().Broker(id)
 	if b == nil {
-		return "", errors.New("not registered")
+		return "", errors.New("the broker is not registered")
 	}
 	listener, protocol := n.cfg.InterBrokerListener, n.cfg.ProtocolOf(n.cfg.InterBrokerListener)
 	usable := slices.DeleteFunc(slices.Clone(b.Endpoints), func(e meta.Endpoint) bool {

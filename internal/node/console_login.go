@@ -59,8 +59,8 @@ func (n *Node) anonymousUser(client netip.Addr) *access.User {
 	return &access.User{Kafka: n.authorizer.Session(principal.Anonymous(), client).Allows}
 }
 
-// needsLogin reports whether any listener of this node or of a broker authenticates its clients. Of a TLS
-// listener that only other nodes have, that is assumed.
+// needsLogin reports whether any listener of this node or of a broker authenticates its clients. A TLS
+// listener that only other nodes have is assumed to do so.
 func (n *Node) needsLogin() bool {
 	own, settings := map[string]int16{}, n.cfg.With(n.dynamic())
 	for _, l := range n.Listeners() {

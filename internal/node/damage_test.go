@@ -333,7 +333,7 @@ func TestFaults_ForeignDirectories(t *testing.T) {
 	for what, change := range map[string][2]string{
 		"cluster.id":             {ids["cluster"], "AAAAAAAAAAAAAAAAAAAAAB"},
 		"Duplicate":              {ids["/c"], ids["/b"]},
-		"last did not register:": {ids["/c"], "mnopqrstuvwxyzABCDEFGA"},
+		"previous registration;": {ids["/c"], "mnopqrstuvwxyzABCDEFGA"},
 	} {
 		disk := m.AfterKill()
 		b, err := vfs.ReadFile(disk, file)
@@ -345,7 +345,7 @@ func TestFaults_ForeignDirectories(t *testing.T) {
 			t.Fatal(err)
 		}
 		r, err := boot(t, disk)
-		if what != "last did not register:" {
+		if what != "previous registration;" {
 			if err == nil || !strings.Contains(err.Error(), what) || !strings.Contains(err.Error(), "/c") {
 				t.Errorf("%s: %v", what, err)
 			}

@@ -7,14 +7,15 @@ import (
 	"github.com/kalda/kalda/internal/disk/seglog"
 )
 
-// maxSpareFiles bounds the descriptors that are kept for files which are opened for one use, and for the
-// node's own connections to others.
+// maxSpareFiles bounds the descriptors that are reserved for briefly opened files and for the node's outgoing
+// connections.
 const maxSpareFiles = 1024
 
 // descriptors divides the limit on open files between accepted connections and the files that logs keep open.
-// Each has a bound of its own, but the two add up to more than the limit. So each also leaves what the other
-// holds, and together they leave an eighth. Logs also leave a sixteenth for new connections, and close files
-// as those arrive.
+// Connections and logs each have their own bound, but the two bounds add up to more than the limit. So each
+// side may only use descriptors that the other does not hold, and together they leave an eighth of the limit
+// spare, up to maxSpareFiles. Logs also leave a sixteenth for new connections, and close files as connections
+// arrive.
 type descriptors struct {
 	shared      int64
 	logs        *seglog.FileBudget         // nil if the limit is not known

@@ -15,7 +15,8 @@ import (
 	"github.com/kalda/kalda/internal/kafka/partition"
 )
 
-// groups lends the coordinator to the broker: each has a name of its own for the log under a shard.
+// groups adapts the group coordinator to broker.Groups. The two packages use different types for the log that
+// Lead takes.
 type groups struct{ *coordinator.Groups }
 
 // Lead implements broker.Groups.
@@ -110,7 +111,8 @@ func groupBounds(c *config.Server, key, minKey, maxKey setting.Millis) group.Bou
 	}
 }
 
-// assignmentInterval is shorter for a small group, unless the operator has set it.
+// assignmentInterval reads the minimum time between two assignments. Unless the operator has set key, the
+// interval is shorter for small groups.
 func assignmentInterval(c *config.Server, key, minKey, maxKey setting.Millis) group.Interval {
 	interval := group.Interval{Bounds: groupBounds(c, key, minKey, maxKey)}
 	if !c.IsSet(key) {

@@ -15,7 +15,7 @@ import (
 const hostNameFile = ".kalda_host_name"
 
 // hostOf returns the host that the operator named, or else this machine's fully qualified name, as Apache
-// Kafka does. Under Kubernetes, other pods cannot resolve the short one.
+// Kafka does. Under Kubernetes, other pods cannot resolve the short host name.
 func (n *Node) hostOf(configured string) string {
 	if configured != "" {
 		return configured
@@ -41,12 +41,12 @@ func (n *Node) findFullName(service transport.NameService, host string) string {
 	}
 	full, err := transport.FullName(n.running, service, host, previous)
 	if err != nil {
-		n.log.Warn("a lookup of this machine's name failed; set advertised.listeners if others cannot connect",
+		n.log.Warn("cannot look up this machine's fully qualified name; set advertised.listeners if clients or other nodes cannot connect",
 			"advertised", full, "error", err)
 	}
 	if full != cmp.Or(previous, host) {
 		if err := vfs.WriteFile(n.fs, file, []byte(host+" "+full+"\n")); err != nil {
-			n.log.Warn("cannot store this machine's full name", "file", file, "error", err)
+			n.log.Warn("cannot store this machine's fully qualified name", "file", file, "error", err)
 		}
 	}
 	return full

@@ -11,18 +11,19 @@ import (
 	"github.com/kalda/kalda/internal/obs"
 )
 
-// identity is whose directories these are, as their meta.properties say.
+// identity describes the node's directories and the cluster that they belong to, according to their
+// meta.properties.
 type identity struct {
 	cluster     string
 	logDirs     []string    // those of log.dirs that can be read
 	dirs        []meta.UUID // their ids, by position
 	metadataDir meta.UUID
-	failed      map[string]error // the others
+	failed      map[string]error // the log directories that cannot be read
 	history     *storage.History
 }
 
-// identify inspects all directories before anything opens them. The embedded default is formatted if
-// it is new.
+// identify inspects all directories before anything opens them. A node without a configuration file formats
+// its directory if that is new.
 func identify(fsys vfs.FS, c *config.Server, log *slog.Logger) (identity, error) {
 	var found *storage.Checked
 	var err error

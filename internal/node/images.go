@@ -11,7 +11,7 @@ import (
 	"github.com/kalda/kalda/internal/kafka/storage"
 )
 
-// applyImage brings the node up to an image. It runs on the applier's goroutine.
+// applyImage applies a metadata image to the node. It runs on the applier's goroutine.
 func (n *kraftNode) applyImage(img *meta.Image, d *meta.Delta) error {
 	check := img.CheckFeatures
 	if n.ctl != nil {
@@ -31,10 +31,10 @@ func (n *kraftNode) applyImage(img *meta.Image, d *meta.Delta) error {
 	first := n.broker.Image().Offset < 0
 	switch other := img.Broker(meta.NodeID(n.cfg.NodeID)); {
 	case first && !n.isRegistered(img):
-		// The broker's first image is one that holds this run's registration. That proves it newer than
-		// anything an earlier run acted on, even if it came from a deposed leader, so an outdated assignment
-		// never deletes a log. It also holds none of the earlier run's leaderships, which the logs may no
-		// longer be able to back after a power loss.
+		// The broker's first image must hold this run's registration. That proves that the image is newer than
+		// anything an earlier run acted on, even if it came from a deposed leader, so an outdated assignment never
+		// deletes a log. Such an image also holds none of the earlier run's leaderships, for which the logs may
+		// lack records after a power loss.
 		return nil
 	case first:
 		if err := storage.CheckTiered(img, n.cfg); err != nil {
@@ -47,11 +47,13 @@ func (n *kraftNode) applyImage(img *meta.Image, d *meta.Delta) error {
 	case other != nil && !n.isRegistered(img):
 		return fmt.Errorf("another process has registered as broker %d; node.id must be unique", other.ID)
 	case other == nil && d.Snapshot:
-		// It may be that of an unrelated log. A running broker would delete the topics that it lacks.
+		// The snapshot may come from an unrelated log. A running broker would delete the topics that the snapshot
+		// lacks.
 		return n.checkKnown(img)
 	}
-	// The next start judges the folders by the local metadata log, also after a power cut. So that log must
-	// durably hold this registration's directories, and the reasons for which folders are set aside or deleted.
+	// The next start checks the partition folders against the local metadata log, even after a power cut. So
+	// that log must durably hold this registration's directories, and the records that cause folders to be
+	// renamed or deleted.
 	if first || n.mayRemoveReplicas(img, d) {
 		if err := n.quorum.Sync(n.running); err != nil {
 			return fmt.Errorf("syncing the metadata log: %w", err)
@@ -60,9 +62,9 @@ func (n *kraftNode) applyImage(img *meta.Image, d *meta.Delta) error {
 	n.recordHistory(img, d)
 	newController := img.Epoch != n.broker.Image().Epoch
 	n.broker.ApplyImage(img, d)
-	// A broker that is shutting down waits until all others report this offset, and a changed
-	// cordoned.log.dirs reaches the controller only in a heartbeat. A new controller defers the registration
-	// of a restarted broker until it has heard from others.
+	// Send a heartbeat at once, for three reasons. A broker that is shutting down waits until all others report
+	// this offset. A changed cordoned.log.dirs reaches the controller only in a heartbeat. And a new controller
+	// defers the registration of a restarted broker until it has heard from other brokers.
 	own := meta.ConfigResource{Kind: meta.ConfigBroker, Name: strconv.Itoa(int(n.cfg.NodeID))}
 	_, reconfigured := d.Configs[own]
 	if !first && (len(d.Brokers) > 0 || reconfigured || d.Features || newController) {

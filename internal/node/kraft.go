@@ -22,14 +22,14 @@ import (
 	"github.com/kalda/kalda/internal/quorum"
 )
 
-// quorumLeader is what a broker waits for first.
-const quorumLeader = "a leader among the controllers of controller.quorum.*"
+// quorumLeader describes what a starting broker waits for first, for the messages of Node.wait.
+const quorumLeader = "a leader among the controllers in controller.quorum.voters or controller.quorum.bootstrap.servers"
 
 // kraftNode is the metadataSource of a node that votes in, or observes, a KRaft quorum.
 type kraftNode struct {
 	*Node
 
-	lock    io.Closer // of a metadata directory that isn't a log dir
+	lock    io.Closer // of a metadata directory that is not a log directory
 	quorum  *quorum.Quorum
 	applier *applier
 	channel *controllerclient.Client
@@ -72,7 +72,7 @@ func (n *kraftNode) open() (err error) {
 	}
 	q.Logger, q.FS, q.Network = n.logs.Named("raft"), n.fs, n.controllerNetwork()
 	q.Reserve, q.KeepReplacedLog, q.Metrics = n.metadataReserve(), true, &n.metrics.quorum
-	if n.ctl != nil { // it votes and fetches before it can verify its history
+	if n.ctl != nil { // A controller votes and fetches before it can verify its history.
 		if s := n.id.history.Seen(); !s.Accepted {
 			q.Committed = quorum.Position{Offset: s.Offset, Epoch: s.Epoch, Timestamp: s.Timestamp}
 		}
@@ -106,7 +106,7 @@ func (n *kraftNode) lockMetadata() error {
 // run starts the parts in order and returns when the node serves.
 func (n *kraftNode) run(ctx context.Context) error {
 	n.spawn(func(ctx context.Context) error { return n.applier.run(ctx, n.applyImage) })
-	if n.ctl == nil { // before an older log can truncate this node's copy, which may be the newest there is
+	if n.ctl == nil { // Verify first: an older log could truncate this node's copy, which may be the newest.
 		if err := n.awaitVerifiedHistory(ctx); err != nil {
 			return err
 		}
@@ -150,7 +150,7 @@ func (n *kraftNode) runController() error {
 }
 
 func (n *kraftNode) runBroker(ctx context.Context) error {
-	if n.ctl != nil { // first, because the node appends nothing until then
+	if n.ctl != nil { // Verify first, because the controller appends nothing until then.
 		if err := n.awaitVerifiedHistory(ctx); err != nil {
 			return err
 		}
@@ -164,7 +164,7 @@ func (n *kraftNode) runBroker(ctx context.Context) error {
 			return err
 		}
 	}
-	// The check is repeated on the first image. This one spares the cluster a registration.
+	// applyImage repeats this check on the first image. Failing here avoids a needless registration.
 	if err := storage.CheckTiered(n.image.Load(), n.cfg); err != nil {
 		return err
 	}
@@ -217,7 +217,7 @@ func (n *kraftNode) ready() error {
 		return errors.New("the quorum counts this node as a voter, but it lacks the controller role; " +
 			"restore process.roles, or run metadata-quorum remove-controller for it")
 	case s.Displaced:
-		return errors.New("the voter with this node's id has another directory id, so the quorum lacks a vote; " +
+		return errors.New("the quorum lists this node id as a voter with a different directory id, so this node cannot vote; " +
 			"run metadata-quorum remove-controller for it, then add-controller")
 	case n.lacksStaticVoters(s):
 		return errors.New("the quorum is static (kraft.version 0) and controller.quorum.voters is not set, so this controller has no vote; " +
@@ -232,7 +232,7 @@ func (n *kraftNode) ready() error {
 		return errors.New("the controller has fenced this broker")
 	case n.life.SinceContact() > n.cfg.Duration(setting.BrokerSessionTimeoutMs):
 		// A broker has caught up with the quorum before it is unfenced, and stays ready through an election.
-		return errors.New("no controller has accepted a heartbeat for a whole session")
+		return errors.New("no controller has accepted a heartbeat for longer than broker.session.timeout.ms")
 	}
 	return nil
 }
@@ -257,7 +257,8 @@ func (n *kraftNode) handOverPartitions(ctx context.Context) {
 		n.log.Warn("stopping without a controlled shutdown", "reason", err)
 		return
 	}
-	// With that image, requests that still wait here are redirected instead of being cut off.
+	// Wait for the image that fences this broker, so that parked requests are redirected to the new leaders
+	// instead of being cut off.
 	ctx, cancel := context.WithTimeout(ctx, handoverTimeout)
 	defer cancel()
 	n.applier.await(ctx, func(img *meta.Image) bool { return !n.isUnfenced(img) })

@@ -24,7 +24,7 @@ const listenerRetryInterval = 5 * time.Second
 type brokerListeners struct {
 	// applied is the configuration whose listeners were last opened in full, and are advertised.
 	applied atomic.Pointer[config.Server]
-	failure atomic.Pointer[error] // why a newer one is not; nil if there is none
+	failure atomic.Pointer[error] // why a newer configuration is not applied, or nil
 
 	mu    sync.Mutex        // serializes changes
 	bound []config.Listener // differs from applied only after a change has failed halfway
@@ -44,8 +44,8 @@ func (n *Node) advertised() []meta.Endpoint {
 	return n.advertise(n.listeners.applied.Load().Advertised).Endpoints
 }
 
-// serveClients serves the broker's listeners, unless they would have the file's security settings in place of
-// dynamic ones, which may be stricter.
+// serveClients serves the broker's listeners. It fails if the dynamic security settings could not be applied,
+// because they may be stricter than those in the configuration file.
 func (n *Node) serveClients() error {
 	if err := n.security.Unapplied(); err != nil {
 		return fmt.Errorf("this broker's dynamic configuration cannot be applied: %w", err)
@@ -103,8 +103,9 @@ func (n *Node) reconfigureListeners() {
 	n.source.setEndpoints(n.advertised())
 }
 
-// replaceListeners closes the socket of a listener that moves only when all new ones are known to work, and
-// keeps its connections. A removed listener is closed even if another cannot be bound. The caller holds mu.
+// replaceListeners opens and closes sockets to match wanted. If a listener moves to another address, its old
+// socket is closed only when all new addresses are known to work, and its connections are kept. A removed
+// listener is closed even if another cannot be bound. The caller holds n.listeners.mu.
 func (n *Node) replaceListeners(wanted []config.Listener, now config.Scope) error {
 	l := &n.listeners
 	added, removed := without(wanted, l.bound), without(l.bound, wanted)
@@ -114,7 +115,7 @@ func (n *Node) replaceListeners(wanted []config.Listener, now config.Scope) erro
 			Name: e.Name, Host: e.Host, Port: e.Port, MaxConns: now.OnListener(e.Name).Int(setting.MaxConnections),
 		}
 		if n.security.Secure(&sockets[i]); sockets[i].Protocol != e.Protocol {
-			return fmt.Errorf("the security settings of listener %s cannot be loaded, or the dynamic listener.security.protocol.map gives it another protocol than it has", e.Name)
+			return fmt.Errorf("the security settings of listener %s cannot be loaded, or the dynamic listener.security.protocol.map gives it a protocol other than its current one", e.Name)
 		}
 	}
 	unbindable := n.probeAddresses(added)
@@ -172,8 +173,8 @@ func (n *Node) probeAddresses(listeners []config.Listener) error {
 	return nil
 }
 
-// validateSettings checks the dynamic settings that this broker is about to get. The controller cannot: the
-// file, the addresses and the key stores are this machine's.
+// validateSettings checks the dynamic settings that this broker is about to get. The controller cannot check
+// them, because the configuration file, the addresses and the key stores are on this machine.
 func (n *Node) validateSettings(ctx context.Context, values map[string]string) error {
 	values, stored := maps.Clone(values), n.dynamic().Broker
 	maps.DeleteFunc(values, func(key, value string) bool { // The controller refuses these, so none is loaded.

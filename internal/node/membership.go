@@ -108,7 +108,7 @@ func (n *Node) warnOfUnknownDirs() {
 			continue
 		}
 		if entries, _ := n.fs.ReadDir(dir); slices.ContainsFunc(entries, isPartition) {
-			n.log.Warn("a log directory with data has a directory.id that this node last did not register: was it offline, its meta.properties changed, or the folder copied from elsewhere?",
+			n.log.Warn("a log directory with data has a directory.id that was not in this node's previous registration; the directory may have been offline or copied from elsewhere, or its meta.properties may have changed",
 				"file", filepath.Join(dir, "meta.properties"), "directory.id", n.id.dirs[i].String())
 		}
 	}

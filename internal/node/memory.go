@@ -12,13 +12,14 @@ import (
 	"github.com/kalda/kalda/internal/platform"
 )
 
-// memory is how many bytes the node may use; zero is no limit.
+// memory derives the node's limits on requests and connections from its memory limit.
 type memory struct {
+	// limit is the number of bytes that the node may use. Zero means no limit.
 	limit int64
 	tls   bool // a listener uses TLS
 }
 
-// bound fits the sockets' bounds into the memory that this process may use.
+// bound lowers the limits in w to fit the memory and the file descriptors that this process may use.
 func (n *Node) bound(w *wire.Config) {
 	n.memoryForListeners().bound(n.cfg, w, platform.MaxOpenFiles(), n.log)
 	w.MaxConnsByFileLimit = n.descriptors.forConnections
@@ -33,8 +34,8 @@ func (n *Node) memoryForListeners() memory {
 	return m
 }
 
-// unpacked is the most that a batch of records may decompress to: one at a time is that large, and takes
-// twice as much while it grows. 0: no limit is known.
+// unpacked returns the maximum decompressed size of a record batch, or 0 if the node has no memory limit.
+// Only one batch at a time is that large, and its buffer takes twice as much memory while it grows.
 func (m memory) unpacked() int {
 	if m.limit <= 0 {
 		return 0
@@ -42,7 +43,8 @@ func (m memory) unpacked() int {
 	return int(max(min(m.limit/unpackShare, math.MaxInt32), minUnpacked))
 }
 
-// Shares of the limit, and what a connection is reckoned to take when it has nothing to do.
+// Each constant named ...Share is a divisor of the memory limit: requests may use a quarter of it, for
+// example. connBytes and tlsConnBytes are the estimated memory of an idle connection.
 const (
 	requestShare = 4
 	frameShare   = 2
@@ -54,10 +56,10 @@ const (
 	minUnpacked  = 8 << 20
 	minBody      = 1 << 20
 	maxBody      = 16 << 20
-	logFiles     = 4096 // are kept for logs, when there are that many
+	logFiles     = 4096 // the most file descriptors that are reserved for logs
 )
 
-// bound fits the bounds of the sockets into the memory, and into the files that may be open.
+// bound lowers the limits in w to fit the memory limit and files, the limit on open files.
 func (m memory) bound(c *config.Server, w *wire.Config, files uint64, log *slog.Logger) {
 	w.MemoryBudget = c.Int64(setting.QueuedMaxRequestBytes)
 	if m.limit > 0 {
@@ -66,14 +68,15 @@ func (m memory) bound(c *config.Server, w *wire.Config, files uint64, log *slog.
 		}
 		if most := m.limit / frameShare; int64(w.MaxFrame) > most {
 			w.MaxFrame = int32(most)
-			log.Warn(fmt.Sprintf("requests of more than %d bytes are refused: socket.request.max.bytes is more than half of the memory", most))
+			log.Warn(fmt.Sprintf("requests of more than %d bytes are refused: socket.request.max.bytes is more than half of the node's memory limit", most))
 		}
 		w.MaxBody = int(min(max(m.limit/bodyShare, minBody), maxBody))
 	}
 	w.MaxConns = min(w.MaxConns, m.connections(files))
 }
 
-// connections is how many there may be, whatever the configuration says.
+// connections returns how many connections the memory and the limit on open files allow, whatever
+// max.connections says.
 func (m memory) connections(files uint64) int {
 	most := uint64(math.MaxInt32)
 	each := int64(connBytes)
@@ -83,7 +86,7 @@ func (m memory) connections(files uint64) int {
 	if m.limit > 0 {
 		most = min(most, uint64(m.limit/connShare/each))
 	}
-	if files > 0 { // a quarter is for logs
+	if files > 0 { // A quarter of the files, up to logFiles, is reserved for logs.
 		most = min(most, files-min(files/4, logFiles))
 	}
 	return int(most)

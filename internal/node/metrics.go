@@ -39,7 +39,7 @@ func gauge(name, help string, labels ...string) *obs.Desc {
 	return &obs.Desc{Name: name, Help: help, Kind: obs.KindGauge, Labels: labels}
 }
 
-// register shows everything; nothing is computed before the first scrape.
+// register registers all metrics of the node. Nothing is computed before the first scrape.
 func (n *Node) register(cluster *kafkaquery.Cluster) {
 	web.RegisterReady(n.reg, n.Ready)
 	n.registerSockets()
@@ -69,15 +69,15 @@ func (n *Node) registerSockets() {
 		"Connections accepted."),
 		&w.Accepted)
 	n.reg.Counter(counter("kafka_server_socket_server_metrics_connection_refused_total",
-		"Connections over a limit."),
+		"Connections refused because of a connection limit or a connection rate quota."),
 		&w.Refused)
 	n.reg.Gauge(gauge("kafka_server_socket_server_metrics_connection_count", "Connections open."),
 		&w.Connections)
-	n.reg.Counter(counter(socketServer+"idleconnectionsclosed_total", "Connections closed for idleness."),
+	n.reg.Counter(counter(socketServer+"idleconnectionsclosed_total", "Connections closed because they were idle for connections.max.idle.ms."),
 		&w.IdleClosed)
-	n.reg.Counter(counter(socketServer+"badframes_total", "Connections closed for what they sent."),
+	n.reg.Counter(counter(socketServer+"badframes_total", "Connections closed because they sent an invalid request."),
 		&w.BadFrames)
-	n.reg.Func(gauge(socketServer+"memorypoolused", "Bytes that requests hold."), func() float64 {
+	n.reg.Func(gauge(socketServer+"memorypoolused", "Bytes of memory that requests and replies currently use."), func() float64 {
 		return float64(n.wire.MemoryUsed())
 	})
 	// A label on connection_count would change what existing queries of it return.
@@ -104,7 +104,7 @@ func (n *Node) registerDiskIO() {
 // registerMembership exposes kafka_exporter's series about brokers. Each broker describes only itself, and
 // gives its address only to a scraper that may describe the cluster.
 func (n *Node) registerMembership() {
-	brokers := gauge("kafka_brokers", "Brokers that are registered and not fenced, as far as this one knows.")
+	brokers := gauge("kafka_brokers", "Brokers that are registered and not fenced, according to this broker's metadata.")
 	n.reg.Func(brokers, func() (active float64) {
 		for b := range n.image.Load().Brokers() {
 			if !b.Fenced {
@@ -136,45 +136,45 @@ func (n *Node) registerBroker() {
 		name, help string
 		count      *obs.Counter
 	}{
-		{"bytesrejected_total", "Bytes of batches that were refused.", &b.BytesRejected},
-		{"invalidmagicnumberrecords_total", "Batches of an unknown format.", &b.InvalidMagic},
-		{"invalidmessagecrcrecords_total", "Batches whose checksum is wrong.", &b.Partition.InvalidCRC},
+		{"bytesrejected_total", "Bytes of produced batches that were rejected.", &b.BytesRejected},
+		{"invalidmagicnumberrecords_total", "Produced batches with an invalid magic number.", &b.InvalidMagic},
+		{"invalidmessagecrcrecords_total", "Produced batches with a wrong checksum.", &b.Partition.InvalidCRC},
 		{
-			"invalidoffsetorsequencerecords_total", "Batches with wrong offsets or sequences.",
+			"invalidoffsetorsequencerecords_total", "Produced batches with invalid offsets or sequence numbers.",
 			&b.Partition.InvalidOffsetOrSequence,
 		},
-		{"nokeycompactedtopicrecords_total", "Records without a key for compacted topics.", &b.NoKey},
-		{"totalsharefetchrequests_total", "Topics in ShareFetch requests.", &b.ShareFetchTopics},
-		{"failedsharefetchrequests_total", "Those that couldn't be fetched.", &b.FailedShareFetch},
-		{"totalshareacknowledgementrequests_total", "Topics with acknowledgements.", &b.ShareAckTopics},
-		{"failedshareacknowledgementrequests_total", "Those of which some were refused.", &b.FailedShareAck},
+		{"nokeycompactedtopicrecords_total", "Records that compacted topics rejected because they had no key.", &b.NoKey},
+		{"totalsharefetchrequests_total", "ShareFetch requests, counted once for each topic in them.", &b.ShareFetchTopics},
+		{"failedsharefetchrequests_total", "ShareFetch requests that failed, counted once for each topic that failed.", &b.FailedShareFetch},
+		{"totalshareacknowledgementrequests_total", "Requests with share acknowledgements, counted once for each acknowledged topic.", &b.ShareAckTopics},
+		{"failedshareacknowledgementrequests_total", "Requests with rejected share acknowledgements, counted once for each affected topic.", &b.FailedShareAck},
 	} {
 		n.reg.Counter(counter(topicMetrics+c.name, c.help), c.count)
 	}
 	n.registerReplication()
 	n.reg.Gauge(gauge("kafka_log_logmanager_offlinelogdirectorycount", "Log directories that failed."),
 		&b.LogDirs.OfflineLogDirs)
-	n.reg.Gauge(gauge("kafka_server_fetchsessioncache_numincrementalfetchsessions", "Fetch sessions."),
+	n.reg.Gauge(gauge("kafka_server_fetchsessioncache_numincrementalfetchsessions", "Incremental fetch sessions in the cache."),
 		&b.FetchSessions)
-	parked := gauge("kafka_server_delayedoperationpurgatory_purgatorysize", "Requests that wait.",
+	parked := gauge("kafka_server_delayedoperationpurgatory_purgatorysize", "Requests that are waiting for records or for replication, by API.",
 		"delayedOperation")
 	n.reg.Gauge(parked, &b.ParkedFetch, "Fetch")
 	n.reg.Gauge(parked, &b.ParkedProduce, "Produce")
 	n.reg.Gauge(parked, &b.ParkedShareFetch, "ShareFetch")
-	n.reg.Gauge(gauge("kafka_server_sharesessioncache_sharesessionscount", "Share sessions."), &b.Share.Sessions)
+	n.reg.Gauge(gauge("kafka_server_sharesessioncache_sharesessionscount", "Open share sessions."), &b.Share.Sessions)
 	n.reg.Counter(counter("kafka_server_sharesessioncache_sharesessionevictions_total",
-		"Share sessions whose connection ended first."), &b.Share.SessionEvictions)
+		"Share sessions that ended because their connection was closed."), &b.Share.SessionEvictions)
 	n.reg.Func(gauge("kafka_server_kafkaserver_brokerstate",
-		"1 starting, 2 recovery, 3 running, 6 and 7 stopping."),
+		"State of the broker: 1 starting, 2 recovery, 3 running, 6 pending controlled shutdown, 7 shutting down."),
 		func() float64 { return float64(n.source.brokerState()) })
 	n.registerCleaner()
-	info := gauge("kafka_server_kafkaserver_clusterid", "Always 1; which cluster and node this is.",
+	info := gauge("kafka_server_kafkaserver_clusterid", "Always 1. The labels hold the cluster id and the node id.",
 		"cluster", "node")
 	n.reg.Func(info, func() float64 { return 1 }, n.id.cluster, strconv.Itoa(int(n.cfg.NodeID)))
 }
 
 func (n *Node) registerController() {
-	n.reg.Func(gauge(controllerName+"activecontrollercount", "1 on the active controller."), func() float64 {
+	n.reg.Func(gauge(controllerName+"activecontrollercount", "1 if this node is the active controller, otherwise 0."), func() float64 {
 		if n.source.isActiveController() {
 			return 1
 		}
@@ -182,8 +182,8 @@ func (n *Node) registerController() {
 	})
 	n.reg.Counter(counter("kafka_controller_controllerstats_uncleanleaderelections_total",
 		"Elections of a leader that may lack acknowledged records."), n.ctl.UncleanElections())
-	topics := gauge(controllerName+"globaltopiccount", "Topics of the cluster.")
-	partitions := gauge(controllerName+"globalpartitioncount", "Partitions of the cluster.")
+	topics := gauge(controllerName+"globaltopiccount", "Topics in the cluster.")
+	partitions := gauge(controllerName+"globalpartitioncount", "Partitions in the cluster.")
 	offline := gauge(controllerName+"offlinepartitionscount", "Partitions without a leader.")
 	brokers := gauge(controllerName+"activebrokercount", "Brokers registered and not fenced.")
 	fenced := gauge(controllerName+"fencedbrokercount", "Brokers registered and fenced.")

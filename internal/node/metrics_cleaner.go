@@ -7,7 +7,7 @@ const (
 	cleanerManager = "kafka_log_logcleanermanager_"
 )
 
-// registerCleaner shows what compaction does.
+// registerCleaner exposes the metrics of log compaction.
 func (n *Node) registerCleaner() {
 	b := &n.metrics.broker.LogDirs
 	for _, g := range []struct {
@@ -15,32 +15,32 @@ func (n *Node) registerCleaner() {
 		value      *obs.Gauge
 	}{
 		{
-			cleanerMetrics + "cleaner_recopy_percent", "Share of the last compacted log that was kept.",
+			cleanerMetrics + "cleaner_recopy_percent", "Percentage of the bytes read by the last compaction that it kept.",
 			&b.CleanerRecopy,
 		},
 		{
-			cleanerMetrics + "max_buffer_utilization_percent", "Share of the table of keys that was used last.",
+			cleanerMetrics + "max_buffer_utilization_percent", "Percentage of the cleaner's table of keys that the last compaction used.",
 			&b.CleanerBuffer,
 		},
-		{cleanerMetrics + "max_clean_time_secs", "How long the last compaction took.", &b.CleanerTime},
+		{cleanerMetrics + "max_clean_time_secs", "Seconds that the last compaction took.", &b.CleanerTime},
 		{
-			cleanerMetrics + "max_compaction_delay_secs", "By how much the latest log is over max.compaction.lag.ms.",
+			cleanerMetrics + "max_compaction_delay_secs", "Seconds by which the most overdue log has exceeded max.compaction.lag.ms.",
 			&b.MaxCompactionDelay,
 		},
-		{cleanerManager + "max_dirty_percent", "Share of the dirtiest log that isn't compacted.", &b.MaxDirty},
+		{cleanerManager + "max_dirty_percent", "Highest percentage of uncompacted bytes among the logs that await compaction.", &b.MaxDirty},
 	} {
 		n.reg.Gauge(gauge(g.name, g.help), g.value)
 	}
-	n.reg.Counter(counter(cleanerMetrics+"cleanedlogs_total", "Compactions of logs."), &b.CleanedLogs)
+	n.reg.Counter(counter(cleanerMetrics+"cleanedlogs_total", "Log compactions performed."), &b.CleanedLogs)
 	n.reg.Counter(counter(cleanerMetrics+"cleanedbytes_total", "Bytes of logs that were compacted."),
 		&b.CleanedBytes)
-	n.reg.Func(gauge(cleanerMetrics+"deadthreadcount", "Workers of the cleaner that there should be."),
+	n.reg.Func(gauge(cleanerMetrics+"deadthreadcount", "Configured cleaner workers that are not running."),
 		func() float64 { return float64(n.broker.LogDirs().CleanersMissing()) })
-	n.reg.Func(gauge(cleanerManager+"time_since_last_run_ms", "Since a log to compact was looked for."),
+	n.reg.Func(gauge(cleanerManager+"time_since_last_run_ms", "Milliseconds since the cleaner last searched for a log to compact."),
 		func() float64 { return float64(n.broker.LogDirs().SinceCleanerRan().Milliseconds()) })
 	const dirLabel = "logDirectory"
-	count := gauge(cleanerManager+"uncleanable_partitions_count", "Logs that couldn't be compacted.", dirLabel)
-	bytes := gauge(cleanerManager+"uncleanable_bytes", "Bytes of logs that couldn't be compacted.", dirLabel)
+	count := gauge(cleanerManager+"uncleanable_partitions_count", "Logs that could not be compacted.", dirLabel)
+	bytes := gauge(cleanerManager+"uncleanable_bytes", "Bytes of logs that could not be compacted.", dirLabel)
 	held := gauge("kalda_log_cleaner_held_partitions",
 		"Logs that keep tombstones or markers for a replica that is unavailable or behind.", "reason")
 	n.reg.OnScrape(func(emit func(obs.Sample)) {

@@ -13,10 +13,10 @@ const (
 	shareMetrics = "kafka_server_share_coordinator_metrics_"
 )
 
-// scrapeGroups is how long a scrape waits for shards that are busy; what they have is missing then.
+// scrapeGroups is how long a scrape waits for busy shards. After that, the scrape lists no groups.
 const scrapeGroups = time.Second
 
-// groupStates are the states that Apache counts groups of a type by.
+// groupStates lists, for each type of group, the states by which Apache Kafka counts groups.
 var groupStates = []struct {
 	kind   string
 	states []string
@@ -31,9 +31,9 @@ var groupStates = []struct {
 func (n *Node) registerGroups() {
 	m := &n.groups.Metrics
 	n.registerShards(groupMetrics, m)
-	n.reg.Counter(counter(groupMetrics+"loaded_records_total", "Records read when partitions were taken over."),
+	n.reg.Counter(counter(groupMetrics+"loaded_records_total", "Records that the coordinator replayed when it loaded its partitions."),
 		&m.LoadedRecords)
-	n.reg.Counter(counter(groupMetrics+"append_failures_total", "Batches that the log refused."),
+	n.reg.Counter(counter(groupMetrics+"append_failures_total", "Batches that the coordinator could not append to its log."),
 		&m.AppendFailures)
 	for _, c := range []struct {
 		name, help string
@@ -41,15 +41,15 @@ func (n *Node) registerGroups() {
 	}{
 		{"offset_commit_count", "Offsets committed.", &n.groups.RecordMetrics.Offsets},
 		{
-			"consumer_group_rebalance_count", "Epochs that members began of consumer groups.",
+			"consumer_group_rebalance_count", "Rebalances of consumer groups, except those caused by the removal of a member.",
 			&n.groups.RecordMetrics.ConsumerRebalances,
 		},
 		{
-			"share_group_rebalance_count", "Epochs that members began of share groups.",
+			"share_group_rebalance_count", "Rebalances of share groups, except those caused by the removal of a member.",
 			&n.groups.RecordMetrics.ShareRebalances,
 		},
 		{
-			"streams_group_rebalance_count", "Epochs that members began of streams groups.",
+			"streams_group_rebalance_count", "Rebalances of streams groups, except those caused by the removal of a member.",
 			&n.groups.RecordMetrics.StreamsRebalances,
 		},
 	} {
@@ -77,21 +77,22 @@ func writeGroupCounts(w *obs.TextWriter, listed []group.ListedGroup) {
 	}
 }
 
-// registerShards shows how many partitions of its topic a coordinator has.
+// registerShards exposes how many partitions of its topic a coordinator leads. of is the prefix of the
+// metric's name.
 func (n *Node) registerShards(of string, m *coordinator.Metrics) {
-	shards := gauge(of+"num_partitions", "Partitions of the coordinator's topic led here.", "state")
+	shards := gauge(of+"num_partitions", "Partitions of the coordinator's topic that this broker leads, by state.", "state")
 	n.reg.Gauge(shards, &m.Loading, "loading")
 	n.reg.Gauge(shards, &m.Active, "active")
 	n.reg.Gauge(shards, &m.Failed, "failed")
 }
 
-// registerShares shows what the share coordinator does.
+// registerShares exposes the share coordinator's metrics.
 func (n *Node) registerShares() {
 	n.registerShards(shareMetrics, &n.shares.Metrics)
 	writes := &n.metrics.broker.ShareWrites
-	n.reg.Func(counter(shareMetrics+"write_total", "Writes of states."),
+	n.reg.Func(counter(shareMetrics+"write_total", "Writes of share group state to this broker's share coordinators."),
 		func() float64 { return float64(writes.Count()) })
-	latency := &obs.Desc{Name: shareMetrics + "write_latency", Help: "Their time, ms.", Kind: obs.KindTimer}
+	latency := &obs.Desc{Name: shareMetrics + "write_latency", Help: "Milliseconds that a write of share group state took.", Kind: obs.KindTimer}
 	n.reg.Histogram(latency, writes)
 }
 

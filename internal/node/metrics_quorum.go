@@ -23,13 +23,13 @@ func (n *kraftNode) registerQuorum() {
 		name, help string
 		value      func() int64
 	}{
-		{"current_leader", "Leader of the quorum, or -1.", func() int64 { return int64(status().Leader) }},
-		{"current_vote", "Node voted for in this epoch, or -1.", func() int64 { return int64(status().Voted) }},
+		{"current_leader", "Node id of the quorum's leader, or -1 if none is known.", func() int64 { return int64(status().Leader) }},
+		{"current_vote", "Id of the node that this node voted for in the current epoch, or -1.", func() int64 { return int64(status().Voted) }},
 		{"current_epoch", "Epoch of the quorum.", func() int64 { return int64(status().Epoch) }},
-		{"high_watermark", "Committed end of the log, or -1.", func() int64 { return status().HighWatermark }},
-		{"log_end_offset", "End of the metadata log.", func() int64 { return status().LogEnd }},
+		{"high_watermark", "High watermark of the metadata log, or -1 if it is not known.", func() int64 { return status().HighWatermark }},
+		{"log_end_offset", "End offset of the metadata log.", func() int64 { return status().LogEnd }},
 		{"number_of_voters", "Size of the voter set.", func() int64 { return int64(status().Voters) }},
-		{"stalled_ms", "Age of the disk operation in progress.", func() int64 {
+		{"stalled_ms", "Milliseconds for which the quorum's current step has been running. A high value means a stalled or full metadata disk.", func() int64 {
 			return n.quorum.Stalled().Milliseconds()
 		}},
 	} {
@@ -67,10 +67,10 @@ func (n *kraftNode) registerQuorumTraffic() {
 			return window.Recent(float64(records.Load()), time.Since(started).Seconds(), time.Now())
 		})
 	}
-	rate("append_records_rate", "Records a second that this node appended as the leader.", &m.AppendedRecords)
-	rate("fetch_records_rate", "Records a second that this node fetched from the leader.", &m.FetchedRecords)
+	rate("append_records_rate", "Records per second that this node appended as the leader.", &m.AppendedRecords)
+	rate("fetch_records_rate", "Records per second that this node fetched from the leader.", &m.FetchedRecords)
 	var commits obs.Ratio
-	n.reg.Func(gauge(strimziRaftMetrics+"commit_latency_avg", "Milliseconds to commit a batch as the leader."),
+	n.reg.Func(gauge(strimziRaftMetrics+"commit_latency_avg", "Average milliseconds that this node took to commit a batch as the leader."),
 		func() float64 {
 			return commits.Recent(float64(m.CommitMicros.Load())/1e3, float64(m.Commits.Load()), time.Now())
 		})
@@ -80,8 +80,8 @@ func (n *kraftNode) registerQuorumTraffic() {
 	}{
 		{"request_total", "Requests sent to other members of the quorum.", &m.Channel.Requests},
 		{"response_total", "Responses from other members of the quorum.", &m.Channel.Responses},
-		{"outgoing_byte_total", "Bytes of the requests to other members.", &m.Channel.BytesOut},
-		{"incoming_byte_total", "Bytes of the responses from other members.", &m.Channel.BytesIn},
+		{"outgoing_byte_total", "Bytes of the requests sent to other members of the quorum.", &m.Channel.BytesOut},
+		{"incoming_byte_total", "Bytes of the responses from other members of the quorum.", &m.Channel.BytesIn},
 	} {
 		n.reg.Func(counter(raftChannelMetrics+c.name, c.help), func() float64 { return float64(c.count.Load()) })
 	}
@@ -91,9 +91,9 @@ func (n *kraftNode) registerQuorumTraffic() {
 func (n *Node) registerProgress(prefix, lag string, image func() *meta.Image) {
 	n.reg.Func(gauge(prefix+"offset", "Offset of the latest metadata record applied."),
 		func() float64 { return float64(image().Offset) })
-	n.reg.Func(gauge(prefix+"timestamp", "When that record was appended, ms since 1970."),
+	n.reg.Func(gauge(prefix+"timestamp", "Timestamp of the latest metadata record applied, in milliseconds since 1970."),
 		func() float64 { return float64(image().Timestamp) })
-	n.reg.Func(gauge(prefix+lag, "Age of that record."),
+	n.reg.Func(gauge(prefix+lag, "Age of the latest metadata record applied, in milliseconds."),
 		func() float64 { return float64(max(0, time.Now().UnixMilli()-image().Timestamp)) })
 }
 
@@ -101,7 +101,7 @@ func (n *Node) registerFailovers() {
 	m := &n.ctl.Metrics
 	n.reg.Counter(counter(controllerName+"activations_total", "Times this node became the active controller."),
 		&m.Activations)
-	fencings := counter(controllerName+"brokerfencings_total", "Brokers fenced as dead.", "reason")
+	fencings := counter(controllerName+"brokerfencings_total", "Brokers fenced because their port refused connections or their session timed out.", "reason")
 	n.reg.Counter(fencings, &m.FastFailovers, "refused")
 	n.reg.Counter(fencings, &m.SessionTimeouts, "timeout")
 	imbalance := gauge(controllerName+"preferredreplicaimbalancecount",

@@ -11,8 +11,9 @@ import (
 
 // registerRequests exposes the number and the duration of requests.
 //
-// Dashboards for the JMX exporter expect quantiles under the very name that the buckets extend. No type of
-// the text format has both, so the family is a summary and the buckets are untyped; PromQL ignores types.
+// Dashboards for the JMX exporter expect quantiles under the same name to which the buckets add _bucket. No
+// type of the text format has both quantiles and buckets, so the family is a summary and the buckets are
+// untyped. PromQL ignores types.
 func (n *Node) registerRequests() {
 	const total, times = requestMetrics + "requests_total", requestMetrics + "totaltimems"
 	var windows sync.Map // by the request's name
@@ -37,11 +38,11 @@ func (n *Node) registerRequests() {
 			w.Sample(times+"_sum", float64(h.Sum())/1e3, "request", key.Name())
 			w.Sample(times+"_count", float64(h.Count()), "request", key.Name())
 		}
-		if n.broker != nil { // These are parts of Fetch: with counts, a sum over all requests would be too high.
+		if n.broker != nil { // These subsets of Fetch get no counts, or sums would count fetches twice.
 			quantiles(w, "FetchConsumer", &n.metrics.broker.FetchConsumerTime)
 			quantiles(w, "FetchFollower", &n.metrics.broker.FetchFollowerTime)
 		}
-		w.Family(times+"_bucket", "untyped", "Requests that took at most le milliseconds.")
+		w.Family(times+"_bucket", "untyped", "Requests that took at most the number of milliseconds in the label le.")
 		for _, key := range used {
 			w.TimerBuckets(times+"_bucket", &requests[key].Total, "request", key.Name())
 		}

@@ -30,7 +30,7 @@ import (
 	"github.com/kalda/kalda/internal/web/zkquery"
 )
 
-// Node is one running process. Start makes it, Stop ends it.
+// Node is a running Kafka node. Start creates it, and Stop ends it.
 type Node struct {
 	remoteStore objectstore.Store
 	authorizer  *authorizer.Authorizer // nil: none is configured
@@ -65,7 +65,7 @@ type Node struct {
 
 	image      atomic.Pointer[meta.Image] // the newest that the source has delivered
 	verifyTxns atomic.Bool                // transaction.partition.verification.enable
-	// what quiet coordinators keep: group.coordinator.cached.buffer.max.bytes, and that of share groups
+	// The values of group.coordinator.cached.buffer.max.bytes and share.coordinator.cached.buffer.max.bytes.
 	groupBuffer, shareBuffer atomic.Int64
 	listeners                brokerListeners
 	conns                    connLimits
@@ -73,7 +73,7 @@ type Node struct {
 	descriptors              *descriptors
 
 	incarnation meta.UUID
-	fatal       chan error      // what the node can't go on after
+	fatal       chan error      // holds the error after which the node must stop
 	running     context.Context // ends when the node stops
 	cancel      context.CancelFunc
 	wg          sync.WaitGroup
@@ -91,7 +91,8 @@ type Options struct {
 
 	// Properties are Java's system properties, which name the JAAS and Kerberos files.
 	Properties map[string]string
-	// MemoryLimit is the number of bytes that the node fits its buffers into; 0: kalda.memory.limit.
+	// MemoryLimit is the number of bytes that the node fits its buffers into. If it is 0, kalda.memory.limit
+	// applies.
 	MemoryLimit int64
 	// Opened, if set, is called when the ports are bound and the directories checked and locked, before the
 	// node waits for the controllers.
@@ -100,7 +101,7 @@ type Options struct {
 	ZooKeeper func() zkquery.Source
 }
 
-// Start makes a node and returns when it serves. On an error nothing is left running.
+// Start creates a node and returns when it serves. On an error nothing is left running.
 func Start(ctx context.Context, o Options) (*Node, error) {
 	n := &Node{
 		fs: cmp.Or(o.FS, vfs.OS()), network: cmp.Or(o.Network, transport.OS()),
@@ -136,19 +137,19 @@ func Start(ctx context.Context, o Options) (*Node, error) {
 	return n, nil
 }
 
-// Fatal delivers the fault that the node can't go on after, if there is one.
+// Fatal returns a channel that delivers the error after which the node must stop, if one occurs.
 func (n *Node) Fatal() <-chan error { return n.fatal }
 
-// fail reports a fault that the node can't go on after.
+// fail reports an error after which the node must stop.
 func (n *Node) fail(err error) {
-	n.log.Error("the node can't go on", "error", err)
+	n.log.Error("the node must stop after a fatal error", "error", err)
 	select {
 	case n.fatal <- err:
 	default:
 	}
 }
 
-// build makes the parts. Sockets are bound, nothing runs yet.
+// build creates the node's parts and binds its sockets, but starts nothing.
 func (n *Node) build() error {
 	n.listeners.applied.Store(n.cfg)
 	n.listeners.bound = n.cfg.BrokerListeners
@@ -238,10 +239,10 @@ func (n *Node) buildBroker() error {
 	return nil
 }
 
-// Addr is where a listener listens, nil if there is none of that name.
+// Addr returns the address that a listener is bound to, or nil if there is no listener of that name.
 func (n *Node) Addr(listener string) *net.TCPAddr { return n.wire.Addr(listener) }
 
-// HTTPAddr is where metrics and health are served, or nil.
+// HTTPAddr returns the address at which metrics and health checks are served, or nil.
 func (n *Node) HTTPAddr() net.Addr {
 	if n.console == nil {
 		return nil

@@ -10,9 +10,9 @@ import (
 	"github.com/kalda/kalda/internal/kafka/storage"
 )
 
-// producerIDGuard stands between the broker and the controller, in either mode. It records each block of
-// producer ids before the broker uses it, and refuses one that was handed out before: partitions would
-// acknowledge the new producer's batches as duplicates of the old one's, and drop them.
+// producerIDGuard wraps the broker's requests to the controller, in both KRaft and ZooKeeper mode. It records
+// each block of producer ids before the broker uses it, and refuses a block that was handed out before:
+// partitions would acknowledge the new producer's batches as duplicates of the old producer's, and drop them.
 type producerIDGuard struct {
 	next broker.Forward
 	n    *Node
@@ -30,7 +30,7 @@ func (g producerIDGuard) Forward(req kmsg.Request, from broker.Origin, reply fun
 		switch block, ok := resp.(*kmsg.AllocateProducerIDsResponse); {
 		case !ok || block.ErrorCode != 0:
 		case block.ProducerIDStart < used:
-			g.n.fail(history.ReportRollback(fmt.Sprintf("the controller hands out producer ids below %d again", used)))
+			g.n.fail(history.ReportRollback(fmt.Sprintf("the controller hands out producer ids below %d again, although they were allocated before", used)))
 			resp = &kmsg.AllocateProducerIDsResponse{ErrorCode: int16(kerr.UnknownServerError)}
 		default:
 			history.Record(func(s *storage.SeenMetadata) {

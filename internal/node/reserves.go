@@ -14,7 +14,8 @@ import (
 // refillInterval is how often a depleted reserve looks for free space.
 const refillInterval = time.Second
 
-// buildReserves gives each log directory and the metadata directory a reserve, and touches no disk.
+// buildReserves creates a seglog.Reserve of disk space for each log directory and the metadata directory. It
+// writes nothing to disk.
 func (n *Node) buildReserves() {
 	var dirs []string
 	if n.cfg.Broker {

@@ -18,12 +18,14 @@ import (
 	"github.com/kalda/kalda/internal/quorum"
 )
 
-// A broker does not use metadata that has gone back in time, as after a restore of the controllers:
+// A broker refuses metadata that is older than what it has seen, as after a restore of the controllers:
 //
-//  1. Before it registers, the leader must show the last batch that the broker recorded (verifyHistory). If
-//     it has only a snapshot of that time, the metadata must know the broker (checkKnown).
-//  2. The image with its registration must have reached its epochs and producer ids (checkRollback).
-//  3. If the operator has accepted the loss, it has the controller catch up with both (repairRollback).
+//  1. Before the broker registers, the leader's log must hold the last batch that the broker recorded
+//     (verifyHistory). If a snapshot has replaced that part of the log, the metadata must know the broker
+//     (checkKnown).
+//  2. The image that holds the broker's registration must have reached the leader epochs and producer ids
+//     that the broker has seen (checkRollback).
+//  3. If the operator has accepted the loss, the broker has the controller raise both (repairRollback).
 
 const (
 	// verifyInterval is how often a running broker repeats step 1.
@@ -68,11 +70,11 @@ func (n *kraftNode) verifyHistory(ctx context.Context, verified chan<- struct{})
 			return err
 		}
 		if n.broker == nil {
-			return fmt.Errorf("%w, so most voters have lost metadata. To keep it, stop all nodes and run `kalda recover-quorum` on this one. "+
-				"To give it up, run `kalda recover-quorum --join`", err)
+			return fmt.Errorf("%w, so most voters have lost metadata. To keep that metadata, stop all nodes and run `kalda recover-quorum` on this one. "+
+				"To discard it, run `kalda recover-quorum --join`", err)
 		}
 		if err = n.id.history.ReportRollback(err.Error()); n.ctl != nil {
-			return fmt.Errorf("%w If this controller's own log has that batch, give it up with `kalda recover-quorum --join` instead, or rebuild the quorum from it", err)
+			return fmt.Errorf("%w If this controller's own log has that batch, discard that log with `kalda recover-quorum --join` instead, or rebuild the quorum from that log", err)
 		}
 		return err
 	}
@@ -85,8 +87,9 @@ func (n *kraftNode) verifyHistory(ctx context.Context, verified chan<- struct{})
 		if !clock.Sleep(ctx.Done(), verifyInterval) {
 			return nil
 		}
-		// A log with the newest batch has the recorded one too. That may be days old in an idle cluster, and
-		// Apache's controllers would answer with up to 8 MiB of what follows it, whatever the request allows.
+		// Verify the newest batch first: a log that has it also has the recorded batch. The recorded batch may be
+		// days old in an idle cluster, and Apache's controllers would answer with up to 8 MiB of what follows it,
+		// whatever the request allows.
 		newest := quorum.Position{Offset: img.Offset, Epoch: img.Epoch, Timestamp: img.Timestamp}
 		if img.Offset > seen.Offset && v.Verify(ctx, newest) == nil {
 			continue
@@ -98,8 +101,9 @@ func (n *kraftNode) verifyHistory(ctx context.Context, verified chan<- struct{})
 	return nil
 }
 
-// checkKnown refuses metadata that could not be verified and has no registration of this broker, which has
-// acted on some before. A quorum keeps a registration until an operator removes it.
+// checkKnown refuses metadata that could not be verified and has no registration of this broker. The broker
+// has acted on metadata before, so it was registered, and a quorum keeps a registration until an operator
+// removes it.
 func (n *kraftNode) checkKnown(img *meta.Image) error {
 	if img.Broker(meta.NodeID(n.cfg.NodeID)) != nil {
 		return nil
@@ -107,8 +111,8 @@ func (n *kraftNode) checkKnown(img *meta.Image) error {
 	return n.id.history.ReportRollback("it is a snapshot that lacks this broker's registration, so either the broker was unregistered, or most voters have lost metadata")
 }
 
-// recordHistory notes an image that the node is about to act on, unless only NoOp records lead to it. A new
-// epoch counts as a change, since a restored quorum would use it again.
+// recordHistory records the position of an image that the node is about to act on, unless only NoOp records
+// lead to it. A new epoch counts as a change, since a restored quorum would use that epoch again.
 func (n *kraftNode) recordHistory(img *meta.Image, d *meta.Delta) {
 	if d.Empty() && img.Epoch == n.id.history.Seen().Epoch {
 		return
@@ -125,7 +129,8 @@ func (n *kraftNode) rollbackIn(img *meta.Image) storage.Rollback {
 	return n.id.history.Compare(img, meta.NodeID(n.cfg.NodeID), img.NextProducerID())
 }
 
-// checkRollback is step 2. Without an error, an image that is not usable waits for step 3.
+// checkRollback is step 2. If it returns false without an error, the image must not be applied until step 3
+// is done.
 func (n *kraftNode) checkRollback(img *meta.Image) (usable bool, err error) {
 	switch r := n.rollbackIn(img); {
 	case r.Evidence() == "":
@@ -147,7 +152,7 @@ func (n *kraftNode) repairRollback(ctx context.Context) error {
 	if r.Evidence() == "" || !n.isRegistered(img) {
 		return nil
 	}
-	n.log.Warn("advancing metadata that is older than this broker's data", "reason", r.Evidence())
+	n.log.Warn("the metadata is older than this broker's data, and the operator has accepted the loss; raising its leader epochs and producer ids", "reason", r.Evidence())
 	ctx, cancel := context.WithTimeout(ctx, n.cfg.Duration(setting.InitialBrokerRegistrationTimeoutMs))
 	defer cancel()
 	for logs := range slices.Chunk(r.Logs, maxRaisedPartitions) {
@@ -164,7 +169,7 @@ func (n *kraftNode) repairRollback(ctx context.Context) error {
 			err = kerr.Code(block.ErrorCode)
 		}
 		if err != nil {
-			return fmt.Errorf("skipping the producer ids from %d to %d; another start continues: %w",
+			return fmt.Errorf("skipping the producer ids from %d to %d (restart the broker to continue): %w",
 				next, r.NextProducerID, err)
 		}
 		next = block.ProducerIDStart + int64(block.ProducerIDLen)
@@ -193,7 +198,7 @@ func (n *kraftNode) raiseLeaderEpochs(ctx context.Context, self *meta.Broker, lo
 	case r.ErrorCode != 0:
 		return kerr.Code(r.ErrorCode)
 	case len(r.Topics) > 0:
-		return fmt.Errorf("the active controller cannot do that for %s and %d more logs: run this release of Kalda on the controllers", logs[0].TopicPartition, len(logs)-1)
+		return fmt.Errorf("the active controller cannot raise the leader epochs of %s and %d more logs: run this release of Kalda on the controllers", logs[0].TopicPartition, len(logs)-1)
 	}
 	return nil
 }

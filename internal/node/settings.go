@@ -15,7 +15,7 @@ import (
 	"github.com/kalda/kalda/internal/quorum"
 )
 
-// orNever is d, or negative where zero turns something off.
+// orNever converts a setting in which 0 turns something off to the -1 that the node's parts expect for that.
 func orNever(d time.Duration) time.Duration {
 	if d == 0 {
 		return -1
@@ -75,8 +75,9 @@ func controllerConfig(c *config.Server, id identity) controller.Config {
 	}
 }
 
-// advertisedControllers returns where others reach this controller, the quorum's own listener first. A static
-// voter that names no host there is reached at its entry in controller.quorum.voters.
+// advertisedControllers returns the addresses at which other nodes reach this controller, with the quorum's
+// own listener first. If that listener names no host, a static voter uses its entry in
+// controller.quorum.voters.
 func advertisedControllers(c *config.Server) []config.Listener {
 	all := slices.SortedFunc(slices.Values(c.AdvertisedControllers), func(a, b config.Listener) int {
 		return slices.Index(c.ControllerListenerNames, a.Name) - slices.Index(c.ControllerListenerNames, b.Name)
@@ -119,7 +120,7 @@ func brokerConfig(c *config.Server, id identity) broker.Config {
 		MaxProducers:          c.Int(setting.KaldaMaxProducerIDsPerPartition),
 		TelemetryMaxBytes:     c.Int(setting.TelemetryMaxBytes),
 		TelemetryClients:      telemetryClients(c),
-		TelemetryQuiet:        c.Path == "", // librdkafka tells its users of every first question, on stderr
+		TelemetryQuiet:        c.Path == "", // librdkafka reports its first telemetry request on stderr
 		TelemetryMetrics:      c.Int(setting.KaldaMaxTelemetryMetricsPerClient),
 		QuotaSamples:          c.Int(setting.QuotaWindowNum),
 		QuotaWindow:           c.Duration(setting.QuotaWindowSizeSeconds),
@@ -127,7 +128,8 @@ func brokerConfig(c *config.Server, id identity) broker.Config {
 	}
 }
 
-// telemetryClients is how many clients' metrics are kept: none when nobody could see them.
+// telemetryClients returns the number of clients whose pushed metrics are kept, or -1 for none. None are kept
+// without an HTTP listener, because nothing could read them.
 func telemetryClients(c *config.Server) int {
 	if c.String(setting.KaldaHTTPListener) == "" {
 		return -1
@@ -142,7 +144,8 @@ func orNone(n int) int {
 	return n
 }
 
-// wireConfig is the sockets' configuration; limits are where those of connections are looked up.
+// wireConfig returns the configuration of the listeners and their sockets. The connection limits are read
+// from limits.
 func wireConfig(c *config.Server, limits config.Scope) (wire.Config, error) {
 	w := wire.Config{
 		MaxFrame:         int32(c.Int(setting.SocketRequestMaxBytes)),
@@ -154,7 +157,7 @@ func wireConfig(c *config.Server, limits config.Scope) (wire.Config, error) {
 	w.InterBrokerListener = c.InterBrokerListener
 	w.BareGSSAPI = c.ZooKeeper != nil
 	w.AutoSizeTLS = !c.IsSet(setting.SocketSendBufferBytes)
-	if key := setting.SocketReceiveBufferBytes; c.IsSet(key) { // with its default large batches come in pieces
+	if key := setting.SocketReceiveBufferBytes; c.IsSet(key) { // The default would split up large batches.
 		w.ReceiveBuffer = c.Int(key)
 	}
 	for _, list := range [][]config.Listener{c.BrokerListeners, c.ControllerListeners} {

@@ -7,7 +7,7 @@ import (
 	"github.com/kalda/kalda/internal/kafka/partition"
 )
 
-// shares lends the coordinator to the broker, as groups does.
+// shares adapts the share coordinator to broker.Shares, as groups does for the group coordinator.
 type shares struct{ *coordinator.Shares }
 
 // Lead implements broker.Shares.

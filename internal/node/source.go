@@ -15,7 +15,7 @@ type metadataSource interface {
 	// identify loads the security settings and checks the directories, before anything opens them. It sets
 	// Node.security and Node.id.
 	identify(ctx context.Context) error
-	// configureBroker adds the broker's way to the controller.
+	// configureBroker sets how the broker reaches the controller.
 	configureBroker(c *broker.Config)
 	// open builds the source's own parts. The broker exists and the sockets are bound.
 	open() error

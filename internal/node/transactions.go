@@ -8,7 +8,8 @@ import (
 	"github.com/kalda/kalda/internal/kafka/partition"
 )
 
-// transactions lends the coordinator to the broker, as groups does.
+// transactions adapts the transaction coordinator to broker.Transactions, as groups does for the group
+// coordinator.
 type transactions struct{ *coordinator.Transactions }
 
 // Lead implements broker.Transactions.

@@ -16,7 +16,7 @@ func TestNode_RefusesToWaitForItself(t *testing.T) {
 		t.Fatal(err)
 	}
 	r, err := boot(t, disk, "controller.quorum.voters=")
-	if !errors.Is(err, ErrNoVoters) || !strings.Contains(err.Error(), "controller.quorum.voters, which isn't set") {
+	if !errors.Is(err, ErrNoVoters) || !strings.Contains(err.Error(), "controller.quorum.voters, which is no longer set") {
 		t.Fatalf("%v\n%s", err, r.log)
 	}
 	mustBoot(t, disk).end()

@@ -24,7 +24,7 @@ type Logs struct {
 	root   *slog.LevelVar
 	levels sync.Map // component -> *slog.LevelVar
 
-	expected atomic.Pointer[func(slog.Record) bool] // see Expect
+	expected atomic.Pointer[func(slog.Record) bool] // see LowerWarningsToInfo
 }
 
 // NewLogs returns logs that write to w, from level up.

@@ -14,7 +14,7 @@ import (
 func AppendTakeover(cfg Config, end kraft.Offset, t *kraft.Takeover) error {
 	return withOfflineStore(cfg, func(s *diskStore, disk kraft.DiskState) error {
 		if disk.Log.End != end {
-			return fmt.Errorf("%s ends at offset %d, and %d was expected", s.dir, disk.Log.End, end)
+			return fmt.Errorf("%s ends at offset %d, but was expected to end at offset %d", s.dir, disk.Log.End, end)
 		}
 		batches, election := t.Plan(end, time.Now())
 		return errors.Join(s.Append(batches), s.SaveElection(election), s.Sync())

@@ -31,7 +31,7 @@ var ErrHistoryLost = errors.New("the controllers' log lacks a committed batch")
 
 // ErrHistoryTrimmed means that the leader has replaced the part of its log that held the batch by a snapshot,
 // so it is unknown whether the leader had the batch.
-var ErrHistoryTrimmed = errors.New("the controllers' log no longer reaches back to a committed batch")
+var ErrHistoryTrimmed = errors.New("the controllers' log has been trimmed by a snapshot, so a committed batch cannot be verified")
 
 const (
 	verifyRetryBackoff = 25 * time.Millisecond

@@ -17,8 +17,8 @@ Prints a script that completes kalda's tools, their sub-commands and their flags
   zsh, in ~/.zshrc after compinit:   eval "$(kalda completion zsh)"
 `
 
-// The scripts hold no list of their own. They ask the binary that is being completed, so they stay correct
-// after an upgrade. If it offers nothing, the shell completes file names.
+// The scripts hold no list of tools or flags. They ask the kalda binary for the candidates, so they stay
+// correct after an upgrade. If the binary offers none, the shell completes file names.
 const (
 	bashCompletion = `_kalda() {
   local word
@@ -60,7 +60,8 @@ func completion(env *cli.Env, args []string) int {
 	return 0
 }
 
-// complete returns the words that begin with prefix and can follow the earlier ones.
+// complete returns the candidates that begin with prefix. earlier holds the words of the command line between
+// "kalda" and the word that is being completed.
 func complete(earlier []string, prefix string) []string {
 	if len(earlier) == 0 && strings.HasPrefix(prefix, "-") {
 		earlier = []string{"server"} // kalda --override ...
@@ -82,7 +83,7 @@ func complete(earlier []string, prefix string) []string {
 	}
 	flags := flagsIn(text)
 	if flags[earlier[len(earlier)-1]] {
-		return nil // Its value comes next.
+		return nil // The previous word is a flag, and its value comes next.
 	}
 	if strings.HasPrefix(prefix, "-") {
 		for flag := range flags {
@@ -97,7 +98,8 @@ func complete(earlier []string, prefix string) []string {
 	return withPrefix(words, prefix)
 }
 
-// completeTool offers the names without "kafka-", or the full names if none of those matches.
+// completeTool returns the tool names that begin with prefix. It tries the names without "kafka-" first, and
+// the full names only if no short name matches.
 func completeTool(prefix string) []string {
 	var short, full []string
 	for _, t := range Tools() {

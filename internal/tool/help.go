@@ -61,8 +61,9 @@ func helpOnTool(env *cli.Env, name string, rest []string) int {
 	return 0
 }
 
-// helpText returns what a tool or its sub-command answers to --help. Most of Apache's tools write that to
-// standard error and exit with 1, and Kalda's do the same, so both streams are taken and the code is ignored.
+// helpText returns what a tool or its sub-command prints for --help. Most of Apache's tools write their help
+// to standard error and exit with 1, and Kalda's do the same, so helpText captures both output streams and
+// ignores the exit code.
 func helpText(t *Tool, subcommand ...string) string {
 	switch t.Name { // These do not answer --help with a text about themselves.
 	case "kafka-run-class":
@@ -90,8 +91,9 @@ func subcommands(text string) []string {
 	return strings.Split(m[1], ",")
 }
 
-// subcommandIndex returns the index of the first word that is a sub-command in a help text, or -1. No other
-// word may be passed to helpText, because the tool could act on it.
+// subcommandIndex returns the index of the first of words that the help text lists as a sub-command, or -1.
+// Only a listed sub-command may be passed to helpText, because helpText runs the tool, which could act on any
+// other argument.
 func subcommandIndex(text string, words []string) int {
 	known := subcommands(text)
 	return slices.IndexFunc(words, func(word string) bool { return slices.Contains(known, word) })

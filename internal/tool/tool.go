@@ -30,7 +30,7 @@ type Tool struct {
 	Run   func(*cli.Env, []string) int
 }
 
-// Main picks a tool by the program's own name or by the first word, runs it and returns the exit code.
+// Main runs the tool that the program's own name or its first argument selects, and returns the exit code.
 func Main(argv []string, hooks cli.Hooks) int {
 	env := &cli.Env{In: os.Stdin, Out: os.Stdout, Err: os.Stderr, Getenv: os.Getenv, Hooks: hooks}
 	return Dispatch(env, argv)
@@ -92,8 +92,9 @@ func findTool(word string) *Tool {
 	return nil
 }
 
-// suggestTool suggests a tool for an unknown name. It returns one whose name ends with the word, such as
-// kafka-console-producer for producer, or else the one with the longest common prefix, or "".
+// suggestTool returns a tool to suggest for an unknown name: a tool whose name ends with the word, such as
+// kafka-console-producer for producer, or else the tool whose name shares the longest prefix with the word.
+// It returns "" if that prefix has fewer than three characters.
 func suggestTool(word string) string {
 	word = strings.TrimPrefix(strings.TrimSuffix(word, ".sh"), "kafka-")
 	best, score := "", 2

@@ -10,11 +10,11 @@ import (
 	"syscall"
 )
 
-// maxRotatedNames bounds the names in a Rotator. Any further name keeps the order of its addresses.
+// maxRotatedNames bounds the names in an AddressRotator. Any further name keeps the order of its addresses.
 const maxRotatedNames = 4096
 
-// Rotator is a Network that gets past an address which accepts connections and answers nothing, as the kernel
-// does for a paused process and a proxy does without a backend. It keeps a Rotation for each name, and
+// AddressRotator is a Network that gets past an address which accepts connections and answers nothing, as the
+// kernel does for a paused process and a proxy does without a backend. It keeps a Rotation for each name, and
 // abandons an address when the wait for a connection's first byte fails: the other end hangs up, a Read
 // passes its deadline, or the connection is closed after the deadline of the Dial's context, as in a TLS
 // handshake. Any other close says nothing about the address. The caller decides how long to wait, and dials
@@ -37,7 +37,7 @@ type nameState struct {
 	untried  int // the name's addresses less timeouts
 }
 
-// NewRotator returns a Rotator that dials through network.
+// NewAddressRotator returns an AddressRotator that dials through network.
 func NewRotator(network Network) *Rotator {
 	return &Rotator{Network: network, names: map[string]nameState{}}
 }
@@ -52,8 +52,8 @@ func (r *Rotator) Dial(ctx context.Context, addr string) (net.Conn, error) {
 	return &rotatingConn{Conn: conn, rotator: r, name: addr, dialed: state, dialErr: ctx.Err}, nil
 }
 
-// HasUntried reports whether addr's latest connection was silent, and one of its other addresses has yet to
-// be tried.
+// HasUntriedAddress reports whether addr's latest connection was silent, and one of its other addresses has
+// yet to be tried.
 func (r *Rotator) HasUntried(addr string) bool { return r.state(addr).untried > 0 }
 
 func (r *Rotator) state(addr string) nameState {
@@ -86,7 +86,7 @@ func (r *Rotator) recordSilence(c *rotatingConn) {
 	r.names[c.name] = state
 }
 
-// rotatingConn tells its Rotator whether the first byte or a failure comes first.
+// rotatingConn tells its AddressRotator whether the first byte or a failure comes first.
 type rotatingConn struct {
 	net.Conn
 	rotator  *Rotator

@@ -15,7 +15,7 @@ type Network interface {
 	// Listen binds addr. An empty host means every interface, and port 0 picks a free port.
 	Listen(addr string) (net.Listener, error)
 	// Dial connects to addr. It resolves the name on every call, unless a recent lookup was slow, and tries all
-	// its addresses; see Rotator and WithRotation. ctx bounds only the attempt.
+	// its addresses; see AddressRotator and WithRotation. ctx bounds only the attempt.
 	Dial(ctx context.Context, addr string) (net.Conn, error)
 }
 

@@ -113,7 +113,7 @@ func (f SecretFilter) findJoinedSecret(value string) (end int, joined *Key) {
 // name.
 func (k *Key) checkPath(value string) error {
 	if k.IsPath() && strings.Contains(value, Hidden) {
-		return invalidValueError(k, value, "The path contains a secret, or the setting of a secret key")
+		return invalidValueError(k, value, "The path contains a secret, or the key=value text of a secret setting")
 	}
 	return nil
 }

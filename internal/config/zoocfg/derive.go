@@ -157,7 +157,7 @@ func (l *loader) deriveIdentity() {
 	case !listed && l.Version != 0:
 		l.fail("dynamicConfigFile", "server %d (from %s) is not a member: it was removed, or not yet added. "+
 			"If it is running, add it with reconfig -add. "+
-			"To start it, replace dynamicConfigFile by the members' server lines and its own", id, path)
+			"To start it, replace the dynamicConfigFile setting with the server.N lines of the current members and of this server", id, path)
 	case !listed:
 		l.fail("", "%s says that this is server %d, but there is no server.%[2]d line", path, id)
 	case l.IsSet(zksetting.PeerType) && l.Observer != (l.Text(zksetting.PeerType) == "observer"):
@@ -261,7 +261,7 @@ func (l *loader) listenAddr(key zksetting.Int, hostKey zksetting.String, id int6
 	case !l.IsSet(key), linePort == port && (host == "" || net.ParseIP(host).IsUnspecified()):
 		return lineAddr
 	case linePort != "" && linePort != port && !l.Standalone:
-		l.fail(key.Name(), "%s=%s differs from %s in server.%d", key, port, lineAddr, id)
+		l.fail(key.Name(), "%s=%s differs from the client address %s in the line server.%d", key, port, lineAddr, id)
 	}
 	addr := net.JoinHostPort(cmp.Or(host, lineHost), port)
 	if linePort != "" && addr != lineAddr {

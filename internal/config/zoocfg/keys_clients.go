@@ -102,7 +102,7 @@ var clientKeys = []schema.Key{
 	{
 		Name: "kalda.maxWatchesPerConnection", Type: schema.Int, Default: "1000000", Valid: "0..",
 		Doc: "Maximum number of paths that one connection may watch. A request for one more fails with QUOTAEXCEEDED. " +
-			"Paths longer than 256 bytes may total 256 bytes times this value, and at least 64 MiB. " +
+			"The total length of the watched paths that are longer than 256 bytes is limited to 256 bytes times this value, or to 64 MiB if that is more. " +
 			"Apache's clients ignore the error when they restore their watches, so use the same value on all servers. 0 means no limit.",
 	},
 	{

@@ -42,7 +42,7 @@ var securityKeys = []schema.Key{
 	{
 		Name: "audit.impl.class", Type: schema.Str, Default: schema.Null, Status: schema.Inapplicable,
 		Doc: "In Apache ZooKeeper, the Java class that logs audit events. " +
-			"Kalda writes them to the server log, and does not start with a custom class if audit.enable is true.",
+			"Kalda writes them to the server log, and refuses to start if a custom class is set and audit.enable is true.",
 	},
 	{
 		Name: "client.certReload", Type: schema.Boolean, Default: "false",
@@ -163,7 +163,7 @@ var tlsKeys = []schema.Key{
 	{
 		Name: "ssl.keyStore.type", Type: schema.Str, Default: schema.Null,
 		Valid: "anycase:JKS,PEM,PKCS12,BCFKS",
-		Doc:   "Format of the keystore. Kalda recognizes JKS, PKCS12 and PEM by their content, and does not start with BCFKS.",
+		Doc:   "Format of the keystore. Kalda recognizes JKS, PKCS12 and PEM by their content, and refuses to start if the format is BCFKS.",
 	},
 	{
 		Name: "ssl.ocsp", Type: schema.Boolean, Default: "false",
@@ -228,7 +228,7 @@ var tlsKeys = []schema.Key{
 	{
 		Name: "ssl.quorum.keyStore.type", Type: schema.Str, Default: schema.Null,
 		Valid: "anycase:JKS,PEM,PKCS12,BCFKS",
-		Doc:   "Format of the keystore. Kalda recognizes JKS, PKCS12 and PEM by their content, and does not start with BCFKS.",
+		Doc:   "Format of the keystore. Kalda recognizes JKS, PKCS12 and PEM by their content, and refuses to start if the format is BCFKS.",
 	},
 	{
 		Name: "ssl.quorum.ocsp", Type: schema.Boolean, Default: "false",
@@ -253,7 +253,7 @@ var tlsKeys = []schema.Key{
 	{
 		Name: "ssl.quorum.trustStore.type", Type: schema.Str, Default: schema.Null,
 		Valid: "anycase:JKS,PEM,PKCS12,BCFKS",
-		Doc:   "Format of the truststore. Kalda recognizes JKS, PKCS12 and PEM by their content, and does not start with BCFKS.",
+		Doc:   "Format of the truststore. Kalda recognizes JKS, PKCS12 and PEM by their content, and refuses to start if the format is BCFKS.",
 	},
 	{
 		Name: "ssl.sslProvider", Type: schema.Str, Default: schema.Null, Status: schema.Inapplicable,
@@ -274,6 +274,6 @@ var tlsKeys = []schema.Key{
 	{
 		Name: "ssl.trustStore.type", Type: schema.Str, Default: schema.Null,
 		Valid: "anycase:JKS,PEM,PKCS12,BCFKS",
-		Doc:   "Format of the truststore. Kalda recognizes JKS, PKCS12 and PEM by their content, and does not start with BCFKS.",
+		Doc:   "Format of the truststore. Kalda recognizes JKS, PKCS12 and PEM by their content, and refuses to start if the format is BCFKS.",
 	},
 }

@@ -74,9 +74,9 @@ func (l *layout) whyNoDestination(p *part, from *broker) string {
 		if p.rackGain(from, to) >= l.neededRackGain(p, from) {
 			return l.noRoom()
 		}
-		why = fmt.Sprintf("leaving broker %d in rack %s would lower its number of racks", from.ID, from.Rack)
+		why = fmt.Sprintf("moving its replica off broker %d in rack %s would leave the partition in fewer racks", from.ID, from.Rack)
 		if i := slices.IndexFunc(p.at, func(b *broker) bool { return b.rackUnknown }); i >= 0 {
-			why = fmt.Sprintf("a move might lower its number of racks, as the rack of broker %d, which is down, is unknown", p.at[i].ID)
+			why = fmt.Sprintf("a move might leave the partition in fewer racks, because the rack of broker %d, which is down, is unknown", p.at[i].ID)
 		}
 	}
 	return why

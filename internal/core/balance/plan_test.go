@@ -344,7 +344,7 @@ func TestEachBlockedPartitionIsNamedWithItsReason(t *testing.T) {
 	c.add("fine", 0, 1, 3, 4)
 	plan := NewPlan(c, Goals{MaxDiskPercent: 85, Remove: []NodeID{4}})
 	want := map[string]string{
-		"offline": "no running leader", "few": "too few brokers", "racks": "lower its number of racks",
+		"offline": "no running leader", "few": "too few brokers", "racks": "in fewer racks",
 		"large": "beyond 85%", "busy": "reassignment is in progress",
 	}
 	for _, b := range plan.Blocked {

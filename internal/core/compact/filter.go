@@ -40,7 +40,7 @@ func (m *Mapper) Add(b []byte) (full bool, err error) {
 func (m *Mapper) addRecords(v batch.View) (full bool, err error) {
 	r, err := v.Records(m.Codec)
 	if err != nil {
-		return false, fmt.Errorf("records of the batch at offset %d: %w", v.BaseOffset(), err)
+		return false, fmt.Errorf("reading the records of the batch at offset %d: %w", v.BaseOffset(), err)
 	}
 	defer r.Close()
 	var s batch.Span
@@ -130,12 +130,12 @@ func (f *Filter) appendBatch(dst []byte, v batch.View) ([]byte, error) {
 	}
 	r, err := v.Records(f.Codec)
 	if err != nil {
-		return dst, fmt.Errorf("records of the batch at offset %d: %w", v.BaseOffset(), err)
+		return dst, fmt.Errorf("reading the records of the batch at offset %d: %w", v.BaseOffset(), err)
 	}
 	defer r.Close()
 	tombstones := f.selectRecords(v, &r)
 	if err := r.Err(); err != nil {
-		return dst, fmt.Errorf("records of the batch at offset %d: %w", v.BaseOffset(), err)
+		return dst, fmt.Errorf("reading the records of the batch at offset %d: %w", v.BaseOffset(), err)
 	}
 	f.Stats.RecordsKept += int64(len(f.kept))
 	if tombstones && f.hasUnmappedTombstone(v) {

@@ -44,13 +44,13 @@ type group struct {
 	pendingMembers    map[string]*timer
 	protocolCounts    nameCounts    // how many members support each protocol
 	awaitingJoin      int           // how many members have a parked JoinGroup
-	newMemberAdded    bool          // a member joined during the initial delay, which extends it
+	newMemberAdded    bool          // a member joined during the initial delay, so the delay is extended
 	initialDelayLeft  time.Duration // how much further the initial delay may be extended
 	subscribedTopics  map[string]struct{}
 	subscriptionKnown bool   // subscribedTopics is valid
 	joinTimer         *timer // ends PreparingRebalance
 	syncTimer         *timer // removes the members that send no SyncGroup
-	hasClassicRecord  bool   // the log has a classic group record for it
+	hasClassicRecord  bool   // the log has a classic group record for this group
 
 	offsets        map[TopicPartition]*committedOffset
 	pendingOffsets map[TopicPartition]pendingCommits // of open transactions
@@ -70,7 +70,7 @@ type classicMember struct {
 	protocols            []Protocol
 	assignment           []byte
 	joinRef, syncRef     Ref  // the parked JoinGroup or SyncGroup request; 0 if there is none
-	isNew                bool // it has not completed a join yet, so it can time out even while parked
+	isNew                bool // it has never completed a join, so it can expire while its join is parked
 	syncDue              bool // it is in this generation and has not sent SyncGroup yet
 	removed              bool
 	sessionTimer         *timer
@@ -102,8 +102,8 @@ func (g *group) addMember(m *classicMember, protocolType string) {
 	}
 }
 
-// removeMembers removes members in one pass over the group, and replaces the leader if necessary. None of
-// them may have a parked join.
+// removeMembers removes members in one pass over the group, and replaces the leader if necessary. None of the
+// removed members may have a parked JoinGroup.
 func (g *group) removeMembers(gone []*classicMember) {
 	for _, m := range gone {
 		delete(g.membersByID, m.id)

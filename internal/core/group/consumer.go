@@ -26,7 +26,8 @@ type consumerGroup struct {
 	regexes         map[string]*resolvedRegex // by regular expression
 	timers          map[string]*memberTimers  // by member id
 
-	// swapMember and swapRegex maintain these counts.
+	// swapMember and swapRegex maintain these counts, which are by topic, regular expression, assignor and
+	// protocol name.
 	topicCounts       nameCounts // members that subscribe by name, plus regular expressions that match
 	regexCounts       nameCounts // members that subscribe with a regular expression
 	assignorCounts    nameCounts // members that prefer an assignor
@@ -83,7 +84,7 @@ type memberTimers struct {
 }
 
 func newConsumerGroup() *consumerGroup {
-	// A new group starts in epoch 1. As in Apache Kafka, it has no record until its first change.
+	// A new group starts in epoch 1. As in Apache Kafka, no record is written until the group first changes.
 	return &consumerGroup{
 		epoch: 1, assignmentEpoch: 1, staticMembers: map[string]string{}, target: map[string]partitionSet{},
 		owners: map[Partition]string{}, regexes: map[string]*resolvedRegex{}, timers: map[string]*memberTimers{},
@@ -139,6 +140,7 @@ func (m *consumerMember) namedTopics() []string {
 	return m.topics
 }
 
+// updateMemberCounts adds delta to the counts of m's regular expression, assignor and protocols.
 func (s *consumerGroup) countPreferences(m *consumerMember, delta int) {
 	if m.regex != "" {
 		s.regexCounts.add(delta, m.regex)
@@ -153,8 +155,8 @@ func (s *consumerGroup) countPreferences(m *consumerMember, delta int) {
 	}
 }
 
-// swapRegex stores the topics that an expression matches, or removes it if r is nil, and returns the
-// previous result.
+// swapRegex stores r as the topics that the regular expression re matches, or removes the entry of re if r is
+// nil. It returns the previous entry.
 func (s *consumerGroup) swapRegex(re string, r *resolvedRegex) (old *resolvedRegex) {
 	if old = s.regexes[re]; old != nil {
 		delete(s.regexes, re)
@@ -214,7 +216,7 @@ func (s *consumerGroup) subscribedTopics() []string { return s.topicCounts.sorte
 
 func (s *consumerGroup) isSubscribedTo(topic string) bool { return s.topicCounts[topic] > 0 }
 
-// isUnrecorded reports whether the log has no record of the consumer group.
+// hasNoRecords reports whether the log has no record of the consumer group.
 func (s *consumerGroup) isUnrecorded() bool {
 	return !s.hasGroupRecord && s.members.Len() == 0 && len(s.target) == 0 && len(s.regexes) == 0
 }

@@ -41,8 +41,8 @@ func (c *Core) dynamicSetting(id, key string, b *Bounds) (time.Duration, bool) {
 	return 0, false
 }
 
-// isAssignmentDue reports whether a group's assignment interval has passed since assignedAt. A time in the
-// future, from a coordinator with another clock, does not delay the assignment.
+// isAssignmentDue reports whether a group's assignment interval has passed since assignedAt. If assignedAt is
+// in the future, because the previous coordinator's clock was ahead, the assignment is due too.
 func (c *Core) isAssignmentDue(id, key string, limits *Interval, members int, assignedAt int64) bool {
 	interval, isDynamic := c.dynamicSetting(id, key, &limits.Bounds)
 	if !isDynamic {
@@ -54,18 +54,19 @@ func (c *Core) isAssignmentDue(id, key string, limits *Interval, members int, as
 	return since < 0 || since >= interval.Milliseconds()
 }
 
-// advanceConsumer applies a heartbeat that has passed all checks, and returns the resulting member. old is
+// updateAndReconcile applies a heartbeat that has passed all checks, and returns the resulting member. old is
 // the stored member, or nil, and updated is a copy with the fields of the request.
 //
 //  1. It stores the member's metadata, and bumps the group epoch if the assignment depends on the change.
-//  2. It computes the target assignment for that epoch, if that is due.
-//  3. It moves the member as far towards the target as it can.
-//  4. It resolves the member's regular expression.
+//  2. It computes the target assignment for that epoch, if the assignment interval has passed.
+//  3. It moves the member as far towards the target as possible.
+//  4. It finds the topics that the member's regular expression matches.
 func (c *Core) advanceConsumer(g *group, old, updated *consumerMember, r *reconciler) *consumerMember {
 	c.updateSubscription(g, old, updated, r)
 	c.assignConsumersIfDue(g)
 	reconciled := c.reconcile(g, old, updated, r)
-	// As in Apache Kafka this comes last, so the member gets the matching topics with its next heartbeat.
+	// As in Apache Kafka, the regular expression is resolved last, so the member gets the matching topics only
+	// with a later heartbeat.
 	if c.resolveRegex(g, updated.regex, r.mayDescribe) || r.regexUnresolved {
 		c.bumpConsumerEpoch(g)
 	}
@@ -73,7 +74,8 @@ func (c *Core) advanceConsumer(g *group, old, updated *consumerMember, r *reconc
 }
 
 // updateSubscription stores a member's metadata, and bumps the group epoch if the assignment depends on the
-// change. A regular expression that is not resolved yet bumps it only later, in advanceConsumer.
+// change. For a new regular expression whose topics are not known yet, the epoch is bumped later, in
+// updateAndReconcile.
 func (c *Core) updateSubscription(g *group, old, updated *consumerMember, r *reconciler) {
 	s := g.consumer
 	before := cmp.Or(old, &consumerMember{})
@@ -122,8 +124,8 @@ func (c *Core) reconcile(g *group, old, updated *consumerMember, r *reconciler) 
 	return reconciled
 }
 
-// updateRevocationTimer gives a member its rebalance timeout to revoke partitions, or stops the timer if it
-// has none to revoke.
+// updateRevocationTimer starts the timer that removes a member unless it revokes its partitions within its
+// rebalance timeout. It stops the timer if the member has nothing to revoke.
 func (c *Core) updateRevocationTimer(g *group, before, after *consumerMember) {
 	timers := c.timersOf(g, after.id)
 	switch {
@@ -159,8 +161,8 @@ func (c *Core) bumpEpochIfTopicsChanged(g *group) {
 	}
 }
 
-// assignConsumersIfDue computes the target assignment for the group epoch, unless it is up to date or the
-// assignment interval has not passed yet.
+// assignConsumersIfDue computes the target assignment for the group epoch, unless the target is up to date or
+// the assignment interval has not passed yet.
 func (c *Core) assignConsumersIfDue(g *group) {
 	s := g.consumer
 	if s.epoch <= s.assignmentEpoch || c.image == nil {
@@ -224,9 +226,9 @@ func (s *consumerGroup) buildAssignmentSpec(img *meta.Image) (*assignmentSpec, [
 	return spec, ids
 }
 
-// resolveRegex matches a member's regular expression against the topics, if it is new or a refresh is due. It
-// reports whether the set of matching topics has changed. The expressions of other members wait for their own
-// heartbeats, because those members may be authorized to describe other topics.
+// resolveRegex matches a member's regular expression against the topics, if the expression is new or a
+// refresh is due. It reports whether the set of matching topics has changed. The expressions of other members
+// are resolved only on those members' heartbeats, because they may be authorized to describe other topics.
 func (c *Core) resolveRegex(g *group, re string, mayDescribe func(string) bool) (changed bool) {
 	old := g.consumer.regexes[re]
 	if re == "" || c.image == nil || old != nil && !c.isRefreshDue(old) {
@@ -236,7 +238,9 @@ func (c *Core) resolveRegex(g *group, re string, mayDescribe func(string) bool) 
 		topics: matchingTopics(c.image, re, mayDescribe), imageOffset: c.image.Offset, resolvedAt: c.nowMillis(),
 	}
 	if old != nil && slices.Equal(r.topics, old.topics) {
-		*old = *r // This needs no record. Without one, the next coordinator merely refreshes it sooner.
+		// Only the time and the image offset have changed. No record is written for that, so the next coordinator
+		// merely refreshes the expression sooner.
+		*old = *r
 		return false
 	}
 	c.setRegex(g, re, r)
@@ -248,13 +252,14 @@ func (c *Core) isRefreshDue(r *resolvedRegex) bool {
 	return since >= c.cfg.RegexRefresh || since >= regexMinRefresh && r.imageOffset < c.image.Offset
 }
 
-// regexMinRefresh is the minimum time between two resolutions of an expression while the metadata changes.
+// regexMinRefresh is how long after its last resolution a change of the metadata may cause a regular
+// expression to be resolved again.
 const regexMinRefresh = 10 * time.Second
 
 func matchingTopics(img *meta.Image, re string, mayDescribe func(string) bool) (names []string) {
 	compiled, err := re2.CompileFullMatch(re)
 	if err != nil {
-		return nil // Another coordinator accepted this expression. Here it matches nothing.
+		return nil // Another coordinator stored an expression that is invalid here. It matches nothing.
 	}
 	for t := range img.Topics() {
 		if compiled.MatchString(t.Name) && (mayDescribe == nil || mayDescribe(t.Name)) {
@@ -276,8 +281,8 @@ func (c *Core) setRegex(g *group, re string, r *resolvedRegex) {
 	c.onRollback(func() { g.consumer.swapRegex(re, old) })
 }
 
-// removeConsumerMembers removes members and bumps the group epoch. If only classic members remain, it
-// downgrades the group instead, where that is allowed.
+// removeConsumerMembers removes members and bumps the group epoch. If only classic members remain and
+// mayDowngrade allows it, the group is converted to a classic group instead.
 func (c *Core) removeConsumerMembers(g *group, ids ...string) {
 	for _, id := range ids {
 		c.logInfo(g, "member removed", "member", id)

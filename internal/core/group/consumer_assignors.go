@@ -97,8 +97,8 @@ func assignUniform(s *assignmentSpec) []partitionSet {
 }
 
 // assignHomogeneous assigns to members that all have the same subscription. First each member keeps its
-// previous partitions up to its quota. Then the remaining partitions fill the quotas. extra counts the
-// members that may still get one more than minQuota.
+// previous partitions up to its quota. Then the remaining partitions fill the quotas. A quota is minQuota or
+// minQuota+1, and extra counts how many more members may get the larger quota.
 func assignHomogeneous(s *assignmentSpec) []partitionSet {
 	total := 0
 	for _, t := range s.members[0].topics {
@@ -173,7 +173,7 @@ type heterogeneousAssignor struct {
 	load        []int             // by member index: how many partitions it has
 }
 
-// newHeterogeneousAssignor performs steps 1 and 2.
+// newHeterogeneousAssignor performs steps 1 and 2 of heterogeneousAssignor.
 func newHeterogeneousAssignor(s *assignmentSpec) *heterogeneousAssignor {
 	b := &heterogeneousAssignor{
 		assignmentSpec: s, subscribers: make([][]int, len(s.topics)),
@@ -206,8 +206,9 @@ func (b *heterogeneousAssignor) assign(t, m int, n int32) {
 	b.load[m]++
 }
 
-// assignUnassigned starts with the topics that have the fewest subscribers, because members with wide
-// subscriptions can still be filled up from the other topics.
+// assignUnassigned gives each partition that is not in taken to the least loaded subscriber of its topic. It
+// starts with the topics that have the fewest subscribers, because members that subscribe to many topics can
+// still get partitions of the other topics afterwards.
 func (b *heterogeneousAssignor) assignUnassigned(taken map[Partition]bool) {
 	order := make([]int, len(b.topics))
 	for t := range order {
@@ -232,8 +233,8 @@ func (b *heterogeneousAssignor) leastLoaded(t int) int {
 	return slices.MinFunc(b.subscribers[t], func(x, y int) int { return cmp.Compare(b.load[x], b.load[y]) })
 }
 
-// mostLoaded returns the member with the highest load among those that have a partition of t, or -1 if none
-// has.
+// mostLoaded returns the member with the highest load among those that have a partition of topic t, or -1 if
+// no member has one.
 func (b *heterogeneousAssignor) mostLoaded(t int) int {
 	most := -1
 	for _, m := range b.subscribers[t] {
@@ -244,9 +245,9 @@ func (b *heterogeneousAssignor) mostLoaded(t int) int {
 	return most
 }
 
-// balance performs step 3 and returns the assignment. It terminates because every move narrows a difference
-// in load. The largest differences are handled first, so that a nearly balanced member does not give away a
-// partition only to get another one back.
+// balance performs step 3 of heterogeneousAssignor and returns the assignment. It terminates because every
+// move narrows a difference in load. Each round handles only differences of at least 7/8 of the largest, so
+// that a nearly balanced member does not give away a partition only to get another one back.
 func (b *heterogeneousAssignor) balance() []partitionSet {
 	for minDifference := b.maxLoadDifference(); minDifference >= 2; minDifference = b.maxLoadDifference() {
 		minDifference = max(2, (minDifference*7+7)/8)

@@ -7,9 +7,10 @@ import (
 	"github.com/kalda/kalda/internal/format/kerr"
 )
 
-// This file serves members that use the classic protocol in a consumer group, as they do while the clients
-// are upgraded or downgraded one at a time. Such a member sees its member epoch as the generation, and is
-// never the leader. When it has to reconcile, REBALANCE_IN_PROGRESS makes it rejoin.
+// This file serves members that use the classic protocol in a consumer group. Such members exist while the
+// group's clients switch from one protocol to the other, one at a time. Such a member sees its member epoch
+// as the generation, and is never the leader. When it has to reconcile, REBALANCE_IN_PROGRESS makes it
+// rejoin.
 
 // joinConsumerGroup handles JoinGroup for a consumer group. The request is answered at once, and never
 // parked.
@@ -35,7 +36,8 @@ func (c *Core) joinConsumerGroup(g *group, in *Join) *Joined {
 	m.classic = &classicMetadata{in.SessionTimeout, cloneProtocols(in.Protocols)}
 	r := &reconciler{ownedReported: true, owned: toTopicIDs(c.image, sub.owned), mayDescribe: in.MayDescribe}
 	revertsToClassic := in.Instance != nil && old != nil && old.classic == nil
-	// A downgrade uses the epoch from before this subscription, because the classic rebalance increments it.
+	// If the group is downgraded, its generation is the group epoch from before updateSubscription bumps it,
+	// because a classic rebalance increments the generation anyway.
 	generation := s.epoch
 	c.updateSubscription(g, old, m, r)
 	if revertsToClassic && c.mayDowngrade(g, nil, c.maxJoinBytes(g, m)) {
@@ -79,7 +81,7 @@ func (s *consumerGroup) supportsProtocols(in *Join) bool {
 }
 
 // findOrCreateClassicJoiner returns the stored member, which is nil for a new one, and a copy for the request
-// to change. A restarted static member first takes over from its predecessor.
+// to change. If a static member has restarted, the state of its old member id is first moved to a new id.
 func (c *Core) findOrCreateClassicJoiner(g *group, in *Join) (old, updated *consumerMember) {
 	s, id := g.consumer, in.Member
 	if id == "" {
@@ -148,7 +150,7 @@ func (s *consumerGroup) checkSync(m *consumerMember, in *Sync) kerr.Code {
 		in.Protocol != nil && *in.Protocol != m.classic.protocols[0].Name:
 		return kerr.InconsistentGroupProtocol
 	case m.epoch < s.assignmentEpoch && m.state != memberUnrevoked:
-		// The member must rejoin. One that is revoking partitions does so without being told.
+		// The member must rejoin. A member that is revoking partitions rejoins afterwards without being told to.
 		return kerr.RebalanceInProgress
 	}
 	return kerr.None
@@ -164,7 +166,7 @@ func (c *Core) heartbeatConsumerGroup(g *group, in *Heartbeat) kerr.Code {
 		return kerr.IllegalGeneration
 	}
 	c.renewConsumerSession(g, m)
-	if s.nonClassicMembers == 0 { // Otherwise the heartbeats of the other members do this.
+	if s.nonClassicMembers == 0 { // Otherwise ConsumerGroupHeartbeat requests make these two calls.
 		c.bumpEpochIfTopicsChanged(g)
 		c.assignConsumersIfDue(g)
 	}
@@ -177,15 +179,16 @@ func (c *Core) heartbeatConsumerGroup(g *group, in *Heartbeat) kerr.Code {
 	return kerr.None
 }
 
-// startRejoinTimer gives a member its rebalance timeout to rejoin, counted from when it was first told to.
+// startRejoinTimer starts the timer that removes a member unless it rejoins within its rebalance timeout. A
+// running timer is not restarted, so the timeout counts from the first REBALANCE_IN_PROGRESS.
 func (c *Core) startRejoinTimer(g *group, m *consumerMember) {
 	if timers := c.timersOf(g, m.id); !timers.rebalance.armed() {
 		c.timers.set(timers.rebalance, c.now.Add(m.rebalanceTimeout))
 	}
 }
 
-// awaitsUnreleased reports whether another member still owns a partition of m's target. m is not told to
-// rejoin until then, so that one rejoin gets it all of them.
+// awaitsUnreleased reports whether another member still owns a partition of m's target. While that is so, m
+// is not told to rejoin for the released partitions, so that a single rejoin later gives it the whole target.
 func (s *consumerGroup) awaitsUnreleased(m *consumerMember) bool {
 	return slices.ContainsFunc(s.target[m.id], func(p Partition) bool { return s.isOwnedByOther(m, p) })
 }

@@ -2,9 +2,9 @@ package group
 
 import "github.com/kalda/kalda/internal/format/kerr"
 
-// checkConsumerCommit checks the member epoch of a commit (KIP-848). An earlier epoch is accepted for the
-// partitions that the member has had since that epoch (KIP-1251). Offsets with too much metadata are not
-// checked, because they fail with their own error.
+// checkConsumerCommit checks the member epoch of a commit (KIP-848). An epoch older than the member's is
+// accepted if each partition was assigned to the member in that epoch or before (KIP-1251). Offsets with too
+// much metadata are not checked, because they fail with OFFSET_METADATA_TOO_LARGE.
 func (c *Core) checkConsumerCommit(s *consumerGroup, in *Commit) kerr.Code {
 	if in.Generation < 0 && s.members.Len() == 0 {
 		return kerr.None // The client is an administrator, or a consumer with a manual assignment.

@@ -7,19 +7,22 @@ type reconciler struct {
 	target              partitionSet
 	targetEpoch         int32                // the assignment epoch
 	owned               partitionSet         // the partitions that the request reports as owned
-	ownedReported       bool                 // false if the request omits them
-	isOwnedByOther      func(Partition) bool // whether another member has yet to revoke the partition
+	ownedReported       bool                 // false if the request omits its owned partitions
+	isOwnedByOther      func(Partition) bool // whether another member has it, or has yet to revoke it
 	subscriptionChanged bool                 // the request changed the subscription
 	isSubscribedTo      func(UUID) bool      // whether the member subscribes to the topic
 
-	mayDescribe     func(topic string) bool // the client's authorization; nil allows all
-	regexUnresolved bool                    // the member replaced its expression by one that is not resolved
+	// mayDescribe reports whether the client is authorized to describe a topic. nil allows all topics.
+	mayDescribe func(topic string) bool
+	// regexUnresolved is set if the member replaced its regular expression by one whose topics are not known
+	// yet. The group epoch is then bumped after the new expression has been resolved.
+	regexUnresolved bool
 }
 
-// nextState returns m after its next step towards the target, or m itself if it can take none (KIP-848). Two
-// rules ensure that a partition has one owner. A member gets the assignment epoch only after it has
-// acknowledged the revocation of the partitions that left its target. It gets a new partition only after the
-// previous owner has revoked it.
+// nextState returns m after its next step towards the target, or m itself if no step is possible (KIP-848).
+// Two rules ensure that a partition has one owner. A member advances to the assignment epoch only after it
+// has acknowledged the revocation of the partitions that left its target. A member gets a new partition only
+// after the previous owner has revoked that partition.
 func (r *reconciler) nextState(m *consumerMember) *consumerMember {
 	switch {
 	case m.state == memberUnrevoked:
@@ -42,8 +45,8 @@ func (m *consumerMember) hasSameCurrentAssignment(other *consumerMember) bool {
 		slices.Equal(m.assigned, other.assigned) && slices.Equal(m.revoking, other.revoking)
 }
 
-// ownsAnyOf reports whether the member still owns a partition of h. If the request does not report the owned
-// partitions, the member is assumed to own them all.
+// ownsAnyOf reports whether the member still owns a partition of set. If the request does not report the
+// owned partitions, the member is assumed to own the whole set.
 func (r *reconciler) ownsAnyOf(h assignedSet) bool {
 	if !r.ownedReported {
 		return len(h) > 0
@@ -56,9 +59,9 @@ func (r *reconciler) ownsAnyOf(h assignedSet) bool {
 	return false
 }
 
-// moveTowardsTarget first makes m revoke the partitions that are not in its target. When there are none left,
-// it gives m the assignment epoch and the released partitions of its target. Topics that m has unsubscribed
-// from since the target was computed do not count as part of it.
+// moveTowardsTarget first makes m revoke the partitions that are not in its target. When nothing is left to
+// revoke, m advances to the assignment epoch and gets those partitions of its target that no other member
+// owns. Topics that m has unsubscribed from since the target was computed do not count as part of the target.
 func (r *reconciler) moveTowardsTarget(m *consumerMember) *consumerMember {
 	next := *m
 	kept, toRevoke := m.assigned.split(func(p Partition) bool {

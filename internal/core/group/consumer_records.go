@@ -9,7 +9,7 @@ import (
 )
 
 // writeRecord appends a record of a consumer, share or streams group, or a tombstone if value is nil. name is
-// the member id or the regular expression in its key, and is empty for a record of the whole group.
+// the member id or the regular expression in the record's key, and is empty for a record of the whole group.
 func (c *Core) writeRecord(g *group, kind record.GroupKind, name string, value []byte) {
 	k := record.GroupKey{Kind: kind, Group: g.id, Name: name}
 	c.appendRecord(k.Encode(), value)
@@ -123,7 +123,7 @@ func (c *Core) replayConsumerTombstone(g *group, k *record.GroupKey) {
 		}
 	case record.KindConsumerRegex:
 		s.swapRegex(k.Name, nil)
-	default: // The assignment epoch goes with the group, and the partition metadata (kind 4) is not kept.
+	default: // The assignment epoch is dropped with the group; partition metadata (kind 4) is never stored.
 	}
 	if s.isUnrecorded() {
 		g.consumer = nil
@@ -212,9 +212,10 @@ func deref(s *string) string {
 	return *s
 }
 
-// resumeConsumerGroup starts the timers of a group after a load or a rollback. It also rebuilds the owners.
-// Compaction during a load can remove the record in which a member revoked a partition, and that member's
-// later records then displace the real owner.
+// resumeConsumerGroup starts the timers of a group after a load or a rollback. It also rebuilds
+// consumerGroup.owners, which a replay can leave wrong. If compaction during the load removes the record in
+// which member A revoked a partition, A's later records can overwrite or remove the entry of the partition's
+// new owner.
 func (c *Core) resumeConsumerGroup(g *group) {
 	for _, m := range g.consumer.allMembers() {
 		g.consumer.swapMember(m.id, m)

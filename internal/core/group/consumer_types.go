@@ -23,7 +23,7 @@ type ConsumerHeartbeat struct {
 	MayDescribe func(topic string) bool
 }
 
-// NewPartition returns the partition of a topic that has the given number.
+// NewPartition returns the Partition with the given topic id and partition number.
 func NewPartition(topic UUID, number int32) Partition { return Partition{topic, number} }
 
 // Topic returns the topic id.

@@ -23,10 +23,10 @@ type Core struct {
 	timers            timerHeap
 	expiryTimer       *timer                      // the next check for expired offsets and groups
 	effects           Effects                     // accumulated since the last Drain
-	undo              []func()                    // one function per change since the last Forget, oldest first
-	offsetSequence    uint64                      // counts the offset records, to compare their order in the log
+	undo              []func()                    // one function per change since DiscardUndoLog, oldest first
+	offsetSequence    uint64                      // numbers the offset records in the order of the log
 	pendingByProducer map[int64]pendingPartitions // by producer id: the offsets of its open transaction
-	image             *meta.Image                 // the newest seen so far, nil before the first
+	image             *meta.Image                 // the newest metadata seen so far; nil if none
 
 	tombstoneTimer *timer // retries the tombstones for the offsets of deleted topics
 }
@@ -134,7 +134,7 @@ func (c *Core) Drain() Effects {
 	return e
 }
 
-// Mark identifies the current state, so that Rollback can return to it.
+// Mark returns a position in the undo log. Passing it to Rollback restores the current state.
 func (c *Core) Mark() int { return len(c.undo) }
 
 // Rollback undoes the changes since mark, newest first, because their records could not be appended. Parked
@@ -148,8 +148,8 @@ func (c *Core) Rollback(now time.Time, mark int) {
 	c.undo = c.undo[:min(mark, len(c.undo))]
 }
 
-// Forget discards the undo log, and so invalidates all marks. The driver calls it when all drained records
-// were appended.
+// DiscardUndoLog discards what Rollback needs, and so invalidates all marks. The driver calls it when all
+// drained records were appended.
 func (c *Core) Forget() {
 	clear(c.undo)
 	c.undo = c.undo[:0]
@@ -161,7 +161,8 @@ func (c *Core) Groups() int { return c.groups.Len() }
 // onRollback registers the function that undoes a change.
 func (c *Core) onRollback(f func()) { c.undo = append(c.undo, f) }
 
-// allowBatchSplit declares that the records so far describe a valid state without those that follow.
+// allowBatchSplit lets the driver end a record batch here. The records so far must describe a valid state
+// even if the records that follow are never appended.
 func (c *Core) allowBatchSplit() {
 	if n := len(c.effects.Append); n > 0 {
 		c.effects.Splits = append(c.effects.Splits, Split{Records: n, Mark: c.Mark()})
@@ -218,7 +219,9 @@ func (c *Core) stopGroupTimers(g *group) {
 	for _, t := range g.pendingMembers {
 		c.timers.cancel(t)
 	}
-	clear(g.pendingMembers) // Without their timers, a rebalance after a rollback would wait for them.
+	// Pending members expire only by their timers. If a rollback restored the group with them, its next
+	// rebalance would wait for them forever.
+	clear(g.pendingMembers)
 	if g.consumer != nil {
 		c.stopAllMemberTimers(g.consumer)
 	}

@@ -7,9 +7,10 @@
 // package coordinator. The core knows topics from metadata images, which come with requests or from
 // Config.Image. It never deletes records of kinds that it does not understand.
 //
-// The core changes its state before the records of the change are committed. The driver therefore holds back
-// each reply until the records that were drained with it, and all earlier ones, are committed. If they cannot
-// be appended, the driver calls Rollback and rejects the held requests itself.
+// The core changes its state before the records of the change are committed. The driver collects records and
+// replies with Drain, and holds back each reply until the records of the same Drain, and all earlier records,
+// are committed. If the records cannot be appended, the driver calls Rollback and itself rejects the requests
+// whose replies it holds.
 //
 // # Classic groups
 //
@@ -21,8 +22,8 @@
 //	CompletingRebalance          the leader sends the assignment            Stable
 //	any                          no members and no offsets, or deletion     Dead: the group is removed
 //
-// A JoinGroup or SyncGroup request that cannot be answered yet is parked: the member keeps its Ref, and a
-// later Step or Tick replies to it.
+// A JoinGroup or SyncGroup request that cannot be answered yet is parked: the member stores the request's
+// Ref, and a later Step or Tick replies to the request.
 //
 // Invariants:
 //   - A member has at most one parked request. Every request that came with a Ref is answered exactly once.
@@ -32,9 +33,9 @@
 //
 // # Consumer groups
 //
-// The members of a consumer group do not rebalance in lockstep. The group has a group epoch and a target
-// assignment, which was computed for the assignment epoch. Each member has a member epoch, and reconciles
-// with the target on its own:
+// The members of a consumer group do not all rebalance at the same time. The group has a group epoch and a
+// target assignment. The assignment epoch is the group epoch for which that target was computed. Each member
+// has a member epoch, and reconciles with the target on its own:
 //
 //	member state  event                                to
 //	Stable        the assignment epoch is newer        Unrevoked if it must revoke partitions; otherwise the
@@ -58,8 +59,9 @@
 //
 // A share group also has epochs and a target assignment. Its members may share partitions, so they revoke
 // nothing and move to the assignment epoch at once. A partition can be assigned only after the share
-// coordinator has initialized its state. A reply names the states to initialize or delete, the driver sends
-// that request to the share coordinator, and it passes the result back as another input:
+// coordinator has initialized the partition's state. A reply of the core may name partitions whose state must
+// be initialized or deleted. The driver sends such a request to the share coordinator, and passes the result
+// back to the core as another input:
 //
 //	request      while it is pending          after it
 //	initialize   partitions are initializing  initialized; requested again after a failure or a timeout
@@ -71,6 +73,6 @@
 // until the topics of its topology exist. Package streams computes the tasks and the target assignment.
 //
 // Invariants:
-//   - A task is active on one member at most, counting those that have yet to revoke it.
-//   - Within a process, one member at most has a task.
+//   - A task is active on one member at most, counting members that have yet to revoke it.
+//   - No two members of one Kafka Streams process have the same task, in any role.
 package group

@@ -8,8 +8,8 @@ import (
 )
 
 // consumerSubscription is the metadata that a classic consumer sends in JoinGroup, in the embedded consumer
-// protocol. Normally only the group's leader reads it. The coordinator must parse it to have such a member in
-// a consumer group.
+// protocol. Normally only the group's leader reads this metadata. The coordinator must parse it when a
+// classic consumer is a member of a consumer group, because the coordinator then computes the assignment.
 type consumerSubscription struct {
 	version int16
 	topics  []string // sorted
@@ -97,7 +97,7 @@ func parseSubscription(b []byte) (s consumerSubscription, ok bool) {
 		s.owned = e.topicPartitions()
 	}
 	if s.version >= 2 {
-		e.int32() // Skip the generation in which it owned them.
+		e.int32() // Skip the generation in which the member owned those partitions.
 	}
 	if s.version >= 3 {
 		if n := e.int16(); n > 0 {
@@ -109,7 +109,8 @@ func parseSubscription(b []byte) (s consumerSubscription, ok bool) {
 	return s, !e.malformed && s.version >= 0
 }
 
-// parseAssignment decodes the assignment that a leader made for a member. No bytes mean no partitions.
+// parseAssignment decodes the assignment that a leader made for a member. An empty b is a valid assignment
+// without partitions.
 func parseAssignment(b []byte) (assigned []namedPartitions, userData []byte, ok bool) {
 	if len(b) == 0 {
 		return nil, nil, true

@@ -10,8 +10,8 @@ import (
 )
 
 // This file implements the online migration of KIP-848. A classic group is upgraded to a consumer group when
-// the first member with the consumer protocol joins, and is downgraded when the last such member is gone. It
-// keeps its members and its offsets.
+// the first member with the consumer protocol joins, and is downgraded when the last such member is gone. In
+// both cases the group keeps its members and its offsets.
 
 // planUpgrade checks that a classic group can be upgraded, and returns its members converted for a consumer
 // group. It changes nothing.
@@ -44,8 +44,9 @@ func refuseUpgrade(g *group, reason string) *refusal {
 }
 
 // upgrade replaces a classic group by a consumer group with the members that planUpgrade returned. The
-// classic assignment becomes the target. If a rebalance was in progress or due, the metadata hash stays 0, so
-// that a new epoch begins even for a static member that only changes its protocol.
+// classic assignment becomes the target. If a rebalance was in progress or a partition is unassigned, the
+// metadata hash is left at 0. It then differs from the hash of the subscribed topics, so the heartbeat bumps
+// the group epoch even if it comes from a static member that only changes its protocol.
 func (c *Core) upgrade(g *group, members []*consumerMember) *group {
 	rebalancing := g.state != stateStable
 	upgraded := c.replaceWithConsumerGroup(g)
@@ -76,7 +77,8 @@ func (c *Core) upgrade(g *group, members []*consumerMember) *group {
 	return upgraded
 }
 
-// allAssigned reports whether each partition of the topics is assigned to a member that subscribes to it.
+// allAssigned reports whether each partition of the topics is assigned to a member that subscribes to its
+// topic.
 func allAssigned(img *meta.Image, topics []string, members []*consumerMember) bool {
 	assigned := map[Partition]bool{}
 	for _, m := range members {
@@ -98,14 +100,15 @@ func allAssigned(img *meta.Image, topics []string, members []*consumerMember) bo
 	return true
 }
 
-// toConsumerMember converts a member of a classic group. It refuses an assignment with user data: that comes
-// from a client-side assignor, such as that of Kafka Streams, which a server-side assignor cannot replace.
+// toConsumerMember converts a member of a classic group. It refuses an assignment with user data. Such data
+// comes from a client-side assignor, for example that of Kafka Streams, which a server-side assignor cannot
+// replace.
 func (c *Core) toConsumerMember(g *group, m *classicMember) (*consumerMember, *refusal) {
 	var metadata []byte
 	if g.protocol != nil {
 		metadata = m.metadata(*g.protocol)
 	}
-	if metadata == nil && len(m.protocols) > 0 { // It joined after the protocol was selected.
+	if metadata == nil && len(m.protocols) > 0 { // The member joined after the protocol was selected.
 		metadata = m.protocols[0].Metadata
 	}
 	sub, subscriptionOK := parseSubscription(metadata)
@@ -177,7 +180,7 @@ func (c *Core) resumeGroup(g *group) {
 }
 
 // mayDowngrade reports whether the group can become a classic one when the members in leaving are gone.
-// otherBytes is the size of the other records that the step writes into the same batch.
+// otherBytes is the size of the other records that the current Step writes into the same batch.
 func (c *Core) mayDowngrade(g *group, leaving []string, otherBytes int) bool {
 	s := g.consumer
 	nonClassic := s.nonClassicMembers
@@ -195,16 +198,17 @@ func (c *Core) mayDowngrade(g *group, leaving []string, otherBytes int) bool {
 // partition in an assignment.
 const memberOverhead, partitionOverhead = 32, 32
 
-// maxJoinBytes bounds the size of a join's records: those that the step has written so far, and m's current
-// assignment, which follows.
+// maxJoinBytes returns an upper bound for the size of the records of m's JoinGroup: the records that the
+// current Step has written so far, and the record of m's current assignment, which is written next.
 func (c *Core) maxJoinBytes(g *group, m *consumerMember) int {
 	partitions := len(g.consumer.target[m.id]) + len(m.assigned) + len(m.revoking)
 	assignment := memberOverhead + len(g.id) + len(m.id) + partitionOverhead*partitions
 	return batch.MaxRecordsSize(c.effects.Append) + batch.MaxRecordOverhead + assignment
 }
 
-// maxDowngradeBytes bounds the size of a downgrade's records, which must be in one batch. If the log refused
-// them, the member whose departure causes the downgrade could never be removed.
+// maxDowngradeBytes returns an upper bound for the size of a downgrade's records, which must be in one batch.
+// A downgrade that is too large must not be attempted: the log would refuse it every time, and the member
+// whose departure causes it could never be removed.
 func (c *Core) maxDowngradeBytes(g *group) int {
 	s := g.consumer
 	perRecord := batch.MaxRecordOverhead + len(g.id)
@@ -232,8 +236,8 @@ func (c *Core) maxDowngradeBytes(g *group) int {
 }
 
 // downgradeForStaticMember downgrades the group because its last member with the consumer protocol, a static
-// one, has returned with the classic protocol. It returns that member. The group rebalances unless every
-// member has reached its target.
+// member, has rejoined with the classic protocol. The result is the new state of that member. The group
+// rebalances unless every member has reached its target.
 func (c *Core) downgradeForStaticMember(
 	g *group, generation int32, old, m *consumerMember, r *reconciler,
 ) *consumerMember {

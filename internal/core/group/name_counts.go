@@ -5,8 +5,9 @@ import (
 	"slices"
 )
 
-// nameCounts holds how many members name each topic, regular expression, assignor or protocol. Groups update
-// it whenever a member changes, so that a request about one member or one offset never visits all members.
+// nameCounts holds how many members use each topic, regular expression, assignor or protocol. Groups update
+// the counts whenever a member changes, so that a request about one member or one offset never has to iterate
+// over all members.
 type nameCounts map[string]int
 
 // add changes the count of each name by delta. A name whose count falls to zero is removed.
@@ -26,7 +27,8 @@ func (c nameCounts) replace(before, after []string) {
 	}
 }
 
-// addProtocols changes the count of a member's protocols by delta. One that is listed twice counts once.
+// addProtocols changes the count of each of a member's protocols by delta. A protocol that is listed twice
+// counts once.
 func (c nameCounts) addProtocols(delta int, protocols []Protocol) {
 	names := make([]string, len(protocols))
 	for i, p := range protocols {

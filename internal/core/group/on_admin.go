@@ -55,7 +55,7 @@ func (c *Core) onDescribe(in *Describe) Output {
 	}
 	for _, m := range g.members {
 		d := DescribedMember{Member: m.id, Instance: m.instance, ClientID: m.clientID, ClientHost: m.clientHost}
-		d.Assignment = m.assignment // During a rebalance, it is that of the previous generation.
+		d.Assignment = m.assignment // During a rebalance, this is the previous generation's assignment.
 		if known {
 			d.Metadata = m.metadata(*g.protocol)
 		}

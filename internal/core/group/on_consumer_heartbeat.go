@@ -39,9 +39,9 @@ func (c *Core) onConsumerHeartbeat(in *ConsumerHeartbeat) Output {
 	return out
 }
 
-// observeImage adopts img if it is newer than the current image and the metadata has changed. Each adopted
-// image causes subscriptions to be resolved and hashed again, so the NoOp records of an idle controller must
-// not count as changes.
+// observeImage makes img the core's image if the metadata has changed since the current image. Each new image
+// causes regular expressions to be resolved and subscribed topics to be hashed again, so the NoOp records of
+// an idle controller must not count as changes.
 func (c *Core) observeImage(img *meta.Image) {
 	if img != nil && (c.image == nil || img.ChangedAfter(c.image.Offset)) {
 		c.image = img
@@ -84,7 +84,8 @@ func (c *Core) checkConsumerHeartbeat(in *ConsumerHeartbeat) *refusal {
 	return nil
 }
 
-// checkRegex is the last check of a heartbeat, as in Apache. It still precedes every change to the group.
+// checkRegex refuses an invalid regular expression. As in Apache Kafka, it is the last check of a heartbeat.
+// Callers make it before they change the group.
 func (in *ConsumerHeartbeat) checkRegex() *refusal {
 	if in.Regex != nil && *in.Regex != "" {
 		if _, err := re2.CompileFullMatch(*in.Regex); err != nil {
@@ -96,7 +97,8 @@ func (in *ConsumerHeartbeat) checkRegex() *refusal {
 }
 
 // applyConsumerHeartbeat handles a heartbeat that joins the group or renews a membership. The reply carries
-// the assignment only if the member is joining, sent a full request, or has different partitions now.
+// the assignment only if the member is joining, has different partitions now, or sent a full request: one
+// with the rebalance timeout, the subscription and the owned partitions.
 func (c *Core) applyConsumerHeartbeat(in *ConsumerHeartbeat) (*ConsumerHeartbeatReply, *refusal) {
 	g, refused := c.findOrCreateConsumerGroup(in)
 	if refused != nil {
@@ -140,8 +142,8 @@ func (c *Core) findOrCreateConsumerGroup(in *ConsumerHeartbeat) (*group, *refusa
 	return nil, refuse(kerr.GroupIDNotFound, "Group %s is not a consumer group.", in.Group)
 }
 
-// createConsumerGroup creates a consumer group. If g is not nil, it is the classic group to replace or, if
-// that has members, to upgrade.
+// createConsumerGroup creates a consumer group. If g is not nil, it is a classic group with the same id,
+// which is replaced if it is empty and upgraded otherwise.
 func (c *Core) createConsumerGroup(g *group, in *ConsumerHeartbeat) (*group, *refusal) {
 	var members []*consumerMember
 	var refused *refusal
@@ -166,8 +168,8 @@ func (c *Core) createConsumerGroup(g *group, in *ConsumerHeartbeat) (*group, *re
 }
 
 // findOrCreateConsumerMember validates the request's member. It returns the stored member as old, which is
-// nil for a new member, and the state to which the heartbeat is applied as m. A returning static member takes
-// over from its predecessor here.
+// nil for a new member, and the state to which the heartbeat is applied as m. If a static member returns
+// after a restart, the state of its old member id is moved to the request's member id here.
 func (c *Core) findOrCreateConsumerMember(
 	g *group, in *ConsumerHeartbeat,
 ) (old, m *consumerMember, refused *refusal) {
@@ -186,7 +188,8 @@ func (c *Core) findOrCreateConsumerMember(
 		}
 		return nil, &consumerMember{id: in.Member, instance: in.Instance}, in.checkRegex()
 	}
-	// A static member that changes the protocol starts again from epoch 0, even under its old member id.
+	// A static member that switches from the classic protocol starts again from epoch 0, even under its old
+	// member id.
 	replaces := m.id != in.Member || in.Epoch == 0 && m.classic != nil &&
 		in.Instance != nil && equalOptional(m.instance, in.Instance)
 	if refused = cmp.Or(checkMemberEpoch(m, in), in.checkRegex()); refused == nil && replaces {
@@ -195,8 +198,8 @@ func (c *Core) findOrCreateConsumerMember(
 	return m, m, refused
 }
 
-// isFull reports whether the group has no room for a member. One that it knows by member id or by instance id
-// always has room.
+// isFull reports whether the group has no room for a member. There is always room for a member whose member
+// id or instance id is already in the group.
 func (s *consumerGroup) isFull(cfg *Config, id string, instance *string) bool {
 	known := s.member(id) != nil || instance != nil && s.staticMember(*instance) != nil
 	return !known && s.members.Len() >= cfg.ConsumerMaxSize
@@ -207,9 +210,9 @@ func (c *Core) refuseFull() *refusal {
 		c.cfg.ConsumerMaxSize)
 }
 
-// checkMemberEpoch fences a member whose epoch differs from the coordinator's. The previous epoch passes if
-// the member owns only partitions that are still assigned to it, because only the reply with the new epoch
-// was lost.
+// checkMemberEpoch fences a member whose epoch differs from the coordinator's. The member's previous epoch is
+// accepted if the member owns only partitions that are still assigned to it, because it then merely missed
+// the reply with the new epoch.
 func checkMemberEpoch(m *consumerMember, in *ConsumerHeartbeat) *refusal {
 	relation := ""
 	switch {
@@ -233,8 +236,9 @@ func checkMemberEpoch(m *consumerMember, in *ConsumerHeartbeat) *refusal {
 		relation, in.Epoch, m.epoch)
 }
 
-// findStaticConsumer returns the member that has the request's instance id. If that member has another member
-// id than the request, the request is a join that may replace it (KIP-848).
+// findStaticConsumer returns the member that has the request's instance id or, if a joining request brings a
+// new instance id, the member with the request's member id, which may be nil. The result has a different
+// member id than the request only if the request is a join that may replace that member (KIP-848).
 func (c *Core) findStaticConsumer(g *group, in *ConsumerHeartbeat) (*consumerMember, *refusal) {
 	m := g.consumer.staticMember(*in.Instance)
 	switch {
@@ -338,13 +342,14 @@ func (c *Core) applyConsumerLeave(in *ConsumerHeartbeat) (*ConsumerHeartbeatRepl
 	return &ConsumerHeartbeatReply{Member: in.Member, Epoch: in.Epoch}, nil
 }
 
-// leaveTemporarily keeps a static member's partitions for its successor, until its session expires.
+// leaveTemporarily keeps a static member's partitions, until its session expires, for the next member that
+// joins with the same instance id.
 func (c *Core) leaveTemporarily(g *group, m *consumerMember) {
 	updated := *m
 	updated.epoch, updated.state, updated.revoking = staticLeaveEpoch, memberStable, nil
 	updated.assigned = slices.Clone(m.assigned)
 	for i := range updated.assigned {
-		updated.assigned[i].epoch = 0 // This lets the next member of the instance commit in any epoch.
+		updated.assigned[i].epoch = 0 // The next member with this instance id may then commit in any epoch.
 	}
 	c.putConsumerMember(g, &updated)
 	c.writeCurrentAssignment(g, &updated)
@@ -352,8 +357,8 @@ func (c *Core) leaveTemporarily(g *group, m *consumerMember) {
 	c.timers.cancel(c.timersOf(g, m.id).sync)
 }
 
-// metadataHash hashes what an assignment depends on: the ids and partition counts of those topics that exist.
-// It returns 0 if none exists.
+// metadataHash hashes what an assignment depends on: the ids and partition counts of the given topics. It
+// skips topics that do not exist, and returns 0 if none exists.
 func metadataHash(img *meta.Image, topics []string) int64 {
 	h := fnv.New64a()
 	found := false

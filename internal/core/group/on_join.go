@@ -25,7 +25,7 @@ func (c *Core) onJoin(ref Ref, in *Join) {
 }
 
 // createClassicGroup creates a classic group, which replaces an empty consumer or streams group with that id.
-// Its record is written at once, so that the group survives a change of coordinator before the first
+// The group's record is written at once, so that the group survives a change of coordinator before its first
 // generation.
 func (c *Core) createClassicGroup(id string) *group {
 	g := c.group(id)
@@ -160,7 +160,8 @@ func (c *Core) joinExistingMember(g *group, ref Ref, in *Join) {
 		c.reply(ref, c.joinReply(g, m))
 	case stateStable:
 		if m.id == g.leader || !m.hasSameProtocols(in.Protocols) {
-			// The leader rejoins to force a rebalance, after a metadata change that only clients can see.
+			// A leader rejoins to force a rebalance, for example after it has seen new partitions of a subscribed
+			// topic.
 			c.rejoin(g, m, ref, in)
 			return
 		}
@@ -226,8 +227,8 @@ func (c *Core) parkJoin(g *group, m *classicMember, ref Ref, in *Join) {
 	}
 }
 
-// replaceStaticMember lets a restarted instance take over its member under a new id, and fences the old id
-// (KIP-345). If the group is stable and its selected protocol does not change, the member keeps its
+// replaceStaticMember gives the member m of a restarted static consumer a new member id, and fences the old
+// id (KIP-345). If the group is stable and its selected protocol does not change, the member keeps its
 // assignment without a rebalance (KIP-814).
 func (c *Core) replaceStaticMember(g *group, m *classicMember, id string, ref Ref, in *Join) {
 	old := *m
@@ -247,7 +248,8 @@ func (c *Core) replaceStaticMember(g *group, m *classicMember, id string, ref Re
 	if in.CanSkipAssignment {
 		out.SkipAssignment = g.leader == id
 	} else {
-		// The old leader id makes the client act as a follower, so it computes no assignment that would be ignored.
+		// The reply names the leader by its id from before the replacement. Even a restarted leader then acts as a
+		// follower, and does not compute an assignment that the stable group would ignore.
 		out.Leader, out.Members = leader, nil
 	}
 	c.writeClassicGroup(g)
@@ -255,7 +257,8 @@ func (c *Core) replaceStaticMember(g *group, m *classicMember, id string, ref Re
 	c.onRollback(func() { c.revertStaticReplacement(g, m, &old) })
 }
 
-// revertStaticReplacement gives the instance back to the member id that the log has.
+// revertStaticReplacement undoes replaceStaticMember: m gets back the member id, the protocols and the
+// timeouts of old, which the log still has.
 func (c *Core) revertStaticReplacement(g *group, m, old *classicMember) {
 	if c.group(g.id) != g || g.member(m.id) != m {
 		return
@@ -318,7 +321,8 @@ func (c *Core) removeMembers(g *group, code kerr.Code, gone ...*classicMember) {
 	g.removeMembers(gone)
 }
 
-// startOrCompleteRebalance starts a rebalance or, if one is being prepared, completes it if all have joined.
+// startOrCompleteRebalance starts a rebalance. If the group is already in PreparingRebalance, it instead
+// completes the join phase if all members have joined.
 func (c *Core) startOrCompleteRebalance(g *group) {
 	switch g.state {
 	case stateEmpty, stateCompleting, stateStable:
@@ -352,7 +356,7 @@ func (c *Core) resetAssignments(g *group, code kerr.Code) {
 	for _, m := range g.members {
 		m.assignment = nil
 		if m.syncRef != 0 {
-			c.renewSession(m) // Its session timer may have fired, without effect, while it was parked.
+			c.renewSession(m) // Its session timer may have fired, without effect, while its SyncGroup was parked.
 			c.answerParkedSync(m, &Synced{Code: code})
 		}
 	}
@@ -422,8 +426,8 @@ func (c *Core) onSessionTimeout(g *group, m *classicMember) {
 	c.rebalanceAfterRemoval(g)
 }
 
-// rebalanceAfterRemoval starts a rebalance after members were removed, or completes the one that waited for
-// them.
+// rebalanceAfterRemoval starts a rebalance after members were removed. If the group is already in
+// PreparingRebalance, it completes the join phase if only the removed members were missing.
 func (c *Core) rebalanceAfterRemoval(g *group) {
 	switch g.state {
 	case stateCompleting, stateStable:

@@ -15,17 +15,20 @@ import (
 
 // committedOffset is the offset that a group, or an open transaction, has committed for one partition.
 type committedOffset struct {
-	offset       int64
-	leaderEpoch  int32
-	metadata     string
-	commitTime   int64  // in ms
-	expireTime   int64  // in ms, or record.NoExpiry
-	topicID      UUID   // zero if the offset was stored without one
-	sequence     uint64 // orders its record among the other offset records of the log
-	topicDeleted bool   // A rollback of its tombstone leaves this set.
+	offset      int64
+	leaderEpoch int32
+	metadata    string
+	commitTime  int64  // in ms
+	expireTime  int64  // in ms, or record.NoExpiry
+	topicID     UUID   // zero if the offset was stored without one
+	sequence    uint64 // the order of its record among the offset records of the log
+	// topicDeleted is set once the offset's topic is known to be deleted. It stays set if the offset's tombstone
+	// is rolled back, so that the tombstone is retried.
+	topicDeleted bool
 }
 
-// tombstoneRetryDelay is the pause after the log has refused the tombstones of a deleted topic's offsets.
+// tombstoneRetryDelay is the time until the tombstones of a deleted topic's offsets are written again, after
+// the log has refused them.
 const tombstoneRetryDelay = time.Second
 
 // pendingCommits are the offsets that open transactions will commit for one partition, by producer id.
@@ -79,8 +82,9 @@ func (c *Core) onCommit(in *Commit) Output {
 	return out
 }
 
-// metadataTooLarge applies offset.metadata.max.bytes, which Apache compares with a number of UTF-16 code
-// units. Records before version 4 also limit the bytes.
+// metadataTooLarge applies offset.metadata.max.bytes, which Apache Kafka compares with the number of UTF-16
+// code units. In addition, an offset record before version 4 cannot hold more than math.MaxInt16 bytes of
+// metadata, and a commit with its own retention is written in version 1.
 func (c *Core) metadataTooLarge(in *Commit, metadata string) bool {
 	if len(metadata) > math.MaxInt16 && (in.Retention >= 0 || c.offsetVersion() < 4) {
 		return true
@@ -130,8 +134,8 @@ func (c *Core) checkCommit(g *group, in *Commit) kerr.Code {
 	return kerr.None
 }
 
-// offsetVersion is the version in which committed offsets are written. Kafka 2.8 cannot read version 4, and
-// then forgets every group of the partition.
+// offsetVersion returns the record version in which committed offsets are written. Kafka 2.8 cannot read
+// version 4: a single such record makes it lose every group of that partition of __consumer_offsets.
 func (c *Core) offsetVersion() int16 {
 	if c.cfg.LegacyRecords != nil && c.cfg.LegacyRecords() {
 		return 3
@@ -139,8 +143,8 @@ func (c *Core) offsetVersion() int16 {
 	return 4
 }
 
-// commitOffset stores an offset and appends its record. A retention that is not negative gives it an explicit
-// expiry time, which only version 1 of the record can hold.
+// commitOffset stores an offset and appends its record. A retention that is not negative gives the offset an
+// explicit expiry time, which only version 1 of the record can hold.
 func (c *Core) commitOffset(g *group, o *CommitOffset, retention time.Duration) {
 	c.offsetSequence++
 	stored := &committedOffset{
@@ -172,7 +176,8 @@ func (c *Core) commitOffset(g *group, o *CommitOffset, retention time.Duration) 
 	c.appendRecord(k.Encode(), v.Encode())
 }
 
-// deleteOffset writes a tombstone for a partition, which removes its committed offset and its pending ones.
+// deleteOffset writes a tombstone for a partition, which removes the partition's committed offset and its
+// offsets in open transactions.
 func (c *Core) deleteOffset(g *group, tp TopicPartition) offsetUndo {
 	k := record.GroupKey{Kind: record.KindOffsetCommit, Group: g.id, Topic: tp.Topic, Partition: tp.Partition}
 	c.appendRecord(k.Encode(), nil)
@@ -181,15 +186,15 @@ func (c *Core) deleteOffset(g *group, tp TopicPartition) offsetUndo {
 	return u
 }
 
-// offsetUndo holds a partition's offsets from before a commit or a tombstone. A nil field means there was
-// none.
+// offsetUndo holds a partition's offsets from before a commit or a tombstone. old is nil if the partition had
+// no committed offset, and pending is nil if the change removed no offsets of open transactions.
 type offsetUndo struct {
 	TopicPartition
 	old     *committedOffset
 	pending pendingCommits
 }
 
-// revertOffsets undoes commits and tombstones. If they created the group, it removes that too.
+// revertOffsets undoes commits and tombstones. If the commits created the group, it removes the group too.
 func (c *Core) revertOffsets(g *group, undo []offsetUndo, created bool) {
 	for _, u := range slices.Backward(undo) {
 		if u := u; u.old != nil {
@@ -250,7 +255,8 @@ func (c *Core) onFetch(in *Fetch) Output {
 	return out
 }
 
-// isOfDeletedTopic reports whether the offset's topic was seen to be deleted, or has an id that img lacks.
+// isOfDeletedTopic reports whether the offset's topic is known to be deleted, or has an id that img lacks.
+// Such an offset may still be stored, and must not be returned to clients.
 // It is possible that no coordinator could write its tombstone, and that a new topic has the name by now.
 func (o *committedOffset) isOfDeletedTopic(img *meta.Image) bool {
 	return o.topicDeleted || img != nil && o.topicID != UUID{} && img.TopicByID(o.topicID) == nil
@@ -274,7 +280,7 @@ func (c *Core) onDeleteOffsets(in *DeleteOffsets) Output {
 	if g == nil || g.share != nil {
 		return &PartitionCodes{Code: kerr.GroupIDNotFound}
 	}
-	if g.state != stateEmpty && g.protocolType != consumerType { // Only classic groups have another state.
+	if g.state != stateEmpty && g.protocolType != consumerType { // Other group types keep stateEmpty.
 		return &PartitionCodes{Code: kerr.NonEmptyGroup}
 	}
 	out := &PartitionCodes{PerPartition: make([]kerr.Code, len(in.Partitions))}
@@ -290,7 +296,8 @@ func (c *Core) onDeleteOffsets(in *DeleteOffsets) Output {
 	return out
 }
 
-// isSubscribedTo reports whether the members of a group of any type may need its offsets of a topic.
+// isSubscribedTo reports whether the group's members may need the committed offsets of a topic. It handles
+// classic, consumer and streams groups.
 func (g *group) isSubscribedTo(topic string) bool {
 	if g.streams != nil {
 		return g.streams.isSubscribedTo(topic)
@@ -301,8 +308,8 @@ func (g *group) isSubscribedTo(topic string) bool {
 	return g.state != stateEmpty && g.mayConsume(topic)
 }
 
-// deleteOffsets writes tombstones for those partitions that have a committed or a pending offset. Each is an
-// independent change, so their number is not limited by the size of a batch.
+// deleteOffsets writes tombstones for those partitions that have a committed or a pending offset. A batch may
+// end after each tombstone, so the number of tombstones is not limited by the size of a batch.
 func (c *Core) deleteOffsets(g *group, tps []TopicPartition) {
 	for _, tp := range tps {
 		if g.offsets[tp] != nil || g.pendingOffsets[tp] != nil {
@@ -372,8 +379,8 @@ func setOf[T comparable](elements []T) map[T]bool {
 	return set
 }
 
-// allOffsetsDeleted reports whether a partition's committed and pending offsets all belong to deleted topics.
-// One tombstone removes them all.
+// allOffsetsOfDeletedTopic reports whether a partition's committed and pending offsets all belong to deleted
+// topics. Only then may a tombstone be written, because it removes all of these offsets together.
 func (g *group) allOffsetsDeleted(tp TopicPartition) bool {
 	survives := func(o *committedOffset) bool { return o != nil && !o.topicDeleted }
 	for _, o := range g.pendingOffsets[tp] {
@@ -384,8 +391,8 @@ func (g *group) allOffsetsDeleted(tp TopicPartition) bool {
 	return !survives(g.offsets[tp])
 }
 
-// onExpiryTimer deletes expired offsets, and then the groups without members and offsets (KIP-211). Share
-// groups never expire.
+// onExpiryTimer deletes expired offsets, and then the groups that have neither members nor offsets (KIP-211).
+// Share groups never expire.
 func (c *Core) onExpiryTimer() {
 	now := c.nowMillis()
 	var groups []*group

@@ -128,12 +128,12 @@ func (in *ShareHeartbeat) applyTo(m *shareMember) {
 	}
 }
 
-// advanceShareMember applies a heartbeat that has passed all checks, and returns the resulting member. old is
-// the stored member, or nil, and updated is a copy with the fields of the request.
+// updateAndReconcileShareMember applies a heartbeat that has passed all checks, and returns the resulting
+// member. old is the stored member, or nil, and updated is a copy with the fields of the request.
 //
 //  1. It stores the member's metadata.
 //  2. It bumps the group epoch if anything has changed that the assignment depends on.
-//  3. It computes the target assignment for that epoch, if that is due.
+//  3. It computes the target assignment for that epoch, if the assignment interval has passed.
 //  4. It gives the member its target and the assignment epoch at once.
 func (c *Core) advanceShareMember(g *group, old, updated *shareMember) *shareMember {
 	s := g.share
@@ -153,7 +153,8 @@ func (c *Core) advanceShareMember(g *group, old, updated *shareMember) *shareMem
 	}
 	c.assignSharesIfDue(g)
 	reconciled := updated
-	// The member loses deleted topics even before the next assignment.
+	// Partitions of deleted or unsubscribed topics are taken from the member at once, even if the target
+	// assignment has not been computed again yet.
 	if changed || updated.epoch != s.assignmentEpoch {
 		next := *updated
 		if next.epoch != s.assignmentEpoch {

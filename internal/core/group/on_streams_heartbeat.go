@@ -55,8 +55,8 @@ func (c *Core) checkAndApplyStreamsHeartbeat(in *StreamsHeartbeat) (*StreamsHear
 	return c.applyStreamsHeartbeat(c.storeStreamsGroup(in.Group, s), m, in, owned), nil
 }
 
-// storeStreamsGroup makes s the state of the group, unless it is already. If it replaces an empty classic
-// group, the offsets are kept.
+// storeStreamsGroup makes s the streams state of the group with that id, and creates the group if necessary.
+// If s replaces an empty classic group, the offsets are kept.
 func (c *Core) storeStreamsGroup(id string, s *streamsGroup) *group {
 	g := c.group(id)
 	switch {
@@ -75,9 +75,9 @@ func (c *Core) storeStreamsGroup(id string, s *streamsGroup) *group {
 
 // applyStreamsHeartbeat handles a request that has passed all checks. old is nil for a new member.
 //
-//  1. It stores the member's metadata, and the group's first topology.
+//  1. It stores the member's metadata, and the request's topology if the group has none yet.
 //  2. It bumps the group epoch if anything has changed that the assignment depends on.
-//  3. It computes the target assignment for that epoch, if that is due.
+//  3. It computes the target assignment for that epoch, unless assignTasksIfDue delays it.
 //  4. It moves the member one step towards the target.
 func (c *Core) applyStreamsHeartbeat(
 	g *group, old *streamsMember, in *StreamsHeartbeat, owned streams.Assignment,
@@ -114,7 +114,8 @@ func (c *Core) applyStreamsHeartbeat(
 	if status := reconciled.missingTags(settings.rackTags); status != nil && in.SupportsTagStatus {
 		out.Statuses = append(out.Statuses, *status)
 	}
-	// A member that reports other tasks may have missed a reply. Clients report them after every failure.
+	// A member whose reported tasks differ from its assignment may have missed a reply, so it gets the
+	// assignment again. Clients report their tasks after every failed heartbeat.
 	disagrees := owned != nil && !slices.Equal(owned, reconciled.assigned)
 	if in.Epoch == 0 || disagrees || !slices.Equal(reconciled.assigned, m.assigned) {
 		out.Tasks = new(reconciled.assigned.ByRole(nil))
@@ -147,7 +148,7 @@ func (c *Core) updateStreamsMember(
 		c.deleteStreamsMember(g, old.id)
 		m.id, m.epoch, m.previousEpoch, m.state = in.Member, 0, 0, streamsStable
 		m.assigned = slices.DeleteFunc(slices.Clone(m.assigned), func(r streams.Replica) bool {
-			return g.streams.isUnreleased(&m, r) // It may have returned in a process that has the task.
+			return g.streams.isUnreleased(&m, r) // The member's new process may already have the task.
 		})
 		c.setStreamsMetadata(g, &m)
 		c.setStreamsTarget(g, m.id, target)
@@ -195,8 +196,8 @@ func equalPairs(a, b []record.KeyValue) bool {
 	})
 }
 
-// storeOffsets keeps the reported offsets of tasks that exist, which bounds their number. The maps are
-// replaced and never changed, because replies share them.
+// storeOffsets keeps the task offsets that the member reports. It ignores tasks that the layout lacks, so
+// that a client cannot fill the memory. The maps are replaced and never changed, because replies share them.
 func (s *streamsSession) storeOffsets(in *StreamsHeartbeat, layout *streams.Layout) {
 	store := func(to *map[streams.Task]int64, reported map[streams.Task]int64) {
 		if reported == nil {
@@ -213,7 +214,8 @@ func (s *streamsSession) storeOffsets(in *StreamsHeartbeat, layout *streams.Layo
 	store(&s.endOffsets, in.EndOffsets)
 }
 
-// nextMetadata returns the group's record for its present layout and settings.
+// nextMetadata returns the group metadata record that matches the group's current layout and settings. The
+// epoch in it is unchanged.
 func (s *streamsGroup) nextMetadata(settings *streamsSettings) record.StreamsGroup {
 	next := s.metadata
 	next.MetadataHash, next.ValidatedTopologyEpoch = s.layout.hash, record.NoTopologyEpoch
@@ -234,8 +236,9 @@ func sameStreamsMetadata(a, b *record.StreamsGroup) bool {
 		equalPairs(a.AssignmentConfigs, b.AssignmentConfigs)
 }
 
-// assignTasksIfDue computes the target assignment for the group epoch, or returns the name of the setting
-// that delays it. No member gets a task while the layout has a problem.
+// assignTasksIfDue computes the target assignment for the group epoch, unless the target is up to date. If a
+// setting delays the computation, it returns a description of that setting for the member's status. No member
+// gets a task while Layout.Problem is set, for example because a topic is missing.
 func (c *Core) assignTasksIfDue(g *group, standbys int) (delay string) {
 	s := g.streams
 	const key = "streams.assignment.interval.ms"
@@ -263,6 +266,8 @@ func (c *Core) assignTasksIfDue(g *group, standbys int) (delay string) {
 	return ""
 }
 
+// statuses returns the conditions that a heartbeat reply reports to m. delayingSetting is the result of
+// assignTasksIfDue.
 func (s *streamsGroup) statuses(m *streamsMember, delay string) (all []streams.Status) {
 	add := func(code streams.StatusCode, format string, args ...any) {
 		all = append(all, streams.Status{Code: code, Detail: fmt.Sprintf(format, args...)})
@@ -295,8 +300,8 @@ func (m *streamsMember) missingTags(required []string) *streams.Status {
 	return &streams.Status{Code: streams.MissingClientTags, Detail: detail}
 }
 
-// leaveStreamsGroup removes a member. With epoch -2 it keeps the tasks for the instance until its session
-// ends.
+// leaveStreamsGroup removes a member. With epoch -2 a static member instead keeps its tasks, until its
+// session expires, for the next member that joins with the same instance id.
 func (c *Core) leaveStreamsGroup(g *group, m *streamsMember, in *StreamsHeartbeat) {
 	if in.Shutdown {
 		g.streams.shutdownBy = cmp.Or(g.streams.shutdownBy, m.id)
@@ -307,7 +312,8 @@ func (c *Core) leaveStreamsGroup(g *group, m *streamsMember, in *StreamsHeartbea
 	}
 	updated := *m
 	updated.epoch, updated.state, updated.revoking = staticLeaveEpoch, streamsStable, nil
-	// Epoch 0 for all tasks lets the next member of the instance commit in any epoch.
+	// With an empty map every task has the assignment epoch 0, so the next member with this instance id may
+	// commit in any epoch.
 	updated.assignedIn = map[streams.Task]int32{}
 	c.setCurrentTasks(g, &updated)
 	c.timers.cancel(c.streamsSession(g, m.id).revocation)

@@ -63,8 +63,8 @@ func checkSync(g *group, in *Sync) kerr.Code {
 }
 
 // applyLeaderAssignment stores the leader's assignments, makes the group Stable, and answers the parked
-// SyncGroup requests. The driver sends those replies only after the record is committed. If the append fails,
-// they fail too, and the group rebalances again.
+// SyncGroup requests. The driver sends those replies only after the group's record is committed. If the
+// append fails, the SyncGroup requests fail too, and the group rebalances again.
 func (c *Core) applyLeaderAssignment(g *group, assignments []Assignment) {
 	for _, m := range g.members {
 		m.assignment = []byte{}

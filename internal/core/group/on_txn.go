@@ -11,7 +11,7 @@ import (
 type Txn struct {
 	ProducerID    int64
 	ProducerEpoch int16
-	Guard         uint64 // shows that the transaction was verified, for its first batch; see replica.Guard
+	Guard         uint64 // the replica.Guard that the transaction's first batch on the partition needs
 	Marker        bool   // the record is the marker that ends the transaction
 	Version       int8   // transaction.version, for a marker
 }
@@ -21,7 +21,7 @@ type TxnCommit struct {
 	Commit
 	ProducerID    int64
 	ProducerEpoch int16
-	Guard         uint64
+	Guard         uint64 // see Txn.Guard
 }
 
 // EndTxn writes the marker that ends a producer's transaction in this partition of __consumer_offsets.
@@ -30,7 +30,7 @@ type EndTxn struct {
 	ProducerEpoch    int16
 	Committed        bool
 	CoordinatorEpoch int32
-	Version          int8
+	Version          int8 // transaction.version
 }
 
 // Reject implements Input.
@@ -70,8 +70,9 @@ func (c *Core) onTxnCommit(in *TxnCommit) Output {
 }
 
 // checkTxnCommit differs from checkCommit in three ways. A producer that names no member may commit in any
-// state, as before KIP-447. The group need not have completed its rebalance. Members of consumer groups may
-// use every request version, although old versions report a stale epoch as ILLEGAL_GENERATION.
+// state of the group, as before KIP-447. A commit is accepted during CompletingRebalance. Members of consumer
+// and streams groups may use every request version, although old versions report a stale epoch as
+// ILLEGAL_GENERATION.
 func (c *Core) checkTxnCommit(g *group, in *TxnCommit) kerr.Code {
 	commit := in.Commit
 	if g == nil || g.share != nil {

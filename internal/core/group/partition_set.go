@@ -18,8 +18,8 @@ func comparePartitions(a, b Partition) int {
 	return cmp.Or(bytes.Compare(a.topic[:], b.topic[:]), cmp.Compare(a.number, b.number))
 }
 
-// partitionSet is a sorted list of partitions without duplicates. Once a group stores one, it is never
-// changed.
+// partitionSet is a sorted list of partitions without duplicates. A set that a group has stored is never
+// changed in place.
 type partitionSet []Partition
 
 func (ps partitionSet) has(p Partition) bool {
@@ -46,7 +46,7 @@ func (h assignedSet) find(p Partition) (assignedPartition, bool) {
 	return h[i], true
 }
 
-// split divides h into the partitions for which keep returns true, and the rest.
+// split divides set into the partitions for which keep returns true, and the rest.
 func (h assignedSet) split(keep func(Partition) bool) (kept, rest assignedSet) {
 	for _, x := range h {
 		if keep(x.Partition) {

@@ -9,9 +9,10 @@ import (
 	"github.com/kalda/kalda/internal/format/record"
 )
 
-// Replay applies a record read from the log. producer is the producer id of its transaction, or -1. A record
-// of an unknown kind is skipped with a warning. One that cannot be decoded returns an error, and the caller
-// may skip it too, so that one bad record does not make all groups of the partition unavailable.
+// Replay applies a record read from the log. producer is the producer id of the record's transaction, or -1.
+// A record of an unknown kind is skipped with a warning. For a record that cannot be decoded, Replay returns
+// an error. The caller may skip that record too, so that it does not make all groups of the partition
+// unavailable.
 func (c *Core) Replay(offset, producer int64, key, value []byte) error {
 	k, err := record.DecodeGroupKey(key)
 	if err != nil {
@@ -73,10 +74,10 @@ func (c *Core) replayOffset(k *record.GroupKey, producer int64, value []byte) er
 	return nil
 }
 
-// ReplayEnd applies a transaction's marker: a commit makes the producer's pending offsets the committed ones,
-// and an abort discards them. An offset that was committed later in the log, outside the transaction, stays.
-// A group that is left without offsets also stays until the next expiry check, because a member may be
-// joining it.
+// ReplayTxnMarker applies a transaction's marker: a commit makes the producer's pending offsets the committed
+// ones, and an abort discards them. A committed offset is not replaced if its record comes after the pending
+// offset's record in the log. A group that is left without offsets is kept until the next expiry check,
+// because a member may be joining it.
 func (c *Core) ReplayEnd(producer int64, commit bool) {
 	for gp := range c.pendingByProducer[producer] { // The partitions are distinct, so any order will do.
 		g, tp := c.group(gp.group), gp.TopicPartition
@@ -85,7 +86,9 @@ func (c *Core) ReplayEnd(producer int64, commit bool) {
 		if old := g.offsets[tp]; commit && (old == nil || old.sequence < o.sequence) {
 			g.offsets[tp] = o
 		}
-		c.scheduleTombstoneRetry(g.offsets[tp]) // The pending offset may have prevented its tombstone.
+		// If the committed offset belongs to a deleted topic, its tombstone may have been postponed because of the
+		// pending offset.
+		c.scheduleTombstoneRetry(g.offsets[tp])
 	}
 }
 
@@ -119,13 +122,13 @@ func (g *group) hasClassicState() bool { return g.hasClassicRecord || len(g.memb
 // isClassic reports whether the group is not a consumer, share or streams group. It may be a simple group.
 func (g *group) isClassic() bool { return g.consumer == nil && g.share == nil && g.streams == nil }
 
-// hasNewProtocolMembers reports whether a consumer, share or streams group has members.
+// isNonClassicWithMembers reports whether the group is a consumer, share or streams group that has members.
 func (g *group) hasNewProtocolMembers() bool {
 	return g.consumer != nil && g.consumer.members.Len() > 0 ||
 		g.share != nil && g.share.members.Len() > 0 || g.streams != nil && g.streams.members.Len() > 0
 }
 
-// dropIfUnrecorded removes a group from memory if tombstones have deleted all of its records.
+// dropIfNoRecords removes a group from memory if tombstones have deleted all of its records.
 func (c *Core) dropIfUnrecorded(g *group) {
 	if g.isClassic() && len(g.offsets) == 0 && len(g.pendingOffsets) == 0 && !g.hasClassicState() {
 		c.dropGroup(g)
@@ -192,7 +195,7 @@ func (c *Core) replayClassicMember(g *group, v *record.GroupValue, r *record.Gro
 
 // clearClassicState resets the state of the classic protocol, and keeps the offsets.
 func (c *Core) clearClassicState(g *group) {
-	g.removeMembers(g.members) // During a replay no request is parked and no session runs.
+	g.removeMembers(g.members) // During a replay no request is parked and no session timer is set.
 	g.hasClassicRecord, g.state, g.generation, g.protocolType, g.protocol = false, stateEmpty, 0, "", nil
 	g.computeSubscribedTopics()
 }

@@ -26,18 +26,18 @@ type shareGroup struct {
 	members         btree.Map[string, *shareMember]
 	target          map[string]partitionSet   // the target assignment, by member id
 	sessions        map[string]*timer         // by member id
-	topicStates     map[UUID]*shareTopicState // nil if the log has no record of them
+	topicStates     map[UUID]*shareTopicState // by topic id; nil if the log has no KindShareTopics record
 	initRequestedAt map[UUID]time.Time        // when a topic's initialization was last requested
 	hashedImage     *meta.Image               // the newest image that metadataHash was checked against
 	topicCounts     nameCounts                // members that subscribe to a topic
 	version         int                       // incremented when subscriptions, target or topicStates change
 
-	// These hold when every initialized partition was last found to be assigned, and when every subscribed
-	// partition was last found to be initialized. Heartbeats skip those checks until something changes.
+	// These are the versions at which every initialized partition was last found to be assigned, and every
+	// subscribed partition to be initialized. Heartbeats skip each check while its version is still current.
 	allAssignedAt, allInitializedAt stateVersion
 }
 
-// stateVersion identifies a metadata image together with a version of a share group.
+// stateVersion is a metadata image together with a value of shareGroup.version.
 type stateVersion struct {
 	image   *meta.Image
 	version int
@@ -54,7 +54,7 @@ type shareMember struct {
 }
 
 func newShareGroup() *shareGroup {
-	// A new group starts in epoch 1. As in Apache Kafka, it has no record until its first change.
+	// A new group starts in epoch 1. As in Apache Kafka, no record is written until the group first changes.
 	return &shareGroup{
 		epoch: 1, assignmentEpoch: 1, target: map[string]partitionSet{}, sessions: map[string]*timer{},
 		initRequestedAt: map[UUID]time.Time{}, topicCounts: nameCounts{}, version: 1,
@@ -93,7 +93,7 @@ func (s *shareGroup) swapMember(id string, m *shareMember) (old *shareMember) {
 	return old
 }
 
-// isUnrecorded reports whether the log has no record of the share group.
+// hasNoRecords reports whether the log has no record of the share group.
 func (s *shareGroup) isUnrecorded() bool {
 	return !s.hasGroupRecord && s.members.Len() == 0 && len(s.target) == 0 && s.topicStates == nil
 }
@@ -108,8 +108,9 @@ func (c *Core) putShareMember(s *shareGroup, m *shareMember) {
 	})
 }
 
-// removeShareMember removes a member and bumps the group epoch. No other member has to wait for it:
-// partitions are shared, and the records that it acquired become available when their locks expire.
+// removeShareMember removes a member and bumps the group epoch. No other member has to wait for a revocation:
+// partitions are shared, and the records that the removed member acquired become available when their locks
+// expire.
 func (c *Core) removeShareMember(g *group, id string) {
 	c.logInfo(g, "member removed", "member", id)
 	s := g.share
@@ -179,8 +180,8 @@ func (c *Core) bumpShareEpoch(g *group) {
 	c.writeRecord(g, record.KindShareGroup, "", v.Encode())
 }
 
-// assignSharesIfDue computes the target assignment for the group epoch, unless it is up to date or the
-// assignment interval has not passed yet.
+// assignSharesIfDue computes the target assignment for the group epoch, unless the target is up to date or
+// the assignment interval has not passed yet.
 func (c *Core) assignSharesIfDue(g *group) {
 	s := g.share
 	if s.epoch <= s.assignmentEpoch || c.image == nil {

@@ -8,7 +8,7 @@ import (
 
 // computeTarget implements the simple assignor (KIP-932). Members share partitions if there are fewer
 // partitions than members, and otherwise each partition has one member. Topics with the same subscribers are
-// assigned together, so that members with the same subscription differ by one partition at most.
+// assigned together, so that their subscribers get equal numbers of partitions, give or take one.
 func (s *shareGroup) computeTarget(img *meta.Image) map[string]partitionSet {
 	members := s.members.Values()
 	var pools []*sharePool
@@ -54,8 +54,8 @@ type sharePool struct {
 }
 
 // assign adds the pool's partitions to assigned, which is indexed by member. Every partition goes to the same
-// number of members, which is the smallest that gives each member one. Members first keep their previous
-// partitions up to their quota, and the least loaded ones then get the rest.
+// number of members: the smallest number with which each member gets at least one partition. Members first
+// keep their previous partitions up to their quota, and the least loaded members then get the rest.
 func (p *sharePool) assign(assigned []partitionSet, previous func(member int) partitionSet) {
 	perPartition := (len(p.members) + len(p.partitions) - 1) / len(p.partitions)
 	minQuota := perPartition * len(p.partitions) / len(p.members)
@@ -83,9 +83,9 @@ func (p *sharePool) assign(assigned []partitionSet, previous func(member int) pa
 	}
 }
 
-// leastLoaded returns a member that does not have x yet. It prefers the fewest partitions of this
-// pool, and then the fewest overall. There always is one, because a partition that needs another holder has
-// fewer holders than the pool has members.
+// leastLoaded returns a member that does not have partition x yet. It prefers the member with the fewest
+// partitions of this pool, and then with the fewest overall. hasHolder says whether any member has x already.
+// There is always a result, because x never needs more members than the pool has.
 func (p *sharePool) leastLoaded(assigned []partitionSet, count map[int]int, x Partition, hasHolder bool) int {
 	best := -1
 	for _, m := range p.members {

@@ -48,7 +48,7 @@ func (c *Core) replayShareTombstone(g *group, k *record.GroupKey) {
 		}
 	case record.KindShareTopics:
 		s.topicStates = nil
-	default: // The assignment epoch goes with the group, and the partition metadata (kind 9) is not kept.
+	default: // The assignment epoch is dropped with the group; partition metadata (kind 9) is never stored.
 	}
 	if s.isUnrecorded() {
 		g.share = nil

@@ -13,9 +13,9 @@ import (
 // shareTopicState tracks the state that the share coordinator has for one topic of a share group.
 type shareTopicState struct {
 	name         string
-	initializing []int32 // partitions whose state it was asked to initialize or reset
+	initializing []int32 // partitions whose state the share coordinator was asked to initialize or reset
 	initialized  []int32 // partitions that have a state, and so can be assigned
-	deleting     bool    // it was asked to delete the topic's state
+	deleting     bool    // the share coordinator was asked to delete the topic's state
 }
 
 func (t *shareTopicState) empty() bool {
@@ -29,7 +29,7 @@ func union(a, b []int32) []int32 {
 	return slices.Compact(out)
 }
 
-// splitBy divides partitions into those that are in the sorted list and the rest.
+// splitByMembership divides partitions into those that are in the sorted list and the rest.
 func splitBy(partitions, sorted []int32) (listed, rest []int32) {
 	for _, n := range partitions {
 		if _, found := slices.BinarySearch(sorted, n); found {
@@ -49,7 +49,7 @@ func partitionNumbers(t *meta.Topic) []int32 {
 	return ns
 }
 
-// numbersByTopic groups partitions by topic, and sorts each topic's.
+// numbersByTopic returns the sorted partition numbers of each topic in ps.
 func numbersByTopic(ps []Partition) map[UUID][]int32 {
 	byTopic := map[UUID][]int32{}
 	for _, p := range slices.SortedFunc(slices.Values(ps), comparePartitions) {
@@ -58,8 +58,8 @@ func numbersByTopic(ps []Partition) map[UUID][]int32 {
 	return byTopic
 }
 
-// setTopicStates applies changes to the topic states, where nil removes a topic, and writes the record that
-// holds them all.
+// setTopicStates stores the topic states in changed, and removes the topics whose entry is nil or empty. It
+// then writes the single record that holds all topic states of the group.
 func (c *Core) setTopicStates(g *group, changed map[UUID]*shareTopicState) {
 	s := g.share
 	old := s.topicStates
@@ -107,8 +107,8 @@ func (s *shareGroup) sortedTopicIDs() []UUID {
 }
 
 // requestInitialization marks the uninitialized partitions of the subscribed topics as initializing, and
-// returns the requests for the share coordinator. A request is repeated if it got no result within the retry
-// interval, or if the previous group coordinator made it.
+// returns the requests for the share coordinator. A pending request is repeated if it got no result within
+// Config.ShareInitRetry, or if it was made before this coordinator loaded the group.
 func (c *Core) requestInitialization(g *group) (requests []ShareStateInit) {
 	s, current := g.share, stateVersion{c.image, g.share.version}
 	if s.allInitializedAt == current {
@@ -295,7 +295,7 @@ func (c *Core) onDeleteShareOffsets(in *DeleteShareOffsets) Output {
 }
 
 // mayHaveShareState reports whether the share coordinator may still have state for the group. stateDeleted
-// says that it has confirmed the deletion of the topics that are marked as deleting.
+// says that the share coordinator has confirmed the deletion of the topics that are marked as deleting.
 func (s *shareGroup) mayHaveShareState(stateDeleted bool) bool {
 	for _, t := range s.topicStates {
 		if !stateDeleted || len(t.initialized) > 0 || len(t.initializing) > 0 {
@@ -321,7 +321,8 @@ func (c *Core) markAllTopicsDeleting(g *group) (ps []Partition) {
 }
 
 // partitionsWithState returns the partitions of a topic for which the share coordinator may have state. The
-// record lists no partitions for a topic that is being deleted, so then all partitions in the metadata count.
+// group does not store partition numbers for a topic that is marked as deleting, so for such a topic the
+// result includes all partitions in the metadata image.
 func (c *Core) partitionsWithState(id UUID, state *shareTopicState) (ps []Partition) {
 	numbers := union(state.initialized, state.initializing)
 	if c.image != nil && state.deleting {

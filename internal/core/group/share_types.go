@@ -92,7 +92,7 @@ type ShareStartOffset struct {
 }
 
 // AlterShareOffsetsReply is the reply to AlterShareOffsets. The offsets change only when the driver has sent
-// ToInitialize to the share coordinator. It then reports the result with ShareStateInitialized.
+// ToInitialize to the share coordinator. The driver then reports the result with ShareStateInitialized.
 type AlterShareOffsetsReply struct {
 	Code         kerr.Code
 	Message      string

@@ -29,18 +29,19 @@ type streamsGroup struct {
 	layout      cachedLayout
 	assignAfter time.Time // the end of the initial rebalance delay
 	shutdownBy  string    // the member that asked the application to shut down, until the group is empty
-	// endpointEpoch changes whenever endpoints, which lists the partitions that each endpoint serves, may have
-	// changed.
+	// endpoints caches which partitions each member's interactive-query endpoint serves. endpointEpoch changes
+	// whenever that may have changed, so that members with another epoch are sent the list again.
 	endpointEpoch int32
 	endpoints     []EndpointPartitions // nil: not computed for this epoch
 }
 
-// streamsHeader is the recorded state that belongs to no member. A rollback restores it as a whole.
+// streamsGroupWideState is the part of a streams group's state that is stored in the log and belongs to no
+// single member. A rollback restores it as a whole.
 type streamsHeader struct {
-	metadata       record.StreamsGroup
-	hasGroupRecord bool // the log has the record with metadata
-	assignment     record.ConsumerTarget
-	topology       *streams.Topology // nil only if the log has lost it
+	metadata       record.StreamsGroup   // the group epoch, and what the assignment depends on
+	hasGroupRecord bool                  // the log has a KindStreamsGroup record
+	assignment     record.ConsumerTarget // the epoch and the time of the target assignment
+	topology       *streams.Topology     // nil before the first join, or if the log lacks its record
 }
 
 // Member states of streams groups, as in their records.
@@ -50,14 +51,15 @@ const (
 	streamsUnreleased int8 = 3 // It waits for other members to revoke tasks of its target.
 )
 
-// streamsMember is one stream thread. It is replaced, never changed, so that a rollback can restore it.
+// streamsMember is one stream thread. It is replaced and never changed in place, so that a rollback only has
+// to restore a pointer.
 type streamsMember struct {
 	id string
 	record.StreamsMember
 	epoch, previousEpoch int32
 	state                int8
 	assigned, revoking   streams.Assignment
-	assignedIn           map[streams.Task]int32 // the assignment epoch of each active task of both
+	assignedIn           map[streams.Task]int32 // for active tasks in assigned and revoking
 }
 
 // holds reports whether the member has a task in any role, or has yet to revoke it.
@@ -79,16 +81,18 @@ type streamsSession struct {
 	offsets, endOffsets map[streams.Task]int64 // as last reported
 }
 
-// cachedLayout is a topology's layout under one metadata image.
+// cachedLayout caches a streams.Layout, which holds the task and partition counts that a topology has with
+// the topics of one metadata image.
 type cachedLayout struct {
 	*streams.Layout
 	err      error
-	hash     int64 // of the topology's topics
+	hash     int64 // the metadataHash of the topology's topics
 	topology *streams.Topology
-	offset   int64 // of the image; a pointer would let an idle group keep the image alive
+	offset   int64 // of the metadata image; a pointer would let an idle group keep the image in memory
 }
 
-// refreshed returns the layout for a topology and an image. It is computed again only if their topics differ.
+// refreshed returns the layout for a topology and an image. It reuses l unless the topology is another one,
+// or the ids or partition counts of its topics have changed.
 func (l cachedLayout) refreshed(t *streams.Topology, img *meta.Image) cachedLayout {
 	offset := int64(-1)
 	if img != nil {
@@ -237,8 +241,9 @@ func (c *Core) endStreamsSessions(s *streamsGroup) {
 	}
 }
 
-// resumeStreamsGroup starts the sessions of a group that was read from the log. Members have an endpoint
-// epoch from the previous coordinator, so this one continues from a random number.
+// resumeStreamsGroup starts the sessions of a group that was read from the log. The endpoint epoch is not in
+// the log, and members still have the previous coordinator's. It therefore restarts at a random number, which
+// is unlikely to equal a member's.
 func (c *Core) resumeStreamsGroup(g *group) {
 	g.streams.endpointEpoch = int32(c.rng.Uint64() >> 34)
 	for _, m := range g.streams.members.Values() {

@@ -11,7 +11,7 @@ import (
 	"github.com/kalda/kalda/internal/format/record"
 )
 
-// These checks of a streams heartbeat all run before it changes anything.
+// The checks in this file all run before a streams heartbeat changes any state.
 
 // check makes the checks that do not depend on the group's state.
 func (in *StreamsHeartbeat) check() *refusal {
@@ -26,9 +26,9 @@ func (in *StreamsHeartbeat) check() *refusal {
 	case blank(in.Rack):
 		return refuse(kerr.InvalidRequest, "RackId can't be empty.")
 	case in.hasUnloadableString():
-		return refuse(kerr.InvalidRequest, "A name or a value is not UTF-8, or longer than %d bytes.", maxStringBytes)
+		return refuse(kerr.InvalidRequest, "An id, client tag, endpoint host or topic config in the request is not UTF-8, or is longer than %d bytes.", maxStringBytes)
 	case in.reportsTooManyTasks():
-		return refuse(kerr.InvalidRequest, "The member reports more tasks, or longer ids, than are allowed.")
+		return refuse(kerr.InvalidRequest, "The member reports more tasks, or longer ids of subtopologies, than the coordinator allows.")
 	case in.Epoch == 0:
 		return in.checkJoin()
 	case in.Epoch == staticLeaveEpoch && in.Instance == nil:
@@ -69,8 +69,9 @@ func (in *StreamsHeartbeat) checkJoin() *refusal {
 	return nil
 }
 
-// reportsTooManyTasks reports whether the owned tasks exceed the limits, which bound the work of sorting
-// them. A member may report each task in two roles.
+// reportsTooManyTasks reports whether the request has too many owned tasks, or too long a subtopology id. The
+// limits bound the work of sorting the tasks. A member may report each task in two roles, so the limit on the
+// count is twice streams.MaxTasks.
 func (in *StreamsHeartbeat) reportsTooManyTasks() bool {
 	n := 0
 	for _, t := range slices.Concat(in.Owned[:]...) {
@@ -81,8 +82,9 @@ func (in *StreamsHeartbeat) reportsTooManyTasks() bool {
 	return false
 }
 
-// hasUnloadableString reports whether a record would get a string that keeps Apache Kafka from loading the
-// partition. Java reads all invalid bytes as one character, and then fails on duplicate keys.
+// hasUnloadableString reports whether the request has a string that is too long or not UTF-8. In a record,
+// such a string could keep Apache Kafka from loading the partition of __consumer_offsets: Java decodes every
+// invalid byte to the same character, so two distinct keys can become duplicates, which fail the load.
 func (in *StreamsHeartbeat) hasUnloadableString() bool {
 	texts := []string{in.Group, in.Member, deref(in.Instance), deref(in.Rack), deref(in.Process)}
 	addPairs := func(pairs []record.KeyValue) {
@@ -107,8 +109,8 @@ func notAStreamsGroup(id string) *refusal {
 	return refuse(kerr.GroupIDNotFound, "Group %s is not a streams group.", id)
 }
 
-// findStreamsGroup returns the group's state. A join gets a new one, which is not stored yet, if there is no
-// group or an empty classic one.
+// findStreamsGroup returns the group's streams state. If the group does not exist or is an empty classic
+// group, a join gets a new state, which the caller stores later with storeStreamsGroup.
 func (c *Core) findStreamsGroup(in *StreamsHeartbeat) (*streamsGroup, *refusal) {
 	switch g := c.group(in.Group); {
 	case g != nil && g.streams != nil:
@@ -123,8 +125,8 @@ func (c *Core) findStreamsGroup(in *StreamsHeartbeat) (*streamsGroup, *refusal) 
 	return nil, notAStreamsGroup(in.Group)
 }
 
-// findMember returns the request's member, or nil for a new one. For a join it may be a static member with
-// another id, whose place the new one takes.
+// findMember returns the request's member, or nil for a new member. For a join, the result may be a static
+// member with another member id, which the joining member replaces.
 func (s *streamsGroup) findMember(in *StreamsHeartbeat, maxSize int) (*streamsMember, *refusal) {
 	m, static := s.member(in.Member), s.staticMember(in.Instance)
 	switch {
@@ -149,8 +151,9 @@ func (s *streamsGroup) findMember(in *StreamsHeartbeat, maxSize int) (*streamsMe
 	return m, nil
 }
 
-// checkEpoch fences a member whose epoch differs from the coordinator's. The previous epoch passes if the
-// member owns only tasks that are still assigned to it, because only the reply with the new epoch was lost.
+// checkEpoch fences a member whose epoch differs from the coordinator's. The member's previous epoch is
+// accepted if the member owns only tasks that are still assigned to it, because it then merely missed the
+// reply with the new epoch.
 func (m *streamsMember) checkEpoch(epoch int32, owned streams.Assignment) *refusal {
 	if epoch == 0 || epoch == m.epoch {
 		return nil
@@ -178,7 +181,9 @@ func (c *Core) checkTopology(s *streamsGroup, in *StreamsHeartbeat) (cachedLayou
 	case in.Topology.Epoch >= t.Epoch && !in.Topology.Equal(t):
 		return cachedLayout{}, refuse(kerr.InvalidRequest, "Topology updates are not supported yet.")
 	case in.Topology.Epoch < t.Epoch && slices.ContainsFunc(t.Topics, isHidden):
-		// The driver has authorized only the member's own topology, and replies name the group's topics.
+		// The driver has checked the client's permissions only for the topics of the request's topology. The reply
+		// could reveal the topics of the group's newer topology, so the client must be allowed to describe those
+		// too.
 		return cachedLayout{}, &refusal{code: kerr.TopicAuthorizationFailed}
 	}
 	layout := s.layout.refreshed(t, c.image)
@@ -188,8 +193,9 @@ func (c *Core) checkTopology(s *streamsGroup, in *StreamsHeartbeat) (cachedLayou
 	return layout, nil
 }
 
-// checkOwned refuses tasks that the topology lacks. Those that the group has assigned to m pass, because
-// their source may have been created again with fewer partitions. m may be nil.
+// checkOwnedTasks refuses reported tasks that the layout lacks. Tasks that the group has assigned to m are
+// accepted anyway, because their source topic may have been created again with fewer partitions. m may be
+// nil.
 func checkOwned(layout *streams.Layout, m *streamsMember, owned streams.Assignment) *refusal {
 	for _, r := range owned {
 		if layout.Problem != nil || layout.Has(r.Task) || m != nil && m.holds(r.Task) {

@@ -42,7 +42,7 @@ func (c *Core) onDescribeStreams(in *DescribeStreams) Output {
 }
 
 func (s *streamsGroup) setLayout(l cachedLayout) {
-	if l.Layout != s.layout.Layout && len(s.endpoints) > 0 { // A task may read more partitions now.
+	if l.Layout != s.layout.Layout && len(s.endpoints) > 0 { // A task's partitions may have changed.
 		s.endpointEpoch, s.endpoints = s.endpointEpoch+1, nil
 	}
 	s.layout = l
@@ -60,7 +60,7 @@ func (s *streamsGroup) endpointPartitions(img *meta.Image) []EndpointPartitions 
 	partitionsOf := func(tasks []record.TaskIDs) (out []NamedPartitions) {
 		for _, t := range tasks {
 			for _, topic := range inputs[t.Subtopology] {
-				// An input may have fewer partitions than its subtopology has tasks.
+				// An input topic may have fewer partitions than its subtopology has tasks.
 				if n, _ := slices.BinarySearch(t.Partitions, partitionCount(img, topic)); n > 0 {
 					out = append(out, NamedPartitions{topic, t.Partitions[:n]})
 				}

@@ -5,8 +5,8 @@ import (
 	"github.com/kalda/kalda/internal/format/kerr"
 )
 
-// checkStreamsCommit checks the member epoch of a commit. An earlier epoch is accepted for the partitions
-// whose active task the member has had since that epoch.
+// checkStreamsCommit checks the member epoch of a commit. An epoch older than the member's is accepted if,
+// for each partition, the active task that reads it was assigned to the member in that epoch or before.
 func (c *Core) checkStreamsCommit(s *streamsGroup, in *Commit) kerr.Code {
 	m := s.member(in.Member)
 	switch {

@@ -6,11 +6,12 @@ import (
 	"github.com/kalda/kalda/internal/core/streams"
 )
 
-// reconcile returns m after its next step towards the target assignment, or m itself if it can take none.
-// owned holds the tasks that the request reports, and is nil if it omits them.
+// reconcile returns m after its next step towards the target assignment, or m itself if no step is possible.
+// owned holds the tasks that the request reports, and is nil if the request omits them.
 //
-// A member first revokes what the target lacks, and only then gets the target's epoch and new tasks. A task
-// that only changes its role never leaves the member's assignment, because the client would drop its state.
+// A member first revokes the tasks that its target lacks, and only then gets the assignment epoch and new
+// tasks. A task that only changes its role never leaves the member's assignment, because the client would
+// then drop the task's local state.
 func (s *streamsGroup) reconcile(m *streamsMember, owned streams.Assignment) *streamsMember {
 	if m.state == streamsStable && m.epoch == s.assignment.Epoch ||
 		m.state == streamsUnrevoked && !m.hasRevoked(owned) {
@@ -20,7 +21,7 @@ func (s *streamsGroup) reconcile(m *streamsMember, owned streams.Assignment) *st
 	next.previousEpoch = m.epoch
 	if next.assigned, next.revoking = s.planRevocation(m); !next.hasRevoked(owned) {
 		if next.state = streamsUnrevoked; m.state == streamsUnrevoked {
-			next.epoch = min(m.epoch+1, s.assignment.Epoch) // It has completed one revocation.
+			next.epoch = min(m.epoch+1, s.assignment.Epoch) // The member has completed the previous revocation.
 		}
 		return &next
 	}
@@ -41,9 +42,9 @@ func (m *streamsMember) hasRevoked(owned streams.Assignment) bool {
 	})
 }
 
-// planRevocation divides a member's tasks into those that it keeps and those that it must revoke. An active
-// task that becomes a standby gets that role at once, and the old role must be revoked. A standby stays until
-// grantReleased replaces it.
+// planRevocation divides a member's tasks into those that it keeps and those that it must revoke. If an
+// active task is to become a standby, the member gets the standby at once and must revoke the active role. If
+// a standby or warm-up task is to change its role, it is kept as it is until assignReleasedTasks replaces it.
 func (s *streamsGroup) planRevocation(m *streamsMember) (kept, revoking streams.Assignment) {
 	for _, r := range m.assigned {
 		next, wanted := s.target[m.id].Find(r.Task)
@@ -58,8 +59,8 @@ func (s *streamsGroup) planRevocation(m *streamsMember) (kept, revoking streams.
 	return streams.NewAssignment(kept), revoking
 }
 
-// grantReleased gives m the tasks of its target that no other member has yet to revoke. New active tasks get
-// m's epoch as their assignment epoch.
+// assignReleasedTasks gives m those tasks of its target that no other member has yet to revoke. New active
+// tasks get m's epoch as their assignment epoch.
 func (s *streamsGroup) grantReleased(m *streamsMember) {
 	var assigned streams.Assignment
 	assignedIn := map[streams.Task]int32{}
@@ -81,8 +82,9 @@ func (s *streamsGroup) grantReleased(m *streamsMember) {
 	m.assigned, m.assignedIn = streams.NewAssignment(assigned), assignedIn
 }
 
-// isUnreleased reports whether m must wait for another member before it gets r. A task is active on one
-// member at most, and on one member of a process at most, because its threads share the state directory.
+// isUnreleased reports whether m must wait for another member to revoke r's task before m gets r. A task may
+// be active on only one member. Within a process, only one member may have the task in any role, because the
+// threads of a process share the state directory.
 func (s *streamsGroup) isUnreleased(m *streamsMember, r streams.Replica) bool {
 	return slices.ContainsFunc(s.holders[r.Task], func(h taskHolder) bool {
 		bothActive := h.role == streams.Active && r.Role == streams.Active

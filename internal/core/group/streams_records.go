@@ -8,10 +8,10 @@ import (
 	"github.com/kalda/kalda/internal/format/record"
 )
 
-// The functions that change the recorded state of a streams group are all here. Each appends its records, and
-// registers how to undo the change.
+// This file has all functions that change the part of a streams group's state that is stored in the log. Each
+// appends its records, and registers how to undo the change.
 
-// saveStreamsHeader makes a rollback restore the header as it is now.
+// restoreGroupWideStateOnRollback makes a rollback restore the group's streamsGroupWideState as it is now.
 func (c *Core) saveStreamsHeader(s *streamsGroup) {
 	old := s.streamsHeader
 	c.onRollback(func() { s.streamsHeader = old })
@@ -48,7 +48,7 @@ func (c *Core) setStreamsTarget(g *group, id string, tasks streams.Assignment) {
 	c.writeRecord(g, record.KindStreamsTargetOf, id, v.Encode())
 }
 
-// saveStreamsTarget makes a rollback restore a member's target assignment as it is now.
+// restoreStreamsTargetOnRollback makes a rollback restore a member's target assignment as it is now.
 func (c *Core) saveStreamsTarget(s *streamsGroup, id string) {
 	old, had := s.target[id]
 	c.onRollback(func() {
@@ -109,8 +109,8 @@ func (c *Core) appendStreamsTombstones(g *group) {
 	c.writeRecord(g, record.KindStreamsTopology, "", nil)
 }
 
-// replayStreams applies a record of a streams group (kinds 17 to 23). After compaction they may come in any
-// order, and after the group's offsets (KAFKA-20254).
+// replayStreams applies a record of a streams group (kinds 17 to 23). After compaction these records may come
+// in any order, and after the group's offset records (KAFKA-20254).
 func (c *Core) replayStreams(k *record.GroupKey, value []byte) (err error) {
 	g := c.group(k.Group)
 	if value == nil && (g == nil || g.streams == nil) {
@@ -150,7 +150,7 @@ func (s *streamsGroup) replayTombstone(k *record.GroupKey) {
 		if m := s.member(k.Name); m != nil {
 			s.swapMember(k.Name, &streamsMember{id: m.id, StreamsMember: m.StreamsMember, state: streamsStable})
 		}
-	default: // The assignment epoch goes with the group.
+	default: // The assignment epoch is dropped with the group.
 	}
 }
 
@@ -199,8 +199,8 @@ func replayDecoded[T any](value []byte, decode func([]byte) (T, error), apply fu
 	return err
 }
 
-// assignmentEpochs reads the epoch in which each active task was assigned. Older records lack it, and their
-// tasks get the member epoch.
+// assignmentEpochs reads the epoch in which each active task was assigned. Records of older brokers lack
+// these epochs, and their tasks get the member epoch.
 func assignmentEpochs(v *record.StreamsCurrent) map[streams.Task]int32 {
 	epochs := map[streams.Task]int32{}
 	for _, t := range slices.Concat(v.Assigned[streams.Active], v.Revoking[streams.Active]) {

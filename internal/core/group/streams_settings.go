@@ -8,7 +8,8 @@ import (
 	"github.com/kalda/kalda/internal/core/meta"
 )
 
-// streamsSettings are the values that apply to one group: its own, or else those of the broker.
+// streamsSettings are the settings that apply to one group: the group's overrides, or else the broker's
+// values.
 type streamsSettings struct {
 	initialDelay, heartbeatInterval, taskOffsetInterval time.Duration
 

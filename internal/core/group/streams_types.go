@@ -34,7 +34,7 @@ type StreamsHeartbeat struct {
 	Endpoint                *record.StreamsEndpoint
 	ClientTags              []record.KeyValue
 	Offsets, EndOffsets     map[streams.Task]int64
-	EndpointEpoch           int32 // of the endpoints that the member knows
+	EndpointEpoch           int32 // the version of the endpoint list that the member has
 	Shutdown                bool  // asks all members to end the application
 	SupportsTagStatus       bool  // The request version allows streams.MissingClientTags.
 	Image                   *meta.Image
@@ -52,8 +52,9 @@ type StreamsHeartbeatReply struct {
 	Statuses                     []streams.Status
 	Tasks                        *record.TasksByRole // nil: unchanged
 	EndpointEpoch                int32
-	Endpoints                    []EndpointPartitions  // nil: unchanged; shared, and not to be changed
-	MissingTopics                []record.StreamsTopic // the driver creates them for the client; also shared
+	// Endpoints and MissingTopics share their memory with the core, and must not be changed.
+	Endpoints     []EndpointPartitions  // nil: unchanged
+	MissingTopics []record.StreamsTopic // internal topics that the driver creates for the client
 }
 
 // EndpointPartitions lists the input partitions whose state a member serves to interactive queries.
@@ -82,7 +83,7 @@ type StreamsDescribed struct {
 	State                  string
 	Epoch, AssignmentEpoch int32
 	Topology               *streams.Topology // may be nil
-	Partitions             map[string]int32  // of the internal topics, once they all exist
+	Partitions             map[string]int32  // partition counts of the internal topics, once all exist
 	Members                []DescribedStreamsMember
 }
 

@@ -18,7 +18,8 @@ func newTimer(fire func()) *timer { return &timer{index: -1, fire: fire} }
 
 func (t *timer) armed() bool { return t.index >= 0 }
 
-// timerHeap holds all timers that are set. Moving a timer allocates nothing, because every heartbeat does it.
+// timerHeap holds all timers that are set. Changing a timer's deadline allocates nothing, which matters
+// because every heartbeat changes one.
 type timerHeap struct {
 	heap []*timer
 	seq  uint64

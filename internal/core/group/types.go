@@ -14,12 +14,13 @@ type UUID = [16]byte
 
 // Config holds the broker's settings for groups.
 type Config struct {
-	// LegacyRecords reports whether a broker in ZooKeeper mode may have to load the records; nil means no.
+	// UseLegacyOffsetFormat reports whether committed offsets must be written in a record version that an Apache
+	// Kafka broker in ZooKeeper mode can load. A nil function means false.
 	LegacyRecords func() bool
-	// Image returns the node's current metadata, which loading, timers and requests without an image of their
-	// own rely on. It may be nil.
+	// Image returns the node's current metadata. The core uses it after a load, for timers, and for requests
+	// that carry no image. It may be nil.
 	Image func() *meta.Image
-	// MaxBatchBytes returns the size of the largest batch that the log accepts; nil means any.
+	// MaxBatchBytes returns the size of the largest batch that the log accepts. If it is nil, there is no limit.
 	MaxBatchBytes func() int
 
 	MinSessionTimeout      time.Duration // group.min.session.timeout.ms
@@ -32,7 +33,7 @@ type Config struct {
 	ConsumerSession        Bounds        // group.consumer.session.timeout.ms
 	ConsumerHeartbeat      Bounds        // group.consumer.heartbeat.interval.ms
 	AssignmentInterval     Interval      // group.consumer.assignment.interval.ms
-	BrokerID               string        // names the broker's dynamic configs in the image
+	BrokerID               string        // this broker's id, to look up its dynamic configs
 	ConsumerMaxSize        int           // group.consumer.max.size
 	Assignors              []string      // group.consumer.assignors; the first is the default
 	RegexRefresh           time.Duration // group.consumer.regex.refresh.interval.ms
@@ -54,8 +55,9 @@ type Interval struct {
 	Bounds
 
 	// PerMember, unless it is 0, caps the default interval at PerMember times the number of members. The
-	// interval exists so that many joining members do not each cause a new assignment. In a small group that is
-	// cheap, and a new member can get its partitions at once instead of with its next heartbeat.
+	// interval exists so that many joining members do not each cause a new assignment. In a small group an
+	// assignment is cheap to compute, so a new member can get its partitions at once instead of with its next
+	// heartbeat.
 	PerMember time.Duration
 }
 
@@ -93,9 +95,9 @@ func Defaults() Config {
 	}
 }
 
-// newMemberJoinTimeout bounds how long a new member may wait for its first rebalance to complete. If it was
-// added without MEMBER_ID_REQUIRED, it cannot send heartbeats because it does not know its id, so nothing
-// else would show that its client is gone (KAFKA-9752).
+// newMemberJoinTimeout bounds how long a new member may wait for its first rebalance to complete. A member
+// that was added without MEMBER_ID_REQUIRED does not know its id and cannot send heartbeats, so only this
+// timeout removes it if its client is gone (KAFKA-9752).
 const newMemberJoinTimeout = 5 * time.Minute
 
 // Ref is the driver's identifier for a request, and comes back with the reply. Ref 0 gets no reply.
@@ -127,8 +129,8 @@ type Effects struct {
 
 // Split is a boundary between two independent changes. The driver may end a batch there, and nowhere else.
 type Split struct {
-	Records int // how many elements of Append precede it
-	Mark    int // the argument for Rollback that undoes the changes after it
+	Records int // how many elements of Append precede the boundary
+	Mark    int // the argument for Rollback that undoes the changes after the boundary
 }
 
 // Protocol is one of the protocols that a classic member supports. Members list them in order of preference.
@@ -240,7 +242,7 @@ type Commit struct {
 	Group, Member        string
 	Instance             *string
 	Generation           int32         // or the member epoch; negative if the client is not a member
-	SupportsMemberEpochs bool          // the version has GROUP_ID_NOT_FOUND and STALE_MEMBER_EPOCH
+	SupportsMemberEpochs bool          // the request version allows GROUP_ID_NOT_FOUND, STALE_MEMBER_EPOCH
 	Retention            time.Duration // negative: offsets.retention.minutes applies
 	Offsets              []CommitOffset
 }
@@ -271,7 +273,7 @@ type Fetch struct {
 	All              bool  // fetch every offset of the group, instead of Partitions
 	Partitions       []TopicPartition
 	RequireStable    bool
-	Image            *meta.Image // offsets of topics that it lacks are omitted; nil omits none
+	Image            *meta.Image // offsets whose topic id is not in it are omitted; may be nil
 }
 
 // Fetched is the reply to Fetch. Offsets is in the order of the request or, for Fetch.All, sorted by topic
@@ -279,7 +281,7 @@ type Fetch struct {
 type Fetched struct {
 	Code    kerr.Code
 	Offsets []FetchedOffset
-	Omitted bool // an offset was left out because its topic is not in Fetch.Image
+	Omitted bool // an offset was left out because its topic is deleted or not in Fetch.Image
 }
 
 // FetchedOffset is the result for one partition. Offset is -1 if none is committed.
@@ -298,11 +300,11 @@ type DeleteOffsets struct {
 	Partitions []TopicPartition
 }
 
-// Delete deletes a group. A share group takes two requests: the first reply names the state that the share
-// coordinator must delete, and the second request confirms that it has.
+// Delete deletes a group. Deleting a share group takes two Delete inputs. The reply to the first names the
+// state that the share coordinator must delete, and the second confirms that this state was deleted.
 type Delete struct {
 	Group string
-	// StateDeleted confirms that the share coordinator has deleted the partitions that an earlier reply named.
+	// StateDeleted confirms that the share coordinator has deleted the state that an earlier reply named.
 	StateDeleted bool
 }
 
@@ -348,8 +350,8 @@ type DescribedMember struct {
 	Metadata, Assignment []byte
 }
 
-// TopicsDeleted deletes the offsets of topics that were deleted. An offset that was stored with a topic id
-// must match IDs; the name alone decides only for offsets without one.
+// TopicsDeleted deletes the offsets of topics that were deleted. An offset is deleted if its topic name is in
+// Topics, and it was stored either without a topic id or with an id that is in IDs.
 type TopicsDeleted struct {
 	Topics []string
 	IDs    []UUID
@@ -374,8 +376,8 @@ func mapMessageTooLarge(c kerr.Code) kerr.Code {
 	return c
 }
 
-// Reject implements Input. The reply repeats the member id of the request, so a new member does not learn an
-// id that was rolled back.
+// Reject implements Input. The reply repeats the member id of the request, so that a new member is not given
+// a member id whose creation was rolled back.
 func (j *Join) Reject(c kerr.Code) Output {
 	return &Joined{Code: mapMessageTooLarge(c), Generation: -1, Member: j.Member}
 }
@@ -395,7 +397,7 @@ func (*Heartbeat) Reject(c kerr.Code) Output {
 // Reject implements Input.
 func (*Leave) Reject(c kerr.Code) Output { return &LeaveReply{Code: mapMessageTooLarge(c)} }
 
-// Reject implements Input. Offsets that do not fit into a batch have an error code of their own.
+// Reject implements Input. If the offsets do not fit into a batch, the error is INVALID_COMMIT_OFFSET_SIZE.
 func (*Commit) Reject(c kerr.Code) Output {
 	if c == kerr.MessageTooLarge {
 		c = kerr.InvalidCommitOffsetSize

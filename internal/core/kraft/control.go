@@ -34,7 +34,7 @@ func ParseBatches(raw []byte) (batches []Batch, err error) {
 func parseBatch(v batch.View) (Batch, error) {
 	b := Batch{Base: v.BaseOffset(), Last: v.LastOffset(), Epoch: v.LeaderEpoch(), Data: v}
 	if v.Magic() != 2 || v.CRC() != v.Checksum() || v.LastOffsetDelta() < 0 {
-		return b, fmt.Errorf("%w: at offset %d: magic %d, checksum %#x, computed %#x", batch.ErrCorrupt, b.Base,
+		return b, fmt.Errorf("%w: the batch at offset %d has a wrong magic byte, a wrong checksum or a negative last offset delta (magic %d, stored checksum %#x, computed %#x)", batch.ErrCorrupt, b.Base,
 			v.Magic(), v.CRC(), v.Checksum())
 	}
 	if !v.Control() {
@@ -69,7 +69,8 @@ func ParseControls(v batch.View) (out []Control, err error) {
 			}
 		case record.ControlLeaderChange:
 			change, err := record.DecodeLeaderChange(rec.Value)
-			if err != nil { // Consensus does not depend on it, so an unknown version is no error.
+			// Consensus does not depend on a LeaderChange record, so one of an unknown version is skipped.
+			if err != nil {
 				continue
 			}
 			c.LeaderVoters = sortedIDs(change.Voters)

@@ -46,19 +46,19 @@ type Core struct {
 
 	peers    map[ID]*peer
 	routes   map[ID]route
-	lastTag  uint64 // The tag of the latest request. Tags only increase.
-	fetchTag uint64 // The tag of the Fetch or FetchSnapshot in flight, or 0.
+	lastTag  uint64 // The id of the latest request that was sent. Ids only increase.
+	fetchTag uint64 // The request id of the Fetch or FetchSnapshot in flight, or 0.
 	download *snapshotDownload
 
 	nextContact     int        // Selects the contact that is asked for the leader next.
 	lastFailedFetch Endpoint   // Where the latest Fetch went, if it failed.
 	foreignContacts []Endpoint // The controllers that have another cluster id.
-	foreignSince    time.Time  // When the latest of those was added.
+	foreignSince    time.Time  // When the latest of foreignContacts was added.
 	lastWarning     string
-	comparedEpoch   Epoch // The last epoch whose leader's voters were compared with the static ones.
+	comparedEpoch   Epoch // The last epoch that compareStaticVoters has checked.
 
 	membership membership
-	wasVoter   bool // A committed voter set has included this node since it caught up.
+	wasVoter   bool // In this run, the node was caught up and in a committed voter set.
 
 	out Effects
 }
@@ -105,7 +105,7 @@ func (c *Core) enterInitialState(e Election) {
 	case c.isBootstrappingAlone():
 		c.electionDeadline = c.now.Add(c.cfg.FetchTimeout)
 	case len(c.voters()) == 1:
-		// Nobody else can hold a vote or a longer log, so there is nothing to wait for.
+		// No other voter exists that could have a longer log or lead, so the election starts at once.
 		c.electionDeadline = c.now
 	case c.leader == c.cfg.Self.ID:
 		// A leader must not resume its epoch (KAFKA-10527), because its log may have lost an unsynced tail.
@@ -353,7 +353,7 @@ type State struct {
 	EpochStart         Offset // Leader: the offset of its LeaderChange record.
 	Established        bool   // Leader: it has committed a record of its epoch.
 	Transferring       bool   // Leader: a transfer is in progress, so appends are refused.
-	InSync             bool   // It is an established leader, or a caught-up follower of a live one.
+	InSync             bool   // It is an established leader, or a caught-up follower of a live leader.
 	FirstHighWatermark Offset // The first high watermark from a leader in this run, or NoOffset.
 	Log                Log    // It shares memory with the Core and must not be changed.
 }
@@ -396,8 +396,9 @@ func (c *Core) voterIDs() []ID {
 
 func (c *Core) isVoter() bool { return c.cfg.CanVote && findVoter(c.voters(), c.cfg.Self) != nil }
 
-// InVoterSet reports whether a leader counts this node's fetches as a voter's. That includes a voter that was
-// restarted without the controller role, which must therefore still sync what it fetches.
+// InVoterSet reports whether this node is in the voter set, so that a leader counts its fetches toward the
+// high watermark. That is also true of a voter that was restarted without the controller role. Such a node
+// cannot vote, but must still sync what it fetches.
 func (c *Core) InVoterSet() bool { return findVoter(c.voters(), c.cfg.Self) != nil }
 
 func (c *Core) endpointsOf(id ID) []Endpoint {

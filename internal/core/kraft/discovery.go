@@ -6,9 +6,10 @@ import (
 	"time"
 )
 
-// A node whose contacts belong to another cluster waits this long for DNS names to be corrected, and then
-// stops. If it has a log, its cluster id was right before, so it waits longer than the 30 s for which
-// Kubernetes caches a name.
+// If the controllers that a node contacts belong to another cluster, the node waits this long for DNS names
+// to be corrected, and then stops. A node that has a log had the right cluster id before, so a stale name is
+// the likely cause. It waits for foreignGrace, which is longer than the 30 s for which Kubernetes caches a
+// name. A node with an empty log waits for foreignGraceWhenNew.
 const (
 	foreignGraceWhenNew = 5 * time.Second
 	foreignGrace        = 40 * time.Second
@@ -25,7 +26,8 @@ type contact struct {
 
 func sameAddress(a, b Endpoint) bool { return a.Host == b.Host && a.Port == b.Port }
 
-// contacts returns the voters and the configured controllers, each address once. Either may be out of date.
+// contacts returns the voters and the configured controllers. A configured address that is already in the
+// result is left out. Both the voter set and the configuration may have outdated addresses.
 func (c *Core) contacts() []contact {
 	var all []contact
 	for _, v := range c.voters() {
@@ -49,8 +51,8 @@ func (c *Core) isSelf(o contact) bool {
 	return o.id == c.cfg.Self.ID || hasAddress(c.cfg.Endpoints, o.endpoint)
 }
 
-// fetchFromAnyContact sends a Fetch to the contacts in turn. One that is not the leader answers with the
-// leader that it knows.
+// fetchFromAnyContact sends a Fetch to the next contact, taking the contacts in turn. A contact that is not
+// the leader answers with the leader that it knows.
 func (c *Core) fetchFromAnyContact() {
 	if !c.mayFetch() || c.download != nil {
 		return
@@ -59,7 +61,7 @@ func (c *Core) fetchFromAnyContact() {
 	for range others {
 		o := others[c.nextContact%len(others)]
 		c.nextContact++
-		// Asking a silent node twice in a row would cost another request timeout.
+		// Skip the address of the last failed fetch, because asking it again could cost another request timeout.
 		if c.canSendTo(o.id) && (len(others) == 1 || !sameAddress(o.endpoint, c.lastFailedFetch)) {
 			c.sendFetch(o.id, o.endpoint)
 			return
@@ -75,9 +77,10 @@ func (c *Core) leaderEndpoint() Endpoint {
 	return c.leaderEndpoints[0]
 }
 
-// onForeignCluster records a controller with another cluster id. Either side may be misconfigured, or a DNS
-// name may still point to an address that another cluster now uses. So this node stops only if it has not
-// heard from a leader in this run, and most of its contacts keep disagreeing with it.
+// onForeignCluster records a controller with another cluster id. That controller or this node may be
+// misconfigured, or a DNS name may still point to an address that another cluster now uses. So this node
+// stops only if it has not heard from a leader in this run, and most of its contacts still report another
+// cluster id after a grace period.
 func (c *Core) onForeignCluster(at Endpoint) {
 	if !hasAddress(c.foreignContacts, at) {
 		c.warn("the controller at %s:%d has another cluster id than this node", at.Host, at.Port)

@@ -11,16 +11,17 @@
 //  3. Send the replies and the requests.
 //  4. Sync the log, and report that with a LogSynced input.
 //
-// Until the last step, a follower does not fetch again, because a fetch acknowledges everything before its
-// offset, and a leader does not count its own new records toward the high watermark. So a leader syncs while
-// its followers fetch, and yet nothing is committed before a majority has it on disk. Apache Kafka's leader
-// counts itself before its sync.
+// Until step 4 is done, a follower does not fetch again, because a fetch acknowledges everything before its
+// offset. Likewise, a leader does not count its own new records toward the high watermark until then. So a
+// leader syncs while its followers fetch, and yet nothing is committed before a majority has it on disk. In
+// contrast, Apache Kafka's leader counts its own records before it has synced them.
 //
 // # States
 //
 // A replica is Unattached, Prospective, Candidate, Leader, Follower or Resigned, and states.go lists the
 // allowed transitions. The state Voted of KIP-595 is Unattached with a vote. An observer is a replica that is
-// not in the newest voter set. Once its removal is committed, it is only ever Unattached or a Follower.
+// not in the newest voter set. A removed voter may still start elections until its removal is committed.
+// Apart from that, an observer is only ever Unattached or a Follower.
 //
 // # Invariants
 //

@@ -2,9 +2,10 @@ package kraft
 
 import "time"
 
-// Fast failover: when the leader that a follower has been fetching from refuses a connection, its process has
-// most likely died, and the follower does not wait out the fetch timeout. Only timers change. If the guess is
-// wrong, the voters that still fetch from the leader reject the pre-vote, and the leader stays.
+// Fast failover: when the leader that a follower has been fetching from refuses a connection, the leader's
+// process has most likely died, and the follower starts an election without waiting for the fetch timeout.
+// The rules of the election are unchanged. If the leader is alive after all, the voters that still fetch from
+// it reject the pre-vote, and it remains the leader.
 
 // suspectLeader makes this node grant pre-votes from now on, and start an election after delay at the latest.
 func (c *Core) suspectLeader(delay time.Duration) {
@@ -28,7 +29,7 @@ func (c *Core) failoverDelay() (delay time.Duration) {
 func (c *Core) onConnectionRefused(p *peer) {
 	switch {
 	case c.role == Resigned && c.shuttingDown:
-		c.resignationAcks[p.id] = true // It is down, so a shutdown need not wait to tell it.
+		c.resignationAcks[p.id] = true // That voter is down, so the shutdown need not wait to notify it.
 	case c.cfg.FastFailover && c.role == Follower && c.fetchedFromLeader && p.id == c.leader:
 		c.info("leader %d refuses connections and has probably stopped", c.leader)
 		c.suspectLeader(c.failoverDelay())

@@ -29,7 +29,7 @@ type leaderState struct {
 	observers      map[Key]*replicaState
 	nextBeginEpoch time.Time   // When BeginQuorumEpoch is next sent to the voters that do not fetch.
 	checkQuorumAt  time.Time   // When to resign unless a majority has fetched. Zero for a sole voter.
-	activeVoters   map[ID]bool // The voters that have fetched since that deadline was set.
+	activeVoters   map[ID]bool // The voters that have fetched since checkQuorumAt was set.
 	parkedFetches  []parkedFetch
 	change         *voterChange
 	reportedVoters map[ID]Voter   // With kraft.version 0, each voter's latest UpdateVoter.
@@ -37,7 +37,7 @@ type leaderState struct {
 
 	transfer   *transfer
 	reads      []pendingRead // The oldest read is first.
-	readOffset Offset        // The high watermark that the latest read was given.
+	readOffset Offset        // The high watermark that was returned for the latest linearizable read.
 }
 
 // replicaState is what the leader knows about one voter or observer.
@@ -48,7 +48,7 @@ type replicaState struct {
 	lastCaughtUp     time.Time
 	leaderEndAtFetch Offset // The leader's log end offset at the replica's latest fetch.
 
-	confirmedTag uint64 // The tag of the latest BeginQuorumEpoch that it accepted.
+	confirmedTag uint64 // The request id of the latest BeginQuorumEpoch that it accepted.
 }
 
 // voter returns the state of a voter, or a blank state that is not tracked if id is not a voter.
@@ -75,9 +75,9 @@ func (c *Core) becomeLeader() {
 	c.appendControl(c.epochStartRecords(granted))
 }
 
-// epochStartRecords returns the first records of this leader's epoch, encoded and decoded. The first is a
-// LeaderChange. With kraft.version 1, the version and the voter set follow if the set is not in the log yet,
-// or has outdated endpoints for this node.
+// epochStartRecords returns the first records of this leader's epoch, both encoded for the log and as Control
+// values. The first is a LeaderChange. With kraft.version 1, records with the version and the voter set
+// follow if the voter set is not in the log yet, or has outdated endpoints for this node.
 func (c *Core) epochStartRecords(granted map[ID]bool) ([]batch.Record, []Control) {
 	voters, votersOffset := c.history.latest()
 	change := record.LeaderChange{Leader: c.cfg.Self.ID}
@@ -295,14 +295,15 @@ func (c *Core) updateReplica(k Key, offset Offset) {
 	r.endOffset, r.lastFetch, r.leaderEndAtFetch = offset, c.now, c.log.End
 }
 
-// isDuplicateVoter reports whether a second node fetches under the id of a static voter. Only the first
-// counts while it keeps fetching. Otherwise one voter's acknowledgements would be spread over two disks.
+// isDuplicateVoter reports whether k is a second node, with another directory id, that fetches under the id
+// of a static voter. As long as the first node keeps fetching, only the first counts as the voter. Otherwise
+// records would count as stored by one voter although each of the two disks has only some of them.
 func (c *Core) isDuplicateVoter(k Key) bool {
 	r := c.leading.voter(k.ID)
 	if voterMatches(&Voter{ReplicaKey: r.key}, k) || c.now.Sub(r.lastFetch) >= c.cfg.FetchTimeout {
 		return false
 	}
-	c.warn("node.id %d fetches with a second directory id: its disk was replaced, or two nodes share it", k.ID)
+	c.warn("received fetches from node %d with two different directory ids: either its disk was replaced, or two nodes have the same node.id", k.ID)
 	return true
 }
 

@@ -35,7 +35,8 @@ func (l *Log) earliestSnapshot() (SnapshotID, bool) {
 }
 
 // endOfEpoch returns the largest known epoch that is at most e, and its end offset. If e precedes every known
-// epoch, it is taken to end where the first one starts, which is the end of the snapshot before the log.
+// epoch, it returns e and the start offset of the first known epoch, which is where the snapshot before the
+// log ends.
 func (l *Log) endOfEpoch(e Epoch) EpochEnd {
 	i, _ := slices.BinarySearchFunc(l.Epochs, e+1, func(s EpochStart, e Epoch) int {
 		return int(s.Epoch) - int(e)

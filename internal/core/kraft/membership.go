@@ -11,14 +11,16 @@ import (
 // This file is a follower's side of KIP-853: it keeps its own entry in the voter set up to date and, with
 // AutoJoin, asks to become a voter.
 
-// sideChannel is the peer id for requests about voters. It is no node's id, so those requests get a
-// connection of their own, and neither wait for a Fetch nor delay one (KAFKA-19255).
+// membershipPeerID is used in place of a node id to send requests about the voter set: AddVoter, RemoveVoter,
+// UpdateVoter and VersionsRequest. No node has this id, so those requests get a connection of their own, and
+// neither wait for a Fetch nor delay a Fetch (KAFKA-19255).
 const sideChannel ID = math.MinInt32
 
-// membership is a follower's progress in those requests. It is reset at every change of state.
+// membership is a follower's progress in updating its own entry in the voter set. It is reset at every change
+// of state.
 type membership struct {
 	reported       bool // The leader has this voter's current endpoints and versions.
-	oldVoterProbed bool // A probe went to the old voter with this node's id, and it has not answered.
+	oldVoterProbed bool // removeOldVoter has sent its VersionsRequest, and no answer has arrived.
 	backoff        time.Duration
 }
 
@@ -34,9 +36,9 @@ func sameAdvertisement(a, b *Voter) bool {
 		!slices.ContainsFunc(a.Endpoints, func(e Endpoint) bool { return !slices.Contains(b.Endpoints, e) })
 }
 
-// AddressPending reports whether the voter set has another address for this voter than the one it advertises.
-// A leader records the new address only once the voter answers there, but this node would record it unchecked
-// if it were elected.
+// AddressPending reports whether the voter set has another address for this node than the address that the
+// node advertises. A leader records the new address only once this node answers there. If this node were
+// elected leader, however, it would record the new address without that check.
 func (c *Core) AddressPending() bool {
 	entry := findVoter(c.voters(), c.cfg.Self)
 	at, advertised := endpointOf(c.cfg.Endpoints, c.cfg.Listener)
@@ -49,8 +51,11 @@ func (c *Core) caughtUp() bool { return c.firstHW != NoOffset && c.hw >= c.first
 
 // pollMembership sends the UpdateVoter, RemoveVoter or AddVoter request that this follower needs, if any.
 func (c *Core) pollMembership() {
-	c.membership.reported = c.membership.reported && c.isVoter() // It may be added again at another address.
-	if !c.cfg.CanVote || c.shuttingDown || !c.fetchedFromLeader || !c.caughtUp() || !c.canSendTo(sideChannel) {
+	// A node that was removed from the voters must report again, because it may be added back with another
+	// address.
+	c.membership.reported = c.membership.reported && c.isVoter()
+	if !c.cfg.CanVote || c.shuttingDown || !c.fetchedFromLeader || !c.caughtUp() ||
+		!c.canSendTo(sideChannel) {
 		return
 	}
 	self, entry, dynamic := c.selfAsVoter(), voterByID(c.voters(), c.cfg.Self.ID), c.history.version() >= 1
@@ -68,8 +73,9 @@ func (c *Core) pollMembership() {
 	}
 }
 
-// removeOldVoter removes the voter that has this node's id and another directory id, which normally means
-// that this node's disk was replaced. If that voter has another address, it must first fail to answer there.
+// removeOldVoter asks the leader to remove the voter that has this node's id and another directory id, which
+// normally means that this node's disk was replaced. If that voter has another address than this node, it may
+// be a second running node. It is then probed first, and is removed only if it does not answer.
 func (c *Core) removeOldVoter(v *Voter) {
 	at, ok := endpointOf(v.Endpoints, c.cfg.Listener)
 	if ok && !slices.Contains(c.cfg.Endpoints, at) && !c.membership.oldVoterProbed {
@@ -84,7 +90,9 @@ func (c *Core) onOldVoterAlive(p *peer) {
 	c.membership.oldVoterProbed, p.busyUntil = false, c.now.Add(3*c.cfg.FetchTimeout)
 }
 
-// onVoterResponse only paces the requests. Their effect, like a change of leader, shows in the next Fetch.
+// onVoterResponse handles the answer to an AddVoter, RemoveVoter or UpdateVoter request, and delays the next
+// such request. It changes neither the voter set nor the leader, because this node learns of both from its
+// next Fetch.
 func (c *Core) onVoterResponse(p *peer, r *VoterResponse) {
 	m := &c.membership
 	if r.Error == kerr.None || r.Error == kerr.UnsupportedVersion {
@@ -96,9 +104,9 @@ func (c *Core) onVoterResponse(p *peer, r *VoterResponse) {
 	p.busyUntil = c.now.Add(m.backoff)
 }
 
-// mayCampaign reports whether this node may start an election. A removed voter still does until it knows
-// that its removal is committed: it may hold the only copy of that record, and then nobody else can win
-// (section 4.2.2 of Ongaro's dissertation). Its own vote does not count.
+// mayCampaign reports whether this node may start an election. A removed voter still may, until it knows that
+// its removal is committed: it may hold the only copy of the record that removes it, and then no other node
+// can win (section 4.2.2 of Ongaro's dissertation). A removed voter's own vote does not count.
 func (c *Core) mayCampaign() bool {
 	if c.shuttingDown || !c.cfg.CanVote || c.excludedByLeader() {
 		return false
@@ -106,8 +114,9 @@ func (c *Core) mayCampaign() bool {
 	return c.isVoter() || !c.votersCommitted() && findVoter(c.history.previous(), c.cfg.Self) != nil
 }
 
-// warnOfLostRole reports a voter that was restarted as a plain broker. It fetches as before, so the leader
-// shows it as a healthy follower.
+// warnIfVoterCannotVote logs a warning if this node is a voter that was restarted without the controller
+// role. Nothing else would reveal that: the node fetches as before, so the leader shows it as a healthy
+// follower.
 func (c *Core) warnOfLostRole() {
 	if !c.cfg.CanVote && c.caughtUp() && c.InVoterSet() {
 		c.warn("this node is a voter of the metadata quorum, but cannot vote without the controller role; " +

@@ -9,20 +9,21 @@ import (
 // Input is an event for Core.Step: a request, a response, or a report or command from the driver.
 type Input interface{ input() }
 
-// IncomingRequest is a request from another node or from the driver. Its Reply carries the same tag.
+// IncomingRequest is a request from another node or from the driver. The driver chooses RequestID, and the
+// Reply carries the same id.
 type IncomingRequest struct {
 	Tag      uint64
 	Listener string // The listener on which it arrived. Empty means Config.Listener.
 	Body     Request
 }
 
-// IncomingResponse is the response to the request that was sent with this tag.
+// IncomingResponse is the response to the Send with this RequestID.
 type IncomingResponse struct {
 	Tag  uint64
 	Body Response
 }
 
-// RequestFailed reports that the request that was sent with this tag will get no response.
+// RequestFailed reports that the Send with this RequestID will get no response.
 type RequestFailed struct {
 	Tag         uint64
 	Unsupported bool // The peer does not support this version of the request.
@@ -47,7 +48,7 @@ type SnapshotTaken struct{ ID SnapshotID }
 // LogTrimmed reports that the log now starts at Start, and that the snapshots below it were deleted.
 type LogTrimmed struct{ Start Offset }
 
-// HistoryVerified reports that a leader has shown that it has the batch of Config.Committed.
+// CommittedBatchVerified reports that a leader has shown that it has the batch of Config.Committed.
 type HistoryVerified struct{}
 
 // Resign makes a leader resign, if Epoch is still the current epoch.
@@ -77,7 +78,7 @@ func (s *Status) status() *Status { return s }
 // VoteRequest asks for a vote, or for a pre-vote (KIP-996).
 type VoteRequest struct {
 	Candidate Key
-	Voter     Key // The intended recipient. The ID NoID and a zero Dir match any.
+	Voter     Key // The intended recipient. An ID of NoID matches any node, and a zero Dir any directory.
 	Epoch     Epoch
 	LastEpoch Epoch  // The epoch of the candidate's last record.
 	End       Offset // The candidate's log end offset.
@@ -212,11 +213,12 @@ type VoterResponse struct {
 	Appended bool // The new voter set is in the log and may commit despite an error. Not on the wire.
 }
 
-// TransferRequest asks the leader to resign in favor of a voter, or of any if To is NoID. A VoterResponse
-// answers it. It is not on the wire.
+// TransferRequest asks the leader to resign in favor of the voter To, or of any voter if To is NoID. A
+// VoterResponse answers it. Only the local driver makes this request; it is not part of Kafka's protocol.
 type TransferRequest struct{ To ID }
 
-// ReadRequest asks the leader where a linearizable read may be served. It is not on the wire.
+// ReadRequest asks the leader for the offset up to which the log must be applied before a linearizable read
+// is served. It is not part of Kafka's protocol.
 type ReadRequest struct{}
 
 // ReadResponse answers a ReadRequest. Everything that was committed before the request is below
@@ -226,8 +228,8 @@ type ReadResponse struct {
 	HighWatermark Offset
 }
 
-// VersionsRequest asks which levels of kraft.version a node supports. On the wire it is ApiVersions,
-// which a node with another id refuses if it knows KIP-1242.
+// VersionsRequest asks which levels of kraft.version a node supports. It is sent as an ApiVersions request
+// that names Node. A recipient that implements KIP-1242 refuses the request if its own id is not Node.
 type VersionsRequest struct{ Node ID }
 
 // VersionsResponse answers a VersionsRequest.
@@ -306,7 +308,7 @@ func (WriteSnapshotChunk) diskOp() {}
 func (InstallSnapshot) diskOp()    {}
 func (DiscardSnapshot) diskOp()    {}
 
-// Reply answers the request received under Tag.
+// Reply answers the IncomingRequest with this RequestID.
 type Reply struct {
 	Tag  uint64
 	Body Response

@@ -20,8 +20,8 @@ type route struct {
 	answered bool     // The voter itself has answered that request.
 }
 
-// routeTo returns the address for the next request to a voter: the same one if the voter answered there, and
-// otherwise the next one that it may have.
+// routeTo returns the address for the next request to a voter. That is the address of the previous request if
+// the voter answered there, and otherwise the next of its possibleAddresses.
 func (c *Core) routeTo(id ID, recorded Endpoint) Endpoint {
 	r := c.routes[id]
 	if r.recorded != recorded {
@@ -35,8 +35,9 @@ func (c *Core) routeTo(id ID, recorded Endpoint) Endpoint {
 	return r.current
 }
 
-// possibleAddresses returns a voter's recorded address and the configured ones that may be its new one. The
-// other voters' recorded addresses count only if this node has moved, since they may have been exchanged.
+// possibleAddresses returns a voter's recorded address, and the configured addresses to which the voter may
+// have moved. The recorded addresses of the other voters are normally excluded. They are included if this
+// node's own address has changed too, because the voters may then have swapped addresses.
 func (c *Core) possibleAddresses(id ID, recorded Endpoint) []Endpoint {
 	all := []Endpoint{recorded}
 	if c.history.version() < 1 {

@@ -65,10 +65,11 @@ func (c *Core) checkLeader(e Epoch) kerr.Code {
 	return kerr.None
 }
 
-// hasUpdateFor reports whether a fetch should be answered now, because there are new records or an urgent new
-// high watermark.
+// hasUpdateFor reports whether a fetch should be answered now, because there are new records, or a new high
+// watermark that must not wait for Config.CommitNoticeDelay.
 func (c *Core) hasUpdateFor(r *FetchRequest) bool {
-	urgent := c.cfg.CommitNoticeDelay == 0 || r.HighWatermark < c.leading.readOffset // A read may wait for it.
+	// A linearizable read on the follower may be waiting for the high watermark lastReadIndex.
+	urgent := c.cfg.CommitNoticeDelay == 0 || r.HighWatermark < c.leading.readOffset
 	return c.log.End > r.Offset || urgent && c.hasOldHighWatermark(r)
 }
 
@@ -120,8 +121,9 @@ func (c *Core) failParkedFetches() {
 	c.leading.parkedFetches = nil
 }
 
-// fetchFromLeader sends the next Fetch or FetchSnapshot to the leader. While the leader does not answer, it
-// fetches from the other contacts.
+// fetchFromLeader sends the next Fetch or FetchSnapshot to the leader. While it backs off from the leader
+// after a failure, it sends the Fetch to the other voters and configured controllers, which may know of a new
+// leader.
 func (c *Core) fetchFromLeader() {
 	if !c.mayFetch() {
 		return
@@ -140,7 +142,8 @@ func (c *Core) fetchFromLeader() {
 // mayFetch is false until everything that was fetched is synced, because a Fetch acknowledges all that
 // precedes its offset.
 func (c *Core) mayFetch() bool {
-	return c.fetchTag == 0 && (c.syncedEnd >= c.log.End || c.cfg.Canary == CanaryEarlyFetch) && !c.installing()
+	return c.fetchTag == 0 && (c.syncedEnd >= c.log.End || c.cfg.Canary == CanaryEarlyFetch) &&
+		!c.installing()
 }
 
 func (c *Core) sendFetch(to ID, at Endpoint) {

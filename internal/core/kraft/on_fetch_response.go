@@ -19,7 +19,9 @@ func (c *Core) onFetchResponse(p *peer, r *FetchResponse) {
 		}
 		c.startDownload(*r.Snapshot)
 	case c.cfg.Committed.End > 0 && !c.historyVerified:
-		c.backOff(p) // Voters with new disks use offsets and epochs again, so these records may be unrelated.
+		// Append nothing until the leader has shown that it has Config.Committed. If the voters have lost their
+		// disks, they write other records with the same offsets and epochs, which only appear to continue this log.
+		c.backOff(p)
 	default:
 		c.appendFetched(p, r)
 	}
@@ -35,8 +37,8 @@ func (c *Core) truncateDiverged(end EpochEnd) {
 		return
 	}
 	if end.End < c.hw || to < c.hw {
-		c.fatal("the leader's log ends epoch %d at %d, below the high watermark %d, so it lacks committed metadata; "+
-			"copy this node's directories before you start it again", end.Epoch, end.End, c.hw)
+		c.fatal("the leader's log has epoch %d only up to offset %d, below this node's high watermark %d, so it lacks committed metadata; "+
+			"back up this node's directories before you start it again", end.Epoch, end.End, c.hw)
 		return
 	}
 	c.info("truncating the log from offset %d to %d, because the leader's log ends epoch %d at offset %d", c.log.End, to, end.Epoch, end.End)
@@ -47,8 +49,9 @@ func (c *Core) truncateDiverged(end EpochEnd) {
 }
 
 // appendFetched appends the batches that continue the log, and advances the high watermark. The first batch
-// that does not fit, and all after it, are left for the next fetch, because a new leader's response may have
-// overtaken a slow one (KAFKA-18723, KAFKA-18838).
+// that does not continue the log, and all batches after it, are ignored and fetched again. That is not an
+// error, because a delayed response may arrive after the response of a newer leader (KAFKA-18723,
+// KAFKA-18838).
 func (c *Core) appendFetched(p *peer, r *FetchResponse) {
 	for i := range r.Batches {
 		b := &r.Batches[i]

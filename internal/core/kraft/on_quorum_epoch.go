@@ -50,7 +50,8 @@ func (c *Core) onEndQuorumEpoch(in IncomingRequest, r *EndQuorumEpochRequest) {
 // successorDelay lets the first successor start an election at once, and doubles the delay with each further
 // rank.
 func (c *Core) successorDelay(successors []Key) time.Duration {
-	if len(successors) == 0 && c.cfg.FastFailover { // The leader crashed and has already restarted.
+	// A leader names no successors if it has crashed and restarted, so the voters act as in a fast failover.
+	if len(successors) == 0 && c.cfg.FastFailover {
 		return c.failoverDelay()
 	}
 	rank, n, limit := 0, len(successors), c.cfg.BackoffMax

@@ -5,17 +5,18 @@ import "github.com/kalda/kalda/internal/format/kerr"
 // Linearizable reads follow ReadIndex (section 6.4 of Ongaro's dissertation). The leader's high watermark
 // covers every write that completed before a read began, provided that no later leader existed by then.
 //
-// A Fetch cannot prove that: it may have been delayed in the network while its sender elected another leader.
-// So the leader sends BeginQuorumEpoch, which a voter accepts only while it is in no later epoch, and counts
-// only the answers to requests that it sent after the read arrived. Request tags give that order without a
-// clock. Reads that arrive during one round of requests share the next.
+// A Fetch cannot prove that no later leader exists: the Fetch may have been delayed in the network while its
+// sender elected another leader. So the leader sends BeginQuorumEpoch, which a voter accepts only while it is
+// in no later epoch, and counts only the answers to requests that it sent after the read arrived. Request ids
+// only increase, so they show that order without a clock. All reads that arrive during one round of requests
+// are confirmed together by the next round.
 
 // maxPendingReads bounds the reads that wait for confirmation. Further ones are refused.
 const maxPendingReads = 4096
 
 type pendingRead struct {
 	in       IncomingRequest
-	afterTag uint64 // The tag of the last request that was sent before the read arrived.
+	afterTag uint64 // The id of the last request that was sent before the read arrived.
 }
 
 func (c *Core) onRead(in IncomingRequest) {
@@ -52,8 +53,8 @@ func (c *Core) advanceReads() {
 	}
 }
 
-// majorityConfirmed reports whether a majority of the voters has accepted a BeginQuorumEpoch sent after
-// afterTag.
+// majorityConfirmed reports whether a majority of the voters has accepted a BeginQuorumEpoch that was sent
+// after the request afterRequestID.
 func (c *Core) majorityConfirmed(afterTag uint64) bool {
 	n := 0
 	for _, v := range c.voters() {

@@ -82,8 +82,8 @@ func (c *Core) onSnapshotResponse(p *peer, r *FetchSnapshotResponse) {
 	}
 }
 
-// onSnapshotInstalled continues the log after the snapshot. It does so in any state, because the disk has
-// already changed.
+// onSnapshotInstalled empties the log, so that it continues at the end of the installed snapshot. It does so
+// in any role, because the driver has already replaced the log on disk.
 func (c *Core) onSnapshotInstalled(in SnapshotInstalled) {
 	c.download = nil
 	if in.Corrupt {

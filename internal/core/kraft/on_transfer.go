@@ -8,12 +8,13 @@ import (
 )
 
 // transfer is a leadership transfer in progress (section 3.10 of Ongaro's dissertation). The leader refuses
-// appends meanwhile. It resigns only once its whole log is committed, and the successor has all of it and has
-// answered a new request. So a transfer to a dead voter causes no election.
+// appends meanwhile. It resigns only once its whole log is committed, the successor has the whole log, and
+// the successor has accepted a BeginQuorumEpoch that was sent after the transfer began. So a transfer to a
+// dead voter causes no election.
 type transfer struct {
 	in       IncomingRequest
 	to       ID     // NoID means any voter.
-	afterTag uint64 // The tag of the last request that was sent before the transfer began.
+	afterTag uint64 // The id of the last request that was sent before the transfer began.
 	deadline time.Time
 }
 

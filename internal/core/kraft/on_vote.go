@@ -4,11 +4,13 @@ import "github.com/kalda/kalda/internal/format/kerr"
 
 // onVote answers a request for a vote or a pre-vote.
 func (c *Core) onVote(in IncomingRequest, r *VoteRequest) {
-	// A new node that lists a sole static voter is told who the leader is, so that it does not start a rival
-	// quorum.
+	// A request from a rival quorum (see standalone.go) is refused, with one exception: if this node is the only
+	// static voter, and the candidate has an empty log and an older epoch, the request is answered normally. The
+	// candidate then learns who the leader is, and does not start a second quorum.
 	isNew := c.isSoleStaticVoter() && r.End == 0 && r.Epoch < c.epoch
 	if c.isFromRivalQuorum(r.Voter) && !isNew {
-		// This is not fatal: the candidate may have been removed long ago.
+		// Unlike a rival leader's BeginQuorumEpoch, this request does not stop the node, because the candidate may
+		// be a voter that was removed long ago.
 		c.reply(in, &VoteResponse{Status: Status{Error: kerr.InvalidVoterKey, Leader: NoID, Epoch: r.Epoch}})
 		return
 	}

@@ -13,7 +13,7 @@ type peer struct {
 	id        ID
 	endpoint  Endpoint
 	sentAt    time.Time // When the latest request was sent.
-	tag       uint64    // The tag of the request in flight, or 0.
+	tag       uint64    // The id of the request in flight, or 0.
 	busyUntil time.Time // When the request in flight times out or, without one, when the backoff ends.
 }
 
@@ -42,7 +42,8 @@ func (c *Core) send(id ID, at Endpoint, body Request) bool {
 		c.peers[id] = p
 	}
 	c.lastTag++
-	p.endpoint, p.tag, p.sentAt, p.busyUntil = at, c.lastTag, c.now, c.now.Add(c.cfg.RequestTimeout)
+	p.endpoint, p.tag, p.sentAt, p.busyUntil = at, c.lastTag, c.now,
+		c.now.Add(c.cfg.RequestTimeout)
 	c.out.Sends = append(c.out.Sends, Send{Tag: p.tag, To: id, Endpoint: at, Body: body})
 	return true
 }

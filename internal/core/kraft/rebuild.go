@@ -8,14 +8,13 @@ import (
 	"github.com/kalda/kalda/internal/format/record"
 )
 
-// A quorum that has permanently lost its majority is rebuilt offline: an operator appends a Takeover to the
-// best
-// surviving log. The log keeps its offsets, so that the other nodes find out by the usual comparison of
-// epochs whether they hold records that it lacks.
+// A quorum that has permanently lost its majority is rebuilt offline: `kalda recover-quorum` appends the
+// records of a Takeover to the best surviving log. That log keeps its offsets. So the other nodes find out,
+// by the usual comparison of epochs, whether they hold records that the rebuilt log lacks.
 
-// RebuildEpochGap is the minimum distance between a Takeover's epoch and the epochs of all known logs. No
-// election of the lost history has reached that epoch, and a follower tells a rebuild from an election by the
-// size of the step.
+// RebuildEpochGap is the minimum distance between a Takeover's epoch and the epochs of all known logs. The
+// gap ensures that no election of the old quorum has used the Takeover's epoch. It also lets a follower
+// recognize a rebuild, because elections never raise the epoch that much.
 const RebuildEpochGap Epoch = 1_000_000
 
 // takeoverBatchBytes keeps the batches of a Takeover within one fetch.
@@ -63,9 +62,11 @@ func (c *Core) predatesRebuild() bool {
 	return c.log.End > 0 && c.epoch-c.log.lastEpoch() >= RebuildEpochGap/2
 }
 
-// stopIfRebuiltWithout reports whether it has stopped the node instead of truncating the log to offset to.
-// What a rebuilt quorum lacks may have been committed, and a controller may hold the last copy of it. A
-// broker has compared the changes that it acted on before it fetched, so it stops only if it cannot truncate.
+// stopIfRebuildLostRecords is called before the log is truncated to the offset to. If the quorum was rebuilt,
+// it stops the node instead, and reports whether it did. The records that a rebuilt quorum lacks may have
+// been committed, and a controller may hold their last copy, so a controller always stops. A broker has
+// checked, before it began to fetch, that the leader has the metadata changes that the broker has acted on.
+// So a broker stops only if the truncation would go below its high watermark.
 func (c *Core) stopIfRebuiltWithout(to Offset) bool {
 	if !c.predatesRebuild() || !c.cfg.CanVote && to >= c.hw {
 		return false
@@ -77,21 +78,24 @@ func (c *Core) stopIfRebuiltWithout(to Offset) bool {
 	return true
 }
 
-// stopIfCommittedEarlier reports whether it has stopped the node instead of truncating what an earlier run
-// saw committed. The high watermark does not survive a restart, and a majority of voters with new disks
-// elects a leader with an empty log.
+// stopIfCommittedEarlier stops the node if truncating the log to the offset to would remove records that were
+// known to be committed before the node restarted. It reports whether it did. Such a truncation is requested
+// if a majority of the voters has lost its disks and elected a leader with an empty log. The high watermark
+// cannot prevent it, because the high watermark does not survive a restart.
 func (c *Core) stopIfCommittedEarlier(to Offset) bool {
 	return c.stopIfLeaderLacks(to, c.committedEarlier())
 }
 
-// stopBeforeOlderSnapshot reports whether it has stopped the node instead of replacing its log by a
-// snapshot that ends before a committed record. A healthy leader offers a snapshot only to a log that does
-// not match its own up to there.
+// stopBeforeOlderSnapshot stops the node if the snapshot that would replace its log ends before a committed
+// record of that log. It reports whether it did. A leader that has all committed records never offers such a
+// snapshot, because it offers a snapshot only to a follower whose log does not match its own up to the
+// snapshot's end.
 func (c *Core) stopBeforeOlderSnapshot(id SnapshotID) bool {
 	return c.stopIfLeaderLacks(id.Offset, max(c.hw, c.committedEarlier()))
 }
 
-// committedEarlier returns the end of Config.Committed if the log has that batch, and otherwise NoOffset.
+// committedEndBeforeRestart returns the end offset of Config.Committed if this node's log has that batch, and
+// otherwise NoOffset.
 func (c *Core) committedEarlier() Offset {
 	committed := c.cfg.Committed
 	if own := c.log.endOfEpoch(committed.Epoch); own.Epoch != committed.Epoch || own.End < committed.End {
@@ -106,7 +110,9 @@ func (c *Core) stopIfLeaderLacks(from, committed Offset) bool {
 		return false
 	}
 	rebuild := "`kalda recover-quorum` on this node"
-	if !c.cfg.CanVote { // The controller's own log may have the later epoch, and would then be chosen.
+	// If this node is a broker, the rebuild must run on a controller. Without --ignore-own-log, recover-quorum
+	// would choose that controller's own log if it has the later epoch.
+	if !c.cfg.CanVote {
 		rebuild = "`kalda recover-quorum --ignore-own-log --from` on a controller, with a copy of this node's log"
 	}
 	c.fatal("the leader's log lacks the committed offsets %d to %d of this node's log, so most voters have lost metadata. "+
@@ -114,9 +120,11 @@ func (c *Core) stopIfLeaderLacks(from, committed Offset) bool {
 	return true
 }
 
-// stopBeforeRebuiltSnapshot reports whether it has stopped the node instead of replacing its log by a
-// snapshot, which cannot show what the rebuilt quorum lacks. A broker that has been running would delete the
-// topics that are missing from it. One that is starting keeps their directories as strays.
+// stopBeforeRebuiltSnapshot stops the node if its log would be replaced by a snapshot of a rebuilt quorum,
+// and reports whether it did. A snapshot cannot show which of this node's records the rebuilt quorum lacks. A
+// broker that has been running stops too, because it would delete the topics that are missing from the
+// snapshot. A broker that is just starting may continue, because it only renames the folders of such topics
+// to -stray.
 func (c *Core) stopBeforeRebuiltSnapshot() bool {
 	if !c.predatesRebuild() || !c.cfg.CanVote && c.firstHW == NoOffset {
 		return false

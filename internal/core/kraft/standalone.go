@@ -1,9 +1,9 @@
 package kraft
 
-// A member whose disk was replaced may be formatted as the sole voter by mistake. It would then write a
-// second log under the same cluster id and with the same epochs: a rival quorum. Truncation by epoch cannot
-// tell such logs apart, so a node that later followed the other side's leader would keep records that no
-// other node has.
+// A controller whose disk was replaced may be formatted as the sole voter by mistake. It would then write a
+// second log under the same cluster id and with the same epochs. Two quorums that exist side by side in this
+// way are called rival quorums. Truncation by epoch cannot tell their logs apart, so a node that later
+// followed the other quorum's leader would keep records that no other node of that quorum has.
 
 // isStandalone reports whether the log knows of no voter but this node, now or earlier.
 func (c *Core) isStandalone() bool {
@@ -16,8 +16,10 @@ func (c *Core) isBootstrappingAlone() bool {
 	return c.log.End == 0 && len(c.cfg.Bootstrap) > 1 && c.isStandalone()
 }
 
-// isFromRivalQuorum reports whether a request to the voter k is meant for an earlier disk of a standalone
-// node, or comes from a node with a longer static list. Neither side may learn the other's epoch.
+// isFromRivalQuorum reports whether a request addressed to the voter k comes from a rival quorum. That is so
+// if this node is the only static voter, because the sender must then have other voters in its
+// controller.quorum.voters. It is also so if this node is standalone, and k has its node id but the directory
+// id of an earlier disk. Neither quorum may learn the other's epoch.
 func (c *Core) isFromRivalQuorum(k Key) bool {
 	return c.isSoleStaticVoter() || c.isStandalone() && k.ID == c.cfg.Self.ID && !c.isAddressee(k)
 }
@@ -25,9 +27,9 @@ func (c *Core) isFromRivalQuorum(k Key) bool {
 func (c *Core) onRivalQuorum() {
 	if c.isSoleStaticVoter() {
 		c.fatal("controller.quorum.voters names only this node, but other nodes list more and have elected a leader of their own; " +
-			"keep the side that has your topics, and give the other empty directories")
+			"decide which of the two quorums has your topics, and restart the nodes of the other quorum with empty directories")
 		return
 	}
 	c.fatal("this node was formatted as the only voter (--standalone), but its cluster has a quorum already; " +
-		"to join that, give it empty directories and format them with --no-initial-controllers")
+		"to join that quorum, give this node empty directories and format them with --no-initial-controllers")
 }

@@ -10,8 +10,8 @@ import (
 
 // allowedTransitions has, for each state, one bit for each state that may follow it. A transition from
 // Unattached to Unattached, or from Follower to Follower, changes the epoch or what is known about the
-// leader. Observers use only those two states. Only Prospective leads to Candidate, except at a start, when a
-// node resumes the election in which it has durably voted for itself.
+// leader. Observers use only Unattached and Follower. Only Prospective leads to Candidate, except at a start,
+// when a node resumes the election in which it has durably voted for itself.
 var allowedTransitions = [numRoles]uint8{
 	Unattached:  1<<Unattached | 1<<Prospective | 1<<Follower,
 	Prospective: 1<<Unattached | 1<<Candidate | 1<<Follower,
@@ -35,7 +35,8 @@ func (c *Core) transitionTo(to Role, reason string) {
 	}
 	c.info("changing from %v to %v in epoch %d: %s", c.role, to, c.epoch, reason)
 	c.role, c.leading, c.votes, c.resignationAcks, c.successors = to, nil, nil, nil, nil
-	c.fetchTag, c.membership, c.leaderSuspected = 0, membership{}, c.leaderSuspected && to == Prospective
+	c.fetchTag, c.membership, c.leaderSuspected = 0, membership{},
+		c.leaderSuspected && to == Prospective
 	c.peers, c.leaderUnreachable, c.fetchedFromLeader = map[ID]*peer{}, false, false
 	c.abortDownload()
 }
@@ -50,8 +51,9 @@ func (c *Core) enterEpoch(e Epoch) {
 	c.epoch, c.leader, c.leaderEndpoints, c.votedFor = e, NoID, nil, Key{ID: NoID}
 }
 
-// becomeUnattached waits for a leader, of which at most the id is known. An election timer that is running is
-// not restarted, so that a peer that keeps raising the epoch cannot stop this node from starting an election.
+// becomeUnattached enters the state Unattached in epoch e. leader is NoID, or the id of a leader whose
+// address is not known. An election timer that is running is not restarted, so that a peer that keeps raising
+// the epoch cannot stop this node from starting an election.
 func (c *Core) becomeUnattached(e Epoch, leader ID, reason string) {
 	timerRunning := c.role != Follower && c.role != Leader && !c.electionDeadline.IsZero()
 	if e > c.epoch {
@@ -110,7 +112,9 @@ func (c *Core) observeLeader(leader ID, e Epoch, endpoints []Endpoint) {
 	if leader != NoID && len(endpoints) == 0 {
 		endpoints = c.endpointsOf(leader)
 	} else if c.role == Follower && c.leaderUnreachable && leader == c.leader && e == c.epoch {
-		c.leaderEndpoints = endpoints // The old address came from a voter set from before the leader moved.
+		// The leader does not answer at its old address, which may come from a voter set that was written before
+		// the leader moved.
+		c.leaderEndpoints = endpoints
 	}
 	if leader == c.cfg.Self.ID {
 		endpoints = nil
@@ -185,7 +189,8 @@ func (c *Core) pollFollower() {
 		c.becomeProspective("the leader has resigned or stopped answering")
 		return
 	}
-	// An observer may be a voter in a set that it has not fetched, and must then grant pre-votes.
+	// Stop rejecting pre-votes. This observer may have become a voter in a voter set that it has not fetched
+	// yet, and an election may then need its pre-vote.
 	c.fetchedFromLeader = false
 	c.abortDownload()
 	c.fetchFromAnyContact()
@@ -193,7 +198,7 @@ func (c *Core) pollFollower() {
 
 func (c *Core) pollResigned() {
 	if !c.shuttingDown && !c.now.Before(c.electionDeadline) {
-		c.becomeUnattached(c.epoch+1, NoID, "no successor appeared before the election timeout")
+		c.becomeUnattached(c.epoch+1, NoID, "no new leader was elected within the election timeout after this node resigned")
 		return
 	}
 	c.sendEndQuorumEpoch()

@@ -24,7 +24,8 @@ func majoritiesIntersect(a, b []ID) bool {
 
 func (c *Core) isStaticVoter() bool { return c.history.version() == 0 && c.isVoter() }
 
-// checkStaticVoters refuses a voter set that is too different from the one that the last run used.
+// checkStaticVoters returns an error if the static voters differ so much from previous, the voters of the
+// last run, that the two sets could have disjoint majorities.
 func (c *Core) checkStaticVoters(previous []ID) error {
 	own := c.voterIDs()
 	if !c.isStaticVoter() || c.log.End == 0 || len(previous) == 0 || majoritiesIntersect(previous, own) {
@@ -36,20 +37,23 @@ func (c *Core) checkStaticVoters(previous []ID) error {
 		previous, own)
 }
 
-// excludedByLeader reports whether this node is a voter only according to its own list, and could form a
-// majority without the voters that the last leader counted. It then leaves elections to those voters.
+// excludedByLeader reports whether this node is a voter according to its own controller.quorum.voters, but
+// not according to the last leader's, and the two lists could have disjoint majorities. This node then starts
+// no election, and leaves that to the voters in the leader's list.
 func (c *Core) excludedByLeader() bool {
 	counted := c.history.leaderVoters()
 	if !c.isStaticVoter() || len(counted) == 0 || slices.Contains(counted, c.cfg.Self.ID) {
 		return false
 	}
 	own := c.voterIDs()
-	// If the list has none of them, an operator has replaced all voters, and no other node can be elected.
+	// If this node's list has none of the leader's voters, an operator has replaced all voters. This node must
+	// then be able to start an election, because none of the old voters will.
 	return slices.ContainsFunc(own, func(id ID) bool { return slices.Contains(counted, id) }) &&
 		!majoritiesIntersect(counted, own)
 }
 
-// compareStaticVoters warns a follower whose list differs from its leader's, once for each epoch.
+// compareStaticVoters logs a warning, once for each epoch, if this follower's controller.quorum.voters
+// differs from its leader's.
 func (c *Core) compareStaticVoters() {
 	counted := c.history.leaderVoters()
 	if c.comparedEpoch == c.log.lastEpoch() || !c.isStaticVoter() || !c.caughtUp() || len(counted) == 0 {

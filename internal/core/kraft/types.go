@@ -8,7 +8,8 @@ import (
 	"github.com/kalda/kalda/internal/format/record"
 )
 
-// ID is a node.id, or NoID. As the destination of a request, -2-n stands for the n-th bootstrap server.
+// ID is a node.id, or NoID. As the destination of a request, an ID below NoID is a placeholder: -2-n stands
+// for the n-th configured controller address (see Core.contacts). Another placeholder is membershipPeerID.
 type ID = int32
 
 // NoID stands for no node, or an unknown one.
@@ -86,7 +87,7 @@ type Control struct {
 	Offset       Offset
 	Voters       []Voter // nil unless it is a voter set.
 	Version      int16   // -1 unless it is a kraft.version.
-	LeaderVoters []ID    // For a LeaderChange, the voters that its leader counts, in ascending order.
+	LeaderVoters []ID    // For a LeaderChange, the ids of the voters that it lists, in ascending order.
 }
 
 // Batch is one batch of the log: its bytes, its first and last offsets, its epoch and its control records.
@@ -97,13 +98,13 @@ type Batch struct {
 	Control    []Control
 }
 
-// Canary plants a bug, so that the simulation can show that it would find one.
+// InjectedBug selects a deliberate bug, so that a test can show that the simulation finds such bugs.
 type Canary uint8
 
-// These are the planted bugs. Only the simulation's own test sets one.
+// These are the bugs that can be injected. Only the simulation's own test sets one.
 const (
 	NoCanary                Canary = iota
-	CanaryOldEpochs                // A leader commits records of earlier epochs by counting (Raft's figure 8).
+	CanaryOldEpochs                // A leader commits records of earlier epochs (Raft's figure 8).
 	CanaryForgetVote               // A voter votes more than once in an epoch.
 	CanaryEarlyFetch               // A follower acknowledges records that it has not synced.
 	CanaryConcurrentChanges        // A voter set is appended before the previous one is committed.
@@ -123,21 +124,23 @@ type Config struct {
 	FastFailover bool // see failover.go
 
 	ElectionTimeout time.Duration
-	BackoffMax      time.Duration
+	BackoffMax      time.Duration // The longest that a follower delays its election after the leader resigns.
 	FetchTimeout    time.Duration
 	FetchWait       time.Duration // The MaxWait of this node's fetches, normally 500 ms.
 	RequestTimeout  time.Duration
 	RetryBackoff    time.Duration
 
-	// CommitNoticeDelay is how long a fetch may stay parked when only the high watermark has advanced. The next
-	// append then finds the follower waiting, and both sync at the same time. Zero answers at once.
+	// CommitNoticeDelay is how long a fetch may stay parked when only the high watermark has advanced. If the
+	// leader appends again within that time, the parked fetch takes the new records at once, and the leader and
+	// the follower sync them at the same time. If it is zero, the fetch is answered immediately.
 	CommitNoticeDelay time.Duration
 
 	FetchMaxBytes    int32
 	SnapshotMaxBytes int32
 
-	// Committed is the end of a batch that an earlier run saw committed, or zero. The log may lack it.
-	// Unless it is zero, a follower appends nothing before the input HistoryVerified.
+	// Committed is the epoch and the end offset of a batch that this node knew to be committed before it
+	// restarted, or zero. This node's log may lack that batch. Unless Committed is zero, a follower appends
+	// nothing until it gets the input CommittedBatchVerified.
 	Committed EpochEnd
 
 	Seed   uint64

@@ -13,8 +13,8 @@ import (
 )
 
 // This file is the leader's side of KIP-853. A voter set is in force as soon as it is appended. That is safe
-// because each set differs from the previous one by at most one voter, so their majorities overlap, and
-// because a leader appends one only after the previous set and a record of its own epoch are committed.
+// for two reasons. Each set differs from the previous set by at most one voter, so their majorities overlap.
+// And a leader appends a new set only after the previous set and a record of its own epoch are committed.
 
 // MaxVersion is the highest kraft.version that this implementation supports.
 const MaxVersion int16 = 1
@@ -39,7 +39,9 @@ type voterChange struct {
 	voter    Voter
 	phase    changePhase
 	deadline time.Time // When the current phase times out.
-	afterTag uint64    // For confirming, the tag of the last request sent before the removal arrived.
+	// afterRequestID is used in the phase confirming. It is the id of the last request that was sent before the
+	// RemoveVoter arrived.
+	afterTag uint64
 }
 
 // refusal is the reason why a change cannot be made. The zero value means that it is accepted.
@@ -124,9 +126,9 @@ func (c *Core) onRemoveVoter(in IncomingRequest, r *RemoveVoterRequest) {
 	}
 }
 
-// advanceRemoval appends the smaller voter set once a majority of it has accepted a BeginQuorumEpoch. A set
-// without a live majority would be in force at once and could never be committed or undone. Apache appends it
-// regardless.
+// advanceRemoval appends the smaller voter set once a majority of that set has accepted a BeginQuorumEpoch. A
+// set without a live majority would be in force at once and could never be committed or undone. Apache Kafka
+// appends the set without this check.
 func (c *Core) advanceRemoval(change *voterChange, expired bool) {
 	remaining := slices.DeleteFunc(slices.Clone(c.voters()),
 		func(v Voter) bool { return v.ID == change.voter.ID })
@@ -246,7 +248,8 @@ func (c *Core) finishVoterChange(r refusal) {
 	}
 }
 
-// appendVoters puts a voter set in force. The first one of a static quorum also raises kraft.version.
+// appendVoters appends a voter set to the log, which puts it in force. If the quorum was static until now, it
+// also appends a record that raises kraft.version to 1.
 func (c *Core) appendVoters(voters []Voter) {
 	var recs []batch.Record
 	var control []Control
@@ -275,7 +278,8 @@ func (l *leaderState) trackVoters(voters []Voter) {
 }
 
 // UpgradeVersion raises kraft.version from 0 to 1 by writing the static voters, with their directory ids, to
-// the log. Every voter must have reported to this leader. It does nothing if the version is 1 already.
+// the log. Every other voter must have sent UpdateVoter to this leader. It does nothing if the version is 1
+// already.
 func (c *Core) UpgradeVersion(now time.Time, validateOnly bool) error {
 	c.now = now
 	if c.history.version() >= 1 {

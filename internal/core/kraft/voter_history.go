@@ -78,8 +78,8 @@ func (h *voterHistory) latest() ([]Voter, Offset) {
 	return h.static, NoOffset
 }
 
-// leaderVoters returns the voters that the log's last leader counted, or nil if a snapshot has replaced its
-// record.
+// leaderVoters returns the voters that the log's last LeaderChange record lists, or nil if a snapshot has
+// replaced that record.
 func (h *voterHistory) leaderVoters() []ID {
 	if n := len(h.leaders); n > 0 {
 		return h.leaders[n-1].LeaderVoters

@@ -69,7 +69,7 @@ func (i *Image) FromSnapshot(
 	b.offset = last
 	for rec := range recs {
 		if err := b.apply(rec); err != nil {
-			return nil, nil, fmt.Errorf("snapshot at %d: %w", last, err)
+			return nil, nil, fmt.Errorf("snapshot at offset %d: %w", last, err)
 		}
 	}
 	for t := range i.Topics() {

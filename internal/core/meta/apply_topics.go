@@ -126,7 +126,7 @@ func (p *Partition) fillDirs() error {
 		p.Dirs = make([]UUID, len(p.Replicas)) // The record predates directory ids: all are DirMigrating.
 	}
 	if len(p.Dirs) != len(p.Replicas) {
-		return fmt.Errorf("%w: %d directories for %d replicas", ErrReplay, len(p.Dirs), len(p.Replicas))
+		return fmt.Errorf("%w: a partition lists %d directories, but has %d replicas", ErrReplay, len(p.Dirs), len(p.Replicas))
 	}
 	return nil
 }

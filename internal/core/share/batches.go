@@ -38,9 +38,9 @@ func sortAndMerge(batches []record.ShareBatch) []record.ShareBatch {
 	return slices.Clone(batches)
 }
 
-// merge combines two sorted lists into one. Where they overlap, the batch that is further along wins, as in
-// Apache Kafka: the one with more deliveries, and among those the one with the later state. So the result
-// does not depend on the order of writes, and a release that arrives late undoes no acknowledgement.
+// merge combines two sorted lists into one. Where batches overlap, the one with more deliveries wins, and if
+// the deliveries are equal, the one with the higher state number, as in Apache Kafka. So the result does not
+// depend on the order of writes, and a release that arrives late cannot undo an acknowledgement.
 func merge(a, b []record.ShareBatch) []record.ShareBatch {
 	out := make([]record.ShareBatch, 0, len(a)+2*len(b))
 	a, b = slices.Clone(a), slices.Clone(b)

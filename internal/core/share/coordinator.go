@@ -14,9 +14,9 @@ import (
 // driver, the caller that does the I/O, appends the records and holds back each reply until they are
 // committed.
 //
-// Two epochs fence writers. The state epoch comes from the group, and an older one dates from before the
-// state was deleted or reset. The leader epoch comes from the partition, and an older one belongs to a leader
-// that was replaced.
+// Two epochs fence writers. The state epoch comes from the group coordinator: a write with an older state
+// epoch dates from before the state was deleted or reset. The leader epoch is that of the consumed partition:
+// a write with an older leader epoch comes from a leader that was replaced.
 type Coordinator struct {
 	updatesPerSnapshot int
 	states             map[record.ShareKey]*partitionState
@@ -57,8 +57,8 @@ type Effects struct {
 
 // Split is a boundary between two independent changes. The driver may end a batch there, and nowhere else.
 type Split struct {
-	Records int // how many elements of Append precede it
-	Mark    int // the argument for Rollback that undoes the changes after it
+	Records int // how many elements of Append precede the boundary
+	Mark    int // the argument for Rollback that undoes the changes after the boundary
 }
 
 // Answer is the reply to every request. Only Read and Summary set State, and only FirstNeededOffset sets
@@ -98,7 +98,7 @@ type Write struct {
 	Key
 	StateEpoch, LeaderEpoch int32
 	Start                   int64 // -1: unchanged
-	DeliveryComplete        int32
+	DeliveryComplete        int32 // see Plan.DeliveryComplete
 	Batches                 []record.ShareBatch
 }
 
@@ -108,9 +108,9 @@ type Delete struct{ Key }
 // DeleteTopics deletes the state of all share partitions of deleted topics.
 type DeleteTopics struct{ IsDeleted func(record.UUID) bool }
 
-// SnapshotCold writes a new snapshot of each share partition whose last one is at least OlderThan old, so
-// that the records before it can be pruned. It writes nothing if no share partition has changed since its
-// last such snapshot, because that would not shorten the log.
+// SnapshotCold writes a new snapshot of each share partition whose last snapshot is at least OlderThan old,
+// so that the older records can be deleted from the log. It writes nothing if the last record of every share
+// partition is already such a repeated snapshot, because repeating them again would not shorten the log.
 type SnapshotCold struct{ OlderThan time.Duration }
 
 // FirstNeededOffset asks for the offset of the first record that a new coordinator would have to replay.
@@ -184,7 +184,7 @@ func (s *Coordinator) Drain() Effects {
 	return e
 }
 
-// Mark identifies the current state, so that Rollback can return to it.
+// Mark returns a position in the undo log. Passing it to Rollback restores the current state.
 func (s *Coordinator) Mark() int { return len(s.undo) }
 
 // Rollback undoes the changes since mark, because their records could not be appended.
@@ -196,14 +196,15 @@ func (s *Coordinator) Rollback(_ time.Time, mark int) {
 	s.undo = s.undo[:min(mark, len(s.undo))]
 }
 
-// Forget discards the undo log, and so invalidates all marks. The driver calls it when all drained records
-// were appended.
+// DiscardUndoLog discards what Rollback needs, and so invalidates all marks. The driver calls it when all
+// drained records were appended.
 func (s *Coordinator) Forget() {
 	clear(s.undo)
 	s.undo = s.undo[:0]
 }
 
-// Placed reports that the next n drained records were appended at the offsets from first on.
+// RecordsAppended tells the coordinator that the next n drained records were appended to the log, at
+// consecutive offsets that begin with first.
 func (s *Coordinator) Placed(first int64, n int) { s.snapshots.place(first, n) }
 
 // Count returns the number of share partitions that have a state.
@@ -244,7 +245,8 @@ func (s *Coordinator) appendRecord(key record.ShareKey, kind record.ShareKind, v
 	s.effects.Append = append(s.effects.Append, batch.Record{Key: key.Encode(), Value: value})
 }
 
-// allowBatchSplit declares that the records so far describe a valid state without those that follow.
+// allowBatchSplit lets the driver end a record batch here. The records so far must describe a valid state
+// even if the records that follow are never appended.
 func (s *Coordinator) allowBatchSplit() {
 	s.effects.Splits = append(s.effects.Splits, Split{Records: len(s.effects.Append), Mark: s.Mark()})
 }
@@ -257,7 +259,7 @@ func (s *Coordinator) writeSnapshot(key record.ShareKey, state *partitionState) 
 }
 
 // stampNewSnapshot sets the epoch and the timestamps of a snapshot with new content. The two timestamps are
-// equal, which tells it from a snapshot that SnapshotCold only repeated.
+// equal, which distinguishes it from a snapshot that SnapshotCold only repeated with a later WriteTimestamp.
 func (s *partitionState) stampNewSnapshot(now time.Time, snapshotEpoch int32) {
 	s.SnapshotEpoch, s.CreateTimestamp, s.WriteTimestamp = snapshotEpoch, now.UnixMilli(), now.UnixMilli()
 }
@@ -280,8 +282,8 @@ func (s *Coordinator) onInitialize(now time.Time, in *Initialize) *Answer {
 	return &Answer{}
 }
 
-// rejectUninitialized returns Apache Kafka's error for a share partition without a state. Only the group
-// coordinator may create one.
+// rejectUninitialized returns Apache Kafka's error for a share partition without a state. Only an Initialize
+// request from the group coordinator creates that state.
 func rejectUninitialized(operation string) *Answer {
 	return &Answer{
 		Code: kerr.InvalidRequest, Message: operation + " operation on uninitialized share partition not allowed.",
@@ -309,7 +311,8 @@ func (s *Coordinator) onWrite(now time.Time, in *Write) *Answer {
 		SnapshotEpoch: old.SnapshotEpoch, LeaderEpoch: old.LeaderEpoch, StartOffset: start,
 		Batches: trimAndCoalesce(sortAndMerge(in.Batches), start), DeliveryComplete: in.DeliveryComplete,
 	}
-	// The count in a late write is relative to a start offset that is out of date.
+	// DeliveryComplete counts records from the write's start offset on. If a later start is already stored, the
+	// write's count is out of date, and the stored count is kept.
 	if in.Start >= 0 && in.Start < start {
 		update.DeliveryComplete = old.DeliveryComplete
 	}

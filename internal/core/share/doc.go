@@ -1,11 +1,13 @@
 // Package share has the two state machines that track the delivery of records to share groups (KIP-932).
-// Partition runs at a partition's leader, and knows which member has acquired each record and how often it
-// was delivered. Coordinator is the share coordinator, which stores that state in one partition of
+// Partition runs at a partition's leader, and knows which member has acquired each record and how often the
+// record was delivered. Coordinator is the share coordinator, which stores that state in one partition of
 // __share_group_state, in Apache Kafka's snapshot and update records.
 //
 // A Partition is one share partition: a topic partition as one share group sees it. The records from the
-// share-partition start offset to the end offset are in flight. Those before the start are complete, and
-// those after the end were never delivered. A record changes state as follows:
+// share-partition start offset ("the start") up to the share-partition end offset ("the end") are in flight.
+// Records before the start are complete: they will not be delivered again. Records from the end on were never
+// delivered. A gap is a range of offsets without records, as compaction leaves. A record changes state as
+// follows:
 //
 //	from            event                                            to
 //	(past the end)  a member fetches it                              Acquired
@@ -20,7 +22,8 @@
 //	any             the log start offset moves past it               complete
 //
 // If the group has a dead-letter topic (KIP-1191), a rejection or the end of the last delivery leads to
-// Archiving instead of Archived. Such a record holds back the start offset until its dead letter is written.
+// Archiving instead of Archived. The start cannot move past such a record until its dead letter, the
+// corresponding record in the dead-letter topic, is written.
 //
 // A change that must be durable takes two steps. First the Partition returns a Plan. The records stay
 // Acquired and cannot be changed again while the caller sends the plan to the share coordinator. Then the
@@ -29,10 +32,12 @@
 //
 // Invariants:
 //   - A record is acquired by one member at most.
-//   - A record's deliveries do not exceed the limit, apart from those that a previous leader never stored.
+//   - A record is not delivered more often than the limit allows, not counting deliveries that a previous
+//     leader never stored.
 //   - The number of records in flight is limited by the configuration, which bounds the memory.
-//   - An acknowledgement other than a renewal succeeds only on stored state. A gap or the log start moves the
-//     start without a plan, so an acknowledgement of such offsets stores the start first.
+//   - An acknowledgement other than a renewal succeeds only once its effect is stored by the share
+//     coordinator. A gap or a new log start offset moves the start in memory only, so acknowledging an offset
+//     that was skipped in this way returns a plan that stores the new start.
 //   - A member that is gone keeps no records: they are released when its session ends or their locks expire.
 //
 // The package never reads a clock, a log or a configuration: times, offsets and limits are arguments.

@@ -25,8 +25,8 @@ type Batch struct {
 	Invisible bool // no consumer may see its records, as in an aborted or a control batch
 }
 
-// LogRead lists the batches that a read of the log found from an offset on, in order. The offsets between
-// them have no records.
+// LogRead lists, in order, the batches that a read of the log found from the offset From on. The offsets
+// between the batches have no records.
 type LogRead struct {
 	From    int64
 	Batches []Batch
@@ -35,10 +35,10 @@ type LogRead struct {
 // FetchOptions say how many records a ShareFetch asks for.
 type FetchOptions struct {
 	MaxRecords int
-	// Strict makes MaxRecords a hard limit. Otherwise whole batches are acquired, because clients decode them
-	// anyway.
+	// Strict makes MaxRecords a hard limit. Otherwise whole batches are acquired, because clients have to decode
+	// whole batches anyway.
 	Strict    bool
-	BatchSize int // unless Strict, new records are reported in ranges of whole batches of about this size
+	BatchSize int // unless Strict: about how many newly delivered records one Acquired range holds
 }
 
 // Acquired is a range of records that a fetch has acquired.
@@ -59,7 +59,7 @@ const (
 	Renew   AckType = 4
 )
 
-// Ack acknowledges a range of records. Types has either one element for all of them, or one for each.
+// Ack acknowledges a range of records. Types has either one element for the whole range, or one per offset.
 type Ack struct {
 	Range
 	Types []AckType
@@ -70,8 +70,8 @@ type offsetRun struct {
 	Range
 	state      int8 // one of record.ShareAvailable, record.ShareAcquired and so on
 	deliveries int16
-	// firstDeliverySize is how many records were acquired together in the first delivery of these. It is 0 if
-	// they were never delivered or do not exist.
+	// firstDeliverySize is how many records were acquired together when the run's records were first delivered;
+	// see redeliveryLimit. It is 0 if the records were never delivered or do not exist.
 	firstDeliverySize int32
 	member            string // the member that has acquired the records
 	lockDeadline      time.Time
@@ -88,8 +88,8 @@ func (r *offsetRun) hasSameState(o *offsetRun) bool {
 
 func (r *offsetRun) len() int64 { return r.Last - r.First + 1 }
 
-// isLocked reports whether the run is acquired and no plan is pending for it. Only then can it be
-// acknowledged or released.
+// isAcquiredWithoutPlan reports whether the run is acquired and no plan is pending for it. Only then can the
+// run be acknowledged or released.
 func (r *offsetRun) isLocked() bool { return r.state == record.ShareAcquired && r.planID == 0 }
 
 func isTerminal(state int8) bool {
@@ -104,8 +104,9 @@ type Partition struct {
 	runs       []offsetRun
 	lastPlanID uint64
 
-	// storedStart is the highest start that the share coordinator is known to have. The offsets from there to
-	// start may be complete only in memory, because this leader's log no longer has their records.
+	// storedStart is the highest start offset that the share coordinator is known to have stored. The offsets
+	// from storedStart to start may be complete only in memory: this leader skips offsets whose records its log
+	// no longer has, without storing that.
 	storedStart int64
 }
 
@@ -132,15 +133,15 @@ func Load(start int64, batches []record.ShareBatch, limits Limits) *Partition {
 	return p
 }
 
-// MarkStartUnstored says that the start given to Load was chosen by this leader, and not read from the share
-// coordinator.
+// MarkStartUnstored declares that the start offset given to Load was chosen by this leader, and that the
+// share coordinator has not stored it.
 func (p *Partition) MarkStartUnstored() { p.storedStart = 0 }
 
-// AheadOf reports whether the state covers offsets that a log with this end offset has not assigned yet. The
-// group may never get the records that are appended at those offsets.
+// IsAheadOfLog reports whether the share partition's end offset is beyond logEnd, the end offset of the log.
+// The group may then never get the records that are later appended between the two offsets.
 func (p *Partition) AheadOf(logEnd int64) bool { return p.end > logEnd }
 
-// extend appends a run with r's state for the offsets from the end through last, if there are any.
+// appendRunThrough appends a run with r's state for the offsets from p.end through last, if there are any.
 func (p *Partition) extend(last int64, r offsetRun) {
 	if last >= p.end {
 		r.First, r.Last = p.end, last
@@ -169,8 +170,8 @@ func (p *Partition) NextFetchOffset() (int64, bool) {
 	return p.end, p.inFlightCapacity() > 0
 }
 
-// inFlightCapacity returns how many more records may be in flight. Offsets without a record do not count,
-// because there may be very many and they take no memory.
+// inFlightCapacity returns how many more records may be in flight. Archived gaps do not count, because a gap
+// can span very many offsets and takes only one run of memory.
 func (p *Partition) inFlightCapacity() int64 {
 	capacity := p.limits.MaxInFlight
 	for i := range p.runs {
@@ -183,8 +184,8 @@ func (p *Partition) inFlightCapacity() int64 {
 
 // Acquire locks available records for a member, and returns their ranges. read must begin at NextFetchOffset.
 // The last batch may exceed the limit on records in flight. Records that were delivered many times are not
-// mixed with others, and come in ever smaller ranges, so that a bad record does not cause good ones to be
-// archived with it.
+// acquired together with others, and come in ever smaller ranges (see redeliveryLimit), so that a record that
+// the application cannot process does not cause its neighbors to be archived too.
 func (p *Partition) Acquire(now time.Time, member string, read LogRead, options FetchOptions) []Acquired {
 	acq := acquisition{p: p, now: now, member: member, remaining: int64(options.MaxRecords), options: options}
 	end := int64(math.MaxInt64)
@@ -198,7 +199,8 @@ func (p *Partition) Acquire(now time.Time, member string, read LogRead, options 
 		if acq.remaining <= 0 {
 			break
 		}
-		// The gap is archived even without capacity for the batch, because its offsets may fill the capacity.
+		// Archive the gap before the batch even if there is no capacity for the batch. Offsets in the gap that are
+		// still Available use up capacity, and could otherwise block every fetch.
 		p.archiveGap(Range{from, b.First - 1})
 		if b.First > end {
 			break
@@ -240,11 +242,11 @@ type acquisition struct {
 	options   FetchOptions
 	acquired  []Acquired
 
-	throttled bool // it acquires only records to which redeliveryLimit applies
+	throttled bool // this call acquires only records to which redeliveryLimit applies
 }
 
-// acquireRange acquires the available records of one batch. It ends the acquisition rather than mix throttled
-// records with others.
+// acquireRange acquires the available records of one batch. Records that redeliveryLimit throttles are never
+// acquired together with other records, so the acquisition ends where one kind follows the other.
 func (a *acquisition) acquireRange(in Range) {
 	p := a.p
 	limit := int64(math.MaxInt64)
@@ -278,9 +280,9 @@ func (a *acquisition) acquireRange(in Range) {
 	}
 }
 
-// redeliveryLimit returns how many records may be acquired together with the first of r, or 0 for no limit.
-// Once half of the allowed deliveries are used, the limit is half of firstDeliverySize, and it halves again
-// with each delivery. The last delivery has a single record.
+// redeliveryLimit returns how many records may be acquired at once if the first of them is in r, or 0 for no
+// limit. Once half of the allowed deliveries are used, the limit is half of firstDeliverySize, and it halves
+// again with each delivery. The last allowed delivery has a single record.
 func (p *Partition) redeliveryLimit(r *offsetRun) int64 {
 	threshold := max(2, (p.limits.MaxDeliveries+1)/2)
 	switch {
@@ -292,8 +294,9 @@ func (p *Partition) redeliveryLimit(r *offsetRun) int64 {
 	return max(int64(r.firstDeliverySize)>>min(r.deliveries-threshold+1, 31), 1)
 }
 
-// addToResult adds a run to the result. It extends the previous range if it can, unless that has reached
-// BatchSize and the run starts a batch.
+// addToResult adds a run to the acquired ranges. If the run directly follows the previous range and has the
+// same delivery count, it extends that range. The exception is a first delivery whose range has reached
+// FetchOptions.BatchSize, which ends at the next start of a batch.
 func (a *acquisition) addToResult(r *offsetRun, startsBatch bool) {
 	if k := len(a.acquired); k > 0 && a.acquired[k-1].Last+1 == r.First &&
 		a.acquired[k-1].Deliveries == r.deliveries {
@@ -307,8 +310,8 @@ func (a *acquisition) addToResult(r *offsetRun, startsBatch bool) {
 	a.acquired = append(a.acquired, Acquired{r.Range, r.deliveries})
 }
 
-// recordFirstDeliverySize stores, in the runs that were acquired for the first time, how many such records
-// this acquisition has.
+// recordFirstDeliverySize counts the records that this acquisition delivers for the first time, and stores
+// that count as the firstDeliverySize of their runs.
 func (a *acquisition) recordFirstDeliverySize() {
 	n, p := int64(0), a.p
 	for _, got := range a.acquired {
@@ -403,9 +406,9 @@ func (p *Partition) Deadline() (at time.Time) {
 // InFlight returns the number of offsets in flight and the number of runs that hold them, for metrics.
 func (p *Partition) InFlight() (offsets, ranges int64) { return p.end - p.start, int64(len(p.runs)) }
 
-// areMalformed reports whether acknowledgements are invalid in any state. That is so if their ranges are
-// empty, out of order or, as in Apache Kafka, begin before -1, or if they have unknown types or the wrong
-// number of types.
+// areMalformed reports whether acknowledgements are invalid whatever the state of the partition. That is so
+// if their ranges are empty, out of order or, as in Apache Kafka, begin before -1, or if they have unknown
+// types or the wrong number of types.
 func areMalformed(acks []Ack) bool {
 	last := int64(-1)
 	for _, a := range acks {

@@ -58,7 +58,7 @@ var (
 
 // Acknowledge returns the plan for a member's acknowledgements. It accepts either all of them or, with a
 // refusal, none. A nil plan without a refusal means that there is nothing to store. Offsets before the start
-// are already complete, and any acknowledgement of them succeeds.
+// offset are already complete, and any acknowledgement of such offsets succeeds.
 func (p *Partition) Acknowledge(now time.Time, member string, acks []Ack) (*Plan, *Refusal) {
 	if areMalformed(acks) {
 		return nil, errMalformed
@@ -79,26 +79,28 @@ func (p *Partition) Acknowledge(now time.Time, member string, acks []Ack) (*Plan
 		}
 		for i := 0; i < len(a.Types); {
 			from := i
-			for i++; i < len(a.Types) && a.Types[i] == a.Types[from]; i++ { // Find the end of this type's range.
+			for i++; i < len(a.Types) && a.Types[i] == a.Types[from]; i++ { // Skip offsets with the same type.
 			}
 			p.applyAck(now, id, Range{a.First + int64(from), a.First + int64(i) - 1}, a.Types[from])
 		}
 	}
 	plan := p.buildPlan(id)
 	if plan == nil && slices.ContainsFunc(acks, p.reliesOnUnstoredStart) {
-		// The next leader may still have records that were deleted or compacted here, and would deliver them again.
+		// Store the start offset before confirming the acknowledgement. The next leader may still have records that
+		// were deleted or compacted on this leader, and would otherwise deliver them again.
 		plan = &Plan{id: id, Start: p.start, DeliveryComplete: p.completeCount()}
 	}
 	return plan, nil
 }
 
-// reliesOnUnstoredStart reports whether a names an offset that is before the start, but not before the stored
-// start.
+// reliesOnUnstoredStart reports whether the acknowledgement includes an offset in [storedStart, start). Such
+// an offset may be complete only in this leader's memory.
 func (p *Partition) reliesOnUnstoredStart(a Ack) bool {
 	return max(a.First, p.storedStart) <= min(a.Last, p.start-1)
 }
 
-// checkOwnership returns a refusal unless the member has locked every offset of the range from the start on.
+// checkOwnership returns a refusal unless the member has acquired every offset of the range, and no plan is
+// pending for those offsets. Offsets before the start offset are not checked.
 func (p *Partition) checkOwnership(member string, in Range) *Refusal {
 	switch {
 	case in.Last < p.start:
@@ -148,7 +150,8 @@ func (p *Partition) planRelease(r *offsetRun, id uint64) {
 	}
 }
 
-// planArchival plans to end the delivery of a run. With a dead-letter topic, it first becomes Archiving.
+// planArchival plans to end the delivery of a run. The run becomes Archived or, if the group has a
+// dead-letter topic, Archiving.
 func (p *Partition) planArchival(r *offsetRun, id uint64) {
 	r.planID, r.plannedState = id, record.ShareArchived
 	if p.limits.HasDeadLetterTopic {
@@ -157,8 +160,8 @@ func (p *Partition) planArchival(r *offsetRun, id uint64) {
 }
 
 // PendingDeadLetters returns the records in the state Archiving. It is called right after Load, to find the
-// dead letters that the previous leader left unwritten. Their cause is not stored, so it is inferred from the
-// delivery count, as in Apache Kafka.
+// dead letters that the previous leader left unwritten. The stored state does not say whether a record was
+// rejected or reached the delivery limit, so that is inferred from the delivery count, as in Apache Kafka.
 func (p *Partition) PendingDeadLetters() (all []DeadLetter) {
 	for i := range p.runs {
 		if r := &p.runs[i]; r.state == record.ShareArchiving {
@@ -241,10 +244,11 @@ func (p *Partition) completeCount() int32 {
 	return int32(min(n, math.MaxInt32)) // A gap in a compacted log can be arbitrarily long.
 }
 
-// CorrectCompleteCount returns a plan that stores the count of complete records again, or nil if the stored
-// count is right. last is the plan that was stored last. Its count may be wrong, because concurrent plans may
-// have been stored in another order, or have failed. While any record is acquired there is no correction,
-// because the plan for that record will store the count.
+// CorrectCompleteCount returns a plan that only stores the current DeliveryComplete count, or nil if the
+// stored count is right. last is the plan that was stored last. Its count assumed that all other pending
+// plans would be stored, and may be wrong if they were stored in another order or have failed. While any
+// record is acquired no correction is needed, because the plan that ends that acquisition will store the
+// count.
 func (p *Partition) CorrectCompleteCount(last *Plan) *Plan {
 	for i := range p.runs {
 		if p.runs[i].state == record.ShareAcquired {
@@ -260,7 +264,7 @@ func (p *Partition) CorrectCompleteCount(last *Plan) *Plan {
 // Commit applies a plan that the share coordinator has stored.
 func (p *Partition) Commit(plan *Plan) { p.finishPlan(plan, true) }
 
-// Fail cancels a plan that could not be stored, and its records keep their previous state. Locks that have
+// Fail cancels a plan that could not be stored. The plan's records keep their previous state. Locks that have
 // expired in the meantime are released by the next ExpireLocks.
 func (p *Partition) Fail(plan *Plan) { p.finishPlan(plan, false) }
 

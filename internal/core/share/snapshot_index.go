@@ -10,13 +10,14 @@ import (
 )
 
 // snapshotIndex tracks the log offset of each share partition's newest snapshot. The records before the
-// oldest of those are no longer needed. The offset of a record is known only after the driver has appended
-// it, so entries wait in unplaced, in the order of their records, until place is called.
+// oldest of those snapshots are no longer needed. The offset of a record is known only after the driver has
+// appended the record, so entries wait in awaitingOffset, in the order of their records, until assignOffsets
+// is called.
 type snapshotIndex struct {
 	offsets                   map[record.ShareKey]int64
 	unplaced                  []indexEntry
-	writtenCount, placedCount uint64 // how many records were ever written, and how many were placed
-	end                       int64  // the offset after the last placed or replayed record
+	writtenCount, placedCount uint64 // entries ever added, and ever given an offset
+	end                       int64  // the offset after the last appended or replayed record
 }
 
 // indexEntry describes one record of __share_group_state.
@@ -36,7 +37,7 @@ func (s *snapshotIndex) rollBackTo(count uint64) {
 	s.unplaced = s.unplaced[:min(int(s.writtenCount-s.placedCount), len(s.unplaced))]
 }
 
-// place assigns the offsets from first on to the oldest n unplaced entries.
+// assignOffsets gives the oldest n entries of awaitingOffset consecutive offsets that begin with first.
 func (s *snapshotIndex) place(first int64, n int) {
 	n = min(n, len(s.unplaced))
 	for i, entry := range s.unplaced[:n] {
@@ -79,7 +80,8 @@ func (s *Coordinator) sortedKeys() []record.ShareKey {
 	return keys
 }
 
-// Replay applies a record read from the log. An update applies only to the snapshot with its snapshot epoch.
+// Replay applies a record read from the log. An update record is ignored unless it has the snapshot epoch of
+// the share partition's current snapshot.
 func (s *Coordinator) Replay(offset, _ int64, key, value []byte) error {
 	k, err := record.DecodeShareKey(key)
 	if err != nil {

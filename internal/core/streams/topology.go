@@ -80,7 +80,7 @@ func (t *Topology) checkStructure() error {
 			return fmt.Errorf("the id of a subtopology is longer than %d bytes", MaxIDBytes)
 		}
 		if mentions += topicMentions(s); mentions > maxTopicMentions {
-			return fmt.Errorf("the topology names topics more than %d times", maxTopicMentions)
+			return fmt.Errorf("the topology refers to topics more than %d times in total", maxTopicMentions)
 		}
 		if i > 0 && t.Subtopologies[i-1].ID == s.ID {
 			return fmt.Errorf("two subtopologies have the id %s", s.ID)

@@ -50,7 +50,7 @@ func (l *learner) beginSynchronization(p jute.Packet) error {
 	case p.Type == jute.PacketSnap:
 		in.fuzzy = true
 	case l.needsSnapshot || l.blank:
-		return fmt.Errorf("it sent %v, and this server needs a snapshot", p.Type)
+		return fmt.Errorf("it sent %v, but this server needs a snapshot", p.Type)
 	case p.Type == jute.PacketDiff:
 		in.base = l.lastZxid()
 	case p.Type == jute.PacketTrunc:

@@ -150,7 +150,8 @@ func (g *aclChecker) fixup(acl []jute.ACL, ids []jute.ID) []jute.ACL {
 	return out
 }
 
-// distinct returns the entries without repetitions, in linear time: a request can hold 50,000.
+// distinct returns the entries without repetitions. It must take linear time, because the ACL of one request
+// can have 50,000 entries.
 func distinct(acl []jute.ACL) []jute.ACL {
 	if len(acl) < 2 {
 		return acl
@@ -245,7 +246,8 @@ func (b BuiltinSchemes) ExpandsAuth(scheme string) bool {
 	return false
 }
 
-// Grants is Permits without the rules that let everybody in: world:anyone, an empty ACL and skipACL.
+// PermitsByIdentity is like Permits, but ignores the rules that admit every client: world:anyone, an empty
+// ACL and skipACL.
 func (v *View) Grants(acl []jute.ACL, perms int32, ids []jute.ID) bool {
 	return v.aclChecker.grants(acl, perms, ids)
 }

@@ -13,7 +13,7 @@ type (
 // Config holds the operator's settings. The zero value is usable, but Apache's default for Digest is true.
 type Config struct {
 	ExtendedTypes     bool    // TTL znodes are allowed (zookeeper.extendedTypesEnabled).
-	Emulate353TTL     bool    // Their encoding of 3.5.3 is recognized (zookeeper.emulate353TTLNodes).
+	Emulate353TTL     bool    // TTL znodes in the encoding of 3.5.3 are read (zookeeper.emulate353TTLNodes).
 	SkipACL           bool    // Permissions are not checked (skipACL).
 	EnforceQuota      bool    // Requests that exceed a hard limit are refused (enforceQuota).
 	Digest            bool    // Transactions carry the tree's digest (zookeeper.digest.enabled).
@@ -41,7 +41,7 @@ type Request struct {
 	Op      jute.OpCode
 	Body    jute.Record
 	Auth    []jute.ID // The connection's identities, including its address in the scheme ip.
-	Owner   Owner     // Where the request arrived. 0 is the server itself, which needs no session.
+	Owner   Owner     // Where the request arrived. 0 marks the server's own requests, which need no session.
 }
 
 // Owner identifies what currently serves a session: a connection of this server, or a learner. The driver
@@ -68,8 +68,8 @@ type Change struct {
 	ParentACL []jute.ACL // It is set if the znode was created or deleted.
 }
 
-// Quota holds the limits and the usage of a subtree. Each limit is the hard one if that is set, otherwise the
-// soft one, and -1 if there is neither.
+// Quota holds the limits and the usage of a subtree. If HasLimits is set, each limit is the hard limit if
+// there is one, otherwise the soft limit, and -1 if there is neither.
 type Quota struct {
 	CountLimit, BytesLimit int64
 	Count, Bytes           int64
@@ -88,8 +88,8 @@ type QuotaBreach struct {
 // WatcherID identifies a connection. The driver chooses the numbers.
 type WatcherID int64
 
-// Notification is a watch event and the connections that watch for it. The driver sends it to those that ACL
-// allows to read.
+// Notification is a watch event and the connections that watch for it. The driver sends the event only to the
+// connections to which the field ACL gives read permission.
 type Notification struct {
 	Zxid     Zxid
 	Event    jute.WatcherEvent

@@ -41,7 +41,9 @@ func (t *Tree) ApplyPlanned(txn *jute.Txn, hint ApplyHint) *Result {
 func (t *Tree) beginChange(h jute.TxnHeader) *Result {
 	t.cachedView = nil
 	changes := t.result.Changes
-	if clear(changes); cap(changes) > maxFreeRecords { // A session with very many ephemerals was closed.
+	// Do not keep a very large slice, such as the one left by closing a session with very many ephemerals. The
+	// limit is the same as for the Planner's reusable records.
+	if clear(changes); cap(changes) > maxFreeRecords {
 		changes = nil
 	}
 	t.result = Result{Header: h, Changes: changes[:0]}
@@ -168,8 +170,8 @@ func (a *applier) create(c createArgs) {
 		return
 	}
 	n := &node{
-		genBits: t.newGenBits(), czxid: zxid, mzxid: zxid, pzxid: zxid, ctime: a.header.Time,
-		mtime: a.header.Time, owner: c.owner, acl: t.acquireACL(c.acl),
+		genBits: t.newGenBits(), czxid: zxid, mzxid: zxid, pzxid: zxid,
+		ctime: a.header.Time, mtime: a.header.Time, owner: c.owner, acl: t.acquireACL(c.acl),
 	}
 	n.setData(c.data)
 	t.insert(c.path, n)

@@ -39,7 +39,7 @@ func (s *digestCalculator) nodeDigest(path string, n *node) uint64 {
 }
 
 // nodeDigestCached is nodeDigest for a znode that no view shares. It also stores the CRC of the path and the
-// data, which is most of the work, in the znode for its next change.
+// data in the znode. Computing that CRC is most of the work, and the znode's next change needs it again.
 func (s *digestCalculator) nodeDigestCached(path string, n *node) uint64 {
 	if s.enabled && n.data.crc == 0 {
 		n.data.crc = pathAndDataCRC(path, n)

@@ -22,19 +22,19 @@ func NewLoader(cfg Config) *Loader { return &Loader{tree: newTree(cfg), acls: ma
 // Session adds a session.
 func (l *Loader) Session(id SessionID, timeout int32) { l.tree.sessions.mutable().Set(id, timeout) }
 
-// ACL adds an entry of the snapshot's table.
+// ACL adds an entry of the snapshot's ACL table, to which znodes refer by key.
 func (l *Loader) ACL(key int64, acl []jute.ACL) { l.acls[key] = acl }
 
 // Node adds a znode and copies its data. It fails if the parent is missing or the znode already exists.
 func (l *Loader) Node(path string, d *jute.DataNode) error {
 	t := l.tree
 	if path == "/" {
-		return nil // This path only ends the list of znodes.
+		return nil // In a snapshot, "/" is not a znode but marks the end of the list of znodes.
 	}
 	n := &node{
-		genBits: t.newGenBits(), czxid: d.Stat.Czxid, mzxid: d.Stat.Mzxid, pzxid: d.Stat.Pzxid, ctime: d.Stat.Ctime,
-		mtime: d.Stat.Mtime, owner: d.Stat.EphemeralOwner, version: d.Stat.Version, cversion: d.Stat.Cversion,
-		aversion: d.Stat.Aversion,
+		genBits: t.newGenBits(), czxid: d.Stat.Czxid, mzxid: d.Stat.Mzxid,
+		pzxid: d.Stat.Pzxid, ctime: d.Stat.Ctime, mtime: d.Stat.Mtime, owner: d.Stat.EphemeralOwner,
+		version: d.Stat.Version, cversion: d.Stat.Cversion, aversion: d.Stat.Aversion,
 	}
 	n.setData(d.Data)
 	n.acl = l.aclFor(d.ACL)

@@ -9,11 +9,12 @@ import (
 	"github.com/kalda/kalda/internal/format/jute"
 )
 
-// node is one znode. There may be millions, and it just fits the allocator's size class of 96 bytes, so
-// another field is expensive.
+// node is one znode. There may be millions, and the struct just fits the allocator's size class of 96 bytes,
+// so another field would cost much memory.
 //
-// Nodes are copied on write. A node of the tree's current generation is in no View, and may be changed in
-// place. A node of an older generation may be in a View, and must be copied first.
+// Nodes are copied on write. The tree starts a new generation whenever it creates a View. A node of the
+// current generation is in no View, and may be changed in place. A node of an older generation may be in a
+// View, and must be copied first.
 type node struct {
 	czxid, mzxid, pzxid         Zxid
 	ctime, mtime                int64
@@ -25,8 +26,8 @@ type node struct {
 	children                    *childMap // It is nil until the first child is created.
 }
 
-// nullDataBit is the lowest bit of node.genBits, and is set if the data is null. The other bits hold the
-// generation in which the node was created or copied.
+// nullDataBit is the lowest bit of node.generationAndFlags, and is set if the data is null. The other bits
+// hold the generation in which the node was created or copied.
 const nullDataBit = 1
 
 // nodeData holds a znode's data and a checksum in the 16 bytes that a string would take.
@@ -86,8 +87,8 @@ type childMap struct {
 	m          *btree.Map[string, *node]
 }
 
-// childMapDegree gives the B-tree leaves of at most 31 entries, or 744 bytes. A write below a parent with
-// many children copies a few such blocks.
+// childMapDegree is the degree of a childMap's B-tree. With it, a block of the B-tree has at most 31 entries,
+// or 744 bytes. A write below a parent with many children copies a few such blocks.
 const childMapDegree = 16
 
 // lookup returns the znode at path, or nil. Both "" and "/" name the root. The path is not validated: an
@@ -128,8 +129,8 @@ func splitPath(path string) (parent, name string) {
 }
 
 // maxPinnedBytes limits wasted memory. A name that is a substring of a path and becomes a map key keeps the
-// whole path in memory, so it is cloned if the path is longer by more than this. Otherwise a deleted child
-// with a name of a megabyte could stay in memory for each of its ancestors.
+// whole path in memory, so the name is cloned if the path is more than this many bytes longer. Otherwise the
+// map key of an ancestor could keep the path of a deleted znode in memory, even a path of a megabyte.
 const maxPinnedBytes = 64
 
 // pathKey returns path in the form that maps and the digest use, in which the root is "".
@@ -140,7 +141,8 @@ func pathKey(path string) string {
 	return path
 }
 
-// stat returns the stat without its owner. The cversion that clients see counts deleted children too.
+// stat returns the stat without its EphemeralOwner. node.cversion counts only the creations of children,
+// whereas the cversion that clients see counts their deletions too.
 func (n *node) stat() jute.Stat {
 	numChildren := int32(n.numChildren())
 	s := jute.Stat{

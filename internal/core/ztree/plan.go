@@ -33,7 +33,7 @@ type changeRecord struct {
 	storage     node
 }
 
-// maxFreeRecords bounds the records that are kept for reuse. It covers the number that is usually
+// maxFreeRecords bounds the changeRecords that are kept for reuse. Usually fewer changes than this are
 // outstanding.
 const maxFreeRecords = 1024
 
@@ -121,7 +121,7 @@ func (p *Planner) Rebase(v *View) {
 			delete(p.byPath, rec.path)
 		}
 		p.outstanding[n] = nil
-		*rec = changeRecord{} // Newer records may still point to it, but never read it again.
+		*rec = changeRecord{} // The field previous of a newer record may still point here, but is never followed.
 		if len(p.free) < maxFreeRecords {
 			p.free = append(p.free, rec)
 		}
@@ -186,8 +186,8 @@ func (p *Planner) newRecord() *changeRecord {
 	return rec
 }
 
-// ApplyHint saves the tree from repeating work when it applies a setData. It holds the data with its
-// checksum, and the effect on the digest. The zero value is an empty hint.
+// ApplyHint saves the tree from repeating the Planner's work when it applies a setData. It holds the data
+// with its checksum, and the effect on the digest. The zero value is an empty hint.
 type ApplyHint struct {
 	planned     bool   // A Planner made the hint, so digestDelta is valid.
 	shared      bool   // The tree keeps data instead of copying it. See worthSharing.
@@ -204,7 +204,9 @@ func SharedDataHint(txn *jute.Txn) ApplyHint {
 	return ApplyHint{}
 }
 
-// worthSharing reports whether data is most of the buffer that it would keep alive.
+// worthSharing reports whether the tree should keep a reference to data instead of copying it. The reference
+// keeps the whole buffer of the request in memory, including its path and header, so data must be most of
+// that buffer.
 func worthSharing(path string, data []byte) bool {
 	const overhead = 32
 	return len(data) >= 8*(len(path)+overhead)
@@ -236,8 +238,9 @@ type requestPlan struct {
 	expandedACLBytes int // The size to which the request's "auth" entries have expanded so far.
 }
 
-// MaxExpandedACLBytes bounds what the "auth" entries of one request expand to. Each stands for all identities
-// of the connection, so a multi could otherwise make a transaction of gigabytes.
+// MaxExpandedACLBytes bounds the size to which the "auth" entries in the ACLs of one request expand. Each
+// such entry is replaced by all identities of the connection, so a multi could otherwise make a transaction
+// of gigabytes.
 const MaxExpandedACLBytes = 8 << 20
 
 // fixupACL returns the ACL to store, or nil if the request's ACL is invalid or expands too far.
@@ -272,7 +275,8 @@ func (pl *requestPlan) planOp(op jute.OpCode, body jute.Record) (jute.Record, ju
 	case *jute.PathOnly:
 		return pl.deleteContainer(b.Path)
 	case *jute.CreateSessionTxn:
-		if !pl.planner.sessions.Has(pl.req.Session) { // The driver may have added it already, using its own clock.
+		// The driver may have added the session already, with a time from its own clock.
+		if !pl.planner.sessions.Has(pl.req.Session) {
 			pl.planner.sessions.Add(pl.req.Session, b.Timeout, pl.req.Owner, pl.now)
 		}
 		return b, jute.OK
@@ -298,8 +302,8 @@ func (pl *requestPlan) permits(n *node, perm int32) bool {
 	return pl.planner.view.aclChecker.permits(n.acl.list, perm, pl.req.Auth)
 }
 
-// checkAndIncVersion compares a version with the one that the client expects, and returns the next version.
-// An expected version of -1 matches any, so the count skips -1.
+// checkAndIncVersion compares a version with the version that the client expects, and returns the next
+// version. An expected version of -1 matches any version. So a version that wraps around goes from -2 to 0.
 func checkAndIncVersion(current, expected int32) (int32, bool) {
 	if expected != -1 && expected != current {
 		return 0, false

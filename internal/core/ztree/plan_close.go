@@ -2,9 +2,10 @@ package ztree
 
 import "github.com/kalda/kalda/internal/format/jute"
 
-// plannedEphemerals indexes the ephemerals that are planned and not in the View yet, so that closing a
-// session costs in proportion to its own znodes, whatever else is pending. An entry stays until the View has
-// passed its zxid, even if the znode is deleted again or its multi fails.
+// plannedEphemerals indexes, by session, the ephemerals that are planned and not in the View yet. The time to
+// close a session therefore depends only on the number of its own znodes, and not on the number of
+// outstanding changes. An entry stays until the View has passed its zxid, even if the znode is deleted again
+// or its multi fails.
 type plannedEphemerals struct {
 	paths map[SessionID][]string // oldest first
 	order []plannedEphemeral
@@ -55,11 +56,13 @@ func (pl *requestPlan) closeSession() jute.Record {
 	return &jute.CloseSessionTxn{Paths: pathsThatFit(paths)}
 }
 
-// maxClosePathBytes keeps a closeSession within the default jute.maxbuffer. A learner that cannot read a
-// transaction never synchronizes again, and nothing bounds what a session owns.
+// maxClosePathBytes keeps a closeSession transaction within the default jute.maxbuffer. A session can own any
+// number of ephemerals, and a learner that receives a transaction too large to read can never synchronize
+// again.
 const maxClosePathBytes = 1_000_000
 
-// pathsThatFit returns the paths that a closeSession has room for. Every server deletes the others too.
+// pathsThatFit returns the paths that a closeSession transaction has room for. The session's remaining
+// ephemerals are deleted too, because every server looks them up when it applies the transaction.
 func pathsThatFit(paths []string) []string {
 	size := 0
 	for i, path := range paths {

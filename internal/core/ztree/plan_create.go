@@ -29,7 +29,9 @@ func (pl *requestPlan) checkMode(op jute.OpCode, flags int32, ttl int64) (mode c
 	case op == jute.OpCreateContainer && flags != jute.FlagContainer:
 		return mode, jute.BadArguments
 	case flags == jute.FlagContainer && op != jute.OpCreateContainer:
-		return mode, pl.checkSession() // The opcode wins and the znode is persistent. go-zookeeper relies on that.
+		// The flags ask for a container, but the opcode is not createContainer, so a persistent znode is created.
+		// The client go-zookeeper relies on that.
+		return mode, pl.checkSession()
 	}
 	switch flags {
 	case jute.FlagEphemeral, jute.FlagEphemeralSequential:

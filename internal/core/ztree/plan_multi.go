@@ -2,9 +2,10 @@ package ztree
 
 import "github.com/kalda/kalda/internal/format/jute"
 
-// planMulti plans all operations of a multi, or none. If one fails, it and all later ones become errors, and
-// the changes of the earlier ones are rolled back. As in Apache ZooKeeper, the transaction keeps the bodies
-// of the earlier ones. Tree.Apply skips them all when it finds an error.
+// planMulti plans all operations of a multi, or none. If an operation fails, it and all later operations
+// become errors, and the changes of the earlier operations are rolled back. As in Apache ZooKeeper, the
+// transaction keeps the bodies of the earlier operations. Tree.Apply skips all operations when it finds an
+// error among them.
 func (p *Planner) planMulti(r *Request, zxid Zxid, now int64) jute.Record {
 	m, ok := r.Body.(*jute.MultiRequest)
 	if !ok {

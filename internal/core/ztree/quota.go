@@ -54,9 +54,9 @@ func (q quotaValues) String() string {
 	return s
 }
 
-// quotaPrefix returns the longest prefix of path that has limits, or "" if there is none. A znode counts only
-// toward that prefix. The tree below /zookeeper/quota serves as the index, and callers skip the search while
-// it is empty.
+// quotaPrefix returns the longest prefix of path that has quota limits, or "" if there is none. A znode
+// counts only toward the quota of that prefix. The search follows path through the znodes below
+// /zookeeper/quota, and callers skip it while there are no such znodes.
 func quotaPrefix(root *node, path string) string {
 	n := lookup(root, quotaPath)
 	best, end := "", 0

@@ -174,9 +174,9 @@ func (s *Sessions) Remove(id SessionID) {
 	}
 }
 
-// Due returns the sessions whose time is up, sorted by id. The driver either closes each one, with Close and
-// a closeSession request, or touches it with the time of its last activity. So the driver need not call Touch
-// for every request.
+// Due returns the sessions whose timeout has passed, sorted by id. For each, the driver either closes the
+// session, with Close and a closeSession request, or calls Touch with the time of the session's last
+// activity. So the driver need not call Touch for every request.
 func (s *Sessions) Due(now int64) []SessionID {
 	var out []SessionID
 	for {
@@ -206,7 +206,8 @@ func (s *Sessions) Deadline() (int64, bool) {
 	return at, ok
 }
 
-// ByDeadline visits each bucket with its expiry time and its sessions, for the four-letter word dump.
+// ByDeadline visits each bucket with its expiry time and its sessions. The four-letter command "dump" uses
+// it.
 func (s *Sessions) ByDeadline(visit func(at int64, ids []SessionID)) {
 	s.buckets.Scan(func(at int64, b map[SessionID]struct{}) bool {
 		ids := make([]SessionID, 0, len(b))
@@ -220,8 +221,9 @@ func (s *Sessions) ByDeadline(visit func(at int64, ids []SessionID)) {
 }
 
 // Password returns the password with which a client resumes a session: 16 bytes from java.util.Random, seeded
-// with the id. Anybody can compute it. ZooKeeper's protocol requires that, because every server of an
-// ensemble must know the password that another one issued.
+// with the session id. The password is therefore no secret. ZooKeeper's protocol requires it to be computable
+// from the id, because every server of an ensemble must know the passwords that the other servers have
+// issued.
 func Password(id SessionID) (out [16]byte) {
 	const mask = 1<<48 - 1
 	seed := (uint64(id) ^ 0xB3415C00 ^ 0x5DEECE66D) & mask

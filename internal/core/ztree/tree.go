@@ -18,7 +18,7 @@ const (
 // Tree is the state that transactions change. Only one goroutine may use it.
 type Tree struct {
 	cfg        Config
-	types      ephemeralTypes
+	types      ephemeralTypes // It tells ephemeral, container and TTL znodes apart.
 	aclChecker aclChecker
 
 	root       *node
@@ -34,16 +34,17 @@ type Tree struct {
 	acls     aclTable
 	aclKeys  cowMap[int64, *aclEntry]
 	sessions cowMap[SessionID, int32]
-	owned    cowMap[string, struct{}] // The ephemeral, container and TTL znodes, by ownedKey.
+	// ephemeralIndex holds the ephemeral, container and TTL znodes, by ephemeralIndexKey.
+	owned cowMap[string, struct{}]
 
-	cachedView *View // The latest View, or nil if the tree has changed since.
-	peek       View
+	cachedView *View  // The latest View, or nil if the tree has changed since.
+	peek       View   // The View that Peek returns.
 	result     Result // The result of the latest change.
 	digests    digestCalculator
 	scratch    []byte
 }
 
-// maxGeneration is the largest generation that node.genBits can hold.
+// maxGeneration is the largest generation that node.generationAndFlags can hold.
 const maxGeneration = math.MaxUint32 >> 1
 
 // New returns a tree with only the root, /zookeeper and its two children.
@@ -59,7 +60,9 @@ func New(cfg Config) *Tree {
 // newConfigNode returns the znode /zookeeper/config. Only a super user may change it, and its aversion is -1.
 func (t *Tree) newConfigNode() *node {
 	readOnly := []jute.ACL{{Perms: jute.PermRead, ID: jute.ID{Scheme: "world", ID: "anyone"}}}
-	return &node{genBits: t.newGenBits(), aversion: -1, acl: t.acquireACL(readOnly)}
+	return &node{
+		genBits: t.newGenBits(), aversion: -1, acl: t.acquireACL(readOnly),
+	}
 }
 
 func newTree(cfg Config) *Tree {
@@ -98,8 +101,8 @@ func (t *Tree) View() *View {
 	return t.cachedView
 }
 
-// Peek returns the current state for the tree's own goroutine, valid until the next change. Unlike View, it
-// does not make that change copy any nodes.
+// Peek returns the current state for the tree's own goroutine. The result is valid until the next change of
+// the tree. Unlike View, Peek starts no new generation, so the next change need not copy nodes because of it.
 func (t *Tree) Peek() *View {
 	if t.cachedView != nil {
 		return t.cachedView
@@ -133,7 +136,8 @@ func copySubtree(n *node) *node {
 	return &c
 }
 
-// newGenBits returns the genBits of a node of the current generation.
+// currentGenerationBits returns the value of node.generationAndFlags for a new node: the current generation,
+// and no flag.
 func (t *Tree) newGenBits() uint32 { return t.generation << 1 }
 
 func (t *Tree) isMutable(n *node) bool { return n.genBits>>1 == t.generation }
@@ -172,7 +176,8 @@ func (t *Tree) mutableNode(path string) *node {
 }
 
 // replaceWithCopy is like mutableNode, but always copies the znode. That takes one search of the parent's
-// children instead of two, which is faster for a znode that exists and has not been changed recently.
+// children instead of two. It is faster for a znode that exists and is of an older generation, because such a
+// znode must be copied anyway.
 func (t *Tree) replaceWithCopy(path string) *node {
 	if pathKey(path) == "" {
 		return t.mutableNode(path)
@@ -228,7 +233,8 @@ func (t *Tree) insert(path string, n *node) {
 	t.updateTotals(path, n, 1)
 }
 
-// remove deletes a znode and its descendants. It has descendants only in a replay over a fuzzy snapshot.
+// remove deletes a znode and its descendants. A deleted znode can have descendants only in a replay over a
+// fuzzy snapshot.
 func (t *Tree) remove(path string, n *node) {
 	parent, name := splitPath(path)
 	t.mutableChildren(t.mutableNode(parent)).m.Delete(name)
@@ -244,8 +250,8 @@ func (t *Tree) remove(path string, n *node) {
 	})
 }
 
-// updateTotals updates the counters, the digest and the index of owned znodes. delta is 1 for a znode that is
-// added, and -1 for one that is removed.
+// updateTotals updates the counters, the digest and ephemeralIndex. delta is 1 for a znode that is added, and
+// -1 for a znode that is removed.
 func (t *Tree) updateTotals(path string, n *node, delta int) {
 	t.nodes += delta
 	t.dataSize += int64(delta) * int64(len(path)+int(n.data.size))
@@ -270,8 +276,9 @@ func (t *Tree) updateTotals(path string, n *node, delta int) {
 	}
 }
 
-// ownedKey returns a key that sorts by owner as a signed number, and then by path. Containers and TTL znodes
-// therefore come before the sessions with positive ids.
+// ephemeralIndexKey returns a key that sorts by owner as a signed number, and then by path. Containers and
+// TTL znodes, whose owner values are negative, therefore come before the znodes of sessions with positive
+// ids.
 func ownedKey(owner int64, path string) string {
 	b := make([]byte, 0, 8+len(path))
 	return string(append(binary.BigEndian.AppendUint64(b, ownerRank(owner)), path...))

@@ -150,8 +150,8 @@ func ephemeralsOf(m *btree.Map[string, struct{}], k *ephemeralTypes, id SessionI
 	return out
 }
 
-// EphemeralOwners yields each session that owns ephemeral znodes, with their paths, for the four-letter word
-// dump.
+// EphemeralOwners yields each session that owns ephemeral znodes, with their paths. The four-letter command
+// "dump" uses it.
 func (v *View) EphemeralOwners() iter.Seq2[SessionID, []string] {
 	return func(yield func(SessionID, []string) bool) {
 		var last SessionID

@@ -30,7 +30,7 @@ const (
 // describes.
 //
 // Apache ZooKeeper has two tables, one for data watches and one for child watches. Here there is one table,
-// and the masks dataTableKinds and childTableKinds tell in which of Apache's a watch would be.
+// and the masks dataTableKinds and childTableKinds tell in which of Apache's two tables a watch would be.
 type Watches struct {
 	paths     map[string][]watcher // Each list is sorted by id.
 	byID      map[WatcherID]map[string]struct{}
@@ -54,8 +54,9 @@ func NewWatches() *Watches {
 	}
 }
 
-// MaxShortPathLen is the length up to which a limit on the number of watches also bounds their memory well
-// enough. Longer paths are counted by their bytes too.
+// MaxShortPathLen is the length above which a watched path counts as long. The driver limits the number of
+// paths that a connection watches, which is enough to bound the memory of short paths. For long paths it also
+// limits the total length; see LongPathBytesOf.
 const MaxShortPathLen = 256
 
 // countLongPath updates longBytes. delta is 1 when a connection starts to watch path, and -1 when it stops.
@@ -181,7 +182,9 @@ func (w *Watches) removeKinds(path string, kinds WatchKind, selected func(Watche
 	case len(kept) == 0:
 		delete(w.paths, path)
 	default:
-		w.paths[strings.Clone(path)] = kept // The map adopts this key, and path may alias a request's buffer.
+		// The assignment replaces the map's key with this string. It is cloned because path may point into a
+		// request's buffer.
+		w.paths[strings.Clone(path)] = kept
 	}
 }
 
@@ -282,8 +285,8 @@ func (w *Watches) fire(n Notification, table WatchKind, notified []WatcherID) []
 	return n.Watchers
 }
 
-// addRecursiveWatchers adds those with a recursive watch on an ancestor of path to w.ids[from:], without
-// duplicates.
+// addRecursiveWatchers adds the watchers that have a recursive watch on an ancestor of path to w.ids[from:],
+// without duplicates.
 func (w *Watches) addRecursiveWatchers(path string, from int) {
 	n := len(w.ids)
 	for path != "/" {
@@ -354,7 +357,8 @@ func (w *Watches) Count() int { return w.count }
 // CountOf returns the number of paths that a connection watches, so that the driver can limit it.
 func (w *Watches) CountOf(id WatcherID) int { return len(w.byID[id]) }
 
-// CountUnwatched returns what watching these paths too would add to CountOf and to LongPathBytesOf.
+// CountUnwatched returns by how much WatchedPathCount and LongPathBytesOf would grow if the connection also
+// watched these paths.
 func (w *Watches) CountUnwatched(id WatcherID, paths []string) (count, longPathBytes int) {
 	unwatched := map[string]bool{}
 	for _, path := range paths {

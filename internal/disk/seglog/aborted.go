@@ -29,9 +29,10 @@ func (l *Log) Aborted(from, to batch.Offset) ([]AbortedTxn, error) {
 	return out, nil
 }
 
-// appendOverlapping appends the entries of one index that overlap [from, to). complete is set if an entry's
-// last stable offset has reached to, so that no later entry can overlap. One long transaction holds the last
-// stable offset back until it ends, so the search also skips blocks whose entries all begin too late.
+// appendOverlapping appends to out the entries of one transaction index that overlap the offsets [from, to).
+// complete is set if an entry's last stable offset is at or after the end of that range, so that no later
+// entry can overlap. One long transaction holds the last stable offset back until it ends, so the search also
+// skips the blocks whose transactions all begin after the range.
 func appendOverlapping(out, all []AbortedTxn, blockMinFirst []batch.Offset, from, to batch.Offset) (
 	_ []AbortedTxn, complete bool,
 ) {
@@ -63,12 +64,14 @@ func (x *txnIndex) loadWithSummary(s *segment) ([]AbortedTxn, []batch.Offset, er
 	return all, x.blockMinFirst, err
 }
 
-// AbortedIn is Aborted for the batches of s, which Read returned for the offsets from and bound. It returns
-// ErrOffsetOutOfRange if the log start is now after from: s is readable, but its aborts may be gone.
-// For the same reason it returns ErrChanged if the slice's segment has been replaced, as by compaction.
+// AbortedIn is like Aborted, for the batches of the slice s, which Read returned for the offsets from and
+// bound. It returns ErrOffsetOutOfRange if the log start has since moved past from, and ErrChanged if the
+// slice's segment has been replaced, for example by compaction. In both cases the slice is still readable,
+// but the index entries of its aborted transactions may be gone.
 func (l *Log) AbortedIn(s *Slice, from, bound batch.Offset) ([]AbortedTxn, error) {
 	aborted, err := l.abortedIn(s, from, bound)
-	if from < l.StartOffset() { // The start moves before a segment goes, so it is checked last.
+	// The log start is raised before a segment is deleted, so it is checked after the indexes were read.
+	if from < l.StartOffset() {
 		return nil, ErrOffsetOutOfRange
 	}
 	if s.n > 0 && !s.seg.isCurrent() {
@@ -96,7 +99,7 @@ func (l *Log) abortedIn(s *Slice, from, bound batch.Offset) ([]AbortedTxn, error
 // EndOffset returns the offset after the last batch that begins in the slice, or NoOffset if damage hides it.
 func (s *Slice) EndOffset() (batch.Offset, error) {
 	pos, limit := s.pos, s.pos+int64(s.n)
-	// The index only shortens the walk, so one that is unreadable or wrong is ignored.
+	// The offset index only shortens the walk, so an unreadable or wrong index entry is ignored.
 	if e, ok, _ := s.seg.offsetIndex.floorBy(byValue, limit-1); ok && e.val > pos && e.val < limit {
 		if ok, _ := s.seg.offsetEntryIsValid(s.h, e); ok {
 			pos = e.val

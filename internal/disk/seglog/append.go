@@ -58,8 +58,8 @@ func (l *Log) Append(now int64, batches []byte) error {
 // append is Append without the flush. The caller holds mu. The steps are:
 //
 //  1. Choose the segment. That may create the folder or roll the log.
-//  2. Durably correct the files that still describe an earlier history of these offsets. Otherwise a crash
-//     would leave the new batches with the old epochs, recovery point or high watermark.
+//  2. Durably correct the files that still describe earlier batches at these offsets, such as truncated ones.
+//     Otherwise a crash would leave the new batches with the old epochs, recovery point or high watermark.
 //  3. Write the buffered index entries of earlier appends, so that nothing can fail after step 4.
 //  4. Write the batches. A crash in the middle leaves an incomplete batch, which recovery truncates.
 //  5. Index the batches in memory, and publish the segment's size and then the log's end. A reader that sees
@@ -150,8 +150,10 @@ func (l *Log) segmentFor(now, n int64, info appendInfo) (*segment, error) {
 		s = l.active()
 	}
 	if s.shouldRoll(now, n, info.last, info.maxTime, cfg) {
-		// A gap that the leader's compaction left goes inside the new segment if its index can span it. Between two
-		// segments it would look like a missing file, or like the result of a power loss.
+		// The batches may start after the end of the log, because the leader has compacted its log. The new segment
+		// then starts at the end of the log, so that the gap is inside it, unless the relative offsets would not
+		// fit into its indexes. A gap between two segments would look like a missing file, or like the result of a
+		// power loss.
 		base := l.EndOffset()
 		if info.last-base > math.MaxInt32 {
 			base = max(info.first, base)
@@ -215,7 +217,8 @@ func (l *Log) addSegment(now int64, base batch.Offset) error {
 		return err
 	}
 	if len(l.segments()) == 0 && base > 0 {
-		// Only this file's name records where the log starts, and the next checkpoint lists base as durable.
+		// Only this file's name records where the log starts, so the name must be durable before the next
+		// checkpoint lists base as the recovery point.
 		if err := l.syncNames(); err != nil {
 			return l.failOnSyncError(errors.Join(err, f.Close()))
 		}
@@ -253,8 +256,8 @@ func (l *Log) roll(now int64, base batch.Offset) error {
 	if s.size.Load() == 0 {
 		return l.replaceEmptySegment(now, base)
 	}
-	// If recovery would blame such a gap on compaction, the old segment must be durable before the new one
-	// exists.
+	// A power loss could leave a gap after the old segment. If recovery would take that gap for the result of
+	// compaction, the old segment must be durable before the new one exists.
 	if !l.dir.standalone && l.compactionExplainsGap(l.EndOffset()) {
 		if err := s.syncBatches(); err != nil {
 			return l.failOnSyncError(err)
@@ -269,9 +272,10 @@ func (l *Log) roll(now int64, base batch.Offset) error {
 	return l.addSegment(now, base)
 }
 
-// replaceEmptySegment replaces an empty active segment with one at another base offset. A gap that is too
-// large for the indexes requires that. If it is the only segment, fileResetting is made durable first, so
-// that a crash between the removal and the creation does not look like lost data.
+// replaceEmptySegment replaces an empty active segment with a new segment at another base offset. That is
+// needed when the next batch is so far ahead that its relative offset would not fit into the indexes. If the
+// log has no other segment, fileResetting is made durable first, so that a crash between the removal and the
+// creation does not look like lost data.
 func (l *Log) replaceEmptySegment(now int64, base batch.Offset) error {
 	segs := l.segments()
 	next := segs[: len(segs)-1 : len(segs)-1]
@@ -306,8 +310,9 @@ func (l *Log) Roll(now int64) error {
 	return l.wrapErr("roll", l.roll(now, l.EndOffset()))
 }
 
-// RollExpired replaces Roll when that has failed for lack of space and all segments are about to be deleted.
-// It writes neither index entries nor a producer snapshot, so it needs one inode and no block.
+// RollWithoutSnapshot is like Roll, for a caller that is about to delete all existing segments. It writes
+// neither index entries nor a producer snapshot, so it needs one inode and no disk block, and can succeed on
+// a full disk.
 func (l *Log) RollExpired(now int64) error {
 	l.mu.Lock()
 	defer l.mu.Unlock()

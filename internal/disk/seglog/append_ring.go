@@ -6,10 +6,10 @@ import (
 	"github.com/kalda/kalda/internal/format/batch"
 )
 
-// appendRing remembers the offset and file position at which each of a segment's latest appends began, so
-// that reads near the end of the log need no index lookup. The newest mark is the end of the segment. It has
-// one writer, any number of readers, and no lock. A reader whose mark may have been overwritten falls back to
-// the index.
+// appendRing remembers where each of a segment's latest appends began, so that reads near the end of the log
+// need no index lookup. Each mark is a pair of an offset and its file position. The newest mark is the end of
+// the segment. The ring has one writer, any number of readers, and no lock. A reader whose mark may have been
+// overwritten falls back to the index.
 type appendRing struct {
 	n     atomic.Uint64 // how many marks were ever pushed; the newest is number n-1
 	marks [ringSize]struct {

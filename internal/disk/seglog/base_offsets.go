@@ -7,8 +7,9 @@ import (
 	"github.com/kalda/kalda/internal/format/batch"
 )
 
-// No checksum covers a base offset, and compaction leaves gaps, so only the neighbouring batches show that
-// one is damaged. A copy that trusted it would continue at the wrong offset and skip the records in between.
+// No checksum covers a base offset, and gaps are normal after compaction, so a damaged base offset shows only
+// in comparison with the neighbouring batches. A follower or a Move that trusted a damaged base offset would
+// continue at the wrong offset and skip the records in between.
 
 // OrderedPrefix returns the leading entries of b that are safe to copy. It ends before two entries that
 // overlap, since either may be the damaged one. It also leaves out a last batch that follows a gap: the next
@@ -58,14 +59,16 @@ func (s *segment) outOfOrderError(pos int64) error {
 	return fmt.Errorf("%s: %w: offsets out of order at position %d", s.filePath(suffixLog), ErrCorrupt, pos)
 }
 
-// startsTooEarly reports whether a batch claims an offset that belongs before its position.
+// startsTooEarly reports whether a batch's base offset is too low for its place in the file: it is before the
+// segment's base offset, or a lookup of that offset does not lead to this batch.
 func (s *segment) startsTooEarly(hd *header) bool {
 	pos, err := s.positionOf(hd.base)
 	return hd.base < s.base || err != nil || pos != hd.pos
 }
 
-// confirmsBaseOffset reports whether the batches from offset index entry e lead to its offset without a gap.
-// Only then may a scan start there. Apache's brokers can index several batches with one entry.
+// confirmsBaseOffset reports whether the batches from the position in offset index entry e on reach exactly
+// the offset in e, without a gap. Only then may a scan start at that position. There can be several such
+// batches, because Apache's brokers can index a whole append with one entry.
 func (s *segment) confirmsBaseOffset(h *handle, e indexEntry) (confirmed bool, err error) {
 	last, next := s.base+batch.Offset(e.key), NoOffset
 	_, err = walk(h, e.val, s.size.Load(), func(b *header) bool {
@@ -78,16 +81,18 @@ func (s *segment) confirmsBaseOffset(h *handle, e indexEntry) (confirmed bool, e
 	return confirmed, err
 }
 
-// lastBaseIsRaised reports whether a finished scan has found the log's last batch after a gap, although it
-// exactly fills the offsets up to the end that a clean stop recorded. No later batch could show that damage.
+// lastBaseOffsetIsTooHigh reports whether a finished scan shows that damage has raised the base offset of the
+// log's last batch: the batch follows a gap, and without that gap it would end exactly at the end offset that
+// the clean shutdown recorded. This needs its own check, because no later batch exists that it could overlap.
 func (c *segmentScan) lastBaseIsRaised() bool {
 	return c.limit == math.MaxInt64 && c.l.verifyFrom == math.MaxInt64 && c.prev.size > 0 &&
 		c.gapPos == c.prev.pos && c.endBeforeGap+c.end-c.prev.base == c.l.EndOffset()
 }
 
-// originalBase guesses the value of a damaged base offset, which must be between lowest and highest. Those
-// differ only next to a gap. It returns the highest candidate that is one bit away from the damaged value, so
-// that no consumer skips the batch. If there is none, it returns lowest.
+// originalBase guesses the original value of a damaged base offset, which must be between lowest and highest.
+// These two bounds differ only if the batch is next to a gap. It returns the highest candidate that differs
+// from the damaged value in one bit, so that no consumer skips the batch. If there is none, it returns
+// lowest.
 func originalBase(damaged, lowest, highest batch.Offset) (base batch.Offset, oneBit bool) {
 	base = lowest
 	for bit := range 64 {

@@ -16,11 +16,12 @@ import (
 // needs recovery. If a startup after an unclean shutdown finds the current boot id there, it trusts the logs
 // and verifies only their tails, however much was appended since the last checkpoint.
 
-// trustAllOffsets makes trimIndexes keep every plausible entry. MaxInt64 would skip the plausibility check.
+// trustAllOffsets, as the verifyFrom argument of trimIndexes, keeps every plausible index entry. MaxInt64
+// would keep all entries without checking that they are plausible.
 const trustAllOffsets batch.Offset = math.MaxInt64 - 1
 
-// indexCheckBytes is how much of the end of each index is checked after a kill. It covers more than one
-// write.
+// indexCheckBytes is how much of the end of each index is checked after a kill. It is more than one write of
+// buffered index entries, because the kill may have interrupted the last write.
 const indexCheckBytes = 4 * indexBufferBytes
 
 // tailVerifyBytes is how much of the end of each scanned segment is verified after a kill.
@@ -34,7 +35,8 @@ func (d *Dir) loadBoot() error {
 	}
 	d.sameBoot = isThisBoot(d.fs, b)
 	d.bootSaved = d.sameBoot
-	if err := d.saveBoot(); !vfs.IsTransient(err) { // A full disk must still open. Checkpoints try again.
+	// The directory must open even if the disk is full. Checkpoint tries the write again.
+	if err := d.saveBoot(); !vfs.IsTransient(err) {
 		return err
 	}
 	return nil
@@ -46,9 +48,11 @@ func isThisBoot(fsys vfs.FS, content []byte) bool {
 }
 
 // MarkFailed records an I/O error in the directory, so that the next startup verifies everything after the
-// recovery points, even on this boot. It may be called again, in case the disk failed to record it.
+// recovery points, even if the machine has not restarted. It may be called again, in case the disk failed to
+// record the error.
 //
-// The boot file is emptied, because compactionExplainsGap takes a directory without one for Apache's.
+// fileBoot is emptied, and removed only if that fails, because compactionExplainsGap assumes that a directory
+// without this file was written by Apache's broker.
 func (d *Dir) MarkFailed() {
 	if d.standalone {
 		return
@@ -92,8 +96,8 @@ func (d *Dir) hasUnrecoveredLogs() bool {
 	return !d.cleanShutdown && len(d.unrecoveredLogs()) > 0
 }
 
-// scanSegmentTail replaces scanSegment after a kill. It trusts the indexes and the batches, and verifies only
-// the batches at the end, of which the last may be incomplete.
+// scanSegmentTail is used instead of scanSegment after a kill. It trusts the indexes and the batches, and
+// verifies only the batches at the end, of which the last may be incomplete.
 func (l *Log) scanSegmentTail(s *segment, nextBase batch.Offset) (batch.Offset, bool, error) {
 	h, err := s.open()
 	if err != nil {
@@ -118,15 +122,16 @@ func (l *Log) scanSegmentTail(s *segment, nextBase batch.Offset) (batch.Offset, 
 	end, untruncated, err := l.scanFrom(h, s, nextBase, pos, scanRules{
 		trust: func(b *header) bool { return b.pos < size-tailVerifyBytes }, verify: true,
 	})
-	// Nothing was appended since the last checkpoint.
+	// If nothing was appended after the recovery point, the whole segment is already durable.
 	if err == nil && untruncated && end <= l.verifyFrom && end > 0 {
 		s.syncedBytes = size
 	}
 	return end, untruncated, err
 }
 
-// findUnsavedEpochs finds the epochs that began in a segment after the epoch file was last written. A scan of
-// the tail would miss them, so it searches among the indexed batches.
+// findUnsavedEpochs records the epochs that began in a segment after the epoch file was last written. The
+// scan of the segment's tail would miss them, so this function bisects the batches that the offset index
+// points to.
 func (l *Log) findUnsavedEpochs(s *segment, h *handle) error {
 	e, ok, err := s.offsetIndex.last()
 	if err != nil || !ok {

@@ -50,8 +50,8 @@ func (d *Dir) Checkpoint(now int64) error {
 }
 
 // recoveryPointIntervalMs is how often recovery points are written if they have only advanced. Each write
-// costs two commits of the file system's journal, which delay appends. All that it saves is verifying this
-// interval's batches after a power loss.
+// costs two commits of the file system's journal, which delay appends. Postponing the write only means that
+// recovery after a power loss verifies the batches of this interval too.
 const recoveryPointIntervalMs = 30_000
 
 // canPostponeRecoveryPoints reports whether the recovery points were written less than
@@ -137,11 +137,12 @@ func (d *Dir) removeDue(now int64) (found bool, err error) {
 	return len(due) > 0, err
 }
 
-// PurgeDeletedNow removes deleted files and folders without their delay, for a full disk, and reports whether
-// that freed anything. It takes no lock of a log, because its caller may hold one.
+// PurgeDeletedNow removes deleted files and folders without waiting for file.delete.delay.ms, and reports
+// whether that freed anything. It is used when the disk is full. It takes no lock of a log, because its
+// caller may hold one.
 func (d *Dir) PurgeDeletedNow() bool {
 	found, err := d.removeDue(math.MaxInt64)
-	return found && err == nil // The next checkpoint reports an error.
+	return found && err == nil // A failed removal is retried by the next checkpoint, which reports the error.
 }
 
 // saveCheckpoints durably writes the recovery points, the start offsets and the cleaned offsets. Logs that
@@ -154,9 +155,11 @@ func (d *Dir) writeCheckpoints(postponeRecoveryPoints bool) error {
 	d.mu.Lock()
 	defer d.mu.Unlock()
 	if d.appendFailed.Swap(false) {
-		d.lastWritten, postponeRecoveryPoints = [3]string{}, false // Rewrite the files to test the directory.
+		// An append has failed, so all files are rewritten to test whether the directory is still writable.
+		d.lastWritten, postponeRecoveryPoints = [3]string{}, false
 	}
-	// An entry without a folder would look like lost data.
+	// The entries of removed logs must be erased now, because a startup takes an entry whose folder is missing
+	// for lost data.
 	postponeRecoveryPoints = postponeRecoveryPoints && len(d.staleEntries) == 0
 	var starts, cleaned []PartitionOffset
 	moved := map[*Log]batch.Offset{}
@@ -180,7 +183,7 @@ func (d *Dir) writeCheckpoints(postponeRecoveryPoints bool) error {
 	}
 	for tp, l := range d.logs {
 		segs := l.segments()
-		if len(segs) == 0 { // It is new, or its segments are being replaced.
+		if len(segs) == 0 { // The log is new, or its segments are being replaced.
 			keepEntries(tp)
 			continue
 		}
@@ -256,8 +259,9 @@ func (d *Dir) saveCheckpoint(i int, name string, entries []PartitionOffset) erro
 		return nil
 	}
 	write := func() error { return vfs.WriteFile(d.fs, filepath.Join(d.path, name), b) }
-	if err := d.opts.Reserve.Use(write); err != nil { // DeleteRecords and retention wait for these files.
-		d.lastWritten[i] = "?" // The file may have either content.
+	// The reserve is used on a full disk, because DeleteRecords and retention wait for these files.
+	if err := d.opts.Reserve.Use(write); err != nil {
+		d.lastWritten[i] = "?" // The file may hold the old or the new content, so the next call writes it.
 		return fmt.Errorf("write %s: %w", name, err)
 	}
 	d.lastWritten[i] = string(b)
@@ -291,9 +295,9 @@ func (d *Dir) raiseRecoveryPoint(l *Log, o batch.Offset) error {
 }
 
 // Close closes all logs, writes the checkpoints, and only then writes the clean shutdown marker, which lets
-// the next startup trust the logs. It writes no marker after any error or disk failure. Nor does it if a log
-// still needs recovery from the previous run, as after a failed startup, because the end of that log is
-// unknown.
+// the next startup trust the logs. The marker is omitted after any error or disk failure. It is also omitted
+// if a log still needs recovery from the previous run, for example after a failed startup, because the end of
+// that log is unknown.
 func (d *Dir) Close(brokerEpoch int64) error {
 	err := forEachInParallel(d.Logs(), (*Log).Close)
 	err = errors.Join(err, d.saveCheckpoints())

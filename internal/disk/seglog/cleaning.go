@@ -31,9 +31,9 @@ func (c *Cleaning) Finish(o batch.Offset) error {
 	return l.dir.saveCheckpoints()
 }
 
-// markUncleaned durably lowers the cleaned offset to o, and fails a compaction that is under way. Another
-// replica's copy may hold values that compaction has removed here, so the tombstones must be applied to them
-// again.
+// markUncleaned durably lowers the cleaned offset to o, and makes a running compaction fail. It is called
+// before a hole is repaired. The other replica's batches may hold old values that compaction had removed from
+// this log, so the log must be compacted again from o.
 func (l *Log) markUncleaned(o batch.Offset) error {
 	l.mu.Lock()
 	defer l.mu.Unlock()

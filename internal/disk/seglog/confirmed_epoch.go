@@ -8,8 +8,8 @@ import (
 )
 
 // ConfirmedEpoch returns a leader epoch that the log has certainly reached, or NoEpoch. No checksum covers
-// the epoch in a batch's header, so LastEpoch counts only as far as the epoch checkpoint agrees. The log may
-// have been opened since the survey.
+// the epoch in a batch's header, so the result is the lower of LastEpoch and the newest epoch in the epoch
+// file. It is safe to call even if the log has been opened since the survey.
 func (f *Folder) ConfirmedEpoch(fsys vfs.FS) batch.Epoch {
 	b, _ := vfs.ReadFile(fsys, filepath.Join(f.Path, fileEpochs)) // An unreadable file confirms nothing.
 	epochs, _ := decodeEpochs(b)

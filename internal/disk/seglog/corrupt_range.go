@@ -47,8 +47,8 @@ func (l *Log) nextHole(o batch.Offset) *HoleError {
 	return nil
 }
 
-// addHole records and logs a hole, unless it is already known. It replaces the holes that it overlaps, since
-// those were found with less information. The caller holds mu.
+// addHole records and logs a hole, unless it is already known. The new hole replaces the known holes that it
+// overlaps, since they were found with less information. The caller holds mu.
 func (l *Log) addHole(h *HoleError) {
 	var all []*HoleError
 	if p := l.holes.Load(); p != nil {
@@ -83,14 +83,16 @@ const (
 	restartScan  = -2 // An earlier batch was corrected, so the scan must start again.
 )
 
-// maxCorrections limits how many base offsets are corrected in one segment. Flipped bits do not explain more.
+// maxCorrections limits how many base offsets are corrected in one segment. If more are wrong, the cause is
+// unlikely to be flipped bits, and the scan fails.
 const maxCorrections = 16
 
 // recoverCorruptRange handles the bytes at pos, which the scan has rejected. It returns the position where
 // the scan continues, truncateTail or restartScan. The first case that applies decides:
 //
 //  1. Nothing shows that the log continued after the damage. It is an interrupted write, and is truncated.
-//  2. The damage is in the range that a power loss may have hit. It is truncated, with all batches after it.
+//  2. The damage is in data that may have been unsynced at a power loss. It is truncated, with all batches
+//     after it.
 //  3. The batch is intact but out of order. Its base offset, or the previous batch's, is corrected.
 //  4. Otherwise the bytes up to the next valid batch are reframed as one batch.
 //
@@ -104,7 +106,8 @@ func (l *Log) recoverCorruptRange(h *handle, c *segmentScan, pos int64) (int64, 
 	if err != nil || validPos < 0 && nextOffset < 0 {
 		return truncateTail, err
 	}
-	// A raised base offset makes the end look later than it is.
+	// If damage has raised a base offset, c.end is too high, and synced data could seem to be unsynced. The
+	// offset before the gap decides then.
 	raised := c.outOfOrder && c.gapPos >= 0 && !l.mayBeUnsynced(c.endBeforeGap)
 	if l.mayBeUnsynced(c.end) && !raised {
 		return truncateTail, l.logLostBatches(h, c, pos)
@@ -156,8 +159,9 @@ func checksumMatches(h *handle, hd *header) (bool, error) {
 	return batch.VerifyEntry(raw) == nil, nil
 }
 
-// isIntactLegacy tells a message of format 0 or 1 from a batch with a damaged magic byte. Old formats can
-// follow the current one after a format downgrade, or where a cleaner converted only some entries.
+// isIntactLegacy reports whether an entry is an intact message of format 0 or 1, and not a batch with a
+// damaged magic byte. Such a message can follow a batch of format 2 after a format downgrade, or where a log
+// cleaner converted only some entries.
 func isIntactLegacy(h *handle, hd *header) bool {
 	if hd.magic == 2 || !hasLegacyLengths(h, hd) {
 		return false
@@ -265,9 +269,10 @@ func (l *Log) validBatchAt(h *handle, c *segmentScan, pos int64) (hd header, ok 
 	return hd, ok, err
 }
 
-// guessOffsetCount estimates how many offsets the damaged last batch of a log had. Its header gives the
-// number twice, as the last offset delta and as the record count. If only one of those is damaged, the
-// checksum shows which. Otherwise the result is the larger one that the batch's size allows.
+// guessOffsetCount estimates how many offsets the damaged last batch of a log had. The batch's header gives
+// the number twice, as the last offset delta and as the record count. If only one of the two fields is
+// damaged, the checksum shows which. Otherwise the result is the larger of the two numbers, ignoring any that
+// exceeds the batch's size in bytes, and at least 1.
 func guessOffsetCount(h *handle, pos, size int64) batch.Offset {
 	b := make([]byte, max(min(size, maxGuessedBatchBytes), batch.HeaderSize))
 	if readFull(h.File, b, pos) != nil {
@@ -324,7 +329,7 @@ func (l *Log) reframeAsBatch(h *handle, c *segmentScan, hole HoleError) (int64, 
 	hd, _ := parseHeader(raw, hole.Pos, hole.End)
 	if intact && string(oldHeader) != string(raw[:batch.HeaderSize]) {
 		l.dir.warn("repaired a damaged batch header; no records were lost", "file", hole.File, "position", hole.Pos,
-			"was", fmt.Sprintf("%x", oldHeader))
+			"oldHeader", fmt.Sprintf("%x", oldHeader))
 	} else if !intact {
 		l.addHole(&hole)
 	}
@@ -353,13 +358,14 @@ func (l *Log) reframeAsLegacyMessage(h *handle, c *segmentScan, hole *HoleError)
 	return hole.End, l.overwriteHeader(h, hole.Pos, oldHeader, raw)
 }
 
-// writeHoleHeader makes v span exactly the hole's offsets and fail its checksum. If its offsets are already
-// right, the other fields stay: the damage is probably elsewhere, and the producer's sequence numbers still
-// matter. In a log that is not compacted, it also sets the record count to the number of offsets, because
-// later walks require that.
+// writeHoleHeader changes the header of v so that the batch spans exactly the hole's offsets and fails its
+// checksum. If the header's offsets are already right, its other fields stay: the damage is probably
+// elsewhere, and the producer's sequence numbers still matter. In a log that is not compacted, the record
+// count is also set to the number of offsets, because later scans reject a batch in which they differ.
 func writeHoleHeader(v batch.View, hole *HoleError, epoch batch.Epoch, timestamp int64, compacted bool) {
 	be := binary.BigEndian
-	// A zeroed header seems to have the right offsets if the hole has only one, so the count is checked too.
+	// A header of zeros can seem to have the right offsets if the hole spans only one offset, so the record
+	// count is checked too.
 	headerLost := v.BaseOffset() != hole.First || v.LastOffset() != hole.Next-1 || v.Count() == 0
 	if headerLost {
 		be.PutUint64(v, uint64(hole.First))
@@ -391,7 +397,8 @@ func (l *Log) overwriteHeader(h *handle, pos int64, oldHeader, header []byte) er
 	return syncHeader(h)
 }
 
-// syncHeader makes a corrected header durable. A failure also concerns the file's other unsynced writes.
+// syncHeader makes a corrected header durable. If the sync fails, the file's other unsynced writes may be
+// lost too, so its cached pages are dropped and the error is ErrSync.
 func syncHeader(h *handle) error {
 	err := h.Sync()
 	if err != nil {
@@ -416,7 +423,7 @@ func (l *Log) correctBaseOffset(h *handle, c *segmentScan, pos int64) (int64, er
 	}
 	if c.overflowsIndex(&b, &next, ok) {
 		return 0, fmt.Errorf("%s: %w: offset %d is more than 2^31 after the start of its segment. "+
-			"Several base offsets are damaged, or a cleaner before Apache Kafka 0.11 wrote it. "+
+			"Several base offsets are damaged, or the log cleaner of an Apache Kafka before 0.11 wrote the segment. "+
 			"If another replica is intact, move this partition's folder away", file, ErrCorrupt, b.last)
 	}
 	limit, lastDelta := c.limit, b.last-b.base
@@ -428,7 +435,7 @@ func (l *Log) correctBaseOffset(h *handle, c *segmentScan, pos int64) (int64, er
 	base, oneBit := originalBase(b.base, c.end, limit-1-lastDelta)
 	if gap, ok, err := headerAt(h, c.gapPos, size); err != nil {
 		return 0, err
-	} else if ok && c.gapPos+gap.size == pos { // The previous batch may have jumped ahead instead.
+	} else if ok && c.gapPos+gap.size == pos { // The previous batch's base offset may be too high instead.
 		highest := b.base - 1 - (gap.last - gap.base)
 		gapBase, gapOneBit := originalBase(gap.base, c.endBeforeGap, highest)
 		if highest == c.endBeforeGap ||
@@ -450,10 +457,10 @@ func (l *Log) correctBaseOffset(h *handle, c *segmentScan, pos int64) (int64, er
 	return pos, l.writeBaseOffset(h, file, pos, base)
 }
 
-// overflowsIndex reports whether a batch really lies beyond the offsets that its segment's indexes can hold,
-// as opposed to having a damaged base offset. That is so if the following batch lies there too. The last
-// batch of a segment must instead end before the next segment, and differ from the expected offset in more
-// than one bit.
+// overflowsIndex reports whether batch b really has offsets beyond the range of its segment's indexes, and
+// not just a damaged base offset. If another batch follows in the segment, b is believed when that batch
+// starts after it. Otherwise b is believed when a later segment starts after it, and its base offset differs
+// from the expected one in more than one bit.
 func (c *segmentScan) overflowsIndex(b, following *header, isFollowed bool) bool {
 	switch {
 	case b.last-c.s.base <= math.MaxInt32 || b.last >= c.limit:
@@ -474,8 +481,8 @@ func (l *Log) writeBaseOffset(h *handle, file string, pos int64, base batch.Offs
 	return syncHeader(h)
 }
 
-// logLostBatches logs the intact batches that follow damage from a power loss, before they are truncated with
-// it.
+// logLostBatches logs how many intact batches follow the damage that a power loss has left at pos. The caller
+// then truncates them together with the damage.
 func (l *Log) logLostBatches(h *handle, c *segmentScan, pos int64) error {
 	n, last := 0, c.end-1
 	size := c.s.size.Load()

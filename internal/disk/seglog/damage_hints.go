@@ -11,10 +11,11 @@ import (
 )
 
 // A log with holes lists their offsets in a file in its folder, and verifies those offsets again when it is
-// opened. The file only says where to look. Checksums decide what is damaged, so a wrong hint costs a read,
-// and a missing one leaves the damage for the scrub to find.
+// opened. The file only says where to look. Checksums decide what is damaged, so a wrong hint only costs a
+// read. If a hint is missing, the damage is found again by the background calls of Log.Scrub.
 
-// maxDamageHints bounds the file. The last hint covers all further holes.
+// maxDamageHints limits the number of hints in the file. If there are more holes, the last hint is widened to
+// cover them all.
 const maxDamageHints = 1024
 
 // damageHint says that damage was found in the offsets from First to Next-1.
@@ -56,8 +57,8 @@ func limitHints(hints []damageHint) []damageHint {
 	return hints[:maxDamageHints]
 }
 
-// verifyDamageHints finds the holes of the previous run again, before the log is shared. A failure does not
-// keep the rest of the log from being served.
+// verifyDamageHints finds the holes of the previous run again, before other goroutines can use the log. A
+// failure does not keep the rest of the log from being served.
 func (l *Log) verifyDamageHints() {
 	if l.hints == nil {
 		return
@@ -117,7 +118,7 @@ func (l *Log) saveDamageHintsLocked() {
 
 func writeDamageHints(fsys vfs.FS, name string, hints []damageHint) error {
 	if len(hints) > 0 {
-		b, _ := json.Marshal(hints) // Numbers cannot fail.
+		b, _ := json.Marshal(hints) // Encoding numbers cannot fail.
 		return vfs.WriteFile(fsys, name, b)
 	}
 	if err := fsys.Remove(name); !errors.Is(err, fs.ErrNotExist) {

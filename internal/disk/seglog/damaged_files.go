@@ -25,7 +25,7 @@ type Truncation struct {
 }
 
 // TruncateAtDamage truncates a standalone log at the first batch that is damaged or out of sequence, even if
-// intact batches follow. Recovery refuses to do that. Everything that it removes is first saved in .damaged
+// intact batches follow, which normal recovery refuses to do. All removed data is first saved in .damaged
 // files. The log must not be open. ok is false if the log has no damage.
 func TruncateAtDamage(fsys vfs.FS, parent string, tp TopicPartition) (c Truncation, ok bool, err error) {
 	dir := filepath.Join(parent, tp.String())
@@ -138,7 +138,7 @@ func (l *Log) renameToDamaged(segs []*segment) error {
 		if err != nil {
 			return err
 		}
-		l.dir.warn("recovery removed a segment from the log and kept it in this file; delete it if its records are not needed", "file", to)
+		l.dir.warn("recovery removed a segment from the log and saved it in this file; delete the file if its records are not needed", "file", to)
 	}
 	if err := l.deleteSegmentsNow(segs); err != nil {
 		return err

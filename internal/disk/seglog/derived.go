@@ -10,14 +10,14 @@ import (
 
 // The batches are the source of truth. Indexes, the epoch file, producer snapshots and checkpoints are
 // derived from them and written lazily, so a startup must expect them to be incomplete. But they must never
-// contradict the batches. Three barriers ensure that:
+// contradict the batches. Three functions ensure that:
 //
 //  1. invalidateFrom runs before batches are truncated or replaced.
 //  2. invalidateBeyondEnd runs before batches are appended at offsets that a file may still describe.
-//  3. SyncBeforeRemoval runs before old batches are deleted, because their producer snapshot can then no
-//     longer be derived again.
+//  3. SyncBeforeRemoval runs before old batches are deleted, because the producer snapshot that summarizes
+//     them cannot be rebuilt once they are gone.
 //
-// Files that another program or an earlier release wrote are checked when the log is loaded: see
+// Files that another program or an earlier release of Kalda wrote are checked when the log is loaded: see
 // verify_derived.go.
 
 // invalidateFrom durably lowers the recovery point to o and removes the later producer snapshots, so that the
@@ -41,11 +41,12 @@ func (l *Log) dropSnapshotsAfter(o batch.Offset) error {
 }
 
 // invalidateBeyondEnd corrects the files that describe offsets at or after the end of the log, before a batch
-// of the given epoch is appended there. A truncation, a power loss, a leadership without records or a deleted
-// topic of the same name leaves such files. They do no harm until the log grows again, since a startup clamps
-// them to its end. The caller holds mu.
+// of the given epoch is appended there. Such files are left by a truncation, a power loss, a leader that
+// wrote no records, or a deleted topic of the same name. They do no harm until the log grows again, since a
+// startup limits their offsets to the end of the log. The caller holds mu.
 func (l *Log) invalidateBeyondEnd(epoch batch.Epoch) error {
-	// Recovery adds later epochs than the file has, and they displace whatever they overlap.
+	// The epoch file must be rewritten only if the batch's epoch is older than the file's newest. Recovery finds
+	// a newer epoch in the batches, and removes the entries that contradict it.
 	if epoch >= 0 && epoch < l.epochs.latestOnDisk {
 		l.epochs.truncateEnd(l.EndOffset())
 		if err := l.writeEpochs(l.epochs.encode()); err != nil {

@@ -57,7 +57,7 @@ type Dir struct {
 	logs            map[TopicPartition]*Log   // the open logs, including future logs
 	unopened        map[TopicPartition]bool   // the logs on disk that are not open
 	unopenedFutures map[TopicPartition]string // the folder names of the future logs on disk that are not open
-	recovered       map[TopicPartition]bool   // the logs of either kind that RecoverUnopened has recovered
+	recovered       map[TopicPartition]bool   // the logs and future logs that RecoverUnopened has recovered
 
 	// These three hold the entries of the checkpoint files, as they are on disk.
 	recoveryPoints map[TopicPartition]batch.Offset
@@ -150,8 +150,8 @@ func (d *Dir) load() error {
 	case !errors.Is(err, fs.ErrNotExist):
 		return err
 	}
-	// This also syncs the renames of a killed process, because the checkpoints that are read next must be
-	// durable.
+	// This makes the removal of the marker durable. It also syncs any renames that a killed process left
+	// unsynced, because the checkpoints that are read next must be durable.
 	if err := d.fs.SyncDir(d.path); err != nil {
 		return err
 	}
@@ -266,7 +266,7 @@ func readTopicID(fsys vfs.FS, path string) ([16]byte, error) {
 // returns ErrTopicIDMismatch if the folder belongs to another topic of that name. After an unclean shutdown
 // it also recovers the log, which can take long. See OpenAll.
 func (d *Dir) Open(s Spec) (l *Log, err error) {
-	err = d.RetryIfDiskFull(func() error { // Retention needs an open log.
+	err = d.RetryIfDiskFull(func() error { // Retention can free space only in a log that is open.
 		l, err = d.open(s, false)
 		return err
 	})
@@ -330,7 +330,7 @@ func (l *Log) openExistingWithStart(
 	if !hasStart && (l.Tiered() || l.spec.policyUnknown) {
 		start = l.assumedLogStart()
 	}
-	l.leaderStart.Store(&start) // Loading keeps a tiered log's epochs from here on.
+	l.leaderStart.Store(&start) // While a tiered log loads, it keeps the epochs from this offset on.
 	if err := l.openExisting(recoveryPoint, hasRecoveryPoint); err != nil {
 		return err
 	}
@@ -381,13 +381,13 @@ func (l *Log) openExisting(recoveryPoint batch.Offset, hasRecoveryPoint bool) er
 		return err
 	}
 	defer l.closeSegmentFiles()
-	// The last run may have been killed before addSegment synced.
+	// The last run may have been killed before addSegment synced the name of the first segment.
 	if !d.cleanShutdown && l.FirstSegmentBase() > recoveryPoint {
 		if err := l.syncNames(); err != nil {
 			return err
 		}
 	}
-	// Producers are replayed from before the log start, too.
+	// Verification may begin before the log start, because the owner's replay also reads those batches.
 	l.verifyFrom = max(recoveryPoint, l.FirstSegmentBase())
 	if !hasRecoveryPoint {
 		l.verifyFrom = 0
@@ -404,7 +404,8 @@ func (l *Log) openExisting(recoveryPoint batch.Offset, hasRecoveryPoint bool) er
 	return err
 }
 
-// matchTopicID compares the folder's topic id with the one asked for, and supplies the one that is missing.
+// matchTopicID compares the topic id in the folder's partition.metadata with Spec.ID. If the Spec has no id,
+// it takes the folder's. If the folder has no id, Spec.ID is written to it, unless RequireTopicID is set.
 func (l *Log) matchTopicID() error {
 	var none [16]byte
 	switch id, err := readTopicID(l.dir.fs, l.Path()); {
@@ -416,19 +417,19 @@ func (l *Log) matchTopicID() error {
 	case id != none:
 		return fmt.Errorf("%s: %w: found %x, expected %x", l.filePath(filePartition), ErrTopicIDMismatch, id, l.spec.ID)
 	case l.dir.opts.RequireTopicID:
-		return fmt.Errorf("%s is missing, so the folder may be a deleted topic's; it is checked when the node next starts",
+		return fmt.Errorf("%s is missing, so the folder may be a deleted topic's; the folder will be checked at the node's next startup",
 			l.filePath(filePartition))
 	}
-	// A full disk can only be emptied through an open log, so a lack of space leaves the file to a later
-	// startup.
+	// If the disk is full, the log opens without partition.metadata, because retention can free space only in an
+	// open log. A later startup writes the file.
 	if err := l.writePartitionMetadata(); !LacksSpace(err) {
 		return err
 	}
 	return nil
 }
 
-// closeSegmentFiles closes the files of all segments. A startup may recover thousands of logs, of which few
-// are used.
+// closeSegmentFiles closes the files of all segments, to save file descriptors: a startup may recover
+// thousands of logs, of which only a few are used afterwards.
 func (l *Log) closeSegmentFiles() {
 	for _, s := range l.segments() {
 		s.closeFiles()
@@ -511,7 +512,8 @@ func (d *Dir) RenameToStray(topic string, partition int32) (path string, err err
 }
 
 func (d *Dir) retireLog(tp TopicPartition, suffix string) (path string, err error) {
-	// A log stays open while a full disk refuses its deletion. The retry would fail if its folder were gone.
+	// The log may still be open because its Delete failed on a full disk. It is then renamed through the Log,
+	// because the retry of that Delete would fail if the folder were gone.
 	if l := d.Log(tp.Topic, tp.Partition); l != nil {
 		err = l.renameAndClose(suffix)
 		return l.Path(), err

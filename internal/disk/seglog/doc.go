@@ -20,6 +20,10 @@
 //     bytes that stays in a segment, because the log is known to continue after it.
 //   - A standalone log belongs to no Dir and has no checkpoints. The metadata log is one.
 //   - A future log is the copy that a Move builds in another log directory.
+//   - The owner's replay reads the batches after the newest producer snapshot, to rebuild the producer state
+//     and to add missing aborted transactions to the transaction indexes.
+//   - The scrub is a background task that verifies checksums with Log.Scrub. A splice repairs a hole with the
+//     batches of another replica; see Log.Splice.
 //
 // # Lazy loading
 //
@@ -32,7 +36,7 @@
 // Append writes to the page cache, so its batches survive a kill but not a power loss. Flush syncs one log,
 // and Dir.Checkpoint syncs all. Index entries collect in memory and are written in chunks, and recovery
 // rebuilds the missing ones from the batches. After a power loss, recovery verifies the batches after the
-// recovery point. After a kill, it verifies only the last of them.
+// recovery point. After a kill, it verifies only the batches at the end of a segment; see boot.go.
 //
 // These functions depend on the order of their writes and syncs. Each one documents that order, and what a
 // crash in between leaves:

@@ -10,12 +10,13 @@ import (
 	"github.com/kalda/kalda/internal/format/batch"
 )
 
-// fileDoubt lists the logs that are in doubt, which means that they may lack records. It has the format of an
-// offset checkpoint, with a level in place of each offset. It is absent while no log is in doubt. Apache's
-// broker ignores it.
+// fileDoubt lists the logs that are in doubt, which means that they may lack records that they once had. It
+// has the format of an offset checkpoint, with the log's value in Doubts in place of each offset. The file is
+// absent while no log is in doubt. Apache's broker ignores it.
 const fileDoubt = ".kalda_doubt"
 
-// Doubts holds a level of doubt for each log that may lack records. The caller defines the levels.
+// Doubts maps each log that may lack records to a number that says how serious the doubt is. This package
+// only stores the numbers. See replica.Doubt for their meaning.
 type Doubts map[TopicPartition]uint8
 
 // LoadDoubts reads the doubts recorded in a log directory. all is set if the file is empty or malformed,
@@ -36,7 +37,7 @@ func LoadDoubts(fsys vfs.FS, dir string) (doubts Doubts, all bool, err error) {
 }
 
 // SaveDoubts durably replaces the doubts recorded in a log directory. If there are none, it removes the file
-// without a sync, since a stale doubt is safe.
+// without a sync, since it is safe for an outdated doubt to reappear after a power loss.
 func SaveDoubts(fsys vfs.FS, dir string, doubts Doubts) error {
 	name := filepath.Join(dir, fileDoubt)
 	if len(doubts) == 0 {

@@ -12,8 +12,8 @@ import (
 
 // checkSafeToTruncate fails if truncating a standalone log at pos would remove an intact batch, in this
 // segment or a later one. The node's whole state depends on such a log, and this package cannot fetch the
-// records again. So only an interrupted last write may be truncated, and an intact batch after the damage
-// shows that it is not one.
+// records again. So only an interrupted last write may be truncated. An intact batch after the damage shows
+// that the damage has another cause.
 func (l *Log) checkSafeToTruncate(h *handle, c *segmentScan, pos int64) error {
 	if !l.dir.standalone {
 		return nil
@@ -88,8 +88,9 @@ func findIntactEntry(f vfs.File, pos, size int64) (int64, error) {
 	return -1, nil
 }
 
-// hasLegacyLengths reports whether key and value fill a supposed message exactly. Many bytes look like the
-// header of one, and this rules them out without reading all that they claim to cover.
+// hasLegacyLengths reports whether the lengths of the key and the value add up to the size in h, as they do
+// in a real legacy message. Random bytes often look like the header of such a message, and this test rules
+// them out without reading the whole message for its checksum.
 func hasLegacyLengths(f vfs.File, h *header) bool {
 	pos, end := h.pos+batch.LogOverhead+6+8*int64(h.magic), h.pos+h.size
 	var length [4]byte
@@ -106,8 +107,8 @@ func hasLegacyLengths(f vfs.File, h *header) bool {
 }
 
 // ReadBatches calls fn with each intact batch of a file that is not being written. The bytes are valid during
-// the call. torn is set if the file ends in invalid bytes. Damage that an intact batch follows is reported as
-// ErrCorrupt instead.
+// the call. torn is set if the file ends in invalid bytes. If an intact batch follows the invalid bytes, the
+// result is ErrCorrupt instead.
 func ReadBatches(fsys vfs.FS, name string, fn func(v batch.View) error) (torn bool, err error) {
 	f, err := fsys.OpenFile(name, os.O_RDONLY, 0)
 	if err != nil {

@@ -20,7 +20,7 @@ type flushJob struct {
 	syncFolder      bool         // Sync the log's folder.
 	syncLogDir      bool         // Sync the log directory, which holds the folder's name.
 
-	batchesDurable bool // runFlush has synced the batches, even if it then failed for a derived file.
+	batchesDurable bool // runFlush has synced the batches, even if an index or the epoch file then failed.
 }
 
 type flushSegment struct {
@@ -40,10 +40,11 @@ func (l *Log) Flush() error { return l.flush(l.dir.now(), false) }
 //  3. finishFlush moves the recovery point in memory, under mu. A later checkpoint writes it to disk, so the
 //     recovery point on disk is never ahead of the synced batches.
 //
-// required is set if flush.messages or flush.ms asks for the flush. The log then fails if its batches cannot
-// be synced for any reason, because they would be replicated and acknowledged as if they were durable. Once
-// they are synced, a lack of space or descriptors for a derived file is left to the next checkpoint: the
-// caller would take an error to mean that its batches are not in the log.
+// required is set if flush.messages or flush.ms asks for the flush. Any failure to sync the batches then
+// counts as ErrSync and stops the log, because they would be replicated and acknowledged as if they were
+// durable. Once they are synced, a lack of space or descriptors for an index or the epoch file is not
+// returned, because Append's caller would conclude that its batches are not in the log. The next checkpoint
+// retries those files.
 func (l *Log) flush(now int64, required bool) error {
 	l.flushMu.Lock()
 	defer l.flushMu.Unlock()
@@ -78,8 +79,9 @@ const (
 	busyLogFlushMs = 45_000
 )
 
-// flushForCheckpoint is the flush that Checkpoint runs every few seconds. It postpones only a busy log,
-// because recovery has to read everything that was not flushed.
+// flushForCheckpoint is the flush that Checkpoint runs every few seconds. It postpones the flush of a log
+// with more than busyLogBytes of unsynced batches. All other logs are flushed every time, because recovery
+// after a power loss has to read everything that was not flushed.
 func (l *Log) flushForCheckpoint(now int64) error {
 	l.mu.Lock()
 	since := now - l.lastFlushMs
@@ -128,7 +130,8 @@ func (l *Log) planFlush(closing bool) (flushJob, error) {
 	}
 	segs := l.segments()
 	if s := l.active(); s != nil {
-		_ = s.writeIndexes(0) // This serves tools that read the files. After an error the entries stay in memory.
+		// This write is only for tools that read the index files. After an error the entries stay in memory.
+		_ = s.writeIndexes(0)
 	}
 	for i, s := range segs {
 		size := s.size.Load()
@@ -277,7 +280,7 @@ func (l *Log) renameAndClose(suffix string) error {
 	}
 	if l.folderExists {
 		to := filepath.Join(l.dir.path, uniqueFolderName(l.spec.Topic, l.spec.Partition, suffix))
-		// The longer name may need another block.
+		// The rename can fail on a full disk, because the longer name may need another block of the directory.
 		err := l.RetryIfDiskFull(func() error { return l.renameFolder(to) })
 		if err == nil {
 			err = l.wrapErr("sync directory", l.dir.fs.SyncDir(l.dir.path))

@@ -20,8 +20,8 @@ func parseFutureName(name string) (tp TopicPartition, ok bool) {
 	return tp, ok
 }
 
-// addUnopenedFuture registers a future log that an interrupted move left. A partition has only one, so it
-// replaces any that was found before.
+// addUnopenedFuture registers a future log that an interrupted move left. A partition can have only one
+// future log in a directory, so a folder that was registered earlier is logged and ignored.
 func (d *Dir) addUnopenedFuture(tp TopicPartition, name string) {
 	if old, ok := d.unopenedFutures[tp]; ok {
 		d.warnUnusedFuture(old)
@@ -29,10 +29,10 @@ func (d *Dir) addUnopenedFuture(tp TopicPartition, name string) {
 	d.unopenedFutures[tp] = name
 }
 
-// warnUnusedFuture logs a future log that no move can continue. That happens only if folders were moved by
-// hand, so it may hold records that the log lacks, and is not deleted.
+// warnUnusedFuture logs a future log that no move can continue. Such a folder exists only if folders were
+// moved by hand. It may then hold records that the partition's log lacks, so it is not deleted.
 func (d *Dir) warnUnusedFuture(name string) {
-	d.warn("ignoring a copy of a log that this directory already holds; delete it if it is not needed",
+	d.warn("ignoring a -future folder, because this directory already has another folder for the partition; delete the ignored folder if it is not needed",
 		"path", filepath.Join(d.path, name))
 }
 

@@ -54,7 +54,7 @@ func (h *handle) tryHold() bool {
 
 func (h *handle) release() {
 	if h.refs.Add(-1) == 0 {
-		// Writes and syncs have reported their own errors, and no caller is left to take this one.
+		// An error from Close is ignored: writes and syncs have already reported their own errors.
 		_ = h.Close()
 		h.budget.release()
 	}
@@ -64,8 +64,9 @@ func (h *handle) release() {
 type fileSlot struct {
 	mu sync.Mutex
 	h  *handle // the open file, on which the slot holds one reference, or nil
-	// overBudget is the latest handle that the budget had no room for. The slot holds no reference on it. Its
-	// users share it while it is open, so that slow readers of one file need one descriptor.
+	// overBudget is the latest handle that was not kept open because the budget was exhausted. The slot holds no
+	// reference on it. While it is still in use, acquire returns it again, so that several slow readers of one
+	// file need only one descriptor.
 	overBudget *handle
 	used       bool // The file was acquired since the last closeIfIdle.
 }
@@ -121,8 +122,8 @@ func (s *fileSlot) close() {
 	}
 }
 
-// closeIfIdle gives up the file if it was not acquired since the previous call, and reports whether that is
-// so.
+// closeIfIdle releases the slot's reference if the file was not acquired since the previous call. It reports
+// whether the file was idle.
 func (s *fileSlot) closeIfIdle() bool {
 	s.mu.Lock()
 	defer s.mu.Unlock()

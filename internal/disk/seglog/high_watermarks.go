@@ -8,8 +8,8 @@ import (
 	"github.com/kalda/kalda/internal/format/batch"
 )
 
-// highWatermarkFile is the state of replication-offset-checkpoint. Its lock comes after a log's and before
-// the directory's.
+// highWatermarkFile is the state of replication-offset-checkpoint. Its mu is taken after Log.mu and before
+// Dir.mu.
 type highWatermarkFile struct {
 	mu          sync.Mutex
 	onDisk      map[TopicPartition]batch.Offset // nil until the file has been read
@@ -26,17 +26,19 @@ func (d *Dir) LoadHighWatermarks() (map[TopicPartition]batch.Offset, error) {
 	return maps.Clone(f.onDisk), err
 }
 
-// SaveHighWatermarks replaces replication-offset-checkpoint, unless it is up to date. It holds the file's
-// lock from the call of current until the write is done, so that no truncated log can grow again in between.
-// An append may wait for that lock, so current must not wait for any lock.
+// SaveHighWatermarks replaces replication-offset-checkpoint with the result of current, unless the file is up
+// to date. It holds the file's lock from the call of current until the write is done. Otherwise a log could
+// be truncated and grow again in between, and its old high watermark would cover the new records. An append
+// may wait for that lock, so current must not wait for any lock.
 func (d *Dir) SaveHighWatermarks(current func() map[TopicPartition]batch.Offset) error {
 	d.highWatermarks.mu.Lock()
 	defer d.highWatermarks.mu.Unlock()
 	return d.writeHighWatermarks(current())
 }
 
-// lowerHighWatermarks rewrites the file if it puts l's high watermark after its end. A startup would
-// otherwise take the next appended records for committed. The write corrects the entries of other logs too.
+// lowerHighWatermarks rewrites the file if the high watermark that it lists for l is after the end of l. A
+// startup would otherwise treat the next appended records as committed. The write corrects the entries of
+// other logs too.
 func (d *Dir) lowerHighWatermarks(l *Log) error {
 	f := &d.highWatermarks
 	f.mu.Lock()

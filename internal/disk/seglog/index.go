@@ -18,8 +18,8 @@ const (
 )
 
 // index is a segment's offset index or time index: a sorted file of fixed-size entries, followed by the
-// newest entries in a buffer. It has one writer, which holds the log's mu. Readers and the writer share the
-// fields below mu under that lock.
+// newest entries in a buffer. It has one writer, which holds the log's mu. The index's own mu guards the
+// fields below it, which readers share with the writer.
 type index struct {
 	file   fileSlot
 	seg    *segment
@@ -35,7 +35,7 @@ type index struct {
 
 	cache       []byte // the entries that were last read from the file, for sequential readers
 	cacheStart  int    // the number of the first entry in cache
-	truncations int    // how often the index was truncated; a read from before that must not be cached
+	truncations int    // counts truncations, so that entries read before a truncation are not cached
 }
 
 // indexEntry is (relative offset, position) in an offset index, and (timestamp, relative offset) in a time
@@ -147,7 +147,8 @@ func (x *index) floorBy(c column, key int64) (e indexEntry, ok bool, err error) 
 		x.mu.Unlock()
 		return e, true, nil
 	}
-	// The cache answers if it also holds the following entry, or if it ends where the file does.
+	// The entry found in the cache is the result only if the cache also holds the following entry, or if the
+	// entry is the last one in the file.
 	if i := x.search(x.cache, c, key); i > 0 && (i < len(x.cache)/x.width || x.cacheStart+i == n) {
 		e = x.decode(x.cache[(i-1)*x.width:])
 		x.mu.Unlock()

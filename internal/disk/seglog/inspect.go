@@ -284,8 +284,8 @@ func (in *inspector) inspectSegments(dir string, tp TopicPartition, segs []batch
 // segmentCheck is a read-only verification of one segment.
 type segmentCheck struct {
 	file string
-	// end follows the last valid batch so far, nextBase is the next segment's base offset or MaxInt64, and
-	// checksums are verified from recoveryPoint on.
+	// end is the offset after the last valid batch so far. nextBase is the next segment's base offset, or
+	// MaxInt64. Checksums are verified from recoveryPoint on.
 	end, nextBase, recoveryPoint batch.Offset
 	deep                         bool  // Verify the checksums before recoveryPoint too.
 	dense                        bool  // A gap in the offsets counts as damage.

@@ -2,11 +2,13 @@ package seglog
 
 import "github.com/kalda/kalda/internal/format/batch"
 
-// A follower's own retention can move its log start beyond the leader's. The log then remembers the leader's
-// start, because only that one may be imposed on other replicas. It is stored as the log's entry in the
-// checkpoint of start offsets. Apache Kafka and earlier releases ignore an entry before the first segment.
+// A follower's own retention can move its log start beyond the leader's. The log then also remembers the
+// leader's start. If this replica becomes the leader, it must not make the others delete records just because
+// its own retention has deleted them. The leader's start is stored as the log's entry in the checkpoint of
+// start offsets. Apache Kafka and earlier releases of Kalda ignore an entry that is before the first segment.
 
-// LeaderStart returns the log start without what only this replica's retention has deleted.
+// LeaderStart returns the log start that a leader has set. It is lower than StartOffset if this replica's own
+// retention has deleted further segments, and otherwise equal to it.
 func (l *Log) LeaderStart() batch.Offset {
 	if o := l.leaderStart.Load(); o != nil {
 		return *o
@@ -17,17 +19,17 @@ func (l *Log) LeaderStart() batch.Offset {
 // KeepLeaderStart pins LeaderStart at its current value, so that DeleteBefore does not move it. SetStart
 // still does. The pinned value is durable after SaveStart.
 func (l *Log) KeepLeaderStart() {
-	l.dir.mu.Lock() // A checkpoint that is under way must not count as having saved it.
+	l.dir.mu.Lock() // A checkpoint in progress must not mark the new value as durable.
 	defer l.dir.mu.Unlock()
 	if l.leaderStart.CompareAndSwap(nil, new(l.StartOffset())) {
 		l.durableStart.Store(int64(NoOffset))
 	}
 }
 
-// forgetDurableStart makes the next SaveStart write the checkpoints. If only the first segment's name
-// recorded the start, it is lost when that segment is removed.
+// forgetDurableStart makes the next SaveStart write the checkpoints. It is needed when all segments are
+// removed, because the name of the first segment may have been the only record of the start offset.
 func (l *Log) forgetDurableStart() {
-	l.dir.mu.Lock() // A checkpoint that is under way must not count as having saved it.
+	l.dir.mu.Lock() // A checkpoint in progress must not set durableStart again afterwards.
 	defer l.dir.mu.Unlock()
 	l.durableStart.Store(int64(NoOffset))
 }

@@ -12,7 +12,8 @@ import (
 // for that of another log. The default file systems of macOS and Windows ignore case; topic names do not.
 var ErrCaseCollision = errors.New("this file system ignores the case of names")
 
-// detectIgnoredCase looks for the lock file under another spelling. The directory is locked.
+// detectIgnoredCase sets ignoresCase if the lock file is also found under its upper-case name. The caller
+// must have created the lock file.
 func (d *Dir) detectIgnoredCase() error {
 	absent, err := isMissing(d.fs, filepath.Join(d.path, strings.ToUpper(fileLock)))
 	d.ignoresCase = !absent
@@ -22,8 +23,9 @@ func (d *Dir) detectIgnoredCase() error {
 // IgnoresCase reports whether names that differ only in case lead to the same file in this directory.
 func (d *Dir) IgnoresCase() bool { return d.ignoresCase }
 
-// checkCaseCollision refuses a new log whose folder would be that of another log. It asks the Dir and not the
-// disk, because an open log has no folder before its first append. The caller holds mu.
+// checkCaseCollision refuses a new log whose folder name differs from another log's only in case, if the file
+// system ignores case. It searches the Dir's maps of logs and not the disk, because an open log has no folder
+// before its first append. The caller holds mu.
 func (d *Dir) checkCaseCollision(tp TopicPartition) error {
 	if !d.ignoresCase {
 		return nil

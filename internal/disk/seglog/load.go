@@ -43,13 +43,15 @@ func (l *Log) listFolder() error {
 	l.segs.Store(&segs)
 	l.hasResetMarker = slices.Contains(names, fileResetting)
 	if len(segs) == 0 && slices.Contains(names, fileEpochs) {
-		l.epochs.latestOnDisk = math.MaxInt32 // Nothing reads the file, so the first append replaces it.
+		// The epoch file of a log without segments is not loaded. This value makes the first append replace it.
+		l.epochs.latestOnDisk = math.MaxInt32
 	}
 	checkpointed, first := l.StartOffset(), l.FirstSegmentBase()
 	l.start.Store(int64(max(checkpointed, first)))
 	l.durableStart.Store(l.start.Load())
 	if checkpointed > 0 && checkpointed <= first && !l.dir.cleanShutdown {
-		// The next checkpoint omits this start, so the deletion of the segments before it must be durable.
+		// The next checkpoint omits a start offset that the first segment's name implies. So the deletion of the
+		// earlier segments must be durable first.
 		return l.dir.fs.SyncDir(l.Path())
 	}
 	return nil
@@ -58,7 +60,7 @@ func (l *Log) listFolder() error {
 // isTemporaryFile reports whether name belongs to a deletion, a truncation or a segment swap in progress.
 func isTemporaryFile(name string) bool {
 	if _, _, ok := parseSegmentName(name); !ok {
-		return false // The file is not a broker's.
+		return false // No broker creates a file of this name.
 	}
 	return strings.HasSuffix(name, suffixDeleted) || strings.HasSuffix(name, suffixCleaned) ||
 		strings.HasSuffix(name, suffixSwap)
@@ -173,7 +175,8 @@ func (l *Log) finishSwaps(keep, swaps []string) ([]string, error) {
 		keep = append(keep, to)
 	}
 	slices.Sort(keep)
-	// An empty replacement spans no offsets, so the name that it overwrote is listed twice.
+	// An empty .swap segment spans no offsets, so the old file of its name was not dropped from keep. That name
+	// is now listed twice.
 	keep = slices.Compact(keep)
 	return keep, l.dir.fs.SyncDir(l.Path())
 }
@@ -263,13 +266,14 @@ func (l *Log) load() error {
 	}
 	if claimed := l.EndOffset(); l.verifyFrom == math.MaxInt64 && claimed != end {
 		l.dir.warn("the log does not end at the offset that the clean shutdown recorded", "log", l.String(),
-			"end", end, "said", claimed)
+			"end", end, "recordedEnd", claimed)
 	}
 	l.end.Store(int64(end))
 	if l.RecoveryPoint() > end {
 		l.recoveryPoint.Store(int64(end))
 	}
-	if l.CleanedOffset() > end { // The checkpoint describes other files, so nothing is known to be compacted.
+	// A cleaned offset after the end cannot describe these segments, so nothing is known to be compacted.
+	if l.CleanedOffset() > end {
 		l.cleanedOffset.Store(int64(l.StartOffset()))
 	}
 	if err := l.reconcileDerivedFiles(); err != nil {
@@ -287,13 +291,16 @@ func (l *Log) load() error {
 func (l *Log) reconcileDerivedFiles() error {
 	end := l.EndOffset()
 	if end > 0 && end == l.StartOffset() {
-		l.epochs.truncateEnd(end + 1) // All records are deleted, so only the entry at the end shows their history.
+		// All records are deleted. An entry that starts at the end is kept, because nothing else records the last
+		// epoch.
+		l.epochs.truncateEnd(end + 1)
 	} else {
 		l.epochs.truncateEnd(end)
 	}
 	l.dropDeletedEpochs()
 	// The transaction indexes are trusted only up to the offset where verification began. The owner's replay
-	// rebuilds the rest, so no snapshot may let it start later. A log without producers has nothing to replay.
+	// rebuilds the rest. It starts at the newest producer snapshot, so the snapshots after that offset are
+	// removed. A log without producers has nothing to replay.
 	trusted := min(end, max(l.verifyFrom, l.FirstSegmentBase()))
 	if l.verifyTailOnly || l.spec.Producers == nil {
 		trusted = end
@@ -310,9 +317,10 @@ func (l *Log) reconcileDerivedFiles() error {
 	return l.verifyTxnIndexes()
 }
 
-// checkTxnIndexes makes the owner replay from the first segment whose transaction index is unreadable, or may
-// have been deleted with its other indexes. It does so by removing the producer snapshots after that
-// segment's base offset.
+// checkTxnIndexes makes the owner replay from the first segment whose transaction index is corrupt or may be
+// lost. The index may be lost if the segment has neither that file nor its offset index, as when all index
+// files were deleted by hand. The replay is forced by removing the producer snapshots after that segment's
+// base offset.
 func (l *Log) checkTxnIndexes() error {
 	for _, s := range l.segments() {
 		lost := !s.txn.exists && s.indexFiles&1 == 0
@@ -331,9 +339,9 @@ func (l *Log) checkTxnIndexes() error {
 	return nil
 }
 
-// loadEpochs reads the leader epoch file, and rebuilds the epochs from the batches if it is missing or
-// corrupt. A standalone log is always scanned in full, so it takes its epochs from that scan. It therefore
-// writes the file only when it closes, and its flushes need not wait for it.
+// loadEpochs reads the leader epoch file, and rebuilds the epochs from the batches if the file is missing or
+// corrupt. A standalone log is always scanned in full, and takes its epochs from that scan. Its flushes
+// therefore skip the epoch file, except for the flush in Close.
 func (l *Log) loadEpochs() error {
 	b, err := vfs.ReadFile(l.dir.fs, l.filePath(fileEpochs))
 	if err != nil && !errors.Is(err, fs.ErrNotExist) {
@@ -404,10 +412,11 @@ func (l *Log) loadSegments() (end batch.Offset, err error) {
 	return end, nil
 }
 
-// compactionExplainsGap reports whether something other than a power loss may have left a gap between two
+// compactionExplainsGap reports whether compaction, and not a power loss, may have left a gap between two
 // segments at offset end, which is after the recovery point. Kalda compacts only before the recovery point on
-// disk (see SyncBeforeRemoval). So that requires a lost checkpoint, or a directory that Apache's broker
-// wrote, which has no boot file.
+// disk (see SyncBeforeRemoval). So beyond the cleaned offset, compaction explains a gap only if the log's
+// recovery point is missing from the checkpoint, or if Apache's broker wrote the directory, which then has no
+// fileBoot.
 func (l *Log) compactionExplainsGap(end batch.Offset) bool {
 	if l.dir.standalone || end < l.CleanedOffset() {
 		return true

@@ -40,12 +40,13 @@ type Spec struct {
 	// field is nil for a log that has no producers.
 	Producers func(upTo batch.Offset) []byte
 
-	// policyUnknown is set if Config is a default and not the topic's, so the log may be compacted or tiered.
+	// topicConfigUnknown is set if Config holds defaults and not the topic's configuration. The log may then be
+	// compacted or tiered although Config does not say so.
 	policyUnknown bool
 }
 
-// Log is one partition's log. It can be open without being loaded, until ensureLoaded has read its files. A
-// loaded log takes changes until it is closed or a sync fails. See prepareForChange.
+// Log is one partition's log. An open log is not loaded until ensureLoaded has read its files. A loaded log
+// accepts changes until it is closed or a sync fails. See prepareForChange.
 type Log struct {
 	dir  *Dir
 	spec Spec
@@ -66,7 +67,7 @@ type Log struct {
 	loaded        atomic.Bool                  // The files have been read; see ensureLoaded.
 	activeRewrite atomic.Pointer[Rewriting]    // at most one, because rewrites share file names
 	holes         atomic.Pointer[[]*HoleError] // the known holes, sorted by offset
-	lastHoleEnd   atomic.Int64                 // the highest Next of any hole since the log was opened
+	lastHoleEnd   atomic.Int64                 // the highest HoleError.Next since the log was opened
 
 	// flushMu is held for a whole flush, and by operations that must not overlap one. It is taken before mu.
 	flushMu sync.Mutex
@@ -80,8 +81,8 @@ type Log struct {
 	folderNameDirty bool // The folder's own name is not durable yet.
 	fileNamesDirty  bool // Files were created, renamed or removed since the folder was last synced.
 	hasResetMarker  bool // The folder contains fileResetting, which the next new segment removes.
-	// namesMayBeUnsynced is set after an unclean shutdown, because a killed process may have left either kind of
-	// name unsynced. The first flush that moves the recovery point syncs both.
+	// namesMayBeUnsynced is set after an unclean shutdown, because a killed process may have left the folder's
+	// name or the names of its files unsynced. The first flush that moves the recovery point syncs both.
 	namesMayBeUnsynced bool
 	// verifyFrom is the offset from which load verifies batches. It is MaxInt64 if the shutdown was clean, and
 	// once the log is loaded.
@@ -99,10 +100,11 @@ type Log struct {
 	checkpointsWithinEnd bool
 
 	hasPartialWrite bool // A failed write may have left bytes after the end of the active segment.
-	// truncationCount counts the truncations. A flush that was planned before one must not move the recovery
-	// point.
+	// truncationCount counts the truncations. A flush must not move the recovery point if the log was truncated
+	// after the flush was planned.
 	truncationCount int
-	// holeChanges counts how often a hole was found or a repair began. Either fails a running compaction.
+	// holeChanges counts how often a hole was found or its repair began. A running compaction fails with
+	// ErrChanged if this count changes.
 	holeChanges int
 	// lowestEnd is the lowest end offset that the log has had since takeLowestEnd was last called.
 	lowestEnd     batch.Offset
@@ -205,8 +207,8 @@ func (l *Log) prepareForChange() error {
 	return l.wrapErr("complete an earlier change that failed", l.completeOnDisk(l.pendingChange))
 }
 
-// failOnSyncError returns err. If it is from a sync call, the log refuses all later changes and flushes.
-// The caller holds mu.
+// failOnSyncError returns err. If err wraps ErrSync, the log refuses all later changes and flushes. The
+// caller holds mu.
 func (l *Log) failOnSyncError(err error) error {
 	if errors.Is(err, ErrSync) {
 		l.syncErr = err
@@ -302,7 +304,8 @@ func (l *Log) SetStart(o batch.Offset) error {
 	return nil
 }
 
-// SaveStart makes the start offset durable. It saves those of all logs in the directory with one write.
+// SaveStart makes the start offset durable. The same write also saves the start offsets of all other logs in
+// the directory.
 func (l *Log) SaveStart() error {
 	if l.durableStart.Load() == int64(l.LeaderStart()) {
 		return nil

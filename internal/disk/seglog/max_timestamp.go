@@ -11,13 +11,16 @@ import (
 // A segment's largest timestamp decides when retention deletes it. It is stored twice, in the last entry of
 // the time index and in the header of a batch, and either can be damaged:
 //
-//   - An intact batch overrules the index.
-//   - The index overrules a damaged batch, so that damage does not make a segment look older.
-//   - A segment with a known hole is kept until its file is old too, because the hole's age is uncertain.
-//   - A damaged batch can date a segment at most a day after the file's modification time. Otherwise it could
-//     stop retention forever.
+//   - If they differ and the batch is intact, the batch's timestamp is used.
+//   - If the batch is damaged, the index's timestamp is used, so that damage does not make a segment look
+//     older.
+//   - A segment with a known hole is kept until its file's modification time has expired too, because the
+//     timestamps in the hole are unknown.
+//   - A future timestamp of a damaged batch is limited to a day after the file's modification time. Otherwise
+//     it could stop retention forever.
 
-// maxClockSkewMs allows for intact batches whose producers' clocks were ahead.
+// maxClockSkewMs is how far the future timestamp of a damaged batch may exceed the file's modification time.
+// The margin protects the segment's intact batches, whose producers' clocks may have been ahead.
 const maxClockSkewMs = 24 * 60 * 60 * 1000
 
 // largestTimestamp returns the segment's largest timestamp and the last offset of the batch that has it, or
@@ -76,8 +79,8 @@ func (s *segment) checkTimeEntry(h *handle, e indexEntry) (pos int64, ok bool, e
 	return pos, ok && hd.base <= o && hd.maxTimestamp == e.key, err
 }
 
-// hasDamagedBatchAt reports whether damage hides the batch with offset o, or that batch fails its checksum. A
-// read error proves neither.
+// hasDamagedBatchAt reports whether the batch with offset o fails its checksum, or cannot be found because of
+// earlier damage. It returns false after an I/O error, which does not prove damage.
 func (s *segment) hasDamagedBatchAt(o batch.Offset) bool {
 	pos, err := s.positionOf(o)
 	if err != nil {
@@ -130,8 +133,8 @@ func (s *segment) hasHole() bool {
 }
 
 // verifyMaxTime looks for intact batches that are newer than the time index says, since the index may have
-// lost its last entries. It returns only transient errors: retention must be able to delete a segment that
-// cannot be read.
+// lost its last entries. It ignores all errors except a lack of resources (vfs.IsTransient), because
+// retention must be able to delete a segment that cannot be read.
 func (s *segment) verifyMaxTime() (int64, error) {
 	s.maxTimeMu.Lock()
 	defer s.maxTimeMu.Unlock()
@@ -177,7 +180,7 @@ func (s *segment) rememberMaxTime() {
 	if s.maxTime > s.formerMaxEntry.key {
 		s.formerMaxEntry = indexEntry{s.maxTime, int64(s.maxTimeOffset - s.base)}
 	}
-	// An unreadable index is about to be replaced, and has nothing to remember.
+	// An unreadable time index is ignored, because it is about to be replaced.
 	if s.timeIndex.load() != nil {
 		return
 	}
@@ -186,7 +189,8 @@ func (s *segment) rememberMaxTime() {
 	}
 }
 
-// overruleDamagedTimestamp gives a damaged batch the timestamp that the former index had for it.
+// correctDamagedTimestamp replaces the timestamp in header b with that of formerMaxEntry, if the entry names
+// this batch and the batch fails its checksum. The file is not changed.
 func (s *segment) overruleDamagedTimestamp(h *handle, b *header) {
 	indexed, at := s.formerMaxEntry.key, s.base+batch.Offset(s.formerMaxEntry.val)
 	if indexed >= 0 && at >= b.base && at <= b.last && indexed != b.maxTimestamp {

@@ -22,8 +22,8 @@ func (memoryFile) Close() error { return nil }
 
 func (memoryFile) OS() *os.File { return nil }
 
-// MemorySlice returns a Slice of batches that come from remote storage. It belongs to no segment, so no
-// method of a Log may be given it.
+// MemorySlice returns a Slice of batches that come from remote storage. The slice belongs to no segment, so
+// it must not be passed to a method of Log.
 func MemorySlice(batches []byte) Slice {
 	h := &handle{File: memoryFile{data: batches}}
 	h.refs.Store(1)

@@ -25,8 +25,9 @@ type Move struct {
 	abortsCopiedTo batch.Offset // The aborted transactions that end before this offset are copied.
 	staleFrom      batch.Offset // From this offset on, the copy has records that the source lost; or MaxInt64.
 	checkpointed   bool         // The copy has a checkpoint entry, so it is trusted after a kill.
-	// mustRestart is set if the copy of a tiered log may lack aborts that local retention has removed from the
-	// source. Unlike other copies, it would still serve their records.
+	// mustRestart is set if the copy must be emptied and built again. That happens when local retention of a
+	// tiered log has deleted source segments whose aborted transactions the copy may still lack. The copy would
+	// keep serving those records, because in a tiered log they are not before the log start.
 	mustRestart bool
 	buf         []byte
 }
@@ -60,7 +61,7 @@ func (d *Dir) Move(from *Log, producers func(batch.Offset) []byte) (*Move, error
 		return nil, fmt.Errorf("%w: %w", ErrMoveTarget, err)
 	}
 	from.takeLowestEnd()
-	// A power loss may have taken records from the source that the copy had synced.
+	// The copy may have synced records that the source has since lost in a power loss.
 	m := &Move{source: from, target: to, staleFrom: from.EndOffset()}
 	if m.lastBatchDiffers() {
 		m.staleFrom = 0
@@ -88,9 +89,9 @@ func (m *Move) lastBatchDiffers() bool {
 	return headers[0] != headers[1]
 }
 
-// prepareAsTarget creates the future log on disk, and makes sure that it lacks nothing before its end. After
-// a power loss it truncates to the recovery point: a segment may have lost its last batches, and the later
-// segments would not show that. The source still has them.
+// prepareAsTarget creates the future log on disk, and makes sure that it lacks no batch before its end. After
+// a power loss it truncates the future log to its recovery point, because a segment may have lost its last
+// batches and the later segments would not show that. The truncated batches are copied from the source again.
 func (l *Log) prepareAsTarget(sourceHoles []*HoleError) error {
 	if durable := l.RecoveryPoint(); !l.verifyTailOnly && durable < l.EndOffset() {
 		if err := l.TruncateTo(durable); err != nil {
@@ -132,14 +133,15 @@ func (m *Move) Copy(now int64, limit int) (int, error) {
 	// If the source was truncated meanwhile, these batches may not continue the copy, and missing offsets are
 	// not a gap.
 	if m.source.truncations() != truncations ||
-		errors.Is(err, ErrOffsetOutOfRange) && m.source.StartOffset() > at { // Retention has deleted them.
+		errors.Is(err, ErrOffsetOutOfRange) && m.source.StartOffset() > at { // Retention has deleted offset at.
 		return m.Copy(now, limit)
 	}
 	if err != nil {
 		return 0, err
 	}
 	if len(b) > 0 {
-		cfg.SegmentBytes = max(cfg.SegmentBytes, int64(len(b))) // segment.bytes may have been larger at the time.
+		// segment.bytes may have been larger when these batches were first written.
+		cfg.SegmentBytes = max(cfg.SegmentBytes, int64(len(b)))
 		m.target.SetConfig(cfg)
 		err = m.target.Append(now, b)
 	} else {
@@ -178,7 +180,7 @@ func (l *Log) takeLowestEnd() batch.Offset {
 }
 
 // nextBatches returns about limit bytes of intact batches from offset at on, or else one damaged batch.
-// Damage does not end a move, because leaving a failing disk is one of its uses.
+// Damage does not end a move, because moves are also used to take logs off a failing disk.
 func (m *Move) nextBatches(at, end batch.Offset, limit int) (b []byte, damaged bool, err error) {
 	if err := m.readSource(at, end, limit); err != nil || at >= end {
 		return nil, false, err
@@ -186,8 +188,9 @@ func (m *Move) nextBatches(at, end batch.Offset, limit int) (b []byte, damaged b
 	if b = OrderedPrefix(intactBatches(m.buf)); len(b) > 0 && batch.View(b).BaseOffset() == at {
 		return b, false, nil
 	}
-	// The scrub tells a gap from a damaged base offset, which it corrects. It records a hole and repairs its
-	// framing, so that it can be copied as one batch.
+	// There is a gap or damage at offset at. Scrub distinguishes a real gap from a damaged base offset, and
+	// corrects the latter. For other damage it records a hole and repairs the hole's header, so that the hole
+	// can be copied as one batch.
 	for next, read := at, int64(0); err == nil && read == 0 && next < min(end, m.source.EndOffset()); {
 		next, read, err = m.source.Scrub(next, 1)
 	}
@@ -252,8 +255,9 @@ func completeBatches(b []byte) []byte {
 // alignTarget truncates or empties the copy so that the source's next batches continue it. Since the previous
 // call, the source may have been truncated or repaired, or have lost its oldest segments.
 //
-// Leader epochs alone do not show every truncation: an empty copy and legacy messages have none, and a leader
-// keeps its epoch over a power loss that Apache's ZooKeeper controller did not see.
+// Leader epochs alone do not show every truncation. An empty copy and legacy messages have no epochs. Also, a
+// leader can lose records in a power loss and keep its epoch, if Apache's ZooKeeper controller did not notice
+// that the broker was down.
 func (m *Move) alignTarget() error {
 	m.staleFrom = min(m.staleFrom, m.source.takeLowestEnd())
 	m.target.SetConfig(m.source.Config())
@@ -264,7 +268,8 @@ func (m *Move) alignTarget() error {
 		if err != nil {
 			return err
 		}
-		if restart || end != start || base != start { // A copy that ends at the start may be inside a batch.
+		// If the log start is inside a batch, the copy must begin with that whole batch.
+		if restart || end != start || base != start {
 			return m.resetTarget(base)
 		}
 	}
@@ -291,7 +296,7 @@ func (m *Move) resetTarget(base batch.Offset) error {
 	m.abortsCopiedTo = 0
 	prefix, err := m.source.remotePrefix(base)
 	switch {
-	case errors.Is(err, ErrChanged): // Local retention has moved on.
+	case errors.Is(err, ErrChanged): // Local retention has deleted the segment at base meanwhile.
 		return m.alignTarget()
 	case err != nil:
 		return err
@@ -344,11 +349,11 @@ func (m *Move) divergingOffset() (batch.Offset, error) {
 	return min(common, end, targetEnd), err
 }
 
-// copyAborted adds the source's aborted transactions to the copy's indexes. It searches from the last abort
-// that it copied, and not only the new batches, because a marker is in the log shortly before its index entry
-// is.
+// copyAborted adds the source's aborted transactions to the copy's transaction indexes. It searches from the
+// last abort that it copied, and not only in the newly copied batches, because an abort marker is appended to
+// the source shortly before its index entry is.
 func (m *Move) copyAborted() error {
-	// The copy has no segment for earlier markers.
+	// Abort markers before the copy's start offset are skipped, because the copy may have no segment for them.
 	m.abortsCopiedTo = max(m.abortsCopiedTo, m.target.StartOffset())
 	list, err := m.source.Aborted(m.abortsCopiedTo, m.target.EndOffset())
 	if err != nil {
@@ -388,7 +393,8 @@ func (l *Log) skipTo(now int64, o batch.Offset) error {
 // SyncTarget makes the copy durable up to its current end. producers is the encoded producer state at that
 // offset.
 func (m *Move) SyncTarget(producers []byte) error {
-	m.abortsCopiedTo = 0 // The replay that gave the producers may have added aborted transactions anywhere.
+	// The replay that computed producers may have added aborted transactions at any offset of the source.
+	m.abortsCopiedTo = 0
 	if err := m.copyAborted(); err != nil {
 		return err
 	}
@@ -407,8 +413,8 @@ func (m *Move) SyncTarget(producers []byte) error {
 	return nil
 }
 
-// flushSource syncs the source, and only logs a failure. A full disk must not keep a log from leaving it.
-// After a failed sync the source refuses markSwitching, which stops the move.
+// flushSource syncs the source, and only logs a failure, because a log must be able to move off a full disk.
+// If the sync call itself has failed, markSwitching then fails on the source, which stops the move.
 func (m *Move) flushSource() {
 	if err := m.source.Flush(); err != nil {
 		m.source.dir.warn("cannot sync the source log before completing its move", "log", m.source.Path(), "error", err)

@@ -91,7 +91,7 @@ func decodeProperties(b []byte) (*Properties, error) {
 		}
 	}
 	if *p == (Properties{NodeID: -1}) {
-		return nil, fmt.Errorf("%w: it names neither a cluster nor a node", ErrCorrupt)
+		return nil, fmt.Errorf("%w: the file has neither a cluster id nor a node id", ErrCorrupt)
 	}
 	return p, nil
 }

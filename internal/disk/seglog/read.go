@@ -119,7 +119,8 @@ func (s *Slice) AppendBatches(dst []byte) ([]byte, error) {
 		}
 	}
 	dst, rest = dst[:len(dst)-len(rest)], slices.Clone(completeBatches(rest))
-	for len(rest) > 0 && len(dst)-start < s.n { // Decompression must not multiply the caller's limit.
+	// Upconversion decompresses, so it stops once the output has reached the size of the slice.
+	for len(rest) > 0 && len(dst)-start < s.n {
 		var entry []byte
 		entry, rest, _ = batch.NextEntry(rest)
 		v, err := batch.Upconvert(entry, nil)
@@ -145,8 +146,9 @@ func (s *Slice) Release() {
 	}
 }
 
-// LeavesBacklog reports whether the result of a read below bound cannot grow by waiting for appends: it is
-// from an earlier segment than bound, or it is empty, as when its first batch exceeds the limit.
+// LeavesBacklog reports whether waiting for appends cannot enlarge s, the result of a read below bound. That
+// is so if s is from an earlier segment than bound, if ReadForConsumer has shortened it, or if it is empty,
+// for example because its first batch exceeds the size limit.
 func (l *Log) LeavesBacklog(s *Slice, bound batch.Offset) bool {
 	segs := l.segments()
 	i := floorSegment(segs, bound)
@@ -206,7 +208,9 @@ func (l *Log) read(from, bound batch.Offset, maxBytes int, minOne bool, holes ho
 		case s.n == 0:
 		case i+1 < len(segs):
 			err = segs[i].checkGap(&s, from, segs[i+1].base)
-		case s.firstBatchSize > 0: // Reads of the latest appends are located in memory, and stay free of I/O.
+		// firstBatchSize is 0 for a recent append, which was located in memory. The check is skipped then, to avoid
+		// a disk read.
+		case s.firstBatchSize > 0:
 			err = segs[i].checkGap(&s, from, end)
 		}
 		if err != nil {

@@ -7,14 +7,17 @@ import (
 	"github.com/kalda/kalda/internal/format/batch"
 )
 
-// ReadForConsumer is Read for clients that cannot handle the emptied batches of a compacted log, above all
-// those that stay at the starts of leader epochs. The slice begins after any emptied batches, and ends before
-// an emptied epoch start. If nothing follows them, it is the last one alone, so that the consumer advances.
+// ReadForConsumer is like Read, but omits batches from which compaction has removed all records, because some
+// clients fail on them. Compaction keeps such an empty batch at the start of each leader epoch. The slice
+// skips leading empty batches, and ends before the next empty batch that starts an epoch. If only empty
+// batches remain, the slice holds the last of them, so that the consumer's position advances.
 func (l *Log) ReadForConsumer(from, bound batch.Offset, maxBytes int, minOne bool) (Slice, error) {
 	s, err := l.Read(from, bound, maxBytes, minOne)
 	for err == nil && s.n > 0 {
 		epochs := l.epochsStartingIn(from, bound)
-		// The size of the first batch is unknown only among the latest appends, whose reads stay free of I/O.
+		// Skip the header scan if the first batch has records and no epoch starts in the range. firstBatchSize is 0
+		// (unknown) only for a recent append, which was located in memory. Such a batch is assumed to have records,
+		// to avoid a disk read.
 		if s.firstBatchSize != batch.HeaderSize && len(epochs) == 0 {
 			break
 		}
@@ -31,7 +34,7 @@ func (l *Log) ReadForConsumer(from, bound batch.Offset, maxBytes int, minOne boo
 		}
 		from = last.last + 1
 		next, nextErr := l.Read(from, bound, maxBytes, minOne)
-		if nextErr != nil || next.n == 0 && (minOne || from >= bound) { // The next fetch gets the error.
+		if nextErr != nil || next.n == 0 && (minOne || from >= bound) { // The next fetch will report nextErr.
 			next.Release()
 			s.pos, s.n, s.endsEarly = last.pos, batch.HeaderSize, true
 			break
@@ -44,15 +47,16 @@ func (l *Log) ReadForConsumer(from, bound batch.Offset, maxBytes int, minOne boo
 
 func (l *Log) epochsStartingIn(from, bound batch.Offset) []EpochEntry {
 	all := l.epochs.entries()
-	if len(all) > 0 && all[0].Epoch == 0 { // Compaction does not keep its first batch.
+	if len(all) > 0 && all[0].Epoch == 0 { // Compaction keeps the first batch of every epoch except epoch 0.
 		all = all[1:]
 	}
 	all = all[sort.Search(len(all), func(i int) bool { return all[i].Start >= from }):]
 	return all[:sort.Search(len(all), func(i int) bool { return all[i].Start >= bound })]
 }
 
-// lastEmptyBatch returns the last of the emptied batches that follow each other from pos on, below bound. No
-// client checks a skipped batch, so it must be intact and in order.
+// lastEmptyBatch returns the last of the consecutive empty batches that start at pos and end before bound. It
+// verifies each batch's checksum and offset order, because the client never sees the batches that are
+// skipped.
 func (s *Slice) lastEmptyBatch(pos int64, bound batch.Offset) (last header, found bool, err error) {
 	_, err = walkHeaders(s.h, pos, s.seg.size.Load(), func(hd *header, b []byte) bool {
 		if found && hd.base <= last.last {
@@ -68,7 +72,8 @@ func (s *Slice) lastEmptyBatch(pos int64, bound batch.Offset) (last header, foun
 	return last, found, err
 }
 
-// endBeforeEmptyEpochStart shortens a slice that does not begin with an emptied batch.
+// endBeforeEmptyEpochStart shortens the slice so that it ends before the first empty batch that starts one of
+// the epochs. The slice must not begin with an empty batch.
 func (s *Slice) endBeforeEmptyEpochStart(epochs []EpochEntry, bound batch.Offset) error {
 	for _, e := range epochs {
 		pos, err := s.seg.positionOf(e.Start)

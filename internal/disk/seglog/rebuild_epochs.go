@@ -18,8 +18,8 @@ func (l *Log) rebuildSyncedEpochs() error {
 }
 
 // rebuildAllEpochs replaces the epochs with those in all batch headers. No checksum covers a batch's epoch,
-// so a batch is ignored if its epoch is later than epochLimit, or is out of order with its neighbours and the
-// file.
+// so two kinds of batches are ignored as damaged: a batch whose epoch is later than epochLimit, and a batch
+// whose epoch is later than the next batch's and is not confirmed by the epoch file.
 func (l *Log) rebuildAllEpochs() error {
 	var rebuilt epochCache
 	previous := EpochEntry{Epoch: NoEpoch}
@@ -50,8 +50,9 @@ func (l *Log) rebuildAllEpochs() error {
 	return nil
 }
 
-// epochLimit returns the latest epoch that the log can have. That is the file's latest if only one batch
-// contradicts the file, because that batch is more likely damaged than the file is stale.
+// epochLimit returns the latest epoch that the log can have. If at most one batch contradicts the epoch file,
+// that is the file's latest epoch, because one damaged batch is more likely than an outdated file. Otherwise
+// it is the last batch's epoch, if that is later.
 func (l *Log) epochLimit() (batch.Epoch, error) {
 	latest := l.epochs.latest()
 	if latest == NoEpoch {
@@ -93,7 +94,8 @@ func (l *Log) visitEpochs(fn func(*header)) error {
 }
 
 // walkPastDamage is like walk for a whole file, but continues at the next intact batch after an invalid
-// header. The search begins within the last batch that it saw, whose length may be the damaged field.
+// header. The search for that batch begins inside the last visited batch if that fails its checksum, because
+// its length may be the damaged field.
 func walkPastDamage(f vfs.File, fn func(*header)) error {
 	info, err := f.Stat()
 	if err != nil {

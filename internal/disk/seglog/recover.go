@@ -21,7 +21,7 @@ type segmentScan struct {
 	sawFormat2    bool         // The last batch had format 2, so a legacy message is suspect.
 	prev          header       // the last accepted batch
 	endBeforePrev batch.Offset // the value of end before that batch
-	reframedPos   int64        // the position of a reframed batch, which is accepted even if it is sparse
+	reframedPos   int64        // the position of the last reframed batch; its record count is not checked
 }
 
 // accept adds a batch to the indexes and the epochs, and returns true, if it can follow the batches so far.
@@ -39,13 +39,14 @@ func (c *segmentScan) accept(b *header) bool {
 	}
 	switch {
 	case b.magic < 2: // A compressed legacy message does not record its first offset.
-	case b.pos == 0 && b.base > c.end: // Compaction leaves this. It is damage only if a later batch overlaps.
+	// Compaction can leave a gap at the start of a segment. It is damage only if a later batch overlaps b.
+	case b.pos == 0 && b.base > c.end:
 		c.gapPos, c.endBeforeGap = 0, c.end
 	case b.base > c.end && c.end > 0:
 		// A log that was once compacted may have a gap after every batch, so only the first is reported.
 		if c.gapPos <= 0 && !c.l.cfg.Load().Compact && b.base > c.l.CleanedOffset() {
 			c.l.dir.warn("gap in the offsets of a log that is not compacted: a batch's base offset may be damaged",
-				"file", c.s.filePath(suffixLog), "position", b.pos, "from", c.end, "to", b.base)
+				"file", c.s.filePath(suffixLog), "position", b.pos, "expectedOffset", c.end, "baseOffset", b.base)
 		}
 		c.gapPos, c.endBeforeGap = b.pos, c.end
 	}
@@ -55,8 +56,9 @@ func (c *segmentScan) accept(b *header) bool {
 	return true
 }
 
-// recoverEpoch records the epoch of a scanned batch if the epoch file may lack it. No checksum covers that
-// field, so it is not trusted before the recovery point, or once the log is loaded.
+// recoverEpoch records the epoch of a scanned batch if the epoch file may lack it. No checksum covers the
+// epoch in a batch's header. So it is ignored where the epoch file is known to be complete: before the
+// recovery point, and once the log is loaded.
 func (l *Log) recoverEpoch(b *header) {
 	if b.last >= l.verifyFrom && b.epoch > l.epochs.latest() {
 		l.epochs.assign(b.epoch, b.base)
@@ -288,8 +290,8 @@ func (s *segment) dropInvalidIndexEntries(limit, size int64) error {
 	}); err != nil || checkBytes < math.MaxInt {
 		return err
 	}
-	// A power loss may have taken more of the time index than of the offset index. The scan must resume where
-	// the time index ends.
+	// A power loss may have lost more entries of the time index than of the offset index. The offset index is
+	// shortened to match, so that the scan resumes where the time index ends.
 	newest, _, err := s.timeIndex.last()
 	if err != nil {
 		return err
@@ -311,8 +313,8 @@ func (s *segment) clearIndexes() error {
 	return s.timeIndex.keepWhile(math.MaxInt, none)
 }
 
-// repairSegment rebuilds the indexes of a segment from its batch headers, and repairs the damage that it
-// finds among those.
+// repairSegment rebuilds the indexes of a segment from its batch headers, and repairs the damage that those
+// headers show.
 func (l *Log) repairSegment(s *segment) error { return l.rescan(s, math.MaxInt64) }
 
 // rescan is like repairSegment, and also verifies the checksums from file position verifyFromPos on.

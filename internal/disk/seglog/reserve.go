@@ -18,12 +18,16 @@ import (
 const (
 	fileReserve = ".kalda_reserve"
 
-	// MinReserve and maxReserve bound the size of a Reserve. An idle metadata log grows by 12 MiB a day.
+	// MinReserve and maxReserve bound the size of a Reserve. For comparison, an idle metadata log grows by 12
+	// MiB a day.
 	MinReserve = 64 << 10
 	maxReserve = 16 << 20
 
-	reserveInodes     = 8        // empty files; a roll creates four, and a checkpoint or an election one
-	firstReleaseBytes = 16 << 10 // bytes; each further release for the same operation is twice as large
+	// reserveInodes is the number of empty files in a Reserve. A roll creates four files, and a checkpoint or a
+	// KRaft election creates one.
+	reserveInodes = 8
+	// firstReleaseBytes is how much Use releases at first. Each further release is twice as large.
+	firstReleaseBytes = 16 << 10
 )
 
 // ReserveSize returns the size of a Reserve for a file system of total bytes. total is negative if it is
@@ -39,18 +43,18 @@ func ReserveSize(total int64) int64 {
 // metadata log must record a topic's deletion, and retention writes a producer snapshot and checkpoints
 // before it deletes anything.
 //
-// Such work runs inside Use, which releases only as much as the work needs. While bytes are missing, Admit
-// refuses appends to partitions, so free space goes to the reserve first.
+// Such work runs inside Use, which releases only as much as the work needs. While the reserve is below its
+// size, Admit refuses appends to partitions, so that free space refills the reserve first.
 //
-// Its files are its only state, and are never synced for their own sake. A nil Reserve holds nothing.
+// The reserve's files are its only state, and need not be durable. A nil Reserve holds nothing.
 type Reserve struct {
 	fs   vfs.FS
 	path string
 	size int64
 	log  *slog.Logger
 
-	depleted   atomic.Bool // Bytes or inodes are missing, and the disk has none.
-	lacksBytes atomic.Bool // Bytes are missing, so Admit refuses appends.
+	depleted   atomic.Bool // The reserve lacks bytes or inodes, and the disk has none to refill it.
+	lacksBytes atomic.Bool // The reserve is below its size, so Admit refuses appends.
 
 	mu      sync.Mutex // held while the reserve's files change, but not while Use runs its work
 	retries int        // calls of Use that are repeating their work with released space
@@ -131,7 +135,7 @@ func (r *Reserve) refillBytes() error {
 	if err != nil || info.Size() >= r.size || vfs.Allocate(f, r.size) == nil {
 		return err
 	}
-	// Allocate gives all or nothing, whereas writes also take the last free blocks.
+	// Allocate fails unless all the space is available, whereas writes can also take the last few free blocks.
 	chunk := make([]byte, MinReserve)
 	for at := info.Size(); at < r.size && err == nil; at += MinReserve {
 		_, _ = rand.Read(chunk) // Zeros take no space on a file system that compresses.
@@ -174,7 +178,7 @@ func (r *Reserve) Admit() error {
 		return nil
 	}
 	if r.Refill(); r.lacksBytes.Load() {
-		return &fs.PathError{Op: "refill", Path: r.path, Err: platform.ErrNoSpace}
+		return &fs.PathError{Op: "refill reserved space", Path: r.path, Err: platform.ErrNoSpace}
 	}
 	return nil
 }

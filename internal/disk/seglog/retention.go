@@ -33,7 +33,7 @@ func (l *Log) ApplyRetention(now int64, hw batch.Offset) (int, error) {
 // DeleteBefore.
 func (l *Log) ExpiredUpTo(now int64, hw batch.Offset) (batch.Offset, error) {
 	if skip, err := l.canSkipRetention(now); skip || err != nil {
-		return NoOffset, l.wrapErr("retain", err)
+		return NoOffset, l.wrapErr("apply retention", err)
 	}
 	l.mu.Lock()
 	defer l.mu.Unlock()
@@ -43,7 +43,7 @@ func (l *Log) ExpiredUpTo(now int64, hw batch.Offset) (batch.Offset, error) {
 	n, err := l.countExpiredSegments(now, hw)
 	switch segs := l.segments(); {
 	case err != nil || n == 0:
-		return NoOffset, l.wrapErr("retain", err)
+		return NoOffset, l.wrapErr("apply retention", err)
 	case n < len(segs):
 		return segs[n].base, nil
 	}
@@ -71,7 +71,8 @@ func (l *Log) DeleteBefore(o batch.Offset) (int, error) {
 	}
 	l.start.Store(max(l.start.Load(), int64(segs[n].base)))
 	l.dropDeletedEpochs()
-	return n, l.wrapErr("retain", l.completeOnDisk(func() error { return l.deleteOldestSegments(segs, n) }))
+	return n, l.wrapErr("delete old segments",
+		l.completeOnDisk(func() error { return l.deleteOldestSegments(segs, n) }))
 }
 
 // DeleteProducerSnapshots removes all producer snapshots, and makes the folder's names durable.
@@ -84,7 +85,7 @@ func (l *Log) DeleteProducerSnapshots() error {
 	if err == nil {
 		err = l.dropSnapshotsAfter(NoOffset)
 	}
-	return l.wrapErr("drop producers", err)
+	return l.wrapErr("delete producer snapshots", err)
 }
 
 // deleteOldestSegments deletes the first n of segs. They stay in the list until that is durable, because
@@ -183,7 +184,8 @@ func (l *Log) deleteSegmentFiles(s *segment, immediately bool) error {
 	l.fileNamesDirty = true
 	fsys := l.dir.fs
 	suffixes := segmentSuffixes
-	// The time index goes first, because a startup takes one without its log file as a sign of lost data.
+	// The time index is removed first, because a startup takes a time index without its log file as a sign of
+	// lost data.
 	if immediately {
 		suffixes = [...]string{suffixTimeIndex, suffixLog, suffixIndex, suffixTxnIndex}
 	}

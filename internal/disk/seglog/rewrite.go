@@ -127,8 +127,8 @@ func (w *Rewriting) writeBuffer() error {
 	return w.c.l.wrapErr("clean", s.writeIndexes(indexBufferBytes))
 }
 
-// Aborted adds an aborted transaction to the new segment's index. Its marker was just appended, or is about
-// to be.
+// AppendAborted adds an aborted transaction to the new segment's transaction index. The transaction's abort
+// marker was just appended, or is about to be.
 func (w *Rewriting) Aborted(t AbortedTxn) error {
 	s := w.last()
 	return w.c.l.wrapErr("clean", s.txn.add(s, t))
@@ -181,8 +181,8 @@ func (w *Rewriting) Discard() {
 func (w *Rewriting) Finish() error {
 	l := w.c.l
 	defer l.activeRewrite.CompareAndSwap(w, nil)
-	// This fails if an old segment was deleted meanwhile. That must be reported as ErrChanged, so the error is
-	// returned only after the checks below.
+	// These steps fail if an old segment was deleted meanwhile. That must be reported as ErrChanged, so their
+	// error is returned only after the checks below.
 	prepareErr := w.finishSegment()
 	if i := slices.Index(w.c.segs, w.oldSegs[0]) + len(w.oldSegs); prepareErr == nil && i < len(w.c.segs) {
 		prepareErr = l.SyncBeforeRemoval(w.c.segs[i].base)
@@ -238,8 +238,8 @@ func (w *Rewriting) swapSegments(next []*segment) error {
 		}
 	}()
 	l.fileNamesDirty = true
-	// The first segment is renamed last, because a startup ignores only the .swap files from the first .cleaned
-	// file on.
+	// The first segment is renamed last. A startup discards a .swap file only if a .cleaned file with the same
+	// or a lower base offset exists, so this order commits all new segments at once.
 	for _, s := range slices.Backward(w.newSegs) {
 		if err := s.renameFiles(suffixCleaned, suffixSwap); err != nil {
 			return err

@@ -34,7 +34,7 @@ type segment struct {
 	removed      atomic.Bool // The segment has left the log, or the log was deleted or made a stray.
 
 	extraSuffix atomic.Pointer[string] // .deleted, .cleaned or .swap after the usual file names, or nil
-	indexFiles  uint8                  // what the folder's listing showed: 1 for .index plus 2 for .timeindex
+	indexFiles  uint8                  // the files found at opening: 1 for .index, plus 2 for .timeindex
 
 	// maxTimeMu guards this group. See max_timestamp.go.
 	maxTimeMu     sync.Mutex
@@ -44,8 +44,9 @@ type segment struct {
 	// unverifiedFrom is the offset of the time index entry that maxTime was loaded from, until the batches after
 	// it have been checked for newer timestamps. Otherwise it is NoOffset.
 	unverifiedFrom batch.Offset
-	// formerMaxEntry holds the largest timestamp that was known before the indexes were last emptied. It
-	// replaces the timestamp in a damaged batch's header.
+	// formerMaxEntry holds the largest timestamp that was known before the indexes were last emptied, with its
+	// relative offset. If the batch at that offset is damaged, a rebuild of the indexes uses this timestamp and
+	// not the one in the batch's header.
 	formerMaxEntry indexEntry
 
 	// Only the writer uses these fields, under the log's mu.
@@ -135,9 +136,9 @@ func (s *segment) activate(now int64, cfg *Config, end batch.Offset) {
 	s.recentAppends.Store(r)
 }
 
-// shouldRoll reports whether an append needs a new segment, because this one is too large or too old, its
-// indexes are full, or they cannot express the offset. The append has n bytes, ends with offset last, and has
-// maxTime as its largest timestamp.
+// shouldRoll reports whether an append needs a new segment, because this segment is too large or too old, its
+// indexes are full, or the relative offset would not fit into an index entry. The append has n bytes, ends
+// with offset last, and has maxTime as its largest timestamp.
 func (s *segment) shouldRoll(now, n int64, last batch.Offset, maxTime int64, cfg *Config) bool {
 	size := s.size.Load()
 	if size > cfg.SegmentBytes-n || int64(last-s.base) > math.MaxInt32 {
@@ -150,7 +151,7 @@ func (s *segment) shouldRoll(now, n int64, last batch.Offset, maxTime int64, cfg
 	if size > 0 && age > cfg.maxSegmentAgeMs()-s.jitterMs {
 		return true
 	}
-	// The last entry of the time index is reserved for seal.
+	// The last entry of the time index is reserved for the largest timestamp, which seal appends.
 	return int64(s.offsetIndex.count()) >= cfg.IndexBytes/offsetEntrySize ||
 		int64(s.timeIndex.count()) >= cfg.IndexBytes/timeEntrySize-1
 }
@@ -257,8 +258,9 @@ func (s *segment) syncIndexes(sealed bool) error {
 	return s.timeIndex.sync()
 }
 
-// syncFailure marks the error of a sync call, as opposed to one from opening the file for it. Whatever the
-// cause, the kernel may have dropped the pages, so a second sync would succeed and prove nothing.
+// syncFailure wraps the error of a sync call in ErrSync. It is not used for an error from opening the file.
+// After any failed sync the kernel may have dropped the unwritten pages, so a second sync would succeed
+// although the data is not on the disk.
 func syncFailure(err error) error {
 	if err == nil {
 		return nil
@@ -334,8 +336,8 @@ func (s *segment) locate(o batch.Offset) (pos, batchSize int64, err error) {
 	return s.locateResult(pos, batchSize, size)
 }
 
-// orderCheck tells real batches from bytes that only look like one. A walk reaches such bytes after a damaged
-// length.
+// orderCheck distinguishes real batches from bytes that only look like a batch header. A walk reaches such
+// bytes when it follows a damaged length field.
 type orderCheck struct {
 	last         batch.Offset
 	sawFormat2   bool // The previous entry had format 2, so a legacy message is not expected.
@@ -390,8 +392,8 @@ func (s *segment) walkFromIndex(h *handle, o batch.Offset, size int64, visit fun
 	return 0, false, nil
 }
 
-// offsetEntryIsValid reports whether e points to a batch that ends at or before e's offset. It may end before
-// it because Apache's brokers can index a whole append of several batches with one entry.
+// offsetEntryIsValid reports whether e points to a batch that ends at or before e's offset. The batch may end
+// earlier, because Apache's brokers can index a whole append of several batches with one entry.
 func (s *segment) offsetEntryIsValid(h *handle, e indexEntry) (bool, error) {
 	hd, ok, err := headerAt(h, e.val, s.size.Load())
 	return ok && s.matchesOffsetEntry(&hd, e), err

@@ -68,7 +68,7 @@ func (l *Log) Scrub(from batch.Offset, maxBytes int64) (next batch.Offset, read 
 	switch {
 	case err != nil && !errors.Is(err, ErrCorrupt):
 		return end, read, l.wrapErr("scrub", err)
-	case overlap: // The next call would not see both batches.
+	case overlap: // Rescan now, because the next call would not see both overlapping batches.
 	case err == nil && (pos >= size || next == end):
 		return end, read, nil
 	case read > 0: // If damage stopped the walk, the next call begins with it.
@@ -97,7 +97,8 @@ const scrubChunk = 128 << 10
 //
 // If replay is set, the owner must rebuild its producer state, even after an error, because that state may
 // come from the damaged bytes. inTxn says that a transaction is open at the hole. That always requires a
-// replay, because earlier replays could not correct an abort that spans the hole.
+// replay, because earlier replays could not correct the index entry of an aborted transaction that spans the
+// hole.
 //
 // Before any batch changes, the cleaned offset is durably lowered to the hole and, if replay is set, the
 // producer snapshots after the hole are durably removed. So a crash cannot leave the new batches with state
@@ -152,8 +153,8 @@ func (l *Log) checkSplice(hole *HoleError, entries []byte) (transactional bool, 
 	return transactional, nil
 }
 
-// correctEpochs verifies the epochs after a splice. If recovery found the hole before the epoch file listed
-// the epochs that begin in it, it has missed them or recorded too late a start. The caller holds mu.
+// correctEpochs verifies the epochs after a splice. If an epoch began inside the hole and was not yet in the
+// epoch file, recovery has missed that epoch or recorded too late a start for it. The caller holds mu.
 func (l *Log) correctEpochs() error {
 	before := l.epochs.entries()
 	err := l.verifyEpochs()
@@ -192,8 +193,9 @@ func (l *Log) changesProducerState(hole *HoleError, entries []byte) (changes boo
 	return changes, err
 }
 
-// spliceInPlace overwrites and syncs the damaged bytes if the entries have the same size. They do unless the
-// replicas were compacted differently. A crash in the middle leaves a hole that is no larger.
+// spliceInPlace overwrites the damaged bytes with entries and syncs them, if both have the same size. The
+// sizes differ only if the replicas were compacted differently. A crash in the middle does not enlarge the
+// hole.
 func (l *Log) spliceInPlace(hole *HoleError, entries []byte, replay bool) (done bool, err error) {
 	l.mu.Lock()
 	defer l.mu.Unlock()
@@ -208,7 +210,7 @@ func (l *Log) spliceInPlace(hole *HoleError, entries []byte, replay bool) (done 
 		return false, err
 	}
 	defer h.release()
-	// Rewriting the segment for another hole may have moved this one.
+	// hole.Pos may be outdated, because the segment may have been rewritten to repair another hole.
 	hd, ok, err := headerAt(h, hole.Pos, s.size.Load())
 	if err != nil || !ok || hd.last != hole.Next-1 || hd.size != int64(len(entries)) {
 		return false, err

@@ -8,10 +8,11 @@ import (
 	"github.com/kalda/kalda/internal/format/batch"
 )
 
-// staleAborts returns the indexed aborts whose marker is in the hole but not among the entries that replace
-// it. Either the other replica has compacted that marker away, or a replay mistook damaged bytes for it.
-// Readers and the cleaner end an aborted transaction only at its marker, so such an index entry would make
-// them drop the producer's later commits.
+// staleAborts returns the entries of the transaction indexes whose abort marker is in the hole, but not among
+// the batches that replace the hole. Either the other replica's compaction has removed that marker, or a
+// replay mistook damaged bytes for a marker. Consumers and the log cleaner treat a producer's records as
+// aborted until they see the marker, so such an index entry would make them drop the producer's later
+// committed records.
 func (l *Log) staleAborts(hole *HoleError, entries []byte) (stale []AbortedTxn, err error) {
 	all, err := l.Aborted(hole.First, hole.Next)
 	if err != nil {
@@ -34,8 +35,9 @@ func (l *Log) staleAborts(hole *HoleError, entries []byte) (stale []AbortedTxn, 
 	return stale, nil
 }
 
-// checkNoRecordsLeft fails if the log would keep records of an aborted transaction after the splice. Without
-// their marker they could be neither hidden nor shown safely.
+// checkNoRecordsLeft fails if the log would keep records of the aborted transaction t after the splice, which
+// removes its marker. With the index entry, consumers would also drop later committed records. Without the
+// entry, they would see the aborted records.
 func (l *Log) checkNoRecordsLeft(t AbortedTxn, hole *HoleError, entries []byte) error {
 	check := func(v batch.View) error {
 		if v.ProducerID() != t.ProducerID || v.Control() || v.Count() == 0 ||

@@ -92,7 +92,7 @@ func (s *Survey) addEntry(fsys vfs.FS, e fs.DirEntry) (err error) {
 			s.Folders = append(s.Folders, f)
 		}
 	}
-	if errors.Is(err, ErrCorrupt) { // OpenDir reports it, and verifies the logs in full.
+	if errors.Is(err, ErrCorrupt) { // OpenDir reports a corrupt checkpoint, and treats it as empty.
 		return nil
 	}
 	return err
@@ -138,7 +138,9 @@ func loadOffsetMap(fsys vfs.FS, path string) (map[TopicPartition]batch.Offset, e
 // Save writes back BrokerEpoch, RecoveryPoints and StartOffsets, after the caller has corrected them and
 // before the directory is opened. A log without a recovery point is verified from its start.
 func (s *Survey) Save(fsys vfs.FS) error {
-	if s.Clean { // The marker goes first, because the checkpoints may be the only evidence of a loss.
+	// The clean shutdown marker is written first. Until it has the corrected BrokerEpoch, the old checkpoints
+	// may be the only evidence that records were lost.
+	if s.Clean {
 		if err := vfs.WriteFile(fsys, filepath.Join(s.Path, fileCleanShutdown),
 			encodeCleanShutdown(s.BrokerEpoch)); err != nil {
 			return err

@@ -27,12 +27,12 @@ type Folder struct {
 	Segments        []SegmentExtent // sorted by base offset
 	OrphanIndexes   []batch.Offset  // the base offsets of segments that have a time index but no log file
 	SnapshotEnd     batch.Offset    // the offset of the newest producer snapshot
-	EndPastDamage   batch.Offset    // where a damaged last segment ends; 0 if the damage includes its end
-	EpochStart      batch.Offset    // where the leader epochs say that the log starts; at most its first base
+	EndPastDamage   batch.Offset    // the end offset of a damaged last segment; 0 if its end is damaged too
+	EpochStart      batch.Offset    // the start of the first leader epoch; at most the first segment's base
 	LastEpoch       batch.Epoch     // the leader epoch in the header of the last batch; 0 without one
 	Swapping        bool            // A compaction was interrupted, so segments may be absent or overlap.
 	Resetting       bool            // The removal of all segments was interrupted.
-	Switching       bool            // A move may have continued the log in another folder.
+	Switching       bool            // The folder has fileSwitching, so it may be outdated by a Move.
 	ShowsCompaction bool            // Batches next to a gap show that the log was compacted at some time.
 	HasDamagedFiles bool            // The folder holds .damaged files.
 }
@@ -224,7 +224,9 @@ func (f *Folder) readTail(fsys vfs.FS, s *SegmentExtent, next batch.Offset) erro
 		if s.Damaged = !s.Torn; s.Damaged && err == nil && next == math.MaxInt64 {
 			f.EndPastDamage, err = endPastDamage(file, pos, s)
 		}
-	case end <= s.Base || end > next: // A gap before the last batch alone is a damaged base offset.
+	case end <= s.Base || end > next:
+		// The segment's end contradicts its own name or the next segment's. If the last batch follows a gap, its
+		// base offset is damaged. Otherwise the file is misplaced.
 		s.Damaged, s.Misplaced = afterGap, !afterGap
 	}
 	return err
@@ -320,7 +322,7 @@ func isCutShort(file vfs.File, pos, size int64) (bool, error) {
 	if !ok || err != nil || pos+h.size <= size {
 		return false, err
 	}
-	// It may be complete, with a damaged length.
+	// The batch extends past the end of the file. It may still be complete, with a damaged length field.
 	offsets, err := offsetsInLastBatch(&handle{File: file}, pos, size)
 	return offsets == 0, err
 }

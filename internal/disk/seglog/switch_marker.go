@@ -9,9 +9,10 @@ import (
 )
 
 // A move ends with two renames on two disks, so a crash or a failing disk can leave two folders with the
-// partition's name. Both get the marker fileSwitching before the first rename, and it is removed only from
-// the folder that will take the next records. So a folder without the marker is never stale. A folder with it
-// is current only if no folder without it exists, which a startup can know only if it sees all directories.
+// partition's name. Both get the marker file fileSwitching before the first rename, and the marker is removed
+// only from the folder that will take the next records. So a folder without the marker is never stale. A
+// folder with the marker is current only if the partition has no unmarked folder, which a startup can know
+// only if it can read all log directories.
 
 // markSwitching durably marks the log's folder as one that another folder may supersede.
 func (l *Log) markSwitching() error {
@@ -28,7 +29,7 @@ func (l *Log) markSwitching() error {
 	return l.wrapErr("write the marker of a move", err)
 }
 
-// MarkSwitching durably puts the marker into a folder whose log is not open.
+// MarkSwitching durably creates the marker fileSwitching in a folder whose log is not open.
 func (f *Folder) MarkSwitching(fsys vfs.FS) error {
 	if err := createIfMissing(fsys, filepath.Join(f.Path, fileSwitching)); err != nil {
 		return err

@@ -188,7 +188,7 @@ type cleanShutdown struct {
 }
 
 func encodeCleanShutdown(epoch int64) []byte {
-	b, _ := json.Marshal(cleanShutdown{BrokerEpoch: epoch}) // Numbers cannot fail.
+	b, _ := json.Marshal(cleanShutdown{BrokerEpoch: epoch}) // Encoding numbers cannot fail.
 	return b
 }
 

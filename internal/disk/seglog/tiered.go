@@ -26,7 +26,7 @@ func (l *Log) LogStart() batch.Offset {
 
 // dropDeletedEpochs removes the leader epochs before the log start. The caller holds mu.
 func (l *Log) dropDeletedEpochs() {
-	if l.spec.policyUnknown { // It may be tiered.
+	if l.spec.policyUnknown { // The log may be tiered.
 		l.epochs.truncateStart(l.LeaderStart())
 	} else {
 		l.epochs.truncateStart(l.LogStart())
@@ -36,15 +36,15 @@ func (l *Log) dropDeletedEpochs() {
 // assumedLogStart returns the log start for a tiered log that the checkpoint does not list. It errs on the
 // low side, since a higher log start would delete remote segments.
 func (l *Log) assumedLogStart() batch.Offset {
-	b, _ := vfs.ReadFile(l.dir.fs, l.filePath(fileEpochs)) // An unreadable file proves no start.
+	b, _ := vfs.ReadFile(l.dir.fs, l.filePath(fileEpochs)) // If the file is unreadable, the result is 0.
 	if epochs, _ := decodeEpochs(b); len(epochs) > 0 {
 		return epochs[0].Start
 	}
 	return 0
 }
 
-// PrependEpochs adds earlier leader epochs before the log's first one. It returns ErrChanged unless that
-// entry still equals first.
+// PrependEpochs adds earlier leader epochs before the log's first epoch. It returns ErrChanged unless the
+// log's first epoch entry still equals first.
 func (l *Log) PrependEpochs(earlier []EpochEntry, first EpochEntry) error {
 	l.mu.Lock()
 	defer l.mu.Unlock()
@@ -112,7 +112,7 @@ func (l *Log) remotePrefix(base batch.Offset) (*RemotePrefix, error) {
 	switch {
 	case l.StartOffset() > base:
 		return nil, ErrChanged
-	case at != base: // The log itself has lost it.
+	case at != base: // The snapshot at base is lost, so an empty producer state is used.
 		snapshot = batch.AppendProducers(nil, nil)
 	}
 	prefix.Producers = snapshot
@@ -130,7 +130,7 @@ func (l *Log) BytesFrom(o batch.Offset) (int64, error) {
 		n += max(s.size.Load(), 0)
 		if s.base < o {
 			pos, err := s.positionOf(o)
-			if errors.Is(err, ErrCorrupt) { // Too low a size only delays retention.
+			if errors.Is(err, ErrCorrupt) { // The segment is not counted. Too low a size only delays retention.
 				pos, err = s.size.Load(), nil
 			}
 			if n -= pos; err != nil {

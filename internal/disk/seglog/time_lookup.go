@@ -166,8 +166,9 @@ func (t TimedOffset) outranks(other TimedOffset) bool {
 	return t.Timestamp > other.Timestamp || t.Timestamp == other.Timestamp && t.Offset < other.Offset
 }
 
-// scanForNewest returns the segment's first record with the largest timestamp, at or after start. Without
-// one, the timestamp is -1. It reads the headers from start on, and the batches that may raise the result.
+// scanForNewest returns the segment's first record with the largest timestamp, at or after offset start. If
+// no such record has a timestamp, the result's Timestamp is -1. It reads all headers from start on, but the
+// records only of batches whose largest timestamp exceeds the best so far.
 func (s *segment) scanForNewest(start batch.Offset, d *batch.Decompressor) (TimedOffset, error) {
 	best := TimedOffset{Offset: NoOffset, Timestamp: -1}
 	h, err := s.open()

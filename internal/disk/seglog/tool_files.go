@@ -3,8 +3,9 @@ package seglog
 import "path/filepath"
 
 // Apache's broker creates some files before it has anything to write to them, and external tools and scripts
-// expect to find them. A missing one costs Kalda at most a replay of its segment. So they are neither synced
-// nor kept open, and a failure to create them is left for the first real write to report.
+// expect to find them. If such a file is missing, Kalda at worst reads its segment again when it loads the
+// log. So these files are neither synced nor kept open, and a failure to create them is left for the first
+// real write to report.
 
 // createToolFiles creates the index files of the active segment s, and the epoch file, if they are missing.
 func (l *Log) createToolFiles(s *segment) {
@@ -15,7 +16,8 @@ func (l *Log) createToolFiles(s *segment) {
 	}
 }
 
-// CreateToolFiles creates the directory's checkpoints that may otherwise never be written.
+// CreateToolFiles creates empty checkpoint files for high watermarks and cleaned offsets, if they are
+// missing. External tools expect them, and Kalda may otherwise never write them.
 func (d *Dir) CreateToolFiles() {
 	for _, name := range [...]string{fileHighWatermarks, fileCleanedOffsets} {
 		_ = createIfMissing(d.fs, filepath.Join(d.path, name))

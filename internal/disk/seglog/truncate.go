@@ -117,8 +117,8 @@ func (l *Log) truncateFiles(segs []*segment, i int, pos int64, o batch.Offset) e
 const suffixTruncating = ".truncating" + suffixDeleted
 
 // truncateAndSync durably truncates the segment's log file. Without the sync, a power loss could bring the
-// old tail back after the next appends, and intact batches of two histories would follow each other. If the
-// process is killed before the sync, the marker file makes the next startup do it.
+// old tail back after the next appends, so that intact but truncated batches would follow the new ones. If
+// the process is killed before the sync, the marker file makes the next startup sync the log file.
 func (s *segment) truncateAndSync(h *handle, size int64) error {
 	marker := s.filePath(suffixTruncating)
 	if err := createMarker(s.fs(), marker); err != nil {
@@ -187,8 +187,9 @@ func (l *Log) reset(o batch.Offset) error { return l.resetWithPrefix(o, nil) }
 func (l *Log) resetWithPrefix(o batch.Offset, prefix *RemotePrefix) error {
 	segs := l.segments()
 	if o < l.LeaderStart() {
-		// prepareReset saves this. Otherwise a crash could leave the start of the discarded history without
-		// the epochs by which a leader would notice it.
+		// prepareReset writes this lower start offset to the checkpoint. Otherwise a crash could leave an empty log
+		// at the old, higher start offset, without the leader epochs from which a leader could tell that the log
+		// has diverged.
 		l.leaderStart.Store(&o)
 	}
 	if err := l.prepareReset(); err != nil {
@@ -202,7 +203,9 @@ func (l *Log) resetWithPrefix(o batch.Offset, prefix *RemotePrefix) error {
 		l.leaderStart.Store(&prefix.LogStart)
 	}
 	l.start.Store(int64(o))
-	if l.LeaderStart() >= o { // Otherwise the offsets before o are still missing only by local retention.
+	// A LeaderStart before o is kept, because the offsets in between still exist in other replicas or in remote
+	// storage.
+	if l.LeaderStart() >= o {
 		l.leaderStart.Store(nil)
 	}
 	return l.completeOnDisk(func() error { return l.resetFiles(segs, o, prefix) })

@@ -36,8 +36,8 @@ func appendTxn(b []byte, t AbortedTxn) []byte {
 func decodeTxns(b []byte) ([]AbortedTxn, error) {
 	be := binary.BigEndian
 	out := make([]AbortedTxn, 0, len(b)/txnEntrySize)
-	// A marker follows a record, so none is at offset 0. The zeros that a power loss leaves must not pass for an
-	// abort of producer 0.
+	// A marker follows a record, so no marker is at offset 0. This rejects the zeros that a power loss can
+	// leave, which would otherwise look like an aborted transaction of producer 0.
 	var previous batch.Offset
 	for ; len(b) >= txnEntrySize; b = b[txnEntrySize:] {
 		t := AbortedTxn{
@@ -105,9 +105,9 @@ func (x *txnIndex) loadLocked(s *segment) ([]AbortedTxn, error) {
 	return all, nil
 }
 
-// add appends a transaction. A replay may repeat or correct an entry that exists. The marker is already in
-// the log, so the entry is kept in memory if it cannot be written: without it, readers would take the records
-// for committed.
+// add appends a transaction. A replay may repeat or correct an entry that exists. If the entry cannot be
+// written, it is kept in memory: its abort marker is already in the log, and without the entry consumers
+// would treat the records as committed.
 func (x *txnIndex) add(s *segment, t AbortedTxn) error {
 	x.mu.Lock()
 	defer x.mu.Unlock()
@@ -160,7 +160,8 @@ func (x *txnIndex) insertOrReplace(s *segment, t AbortedTxn) error {
 	return x.rewrite(s, slices.Concat(x.all[:i], []AbortedTxn{t}, rest))
 }
 
-// narrow raises the first offset of the transaction that ends at marker, if the index has it.
+// narrow raises the first offset of the aborted transaction whose marker is at offset marker to first, if the
+// index has that transaction.
 func (x *txnIndex) narrow(s *segment, marker, first batch.Offset) error {
 	x.mu.Lock()
 	defer x.mu.Unlock()
@@ -244,9 +245,10 @@ func (l *Log) writeTxnIndexes() error {
 	return nil
 }
 
-// syncLateAborts syncs the entries that were added after a flush had already passed their markers, as a
-// replay can do. It must succeed before a producer snapshot is written: recovery trusts a snapshot at the
-// recovery point, and would never find those aborts again. The caller holds mu.
+// syncLateAborts syncs the transaction index entries that were added after a flush had already covered their
+// abort markers, which can happen during a replay. It must succeed before a producer snapshot is written:
+// recovery trusts a snapshot at the recovery point, and would never find those aborts again. The caller holds
+// mu.
 func (l *Log) syncLateAborts() error {
 	for _, s := range l.segments() {
 		if !s.txn.hasLateAborts {
@@ -283,8 +285,8 @@ func (l *Log) AppendAborted(t AbortedTxn) error {
 	return l.wrapErr("write transaction index", segs[i].txn.add(segs[i], t))
 }
 
-// NarrowAborted makes the transaction that a marker aborts begin no earlier than offset first. It does
-// nothing if the index has no abort for that marker.
+// NarrowAborted changes the index entry of the transaction whose abort marker is at offset marker, so that
+// the transaction begins no earlier than offset first. It does nothing if the index has no such entry.
 func (l *Log) NarrowAborted(marker, first batch.Offset) error {
 	l.mu.Lock()
 	defer l.mu.Unlock()

@@ -19,8 +19,8 @@ func (d *Dir) unrecoveredLogs() []TopicPartition {
 }
 
 // RecoverUnopened recovers, after an unclean shutdown, the logs and future logs that are not open, except
-// those for which skip returns true. It closes them again. As long as one is not recovered, the directory can
-// record neither a clean shutdown nor this boot, so every later shutdown looks like a power loss.
+// those for which skip returns true. It closes them again. As long as any log is not recovered, the directory
+// can record neither a clean shutdown nor the boot id, so every later shutdown looks like a power loss.
 //
 // No log may be opened, renamed or deleted meanwhile.
 func (d *Dir) RecoverUnopened(skip func(TopicPartition) bool) (err error) {
@@ -42,7 +42,7 @@ func (d *Dir) recoverUnopened(tp TopicPartition) error {
 	d.mu.Unlock()
 	l, err := d.open(Spec{
 		Topic: tp.Topic, Partition: tp.Partition, Config: DefaultConfig(), policyUnknown: true,
-		Producers: func(batch.Offset) []byte { return nil }, // A later owner replays them.
+		Producers: func(batch.Offset) []byte { return nil }, // The log's next owner replays the producer state.
 	}, future)
 	if err != nil {
 		return err

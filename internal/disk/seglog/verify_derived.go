@@ -10,8 +10,9 @@ import (
 	"github.com/kalda/kalda/internal/format/batch"
 )
 
-// Loading a log compares its epoch file and transaction indexes with the batches. A file that survived a
-// truncation is wrong next to a change of leader epoch or at its end, so a few reads find it.
+// Loading a log compares its epoch file and transaction indexes with the batches. If the log was truncated
+// but one of these files was not, the file disagrees with the batches at a change of leader epoch or in its
+// last entry. Only those places are checked, which takes a few reads.
 
 // batchAt returns the first batch whose last offset is o or later, in the segment that o belongs to. ok is
 // false if there is none, or if damage hides it.
@@ -40,8 +41,8 @@ func ignoreDamage(err error) error {
 	return err
 }
 
-// verifyEpochs rebuilds the epochs unless the first and the last batch of each have that epoch. Epochs never
-// decrease in a log, so the batches between them agree too.
+// verifyEpochs checks that the first and the last batch of each epoch in the cache have that epoch, and
+// rebuilds the epochs if not. Epochs never decrease in a log, so the batches in between need no check.
 func (l *Log) verifyEpochs() error {
 	start, end := l.StartOffset(), l.EndOffset()
 	probes := []batch.Offset{start}
@@ -70,8 +71,9 @@ func (l *Log) verifyEpochs() error {
 }
 
 // hasDamagedEpoch reports whether a batch that contradicts the epoch file is itself wrong: it fails its
-// checksum, its offsets overlap what follows, or its epoch is later than epochLimit. The file must stay then.
-// A rebuild could lose that batch's epoch, and followers would truncate their intact copies.
+// checksum, its offsets overlap the next batch or segment, or its epoch is later than epochLimit. In that
+// case the epoch file must be kept. A rebuild could lose that batch's real epoch, and followers would then
+// truncate their intact copies.
 func (l *Log) hasDamagedEpoch(s *segment, hd *header) (bool, error) {
 	if v, err := readIntact(s, hd); err != nil || v == nil {
 		return true, err
@@ -147,7 +149,8 @@ func (l *Log) discardTxnIndex(s *segment) error {
 	return s.txn.truncateTo(s, s.base)
 }
 
-// hasStaleAborts checks the last entry of a segment that ends at next, and the entries on both sides of each
+// hasStaleAborts reports whether the transaction index of s names an abort marker that the log does not have.
+// next is the offset at which s ends. It checks only the last entry, and the entries on both sides of each
 // change of epoch.
 func (l *Log) hasStaleAborts(s *segment, next batch.Offset) (bool, error) {
 	all, err := s.txn.load(s)

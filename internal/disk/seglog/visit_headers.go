@@ -9,8 +9,8 @@ import (
 	"github.com/kalda/kalda/internal/format/batch"
 )
 
-// VisitHeaders is like Visit, but passes only the header of each batch, except for control batches. It skips
-// legacy messages, which have no producer.
+// VisitHeaders is like Visit, but passes only the header of a data batch. A control batch is passed whole. It
+// skips legacy messages, which have no producer.
 func (l *Log) VisitHeaders(from batch.Offset, fn func(v batch.View) error) error {
 	return l.visitHeaders(from, headerVisitor{visit: fn})
 }
@@ -70,8 +70,9 @@ func (l *Log) visitSegmentHeaders(s *segment, from, limit batch.Offset, visitor 
 	}
 }
 
-// walkStart returns the position of the batch that holds an offset. If none does, it returns 0: a damaged
-// header may have misled the look-up, and only a walk over the earlier batches tells that from a gap.
+// walkStart returns the position of the batch that holds offset from. If from is before end and no batch
+// holds it, the result is 0: a damaged header may have misled the lookup, and only a walk over the earlier
+// batches distinguishes that from a real gap.
 func (s *segment) walkStart(from, end batch.Offset) (int64, error) {
 	pos, err := s.positionOf(from)
 	if err != nil || pos == 0 || from >= end {
@@ -95,18 +96,18 @@ const maxMarkerSize = 78 + binary.MaxVarintLen64 - 1
 
 // headerWalk is one pass over a segment's headers.
 //
-// No checksum covers a batch's base offset, length or format. A rescan corrects them without telling the
-// log's owner, so the walk must not pass on what a wrong one yields. It therefore visits a batch only once
-// the following header agrees with it, and verifies the checksum of:
-//   - a batch before a gap in the offsets, because a raised length skips the batches after it;
-//   - a control batch, because a lowered length cuts off its record;
-//   - any batch that is as small as a marker, because it may be one whose attributes are damaged;
+// No checksum covers a batch's base offset, length or magic byte. A rescan corrects these fields without
+// telling the log's owner, so the owner must never receive a batch that was misread because of them. The walk
+// therefore visits a batch only once the following header agrees with it, and verifies the checksum of:
+//   - a batch before a gap in the offsets, because a length that is too high skips the batches after it;
+//   - a control batch, because a length that is too low cuts off its record;
+//   - any batch that is as small as a marker, because it may be a marker whose attributes are damaged;
 //   - a batch that begins before the log start, which a reader or the scrub may never verify;
-//   - the first of a run of entries in an old format, which may be a batch with a damaged magic byte.
+//   - the first of a run of legacy messages, which may be a batch with a damaged magic byte.
 type headerWalk struct {
 	headerVisitor
 	log   *Log
-	limit batch.Offset // a batch that reaches it has a damaged header
+	limit batch.Offset // the next segment's base offset; a batch that reaches it has a damaged header
 
 	file      *handle
 	pending   header       // the batch that waits for the following header; its size is 0 before the first
@@ -139,17 +140,20 @@ func (w *headerWalk) run(s *segment, pos int64) (complete bool, err error) {
 	switch err = errors.Join(visitErr, err); {
 	case err != nil || !ok:
 		return false, err
-	case w.pending.size > 0 && w.pending.last+1 == w.limit: // Whatever follows belongs to no offset.
+	// The pending batch ends where the next segment starts, so any further bytes hold no offset.
+	case w.pending.size > 0 && w.pending.last+1 == w.limit:
 		return w.visitPending(w.limit)
 	case size-pos >= batch.HeaderSize:
 		return false, nil
 	case size-w.pending.pos < batch.HeaderSize:
-		return true, nil // Less than a header holds no producer, and a rescan could not make a hole of it.
+		// The bytes from the pending entry on are shorter than a batch header, so they hold no producer's batch.
+		return true, nil
 	}
 	return w.visitPending(min(w.limit, w.log.EndOffset()))
 }
 
-// visitPending visits the pending batch, unless the offset that follows it shows damage.
+// visitPending visits the pending batch. following is the offset at which the next batch or segment starts.
+// ok is false if the pending batch overlaps that offset, or if it leaves a gap and fails its checksum.
 func (w *headerWalk) visitPending(following batch.Offset) (ok bool, err error) {
 	hd := &w.pending
 	switch {
@@ -190,7 +194,7 @@ func (w *headerWalk) setPending(hd *header, b []byte) (ok bool, err error) {
 // verify reports whether a batch passes its checksum, or is a known hole. The log's owner does not trust what
 // it derives from a hole, and replays the log after the repair.
 func (w *headerWalk) verify(hd *header) (ok bool, err error) {
-	// A hole's position is not compared, because the repair of an earlier one may have moved it.
+	// The hole's file position is not compared, because the repair of an earlier hole may have changed it.
 	if hole := w.log.nextHole(hd.last); hole != nil && hole.Next == hd.last+1 && hole.End-hole.Pos == hd.size {
 		return true, nil
 	}

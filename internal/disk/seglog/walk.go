@@ -23,9 +23,9 @@ type header struct {
 	sparse        bool // The record count differs from the number of offsets: it is compacted or damaged.
 }
 
-// segmentBase returns the base offset for a segment that starts with h, in a log that ends at end. A
-// compressed legacy message records only its last offset, so the base must leave room for the offsets before
-// it.
+// segmentBase returns the base offset for a new segment whose first entry is h, in a log that ends at offset
+// end. A compressed legacy message records only its last offset, so the base must be low enough for the
+// earlier offsets inside that message.
 func (h *header) segmentBase(end batch.Offset) batch.Offset {
 	if h.magic < 2 {
 		return max(end, h.last-math.MaxInt32/2)

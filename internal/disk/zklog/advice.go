@@ -6,8 +6,8 @@ import (
 	"strings"
 )
 
-// When a start is refused, following the advice in the error must let the server start. Advice that depends
-// on the files is therefore offered only if the files allow it.
+// When the server refuses to start, its error includes advice, and following that advice must let it start.
+// Advice that works only if certain files exist is therefore given only after checking for them.
 
 const restoreAdvice = "restore the original files or, on one member of a healthy ensemble, move the version-2 directories away so that it copies the leader's data"
 

@@ -20,9 +20,9 @@ import (
 // the fields that mu guards.
 //
 // Each batch is one write. The write ends with a sync marker (see appendSyncMarker), which records how far
-// the file was synced at that time. The next batch overwrites the marker. After it, the file has a stretch of
-// zeros that were really written, and then a hole up to the preallocated size. An append only overwrites
-// those zeros, so a sync has no metadata to make durable.
+// the file was synced at that time. The next batch overwrites the marker. After the marker, the file has
+// zeros that were really written, and then a sparse hole up to the preallocated size. An append only
+// overwrites those zeros, so a sync has no file system metadata to make durable.
 //
 // Writes bypass the page cache (vfs.Direct) and must therefore cover whole blocks. Each write repeats the
 // records that are already in the last block, and pads the final block with zeros.
@@ -30,7 +30,7 @@ type appender struct {
 	store  *Store
 	f      vfs.File // If it is nil, the next append creates a file.
 	path   string
-	rolled bool // The next append creates a file. f stays open in case no descriptor is available.
+	rolled bool // The next append starts a new file. f stays open in case that finds no free descriptor.
 
 	recordsEnd int64 // The records end at this offset.
 	syncedEnd  int64 // The records are durable up to this offset.
@@ -122,7 +122,8 @@ func (a *appender) write(batch *Batch, durable bool) error {
 			return err
 		}
 	}
-	// With two unsynced writes, a power cut could leave valid records after a torn one, and no sync marker.
+	// Earlier writes are synced first. With two unsynced writes, a power loss could leave valid records after a
+	// torn record, and no sync marker to show that they were never synced.
 	if err := a.sync(); err != nil {
 		return err
 	}
@@ -178,7 +179,8 @@ func outOfDescriptors(err error) bool {
 	return errors.Is(err, syscall.EMFILE) || errors.Is(err, syscall.ENFILE)
 }
 
-// awaitDescriptor repeats try while it fails for lack of file descriptors, which says nothing about the disk.
+// awaitDescriptor repeats try, for up to descriptorWait, while it fails for lack of file descriptors. Such an
+// error is temporary and does not mean that the disk has failed.
 func awaitDescriptor(try func() error) error {
 	for deadline := time.Now().Add(descriptorWait); ; time.Sleep(10 * time.Millisecond) {
 		if err := try(); !outOfDescriptors(err) || time.Now().After(deadline) {

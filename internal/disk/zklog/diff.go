@@ -8,14 +8,14 @@ import (
 	"github.com/kalda/kalda/internal/format/jute"
 )
 
-// ReadDiff reads the transactions that take a learner from its last zxid, after, to the zxid through (Zab's
-// DIFF). The first result is the base: the newest zxid of this server's history at or below after. If the
-// base is lower than after, the learner has to truncate. The entries follow the base and belong to the
-// caller.
+// ReadDiff reads the transactions that a learner needs to get from its last zxid, after, to the zxid through
+// (Zab's DIFF). The first result is the base: the newest zxid of this server's history at or below after. If
+// the base is lower than after, the learner has to truncate to it. The returned entries are the transactions
+// after the base, and the caller may keep them.
 //
-// It returns ErrNotFound if they exceed maxBytes, or if the logs cannot be shown to hold them all.
-// Below the snapshot that this run started from, an earlier SNAP may have left gaps and proposals that were
-// never committed, so only consecutive zxids are trusted there.
+// It returns ErrNotFound if the entries exceed maxBytes, or if the logs may lack some of them. Before the
+// snapshot that this run started from, an earlier SNAP may have left gaps in the logs and proposals that were
+// never committed. Only consecutive zxids are trusted there, and no jump to a new epoch.
 func (s *Store) ReadDiff(after, through jute.Zxid, maxBytes int64) (jute.Zxid, []Entry, error) {
 	after = min(after, through)
 	r, err := s.Read(after)
@@ -30,7 +30,9 @@ func (s *Store) ReadDiff(after, through jute.Zxid, maxBytes int64) (jute.Zxid, [
 		base = verified
 	}
 	var entries []Entry
-	last, logged := base, false // If last was read from a log, no later file has been purged.
+	// logged is set once last comes from a log file. A purge removes the oldest files first, so it has then
+	// removed no later file.
+	last, logged := base, false
 	for e := (Entry{}); last < max(through, verified) && r.Next(&e); {
 		switch {
 		case e.Zxid < last:

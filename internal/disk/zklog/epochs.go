@@ -30,10 +30,11 @@ type Epochs struct {
 // noEpoch stands for a missing epoch file.
 const noEpoch = -1
 
-// LoadEpochs returns the epochs of an ensemble's member, after Recover. A file that is missing or behind the
-// last transaction is brought up to that transaction's epoch: the server was standalone, or crashed between
-// storing a leader's history and its epoch. That is safe because a history with a transaction of an epoch
-// includes everything that the epoch's leader started with.
+// LoadEpochs returns the epochs of an ensemble's member, after Recover. If an epoch file is missing or is
+// older than the last transaction's epoch, it is set to that epoch. This happens if the server was
+// standalone, or crashed after it had stored a leader's history but before it stored the leader's epoch. It
+// is safe, because a history that has a transaction of an epoch also has everything that the epoch's leader
+// started with.
 func (s *Store) LoadEpochs() (Epochs, error) {
 	stored, err := s.readEpochs()
 	if err != nil {

@@ -39,7 +39,8 @@ func (discardRestorer) Session(jute.SessionID, int32)     {}
 func (discardRestorer) ACL(int64, []jute.ACL)             {}
 func (discardRestorer) Node(string, *jute.DataNode) error { return nil }
 
-// checkLayout refuses files in the wrong directory, which a start would not see.
+// checkLayout fails if a data directory is a broken link, is missing although NoAutoCreate is set, or if logs
+// or snapshots are in the wrong directory, where the server would not find them.
 func (s *Store) checkLayout() error {
 	for _, kind := range []struct{ prefix, key, dir, otherDir string }{
 		{snapPrefix, "dataDir", s.snapDir, s.logDir},
@@ -88,9 +89,10 @@ func (s *Store) brokenLink(path string) string {
 	return ""
 }
 
-// checkLogsExist refuses a standalone server's snapshots without any log. One snapshot besides snapshot.0
-// may be a restored backup, but only logged transactions lead to a second. (A member of an ensemble can get
-// several from its leader.)
+// checkLogsExist fails if a standalone server has several snapshots besides snapshot.0, but no log. A single
+// such snapshot may be a restored backup. A second one is written only after transactions were logged, so the
+// logs must have been lost. This does not hold for a member of an ensemble, which can get several snapshots
+// from its leader.
 func (s *Store) checkLogsExist(snapshots []dataFile) error {
 	logs, err := listFiles(s.fs, s.logDir, logPrefix)
 	if err != nil || len(logs) > 0 || len(snapshots) == 0 {
@@ -104,8 +106,9 @@ func (s *Store) checkLogsExist(snapshots []dataFile) error {
 		"to start from one snapshot alone, move the others away", s.logDir, newest.path)
 }
 
-// checkLogSuffixes refuses a newest log that exists only as, say, log.1f.fixed. Apache's server would read
-// that file, and without a manifest nothing else shows that it is needed.
+// checkLogSuffixes fails if the newest log exists only under a name with an extra suffix, such as
+// log.1f.fixed. Apache's server would read that file, but this package does not. Without a manifest, nothing
+// else would show that its transactions are missing.
 func (s *Store) checkLogSuffixes() error {
 	logs, err := listFiles(s.fs, s.logDir, logPrefix)
 	if err != nil || s.isMissing(s.logDir) {
@@ -126,7 +129,7 @@ func (s *Store) checkLogSuffixes() error {
 type inspection struct {
 	Recovery
 	store    *Store
-	required []requiredTxn // Those that have not been seen in the logs yet, in ascending order.
+	required []requiredTxn // The required transactions not yet seen in the logs, in ascending order.
 	manifest manifest      // Describes the history that has been read.
 
 	// The remaining fields tell Recover what to repair.
@@ -181,15 +184,16 @@ func (s *Store) inspect(r Restorer) (*inspection, error) {
 	}
 	in.Empty = in.Info == nil && in.ReplayedTxns == 0
 	if in.Empty && epochs.Current > 0 && !s.opts.TrustEmpty {
-		// Its epoch could win this server an election, and the others would adopt its empty tree.
+		// With its currentEpoch this server could win an election, and the others would adopt its empty tree.
 		return nil, fmt.Errorf("%s has epoch files but neither snapshots nor logs: restore them, or empty the directory so that the server copies the leader's data", s.snapDir)
 	}
 	return in, in.checkSnapshotName()
 }
 
-// checkSnapshotName refuses a backup that was restored on an ensemble's member under too low a zxid, such as
-// snapshot.0. The member would look empty or outdated, and the others would never get its data. Within an
-// epoch a low name proves nothing, because Apache's snapshots are fuzzy.
+// checkSnapshotName refuses a backup that was restored on an ensemble's member under a file name with too low
+// a zxid, such as snapshot.0. The member would look empty or outdated, and the others would never get its
+// data. A name that is too low within the same epoch is accepted, because Apache's fuzzy snapshots normally
+// include later transactions than their names say.
 func (in *inspection) checkSnapshotName() error {
 	if !in.store.opts.InEnsemble || in.ReplayedTxns > 0 || in.Info == nil || in.Info.LastZxid == nil {
 		return nil

@@ -5,14 +5,14 @@ import (
 	"path/filepath"
 )
 
-// incomingPrefix precedes the name of a snapshot that is being installed. It includes the current epoch, so
-// that a leftover file has no effect once an Apache server, which ignores it, has reached a later epoch in
-// this directory.
+// incomingPrefix returns the prefix for the file name of a snapshot that is being installed. The prefix
+// includes the current epoch. An Apache server ignores such a file, and may reach a later epoch in this
+// directory. A leftover file then no longer has the expected prefix, and is not installed.
 func incomingPrefix(e Epochs) string { return fmt.Sprintf("incoming.%d.", e.Current) }
 
 // InstallSnapshot replaces the whole history by snap (Zab's SNAP), atomically and durably. The old logs may
-// hold proposals that were never committed and must not be replayed or sent to a learner. They move to a
-// subdirectory with the old snapshots, and stay there until a purge.
+// hold proposals that were never committed and must not be replayed or sent to a learner. The old logs and
+// snapshots are therefore moved to a superseded.N subdirectory, and stay there until a purge.
 func (s *Store) InstallSnapshot(snap *Snapshot) error {
 	s.snapshotMu.Lock()
 	defer s.snapshotMu.Unlock()

@@ -18,14 +18,16 @@ import (
 // ignore it.
 const ManifestName = "kalda.manifest"
 
-// maxManifestEpochs bounds the manifest: older epochs are forgotten.
+// maxManifestEpochs is how many epochs the manifest lists at most. The oldest are dropped first.
 const maxManifestEpochs = 256
 
 // manifest lists transactions that are known to be durable. Zxids reveal a gap within an epoch, but not the
-// loss of an epoch's end: without the manifest, a directory that lost its newest log would look complete.
+// loss of an epoch's last transactions: without the manifest, a directory that lost its newest log would look
+// complete.
 //
-// It is a lower bound, updated when a log file or an epoch begins and at shutdown. An old, torn or missing
-// manifest therefore does no harm, and it is written without a sync.
+// The history may reach further than the manifest says, because the manifest is updated only when a log file
+// or an epoch begins, and at shutdown. An old, torn or missing manifest therefore does no harm, and the file
+// is written without a sync.
 type manifest struct {
 	// Epochs are the epoch files at the time of writing. If they differ now, an Apache server has used the
 	// directory since and may have truncated the log, so the manifest no longer applies.
@@ -62,7 +64,9 @@ func (s *Store) loadManifest(epochs Epochs) ([]jute.Zxid, error) {
 	if err != nil && !errors.Is(err, fs.ErrNotExist) {
 		return nil, err
 	}
-	if bytes.HasPrefix(b, []byte("ZK")) { // It must not be overwritten like a torn manifest.
+	// Snapshots and logs start with "ZK". Such a file was misnamed, and must not be overwritten as if it were a
+	// torn manifest.
+	if bytes.HasPrefix(b, []byte("ZK")) {
 		return nil, fmt.Errorf("%s holds a snapshot or a log: give the file its own name back", s.manifestPath())
 	}
 	var m manifest
@@ -72,7 +76,8 @@ func (s *Store) loadManifest(epochs Epochs) ([]jute.Zxid, error) {
 	return m.Durable, nil
 }
 
-// updateManifest changes the manifest and writes it. A failed write leaves the previous lower bound in place.
+// updateManifest changes the manifest and writes it. A failed write is ignored, because the previous file
+// remains valid.
 func (s *Store) updateManifest(change func(*manifest)) {
 	s.manifestMu.Lock()
 	defer s.manifestMu.Unlock()

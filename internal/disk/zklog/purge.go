@@ -80,8 +80,8 @@ func pathsToPurge(fsys vfs.FS, snapDir, logDir string, keep int) ([]string, erro
 			paths = append(paths, f.path)
 		}
 	}
-	// Installing a leader's snapshot moves all others away, so a quiet server may never have keep of them.
-	// The superseded histories then stand in for the missing ones.
+	// InstallSnapshot moves all older snapshots to a superseded directory, so a server with few writes may never
+	// have keep snapshots. For each snapshot that is missing, a superseded directory is retained instead.
 	superseded, err := oldSuperseded(fsys, snapDir, logDir, keep-found)
 	return append(paths, superseded...), err
 }

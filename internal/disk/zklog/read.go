@@ -60,7 +60,7 @@ func (r *Reader) Next(e *Entry) bool {
 		}
 		zxid := EntryZxid(data)
 		if r.pos == fileHeaderSize && zxid != r.current.zxid {
-			r.err = corruptError(r.current.path, r.pos, "the log begins at %v, so it was renamed from %s", zxid, logName(zxid))
+			r.err = corruptError(r.current.path, r.pos, "the log begins at %v, which contradicts its file name: it was renamed from %s", zxid, logName(zxid))
 			break
 		}
 		r.pos += recordSize(data)

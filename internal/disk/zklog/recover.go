@@ -72,7 +72,7 @@ func (s *Store) repair(found *inspection) (err error) {
 			if err != nil {
 				return err
 			}
-			found.warn("the unsynced records after the torn one are kept in %s", path)
+			found.warn("the unsynced records after the torn record are saved in %s", path)
 		}
 		if err := s.truncateLog(c.file, c.offset); err != nil {
 			return err

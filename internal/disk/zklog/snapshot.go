@@ -89,7 +89,7 @@ func (s *snapshotEncoder) flushIfFull() {
 
 // encodeTree writes the sessions, the ACLs and the nodes.
 func (s *Snapshot) encodeTree(enc *snapshotEncoder) {
-	var table []byte // A table is encoded aside, because the number of its rows precedes it.
+	var table []byte // The sessions and the ACLs are buffered here, because their count is written first.
 	n := int32(0)
 	for id, timeout := range s.Sessions {
 		table = jute.AppendInt(jute.AppendLong(table, int64(id)), timeout)

@@ -286,7 +286,8 @@ const (
 )
 
 // readTrailer reads what newer versions add after the first seal: a digest, the lastProcessedZxid, both or
-// neither. If digests are disabled, the zxid comes alone, and only the remaining length shows that.
+// neither. If digests are disabled, the lastProcessedZxid is written without a digest before it. Only the
+// number of remaining bytes distinguishes that case.
 func (s *snapshotDecoder) readTrailer(info *SnapshotInfo) {
 	if !s.fill(1) {
 		return

@@ -51,7 +51,8 @@ func (s *Store) writeSnapshot(prefix string, snap *Snapshot) (dataFile, error) {
 		err = s.fs.Rename(tmp, path)
 	}
 	if err == nil {
-		if errors.Is(statErr, fs.ErrNotExist) { // A file that replaced an equivalent one must stay.
+		// If the rename has replaced a snapshot of the same zxid, the new file must stay even after an error.
+		if errors.Is(statErr, fs.ErrNotExist) {
 			removeOnError = path
 		}
 		err = s.fs.SyncDir(s.snapDir)
@@ -168,7 +169,7 @@ func looksComplete(fsys vfs.FS, f dataFile) (bool, error) {
 func readNamedSnapshot(fsys vfs.FS, f dataFile, v SnapshotVisitor) (*SnapshotInfo, error) {
 	info, err := readSnapshotFile(fsys, f, v)
 	if err == nil && info.LastZxid != nil && *info.LastZxid < f.zxid {
-		return nil, corruptError(f.path, 0, "the snapshot ends at %v, so it was renamed from %s", *info.LastZxid, snapName(*info.LastZxid))
+		return nil, corruptError(f.path, 0, "the snapshot ends at %v, which contradicts its file name: it was renamed from %s", *info.LastZxid, snapName(*info.LastZxid))
 	}
 	return info, err
 }

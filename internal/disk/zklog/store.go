@@ -95,7 +95,8 @@ func (s *Store) checkAndLockDirs() error {
 	if err := s.checkLayout(); err != nil {
 		return err
 	}
-	// A missing directory may be a volume that is not mounted. Creating it must not hide that.
+	// A missing directory may be on a volume that is not mounted. So the remaining data is checked for
+	// completeness first, before an empty directory is created in its place.
 	if slices.ContainsFunc(s.dirs(), s.isMissing) {
 		if _, err := s.inspect(discardRestorer{}); err != nil {
 			return err

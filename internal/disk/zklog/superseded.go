@@ -101,15 +101,16 @@ func listSuperseded(fsys vfs.FS, parents []string) (dirs []supersededDir, err er
 	return dirs, nil
 }
 
-// oldSuperseded lists the superseded directories to purge. It retains the keep newest operations that hold a
-// snapshot, and the keep newest that do not. They are counted separately, so that the tail of a log never
-// displaces a whole tree.
+// oldSuperseded lists the superseded directories to purge. Each InstallSnapshot or TruncateTo has its own
+// directory number. Of the numbers whose directories hold a snapshot, the keep newest are retained, and so
+// are the keep newest of the others. The two kinds are counted separately, so that a few truncated log
+// records never cause the purge of a whole snapshot.
 func oldSuperseded(fsys vfs.FS, snapDir, logDir string, keep int) (paths []string, err error) {
 	dirs, err := listSuperseded(fsys, slices.Compact([]string{snapDir, logDir}))
 	if err != nil {
 		return nil, err
 	}
-	seen := map[bool]int{} // It counts operations by whether they hold a snapshot.
+	seen := map[bool]int{} // The directory numbers seen so far, counted by whether they hold a snapshot.
 	for i, dir := range dirs {
 		snapshots, err := listFiles(fsys, filepath.Join(snapDir, filepath.Base(dir.path)), snapPrefix)
 		if err != nil {

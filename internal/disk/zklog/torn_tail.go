@@ -19,12 +19,12 @@ func (w *fileWindow) endsCleanlyAt(pos int64) (bool, error) {
 	return end == pos, err
 }
 
-// checkTornTail returns an error unless the unreadable record at c starts a torn tail. A torn tail is a write
-// that was never synced, and so never acknowledged.
+// checkTornTail returns an error unless the unreadable record at point starts a torn tail. A torn tail is a
+// write that was never synced, and so never acknowledged.
 //
 //   - If the file ends with a sync marker, the record is torn if it is at or after the synced offset. The
 //     pages of the last batch reach the disk in any order, so valid records may follow it. checkTornTail then
-//     sets c.recordsEnd, and Recover saves them.
+//     sets point.recordsEnd, and Recover saves them.
 //   - Apache's server writes no sync markers. Without one, the record is torn only if no valid record follows
 //     it.
 func (w *fileWindow) checkTornTail(c *truncationPoint) error {
@@ -132,5 +132,6 @@ func (w *fileWindow) dataEnd(pos int64) (int64, error) {
 	return end, nil
 }
 
-// skipHole returns the first offset from pos on that may hold data. Most of a preallocated log is a hole.
+// skipHole returns the first offset from pos on that may hold data. Most of a preallocated log file is a
+// sparse hole.
 func (w *fileWindow) skipHole(pos int64) int64 { return vfs.SkipHole(w.f, pos, w.size) }

@@ -93,7 +93,8 @@ func (s *Store) truncate(snapshots []dataFile, tail *truncationPoint, zxid jute.
 	if err != nil {
 		return err
 	}
-	// Going backwards through both kinds at once never leaves a log without the snapshot that it builds on.
+	// Logs and snapshots are moved out together, highest zxid first, so that a crash never leaves a log without
+	// the snapshot that it builds on.
 	files := slices.Concat(logs, snapshots)
 	slices.SortStableFunc(files, byZxid)
 	superseded, err := s.newSuperseded()

@@ -353,13 +353,13 @@ func Verify(v View) error {
 		return fmt.Errorf("%w: its %d bytes are fewer than a header or disagree with its length field", ErrCorrupt, len(v))
 	}
 	if v.Magic() != 2 {
-		return fmt.Errorf("%w: magic %d at offset %d", ErrCorrupt, v.Magic(), v.BaseOffset())
+		return fmt.Errorf("%w: unexpected magic %d in the batch at offset %d", ErrCorrupt, v.Magic(), v.BaseOffset())
 	}
 	if sum := v.Checksum(); sum != v.CRC() {
-		return fmt.Errorf("%w: checksum %08x at offset %d, computed %08x", ErrCorrupt, v.CRC(), v.BaseOffset(), sum)
+		return fmt.Errorf("%w: stored checksum %08x of the batch at offset %d differs from the computed %08x", ErrCorrupt, v.CRC(), v.BaseOffset(), sum)
 	}
 	if v.LastOffsetDelta() < 0 || v.Count() < 0 {
-		return fmt.Errorf("%w: record count %d and last offset delta %d at offset %d", ErrCorrupt,
+		return fmt.Errorf("%w: negative record count (%d) or last offset delta (%d) in the batch at offset %d", ErrCorrupt,
 			v.Count(), v.LastOffsetDelta(), v.BaseOffset())
 	}
 	return nil

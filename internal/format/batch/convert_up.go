@@ -23,7 +23,7 @@ func ConvertMessageSet(set []byte, r *Rules, d *Decompressor) (View, *Reject) {
 	case first.Codec == None:
 		return convertMessages(set, &first, r)
 	case first.Codec > LZ4:
-		return nil, rejectf(kerr.UnsupportedCompressionType, "Format %d has no codec %d", first.Magic, first.Codec)
+		return nil, rejectf(kerr.UnsupportedCompressionType, "Message format %d does not support compression codec %d", first.Magic, first.Codec)
 	case len(first.Raw) > r.MaxBytes:
 		return nil, rejectTooLarge(len(first.Raw), r)
 	}
@@ -80,7 +80,7 @@ func convertMessages(set []byte, outer *Message, r *Rules) (View, *Reject) {
 		}
 		if m.Codec != None || m.Magic != outer.Magic {
 			return nil, rejectf(kerr.InvalidRecord,
-				"Message %d of the set is compressed, or has another format than %d", count, outer.Magic)
+				"Message %d of the set is compressed, or is not in message format %d", count, outer.Magic)
 		}
 		if count == 0 {
 			meta.BaseTimestamp = m.Timestamp

@@ -204,7 +204,7 @@ func Upconvert(entry []byte, d *Decompressor) (View, error) {
 		m := &list[i]
 		delta := m.Offset - meta.BaseOffset
 		if delta < 0 || delta > math.MaxInt32 {
-			return nil, fmt.Errorf("%w: offset %d in a set that starts at %d", ErrCorrupt, m.Offset, meta.BaseOffset)
+			return nil, fmt.Errorf("%w: message offset %d is out of range for a message set that starts at offset %d", ErrCorrupt, m.Offset, meta.BaseOffset)
 		}
 		records[i] = Record{
 			OffsetDelta: int32(delta), TimestampDelta: m.Timestamp - meta.BaseTimestamp, Key: m.Key, Value: m.Value,

@@ -55,12 +55,12 @@ func DecodeProducers(b []byte) ([]ProducerEntry, error) {
 		return nil, fmt.Errorf("%w: producer snapshot is too short or has an unknown version", ErrCorrupt)
 	}
 	if sum := crc32.Checksum(b[6:], castagnoli); sum != be.Uint32(b[2:]) {
-		return nil, fmt.Errorf("%w: producer snapshot checksum %08x, computed %08x", ErrCorrupt,
+		return nil, fmt.Errorf("%w: producer snapshot checksum %08x differs from the computed %08x", ErrCorrupt,
 			be.Uint32(b[2:]), sum)
 	}
 	n := int64(int32(be.Uint32(b[6:])))
 	if n < 0 || n*ProducerSize != int64(len(b)-ProducersHeader) {
-		return nil, fmt.Errorf("%w: producer snapshot of %d entries in %d bytes", ErrCorrupt, n, len(b))
+		return nil, fmt.Errorf("%w: producer snapshot declares %d entries, which does not match its size of %d bytes", ErrCorrupt, n, len(b))
 	}
 	out := make([]ProducerEntry, n)
 	for i := range out {

@@ -59,7 +59,7 @@ func readFrame(r io.Reader, limit uint32) ([]byte, error) {
 	}
 	n := binary.BigEndian.Uint32(size[:])
 	if n == 0 || n > limit {
-		return nil, fmt.Errorf("election message of %d bytes (limit: %d): %w", n, limit, ErrMalformed)
+		return nil, fmt.Errorf("invalid election message size of %d bytes (limit: %d): %w", n, limit, ErrMalformed)
 	}
 	b := make([]byte, n)
 	_, err := io.ReadFull(r, b)

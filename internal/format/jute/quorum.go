@@ -129,7 +129,7 @@ func (r *PacketReader) length(budget *int, elementSize int) (int, error) {
 	}
 	n := int(int32(binary.BigEndian.Uint32(b)))
 	if n < -1 || n > *budget/elementSize {
-		return 0, fmt.Errorf("length %d in a quorum packet (limit: %d bytes): %w", n, r.Limit, ErrMalformed)
+		return 0, fmt.Errorf("invalid length %d in a quorum packet (limit: %d bytes): %w", n, r.Limit, ErrMalformed)
 	}
 	*budget -= max(0, n) * elementSize
 	return n, nil

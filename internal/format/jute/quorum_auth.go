@@ -46,7 +46,7 @@ func ReadQuorumAuthPacket(r io.Reader) (p QuorumAuthPacket, err error) {
 	d := NewDecoder(header[len(QuorumAuthMagic):], 0)
 	status, size := d.Int(), d.Int()
 	if size < -1 || size > maxQuorumAuthToken {
-		return p, fmt.Errorf("a SASL token of %d bytes: %w", size, ErrMalformed)
+		return p, fmt.Errorf("invalid SASL token size of %d bytes: %w", size, ErrMalformed)
 	}
 	p = QuorumAuthPacket{Status: QuorumAuthStatus(status), Token: make([]byte, max(0, size))}
 	_, err = io.ReadFull(r, p.Token)

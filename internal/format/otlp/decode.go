@@ -89,7 +89,7 @@ func forEachField(b []byte, fn func(field protowire.Number, v []byte, n uint64) 
 			small, n = protowire.ConsumeFixed32(b)
 			num = uint64(small)
 		default:
-			return fmt.Errorf("%w: wire type %d", errMalformedField, kind)
+			return fmt.Errorf("%w: unsupported wire type %d", errMalformedField, kind)
 		}
 		if n < 0 {
 			return errMalformedField

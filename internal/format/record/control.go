@@ -30,7 +30,7 @@ func ControlKey(t ControlType) []byte { return binary.BigEndian.AppendUint16([]b
 // record.
 func DecodeControlKey(key []byte) (ControlType, error) {
 	if len(key) < 4 {
-		return 0, fmt.Errorf("%w: control key of %d bytes", ErrCorrupt, len(key))
+		return 0, fmt.Errorf("%w: control key of %d bytes is too short", ErrCorrupt, len(key))
 	}
 	return ControlType(binary.BigEndian.Uint16(key[2:])), nil
 }

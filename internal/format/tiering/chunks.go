@@ -36,7 +36,7 @@ func (raw *chunksJSON) decode(compressed bool) (Chunks, error) {
 	case !compressed && raw.Type == "fixed", raw.FileSize == 0:
 		return Chunks{}, nil
 	case !compressed || raw.Type != "variable" || raw.ChunkSize <= 0 || raw.ChunkSize > maxChunkSize:
-		return Chunks{}, fmt.Errorf("%w: a chunk index of type %q with chunks of %d bytes", ErrCorrupt, raw.Type,
+		return Chunks{}, fmt.Errorf("%w: unsupported chunk index of type %q with chunks of %d bytes", ErrCorrupt, raw.Type,
 			raw.ChunkSize)
 	}
 	table, err := decompress(nil, raw.StoredSizes, maxSizeTable)

@@ -130,7 +130,7 @@ func DecodeObjects(s *Segment, indexes, manifest []byte) (*Manifest, *Indexes, e
 			return nil
 		}
 		if r.Position != int64(len(indexes)-len(rest)) || r.Size < 0 || r.Size > int64(len(rest)) {
-			err = fmt.Errorf("%w: an index of %d bytes at position %d", ErrCorrupt, r.Size, r.Position)
+			err = fmt.Errorf("%w: the manifest lists an index of %d bytes at position %d, which does not match the indexes object", ErrCorrupt, r.Size, r.Position)
 			return nil
 		}
 		index, rest = rest[:r.Size:r.Size], rest[r.Size:]

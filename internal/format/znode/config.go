@@ -114,7 +114,8 @@ type configJSON struct {
 // Encode writes version 1.
 func (c Config) Encode() []byte { return c.EncodeLike(nil) }
 
-// EncodeLike is Encode with the keys in the order of KeysLike. That order shows in the output of tools.
+// EncodeInOrderOf is like Encode, but writes the keys in the order that KeysInOrderOf returns. That order
+// shows in the output of tools.
 func (c Config) EncodeLike(model []byte) []byte {
 	var pairs [][]byte
 	for _, key := range c.KeysLike(model) {
@@ -123,7 +124,8 @@ func (c Config) EncodeLike(model []byte) []byte {
 	return fmt.Appendf(nil, `{"version":1,"config":{%s}}`, bytes.Join(pairs, []byte(",")))
 }
 
-// KeysLike returns the keys in the order in which the model has them in quotes, and then the rest, sorted.
+// KeysInOrderOf returns the keys in the order in which they occur, in quotes, in the text model. The keys
+// that do not occur there follow, sorted.
 func (c Config) KeysLike(model []byte) []string {
 	position := func(key string) uint { return uint(bytes.Index(model, []byte(`"`+key+`"`))) }
 	return slices.SortedFunc(maps.Keys(c), func(a, b string) int {

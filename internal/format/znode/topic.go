@@ -56,7 +56,7 @@ func DecodeAssignment(data []byte) (Assignment, error) {
 	}
 	for partition, replicas := range j.Partitions {
 		if partition < 0 || len(replicas) == 0 || !distinctBrokers(replicas) {
-			return Assignment{}, malformed("partition %d cannot have the replicas %v", partition, replicas)
+			return Assignment{}, malformed("partition %d cannot have the replicas %v: the list is empty, a broker id is repeated, or a number is negative", partition, replicas)
 		}
 	}
 	a := Assignment{Partitions: j.Partitions, Adding: withoutEmpty(j.Adding), Removing: withoutEmpty(j.Removing)}
@@ -204,7 +204,7 @@ func DecodeReassignments(data []byte) (Reassignments, error) {
 	var list Reassignments
 	for _, e := range entries {
 		if len(e.Replicas) == 0 || !distinctBrokers(e.Replicas) {
-			return nil, malformed("%s-%d cannot have the replicas %v", e.Topic, *e.Partition, e.Replicas)
+			return nil, malformed("%s-%d cannot have the replicas %v: the list is empty, or has a negative or repeated broker id", e.Topic, *e.Partition, e.Replicas)
 		}
 		list = append(list, Reassignment{e.Topic, *e.Partition, e.Replicas})
 	}

@@ -137,7 +137,7 @@ func (s settings) hideProvided(err error) error {
 	if !s.IsProvidedDynamically(setting.SASLJAASConfig) {
 		return err
 	}
-	return cmp.Or(s.Unresolved(setting.SASLJAASConfig), fmt.Errorf("%s does not load; the reason may quote a config provider's secret, so put the setting in a file and run kalda doctor to see it", s.Spelling(setting.SASLJAASConfig)))
+	return cmp.Or(s.Unresolved(setting.SASLJAASConfig), fmt.Errorf("%s does not load; the reason is not shown because it may quote a config provider's secret. Put the setting in a file and run kalda doctor to see it", s.Spelling(setting.SASLJAASConfig)))
 }
 
 func checkModules(where string, modules []jaas.Module) error {

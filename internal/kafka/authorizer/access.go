@@ -8,8 +8,9 @@ import (
 	"github.com/kalda/kalda/internal/kafka/wire"
 )
 
-// Needs declares the operation that an API needs on each type of resource that its requests name. The handler
-// enforces it with Session.Check, because only it can fail one part of a request and serve the rest.
+// Needs declares the operation that an API needs on each type of resource that its requests name. The API's
+// handler enforces this with Session.Check, because only the handler can fail one part of a request and serve
+// the rest.
 type Needs struct {
 	Topic, Group, Txn, Cluster, Token, User acl.Operation
 }
@@ -24,7 +25,8 @@ func (n Needs) operation(resource acl.ResourceType) acl.Operation {
 	}[resource]
 }
 
-// ByController declares that the handler only passes the request on, with its Origin, to the controller.
+// ByController declares that the controller authorizes an API's requests. The handler only forwards each
+// request, together with its Origin.
 const ByController = byController(0)
 
 type byController int
@@ -35,8 +37,8 @@ func (byController) Admit(*wire.Request) bool { return true }
 // Refusal builds the response that fails the whole of a request with one error.
 type Refusal func(req kmsg.Request, code kerr.Code) kmsg.Response
 
-// Cluster declares that an API needs an operation on the cluster. Its handler never sees a request without
-// that permission: refuse answers it.
+// RequireClusterPermission declares that an API needs an operation on the cluster. A request without that
+// permission never reaches the handler, and is answered with the response that refuse builds.
 func (a *Authorizer) Cluster(op acl.Operation, refuse Refusal) wire.Access {
 	return &clusterGuard{a, op, refuse}
 }

@@ -1,10 +1,12 @@
 // Package authorizer applies a node's ACLs to its requests and logs the denials.
 //
-// Each API declares its wire.Access where it is registered. Cluster guards a whole request. Needs names the
-// operation that the handler's Session then checks on each resource. ByController leaves both to the
-// controller, which has such a declaration for every request that it handles.
+// Each API declares its wire.Access where it is registered. This package provides three kinds:
 //
-// A nil *Authorizer is the one of a node without authorizer.class.name: it allows everything.
+//   - RequireClusterPermission refuses the whole request unless the client has one permission on the cluster.
+//   - Needs names an operation for each type of resource, which the handler then checks through a Session.
+//   - ByController leaves the authorization to the controller, which has its own tables of permissions.
+//
+// A node without authorizer.class.name has a nil *Authorizer, which allows everything.
 package authorizer
 
 import (
@@ -34,21 +36,22 @@ func New(policy acl.Policy, log *slog.Logger) *Authorizer {
 	return &Authorizer{policy: policy, log: obs.RateLimited(log)}
 }
 
-// Update replaces the ACLs. The first call must have all that the cluster has committed.
+// Update replaces the ACLs. The index of the first call must hold all ACLs that the cluster has committed.
 func (a *Authorizer) Update(index *acl.Index) {
 	if a != nil && a.index.Swap(index) != index {
 		a.generation.Add(1)
 	}
 }
 
-// Origin identifies the sender of a request that has left its connection, as a forwarded one has.
+// Origin identifies the sender of a request that is handled apart from its connection, such as a request that
+// is forwarded to the controller.
 type Origin struct {
 	Principal principal.Principal
 	ClientID  string
 	Host      net.IP
 	Listener  string
-	// Internal marks a request that this node makes for itself. It needs no permission within the process, and
-	// goes to other nodes under the identity of the connection to them.
+	// Internal marks a request that this node makes for itself. Within this process it needs no permission.
+	// Another node authorizes it as the principal of the connection between the two nodes.
 	Internal bool
 	// Direct marks a request that a client sent to a controller itself, not through a broker.
 	Direct bool

@@ -7,24 +7,28 @@ import (
 	"github.com/kalda/kalda/internal/kafka/wire"
 )
 
-// maxGrants bounds the topics that are remembered for one connection. Others are decided each time.
+// maxGrants bounds the number of topics whose permissions are cached for one connection. Further topics are
+// checked against the ACLs each time.
 const maxGrants = 4096
 
-// grants remembers what a connection was allowed, until the ACLs or its principal change.
+// grants caches the operations on topics that a connection has been allowed. It is discarded when the ACLs or
+// the connection's principal change.
 type grants struct {
 	generation uint64
 	principal  principal.Principal
 	topics     map[string]uint16 // bit n is set if operation n is allowed
 }
 
-// CheckTopic is For(r).Check on a topic, for the APIs that ask about the same topics in every request. A
-// repeated question costs one map lookup, however many ACLs there are. The name is retained. Call it only
-// from the request's Serve or resume function.
+// CheckTopic is a cached form of SessionFor(r).Check for a topic, meant for the APIs that name the same
+// topics in every request. Repeating a successful check costs one map lookup, however many ACLs there are.
+// The cache keeps name, so name must not point into a buffer that is reused. Call CheckTopic only from the
+// request's Serve or resume function.
 func (a *Authorizer) CheckTopic(r *wire.Request, name string) kerr.Code {
 	if a == nil {
 		return kerr.None
 	}
-	// Read before the index, so that an answer is never filed under a newer generation than its own.
+	// Load the generation before Check loads the index, so that a result from older ACLs is never cached under a
+	// newer generation.
 	generation := a.generation.Load()
 	g, _ := r.Conn.AuthorizerCache.(*grants)
 	if g == nil || g.generation != generation || !g.principal.Is(r.Conn.Principal) {

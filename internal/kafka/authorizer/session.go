@@ -48,21 +48,23 @@ func (a *Authorizer) ForOrigin(from Origin, req kmsg.Request, needs Needs) Sessi
 	return Session{authorizer: a, principal: from.Principal, host: host, needs: needs, api: req.Key()}
 }
 
-// Quiet returns a session that does not log denials. It suits the filtering of a listing, and a permission
-// that has an alternative.
+// Quiet returns a session that does not log denials. Use it where a denial is not a failure: to filter a
+// listing, or to try a permission when another permission would also do.
 func (s Session) Quiet() Session {
 	s.quiet = true
 	return s
 }
 
-// Ready reports whether the answers are final. Until the ACLs are loaded, that holds only for super users.
+// Ready reports whether the session's decisions can be relied on. Until the ACLs are loaded, that is true
+// only for super users.
 func (s Session) Ready() bool {
 	a := s.authorizer
 	return a == nil || a.index.Load() != nil || a.policy.IsSuperUser(s.principal)
 }
 
-// Check returns the error, if any, for doing the API's declared operation on a resource. A type for which the
-// API declared nothing is denied.
+// Check checks the operation that the API's Needs declare for a type of resource, on the named resource. It
+// returns kerr.None, or logs the denial and returns its error code. If the Needs declare no operation for
+// that type, Check returns the error code without logging.
 func (s Session) Check(resource acl.ResourceType, name string) kerr.Code {
 	if s.authorizer == nil {
 		return kerr.None
@@ -76,7 +78,7 @@ func (s Session) Check(resource acl.ResourceType, name string) kerr.Code {
 // CheckCluster is Check for the cluster.
 func (s Session) CheckCluster() kerr.Code { return s.Check(acl.Cluster, acl.ClusterName) }
 
-// Permits reports whether Check would pass, and logs nothing.
+// MayAccess reports whether Check would pass, and logs nothing.
 func (s Session) Permits(resource acl.ResourceType, name string) bool {
 	return s.Quiet().Check(resource, name) == kerr.None
 }
@@ -86,7 +88,7 @@ func (s Session) Authorize(op acl.Operation, resource acl.ResourceType, name str
 	return s.authorizer == nil || s.decide(op, resource, name)
 }
 
-// Allows is Authorize without the log.
+// Allows is like Authorize, but does not log a denial.
 func (s Session) Allows(op acl.Operation, resource acl.ResourceType, name string) bool {
 	return s.Quiet().Authorize(op, resource, name)
 }
@@ -109,7 +111,7 @@ func (s Session) Operations(resource acl.ResourceType, name string) (bits int32)
 	return bits
 }
 
-// ClusterOperations is Operations for the cluster. It is empty for a client that may not describe it.
+// ClusterOperations is Operations for the cluster. It returns 0 if the client may not describe the cluster.
 func (s Session) ClusterOperations() int32 {
 	if !s.Authorize(acl.Describe, acl.Cluster, acl.ClusterName) {
 		return 0

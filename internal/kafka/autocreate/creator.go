@@ -2,8 +2,8 @@
 // auto.create.topics.enable, those of Streams applications, and the internal topics of the coordinators and
 // of tiered storage.
 //
-// A node that is alone creates the internal topics with one replica. When more brokers join, it raises them
-// to their configured replication.
+// A node that is alone in its cluster creates the internal topics with one replica. When more brokers join,
+// it adds replicas up to the configured replication factor. This package calls that growth.
 package autocreate
 
 import (
@@ -23,7 +23,7 @@ import (
 )
 
 // maxWait bounds how long a request waits for a topic whose creation it triggered. After that the client is
-// told that the topic does not exist yet, which Apache Kafka does at once, and asks again.
+// told that the topic does not exist yet, and asks again. Apache Kafka gives that answer without waiting.
 const maxWait = time.Second
 
 // Config connects a Creator to its broker.
@@ -50,7 +50,7 @@ type Creator struct {
 	cfg          Config
 	log          *slog.Logger  // rate-limited
 	checkGrowth  chan struct{} // wakes GrowInternalTopics
-	createdAlone sync.Map      // names of the internal topics that this run asked for as a lone node
+	createdAlone sync.Map      // names of the internal topics that this process requested while alone
 
 	mu     sync.Mutex
 	topics map[string][]func() // the topics whose creation is under way, with their waiters
@@ -59,7 +59,8 @@ type Creator struct {
 // New returns a Creator. It starts no goroutine.
 func New(cfg Config) *Creator {
 	return &Creator{
-		cfg: cfg, log: obs.RateLimited(cfg.Log), checkGrowth: make(chan struct{}, 1), topics: map[string][]func(){},
+		cfg: cfg, log: obs.RateLimited(cfg.Log), checkGrowth: make(chan struct{}, 1),
+		topics: map[string][]func(){},
 	}
 }
 
@@ -129,7 +130,7 @@ func (c *Creator) Create(
 	req := kmsg.NewPtrCreateTopicsRequest()
 	req.SetVersion(7)
 	req.TimeoutMillis = 30_000
-	for _, t := range topics { // fresh is in the same order.
+	for _, t := range topics { // toCreate is in the same order as topics.
 		if n := len(req.Topics); n < len(fresh) && fresh[n] == t.Topic {
 			req.Topics = append(req.Topics, t)
 		}
@@ -159,7 +160,8 @@ func (c *Creator) describeTopic(name string) kmsg.CreateTopicsRequestTopic {
 	return t
 }
 
-// logRefusals explains why clients keep being told that a topic or a coordinator is not available.
+// logRefusals logs the topics that could not be created because of their replication factor. The warning
+// tells the operator why clients keep being told that a topic or a coordinator is not available.
 func (c *Creator) logRefusals(resp kmsg.Response) {
 	r, ok := resp.(*kmsg.CreateTopicsResponse)
 	if !ok {

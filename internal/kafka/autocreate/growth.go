@@ -17,27 +17,30 @@ import (
 )
 
 const (
-	// growthFile, in metadata.log.dir, maps the id of each internal topic to its meta.Growth. The metadata
-	// cannot hold that: it looks the same for a new broker as for one that an operator has drained.
+	// growthFile, in metadata.log.dir, maps the id of each internal topic to its meta.Growth. That state cannot
+	// be derived from the metadata, in which a broker that has just joined looks the same as a broker whose
+	// replicas an operator has moved away.
 	growthFile = ".kalda_growth"
-	// growthRetryPause follows each request that grows an internal topic, so that the next one is planned on
-	// metadata that shows its effect.
+	// growthRetryPause is the pause after requests that grow internal topics. It lets the metadata show their
+	// effect before the next requests are planned.
 	growthRetryPause = 2 * time.Second
 )
 
-// grower raises the replication of the internal topics that a lone node created to the configured values, as
-// other brokers join. That node does so with ordinary admin requests, because the settings are the brokers'
-// and the controller may be Apache's.
+// grower adds replicas to the internal topics. A node that is alone creates them with one replica. As brokers
+// join, grower raises their replication factor and min.insync.replicas to the configured values. It runs on
+// that node's broker and sends ordinary admin requests, because the configured values are broker settings,
+// and the controller may be an Apache Kafka node.
 type grower struct {
 	c      *Creator
 	topics []internalTopic
 	path   string
 	state  map[string]meta.Growth // by topic id
 	stored map[string]meta.Growth // what the file holds
-	// existing holds the topics of this run's first image. It is empty if the file is unreadable, so that
-	// nothing grows that an operator may have reassigned.
+	// existedAtStart holds the ids of the internal topics in the first image that was reviewed since the broker
+	// started. It stays empty if growthFile is unreadable, so that no replicas are added to a topic that an
+	// operator may have reassigned.
 	existing   map[meta.UUID]bool
-	unreadable bool
+	unreadable bool // growthFile exists, but could not be read or parsed
 }
 
 // ScheduleGrowth makes GrowInternalTopics review the current image. It does not block.
@@ -53,7 +56,9 @@ func (c *Creator) ScheduleGrowth() {
 func (c *Creator) GrowInternalTopics(stop <-chan struct{}) {
 	g := &grower{c: c, topics: c.internalTopics(), path: filepath.Join(c.cfg.Node.MetadataLogDir, growthFile)}
 	g.load()
-	var pause <-chan time.Time // Images are still reviewed during it, or a cancellation could be missed.
+	// While pause is set no request is sent. Each image is still reviewed, so that an operator's cancellation of
+	// a reassignment is noticed.
+	var pause <-chan time.Time
 	for {
 		select {
 		case <-stop:
@@ -132,7 +137,7 @@ func (g *grower) load() {
 		err = json.Unmarshal(data, &g.state)
 	}
 	if err != nil && !errors.Is(err, fs.ErrNotExist) {
-		g.c.cfg.Log.Warn("cannot read the growth state of the internal topics; reassign those that lack replicas",
+		g.c.cfg.Log.Warn("cannot read the file that tracks the automatic addition of replicas to internal topics; reassign any internal topic that keeps too few replicas",
 			"path", g.path, "error", err)
 		g.state, g.unreadable = nil, true
 	}
@@ -149,15 +154,16 @@ func (g *grower) store() {
 		err = vfs.WriteFile(g.c.cfg.FS, g.path, data)
 	}
 	if err != nil {
-		g.c.log.Warn("cannot save the growth state of the internal topics", "path", g.path, "error", err)
+		g.c.log.Warn("cannot save the file that tracks the automatic addition of replicas to internal topics", "path", g.path, "error", err)
 		return
 	}
 	g.stored = g.state
 }
 
-// nextGrowthStep returns the request that is due, or nil. min.insync.replicas is raised last, when all
-// replicas are in sync, so that writes do not stop while they catch up. A factor of 1 is never complete,
-// since the operator may raise it after brokers have joined.
+// nextGrowthStep returns the request that is due, or nil, and whether the topic has reached its configured
+// replication. min.insync.replicas is raised last, when all replicas are in sync, so that writes do not stop
+// while the new replicas catch up. A topic with a single replica is never complete, even if the configured
+// replication factor is 1, because the operator may raise the factor after brokers have joined.
 func (t internalTopic) nextGrowthStep(img *meta.Image, topic *meta.Topic) (req kmsg.Request, complete bool) {
 	if assignments := img.GrowReplicas(topic, t.factor); len(assignments) > 0 {
 		return reassignmentRequest(t.name, assignments), false

@@ -44,7 +44,7 @@ func (c *Creator) internalTopics() []internalTopic {
 		factor:       node.Int(setting.ShareCoordinatorStateTopicReplicationFactor),
 		minISR:       node.Int(setting.ShareCoordinatorStateTopicMinISR),
 		segmentBytes: node.Int(setting.ShareCoordinatorStateTopicSegmentBytes),
-		// Only sharepartition.StateCleaner deletes its records.
+		// Retention is off: only sharepartition.StateCleaner deletes this topic's records.
 		configs: map[string]string{
 			"cleanup.policy": "delete", "retention.ms": "-1", "retention.bytes": "-1", "compression.type": "producer",
 		},
@@ -55,8 +55,9 @@ func (c *Creator) internalTopics() []internalTopic {
 	return topics
 }
 
-// createRequest returns the topic's CreateTopics entry. A lone node gets one replica whatever is configured.
-// A cluster never gets fewer than configured: the controller refuses until enough brokers have registered.
+// createRequest returns the topic's CreateTopics entry. If lone is set, the topic gets one replica whatever
+// is configured. Otherwise it asks for the configured replication factor, and the controller refuses the
+// request until enough brokers have registered.
 func (t internalTopic) createRequest(lone bool) kmsg.CreateTopicsRequestTopic {
 	if lone {
 		t.factor, t.minISR = 1, min(t.minISR, 1)
@@ -76,8 +77,9 @@ func (t internalTopic) createRequest(lone bool) kmsg.CreateTopicsRequestTopic {
 	return out
 }
 
-// isLoneNode reports that neither metadata nor configuration shows a second broker or a second controller.
-// Fenced brokers count. The configuration matters because the first of several nodes may be up alone.
+// isLoneNode reports whether neither the metadata nor the configuration shows a second broker or a second
+// controller. Fenced brokers are counted too. The configuration is checked because the first node of a larger
+// cluster may be running before the others have registered.
 func (c *Creator) isLoneNode() bool {
 	if n := c.cfg.Node; len(n.Voters) > 1 || len(n.BootstrapServers) > 1 || n.ZooKeeper != nil {
 		return false

@@ -176,7 +176,7 @@ func (b *Balancer) markDecommissioned(ctx context.Context, id int32) error {
 	} else if err != nil {
 		return err
 	}
-	b.events.Notice(fmt.Sprintf("Broker %d cannot be cordoned, which needs metadata.version 4.3-IV0. Replicas that it gets meanwhile are moved too. %s", id, outcome))
+	b.events.Notice(fmt.Sprintf("Broker %d cannot be cordoned, because cordoning needs metadata.version 4.3-IV0. Replicas that it gets in the meantime are moved off it too. %s", id, outcome))
 	return nil
 }
 

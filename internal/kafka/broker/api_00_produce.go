@@ -37,7 +37,7 @@ type produce struct {
 
 	conn         *wire.Conn
 	throttle     time.Duration
-	wakeups      partition.Notifications // delivered after all appends, so that one fetch carries them all
+	wakeups      partition.Notifications // delivered after all appends, so one fetch gets all batches
 	verification *txnclient.Verification // must succeed before a transaction's first batches are appended
 	uncommitted  atomic.Int32            // partitions whose high watermark has not passed their batch
 }
@@ -54,13 +54,13 @@ type producePartition struct {
 	records []byte
 	partition.AppendResult
 	hosted       *Partition    // nil if the partition has no replica here
-	guard        replica.Guard // of a transaction's first batch
+	guard        replica.Guard // from BeginVerification, for a transactional batch
 	unverified   bool          // the append waits for the transaction coordinator
 	awaitsCommit bool          // the reply waits for the high watermark
 	commitCode   atomic.Int32  // the code with which that wait ended, or stillWaiting
 
 	sequence     batchSequence
-	afterRefusal bool // see partition.AppendOptions
+	afterRefusal bool // an earlier batch of the producer was refused; see followsRefusal
 }
 
 var producePool = sync.Pool{New: func() any { return new(produce) }}
@@ -145,7 +145,8 @@ func (q *produce) decode(body []byte) error {
 }
 
 func (q *produce) decodePartition(c *wirecodec.Reader) {
-	// Grown by hand: producePartition holds an atomic, which append would copy. None of them is in use yet.
+	// The slice is extended in place, because appending a producePartition would copy its atomic field. Grow
+	// copies the existing elements, which is safe because no other goroutine uses them yet.
 	if len(q.partitions) == cap(q.partitions) {
 		q.partitions = slices.Grow(q.partitions, 1)
 	}
@@ -196,7 +197,8 @@ func (q *produce) checkRequest() kerr.Code {
 	case q.acks < -1 || q.acks > 1:
 		return kerr.InvalidRequiredAcks
 	case q.transactionalID != nil && q.b.cfg.Transactions == nil:
-		return kerr.TransactionalIDAuthorizationFailed // There is no coordinator. Producers do not retry this.
+		// This broker has no transaction coordinator. This error is used because producers do not retry it.
+		return kerr.TransactionalIDAuthorizationFailed
 	}
 	return kerr.None
 }
@@ -356,7 +358,8 @@ func (q *produce) finishWithoutReply(r *wire.Request) {
 func (q *produce) appendPartitionResponse(b []byte, t *produceTopic, p *producePartition) []byte {
 	flex := q.version >= 9
 	code := p.Code
-	if code == kerr.KafkaStorageError && q.version < 3 { // These clients would not retry an unknown error.
+	if code == kerr.KafkaStorageError && q.version < 3 {
+		// Clients before version 3 do not know KAFKA_STORAGE_ERROR, and would not retry it.
 		code = kerr.NotLeaderOrFollower
 	}
 	b = kbin.AppendInt32(b, p.index)

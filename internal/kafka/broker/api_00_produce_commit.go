@@ -7,20 +7,22 @@ import (
 	"github.com/kalda/kalda/internal/kafka/wire"
 )
 
-// stillWaiting stands in for the result of a wait for a watermark until that ends. It is outside the range of
-// error codes.
+// stillWaiting is stored in place of an error code while a request waits for a partition's high or low
+// watermark. It is outside the range of error codes.
 const stillWaiting = 1 << 16
 
 // retainedPerEntry is about how much memory a topic or partition of a deferred request holds.
 const retainedPerEntry = 256
 
-// deferReply lets the connection read its next request. The reply is sent when the high watermarks have
-// passed all appended batches, by the goroutine that advanced the last of them.
+// deferReply postpones the reply, and lets the connection read its next request meanwhile. The reply is sent
+// when the high watermarks have passed all appended batches, by the goroutine that advanced the last high
+// watermark.
 func (q *produce) deferReply(r *wire.Request) {
 	q.b.metrics.ParkedProduce.Add(1)
 	q.copyNames()
 	q.transactionalID = nil
-	conn := q.conn // Once uncommitted is zero, q may be in use for another request.
+	// The callbacks must not read q.conn: once uncommitted is zero, q may be in use for another request.
+	conn := q.conn
 	for i := range q.partitions {
 		if p := &q.partitions[i]; p.awaitsCommit {
 			p.commitCode.Store(stillWaiting)
@@ -60,7 +62,8 @@ func (q *produce) AppendBody(dst []byte) []byte {
 		}
 	}
 	dst = q.appendResponse(dst)
-	if q.Ready() { // otherwise a partition still holds a callback
+	// After a timeout, a partition still holds a callback that uses q, so q must not return to the pool.
+	if q.Ready() {
 		q.free()
 	}
 	return dst

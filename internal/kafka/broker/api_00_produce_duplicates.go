@@ -11,9 +11,9 @@ type partitionRecords struct {
 	records []byte
 }
 
-// removeDuplicates leaves one entry for each topic and partition, with the records that came last. Apache's
-// broker also overwrites the earlier ones and answers once. No real client sends duplicates, so only the
-// check for them needs to be fast.
+// removeDuplicates leaves one entry for each topic and partition, with the records of the last duplicate.
+// Apache's broker also drops the earlier entries, and answers once for the partition. No real client sends
+// duplicates, so only mayHaveDuplicates needs to be fast.
 func (q *produce) removeDuplicates() {
 	if !q.mayHaveDuplicates() {
 		return

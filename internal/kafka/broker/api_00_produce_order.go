@@ -10,7 +10,8 @@ import (
 
 var topicSeed = maphash.MakeSeed()
 
-// batchSequence is a batch's producer id, epoch and base sequence. It outlives the request's bytes.
+// batchSequence is a copy of a batch's producer id, epoch and base sequence. It stays valid after the
+// request's buffer has been reused.
 type batchSequence struct {
 	producer int64 // negative if the batch has none
 	epoch    int16
@@ -25,6 +26,7 @@ func sequenceOf(records []byte) batchSequence {
 	return batchSequence{producer: v.ProducerID(), epoch: v.ProducerEpoch(), first: v.BaseSequence()}
 }
 
+// producerStream returns the key under which refusals of p's producer on p's partition are remembered.
 func (t *produceTopic) stream(p *producePartition) replica.ProducerStream {
 	return replica.ProducerStream{
 		Topic:     maphash.Bytes(topicSeed, t.name) ^ maphash.Bytes(topicSeed, t.id[:]),

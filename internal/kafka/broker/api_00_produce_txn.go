@@ -14,8 +14,8 @@ import (
 	"github.com/kalda/kalda/internal/kafka/wirecodec"
 )
 
-// The first versions of Produce whose clients know TRANSACTION_ABORTABLE, and in which a batch implicitly
-// adds its partition to the transaction (KIP-890).
+// abortableSince is the first version of Produce whose clients know TRANSACTION_ABORTABLE. implicitAddSince
+// is the first version in which a batch implicitly adds its partition to the transaction (KIP-890).
 const (
 	abortableSince   = 11
 	implicitAddSince = 12
@@ -96,7 +96,7 @@ func (q *produce) appendVerified(codes []kerr.Code) {
 			code = kerr.InvalidTxnState
 		}
 		if code == kerr.None {
-			v, _, _ := batch.Next(p.records) // checkAndAppend has checked it.
+			v, _, _ := batch.Next(p.records) // checkAndAppend has already parsed the batch without an error.
 			q.appendBatch(p, v, now)
 		} else {
 			p.AppendResult = partition.Refused(code)

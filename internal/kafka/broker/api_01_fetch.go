@@ -43,17 +43,19 @@ type fetch struct {
 	received, remoteDeadline time.Time
 	conn                     *wire.Conn
 
-	totalBytes int                   // of the records that were read
-	replyNow   bool                  // A partition has an answer that does not wait for minBytes.
-	filled     bool                  // Converted messages have reached the reply's limit.
-	reread     bool                  // This is not the first read.
-	timedOut   bool                  // The request was resumed by its deadline.
-	copyEnd    int                   // records are copied while the connection's output is shorter than this
-	fresh      *partition.FreshBatch // the batch whose append woke this fetch; valid during that resumption
+	totalBytes int  // of the records that were read
+	replyNow   bool // A partition has a result that must be sent without waiting for minBytes.
+	filled     bool // Messages converted for an old client have reached the reply's size limit.
+	reread     bool // This is not the first read.
+	timedOut   bool // The request was resumed by its deadline.
+	copyEnd    int  // Records are copied into the reply while the connection's output is shorter than this.
+
+	// justAppended is the batch whose append woke this fetch. It is valid only until resume returns.
+	fresh *partition.FreshBatch
 
 	parked       partition.ParkedFetch
 	waiters      []partition.Waiter
-	committedNow partition.Notifications // the requests that a follower's position completes
+	committedNow partition.Notifications // other waiting requests that this follower's progress has satisfied
 	onResume     func(*wire.Request)
 }
 
@@ -84,15 +86,19 @@ type readResult struct {
 	code              kerr.Code
 	hw, lso, logStart batch.Offset
 	slice             seglog.Slice
-	fresh             batch.View // instead of slice
-	converted         []byte     // instead of slice, for a version before recordBatchesSince
+	fresh             batch.View // the batch that woke the fetch; replaces slice
+	converted         []byte     // messages in an old format; replaces slice before recordBatchesSince
 	aborted           []seglog.AbortedTxn
 	readReplica       meta.NodeID // the consumer's preferred read replica (KIP-392)
 	diverging         bool
 	divergingEpoch    int32
 	divergingEnd      batch.Offset
-	awaitsRemote      bool // A change of the partition's RemoteVersion may change the answer.
-	remoteVersion     uint64
+
+	// awaitsRemote is set if the result depends on remote storage. remoteChangeCount is then the partition's
+	// counter of remote progress before the read. When that counter changes, another read may give a different
+	// result.
+	awaitsRemote  bool
+	remoteVersion uint64
 }
 
 func noRecords(code kerr.Code) readResult {
@@ -137,7 +143,8 @@ func (b *Broker) serveFetch(r *wire.Request) {
 	q.serve(r)
 }
 
-// endSession releases the session. That precedes the response, which the next request may follow at once.
+// endSession releases the session. It must be called before the response is sent, because the client may send
+// its next request at once, and a session that is still held would refuse that request.
 func (q *fetch) endSession() {
 	if q.session != nil {
 		q.b.fetchSessions.End(q.session)
@@ -209,7 +216,8 @@ func (q *fetch) park() bool {
 }
 
 func (q *fetch) changedSinceRead(f *fetchPartition) bool {
-	if f.result.awaitsRemote { // Appends do not change its answer.
+	if f.result.awaitsRemote {
+		// Appends do not affect a read from remote storage.
 		return f.hosted.RemoteVersion() != f.result.remoteVersion || f.hosted.Role() != f.role
 	}
 	return q.readBound(f) != f.bound || f.hosted.Role() != f.role || f.hosted.LogStart() != f.result.logStart ||
@@ -317,19 +325,20 @@ func (q *fetch) isolation() partition.Isolation {
 	return partition.ConsumerIsolation(q.readCommitted)
 }
 
-// futureReplica is the replica id of a broker that reads a replica up to the end of its log, without being
-// its follower.
+// futureReplica is the replica id that Apache Kafka reserves for future replicas. A broker fetches with it to
+// read another replica up to the log end, without being that replica's follower.
 const futureReplica = -3
 
-// fromOtherReplica reports whether a broker that knows the current leader epoch reads this replica, to repair
-// its own or to catch up before it leads.
+// fromOtherReplica reports whether the request comes from a broker that is not fetching as a follower, but
+// knows the current leader epoch. Such a broker repairs its own replica, or catches up before it leads.
 func (q *fetch) fromOtherReplica(f *fetchPartition) bool {
 	return (q.replicaID == debugReplica || q.replicaID == futureReplica) && q.access == fetchAll &&
 		f.role != nil && f.leaderEpoch == f.role.LeaderEpoch
 }
 
-// fromRecoveringLeader reports whether an elected replica copies from this follower before it leads. Older
-// versions of Kalda do that as debugReplica, after an unclean election or at any time in ZooKeeper mode.
+// fromRecoveringLeader reports whether the request comes from a newly elected leader that copies the records
+// it lacks from this follower before it starts to lead. It fetches as futureReplica. Older versions of Kalda
+// fetch as debugReplica, which counts here after an unclean election, and always in ZooKeeper mode.
 func (q *fetch) fromRecoveringLeader(f *fetchPartition) bool {
 	return q.fromOtherReplica(f) &&
 		(q.replicaID == futureReplica || f.role.Recovering || q.b.cfg.ControlPlane != nil)
@@ -337,13 +346,15 @@ func (q *fetch) fromRecoveringLeader(f *fetchPartition) bool {
 
 // readBound returns the offset up to which the request may read a partition.
 func (q *fetch) readBound(f *fetchPartition) batch.Offset {
-	if q.fromRecoveringLeader(f) { // A follower's high watermark is behind what was acknowledged.
+	if q.fromRecoveringLeader(f) {
+		// A follower's high watermark can lag behind the records that were acknowledged to producers.
 		return f.hosted.LEO()
 	}
 	return f.hosted.Bound(q.isolation())
 }
 
-// freshBatch returns the batch whose append woke this fetch, if it is what f asks for and fits into limit.
+// justAppendedBatch returns the batch whose append woke this fetch, if it starts at f's fetch offset, is
+// readable and fits into limit. Otherwise it returns nil.
 func (q *fetch) freshBatch(f *fetchPartition, limit int) batch.View {
 	if q.fresh == nil || q.fresh.Partition != f.hosted {
 		return nil
@@ -358,9 +369,9 @@ func (q *fetch) freshBatch(f *fetchPartition, limit int) batch.View {
 // onePacket is how many bytes of records fit into the largest IP packet, together with the rest of a reply.
 const onePacket = 64<<10 - 512
 
-// trimToPacket lowers the limit of a reply's first records slightly, if the reply then fits into one packet.
-// The excess would most likely be an incomplete batch, and on a link with such packets, like loopback, it
-// would wake the reader a second time.
+// trimToPacket lowers the byte limit for the first records of a reply to onePacket, if the limit is only
+// slightly higher. The bytes that are cut off would most likely be an incomplete batch. On a link with 64 KiB
+// packets, such as loopback, they would need a second packet, which would wake the client a second time.
 func (q *fetch) trimToPacket(limit int, first bool) int {
 	if first && limit > onePacket && limit <= maxCopiedRange && q.minBytes <= onePacket {
 		return onePacket
@@ -388,11 +399,15 @@ func (q *fetch) checkRole(f *fetchPartition) kerr.Code {
 	case q.replicaID >= 0:
 		allowed = r.Leading && slices.Contains(r.Replicas, meta.NodeID(q.replicaID))
 		if r.Leading && !allowed && f.leaderEpoch >= 0 {
-			return kerr.UnknownLeaderEpoch // A reassignment adds replicas without a new epoch: the follower is ahead.
+			// A reassignment adds replicas without a new leader epoch, so the follower probably has newer metadata
+			// than this broker. This error makes it retry.
+			return kerr.UnknownLeaderEpoch
 		}
 	case r.Leading, q.replicaID == debugReplica, q.fromOtherReplica(f):
 		allowed = true
-	default: // A lagging follower redirects consumers, since OFFSET_OUT_OF_RANGE could reset their offsets.
+	default:
+		// A consumer reads from a follower. If the fetch offset is beyond the follower's log end, the answer is
+		// NOT_LEADER_OR_FOLLOWER, because OFFSET_OUT_OF_RANGE could make the consumer reset its offset.
 		allowed = q.version >= followerReadsSince && r.Following && f.offset <= f.hosted.LEO() &&
 			(r.InISR(q.b.cfg.NodeID) || q.readsByRack() && f.offset >= f.hosted.LogStart())
 	}
@@ -427,10 +442,11 @@ func (q *fetch) readPartition(f *fetchPartition, left int, minOne bool) {
 }
 
 // redirectToLeader names the leader as the preferred read replica, if this is a follower outside the ISR and
-// has no records to answer with. After an error, librdkafka would stay on the follower for five minutes.
+// has no records to answer with. It does not answer with an error, because librdkafka would then keep
+// fetching from this follower for five minutes.
 //
-// The follower serves and waits like any other before that, because its view of the ISR may be outdated, and
-// the leader would then send the consumer straight back.
+// It is called only when the reply is built, so the follower first reads and waits as usual. The follower's
+// view of the ISR may be outdated, and then the leader would send the consumer straight back.
 func (q *fetch) redirectToLeader(f *fetchPartition) {
 	r, result := f.role, &f.result
 	isEmpty := result.code == kerr.NotLeaderOrFollower || result.code == kerr.None && result.size() == 0
@@ -460,7 +476,7 @@ func (q *fetch) checkPosition(f *fetchPartition) bool {
 	if f.offset < start || f.offset > p.LEO() {
 		result.code = kerr.OffsetOutOfRange
 	} else if q.replicaID >= 0 && p.IsRemote(f.offset) {
-		// Apache's follower takes its log start from the answer.
+		// The offsets are filled in despite the error, because Apache's follower takes its log start from them.
 		result.code = kerr.OffsetMovedToTieredStorage
 		result.lso, result.hw, result.logStart = p.LSO(), p.HW(), start
 	} else if q.replicaID >= 0 {
@@ -504,7 +520,8 @@ func (q *fetch) readSlice(f *fetchPartition, limit int, minOne bool) {
 		q.readRemote(f, limit, minOne)
 		return
 	}
-	if errors.Is(err, seglog.ErrChanged) { // The consumer fetches again, from the new segment.
+	if errors.Is(err, seglog.ErrChanged) {
+		// The log changed during the read, as by compaction. Reply at once, so that the client fetches again.
 		s.Release()
 		q.replyNow = true
 		return
@@ -523,12 +540,14 @@ func (q *fetch) readSlice(f *fetchPartition, limit int, minOne bool) {
 func (q *fetch) storageError(f *fetchPartition, err error) {
 	f.result = noRecords(countReadError(f.hosted, f.offset, err))
 	if q.replicaID == debugReplica && errors.Is(err, seglog.ErrCorrupt) {
-		f.result.code = kerr.CorruptMessage // A replica that repairs itself must not wait for this copy.
+		// Tell a broker that is repairing its own replica that this copy is damaged too, so that it does not wait
+		// for this copy to become readable.
+		f.result.code = kerr.CorruptMessage
 	}
 }
 
-// diverges reports whether the fetcher's log diverges from this one (KIP-595), or that cannot be determined.
-// It then sets the partition's diverging epoch or its error.
+// diverges reports whether the fetcher's log diverges from this replica's log (KIP-595), and then sets the
+// diverging epoch in f.result. If the logs cannot be compared, it sets an error and also returns true.
 func (q *fetch) diverges(f *fetchPartition) bool {
 	p := f.hosted
 	e, end, err := p.Log().EndOffsetForEpoch(batch.Epoch(f.lastEpoch))

@@ -10,13 +10,14 @@ import (
 type fetchAccess uint8
 
 const (
-	fetchNone      fetchAccess = iota // it claims to be a follower's, without CLUSTER_ACTION
-	fetchPermitted                    // those on which the client has READ
-	fetchAll                          // it comes from a broker, or there is no authorizer
+	fetchNone      fetchAccess = iota // none: the client claims to be a follower, but lacks CLUSTER_ACTION
+	fetchPermitted                    // the topics on which the client has READ
+	fetchAll                          // all: the request comes from a broker, or there is no authorizer
 )
 
-// authorizeReplica sets q.access. A client that only claims to be a follower is treated as a consumer, so
-// that it gets no privileged session and no exemption from quotas.
+// authorizeReplica sets q.access. A client that claims to be a follower without CLUSTER_ACTION is treated as
+// a consumer, so that it gets neither a follower's priority in the session cache nor an exemption from
+// quotas.
 func (q *fetch) authorizeReplica(r *wire.Request) {
 	switch {
 	case q.b.cfg.Authorizer == nil,
@@ -31,16 +32,18 @@ func (q *fetch) authorizeReplica(r *wire.Request) {
 	}
 }
 
-// obeysClientQuota is false for brokers: for followers, and for those that repair a log or catch up. Those
-// name a leader epoch, which tools that use the same replica id do not.
+// obeysClientQuota reports whether client quotas apply to the request. They do not apply to followers, or to
+// brokers that repair a replica or catch up before they lead. Tools may use the same replica id as those
+// brokers, but only the brokers send a leader epoch.
 func (q *fetch) obeysClientQuota() bool {
 	copiesReplica := (q.replicaID == debugReplica || q.replicaID == futureReplica) && q.access == fetchAll &&
 		len(q.partitions) == 1 && q.partitions[0].leaderEpoch >= 0
 	return q.replicaID < 0 && !copiesReplica
 }
 
-// authorizeTopics marks the partitions that may not be read. It covers all those of the session on every
-// request, because a session outlives changes of the ACLs, and any client that knows its id can use it.
+// authorizeTopics marks the partitions that the client may not read. It checks all partitions of the session
+// on every request, because the ACLs can change during a session, and any client that knows a session's id
+// can use the session.
 func (q *fetch) authorizeTopics(r *wire.Request) {
 	if q.access == fetchAll {
 		return

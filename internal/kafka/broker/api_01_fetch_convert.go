@@ -10,23 +10,27 @@ import (
 )
 
 // Clients before Kafka 0.11 read message format 0 (Fetch v0 and v1) or 1 (v2 and v3). Only ZooKeeper mode
-// serves them. Converted records cannot be sent with sendfile, so the reply is kept small instead.
+// serves them. Converted records cannot be sent with sendfile, so the reply is kept small to save memory.
 const (
 	// recordBatchesSince is the first version whose replies hold record batches.
 	recordBatchesSince = 4
-	// replyLimitSince is the first version that limits the whole reply, and that gets its first message however
-	// large that is (KIP-74).
+	// replyLimitSince is the first version with a size limit for the whole reply. From this version on, a reply
+	// includes its first message even if that exceeds the limits (KIP-74).
 	replyLimitSince = 3
-	// maxConvertedBytes bounds the messages of a reply, apart from a larger first one.
+	// maxConvertedBytes bounds the total size of the converted messages in a reply. Only the first message may
+	// exceed it.
 	maxConvertedBytes = 2 << 20
-	// maxSkippedBytes bounds the search for a record among markers and emptied batches.
+	// maxSkippedBytes bounds how much of the log one conversion reads. It matters if the log has a long run of
+	// transaction markers or of batches that compaction has emptied, which yield no messages.
 	maxSkippedBytes = 16 << 20
 	// conversionRead is how much of the log is read at a time, unless one batch is larger.
 	conversionRead = 128 << 10
 )
 
-// firstToRead returns the index of the partition that has the first claim on the reply's bytes. A client
-// rotates its partitions if they can exceed its own limit, but it knows nothing of maxConvertedBytes.
+// firstToRead returns the index of the partition that is read first, and so cannot be crowded out of a full
+// reply. Normally that is 0, because a client rotates its partitions if they can exceed its own size limit.
+// An old client does not know about maxConvertedBytes, so if that limit may apply, the partition is chosen at
+// random.
 func (q *fetch) firstToRead() int {
 	if q.version >= recordBatchesSince || len(q.partitions) == 0 {
 		return 0
@@ -73,13 +77,14 @@ func (q *fetch) readConverted(f *fetchPartition, limit int, minOne bool) {
 		f.result.converted = c.Set
 	}
 	q.replyNow = q.replyNow || c.Full // Waiting for minBytes would not add anything.
-	// Each further partition would have a whole batch read and decompressed for the few bytes that are left.
+	// If the reply's limit has stopped the conversion, read no further partitions. For each of them a whole
+	// batch would be read and decompressed, only to fill the few bytes that are left.
 	q.filled = q.filled || c.Full && limit < int(f.maxBytes)
 }
 
 var errUnconvertible = errors.New("conversion failed")
 
-// convertLog gives c the log's entries from its offset up to bound, until it is full.
+// convertLog adds the log's entries to c, from offset c.From up to bound, until c is full.
 func convertLog(c *batch.DownConverter, log *seglog.Log, bound batch.Offset) error {
 	var buffer []byte
 	for read := 0; c.From < bound && read < maxSkippedBytes; read += len(buffer) {

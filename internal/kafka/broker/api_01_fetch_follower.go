@@ -9,16 +9,20 @@ import (
 	"github.com/kalda/kalda/internal/kafka/fetchsession"
 )
 
-// A follower's session may hold tens of thousands of partitions, nearly all idle. An idle one is suspended:
-// the session skips it until the partition reports a change. So a fetch costs work only for the active ones.
+// A follower's session may hold tens of thousands of partitions, nearly all idle. An idle partition is
+// suspended: the session skips it until the partition reports a change, which resumes it. So the cost of a
+// fetch depends only on the active partitions.
 
-// suspendAfter is the number of responses without a change after which a partition is suspended. A fetch that
-// times out suspends at once.
+// suspendAfter is the number of responses without a change after which a partition is suspended. If a fetch
+// times out, its idle partitions are suspended at once.
 const suspendAfter = 16
 
-// resumed returns the session's resumed partitions, or nil unless the request has a follower's session.
+// resumedPartitions returns the queue of the session's suspended partitions that have changed. It returns nil
+// unless the request has a follower's session.
 func (q *fetch) resumed() *fetchsession.Resumed {
-	if q.session == nil || q.access != fetchAll { // Resumed partitions are not authorized one by one.
+	// Resumed partitions join the request after authorizeTopics has run, so only a request that may read all
+	// topics gets them.
+	if q.session == nil || q.access != fetchAll {
 		return nil
 	}
 	r, _ := q.session.Attachment.(*fetchsession.Resumed)
@@ -71,8 +75,9 @@ func (q *fetch) updateFollowerState(f *fetchPartition) kerr.Code {
 	}, &q.committedNow)
 }
 
-// hasNewsForFollower reports whether a follower should be answered even without records. DeleteRecords waits
-// until followers know the log start, and their consumers wait for the high watermark.
+// hasNewOffsetsForFollower reports whether a follower should be answered even without records. That is so if
+// the log start has changed, because DeleteRecords waits until the followers know the new start. If consumers
+// may read from followers, it is also so if the high watermark has changed.
 func (q *fetch) hasNewsForFollower(f *fetchPartition) bool {
 	if q.replicaID < 0 || f.sessionEntry == nil {
 		return false
@@ -81,13 +86,15 @@ func (q *fetch) hasNewsForFollower(f *fetchPartition) bool {
 	return start >= 0 && f.result.logStart != start || q.b.env.FollowerReads && f.result.hw != hw
 }
 
-// owesConfirmation reports whether a read on the leader waits for this follower's next fetch.
+// owesLeadershipConfirmation reports whether Partition.ConfirmLeadership waits for another fetch from this
+// follower. The current fetch is then answered at once, so that the follower sends the next.
 func (q *fetch) owesConfirmation(f *fetchPartition) bool {
 	return q.replicaID >= 0 && f.hosted.OwesConfirmation(meta.NodeID(q.replicaID))
 }
 
-// throttled reports whether a follower that is out of sync has to wait for the replication quota. One that
-// has reached the high watermark does not: it may be joining the ISR, and producers already wait for it then.
+// throttled reports whether a follower outside the ISR has to wait for the replication quota. A follower that
+// has reached the high watermark is not throttled: it may be joining the ISR, and in that case producers with
+// acks=all already wait for it.
 func (q *fetch) throttled(f *fetchPartition) bool {
 	return q.replicaID >= 0 && f.hosted.LeaderThrottled() && !f.role.InISR(meta.NodeID(q.replicaID)) &&
 		f.offset < f.hosted.HW() && q.b.leaderThrottle.Record(0)

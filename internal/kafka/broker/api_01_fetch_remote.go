@@ -10,8 +10,8 @@ import (
 )
 
 // readRemote reads a partition whose fetch offset is only in remote storage. A slow or failing remote read
-// does not change when the other partitions are answered: as soon as they have enough, or at the deadline.
-// Records that were not loaded in time are in the cache for the next request.
+// does not delay the other partitions: the response is sent once they have minBytes, or at the deadline.
+// Records that are loaded too late for this response stay in the cache for the next request.
 func (q *fetch) readRemote(f *fetchPartition, limit int, minOne bool) {
 	if q.replicaID >= 0 {
 		f.result.code = kerr.OffsetMovedToTieredStorage
@@ -38,8 +38,8 @@ func (q *fetch) readRemote(f *fetchPartition, limit int, minOne bool) {
 	}
 }
 
-// deadline is when the request is answered at the latest. As in Apache Kafka, one that has no records waits
-// for remote ones longer than it asked to.
+// deadline returns when the request is answered at the latest. As in Apache Kafka, a request that has no
+// records yet waits for a pending remote read until remoteDeadline, even beyond its MaxWaitMs.
 func (q *fetch) deadline() time.Time {
 	if q.totalBytes == 0 && q.remoteDeadline.After(q.waitDeadline) {
 		return q.remoteDeadline

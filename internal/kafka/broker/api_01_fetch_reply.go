@@ -16,18 +16,21 @@ import (
 	"github.com/kalda/kalda/internal/kafka/wirecodec"
 )
 
-// maxCopiedRange is the largest range of records that is copied into the reply, so that a single write wakes
-// the reader once. For larger ranges, sendfile's extra system calls cost less than the copy.
+// maxCopiedRange is the largest range of records that is copied into the reply instead of being sent with
+// sendfile. The reply then goes out in a single write, which wakes the client only once. For larger ranges,
+// sendfile's extra system calls cost less than the copy.
 const maxCopiedRange = 64 << 10
 
-// maxCopiedTotal is how much of a reply is copied, however many small ranges it has. A slow reader holds that
-// much memory, so nothing is copied when the connection's budget does not allow it.
+// maxCopiedTotal is the size of a reply from which no further ranges are copied, however small they are. The
+// copies stay in memory until a slow client has read them, so nothing is copied if the connection's memory
+// budget does not allow it.
 const maxCopiedTotal = 256 << 10
 
 // pageSize is the unit in which sendfile moves data.
 const pageSize = 4 << 10
 
-// copiedBytes returns how much of a range of n bytes is worth copying: all of it, or its edges.
+// copiedBytes returns how much of a range of n bytes may be copied into the reply: all of a small range, or
+// the partial pages at both ends of a large range.
 func copiedBytes(n int) int {
 	if n > maxCopiedRange { // See appendFileRecords.
 		return 2 * pageSize
@@ -157,8 +160,9 @@ func (q *fetch) selectForReply() {
 		if f.sessionEntry == nil {
 			continue
 		}
-		// A follower ignores the offsets in a diverging answer, so what it was sent says nothing about what it
-		// knows. It cannot join the ISR without the log start.
+		// Include the partition whenever the follower's log start is behind, even if the current log start was sent
+		// before: a follower ignores the offsets in an answer that reports divergence. It cannot join the ISR until
+		// it has the leader's log start.
 		lacksStart := q.replicaID >= 0 && f.logStart >= 0 && f.logStart < f.result.logStart
 		changed := q.session.RecordAnswer(f.sessionEntry, replica.Answer{
 			HighWatermark: f.result.hw, LogStart: f.result.logStart, Data: f.result.size() > 0,
@@ -187,7 +191,7 @@ func (q *fetch) countReplyTopics() int {
 func (f *fetchPartition) sameTopic(o *fetchPartition) bool { return f.id == o.id && f.topic == o.topic }
 
 // appendTopic appends the first topic entry at or after index i, and returns the index at which the next one
-// may start. It adds the leaders that it hints at to leaders.
+// may start. It adds to leaders the brokers that the entry's leader hints name (KIP-951).
 func (q *fetch) appendTopic(o *wire.ReplyWriter, i int, leaders *[]int32) int {
 	for i < len(q.partitions) && !q.partitions[i].inReply {
 		i++
@@ -232,7 +236,8 @@ func (q *fetch) appendPartition(o *wire.ReplyWriter, f *fetchPartition) {
 	}
 	if errors.Is(err, syscall.EIO) {
 		_ = f.hosted.StorageError("fetch", err)
-	} else { // The log may only have been truncated since it was read.
+	} else {
+		// This need not be a disk failure: the log may have been truncated since the range was chosen.
 		q.b.log.Warn("cannot read records from the log for a Fetch reply", "partition", f.hosted.String(), "error", err)
 	}
 	q.b.metrics.Partition.FailedFetch.Inc()
@@ -286,9 +291,9 @@ func (q *fetch) tryAppendPartition(o *wire.ReplyWriter, f *fetchPartition) (err 
 	return err
 }
 
-// appendFileRecords adds records to the reply as a file range for sendfile. That moves 16 pages at a time,
-// and a partial page at either end costs it an extra round. So those partial pages are copied, if copyEdges
-// is set.
+// appendFileRecords adds records to the reply as a file range for sendfile. sendfile moves 16 pages at a
+// time, and a partial page at either end of the range can cost it an extra transfer. So if copyEdges is set,
+// those partial pages are copied into the reply instead.
 func (q *fetch) appendFileRecords(o *wire.ReplyWriter, f *fetchPartition, copyEdges bool) error {
 	s := f.result.slice
 	from, to := 0, s.Len()
@@ -296,7 +301,8 @@ func (q *fetch) appendFileRecords(o *wire.ReplyWriter, f *fetchPartition, copyEd
 		from = int(-s.Pos() & (pageSize - 1))
 		to -= int((s.Pos() + int64(to)) & (pageSize - 1))
 	}
-	// Both edges are read first, because the file cannot be taken out of the reply again.
+	// Both partial pages are read first, because after a read error the file range could not be removed from the
+	// reply.
 	b, err := s.AppendRange(o.B, 0, from)
 	middle := len(b)
 	if err == nil {

@@ -48,7 +48,8 @@ func (q *fetch) decode(body []byte) error {
 		for range c.ArrayLen(6) {
 			topic, id := q.decodeTopic(&c)
 			for range c.ArrayLen(4) {
-				q.forgotten = append(q.forgotten, replica.PartKey{Topic: topic, ID: id, Partition: c.Int32()})
+				q.forgotten = append(q.forgotten,
+					replica.PartKey{Topic: topic, ID: id, Partition: c.Int32()})
 			}
 			c.SkipTags()
 		}
@@ -108,8 +109,8 @@ func (q *fetch) decodePartition(c *wirecodec.Reader, topic string, id [16]byte) 
 	q.addPartition(&f)
 }
 
-// addPartition doubles the slice when it is full. append would grow a long one by a quarter, and so copy it
-// many times.
+// addPartition appends f to q.partitions, and doubles the capacity when the slice is full. append would grow
+// a long slice by only a quarter, and so copy it many times.
 func (q *fetch) addPartition(f *fetchPartition) {
 	if len(q.partitions) == cap(q.partitions) {
 		q.partitions = slices.Grow(q.partitions, len(q.partitions))
@@ -174,8 +175,8 @@ func (q *fetch) loadFromSession() {
 func (q *fetch) addSessionEntry(p *replica.Part) {
 	q.addPartition(&fetchPartition{
 		topic: p.Topic, id: p.ID, index: p.Partition, leaderEpoch: p.LeaderEpoch, lastEpoch: p.LastFetched,
-		maxBytes: p.MaxBytes, offset: p.FetchOffset, logStart: p.LogStart, noSpace: p.NoSpace, expired: p.Expired,
-		sessionEntry: p,
+		maxBytes: p.MaxBytes, offset: p.FetchOffset, logStart: p.LogStart, noSpace: p.NoSpace,
+		expired: p.Expired, sessionEntry: p,
 	})
 }
 

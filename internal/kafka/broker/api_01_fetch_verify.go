@@ -6,14 +6,16 @@ import (
 	"github.com/kalda/kalda/internal/format/batch"
 )
 
-// errDamaged means that records were taken out of a partition's answer, which has to be encoded again.
+// errDamaged means that dropDamaged has removed records from a partition's result, so the caller has to
+// encode that partition again.
 var errDamaged = errors.New("a batch fails its checksum")
 
-// dropDamaged verifies the records that were copied for a consumer, since many clients do not. If a batch is
-// damaged, the answer ends before it, or becomes an error if it is the first. Ranges that are sent with
-// sendfile are never in memory: package repair verifies those after consumers have read them.
+// dropDamaged verifies the checksums of the records that were copied for a consumer, since many clients do
+// not verify them. It cuts the result off before a damaged batch, or replaces the result with an error if the
+// first batch is damaged. Ranges that are sent with sendfile are never in memory: package repair verifies
+// those after consumers have read them.
 func (q *fetch) dropDamaged(f *fetchPartition, records []byte) error {
-	// Replicas verify what they get, and so does the remote tier.
+	// Other brokers verify the records that they fetch. Records from remote storage are already verified.
 	if q.replicaID != -1 || f.result.slice.InMemory() {
 		return nil
 	}

@@ -61,9 +61,10 @@ func (b *Broker) serveListOffsets(r *wire.Request) {
 	b.replyListOffsets(r, req, resp)
 }
 
-// replicaAtEpoch returns the replica for a request that names the leader epoch it knows, or -1. The epoch is
-// checked before the role (KIP-320): UNKNOWN_LEADER_EPOCH tells a client that is ahead of this broker to keep
-// its metadata and retry, while NOT_LEADER_OR_FOLLOWER would send it back to the previous leader.
+// replicaAtEpoch returns this broker's replica of a partition, after checking epoch, which is the leader
+// epoch that the client knows, or -1 to skip the check. The epoch is checked before the role (KIP-320):
+// UNKNOWN_LEADER_EPOCH tells a client that is ahead of this broker to keep its metadata and retry, while
+// NOT_LEADER_OR_FOLLOWER would send it back to the previous leader.
 func (b *Broker) replicaAtEpoch(topic string, n, epoch int32, mustLead bool) (*Partition, kerr.Code) {
 	p := b.Partition(topic, n)
 	if p == nil {

@@ -18,7 +18,8 @@ const remoteLookupPoll = 10 * time.Millisecond
 const listOffsetsTimeoutSince = 10
 
 // replyListOffsets replies once the partitions that need remote storage have their answers, or the request
-// has timed out. Until then their code is partition.RemotePending, which a client reads as a timeout.
+// has timed out. Until then their code is partition.RemotePending. That equals REQUEST_TIMED_OUT, so after a
+// timeout the response can be sent as it is.
 func (b *Broker) replyListOffsets(
 	r *wire.Request, req *kmsg.ListOffsetsRequest, resp *kmsg.ListOffsetsResponse,
 ) {

@@ -10,9 +10,9 @@ import (
 	"github.com/kalda/kalda/internal/kafka/partition"
 )
 
-// listSegmentOffsets answers version 0, which is older than timestamps in records. It lists, newest first,
-// where the segments begin that were last written at the given time or before. The end of the log counts as a
-// segment that is written now.
+// listSegmentOffsets answers ListOffsets version 0, which predates timestamps in records. It returns, newest
+// first, the base offsets of the segments that were last modified at or before the requested time. The end of
+// the log counts as the base offset of a segment that was modified just now.
 func (b *Broker) listSegmentOffsets(
 	p *Partition, isolation partition.Isolation, query *kmsg.ListOffsetsRequestTopicPartition,
 ) ([]int64, kerr.Code) {

@@ -31,8 +31,8 @@ func (b *Broker) serveMetadata(r *wire.Request) {
 	r.Reply(b.metadataResponse(r, req, denied))
 }
 
-// hasValidTopicRefs reports whether every topic of a request has a name and no id or, since version 12, at
-// least one of the two.
+// hasValidTopicRefs reports whether a request identifies each topic in a valid way. Before version 12, a
+// topic must have a name and no id. Since version 12, it must have a name or an id.
 func hasValidTopicRefs(req *kmsg.MetadataRequest) bool {
 	for i := range req.Topics {
 		named, byID := req.Topics[i].Topic != nil, req.Topics[i].TopicID != noID
@@ -58,8 +58,8 @@ func refuseMetadata(req *kmsg.MetadataRequest) *kmsg.MetadataResponse {
 	return resp
 }
 
-// topicsToCreate returns the missing topics that a request would create: those to create now, and those that
-// the client may describe but not create.
+// topicsToCreate returns the missing topics that a request asks to have created. names holds the topics to
+// create now, and denied holds the topics that the client may describe but not create.
 func (b *Broker) topicsToCreate(
 	client authorizer.Session, req *kmsg.MetadataRequest,
 ) (names []string, denied map[string]bool) {
@@ -70,7 +70,8 @@ func (b *Broker) topicsToCreate(
 	denied = map[string]bool{}
 	for i := range req.Topics {
 		switch name := req.Topics[i].Topic; {
-		case name == nil, req.Topics[i].TopicID != noID, img.Topic(*name) != nil, !client.Permits(acl.Topic, *name):
+		case name == nil, req.Topics[i].TopicID != noID, img.Topic(*name) != nil,
+			!client.Permits(acl.Topic, *name):
 		case !client.Allows(acl.Create, acl.Cluster, acl.ClusterName) &&
 			!client.Authorize(acl.Create, acl.Topic, *name):
 			denied[*name] = true

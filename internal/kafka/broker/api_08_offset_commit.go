@@ -32,9 +32,9 @@ func (b *Broker) serveOffsetCommit(r *wire.Request) {
 	})
 }
 
-// planCommit returns the coordinator's input, the response, and a pointer into the response for the error
-// code of each offset in the input. Unknown and unauthorized partitions get their error here, and are left
-// out of the input.
+// prepareOffsetCommit returns the coordinator's input, the response, and a pointer into the response for the
+// error code of each offset in the input. Unknown and unauthorized partitions get their error here, and are
+// left out of the input.
 func (b *Broker) planCommit(client authorizer.Session, req *kmsg.OffsetCommitRequest) (
 	*group.Commit, *kmsg.OffsetCommitResponse, []*int16,
 ) {
@@ -79,8 +79,8 @@ func (b *Broker) planCommit(client authorizer.Session, req *kmsg.OffsetCommitReq
 	return in, resp, codeFields
 }
 
-// offsetToCommit builds the offset to commit for a partition of the topic that was found. In ZooKeeper mode
-// it is bound to the topic's name only, because a tool older than Kafka 2.8 can cause a topic to get a new
+// offsetToCommit builds the offset to commit for a partition of lookup.topic. In ZooKeeper mode the offset is
+// stored without the topic's id, because a tool older than Kafka 2.8 can cause an existing topic to get a new
 // id.
 func (b *Broker) offsetToCommit(
 	w topicLookup, partition int32, offset int64, epoch int32, metadata *string,

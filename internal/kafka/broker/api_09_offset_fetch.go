@@ -118,7 +118,7 @@ func (b *Broker) fetchOffsets(
 		name := t.Topic
 		if w := lookupAuthorized(client, img, req.Version >= 10, name, t.TopicID); w.topic != nil {
 			name = w.topic.Name
-		} else if w.code != kerr.UnknownTopicOrPartition { // An unknown name just has no offsets.
+		} else if w.code != kerr.UnknownTopicOrPartition { // An unknown name is no error; it has no offsets.
 			unknown = append(unknown, topicWithError(&t, w.code))
 			continue
 		}
@@ -128,7 +128,9 @@ func (b *Broker) fetchOffsets(
 	}
 	b.readOffsets(in, func(out *group.Fetched) {
 		if out.Omitted && b.host.LagsBehindElection(img, offsetsTopic) {
-			out.Code = kerr.CoordinatorLoadInProgress // The topic may be new rather than deleted.
+			// An offset was left out because its topic is not in img. But img may be older than this coordinator's
+			// election, so the topic may be new rather than deleted. This error makes the client retry.
+			out.Code = kerr.CoordinatorLoadInProgress
 		}
 		x := kmsg.NewOffsetFetchResponseGroup()
 		x.Group, x.ErrorCode = g.Group, int16(out.Code)
@@ -141,9 +143,11 @@ func (b *Broker) fetchOffsets(
 	})
 }
 
-// readOffsets first confirms that this broker is still the coordinator, because a consumer that resumed from
-// a deposed one's offsets would process records twice. Monitoring tools, which ask for all offsets of a group
-// and not for stable ones, get an answer even while a follower is silent.
+// readOffsets asks the group coordinator for committed offsets. It first confirms with the in-sync followers
+// that this broker still leads the group's partition, because a consumer that resumed from a deposed
+// coordinator's offsets would process records twice. A request for all offsets of a group without
+// RequireStable, as monitoring tools send it, skips the confirmation, and so is answered even while a
+// follower does not fetch.
 func (b *Broker) readOffsets(in *group.Fetch, reply func(*group.Fetched)) {
 	var p *Partition
 	if index, ok := b.groupPartition(in.Group); ok {

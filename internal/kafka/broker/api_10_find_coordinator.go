@@ -63,9 +63,11 @@ func (b *Broker) serveFindCoordinator(r *wire.Request) {
 // coordinatorReplyGap separates the reply to a pipelined FindCoordinator from the replies before it.
 const coordinatorReplyGap = 2 * time.Millisecond
 
-// afterEarlierReplies calls answer, after a pause if the connection has replies to send. librdkafka asks
-// twice for a lost coordinator, and may lose it again by its own reconnection. The second reply restores it,
-// unless both arrive at once: that can repeat until a commit fails. Apache's broker writes them separately.
+// afterEarlierReplies calls answer, after a pause if the connection has earlier replies that are not written
+// yet. This works around librdkafka, which sends two FindCoordinator requests when it has lost its
+// coordinator. Its own reconnection can make it lose the coordinator again. The second reply restores the
+// coordinator, but only if it arrives separately from the first; otherwise the cycle can repeat until an
+// offset commit fails. Apache's broker also writes the two replies separately.
 func afterEarlierReplies(r *wire.Request, answer func()) {
 	if !r.Conn.MaySeparateReply() {
 		answer()
@@ -80,7 +82,8 @@ func afterEarlierReplies(r *wire.Request, answer func()) {
 }
 
 // ensureTopic creates a coordinator's topic if it is missing, and then calls answer. Apache Kafka answers
-// COORDINATOR_NOT_AVAILABLE meanwhile, but a client's backoff takes longer than this wait.
+// COORDINATOR_NOT_AVAILABLE at once instead, but waiting for the creation is faster than the client's backoff
+// and retry.
 func (b *Broker) ensureTopic(topic string, answer func()) {
 	if b.Image().Topic(topic) != nil {
 		answer()

@@ -44,7 +44,8 @@ func (b *Broker) ServeApiVersions(r *wire.Request) {
 	r.Reply(resp)
 }
 
-// isSoftwareName accepts letters, digits, dashes and dots that begin and end with a letter or a digit.
+// isSoftwareName reports whether s consists of letters, digits, dashes and dots, and begins and ends with a
+// letter or a digit.
 func isSoftwareName(s string) bool {
 	for i := range len(s) {
 		c := s[i]
@@ -87,7 +88,7 @@ func (b *Broker) fillFeatures(resp *kmsg.ApiVersionsResponse, version int16) {
 	supported := meta.SupportedFeatures()
 	for _, name := range slices.Sorted(maps.Keys(supported)) {
 		f := supported[name]
-		// Clients of v3 take a minimum of 0 for an error (KAFKA-17011).
+		// Clients that use version 3 fail on a feature whose minimum level is 0 (KAFKA-17011).
 		if !isFeatureServed(name, resp.ApiKeys) || f.Min == 0 && version < 4 {
 			continue
 		}

@@ -13,8 +13,8 @@ import (
 	"github.com/kalda/kalda/internal/kafka/wire"
 )
 
-// deletion is a DeleteRecords request. It is parked until every replica that is live or electable has
-// saved the new log start.
+// deletion is a DeleteRecords request. It is parked until the new log start has been saved by every replica
+// that is live or could be elected cleanly.
 type deletion struct {
 	b        *Broker
 	resp     *kmsg.DeleteRecordsResponse
@@ -85,7 +85,8 @@ func (b *Broker) deleteRecords(topic string, n int32, o batch.Offset) (*Partitio
 	return p, o, code
 }
 
-// saveLogStarts makes the new starts durable. The first partition of a log directory saves those of all.
+// saveLogStarts makes the new log starts durable. One call of SaveStart saves the starts of all logs in a log
+// directory, so further calls for that directory write nothing.
 func (d *deletion) saveLogStarts() {
 	for i := range d.parts {
 		part := &d.parts[i]

@@ -156,8 +156,8 @@ func (b *Broker) unknownPartitions(topics []record.TxnTopic) (unknown []record.T
 	return unknown
 }
 
-// partitionSet returns a function that reports in constant time whether a partition is in topics. A request
-// may name very many.
+// partitionSet returns a function that reports whether a partition is in topics. That function takes constant
+// time, because a request may name very many partitions.
 func partitionSet(topics []record.TxnTopic) func(topic string, partition int32) bool {
 	if len(topics) == 0 {
 		return func(string, int32) bool { return false }

@@ -19,7 +19,8 @@ func (b *Broker) serveWriteTxnMarkers(r *wire.Request) {
 	}
 	client := b.client(r)
 	denied := kerr.None
-	if !client.Allows(acl.Alter, acl.Cluster, acl.ClusterName) { // an administrator's permission (KIP-1037)
+	// An administrator needs only ALTER on the cluster (KIP-1037). Brokers have CLUSTER_ACTION.
+	if !client.Allows(acl.Alter, acl.Cluster, acl.ClusterName) {
 		denied = client.CheckCluster()
 	}
 	resp := kmsg.NewPtrWriteTxnMarkersResponse()
@@ -58,8 +59,9 @@ func (b *Broker) writeMarkers(
 				oneDone()
 				continue
 			}
-			// No write waits for another, even of the same partition: written after the coordinator's retry, it
-			// could end the producer's next transaction. The request's size bounds the goroutines.
+			// Each marker is written on its own goroutine, even if several are for the same partition. A marker that
+			// waited behind another write could be appended after the coordinator's retry of it, and would then end
+			// the producer's next transaction. The request's size bounds the number of goroutines.
 			go b.writeMarker(m, t.Topic, p, func(code kerr.Code) {
 				x.ErrorCode = int16(code)
 				oneDone()

@@ -12,8 +12,8 @@ import (
 	"github.com/kalda/kalda/internal/kafka/wire"
 )
 
-// offsetsImplicitAddSince is the first version in which a commit implicitly adds the group's partition to the
-// transaction.
+// offsetsImplicitAddSince is the first version of TxnOffsetCommit that implicitly adds the group's partition
+// of __consumer_offsets to the transaction.
 const offsetsImplicitAddSince = 5
 
 func (b *Broker) serveTxnOffsetCommit(r *wire.Request) {
@@ -129,9 +129,10 @@ func (b *Broker) planTxnCommit(client authorizer.Session, req *kmsg.TxnOffsetCom
 	return in, resp, codeFields
 }
 
-// ShutdownLinger returns how long the broker should stay in Metadata answers after it has handed its groups
-// over. A librdkafka producer hangs if its group's coordinator vanishes from there before it has answered
-// NOT_COORDINATOR (librdkafka issue 5511). Apache's broker stays for about one heartbeat interval.
+// ShutdownLinger returns how long a stopping broker should stay listed in Metadata responses after other
+// brokers have taken over its groups. A transactional librdkafka producer hangs if its group's coordinator
+// disappears from the metadata before the producer has received NOT_COORDINATOR (librdkafka issue 5511).
+// Apache's broker stays listed for about one broker heartbeat interval.
 func (b *Broker) ShutdownLinger() time.Duration {
 	if time.Since(time.UnixMilli(b.lastTxnOffsetCommit.Load())) < time.Minute {
 		for other := range b.Image().Brokers() {

@@ -8,8 +8,8 @@ import (
 	"github.com/kalda/kalda/internal/kafka/wire"
 )
 
-// noAuthorizerMessage accompanies SECURITY_DISABLED, the only failure of an ACL call that MirrorMaker 2
-// tolerates.
+// noAuthorizerMessage is sent with SECURITY_DISABLED. That code matters: it is the only error of an ACL
+// request that MirrorMaker 2 tolerates.
 const noAuthorizerMessage = "No Authorizer is configured on the broker"
 
 func (d *Describer) serveDescribeACLs(r *wire.Request) {

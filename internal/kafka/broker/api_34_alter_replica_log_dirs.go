@@ -48,7 +48,8 @@ func (b *Broker) serveAlterReplicaLogDirs(r *wire.Request) {
 		reassign = reassign || cancelled
 	}
 	if reassign {
-		b.LogDirs().ReportAssignments() // The controller may have recorded the directory of a cancelled move.
+		// A move was cancelled, and the controller may already have recorded its target directory.
+		b.LogDirs().ReportAssignments()
 	}
 	r.Reply(resp)
 }

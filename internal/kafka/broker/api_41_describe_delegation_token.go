@@ -11,8 +11,8 @@ import (
 	"github.com/kalda/kalda/internal/kafka/wire"
 )
 
-// serveDescribeDelegationToken lists tokens with their HMACs, so a client that may see a token can log in
-// with it.
+// serveDescribeDelegationToken lists tokens together with their HMACs. So the permission to see a token
+// amounts to the permission to log in with it.
 func (d *Describer) serveDescribeDelegationToken(r *wire.Request) {
 	req := kmsg.NewPtrDescribeDelegationTokenRequest()
 	if !r.Decode(req) {
@@ -40,7 +40,7 @@ func (d *Describer) serveDescribeDelegationToken(r *wire.Request) {
 	r.Reply(resp)
 }
 
-// involves reports whether a token's owner, its requester or one of its renewers is among the principals.
+// tokenInvolves reports whether a token's owner, requester or any renewer is among the principals.
 func involves(t *record.DelegationToken, principals map[string]bool) bool {
 	return principals[t.Owner] || principals[t.Requester] ||
 		slices.ContainsFunc(t.Renewers, func(p string) bool { return principals[p] })

@@ -68,7 +68,8 @@ func checkQuotaMatch(c *kmsg.DescribeClientQuotasRequestComponent) string {
 	return ""
 }
 
-// describeQuotas relies on the image's order, in which the quotas of one entity follow each other.
+// describeQuotas returns one entry for each entity that matches the filter. It relies on Image.Quotas to
+// yield the quotas of one entity consecutively.
 func describeQuotas(
 	img *meta.Image, req *kmsg.DescribeClientQuotasRequest,
 ) []kmsg.DescribeClientQuotasResponseEntry {

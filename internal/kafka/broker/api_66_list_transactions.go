@@ -33,7 +33,8 @@ func (b *Broker) serveListTransactions(r *wire.Request) {
 	b.cfg.Transactions.SubmitToAll(in, false, func(outs []txn.Output) {
 		for _, out := range outs {
 			l := out.(*txn.ListReply)
-			if l.Code != kerr.None { // A partial list would be taken for the whole.
+			if l.Code != kerr.None {
+				// Fail the whole request, because the client would mistake a partial list for a complete one.
 				resp.ErrorCode, resp.TransactionStates = int16(l.Code), nil
 				r.Reply(resp)
 				return
@@ -52,7 +53,8 @@ func (b *Broker) serveListTransactions(r *wire.Request) {
 	})
 }
 
-// planListing returns the coordinator's input, and the state filters that name no state and so match nothing.
+// toListInput converts the request to the coordinator's input. unknown holds the state filters that are not
+// the name of a transaction state, and so match nothing.
 func planListing(req *kmsg.ListTransactionsRequest) (in *txn.List, unknown []string, code kerr.Code) {
 	longer := min(max(req.DurationFilterMillis, -1), math.MaxInt64/int64(time.Millisecond))
 	in = &txn.List{LongerThan: time.Duration(longer) * time.Millisecond}

@@ -85,8 +85,9 @@ func planConsumerHeartbeat(req *kmsg.ConsumerGroupHeartbeatRequest) *group.Consu
 	return in
 }
 
-// staticLeaveEpoch is the epoch with which a static member leaves temporarily. A version 0 request without a
-// member id then gets a new id, and so is answered as an unknown member.
+// staticLeaveEpoch is the member epoch with which a static member leaves temporarily. If a version 0 request
+// has this epoch and no member id, it is given a new id, as a join is. The coordinator then rejects it as an
+// unknown member.
 const staticLeaveEpoch = -2
 
 // newMemberID returns a member id in Apache's format. Since version 1, clients generate their own.

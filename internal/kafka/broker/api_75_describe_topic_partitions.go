@@ -30,9 +30,11 @@ func (b *Broker) serveDescribeTopicPartitions(r *wire.Request) {
 		return
 	}
 	pg := &topicPage{
-		metadataView: metadataView{img: b.Image(), listener: r.Conn.Listener, version: 13, client: b.client(r)},
-		left:         int(max(min(b.cfg.MaxRequestPartitions, req.ResponsePartitionLimit), 1)),
-		resp:         resp,
+		metadataView: metadataView{
+			img: b.Image(), listener: r.Conn.Listener, version: 13, client: b.client(r),
+		},
+		left: int(max(min(b.cfg.MaxRequestPartitions, req.ResponsePartitionLimit), 1)),
+		resp: resp,
 	}
 	from := ""
 	if req.Cursor != nil {

@@ -48,7 +48,8 @@ func (b *Broker) serveShareGroupHeartbeat(r *wire.Request) {
 			}
 		}
 		r.Reply(resp)
-		// The reply does not wait for this. A later heartbeat assigns the partitions.
+		// The reply does not wait for the state of new partitions to be initialized. A later heartbeat assigns
+		// those partitions.
 		if len(out.ToInitialize) > 0 {
 			b.initializeShareState(in.Group, out.ToInitialize, func([]share.Answer) {})
 		}

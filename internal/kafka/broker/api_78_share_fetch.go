@@ -23,7 +23,7 @@ import (
 //
 //  1. beginSession opens or continues the share session.
 //  2. acknowledge applies the acknowledgements, and the request is parked until they are persisted.
-//  3. serve reads the logs without locking any record, and parks the request until there is enough.
+//  3. serve reads the logs without locking any record, and parks the request until it has MinBytes.
 //  4. acquire locks the records for the member, and reply sends them.
 //
 // Only the goroutine that currently serves the connection uses it. The exceptions are pendingAcks and each
@@ -42,7 +42,7 @@ type shareFetch struct {
 
 	pendingAcks  atomic.Int32 // partitions whose acknowledgements are not yet persisted
 	parked       partition.ParkedFetch
-	unparkedFrom []*sharepartition.Partition // those on which it has stopped waiting; see passTurn
+	unparkedFrom []*sharepartition.Partition // partitions it stopped waiting on; see wakeNextMembers
 }
 
 // shareFetchPartition is one partition of a shareFetch.
@@ -59,8 +59,8 @@ type shareFetchPartition struct {
 	slice        seglog.Slice
 	acquired     []share.Acquired
 
-	remoteVersion uint64 // the replica's, before the read
-	remote        bool   // ReadRemote has returned slice and aborted.
+	remoteVersion uint64 // the replica's counter of remote progress, before the read
+	remote        bool   // slice and aborted come from ReadRemote
 	aborted       []seglog.AbortedTxn
 
 	waiters [2]partition.Waiter
@@ -99,9 +99,9 @@ func (f *shareFetch) start(r *wire.Request) {
 	})
 }
 
-// replyError fails the whole request. Clients retry SHARE_SESSION_LIMIT_REACHED without a pause, so that
-// reply is delayed like a fetch that finds nothing. Another session may have ended by then, so the request is
-// started again.
+// replyError fails the whole request. SHARE_SESSION_LIMIT_REACHED is not sent at once, because clients retry
+// it without a pause. The request is instead parked until its deadline, like a fetch that finds no records,
+// and is then started again, since another session may have ended meanwhile.
 func (f *shareFetch) replyError(r *wire.Request, code kerr.Code) {
 	switch {
 	case r.Abandoned():
@@ -185,9 +185,9 @@ func (b *Broker) shareMember(
 	return sharepartition.Member{Group: *group, ID: *id}, kerr.None
 }
 
-// partitionFinder returns a function that finds the entry for a partition's acknowledgements, and adds one if
-// the session does not fetch that partition. A partition that is named twice gets two entries, because their
-// results are set concurrently.
+// partitionFinder returns a function that finds the entry of f.partitions that receives the result of a
+// partition's acknowledgements. The function adds an entry if the session does not fetch that partition. A
+// partition that the request names twice gets two entries, because the two results are set concurrently.
 func (f *shareFetch) partitionFinder() func(sharepartition.ID) *shareFetchPartition {
 	free := make(map[sharepartition.ID]*shareFetchPartition, len(f.partitions))
 	for _, p := range f.partitions {
@@ -347,7 +347,8 @@ func (f *shareFetch) park() bool {
 	isolation := partition.ConsumerIsolation(f.config.ReadCommitted)
 	for _, p := range f.partitions {
 		if p.fetch && p.state != nil && (p.state.Version() != p.stateVersion ||
-			p.state.Replica().Bound(isolation) != p.bound || p.state.Replica().RemoteVersion() != p.remoteVersion) {
+			p.state.Replica().Bound(isolation) != p.bound ||
+			p.state.Replica().RemoteVersion() != p.remoteVersion) {
 			f.unpark()
 			return false
 		}
@@ -366,7 +367,8 @@ func (f *shareFetch) unpark() {
 	}
 }
 
-// passTurn wakes the next parked member on each partition that this fetch has left, if records remain for it.
+// wakeNextMembers wakes the next parked member on each partition on which this fetch has stopped waiting, if
+// records remain there. An append wakes only one member of a group, so each woken fetch must wake the next.
 func (f *shareFetch) passTurn() {
 	isolation := partition.ConsumerIsolation(f.config.ReadCommitted)
 	for _, s := range f.unparkedFrom {
@@ -392,7 +394,8 @@ func (f *shareFetch) resume(r *wire.Request) {
 	}
 }
 
-// acquire locks up to MaxRecords of the records that were read for the member, and cuts off the rest.
+// acquire locks, for this member, up to MaxRecords of the records that were read. It cuts each slice off
+// after the last batch with an acquired record.
 func (f *shareFetch) acquire() {
 	left := int(f.req.MaxRecords)
 	for _, p := range f.partitions {
@@ -403,7 +406,8 @@ func (f *shareFetch) acquire() {
 		if hole, ok := errors.AsType[*seglog.HoleError](err); ok {
 			p.code = p.state.Replica().ReadError(batch.Offset(p.from), hole)
 		} else if err != nil && !isOutOfRange(err) && !errors.Is(err, seglog.ErrChanged) {
-			// After retention or compaction, the next fetch reads what is there now. Other errors are reported.
+			// If retention or compaction has changed the log, there is no error to report: the next fetch reads the
+			// changed log. This branch handles all other errors.
 			f.b.log.Error("cannot read batch headers for a ShareFetch", "partition", p.state.Replica().String(), "offset", p.from, "error", err)
 			p.code = kerr.KafkaStorageError
 		} else if err == nil && left > 0 {
@@ -428,8 +432,8 @@ func (f *shareFetch) acquire() {
 	}
 }
 
-// scanBatches lists the batches in the slice, up to about maxOffsets offsets, and the position at which each
-// ends.
+// scanBatches lists the batches in p.slice, and stops once they cover about maxOffsets offsets. ends holds
+// the byte position in the slice at which each batch ends.
 func (p *shareFetchPartition) scanBatches(
 	maxOffsets int, committed bool,
 ) (f share.LogRead, ends []int, err error) {
@@ -442,7 +446,9 @@ func (p *shareFetchPartition) scanBatches(
 		}
 	}
 	f.From = p.from
-	abortedUntil := map[int64]batch.Offset{} // by producer: the marker of its latest abort that has begun
+	// abortedUntil maps a producer id to the offset of the abort marker of its latest aborted transaction that
+	// starts at or before the current batch.
+	abortedUntil := map[int64]batch.Offset{}
 	err = p.slice.Headers(func(v batch.View, end int) bool {
 		b := share.Batch{Range: share.Range{First: int64(v.BaseOffset()), Last: int64(v.LastOffset())}}
 		b.Invisible = v.Control() || v.Count() == 0

@@ -27,8 +27,8 @@ func (f *shareFetch) reply(r *wire.Request) {
 		}
 	}
 	// Unlike a Fetch, a throttled ShareFetch still gets its records, because the member has already acquired
-	// them. Apache Kafka 4.4 withholds them, so that no member gets them until their locks expire, and archives
-	// them after a few such deliveries.
+	// them. Apache Kafka 4.4 withholds the records. No member then gets them until their locks expire, and after
+	// a few such failed deliveries they are archived.
 	throttle := f.b.quotas.ThrottleShareFetch(r, bytes)
 	o := r.Begin()
 	copyEnd := growReply(o, 64*(len(parts)+1), copies)

@@ -81,8 +81,8 @@ func (b *Broker) checkStreamsHeartbeat(
 	return kerr.None, ""
 }
 
-// createStreamsTopics creates an application's internal topics as its principal. It calls done with the
-// reason why that failed, if it knows one.
+// createStreamsTopics creates the internal topics of a Streams application, with the permissions of the
+// application's principal. It calls done with the reason for a failure, or with "" if no failure is known.
 func (b *Broker) createStreamsTopics(
 	client authorizer.Session, from Origin, topics []record.StreamsTopic, done func(failure string),
 ) {
@@ -132,8 +132,9 @@ func creationFailures(resp kmsg.Response) string {
 	return "Creation failed: " + strings.Join(failures, ", ")
 }
 
-// serveStreamsGroupTopologyDescriptionUpdate answers as Apache Kafka does without its plug-in for
-// descriptions (KIP-1331). No heartbeat asks for one.
+// serveStreamsGroupTopologyDescriptionUpdate refuses the request, as Apache Kafka does if no plug-in for
+// topology descriptions is configured (KIP-1331). Kalda's heartbeat responses never ask a client for a
+// description.
 func (b *Broker) serveStreamsGroupTopologyDescriptionUpdate(r *wire.Request) {
 	req := kmsg.NewPtrStreamsGroupTopologyDescriptionUpdateRequest()
 	if !r.Decode(req) {

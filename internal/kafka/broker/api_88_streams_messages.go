@@ -69,7 +69,8 @@ func subtopologyOfRequest(s *kmsg.StreamsGroupHeartbeatRequestTopologySubtopolog
 	}
 }
 
-// streamsAssignment returns three lists, none of which is null.
+// streamsAssignment converts tasks to the lists of active, standby and warm-up tasks. An empty list is not
+// nil, because nil would be encoded as null.
 func streamsAssignment(tasks *record.TasksByRole) kmsg.StreamsAssignment {
 	list := func(role streams.Role) []kmsg.TaskIDs {
 		out := []kmsg.TaskIDs{}

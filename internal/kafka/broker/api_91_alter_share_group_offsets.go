@@ -61,7 +61,7 @@ func (b *Broker) serveAlterShareGroupOffsets(r *wire.Request) {
 			r.Reply(resp)
 			return
 		}
-		var begun []*kmsg.AlterShareGroupOffsetsResponseTopicPartition // in the order of out.Begin
+		var begun []*kmsg.AlterShareGroupOffsetsResponseTopicPartition // in the order of out.ToInitialize
 		for i, code := range out.PerPartition {
 			if at[i].ErrorCode = int16(code); code == kerr.None {
 				begun = append(begun, at[i])

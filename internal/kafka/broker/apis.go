@@ -244,7 +244,8 @@ func (b *Broker) shareGroupAPIs() []wire.API {
 }
 
 // sharePartitionAPIs returns the APIs with which members of share groups fetch and acknowledge (KIP-932), and
-// those with which brokers reach the share coordinator. The latter are served at any level of share.version.
+// those with which brokers reach the share coordinator. The share coordinator's APIs are served even if
+// share.version is 0.
 func (b *Broker) sharePartitionAPIs() []wire.API {
 	if b.cfg.Shares == nil {
 		return nil

@@ -18,7 +18,8 @@ func (b *Broker) ApplyImage(img *meta.Image, d *meta.Delta) {
 	b.Publish(img, d)
 }
 
-// HostPartitions creates, updates and removes the partitions that d names. Clients' metadata does not change.
+// HostPartitions creates, updates and removes the partitions that d names. It does not change the metadata
+// that clients see; Publish does that.
 func (b *Broker) HostPartitions(img *meta.Image, d *meta.Delta) {
 	u := b.beginUpdate(img, d)
 	table := b.host.Table()
@@ -119,7 +120,8 @@ func deletedTopics(old, img *meta.Image, d *meta.Delta) *group.TopicsDeleted {
 }
 
 // applyTopicConfigs gives changed configurations to the partitions that are already hosted. It reports
-// whether any of them has started or stopped needing tiered storage that this broker lacks.
+// whether Tiering.Unavailable has changed for any partition. That flag is set while a topic uses tiered
+// storage and this broker has none.
 func (b *Broker) applyTopicConfigs(img *meta.Image, d *meta.Delta) (tieringChanged bool) {
 	set := func(t *partition.Topic) {
 		cfg := b.settings.PartitionConfig(img, t.Name)

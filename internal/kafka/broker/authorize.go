@@ -15,14 +15,15 @@ import (
 	"github.com/kalda/kalda/internal/kafka/wire"
 )
 
-// needs lists the ACL operations that an API requires. Its handler checks them through b.client.
+// needs lists the ACL operations that an API requires. The API's handler checks them through b.permissions.
 type needs = authorizer.Needs
 
-// client returns the permissions of a request's sender. Unlike r, it stays valid after the reply.
+// permissions returns the session that checks what a request's sender may do. Unlike r, the session stays
+// valid after the reply.
 func (b *Broker) client(r *wire.Request) authorizer.Session { return b.cfg.Authorizer.For(r) }
 
-// onCluster declares an API that needs one operation on the cluster. refuseRequest must handle its request
-// type.
+// requireClusterPermission returns the wire.Access of an API that needs one operation on the cluster.
+// refuseRequest must have a case for the API's request type.
 func (b *Broker) onCluster(op acl.Operation) wire.Access {
 	return b.cfg.Authorizer.Cluster(op, refuseRequest)
 }
@@ -38,9 +39,9 @@ func authorizeAndSubmit[T group.Output](
 	submitToGroup(b, id, in, reply)
 }
 
-// lookupAuthorized is lookupTopic for a client, which needs the API's permission on the topic. A name is
-// authorized whether or not it exists, so that the error reveals nothing. An unknown id has no name to
-// authorize.
+// lookupAuthorized is like lookupTopic, but also checks that the client has the API's permission on the
+// topic. A topic name is checked even if the topic does not exist, so that the error does not reveal which
+// topics exist. An unknown topic id is not checked, because ACLs refer to names.
 func lookupAuthorized(
 	client authorizer.Session, img *meta.Image, byID bool, name string, id meta.UUID,
 ) topicLookup {
@@ -67,7 +68,8 @@ func (b *Broker) checkTopicID(client authorizer.Session, id meta.UUID) kerr.Code
 // topicIDsSince is the first version of Produce and of Fetch that names topics by id.
 const topicIDsSince = 13
 
-// authorizeRecords checks the topic of a Produce or a Fetch. hosted is nil if it has no replica here.
+// authorizeRecords checks the client's permission on a topic of a Produce or Fetch request. hosted is nil if
+// the topic has no replica here.
 func (b *Broker) authorizeRecords(
 	r *wire.Request, hosted *partition.Topic, name string, id meta.UUID,
 ) kerr.Code {
@@ -120,7 +122,8 @@ func denialFields(code kerr.Code) (int16, *string) {
 	return int16(code), strOrNil(acl.DenialMessage(code))
 }
 
-// refuseRequest is the authorizer.Refusal of the APIs that are guarded as a whole.
+// refuseRequest builds the error response for a request whose sender lacks the cluster permission that the
+// whole API requires. It is an authorizer.Refusal.
 func refuseRequest(req kmsg.Request, code kerr.Code) kmsg.Response {
 	number, message := denialFields(code)
 	switch q := req.(type) {
@@ -143,8 +146,9 @@ func refuseRequest(req kmsg.Request, code kerr.Code) kmsg.Response {
 	panic("broker: no refusal for " + kmsg.NameForKey(req.Key()))
 }
 
-// authenticatedOnly is authorizer.ByController for token requests. Apache's controller relies on the broker
-// to refuse those of anonymous clients.
+// authenticatedOnly is the wire.Access of the delegation token requests that are forwarded to the controller.
+// It refuses clients that may not use tokens, such as anonymous ones, because Apache's controller relies on
+// the broker to do so. Like authorizer.ByController, it leaves the ACLs to the controller.
 type authenticatedOnly struct{}
 
 // Admit implements wire.Access.
@@ -167,9 +171,10 @@ func (authenticatedOnly) Admit(r *wire.Request) bool {
 	return false
 }
 
-// isFromNode reports whether a request may use the memory that is kept for traffic between nodes. Any client
-// can make its header look like a broker's, so the listener and the principal have to be a broker's too. A
-// cluster with one listener and no authorizer cannot tell the two apart, here or anywhere else.
+// isFromNode reports whether a request may use the memory that is reserved for traffic between nodes. Any
+// client can make its request header look like a broker's, so the request must also arrive on an inter-node
+// listener, from a principal with CLUSTER_ACTION. A cluster with one listener and no authorizer has no way to
+// tell such a client from a broker.
 func (b *Broker) isFromNode(r *wire.Request) bool {
 	return claimsToBeNode(r) && b.cfg.Node.IsInterNodeListener(r.Conn.Listener) &&
 		b.cfg.Authorizer.Session(r.Conn.Principal, r.Conn.Remote.Addr()).
@@ -186,8 +191,9 @@ func claimsToBeNode(r *wire.Request) bool {
 	case kmsg.AddPartitionsToTxn:
 		return r.Version >= 4 // KIP-890
 	case kmsg.Fetch, kmsg.ListOffsets, kmsg.OffsetForLeaderEpoch:
-		// Since version 15, a Fetch has its replica id at its very end, which cannot be read before memory is
-		// reserved for the body. Kalda's and Apache's fetchers both have client ids like "broker-1-fetcher-0".
+		// Since version 15, the replica id of a Fetch is at the end of the body, and the body cannot be read before
+		// memory is reserved for it. So the client id decides: Kalda's and Apache's fetchers both have client ids
+		// like "broker-1-fetcher-0".
 		id, ok := strings.CutPrefix(r.ClientID, "broker-")
 		return ok && id != "" && id[0] >= '0' && id[0] <= '9'
 	}

@@ -34,14 +34,14 @@ type Broker struct {
 	log                 *slog.Logger
 	metrics             *Metrics
 	image               atomic.Pointer[meta.Image] // the published image
-	newestImage         atomic.Pointer[meta.Image] // image, or its successor while partitions are being updated
+	newestImage         atomic.Pointer[meta.Image] // ahead of image while the partitions are being updated
 	lastTxnOffsetCommit atomic.Int64               // in Unix milliseconds; see ShutdownLinger
 
 	stop chan struct{}
 	wg   sync.WaitGroup
 
-	host          *hosting.Host
-	env           *partition.Env
+	host          *hosting.Host   // owns the replicas and the log directories
+	env           *partition.Env  // the settings and metrics that all partitions share
 	remote        *remotelog.Tier // nil without tiered storage
 	settings      dynconfig.Settings
 	creator       *autocreate.Creator
@@ -109,14 +109,17 @@ func (b *Broker) Start() {
 		b.remote.Start()
 	}
 	if b.cfg.ControlPlane == nil {
-		b.wg.Go(func() { b.creator.GrowInternalTopics(b.stop) }) // Only KRaft mode has lone nodes.
+		// Only in KRaft mode does a single node create the internal topics with one replica.
+		b.wg.Go(func() { b.creator.GrowInternalTopics(b.stop) })
 	} else {
-		// Fetch a block now, so that producers can start while ZooKeeper is down.
+		// Request a block of producer ids now, so that producers can start even if ZooKeeper goes down later.
 		b.producerIDs.Allocate(func(int64, kerr.Code) {})
 	}
 	b.every(obs.HistoryInterval, b.sampleThroughput)
 	if b.cfg.Shares != nil {
-		b.every(b.cfg.ShareRefresh, func() { b.shareCleaner.SnapshotColdState(b.cfg.ShareRefresh) })
+		b.every(b.cfg.ShareRefresh, func() {
+			b.shareCleaner.SnapshotColdState(b.cfg.ShareRefresh)
+		})
 		b.every(b.cfg.SharePrune, func() { b.shareCleaner.Prune(&b.wg, b.stop) })
 	}
 }

@@ -22,7 +22,7 @@ import (
 
 // This file builds the components of a Broker, and connects them to each other.
 
-// openHost opens the log directories.
+// openHost creates b.host, which opens the log directories.
 func (b *Broker) openHost() (err error) {
 	c := &b.cfg
 	b.env = &partition.Env{
@@ -54,7 +54,8 @@ func (b *Broker) openHost() (err error) {
 // rackAwareSelector is the replica.selector.class that sends consumers to a replica in their rack.
 const rackAwareSelector = "org.apache.kafka.common.replica.RackAwareReplicaSelector"
 
-// configureReplication reads the static settings of leaders and returns those of followers.
+// configureReplication applies the static settings for the partitions that this broker leads, creates the
+// replication throttles, and returns the configuration of the fetchers.
 func (b *Broker) configureReplication() fetcher.Config {
 	s := b.cfg.Node
 	b.env.MaxLag = s.Duration(setting.ReplicaLagTimeMaxMs)
@@ -127,16 +128,17 @@ func (b *Broker) initCoordination() {
 		},
 	})
 	b.shares = sharepartition.NewCache(sharepartition.Config{
-		Config: peers, MaxSessions: c.ShareSessions, Persister: b.persister, Metrics: &b.metrics.Share, Now: c.Now,
-		Hosted: b.PartitionByID, TopicConfig: b.settings.TopicConfig, Forward: b.toController,
+		Config: peers, MaxSessions: c.ShareSessions, Persister: b.persister, Metrics: &b.metrics.Share,
+		Now: c.Now, Hosted: b.PartitionByID, TopicConfig: b.settings.TopicConfig, Forward: b.toController,
 		GroupConfig: func(img *meta.Image, id string) config.ShareConfig {
 			return c.Node.Share(img.Config(meta.ConfigGroup, id), b.settings.Dynamic(img))
 		},
 	})
 }
 
-// closeCoordination stops everything that writes to partitions on its own, before the logs are closed.
-// A marker that is still being written is refused by its closed log.
+// closeCoordination stops the coordinators and the other components that write to partitions without a
+// client's request. It must run before the logs are closed. If a transaction marker is still being written
+// afterwards, the closed log refuses it.
 func (b *Broker) closeCoordination() {
 	b.persister.Close()
 	b.shares.Close()
@@ -163,8 +165,8 @@ func (b *Broker) newCreator() *autocreate.Creator {
 	})
 }
 
-// toController sends a request of the broker itself to the active controller. In this process it needs no
-// rights, and counts against the quota of the anonymous user.
+// toController sends the broker's own request to the active controller. If the controller runs in this
+// process, the request is not checked against ACLs, and counts against the quota of the anonymous user.
 func (b *Broker) toController(req kmsg.Request, reply func(kmsg.Response)) {
 	b.cfg.Forward.Forward(req, internalOrigin(), reply)
 }

@@ -17,7 +17,8 @@ import (
 	"github.com/kalda/kalda/internal/transport"
 )
 
-// Config configures a Broker. Where a comment gives a default, the zero value stands for it.
+// Config configures a Broker. In a field's comment, the value after the semicolon is the default. The default
+// applies if the field is zero.
 type Config struct {
 	Authorizer *authorizer.Authorizer // nil: everything is allowed
 	Tokens     meta.TokenRules
@@ -29,8 +30,8 @@ type Config struct {
 	KRaftVersion func() int16
 	// Incarnation identifies this run in the broker's registration.
 	Incarnation meta.UUID
-	// Announced holds the listeners for which the operator has named a host. If the cluster has a single node,
-	// its other listeners advertise the address that the client dialled.
+	// HasAdvertisedHost is true for the listeners whose host the operator has configured. If the cluster has a
+	// single node, the other listeners advertise the address that the client dialled.
 	Announced map[string]bool
 
 	Network transport.Network // to other brokers; default: the OS's
@@ -44,8 +45,8 @@ type Config struct {
 	FailedDirs map[string]error
 	// LogFiles bounds the files that logs keep open; nil means no bound.
 	LogFiles *seglog.FileBudget
-	// Reserves holds, by cleaned directory path, the disk space that is kept back so that a full disk can be
-	// emptied.
+	// Reserves holds the reserved disk space of each log directory, keyed by its cleaned path. The space is
+	// released when the disk is full, because deleting data needs some free space too.
 	Reserves map[string]*seglog.Reserve
 
 	// RemoteStore is nil without tiered storage.
@@ -71,7 +72,7 @@ type Config struct {
 	RecoveryThreads       int           // num.recovery.threads.per.data.dir; 2
 	AutoCreateTopics      bool          // auto.create.topics.enable
 	DefaultPartitions     int32         // num.partitions, or -1 to let the controller choose; 1
-	DefaultReplication    int16         // default.replication.factor, or -1 likewise; 1
+	DefaultReplication    int16         // default.replication.factor, or -1 as for DefaultPartitions; 1
 	OffsetsPartitions     int32         // offsets.topic.num.partitions; 50
 	OffsetsReplication    int16         // offsets.topic.replication.factor; 3
 	TransactionPartitions int32         // transaction.state.log.num.partitions; 50
@@ -96,16 +97,18 @@ type Config struct {
 	ShareSessions int
 	// ShareRetryTimeout bounds the retries of a request to a share coordinator. The default is 10 s.
 	ShareRetryTimeout time.Duration
-	// ShareRefresh is share.coordinator.cold.partition.snapshot.interval.ms, after which unchanged share state
-	// is written again. SharePrune is share.coordinator.state.topic.prune.interval.ms, the interval at which
-	// superseded share state is deleted. Both default to 5 min.
+	// ShareSnapshotInterval is share.coordinator.cold.partition.snapshot.interval.ms, after which unchanged
+	// share state is written again. SharePruneInterval is share.coordinator.state.topic.prune.interval.ms, the
+	// interval at which superseded share state is deleted. Both default to 5 min.
 	ShareRefresh, SharePrune time.Duration
 	// ValidateSecurity, if set, checks the dynamic settings that this broker is about to get.
 	ValidateSecurity func(values map[string]string) error
 	// VerifyTransactions returns transaction.partition.verification.enable, which is dynamic; nil means true.
 	VerifyTransactions func() bool
-	// TxnRetry and TxnRetryMax are add.partitions.to.txn.retry.backoff.ms and its .max.ms: how often and how
-	// long adding partitions is retried while the previous transaction completes. Defaults: 20 ms and 100 ms.
+	// TxnRetryBackoff is add.partitions.to.txn.retry.backoff.ms, and TxnRetryTimeout is
+	// add.partitions.to.txn.retry.backoff.max.ms. They say how often and for how long adding a partition to a
+	// transaction is retried while the producer's previous transaction completes. The defaults are 20 ms and 100
+	// ms.
 	TxnRetry, TxnRetryMax time.Duration
 
 	Log     *slog.Logger     // default: slog.Default()

@@ -34,8 +34,8 @@ type Transactions interface {
 	// Submit passes a request to the coordinator of a partition of __transaction_state. reply is called once, on
 	// any goroutine, possibly before Submit returns.
 	Submit(partition int32, in txn.Input, reply func(txn.Output))
-	// SubmitToAll passes a request to all partitions that this node coordinates and that may hold state. With
-	// mustDeliver, it waits for those that are loading.
+	// SubmitToAll passes a request to each shard on this node that may hold state. If mustDeliver is set, the
+	// request waits for shards that are still loading their partitions.
 	SubmitToAll(in txn.Input, mustDeliver bool, reply func([]txn.Output))
 	// Lead is called when this node becomes the leader of a partition of __transaction_state.
 	Lead(number, epoch int32, log partition.Leadership)
@@ -50,8 +50,8 @@ type Shares interface {
 	// Submit passes a request to the coordinator of a partition of __share_group_state. reply is called once, on
 	// any goroutine, possibly before Submit returns.
 	Submit(partition int32, in share.Input, reply func(*share.Answer))
-	// SubmitToAll passes a request to all partitions that this node coordinates and that may hold state. With
-	// mustDeliver, it waits for those that are loading.
+	// SubmitToAll passes a request to each shard on this node that may hold state. If mustDeliver is set, the
+	// request waits for shards that are still loading their partitions.
 	SubmitToAll(in share.Input, mustDeliver bool, reply func([]*share.Answer))
 	// Lead is called when this node becomes the leader of a partition of __share_group_state.
 	Lead(number, epoch int32, log partition.Leadership)
@@ -61,7 +61,8 @@ type Shares interface {
 	Close()
 }
 
-// leadershipListener is a coordinator that follows which partitions of its topic this node leads.
+// leadershipListener is a coordinator that is told when this node starts or stops leading a partition of the
+// coordinator's internal topic.
 type leadershipListener interface {
 	Lead(number, epoch int32, log partition.Leadership)
 	Resign(partition, epoch int32)
@@ -139,8 +140,8 @@ func (b *Broker) NewProducerID(done func(int64, kerr.Code)) {
 	})
 }
 
-// downgradeFenced replaces PRODUCER_FENCED with INVALID_PRODUCER_EPOCH if the request's version is too old
-// for it.
+// downgradeFenced replaces PRODUCER_FENCED with INVALID_PRODUCER_EPOCH if old is set, which means that the
+// request's version predates PRODUCER_FENCED.
 func downgradeFenced(code kerr.Code, old bool) kerr.Code {
 	if code == kerr.ProducerFenced && old {
 		return kerr.InvalidProducerEpoch

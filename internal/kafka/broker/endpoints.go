@@ -21,8 +21,8 @@ type advertisedBroker struct {
 	fenced bool
 }
 
-// advertisedBrokers returns the brokers that have conn's listener, sorted by id. Fenced ones are included
-// only if fenced is set.
+// advertisedBrokers returns the brokers that have an endpoint for conn's listener, sorted by id. Fenced
+// brokers are included only if includeFenced is set.
 func (b *Broker) advertisedBrokers(img *meta.Image, conn *wire.Conn, fenced bool) []advertisedBroker {
 	var list []advertisedBroker
 	alone := true
@@ -36,7 +36,8 @@ func (b *Broker) advertisedBrokers(img *meta.Image, conn *wire.Conn, fenced bool
 		}
 	}
 	sort.Slice(list, func(i, j int) bool { return list[i].id < list[j].id })
-	announced := b.cfg.Announced[conn.Listener] || b.settings.Dynamic(img).Broker["advertised.listeners"] != ""
+	announced := b.cfg.Announced[conn.Listener] ||
+		b.settings.Dynamic(img).Broker["advertised.listeners"] != ""
 	if len(list) == 1 && alone && !announced {
 		// The operator has named no host for this listener, so advertise the address that the client has reached.
 		local := conn.Local
@@ -55,9 +56,9 @@ func endpointOf(k *meta.Broker, listener string) *meta.Endpoint {
 	return nil
 }
 
-// advertisedController returns the controller id for a response. In KRaft mode that is any live broker, since
-// each forwards requests to the real controller (KIP-631), and it varies by connection. ZooKeeper mode
-// forwards nothing, so there it is the real controller.
+// advertisedController returns the controller id for a response. In KRaft mode every broker forwards requests
+// to the real controller (KIP-631), so it returns an unfenced broker that is chosen by the connection's id.
+// In ZooKeeper mode brokers do not forward, so it returns the real controller.
 func (b *Broker) advertisedController(list []advertisedBroker, r *wire.Request) int32 {
 	var live []advertisedBroker
 	for _, n := range list {
@@ -74,8 +75,9 @@ func (b *Broker) advertisedController(list []advertisedBroker, r *wire.Request) 
 // leaderOf returns a partition's leader, or -1, for the hint that redirects a client which asked the wrong
 // broker (KIP-951). It finds the topic by id or, if id is zero, by name.
 //
-// A replica resigns before the image that says so is published. That image must already count here: a client
-// follows a hint at once only if it has a later epoch, and otherwise backs off.
+// A replica stops leading before the image that names its successor is published. leaderOf therefore reads
+// newestImage, which may be unpublished. The published image would give the old leader epoch, and a client
+// follows a hint at once only if the hint has a later epoch; otherwise the client backs off.
 func (b *Broker) leaderOf(topic string, id [16]byte, n int32) (leader, epoch int32) {
 	img := b.newestImage.Load()
 	t := img.TopicByID(id)
@@ -101,8 +103,8 @@ func appendLeaderTag(b []byte, tag byte, leader, epoch int32) []byte {
 	return append(b, 0)
 }
 
-// appendEndpointsTag appends a response's tagged fields: NodeEndpoints with the given brokers, if any is
-// known.
+// appendEndpointsTag appends a response's tagged fields. They consist of NodeEndpoints with the given
+// brokers, or are empty if none of those brokers has a known endpoint.
 func (b *Broker) appendEndpointsTag(dst []byte, conn *wire.Conn, ids []int32) []byte {
 	list := b.appendEndpoints(nil, conn, ids)
 	if len(list) == 1 {

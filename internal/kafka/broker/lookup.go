@@ -22,7 +22,7 @@ func invalidTopicMessage(name string) string {
 	return ""
 }
 
-// noID is the topic id of a request that names its topic by name.
+// noID is the zero topic id, which a request carries when it identifies the topic by name.
 var noID meta.UUID
 
 // errorForUnhosted returns the error for a partition that has no replica here.

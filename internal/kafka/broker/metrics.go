@@ -23,7 +23,7 @@ type Metrics struct {
 
 	BytesIn, BytesOut, BytesRejected   obs.Counter
 	MessagesIn                         obs.Counter
-	ProducePartitions, FetchPartitions obs.Counter // Total…RequestsPerSec, which count each partition
+	ProducePartitions, FetchPartitions obs.Counter // partitions in requests: Apache's Total…RequestsPerSec
 	FailedProduce                      obs.Counter // unexpected errors only
 	InvalidMagic                       obs.Counter
 	NoKey                              obs.Counter
@@ -33,8 +33,8 @@ type Metrics struct {
 	FetchSessionEvictions              obs.Counter
 	ParkedShareFetch                   obs.Gauge
 	ShareFetchResumes                  obs.Counter   // parked ShareFetch requests that were resumed
-	ShareFetchTopics, ShareAckTopics   obs.Counter   // Total…RequestsPerSec, which count each topic
-	FailedShareFetch, FailedShareAck   obs.Counter   // also for each topic
+	ShareFetchTopics, ShareAckTopics   obs.Counter   // topics in requests: Apache's Total…RequestsPerSec
+	FailedShareFetch, FailedShareAck   obs.Counter   // topics in requests that had a failure
 	ShareWrites                        obs.Histogram // latency of writes to this broker's share coordinators
 	RecoveredLogs, RecoveredBytes      obs.Counter
 	LogFlush                           obs.Histogram
@@ -51,7 +51,8 @@ func (b *Broker) sampleThroughput() {
 	b.metrics.Throughput.Record(b.metrics.MessagesIn.Load(), b.metrics.BytesIn.Load(), b.metrics.BytesOut.Load())
 }
 
-// countReadError returns Partition.ReadError, and counts the failure for the partition's topic.
+// countReadError returns the error code for a failed read, as Partition.ReadError does. Unless the offset was
+// out of range, it also counts a failed fetch in p.Traffic.
 func countReadError(p *Partition, offset batch.Offset, err error) kerr.Code {
 	code := p.ReadError(offset, err)
 	if code != kerr.OffsetOutOfRange {

@@ -70,7 +70,8 @@ func (b *Broker) addRecordTimes(
 	montag.Set(&out.UnknownTags, montag.RecordTimes, times)
 }
 
-// addCompactionProgress adds how far this replica is compacted, if another replica's log cleaner asks for it.
+// addCompactionProgress adds how far this replica is compacted, if the request has the tag
+// montag.CompactionProgress. The log cleaners of other replicas send that tag.
 func (b *Broker) addCompactionProgress(
 	topic string, query *kmsg.ListOffsetsRequestTopicPartition, out *kmsg.ListOffsetsResponseTopicPartition,
 ) {

@@ -49,7 +49,8 @@ func distinct(names []string) []string {
 	})
 }
 
-// convertAll converts the elements of a slice. The result is nil only if from is, so null stays null.
+// convertAll converts the elements of a slice. The result is nil only if from is nil, so a null array of the
+// protocol stays null and an empty array stays empty.
 func convertAll[A, B any](from []A, convert func(*A) B) []B {
 	if from == nil {
 		return nil

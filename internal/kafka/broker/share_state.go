@@ -17,7 +17,7 @@ import (
 // shareGroupsEnabled reports whether share.version allows members of share groups to be served.
 func (b *Broker) shareGroupsEnabled() bool { return b.Image().Feature(meta.FeatureShare) >= 1 }
 
-// submitToShareCoordinator passes a request about a share partition to this broker's coordinator of it. done
+// submitToShareCoordinator passes a request about a share partition to this broker's share coordinator. done
 // is called once, on any goroutine, possibly before this call returns.
 func (b *Broker) submitToShareCoordinator(key *share.Key, in share.Input, done func(*share.Answer)) {
 	n := partitionCount(b.Image(), shareTopic)
@@ -44,8 +44,8 @@ type stateRequest struct {
 	done          func(*share.Answer) // fills the partition's entry in the response
 }
 
-// serveStateRequests submits the partitions of a request to the share coordinator, and sends resp once all
-// have their results. operation names the API in error messages.
+// serveShareStateRequests submits the partitions of a request to the share coordinator, and sends resp once
+// all have their results. operation names the API in error messages.
 func (b *Broker) serveStateRequests(
 	r *wire.Request, resp kmsg.Response, operation string, parts []stateRequest,
 ) {
@@ -92,9 +92,9 @@ func nameIfNegative(name string, epoch int32) string {
 	return ""
 }
 
-// initializeShareState has the share coordinators initialize the state of partitions, and then reports the
-// results to the group coordinator. done gets a result for each partition, in order. If the report fails, the
-// partitions that had succeeded get its error.
+// initializeShareState asks the share coordinators to initialize the state of a group's partitions, and then
+// reports the results to the group coordinator. done gets a result for each partition, in order. If the group
+// coordinator returns an error, the partitions that were initialized get that error.
 func (b *Broker) initializeShareState(id string, inits []group.ShareStateInit, done func([]share.Answer)) {
 	if len(inits) == 0 {
 		done(nil)
@@ -127,8 +127,8 @@ func (b *Broker) initializeShareState(id string, inits []group.ShareStateInit, d
 	})
 }
 
-// deleteShareState has the share coordinators delete the state of partitions. done gets the first failure of
-// each topic.
+// deleteShareState asks the share coordinators to delete the state of a group's partitions. done gets the
+// first failure of each topic.
 func (b *Broker) deleteShareState(id string, ps []group.Partition, done func(map[meta.UUID]share.Answer)) {
 	failed := map[meta.UUID]share.Answer{}
 	if len(ps) == 0 {

@@ -19,7 +19,8 @@ type ControlPlane interface {
 	Control(kmsg.Request) (kmsg.Response, error)
 	// ControllerID returns the active controller, to which clients must send their requests themselves.
 	ControllerID() meta.NodeID
-	// AutoCreate is Forward for a CreateTopics request that any broker may carry out.
+	// AutoCreate carries out a CreateTopics request for automatic topic creation. It is called like
+	// Forward.Forward, but also works on a broker that is not the controller.
 	AutoCreate(req kmsg.Request, from Origin, reply func(kmsg.Response))
 }
 
@@ -34,19 +35,21 @@ func (b *Broker) ApplyAssignment(
 	b.Publish(img, d)
 }
 
-// maxControlBody fits the full state of some 400,000 partitions.
+// maxControlBody is the size limit of a request between the controller and a broker. It fits the full state
+// of some 400,000 partitions.
 const maxControlBody = 32 << 20
 
 // zooKeeperAPIs adapts the API table to ZooKeeper mode. It removes the APIs that need KRaft, or that write
-// records which older brokers cannot load, and adds those between the controller and the brokers. Clients get
-// the versions that Kafka 4 dropped (KIP-896).
+// records which older brokers cannot load, and adds the APIs between the controller and the brokers. It also
+// lowers the minimum version of the client APIs to 0, which restores the versions that Kafka 4 dropped
+// (KIP-896).
 func (b *Broker) zooKeeperAPIs(apis []wire.API) []wire.API {
 	apis = slices.DeleteFunc(apis, func(a wire.API) bool {
 		key := kmsg.Key(a.Key)
 		return key == kmsg.DescribeQuorum || key == kmsg.UnregisterBroker ||
 			key >= kmsg.ConsumerGroupHeartbeat && key != kmsg.DescribeTopicPartitions
 	})
-	// Later versions imply transaction.version 2, or offsets that are stored with topic ids.
+	// Versions above these limits imply transaction.version 2, or offsets that are stored with topic ids.
 	newest := map[kmsg.Key]int16{
 		kmsg.Produce: 11, kmsg.OffsetCommit: 9, kmsg.OffsetFetch: 9, kmsg.EndTxn: 4, kmsg.TxnOffsetCommit: 4,
 	}
@@ -80,7 +83,8 @@ func (b *Broker) serveControl(r *wire.Request) {
 		return
 	}
 	if resp, err := b.cfg.ControlPlane.Control(req); err != nil {
-		// A controller repeats a request only if it gets no response.
+		// Close the connection instead of replying with an error, because a controller repeats a request only if it
+		// gets no response.
 		r.Close(kmsg.NameForKey(r.Key) + " cannot be applied yet: " + err.Error())
 	} else {
 		r.Reply(resp)

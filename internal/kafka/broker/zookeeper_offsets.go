@@ -23,11 +23,12 @@ type ConsumerZnodes interface {
 	LoadOffsets(groupID string, partitions []group.TopicPartition) []group.FetchedOffset
 }
 
-// isZnodeName reports whether a group id is a single znode name. The znodes of "a/b" would be inside group
-// a's.
+// isZnodeName reports whether a group id is a single znode name. An id such as "a/b" is not: its znodes would
+// be created below those of the group "a".
 func isZnodeName(groupID string) bool { return groupID != "" && !strings.Contains(groupID, "/") }
 
-// commitToZnodes stores what planCommit has accepted, and fills in the codes.
+// commitToZnodes stores the offsets that prepareOffsetCommit has accepted, and writes each result through
+// codes.
 func (b *Broker) commitToZnodes(in *group.Commit, codes []*int16) {
 	var offsets []group.CommitOffset
 	var pending []*int16

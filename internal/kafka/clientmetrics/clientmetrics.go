@@ -18,11 +18,11 @@ import (
 	"github.com/kalda/kalda/internal/obs"
 )
 
-// Manager holds the subscriptions, the clients that follow them, and the latest value of each metric that a
-// client has pushed. It is safe for concurrent use.
+// Manager holds the client metrics subscriptions, the clients that have asked for them, and the latest value
+// of each metric that a client has pushed. It is safe for concurrent use.
 type Manager struct {
 	now          func() time.Time
-	Decompressor batch.Decompressor // for pushes, with their size limit
+	Decompressor batch.Decompressor // decompresses pushed metrics, up to a size limit
 
 	mu            sync.Mutex
 	subscriptions *telemetry.Set
@@ -94,12 +94,12 @@ func (m *Manager) AdmitPush(who *telemetry.Client, id int32, terminating bool) k
 	return m.clients.Push(now, who, m.subscriptions, id, terminating)
 }
 
-// Store replaces a client's metrics with those of a push. Clients are asked for cumulative values; a delta is
-// added to the previous value.
+// Store replaces a client's metrics with those of a push. Clients are asked for cumulative values. If a
+// client sends a delta anyway, Store adds it to the previous value.
 func (m *Manager) Store(who *telemetry.Client, points []otlp.Point) {
 	m.mu.Lock()
 	defer m.mu.Unlock()
-	if !m.clients.Knows(who.Instance) { // It was evicted while its push was decoded.
+	if !m.clients.Knows(who.Instance) { // The client was evicted while its push was being decoded.
 		return
 	}
 	v := m.values[who.Instance]

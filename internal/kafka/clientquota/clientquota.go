@@ -20,7 +20,7 @@ import (
 type Manager struct {
 	limits atomic.Pointer[quota.Limits] // nil when there are none
 	now    func() time.Time
-	meters [quota.Connections + 1]lockedMeter // by kind; the controller measures quota.Mutation
+	meters [quota.Connections + 1]lockedMeter // by quota.Kind; only the controller measures quota.Mutation
 }
 
 // lockedMeter makes a quota.Meter safe for concurrent use. Only clients that have a quota take its lock.
@@ -34,7 +34,7 @@ func (q *Manager) Init(w quota.Window, maxClients int, now func() time.Time) {
 	q.now = now
 	q.meters[quota.Produce].Meter = quota.NewMeter(w, 0, maxClients)
 	q.meters[quota.Fetch].Meter = quota.NewMeter(w, 0, maxClients)
-	// As in Apache Kafka, the throttle time of these two kinds is at most one sample.
+	// As in Apache Kafka, the throttle time of these two kinds is at most quota.window.size.seconds.
 	q.meters[quota.Request].Meter = quota.NewMeter(w, w.SampleLength, maxClients)
 	q.meters[quota.Connections].Meter = quota.NewMeter(w, w.SampleLength, maxClients)
 }
@@ -87,16 +87,16 @@ func (q *Manager) MaxFetchBytes(r *wire.Request) (int, bool) {
 // HasRequestQuota reports whether any request_percentage quota is set.
 func (q *Manager) HasRequestQuota() bool { return q.limits.Load().Any(quota.Request) }
 
-// isInterBroker reports whether only brokers send a request. Client quotas do not apply to those.
-// AddPartitionsToTxn is such a request since version 4 (KIP-890).
+// isInterBroker reports whether r is a kind of request that only brokers send. Client quotas do not apply to
+// such requests. AddPartitionsToTxn is such a request since version 4 (KIP-890).
 func isInterBroker(r *wire.Request) bool {
 	key := kmsg.Key(r.Key)
 	return key == kmsg.WriteTxnMarkers || key == kmsg.AddPartitionsToTxn && r.Version >= 4 ||
 		key >= kmsg.InitializeShareGroupState && key <= kmsg.ReadShareGroupStateSummary
 }
 
-// RecordRequestTime charges the time spent on a request, in percent of one thread's second, and returns the
-// throttle time.
+// RecordRequestTime charges the time spent on a request to the client's request_percentage quota, and returns
+// the throttle time. One second of one thread counts as 100.
 func (q *Manager) RecordRequestTime(r *wire.Request, busy time.Duration) time.Duration {
 	if isInterBroker(r) || !q.HasRequestQuota() {
 		return 0
@@ -127,8 +127,8 @@ func (q *Manager) RecordConnection(from netip.Addr) time.Duration {
 	return d
 }
 
-// ThrottleProduce charges the bytes and the time of a Produce request. It mutes the connection for the longer
-// of the two throttle times, and returns that.
+// ThrottleProduce charges a Produce request to the client's byte rate quota and request time quota. It mutes
+// the connection for the longer of the two throttle times, and returns that time.
 func (q *Manager) ThrottleProduce(r *wire.Request, acks int16) time.Duration {
 	l := q.limits.Load()
 	if l == nil {

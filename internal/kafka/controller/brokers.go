@@ -68,7 +68,7 @@ func (c *Controller) registerBroker(r *request, q *kmsg.BrokerRegistrationReques
 	old := p.Image.Broker(b.ID)
 	in.MayReplace = old == nil || c.mayReplace(old, b, r.arrivalTime(), r.w.Now())
 	if p.CheckRegistration(in).OK() && c.deferRegistration(p, old, b, r.w.Now()) {
-		r.reply(Refuse(q, kerr.BrokerNotAvailable, "The other in-sync replicas have not been heard from."))
+		r.reply(Refuse(q, kerr.BrokerNotAvailable, "The registration is deferred until the controller has heard from the other in-sync replicas of this broker's partitions."))
 		return
 	}
 	recs, epoch, f := p.RegisterBroker(in)

@@ -9,13 +9,14 @@ import (
 
 // A shard collects the records of several steps of its core into one batch. It follows two rules.
 //
-// First, a step is appended completely or not at all. A batch is the only unit that a crash or a failover
-// cannot cut, so a step never spans two batches, except at a Split that the core has declared.
+// First, a step is appended completely or not at all. A crash or a failover can lose some batches and keep
+// others, but never keeps part of a batch. So a step never spans two batches, except at a Split that the core
+// has declared.
 //
 // Second, a request never gets an error that was meant for another request. The log may refuse a step because
-// of its contents, if it belongs to a producer's transaction or is larger than the limit. Such a step is
-// appended in a batch of its own, before the next step runs. Any other request that is rolled back by a
-// failed append gets a retriable error.
+// of the step's own records, if they belong to a producer's transaction or exceed the batch size limit. Such
+// a step is appended in a batch of its own, before the next step runs. Any other request that is rolled back
+// by a failed append gets a retriable error.
 
 // noRequest is the request reference of a step that was caused by a timer or a rollback.
 const noRequest uint64 = 0

@@ -20,7 +20,7 @@ type Groups struct {
 // GroupMetrics holds the counters that are derived from the records that the group coordinator writes.
 type GroupMetrics struct {
 	Offsets obs.Counter // offsets committed
-	// These count the group epochs that were started by requests of members.
+	// These count the group epochs that began for any reason other than the removal of a member.
 	ConsumerRebalances, ShareRebalances, StreamsRebalances obs.Counter
 }
 
@@ -62,22 +62,24 @@ func NewGroups(cfg Config, groups group.Config, seed func() [32]byte) *Groups {
 		return &groupCore{group.New(shardConfig, seed()), m}
 	})
 	r.classify = classifyGroupInput
-	if cfg.ZooKeeper { // In that mode Apache answers heartbeats and every OffsetFetch from memory.
+	if cfg.ZooKeeper { // In ZooKeeper mode Apache Kafka answers Heartbeat and every OffsetFetch from memory.
 		r.classify, r.needsNoCommit = classifyZooKeeperGroupInput, isHeartbeat
 	}
 	return &Groups{r, m}
 }
 
-// isHeartbeat selects the requests whose replies need not wait for a commit. The reply to a Heartbeat grants
-// nothing new: it either confirms the member's generation or makes the member give it up.
+// isHeartbeat selects the requests whose replies need not wait for a commit. The reply to a Heartbeat gives
+// the member no new generation or assignment: it either confirms the generation that the member already has,
+// or makes the member rejoin.
 func isHeartbeat(in group.Input) bool {
 	_, ok := in.(*group.Heartbeat)
 	return ok
 }
 
 // classifyZooKeeperGroupInput is like classifyGroupInput, but also treats an OffsetFetch that requires stable
-// offsets as a committedRead. That is safe because the committed state has every acknowledged offset of a
-// transaction, and keeps it pending until the transaction's marker is committed.
+// offsets as a committedRead. That is safe because the committed state includes every offset whose
+// TxnOffsetCommit was acknowledged, and reports that offset as unstable until the transaction's marker is
+// committed.
 func classifyZooKeeperGroupInput(in group.Input) requestKind {
 	if _, ok := in.(*group.Fetch); ok {
 		return committedRead
@@ -103,8 +105,8 @@ func classifyGroupInput(in group.Input) requestKind {
 	return ordinaryRequest
 }
 
-// List asks every shard for its groups, and calls done with all of them. If shards fail, the result carries
-// the error of the lowest such partition.
+// List asks every shard for its groups, and calls done with the groups of all shards. If shards fail, the
+// result carries the error of the failed shard with the lowest partition number.
 func (g *Groups) List(in *group.List, done func(*group.Listed)) {
 	g.SubmitToAll(in, false, func(outs []group.Output) {
 		all := &group.Listed{}

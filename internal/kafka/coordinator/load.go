@@ -10,14 +10,14 @@ import (
 	"github.com/kalda/kalda/internal/format/record"
 )
 
-// loadRetryPause is how long a shard stays failed before its log is read again.
+// loadRetryPause is how long a shard waits after a failed load before it reads its log again.
 const loadRetryPause = 5 * time.Second
 
 // load rebuilds the core from the log, and then makes the shard active. If that fails, it schedules another
 // attempt. The caller has set s.running and added one to the runtime's WaitGroup.
 //
 // A new leader's log may end with records that no other replica has. They are replayed, but no reply and no
-// transaction marker is sent before the high watermark has passed them.
+// transaction marker is sent before the high watermark has passed those records.
 func (s *shard[In, Out]) load() {
 	defer s.rt.wg.Done()
 	clock := s.rt.cfg.Clock
@@ -82,6 +82,7 @@ func (s *shard[In, Out]) replay(ctx context.Context, from, end batch.Offset) (Co
 	if from >= end {
 		return nil, nil
 	}
+	// Keep compaction from removing a tombstone after the replay has read the value that it deletes.
 	defer s.log.HoldDeletes()()
 	core := s.rt.newCore(s)
 	var buf []byte
@@ -99,7 +100,7 @@ func (s *shard[In, Out]) replay(ctx context.Context, from, end batch.Offset) (Co
 			return nil, err
 		}
 		if len(buf) == 0 && s.log.LEO() >= end {
-			break // A truncation into a compacted range has left no batch at the end of the log.
+			break // No batch is left: the log was truncated to an offset inside a gap that compaction had made.
 		}
 		next, err := s.replayChunk(core, buf, from, end)
 		if err != nil {
@@ -114,22 +115,22 @@ func (s *shard[In, Out]) replay(ctx context.Context, from, end batch.Offset) (Co
 }
 
 // damagedRangeError is an error from Log.ReadLocal that reports unreadable records at the requested offset.
-// Its method returns the next offset that can be read.
+// ResumeOffset returns the next offset that can be read.
 type damagedRangeError interface {
 	error
 	ResumeOffset() batch.Offset
 }
 
-// skipDamage decides what happens to records that cannot be read. If another replica may have them, it
-// returns an error, and the load fails until the log is repaired. Otherwise the records are lost, and it
-// returns nil so that they are skipped. A group then consumes again from its previous commit, whereas
-// refusing to load the partition would stop every group on it.
+// skipIfUnrepairable decides what happens to records that cannot be read. If another replica may have them,
+// it returns an error, and the load fails until the log is repaired. Otherwise the records are lost, and it
+// returns nil so that they are skipped. A group that loses an offset commit merely consumes again from its
+// previous commit, whereas refusing to load the partition would stop every group on the partition.
 func (s *shard[In, Out]) skipDamage(at batch.Offset, err error) error {
 	if s.log.ReportDamage(at) {
 		return fmt.Errorf("the records at offset %d are damaged and must first be repaired from another replica: %w", at, err)
 	}
 	s.rt.Metrics.Skipped.Inc()
-	s.rt.cfg.Log.Error("skipped damaged records that no other replica has; the coordinator keeps the state from before their changes",
+	s.rt.cfg.Log.Error("skipped damaged records that no other replica has; the changes in those records are lost, and the coordinator continues without them",
 		"partition", fmt.Sprintf("%s-%d", s.rt.cfg.Name, s.partition), "offset", at, "error", err)
 	return nil
 }
@@ -154,7 +155,8 @@ func (s *shard[In, Out]) replayChunk(
 			if err := s.skipDamage(from, err); err != nil {
 				return from, err
 			}
-			// The damaged header may be wrong, so it is used only if no later batch in b gives the next offset.
+			// The damaged batch's header may be wrong, so its record count is used to advance only if no later batch
+			// in b gives the next offset.
 			if len(rest) == 0 {
 				from += batch.Offset(max(min(v.LastOffsetDelta()+1, v.Count()), 1))
 			}

@@ -17,8 +17,8 @@ type Runtime[In Input[Out], Out any] struct {
 	newCore func(*shard[In, Out]) Core[In, Out]
 	Metrics Metrics
 
-	// classify tells how a stalled shard treats a request; see stall.go. If it is nil, every request is an
-	// ordinaryRequest.
+	// classify returns the kind of a request, which decides how the request is treated while the shard's
+	// partition commits nothing; see stall.go. If classify is nil, every request is an ordinaryRequest.
 	classify func(In) requestKind
 	// needsNoCommit, if set, selects requests whose replies do not wait for a commit.
 	needsNoCommit func(In) bool
@@ -29,15 +29,15 @@ type Runtime[In Input[Out], Out any] struct {
 	closed    bool
 	shards    map[int32]*shard[In, Out]
 	wg        sync.WaitGroup // counts the goroutines of all shards
-	loadSlots chan struct{}  // a semaphore that limits concurrent loads, and so their buffers
+	loadSlots chan struct{}  // a semaphore that limits concurrent loads, and so the memory of their buffers
 }
 
 // maxConcurrentLoads is how many shards may load at the same time.
 const maxConcurrentLoads = 4
 
-// maxInlineLoadOffsets is the most offsets that a log may span to be loaded before Lead returns. Reading that
-// little takes microseconds, and the first requests after a start then find their groups instead of getting
-// COORDINATOR_LOAD_IN_PROGRESS.
+// maxInlineLoadOffsets is the length, in offsets, of the longest log that Lead loads before it returns.
+// Reading so short a log takes microseconds, and the first requests after a start then find their groups
+// instead of getting COORDINATOR_LOAD_IN_PROGRESS.
 const maxInlineLoadOffsets = 2000
 
 // newRuntime returns a Runtime without shards.
@@ -54,8 +54,8 @@ func newRuntime[In Input[Out], Out any](
 // Lead tells the runtime that this node leads a partition in the given leader epoch. The partition's shard is
 // loaded from log and then serves requests.
 //
-// Every new epoch loads the shard again, even without a Resign in between, because a metadata snapshot can
-// hide that another node led the partition and wrote to it meanwhile.
+// Every new epoch loads the shard again, even without a Resign in between. If this node caught up from a
+// metadata snapshot, it may never have seen that another node led the partition and wrote to it meanwhile.
 func (r *Runtime[In, Out]) Lead(partition, epoch int32, log Log) {
 	r.mu.Lock()
 	old := r.shards[partition]
@@ -75,7 +75,9 @@ func (r *Runtime[In, Out]) Lead(partition, epoch int32, log Log) {
 	if old != nil {
 		old.close()
 		old.mu.Lock()
-		s.deletions = old.deletions // Without a Resign the log was not truncated, so each logEnd still applies.
+		// Without a Resign this node was never a follower, so its log was not truncated, and the logEnd of each
+		// remembered topic deletion is still valid.
+		s.deletions = old.deletions
 		old.mu.Unlock()
 	}
 	s.epochCtx, s.cancelEpoch = context.WithCancel(context.Background())
@@ -125,7 +127,8 @@ func (r *Runtime[In, Out]) Submit(partition int32, in In, done func(Out)) {
 
 // SubmitToAll queues a request for every shard that may have state, and calls done with all replies in the
 // order of their partitions. Shards that have never had a core are left out. If mustDeliver is set, the
-// request waits for shards that are loading, and is not refused by a full queue.
+// request waits for shards that are loading, and is not refused by a full queue. A shard that is waiting to
+// retry a failed load still refuses it.
 func (r *Runtime[In, Out]) SubmitToAll(in In, mustDeliver bool, done func([]Out)) {
 	r.mu.RLock()
 	shards := make([]*shard[In, Out], 0, len(r.shards))

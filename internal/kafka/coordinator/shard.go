@@ -30,8 +30,9 @@ type commitWait[Out any] struct {
 }
 
 // shardState is the state of a shard. A shard begins as loading, and becomes active when its log has been
-// replayed. If the replay fails, it is failed for loadRetryPause and then loading again. From any state it
-// becomes closed when its leader epoch ends, and that is final. Only an active shard serves requests.
+// replayed. If the replay fails, the shard is in the state failed for loadRetryPause, and then loading again.
+// From any state it becomes closed when its leader epoch ends, and that is final. Only an active shard serves
+// requests.
 type shardState int8
 
 const (
@@ -42,18 +43,18 @@ const (
 )
 
 // shard runs the core of one partition during one leader epoch. At most one goroutine runs a shard at a time,
-// and running is true while there is one.
+// and the field running is true while that goroutine exists.
 type shard[In Input[Out], Out any] struct {
 	rt          *Runtime[In, Out]
 	partition   int32
-	epoch       int32           // of the partition's leader
+	epoch       int32           // the partition's leader epoch
 	epochCtx    context.Context // ends when the shard is closed
 	cancelEpoch context.CancelFunc
 	log         Log
 	committed   atomic.Int64 // all offsets below it are committed
 	commitError atomic.Int32 // a kerr.Code: why nothing more will commit in this epoch; normally None
 
-	// mu guards the fields from queue to deletions.
+	// mu guards the fields from queue to topicDeletions.
 	mu            sync.Mutex
 	queue         []call[In, Out]
 	state         shardState
@@ -61,9 +62,10 @@ type shard[In Input[Out], Out any] struct {
 	wakeRequested bool // the loop must run even if the queue is empty, as after a timer or a commit
 	hadCore       bool // the shard has, or has had, a core
 
-	// deletions are the topic deletions whose tombstones may have been refused or may be uncommitted. Neither
-	// the read core (see stall.go) nor the shard of this leader's next epoch can learn of them from the log. The
-	// slice is replaced on every change, never modified in place.
+	// topicDeletions are the topic deletions whose tombstones may have been refused by the log or may be
+	// uncommitted. They are kept in memory because two other cores need them and cannot replay them from the
+	// log: the read core (see stall.go), and the core of the next epoch if this node stays the leader. The slice
+	// is replaced on every change, never modified in place.
 	deletions []deletion[In]
 
 	// Only the goroutine that runs the shard uses the remaining fields.
@@ -79,7 +81,7 @@ type shard[In Input[Out], Out any] struct {
 	commitWaits  []commitWait[Out] // ordered by deadline
 
 	inheritedEnd batch.Offset    // see Log.InheritedEnd
-	stall        *stall[In, Out] // nil while the partition commits
+	stall        *stall[In, Out] // nil unless commits have stopped; see stall.go
 
 	timer         Timer
 	timerDeadline time.Time // when timer fires; zero if it is not set
@@ -94,7 +96,7 @@ func (s *shard[In, Out]) mayHaveState() bool {
 
 // submit queues a call, or returns the error code with which the caller must reject it. A call with
 // mustDeliver set waits for the end of loading and may exceed the queue's limit, because its sender does not
-// retry. There is at most one such call for each change of the metadata.
+// retry. Such calls cannot flood the queue, because there is at most one for each change of the metadata.
 func (s *shard[In, Out]) submit(in In, mustDeliver bool, done func(Out)) kerr.Code {
 	s.mu.Lock()
 	code := kerr.None
@@ -113,8 +115,9 @@ func (s *shard[In, Out]) submit(in In, mustDeliver bool, done func(Out)) kerr.Co
 	return code
 }
 
-// notify queues the result of work that this shard's core has started. The queue's limit does not apply,
-// because the core bounds that work and depends on the result.
+// submitResult queues the result of work that this shard's core has started, such as the writing of
+// transaction markers. The queue's limit does not apply, because the core limits how much work it starts, and
+// needs every result.
 func (s *shard[In, Out]) notify(in In) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
@@ -199,7 +202,7 @@ func (s *shard[In, Out]) run() {
 //  1. steps the core with each queued request, and with any timers that are due;
 //  2. appends the open batch, unless that may linger for more records;
 //  3. sends the replies whose records are committed, and times out those that have waited too long;
-//  4. answers the reads that were diverted during a stall;
+//  4. answers the reads that were set aside for the read core during a stall (see stall.go);
 //  5. sets the timer for the next deadline.
 func (s *shard[In, Out]) runIteration(calls []call[In, Out]) {
 	now := s.rt.cfg.Clock.Now()
@@ -212,13 +215,13 @@ func (s *shard[In, Out]) runIteration(calls []call[In, Out]) {
 			if s.divertRead(calls[i]) || s.refuseWhileStalled(calls[i]) {
 				continue
 			}
-			// Due timers run first and as a step of their own, because the request's records may belong to a
-			// transaction.
+			// Due timers run first and as a step of their own, because the request's records may go into a
+			// transactional batch, which must not include the timers' records.
 			s.runDueTimers(now)
 			deletes := s.rt.classify != nil && s.rt.classify(calls[i].request) == topicDeletion
 			if deletes || s.isAdvisory(calls[i].request) {
-				// If the open batch were refused later, its rollback would fail this read too, or would restore offsets
-				// that this deletion has missed.
+				// Append the open batch first. If the log refused it later, the rollback would fail this read too, or
+				// would restore offsets that this topic deletion did not see and so did not delete.
 				s.flushAll(now)
 			}
 			s.lastRef++
@@ -241,9 +244,9 @@ func (s *shard[In, Out]) runIteration(calls []call[In, Out]) {
 	s.armTimer(now)
 }
 
-// flushAll flushes until no batch is open.
+// flushAll calls flush until it succeeds, which leaves the open batch empty.
 func (s *shard[In, Out]) flushAll(now time.Time) {
-	for s.flush(now) != kerr.None { // A rollback may leave replies and records of its own.
+	for s.flush(now) != kerr.None { // After a failure, the rollback may have added replies and records.
 	}
 }
 
@@ -264,7 +267,8 @@ func (s *shard[In, Out]) runDueTimers(now time.Time) {
 	}
 }
 
-// watchCommit makes everything that the core does from now on wait until the log is committed up to end.
+// holdLaterRepliesUntilCommitted makes all later replies and actions of the core wait until the log is
+// committed up to end, and asks the log to report that commit.
 func (s *shard[In, Out]) watchCommit(end batch.Offset) {
 	s.appendedEnd = end
 	s.log.Await(end, func(code kerr.Code) { s.onCommit(end, code) })
@@ -285,8 +289,9 @@ func (s *shard[In, Out]) onCommit(end batch.Offset, code kerr.Code) {
 	s.wake()
 }
 
-// holdUntilCommit keeps actions and replies until everything that has been appended so far is committed. If
-// that is already so, and nothing earlier is waiting, it completes them at once.
+// completeAfterCommit keeps actions and replies until everything that has been appended so far is committed.
+// If everything is already committed and nothing earlier is waiting, it runs the actions and delivers the
+// replies at once.
 func (s *shard[In, Out]) holdUntilCommit(now time.Time, afterCommit []func(), replies []Reply[Out]) {
 	if len(afterCommit) == 0 && len(replies) == 0 {
 		return
@@ -301,7 +306,7 @@ func (s *shard[In, Out]) holdUntilCommit(now time.Time, afterCommit []func(), re
 }
 
 // completeWait runs the actions and delivers the replies that waited for a commit. The actions run first, so
-// that the work that they start precedes the requests that clients send after the replies.
+// that their work, such as writing markers, has begun before a client can react to a reply.
 func (s *shard[In, Out]) completeWait(afterCommit []func(), replies []Reply[Out]) {
 	for _, f := range afterCommit {
 		f()
@@ -349,10 +354,10 @@ func (s *shard[In, Out]) resolveCommitWaits(now time.Time) {
 	s.commitWaits = kept
 }
 
-// timeOut rejects replies that have waited too long, and returns those that keep waiting. During a stall,
-// those are the reads that the read core can answer. While commits are merely slow, they are all reads. They
-// keep waiting for the same offset, because a stall may end before its read core is loaded, and a read that
-// started over would also have to wait for later writes.
+// timeOutReplies rejects replies that have waited too long, except for some replies to reads, which it
+// returns. During a stall, it returns the reads that the read core can answer. While commits are merely slow,
+// it returns all reads. The caller lets them wait for the same offset as before, because a stall may end
+// before its read core is loaded, and a read that started over would also have to wait for later writes.
 func (s *shard[In, Out]) timeOut(replies []Reply[Out]) (reads []Reply[Out]) {
 	s.rt.Metrics.WriteTimeouts.Add(int64(len(replies)))
 	for i, r := range replies {
@@ -399,9 +404,9 @@ func (s *shard[In, Out]) reject(replies []Reply[Out], code kerr.Code) {
 	}
 }
 
-// armTimer makes sure that the timer fires no later than the shard's next deadline. A timer that fires too
-// early costs only one idle iteration, so it is never postponed, which would otherwise happen with every
-// heartbeat.
+// armTimer makes sure that the timer fires no later than the shard's next deadline. It never moves the timer
+// to a later time, because that would be necessary after every heartbeat, whereas a timer that fires too
+// early costs only one idle iteration.
 func (s *shard[In, Out]) armTimer(now time.Time) {
 	var at time.Time
 	if s.core != nil {

@@ -20,8 +20,8 @@ func NewShares(cfg Config, updatesPerSnapshot int) *Shares {
 	})}
 }
 
-// shareCore adapts share.States to the Core interface. It has no timers: its periodic work arrives as
-// requests.
+// shareCore adapts share.Coordinator to the Core interface. It has no timers: periodic work, such as
+// share.SnapshotCold, arrives as requests.
 type shareCore struct{ *share.Coordinator }
 
 func (c *shareCore) Step(now time.Time, ref uint64, in share.Input) {

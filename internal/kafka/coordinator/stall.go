@@ -14,7 +14,8 @@ import (
 // called a stall.
 //
 // During a stall, reads are answered by a second core, the read core, which is replayed from the log up to
-// the last commit. It is loaded when the first read needs it, and dropped with the next commit.
+// the last commit. Setting a read aside for that core is called diverting the read. The read core is loaded
+// when the first read needs it, and dropped with the next commit.
 
 // requestKind says how a stalled shard treats a request.
 type requestKind int8
@@ -22,30 +23,31 @@ type requestKind int8
 const (
 	// ordinaryRequest goes to the shard's own core, and its reply waits for a commit or times out.
 	ordinaryRequest requestKind = iota
-	// committedRead may be answered by the read core, provided that it holds only committed records.
+	// committedRead may be answered by the read core, provided that the read core holds only committed records.
 	committedRead
-	// advisoryRead may be answered by the read core even if that includes records that this leader inherited and
-	// does not yet know to be committed. Leaving those out could hide what the previous leader acknowledged.
+	// listOrDescribeRead may be answered by the read core even if the read core includes records of earlier
+	// leaders that this leader does not yet know to be committed (see Log.InheritedEnd). Leaving those records
+	// out could hide what the previous leader acknowledged.
 	advisoryRead
 	// topicDeletion is a write that also takes effect in the read core, without waiting for its tombstones to be
 	// committed.
 	topicDeletion
-	// multiShardWrite is a write that a stalled shard refuses at once. Brokers send it in one request together
-	// with writes for other shards, and only one such request at a time, so waiting would delay those shards
-	// too.
+	// multiShardWrite is a write that a stalled shard refuses at once. A broker sends it in one request together
+	// with writes for other shards, and has only one such request in flight. If the write waited for the stalled
+	// shard, it would delay the writes for the other shards too.
 	multiShardWrite
 )
 
-// deletion is a topicDeletion that was stepped when the log ended at logEnd.
+// rememberedDeletion is a topicDeletion request that the core handled when the log ended at logEnd.
 type deletion[In any] struct {
 	request In
 	logEnd  batch.Offset
 }
 
-// rememberDeletion remembers a topic deletion until a record that follows it is committed. A deletion that
-// did not change the core matters only if there are uncommitted records, because those may have removed
-// offsets that the last commit still has. Beyond Config.QueueSize deletions the oldest is forgotten, which
-// has the same effect as a change of coordinator.
+// rememberTopicDeletion adds a topic deletion to s.topicDeletions, and drops the older deletions after which
+// a record has been committed. A deletion that did not change the core is kept only if there are uncommitted
+// records: those may have removed offsets that the read core still has. Beyond Config.QueueSize deletions the
+// oldest is dropped, as all of them are when another node becomes the coordinator.
 func (s *shard[In, Out]) rememberDeletion(in In, changedCore bool) {
 	committed := batch.Offset(s.committed.Load())
 	if !changedCore && s.appendedEnd <= committed && len(s.openBatch.records) == 0 {
@@ -63,9 +65,9 @@ func (s *shard[In, Out]) rememberDeletion(in In, changedCore bool) {
 	}
 }
 
-// repeatDeletions queues again the deletions of earlier epochs whose tombstones were refused. It leaves out a
-// deletion that a record follows, because that record may belong to a new topic of the same name. The caller
-// holds mu.
+// requeueTopicDeletions queues again the topic deletions of earlier epochs whose tombstones were refused. It
+// skips a deletion if any record was appended after it, because that record may be an offset of a new topic
+// with the same name. The caller holds mu.
 func (s *shard[In, Out]) repeatDeletions() {
 	for _, d := range s.deletions {
 		if d.logEnd == s.appendedEnd {
@@ -74,8 +76,8 @@ func (s *shard[In, Out]) repeatDeletions() {
 	}
 }
 
-// applyDeletions steps the read core with the deletions that follow all of its records, and discards the
-// effects.
+// applyDeletionsToReadCore steps the read core with the topic deletions that happened after its last record,
+// and discards the resulting records and replies.
 func (s *shard[In, Out]) applyDeletions(st *stall[In, Out]) {
 	for _, d := range s.deletions {
 		if d.logEnd >= max(st.readEnd, s.inheritedEnd) {
@@ -90,14 +92,14 @@ func (st *stall[In, Out]) stepDeletion(in In) {
 	st.readCore.Drain()
 }
 
-// isRead reports whether a request is a committedRead or an advisoryRead. Apache Kafka answers those from
-// committed state however slow commits are, so slow commits must not make them time out.
+// isRead reports whether a request is a committedRead or a listOrDescribeRead. Apache Kafka answers such
+// requests from committed state however slow commits are, so slow commits must not make them time out.
 func (s *shard[In, Out]) isRead(in In) bool {
 	return s.isAdvisory(in) || s.rt.classify != nil && s.rt.classify(in) == committedRead
 }
 
-// isAdvisory reports whether a request is an advisoryRead, which lists or describes something. The writes of
-// other requests must not make it fail, because Apache's admin client does not retry ListTransactions after
+// isListOrDescribe reports whether a request is a listOrDescribeRead. A failed write of another request must
+// not make such a read fail, because Apache Kafka's admin client does not retry ListTransactions after
 // COORDINATOR_NOT_AVAILABLE.
 func (s *shard[In, Out]) isAdvisory(in In) bool {
 	return s.rt.classify != nil && s.rt.classify(in) == advisoryRead
@@ -106,18 +108,18 @@ func (s *shard[In, Out]) isAdvisory(in In) bool {
 // stall is a period in which the shard's committed offset has not moved for at least WriteTimeout.
 type stall[In Input[Out], Out any] struct {
 	committed batch.Offset // the offset at which commits have stopped
-	// readEnd is the high watermark when the stall began. It can be above committed, if the shard has not been
-	// notified of that commit.
+	// readEnd is the high watermark when the stall began. It can be above committed, if Log.Await had not yet
+	// reported the last commit to the shard.
 	readEnd         batch.Offset
 	since           time.Time
 	divertedReads   []call[In, Out] // reads that wait for readCore to load, at most Config.QueueSize
-	hasOverdueReads bool            // timed-out reads in shard.commitWaits are waiting for it too
+	hasOverdueReads bool            // timed-out reads in shard.commitWaits wait for readCore too
 
 	cancelLoad context.CancelFunc // ends the load; nil until it starts
 	loaded     chan struct{}      // closed when the load has finished
 	readCore   Core[In, Out]      // nil if the load failed
 
-	hasDeletions bool // readCore has been stepped with the shard's deletions
+	hasDeletions bool // readCore has been stepped with shard.topicDeletions
 }
 
 // beginStall is called when a reply times out and nothing was committed while it waited.
@@ -128,7 +130,7 @@ func (s *shard[In, Out]) beginStall(now time.Time, committed batch.Offset) {
 	}
 }
 
-// endStall drops the read core, and queues the reads that were waiting for it again as ordinary calls.
+// endStall drops the read core. The reads that were waiting for it are queued again as ordinary calls.
 func (s *shard[In, Out]) endStall() {
 	st := s.stall
 	if s.stall = nil; st == nil || st.cancelLoad == nil {
@@ -152,7 +154,7 @@ func (s *shard[In, Out]) refuseWhileStalled(c call[In, Out]) bool {
 	return true
 }
 
-// divertRead sets a call aside for the read core if that may answer it, and reports whether it did.
+// divertRead sets a call aside for the read core if the read core may answer it, and reports whether it did.
 func (s *shard[In, Out]) divertRead(c call[In, Out]) bool {
 	if !s.mayDivert(c.request) {
 		return false
@@ -172,7 +174,8 @@ func (s *shard[In, Out]) mayDivert(in In) bool {
 	return kind == advisoryRead || kind == committedRead && st.readEnd >= s.inheritedEnd
 }
 
-// divertWaitingReads diverts the reads whose replies are already waiting for a commit to the read core.
+// divertWaitingReads takes the reads whose replies are waiting for a commit, and diverts them to the read
+// core.
 func (s *shard[In, Out]) divertWaitingReads() {
 	for i := range s.commitWaits {
 		s.commitWaits[i].replies = slices.DeleteFunc(s.commitWaits[i].replies, func(r Reply[Out]) bool {
@@ -222,8 +225,9 @@ func (s *shard[In, Out]) loadReadCore(ctx context.Context, st *stall[In, Out], e
 	s.wake()
 }
 
-// answerDivertedReads answers the diverted reads once the read core is loaded. That core's Loaded method is
-// never called and its time stands still, so it runs no timers and writes nothing.
+// answerDivertedReads answers the diverted reads once the read core is loaded. The read core's Loaded method
+// is never called, and each step gets the time at which the stall began, so none of its timers ever fires.
+// Nothing that it produces is appended to the log.
 func (s *shard[In, Out]) answerDivertedReads() {
 	st := s.stall
 	if st == nil {

@@ -12,7 +12,8 @@ import (
 // Outbox performs the transaction coordinator's calls to other parts of the cluster. Its methods block for at
 // most half a second, and call done at most once, on any goroutine.
 type Outbox interface {
-	// WriteMarkers writes m to all its partitions and then calls done. It keeps trying until ctx ends.
+	// WriteMarkers writes the transaction markers to all partitions that m names, and then calls done. It keeps
+	// trying until ctx ends.
 	WriteMarkers(ctx context.Context, m *txn.Markers, coordinatorEpoch int32, done func(*txn.MarkersDone))
 	// NewProducerID allocates a producer id.
 	NewProducerID(done func(id int64, code kerr.Code))
@@ -37,9 +38,10 @@ func NewTransactions(cfg Config, txns txn.Config) *Transactions {
 	return t
 }
 
-// classifyTxnInput identifies two kinds of request. Apache Kafka answers ListTransactions and
-// DescribeTransactions from memory, which holds what its coordinator has loaded or committed. Partition
-// leaders send AddPartitionsToTxn for several shards in one request.
+// classifyTxnInput returns the requestKind of a request. ListTransactions and DescribeTransactions are
+// answered even during a stall, because Apache Kafka answers them from the state that its coordinator has
+// loaded or committed. AddPartitionsToTxn is a multiShardWrite, because partition leaders combine the
+// transactions of several shards in one such request.
 func classifyTxnInput(in txn.Input) requestKind {
 	switch in.(type) {
 	case *txn.List, *txn.Describe:

@@ -19,11 +19,11 @@ type Log interface {
 	// AppendTxn is like AppendLocal, for a batch of a producer's transaction. The transaction's first batch on
 	// the partition is accepted only with a valid verification guard.
 	AppendTxn(b []byte, guard replica.Guard) (base batch.Offset, code kerr.Code)
-	// AppendMarker appends the marker that ends a producer's transaction.
+	// AppendMarker appends the marker that ends a producer's transaction. version is its transaction.version.
 	AppendMarker(b []byte, version int8) (base batch.Offset, code kerr.Code)
 	// Await calls fn once: with None when all offsets below offset are committed, or with an error code when
-	// this node can no longer find that out. It may call fn before it returns, or later while it holds locks, so
-	// fn must only record the result.
+	// this node can no longer learn whether they are, as after losing the leadership. fn may be called before
+	// Await returns, or later while the log holds locks, so fn must only record the result.
 	Await(offset batch.Offset, fn func(kerr.Code))
 	// ReadLocal appends whole batches to dst, starting with the one that contains the offset from. It reads
 	// about max bytes, but at least one batch if there is any.
@@ -35,17 +35,18 @@ type Log interface {
 	ReportDamage(at batch.Offset) (repairable bool)
 	// MaxBatchBytes is the size of the largest batch that the log accepts.
 	MaxBatchBytes() int
-	// InheritedEnd is where the log ended when this node became its leader, which may be several epochs ago.
-	// Another leader may have acknowledged the records before it, even those above this node's high watermark.
+	// InheritedEnd is where the log ended when this node became its leader, which may be several epochs ago. A
+	// previous leader may have acknowledged any record before that offset, even above this node's high
+	// watermark.
 	InheritedEnd() batch.Offset
 	HW() batch.Offset       // the high watermark
 	LogStart() batch.Offset // the log start offset
 	LEO() batch.Offset      // the log end offset
 }
 
-// Input is a request to a core. Reject returns its reply for when the runtime or the log cannot serve it. The
-// code of a failed append has been translated by clientError, so records that do not fit always give
-// MessageTooLarge.
+// Input is a request to a core. Reject returns the error reply for a request that the runtime or the log
+// cannot serve. The error code of a failed append is first translated by clientError, so Reject always gets
+// MessageTooLarge for records that do not fit into a batch.
 type Input[Out any] interface{ Reject(kerr.Code) Out }
 
 // Reply answers the request that was passed to Core.Step with the reference Ref.
@@ -55,7 +56,7 @@ type Reply[Out any] struct {
 }
 
 // Effects are the work that a core hands to its shard. The shard appends the records, waits for their commit,
-// runs the actions, and then sends the replies.
+// runs the functions in AfterCommit (called actions in this package), and then sends the replies.
 type Effects[Out any] struct {
 	Append      []batch.Record
 	Txn         *Txn     // the transaction that Append belongs to or ends; nil if there is none
@@ -64,11 +65,11 @@ type Effects[Out any] struct {
 	Splits      []Split // in order
 }
 
-// Split is a place between two independent changes of one step, such as two expired offsets. A step that is
-// larger than a batch is divided there, and nowhere else.
+// Split is a boundary between two independent changes of one step, such as the expiry of two offsets. If the
+// records of a step do not fit into one batch, they are divided at such boundaries, and nowhere else.
 type Split struct {
-	Records, AfterCommit int // how many elements of Append and AfterCommit precede it
-	Mark                 int // the core's mark at this place
+	Records, AfterCommit int // how many elements of Append and AfterCommit precede the boundary
+	Mark                 int // the result of Core.Mark at the boundary
 }
 
 // Txn identifies a producer's transaction. Marker means that the records end the transaction.
@@ -88,7 +89,7 @@ type Core[In Input[Out], Out any] interface {
 	ReplayEnd(producer int64, commit bool)
 	// Loaded is called once, after the last replay.
 	Loaded(now time.Time)
-	// Step applies a request. Its reply carries ref, and comes from this or a later Drain.
+	// Step applies a request. The reply carries ref, and is returned by the next Drain or a later one.
 	Step(now time.Time, ref uint64, in In)
 	// Tick runs the timers that are due. Deadline returns when the next one is due, or zero if there is none.
 	Tick(now time.Time)
@@ -96,7 +97,7 @@ type Core[In Input[Out], Out any] interface {
 	// Drain returns the effects of the calls since the last Drain.
 	Drain() Effects[Out]
 	// Mark returns a number that identifies the current state. Rollback returns to the state of a mark, after an
-	// append has failed. Forget discards the undo information, which invalidates all marks.
+	// append has failed. DiscardUndoLog discards what Rollback needs, which invalidates all marks.
 	Mark() int
 	Rollback(now time.Time, mark int)
 	Forget()
@@ -121,13 +122,13 @@ type Config struct {
 	QueueSize    int           // requests queued per shard; further ones get COORDINATOR_NOT_AVAILABLE
 	LoadBuffer   int           // bytes read at once when loading: offsets.load.buffer.size
 	WriteTimeout time.Duration // how long replies wait for a commit: offsets.commit.timeout.ms
-	MaxBatch     int           // bytes up to which steps are collected into one batch
+	MaxBatch     int           // steps are collected into one batch up to this many bytes
 	Codec        batch.Codec   // offsets.topic.compression.codec
 	Sequence     int32         // base sequence of batches: 0, or -1 in __transaction_state
 	// Linger is how long an open batch waits for more records. If it is zero or less, the batch is appended as
 	// soon as the queued requests have been stepped.
 	Linger        time.Duration
-	MaxKeptBuffer func() int   // the largest encoding buffer that a shard keeps; default: 64 KiB
+	MaxKeptBuffer func() int   // capacity of the largest encoding buffer to reuse; default: 64 KiB
 	ZooKeeper     bool         // the broker is in ZooKeeper mode
 	Clock         Clock        // default: the real clock
 	Log           *slog.Logger // default: slog.Default()

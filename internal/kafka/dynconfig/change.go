@@ -64,8 +64,9 @@ func RecordResult(changes []Change, kind kmsg.ConfigResourceType, name string, c
 	}
 }
 
-// CheckChanges decides the changes that need no controller. It rejects those that are malformed, invalid or
-// meant for another broker, and applies those of log levels. The caller forwards the undecided ones.
+// CheckChanges decides the changes that need no controller. It rejects changes that are malformed, invalid,
+// unauthorized or meant for another broker, and applies changes of log levels. The caller forwards the
+// undecided changes to the controller.
 func (s *Settings) CheckChanges(client authorizer.Session, changes []Change, validateOnly bool) {
 	type resource struct {
 		kind kmsg.ConfigResourceType
@@ -85,7 +86,8 @@ func (s *Settings) CheckChanges(client authorizer.Session, changes []Change, val
 			c.Reject(code, text)
 			continue
 		}
-		// The controller authorizes what is forwarded to it, but these two kinds are checked or applied here.
+		// The controller authorizes the changes that are forwarded to it. These two kinds are validated or applied
+		// on this broker, so they must be authorized here first.
 		if c.Kind == kmsg.ConfigResourceTypeBroker || c.Kind == kmsg.ConfigResourceTypeBrokerLogger {
 			if code := client.CheckCluster(); code != kerr.None {
 				c.Reject(code, acl.DenialMessage(code))
@@ -144,7 +146,8 @@ func (s *Settings) checkBrokerChange(c *Change) {
 	}
 }
 
-// checkPerBrokerChange checks what cannot be a cluster-wide default: directories, listeners and key stores.
+// checkPerBrokerChange makes the checks that apply only to a change for one broker: the broker id,
+// cordoned.log.dirs, and the settings of listeners and key stores.
 func (s *Settings) checkPerBrokerChange(c *Change) {
 	if text := nodeIDError(s.NodeID, c.Name); text != "" {
 		c.Reject(kerr.InvalidRequest, text)

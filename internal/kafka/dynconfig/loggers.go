@@ -19,7 +19,7 @@ type Loggers struct {
 	Logs   *obs.Logs // nil if there are no loggers
 }
 
-// loggerKey is the config key of a logger's level, without its name.
+// loggerKey is the template for the config key of a logger's level. Describe fills in the logger's name.
 var loggerKey = config.Key{Type: config.Str, Doc: "The lowest level at which this component of the broker logs."}
 
 // Describe returns each logger's level as a config entry.
@@ -113,7 +113,9 @@ func (l Loggers) applyChange(c *Change, validateOnly bool) {
 		return
 	}
 	if !validateOnly {
-		for _, k := range c.Keys { // in order, because two names may stand for one component
+		// Apply the keys in the request's order, because a component can be named both by its own name and by the
+		// name of an Apache Kafka logger.
+		for _, k := range c.Keys {
 			l.Logs.SetLevel(k.Name, levels[k.Name])
 		}
 	}

@@ -38,39 +38,41 @@ func (s *Settings) Dynamic(img *meta.Image) config.Dynamic {
 	return config.Dynamic(img.BrokerConfigs(s.NodeID))
 }
 
-// TopicConfig returns the effective configuration of a topic. Its own values take precedence over the
-// broker's dynamic ones, and those over the configuration file. Invalid values are ignored with a warning.
+// TopicConfig returns the effective configuration of a topic. The topic's own configs take precedence over
+// the broker's dynamic configs, which take precedence over the configuration file. Invalid values are ignored
+// with a warning.
 func (s *Settings) TopicConfig(img *meta.Image, topic string) config.TopicConfig {
 	own := img.Config(meta.ConfigTopic, topic)
 	c, err := s.Node.Topic(own, s.Dynamic(img))
 	if err != nil {
 		s.Log.Warn("ignoring invalid configs of a topic", "topic", topic, "reason", err)
 	}
-	// Apache Kafka and earlier releases create this topic without the key. The broker's default would delete
-	// the state of idle share groups.
+	// Apache Kafka and earlier releases of Kalda create __share_group_state without retention.bytes. The
+	// broker's default could then delete the state of idle share groups.
 	if _, ok := own["retention.bytes"]; !ok && topic == meta.ShareStateTopic {
 		c.RetentionBytes = -1
 	}
 	if topic == tiering.MetadataTopic {
-		// Local segments are deleted once its records say that they are copied, so those records must survive a
-		// power cut.
+		// A local segment is deleted once a record in __remote_log_metadata says that it has been copied. So those
+		// records are synced at once, to survive a power cut.
 		if c.FlushMessages = 1; own["retention.bytes"] == "" {
 			c.RetentionBytes = -1
 		}
 	}
-	if meta.IsInternalTopic(topic) || topic == tiering.MetadataTopic { // As in Apache Kafka, they stay local.
+	if meta.IsInternalTopic(topic) || topic == tiering.MetadataTopic {
+		// As in Apache Kafka, internal topics never use tiered storage.
 		c.Tiering = config.TopicTiering{}
 	}
 	if c.Tiering.Unavailable {
 		s.Log.Error("the topic uses tiered storage (remote.storage.enable=true), which is off on this broker. "+
 			"Its replicas here keep their records, but neither lead nor follow. "+
-			"The broker does not start again until it has tiered storage, or the topic is reassigned", "topic", topic)
+			"This broker will refuse to restart until it has tiered storage, or the topic is reassigned to other brokers", "topic", topic)
 	}
 	return c
 }
 
-// BrokerConfigChanged reports whether a delta may change this broker's dynamic configs. Those give every
-// topic its defaults.
+// BrokerConfigChanged reports whether a delta may change this broker's dynamic configs. Those configs are the
+// defaults of every topic, so all topics may be affected.
 func (s *Settings) BrokerConfigChanged(d *meta.Delta) bool {
 	if d.Snapshot {
 		return true
@@ -108,7 +110,8 @@ func (s *Settings) PartitionConfig(img *meta.Image, topic string) *partition.Con
 	c := s.TopicConfig(img, topic)
 	cfg := partition.NewConfig(c)
 	cfg.Codec.MaxBytes = s.MaxDecompressedBytes
-	// Without a memory limit, a topic that allows large batches may expand them.
+	// If the node has no memory limit, the bound on a decompressed batch grows with the topic's
+	// max.message.bytes.
 	if s.MaxDecompressedBytes <= 0 {
 		cfg.Codec.MaxBytes = int(min(max(minDecompressionLimit, 8*int64(c.MaxMessageBytes)), math.MaxInt32))
 	}

@@ -193,7 +193,7 @@ func (f *fetcher) round() {
 	}
 	if f.unreachable {
 		f.unreachable = false
-		f.log.Info("fetching from the leader again")
+		f.log.Info("fetching from the leader works again")
 	}
 	f.applyResponse()
 	if !f.session.advance(f.response.SessionID) {

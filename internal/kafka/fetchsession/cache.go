@@ -22,7 +22,7 @@ type Cache struct {
 	size     *obs.Gauge
 }
 
-// Init prepares a cache for at most slots sessions, whose number it reports in size.
+// Init prepares a cache for at most slots sessions. The gauge size is kept at the current number of sessions.
 func (c *Cache) Init(slots int, size *obs.Gauge) {
 	var seed [8]byte
 	_, _ = rand.Read(seed[:]) // never fails

@@ -8,8 +8,9 @@ import (
 	"github.com/kalda/kalda/internal/kafka/partition"
 )
 
-// Resumed collects the suspended partitions of a follower's session that have changed, each at most once for
-// each suspension.
+// Resumed is the queue through which idle partitions rejoin a follower's session. The session suspends an
+// idle partition, which means that fetches skip it. When the partition changes, it adds itself here, at most
+// once for each suspension, and the next read includes it again.
 type Resumed struct {
 	Waiters partition.Waiters // the session's parked fetch
 
@@ -25,7 +26,8 @@ func (r *Resumed) RecordFetch(now time.Time) {
 	r.lastFetch = now
 }
 
-// Add queues a changed partition, wakes the session's parked fetch, and returns the time of RecordFetch.
+// Add queues a changed partition, and wakes the session's parked fetch. It returns the time that RecordFetch
+// stored last.
 func (r *Resumed) Add(p *replica.Part) (lastFetch time.Time) {
 	r.mu.Lock()
 	r.parts = append(r.parts, p)

@@ -113,8 +113,8 @@ func (h *Host) alterPartitionRequest(changes isrChanges) *kmsg.AlterPartitionReq
 	return req
 }
 
-// onAlterPartition hands the partitions their results, and reports whether any is an error. Each has its own
-// goroutine, because an append that hangs keeps its partition locked.
+// onAlterPartition hands the partitions their results, and reports whether any result is an error. Each
+// result is applied on its own goroutine, because an append that hangs keeps its partition locked.
 func (h *Host) onAlterPartition(changes isrChanges, response kmsg.Response) (failed bool) {
 	results := map[*partition.Partition]replica.ISRResult{}
 	unanswered := kerr.UnknownServerError

@@ -19,7 +19,8 @@ type Update struct {
 	Deleted        []*partition.Topic // from Table
 	// Config returns the configuration for a topic's new partitions.
 	Config func(topic string) *partition.Config
-	// IsNew, set in ZooKeeper mode, tells the replicas that cannot have had a log before.
+	// IsNew is set only in ZooKeeper mode. It reports whether a replica is new, and so cannot have had a log
+	// before.
 	IsNew func(*partition.Partition) bool
 	// RecoveryThreads is num.recovery.threads.per.data.dir.
 	RecoveryThreads int
@@ -67,8 +68,9 @@ func (h *Host) Apply(u Update) {
 // openRetry is how often logs that could not be opened are tried again.
 const openRetry = time.Second
 
-// openPostponedLogs gives their roles to the replicas whose logs open late, until the Host closes. It
-// excludes Apply, during which a replica may still have a state from before this run's registration.
+// openPostponedLogs retries the logs that could not be opened, until the Host closes, and gives each replica
+// its role once its log is open. It sets no role while Apply runs, because a replica may then still have a
+// state from before this run's registration.
 func (h *Host) openPostponedLogs() {
 	for {
 		if !clock.Sleep(h.stop, openRetry) {

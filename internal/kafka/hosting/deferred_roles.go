@@ -35,8 +35,9 @@ func (h *Host) tryRoleChange(p *partition.Partition, c roleChange) bool {
 
 // deferRoleChange queues a change until the partition's mutex is free. The caller holds roleMu.
 //
-// No change is skipped: doubt and catch-up depend on the previous state, so the replica and the callbacks
-// see the same sequence as if Apply had waited. applyDeferredRoles runs while a queue is not empty.
+// No change is skipped, because a replica's doubt (see replica.Doubt) and its catch-up depend on the previous
+// state. The replica and the callbacks therefore see the same sequence as if Apply had waited. A goroutine
+// runs applyDeferredRoles for as long as the partition's queue is not empty.
 func (h *Host) deferRoleChange(p *partition.Partition, c roleChange) {
 	queue := h.deferredRoles[p]
 	if len(queue) == 0 {

@@ -29,8 +29,8 @@ type Config struct {
 	ScrubRate int64
 	// Incarnation identifies this run of the broker in its registration.
 	Incarnation meta.UUID
-	// ZooKeeper keeps the broker epoch out of the clean-shutdown marker. It is a zxid in that mode, and KRaft
-	// would take it for an offset of the metadata log after a conversion.
+	// ZooKeeper is set in ZooKeeper mode. It keeps the broker epoch out of the clean-shutdown marker: the epoch
+	// is a zxid in that mode, and after a conversion KRaft would mistake it for an offset of the metadata log.
 	ZooKeeper bool
 	// OnLead is called when a partition enters a leader epoch that this broker leads.
 	OnLead func(partition.Leadership)
@@ -52,7 +52,7 @@ type Host struct {
 	isrLog         *slog.Logger
 	brokersChanged map[*logdirs.Dir]chan struct{} // wakes checkISRs
 	elected        chan struct{}                  // A partition has begun to catch up.
-	needLeaderEnd  chan struct{}                  // A follower in doubt has reached its leader.
+	needLeaderEnd  chan struct{}                  // Signaled by partition.Env.AskLeaderEnd.
 	roleMu         sync.Mutex                     // orders changes of role with their callbacks
 	stop           chan struct{}
 	wg             sync.WaitGroup
@@ -62,7 +62,7 @@ type Host struct {
 	// applying is the lock of Apply, and guards active. It is a channel because Apply may sleep, and waiting
 	// for a sync.Mutex would stop the virtual clock of a test.
 	applying chan struct{}
-	active   bool // Replicas take their roles.
+	active   bool // The metadata shows this run's registration, so replicas may lead or follow.
 }
 
 // Open opens the log directories and returns a Host without partitions.
@@ -105,14 +105,14 @@ func (h *Host) Fetchers() *fetcher.Pool { return h.fetchers }
 
 // Ready returns an error until all replicas have rejoined their ISRs after the start, so that a rolling
 // restart can move on to the next broker. It does not wait for replicas that a reassignment adds or that have
-// no leader, and a replica that falls behind later does not make the broker unready. A log directory
-// that is offline, stalled or full does.
+// no leader, and a replica that falls behind later does not make the broker unready. A log directory that is
+// offline, stalled or full makes the broker unready at any time.
 func (h *Host) Ready() error {
 	if err := h.dirs.Health(); err != nil || h.inSync.Load() {
 		return err
 	}
 	if h.epoch.Load() < 0 {
-		return errors.New("the broker is not registered")
+		return errors.New("the broker is not registered with the controller yet")
 	}
 	self, behind := h.cfg.Env.NodeID, 0
 	var example *partition.Partition
@@ -147,7 +147,8 @@ func (h *Host) Start() {
 	})
 }
 
-// onDamage tells the controller and the leader whether a replica may be in the ISR.
+// onDamage lets the controller and the leader learn whether a replica may be in the ISR, given the damage in
+// its log.
 func (h *Host) onDamage(p *partition.Partition) {
 	h.dirs.ScheduleAssignments()
 	h.fetchers.Update(p)
@@ -155,8 +156,9 @@ func (h *Host) onDamage(p *partition.Partition) {
 
 // Close stops the background work and closes the logs.
 //
-// A run that never registered passes on the previous run's marker. If it claimed the epoch in the metadata,
-// the controller would not learn that the previous run crashed, and could elect a replica that lost records.
+// A run that never registered writes the previous run's epoch into the clean-shutdown marker. If it wrote the
+// epoch that the metadata has for this broker, the controller would not learn that the previous run crashed,
+// and could elect a replica that lost records.
 func (h *Host) Close() error {
 	h.stopReplication()
 	epoch := h.epoch.Load()
@@ -182,7 +184,7 @@ func (h *Host) stopReplication() {
 
 // LagsBehindElection reports whether this broker leads a partition of an internal topic in a later epoch than
 // img shows. A coordinator starts before the image that elected it is published, and its log can name topics
-// that older images lack. A topic that is missing from any other image has been deleted.
+// that older images lack. So only if the result is false does a topic's absence from img prove its deletion.
 func (h *Host) LagsBehindElection(img *meta.Image, topic string) bool {
 	hosted := h.Table().Topic(topic)
 	if hosted == nil {

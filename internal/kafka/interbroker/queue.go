@@ -156,7 +156,7 @@ func (q *Queue[T]) call(d *destination[T], req kmsg.Request) (kmsg.Response, err
 		cancel()
 	}).Stop()
 	if req.Key() == int16(kmsg.AddPartitionsToTxn) && d.servesOnlyClients(ctx) {
-		return nil, fmt.Errorf("%w: brokers send AddPartitionsToTxn from v4", peer.ErrUnsupportedVersion)
+		return nil, fmt.Errorf("%w: the other broker lacks AddPartitionsToTxn v4, the first version for requests between brokers", peer.ErrUnsupportedVersion)
 	}
 	resp, err := d.client.Call(ctx, req)
 	if err != nil && !errors.Is(err, peer.ErrClosed) {

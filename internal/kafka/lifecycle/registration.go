@@ -95,7 +95,7 @@ func (b *Broker) amendRegistration(ctx context.Context) {
 		return
 	}
 	if err := b.registerOnce(ctx); err != nil {
-		b.warnOnce("amending the registration failed; retrying", err)
+		b.warnOnce("updating the endpoints or log directories in this broker's registration failed; retrying", err)
 	}
 }
 

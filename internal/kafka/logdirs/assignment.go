@@ -34,28 +34,31 @@ func (s *Set) ReportAssignments() {
 // ScheduleAssignments makes the next health check call ReportAssignments.
 func (s *Set) ScheduleAssignments() { s.assignmentsPending.Store(true) }
 
-// shouldReportLost reports whether p is damaged or cannot be written here, and another replica can lead it.
-// The replica is then reported with the directory id DirLost, which makes the controller exclude only this
-// replica from the ISR and from elections. Its log is kept, and it is reported as usable again if the
-// partition has no leader.
+// shouldReportLost reports whether this broker's replica of p is damaged or cannot be written, and another
+// replica can lead the partition. The replica is then reported with the directory id DirLost, which makes the
+// controller exclude only this replica from the ISR and from elections. The replica's log is kept, and the
+// replica is reported as usable again if the partition has no leader.
 //
-// A follower that cannot write does not begin to report itself as lost, because its leader removes it from
-// the ISR. So one replica remains to serve reads even if all disks fill up at once.
+// A follower that cannot write is not newly reported as lost, because its leader removes it from the ISR
+// anyway. Only the leader gives up its role, and only if another replica is in the ISR. So one replica
+// remains to serve reads even if all disks fill up at once.
 //
 // A replica without a log serves nothing, so it is reported as lost in any role, unless the controller knows
-// that it is offline. Otherwise it could win an unclean election, or prevent one by remaining the leader.
-// There are two exceptions:
-//   - The last candidate for leadership after an interrupted move, because a later start needs the assigned
-//     directory.
-//   - A broker without any online directory. It is fenced anyway, and its next start would mistake a log that
-//     was never created for a lost one.
+// that the replica is offline. Otherwise the replica could win an unclean election, or prevent such an
+// election by remaining the leader. A replica without a log is not reported as lost in two cases:
+//   - Its move to another directory was interrupted, and no other replica is in the ISR or the ELR. The
+//     report would overwrite the assigned directory in the metadata, which a later start needs.
+//   - The broker has no online directory. The broker is fenced anyway, and its next start would mistake a
+//     log that was never created for a lost log.
 func (s *Set) shouldReportLost(p *partition.Partition) bool {
 	damaged := p.HasLocalDamage() || p.Config().Tiering.Unavailable
 	if d := DirOf(p); d != nil && !d.Degraded() && !damaged {
 		return false
 	}
 	r, memberBehind := p.RoleAndMemberBehind()
-	if next := p.DeferredRole(); next != nil && next.Leading { // It was elected while an append is blocked.
+	// A replica may have been elected but be unable to take the new role yet, because an append is blocked. It
+	// then counts as the leader here.
+	if next := p.DeferredRole(); next != nil && next.Leading {
 		r = next
 	}
 	if p.Log() == nil {
@@ -70,6 +73,8 @@ func (s *Set) shouldReportLost(p *partition.Partition) bool {
 		assigned, _ := s.assignedDirID(p)
 		return (damaged || assigned == meta.DirLost) && r.Leader != meta.NoNode
 	}
+	// An undamaged leader stays while a follower in the ISR has not caught up since it ran out of space. If that
+	// follower became the leader, records that were acknowledged with acks=1 would be truncated.
 	if !damaged && memberBehind {
 		return false
 	}
@@ -81,8 +86,9 @@ func (s *Set) shouldReportLost(p *partition.Partition) bool {
 	return false
 }
 
-// sendAssignments sends AssignReplicasToDirs. It does nothing until the metadata contains this run's broker
-// registration. RenameStrays then sends what was skipped.
+// sendAssignments sends AssignReplicasToDirs. It does nothing until the metadata contains the registration
+// that this broker made after its start. RenameStrays is called at that point, and reports the assignments
+// that were skipped.
 func (s *Set) sendAssignments(parts []*partition.Partition) {
 	img := s.cfg.Image()
 	self := img.Broker(s.cfg.NodeID)

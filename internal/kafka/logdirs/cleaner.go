@@ -29,13 +29,14 @@ type cleaner struct {
 	busy map[*partition.Partition]bool
 	// retentionDue holds the busy logs that a retention check has skipped.
 	retentionDue map[*partition.Partition]bool
-	// retries holds the logs whose last round did not finish. Until retriesYieldUntil, all other logs go first.
+	// retries holds the logs whose last round did not finish. Until the time retriesYieldUntil, such a log is
+	// cleaned only if no other log needs cleaning.
 	retries           map[*partition.Partition]retryState
 	retriesYieldUntil time.Time
 	// uncleanable holds the size in bytes of each log whose cleaning failed and is not retried.
 	uncleanable map[*partition.Partition]int64
-	holds       map[*partition.Partition]deleteHold
-	lastSearch  time.Time // when a worker last searched for a log to clean
+	holds       map[*partition.Partition]deleteHold // see cleaner_holds.go
+	lastSearch  time.Time                           // when a worker last searched for a log to clean
 }
 
 // cleanerSettings is a snapshot of the log.cleaner.* settings, which may change while the broker runs.
@@ -198,8 +199,9 @@ func (c *cleaner) releaseClaim(p *partition.Partition) {
 	delete(c.retentionDue, p)
 }
 
-// deferRetention reports whether retention must skip p, because deleting a segment would end the round that
-// is cleaning it. The worker then applies retention after that round. A full directory does not wait.
+// deferRetention reports whether retention must skip p, because deleting a segment would abort the round that
+// is cleaning p. The worker then applies retention after that round. Retention is never deferred if p's
+// directory is full.
 func (c *cleaner) deferRetention(p *partition.Partition) bool {
 	c.mu.Lock()
 	defer c.mu.Unlock()
@@ -210,7 +212,8 @@ func (c *cleaner) deferRetention(p *partition.Partition) bool {
 	return true
 }
 
-// applyDeferredRetention runs while p is still busy, so that no further round can begin before it.
+// applyDeferredRetention applies the retention that deferRetention postponed. The caller still has its claim
+// on p, so that no further round can begin before retention has run.
 func (c *cleaner) applyDeferredRetention(p *partition.Partition) {
 	c.mu.Lock()
 	due := c.retentionDue[p]
@@ -259,7 +262,9 @@ func (c *cleaner) plan(p *partition.Partition, now int64, bufferBytes int) (*cle
 	j.state.Stable = p.Bound(partition.ReadCommitted)
 	j.Range = compact.Plan(&j.state, cfg, now)
 	if holes := l.Holes(); len(holes) > 0 && holes[0].First >= j.Range.End {
-		return nil, nil // See round.run. Truncation may still remove this hole, so it is no error.
+		// round.run fails on a log with a hole, which is a range of damaged bytes. This hole is after the range to
+		// clean, where truncation may still remove it, so the log is skipped without an error.
+		return nil, nil
 	}
 	return j, nil
 }

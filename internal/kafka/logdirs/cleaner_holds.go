@@ -18,8 +18,9 @@ type deleteHold struct {
 
 func (h deleteHold) released() bool { return h.slowest.offset >= h.awaited }
 
-// setHold records a hold, and logs it unless only its offsets have changed. A replica that answers the poll
-// has merely not run its own round yet. That is normal, so it is not logged as a warning.
+// setHold records a hold, and logs it unless only its offsets have changed. The message is a warning only if
+// the progress of the slowest replica is unknown. A replica that reports its progress has merely not
+// compacted its own log yet, which is normal.
 func (c *cleaner) setHold(p *partition.Partition, h deleteHold) {
 	c.mu.Lock()
 	old, known := c.holds[p]
@@ -53,7 +54,8 @@ func (c *cleaner) holdReleased(p *partition.Partition) bool {
 	return ok && h.released()
 }
 
-// refreshHolds polls the replicas of all held logs again. Idle workers call it.
+// refreshHolds asks the other replicas again how far they have compacted, for every log that has a
+// deleteHold. Idle workers call it.
 func (c *cleaner) refreshHolds() {
 	c.mu.Lock()
 	holds := maps.Clone(c.holds)
@@ -73,8 +75,9 @@ func (c *cleaner) refreshHolds() {
 	}
 }
 
-// HeldLogs counts the logs that keep tombstones or markers for another replica. unavailable counts those
-// where that replica's progress is unknown, and behind those where it has not compacted far enough.
+// HeldLogs counts the logs that keep tombstones or transaction markers until another replica has compacted
+// past them. unavailable is the number of logs for which that replica's progress is unknown. behind is the
+// number of logs for which that replica has not compacted far enough.
 func (s *Set) HeldLogs() (unavailable, behind int) {
 	s.cleaner.mu.Lock()
 	defer s.cleaner.mu.Unlock()

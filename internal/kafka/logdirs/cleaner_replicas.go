@@ -19,7 +19,9 @@ import (
 )
 
 // Before a cleaner removes a tombstone or a transaction marker, it asks the other replicas how far they have
-// compacted (see compact.Gate). It asks them directly each time, so it needs neither a leader nor a file.
+// compacted (see compact.Gate). The question is a ListOffsets request with a tagged field of Kalda's own,
+// montag.CompactionProgress. The cleaner asks the replicas directly each time, so no leader has to collect
+// their progress, and no file has to store it.
 
 const (
 	// debugReplica is the replica id for which followers answer ListOffsets too.
@@ -39,7 +41,8 @@ type replicaProgress struct {
 // this broker, so that the other replicas do not wait for it.
 func (s *Set) CompactionProgress(p *partition.Partition) (answer montag.Progress, ok bool) {
 	answer = montag.Progress{TopicID: p.ID(), Cleaned: int64(p.LogStart())}
-	if cleaned := p.Log().CleanedOffset(); cleaned <= p.LEO() { // Otherwise the next round starts over.
+	// A cleaned offset beyond the end of the log is invalid, and the next round will compact the whole log.
+	if cleaned := p.Log().CleanedOffset(); cleaned <= p.LEO() {
 		answer.Cleaned = max(answer.Cleaned, int64(cleaned))
 	}
 	for _, id := range p.Role().Replicas {
@@ -81,7 +84,7 @@ func (r *replicaPoll) close() {
 // slowest returns the other replica that has compacted least. If there is no other, the offset is unlimited.
 func (r *replicaPoll) slowest(p *partition.Partition) replicaProgress {
 	if p.DeletesHeld() {
-		return replicaProgress{r.set.cfg.NodeID, -1, errors.New("a coordinator is loading the log")}
+		return replicaProgress{r.set.cfg.NodeID, -1, errors.New("a coordinator on this broker is loading its state from the log")}
 	}
 	role := p.Role()
 	slowest := replicaProgress{replica: meta.NoNode, offset: math.MaxInt64}
@@ -145,9 +148,10 @@ func (r *replicaPoll) ask(id meta.NodeID, p *partition.Partition) (*listedOffset
 
 // compactedOffset returns the offset up to which replica id counts as compacted, given its response.
 //
-// Apache's brokers and older versions of Kalda do not report their progress, so waiting for it would never
-// end. For such a replica the log end offset counts instead, as long as the replica is in sync and so has not
-// diverged. If the cleaner is not authorized to describe the topic, being in sync has to be enough.
+// Apache's brokers and older versions of Kalda do not report their progress, so the cleaner would wait for
+// them forever. For such a replica the log end offset counts instead, as long as the replica is in the ISR
+// and so has not diverged. If the cleaner is not authorized to describe the topic, it cannot learn that
+// offset either, and a replica in the ISR counts as completely compacted.
 func compactedOffset(
 	answer *listedOffset, id meta.NodeID, topic meta.UUID, role *partition.Role,
 ) (batch.Offset, error) {
@@ -160,11 +164,11 @@ func compactedOffset(
 	case ok && reported.TopicID != topic:
 		return -1, errors.New("the replica has a different topic id for this topic name")
 	case ok && slices.ContainsFunc(reported.Replicas, unknown):
-		return -1, fmt.Errorf("the replica's metadata has a different assignment: %v", reported.Replicas)
+		return -1, fmt.Errorf("the replica's broker has other metadata than this broker: it lists the partition's replicas as %v", reported.Replicas)
 	case ok:
 		return batch.Offset(reported.Cleaned), nil
 	case !role.InISR(id):
-		return -1, errors.New("the replica is out of sync")
+		return -1, errors.New("the replica does not report its compaction progress, and is not in the ISR")
 	case code == kerr.TopicAuthorizationFailed:
 		return math.MaxInt64, nil
 	}

@@ -13,7 +13,8 @@ const (
 	maxRetryDoublings = 5
 	// A single interrupted round is normal. A warning is logged after this many unfinished rounds in a row.
 	failuresBeforeWarning = 3
-	// maxHeadroom bounds the space that a round leaves for appends.
+	// The headroom is the disk space that a round leaves free for appends. maxHeadroom is its upper limit, and
+	// it is halved after each failed round, at most maxHeadroomHalvings times. See cleanerSpaceCheck.
 	maxHeadroom         = 256 << 20
 	maxHeadroomHalvings = 3
 )
@@ -28,10 +29,10 @@ type retryState struct {
 	noSpaceLogged bool
 }
 
-// scheduleRetry records a round that failed after running for took. Its log is still the dirtiest, so two
-// rules keep it from taking all of the cleaner's time. First, the log waits before its retry, longer after
-// each failure. Second, logs without a failure go first for as long as the round took, however many logs are
-// failing.
+// scheduleRetry records a round that failed after it had run for the duration took. The round's log is still
+// the dirtiest, so two rules keep that log from taking all of the cleaner's time. First, the log waits before
+// its retry, longer after each failure. Second, logs without a failure are cleaned first for as long as the
+// failed round took, however many logs are failing.
 func (c *cleaner) scheduleRetry(j *cleaningJob, err error, took, backoff time.Duration) {
 	now, next := time.Now(), j.retry
 	next.at = now.Add(max(backoff, backoff<<min(next.failures, maxRetryDoublings))) // The shift may overflow.
@@ -75,8 +76,9 @@ func (c *cleaner) clearRetry(p *partition.Partition) {
 // on a nearly full disk. Each failed round halves it, up to maxHeadroomHalvings times, because the output may
 // fit with less.
 //
-// It returns nil if the file system reports no usable bytes. In that case either the free space is unknown,
-// or the write fails and takes no space from appends, or the process may use the blocks reserved for root.
+// It returns nil, for no check, if the file system reports no usable bytes. That has three possible causes,
+// and none needs the check: the free space is unknown; the disk is full, so the round's write fails without
+// taking space from appends; or the process may use the blocks that are reserved for root.
 func (d *Dir) cleanerSpaceCheck(failures int) func(n int64) error {
 	total, usable := d.watch.Space(d.path)
 	if usable <= 0 {

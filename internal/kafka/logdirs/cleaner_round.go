@@ -17,8 +17,9 @@ import (
 // errStopped ends a round because the broker stops, or the log is being moved or is no longer compacted.
 var errStopped = errors.New("cleaning stopped")
 
-// cleanOne cleans the log that most needs it. If that is the log's first failure, it tries the next log. It
-// returns false if no log needs cleaning, or if a log has failed again.
+// cleanOne cleans the log that most needs it, and reports whether a round finished. If the round fails and
+// the log's previous round had not failed, cleanOne tries the next log. It returns false if no log needs
+// cleaning, or if a log has failed twice or more in a row.
 func (c *cleaner) cleanOne(s *cleanerSettings) bool {
 	for !c.set.stopped() {
 		now := c.set.cfg.Now().UnixMilli()
@@ -50,7 +51,7 @@ func (c *cleaner) clean(j *cleaningJob, s *cleanerSettings, now int64) bool {
 	stats := &r.filter.Stats
 	m := c.set.cfg.Metrics
 	m.CleanerTime.Set(int64(took.Seconds()))
-	m.CleanerBuffer.Set(int64(100 * r.keys.Load()))
+	m.CleanerBuffer.Set(int64(100 * r.keys.Load())) // Load is the fraction of the key map that is filled.
 	if stats.BytesRead > 0 {
 		m.CleanerRecopy.Set(100 * stats.BytesKept / stats.BytesRead)
 	}
@@ -103,36 +104,43 @@ func (c *cleaner) forget(p *partition.Partition) {
 // latest offset. The second rewrites the segments without the records that the map supersedes.
 type round struct {
 	*cleaningJob
-	cleaner    *cleaner
-	settings   *cleanerSettings
-	now        int64
-	keys       *compact.OffsetMap
-	end        batch.Offset // the log is clean up to this offset after the round
-	filter     compact.Filter
-	slowest    replicaProgress   // the slowest other replica, if the filter has polled them
-	keptAborts []compact.Aborted // transactions whose abort markers stay, not yet in the new index
+	cleaner  *cleaner
+	settings *cleanerSettings
+	now      int64
+	keys     *compact.OffsetMap
+	end      batch.Offset // the log is clean up to this offset after the round
+	filter   compact.Filter
+	// slowest is the other replica that has compacted least. It is set only if the filter has called
+	// askReplicas.
+	slowest replicaProgress
+	// keptAborts holds the aborted transactions whose markers the filter has kept, until they are added to the
+	// transaction index of the new segment.
+	keptAborts []compact.Aborted
 	out        []byte
 }
 
 func (r *round) run() error {
 	if r.ResetCheckpoint {
 		r.cleaner.set.log.Warn("the recorded cleaner offset is outside the log; compacting the whole log",
-			"partition", r.p.String(), "noted", r.state.Cleaned, "start", r.state.Start, "end", r.state.End)
+			"partition", r.p.String(), "cleanerOffset", r.state.Cleaned, "start", r.state.Start, "end", r.state.End)
 	}
-	// The marker that commits a newer value may be after the range. If a power cut lost that marker, neither
-	// the old value nor the new one would remain.
+	// Sync the log first. The round may remove an old value because a transaction has replaced it, and that
+	// transaction's commit marker may be after the range to clean, where it is not synced yet. If a power cut
+	// then lost the marker, neither the old value nor the new value would remain.
 	if err := r.log.Flush(); err != nil {
 		return err
 	}
 	if err := r.p.SyncProducerSnapshot(r.Range.End); err != nil {
 		return err
 	}
-	// A hole may hide a marker, and the transaction index may then list committed records as aborted.
+	// A log with a hole, a range of damaged bytes, is not compacted. The hole may contain a transaction marker,
+	// and the transaction index may then list committed records as aborted.
 	if holes := r.log.Holes(); len(holes) > 0 {
 		return r.errorOrChanged(0, holes[0])
 	}
-	// A replica that catches up cannot compare a compacted range with the logs of other replicas. After a
-	// crash, only the saved high watermark shows that the range is committed.
+	// Save the high watermark before compacting. After a crash, this replica may have to catch up by comparing
+	// its log with the logs of other replicas, which is impossible for a compacted range. Only the saved high
+	// watermark then shows that the range is committed.
 	r.cleaner.set.saveHighWatermarksOf(DirOf(r.p))
 	if err := r.buildKeyMap(); err != nil {
 		return err
@@ -195,7 +203,7 @@ func (r *round) segmentEnd(i int) batch.Offset { return r.state.Segments[i+1].Ba
 func (r *round) buildKeyMap() error {
 	s := r.settings
 	r.keys = compact.NewOffsetMap(s.keyMapBytes, s.loadFactor, int64(r.Range.End-r.First), r.cleaner.seed)
-	r.keys.Cover(r.First - 1) // The dirty part may be empty.
+	r.keys.Cover(r.First - 1) // This makes r.end equal r.First if the dirty range has no records.
 	m := compact.Mapper{Keys: r.keys, From: r.First, Codec: &r.config.Codec}
 	aborted, err := r.abortedTxns(r.First, r.Range.End)
 	if err != nil {
@@ -231,7 +239,8 @@ func (r *round) buildKeyMap() error {
 	return nil
 }
 
-// errorOrChanged returns err, or ErrChanged if segment i was replaced or truncated meanwhile.
+// errorOrChanged returns seglog.ErrChanged if segment i or a later segment was replaced or removed during the
+// round, or if a hole was found or repaired. That change may have caused err. Otherwise it returns err.
 func (r *round) errorOrChanged(i int, err error) error {
 	if r.segments.Changed(i) {
 		return seglog.ErrChanged
@@ -296,9 +305,10 @@ func (r *round) copyKeptRecords(w *seglog.Rewriting, i int, legacyHorizon int64)
 	})
 }
 
-// legacyDeleteHorizon returns the time after which a segment must have been modified to keep tombstones in
-// the old message formats, which carry no delete horizon. That time is delete.retention.ms before the last
-// clean segment was modified. It reads that segment's file, so it must be called before the first rewrite.
+// legacyDeleteHorizon returns a time for tombstones in the old message formats, which carry no delete
+// horizon. They are kept only in segments that were modified after that time, which is delete.retention.ms
+// before the last clean segment was modified. The function reads the modification time of that segment's
+// file, so it must be called before the first rewrite.
 func (r *round) legacyDeleteHorizon() (int64, error) {
 	lastClean := -1
 	for k := range r.state.Segments {

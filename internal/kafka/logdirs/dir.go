@@ -25,22 +25,22 @@ const transientLogIntervalMs = 60_000
 // one is stalled or full, and becomes healthy again by itself. A failed one is offline until the next start.
 type Dir struct {
 	set   *Set
-	disk  *seglog.Dir // nil if it could not be opened
-	watch *diskwatch.FS
+	disk  *seglog.Dir   // nil if it could not be opened
+	watch *diskwatch.FS // the file system, wrapped to detect stalls, faults and lack of space
 	path  string
 	id    meta.UUID
 
 	partitionCount     atomic.Int32 // partitions placed here
 	failed             atomic.Bool
-	stalled, probing   atomic.Bool
+	stalled, probing   atomic.Bool  // an operation hangs; probeSpace is running
 	checksUntilNotFull atomic.Int32 // successful checks still needed before it no longer counts as full
 	transientLoggedMs  atomic.Int64
 	loadedHW           map[seglog.TopicPartition]batch.Offset // checkpointed high watermarks of unopened logs
 	postponedCount     atomic.Int32                           // len(postponed), for readers without the lock
-	savedDoubts        seglog.Doubts                          // the contents of the doubts file; nil if unknown
+	savedDoubts        seglog.Doubts                          // as on disk (see doubt.go); nil if unknown
 
 	pendingFolders  chan []*partition.Partition // partitions whose folders createFolders must create
-	pendingOverflow atomic.Bool                 // the channel was full, so all partitions must be checked
+	pendingOverflow atomic.Bool                 // pendingFolders was full, so all partitions must be checked
 
 	// postponed holds the partitions that are placed here but have no log yet. The value is the channel that
 	// receives the result of the latest retry, or nil before the first retry.
@@ -135,7 +135,7 @@ func (d *Dir) failOnIOError(err error) {
 
 func (d *Dir) onCheckpointError(err error) {
 	if !isTransient(err) || d.shouldLogTransient() {
-		d.set.log.Error("checkpoint failed", "path", d.path, "error", err)
+		d.set.log.Error("checkpoint failed in a log directory", "path", d.path, "error", err)
 	}
 	if !isTransient(err) {
 		d.TakeOffline(err)
@@ -153,8 +153,8 @@ func (d *Dir) TakeOffline(cause error) {
 		return
 	}
 	d.set.reportOffline(d.path, cause)
-	go d.disk.MarkFailed() // The disk may hang.
-	go func() {            // The caller may hold a partition's mutex.
+	go d.disk.MarkFailed() // This runs on its own goroutine because the disk may hang.
+	go func() {            // So does this, because the caller may hold a partition's mutex.
 		for p := range d.set.cfg.Table().Partitions() {
 			if DirOf(p) == d {
 				p.FailWaiters()

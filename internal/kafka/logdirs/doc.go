@@ -3,5 +3,6 @@
 //
 // As in Apache Kafka, a future log is the copy that a move builds in the destination directory, in a folder
 // whose name ends in -future. A stray is a folder that was renamed to end in -stray because it is not the log
-// of a hosted replica. The broker never deletes a stray.
+// of a hosted replica. The broker never deletes a stray. In this package, "directory" means an entry of
+// log.dirs, and "folder" means the subdirectory that holds one partition's log.
 package logdirs

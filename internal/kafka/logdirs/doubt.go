@@ -11,12 +11,14 @@ import (
 	"github.com/kalda/kalda/internal/kafka/partition"
 )
 
-// A replica is in doubt if it may lack records that it once had (see replica.Doubt). The doubt must be on
-// disk before the evidence for it disappears. That happens when a log is opened, which lets the directory
-// record the current boot, and when a missing folder is created. Doubts are removed lazily.
+// A replica is in doubt if it may lack records that it once had (see replica.Doubt). The evidence for a doubt
+// is that the directory was not shut down cleanly, or that the log's folder is missing. The doubt must be on
+// disk before that evidence disappears. The first kind disappears after the logs are opened, when the
+// directory records the id of the machine's current boot. The second disappears when the folder is created
+// again. Doubts that have ended are removed later, by the periodic task forgetSettledDoubts.
 //
-// Every directory stores the whole list, so that the doubt follows a log that is moved. Set.placement guards
-// the list, and Set.doubtFiles guards the files.
+// Every directory stores the doubts of all logs of the broker, so that a log keeps its doubt when it moves to
+// another directory. Set.placement guards Set.doubts, and Set.doubtFiles guards the files.
 
 // loadDoubts adds the doubts of a directory that was just opened: those in its file, and those that follow
 // from how its last run ended.
@@ -50,8 +52,9 @@ func (s *Set) raiseDoubt(name seglog.TopicPartition, level replica.Doubt) {
 }
 
 // AssignDoubts sets the doubt of newly hosted partitions and makes it durable. Call it inside WithPlacement,
-// before OpenLogs. isNew identifies the replicas that cannot have had a log before. All other replicas get at
-// least the doubt floor.
+// before OpenLogs. isNew identifies the replicas that cannot have had a log before. Such a replica is not in
+// doubt if it has no log on disk, whereas any other replica without a log gets DoubtLost. Except for those
+// new replicas, every replica gets at least the level minLevel.
 func (s *Set) AssignDoubts(
 	parts []*partition.Partition, floor replica.Doubt, isNew func(*partition.Partition) bool,
 ) {
@@ -75,9 +78,10 @@ func (s *Set) AssignDoubts(
 	}
 }
 
-// hasLogOnDisk reports whether an online directory has the log. Unless id is zero, the folder of an older
-// topic of the same name does not count, nor one whose topic id cannot be read. A transient error is retried
-// until the deadline, because a needless doubt makes a leader wait for all other replicas.
+// hasLogOnDisk reports whether an online directory has the log. Unless id is zero, two kinds of folder do not
+// count: that of an older topic of the same name, and a folder whose topic id cannot be read. A transient
+// error is retried until the deadline, because a replica that is needlessly in doubt must wait for all other
+// replicas before it can lead.
 func (s *Set) hasLogOnDisk(name seglog.TopicPartition, id meta.UUID, deadline time.Time) bool {
 	return slices.ContainsFunc(s.dirs, func(d *Dir) bool {
 		if has := !d.Failed() && d.disk.Has(name.Topic, name.Partition); !has || id == (meta.UUID{}) {
@@ -100,7 +104,7 @@ func (s *Set) forgetSettledDoubts() {
 	doubts := maps.Clone(s.doubts)
 	s.doubtFiles.Lock()
 	defer s.doubtFiles.Unlock()
-	s.placement.Unlock() // A stalled disk must not hold up the metadata.
+	s.placement.Unlock() // The files are written unlocked, so that a stalled disk cannot block metadata updates.
 	s.saveDoubts(doubts)
 }
 

@@ -12,8 +12,8 @@ import (
 
 const (
 	healthInterval = time.Second
-	// A full directory recovers after this many consecutive checks in which no write lacked space, including
-	// that of a test file of probeBytes.
+	// A full directory counts as healthy again after this many consecutive health checks in which no write
+	// failed for lack of space. Each of those checks writes a test file of probeBytes.
 	recoveryChecks = 5
 	probeBytes     = 1 << 20
 	probeFile      = ".kalda_probe"
@@ -38,7 +38,7 @@ func (s *Set) Health() error {
 		case d.Degraded():
 			report(d.path, "full")
 		case d.postponedCount.Load() > 0:
-			report(d.path, fmt.Sprintf("retrying to open %d logs", d.postponedCount.Load()))
+			report(d.path, fmt.Sprintf("still trying to open %d logs after a transient error", d.postponedCount.Load()))
 		}
 	}
 	return errors.Join(problems...)
@@ -74,7 +74,9 @@ func (s *Set) watchHealth() {
 }
 
 func (d *Dir) checkHealth() {
-	status := d.watch.Poll(healthInterval) // Nominal time, so that a paused process is not a stalled disk.
+	// Poll is given the nominal interval instead of the measured time, so that a pause of the whole process is
+	// not mistaken for a stalled disk.
+	status := d.watch.Poll(healthInterval)
 	d.stalled.Store(status.Stalled)
 	switch {
 	case status.Fault != nil:
@@ -86,7 +88,8 @@ func (d *Dir) checkHealth() {
 	}
 }
 
-// probeSpace writes a test file, because a directory whose leaderships have moved may get no other write.
+// probeSpace writes a test file to find out whether a full directory has space again. Other writes may never
+// show that, because the leadership of the directory's partitions has moved to other brokers.
 func (d *Dir) probeSpace() {
 	defer d.probing.Store(false)
 	name := filepath.Join(d.path, probeFile)

@@ -167,8 +167,8 @@ func (s *Set) startMove(p *partition.Partition, to *Dir) kerr.Code {
 	if DirOf(p) == to {
 		return kerr.None
 	}
-	// The source's folder must be durable first: the startup inspection reports a future log without it as lost
-	// data.
+	// The source's folder must be durable before the future log is created. After a crash, the inspection of the
+	// directories at startup would report a future log without a source folder as lost data.
 	if err := p.Log().SyncFolder(); err != nil {
 		s.log.Error("cannot move a replica to another log directory", "partition", p.String(), "to", to.path, "error", err)
 		DirOf(p).failOnIOError(err)
@@ -199,9 +199,9 @@ func (s *Set) startMove(p *partition.Partition, to *Dir) kerr.Code {
 	return kerr.None
 }
 
-// deleteFutureIfCompacted deletes the future log that an interrupted move left of a compacted log. Compaction
-// may have run since, for example while d was offline. The future log would then keep keys whose tombstones
-// it never receives.
+// deleteFutureIfCompacted deletes p's future log in d, which an interrupted move has left, if p's log is
+// compacted. Compaction may have removed tombstones from the source since the interruption, for example while
+// d was offline. The future log would never receive those tombstones, and would keep the deleted keys.
 func (d *Dir) deleteFutureIfCompacted(p *partition.Partition) error {
 	name := nameOf(p)
 	compacted := p.Config().Log.Compact || p.Log().CleanedOffset() >= 0
@@ -216,7 +216,9 @@ func (m *move) advance() (pause time.Duration, done bool) {
 	wasCaughtUp := m.caughtUp.Load()
 	pause, done = m.step()
 	if !wasCaughtUp && m.caughtUp.Load() {
-		m.set.sendAssignments([]*partition.Partition{m.p}) // No lock is held: the answer may change the placement.
+		// No lock may be held during this call, because the controller's answer may cause a metadata update that
+		// takes the placement lock.
+		m.set.sendAssignments([]*partition.Partition{m.p})
 	}
 	return pause, done
 }
@@ -300,7 +302,7 @@ func (m *move) finish() (done bool, err error) {
 		if n, err = m.future.Copy(m.set.cfg.Now().UnixMilli(), moveChunkBytes); err != nil {
 			return false, err
 		}
-		m.set.moves.throttleDelay(n) // The next step of any move waits for these bytes.
+		m.set.moves.throttleDelay(n) // This only counts the bytes. The next step of any move pauses for them.
 	}
 	from := DirOf(p)
 	err = m.whileCaughtUp(func(func() []byte) error {
@@ -335,7 +337,9 @@ func ignoreBehind(err error) error {
 // whileCaughtUp blocks appends, copies the last bytes and calls fn. It returns errBehind if too many remain.
 func (m *move) whileCaughtUp(fn func(producers func() []byte) error) error {
 	return m.p.WithWritesBlocked(func(producers func() []byte) error {
-		for range 3 { // One call each for new batches, the rest of a segment, and an end without records.
+		// Three calls of Copy allow for the newly appended batches, for a read that stops at the end of a segment,
+		// and for skipping offsets at the end of the log that have no records.
+		for range 3 {
 			n, err := m.future.Copy(m.set.cfg.Now().UnixMilli(), moveTailBytes)
 			if err != nil {
 				return err
@@ -357,9 +361,10 @@ func (m *move) cancel() {
 	}
 }
 
-// abandon stops a move after a failure. If the source is offline, the future log is kept until a restart or
-// cancel. The metadata may already name the destination, and then only the future log shows that the replica
-// was never there.
+// abandon stops a move after a failure. If the source is offline, the future log is kept until the broker
+// restarts or cancel is called. The reason is that the metadata may already name the destination directory,
+// and then only the future log shows that the move did not finish, and that the real log is still in the
+// source directory.
 func (m *move) abandon() {
 	if m.to.Failed() || !m.p.Offline() {
 		m.cancelLocked()
@@ -407,7 +412,8 @@ func (s *Set) resumeMoves(parts []*partition.Partition) {
 const maxPreferredDirs = 10_000
 
 // Move starts moving a replica to the directory at path, or remembers the directory for a replica that is not
-// hosted yet. If reassign is set, a move that the controller knows of was cancelled: call ReportAssignments.
+// hosted yet. mustReport is true if Move has cancelled an earlier move whose destination was already reported
+// to the controller. The caller must then call ReportAssignments.
 func (s *Set) Move(name seglog.TopicPartition, path string) (code kerr.Code, reassign bool) {
 	dir, known := s.Find(path)
 	switch {

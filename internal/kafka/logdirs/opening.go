@@ -11,8 +11,9 @@ import (
 )
 
 // A log that cannot be opened for lack of space, file descriptors or memory is postponed: its replica is
-// offline until OpenPostponed succeeds. The retry keeps the directory that was chosen first, because once the
-// metadata is current, chooseDir treats every replica as new. Set.placement guards Dir.postponed.
+// offline until OpenPostponed succeeds in opening the log. The retry uses the directory that was chosen for
+// the first attempt. It must not call chooseDir again, because once the broker has caught up with the
+// metadata, chooseDir assumes that a replica has never had a log. Set.placement guards Dir.postponed.
 
 // progressInterval is how often a long recovery logs its progress.
 const progressInterval = 5 * time.Second
@@ -83,7 +84,7 @@ func (d *Dir) replaceOlderTopic(spec seglog.Spec) (*seglog.Log, error) {
 	}
 	d.set.log.Warn("renamed a partition folder to -stray: its partition.metadata names another topic with the same name",
 		"path", d.path, "log", fmt.Sprintf("%s-%d", spec.Topic, spec.Partition),
-		"itsID", meta.UUID(id).String(), "metadataHasID", meta.UUID(spec.ID).String(), "now", to)
+		"folderTopicID", meta.UUID(id).String(), "metadataTopicID", meta.UUID(spec.ID).String(), "renamedTo", to)
 	return d.disk.Open(spec)
 }
 
@@ -103,7 +104,8 @@ func (s *Set) OpenPostponed(stop <-chan struct{}, opened func(*partition.Partiti
 }
 
 // retryOne tries to open one postponed log, and reports whether to continue with the next. The attempt runs
-// without the placement lock, because a long recovery or a stalled disk must not hold up the metadata.
+// without the placement lock, because a long recovery or a stalled disk must not block metadata updates,
+// which take that lock.
 func (d *Dir) retryOne(opened func(*partition.Partition)) bool {
 	s := d.set
 	p, result := d.beginAttempt()
@@ -157,5 +159,5 @@ func (d *Dir) endPostponement(p *partition.Partition) bool {
 	return postponed
 }
 
-// OpenedLate counts the logs that OpenPostponed has opened.
+// OpenedAfterRetry returns the number of logs that OpenPostponed has opened.
 func (s *Set) OpenedLate() int64 { return s.openedLate.Load() }

@@ -13,11 +13,13 @@ import (
 	"github.com/kalda/kalda/internal/kafka/partition"
 )
 
-// topicIDTimeout is how long placement waits for descriptors or memory to read the topic ids of folders.
+// topicIDTimeout is how long reading the topic id of a folder is retried after a transient error, such as a
+// lack of file descriptors or memory.
 const topicIDTimeout = 30 * time.Second
 
-// placementLock is a mutex that may be held across a sleep, as readTopicID does after an error. A
-// goroutine that waited for a sync.Mutex would stop the virtual clock of a test, and with it the sleep.
+// placementLock is a mutex that may be held across a sleep, as happens when readTopicID retries. It is a
+// channel for the sake of tests with a virtual clock (testing/synctest). That clock does not advance while a
+// goroutine waits for a sync.Mutex, so the sleep would never end.
 type placementLock chan struct{}
 
 func (l placementLock) Lock()   { l <- struct{}{} }
@@ -31,8 +33,10 @@ func (s *Set) WithPlacement(fn func()) {
 	fn()
 }
 
-// OpenLogs opens or creates the logs of newly hosted partitions, on threads goroutines for each directory. A
-// partition whose log cannot be opened is offline, and may be postponed. isNew may be nil.
+// OpenLogs opens or creates the logs of newly hosted partitions. threads is the number of goroutines that do
+// so in each directory. A partition whose log cannot be opened is offline, and after a transient error its
+// log is retried by OpenPostponed. isNew identifies the replicas that cannot have had a log before, and may
+// be nil.
 func (s *Set) OpenLogs(parts []*partition.Partition, threads int, isNew func(*partition.Partition) bool) {
 	if len(parts) == 0 {
 		return
@@ -71,7 +75,8 @@ func preferablyWithout(dirs []*Dir, unsuitable func(*Dir) bool) []*Dir {
 	return dirs
 }
 
-// hasInterruptedMove reports whether a move may have left a future log of p, or its marker file in a folder.
+// hasInterruptedMove reports whether a move of p may have been interrupted. The signs are a future log, or a
+// folder with the marker file that a move writes before its final renames (see seglog.Dir.MayBeStale).
 func (s *Set) hasInterruptedMove(p *partition.Partition) bool {
 	return s.mayHaveFuture(p) || slices.ContainsFunc(s.online(), func(d *Dir) bool {
 		return d.disk.MayBeStale(p.Topic(), p.Number())
@@ -106,8 +111,9 @@ func (s *Set) finishOpening(parts []*partition.Partition) {
 //  5. the candidate with the fewest partitions.
 //
 // It returns nil if the log may be in a failed directory. That applies even if the metadata names a healthy
-// one, because the metadata names a move's destination while the source still takes appends. Reading a
-// folder's topic id is retried after a transient error until the deadline.
+// directory, because during a move the metadata names the destination while the source still takes appends.
+// isNew means that the replica cannot have had a log before. Reading a folder's topic id is retried after a
+// transient error until the deadline.
 func (s *Set) chooseDir(p *partition.Partition, candidates []*Dir, isNew bool, deadline time.Time) *Dir {
 	name := nameOf(p)
 	assignedID, _ := s.assignedDirID(p)
@@ -121,19 +127,20 @@ func (s *Set) chooseDir(p *partition.Partition, candidates []*Dir, isNew bool, d
 			holders = append(holders, d)
 		}
 	}
-	// An older topic's folder does not show where this log is.
+	// A folder may belong to an older topic with the same name, and then says nothing about where p's log is.
+	// Where such a folder could lead to a wrong choice, the topic ids are compared.
 	var withoutID []*Dir
 	if len(holders) > 1 || s.anyFailed.Load() || s.mayHaveFuture(p) {
 		var err error
 		if holders, withoutID, err = s.withoutOtherTopics(p, holders, deadline); err != nil {
-			s.log.Error("cannot tell which folder is the log", "partition", p.String(), "error", err)
+			s.log.Error("cannot tell which folder holds the partition's log, because a topic id cannot be read; the partition is offline", "partition", p.String(), "error", err)
 			return nil
 		}
 	}
 	if len(holders) > 0 {
 		d := s.currentHolder(name, holders, assigned)
-		// Opening a folder writes p's topic id into it. After that, no start could distinguish it from the real
-		// log.
+		// A folder without a topic id is not used if the real log may be elsewhere. Opening the folder would write
+		// p's topic id into it, and no later start could then distinguish it from the real log.
 		if slices.Contains(withoutID, d) && (len(withoutID) < len(holders) || s.anyFailed.Load() && !isNew) {
 			s.log.Error("a folder without partition.metadata is not used, because the log may be in another log directory", "partition", p.String(), "path", d.path)
 			return nil
@@ -174,10 +181,11 @@ func (s *Set) mayHaveFuture(p *partition.Partition) bool {
 	})
 }
 
-// withoutOtherTopics filters holders, the directories that have a folder with p's name. It removes those
-// whose folder has a different topic id than p. It fails if an id cannot be read, even that of the only
-// holder, because an older topic's folder would be replaced by an empty log. withoutID lists the remaining
-// holders whose folder has no topic id although p has one.
+// withoutOtherTopics filters holders, the directories that have a folder with p's name. It removes the
+// directories whose folder has a different topic id than p. It fails if an id cannot be read, even if there
+// is only one holder: if that folder turned out to be an older topic's, opening it would create an empty log
+// for p, although the real log may be elsewhere. withoutID lists the remaining holders whose folder has no
+// topic id although p has one.
 func (s *Set) withoutOtherTopics(
 	p *partition.Partition, holders []*Dir, deadline time.Time,
 ) (remaining, withoutID []*Dir, unreadable error) {
@@ -229,9 +237,10 @@ func (s *Set) currentHolder(name seglog.TopicPartition, holders []*Dir, assigned
 // log, it returns its directory. If the future log were left alone, the move would resume and truncate it to
 // match a new, empty log.
 //
-// A future log in a directory that the metadata does not name may be old. If the topic is compacted, it may
-// then hold keys that the other replicas have deleted, so it is renamed to a stray. A future log whose topic
-// id cannot be read is not adopted, because that of an older topic would be replaced by an empty log.
+// A future log in a directory that the metadata does not name may be old. If the topic is compacted, that
+// future log may hold keys that the other replicas have deleted, so it is renamed to a stray. A future log
+// whose topic id cannot be read is not adopted: if it turned out to be an older topic's, opening it would
+// create an empty log for p.
 func (s *Set) adoptFuture(
 	p *partition.Partition, assigned *Dir, isNew bool, deadline time.Time,
 ) (*Dir, error) {
@@ -308,7 +317,7 @@ func (s *Set) deleteUnopenedFolder(p *partition.Partition) {
 type Replica struct {
 	*partition.Partition
 	DiskLog *seglog.Log
-	Lag     int64 // offsets
+	Lag     int64 // by how many offsets a log trails the high watermark, or a future log trails its source
 	Future  bool
 }
 

@@ -33,8 +33,8 @@ type Config struct {
 	Unidentified map[string]error
 	// Reserves holds each directory's disk space reserve, keyed by cleaned path. A directory may have none.
 	Reserves map[string]*seglog.Reserve
-	// RequireTopicID is set in KRaft mode, where the startup inspection has given a topic id to every folder
-	// that it could read.
+	// RequireTopicID is passed to seglog.DirOptions. It is set in KRaft mode, where the inspection of the
+	// directories at startup has given a topic id to every folder that it could read.
 	RequireTopicID bool
 
 	// Table returns the hosted partitions. It changes only inside WithPlacement.
@@ -64,11 +64,16 @@ type Config struct {
 
 // Metrics holds the metrics of a Set. The zero value is ready to use.
 type Metrics struct {
-	OfflineLogDirs                  obs.Gauge
-	CleanedLogs, CleanedBytes       obs.Counter
-	CleanerRecopy, CleanerBuffer    obs.Gauge // percent, of the last cleaning
-	CleanerTime, MaxCompactionDelay obs.Gauge // seconds
-	MaxDirty                        obs.Gauge // percent
+	OfflineLogDirs            obs.Gauge
+	CleanedLogs, CleanedBytes obs.Counter
+	// CleanerRecopy is the percentage of the bytes that the last round of cleaning kept. CleanerBuffer is the
+	// percentage of the key map that the round filled.
+	CleanerRecopy, CleanerBuffer obs.Gauge
+	// CleanerTime is the duration of the last round. MaxCompactionDelay is the longest time by which a log is
+	// over max.compaction.lag.ms. Both are in seconds.
+	CleanerTime, MaxCompactionDelay obs.Gauge
+	// MaxDirty is the percentage of the dirtiest log that is not compacted.
+	MaxDirty obs.Gauge
 }
 
 // Set holds the log directories of a broker and runs their background tasks.
@@ -82,11 +87,13 @@ type Set struct {
 	stop               chan struct{}
 	wg                 sync.WaitGroup
 	anyFailed          atomic.Bool // a directory failed, now or before the start
-	assignmentsPending atomic.Bool // the metadata does not show the last report yet
-	metadataCurrent    atomic.Bool // the metadata has been current once, so later partitions are new
-	openedLate         atomic.Int64
-	interruptedMoves   sync.Map // hosted partitions that OpenLogs left without a log in the middle of a move
-	retentionRunning   sync.Map // partitions for which applyRetentionTo is running
+	assignmentsPending atomic.Bool // the next health check must call ReportAssignments
+	// metadataCurrent is set by RenameStrays, when the broker has first caught up with the metadata. A partition
+	// that becomes hosted later cannot have had a log here.
+	metadataCurrent  atomic.Bool
+	openedLate       atomic.Int64
+	interruptedMoves sync.Map // hosted partitions that OpenLogs left without a log in the middle of a move
+	retentionRunning sync.Map // partitions for which applyRetentionTo is running
 
 	placement placementLock // held while logs are opened, deleted or renamed, and while a move starts
 	// preferredDirs holds what AlterReplicaLogDirs asked for replicas that are not hosted yet.
@@ -135,7 +142,7 @@ func Open(cfg Config) (*Set, error) {
 	return s, nil
 }
 
-// Dirs returns the identified directories, failed ones included.
+// Dirs returns the directories, including failed ones, but not those of Config.Unidentified.
 func (s *Set) Dirs() []*Dir { return s.dirs }
 
 func (s *Set) online() []*Dir { return slices.DeleteFunc(slices.Clone(s.dirs), (*Dir).Failed) }
@@ -150,7 +157,8 @@ func (s *Set) IDs(match func(*Dir) bool) (ids []meta.UUID) {
 	return ids
 }
 
-// Find looks up a directory by its absolute path. For an unidentified directory it returns nil and true.
+// Find looks up a directory by its absolute path. For an entry of Config.Unidentified it returns nil and
+// true.
 func (s *Set) Find(path string) (d *Dir, known bool) {
 	for _, d := range s.dirs {
 		if samePath(d.path, path) {

@@ -13,7 +13,9 @@ import (
 // after interrupted moves. Call it once, when the metadata is current: with older metadata, newer logs would
 // be mistaken for strays. Only an administrator deletes a stray, because it may be the only copy.
 func (s *Set) RenameStrays() {
-	defer s.ReportAssignments() // After the unlock: the controller's answer may change the placement.
+	// This runs after the unlock below, because the controller's answer may cause a metadata update that takes
+	// the placement lock.
+	defer s.ReportAssignments()
 	s.placement.Lock()
 	defer s.placement.Unlock()
 	s.metadataCurrent.Store(true)
@@ -51,7 +53,7 @@ func (s *Set) RenameCaseVariantsToStrays(img *meta.Image) {
 		}
 		for _, name := range d.disk.UnopenedLogs() {
 			if !assigned[name] && folded[strings.ToLower(name.String())] {
-				d.renameToStray(name, "renamed a stray log whose name differs only in case from a replica's", d.disk.RenameToStray)
+				d.renameToStray(name, "renamed a partition folder to -stray: it is not assigned to this broker, and its name differs only in case from that of an assigned partition", d.disk.RenameToStray)
 			}
 		}
 	}
@@ -70,7 +72,7 @@ func (s *Set) RenameUnopenedToStray(name seglog.TopicPartition) error {
 			return err
 		}
 		delete(d.loadedHW, name)
-		s.log.Warn("renamed the log of another topic with the same name", "log", name.String(), "now", to)
+		s.log.Warn("renamed a partition folder to -stray: its topic id is unreadable, or is that of another topic with the same name", "log", name.String(), "renamedTo", to)
 	}
 	return nil
 }
@@ -143,5 +145,5 @@ func (d *Dir) renameToStray(
 		d.set.log.Error("cannot rename a partition folder to -stray", "path", d.path, "log", name.String(), "error", err)
 		return
 	}
-	d.set.log.Warn(message, "path", d.path, "log", name.String(), "now", to)
+	d.set.log.Warn(message, "path", d.path, "log", name.String(), "renamedTo", to)
 }

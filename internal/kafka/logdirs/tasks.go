@@ -16,7 +16,8 @@ import (
 const maxCheckpointInterval = 5 * time.Second
 
 // Start starts the background tasks: creating folders, checkpoints, retention, compaction and moves. Each
-// directory has its own goroutines for the first three, so that one that hangs does not stop the others.
+// directory has its own goroutines for folders, checkpoints and retention, so that a directory that hangs
+// does not stop those tasks in the other directories.
 func (s *Set) Start() {
 	s.wg.Go(s.watchHealth)
 	for _, d := range s.online() {
@@ -35,8 +36,9 @@ type task struct {
 	due      time.Time
 }
 
-// maintainLogs runs the tasks that free space. They never wait for the placement lock, whose holder may be
-// recovering logs.
+// maintainLogs runs a directory's periodic tasks: checkpoints, retention, the expiry of producers and
+// flush.ms. Some of them free disk space, so they never wait for the placement lock, whose holder may be busy
+// recovering logs for a long time.
 func (d *Dir) maintainLogs() {
 	cfg, start := &d.set.cfg, time.Now()
 	tasks := []*task{
@@ -152,8 +154,9 @@ func (d *Dir) applyRetention() {
 	})
 }
 
-// applyRetentionTo applies retention to p, unless the cleaner or p's previous directory is already doing so.
-// That other call may be rebuilding a producer snapshot from the segments that this one would delete.
+// applyRetentionTo applies retention to p, unless another goroutine is already doing so: a cleaner worker, or
+// the task of the directory from which p has just moved. The other goroutine may be rebuilding a producer
+// snapshot from the segments that this call would delete.
 func (s *Set) applyRetentionTo(p *partition.Partition, nowMs int64) {
 	if _, running := s.retentionRunning.LoadOrStore(p, true); running {
 		return
@@ -225,7 +228,8 @@ func (s *Set) createFolder(p *partition.Partition) {
 	}
 }
 
-// recordLogs records which logs exist, for a start after a crash.
+// checkpointNewLogs adds newly created logs to the directory's checkpoint files, so that a start after a
+// crash need not verify them in full.
 func (d *Dir) recordLogs() {
 	if d.Failed() {
 		return

@@ -51,9 +51,9 @@ func (s *Set) DeleteUnopened(name seglog.TopicPartition) (err error) {
 	return err
 }
 
-// RenameDuplicateFolders renames to strays the duplicate folders that interrupted moves left of hosted
-// partitions. Its first call comes after the controller has sent its list of replicas, so that call also
-// recovers the logs that are not on the list.
+// RenameDuplicateFolders renames to strays the second folders that interrupted moves have left behind for
+// hosted partitions. It is first called after the controller has sent its list of this broker's replicas.
+// That first call also runs crash recovery on the logs that are not on the list, and so stay unopened.
 func (s *Set) RenameDuplicateFolders() {
 	s.placement.Lock()
 	defer s.placement.Unlock()
@@ -71,7 +71,7 @@ func (s *Set) recoverUnopened() {
 	hosted := func(name seglog.TopicPartition) bool { return s.hostedPartition(name) != nil }
 	for _, d := range s.online() {
 		if err := d.disk.RecoverUnopened(hosted); err != nil {
-			s.log.Error("cannot recover a log that is not in use; every stop counts as a power loss until its folder is repaired or moved away", "path", d.path, "error", err)
+			s.log.Error("cannot recover a log that is not in use; until its folder is repaired or moved away, every shutdown of this broker is treated as a power loss at the next start", "path", d.path, "error", err)
 		}
 	}
 }

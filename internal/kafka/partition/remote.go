@@ -17,7 +17,7 @@ var (
 	// RemoteVersion and wake the partition's consumers.
 	ErrRemotePending = errors.New("waiting for remote storage")
 	// ErrRemote marks a failure of the remote tier, which has logged it. It says nothing about the local disk.
-	ErrRemote = errors.New("remote storage")
+	ErrRemote = errors.New("remote storage error")
 )
 
 // RemotePending is the code of OffsetForTimestamp for ErrRemotePending.
@@ -291,7 +291,7 @@ func (p *Partition) RestartAfterRemote(
 		if p.LEO() >= leaderLocalStart || !p.Log().Tiered() {
 			return nil
 		}
-		p.env.Log.Info("the leader has this replica's next records only in remote storage: continuing after them",
+		p.env.Log.Info("the leader has this replica's next records only in remote storage: restarting the local log after those records",
 			"partition", p.String(), "logEnd", p.LEO(), "localStart", o, "logStart", prefix.LogStart)
 		p.producersLoaded.Store(false)
 		p.lso.Store(0)

@@ -28,10 +28,13 @@ type Allocator struct {
 	Blocks  *obs.Counter    // counts the blocks received
 	Log     *slog.Logger
 
-	mu         sync.Mutex
-	next, end  int64 // the unused ids of the current block
-	spareStart int64 // the block that was fetched in advance; none if both are equal
+	mu        sync.Mutex
+	next, end int64 // the unused ids of the current block
+
+	// spareStart and spareEnd delimit the block that was requested in advance. They are equal if there is none.
+	spareStart int64
 	spareEnd   int64
+
 	requesting bool // a request for a block is in flight, or is about to be retried
 	waiting    []func(int64, kerr.Code)
 	deadline   *time.Timer // fails all callbacks in waiting
@@ -41,7 +44,8 @@ type Allocator struct {
 const (
 	// maxWaiting bounds the requests that wait for a block.
 	maxWaiting = 10000
-	// maxWait bounds their wait. The retriable error then lets a client try a broker that still has ids.
+	// maxWait bounds how long a request waits for a block. It then gets a retriable error, so that the client
+	// can try a broker that still has ids.
 	maxWait = time.Second
 )
 
@@ -84,8 +88,8 @@ func (a *Allocator) popID() (int64, bool) {
 	return a.next - 1, true
 }
 
-// needsBlock reports whether to request the next block, which is done when a tenth of the usual 1000 ids is
-// left. The caller holds mu.
+// needsBlock reports whether to request the next block: there is no spare block, and fewer than 100 ids are
+// left. A block usually has 1000 ids. The caller holds mu.
 func (a *Allocator) needsBlock() bool { return a.spareStart == a.spareEnd && a.end-a.next < 100 }
 
 // requestBlock asks the controller for a block, unless the broker is stopping.
@@ -168,9 +172,11 @@ const (
 	currentImagePoll    = 20 * time.Millisecond
 )
 
-// CurrentImage returns metadata that includes everything which was committed before the call. A deposed
-// controller may still answer a read, so this has the controller commit a record, and waits to see it. The
-// record is a block of producer ids: that changes nothing else, and Apache's controller commits it too.
+// CurrentImage returns metadata that includes everything which was committed before the call. Asking the
+// controller for its latest offset would not be enough, because a deposed controller may still answer a read.
+// So CurrentImage makes the controller commit a record, and waits until the local image includes that record.
+// It allocates a block of producer ids for this, because that has no other effect and also works with
+// Apache's controller.
 func (a *Allocator) CurrentImage(ctx context.Context) (*meta.Image, error) {
 	ctx, cancel := context.WithTimeout(ctx, currentImageTimeout)
 	defer cancel()

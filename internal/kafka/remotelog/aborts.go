@@ -8,7 +8,7 @@ import (
 	"github.com/kalda/kalda/internal/format/batch"
 )
 
-// spanAborts is what a span knows about the transactions that began before some offset.
+// spanAborts describes the transactions that began before some offset and were aborted within a span.
 type spanAborts struct {
 	list []seglog.AbortedTxn
 	// Every transaction that began before this offset has ended by the span's end.
@@ -37,8 +37,9 @@ func (l *layout) abortsBefore(span tier.Span, o batch.Offset) (a spanAborts) {
 	return a
 }
 
-// inheritedAborts is abortsBefore for the span's first offset. It has a cache of its own, because the layouts
-// of all segments that one transaction reaches into may not fit into theirs together.
+// inheritedAborts returns the result of abortsBefore for the span's first offset. The results have their own
+// cache, because the layouts of all the segments that one transaction covers may not fit into the layout
+// cache together.
 func (rd reader) inheritedAborts(span tier.Span) (spanAborts, error) {
 	const entryBytes = 32
 	t, s := rd.t, &span.Segment.Segment
@@ -62,9 +63,9 @@ func (rd reader) inheritedAborts(span tier.Span) (spanAborts, error) {
 	return got.value, got.err
 }
 
-// aborted lists the aborted transactions that overlap a span's offsets before to. A transaction is indexed
-// where its marker is, so the search goes on through later segments, and then the local log, until everything
-// that began before offset to is known to have ended.
+// aborted lists the aborted transactions that overlap a span's offsets before to. A transaction is indexed in
+// the segment that holds its marker, so the search continues through later segments, and then the local log,
+// until every transaction that began before offset to is known to have ended.
 func (rd reader) aborted(span tier.Span, l *layout, to batch.Offset) (list []seglog.AbortedTxn, err error) {
 	defer func() { seglog.SortAborted(list) }()
 	own := l.abortsBefore(span, to)

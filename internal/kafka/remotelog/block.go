@@ -38,7 +38,8 @@ type blockKey struct {
 type block struct {
 	data    []byte
 	batches []batchRef // the intact ones
-	// damage is set if anything else is in data. Readers get it in place of those bytes.
+	// damage is set if data also holds bytes that are not intact batches. Readers get it in place of those
+	// bytes.
 	damage error
 }
 
@@ -49,8 +50,8 @@ type batchRef struct {
 
 func (b batchRef) end() int { return b.pos + int(b.Size) }
 
-// visitIntact calls fn for the batches that pass their checksums and are in order, and reports whether that
-// is all of data. No checksum covers a base offset, so of two batches that overlap neither counts.
+// visitIntact calls fn for the batches that pass their checksums and are in order, and reports whether those
+// batches make up all of data. No checksum covers a base offset, so if two batches overlap, both are skipped.
 func visitIntact(data []byte, e extent, fn func(batchRef)) (intact bool) {
 	var held *batchRef // the previous intact batch, until its successor has been seen
 	intact = true
@@ -92,7 +93,7 @@ func (rd reader) blockOf(s *tiering.Segment, l *layout, i int, ahead bool) (bloc
 			if err != nil {
 				return nil, 0, t.readFailure(r, s, err)
 			}
-			if b.damage != nil { // The cache keeps it only briefly, since the next answer of the store may be right.
+			if b.damage != nil { // The cache keeps a damaged block only briefly: the next read may be intact.
 				b.damage = t.readFailure(r, s, b.damage)
 				t.layouts.forget(s.ID)
 			}
@@ -122,15 +123,15 @@ func (t *Tier) loadBlock(s *tiering.Segment, l *layout, i int) (*block, error) {
 		return b, nil
 	}
 	cause := tiering.ErrCorrupt
-	if l.checksum { // The log was damaged before it was copied, so a repair must not wait for a better answer.
+	if l.checksum { // The damage predates the copy, so reading the store again will not help a repair.
 		cause = seglog.ErrCorrupt
 	}
 	b.damage = fmt.Errorf("%w: a batch between position %d and %d is damaged", cause, e.from, e.to)
 	return b, nil
 }
 
-// from returns the batches from the one that holds offset o, up to any damage. It returns the damage if that
-// may hide o, and nothing if the block ends before o.
+// from returns the batches that begin with the one that holds offset o, up to any damage. It returns b.damage
+// if the damaged bytes may have held o, and nothing if the block ends before o.
 func (b *block) from(o batch.Offset) ([]batchRef, error) {
 	first := sort.Search(len(b.batches), func(i int) bool { return b.batches[i].Last >= o })
 	if b.damage == nil {
@@ -153,8 +154,8 @@ func (b *block) from(o batch.Offset) ([]batchRef, error) {
 	return b.batches[first:end], nil
 }
 
-// visit calls fn for the block's batches in a span, and reports whether the span or fn has ended the visit.
-// Damage matters only where it may hide one of them.
+// visit calls fn for the block's batches in a span. done is true if the span's end was reached or fn returned
+// false. Damage causes an error only if the damaged bytes may have held a batch of the span.
 func (b *block) visit(span tier.Span, fn func(batchRef, []byte) (more bool)) (done bool, err error) {
 	for at := span.From; at < span.To; {
 		batches, err := b.from(at)
@@ -170,7 +171,7 @@ func (b *block) visit(span tier.Span, fn func(batchRef, []byte) (more bool)) (do
 	return true, nil
 }
 
-// countFitting returns how many of the batches a read gets.
+// countFitting returns how many of the batches end before bound and fit into the read's size limit.
 func countFitting(batches []batchRef, r *partition.RemoteRead, bound batch.Offset) (n int) {
 	for n < len(batches) && batches[n].Last < bound &&
 		(batches[n].end()-batches[0].pos <= r.MaxBytes || n == 0 && r.MinOne) {

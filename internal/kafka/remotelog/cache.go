@@ -14,7 +14,7 @@ const (
 	reservedFor = 5 * time.Second
 	// failureKeptFor is the pause before a failed load is tried again.
 	failureKeptFor = time.Second
-	// idleKeptFor is after how long an unused entry's memory is given back.
+	// idleKeptFor is how long an unused entry stays in the cache.
 	idleKeptFor = time.Minute
 )
 
@@ -27,7 +27,7 @@ type cache[K comparable, V any] struct {
 	mu          sync.Mutex
 	limit, size int64
 	unfinished  int64         // the size of the entries that no reader has finished with
-	heldBy      map[any]int64 // unfinished, by the readers that the entries were loaded for
+	heldBy      map[any]int64 // the part of unfinished that was loaded for each reader
 	loading     int
 	entries     map[K]*list.Element
 	byUse       list.List // of *cacheEntry, the least recently used first
@@ -105,8 +105,8 @@ func entryOf[K comparable, V any](element *list.Element) *cacheEntry[K, V] {
 	return element.Value.(*cacheEntry[K, V])
 }
 
-// makeRoom evicts entries for a new one, and reports whether it may be loaded. Reading ahead may fill half of
-// the cache and of the queue. The caller holds mu.
+// makeRoom evicts entries for a new entry, and reports whether the new entry may be loaded. Reading ahead may
+// fill half of the cache, and use half of maxLoading. The caller holds mu.
 func (c *cache[K, V]) makeRoom(now time.Time, l *loader[V]) bool {
 	c.removeIf(func(e *cacheEntry[K, V]) (remove, more bool) {
 		stale := now.Sub(e.usedAt) > reservedFor
@@ -120,8 +120,9 @@ func (c *cache[K, V]) makeRoom(now time.Time, l *loader[V]) bool {
 		full := c.size+l.size > c.limit
 		return full && e.finished, full
 	})
-	// A reader with many partitions must not keep the others out. An entry that nobody has used yet is taken
-	// only from a reader who keeps more even then, so that readers do not undo each other's loads.
+	// A reader with many partitions must not fill the cache at the expense of other readers. An entry that has
+	// not been served yet is evicted only if its reader still holds more than the new entry's reader afterwards,
+	// so that readers do not undo each other's loads.
 	c.removeIf(func(e *cacheEntry[K, V]) (remove, more bool) {
 		full, excess := c.size >= c.limit && !l.ahead, c.heldBy[e.reader]-c.heldBy[l.reader]
 		return full && (excess > e.size+l.size || e.served && excess > e.size/2), full
@@ -136,7 +137,8 @@ func (c *cache[K, V]) addUnfinished(reader any, size int64) {
 	}
 }
 
-// removeIf asks about the loaded entries, the least recently used first. The caller holds mu.
+// removeIf calls decide for the loaded entries, the least recently used first, until decide returns false for
+// more. It removes the entries that decide selects. The caller holds mu.
 func (c *cache[K, V]) removeIf(decide func(*cacheEntry[K, V]) (remove, more bool)) {
 	for element, more := c.byUse.Front(), true; element != nil && more; {
 		next, e := element.Next(), entryOf[K, V](element)
@@ -184,7 +186,7 @@ func (c *cache[K, V]) load(e *cacheEntry[K, V], l *loader[V]) {
 	}
 }
 
-// finish tells that a reader no longer needs a loaded entry, so that it may be evicted.
+// finish records that a reader no longer needs a loaded entry, so that the entry may be evicted.
 func (c *cache[K, V]) finish(key K) {
 	c.update(key, func(e *list.Element) { c.markFinished(entryOf[K, V](e)) })
 }

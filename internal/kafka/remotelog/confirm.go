@@ -11,9 +11,10 @@ import (
 	"github.com/kalda/kalda/internal/kafka/partition"
 )
 
-// The metadata does not say in which store a segment is. A broker whose mount is missing, or whose URL
-// differs, has a store of its own. So a replica deletes local segments only when it has seen their copies in
-// its store, and a leader adds a segment only to a store that has the previous one.
+// The metadata does not say which store holds a segment. A broker whose mount is missing, or whose URL
+// differs, uses a different store from the other brokers. So a replica deletes local segments only when it
+// has seen their copies in its own store, and a leader adds a segment only to a store that has the previous
+// segment.
 
 // segmentSet is an immutable set of segments' ids.
 type segmentSet map[[16]byte]bool
@@ -70,7 +71,7 @@ func (t *Tier) checkPredecessor(r *replica, l *tier.Lineage) error {
 	return nil
 }
 
-// checkStored fails unless the store has a segment's manifest, which is written last, or it has expired.
+// checkStored fails unless the segment has expired, or the store has its manifest, which is written last.
 func (t *Tier) checkStored(r *replica, s *tier.Segment) error {
 	if s.End <= r.LogStart() {
 		return nil
@@ -83,7 +84,7 @@ func (t *Tier) checkStored(r *replica, s *tier.Segment) error {
 		return nil
 	}
 	return fmt.Errorf("this broker's store lacks a segment that broker %d has copied. "+
-		"Give all brokers the same store, and move the objects there; "+
-		"or give up the offsets before %d with kafka-delete-records: %w",
+		"Give all brokers the same store for tiered storage, and move the objects there; "+
+		"or delete the records before offset %d with kafka-delete-records: %w",
 		s.Broker, s.End, err)
 }

@@ -18,8 +18,9 @@ import (
 const (
 	// quotaPause is how long an upload waits before it asks the quota again.
 	quotaPause = 10 * time.Millisecond
-	// lateWriteWait is how long a copy stays unfinished after a write that failed. That write may still take
-	// effect, and a finished segment's objects are deleted only once.
+	// lateWriteWait is how long after a failed write the copy must not be recorded as finished. The failed write
+	// may still take effect, and if it did so after the segment's deletion, nothing would delete that object
+	// again.
 	lateWriteWait = 10 * time.Second
 )
 
@@ -41,7 +42,8 @@ type upload struct {
 	stored      bool      // Step 3 has passed, so step 4 may have taken effect whatever its result was.
 }
 
-// startCopying starts the copying task if a segment is due, or if a former leader has a copy to give up.
+// startCopying starts the copying task if a segment is due, or if an earlier upload must be retried or
+// abandoned.
 func (t *Tier) startCopying(c *catalog, r *replica, l *tier.Lineage) {
 	if due, err := t.nextToCopy(r, l, r.HW()); due == nil && err == nil && !r.retrying.Load() {
 		return
@@ -79,7 +81,8 @@ func (t *Tier) nextToCopy(r *replica, l *tier.Lineage, stable batch.Offset) (*se
 	return next, nil
 }
 
-// copySegments copies the segments that were stable at its start. Other partitions get the slot afterwards.
+// copySegments copies the due segments that end by the last stable offset as it was when the call began. It
+// then returns, so that other partitions get the slot.
 func (t *Tier) copySegments(c *catalog, r *replica) error {
 	leaderEpoch := r.LeaderEpoch()
 	if err := r.checkLeading(leaderEpoch); err != nil {
@@ -102,7 +105,7 @@ func (t *Tier) copySegments(c *catalog, r *replica) error {
 			return err
 		}
 		if next.Base == previous {
-			return fmt.Errorf("the copy of the segment at offset %d does not match the log's epochs", previous)
+			return fmt.Errorf("the segment at offset %d was copied, but the leader epochs of its copy do not match those of the local log", previous)
 		}
 		if err := t.checkPredecessor(r, l); err != nil {
 			return err
@@ -142,7 +145,7 @@ func (t *Tier) copySegment(c *catalog, r *replica, leaderEpoch int32, source *se
 		return err
 	}
 	r.upload = nil
-	if s := c.segment(u.ID); s == nil || s.State != tiering.CopyFinished { // Its deletion has overtaken it.
+	if s := c.segment(u.ID); s == nil || s.State != tiering.CopyFinished { // Its deletion was recorded first.
 		return errors.Join(seglog.ErrChanged, t.deleteObjects(&u.Segment))
 	}
 	t.count(r, func(c *Counters) { c.CopyBytes.Add(u.Size) })
@@ -196,8 +199,9 @@ func (t *Tier) storeSegment(c *catalog, r *replica, u *upload) error {
 	return err
 }
 
-// giveUp ends the replica's upload. Only this broker could finish it, so it may delete it unless it has tried
-// to. Whatever is left after an error is found by the leader's expiry.
+// giveUp abandons the replica's upload. Only this broker could finish the upload, so it may delete the
+// objects, unless it has already tried to record CopyFinished. If the deletion fails, the leader's expire
+// finds what is left.
 func (t *Tier) giveUp(c *catalog, r *replica) {
 	u := r.upload
 	r.upload = nil

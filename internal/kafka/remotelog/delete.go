@@ -13,8 +13,9 @@ import (
 const (
 	// deleteBatch is how many segments change their state with one write.
 	deleteBatch = 200
-	// abandonedGrace is for how long the objects of an unfinished copy are deleted again in each round. Its
-	// uploader may have been paused or cut off, write them after the first deletion, and then die.
+	// abandonedGrace is how long the objects of an unfinished copy are deleted again in each round. The
+	// uploading broker may have been paused or cut off, write the objects after the first deletion, and then
+	// die.
 	abandonedGrace = time.Hour
 )
 
@@ -32,7 +33,8 @@ func (t *Tier) deleteSegments(c *catalog, counters *Counters, segments []*tier.S
 			return err
 		}
 	}
-	// A failure ends the call, so the order is random: one object that cannot be deleted must not keep the rest.
+	// A failure ends the call, so the order is random: one object that cannot be deleted must not block the
+	// deletion of the others forever.
 	rand.Shuffle(len(segments), func(i, j int) { segments[i], segments[j] = segments[j], segments[i] })
 	for some := range slices.Chunk(segments, deleteBatch) {
 		if err := t.finishDeletions(c, counters, some); err != nil {

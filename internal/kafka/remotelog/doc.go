@@ -10,5 +10,6 @@
 // Requests never wait for the store. A read is answered from a cache, or starts a load and gets
 // partition.ErrRemotePending.
 //
-// Lock order: a partition's mutex, then Tier.mu or a catalog's. Neither is held while a partition is called.
+// Lock order: a partition's mutex, then Tier.mu or catalog.mu. Neither of the latter two is held during a
+// call to a partition.
 package remotelog

@@ -22,7 +22,7 @@ func (t *Tier) expire(c *catalog, r *replica, leaderEpoch int32, l *tier.Lineage
 		if err := r.AdvanceLogStart(leaderEpoch, start); err != nil {
 			return err
 		}
-		t.cfg.Log.Info("retention expired remote segments", "partition", r.String(), "start", start)
+		t.cfg.Log.Info("retention expired remote segments; advanced the log start offset past them", "partition", r.String(), "start", start)
 		t.ScheduleRound()
 		return nil
 	}
@@ -55,8 +55,9 @@ func (t *Tier) retainedStart(r *replica, l *tier.Lineage) (batch.Offset, error) 
 		return l.LogStart, err
 	}
 	start := l.RetainedStart(tier.Limits{Ms: cfg.RetentionMs, Bytes: cfg.RetentionBytes}, now, uncopied)
-	// Without copies, retention must also reach the local segments that have none. The local retention equals
-	// the total then, unless a broker's default has changed since the topic's settings were checked.
+	// If copying is disabled, retention must also apply to the local segments that have no copy. The local
+	// retention then equals the total retention, unless a broker's default has changed since the topic's
+	// settings were checked.
 	if cfg.Tiering.CopyDisabled && start >= copied && cfg.Log.RetentionMs == cfg.RetentionMs &&
 		cfg.Log.RetentionBytes == cfg.RetentionBytes {
 		expired, err := r.Log().ExpiredUpTo(now, r.HW())
@@ -77,10 +78,10 @@ func (t *Tier) skipDeleted(c *catalog, r *replica, leaderEpoch int32, first batc
 	return r.AdvanceLogStart(leaderEpoch, first)
 }
 
-// checkDeleted is called if the metadata has no segment that leads up to offset first. That is normal if an
-// earlier leader has deleted segments before a replica learned of its log start, or if that replica's
-// retention was ahead when the topic was tiered. But the metadata may also have been lost, so the store must
-// confirm it.
+// checkDeleted verifies that the records before offset first were deleted. It is called if the metadata has
+// no segment that leads up to first. Such a gap is normal if an earlier leader deleted segments before this
+// replica learned the new log start, or if another replica's retention was ahead when the topic became
+// tiered. But the metadata may also have been lost, so a listing of the store must confirm the deletion.
 func (t *Tier) checkDeleted(c *catalog, r *replica, first batch.Offset) error {
 	var found string
 	retention, now := tier.Limits{Ms: r.Config().RetentionMs}, t.cfg.Now().UnixMilli()
@@ -97,8 +98,8 @@ func (t *Tier) checkDeleted(c *catalog, r *replica, first batch.Offset) error {
 		return fmt.Errorf("checking that the offsets before %d were deleted: %w", first, err)
 	}
 	if found != "" {
-		return fmt.Errorf("the metadata has no finished segment for offset %d, but the store has %s. "+
-			"Restore %s, or give up those records with kafka-delete-records", first-1, found, tiering.MetadataTopic)
+		return fmt.Errorf("the remote log metadata has no finished segment for offset %d, but remote storage has the object %s. "+
+			"Restore the topic %s, or delete those records with kafka-delete-records", first-1, found, tiering.MetadataTopic)
 	}
 	return nil
 }
@@ -115,8 +116,9 @@ func (t *Tier) deleteAfterDisabling(c *catalog, r *replica, role *partition.Role
 		return err
 	}
 	t.start(&r.deleting, &t.deleters, r, func() error {
-		// If tiering is on again, replicas may rely on these segments. So the deletion of all is recorded at
-		// once, after a check that this broker has not fallen behind the cluster's metadata.
+		// If tiering has been turned on again, replicas may rely on these segments. So this broker first checks
+		// that it has not fallen behind the cluster's metadata, and then records the deletion of all segments at
+		// once.
 		if slices.ContainsFunc(segments.All(), isLive) {
 			if _, err := t.cfg.CurrentImage(t.ctx); err != nil {
 				return err

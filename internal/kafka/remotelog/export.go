@@ -12,8 +12,8 @@ import (
 	"github.com/kalda/kalda/internal/format/tiering"
 )
 
-// export opens the segment of an upload and completes its description. The copy will replace all replicas, so
-// damage is copied only if no replica can repair it.
+// export opens the segment of an upload and completes the upload's description. The remote copy will replace
+// the segment on all replicas, so a damaged segment is copied only if no replica can repair it.
 func (t *Tier) export(r *replica, u *upload) (*seglog.Export, *tiering.Indexes, error) {
 	producers, err := r.ProducersAt(u.End) // first: it completes the transaction index
 	if err != nil {
@@ -76,8 +76,8 @@ func checksumBlocks(
 	return damaged, nil
 }
 
-// checkedSegment reads a segment block by block, and fails if one differs from what was verified. An HTTP
-// client may still read it after a failed request has returned.
+// checkedSegment reads a segment block by block, and fails if a block differs from what was verified. It
+// needs a lock because an HTTP client may still read from it after a failed request has returned.
 type checkedSegment struct {
 	blocks []tiering.Block
 

@@ -16,7 +16,7 @@ import (
 const (
 	maxManifestBytes = 16 << 20
 	maxIndexesBytes  = 256 << 20
-	// layoutEstimate is the memory that a layout counts for until it is loaded.
+	// layoutEstimate is the size that the cache assumes for a layout until it is loaded.
 	layoutEstimate = 16 << 10
 )
 
@@ -65,7 +65,7 @@ func (t *Tier) readFailure(r *replica, s *tiering.Segment, err error) error {
 	return fmt.Errorf("%w: %w", partition.ErrRemote, err)
 }
 
-// readObjects fetches a segment's manifest and indexes side by side.
+// readObjects fetches a segment's manifest and indexes concurrently.
 func (t *Tier) readObjects(s *tiering.Segment) (*tiering.Manifest, *tiering.Indexes, error) {
 	var (
 		key         = s.Key(t.prefix)
@@ -93,7 +93,7 @@ func (t *Tier) loadLayout(s *tiering.Segment) (*layout, error) {
 	}
 	l := &layout{chunks: manifest.Chunks, blocks: manifest.Blocks, checksum: len(manifest.Blocks) > 0}
 	if !l.checksum {
-		// A block that is not aligned with the compressed chunks shares one with each neighbour.
+		// A block that is not aligned with the compressed chunks shares a chunk with each neighbouring block.
 		blockSize := max(tiering.BlockSize, l.chunks.Size())
 		l.blocks = tiering.SplitBlocks(s, indexes.Offsets, blockSize)
 		if l.blocks, err = t.splitLargeBlocks(s, l, blockSize); err != nil {
@@ -160,7 +160,7 @@ func followHeaders(data []byte, pos, end int64) (next tiering.Block, err error) 
 	for next.Position = pos; next.Position-pos+batch.HeaderSize <= int64(len(data)); {
 		info, ok := seglog.ParseEntry(data[next.Position-pos:], end-next.Position)
 		if !ok {
-			return next, fmt.Errorf("%w: no batch at position %d", tiering.ErrCorrupt, next.Position)
+			return next, fmt.Errorf("%w: no valid batch header at position %d", tiering.ErrCorrupt, next.Position)
 		}
 		next = tiering.Block{Position: next.Position + info.Size, Offset: info.Last + 1}
 	}
@@ -171,7 +171,7 @@ func followHeaders(data []byte, pos, end int64) (next tiering.Block, err error) 
 func (t *Tier) readRange(s *tiering.Segment, l *layout, from, to int64) ([]byte, error) {
 	pos, n := l.chunks.Locate(from, to)
 	if n <= 0 || n > math.MaxInt32 {
-		return nil, fmt.Errorf("%w: the chunk index gives a range of %d bytes", tiering.ErrCorrupt, n)
+		return nil, fmt.Errorf("%w: the chunk index gives an invalid range of %d bytes", tiering.ErrCorrupt, n)
 	}
 	stored := make([]byte, n)
 	if err := t.store.ReadRange(t.ctx, s.Key(t.prefix)+tiering.SuffixLog, pos, stored); err != nil {
@@ -191,7 +191,7 @@ func (l *layout) firstBlock(o batch.Offset) int {
 	return i
 }
 
-// firstOffsetFor returns an offset before which the segment has no record as new as ts.
+// firstOffsetFor returns an offset before which the segment has no record with a timestamp of ts or later.
 func (l *layout) firstOffsetFor(ts int64) (o batch.Offset) {
 	for _, e := range l.times {
 		if e.Timestamp >= ts {

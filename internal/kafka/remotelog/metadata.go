@@ -29,7 +29,7 @@ type catalog struct {
 	number int32
 
 	inRound      atomic.Bool
-	failingSince time.Time // belongs to whoever has set inRound
+	failingSince time.Time // used only by the goroutine that has set inRound
 	sweep        task
 
 	// reading is held while records are read and applied, and guards the two fields after it. It is a channel
@@ -109,7 +109,7 @@ func (t *Tier) refresh(ctx context.Context, c *catalog) error {
 	}
 	if errors.Is(err, kerr.OffsetOutOfRange) {
 		if c.lastRead != nil {
-			t.cfg.Log.Warn("records of remote log metadata have been removed or replaced: reading it again",
+			t.cfg.Log.Warn("records of the remote log metadata were removed or replaced; reading its partition again from the start",
 				"partition", c.String())
 		}
 		if err = c.restart(ctx, source); err == nil {
@@ -156,7 +156,7 @@ func (c *catalog) readToEnd(ctx context.Context, source metadataLog) error {
 			return err
 		}
 		if len(batches) < batch.HeaderSize {
-			return fmt.Errorf("the leader sends no records at offset %d", from)
+			return fmt.Errorf("the leader returned no records at offset %d", from)
 		}
 		if again && string(batches[:batch.HeaderSize]) != string(c.lastRead) {
 			return kerr.OffsetOutOfRange
@@ -164,7 +164,7 @@ func (c *catalog) readToEnd(ctx context.Context, source metadataLog) error {
 		if err := c.applyBatches(batches); err != nil {
 			return err
 		} else if !again && c.next == from {
-			return fmt.Errorf("the leader sends no whole batch at offset %d", from)
+			return fmt.Errorf("the leader returned no complete batch at offset %d", from)
 		}
 	}
 	c.mu.Lock()

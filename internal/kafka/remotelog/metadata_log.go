@@ -17,7 +17,8 @@ import (
 // metadataLog is the leader of one partition of the metadata topic.
 type metadataLog interface {
 	start(ctx context.Context) (batch.Offset, error)
-	// end is the high watermark. A new leader fails the call until that includes all committed records.
+	// end returns the high watermark. A new leader fails the call until its high watermark covers all committed
+	// records.
 	end(ctx context.Context) (batch.Offset, error)
 	// read returns committed batches from the one that holds an offset. The last may be cut off.
 	read(ctx context.Context, from batch.Offset) ([]byte, error)
@@ -100,10 +101,11 @@ func (l localLog) append(ctx context.Context, data []byte) error {
 	}
 }
 
-// networkLog is a metadataLog that another broker leads. It is used as a client would, like Apache's.
+// networkLog is a metadataLog that another broker leads. It sends ordinary client requests, as Apache Kafka
+// does for this topic.
 type networkLog struct{ replicaClient }
 
-var errNoAnswer = errors.New("the response lacks the partition")
+var errNoAnswer = errors.New("the response lacks the requested partition")
 
 func (l networkLog) start(ctx context.Context) (batch.Offset, error) {
 	return l.listOffset(ctx, partition.Earliest)

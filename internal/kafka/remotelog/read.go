@@ -11,8 +11,8 @@ import (
 	"github.com/kalda/kalda/internal/kafka/partition"
 )
 
-// A reader is first given one block in advance. Once it asks for a block that was read ahead, it gets the
-// whole window: at 50 ms for each request, that is enough for about 300 MB/s.
+// At first, one block is read ahead for a reader. Once the reader asks for a block that was read ahead,
+// fullWindow is read ahead: at 50 ms for each request to the store, that is enough for about 300 MB/s.
 const (
 	firstWindow = tiering.BlockSize
 	fullWindow  = 8 * tiering.BlockSize
@@ -81,7 +81,8 @@ func (t *Tier) Read(
 	return got, nil
 }
 
-// readSpan reports whether the span has a batch from its first offset on, even if that is too large.
+// readSpan reads from the start of a span. found is true if the span has a batch, even if that batch is too
+// large to be returned.
 func (rd reader) readSpan(span tier.Span, read *partition.RemoteRead) (
 	got partition.RemoteRecords, found bool, err error,
 ) {
@@ -124,8 +125,9 @@ func (rd reader) readSpan(span tier.Span, read *partition.RemoteRead) (
 	return got, false, nil
 }
 
-// readAhead starts to load the blocks that follow, from the ith of a span's segment on. Layouts are loaded
-// twice as far, since a segment's blocks can only be asked for afterwards.
+// readAhead starts to load the following blocks, beginning with block i of the span's segment. Layouts are
+// loaded twice as far ahead as blocks, because a segment's blocks can be requested only once its layout is
+// loaded.
 func (rd reader) readAhead(span tier.Span, l *layout, i int, sequential bool) {
 	window, ahead := int64(firstWindow), int64(0)
 	if sequential {

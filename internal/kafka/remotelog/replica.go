@@ -19,10 +19,11 @@ type replica struct {
 	id       tiering.Partition
 	counters *Counters // its topic's
 	usage    atomic.Pointer[Usage]
-	led      atomic.Bool // It led when a round last saw it with a leader.
+	led      atomic.Bool // It was the leader when a round last saw it.
 
-	// reviewed is the topic's configuration as it was before the catalog was last refreshed. If that is not the
-	// current one, tiering may have been off since, and the catalog may still list what was deleted then.
+	// reviewed is the topic's configuration as it was before the catalog was last refreshed. If the
+	// configuration has changed since, tiering may have been off in between, and the catalog may still list
+	// segments that were deleted during that time.
 	reviewed atomic.Pointer[partition.Config]
 
 	copying, confirming, deleting, restoring task
@@ -30,20 +31,20 @@ type replica struct {
 	confirmed atomic.Pointer[segmentSet] // the copies of local segments that this broker has seen in its store
 
 	upload   *upload     // the current copy, or the one to retry; it belongs to the copying task
-	retrying atomic.Bool // The copying task has ended with an upload.
+	retrying atomic.Bool // The copying task has ended and left an upload unfinished.
 }
 
-// task lets one goroutine at a time do a kind of work, and keeps a pause after a failure.
+// task lets one goroutine at a time do a kind of work, and enforces a pause after a failure.
 type task struct {
 	running   atomic.Bool
-	notBefore time.Time // belongs to whoever has set running
+	notBefore time.Time // used only by the goroutine that has set running
 }
 
 // taskKind is what the tasks of one kind share.
 type taskKind struct {
 	slots
 	pause   time.Duration // after a failure
-	failure string        // the message that logs one
+	failure string        // the log message for a failure
 }
 
 // start runs work for a partition in a slot of its kind, unless the task is running or pausing.
@@ -92,7 +93,8 @@ func (t *Tier) lineage(r *replica) (*tier.Lineage, error) {
 	if log == nil {
 		return nil, partition.ErrOffline
 	}
-	// The local start is read first. The segments that allowed it to move there are then in the catalog.
+	// The local start is read before the catalog, so the catalog has the copies that allowed the local start to
+	// move there.
 	l := &tier.Lineage{LocalStart: log.StartOffset(), LogEnd: log.EndOffset()}
 	epochs, err := log.Epochs()
 	if err != nil {

@@ -84,8 +84,8 @@ func (c replicaClient) listOffset(ctx context.Context, timestamp int64) (batch.O
 	return 0, errNoAnswer
 }
 
-// hasEpochUpTo reports whether the replica's log has an epoch, and no later one before offset end. A follower
-// does not answer OffsetForLeaderEpoch, but checks the same for a fetch.
+// hasEpochUpTo reports whether the replica's log has the given epoch, and no later epoch before offset end. A
+// follower does not answer OffsetForLeaderEpoch, so it is sent a Fetch, which makes the same check.
 func (c replicaClient) hasEpochUpTo(ctx context.Context, epoch batch.Epoch, end batch.Offset) (bool, error) {
 	if c.replicaID != debugReplica {
 		epochEnd, err := c.epochEnd(ctx, epoch)
@@ -98,7 +98,8 @@ func (c replicaClient) hasEpochUpTo(ctx context.Context, epoch batch.Epoch, end 
 	return err == nil && answer.DivergingEpoch.EndOffset < 0, err
 }
 
-// fetch asks for the batches from an offset on. lastEpoch is that of the offset before, or -1.
+// fetch requests the batches that start at offset from. lastEpoch is the epoch of the preceding offset, or
+// -1.
 func (c replicaClient) fetch(
 	ctx context.Context, from batch.Offset, lastEpoch batch.Epoch,
 ) (answer kmsg.FetchResponseTopicPartition, err error) {

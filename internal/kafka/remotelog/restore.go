@@ -14,9 +14,9 @@ import (
 	"github.com/kalda/kalda/internal/kafka/partition"
 )
 
-// Restore starts to move a replica past the offsets that a source has only in remote storage. The source is
-// the leader, or for an elected replica that catches up any other one. The caller repeats it until it has
-// succeeded.
+// Restore starts to move a replica past the offsets that a source replica has only in remote storage. For a
+// follower, the source is the leader. For an elected replica that catches up, it is any other replica. The
+// caller repeats the call until the restore has succeeded.
 func (t *Tier) Restore(p *partition.Partition, leaderEpoch int32, source meta.NodeID) {
 	r := t.replicaOf(p)
 	t.start(&r.restoring, &t.restorers, r, func() error {
@@ -44,7 +44,7 @@ func (t *Tier) restore(r *replica, leaderEpoch int32, source meta.NodeID) error 
 		return err
 	}
 	logStart, err := client.listOffset(t.ctx, partition.Earliest)
-	if err != nil || logStart >= localStart || r.LEO() >= localStart { // The next fetch gets another answer.
+	if err != nil || logStart >= localStart || r.LEO() >= localStart { // The replica can simply fetch again.
 		return err
 	}
 	from := localStart
@@ -77,7 +77,7 @@ func (t *Tier) restore(r *replica, leaderEpoch int32, source meta.NodeID) error 
 // sourceBounds are the offsets between which a source's records are only in remote storage.
 type sourceBounds struct{ logStart, localStart batch.Offset }
 
-// restartAfter empties the replica's log, which then continues a segment.
+// restartAfter empties the replica's log, which then starts at the end of the remote segment s.
 func (t *Tier) restartAfter(r *replica, leaderEpoch int32, s *tier.Segment, source sourceBounds) error {
 	prefix, err := t.readPrefix(&s.Segment, source.logStart)
 	if err != nil {
@@ -99,7 +99,7 @@ func (t *Tier) readPrefix(s *tiering.Segment, logStart batch.Offset) (*seglog.Re
 	return prefix, nil
 }
 
-var errNoRestorePoint = errors.New("no segment of the source's log")
+var errNoRestorePoint = errors.New("no remote segment of the source replica's log")
 
 // findRestorePoint returns a segment of the source's log that ends at or after offset from.
 func (t *Tier) findRestorePoint(r *replica, client replicaClient, from batch.Offset) (*tier.Segment, error) {

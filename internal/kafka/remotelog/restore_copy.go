@@ -10,10 +10,10 @@ import (
 	"github.com/kalda/kalda/internal/kafka/partition"
 )
 
-// restoreByCopying is for a source whose local log begins inside a remote segment, of which an unclean
-// election has cut off the end. That segment's producer snapshot does not describe the source's log. So the
-// replica restarts before the segment, and copies its batches up to the source's local start. found is false
-// if the remote tier does not have them.
+// restoreByCopying handles a source whose local log begins inside a remote segment whose end an unclean
+// election has cut off. That segment's producer snapshot does not describe the source's log. So the replica
+// restarts before the segment, and copies the segment's batches up to the source's local start. found is
+// false if the remote tier does not have those batches.
 func (t *Tier) restoreByCopying(
 	r *replica, client replicaClient, source sourceBounds,
 ) (found bool, err error) {
@@ -33,7 +33,8 @@ func (t *Tier) restoreByCopying(
 			&seglog.RemotePrefix{LogStart: end, Producers: batch.AppendProducers(nil, nil)})
 	}
 	appendBatch := func(ref batchRef, data []byte) error {
-		// Remote records are committed. The source's high watermark is not known, so it must end no doubt.
+		// Remote records are committed. The source's real high watermark is not known, so the value given here must
+		// not clear the replica's doubt (see replica.Doubt).
 		fetched := partition.Fetched{Records: data, HighWatermark: math.MaxInt64, LogStart: source.logStart}
 		err := r.AppendFetched(client.leaderEpoch, end, fetched) // It fails if the log was changed meanwhile.
 		end = ref.Last + 1
@@ -71,7 +72,7 @@ func (t *Tier) lineageOfSource(r *replica, client replicaClient, source sourceBo
 	return nil, nil //nolint:nilnil // There is none.
 }
 
-// visitSpan reads a span's batches from the store, past the caches.
+// visitSpan reads a span's batches from the store, bypassing the caches.
 func (t *Tier) visitSpan(span tier.Span, fn func(batchRef, []byte) error) error {
 	s := &span.Segment.Segment
 	l, err := t.loadLayout(s)

@@ -36,7 +36,8 @@ func (t *Tier) runRounds() {
 	}
 }
 
-// round gives each catalog a goroutine of its own, so that one without a leader does not hold up the others.
+// round reviews each catalog on its own goroutine, so that a metadata partition without a leader does not
+// delay the others.
 func (t *Tier) round() {
 	t.layouts.dropIdle()
 	t.inherited.dropIdle()
@@ -111,7 +112,7 @@ func (t *Tier) reviewCatalog(c *catalog, replicas []*replica) {
 	}
 	if err := t.refresh(t.ctx, c); err != nil {
 		if t.isFailure(err) && c.noteFailure() {
-			t.limitedLog.Warn("remote log metadata is unavailable: nothing is copied or expired for its partitions",
+			t.limitedLog.Warn("remote log metadata is unavailable: no segments are copied or expired for the partitions that depend on it",
 				"error", err)
 		}
 		for _, r := range replicas {
@@ -129,12 +130,13 @@ func (t *Tier) reviewCatalog(c *catalog, replicas []*replica) {
 	t.startSweep(c)
 	for _, r := range replicas {
 		if err := t.review(c, r); t.isFailure(err) && !r.Offline() {
-			t.limitedLog.Warn("reviewing a tiered partition failed", "partition", r.String(), "error", err)
+			t.limitedLog.Warn("checking a tiered partition for segments to copy or expire failed", "partition", r.String(), "error", err)
 		}
 	}
 }
 
-// noteFailure reports whether reading has failed for longer than an election or a start explains.
+// noteFailure records that reading the catalog has failed, and reports whether it has been failing for longer
+// than a leader election or a broker's start would explain.
 func (c *catalog) noteFailure() bool {
 	if c.failingSince.IsZero() {
 		c.failingSince = time.Now()

@@ -29,8 +29,8 @@ func (s *slots) admit() {
 	s.waiting, s.running = slices.Delete(s.waiting, 0, n), s.running+n
 }
 
-// run calls task in a slot. ctx must be the one whose end stops all users of s: a task that gives up its wait
-// keeps its place.
+// run calls task in a slot. The end of ctx must stop all users of s, because a task that stops waiting is
+// never removed from the queue, and so uses up a slot.
 func (s *slots) run(ctx context.Context, task func()) {
 	turn := make(chan struct{})
 	s.mu.Lock()

@@ -9,9 +9,10 @@ import (
 	"github.com/kalda/kalda/internal/format/tiering"
 )
 
-// The segments of a deleted topic are deleted by the leader of their partition of the metadata topic. Unlike
-// the deleted partition's leader, that one always has a successor. The deleted partition's leader does it
-// too, in case the other is Apache's broker, which does not.
+// The segments of a deleted topic are deleted by the leader of their partition of the metadata topic, because
+// that partition, unlike the deleted one, gets a new leader after a failure. The last leader of the deleted
+// partition deletes them too, in case the metadata partition is led by an Apache Kafka broker, which does
+// not.
 
 // unknownTopicGrace is how old the segments of an unknown topic must be to cause a warning.
 const unknownTopicGrace = time.Minute
@@ -30,8 +31,9 @@ func (t *Tier) sweeps(c *catalog) bool {
 
 // startSweep starts a task for the segments of deleted topics.
 //
-// That a topic is unknown does not prove its deletion: it may be newer than this broker's metadata, or have
-// been lost with a quorum. So this broker must have seen the deletion, or another one have begun the work.
+// A topic that is unknown has not necessarily been deleted: it may be newer than this broker's metadata, or
+// have been lost with a quorum. So a segment is deleted only if this broker has seen the topic's deletion, or
+// the segment's deletion has already started.
 func (t *Tier) startSweep(c *catalog) {
 	var deleted []*tier.Segment
 	var unknown []tiering.Partition

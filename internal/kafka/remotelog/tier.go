@@ -102,7 +102,7 @@ func New(cfg *Config) *Tier {
 	}
 	// A pause of half the interval skips the rounds that were brought forward, but not the regular one.
 	t.copiers.pause, t.copiers.failure = t.interval/2, "copying a segment to remote storage failed"
-	t.confirmers.pause, t.confirmers.failure = t.interval/2, "keeping local segments: no copy was found"
+	t.confirmers.pause, t.confirmers.failure = t.interval/2, "keeping local segments, because their copies in remote storage could not be confirmed"
 	t.deleters.pause, t.deleters.failure = t.interval/2, "expiring remote segments failed"
 	t.restorers.pause, t.restorers.failure = time.Second, "restoring a replica from remote storage failed"
 	throttle := func(samples setting.Int, size setting.Seconds) *partition.Throttle {
@@ -148,7 +148,7 @@ func (t *Tier) ApplySettings(s config.Scope) {
 // FetchWait is how long a fetch without other records waits for remote ones.
 func (t *Tier) FetchWait() time.Duration { return t.settings.Load().fetchWait }
 
-// ListOffsetsTimeout is how long a look-up by time waits, unless its request says.
+// ListOffsetsTimeout is how long a look-up by time waits, unless its request has a timeout.
 func (t *Tier) ListOffsetsTimeout() time.Duration { return t.settings.Load().listOffsetsTimeout }
 
 // Start starts the rounds.

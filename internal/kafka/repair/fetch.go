@@ -26,10 +26,10 @@ const (
 	maxRangeBytes = 128 << 20
 )
 
-var errTooLarge = fmt.Errorf("the range holds more than %d MiB; stop the broker and move the partition's folder away to have all of it fetched again", maxRangeBytes>>20)
+var errTooLarge = fmt.Errorf("the damaged range holds more than %d MiB; stop the broker and move the partition's folder away to have all of it fetched again", maxRangeBytes>>20)
 
 var (
-	errUncommitted = errors.New("no committed records")
+	errUncommitted = errors.New("the replica sent no committed records")
 	errThrottled   = errors.New("a client quota throttles the copy; " +
 		"raise consumer_byte_rate for the client id broker-ID-repair before you consider an unclean election")
 	errUnverified = errors.New("its leader epochs do not prove that it has the same records as this replica")

@@ -41,7 +41,8 @@ type ID struct {
 	Partition int32
 }
 
-// Cache holds what share groups fetch and lock on this broker. Lock order: mu, then a Partition's.
+// Cache holds the share sessions and share partitions of this broker. Lock order: Cache.mu, then
+// Partition.mu.
 type Cache struct {
 	cfg         Config
 	stop        chan struct{}
@@ -61,7 +62,7 @@ type shareGroup struct {
 	sessions   int
 	partitions map[ID]*Partition
 	config     config.ShareConfig
-	image      *meta.Image // that config was computed from
+	image      *meta.Image // the image from which config was computed
 }
 
 // NewCache returns an empty Cache.
@@ -109,8 +110,8 @@ func (c *Cache) await(start func(done func(kerr.Code))) kerr.Code {
 	}
 }
 
-// Partition returns a group's view of a partition, and starts loading it on first use. The result is nil
-// without a code if the group has no session left.
+// Partition returns a group's view of a partition, and starts loading it on first use. If the group has no
+// session left, it returns nil, even if the code is None.
 func (c *Cache) Partition(group string, id ID) (*Partition, kerr.Code) {
 	log, code := c.led(id)
 	c.mu.Lock()
@@ -189,8 +190,8 @@ func (c *Cache) Acknowledge(m Member, id ID, acks []share.Ack, mayRenew bool, do
 	}
 }
 
-// RemoveTopics drops the partitions of deleted topics. Sessions keep those that they fetch, so that their
-// members get the error.
+// RemoveTopics drops the partitions of deleted topics. A session keeps the ids of the partitions that it
+// still fetches, so that its member gets the error.
 func (c *Cache) RemoveTopics(topics []*partition.Topic) {
 	if len(topics) == 0 {
 		return

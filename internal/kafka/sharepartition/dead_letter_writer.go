@@ -62,7 +62,7 @@ func (w *deadLetterWriter) retry(attempt func() error) error {
 			return err
 		}
 		if n%warnEveryAttempts == 0 {
-			w.cache.cfg.Log.Warn("the dead-letter topic or remote storage is unavailable; dead letters wait",
+			w.cache.cfg.Log.Warn("cannot write dead letters, because the dead-letter topic or remote storage is unavailable; retrying",
 				"group", w.source.key.Group, "partition", w.source.log.String(), "error", err)
 		}
 		if !clock.Sleep(w.cache.stop, pause) || !w.source.leads() {
@@ -86,7 +86,7 @@ func (w *deadLetterWriter) resolveTopic() error {
 		if code == kerr.None || code == kerr.TopicAlreadyExists {
 			code = kerr.UnknownTopicOrPartition // until it is in this broker's metadata
 		}
-		return fmt.Errorf("create %s: %w", name, code)
+		return fmt.Errorf("creating the dead-letter topic %s: %w", name, code)
 	}
 	w.maxBytes = topicConfig.MaxMessageBytes
 	return nil
@@ -187,8 +187,9 @@ func (w *deadLetterWriter) flush() error {
 	return err
 }
 
-// writeSplitting halves a batch that is refused for its size, which may have grown through the topic's
-// compression, or exceed its segment size or a lowered limit. A single letter then goes without its copy.
+// writeSplitting writes a batch, and halves it if it is refused for its size. The topic's compression may
+// have enlarged the batch, or it may exceed the segment size or a lowered limit. A single dead letter that is
+// still too large is written without the original key and value.
 func (w *deadLetterWriter) writeSplitting(records []batch.Record) error {
 	err := w.write(records)
 	if !errors.Is(err, kerr.MessageTooLarge) && !errors.Is(err, kerr.RecordListTooLarge) {
@@ -209,7 +210,7 @@ func (w *deadLetterWriter) write(records []batch.Record) error {
 	}
 	raw, err := batch.Build(nil, batch.NoProducer(0, 0, w.cache.cfg.Now().UnixMilli()), records)
 	if err != nil {
-		return fmt.Errorf("build a batch of dead letters: %w", err)
+		return fmt.Errorf("building a batch of dead letters: %w", err)
 	}
 	m := w.cache.GroupMetrics(w.source.key.Group)
 	err = w.retry(func() error {
@@ -220,7 +221,7 @@ func (w *deadLetterWriter) write(records []batch.Record) error {
 		n := w.source.key.Partition % int32(len(w.topic.Partitions))
 		code := w.cache.await(func(done func(kerr.Code)) { w.cache.produce(w.topic, n, raw, done) })
 		if code != kerr.None {
-			return fmt.Errorf("write to %s: %w", w.topic.Name, code)
+			return fmt.Errorf("writing to the dead-letter topic %s: %w", w.topic.Name, code)
 		}
 		return nil
 	})

@@ -9,9 +9,10 @@ import (
 	"github.com/kalda/kalda/internal/format/kerr"
 )
 
-// A share group may have a dead-letter topic (KIP-1191). A record that the group gives up is archived only
-// after a dead letter about it is committed there. While that topic is unavailable, the record waits. If the
-// topic is misconfigured, the error is logged and the record is archived anyway, as in Apache Kafka.
+// A share group may have a dead-letter topic (KIP-1191). A record that is rejected or reaches the delivery
+// limit is archived only after a dead letter about it is committed there. While that topic is unavailable,
+// the record waits. If the topic is misconfigured, the error is logged and the record is archived anyway, as
+// in Apache Kafka.
 //
 // A dead letter can be written twice, if a response is lost or the leader fails before it has archived.
 

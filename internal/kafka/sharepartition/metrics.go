@@ -27,7 +27,8 @@ type GroupMetrics struct {
 	deadLetters, deadLetterBatches, deadLetterFailures obs.Counter
 }
 
-// GroupMetrics returns a group's metrics. They outlive its sessions until MaxSessions groups have some.
+// GroupMetrics returns a group's metrics. They outlive the group's sessions, until MaxSessions groups have
+// metrics: the metrics of groups without sessions are then dropped.
 func (c *Cache) GroupMetrics(group string) *GroupMetrics {
 	c.mu.Lock()
 	defer c.mu.Unlock()
@@ -59,32 +60,32 @@ func shareDesc(kind obs.Kind, name, help string, labels ...string) *obs.Desc {
 
 var (
 	descShareAcks = shareDesc(obs.KindCounter, shareGroupMetrics+"recordacknowledgements_total",
-		"Records that members of share groups acknowledged, by how.", "ackType")
+		"Records that members of share groups acknowledged, by type of acknowledgement.", "ackType")
 	descShareLoad = shareDesc(obs.KindTimer, shareGroupMetrics+"partitionloadtimems",
 		"Time to load a partition's state from the share coordinator.")
 	descShareRatio = shareDesc(obs.KindHistogram, shareGroupMetrics+"requesttopicpartitionsfetchratio",
-		"Percent of the partitions of a ShareFetch that gave records.", "group")
+		"Percentage of the partitions in a ShareFetch request that returned records.", "group")
 	descShareAcquire = shareDesc(obs.KindTimer, shareGroupMetrics+"topicpartitionsacquiretimems",
-		"Time from a ShareFetch's arrival to its records.", "group")
+		"Time from the arrival of a ShareFetch request until it acquired records.", "group")
 	descLetters = shareDesc(obs.KindCounter, shareGroupMetrics+"deadletterqueuerecordcount_total",
 		"Records written to the group's dead-letter topic.", "group")
 	descLetterBatches = shareDesc(obs.KindCounter, shareGroupMetrics+"deadletterqueuetotalproducerequests_total",
 		"Batches sent to the group's dead-letter topic.", "group")
 	descLetterFailures = shareDesc(obs.KindCounter, shareGroupMetrics+"deadletterqueue"+
 		"failedproducerequests_total",
-		"Batches that its dead-letter topic never took.", "group")
+		"Batches that could not be written to the group's dead-letter topic.", "group")
 
 	descShareParts = shareDesc(obs.KindGauge, "kafka_server_sharesessioncache_sharepartitionscount",
-		"Partitions in share sessions.")
+		"Partitions that share sessions fetch, counted once for each session.")
 
 	descShareInFlight = shareDesc(obs.KindGauge, sharePartitionMetrics+"inflightmessagecount",
-		"Offsets from the first that isn't done with to the last given to a member.", "group", "topic", "partition")
+		"Offsets in flight: from the share partition's start offset to the last offset that a member has acquired.", "group", "topic", "partition")
 	descShareBatches = shareDesc(obs.KindGauge, sharePartitionMetrics+"inflightbatchcount",
-		"Ranges of them that are alike.", "group", "topic", "partition")
+		"Ranges of consecutive in-flight offsets that share the same state.", "group", "topic", "partition")
 	descShareTimeouts = shareDesc(obs.KindCounter, sharePartitionMetrics+"acquisitionlocktimeout_total",
-		"Records whose lock's time was over.", "group", "topic", "partition")
+		"Records whose acquisition lock expired.", "group", "topic", "partition")
 	descShareAcquired = shareDesc(obs.KindHistogram, sharePartitionMetrics+"inflightbatchmessagecount",
-		"Records given to a member at a time.", "group", "topic", "partition")
+		"Records in each range of offsets that a member acquired.", "group", "topic", "partition")
 )
 
 // Collect emits the metrics of groups and partitions. Apache's FetchLockTimeMs and FetchLockRatio are absent,

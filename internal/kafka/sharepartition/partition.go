@@ -15,7 +15,7 @@ import (
 	"github.com/kalda/kalda/internal/obs"
 )
 
-// stateRetryPause follows a failure to read or write share state.
+// stateRetryPause is the wait after a failure to read or write share state.
 const stateRetryPause = time.Second
 
 const notHostedMessage = "This server does not host this topic-partition."
@@ -79,8 +79,8 @@ func (p *Partition) Park(f *partition.ParkedFetch, waiters *[2]partition.Waiter)
 	p.waiters.Add(&waiters[1])
 }
 
-// PassTurn wakes the next parked fetch if records are left. An append wakes nobody while the turn is taken,
-// so the turn is given up before looking.
+// PassTurn wakes the next parked fetch if records are left. An append wakes no fetch while p.turn is set, so
+// the flag is cleared before the check for records.
 func (p *Partition) PassTurn(isolation partition.Isolation) {
 	p.turn.Store(false)
 	if p.waiters.Len() == 0 {
@@ -240,7 +240,7 @@ func (p *Partition) resetOffset(cfg *config.ShareConfig) (int64, kerr.Code) {
 	return int64(at.Offset), code
 }
 
-// Acquire locks records that were found in the log for a member: about limit, or at most that if strict.
+// Acquire locks records that were found in the log for a session's member, within the limits in d.
 func (p *Partition) Acquire(s *Session, found share.LogRead, d share.FetchOptions) []share.Acquired {
 	p.mu.Lock()
 	defer p.mu.Unlock()
@@ -310,8 +310,8 @@ func (p *Partition) release(decide func() *share.Plan) {
 	}
 }
 
-// persist stores a plan with the coordinator and then applies it. A lasting refusal means that this view is
-// out of date, so the next fetch loads a new one.
+// persist stores a plan with the coordinator and then applies it. Any error but COORDINATOR_NOT_AVAILABLE
+// means that this Partition is out of date, so it is closed and the next fetch loads a new one.
 func (p *Partition) persist(plan *share.Plan, done func(Result)) {
 	in := &share.Write{
 		Key: p.key, StateEpoch: p.stateEpoch, LeaderEpoch: p.leaderEpoch, Start: plan.Start,

@@ -72,8 +72,9 @@ func (p *Persister) Close() {
 // goroutine. All five can be repeated safely, so transient failures are retried. After RetryTimeout the
 // answer is COORDINATOR_NOT_AVAILABLE.
 //
-// A Read waits for the writes of its share partition. They may come from a view that was just dropped, in the
-// same leader epoch, so the coordinator would not fence them and the new view would miss what they store.
+// A Read waits for the pending writes of its share partition. They may come from a Partition that was just
+// dropped, in the same leader epoch. The coordinator would not fence them, and the new Partition would miss
+// what they store.
 func (p *Persister) Submit(key share.Key, in share.Input, done func(*share.Answer)) {
 	r := stateRequest{key, in, done}
 	switch in.(type) {

@@ -13,7 +13,8 @@ import (
 	"github.com/kalda/kalda/internal/kafka/interbroker"
 )
 
-// stateBatch is requests of one kind, for one group, about distinct partitions: what fits into one RPC.
+// stateBatch holds the requests that fit into one RPC: they are of one kind, for one group, and about
+// distinct partitions.
 type stateBatch struct {
 	call    interbroker.Call
 	group   string

@@ -65,8 +65,8 @@ func (s *Session) add(partitions []ID) {
 	}
 }
 
-// forget stops fetching a partition. Clients may name any partition, so only loaded ones stay known. The
-// caller holds mu.
+// forget stops fetching a partition. Clients may name any partition, so to bound s.known, only a loaded
+// partition stays in it. The caller holds mu.
 func (c *Cache) forget(s *Session, id ID) {
 	if g := c.groups[s.Group]; g != nil && g.partitions[id] != nil {
 		s.known[id] = false

@@ -233,7 +233,7 @@ type Rollback struct {
 func (r *Rollback) Evidence() string {
 	switch {
 	case len(r.Logs) > 0:
-		return fmt.Sprintf("%d logs have later leader epochs, such as %s with %d",
+		return fmt.Sprintf("%d logs have later leader epochs than the metadata, such as %s with epoch %d",
 			len(r.Logs), r.Logs[0].TopicPartition, r.Logs[0].Epoch)
 	case r.NextProducerID > 0:
 		return fmt.Sprintf("it would hand out producer ids below %d again", r.NextProducerID)

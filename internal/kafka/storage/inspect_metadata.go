@@ -55,7 +55,7 @@ func (in *Inspection) checkMetadataLog() {
 		case errors.Is(err, seglog.ErrCorrupt) && !in.node.Controller:
 			// A broker's copy is only a cache. It is not synced, so a power loss can damage it.
 			in.report(Warning, file, "the broker's copy of the metadata log is damaged: "+err.Error(),
-				"It is renamed to -stray and fetched again from the controllers.")
+				"Its folder is renamed with the suffix -stray, and the log is fetched again from the controllers.")
 			d.refetchMetadata, in.treatAsUnclean = true, true
 			return
 		case errors.Is(err, meta.ErrUnsupported):

@@ -22,12 +22,12 @@ func (in *Inspection) identifyFolders() {
 			switch {
 			case !lacksTopicID(f):
 			case f.State == seglog.FolderFuture:
-				in.setAsideUnidentified(folder{f, d}, Warning, "It is renamed to -stray. Repeat the move that created it.")
+				in.setAsideUnidentified(folder{f, d}, Warning, "The folder is renamed with the suffix -stray. Repeat the move that created it.")
 			case f.State == seglog.FolderLive && (f.HasData() || f.End() > 0 || listed):
 				in.identifyFolder(folder{f, d})
 			case f.State == seglog.FolderLive: // It must not replace a log in another directory.
 				in.setAsideUnidentified(folder{f, d}, Warning,
-					"It has no records. It is removed if it is empty, and otherwise renamed to -stray.")
+					"The folder has no records. It is removed if it is empty, and otherwise renamed with the suffix -stray.")
 			}
 		}
 	}
@@ -48,14 +48,14 @@ func (in *Inspection) identifyFolder(f folder) {
 	case p == nil && in.metadata.isAuthoritative && f.HasData(): // checkFolderIsKnown refuses it.
 	case p != nil && in.metadataReliesOn(p, f):
 		f.TopicID, f.dir.identified = topic.ID, append(f.dir.identified, f.Folder)
-		in.report(Warning, f.Path, problemNoTopicID, "It is written again with the topic id "+topic.ID.String()+".")
+		in.report(Warning, f.Path, problemNoTopicID, "The file is written again with the topic id "+topic.ID.String()+".")
 	case in.metadata.image.Broker(meta.NodeID(in.node.ID)) == nil:
 		in.markInDoubt(f.TopicPartition)
 		in.setAsideUnidentified(f, Loss, "This node has no copy of the metadata that would name its topic. "+
 			"Restore the file, or move the folder out of the log directories if other replicas have its records.")
 	default:
 		in.markInDoubt(f.TopicPartition)
-		in.setAsideUnidentified(f, Warning, "The folder may be a deleted topic's, so it is renamed to -stray.")
+		in.setAsideUnidentified(f, Warning, "The folder may be a deleted topic's, so it is renamed with the suffix -stray.")
 	}
 }
 

@@ -130,7 +130,7 @@ func (r *Rebuild) chooseSource(fsys vfs.FS, n *Node, o *RebuildOptions, clusterI
 	case own.Err != nil && !errors.Is(own.Err, errEmptyLog) && !o.IgnoreOwn:
 		return errors.New("this node's log cannot be read, and may be the newest: try `kalda doctor --repair`, or pass --ignore-own-log and name another node's log with --from")
 	case r.Source == nil:
-		return errors.New("there is no log to continue: name a copy of another controller's or a broker's metadata directory with --from")
+		return errors.New("there is no metadata log to rebuild the quorum from: name a copy of another controller's or a broker's metadata directory with --from")
 	}
 	return nil
 }

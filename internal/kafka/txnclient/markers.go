@@ -112,9 +112,9 @@ func (j *markerJob) send(topics []record.TxnTopic) {
 }
 
 // writeLocal writes the marker to a partition that this broker leads. The write may hang on a stalled disk,
-// so it has its own goroutine, and counts as refused once another broker leads. It is never repeated while
-// this broker leads: the later of two markers could end the producer's next transaction. The channel
-// is closed when the append has returned.
+// so it has its own goroutine, and counts as refused once another broker leads. A write that hangs is never
+// repeated while this broker leads: the later of two markers could end the producer's next transaction. The
+// returned channel is closed when the append has returned.
 func (j *markerJob) writeLocal(topic string, partition int32) <-chan struct{} {
 	cfg := &j.client.cfg
 	var reported atomic.Bool
@@ -146,8 +146,9 @@ func (j *markerJob) writeLocal(topic string, partition int32) <-chan struct{} {
 	return appended
 }
 
-// awaitLocalAppends lets local markers be appended before EndTxn is answered, so that on a single
-// node a commit is visible at once. While one append is overdue, it waits for no other.
+// awaitLocalAppends waits for local markers to be appended before EndTxn is answered, so that on a single
+// node a commit is visible at once. While any append has outlasted maxLocalAppendWait, it does not wait at
+// all.
 func (c *Client) awaitLocalAppends(appends []<-chan struct{}) {
 	if len(appends) == 0 || c.overdueMarkers.Load() > 0 {
 		return
@@ -178,7 +179,7 @@ func (j *markerJob) onResult(topic string, partition int32, code kerr.Code) {
 		j.stale = true
 	case kerr.TransactionCoordinatorFenced:
 		j.fenced = true
-		j.client.cfg.Log.Info("transaction marker was fenced by a higher epoch", "transactional.id", j.id,
+		j.client.cfg.Log.Info("a partition refused a transaction marker because it knows a higher coordinator epoch", "transactional.id", j.id,
 			"producer.id", j.marker.ProducerID, "epoch", j.marker.ProducerEpoch, "topic", topic,
 			"partition", partition, "error", code)
 	default:

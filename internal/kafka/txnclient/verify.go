@@ -14,8 +14,8 @@ import (
 	"github.com/kalda/kalda/internal/peer"
 )
 
-// firstVerifyPause starts the retries while a producer's previous transaction completes. Its markers usually
-// take about this long; the pause doubles up to Config.RetryBackoff.
+// firstVerifyPause is the first pause between retries while a producer's previous transaction completes. That
+// transaction's markers usually take about this long. The pause doubles up to Config.RetryBackoff.
 const firstVerifyPause = time.Millisecond
 
 // Verify asks a transaction's coordinator whether partitions belong to it or, unless in.VerifyOnly is set, to

@@ -138,7 +138,7 @@ func (s *Server) evictLowerPriority(p priority) {
 		}
 	}
 	if victim != nil {
-		s.limitedLog.Warn("closing connection: max.connections is reached and a node needs its slot",
+		s.limitedLog.Warn("closing connection: max.connections is reached and a node needs its slot for an inter-broker or controller connection",
 			"remote", victim.Remote, "listener", victim.Listener)
 		victim.kill()
 	}

@@ -8,11 +8,11 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 )
 
-// This file decides which share of the budget a request uses, and how much of it.
+// This file decides which share of the memory budget (see budget.go) a request uses, and how much of it.
 
 const (
-	// smallFrame is the largest frame that uses smallProduceFrames. It holds eight batches of a producer's
-	// default batch.size.
+	// smallFrame is the size of the largest frame that uses the share smallProduceFrames. Such a frame has room
+	// for eight batches of a producer's default batch.size.
 	smallFrame = 128 << 10
 	// largeFrame is the size above which a client's frame uses largeFrames. It is twice a producer's default
 	// max.request.size.
@@ -30,8 +30,8 @@ const (
 	// contendedFetchBytes limits the records in a Fetch reply while its share is more than half full. See
 	// Request.MaxFetchBytes.
 	contendedFetchBytes = 1 << 20
-	// slowReaderPenalty is the factor by which the time to send a connection's last long reply moves it back in
-	// a queue. See waitForMemory.
+	// slowReaderPenalty moves a slow client back in the queue of a share: its connection is queued as if it had
+	// arrived later, by this factor times the time that its last long reply took to send. See waitForMemory.
 	slowReaderPenalty = 4
 )
 
@@ -120,8 +120,8 @@ func (c *Conn) recordUploadSpeed(size int, wasPartial bool) {
 // granted. It returns false if the connection closed first.
 //
 // The connection is queued as if it had arrived later, by slowReaderPenalty times as long as its last long
-// reply took to send. Fast readers therefore overtake slow ones, but only for that long, so that slow ones do
-// not starve.
+// reply took to send. Clients that read quickly therefore overtake slow clients. They do so only during that
+// penalty time, so that slow clients do not starve.
 func (c *Conn) waitForMemory(r *reservation, s share, n int) bool {
 	b := &c.srv.budget
 	if b.tryAcquire(r, s, n) {
@@ -161,9 +161,10 @@ func (c *Conn) estimateReply(r *Request) int {
 	return n
 }
 
-// recentReplySize returns the variable that estimates the reply size of a listing. Metadata requests for
-// named topics have their own estimate. Every client needs them, so they must not be sized like a listing of
-// all topics and then wait behind its slow readers.
+// recentReplySize returns the variable that estimates the reply size of a listing (see isListing). Metadata
+// requests for named topics have their own estimate. Every client depends on such requests, so they must not
+// reserve as much memory as a request for all topics, and then queue behind clients that read those long
+// replies slowly.
 func (s *Server) recentReplySize(r *Request) *atomic.Int64 {
 	if r.namesTopics {
 		return &s.recentNamedMetadataSize
@@ -213,8 +214,9 @@ func (c *Conn) tryReserveReply() bool {
 }
 
 // MaxFetchBytes returns how many bytes of records a fetch that asks for limit may return. It lowers the limit
-// if the reply needs a reservation in a share that is more than half full. Slow readers then hold that share
-// for seconds instead of minutes, and its queue keeps moving.
+// if the reply needs a reservation in a share that is more than half full. A client that reads slowly then
+// holds its reservation for seconds instead of minutes, so the connections that wait for the share are served
+// sooner.
 func (r *Request) MaxFetchBytes(limit int) int {
 	if c := r.Conn; c.replyEstimate > 0 && c.srv.budget.usageExceedsFraction(sharesOf[c.traffic].replies, 2) {
 		return min(limit, contendedFetchBytes)
@@ -222,9 +224,9 @@ func (r *Request) MaxFetchBytes(limit int) int {
 	return limit
 }
 
-// MaxCopiedBytes returns how many bytes of records a reply may hold if they cannot be sent from a file. The
-// limit is chosen so that ReplyWriter.Grow finds room in the share for copies. Even if slow readers hold all
-// of that share, it allows a short reply.
+// MaxCopiedBytes returns how many bytes of records a reply may hold if the records cannot be sent from a
+// file. The limit is chosen so that ReplyWriter.Grow finds room in the share for copied records (clientCopies
+// or nodeCopies). The limit is at least 64 KiB, even if slow clients hold all of that share.
 func (c *Conn) MaxCopiedBytes() int {
 	const least, most = 64 << 10, 4 << 20
 	s := &c.srv.budget.shares[sharesOf[c.traffic].copies]
@@ -248,7 +250,7 @@ func (c *Conn) releaseRequestMemory(answered bool) {
 	} else {
 		c.srv.budget.release(&c.decodeMemory)
 	}
-	if c.readMemory.share.isQueued() { // The buffer holds that request and nothing else.
+	if c.readMemory.share.isQueued() { // Such a read buffer holds only the request that was just served.
 		c.releaseReadBuffer()
 	}
 }

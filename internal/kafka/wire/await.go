@@ -10,16 +10,17 @@ import (
 // This file handles a request whose handler has returned without answering it.
 //
 // While the request waits, the connection's goroutine serves no other request, but it already blocks in the
-// read for the next one. The goroutine that produces the answer, such as one that appends to a log or runs a
-// coordinator, also writes it to the socket. An answer therefore need not wake the connection's goroutine,
-// which the client's next bytes will do anyway. That goroutine is woken to write only if the reply is long,
-// contains ranges of files, or is not accepted by the socket at once.
+// read for the next request. The goroutine that produces the answer, such as one that appends to a log or
+// runs a coordinator, also writes the answer to the socket. An answer therefore need not wake the
+// connection's goroutine, which wakes anyway when the client sends more bytes. The connection's goroutine is
+// woken to write only if the reply is long, contains ranges of files, or is not accepted by the socket at
+// once.
 
 // The values of Conn.resumeOwner, which ensures that the waiting request's resume function runs on one
 // goroutine at a time.
 const (
-	ownedByConn  int32 = iota // only the connection's goroutine may run it
-	ownedByNone               // that goroutine is waiting, and any other may claim the right to run it
+	ownedByConn  int32 = iota // only the connection's goroutine may run the function
+	ownedByNone               // the connection's goroutine waits; another may claim the right to run it
 	ownedByOther              // another goroutine has claimed that right
 )
 
@@ -84,7 +85,8 @@ func (c *Conn) waitForEvent(r *Request) {
 			c.readWhileWaiting()
 		}
 		c.readingWhileWaiting.Store(false)
-		if state != requestReplying { // In that state, wait below: the replying goroutine will signal.
+		// In the state requestReplying, wait on the wakeup channel below. The replying goroutine will signal it.
+		if state != requestReplying {
 			return
 		}
 	}

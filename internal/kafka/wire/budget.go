@@ -25,15 +25,15 @@ import (
 //     connection reserves a whole frame in one step, and holds at most one reservation of each of the three
 //     kinds.
 //   - They hold no queued share while they wait for another connection, another node or a quota. For example,
-//     a Produce with acks=all has released its shares when it waits for a follower's fetch, and so has a
-//     forwarded request when it waits for the controller.
+//     a Produce with acks=all releases its shares before it waits for a follower's fetch, and a forwarded
+//     request releases its shares before it waits for the controller.
 //   - They may wait for their own client while they hold a queued share, but only until a deadline (see
 //     deadline.go).
 //
-// It follows that a holder of decoding memory is running, and will release it. A holder of reply memory waits
-// at most for decoding memory and for its client. A holder of frame memory waits at most for the other two
-// kinds and for its client. Every share therefore drains, and by (2) and (3) an empty share grants the first
-// reservation in its queue.
+// It follows that a holder of decoding memory is running, and will release that memory. A holder of reply
+// memory waits at most for decoding memory and for its client. A holder of frame memory waits at most for the
+// other two kinds and for its client. Every share therefore drains, and by parts 2 and 3 of the invariant an
+// empty share grants the first reservation in its queue.
 type budget struct {
 	shares [shareCount]shareState
 }

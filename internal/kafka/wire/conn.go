@@ -79,7 +79,7 @@ type Conn struct {
 	replySizeHint      int         // the size of the next reply buffer
 	replyMemory        reservation // for out
 	copyMemory         reservation // for records copied into out; see ReplyWriter.Grow
-	pieceMemory        reservation // see pieceSize
+	pieceMemory        reservation // for a piece that is being copied or encrypted; see pieceSize
 	lastFetchReplySize int         // the memory that the last fetch's reply required
 	closeReason        string      // if not empty, the connection closes and logs this reason
 
@@ -118,7 +118,9 @@ type Conn struct {
 	outbound       frameInTransit
 	outboundFiles  filesInTransit
 
-	separatedReplies int // counts pauses among the requests of one read; see MaySeparateReply
+	// separatedReplies counts the requests from the latest read that asked to delay their reply. See
+	// MaySeparateReply.
+	separatedReplies int
 }
 
 // Table returns the APIs that this connection's listener serves.

@@ -36,7 +36,7 @@ type requestInTransit struct {
 	frameInTransit
 	startMs          atomic.Int64 // uptimeMs when its first bytes arrived
 	receivedBytes    atomic.Int64
-	memoryWaitMs     atomic.Int64 // how long the node did not read it, while it waited for memory
+	memoryWaitMs     atomic.Int64 // how long reading was paused to wait for memory
 	memoryDeadlineMs atomic.Int64 // uptimeMs when its wait for memory times out; 0 unless it is waiting
 }
 
@@ -58,7 +58,7 @@ func (t *filesInTransit) anyRemoved() bool {
 	return slices.ContainsFunc(t.files, func(f fileInsertion) bool { return f.file.Removed() })
 }
 
-// contention says for each share whether other connections are waiting because of its holders.
+// contention says for each share whether connections are waiting for memory because that share is full.
 type contention [shareCount]bool
 
 func (b *budget) contention() (c contention) {
@@ -103,7 +103,7 @@ func (s *Server) closeOverdueConns(now int64) {
 			c.kill()
 		} else if c.isIdle(now) {
 			s.cfg.Metrics.IdleClosed.Inc()
-			s.cfg.Log.Debug("closing idle connection", "remote", c.Remote, "silent", c.idleTime(now))
+			s.cfg.Log.Debug("closing idle connection", "remote", c.Remote, "idleFor", c.idleTime(now))
 			c.kill()
 		}
 	}
@@ -113,8 +113,9 @@ func (s *Server) closeOverdueConns(now int64) {
 // descriptions contain only configured times, not measured ones, so that the log's rate limit recognizes them
 // as repetitions.
 func (c *Conn) frameOverdue(now int64, contended *contention) string {
-	// A stalled request cannot be recognized until it is read. Without this limit, a queue of thousands of them
-	// would advance by only a few requests every requestStallTimeout.
+	// The wait for memory has a limit too. A request that waits is not being read, so the node cannot see
+	// whether its client has stopped sending. Without the limit, a queue of thousands of stalled requests would
+	// advance by only a few requests every requestStallTimeout.
 	if until := c.inbound.memoryDeadlineMs.Load(); until != 0 && now > until {
 		return fmt.Sprintf("no memory for its request became available within %v (see queued.max.request.bytes)", c.srv.cfg.SlowFrameTimeout)
 	}
@@ -131,8 +132,8 @@ func (c *Conn) frameOverdue(now int64, contended *contention) string {
 
 // requestOverdue applies the deadlines of a partial request that holds contended memory.
 func (c *Conn) requestOverdue(now int64) string {
-	// While the node was not reading, the client's TCP may have backed off, so it may need about as long again
-	// to resume.
+	// While the node waited for memory and did not read, the client's TCP stack may have lengthened its
+	// retransmission interval. The client may therefore need about as long as that wait to send again.
 	waited := time.Duration(c.inbound.memoryWaitMs.Load()) * time.Millisecond
 	age := time.Duration(now-c.inbound.startMs.Load())*time.Millisecond - waited
 	switch slow := c.srv.cfg.SlowFrameTimeout; {
@@ -144,9 +145,9 @@ func (c *Conn) requestOverdue(now int64) string {
 	return ""
 }
 
-// replyOverdue applies the deadline of a reply that holds contended memory. It allows more time than
-// requestOverdue, because a write makes progress only after the client has read a large part of the socket's
-// buffer. For the same reason it needs no minimum rate.
+// replyOverdue applies the deadline of a reply that holds memory for which other connections wait. It allows
+// more time than requestOverdue, because a write makes progress only after the client has read a large part
+// of the socket's buffer. Any progress thus means that many bytes were read, so no minimum rate is needed.
 func (c *Conn) replyOverdue(now int64) string {
 	if limit := c.srv.cfg.SlowFrameTimeout; c.idleTime(now) > limit {
 		return fmt.Sprintf("no progress on a reply for %v while memory is short", limit)
@@ -154,9 +155,10 @@ func (c *Conn) replyOverdue(now int64) string {
 	return ""
 }
 
-// isIdle reports whether the connection has been silent for Config.MaxIdle without the node being the cause.
-// A request that waits for its answer keeps the connection open only while a read would reveal that the
-// client has left, because a fetch can wait for days.
+// isIdle reports whether no bytes were read or written for Config.MaxIdle, although the connection was not
+// waiting for the node. A request that waits for its answer counts as waiting for the node only as long as
+// the connection would notice that the client has left. Otherwise a fetch, which can wait for days, would
+// keep the connection of a departed client open.
 func (c *Conn) isIdle(now int64) bool {
 	awaitsReply := c.awaitingReply.Load() && !c.cannotDetectClose.Load() || c.HasDeferred()
 	waitsForNode := c.waitsForMemory.Load() || c.throttled.Load() ||

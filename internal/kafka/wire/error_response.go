@@ -66,7 +66,8 @@ func failItems(response, request reflect.Value, code kerr.Code) {
 			item := reflect.New(field.Type.Elem())
 			item.Interface().(interface{ Default() }).Default()
 			copyIdentity(item.Elem(), requestItem)
-			if !setErrorCode(item.Elem(), code) || field.Name == "Entries" { // A quota entry is named by a list.
+			// An entry of AlterClientQuotas is identified by a nested list, its entity, so that list is copied too.
+			if !setErrorCode(item.Elem(), code) || field.Name == "Entries" {
 				failItems(item.Elem(), requestItem, code)
 			}
 			list.Set(reflect.Append(list, item.Elem()))

@@ -47,12 +47,14 @@ func (c *Conn) serveBufferedFrames() bool {
 	return true
 }
 
-// maxSeparatedReplies limits how many of the requests from one read may pause, because their pauses add up.
+// maxSeparatedReplies limits how many of the requests from one read may delay their replies, because the
+// delays add up. See MaySeparateReply.
 const maxSeparatedReplies = 4
 
-// MaySeparateReply reports whether the current request may pause briefly, so that its reply is written
-// separately from earlier ones. That is so if earlier replies are still unwritten, and fewer than
-// maxSeparatedReplies requests from the same read have paused. Only Serve may call it.
+// MaySeparateReply reports whether the handler may delay the current reply briefly, so that the reply is not
+// sent in the same write as earlier replies. FindCoordinator does that for the sake of librdkafka. The result
+// is true if earlier replies are still unwritten, and fewer than maxSeparatedReplies requests from the same
+// read have been delayed. Only Serve may call it.
 func (c *Conn) MaySeparateReply() bool {
 	if len(c.out.B) == 0 {
 		return false

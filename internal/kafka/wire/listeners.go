@@ -10,7 +10,9 @@ type listener struct {
 	Listener
 	socket net.Listener
 	// Server.mu guards unbound and table.
-	unbound bool   // the socket is closed; if Server.listeners still has the listener, it is suspended
+	// unbound is set when the socket is closed. An unbound listener that is still in Server.listeners is
+	// suspended (see Suspend).
+	unbound bool
 	table   *Table // nil until Serve is called
 }
 

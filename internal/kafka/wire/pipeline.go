@@ -123,7 +123,9 @@ func (c *Conn) countDue() int {
 			continue
 		}
 		if !p.timerDeadline.IsZero() && !p.timerDeadline.After(d.deadline) {
-			return i // This is the common case, so a busy connection sets its timer only once per timeout.
+			// The timer is already set early enough. This is the common case, so a busy connection sets its timer only
+			// once per request timeout.
+			return i
 		}
 		if left := time.Until(d.deadline); left > 0 {
 			p.stopTimer()
@@ -151,8 +153,8 @@ func (c *Conn) expireDeferred() {
 }
 
 // sendDeferred writes replies until none is due. The caller is the sender. If the socket does not accept
-// everything at once, a new goroutine takes over as the sender, because the caller may be serving a follower,
-// which a slow producer must not delay.
+// everything at once, a new goroutine takes over as the sender. The caller must not block, because it may be
+// serving a follower's fetch, and a producer that reads slowly must not delay replication.
 func (c *Conn) sendDeferred() {
 	for c.takeDueReplies() {
 		buf := newBuffer(smallBuffer)

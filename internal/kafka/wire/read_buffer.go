@@ -36,8 +36,9 @@ func (c *Conn) readSpace() []byte {
 	return c.readBuffer.b[c.writePos:end]
 }
 
-// adaptReadSize chooses the size of the next read buffer, after a read that returned n bytes and had room for
-// space. One full read quadruples the size, and 16 short reads in a row quarter it.
+// adaptReadSize chooses the size of the next read buffer. The last read returned n bytes, and could have
+// returned up to space bytes. One read that fills the buffer quadruples the size, and 16 short reads in a row
+// divide it by four.
 func (c *Conn) adaptReadSize(n, space int) {
 	switch {
 	case n == space && space >= c.nextReadSize && c.nextReadSize < largeBuffer:

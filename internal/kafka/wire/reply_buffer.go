@@ -143,7 +143,8 @@ func (c *Conn) recordReplyMemory() {
 	o := &c.out
 	n := cap(o.B) + len(o.files)*fileRangeBytes - c.copyMemory.bytes
 	s := perConnection
-	// The limit is doubled for a reply that was expected to be short, because it may fill only half its buffer.
+	// Replies above shortReply are counted in the share for replies. The threshold is doubled for a reply that
+	// was expected to be short, because n counts the whole buffer, of which the reply may fill only half.
 	if n > 2*shortReply || n > shortReply && c.replyEstimate > 0 {
 		s = sharesOf[c.traffic].replies
 	}

@@ -26,7 +26,7 @@ type Request struct {
 	// that keeps parts of it.
 	Body []byte
 
-	namesTopics bool // see recentReplySize
+	namesTopics bool // it is a Metadata request that does not ask for all topics; see recentReplySize
 
 	api              *API
 	state            atomic.Int32

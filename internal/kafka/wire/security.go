@@ -93,9 +93,9 @@ func (c *Conn) delayFailure() {
 	clock.Sleep(c.srv.stop, c.security.FailureDelay)
 }
 
-// expireAuthentication closes the connection if it is still authenticating at its deadline. That is logged at
-// debug level only, because controllers keep silent connections to brokers open in order to notice when a
-// broker dies.
+// expireAuthentication closes the connection if it is still authenticating at its deadline. The close is
+// logged at debug level only, because it is routine: controllers open connections to brokers and send nothing
+// on them, in order to notice when a broker dies.
 func (c *Conn) expireAuthentication(now int64) {
 	if deadline := c.authDeadline.Load(); deadline > 0 && now > deadline && !c.closing.Load() {
 		c.security.Metrics.TimedOut.Inc()

@@ -71,8 +71,9 @@ func (c *Conn) sendfileUntilBlocked(fd int) bool {
 // not counted, so it does not limit the throughput of a link with high latency.
 const maxUnsentBytes = 512 << 10
 
-// limitUnsentBytes keeps slow readers from filling send buffers of megabytes each. A thousand of those reach
-// the kernel's limit for all of TCP, and then every connection of the machine loses packets.
+// limitUnsentBytes keeps clients that read slowly from filling send buffers of megabytes each. A thousand
+// such buffers reach the kernel's memory limit for all of TCP, and then every connection of the machine loses
+// packets.
 func limitUnsentBytes(tcp *net.TCPConn) {
 	if raw, err := tcp.SyscallConn(); err == nil {
 		_ = raw.Control(func(fd uintptr) { // Without the option, the connection still works.

@@ -15,10 +15,11 @@ import (
 )
 
 // crypto/tls blocks in Read while it holds the caller's buffer, and makes one system call for each record of
-// 16 KiB that it writes. After the handshake, tlsTransport therefore stands between it and the socket: reads
-// fail instead of blocking, and written records collect in a pooled buffer. A TLS connection thus keeps three
-// properties of a plaintext one. It holds no request buffer while idle, it sends many records in one write,
-// and the goroutine that produces a reply can send it.
+// 16 KiB that it writes. To avoid both, crypto/tls uses a tlsTransport in place of the socket. After the
+// handshake, the reads of tlsTransport return EAGAIN instead of blocking, and written records collect in a
+// pooled buffer. A TLS connection thus keeps three properties of a plaintext connection: it holds no request
+// buffer while idle, it sends many records in one write, and the goroutine that produces a reply can send
+// that reply.
 
 var errNotTLS = errors.New("the client does not use TLS, which this listener requires; check its security.protocol")
 
@@ -29,8 +30,10 @@ type tlsStream struct {
 	err       error // returned by the next read, after the bytes that preceded it are handled
 
 	// These belong to whichever goroutine has the right to write.
-	unsent           ciphertext // taken from transport, but not yet accepted by the kernel
-	alreadyEncrypted int        // leading bytes of the next write that are encrypted; see tryWriteTLS
+	unsent ciphertext // taken from transport, but not yet accepted by the kernel
+	// alreadyEncrypted is the number of bytes at the start of the next write that tryWriteTLS has encrypted but
+	// could not send completely.
+	alreadyEncrypted int
 }
 
 // ciphertext holds encrypted TLS records in a pooled buffer.
@@ -65,7 +68,7 @@ type tlsTransport struct {
 	readNonBlocking func(fd int, b []byte) (int, error) // nil without a descriptor, and then reads block
 	fd              int
 	drained         bool // the last read emptied the socket
-	hasPlaintext    bool // the caller already has bytes to return, so it will not wait for more
+	hasPlaintext    bool // readAvailable already has bytes to return, so it will not wait for more
 
 	// mu guards encrypted. The reading goroutine writes too, when it answers a KeyUpdate.
 	mu        sync.Mutex

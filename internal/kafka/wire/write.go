@@ -41,7 +41,9 @@ func (c *Conn) flushReplies() error {
 // sendfile.
 func (c *Conn) writeReplies(o *ReplyWriter) error {
 	if len(o.files) > 0 {
-		c.recordActivity() // The fetch may have waited for records for longer than the reply's deadline.
+		// Restart the idle time. Otherwise the time that the fetch waited for records would count towards the
+		// deadline for sending its reply.
+		c.recordActivity()
 		c.outboundFiles.set(o.files)
 		defer c.outboundFiles.set(nil)
 	}
@@ -68,8 +70,8 @@ func (c *Conn) writeReplies(o *ReplyWriter) error {
 	return nil
 }
 
-// pieceSize returns how many of n bytes to read from a file or to encrypt at a time. What it reserves for a
-// piece and its TLS records is held until the end of the flush.
+// pieceSize returns how many of n bytes to read from a file or to encrypt at a time. For a large piece it
+// reserves memory for the piece and its TLS records, which stays reserved until flushReplies returns.
 func (c *Conn) pieceSize(n int) int {
 	if n > smallPiece && c.pieceMemory.state != held &&
 		!c.srv.budget.tryAcquire(&c.pieceMemory, sharesOf[c.traffic].copies, 2*largeBuffer) {

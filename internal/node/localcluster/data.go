@@ -29,7 +29,7 @@ func (f *Folder) checkSettingsFile(file string) error {
 		return nil
 	}
 	return fmt.Errorf("%s is missing, but the folder holds a cluster. "+
-		"Write it again with two lines: nodes= and their number, and the cluster.id line of any Kafka node's meta.properties", file)
+		"Create the file again with two lines: nodes=N, where N is the number of nodes, and the cluster.id line of any Kafka node's meta.properties", file)
 }
 
 // checkMajority refuses a cluster in which most servers have lost their data. They would start empty, could
@@ -46,7 +46,7 @@ func (f *Folder) checkMajority(survey func(id int) serverData) error {
 	if len(written) == 0 || len(empty) <= len(f.Ports)/2 {
 		return nil
 	}
-	return fmt.Errorf("the data in %s is missing. Empty servers in the majority could erase the data in %s. "+
+	return fmt.Errorf("the data in %s is missing. The servers without data are a majority, and could erase the data in %s. "+
 		"Restore the folders, or move %s away to start a new cluster",
 		strings.Join(empty, " and "), strings.Join(written, " and "), f.Dir)
 }

@@ -40,8 +40,8 @@ type Console struct {
 	sampler  sync.WaitGroup
 }
 
-// Start serves the console, metrics and health at kalda.http.listener. If that is not set it tries
-// fallback, unless that is empty, and carries on without a listener if the port is taken.
+// Start serves the console, metrics and health checks at kalda.http.listener. If that key is not set, it
+// tries the address fallback, unless that is empty, and continues without a listener if the port is taken.
 func Start(server *ensemble.Server, fallback string, log *slog.Logger) (*Console, error) {
 	key := zksetting.KaldaHTTPListener
 	c := &Console{
@@ -90,7 +90,7 @@ func (c *Console) listen(addr string) (err error) {
 	return err
 }
 
-// URL is where a browser on this machine finds the console, or empty.
+// URL returns the URL at which a browser on this machine finds the console, or "" if there is none.
 func (c *Console) URL() string { return c.listener.PagesURL() }
 
 // Close stops the console.
@@ -165,7 +165,8 @@ func (c *Console) Ensemble(ctx context.Context) zkquery.Ensemble {
 	return e
 }
 
-// roleOf returns what Zab tells this server about another: a leader knows all, a learner only its leader.
+// roleOf returns the role of another member as far as this server knows it. A leader knows the roles of all
+// members, and a learner only knows its leader.
 func roleOf(member zoocfg.Server, r *admin.Role) string {
 	i := slices.IndexFunc(r.Learners, func(l admin.Learner) bool { return l.ID == member.ID })
 	switch {
@@ -183,8 +184,8 @@ func roleOf(member zoocfg.Server, r *admin.Role) string {
 	return string(admin.Follower)
 }
 
-// clientAddrOf returns a member's address for clients, or "". If its server line has none and it has its
-// host to itself, it is taken to use the same clientPort as this server.
+// clientAddrOf returns a member's address for clients, or "". If its server line has no client address and no
+// other member shares its host, it is assumed to use the same clientPort as this server.
 func clientAddrOf(member zoocfg.Server, all zoocfg.Members, ownClientAddr string) string {
 	hostOf := func(s zoocfg.Server) string {
 		host, _, _ := net.SplitHostPort(s.QuorumAddrs()[0])

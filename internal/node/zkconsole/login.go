@@ -11,7 +11,7 @@ import (
 	"github.com/kalda/kalda/internal/web/access"
 )
 
-// gate admits to the console whoever could authenticate on a client port.
+// gate returns the console's login rules, which admit every client that could authenticate on a client port.
 func (c *Console) gate() *access.Gate {
 	clients, https := &c.security.Clients, c.security.Console != nil
 	gate := &access.Gate{PlaintextLogin: c.config.Bool(zksetting.KaldaHTTPPlaintextLoginEnable)}
@@ -39,8 +39,9 @@ func (c *Console) admit(name string, ids []jute.ID) *access.User {
 	return &access.User{Name: name, ZooKeeper: ids}
 }
 
-// passwordIdentities returns what a password proves. Any password yields some digest identity, so that alone
-// is a login only where the server asks for no more.
+// passwordIdentities returns the identities that a user name and password prove. Any password yields some
+// digest identity, so a digest identity counts as a login only if the server requires no authentication,
+// accepts the digest scheme as authentication, or recognizes the superuser.
 func (c *Console) passwordIdentities(name, password string) []jute.ID {
 	clients := &c.security.Clients
 	packet := jute.AuthPacket{Scheme: "digest", Auth: []byte(name + ":" + password)}

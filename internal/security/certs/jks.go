@@ -39,7 +39,7 @@ func jksPassword(password string) (b []byte) {
 
 func explainJKSPassword(err error, password string) error {
 	if strings.ContainsFunc(password, func(r rune) bool { return r > unicode.MaxLatin1 }) {
-		return fmt.Errorf("%w, or else the password is refused for a character outside Latin-1; change it with keytool", err)
+		return fmt.Errorf("%w, or the password is not accepted because it has a character outside Latin-1; change it with keytool", err)
 	}
 	return err
 }

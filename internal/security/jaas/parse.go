@@ -46,7 +46,7 @@ func (p *parser) file() File {
 		p.expect(";", "';' after '}'")
 	}
 	if p.lenient() && f.Warning() == "" { // A server would start without SASL, where Apache's does not start.
-		p.fail("there is no login module, but a stray word or no-break space")
+		p.fail("no login module was found; the text has a stray word or a no-break space")
 	}
 	return f
 }

@@ -44,7 +44,7 @@ func identify(claims jwt.MapClaims, subjectClaim string) (sasl.Identity, error) 
 	subject, _ := claims[subjectClaim].(string)
 	expires, _ := claims.GetExpirationTime()
 	if subject = strings.TrimSpace(subject); subject == "" || expires == nil {
-		return sasl.Identity{}, fmt.Errorf("the token lacks the claim %s or exp", subjectClaim)
+		return sasl.Identity{}, fmt.Errorf("the token lacks the subject claim %s or the exp claim", subjectClaim)
 	}
 	return sasl.Identity{User: subject, Expires: expires.Time}, nil
 }

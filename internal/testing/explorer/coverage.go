@@ -24,7 +24,7 @@ var recoveryPaths = map[string]string{
 	"copy failed":                    "copying a segment to remote storage failed",
 	"remote read failed":             "reading a remote segment failed",
 	"remote retention":               "retention expired remote segments",
-	"follower restored":              "only in remote storage: continuing after them",
+	"follower restored":              "only in remote storage: restarting the local log",
 	"balancer moves":                 balancerMoves,
 	"balancer rebuilds":              "rebuild a replica of dead broker",
 	"balancer halts":                 "the balancer is halted",

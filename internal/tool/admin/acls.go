@@ -47,7 +47,8 @@ func runACLs(env *cli.Env, o *opt.Options) error {
 	if err != nil {
 		return err
 	}
-	// Ask before connecting, so that the user's time does not count against the request's timeout.
+	// Ask for confirmation before connecting, so that the time that the user takes to answer does not count
+	// against the request's timeout.
 	if o.Has("remove") && !o.Has("force") {
 		if targets, err = confirmRemovals(env, targets); err != nil {
 			return err

@@ -72,8 +72,8 @@ func checkACLOptions(o *opt.Options) error {
 	return nil
 }
 
-// resourceACLs is a resource pattern and the entries to add to it or remove from it. For a removal, no
-// entries means all of them.
+// resourceACLs is a resource pattern and the entries to add to it or remove from it. For a removal, an empty
+// list of entries selects all entries of the pattern.
 type resourceACLs struct {
 	pattern acl.Pattern
 	entries []acl.Entry

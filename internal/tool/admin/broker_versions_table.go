@@ -6,7 +6,7 @@ import (
 )
 
 // apiTable lists the APIs that Apache Kafka 4.4's admin client knows: key, name, lowest and highest version.
-// Those marked "node" are used only between nodes.
+// The APIs marked "node" are used only between nodes.
 const apiTable = `0 Produce 0 13
 1 Fetch 4 18
 2 ListOffsets 1 11

@@ -85,7 +85,7 @@ func (c *clusterClient) requestor(ctx context.Context) (kmsg.Requestor, error) {
 	if controller, err := kclient.ActiveController(ctx, c.Client); err == nil || java.IsTimeout(err) {
 		return controller, err
 	}
-	// The seed controller may be the active one even though it did not say which controller is.
+	// The active controller could not be looked up. Try the bootstrap controller, which may be the active one.
 	return &kclient.Controller{Broker: c.SeedBrokers()[0]}, nil
 }
 
@@ -167,7 +167,7 @@ func (c *clusterClient) describeCluster(
 	req.IncludeFencedBrokers = includeFenced
 	node := kmsg.Requestor(c.Client)
 	if c.toControllers {
-		req.EndpointType = 2
+		req.EndpointType = 2 // controllers instead of brokers
 		node = c.SeedBrokers()[0]
 	}
 	resp, err := req.RequestWith(ctx, node)

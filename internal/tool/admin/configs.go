@@ -125,7 +125,8 @@ func Configs(env *cli.Env, args []string) int {
 }
 
 // redactArgs joins a command line for an error message, and hides everything after an "=" in each argument.
-// It hides all values, because a misspelled key would not be recognized as that of a secret.
+// It hides all values, not only secrets, because the key of a secret would not be recognized if it were
+// misspelled.
 func redactArgs(args []string) string {
 	shown := make([]string, len(args))
 	for i, arg := range args {
@@ -156,7 +157,8 @@ func connectForConfigs(env *cli.Env, o *opt.Options) (kclient.Props, *kgo.Client
 	return p, client, nil
 }
 
-// shorthand is an option that gives an entity's type and name at once.
+// shorthand is an option that gives an entity's type and name at once. For example, --topic t is short for
+// --entity-type topics --entity-name t.
 type shorthand struct{ flag, kind string }
 
 func shorthands() []shorthand {
@@ -359,7 +361,7 @@ func (c *configsRun) alter(ctx context.Context) error {
 		return err
 	}
 	for _, other := range c.entities {
-		if other.kind == "clients" { // Given a user and a client, Apache's tool names the client.
+		if other.kind == "clients" { // Apache's message names only the client of a user and client pair.
 			e = other
 		}
 	}

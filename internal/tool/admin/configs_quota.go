@@ -161,7 +161,8 @@ func (c *configsRun) checkQuotasAreSet(ctx context.Context, remove []string) err
 	return nil
 }
 
-// fetchQuotas returns the quota entries that match the entities and have no other components.
+// fetchQuotas returns the quota entries that match c.entities. The match is strict: a query for a user does
+// not return the entries for that user combined with a client ID.
 func (c *configsRun) fetchQuotas(ctx context.Context) ([]kmsg.DescribeClientQuotasResponseEntry, error) {
 	req := kmsg.NewPtrDescribeClientQuotasRequest()
 	req.Strict = true

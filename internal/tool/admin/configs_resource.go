@@ -31,9 +31,9 @@ func resourceType(kind string) kmsg.ConfigResourceType {
 	return 32 // groups
 }
 
-// requestForEntity sends a request about one entity to the node that must handle it. A node handles requests
-// about its own configs and loggers, except that with --bootstrap-controller the active controller alters any
-// node's configs.
+// requestForEntity sends a request about one entity to the node that must handle it. A request about a node's
+// configs or loggers goes to that node. The exception is a change of a node's configs with
+// --bootstrap-controller, which goes to the active controller.
 func (c *configsRun) requestForEntity(
 	ctx context.Context, e entity, req kmsg.Request,
 ) (kmsg.Response, error) {
@@ -45,7 +45,8 @@ func (c *configsRun) requestForEntity(
 		return kclient.Broker{Client: c.client, ID: int32(id)}.Request(ctx, req)
 	}
 	if e.kind == "broker-loggers" || req.Key() == kmsg.DescribeConfigs.Int16() {
-		// Replacing c.controller is safe: only reads can follow in this run, and every controller serves those.
+		// The new c.controller may not be the active one. That is safe, because only reads can follow in this run,
+		// and every controller serves reads.
 		if c.controller, err = kclient.ControllerWithID(ctx, c.client, int32(id)); err != nil {
 			return nil, err
 		}
@@ -53,7 +54,8 @@ func (c *configsRun) requestForEntity(
 	return c.Request(ctx, req)
 }
 
-// Request sends req to the controller with --bootstrap-controller. Otherwise the client picks the broker.
+// Request sends req to c.controller if --bootstrap-controller was given, and otherwise to a broker that the
+// client picks.
 func (c *configsRun) Request(ctx context.Context, req kmsg.Request) (kmsg.Response, error) {
 	if c.controller != nil {
 		return c.controller.Request(ctx, req)
@@ -123,7 +125,8 @@ func (c *configsRun) describe(ctx context.Context) error {
 	return nil
 }
 
-// canList reports whether the server lists the entities of a kind. Controllers list only nodes.
+// canList reports whether the server can list the entities of a kind. A controller can list only nodes, that
+// is, the kinds brokers and broker-loggers.
 func (c *configsRun) canList(kind string) bool {
 	return c.controller == nil || kind == "brokers" || kind == "broker-loggers"
 }

@@ -31,7 +31,7 @@ func tokenSpec() *opt.Spec {
 			opt.Value("renewer-principal", "principal", "A principal, other than the owner, that may renew the new token. Repeatable."),
 			opt.Value("max-life-time-period", "ms", "The maximum lifetime of the new token; -1 uses the server's limit."),
 			opt.Value("renew-time-period", "ms", "How long from now the renewed token stays valid; -1 uses the server's default."),
-			opt.Value("expiry-time-period", "ms", "How long from now the token expires; -1 expires it immediately."),
+			opt.Value("expiry-time-period", "ms", "The time until the token expires; -1 expires it immediately."),
 			opt.Value("hmac", "base64", "The HMAC of the token to renew or expire."),
 		},
 	}
@@ -132,7 +132,7 @@ func announceTokenChange(
 	fmt.Fprintf(out, "Calling %s token operation with hmac :%s , %s-time-period :%d\n",
 		action, text, action, period)
 	if hmac, err = base64.RawStdEncoding.DecodeString(strings.TrimRight(text, "=")); err != nil {
-		return nil, 0, fmt.Errorf("--hmac: %w", err)
+		return nil, 0, fmt.Errorf("--hmac is not valid Base64: %w", err)
 	}
 	return hmac, period, nil
 }

@@ -62,7 +62,8 @@ func runDeleteRecords(ctx context.Context, env *cli.Env, client *kgo.Client, o *
 	return nil
 }
 
-// deletionError returns the reason why the results lack a partition.
+// deletionError returns the error to print for a partition that has no result. err is the error of the whole
+// DeleteRecords call.
 func deletionError(err error, offset kadm.Offset) error {
 	if shards, ok := errors.AsType[*kadm.ShardErrors](err); ok {
 		for _, shard := range shards.Errs {

@@ -21,7 +21,8 @@ func featureNames() []string {
 
 // defaultLevel returns the default level of a feature at the metadata.version mv.
 func defaultLevel(feature string, mv int16) int16 {
-	// The nth version is the first in which level n is the default.
+	// since returns the default level at mv. Its nth argument is the first metadata version in which the default
+	// level is at least n.
 	since := func(versions ...string) int16 {
 		level := int16(0)
 		for i, v := range versions {

@@ -189,7 +189,7 @@ func parseTopicPartitionRules(text string) (kclient.PartitionFilter, error) {
 }
 
 // writeOffsets prints each partition's offset at the timestamp. Like Apache's tool, it omits partitions that
-// have no such offset, and reports on standard error those whose request failed.
+// have no such offset, and reports on standard error the partitions for which the request failed.
 func writeOffsets(ctx context.Context, env *cli.Env, client *kgo.Client, parts []kclient.OffsetPartition,
 	timestamp int64,
 ) error {

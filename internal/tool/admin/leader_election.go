@@ -131,7 +131,8 @@ func electLeaders(ctx context.Context, env *cli.Env, client *kgo.Client, o *opt.
 	return runElection(ctx, env, client, req, electionLabels{"leader election (" + kind + ")", "Valid"})
 }
 
-// electionLabels are a tool's terms in its output for the election, and for a replica that already leads.
+// electionLabels are the words in which the output of the two election tools differs. election completes
+// "Successfully completed ...", and replica begins "... replica already elected".
 type electionLabels struct{ election, replica string }
 
 func runElection(

@@ -83,6 +83,7 @@ func logDirsJSON(ctx context.Context, client *kgo.Client, ids []int32, topics []
 	b.WriteString(`{"brokers":[`)
 	for i, id := range ids {
 		req := kmsg.NewPtrDescribeLogDirsRequest()
+		// Ask for Kalda's tagged field with the tiered storage details. Apache's brokers ignore the tag.
 		montag.Set(&req.UnknownTags, montag.RemoteTier, nil)
 		resp, err := req.RequestWith(ctx, kclient.Broker{Client: client, ID: id})
 		if err == nil {

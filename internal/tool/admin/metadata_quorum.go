@@ -118,7 +118,8 @@ func fetchQuorum(ctx context.Context, node kmsg.Requestor) (*quorumView, error) 
 // second.
 const maxVoterFetchAge = 5 * time.Second
 
-// checkRemoval returns an error if fewer than a majority of the voters would be live after v is removed.
+// checkMajorityWithout returns an error if fewer than a majority of the remaining voters would be live after
+// v is removed.
 func (q *quorumView) checkRemoval(v *voter) error {
 	var down []int32
 	remaining := 0

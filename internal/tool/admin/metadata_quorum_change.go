@@ -247,8 +247,8 @@ func removeController(env *cli.Env, o *opt.Options) int {
 			if err != nil {
 				return err
 			}
-			// Apache's leader would accept a removal that leaves no live majority, so check here. The check is skipped
-			// if the quorum cannot be described, for example for lack of permission.
+			// An Apache Kafka leader would accept a removal that leaves no live majority, so the tool checks for that.
+			// The check is skipped if the quorum cannot be described, for example for lack of permission.
 			if q, err := fetchQuorum(ctx, leader); err == nil && q.checkRemoval(v) != nil {
 				return q.checkRemoval(v)
 			}
@@ -257,7 +257,8 @@ func removeController(env *cli.Env, o *opt.Options) int {
 	})
 }
 
-// dryRunTimeout is short because a dry run, like Apache's, succeeds without a cluster.
+// dryRunTimeout limits how long a dry run waits for the state of the quorum. It is short because, as with
+// Apache's tool, a dry run also succeeds if no cluster is running.
 const dryRunTimeout = 3 * time.Second
 
 // warnOfUnsafeRemoval prints a warning, in a dry run, if the removal would leave no live majority.

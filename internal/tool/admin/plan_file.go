@@ -48,8 +48,8 @@ func (p *planFile) checkVersion() {
 	}
 }
 
-// entries returns the objects in the named top-level list, or nil if it is absent. It warns of fields other
-// than the given ones.
+// entries returns the objects in the top-level array named list, or nil if there is no such array. It warns
+// about any field of those objects that is not named in fields.
 func (p *planFile) entries(list string, fields ...string) []*textfile.JSON {
 	p.checkObject(p.root, []string{"version", list})
 	if p.root.Fields[list] == nil {

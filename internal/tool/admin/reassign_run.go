@@ -121,8 +121,8 @@ func (r *reassignRun) rollbackAssignment(ctx context.Context, target *assignment
 	return current, r.fillLogDirs(ctx, current)
 }
 
-// alterReassignments asks the controller to move partitions. Nil replicas cancel a reassignment. failed has a
-// message for each partition that the controller rejected.
+// alterReassignments asks the controller to move partitions. A nil replica list cancels the partition's
+// reassignment. failed has a message for each partition that the controller rejected.
 func (r *reassignRun) alterReassignments(
 	ctx context.Context, to map[partition][]int32,
 ) (failed []string, err error) {
@@ -180,8 +180,8 @@ func sortedReplicas[V any](m map[replicaID]V) []replicaID {
 	})
 }
 
-// startLogDirMoves starts moving replicas to log directories. It retries, until --timeout, those that their
-// broker does not host yet.
+// startLogDirMoves starts moving replicas to log directories. If a broker does not host its replica yet, the
+// move is retried until --timeout has passed.
 func (r *reassignRun) startLogDirMoves(ctx context.Context, dirs map[replicaID]string) error {
 	timeoutMs, err := r.Int64("timeout", 10_000)
 	if err != nil {
@@ -282,7 +282,8 @@ func (r *reassignRun) cancel(ctx context.Context) error {
 	return r.clearThrottles(ctx, target)
 }
 
-// cancelLogDirMoves cancels moves between log directories, by requesting each replica's current directory.
+// cancelLogDirMoves cancels moves between log directories, by requesting a move of each replica to the
+// directory that it is already in.
 func (r *reassignRun) cancelLogDirMoves(ctx context.Context, target *assignment) error {
 	currentDirs := map[replicaID]string{}
 	if dirs := target.logDirs(); len(dirs) > 0 && !r.toControllers {
@@ -304,7 +305,7 @@ func (r *reassignRun) cancelLogDirMoves(ctx context.Context, target *assignment)
 }
 
 // verify implements --verify. It removes the throttles only if no reassignment at all is in progress, because
-// the brokers' rates apply to other reassignments too.
+// a broker's throttle rates also limit reassignments that are not in the file.
 func (r *reassignRun) verify(ctx context.Context) error {
 	target, err := r.readAssignment()
 	if err != nil {
@@ -331,7 +332,8 @@ func (r *reassignRun) verify(ctx context.Context) error {
 	return r.clearThrottles(ctx, target)
 }
 
-// printStatus prints the state of each partition's reassignment. Kafka 2.8 and 4.4 differ in doneWord.
+// printStatus prints the state of each partition's reassignment. doneWord describes a finished reassignment:
+// Kafka 4.4 prints "completed", and Kafka 2.8 with --zookeeper prints "complete".
 func (r *reassignRun) printStatus(target, current *assignment, active reassignments, doneWord string) {
 	fmt.Fprintln(r.Out, "Status of partition reassignment:")
 	for _, p := range target.sorted() {
@@ -459,7 +461,8 @@ func (r *reassignRun) throttleRoutes(ctx context.Context, all map[partition]copy
 			return err
 		}
 	}
-	// A broker that is down cannot handle the request, but it also sends no records.
+	// Skip a broker that is down. It cannot handle the request, and it copies no records that would need a
+	// throttle.
 	for _, id := range slices.Sorted(maps.Keys(brokers)) {
 		limits := []setting{{keyLeaderRate, rate}, {keyFollowerRate, rate}}
 		if err := r.alterBrokerConfig(ctx, id, limits, nil); err != nil && !kclient.IsBrokerDown(err) {
@@ -495,7 +498,8 @@ func (r *reassignRun) alterBrokerConfig(ctx context.Context, id int32, add []set
 	return c.alterResource(ctx, entity{kind: "brokers", name: fmt.Sprint(id), hasName: true}, add, remove)
 }
 
-// clearThrottles removes the throttles from all brokers, and from the topics of an assignment.
+// clearThrottles removes the throttles from the topics and brokers in target, and from all live brokers. With
+// --bootstrap-controller, the controllers take the place of the live brokers.
 func (r *reassignRun) clearThrottles(ctx context.Context, target *assignment) error {
 	nodes, err := (&configsRun{Env: r.Env, client: r.Client, controller: r.controller}).nodeIDs(ctx)
 	if err != nil {

@@ -126,7 +126,8 @@ func describeTopics(ctx context.Context, client *kgo.Client, names []string, lim
 	return views, nil
 }
 
-// appendPage adds one topic of a page, which may continue the last topic of the page before.
+// appendPage adds one topic of a DescribeTopicPartitions response to views. If the previous response ended
+// with the same topic, the partitions are appended to that topic's view.
 func appendPage(views []topicView, topic *kmsg.DescribeTopicPartitionsResponseTopic) []topicView {
 	name := ""
 	if topic.Topic != nil {

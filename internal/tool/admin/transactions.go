@@ -31,7 +31,7 @@ func Transactions(env *cli.Env, args []string) int {
 	}
 	code := env.RunSubcommands(args, global, txnCommands())
 	if code == 0 && slices.ContainsFunc(args, func(a string) bool { return a == "-h" || a == "--help" }) {
-		return 1 // Apache's other tools with subcommands exit with 0 here.
+		return 1 // Unlike Apache's other tools with subcommands, this tool exits with 1 after its help.
 	}
 	return code
 }
@@ -120,8 +120,8 @@ func txnFailure(err error, format string, args ...any) error {
 		fmt.Sprintf(format, args...), java.Message(err, "kafka-transactions"))
 }
 
-// listTransactions sends req to every broker, since each coordinates some transactional IDs, and calls each
-// for every transaction.
+// listTransactions sends req to every broker, because each broker coordinates some transactional IDs. It
+// calls visit for every transaction.
 func (t *txnRun) listTransactions(ctx context.Context, req *kmsg.ListTransactionsRequest,
 	each func(broker int32, x *txnListing),
 ) error {
@@ -164,7 +164,8 @@ func (t *txnRun) list(ctx context.Context) error {
 	return nil
 }
 
-// describeTransactions asks the coordinators of the transactional IDs, and calls each for every result.
+// describeTransactions asks the coordinators for the state of the transactional IDs, and calls visit for
+// every result.
 func (t *txnRun) describeTransactions(ctx context.Context, ids []string,
 	each func(broker int32, x *txnState) error,
 ) error {
@@ -240,7 +241,7 @@ func (t *txnRun) terminate(ctx context.Context) error {
 		case resp == nil || resp.ErrorCode != kerr.ConcurrentTransactions.Code:
 			return txnFailure(err, "force terminate transactionalId `%s`", id)
 		}
-		select { // The abort is still in progress.
+		select { // CONCURRENT_TRANSACTIONS means that the abort is still in progress, so wait and retry.
 		case <-ctx.Done():
 			return txnFailure(ctx.Err(), "force terminate transactionalId `%s`", id)
 		case <-time.After(100 * time.Millisecond):

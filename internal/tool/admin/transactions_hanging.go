@@ -18,7 +18,7 @@ import (
 // activeProducer is a producer's state in one partition.
 type activeProducer = kmsg.DescribeProducersResponseTopicPartitionActiveProducer
 
-// openTxn is a transaction that is open in a partition, and so holds back its last stable offset.
+// openTxn is a transaction that is open in a partition, and so holds back the partition's last stable offset.
 type openTxn struct {
 	topic     string
 	partition int32
@@ -26,7 +26,7 @@ type openTxn struct {
 }
 
 // fetchProducers asks the partitions' leaders, or the broker of --broker-id, for the active producers, and
-// calls each for every partition.
+// calls visit for every partition.
 func (t *txnRun) fetchProducers(
 	ctx context.Context, parts kclient.TopicPartitions, each func(string, int32, []activeProducer),
 ) error {
@@ -208,7 +208,7 @@ func (t *txnRun) findIdleTransactions(
 }
 
 // dropCoordinatedTransactions removes from open the transactions whose coordinator lists the partition as
-// part of the transaction. The coordinator will end those.
+// part of the transaction. Those are not hanging, because the coordinator will end them.
 func (t *txnRun) dropCoordinatedTransactions(ctx context.Context, open []openTxn) ([]openTxn, error) {
 	if len(open) == 0 {
 		return nil, nil

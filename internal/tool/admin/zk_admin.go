@@ -26,7 +26,8 @@ import (
 const zooKeeperWarning = "Warning: --zookeeper is deprecated and will be removed in a future version of Kafka.\n" +
 	"Use --bootstrap-server instead to specify a broker to connect to."
 
-// maxZKPartitions limits a topic's partitions. It is more than fit in the 1 MB of the topic's znode.
+// maxZKPartitions limits the number of a topic's partitions. It excludes no valid topic, because that many
+// partitions would not fit in the 1 MB of the topic's znode.
 const maxZKPartitions = 100_000
 
 var errBootstrapAndZooKeeper = opt.Errorf("Only one of --bootstrap-server or --zookeeper must be specified")
@@ -124,7 +125,7 @@ func (z zkAdmin) currentAssignment(ctx context.Context, topics []string) (*assig
 	return all, nil
 }
 
-// readConfig returns an entity's config, and its znode for a later PutOp.
+// readConfig returns an entity's config. It also returns the znode that it read, as a tree to pass to PutOp.
 func (z zkAdmin) readConfig(ctx context.Context, e znode.Entity) (znode.Config, znode.Tree, error) {
 	tree, err := z.Read(ctx, e.Path())
 	if err != nil {
@@ -174,7 +175,8 @@ func toZnodeConfig(settings []setting) znode.Config {
 	return values
 }
 
-// formatConfig lists an entity's values in the order of Apache's tools.
+// formatConfig returns an entity's config as comma-separated key=value pairs, in the order in which Apache's
+// tools print them.
 func (z zkAdmin) formatConfig(ctx context.Context, e znode.Entity) (string, error) {
 	values, read, err := z.readConfig(ctx, e)
 	var keys []kmsg.DescribeConfigsResponseResourceConfig

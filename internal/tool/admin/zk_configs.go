@@ -60,7 +60,8 @@ func configsOnZooKeeper(run *configsRun) int {
 	return 0
 }
 
-// selectedEntity returns the entity on the command line. In the result, an empty name stands for all.
+// selectedEntity returns the entity on the command line. In the result, an empty name selects all entities of
+// the type.
 func (c zkConfigs) selectedEntity() (selected znode.Entity) {
 	for _, e := range c.entities {
 		name := e.name
@@ -200,7 +201,7 @@ func (c zkConfigs) prepareBrokerConfigs(
 	ctx context.Context, e znode.Entity, all []setting,
 ) ([]setting, error) {
 	var add []setting
-	var encoderSettings, offlineOnly []string
+	var encoderSettings, offlineOnly []string // offlineOnly: keys that cannot change while the broker runs
 	for _, s := range all {
 		if strings.HasPrefix(s.key, "password.encoder.") {
 			encoderSettings = append(encoderSettings, s.key+"="+s.value)

@@ -61,7 +61,8 @@ func (t *zkTopics) run(ctx context.Context, zk zkAdmin) error {
 	var errs [4]error
 	t.allTopics, errs[0] = zk.List(ctx, znode.TopicsPath)
 	t.markedForDeletion, errs[1] = zk.List(ctx, znode.DeleteTopicsPath)
-	if !t.Has("list", "delete") { // These need no brokers, so a malformed registration must not fail them.
+	// --list and --delete do not need the brokers, so a malformed broker registration must not make them fail.
+	if !t.Has("list", "delete") {
 		t.brokers, errs[2] = zk.liveBrokers(ctx)
 	}
 	errs[3] = t.parseConfigs()
@@ -131,6 +132,7 @@ func (t *zkTopics) create(ctx context.Context, name string) error {
 	if err := cmp.Or(err, t.zk.CreateParents(ctx, path), t.zk.CreateParents(ctx, configPath)); err != nil {
 		return err
 	}
+	// Store the keys in command-line order, which affects the order in which the tools later print them.
 	configs := toZnodeConfig(t.configs).EncodeLike(fmt.Appendf(nil, "%q", t.configs))
 	_, err = t.zk.Multi(ctx, t.zk.PutOp(read, configPath, configs), t.zk.CreateOp(path, body))
 	switch {

@@ -28,21 +28,22 @@ the controller quorum, waits until you stop them, and unregisters them.
 If it is interrupted, run it again.
 Usage: kalda decommission [options] ID...`
 
-// newSpec returns the options that both commands share, together with one command's own.
+// newSpec returns the options that both commands share, together with the options in own, which only one
+// command has.
 func newSpec(about string, own ...opt.Flag) *opt.Spec {
 	return &opt.Spec{About: about, Flags: slices.Concat([]opt.Flag{
 		opt.Value("bootstrap-server", "host:port,...", "REQUIRED: the brokers to connect to."),
 		opt.Value("command-config", "file", "Properties file for the admin client, such as TLS and SASL settings."),
 	}, own, []opt.Flag{
-		opt.Value("throttle", "bytes/s", fmt.Sprintf("Maximum rate at which each broker sends, and receives, data for replica moves; 0 means no limit (default: %d).", balance.DefaultRate)),
-		opt.Value("moves-per-broker", "count", fmt.Sprintf("Maximum number of replicas that a broker sends, and receives, at a time (default: %d).", balance.DefaultMovesPerBroker)),
+		opt.Value("throttle", "bytes/s", fmt.Sprintf("Maximum rate at which each broker sends data for replica moves, and at which it receives such data; 0 means no limit (default: %d).", balance.DefaultRate)),
+		opt.Value("moves-per-broker", "count", fmt.Sprintf("Maximum number of replicas that are copied from one broker at a time, and likewise to one broker (default: %d).", balance.DefaultMovesPerBroker)),
 		opt.Value("max-disk-percent", "percent", fmt.Sprintf("Maximum disk usage that a move may cause (default: %d).",
 			balance.DefaultMaxDiskPercent)),
 		opt.Value("down-timeout", "seconds", fmt.Sprintf("How long to wait for a broker that goes down, or for a move that is stuck (default: %.0f).", balance.DefaultDownTimeout.Seconds())),
 	})}
 }
 
-// commandRun is one run of either command.
+// commandRun is one run of `kalda balance` or `kalda decommission`.
 type commandRun struct {
 	*balancer.Balancer
 	cfg  balance.Config
@@ -174,7 +175,8 @@ func parseConfig(o *opt.Options, takesIDs bool) (cfg balance.Config, err error) 
 	return cfg, o.Need("bootstrap-server")
 }
 
-// newBalancerAdmin sends the balancer's requests through client, and marks errors that a retry cannot fix.
+// newBalancerAdmin returns a balancer.Admin that sends requests through client, and marks as permanent the
+// errors that a retry cannot fix.
 func newBalancerAdmin(client *kgo.Client) balancer.Admin {
 	return func(ctx context.Context, broker int32, req kmsg.Request) (resp kmsg.Response, err error) {
 		if broker == balancer.AnyBroker {

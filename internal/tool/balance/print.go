@@ -128,7 +128,7 @@ func (p *printer) printThrottleNotice(plan *balance.Plan, view *balancer.View, r
 	}
 	for _, b := range view.Brokers {
 		if rate > 0 && slices.ContainsFunc(b.Rates[:], balance.IsOperatorsRate) {
-			p.notice(fmt.Sprintf("Broker %d has a throttle of its own, which applies instead.", b.ID))
+			p.notice(fmt.Sprintf("Broker %d has a throttle of its own, which applies instead of --throttle.", b.ID))
 		}
 	}
 	p.notice("If you interrupt this command, the moves in progress continue. Run it again to finish the plan and remove the throttles.")

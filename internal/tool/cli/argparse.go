@@ -31,7 +31,7 @@ func (env *Env) RunSubcommands(args []string, global *opt.Spec, commands []Comma
 		return 1
 	}
 	before, word, after := splitCommand(global, args)
-	for _, a := range before { // The first of these options wins, even if the command line is invalid.
+	for _, a := range before { // The first help or version option takes effect, whatever else is on the line.
 		switch a {
 		case "-h", "--help", "-help":
 			env.printCommandHelp(env.Out, global, commands)
@@ -55,7 +55,7 @@ func (env *Env) RunSubcommands(args []string, global *opt.Spec, commands []Comma
 	return env.ArgumentError(fmt.Sprintf("invalid choice: '%s' (choose from '%s')", word, choices))
 }
 
-// ArgumentError prints a command-line error as argparse4j does, and returns the exit code.
+// ArgumentError prints a command-line error as argparse4j does, and returns the exit code 1.
 func (env *Env) ArgumentError(message string) int {
 	fmt.Fprintf(env.Err, "%s: error: %s\n", env.Name, message)
 	return 1

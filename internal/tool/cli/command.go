@@ -56,8 +56,9 @@ func (env *Env) Usage(s *opt.Spec, message string) int {
 	return 1
 }
 
-// CheckDeprecated prints a notice for each deprecated option that was given, to standard output as
-// Apache's tools do. pairs alternates old and new names, and format takes them in that order. It fails if an
+// CheckDeprecated prints a notice for each deprecated option that was given, to standard output as Apache's
+// tools do. pairs lists an option's old name, then its new name, and so on for further options. format is the
+// text of the notice, and takes the old name and then the new name as arguments. CheckDeprecated fails if an
 // option was given under both names.
 func (env *Env) CheckDeprecated(o *opt.Options, format string, pairs ...string) error {
 	for i := 0; i+1 < len(pairs); i += 2 {

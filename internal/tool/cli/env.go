@@ -19,15 +19,17 @@ type Env struct {
 	Network transport.Network
 }
 
-// Hooks start the servers. They are supplied by the program, so that the tools need not import the servers.
+// Servers holds the functions that run the servers. The main package supplies them, so that the tools need
+// not import the servers.
 type Hooks struct {
-	// Server runs a node until it is told to stop, and returns its exit code. An empty file means the built-in
-	// configuration: one combined node, clients on 9092, controller on 9093, data in ./data.
+	// RunKafka runs a Kafka node until it is told to stop, and returns its exit code. If file is "", it uses the
+	// built-in configuration: one combined node, clients on 9092, controller on 9093, data in ./data.
 	Server func(file string, overrides []string) int
-	// ZooKeeper runs a ZooKeeper server until it is told to stop, and returns its exit code. It takes the same
-	// arguments as Apache's server: a zoo.cfg, or a port and a directory. The default is port 2181 and
+	// RunZooKeeper runs a ZooKeeper server until it is told to stop, and returns its exit code. It takes the
+	// same arguments as Apache's server: a zoo.cfg, or a port and a directory. The default is port 2181 and
 	// ./data-zookeeper.
 	ZooKeeper func(args []string) int
-	// Dev runs the given number of nodes and ZooKeeper servers in one process, with the built-in configuration.
+	// RunDev runs the given number of Kafka nodes and ZooKeeper servers in one process, with the built-in
+	// configuration.
 	Dev func(nodes int, overrides []string) int
 }

@@ -24,7 +24,8 @@ func JoinIDs(ids []int32) string {
 	return strings.Join(words, ",")
 }
 
-// ParseUUID parses a UUID in Kafka's format, 22 characters of URL-safe Base64. Its errors are Apache's.
+// ParseUUID parses a UUID in Kafka's format, 22 characters of URL-safe Base64. Its error messages are those
+// of Apache's tools.
 func ParseUUID(text string) (id [16]byte, err error) {
 	raw, err := base64.RawURLEncoding.DecodeString(strings.TrimRight(text, "="))
 	if err != nil && len(raw) == 0 {
@@ -42,7 +43,8 @@ func ParseUUID(text string) (id [16]byte, err error) {
 // FormatUUID formats a UUID as Kafka does, in URL-safe Base64.
 func FormatUUID(id [16]byte) string { return base64.RawURLEncoding.EncodeToString(id[:]) }
 
-// WarnZooKeeperRefused returns a zkclient.Config.OnRefused that writes to w.
+// WarnZooKeeperRefused returns a callback for zkclient.Config.OnRefused, which writes a warning to w that the
+// servers refused the connection.
 func WarnZooKeeperRefused(w io.Writer) func(servers []string) {
 	return func(servers []string) {
 		fmt.Fprintf(w, "WARN Connection to ZooKeeper (%s) could not be established: connection refused.\n",

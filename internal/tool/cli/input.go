@@ -11,7 +11,8 @@ import (
 // maxInputSize limits the size of an input file. A reassignment plan for a million partitions fits.
 const maxInputSize = 256 << 20
 
-// ReadInput reads a file that is named on the command line. The error for a missing file is Apache's.
+// ReadInput reads a file that is named on the command line. For a missing file, the error message is that of
+// Apache's tools.
 func ReadInput(path string) ([]byte, error) {
 	data, err := schema.ReadUpTo(path, maxInputSize)
 	switch {

@@ -13,7 +13,7 @@ const Version = version.Number
 const KafkaVersion = "4.4.0"
 
 // VersionLine returns what `kalda version` prints. It begins with Kafka's version, as the output of Apache's
-// tools does, because scripts compare that.
+// tools does, because scripts compare that version number.
 func VersionLine() string {
 	commit, _ := version.Build()
 	return fmt.Sprintf("%s (Kalda %s, commit %s)", KafkaVersion, Version, commit)

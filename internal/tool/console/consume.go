@@ -95,12 +95,12 @@ func consume(in *invocation) (code int, err error) {
 	return 0, nil
 }
 
-// joinTimeout limits the wait to join a group. It is longer than the default session timeout, for which a
-// rebalance may wait if a member has died.
+// joinTimeout limits the wait to join a group. It is longer than the default session timeout, because a
+// rebalance may have to wait until the session of a dead member expires.
 const joinTimeout = time.Minute
 
-// pollAfterJoin is like poll, except that --timeout-ms does not apply until the context joining is done,
-// which means that the consumer has its assignment.
+// pollAfterJoin is like poll, except that --timeout-ms applies only once the consumer has its assignment. The
+// context joining is cancelled at that moment.
 func (c *consoleConsumer) pollAfterJoin(ctx, joining context.Context) ([]*kgo.Record, error) {
 	if c.timeout < 0 || joining.Err() != nil {
 		return c.poll(ctx)
@@ -149,8 +149,8 @@ func newConsumerFromOptions(in *invocation) (*consoleConsumer, error) {
 }
 
 // openTopic returns a reader once a broker has answered. A topic that does not exist yet is read from its
-// beginning even with --from-end, because all its records arrive from now on. endJoining is called when
-// the group has given the reader its assignment, or when there is none to wait for.
+// beginning even with --from-end, because all its records arrive from now on. endJoining is called when the
+// group has given the reader its assignment, or at once if there is no group or the topic does not exist.
 func openTopic(in *invocation, endJoining func()) (*kclient.Reader, error) {
 	sub := kclient.Subscription{Topic: in.topic, NoGroup: in.props["group.id"] == ""}
 	if sub.OnRebalance = func(bool, map[string][]int32) { endJoining() }; sub.NoGroup {

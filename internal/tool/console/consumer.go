@@ -387,8 +387,9 @@ func (c *consoleConsumer) printRecords(records []*kgo.Record) (outcomes []kgo.Ac
 	return outcomes, nil
 }
 
-// finishRecords ends the processing of one poll. outcomes covers the records that were handled, which are a
-// prefix of records; a share consumer acknowledges them. The rest are left for the group's next consumer.
+// finishRecords ends the processing of one poll. outcomes has an entry for each record that was printed or
+// skipped; these are the first len(outcomes) records, and a share consumer acknowledges them. The remaining
+// records are left for the group's next consumer.
 func (c *consoleConsumer) finishRecords(records []*kgo.Record, outcomes []kgo.AckStatus) {
 	if c.ackStatus == 0 {
 		c.reader.Unread(records[len(outcomes):])

@@ -112,7 +112,7 @@ func (in *invocation) explainTimeout(err error) error {
 		in.props["bootstrap.servers"])
 }
 
-// countRecords returns "1 record" or "n records".
+// formatRecordCount returns "1 record" or "n records".
 func countRecords(n int64) string {
 	if n == 1 {
 		return "1 record"

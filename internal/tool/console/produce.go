@@ -77,7 +77,8 @@ func produce(in *invocation) (code int, err error) {
 	case sig := <-stop:
 		code, grace = signalExitCode(sig), repeatedSignalWindow
 	}
-	time.AfterFunc(grace, stopNotify) // After that, a signal kills the process without waiting for the broker.
+	// Once the grace period is over, a signal kills the process without waiting for the broker.
+	time.AfterFunc(grace, stopNotify)
 	p.sendMu.Lock()
 	p.sender.Flush()
 	fmt.Fprintf(in.Err, "Wrote %s to %s.\n", countRecords(p.acknowledged.Load()), in.topic)
@@ -137,8 +138,8 @@ func (p *produceCommand) sendAll() error {
 	}
 }
 
-// send queues a record, unless an earlier one is known to have failed. number is its position in the input,
-// for error messages.
+// send queues a record, unless an earlier record is known to have failed. number is the record's position in
+// the input, for error messages.
 func (p *produceCommand) send(number int, text []byte) error {
 	if text == nil {
 		text = []byte{} // A null value would delete its key from a compacted topic.

@@ -36,8 +36,8 @@ func (j *eventPrinter) print(e any) {
 	_ = j.out.Encode(e) // The tools ignore a closed standard output.
 }
 
-// repeatedSignalWindow is how long after the first signal further ones are ignored. timeout(1) sends two at
-// once.
+// repeatedSignalWindow is how long further signals are ignored after the first, because timeout(1) sends two
+// signals at once.
 const repeatedSignalWindow = time.Second
 
 // notifyShutdown delivers SIGINT and SIGTERM to the returned channel. The returned function restores their
@@ -48,8 +48,9 @@ func notifyShutdown() (<-chan os.Signal, func()) {
 	return got, func() { signal.Stop(got) }
 }
 
-// ignoreBrokenPipes turns a write to a closed standard output into an error. SIGPIPE would kill a consumer
-// before it has left its group, and the next member would have to wait for its session to expire.
+// ignoreBrokenPipes turns a write to a closed standard output into an error. Otherwise SIGPIPE would kill a
+// consumer before it has left its group, and the group's next member would have to wait until the killed
+// consumer's session expires.
 func ignoreBrokenPipes() { signal.Ignore(syscall.SIGPIPE) }
 
 // signalExitCode returns the exit code of a JVM that was stopped by the signal.

@@ -29,7 +29,7 @@ func verifiableShareSpec() *opt.Spec {
 			{Name: "verbose", Help: "Print every record."},
 			opt.Value("acknowledgement-mode", "mode", "The mode: auto (the default), sync or async. In every mode, the records of one poll are acknowledged before the next poll."),
 			opt.Value("ack-pattern", "types", "With sync or async: a comma-separated cycle of accept, release, reject and renew. "+
-				"A record's offset selects its entry, and a renewed record gets the next one."),
+				"A record gets the entry at its offset modulo the list's length. After each renewal it gets the next entry."),
 			opt.Value("offset-reset-strategy", "strategy", "Set the group's share.auto.offset.reset before joining: earliest or latest."),
 			opt.Value("command-config", "file", "A file of client properties. Command-line options override them."),
 		},
@@ -137,7 +137,8 @@ func (v *verifiableShareConsumer) consume(ctx context.Context) error {
 	for v.wantsMore(ctx) && err == nil {
 		var records []*kgo.Record
 		records, err = reader.Poll(ctx, 0)
-		// Java's consumer returns renewed records from its next poll, and franz-go would accept them there.
+		// Java's consumer returns renewed records again from its next poll, whereas franz-go's next poll would
+		// acknowledge them as accepted. So renewed records are processed again here, before the next poll.
 		for renewals := 0; len(records) > 0 && v.wantsMore(ctx); renewals++ {
 			records = v.acknowledge(ctx, records, renewals)
 		}

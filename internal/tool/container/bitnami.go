@@ -11,8 +11,8 @@ import (
 
 // This file has the conventions that Bitnami's two images share.
 
-// isYes parses a boolean variable. A value that is neither yes nor no is an error, since Bitnami's scripts
-// would read a quoted "yes" as no and leave a protection off.
+// isYes parses a boolean variable. A value that is neither yes nor no is an error. Bitnami's scripts treat
+// such a value, for example "yes" with its quotes, as no, and so could silently leave a security feature off.
 func (e *environment) isYes(name string) (bool, error) {
 	switch strings.ToLower(e.vars[name]) {
 	case "yes", "true", "1":
@@ -63,8 +63,8 @@ func (e *environment) accounts(usersVariable, passwordsVariable string) ([]accou
 	return all, nil
 }
 
-// loginModule returns a JAAS module entry that logs in as own, if that has a name, and accepts the other
-// accounts.
+// loginModule returns a JAAS entry for a login module class. The entry logs in to other servers with the
+// account own, unless own has no name, and accepts logins from the accounts in accepted.
 func loginModule(class string, own account, accepted []account) string {
 	quote := func(s string) string {
 		return `"` + strings.NewReplacer(`\`, `\\`, `"`, `\"`, "\n", `\n`, "\r", `\r`).Replace(s) + `"`
@@ -85,7 +85,7 @@ func (e *environment) namesJAASFile() bool {
 	return jaas.SystemProperties(flags)[jaas.ConfigProperty] != ""
 }
 
-// useJAASFile adds the flag for a JAAS file to a variable.
+// useJAASFile appends the JVM flag that names the JAAS file at path to an environment variable.
 func (e *environment) useJAASFile(variable, path string) error {
 	return e.addJVMFlags(variable, `"-D`+jaas.ConfigProperty+"="+path+`"`)
 }

@@ -29,8 +29,8 @@ KAFKA_* and CLUSTER_ID for Kafka, ZOO_* or ZOOKEEPER_* for ZooKeeper. They also 
 "kalda container cub" runs the image's cub command, which waits until a server is ready.
 `
 
-// step selects one phase of the startup; the empty step is both. Scripts for Confluent's image run the two
-// phases separately.
+// startupPhase selects one phase of the startup; the empty value selects both. Scripts for Confluent's image
+// run the two phases separately.
 type step string
 
 const (
@@ -98,8 +98,8 @@ func (e *environment) role() (string, error) {
 	return "kafka", nil
 }
 
-// present returns those of the named variables that the operator has set. It omits empty ones and Kubernetes
-// service links.
+// nonEmpty returns those of the named variables that the operator has set. It omits empty variables, and
+// those that Kubernetes adds for each service ("service links", such as KAFKA_PORT=tcp://...).
 func (e *environment) present(names ...string) []string {
 	return slices.DeleteFunc(slices.Clone(names), func(name string) bool {
 		return e.vars[name] == "" || e.vars.IsServiceLink(name)

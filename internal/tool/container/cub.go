@@ -52,7 +52,8 @@ func cub(env *cli.Env, args []string) int {
 			return 0
 		}
 		if ctx.Err() == nil || errors.Is(cause, context.DeadlineExceeded) {
-			cause = err // The previous error is more useful than that of an attempt cut short by the deadline.
+			// The previous error is more useful than the error of an attempt that the deadline cut short.
+			cause = err
 		}
 		time.Sleep(probePause)
 	}
@@ -97,7 +98,8 @@ func kafkaProbe(env *cli.Env, o *opt.Options, count string) (probe, error) {
 	}
 	settings := kclient.Props{}
 	if file := o.Or("config", ""); file != "" {
-		// The file is often the broker's own, whose keys would cause client warnings.
+		// The file is often a broker's server.properties, so the warnings about keys that a client does not know
+		// are discarded.
 		if settings, err = kclient.LoadProps(io.Discard, file); err != nil {
 			return nil, err
 		}
@@ -115,7 +117,7 @@ func kafkaProbe(env *cli.Env, o *opt.Options, count string) (probe, error) {
 		defer client.Close()
 		ids, err := kclient.BrokerIDs(ctx, client)
 		if err != nil && ctx.Err() != nil {
-			return errors.New("no broker answers; a secured listener needs -c")
+			return errors.New("no broker answers; if the listener uses TLS or SASL, pass the client properties with -c")
 		} else if err != nil {
 			return err
 		}
@@ -123,7 +125,8 @@ func kafkaProbe(env *cli.Env, o *opt.Options, count string) (probe, error) {
 	}, nil
 }
 
-// zooKeeperProbe opens a session, and counts the registered brokers if any are wanted.
+// zooKeeperProbe returns a probe that opens a session. If brokers is positive, the probe also requires that
+// many registered brokers.
 func zooKeeperProbe(env *cli.Env, connect string, brokers int) (probe, error) {
 	flags := schema.KafkaFlags(env.Getenv)
 	if strings.EqualFold(env.Getenv("ZOOKEEPER_SASL_ENABLED"), "false") {

@@ -10,7 +10,7 @@ import (
 	"github.com/kalda/kalda/internal/format/textfile"
 )
 
-// propertiesText writes settings in ASCII, sorted by key.
+// propertiesText returns settings as the text of a properties file, in ASCII and sorted by key.
 func propertiesText(settings map[string]string) string {
 	var text strings.Builder
 	for _, key := range slices.Sorted(maps.Keys(settings)) {
@@ -19,7 +19,8 @@ func propertiesText(settings map[string]string) string {
 	return text.String()
 }
 
-// nameVariables extends an error about a generated file with the variables that set the keys it mentions.
+// addVariableNames extends an error about a generated file: for each key that the error mentions, it adds the
+// variable that set the key. sources maps keys to variables.
 func nameVariables(err error, sources map[string]string) error {
 	words := regexp.MustCompile(`[\w-]+(\.[\w-]+)*`).FindAllString(err.Error(), -1)
 	origins := describeSources(sources, func(key string) bool { return slices.Contains(words, key) })

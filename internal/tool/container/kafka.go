@@ -34,14 +34,15 @@ const (
 
 const generatedHeader = "# Written at each start, from " + mountedConfig + " and the KAFKA_* variables.\n"
 
-// writeGeneratedConfig writes a file, unless it would replace one that this command did not write.
+// writeGeneratedConfig writes a configuration file. It fails if a file exists at path that this command did
+// not write.
 func writeGeneratedConfig(path, text string) error {
 	switch old, err := os.ReadFile(path); {
 	case errors.Is(err, fs.ErrNotExist):
 	case err != nil:
 		return err
 	case !bytes.HasPrefix(old, []byte(generatedHeader)):
-		return fmt.Errorf("%s was not written by this command, and is kept", path)
+		return fmt.Errorf("%s already exists and was not written by this command, so it is kept", path)
 	}
 	return writeFile(path, text)
 }
@@ -114,7 +115,8 @@ func (e *environment) formatIfNew(env *cli.Env, cfg *config.Server, plan *kafkaP
 	case err != nil:
 		return fail(env, err)
 	}
-	// Log the findings here, because the node will not see those that this check has resolved.
+	// Log the warnings here. storage.Check has already corrected some of the problems, so the node will not find
+	// them again when it starts.
 	found.LogWarnings(obs.NewLogs(env.Out, cfg.LogLevel()).Named("container"))
 	return 0
 }
@@ -135,7 +137,7 @@ func formatAdvice(message string) string {
 	switch {
 	case strings.Contains(message, fs.ErrPermission.Error()):
 		return fmt.Sprintf("this container runs as user %d and group %d; make the data folder writable for them, or set `user` to its owner", os.Getuid(), os.Getgid())
-	case strings.Contains(message, " --"): // It names an option.
+	case strings.Contains(message, " --"): // The error message mentions a command-line option.
 		return "set KALDA_FORMAT_ARGS to pass extra arguments for formatting"
 	}
 	return ""
@@ -193,8 +195,9 @@ func (e *environment) loadFile(plan *kafkaPlan, path string) error {
 	return textfile.InFile(path, err)
 }
 
-// resolveValue returns an entry's value. Java and Kalda read some bytes differently, and the generated file
-// does not preserve the bytes, so for a key that controls access the ambiguity is resolved here.
+// resolveValue returns the value to write to the generated file for an entry. Java and Kalda read some bytes
+// differently, such as those outside ASCII. The generated file is escaped and does not preserve the original
+// bytes, so for a key that controls access, config.StrictKeys must decide on the value here.
 func (e *environment) resolveValue(p textfile.Property) (string, error) {
 	k := config.SecretFilter().Lookup(p.Key)
 	if k == nil || !config.StrictKeys.Has(k) || !p.HiddenFromJava && p.JavaValue() == p.Value {
@@ -208,16 +211,18 @@ func (e *environment) resolveValue(p textfile.Property) (string, error) {
 }
 
 func (e *environment) setFromVariable(plan *kafkaPlan, key, variable string) {
-	if key == "advertised.listeners" && e.vars[variable] == "" { // Templates leave it empty on controllers.
+	// Deployment templates leave advertised.listeners empty on controllers.
+	if key == "advertised.listeners" && e.vars[variable] == "" {
 		return
 	}
 	e.setRawValue(plan, key, e.vars[variable])
 	plan.sources[key] = variable
 }
 
-// setRawValue sets a key to text that the other images paste unescaped into their file, so escapes apply.
+// setRawValue sets a key to text in properties file syntax. The other images paste a variable's text into
+// their file without escaping it, so backslash escapes in text are interpreted here too.
 func (e *environment) setRawValue(plan *kafkaPlan, key, text string) {
-	// Only a file's entry can fail.
+	// resolveValue fails only for an entry that was read from a file.
 	plan.settings[key], _ = e.resolveValue(imageenv.PropertyFromVariable(key, text))
 }
 
@@ -226,7 +231,8 @@ func isSingleNode(settings map[string]string) bool {
 	return settings["process.roles"] == "" && settings["zookeeper.connect"] == "" && !namesQuorum(settings)
 }
 
-// deriveSettings adds the defaults. Bitnami's image does not take its listeners from the advertised ones.
+// deriveSettings adds defaults for the settings that are missing. If listenAsAdvertised is set, listeners
+// defaults to advertised.listeners with each host replaced by 0.0.0.0. Bitnami's image has no such default.
 func (e *environment) deriveSettings(settings map[string]string, listenAsAdvertised bool) {
 	setDefault := func(key, value string) {
 		if settings[key] == "" && value != "" {
@@ -256,7 +262,8 @@ func namesQuorum(settings map[string]string) bool {
 	return settings["controller.quorum.voters"] != "" || settings["controller.quorum.bootstrap.servers"] != ""
 }
 
-// soleVoter returns this node as a voter, or "" if it is not a controller. Testcontainers may omit voters.
+// soleVoter returns this node's entry for controller.quorum.voters, or "" if the node has no controller
+// listener. It is needed because Testcontainers may leave that setting out.
 func soleVoter(settings map[string]string) string {
 	name, _, _ := strings.Cut(settings["controller.listener.names"], ",")
 	for listener := range strings.SplitSeq(settings["listeners"], ",") {
@@ -274,7 +281,9 @@ func logLevel(log4j string) string {
 	return strings.NewReplacer("OFF", "ERROR", "FATAL", "ERROR", "ALL", "TRACE").Replace(strings.ToUpper(log4j))
 }
 
-// resolveSecrets replaces the names of files in dir by the locations of key stores and by their passwords.
+// resolveSecrets replaces the settings that name files in dir. ssl.keystore.filename becomes
+// ssl.keystore.location, and ssl.keystore.credentials becomes ssl.keystore.password, whose value is the
+// file's content. The same applies to ssl.truststore.* and ssl.key.*.
 func resolveSecrets(settings map[string]string, dir string) error {
 	for _, prefix := range []string{"ssl.keystore.", "ssl.truststore.", "ssl.key."} {
 		if name := settings[prefix+"filename"]; name != "" {
@@ -283,7 +292,7 @@ func resolveSecrets(settings map[string]string, dir string) error {
 		if name := settings[prefix+"credentials"]; name != "" {
 			password, err := readPassword(filepath.Join(dir, name))
 			if err != nil {
-				// The message leaves the name out, because people put the password itself there by mistake.
+				// The message omits the variable's value, because people set it to the password itself by mistake.
 				variable := strings.ToUpper(strings.ReplaceAll("kafka."+prefix+"credentials", ".", "_"))
 				return fmt.Errorf("%s must name a readable text file in %s", variable, dir)
 			}

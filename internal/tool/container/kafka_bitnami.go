@@ -18,7 +18,7 @@ const (
 	bitnamiKeyPrefix     = "KAFKA_CFG_"
 	bitnamiKafkaConfig   = "/opt/bitnami/kafka/config"
 	bitnamiMountedConfig = "/bitnami/kafka/config"
-	bitnamiOldConfig     = "/opt/bitnami/kafka/conf" // where files were mounted for its earlier images
+	bitnamiOldConfig     = "/opt/bitnami/kafka/conf" // the mount point in Bitnami's earlier images
 	initScriptsDir       = "/docker-entrypoint-initdb.d"
 )
 
@@ -79,7 +79,7 @@ func (e *environment) planBitnamiKafka(plan *kafkaPlan, evidence bitnamiEvidence
 	if kraft, err := e.isYes("KAFKA_ENABLE_KRAFT"); err != nil {
 		return err
 	} else if e.vars["KAFKA_ENABLE_KRAFT"] != "" && !kraft && plan.settings["zookeeper.connect"] == "" {
-		return errors.New("KAFKA_ENABLE_KRAFT=no needs KAFKA_CFG_ZOOKEEPER_CONNECT")
+		return errors.New("KAFKA_ENABLE_KRAFT=no selects ZooKeeper mode, but KAFKA_CFG_ZOOKEEPER_CONNECT is not set")
 	}
 	if err := e.checkIgnoredSpellings(plan, evidence); err != nil {
 		return err
@@ -97,9 +97,10 @@ func (e *environment) planBitnamiKafka(plan *kafkaPlan, evidence bitnamiEvidence
 		e.chooseLogDirs(plan.settings, bitnamiKafkaData))
 }
 
-// useSampleReplication sets the replication of the internal topics to 1, which a single broker needs in
-// ZooKeeper mode. Bitnami's image gets these values from Kafka's sample file. A replicated cluster that may
-// have been written for Confluent's image keeps Kafka's defaults.
+// defaultToSingleReplica sets the replication settings of the internal topics to 1 where they are unset,
+// which a single broker needs in ZooKeeper mode. Bitnami's image gets these values from Kafka's sample
+// server.properties. Kafka's defaults are kept if some setting asks for more replicas and the variables may
+// have been written for Confluent's image.
 func (e *environment) useSampleReplication(settings map[string]string, evidence bitnamiEvidence) {
 	keys := []string{
 		"offsets.topic.replication.factor", "transaction.state.log.replication.factor",
@@ -165,16 +166,16 @@ func (e *environment) readBitnamiKeys(plan *kafkaPlan) error {
 		key := protocols.Replace(imageenv.KafkaKey(strings.Replace(name, bitnamiKeyPrefix, "KAFKA_", 1)))
 		key = cmp.Or(bitnamiOldNames[name], key)
 		if other := plan.sources[key]; other != "" && e.vars[other] != e.vars[name] {
-			return fmt.Errorf("%s and %s differ; remove one", other, name)
+			return fmt.Errorf("%s and %s set the same property to values that differ; remove one of them", other, name)
 		}
 		e.setFromVariable(plan, key, name)
 	}
 	return nil
 }
 
-// copyTree copies a mounted folder, if it exists, to the path at which Bitnami's image has it and settings
-// refer to it. It follows links and skips names that begin with a dot, to suit the layout in which Kubernetes
-// mounts secrets.
+// copyTree recursively copies the mounted folder from, if it exists. Bitnami's image makes the same copy, and
+// settings refer to the copied files. copyTree follows links and skips names that begin with a dot, because
+// Kubernetes mounts each secret as a link into a hidden folder.
 func copyTree(from, to string, depth int) error {
 	const maxDepth = 8
 	info, err := os.Stat(from)

@@ -72,15 +72,17 @@ func (e *environment) planBitnamiSecurity(plan *kafkaPlan, evidence bitnamiEvide
 		unused = append(unused, e.present("KAFKA_CERTIFICATE_PASSWORD", "KAFKA_TLS_CLIENT_AUTH")...)
 	}
 	allowed, err := e.isYes("ALLOW_PLAINTEXT_LISTENER")
-	// One protected listener satisfies Bitnami's image, since the controllers' is often PLAINTEXT.
+	// Bitnami's image allows PLAINTEXT listeners if any other listener uses SASL or TLS, because the controller
+	// listener is often PLAINTEXT.
 	switch open := slices.Contains(used, "PLAINTEXT") && !usesSASL && !usesTLS && !allowed; {
 	case err != nil:
 		return err
 	case open && e.vars["ALLOW_PLAINTEXT_LISTENER"] != "":
-		return errors.New("ALLOW_PLAINTEXT_LISTENER forbids the PLAINTEXT listener in KAFKA_CFG_LISTENERS")
+		return errors.New("KAFKA_CFG_LISTENERS has a PLAINTEXT listener and none with SASL or TLS, but ALLOW_PLAINTEXT_LISTENER is off; set it to yes, or secure a listener")
 	case open && len(unused) > 0:
 		return fmt.Errorf("%s would protect nothing: no listener in KAFKA_CFG_LISTENERS uses SASL or TLS. Change the listeners, or set ALLOW_PLAINTEXT_LISTENER=yes", unused[0])
-	case !evidence.certain: // Another image would add no login and no TLS setting.
+	case !evidence.certain:
+		// The variables may be meant for another image, which would derive no logins and no TLS settings.
 		return nil
 	}
 	e.warnIgnored(unused, "no listener uses the protocol (SASL or TLS) that they configure")
@@ -107,9 +109,9 @@ func (e *environment) bitnamiCertificate(name string) string {
 	return ""
 }
 
-// bitnamiStores returns the type and the paths of the stores NAME.keystore and NAME.truststore. The variables
-// PREFIX+TYPE and PREFIX+TRUSTSTORE_FILE override the defaults. A PEM key and its certificate are joined in
-// one file.
+// bitnamiStores returns the type and the paths of the key store and the trust store, which are the mounted
+// files name.keystore.* and name.truststore.*. The variables prefix+"TYPE" and prefix+"TRUSTSTORE_FILE"
+// override the defaults. A PEM key and its certificate are joined in one new file.
 func (e *environment) bitnamiStores(name, prefix string) (kind, keyStore, trustStore string, err error) {
 	kind = strings.ToUpper(cmp.Or(e.vars[prefix+"TYPE"], "JKS"))
 	if kind != "JKS" && kind != "PEM" {
@@ -157,8 +159,9 @@ func (e *environment) planBitnamiTLS(plan *kafkaPlan, protocols map[string]strin
 	return e.checkBitnamiTLSVariables(plan)
 }
 
-// checkBitnamiTLSVariables refuses a KAFKA_TLS_* variable that asks for something and would have no effect.
-// Nodes often share their variables, so one may be for a listener that only the protocol map names.
+// checkBitnamiTLSVariables refuses a KAFKA_TLS_* variable that would have no effect, unless its value is
+// "none". Nodes often share their variables, so it accepts a variable for a listener that this node does not
+// have, if listener.security.protocol.map names that listener.
 func (e *environment) checkBitnamiTLSVariables(plan *kafkaPlan) error {
 	known := slices.Concat(bitnamiKafkaVariables, slices.Collect(maps.Values(plan.sources)))
 	for _, pair := range schema.ParseList(strings.ToUpper(plan.settings["listener.security.protocol.map"])) {
@@ -173,7 +176,7 @@ func (e *environment) checkBitnamiTLSVariables(plan *kafkaPlan) error {
 	return nil
 }
 
-// planBitnamiSASL gives each SASL listener its logins, unless the operator has a JAAS file for that.
+// planBitnamiSASL derives the JAAS settings of each SASL listener, unless the operator supplies a JAAS file.
 func (e *environment) planBitnamiSASL(plan *kafkaPlan, protocols map[string]string) error {
 	e.vars["KAFKA_CLIENT_USERS"] = cmp.Or(e.vars["KAFKA_CLIENT_USERS"], e.vars["KAFKA_CLIENT_USER"],
 		e.vars["KAFKA_BROKER_USER"], "user")
@@ -208,7 +211,7 @@ type bitnamiLogins struct {
 	*environment
 	plan         *kafkaPlan
 	clients      []account
-	usesDefaults bool // The operator has chosen no passwords for clients.
+	usesDefaults bool // no client passwords are configured, so Bitnami's default password applies
 }
 
 // addListener adds the JAAS settings of one listener. A controller listener accepts only the controllers'
@@ -321,7 +324,8 @@ func (e *environment) planBitnamiZooKeeperClient(plan *kafkaPlan) error {
 }
 
 // planZooKeeperHostnameCheck turns off the verification of ZooKeeper's host name if the variable is false, as
-// Bitnami documents. Its early images did so; later ones ignore the variable and always verify.
+// Bitnami's documentation describes. Bitnami's early images behaved that way; its later images ignore the
+// variable and always verify.
 func (e *environment) planZooKeeperHostnameCheck(plan *kafkaPlan, variable string) error {
 	const key = "zookeeper.ssl.endpoint.identification.algorithm"
 	verify, err := e.isYes(variable)

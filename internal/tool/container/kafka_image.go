@@ -11,13 +11,14 @@ import (
 )
 
 // This file decides which image a Kafka container's variables were written for. People copy variables between
-// the images, and each image ignores those of the others, so a stray one must not change what the node does.
+// the images, and each image ignores the variables of the others. Such a stray variable had no effect in the
+// original image, so it must not change what the node does here either.
 
 // bitnamiEvidence is the variable or file that suggests that the configuration was written for Bitnami's
 // image. The zero value means another image.
 type bitnamiEvidence struct {
 	name    string
-	certain bool // If not, the container would also have run on Apache's or Confluent's image.
+	certain bool // if false, the configuration also works with Apache's or Confluent's image
 }
 
 // commonStrayNames are Bitnami's variables that compose files for the other images often set without
@@ -44,7 +45,8 @@ func (e *environment) findBitnamiSign() bitnamiEvidence {
 	}
 	for _, dir := range []string{bitnamiMountedConfig, bitnamiKafkaConfig} {
 		for _, name := range []string{"server.properties", "kafka_jaas.conf", "certs"} {
-			// Files for the other images may keep their stores and logins at these paths too.
+			// A configuration for another image may mount its key stores and JAAS file at these paths too, so those
+			// files count as evidence only together with one of Bitnami's variables.
 			hinted := name == "server.properties" || len(possiblyStray) > 0 || e.vars["ALLOW_PLAINTEXT_LISTENER"] != ""
 			if path := filepath.Join(dir, name); hinted && exists(e.path(path)) {
 				return bitnamiEvidence{path, true}
@@ -64,9 +66,9 @@ func (e *environment) findBitnamiSign() bitnamiEvidence {
 	return bitnamiEvidence{}
 }
 
-// checkIgnoredSpellings refuses a variable that could widen access or delete records, if the image that the
-// container used before may have ignored it. Bitnami's image ignores most variables without CFG_, and the
-// other images ignore all variables with it.
+// checkPossiblyIgnoredVariables refuses a variable that could widen access or delete records, if the image
+// that the container used before may have ignored it. Bitnami's image ignores most KAFKA_* variables that
+// lack CFG_ in their names, and the other images ignore all KAFKA_CFG_* variables.
 func (e *environment) checkIgnoredSpellings(plan *kafkaPlan, evidence bitnamiEvidence) error {
 	readByAll := []string{"log.retention.bytes", "log.retention.hours", "ssl.endpoint.identification.algorithm"}
 	hasFile := exists(e.path(mountedConfig)) || exists(e.bitnamiFile("server.properties"))

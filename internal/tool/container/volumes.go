@@ -21,8 +21,8 @@ type dataLayout struct {
 	data, log string // log is ZooKeeper's dataLogDir, if it has one
 	volume    string // a mount at or below this path means that the data belongs here
 
-	// declared is set if Kalda's Dockerfile declares the volume. It is then mounted in every container, so the
-	// mount alone does not show what the operator wants.
+	// declared is set if Kalda's Dockerfile has a VOLUME instruction for the path. The container engine then
+	// mounts a volume there in every container, so a mount does not prove that the operator asked for it.
 	declared bool
 }
 
@@ -47,13 +47,15 @@ var (
 	zooKeeperLayouts = []dataLayout{apacheZooKeeperData, confluentZooKeeperData, bitnamiZooKeeperData}
 )
 
-// chooseLayout decides where the data is when no variable says so. The variables do not always tell which
-// image a compose file was written for, so the order is:
+// chooseLayout decides where the data is when no variable says so. usual is the layout of the image that the
+// variables suggest, and variable is the one that error messages tell the operator to set. The variables do
+// not always show which image a compose file was written for, so the order of preference is:
 //
-//  1. the one place that holds data;
-//  2. a place that the operator has mounted: first those that the image does not declare, because anonymous
-//     volumes cannot be recognized with every engine;
-//  3. the usual place for these variables, unless it is lost with the container and a volume is available.
+//  1. the only layout that already holds data;
+//  2. a layout at which the operator has mounted a volume. Paths that the Dockerfile does not declare come
+//     first, because with some container engines an anonymous volume looks like an operator's mount;
+//  3. a layout on an anonymous volume, since data outside any volume is lost with the container;
+//  4. usual, which also comes first within steps 2 and 3.
 func (e *environment) chooseLayout(all []dataLayout, usual dataLayout, variable string) (dataLayout, error) {
 	var used []dataLayout
 	for _, l := range all {
@@ -99,7 +101,8 @@ func (e *environment) holdsData(l dataLayout) (bool, error) {
 	return false, nil
 }
 
-// isMounted reports whether a layout's data directory is on a volume of its own, of the given kind.
+// isMounted reports whether a layout's data directory is on a volume that is mounted at or below l.volume.
+// anonymous selects the kind of volume: one that the engine created for a declared path, or any other.
 func (e *environment) isMounted(l dataLayout, anonymous bool) bool {
 	return slices.ContainsFunc(e.mounts, func(m mount) bool {
 		return (m.anonymous && l.declared) == anonymous &&
@@ -110,9 +113,10 @@ func (e *environment) isMounted(l dataLayout, anonymous bool) bool {
 // isWithin reports whether path is dir or below it. It is false if dir is "/", which is never a volume.
 func isWithin(path, dir string) bool { return strings.HasPrefix(path+"/", dir+"/") }
 
-// checkNotHidden refuses to start with an empty dir in an anonymous volume that is mounted inside one of the
-// operator's mounts. A previous image that did not declare that volume kept its data in the outer mount,
-// where the volume now hides it from every process in the container.
+// checkNotHidden refuses to start if dir holds no data and is on an anonymous volume that is mounted inside
+// one of the operator's mounts. A previous image that did not declare that volume kept its data in the
+// operator's mount, and the anonymous volume now covers that data. Example: the operator mounts
+// /var/lib/kafka, and the engine adds an anonymous volume at /var/lib/kafka/data.
 func (e *environment) checkNotHidden(dir string) error {
 	dir = filepath.Clean(dir)
 	if hasFiles(dir, "meta.properties") || hasFiles(dir, zooKeeperFiles) {
@@ -129,7 +133,7 @@ func (e *environment) checkNotHidden(dir string) error {
 		return nil
 	}
 	return fmt.Errorf("this image declares a volume at %[1]s, which is empty and hides whatever the mount at %[2]s has there; "+
-		"mount that subfolder at %[1]s too", above[0].point, above[1].point)
+		"mount the matching subfolder of that mount's source at %[1]s too", above[0].point, above[1].point)
 }
 
 // readMounts returns the process's mounts, or none if there is no /proc.
@@ -167,8 +171,9 @@ func (e *environment) chooseLogDirs(settings map[string]string, usual dataLayout
 	return err
 }
 
-// checkLogDir refuses a log directory that would abandon the data in one of the earlier layouts. The image
-// that the container used before may have ignored the setting that names it.
+// checkLogDir refuses the log directory dir if one of the layouts in earlier holds data in another folder,
+// because that data would be abandoned. This happens if the image that the container used before ignored the
+// setting that names dir.
 func (e *environment) checkLogDir(dir, setting string, earlier ...dataLayout) error {
 	for _, l := range earlier {
 		if has, _ := e.holdsData(l); has && !schema.SameFile(dir, e.path(l.data)) {
@@ -193,8 +198,9 @@ func (e *environment) zooKeeperDirs(usual dataLayout) (data, log string, err err
 	return data, cmp.Or(e.vars["ZOO_DATA_LOG_DIR"], log), cmp.Or(err, e.checkZooKeeperDirs())
 }
 
-// layoutWithLogsOf returns the layout that has the transaction logs of a dataDir. Without them the server
-// would revert to its last snapshot, and with those of another layout it would serve a different tree.
+// layoutWithLogsOf returns the layout that has the transaction logs of a dataDir. Without these logs the
+// server would revert to its last snapshot, and with the logs of another layout it would serve a different
+// tree.
 func (e *environment) layoutWithLogsOf(dataDir string, usual dataLayout) dataLayout {
 	for _, l := range zooKeeperLayouts {
 		if schema.SameFile(dataDir, e.path(l.data)) && hasFiles(e.path(cmp.Or(l.log, l.data)), "version-2/log.*") {

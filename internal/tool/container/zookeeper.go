@@ -25,7 +25,7 @@ const (
 	requireSchemeVariable = "ZOOKEEPER_REQUIRE_CLIENT_AUTH_SCHEME"
 )
 
-// zooKeeperPlan is how a ZooKeeper server is to be configured.
+// zooKeeperPlan describes how to configure a ZooKeeper server.
 type zooKeeperPlan struct {
 	configDir, dataDir string
 	idVariable         string            // the variable that holds the server's id
@@ -91,7 +91,8 @@ func (e *environment) planZooKeeper() (*zooKeeperPlan, error) {
 	if err := translate(plan); err != nil {
 		return nil, err
 	}
-	// A file for Apache's image may carry a stray variable of another image, and must still get its id.
+	// A compose file for Apache's image may also set a variable of another image, and so be mistaken for that
+	// image. ZOO_MY_ID must still give the server its id.
 	if e.vars[plan.idVariable] == "" && e.vars["ZOO_MY_ID"] != "" {
 		plan.idVariable, plan.usedVariables = "ZOO_MY_ID", append(plan.usedVariables, "ZOO_MY_ID")
 	}
@@ -106,7 +107,7 @@ func (e *environment) planZooKeeper() (*zooKeeperPlan, error) {
 // if one of them concerns security, data or the ensemble.
 func (e *environment) checkUnusedZooKeeperVariables(used []string) error {
 	used = append(used, "ZOO_CONF_DIR", "ZOO_LOG_DIR", "ZOO_LOG_FILE", "ZOO_DATADIR_AUTOCREATE_DISABLE",
-		requireSchemeVariable, "ZOOKEEPER_SASL_ENABLED") // The last is for Confluent's readiness check.
+		requireSchemeVariable, "ZOOKEEPER_SASL_ENABLED") // Confluent's readiness check reads the last one.
 	unused := slices.DeleteFunc(
 		e.present(slices.Concat(e.vars.SettingNames("ZOO_"), e.vars.SettingNames("ZOOKEEPER_"))...),
 		func(name string) bool { return slices.Contains(used, name) })
@@ -120,14 +121,15 @@ func (e *environment) checkUnusedZooKeeperVariables(used []string) error {
 	return nil
 }
 
-// isConfluentPortStray reports whether Confluent's variable for the client port is only a copy in a service
-// whose servers or settings are written for another image.
+// isConfluentPortStray reports whether Confluent's variable for the client port was merely copied into a
+// configuration for another image. That is assumed if ZOO_SERVERS or ZOO_CFG_EXTRA is set, and no other
+// variable or data directory points to Confluent's image.
 func (e *environment) isConfluentPortStray() bool {
 	if len(e.present("ZOO_SERVERS", "ZOO_CFG_EXTRA")) == 0 || len(e.present(confluentFlags...)) > 0 ||
 		len(e.present("ZOOKEEPER_SERVERS", "ZOOKEEPER_SERVER_ID", "KAFKA_OPTS")) > 0 {
 		return false
 	}
-	l, _ := e.chooseLayout(zooKeeperLayouts, apacheZooKeeperData, "") // Planning reports the error.
+	l, _ := e.chooseLayout(zooKeeperLayouts, apacheZooKeeperData, "") // zooKeeperDirs reports the error later.
 	return l != confluentZooKeeperData || e.vars["ZOO_DATA_DIR"] != ""
 }
 
@@ -143,8 +145,8 @@ func (e *environment) planApacheZooKeeper(plan *zooKeeperPlan) (err error) {
 }
 
 // prepareZooKeeper writes zoo.cfg and myid. It keeps an existing myid, which belongs to the data, and a
-// zoo.cfg that the operator or a reconfiguration wrote. If the result is invalid, it removes the files that
-// it wrote, so that corrected variables take effect at the next start.
+// zoo.cfg that the operator or a reconfiguration wrote. If the resulting configuration is invalid, it removes
+// the files that it wrote, so that corrected variables take effect at the next start.
 func (e *environment) prepareZooKeeper(env *cli.Env, plan *zooKeeperPlan) error {
 	id := cmp.Or(e.vars[plan.idVariable], "1")
 	if _, err := strconv.ParseUint(id, 10, 63); err != nil {
@@ -169,12 +171,13 @@ func (e *environment) prepareZooKeeper(env *cli.Env, plan *zooKeeperPlan) error 
 		return nil
 	}
 	for _, path := range written {
-		_ = os.Remove(path) // Its write may be what failed.
+		_ = os.Remove(path) // The file may not exist, if writing it failed.
 	}
 	return nameVariables(err, plan.sources)
 }
 
-// checkZooKeeperConfig checks the settings that zoo.cfg and the flags result in.
+// checkZooKeeperConfig checks the settings that result from the zoo.cfg at path and the JVM flags. isNew is
+// set if this start has written the file.
 func (e *environment) checkZooKeeperConfig(env *cli.Env, plan *zooKeeperPlan, path string, isNew bool) error {
 	cfg, _, err := serve.LoadZooKeeper([]string{path}, env.Getenv)
 	switch {
@@ -191,9 +194,10 @@ func (e *environment) checkZooKeeperConfig(env *cli.Env, plan *zooKeeperPlan, pa
 	return err
 }
 
-// refuseRequireScheme fails if a variable asks for logins with requireClientAuthScheme. It is called for a
-// server that accepts all clients. Many guides recommend that setting, but no release of ZooKeeper has it.
-// Enforcing it would lock out the clients that have never had to log in.
+// refuseRequireScheme fails if a variable asks for logins with requireClientAuthScheme. It is called only for
+// a server that accepts clients without a login. Many guides recommend that setting, but no release of
+// ZooKeeper has it. Ignoring it would leave the server open, and enforcing it would lock out the clients that
+// have never had to log in, so the operator must choose.
 func (e *environment) refuseRequireScheme() error {
 	for _, name := range e.present(slices.Sorted(maps.Keys(e.vars))...) {
 		if name == requireSchemeVariable || strings.Contains(name+"="+e.vars[name], "requireClientAuthScheme=") {
@@ -205,7 +209,8 @@ func (e *environment) refuseRequireScheme() error {
 }
 
 // removeGeneratedConfig removes the zoo.cfg that an earlier start generated, if the imitated image writes a
-// new one at each start. The plan's text then begins with zooKeeperHeader.
+// new zoo.cfg at each start. For those images, plan.text begins with zooKeeperHeader. A zoo.cfg that the
+// operator mounted, or that a reconfiguration has changed, is kept.
 func (e *environment) removeGeneratedConfig(path string, plan *zooKeeperPlan) error {
 	old, err := os.ReadFile(path)
 	switch text := string(old); {
@@ -214,6 +219,6 @@ func (e *environment) removeGeneratedConfig(path string, plan *zooKeeperPlan) er
 	case strings.HasPrefix(text, zooKeeperHeader) && !strings.Contains(text, "\ndynamicConfigFile="):
 		return os.Remove(path)
 	}
-	e.warnIgnored(e.present(plan.usedVariables...), path+" was mounted or reconfigured, and is kept")
+	e.warnIgnored(e.present(plan.usedVariables...), path+" was mounted or was changed by a reconfiguration, so it is kept and used instead")
 	return nil
 }

@@ -100,14 +100,15 @@ func (e *environment) isBitnamiZooKeeper() bool {
 	return len(e.bitnamiZooKeeperNames()) > 0 && !apacheStyle || e.hasBitnamiZooKeeperFiles()
 }
 
-// hasBitnamiZooKeeperFiles reports whether Bitnami's folder has settings, or a script that sets flags.
+// hasBitnamiZooKeeperFiles reports whether Bitnami's configuration folder has a zoo.cfg, or a script that
+// sets JVM flags.
 func (e *environment) hasBitnamiZooKeeperFiles() bool {
 	return slices.ContainsFunc([]string{"zoo.cfg", "java.env", "zookeeper-env.sh"}, func(name string) bool {
 		return exists(filepath.Join(e.path(bitnamiZooKeeperConfig), name))
 	})
 }
 
-// planBitnamiZooKeeper follows the image bitnami/zookeeper.
+// planBitnamiZooKeeper follows the rules of the image bitnami/zookeeper.
 func (e *environment) planBitnamiZooKeeper(plan *zooKeeperPlan) error {
 	plan.usedVariables = append(bitnamiZooKeeperVariables(), e.vars.SettingNames("ZOO_CFG_")...)
 	if err := e.readFileVariables(append(bitnamiZooKeeperVariables(), "JVMFLAGS")); err != nil {
@@ -119,7 +120,7 @@ func (e *environment) planBitnamiZooKeeper(plan *zooKeeperPlan) error {
 	}
 	if e.hasBitnamiZooKeeperFiles() {
 		plan.configDir = e.path(bitnamiZooKeeperConfig)
-		// For health checks with `zkServer.sh status`. The server does not need the link.
+		// The link lets a health check with `zkServer.sh status` find zoo.cfg. The server does not need it.
 		_ = os.Symlink(filepath.Join(plan.configDir, "zoo.cfg"), e.path(zooKeeperConfigDir+"/zoo.cfg"))
 	}
 	plan.text, plan.dataDir, plan.idVariable = zooKeeperHeader, data, "ZOO_SERVER_ID"
@@ -133,7 +134,7 @@ func (e *environment) planBitnamiZooKeeper(plan *zooKeeperPlan) error {
 			plan.set(row.key, cmp.Or(e.vars[row.variable], row.fallback), cmp.Or(row.variable, row.condition))
 		}
 	}
-	admin, _ := e.isYes("ZOO_ENABLE_ADMIN_SERVER") // The loop has checked it.
+	admin, _ := e.isYes("ZOO_ENABLE_ADMIN_SERVER") // The loop above has reported an invalid value.
 	plan.set("admin.enableServer", strconv.FormatBool(admin), "ZOO_ENABLE_ADMIN_SERVER")
 	if servers := splitList(e.vars["ZOO_SERVERS"]); len(servers) > 1 { // One server runs standalone.
 		for i, server := range servers {
@@ -147,9 +148,9 @@ func (e *environment) planBitnamiZooKeeper(plan *zooKeeperPlan) error {
 	return cmp.Or(e.requireClientLogins(), e.planBitnamiZooKeeperLogins())
 }
 
-// requireClientLogins implements ZOO_ENABLE_AUTH. Bitnami's image keeps unauthenticated clients out with ACLs
-// that it sets on a new tree, even if a zoo.cfg is mounted. Requiring a login gives at least that protection,
-// and JVM flags apply to any zoo.cfg.
+// requireClientLogins implements ZOO_ENABLE_AUTH. Bitnami's image keeps unauthenticated clients out by
+// setting ACLs on a new tree, even if a zoo.cfg is mounted. This image requires a SASL login instead, which
+// protects at least as much. It does so with JVM flags, because they also apply to a mounted zoo.cfg.
 func (e *environment) requireClientLogins() error {
 	if on, err := e.isYes("ZOO_ENABLE_AUTH"); !on {
 		return err

@@ -26,7 +26,8 @@ func confluentKey(variable string) string {
 	if provider, ok := strings.CutPrefix(name, "AUTH_PROVIDER_"); ok {
 		return "authProvider." + strings.ToLower(provider)
 	}
-	letters := strings.NewReplacer("_", "", ".", "", "-", "", "OCPS", "OCSP") // The image misspells it.
+	// Confluent's image misspells OCSP as OCPS.
+	letters := strings.NewReplacer("_", "", ".", "", "-", "", "OCPS", "OCSP")
 	for _, key := range zoocfg.Names() {
 		if strings.EqualFold(letters.Replace(key), letters.Replace(name)) {
 			return key
@@ -49,8 +50,8 @@ var confluentAccessKeys = []string{
 	"ssl.hostnameVerification", "ssl.quorum.clientAuth", "ssl.quorum.hostnameVerification", "sslQuorum",
 }
 
-// grantsMoreThanConfluent reports whether a setting could widen access although that image ignores its
-// variable, as it does ZOOKEEPER_4LW_COMMANDS_WHITELIST.
+// grantsMoreThanConfluent reports whether a setting could widen access compared with Confluent's image,
+// because that image ignores the setting's variable. An example is ZOOKEEPER_4LW_COMMANDS_WHITELIST.
 func grantsMoreThanConfluent(key, value string) bool {
 	_, listed := zoocfg.StrictKeys[key]
 	if !listed || slices.Contains(confluentAccessKeys, key) || key == "enforce.auth.schemes" {
@@ -60,7 +61,7 @@ func grantsMoreThanConfluent(key, value string) bool {
 	return !closed
 }
 
-// planConfluentZooKeeper follows the image confluentinc/cp-zookeeper.
+// planConfluentZooKeeper follows the rules of the image confluentinc/cp-zookeeper.
 func (e *environment) planConfluentZooKeeper(plan *zooKeeperPlan) error {
 	data, log, err := e.zooKeeperDirs(confluentZooKeeperData)
 	if err != nil {

@@ -114,7 +114,8 @@ func parseSignal(name string) (syscall.Signal, error) {
 	return 0, fmt.Errorf("SIGNAL=%s is not supported; use TERM, INT, KILL, HUP or QUIT", name)
 }
 
-// findProcesses returns the processes other than self that match accepts, given their folder in proc.
+// findProcesses returns the processes for which match reports true, except the process with the id self. proc
+// is the path of /proc, and match gets each process's folder in it.
 func findProcesses(proc string, self int, match func(dir string) (process, bool)) ([]process, error) {
 	dirs, err := os.ReadDir(proc)
 	if err != nil {
@@ -134,8 +135,9 @@ func findProcesses(proc string, self int, match func(dir string) (process, bool)
 	return found, nil
 }
 
-// commandLine returns the arguments of a process of this user whose binary is called kalda, and nil for any
-// other. A binary that was replaced while it runs has " (deleted)" after its name.
+// commandLine returns the command line of the process whose folder in /proc is dir. It returns nil unless the
+// process belongs to this user and its binary is called kalda. If a binary is replaced while it runs, /proc
+// shows " (deleted)" after its name.
 func commandLine(dir string) []string {
 	exe, err := os.Readlink(filepath.Join(dir, "exe"))
 	if err != nil || filepath.Base(strings.TrimSuffix(exe, " (deleted)")) != "kalda" {
@@ -173,7 +175,8 @@ func readKafkaProcess(dir string) (process, bool) {
 	return process{file: s.file, overrides: s.overrides}, true
 }
 
-// serverArgs returns the arguments of a command line that starts a node.
+// serverArgs reports whether a command line starts a Kafka node, and returns the arguments after the name of
+// the command.
 func serverArgs(words []string) ([]string, bool) {
 	starts := func(word string) bool {
 		name := strings.TrimSuffix(word, ".sh")

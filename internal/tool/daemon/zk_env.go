@@ -22,9 +22,10 @@ var zkEnvScript string
 // ZKEnvSourcedVariable is set in the environment once zookeeper-env.sh and java.env have been sourced.
 const ZKEnvSourcedVariable = "KALDA_ZKENV_READ"
 
-// WithZKEnv gives a ZooKeeper tool what Apache's scripts share: a leading "--config DIR", and the settings
-// in zookeeper-env.sh and java.env. Those are shell scripts, and may call ulimit or umask. So if one exists,
-// this process becomes a shell that reads them and then becomes the tool again, under the same process id.
+// WithZKEnv wraps a ZooKeeper tool with the behavior that all of Apache's scripts share: it accepts a leading
+// "--config DIR", and applies the settings in zookeeper-env.sh and java.env. These two files are shell
+// scripts, and may call ulimit or umask. So if either exists, this process execs a shell, which sources them
+// and then execs the tool again, under the same process id.
 func WithZKEnv(tool func(*cli.Env, []string) int) func(*cli.Env, []string) int {
 	return func(env *cli.Env, args []string) int {
 		dir := ZKConfigDir(env)
@@ -75,8 +76,9 @@ func ExecWithZKEnv(dir string, args []string) error {
 	return fmt.Errorf("running %s: %w", shell, err)
 }
 
-// checkScript refuses a file that the shell would skip in part. A server that starts without its flags can
-// lose data: without extendedTypesEnabled it deletes the TTL nodes.
+// checkScript refuses a script that the shell would run only in part, because of its encoding or a syntax
+// error. A server that starts without the script's flags can lose data: without extendedTypesEnabled, for
+// example, it deletes the TTL nodes.
 func checkScript(shell, file string) error {
 	data, err := schema.ReadFile(file)
 	if err != nil {

@@ -193,7 +193,8 @@ func writePid(file string, pid int) error {
 	return os.WriteFile(file, []byte(strconv.Itoa(pid)), 0o644)
 }
 
-// stop ends the server and waits for it, so that its ports and its directory are free for the next one.
+// stop sends SIGTERM to the server and waits until it has exited, so that its ports and its data directory
+// are free for the next start.
 func (z *zkServerRun) stop() int {
 	fmt.Fprint(z.env.Out, "Stopping zookeeper ... ")
 	file, err := z.pidFile()
@@ -267,7 +268,9 @@ func (z *zkServerRun) status() int {
 		}
 	}
 	fmt.Fprintln(z.env.Out, "Error contacting service. It is probably not running.")
-	if strings.Contains(answer, "not currently serving requests") { // Scripts expect Apache's line even then.
+	// Scripts expect Apache's line above even if the server runs without a quorum, so the real state is
+	// explained on standard error.
+	if strings.Contains(answer, "not currently serving requests") {
 		fmt.Fprintf(z.env.Err, "The server is running but is not part of a quorum. See its log, or run: kalda doctor %s\n", z.file)
 	}
 	return 1

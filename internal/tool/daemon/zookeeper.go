@@ -14,7 +14,7 @@ listens on port 2181 and keeps its data in ./data-zookeeper.
 System properties (-Dzookeeper.*) are read from KAFKA_OPTS, SERVER_JVMFLAGS and JVMFLAGS.
 `
 
-// ServeZooKeeper starts a ZooKeeper server, with the arguments that Apache's takes.
+// ServeZooKeeper starts a ZooKeeper server. It takes the same arguments as Apache's server.
 func ServeZooKeeper(env *cli.Env, args []string) int {
 	if len(args) == 1 && (args[0] == "--help" || args[0] == "-h" || args[0] == "-help") {
 		fmt.Fprint(env.Out, zooKeeperUsage)

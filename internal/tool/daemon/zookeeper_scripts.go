@@ -39,7 +39,8 @@ func ZooKeeperServerStart(env *cli.Env, args []string) int {
 // ZooKeeperServerStop is zookeeper-server-stop. It sends SIGTERM, or the signal in the variable SIGNAL, to
 // Kalda's ZooKeeper servers on this machine, and does not wait for them to exit.
 func ZooKeeperServerStop(env *cli.Env, args []string) int {
-	if len(args) > 0 && strings.HasPrefix(args[0], "-") { // A file is ignored, as in Apache's script.
+	// As in Apache's script, an argument such as a properties file is ignored. An option prints the usage.
+	if len(args) > 0 && strings.HasPrefix(args[0], "-") {
 		fmt.Fprintln(env.Err,
 			"USAGE: zookeeper-server-stop\nStops all of Kalda's ZooKeeper servers on this machine.")
 		return 1

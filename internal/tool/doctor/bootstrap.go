@@ -16,7 +16,8 @@ import (
 	"github.com/kalda/kalda/internal/transport"
 )
 
-// plainNetwork connects without TLS, and remembers the addresses that did not answer.
+// plainNetwork returns the network for connections without TLS. If one IP address of a host name does not
+// answer, the network's next connection tries another.
 func (x *examination) plainNetwork() transport.Network {
 	if x.rotator == nil {
 		x.rotator = transport.NewRotator(x.host.network())
@@ -25,7 +26,7 @@ func (x *examination) plainNetwork() transport.Network {
 }
 
 // sendRequest sends one Kafka request. If there is no response, it tries once more for each further IP
-// address of the host name. The transport.Rotator in via chooses the next address.
+// address of the host name. The network via moves on to the next address after each failure.
 func (x *examination) sendRequest(
 	ctx context.Context, via transport.Network, addr string, req kmsg.Request,
 ) (resp kmsg.Response, err error) {
@@ -73,7 +74,8 @@ func (x *examination) contact(ctx context.Context, s *bootstrapServer, settings 
 		return
 	}
 	for _, s.security = range settings {
-		// A server that wants SASL answers ApiVersions too, so only Verify shows that it rejects a client.
+		// A server that requires SASL answers ApiVersions before the login, so only Verify shows whether it rejects
+		// the client.
 		if _, s.err = x.sendRequest(ctx, s.security, s.addr, kmsg.NewPtrApiVersionsRequest()); s.timedOut() {
 			return
 		}
@@ -85,8 +87,8 @@ func (x *examination) contact(ctx context.Context, s *bootstrapServer, settings 
 	}
 }
 
-// clientSecurities returns the security settings to try: those of --command-config if it is given, and
-// otherwise plaintext followed by the node's own.
+// securitySettingsToTry returns the security settings to try: those of --command-config if it is given, and
+// otherwise plaintext followed by the node's own inter-broker settings.
 func (x *examination) clientSecurities() ([]*authn.Client, error) {
 	client, err := authn.NewClient(x.options.Client, jaas.SystemProperties(schema.KafkaFlags(x.host.Getenv)))
 	if err != nil {
@@ -100,8 +102,8 @@ func (x *examination) clientSecurities() ([]*authn.Client, error) {
 }
 
 // chooseServer contacts all bootstrap servers at once, and reports those that do not answer or that reject
-// the client. It returns the best server to ask about the cluster and the settings that it accepts. The
-// settings are nil if there is no such server.
+// the client. It returns the address of the best server to ask about the cluster, and the security settings
+// that this server accepts. The settings are nil if there is no such server.
 func (x *examination) chooseServer(ctx context.Context) (string, *authn.Client) {
 	const advice = "Pass this listener's client TLS and SASL settings with --command-config."
 	settings, err := x.clientSecurities()
@@ -130,7 +132,8 @@ func (x *examination) chooseServer(ctx context.Context) (string, *authn.Client) 
 				dialTimeout.String(), "Check whether its process is paused or overloaded, and check any proxy in front of it.")
 		}
 	}
-	if best.timedOut() { // It may only be slow, as with a login whose KDC is down. Verify waits longer.
+	// The server may only be slow, as when a Kerberos login waits for a KDC that is down. Verify waits longer.
+	if best.timedOut() {
 		for _, best.security = range settings {
 			if best.err = best.security.Verify(ctx, best.addr); best.err == nil {
 				break

@@ -65,7 +65,8 @@ func (x *examination) listenerHosts(name string) (hosts []string) {
 	return hosts
 }
 
-// inspectCertificates reports the problems of one key store and trust store. where names their settings.
+// inspectCertificates reports the problems of one key store and trust store. where names the listener or the
+// keys that configure the stores.
 func (x *examination) inspectCertificates(where string, options certs.Options, use certs.Use) {
 	for _, p := range certs.Inspect(options, use, x.host.Now()) {
 		severity := Warning
@@ -77,7 +78,7 @@ func (x *examination) inspectCertificates(where string, options certs.Options, u
 	x.recordCheck("certificates of "+where, problemAt("tls", x.keyLocation(where)))
 }
 
-// namedHosts returns host, or nothing for a wildcard.
+// namedHosts returns a list with only host, or nil if host is empty or a wildcard such as 0.0.0.0.
 func namedHosts(host string) []string {
 	if host == "" || net.ParseIP(host).IsUnspecified() {
 		return nil
@@ -85,9 +86,9 @@ func namedHosts(host string) []string {
 	return []string{host}
 }
 
-// httpsUse returns what an HTTPS listener's certificate is used for. It must have the host name that the
-// listener is bound to. A listener bound to an IP address is presumably reached under the server's other
-// names.
+// httpsUse returns the host names that an HTTPS listener's certificate must have. If the listener is bound to
+// a host name, that is the name. If it is bound to an IP address or to all interfaces, clients presumably
+// reach it under otherNames, the names of the server's other listeners.
 func httpsUse(bound string, otherNames []string) certs.Use {
 	if bound == "" || net.ParseIP(bound) != nil {
 		return certs.Use{Hosts: otherNames}

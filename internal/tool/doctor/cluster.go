@@ -50,7 +50,8 @@ func (x *examination) checkCluster(ctx context.Context) {
 	x.checkMembership(&md)
 	x.checkPartitions(&md)
 	x.checkInternalTopics(&md)
-	server := retryingBroker{cl.SeedBrokers()[0]} // The client may choose a listed broker that hangs.
+	// Ask the bootstrap server itself. The client would choose any broker in the metadata, which may hang.
+	server := retryingBroker{cl.SeedBrokers()[0]}
 	if isKRaftCluster(ctx, server) {
 		x.checkVoters(ctx, server)
 	} else if md.Controller < 0 {
@@ -144,7 +145,8 @@ func (x *examination) checkPartitions(md *kadm.Metadata) {
 	}
 }
 
-// checkInternalTopics finds internal topics that make a cluster depend on every one of its brokers.
+// checkInternalTopics finds internal topics that have only one replica although the cluster has several
+// brokers.
 func (x *examination) checkInternalTopics(md *kadm.Metadata) {
 	for _, t := range md.Topics.Sorted() {
 		if t.IsInternal && len(md.Brokers) > 1 && t.Partitions.NumReplicas() == 1 {
@@ -276,7 +278,7 @@ func (x *examination) checkBrokerClock(ctx context.Context, addr string) {
 	if err != nil {
 		return // The HTTP listener need not be reachable from here.
 	}
-	// The header has whole seconds.
+	// The Date header has a resolution of one second, so small differences are ignored.
 	if d := brokerTime.Sub(x.host.Now()).Abs(); d > 5*time.Second {
 		x.add(Warning, "clock", "broker at "+addr, fmt.Sprintf("the broker's clock and this machine's clock differ by %s", d.Round(time.Second)),
 			"Run a time service (chrony, systemd-timesyncd) on both machines.")

@@ -103,8 +103,9 @@ func Command(env *cli.Env, args []string) int {
 	return r.ExitCode()
 }
 
-// execWithServerFlags restarts the doctor with the flags that zkServer would give to a server. Like zkServer,
-// it runs only the scripts of the configuration folder, never those that happen to be beside some other file.
+// execWithServerFlags restarts the doctor with the JVM flags that zkServer would give to a server, if file is
+// a zoo.cfg in ZooKeeper's configuration folder. The flags come from zookeeper-env.sh and java.env in that
+// folder. Like zkServer, the doctor never runs such scripts from any other folder.
 func execWithServerFlags(env *cli.Env, file string, args []string) error {
 	dir := daemon.ZKConfigDir(env)
 	if dir == "" || env.Getenv(daemon.ZKEnvSourcedVariable) != "" || !isZooKeeperConfig(file) ||

@@ -67,7 +67,8 @@ func isZooKeeperConfig(file string) bool {
 	return err == nil && p["dataDir"]+p["clientPort"]+p["tickTime"] != ""
 }
 
-// listsIneffectiveKeys recognizes the loader's warnings that list several keys without effect.
+// listsIneffectiveKeys reports whether a warning from loading the configuration is a list of keys that have
+// no effect.
 func listsIneffectiveKeys(text string) bool {
 	return strings.HasPrefix(text, "not supported in this release, no effect: ") ||
 		strings.HasPrefix(text, "not applicable to Kalda, no effect")
@@ -95,7 +96,7 @@ func splitJoinedErrors(err error) []error {
 	return []error{err}
 }
 
-// splitWarning divides a loader's warning into its location (path:line) and its text.
+// splitWarning divides a warning from loading the configuration into its location (path:line) and its text.
 func (x *examination) splitWarning(w string) (where, text string) {
 	if x.options.File == "" || !strings.HasPrefix(w, x.options.File) {
 		return "configuration", w

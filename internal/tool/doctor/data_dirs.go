@@ -231,7 +231,7 @@ func (x *examination) handleMetadataDamage(d *seglog.Damage) bool {
 		x.add(Error, "data", d.File, fmt.Sprintf("the metadata log is damaged at byte %d, with valid batches after it, so the node cannot start: %v", d.At, d.Err),
 			"Check the disk (dmesg, smartctl). If there are other controllers, stop the node and delete "+log.String()+"; the node then fetches the log again. "+
 				"Otherwise restore the file from a backup, or run `kalda doctor --repair` to truncate the log at the damage. "+
-				"That undoes every later metadata change: the partitions of topics created since are renamed to -stray, not deleted.")
+				"That undoes every later metadata change: the partition folders of topics created since get the suffix -stray, and are not deleted.")
 		return true
 	}
 	cut, ok, err := x.truncateAtDamage(dir, log)

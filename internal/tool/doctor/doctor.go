@@ -62,7 +62,8 @@ type Options struct {
 	AcceptLoss bool     // let the node start without the data that is missing now
 	Host       *Host    // nil for this machine
 
-	Client map[string]string // security settings for Bootstrap; if nil, see clientSecurities
+	// Client holds the client's TLS and SASL properties for Bootstrap. If it is nil, see securitySettingsToTry.
+	Client map[string]string
 }
 
 // Report is the result of Run.
@@ -116,12 +117,12 @@ func (x *examination) add(s Severity, check, where, what, advice string) {
 // findingMatcher reports whether a finding means that a check did not pass.
 type findingMatcher func(Finding) bool
 
-// problemIn matches the warnings and errors of a check.
+// problemIn returns a matcher for the warnings and errors whose Finding.Check is check.
 func problemIn(check string) findingMatcher {
 	return func(f Finding) bool { return f.Severity > Info && f.Check == check }
 }
 
-// problemAt matches the warnings and errors of a check at a place, or at a path below it.
+// problemAt is like problemIn, but Finding.Where must also be place, or a path below it.
 func problemAt(check, place string) findingMatcher {
 	place = filepath.Clean(place)
 	return func(f Finding) bool {
@@ -130,8 +131,8 @@ func problemAt(check, place string) findingMatcher {
 	}
 }
 
-// recordCheck adds a line to Checked. Whether it passed is decided at the end of Run, because later checks
-// can find a problem with the same thing.
+// recordCheck adds a line to Checked. The line counts as passed if failsWith matches none of the findings.
+// That is decided at the end of Run, because later checks can find a problem with the same file or setting.
 func (x *examination) recordCheck(line string, failsWith findingMatcher) {
 	x.Checked, x.failMatchers = append(x.Checked, line), append(x.failMatchers, failsWith)
 }

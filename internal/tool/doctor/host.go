@@ -37,7 +37,7 @@ type Host struct {
 	Dial     func(ctx context.Context, addr string) error
 	Listen   func(addr string) error
 	HTTPDate func(ctx context.Context, addr string) (time.Time, error) // the Date header of an HTTP server
-	// AskVote asks an election port for its vote.
+	// AskVote asks the ZooKeeper server at an election address for its current vote.
 	AskVote func(ctx context.Context, addr string, q *security.Quorum) (jute.Notification, error)
 	// SendRequest sends one Kafka request.
 	SendRequest func(
@@ -68,12 +68,12 @@ func LocalHost() *Host {
 		Lookup: net.DefaultResolver.LookupHost, Dial: tryDial, Listen: tryListen, HTTPDate: httpDate,
 		OpenFileLimit: openFileLimit, ClockSynced: clockSynced, Volume: statVolume, Writable: checkWritable,
 		LockHolder: lockHolder, CommandLine: commandLine, AskVote: askVote, SendRequest: sendKafkaRequest,
-	} // checkHostNames reports a name that does not resolve.
+	}
 }
 
 func fullHostName() (string, error) {
 	host, err := os.Hostname()
-	if err == nil { // A name that does not resolve is reported by the check of the names.
+	if err == nil { // checkOwnHostName reports a name that does not resolve.
 		host, _ = transport.FullName(context.Background(), net.DefaultResolver, host, "")
 	}
 	return host, err

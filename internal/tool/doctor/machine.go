@@ -33,7 +33,9 @@ func (x *examination) checkOpenFileLimit() {
 	if max := x.cfg.Int(setting.MaxConnections); max > 0 && max < 1<<31-1 {
 		conns = uint64(max)
 	}
-	// A busy partition keeps a segment open. Logs take at most half of the limit, and reopen files beyond it.
+	// Each busy partition keeps one segment open. Logs may use at most half of the limit; beyond that, they must
+	// close and reopen files. So the limit must be twice the number of partitions, and must also leave room for
+	// the connections.
 	need := uint64(x.partitionCount) + max(uint64(x.partitionCount), conns+baseOpenFiles)
 	x.recordCheck(fmt.Sprintf("open files: %d allowed, %d partitions", limit, x.partitionCount),
 		problemAt("limits", "RLIMIT_NOFILE"))
@@ -78,9 +80,10 @@ func (x *examination) checkClock() {
 	}
 	ok, err := x.host.ClockSynced()
 	if err == nil && !ok {
-		x.add(Info, "clock", "system clock", "the kernel reports that no time service synchronizes the clock (inside a container this may be inaccurate)", "Run a time service (chrony, systemd-timesyncd) on the machine.")
+		x.add(Info, "clock", "system clock", "the kernel reports that no time service synchronizes the clock (inside a container the kernel's report may be wrong)", "Run a time service (chrony, systemd-timesyncd) on the machine.")
 	}
-	// Even a remark fails this check, because an unsynchronized clock is not known to be right.
+	// Even a finding of severity Info fails this check, because an unsynchronized clock is not known to be
+	// right.
 	x.recordCheck("clock", func(f Finding) bool { return f.Check == "clock" })
 }
 

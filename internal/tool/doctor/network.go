@@ -36,7 +36,9 @@ func (x *examination) checkHostNames(ctx context.Context) {
 			x.checkAdvertisedHost(ctx, l)
 		}
 	}
-	unnamed := func(l config.Listener) bool { // A static voter's first listener has its host in the voter list.
+	// A listener without a host advertises this machine's name. The first controller listener of a static voter
+	// is an exception: other nodes take its host from controller.quorum.voters.
+	unnamed := func(l config.Listener) bool {
 		listed := len(x.cfg.Voters) > 0 && slices.Index(x.cfg.ControllerListenerNames, l.Name) == 0
 		return namedHosts(l.Host) == nil && !listed
 	}
@@ -151,7 +153,8 @@ func (x *examination) checkPorts() {
 	if h := x.cfg.HTTPListener; h != "" && !strings.HasSuffix(h, ":0") {
 		x.checkBind("kalda.http.listener", "HTTP", h)
 	}
-	x.recordCheck("listener ports", func(f Finding) bool { // A host that does not resolve was not bound.
+	// The check also fails if a listener's host does not resolve, because its port could not be tested.
+	x.recordCheck("listener ports", func(f Finding) bool {
 		return problemIn("ports")(f) || problemAt("names", x.keyLocation("listeners"))(f)
 	})
 }
@@ -172,7 +175,7 @@ func (x *examination) checkBind(key, name, addr string) {
 		x.add(Error, "ports", x.keyLocation(key), fmt.Sprintf("listener %s cannot bind %s: permission denied", name, addr),
 			"Choose a port of 1024 or higher, or grant CAP_NET_BIND_SERVICE.")
 	default:
-		if _, dns := errors.AsType[*net.DNSError](err); !dns { // checkHostNames reports those.
+		if _, dns := errors.AsType[*net.DNSError](err); !dns { // checkHostNames reports DNS errors.
 			x.add(Error, "ports", x.keyLocation(key), fmt.Sprintf("listener %s cannot bind %s: %v", name, addr, rootCause(err)),
 				"Correct the listener's address.")
 		}

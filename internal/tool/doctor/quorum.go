@@ -21,7 +21,8 @@ const (
 	maxVoterLag         = 10 * time.Second
 )
 
-// controllerAddrs returns the controllers that the configuration names, unless that is only this node.
+// controllerAddrs returns the addresses of the controllers that the configuration names, or nil if this node
+// is the only one.
 func (x *examination) controllerAddrs() (addrs []string) {
 	for _, v := range x.cfg.Voters {
 		addrs = append(addrs, net.JoinHostPort(v.Host, strconv.Itoa(v.Port)))
@@ -72,7 +73,7 @@ func (x *examination) findLeaders(
 		}
 	}
 	for _, v := range voters {
-		// A recorded address may belong to another cluster by now.
+		// An address in this node's metadata log may belong to a controller of another cluster by now.
 		if addr := x.voterAddr(&v); !slices.Contains(x.controllerAddrs(), addr) && x.isOwnController(ctx, addr) {
 			candidates = append(candidates, addr)
 		}
@@ -131,7 +132,8 @@ func (x *examination) describeController(ctx context.Context, addr string) *kmsg
 	case kerr.Code(r.ErrorCode) == kerr.MismatchedEndpointType:
 		x.add(Error, "quorum", addr, "the address is a broker's listener, not a controller's",
 			"In controller.quorum.*, use the port of the listener in controller.listener.names.")
-	case r.ErrorCode != 0: // It has no metadata yet, or a metadata.version before KIP-919.
+	case r.ErrorCode != 0:
+		// The controller has no metadata yet, or its metadata.version is older than KIP-919.
 		return r
 	case x.clusterID != "" && r.ClusterID != x.clusterID:
 		x.add(Error, "quorum", addr, fmt.Sprintf("the controller's cluster.id is %s, but this node's is %s", r.ClusterID,
@@ -192,7 +194,8 @@ func (x *examination) checkVoters(ctx context.Context, cluster kmsg.Requestor) {
 	}
 }
 
-// compareStaticVoters checks the file's voters against the leader's. Only dynamic voters have directory ids.
+// compareStaticVoters checks controller.quorum.voters against the voters that the leader reports. It skips a
+// dynamic quorum, which it recognizes because only dynamic voters have directory ids.
 func (x *examination) compareStaticVoters(voters []kmsg.DescribeQuorumResponseTopicPartitionReplicaState) {
 	if x.cfg == nil || x.options.File == "" {
 		return

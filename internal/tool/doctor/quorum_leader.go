@@ -46,7 +46,8 @@ func (x *examination) voterAddr(v *record.Voter) string {
 	return ""
 }
 
-// checkOwnVoter compares this node with the entry that has its id among the recorded voters.
+// checkOwnVoter finds this node's id among the voters in its metadata log, and checks that the node still has
+// the controller role and that voter's directory id.
 func (x *examination) checkOwnVoter(voters []record.Voter) {
 	i := slices.IndexFunc(voters, func(v record.Voter) bool { return v.ID == x.cfg.NodeID })
 	props, err := seglog.LoadProperties(x.host.FS, x.cfg.MetadataLogDir)

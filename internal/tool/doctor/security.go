@@ -39,7 +39,7 @@ func (x *examination) checkSecurity(ctx context.Context) {
 	if x.security != nil {
 		if err := x.security.Reconfigure(ctx, settings); err != nil {
 			x.add(Error, "security", "the broker's dynamic configuration", err.Error(),
-				"Put a valid file at that path so that the broker can start. Then change the setting with kafka-configs.")
+				"If the error names a key store or trust store, put a valid file at its path so that the broker can start. Then change the setting with kafka-configs.")
 		}
 	}
 	x.checkKafkaCertificates(settings)
@@ -59,7 +59,7 @@ func (x *examination) dynamicSettings() config.Dynamic {
 	return config.Dynamic(log.Image.BrokerConfigs(meta.NodeID(x.cfg.NodeID)))
 }
 
-// controllerNetwork connects to controllers with the node's own credentials.
+// controllerNetwork returns the network that connects to controllers with the node's own credentials.
 func (x *examination) controllerNetwork() transport.Network {
 	if x.security == nil {
 		return x.plainNetwork()

@@ -29,8 +29,9 @@ func (x *examination) checkTieredStorage() {
 		}
 		for _, f := range survey.Folders {
 			start, listed := survey.StartOffsets[f.TopicPartition]
-			// A follower's own retention also leaves the log start before the first segment, but then the leader
-			// epochs do not begin before that segment.
+			// A log start before the first local segment does not prove that records are in remote storage: a
+			// follower's own retention has the same effect. In that case, however, the leader epoch checkpoint has no
+			// entry before the first segment, so both offsets are compared.
 			if !listed || len(f.Segments) == 0 || max(start, f.EpochStart) >= f.Segments[0].Base {
 				continue
 			}
@@ -40,7 +41,7 @@ func (x *examination) checkTieredStorage() {
 			}
 		}
 	}
-	x.recordCheck(fmt.Sprintf("tiered storage in %s (not contacted): %d partitions have records that are only there", where, remote),
+	x.recordCheck(fmt.Sprintf("tiered storage in %s (not contacted): %d partitions have records that are only in remote storage", where, remote),
 		problemIn("tiers"))
 	if store.Folder == "" || remote == 0 {
 		return

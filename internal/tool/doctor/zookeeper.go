@@ -103,8 +103,8 @@ func (x *examination) checkServerAddresses(z *zoocfg.Config) {
 	}
 }
 
-// checkZooKeeperPorts binds what a stopped server would bind. The server line that myid selects must name
-// this machine, and no other server may be using it.
+// checkZooKeeperPorts tries to bind the client and election addresses of a stopped server. The server.N line
+// that myid selects must name this machine, and no other server may be using its election address.
 func (x *examination) checkZooKeeperPorts(z *zoocfg.Config) {
 	inUse := Error
 	for _, port := range []struct{ key, addr string }{
@@ -114,7 +114,8 @@ func (x *examination) checkZooKeeperPorts(z *zoocfg.Config) {
 			continue
 		}
 		if err := x.host.Listen(port.addr); errors.Is(err, platform.ErrAddrInUse) {
-			inUse = Warning // Apache's server does not lock its folder, so it may be the one.
+			// Apache ZooKeeper does not lock its data directory, so it may be running on this one and using the port.
+			inUse = Warning
 			x.add(inUse, "ports", x.keyLocation(port.key), port.addr+" is in use",
 				"Unless Apache ZooKeeper is running on this data directory, stop the process that uses the port (ss -ltnp shows it).")
 		} else if err != nil {
@@ -161,7 +162,8 @@ func (x *examination) checkEnsemble(ctx context.Context, z *zoocfg.Config, q *se
 				looking = append(looking, s.ID)
 			}
 			x.recordCheck(fmt.Sprintf("server %d at %s: %v", s.ID, addr, vote.State), func(f Finding) bool {
-				// A finding at the file is about the whole ensemble: its lists disagree, or it has no leader.
+				// A finding whose location is the whole file concerns the ensemble: the servers' lists disagree, or there
+				// is no leader.
 				return problemAt("ensemble", where)(f) || problemAt("ensemble", x.options.File)(f)
 			})
 			x.compareServerLists(z, s.ID, vote.Config)
@@ -184,7 +186,8 @@ func (x *examination) checkEnsemble(ctx context.Context, z *zoocfg.Config, q *se
 	}
 }
 
-// checkLeader checks what only a leader reveals: its id, and that its quorum port is open.
+// checkLeader checks what can be verified only for a leader: that the id in its vote (actual) is the id of
+// its server.N line (listed), and that its quorum port at addr is open.
 func (x *examination) checkLeader(ctx context.Context, where string, listed, actual int64, addr string) {
 	if listed != actual {
 		x.add(Error, "ensemble", where, fmt.Sprintf("the server at this address has myid %d", actual),
@@ -220,7 +223,8 @@ func (x *examination) compareServerLists(z *zoocfg.Config, peer int64, text stri
 			report(severity, fmt.Sprintf("it lacks server.%d", s.ID))
 		case here.Observer != there.Observer:
 			report(severity, fmt.Sprintf("it has a different role in server.%d=%v", s.ID, there.String()))
-		case !slices.EqualFunc(here.Addrs, there.Addrs, sameAddress): // Both may lead to the same server.
+		case !slices.EqualFunc(here.Addrs, there.Addrs, sameAddress):
+			// This is only a warning, because both addresses may lead to the same server.
 			report(Warning, fmt.Sprintf("it has a different address in server.%d=%v", s.ID, there.String()))
 		}
 	}
@@ -232,7 +236,8 @@ func (x *examination) compareServerLists(z *zoocfg.Config, peer int64, text stri
 	}
 }
 
-// sameAddress allows for the wildcard that a server often has in its own line.
+// sameAddress reports whether two addresses of a server are equal. A wildcard host matches any host, because
+// a server often has 0.0.0.0 in its own server.N line.
 func sameAddress(a, b zoocfg.Address) bool {
 	if net.ParseIP(a.Host).IsUnspecified() || net.ParseIP(b.Host).IsUnspecified() {
 		a.Host = b.Host
@@ -264,8 +269,8 @@ func askVote(ctx context.Context, addr string, q *security.Quorum) (jute.Notific
 	}
 	defer conn.Close()
 	_ = conn.SetDeadline(time.Now().Add(dialTimeout))
-	// A server keeps only connections from higher ids. The highest id is avoided because it has a special
-	// meaning.
+	// A ZooKeeper server keeps an election connection only if the connecting server has a higher id.
+	// math.MaxInt64 is avoided because ZooKeeper reserves it for observers.
 	hello := jute.ElectionHello{Server: math.MaxInt64 - 1, Addrs: []string{conn.LocalAddr().String()}}
 	question := jute.Notification{
 		State: jute.Looking, Vote: jute.Vote{Leader: math.MinInt64, Zxid: math.MinInt64, Epoch: math.MinInt64},
@@ -280,7 +285,8 @@ func askVote(ctx context.Context, addr string, q *security.Quorum) (jute.Notific
 	if err != nil {
 		return jute.Notification{}, err
 	}
-	// Apache's server first repeats what it last sent to this id, so a second answer supersedes the first.
+	// Apache's server first resends the notification that it last sent to this id, which may be outdated. So a
+	// second notification supersedes the first.
 	vote, err := jute.ReadNotification(stream)
 	_ = conn.SetDeadline(time.Now().Add(dialTimeout / 10))
 	if newer, err := jute.ReadNotification(stream); err == nil {

@@ -19,7 +19,8 @@ import (
 	"github.com/kalda/kalda/internal/zkclient"
 )
 
-// checkZooKeeperMode compares a broker's directories with its ZooKeeper, as a start does, and writes nothing.
+// checkZooKeeperMode compares a ZooKeeper-mode broker's directories with the metadata in ZooKeeper, as the
+// broker does when it starts. It writes nothing.
 func (x *examination) checkZooKeeperMode(ctx context.Context) {
 	if x.cfg.ZooKeeper == nil {
 		return
@@ -46,7 +47,7 @@ func (x *examination) checkZooKeeperMode(ctx context.Context) {
 }
 
 // storedIdentity reads the cluster id from the log directories, and the broker id too if none is configured.
-// It takes no locks, so it works beside a running broker. checkDataDirs reports directories that disagree.
+// It takes no locks, so it works while the broker runs. checkDataDirs reports directories that disagree.
 func (x *examination) storedIdentity() (stored storage.StoredIdentity) {
 	for _, dir := range x.cfg.LogDirs {
 		if p, err := seglog.LoadProperties(x.host.FS, dir); err == nil {
@@ -87,7 +88,7 @@ func (x *examination) readZooKeeper(
 	return nil
 }
 
-// isKRaftCluster reports whether a running cluster is in KRaft mode.
+// isKRaftCluster reports whether a running cluster is in KRaft mode. It assumes so if the request fails.
 func isKRaftCluster(ctx context.Context, cluster kmsg.Requestor) bool {
 	resp, err := kmsg.NewPtrApiVersionsRequest().RequestWith(ctx, cluster)
 	return err != nil || slices.ContainsFunc(resp.ApiKeys, func(api kmsg.ApiVersionsResponseApiKey) bool {

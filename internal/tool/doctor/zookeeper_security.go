@@ -12,8 +12,8 @@ import (
 	"github.com/kalda/kalda/internal/zookeeper/security"
 )
 
-// checkZooKeeperSecurity loads what a start would load and inspects the certificates. It returns the
-// settings for connecting to the other servers, or nil if they cannot be loaded.
+// checkZooKeeperSecurity loads the TLS and SASL settings as a starting server would, and inspects the
+// certificates. It returns the settings for connecting to the other servers, or nil if they cannot be loaded.
 func (x *examination) checkZooKeeperSecurity(ctx context.Context, z *zoocfg.Config) *security.Quorum {
 	s, err := security.Load(z, slog.New(slog.DiscardHandler))
 	if err != nil {
@@ -44,8 +44,8 @@ func (x *examination) checkZooKeeperSecurity(ctx context.Context, z *zoocfg.Conf
 	return &s.Quorum
 }
 
-// certifiedAddresses replaces each host by its IP address if the certificate names that address. The other
-// servers accept either.
+// certifiedAddresses replaces each host by its IP address if the certificate names that address, because the
+// other servers accept a certificate for either the host name or the IP address.
 func (x *examination) certifiedAddresses(ctx context.Context, t *security.TLS, hosts []string) []string {
 	pairs, err := t.Options.KeyStore.KeyPairs()
 	if err != nil {

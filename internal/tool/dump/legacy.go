@@ -24,7 +24,7 @@ func legacyTimestampType(m *batch.Message) string {
 	return "CreateTime"
 }
 
-// printLegacyEntry prints an entry of format 0 or 1 and returns the offset of the last record printed.
+// printLegacyEntry is printEntry for a message of format 0 or 1.
 func (d *logDumper) printLegacyEntry(entry []byte, file string, pos, last int64) (int64, error) {
 	outer, err := batch.ParseMessage(entry)
 	if err != nil {

@@ -54,7 +54,7 @@ func (s *segmentFile) readBatchAt(pos int64) (batch.View, error) {
 		return nil, io.EOF
 	}
 	if magic := s.header[16]; magic > 2 || magic == 2 && size < batch.HeaderSize {
-		return nil, fmt.Errorf("no batch at position %d of %s: magic %d, %d bytes", pos, s.f.Name(), int8(magic),
+		return nil, fmt.Errorf("invalid batch header at position %d of %s: magic %d, size %d bytes", pos, s.f.Name(), int8(magic),
 			size)
 	}
 	if int64(cap(s.buf)) < size {
@@ -105,7 +105,8 @@ func timestampType(v batch.View) string {
 	return "CreateTime"
 }
 
-// printEntry prints an entry of any format and returns the offset of the last record printed.
+// printEntry prints an entry, which is a record batch or a message of format 0 or 1. last is the offset of
+// the last record that was printed before, and the result is its new value.
 func (d *logDumper) printEntry(v batch.View, file string, pos, last int64) (int64, error) {
 	if batch.IsLegacy(v) {
 		return d.printLegacyEntry(v, file, pos, last)

@@ -26,8 +26,9 @@ type groupView struct {
 	mixed               bool // some members use the classic protocol and some the consumer protocol
 }
 
-// memberView is a member of a groupView. Only the members of a consumer group have a target assignment, and
-// upgraded means that the member itself uses the consumer protocol.
+// memberView is a member of a groupView. hasTarget is set in a group of type consumer, because a classic
+// group has no target assignment. upgraded means that the member uses the consumer protocol (KIP-848) instead
+// of the classic protocol.
 type memberView struct {
 	id, instanceID, clientID, host string
 	epoch, targetEpoch             string
@@ -159,7 +160,7 @@ func consumerView(d *kadm.DescribedConsumerGroup) groupView {
 			id: m.MemberID, clientID: m.ClientID, host: m.ClientHost,
 			epoch: strconv.Itoa(int(m.MemberEpoch)), targetEpoch: v.targetEpoch, hasTarget: true,
 			assigned: make(kclient.TopicPartitions), target: make(kclient.TopicPartitions),
-			upgraded: m.MemberType == 1,
+			upgraded: m.MemberType == 1, // 0 is the classic protocol, and 1 the consumer protocol.
 		}
 		if m.InstanceID != nil {
 			view.instanceID = *m.InstanceID

@@ -23,7 +23,8 @@ import (
 
 func consumerGroupsSpec() *opt.Spec { return groupsSpecOf("consumer") }
 
-// groupsSpecOf returns the options that the consumer, share and streams tools share, except the omitted ones.
+// groupsSpecOf returns the options that are common to the tools for consumer, share and streams groups,
+// except for the options named in omitted.
 func groupsSpecOf(kind string, omitted ...string) *opt.Spec {
 	const withReset = "With --reset-offsets: "
 	flags := []opt.Flag{
@@ -69,7 +70,7 @@ func groupsSpecOf(kind string, omitted ...string) *opt.Spec {
 	}
 }
 
-// groupsRun is one run of kafka-consumer-groups. The other group tools embed it for the methods they share.
+// groupsRun is one run of kafka-consumer-groups. The other group tools embed it to reuse its methods.
 type groupsRun struct {
 	*cli.Env
 	*opt.Options
@@ -167,7 +168,8 @@ const executeWarning = "WARN: No action will be performed as the --execute optio
 	"In version 5.0, this command will require either --dry-run or --execute to be specified. " +
 	"You should add the --dry-run option explicitly if you are scripting this command and want to keep the current default behavior without prompting."
 
-// resetScenarios returns the options that select a reset's target, in the order of Apache's messages.
+// resetScenarios returns the options that say which offsets --reset-offsets sets, in the order of Apache's
+// messages. Apache's tools call these options scenarios.
 func resetScenarios() []string {
 	return []string{
 		"to-latest", "by-duration", "to-datetime", "from-file", "shift-by", "to-offset",
@@ -189,7 +191,8 @@ func checkDisplayOptions(o *opt.Options) error {
 	return nil
 }
 
-// checkDescribe checks that --describe has groups to describe, and at most one view of them.
+// checkDescribe checks that --describe has groups to describe, and at most one of --members, --offsets and
+// --state.
 func checkDescribe(o *opt.Options) error {
 	switch {
 	case !o.Has("group", "all-groups"):
@@ -273,7 +276,7 @@ func checkReset(env *cli.Env, o *opt.Options) error {
 	return checkScenario(o)
 }
 
-// checkScenario checks that a reset has exactly one target.
+// checkScenario checks that exactly one of the options in resetScenarios was given.
 func checkScenario(o *opt.Options) error {
 	all := resetScenarios()
 	if o.Count(all...) == 0 {
@@ -476,8 +479,8 @@ func (d *deletionResult) add(id string, err error, call string) {
 		fmt.Sprintf("* Group '%s' could not be deleted due to: %s", id, java.Throwable(err, call)))
 }
 
-// showDeletion prints the outcome of --delete. suffix ends the message for a partial success, in which the
-// tools differ.
+// showDeletion prints the outcome of --delete. suffix is appended to the message for a partial success, which
+// only kafka-streams-groups ends with a period.
 func (g *groupsRun) showDeletion(d deletionResult, suffix string) {
 	if len(d.failures) == 0 {
 		fmt.Fprintf(g.Out, "Deletion of requested %s groups (%s) was successful.\n", g.kind, quoteAll(d.deleted))

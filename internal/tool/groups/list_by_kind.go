@@ -11,7 +11,8 @@ import (
 	"github.com/kalda/kalda/internal/tool/opt"
 )
 
-// This file lists groups for the share and streams tools, whose kind is also a group type in ListGroups.
+// This file lists groups for kafka-share-groups and kafka-streams-groups. Their groupsRun.kind, "share" or
+// "streams", also serves as the group type filter of ListGroups.
 
 // groupsOfKind returns the groups of the tool's kind, sorted.
 func (g *groupsRun) groupsOfKind(ctx context.Context, states []string) ([]kadm.ListedGroup, error) {
@@ -22,7 +23,7 @@ func (g *groupsRun) groupsOfKind(ctx context.Context, states []string) ([]kadm.L
 	return all.Sorted(), err
 }
 
-// printGroupsOfKind implements --list. parseStates parses --state.
+// printGroupsOfKind implements --list. statesOption returns the states that --state selects.
 func (g *groupsRun) printGroupsOfKind(
 	ctx context.Context, statesOption func(*opt.Options) ([]string, error),
 ) error {

@@ -19,7 +19,7 @@ type offsetFile struct {
 	width    int            // the number of cells in the header
 }
 
-// plannedOffset is a row of the file. An empty group means every group.
+// plannedOffset is a row of the file, with its line number. A row without a group applies to every group.
 type plannedOffset struct {
 	resetRow
 	line int
@@ -65,13 +65,15 @@ func (f *offsetFile) warn(line int, format string, args ...any) {
 	fmt.Fprintf(f.warnings, "WARN %s:%d: %s\n", f.path, line, fmt.Sprintf(format, args...))
 }
 
-// tableStart is the index of the header or, without one, of the first row that has several cells.
+// tableStart returns the index of the row at which the table starts: the header or, if there is no header,
+// the first row that has several cells. Earlier rows may be titles.
 func tableStart(rows []textfile.Row) int {
 	return max(slices.IndexFunc(rows, func(r textfile.Row) bool { return headerColumns(r.Cells) != nil }),
 		slices.IndexFunc(rows, func(r textfile.Row) bool { return len(r.Cells) > 1 }))
 }
 
-// headerColumns returns the index of each known column, or nil if the cells are not a header.
+// headerColumns returns the index of each known column, or nil if the cells are not a header. It accepts
+// variants of the column names, such as "NEW-OFFSET", "Topic name" and "consumer_group_id".
 func headerColumns(cells []string) map[string]int {
 	columns := map[string]int{}
 	for i, cell := range cells {
@@ -107,7 +109,7 @@ func (f *offsetFile) parseRow(cells []string) (resetRow, error) {
 	values := map[string]string{}
 	for _, name := range slices.Sorted(maps.Keys(columns)) {
 		if columns[name] >= len(cells) || cells[columns[name]] == "" {
-			return resetRow{}, fmt.Errorf("the %s is empty", name)
+			return resetRow{}, fmt.Errorf("the %s is empty in this row", name)
 		}
 		values[name] = cells[columns[name]]
 	}

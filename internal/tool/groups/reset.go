@@ -20,7 +20,7 @@ import (
 	"github.com/kalda/kalda/internal/tool/kclient"
 )
 
-// resetRow is one offset that a reset sets.
+// resetRow is the new offset of one group in one partition.
 type resetRow struct {
 	group, topic string
 	partition    int32
@@ -58,7 +58,8 @@ func (g *groupsRun) reset(ctx context.Context) error {
 	return nil
 }
 
-// planGroupReset computes one group's new offsets. For an active group it prints an error and returns none.
+// planGroupReset computes one group's new offsets. If the group is active, it prints an error and returns no
+// rows.
 func (g *groupsRun) planGroupReset(ctx context.Context, id string) ([]resetRow, error) {
 	views, err := g.describeGroups(ctx, []string{id})
 	var apiErr *java.APIError
@@ -127,7 +128,8 @@ func toRows(id string, scope kclient.TopicPartitions, offsets map[string]map[int
 	return rows
 }
 
-// resolvePartitions resolves topic[:p,p] arguments. A topic without partitions stands for all of them.
+// resolvePartitions resolves topic[:p,p] arguments. A topic without a list of partitions selects all its
+// partitions.
 func (g *groupsRun) resolvePartitions(ctx context.Context, args []string) (kclient.TopicPartitions, error) {
 	scope := make(kclient.TopicPartitions)
 	var wholeTopics []string
@@ -162,7 +164,8 @@ func (g *groupsRun) resolvePartitions(ctx context.Context, args []string) (kclie
 	return scope, nil
 }
 
-// errUnknownTopic has the text of UNKNOWN_TOPIC_OR_PARTITION, which this tool prints without a class name.
+// errUnknownTopic has the text of UNKNOWN_TOPIC_OR_PARTITION. Unlike the kerr value, it is printed without
+// the name of a Java exception.
 var errUnknownTopic = errors.New(kerr.UnknownTopicOrPartition.Description)
 
 // offsetRange holds a partition's log start offset and log end offset.
@@ -189,8 +192,8 @@ func (g *groupsRun) offsetRanges(ctx context.Context,
 	return all, nil
 }
 
-// listOffsets returns the offsets at a timestamp, and omits the partitions that have none. It fails if the
-// request fails for any partition in scope.
+// listOffsets returns the offsets at a timestamp, and omits the partitions that have no offset at that
+// timestamp. It fails if the request fails for any partition in scope.
 func (g *groupsRun) listOffsets(ctx context.Context, scope kclient.TopicPartitions, timestamp int64) (
 	map[string]map[int32]int64, error,
 ) {
@@ -265,8 +268,8 @@ func (g *groupsRun) targetOffsets(ctx context.Context, scope kclient.TopicPartit
 	return result, nil
 }
 
-// offsetRule returns the function that computes a partition's new offset, for the scenarios that need no
-// further request.
+// offsetRule returns the function that computes a partition's new offset for --to-earliest, --to-latest,
+// --to-current, --to-offset or --shift-by. These options need no further request.
 func (g *groupsRun) offsetRule(committed map[string]map[int32]committedOffset) (
 	func(string, int32, offsetRange) (int64, error), error,
 ) {
@@ -308,7 +311,8 @@ func (g *groupsRun) targetTimestamp() (int64, error) {
 			return 0, err
 		}
 		d, err := java.ParseDuration(text)
-		return max(time.Now().UnixMilli()-d.Milliseconds(), 0), err // Negative times have special meanings.
+		// Do not go below 0, because ListOffsets gives negative timestamps special meanings.
+		return max(time.Now().UnixMilli()-d.Milliseconds(), 0), err
 	}
 	text, err := g.One("to-datetime")
 	if err != nil {
@@ -334,7 +338,8 @@ func parseDatetime(text string) (int64, error) {
 	return 0, fmt.Errorf("java.text.ParseException: Unparseable date: \"%s\"", text)
 }
 
-// offsetsAtTime returns each partition's first offset at or after a time, or its end offset if it has none.
+// offsetsAtTime returns, for each partition, the offset of the first record at or after timestamp, or the log
+// end offset if there is no such record.
 func (g *groupsRun) offsetsAtTime(ctx context.Context, timestamp int64, scope kclient.TopicPartitions,
 	ranges map[string]map[int32]offsetRange,
 ) (map[string]map[int32]int64, error) {
@@ -439,7 +444,7 @@ func (g *groupsRun) exportCSV(rows []resetRow, withGroupColumn bool) error {
 }
 
 // csvText quotes a field as the CSV library of Apache's tool does: if it is longer than 24 bytes, or contains
-// a comma or a lower character.
+// a comma or a character that precedes the comma in ASCII, such as a space or a quote.
 func csvText(s string) string {
 	quote := len(s) > 24
 	for i := 0; i < len(s); i++ {

@@ -156,7 +156,8 @@ func (g *shareRun) deleteOffsets(ctx context.Context) error {
 	return nil
 }
 
-// reset plans the new offsets of a group without members, and sets them with --execute.
+// reset implements --reset-offsets. It computes the group's new start offsets, and sets them if --execute is
+// given. The group must have no members.
 func (g *shareRun) reset(ctx context.Context) error {
 	id, err := g.One("group")
 	_, offsetErr := g.Int64("to-offset", 0)
@@ -238,7 +239,8 @@ func (g *shareRun) checkTopicArgs() error {
 	return nil
 }
 
-// withoutClass returns an error that is printed without the name of a Java exception.
+// withoutClassName returns an error with the message of err, which java.Throwable prints without the name of
+// a Java exception.
 func withoutClass(err error) error { return errors.New(java.Message(err, "")) }
 
 // alterOffsets sets a group's start offsets.

@@ -155,7 +155,7 @@ func (s *streamsReset) run(ctx context.Context) (code int, err error) {
 }
 
 // ensureNoMembers fails if the group has members, because they would overwrite the new offsets. With --force
-// it removes them instead, and retries up to three times if one has left in the meantime.
+// it removes the members instead, and retries up to three times if a member has left in the meantime.
 func (s *streamsReset) ensureNoMembers(ctx context.Context) error {
 	for tries := 0; ; tries++ {
 		views, err := s.describeGroups(ctx, []string{s.group})
@@ -232,7 +232,8 @@ func (s *streamsReset) removeMembers(ctx context.Context, members []memberView) 
 	return err
 }
 
-// existingTopics returns those of the topics that exist, and prints the others.
+// existingTopics returns those of the topics that exist. It prints the missing topics under a heading that
+// names their role, input or intermediate, with label before each name.
 func (s *streamsReset) existingTopics(topics []string, role, label string) (existing []string) {
 	var missing []string
 	for _, t := range topics {
@@ -369,7 +370,8 @@ func (s *streamsReset) inputOffsetRule(ctx context.Context, scope kclient.TopicP
 	return func(_ string, _ int32, b offsetRange) (int64, error) { return b.start, nil }, nil
 }
 
-// timestampRule returns the rule for --to-datetime and --by-duration: the first offset at or after the time.
+// timestampRule is inputOffsetRule for --to-datetime and --by-duration. The returned function gives the first
+// offset at or after the selected time.
 func (s *streamsReset) timestampRule(ctx context.Context, scope kclient.TopicPartitions) (
 	func(string, int32, offsetRange) (int64, error), error,
 ) {
@@ -390,7 +392,8 @@ func (s *streamsReset) timestampRule(ctx context.Context, scope kclient.TopicPar
 	}, err
 }
 
-// fileRule returns the rule for --from-file. The rule fails for a partition that the file does not list.
+// fileRule is inputOffsetRule for --from-file. The returned function fails for a partition that the file does
+// not list.
 func (s *streamsReset) fileRule() (func(string, int32, offsetRange) (int64, error), error) {
 	file := s.Or("from-file", "")
 	rows, err := readOffsetFile(s.Err, file)

@@ -13,8 +13,8 @@ import (
 )
 
 // internalTopics returns the changelog and repartition topics in the group's topology, except source topics
-// that also serve as changelogs. own holds those named as Kafka Streams would name them for this application.
-// The others may be shared, and must not be deleted.
+// that also serve as changelogs. own holds the topics that are named as Kafka Streams would name them for
+// this application. The topics in others may be shared with another application, and must not be deleted.
 func (v *streamsView) internalTopics() (own, others []string) {
 	var all []string
 	for i := range v.Topology.Subtopologies {
@@ -47,7 +47,8 @@ func (g *streamsRun) topicsToDelete(v *streamsView) []string {
 	return own
 }
 
-// deleteTopics deletes topics. It returns those that it could not delete, and the first error.
+// deleteTopics deletes topics. It returns those that it could not delete, and the first error. That error is
+// UNKNOWN_TOPIC_OR_PARTITION only if there is no other.
 func (g *streamsRun) deleteTopics(ctx context.Context, topics []string) (failed []string, firstErr error) {
 	if len(topics) == 0 {
 		return nil, nil
@@ -116,7 +117,8 @@ func (g *streamsRun) deleteIfEmpty(ctx context.Context, id, state string) (topic
 		return nil, &java.APIError{Code: kerr.NonEmptyGroup.Code, Message: message}
 	}
 	if g.Has("delete-all-internal-topics") {
-		// Only the group records which topics are its own, so keep the group if they cannot be read.
+		// Only the group's topology records which internal topics belong to it, so do not delete the group if the
+		// topology cannot be read.
 		v, err := g.describeGroup(ctx, id)
 		if err != nil {
 			return nil, err

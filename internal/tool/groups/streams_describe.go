@@ -46,7 +46,8 @@ func onlyGroup(resp *kmsg.StreamsGroupDescribeResponse) kmsg.StreamsGroupDescrib
 	return resp.Groups[0]
 }
 
-// isSourceTopic reports whether the application reads a topic that is not one of its repartition topics.
+// isSourceTopic reports whether topic is an input of the application. Repartition topics do not count as
+// inputs.
 func (v *streamsView) isSourceTopic(topic string) bool {
 	for i := range v.Topology.Subtopologies {
 		if slices.Contains(v.Topology.Subtopologies[i].SourceTopics, topic) {
@@ -100,7 +101,7 @@ func (g *streamsRun) describe(ctx context.Context) error {
 			firstErr = cli.FirstError(firstErr, g.showTopology(v))
 		case g.Has("state"):
 			g.showState(v)
-		case len(v.Members) == 0: // Apache's tool prints nothing at all.
+		case len(v.Members) == 0: // Apache's tool prints nothing for a group without members.
 			fmt.Fprintf(g.Err, "Streams group '%s' has no active members.\n", id)
 		case g.Has("members"):
 			g.showMembers(v)
@@ -138,7 +139,7 @@ func (g *streamsRun) showState(v *streamsView) {
 	printRow(v.Group, v.coordinator, name, v.State, v.Epoch, v.AssignmentEpoch, len(v.Members))
 }
 
-// streamsMemberRow is one line of the members table, after the group.
+// streamsMemberRow is one line of the members table, without its first column, which is the group ID.
 type streamsMemberRow struct {
 	targetEpoch, topologyEpoch, memberEpoch any
 	id, protocol, process, client, tasks    string

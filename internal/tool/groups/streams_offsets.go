@@ -82,8 +82,8 @@ func (g *streamsRun) reset(ctx context.Context) error {
 	return nil
 }
 
-// checkNamedTopics rejects a --delete-internal-topic that belongs to none of the groups. Apache's tool
-// deletes whatever topic is named.
+// checkNamedInternalTopics rejects a --delete-internal-topic that is not an internal topic of one of the
+// groups. This is stricter than Apache's tool, which deletes whatever topic is named.
 func (g *streamsRun) checkNamedTopics(views map[string]*streamsView) error {
 	var all []string
 	for _, v := range views {
@@ -122,7 +122,8 @@ func (g *streamsRun) resetGroup(ctx context.Context, id string, v *streamsView) 
 	return rows, nil
 }
 
-// planReset computes a group's new offsets. If refused is true, it has already printed the reason.
+// planReset computes a group's new offsets. refused means that the group must not be reset; unless err is
+// set, planReset has then printed the reason.
 func (g *streamsRun) planReset(ctx context.Context, id string) (rows []resetRow, refused bool, err error) {
 	if g.Has("from-file") {
 		if rows, err = g.planFromFile(ctx, id); err == nil && len(rows) == 0 {
@@ -144,7 +145,8 @@ func (g *streamsRun) planReset(ctx context.Context, id string) (rows []resetRow,
 		return nil, false, err
 	}
 	if !allCommitted(scope, committed) {
-		if _, err := g.offsetRanges(ctx, scope); err != nil { // A partition that does not exist is a failure.
+		// If a partition does not exist at all, report that error instead.
+		if _, err := g.offsetRanges(ctx, scope); err != nil {
 			return nil, false, err
 		}
 		printGroupError(g.Env, "One or more topics are not part of the group '%s'.", id)

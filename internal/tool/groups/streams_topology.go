@@ -24,7 +24,7 @@ const (
 )
 
 // showTopology prints the group's topology as Kafka Streams' Topology.describe does. If the broker has no
-// description of it, showTopology prints an error and returns cli.ErrHandled.
+// description of it, showTopology prints an error and returns cli.ErrAlreadyPrinted.
 func (g *streamsRun) showTopology(v *streamsView) error {
 	switch {
 	case v.TopologyDescription != nil:
@@ -55,7 +55,8 @@ func writeTopology(w io.Writer, d *kmsg.StreamsGroupDescribeResponseGroupTopolog
 	fmt.Fprintln(w)
 }
 
-// writeNodes prints the nodes of one subtopology. The broker sends only their successors.
+// writeNodes prints the nodes of one subtopology. The broker sends only each node's successors, so the
+// predecessors are derived from those.
 func writeNodes(w io.Writer, nodes []kmsg.TopologyDescriptionNode) {
 	predecessors := map[string][]string{}
 	for i := range nodes {

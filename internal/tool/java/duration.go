@@ -32,6 +32,6 @@ func ParseDuration(text string) (time.Duration, error) {
 	if m[1] == "-" {
 		total = -total
 	}
-	const longest = 290 * 365 * 24 * float64(time.Hour) // A time.Duration would overflow.
+	const longest = 290 * 365 * 24 * float64(time.Hour) // Above about 292 years, a time.Duration overflows.
 	return time.Duration(min(max(total, -longest), longest)), nil
 }

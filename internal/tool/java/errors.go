@@ -11,7 +11,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kgo"
 )
 
-// ErrNotServed means that a request for brokers was sent to a controller.
+// ErrNotServedByController means that a request that only brokers support was addressed to a controller.
 var ErrNotServed = errors.New("the controller doesn't serve this request")
 
 // APIError is an error in a server's response. Message is empty if the server sent only the code.
@@ -167,6 +167,6 @@ func ExceptionClass(code int16) string {
 
 // IsUnsupported reports whether err means that the server does not support the request.
 func IsUnsupported(err error) bool {
-	return err != nil && (errors.Is(err, ErrNotServed) || strings.Contains(err.Error(), "unknown request key") ||
-		strings.Contains(err.Error(), "broker is too old"))
+	return err != nil && (errors.Is(err, ErrNotServed) ||
+		strings.Contains(err.Error(), "unknown request key") || strings.Contains(err.Error(), "broker is too old"))
 }

@@ -20,14 +20,14 @@ import (
 const (
 	// connectTimeout is the same as in Apache's tools.
 	connectTimeout = 30 * time.Second
-	// maxTreeNodes bounds ReadTree. A partition takes two znodes.
+	// maxTreeNodes limits the number of znodes that ReadTree reads. Each partition has two znodes.
 	maxTreeNodes = 10_000_000
 )
 
 // Client is a ZooKeeper session whose paths are relative to a Kafka cluster's chroot.
 type Client struct {
 	*zkclient.Session
-	// Secure gives new znodes the ACLs of zookeeper.set.acl=true.
+	// If Secure is set, new znodes get the ACLs that a broker with zookeeper.set.acl=true would give them.
 	Secure bool
 }
 
@@ -44,7 +44,8 @@ func Connect(ctx context.Context, connect string, cfg zkclient.Config) (*Client,
 	}
 	err := session.WaitConnected(ctx)
 	if err == nil {
-		// The previous command may have written through another server of the ensemble.
+		// Let this server catch up, because a previous command may have written through another server of the
+		// ensemble.
 		err = session.Sync(ctx, "/")
 	}
 	if err != nil {
@@ -54,13 +55,13 @@ func Connect(ctx context.Context, connect string, cfg zkclient.Config) (*Client,
 	return &Client{Session: session}, nil
 }
 
-// TLSFlag returns the option that names the tlsFile of ConnectTool.
+// TLSFlag returns the option --zk-tls-config-file, whose value is to be passed to ConnectTool as tlsFile.
 func TLSFlag() opt.Flag {
 	return opt.Value("zk-tls-config-file", "file", "Properties file with the zookeeper.ssl.* settings for the ZooKeeper connection.")
 }
 
-// ConnectTool connects with the security settings in KAFKA_OPTS and in tlsFile, which may be empty. As in
-// Apache's tools, a client that authenticates creates secure znodes. ConnectTool fails if the cluster has
+// ConnectTool connects with the security settings in KAFKA_OPTS and in the file tlsFile, unless that is "".
+// As in Apache's tools, Secure is set if the client authenticates. ConnectTool fails if the cluster has
 // migrated to KRaft, because the znodes then no longer hold its metadata.
 func ConnectTool(ctx context.Context, env *cli.Env, connect, tlsFile string) (*Client, error) {
 	security, err := zkclient.LoadToolSecurity(schema.KafkaFlags(env.Getenv), tlsFile)
@@ -73,7 +74,7 @@ func ConnectTool(ctx context.Context, env *cli.Env, connect, tlsFile string) (*C
 		return nil, err
 	}
 	c.Secure = security.Authenticates()
-	data, _, _ := c.Get(ctx, znode.ControllerPath, false) // A failure will recur in the tool's requests.
+	data, _, _ := c.Get(ctx, znode.ControllerPath, false) // The tool's own requests will report a failure.
 	if controller, _ := znode.DecodeController(data); controller.KRaftEpoch > 0 {
 		c.Close()
 		return nil, errors.New("the cluster has moved to KRaft; use --bootstrap-server")
@@ -97,8 +98,9 @@ func (c *Client) NotifyOp(prefix string, data []byte) zkclient.Op {
 	return zkclient.CreateOp(node)
 }
 
-// PutOp returns an operation that creates a znode or, if the znode is in read, replaces its data. The
-// operation fails if the znode has changed since it was read.
+// PutOp returns an operation that stores data in a znode. read is the result of an earlier Read or ReadTree.
+// If read has the znode, the operation replaces its data; otherwise it creates the znode. The operation fails
+// if the znode has changed since it was read.
 func (c *Client) PutOp(read znode.Tree, zpath string, data []byte) zkclient.Op {
 	if n, exists := read[zpath]; exists {
 		return zkclient.SetOp(zpath, data, n.Version)
@@ -106,8 +108,8 @@ func (c *Client) PutOp(read znode.Tree, zpath string, data []byte) zkclient.Op {
 	return c.CreateOp(zpath, data)
 }
 
-// CreateParents creates the missing ancestors of a znode. That includes the chroot, because the brokers' own
-// SCRAM credentials must be stored before the first broker starts.
+// CreateParents creates the missing ancestors of a znode. That includes the chroot, which may not exist yet,
+// because the brokers' own SCRAM credentials must be stored before the first broker starts.
 func (c *Client) CreateParents(ctx context.Context, zpath string) error {
 	parent := path.Dir(zpath)
 	if _, err := c.Exists(ctx, parent, false); !IsMissing(err) {
@@ -170,7 +172,8 @@ func (c *Client) ReadTree(ctx context.Context, roots ...string) (znode.Tree, err
 	return tree, nil
 }
 
-// readInto adds znodes to the tree, and returns the requests that list their children.
+// readInto reads the znodes at paths into tree. For each of them that has children, it returns a request that
+// lists the children.
 func (c *Client) readInto(ctx context.Context, tree znode.Tree, paths []string) ([]zkclient.Op, error) {
 	var reads, listings []zkclient.Op
 	for _, zpath := range paths {

@@ -67,7 +67,8 @@ func migrateACLs(ctx context.Context, env *cli.Env, o *opt.Options) error {
 	if err != nil {
 		return err
 	}
-	// The other roots exist only with an authorizer, with tokens, or while a broker runs.
+	// Report only the missing roots that every broker creates when it starts. A healthy cluster may lack the
+	// others, which exist only with an authorizer, with delegation tokens or while a broker runs, for example.
 	missing := slices.DeleteFunc(znode.SecureRoots(), func(root string) bool {
 		_, exists := tree[root]
 		return exists || !slices.Contains(znode.Parents(), root)

@@ -29,8 +29,9 @@ func (t TopicPartitions) Topics() []string {
 	return names
 }
 
-// RunAdmin runs a tool that has a single action. It parses args, connects an admin client and calls do. It
-// prints the help text after a usage error.
+// RunAdmin runs a tool that has a single action, and returns its exit code. It parses args, checks that the
+// required options were given, connects an admin client and calls do. It prints the help text after a usage
+// error.
 func RunAdmin(env *cli.Env, args []string, spec *opt.Spec, required []string,
 	do func(context.Context, *cli.Env, *kgo.Client, *opt.Options) error,
 ) int {

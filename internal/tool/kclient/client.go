@@ -46,7 +46,8 @@ func connectAdmin(env *cli.Env, bootstrap string, p Props, wantBroker bool) (*kg
 	}
 	client, err := newClient(env, s)
 	if err == nil {
-		// The tool's first request will fail in the same way, and report it with Apache's message.
+		// Ignore a failure here. The tool's first request will fail in the same way, and the tool then prints the
+		// same message as Apache's tool.
 		_ = awaitServer(env, s, client, wantBroker)
 	}
 	return client, err
@@ -94,7 +95,8 @@ func newClient(env *cli.Env, s *settings, extraOpts ...kgo.Opt) (*kgo.Client, er
 	if err != nil {
 		return nil, err
 	}
-	// Buffer sizes that are not set explicitly are left to the kernel, which does better than Java's defaults.
+	// A buffer size that is not set explicitly is left to the kernel, whose automatic sizing performs better
+	// than the fixed defaults of Java's clients.
 	hook := &connectHook{env: env}
 	if s.isSet("send.buffer.bytes") {
 		hook.writeBufferBytes = int(s.number("send.buffer.bytes"))
@@ -107,7 +109,8 @@ func newClient(env *cli.Env, s *settings, extraOpts ...kgo.Opt) (*kgo.Client, er
 }
 
 // awaitServer waits until a bootstrap server answers, because scripts that start a server rely on the tools
-// to wait for it. On a timeout it closes the client, whose requests then fail immediately as timed out.
+// to wait for it. On a timeout it closes the client, whose requests then fail immediately as timed out. If
+// wantBroker is set, it prints a warning if the server turns out to be a controller.
 func awaitServer(env *cli.Env, s *settings, client *kgo.Client, wantBroker bool) error {
 	var first int
 	var versions *kmsg.ApiVersionsResponse
@@ -136,7 +139,9 @@ func supportsAPI(versions *kmsg.ApiVersionsResponse, key int16) bool {
 	})
 }
 
-// retry repeats a call while it fails transiently. It gives up with context.DeadlineExceeded.
+// retry repeats call while it fails with a transient error. When ctx ends or the client's callTimeout has
+// passed, it gives up and returns context.DeadlineExceeded. With env.NoWait it does so as soon as the server
+// is unreachable.
 func retry(ctx context.Context, env *cli.Env, s *settings, call func(context.Context) error) error {
 	ctx, cancel := context.WithTimeout(ctx, s.callTimeout())
 	defer cancel()
@@ -174,8 +179,9 @@ func RequestVersions(ctx context.Context, at kmsg.Requestor) (*kmsg.ApiVersionsR
 	return resp, java.ErrorFor(resp.ErrorCode, nil)
 }
 
-// isUnreachable reports whether err suggests that the server has not started yet. The connection was refused,
-// or it was closed, as a container's port proxy does while its server is not listening.
+// isUnreachable reports whether err is a network error other than a TLS alert, or means that the peer closed
+// the connection. Either may mean that the server has not started yet: a container's port proxy accepts and
+// closes connections while its server is not listening.
 func isUnreachable(err error) bool {
 	dial, ok := errors.AsType[*net.OpError](err)
 	return ok && dial.Op != "remote error" || isClosed(err)
@@ -188,8 +194,8 @@ func isClosed(err error) bool {
 
 var errUnresolvable = errors.New("No resolvable bootstrap urls given in bootstrap.servers")
 
-// SeedBrokers parses bootstrap servers, of which at least one must resolve. As in Java, the port follows the
-// last colon, so an IPv6 address needs no brackets.
+// SeedBrokers parses a list of bootstrap servers, and fails unless at least one of their host names resolves.
+// As in Java, the port follows the last colon, so an IPv6 address needs no brackets.
 func SeedBrokers(bootstrap string) (seeds []string, err error) {
 	err = errUnresolvable
 	for url := range strings.FieldsSeq(strings.ReplaceAll(bootstrap, ",", " ")) {
@@ -271,8 +277,8 @@ func (d *connectHook) OnBrokerConnect(b kgo.BrokerMetadata, _ time.Duration, con
 }
 
 // Controller sends requests to a KRaft controller. It first checks that the controller supports the API,
-// because the controller would close the connection otherwise. franz-go makes that check for brokers, but
-// treats a node that does not support Produce as one whose APIs are unknown.
+// because a controller closes the connection on an unsupported request. franz-go makes that check only for
+// brokers: if a node does not support Produce, franz-go treats its supported APIs as unknown.
 type Controller struct{ *kgo.Broker }
 
 // Request implements kmsg.Requestor.
@@ -288,8 +294,10 @@ func (c *Controller) Request(ctx context.Context, req kmsg.Request) (kmsg.Respon
 }
 
 // ActiveController finds the leader of the metadata quorum, starting from any controller. Controllers do not
-// answer Metadata requests, so franz-go cannot find it. The leader is contacted at the address that
-// DescribeCluster reports. If it does not answer there, ActiveController waits for a new leader.
+// answer Metadata requests, so franz-go cannot find the leader itself. The leader is contacted at the address
+// that DescribeCluster reports, which becomes the client's only seed. If the leader does not answer there,
+// ActiveController waits for a new leader. If DescribeCluster reports no leader from the start, the result is
+// the client's first seed.
 func ActiveController(ctx context.Context, client *kgo.Client) (*Controller, error) {
 	var nodeErr error
 	for seed := client.SeedBrokers()[0]; ; {
@@ -318,15 +326,15 @@ func ActiveController(ctx context.Context, client *kgo.Client) (*Controller, err
 		if !sleepBeforeRetry(ctx) || client.UpdateSeedBrokers(addresses...) != nil {
 			return nil, nodeErr
 		}
-		first, _, _ := firstToAnswer(ctx, client.SeedBrokers()) // If none answers, the next request fails.
+		first, _, _ := firstToAnswer(ctx, client.SeedBrokers()) // If none answers, the loop's next request fails.
 		seed = client.SeedBrokers()[first]
 	}
 }
 
 var errNotAController = errors.New("it is not among the cluster's controllers")
 
-// ControllerWithID waits until one controller, active or not, answers. It makes that controller the client's
-// only seed, so a Controller obtained earlier can no longer be used.
+// ControllerWithID waits until the controller with the given id, active or not, answers. It makes that
+// controller the client's only seed, so a Controller obtained earlier can no longer be used.
 func ControllerWithID(ctx context.Context, client *kgo.Client, id int32) (*Controller, error) {
 	nodes, err := DescribeControllers(ctx, client.SeedBrokers()[0])
 	if err != nil {
@@ -356,7 +364,7 @@ func ControllerWithID(ctx context.Context, client *kgo.Client, id int32) (*Contr
 // DescribeControllers asks a controller for the endpoints of all controllers.
 func DescribeControllers(ctx context.Context, at kmsg.Requestor) (*kmsg.DescribeClusterResponse, error) {
 	req := kmsg.NewPtrDescribeClusterRequest()
-	req.EndpointType = 2
+	req.EndpointType = 2 // controllers instead of brokers
 	resp, err := req.RequestWith(ctx, at)
 	if err != nil {
 		return nil, err

@@ -15,8 +15,8 @@ import (
 	"github.com/kalda/kalda/internal/tool/java"
 )
 
-// The functions in this file keep a tool from waiting for a dead node that it does not need. If it does need
-// the node, the error says which one it is.
+// The functions in this file keep a tool from waiting for a dead node that the tool does not need. If the
+// tool does need that node, the error names the node.
 
 // retryDelay is the wait before retrying a request that could not reach its node.
 const retryDelay = 250 * time.Millisecond
@@ -100,9 +100,9 @@ func (b Broker) Request(ctx context.Context, req kmsg.Request) (kmsg.Response, e
 	}
 }
 
-// UntilReachable repeats a call while it fails to connect to a node. The metadata names a dead broker until
-// it is fenced. franz-go does not wait for that if the broker leads a partition, or is the one that it picked
-// for looking up a coordinator.
+// RetryUntilReachable repeats call while it fails to connect to a node. A dead broker stays in the metadata
+// until it is fenced. Until then, franz-go returns the dial error if that broker leads the partition or was
+// chosen for FindCoordinator. A host name that does not resolve is not retried.
 func UntilReachable[T any](ctx context.Context, call func() (T, error)) (T, error) {
 	for {
 		result, err := call()
@@ -116,7 +116,7 @@ func UntilReachable[T any](ctx context.Context, call func() (T, error)) (T, erro
 	}
 }
 
-// Retrying applies UntilReachable to each request.
+// RetryingClient sends each request through RetryUntilReachable.
 type Retrying struct{ Client *kgo.Client }
 
 // Request implements kmsg.Requestor.
@@ -124,9 +124,12 @@ func (r Retrying) Request(ctx context.Context, req kmsg.Request) (kmsg.Response,
 	return UntilReachable(ctx, func() (kmsg.Response, error) { return r.Client.Request(ctx, req) })
 }
 
-// SendToLeaders sends an idempotent request to the partition leaders or coordinators that it concerns. If one
-// of them does not answer, the error of its shard is a java.NodeError.
-func SendToLeaders(ctx context.Context, client *kgo.Client, req kmsg.Request) []kgo.ResponseShard {
+// SendToLeadersOrCoordinators sends an idempotent request to the partition leaders or coordinators that it
+// concerns, and returns a kgo.ResponseShard for each node. If a node does not answer, the Err of its
+// ResponseShard is a java.NodeError.
+func SendToLeaders(
+	ctx context.Context, client *kgo.Client, req kmsg.Request,
+) []kgo.ResponseShard {
 	shards, _ := UntilReachable(ctx, func() (shards []kgo.ResponseShard, failures error) {
 		shards = client.RequestSharded(ctx, req)
 		for _, s := range shards {
@@ -140,7 +143,8 @@ func SendToLeaders(ctx context.Context, client *kgo.Client, req kmsg.Request) []
 	return shards
 }
 
-// ShardError returns the error of one node's part of a request, and names the node if it did not answer.
+// ShardError returns the error of the part of a request that franz-go sent to one node. If that node did not
+// answer, the error is a java.NodeError, which names the node.
 func ShardError(s kgo.ResponseShard) error {
 	if s.Meta.NodeID >= 0 && isTransient(s.Err) {
 		return &java.NodeError{Node: s.Meta.NodeID, Cause: s.Err}
@@ -148,9 +152,10 @@ func ShardError(s kgo.ResponseShard) error {
 	return s.Err
 }
 
-// AwaitBrokers waits until every broker in the cluster's metadata answers. Call it before a request to all
-// brokers, which franz-go would keep sending to a dead one. It returns only a java.NodeError, because the
-// request itself will report any other failure.
+// AwaitBrokers waits until every broker in the cluster's metadata answers or is removed from the metadata.
+// Call it before a request that goes to all brokers, because franz-go would keep sending that request to a
+// dead broker. The only error that it returns is a java.NodeError; the caller's request will report any other
+// failure.
 func AwaitBrokers(ctx context.Context, client *kgo.Client) error {
 	ids, _ := BrokerIDs(ctx, client)
 	for _, id := range ids {
@@ -168,8 +173,9 @@ const (
 	TransactionCoordinator int8 = 1
 )
 
-// AwaitCoordinators is like AwaitBrokers, for the coordinators of the given groups or transactional ids.
-// franz-go caches a coordinator, and would not notice that a dead one has been replaced.
+// AwaitCoordinators is like AwaitBrokers, for the coordinators of the given groups or transactional ids. It
+// is needed because franz-go caches a coordinator, and would not notice that a dead coordinator has been
+// replaced.
 func AwaitCoordinators(ctx context.Context, client *kgo.Client, kind int8, keys ...string) error {
 	if len(keys) == 0 {
 		return nil
@@ -178,7 +184,7 @@ func AwaitCoordinators(ctx context.Context, client *kgo.Client, kind int8, keys 
 	for {
 		resp, err := req.RequestWith(ctx, client)
 		if err != nil {
-			return nil //nolint:nilerr // See AwaitBrokers.
+			return nil //nolint:nilerr // The caller's own request will report this failure.
 		}
 		var nodeErr error
 		for _, c := range resp.Coordinators {
@@ -201,8 +207,9 @@ func isNodeError(err error) bool {
 	return ok
 }
 
-// UntilCoordinated sends a request through Retrying, and repeats it while the error code that codeOf finds in
-// the response says that a coordinator is changing. R is the type of the request's response.
+// RetryWhileCoordinatorChanges sends req through a RetryingClient, and repeats it while the response says
+// that the coordinator is unavailable, is loading or has moved. codeOf extracts the error code from a
+// response, whose type is R.
 func UntilCoordinated[R kmsg.Response](
 	ctx context.Context, client *kgo.Client, req kmsg.Request, codeOf func(R) int16,
 ) (R, error) {
@@ -220,8 +227,8 @@ func coordinatorIsChanging(code int16) bool {
 		code == kerr.NotCoordinator.Code
 }
 
-// SendToCoordinator is like UntilCoordinated, for a request that franz-go does not route to the group's
-// coordinator. It also returns that coordinator.
+// SendToCoordinator is like RetryWhileCoordinatorChanges, for a request that franz-go does not route to the
+// group's coordinator. It looks up the coordinator itself, and also returns that broker.
 func SendToCoordinator[R kmsg.Response](
 	ctx context.Context, client *kgo.Client, group string, req kmsg.Request, codeOf func(R) int16,
 ) (resp R, _ kgo.BrokerMetadata, _ error) {

@@ -12,7 +12,7 @@ import (
 	"github.com/kalda/kalda/internal/tool/java"
 )
 
-// Kind is one of Apache's three clients. Each has its own keys.
+// Kind is one of Apache's three Java clients. Each has its own configuration keys.
 type Kind string
 
 // The kinds of client.
@@ -211,7 +211,8 @@ func gzipLevel(v string) string {
 	return problemUnless(v == "-1" || between(32, 1, 9)(v) == "", "Value must be between 1 and 9 or equal to -1")
 }
 
-// partitionerClass rejects a custom partitioner, because ignoring it would put keys in the wrong partitions.
+// partitionerClass rejects a custom partitioner class, because ignoring that setting would send records to
+// the wrong partitions.
 func partitionerClass(v string) string {
 	builtIn := []string{"RoundRobinPartitioner", "DefaultPartitioner", "UniformStickyPartitioner"}
 	return problemUnless(slices.Contains(builtIn, simpleClassName(v)), "Class "+v+" could not be found.")

@@ -62,8 +62,8 @@ func ByLeader(parts []OffsetPartition) map[int32][]OffsetPartition {
 	return m
 }
 
-// ListOffsetsRequest builds a request for the offsets at a timestamp. The partitions of a topic must be
-// adjacent in parts.
+// ListOffsetsRequest builds a request for the partitions' offsets at the timestamp at. The partitions of a
+// topic must be adjacent in parts.
 func ListOffsetsRequest(parts []OffsetPartition, at int64) *kmsg.ListOffsetsRequest {
 	req := kmsg.NewPtrListOffsetsRequest()
 	req.ReplicaID = -1
@@ -82,14 +82,15 @@ func ListOffsetsRequest(parts []OffsetPartition, at int64) *kmsg.ListOffsetsRequ
 	return req
 }
 
-// ListedOffset is the result for one partition: its offset at the timestamp, or -1 if there is none, or an
-// error.
+// ListedOffset is the result of ListOffsets for one partition. Offset is -1 if the partition has no offset at
+// the timestamp. Err is set if the request failed for this partition.
 type ListedOffset struct {
 	Offset int64
 	Err    error
 }
 
-// ListOffsets returns a result for each of the given partitions. It contacts only their leaders.
+// ListOffsets returns, for each partition in scope, its offset at the timestamp at. It contacts only the
+// leaders of those partitions.
 func ListOffsets(
 	ctx context.Context, client *kgo.Client, scope TopicPartitions, at int64,
 ) map[string]map[int32]ListedOffset {

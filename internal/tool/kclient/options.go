@@ -14,9 +14,11 @@ import (
 	"github.com/kalda/kalda/internal/tool/cli"
 )
 
-// This file maps settings to franz-go's options. Every option is set, since franz-go's defaults differ from
-// Java's. Its ranges are narrower too, so a value outside them becomes the nearest one that it accepts.
+// This file maps a client's settings to franz-go's options. Options are set even for settings that have their
+// default value, because franz-go's defaults differ from Java's. franz-go also accepts narrower ranges than
+// Java, so a value outside its range is replaced by the nearest value that franz-go accepts.
 
+// Limits that keep option values within the ranges that franz-go accepts.
 const (
 	minTimeout    = 100 * time.Millisecond
 	minInterval   = 10 * time.Millisecond
@@ -58,8 +60,9 @@ func (s *settings) options() []kgo.Opt {
 	}
 }
 
-// callTimeout bounds a blocking call with all its retries. Java's producer gets metadata in the background,
-// so it works with any max.block.ms. A Sender gets it during a call, which therefore has at least a second.
+// callTimeout returns the time limit for a blocking call, including all its retries. For a producer that is
+// max.block.ms, but at least a second. Java's producer fetches metadata in the background, so it works even
+// if max.block.ms is 0, whereas a Sender has to fetch the metadata within the call.
 func (s *settings) callTimeout() time.Duration {
 	if s.kind == Producer {
 		return max(s.duration("max.block.ms"), time.Second)
@@ -67,7 +70,8 @@ func (s *settings) callTimeout() time.Duration {
 	return s.duration("default.api.timeout.ms")
 }
 
-// producerOptions leaves the batch size and the delivery timeout to Sender.
+// producerOptions returns the options of a producer, except for the batch size and the delivery timeout,
+// which Sender.openClient sets.
 func (s *settings) producerOptions() []kgo.Opt {
 	const requestOverhead, smallestRecord = 1 << 10, 8
 	acks := map[string]kgo.Acks{"-1": kgo.AllISRAcks(), "0": kgo.NoAck(), "1": kgo.LeaderAck()}
@@ -91,14 +95,15 @@ func (s *settings) producerOptions() []kgo.Opt {
 		opts = append(opts, kgo.RackAwarePartitioning())
 	}
 	// franz-go counts failed connection attempts as retries, which Java does not, so a broker's restart would
-	// use them up. Where a retry cannot duplicate a record, only delivery.timeout.ms bounds the retries.
+	// use up the retries. A transactional or idempotent producer cannot duplicate a record by retrying, so its
+	// retries are limited only by delivery.timeout.ms.
 	switch {
 	case s.isSet("transactional.id"):
 		return append(opts, kgo.TransactionalID(s.values["transactional.id"]))
 	case s.enabled("enable.idempotence"):
 		return append(opts, kgo.AllowIdempotentProduceCancellation())
 	}
-	const maxInFlight = 1024 // franz-go allocates by this number
+	const maxInFlight = 1024 // franz-go allocates memory in proportion to this number.
 	inFlight := min(s.number("max.in.flight.requests.per.connection"), maxInFlight)
 	return append(opts, kgo.DisableIdempotentWrite(), kgo.RecordRetries(int(s.number("retries"))),
 		kgo.MaxProduceRequestsInflightPerBroker(int(inFlight)))
@@ -111,7 +116,8 @@ func (s *settings) codec() kgo.CompressionCodec {
 	case "snappy":
 		return kgo.SnappyCompression()
 	case "lz4":
-		// Java uses the fast compressor at the default level. Its other 16 levels map onto 9 here.
+		// At its default level, 9, Java uses the fast compressor. Java's other 16 levels are mapped onto the 9
+		// levels of package lz4.
 		if level := s.number("compression.lz4.level"); level != 9 {
 			return kgo.Lz4Compression().WithLevel(int(lz4.Level1) << (level / 2))
 		}
@@ -201,7 +207,8 @@ func (s *settings) groupOptions() ([]kgo.Opt, error) {
 	return append(opts, balancers), err
 }
 
-// balancersForAssignors maps Apache's assignor class names.
+// balancersForAssignors returns the option that selects franz-go's group balancers for a comma-separated list
+// of Apache's assignors, which are given by class name or by short name.
 func balancersForAssignors(list string) (kgo.Opt, error) {
 	var all []kgo.GroupBalancer
 	for class := range strings.SplitSeq(list, ",") {

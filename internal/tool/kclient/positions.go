@@ -43,7 +43,7 @@ func (p *positions) offsetOf(rec *kgo.Record) int64 {
 	return p.next[topicPartition{rec.Topic, rec.Partition}].Offset
 }
 
-// rewind moves the position back to rec, unless it is already at or before it.
+// rewind moves the partition's position back to rec, unless the position is already at or before rec.
 func (p *positions) rewind(rec *kgo.Record) {
 	if rec.Offset < p.offsetOf(rec) {
 		p.set(topicPartition{rec.Topic, rec.Partition}, kgo.EpochOffset{Epoch: -1, Offset: rec.Offset})
@@ -94,9 +94,9 @@ const (
 	EarliestTimestamp = -2
 )
 
-// initPositions applies auto.offset.reset to newly assigned partitions whose committed offset is missing or
-// out of range. franz-go would do that too, but does not expose the resulting offset, which auto-commit
-// needs.
+// initPositions records the starting positions of newly assigned partitions. If a partition's committed
+// offset is missing or out of range, it applies auto.offset.reset. franz-go would apply that policy too, but
+// does not expose the resulting offset, which auto-commit needs.
 func (r *Reader) initPositions(ctx context.Context, offsets startOffsets) (startOffsets, error) {
 	<-r.opened
 	policy := r.settings.values["auto.offset.reset"]
@@ -111,6 +111,7 @@ func (r *Reader) initPositions(ctx context.Context, offsets startOffsets) (start
 	for topic, partitions := range offsets {
 		for partition, offset := range partitions {
 			tp, at := topicPartition{topic, partition}, offset.EpochOffset()
+			// For a partition without a committed offset, franz-go passes the configured reset offset.
 			committed := offset != r.settings.resetOffset()
 			end, endKnown := ends[tp]
 			reset, resetKnown := resets[tp]
@@ -121,7 +122,8 @@ func (r *Reader) initPositions(ctx context.Context, offsets startOffsets) (start
 				partitions[partition] = kgo.NewOffset().At(reset)
 				r.positions.set(tp, kgo.EpochOffset{Epoch: -1, Offset: reset})
 			case policy == "none":
-				// franz-go would pick a start silently. This offset makes the first fetch fail instead.
+				// franz-go would silently choose a start offset. With this out-of-range offset the first fetch fails
+				// instead.
 				partitions[partition] = kgo.NoResetOffset().At(math.MaxInt64)
 			}
 		}
@@ -154,7 +156,7 @@ func (r *Reader) listResetOffsets(ctx context.Context, partitionsByTopic startOf
 }
 
 // listOffsets returns the offsets at a timestamp. It omits partitions whose leader does not answer within 3
-// seconds, so that they do not delay the others.
+// seconds, so that an unresponsive leader does not hold up the other partitions.
 func (r *Reader) listOffsets(
 	ctx context.Context, partitionsByTopic startOffsets, timestamp int64, readCommitted bool,
 ) map[topicPartition]int64 {
@@ -168,7 +170,7 @@ func (r *Reader) listOffsets(
 	}
 	req := ListOffsetsRequest(wanted, timestamp)
 	if readCommitted {
-		req.IsolationLevel = 1
+		req.IsolationLevel = 1 // READ_COMMITTED
 	}
 	offsets := make(map[topicPartition]int64)
 	for _, shard := range r.Client.RequestSharded(ctx, req) {

@@ -24,8 +24,9 @@ func LoadProps(warnings io.Writer, path string) (Props, error) {
 	return p, err
 }
 
-// resolveReferences replaces references to config providers. As in Apache's clients, a reference that cannot
-// be resolved stays unchanged. It causes a warning that begins with prefix.
+// resolveReferences replaces references to config providers, such as ${file:path:key}, with their values. As
+// in Apache's clients, a reference that cannot be resolved stays unchanged. For such a reference it prints a
+// warning that begins with prefix.
 func (p Props) resolveReferences(warnings io.Writer, prefix string) {
 	if p["config.providers"] == "" {
 		return
@@ -43,8 +44,8 @@ func (p Props) resolveReferences(warnings io.Writer, prefix string) {
 	}
 }
 
-// ReadProps reads a properties file without resolving references. It warns about trailing comments, repeated
-// keys and values that no client accepts, and gives their line numbers.
+// ReadUnresolvedProps reads a properties file without resolving references to config providers. It warns
+// about trailing comments, repeated keys and values that no client accepts, and gives their line numbers.
 func ReadProps(warnings io.Writer, path string) (Props, error) {
 	data, err := schema.ReadFile(path)
 	if err != nil {
@@ -62,8 +63,9 @@ func ReadProps(warnings io.Writer, path string) (Props, error) {
 	for _, entry := range list {
 		value, warning := cleanValue(entry.Key, entry.Value)
 		if k := config.BrokerKey(entry.Key); k != nil && k.Sensitive() && entry.JavaValue() != entry.Value {
-			// A client's file grants no access, so an invisible character next to a key is tolerated. But its
-			// passwords must be read exactly as the broker reads them.
+			// A password with non-ASCII characters must be decoded exactly as a broker decodes it, so apply the
+			// broker's rules. Those rules also reject an entry that an invisible character hides from Java, because a
+			// broker's keys control access. A client's keys do not, so turn that check off.
 			entry.HiddenFromJava = false
 			value, warning, _ = config.StrictKeys.Read(k, entry)
 		}
@@ -79,8 +81,9 @@ func ReadProps(warnings io.Writer, path string) (Props, error) {
 	return p, nil
 }
 
-// secretFilter returns a filter that knows the keys of all files that the tools read: those of clients,
-// brokers, topics, groups, client metrics, formatters and line readers.
+// secretFilter returns the filter that keeps a secret out of messages when a typing mistake has put it in the
+// wrong place. The filter knows the keys of all files that the tools read: those of clients, brokers, topics,
+// groups, client metrics, and the console tools' formatters and line readers.
 func secretFilter() schema.SecretFilter {
 	broker, clientKeys := config.SecretFilter(), slices.Concat(keysOf(Producer), consumerKeys(), adminKeys())
 	return schema.SecretFilter{Suggest: broker.Suggest, Lookup: func(name string) *schema.Key {
@@ -94,8 +97,8 @@ func secretFilter() schema.SecretFilter {
 	}}
 }
 
-// isFreeTextKey reports whether name is a formatter's or line reader's key that takes any text, even an empty
-// one.
+// isFreeTextKey reports whether name is a key of the console tools' formatters or line readers whose value
+// may be any text, even empty.
 func isFreeTextKey(name string) bool {
 	return strings.HasSuffix(name, ".separator") || name == "headers.delimiter" || name == "null.literal" ||
 		name == "null.marker"
@@ -114,8 +117,8 @@ func misspeltSecurityKey(name string) string {
 	return warning
 }
 
-// cleanValue removes a trailing comment and quotes from a value, if they cannot be part of a value of that
-// key.
+// cleanValue removes a trailing comment and enclosing quotes from the value of the key name, unless that
+// key's values may contain them. warning says what was removed, or why the value is invalid.
 func cleanValue(name, value string) (cleaned, warning string) {
 	word := &schema.Key{Name: name, Type: schema.Str, Valid: "word"}
 	if strings.HasPrefix(name, "ssl.") && strings.HasSuffix(name, ".location") {
@@ -128,7 +131,7 @@ func cleanValue(name, value string) (cleaned, warning string) {
 		return k.Clean(value)
 	}
 	for _, k := range slices.Concat(keysOf(Producer), consumerKeys(), adminKeys()) {
-		if k.name == name && k.check("#") != "" {
+		if k.name == name && k.check("#") != "" { // The key's validator rejects "#", so it must start a comment.
 			cleaned, warning = word.Clean(value)
 			if problem := k.check(cleaned); problem != "" && !strings.Contains(cleaned, "${") {
 				warning = name + ": " + problem

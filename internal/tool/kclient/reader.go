@@ -46,12 +46,12 @@ func (p Props) CheckForShareGroup() error {
 	return nil
 }
 
-// Reader consumes records as Java's consumer does. Auto-commit covers the position of every assigned
-// partition, even one that delivered nothing, and happens only during Poll or Close, when the caller has
-// handled all earlier records.
+// Reader consumes records as Java's consumer does. Auto-commit commits the position of every assigned
+// partition, even of a partition that has returned no records. It runs only during Poll or Close, by which
+// time the caller has handled all records that earlier calls of Poll returned.
 type Reader struct {
 	Client *kgo.Client
-	// Uncommitted is set by a Close that could not commit the positions. Close has printed the cause.
+	// CommitFailed is set by Close if it could not commit the positions. Close has then printed the cause.
 	Uncommitted bool
 
 	env        *cli.Env
@@ -104,8 +104,8 @@ func NewReader(env *cli.Env, p Props, sub Subscription) (*Reader, error) {
 // AwaitServer waits up to default.api.timeout.ms for a bootstrap server to answer.
 func (r *Reader) AwaitServer() error { return awaitServer(r.env, r.settings, r.Client, true) }
 
-// Poll waits for records and returns at most max.poll.records of them, and at most limit if that is
-// positive. It may return records with an error. When ctx ends, it returns neither.
+// Poll waits for records and returns at most max.poll.records of them, and at most limit if limit is
+// positive. It may return both records and an error. If ctx ends first, it returns no records and no error.
 func (r *Reader) Poll(ctx context.Context, limit int) (records []*kgo.Record, err error) {
 	const timerResolution = 250 * time.Millisecond
 	if most := int(r.settings.number("max.poll.records")); limit <= 0 || limit > most {
@@ -140,7 +140,7 @@ func (r *Reader) handleFetchError(topic string, partition int32, err error) erro
 	case errors.Is(err, kerr.OffsetOutOfRange) && !truncated:
 		return fmt.Errorf("org.apache.kafka.clients.consumer.NoOffsetForPartitionException: Undefined offset with no reset policy for partitions: [%s-%d]", topic, partition)
 	case errors.Is(err, kerr.UnknownTopicID) && topic != "" && r.sub.Partitions == nil:
-		// franz-go does not follow a topic that was deleted and created again.
+		// franz-go stops consuming a topic that was deleted and created again, so subscribe to it anew.
 		r.positions.removeTopic(topic)
 		r.Client.PurgeTopicsFromConsuming(topic)
 		r.Client.AddConsumeTopics(topic)
@@ -153,7 +153,8 @@ func (r *Reader) handleFetchError(topic string, partition int32, err error) erro
 	return nil
 }
 
-// matchTopicsIfDue subscribes to the topics that match the pattern. franz-go's own matching knows only RE2.
+// matchTopicsIfDue subscribes to the topics that match the pattern, at most once every metadata.max.age.ms.
+// franz-go could do the matching, but supports only RE2 syntax, not Java's.
 func (r *Reader) matchTopicsIfDue(ctx context.Context) error {
 	if r.sub.Pattern == nil || time.Now().Before(r.nextPatternMatch) {
 		return nil
@@ -190,7 +191,9 @@ func (r *Reader) Unread(records []*kgo.Record) {
 func (r *Reader) Close(timeout time.Duration) {
 	ctx, cancel := context.WithTimeout(context.Background(), timeout)
 	defer cancel()
-	context.AfterFunc(ctx, r.abort) // franz-go's Close waits for a join, even if there is no coordinator.
+	// franz-go's Close waits for a pending group join, even if there is no coordinator, so abort it at the
+	// timeout.
+	context.AfterFunc(ctx, r.abort)
 	if r.sub.Share {
 		if err := r.Client.FlushAcks(ctx); err != nil {
 			fmt.Fprintln(r.env.Err, "ERROR Failed to acknowledge some of the printed records:", err)
@@ -216,7 +219,8 @@ func (r *Reader) leaveGroup(ctx context.Context) {
 	if instance == "" || !strings.EqualFold(r.settings.values["group.protocol"], "consumer") {
 		return
 	}
-	// franz-go leaves without the instance id, which would stay reserved until the session expires (KIP-848).
+	// franz-go's leave request omits the instance id, so the coordinator would keep that id reserved until the
+	// session expires. Also send the leave request of a static member, which has member epoch -2 (KIP-848).
 	req := kmsg.NewPtrConsumerGroupHeartbeatRequest()
 	req.Group, req.InstanceID, req.MemberEpoch = r.settings.values["group.id"], &instance, -2
 	req.MemberID, _ = r.Client.GroupMetadata()

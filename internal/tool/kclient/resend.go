@@ -11,9 +11,10 @@ import (
 	"github.com/twmb/franz-go/pkg/kgo"
 )
 
-// Java's producer follows a topic that is deleted and created again. franz-go fails all its records, so the
-// Sender sends them once more, with a new client. Purging the topic from the old one would restart its
-// sequences under the same producer id, and the broker would drop new batches as duplicates.
+// Java's producer keeps working when its topic is deleted and created again. franz-go instead fails all
+// records for that topic, so the Sender sends them once more, with a new client. Purging the topic from the
+// old client is not enough: the sequence numbers would restart under the same producer id, and the broker
+// would drop new batches as duplicates.
 
 // rejectedRecords holds the records that were sent to a topic id that no longer exists. They still count
 // toward buffer.memory.

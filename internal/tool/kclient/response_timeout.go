@@ -13,14 +13,15 @@ import (
 )
 
 // responseTimeoutDialer limits the time that is lost on an unresponsive node. The kernel accepts connections
-// for a paused process, so the connection timeout also covers the first response, which is always to
-// ApiVersions.
+// even for a paused process, so this dialer also applies the connection timeout to the first response, which
+// is always the response to ApiVersions.
 type responseTimeoutDialer struct {
 	timeout time.Duration
 	connect func(ctx context.Context, network, addr string) (net.Conn, error)
-	rotator *transport.Rotator // used by connect; after a timeout it picks another address of the host
-	// failFast makes dials to a host whose addresses have all timed out fail immediately, for the length of
-	// another timeout. A short-lived command would otherwise spend all its time on that node.
+	// rotator is the network that connect uses. After a timeout it picks another IP address of the host.
+	rotator *transport.Rotator
+	// If failFast is set, then once all addresses of a host have timed out, dials to that host fail immediately
+	// until timeout has passed again. A short-lived command would otherwise spend all its time on that node.
 	failFast   bool
 	timedOutAt sync.Map // maps "host:port" to the time.Time of its last timeout
 }
@@ -56,7 +57,8 @@ func (l *responseTimeoutDialer) dial(ctx context.Context, network, addr string) 
 	return c, nil
 }
 
-// firstResponseConn is a connection whose timer makes it time out unless data arrives first.
+// firstResponseConn is a connection whose reads fail with a timeout if timer fires before the first data
+// arrives.
 type firstResponseConn struct {
 	net.Conn
 	onResponse func()

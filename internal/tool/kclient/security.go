@@ -21,7 +21,8 @@ import (
 	"github.com/kalda/kalda/internal/transport"
 )
 
-// Security reads security.protocol, the ssl. and sasl. keys, and the JAAS file that KAFKA_OPTS names.
+// LoadSecurity returns a client's TLS and SASL setup. It reads security.protocol, the ssl. and sasl. keys,
+// and the JAAS file that KAFKA_OPTS names.
 func Security(env *cli.Env, p Props) (*authn.Client, error) {
 	client, err := authn.NewClient(p, jaas.SystemProperties(schema.KafkaFlags(env.Getenv)))
 	if err != nil {
@@ -47,7 +48,8 @@ func securityOptions(env *cli.Env, s *settings, seed string) ([]kgo.Opt, error) 
 		timeout: d.timeout, connect: d.dial, rotator: rotator, failFast: s.kind == Admin,
 	}
 	if !strings.EqualFold(s.values["security.protocol"], "PLAINTEXT") {
-		// A closed connection may also be a container's proxy whose server is still starting.
+		// A closed connection does not prove that the settings are wrong: a container's port proxy also closes
+		// connections while its server is still starting.
 		if err := d.verify(context.Background(), seed); err != nil && !peer.IsDisconnect(err) {
 			return nil, err
 		}

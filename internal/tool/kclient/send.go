@@ -18,10 +18,12 @@ import (
 
 // Sender produces records to one topic as Java's producer does. Only Interrupt may be called concurrently.
 //
-// Java closes a batch at batch.size, gives a larger record a batch of its own, and fails only the batch that
-// a broker rejects. franz-go has one size limit for records and batches, and fails everything queued behind a
-// rejected batch. So at the first record for which that matters, the Sender switches to manual batches: it
-// replaces its client with one that has a high limit, and from then on ends each batch itself by flushing.
+// Java's producer closes a batch at batch.size, gives a larger record a batch of its own, and fails only the
+// batch that a broker rejects. franz-go has one size limit for both records and batches, and fails everything
+// that is queued behind a rejected batch. These differences matter if a record is larger than a batch, if
+// batch.size is below franz-go's minimum, or if a compacted topic will reject a record for lack of a key. At
+// the first such record, the Sender switches to manual batches: it replaces its client with a client that has
+// a high size limit, and from then on ends each batch itself by flushing.
 type Sender struct {
 	Client *kgo.Client
 	// Interrupt ends the wait for the topic's metadata, now and in later calls of Send.
@@ -37,10 +39,10 @@ type Sender struct {
 	maxBlock                      time.Duration
 
 	topicFound, compacted bool
-	recordBytes           int64        // see NewSender
+	recordBytes           int64        // see NewSender; 0 if unknown
 	batchBytes            atomic.Int64 // the size at which a batch ends
-	// timestampAge is the age of the first record's timestamp. It is added to the delivery timeout, which
-	// franz-go counts from a record's timestamp.
+	// timestampAge is how old the first record's timestamp was when the record was sent. It is added to the
+	// delivery timeout, which franz-go counts from a record's timestamp.
 	timestampAge   time.Duration
 	manualBatches  bool
 	unflushedBytes int64        // the size of the current manual batch
@@ -57,17 +59,20 @@ type Sender struct {
 	closed   bool
 }
 
-// NewSender creates a producer. A caller that knows the MaxRecordSize of its largest record passes it as
-// recordBytes, and the Client of a transactional producer is then never replaced. Other callers pass 0.
+// NewSender creates a producer. A caller that knows its largest record in advance passes that record's
+// MaxRecordSize as largestRecord. The Sender then never switches to manual batches, so the Client of a
+// transactional producer is never replaced. Other callers pass 0.
 func NewSender(env *cli.Env, p Props, recordBytes int64, hooks ...kgo.Hook) (*Sender, error) {
 	conf, err := loadSettings(env, Producer, p)
 	if err != nil {
 		return nil, err
 	}
 	s := &Sender{
-		env: env, settings: conf, hooks: hooks, recordBytes: recordBytes, maxBlock: conf.duration("max.block.ms"),
+		env: env, settings: conf, hooks: hooks, recordBytes: recordBytes,
+		maxBlock:        conf.duration("max.block.ms"),
 		maxRequestBytes: conf.number("max.request.size"), bufferMemory: conf.number("buffer.memory"),
-		// Without acknowledgements, records on a second connection could overtake those on the first.
+		// With acks=0 a flush does not wait for the broker, so records from a replacement client could overtake
+		// those from the old client. Start with manual batches, so that no switch is needed later.
 		manualBatches: recordBytes == 0 && conf.values["acks"] == "0",
 	}
 	s.batchBytes.Store(conf.number("batch.size"))
@@ -77,7 +82,7 @@ func NewSender(env *cli.Env, p Props, recordBytes int64, hooks ...kgo.Hook) (*Se
 	s.bootstrap = s.Client.OptValue(kgo.SeedBrokers).([]string)
 	s.interrupted, s.Interrupt = context.WithCancel(context.Background())
 	if conf.isSet("transactional.id") {
-		_ = s.AwaitServer() // The first request will fail in the same way, with Apache's message.
+		_ = s.AwaitServer() // On a failure, the first request will report the same error.
 	}
 	return s, nil
 }
@@ -85,8 +90,8 @@ func NewSender(env *cli.Env, p Props, recordBytes int64, hooks ...kgo.Hook) (*Se
 // AwaitServer waits up to max.block.ms for a bootstrap server to answer.
 func (s *Sender) AwaitServer() error { return awaitServer(s.env, s.settings, s.Client, true) }
 
-// Connect dials the bootstrap servers in the background, as Java's producer does, so that a refusal is
-// reported before the first record is typed.
+// ConnectInBackground dials the bootstrap servers without waiting for them, as Java's producer does, so that
+// the console producer reports a refused connection before the user types the first record.
 func (s *Sender) Connect() {
 	seeds := s.Client.SeedBrokers()
 	go func() { _, _, _ = firstToAnswer(s.interrupted, seeds) }() // connectHook reports failures.
@@ -101,7 +106,8 @@ func (s *Sender) Close() {
 	s.Client.Close()
 }
 
-// Flush waits until every record has an outcome, which delivery.timeout.ms bounds.
+// Flush waits until every queued record has been delivered or has failed. delivery.timeout.ms limits the
+// wait.
 func (s *Sender) Flush() {
 	s.sendMu.Lock()
 	defer s.sendMu.Unlock()
@@ -139,7 +145,8 @@ func (s *Sender) Send(rec *kgo.Record, done func(*kgo.Record, error)) {
 		s.Client.Produce(context.Background(), rec, finish)
 		return
 	}
-	// Produce may block. Its context must outlive the call, because it also governs the queued record.
+	// The buffer is full, so Produce may block, which max.block.ms must limit. Cancel the context only if
+	// Produce is still blocked then, because canceling it later would fail the queued record.
 	ctx, cancel := context.WithCancel(context.Background())
 	timer := time.AfterFunc(s.maxBlock, cancel)
 	s.Client.Produce(ctx, rec, finish)
@@ -221,9 +228,9 @@ func recordTooLargeError(size int64, limit string) error {
 	return fmt.Errorf("org.apache.kafka.common.errors.RecordTooLargeException: The message is %d bytes when serialized which is larger than %s configuration.", size, limit)
 }
 
-// ThrottleDelay returns how long to wait after a record to keep the rate at perSecond. before is the number
-// of records that preceded it. A negative rate is unlimited. At a rate of 0 the wait after the second record
-// never ends, as in Apache's tools.
+// ThrottleDelay returns how long to wait after sending a record, to keep the rate since start at perSecond
+// records a second. before is the number of records that were sent before this record. A negative rate is
+// unlimited. At a rate of 0 the wait after the second record never ends, as in Apache's tools.
 func ThrottleDelay(start time.Time, before int64, perSecond float64) time.Duration {
 	switch {
 	case perSecond < 0 || before == 0:

@@ -44,8 +44,9 @@ func (h *refreshOnDisconnect) OnBrokerDisconnect(kgo.BrokerMetadata, net.Conn) {
 // replaceClient flushes, and switches to a new client with the Sender's current limits. It keeps the old
 // client if the cluster is down. The caller must hold sendMu.
 //
-// The bootstrap servers may be gone, so the new client first contacts the brokers that are live now. They do
-// not remain its seeds, because another cluster may take over the address of a broker that leaves.
+// The bootstrap servers may be gone, so the new client first contacts the brokers that are live now. After
+// that its seeds are reset to the bootstrap servers, because another cluster may take over the address of a
+// broker that leaves.
 func (s *Sender) replaceClient() error {
 	s.flushLocked()
 	running, err := s.awaitLiveBrokers(s.Client)
@@ -92,8 +93,8 @@ func (s *Sender) awaitLiveBrokers(client *kgo.Client) (addresses []string, err e
 }
 
 // requestMetadata sends req, and sends it again after each quarter of max.block.ms until ctx ends. It returns
-// the first result. The client chooses another broker each time. The earlier requests stay open, because
-// their brokers may only be slow.
+// the first result. franz-go chooses another broker for each attempt. The earlier requests are not canceled
+// meanwhile, because their brokers may only be slow.
 func (s *Sender) requestMetadata(
 	ctx context.Context, client *kgo.Client, req kmsg.MetadataRequest,
 ) (*kmsg.MetadataResponse, error) {

@@ -52,7 +52,8 @@ func resolveSettings(kind Kind, given Props) (*settings, error) {
 			s.ignored = append(s.ignored, k.name)
 		}
 	}
-	// The tools pass bytes through, which is also what these serializers do.
+	// Do not warn about the String and ByteArray serializers and deserializers. They pass bytes through
+	// unchanged, which is what the tools do anyway.
 	s.ignored = slices.DeleteFunc(s.ignored, func(name string) bool {
 		class := simpleClassName(s.values[name])
 		return strings.HasSuffix(name, "serializer") &&
@@ -70,14 +71,15 @@ func resolveSettings(kind Kind, given Props) (*settings, error) {
 	}
 }
 
-// Reads reports whether this kind of client has the key.
+// HasKey reports whether name is a configuration key of this kind of client.
 func (k Kind) Reads(name string) bool {
 	return name == "bootstrap.servers" || strings.HasPrefix(name, "ssl.") || strings.HasPrefix(name, "sasl.") ||
 		strings.HasPrefix(name, "config.providers.") ||
 		slices.ContainsFunc(keysOf(k), func(known key) bool { return known.name == name })
 }
 
-// deriveIdempotence turns idempotence off where acks or retries rule it out, unless it was asked for.
+// deriveIdempotence turns idempotence off if acks or retries rule it out. If enable.idempotence was set to
+// true explicitly, such a conflict is an error instead.
 func (s *settings) deriveIdempotence() error {
 	if s.values["acks"] == "all" {
 		s.values["acks"] = "-1"
@@ -127,7 +129,7 @@ func (s *settings) deriveConsumer() error {
 	return nil
 }
 
-// raiseDefault raises a timeout that was not set to at least d.
+// raiseDefault raises the timeout name to at least d, unless that timeout was set explicitly.
 func (s *settings) raiseDefault(name string, d time.Duration) {
 	if !s.isSet(name) {
 		s.values[name] = strconv.FormatInt(max(s.number(name), d.Milliseconds()), 10)
@@ -170,11 +172,12 @@ func (s *settings) backoff(attempt int) time.Duration {
 func clamp[T cmp.Ordered](v, low, high T) T { return min(max(v, low), high) }
 
 // loadSettings resolves the settings and warns about those that have no effect. If
-// KALDA_PRINT_CLIENT_SETTINGS is set, it also prints those that differ from the defaults, which never include
-// credentials.
+// KALDA_PRINT_CLIENT_SETTINGS is set, it also prints the settings in keysOf that differ from their defaults.
+// No key in keysOf holds a credential.
 func loadSettings(env *cli.Env, kind Kind, given Props) (*settings, error) {
-	// The command line may add references or providers. Warnings are discarded: LoadProps has already printed
-	// those for the file, and a second one could quote a resolved secret that looks like a reference.
+	// Resolve again, because the command line may have added references or providers. Warnings are discarded:
+	// LoadProps has already printed those for the file, and a new warning could quote a resolved secret that
+	// looks like a reference.
 	given.resolveReferences(io.Discard, "")
 	s, err := resolveSettings(kind, given)
 	if err != nil {

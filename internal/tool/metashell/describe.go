@@ -73,7 +73,7 @@ func formatFeatureRanges(supported map[string]meta.FeatureRange) string {
 	return "{" + strings.Join(texts, ", ") + "}"
 }
 
-// nameOf returns the name of a protocol code, given the names from code 0 on.
+// enumName returns the name of a protocol code. names is a space-separated list that starts with code 0.
 func nameOf[T int8 | int16](code T, names string) string {
 	if all := strings.Fields(names); code >= 0 && int(code) < len(all) {
 		return all[code]

@@ -59,8 +59,8 @@ func offsetInName(file string) int64 {
 	return n
 }
 
-// filesToReplay lists the files to replay, ending with the given one. A later segment only holds changes, so
-// it needs the segments before it, back to offset 0 or to a snapshot.
+// filesToReplay lists the files to replay, ending with the given file. A segment whose base offset is above 0
+// holds only changes, so it needs the segments before it, back to offset 0 or to a snapshot.
 func filesToReplay(file string) ([]string, error) {
 	base := offsetInName(file)
 	if base <= 0 || filepath.Ext(file) != ".log" {
@@ -71,7 +71,8 @@ func filesToReplay(file string) ([]string, error) {
 		return nil, err
 	}
 	var snapshot, segments []string
-	for _, e := range entries { // They are sorted by offset, and a snapshot precedes a segment of its offset.
+	// ReadDir sorts by name, and so by offset. A snapshot precedes the segment that has the same offset.
+	for _, e := range entries {
 		path, offset := filepath.Join(filepath.Dir(file), e.Name()), offsetInName(e.Name())
 		switch ext := filepath.Ext(path); {
 		case ext == ".log" && offset > base:

@@ -139,7 +139,8 @@ func formatListeners(listeners []config.Listener) string {
 	return strings.Join(entries, ",")
 }
 
-// replaceRemovedKeys keeps the broker's behavior where Kafka 4 has another key or default for it.
+// replaceRemovedKeys removes the keys that KRaft mode does not have. Where Kafka 4 has renamed a key or
+// changed its default, it adds a setting that preserves the broker's behavior.
 func (m *migration) replaceRemovedKeys(p *propertiesEditor, old *config.Server) {
 	for _, entry := range p.entries {
 		if strings.HasPrefix(entry.Key, "zookeeper.") ||
@@ -184,7 +185,8 @@ func (m *migration) planConfigFile(n *node, f *configFile) {
 	}
 }
 
-// writeConfigFile gives the new file the permissions of the old one, because it has the same passwords.
+// writeConfigFile atomically writes a node's KRaft configuration file. The file gets the permissions of the
+// ZooKeeper-mode file, because it holds the same passwords.
 func (m *migration) writeConfigFile(n *node, f *configFile) error {
 	dir, temporary := filepath.Dir(f.config.Path), f.config.Path+".kalda_migrate"
 	old, err := m.fs.Stat(n.config.Path)

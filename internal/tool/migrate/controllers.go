@@ -16,8 +16,8 @@ import (
 // firstControllerPort is where the search for unused ports begins.
 const firstControllerPort = 9093
 
-// chooseControllers decides the quorum on the first host. On later hosts it checks that the options agree
-// with that decision.
+// chooseControllers decides which nodes become controllers, if this is the first host to be converted. On
+// later hosts it checks that the options agree with that decision.
 func (m *migration) chooseControllers(image *meta.Image) error {
 	voters, err := parseControllers(m.controllers)
 	if err != nil {
@@ -25,14 +25,14 @@ func (m *migration) chooseControllers(image *meta.Image) error {
 	}
 	if chosen := m.state.Controllers; chosen != nil {
 		if voters != nil && (!slices.Equal(voters, chosen) || m.dedicated != m.state.Dedicated) {
-			return fmt.Errorf("the conversion began with the controllers %s (dedicated: %t); omit --controllers, or roll back with --to zookeeper", formatControllers(chosen), m.state.Dedicated)
+			return fmt.Errorf("the conversion began with the controllers %s (--dedicated was given: %t), and this command differs; omit --controllers and --dedicated, or roll back with --to zookeeper", formatControllers(chosen), m.state.Dedicated)
 		}
 		return nil
 	}
 	brokers := replicaHolders(image)
 	remote := slices.DeleteFunc(slices.Clone(brokers), m.isLocal)
 	if voters == nil && len(remote) > 0 {
-		return fmt.Errorf("the brokers %v hold replicas too. Add their files to the command if they are on this host; "+
+		return fmt.Errorf("the brokers %v hold replicas too, but their configuration files were not given. Add their files to the command if they are on this host; "+
 			"otherwise choose the quorum with --controllers (see --help)", remote)
 	} else if voters == nil {
 		voters = m.localControllers()
@@ -56,7 +56,7 @@ func (m *migration) chooseControllers(image *meta.Image) error {
 	return nil
 }
 
-// checkControllerPort refuses a port that a broker on this host uses already.
+// checkControllerPort refuses a controller listener whose port another broker on this host already uses.
 func (m *migration) checkControllerPort(target *config.Server) {
 	for _, own := range target.ControllerListeners {
 		for _, n := range m.nodes {

@@ -7,12 +7,13 @@
 //
 // At no time can both modes have a controller:
 //
-//   - The first step towards KRaft fences ZooKeeper in one transaction. From then on no broker finds a
-//     cluster id there, and none that is already starting can become the controller. Every KRaft controller
-//     then gets the same snapshot, which a digest ensures.
-//   - In a rollback, each controller first retires its metadata log, which makes it unusable for a KRaft
-//     node. It then reports: it records in the znode that it has done so, and copies the log's metadata to
-//     ZooKeeper if it is the most up-to-date so far. ZooKeeper is unfenced once a majority has reported. As
-//     in a Raft election, the copied log has every committed record, and the remaining controllers cannot
-//     commit more.
+//   - The first step towards KRaft fences ZooKeeper: one transaction makes /cluster/id unreadable for
+//     brokers and occupies /controller. From then on no broker can start in ZooKeeper mode, and a broker that
+//     is already starting cannot become the controller. Every KRaft controller then gets the same snapshot;
+//     each host verifies that by comparing a digest of the metadata with the first host's.
+//   - In a rollback, each controller's metadata log is first retired: it is renamed, so that no KRaft node
+//     can use it. The controller is then reported: the run records in the znode that the log is retired, and
+//     copies the log's metadata to ZooKeeper if the log is the most up-to-date so far. ZooKeeper is unfenced
+//     once a majority has reported. As in a Raft election, the copied log has every committed record, and the
+//     remaining controllers cannot commit more.
 package migrate

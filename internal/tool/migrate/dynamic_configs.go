@@ -63,8 +63,8 @@ func (m *migration) modernizeConfig(e znode.Entity, values znode.Config) {
 	}
 }
 
-// restoreConfig is the inverse of modernizeConfig, chooseELR and decryptPassword. It keeps keys that are
-// newer than the old brokers, which ignore them.
+// restoreConfig is the inverse of modernizeConfig, chooseELR and decryptPassword. It keeps the keys that the
+// ZooKeeper-mode brokers are too old to know, because those brokers ignore them.
 func (m *migration) restoreConfig(e znode.Entity, values znode.Config) {
 	prefix := keyPrefix(e)
 	if limit, set := values[prefix+timestampBefore]; set && limit == values[prefix+timestampAfter] {
@@ -76,7 +76,7 @@ func (m *migration) restoreConfig(e znode.Entity, values znode.Config) {
 	}
 	isDefault := e == znode.Entity{Type: znode.Brokers, Name: znode.DefaultName}
 	if isDefault && values[setting.MinInSyncReplicas.Name()] == strconv.Itoa(m.state.MinISR) {
-		delete(values, setting.MinInSyncReplicas.Name()) // It came from the files.
+		delete(values, setting.MinInSyncReplicas.Name()) // chooseELR took it from the brokers' files.
 	}
 	for _, key := range slices.Sorted(maps.Keys(values)) {
 		if e.Type == znode.Brokers && (config.Scope{}).IsStoredEncrypted(key) {
@@ -103,7 +103,9 @@ func (m *migration) decryptPassword(r *record.Config) {
 	m.refuse("cannot decrypt %s of broker %s: %v. %s", r.Name, r.ResourceName, last, secretAdvice)
 }
 
-// encoderFor finds a broker's secret by the id in its file, or by the passwords that it stored before.
+// encoderFor returns the password encoder with a broker's password.encoder.secret. It uses the configuration
+// file that has the broker's id, or else the file whose secret decrypts a password in the broker's znode. If
+// there is neither, the encoder has no secret.
 func (m *migration) encoderFor(broker znode.Entity) znode.PasswordEncoder {
 	for _, cfg := range m.configs {
 		if strconv.Itoa(int(cfg.NodeID)) == broker.Name {

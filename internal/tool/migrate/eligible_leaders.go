@@ -13,9 +13,10 @@ import (
 )
 
 // With eligible leader replicas (ELR, KIP-966), the controller must know the min.insync.replicas that leaders
-// apply. So the cluster has one value, in its default broker config, and none for a single broker.
+// apply. So the cluster has a single value, in its cluster-wide default broker config, and no individual
+// broker may override it.
 
-// chooseELR decides on the first host whether to enable ELR. It enables it unless that would change a
+// chooseELR decides on the first host whether to enable ELR. ELR is enabled unless that would change a
 // broker's min.insync.replicas, which a rollback could not undo.
 func (m *migration) chooseELR() {
 	const off = "eligible leader replicas stay off, because %s. `kalda features upgrade` turns them on"
@@ -57,7 +58,8 @@ func (m *migration) minISRAfterOverrides(n *node) int {
 	return value
 }
 
-// checkMinISR keeps the first host's value from silently replacing another host's.
+// checkMinISR refuses a broker whose min.insync.replicas differs from the value that the first host has made
+// the cluster's default, because that default would silently replace it.
 func (m *migration) checkMinISR(n *node, target *config.Server) {
 	own := target.Int(setting.MinInSyncReplicas)
 	if m.state.MinISR > 0 && own != m.state.MinISR && m.state.isBroker(n.id) && !n.hasDirIn(kraftMode) {
@@ -92,8 +94,9 @@ func lastKnownLeader(p *record.Partition) []meta.NodeID {
 	return p.ISR[:min(len(p.ISR), 1)]
 }
 
-// isrWithoutELR returns a partition's ISR for ZooKeeper mode. There the last leader stays in the ISR, whereas
-// ELR empties it. If the last leader has lost records since, the eligible replicas take its place.
+// isrWithoutELR returns a partition's ISR for ZooKeeper mode. When the last replica in the ISR fails,
+// ZooKeeper mode keeps it in the ISR, whereas KRaft with ELR leaves the ISR empty. An empty ISR is therefore
+// replaced by the last leader, or by the eligible replicas if the last leader may have lost records since.
 func isrWithoutELR(p *meta.Partition) []meta.NodeID {
 	switch {
 	case len(p.ISR) > 0:

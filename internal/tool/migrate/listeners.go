@@ -12,8 +12,9 @@ import (
 	"github.com/kalda/kalda/internal/format/znode"
 )
 
-// adoptDynamicListeners gives a node the listeners of its znode, so that they go into its new file. They
-// cannot stay dynamic: they lack the controller's listener, and Apache Kafka 4 would not advertise them.
+// adoptDynamicListeners copies the dynamic listener settings from a broker's znode into n.config, so that
+// they go into the broker's KRaft configuration file. They cannot stay dynamic: they lack the controller
+// listener, and Apache Kafka 4 would not advertise them.
 func (m *migration) adoptDynamicListeners(n *node) error {
 	stored := m.storedBrokerConfig(strconv.Itoa(int(n.id)))
 	effective, err := n.config.WithListeners(n.config.With(config.Dynamic{Broker: stored}))
@@ -24,8 +25,9 @@ func (m *migration) adoptDynamicListeners(n *node) error {
 	return nil
 }
 
-// restoreDynamicListeners is the inverse of adoptDynamicListeners. A broker gets the listeners that were set
-// under KRaft, without the controller's, or else those that its znode still holds.
+// restoreDynamicListeners is the inverse of adoptDynamicListeners. A broker's znode gets the dynamic
+// listeners that were set under KRaft, without the controller listener. If none were set, the znode keeps the
+// listeners that it had before the conversion.
 func (m *migration) restoreDynamicListeners(tree znode.Tree, image *meta.Image) {
 	isController := func(entry string) bool {
 		name, _, _ := strings.Cut(strings.TrimSpace(entry), ":")
@@ -60,10 +62,10 @@ func isWildcard(host string) bool { return host == "" || net.ParseIP(host).IsUns
 // at host. template is the listener that the ZooKeeper-mode controller used. The result is host itself, with
 // two exceptions:
 //
-//   - A host that the broker advertises may not be an address of this machine, but is known to reach the
-//     address to which the advertised listener binds. That address is used.
-//   - A host name may resolve to the loopback interface on this machine, so a broker that listens on all
-//     interfaces does the same for its controller.
+//   - If a broker listener advertises host, the result is the address to which that listener binds. host may
+//     not be an address of this machine, as behind NAT, but it is known to lead to that address.
+//   - If host is a name and template binds to all interfaces, the controller listener does the same, because
+//     the name may resolve to the loopback interface on this machine.
 func controllerBindHost(old *config.Server, template config.Listener, host string) string {
 	for _, l := range slices.Concat([]config.Listener{template}, old.BrokerListeners) {
 		if strings.EqualFold(findListener(old.Advertised, l.Name).Host, host) {

@@ -15,8 +15,8 @@ import (
 // Names in the metadata directory.
 const (
 	liveFolder    = storage.MetadataFolder
-	stagingFolder = "kalda_migrate.new" // a new log until it is complete
-	retiredFolder = "kalda_migrate.old" // the log while its controller reports it
+	stagingFolder = "kalda_migrate.new" // a new log, while it is being written
+	retiredFolder = "kalda_migrate.old" // the log during a rollback, until it is archived
 	archivePrefix = "kraft_backup."     // the prefix of the log's files after a rollback
 )
 
@@ -27,9 +27,10 @@ This node went back to ZooKeeper mode. This file keeps it from starting in KRaft
 // metadataLog moves a node's metadata log into and out of service.
 //
 // A KRaft node without a log would help to start an empty cluster, which would treat all partitions as
-// strays. So a retired log is replaced by a regular file of the same name, the blocker. The log itself ends
-// up as individual files in the metadata directory: Apache's brokers do not start if it has a folder that is
-// not a partition, and the parent of a log directory may be on another file system.
+// strays. So a rollback replaces the log's folder by a regular file of the same name, the blocker, which
+// keeps a KRaft node from starting. The log is then archived as individual files in the metadata directory.
+// It cannot stay a folder there, because Apache's brokers do not start if a log directory has a folder that
+// is not a partition. It cannot move to the parent directory, which may be on another file system.
 type metadataLog struct {
 	fs  vfs.FS
 	dir string // the metadata directory

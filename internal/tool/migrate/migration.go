@@ -69,6 +69,7 @@ func (m *migration) note(format string, args ...any) {
 	m.notes = append(m.notes, fmt.Sprintf(format, args...))
 }
 
+// addStep appends a step to the plan. format and args describe it as an imperative, such as "write x".
 func (m *migration) addStep(run func(context.Context) error, format string, args ...any) {
 	m.steps = append(m.steps, step{fmt.Sprintf(format, args...), run})
 }

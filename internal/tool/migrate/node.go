@@ -173,8 +173,8 @@ func (m *migration) lock(dir string) error {
 	return err
 }
 
-// lockAll keeps nodes from starting during the run. It also makes durable what an interrupted run has
-// renamed, because this run's steps build on that.
+// lockAll locks all directories, which keeps nodes from starting during the run. It also syncs them, because
+// an interrupted run may have renamed files without syncing, and this run's steps depend on those renames.
 func (m *migration) lockAll() error {
 	for _, n := range m.nodes {
 		for _, d := range n.dirs {
@@ -186,14 +186,14 @@ func (m *migration) lockAll() error {
 	return nil
 }
 
-// planMode adds the steps that mark a node's directories for a mode.
+// planMode adds the steps that rewrite the meta.properties of a node's directories for a mode.
 func (m *migration) planMode(n *node, mode int) {
 	for _, d := range n.dirs {
 		if d.mode() == mode || d.mode() == unformatted && mode == zooKeeperMode {
 			continue
 		}
 		m.addFileStep(func() error { return m.setMode(n, d, mode) },
-			"write version %d of %s", mode, filepath.Join(d.Path, "meta.properties"))
+			"write version=%d to %s", mode, filepath.Join(d.Path, "meta.properties"))
 	}
 }
 
@@ -201,11 +201,13 @@ func (m *migration) setMode(n *node, d *directory, mode int) error {
 	if err := storage.MakeDirectory(m.fs, d.Path); err != nil {
 		return err
 	}
-	// The broker's history of the metadata is valid only for the mode in which it was recorded.
+	// The history file records what metadata the broker has seen. It is valid only for the mode in which it was
+	// written.
 	if err := ignoreMissing(m.fs.Remove(filepath.Join(d.Path, storage.HistoryFile))); err != nil {
 		return err
 	}
-	if d.BrokerEpoch >= 0 { // It is a zxid in one mode and a metadata offset in the other.
+	// A broker epoch is a zxid in ZooKeeper mode and a metadata offset in KRaft mode, so it cannot be kept.
+	if d.BrokerEpoch >= 0 {
 		d.BrokerEpoch = -1
 		if err := d.Save(m.fs); err != nil {
 			return err

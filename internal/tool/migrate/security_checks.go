@@ -87,9 +87,10 @@ func storedSecurityKeys(stored config.Dynamic) []string {
 	})
 }
 
-// checkStoredSecurity refuses a file value that the controller listener would inherit although the broker's
-// znode overrides it for the listener from which the settings are copied. The file's value could be a revoked
-// password or an expired key.
+// checkStoredSecurity refuses to give the controller listener an outdated TLS or SASL setting. That listener
+// gets its settings from the file, as copies of those of the listener that the ZooKeeper-mode controller
+// used. If the broker's znode overrides one of them, the file's value could be a revoked password or an
+// expired key.
 func (m *migration) checkStoredSecurity(n *node, target *config.Server, stored config.Dynamic) {
 	for _, name := range shadowedKeys(n, target, stored) {
 		m.refuse("%s: /config/brokers/%d overrides %s, but the listener %s would get the file's value. "+
@@ -98,8 +99,9 @@ func (m *migration) checkStoredSecurity(n *node, target *config.Server, stored c
 	}
 }
 
-// checkCopiedSecurity is checkStoredSecurity for a dedicated controller, whose file may be a copy of any
-// broker's. Key store settings are exempt: the controller has its own key store, which grants nobody access.
+// checkDedicatedControllerSecurity is checkStoredSecurity for a dedicated controller. Its file may be a copy
+// of any broker's file, so the znodes of all brokers are compared. Key store settings are exempt: the
+// controller has its own key store, which grants nobody access.
 func (m *migration) checkCopiedSecurity(n *node, target *config.Server, image *meta.Image) {
 	listener, reported := target.ControllerListenerNames[0], map[string]bool{}
 	for _, broker := range m.tree.Children(znode.Brokers.Path()) {
@@ -117,8 +119,8 @@ func (m *migration) checkCopiedSecurity(n *node, target *config.Server, image *m
 	}
 }
 
-// shadowedKeys returns the dynamic settings that override a value in the file which the controller listener
-// would nevertheless use.
+// shadowedKeys returns the names of the dynamic TLS and SASL settings that override a value in the file,
+// where the controller listener would still use the file's value.
 func shadowedKeys(n *node, target *config.Server, stored config.Dynamic) (names []string) {
 	template, listener := n.config.ZooKeeper.ControlListener, target.ControllerListenerNames[0]
 	inFile, inEffect := n.config.OnListener(template), n.config.WithSecrets(stored).OnListener(template)
@@ -158,8 +160,9 @@ func effectiveValue(s config.Scope, k *config.Key) string {
 	return k.Default
 }
 
-// checkJAASSection refuses to replace the old listener's own section of the JAAS file by the general one,
-// which may admit other users. This command does not edit that file.
+// checkJAASSection refuses a JAAS file that has a section for the listener that the ZooKeeper-mode controller
+// used, such as internal.KafkaServer, but none for the new controller listener. The new listener would fall
+// back to the section KafkaServer, which may admit other users. This command does not edit the JAAS file.
 func (m *migration) checkJAASSection(n *node, target *config.Server) {
 	listener := target.ControllerListenerNames[0]
 	file, err := jaas.FromProperties(jaas.SystemProperties(m.jvmFlags))

@@ -22,19 +22,19 @@ type state struct {
 	Version   int    `json:"version"`
 	ClusterID string `json:"cluster_id"`
 	Fenced    bool   `json:"fenced"` // KRaft owns the metadata, and no ZooKeeper-mode broker can start
-	// Epoch is the controller epoch of the fence, and the Raft epoch of the first snapshot. It is higher for
-	// each conversion of a cluster.
+	// Epoch is the value that fence writes to /controller_epoch, and the Raft epoch of the first snapshot. It is
+	// higher for each conversion of a cluster.
 	Epoch       int32          `json:"epoch"`
 	Digest      string         `json:"digest"` // of the converted metadata
 	Controllers []config.Voter `json:"controllers"`
 	Dedicated   bool           `json:"dedicated"`
 	Converted   []int32        `json:"converted"`         // the controllers that have received the snapshot
 	ELR         bool           `json:"elr,omitempty"`     // eligible leader replicas are on
-	MinISR      int            `json:"min_isr,omitempty"` // the cluster default that was added for them, if any
+	MinISR      int            `json:"min_isr,omitempty"` // the min.insync.replicas added for ELR, or 0
 
-	Reported []int32     `json:"reported"` // the controllers that have reported in a rollback
+	Reported []int32     `json:"reported"` // the controllers whose logs a rollback has retired
 	Copied   logPosition `json:"copied"`   // the end of the metadata log that the znodes correspond to
-	Partial  bool        `json:"partial"`  // the copy of that log is not complete
+	Partial  bool        `json:"partial"`  // copying that log to the znodes has not finished
 }
 
 // logPosition is the end of a metadata log.
@@ -125,10 +125,11 @@ func (m *migration) multi(ctx context.Context, ops []zkclient.Op) error {
 	return err
 }
 
-// fence prevents ZooKeeper-mode brokers of every release from starting. It fails if one has become the
+// fence prevents ZooKeeper-mode brokers of every release from starting. It fails if a broker has become the
 // controller since the tree was read.
 func (m *migration) fence(ctx context.Context) error {
-	// A broker that found its own id here would act as the controller, and -1 would start an election.
+	// /controller gets an id that no broker has. A broker that found its own id there would act as the
+	// controller, and -1 would start an election.
 	nobody := znode.Controller{
 		BrokerID: math.MaxInt32, Timestamp: time.Now().UnixMilli(), KRaftEpoch: m.state.Epoch,
 	}
@@ -138,8 +139,9 @@ func (m *migration) fence(ctx context.Context) error {
 		m.zk.PutOp(m.tree, znode.ClusterIDPath, znode.EncodeConvertedClusterID(m.state.ClusterID)))
 }
 
-// unfenceOps returns the operations that undo fence. They raise the controller epoch above the Raft epoch, so
-// that after another conversion a leftover metadata log from this one loses every election.
+// unfenceOps returns the operations that undo fence. They raise the controller epoch above the Raft epoch. If
+// the cluster is converted to KRaft again, a metadata log left over from this conversion then has a lower
+// epoch, and loses every election.
 func (m *migration) unfenceOps(s state) []zkclient.Op {
 	ops := []zkclient.Op{
 		m.zk.PutOp(m.tree, znode.ControllerEpochPath, znode.EncodeControllerEpoch(s.Copied.Epoch+1)),

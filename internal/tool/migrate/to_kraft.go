@@ -91,8 +91,8 @@ func (m *migration) newState() error {
 	return nil
 }
 
-// planWithdrawReports withdraws the reports of this host's controllers from a rollback that has not reached a
-// majority.
+// planWithdrawReports adds the step that removes this host's controllers from state.Reported, if they are
+// listed there. This cancels their part in a rollback that has not reached a majority.
 func (m *migration) planWithdrawReports() {
 	s := m.state
 	s.Reported = slices.DeleteFunc(slices.Clone(s.Reported), m.isLocal)
@@ -116,7 +116,7 @@ func (m *migration) checkDirectories(n *node, isFirstHost bool) error {
 	case isFirstHost && (n.hasDirIn(kraftMode) || log.unfinished):
 		return fmt.Errorf("%s is in KRaft mode, but the cluster is not; run with --to zookeeper first", dir)
 	case slices.Contains(m.state.Converted, n.id) && !n.hasDirIn(kraftMode) && log.blockerEpoch != m.state.Epoch:
-		return fmt.Errorf("controller %d was converted already, but not in %s; check log.dirs and the mounts",
+		return fmt.Errorf("controller %d was converted already, but %s holds no converted data; check log.dirs and the mounts",
 			n.id, dir)
 	case log.live == nil:
 		return nil
@@ -140,7 +140,8 @@ func (m *migration) planNodeToKRaft(n *node, c *convertedMetadata) {
 	if log.blockerEpoch != 0 && !resumes {
 		m.addFileStep(log.discard, "delete the backup of an earlier metadata log in %s", log.dir)
 	}
-	// A node that may have run in KRaft mode is ahead of the znodes.
+	// A node that may have run in KRaft mode has newer metadata than the znodes, so it is not checked against
+	// them or given a log that is made from them.
 	if !resumes && !n.hasDirIn(kraftMode) {
 		m.planTopicIDs(n, c.image)
 		if m.state.isController(n.id) && log.live == nil {

@@ -22,8 +22,9 @@ const (
 	metadataVersion int16 = 21
 	// elrMetadataVersion is 4.0-IV1, which adds only eligible leader replicas. A rollback removes them.
 	elrMetadataVersion int16 = 23
-	// snapshotEnd is the end offset of the first snapshot. A bootstrap snapshot, at offset 0, would have to fit
-	// in one batch, and a controller that was formatted by mistake could win the first election against it.
+	// snapshotEnd is the end offset of the first snapshot. It is not 0, for two reasons: a bootstrap snapshot,
+	// at offset 0, would have to fit in one batch; and a controller that was formatted by mistake could win the
+	// first election against a controller that has only a bootstrap snapshot.
 	snapshotEnd = 1
 )
 
@@ -46,14 +47,15 @@ func (m *migration) convertTree() (*convertedMetadata, error) {
 	recs = append(recs, m.state.elrRecords()...)
 	digest := sha256.New()
 	for _, rec := range recs {
-		// The digest is taken before passwords are decrypted, because anybody may read it.
+		// The digest is taken before passwords are decrypted, because it is stored in a znode that anybody may
+		// read.
 		digest.Write(record.AppendMetadata(nil, rec, 0))
 		switch r := rec.(type) {
 		case *record.Partition:
 			if m.state.ELR {
 				r.LastKnownELR = lastKnownLeader(r)
 			}
-			// The controller elects a leader from the ISR when one of its members registers.
+			// Each partition starts without a leader. The controller elects one when a member of the ISR registers.
 			r.Leader, r.LeaderEpoch, r.PartitionEpoch = meta.NoNode, r.LeaderEpoch+1, r.PartitionEpoch+1
 		case *record.Config:
 			if meta.ConfigKind(r.ResourceType) == meta.ConfigBroker && znode.IsEncodedPassword(*r.Value) {
@@ -81,10 +83,11 @@ func (m *migration) convertTree() (*convertedMetadata, error) {
 	return c, nil
 }
 
-// checkLostStates refuses a partition whose state znode was deleted, because its in-sync replicas are
-// unknown. They remain unknown after a controller has restored the znode with an empty ISR, for which KRaft
-// holds no election. A partition that is reassigned before it has a state has an empty ISR too. The check
-// must run before ZooKeeper is fenced, while brokers can still start.
+// checkMissingPartitionStates refuses a partition whose in-sync replicas are unknown because its state znode
+// was deleted. It also refuses a state with an empty ISR, for which KRaft holds no election. The ISR is empty
+// after a controller has recreated a deleted state znode, and if a partition was reassigned before it had a
+// state. The check must run before ZooKeeper is fenced, while the operator can still start the brokers to
+// repair this.
 func (m *migration) checkLostStates(image *meta.Image) {
 	for t := range image.Topics() {
 		for index := range int32(len(t.Partitions)) {
@@ -120,7 +123,7 @@ func (m *migration) handlePendingAdminRequests(tree znode.Tree) {
 }
 
 // assignTopicIDs gives an id to each topic that no controller of Kafka 2.8 or later has seen, and returns the
-// writes that store them. The ids are derived from the znodes, so a repeated run chooses the same.
+// writes that store the ids. The ids are derived from the znodes, so a repeated run chooses the same ids.
 func (m *migration) assignTopicIDs(tree znode.Tree) (writes []zkclient.Op) {
 	for _, topic := range tree.Children(znode.TopicsPath) {
 		path := znode.TopicPath(topic)

@@ -23,7 +23,8 @@ import (
 const (
 	// maxZnodeBytes leaves room for the rest of a request within the default jute.maxbuffer.
 	maxZnodeBytes = 1<<20 - 4096
-	// maxSequenceWrites bounds how far /brokers/seqid is advanced. Generated ids never get further ahead.
+	// maxSequenceWrites bounds how far /brokers/seqid is advanced. A broker id that is further ahead of the
+	// sequence is assumed never to be generated.
 	maxSequenceWrites = 10_000
 )
 
@@ -54,8 +55,9 @@ func (m *migration) planToZooKeeper(ctx context.Context) error {
 	return nil
 }
 
-// planReport adds the steps that report this host's controllers, copy the most up-to-date of their logs if it
-// is ahead of the znodes, and unfence ZooKeeper if they complete a majority.
+// planReport adds the steps of a rollback that concern ZooKeeper. They add this host's controllers to
+// state.Reported, copy the most up-to-date of their logs if it is ahead of the znodes, and unfence ZooKeeper
+// if a majority of the controllers has then reported.
 func (m *migration) planReport(ctx context.Context) error {
 	next := m.state
 	var newest *meta.Image
@@ -98,13 +100,14 @@ func (m *migration) planReport(ctx context.Context) error {
 	return nil
 }
 
-// readLog reads and checks a node's metadata log. A node that was never converted has an empty one. The
-// result is nil if the node may have lost records, in which case it must not count towards the majority.
+// readLog reads and checks a node's metadata log. For a node that was never converted, it returns an empty
+// log. The result is nil if the node may have lost records, in which case the node must not count towards the
+// majority.
 func (m *migration) readLog(n *node) (*storage.MetadataLog, error) {
 	folder, retired := cmp.Or(n.log.live, n.log.retired), n.log.blockerEpoch == m.state.Epoch
 	switch isController := m.state.isController(n.id); {
 	case retired && n.log.archived && isController:
-		return nil, fmt.Errorf("the conversion of node %d to KRaft was interrupted; complete that first", n.id)
+		return nil, fmt.Errorf("the conversion of node %d to KRaft was interrupted; complete that first, by running with --to kraft", n.id)
 	case retired && n.log.archived:
 		return nil, nil
 	case folder == nil && !retired && !n.hasDirIn(kraftMode):
@@ -125,9 +128,9 @@ func (m *migration) readLog(n *node) (*storage.MetadataLog, error) {
 	return nil, nil
 }
 
-// unconvertedLog returns an empty log for a node that was never converted, and an error for one whose disk is
-// missing. A dedicated controller has no directories before its conversion, so only the state can tell the
-// two cases apart.
+// unconvertedLog returns an empty log for a node that was never converted, and an error for a node whose disk
+// is missing. A dedicated controller has no directories before its conversion, so only state.Converted can
+// tell the two cases apart.
 func (m *migration) unconvertedLog(n *node) (*storage.MetadataLog, error) {
 	if slices.Contains(m.state.Converted, n.id) || m.state.isBroker(n.id) && !n.hasDirIn(zooKeeperMode) {
 		return nil, fmt.Errorf("%s is not the directory that node %d has used; check log.dirs and the mounts",
@@ -156,7 +159,8 @@ func (m *migration) wantedTree(image *meta.Image) znode.Tree {
 	tree := zkmeta.ToTree(image, m.state.Epoch)
 	for t := range image.Topics() {
 		for i, p := range t.Partitions {
-			// The first controller then holds an election for every partition, at an epoch that no log has.
+			// Each partition gets no leader and a higher leader epoch. The first ZooKeeper-mode controller then holds
+			// an election for every partition, at an epoch that no replica's log has.
 			s := zkmeta.PartitionState(p, m.state.Epoch)
 			s.Leader, s.LeaderEpoch = meta.NoNode, s.LeaderEpoch+1
 			if s.ISR = isrWithoutELR(p); len(s.ISR) == 0 && image.Feature(meta.FeatureELR) > 0 {
@@ -181,7 +185,7 @@ func (m *migration) wantedTree(image *meta.Image) znode.Tree {
 	return tree
 }
 
-// treeOps returns the writes that turn the tree that was read into the wanted one.
+// treeOps returns the writes that turn m.tree, the znodes as they were read, into wanted.
 func (m *migration) treeOps(wanted znode.Tree) (ops []zkclient.Op) {
 	kept, replaced := maps.Clone(m.tree), m.replacedTopics(wanted)
 	for _, at := range slices.Backward(m.tree.Paths()) {
@@ -212,8 +216,9 @@ func (m *migration) replacedTopics(wanted znode.Tree) map[string]bool {
 	return replaced
 }
 
-// isSupersededByLog reports whether the metadata log supersedes a znode, because it holds metadata, an admin
-// request or a notification. The fixed parent znodes, and those of other software, are left alone.
+// isSupersededByLog reports whether the metadata log supersedes the znode at a path. That is so if the znode
+// holds metadata, an admin request or a notification. The fixed parent znodes, and the znodes of other
+// software, are left alone.
 func isSupersededByLog(at string) bool {
 	if _, isACL := znode.ParseResource(at); isACL {
 		return true
@@ -230,8 +235,9 @@ func isSupersededByLog(at string) bool {
 		slices.ContainsFunc(parents, func(parent string) bool { return at != parent && znode.Within(at, parent) })
 }
 
-// brokerSequenceOps keeps ZooKeeper from generating the id of a broker that was added under KRaft. The next
-// generated id is reserved.broker.max.id plus the next version of the znode.
+// brokerSequenceOps returns the writes that advance /brokers/seqid, so that ZooKeeper mode does not generate
+// the id of a broker that was added under KRaft. The next generated id is reserved.broker.max.id plus the
+// next version of that znode.
 func (m *migration) brokerSequenceOps(image *meta.Image) []zkclient.Op {
 	sequence, exists := m.tree[znode.BrokerSequencePath]
 	generated, writes := m.nodes[0].config.Int(setting.ReservedBrokerMaxID)+int(sequence.Version), 0

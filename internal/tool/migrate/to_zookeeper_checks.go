@@ -64,8 +64,9 @@ func (m *migration) checkLog(n *node, log *storage.MetadataLog) {
 	}
 }
 
-// checkStopped looks for running nodes on other hosts, whose locks this host cannot see. Brokers that shut
-// down cleanly are fenced and are not probed, because a proxy may answer at their addresses.
+// checkStopped refuses a rollback while a node on another host accepts connections, since this host cannot
+// see that node's directory locks. A broker that shut down cleanly is fenced in the metadata, and is not
+// probed, because a proxy may still answer at its address.
 func (m *migration) checkStopped(ctx context.Context, images []*meta.Image) {
 	nodes := map[string]int32{}
 	for _, v := range m.state.Controllers {
@@ -102,7 +103,8 @@ func (m *migration) checkStopped(ctx context.Context, images []*meta.Image) {
 	}
 }
 
-// checkStorable refuses topics, ACLs, quotas and tokens that would be lost or would stop a broker.
+// checkStorable refuses the topics, ACLs, quotas and tokens that ZooKeeper mode cannot store, or that would
+// keep a ZooKeeper-mode broker from starting.
 func (m *migration) checkStorable(image *meta.Image) {
 	const userResource, createTokens = 7, 13 // Kafka 3.3 added both (KIP-373).
 	for t := range image.Topics() {
@@ -115,7 +117,8 @@ func (m *migration) checkStorable(image *meta.Image) {
 		case !acl.Storable():
 			m.refuse("ZooKeeper mode does not support the operation or host range of an ACL of %s on %s; delete it",
 				acl.Principal, resource.Name)
-		case strings.Contains(resource.Name, "/"): // Brokers would not find its znode, one level deeper.
+		case strings.Contains(resource.Name, "/"):
+			// The slash would put the ACL's znode one level deeper, where brokers do not look.
 			m.refuse("ZooKeeper mode cannot load the ACL of %s on %s, whose name has a slash; delete it",
 				acl.Principal, resource.Name)
 		case m.mayRunOldRelease() && (resource.Type >= userResource || acl.Operation >= createTokens):
@@ -147,8 +150,9 @@ func (m *migration) checkStorable(image *meta.Image) {
 	}
 }
 
-// checkFoldersForOldRelease refuses what Kafka 2.8 cannot load. On a record that it does not know, it logs
-// one error and then serves the partition without its groups or transactions.
+// checkFoldersForOldRelease refuses the folders that Kafka 2.8 cannot load: stray folders, and coordinator
+// partitions with newer record versions. When Kafka 2.8 finds such a record, it logs one error and then
+// serves the partition without its groups or transactions.
 func (m *migration) checkFoldersForOldRelease(n *node) {
 	if !m.mayRunOldRelease() || !m.state.isBroker(n.id) || !n.hasDirIn(kraftMode) {
 		return

@@ -87,7 +87,8 @@ func checkConsumePerf(env *cli.Env, o *opt.Options) error {
 	return checkPerfOptions(env, o, [2]string{"topic", "include"})
 }
 
-// checkPerfOptions checks the options of both consumer tests, and that exactly one of each pair is given.
+// checkPerfOptions checks the options that both consumer tests share. Each of pairs names two further
+// options, of which exactly one must be given.
 func checkPerfOptions(env *cli.Env, o *opt.Options, pairs ...[2]string) error {
 	if err := env.CheckDeprecated(o, "Warning: --%s is deprecated. Use --%s instead.", "consumer.config",
 		"command-config"); err != nil {

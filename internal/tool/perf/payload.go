@@ -16,7 +16,7 @@ import (
 // payloadGenerator generates the keys and values for kafka-producer-perf-test.
 type payloadGenerator struct {
 	random       *rand.Rand
-	pool         []byte   // random letters; values are slices of it, which is faster than generating each
+	pool         []byte   // random letters; a value is a slice of the pool, for speed
 	size         int      // the size of a random value
 	filePayloads []string // the payloads from --payload-file
 	monotonic    bool     // each value is the record's number

@@ -176,8 +176,8 @@ func producePerfProps(env *cli.Env, o *opt.Options) (kclient.Props, error) {
 	return p, nil
 }
 
-// configureTransactions returns the duration of a transaction, or 0 if the test uses none. It sets
-// transactional.id in p, to a random one if only a duration was given.
+// configureTransactions returns the duration of a transaction, or 0 if the test uses no transactions. It sets
+// transactional.id in p, to a random id if only a duration was given.
 func configureTransactions(o *opt.Options, p kclient.Props) (time.Duration, error) {
 	ms, err := cli.ArgparseInt(o, "transaction-duration-ms", 3000, 64)
 	if err != nil {
@@ -251,7 +251,8 @@ func (t *produceTest) sendAll() error {
 	return nil
 }
 
-// sendOne sends the i-th record. Its latency is measured from now, so it includes any wait for buffer memory.
+// sendOne sends the i-th record. The latency is measured from the argument now, so it includes any wait for
+// buffer memory.
 func (t *produceTest) sendOne(i int64, now time.Time) {
 	rec := &kgo.Record{Topic: t.topic, Timestamp: now}
 	rec.Key, rec.Value = t.payloads.next(i)

@@ -184,8 +184,8 @@ func (t *shareTest) report(o *opt.Options, start, end time.Time) error {
 	return nil
 }
 
-// columns formats a line of the table. The amounts are totals, and the rates are those between the two
-// samples.
+// formatRow formats a line of the table. The megabytes and the number of records are the totals at the sample
+// to, and the rates are calculated between from and to.
 func (t *shareTest) columns(from, to sample) string {
 	ms := to.at.UnixMilli() - from.at.UnixMilli()
 	seconds := float64(max(ms, 1)) / 1000

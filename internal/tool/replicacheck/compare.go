@@ -45,7 +45,7 @@ func (p *partition) compare() (findings []string, diverged bool) {
 				findings = append(findings, fmt.Sprintf("partition %s: replica %d is damaged at offset %d: %v",
 					p, h.broker, h.lastOffset, h.corruption))
 			case p.compacted && (h.lastOffset != first.lastOffset || h.cleaned || first.cleaned):
-				// Each replica compacts on its own schedule.
+				// Such a difference is expected, because each replica compacts on its own schedule.
 			case h.lastOffset != first.lastOffset:
 				return append(findings, fmt.Sprintf(
 					"partition %s: replica %d's offset %d doesn't match replica %d's offset %d",

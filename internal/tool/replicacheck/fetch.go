@@ -35,7 +35,8 @@ type brokerFetch struct {
 // fetchAll fetches from all brokers in parallel, and replaces the result in every replica.
 func (v *verifier) fetchAll(ctx context.Context) {
 	fetches := map[int32]*brokerFetch{}
-	// Only the first partition with data is sure to fit into a response, so the order changes each round.
+	// A broker guarantees room in its response only for the first partition that has data. The order is shuffled
+	// in each round, so that no partition is starved.
 	for _, i := range rand.Perm(len(v.partitions)) {
 		p := v.partitions[i]
 		if v.once && p.nextOffset >= p.targetOffset {

@@ -23,7 +23,7 @@ import (
 const (
 	// progressTimeout bounds a request and, with --once, the time without progress.
 	progressTimeout = 30 * time.Second
-	// retryPause follows a round that made no progress.
+	// retryPause is the pause after a round of fetches that made no progress.
 	retryPause = 200 * time.Millisecond
 )
 

@@ -21,7 +21,8 @@ func adviceFor(err error) string {
 	case errors.Is(err, platform.ErrAddrNotAvail):
 		return "This machine has no such address. Listen on one of the machine's own addresses, and advertise the public one."
 	case errors.Is(err, fs.ErrPermission) && errors.As(err, &file) && exists(file.Path):
-		// The path may hold data, so another folder is no remedy. A run as root leaves such files.
+		// The existing path may hold data, so the advice must not be to choose another folder. The usual cause is
+		// an earlier run as root.
 		return "This user has no access to " + file.Path + ". Start the server as its owner, or change the owner of this and the server's other files (`chown -R`)."
 	case errors.Is(err, fs.ErrPermission), errors.Is(err, syscall.EROFS):
 		return "This user cannot write to that path. Choose another folder, or change the owner of this one."

@@ -32,7 +32,8 @@ const (
 const (
 	// startTimeout is how long Spawn waits for a server that is still recovering its data.
 	startTimeout = time.Minute
-	// peerGrace is how long Spawn waits for a server that needs its peers, which the caller may start next.
+	// peerGrace is how much longer Spawn waits once a server reports stateWaiting. It is short, because the
+	// caller may start the server's peers only after Spawn has returned.
 	peerGrace = time.Second
 	// maxFailureText bounds what Spawn quotes from the output of a failed start.
 	maxFailureText = 4 << 10
@@ -106,7 +107,7 @@ func (p *process) attachToParent() {
 	if out == "" {
 		return
 	}
-	signal.Ignore(syscall.SIGHUP) // Apache's scripts use nohup
+	signal.Ignore(syscall.SIGHUP) // Apache's scripts start the server with nohup.
 	p.parent = os.NewFile(parentPipe, "parent")
 	p.out = &logFile{path: out, maxSize: maxLogSize, stderr: true}
 	if log != out {

@@ -10,7 +10,8 @@ import (
 // 9404 to 9412, which Kafka nodes use.
 const defaultZooKeeperConsole = "127.0.0.1:9414"
 
-// zooKeeperSource returns a ZooKeeper server of this process for its Kafka nodes' consoles, or nil.
+// zooKeeperSource returns the ZooKeeper server that the web consoles of this process's Kafka nodes show. It
+// returns nil if no ZooKeeper server has started in this process.
 func (p *process) zooKeeperSource() zkquery.Source {
 	if c := p.zooKeeper.Load(); c != nil {
 		return c

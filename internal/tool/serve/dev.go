@@ -83,7 +83,7 @@ func (p *process) clusterStarters(
 	if err := openCluster(c, overrides); err != nil {
 		return nil, err
 	}
-	// All nodes stop together, so no node remains to take over leaderships.
+	// All nodes stop together, so a controlled shutdown would find no node to take over leaderships.
 	overrides = append([]string{"controlled.shutdown.enable=false"}, overrides...)
 	p.localCluster = newLocalServers(len(c.Ports))
 	var starters []starter

@@ -11,8 +11,9 @@ import (
 // heap under load would be collected many times a second. The heap of an idle server does not grow.
 const heapSlack = 64 << 20
 
-// tuneGC adjusts GOGC to heapSlack after each collection, unless the operator has set GOGC. It uses a
-// finalizer that registers itself again to run after each collection.
+// tuneGC adjusts GOGC after each collection, so that a small heap can grow by up to about heapSlack before
+// the next. It does nothing if the operator has set GOGC. To run after each collection, it uses a finalizer
+// that registers itself again.
 func tuneGC() {
 	if os.Getenv("GOGC") != "" {
 		return
@@ -31,8 +32,8 @@ func tuneGC() {
 	adjust(new([16]byte))
 }
 
-// gcPercent returns GOGC for a live heap size. It uses few distinct values, because each change stops the
-// world.
+// gcPercent returns GOGC for a live heap size: 100, 200, 400 or 800. It uses so few values because each
+// change of GOGC stops the world.
 func gcPercent(live uint64) int {
 	p := 800
 	for p > 100 && live*uint64(p) > heapSlack*100 {

@@ -12,8 +12,8 @@ import (
 	"github.com/kalda/kalda/internal/peer"
 )
 
-// localServers are the servers of a cluster that all start and stop with this process. Each of them would
-// otherwise warn that the others cannot be reached.
+// localServers coordinates the servers of a cluster that all start and stop with this process. Without it,
+// each server would warn during the start and the stop that the others cannot be reached.
 type localServers struct {
 	// No server dials another before all servers of its kind have bound their ports. Kafka and ZooKeeper do not
 	// wait for each other, because a broker in ZooKeeper mode needs the ensemble before it binds.
@@ -32,8 +32,9 @@ func (s *localServers) expectDisconnects() {
 	}
 }
 
-// reportsStoppedPeer recognizes the warnings that another server's stop causes. Most carry the connection's
-// error, but Zab's are plain text, and a controller that resigns leaves a change of an ISR unanswered.
+// reportsStoppedPeer reports whether a log record is a warning that another server's stop causes. Most such
+// warnings carry the connection's error. Zab's warnings have only a message, and a request to change an ISR
+// times out if the controller resigns.
 func reportsStoppedPeer(r slog.Record) bool {
 	found := strings.HasPrefix(r.Message, "dropping learner ") || r.Message == "looking for a leader"
 	r.Attrs(func(a slog.Attr) bool {
@@ -58,7 +59,8 @@ func newBarrier(parties int) *barrier {
 	return b
 }
 
-// arriveAndWait also returns when ctx ends, as it does if another server fails to start.
+// arriveAndWait blocks until all parties have arrived, or until ctx ends, as it does if another server fails
+// to start.
 func (b *barrier) arriveAndWait(ctx context.Context) {
 	if b.missing.Add(-1) == 0 {
 		close(b.complete)

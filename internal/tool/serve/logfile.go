@@ -16,8 +16,8 @@ const (
 	keptLogs   = 9
 )
 
-// logFile appends to a file and rotates it by size. Several servers may share one, as the nodes that are
-// started from one installation do, and logrotate may rename it.
+// logFile appends to a file and rotates it by size. Several processes may write to the same file, as the
+// nodes that are started from one installation do, and logrotate may rename the file.
 type logFile struct {
 	path    string
 	maxSize int64
@@ -32,8 +32,8 @@ func (l *logFile) Write(line []byte) (int, error) {
 	defer l.mu.Unlock()
 	size, current := l.stat()
 	if current && size >= l.maxSize {
-		// Of the processes that find the file full, the first to get the lock rotates it. If locking or
-		// renaming fails, a file that grows is better than a line that is lost.
+		// Of the processes that find the file full, the first to get the lock rotates it. If locking or renaming
+		// fails, writing continues in the full file, so that no line is lost.
 		platform.WithFileLock(l.file, func() {
 			if _, current = l.stat(); current {
 				current = rotate(l.path) != nil
@@ -48,7 +48,7 @@ func (l *logFile) Write(line []byte) (int, error) {
 	return l.file.Write(line)
 }
 
-// stat returns the size of the open file, if that still is the file at the path.
+// stat returns the size of the open file. current reports whether that is still the file at l.path.
 func (l *logFile) stat() (size int64, current bool) {
 	open, openErr := l.file.Stat()
 	named, namedErr := os.Stat(l.path)

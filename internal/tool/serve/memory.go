@@ -72,8 +72,8 @@ func cgroupLimit(root fs.FS) int64 {
 		default:
 			continue
 		}
-		// In a container the path may be the host's, which does not exist there. Then only the root group is
-		// read.
+		// In a container, the group's path may be the host's path, which does not exist in the container. Then only
+		// the root group's file is found.
 		for dir := path.Clean("/" + f[2]); ; dir = path.Dir(dir) {
 			b, err := fs.ReadFile(root, path.Join(base, dir, file))
 			if n, perr := strconv.ParseInt(strings.TrimSpace(string(b)), 10, 64); err == nil && perr == nil && n > 0 {

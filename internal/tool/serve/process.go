@@ -52,7 +52,7 @@ type process struct {
 	out, errs io.Writer
 	getenv    func(string) string
 	startTime time.Time
-	banner    string    // printed when all servers have started, after their own
+	banner    string    // printed when all servers have started, after each server's banner
 	parent    io.Writer // in the background, the pipe on which Spawn waits; else nil
 
 	localCluster *localServers // nil unless the process holds a whole cluster
@@ -76,7 +76,8 @@ func (p *process) run(log *slog.Logger, starters ...starter) int {
 	ctx, cancel := context.WithCancelCause(ctx)
 	defer cancel(nil)
 	servers, err := startAll(ctx, cancel, starters)
-	if errors.Is(err, context.Canceled) { // Only a signal cancels the start that fails first.
+	// err is the first failure of a start. It is a cancellation only if a signal arrived.
+	if errors.Is(err, context.Canceled) {
 		return p.shutDown(ctx, log, servers)
 	}
 	if err != nil {
@@ -167,7 +168,7 @@ func logWarnings(log *slog.Logger, warnings []string) {
 	}
 }
 
-// describeAddr says where a socket is bound, and returns the address that a local client dials.
+// describeAddr returns a text that says where a socket is bound, and the address that a local client dials.
 func describeAddr(addr net.Addr) (bound, dial string) {
 	if a, ok := addr.(*net.TCPAddr); ok && a.IP.IsUnspecified() {
 		return fmt.Sprintf("%s (all interfaces)", a), fmt.Sprintf("localhost:%d", a.Port)

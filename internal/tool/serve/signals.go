@@ -10,18 +10,19 @@ import (
 	"time"
 )
 
-// repeatGrace is how long a repeated signal counts as the same request: timeout(1) and many supervisors
-// signal a process and then its group.
+// repeatedSignalWindow is how long a repeated signal counts as the same request to stop. timeout(1) and many
+// supervisors signal a process and then its process group, so the process gets the signal twice.
 const repeatGrace = time.Second
 
 // handleSignals treats signals as a JVM does. SIGTERM, SIGINT and SIGHUP cancel the returned context, and
-// SIGQUIT prints the stacks and carries on. In addition, a later SIGTERM or SIGINT kills the process.
+// SIGQUIT prints all goroutines' stacks without stopping. Unlike in a JVM, a second SIGTERM or SIGINT kills
+// the process, if it arrives after repeatedSignalWindow.
 func (p *process) handleSignals() (ctx context.Context, release func()) {
 	ctx, cancel := context.WithCancelCause(context.Background())
 	stop, hangup, quit := make(chan os.Signal, 1), make(chan os.Signal, 1), make(chan os.Signal, 1)
 	signal.Notify(stop, syscall.SIGTERM, syscall.SIGINT)
 	signal.Notify(quit, syscall.SIGQUIT)
-	if !signal.Ignored(syscall.SIGHUP) { // Notify would undo nohup
+	if !signal.Ignored(syscall.SIGHUP) { // Under nohup, SIGHUP must stay ignored.
 		signal.Notify(hangup, syscall.SIGHUP)
 	}
 	released := make(chan struct{})

@@ -48,7 +48,8 @@ func (p *process) runZooKeeper(args []string) int {
 func LoadZooKeeper(args []string, getenv func(string) string) (*zoocfg.Config, []string, error) {
 	flags := zoocfg.JVMFlags(getenv)
 	if len(args) == 0 {
-		// Not inside ./data: Apache's broker refuses a log directory that holds other folders.
+		// The folder is not inside ./data, because Apache's broker refuses a log directory with a folder that is
+		// not a partition.
 		return zoocfg.Embedded("data-zookeeper", flags)
 	}
 	if len(args) > 1 {

@@ -31,7 +31,7 @@ func recoverQuorumSpec() *opt.Spec {
 		{Name: "ignore-own-log", Help: "Choose only among the logs given with --from, and ignore this node's own."},
 		{
 			Name: "join",
-			Help: "Run this on the other nodes once the rebuilt controller is running. It renames the node's metadata log to -stray, so that the node fetches the rebuilt log. Changes that only this node has seen are lost.",
+			Help: "Run this on the other nodes once the rebuilt controller is running. It adds the suffix -stray to the folder of the node's metadata log, so that the node fetches the rebuilt log. Changes that only this node has seen are lost.",
 		},
 		opt.Value("override", "key=value", "Override one property of the file; repeatable."),
 	}}
@@ -114,9 +114,10 @@ func printCopies(out io.Writer, r *storage.Rebuild) {
 	}
 	if r.Replaced != nil {
 		printCopy(out, r.Replaced)
-		fmt.Fprint(out, `That log is not used, because a snapshot has replaced it. If most voters had new disks
-at that time, it is the better log: pass --ignore-own-log and give it with --from. Brokers that ran with those
-voters may have renamed their partitions to -stray; docs/how-to/recover.md says how to bring them back.
+		fmt.Fprint(out, `The last log above is not used, because a snapshot has replaced it.
+If most voters had new disks at that time, it is the better log: pass --ignore-own-log and give it with
+--from. Brokers that ran with those voters may have added the suffix -stray to their partition folders;
+docs/how-to/recover.md says how to bring them back.
 `)
 	}
 }
@@ -139,7 +140,7 @@ func printRebuild(out io.Writer, r *storage.Rebuild, node *storage.Node) {
 	}
 	fmt.Fprintf(out, `What may be lost: every metadata change after %s.
 Look for a log with a higher epoch, or the same epoch and a higher end offset. Brokers hold copies too.
-  - Topics and partitions created since are not served. Their folders are renamed to -stray and kept.
+  - Topics and partitions created since are not served. Their folders get the suffix -stray and are kept.
   - Configs, ACLs, credentials and reassignments revert. If retention was shorter then, records are deleted.
   - Topics deleted since come back empty.
 `, r.Source.Written.UTC().Format(time.RFC3339))
@@ -151,7 +152,7 @@ started from a backup. To exclude it, pass --ignore-own-log, and give only the o
 `, n, strings.Join(r.Missing[:min(n, maxListedNames)], "\n  "))
 	}
 	if r.SeenOffset > 0 {
-		fmt.Fprintf(out, "This node's broker has seen offset %d, so some metadata changes are certainly lost.\n", r.SeenOffset)
+		fmt.Fprintf(out, "This node's broker has seen offset %d, which the chosen log lacks, so some metadata changes are certainly lost.\n", r.SeenOffset)
 	}
 	if n := len(r.UnknownFolders); n > 0 {
 		fmt.Fprintf(out, "%d partitions with records on this node are missing from the chosen log:\n  %s\n", n,

@@ -7,8 +7,8 @@ type command struct {
 	spec       optionSpec
 	minArgs    int // the minimum number of positional arguments, counting the name
 	run        func(*shell, *parsedArgs) error
-	// runLocal is set instead of run for a command that needs no connection. If there is none, "Not connected"
-	// is still printed afterwards, as in Apache's shell.
+	// runLocal is set instead of run for a command that needs no connection. If the shell is not connected, "Not
+	// connected" is still printed after the command, as in Apache's shell.
 	runLocal func(*shell, []string) error
 }
 

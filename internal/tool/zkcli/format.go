@@ -99,8 +99,9 @@ func parseACL(warnings io.Writer, text string) []jute.ACL {
 	return out
 }
 
-// splitACL splits at commas, except those inside a certificate's subject: x509:CN=kafka,O=Example:cdrwa.
-// Apache's shell drops such an entry and sets the rest.
+// splitACL splits at commas, except those inside a certificate's subject, as in
+// x509:CN=kafka,O=Example:cdrwa. Apache's shell splits at every comma, so it drops such an entry and sets
+// only the other entries.
 func splitACL(text string) (entries []string) {
 	inSubject := false
 	for part := range strings.SplitSeq(text, ",") {

@@ -19,7 +19,7 @@ type Streams struct {
 	In       io.Reader
 	Out, Err io.Writer
 	Version  string // what the command `version` prints
-	JVMFlags string // their -D properties configure TLS and SASL
+	JVMFlags string // JVM flags, whose -D properties configure TLS and SASL
 }
 
 // defaultSessionTimeout applies if -timeout is not given.

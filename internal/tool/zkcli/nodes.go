@@ -11,8 +11,9 @@ import (
 	"github.com/kalda/kalda/internal/zkclient"
 )
 
-// wantsWatch reports whether the command asks for a watch, either with -w or in the deprecated form, where
-// any word after the path does. It prints a warning for the latter.
+// wantsWatch reports whether the command asks for a watch, either with -w or in the deprecated form, which is
+// any word after the path. For the deprecated form it prints a warning that shows options as the command's
+// syntax.
 func (s *shell) wantsWatch(p *parsedArgs, options string) bool {
 	if len(p.args) > 2 {
 		name := p.args[0]

@@ -143,7 +143,8 @@ func (s *shell) checkQuotaAllowed(path string) error {
 	}
 }
 
-// findDescendantQuota returns a path that has a quota below the quota node at, or "" if there is none.
+// findDescendantQuota searches below at, a znode under quotaRoot. It returns the first path that has a quota,
+// without quotaRoot, or "" if there is none.
 func (s *shell) findDescendantQuota(at string) (string, error) {
 	names, _, err := s.session.Children(s.ctx, at, false)
 	if zkclient.CodeOf(err) == jute.NoNode {

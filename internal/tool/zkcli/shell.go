@@ -180,7 +180,7 @@ func doConnect(s *shell, w []string) error {
 	return nil
 }
 
-// historyLength is the number of lines that the history command shows before its own.
+// historyLength is the number of earlier commands that the history command shows before itself.
 const historyLength = 10
 
 func doHistory(s *shell, _ []string) error {

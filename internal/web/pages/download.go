@@ -38,7 +38,7 @@ func download(ctx context.Context, r *request) (any, error) {
 		return rec == nil || w.writeRecord(p, rec) == nil
 	})
 	if err = errors.Join(err, scan.Err()); scan.Limited {
-		limits := fmt.Errorf("stopped at the limit of %s or %s", formatBytes(s.MaxBytes), formatAge(scanTimeout))
+		limits := fmt.Errorf("the download stopped at its size limit of %s or its time limit of %s", formatBytes(s.MaxBytes), formatAge(scanTimeout))
 		err = errors.Join(limits, err)
 	}
 	if err != nil {

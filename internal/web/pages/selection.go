@@ -83,7 +83,7 @@ func newSelection(r *request, maxMiB int) (*selection, error) {
 		return nil, err
 	}
 	if access.FromAnotherSite(r.http) { // How long a search takes tells whether it found something.
-		return nil, refuse(http.StatusForbidden, "Another site's page may link to this one, but not load it.")
+		return nil, refuse(http.StatusForbidden, "This request came from a page of another site. Other sites may link to this page, but may not load it themselves.")
 	}
 	q := r.Query
 	headerName, headerValue, _ := strings.Cut(q.Get("header"), "=")

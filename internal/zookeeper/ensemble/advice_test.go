@@ -306,7 +306,7 @@ func memberConfigAdvice() []memberAdvice {
 			func(m *member, g []string) { m.c.check(os.WriteFile(g[1], []byte("1"), 0o600)) },
 		},
 		{
-			"replace dynamicConfigFile by the members' server lines and its own",
+			"replace the dynamicConfigFile setting with the server.N lines of the current members",
 			dynamic(serverLine(2) + "\n" + serverLine(3)), change(lines),
 		},
 		{"put the lines back", dynamic(""), func(m *member, _ []string) {

@@ -164,8 +164,8 @@ func (p *proposer) planReconfig(r *jute.ReconfigRequest, zxid jute.Zxid) (jute.R
 		p.s.limitedLog.Warn("rejecting a reconfiguration", "error", err)
 		return &ztree.Reconfig{Code: jute.BadArguments}, nil
 	case next.Version <= current.Version: // Every server would ignore it as outdated.
-		p.s.limitedLog.Warn("rejecting a reconfiguration: the data is older than the configuration; "+
-			"stop all servers, and replace dynamicConfigFile by its server lines",
+		p.s.limitedLog.Warn("rejecting a reconfiguration: its zxid is not above the version of the current configuration, so the data is older than the configuration; "+
+			"stop all servers, and replace the dynamicConfigFile setting with the server lines of that file",
 			"zxid", zxid, "version", current.Version)
 		return &ztree.Reconfig{Code: jute.BadVersion}, nil
 	case !p.node.HasSyncedQuorum(next):

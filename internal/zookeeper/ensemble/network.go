@@ -95,7 +95,7 @@ func (n *network) receive(l *zabnet.Link, packets []jute.Packet) {
 	}
 	n.s.metrics.LearnerProposals.Add(proposals)
 	if e.status.State != jute.Leading && e.disk.backlog > n.s.opts.maxQueued {
-		l.Abort(fmt.Errorf("this server's disk is %d bytes behind (kalda.maxQuorumQueueBytes)", e.disk.backlog))
+		l.Abort(fmt.Errorf("this server's disk is too slow: %d bytes are waiting to be written (kalda.maxQuorumQueueBytes)", e.disk.backlog))
 	}
 }
 

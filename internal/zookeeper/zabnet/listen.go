@@ -105,7 +105,7 @@ func (b *binder) bind() error {
 	if err != nil && !b.failing {
 		b.cfg.Log.Warn("cannot listen on an address in this server's server.N line; retrying", "error", err)
 	} else if err == nil && b.failing {
-		b.cfg.Log.Info("listening on all addresses in this server's server.N line")
+		b.cfg.Log.Info("listening again on every address in this server's server.N line")
 	}
 	b.failing = err != nil
 	return err

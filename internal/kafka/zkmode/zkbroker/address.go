@@ -15,8 +15,9 @@ import (
 	"github.com/kalda/kalda/internal/format/znode"
 )
 
-// awaitFreeAddresses refuses to join under an address that another broker has registered: the controller's
-// requests for one would reach the other. A crashed broker's registration gets time to expire.
+// awaitFreeAddresses refuses to join under an address that another broker has registered, because the
+// controller's requests for one of the two brokers would reach the other. It gives a crashed broker's
+// registration time to expire.
 func (m *Member) awaitFreeAddresses(ctx context.Context) error {
 	return m.awaitExpiry(ctx, "waiting for another broker's registration of this address to expire",
 		func() (conflict, err error) {
@@ -44,8 +45,9 @@ func (m *Member) addressConflict(registrations znode.Tree) error {
 	return nil
 }
 
-// awaitExpiry waits until find reports no conflict with a registration. One that outlasts its session belongs
-// to a live process. The wait starts again if the ensemble elects a leader, which renews every session.
+// awaitExpiry waits until find reports no conflict with a registration. A registration that outlasts two
+// session timeouts belongs to a live process, so the conflict is then returned. The wait starts again after
+// each reconnection, because an election in the ensemble renews every session.
 func (m *Member) awaitExpiry(ctx context.Context, message string, find func() (conflict, err error)) error {
 	limit := 2 * m.store().Timeout()
 	var deadline time.Time
@@ -64,9 +66,10 @@ func (m *Member) awaitExpiry(ctx context.Context, message string, find func() (c
 	}
 }
 
-// checkAddressee refuses a request for another broker, which arrives here if two addresses lead to one
-// process. Only the broker epoch tells whom a request is for. One above the known epoch may also have
-// overtaken the reply to this broker's own registration, so ZooKeeper decides.
+// checkAddressee refuses a request that is meant for another broker. Such a request arrives here if two
+// addresses lead to one process, and only its broker epoch shows which broker it is for. A request with a
+// higher epoch than the known one may also have overtaken the reply to this broker's own registration, so the
+// registration is read from ZooKeeper to decide.
 func (m *Member) checkAddressee(ctx context.Context, brokerEpoch int64) error {
 	if brokerEpoch <= m.brokerEpoch.Load() || brokerEpoch == zkview.NoEpoch {
 		return nil // The view refuses an older epoch.

@@ -31,7 +31,8 @@ type requestPool struct {
 	count int
 }
 
-// enter admits a request. The cluster's own bypass the limit: each of their senders has one in progress.
+// enter admits a request. Internal requests bypass the limit, because each of their senders has only one in
+// progress.
 func (p *requestPool) enter(internal bool) bool {
 	p.mu.Lock()
 	defer p.mu.Unlock()
@@ -59,8 +60,9 @@ func (p *requestPool) close() {
 
 type handler func(context.Context, kmsg.Request, controller.Origin) (kmsg.Response, error)
 
-// Forward implements broker.Forward. Despite the name, no request of a client leaves this broker: it changes
-// settings itself, and the rest gets NOT_CONTROLLER unless its own controller is active.
+// Forward implements broker.Forward. Despite the name, no client request leaves this broker. The broker
+// stores changes of settings in ZooKeeper itself. Other client requests go to the controller of this process,
+// which answers NOT_CONTROLLER unless it is active.
 func (m *Member) Forward(req kmsg.Request, from controller.Origin, reply func(kmsg.Response)) {
 	switch key := kmsg.Key(req.Key()); {
 	case key == kmsg.AlterPartition && from.Internal:
@@ -90,7 +92,7 @@ func (m *Member) AutoCreate(req kmsg.Request, from controller.Origin, reply func
 // start runs a handler on a goroutine of its own, for at most request.timeout.ms.
 func (m *Member) start(handle handler, req kmsg.Request, from controller.Origin, reply func(kmsg.Response)) {
 	if !m.requests.enter(from.Internal && req.Key() != int16(kmsg.CreateTopics)) {
-		reply(controller.Refuse(req, kerr.RequestTimedOut, "The broker is stopping, or too many requests wait."))
+		reply(controller.Refuse(req, kerr.RequestTimedOut, "The broker is stopping, or too many requests are waiting for ZooKeeper."))
 		return
 	}
 	go func() {
@@ -103,7 +105,7 @@ func (m *Member) start(handle handler, req kmsg.Request, from controller.Origin,
 		case isTransient(err) || ctx.Err() != nil:
 			reply(controller.Refuse(req, kerr.RequestTimedOut, "ZooKeeper did not answer: "+err.Error()))
 		default:
-			m.cfg.Session.Log.Warn("a change could not be stored", "request", kmsg.NameForKey(req.Key()), "error", err)
+			m.cfg.Session.Log.Warn("cannot store a requested change in ZooKeeper", "request", kmsg.NameForKey(req.Key()), "error", err)
 			reply(controller.Refuse(req, kerr.InvalidRequest, err.Error()))
 		}
 	}()
@@ -131,8 +133,8 @@ func (m *Member) alterSettings(
 	return resp, err
 }
 
-// allocateProducerIDs takes the next block from ZooKeeper, as brokers do below inter-broker version 3.0.
-// Controllers of every version expect that.
+// allocateProducerIDs takes the next block from ZooKeeper, as Apache's brokers do below inter-broker version
+// 3.0. Controllers of every version allow for brokers that do so.
 func (m *Member) allocateProducerIDs(
 	ctx context.Context, _ kmsg.Request, _ controller.Origin,
 ) (kmsg.Response, error) {

@@ -64,7 +64,7 @@ func (m *Member) loadOffset(ctx context.Context, at string) (int64, error) {
 	}
 	offset, err := strconv.ParseInt(string(data), 10, 64)
 	if err != nil {
-		m.cfg.Session.Log.Warn("a consumer's znode holds no offset", "path", at)
+		m.cfg.Session.Log.Warn("the znode of a consumer's committed offset does not hold a number", "path", at)
 		return -1, err
 	}
 	return offset, nil

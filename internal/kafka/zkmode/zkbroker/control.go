@@ -120,8 +120,10 @@ func (m *Member) leaderAndISR(ctx context.Context, req *kmsg.LeaderAndISRRequest
 	})
 }
 
-// countsAsOffline includes a replica on a stalled or full disk, until the disk recovers. Within an ISR only
-// the leader says so, and not as its last member, so that one replica serves reads if all disks fill up.
+// countsAsOffline reports whether a replica must be reported to the controller as offline. That includes a
+// replica on a stalled or full disk, until the disk recovers. Among the members of the ISR, this applies only
+// to the leader, and only if another member can take over, so that one replica still serves reads if all
+// disks fill up.
 func (m *Member) countsAsOffline(p *partition.Partition) bool {
 	r, memberBehind := p.RoleAndMemberBehind()
 	r = cmp.Or(p.DeferredRole(), r) // The controller expects the answer for the state that it has sent.
@@ -129,7 +131,8 @@ func (m *Member) countsAsOffline(p *partition.Partition) bool {
 		m.onDegradedDisk(p) && (r.Leading && len(r.ISR) > 1 && !memberBehind || !r.InISR(m.id))
 }
 
-// onDegradedDisk also makes sure that the disk's recovery is reported, however soon it comes.
+// onDegradedDisk reports whether a replica is on a stalled or full disk. If so, it sets sawDegradedDisk, so
+// that the disk's recovery is reported however soon it comes.
 func (m *Member) onDegradedDisk(p *partition.Partition) bool {
 	if p == nil || p.Offline() || !logdirs.DirOf(p).Degraded() {
 		return false
@@ -138,8 +141,8 @@ func (m *Member) onDegradedDisk(p *partition.Partition) bool {
 	return true
 }
 
-// storedIDs holds the topic ids on disk of replicas that are not hosted yet. An id is zero if there is no log
-// or it has none, and absent if it cannot be read.
+// storedIDs holds the topic ids on disk of replicas that are not hosted yet. The id is zero if the replica
+// has no log or its log has no id. The entry is absent if the id cannot be read.
 type storedIDs map[seglog.TopicPartition]meta.UUID
 
 // readStoredIDs fails after a transient error, so that the controller sends its request again.
@@ -157,7 +160,7 @@ func (m *Member) readStoredIDs(topics []zkview.Topic) (storedIDs, error) {
 			case vfs.IsTransient(err):
 				return nil, err
 			default:
-				m.log.Error("cannot read a log's topic id: its replica is offline", "partition", name.String(),
+				m.log.Error("cannot read a log's topic id, so its replica is offline", "partition", name.String(),
 					"error", err)
 			}
 		}
@@ -171,8 +174,8 @@ func (m *Member) assignTopic(t zkview.Topic, stored storedIDs) kmsg.LeaderAndISR
 		name := seglog.TopicPartition{Topic: t.Name, Partition: p.Number}
 		hosted := m.view.Hosts(t.Name, p.Number)
 		if hosted && !slices.Contains(p.ISR, m.id) && m.onDegradedDisk(m.parts.Broker.Partition(t.Name, p.Number)) {
-			// If it caught up while the controller takes it for offline, its leader would propose it in a loop.
-			// Package repair brings it the leader's log start meanwhile.
+			// The replica must not fetch. If it caught up while the controller considers it offline, its leader would
+			// keep proposing it for the ISR. Meanwhile, package repair fetches the leader's log start for it.
 			p.Leader = meta.NoNode
 		}
 		code := kerr.KafkaStorageError // Opening a log whose id is unknown could replace it with an empty one.
@@ -180,8 +183,8 @@ func (m *Member) assignTopic(t zkview.Topic, stored storedIDs) kmsg.LeaderAndISR
 			code = m.view.OnLeaderAndISR(t.Name, t.ID, p, storedID)
 		}
 		if code == kerr.InconsistentTopicID {
-			m.log.Error("a replica's log has another topic id than the controller sent; "+
-				"stop the broker, then delete its partition.metadata if it is this topic's log, or move its folder away if it is a deleted topic's",
+			m.log.Error("a replica's log has a different topic id from the one that the controller sent; "+
+				"stop the broker, then delete the log's partition.metadata if the log belongs to this topic, or move its folder out of the log directories if it belongs to a deleted topic",
 				"partition", name.String(), "topicID", t.ID.String())
 		}
 		result.Partitions = append(result.Partitions,
@@ -211,7 +214,7 @@ func (m *Member) updateMetadata(ctx context.Context, req *kmsg.UpdateMetadataReq
 		for _, t := range topics {
 			var a znode.Assignment
 			if node, ok := assignments[znode.TopicPath(t.Name)]; ok {
-				a, _ = znode.DecodeAssignment(node.Data) // The request alone will do.
+				a, _ = znode.DecodeAssignment(node.Data) // If it is malformed, the request alone suffices.
 			}
 			v.OnUpdateMetadata(t, a)
 		}
@@ -229,8 +232,8 @@ func (m *Member) updateMetadata(ctx context.Context, req *kmsg.UpdateMetadataReq
 }
 
 // forgetDeletedTopics drops the topics that were deleted while the controller did not know this broker.
-// That deletes their groups' offsets, so a deletion marker is not enough: the controller may refuse it. If it
-// does not, it says so in its UpdateMetadata request.
+// Dropping a topic deletes the groups' offsets for it, so a topic that is only marked for deletion is kept:
+// the controller may refuse the deletion. If the controller accepts it, an UpdateMetadata request says so.
 func (m *Member) forgetDeletedTopics(ctx context.Context) error {
 	if err := m.store().sync(ctx); err != nil {
 		return err
@@ -267,9 +270,9 @@ func (m *Member) stopReplica(ctx context.Context, req *kmsg.StopReplicaRequest) 
 	})
 }
 
-// keepOtherTopicsLogs sets aside the unopened logs that StopReplica would delete for their name alone. A
-// restored ZooKeeper may repeat the deletion of a topic that has been created again since the backup. A log
-// whose topic id cannot be read is kept too.
+// keepOtherTopicsLogs protects unopened logs from a StopReplica request that is for another topic with the
+// same name: it renames their folders with the suffix -stray. A restored ZooKeeper may repeat the deletion of
+// a topic that has been created again since the backup. A log whose topic id cannot be read is renamed too.
 func (m *Member) keepOtherTopicsLogs(ctx context.Context, req *kmsg.StopReplicaRequest) error {
 	dirs := m.parts.Broker.LogDirs()
 	for _, t := range req.Topics {
@@ -281,7 +284,7 @@ func (m *Member) keepOtherTopicsLogs(ctx context.Context, req *kmsg.StopReplicaR
 			}
 			stored, err := dirs.UnopenedTopicIDs(name)
 			if err != nil && !vfs.IsTransient(err) {
-				m.log.Error("cannot read a log's topic id: it is not deleted", "partition", name.String(), "error", err)
+				m.log.Error("cannot read a log's topic id; renaming its folder with the suffix -stray instead of deleting it", "partition", name.String(), "error", err)
 				err = dirs.RenameUnopenedToStray(name)
 			} else if len(stored) > 0 && tree == nil {
 				tree, err = m.store().read(ctx, znode.TopicPath(t.Topic))

@@ -68,7 +68,7 @@ func TestNewTopicID_LeavesTheLogAlone(t *testing.T) {
 		n.Stop()
 		putZnode(t, c, znode.TopicPath("t"), []byte(`{"version":1,"partitions":{"0":[1]}}`))
 		n.Start()
-		awaitLog(c, n, "another topic id than the controller sent")
+		awaitLog(c, n, "a different topic id from the one that the controller sent")
 		if n.Server().Ready() == nil {
 			t.Error("the broker is ready without its replica")
 		}

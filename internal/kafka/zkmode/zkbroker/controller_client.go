@@ -47,8 +47,8 @@ func (a *activeController) set(id meta.NodeID) bool {
 // ControllerID implements broker.ControlPlane.
 func (m *Member) ControllerID() meta.NodeID { return m.active.term.Load().id }
 
-// callController makes one attempt at a request of this broker. A paused controller never answers, so the
-// attempt ends with its term.
+// callController makes one attempt to send this broker's request to the active controller. A paused
+// controller never answers, so the attempt is canceled when another controller takes over.
 func (m *Member) callController(ctx context.Context, req kmsg.Request) (kmsg.Response, error) {
 	term := m.active.term.Load()
 	ctx, cancel := context.WithCancel(ctx)
@@ -85,7 +85,8 @@ func (m *Member) Shutdown(ctx context.Context) error {
 		if r, ok := resp.(*kmsg.ControlledShutdownResponse); ok && r.ErrorCode != 0 {
 			err = kerr.Code(r.ErrorCode)
 		} else if ok {
-			// With the new roles, requests that wait here are redirected instead of being cut off.
+			// Wait for the new roles, so that parked requests are redirected to the new leaders instead of being cut
+			// off.
 			if poll(ctx, time.Second, m.hasHandedOver) {
 				return nil
 			}
@@ -107,7 +108,8 @@ func (m *Member) hasHandedOver() bool {
 	return true
 }
 
-// poll waits briefly for the effect of a request that the controller is about to send.
+// poll calls done until it returns true, for at most limit. It is used to wait for the effect of a request
+// that the controller is about to send.
 func poll(ctx context.Context, limit time.Duration, done func() bool) bool {
 	ctx, cancel := context.WithTimeout(ctx, limit)
 	defer cancel()

@@ -168,7 +168,7 @@ func (m *Member) generateID(ctx context.Context) error {
 	}
 	id := m.cfg.Node.Int64(setting.ReservedBrokerMaxID) + int64(stat.Version)
 	if id > math.MaxInt32 {
-		return errors.New("reserved.broker.max.id leaves no id to generate; set broker.id")
+		return errors.New("cannot generate a broker id, because reserved.broker.max.id is too close to the maximum of 2147483647; set broker.id")
 	}
 	m.id = meta.NodeID(id)
 	m.log.Info("generated a broker id", "broker.id", id)

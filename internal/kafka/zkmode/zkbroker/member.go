@@ -77,11 +77,11 @@ type Member struct {
 	clusterID string
 
 	registration        atomic.Pointer[znode.Broker] // what the broker wants to advertise
-	stored              *znode.Broker                // what it last wrote; belongs to Run
-	registrationChanged chan struct{}                // registration or the znode may have
+	stored              *znode.Broker                // what it last wrote; used only by Run
+	registrationChanged chan struct{}                // registration or its znode may have changed
 
 	session         atomic.Pointer[zkclient.Session]
-	lostAt          atomic.Pointer[time.Time] // of the connection; nil while there is one
+	lostAt          atomic.Pointer[time.Time] // when the connection was lost; nil while connected
 	brokerEpoch     atomic.Int64
 	controllerEpoch atomic.Int32 // of the latest control request
 	// recognized is the latest broker epoch in which a controller has listed this broker as live.
@@ -184,7 +184,7 @@ func (m *Member) CheckSettings() error {
 func (m *Member) Ready() error {
 	switch lost := m.lostAt.Load(); {
 	case lost != nil && time.Since(*lost) > m.cfg.Session.SessionTimeout:
-		return errors.New("ZooKeeper has been unreachable for a whole session")
+		return errors.New("ZooKeeper has been unreachable for longer than zookeeper.session.timeout.ms")
 	case m.brokerEpoch.Load() == zkview.NoEpoch:
 		return errors.New("the broker is not registered in ZooKeeper")
 	case m.recognized.Load() != m.brokerEpoch.Load():
@@ -204,7 +204,8 @@ func (m *Member) Ready() error {
 	return nil
 }
 
-// Close ends the requests in progress and the session, and with it the registration. Run has returned.
+// Close ends the requests in progress and the session, which removes the registration. Run must have
+// returned.
 func (m *Member) Close() {
 	m.requests.close()
 	if m.active.client != nil {

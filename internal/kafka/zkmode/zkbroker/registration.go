@@ -11,7 +11,8 @@ import (
 	"github.com/kalda/kalda/internal/format/znode"
 )
 
-// SetEndpoints changes what the broker advertises. The registration follows, and keeps its epoch.
+// SetEndpoints changes what the broker advertises. The znode is updated in the background, and the broker
+// epoch stays the same.
 func (m *Member) SetEndpoints(endpoints []meta.Endpoint) {
 	next := *m.registration.Load()
 	next.Endpoints = nil
@@ -52,8 +53,9 @@ func (m *Member) createRegistration(ctx context.Context, b *znode.Broker, first 
 	}
 }
 
-// keepRegistration watches the broker's znode and writes new endpoints to it. If somebody has removed it, the
-// controller takes the broker for dead, so the session is closed: the next one registers as after an expiry.
+// keepRegistration watches the broker's znode and writes new endpoints to it. If the znode has been removed,
+// the controller considers the broker dead. keepRegistration then closes the session, and the broker
+// registers again in a new session, as after an expiry.
 func (m *Member) keepRegistration(ctx context.Context, s Store) error {
 	at := znode.BrokerPath(m.id)
 	stat, err := s.Exists(ctx, at, true)

@@ -14,15 +14,17 @@ import (
 	"github.com/kalda/kalda/internal/zkclient"
 )
 
-// A broker does not use a ZooKeeper that has gone back in time, as after a restore from a backup. Zxids do
-// not show that, since every election makes them jump ahead. The number of a znode's changes does.
+// A broker refuses to use a ZooKeeper whose data is older than what the broker has seen, as after a restore
+// from a backup. Zxids cannot reveal such a rollback, because every election makes them jump ahead. The
+// broker compares the number of changes of certain znodes instead.
 
-// countedZnodes change with every topic, config, ACL, token, registration and controller.
+// countedZnodes returns the znodes whose changes are counted. Together they change with every topic, config,
+// ACL, token, registration and controller.
 func countedZnodes() []string {
 	return append(notificationParents(), znode.TopicsPath, znode.BrokersPath, znode.ControllerEpochPath)
 }
 
-// progress is how far the metadata in ZooKeeper has got.
+// progress describes how far the metadata in ZooKeeper has advanced.
 type progress struct {
 	znodes map[string]storage.ZnodeChanges
 	// nextProducerID is MaxInt64 if its znode is malformed. The controller then hands out no ids.
@@ -72,8 +74,8 @@ func (p *progress) lacks(seen *storage.SeenMetadata) string {
 	return ""
 }
 
-// checkProgress returns storage.ErrRollback if ZooKeeper has gone back. Otherwise it records its progress.
-// Calls do not overlap.
+// checkProgress returns storage.ErrRollback if ZooKeeper's data has been rolled back. Otherwise it records
+// ZooKeeper's progress in m.history. Calls do not overlap.
 func (m *Member) checkProgress(ctx context.Context) error {
 	seen := m.history.Seen() // before the read, which is then at least as new
 	now, err := m.store().readProgress(ctx)
@@ -91,8 +93,8 @@ func (m *Member) checkProgress(ctx context.Context) error {
 	return nil
 }
 
-// followProgress calls checkProgress after each change of the view or the connection, until ctx ends or
-// ZooKeeper has gone back.
+// followProgress calls checkProgress after each change of the view or the connection, until ctx ends or a
+// rollback is detected.
 func (m *Member) followProgress(ctx context.Context) error {
 	for {
 		select {
@@ -121,7 +123,7 @@ func (m *Member) checkRollback(ctx context.Context) error {
 		return m.history.ReportRollback(evidence)
 	}
 	if seen.Accepted {
-		m.log.Warn("going on with metadata that is older than this broker's data", "reason", seen.Rollback)
+		m.log.Warn("continuing with metadata that is older than this broker's data, because the operator has accepted the loss", "reason", seen.Rollback)
 		if err := m.repairRollback(ctx, &r); err != nil {
 			return err
 		}
@@ -130,14 +132,15 @@ func (m *Member) checkRollback(ctx context.Context) error {
 	return nil
 }
 
-// repairRollback ends with a new election, after which any controller has read the znodes again.
+// repairRollback raises the leader epochs and producer ids in ZooKeeper past those in r. It then deletes
+// /controller to force an election, so that the controller reads the znodes again.
 func (m *Member) repairRollback(ctx context.Context, r *storage.Rollback) error {
 	for _, l := range r.Logs {
 		err := m.rewrite(ctx, znode.PartitionStatePath(l.Topic, l.Partition), func(data []byte) ([]byte, error) {
 			state, err := znode.DecodePartitionState(data)
 			epoch, ok := meta.EpochAfterRollback(l.Epoch)
 			if !ok {
-				return nil, fmt.Errorf("no leader epoch is left above %d", l.Epoch)
+				return nil, fmt.Errorf("cannot raise the leader epoch above %d: it is too close to the maximum of 2147483647", l.Epoch)
 			}
 			if state.LeaderEpoch < l.Epoch {
 				state.LeaderEpoch = epoch
@@ -164,7 +167,7 @@ func (m *Member) repairRollback(ctx context.Context, r *storage.Rollback) error 
 	return nil
 }
 
-// rewrite changes a znode's data, and tries again if another writer comes between.
+// rewrite changes a znode's data, and tries again if another writer changed the znode in the meantime.
 func (m *Member) rewrite(ctx context.Context, path string, change func([]byte) ([]byte, error)) error {
 	for {
 		data, stat, err := m.store().Get(ctx, path, false)

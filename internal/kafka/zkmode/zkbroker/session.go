@@ -100,7 +100,7 @@ func (m *Member) register(ctx context.Context, first bool) error {
 		return err
 	}
 	checks := []func(context.Context) error{m.checkProgress}
-	if first { // Later, this broker is the one that has been answering at its addresses.
+	if first { // In later sessions, this broker already holds its addresses.
 		checks = []func(context.Context) error{m.awaitFreeAddresses, m.checkRollback}
 	}
 	for _, check := range checks {
@@ -141,7 +141,7 @@ func (m *Member) runSession(ctx context.Context) (err error) {
 func (m *Member) followSettings(ctx context.Context, s Store) {
 	log := obs.RateLimited(m.log)
 	if err := m.reencryptPasswords(ctx); err != nil {
-		log.Warn("passwords are still encrypted with password.encoder.old.secret", "error", err)
+		log.Warn("cannot re-encrypt the passwords in dynamic configs; any old ones are still encrypted with password.encoder.old.secret", "error", err)
 	}
 	check, purge := time.NewTicker(checkInterval), time.NewTicker(purgeInterval)
 	defer check.Stop()
@@ -180,8 +180,9 @@ func (m *Member) followSettings(ctx context.Context, s Store) {
 	}
 }
 
-// reportDirHealth makes the controller send LeaderAndIsr, whose response names the offline replicas
-// (KIP-112), if the directories' problems are not those reported. It returns what has been reported now.
+// reportDirHealth compares the problems of the log directories with those that were last reported. If they
+// differ, it writes a log directory event. That makes the controller send LeaderAndIsr, whose response names
+// the offline replicas (KIP-112). It returns the problems that have now been reported.
 func (m *Member) reportDirHealth(ctx context.Context, reported string) (string, error) {
 	if m.sawDegradedDisk.Swap(false) && !strings.Contains(reported, " degraded:") {
 		reported += " degraded:"
@@ -198,7 +199,7 @@ func (m *Member) reportDirHealth(ctx context.Context, reported string) (string, 
 		problems.WriteString(m.offlineReplicas())
 	}
 	problems.WriteString(m.tieredTopics())
-	if n := m.parts.Broker.LogDirs().OpenedLate(); n > 0 { // The controller may take them for offline.
+	if n := m.parts.Broker.LogDirs().OpenedLate(); n > 0 { // The controller may consider them offline.
 		fmt.Fprintf(&problems, " opened late:%d", n)
 	}
 	if problems.String() == reported {
@@ -213,10 +214,10 @@ func (m *Member) reportDirHealth(ctx context.Context, reported string) (string, 
 	return problems.String(), nil
 }
 
-// offlineReplicas lists the replicas that count as offline, and whether they have stopped. A change of the
-// ISR or a move between directories changes that, and brings no LeaderAndIsr request. Writes would fail on
-// such a leader, DeleteRecords would wait for a follower that cannot save its log start, and a replica that
-// has left a full directory would stay stopped.
+// offlineReplicas lists the replicas that count as offline, and whether each has stopped. A change of the ISR
+// or a move between directories can change this list without causing a LeaderAndIsr request. If that went
+// unreported, writes would fail on a leader with a full disk, DeleteRecords would wait for a follower that
+// cannot save its log start, and a replica that has left a full directory would stay stopped.
 func (m *Member) offlineReplicas() string {
 	var names []string
 	for p := range m.parts.Broker.Host().Table().Partitions() {

@@ -18,7 +18,8 @@ import (
 	"github.com/kalda/kalda/internal/zkclient"
 )
 
-// notificationLifetime is Apache's. A broker that is away for longer has lost its session, and reads all.
+// notificationLifetime is how long a notification is kept, as in Apache Kafka. A broker that is disconnected
+// for longer has lost its session, and reads all settings again.
 const notificationLifetime = 15 * time.Minute
 
 func notificationParents() []string {
@@ -33,7 +34,8 @@ type notifications struct {
 	parents map[string]jute.Stat // zero for a missing one
 }
 
-// watchNotifications also watches for the creation of a parent that is missing.
+// watchNotifications lists the notifications and watches their parents. For a missing parent, it watches for
+// its creation.
 func (s Store) watchNotifications(ctx context.Context) (notifications, error) {
 	var ops []zkclient.Op
 	for _, parent := range notificationParents() {
@@ -52,8 +54,9 @@ func (s Store) watchNotifications(ctx context.Context) (notifications, error) {
 	return n, nil
 }
 
-// missedNotifications reports whether any may have been deleted unread, given the number of new ones that
-// were read. A parent that is created again also repeats the names of its children.
+// missedNotifications reports whether a notification may have been deleted unread, given the number of new
+// notifications that were read. It also reports true if a parent was created again, because the names of its
+// children then repeat.
 func (m *Member) missedNotifications(now notifications, read int) bool {
 	for parent, stat := range now.parents {
 		created, same := zkclient.ChildrenCreated(new(m.seenParents[parent]), &stat)
@@ -159,7 +162,7 @@ func (m *Member) purge(ctx context.Context) error {
 				ops = append(ops, zkclient.DeleteOp(at, zkclient.AnyVersion))
 			}
 		}
-		m.store().Pipeline(ctx, ops) // What fails is tried again, unless an Apache broker was faster.
+		m.store().Pipeline(ctx, ops) // A failed deletion is retried next time, if the znode still exists.
 		return nil
 	})
 	return cmp.Or(err, m.changeSettings(ctx, func(v *zkview.View) ([]zkview.Write, error) {
@@ -240,7 +243,7 @@ func (m *Member) storeWrites(ctx context.Context, writes []zkview.Write) error {
 		}
 		added := op.Size() + notify.Size() + 2*len(m.cfg.Session.Chroot)
 		if added > maxMultiBytes {
-			return fmt.Errorf("%s would be larger than the %d bytes that ZooKeeper takes", w.Path, maxMultiBytes)
+			return fmt.Errorf("the write to znode %s would be larger than the limit of %d bytes for a request to ZooKeeper", w.Path, maxMultiBytes)
 		}
 		if size+added > maxMultiBytes {
 			if _, err := m.store().Multi(ctx, ops...); err != nil {

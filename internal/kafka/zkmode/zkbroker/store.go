@@ -52,7 +52,8 @@ func (s Store) read(ctx context.Context, paths ...string) (znode.Tree, error) {
 	return tree, nil
 }
 
-// isAbsent includes a path that no znode can have, which a malformed notification may name.
+// isAbsent reports whether err means that a znode does not exist. That includes an invalid path, which a
+// malformed notification may name.
 func isAbsent(err error) bool {
 	code := zkclient.CodeOf(err)
 	return code == jute.NoNode || code == jute.BadArguments

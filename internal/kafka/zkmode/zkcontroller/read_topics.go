@@ -179,7 +179,7 @@ func (l *leader) topicRecords(t *topicZnode, ids map[meta.UUID]bool) ([]record.M
 	case err != nil || t.known == 0:
 		return recs, err
 	case len(recs) <= t.known:
-		return nil, fmt.Errorf("the topic has %d partitions, and none can be removed", t.known)
+		return nil, fmt.Errorf("the znode lists fewer than the topic's %d partitions, but partitions cannot be removed", t.known)
 	}
 	return append(recs[1+t.known:], &record.NoOp{}), nil // The NoOp causes a commit, which restores the id.
 }
