@@ -45,7 +45,7 @@ func TestOutcomesOnAnIsolatedLeader(t *testing.T) {
 		_, err := c.nodes[1].Propose(c.within(100*time.Millisecond), []byte("appended"))
 		wantError(c, err, "in the leader's log", ErrOutcomeUnknown, context.DeadlineExceeded)
 		_, err = c.nodes[1].Propose(c.within(100*time.Millisecond), []byte("queued"))
-		wantError(c, err, "waiting", ErrNotApplied, context.DeadlineExceeded)
+		wantError(c, err, "still queued", ErrNotApplied, context.DeadlineExceeded)
 		c.net.Heal()
 		c.propose(1, "next")
 		c.expect(2, "appended", "next")
