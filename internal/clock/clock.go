@@ -1,4 +1,4 @@
-// Package clock has the cancellable sleep that retry and polling loops share.
+// Package clock has the cancellable sleep and the wake-up that background loops share.
 package clock
 
 import "time"
@@ -16,5 +16,14 @@ func Sleep(cancel <-chan struct{}, d time.Duration) bool {
 		return false
 	default:
 		return true
+	}
+}
+
+// Wake wakes the loop that receives from a buffered channel, without blocking. If a wake-up is already
+// pending, the loop runs once for both.
+func Wake(wakeup chan<- struct{}) {
+	select {
+	case wakeup <- struct{}{}:
+	default:
 	}
 }

@@ -1,11 +1,12 @@
 package config
 
 import (
+	"cmp"
 	"errors"
 	"fmt"
+	"maps"
 	"path/filepath"
 	"slices"
-	"sort"
 	"strings"
 
 	"github.com/kalda/kalda/internal/config/schema"
@@ -117,15 +118,9 @@ func parse(path, text string, overrides []string) (*Server, Warnings, error) {
 
 // keysInFileOrder returns the keys that are set, in the order of their lines.
 func (l *loader) keysInFileOrder() []string {
-	keys := make([]string, 0, len(l.values))
-	for k := range l.values {
-		keys = append(keys, k)
-	}
-	sort.Slice(keys, func(i, j int) bool {
-		a, b := l.lines[keys[i]], l.lines[keys[j]]
-		return a < b || (a == b && keys[i] < keys[j])
+	return slices.SortedFunc(maps.Keys(l.values), func(a, b string) int {
+		return cmp.Or(cmp.Compare(l.lines[a], l.lines[b]), cmp.Compare(a, b))
 	})
-	return keys
 }
 
 func (l *loader) checkValues() {

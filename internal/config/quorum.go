@@ -1,6 +1,7 @@
 package config
 
 import (
+	"cmp"
 	"fmt"
 	"net"
 	"net/netip"
@@ -36,9 +37,7 @@ func reaches(dialled, own string) bool {
 // SoleVoterEntry returns the value of controller.quorum.voters that makes this node the only voter.
 func (s *Server) SoleVoterEntry() string {
 	l := s.AdvertisedControllers[0]
-	if l.Host == "" {
-		l.Host = "localhost"
-	}
+	l.Host = cmp.Or(l.Host, "localhost")
 	return fmt.Sprintf("%d@%s", s.NodeID, net.JoinHostPort(l.Host, strconv.Itoa(l.Port)))
 }
 

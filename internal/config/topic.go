@@ -30,7 +30,6 @@ type TopicConfig struct {
 	MaxCompactionLagMs             int64
 	MinCleanableDirtyRatio         float64
 	FileDeleteDelayMs              int64
-	Preallocate                    bool
 	MinInsyncReplicas              int
 	UncleanLeaderElection          bool
 	Tiering                        TopicTiering
@@ -157,7 +156,6 @@ func (s *Server) Topic(overrides map[string]string, dyn Dynamic) (TopicConfig, e
 		MaxCompactionLagMs:        v.int64("max.compaction.lag.ms"),
 		MinCleanableDirtyRatio:    v.float("min.cleanable.dirty.ratio"),
 		FileDeleteDelayMs:         v.int64("file.delete.delay.ms"),
-		Preallocate:               v.bool("preallocate"),
 		MinInsyncReplicas:         v.int("min.insync.replicas"),
 		UncleanLeaderElection:     v.bool("unclean.leader.election.enable"),
 		Tiering:                   v.tiering(),

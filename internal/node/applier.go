@@ -6,6 +6,7 @@ import (
 	"sync"
 	"time"
 
+	"github.com/kalda/kalda/internal/clock"
 	"github.com/kalda/kalda/internal/core/meta"
 )
 
@@ -39,10 +40,7 @@ func (a *applier) submit(img *meta.Image, d *meta.Delta) {
 		a.delta.Merge(d)
 	}
 	a.mu.Unlock()
-	select {
-	case a.wake <- struct{}{}:
-	default:
-	}
+	clock.Wake(a.wake)
 }
 
 // run calls apply for what is submitted until ctx ends or apply fails.

@@ -222,7 +222,7 @@ func (n *Node) buildBroker() error {
 	c.ShareRefresh = n.cfg.Duration(setting.ShareCoordinatorColdPartitionSnapshotIntervalMs)
 	c.SharePrune = n.cfg.Duration(setting.ShareCoordinatorStateTopicPruneIntervalMs)
 	c.TxnRetry = n.cfg.Duration(setting.AddPartitionsToTxnRetryBackoffMs)
-	c.TxnRetryMax = orNever(n.cfg.Duration(setting.AddPartitionsToTxnRetryBackoffMaxMs))
+	c.TxnRetryMax = cmp.Or(n.cfg.Duration(setting.AddPartitionsToTxnRetryBackoffMaxMs), disabled)
 	c.Logs, c.Log, c.Metrics = n.logs, n.logs.Named("broker"), &n.metrics.broker
 	n.source.configureBroker(&c)
 	c.Forward = producerIDGuard{c.Forward, n}

@@ -1,10 +1,10 @@
 package node
 
 import (
+	"cmp"
 	"net"
 	"slices"
 	"strconv"
-	"time"
 
 	"github.com/kalda/kalda/internal/config"
 	"github.com/kalda/kalda/internal/config/setting"
@@ -15,13 +15,8 @@ import (
 	"github.com/kalda/kalda/internal/quorum"
 )
 
-// orNever converts a setting in which 0 turns something off to the -1 that the node's parts expect for that.
-func orNever(d time.Duration) time.Duration {
-	if d == 0 {
-		return -1
-	}
-	return d
-}
+// disabled replaces a setting of 0 in the Config of a package where 0 would select the default.
+const disabled = -1
 
 func quorumConfig(c *config.Server, id identity) quorum.Config {
 	q := quorum.Config{
@@ -39,7 +34,7 @@ func quorumConfig(c *config.Server, id identity) quorum.Config {
 		SegmentBytes:          int64(c.Int(setting.MetadataLogSegmentBytes)),
 		SegmentTime:           c.Duration(setting.MetadataLogSegmentMs),
 		SnapshotBytes:         c.Int64(setting.MetadataLogMaxRecordBytesBetweenSnapshots),
-		SnapshotInterval:      orNever(c.Duration(setting.MetadataLogMaxSnapshotIntervalMs)),
+		SnapshotInterval:      cmp.Or(c.Duration(setting.MetadataLogMaxSnapshotIntervalMs), disabled),
 		RetentionBytes:        c.Int64(setting.MetadataMaxRetentionBytes),
 		Retention:             c.Duration(setting.MetadataMaxRetentionMs),
 	}
@@ -60,7 +55,7 @@ func controllerConfig(c *config.Server, id identity) controller.Config {
 		NodeID: meta.NodeID(c.NodeID), ClusterID: id.cluster, Broker: c.Broker,
 		FastFailover:          c.Bool(setting.KaldaFastFailoverEnable),
 		SessionTimeout:        c.Duration(setting.BrokerSessionTimeoutMs),
-		MaxIdle:               orNever(c.Duration(setting.MetadataMaxIdleIntervalMs)),
+		MaxIdle:               cmp.Or(c.Duration(setting.MetadataMaxIdleIntervalMs), disabled),
 		Partitions:            int32(c.Int(setting.NumPartitions)),
 		ReplicationFactor:     int16(c.Int(setting.DefaultReplicationFactor)),
 		RebalanceInterval:     c.Duration(setting.LeaderImbalanceCheckIntervalSeconds),
@@ -97,10 +92,10 @@ func advertisedControllers(c *config.Server) []config.Listener {
 
 func brokerConfig(c *config.Server, id identity) broker.Config {
 	return broker.Config{
-		NodeID: meta.NodeID(c.NodeID), ClusterID: id.cluster, Rack: c.String(setting.BrokerRack),
+		NodeID: meta.NodeID(c.NodeID), ClusterID: id.cluster,
 		LogDirs: id.logDirs, DirIDs: id.dirs, FailedDirs: id.failed, Node: c,
 		FetchMaxBytes:        int32(c.Int(setting.FetchMaxBytes)),
-		FetchSessions:        orNone(c.Int(setting.MaxIncrementalFetchSessionCacheSlots)),
+		FetchSessions:        cmp.Or(c.Int(setting.MaxIncrementalFetchSessionCacheSlots), disabled),
 		MaxRequestPartitions: int32(c.Int(setting.MaxRequestPartitionSizeLimit)),
 		ProducerExpiry:       c.Duration(setting.ProducerIDExpirationMs),
 		ProducerExpiryCheck:  c.Duration(setting.ProducerIDExpirationCheckIntervalMs),
@@ -134,14 +129,7 @@ func telemetryClients(c *config.Server) int {
 	if c.String(setting.KaldaHTTPListener) == "" {
 		return -1
 	}
-	return orNone(c.Int(setting.KaldaMaxTelemetryClients))
-}
-
-func orNone(n int) int {
-	if n == 0 {
-		return -1
-	}
-	return n
+	return cmp.Or(c.Int(setting.KaldaMaxTelemetryClients), disabled)
 }
 
 // wireConfig returns the configuration of the listeners and their sockets. The connection limits are read
@@ -149,7 +137,7 @@ func orNone(n int) int {
 func wireConfig(c *config.Server, limits config.Scope) (wire.Config, error) {
 	w := wire.Config{
 		MaxFrame:         int32(c.Int(setting.SocketRequestMaxBytes)),
-		MaxIdle:          orNever(c.Duration(setting.ConnectionsMaxIdleMs)),
+		MaxIdle:          cmp.Or(c.Duration(setting.ConnectionsMaxIdleMs), disabled),
 		SlowFrameTimeout: c.Duration(setting.KaldaRequestSlowMs),
 		Backlog:          c.Int(setting.SocketListenBacklogSize),
 		SendBuffer:       c.Int(setting.SocketSendBufferBytes),

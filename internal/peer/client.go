@@ -112,9 +112,7 @@ type Client struct {
 
 // New returns a Client that has not connected yet.
 func New(cfg Config) *Client {
-	if cfg.Network == nil {
-		cfg.Network = transport.OS()
-	}
+	cfg.Network = cmp.Or(cfg.Network, transport.OS())
 	cfg.MaxResponseBytes = cmp.Or(cfg.MaxResponseBytes, defaultMaxResponse)
 	cfg.MaxBackoff = cmp.Or(cfg.MaxBackoff, defaultMaxBackoff)
 	c := &Client{cfg: cfg, callLock: make(chan struct{}, 1)}

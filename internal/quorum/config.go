@@ -1,6 +1,7 @@
 package quorum
 
 import (
+	"cmp"
 	"log/slog"
 	"time"
 
@@ -88,22 +89,12 @@ func (c *Config) setDefaults() {
 	duration(&c.SegmentTime, 7*24*time.Hour)
 	duration(&c.SnapshotInterval, time.Hour)
 	duration(&c.Retention, 7*24*time.Hour)
-	orDefault(&c.FetchMaxBytes, 1<<20)
-	orDefault(&c.FetchSnapshotMaxBytes, 1<<20)
-	orDefault(&c.SegmentBytes, 1<<30)
-	orDefault(&c.SnapshotBytes, 20<<20)
-	orDefault(&c.RetentionBytes, 100<<20)
-	orDefault(&c.QueueSize, 4096)
-	if c.FS == nil {
-		c.FS = vfs.OS()
-	}
-	if c.Logger == nil {
-		c.Logger = slog.New(slog.DiscardHandler)
-	}
-}
-
-func orDefault[T int | int32 | int64](v *T, def T) {
-	if *v == 0 {
-		*v = def
-	}
+	c.FetchMaxBytes = cmp.Or(c.FetchMaxBytes, 1<<20)
+	c.FetchSnapshotMaxBytes = cmp.Or(c.FetchSnapshotMaxBytes, 1<<20)
+	c.SegmentBytes = cmp.Or(c.SegmentBytes, 1<<30)
+	c.SnapshotBytes = cmp.Or(c.SnapshotBytes, 20<<20)
+	c.RetentionBytes = cmp.Or(c.RetentionBytes, 100<<20)
+	c.QueueSize = cmp.Or(c.QueueSize, 4096)
+	c.FS = cmp.Or(c.FS, vfs.OS())
+	c.Logger = cmp.Or(c.Logger, slog.New(slog.DiscardHandler))
 }

@@ -14,6 +14,7 @@ import (
 
 	"github.com/twmb/franz-go/pkg/kmsg"
 
+	"github.com/kalda/kalda/internal/clock"
 	"github.com/kalda/kalda/internal/core/kraft"
 	"github.com/kalda/kalda/internal/format/kerr"
 )
@@ -112,10 +113,7 @@ func (c *Config) listenerName() string {
 	if len(c.Endpoints) > 0 && c.Endpoints[0].Listener != "" {
 		return c.Endpoints[0].Listener
 	}
-	if c.ControllerListener != "" {
-		return c.ControllerListener
-	}
-	return "CONTROLLER"
+	return cmp.Or(c.ControllerListener, "CONTROLLER")
 }
 
 func (c *Config) coreConfig() (kraft.Config, error) {
@@ -236,10 +234,7 @@ func (q *Quorum) enqueue(fn func(now time.Time)) {
 }
 
 func (q *Quorum) wakeLoop() {
-	select {
-	case q.wake <- struct{}{}:
-	default:
-	}
+	clock.Wake(q.wake)
 }
 
 // tryEnqueue queues fn unless the inbox is full or the quorum is closed.

@@ -2,6 +2,7 @@ package tool
 
 import (
 	"fmt"
+	"maps"
 	"regexp"
 	"slices"
 	"strings"
@@ -86,9 +87,7 @@ func complete(earlier []string, prefix string) []string {
 		return nil // The previous word is a flag, and its value comes next.
 	}
 	if strings.HasPrefix(prefix, "-") {
-		for flag := range flags {
-			words = append(words, flag)
-		}
+		words = slices.AppendSeq(words, maps.Keys(flags))
 		return withPrefix(append(words, "--help"), prefix)
 	}
 	words = slices.DeleteFunc(words, func(word string) bool { return strings.HasPrefix(word, "-") })

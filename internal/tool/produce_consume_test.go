@@ -1,6 +1,7 @@
 package tool
 
 import (
+	"cmp"
 	"io"
 	"os"
 	"os/signal"
@@ -78,7 +79,7 @@ func TestConsume_WaitsForATopicAndSkipsAbortedRecords(t *testing.T) {
 	}
 	defer client.Close()
 	for _, value := range []string{"aborted", "committed"} {
-		err := cli.FirstError(client.BeginTransaction(), client.ProduceSync(t.Context(), kgo.StringRecord(value)).FirstErr(),
+		err := cmp.Or(client.BeginTransaction(), client.ProduceSync(t.Context(), kgo.StringRecord(value)).FirstErr(),
 			client.EndTransaction(t.Context(), kgo.TransactionEndTry(value == "committed")))
 		if err != nil {
 			t.Fatal(err)

@@ -12,6 +12,7 @@ import (
 	"sync"
 	"time"
 
+	"github.com/kalda/kalda/internal/clock"
 	"github.com/kalda/kalda/internal/format/jute"
 	"github.com/kalda/kalda/internal/transport"
 )
@@ -63,10 +64,7 @@ func (c *conn) send(xid int32, op jute.OpCode, body []byte) {
 	c.mu.Lock()
 	c.out = appendFrame(c.out, xid, op, body)
 	c.mu.Unlock()
-	select {
-	case c.wake <- struct{}{}:
-	default:
-	}
+	clock.Wake(c.wake)
 }
 
 // writeLoop writes queued requests, and pings when idle, until ctx ends or a write fails.

@@ -1,6 +1,7 @@
 package zkclient
 
 import (
+	"cmp"
 	"strconv"
 
 	"github.com/kalda/kalda/internal/format/jute"
@@ -75,9 +76,7 @@ type Event struct {
 // String is the event as Apache's clients print it.
 func (e Event) String() string {
 	path := e.Path
-	if path == "" {
-		path = "null"
-	}
+	path = cmp.Or(path, "null")
 	return "WatchedEvent state:" + e.State.String() + " type:" + eventType(e.Type) + " path:" + path +
 		" zxid: " + strconv.FormatInt(int64(e.Zxid), 10)
 }

@@ -82,10 +82,6 @@ func ChildrenOp(path string, watch bool) Op {
 // MultiOp applies creates, sets, deletes and checks atomically.
 func MultiOp(ops ...Op) Op { return Op{code: jute.OpMulti, ops: ops} }
 
-// MultiReadOp runs GetOps and ChildrenOps in one request, without watches. Each has its own error in
-// Results. Servers before ZooKeeper 3.6 answer Unimplemented and close the connection.
-func MultiReadOp(ops ...Op) Op { return Op{code: jute.OpMultiRead, ops: ops} }
-
 // Path returns the path that the operation is about; a multi has none.
 func (o Op) Path() string { return o.node.Path }
 
@@ -151,7 +147,7 @@ func (s *Session) requestFor(op *Op) jute.Record {
 		return &jute.SetDataRequest{Path: path, Data: n.Data, Version: op.version}
 	case jute.OpDelete, jute.OpCheck:
 		return &jute.PathVersion{Path: path, Version: op.version}
-	case jute.OpMulti, jute.OpMultiRead:
+	case jute.OpMulti:
 		req := &jute.MultiRequest{Ops: make([]jute.Op, len(op.ops))}
 		for i := range op.ops {
 			sub := op.ops[i].withoutStat()

@@ -87,15 +87,11 @@ type Session struct {
 
 // Open starts a session and returns without waiting for a connection.
 func Open(cfg Config) *Session {
-	if cfg.Network == nil {
-		cfg.Network = transport.OS()
-	}
+	cfg.Network = cmp.Or(cfg.Network, transport.OS())
 	if cfg.OnEvent == nil {
 		cfg.OnEvent = func(Event) {}
 	}
-	if cfg.Log == nil {
-		cfg.Log = slog.New(slog.DiscardHandler)
-	}
+	cfg.Log = cmp.Or(cfg.Log, slog.New(slog.DiscardHandler))
 	if cfg.MaxInFlight <= 0 {
 		cfg.MaxInFlight = defaultMaxInFlight
 	}

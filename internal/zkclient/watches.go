@@ -1,6 +1,8 @@
 package zkclient
 
 import (
+	"cmp"
+	"maps"
 	"slices"
 	"strings"
 
@@ -60,9 +62,7 @@ func (w watchTable) recursive(path string) bool {
 			return false
 		}
 		path = path[:max(strings.LastIndexByte(path, '/'), 0)]
-		if path == "" {
-			path = "/"
-		}
+		path = cmp.Or(path, "/")
 	}
 }
 
@@ -71,14 +71,9 @@ const restoreBytes = 128 << 10
 
 // restore returns the requests that set these watches on a new connection.
 func (w watchTable) restore(zxid jute.Zxid) (out []*jute.SetWatches) {
-	paths := make([]string, 0, len(w))
-	for path := range w {
-		paths = append(paths, path)
-	}
-	slices.Sort(paths)
 	var r *jute.SetWatches
 	size := 0
-	for _, path := range paths {
+	for _, path := range slices.Sorted(maps.Keys(w)) {
 		if r == nil || size > restoreBytes {
 			r = &jute.SetWatches{
 				RelativeZxid: zxid, Data: []string{}, Exist: []string{}, Child: []string{},

@@ -10,6 +10,7 @@ import (
 	"strings"
 	"time"
 
+	"github.com/kalda/kalda/internal/format/layout"
 	"github.com/kalda/kalda/internal/format/textfile"
 )
 
@@ -172,12 +173,9 @@ func isDecimalID(s string) bool {
 }
 
 func isOneOf(names, value string, anyCase bool) bool {
-	for n := range strings.SplitSeq(names, ",") {
-		if n == value || (anyCase && strings.EqualFold(n, value)) {
-			return true
-		}
-	}
-	return false
+	return slices.ContainsFunc(strings.Split(names, ","), func(n string) bool {
+		return n == value || anyCase && strings.EqualFold(n, value)
+	})
 }
 
 // ParseBool accepts true and false in any case.
@@ -253,29 +251,12 @@ func (k *Key) Canonical(value string) string {
 		}
 	case Double:
 		if f, ok := ParseFloat(value); ok {
-			return formatDouble(f)
+			return layout.Float(f, 64)
 		}
 	case List:
 		return strings.Join(Distinct(ParseList(value)), ",")
 	}
 	return strings.TrimSpace(value)
-}
-
-// formatDouble writes a number as Java does: 0.5, 1.0, 1.7976931348623157E308.
-func formatDouble(f float64) string {
-	if a := math.Abs(f); a == 0 || (a >= 1e-3 && a < 1e7) {
-		s := strconv.FormatFloat(f, 'f', -1, 64)
-		if !strings.Contains(s, ".") {
-			s += ".0"
-		}
-		return s
-	}
-	mantissa, exponent, _ := strings.Cut(strconv.FormatFloat(f, 'e', -1, 64), "e")
-	if !strings.Contains(mantissa, ".") {
-		mantissa += ".0"
-	}
-	n, _ := strconv.Atoi(exponent)
-	return mantissa + "E" + strconv.Itoa(n)
 }
 
 // String returns the name that Apache Kafka gives the type.

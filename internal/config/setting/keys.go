@@ -26,7 +26,6 @@ var (
 	SSLAllowSANChanges                          = Bool{"ssl.allow.san.changes"}
 	TransactionPartitionVerificationEnable      = Bool{"transaction.partition.verification.enable"}
 	UncleanLeaderElectionEnable                 = Bool{"unclean.leader.election.enable"}
-	UnstableFeatureVersionsEnable               = Bool{"unstable.feature.versions.enable"}
 	ZooKeeperMetadataMigrationEnable            = Bool{"zookeeper.metadata.migration.enable"}
 	ZooKeeperSetACL                             = Bool{"zookeeper.set.acl"}
 	ZooKeeperSSLClientEnable                    = Bool{"zookeeper.ssl.client.enable"}

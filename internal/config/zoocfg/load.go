@@ -4,9 +4,11 @@
 package zoocfg
 
 import (
+	"cmp"
 	"errors"
 	"fmt"
-	"sort"
+	"maps"
+	"slices"
 	"strings"
 
 	"github.com/kalda/kalda/internal/config/schema"
@@ -181,13 +183,7 @@ func (l *loader) addFlags(flags string) {
 
 // keysInFileOrder returns the keys that are set, in the order of their lines.
 func (l *loader) keysInFileOrder() []string {
-	keys := make([]string, 0, len(l.values))
-	for k := range l.values {
-		keys = append(keys, k)
-	}
-	sort.Slice(keys, func(i, j int) bool {
-		a, b := l.entries[keys[i]].Line, l.entries[keys[j]].Line
-		return a < b || a == b && keys[i] < keys[j]
+	return slices.SortedFunc(maps.Keys(l.values), func(a, b string) int {
+		return cmp.Or(cmp.Compare(l.entries[a].Line, l.entries[b].Line), cmp.Compare(a, b))
 	})
-	return keys
 }

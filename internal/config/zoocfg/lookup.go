@@ -105,12 +105,8 @@ func isParsedFromFile(name string) bool {
 		name == "sslQuorum" || name == "portUnification" {
 		return true
 	}
-	for _, p := range []string{"autopurge.", "quorum.", "multiAddress.", "jvm.pause.", "metricsProvider."} {
-		if strings.HasPrefix(name, p) {
-			return true
-		}
-	}
-	return false
+	prefixes := []string{"autopurge.", "quorum.", "multiAddress.", "jvm.pause.", "metricsProvider."}
+	return slices.ContainsFunc(prefixes, func(p string) bool { return strings.HasPrefix(name, p) })
 }
 
 func (z *Config) get(name string, types ...schema.Type) (string, bool) {

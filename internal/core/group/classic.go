@@ -2,10 +2,12 @@ package group
 
 import (
 	"bytes"
+	"cmp"
 	"slices"
 	"time"
 
 	"github.com/kalda/kalda/internal/format/kerr"
+	"github.com/kalda/kalda/internal/format/nullable"
 	"github.com/kalda/kalda/internal/format/record"
 )
 
@@ -88,9 +90,7 @@ func (g *group) addMember(m *classicMember, protocolType string) {
 		g.membersByID, g.staticMembers = map[string]*classicMember{}, map[string]*classicMember{}
 		g.protocolCounts = nameCounts{}
 	}
-	if g.leader == "" {
-		g.leader = m.id
-	}
+	g.leader = cmp.Or(g.leader, m.id)
 	g.members = append(g.members, m)
 	g.membersByID[m.id] = m
 	if m.instance != nil {
@@ -223,8 +223,7 @@ func (g *group) nextGeneration(ms int64) {
 		g.protocol = nil
 		g.setState(stateEmpty, ms)
 	} else {
-		p := g.selectProtocol()
-		g.protocol = &p
+		g.protocol = new(g.selectProtocol())
 		g.setState(stateCompleting, ms)
 	}
 	g.inInitialDelay = false
@@ -313,9 +312,7 @@ func (g *group) encodeRecord() []byte {
 		Protocol:       g.protocol,
 		StateTimestamp: g.stateSince,
 	}
-	if g.leader != "" {
-		v.Leader = &g.leader
-	}
+	v.Leader = nullable.String(g.leader)
 	for _, m := range g.members {
 		r := record.GroupMember{
 			ID:               m.id,

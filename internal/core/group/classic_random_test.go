@@ -13,6 +13,7 @@ import (
 
 	"github.com/kalda/kalda/internal/format/batch"
 	"github.com/kalda/kalda/internal/format/kerr"
+	"github.com/kalda/kalda/internal/format/nullable"
 )
 
 // classicSimulation drives a core with random clients of the classic protocol. A twin gets the same inputs
@@ -310,8 +311,8 @@ func TestSubscriptionRack(t *testing.T) {
 	b := append(encodeSubscription([]string{"t"}), 0, 0, 0, 0, 0, 0, 0, 7, 0, 2, 'r', '1')
 	for version, want := range []string{"", "", "", "r1", "r1"} {
 		b[1] = byte(version)
-		if s, ok := parseSubscription(b); !ok || deref(s.rack) != want {
-			t.Errorf("version %d: rack %q, ok %v", version, deref(s.rack), ok)
+		if s, ok := parseSubscription(b); !ok || nullable.Or(s.rack, "") != want {
+			t.Errorf("version %d: rack %q, ok %v", version, nullable.Or(s.rack, ""), ok)
 		}
 	}
 	if _, ok := parseSubscription(b[:len(b)-1]); ok {

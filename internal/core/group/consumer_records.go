@@ -5,6 +5,7 @@ import (
 	"slices"
 	"time"
 
+	"github.com/kalda/kalda/internal/format/nullable"
 	"github.com/kalda/kalda/internal/format/record"
 )
 
@@ -35,9 +36,7 @@ func (c *Core) writeMemberMetadata(g *group, m *consumerMember) {
 		InstanceID: m.instance, RackID: m.rack, ClientID: m.clientID, ClientHost: m.clientHost,
 		Topics: m.topics, Regex: &m.regex, RebalanceTimeout: int32(m.rebalanceTimeout.Milliseconds()),
 	}
-	if m.assignor != "" {
-		v.Assignor = &m.assignor
-	}
+	v.Assignor = nullable.String(m.assignor)
 	if m.classic != nil {
 		v.Classic = &record.ClassicMember{SessionTimeout: int32(m.classic.sessionTimeout.Milliseconds())}
 		for _, p := range m.classic.protocols {
@@ -194,7 +193,7 @@ func replayConsumerMember(s *consumerGroup, k *record.GroupKey, value []byte) er
 func (m *consumerMember) setMetadata(v *record.ConsumerMember) {
 	m.instance, m.rack, m.clientID, m.clientHost = v.InstanceID, v.RackID, v.ClientID, v.ClientHost
 	m.topics = slices.Compact(slices.Sorted(slices.Values(v.Topics)))
-	m.regex, m.assignor = deref(v.Regex), deref(v.Assignor)
+	m.regex, m.assignor = nullable.Or(v.Regex, ""), nullable.Or(v.Assignor, "")
 	m.rebalanceTimeout = time.Duration(v.RebalanceTimeout) * time.Millisecond
 	m.classic = nil
 	if v.Classic != nil {
@@ -205,17 +204,9 @@ func (m *consumerMember) setMetadata(v *record.ConsumerMember) {
 	}
 }
 
-func deref(s *string) string {
-	if s == nil {
-		return ""
-	}
-	return *s
-}
-
-// resumeConsumerGroup starts the timers of a group after a load or a rollback. It also rebuilds
-// consumerGroup.owners, which a replay can leave wrong. If compaction during the load removes the record in
-// which member A revoked a partition, A's later records can overwrite or remove the entry of the partition's
-// new owner.
+// resumeConsumerGroup starts the timers of a group after a load or a rollback. It also rebuilds the owners.
+// Compaction during a load can remove the record in which a member revoked a partition, and that member's
+// later records then displace the real owner.
 func (c *Core) resumeConsumerGroup(g *group) {
 	for _, m := range g.consumer.allMembers() {
 		g.consumer.swapMember(m.id, m)

@@ -14,6 +14,7 @@ import (
 	"github.com/kalda/kalda/internal/core/meta"
 	"github.com/kalda/kalda/internal/format/batch"
 	"github.com/kalda/kalda/internal/format/kerr"
+	"github.com/kalda/kalda/internal/format/nullable"
 	"github.com/kalda/kalda/internal/format/record"
 )
 
@@ -169,7 +170,7 @@ func (w *harness) consumerRecordText(k *record.GroupKey, value []byte) string {
 		return fmt.Sprintf("%s epoch=%d topics=%v", s, v.Epoch, v.MetadataHash != 0)
 	case record.KindConsumerMember:
 		v, _ := record.DecodeConsumerMember(value)
-		return fmt.Sprintf("%s %v regex=%q classic=%v", s, v.Topics, deref(v.Regex), v.Classic != nil)
+		return fmt.Sprintf("%s %v regex=%q classic=%v", s, v.Topics, nullable.Or(v.Regex, ""), v.Classic != nil)
 	case record.KindConsumerTarget:
 		v, _ := record.DecodeConsumerTarget(value)
 		return fmt.Sprintf("%s epoch=%d", s, v.Epoch)

@@ -4,6 +4,7 @@ import (
 	"encoding/hex"
 	"fmt"
 	"math/rand/v2"
+	"slices"
 	"time"
 
 	"github.com/tidwall/btree"
@@ -46,17 +47,6 @@ func (c *Core) logInfo(g *group, msg string, args ...any) {
 	if c.cfg.Info != nil {
 		c.cfg.Info(msg, append([]any{"group", g.id}, args...)...)
 	}
-}
-
-// SetConfig replaces the configuration. Timers that are already set keep their deadlines.
-func (c *Core) SetConfig(cfg Config) {
-	if cfg.Warn == nil {
-		cfg.Warn = c.cfg.Warn
-	}
-	if cfg.Info == nil {
-		cfg.Info = c.cfg.Info
-	}
-	c.cfg = cfg
 }
 
 // Step fires the timers that are due and then handles one input. The reply carries ref. It is produced now
@@ -266,12 +256,7 @@ const maxStringBytes = 1<<15 - 1 - 37
 
 // tooLong reports whether any of the strings is too long for a record.
 func tooLong(s ...string) bool {
-	for _, x := range s {
-		if len(x) > maxStringBytes {
-			return true
-		}
-	}
-	return false
+	return slices.ContainsFunc(s, func(x string) bool { return len(x) > maxStringBytes })
 }
 
 func checkGroupID(id string) kerr.Code {

@@ -10,6 +10,7 @@ import (
 
 	"github.com/kalda/kalda/internal/core/meta"
 	"github.com/kalda/kalda/internal/format/kerr"
+	"github.com/kalda/kalda/internal/format/nullable"
 	"github.com/kalda/kalda/internal/format/re2"
 )
 
@@ -64,7 +65,7 @@ func (c *Core) checkConsumerHeartbeat(in *ConsumerHeartbeat) *refusal {
 		return refuse(kerr.InvalidRequest, "MemberEpoch is invalid.")
 	case in.Epoch == staticLeaveEpoch && in.Instance == nil:
 		return refuse(kerr.InvalidRequest, "InstanceId can't be null.")
-	case tooLong(in.Group, in.Member, deref(in.Regex)):
+	case tooLong(in.Group, in.Member, nullable.Or(in.Regex, "")):
 		return refuse(kerr.InvalidRequest, "GroupId, MemberId or SubscribedTopicRegex is too long.")
 	}
 	if in.Epoch == 0 {

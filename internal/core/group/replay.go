@@ -6,6 +6,7 @@ import (
 	"strings"
 	"time"
 
+	"github.com/kalda/kalda/internal/format/nullable"
 	"github.com/kalda/kalda/internal/format/record"
 )
 
@@ -157,10 +158,7 @@ func (c *Core) replayClassicGroup(id string, value []byte) error {
 	for i := range v.Members {
 		c.replayClassicMember(g, &v, &v.Members[i])
 	}
-	g.leader = ""
-	if v.Leader != nil {
-		g.leader = *v.Leader
-	}
+	g.leader = nullable.Or(v.Leader, "")
 	g.protocolType = v.ProtocolType
 	g.setState(stateEmpty, v.StateTimestamp)
 	if len(g.members) > 0 {

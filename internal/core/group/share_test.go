@@ -15,6 +15,7 @@ import (
 	"github.com/kalda/kalda/internal/core/meta"
 	"github.com/kalda/kalda/internal/format/batch"
 	"github.com/kalda/kalda/internal/format/kerr"
+	"github.com/kalda/kalda/internal/format/nullable"
 	"github.com/kalda/kalda/internal/format/record"
 )
 
@@ -132,7 +133,7 @@ func shareRecordText(k *record.GroupKey, value []byte) string {
 	switch k.Kind {
 	case record.KindShareMember:
 		v, _ := record.DecodeShareMember(value)
-		return fmt.Sprintf("%s rack=%q %s %s %v", s, deref(v.RackID), v.ClientID, v.ClientHost, v.Topics)
+		return fmt.Sprintf("%s rack=%q %s %s %v", s, nullable.Or(v.RackID, ""), v.ClientID, v.ClientHost, v.Topics)
 	case record.KindShareGroup:
 		v, _ := record.DecodeShareGroup(value)
 		return fmt.Sprintf("%s epoch=%d topics=%v", s, v.Epoch, v.MetadataHash != 0)

@@ -9,6 +9,7 @@ import (
 
 	"github.com/kalda/kalda/internal/core/meta"
 	"github.com/kalda/kalda/internal/core/streams"
+	"github.com/kalda/kalda/internal/format/nullable"
 	"github.com/kalda/kalda/internal/format/record"
 )
 
@@ -149,7 +150,7 @@ func (s *streamsGroup) swapMember(id string, m *streamsMember) (old *streamsMemb
 			}
 		}
 		if s.staticMember(old.InstanceID) == nil {
-			delete(s.staticMembers, deref(old.InstanceID))
+			delete(s.staticMembers, nullable.Or(old.InstanceID, ""))
 		}
 	}
 	if m != nil {

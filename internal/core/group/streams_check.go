@@ -8,6 +8,7 @@ import (
 
 	"github.com/kalda/kalda/internal/core/streams"
 	"github.com/kalda/kalda/internal/format/kerr"
+	"github.com/kalda/kalda/internal/format/nullable"
 	"github.com/kalda/kalda/internal/format/record"
 )
 
@@ -86,7 +87,9 @@ func (in *StreamsHeartbeat) reportsTooManyTasks() bool {
 // such a string could keep Apache Kafka from loading the partition of __consumer_offsets: Java decodes every
 // invalid byte to the same character, so two distinct keys can become duplicates, which fail the load.
 func (in *StreamsHeartbeat) hasUnloadableString() bool {
-	texts := []string{in.Group, in.Member, deref(in.Instance), deref(in.Rack), deref(in.Process)}
+	texts := []string{
+		in.Group, in.Member, nullable.Or(in.Instance, ""), nullable.Or(in.Rack, ""), nullable.Or(in.Process, ""),
+	}
 	addPairs := func(pairs []record.KeyValue) {
 		for _, p := range pairs {
 			texts = append(texts, p.Key, p.Value)

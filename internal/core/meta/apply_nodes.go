@@ -3,6 +3,7 @@ package meta
 import (
 	"fmt"
 
+	"github.com/kalda/kalda/internal/format/nullable"
 	"github.com/kalda/kalda/internal/format/record"
 )
 
@@ -13,9 +14,7 @@ func (b *imageBuilder) applyRegisterBroker(r *record.RegisterBroker) error {
 		Fenced: r.Fenced, InControlledShutdown: r.InControlledShutdown, Migrating: r.Migrating,
 		LogDirs: r.LogDirs, CordonedLogDirs: r.CordonedLogDirs,
 	}
-	if r.Rack != nil {
-		broker.Rack = *r.Rack
-	}
+	broker.Rack = nullable.Or(r.Rack, "")
 	b.putBroker(broker)
 	return nil
 }

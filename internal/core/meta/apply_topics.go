@@ -194,11 +194,7 @@ func (b *imageBuilder) applyClearELR(r *record.ClearELR) error {
 		}
 		return b.clearELR(t)
 	}
-	var all []*Topic
-	for t := range b.img.Topics() {
-		all = append(all, t)
-	}
-	for _, t := range all {
+	for _, t := range slices.Collect(b.img.Topics()) {
 		if err := b.clearELR(t); err != nil {
 			return err
 		}

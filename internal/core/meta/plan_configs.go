@@ -7,7 +7,9 @@ import (
 	"strings"
 
 	"github.com/kalda/kalda/internal/format/kerr"
+	"github.com/kalda/kalda/internal/format/nullable"
 	"github.com/kalda/kalda/internal/format/record"
+	"github.com/kalda/kalda/internal/format/textfile"
 )
 
 // ConfigOp is an operation on one configuration key. The values are those of the protocol.
@@ -146,8 +148,8 @@ func (p *Planner) alterConfig(o *planOutput, in *ResourceChange) (f Failure, tou
 
 // cordonsMore reports whether a broker's new configuration cordons a directory that the old one does not.
 func cordonsMore(old, values map[string]string) bool {
-	before := splitList(old[keyCordoned])
-	return slices.ContainsFunc(splitList(values[keyCordoned]), func(dir string) bool {
+	before := textfile.SplitList(old[keyCordoned])
+	return slices.ContainsFunc(textfile.SplitList(values[keyCordoned]), func(dir string) bool {
 		return !slices.Contains(before, dir)
 	})
 }
@@ -256,8 +258,8 @@ func (p *Planner) alterList(res ConfigResource, c ConfigChange, values map[strin
 	if !set {
 		current = defaultValue
 	}
-	items := splitList(current)
-	changed := splitList(deref(c.Value))
+	items := textfile.SplitList(current)
+	changed := textfile.SplitList(nullable.Or(c.Value, ""))
 	if len(changed) == 0 {
 		changed = []string{""} // Rules.Validate refuses the empty item.
 	}
@@ -276,22 +278,6 @@ func (p *Planner) alterList(res ConfigResource, c ConfigChange, values map[strin
 	}
 	values[c.Name] = joined
 	return Failure{}
-}
-
-func deref(s *string) string {
-	if s == nil {
-		return ""
-	}
-	return *s
-}
-
-func splitList(s string) (out []string) {
-	for v := range strings.SplitSeq(s, ",") {
-		if v = strings.TrimSpace(v); v != "" {
-			out = append(out, v)
-		}
-	}
-	return out
 }
 
 func (p *Planner) checkResource(r ConfigResource) Failure {

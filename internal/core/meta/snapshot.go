@@ -6,6 +6,7 @@ import (
 	"slices"
 	"strings"
 
+	"github.com/kalda/kalda/internal/format/nullable"
 	"github.com/kalda/kalda/internal/format/record"
 )
 
@@ -81,9 +82,7 @@ func (b *Broker) record() *record.RegisterBroker {
 		Fenced: b.Fenced, InControlledShutdown: b.InControlledShutdown, Migrating: b.Migrating,
 		LogDirs: b.LogDirs, CordonedLogDirs: b.CordonedLogDirs,
 	}
-	if b.Rack != "" {
-		r.Rack = &b.Rack
-	}
+	r.Rack = nullable.String(b.Rack)
 	return r
 }
 

@@ -16,7 +16,6 @@ var (
 	DirMigrating  = UUID{}      // The directory is not known yet.
 	DirUnassigned = UUID{15: 1} // The broker has not chosen a directory yet.
 	DirLost       = UUID{15: 2} // The replica is in some directory that is offline.
-	MetadataTopic = UUID{15: 1} // This is the topic id of __cluster_metadata.
 )
 
 // Endpoint is a node's advertised address for one listener.
@@ -106,3 +105,13 @@ type ConfigResource struct {
 }
 
 func (r ConfigResource) key() string { return string([]byte{byte(r.Kind)}) + r.Name }
+
+// ConvertIDs converts a list of node ids between NodeID and the int32 of requests and responses. The result
+// is never nil, which would be encoded as null.
+func ConvertIDs[To, From ~int32](ids []From) []To {
+	out := make([]To, len(ids))
+	for i, id := range ids {
+		out[i] = To(id)
+	}
+	return out
+}

@@ -1,5 +1,9 @@
 package quota
 
+import (
+	"github.com/kalda/kalda/internal/format/nullable"
+)
+
 // Kind is the resource that a quota limits.
 type Kind uint8
 
@@ -68,14 +72,10 @@ func (l *Limits) Set(parts []Part, key string, value float64) bool {
 		switch p.Type {
 		case User:
 			e.hasUser, e.defaultUser = true, p.Name == nil
-			if p.Name != nil {
-				e.user = *p.Name
-			}
+			e.user = nullable.Or(p.Name, e.user)
 		case ClientID:
 			e.hasClient, e.defaultClient = true, p.Name == nil
-			if p.Name != nil {
-				e.client = *p.Name
-			}
+			e.client = nullable.Or(p.Name, e.client)
 		default:
 			return false
 		}

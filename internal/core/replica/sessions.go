@@ -194,15 +194,6 @@ func NewSessions(slots int, seed uint64) *Sessions {
 // Len is the number of sessions.
 func (c *Sessions) Len() int { return len(c.byID) }
 
-// Partitions is the number of partitions in all sessions, as of each one's last Begin or Create.
-func (c *Sessions) Partitions() int {
-	n := 0
-	for _, s := range c.byID {
-		n += len(s.parts)
-	}
-	return n
-}
-
 // Evictions returns the number of sessions that were evicted to make room for others.
 func (c *Sessions) Evictions() int64 { return c.evictions }
 

@@ -207,9 +207,6 @@ func (s *Coordinator) Forget() {
 // consecutive offsets that begin with first.
 func (s *Coordinator) Placed(first int64, n int) { s.snapshots.place(first, n) }
 
-// Count returns the number of share partitions that have a state.
-func (s *Coordinator) Count() int { return len(s.states) }
-
 func (k *Key) recordKey() record.ShareKey {
 	return record.ShareKey{
 		Kind: record.KindShareSnapshot, Group: k.Group, TopicID: k.TopicID, Partition: k.Partition,

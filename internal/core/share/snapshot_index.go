@@ -3,6 +3,7 @@ package share
 import (
 	"cmp"
 	"fmt"
+	"maps"
 	"slices"
 	"strings"
 
@@ -69,15 +70,10 @@ func (s *snapshotIndex) firstNeededOffset() int64 {
 
 // sortedKeys returns the keys of all share partitions in a fixed order, so that runs are deterministic.
 func (s *Coordinator) sortedKeys() []record.ShareKey {
-	keys := make([]record.ShareKey, 0, len(s.states))
-	for k := range s.states {
-		keys = append(keys, k)
-	}
-	slices.SortFunc(keys, func(a, b record.ShareKey) int {
+	return slices.SortedFunc(maps.Keys(s.states), func(a, b record.ShareKey) int {
 		return cmp.Or(strings.Compare(a.Group, b.Group), slices.Compare(a.TopicID[:], b.TopicID[:]),
 			cmp.Compare(a.Partition, b.Partition))
 	})
-	return keys
 }
 
 // Replay applies a record read from the log. An update record is ignored unless it has the snapshot epoch of

@@ -9,6 +9,8 @@ import (
 	"strconv"
 	"strings"
 	"time"
+
+	"github.com/kalda/kalda/internal/format/textfile"
 )
 
 // DefaultInterval is how often clients push, and how often those that have nothing to push ask again.
@@ -41,23 +43,14 @@ func NewSubscription(name string, values map[string]string) *Subscription {
 	if ms, err := strconv.Atoi(values["interval.ms"]); err == nil && ms > 0 {
 		s.Interval = time.Duration(ms) * time.Millisecond
 	}
-	s.Metrics = split(values["metrics"])
-	for _, m := range split(values["match"]) {
+	s.Metrics = textfile.SplitList(values["metrics"])
+	for _, m := range textfile.SplitList(values["match"]) {
 		selector, pattern, _ := strings.Cut(m, "=")
 		if re, err := regexp.Compile("^(?:" + strings.TrimSpace(pattern) + ")$"); err == nil {
 			s.match[strings.TrimSpace(selector)] = re
 		}
 	}
 	return s
-}
-
-func split(list string) (out []string) {
-	for item := range strings.SplitSeq(list, ",") {
-		if item = strings.TrimSpace(item); item != "" {
-			out = append(out, item)
-		}
-	}
-	return out
 }
 
 // Matches reports whether a client matches all of the subscription's patterns.

@@ -5,6 +5,7 @@ import (
 	"strings"
 
 	"github.com/kalda/kalda/internal/core/meta"
+	"github.com/kalda/kalda/internal/format/nullable"
 	"github.com/kalda/kalda/internal/format/record"
 	"github.com/kalda/kalda/internal/format/znode"
 )
@@ -124,9 +125,7 @@ func (r *treeReader) config(e znode.Entity, data []byte) ([]record.Metadata, err
 // BrokerRecord returns the registration of a live, unfenced broker. Its epoch is the czxid of its znode.
 func BrokerRecord(id meta.NodeID, b znode.Broker, czxid int64) *record.RegisterBroker {
 	r := &record.RegisterBroker{BrokerID: id, BrokerEpoch: czxid, EndPoints: b.Endpoints}
-	if b.Rack != "" {
-		r.Rack = &b.Rack
-	}
+	r.Rack = nullable.String(b.Rack)
 	return r
 }
 

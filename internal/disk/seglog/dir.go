@@ -111,9 +111,7 @@ func makeDir(fsys vfs.FS, path string) error {
 }
 
 func newDir(fsys vfs.FS, path string, o DirOptions) *Dir {
-	if o.Logger == nil {
-		o.Logger = slog.Default()
-	}
+	o.Logger = cmp.Or(o.Logger, slog.Default())
 	if o.Now == nil {
 		o.Now = func() int64 { return time.Now().UnixMilli() }
 	}

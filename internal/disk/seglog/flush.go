@@ -259,10 +259,6 @@ func (l *Log) Delete() error {
 	return err
 }
 
-// RenameToStray closes a log that the metadata does not assign to this broker, and renames its folder to end
-// in -stray. Its records are kept but not served.
-func (l *Log) RenameToStray() error { return l.renameAndClose(suffixDirStray) }
-
 // renameAndClose takes the log out of its directory. The steps are:
 //
 //  1. Rename the folder to a unique name that ends in suffix. If that fails, the log stays open.

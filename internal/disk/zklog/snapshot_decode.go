@@ -304,8 +304,7 @@ func (s *snapshotDecoder) readTrailer(info *SnapshotInfo) {
 			return
 		}
 	}
-	last := jute.Zxid(s.readLong())
-	info.LastZxid = &last
+	info.LastZxid = new(jute.Zxid(s.readLong()))
 	s.checkSeal()
 	if s.fill(1) {
 		s.fail("unexpected bytes follow the end of the snapshot")

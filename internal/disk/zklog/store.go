@@ -1,6 +1,7 @@
 package zklog
 
 import (
+	"cmp"
 	"errors"
 	"fmt"
 	"io"
@@ -66,9 +67,7 @@ func Open(o Options) (*Store, error) {
 
 func newStore(o Options) (*Store, error) {
 	s := &Store{fs: o.FS, opts: o}
-	if s.fs == nil {
-		s.fs = vfs.OS()
-	}
+	s.fs = cmp.Or(s.fs, vfs.OS())
 	if o.DataDir == "" {
 		return nil, errors.New("dataDir is not set")
 	}

@@ -2,6 +2,7 @@ package batch
 
 import (
 	"bytes"
+	"cmp"
 	"errors"
 	"fmt"
 	"io"
@@ -229,9 +230,7 @@ func compressGzip(dst []byte, level int, src []byte) ([]byte, error) {
 	if !ok {
 		g = new(gzipEncoder)
 		l := level
-		if l == 0 {
-			l = gzip.DefaultCompression
-		}
+		l = cmp.Or(l, gzip.DefaultCompression)
 		g.z, _ = gzip.NewWriterLevel(&g.out, l) // the level is in range
 	}
 	g.out.b = dst

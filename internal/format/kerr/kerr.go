@@ -302,6 +302,14 @@ func (c Code) String() string {
 // Error returns the code's name, so that a Code can be used as an error.
 func (c Code) Error() string { return c.String() }
 
+// FromWire returns the error code of a response as an error, or nil if the code is None.
+func FromWire(code int16) error {
+	if code == 0 {
+		return nil
+	}
+	return Code(code)
+}
+
 // Retriable reports whether clients treat the code as transient.
 func (c Code) Retriable() bool {
 	switch c {

@@ -306,8 +306,7 @@ func (c *coordinatorCoder) nullableString(v **string) {
 			*v = nil
 			return
 		}
-		s := string(c.take(uint64(n)))
-		*v = &s
+		*v = new(string(c.take(uint64(n))))
 	case *v == nil:
 		c.putStringLength(-1)
 	default:

@@ -157,8 +157,7 @@ func (c *coder) nullableString(v **string) {
 		*v = nil
 		return
 	}
-	s := string(c.take(n - 1))
-	*v = &s
+	*v = new(string(c.take(n - 1)))
 }
 
 func (c *coder) bytes(v *[]byte) {

@@ -230,3 +230,13 @@ func ASCIIDigit(r rune) rune {
 	}
 	return '0' + (r-zero)%10
 }
+
+// SplitList returns the elements of a comma-separated list, trimmed, without the empty ones.
+func SplitList(list string) (elements []string) {
+	for element := range strings.SplitSeq(list, ",") {
+		if element = strings.TrimSpace(element); element != "" {
+			elements = append(elements, element)
+		}
+	}
+	return elements
+}

@@ -42,7 +42,6 @@ const (
 // The paths with which notifications are created as sequential znodes.
 const (
 	ConfigChangePrefix = ConfigChangesPath + "/config_change_"
-	ISRChangePrefix    = ISRChangesPath + "/isr_change_"
 	LogDirEventPrefix  = LogDirEventsPath + "/log_dir_event_"
 	TokenChangePrefix  = TokenChangesPath + "/token_change_" // the body is the token's id
 )

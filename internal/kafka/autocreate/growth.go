@@ -12,6 +12,7 @@ import (
 
 	"github.com/twmb/franz-go/pkg/kmsg"
 
+	"github.com/kalda/kalda/internal/clock"
 	"github.com/kalda/kalda/internal/core/meta"
 	"github.com/kalda/kalda/internal/disk/vfs"
 )
@@ -45,10 +46,7 @@ type grower struct {
 
 // ScheduleGrowth makes GrowInternalTopics review the current image. It does not block.
 func (c *Creator) ScheduleGrowth() {
-	select {
-	case c.checkGrowth <- struct{}{}:
-	default:
-	}
+	clock.Wake(c.checkGrowth)
 }
 
 // GrowInternalTopics adds replicas to the internal topics that this node created while it was alone. It

@@ -18,6 +18,7 @@ import (
 
 	"github.com/kalda/kalda/internal/config/schema"
 	"github.com/kalda/kalda/internal/core/balance"
+	"github.com/kalda/kalda/internal/format/nullable"
 )
 
 const (
@@ -117,9 +118,7 @@ func (b *Balancer) readBrokers(ctx context.Context, v *View) ([]brokerReport, er
 		var r brokerReport
 		r.ID, r.Down, r.Drain = listed.NodeID, listed.IsFenced, b.known[listed.NodeID].Drain
 		r.Fenced = listed.IsFenced
-		if listed.Rack != nil {
-			r.Rack = *listed.Rack
-		}
+		r.Rack = nullable.Or(listed.Rack, r.Rack)
 		reports = append(reports, r)
 	}
 	var asking sync.WaitGroup // Brokers that do not answer share one timeout.

@@ -17,6 +17,7 @@ import (
 	"github.com/kalda/kalda/internal/config"
 	"github.com/kalda/kalda/internal/core/meta"
 	"github.com/kalda/kalda/internal/format/kerr"
+	"github.com/kalda/kalda/internal/format/nullable"
 	"github.com/kalda/kalda/internal/format/record"
 	"github.com/kalda/kalda/internal/kafka/wire"
 	"github.com/kalda/kalda/internal/obs"
@@ -329,7 +330,7 @@ func TestApiVersionsChecksTheClient(t *testing.T) {
 	} {
 		req := kmsg.NewPtrApiVersionsRequest()
 		req.Version, req.ClientSoftwareName, req.ClientSoftwareVersion, req.NodeID = c.version, c.name, "1", c.advertisedBroker
-		req.ClusterID = strOrNil(c.cluster)
+		req.ClusterID = nullable.String(c.cluster)
 		resp := kmsg.NewPtrApiVersionsResponse()
 		resp.Version = c.version
 		if err := resp.ReadFrom(exchange(t, n.addr, req)); err != nil {

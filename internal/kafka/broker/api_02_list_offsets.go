@@ -21,11 +21,7 @@ var specialTimestampSince = [...]int16{
 // debugReplica is the replica id of a client that may read any replica, not only the leader.
 const debugReplica = -2
 
-func (b *Broker) serveListOffsets(r *wire.Request) {
-	req := kmsg.NewPtrListOffsetsRequest()
-	if !r.Decode(req) {
-		return
-	}
+func (b *Broker) serveListOffsets(r *wire.Request, req *kmsg.ListOffsetsRequest) {
 	client := b.client(r)
 	resp := kmsg.NewPtrListOffsetsResponse()
 	seen := map[string]map[int32]int{}

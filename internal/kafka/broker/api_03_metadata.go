@@ -14,11 +14,7 @@ import (
 
 // serveMetadata describes brokers and topics. Missing topics that may be created automatically are created
 // first.
-func (b *Broker) serveMetadata(r *wire.Request) {
-	req := kmsg.NewPtrMetadataRequest()
-	if !r.Decode(req) {
-		return
-	}
+func (b *Broker) serveMetadata(r *wire.Request, req *kmsg.MetadataRequest) {
 	if !hasValidTopicRefs(req) {
 		r.Reply(refuseMetadata(req))
 		return

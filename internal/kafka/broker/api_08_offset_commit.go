@@ -9,15 +9,12 @@ import (
 	"github.com/kalda/kalda/internal/core/acl"
 	"github.com/kalda/kalda/internal/core/group"
 	"github.com/kalda/kalda/internal/format/kerr"
+	"github.com/kalda/kalda/internal/format/nullable"
 	"github.com/kalda/kalda/internal/kafka/authorizer"
 	"github.com/kalda/kalda/internal/kafka/wire"
 )
 
-func (b *Broker) serveOffsetCommit(r *wire.Request) {
-	req := kmsg.NewPtrOffsetCommitRequest()
-	if !r.Decode(req) {
-		return
-	}
+func (b *Broker) serveOffsetCommit(r *wire.Request, req *kmsg.OffsetCommitRequest) {
 	in, resp, codeFields := b.planCommit(b.client(r), req)
 	if req.Version == 0 {
 		b.commitToZnodes(in, codeFields)
@@ -92,9 +89,7 @@ func (b *Broker) offsetToCommit(
 	if b.cfg.ControlPlane == nil {
 		o.TopicID = group.UUID(w.topic.ID)
 	}
-	if metadata != nil {
-		o.Metadata = *metadata
-	}
+	o.Metadata = nullable.Or(metadata, "")
 	return o
 }
 

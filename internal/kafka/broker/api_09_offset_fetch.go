@@ -15,11 +15,7 @@ import (
 	"github.com/kalda/kalda/internal/kafka/wire"
 )
 
-func (b *Broker) serveOffsetFetch(r *wire.Request) {
-	req := kmsg.NewPtrOffsetFetchRequest()
-	if !r.Decode(req) {
-		return
-	}
+func (b *Broker) serveOffsetFetch(r *wire.Request, req *kmsg.OffsetFetchRequest) {
 	client := b.client(r)
 	resp := kmsg.NewPtrOffsetFetchResponse()
 	if req.Version == 0 {

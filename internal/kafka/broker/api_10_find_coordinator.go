@@ -38,11 +38,7 @@ func (b *Broker) coordinatorTopic(kind int8) string {
 	return ""
 }
 
-func (b *Broker) serveFindCoordinator(r *wire.Request) {
-	req := kmsg.NewPtrFindCoordinatorRequest()
-	if !r.Decode(req) {
-		return
-	}
+func (b *Broker) serveFindCoordinator(r *wire.Request, req *kmsg.FindCoordinatorRequest) {
 	keys := req.CoordinatorKeys
 	if req.Version < 4 {
 		keys = []string{req.CoordinatorKey}

@@ -9,11 +9,7 @@ import (
 	"github.com/kalda/kalda/internal/kafka/wire"
 )
 
-func (b *Broker) serveJoinGroup(r *wire.Request) {
-	req := kmsg.NewPtrJoinGroupRequest()
-	if !r.Decode(req) {
-		return
-	}
+func (b *Broker) serveJoinGroup(r *wire.Request, req *kmsg.JoinGroupRequest) {
 	in := &group.Join{
 		Group:                req.Group,
 		Member:               req.MemberID,

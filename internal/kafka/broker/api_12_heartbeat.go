@@ -7,11 +7,7 @@ import (
 	"github.com/kalda/kalda/internal/kafka/wire"
 )
 
-func (b *Broker) serveHeartbeat(r *wire.Request) {
-	req := kmsg.NewPtrHeartbeatRequest()
-	if !r.Decode(req) {
-		return
-	}
+func (b *Broker) serveHeartbeat(r *wire.Request, req *kmsg.HeartbeatRequest) {
 	in := &group.Heartbeat{
 		Group:      req.Group,
 		Member:     req.MemberID,

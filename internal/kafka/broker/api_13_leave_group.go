@@ -8,11 +8,7 @@ import (
 	"github.com/kalda/kalda/internal/kafka/wire"
 )
 
-func (b *Broker) serveLeaveGroup(r *wire.Request) {
-	req := kmsg.NewPtrLeaveGroupRequest()
-	if !r.Decode(req) {
-		return
-	}
+func (b *Broker) serveLeaveGroup(r *wire.Request, req *kmsg.LeaveGroupRequest) {
 	in := &group.Leave{Group: req.Group}
 	if req.Version < 3 {
 		in.Members = []group.LeaveMember{{Member: req.MemberID}}

@@ -8,11 +8,7 @@ import (
 	"github.com/kalda/kalda/internal/kafka/wire"
 )
 
-func (b *Broker) serveSyncGroup(r *wire.Request) {
-	req := kmsg.NewPtrSyncGroupRequest()
-	if !r.Decode(req) {
-		return
-	}
+func (b *Broker) serveSyncGroup(r *wire.Request, req *kmsg.SyncGroupRequest) {
 	if req.Version >= 5 && (req.ProtocolType == nil || req.Protocol == nil) {
 		resp := kmsg.NewPtrSyncGroupResponse()
 		resp.ErrorCode = int16(kerr.InconsistentGroupProtocol)

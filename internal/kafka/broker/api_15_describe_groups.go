@@ -8,14 +8,11 @@ import (
 	"github.com/kalda/kalda/internal/core/acl"
 	"github.com/kalda/kalda/internal/core/group"
 	"github.com/kalda/kalda/internal/format/kerr"
+	"github.com/kalda/kalda/internal/format/nullable"
 	"github.com/kalda/kalda/internal/kafka/wire"
 )
 
-func (b *Broker) serveDescribeGroups(r *wire.Request) {
-	req := kmsg.NewPtrDescribeGroupsRequest()
-	if !r.Decode(req) {
-		return
-	}
+func (b *Broker) serveDescribeGroups(r *wire.Request, req *kmsg.DescribeGroupsRequest) {
 	client := b.client(r)
 	resp := kmsg.NewPtrDescribeGroupsResponse()
 	resp.Groups = make([]kmsg.DescribeGroupsResponseGroup, len(req.Groups))
@@ -35,9 +32,7 @@ func (b *Broker) serveDescribeGroups(r *wire.Request) {
 
 func fillClassicGroup(g *kmsg.DescribeGroupsResponseGroup, out *group.Described, version int16) {
 	g.ErrorCode, g.State, g.ProtocolType, g.Protocol = int16(out.Code), out.State, out.ProtocolType, out.Protocol
-	if out.Message != "" {
-		g.ErrorMessage = &out.Message
-	}
+	g.ErrorMessage = nullable.String(out.Message)
 	if out.Code == kerr.GroupIDNotFound && version < 6 {
 		g.ErrorCode = 0 // These versions report an unknown group as Dead.
 	}

@@ -11,11 +11,7 @@ import (
 	"github.com/kalda/kalda/internal/kafka/wire"
 )
 
-func (b *Broker) serveListGroups(r *wire.Request) {
-	req := kmsg.NewPtrListGroupsRequest()
-	if !r.Decode(req) {
-		return
-	}
+func (b *Broker) serveListGroups(r *wire.Request, req *kmsg.ListGroupsRequest) {
 	client := b.client(r)
 	all := client.Permits(acl.Cluster, acl.ClusterName)
 	in := &group.List{States: normalizeFilter(req.StatesFilter), Types: normalizeFilter(req.TypesFilter)}

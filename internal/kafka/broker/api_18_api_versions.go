@@ -14,11 +14,7 @@ import (
 )
 
 // ServeApiVersions returns the APIs of the connection's listener, and the features of the cluster.
-func (b *Broker) ServeApiVersions(r *wire.Request) {
-	req := kmsg.NewPtrApiVersionsRequest()
-	if !r.Decode(req) {
-		return
-	}
+func (b *Broker) ServeApiVersions(r *wire.Request, req *kmsg.ApiVersionsRequest) {
 	resp := kmsg.NewPtrApiVersionsResponse()
 	if r.Version >= 3 {
 		if !isSoftwareName(req.ClientSoftwareName) || !isSoftwareName(req.ClientSoftwareVersion) {

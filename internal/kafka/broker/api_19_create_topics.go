@@ -7,15 +7,10 @@ import (
 	"github.com/kalda/kalda/internal/kafka/wire"
 )
 
-// serveCreateTopics forwards the request to the controller. The reply is sent once the topics' records are
-// committed and visible on this node, or when the request times out. Since version 5 the reply lists each
-// topic's effective configs, which are computed here from this broker's defaults rather than from the
-// controller's.
-func (b *Broker) serveCreateTopics(r *wire.Request) {
-	req := kmsg.NewPtrCreateTopicsRequest()
-	if !r.Decode(req) {
-		return
-	}
+// serveCreateTopics forwards the request to the controller. The reply comes once the topics' records are
+// committed and visible on this node, or when the request times out. Since version 5 it shows each topic's
+// effective configs, with this broker's defaults in place of the controller's.
+func (b *Broker) serveCreateTopics(r *wire.Request, req *kmsg.CreateTopicsRequest) {
 	b.cfg.Forward.Forward(req, originOf(r), func(resp kmsg.Response) {
 		if made, ok := resp.(*kmsg.CreateTopicsResponse); ok && r.Version >= 5 {
 			b.fillCreatedConfigs(req, made)

@@ -16,7 +16,6 @@ import (
 // deletion is a DeleteRecords request. It is parked until the new log start has been saved by every replica
 // that is live or could be elected cleanly.
 type deletion struct {
-	b        *Broker
 	resp     *kmsg.DeleteRecordsResponse
 	parts    []deletedPartition
 	waiting  atomic.Int32
@@ -34,13 +33,9 @@ type deletedPartition struct {
 
 // serveDeleteRecords advances the start of logs (KIP-107). The new start is on disk before the reply, so a
 // crash does not bring deleted records back.
-func (b *Broker) serveDeleteRecords(r *wire.Request) {
-	req := kmsg.NewPtrDeleteRecordsRequest()
-	if !r.Decode(req) {
-		return
-	}
+func (b *Broker) serveDeleteRecords(r *wire.Request, req *kmsg.DeleteRecordsRequest) {
 	client := b.client(r)
-	d := &deletion{b: b, resp: kmsg.NewPtrDeleteRecordsResponse()}
+	d := &deletion{resp: kmsg.NewPtrDeleteRecordsResponse()}
 	n := 0
 	for i := range req.Topics {
 		n += len(req.Topics[i].Partitions)

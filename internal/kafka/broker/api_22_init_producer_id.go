@@ -12,11 +12,7 @@ import (
 	"github.com/kalda/kalda/internal/kafka/wire"
 )
 
-func (b *Broker) serveInitProducerID(r *wire.Request) {
-	req := kmsg.NewPtrInitProducerIDRequest()
-	if !r.Decode(req) {
-		return
-	}
+func (b *Broker) serveInitProducerID(r *wire.Request, req *kmsg.InitProducerIDRequest) {
 	reply := func(id int64, epoch int16, code kerr.Code) {
 		resp := kmsg.NewPtrInitProducerIDResponse()
 		resp.ProducerID, resp.ProducerEpoch, resp.ErrorCode = id, epoch, int16(code)

@@ -11,11 +11,7 @@ import (
 
 // serveOffsetForLeaderEpoch returns where an epoch ends in the leader's log, so that a follower or consumer
 // can tell where its own log or position diverges (KIP-101, KIP-320).
-func (b *Broker) serveOffsetForLeaderEpoch(r *wire.Request) {
-	req := kmsg.NewPtrOffsetForLeaderEpochRequest()
-	if !r.Decode(req) {
-		return
-	}
+func (b *Broker) serveOffsetForLeaderEpoch(r *wire.Request, req *kmsg.OffsetForLeaderEpochRequest) {
 	client := b.client(r)
 	isBroker := client.Permits(acl.Cluster, acl.ClusterName)
 	resp := kmsg.NewPtrOffsetForLeaderEpochResponse()

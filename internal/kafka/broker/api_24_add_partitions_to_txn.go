@@ -17,11 +17,7 @@ import (
 // batchedAddsSince is the first version that only brokers send, and that holds several transactions.
 const batchedAddsSince = 4
 
-func (b *Broker) serveAddPartitionsToTxn(r *wire.Request) {
-	req := kmsg.NewPtrAddPartitionsToTxnRequest()
-	if !r.Decode(req) {
-		return
-	}
+func (b *Broker) serveAddPartitionsToTxn(r *wire.Request, req *kmsg.AddPartitionsToTxnRequest) {
 	client := b.client(r)
 	resp := kmsg.NewPtrAddPartitionsToTxnResponse()
 	if r.Version >= batchedAddsSince {

@@ -12,11 +12,7 @@ import (
 // epochBumpSince is the first version in which ending a transaction bumps the producer's epoch (KIP-890).
 const epochBumpSince = 5
 
-func (b *Broker) serveEndTxn(r *wire.Request) {
-	req := kmsg.NewPtrEndTxnRequest()
-	if !r.Decode(req) {
-		return
-	}
+func (b *Broker) serveEndTxn(r *wire.Request, req *kmsg.EndTxnRequest) {
 	reply := func(out *txn.EndReply) {
 		resp := kmsg.NewPtrEndTxnResponse()
 		resp.ErrorCode = int16(downgradeFenced(out.Code, r.Version < 2))

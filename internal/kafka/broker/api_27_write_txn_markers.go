@@ -12,11 +12,7 @@ import (
 
 // serveWriteTxnMarkers serves coordinators on other nodes, and administrators who abort a hanging
 // transaction.
-func (b *Broker) serveWriteTxnMarkers(r *wire.Request) {
-	req := kmsg.NewPtrWriteTxnMarkersRequest()
-	if !r.Decode(req) {
-		return
-	}
+func (b *Broker) serveWriteTxnMarkers(r *wire.Request, req *kmsg.WriteTxnMarkersRequest) {
 	client := b.client(r)
 	denied := kerr.None
 	// An administrator needs only ALTER on the cluster (KIP-1037). Brokers have CLUSTER_ACTION.

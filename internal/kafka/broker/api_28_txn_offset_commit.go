@@ -16,11 +16,7 @@ import (
 // of __consumer_offsets to the transaction.
 const offsetsImplicitAddSince = 5
 
-func (b *Broker) serveTxnOffsetCommit(r *wire.Request) {
-	req := kmsg.NewPtrTxnOffsetCommitRequest()
-	if !r.Decode(req) {
-		return
-	}
+func (b *Broker) serveTxnOffsetCommit(r *wire.Request, req *kmsg.TxnOffsetCommitRequest) {
 	in, resp, codeFields := b.planTxnCommit(b.client(r), req)
 	answer := func(out *group.PartitionCodes) {
 		out.Code = txnCommitCode(out.Code, req.Version)

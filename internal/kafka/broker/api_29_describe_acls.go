@@ -12,11 +12,7 @@ import (
 // request that MirrorMaker 2 tolerates.
 const noAuthorizerMessage = "No Authorizer is configured on the broker"
 
-func (d *Describer) serveDescribeACLs(r *wire.Request) {
-	req := kmsg.NewPtrDescribeACLsRequest()
-	if !r.Decode(req) {
-		return
-	}
+func (d *Describer) serveDescribeACLs(r *wire.Request, req *kmsg.DescribeACLsRequest) {
 	filter := acl.Filter{
 		Resource: acl.ResourceType(req.ResourceType), PatternType: acl.PatternType(req.ResourcePatternType),
 		Name: req.ResourceName, Principal: req.Principal, Host: req.Host,

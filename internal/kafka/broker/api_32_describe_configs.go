@@ -16,11 +16,7 @@ import (
 )
 
 // serveDescribeConfigs returns the effective values of configs, and their sources.
-func (d *Describer) serveDescribeConfigs(r *wire.Request) {
-	req := kmsg.NewPtrDescribeConfigsRequest()
-	if !r.Decode(req) {
-		return
-	}
+func (d *Describer) serveDescribeConfigs(r *wire.Request, req *kmsg.DescribeConfigsRequest) {
 	img, client := d.Image(), d.Authorizer.For(r)
 	resp := kmsg.NewPtrDescribeConfigsResponse()
 	for i := range req.Resources {

@@ -10,11 +10,7 @@ import (
 
 // serveAlterConfigs replaces a resource's configs as a whole: a key that is not given is reset. The changes
 // that this broker does not reject are forwarded to the controller.
-func (b *Broker) serveAlterConfigs(r *wire.Request) {
-	req := kmsg.NewPtrAlterConfigsRequest()
-	if !r.Decode(req) {
-		return
-	}
+func (b *Broker) serveAlterConfigs(r *wire.Request, req *kmsg.AlterConfigsRequest) {
 	changes := make([]dynconfig.Change, len(req.Resources))
 	for i := range req.Resources {
 		q := &req.Resources[i]

@@ -11,11 +11,7 @@ import (
 // serveAlterReplicaLogDirs starts to move replicas to other log directories of this node (KIP-113). A replica
 // that does not exist here yet will be created in the requested directory. If a partition is named twice, the
 // last entry counts.
-func (b *Broker) serveAlterReplicaLogDirs(r *wire.Request) {
-	req := kmsg.NewPtrAlterReplicaLogDirsRequest()
-	if !r.Decode(req) {
-		return
-	}
+func (b *Broker) serveAlterReplicaLogDirs(r *wire.Request, req *kmsg.AlterReplicaLogDirsRequest) {
 	to := map[seglog.TopicPartition]string{}
 	var order []seglog.TopicPartition
 	for _, d := range req.Dirs {

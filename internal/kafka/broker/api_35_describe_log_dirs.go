@@ -1,6 +1,7 @@
 package broker
 
 import (
+	"cmp"
 	"maps"
 	"slices"
 	"strings"
@@ -14,11 +15,7 @@ import (
 
 // serveDescribeLogDirs lists the replicas in each log directory. A failed directory is listed with an error
 // and without replicas, because its contents cannot be read.
-func (b *Broker) serveDescribeLogDirs(r *wire.Request) {
-	req := kmsg.NewPtrDescribeLogDirsRequest()
-	if !r.Decode(req) {
-		return
-	}
+func (b *Broker) serveDescribeLogDirs(r *wire.Request, req *kmsg.DescribeLogDirsRequest) {
 	resp := kmsg.NewPtrDescribeLogDirsResponse()
 	found := b.LogDirs().Replicas(logDirFilter(req.Topics))
 	for _, d := range b.LogDirs().Dirs() {
@@ -63,10 +60,7 @@ func logDirFilter(topics []kmsg.DescribeLogDirsRequestTopic) func(*Partition) bo
 // logDirTopics groups replicas by topic. A replica whose size cannot be read is omitted.
 func logDirTopics(parts []logdirs.Replica) []kmsg.DescribeLogDirsResponseDirTopic {
 	slices.SortFunc(parts, func(a, b logdirs.Replica) int {
-		if c := strings.Compare(a.Topic(), b.Topic()); c != 0 {
-			return c
-		}
-		return int(a.Number()) - int(b.Number())
+		return cmp.Or(strings.Compare(a.Topic(), b.Topic()), cmp.Compare(a.Number(), b.Number()))
 	})
 	var topics []kmsg.DescribeLogDirsResponseDirTopic
 	for _, p := range parts {

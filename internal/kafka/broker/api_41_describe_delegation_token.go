@@ -11,13 +11,9 @@ import (
 	"github.com/kalda/kalda/internal/kafka/wire"
 )
 
-// serveDescribeDelegationToken lists tokens together with their HMACs. So the permission to see a token
-// amounts to the permission to log in with it.
-func (d *Describer) serveDescribeDelegationToken(r *wire.Request) {
-	req := kmsg.NewPtrDescribeDelegationTokenRequest()
-	if !r.Decode(req) {
-		return
-	}
+// serveDescribeDelegationToken lists tokens with their HMACs, so a client that may see a token can log in
+// with it.
+func (d *Describer) serveDescribeDelegationToken(r *wire.Request, req *kmsg.DescribeDelegationTokenRequest) {
 	resp := &kmsg.DescribeDelegationTokenResponse{ErrorCode: int16(d.Tokens.CheckClient(r.Conn.Principal))}
 	if resp.ErrorCode != 0 {
 		r.Reply(resp)

@@ -7,15 +7,12 @@ import (
 	"github.com/kalda/kalda/internal/core/meta"
 	"github.com/kalda/kalda/internal/core/share"
 	"github.com/kalda/kalda/internal/format/kerr"
+	"github.com/kalda/kalda/internal/format/nullable"
 	"github.com/kalda/kalda/internal/kafka/authorizer"
 	"github.com/kalda/kalda/internal/kafka/wire"
 )
 
-func (b *Broker) serveDeleteGroups(r *wire.Request) {
-	req := kmsg.NewPtrDeleteGroupsRequest()
-	if !r.Decode(req) {
-		return
-	}
+func (b *Broker) serveDeleteGroups(r *wire.Request, req *kmsg.DeleteGroupsRequest) {
 	client := b.client(r)
 	req.Groups = distinct(req.Groups)
 	resp := kmsg.NewPtrDeleteGroupsResponse()
@@ -24,7 +21,7 @@ func (b *Broker) serveDeleteGroups(r *wire.Request) {
 	for i, id := range req.Groups {
 		b.deleteGroup(client, &group.Delete{Group: id}, func(code kerr.Code, message string) {
 			g := &resp.Groups[i]
-			g.Group, g.ErrorCode, g.ErrorMessage = id, int16(code), strOrNil(message)
+			g.Group, g.ErrorCode, g.ErrorMessage = id, int16(code), nullable.String(message)
 			if code == kerr.GroupDeletionFailed && req.Version < 3 {
 				g.ErrorCode = int16(kerr.UnknownServerError) // Older versions do not know that code.
 			}

@@ -9,11 +9,7 @@ import (
 
 // serveIncrementalAlterConfigs changes individual keys. This broker applies log levels itself, and forwards
 // the other valid changes to the controller.
-func (b *Broker) serveIncrementalAlterConfigs(r *wire.Request) {
-	req := kmsg.NewPtrIncrementalAlterConfigsRequest()
-	if !r.Decode(req) {
-		return
-	}
+func (b *Broker) serveIncrementalAlterConfigs(r *wire.Request, req *kmsg.IncrementalAlterConfigsRequest) {
 	changes := make([]dynconfig.Change, len(req.Resources))
 	for i := range req.Resources {
 		changes[i] = dynconfig.IncrementalChange(&req.Resources[i])

@@ -9,11 +9,7 @@ import (
 	"github.com/kalda/kalda/internal/kafka/wire"
 )
 
-func (b *Broker) serveOffsetDelete(r *wire.Request) {
-	req := kmsg.NewPtrOffsetDeleteRequest()
-	if !r.Decode(req) {
-		return
-	}
+func (b *Broker) serveOffsetDelete(r *wire.Request, req *kmsg.OffsetDeleteRequest) {
 	client := b.client(r)
 	if code := client.Check(acl.Group, req.Group); code != kerr.None {
 		r.Reply(&kmsg.OffsetDeleteResponse{ErrorCode: int16(code)})

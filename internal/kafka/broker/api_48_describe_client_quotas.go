@@ -13,11 +13,7 @@ import (
 
 // serveDescribeClientQuotas returns the quotas of the entities that match all components of the filter. A
 // strict filter excludes entities that have further components.
-func (b *Broker) serveDescribeClientQuotas(r *wire.Request) {
-	req := kmsg.NewPtrDescribeClientQuotasRequest()
-	if !r.Decode(req) {
-		return
-	}
+func (b *Broker) serveDescribeClientQuotas(r *wire.Request, req *kmsg.DescribeClientQuotasRequest) {
 	resp := kmsg.NewPtrDescribeClientQuotasResponse()
 	if code, message := checkQuotaFilter(req); code != kerr.None {
 		resp.ErrorCode, resp.ErrorMessage = int16(code), &message

@@ -10,11 +10,7 @@ import (
 
 // serveDescribeUserScram lists the mechanisms for which users have credentials, for all users if the request
 // names none. It never returns a credential.
-func (d *Describer) serveDescribeUserScram(r *wire.Request) {
-	req := kmsg.NewPtrDescribeUserSCRAMCredentialsRequest()
-	if !r.Decode(req) {
-		return
-	}
+func (d *Describer) serveDescribeUserScram(r *wire.Request, req *kmsg.DescribeUserSCRAMCredentialsRequest) {
 	resp := kmsg.NewPtrDescribeUserSCRAMCredentialsResponse()
 	resp.ErrorMessage = new(string) // Apache Kafka sends an empty message, not null.
 	resp.Results = describeScram(d.Image(), req)

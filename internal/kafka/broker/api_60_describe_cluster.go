@@ -16,11 +16,7 @@ const (
 )
 
 // serveDescribeCluster returns the cluster's id and its brokers.
-func (b *Broker) serveDescribeCluster(r *wire.Request) {
-	req := kmsg.NewPtrDescribeClusterRequest()
-	if !r.Decode(req) {
-		return
-	}
+func (b *Broker) serveDescribeCluster(r *wire.Request, req *kmsg.DescribeClusterRequest) {
 	resp := kmsg.NewPtrDescribeClusterResponse()
 	resp.ControllerID, resp.ClusterAuthorizedOperations = -1, operationsNotRequested
 	resp.EndpointType = endpointBrokers

@@ -11,11 +11,7 @@ import (
 
 // serveDescribeProducers returns the producer state of partitions, which shows the transactions that hold
 // back the last stable offset. A follower answers too, so that its state can be compared with the leader's.
-func (b *Broker) serveDescribeProducers(r *wire.Request) {
-	req := kmsg.NewPtrDescribeProducersRequest()
-	if !r.Decode(req) {
-		return
-	}
+func (b *Broker) serveDescribeProducers(r *wire.Request, req *kmsg.DescribeProducersRequest) {
 	resp := kmsg.NewPtrDescribeProducersResponse()
 	resp.Topics = make([]kmsg.DescribeProducersResponseTopic, len(req.Topics))
 	for i, t := range req.Topics {

@@ -12,11 +12,7 @@ import (
 	"github.com/kalda/kalda/internal/kafka/wire"
 )
 
-func (b *Broker) serveDescribeTransactions(r *wire.Request) {
-	req := kmsg.NewPtrDescribeTransactionsRequest()
-	if !r.Decode(req) {
-		return
-	}
+func (b *Broker) serveDescribeTransactions(r *wire.Request, req *kmsg.DescribeTransactionsRequest) {
 	client := b.client(r)
 	resp := kmsg.NewPtrDescribeTransactionsResponse()
 	resp.TransactionStates = make([]kmsg.DescribeTransactionsResponseTransactionState, len(req.TransactionalIDs))

@@ -16,11 +16,7 @@ import (
 )
 
 // serveListTransactions lists the transactional ids that this node coordinates.
-func (b *Broker) serveListTransactions(r *wire.Request) {
-	req := kmsg.NewPtrListTransactionsRequest()
-	if !r.Decode(req) {
-		return
-	}
+func (b *Broker) serveListTransactions(r *wire.Request, req *kmsg.ListTransactionsRequest) {
 	client := b.client(r)
 	resp := kmsg.NewPtrListTransactionsResponse()
 	in, unknown, code := planListing(req)

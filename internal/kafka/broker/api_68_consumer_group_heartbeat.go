@@ -12,14 +12,11 @@ import (
 	"github.com/kalda/kalda/internal/core/group"
 	"github.com/kalda/kalda/internal/core/meta"
 	"github.com/kalda/kalda/internal/format/kerr"
+	"github.com/kalda/kalda/internal/format/nullable"
 	"github.com/kalda/kalda/internal/kafka/wire"
 )
 
-func (b *Broker) serveConsumerGroupHeartbeat(r *wire.Request) {
-	req := kmsg.NewPtrConsumerGroupHeartbeatRequest()
-	if !r.Decode(req) {
-		return
-	}
+func (b *Broker) serveConsumerGroupHeartbeat(r *wire.Request, req *kmsg.ConsumerGroupHeartbeatRequest) {
 	img := b.Image()
 	resp := kmsg.NewPtrConsumerGroupHeartbeatResponse()
 	if !b.consumerProtocolEnabled(img) {
@@ -38,9 +35,7 @@ func (b *Broker) serveConsumerGroupHeartbeat(r *wire.Request) {
 	submitToGroup(b, in.Group, in, func(out *group.ConsumerHeartbeatReply) {
 		resp.ErrorCode, resp.MemberEpoch = int16(out.Code), out.Epoch
 		resp.HeartbeatIntervalMillis = int32(out.Interval.Milliseconds())
-		if out.Message != "" {
-			resp.ErrorMessage = &out.Message
-		}
+		resp.ErrorMessage = nullable.String(out.Message)
 		if out.Code == kerr.None {
 			resp.MemberID = &out.Member
 		}

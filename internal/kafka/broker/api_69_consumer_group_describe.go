@@ -9,14 +9,11 @@ import (
 	"github.com/kalda/kalda/internal/core/group"
 	"github.com/kalda/kalda/internal/core/meta"
 	"github.com/kalda/kalda/internal/format/kerr"
+	"github.com/kalda/kalda/internal/format/nullable"
 	"github.com/kalda/kalda/internal/kafka/wire"
 )
 
-func (b *Broker) serveConsumerGroupDescribe(r *wire.Request) {
-	req := kmsg.NewPtrConsumerGroupDescribeRequest()
-	if !r.Decode(req) {
-		return
-	}
+func (b *Broker) serveConsumerGroupDescribe(r *wire.Request, req *kmsg.ConsumerGroupDescribeRequest) {
 	client := b.client(r)
 	img := b.Image()
 	resp := kmsg.NewPtrConsumerGroupDescribeResponse()
@@ -54,9 +51,7 @@ func fillConsumerGroup(
 ) {
 	g.ErrorCode, g.State, g.Epoch = int16(out.Code), out.State, out.Epoch
 	g.AssignmentEpoch, g.AssignorName = out.AssignmentEpoch, out.Assignor
-	if out.Message != "" {
-		g.ErrorMessage = &out.Message
-	}
+	g.ErrorMessage = nullable.String(out.Message)
 	for i := range out.Members {
 		m := &out.Members[i]
 		x := kmsg.NewConsumerGroupDescribeResponseGroupMember()

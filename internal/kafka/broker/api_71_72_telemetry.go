@@ -20,11 +20,7 @@ func telemetryClient(r *wire.Request, instance [16]byte) telemetry.Client {
 
 // serveGetTelemetrySubscriptions tells a client which metrics to push, and assigns it an instance id if it
 // has none.
-func (b *Broker) serveGetTelemetrySubscriptions(r *wire.Request) {
-	req := kmsg.NewPtrGetTelemetrySubscriptionsRequest()
-	if !r.Decode(req) {
-		return
-	}
+func (b *Broker) serveGetTelemetrySubscriptions(r *wire.Request, req *kmsg.GetTelemetrySubscriptionsRequest) {
 	resp := kmsg.NewPtrGetTelemetrySubscriptionsResponse()
 	id := req.ClientInstanceID
 	if id == ([16]byte{}) {
@@ -45,11 +41,7 @@ func (b *Broker) serveGetTelemetrySubscriptions(r *wire.Request) {
 }
 
 // servePushTelemetry stores a client's metrics. They appear at /metrics until the client stops pushing.
-func (b *Broker) servePushTelemetry(r *wire.Request) {
-	req := kmsg.NewPtrPushTelemetryRequest()
-	if !r.Decode(req) {
-		return
-	}
+func (b *Broker) servePushTelemetry(r *wire.Request, req *kmsg.PushTelemetryRequest) {
 	resp := kmsg.NewPtrPushTelemetryResponse()
 	resp.ErrorCode = int16(b.storePush(r, req))
 	r.Reply(resp)

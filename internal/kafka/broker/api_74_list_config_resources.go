@@ -20,11 +20,7 @@ var listedKinds = []int8{
 // serveListConfigResources lists the resources whose configs can be described: every topic and live broker,
 // and the groups and client metrics subscriptions that have configs. Version 0 lists only the subscriptions
 // (KIP-1142).
-func (b *Broker) serveListConfigResources(r *wire.Request) {
-	req := kmsg.NewPtrListConfigResourcesRequest()
-	if !r.Decode(req) {
-		return
-	}
+func (b *Broker) serveListConfigResources(r *wire.Request, req *kmsg.ListConfigResourcesRequest) {
 	resp := kmsg.NewPtrListConfigResourcesResponse()
 	kinds := req.ResourceTypes
 	switch {

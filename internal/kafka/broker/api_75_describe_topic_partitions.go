@@ -14,11 +14,7 @@ import (
 
 // serveDescribeTopicPartitions describes topics in the order of their names. A response holds a limited
 // number of partitions, and a cursor from which the next request continues.
-func (b *Broker) serveDescribeTopicPartitions(r *wire.Request) {
-	req := kmsg.NewPtrDescribeTopicPartitionsRequest()
-	if !r.Decode(req) {
-		return
-	}
+func (b *Broker) serveDescribeTopicPartitions(r *wire.Request, req *kmsg.DescribeTopicPartitionsRequest) {
 	resp := kmsg.NewPtrDescribeTopicPartitionsResponse()
 	if !isValidCursor(req) {
 		for _, q := range req.Topics {
@@ -154,16 +150,9 @@ func (p *topicPage) partition(n int32, m *meta.Partition) kmsg.DescribeTopicPart
 	o := kmsg.NewDescribeTopicPartitionsResponseTopicPartition()
 	o.Partition, o.LeaderEpoch = n, m.LeaderEpoch
 	o.LeaderID, o.ErrorCode = p.leader(m)
-	o.Replicas, o.ISR = toInt32s(m.Replicas), toInt32s(m.ISR)
-	o.EligibleLeaderReplicas, o.LastKnownELR = toInt32s(m.ELR), toInt32s(m.LastKnownELR)
+	o.Replicas, o.ISR = meta.ConvertIDs[int32](m.Replicas), meta.ConvertIDs[int32](m.ISR)
+	o.EligibleLeaderReplicas = meta.ConvertIDs[int32](m.ELR)
+	o.LastKnownELR = meta.ConvertIDs[int32](m.LastKnownELR)
 	o.OfflineReplicas = p.offlineReplicas(m)
 	return o
-}
-
-func toInt32s(nodes []meta.NodeID) []int32 {
-	list := make([]int32, len(nodes))
-	for i, n := range nodes {
-		list[i] = int32(n)
-	}
-	return list
 }

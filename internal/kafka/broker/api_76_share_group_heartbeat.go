@@ -7,14 +7,11 @@ import (
 	"github.com/kalda/kalda/internal/core/meta"
 	"github.com/kalda/kalda/internal/core/share"
 	"github.com/kalda/kalda/internal/format/kerr"
+	"github.com/kalda/kalda/internal/format/nullable"
 	"github.com/kalda/kalda/internal/kafka/wire"
 )
 
-func (b *Broker) serveShareGroupHeartbeat(r *wire.Request) {
-	req := kmsg.NewPtrShareGroupHeartbeatRequest()
-	if !r.Decode(req) {
-		return
-	}
+func (b *Broker) serveShareGroupHeartbeat(r *wire.Request, req *kmsg.ShareGroupHeartbeatRequest) {
 	img := b.Image()
 	resp := kmsg.NewPtrShareGroupHeartbeatResponse()
 	if img.Feature(meta.FeatureShare) < 1 {
@@ -34,7 +31,7 @@ func (b *Broker) serveShareGroupHeartbeat(r *wire.Request) {
 	submitToGroup(b, in.Group, in, func(out *group.ShareHeartbeatReply) {
 		resp.ErrorCode, resp.MemberEpoch = int16(out.Code), out.Epoch
 		resp.HeartbeatIntervalMillis = int32(out.Interval.Milliseconds())
-		resp.ErrorMessage = strOrNil(out.Message)
+		resp.ErrorMessage = nullable.String(out.Message)
 		if out.Code == kerr.None {
 			resp.MemberID = &out.Member
 		}

@@ -9,14 +9,11 @@ import (
 	"github.com/kalda/kalda/internal/core/group"
 	"github.com/kalda/kalda/internal/core/meta"
 	"github.com/kalda/kalda/internal/format/kerr"
+	"github.com/kalda/kalda/internal/format/nullable"
 	"github.com/kalda/kalda/internal/kafka/wire"
 )
 
-func (b *Broker) serveShareGroupDescribe(r *wire.Request) {
-	req := kmsg.NewPtrShareGroupDescribeRequest()
-	if !r.Decode(req) {
-		return
-	}
+func (b *Broker) serveShareGroupDescribe(r *wire.Request, req *kmsg.ShareGroupDescribeRequest) {
 	client := b.client(r)
 	img := b.Image()
 	resp := kmsg.NewPtrShareGroupDescribeResponse()
@@ -48,7 +45,7 @@ func (b *Broker) serveShareGroupDescribe(r *wire.Request) {
 }
 
 func fillShareGroup(g *kmsg.ShareGroupDescribeResponseGroup, out *group.ShareDescribed, img *meta.Image) {
-	g.ErrorCode, g.ErrorMessage = int16(out.Code), strOrNil(out.Message)
+	g.ErrorCode, g.ErrorMessage = int16(out.Code), nullable.String(out.Message)
 	if out.Code != kerr.None {
 		return
 	}

@@ -7,15 +7,12 @@ import (
 
 	"github.com/kalda/kalda/internal/core/share"
 	"github.com/kalda/kalda/internal/format/kerr"
+	"github.com/kalda/kalda/internal/format/nullable"
 	"github.com/kalda/kalda/internal/kafka/sharepartition"
 	"github.com/kalda/kalda/internal/kafka/wire"
 )
 
-func (b *Broker) serveShareAcknowledge(r *wire.Request) {
-	req := kmsg.NewPtrShareAcknowledgeRequest()
-	if !r.Decode(req) {
-		return
-	}
+func (b *Broker) serveShareAcknowledge(r *wire.Request, req *kmsg.ShareAcknowledgeRequest) {
 	client := b.client(r)
 	resp := kmsg.NewPtrShareAcknowledgeResponse()
 	m, code := b.shareMember(client, req.GroupID, req.MemberID)
@@ -65,7 +62,7 @@ func (b *Broker) serveShareAcknowledge(r *wire.Request) {
 			}
 			id := sharepartition.ID{Topic: t.TopicID, Partition: p.Partition}
 			b.shares.Acknowledge(m, id, acks, req.IsRenewAck, func(o sharepartition.Result) {
-				p.ErrorCode, p.ErrorMessage = int16(o.Code), strOrNil(o.Message)
+				p.ErrorCode, p.ErrorMessage = int16(o.Code), nullable.String(o.Message)
 				oneDone()
 			})
 		}

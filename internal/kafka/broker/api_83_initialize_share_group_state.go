@@ -4,14 +4,11 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"github.com/kalda/kalda/internal/core/share"
+	"github.com/kalda/kalda/internal/format/nullable"
 	"github.com/kalda/kalda/internal/kafka/wire"
 )
 
-func (b *Broker) serveInitializeShareGroupState(r *wire.Request) {
-	req := kmsg.NewPtrInitializeShareGroupStateRequest()
-	if !r.Decode(req) {
-		return
-	}
+func (b *Broker) serveInitializeShareGroupState(r *wire.Request, req *kmsg.InitializeShareGroupStateRequest) {
 	if req.GroupID == "" {
 		req.Topics = nil // Apache Kafka sends an empty response.
 	}
@@ -28,7 +25,7 @@ func (b *Broker) serveInitializeShareGroupState(r *wire.Request) {
 				key: key, in: &share.Initialize{Key: key, StateEpoch: p.StateEpoch, Start: p.StartOffset},
 				mustExist: true, negativeEpoch: nameIfNegative("state", p.StateEpoch),
 				done: func(a *share.Answer) {
-					out.ErrorCode, out.ErrorMessage = int16(a.Code), strOrNil(a.Message)
+					out.ErrorCode, out.ErrorMessage = int16(a.Code), nullable.String(a.Message)
 				},
 			})
 		}

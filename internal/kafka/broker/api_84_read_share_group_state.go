@@ -4,14 +4,11 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"github.com/kalda/kalda/internal/core/share"
+	"github.com/kalda/kalda/internal/format/nullable"
 	"github.com/kalda/kalda/internal/kafka/wire"
 )
 
-func (b *Broker) serveReadShareGroupState(r *wire.Request) {
-	req := kmsg.NewPtrReadShareGroupStateRequest()
-	if !r.Decode(req) {
-		return
-	}
+func (b *Broker) serveReadShareGroupState(r *wire.Request, req *kmsg.ReadShareGroupStateRequest) {
 	if req.GroupID == "" {
 		req.Topics = nil // Apache Kafka sends an empty response.
 	}
@@ -28,7 +25,7 @@ func (b *Broker) serveReadShareGroupState(r *wire.Request) {
 				key: key, in: &share.Read{Key: key, LeaderEpoch: p.LeaderEpoch},
 				negativeEpoch: nameIfNegative("leader", p.LeaderEpoch),
 				done: func(a *share.Answer) {
-					out.ErrorCode, out.ErrorMessage = int16(a.Code), strOrNil(a.Message)
+					out.ErrorCode, out.ErrorMessage = int16(a.Code), nullable.String(a.Message)
 					out.StateEpoch, out.StartOffset = a.State.StateEpoch, a.State.StartOffset
 					for _, s := range a.State.Batches {
 						x := kmsg.NewReadShareGroupStateResponseTopicPartitionStateBatch()

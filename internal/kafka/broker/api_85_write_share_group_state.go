@@ -6,15 +6,12 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"github.com/kalda/kalda/internal/core/share"
+	"github.com/kalda/kalda/internal/format/nullable"
 	"github.com/kalda/kalda/internal/format/record"
 	"github.com/kalda/kalda/internal/kafka/wire"
 )
 
-func (b *Broker) serveWriteShareGroupState(r *wire.Request) {
-	req := kmsg.NewPtrWriteShareGroupStateRequest()
-	if !r.Decode(req) {
-		return
-	}
+func (b *Broker) serveWriteShareGroupState(r *wire.Request, req *kmsg.WriteShareGroupStateRequest) {
 	if req.GroupID == "" {
 		req.Topics = nil // Apache Kafka sends an empty response.
 	}
@@ -40,7 +37,7 @@ func (b *Broker) serveWriteShareGroupState(r *wire.Request) {
 				key: key, in: in,
 				negativeEpoch: cmp.Or(nameIfNegative("leader", p.LeaderEpoch), nameIfNegative("state", p.StateEpoch)),
 				done: func(a *share.Answer) {
-					out.ErrorCode, out.ErrorMessage = int16(a.Code), strOrNil(a.Message)
+					out.ErrorCode, out.ErrorMessage = int16(a.Code), nullable.String(a.Message)
 				},
 			})
 		}

@@ -4,14 +4,11 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"github.com/kalda/kalda/internal/core/share"
+	"github.com/kalda/kalda/internal/format/nullable"
 	"github.com/kalda/kalda/internal/kafka/wire"
 )
 
-func (b *Broker) serveDeleteShareGroupState(r *wire.Request) {
-	req := kmsg.NewPtrDeleteShareGroupStateRequest()
-	if !r.Decode(req) {
-		return
-	}
+func (b *Broker) serveDeleteShareGroupState(r *wire.Request, req *kmsg.DeleteShareGroupStateRequest) {
 	if req.GroupID == "" {
 		req.Topics = nil // Apache Kafka sends an empty response.
 	}
@@ -27,7 +24,7 @@ func (b *Broker) serveDeleteShareGroupState(r *wire.Request) {
 			parts = append(parts, stateRequest{
 				key: key, in: &share.Delete{Key: key}, mustExist: true,
 				done: func(a *share.Answer) {
-					out.ErrorCode, out.ErrorMessage = int16(a.Code), strOrNil(a.Message)
+					out.ErrorCode, out.ErrorMessage = int16(a.Code), nullable.String(a.Message)
 				},
 			})
 		}

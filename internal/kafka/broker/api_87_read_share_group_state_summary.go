@@ -5,14 +5,13 @@ import (
 
 	"github.com/kalda/kalda/internal/core/share"
 	"github.com/kalda/kalda/internal/format/kerr"
+	"github.com/kalda/kalda/internal/format/nullable"
 	"github.com/kalda/kalda/internal/kafka/wire"
 )
 
-func (b *Broker) serveReadShareGroupStateSummary(r *wire.Request) {
-	req := kmsg.NewPtrReadShareGroupStateSummaryRequest()
-	if !r.Decode(req) {
-		return
-	}
+func (b *Broker) serveReadShareGroupStateSummary(
+	r *wire.Request, req *kmsg.ReadShareGroupStateSummaryRequest,
+) {
 	if req.GroupID == "" {
 		req.Topics = nil // Apache Kafka sends an empty response.
 	}
@@ -28,7 +27,7 @@ func (b *Broker) serveReadShareGroupStateSummary(r *wire.Request) {
 			parts = append(parts, stateRequest{
 				key: key, in: &share.Summary{Key: key}, mustExist: true,
 				done: func(a *share.Answer) {
-					out.ErrorCode, out.ErrorMessage = int16(a.Code), strOrNil(a.Message)
+					out.ErrorCode, out.ErrorMessage = int16(a.Code), nullable.String(a.Message)
 					if a.Code == kerr.None {
 						out.StateEpoch, out.LeaderEpoch = a.State.StateEpoch, a.State.LeaderEpoch
 						out.StartOffset, out.DeliveryCompleteCount = a.State.StartOffset, a.State.DeliveryComplete

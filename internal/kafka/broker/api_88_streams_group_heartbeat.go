@@ -18,11 +18,7 @@ import (
 	"github.com/kalda/kalda/internal/kafka/wire"
 )
 
-func (b *Broker) serveStreamsGroupHeartbeat(r *wire.Request) {
-	req := kmsg.NewPtrStreamsGroupHeartbeatRequest()
-	if !r.Decode(req) {
-		return
-	}
+func (b *Broker) serveStreamsGroupHeartbeat(r *wire.Request, req *kmsg.StreamsGroupHeartbeatRequest) {
 	client, from, in := b.client(r), originOf(r), planStreamsHeartbeat(req)
 	in.ClientID, in.ClientHost = r.ClientID, clientHost(r)
 	in.Image, in.MayDescribe = b.Image(), topicFilter(client)
@@ -132,14 +128,11 @@ func creationFailures(resp kmsg.Response) string {
 	return "Creation failed: " + strings.Join(failures, ", ")
 }
 
-// serveStreamsGroupTopologyDescriptionUpdate refuses the request, as Apache Kafka does if no plug-in for
-// topology descriptions is configured (KIP-1331). Kalda's heartbeat responses never ask a client for a
-// description.
-func (b *Broker) serveStreamsGroupTopologyDescriptionUpdate(r *wire.Request) {
-	req := kmsg.NewPtrStreamsGroupTopologyDescriptionUpdateRequest()
-	if !r.Decode(req) {
-		return
-	}
+// serveStreamsGroupTopologyDescriptionUpdate answers as Apache Kafka does without its plug-in for
+// descriptions (KIP-1331). No heartbeat asks for one.
+func (b *Broker) serveStreamsGroupTopologyDescriptionUpdate(
+	r *wire.Request, req *kmsg.StreamsGroupTopologyDescriptionUpdateRequest,
+) {
 	resp := kmsg.NewPtrStreamsGroupTopologyDescriptionUpdateResponse()
 	if code := b.client(r).Check(acl.Group, req.Group); code != kerr.None {
 		resp.ErrorCode = int16(code)

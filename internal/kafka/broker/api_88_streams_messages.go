@@ -6,6 +6,7 @@ import (
 	"github.com/kalda/kalda/internal/core/group"
 	"github.com/kalda/kalda/internal/core/streams"
 	"github.com/kalda/kalda/internal/format/kerr"
+	"github.com/kalda/kalda/internal/format/nullable"
 	"github.com/kalda/kalda/internal/format/record"
 )
 
@@ -86,7 +87,7 @@ func streamsAssignment(tasks *record.TasksByRole) kmsg.StreamsAssignment {
 
 func streamsHeartbeatResponse(member string, out *group.StreamsHeartbeatReply) kmsg.Response {
 	resp := kmsg.NewPtrStreamsGroupHeartbeatResponse()
-	resp.ErrorCode, resp.ErrorMessage = int16(out.Code), strOrNil(out.Message)
+	resp.ErrorCode, resp.ErrorMessage = int16(out.Code), nullable.String(out.Message)
 	resp.Status = []kmsg.StreamsGroupHeartbeatResponseStatus{}
 	if out.Code != kerr.None {
 		return resp

@@ -12,6 +12,7 @@ import (
 	"github.com/kalda/kalda/internal/core/group"
 	"github.com/kalda/kalda/internal/core/streams"
 	"github.com/kalda/kalda/internal/format/kerr"
+	"github.com/kalda/kalda/internal/format/nullable"
 	"github.com/kalda/kalda/internal/format/record"
 	"github.com/kalda/kalda/internal/kafka/wire"
 )
@@ -19,11 +20,7 @@ import (
 // descriptionNotStored is the status of a topology's description if no plug-in has stored one (KIP-1331).
 const descriptionNotStored = 1
 
-func (b *Broker) serveStreamsGroupDescribe(r *wire.Request) {
-	req := kmsg.NewPtrStreamsGroupDescribeRequest()
-	if !r.Decode(req) {
-		return
-	}
+func (b *Broker) serveStreamsGroupDescribe(r *wire.Request, req *kmsg.StreamsGroupDescribeRequest) {
 	client, img := b.client(r), b.Image()
 	isHidden := func(topic string) bool { return !client.Permits(acl.Topic, topic) }
 	resp := kmsg.NewPtrStreamsGroupDescribeResponse()
@@ -47,7 +44,7 @@ func (b *Broker) serveStreamsGroupDescribe(r *wire.Request) {
 					Message: "The described group uses topics that the client is not authorized to describe.",
 				}
 			}
-			if g.ErrorCode, g.ErrorMessage = int16(out.Code), strOrNil(out.Message); out.Code != kerr.None {
+			if g.ErrorCode, g.ErrorMessage = int16(out.Code), nullable.String(out.Message); out.Code != kerr.None {
 				return
 			}
 			g.State, g.Epoch, g.AssignmentEpoch = out.State, out.Epoch, out.AssignmentEpoch

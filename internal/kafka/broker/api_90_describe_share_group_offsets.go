@@ -8,16 +8,13 @@ import (
 	"github.com/kalda/kalda/internal/core/meta"
 	"github.com/kalda/kalda/internal/core/share"
 	"github.com/kalda/kalda/internal/format/kerr"
+	"github.com/kalda/kalda/internal/format/nullable"
 	"github.com/kalda/kalda/internal/kafka/authorizer"
 	"github.com/kalda/kalda/internal/kafka/sharepartition"
 	"github.com/kalda/kalda/internal/kafka/wire"
 )
 
-func (b *Broker) serveDescribeShareGroupOffsets(r *wire.Request) {
-	req := kmsg.NewPtrDescribeShareGroupOffsetsRequest()
-	if !r.Decode(req) {
-		return
-	}
+func (b *Broker) serveDescribeShareGroupOffsets(r *wire.Request, req *kmsg.DescribeShareGroupOffsetsRequest) {
 	client := b.client(r)
 	img := b.Image()
 	resp := kmsg.NewPtrDescribeShareGroupOffsetsResponse()
@@ -114,7 +111,7 @@ func (b *Broker) fillShareOffsets(
 	b.persister.SubmitAll(g.GroupID, known, request, func(outs []share.Answer) {
 		for i := range outs {
 			out, p := &outs[i], at[i]
-			if p.ErrorCode, p.ErrorMessage = int16(out.Code), strOrNil(out.Message); out.Code == kerr.None {
+			if p.ErrorCode, p.ErrorMessage = int16(out.Code), nullable.String(out.Message); out.Code == kerr.None {
 				p.StartOffset, p.LeaderEpoch = out.State.StartOffset, out.State.LeaderEpoch
 			}
 		}

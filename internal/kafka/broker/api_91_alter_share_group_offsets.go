@@ -8,22 +8,19 @@ import (
 	"github.com/kalda/kalda/internal/core/meta"
 	"github.com/kalda/kalda/internal/core/share"
 	"github.com/kalda/kalda/internal/format/kerr"
+	"github.com/kalda/kalda/internal/format/nullable"
 	"github.com/kalda/kalda/internal/kafka/wire"
 )
 
 // serveAlterShareGroupOffsets works in three steps. The group coordinator records that the partitions are
 // being initialized, the share coordinators initialize them with the new offsets, and the group coordinator
 // records the results.
-func (b *Broker) serveAlterShareGroupOffsets(r *wire.Request) {
-	req := kmsg.NewPtrAlterShareGroupOffsetsRequest()
-	if !r.Decode(req) {
-		return
-	}
+func (b *Broker) serveAlterShareGroupOffsets(r *wire.Request, req *kmsg.AlterShareGroupOffsetsRequest) {
 	client := b.client(r)
 	img := b.Image()
 	resp := kmsg.NewPtrAlterShareGroupOffsetsResponse()
 	if img.Feature(meta.FeatureShare) < 1 {
-		resp.ErrorCode, resp.ErrorMessage = int16(kerr.UnsupportedVersion), strOrNil(unsupportedVersionMessage)
+		resp.ErrorCode, resp.ErrorMessage = int16(kerr.UnsupportedVersion), new(unsupportedVersionMessage)
 		r.Reply(resp)
 		return
 	}
@@ -57,7 +54,7 @@ func (b *Broker) serveAlterShareGroupOffsets(r *wire.Request) {
 	}
 	submitToGroup(b, req.GroupID, in, func(out *group.AlterShareOffsetsReply) {
 		if out.Code != kerr.None {
-			resp.ErrorCode, resp.ErrorMessage, resp.Topics = int16(out.Code), strOrNil(out.Message), nil
+			resp.ErrorCode, resp.ErrorMessage, resp.Topics = int16(out.Code), nullable.String(out.Message), nil
 			r.Reply(resp)
 			return
 		}
@@ -66,12 +63,12 @@ func (b *Broker) serveAlterShareGroupOffsets(r *wire.Request) {
 			if at[i].ErrorCode = int16(code); code == kerr.None {
 				begun = append(begun, at[i])
 			} else {
-				at[i].ErrorMessage = strOrNil(unknownPartitionMessage)
+				at[i].ErrorMessage = nullable.String(unknownPartitionMessage)
 			}
 		}
 		b.initializeShareState(req.GroupID, out.ToInitialize, func(outs []share.Answer) {
 			for i := range outs {
-				begun[i].ErrorCode, begun[i].ErrorMessage = int16(outs[i].Code), strOrNil(outs[i].Message)
+				begun[i].ErrorCode, begun[i].ErrorMessage = int16(outs[i].Code), nullable.String(outs[i].Message)
 			}
 			r.Reply(resp)
 		})

@@ -10,19 +10,16 @@ import (
 	"github.com/kalda/kalda/internal/core/meta"
 	"github.com/kalda/kalda/internal/core/share"
 	"github.com/kalda/kalda/internal/format/kerr"
+	"github.com/kalda/kalda/internal/format/nullable"
 	"github.com/kalda/kalda/internal/kafka/wire"
 )
 
-func (b *Broker) serveDeleteShareGroupOffsets(r *wire.Request) {
-	req := kmsg.NewPtrDeleteShareGroupOffsetsRequest()
-	if !r.Decode(req) {
-		return
-	}
+func (b *Broker) serveDeleteShareGroupOffsets(r *wire.Request, req *kmsg.DeleteShareGroupOffsetsRequest) {
 	client := b.client(r)
 	img := b.Image()
 	resp := kmsg.NewPtrDeleteShareGroupOffsetsResponse()
 	if img.Feature(meta.FeatureShare) < 1 {
-		resp.ErrorCode, resp.ErrorMessage = int16(kerr.UnsupportedVersion), strOrNil(unsupportedVersionMessage)
+		resp.ErrorCode, resp.ErrorMessage = int16(kerr.UnsupportedVersion), new(unsupportedVersionMessage)
 		r.Reply(resp)
 		return
 	}
@@ -43,7 +40,7 @@ func (b *Broker) serveDeleteShareGroupOffsets(r *wire.Request) {
 	}
 	submitToGroup(b, req.GroupID, in, func(out *group.DeleteShareOffsetsReply) {
 		if out.Code != kerr.None {
-			resp.ErrorCode, resp.ErrorMessage = int16(out.Code), strOrNil(out.Message)
+			resp.ErrorCode, resp.ErrorMessage = int16(out.Code), nullable.String(out.Message)
 			r.Reply(resp)
 			return
 		}
@@ -74,9 +71,9 @@ func deletedOffsetsResults(
 ) (out []kmsg.DeleteShareGroupOffsetsResponseTopic) {
 	for i, o := range each {
 		t := kmsg.NewDeleteShareGroupOffsetsResponseTopic()
-		t.Topic, t.TopicID, t.ErrorCode, t.ErrorMessage = names[i], o.ID, int16(o.Code), strOrNil(o.Message)
+		t.Topic, t.TopicID, t.ErrorCode, t.ErrorMessage = names[i], o.ID, int16(o.Code), nullable.String(o.Message)
 		if failure, ok := failed[o.ID]; ok && o.Code == kerr.None {
-			t.ErrorCode, t.ErrorMessage = int16(failure.Code), strOrNil(failure.Message)
+			t.ErrorCode, t.ErrorMessage = int16(failure.Code), nullable.String(failure.Message)
 		}
 		out = append(out, t)
 	}

@@ -42,53 +42,61 @@ func (b *Broker) dataAPIs() []wire.API {
 			Key: 1, Min: 4, Max: 18, ReuseRequest: true, Serve: b.serveFetch,
 			Access: needs{Topic: acl.Read, Cluster: acl.ClusterAction},
 		},
-		{Key: 2, Min: 1, Max: 11, Serve: b.serveListOffsets, Access: needs{Topic: acl.Describe}},
-		{Key: 21, Min: 0, Max: 2, Serve: b.serveDeleteRecords, Access: needs{Topic: acl.Delete}},
+		{Key: 2, Min: 1, Max: 11, Serve: wire.Decoded(b.serveListOffsets), Access: needs{Topic: acl.Describe}},
+		{Key: 21, Min: 0, Max: 2, Serve: wire.Decoded(b.serveDeleteRecords), Access: needs{Topic: acl.Delete}},
 		{
-			Key: 22, Min: 0, Max: 5, Serve: b.serveInitProducerID,
+			Key: 22, Min: 0, Max: 5, Serve: wire.Decoded(b.serveInitProducerID),
 			Access: needs{Txn: acl.Write, Cluster: acl.IdempotentWrite, Topic: acl.Write},
 		},
 		{
-			Key: 23, Min: 2, Max: 4, Serve: b.serveOffsetForLeaderEpoch,
+			Key: 23, Min: 2, Max: 4, Serve: wire.Decoded(b.serveOffsetForLeaderEpoch),
 			Access: needs{Cluster: acl.ClusterAction, Topic: acl.Describe},
 		},
-		{Key: 61, Min: 0, Max: 0, Serve: b.serveDescribeProducers, Access: needs{Topic: acl.Read}},
+		{Key: 61, Min: 0, Max: 0, Serve: wire.Decoded(b.serveDescribeProducers), Access: needs{Topic: acl.Read}},
 	}
 }
 
 // adminAPIs returns the APIs for cluster metadata, log directories and configs.
 func (b *Broker) adminAPIs() []wire.API {
 	return []wire.API{
-		{Key: int16(kmsg.Metadata), Min: 0, Max: 13, Serve: b.serveMetadata, Access: needs{Topic: acl.Describe}},
-		{Key: int16(kmsg.ApiVersions), Min: 0, Max: 5, Serve: b.ServeApiVersions, Access: wire.Public},
 		{
-			Key: int16(kmsg.AlterConfigs), Min: 0, Max: 2, Serve: b.serveAlterConfigs,
+			Key: int16(kmsg.Metadata), Min: 0, Max: 13, Serve: wire.Decoded(b.serveMetadata),
+			Access: needs{Topic: acl.Describe},
+		},
+		{
+			Key: int16(kmsg.ApiVersions), Min: 0, Max: 5, Serve: wire.Decoded(b.ServeApiVersions), Access: wire.Public,
+		},
+		{
+			Key: int16(kmsg.AlterConfigs), Min: 0, Max: 2, Serve: wire.Decoded(b.serveAlterConfigs),
 			Access: needs{Cluster: acl.AlterConfigs},
 		},
 		{
-			Key: int16(kmsg.AlterReplicaLogDirs), Min: 1, Max: 2, Serve: b.serveAlterReplicaLogDirs,
+			Key: int16(kmsg.AlterReplicaLogDirs), Min: 1, Max: 2, Serve: wire.Decoded(b.serveAlterReplicaLogDirs),
 			Access: b.onCluster(acl.Alter),
 		},
 		{
-			Key: int16(kmsg.DescribeLogDirs), Min: 1, Max: 5, Serve: b.serveDescribeLogDirs,
+			Key: int16(kmsg.DescribeLogDirs), Min: 1, Max: 5, Serve: wire.Decoded(b.serveDescribeLogDirs),
 			Access: b.onCluster(acl.Describe),
 		},
 		{
-			Key: int16(kmsg.IncrementalAlterConfigs), Min: 0, Max: 1, Serve: b.serveIncrementalAlterConfigs,
-			Access: needs{Cluster: acl.AlterConfigs},
+			Key: int16(kmsg.IncrementalAlterConfigs), Min: 0, Max: 1,
+			Serve: wire.Decoded(b.serveIncrementalAlterConfigs), Access: needs{Cluster: acl.AlterConfigs},
 		},
 		{
-			Key: int16(kmsg.DescribeClientQuotas), Min: 0, Max: 1, Serve: b.serveDescribeClientQuotas,
-			Access: b.onCluster(acl.DescribeConfigs),
-		},
-		{Key: int16(kmsg.DescribeCluster), Min: 0, Max: 2, Serve: b.serveDescribeCluster, Access: wire.Public},
-		{
-			Key: int16(kmsg.ListConfigResources), Min: 0, Max: 1, Serve: b.serveListConfigResources,
+			Key: int16(kmsg.DescribeClientQuotas), Min: 0, Max: 1, Serve: wire.Decoded(b.serveDescribeClientQuotas),
 			Access: b.onCluster(acl.DescribeConfigs),
 		},
 		{
-			Key: int16(kmsg.DescribeTopicPartitions), Min: 0, Max: 0, Serve: b.serveDescribeTopicPartitions,
-			Access: needs{Topic: acl.Describe},
+			Key: int16(kmsg.DescribeCluster), Min: 0, Max: 2, Serve: wire.Decoded(b.serveDescribeCluster),
+			Access: wire.Public,
+		},
+		{
+			Key: int16(kmsg.ListConfigResources), Min: 0, Max: 1, Serve: wire.Decoded(b.serveListConfigResources),
+			Access: b.onCluster(acl.DescribeConfigs),
+		},
+		{
+			Key: int16(kmsg.DescribeTopicPartitions), Min: 0, Max: 0,
+			Serve: wire.Decoded(b.serveDescribeTopicPartitions), Access: needs{Topic: acl.Describe},
 		},
 	}
 }
@@ -96,7 +104,7 @@ func (b *Broker) adminAPIs() []wire.API {
 // forwardedAPIs returns the APIs that the controller authorizes and carries out.
 func (b *Broker) forwardedAPIs() []wire.API {
 	apis := []wire.API{
-		{Key: int16(kmsg.CreateTopics), Min: 2, Max: 7, Serve: b.serveCreateTopics},
+		{Key: int16(kmsg.CreateTopics), Min: 2, Max: 7, Serve: wire.Decoded(b.serveCreateTopics)},
 		{Key: int16(kmsg.DeleteTopics), Min: 1, Max: 6},
 		{Key: int16(kmsg.CreatePartitions), Min: 0, Max: 3},
 		{Key: int16(kmsg.AlterClientQuotas), Min: 0, Max: 1},
@@ -138,40 +146,49 @@ func (b *Broker) groupAPIs() []wire.API {
 		return nil
 	}
 	return []wire.API{
-		{Key: 8, Min: 2, Max: 10, Serve: b.serveOffsetCommit, Access: needs{Group: acl.Read, Topic: acl.Read}},
 		{
-			Key: 9, Min: 1, Max: 10, Serve: b.serveOffsetFetch,
+			Key: 8, Min: 2, Max: 10, Serve: wire.Decoded(b.serveOffsetCommit),
+			Access: needs{Group: acl.Read, Topic: acl.Read},
+		},
+		{
+			Key: 9, Min: 1, Max: 10, Serve: wire.Decoded(b.serveOffsetFetch),
 			Access: needs{Group: acl.Describe, Topic: acl.Describe},
 		},
-		{Key: 11, Min: 0, Max: 9, Serve: b.serveJoinGroup, Access: needs{Group: acl.Read, Topic: acl.Describe}},
-		{Key: 12, Min: 0, Max: 4, Serve: b.serveHeartbeat, Access: needs{Group: acl.Read}},
-		{Key: 13, Min: 0, Max: 5, Serve: b.serveLeaveGroup, Access: needs{Group: acl.Read}},
-		{Key: 14, Min: 0, Max: 5, Serve: b.serveSyncGroup, Access: needs{Group: acl.Read}},
-		{Key: 15, Min: 0, Max: 6, Serve: b.serveDescribeGroups, Access: needs{Group: acl.Describe}},
 		{
-			Key: 16, Min: 0, Max: 5, Serve: b.serveListGroups,
+			Key: 11, Min: 0, Max: 9, Serve: wire.Decoded(b.serveJoinGroup),
+			Access: needs{Group: acl.Read, Topic: acl.Describe},
+		},
+		{Key: 12, Min: 0, Max: 4, Serve: wire.Decoded(b.serveHeartbeat), Access: needs{Group: acl.Read}},
+		{Key: 13, Min: 0, Max: 5, Serve: wire.Decoded(b.serveLeaveGroup), Access: needs{Group: acl.Read}},
+		{Key: 14, Min: 0, Max: 5, Serve: wire.Decoded(b.serveSyncGroup), Access: needs{Group: acl.Read}},
+		{Key: 15, Min: 0, Max: 6, Serve: wire.Decoded(b.serveDescribeGroups), Access: needs{Group: acl.Describe}},
+		{
+			Key: 16, Min: 0, Max: 5, Serve: wire.Decoded(b.serveListGroups),
 			Access: needs{Cluster: acl.Describe, Group: acl.Describe},
 		},
-		{Key: 42, Min: 0, Max: 3, Serve: b.serveDeleteGroups, Access: needs{Group: acl.Delete}},
-		{Key: 47, Min: 0, Max: 0, Serve: b.serveOffsetDelete, Access: needs{Group: acl.Delete, Topic: acl.Read}},
+		{Key: 42, Min: 0, Max: 3, Serve: wire.Decoded(b.serveDeleteGroups), Access: needs{Group: acl.Delete}},
 		{
-			Key: 68, Min: 0, Max: 1, Serve: b.serveConsumerGroupHeartbeat,
+			Key: 47, Min: 0, Max: 0, Serve: wire.Decoded(b.serveOffsetDelete),
+			Access: needs{Group: acl.Delete, Topic: acl.Read},
+		},
+		{
+			Key: 68, Min: 0, Max: 1, Serve: wire.Decoded(b.serveConsumerGroupHeartbeat),
 			Access: needs{Group: acl.Read, Topic: acl.Describe},
 		},
 		{
-			Key: 69, Min: 0, Max: 1, Serve: b.serveConsumerGroupDescribe,
+			Key: 69, Min: 0, Max: 1, Serve: wire.Decoded(b.serveConsumerGroupDescribe),
 			Access: needs{Group: acl.Describe, Topic: acl.Describe},
 		},
 		{
-			Key: 88, Min: 0, Max: 1, Serve: b.serveStreamsGroupHeartbeat,
+			Key: 88, Min: 0, Max: 1, Serve: wire.Decoded(b.serveStreamsGroupHeartbeat),
 			Access: needs{Group: acl.Read, Topic: acl.Describe},
 		},
 		{
-			Key: 89, Min: 0, Max: 1, Serve: b.serveStreamsGroupDescribe,
+			Key: 89, Min: 0, Max: 1, Serve: wire.Decoded(b.serveStreamsGroupDescribe),
 			Access: needs{Group: acl.Describe, Topic: acl.Describe},
 		},
 		{
-			Key: 93, Min: 0, Max: 0, Serve: b.serveStreamsGroupTopologyDescriptionUpdate,
+			Key: 93, Min: 0, Max: 0, Serve: wire.Decoded(b.serveStreamsGroupTopologyDescriptionUpdate),
 			Access: needs{Group: acl.Read},
 		},
 	}
@@ -181,7 +198,7 @@ func (b *Broker) groupAPIs() []wire.API {
 func (b *Broker) txnAPIs() (apis []wire.API) {
 	if b.cfg.Groups != nil || b.cfg.Transactions != nil {
 		apis = append(apis, wire.API{
-			Key: 10, Min: 0, Max: 6, Serve: b.serveFindCoordinator,
+			Key: 10, Min: 0, Max: 6, Serve: wire.Decoded(b.serveFindCoordinator),
 			Access: needs{Group: acl.Describe, Txn: acl.Describe, Cluster: acl.ClusterAction},
 		})
 	}
@@ -190,27 +207,29 @@ func (b *Broker) txnAPIs() (apis []wire.API) {
 	}
 	return append(apis,
 		wire.API{
-			Key: 24, Min: 0, Max: 5, Serve: b.serveAddPartitionsToTxn,
+			Key: 24, Min: 0, Max: 5, Serve: wire.Decoded(b.serveAddPartitionsToTxn),
 			Access: needs{Txn: acl.Write, Topic: acl.Write, Cluster: acl.ClusterAction},
 		},
 		wire.API{
-			Key: 25, Min: 0, Max: 4, Serve: b.serveAddOffsetsToTxn,
+			Key: 25, Min: 0, Max: 4, Serve: wire.Decoded(b.serveAddOffsetsToTxn),
 			Access: needs{Txn: acl.Write, Group: acl.Read},
 		},
-		wire.API{Key: 26, Min: 0, Max: 5, Serve: b.serveEndTxn, Access: needs{Txn: acl.Write}},
+		wire.API{Key: 26, Min: 0, Max: 5, Serve: wire.Decoded(b.serveEndTxn), Access: needs{Txn: acl.Write}},
 		wire.API{
-			Key: 27, Min: 1, Max: 2, Serve: b.serveWriteTxnMarkers,
+			Key: 27, Min: 1, Max: 2, Serve: wire.Decoded(b.serveWriteTxnMarkers),
 			Access: needs{Cluster: acl.ClusterAction},
 		},
 		wire.API{
-			Key: 28, Min: 0, Max: 6, Serve: b.serveTxnOffsetCommit,
+			Key: 28, Min: 0, Max: 6, Serve: wire.Decoded(b.serveTxnOffsetCommit),
 			Access: needs{Txn: acl.Write, Group: acl.Read, Topic: acl.Read},
 		},
 		wire.API{
-			Key: 65, Min: 0, Max: 0, Serve: b.serveDescribeTransactions,
+			Key: 65, Min: 0, Max: 0, Serve: wire.Decoded(b.serveDescribeTransactions),
 			Access: needs{Txn: acl.Describe, Topic: acl.Describe},
 		},
-		wire.API{Key: 66, Min: 0, Max: 2, Serve: b.serveListTransactions, Access: needs{Txn: acl.Describe}},
+		wire.API{
+			Key: 66, Min: 0, Max: 2, Serve: wire.Decoded(b.serveListTransactions), Access: needs{Txn: acl.Describe},
+		},
 	)
 }
 
@@ -221,23 +240,23 @@ func (b *Broker) shareGroupAPIs() []wire.API {
 	}
 	return []wire.API{
 		{
-			Key: 76, Min: 1, Max: 1, Serve: b.serveShareGroupHeartbeat,
+			Key: 76, Min: 1, Max: 1, Serve: wire.Decoded(b.serveShareGroupHeartbeat),
 			Access: needs{Group: acl.Read, Topic: acl.Describe},
 		},
 		{
-			Key: 77, Min: 1, Max: 1, Serve: b.serveShareGroupDescribe,
+			Key: 77, Min: 1, Max: 1, Serve: wire.Decoded(b.serveShareGroupDescribe),
 			Access: needs{Group: acl.Describe, Topic: acl.Describe},
 		},
 		{
-			Key: 90, Min: 0, Max: 1, Serve: b.serveDescribeShareGroupOffsets,
+			Key: 90, Min: 0, Max: 1, Serve: wire.Decoded(b.serveDescribeShareGroupOffsets),
 			Access: needs{Group: acl.Describe, Topic: acl.Describe},
 		},
 		{
-			Key: 91, Min: 0, Max: 0, Serve: b.serveAlterShareGroupOffsets,
+			Key: 91, Min: 0, Max: 0, Serve: wire.Decoded(b.serveAlterShareGroupOffsets),
 			Access: needs{Group: acl.Read, Topic: acl.Read},
 		},
 		{
-			Key: 92, Min: 0, Max: 0, Serve: b.serveDeleteShareGroupOffsets,
+			Key: 92, Min: 0, Max: 0, Serve: wire.Decoded(b.serveDeleteShareGroupOffsets),
 			Access: needs{Group: acl.Delete, Topic: acl.Read},
 		},
 	}
@@ -253,18 +272,27 @@ func (b *Broker) sharePartitionAPIs() []wire.API {
 	return []wire.API{
 		{Key: 78, Min: 1, Max: 2, Serve: b.serveShareFetch, Access: needs{Group: acl.Read, Topic: acl.Read}},
 		{
-			Key: 79, Min: 1, Max: 2, Serve: b.serveShareAcknowledge,
+			Key: 79, Min: 1, Max: 2, Serve: wire.Decoded(b.serveShareAcknowledge),
 			Access: needs{Group: acl.Read, Topic: acl.Read},
 		},
 		{
-			Key: 83, Min: 0, Max: 0, Serve: b.serveInitializeShareGroupState,
+			Key: 83, Min: 0, Max: 0, Serve: wire.Decoded(b.serveInitializeShareGroupState),
 			Access: needs{Cluster: acl.ClusterAction},
 		},
-		{Key: 84, Min: 0, Max: 0, Serve: b.serveReadShareGroupState, Access: needs{Cluster: acl.ClusterAction}},
-		{Key: 85, Min: 0, Max: 1, Serve: b.serveWriteShareGroupState, Access: needs{Cluster: acl.ClusterAction}},
-		{Key: 86, Min: 0, Max: 0, Serve: b.serveDeleteShareGroupState, Access: needs{Cluster: acl.ClusterAction}},
 		{
-			Key: 87, Min: 0, Max: 1, Serve: b.serveReadShareGroupStateSummary,
+			Key: 84, Min: 0, Max: 0, Serve: wire.Decoded(b.serveReadShareGroupState),
+			Access: needs{Cluster: acl.ClusterAction},
+		},
+		{
+			Key: 85, Min: 0, Max: 1, Serve: wire.Decoded(b.serveWriteShareGroupState),
+			Access: needs{Cluster: acl.ClusterAction},
+		},
+		{
+			Key: 86, Min: 0, Max: 0, Serve: wire.Decoded(b.serveDeleteShareGroupState),
+			Access: needs{Cluster: acl.ClusterAction},
+		},
+		{
+			Key: 87, Min: 0, Max: 1, Serve: wire.Decoded(b.serveReadShareGroupStateSummary),
 			Access: needs{Cluster: acl.ClusterAction},
 		},
 	}
@@ -277,10 +305,13 @@ func (b *Broker) telemetryAPIs() []wire.API {
 	}
 	return []wire.API{
 		{
-			Key: int16(kmsg.GetTelemetrySubscriptions), Min: 0, Max: 0, Serve: b.serveGetTelemetrySubscriptions,
+			Key: int16(kmsg.GetTelemetrySubscriptions), Min: 0, Max: 0,
+			Serve: wire.Decoded(b.serveGetTelemetrySubscriptions), Access: wire.Public,
+		},
+		{
+			Key: int16(kmsg.PushTelemetry), Min: 0, Max: 0, Serve: wire.Decoded(b.servePushTelemetry),
 			Access: wire.Public,
 		},
-		{Key: int16(kmsg.PushTelemetry), Min: 0, Max: 0, Serve: b.servePushTelemetry, Access: wire.Public},
 	}
 }
 

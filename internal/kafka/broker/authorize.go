@@ -10,6 +10,7 @@ import (
 	"github.com/kalda/kalda/internal/core/group"
 	"github.com/kalda/kalda/internal/core/meta"
 	"github.com/kalda/kalda/internal/format/kerr"
+	"github.com/kalda/kalda/internal/format/nullable"
 	"github.com/kalda/kalda/internal/kafka/authorizer"
 	"github.com/kalda/kalda/internal/kafka/partition"
 	"github.com/kalda/kalda/internal/kafka/wire"
@@ -119,7 +120,7 @@ func hasHiddenTopic(client authorizer.Session, img *meta.Image, assignment []gro
 
 // denialFields returns the error code and message that a response carries after a failed authorization.
 func denialFields(code kerr.Code) (int16, *string) {
-	return int16(code), strOrNil(acl.DenialMessage(code))
+	return int16(code), nullable.String(acl.DenialMessage(code))
 }
 
 // refuseRequest builds the error response for a request whose sender lacks the cluster permission that the

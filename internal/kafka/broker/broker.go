@@ -93,9 +93,6 @@ func New(cfg Config) (*Broker, error) {
 	return b, nil
 }
 
-// Config returns the broker's configuration, with the defaults filled in.
-func (b *Broker) Config() *Config { return &b.cfg }
-
 // Image returns the newest metadata whose partitions are ready.
 func (b *Broker) Image() *meta.Image { return b.image.Load() }
 

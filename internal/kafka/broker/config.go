@@ -1,6 +1,7 @@
 package broker
 
 import (
+	"cmp"
 	"log/slog"
 	"time"
 
@@ -25,7 +26,6 @@ type Config struct {
 
 	NodeID    meta.NodeID
 	ClusterID string
-	Rack      string
 	// KRaftVersion returns the quorum's level of kraft.version; nil means 0.
 	KRaftVersion func() int16
 	// Incarnation identifies this run in the broker's registration.
@@ -117,53 +117,41 @@ type Config struct {
 }
 
 func (c *Config) fillDefaults() {
-	orDefault(&c.FetchMaxBytes, 55<<20)
-	orDefault(&c.FetchSessions, 1000)
-	orDefault(&c.MaxRequestPartitions, 2000)
-	orDefault(&c.ProducerExpiry, 24*time.Hour)
-	orDefault(&c.ProducerExpiryCheck, 10*time.Minute)
-	orDefault(&c.HWCheckpoint, 5*time.Second)
-	orDefault(&c.RecoveryCheckpoint, time.Minute)
-	orDefault(&c.RetentionCheck, 5*time.Minute)
-	orDefault(&c.InitialTaskDelay, 30*time.Second)
-	orDefault(&c.RecoveryThreads, 2)
-	orDefault(&c.DefaultPartitions, 1)
-	orDefault(&c.DefaultReplication, 1)
-	orDefault(&c.OffsetsPartitions, 50)
-	orDefault(&c.OffsetsReplication, 3)
-	orDefault(&c.TransactionPartitions, 50)
-	orDefault(&c.TelemetryMaxBytes, 1<<20)
-	orDefault(&c.TelemetryClients, 1000)
-	orDefault(&c.TelemetryMetrics, 1000)
-	orDefault(&c.QuotaSamples, 11)
-	orDefault(&c.QuotaWindow, time.Second)
-	orDefault(&c.QuotaClients, 10000)
-	if c.FS == nil {
-		c.FS = vfs.OS()
-	}
-	if c.Log == nil {
-		c.Log = slog.Default()
-	}
-	if c.Metrics == nil {
-		c.Metrics = new(Metrics)
-	}
+	c.FetchMaxBytes = cmp.Or(c.FetchMaxBytes, 55<<20)
+	c.FetchSessions = cmp.Or(c.FetchSessions, 1000)
+	c.MaxRequestPartitions = cmp.Or(c.MaxRequestPartitions, 2000)
+	c.ProducerExpiry = cmp.Or(c.ProducerExpiry, 24*time.Hour)
+	c.ProducerExpiryCheck = cmp.Or(c.ProducerExpiryCheck, 10*time.Minute)
+	c.HWCheckpoint = cmp.Or(c.HWCheckpoint, 5*time.Second)
+	c.RecoveryCheckpoint = cmp.Or(c.RecoveryCheckpoint, time.Minute)
+	c.RetentionCheck = cmp.Or(c.RetentionCheck, 5*time.Minute)
+	c.InitialTaskDelay = cmp.Or(c.InitialTaskDelay, 30*time.Second)
+	c.RecoveryThreads = cmp.Or(c.RecoveryThreads, 2)
+	c.DefaultPartitions = cmp.Or(c.DefaultPartitions, 1)
+	c.DefaultReplication = cmp.Or(c.DefaultReplication, 1)
+	c.OffsetsPartitions = cmp.Or(c.OffsetsPartitions, 50)
+	c.OffsetsReplication = cmp.Or(c.OffsetsReplication, 3)
+	c.TransactionPartitions = cmp.Or(c.TransactionPartitions, 50)
+	c.TelemetryMaxBytes = cmp.Or(c.TelemetryMaxBytes, 1<<20)
+	c.TelemetryClients = cmp.Or(c.TelemetryClients, 1000)
+	c.TelemetryMetrics = cmp.Or(c.TelemetryMetrics, 1000)
+	c.QuotaSamples = cmp.Or(c.QuotaSamples, 11)
+	c.QuotaWindow = cmp.Or(c.QuotaWindow, time.Second)
+	c.QuotaClients = cmp.Or(c.QuotaClients, 10000)
+	c.FS = cmp.Or(c.FS, vfs.OS())
+	c.Log = cmp.Or(c.Log, slog.Default())
+	c.Metrics = cmp.Or(c.Metrics, new(Metrics))
 	if c.Now == nil {
 		c.Now = time.Now
 	}
-	orDefault(&c.ShareSessions, 2000)
-	orDefault(&c.ShareRetryTimeout, 10*time.Second)
-	orDefault(&c.ShareRefresh, 5*time.Minute)
-	orDefault(&c.SharePrune, 5*time.Minute)
-	orDefault(&c.TxnRetry, 20*time.Millisecond)
-	orDefault(&c.TxnRetryMax, 100*time.Millisecond)
+	c.ShareSessions = cmp.Or(c.ShareSessions, 2000)
+	c.ShareRetryTimeout = cmp.Or(c.ShareRetryTimeout, 10*time.Second)
+	c.ShareRefresh = cmp.Or(c.ShareRefresh, 5*time.Minute)
+	c.SharePrune = cmp.Or(c.SharePrune, 5*time.Minute)
+	c.TxnRetry = cmp.Or(c.TxnRetry, 20*time.Millisecond)
+	c.TxnRetryMax = cmp.Or(c.TxnRetryMax, 100*time.Millisecond)
 	if c.VerifyTransactions == nil {
 		c.VerifyTransactions = func() bool { return true }
-	}
-}
-
-func orDefault[T int | int16 | int32 | time.Duration](v *T, def T) {
-	if *v == 0 {
-		*v = def
 	}
 }
 

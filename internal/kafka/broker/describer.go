@@ -33,13 +33,20 @@ func (d *Describer) APIs() []wire.API {
 	describeCluster := d.Authorizer.Cluster(acl.Describe, refuseRequest)
 	return []wire.API{
 		{
-			Key: int16(kmsg.DescribeConfigs), Min: 1, Max: 4, Serve: d.serveDescribeConfigs,
+			Key: int16(kmsg.DescribeConfigs), Min: 1, Max: 4, Serve: wire.Decoded(d.serveDescribeConfigs),
 			Access: needs{Topic: acl.DescribeConfigs, Group: acl.DescribeConfigs, Cluster: acl.DescribeConfigs},
 		},
-		{Key: int16(kmsg.DescribeACLs), Min: 1, Max: 3, Serve: d.serveDescribeACLs, Access: describeCluster},
-		{Key: int16(kmsg.DescribeUserSCRAMCredentials), Serve: d.serveDescribeUserScram, Access: describeCluster},
 		{
-			Key: int16(kmsg.DescribeDelegationToken), Min: 1, Max: 3, Serve: d.serveDescribeDelegationToken,
+			Key: int16(kmsg.DescribeACLs), Min: 1, Max: 3, Serve: wire.Decoded(d.serveDescribeACLs),
+			Access: describeCluster,
+		},
+		{
+			Key: int16(kmsg.DescribeUserSCRAMCredentials), Serve: wire.Decoded(d.serveDescribeUserScram),
+			Access: describeCluster,
+		},
+		{
+			Key: int16(kmsg.DescribeDelegationToken), Min: 1, Max: 3,
+			Serve:  wire.Decoded(d.serveDescribeDelegationToken),
 			Access: needs{Token: acl.Describe, User: acl.DescribeTokens},
 		},
 	}

@@ -8,6 +8,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kbin"
 
 	"github.com/kalda/kalda/internal/core/meta"
+	"github.com/kalda/kalda/internal/format/nullable"
 	"github.com/kalda/kalda/internal/kafka/wire"
 	"github.com/kalda/kalda/internal/kafka/wirecodec"
 )
@@ -32,7 +33,7 @@ func (b *Broker) advertisedBrokers(img *meta.Image, conn *wire.Conn, fenced bool
 			continue
 		}
 		if e := endpointOf(k, conn.Listener); e != nil {
-			list = append(list, advertisedBroker{k.ID, e.Host, int32(e.Port), strOrNil(k.Rack), k.Fenced})
+			list = append(list, advertisedBroker{k.ID, e.Host, int32(e.Port), nullable.String(k.Rack), k.Fenced})
 		}
 	}
 	sort.Slice(list, func(i, j int) bool { return list[i].id < list[j].id })
@@ -128,10 +129,7 @@ func (b *Broker) appendEndpoints(dst []byte, conn *wire.Conn, ids []int32) []byt
 		body = kbin.AppendInt32(body, int32(k.id))
 		body = wirecodec.AppendString(body, k.host, true)
 		body = kbin.AppendInt32(body, k.port)
-		rack := ""
-		if k.rack != nil {
-			rack = *k.rack
-		}
+		rack := nullable.Or(k.rack, "")
 		body = wirecodec.AppendStringOrNull(body, rack, true)
 		body = append(body, 0)
 	}

@@ -29,15 +29,12 @@ type Metrics struct {
 	NoKey                              obs.Counter
 	FetchExpired, ProduceExpired       obs.Counter // parked requests that timed out
 	ParkedFetch, ParkedProduce         obs.Gauge
-	FetchSessions, FetchSessionParts   obs.Gauge
-	FetchSessionEvictions              obs.Counter
+	FetchSessions                      obs.Gauge
 	ParkedShareFetch                   obs.Gauge
 	ShareFetchResumes                  obs.Counter   // parked ShareFetch requests that were resumed
 	ShareFetchTopics, ShareAckTopics   obs.Counter   // topics in requests: Apache's Total…RequestsPerSec
 	FailedShareFetch, FailedShareAck   obs.Counter   // topics in requests that had a failure
 	ShareWrites                        obs.Histogram // latency of writes to this broker's share coordinators
-	RecoveredLogs, RecoveredBytes      obs.Counter
-	LogFlush                           obs.Histogram
 	ProducerIDs, ProducerIDBlocks      obs.Counter
 }
 

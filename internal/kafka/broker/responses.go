@@ -8,13 +8,6 @@ import (
 // operationsNotRequested is the value of an authorized-operations field that the client did not ask for.
 const operationsNotRequested int32 = -1 << 31
 
-func strOrNil(s string) *string {
-	if s == "" {
-		return nil
-	}
-	return &s
-}
-
 // Apache's messages for UNKNOWN_TOPIC_OR_PARTITION and UNSUPPORTED_VERSION.
 const (
 	unknownPartitionMessage   = "This server does not host this topic-partition."

@@ -6,6 +6,7 @@ import (
 	"github.com/kalda/kalda/internal/core/acl"
 	"github.com/kalda/kalda/internal/core/meta"
 	"github.com/kalda/kalda/internal/format/kerr"
+	"github.com/kalda/kalda/internal/format/nullable"
 )
 
 const noAuthorizer = "No Authorizer is configured."
@@ -59,7 +60,7 @@ func (c *Controller) deleteACLs(r *request, q *kmsg.DeleteACLsRequest) {
 func deleteACLsResponse(q *kmsg.DeleteACLsRequest, results []meta.ACLDeletion) kmsg.Response {
 	resp := &kmsg.DeleteACLsResponse{Version: q.Version}
 	for _, r := range results {
-		out := kmsg.DeleteACLsResponseResult{ErrorCode: int16(r.Code), ErrorMessage: nullIfEmpty(r.Message)}
+		out := kmsg.DeleteACLsResponseResult{ErrorCode: int16(r.Code), ErrorMessage: nullable.String(r.Message)}
 		for _, b := range r.Deleted {
 			out.MatchingACLs = append(out.MatchingACLs, kmsg.DeleteACLsResponseResultMatchingACL{
 				ResourceType: kmsg.ACLResourceType(b.Resource), ResourceName: b.Name,

@@ -55,7 +55,7 @@ func decodeISRChange(
 		Recovering: p.LeaderRecoveryState == 1,
 	}
 	if q.Version < 3 {
-		in.ISR, in.Epochs = nodeIDs(p.NewISR), make([]int64, len(p.NewISR))
+		in.ISR, in.Epochs = meta.ConvertIDs[meta.NodeID](p.NewISR), make([]int64, len(p.NewISR))
 		for i := range in.Epochs {
 			in.Epochs[i] = -1
 		}

@@ -8,6 +8,7 @@ import (
 
 	"github.com/kalda/kalda/internal/core/meta"
 	"github.com/kalda/kalda/internal/format/kerr"
+	"github.com/kalda/kalda/internal/format/nullable"
 )
 
 // session is what the active controller knows about a broker besides the metadata. It is not replicated.
@@ -51,9 +52,7 @@ func (c *Controller) registerBroker(r *request, q *kmsg.BrokerRegistrationReques
 		in.PreviousEpoch = -1
 	}
 	b := &in.Broker
-	if q.Rack != nil {
-		b.Rack = *q.Rack
-	}
+	b.Rack = nullable.Or(q.Rack, "")
 	for _, e := range q.Listeners {
 		b.Endpoints = append(b.Endpoints,
 			meta.Endpoint{Name: e.Name, Host: e.Host, Port: e.Port, Protocol: e.SecurityProtocol})

@@ -1,6 +1,7 @@
 package controller
 
 import (
+	"cmp"
 	"log/slog"
 	"math/rand/v2"
 	"time"
@@ -62,34 +63,26 @@ type Config struct {
 }
 
 func (c *Config) setDefaults() {
-	orDefault(&c.SessionTimeout, 9*time.Second)
-	orDefault(&c.MaxIdle, 500*time.Millisecond)
-	orDefault(&c.RebalanceInterval, 5*time.Minute)
-	orDefault(&c.UncleanInterval, 5*time.Minute)
-	orDefault(&c.TokenCheckInterval, time.Hour)
-	orDefault(&c.Partitions, 1)
-	orDefault(&c.ReplicationFactor, 1)
-	orDefault(&c.MinISR, 1)
-	orDefault(&c.MaxRequestRecords, 10000)
-	orDefault(&c.QuotaSamples, 11)
-	orDefault(&c.QuotaWindow, time.Second)
-	orDefault(&c.QuotaClients, 10000)
+	c.SessionTimeout = cmp.Or(c.SessionTimeout, 9*time.Second)
+	c.MaxIdle = cmp.Or(c.MaxIdle, 500*time.Millisecond)
+	c.RebalanceInterval = cmp.Or(c.RebalanceInterval, 5*time.Minute)
+	c.UncleanInterval = cmp.Or(c.UncleanInterval, 5*time.Minute)
+	c.TokenCheckInterval = cmp.Or(c.TokenCheckInterval, time.Hour)
+	c.Partitions = cmp.Or(c.Partitions, 1)
+	c.ReplicationFactor = cmp.Or(c.ReplicationFactor, 1)
+	c.MinISR = cmp.Or(c.MinISR, 1)
+	c.MaxRequestRecords = cmp.Or(c.MaxRequestRecords, 10000)
+	c.QuotaSamples = cmp.Or(c.QuotaSamples, 11)
+	c.QuotaWindow = cmp.Or(c.QuotaWindow, time.Second)
+	c.QuotaClients = cmp.Or(c.QuotaClients, 10000)
 	if c.Rand == nil {
 		c.Rand = rand.New(rand.NewPCG(rand.Uint64(), rand.Uint64()))
 	}
 	if c.Fault == nil {
 		c.Fault = func(err error) { panic(err) }
 	}
-	if c.Logger == nil {
-		c.Logger = slog.New(slog.DiscardHandler)
-	}
+	c.Logger = cmp.Or(c.Logger, slog.New(slog.DiscardHandler))
 	if c.Bootstrap == nil {
 		c.Bootstrap = func() [][]byte { return nil }
-	}
-}
-
-func orDefault[T int | int16 | int32 | time.Duration](v *T, def T) {
-	if *v == 0 {
-		*v = def
 	}
 }

@@ -4,6 +4,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"github.com/kalda/kalda/internal/core/meta"
+	"github.com/kalda/kalda/internal/format/nullable"
 )
 
 func (c *Controller) alterConfigs(r *request, q *kmsg.AlterConfigsRequest) {
@@ -36,7 +37,7 @@ func alterConfigsResponse(q *kmsg.AlterConfigsRequest, result func(int) meta.Fai
 		f := result(i)
 		s := kmsg.NewAlterConfigsResponseResource()
 		s.ResourceType, s.ResourceName = q.Resources[i].ResourceType, q.Resources[i].ResourceName
-		s.ErrorCode, s.ErrorMessage = int16(f.Code), nullIfEmpty(f.Message)
+		s.ErrorCode, s.ErrorMessage = int16(f.Code), nullable.String(f.Message)
 		resp.Resources = append(resp.Resources, s)
 	}
 	return resp
@@ -69,7 +70,7 @@ func incrementalAlterConfigsResponse(
 		f := result(i)
 		s := kmsg.NewIncrementalAlterConfigsResponseResource()
 		s.ResourceType, s.ResourceName = q.Resources[i].ResourceType, q.Resources[i].ResourceName
-		s.ErrorCode, s.ErrorMessage = int16(f.Code), nullIfEmpty(f.Message)
+		s.ErrorCode, s.ErrorMessage = int16(f.Code), nullable.String(f.Message)
 		resp.Resources = append(resp.Resources, s)
 	}
 	return resp

@@ -8,6 +8,7 @@ import (
 
 	"github.com/kalda/kalda/internal/core/meta"
 	"github.com/kalda/kalda/internal/format/kerr"
+	"github.com/kalda/kalda/internal/format/nullable"
 )
 
 func (c *Controller) notController(req kmsg.Request) kmsg.Response {
@@ -125,13 +126,13 @@ func Refuse(req kmsg.Request, code kerr.Code, message string) kmsg.Response {
 	}
 	switch r := resp.(type) {
 	case *kmsg.ControllerRegistrationResponse:
-		r.ErrorMessage = nullIfEmpty(message)
+		r.ErrorMessage = nullable.String(message)
 	case *kmsg.UnregisterBrokerResponse:
-		r.ErrorMessage = nullIfEmpty(message)
+		r.ErrorMessage = nullable.String(message)
 	case *kmsg.UnregisterControllerResponse:
-		r.ErrorMessage = nullIfEmpty(message)
+		r.ErrorMessage = nullable.String(message)
 	case *kmsg.ListPartitionReassignmentsResponse:
-		r.ErrorMessage = nullIfEmpty(message)
+		r.ErrorMessage = nullable.String(message)
 	case *kmsg.BrokerRegistrationResponse:
 		r.BrokerEpoch = -1
 	case *kmsg.BrokerHeartbeatResponse:
@@ -140,12 +141,4 @@ func Refuse(req kmsg.Request, code kerr.Code, message string) kmsg.Response {
 		r.ProducerIDStart = -1
 	}
 	return resp
-}
-
-// nullIfEmpty converts s for a nullable field.
-func nullIfEmpty(s string) *string {
-	if s == "" {
-		return nil
-	}
-	return &s
 }

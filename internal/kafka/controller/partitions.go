@@ -7,6 +7,7 @@ import (
 
 	"github.com/kalda/kalda/internal/core/meta"
 	"github.com/kalda/kalda/internal/format/kerr"
+	"github.com/kalda/kalda/internal/format/nullable"
 )
 
 func (c *Controller) assignDirectories(r *request, q *kmsg.AssignReplicasToDirsRequest) {
@@ -86,7 +87,7 @@ func electLeadersResponse(
 				continue
 			}
 			p := kmsg.NewElectLeadersResponseTopicPartition()
-			p.Partition, p.ErrorCode, p.ErrorMessage = index, int16(f.Code), nullIfEmpty(f.Message)
+			p.Partition, p.ErrorCode, p.ErrorMessage = index, int16(f.Code), nullable.String(f.Message)
 			out.Partitions = append(out.Partitions, p)
 		}
 		resp.Topics = append(resp.Topics, out)

@@ -10,6 +10,7 @@ import (
 
 	"github.com/kalda/kalda/internal/core/meta"
 	"github.com/kalda/kalda/internal/core/quota"
+	"github.com/kalda/kalda/internal/format/nullable"
 	"github.com/kalda/kalda/internal/format/record"
 )
 
@@ -47,7 +48,7 @@ func quotasResponse(q *kmsg.AlterClientQuotasRequest, results []meta.QuotaResult
 	resp.Version = q.Version
 	for i := range results {
 		e := kmsg.NewAlterClientQuotasResponseEntry()
-		e.ErrorCode, e.ErrorMessage = int16(results[i].Code), nullIfEmpty(results[i].Message)
+		e.ErrorCode, e.ErrorMessage = int16(results[i].Code), nullable.String(results[i].Message)
 		for _, p := range results[i].Entity {
 			e.Entity = append(e.Entity, kmsg.AlterClientQuotasResponseEntryEntity{Type: p.Type, Name: p.Name})
 		}

@@ -7,6 +7,7 @@ import (
 
 	"github.com/kalda/kalda/internal/core/meta"
 	"github.com/kalda/kalda/internal/format/kerr"
+	"github.com/kalda/kalda/internal/format/nullable"
 )
 
 type requestedReplicas = kmsg.AlterPartitionAssignmentsRequestTopicPartition
@@ -20,7 +21,8 @@ func (c *Controller) reassign(r *request, q *kmsg.AlterPartitionAssignmentsReque
 			return meta.Failure{Code: kerr.InvalidRequest, Message: "The request names this partition twice."}
 		}
 		more, f := p.Reassign(&meta.Reassignment{
-			Topic: topic, Partition: want.Partition, Replicas: nodeIDs(want.Replicas), Cancel: want.Replicas == nil,
+			Topic: topic, Partition: want.Partition, Replicas: meta.ConvertIDs[meta.NodeID](want.Replicas),
+			Cancel:                want.Replicas == nil,
 			KeepReplicationFactor: q.Version >= 1 && !q.AllowReplicationFactorChange,
 		})
 		recs = append(recs, more...)
@@ -42,7 +44,7 @@ func reassignmentsResponse(
 			want := &q.Topics[i].Partitions[k]
 			f := result(t.Topic, want)
 			out := kmsg.NewAlterPartitionAssignmentsResponseTopicPartition()
-			out.Partition, out.ErrorCode, out.ErrorMessage = want.Partition, int16(f.Code), nullIfEmpty(f.Message)
+			out.Partition, out.ErrorCode, out.ErrorMessage = want.Partition, int16(f.Code), nullable.String(f.Message)
 			t.Partitions = append(t.Partitions, out)
 		}
 		resp.Topics = append(resp.Topics, t)
@@ -52,7 +54,7 @@ func reassignmentsResponse(
 
 func failedReassignments(q *kmsg.AlterPartitionAssignmentsRequest, f meta.Failure) kmsg.Response {
 	resp := reassignmentsResponse(q, func(string, *requestedReplicas) meta.Failure { return f })
-	resp.ErrorCode, resp.ErrorMessage = int16(f.Code), nullIfEmpty(f.Message)
+	resp.ErrorCode, resp.ErrorMessage = int16(f.Code), nullable.String(f.Message)
 	return resp
 }
 
@@ -67,8 +69,9 @@ func (c *Controller) listReassignments(r *request, q *kmsg.ListPartitionReassign
 				continue
 			}
 			p := kmsg.NewListPartitionReassignmentsResponseTopicPartition()
-			p.Partition, p.Replicas = int32(i), wireNodeIDs(part.Replicas)
-			p.AddingReplicas, p.RemovingReplicas = wireNodeIDs(part.Adding), wireNodeIDs(part.Removing)
+			p.Partition, p.Replicas = int32(i), meta.ConvertIDs[int32](part.Replicas)
+			p.AddingReplicas = meta.ConvertIDs[int32](part.Adding)
+			p.RemovingReplicas = meta.ConvertIDs[int32](part.Removing)
 			out.Partitions = append(out.Partitions, p)
 		}
 		if out.Topic = t.Name; len(out.Partitions) > 0 {
@@ -90,12 +93,4 @@ func (c *Controller) listReassignments(r *request, q *kmsg.ListPartitionReassign
 		}
 	}
 	c.active.park(parkedReply{req: r.req, reply: r.reply, resp: resp}) // What it lists must commit first.
-}
-
-func wireNodeIDs(in []meta.NodeID) []int32 {
-	out := make([]int32, len(in))
-	for i, n := range in {
-		out[i] = int32(n)
-	}
-	return out
 }

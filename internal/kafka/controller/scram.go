@@ -4,6 +4,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"github.com/kalda/kalda/internal/core/meta"
+	"github.com/kalda/kalda/internal/format/nullable"
 )
 
 func (c *Controller) alterScram(r *request, q *kmsg.AlterUserSCRAMCredentialsRequest) {
@@ -33,7 +34,7 @@ func scramResponse(q *kmsg.AlterUserSCRAMCredentialsRequest, results []meta.Scra
 	resp.SetVersion(q.GetVersion())
 	for _, r := range results {
 		e := kmsg.NewAlterUserSCRAMCredentialsResponseResult()
-		e.User, e.ErrorCode, e.ErrorMessage = r.User, int16(r.Code), nullIfEmpty(r.Message)
+		e.User, e.ErrorCode, e.ErrorMessage = r.User, int16(r.Code), nullable.String(r.Message)
 		resp.Results = append(resp.Results, e)
 	}
 	return resp

@@ -7,6 +7,7 @@ import (
 
 	"github.com/kalda/kalda/internal/core/meta"
 	"github.com/kalda/kalda/internal/format/kerr"
+	"github.com/kalda/kalda/internal/format/nullable"
 	"github.com/kalda/kalda/internal/format/principal"
 	"github.com/kalda/kalda/internal/quorum"
 )
@@ -15,9 +16,7 @@ func (c *Controller) createToken(r *request, q *kmsg.CreateDelegationTokenReques
 	in := meta.NewToken{Owner: r.from.Principal, Requester: r.from.Principal, MaxLifetime: q.MaxLifetimeMillis}
 	if name := q.OwnerPrincipalName; name != nil && *name != "" {
 		in.Owner = principal.User(*name)
-		if q.OwnerPrincipalType != nil {
-			in.Owner.Type = *q.OwnerPrincipalType
-		}
+		in.Owner.Type = nullable.Or(q.OwnerPrincipalType, in.Owner.Type)
 	}
 	for _, p := range q.Renewers {
 		in.Renewers = append(in.Renewers, principal.Principal{Type: p.PrincipalType, Name: p.PrincipalName})

@@ -8,6 +8,7 @@ import (
 	"github.com/kalda/kalda/internal/core/acl"
 	"github.com/kalda/kalda/internal/core/meta"
 	"github.com/kalda/kalda/internal/format/kerr"
+	"github.com/kalda/kalda/internal/format/nullable"
 )
 
 func (c *Controller) createTopics(r *request, q *kmsg.CreateTopicsRequest) {
@@ -44,7 +45,7 @@ func newTopic(t *kmsg.CreateTopicsRequestTopic) meta.NewTopic {
 	n := meta.NewTopic{Name: t.Topic, Partitions: t.NumPartitions, ReplicationFactor: t.ReplicationFactor}
 	for _, a := range t.ReplicaAssignment {
 		n.Assignments = append(n.Assignments,
-			meta.Assignment{Partition: a.Partition, Replicas: nodeIDs(a.Replicas)})
+			meta.Assignment{Partition: a.Partition, Replicas: meta.ConvertIDs[meta.NodeID](a.Replicas)})
 	}
 	for _, e := range t.Configs {
 		n.Configs = append(n.Configs, meta.ConfigEntry{Name: e.Name, Value: e.Value})
@@ -52,17 +53,9 @@ func newTopic(t *kmsg.CreateTopicsRequestTopic) meta.NewTopic {
 	return n
 }
 
-func nodeIDs(in []int32) []meta.NodeID {
-	out := make([]meta.NodeID, len(in))
-	for i, n := range in {
-		out[i] = meta.NodeID(n)
-	}
-	return out
-}
-
 func (c *Controller) createTopicResult(r *request, res *meta.TopicResult) kmsg.CreateTopicsResponseTopic {
 	t := kmsg.NewCreateTopicsResponseTopic()
-	t.Topic, t.ErrorCode, t.ErrorMessage = res.Name, int16(res.Code), nullIfEmpty(res.Message)
+	t.Topic, t.ErrorCode, t.ErrorMessage = res.Name, int16(res.Code), nullable.String(res.Message)
 	t.Configs = []kmsg.CreateTopicsResponseTopicConfig{}
 	if !res.OK() {
 		return t
@@ -83,7 +76,7 @@ func failedCreateTopics(q *kmsg.CreateTopicsRequest, f meta.Failure) kmsg.Respon
 	resp.Version = q.Version
 	for i := range q.Topics {
 		t := kmsg.NewCreateTopicsResponseTopic()
-		t.Topic, t.ErrorCode, t.ErrorMessage = q.Topics[i].Topic, int16(f.Code), nullIfEmpty(f.Message)
+		t.Topic, t.ErrorCode, t.ErrorMessage = q.Topics[i].Topic, int16(f.Code), nullable.String(f.Message)
 		t.Configs = []kmsg.CreateTopicsResponseTopicConfig{}
 		resp.Topics = append(resp.Topics, t)
 	}
@@ -137,8 +130,8 @@ func deleteTopicsResponse(
 			answered[ref] = true
 		}
 		t := kmsg.NewDeleteTopicsResponseTopic()
-		t.TopicID, t.ErrorCode, t.ErrorMessage = ref.ID, int16(res.Code), nullIfEmpty(res.Message)
-		t.Topic = nullIfEmpty(ref.Name)
+		t.TopicID, t.ErrorCode, t.ErrorMessage = ref.ID, int16(res.Code), nullable.String(res.Message)
+		t.Topic = nullable.String(ref.Name)
 		if ref.EmptyName {
 			t.Topic = new("")
 		}
@@ -153,7 +146,7 @@ func (c *Controller) createPartitions(r *request, q *kmsg.CreatePartitionsReques
 		t := &q.Topics[i]
 		in[i] = meta.MorePartitions{Name: t.Topic, Count: t.Count, Assigned: t.Assignment != nil}
 		for _, a := range t.Assignment {
-			in[i].Assignments = append(in[i].Assignments, nodeIDs(a.Replicas))
+			in[i].Assignments = append(in[i].Assignments, meta.ConvertIDs[meta.NodeID](a.Replicas))
 		}
 	}
 	p, throttleMs := c.throttledPlanner(r, q.Version >= 3)
@@ -174,7 +167,7 @@ func createPartitionsResponse(
 	for i := range q.Topics {
 		f := result(i)
 		t := kmsg.NewCreatePartitionsResponseTopic()
-		t.Topic, t.ErrorCode, t.ErrorMessage = q.Topics[i].Topic, int16(f.Code), nullIfEmpty(f.Message)
+		t.Topic, t.ErrorCode, t.ErrorMessage = q.Topics[i].Topic, int16(f.Code), nullable.String(f.Message)
 		resp.Topics = append(resp.Topics, t)
 	}
 	resp.Topics = dropDuplicates(resp.Topics,

@@ -20,11 +20,7 @@ const (
 
 // serveDescribeCluster answers DescribeCluster on a controller listener (KIP-919). The response lists the
 // controllers and names the active one.
-func (s *Server) serveDescribeCluster(r *wire.Request) {
-	req := kmsg.NewPtrDescribeClusterRequest()
-	if !r.Decode(req) {
-		return
-	}
+func (s *Server) serveDescribeCluster(r *wire.Request, req *kmsg.DescribeClusterRequest) {
 	resp := kmsg.NewPtrDescribeClusterResponse()
 	resp.ControllerID, resp.ClusterAuthorizedOperations = -1, operationsNotRequested
 	resp.EndpointType = endpointControllers

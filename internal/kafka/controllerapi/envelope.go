@@ -47,11 +47,7 @@ func Unwrap(req kmsg.Request, env *kmsg.EnvelopeResponse) (kmsg.Response, error)
 	return resp, peer.DecodeResponse(resp, env.ResponseData[4:])
 }
 
-func (s *Server) serveEnvelope(r *wire.Request) {
-	env := kmsg.NewPtrEnvelopeRequest()
-	if !r.Decode(env) {
-		return
-	}
+func (s *Server) serveEnvelope(r *wire.Request, env *kmsg.EnvelopeRequest) {
 	var in forwardedRequest
 	code := kerr.NotController // This applies until the ACLs are loaded, so that the broker retries.
 	if sender := s.Authorizer.For(r); sender.Ready() {

@@ -102,12 +102,15 @@ type Server struct {
 // Table returns the APIs of a controller listener. extra are those that it shares with a broker's listeners.
 func (s *Server) Table(extra ...wire.API) *wire.Table {
 	rows := []wire.API{
-		{Key: int16(kmsg.ApiVersions), Max: 5, Access: wire.Public, Serve: s.serveAPIVersions},
+		{Key: int16(kmsg.ApiVersions), Max: 5, Access: wire.Public, Serve: wire.Decoded(s.serveAPIVersions)},
 		{
-			Key: int16(kmsg.DescribeCluster), Max: 2, Serve: s.serveDescribeCluster,
+			Key: int16(kmsg.DescribeCluster), Max: 2, Serve: wire.Decoded(s.serveDescribeCluster),
 			Access: s.Authorizer.Cluster(acl.Alter, refuseDescribeCluster),
 		},
-		{Key: int16(kmsg.Envelope), Access: authorizer.Needs{Cluster: acl.ClusterAction}, Serve: s.serveEnvelope},
+		{
+			Key:    int16(kmsg.Envelope),
+			Access: authorizer.Needs{Cluster: acl.ClusterAction}, Serve: wire.Decoded(s.serveEnvelope),
+		},
 	}
 	for key, a := range apis {
 		rows = append(rows,

@@ -12,11 +12,7 @@ import (
 	"github.com/kalda/kalda/internal/peer"
 )
 
-func (s *Server) serveAPIVersions(r *wire.Request) {
-	req := kmsg.NewPtrApiVersionsRequest()
-	if !r.Decode(req) {
-		return
-	}
+func (s *Server) serveAPIVersions(r *wire.Request, req *kmsg.ApiVersionsRequest) {
 	img := s.Controller.Image()
 	resp := kmsg.NewPtrApiVersionsResponse()
 	if code := (peer.Identity{ClusterID: s.ClusterID, NodeID: s.NodeID}).Check(req); code != kerr.None {

@@ -1,6 +1,7 @@
 package coordinator
 
 import (
+	"cmp"
 	"encoding/binary"
 	"time"
 
@@ -112,9 +113,7 @@ func (g *Groups) List(in *group.List, done func(*group.Listed)) {
 		all := &group.Listed{}
 		for _, out := range outs {
 			l := out.(*group.Listed)
-			if all.Code == 0 {
-				all.Code = l.Code
-			}
+			all.Code = cmp.Or(all.Code, l.Code)
 			all.Groups = append(all.Groups, l.Groups...)
 		}
 		done(all)

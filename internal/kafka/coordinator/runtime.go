@@ -3,6 +3,7 @@ package coordinator
 import (
 	"context"
 	"log/slog"
+	"maps"
 	"slices"
 	"sync"
 
@@ -165,10 +166,7 @@ func (r *Runtime[In, Out]) SubmitToAll(in In, mustDeliver bool, done func([]Out)
 // Close closes all shards, as Resign does, and waits for their goroutines to end.
 func (r *Runtime[In, Out]) Close() {
 	r.mu.Lock()
-	shards := make([]*shard[In, Out], 0, len(r.shards))
-	for _, s := range r.shards {
-		shards = append(shards, s)
-	}
+	shards := slices.Collect(maps.Values(r.shards))
 	clear(r.shards)
 	r.closed = true
 	r.mu.Unlock()

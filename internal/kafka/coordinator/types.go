@@ -1,6 +1,7 @@
 package coordinator
 
 import (
+	"cmp"
 	"log/slog"
 	"time"
 
@@ -153,9 +154,7 @@ func (c *Config) applyDefaults() {
 	if c.Clock == nil {
 		c.Clock = realClock{}
 	}
-	if c.Log == nil {
-		c.Log = slog.Default()
-	}
+	c.Log = cmp.Or(c.Log, slog.Default())
 }
 
 type realClock struct{}

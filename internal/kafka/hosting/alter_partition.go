@@ -36,7 +36,7 @@ func (q *isrQueue) put(p *partition.Partition, c *replica.ISRChange) {
 	q.mu.Lock()
 	defer q.mu.Unlock()
 	q.changes[p] = c
-	signal(q.ready)
+	clock.Wake(q.ready)
 }
 
 func (q *isrQueue) nextBatch() isrChanges {
@@ -45,20 +45,13 @@ func (q *isrQueue) nextBatch() isrChanges {
 	next := isrChanges{}
 	for p, c := range q.changes {
 		if len(next) == maxISRChanges {
-			signal(q.ready)
+			clock.Wake(q.ready)
 			break
 		}
 		next[p] = c
 		delete(q.changes, p)
 	}
 	return next
-}
-
-func signal(ch chan struct{}) {
-	select {
-	case ch <- struct{}{}:
-	default:
-	}
 }
 
 // sendISRChanges sends the queued changes to the controller, one request at a time, until the Host closes.

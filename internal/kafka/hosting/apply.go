@@ -55,7 +55,7 @@ func (h *Host) Apply(u Update) {
 	}
 	if u.BrokersChanged {
 		for _, changed := range h.brokersChanged {
-			signal(changed)
+			clock.Wake(changed)
 		}
 	}
 	if h.active != wasActive || u.TieringChanged {
@@ -187,7 +187,7 @@ func (h *Host) onRoleChange(p *partition.Partition, old *partition.Role) {
 	role := p.Role()
 	newEpoch := role.LeaderEpoch != old.LeaderEpoch
 	if role.CatchingUp {
-		signal(h.elected)
+		clock.Wake(h.elected)
 	}
 	switch {
 	case role.Leading && (newEpoch || !old.Leading):

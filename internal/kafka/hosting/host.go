@@ -8,6 +8,7 @@ import (
 	"sync"
 	"sync/atomic"
 
+	"github.com/kalda/kalda/internal/clock"
 	"github.com/kalda/kalda/internal/core/meta"
 	"github.com/kalda/kalda/internal/core/replica"
 	"github.com/kalda/kalda/internal/kafka/fetcher"
@@ -81,7 +82,7 @@ func Open(cfg Config) (*Host, error) {
 	h.epoch.Store(-1)
 	cfg.Env.Brokers = func() replica.Brokers { return *h.brokers.Load() }
 	cfg.Env.ProposeISR = h.isr.put
-	cfg.Env.AskLeaderEnd = func() { signal(h.needLeaderEnd) }
+	cfg.Env.AskLeaderEnd = func() { clock.Wake(h.needLeaderEnd) }
 	cfg.Env.ZooKeeper, cfg.Env.Metadata = cfg.ZooKeeper, cfg.Dirs.Image
 	cfg.Dirs.Table = h.Table
 	var err error

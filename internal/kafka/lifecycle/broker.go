@@ -135,10 +135,7 @@ func (b *Broker) SinceContact() time.Duration { return time.Since(*b.lastContact
 
 // HeartbeatNow cuts the pause before the next heartbeat short.
 func (b *Broker) HeartbeatNow() {
-	select {
-	case b.wake <- struct{}{}:
-	default:
-	}
+	clock.Wake(b.wake)
 }
 
 // SetEndpoints changes what the broker advertises. Run then amends the registration, which keeps its epoch.
@@ -251,7 +248,7 @@ func (b *Broker) heartbeat(ctx context.Context) (*kmsg.BrokerHeartbeatResponse, 
 		return nil, err
 	}
 	r := resp.(*kmsg.BrokerHeartbeatResponse)
-	return r, codeError(r.ErrorCode)
+	return r, kerr.FromWire(r.ErrorCode)
 }
 
 // call sends a request to the controller, and gives up well before the session would expire (KAFKA-14392).
@@ -293,13 +290,6 @@ func (b *Broker) warnOnce(message string, err error) {
 		b.lastWarning = err.Error()
 		b.cfg.Log.Warn(message, "error", err)
 	}
-}
-
-func codeError(code int16) error {
-	if code == 0 {
-		return nil
-	}
-	return kerr.Code(code)
 }
 
 // wireIDs converts directory ids for a request. It never returns nil, which would mean "not reported".

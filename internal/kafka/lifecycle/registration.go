@@ -13,6 +13,7 @@ import (
 	"github.com/kalda/kalda/internal/clock"
 	"github.com/kalda/kalda/internal/core/meta"
 	"github.com/kalda/kalda/internal/format/kerr"
+	"github.com/kalda/kalda/internal/format/nullable"
 )
 
 // Identity is what brokers and controllers alike register.
@@ -53,9 +54,7 @@ func (b *Broker) registerOnce(ctx context.Context) error {
 	req := kmsg.NewPtrBrokerRegistrationRequest()
 	req.BrokerID, req.ClusterID, req.IncarnationID = int32(b.cfg.NodeID), b.cfg.ClusterID, b.cfg.Incarnation
 	req.PreviousBrokerEpoch, req.LogDirs = b.cfg.Replicas.PreviousEpoch(), wireIDs(b.cfg.Replicas.OnlineDirs())
-	if b.cfg.Rack != "" {
-		req.Rack = &b.cfg.Rack
-	}
+	req.Rack = nullable.String(b.cfg.Rack)
 	endpoints := *b.endpoints.Load()
 	for _, e := range endpoints {
 		req.Listeners = append(req.Listeners, kmsg.BrokerRegistrationRequestListener{
@@ -79,7 +78,7 @@ func (b *Broker) registerOnce(ctx context.Context) error {
 		b.registeredEndpoints = endpoints
 		b.cfg.Log.Info("registered with the controller", "brokerEpoch", r.BrokerEpoch)
 	}
-	return codeError(r.ErrorCode)
+	return kerr.FromWire(r.ErrorCode)
 }
 
 // amendRegistration repeats the registration, which keeps its epoch, when the endpoints have changed or
@@ -151,5 +150,5 @@ func registerController(ctx context.Context, id Identity, call Caller) error {
 	if err != nil {
 		return err
 	}
-	return codeError(resp.(*kmsg.ControllerRegistrationResponse).ErrorCode)
+	return kerr.FromWire(resp.(*kmsg.ControllerRegistrationResponse).ErrorCode)
 }

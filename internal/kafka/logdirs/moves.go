@@ -8,6 +8,7 @@ import (
 	"sync/atomic"
 	"time"
 
+	"github.com/kalda/kalda/internal/clock"
 	"github.com/kalda/kalda/internal/config/setting"
 	"github.com/kalda/kalda/internal/core/quota"
 	"github.com/kalda/kalda/internal/disk/seglog"
@@ -93,10 +94,7 @@ func (q *moveQueue) push(m *move) {
 	q.mu.Lock()
 	q.queue = append(q.queue, m)
 	q.mu.Unlock()
-	select {
-	case q.wake <- struct{}{}:
-	default:
-	}
+	clock.Wake(q.wake)
 }
 
 // run starts workers whenever moves are queued, until the broker stops.

@@ -133,7 +133,7 @@ func (l networkLog) append(ctx context.Context, data []byte) error {
 	}
 	for _, topic := range resp.(*kmsg.ProduceResponse).Topics {
 		for _, answer := range topic.Partitions {
-			return errorOf(answer.ErrorCode)
+			return kerr.FromWire(answer.ErrorCode)
 		}
 	}
 	return errNoAnswer

@@ -57,13 +57,6 @@ func (c replicaClient) call(ctx context.Context, req kmsg.Request) (kmsg.Respons
 	return c.peer.Call(ctx, req)
 }
 
-func errorOf(code int16) error {
-	if code != 0 {
-		return kerr.Code(code)
-	}
-	return nil
-}
-
 func (c replicaClient) listOffset(ctx context.Context, timestamp int64) (batch.Offset, error) {
 	part := kmsg.NewListOffsetsRequestTopicPartition()
 	part.Partition, part.CurrentLeaderEpoch, part.Timestamp = c.partition.Number, c.leaderEpoch, timestamp
@@ -78,7 +71,7 @@ func (c replicaClient) listOffset(ctx context.Context, timestamp int64) (batch.O
 	}
 	for _, topic := range resp.(*kmsg.ListOffsetsResponse).Topics {
 		for _, answer := range topic.Partitions {
-			return batch.Offset(answer.Offset), errorOf(answer.ErrorCode)
+			return batch.Offset(answer.Offset), kerr.FromWire(answer.ErrorCode)
 		}
 	}
 	return 0, errNoAnswer
@@ -117,7 +110,7 @@ func (c replicaClient) fetch(
 	}
 	for _, topic := range resp.(*kmsg.FetchResponse).Topics {
 		for _, answer := range topic.Partitions {
-			return answer, errorOf(answer.ErrorCode)
+			return answer, kerr.FromWire(answer.ErrorCode)
 		}
 	}
 	return answer, errNoAnswer
@@ -144,7 +137,7 @@ func (c replicaClient) epochEnd(ctx context.Context, epoch batch.Epoch) (batch.O
 			if batch.Epoch(answer.LeaderEpoch) != epoch {
 				answer.EndOffset = -1
 			}
-			return batch.Offset(answer.EndOffset), errorOf(answer.ErrorCode)
+			return batch.Offset(answer.EndOffset), kerr.FromWire(answer.ErrorCode)
 		}
 	}
 	return 0, errNoAnswer

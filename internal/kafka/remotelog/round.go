@@ -19,10 +19,7 @@ const (
 
 // ScheduleRound brings the next round forward, as after a change of leaders or of topics' settings.
 func (t *Tier) ScheduleRound() {
-	select {
-	case t.roundDue <- struct{}{}:
-	default:
-	}
+	clock.Wake(t.roundDue)
 }
 
 func (t *Tier) runRounds() {

@@ -2,6 +2,7 @@ package storage
 
 import (
 	"fmt"
+	"slices"
 	"time"
 
 	"github.com/kalda/kalda/internal/core/meta"
@@ -32,10 +33,7 @@ func ReadMetadataLog(fsys vfs.FS, log *seglog.Folder) (*MetadataLog, error) {
 
 // WriteSnapshot creates dir as the metadata log of a static quorum, with only a snapshot of the image in it.
 func WriteSnapshot(fsys vfs.FS, dir string, image *meta.Image) error {
-	p := formatPlan{epoch: image.Epoch}
-	for r := range image.Snapshot() {
-		p.records = append(p.records, r)
-	}
+	p := formatPlan{epoch: image.Epoch, records: slices.Collect(image.Snapshot())}
 	content, err := p.encodeSnapshot(time.Now().UnixMilli())
 	if err != nil {
 		return err

@@ -91,8 +91,6 @@ type Options struct {
 	Standalone           bool   // -s
 	NoInitialControllers bool   // -N
 	InitialControllers   string // -I
-
-	Unstable bool // unstable.feature.versions.enable
 }
 
 // Format formats the directories that are not formatted yet, and reports its progress to out. Its errors are

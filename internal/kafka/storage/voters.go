@@ -1,6 +1,7 @@
 package storage
 
 import (
+	"cmp"
 	"strconv"
 	"strings"
 
@@ -11,9 +12,7 @@ import (
 func (o *Options) voters() ([]record.Voter, error) {
 	if o.Standalone {
 		host := o.Host
-		if host == "" {
-			host = "localhost"
-		}
+		host = cmp.Or(host, "localhost")
 		return []record.Voter{o.voter(o.ID, NewID(), host, o.Port)}, nil
 	}
 	if o.InitialControllers == "" {

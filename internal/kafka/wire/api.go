@@ -4,6 +4,8 @@ import (
 	"fmt"
 
 	"github.com/twmb/franz-go/pkg/kmsg"
+
+	"github.com/kalda/kalda/internal/format/nullable"
 )
 
 // maxKey is the largest API key of Kafka 4.4.
@@ -32,8 +34,6 @@ type API struct {
 	ReuseRequest bool
 	// Pipelined requests are served while the replies to earlier ones are still deferred. See Request.Defer.
 	Pipelined bool
-	// Hidden APIs are served, but ApiVersions does not list them.
-	Hidden bool
 }
 
 // Access is the authorization that an API declares.
@@ -132,7 +132,7 @@ func (t *Table) unsupportedReason(key, version int16) string {
 func (t *Table) APIVersions() []kmsg.ApiVersionsResponseApiKey {
 	rows := make([]kmsg.ApiVersionsResponseApiKey, 0, maxKey+1)
 	for _, a := range t.apis {
-		if a != nil && !a.Hidden {
+		if a != nil {
 			rows = append(rows, a.versionRange())
 		}
 	}
@@ -141,9 +141,7 @@ func (t *Table) APIVersions() []kmsg.ApiVersionsResponseApiKey {
 
 func (a *API) versionRange() kmsg.ApiVersionsResponseApiKey {
 	row := kmsg.ApiVersionsResponseApiKey{ApiKey: a.Key, MinVersion: a.Min, MaxVersion: a.Max}
-	if a.AdvertiseMin != nil {
-		row.MinVersion = *a.AdvertiseMin
-	}
+	row.MinVersion = nullable.Or(a.AdvertiseMin, row.MinVersion)
 	return row
 }
 

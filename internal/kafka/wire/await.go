@@ -5,6 +5,8 @@ import (
 	"io"
 	"os"
 	"time"
+
+	"github.com/kalda/kalda/internal/clock"
 )
 
 // This file handles a request whose handler has returned without answering it.
@@ -177,10 +179,7 @@ func (c *Conn) wasInterrupted(err error) bool {
 // signalWakeup wakes the connection's goroutine if it is blocked on the wakeup channel.
 func (c *Conn) signalWakeup() {
 	if c.blockedOnWakeup.Load() {
-		select {
-		case c.wakeup <- struct{}{}:
-		default:
-		}
+		clock.Wake(c.wakeup)
 	}
 }
 

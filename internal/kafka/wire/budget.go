@@ -5,6 +5,8 @@ import (
 	"sort"
 	"sync"
 	"sync/atomic"
+
+	"github.com/kalda/kalda/internal/clock"
 )
 
 // budget bounds the memory of all requests and replies. It is divided into shares of fixed capacity, so that
@@ -187,10 +189,7 @@ func (s *shareState) grantQueued() {
 		w := s.queue[n]
 		s.used.Add(int64(w.reservation.bytes))
 		w.reservation.state = held
-		select {
-		case w.granted <- struct{}{}:
-		default:
-		}
+		clock.Wake(w.granted)
 	}
 	s.queue = slices.Delete(s.queue, 0, n)
 }

@@ -1,6 +1,7 @@
 package wire
 
 import (
+	"cmp"
 	"log/slog"
 	"time"
 
@@ -87,19 +88,11 @@ func (c *Config) applyDefaults() {
 	if c.MemoryBudget <= 0 {
 		c.MemoryBudget = 256 << 20
 	}
-	if c.MaxIdle == 0 {
-		c.MaxIdle = 10 * time.Minute
-	}
+	c.MaxIdle = cmp.Or(c.MaxIdle, 10*time.Minute)
 	if c.SlowFrameTimeout <= 0 {
 		c.SlowFrameTimeout = 30 * time.Second
 	}
-	if c.Network == nil {
-		c.Network = transport.OS()
-	}
-	if c.Log == nil {
-		c.Log = slog.Default()
-	}
-	if c.Metrics == nil {
-		c.Metrics = new(Metrics)
-	}
+	c.Network = cmp.Or(c.Network, transport.OS())
+	c.Log = cmp.Or(c.Log, slog.Default())
+	c.Metrics = cmp.Or(c.Metrics, new(Metrics))
 }

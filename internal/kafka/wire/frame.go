@@ -1,6 +1,7 @@
 package wire
 
 import (
+	"cmp"
 	"encoding/binary"
 	"fmt"
 	"time"
@@ -113,9 +114,7 @@ func (c *Conn) serveFrame(frame []byte) bool {
 		return true
 	}
 	maxBody := r.api.MaxBody
-	if maxBody == 0 {
-		maxBody = c.srv.cfg.MaxBody
-	}
+	maxBody = cmp.Or(maxBody, c.srv.cfg.MaxBody)
 	if len(r.Body) > maxBody {
 		return c.rejectFrame(fmt.Sprintf("request body of %d bytes is too large for API %d (at most %d)", len(r.Body), r.Key, maxBody))
 	}

@@ -63,6 +63,19 @@ func (r *Request) Decode(req kmsg.Request) bool {
 	return true
 }
 
+// Decoded turns a handler that takes a decoded request into the Serve function of an API. The handler is not
+// called if the request cannot be decoded.
+func Decoded[T any, R interface {
+	*T
+	kmsg.Request
+}](serve func(*Request, R)) func(*Request) {
+	return func(r *Request) {
+		if req := R(new(T)); r.Decode(req) { // Decoding sets the defaults of absent fields.
+			serve(r, req)
+		}
+	}
+}
+
 // Reply answers with resp, at the request's version.
 func (r *Request) Reply(resp kmsg.Response) {
 	resp.SetVersion(r.Version)

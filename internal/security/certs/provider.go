@@ -1,6 +1,7 @@
 package certs
 
 import (
+	"cmp"
 	"crypto/tls"
 	"crypto/x509"
 	"fmt"
@@ -78,17 +79,8 @@ func (p *Provider) Update(options Options) error {
 	return p.updateLocked(options)
 }
 
-// Reload reads the stores again, or returns an error and keeps what it has.
-func (p *Provider) Reload() error {
-	p.mu.Lock()
-	defer p.mu.Unlock()
-	return p.updateLocked(p.current.Load().options)
-}
-
 func (p *Provider) updateLocked(options Options) error {
-	if options.Log == nil {
-		options.Log = slog.New(slog.DiscardHandler)
-	}
+	options.Log = cmp.Or(options.Log, slog.New(slog.DiscardHandler))
 	m, err := load(options)
 	if err != nil {
 		return err

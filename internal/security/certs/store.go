@@ -169,9 +169,7 @@ func (s Store) decode(use func(f storeFile, keyPassword string) error) (err erro
 		}
 		s.Password = strings.TrimSuffix(text, "\n")
 	}
-	if s.KeyPassword == "" {
-		s.KeyPassword = s.Password
-	}
+	s.KeyPassword = cmp.Or(s.KeyPassword, s.Password)
 	data := []byte(s.Key + "\n" + s.Certificates)
 	if s.Path != "" {
 		if s.Key != "" || s.Certificates != "" {

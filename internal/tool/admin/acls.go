@@ -2,6 +2,7 @@ package admin
 
 import (
 	"bufio"
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -22,14 +23,12 @@ import (
 // ACLs is kafka-acls.
 func ACLs(env *cli.Env, args []string) int {
 	spec := aclSpec()
-	o, err := spec.Parse(args)
-	if err != nil {
-		return env.Usage(spec, err.Error())
+	o, exitCode := env.ParseArgs(spec, args)
+	if o == nil {
+		return exitCode
 	}
-	if code := env.HandleHelpAndVersion(spec, o, args); code >= 0 {
-		return code
-	}
-	if err = runACLs(env, o); err == nil {
+	err := runACLs(env, o)
+	if err == nil {
 		return 0
 	}
 	if _, ok := errors.AsType[*cli.UsageError](err); ok {
@@ -154,7 +153,7 @@ func (c *aclClient) create(ctx context.Context, p acl.Pattern, entries []acl.Ent
 		return err
 	}
 	for _, r := range resp.Results {
-		err = cli.FirstError(err, java.ErrorFor(r.ErrorCode, r.ErrorMessage))
+		err = cmp.Or(err, java.ErrorFor(r.ErrorCode, r.ErrorMessage))
 	}
 	return err
 }
@@ -181,9 +180,9 @@ func (c *aclClient) remove(ctx context.Context, targets []resourceACLs) error {
 		return err
 	}
 	for _, r := range resp.Results {
-		err = cli.FirstError(err, java.ErrorFor(r.ErrorCode, r.ErrorMessage))
+		err = cmp.Or(err, java.ErrorFor(r.ErrorCode, r.ErrorMessage))
 		for _, m := range r.MatchingACLs {
-			err = cli.FirstError(err, java.ErrorFor(m.ErrorCode, m.ErrorMessage))
+			err = cmp.Or(err, java.ErrorFor(m.ErrorCode, m.ErrorMessage))
 		}
 	}
 	return err

@@ -1,6 +1,7 @@
 package admin
 
 import (
+	"cmp"
 	"errors"
 	"fmt"
 	"slices"
@@ -52,7 +53,7 @@ func checkACLOptions(o *opt.Options) error {
 	case o.Count("list", "add", "remove") != 1:
 		return cli.Usagef("Command must include exactly one action: --list, --add, --remove. ")
 	}
-	err := cli.FirstError(
+	err := cmp.Or(
 		o.Exclude("list", "producer", "consumer", "allow-host", "allow-principal", "deny-host", "deny-principal"),
 		o.Exclude("producer", "operation", "deny-principal", "deny-host"),
 		o.Exclude("consumer", "operation", "deny-principal", "deny-host"))
@@ -179,7 +180,7 @@ func checkOperations(resource acl.ResourceType, operations []acl.Operation) erro
 	valid := append(resource.Operations(), acl.All)
 	for _, op := range operations {
 		if !slices.Contains(valid, op) {
-			return cli.Usagef("ResourceType %s only supports operations %s", resource, bracketList(valid))
+			return cli.Usagef("ResourceType %s only supports operations %s", resource, cli.FormatList(valid))
 		}
 	}
 	return nil
@@ -226,13 +227,4 @@ func appendIfAbsent[T comparable](list []T, v T) []T {
 		return list
 	}
 	return append(list, v)
-}
-
-// bracketList formats values as Java formats a collection.
-func bracketList[T fmt.Stringer](values []T) string {
-	texts := make([]string, len(values))
-	for i, v := range values {
-		texts[i] = v.String()
-	}
-	return "[" + strings.Join(texts, ", ") + "]"
 }

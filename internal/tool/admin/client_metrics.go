@@ -13,6 +13,7 @@ import (
 
 	"github.com/twmb/franz-go/pkg/kmsg"
 
+	"github.com/kalda/kalda/internal/format/nullable"
 	"github.com/kalda/kalda/internal/tool/cli"
 	"github.com/kalda/kalda/internal/tool/java"
 	"github.com/kalda/kalda/internal/tool/kclient"
@@ -46,12 +47,9 @@ func subscriptionsSpec() *opt.Spec {
 // ClientMetrics is kafka-client-metrics.
 func ClientMetrics(env *cli.Env, args []string) int {
 	spec := subscriptionsSpec()
-	o, err := spec.Parse(args)
-	if err != nil {
-		return env.Usage(spec, err.Error())
-	}
-	if code := env.HandleHelpAndVersion(spec, o, args); code >= 0 {
-		return code
+	o, exitCode := env.ParseArgs(spec, args)
+	if o == nil {
+		return exitCode
 	}
 	if o.Count("alter", "delete", "describe", "list") != 1 {
 		return env.Usage(spec, "Command must include exactly one action: --alter, --delete, --describe or --list.")
@@ -186,7 +184,7 @@ func (r *subscriptionsRun) describeSubscription(ctx context.Context, name string
 		fmt.Fprintf(r.Out, "Client metrics configs for %s are:\n", name)
 		sort.Slice(res.Configs, func(i, j int) bool { return res.Configs[i].Name < res.Configs[j].Name })
 		for _, c := range res.Configs {
-			fmt.Fprintf(r.Out, "  %s=%s\n", c.Name, orNull(c.Value))
+			fmt.Fprintf(r.Out, "  %s=%s\n", c.Name, nullable.Or(c.Value, "null"))
 		}
 	}
 	return nil

@@ -12,6 +12,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kgo"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
+	"github.com/kalda/kalda/internal/format/nullable"
 	"github.com/kalda/kalda/internal/tool/cli"
 	"github.com/kalda/kalda/internal/tool/java"
 	"github.com/kalda/kalda/internal/tool/kclient"
@@ -22,22 +23,13 @@ import (
 func Cluster(env *cli.Env, args []string) int {
 	flags := func(more ...opt.Flag) []opt.Flag {
 		return append([]opt.Flag{
-			{
-				Name: "bootstrap-server", Short: "b", Arity: opt.Required, Arg: "host:port,...",
-				Help: "The brokers to connect to.",
-			},
-			{
-				Name: "bootstrap-controller", Short: "C", Arity: opt.Required, Arg: "host:port,...",
-				Help: "The controllers to connect to, instead of brokers.",
-			},
+			opt.Value("bootstrap-server", "host:port,...", "The brokers to connect to.").WithShort("b"),
+			opt.Value("bootstrap-controller", "host:port,...", "The controllers to connect to, instead of brokers.").WithShort("C"),
 			opt.Value("config", "file", "Deprecated: use --command-config."),
-			{
-				Name: "command-config", Short: "c", Arity: opt.Required, Arg: "file",
-				Help: "Properties file for the admin client.",
-			},
+			opt.Value("command-config", "file", "Properties file for the admin client.").WithShort("c"),
 		}, more...)
 	}
-	id := opt.Flag{Name: "id", Short: "i", Arity: opt.Required, Arg: "id", Help: "The ID of the node to unregister."}
+	id := opt.Value("id", "id", "The ID of the node to unregister.").WithShort("i")
 	return env.RunSubcommands(args, &opt.Spec{About: "The Kafka cluster tool."}, []cli.Command{
 		{
 			Name: "cluster-id", Spec: &opt.Spec{About: "Get information about the ID of a cluster.", Flags: flags()},
@@ -237,13 +229,6 @@ func unregisterBroker(ctx context.Context, env *cli.Env, c *clusterClient, o *op
 	return err
 }
 
-func rackOf(rack *string) string {
-	if rack == nil {
-		return "null"
-	}
-	return *rack
-}
-
 func listEndpoints(ctx context.Context, env *cli.Env, c *clusterClient, o *opt.Options) error {
 	if c.toControllers && o.Has("include-fenced-brokers") {
 		return errors.New("The option --include-fenced-brokers is only supported with --bootstrap-server option")
@@ -254,7 +239,7 @@ func listEndpoints(ctx context.Context, env *cli.Env, c *clusterClient, o *opt.O
 	}
 	hostWidth, rackWidth := 1, 10
 	for _, n := range resp.Brokers {
-		hostWidth, rackWidth = max(hostWidth, len(n.Host)), max(rackWidth, len(rackOf(n.Rack)))
+		hostWidth, rackWidth = max(hostWidth, len(n.Host)), max(rackWidth, len(nullable.Or(n.Rack, "null")))
 	}
 	row := func(id, hostName, port, rackName, state, kind string) {
 		fmt.Fprintf(env.Out, "%-10s %-*s %-10s %-*s ", id, hostWidth, hostName, port, rackWidth, rackName)
@@ -272,7 +257,8 @@ func listEndpoints(ctx context.Context, env *cli.Env, c *clusterClient, o *opt.O
 		if c.toControllers {
 			kind = "controller"
 		}
-		row(strconv.Itoa(int(n.NodeID)), n.Host, strconv.Itoa(int(n.Port)), rackOf(n.Rack), state, kind)
+		rack := nullable.Or(n.Rack, "null")
+		row(strconv.Itoa(int(n.NodeID)), n.Host, strconv.Itoa(int(n.Port)), rack, state, kind)
 	}
 	return nil
 }
@@ -298,7 +284,7 @@ func printAPIVersions(ctx context.Context, env *cli.Env, c *clusterClient, _ *op
 	}
 	for _, n := range nodes.Brokers {
 		address := net.JoinHostPort(n.Host, strconv.Itoa(int(n.Port)))
-		fmt.Fprintf(env.Out, "%s (id: %d rack: %s isFenced: %t) -> ", address, n.NodeID, rackOf(n.Rack), n.IsFenced)
+		fmt.Fprintf(env.Out, "%s (id: %d rack: %s isFenced: %t) -> ", address, n.NodeID, nullable.Or(n.Rack, "null"), n.IsFenced)
 		node := kmsg.Requestor(c.Broker(int(n.NodeID)))
 		if c.toControllers {
 			if node, err = kclient.UseOnlySeed(c.Client, address); err != nil {

@@ -143,12 +143,9 @@ func connectForConfigs(env *cli.Env, o *opt.Options) (kclient.Props, *kgo.Client
 	if !o.Has("bootstrap-controller") {
 		return kclient.AdminFromOptions(env, o)
 	}
-	p := make(kclient.Props)
-	if file := o.Or("command-config", ""); file != "" {
-		var err error
-		if p, err = kclient.LoadProps(env.Err, file); err != nil {
-			return nil, nil, errors.New(java.Message(err, ""))
-		}
+	p, err := kclient.LoadOptionalProps(env.Err, o.Or("command-config", ""))
+	if err != nil {
+		return nil, nil, errors.New(java.Message(err, ""))
 	}
 	client, err := kclient.ConnectControllers(env, o.Or("bootstrap-controller", ""), p)
 	if err != nil {

@@ -12,6 +12,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kgo"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
+	"github.com/kalda/kalda/internal/format/nullable"
 	"github.com/kalda/kalda/internal/tool/java"
 	"github.com/kalda/kalda/internal/tool/kclient"
 )
@@ -285,17 +286,10 @@ func isSetOnEntity(e entity, c *kmsg.DescribeConfigsResponseResourceConfig) bool
 func configLine(c *kmsg.DescribeConfigsResponseResourceConfig) string {
 	var synonyms []string
 	for _, s := range c.ConfigSynonyms {
-		synonyms = append(synonyms, sourceName(s.Source)+":"+s.Name+"="+orNull(s.Value))
+		synonyms = append(synonyms, sourceName(s.Source)+":"+s.Name+"="+nullable.Or(s.Value, "null"))
 	}
-	return fmt.Sprintf("  %s=%s sensitive=%t synonyms={%s}", c.Name, orNull(c.Value), c.IsSensitive,
+	return fmt.Sprintf("  %s=%s sensitive=%t synonyms={%s}", c.Name, nullable.Or(c.Value, "null"), c.IsSensitive,
 		strings.Join(synonyms, ", "))
-}
-
-func orNull(s *string) string {
-	if s == nil {
-		return "null"
-	}
-	return *s
 }
 
 func sourceName(s kmsg.ConfigSource) string {

@@ -1,6 +1,7 @@
 package admin
 
 import (
+	"cmp"
 	"context"
 	"encoding/base64"
 	"errors"
@@ -40,14 +41,11 @@ func tokenSpec() *opt.Spec {
 // DelegationTokens is kafka-delegation-tokens.
 func DelegationTokens(env *cli.Env, args []string) int {
 	spec := tokenSpec()
-	o, err := spec.Parse(args)
-	if err == nil {
-		if code := env.HandleHelpAndVersion(spec, o, args); code >= 0 {
-			return code
-		}
-		err = checkTokenOptions(o)
+	o, exitCode := env.ParseArgs(spec, args)
+	if o == nil {
+		return exitCode
 	}
-	if err != nil {
+	if err := checkTokenOptions(o); err != nil {
 		return env.Usage(spec, err.Error())
 	}
 	switch {
@@ -74,7 +72,7 @@ func checkTokenOptions(o *opt.Options) error {
 	case o.Has("expire"):
 		required = append(required, "hmac", expiry)
 	}
-	return cli.FirstError(o.Need(required...),
+	return cmp.Or(o.Need(required...),
 		o.Exclude("create", "hmac", renew, expiry),
 		o.Exclude("renew", "renewer-principal", life, expiry, "owner-principal"),
 		o.Exclude("expire", life, renew, "owner-principal"),
@@ -85,11 +83,11 @@ func createToken(ctx context.Context, env *cli.Env, c *clusterClient, o *opt.Opt
 	renewers, renewersErr := parsePrincipals(o, "renewer-principal")
 	owners, ownersErr := parsePrincipals(o, "owner-principal")
 	life, err := o.Int64("max-life-time-period", -1)
-	if err = cli.FirstError(renewersErr, ownersErr, err); err != nil {
+	if err = cmp.Or(renewersErr, ownersErr, err); err != nil {
 		return err
 	}
 	fmt.Fprintf(env.Out, "Calling create token operation with renewers :%s , max-life-time-period :%d\n",
-		bracketList(renewers), life)
+		cli.FormatList(renewers), life)
 	req := &kmsg.CreateDelegationTokenRequest{MaxLifetimeMillis: life}
 	if len(owners) > 0 {
 		req.OwnerPrincipalType, req.OwnerPrincipalName = &owners[0].Type, &owners[0].Name
@@ -175,7 +173,7 @@ func describeTokens(ctx context.Context, env *cli.Env, c *clusterClient, o *opt.
 	}
 	req, subject := kmsg.NewPtrDescribeDelegationTokenRequest(), "current user."
 	if len(owners) > 0 {
-		subject = "owners: " + bracketList(owners)
+		subject = "owners: " + cli.FormatList(owners)
 	}
 	for _, p := range owners {
 		req.Owners = append(req.Owners,
@@ -204,7 +202,7 @@ func printTokens(out io.Writer, tokens ...kmsg.DescribeDelegationTokenResponseTo
 		}
 		fmt.Fprintf(out, row, t.TokenID, base64.StdEncoding.EncodeToString(t.HMAC),
 			t.PrincipalType+":"+t.PrincipalName, t.TokenRequesterPrincipalType+":"+t.TokenRequesterPrincipalName,
-			bracketList(renewers), tokenDate(t.IssueTimestamp), tokenDate(t.ExpiryTimestamp),
+			cli.FormatList(renewers), tokenDate(t.IssueTimestamp), tokenDate(t.ExpiryTimestamp),
 			tokenDate(t.MaxTimestamp))
 	}
 }

@@ -1,6 +1,7 @@
 package admin
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -72,7 +73,7 @@ func deletionError(err error, offset kadm.Offset) error {
 			}
 		}
 	}
-	return cli.FirstError(err, kerr.UnknownTopicOrPartition)
+	return cmp.Or[error](err, kerr.UnknownTopicOrPartition)
 }
 
 func requestIncludes(req *kmsg.DeleteRecordsRequest, offset kadm.Offset) bool {

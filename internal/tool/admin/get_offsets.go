@@ -1,6 +1,7 @@
 package admin
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -64,11 +65,9 @@ func printOffsets(env *cli.Env, o *opt.Options) error {
 	if err != nil {
 		return err
 	}
-	p := make(kclient.Props)
-	if file := o.Or("command-config", ""); file != "" {
-		if p, err = kclient.LoadProps(env.Err, file); err != nil {
-			return err
-		}
+	p, err := kclient.LoadOptionalProps(env.Err, o.Or("command-config", ""))
+	if err != nil {
+		return err
 	}
 	client, err := kclient.ConnectAdmin(env, kclient.BootstrapServers(o), p)
 	if err != nil {
@@ -156,9 +155,7 @@ func parseTopicPartitionRules(text string) (kclient.PartitionFilter, error) {
 			return nil, fmt.Errorf("org.apache.kafka.tools.TerseException: Invalid rule specification: %s", word)
 		}
 		pattern := m[1]
-		if pattern == "" {
-			pattern = ".*"
-		}
+		pattern = cmp.Or(pattern, ".*")
 		topics, err := compileIncludeList(pattern)
 		if err != nil {
 			return nil, err

@@ -1,6 +1,7 @@
 package admin
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -18,6 +19,7 @@ import (
 
 	"github.com/kalda/kalda/internal/disk/seglog"
 	"github.com/kalda/kalda/internal/disk/vfs"
+	"github.com/kalda/kalda/internal/format/textfile"
 	"github.com/kalda/kalda/internal/tool/cli"
 	"github.com/kalda/kalda/internal/tool/java"
 	"github.com/kalda/kalda/internal/tool/kclient"
@@ -38,11 +40,8 @@ func voterCommands() []cli.Command {
 		{
 			Name: "remove-controller", Spec: &opt.Spec{
 				About: "Remove a controller from the KRaft controller cluster", Flags: []opt.Flag{
-					{Name: "controller-id", Short: "i", Arity: opt.Required, Arg: "id", Help: "The controller's node.id."},
-					{
-						Name: "controller-directory-id", Short: "d", Arity: opt.Required, Arg: "uuid",
-						Help: "The controller's directory.id, as shown by the describe command.",
-					},
+					opt.Value("controller-id", "id", "The controller's node.id.").WithShort("i"),
+					opt.Value("controller-directory-id", "uuid", "The controller's directory.id, as shown by the describe command.").WithShort("d"),
 					dryRun,
 					{Name: "unregister", Help: "Also unregister the controller from the cluster."},
 				},
@@ -104,11 +103,11 @@ func newVoter(p kclient.Props) (*voter, error) {
 	if n < 0 {
 		return nil, errors.New("node.id was negative in configuration file. " + hint)
 	}
-	if !slices.Contains(splitList(p["process.roles"]), "controller") {
+	if !slices.Contains(textfile.SplitList(p["process.roles"]), "controller") {
 		return nil, errors.New("process.roles did not contain 'controller' in configuration file. " + hint)
 	}
 	dir := p["metadata.log.dir"]
-	if all := splitList(p["log.dirs"]); dir == "" && len(all) > 0 {
+	if all := textfile.SplitList(p["log.dirs"]); dir == "" && len(all) > 0 {
 		dir = all[0]
 	}
 	if dir == "" {
@@ -123,16 +122,6 @@ func newVoter(p kclient.Props) (*voter, error) {
 	}
 	v.endpoints, err = controllerEndpoints(p)
 	return v, err
-}
-
-// splitList splits a comma-separated list, trims the items, and drops empty ones.
-func splitList(text string) (all []string) {
-	for word := range strings.SplitSeq(text, ",") {
-		if word = strings.TrimSpace(word); word != "" {
-			all = append(all, word)
-		}
-	}
-	return all
 }
 
 func readDirectoryID(dir string) (id [16]byte, err error) {
@@ -154,21 +143,19 @@ func readDirectoryID(dir string) (id [16]byte, err error) {
 // controllerEndpoints returns the addresses of the controller's listeners, preferring advertised ones.
 func controllerEndpoints(p kclient.Props) (all []kmsg.AddRaftVoterRequestListener, err error) {
 	byName := map[string]kmsg.AddRaftVoterRequestListener{}
-	for _, entry := range append(splitList(p["listeners"]), splitList(p["advertised.listeners"])...) {
+	for _, entry := range textfile.SplitList(p["listeners"] + "," + p["advertised.listeners"]) {
 		name, address, named := strings.Cut(entry, "://")
 		host, port, err := net.SplitHostPort(address)
 		n, err2 := strconv.ParseUint(port, 10, 16)
 		if !named || err != nil || err2 != nil {
 			return nil, fmt.Errorf("Unable to parse %s to a broker endpoint", entry)
 		}
-		if host == "" {
-			host = "localhost"
-		}
+		host = cmp.Or(host, "localhost")
 		l := kmsg.NewAddRaftVoterRequestListener()
 		l.Name, l.Host, l.Port = strings.ToUpper(name), host, uint16(n)
 		byName[l.Name] = l
 	}
-	for _, name := range splitList(p["controller.listener.names"]) {
+	for _, name := range textfile.SplitList(p["controller.listener.names"]) {
 		l, ok := byName[strings.ToUpper(name)]
 		if !ok {
 			return nil, fmt.Errorf("Cannot find information about controller listener name: %s", name)

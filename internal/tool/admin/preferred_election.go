@@ -29,12 +29,9 @@ func PreferredReplicaElection(env *cli.Env, args []string) int {
 	}}
 	fmt.Fprintln(env.Out,
 		"This tool is deprecated. Please use kafka-leader-election tool. Tracking issue: KAFKA-8405")
-	o, err := spec.Parse(args)
-	if err != nil {
-		return env.Usage(spec, err.Error())
-	}
-	if code := env.HandleHelpAndVersion(spec, o, args); code >= 0 {
-		return code
+	o, exitCode := env.ParseArgs(spec, args)
+	if o == nil {
+		return exitCode
 	}
 	if o.Count("bootstrap-server", "zookeeper") != 1 {
 		return env.Usage(spec, "Exactly one of '[bootstrap-server]' or '[zookeeper]' must be provided")
@@ -116,9 +113,9 @@ func (z zkAdmin) requestPreferredElection(
 	} else if err != nil {
 		return err
 	}
-	fmt.Fprintf(env.Out, "Created preferred replica election path with %s\n", join(valid, ","))
+	fmt.Fprintf(env.Out, "Created preferred replica election path with %s\n", cli.Join(valid, ","))
 	fmt.Fprintf(env.Out, "Successfully started preferred replica election for partitions Set(%s)\n",
-		join(valid, ", "))
+		cli.Join(valid, ", "))
 	for _, p := range wanted {
 		if unknown(p) {
 			fmt.Fprintf(env.Out,

@@ -106,12 +106,9 @@ func (e terseError) Error() string { return string(e) }
 // ReassignPartitions is kafka-reassign-partitions.
 func ReassignPartitions(env *cli.Env, args []string) int {
 	spec := reassignSpec()
-	o, err := spec.Parse(args)
-	if err != nil {
-		return env.Usage(spec, err.Error())
-	}
-	if code := env.HandleHelpAndVersion(spec, o, args); code >= 0 {
-		return code
+	o, exitCode := env.ParseArgs(spec, args)
+	if o == nil {
+		return exitCode
 	}
 	action, err := selectReassignAction(spec, o)
 	if err != nil {
@@ -177,12 +174,9 @@ func runReassignAction(env *cli.Env, o *opt.Options, action *reassignAction) err
 		fmt.Fprintln(env.Out, "Warning: ignoring deprecated --zookeeper option because --bootstrap-server was specified. "+
 			" The --zookeeper option will be removed in a future version of Kafka.")
 	}
-	p := make(kclient.Props)
-	if file := o.Or("command-config", ""); file != "" {
-		var err error
-		if p, err = kclient.LoadProps(env.Err, file); err != nil {
-			return err
-		}
+	p, err := kclient.LoadOptionalProps(env.Err, o.Or("command-config", ""))
+	if err != nil {
+		return err
 	}
 	return withCluster(env, o, p, func(ctx context.Context, c *clusterClient) error {
 		r := &reassignRun{Env: env, Options: o, clusterClient: *c, requestor: c.Client}

@@ -16,6 +16,7 @@ import (
 	"github.com/kalda/kalda/internal/core/meta"
 	"github.com/kalda/kalda/internal/format/kerr"
 	"github.com/kalda/kalda/internal/format/layout"
+	"github.com/kalda/kalda/internal/format/nullable"
 	"github.com/kalda/kalda/internal/tool/cli"
 	"github.com/kalda/kalda/internal/tool/java"
 	"github.com/kalda/kalda/internal/tool/kclient"
@@ -90,7 +91,7 @@ func (r *reassignRun) readAssignment() (*assignment, error) {
 				dirs = append(dirs, file.text(dir))
 			}
 			if len(dirs) != len(replicas) {
-				file.fail(list, "Size of replicas list [%s] is different from size of log dirs list [%s] for partition %s", join(replicas, ", "), strings.Join(dirs, ", "), p)
+				file.fail(list, "Size of replicas list [%s] is different from size of log dirs list [%s] for partition %s", cli.Join(replicas, ", "), strings.Join(dirs, ", "), p)
 			}
 		}
 		a.order = append(a.order, p)
@@ -110,12 +111,12 @@ func (a *assignment) validate() error {
 		}
 	}
 	if dups := duplicates(a.order); len(dups) > 0 {
-		return fmt.Errorf("Partition reassignment contains duplicate topic partitions: %s", join(dups, ","))
+		return fmt.Errorf("Partition reassignment contains duplicate topic partitions: %s", cli.Join(dups, ","))
 	}
 	var bad []string
 	for _, p := range a.order {
 		if dups := duplicates(a.replicas[p]); len(dups) > 0 {
-			bad = append(bad, fmt.Sprintf("%s contains multiple entries for %s", p, join(dups, ", ")))
+			bad = append(bad, fmt.Sprintf("%s contains multiple entries for %s", p, cli.Join(dups, ", ")))
 		}
 	}
 	if len(bad) > 0 {
@@ -133,14 +134,6 @@ func duplicates[T comparable](list []T) (dups []T) {
 		}
 	}
 	return dups
-}
-
-func join[T any](list []T, sep string) string {
-	words := make([]string, len(list))
-	for i, v := range list {
-		words[i] = fmt.Sprint(v)
-	}
-	return strings.Join(words, sep)
 }
 
 // currentAssignment returns the current replicas of the topics' partitions. An unknown topic is an error if
@@ -164,10 +157,7 @@ func (r *reassignRun) currentAssignment(
 	}
 	for i := range resp.Topics {
 		t := &resp.Topics[i]
-		name := topics[i]
-		if t.Topic != nil {
-			name = *t.Topic
-		}
+		name := nullable.Or(t.Topic, topics[i])
 		if t.ErrorCode == int16(kerr.UnknownTopicOrPartition) {
 			if mustExist {
 				return nil, &java.APIError{Code: t.ErrorCode, Message: fmt.Sprintf("Topic %s not found.", name)}
@@ -321,7 +311,7 @@ func (r *reassignRun) parseGenerateArgs() (ids []int32, topics []string, err err
 		ids = append(ids, int32(id))
 	}
 	if dups := duplicates(ids); len(dups) > 0 {
-		return nil, nil, fmt.Errorf("Broker list contains duplicate entries: [%s]", join(dups, ", "))
+		return nil, nil, fmt.Errorf("Broker list contains duplicate entries: [%s]", cli.Join(dups, ", "))
 	}
 	file, err := readPlanFile(r.Err, r.Or("topics-to-move-json-file", ""))
 	if err != nil {
@@ -336,7 +326,7 @@ func (r *reassignRun) parseGenerateArgs() (ids []int32, topics []string, err err
 	}
 	if dups := duplicates(topics); len(dups) > 0 {
 		return nil, nil, fmt.Errorf("List of topics to reassign contains duplicate entries: [%s]",
-			join(dups, ", "))
+			cli.Join(dups, ", "))
 	}
 	return ids, topics, nil
 }

@@ -1,6 +1,7 @@
 package admin
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -81,7 +82,7 @@ func (r *reassignRun) execute(ctx context.Context) error {
 	if len(failed) > 0 {
 		return terseError("Error reassigning partition(s):\n" + strings.Join(failed, "\n"))
 	}
-	fmt.Fprintf(r.Out, startedFormat, plural(len(target.replicas)), join(target.sorted(), ","))
+	fmt.Fprintf(r.Out, startedFormat, plural(len(target.replicas)), cli.Join(target.sorted(), ","))
 	dirs := target.logDirs()
 	if len(dirs) == 0 {
 		return nil
@@ -173,10 +174,7 @@ func (a *assignment) logDirs() map[replicaID]string {
 
 func sortedReplicas[V any](m map[replicaID]V) []replicaID {
 	return slices.SortedFunc(maps.Keys(m), func(a, b replicaID) int {
-		if c := a.compare(b.partition); c != 0 {
-			return c
-		}
-		return int(a.broker) - int(b.broker)
+		return cmp.Or(a.compare(b.partition), cmp.Compare(a.broker, b.broker))
 	})
 }
 
@@ -197,7 +195,7 @@ func (r *reassignRun) startLogDirMoves(ctx context.Context, dirs map[replicaID]s
 		}
 		if !time.Now().Before(deadline) {
 			return terseError(fmt.Sprintf("Timed out before moving to another log directory could begin for: %s",
-				join(sortedReplicas(pending), ",")))
+				cli.Join(sortedReplicas(pending), ",")))
 		}
 		if !clock.Sleep(ctx.Done(), 100*time.Millisecond) {
 			return ctx.Err()
@@ -274,7 +272,7 @@ func (r *reassignRun) cancel(ctx context.Context) error {
 				strings.Join(failed, "\n")))
 		}
 		fmt.Fprintf(r.Out, "Successfully cancelled partition reassignment%s for: %s\n", plural(len(toCancel)),
-			join(sortedPartitions(toCancel), ","))
+			cli.Join(sortedPartitions(toCancel), ","))
 	}
 	if err := r.cancelLogDirMoves(ctx, target); err != nil || r.Has("preserve-throttles") {
 		return err
@@ -413,7 +411,7 @@ func (r *reassignRun) setThrottles(
 ) error {
 	brokerRate, err := r.Int64("throttle", -1)
 	logDirRate, err2 := r.Int64("replica-alter-log-dirs-throttle", -1)
-	if err = cli.FirstError(err, err2); err != nil || brokerRate < 0 && logDirRate < 0 {
+	if err = cmp.Or(err, err2); err != nil || brokerRate < 0 && logDirRate < 0 {
 		return err
 	}
 	fmt.Fprintln(r.Out, "Warning: You must run --verify periodically, until the reassignment completes, to ensure the throttle is removed.")

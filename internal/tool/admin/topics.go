@@ -1,6 +1,7 @@
 package admin
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -159,7 +160,7 @@ func checkTopicsConflicts(o *opt.Options) error {
 	exclude("if-exists", "create", "list")
 	exclude("if-not-exists", "alter", "describe", "delete", "list")
 	exclude("exclude-internal", "create", "alter", "delete")
-	return cli.FirstError(errs...)
+	return cmp.Or(errs...)
 }
 
 // run performs the action. call is the name of the admin call that a timeout error should mention.

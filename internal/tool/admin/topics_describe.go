@@ -15,6 +15,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kgo"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
+	"github.com/kalda/kalda/internal/format/nullable"
 	"github.com/kalda/kalda/internal/tool/cli"
 	"github.com/kalda/kalda/internal/tool/java"
 )
@@ -129,10 +130,7 @@ func describeTopics(ctx context.Context, client *kgo.Client, names []string, lim
 // appendPage adds one topic of a DescribeTopicPartitions response to views. If the previous response ended
 // with the same topic, the partitions are appended to that topic's view.
 func appendPage(views []topicView, topic *kmsg.DescribeTopicPartitionsResponseTopic) []topicView {
-	name := ""
-	if topic.Topic != nil {
-		name = *topic.Topic
-	}
+	name := nullable.Or(topic.Topic, "")
 	if len(views) == 0 || views[len(views)-1].name != name {
 		views = append(views, topicView{name: name, id: topic.TopicID})
 	}

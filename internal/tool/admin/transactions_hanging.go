@@ -1,6 +1,7 @@
 package admin
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -10,7 +11,6 @@ import (
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
-	"github.com/kalda/kalda/internal/tool/cli"
 	"github.com/kalda/kalda/internal/tool/java"
 	"github.com/kalda/kalda/internal/tool/kclient"
 )
@@ -245,12 +245,10 @@ func (t *txnRun) dropCoordinatedTransactions(ctx context.Context, open []openTxn
 }
 
 func includesPartition(x *txnState, o *openTxn) bool {
-	for _, topic := range x.Topics {
-		if topic.Topic == o.topic && slices.Contains(topic.Partitions, o.partition) {
-			return true
-		}
+	includes := func(topic kmsg.DescribeTransactionsResponseTransactionStateTopic) bool {
+		return topic.Topic == o.topic && slices.Contains(topic.Partitions, o.partition)
 	}
-	return false
+	return slices.ContainsFunc(x.Topics, includes)
 }
 
 // abort writes the abort marker for a hanging transaction.
@@ -324,5 +322,5 @@ func (t *txnRun) fillMarkerFromOptions(m *kmsg.WriteTxnMarkersRequestMarker) err
 	epoch, err2 := t.Int("producer-epoch", 0)
 	coordinator, err3 := t.Int("coordinator-epoch", 0)
 	m.ProducerID, m.ProducerEpoch, m.CoordinatorEpoch = id, int16(epoch), int32(coordinator)
-	return cli.FirstError(err1, err2, err3)
+	return cmp.Or(err1, err2, err3)
 }

@@ -13,6 +13,7 @@ import (
 	"github.com/kalda/kalda/internal/core/meta"
 	"github.com/kalda/kalda/internal/format/record"
 	"github.com/kalda/kalda/internal/format/znode"
+	"github.com/kalda/kalda/internal/tool/cli"
 	"github.com/kalda/kalda/internal/tool/opt"
 )
 
@@ -29,7 +30,7 @@ func checkZKConfigsOptions(o *opt.Options, entities []entity) error {
 	for _, e := range entities {
 		if !slices.Contains(znode.EntityTypes(), znode.EntityType(e.kind)) {
 			return fmt.Errorf("Invalid entity type %s, the entity type must be one of %s with the --zookeeper argument",
-				e.kind, join(znode.EntityTypes(), ","))
+				e.kind, cli.Join(znode.EntityTypes(), ","))
 		}
 		if problem := meta.TopicNameError(e.name); e.kind == "topics" && e.hasName && problem != "" {
 			return errors.New(problem)

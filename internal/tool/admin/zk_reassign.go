@@ -10,6 +10,7 @@ import (
 
 	"github.com/kalda/kalda/internal/core/meta"
 	"github.com/kalda/kalda/internal/format/znode"
+	"github.com/kalda/kalda/internal/tool/cli"
 )
 
 // runOnZooKeeper is kafka-reassign-partitions --zookeeper.
@@ -78,13 +79,13 @@ func (r *reassignRun) activeOnZooKeeper(ctx context.Context) (reassignments, err
 func checkTargetExists(target, current *assignment, live []int32) error {
 	missing := slices.DeleteFunc(target.sorted(), func(p partition) bool { return current.replicas[p] != nil })
 	if len(missing) > 0 {
-		return fmt.Errorf("The proposed assignment contains non-existent partitions: List(%s)", join(missing, ", "))
+		return fmt.Errorf("The proposed assignment contains non-existent partitions: List(%s)", cli.Join(missing, ", "))
 	}
 	ids := slices.Concat(slices.Collect(maps.Values(target.replicas))...)
 	ids = slices.DeleteFunc(ids, func(id int32) bool { return slices.Contains(live, id) })
 	if slices.Sort(ids); len(ids) > 0 {
 		return fmt.Errorf("The proposed assignment contains non-existent brokerIDs: %s",
-			join(slices.Compact(ids), ","))
+			cli.Join(slices.Compact(ids), ","))
 	}
 	return nil
 }
@@ -103,7 +104,7 @@ func (r *reassignRun) executeOnZooKeeper(ctx context.Context, target, current *a
 	if err := r.zk.CreateWithParents(ctx, znode.ReassignmentsPath, request.Encode()); err != nil {
 		return err
 	}
-	fmt.Fprintf(r.Out, startedFormat, plural(len(request)), join(target.sorted(), ","))
+	fmt.Fprintf(r.Out, startedFormat, plural(len(request)), cli.Join(target.sorted(), ","))
 	return nil
 }
 

@@ -262,7 +262,7 @@ func (t *zkTopics) newPartitions(name string, existing, factor int) ([][]int32, 
 	live := brokerIDs(t.brokers)
 	for i := existing; i < total; i++ {
 		if slices.ContainsFunc(given[i], func(id int32) bool { return !slices.Contains(live, id) }) {
-			return nil, fmt.Errorf("Some brokers specified for partition id %d are not available. Specified brokers: %s, available brokers: %s.", i, join(given[i], ", "), join(live, ", "))
+			return nil, fmt.Errorf("Some brokers specified for partition id %d are not available. Specified brokers: %s, available brokers: %s.", i, cli.Join(given[i], ", "), cli.Join(live, ", "))
 		}
 	}
 	return given[existing:], nil

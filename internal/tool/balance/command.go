@@ -68,14 +68,14 @@ func Balance(env *cli.Env, args []string) int {
 		if err != nil {
 			return err
 		}
-		s.out.notice(fmt.Sprintf("Finished: %s, %s copied.", countOf(status.Finished, "move"),
+		s.out.notice(fmt.Sprintf("Finished: %s, %s copied.", cli.CountOf(status.Finished, "move"),
 			formatBytes(status.BytesCopied)))
 		after := balance.NewPlan(&view.Cluster, s.cfg.Goals)
 		if status.Finished > 0 {
 			s.out.printBrokers(after.Brokers)
 		}
 		if s.out.printBlocked(status.Blocked); len(status.Blocked) > 0 {
-			return fmt.Errorf("%s could not be moved", countOf(len(status.Blocked), "partition"))
+			return fmt.Errorf("%s could not be moved", cli.CountOf(len(status.Blocked), "partition"))
 		}
 		return nil
 	})

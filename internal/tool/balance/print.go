@@ -1,6 +1,7 @@
 package balance
 
 import (
+	"cmp"
 	"fmt"
 	"io"
 	"maps"
@@ -67,15 +68,15 @@ func (p *printer) printPlan(plan *balance.Plan, view *balancer.View, listMoves b
 	p.printBlocked(plan.Blocked)
 	if plan.Resumed > 0 {
 		p.notice(fmt.Sprintf("Still in progress from an earlier run, and counted as done in the table above: %s.",
-			countOf(plan.Resumed, "move")))
+			cli.CountOf(plan.Resumed, "move")))
 	}
 	if len(plan.Moves) == 0 {
 		p.notice("No move is planned.")
 		return
 	}
 	replicas, bytes := plan.Copies()
-	p.notice(fmt.Sprintf("Planned: %s, copying %s (%s).", countOf(len(plan.Moves), "move"),
-		countOf(replicas, "replica"), formatBytes(bytes)))
+	p.notice(fmt.Sprintf("Planned: %s, copying %s (%s).", cli.CountOf(len(plan.Moves), "move"),
+		cli.CountOf(replicas, "replica"), formatBytes(bytes)))
 }
 
 func (p *printer) printBrokers(loads []balance.BrokerLoad) {
@@ -97,9 +98,7 @@ func (p *printer) printBrokers(loads []balance.BrokerLoad) {
 		} else if b.Overfull {
 			state += ", disk above --max-disk-percent"
 		}
-		if rack == "" {
-			rack = "-"
-		}
+		rack = cmp.Or(rack, "-")
 		fmt.Fprintf(table, "%d\t%s\t%s\t%s\t%s\t%s\n", b.ID, rack, change(b.Before.Replicas, b.After.Replicas),
 			change(b.Before.Leaders, b.After.Leaders),
 			change(formatBytes(b.Before.Bytes), formatBytes(b.After.Bytes)), state)
@@ -164,14 +163,6 @@ func (p *printer) printProgress(s balance.Status) {
 	if p.lineOpen = true; s.Done {
 		p.endLine()
 	}
-}
-
-// countOf returns a number with a singular or plural noun, such as "2 moves".
-func countOf(n int, noun string) string {
-	if n == 1 {
-		return "1 " + noun
-	}
-	return fmt.Sprintf("%d %ss", n, noun)
 }
 
 func formatBytes(n int64) string {

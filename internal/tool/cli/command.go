@@ -26,14 +26,17 @@ func AsUsage(err error) error {
 	return err
 }
 
-// FirstError returns the first of errs that is not nil.
-func FirstError(errs ...error) error {
-	for _, err := range errs {
-		if err != nil {
-			return err
-		}
+// ParseArgs parses a command line, and handles usage errors and what HandleHelpAndVersion handles. If the
+// tool has nothing left to do, the options are nil and exitCode is valid.
+func (env *Env) ParseArgs(s *opt.Spec, args []string) (o *opt.Options, exitCode int) {
+	o, err := s.Parse(args)
+	if err != nil {
+		return nil, env.Usage(s, err.Error())
 	}
-	return nil
+	if code := env.HandleHelpAndVersion(s, o, args); code >= 0 {
+		return nil, code
+	}
+	return o, 0
 }
 
 // HandleHelpAndVersion handles --help, --version and an empty command line. It returns the exit code,

@@ -5,7 +5,6 @@ import (
 	"fmt"
 	"io"
 	"slices"
-	"strconv"
 	"strings"
 )
 
@@ -15,17 +14,7 @@ func Sorted(p []int32) []int32 {
 	return p
 }
 
-// JoinIDs joins the ids with commas.
-func JoinIDs(ids []int32) string {
-	words := make([]string, len(ids))
-	for i, id := range ids {
-		words[i] = strconv.Itoa(int(id))
-	}
-	return strings.Join(words, ",")
-}
-
-// ParseUUID parses a UUID in Kafka's format, 22 characters of URL-safe Base64. Its error messages are those
-// of Apache's tools.
+// ParseUUID parses a UUID in Kafka's format, 22 characters of URL-safe Base64. Its errors are Apache's.
 func ParseUUID(text string) (id [16]byte, err error) {
 	raw, err := base64.RawURLEncoding.DecodeString(strings.TrimRight(text, "="))
 	if err != nil && len(raw) == 0 {
@@ -50,4 +39,27 @@ func WarnZooKeeperRefused(w io.Writer) func(servers []string) {
 		fmt.Fprintf(w, "WARN Connection to ZooKeeper (%s) could not be established: connection refused.\n",
 			strings.Join(servers, ","))
 	}
+}
+
+// Join prints the elements of a list with a separator between them.
+func Join[T any](list []T, separator string) string {
+	words := make([]string, len(list))
+	for i, v := range list {
+		words[i] = fmt.Sprint(v)
+	}
+	return strings.Join(words, separator)
+}
+
+// JoinIDs prints ids with commas between them.
+func JoinIDs(ids []int32) string { return Join(ids, ",") }
+
+// FormatList prints a list as Java does: [a, b].
+func FormatList[T any](list []T) string { return "[" + Join(list, ", ") + "]" }
+
+// CountOf prints a number with a noun, which is in the plural unless the number is 1.
+func CountOf[N int | int64](n N, noun string) string {
+	if n == 1 {
+		return "1 " + noun
+	}
+	return fmt.Sprintf("%d %ss", n, noun)
 }

@@ -2,6 +2,7 @@ package console
 
 import (
 	"bufio"
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -31,12 +32,9 @@ func Consume(env *cli.Env, args []string) int {
 	spec := &opt.Spec{About: consumeAbout, Flags: append([]opt.Flag{
 		{Name: "from-beginning", Help: "Start with the oldest record (the default)."},
 		{Name: "from-end", Help: "Print only records that are produced from now on."},
-		{Name: "max-messages", Short: "n", Arity: opt.Required, Arg: "number", Help: "Exit after this many records."},
+		opt.Value("max-messages", "number", "Exit after this many records.").WithShort("n"),
 		opt.Value("timeout-ms", "ms", "Exit if no record arrives for this long. Time spent joining a group does not count."),
-		{
-			Name: "group", Short: "g", Arity: opt.Required, Arg: "id",
-			Help: "Consume as a member of this group, starting at its committed offsets.",
-		},
+		opt.Value("group", "id", "Consume as a member of this group, starting at its committed offsets.").WithShort("g"),
 		{Name: "keys", Help: "Print the key and a tab before each value."},
 		{Name: "verbose", Short: "v", Help: "Also print the timestamp, partition, offset, headers and key."},
 	}, connectionFlags()...)}
@@ -88,7 +86,7 @@ func consume(in *invocation) (code int, err error) {
 		if errors.Is(err, syscall.EPIPE) { // as in `kalda consume t | head`
 			return signalExitCode(syscall.SIGPIPE), nil
 		}
-		if err := cli.FirstError(err, readErr); err != nil {
+		if err := cmp.Or(err, readErr); err != nil {
 			return 1, err
 		}
 	}
@@ -121,7 +119,7 @@ func newConsumerFromOptions(in *invocation) (*consoleConsumer, error) {
 	o := in.options
 	limit, err1 := o.Int("max-messages", -1)
 	timeout, err2 := o.Int64("timeout-ms", -1)
-	switch err := cli.FirstError(err1, err2); {
+	switch err := cmp.Or(err1, err2); {
 	case err != nil:
 		return nil, err
 	case len(in.args) > 0:

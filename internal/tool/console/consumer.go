@@ -2,6 +2,7 @@ package console
 
 import (
 	"bufio"
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -27,52 +28,28 @@ func consumerSpec() *opt.Spec {
 	return &opt.Spec{
 		About: "This tool helps to read data from Kafka topics and outputs it to standard output.",
 		Flags: []opt.Flag{
-			{Name: "topic", Arity: opt.Required, Arg: "topic", Help: "The topic to consume."},
-			{
-				Name: "include", Short: "whitelist", Arity: opt.Required, Arg: "regex",
-				Help: "A regular expression for the topics to consume.",
-			},
-			{
-				Name: "bootstrap-server", Arity: opt.Required, Arg: "host:port,...",
-				Help: "REQUIRED: the brokers to connect to.",
-			},
-			{Name: "partition", Arity: opt.Required, Arg: "number", Help: "Consume only this partition, without a group."},
-			{
-				Name: "offset", Arity: opt.Required, Arg: "offset",
-				Help: "With --partition, the offset to start at: a number, earliest or latest (default: latest).",
-			},
+			opt.Value("topic", "topic", "The topic to consume."),
+			opt.Value("include", "regex", "A regular expression for the topics to consume.").WithShort("whitelist"),
+			opt.Value("bootstrap-server", "host:port,...", "REQUIRED: the brokers to connect to."),
+			opt.Value("partition", "number", "Consume only this partition, without a group."),
+			opt.Value("offset", "offset", "With --partition, the offset to start at: a number, earliest or latest (default: latest)."),
 			{Name: "from-beginning", Help: "Start with the oldest record if the group has no committed offset."},
-			{Name: "max-messages", Arity: opt.Required, Arg: "number", Help: "Exit after this many records."},
-			{Name: "timeout-ms", Arity: opt.Required, Arg: "ms", Help: "Exit if no record arrives for this long."},
-			{Name: "group", Arity: opt.Required, Arg: "id", Help: "The consumer group (default: a new group with a random id)."},
-			{
-				Name: "isolation-level", Arity: opt.Required, Arg: "level",
-				Help: "read_committed, or read_uncommitted (the default) to include aborted and open transactions.",
-			},
+			opt.Value("max-messages", "number", "Exit after this many records."),
+			opt.Value("timeout-ms", "ms", "Exit if no record arrives for this long."),
+			opt.Value("group", "id", "The consumer group (default: a new group with a random id)."),
+			opt.Value("isolation-level", "level", "read_committed, or read_uncommitted (the default) to include aborted and open transactions."),
 			{Name: "skip-message-on-error", Help: "Skip a record that cannot be formatted, instead of exiting."},
 			{Name: "enable-systest-events", Help: "Ignored. Accepted for compatibility with Apache Kafka."},
-			{
-				Name: "key-deserializer", Arity: opt.Required, Arg: "class",
-				Help: "The deserializer for keys: the name of one of Apache Kafka's built-in classes.",
-			},
-			{Name: "value-deserializer", Arity: opt.Required, Arg: "class", Help: "The deserializer for values; see --key-deserializer."},
-			{
-				Name: "formatter", Arity: opt.Required, Arg: "class",
-				Help: "The formatter class: DefaultMessageFormatter (the default), LoggingMessageFormatter, NoOpMessageFormatter, OffsetsMessageFormatter or GroupMetadataMessageFormatter.",
-			},
-			{
-				Name: "formatter-property", Arity: opt.Required, Arg: "name=value",
-				Help: "A formatter property; repeatable. The names are print.timestamp, print.key, print.value, print.offset, print.partition, print.headers, print.epoch, print.delivery, key.separator, line.separator, headers.separator, null.literal, key.deserializer, value.deserializer and headers.deserializer.",
-			},
-			{Name: "property", Arity: opt.Required, Arg: "name=value", Help: "Deprecated; use --formatter-property."},
-			{Name: "formatter-config", Arity: opt.Required, Arg: "file", Help: "A file of formatter properties."},
-			{Name: "command-property", Arity: opt.Required, Arg: "name=value", Help: "A consumer property; repeatable."},
-			{
-				Name: "consumer-property", Arity: opt.Required, Arg: "name=value",
-				Help: "Deprecated; use --command-property.",
-			},
-			{Name: "command-config", Arity: opt.Required, Arg: "file", Help: "A file of consumer properties."},
-			{Name: "consumer.config", Arity: opt.Required, Arg: "file", Help: "Deprecated; use --command-config."},
+			opt.Value("key-deserializer", "class", "The deserializer for keys: the name of one of Apache Kafka's built-in classes."),
+			opt.Value("value-deserializer", "class", "The deserializer for values; see --key-deserializer."),
+			opt.Value("formatter", "class", "The formatter class: DefaultMessageFormatter (the default), LoggingMessageFormatter, NoOpMessageFormatter, OffsetsMessageFormatter or GroupMetadataMessageFormatter."),
+			opt.Value("formatter-property", "name=value", "A formatter property; repeatable. The names are print.timestamp, print.key, print.value, print.offset, print.partition, print.headers, print.epoch, print.delivery, key.separator, line.separator, headers.separator, null.literal, key.deserializer, value.deserializer and headers.deserializer."),
+			opt.Value("property", "name=value", "Deprecated; use --formatter-property."),
+			opt.Value("formatter-config", "file", "A file of formatter properties."),
+			opt.Value("command-property", "name=value", "A consumer property; repeatable."),
+			opt.Value("consumer-property", "name=value", "Deprecated; use --command-property."),
+			opt.Value("command-config", "file", "A file of consumer properties."),
+			opt.Value("consumer.config", "file", "Deprecated; use --command-config."),
 		},
 	}
 }
@@ -87,12 +64,9 @@ func Consumer(env *cli.Env, args []string) int {
 func runConsoleTool(env *cli.Env, spec *opt.Spec, args []string,
 	do func(*cli.Env, *opt.Options) (int, error),
 ) int {
-	o, err := spec.Parse(args)
-	if err != nil {
-		return env.Usage(spec, err.Error())
-	}
-	if code := env.HandleHelpAndVersion(spec, o, args); code >= 0 {
-		return code
+	o, exitCode := env.ParseArgs(spec, args)
+	if o == nil {
+		return exitCode
 	}
 	code, err := do(env, o)
 	var usageErr *cli.UsageError
@@ -156,7 +130,7 @@ func (c *consoleConsumer) consume(o *opt.Options, p kclient.Props,
 ) (code int, err error) {
 	limit, err1 := o.Int("max-messages", -1)
 	timeout, err2 := o.Int64("timeout-ms", -1)
-	if err := cli.FirstError(err1, err2); err != nil {
+	if err := cmp.Or(err1, err2); err != nil {
 		fmt.Fprintln(c.Err, "Processed a total of 0 messages")
 		return 1, unknownConsumerError(err)
 	}
@@ -200,11 +174,9 @@ func checkConsumerOptions(env *cli.Env, o *opt.Options) (p kclient.Props, group 
 }
 
 func consumerProps(env *cli.Env, o *opt.Options) (p kclient.Props, group string, err error) {
-	p = make(kclient.Props)
-	for _, file := range cli.RenamedValues(o, "command-config", "consumer.config") {
-		if p, err = kclient.LoadProps(env.Err, file); err != nil {
-			return nil, "", errors.New(java.Throwable(err, ""))
-		}
+	p, err = kclient.LoadLastProps(env.Err, cli.RenamedValues(o, "command-config", "consumer.config"))
+	if err != nil {
+		return nil, "", errors.New(java.Throwable(err, ""))
 	}
 	delete(p, "bootstrap.servers")
 	extra := make(kclient.Props)
@@ -271,7 +243,7 @@ func subscriptionFromOptions(o *opt.Options) (sub kclient.Subscription, err erro
 		partition, err1 := o.Int("partition", 0)
 		at, err2 := startOffset(o)
 		sub.Partitions = map[string]map[int32]kgo.Offset{o.Or("topic", ""): {int32(partition): at}}
-		err = cli.FirstError(cli.AsUsage(err1), err2)
+		err = cmp.Or(cli.AsUsage(err1), err2)
 	case o.Has("include"):
 		sub.Pattern, err = javaregex.Compile(strings.TrimSpace(o.Or("include", "")))
 	default:

@@ -26,12 +26,9 @@ type formatter interface {
 // formatterFromOptions returns the formatter that --formatter names. The Java package of the class is
 // ignored.
 func formatterFromOptions(env *cli.Env, o *opt.Options) (formatter, error) {
-	p := make(kclient.Props)
-	if file := o.Or("formatter-config", ""); file != "" {
-		var err error
-		if p, err = kclient.LoadProps(env.Err, file); err != nil {
-			return nil, errors.New(java.Throwable(err, ""))
-		}
+	p, err := kclient.LoadOptionalProps(env.Err, o.Or("formatter-config", ""))
+	if err != nil {
+		return nil, errors.New(java.Throwable(err, ""))
 	}
 	p.AddPairs(cli.RenamedValues(o, "formatter-property", "property"))
 	for _, side := range []string{"key", "value"} {

@@ -113,8 +113,7 @@ func offsetJSON(r *kgo.Record) (key, value any, err error) {
 		data.ExpireTimestamp = &v.ExpireTimestamp
 	}
 	if v.TopicID != [16]byte{} {
-		id := cli.FormatUUID(v.TopicID)
-		data.TopicID = &id
+		data.TopicID = new(cli.FormatUUID(v.TopicID))
 	}
 	return key, versionedJSON{Version: &v.Version, Data: data}, nil
 }

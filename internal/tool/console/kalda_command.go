@@ -24,7 +24,7 @@ const (
 
 func connectionFlags() []opt.Flag {
 	return []opt.Flag{
-		{Name: "topic", Short: "t", Arity: opt.Required, Arg: "topic", Help: "The topic, as an alternative to the TOPIC argument."},
+		opt.Value("topic", "topic", "The topic, as an alternative to the TOPIC argument.").WithShort("t"),
 		{
 			Name: "bootstrap-server", Short: "b", Arity: opt.Required, Arg: "host:port,...",
 			Help: "The brokers to connect to (default: the property bootstrap.servers, or " + defaultBootstrap + ").",
@@ -110,12 +110,4 @@ func (in *invocation) explainTimeout(err error) error {
 	}
 	return fmt.Errorf("no broker answers at %s; start one with `kalda`, or name another with --bootstrap-server",
 		in.props["bootstrap.servers"])
-}
-
-// formatRecordCount returns "1 record" or "n records".
-func countRecords(n int64) string {
-	if n == 1 {
-		return "1 record"
-	}
-	return fmt.Sprint(n, " records")
 }

@@ -39,12 +39,9 @@ func newLineReader(env *cli.Env, o *opt.Options, in io.Reader) (*lineReader, err
 	if class[strings.LastIndex(class, ".")+1:] != "LineMessageReader" {
 		return nil, fmt.Errorf("java.lang.ClassNotFoundException: %s", class)
 	}
-	p := make(kclient.Props)
-	if file := o.Or("reader-config", ""); file != "" {
-		var err error
-		if p, err = kclient.LoadProps(env.Err, file); err != nil {
-			return nil, errors.New(java.Throwable(err, ""))
-		}
+	p, err := kclient.LoadOptionalProps(env.Err, o.Or("reader-config", ""))
+	if err != nil {
+		return nil, errors.New(java.Throwable(err, ""))
 	}
 	p.AddPairs(cli.RenamedValues(o, "reader-property", "property"))
 	topic, err := o.One("topic")

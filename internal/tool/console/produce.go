@@ -29,12 +29,9 @@ topic if its settings allow it. The exit code is 0 only if all records were ackn
 // Produce is `kalda produce`.
 func Produce(env *cli.Env, args []string) int {
 	spec := &opt.Spec{About: produceAbout, Flags: append([]opt.Flag{
-		{Name: "key", Short: "k", Arity: opt.Required, Arg: "key", Help: "Use this key for every record."},
+		opt.Value("key", "key", "Use this key for every record.").WithShort("k"),
 		opt.Value("key-separator", "text", "Split each line or VALUE into a key and a value at the first occurrence of this text."),
-		{
-			Name: "header", Short: "H", Arity: opt.Required, Arg: "name=value",
-			Help: "Add this header to every record; repeatable.",
-		},
+		opt.Value("header", "name=value", "Add this header to every record; repeatable.").WithShort("H"),
 	}, connectionFlags()...)}
 	defaults := kclient.Props{"client.id": "kalda-produce", "max.block.ms": serverWaitMillis}
 	return runKaldaCommand(env, spec, args, defaults, produce)
@@ -81,7 +78,7 @@ func produce(in *invocation) (code int, err error) {
 	time.AfterFunc(grace, stopNotify)
 	p.sendMu.Lock()
 	p.sender.Flush()
-	fmt.Fprintf(in.Err, "Wrote %s to %s.\n", countRecords(p.acknowledged.Load()), in.topic)
+	fmt.Fprintf(in.Err, "Wrote %s to %s.\n", cli.CountOf(p.acknowledged.Load(), "record"), in.topic)
 	if failure := p.failure.Load(); failure != nil {
 		err = errors.Join(*failure, err)
 	}

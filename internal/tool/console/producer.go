@@ -20,51 +20,24 @@ func producerSpec() *opt.Spec {
 	return &opt.Spec{
 		About: "This tool helps to read data from standard input and publish it to Kafka.",
 		Flags: append([]opt.Flag{
-			{Name: "topic", Arity: opt.Required, Arg: "topic", Help: "REQUIRED: the topic to write to."},
-			{
-				Name: "bootstrap-server", Arity: opt.Required, Arg: "host:port,...",
-				Help: "REQUIRED: the brokers to connect to.",
-			},
-			{
-				Name: "broker-list", Arity: opt.Required, Arg: "host:port,...",
-				Help: "Deprecated; use --bootstrap-server.",
-			},
+			opt.Value("topic", "topic", "REQUIRED: the topic to write to."),
+			opt.Value("bootstrap-server", "host:port,...", "REQUIRED: the brokers to connect to."),
+			opt.Value("broker-list", "host:port,...", "Deprecated; use --bootstrap-server."),
 			{Name: "sync", Help: "Wait for each record's acknowledgement before reading the next line."},
 			{
 				Name: "compression-codec", Arity: opt.Optional, Arg: "codec",
 				Help: "The compression codec: none, gzip, snappy, lz4 or zstd. Without a value, gzip is used.",
 			},
-			{
-				Name: "batch-size", Arity: opt.Required, Arg: "bytes",
-				Help: "The maximum size of a batch (default: 16384).",
-			},
-			{
-				Name: "message-send-max-retries", Arity: opt.Required, Arg: "number",
-				Help: "The number of times to retry a failed send (default: 3).",
-			},
-			{Name: "retry-backoff-ms", Arity: opt.Required, Arg: "ms", Help: "The delay before a retry (default: 100)."},
-			{
-				Name: "timeout", Arity: opt.Required, Arg: "ms",
-				Help: "How long to wait for more records before sending a batch (default: 1000).",
-			},
-			{
-				Name: "request-required-acks", Arity: opt.Required, Arg: "acks",
-				Help: "The acknowledgements to wait for: 0 (none), 1 (the leader's), or -1 or all (every in-sync replica's; the default).",
-			},
-			{
-				Name: "request-timeout-ms", Arity: opt.Required, Arg: "ms",
-				Help: "The timeout of a request (default: 1500).",
-			},
-			{
-				Name: "metadata-expiry-ms", Arity: opt.Required, Arg: "ms",
-				Help: "The age at which metadata is refreshed (default: 300000).",
-			},
-			{Name: "max-block-ms", Arity: opt.Required, Arg: "ms", Help: "How long a send may block (default: 60000)."},
-			{
-				Name: "max-memory-bytes", Arity: opt.Required, Arg: "bytes",
-				Help: "The memory for buffering unsent records (default: 33554432).",
-			},
-			{Name: "max-partition-memory-bytes", Arity: opt.Required, Arg: "bytes", Help: "The same as --batch-size."},
+			opt.Value("batch-size", "bytes", "The maximum size of a batch (default: 16384)."),
+			opt.Value("message-send-max-retries", "number", "The number of times to retry a failed send (default: 3)."),
+			opt.Value("retry-backoff-ms", "ms", "The delay before a retry (default: 100)."),
+			opt.Value("timeout", "ms", "How long to wait for more records before sending a batch (default: 1000)."),
+			opt.Value("request-required-acks", "acks", "The acknowledgements to wait for: 0 (none), 1 (the leader's), or -1 or all (every in-sync replica's; the default)."),
+			opt.Value("request-timeout-ms", "ms", "The timeout of a request (default: 1500)."),
+			opt.Value("metadata-expiry-ms", "ms", "The age at which metadata is refreshed (default: 300000)."),
+			opt.Value("max-block-ms", "ms", "How long a send may block (default: 60000)."),
+			opt.Value("max-memory-bytes", "bytes", "The memory for buffering unsent records (default: 33554432)."),
+			opt.Value("max-partition-memory-bytes", "bytes", "The same as --batch-size."),
 		}, producerReaderFlags()...),
 	}
 }
@@ -73,27 +46,15 @@ func producerSpec() *opt.Spec {
 // the client.
 func producerReaderFlags() []opt.Flag {
 	return []opt.Flag{
-		{
-			Name: "line-reader", Arity: opt.Required, Arg: "class",
-			Help: "The class that parses the input. Only LineMessageReader is supported.",
-		},
-		{
-			Name: "socket-buffer-size", Arity: opt.Required, Arg: "bytes",
-			Help: "The size of the socket's send buffer (default: 102400).",
-		},
-		{
-			Name: "reader-property", Arity: opt.Required, Arg: "name=value",
-			Help: "A property of the line reader; repeatable. The names are parse.key, key.separator, parse.headers, headers.delimiter, headers.separator, headers.key.separator, null.marker and ignore.error.",
-		},
-		{Name: "property", Arity: opt.Required, Arg: "name=value", Help: "Deprecated; use --reader-property."},
-		{Name: "reader-config", Arity: opt.Required, Arg: "file", Help: "A file of line reader properties."},
-		{Name: "command-property", Arity: opt.Required, Arg: "name=value", Help: "A producer property; repeatable."},
-		{
-			Name: "producer-property", Arity: opt.Required, Arg: "name=value",
-			Help: "Deprecated; use --command-property.",
-		},
-		{Name: "command-config", Arity: opt.Required, Arg: "file", Help: "A file of producer properties."},
-		{Name: "producer.config", Arity: opt.Required, Arg: "file", Help: "Deprecated; use --command-config."},
+		opt.Value("line-reader", "class", "The class that parses the input. Only LineMessageReader is supported."),
+		opt.Value("socket-buffer-size", "bytes", "The size of the socket's send buffer (default: 102400)."),
+		opt.Value("reader-property", "name=value", "A property of the line reader; repeatable. The names are parse.key, key.separator, parse.headers, headers.delimiter, headers.separator, headers.key.separator, null.marker and ignore.error."),
+		opt.Value("property", "name=value", "Deprecated; use --reader-property."),
+		opt.Value("reader-config", "file", "A file of line reader properties."),
+		opt.Value("command-property", "name=value", "A producer property; repeatable."),
+		opt.Value("producer-property", "name=value", "Deprecated; use --command-property."),
+		opt.Value("command-config", "file", "A file of producer properties."),
+		opt.Value("producer.config", "file", "Deprecated; use --command-config."),
 	}
 }
 
@@ -160,13 +121,9 @@ func checkProducerOptions(env *cli.Env, o *opt.Options) error {
 // producerProps returns the producer's properties. In rising order of precedence, they come from the tool's
 // defaults, the file, --command-property and the tool's other options.
 func producerProps(env *cli.Env, o *opt.Options) (kclient.Props, error) {
-	p := make(kclient.Props)
-	for _, file := range cli.RenamedValues(o, "command-config", "producer.config") {
-		loaded, err := kclient.LoadProps(env.Err, file)
-		if err != nil {
-			return nil, errors.New(java.Throwable(err, ""))
-		}
-		p = loaded
+	p, err := kclient.LoadLastProps(env.Err, cli.RenamedValues(o, "command-config", "producer.config"))
+	if err != nil {
+		return nil, errors.New(java.Throwable(err, ""))
 	}
 	p.AddPairs(cli.RenamedValues(o, "command-property", "producer-property"))
 	p["bootstrap.servers"] = kclient.BootstrapServers(o)

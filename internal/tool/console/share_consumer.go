@@ -31,14 +31,8 @@ func shareConsumerSpec() *opt.Spec {
 		}
 	}
 	spec.Flags = append(spec.Flags,
-		opt.Flag{
-			Name: "consumer-config", Arity: opt.Required, Arg: "file",
-			Help: "Deprecated; use --command-config.",
-		},
-		opt.Flag{
-			Name: "group", Arity: opt.Required, Arg: "id",
-			Help: "The share group (default: console-share-consumer).",
-		},
+		opt.Value("consumer-config", "file", "Deprecated; use --command-config."),
+		opt.Value("group", "id", "The share group (default: console-share-consumer)."),
 		opt.Flag{Name: "reject", Help: "Reject each record after printing it, so that it is not delivered again."},
 		opt.Flag{Name: "release", Help: "Release each record after printing it, so that it can be delivered again."},
 		opt.Flag{Name: "reject-message-on-error", Help: "Reject a record that cannot be formatted, instead of exiting."},
@@ -91,11 +85,9 @@ func checkShareConsumerOptions(env *cli.Env, o *opt.Options) (kclient.Props, err
 	if o.Has("reject") && o.Has("release") {
 		return nil, cli.Usagef("At most one of --reject and --release may be specified.")
 	}
-	p := kclient.Props{}
-	for _, file := range cli.RenamedValues(o, "command-config", "consumer-config") {
-		if p, err = kclient.LoadProps(env.Err, file); err != nil {
-			return nil, errors.New(java.Throwable(err, ""))
-		}
+	p, err := kclient.LoadLastProps(env.Err, cli.RenamedValues(o, "command-config", "consumer-config"))
+	if err != nil {
+		return nil, errors.New(java.Throwable(err, ""))
 	}
 	delete(p, "bootstrap.servers")
 	extra := make(kclient.Props)

@@ -1,6 +1,7 @@
 package console
 
 import (
+	"cmp"
 	"context"
 	"fmt"
 	"maps"
@@ -81,7 +82,7 @@ func newVerifiableConsumer(env *cli.Env, o *opt.Options) (*verifiableConsumer, k
 	limit, err1 := cli.ArgparseInt(o, "max-messages", -1, 32)
 	session, err2 := cli.ArgparseInt(o, "session-timeout", 0, 32)
 	closeTimeout, err3 := cli.ArgparseInt(o, "close-timeout", 30000, 32)
-	if err := cli.FirstError(err1, err2, err3); err != nil {
+	if err := cmp.Or(err1, err2, err3); err != nil {
 		return nil, nil, err
 	}
 	v.limit, v.closeTimeout = limit, time.Duration(closeTimeout)*time.Millisecond
@@ -266,8 +267,7 @@ func (v *verifiableConsumer) commit(ctx context.Context, summaries []partitionSu
 	commitErr := v.reader.Commit(context.WithoutCancel(ctx), next)
 	var text *string
 	if commitErr != nil {
-		message := java.Message(commitErr, "commitSync")
-		text = &message
+		text = new(java.Message(commitErr, "commitSync"))
 	}
 	v.print(struct {
 		event

@@ -216,7 +216,7 @@ func (v *verifiableShareConsumer) acknowledge(
 	var renewed []*kgo.Record
 	for _, set := range sets {
 		v.failuresMu.Lock()
-		err := cli.FirstError(v.failures[set.topicPartition], flushErr)
+		err := cmp.Or(v.failures[set.topicPartition], flushErr)
 		v.failuresMu.Unlock()
 		v.printAcknowledged(set, err)
 		if err == nil {

@@ -21,14 +21,8 @@ func serverStopSpec() *opt.Spec {
 	return &opt.Spec{
 		About: "Stops all Kalda nodes on this machine, or only those with a given role or id.",
 		Flags: []opt.Flag{
-			{
-				Name: "process-role", Arity: opt.Required, Arg: "role",
-				Help: "Stop only the nodes with this role: broker or controller.",
-			},
-			{
-				Name: "node-id", Arity: opt.Required, Arg: "id",
-				Help: "Stop only the node with this id. Takes precedence over --process-role.",
-			},
+			opt.Value("process-role", "role", "Stop only the nodes with this role: broker or controller."),
+			opt.Value("node-id", "id", "Stop only the node with this id. Takes precedence over --process-role."),
 		},
 	}
 }

@@ -22,18 +22,9 @@ Exit code: 0 no warnings or errors, 1 warnings, 2 errors or an invalid command l
 
 func commandSpec() *opt.Spec {
 	return &opt.Spec{About: about, Flags: []opt.Flag{
-		{
-			Name: "bootstrap-server", Short: "b", Arity: opt.Required, Arg: "host:port",
-			Help: "Also check the running cluster at this address. Without a file, check only the cluster.",
-		},
-		{
-			Name: "command-config", Arity: opt.Required, Arg: "file",
-			Help: "Client TLS and SASL settings for --bootstrap-server. By default, no security and then the node's own settings are tried.",
-		},
-		{
-			Name: "override", Arity: opt.Required, Arg: "key=value",
-			Help: "Override one property of the file; repeatable.",
-		},
+		opt.Value("bootstrap-server", "host:port", "Also check the running cluster at this address. Without a file, check only the cluster.").WithShort("b"),
+		opt.Value("command-config", "file", "Client TLS and SASL settings for --bootstrap-server. By default, no security and then the node's own settings are tried."),
+		opt.Value("override", "key=value", "Override one property of the file; repeatable."),
 		{Name: "deep", Help: "Verify every record batch, not only those after the recovery points."},
 		{
 			Name: "repair",

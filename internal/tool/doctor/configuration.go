@@ -75,8 +75,7 @@ func listsIneffectiveKeys(text string) bool {
 }
 
 func (x *examination) reportConfigError(err error) {
-	var e *config.Error
-	if errors.As(err, &e) && e.Path != "" {
+	if e, ok := errors.AsType[*config.Error](err); ok && e.Path != "" {
 		x.add(Error, "config", strings.TrimSuffix((&config.Error{Path: e.Path, Line: e.Line}).Error(), ": "),
 			e.Reason, "Correct the configuration. The server does not start until then.")
 		return

@@ -17,13 +17,13 @@ import (
 
 func dumpSpec() *opt.Spec {
 	return &opt.Spec{About: "This tool helps to parse a log file and dump its contents to the console, useful for debugging a seemingly corrupt log segment.", Flags: []opt.Flag{
-		{Name: "files", Arity: opt.Required, Arg: "file,...", Help: "REQUIRED: comma-separated list of the segments, indexes and snapshots to dump."},
+		opt.Value("files", "file,...", "REQUIRED: comma-separated list of the segments, indexes and snapshots to dump."),
 		{Name: "print-data-log", Help: "Print keys and values. Every decoder option implies this."},
 		{Name: "deep-iteration", Help: "Print each record, not only each batch. --print-data-log implies this."},
 		{Name: "verify-index-only", Help: "Check indexes against their segments without printing them."},
 		{Name: "index-sanity-check", Help: "Run only the checks on indexes that a broker runs when it starts."},
-		{Name: "max-message-size", Arity: opt.Required, Arg: "bytes", Help: "Accepted for compatibility. Batches of any size are read."},
-		{Name: "max-bytes", Arity: opt.Required, Arg: "bytes", Help: "Read at most this many bytes of each segment."},
+		opt.Value("max-message-size", "bytes", "Accepted for compatibility. Batches of any size are read."),
+		opt.Value("max-bytes", "bytes", "Read at most this many bytes of each segment."),
 		{Name: "value-decoder-class", Arity: opt.Optional, Arg: "class", Help: "How to print values: StringDecoder (the default), IntegerDecoder or LongDecoder."},
 		{Name: "key-decoder-class", Arity: opt.Optional, Arg: "class", Help: "How to print keys: StringDecoder (the default), IntegerDecoder or LongDecoder."},
 		{Name: "offsets-decoder", Help: "Decode records of __consumer_offsets."},
@@ -38,18 +38,15 @@ func dumpSpec() *opt.Spec {
 // Log runs kafka-dump-log and returns its exit code.
 func Log(env *cli.Env, args []string) int {
 	spec := dumpSpec()
-	o, err := spec.Parse(args)
-	if err != nil {
-		return env.Usage(spec, err.Error())
-	}
-	if code := env.HandleHelpAndVersion(spec, o, args); code >= 0 {
-		return code
+	o, exitCode := env.ParseArgs(spec, args)
+	if o == nil {
+		return exitCode
 	}
 	if err := o.Need("files"); err != nil {
 		return env.Usage(spec, err.Error())
 	}
 	d := &logDumper{Env: env, out: bufio.NewWriterSize(env.Out, 64<<10)}
-	err = d.readOptions(o)
+	err := d.readOptions(o)
 	if err == nil {
 		err = d.dumpFiles(o.Or("files", ""))
 	}

@@ -1,6 +1,7 @@
 package dump
 
 import (
+	"cmp"
 	"encoding/base64"
 	"encoding/json"
 	"errors"
@@ -103,9 +104,7 @@ func (d *snapshotContents) printText(env *cli.Env, info *zklog.SnapshotInfo, wit
 	for _, n := range d.nodes {
 		s := &n.node.Stat
 		name := n.path
-		if name == "" {
-			name = "/"
-		}
+		name = cmp.Or(name, "/")
 		fmt.Fprintln(env.Out, name)
 		fmt.Fprintf(env.Out, "  cZxid = 0x%014x\n  ctime = %s\n  mZxid = 0x%014x\n  mtime = %s\n"+
 			"  pZxid = 0x%014x\n",

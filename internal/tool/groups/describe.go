@@ -1,10 +1,12 @@
 package groups
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
 	"net"
+	"slices"
 	"sort"
 	"strconv"
 	"strings"
@@ -12,6 +14,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kadm"
 	"github.com/twmb/franz-go/pkg/kerr"
 
+	"github.com/kalda/kalda/internal/format/nullable"
 	"github.com/kalda/kalda/internal/tool/cli"
 	"github.com/kalda/kalda/internal/tool/java"
 	"github.com/kalda/kalda/internal/tool/kclient"
@@ -54,6 +57,19 @@ func (g *groupsRun) describe(ctx context.Context) error {
 		return err
 	}
 	sort.Slice(views, func(i, j int) bool { return views[i].id < views[j].id })
+	return showGroups(ctx, g, views)
+}
+
+// groupPrinter prints the three forms of --describe for one kind of group, whose description is a V.
+type groupPrinter[V any] interface {
+	Has(options ...string) bool
+	showMembers(*V)
+	showState(*V)
+	showOffsets(context.Context, *V) error
+}
+
+// showGroups prints each group in the form that the options select.
+func showGroups[V any](ctx context.Context, g groupPrinter[V], views []V) error {
 	for i := range views {
 		v := &views[i]
 		switch {
@@ -135,9 +151,7 @@ func classicView(d *kadm.DescribedGroup) groupView {
 			id: m.MemberID, clientID: m.ClientID, host: m.ClientHost, epoch: "-", targetEpoch: "-",
 			assigned: make(kclient.TopicPartitions),
 		}
-		if m.InstanceID != nil {
-			view.instanceID = *m.InstanceID
-		}
+		view.instanceID = nullable.Or(m.InstanceID, "")
 		if a, ok := m.Assigned.AsConsumer(); ok {
 			for _, t := range a.Topics {
 				view.assigned[t.Topic] = cli.Sorted(t.Partitions)
@@ -162,9 +176,7 @@ func consumerView(d *kadm.DescribedConsumerGroup) groupView {
 			assigned: make(kclient.TopicPartitions), target: make(kclient.TopicPartitions),
 			upgraded: m.MemberType == 1, // 0 is the classic protocol, and 1 the consumer protocol.
 		}
-		if m.InstanceID != nil {
-			view.instanceID = *m.InstanceID
-		}
+		view.instanceID = nullable.Or(m.InstanceID, "")
 		if m.MemberType == 0 {
 			classic++
 		}
@@ -256,7 +268,9 @@ func (g *groupsRun) offsetRows(ctx context.Context, v *groupView) ([]offsetRow, 
 	})
 	for i := range members {
 		for t, parts := range members[i].assigned {
-			shown[t], unassigned[t] = append(shown[t], parts...), subtract(unassigned[t], parts)
+			shown[t] = append(shown[t], parts...)
+			isAssigned := func(p int32) bool { return slices.Contains(parts, p) }
+			unassigned[t] = slices.DeleteFunc(slices.Clone(unassigned[t]), isAssigned)
 		}
 	}
 	ends, err := g.endOffsets(ctx, shown)
@@ -282,20 +296,6 @@ func (g *groupsRun) offsetRows(ctx context.Context, v *groupView) ([]offsetRow, 
 		}
 	}
 	return rows, nil
-}
-
-func subtract(from, remove []int32) []int32 {
-	var result []int32
-	for _, p := range from {
-		keep := true
-		for _, q := range remove {
-			keep = keep && p != q
-		}
-		if keep {
-			result = append(result, p)
-		}
-	}
-	return result
 }
 
 // committedOffset is a group's offset in one partition, with its leader epoch.
@@ -445,9 +445,7 @@ func (g *groupsRun) showState(v *groupView) {
 		fmt.Fprintln(g.Out, members)
 	}
 	assignor := v.assignor
-	if assignor == "" {
-		assignor = "-"
-	}
+	assignor = cmp.Or(assignor, "-")
 	fmt.Fprintln(g.Out)
 	printRow("GROUP", "COORDINATOR (ID)", "ASSIGNMENT-STRATEGY", "STATE", "GROUP-EPOCH",
 		"TARGET-ASSIGNMENT-EPOCH", "#MEMBERS")

@@ -1,6 +1,7 @@
 package groups
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -234,7 +235,7 @@ func checkConsumerOptions(env *cli.Env, o *opt.Options) error {
 			return err
 		}
 	}
-	return cli.AsUsage(cli.FirstError(
+	return cli.AsUsage(cmp.Or(
 		o.Exclude("group", "all-groups"),
 		o.Exclude("topic", "all-topics"),
 	))
@@ -573,7 +574,7 @@ func (g *groupsRun) deleteOffsetsOf(ctx context.Context, group string, wanted kc
 	fmt.Fprintf(g.Out, "\n%-*s %-10s %-15s\n", width, "TOPIC", "PARTITION", "STATUS")
 	for _, name := range wanted.Topics() {
 		for _, p := range wanted[name] {
-			row(name, strconv.Itoa(int(p)), cli.FirstError(groupErr, partitionErrs[name][p]))
+			row(name, strconv.Itoa(int(p)), cmp.Or(groupErr, partitionErrs[name][p]))
 		}
 	}
 	for _, name := range unknown {
@@ -612,7 +613,7 @@ func offsetDeleteErrors(resp *kmsg.OffsetDeleteResponse) (map[string]map[int32]e
 		for _, p := range t.Partitions {
 			err := java.ErrorFor(p.ErrorCode, nil)
 			errs[t.Topic][p.Partition] = err
-			first = cli.FirstError(first, err)
+			first = cmp.Or(first, err)
 		}
 	}
 	return errs, first

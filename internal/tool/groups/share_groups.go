@@ -1,6 +1,7 @@
 package groups
 
 import (
+	"cmp"
 	"context"
 	"fmt"
 	"strconv"
@@ -61,7 +62,7 @@ func checkShareOptions(_ *cli.Env, o *opt.Options) error {
 	if err != nil {
 		return err
 	}
-	if err := cli.AsUsage(cli.FirstError(
+	if err := cli.AsUsage(cmp.Or(
 		o.Exclude("group", "all-groups", "list"),
 		o.Exclude("topic", "list", "describe"),
 	)); err != nil {
@@ -108,11 +109,11 @@ func checkShareReset(o *opt.Options) error {
 	case !o.Has(scenarios...):
 		return cli.Usagef("Option [reset-offsets] takes one of these options: [%s]", strings.Join(scenarios, "], ["))
 	}
-	err := cli.FirstError(o.Exclude("topic", "all-topics", "from-file"), o.Exclude("all-topics", "from-file"))
+	err := cmp.Or(o.Exclude("topic", "all-topics", "from-file"), o.Exclude("all-topics", "from-file"))
 	for _, scenario := range []string{
 		"to-offset", "to-datetime", "to-earliest", "to-latest", "to-current", "from-file",
 	} {
-		err = cli.FirstError(err, o.Exclude(scenario, scenarios...))
+		err = cmp.Or(err, o.Exclude(scenario, scenarios...))
 	}
 	return cli.AsUsage(err)
 }
@@ -162,20 +163,7 @@ func (g *shareRun) describe(ctx context.Context) error {
 	if err != nil {
 		return err
 	}
-	for i := range views {
-		v := &views[i]
-		switch {
-		case g.Has("members"):
-			g.showMembers(v)
-		case g.Has("state"):
-			g.showState(v)
-		default:
-			if err := g.showOffsets(ctx, v); err != nil {
-				return err
-			}
-		}
-	}
-	return nil
+	return showGroups(ctx, g, views)
 }
 
 // printStateNotice prints a notice if the group is empty.

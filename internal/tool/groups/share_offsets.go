@@ -51,10 +51,7 @@ func (g *shareRun) startOffsets(ctx context.Context, id string) ([]sharePartitio
 		}
 	}
 	slices.SortFunc(all, func(a, b sharePartitionOffset) int {
-		if c := strings.Compare(a.topic, b.topic); c != 0 {
-			return c
-		}
-		return int(a.partition) - int(b.partition)
+		return cmp.Or(strings.Compare(a.topic, b.topic), cmp.Compare(a.partition, b.partition))
 	})
 	return all, nil
 }
@@ -148,7 +145,7 @@ func (g *shareRun) deleteOffsets(ctx context.Context) error {
 	fmt.Fprintf(g.Out, "\n%-15s %s\n", "TOPIC", "STATUS")
 	for _, name := range topics {
 		status := "Successful"
-		if err := cli.FirstError(groupErr, topicErrs[name]); err != nil {
+		if err := cmp.Or(groupErr, topicErrs[name]); err != nil {
 			status = "Error: " + java.Message(err, "")
 		}
 		fmt.Fprintf(g.Out, "%-15s %s\n", name, status)
@@ -161,7 +158,7 @@ func (g *shareRun) deleteOffsets(ctx context.Context) error {
 func (g *shareRun) reset(ctx context.Context) error {
 	id, err := g.One("group")
 	_, offsetErr := g.Int64("to-offset", 0)
-	if err := cli.FirstError(err, offsetErr); err != nil {
+	if err := cmp.Or(err, offsetErr); err != nil {
 		return err
 	}
 	views, err := g.describeGroups(ctx, []string{id})

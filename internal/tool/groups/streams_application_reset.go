@@ -1,6 +1,7 @@
 package groups
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -30,10 +31,7 @@ func streamsResetSpec() *opt.Spec {
 			"A reset cannot be undone, so preview it with --dry-run.",
 		Flags: []opt.Flag{
 			opt.Value("application-id", "id", "REQUIRED: the application.id of the application to reset."),
-			{
-				Name: "bootstrap-server", Short: "bootstrap-servers", Arity: opt.Required, Arg: "host:port,...",
-				Help: "The brokers to connect to (default: localhost:9092).",
-			},
+			opt.Value("bootstrap-server", "host:port,...", "The brokers to connect to (default: localhost:9092).").WithShort("bootstrap-servers"),
 			{Name: "zookeeper", Arity: opt.Optional, Arg: "host:port", Help: "Ignored; accepted for compatibility."},
 			opt.Value("input-topics", "t1,t2", "Comma-separated list of the application's input topics."),
 			opt.Value("intermediate-topics", "t1,t2", "Deprecated: comma-separated list of topics that the application both writes and reads. Their offsets are moved to the end."),
@@ -100,11 +98,9 @@ type streamsReset struct {
 
 func resetApplication(env *cli.Env, o *opt.Options) (code int, err error) {
 	env.WarnIfRenamed(o, "config-file", "command-config")
-	p := kclient.Props{}
-	for _, file := range cli.RenamedValues(o, "command-config", "config-file") {
-		if p, err = kclient.LoadProps(env.Err, file); err != nil {
-			return 1, err
-		}
+	p, err := kclient.LoadLastProps(env.Err, cli.RenamedValues(o, "command-config", "config-file"))
+	if err != nil {
+		return 1, err
 	}
 	client, err := kclient.ConnectAdmin(env, o.Or("bootstrap-server", "localhost:9092"), p)
 	if err != nil {
@@ -197,9 +193,7 @@ func (m *memberView) String() string {
 		return "(topicPartitions=" + strings.Join(all, ",") + ")"
 	}
 	instance, target, epoch, upgraded := m.instanceID, "Optional.empty", "null", "null"
-	if instance == "" {
-		instance = "null"
-	}
+	instance = cmp.Or(instance, "null")
 	if m.hasTarget {
 		target, epoch, upgraded = "Optional["+set(m.target)+"]", m.epoch, strconv.FormatBool(m.upgraded)
 	}
@@ -227,7 +221,7 @@ func (s *streamsReset) removeMembers(ctx context.Context, members []memberView) 
 	}
 	err = java.ErrorFor(resp.ErrorCode, nil)
 	for i := range resp.Members {
-		err = cli.FirstError(err, java.ErrorFor(resp.Members[i].ErrorCode, nil))
+		err = cmp.Or(err, java.ErrorFor(resp.Members[i].ErrorCode, nil))
 	}
 	return err
 }
@@ -361,7 +355,7 @@ func (s *streamsReset) inputOffsetRule(ctx context.Context, scope kclient.TopicP
 				from = m.offset
 			}
 			return s.clampInclusive(from+by, b), nil
-		}, cli.FirstError(err1, err2)
+		}, cmp.Or(err1, err2)
 	case s.Has("to-datetime", "by-duration"):
 		return s.timestampRule(ctx, scope)
 	case s.Has("from-file"):

@@ -1,6 +1,7 @@
 package groups
 
 import (
+	"cmp"
 	"context"
 	"fmt"
 	"slices"
@@ -10,6 +11,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
+	"github.com/kalda/kalda/internal/format/nullable"
 	"github.com/kalda/kalda/internal/tool/cli"
 	"github.com/kalda/kalda/internal/tool/java"
 	"github.com/kalda/kalda/internal/tool/kclient"
@@ -98,7 +100,7 @@ func (g *streamsRun) describe(ctx context.Context) error {
 		case err != nil:
 			return err
 		case g.Has("topology"):
-			firstErr = cli.FirstError(firstErr, g.showTopology(v))
+			firstErr = cmp.Or(firstErr, g.showTopology(v))
 		case g.Has("state"):
 			g.showState(v)
 		case len(v.Members) == 0: // Apache's tool prints nothing for a group without members.
@@ -121,10 +123,7 @@ func (g *streamsRun) showState(v *streamsView) {
 	case "Empty":
 		printGroupError(g.Env, "Streams group '%s' has no active members.", v.Group)
 	}
-	name := ""
-	if v.AssignorName != nil {
-		name = *v.AssignorName
-	}
+	name := nullable.Or(v.AssignorName, "")
 	groupWidth, coordWidth := max(15, len(v.Group)), max(25, len(v.coordinator))
 	assignorWidth := max(15, len(name))
 	printRow := func(id, coord, name, state string, epoch, target, members any) {

@@ -1,6 +1,7 @@
 package groups
 
 import (
+	"cmp"
 	"context"
 	"strings"
 
@@ -57,7 +58,7 @@ func streamsStates(o *opt.Options) ([]string, error) {
 
 // checkStreamsOptions rejects invalid combinations of options, in the same order as Apache's tool.
 func checkStreamsOptions(_ *cli.Env, o *opt.Options) error {
-	err := cli.FirstError(
+	err := cmp.Or(
 		checkDisplayOptions(o),
 		cli.AsUsage(o.Need("bootstrap-server")),
 		checkStreamsAction(o),
@@ -69,7 +70,7 @@ func checkStreamsOptions(_ *cli.Env, o *opt.Options) error {
 	if o.Has("dry-run", "execute") && !o.Has("reset-offsets") {
 		return cli.Usagef("Only Option [reset-offsets] accepts [execute] or [dry-run]")
 	}
-	err = cli.FirstError(o.Exclude("group", "all-groups", "list"), o.Exclude("input-topic", "list", "describe"))
+	err = cmp.Or(o.Exclude("group", "all-groups", "list"), o.Exclude("input-topic", "list", "describe"))
 	if err != nil {
 		return cli.AsUsage(err)
 	}

@@ -8,6 +8,7 @@ import (
 
 	"github.com/twmb/franz-go/pkg/kmsg"
 
+	"github.com/kalda/kalda/internal/format/nullable"
 	"github.com/kalda/kalda/internal/tool/cli"
 )
 
@@ -70,10 +71,7 @@ func writeNodes(w io.Writer, nodes []kmsg.TopologyDescriptionNode) {
 		case sourceNode:
 			fmt.Fprintf(w, "    Source: %s (topics: %s)\n", n.Name, sortedList(n.SourceTopics))
 		case sinkNode:
-			topic := "null"
-			if n.SinkTopic != nil {
-				topic = *n.SinkTopic
-			}
+			topic := nullable.Or(n.SinkTopic, "null")
 			fmt.Fprintf(w, "    Sink: %s (topic: %s)\n", n.Name, topic)
 		default:
 			fmt.Fprintf(w, "    Processor: %s (stores: %s)\n", n.Name, sortedList(n.Stores))

@@ -9,6 +9,8 @@ import (
 
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kgo"
+
+	"github.com/kalda/kalda/internal/format/nullable"
 )
 
 // ErrNotServedByController means that a request that only brokers support was addressed to a controller.
@@ -45,11 +47,7 @@ func ErrorFor(code int16, message *string) error {
 	if code == 0 {
 		return nil
 	}
-	f := &APIError{Code: code}
-	if message != nil {
-		f.Message = *message
-	}
-	return f
+	return &APIError{Code: code, Message: nullable.Or(message, "")}
 }
 
 // WithDeniedResource adds the name of the topic or the group to an authorization error, as Java's clients do.

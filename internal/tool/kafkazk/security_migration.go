@@ -28,12 +28,9 @@ func SecurityMigration(env *cli.Env, args []string) int {
 		{Name: "enable.path.check", Help: "Change nothing if one of Kafka's top-level znodes is missing."},
 		TLSFlag(),
 	}}
-	o, err := spec.Parse(args)
-	if err != nil {
-		return env.Usage(spec, err.Error())
-	}
-	if code := env.HandleHelpAndVersion(spec, o, args); code >= 0 {
-		return code
+	o, exitCode := env.ParseArgs(spec, args)
+	if o == nil {
+		return exitCode
 	}
 	if mode := o.Or("zookeeper.acl", ""); mode != "secure" && mode != "unsecure" {
 		return env.Usage(spec, "--zookeeper.acl must be secure or unsecure")

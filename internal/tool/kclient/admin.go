@@ -1,11 +1,12 @@
 package kclient
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
+	"maps"
 	"slices"
-	"sort"
 	"strings"
 
 	"github.com/twmb/franz-go/pkg/kgo"
@@ -21,12 +22,7 @@ type TopicPartitions map[string][]int32
 
 // Topics returns the sorted topic names.
 func (t TopicPartitions) Topics() []string {
-	names := make([]string, 0, len(t))
-	for n := range t {
-		names = append(names, n)
-	}
-	sort.Strings(names)
-	return names
+	return slices.Sorted(maps.Keys(t))
 }
 
 // RunAdmin runs a tool that has a single action, and returns its exit code. It parses args, checks that the
@@ -35,23 +31,18 @@ func (t TopicPartitions) Topics() []string {
 func RunAdmin(env *cli.Env, args []string, spec *opt.Spec, required []string,
 	do func(context.Context, *cli.Env, *kgo.Client, *opt.Options) error,
 ) int {
-	o, err := spec.Parse(args)
-	if err == nil {
-		if code := env.HandleHelpAndVersion(spec, o, args); code >= 0 {
-			return code
-		}
-		err = o.Need(required...)
+	o, exitCode := env.ParseArgs(spec, args)
+	if o == nil {
+		return exitCode
 	}
-	if err != nil {
+	if err := o.Need(required...); err != nil {
 		return env.Usage(spec, err.Error())
 	}
-	p := make(Props)
 	env.WarnIfRenamed(o, "admin.config", "command-config") // Only kafka-leader-election has --admin.config.
-	for _, file := range cli.RenamedValues(o, "command-config", "admin.config") {
-		if p, err = LoadProps(env.Err, file); err != nil {
-			fmt.Fprintln(env.Err, java.Message(err, ""))
-			return 1
-		}
+	p, err := LoadLastProps(env.Err, cli.RenamedValues(o, "command-config", "admin.config"))
+	if err != nil {
+		fmt.Fprintln(env.Err, java.Message(err, ""))
+		return 1
 	}
 	client, err := ConnectAdmin(env, o.Or("bootstrap-server", ""), p)
 	if err == nil {
@@ -105,15 +96,11 @@ func AdminFromOptions(env *cli.Env, o *opt.Options) (Props, *kgo.Client, error) 
 	if err != nil {
 		return nil, nil, err
 	}
-	p := make(Props)
-	if file := o.Or("command-config", ""); file != "" {
-		if p, err = LoadProps(env.Err, file); err != nil {
-			return nil, nil, errors.New(java.Throwable(err, ""))
-		}
+	p, err := LoadOptionalProps(env.Err, o.Or("command-config", ""))
+	if err != nil {
+		return nil, nil, errors.New(java.Throwable(err, ""))
 	}
-	if bootstrap == "" {
-		bootstrap = p["bootstrap.servers"]
-	}
+	bootstrap = cmp.Or(bootstrap, p["bootstrap.servers"])
 	client, err := ConnectAdmin(env, bootstrap, p)
 	if err != nil {
 		return nil, nil, fmt.Errorf("Failed to create new KafkaAdminClient\n%w", err)

@@ -24,9 +24,28 @@ func LoadProps(warnings io.Writer, path string) (Props, error) {
 	return p, err
 }
 
-// resolveReferences replaces references to config providers, such as ${file:path:key}, with their values. As
-// in Apache's clients, a reference that cannot be resolved stays unchanged. For such a reference it prints a
-// warning that begins with prefix.
+// LoadOptionalProps is LoadProps for the value of an option that may be absent. An empty path gives no
+// properties.
+func LoadOptionalProps(warnings io.Writer, path string) (Props, error) {
+	if path == "" {
+		return Props{}, nil
+	}
+	return LoadProps(warnings, path)
+}
+
+// LoadLastProps loads the files that a repeatable option names, and returns the properties of the last one.
+func LoadLastProps(warnings io.Writer, paths []string) (p Props, err error) {
+	p = Props{}
+	for _, path := range paths {
+		if p, err = LoadProps(warnings, path); err != nil {
+			return nil, err
+		}
+	}
+	return p, nil
+}
+
+// resolveReferences replaces references to config providers. As in Apache's clients, a reference that cannot
+// be resolved stays unchanged. It causes a warning that begins with prefix.
 func (p Props) resolveReferences(warnings io.Writer, prefix string) {
 	if p["config.providers"] == "" {
 		return

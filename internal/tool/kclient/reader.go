@@ -1,6 +1,7 @@
 package kclient
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -125,7 +126,7 @@ func (r *Reader) Poll(ctx context.Context, limit int) (records []*kgo.Record, er
 				r.positions.advance(p.Records[n-1])
 			}
 			if p.Err != nil {
-				err = cli.FirstError(err, r.handleFetchError(p.Topic, p.Partition, p.Err))
+				err = cmp.Or(err, r.handleFetchError(p.Topic, p.Partition, p.Err))
 			}
 		})
 		records = slices.DeleteFunc(fetches.Records(), func(rec *kgo.Record) bool { return rec.Attrs.IsControl() })
@@ -276,7 +277,7 @@ func (r *Reader) Commit(ctx context.Context, offsets map[string]map[int32]kgo.Ep
 			}
 			for _, t := range resp.Topics {
 				for _, p := range t.Partitions {
-					first = cli.FirstError(first, java.ErrorFor(p.ErrorCode, nil))
+					first = cmp.Or(first, java.ErrorFor(p.ErrorCode, nil))
 				}
 			}
 		})

@@ -2,6 +2,7 @@ package kclient
 
 import (
 	"context"
+	"encoding/binary"
 	"errors"
 	"fmt"
 	"math"
@@ -279,9 +280,6 @@ func MaxRecordSize(r *kgo.Record) int64 {
 
 // varintSize is the length of a zigzag varint.
 func varintSize(v int) int64 {
-	n := int64(1)
-	for u := uint64(v) << 1; u >= 0x80; u >>= 7 {
-		n++
-	}
-	return n
+	var buf [binary.MaxVarintLen64]byte
+	return int64(binary.PutVarint(buf[:], int64(v)))
 }

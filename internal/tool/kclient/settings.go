@@ -62,7 +62,7 @@ func resolveSettings(kind Kind, given Props) (*settings, error) {
 	slices.Sort(s.ignored)
 	switch kind {
 	case Producer:
-		return s, cli.FirstError(s.deriveIdempotence(), s.deriveProducer())
+		return s, cmp.Or(s.deriveIdempotence(), s.deriveProducer())
 	case Consumer:
 		return s, s.deriveConsumer()
 	default:

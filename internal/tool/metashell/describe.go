@@ -8,6 +8,7 @@ import (
 
 	"github.com/kalda/kalda/internal/core/meta"
 	"github.com/kalda/kalda/internal/format/record"
+	"github.com/kalda/kalda/internal/tool/cli"
 )
 
 // The texts in this file are those that Apache Kafka's shell prints, because scripts search them.
@@ -18,16 +19,16 @@ func describePartition(p *meta.Partition) entry {
 		state = "RECOVERING"
 	}
 	return file(fmt.Sprintf("PartitionRegistration(replicas=%s, directories=%s, isr=%s, removingReplicas=%s, addingReplicas=%s, elr=%s, lastKnownElr=%s, leader=%d, leaderRecoveryState=%s, leaderEpoch=%d, partitionEpoch=%d)",
-		formatList(p.Replicas), formatList(p.Dirs), formatList(p.ISR), formatList(p.Removing),
-		formatList(p.Adding), formatList(p.ELR), formatList(p.LastKnownELR), p.Leader, state,
+		cli.FormatList(p.Replicas), cli.FormatList(p.Dirs), cli.FormatList(p.ISR), cli.FormatList(p.Removing),
+		cli.FormatList(p.Adding), cli.FormatList(p.ELR), cli.FormatList(p.LastKnownELR), p.Leader, state,
 		p.LeaderEpoch, p.PartitionEpoch))
 }
 
 func describeBroker(b *meta.Broker) (string, entry) {
 	return fmt.Sprint(b.ID), file(fmt.Sprintf("BrokerRegistration(id=%d, epoch=%d, incarnationId=%s, listeners=%s, supportedFeatures=%s, rack=%s, fenced=%t, inControlledShutdown=%t, isMigratingZkBroker=false, directories=%s, cordonedDirectories=%s)",
 		b.ID, b.Epoch, b.Incarnation, formatEndpoints(b.Endpoints), formatFeatureRanges(b.Features),
-		formatOptional(b.Rack), b.Fenced, b.InControlledShutdown, formatList(b.LogDirs),
-		formatList(b.CordonedLogDirs)))
+		formatOptional(b.Rack), b.Fenced, b.InControlledShutdown, cli.FormatList(b.LogDirs),
+		cli.FormatList(b.CordonedLogDirs)))
 }
 
 func describeController(c *meta.Controller) (string, entry) {
@@ -48,7 +49,7 @@ func describeACL(a *record.AccessControlEntry) (string, entry) {
 
 func describeToken(t *record.DelegationToken) (string, entry) {
 	return t.TokenID, file(fmt.Sprintf("DelegationTokenData(tokenId=%s, owner=%s, tokenRequester=%s, renewers=%s, issueTimestamp=%d, maxTimestamp=%d, expiryTimestamp=%d)",
-		t.TokenID, t.Owner, t.Requester, formatList(t.Renewers), t.IssueTime, t.MaxTime, t.ExpirationTime))
+		t.TokenID, t.Owner, t.Requester, cli.FormatList(t.Renewers), t.IssueTime, t.MaxTime, t.ExpirationTime))
 }
 
 func formatEndpoints(all []meta.Endpoint) string {
@@ -58,7 +59,7 @@ func formatEndpoints(all []meta.Endpoint) string {
 			e.Name, nameOf(e.Protocol, "PLAINTEXT SSL SASL_PLAINTEXT SASL_SSL"), e.Host, e.Port))
 	}
 	slices.Sort(texts)
-	return formatList(texts)
+	return cli.FormatList(texts)
 }
 
 func formatFeatureRanges(supported map[string]meta.FeatureRange) string {
@@ -79,14 +80,6 @@ func nameOf[T int8 | int16](code T, names string) string {
 		return all[code]
 	}
 	return "UNKNOWN"
-}
-
-func formatList[T any](items []T) string {
-	texts := make([]string, len(items))
-	for i, item := range items {
-		texts[i] = fmt.Sprint(item)
-	}
-	return "[" + strings.Join(texts, ", ") + "]"
 }
 
 func formatOptional(s string) string {

@@ -36,10 +36,7 @@ type shell struct {
 // Run runs the command given in args or, if there is none, the commands on standard input. It returns the
 // exit code.
 func Run(env *cli.Env, args []string) int {
-	spec := &opt.Spec{Argparse: true, Flags: []opt.Flag{{
-		Name: "snapshot", Short: "s", Arity: opt.Required, Arg: "file",
-		Help: "A .log or .checkpoint file of __cluster_metadata-0.",
-	}}}
+	spec := &opt.Spec{Argparse: true, Flags: []opt.Flag{opt.Value("snapshot", "file", "A .log or .checkpoint file of __cluster_metadata-0.").WithShort("s")}}
 	const usage = "usage: kafka-metadata-shell [-h] --snapshot FILE [command ...]"
 	s := &shell{out: env.Out, dir: "/"}
 	o, err := spec.Parse(args)

@@ -17,6 +17,7 @@ import (
 	"github.com/kalda/kalda/internal/disk/vfs"
 	"github.com/kalda/kalda/internal/format/textfile"
 	"github.com/kalda/kalda/internal/kafka/storage"
+	"github.com/kalda/kalda/internal/tool/cli"
 )
 
 // configFile is a node's configuration for KRaft.
@@ -102,8 +103,8 @@ func (m *migration) setControllerListener(p *propertiesEditor, n *node) {
 		}
 		bound = append(bound, own)
 	}
-	p.set("listeners", formatListeners(bound))
-	p.set("advertised.listeners", formatListeners(advertised))
+	p.set("listeners", cli.Join(bound, ","))
+	p.set("advertised.listeners", cli.Join(advertised, ","))
 
 	var protocols []string
 	for _, entry := range old.Protocols {
@@ -131,16 +132,7 @@ func findListener(listeners []config.Listener, name string) config.Listener {
 	return l
 }
 
-func formatListeners(listeners []config.Listener) string {
-	entries := make([]string, len(listeners))
-	for i, l := range listeners {
-		entries[i] = l.String()
-	}
-	return strings.Join(entries, ",")
-}
-
-// replaceRemovedKeys removes the keys that KRaft mode does not have. Where Kafka 4 has renamed a key or
-// changed its default, it adds a setting that preserves the broker's behavior.
+// replaceRemovedKeys keeps the broker's behavior where Kafka 4 has another key or default for it.
 func (m *migration) replaceRemovedKeys(p *propertiesEditor, old *config.Server) {
 	for _, entry := range p.entries {
 		if strings.HasPrefix(entry.Key, "zookeeper.") ||

@@ -10,6 +10,7 @@ import (
 	"github.com/kalda/kalda/internal/config"
 	"github.com/kalda/kalda/internal/core/meta"
 	"github.com/kalda/kalda/internal/format/znode"
+	"github.com/kalda/kalda/internal/tool/cli"
 )
 
 // adoptDynamicListeners copies the dynamic listener settings from a broker's znode into n.config, so that
@@ -94,6 +95,6 @@ func (m *migration) checkControllerHost(target *config.Server) {
 		own.Host = ""
 		m.refuse("--controllers: controller %d cannot listen at its address: %v. "+
 			"Correct it, or, if it is forwarded to this machine, add --override listeners=%s,%s",
-			target.NodeID, err, formatListeners(target.BrokerListeners), own)
+			target.NodeID, err, cli.Join(target.BrokerListeners, ","), own)
 	}
 }

@@ -36,6 +36,12 @@ func Value(name, arg, help string) Flag {
 	return Flag{Name: name, Arity: Required, Arg: arg, Help: help}
 }
 
+// WithShort returns the flag with a one-letter form or an alias.
+func (f Flag) WithShort(short string) Flag {
+	f.Short = short
+	return f
+}
+
 // Spec describes a tool and lists its options in the order of the help text.
 type Spec struct {
 	About string

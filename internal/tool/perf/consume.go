@@ -1,6 +1,7 @@
 package perf
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -21,35 +22,26 @@ import (
 
 func consumePerfSpec() *opt.Spec {
 	return &opt.Spec{About: "This tool is used to verify the consumer performance.", Flags: []opt.Flag{
-		{
-			Name: "bootstrap-server", Short: "broker-list", Arity: opt.Required, Arg: "host:port,...",
-			Help: "REQUIRED: the brokers to connect to.",
-		},
-		{Name: "topic", Arity: opt.Required, Arg: "topic", Help: "The topic to consume."},
-		{Name: "include", Arity: opt.Required, Arg: "regex", Help: "A regular expression for the topics to consume."},
-		{Name: "num-records", Arity: opt.Required, Arg: "count", Help: "REQUIRED: the number of records to consume."},
-		{Name: "messages", Arity: opt.Required, Arg: "count", Help: "Deprecated; use --num-records."},
-		{Name: "group", Arity: opt.Required, Arg: "id", Help: "The consumer group (default: perf-consumer- and a random number)."},
-		{
-			Name: "fetch-size", Arity: opt.Required, Arg: "bytes",
-			Help: "The maximum amount to fetch per partition in one request (default: 1048576).",
-		},
+		opt.Value("bootstrap-server", "host:port,...", "REQUIRED: the brokers to connect to.").WithShort("broker-list"),
+		opt.Value("topic", "topic", "The topic to consume."),
+		opt.Value("include", "regex", "A regular expression for the topics to consume."),
+		opt.Value("num-records", "count", "REQUIRED: the number of records to consume."),
+		opt.Value("messages", "count", "Deprecated; use --num-records."),
+		opt.Value("group", "id", "The consumer group (default: perf-consumer- and a random number)."),
+		opt.Value("fetch-size", "bytes", "The maximum amount to fetch per partition in one request (default: 1048576)."),
 		{Name: "from-latest", Help: "Start at the end of the log if the group has no committed offset."},
-		{Name: "socket-buffer-size", Arity: opt.Required, Arg: "bytes", Help: "The size of the socket's receive buffer (default: 2097152)."},
+		opt.Value("socket-buffer-size", "bytes", "The size of the socket's receive buffer (default: 2097152)."),
 		{Name: "timeout", Arity: opt.Optional, Arg: "ms", Help: "Exit if no record arrives for this long (default: 10000)."},
 		{Name: "print-metrics", Help: "Print the client's metrics at the end."},
 		{Name: "show-detailed-stats", Help: "Print statistics after each reporting interval."},
-		{Name: "reporting-interval", Arity: opt.Required, Arg: "ms", Help: "The interval for --show-detailed-stats (default: 5000)."},
-		{
-			Name: "date-format", Arity: opt.Required, Arg: "format",
-			Help: "The format of times, as a Java SimpleDateFormat pattern (default: yyyy-MM-dd HH:mm:ss:SSS).",
-		},
+		opt.Value("reporting-interval", "ms", "The interval for --show-detailed-stats (default: 5000)."),
+		opt.Value("date-format", "format", "The format of times, as a Java SimpleDateFormat pattern (default: yyyy-MM-dd HH:mm:ss:SSS)."),
 		opt.Value("threads", "count", "Ignored, as in Kafka 2.8."),
 		opt.Value("num-fetch-threads", "count", "Ignored, as in Kafka 2.8."),
 		{Name: "hide-header", Help: "Do not print the column names."},
-		{Name: "command-config", Arity: opt.Required, Arg: "file", Help: "A file of consumer properties."},
-		{Name: "consumer.config", Arity: opt.Required, Arg: "file", Help: "Deprecated; use --command-config."},
-		{Name: "command-property", Arity: opt.Required, Arg: "name=value", Help: "A consumer property; repeatable."},
+		opt.Value("command-config", "file", "A file of consumer properties."),
+		opt.Value("consumer.config", "file", "Deprecated; use --command-config."),
+		opt.Value("command-property", "name=value", "A consumer property; repeatable."),
 	}}
 }
 
@@ -68,9 +60,7 @@ func runConsumePerf(env *cli.Env, spec *opt.Spec, args []string, check func(*cli
 		}
 		err = check(env, o)
 	}
-	var parseErr *opt.Error
-	var usageErr *cli.UsageError
-	if errors.As(err, &parseErr) || errors.As(err, &usageErr) {
+	if isUsageError(err) {
 		return env.Usage(spec, err.Error())
 	}
 	if err == nil {
@@ -175,12 +165,9 @@ func (t *consumeTest) run(o *opt.Options) error {
 
 // commonPerfProps returns the settings that both consumer tests derive from their options.
 func commonPerfProps(env *cli.Env, o *opt.Options) (kclient.Props, error) {
-	p := make(kclient.Props)
-	for _, file := range cli.RenamedValues(o, "command-config", "consumer.config") {
-		var err error
-		if p, err = kclient.LoadProps(env.Err, file); err != nil {
-			return nil, err
-		}
+	p, err := kclient.LoadLastProps(env.Err, cli.RenamedValues(o, "command-config", "consumer.config"))
+	if err != nil {
+		return nil, err
 	}
 	p.AddPairs(o.All("command-property"))
 	p["bootstrap.servers"], p["check.crcs"] = kclient.BootstrapServers(o), "false"
@@ -213,7 +200,7 @@ func (t *consumeLimits) parseLimits(o *opt.Options) error {
 	}
 	timeout, err2 := o.Int64("timeout", 10000)
 	interval, err3 := o.Int64("reporting-interval", 5000)
-	if err := cli.FirstError(err, err2, err3); err != nil {
+	if err := cmp.Or(err, err2, err3); err != nil {
 		return err
 	}
 	if interval <= 0 {
@@ -315,4 +302,9 @@ func formatRates(totalRecords, records, bytes int64, elapsed, rebalanceTime time
 	mb := megabytes(bytes)
 	return fmt.Sprintf("%.4f, %d, %.4f, %d, %d, %.4f, %.4f", perSecond(mb, ms), totalRecords, perSecond(float64(records), ms),
 		rebalanceTime.Milliseconds(), fetching, perSecond(mb, fetching), perSecond(float64(records), fetching))
+}
+
+// isUsageError reports whether err is a mistake on the command line.
+func isUsageError(err error) bool {
+	return errors.As(err, new(*opt.Error)) || errors.As(err, new(*cli.UsageError))
 }

@@ -24,14 +24,11 @@ import (
 
 func latencySpec() *opt.Spec {
 	return &opt.Spec{About: "This tool measures end-to-end latency in Kafka by sending messages and timing their reception.", Flags: []opt.Flag{
-		{
-			Name: "bootstrap-server", Arity: opt.Required, Arg: "host:port,...",
-			Help: "REQUIRED: the brokers to connect to.",
-		},
-		{Name: "topic", Arity: opt.Required, Arg: "topic", Help: "REQUIRED: the topic to use."},
-		{Name: "num-records", Arity: opt.Required, Arg: "count", Help: "REQUIRED: the number of records to send."},
-		{Name: "producer-acks", Arity: opt.Required, Arg: "1|all", Help: "REQUIRED: the producer's acks setting."},
-		{Name: "record-size", Arity: opt.Required, Arg: "bytes", Help: "REQUIRED: the size of each value."},
+		opt.Value("bootstrap-server", "host:port,...", "REQUIRED: the brokers to connect to."),
+		opt.Value("topic", "topic", "REQUIRED: the topic to use."),
+		opt.Value("num-records", "count", "REQUIRED: the number of records to send."),
+		opt.Value("producer-acks", "1|all", "REQUIRED: the producer's acks setting."),
+		opt.Value("record-size", "bytes", "REQUIRED: the size of each value."),
 		{Name: "record-key-size", Arity: opt.Optional, Arg: "bytes", Help: "The size of each key (default: 0, no key)."},
 		{Name: "record-header-key-size", Arity: opt.Optional, Arg: "bytes", Help: "The size of each header's key (default: 0)."},
 		{
@@ -62,9 +59,7 @@ func EndToEnd(env *cli.Env, args []string) int {
 	if err == nil {
 		err = t.readOptions(o)
 	}
-	var parseErr *opt.Error
-	var usageErr *cli.UsageError
-	if errors.As(err, &parseErr) || errors.As(err, &usageErr) {
+	if isUsageError(err) {
 		return env.Usage(spec, err.Error())
 	}
 	if err == nil {

@@ -17,40 +17,25 @@ import (
 
 func producePerfSpec() *opt.Spec {
 	return &opt.Spec{About: "This tool is used to verify the producer performance.", Flags: []opt.Flag{
-		{Name: "bootstrap-server", Arity: opt.Required, Arg: "host:port,...", Help: "The brokers to connect to."},
-		{Name: "topic", Arity: opt.Required, Arg: "topic", Help: "REQUIRED: the topic to produce to."},
-		{Name: "num-records", Arity: opt.Required, Arg: "number", Help: "REQUIRED: the number of records to produce."},
-		{
-			Name: "payload-delimiter", Arity: opt.Required, Arg: "regex",
-			Help: `The delimiter between the payloads in --payload-file (default: \n).`,
-		},
-		{
-			Name: "throughput", Arity: opt.Required, Arg: "records/s",
-			Help: "REQUIRED: limit the rate to about this many records per second, or -1 for no limit.",
-		},
+		opt.Value("bootstrap-server", "host:port,...", "The brokers to connect to."),
+		opt.Value("topic", "topic", "REQUIRED: the topic to produce to."),
+		opt.Value("num-records", "number", "REQUIRED: the number of records to produce."),
+		opt.Value("payload-delimiter", "regex", "The delimiter between the payloads in --payload-file (default: \\n)."),
+		opt.Value("throughput", "records/s", "REQUIRED: limit the rate to about this many records per second, or -1 for no limit."),
 		{Name: "producer-props", Arity: opt.Many, Arg: "name=value ...", Help: "Deprecated; use --command-property."},
 		{Name: "command-property", Arity: opt.Many, Arg: "name=value ...", Help: "One or more producer properties."},
-		{Name: "producer.config", Arity: opt.Required, Arg: "file", Help: "Deprecated; use --command-config."},
-		{Name: "command-config", Arity: opt.Required, Arg: "file", Help: "A file of producer properties."},
+		opt.Value("producer.config", "file", "Deprecated; use --command-config."),
+		opt.Value("command-config", "file", "A file of producer properties."),
 		{Name: "print-metrics", Help: "Print the client's metrics at the end."},
-		{Name: "transactional-id", Arity: opt.Required, Arg: "id", Help: "Use transactions, with this transactional id."},
-		{
-			Name: "transaction-duration-ms", Arity: opt.Required, Arg: "ms",
-			Help: "Use transactions, and commit each after this long (default with a transactional id: 3000).",
-		},
-		{
-			Name: "warmup-records", Arity: opt.Required, Arg: "number",
-			Help: "The number of initial records to exclude from an extra steady-state summary (default: 0).",
-		},
-		{Name: "reporting-interval", Arity: opt.Required, Arg: "ms", Help: "The interval between progress reports (default: 5000)."},
-		{Name: "record-key-range", Arity: opt.Required, Arg: "number", Help: "Use keys from 0 up to, but not including, this number."},
-		{
-			Name: "key-distribution", Arity: opt.Required, Arg: "none|range|random",
-			Help: "How to choose keys: none (the default), range for sequential keys, or random.",
-		},
-		{Name: "random-seed", Arity: opt.Required, Arg: "number", Help: "The seed for random keys and payloads (default: 0)."},
-		{Name: "record-size", Arity: opt.Required, Arg: "bytes", Help: "The size of each random payload. Exactly one of --record-size, --payload-file and --payload-monotonic is required."},
-		{Name: "payload-file", Arity: opt.Required, Arg: "file", Help: "A file of payloads. Each record gets one of them, chosen at random."},
+		opt.Value("transactional-id", "id", "Use transactions, with this transactional id."),
+		opt.Value("transaction-duration-ms", "ms", "Use transactions, and commit each after this long (default with a transactional id: 3000)."),
+		opt.Value("warmup-records", "number", "The number of initial records to exclude from an extra steady-state summary (default: 0)."),
+		opt.Value("reporting-interval", "ms", "The interval between progress reports (default: 5000)."),
+		opt.Value("record-key-range", "number", "Use keys from 0 up to, but not including, this number."),
+		opt.Value("key-distribution", "none|range|random", "How to choose keys: none (the default), range for sequential keys, or random."),
+		opt.Value("random-seed", "number", "The seed for random keys and payloads (default: 0)."),
+		opt.Value("record-size", "bytes", "The size of each random payload. Exactly one of --record-size, --payload-file and --payload-monotonic is required."),
+		opt.Value("payload-file", "file", "A file of payloads. Each record gets one of them, chosen at random."),
 		{Name: "payload-monotonic", Help: "Use each record's sequence number as its payload."},
 	}}
 }
@@ -159,12 +144,9 @@ func (t *produceTest) checkOptions(o *opt.Options) error {
 func producePerfProps(env *cli.Env, o *opt.Options) (kclient.Props, error) {
 	env.WarnIfRenamed(o, "producer-props", "command-property")
 	env.WarnIfRenamed(o, "producer.config", "command-config")
-	p := make(kclient.Props)
-	for _, file := range cli.RenamedValues(o, "command-config", "producer.config") {
-		var err error
-		if p, err = kclient.LoadProps(env.Err, file); err != nil {
-			return nil, err
-		}
+	p, err := kclient.LoadLastProps(env.Err, cli.RenamedValues(o, "command-config", "producer.config"))
+	if err != nil {
+		return nil, err
 	}
 	p.AddPairs(cli.RenamedValues(o, "command-property", "producer-props"))
 	if at := o.Or("bootstrap-server", ""); at != "" {

@@ -44,12 +44,9 @@ func spec() *opt.Spec {
 
 // Run is kafka-replica-verification.
 func Run(env *cli.Env, args []string) int {
-	o, err := spec().Parse(args)
-	if err != nil {
-		return env.Usage(spec(), err.Error())
-	}
-	if code := env.HandleHelpAndVersion(spec(), o, args); code >= 0 {
-		return code
+	o, exitCode := env.ParseArgs(spec(), args)
+	if o == nil {
+		return exitCode
 	}
 	v, err := newVerifier(env, o)
 	if err != nil {

@@ -8,7 +8,6 @@ import (
 	"strings"
 
 	"github.com/kalda/kalda/internal/config"
-	"github.com/kalda/kalda/internal/config/setting"
 	"github.com/kalda/kalda/internal/disk/vfs"
 	"github.com/kalda/kalda/internal/kafka/storage"
 	"github.com/kalda/kalda/internal/tool/admin"
@@ -20,18 +19,9 @@ import (
 
 // Storage is kafka-storage.
 func Storage(env *cli.Env, args []string) int {
-	config := opt.Flag{
-		Name: "config", Short: "c", Arity: opt.Required, Arg: "file",
-		Help: "The node's properties file.",
-	}
-	release := opt.Flag{
-		Name: "release-version", Short: "r", Arity: opt.Required, Arg: "version",
-		Help: "The release that determines the feature levels, such as 4.4 or 4.0-IV3. The default is the newest.",
-	}
-	feature := opt.Flag{
-		Name: "feature", Short: "f", Arity: opt.Required, Arg: "name=level",
-		Help: "A feature and its level; repeatable.",
-	}
+	config := opt.Value("config", "file", "The node's properties file.").WithShort("c")
+	release := opt.Value("release-version", "version", "The release that determines the feature levels, such as 4.4 or 4.0-IV3. The default is the newest.").WithShort("r")
+	feature := opt.Value("feature", "name=level", "A feature and its level; repeatable.").WithShort("f")
 	return env.RunSubcommands(args, &opt.Spec{About: "The Kafka storage tool."}, []cli.Command{
 		{
 			Name: "info", Spec: &opt.Spec{
@@ -43,22 +33,13 @@ func Storage(env *cli.Env, args []string) int {
 		},
 		{Name: "format", Spec: &opt.Spec{About: "Format the Kafka log directories on this node.", Flags: []opt.Flag{
 			config,
-			{
-				Name: "cluster-id", Short: "t", Arity: opt.Required, Arg: "id",
-				Help: "The cluster id, which is the same on all nodes. The random-uuid command generates one.",
-			},
-			{
-				Name: "add-scram", Short: "S", Arity: opt.Required, Arg: "credential",
-				Help: "A SCRAM user to create with the cluster, such as 'SCRAM-SHA-256=[name=alice,password=secret]'; repeatable.",
-			},
+			opt.Value("cluster-id", "id", "The cluster id, which is the same on all nodes. The random-uuid command generates one.").WithShort("t"),
+			opt.Value("add-scram", "credential", "A SCRAM user to create with the cluster, such as 'SCRAM-SHA-256=[name=alice,password=secret]'; repeatable.").WithShort("S"),
 			{Name: "ignore-formatted", Short: "g", Help: "Skip directories that are already formatted."},
 			release, feature,
 			{Name: "standalone", Short: "s", Help: "Make this controller the only voter of a new dynamic quorum. More voters can be added later."},
 			{Name: "no-initial-controllers", Short: "N", Help: "Format a node that joins an existing dynamic quorum."},
-			{
-				Name: "initial-controllers", Short: "I", Arity: opt.Required, Arg: "id@host:port:dir,...",
-				Help: "The initial voters of a new dynamic quorum. Give each of them the same list.",
-			},
+			opt.Value("initial-controllers", "id@host:port:dir,...", "The initial voters of a new dynamic quorum. Give each of them the same list.").WithShort("I"),
 		}}, Required: []string{"cluster-id", "config"}, Run: storageFormat},
 		{
 			Name: "version-mapping", Spec: &opt.Spec{
@@ -124,7 +105,7 @@ func storageInfo(env *cli.Env, o *opt.Options) int {
 }
 
 func storageFormat(env *cli.Env, o *opt.Options) int {
-	c, n, err := loadNodeConfig(env, o, "format")
+	_, n, err := loadNodeConfig(env, o, "format")
 	if err == nil && o.Count("standalone", "no-initial-controllers", "initial-controllers") > 1 {
 		err = fmt.Errorf("Only one of --standalone, --no-initial-controllers and --initial-controllers can be given.")
 	}
@@ -134,7 +115,6 @@ func storageFormat(env *cli.Env, o *opt.Options) int {
 			Release: o.Or("release-version", ""), Features: o.All("feature"), Scram: o.All("add-scram"),
 			Standalone: o.Has("standalone"), NoInitialControllers: o.Has("no-initial-controllers"),
 			InitialControllers: o.Or("initial-controllers", ""),
-			Unstable:           c.Bool(setting.UnstableFeatureVersionsEnable),
 		}, env.Out)
 	}
 	if err != nil {

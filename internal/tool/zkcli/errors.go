@@ -1,6 +1,7 @@
 package zkcli
 
 import (
+	"cmp"
 	"errors"
 
 	"github.com/kalda/kalda/internal/format/jute"
@@ -27,9 +28,7 @@ func errorMessage(err error) string {
 		return err.Error()
 	}
 	path := e.Path
-	if path == "" {
-		path = "null"
-	}
+	path = cmp.Or(path, "null")
 	switch e.Code {
 	case jute.NoNode:
 		return "Node does not exist: " + path

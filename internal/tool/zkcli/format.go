@@ -22,8 +22,6 @@ func writeStat(w io.Writer, s *jute.Stat) {
 	fmt.Fprintf(w, "dataLength = %d\nnumChildren = %d\n", s.DataLength, s.NumChildren)
 }
 
-func formatList(names []string) string { return "[" + strings.Join(names, ", ") + "]" }
-
 const (
 	dumpHead = "         +-------------------------------------------------+\n" +
 		"         |  0  1  2  3  4  5  6  7  8  9  a  b  c  d  e  f |\n"

@@ -8,6 +8,7 @@ import (
 	"strings"
 
 	"github.com/kalda/kalda/internal/format/jute"
+	"github.com/kalda/kalda/internal/tool/cli"
 	"github.com/kalda/kalda/internal/zkclient"
 )
 
@@ -232,7 +233,7 @@ func doList(s *shell, p *parsedArgs) error {
 		return err
 	}
 	slices.Sort(names)
-	fmt.Fprintln(s.out, formatList(names))
+	fmt.Fprintln(s.out, cli.FormatList(names))
 	s.printStatIfRequested(p, stat)
 	return nil
 }
@@ -290,7 +291,7 @@ func doGetEphemerals(s *shell, p *parsedArgs) error {
 	if err != nil {
 		return err
 	}
-	fmt.Fprintln(s.out, formatList(names))
+	fmt.Fprintln(s.out, cli.FormatList(names))
 	return nil
 }
 

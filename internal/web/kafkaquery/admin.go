@@ -9,6 +9,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"github.com/kalda/kalda/internal/core/meta"
+	"github.com/kalda/kalda/internal/format/kerr"
 )
 
 // Setting is the effective value of a key, and where it comes from. A broker withholds sensitive values.
@@ -42,7 +43,7 @@ func (c *Cluster) settings(
 	case len(resp.Resources) != 1:
 		err = errors.New("the response lacks the requested resource")
 	case resp.Resources[0].ErrorCode != 0:
-		err = codeError(resp.Resources[0].ErrorCode)
+		err = kerr.FromWire(resp.Resources[0].ErrorCode)
 	default:
 		return resp.Resources[0].Configs, nil
 	}
@@ -71,7 +72,7 @@ func (c *Cluster) Moves() (moves []Move) {
 func (c *Cluster) AskForMoves(ctx context.Context, controller meta.NodeID) (moves []Move, err error) {
 	resp, err := kmsg.NewPtrListPartitionReassignmentsRequest().RequestWith(ctx, c.broker(controller))
 	if err == nil {
-		err = codeError(resp.ErrorCode)
+		err = kerr.FromWire(resp.ErrorCode)
 	}
 	if err != nil {
 		return nil, fmt.Errorf("the controller did not list the reassignments: %w", err)
@@ -80,17 +81,10 @@ func (c *Cluster) AskForMoves(ctx context.Context, controller meta.NodeID) (move
 		for _, p := range t.Partitions {
 			moves = append(moves, Move{
 				Partition{t.Topic, p.Partition},
-				nodeIDs(p.Replicas), nodeIDs(p.AddingReplicas), nodeIDs(p.RemovingReplicas),
+				meta.ConvertIDs[meta.NodeID](p.Replicas), meta.ConvertIDs[meta.NodeID](p.AddingReplicas),
+				meta.ConvertIDs[meta.NodeID](p.RemovingReplicas),
 			})
 		}
 	}
 	return moves, nil
-}
-
-func nodeIDs(ids []int32) []meta.NodeID {
-	out := make([]meta.NodeID, len(ids))
-	for i, id := range ids {
-		out[i] = meta.NodeID(id)
-	}
-	return out
 }

@@ -11,6 +11,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"github.com/kalda/kalda/internal/core/meta"
+	"github.com/kalda/kalda/internal/format/kerr"
 	"github.com/kalda/kalda/internal/format/montag"
 	"github.com/kalda/kalda/internal/obs"
 )
@@ -61,7 +62,7 @@ func (c *Cluster) describeLogDirs(ctx context.Context, topics []kmsg.DescribeLog
 			if b.Err = err; err == nil {
 				samples, _ := montag.Get(&resp.UnknownTags, montag.Throughput)
 				rates := obs.Rates(samples, 3)
-				b.Err, b.Dirs = codeError(resp.ErrorCode), resp.Dirs
+				b.Err, b.Dirs = kerr.FromWire(resp.ErrorCode), resp.Dirs
 				b.RecordsIn, b.BytesIn, b.BytesOut = rates[0], rates[1], rates[2]
 			}
 		})
@@ -162,13 +163,13 @@ func (c *Cluster) Quorum(ctx context.Context) (*Quorum, error) {
 	case err != nil:
 		return nil, err
 	case resp.ErrorCode != 0:
-		return nil, codeError(resp.ErrorCode)
+		return nil, kerr.FromWire(resp.ErrorCode)
 	case len(resp.Topics) != 1 || len(resp.Topics[0].Partitions) != 1:
 		return nil, errNoPartition
 	}
 	q := &resp.Topics[0].Partitions[0]
 	if q.ErrorCode != 0 {
-		return nil, codeError(q.ErrorCode)
+		return nil, kerr.FromWire(q.ErrorCode)
 	}
 	return q, nil
 }

@@ -148,10 +148,3 @@ func groupBy[K comparable, T any](items []T, key func(T) K) map[K][]T {
 	}
 	return groups
 }
-
-func codeError(code int16) error {
-	if code == 0 {
-		return nil
-	}
-	return kerr.Code(code)
-}

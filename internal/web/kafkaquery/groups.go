@@ -11,6 +11,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"github.com/kalda/kalda/internal/core/meta"
+	"github.com/kalda/kalda/internal/format/kerr"
 )
 
 // The types of groups.
@@ -67,7 +68,7 @@ func (c *Cluster) Groups(ctx context.Context) ([]*Group, error) {
 			kind := cmp.Or(strings.ToLower(g.GroupType), Classic)
 			groups = append(groups, &Group{Name: g.Group, Type: kind, State: g.GroupState, Coordinator: id})
 		}
-		return codeError(resp.ErrorCode)
+		return kerr.FromWire(resp.ErrorCode)
 	})
 	slices.SortFunc(groups, func(a, b *Group) int { return strings.Compare(a.Name, b.Name) })
 	// While a group moves, two coordinators may list it.
@@ -92,7 +93,7 @@ func (b *groupBatch) answered(name string, code int16) *Group {
 }
 
 func (b *groupBatch) failed(code int16) bool {
-	b.err = cmp.Or(b.err, codeError(code))
+	b.err = cmp.Or(b.err, kerr.FromWire(code))
 	return code != 0
 }
 

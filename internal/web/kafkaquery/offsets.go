@@ -92,7 +92,7 @@ func (c *Cluster) listOffsets(
 		defer mu.Unlock()
 		for _, t := range resp.Topics {
 			for i, p := range t.Partitions {
-				if err = cmp.Or(err, codeError(p.ErrorCode)); p.ErrorCode == 0 {
+				if err = cmp.Or(err, kerr.FromWire(p.ErrorCode)); p.ErrorCode == 0 {
 					answers[Partition{t.Topic, p.Partition}] = &t.Partitions[i]
 				}
 			}

@@ -12,6 +12,7 @@ import (
 	"github.com/kalda/kalda/internal/config"
 	"github.com/kalda/kalda/internal/core/meta"
 	"github.com/kalda/kalda/internal/format/batch"
+	"github.com/kalda/kalda/internal/format/kerr"
 )
 
 // The bounds of one call of ReadRecords. A broker sends the first batch whole, up to maxResponse.
@@ -94,7 +95,7 @@ func fetchedFrom(resp *kmsg.FetchResponse) (fetched, error) {
 	f := fetched{throttle: time.Duration(resp.ThrottleMillis) * time.Millisecond}
 	switch {
 	case resp.ErrorCode != 0:
-		return f, codeError(resp.ErrorCode)
+		return f, kerr.FromWire(resp.ErrorCode)
 	case len(resp.Topics) == 0 && f.throttle > 0:
 		return f, nil
 	case len(resp.Topics) != 1 || len(resp.Topics[0].Partitions) != 1:
@@ -102,7 +103,7 @@ func fetchedFrom(resp *kmsg.FetchResponse) (fetched, error) {
 	}
 	answer := &resp.Topics[0].Partitions[0]
 	f.batches, f.highWatermark = answer.RecordBatches, answer.HighWatermark
-	return f, codeError(answer.ErrorCode)
+	return f, kerr.FromWire(answer.ErrorCode)
 }
 
 // recordReader visits the records from next up to, but without, end.

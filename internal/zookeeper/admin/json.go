@@ -2,6 +2,7 @@ package admin
 
 import (
 	"encoding/json"
+	"slices"
 	"strconv"
 	"strings"
 )
@@ -28,12 +29,7 @@ func (o *object) set(name string, value any) {
 }
 
 func (o *object) has(name string) bool {
-	for i := range *o {
-		if (*o)[i].name == name {
-			return true
-		}
-	}
-	return false
+	return slices.ContainsFunc(*o, func(m field) bool { return m.name == name })
 }
 
 // appendJSON prints a value: a field on each line, two more spaces for each object, lists on one line.

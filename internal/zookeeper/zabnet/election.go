@@ -8,6 +8,7 @@ import (
 	"sync"
 	"time"
 
+	"github.com/kalda/kalda/internal/clock"
 	"github.com/kalda/kalda/internal/format/jute"
 	"github.com/kalda/kalda/internal/zookeeper/security"
 )
@@ -59,7 +60,7 @@ func (p *Peers) Notify(to int64, n jute.Notification) {
 	defer m.mu.Unlock()
 	m.message, m.unsent = n, true
 	if m.conn != nil {
-		signal(m.conn.wake)
+		clock.Wake(m.conn.wake)
 	} else if m.accepting == 0 {
 		m.startDial()
 	}
@@ -181,7 +182,7 @@ func (m *mailbox) callBack() {
 func (m *mailbox) attach(nc *security.PeekConn) *voteConn {
 	m.detach()
 	m.conn = &voteConn{PeekConn: nc, wake: make(chan struct{}, 1)}
-	signal(m.conn.wake)
+	clock.Wake(m.conn.wake)
 	return m.conn
 }
 

@@ -10,6 +10,7 @@ import (
 	"sync"
 	"time"
 
+	"github.com/kalda/kalda/internal/clock"
 	"github.com/kalda/kalda/internal/core/zab"
 	"github.com/kalda/kalda/internal/format/jute"
 	"github.com/kalda/kalda/internal/zookeeper/security"
@@ -232,7 +233,7 @@ func (l *Link) Stream(write func(io.Writer) error) {
 		l.pending, l.spare = l.spare, nil
 		l.unwritten++
 	}
-	signal(l.wake)
+	clock.Wake(l.wake)
 }
 
 // Abort breaks the link. The Handler hears of it with this cause.

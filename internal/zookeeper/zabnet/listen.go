@@ -7,6 +7,7 @@ import (
 	"sync"
 	"time"
 
+	"github.com/kalda/kalda/internal/clock"
 	"github.com/kalda/kalda/internal/config/zoocfg"
 )
 
@@ -48,7 +49,7 @@ func (p *Peers) listenWaits() bool {
 // SetLeading says whether this server leads, and so needs a quorum port that it shares with other members.
 func (p *Peers) SetLeading(leading bool) {
 	if p.leading.Swap(leading) != leading {
-		signal(p.rebind)
+		clock.Wake(p.rebind)
 	}
 }
 

@@ -15,6 +15,7 @@ import (
 	"sync/atomic"
 	"time"
 
+	"github.com/kalda/kalda/internal/clock"
 	"github.com/kalda/kalda/internal/config/zoocfg"
 	"github.com/kalda/kalda/internal/format/jute"
 	"github.com/kalda/kalda/internal/transport"
@@ -101,7 +102,7 @@ func New(cfg Config) *Peers {
 func (p *Peers) SetAddresses(servers []zoocfg.Server) {
 	p.mu.Lock()
 	defer p.mu.Unlock()
-	signal(p.rebind)
+	clock.Wake(p.rebind)
 	p.hosts = nil
 	for _, s := range servers {
 		p.servers[s.ID] = s
@@ -242,12 +243,5 @@ func (p *Peers) handshake(
 func (p *Peers) logHandshakeFailure(ctx context.Context, nc net.Conn, cause error) {
 	if ctx.Err() == nil {
 		p.cfg.Log.Warn("the handshake with another server failed", "remote", nc.RemoteAddr(), "error", cause)
-	}
-}
-
-func signal(c chan struct{}) {
-	select {
-	case c <- struct{}{}:
-	default:
 	}
 }

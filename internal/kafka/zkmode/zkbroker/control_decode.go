@@ -6,17 +6,10 @@ import (
 	"github.com/kalda/kalda/internal/core/meta"
 	"github.com/kalda/kalda/internal/core/zkview"
 	"github.com/kalda/kalda/internal/disk/seglog"
+	"github.com/kalda/kalda/internal/format/nullable"
 	"github.com/kalda/kalda/internal/format/record"
 	"github.com/kalda/kalda/internal/format/znode"
 )
-
-func nodeIDs(ids []int32) []meta.NodeID {
-	out := make([]meta.NodeID, len(ids))
-	for i, id := range ids {
-		out[i] = meta.NodeID(id)
-	}
-	return out
-}
 
 func leaderAndISRTopics(
 	req *kmsg.LeaderAndISRRequest,
@@ -27,8 +20,11 @@ func leaderAndISRTopics(
 		for i := range t.PartitionStates {
 			p := &t.PartitionStates[i]
 			partitions[i] = zkview.Partition{Number: p.Partition, Partition: meta.Partition{
-				Replicas: nodeIDs(p.Replicas), Adding: nodeIDs(p.AddingReplicas), Removing: nodeIDs(p.RemovingReplicas),
-				ISR: nodeIDs(p.ISR), Leader: meta.NodeID(p.Leader), LeaderEpoch: p.LeaderEpoch,
+				Replicas: meta.ConvertIDs[meta.NodeID](p.Replicas),
+				Adding:   meta.ConvertIDs[meta.NodeID](p.AddingReplicas),
+				Removing: meta.ConvertIDs[meta.NodeID](p.RemovingReplicas),
+				ISR:      meta.ConvertIDs[meta.NodeID](p.ISR),
+				Leader:   meta.NodeID(p.Leader), LeaderEpoch: p.LeaderEpoch,
 				PartitionEpoch: p.ZKVersion, Recovering: p.LeaderRecoveryState == 1,
 			}}
 			if p.IsNew {
@@ -46,9 +42,10 @@ func metadataTopics(req *kmsg.UpdateMetadataRequest) (topics []zkview.Topic) {
 		for i := range t.PartitionStates {
 			p := &t.PartitionStates[i]
 			partitions[i] = zkview.Partition{
-				Number: p.Partition, Offline: nodeIDs(p.OfflineReplicas),
+				Number: p.Partition, Offline: meta.ConvertIDs[meta.NodeID](p.OfflineReplicas),
 				Partition: meta.Partition{
-					Replicas: nodeIDs(p.Replicas), ISR: nodeIDs(p.ISR), Leader: meta.NodeID(p.Leader),
+					Replicas: meta.ConvertIDs[meta.NodeID](p.Replicas), ISR: meta.ConvertIDs[meta.NodeID](p.ISR),
+					Leader:      meta.NodeID(p.Leader),
 					LeaderEpoch: p.LeaderEpoch, PartitionEpoch: p.ZKVersion,
 				},
 			}
@@ -61,10 +58,7 @@ func metadataTopics(req *kmsg.UpdateMetadataRequest) (topics []zkview.Topic) {
 func liveBrokers(req *kmsg.UpdateMetadataRequest) map[meta.NodeID]znode.Broker {
 	live := map[meta.NodeID]znode.Broker{}
 	for _, in := range req.LiveBrokers {
-		var b znode.Broker
-		if in.Rack != nil {
-			b.Rack = *in.Rack
-		}
+		b := znode.Broker{Rack: nullable.Or(in.Rack, "")}
 		for _, e := range in.Endpoints {
 			b.Endpoints = append(b.Endpoints,
 				record.EndPoint{Name: e.ListenerName, Host: e.Host, Port: uint16(e.Port), Protocol: e.SecurityProtocol})

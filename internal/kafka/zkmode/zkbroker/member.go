@@ -11,6 +11,7 @@ import (
 
 	"github.com/twmb/franz-go/pkg/kmsg"
 
+	"github.com/kalda/kalda/internal/clock"
 	"github.com/kalda/kalda/internal/config"
 	"github.com/kalda/kalda/internal/config/setting"
 	"github.com/kalda/kalda/internal/core/meta"
@@ -232,7 +233,7 @@ func (m *Member) publish(isNew func(*partition.Partition) bool) {
 	if e := m.view.Drain(); !e.Delta.Empty() || len(e.Assigned) > 0 {
 		m.parts.OnImage(e.Image, e.Delta)
 		m.parts.Broker.ApplyAssignment(e.Image, e.Delta, e.Assigned, isNew)
-		signal(m.progressed)
+		clock.Wake(m.progressed)
 	}
 }
 

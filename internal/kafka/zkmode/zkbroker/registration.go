@@ -4,6 +4,7 @@ import (
 	"bytes"
 	"context"
 
+	"github.com/kalda/kalda/internal/clock"
 	"github.com/kalda/kalda/internal/core/meta"
 	"github.com/kalda/kalda/internal/core/zkview"
 	"github.com/kalda/kalda/internal/format/jute"
@@ -22,7 +23,7 @@ func (m *Member) SetEndpoints(endpoints []meta.Endpoint) {
 	}
 	if !bytes.Equal(next.Encode(), m.registration.Load().Encode()) {
 		m.registration.Store(&next)
-		signal(m.registrationChanged)
+		clock.Wake(m.registrationChanged)
 	}
 }
 

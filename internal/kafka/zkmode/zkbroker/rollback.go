@@ -105,7 +105,7 @@ func (m *Member) followProgress(ctx context.Context) error {
 		if err := m.checkProgress(ctx); errors.Is(err, storage.ErrRollback) {
 			return err
 		} else if err != nil && clock.Sleep(ctx.Done(), checkInterval) {
-			signal(m.progressed)
+			clock.Wake(m.progressed)
 		}
 	}
 }
@@ -180,12 +180,5 @@ func (m *Member) rewrite(ctx context.Context, path string, change func([]byte) (
 		if _, err := m.store().Set(ctx, path, data, stat.Version); !isConflict(err) {
 			return err
 		}
-	}
-}
-
-func signal(c chan<- struct{}) {
-	select {
-	case c <- struct{}{}:
-	default:
 	}
 }

@@ -36,10 +36,10 @@ func (m *Member) onEvent(e zkclient.Event) {
 		m.onSessionState(e.State)
 	}
 	if e.Type == jute.EventNone || slices.Contains(notificationParents(), e.Path) {
-		signal(m.notified)
+		clock.Wake(m.notified)
 	}
 	if znode.Within(e.Path, znode.BrokersPath) {
-		signal(m.registrationChanged)
+		clock.Wake(m.registrationChanged)
 	}
 }
 
@@ -50,7 +50,7 @@ func (m *Member) onSessionState(state zkclient.State) {
 	case zkclient.SyncConnected:
 		m.lostAt.Store(nil)
 		m.Metrics.Connects.Inc()
-		signal(m.progressed)
+		clock.Wake(m.progressed)
 	case zkclient.Disconnected:
 		m.Metrics.Disconnects.Inc()
 	case zkclient.Expired:
@@ -146,7 +146,7 @@ func (m *Member) followSettings(ctx context.Context, s Store) {
 	check, purge := time.NewTicker(checkInterval), time.NewTicker(purgeInterval)
 	defer check.Stop()
 	defer purge.Stop()
-	signal(m.registrationChanged) // to set the watch
+	clock.Wake(m.registrationChanged) // to set the watch
 	for stale, unverified, reportedDirs := false, false, ""; ; {
 		var err error
 		select {

@@ -1,11 +1,13 @@
 package zkcontroller
 
 import (
+	"cmp"
 	"slices"
 	"sync"
 	"sync/atomic"
 	"time"
 
+	"github.com/kalda/kalda/internal/clock"
 	"github.com/kalda/kalda/internal/quorum"
 )
 
@@ -37,13 +39,6 @@ type heldReply struct {
 	timeout  *time.Timer
 }
 
-func signal(wakeup chan struct{}) {
-	select {
-	case wakeup <- struct{}{}:
-	default:
-	}
-}
-
 // Submit queues a request for the next round.
 func (in *inbox) Submit(task func(quorum.Writer)) error {
 	in.mu.Lock()
@@ -55,7 +50,7 @@ func (in *inbox) Submit(task func(quorum.Writer)) error {
 		return quorum.ErrBusy
 	}
 	in.tasks = append(in.tasks, task)
-	signal(in.wakeup)
+	clock.Wake(in.wakeup)
 	return nil
 }
 
@@ -80,7 +75,7 @@ func (in *inbox) markChanged(path string) {
 	in.mu.Lock()
 	defer in.mu.Unlock()
 	in.changed[path] = true
-	signal(in.wakeup)
+	clock.Wake(in.wakeup)
 }
 
 func (in *inbox) takeChanged() pathSet {
@@ -110,7 +105,7 @@ func (in *inbox) hold(send func()) {
 	}
 	in.held = append(in.held, &heldReply{send: send, timeout: time.AfterFunc(maxHold, send)})
 	in.mu.Unlock()
-	signal(in.wakeup)
+	clock.Wake(in.wakeup)
 }
 
 // release ties new replies to the latest announcement, and sends those whose announcement was delivered.
@@ -118,9 +113,7 @@ func (in *inbox) release(latest, delivered int64) {
 	var ready []func()
 	in.mu.Lock()
 	in.held = slices.DeleteFunc(in.held, func(r *heldReply) bool {
-		if r.sequence == 0 {
-			r.sequence = latest
-		}
+		r.sequence = cmp.Or(r.sequence, latest)
 		if r.sequence <= delivered && r.timeout.Stop() {
 			ready = append(ready, r.send)
 		}

@@ -8,6 +8,7 @@ import (
 
 	"github.com/kalda/kalda/internal/core/meta"
 	"github.com/kalda/kalda/internal/core/zkmeta"
+	"github.com/kalda/kalda/internal/format/nullable"
 )
 
 // requestVersions returns the highest versions for an inter-broker version. A broker that lists lower ones
@@ -62,8 +63,9 @@ func (s *sender) leaderAndISR(img *meta.Image, roles []zkmeta.Role) kmsg.Request
 		p := role.State()
 		states[i] = kmsg.LeaderAndISRRequestTopicPartition{
 			Partition: role.Index, ControllerEpoch: s.controllerEpoch, IsNew: role.IsNew,
-			Leader: int32(p.Leader), LeaderEpoch: p.LeaderEpoch, ISR: int32s(p.ISR), ZKVersion: p.PartitionEpoch,
-			Replicas: int32s(p.Replicas), AddingReplicas: int32s(p.Adding), RemovingReplicas: int32s(p.Removing),
+			Leader: int32(p.Leader), LeaderEpoch: p.LeaderEpoch, ZKVersion: p.PartitionEpoch,
+			ISR: meta.ConvertIDs[int32](p.ISR), Replicas: meta.ConvertIDs[int32](p.Replicas),
+			AddingReplicas: meta.ConvertIDs[int32](p.Adding), RemovingReplicas: meta.ConvertIDs[int32](p.Removing),
 		}
 		if p.Recovering {
 			states[i].LeaderRecoveryState = 1
@@ -92,8 +94,9 @@ func (s *sender) updateMetadata(img *meta.Image, partitions []zkmeta.Described) 
 	for i, d := range partitions {
 		p := d.State()
 		states[i] = kmsg.UpdateMetadataRequestTopicPartition{
-			Partition: d.Index, ControllerEpoch: s.controllerEpoch, Replicas: int32s(p.Replicas),
-			Leader: int32(p.Leader), LeaderEpoch: p.LeaderEpoch, ISR: int32s(p.ISR), ZKVersion: p.PartitionEpoch,
+			Partition: d.Index, ControllerEpoch: s.controllerEpoch, Replicas: meta.ConvertIDs[int32](p.Replicas),
+			Leader: int32(p.Leader), LeaderEpoch: p.LeaderEpoch, ZKVersion: p.PartitionEpoch,
+			ISR: meta.ConvertIDs[int32](p.ISR),
 		}
 		if d.Deleted {
 			states[i].Leader = int32(zkmeta.DeletedLeader)
@@ -110,10 +113,7 @@ func (s *sender) updateMetadata(img *meta.Image, partitions []zkmeta.Described) 
 		}
 	}
 	for b := range img.Brokers() {
-		live := kmsg.UpdateMetadataRequestLiveBroker{ID: int32(b.ID)}
-		if b.Rack != "" {
-			live.Rack = &b.Rack
-		}
+		live := kmsg.UpdateMetadataRequestLiveBroker{ID: int32(b.ID), Rack: nullable.String(b.Rack)}
 		for _, e := range b.Endpoints {
 			live.Endpoints = append(live.Endpoints, kmsg.UpdateMetadataRequestLiveBrokerEndpoint{
 				Host: e.Host, Port: int32(e.Port), ListenerName: e.Name, SecurityProtocol: e.Protocol,
@@ -148,12 +148,4 @@ func endpointOf(b *meta.Broker, listener string) (meta.Endpoint, bool) {
 		}
 	}
 	return meta.Endpoint{}, false
-}
-
-func int32s(ids []meta.NodeID) []int32 {
-	out := make([]int32, len(ids))
-	for i, id := range ids {
-		out[i] = int32(id)
-	}
-	return out
 }

@@ -10,6 +10,7 @@ import (
 
 	"github.com/twmb/franz-go/pkg/kmsg"
 
+	"github.com/kalda/kalda/internal/clock"
 	"github.com/kalda/kalda/internal/core/meta"
 	"github.com/kalda/kalda/internal/core/zkmeta"
 	"github.com/kalda/kalda/internal/format/kerr"
@@ -94,7 +95,7 @@ func (s *sender) setTarget(a announcement, full bool) {
 		}
 	}
 	s.target, s.full = a, s.full || full
-	signal(s.wakeup)
+	clock.Wake(s.wakeup)
 }
 
 func (s *sender) progress() (sequence int64, reachable bool) {
@@ -142,7 +143,7 @@ func (s *sender) run(ctx context.Context) {
 		s.mu.Lock()
 		s.acknowledged = target
 		s.mu.Unlock()
-		signal(s.owner.inbox.wakeup)
+		clock.Wake(s.owner.inbox.wakeup)
 	}
 }
 
@@ -167,7 +168,7 @@ func (s *sender) deliver(ctx context.Context, req kmsg.Request) bool {
 		if retry.isNew(err) {
 			s.owner.log.Warn("cannot update a broker; retrying", "broker", s.broker, "error", err)
 		}
-		signal(s.owner.inbox.wakeup)
+		clock.Wake(s.owner.inbox.wakeup)
 	}
 }
 

@@ -1,0 +1,19 @@
+// Package nullable converts between the nullable fields of Kafka's messages and records, which are pointers,
+// and plain values.
+package nullable
+
+// String returns s as a nullable string, which is null if s is empty.
+func String(s string) *string {
+	if s == "" {
+		return nil
+	}
+	return new(s)
+}
+
+// Or returns the value of a nullable field, or fallback if the field is null.
+func Or[T any](field *T, fallback T) T {
+	if field == nil {
+		return fallback
+	}
+	return *field
+}
