@@ -204,9 +204,10 @@ func (m *consumerMember) setMetadata(v *record.ConsumerMember) {
 	}
 }
 
-// resumeConsumerGroup starts the timers of a group after a load or a rollback. It also rebuilds the owners.
-// Compaction during a load can remove the record in which a member revoked a partition, and that member's
-// later records then displace the real owner.
+// resumeConsumerGroup starts the timers of a group after a load or a rollback. It also rebuilds
+// consumerGroup.owners, which a replay can leave wrong. If compaction during the load removes the record in
+// which member A revoked a partition, A's later records can overwrite or remove the entry of the partition's
+// new owner.
 func (c *Core) resumeConsumerGroup(g *group) {
 	for _, m := range g.consumer.allMembers() {
 		g.consumer.swapMember(m.id, m)

@@ -128,8 +128,9 @@ func creationFailures(resp kmsg.Response) string {
 	return "Creation failed: " + strings.Join(failures, ", ")
 }
 
-// serveStreamsGroupTopologyDescriptionUpdate answers as Apache Kafka does without its plug-in for
-// descriptions (KIP-1331). No heartbeat asks for one.
+// serveStreamsGroupTopologyDescriptionUpdate refuses the request, as Apache Kafka does if no plug-in for
+// topology descriptions is configured (KIP-1331). Kalda's heartbeat responses never ask a client for a
+// description.
 func (b *Broker) serveStreamsGroupTopologyDescriptionUpdate(
 	r *wire.Request, req *kmsg.StreamsGroupTopologyDescriptionUpdateRequest,
 ) {

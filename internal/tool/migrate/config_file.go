@@ -132,7 +132,8 @@ func findListener(listeners []config.Listener, name string) config.Listener {
 	return l
 }
 
-// replaceRemovedKeys keeps the broker's behavior where Kafka 4 has another key or default for it.
+// replaceRemovedKeys removes the keys that KRaft mode does not have. Where Kafka 4 has renamed a key or
+// changed its default, it adds a setting that preserves the broker's behavior.
 func (m *migration) replaceRemovedKeys(p *propertiesEditor, old *config.Server) {
 	for _, entry := range p.entries {
 		if strings.HasPrefix(entry.Key, "zookeeper.") ||
