@@ -12,5 +12,5 @@ import (
 
 func main() {
 	os.Exit(tool.Main(os.Args,
-		cli.Hooks{Server: serve.Kafka, ZooKeeper: serve.ZooKeeper, Dev: serve.Dev}))
+		cli.Servers{RunKafka: serve.Kafka, RunZooKeeper: serve.ZooKeeper, RunDev: serve.Dev}))
 }

@@ -13,11 +13,11 @@ func TestAuthorizerSettings(t *testing.T) {
 		"authorizer.class.name=kafka.security.authorizer.AclAuthorizer": "in KRaft mode is",
 		"super.users=User:a;root":                                       "but got root",
 	} {
-		if _, _, err := Embedded(t.TempDir(), []string{standard, setting}); err == nil || !strings.Contains(err.Error(), want) {
+		if _, _, err := BuiltIn(t.TempDir(), []string{standard, setting}); err == nil || !strings.Contains(err.Error(), want) {
 			t.Errorf("%s: %v", setting, err)
 		}
 	}
-	s, _, err := Embedded(t.TempDir(), []string{standard, "super.users=User:CN=a,O=b ; Group:x:y;"})
+	s, _, err := BuiltIn(t.TempDir(), []string{standard, "super.users=User:CN=a,O=b ; Group:x:y;"})
 	if err != nil {
 		t.Fatal(err)
 	}

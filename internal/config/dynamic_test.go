@@ -6,7 +6,7 @@ import (
 )
 
 func TestCheckDynamic_AppliesTheRulesBetweenKeys(t *testing.T) {
-	s, _, err := Embedded(t.TempDir(), []string{"log.retention.hours=1", "log.retention.bytes=100"})
+	s, _, err := BuiltIn(t.TempDir(), []string{"log.retention.hours=1", "log.retention.bytes=100"})
 	if err != nil {
 		t.Fatal(err)
 	}

@@ -56,10 +56,10 @@ kalda.http.listener=:9404
 kalda.console.contents=loopback
 `
 
-// Embedded returns the configuration of a node that is started without a file. The node is both broker and
+// BuiltIn returns the configuration of a node that is started without a file. The node is both broker and
 // controller, and keeps its data in dataDir. It serves clients on port 9092, the quorum on 9093, and HTTP on
 // 9404.
-func Embedded(dataDir string, overrides []string) (*Server, Warnings, error) {
+func BuiltIn(dataDir string, overrides []string) (*Server, Warnings, error) {
 	overrides = append([]string{"log.dirs=" + dataDir}, overrides...)
 	return parse("", embeddedFile, overrides)
 }

@@ -201,7 +201,7 @@ func TestLoadNamesFileLineKeyAndReason(t *testing.T) {
 }
 
 func TestEmbedded(t *testing.T) {
-	s, warnings, err := Embedded("./data", nil)
+	s, warnings, err := BuiltIn("./data", nil)
 	if err != nil || len(warnings) > 0 {
 		t.Fatal(err, warnings)
 	}
@@ -210,7 +210,7 @@ func TestEmbedded(t *testing.T) {
 		s.HTTPListener == "" || !strings.HasSuffix(s.LogDirs[0], "/data") || !filepath.IsAbs(s.LogDirs[0]) {
 		t.Errorf("%+v", s)
 	}
-	if s, _, err = Embedded("./data", []string{"listeners=PLAINTEXT://:1,CONTROLLER://:2"}); err != nil {
+	if s, _, err = BuiltIn("./data", []string{"listeners=PLAINTEXT://:1,CONTROLLER://:2"}); err != nil {
 		t.Fatal(err)
 	}
 	if s.BrokerListeners[0].Port != 1 {
@@ -220,7 +220,7 @@ func TestEmbedded(t *testing.T) {
 
 // If an override of listeners omits the controller listener, the error shows how to add it.
 func TestEmbedded_ListenersWithoutController(t *testing.T) {
-	_, _, err := Embedded("/data", []string{"listeners=PLAINTEXT://:9192"})
+	_, _, err := BuiltIn("/data", []string{"listeners=PLAINTEXT://:9192"})
 	const want = "as in listeners=PLAINTEXT://:9192,CONTROLLER://127.0.0.1:9093"
 	if err == nil || !strings.HasSuffix(err.Error(), want) {
 		t.Errorf("%v, want %s", err, want)

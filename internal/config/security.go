@@ -58,8 +58,8 @@ func (s Scope) OnMechanism(name string) Scope {
 	return s
 }
 
-// Spelling returns the key with the prefixes under which its value in this scope is set.
-func (s Scope) Spelling(key setting.Any) string { return s.spelling(key.Name()) }
+// PrefixedKey returns the key with the prefixes under which its value in this scope is set.
+func (s Scope) PrefixedKey(key setting.Any) string { return s.spelling(key.Name()) }
 
 func (s Scope) spelling(key string) string {
 	if s.prefix == "" {
@@ -182,14 +182,14 @@ type secretInfo struct {
 }
 
 // IsReadAsLatin1 reports whether a secret is UTF-8 in the file, and was decoded as Latin-1, as Java does.
-func (s Scope) IsReadAsLatin1(key setting.String) bool { return s.secrets[s.Spelling(key)].latin1 }
+func (s Scope) IsReadAsLatin1(key setting.String) bool { return s.secrets[s.PrefixedKey(key)].latin1 }
 
 // WithUTF8Reading returns the scope with textfile.UTF8Reading applied to the given secrets, and whether that
 // changes any of them.
 func (s Scope) WithUTF8Reading(keys ...setting.String) (_ Scope, differs bool) {
 	s.values = maps.Clone(s.values)
 	for _, key := range keys {
-		name := s.Spelling(key)
+		name := s.PrefixedKey(key)
 		if value := textfile.UTF8Reading(s.values[name]); value != s.values[name] {
 			s.values[name], differs = value, true
 		}
@@ -199,12 +199,12 @@ func (s Scope) WithUTF8Reading(keys ...setting.String) (_ Scope, differs bool) {
 
 // Unresolved returns why a secret still holds a reference to a config provider. Such a value must not become
 // a credential: everybody who has seen the configuration knows it.
-func (s Scope) Unresolved(key setting.String) error { return s.secrets[s.Spelling(key)].err }
+func (s Scope) Unresolved(key setting.String) error { return s.secrets[s.PrefixedKey(key)].err }
 
 // IsProvidedDynamically reports whether a client chose the files or variables that a secret was read from.
 // An error that quoted any part of it would let that client read them.
 func (s Scope) IsProvidedDynamically(key setting.String) bool {
-	return s.secrets[s.Spelling(key)].dynamic
+	return s.secrets[s.PrefixedKey(key)].dynamic
 }
 
 // WithSecrets is With, and resolves the references to config providers in dynamic passwords. Other values

@@ -20,7 +20,7 @@ func TestKeyMaterialOnItsOwnLineIsNotShown(t *testing.T) {
 }
 
 func TestReadOnlySecurityKeysAreRefusedUnderAListener(t *testing.T) {
-	s, _, err := Embedded("data", nil)
+	s, _, err := BuiltIn("data", nil)
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -64,7 +64,7 @@ func TestMisplacedSecretsAreNotShown(t *testing.T) {
 		}
 	}
 	for _, override := range []string{"ssl.key.password:hunter2", "ssl.key.password-hunter2=", "hunter2"} {
-		_, warnings, err := Embedded("data", []string{override})
+		_, warnings, err := BuiltIn("data", []string{override})
 		if shown := fmt.Sprint(warnings, err); strings.Contains(shown, "hunt") || !strings.Contains(shown, "--override") {
 			t.Error(shown)
 		}
@@ -82,7 +82,7 @@ func TestUnenforceableSettingsStopOnlyASecuredNode(t *testing.T) {
 			"listener.security.protocol.map=PLAINTEXT:SASL_PLAINTEXT,CONTROLLER:PLAINTEXT":  false,
 			"listener.security.protocol.map=PLAINTEXT:PLAINTEXT,CONTROLLER:SSL":             false,
 		} {
-			_, warnings, err := Embedded("data", []string{key + "=" + value, security})
+			_, warnings, err := BuiltIn("data", []string{key + "=" + value, security})
 			if (err == nil) != starts || !strings.Contains(fmt.Sprint(warnings, err), key) {
 				t.Errorf("%s with %s: %v, %v", key, security, warnings, err)
 			}

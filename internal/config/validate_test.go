@@ -42,7 +42,7 @@ var differentOutcomes = map[string]string{
 }
 
 func TestValidateAsApache(t *testing.T) {
-	s, _, err := Embedded(t.TempDir(), nil)
+	s, _, err := BuiltIn(t.TempDir(), nil)
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -97,7 +97,7 @@ func TestValidateAsApache(t *testing.T) {
 }
 
 func TestValidateChecksOnlyChangedValues(t *testing.T) {
-	s, _, err := Embedded(t.TempDir(), nil)
+	s, _, err := BuiltIn(t.TempDir(), nil)
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -109,7 +109,7 @@ func TestValidateChecksOnlyChangedValues(t *testing.T) {
 }
 
 func TestTopicConfigPrecedence(t *testing.T) {
-	s, _, err := Embedded(t.TempDir(), []string{
+	s, _, err := BuiltIn(t.TempDir(), []string{
 		"log.retention.hours=2", "log.roll.hours=3",
 		"log.retention.bytes=9",
 		"compression.type= lz4 ", "log.cleanup.policy=compact,delete",
@@ -141,7 +141,7 @@ func TestTopicConfigPrecedence(t *testing.T) {
 }
 
 func TestNegativeRetentionIsForEver(t *testing.T) {
-	s, _, err := Embedded(t.TempDir(), []string{"log.retention.hours=-5"})
+	s, _, err := BuiltIn(t.TempDir(), []string{"log.retention.hours=-5"})
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -151,7 +151,7 @@ func TestNegativeRetentionIsForEver(t *testing.T) {
 }
 
 func TestListDefault(t *testing.T) {
-	s, _, err := Embedded(t.TempDir(), []string{"log.cleanup.policy=compact"})
+	s, _, err := BuiltIn(t.TempDir(), []string{"log.cleanup.policy=compact"})
 	if err != nil {
 		t.Fatal(err)
 	}

@@ -38,7 +38,7 @@ func (n *Node) buildGroups() groups {
 	}
 	rules := groupConfig(c)
 	rules.Image = n.image.Load
-	rules.LegacyRecords = func() bool { return n.image.Load().AllowsZooKeeper() }
+	rules.UseLegacyOffsetFormat = func() bool { return n.image.Load().AllowsZooKeeper() }
 	return groups{coordinator.NewGroups(cfg, rules, func() (seed [32]byte) {
 		_, _ = rand.Read(seed[:]) // never fails (crypto/rand)
 		return seed
@@ -68,7 +68,7 @@ func groupConfig(c *config.Server) group.Config {
 		setting.GroupShareMinAssignmentIntervalMs, setting.GroupShareMaxAssignmentIntervalMs)
 	g.Streams = streamsConfig(c)
 	g.ShareMaxSize = c.Int(setting.GroupShareMaxSize)
-	g.ShareRetry = c.Duration(setting.GroupShareInitializeRetryIntervalMs)
+	g.ShareInitRetry = c.Duration(setting.GroupShareInitializeRetryIntervalMs)
 	g.BrokerID = strconv.Itoa(int(c.NodeID))
 	g.ConsumerMaxSize = c.Int(setting.GroupConsumerMaxSize)
 	g.Assignors = nil
@@ -77,8 +77,8 @@ func groupConfig(c *config.Server) group.Config {
 	}
 	g.RegexRefresh = c.Duration(setting.GroupConsumerRegexRefreshIntervalMs)
 	policy := strings.ToLower(c.String(setting.GroupConsumerMigrationPolicy))
-	g.Upgrade = policy == "bidirectional" || policy == "upgrade"
-	g.Downgrade = policy == "bidirectional" || policy == "downgrade"
+	g.AllowUpgrade = policy == "bidirectional" || policy == "upgrade"
+	g.AllowDowngrade = policy == "bidirectional" || policy == "downgrade"
 	return g
 }
 

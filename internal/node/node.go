@@ -205,9 +205,9 @@ func (n *Node) buildBroker() error {
 	c.Incarnation, c.Network = n.incarnation, n.security.Client(n.cfg.InterBrokerListener)
 	c.LogFiles = n.descriptors.logs
 	c.Authorizer, c.Tokens = n.authorizer, tokenRules(n.cfg)
-	c.Announced = map[string]bool{}
+	c.HasAdvertisedHost = map[string]bool{}
 	for _, l := range n.cfg.BrokerListeners {
-		c.Announced[l.Name] = n.cfg.HasAdvertisedHost(l.Name)
+		c.HasAdvertisedHost[l.Name] = n.cfg.HasAdvertisedHost(l.Name)
 	}
 	c.Reserves = n.reserves
 	c.FS, c.MaxDecompressedBytes = n.fs, n.memory.unpacked()
@@ -219,10 +219,10 @@ func (n *Node) buildBroker() error {
 	n.shares = n.buildShares()
 	c.Shares, c.ShareSessions = n.shares, n.cfg.Int(setting.GroupShareMaxShareSessions)
 	c.ShareRetryTimeout = 2 * n.cfg.Duration(setting.ShareCoordinatorWriteTimeoutMs)
-	c.ShareRefresh = n.cfg.Duration(setting.ShareCoordinatorColdPartitionSnapshotIntervalMs)
-	c.SharePrune = n.cfg.Duration(setting.ShareCoordinatorStateTopicPruneIntervalMs)
-	c.TxnRetry = n.cfg.Duration(setting.AddPartitionsToTxnRetryBackoffMs)
-	c.TxnRetryMax = cmp.Or(n.cfg.Duration(setting.AddPartitionsToTxnRetryBackoffMaxMs), disabled)
+	c.ShareSnapshotInterval = n.cfg.Duration(setting.ShareCoordinatorColdPartitionSnapshotIntervalMs)
+	c.SharePruneInterval = n.cfg.Duration(setting.ShareCoordinatorStateTopicPruneIntervalMs)
+	c.TxnRetryBackoff = n.cfg.Duration(setting.AddPartitionsToTxnRetryBackoffMs)
+	c.TxnRetryTimeout = cmp.Or(n.cfg.Duration(setting.AddPartitionsToTxnRetryBackoffMaxMs), disabled)
 	c.Logs, c.Log, c.Metrics = n.logs, n.logs.Named("broker"), &n.metrics.broker
 	n.source.configureBroker(&c)
 	c.Forward = producerIDGuard{c.Forward, n}
@@ -235,7 +235,7 @@ func (n *Node) buildBroker() error {
 	if n.broker, err = broker.New(c); err != nil {
 		return err
 	}
-	n.txns.Attach(n.broker)
+	n.txns.SetOutbox(n.broker)
 	return nil
 }
 

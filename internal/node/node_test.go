@@ -22,7 +22,7 @@ import (
 func embedded(t testing.TB, dir string, more ...string) *config.Server {
 	t.Helper()
 	ctl := porttest.Port(t)
-	cfg, _, err := config.Embedded(dir, append([]string{
+	cfg, _, err := config.BuiltIn(dir, append([]string{
 		fmt.Sprintf("listeners=PLAINTEXT://127.0.0.1:0,CONTROLLER://127.0.0.1:%d", ctl),
 		fmt.Sprintf("controller.quorum.bootstrap.servers=127.0.0.1:%d", ctl),
 		"kalda.http.listener=127.0.0.1:0", "group.initial.rebalance.delay.ms=0", "offsets.topic.num.partitions=3",

@@ -114,12 +114,12 @@ func brokerConfig(c *config.Server, id identity) broker.Config {
 		TransactionPartitions: int32(c.Int(setting.TransactionStateLogNumPartitions)),
 		MaxProducers:          c.Int(setting.KaldaMaxProducerIDsPerPartition),
 		TelemetryMaxBytes:     c.Int(setting.TelemetryMaxBytes),
-		TelemetryClients:      telemetryClients(c),
-		TelemetryQuiet:        c.Path == "", // librdkafka reports its first telemetry request on stderr
-		TelemetryMetrics:      c.Int(setting.KaldaMaxTelemetryMetricsPerClient),
+		MaxTelemetryClients:   telemetryClients(c),
+		TelemetryIfSubscribed: c.Path == "", // librdkafka reports its first telemetry request on stderr
+		MaxTelemetryMetrics:   c.Int(setting.KaldaMaxTelemetryMetricsPerClient),
 		QuotaSamples:          c.Int(setting.QuotaWindowNum),
 		QuotaWindow:           c.Duration(setting.QuotaWindowSizeSeconds),
-		QuotaClients:          c.Int(setting.KaldaMaxQuotaClients),
+		MaxQuotaClients:       c.Int(setting.KaldaMaxQuotaClients),
 	}
 }
 

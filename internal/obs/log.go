@@ -34,8 +34,8 @@ func NewLogs(w io.Writer, level slog.Level) *Logs {
 	return l
 }
 
-// Expect lowers to INFO, from now on, each warning for which expected returns true.
-func (l *Logs) Expect(expected func(slog.Record) bool) { l.expected.Store(&expected) }
+// LowerWarningsToInfo lowers to INFO, from now on, each warning for which expected returns true.
+func (l *Logs) LowerWarningsToInfo(expected func(slog.Record) bool) { l.expected.Store(&expected) }
 
 // Root returns the logger without a component.
 func (l *Logs) Root() *slog.Logger { return slog.New(&handler{logs: l, level: l.root}) }

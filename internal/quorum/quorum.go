@@ -285,7 +285,7 @@ func (q *Quorum) Handle(r RaftRequest) {
 	err := q.tryEnqueue(func(now time.Time) {
 		q.lastTag++
 		q.pending[q.lastTag] = pendingRequest{req: r.Request, reply: r.Reply}
-		q.engine.Step(now, kraft.IncomingRequest{Tag: q.lastTag, Listener: r.Listener, Body: body})
+		q.engine.Step(now, kraft.IncomingRequest{RequestID: q.lastTag, Listener: r.Listener, Body: body})
 	})
 	if err != nil {
 		r.Reply(errorResponse(r.Request, kerr.BrokerNotAvailable))
@@ -299,7 +299,7 @@ func (q *Quorum) Call(ctx context.Context, req kraft.Request) (kraft.Response, e
 	err := q.tryEnqueue(func(now time.Time) {
 		q.lastTag++
 		q.pending[q.lastTag] = pendingRequest{local: answer}
-		q.engine.Step(now, kraft.IncomingRequest{Tag: q.lastTag, Body: req})
+		q.engine.Step(now, kraft.IncomingRequest{RequestID: q.lastTag, Body: req})
 	})
 	if err != nil {
 		return nil, err
@@ -326,8 +326,8 @@ type outbox Quorum
 func (o *outbox) Send(s kraft.Send) { o.peers.send(s) }
 
 func (o *outbox) Reply(r kraft.Reply) {
-	if p, ok := o.pending[r.Tag]; ok {
-		delete(o.pending, r.Tag)
+	if p, ok := o.pending[r.RequestID]; ok {
+		delete(o.pending, r.RequestID)
 		if p.local != nil {
 			p.local <- r.Body
 			return

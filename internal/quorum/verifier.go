@@ -62,7 +62,7 @@ func (q *Quorum) NewVerifier(log *slog.Logger) *Verifier {
 
 // MarkVerified lets the node append a leader's records, once a Verifier has found Config.Committed.
 func (q *Quorum) MarkVerified() {
-	q.enqueue(func(now time.Time) { q.engine.Step(now, kraft.HistoryVerified{}) })
+	q.enqueue(func(now time.Time) { q.engine.Step(now, kraft.CommittedBatchVerified{}) })
 }
 
 // Close closes the connection.

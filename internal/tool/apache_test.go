@@ -69,7 +69,7 @@ func startNodeAt(t *testing.T, clients string) string {
 func startNode(t *testing.T, clients string, overrides ...string) *node.Node {
 	t.Helper()
 	controller := porttest.Addr(t)
-	cfg, _, err := config.Embedded(t.TempDir(), append([]string{
+	cfg, _, err := config.BuiltIn(t.TempDir(), append([]string{
 		"listeners=PLAINTEXT://" + clients + ",CONTROLLER://" + controller,
 		"controller.quorum.bootstrap.servers=" + controller, "kalda.http.listener=",
 		"group.initial.rebalance.delay.ms=0", "offsets.topic.num.partitions=3",
@@ -200,7 +200,7 @@ func TestTools_WaitForAServer(t *testing.T) {
 
 func TestMain(m *testing.M) {
 	if os.Getenv(asTool) != "" {
-		os.Exit(Main(append([]string{"kalda"}, os.Args[1:]...), cli.Hooks{Server: serve.Kafka}))
+		os.Exit(Main(append([]string{"kalda"}, os.Args[1:]...), cli.Servers{RunKafka: serve.Kafka}))
 	}
 	// The first Notify starts a goroutine for the whole process, which must not belong to a synctest bubble.
 	signals := make(chan os.Signal, 1)

@@ -39,9 +39,9 @@ func help(env *cli.Env, args []string) int {
 	}
 	fmt.Fprint(env.Out, helpHead)
 	for _, group := range toolGroups() {
-		fmt.Fprintf(env.Out, "\n%s:\n", group.task)
+		fmt.Fprintf(env.Out, "\n%s:\n", group.title)
 		for _, t := range group.tools {
-			fmt.Fprintf(env.Out, "  %-32s %s\n", t.Name, t.Short)
+			fmt.Fprintf(env.Out, "  %-32s %s\n", t.Name, t.Summary)
 		}
 	}
 	fmt.Fprint(env.Out, helpTail)

@@ -25,14 +25,14 @@ import (
 
 // Tool is one command.
 type Tool struct {
-	Name  string // Apache's name for the tool, if it has one
-	Short string // one line for `kalda help`
-	Run   func(*cli.Env, []string) int
+	Name    string // Apache's name for the tool, if it has one
+	Summary string // one line for `kalda help`
+	Run     func(*cli.Env, []string) int
 }
 
 // Main runs the tool that the program's own name or its first argument selects, and returns the exit code.
-func Main(argv []string, hooks cli.Hooks) int {
-	env := &cli.Env{In: os.Stdin, Out: os.Stdout, Err: os.Stderr, Getenv: os.Getenv, Hooks: hooks}
+func Main(argv []string, hooks cli.Servers) int {
+	env := &cli.Env{In: os.Stdin, Out: os.Stdout, Err: os.Stderr, Getenv: os.Getenv, Servers: hooks}
 	return Dispatch(env, argv)
 }
 
@@ -120,7 +120,7 @@ func commonPrefixLen(a, b string) int {
 
 // toolGroup is a section of `kalda help`.
 type toolGroup struct {
-	task  string
+	title string
 	tools []Tool
 }
 

@@ -18,7 +18,7 @@ func runKalda(t *testing.T, stdin string, argv ...string) (out, errs string, cod
 	var o, e bytes.Buffer
 	env := &cli.Env{
 		In: strings.NewReader(stdin), Out: &o, Err: &e, Getenv: func(string) string { return "" }, NoWait: true,
-		Hooks: cli.Hooks{Server: func(file string, overrides []string) int {
+		Servers: cli.Servers{RunKafka: func(file string, overrides []string) int {
 			o.WriteString("server " + file + " " + strings.Join(overrides, ",") + "\n")
 			return 7
 		}},

@@ -27,6 +27,6 @@ func zooKeeperShell(env *cli.Env, args []string) int {
 	}
 	return zkcli.Main(zkcli.Streams{
 		In: env.In, Out: env.Out, Err: env.Err, Version: version.ZooKeeper(),
-		JVMFlags: schema.KafkaFlags(env.Getenv),
+		JVMFlags: schema.KafkaJVMFlags(env.Getenv),
 	}, append([]string{"-server"}, args...))
 }

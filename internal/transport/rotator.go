@@ -22,7 +22,7 @@ const maxRotatedNames = 4096
 //
 // It belongs below TLS, so that it sees an unanswered handshake. Connections to a name with one address are
 // returned unwrapped.
-type Rotator struct {
+type AddressRotator struct {
 	Network
 	// IgnoreHangUps is for protocols in which a healthy server may close a connection without a word.
 	IgnoreHangUps bool
@@ -38,12 +38,12 @@ type nameState struct {
 }
 
 // NewAddressRotator returns an AddressRotator that dials through network.
-func NewRotator(network Network) *Rotator {
-	return &Rotator{Network: network, names: map[string]nameState{}}
+func NewAddressRotator(network Network) *AddressRotator {
+	return &AddressRotator{Network: network, names: map[string]nameState{}}
 }
 
 // Dial implements Network.
-func (r *Rotator) Dial(ctx context.Context, addr string) (net.Conn, error) {
+func (r *AddressRotator) Dial(ctx context.Context, addr string) (net.Conn, error) {
 	state := r.state(addr)
 	conn, err := r.Network.Dial(WithRotation(ctx, &state.rotation), addr)
 	if err != nil || state.rotation.addresses < 2 {
@@ -54,15 +54,15 @@ func (r *Rotator) Dial(ctx context.Context, addr string) (net.Conn, error) {
 
 // HasUntriedAddress reports whether addr's latest connection was silent, and one of its other addresses has
 // yet to be tried.
-func (r *Rotator) HasUntried(addr string) bool { return r.state(addr).untried > 0 }
+func (r *AddressRotator) HasUntriedAddress(addr string) bool { return r.state(addr).untried > 0 }
 
-func (r *Rotator) state(addr string) nameState {
+func (r *AddressRotator) state(addr string) nameState {
 	r.mu.Lock()
 	defer r.mu.Unlock()
 	return r.names[addr]
 }
 
-func (r *Rotator) recordAnswer(c *rotatingConn) {
+func (r *AddressRotator) recordAnswer(c *rotatingConn) {
 	r.mu.Lock()
 	defer r.mu.Unlock()
 	if state, known := r.names[c.name]; known {
@@ -71,7 +71,7 @@ func (r *Rotator) recordAnswer(c *rotatingConn) {
 	}
 }
 
-func (r *Rotator) recordSilence(c *rotatingConn) {
+func (r *AddressRotator) recordSilence(c *rotatingConn) {
 	r.mu.Lock()
 	defer r.mu.Unlock()
 	state, known := r.names[c.name]
@@ -89,7 +89,7 @@ func (r *Rotator) recordSilence(c *rotatingConn) {
 // rotatingConn tells its AddressRotator whether the first byte or a failure comes first.
 type rotatingConn struct {
 	net.Conn
-	rotator  *Rotator
+	rotator  *AddressRotator
 	name     string
 	dialed   nameState    // as the Dial left it
 	dialErr  func() error // of the Dial's context

@@ -14,7 +14,7 @@ import (
 
 // named is a Rotator whose name "name" stands for some hosts.
 type named struct {
-	*transport.Rotator
+	*transport.AddressRotator
 	t         *testing.T
 	network   *memnet.Network
 	listeners map[string]net.Listener
@@ -23,7 +23,7 @@ type named struct {
 func withName(t *testing.T, hosts []string, test func(*testing.T, named)) {
 	synctest.Test(t, func(t *testing.T) {
 		network := memnet.New()
-		n := named{transport.NewRotator(network.Host("client")), t, network, map[string]net.Listener{}}
+		n := named{transport.NewAddressRotator(network.Host("client")), t, network, map[string]net.Listener{}}
 		for _, host := range hosts {
 			n.listeners[host], _ = network.Host(host).Listen(":1")
 		}
@@ -40,7 +40,7 @@ func (n named) dial(ctx context.Context, want string, untried bool) (ours, their
 		n.t.Fatal(err)
 	}
 	direct, _ := n.Network.Dial(n.t.Context(), want+":1")
-	if ours.RemoteAddr().String() != direct.RemoteAddr().String() || n.HasUntried("name:1") != untried {
+	if ours.RemoteAddr().String() != direct.RemoteAddr().String() || n.HasUntriedAddress("name:1") != untried {
 		n.t.Fatalf("reached %s, want %s; HasUntried should be %t", ours.RemoteAddr(), want, untried)
 	}
 	theirs, _ = n.listeners[want].Accept()
@@ -129,8 +129,8 @@ func TestRotator_LeavesASingleAddressAlone(t *testing.T) {
 	withName(t, []string{"a"}, func(t *testing.T, n named) {
 		ours, theirs := n.dial(t.Context(), "a", false)
 		timeOut(ours, theirs)
-		if _, wrapped := ours.(interface{ NetConn() net.Conn }); wrapped || n.HasUntried("name:1") {
-			t.Errorf("got a %T; HasUntried is %t", ours, n.HasUntried("name:1"))
+		if _, wrapped := ours.(interface{ NetConn() net.Conn }); wrapped || n.HasUntriedAddress("name:1") {
+			t.Errorf("got a %T; HasUntried is %t", ours, n.HasUntriedAddress("name:1"))
 		}
 	})
 }

@@ -21,10 +21,10 @@ func runTool(args ...string) (output string, code int) {
 			}
 			return os.Getenv(name)
 		},
-		Hooks: cli.Hooks{
-			Server:    func(string, []string) int { return 0 },
-			ZooKeeper: func([]string) int { return 0 },
-			Dev:       func(int, []string) int { return 0 },
+		Servers: cli.Servers{
+			RunKafka:     func(string, []string) int { return 0 },
+			RunZooKeeper: func([]string) int { return 0 },
+			RunDev:       func(int, []string) int { return 0 },
 		},
 	}
 	code = tool.Dispatch(env, append([]string{"kalda"}, args...))

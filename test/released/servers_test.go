@@ -35,7 +35,7 @@ func TestMain(m *testing.M) {
 		io.Copy(io.Discard, os.Stdin)
 		os.Exit(1)
 	}()
-	hooks := cli.Hooks{Server: serve.Kafka, ZooKeeper: serve.ZooKeeper}
+	hooks := cli.Servers{RunKafka: serve.Kafka, RunZooKeeper: serve.ZooKeeper}
 	os.Exit(tool.Main(append([]string{"kalda"}, os.Args[1:]...), hooks))
 }
 

@@ -28,7 +28,7 @@ func unquoteFlags(flags string) string {
 	return strings.Join(words, " ")
 }
 
-// KafkaFlags is JVMFlags for Apache Kafka's scripts.
-func KafkaFlags(getenv func(string) string) string {
+// KafkaJVMFlags is JVMFlags for Apache Kafka's scripts.
+func KafkaJVMFlags(getenv func(string) string) string {
 	return JVMFlags(getenv, "KAFKA_HEAP_OPTS", "KAFKA_JVM_PERFORMANCE_OPTS", "KAFKA_JMX_OPTS", "KAFKA_OPTS")
 }

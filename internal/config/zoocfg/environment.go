@@ -17,10 +17,10 @@ func JVMFlags(getenv func(string) string) string {
 	return strings.TrimSpace(flags)
 }
 
-// UnreadScript returns the path of a script next to zoo.cfg that sets -D flags for the server, if the
+// IgnoredFlagsScript returns the path of a script next to zoo.cfg that sets -D flags for the server, if the
 // environment has no such flags. Kalda does not run the script, so its flags would be lost. Otherwise it
 // returns "".
-func UnreadScript(configPath string, getenv func(string) string) string {
+func IgnoredFlagsScript(configPath string, getenv func(string) string) string {
 	if getenv("SERVER_JVMFLAGS")+getenv("JVMFLAGS") != "" {
 		return ""
 	}

@@ -60,9 +60,9 @@ func Load(path, jvmFlags string) (*Config, []string, error) {
 	return parse(path, string(text), jvmFlags)
 }
 
-// Embedded returns the configuration of a server that is started without a file. It serves clients on port
+// BuiltIn returns the configuration of a server that is started without a file. It serves clients on port
 // 2181.
-func Embedded(dataDir, jvmFlags string) (*Config, []string, error) {
+func BuiltIn(dataDir, jvmFlags string) (*Config, []string, error) {
 	return FromArgs([]string{"2181", dataDir, "2000"}, jvmFlags)
 }
 

@@ -172,7 +172,7 @@ func TestZoo_WithoutAFile(t *testing.T) {
 	if _, _, err := FromArgs([]string{"2185"}, ""); err == nil {
 		t.Error("a single argument was accepted")
 	}
-	if z, w, err := Embedded("/x", ""); err != nil || len(w) > 0 || z.ClientAddr != ":2181" || !z.Standalone {
+	if z, w, err := BuiltIn("/x", ""); err != nil || len(w) > 0 || z.ClientAddr != ":2181" || !z.Standalone {
 		t.Error(z, w, err)
 	}
 }

@@ -138,10 +138,10 @@ func TestUnreadScript(t *testing.T) {
 		"# JVMFLAGS=-Da=1": "", "CLIENT_JVMFLAGS=-Da=1": "", "JVMFLAGS=-Xmx1g": "",
 	} {
 		writeFile(t, "zookeeper-env.sh", text)
-		if got := UnreadScript("zoo.cfg", func(string) string { return "" }); got != want {
+		if got := IgnoredFlagsScript("zoo.cfg", func(string) string { return "" }); got != want {
 			t.Errorf("%q: %q, want %q", text, got, want)
 		}
-		if got := UnreadScript("zoo.cfg", func(string) string { return "-Da=1" }); got != "" {
+		if got := IgnoredFlagsScript("zoo.cfg", func(string) string { return "-Da=1" }); got != "" {
 			t.Errorf("%q, after it was read: %q", text, got)
 		}
 	}

@@ -87,8 +87,8 @@ func (m *classicSimulation) drain(t *rapid.T, mark int, fails bool) {
 		return
 	}
 	m.log = append(m.log, e.Append...)
-	m.core.Forget()
-	m.twin.Forget()
+	m.core.DiscardUndoLog()
+	m.twin.DiscardUndoLog()
 }
 
 func (m *classicSimulation) input(t *rapid.T) Input {
@@ -278,7 +278,7 @@ func FuzzReplay(f *testing.F) {
 		_ = c.Replay(0, producer, key, value)
 		_ = c.Replay(1, -1, key, nil)
 		_ = c.Replay(2, producer, key, value)
-		c.ReplayEnd(producer, true)
+		c.ReplayTxnMarker(producer, true)
 		c.Loaded(time.UnixMilli(1))
 		c.Step(time.UnixMilli(1e6), 1, &List{})
 		for _, g := range c.Drain().Replies[0].Out.(*Listed).Groups {

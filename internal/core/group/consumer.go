@@ -111,7 +111,7 @@ func (s *consumerGroup) swapMember(id string, m *consumerMember) (old *consumerM
 		s.members.Delete(id)
 		s.clearOwner(old, old.assigned)
 		s.clearOwner(old, old.revoking)
-		s.countPreferences(old, -1)
+		s.updateMemberCounts(old, -1)
 		if old.instance != nil && s.staticMembers[*old.instance] == id {
 			delete(s.staticMembers, *old.instance)
 		}
@@ -120,12 +120,12 @@ func (s *consumerGroup) swapMember(id string, m *consumerMember) (old *consumerM
 		return old
 	}
 	s.members.Set(id, m)
-	for _, h := range []assignedSet{m.assigned, m.revoking} {
-		for _, p := range h {
+	for _, set := range []assignedSet{m.assigned, m.revoking} {
+		for _, p := range set {
 			s.owners[p.Partition] = id
 		}
 	}
-	s.countPreferences(m, 1)
+	s.updateMemberCounts(m, 1)
 	if m.instance != nil {
 		s.staticMembers[*m.instance] = id
 	}
@@ -141,7 +141,7 @@ func (m *consumerMember) namedTopics() []string {
 }
 
 // updateMemberCounts adds delta to the counts of m's regular expression, assignor and protocols.
-func (s *consumerGroup) countPreferences(m *consumerMember, delta int) {
+func (s *consumerGroup) updateMemberCounts(m *consumerMember, delta int) {
 	if m.regex != "" {
 		s.regexCounts.add(delta, m.regex)
 	}
@@ -169,8 +169,8 @@ func (s *consumerGroup) swapRegex(re string, r *resolvedRegex) (old *resolvedReg
 	return old
 }
 
-func (s *consumerGroup) clearOwner(m *consumerMember, h assignedSet) {
-	for _, p := range h {
+func (s *consumerGroup) clearOwner(m *consumerMember, set assignedSet) {
+	for _, p := range set {
 		if s.owners[p.Partition] == m.id {
 			delete(s.owners, p.Partition)
 		}
@@ -217,7 +217,7 @@ func (s *consumerGroup) subscribedTopics() []string { return s.topicCounts.sorte
 func (s *consumerGroup) isSubscribedTo(topic string) bool { return s.topicCounts[topic] > 0 }
 
 // hasNoRecords reports whether the log has no record of the consumer group.
-func (s *consumerGroup) isUnrecorded() bool {
+func (s *consumerGroup) hasNoRecords() bool {
 	return !s.hasGroupRecord && s.members.Len() == 0 && len(s.target) == 0 && len(s.regexes) == 0
 }
 

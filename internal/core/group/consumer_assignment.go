@@ -61,7 +61,7 @@ func (c *Core) isAssignmentDue(id, key string, limits *Interval, members int, as
 //  2. It computes the target assignment for that epoch, if the assignment interval has passed.
 //  3. It moves the member as far towards the target as possible.
 //  4. It finds the topics that the member's regular expression matches.
-func (c *Core) advanceConsumer(g *group, old, updated *consumerMember, r *reconciler) *consumerMember {
+func (c *Core) updateAndReconcile(g *group, old, updated *consumerMember, r *reconciler) *consumerMember {
 	c.updateSubscription(g, old, updated, r)
 	c.assignConsumersIfDue(g)
 	reconciled := c.reconcile(g, old, updated, r)

@@ -56,7 +56,7 @@ func (c *Core) joinConsumerGroup(g *group, in *Join) *Joined {
 
 func (c *Core) checkClassicJoin(s *consumerGroup, in *Join) kerr.Code {
 	switch {
-	case !c.cfg.Upgrade && !c.cfg.Downgrade:
+	case !c.cfg.AllowUpgrade && !c.cfg.AllowDowngrade:
 		return kerr.InconsistentGroupProtocol
 	case s.isFull(&c.cfg, in.Member, in.Instance):
 		return kerr.GroupMaxSizeReached

@@ -47,11 +47,11 @@ func (m *consumerMember) hasSameCurrentAssignment(other *consumerMember) bool {
 
 // ownsAnyOf reports whether the member still owns a partition of set. If the request does not report the
 // owned partitions, the member is assumed to own the whole set.
-func (r *reconciler) ownsAnyOf(h assignedSet) bool {
+func (r *reconciler) ownsAnyOf(set assignedSet) bool {
 	if !r.ownedReported {
-		return len(h) > 0
+		return len(set) > 0
 	}
-	for _, x := range h {
+	for _, x := range set {
 		if r.owned.has(x.Partition) {
 			return true
 		}

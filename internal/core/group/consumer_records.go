@@ -88,7 +88,7 @@ func (c *Core) replayConsumer(k *record.GroupKey, value []byte) error {
 	if value == nil {
 		if g != nil && g.consumer != nil {
 			c.replayConsumerTombstone(g, k)
-			c.dropIfUnrecorded(g)
+			c.dropIfNoRecords(g)
 		}
 		return nil
 	}
@@ -100,7 +100,7 @@ func (c *Core) replayConsumer(k *record.GroupKey, value []byte) error {
 		g.consumer, g.share, g.streams = newConsumerGroup(), nil, nil
 	}
 	err := c.replayConsumerValue(g, k, value)
-	c.dropIfUnrecorded(g)
+	c.dropIfNoRecords(g)
 	return err
 }
 
@@ -124,7 +124,7 @@ func (c *Core) replayConsumerTombstone(g *group, k *record.GroupKey) {
 		s.swapRegex(k.Name, nil)
 	default: // The assignment epoch is dropped with the group; partition metadata (kind 4) is never stored.
 	}
-	if s.isUnrecorded() {
+	if s.hasNoRecords() {
 		g.consumer = nil
 	}
 }

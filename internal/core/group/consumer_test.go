@@ -350,7 +350,7 @@ func (f *consumerSimulation) send(t *rapid.T, in Input) (out Output) {
 		return in.Reject(kerr.CoordinatorNotAvailable)
 	}
 	f.log = append(f.log, e.Append...)
-	f.core.Forget()
+	f.core.DiscardUndoLog()
 	for _, r := range e.Replies {
 		if r.Ref == f.ref {
 			out = r.Out
@@ -361,7 +361,7 @@ func (f *consumerSimulation) send(t *rapid.T, in Input) (out Output) {
 
 func (f *consumerSimulation) drain(*rapid.T, int) {
 	f.log = append(f.log, f.core.Drain().Append...)
-	f.core.Forget()
+	f.core.DiscardUndoLog()
 }
 
 // reload replaces the core by one that replays the log, and checks that it has the same state.
@@ -382,7 +382,7 @@ func (f *consumerSimulation) reload(t *rapid.T) {
 
 func describeConsumerGroup(c *Core) string {
 	g := c.group("g")
-	if g == nil || g.consumer == nil || g.consumer.isUnrecorded() {
+	if g == nil || g.consumer == nil || g.consumer.hasNoRecords() {
 		return "none"
 	}
 	s := g.consumer
@@ -526,7 +526,7 @@ func TestConsumersLarge(t *testing.T) {
 				}
 				c.Step(now, Ref(i+1), in)
 				e := c.Drain()
-				c.Forget()
+				c.DiscardUndoLog()
 				written += len(e.Append)
 				out := e.Replies[0].Out.(*ConsumerHeartbeatReply)
 				if out.Code != kerr.None {

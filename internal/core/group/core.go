@@ -140,7 +140,7 @@ func (c *Core) Rollback(now time.Time, mark int) {
 
 // DiscardUndoLog discards what Rollback needs, and so invalidates all marks. The driver calls it when all
 // drained records were appended.
-func (c *Core) Forget() {
+func (c *Core) DiscardUndoLog() {
 	clear(c.undo)
 	c.undo = c.undo[:0]
 }

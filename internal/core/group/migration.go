@@ -17,7 +17,7 @@ import (
 // group. It changes nothing.
 func (c *Core) planUpgrade(g *group, in *ConsumerHeartbeat) ([]*consumerMember, *refusal) {
 	switch {
-	case !c.cfg.Upgrade:
+	case !c.cfg.AllowUpgrade:
 		return nil, refuseUpgrade(g, "online upgrade is disabled.")
 	case g.protocolType != consumerType:
 		return nil, refuseUpgrade(g, "the group does not use the consumer embedded protocol.")
@@ -190,7 +190,7 @@ func (c *Core) mayDowngrade(g *group, leaving []string, otherBytes int) bool {
 		}
 	}
 	remaining := s.members.Len() - len(leaving)
-	return c.cfg.Downgrade && nonClassic == 0 && remaining > 0 && remaining <= c.cfg.MaxSize &&
+	return c.cfg.AllowDowngrade && nonClassic == 0 && remaining > 0 && remaining <= c.cfg.MaxSize &&
 		(c.cfg.MaxBatchBytes == nil || otherBytes+c.maxDowngradeBytes(g) <= c.cfg.MaxBatchBytes())
 }
 

@@ -49,14 +49,14 @@ func (c *Core) onDescribe(in *Describe) Output {
 		}
 	}
 	out := &Described{State: g.state.String(), ProtocolType: g.protocolType}
-	known := g.state == stateStable && g.protocol != nil
-	if known {
+	protocolKnown := g.state == stateStable && g.protocol != nil
+	if protocolKnown {
 		out.Protocol = *g.protocol
 	}
 	for _, m := range g.members {
 		d := DescribedMember{Member: m.id, Instance: m.instance, ClientID: m.clientID, ClientHost: m.clientHost}
 		d.Assignment = m.assignment // During a rebalance, this is the previous generation's assignment.
-		if known {
+		if protocolKnown {
 			d.Metadata = m.metadata(*g.protocol)
 		}
 		out.Members = append(out.Members, d)
@@ -69,7 +69,7 @@ func (c *Core) onDelete(in *Delete) Output {
 	switch {
 	case g == nil:
 		return &Deleted{Code: kerr.GroupIDNotFound}
-	case g.state != stateEmpty || g.hasNewProtocolMembers():
+	case g.state != stateEmpty || g.isNonClassicWithMembers():
 		return &Deleted{Code: kerr.NonEmptyGroup}
 	case g.share != nil && g.share.mayHaveShareState(in.StateDeleted):
 		if ps := c.markAllTopicsDeleting(g); len(ps) > 0 {

@@ -115,7 +115,7 @@ func (c *Core) applyConsumerHeartbeat(in *ConsumerHeartbeat) (*ConsumerHeartbeat
 	r := reconciler{ownedReported: in.Owned != nil, owned: slices.Clone(in.Owned)}
 	slices.SortFunc(r.owned, comparePartitions)
 	r.mayDescribe = in.MayDescribe
-	reconciled := c.advanceConsumer(g, old, &updated, &r)
+	reconciled := c.updateAndReconcile(g, old, &updated, &r)
 	out := &ConsumerHeartbeatReply{
 		Member: updated.id, Epoch: reconciled.epoch, Interval: c.consumerHeartbeatInterval(g.id),
 	}

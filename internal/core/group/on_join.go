@@ -11,11 +11,11 @@ func (c *Core) onJoin(ref Ref, in *Join) {
 	switch code, g := c.checkJoin(in), c.group(in.Group); {
 	case code != kerr.None:
 		c.reply(ref, in.Reject(code))
-	case g != nil && (g.share != nil || g.streams != nil && g.hasNewProtocolMembers()):
+	case g != nil && (g.share != nil || g.streams != nil && g.isNonClassicWithMembers()):
 		c.reply(ref, &Joined{Code: kerr.InconsistentGroupProtocol, Generation: -1})
 	case g != nil && g.isClassic():
 		c.joinClassicGroup(g, ref, in)
-	case g != nil && g.hasNewProtocolMembers():
+	case g != nil && g.isNonClassicWithMembers():
 		c.reply(ref, c.joinConsumerGroup(g, in))
 	case in.Member != "":
 		c.reply(ref, in.Reject(kerr.UnknownMemberID))

@@ -137,7 +137,7 @@ func (c *Core) checkCommit(g *group, in *Commit) kerr.Code {
 // offsetVersion returns the record version in which committed offsets are written. Kafka 2.8 cannot read
 // version 4: a single such record makes it lose every group of that partition of __consumer_offsets.
 func (c *Core) offsetVersion() int16 {
-	if c.cfg.LegacyRecords != nil && c.cfg.LegacyRecords() {
+	if c.cfg.UseLegacyOffsetFormat != nil && c.cfg.UseLegacyOffsetFormat() {
 		return 3
 	}
 	return 4
@@ -229,7 +229,7 @@ func (c *Core) onFetch(in *Fetch) Output {
 	out := &Fetched{}
 	omit := func(tp TopicPartition) bool {
 		gone := g.offsets[tp].isOfDeletedTopic(in.Image)
-		out.Omitted = out.Omitted || gone
+		out.OmittedDeletedTopic = out.OmittedDeletedTopic || gone
 		return gone
 	}
 	partitions := in.Partitions
@@ -348,7 +348,7 @@ func (c *Core) onTopicsDeleted(in *TopicsDeleted) {
 				}
 			}
 		}
-		c.deleteOffsets(g, g.partitionsWhere(g.allOffsetsDeleted))
+		c.deleteOffsets(g, g.partitionsWhere(g.allOffsetsOfDeletedTopic))
 		if g.share != nil {
 			c.dropDeletedTopics(g, ids)
 			c.allowBatchSplit()
@@ -366,7 +366,7 @@ func (c *Core) scheduleTombstoneRetry(o *committedOffset) {
 
 func (c *Core) onTombstoneTimer() {
 	c.groups.Scan(func(_ string, g *group) bool {
-		c.deleteOffsets(g, g.partitionsWhere(g.allOffsetsDeleted))
+		c.deleteOffsets(g, g.partitionsWhere(g.allOffsetsOfDeletedTopic))
 		return true
 	})
 }
@@ -381,7 +381,7 @@ func setOf[T comparable](elements []T) map[T]bool {
 
 // allOffsetsOfDeletedTopic reports whether a partition's committed and pending offsets all belong to deleted
 // topics. Only then may a tombstone be written, because it removes all of these offsets together.
-func (g *group) allOffsetsDeleted(tp TopicPartition) bool {
+func (g *group) allOffsetsOfDeletedTopic(tp TopicPartition) bool {
 	survives := func(o *committedOffset) bool { return o != nil && !o.topicDeleted }
 	for _, o := range g.pendingOffsets[tp] {
 		if survives(o) {
@@ -403,7 +403,7 @@ func (c *Core) onExpiryTimer() {
 	for _, g := range groups {
 		c.deleteOffsets(g, g.partitionsWhere(func(tp TopicPartition) bool { return c.isOffsetExpired(g, tp, now) }))
 		if g.state == stateEmpty && len(g.pendingMembers) == 0 && len(g.offsets) == 0 &&
-			len(g.pendingOffsets) == 0 && g.share == nil && !g.hasNewProtocolMembers() {
+			len(g.pendingOffsets) == 0 && g.share == nil && !g.isNonClassicWithMembers() {
 			c.deleteGroup(g)
 			c.allowBatchSplit()
 		}

@@ -94,7 +94,7 @@ func (c *Core) applyShareHeartbeat(in *ShareHeartbeat) (*ShareHeartbeatReply, *r
 		updated = *old
 	}
 	in.applyTo(&updated)
-	reconciled := c.advanceShareMember(g, old, &updated)
+	reconciled := c.updateAndReconcileShareMember(g, old, &updated)
 	out := &ShareHeartbeatReply{
 		Member: updated.id, Epoch: reconciled.epoch, ToInitialize: c.requestInitialization(g),
 		Interval: c.groupSetting(g.id, "share.heartbeat.interval.ms", &c.cfg.ShareHeartbeat),
@@ -135,7 +135,7 @@ func (in *ShareHeartbeat) applyTo(m *shareMember) {
 //  2. It bumps the group epoch if anything has changed that the assignment depends on.
 //  3. It computes the target assignment for that epoch, if the assignment interval has passed.
 //  4. It gives the member its target and the assignment epoch at once.
-func (c *Core) advanceShareMember(g *group, old, updated *shareMember) *shareMember {
+func (c *Core) updateAndReconcileShareMember(g *group, old, updated *shareMember) *shareMember {
 	s := g.share
 	resubscribed := old == nil || !slices.Equal(old.topics, updated.topics)
 	if resubscribed || !equalOptional(old.rack, updated.rack) ||

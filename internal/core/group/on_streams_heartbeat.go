@@ -46,7 +46,7 @@ func (c *Core) checkAndApplyStreamsHeartbeat(in *StreamsHeartbeat) (*StreamsHear
 	}
 	layout, refused := c.checkTopology(s, in)
 	if refused == nil {
-		refused = checkOwned(layout.Layout, m, owned)
+		refused = checkOwnedTasks(layout.Layout, m, owned)
 	}
 	if refused != nil {
 		return nil, refused
@@ -85,7 +85,7 @@ func (c *Core) applyStreamsHeartbeat(
 	s := g.streams
 	settings := c.streamsSettings(g.id)
 	if s.members.Len() == 0 {
-		s.assignAfter, s.shutdownBy = c.now.Add(settings.initialDelay), ""
+		s.assignAfter, s.shutdownRequester = c.now.Add(settings.initialDelay), ""
 	}
 	m, affectsAssignment := c.updateStreamsMember(g, old, in)
 	if s.topology == nil {
@@ -95,7 +95,7 @@ func (c *Core) applyStreamsHeartbeat(
 	if next := s.nextMetadata(&settings); affectsAssignment || !sameStreamsMetadata(&next, &s.metadata) {
 		c.bumpStreamsEpoch(g, next)
 	}
-	delay := c.assignTasksIfDue(g, settings.standbys)
+	delayingSetting := c.assignTasksIfDue(g, settings.standbys)
 	reconciled := s.reconcile(m, owned)
 	if reconciled != m {
 		c.setCurrentTasks(g, reconciled)
@@ -103,11 +103,11 @@ func (c *Core) applyStreamsHeartbeat(
 	}
 	c.renewStreamsSession(g, reconciled)
 	if in.Shutdown {
-		s.shutdownBy = cmp.Or(s.shutdownBy, m.id)
+		s.shutdownRequester = cmp.Or(s.shutdownRequester, m.id)
 	}
 
 	out := &StreamsHeartbeatReply{
-		Epoch: reconciled.epoch, Statuses: s.statuses(reconciled, delay), MissingTopics: s.layout.Missing,
+		Epoch: reconciled.epoch, Statuses: s.statuses(reconciled, delayingSetting), MissingTopics: s.layout.Missing,
 		Interval: settings.heartbeatInterval, TaskOffsetInterval: settings.taskOffsetInterval,
 		AcceptableRecoveryLag: settings.acceptableLag, EndpointEpoch: s.endpointEpoch,
 	}
@@ -239,7 +239,7 @@ func sameStreamsMetadata(a, b *record.StreamsGroup) bool {
 // assignTasksIfDue computes the target assignment for the group epoch, unless the target is up to date. If a
 // setting delays the computation, it returns a description of that setting for the member's status. No member
 // gets a task while Layout.Problem is set, for example because a topic is missing.
-func (c *Core) assignTasksIfDue(g *group, standbys int) (delay string) {
+func (c *Core) assignTasksIfDue(g *group, standbys int) (delayingSetting string) {
 	s := g.streams
 	const key = "streams.assignment.interval.ms"
 	switch {
@@ -268,7 +268,7 @@ func (c *Core) assignTasksIfDue(g *group, standbys int) (delay string) {
 
 // statuses returns the conditions that a heartbeat reply reports to m. delayingSetting is the result of
 // assignTasksIfDue.
-func (s *streamsGroup) statuses(m *streamsMember, delay string) (all []streams.Status) {
+func (s *streamsGroup) statuses(m *streamsMember, delayingSetting string) (all []streams.Status) {
 	add := func(code streams.StatusCode, format string, args ...any) {
 		all = append(all, streams.Status{Code: code, Detail: fmt.Sprintf(format, args...)})
 	}
@@ -276,14 +276,14 @@ func (s *streamsGroup) statuses(m *streamsMember, delay string) (all []streams.S
 		add(streams.StaleTopology, "The member's topology epoch %d is behind the group's topology epoch %d.",
 			m.TopologyEpoch, s.topology.Epoch)
 	}
-	if delay != "" {
-		add(streams.AssignmentDelayed, "Assignment delayed due to the configured %s.", delay)
+	if delayingSetting != "" {
+		add(streams.AssignmentDelayed, "Assignment delayed due to the configured %s.", delayingSetting)
 	}
 	if problem := s.layout.Problem; problem != nil {
 		add(problem.Code, "%.2000s", problem.Detail)
 	}
-	if s.shutdownBy != "" {
-		add(streams.ShutdownApplication, "Streams group member %.200s encountered a fatal error and requested a shutdown for the entire application.", s.shutdownBy)
+	if s.shutdownRequester != "" {
+		add(streams.ShutdownApplication, "Streams group member %.200s encountered a fatal error and requested a shutdown for the entire application.", s.shutdownRequester)
 	}
 	return all
 }
@@ -304,7 +304,7 @@ func (m *streamsMember) missingTags(required []string) *streams.Status {
 // session expires, for the next member that joins with the same instance id.
 func (c *Core) leaveStreamsGroup(g *group, m *streamsMember, in *StreamsHeartbeat) {
 	if in.Shutdown {
-		g.streams.shutdownBy = cmp.Or(g.streams.shutdownBy, m.id)
+		g.streams.shutdownRequester = cmp.Or(g.streams.shutdownRequester, m.id)
 	}
 	if in.Epoch != staticLeaveEpoch {
 		c.removeStreamsMember(g, m.id)
@@ -314,7 +314,7 @@ func (c *Core) leaveStreamsGroup(g *group, m *streamsMember, in *StreamsHeartbea
 	updated.epoch, updated.state, updated.revoking = staticLeaveEpoch, streamsStable, nil
 	// With an empty map every task has the assignment epoch 0, so the next member with this instance id may
 	// commit in any epoch.
-	updated.assignedIn = map[streams.Task]int32{}
+	updated.assignedInEpoch = map[streams.Task]int32{}
 	c.setCurrentTasks(g, &updated)
 	c.timers.cancel(c.streamsSession(g, m.id).revocation)
 }

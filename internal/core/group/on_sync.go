@@ -102,8 +102,8 @@ func (c *Core) onSyncTimer(g *group) {
 	if g.state != stateCompleting && g.state != stateStable {
 		return
 	}
-	if late := g.membersWhere(func(m *classicMember) bool { return m.syncDue }); len(late) > 0 {
-		c.removeMembers(g, kerr.UnknownMemberID, late...)
+	if unsynced := g.membersWhere(func(m *classicMember) bool { return m.syncDue }); len(unsynced) > 0 {
+		c.removeMembers(g, kerr.UnknownMemberID, unsynced...)
 		c.rebalanceAfterRemoval(g)
 	}
 }

@@ -150,7 +150,7 @@ func (c *Core) onEndTxn(in *EndTxn) Output {
 		undo = append(undo, endTxnUndo{g, tp, g.offsets[tp], g.pendingOffsets[tp][in.ProducerID]})
 	}
 	c.onRollback(func() { c.revertEndTxn(in.ProducerID, undo) })
-	c.ReplayEnd(in.ProducerID, in.Committed)
+	c.ReplayTxnMarker(in.ProducerID, in.Committed)
 	return &Status{}
 }
 

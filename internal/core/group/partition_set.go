@@ -36,19 +36,19 @@ type assignedPartition struct {
 // assignedSet is a partitionSet that also holds the assignment epoch of each partition.
 type assignedSet []assignedPartition
 
-func (h assignedSet) find(p Partition) (assignedPartition, bool) {
-	i, ok := slices.BinarySearchFunc(h, p, func(x assignedPartition, p Partition) int {
+func (set assignedSet) find(p Partition) (assignedPartition, bool) {
+	i, ok := slices.BinarySearchFunc(set, p, func(x assignedPartition, p Partition) int {
 		return comparePartitions(x.Partition, p)
 	})
 	if !ok {
 		return assignedPartition{}, false
 	}
-	return h[i], true
+	return set[i], true
 }
 
 // split divides set into the partitions for which keep returns true, and the rest.
-func (h assignedSet) split(keep func(Partition) bool) (kept, rest assignedSet) {
-	for _, x := range h {
+func (set assignedSet) split(keep func(Partition) bool) (kept, rest assignedSet) {
+	for _, x := range set {
 		if keep(x.Partition) {
 			kept = append(kept, x)
 		} else {
@@ -58,24 +58,24 @@ func (h assignedSet) split(keep func(Partition) bool) (kept, rest assignedSet) {
 	return kept, rest
 }
 
-func (h assignedSet) partitions() partitionSet {
-	ps := make(partitionSet, len(h))
-	for i := range h {
-		ps[i] = h[i].Partition
+func (set assignedSet) partitions() partitionSet {
+	ps := make(partitionSet, len(set))
+	for i := range set {
+		ps[i] = set[i].Partition
 	}
 	return ps
 }
 
 // merge returns the sorted union of both sets.
-func (h assignedSet) merge(other assignedSet) assignedSet {
-	out := append(slices.Clone(h), other...)
+func (set assignedSet) merge(other assignedSet) assignedSet {
+	out := append(slices.Clone(set), other...)
 	slices.SortFunc(out, func(a, b assignedPartition) int { return comparePartitions(a.Partition, b.Partition) })
 	return slices.CompactFunc(out, func(a, b assignedPartition) bool { return a.Partition == b.Partition })
 }
 
 // toRecord groups the partitions by topic, as records store them.
-func (h assignedSet) toRecord() (out []record.TopicPartitions) {
-	for _, x := range h {
+func (set assignedSet) toRecord() (out []record.TopicPartitions) {
+	for _, x := range set {
 		if n := len(out); n == 0 || out[n-1].TopicID != record.UUID(x.topic) {
 			out = append(out, record.TopicPartitions{TopicID: record.UUID(x.topic)})
 		}
@@ -98,17 +98,17 @@ func (ps partitionSet) toRecord() (out []record.TopicPartitions) {
 
 // assignedSetFromRecord reads the partitions of a record. Records of older brokers have no assignment epochs,
 // and their partitions get the given epoch.
-func assignedSetFromRecord(ts []record.TopicPartitions, epoch int32) (h assignedSet) {
+func assignedSetFromRecord(ts []record.TopicPartitions, epoch int32) (set assignedSet) {
 	for _, t := range ts {
 		for i, n := range t.Partitions {
 			x := assignedPartition{Partition{UUID(t.TopicID), n}, epoch}
 			if i < len(t.Epochs) {
 				x.epoch = t.Epochs[i]
 			}
-			h = append(h, x)
+			set = append(set, x)
 		}
 	}
-	return h.merge(nil)
+	return set.merge(nil)
 }
 
 func partitionSetFromRecord(ts []record.TopicPartitions) partitionSet {

@@ -47,7 +47,7 @@ func (c *Core) replayOffset(k *record.GroupKey, producer int64, value []byte) er
 		if g != nil {
 			delete(g.offsets, tp)
 			c.takePendingOffsets(g, tp)
-			c.dropIfUnrecorded(g)
+			c.dropIfNoRecords(g)
 		}
 		return nil
 	}
@@ -79,7 +79,7 @@ func (c *Core) replayOffset(k *record.GroupKey, producer int64, value []byte) er
 // ones, and an abort discards them. A committed offset is not replaced if its record comes after the pending
 // offset's record in the log. A group that is left without offsets is kept until the next expiry check,
 // because a member may be joining it.
-func (c *Core) ReplayEnd(producer int64, commit bool) {
+func (c *Core) ReplayTxnMarker(producer int64, commit bool) {
 	for gp := range c.pendingByProducer[producer] { // The partitions are distinct, so any order will do.
 		g, tp := c.group(gp.group), gp.TopicPartition
 		o := g.pendingOffsets[tp][producer]
@@ -124,13 +124,13 @@ func (g *group) hasClassicState() bool { return g.hasClassicRecord || len(g.memb
 func (g *group) isClassic() bool { return g.consumer == nil && g.share == nil && g.streams == nil }
 
 // isNonClassicWithMembers reports whether the group is a consumer, share or streams group that has members.
-func (g *group) hasNewProtocolMembers() bool {
+func (g *group) isNonClassicWithMembers() bool {
 	return g.consumer != nil && g.consumer.members.Len() > 0 ||
 		g.share != nil && g.share.members.Len() > 0 || g.streams != nil && g.streams.members.Len() > 0
 }
 
 // dropIfNoRecords removes a group from memory if tombstones have deleted all of its records.
-func (c *Core) dropIfUnrecorded(g *group) {
+func (c *Core) dropIfNoRecords(g *group) {
 	if g.isClassic() && len(g.offsets) == 0 && len(g.pendingOffsets) == 0 && !g.hasClassicState() {
 		c.dropGroup(g)
 	}
@@ -141,7 +141,7 @@ func (c *Core) replayClassicGroup(id string, value []byte) error {
 	if value == nil {
 		if g != nil {
 			c.clearClassicState(g)
-			c.dropIfUnrecorded(g)
+			c.dropIfNoRecords(g)
 		}
 		return nil
 	}

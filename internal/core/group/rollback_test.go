@@ -32,7 +32,7 @@ func (s *scaleHarness) wait(d time.Duration) []Reply {
 		s.now = s.now.Add(time.Second)
 		s.core.Tick(s.now)
 	}
-	s.core.Forget()
+	s.core.DiscardUndoLog()
 	return s.core.Drain().Replies
 }
 

@@ -26,7 +26,7 @@ func newScaleHarness(topics int, partitions int32) *scaleHarness {
 
 func (s *scaleHarness) step(in Input) Output {
 	s.core.Step(s.now, 1, in)
-	s.core.Forget()
+	s.core.DiscardUndoLog()
 	if replies := s.core.Drain().Replies; len(replies) > 0 {
 		return replies[len(replies)-1].Out
 	}

@@ -75,8 +75,8 @@ func configure(t *testing.T, cfg *Config, key, value string) {
 	case "member": // the assignment interval per member
 		cfg.AssignmentInterval.PerMember, cfg.ShareAssignment.PerMember = d, d
 	case "policy":
-		cfg.Upgrade = value == "upgrade" || value == "bidirectional"
-		cfg.Downgrade = value == "downgrade" || value == "bidirectional"
+		cfg.AllowUpgrade = value == "upgrade" || value == "bidirectional"
+		cfg.AllowDowngrade = value == "downgrade" || value == "bidirectional"
 	case "retention":
 		cfg.OffsetsRetention = d
 	case "check":
@@ -254,7 +254,7 @@ func (w *harness) drain(failing bool, mark int) {
 		return
 	}
 	w.log = append(w.log, e.Append...)
-	w.core.Forget()
+	w.core.DiscardUndoLog()
 	for _, r := range e.Replies {
 		w.printf("  %s: %s", w.labels[r.Ref], w.replyText(r.Out))
 	}
@@ -276,7 +276,7 @@ func (w *harness) reload(t *testing.T) {
 func (w *harness) replayTransaction(t *testing.T, p *command) {
 	producer, _ := strconv.ParseInt(p.args[1], 10, 64)
 	if p.args[2] == "commit" || p.args[2] == "abort" {
-		w.core.ReplayEnd(producer, p.args[2] == "commit")
+		w.core.ReplayTxnMarker(producer, p.args[2] == "commit")
 		return
 	}
 	for tp, at := range p.options {

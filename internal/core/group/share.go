@@ -34,7 +34,7 @@ type shareGroup struct {
 
 	// These are the versions at which every initialized partition was last found to be assigned, and every
 	// subscribed partition to be initialized. Heartbeats skip each check while its version is still current.
-	allAssignedAt, allInitializedAt stateVersion
+	allAssignedVersion, allInitializedVersion stateVersion
 }
 
 // stateVersion is a metadata image together with a value of shareGroup.version.
@@ -94,7 +94,7 @@ func (s *shareGroup) swapMember(id string, m *shareMember) (old *shareMember) {
 }
 
 // hasNoRecords reports whether the log has no record of the share group.
-func (s *shareGroup) isUnrecorded() bool {
+func (s *shareGroup) hasNoRecords() bool {
 	return !s.hasGroupRecord && s.members.Len() == 0 && len(s.target) == 0 && s.topicStates == nil
 }
 
@@ -226,7 +226,7 @@ func (c *Core) writeShareAssignmentEpoch(g *group) {
 // assignment lacks.
 func (s *shareGroup) hasUnassignedPartitions(img *meta.Image) bool {
 	current := stateVersion{img, s.version}
-	if img == nil || s.allAssignedAt == current {
+	if img == nil || s.allAssignedVersion == current {
 		return false
 	}
 	assigned := map[Partition]struct{}{}
@@ -243,7 +243,7 @@ func (s *shareGroup) hasUnassignedPartitions(img *meta.Image) bool {
 			}
 		}
 	}
-	s.allAssignedAt = current
+	s.allAssignedVersion = current
 	return false
 }
 

@@ -13,7 +13,7 @@ func (c *Core) replayShare(k *record.GroupKey, value []byte) error {
 	if value == nil {
 		if g != nil && g.share != nil {
 			c.replayShareTombstone(g, k)
-			c.dropIfUnrecorded(g)
+			c.dropIfNoRecords(g)
 		}
 		return nil
 	}
@@ -25,7 +25,7 @@ func (c *Core) replayShare(k *record.GroupKey, value []byte) error {
 		g.consumer, g.share, g.streams = nil, newShareGroup(), nil
 	}
 	err := replayShareValue(g.share, k, value)
-	c.dropIfUnrecorded(g)
+	c.dropIfNoRecords(g)
 	return err
 }
 
@@ -50,7 +50,7 @@ func (c *Core) replayShareTombstone(g *group, k *record.GroupKey) {
 		s.topicStates = nil
 	default: // The assignment epoch is dropped with the group; partition metadata (kind 9) is never stored.
 	}
-	if s.isUnrecorded() {
+	if s.hasNoRecords() {
 		g.share = nil
 	}
 }

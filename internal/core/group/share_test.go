@@ -337,7 +337,7 @@ func (h *shareSimulation) step(t *rapid.T) {
 			Draw(t, "wait"))
 		h.core.Tick(h.now)
 		h.log = append(h.log, h.core.Drain().Append...)
-		h.core.Forget()
+		h.core.DiscardUndoLog()
 	case 1:
 		name := rapid.SampledFrom([]string{"a", "b", "c"}).Draw(t, "topic")
 		if n := rapid.Int32Range(0, 6).Draw(t, "partitions"); n == 0 {
@@ -400,7 +400,7 @@ func (h *shareSimulation) send(t *rapid.T, in Input) (out Output) {
 	h.core.Tick(h.now)
 	if e := h.core.Drain(); len(e.Append) > 0 {
 		h.log = append(h.log, e.Append...)
-		h.core.Forget()
+		h.core.DiscardUndoLog()
 		mark, before = h.core.Mark(), describeShareGroup(h.core)
 	}
 	h.core.Step(h.now, 1, in)
@@ -413,7 +413,7 @@ func (h *shareSimulation) send(t *rapid.T, in Input) (out Output) {
 		return in.Reject(kerr.CoordinatorNotAvailable)
 	}
 	h.log = append(h.log, e.Append...)
-	h.core.Forget()
+	h.core.DiscardUndoLog()
 	return e.Replies[0].Out
 }
 
@@ -433,7 +433,7 @@ func (h *shareSimulation) reload(t *rapid.T) {
 
 func describeShareGroup(c *Core) string {
 	g := c.group("g")
-	if g == nil || g.share.isUnrecorded() {
+	if g == nil || g.share.hasNoRecords() {
 		return "none"
 	}
 	s := g.share

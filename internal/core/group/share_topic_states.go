@@ -30,7 +30,7 @@ func union(a, b []int32) []int32 {
 }
 
 // splitByMembership divides partitions into those that are in the sorted list and the rest.
-func splitBy(partitions, sorted []int32) (listed, rest []int32) {
+func splitByMembership(partitions, sorted []int32) (listed, rest []int32) {
 	for _, n := range partitions {
 		if _, found := slices.BinarySearch(sorted, n); found {
 			listed = append(listed, n)
@@ -111,7 +111,7 @@ func (s *shareGroup) sortedTopicIDs() []UUID {
 // Config.ShareInitRetry, or if it was made before this coordinator loaded the group.
 func (c *Core) requestInitialization(g *group) (requests []ShareStateInit) {
 	s, current := g.share, stateVersion{c.image, g.share.version}
-	if s.allInitializedAt == current {
+	if s.allInitializedVersion == current {
 		return nil
 	}
 	changed, allInitialized := map[UUID]*shareTopicState{}, true
@@ -147,7 +147,7 @@ func (c *Core) requestInitialization(g *group) (requests []ShareStateInit) {
 		c.setTopicStates(g, changed)
 	}
 	if allInitialized {
-		s.allInitializedAt = current
+		s.allInitializedVersion = current
 	}
 	return requests
 }
@@ -158,10 +158,10 @@ func (c *Core) partitionsToInitialize(
 	s *shareGroup, t *meta.Topic, state *shareTopicState,
 ) (missing []int32) {
 	covered := state.initialized
-	if at, ok := s.initRequestedAt[UUID(t.ID)]; ok && c.now.Sub(at) < c.cfg.ShareRetry {
+	if at, ok := s.initRequestedAt[UUID(t.ID)]; ok && c.now.Sub(at) < c.cfg.ShareInitRetry {
 		covered = union(state.initialized, state.initializing)
 	}
-	_, missing = splitBy(partitionNumbers(t), covered)
+	_, missing = splitByMembership(partitionNumbers(t), covered)
 	return missing
 }
 
@@ -178,8 +178,8 @@ func (c *Core) onShareStateInitialized(in *ShareStateInitialized) Output {
 			continue // The topic was deleted in the meantime.
 		}
 		state := *old
-		answered, state.initializing = splitBy(old.initializing, answered)
-		initialized, _ := splitBy(answered, succeeded[id])
+		answered, state.initializing = splitByMembership(old.initializing, answered)
+		initialized, _ := splitByMembership(answered, succeeded[id])
 		state.initialized = union(state.initialized, initialized)
 		changed[id] = &state
 		if len(answered) > 0 {
@@ -238,7 +238,7 @@ func (c *Core) onAlterShareOffsets(in *AlterShareOffsets) Output {
 	switch {
 	case len(changed) > 0:
 		c.setTopicStates(g, changed)
-	case g.share.isUnrecorded():
+	case g.share.hasNoRecords():
 		c.dropGroup(g) // The request created the group and stored nothing in it.
 	}
 	return out

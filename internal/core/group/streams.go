@@ -17,7 +17,7 @@ const streamsType = "streams"
 
 // streamsGroup is the state of a streams group (KIP-1071) besides its offsets.
 type streamsGroup struct {
-	streamsHeader
+	streamsGroupWideState
 	members btree.Map[string, *streamsMember]
 	target  map[string]streams.Assignment // by member
 
@@ -26,10 +26,10 @@ type streamsGroup struct {
 	holders       map[streams.Task][]taskHolder // the members that have a task, or have yet to revoke it
 
 	// The remaining fields are not in the log, and a rollback does not restore them.
-	sessions    map[string]*streamsSession
-	layout      cachedLayout
-	assignAfter time.Time // the end of the initial rebalance delay
-	shutdownBy  string    // the member that asked the application to shut down, until the group is empty
+	sessions          map[string]*streamsSession
+	layout            cachedLayout
+	assignAfter       time.Time // the end of the initial rebalance delay
+	shutdownRequester string    // the member that asked the application to shut down, until the group is empty
 	// endpoints caches which partitions each member's interactive-query endpoint serves. endpointEpoch changes
 	// whenever that may have changed, so that members with another epoch are sent the list again.
 	endpointEpoch int32
@@ -38,7 +38,7 @@ type streamsGroup struct {
 
 // streamsGroupWideState is the part of a streams group's state that is stored in the log and belongs to no
 // single member. A rollback restores it as a whole.
-type streamsHeader struct {
+type streamsGroupWideState struct {
 	metadata       record.StreamsGroup   // the group epoch, and what the assignment depends on
 	hasGroupRecord bool                  // the log has a KindStreamsGroup record
 	assignment     record.ConsumerTarget // the epoch and the time of the target assignment
@@ -60,7 +60,7 @@ type streamsMember struct {
 	epoch, previousEpoch int32
 	state                int8
 	assigned, revoking   streams.Assignment
-	assignedIn           map[streams.Task]int32 // for active tasks in assigned and revoking
+	assignedInEpoch      map[streams.Task]int32 // for active tasks in assigned and revoking
 }
 
 // holds reports whether the member has a task in any role, or has yet to revoke it.

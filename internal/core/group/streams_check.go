@@ -199,7 +199,7 @@ func (c *Core) checkTopology(s *streamsGroup, in *StreamsHeartbeat) (cachedLayou
 // checkOwnedTasks refuses reported tasks that the layout lacks. Tasks that the group has assigned to m are
 // accepted anyway, because their source topic may have been created again with fewer partitions. m may be
 // nil.
-func checkOwned(layout *streams.Layout, m *streamsMember, owned streams.Assignment) *refusal {
+func checkOwnedTasks(layout *streams.Layout, m *streamsMember, owned streams.Assignment) *refusal {
 	for _, r := range owned {
 		if layout.Problem != nil || layout.Has(r.Task) || m != nil && m.holds(r.Task) {
 			continue

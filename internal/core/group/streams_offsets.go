@@ -26,7 +26,7 @@ func (c *Core) checkStreamsCommit(s *streamsGroup, in *Commit) kerr.Code {
 		subtopology, read := s.topology.Reader(o.Topic)
 		task := streams.Task{Subtopology: subtopology, Partition: o.Partition}
 		r := streams.Replica{Role: streams.Active, Task: task}
-		held := read && (m.assigned.Has(r) || m.revoking.Has(r)) && m.assignedIn[r.Task] <= in.Generation
+		held := read && (m.assigned.Has(r) || m.revoking.Has(r)) && m.assignedInEpoch[r.Task] <= in.Generation
 		if !held && !c.metadataTooLarge(in, o.Metadata) {
 			return kerr.StaleMemberEpoch
 		}

@@ -26,7 +26,7 @@ func (s *streamsGroup) reconcile(m *streamsMember, owned streams.Assignment) *st
 		return &next
 	}
 	next.epoch, next.revoking = s.assignment.Epoch, nil
-	s.grantReleased(&next)
+	s.assignReleasedTasks(&next)
 	if next.epoch == m.epoch && next.state == m.state && slices.Equal(next.assigned, m.assigned) {
 		return m
 	}
@@ -61,7 +61,7 @@ func (s *streamsGroup) planRevocation(m *streamsMember) (kept, revoking streams.
 
 // assignReleasedTasks gives m those tasks of its target that no other member has yet to revoke. New active
 // tasks get m's epoch as their assignment epoch.
-func (s *streamsGroup) grantReleased(m *streamsMember) {
+func (s *streamsGroup) assignReleasedTasks(m *streamsMember) {
 	var assigned streams.Assignment
 	assignedIn := map[streams.Task]int32{}
 	m.state = streamsStable
@@ -69,7 +69,7 @@ func (s *streamsGroup) grantReleased(m *streamsMember) {
 		since := m.epoch
 		switch held, holds := m.assigned.Find(r.Task); {
 		case holds && held == r:
-			since = m.assignedIn[r.Task]
+			since = m.assignedInEpoch[r.Task]
 		case s.isUnreleased(m, r):
 			if m.state, r = streamsUnreleased, held; !holds {
 				continue
@@ -79,7 +79,7 @@ func (s *streamsGroup) grantReleased(m *streamsMember) {
 			assignedIn[r.Task] = since
 		}
 	}
-	m.assigned, m.assignedIn = streams.NewAssignment(assigned), assignedIn
+	m.assigned, m.assignedInEpoch = streams.NewAssignment(assigned), assignedIn
 }
 
 // isUnreleased reports whether m must wait for another member to revoke r's task before m gets r. A task may

@@ -12,13 +12,13 @@ import (
 // appends its records, and registers how to undo the change.
 
 // restoreGroupWideStateOnRollback makes a rollback restore the group's streamsGroupWideState as it is now.
-func (c *Core) saveStreamsHeader(s *streamsGroup) {
-	old := s.streamsHeader
-	c.onRollback(func() { s.streamsHeader = old })
+func (c *Core) restoreGroupWideStateOnRollback(s *streamsGroup) {
+	old := s.streamsGroupWideState
+	c.onRollback(func() { s.streamsGroupWideState = old })
 }
 
 func (c *Core) setTopology(g *group, t *streams.Topology) {
-	c.saveStreamsHeader(g.streams)
+	c.restoreGroupWideStateOnRollback(g.streams)
 	g.streams.topology = t
 	c.writeRecord(g, record.KindStreamsTopology, "", t.Encode())
 }
@@ -26,7 +26,7 @@ func (c *Core) setTopology(g *group, t *streams.Topology) {
 // bumpStreamsEpoch stores next as the group's metadata, in a new group epoch.
 func (c *Core) bumpStreamsEpoch(g *group, next record.StreamsGroup) {
 	s := g.streams
-	c.saveStreamsHeader(s)
+	c.restoreGroupWideStateOnRollback(s)
 	next.Epoch = s.metadata.Epoch + 1
 	s.metadata, s.hasGroupRecord = next, true
 	c.logInfo(g, "new group epoch", "epoch", next.Epoch, "members", s.members.Len())
@@ -36,20 +36,20 @@ func (c *Core) bumpStreamsEpoch(g *group, next record.StreamsGroup) {
 // setStreamsAssignmentEpoch records that the target assignment was computed for the current group epoch.
 func (c *Core) setStreamsAssignmentEpoch(g *group, millis int64) {
 	s := g.streams
-	c.saveStreamsHeader(s)
+	c.restoreGroupWideStateOnRollback(s)
 	s.assignment = record.ConsumerTarget{Epoch: s.metadata.Epoch, Timestamp: millis}
 	c.writeRecord(g, record.KindStreamsTarget, "", s.assignment.Encode())
 }
 
 func (c *Core) setStreamsTarget(g *group, id string, tasks streams.Assignment) {
-	c.saveStreamsTarget(g.streams, id)
+	c.restoreStreamsTargetOnRollback(g.streams, id)
 	g.streams.target[id] = tasks
 	v := record.StreamsTargetOf{Tasks: tasks.ByRole(nil)}
 	c.writeRecord(g, record.KindStreamsTargetOf, id, v.Encode())
 }
 
 // restoreStreamsTargetOnRollback makes a rollback restore a member's target assignment as it is now.
-func (c *Core) saveStreamsTarget(s *streamsGroup, id string) {
+func (c *Core) restoreStreamsTargetOnRollback(s *streamsGroup, id string) {
 	old, had := s.target[id]
 	c.onRollback(func() {
 		if delete(s.target, id); had {
@@ -82,7 +82,7 @@ func (c *Core) setCurrentTasks(g *group, m *streamsMember) {
 	c.swapStreamsMember(g, m.id, m)
 	v := record.StreamsCurrent{
 		Epoch: m.epoch, PreviousEpoch: m.previousEpoch, State: m.state,
-		Assigned: m.assigned.ByRole(m.assignedIn), Revoking: m.revoking.ByRole(m.assignedIn),
+		Assigned: m.assigned.ByRole(m.assignedInEpoch), Revoking: m.revoking.ByRole(m.assignedInEpoch),
 	}
 	c.writeRecord(g, record.KindStreamsCurrent, m.id, v.Encode())
 }
@@ -93,7 +93,7 @@ func (c *Core) deleteStreamsMember(g *group, id string) {
 	c.writeRecord(g, record.KindStreamsCurrent, id, nil)
 	c.writeRecord(g, record.KindStreamsTargetOf, id, nil)
 	c.writeRecord(g, record.KindStreamsMember, id, nil)
-	c.saveStreamsTarget(g.streams, id)
+	c.restoreStreamsTargetOnRollback(g.streams, id)
 	delete(g.streams.target, id)
 	c.swapStreamsMember(g, id, nil)
 	c.endStreamsSession(g.streams, id)
@@ -131,7 +131,7 @@ func (c *Core) replayStreams(k *record.GroupKey, value []byte) (err error) {
 	}
 	if !s.hasGroupRecord && s.topology == nil && s.members.Len() == 0 && len(s.target) == 0 {
 		g.streams = nil
-		c.dropIfUnrecorded(g)
+		c.dropIfNoRecords(g)
 	}
 	return err
 }
@@ -183,7 +183,7 @@ func (s *streamsGroup) replayValue(k *record.GroupKey, value []byte) error {
 		return replayDecoded(value, record.DecodeStreamsCurrent, func(v record.StreamsCurrent) {
 			m.epoch, m.previousEpoch, m.state = v.Epoch, v.PreviousEpoch, v.State
 			m.assigned, m.revoking = streams.AssignmentOf(&v.Assigned), streams.AssignmentOf(&v.Revoking)
-			m.assignedIn = assignmentEpochs(&v)
+			m.assignedInEpoch = assignmentEpochs(&v)
 			s.swapMember(m.id, &m)
 		})
 	default: // Kind 18 is unused.

@@ -89,7 +89,7 @@ func (a *streamsApp) step(in Input) (out Output) {
 		return in.Reject(kerr.CoordinatorNotAvailable)
 	}
 	a.log = append(a.log, e.Append...)
-	a.core.Forget()
+	a.core.DiscardUndoLog()
 	for _, r := range e.Replies {
 		out = r.Out
 	}
@@ -158,8 +158,8 @@ func (a *streamsApp) recordedState() string {
 	s := g.streams
 	text := fmt.Sprintln(s.metadata, s.assignment, string(s.topology.Encode()), s.target, s.staticMembers, len(s.sessions))
 	for _, m := range s.members.Values() {
-		text += fmt.Sprintln(m.id, string(m.Encode()), m.epoch, m.previousEpoch, m.state, m.assigned.ByRole(m.assignedIn),
-			m.revoking.ByRole(m.assignedIn))
+		text += fmt.Sprintln(m.id, string(m.Encode()), m.epoch, m.previousEpoch, m.state, m.assigned.ByRole(m.assignedInEpoch),
+			m.revoking.ByRole(m.assignedInEpoch))
 	}
 	return text
 }

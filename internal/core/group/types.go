@@ -16,35 +16,35 @@ type UUID = [16]byte
 type Config struct {
 	// UseLegacyOffsetFormat reports whether committed offsets must be written in a record version that an Apache
 	// Kafka broker in ZooKeeper mode can load. A nil function means false.
-	LegacyRecords func() bool
+	UseLegacyOffsetFormat func() bool
 	// Image returns the node's current metadata. The core uses it after a load, for timers, and for requests
 	// that carry no image. It may be nil.
 	Image func() *meta.Image
 	// MaxBatchBytes returns the size of the largest batch that the log accepts. If it is nil, there is no limit.
 	MaxBatchBytes func() int
 
-	MinSessionTimeout      time.Duration // group.min.session.timeout.ms
-	MaxSessionTimeout      time.Duration // group.max.session.timeout.ms
-	InitialRebalanceDelay  time.Duration // group.initial.rebalance.delay.ms
-	MaxSize                int           // group.max.size
-	OffsetsRetention       time.Duration // offsets.retention.minutes
-	RetentionCheckInterval time.Duration // offsets.retention.check.interval.ms
-	MaxMetadata            int           // offset.metadata.max.bytes
-	ConsumerSession        Bounds        // group.consumer.session.timeout.ms
-	ConsumerHeartbeat      Bounds        // group.consumer.heartbeat.interval.ms
-	AssignmentInterval     Interval      // group.consumer.assignment.interval.ms
-	BrokerID               string        // this broker's id, to look up its dynamic configs
-	ConsumerMaxSize        int           // group.consumer.max.size
-	Assignors              []string      // group.consumer.assignors; the first is the default
-	RegexRefresh           time.Duration // group.consumer.regex.refresh.interval.ms
-	Upgrade, Downgrade     bool          // group.consumer.migration.policy
-	ShareSession           Bounds        // group.share.session.timeout.ms
-	ShareHeartbeat         Bounds        // group.share.heartbeat.interval.ms
-	ShareAssignment        Interval      // group.share.assignment.interval.ms
-	ShareMaxSize           int           // group.share.max.size
-	ShareRetry             time.Duration // group.share.initialize.retry.interval.ms
-	Streams                StreamsConfig
-	Warn, Info             func(msg string, args ...any)
+	MinSessionTimeout            time.Duration // group.min.session.timeout.ms
+	MaxSessionTimeout            time.Duration // group.max.session.timeout.ms
+	InitialRebalanceDelay        time.Duration // group.initial.rebalance.delay.ms
+	MaxSize                      int           // group.max.size
+	OffsetsRetention             time.Duration // offsets.retention.minutes
+	RetentionCheckInterval       time.Duration // offsets.retention.check.interval.ms
+	MaxMetadata                  int           // offset.metadata.max.bytes
+	ConsumerSession              Bounds        // group.consumer.session.timeout.ms
+	ConsumerHeartbeat            Bounds        // group.consumer.heartbeat.interval.ms
+	AssignmentInterval           Interval      // group.consumer.assignment.interval.ms
+	BrokerID                     string        // this broker's id, to look up its dynamic configs
+	ConsumerMaxSize              int           // group.consumer.max.size
+	Assignors                    []string      // group.consumer.assignors; the first is the default
+	RegexRefresh                 time.Duration // group.consumer.regex.refresh.interval.ms
+	AllowUpgrade, AllowDowngrade bool          // group.consumer.migration.policy
+	ShareSession                 Bounds        // group.share.session.timeout.ms
+	ShareHeartbeat               Bounds        // group.share.heartbeat.interval.ms
+	ShareAssignment              Interval      // group.share.assignment.interval.ms
+	ShareMaxSize                 int           // group.share.max.size
+	ShareInitRetry               time.Duration // group.share.initialize.retry.interval.ms
+	Streams                      StreamsConfig
+	Warn, Info                   func(msg string, args ...any)
 }
 
 // Bounds describes a setting that a group may override: the broker's default, and the allowed range.
@@ -77,13 +77,13 @@ func Defaults() Config {
 		ConsumerMaxSize:        1<<31 - 1,
 		Assignors:              []string{"uniform", "range"},
 		RegexRefresh:           10 * time.Minute,
-		Upgrade:                true,
-		Downgrade:              true,
+		AllowUpgrade:           true,
+		AllowDowngrade:         true,
 		ShareSession:           Bounds{45 * time.Second, 45 * time.Second, 60 * time.Second},
 		ShareHeartbeat:         Bounds{5 * time.Second, 5 * time.Second, 15 * time.Second},
 		ShareAssignment:        Interval{Bounds: Bounds{time.Second, 0, 15 * time.Second}},
 		ShareMaxSize:           200,
-		ShareRetry:             30 * time.Second,
+		ShareInitRetry:         30 * time.Second,
 		Streams: StreamsConfig{
 			Session:            Bounds{45 * time.Second, 45 * time.Second, 60 * time.Second},
 			Heartbeat:          Bounds{5 * time.Second, 5 * time.Second, 15 * time.Second},
@@ -279,9 +279,9 @@ type Fetch struct {
 // Fetched is the reply to Fetch. Offsets is in the order of the request or, for Fetch.All, sorted by topic
 // and partition.
 type Fetched struct {
-	Code    kerr.Code
-	Offsets []FetchedOffset
-	Omitted bool // an offset was left out because its topic is deleted or not in Fetch.Image
+	Code                kerr.Code
+	Offsets             []FetchedOffset
+	OmittedDeletedTopic bool // an offset was left out because its topic is deleted or not in Fetch.Image
 }
 
 // FetchedOffset is the result for one partition. Offset is -1 if none is committed.

@@ -21,7 +21,7 @@ type Core struct {
 
 	caughtUpAt time.Time // When the latest fetch that reached the leader's high watermark was sent.
 
-	historyVerified bool // A leader has shown that it has the batch of Config.Committed.
+	committedBatchVerified bool // A leader has shown that it has the batch of Config.Committed.
 
 	role            Role
 	epoch           Epoch
@@ -44,11 +44,11 @@ type Core struct {
 	resignationAcks   map[ID]bool  // Resigned: the voters that need no further EndQuorumEpoch.
 	successors        []Key        // Resigned: the preferred successors, best first.
 
-	peers    map[ID]*peer
-	routes   map[ID]route
-	lastTag  uint64 // The id of the latest request that was sent. Ids only increase.
-	fetchTag uint64 // The request id of the Fetch or FetchSnapshot in flight, or 0.
-	download *snapshotDownload
+	peers           map[ID]*peer
+	routes          map[ID]route
+	lastRequestID   uint64 // The id of the latest request that was sent. Ids only increase.
+	inFlightFetchID uint64 // The request id of the Fetch or FetchSnapshot in flight, or 0.
+	download        *snapshotDownload
 
 	nextContact     int        // Selects the contact that is asked for the leader next.
 	lastFailedFetch Endpoint   // Where the latest Fetch went, if it failed.
@@ -142,8 +142,8 @@ func (c *Core) Step(now time.Time, in Input) {
 	case LogTrimmed:
 		c.log.trim(in.Start)
 		c.history.trim(in.Start)
-	case HistoryVerified:
-		c.historyVerified = true
+	case CommittedBatchVerified:
+		c.committedBatchVerified = true
 	case Resign:
 		if c.role == Leader && c.epoch == in.Epoch {
 			c.becomeResigned("the node was asked to resign")
@@ -191,19 +191,19 @@ func (c *Core) onRequest(in IncomingRequest) {
 }
 
 func (c *Core) onResponse(in IncomingResponse) {
-	p := c.peerByTag(in.Tag)
+	p := c.peerByRequestID(in.RequestID)
 	if p == nil {
 		return // The request belongs to an earlier state, or has timed out.
 	}
-	p.tag = 0
-	if c.fetchTag == in.Tag {
-		c.fetchTag = 0
+	p.requestID = 0
+	if c.inFlightFetchID == in.RequestID {
+		c.inFlightFetchID = 0
 	}
 	switch r := in.Body.(type) {
 	case *VoteResponse:
 		c.onVoteResponse(p, r)
 	case *BeginQuorumEpochResponse:
-		c.onBeginQuorumEpochResponse(p, in.Tag, r)
+		c.onBeginQuorumEpochResponse(p, in.RequestID, r)
 	case *EndQuorumEpochResponse:
 		c.onEndQuorumEpochResponse(p, r)
 	case *FetchResponse:
@@ -222,7 +222,7 @@ func (c *Core) onResponse(in IncomingResponse) {
 }
 
 func (c *Core) onFailure(in RequestFailed) {
-	p := c.peerByTag(in.Tag)
+	p := c.peerByRequestID(in.RequestID)
 	if p == nil {
 		return
 	}
@@ -236,7 +236,7 @@ func (c *Core) onFailure(in RequestFailed) {
 	if in.Refused {
 		c.onConnectionRefused(p)
 	}
-	if in.Unsupported && p.id == sideChannel {
+	if in.Unsupported && p.id == membershipPeerID {
 		c.onVoterResponse(p, &VoterResponse{Status: Status{Error: kerr.UnsupportedVersion}})
 	}
 }
@@ -245,7 +245,7 @@ func (c *Core) onFailure(in RequestFailed) {
 // goes from Unattached to Leader in one call.
 func (c *Core) poll() {
 	c.expireRequests()
-	c.warnOfLostRole()
+	c.warnIfVoterCannotVote()
 	c.wasVoter = c.wasVoter || c.isVoter() && c.caughtUp() && c.votersCommitted()
 	for range numRoles {
 		role, epoch := c.role, c.epoch
@@ -428,7 +428,7 @@ func (c *Core) warn(format string, args ...any) {
 }
 
 func (c *Core) reply(in IncomingRequest, body Response) {
-	c.out.Replies = append(c.out.Replies, Reply{in.Tag, body})
+	c.out.Replies = append(c.out.Replies, Reply{in.RequestID, body})
 }
 
 // responseStatus returns the Status for a response: the code, and this node's view of the epoch and the

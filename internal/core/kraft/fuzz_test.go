@@ -45,7 +45,7 @@ func FuzzStep(f *testing.F) {
 					break
 				}
 				for _, s := range e.Sends {
-					tags = append(tags, s.Tag)
+					tags = append(tags, s.RequestID)
 				}
 				for _, op := range e.Disk {
 					if i, ok := op.(InstallSnapshot); ok {
@@ -86,7 +86,7 @@ func (r *fuzzReader) status() Status {
 }
 
 func (r *fuzzReader) input(tags []uint64) Input {
-	in := IncomingRequest{Tag: uint64(r.intN(200))}
+	in := IncomingRequest{RequestID: uint64(r.intN(200))}
 	k := func() Key { return Key{ID: ID(r.intN(5)) - 1} }
 	switch r.intN(10) {
 	case 0:
@@ -113,7 +113,7 @@ func (r *fuzzReader) input(tags []uint64) Input {
 		if len(tags) == 0 {
 			return nil
 		}
-		return IncomingResponse{Tag: tags[max(0, len(tags)-1-r.intN(3))], Body: r.response()}
+		return IncomingResponse{RequestID: tags[max(0, len(tags)-1-r.intN(3))], Body: r.response()}
 	}
 	return in
 }

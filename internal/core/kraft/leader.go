@@ -35,9 +35,9 @@ type leaderState struct {
 	reportedVoters map[ID]Voter   // With kraft.version 0, each voter's latest UpdateVoter.
 	scratch        []batch.Record // Append reuses this slice.
 
-	transfer   *transfer
-	reads      []pendingRead // The oldest read is first.
-	readOffset Offset        // The high watermark that was returned for the latest linearizable read.
+	transfer      *transfer
+	reads         []pendingRead // The oldest read is first.
+	lastReadIndex Offset        // The high watermark that was returned for the latest linearizable read.
 }
 
 // replicaState is what the leader knows about one voter or observer.
@@ -48,7 +48,7 @@ type replicaState struct {
 	lastCaughtUp     time.Time
 	leaderEndAtFetch Offset // The leader's log end offset at the replica's latest fetch.
 
-	confirmedTag uint64 // The request id of the latest BeginQuorumEpoch that it accepted.
+	confirmedRequestID uint64 // The request id of the latest BeginQuorumEpoch that it accepted.
 }
 
 // voter returns the state of a voter, or a blank state that is not tracked if id is not a voter.
@@ -239,7 +239,7 @@ func (c *Core) advanceHighWatermark() {
 	}
 	slices.Sort(endOffsets)
 	majorityEnd := endOffsets[len(endOffsets)-1-len(endOffsets)/2]
-	if majorityEnd <= c.leading.epochStart && c.cfg.Canary != CanaryOldEpochs {
+	if majorityEnd <= c.leading.epochStart && c.cfg.InjectedBug != BugCommitOldEpochs {
 		return
 	}
 	if majorityEnd > c.hw {
@@ -277,9 +277,9 @@ func (c *Core) updateReplica(k Key, offset Offset) {
 		r.key = k
 		delete(c.leading.observers, k)
 		c.markVoterActive(k)
-		if c.cfg.Canary == CanaryFetchConfirmsRead {
-			c.lastTag++
-			r.confirmedTag = c.lastTag
+		if c.cfg.InjectedBug == BugFetchConfirmsRead {
+			c.lastRequestID++
+			r.confirmedRequestID = c.lastRequestID
 		}
 	} else if r == nil {
 		r = &replicaState{key: k}

@@ -14,7 +14,7 @@ import (
 // membershipPeerID is used in place of a node id to send requests about the voter set: AddVoter, RemoveVoter,
 // UpdateVoter and VersionsRequest. No node has this id, so those requests get a connection of their own, and
 // neither wait for a Fetch nor delay a Fetch (KAFKA-19255).
-const sideChannel ID = math.MinInt32
+const membershipPeerID ID = math.MinInt32
 
 // membership is a follower's progress in updating its own entry in the voter set. It is reset at every change
 // of state.
@@ -55,21 +55,21 @@ func (c *Core) pollMembership() {
 	// address.
 	c.membership.reported = c.membership.reported && c.isVoter()
 	if !c.cfg.CanVote || c.shuttingDown || !c.fetchedFromLeader || !c.caughtUp() ||
-		!c.canSendTo(sideChannel) {
+		!c.canSendTo(membershipPeerID) {
 		return
 	}
 	self, entry, dynamic := c.selfAsVoter(), voterByID(c.voters(), c.cfg.Self.ID), c.history.version() >= 1
 	switch {
 	case c.isVoter():
 		if !c.membership.reported && (!dynamic || !sameAdvertisement(entry, &self)) {
-			c.send(sideChannel, c.leaderEndpoint(), &UpdateVoterRequest{Voter: self, Epoch: c.epoch})
+			c.send(membershipPeerID, c.leaderEndpoint(), &UpdateVoterRequest{Voter: self, Epoch: c.epoch})
 		}
 	case !c.cfg.AutoJoin || !dynamic || c.wasVoter:
 	// A voter that an operator removed stays out until it is restarted (KAFKA-19850).
 	case entry != nil:
 		c.removeOldVoter(entry)
 	default:
-		c.send(sideChannel, c.leaderEndpoint(), &AddVoterRequest{Voter: self, Timeout: c.cfg.RequestTimeout})
+		c.send(membershipPeerID, c.leaderEndpoint(), &AddVoterRequest{Voter: self, Timeout: c.cfg.RequestTimeout})
 	}
 }
 
@@ -79,10 +79,10 @@ func (c *Core) pollMembership() {
 func (c *Core) removeOldVoter(v *Voter) {
 	at, ok := endpointOf(v.Endpoints, c.cfg.Listener)
 	if ok && !slices.Contains(c.cfg.Endpoints, at) && !c.membership.oldVoterProbed {
-		c.membership.oldVoterProbed = c.send(sideChannel, at, VersionsRequest{v.ID})
+		c.membership.oldVoterProbed = c.send(membershipPeerID, at, VersionsRequest{v.ID})
 		return
 	}
-	c.send(sideChannel, c.leaderEndpoint(), &RemoveVoterRequest{Voter: v.ReplicaKey})
+	c.send(membershipPeerID, c.leaderEndpoint(), &RemoveVoterRequest{Voter: v.ReplicaKey})
 }
 
 func (c *Core) onOldVoterAlive(p *peer) {
@@ -117,7 +117,7 @@ func (c *Core) mayCampaign() bool {
 // warnIfVoterCannotVote logs a warning if this node is a voter that was restarted without the controller
 // role. Nothing else would reveal that: the node fetches as before, so the leader shows it as a healthy
 // follower.
-func (c *Core) warnOfLostRole() {
+func (c *Core) warnIfVoterCannotVote() {
 	if !c.cfg.CanVote && c.caughtUp() && c.InVoterSet() {
 		c.warn("this node is a voter of the metadata quorum, but cannot vote without the controller role; " +
 			"restore process.roles, or remove the voter with metadata-quorum remove-controller")

@@ -12,20 +12,20 @@ type Input interface{ input() }
 // IncomingRequest is a request from another node or from the driver. The driver chooses RequestID, and the
 // Reply carries the same id.
 type IncomingRequest struct {
-	Tag      uint64
-	Listener string // The listener on which it arrived. Empty means Config.Listener.
-	Body     Request
+	RequestID uint64
+	Listener  string // The listener on which it arrived. Empty means Config.Listener.
+	Body      Request
 }
 
 // IncomingResponse is the response to the Send with this RequestID.
 type IncomingResponse struct {
-	Tag  uint64
-	Body Response
+	RequestID uint64
+	Body      Response
 }
 
 // RequestFailed reports that the Send with this RequestID will get no response.
 type RequestFailed struct {
-	Tag         uint64
+	RequestID   uint64
 	Unsupported bool // The peer does not support this version of the request.
 	Refused     bool // The peer refused the connection.
 }
@@ -49,7 +49,7 @@ type SnapshotTaken struct{ ID SnapshotID }
 type LogTrimmed struct{ Start Offset }
 
 // CommittedBatchVerified reports that a leader has shown that it has the batch of Config.Committed.
-type HistoryVerified struct{}
+type CommittedBatchVerified struct{}
 
 // Resign makes a leader resign, if Epoch is still the current epoch.
 type Resign struct{ Epoch Epoch }
@@ -245,7 +245,7 @@ func (LogSynced) input()                  {}
 func (SnapshotInstalled) input()          {}
 func (SnapshotTaken) input()              {}
 func (LogTrimmed) input()                 {}
-func (HistoryVerified) input()            {}
+func (CommittedBatchVerified) input()     {}
 func (Resign) input()                     {}
 func (Shutdown) input()                   {}
 func (*VoteRequest) request()             {}
@@ -310,14 +310,14 @@ func (DiscardSnapshot) diskOp()    {}
 
 // Reply answers the IncomingRequest with this RequestID.
 type Reply struct {
-	Tag  uint64
-	Body Response
+	RequestID uint64
+	Body      Response
 }
 
 // Send is a request to another node. It abandons any earlier request to that node.
 type Send struct {
-	Tag      uint64
-	To       ID
-	Endpoint Endpoint
-	Body     Request
+	RequestID uint64
+	To        ID
+	Endpoint  Endpoint
+	Body      Request
 }

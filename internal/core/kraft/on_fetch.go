@@ -69,7 +69,7 @@ func (c *Core) checkLeader(e Epoch) kerr.Code {
 // watermark that must not wait for Config.CommitNoticeDelay.
 func (c *Core) hasUpdateFor(r *FetchRequest) bool {
 	// A linearizable read on the follower may be waiting for the high watermark lastReadIndex.
-	urgent := c.cfg.CommitNoticeDelay == 0 || r.HighWatermark < c.leading.readOffset
+	urgent := c.cfg.CommitNoticeDelay == 0 || r.HighWatermark < c.leading.lastReadIndex
 	return c.log.End > r.Offset || urgent && c.hasOldHighWatermark(r)
 }
 
@@ -142,7 +142,7 @@ func (c *Core) fetchFromLeader() {
 // mayFetch is false until everything that was fetched is synced, because a Fetch acknowledges all that
 // precedes its offset.
 func (c *Core) mayFetch() bool {
-	return c.fetchTag == 0 && (c.syncedEnd >= c.log.End || c.cfg.Canary == CanaryEarlyFetch) &&
+	return c.inFlightFetchID == 0 && (c.syncedEnd >= c.log.End || c.cfg.InjectedBug == BugFetchBeforeSync) &&
 		!c.installing()
 }
 
@@ -152,6 +152,6 @@ func (c *Core) sendFetch(to ID, at Endpoint) {
 		MaxWait: c.cfg.FetchWait, MaxBytes: c.cfg.FetchMaxBytes,
 	})
 	if sent {
-		c.fetchTag, c.lastFailedFetch = c.lastTag, Endpoint{}
+		c.inFlightFetchID, c.lastFailedFetch = c.lastRequestID, Endpoint{}
 	}
 }

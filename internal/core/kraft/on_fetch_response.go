@@ -18,7 +18,7 @@ func (c *Core) onFetchResponse(p *peer, r *FetchResponse) {
 			return
 		}
 		c.startDownload(*r.Snapshot)
-	case c.cfg.Committed.End > 0 && !c.historyVerified:
+	case c.cfg.Committed.End > 0 && !c.committedBatchVerified:
 		// Append nothing until the leader has shown that it has Config.Committed. If the voters have lost their
 		// disks, they write other records with the same offsets and epochs, which only appear to continue this log.
 		c.backOff(p)
@@ -33,7 +33,7 @@ func (c *Core) onFetchResponse(p *peer, r *FetchResponse) {
 // remove committed records.
 func (c *Core) truncateDiverged(end EpochEnd) {
 	to := c.log.truncationOffset(end)
-	if c.stopIfRebuiltWithout(min(to, end.End)) || c.stopIfCommittedEarlier(to) {
+	if c.stopIfRebuildLostRecords(min(to, end.End)) || c.stopIfCommittedEarlier(to) {
 		return
 	}
 	if end.End < c.hw || to < c.hw {

@@ -15,8 +15,8 @@ import "github.com/kalda/kalda/internal/format/kerr"
 const maxPendingReads = 4096
 
 type pendingRead struct {
-	in       IncomingRequest
-	afterTag uint64 // The id of the last request that was sent before the read arrived.
+	in             IncomingRequest
+	afterRequestID uint64 // The id of the last request that was sent before the read arrived.
 }
 
 func (c *Core) onRead(in IncomingRequest) {
@@ -26,7 +26,7 @@ func (c *Core) onRead(in IncomingRequest) {
 	case len(c.leading.reads) == maxPendingReads:
 		c.replyRead(in, kerr.BrokerNotAvailable)
 	default:
-		c.leading.reads = append(c.leading.reads, pendingRead{in, c.lastTag})
+		c.leading.reads = append(c.leading.reads, pendingRead{in, c.lastRequestID})
 	}
 }
 
@@ -34,9 +34,9 @@ func (c *Core) replyRead(in IncomingRequest, code kerr.Code) {
 	c.reply(in, &ReadResponse{Status: c.responseStatus(in, code), HighWatermark: c.hw})
 }
 
-func (c *Core) onBeginQuorumEpochResponse(p *peer, tag uint64, r *BeginQuorumEpochResponse) {
+func (c *Core) onBeginQuorumEpochResponse(p *peer, requestID uint64, r *BeginQuorumEpochResponse) {
 	if c.processStatus(p, r) && c.role == Leader {
-		c.leading.voter(p.id).confirmedTag = tag
+		c.leading.voter(p.id).confirmedRequestID = requestID
 	}
 }
 
@@ -44,30 +44,30 @@ func (c *Core) onBeginQuorumEpochResponse(p *peer, tag uint64, r *BeginQuorumEpo
 // epoch is committed, the high watermark may be lower than the previous leader's.
 func (c *Core) advanceReads() {
 	l := c.leading
-	for l.established && len(l.reads) > 0 && c.majorityConfirmed(l.reads[0].afterTag) {
+	for l.established && len(l.reads) > 0 && c.majorityConfirmed(l.reads[0].afterRequestID) {
 		c.replyRead(l.reads[0].in, kerr.None)
-		l.reads, l.readOffset = l.reads[1:], c.hw
+		l.reads, l.lastReadIndex = l.reads[1:], c.hw
 	}
 	if n := len(l.reads); n > 0 {
-		c.requestConfirmation(l.reads[n-1].afterTag)
+		c.requestConfirmation(l.reads[n-1].afterRequestID)
 	}
 }
 
 // majorityConfirmed reports whether a majority of the voters has accepted a BeginQuorumEpoch that was sent
 // after the request afterRequestID.
-func (c *Core) majorityConfirmed(afterTag uint64) bool {
+func (c *Core) majorityConfirmed(afterRequestID uint64) bool {
 	n := 0
 	for _, v := range c.voters() {
-		if voterMatches(&v, c.cfg.Self) || c.leading.voter(v.ID).confirmedTag > afterTag {
+		if voterMatches(&v, c.cfg.Self) || c.leading.voter(v.ID).confirmedRequestID > afterRequestID {
 			n++
 		}
 	}
 	return n > len(c.voters())/2
 }
 
-func (c *Core) requestConfirmation(afterTag uint64) {
+func (c *Core) requestConfirmation(afterRequestID uint64) {
 	for _, v := range c.voters() {
-		if v.ID != c.cfg.Self.ID && c.leading.voter(v.ID).confirmedTag <= afterTag {
+		if v.ID != c.cfg.Self.ID && c.leading.voter(v.ID).confirmedRequestID <= afterRequestID {
 			c.sendBeginQuorumEpochTo(&v)
 		}
 	}

@@ -51,7 +51,7 @@ func (c *Core) fetchSnapshot() {
 		MaxBytes: c.cfg.SnapshotMaxBytes,
 	})
 	if sent {
-		c.fetchTag = c.lastTag
+		c.inFlightFetchID = c.lastRequestID
 	}
 }
 

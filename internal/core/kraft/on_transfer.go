@@ -12,10 +12,10 @@ import (
 // the successor has accepted a BeginQuorumEpoch that was sent after the transfer began. So a transfer to a
 // dead voter causes no election.
 type transfer struct {
-	in       IncomingRequest
-	to       ID     // NoID means any voter.
-	afterTag uint64 // The id of the last request that was sent before the transfer began.
-	deadline time.Time
+	in             IncomingRequest
+	to             ID     // NoID means any voter.
+	afterRequestID uint64 // The id of the last request that was sent before the transfer began.
+	deadline       time.Time
 }
 
 func (c *Core) onTransfer(in IncomingRequest, r TransferRequest) {
@@ -27,7 +27,7 @@ func (c *Core) onTransfer(in IncomingRequest, r TransferRequest) {
 	case r.To != NoID && voterByID(c.voters(), r.To) == nil:
 		c.replyVoterResponse(in, refuse(kerr.VoterNotFound, "Node %d is not a voter.", r.To))
 	default:
-		c.leading.transfer = &transfer{in, r.To, c.lastTag, c.now.Add(c.cfg.ElectionTimeout)}
+		c.leading.transfer = &transfer{in, r.To, c.lastRequestID, c.now.Add(c.cfg.ElectionTimeout)}
 	}
 }
 
@@ -39,7 +39,7 @@ func (c *Core) advanceTransfer() {
 	ranked := c.rankedVoters()
 	i := slices.IndexFunc(ranked, func(k Key) bool {
 		r := c.leading.voter(k.ID)
-		return (t.to == NoID || t.to == k.ID) && r.confirmedTag > t.afterTag && r.endOffset == c.log.End
+		return (t.to == NoID || t.to == k.ID) && r.confirmedRequestID > t.afterRequestID && r.endOffset == c.log.End
 	})
 	switch {
 	case i >= 0 && c.hw == c.log.End:
@@ -50,7 +50,7 @@ func (c *Core) advanceTransfer() {
 	case !c.now.Before(t.deadline):
 		c.finishTransfer(refuse(kerr.BrokerNotAvailable, "The successor is unreachable or has not caught up."))
 	default:
-		c.requestConfirmation(t.afterTag)
+		c.requestConfirmation(t.afterRequestID)
 	}
 }
 

@@ -7,8 +7,8 @@ func (c *Core) onVote(in IncomingRequest, r *VoteRequest) {
 	// A request from a rival quorum (see standalone.go) is refused, with one exception: if this node is the only
 	// static voter, and the candidate has an empty log and an older epoch, the request is answered normally. The
 	// candidate then learns who the leader is, and does not start a second quorum.
-	isNew := c.isSoleStaticVoter() && r.End == 0 && r.Epoch < c.epoch
-	if c.isFromRivalQuorum(r.Voter) && !isNew {
+	isNewCandidate := c.isSoleStaticVoter() && r.End == 0 && r.Epoch < c.epoch
+	if c.isFromRivalQuorum(r.Voter) && !isNewCandidate {
 		// Unlike a rival leader's BeginQuorumEpoch, this request does not stop the node, because the candidate may
 		// be a voter that was removed long ago.
 		c.reply(in, &VoteResponse{Status: Status{Error: kerr.InvalidVoterKey, Leader: NoID, Epoch: r.Epoch}})
@@ -63,7 +63,7 @@ func (c *Core) canGrantVote(r *VoteRequest) bool {
 		return logUpToDate && !(c.role == Follower && c.fetchedFromLeader)
 	case c.role != Unattached && c.role != Prospective:
 		return false
-	case c.votedFor.ID != NoID && c.cfg.Canary != CanaryForgetVote:
+	case c.votedFor.ID != NoID && c.cfg.InjectedBug != BugForgetVote:
 		return voterMatches(&Voter{ReplicaKey: c.votedFor}, r.Candidate)
 	}
 	return c.leader == NoID && logUpToDate

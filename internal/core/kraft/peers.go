@@ -13,13 +13,13 @@ type peer struct {
 	id        ID
 	endpoint  Endpoint
 	sentAt    time.Time // When the latest request was sent.
-	tag       uint64    // The id of the request in flight, or 0.
+	requestID uint64    // The id of the request in flight, or 0.
 	busyUntil time.Time // When the request in flight times out or, without one, when the backoff ends.
 }
 
-func (c *Core) peerByTag(tag uint64) *peer {
+func (c *Core) peerByRequestID(requestID uint64) *peer {
 	for _, p := range c.peers {
-		if p.tag == tag && tag != 0 {
+		if p.requestID == requestID && requestID != 0 {
 			return p
 		}
 	}
@@ -28,7 +28,7 @@ func (c *Core) peerByTag(tag uint64) *peer {
 
 func (c *Core) canSendTo(id ID) bool {
 	p := c.peers[id]
-	return p == nil || p.tag == 0 && !c.now.Before(p.busyUntil)
+	return p == nil || p.requestID == 0 && !c.now.Before(p.busyUntil)
 }
 
 // send queues a request. It returns false if a request to that node is in flight or backing off.
@@ -41,10 +41,10 @@ func (c *Core) send(id ID, at Endpoint, body Request) bool {
 		p = &peer{id: id}
 		c.peers[id] = p
 	}
-	c.lastTag++
-	p.endpoint, p.tag, p.sentAt, p.busyUntil = at, c.lastTag, c.now,
+	c.lastRequestID++
+	p.endpoint, p.requestID, p.sentAt, p.busyUntil = at, c.lastRequestID, c.now,
 		c.now.Add(c.cfg.RequestTimeout)
-	c.out.Sends = append(c.out.Sends, Send{Tag: p.tag, To: id, Endpoint: at, Body: body})
+	c.out.Sends = append(c.out.Sends, Send{RequestID: p.requestID, To: id, Endpoint: at, Body: body})
 	return true
 }
 
@@ -56,19 +56,19 @@ func (c *Core) sendToVoter(v *Voter, body Request) bool {
 
 func (c *Core) abandonRequest(p *peer) {
 	c.leaderUnreachable = c.leaderUnreachable || p.id == c.leader
-	if p.tag == c.fetchTag {
-		c.fetchTag, c.lastFailedFetch = 0, p.endpoint
+	if p.requestID == c.inFlightFetchID {
+		c.inFlightFetchID, c.lastFailedFetch = 0, p.endpoint
 	}
 	c.backOff(p)
 }
 
 func (c *Core) backOff(p *peer) {
-	p.tag, p.busyUntil = 0, c.now.Add(c.cfg.RetryBackoff)
+	p.requestID, p.busyUntil = 0, c.now.Add(c.cfg.RetryBackoff)
 }
 
 func (c *Core) expireRequests() {
 	for _, p := range c.peers {
-		if p.tag != 0 && !c.now.Before(p.busyUntil) {
+		if p.requestID != 0 && !c.now.Before(p.busyUntil) {
 			c.abandonRequest(p)
 		}
 	}

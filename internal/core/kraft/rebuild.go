@@ -67,7 +67,7 @@ func (c *Core) predatesRebuild() bool {
 // been committed, and a controller may hold their last copy, so a controller always stops. A broker has
 // checked, before it began to fetch, that the leader has the metadata changes that the broker has acted on.
 // So a broker stops only if the truncation would go below its high watermark.
-func (c *Core) stopIfRebuiltWithout(to Offset) bool {
+func (c *Core) stopIfRebuildLostRecords(to Offset) bool {
 	if !c.predatesRebuild() || !c.cfg.CanVote && to >= c.hw {
 		return false
 	}
@@ -83,7 +83,7 @@ func (c *Core) stopIfRebuiltWithout(to Offset) bool {
 // if a majority of the voters has lost its disks and elected a leader with an empty log. The high watermark
 // cannot prevent it, because the high watermark does not survive a restart.
 func (c *Core) stopIfCommittedEarlier(to Offset) bool {
-	return c.stopIfLeaderLacks(to, c.committedEarlier())
+	return c.stopIfLeaderLacks(to, c.committedEndBeforeRestart())
 }
 
 // stopBeforeOlderSnapshot stops the node if the snapshot that would replace its log ends before a committed
@@ -91,12 +91,12 @@ func (c *Core) stopIfCommittedEarlier(to Offset) bool {
 // snapshot, because it offers a snapshot only to a follower whose log does not match its own up to the
 // snapshot's end.
 func (c *Core) stopBeforeOlderSnapshot(id SnapshotID) bool {
-	return c.stopIfLeaderLacks(id.Offset, max(c.hw, c.committedEarlier()))
+	return c.stopIfLeaderLacks(id.Offset, max(c.hw, c.committedEndBeforeRestart()))
 }
 
 // committedEndBeforeRestart returns the end offset of Config.Committed if this node's log has that batch, and
 // otherwise NoOffset.
-func (c *Core) committedEarlier() Offset {
+func (c *Core) committedEndBeforeRestart() Offset {
 	committed := c.cfg.Committed
 	if own := c.log.endOfEpoch(committed.Epoch); own.Epoch != committed.Epoch || own.End < committed.End {
 		return NoOffset

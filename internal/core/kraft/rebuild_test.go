@@ -126,7 +126,7 @@ func TestFollower_AppendsOnlyOnceItsHistoryIsVerified(t *testing.T) {
 		if c.log.End != want || !c.fetchedFromLeader {
 			t.Fatalf("the log ends at %d, want %d; fetched from the leader: %v", c.log.End, want, c.fetchedFromLeader)
 		}
-		c.Step(c.now, HistoryVerified{})
+		c.Step(c.now, CommittedBatchVerified{})
 	}
 }
 

@@ -200,9 +200,9 @@ func (s *scenario) runFaultCommand(d *datadriven.TestData, ids []ID) {
 
 func failure(d *datadriven.TestData, tag uint64) Input {
 	if d.HasArg("foreign") {
-		return IncomingResponse{Tag: tag, Body: &FetchResponse{Status: Status{TopLevelError: kerr.InconsistentClusterID}}}
+		return IncomingResponse{RequestID: tag, Body: &FetchResponse{Status: Status{TopLevelError: kerr.InconsistentClusterID}}}
 	}
-	return RequestFailed{Tag: tag, Unsupported: d.HasArg("unsupported"), Refused: d.HasArg("refused")}
+	return RequestFailed{RequestID: tag, Unsupported: d.HasArg("unsupported"), Refused: d.HasArg("refused")}
 }
 
 // runOperatorCommand runs the commands of an operator.
@@ -219,7 +219,7 @@ func (s *scenario) runOperatorCommand(d *datadriven.TestData, ids []ID) {
 	ask := func(r Request) {
 		n.tag++
 		n.unanswered[n.tag] = message{from: NoID}
-		s.step(n, IncomingRequest{Tag: n.tag, Body: r})
+		s.step(n, IncomingRequest{RequestID: n.tag, Body: r})
 	}
 	switch d.Cmd {
 	case "describe":
@@ -346,9 +346,9 @@ func (s *scenario) deliver(ids []ID) {
 		if w.req != nil {
 			n.tag++
 			n.unanswered[n.tag] = w
-			s.step(n, IncomingRequest{Tag: n.tag, Body: w.req.Body})
+			s.step(n, IncomingRequest{RequestID: n.tag, Body: w.req.Body})
 		} else {
-			s.step(n, IncomingResponse{Tag: w.tag, Body: w.resp})
+			s.step(n, IncomingResponse{RequestID: w.tag, Body: w.resp})
 		}
 	}
 	fmt.Fprintln(&s.out, "the nodes never stop sending messages")
@@ -393,7 +393,7 @@ func (s *scenario) flush(n *scenarioNode) {
 				to = ID(id)
 			}
 			s.printf(n, "  -> %d %s", to, formatMessage(m.Body))
-			s.inFlight = append(s.inFlight, message{from: n.cfg.Self.ID, to: to, req: &m, tag: m.Tag})
+			s.inFlight = append(s.inFlight, message{from: n.cfg.Self.ID, to: to, req: &m, tag: m.RequestID})
 		}
 		if len(e.Disk) > 0 {
 			n.core.Step(s.now, LogSynced{n.core.log.End})
@@ -429,8 +429,8 @@ func (s *scenario) performDiskOp(n *scenarioNode, op DiskOp) {
 // reply fills in the records or the snapshot chunk that the core named, as a driver does, and sends the
 // reply.
 func (s *scenario) reply(n *scenarioNode, r Reply) {
-	w := n.unanswered[r.Tag]
-	delete(n.unanswered, r.Tag)
+	w := n.unanswered[r.RequestID]
+	delete(n.unanswered, r.RequestID)
 	switch b := r.Body.(type) {
 	case *FetchResponse:
 		for _, l := range n.batches {

@@ -35,7 +35,7 @@ func (c *Core) transitionTo(to Role, reason string) {
 	}
 	c.info("changing from %v to %v in epoch %d: %s", c.role, to, c.epoch, reason)
 	c.role, c.leading, c.votes, c.resignationAcks, c.successors = to, nil, nil, nil, nil
-	c.fetchTag, c.membership, c.leaderSuspected = 0, membership{},
+	c.inFlightFetchID, c.membership, c.leaderSuspected = 0, membership{},
 		c.leaderSuspected && to == Prospective
 	c.peers, c.leaderUnreachable, c.fetchedFromLeader = map[ID]*peer{}, false, false
 	c.abortDownload()

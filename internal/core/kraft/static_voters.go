@@ -41,28 +41,28 @@ func (c *Core) checkStaticVoters(previous []ID) error {
 // not according to the last leader's, and the two lists could have disjoint majorities. This node then starts
 // no election, and leaves that to the voters in the leader's list.
 func (c *Core) excludedByLeader() bool {
-	counted := c.history.leaderVoters()
-	if !c.isStaticVoter() || len(counted) == 0 || slices.Contains(counted, c.cfg.Self.ID) {
+	leaderVoters := c.history.leaderVoters()
+	if !c.isStaticVoter() || len(leaderVoters) == 0 || slices.Contains(leaderVoters, c.cfg.Self.ID) {
 		return false
 	}
 	own := c.voterIDs()
 	// If this node's list has none of the leader's voters, an operator has replaced all voters. This node must
 	// then be able to start an election, because none of the old voters will.
-	return slices.ContainsFunc(own, func(id ID) bool { return slices.Contains(counted, id) }) &&
-		!majoritiesIntersect(counted, own)
+	return slices.ContainsFunc(own, func(id ID) bool { return slices.Contains(leaderVoters, id) }) &&
+		!majoritiesIntersect(leaderVoters, own)
 }
 
 // compareStaticVoters logs a warning, once for each epoch, if this follower's controller.quorum.voters
 // differs from its leader's.
 func (c *Core) compareStaticVoters() {
-	counted := c.history.leaderVoters()
-	if c.comparedEpoch == c.log.lastEpoch() || !c.isStaticVoter() || !c.caughtUp() || len(counted) == 0 {
+	leaderVoters := c.history.leaderVoters()
+	if c.comparedEpoch == c.log.lastEpoch() || !c.isStaticVoter() || !c.caughtUp() || len(leaderVoters) == 0 {
 		return
 	}
 	c.comparedEpoch = c.log.lastEpoch()
 	own := c.voterIDs()
-	if slices.Sort(own); !slices.Equal(own, counted) {
-		c.warn("controller.quorum.voters lists the nodes %v here, but %v on leader %d; the leader's list is in force, and all nodes need the same list", own, counted, c.leader)
+	if slices.Sort(own); !slices.Equal(own, leaderVoters) {
+		c.warn("controller.quorum.voters lists the nodes %v here, but %v on leader %d; the leader's list is in force, and all nodes need the same list", own, leaderVoters, c.leader)
 	}
 }
 

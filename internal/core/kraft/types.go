@@ -99,16 +99,16 @@ type Batch struct {
 }
 
 // InjectedBug selects a deliberate bug, so that a test can show that the simulation finds such bugs.
-type Canary uint8
+type InjectedBug uint8
 
 // These are the bugs that can be injected. Only the simulation's own test sets one.
 const (
-	NoCanary                Canary = iota
-	CanaryOldEpochs                // A leader commits records of earlier epochs (Raft's figure 8).
-	CanaryForgetVote               // A voter votes more than once in an epoch.
-	CanaryEarlyFetch               // A follower acknowledges records that it has not synced.
-	CanaryConcurrentChanges        // A voter set is appended before the previous one is committed.
-	CanaryFetchConfirmsRead        // A fetch that arrives after a read counts as proof of leadership.
+	NoBug                     InjectedBug = iota
+	BugCommitOldEpochs                    // A leader commits records of earlier epochs (Raft's figure 8).
+	BugForgetVote                         // A voter votes more than once in an epoch.
+	BugFetchBeforeSync                    // A follower acknowledges records that it has not synced.
+	BugConcurrentVoterChanges             // A voter set is appended before the previous one is committed.
+	BugFetchConfirmsRead                  // A fetch that arrives after a read counts as proof of leadership.
 )
 
 // Config is a replica's identity and settings. All timeouts must be positive.
@@ -143,8 +143,8 @@ type Config struct {
 	// nothing until it gets the input CommittedBatchVerified.
 	Committed EpochEnd
 
-	Seed   uint64
-	Canary Canary
+	Seed        uint64
+	InjectedBug InjectedBug
 }
 
 // DiskState is the state that the driver has read from disk. Control is in log order. The control records of

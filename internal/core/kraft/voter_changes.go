@@ -41,7 +41,7 @@ type voterChange struct {
 	deadline time.Time // When the current phase times out.
 	// afterRequestID is used in the phase confirming. It is the id of the last request that was sent before the
 	// RemoveVoter arrived.
-	afterTag uint64
+	afterRequestID uint64
 }
 
 // refusal is the reason why a change cannot be made. The zero value means that it is accepted.
@@ -67,7 +67,7 @@ func (c *Core) checkChangeAllowed(k Key, minVersion int16) refusal {
 		return refuse(kerr.InvalidRequest, "A voter needs a node id and a directory id.")
 	case c.history.version() < minVersion:
 		return refuse(kerr.UnsupportedVersion, "The voters are static. Upgrade the feature kraft.version to 1 first.")
-	case c.cfg.Canary == CanaryConcurrentChanges:
+	case c.cfg.InjectedBug == BugConcurrentVoterChanges:
 	case !c.leading.established:
 		return refuse(kerr.RequestTimedOut, "The leader has not committed a record of its epoch yet.")
 	case c.leading.transfer != nil:
@@ -120,7 +120,7 @@ func (c *Core) onRemoveVoter(in IncomingRequest, r *RemoveVoterRequest) {
 		c.replyVoterResponse(in, refuse(kerr.VoterNotFound, "The last voter cannot be removed."))
 	default:
 		c.leading.change = &voterChange{
-			in: in, voter: Voter{ReplicaKey: r.Voter}, phase: confirming, afterTag: c.lastTag,
+			in: in, voter: Voter{ReplicaKey: r.Voter}, phase: confirming, afterRequestID: c.lastRequestID,
 			deadline: c.now.Add(c.cfg.FetchTimeout),
 		}
 	}
@@ -134,7 +134,7 @@ func (c *Core) advanceRemoval(change *voterChange, expired bool) {
 		func(v Voter) bool { return v.ID == change.voter.ID })
 	var unconfirmed []ID
 	for _, v := range remaining {
-		if v.ID != c.cfg.Self.ID && c.leading.voter(v.ID).confirmedTag <= change.afterTag {
+		if v.ID != c.cfg.Self.ID && c.leading.voter(v.ID).confirmedRequestID <= change.afterRequestID {
 			unconfirmed = append(unconfirmed, v.ID)
 		}
 	}
@@ -145,7 +145,7 @@ func (c *Core) advanceRemoval(change *voterChange, expired bool) {
 	case expired:
 		c.finishVoterChange(refuse(kerr.InvalidRequest, "Removing node %d would end the quorum, because the voters %v do not answer. Start them, or remove them first.", change.voter.ID, unconfirmed))
 	default:
-		c.requestConfirmation(change.afterTag)
+		c.requestConfirmation(change.afterRequestID)
 	}
 }
 
@@ -184,8 +184,8 @@ func (c *Core) updateVoter(v Voter) {
 func (c *Core) probeVoter(in IncomingRequest, v Voter) {
 	c.leading.change = &voterChange{in: in, voter: v, deadline: c.now.Add(c.cfg.RequestTimeout)}
 	at, _ := endpointOf(v.Endpoints, c.cfg.Listener)
-	delete(c.peers, sideChannel)
-	c.send(sideChannel, at, VersionsRequest{v.ID})
+	delete(c.peers, membershipPeerID)
+	c.send(membershipPeerID, at, VersionsRequest{v.ID})
 }
 
 func (c *Core) onVersionsResponse(r *VersionsResponse) {
@@ -212,7 +212,7 @@ func (c *Core) advanceVoterChange() {
 	}
 	v, expired := &change.voter, !c.now.Before(change.deadline)
 	switch {
-	case change.phase == probing && c.peers[sideChannel].tag == 0:
+	case change.phase == probing && c.peers[membershipPeerID].requestID == 0:
 		at, _ := endpointOf(v.Endpoints, c.cfg.Listener)
 		c.finishVoterChange(refuse(kerr.RequestTimedOut, "The leader cannot reach node %d at %s:%d.", v.ID, at.Host, at.Port))
 	case change.phase == confirming:

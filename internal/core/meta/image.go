@@ -89,8 +89,8 @@ func (i *Image) MetadataVersion() int16 {
 // RecordsDirectories reports whether the metadata records the log directory of each replica (KIP-858).
 func (i *Image) RecordsDirectories() bool { return i.MetadataVersion() >= mvDirectories }
 
-// RecordsCordons reports whether the metadata records cordoned directories (KIP-1066).
-func (i *Image) RecordsCordons() bool { return i.MetadataVersion() >= mvCordoned }
+// SupportsCordonedDirs reports whether the metadata records cordoned directories (KIP-1066).
+func (i *Image) SupportsCordonedDirs() bool { return i.MetadataVersion() >= mvCordoned }
 
 // InTransaction reports whether a metadata transaction is open. Such an image must not be published.
 func (i *Image) InTransaction() bool { return i.tx != nil }
@@ -173,14 +173,14 @@ func (i *Image) Quotas() iter.Seq[*record.ClientQuota] { return values(i.quotas)
 // ACLs returns the access control entries in order of id.
 func (i *Image) ACLs() iter.Seq[*record.AccessControlEntry] { return values(i.acls) }
 
-// Scram returns a user's SCRAM credential for a mechanism, or nil if there is none.
-func (i *Image) Scram(user string, mechanism int8) *record.UserScramCredential {
+// ScramCredential returns a user's SCRAM credential for a mechanism, or nil if there is none.
+func (i *Image) ScramCredential(user string, mechanism int8) *record.UserScramCredential {
 	c, _ := i.scram.Get(scramKey(user, mechanism))
 	return c
 }
 
-// Scrams returns all SCRAM credentials in order of user.
-func (i *Image) Scrams() iter.Seq[*record.UserScramCredential] { return values(i.scram) }
+// ScramCredentials returns all SCRAM credentials in order of user.
+func (i *Image) ScramCredentials() iter.Seq[*record.UserScramCredential] { return values(i.scram) }
 
 // Tokens returns the delegation tokens in order of id.
 func (i *Image) Tokens() iter.Seq[*record.DelegationToken] { return values(i.tokens) }

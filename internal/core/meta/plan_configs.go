@@ -204,7 +204,7 @@ func (p *Planner) addConfigRecords(
 // checkKeyAllowed refuses the changes of cordoned.log.dirs and min.insync.replicas that the finalized
 // features forbid. has is false if the key is being removed.
 func (p *Planner) checkKeyAllowed(res ConfigResource, name string, has bool) Failure {
-	if name == keyCordoned && !p.Image.RecordsCordons() {
+	if name == keyCordoned && !p.Image.SupportsCordonedDirs() {
 		return failf(kerr.InvalidConfig, "The cordoned.log.dirs configuration value cannot be set because it requires metadata.version >= %d", mvCordoned)
 	}
 	if name != keyMinISR || res.Kind != ConfigBroker || !p.elrEnabled() {

@@ -23,8 +23,9 @@ type GrowthInput struct {
 	Self     NodeID
 	Previous Growth
 	Factor   int // the configured replication factor
-	// MayPredateCluster is set if the topic existed when Self started, or if Self created it as the only node.
-	MayPredateCluster bool
+	// MayHaveBeenCreatedAlone is set if the topic existed when Self started, or if Self created it as the only
+	// node.
+	MayHaveBeenCreatedAlone bool
 }
 
 // ReviewGrowth returns a topic's Growth as of this image.
@@ -44,9 +45,9 @@ func (i *Image) ReviewGrowth(t *Topic, in GrowthInput) Growth {
 	case brokers == 1:
 		growing = true
 	case in.Previous == GrowthUnknown && adding && !removing: // A release that kept no record was growing it.
-		growing = in.MayPredateCluster && replicas <= in.Factor*partitions
+		growing = in.MayHaveBeenCreatedAlone && replicas <= in.Factor*partitions
 	case in.Previous == GrowthUnknown: // It grows if it has one replica, or one on every broker.
-		growing = in.MayPredateCluster && replicas < in.Factor*partitions &&
+		growing = in.MayHaveBeenCreatedAlone && replicas < in.Factor*partitions &&
 			(replicas == partitions || replicas == brokers*partitions)
 	default:
 		growing = in.Previous != GrowthEnded && replicas >= int(in.Previous)

@@ -91,7 +91,7 @@ func (p *Planner) updateDirectories(o *planOutput, b *Broker, in *Heartbeat) {
 		p.removeFailedReplicasFromISRs(o, b, in.Offline)
 		o.add(&record.BrokerRegistrationChange{BrokerID: b.ID, BrokerEpoch: b.Epoch, LogDirs: online})
 	}
-	if in.Cordoned == nil || !p.Image.RecordsCordons() {
+	if in.Cordoned == nil || !p.Image.SupportsCordonedDirs() {
 		return
 	}
 	if b.CordonedLogDirs == nil || !sameSet(in.Cordoned, b.CordonedLogDirs) {

@@ -103,7 +103,7 @@ func checkScram(user string, mechanism int8) Failure {
 
 func (s *scramPlan) checkDeletion(d ScramDeletion) Failure {
 	f := checkScram(d.User, d.Mechanism)
-	if f.OK() && s.p.Image.Scram(d.User, d.Mechanism) == nil {
+	if f.OK() && s.p.Image.ScramCredential(d.User, d.Mechanism) == nil {
 		return failf(kerr.ResourceNotFound, "Attempt to delete a user credential that does not exist")
 	}
 	return f

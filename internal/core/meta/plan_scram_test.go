@@ -49,7 +49,7 @@ func TestScram(t *testing.T) {
 		"two DUPLICATE_RESOURCE"; got != want {
 		t.Errorf("%s\nwant %s", got, want)
 	}
-	c, text := img.Scram("user", mechSHA256), base64.StdEncoding.EncodeToString
+	c, text := img.ScramCredential("user", mechSHA256), base64.StdEncoding.EncodeToString
 	if c == nil || text(c.StoredKey) != "WG5d8oPm3OtcPnkdi4Uo7BkeZkBFzpcXkuLmtbsT4qY=" ||
 		text(c.ServerKey) != "wfPLwcE6nTWhTAmQ7tl2KeoiWGPlZqQxSrmfPwDl2dU=" {
 		t.Fatalf("%+v", c)
@@ -60,7 +60,7 @@ func TestScram(t *testing.T) {
 	if got := alter(nil, []meta.ScramDeletion{{"user", mechSHA256}}); got != "user NONE" {
 		t.Error(got)
 	}
-	if img.Scram("user", mechSHA256) != nil || len(img.Scram("user", mechSHA512).StoredKey) != 64 {
+	if img.ScramCredential("user", mechSHA256) != nil || len(img.ScramCredential("user", mechSHA512).StoredKey) != 64 {
 		t.Error("the wrong one of two credentials was deleted")
 	}
 }

@@ -117,7 +117,7 @@ func TestReviewGrowth(t *testing.T) {
 		if err != nil {
 			t.Fatal(err)
 		}
-		in := meta.GrowthInput{Self: 1, Previous: c.previous, Factor: 3, MayPredateCluster: c.predates}
+		in := meta.GrowthInput{Self: 1, Previous: c.previous, Factor: 3, MayHaveBeenCreatedAlone: c.predates}
 		if got := img.ReviewGrowth(img.Topic("t"), in); got != c.want {
 			t.Errorf("%s: %d, want %d", c.name, got, c.want)
 		}

@@ -145,7 +145,7 @@ func (i *Image) snapshotSecurityAndProducerIDs(put putRecord) bool {
 			return false
 		}
 	}
-	for s := range i.Scrams() {
+	for s := range i.ScramCredentials() {
 		if !put(s, 0) {
 			return false
 		}

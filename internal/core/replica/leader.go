@@ -37,17 +37,17 @@ type View struct {
 // FollowerFetch is the position that a follower reports in a Fetch request. The caller has checked that the
 // follower's log does not diverge from the leader's.
 type FollowerFetch struct {
-	Replica     meta.NodeID
-	BrokerEpoch int64
-	Connection  int64 // on which the request arrived
-	LogStart    batch.Offset
-	LogEnd      batch.Offset // the fetch offset
-	NoSpace     bool         // Its disk had no space for the previous answer.
-	Expired     batch.Offset // see ExpiredLocallyTag
+	Replica        meta.NodeID
+	BrokerEpoch    int64
+	Connection     int64 // on which the request arrived
+	LogStart       batch.Offset
+	LogEnd         batch.Offset // the fetch offset
+	NoSpace        bool         // Its disk had no space for the previous answer.
+	ExpiredLocally batch.Offset // see ExpiredLocallyTag
 }
 
 // leaderStart returns the log start that the follower has saved from a leader.
-func (f *FollowerFetch) leaderStart() batch.Offset { return f.LogStart - f.Expired }
+func (f *FollowerFetch) leaderStart() batch.Offset { return f.LogStart - f.ExpiredLocally }
 
 // follower is what the leader knows about another replica. Offsets are -1 before its first fetch.
 type follower struct {

@@ -219,21 +219,21 @@ func TestFollowerPlans(t *testing.T) {
 
 func TestSuspendedPartitionsAreSkipped(t *testing.T) {
 	var s Session
-	s.Put(Part{})
+	s.Put(SessionPartition{})
 	p := s.First()
-	s.RecordAnswer(p, Answer{HighWatermark: 5})
-	s.RecordAnswer(p, Answer{HighWatermark: 5})
-	if hw, _ := p.LastSent(); hw != 5 || p.IdleRounds() != 1 {
+	s.RecordAnswer(p, PartitionAnswer{HighWatermark: 5})
+	s.RecordAnswer(p, PartitionAnswer{HighWatermark: 5})
+	if hw, _ := p.LastSent(); hw != 5 || p.IdleResponses() != 1 {
 		t.Fatalf("%+v", p)
 	}
 	if s.Suspend(p); s.First() != nil || s.Len() != 1 {
 		t.Fatal("a suspended partition is walked, or has left the session")
 	}
-	if s.Put(Part{FetchOffset: 1}); s.First() != p || s.Resume(p) {
+	if s.Put(SessionPartition{FetchOffset: 1}); s.First() != p || s.Resume(p) {
 		t.Fatal("a request did not resume it exactly once")
 	}
 	s.Suspend(p)
-	if s.Forget(p.PartKey); s.Resume(p) || s.First() != nil {
+	if s.Forget(p.PartitionKey); s.Resume(p) || s.First() != nil {
 		t.Fatal("a forgotten partition came back")
 	}
 }

@@ -42,7 +42,8 @@ func WillBeResent(code kerr.Code) bool { return code.Retriable() || code == kerr
 // Add records that the batch with a first sequence was refused.
 func (r *Refusals) Add(s ProducerStream, sequence int32, nowMs int64) {
 	r.sweep(nowMs)
-	if _, found := r.lowest[s]; r.Precede(s, sequence, nowMs) || !found && len(r.lowest) >= maxRefusals {
+	if _, found := r.lowest[s]; r.HasRefusedBatchBefore(s, sequence, nowMs) || !found &&
+	len(r.lowest) >= maxRefusals {
 		return
 	}
 	if r.lowest == nil {
@@ -57,8 +58,9 @@ func (r *Refusals) Forget(s ProducerStream) { delete(r.lowest, s) }
 // Empty reports whether no refusal is remembered.
 func (r *Refusals) Empty() bool { return r == nil || len(r.lowest) == 0 }
 
-// Precede reports whether a batch before the given sequence was refused and has not been accepted since.
-func (r *Refusals) Precede(s ProducerStream, sequence int32, nowMs int64) bool {
+// HasRefusedBatchBefore reports whether a batch before the given sequence was refused and has not been
+// accepted since.
+func (r *Refusals) HasRefusedBatchBefore(s ProducerStream, sequence int32, nowMs int64) bool {
 	if r.Empty() {
 		return false
 	}

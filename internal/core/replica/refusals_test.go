@@ -20,7 +20,7 @@ func TestRefusalsHoldBackOnlyLaterBatchesOfTheStream(t *testing.T) {
 		"another epoch":     {ProducerStream{Producer: 7, Epoch: 1}, 9, 1, false},
 		"another partition": {ProducerStream{Producer: 7, Partition: 1}, 9, 1, false},
 	} {
-		if got := r.Precede(tc.stream, tc.sequence, tc.nowMs); got != tc.want {
+		if got := r.HasRefusedBatchBefore(tc.stream, tc.sequence, tc.nowMs); got != tc.want {
 			t.Errorf("%s: held back is %v", name, got)
 		}
 	}

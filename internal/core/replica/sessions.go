@@ -19,29 +19,29 @@ const (
 // idleLimit is how long a session must have been idle, or have existed, before another may take its place.
 const idleLimit = 120 * time.Second
 
-// PartKey names a partition in a session: by topic name below Fetch v13, by topic id from there on.
-type PartKey struct {
+// PartitionKey names a partition in a session: by topic name below Fetch v13, by topic id from there on.
+type PartitionKey struct {
 	Topic     string
 	ID        [16]byte
 	Partition int32
 }
 
-// Part is one partition that a session fetches.
-type Part struct {
-	PartKey
-	Name         string // the topic's name, which the caller resolves from ID; empty while unknown
-	FetchOffset  batch.Offset
-	LogStart     batch.Offset // the follower's, -1 for consumers
-	MaxBytes     int32
-	LeaderEpoch  int32        // -1: not checked
-	LastFetched  int32        // epoch of the last fetched record, -1: not checked
-	NoSpace      bool         // see FollowerFetch
-	Expired      batch.Offset // see ExpiredLocallyTag
-	idleRounds   int32
-	suspended    bool
-	highWater    batch.Offset
-	sentLogStart batch.Offset
-	prev, next   *Part
+// SessionPartition is one partition that a session fetches.
+type SessionPartition struct {
+	PartitionKey
+	Name             string // the topic's name, which the caller resolves from ID; empty while unknown
+	FetchOffset      batch.Offset
+	LogStart         batch.Offset // the follower's, -1 for consumers
+	MaxBytes         int32
+	LeaderEpoch      int32        // -1: not checked
+	LastFetchedEpoch int32        // epoch of the last fetched record, -1: not checked
+	NoSpace          bool         // see FollowerFetch
+	ExpiredLocally   batch.Offset // see ExpiredLocallyTag
+	idleResponses    int32
+	suspended        bool
+	highWater        batch.Offset
+	sentLogStart     batch.Offset
+	prev, next       *SessionPartition
 }
 
 // Session holds the partitions that one client fetches, in the order in which they are read. The zero value
@@ -57,8 +57,8 @@ type Session struct {
 	busy        bool // between Begin and End
 	created     time.Time
 	used        time.Time
-	parts       map[PartKey]*Part
-	first, last *Part
+	parts       map[PartitionKey]*SessionPartition
+	first, last *SessionPartition
 }
 
 // ID returns the session's id, or 0 if it is not in a cache.
@@ -68,34 +68,35 @@ func (s *Session) ID() int32 { return s.id }
 func (s *Session) Len() int { return len(s.parts) }
 
 // First returns the partition that is read first.
-func (s *Session) First() *Part { return s.first }
+func (s *Session) First() *SessionPartition { return s.first }
 
 // Next is the partition after p.
-func (p *Part) Next() *Part { return p.next }
+func (p *SessionPartition) Next() *SessionPartition { return p.next }
 
 // Put adds a partition at the end, or updates the fetch parameters of one that is in the session.
-func (s *Session) Put(p Part) {
-	if old := s.parts[p.PartKey]; old != nil {
+func (s *Session) Put(p SessionPartition) {
+	if old := s.parts[p.PartitionKey]; old != nil {
 		if s.privileged && old.LeaderEpoch != p.LeaderEpoch {
 			old.highWater = -1 // A follower discards an answer that arrives after its leader epoch has changed.
 		}
-		old.FetchOffset, old.LogStart, old.MaxBytes, old.Expired = p.FetchOffset, p.LogStart, p.MaxBytes, p.Expired
-		old.LeaderEpoch, old.LastFetched, old.NoSpace = p.LeaderEpoch, p.LastFetched, p.NoSpace
+		old.FetchOffset, old.LogStart, old.MaxBytes, old.ExpiredLocally = p.FetchOffset, p.LogStart, p.MaxBytes,
+		p.ExpiredLocally
+		old.LeaderEpoch, old.LastFetchedEpoch, old.NoSpace = p.LeaderEpoch, p.LastFetchedEpoch, p.NoSpace
 		s.Resume(old)
 		return
 	}
 	if s.parts == nil {
-		s.parts = make(map[PartKey]*Part)
+		s.parts = make(map[PartitionKey]*SessionPartition)
 	}
 	n := &p
 	n.Topic = strings.Clone(p.Topic) // The caller's string may alias a request buffer that is reused.
 	n.highWater, n.sentLogStart = -1, -1
-	s.parts[n.PartKey] = n
+	s.parts[n.PartitionKey] = n
 	s.link(n)
 }
 
 // Forget removes a partition from the session.
-func (s *Session) Forget(k PartKey) {
+func (s *Session) Forget(k PartitionKey) {
 	if p := s.parts[k]; p != nil {
 		s.Resume(p)
 		delete(s.parts, k)
@@ -104,29 +105,31 @@ func (s *Session) Forget(k PartKey) {
 }
 
 // Suspend keeps a partition in the session but out of the list that First and Next walk, until Resume or Put.
-func (s *Session) Suspend(p *Part) {
+func (s *Session) Suspend(p *SessionPartition) {
 	s.unlink(p)
 	p.suspended = true
 }
 
 // Resume puts a partition back at the end of the list, and reports whether it was suspended.
-func (s *Session) Resume(p *Part) bool {
+func (s *Session) Resume(p *SessionPartition) bool {
 	if !p.suspended {
 		return false
 	}
-	p.suspended, p.idleRounds = false, 0
+	p.suspended, p.idleResponses = false, 0
 	s.link(p)
 	return true
 }
 
-// IdleRounds is the number of consecutive responses that did not hold the partition.
-func (p *Part) IdleRounds() int32 { return p.idleRounds }
+// IdleResponses is the number of consecutive responses that did not hold the partition.
+func (p *SessionPartition) IdleResponses() int32 { return p.idleResponses }
 
 // LastSent returns the offsets of the last response that held the partition, or -1.
-func (p *Part) LastSent() (highWatermark, logStart batch.Offset) { return p.highWater, p.sentLogStart }
+func (p *SessionPartition) LastSent() (highWatermark, logStart batch.Offset) {
+	return p.highWater, p.sentLogStart
+}
 
-// Answer is the result of reading a partition.
-type Answer struct {
+// PartitionAnswer is the result of reading a partition.
+type PartitionAnswer struct {
 	HighWatermark, LogStart batch.Offset
 	Data, Failed            bool
 	MustSend                bool // a preferred replica, or a log start that the follower lacks, must be sent
@@ -136,11 +139,11 @@ type Answer struct {
 // that it then sends. A partition that returned data moves to the end of the list, so that each gets its
 // turn. A caller that walks the list must therefore call Next before RecordAnswer, and stop after Len
 // partitions.
-func (s *Session) RecordAnswer(p *Part, a Answer) bool {
+func (s *Session) RecordAnswer(p *SessionPartition, a PartitionAnswer) bool {
 	include := a.Data || a.Failed || a.MustSend || a.HighWatermark != p.highWater || a.LogStart != p.sentLogStart
 	p.highWater, p.sentLogStart = a.HighWatermark, a.LogStart
-	if p.idleRounds++; include {
-		p.idleRounds = 0
+	if p.idleResponses++; include {
+		p.idleResponses = 0
 	}
 	if a.Failed {
 		p.highWater = -1 // This forces the next answer to be sent.
@@ -152,7 +155,7 @@ func (s *Session) RecordAnswer(p *Part, a Answer) bool {
 	return include
 }
 
-func (s *Session) link(p *Part) {
+func (s *Session) link(p *SessionPartition) {
 	p.prev, p.next = s.last, nil
 	if s.last != nil {
 		s.last.next = p
@@ -162,7 +165,7 @@ func (s *Session) link(p *Part) {
 	s.last = p
 }
 
-func (s *Session) unlink(p *Part) {
+func (s *Session) unlink(p *SessionPartition) {
 	if p.prev != nil {
 		p.prev.next = p.next
 	} else {

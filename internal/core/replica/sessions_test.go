@@ -12,7 +12,7 @@ var t0 = time.Unix(1_700_000_000, 0)
 func filled(n int) *Session {
 	s := new(Session)
 	for i := range n {
-		s.Put(Part{PartKey: PartKey{Topic: "t", Partition: int32(i)}})
+		s.Put(SessionPartition{PartitionKey: PartitionKey{Topic: "t", Partition: int32(i)}})
 	}
 	return s
 }
@@ -54,8 +54,8 @@ func TestSessions_EpochsAndErrors(t *testing.T) {
 	if _, code := c.Begin(t0, s.ID()+1, 1, false); code != kerr.FetchSessionIDNotFound {
 		t.Errorf("unknown id: %v", code)
 	}
-	s.Forget(PartKey{Topic: "t", Partition: 0})
-	s.Forget(PartKey{Topic: "t", Partition: 1})
+	s.Forget(PartitionKey{Topic: "t", Partition: 0})
+	s.Forget(PartitionKey{Topic: "t", Partition: 1})
 	c.End(s)
 	if c.Len() != 0 {
 		t.Error("an empty session is closed")
@@ -66,23 +66,23 @@ func TestSession_SendsOnlyChanges(t *testing.T) {
 	s := filled(3)
 	first := s.First()
 	for i, step := range []struct {
-		a    Answer
+		a    PartitionAnswer
 		want bool
 	}{
-		{Answer{HighWatermark: 5}, true},
-		{Answer{HighWatermark: 5}, false},
-		{Answer{HighWatermark: 6}, true},
-		{Answer{HighWatermark: 6, LogStart: 2}, true},
-		{Answer{HighWatermark: 6, LogStart: 2, Failed: true}, true},
-		{Answer{HighWatermark: 6, LogStart: 2}, true},
-		{Answer{HighWatermark: 6, LogStart: 2, MustSend: true}, true},
-		{Answer{HighWatermark: 6, LogStart: 2}, false},
+		{PartitionAnswer{HighWatermark: 5}, true},
+		{PartitionAnswer{HighWatermark: 5}, false},
+		{PartitionAnswer{HighWatermark: 6}, true},
+		{PartitionAnswer{HighWatermark: 6, LogStart: 2}, true},
+		{PartitionAnswer{HighWatermark: 6, LogStart: 2, Failed: true}, true},
+		{PartitionAnswer{HighWatermark: 6, LogStart: 2}, true},
+		{PartitionAnswer{HighWatermark: 6, LogStart: 2, MustSend: true}, true},
+		{PartitionAnswer{HighWatermark: 6, LogStart: 2}, false},
 	} {
 		if got := s.RecordAnswer(first, step.a); got != step.want {
 			t.Errorf("step %d: told %v, want %v", i, got, step.want)
 		}
 	}
-	s.RecordAnswer(first, Answer{HighWatermark: 7, Data: true})
+	s.RecordAnswer(first, PartitionAnswer{HighWatermark: 7, Data: true})
 	if got := order(s); got[0] != 1 || got[2] != 0 {
 		t.Errorf("order %v: the one with data goes last", got)
 	}
@@ -118,14 +118,14 @@ func TestSessions_AreBounded(t *testing.T) {
 }
 
 func TestAFollowerIsToldTheHighWatermarkAgainInANewEpoch(t *testing.T) {
-	s, answer := new(Session), Answer{HighWatermark: 8}
-	s.Put(Part{LeaderEpoch: 1})
+	s, answer := new(Session), PartitionAnswer{HighWatermark: 8}
+	s.Put(SessionPartition{LeaderEpoch: 1})
 	NewSessions(1, 0).Create(t0, s, true, true)
 	s.RecordAnswer(s.First(), answer)
-	if s.Put(Part{LeaderEpoch: 1}); s.RecordAnswer(s.First(), answer) {
+	if s.Put(SessionPartition{LeaderEpoch: 1}); s.RecordAnswer(s.First(), answer) {
 		t.Error("told again in the same epoch")
 	}
-	if s.Put(Part{LeaderEpoch: 2}); !s.RecordAnswer(s.First(), answer) {
+	if s.Put(SessionPartition{LeaderEpoch: 2}); !s.RecordAnswer(s.First(), answer) {
 		t.Error("not told in the new epoch")
 	}
 }

@@ -198,14 +198,14 @@ func (s *Coordinator) Rollback(_ time.Time, mark int) {
 
 // DiscardUndoLog discards what Rollback needs, and so invalidates all marks. The driver calls it when all
 // drained records were appended.
-func (s *Coordinator) Forget() {
+func (s *Coordinator) DiscardUndoLog() {
 	clear(s.undo)
 	s.undo = s.undo[:0]
 }
 
 // RecordsAppended tells the coordinator that the next n drained records were appended to the log, at
 // consecutive offsets that begin with first.
-func (s *Coordinator) Placed(first int64, n int) { s.snapshots.place(first, n) }
+func (s *Coordinator) RecordsAppended(first int64, n int) { s.snapshots.assignOffsets(first, n) }
 
 func (k *Key) recordKey() record.ShareKey {
 	return record.ShareKey{
@@ -237,7 +237,7 @@ func (s *Coordinator) set(key record.ShareKey, state *partitionState) {
 func (s *Coordinator) appendRecord(key record.ShareKey, kind record.ShareKind, value []byte) {
 	before := s.snapshots.writtenCount
 	s.undo = append(s.undo, func() { s.snapshots.rollBackTo(before) })
-	s.snapshots.addUnplaced(indexEntry{key, kind == record.KindShareSnapshot, value == nil})
+	s.snapshots.addAwaitingOffset(indexEntry{key, kind == record.KindShareSnapshot, value == nil})
 	key.Kind = kind
 	s.effects.Append = append(s.effects.Append, batch.Record{Key: key.Encode(), Value: value})
 }
@@ -384,11 +384,11 @@ func (s *Coordinator) onDeleteTopics(in *DeleteTopics) *Answer {
 }
 
 func (s *Coordinator) onSnapshotCold(now time.Time, in *SnapshotCold) *Answer {
-	active := false
+	anyChanged := false
 	for _, state := range s.states {
-		active = active || state.updates > 0 || state.CreateTimestamp == state.WriteTimestamp
+		anyChanged = anyChanged || state.updates > 0 || state.CreateTimestamp == state.WriteTimestamp
 	}
-	if !active {
+	if !anyChanged {
 		return &Answer{}
 	}
 	for _, key := range s.sortedKeys() {

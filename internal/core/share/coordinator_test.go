@@ -108,7 +108,7 @@ func TestFencing(t *testing.T) {
 	send := func(in Input) string {
 		s.Step(now, 1, in)
 		e := s.Drain()
-		s.Forget()
+		s.DiscardUndoLog()
 		a := e.Replies[0].Out
 		return fmt.Sprintf("%v %d/%d @%d %v +%d", a.Code, a.State.StateEpoch, a.State.LeaderEpoch, a.State.StartOffset,
 			a.State.Batches, len(e.Append))
@@ -152,10 +152,10 @@ func TestFirstNeededOffset(t *testing.T) {
 		if fails {
 			s.Rollback(now, mark)
 		} else {
-			s.Placed(logEnd, len(e.Append))
+			s.RecordsAppended(logEnd, len(e.Append))
 			logEnd += int64(len(e.Append))
 		}
-		s.Forget()
+		s.DiscardUndoLog()
 		return e.Replies[0].Out.Offset
 	}
 	wantFirstNeeded := func(want int64) {
@@ -228,7 +228,7 @@ func TestCoordinatorAgainstRandomModel(t *testing.T) {
 				s.Rollback(time.Time{}, mark)
 				continue
 			}
-			s.Forget()
+			s.DiscardUndoLog()
 			log = append(log, e.Append...)
 			switch {
 			case kind < 2:

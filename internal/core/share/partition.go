@@ -90,7 +90,9 @@ func (r *offsetRun) len() int64 { return r.Last - r.First + 1 }
 
 // isAcquiredWithoutPlan reports whether the run is acquired and no plan is pending for it. Only then can the
 // run be acknowledged or released.
-func (r *offsetRun) isLocked() bool { return r.state == record.ShareAcquired && r.planID == 0 }
+func (r *offsetRun) isAcquiredWithoutPlan() bool {
+	return r.state == record.ShareAcquired && r.planID == 0
+}
 
 func isTerminal(state int8) bool {
 	return state == record.ShareAcknowledged || state == record.ShareArchived
@@ -124,8 +126,8 @@ func Load(start int64, batches []record.ShareBatch, limits Limits) *Partition {
 		if b.Last < first {
 			continue
 		}
-		p.extend(first-1, offsetRun{state: record.ShareAvailable})
-		p.extend(b.Last, offsetRun{
+		p.appendRunThrough(first-1, offsetRun{state: record.ShareAvailable})
+		p.appendRunThrough(b.Last, offsetRun{
 			state: b.State, deliveries: b.DeliveryCount, firstDeliverySize: int32(b.Last - b.First + 1),
 		})
 	}
@@ -139,10 +141,10 @@ func (p *Partition) MarkStartUnstored() { p.storedStart = 0 }
 
 // IsAheadOfLog reports whether the share partition's end offset is beyond logEnd, the end offset of the log.
 // The group may then never get the records that are later appended between the two offsets.
-func (p *Partition) AheadOf(logEnd int64) bool { return p.end > logEnd }
+func (p *Partition) IsAheadOfLog(logEnd int64) bool { return p.end > logEnd }
 
 // appendRunThrough appends a run with r's state for the offsets from p.end through last, if there are any.
-func (p *Partition) extend(last int64, r offsetRun) {
+func (p *Partition) appendRunThrough(last int64, r offsetRun) {
 	if last >= p.end {
 		r.First, r.Last = p.end, last
 		p.runs = append(p.runs, r)
@@ -188,11 +190,11 @@ func (p *Partition) inFlightCapacity() int64 {
 // the application cannot process does not cause its neighbors to be archived too.
 func (p *Partition) Acquire(now time.Time, member string, read LogRead, options FetchOptions) []Acquired {
 	acq := acquisition{p: p, now: now, member: member, remaining: int64(options.MaxRecords), options: options}
-	end := int64(math.MaxInt64)
+	lastAllowed := int64(math.MaxInt64)
 	if capacity := p.inFlightCapacity(); capacity > 0 {
 		acq.remaining = min(acq.remaining, capacity)
 	} else {
-		end = p.end - 1
+		lastAllowed = p.end - 1
 	}
 	from := read.From
 	for _, b := range read.Batches {
@@ -202,7 +204,7 @@ func (p *Partition) Acquire(now time.Time, member string, read LogRead, options 
 		// Archive the gap before the batch even if there is no capacity for the batch. Offsets in the gap that are
 		// still Available use up capacity, and could otherwise block every fetch.
 		p.archiveGap(Range{from, b.First - 1})
-		if b.First > end {
+		if b.First > lastAllowed {
 			break
 		}
 		from = b.Last + 1
@@ -210,8 +212,8 @@ func (p *Partition) Acquire(now time.Time, member string, read LogRead, options 
 			p.archiveGap(b.Range)
 			continue
 		}
-		b.Last = min(b.Last, end)
-		p.extend(b.Last, offsetRun{state: record.ShareAvailable})
+		b.Last = min(b.Last, lastAllowed)
+		p.appendRunThrough(b.Last, offsetRun{state: record.ShareAvailable})
 		acq.acquireRange(b.Range)
 	}
 	acq.recordFirstDeliverySize()
@@ -225,7 +227,7 @@ func (p *Partition) archiveGap(in Range) {
 	if in.Last < max(in.First, p.start) {
 		return
 	}
-	p.extend(in.Last, offsetRun{state: record.ShareAvailable})
+	p.appendRunThrough(in.Last, offsetRun{state: record.ShareAvailable})
 	p.forEachRun(in, func(r *offsetRun) {
 		if r.state == record.ShareAvailable {
 			r.state, r.deliveries, r.firstDeliverySize = record.ShareArchived, 0, 0
@@ -396,7 +398,7 @@ func (p *Partition) AdvanceLogStart(offset int64) {
 // Deadline returns the time at which the next acquisition lock expires, or the zero time if there is none.
 func (p *Partition) Deadline() (at time.Time) {
 	for i := range p.runs {
-		if r := &p.runs[i]; r.isLocked() && (at.IsZero() || r.lockDeadline.Before(at)) {
+		if r := &p.runs[i]; r.isAcquiredWithoutPlan() && (at.IsZero() || r.lockDeadline.Before(at)) {
 			at = r.lockDeadline
 		}
 	}

@@ -670,7 +670,7 @@ func TestFullWindowPassesAGapAtTheLogEnd(t *testing.T) {
 
 func TestAheadOf(t *testing.T) {
 	p := New(5, limits)
-	wantText(t, []bool{p.AheadOf(4), p.AheadOf(5)}, "[true false]")
+	wantText(t, []bool{p.IsAheadOfLog(4), p.IsAheadOfLog(5)}, "[true false]")
 	p = Load(5, []record.ShareBatch{{First: 7, Last: 8, State: record.ShareAcknowledged, DeliveryCount: 1}}, limits)
-	wantText(t, []bool{p.AheadOf(8), p.AheadOf(9)}, "[true false]")
+	wantText(t, []bool{p.IsAheadOfLog(8), p.IsAheadOfLog(9)}, "[true false]")
 }

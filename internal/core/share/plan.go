@@ -38,11 +38,11 @@ type Refusal struct {
 
 // The reasons for refusing acknowledgements.
 var (
-	errMalformed = &Refusal{kerr.InvalidRequest, ""}
-	errPastFirst = &Refusal{
+	errMalformed          = &Refusal{kerr.InvalidRequest, ""}
+	errFirstOffsetPastEnd = &Refusal{
 		kerr.InvalidRequest, "Batch record not found. The first offset in request is past acquired records.",
 	}
-	errPastLast = &Refusal{
+	errLastOffsetPastEnd = &Refusal{
 		kerr.InvalidRequest, "Batch record not found. The last offset in request is past acquired records.",
 	}
 	errNotOwner    = &Refusal{kerr.InvalidRecordState, "Member is not the owner of batch record"}
@@ -108,15 +108,15 @@ func (p *Partition) checkOwnership(member string, in Range) *Refusal {
 	case p.start == p.end:
 		return ErrNothingInFlight
 	case in.First >= p.end:
-		return errPastFirst
+		return errFirstOffsetPastEnd
 	case in.Last >= p.end:
-		return errPastLast
+		return errLastOffsetPastEnd
 	}
 	for i := p.findRun(in.First); i < len(p.runs) && p.runs[i].First <= in.Last; i++ {
 		switch r := &p.runs[i]; {
 		case r.state == record.ShareAcquired && r.member != member:
 			return errNotOwner
-		case !r.isLocked():
+		case !r.isAcquiredWithoutPlan():
 			return errNotAcquired
 		}
 	}
@@ -188,7 +188,7 @@ func (p *Partition) ArchiveDeadLetters(letters []DeadLetter) *Plan {
 func (p *Partition) ReleaseMember(member string) *Plan {
 	id := p.newPlanID()
 	for i := range p.runs {
-		if r := &p.runs[i]; r.isLocked() && r.member == member {
+		if r := &p.runs[i]; r.isAcquiredWithoutPlan() && r.member == member {
 			p.planRelease(r, id)
 		}
 	}
@@ -199,7 +199,7 @@ func (p *Partition) ReleaseMember(member string) *Plan {
 func (p *Partition) ExpireLocks(now time.Time) *Plan {
 	id := p.newPlanID()
 	for i := range p.runs {
-		if r := &p.runs[i]; r.isLocked() && !r.lockDeadline.After(now) {
+		if r := &p.runs[i]; r.isAcquiredWithoutPlan() && !r.lockDeadline.After(now) {
 			p.planRelease(r, id)
 		}
 	}

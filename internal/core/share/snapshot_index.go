@@ -15,10 +15,10 @@ import (
 // appended the record, so entries wait in awaitingOffset, in the order of their records, until assignOffsets
 // is called.
 type snapshotIndex struct {
-	offsets                   map[record.ShareKey]int64
-	unplaced                  []indexEntry
-	writtenCount, placedCount uint64 // entries ever added, and ever given an offset
-	end                       int64  // the offset after the last appended or replayed record
+	offsets                     map[record.ShareKey]int64
+	awaitingOffset              []indexEntry
+	writtenCount, appendedCount uint64 // entries ever added, and ever given an offset
+	end                         int64  // the offset after the last appended or replayed record
 }
 
 // indexEntry describes one record of __share_group_state.
@@ -27,26 +27,26 @@ type indexEntry struct {
 	isSnapshot, isTombstone bool
 }
 
-func (s *snapshotIndex) addUnplaced(entry indexEntry) {
-	s.unplaced = append(s.unplaced, entry)
+func (s *snapshotIndex) addAwaitingOffset(entry indexEntry) {
+	s.awaitingOffset = append(s.awaitingOffset, entry)
 	s.writtenCount++
 }
 
 // rollBackTo drops the entries that were added since writtenCount was count. Their records were not appended.
 func (s *snapshotIndex) rollBackTo(count uint64) {
-	s.writtenCount = max(count, s.placedCount)
-	s.unplaced = s.unplaced[:min(int(s.writtenCount-s.placedCount), len(s.unplaced))]
+	s.writtenCount = max(count, s.appendedCount)
+	s.awaitingOffset = s.awaitingOffset[:min(int(s.writtenCount-s.appendedCount), len(s.awaitingOffset))]
 }
 
 // assignOffsets gives the oldest n entries of awaitingOffset consecutive offsets that begin with first.
-func (s *snapshotIndex) place(first int64, n int) {
-	n = min(n, len(s.unplaced))
-	for i, entry := range s.unplaced[:n] {
+func (s *snapshotIndex) assignOffsets(first int64, n int) {
+	n = min(n, len(s.awaitingOffset))
+	for i, entry := range s.awaitingOffset[:n] {
 		s.apply(entry, first+int64(i))
 	}
-	clear(s.unplaced[:n])
-	s.unplaced = slices.Delete(s.unplaced, 0, n)
-	s.placedCount += uint64(n)
+	clear(s.awaitingOffset[:n])
+	s.awaitingOffset = slices.Delete(s.awaitingOffset, 0, n)
+	s.appendedCount += uint64(n)
 }
 
 func (s *snapshotIndex) apply(entry indexEntry, offset int64) {

@@ -184,9 +184,9 @@ func (c *Core) Rollback(now time.Time, mark int) {
 	c.scheduleChecks()
 }
 
-// Forget discards the undo log, and so invalidates all marks. The driver calls it when all drained records
-// were appended.
-func (c *Core) Forget() {
+// DiscardUndoLog discards the undo log, and so invalidates all marks. The driver calls it when all drained
+// records were appended.
+func (c *Core) DiscardUndoLog() {
 	clear(c.undo)
 	c.undo = c.undo[:0]
 }
@@ -293,8 +293,8 @@ func (c *Core) Replay(offset, _ int64, key, value []byte) error {
 	return nil
 }
 
-// ReplayEnd does nothing, because __transaction_state contains no transaction markers.
-func (c *Core) ReplayEnd(int64, bool) {}
+// ReplayTxnMarker does nothing, because __transaction_state contains no transaction markers.
+func (c *Core) ReplayTxnMarker(int64, bool) {}
 
 // Loaded is called once, after the last record was replayed. It makes the next Tick send the markers of all
 // prepared transactions.

@@ -251,7 +251,7 @@ func (w *harness) drain(failing bool, mark int) {
 		return
 	}
 	w.log = append(w.log, e.Append...)
-	w.core.Forget()
+	w.core.DiscardUndoLog()
 	for _, m := range e.Send {
 		outcome := "abort"
 		if m.Commit {

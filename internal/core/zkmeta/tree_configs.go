@@ -174,7 +174,7 @@ func EntityConfig(img *meta.Image, e znode.Entity) znode.Config {
 	}
 	if user := parts[0]; user.Type == meta.QuotaUser && user.Name != nil {
 		for _, mechanism := range []int8{1, 2} {
-			if credential := img.Scram(*user.Name, mechanism); credential != nil {
+			if credential := img.ScramCredential(*user.Name, mechanism); credential != nil {
 				key, value := znode.EncodeScram(credential)
 				config[key] = value
 			}
@@ -227,7 +227,7 @@ func allConfigs(img *meta.Image) map[znode.Entity]znode.Config {
 			set(e, q.Name, formatQuota(q))
 		}
 	}
-	for credential := range img.Scrams() {
+	for credential := range img.ScramCredentials() {
 		key, value := znode.EncodeScram(credential)
 		set(UserEntity(credential.Name), key, value)
 	}

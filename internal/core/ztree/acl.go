@@ -84,11 +84,11 @@ type aclChecker struct {
 }
 
 func newACLChecker(cfg *Config) aclChecker {
-	g := aclChecker{skipACL: cfg.SkipACL, schemes: cfg.Schemes}
-	if g.schemes == nil {
-		g.schemes = BuiltinSchemes{}
+	checker := aclChecker{skipACL: cfg.SkipACL, schemes: cfg.Schemes}
+	if checker.schemes == nil {
+		checker.schemes = BuiltinSchemes{}
 	}
-	return g
+	return checker
 }
 
 // permits reports whether acl gives any of perms to a connection with the identities ids.
@@ -101,11 +101,11 @@ func (g *aclChecker) permits(acl []jute.ACL, perms int32, ids []jute.ID) bool {
 			return true
 		}
 	}
-	return g.grants(acl, perms, ids)
+	return g.permitsByIdentity(acl, perms, ids)
 }
 
-// grants reports whether one of ids is a super user, or is named by an entry with any of perms.
-func (g *aclChecker) grants(acl []jute.ACL, perms int32, ids []jute.ID) bool {
+// permitsByIdentity reports whether one of ids is a super user, or is named by an entry with any of perms.
+func (g *aclChecker) permitsByIdentity(acl []jute.ACL, perms int32, ids []jute.ID) bool {
 	for _, identity := range ids {
 		if identity.Scheme == "super" {
 			return true
@@ -248,6 +248,6 @@ func (b BuiltinSchemes) ExpandsAuth(scheme string) bool {
 
 // PermitsByIdentity is like Permits, but ignores the rules that admit every client: world:anyone, an empty
 // ACL and skipACL.
-func (v *View) Grants(acl []jute.ACL, perms int32, ids []jute.ID) bool {
-	return v.aclChecker.grants(acl, perms, ids)
+func (v *View) PermitsByIdentity(acl []jute.ACL, perms int32, ids []jute.ID) bool {
+	return v.aclChecker.permitsByIdentity(acl, perms, ids)
 }

@@ -58,13 +58,13 @@ func parseAddress(s string) []byte {
 		}
 		return front
 	}
-	reloaded, ok := parseIPv6Groups(tail, true)
-	if !ok || len(front)+len(reloaded) > 14 {
+	back, ok := parseIPv6Groups(tail, true)
+	if !ok || len(front)+len(back) > 14 {
 		return nil
 	}
 	out := make([]byte, 16)
 	copy(out, front)
-	copy(out[16-len(reloaded):], reloaded)
+	copy(out[16-len(back):], back)
 	return out
 }
 

@@ -116,7 +116,7 @@ func TestPermits(t *testing.T) {
 		if got := v.Permits(c.acl, c.perms, c.ids); got != c.want {
 			t.Errorf("%+v: %v", c, got)
 		}
-		if got := v.Grants(c.acl, c.perms, c.ids); got != (c.want && !v.Permits(c.acl, c.perms, nil)) {
+		if got := v.PermitsByIdentity(c.acl, c.perms, c.ids); got != (c.want && !v.Permits(c.acl, c.perms, nil)) {
 			t.Errorf("%+v: granted by name: %v", c, got)
 		}
 	}

@@ -170,7 +170,7 @@ func (a *applier) create(c createArgs) {
 		return
 	}
 	n := &node{
-		genBits: t.newGenBits(), czxid: zxid, mzxid: zxid, pzxid: zxid,
+		generationAndFlags: t.currentGenerationBits(), czxid: zxid, mzxid: zxid, pzxid: zxid,
 		ctime: a.header.Time, mtime: a.header.Time, owner: c.owner, acl: t.acquireACL(c.acl),
 	}
 	n.setData(c.data)
@@ -241,7 +241,7 @@ func (a *applier) setData(path string, data []byte, version int32) {
 	oldSize := int64(n.data.size)
 	set := func(n *node) {
 		if a.hint.shared {
-			n.data, n.genBits = a.hint.data, n.genBits&^nullDataBit
+			n.data, n.generationAndFlags = a.hint.data, n.generationAndFlags&^nullDataBit
 		} else {
 			n.setData(data)
 			n.data.crc = a.hint.data.crc
@@ -278,7 +278,7 @@ func (a *applier) closeSession(paths []string) {
 	for _, p := range paths {
 		a.delete(p)
 	}
-	for _, p := range ephemeralsOf(a.tree.owned.m, &a.tree.types, id, "/") {
+	for _, p := range ephemeralsOf(a.tree.ephemeralIndex.m, &a.tree.types, id, "/") {
 		a.delete(p)
 	}
 	a.result.Code = jute.OK

@@ -32,7 +32,7 @@ func (l *Loader) Node(path string, d *jute.DataNode) error {
 		return nil // In a snapshot, "/" is not a znode but marks the end of the list of znodes.
 	}
 	n := &node{
-		genBits: t.newGenBits(), czxid: d.Stat.Czxid, mzxid: d.Stat.Mzxid,
+		generationAndFlags: t.currentGenerationBits(), czxid: d.Stat.Czxid, mzxid: d.Stat.Mzxid,
 		pzxid: d.Stat.Pzxid, ctime: d.Stat.Ctime, mtime: d.Stat.Mtime, owner: d.Stat.EphemeralOwner,
 		version: d.Stat.Version, cversion: d.Stat.Cversion, aversion: d.Stat.Aversion,
 	}
@@ -96,7 +96,7 @@ func (l *Loader) Finish(zxid Zxid) (*Tree, error) {
 	}
 	for _, path := range []string{systemPath, quotaPath, configPath} {
 		if lookup(t.root, path) == nil {
-			n := &node{genBits: t.newGenBits(), acl: t.acls.open}
+			n := &node{generationAndFlags: t.currentGenerationBits(), acl: t.acls.open}
 			if path == configPath {
 				n = t.newConfigNode()
 			}

@@ -20,7 +20,7 @@ type node struct {
 	ctime, mtime                int64
 	owner                       int64 // A session id, or the type of a special znode: see owner.go.
 	version, cversion, aversion int32 // cversion counts the children ever created, as on disk.
-	genBits                     uint32
+	generationAndFlags          uint32
 	acl                         *aclEntry
 	data                        nodeData
 	children                    *childMap // It is nil until the first child is created.
@@ -50,16 +50,16 @@ func (n *node) setData(data []byte) {
 
 // borrowData is setData without the copy. The node must be discarded before data changes.
 func (n *node) borrowData(data []byte) {
-	n.genBits &^= nullDataBit
+	n.generationAndFlags &^= nullDataBit
 	if data == nil {
-		n.genBits |= nullDataBit
+		n.generationAndFlags |= nullDataBit
 	}
 	n.data = newNodeData(jute.AsText(data))
 }
 
 // copyData returns a copy of the data, or nil if it is null.
 func (n *node) copyData() []byte {
-	if n.genBits&nullDataBit != 0 {
+	if n.generationAndFlags&nullDataBit != 0 {
 		return nil
 	}
 	return []byte(n.data.String())
@@ -214,7 +214,7 @@ func (n Node) Children() iter.Seq[string] {
 
 // AppendData appends the data as a jute buffer.
 func (n Node) AppendData(dst []byte) []byte {
-	if n.n.genBits&nullDataBit != 0 {
+	if n.n.generationAndFlags&nullDataBit != 0 {
 		return jute.AppendNull(dst)
 	}
 	return jute.AppendString(dst, n.n.data.String())

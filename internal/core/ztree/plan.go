@@ -245,11 +245,12 @@ const MaxExpandedACLBytes = 8 << 20
 
 // fixupACL returns the ACL to store, or nil if the request's ACL is invalid or expands too far.
 func (pl *requestPlan) fixupACL(acl []jute.ACL) []jute.ACL {
-	g := pl.planner.view.aclChecker
-	if pl.expandedACLBytes += g.expansionSize(acl, pl.req.Auth); pl.expandedACLBytes > MaxExpandedACLBytes {
+	checker := pl.planner.view.aclChecker
+	if pl.expandedACLBytes += checker.expansionSize(acl,
+	pl.req.Auth); pl.expandedACLBytes > MaxExpandedACLBytes {
 		return nil
 	}
-	return g.fixup(acl, pl.req.Auth)
+	return checker.fixup(acl, pl.req.Auth)
 }
 
 // planOp plans one operation, alone or as part of a multi. If the code is not OK, it has recorded no change.

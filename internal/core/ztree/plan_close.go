@@ -37,7 +37,7 @@ func (e *plannedEphemerals) forgetThrough(zxid Zxid) {
 func (pl *requestPlan) closeSession() jute.Record {
 	p, id := pl.planner, pl.req.Session
 	p.sessions.Close(id)
-	candidates := append(ephemeralsOf(p.view.owned, p.view.types, id, "/"), p.ephemerals.paths[id]...)
+	candidates := append(ephemeralsOf(p.view.ephemeralIndex, p.view.types, id, "/"), p.ephemerals.paths[id]...)
 	paths := candidates[:0]
 	for _, path := range candidates {
 		n, _ := p.plannedNode(path)

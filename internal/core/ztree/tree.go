@@ -35,7 +35,7 @@ type Tree struct {
 	aclKeys  cowMap[int64, *aclEntry]
 	sessions cowMap[SessionID, int32]
 	// ephemeralIndex holds the ephemeral, container and TTL znodes, by ephemeralIndexKey.
-	owned cowMap[string, struct{}]
+	ephemeralIndex cowMap[string, struct{}]
 
 	cachedView *View  // The latest View, or nil if the tree has changed since.
 	peek       View   // The View that Peek returns.
@@ -50,9 +50,9 @@ const maxGeneration = math.MaxUint32 >> 1
 // New returns a tree with only the root, /zookeeper and its two children.
 func New(cfg Config) *Tree {
 	t := newTree(cfg)
-	t.insert("", &node{genBits: t.newGenBits(), acl: t.acls.open})
-	t.insert(systemPath, &node{genBits: t.newGenBits(), acl: t.acls.open})
-	t.insert(quotaPath, &node{genBits: t.newGenBits(), acl: t.acls.open})
+	t.insert("", &node{generationAndFlags: t.currentGenerationBits(), acl: t.acls.open})
+	t.insert(systemPath, &node{generationAndFlags: t.currentGenerationBits(), acl: t.acls.open})
+	t.insert(quotaPath, &node{generationAndFlags: t.currentGenerationBits(), acl: t.acls.open})
 	t.insert(configPath, t.newConfigNode())
 	return t
 }
@@ -61,7 +61,7 @@ func New(cfg Config) *Tree {
 func (t *Tree) newConfigNode() *node {
 	readOnly := []jute.ACL{{Perms: jute.PermRead, ID: jute.ID{Scheme: "world", ID: "anyone"}}}
 	return &node{
-		genBits: t.newGenBits(), aversion: -1, acl: t.acquireACL(readOnly),
+		generationAndFlags: t.currentGenerationBits(), aversion: -1, acl: t.acquireACL(readOnly),
 	}
 }
 
@@ -69,7 +69,7 @@ func newTree(cfg Config) *Tree {
 	return &Tree{
 		cfg: cfg, types: ephemeralTypes{cfg.ExtendedTypes, cfg.Emulate353TTL}, aclChecker: newACLChecker(&cfg),
 		digests: digestCalculator{enabled: cfg.Digest}, acls: newACLTable(), aclKeys: newCowMap[int64, *aclEntry](),
-		sessions: newCowMap[SessionID, int32](), owned: newCowMap[string, struct{}](),
+		sessions: newCowMap[SessionID, int32](), ephemeralIndex: newCowMap[string, struct{}](),
 	}
 }
 
@@ -93,7 +93,7 @@ func (t *Tree) View() *View {
 	t.cachedView = &View{
 		cfg: &t.cfg, types: &t.types, aclChecker: &t.aclChecker, root: t.root, zxid: t.zxid, digest: t.digest,
 		nodes: t.nodes, ephemerals: t.ephemerals, dataSize: t.dataSize, quotaNodes: t.quotaNodes,
-		acls: t.aclKeys.share(), sessions: t.sessions.share(), owned: t.owned.share(),
+		acls: t.aclKeys.share(), sessions: t.sessions.share(), ephemeralIndex: t.ephemeralIndex.share(),
 	}
 	if t.generation++; t.generation == maxGeneration {
 		t.restartGenerations()
@@ -110,7 +110,7 @@ func (t *Tree) Peek() *View {
 	t.peek = View{
 		cfg: &t.cfg, types: &t.types, aclChecker: &t.aclChecker, root: t.root, zxid: t.zxid, digest: t.digest,
 		nodes: t.nodes, ephemerals: t.ephemerals, dataSize: t.dataSize, quotaNodes: t.quotaNodes,
-		acls: t.aclKeys.m, sessions: t.sessions.m, owned: t.owned.m,
+		acls: t.aclKeys.m, sessions: t.sessions.m, ephemeralIndex: t.ephemeralIndex.m,
 	}
 	return &t.peek
 }
@@ -125,7 +125,7 @@ func (t *Tree) restartGenerations() {
 // copySubtree copies a node and all its descendants into generation 0.
 func copySubtree(n *node) *node {
 	c := *n
-	c.genBits &= nullDataBit
+	c.generationAndFlags &= nullDataBit
 	if n.children != nil {
 		c.children = &childMap{m: n.children.m.Copy()}
 		n.children.m.Scan(func(name string, k *node) bool {
@@ -138,14 +138,14 @@ func copySubtree(n *node) *node {
 
 // currentGenerationBits returns the value of node.generationAndFlags for a new node: the current generation,
 // and no flag.
-func (t *Tree) newGenBits() uint32 { return t.generation << 1 }
+func (t *Tree) currentGenerationBits() uint32 { return t.generation << 1 }
 
-func (t *Tree) isMutable(n *node) bool { return n.genBits>>1 == t.generation }
+func (t *Tree) isMutable(n *node) bool { return n.generationAndFlags>>1 == t.generation }
 
 // mutableCopy returns a copy of n in the current generation.
 func (t *Tree) mutableCopy(n *node) *node {
 	c := *n
-	c.genBits = t.newGenBits() | n.genBits&nullDataBit
+	c.generationAndFlags = t.currentGenerationBits() | n.generationAndFlags&nullDataBit
 	return &c
 }
 
@@ -197,7 +197,7 @@ func (t *Tree) replaceWithCopy(path string) *node {
 		return nil
 	}
 	*n = *old
-	n.genBits = t.newGenBits() | old.genBits&nullDataBit
+	n.generationAndFlags = t.currentGenerationBits() | old.generationAndFlags&nullDataBit
 	return n
 }
 
@@ -270,23 +270,23 @@ func (t *Tree) updateTotals(path string, n *node, delta int) {
 		t.ephemerals += delta
 	}
 	if delta > 0 {
-		t.owned.mutable().Set(ownedKey(n.owner, path), struct{}{})
+		t.ephemeralIndex.mutable().Set(ephemeralIndexKey(n.owner, path), struct{}{})
 	} else {
-		t.owned.mutable().Delete(ownedKey(n.owner, path))
+		t.ephemeralIndex.mutable().Delete(ephemeralIndexKey(n.owner, path))
 	}
 }
 
 // ephemeralIndexKey returns a key that sorts by owner as a signed number, and then by path. Containers and
 // TTL znodes, whose owner values are negative, therefore come before the znodes of sessions with positive
 // ids.
-func ownedKey(owner int64, path string) string {
+func ephemeralIndexKey(owner int64, path string) string {
 	b := make([]byte, 0, 8+len(path))
-	return string(append(binary.BigEndian.AppendUint64(b, ownerRank(owner)), path...))
+	return string(append(binary.BigEndian.AppendUint64(b, sortableOwner(owner)), path...))
 }
 
-func ownerRank(owner int64) uint64 { return uint64(owner) ^ 1<<63 }
+func sortableOwner(owner int64) uint64 { return uint64(owner) ^ 1<<63 }
 
-func splitOwnedKey(key string) (owner int64, path string) {
+func splitEphemeralIndexKey(key string) (owner int64, path string) {
 	return int64(binary.BigEndian.Uint64([]byte(key[:8])) ^ 1<<63), key[8:]
 }
 

@@ -12,19 +12,19 @@ import (
 
 // View is an immutable state of the tree. Any number of goroutines may read it.
 type View struct {
-	cfg        *Config
-	types      *ephemeralTypes
-	aclChecker *aclChecker
-	root       *node
-	zxid       Zxid
-	digest     uint64
-	nodes      int
-	ephemerals int
-	dataSize   int64
-	quotaNodes int
-	acls       *btree.Map[int64, *aclEntry]
-	sessions   *btree.Map[SessionID, int32]
-	owned      *btree.Map[string, struct{}]
+	cfg            *Config
+	types          *ephemeralTypes
+	aclChecker     *aclChecker
+	root           *node
+	zxid           Zxid
+	digest         uint64
+	nodes          int
+	ephemerals     int
+	dataSize       int64
+	quotaNodes     int
+	acls           *btree.Map[int64, *aclEntry]
+	sessions       *btree.Map[SessionID, int32]
+	ephemeralIndex *btree.Map[string, struct{}]
 }
 
 // Zxid returns the zxid of the last transaction in the view.
@@ -69,7 +69,7 @@ func (v *View) Nodes() iter.Seq2[string, jute.DataNode] {
 		data := []byte{}
 		v.root.walk(nil, func(path []byte, n *node) bool {
 			d := jute.DataNode{ACL: n.acl.key, Stat: n.persisted()}
-			if n.genBits&nullDataBit == 0 {
+			if n.generationAndFlags&nullDataBit == 0 {
 				data = append(data[:0], n.data.String()...)
 				d.Data = data
 			}
@@ -131,7 +131,7 @@ func (v *View) Ephemerals(id SessionID, prefix string) []string {
 	if strings.TrimSpace(prefix) == "" {
 		prefix = "/"
 	}
-	return ephemeralsOf(v.owned, v.types, id, prefix)
+	return ephemeralsOf(v.ephemeralIndex, v.types, id, prefix)
 }
 
 func ephemeralsOf(m *btree.Map[string, struct{}], k *ephemeralTypes, id SessionID, prefix string) []string {
@@ -139,7 +139,7 @@ func ephemeralsOf(m *btree.Map[string, struct{}], k *ephemeralTypes, id SessionI
 	if k.sessionOf(int64(id)) != id {
 		return out
 	}
-	from := ownedKey(int64(id), prefix)
+	from := ephemeralIndexKey(int64(id), prefix)
 	m.Ascend(from, func(key string, _ struct{}) bool {
 		if !strings.HasPrefix(key, from) {
 			return false
@@ -157,8 +157,8 @@ func (v *View) EphemeralOwners() iter.Seq2[SessionID, []string] {
 		var last SessionID
 		var paths []string
 		more := true
-		v.owned.Scan(func(key string, _ struct{}) bool {
-			owner, path := splitOwnedKey(key)
+		v.ephemeralIndex.Scan(func(key string, _ struct{}) bool {
+			owner, path := splitEphemeralIndexKey(key)
 			id := v.types.sessionOf(owner)
 			if id == 0 {
 				return true
@@ -179,15 +179,15 @@ func (v *View) EphemeralOwners() iter.Seq2[SessionID, []string] {
 // DeadSessions returns the sessions that own ephemeral znodes but are not in the session table. It visits
 // only one znode of each owner.
 func (v *View) DeadSessions() (dead []SessionID) {
-	keys := v.owned.Iter()
+	keys := v.ephemeralIndex.Iter()
 	for more := keys.First(); more; {
-		owner, _ := splitOwnedKey(keys.Key())
+		owner, _ := splitEphemeralIndexKey(keys.Key())
 		if id := v.types.sessionOf(owner); id != 0 {
 			if _, alive := v.sessions.Get(id); !alive {
 				dead = append(dead, id)
 			}
 		}
-		more = owner < math.MaxInt64 && keys.Seek(ownedKey(owner+1, ""))
+		more = owner < math.MaxInt64 && keys.Seek(ephemeralIndexKey(owner+1, ""))
 	}
 	return dead
 }
@@ -196,8 +196,8 @@ func (v *View) DeadSessions() (dead []SessionID) {
 // deleteContainer request for each, which checks again that the znode has no children.
 func (v *View) ExpiredNodes(now int64, limit int) []string {
 	var out []string
-	v.owned.Scan(func(key string, _ struct{}) bool {
-		owner, path := splitOwnedKey(key)
+	v.ephemeralIndex.Scan(func(key string, _ struct{}) bool {
+		owner, path := splitEphemeralIndexKey(key)
 		if owner > 0 {
 			return false // All remaining keys belong to sessions.
 		}

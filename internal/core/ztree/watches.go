@@ -354,8 +354,8 @@ func (w *Watches) Restore(id WatcherID, v *View, r *jute.SetWatches, ids []jute.
 // each table.
 func (w *Watches) Count() int { return w.count }
 
-// CountOf returns the number of paths that a connection watches, so that the driver can limit it.
-func (w *Watches) CountOf(id WatcherID) int { return len(w.byID[id]) }
+// WatchedPathCount returns the number of paths that a connection watches, so that the driver can limit it.
+func (w *Watches) WatchedPathCount(id WatcherID) int { return len(w.byID[id]) }
 
 // CountUnwatched returns by how much WatchedPathCount and LongPathBytesOf would grow if the connection also
 // watched these paths.

@@ -77,8 +77,8 @@ func TestRestoreWatches(t *testing.T) {
 			t.Errorf("%s, type %d: %v", c.path, c.kind, code)
 		}
 	}
-	if w.Count() != 7 || w.CountOf(7) != 6 || w.CountOf(8) != 0 { // a persistent watch is in both of Apache's tables
-		t.Errorf("%d watches, %d and %d paths", w.Count(), w.CountOf(7), w.CountOf(8))
+	if w.Count() != 7 || w.WatchedPathCount(7) != 6 || w.WatchedPathCount(8) != 0 { // a persistent watch is in both of Apache's tables
+		t.Errorf("%d watches, %d and %d paths", w.Count(), w.WatchedPathCount(7), w.WatchedPathCount(8))
 	}
 }
 
@@ -121,12 +121,12 @@ func TestDropSome(t *testing.T) {
 		w.Add(2, path, WatchRecursive)
 	}
 	for steps, want := range []int{40, 30, 25} {
-		if more := w.DropSome(1, 10); more != (steps < 2) || w.Count() != want || w.CountOf(1) != want-25 {
-			t.Errorf("step %d: more %v, %d watches, %d of them 1's", steps, more, w.Count(), w.CountOf(1))
+		if more := w.DropSome(1, 10); more != (steps < 2) || w.Count() != want || w.WatchedPathCount(1) != want-25 {
+			t.Errorf("step %d: more %v, %d watches, %d of them 1's", steps, more, w.Count(), w.WatchedPathCount(1))
 		}
 	}
-	if w.DropSome(1, 10) || w.CountOf(2) != 25 || w.recursive != 25 {
-		t.Errorf("connection 2 has %d watches left", w.CountOf(2))
+	if w.DropSome(1, 10) || w.WatchedPathCount(2) != 25 || w.recursive != 25 {
+		t.Errorf("connection 2 has %d watches left", w.WatchedPathCount(2))
 	}
 }
 

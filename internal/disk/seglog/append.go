@@ -233,7 +233,7 @@ func (l *Log) addSegment(now int64, base batch.Offset) error {
 	l.segs.Store(&next)
 	l.createToolFiles(s)
 	if l.hasResetMarker {
-		l.endReset()
+		l.removeResetMarker()
 	}
 	return nil
 }
@@ -313,7 +313,7 @@ func (l *Log) Roll(now int64) error {
 // RollWithoutSnapshot is like Roll, for a caller that is about to delete all existing segments. It writes
 // neither index entries nor a producer snapshot, so it needs one inode and no disk block, and can succeed on
 // a full disk.
-func (l *Log) RollExpired(now int64) error {
+func (l *Log) RollWithoutSnapshot(now int64) error {
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	if err := l.prepareForChange(); err != nil || l.active() == nil || l.active().size.Load() == 0 {

@@ -84,7 +84,7 @@ func (s *segment) confirmsBaseOffset(h *handle, e indexEntry) (confirmed bool, e
 // lastBaseOffsetIsTooHigh reports whether a finished scan shows that damage has raised the base offset of the
 // log's last batch: the batch follows a gap, and without that gap it would end exactly at the end offset that
 // the clean shutdown recorded. This needs its own check, because no later batch exists that it could overlap.
-func (c *segmentScan) lastBaseIsRaised() bool {
+func (c *segmentScan) lastBaseOffsetIsTooHigh() bool {
 	return c.limit == math.MaxInt64 && c.l.verifyFrom == math.MaxInt64 && c.prev.size > 0 &&
 		c.gapPos == c.prev.pos && c.endBeforeGap+c.end-c.prev.base == c.l.EndOffset()
 }

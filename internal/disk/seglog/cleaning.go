@@ -65,7 +65,7 @@ type Cleaning struct {
 
 	l           *Log
 	segs        []*segment
-	chunk       int64
+	chunkBytes  int64
 	holeChanges int
 }
 
@@ -75,7 +75,7 @@ func (l *Log) StartCleaning(chunk int) (*Cleaning, error) {
 		return nil, err
 	}
 	l.mu.Lock()
-	c := &Cleaning{l: l, segs: l.segments(), chunk: int64(max(chunk, 1<<10)), holeChanges: l.holeChanges}
+	c := &Cleaning{l: l, segs: l.segments(), chunkBytes: int64(max(chunk, 1<<10)), holeChanges: l.holeChanges}
 	l.mu.Unlock()
 	for _, s := range c.segs {
 		if s.size.Load() < 0 {
@@ -100,9 +100,9 @@ func (c *Cleaning) Segments() []SegmentInfo {
 	return out
 }
 
-// Times returns the largest timestamp of segment i's first batch and of the whole segment. Either is -1 if
-// there is none.
-func (c *Cleaning) Times(i int) (first, largest int64, err error) {
+// Timestamps returns the largest timestamp of segment i's first batch and of the whole segment. Either is -1
+// if there is none.
+func (c *Cleaning) Timestamps(i int) (first, largest int64, err error) {
 	s := c.segs[i]
 	if largest, _, err = s.largestTimestamp(); err != nil {
 		return 0, 0, c.l.wrapErr("clean", err)
@@ -157,7 +157,7 @@ func (c *Cleaning) Walk(i int, from batch.Offset, fn func(b []byte) error) error
 	}
 	var visitErr error
 	next := s.base
-	at, err := walkChunks(h, pos, size, c.chunk, func(hd *header, b []byte) bool {
+	at, err := walkChunks(h, pos, size, c.chunkBytes, func(hd *header, b []byte) bool {
 		switch visitErr = batch.VerifyEntry(b); {
 		case visitErr != nil:
 		case hd.base < next || i+1 < len(c.segs) && hd.last >= c.segs[i+1].base:

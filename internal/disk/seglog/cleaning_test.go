@@ -130,7 +130,7 @@ func TestCompactionKeepsLatestRecordsAndOpenSlices(t *testing.T) {
 	if ms, err := round.Modified(2); err != nil || ms != 123_000 {
 		t.Errorf("modified %d, %v", ms, err)
 	}
-	if first, largest, err := round.Times(2); err != nil || first < 1000 || largest < first {
+	if first, largest, err := round.Timestamps(2); err != nil || first < 1000 || largest < first {
 		t.Errorf("times %d to %d, %v", first, largest, err)
 	}
 	if err := compact(l, 3); err != nil {

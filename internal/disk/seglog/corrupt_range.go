@@ -108,8 +108,8 @@ func (l *Log) recoverCorruptRange(h *handle, c *segmentScan, pos int64) (int64, 
 	}
 	// If damage has raised a base offset, c.end is too high, and synced data could seem to be unsynced. The
 	// offset before the gap decides then.
-	raised := c.outOfOrder && c.gapPos >= 0 && !l.mayBeUnsynced(c.endBeforeGap)
-	if l.mayBeUnsynced(c.end) && !raised {
+	baseTooHigh := c.outOfOrder && c.gapPos >= 0 && !l.mayBeUnsynced(c.endBeforeGap)
+	if l.mayBeUnsynced(c.end) && !baseTooHigh {
 		return truncateTail, l.logLostBatches(h, c, pos)
 	}
 	if c.outOfOrder {

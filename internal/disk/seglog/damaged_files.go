@@ -27,34 +27,34 @@ type Truncation struct {
 // TruncateAtDamage truncates a standalone log at the first batch that is damaged or out of sequence, even if
 // intact batches follow, which normal recovery refuses to do. All removed data is first saved in .damaged
 // files. The log must not be open. ok is false if the log has no damage.
-func TruncateAtDamage(fsys vfs.FS, parent string, tp TopicPartition) (c Truncation, ok bool, err error) {
+func TruncateAtDamage(fsys vfs.FS, parent string, tp TopicPartition) (result Truncation, ok bool, err error) {
 	dir := filepath.Join(parent, tp.String())
 	ents, err := fsys.ReadDir(dir)
 	if err != nil {
-		return c, false, err
+		return result, false, err
 	}
 	var later []string
 	for _, e := range ents {
 		base, suffix, isSegment := parseSegmentName(e.Name())
 		switch {
 		case !isSegment || suffix != suffixLog:
-		case c.File != "":
+		case result.File != "":
 			later = append(later, filepath.Join(dir, e.Name()))
 		default:
-			s := segmentCheck{file: filepath.Join(dir, e.Name()), nextBase: 1<<63 - 1, deep: true, dense: true}
-			s.end = max(base, c.End)
+			s := segmentCheck{file: filepath.Join(dir, e.Name()), nextBase: 1<<63 - 1, deep: true, rejectGaps: true}
+			s.end = max(base, result.End)
 			if err := s.walk(fsys); err != nil {
-				return c, false, err
+				return result, false, err
 			}
-			if c.End = s.end; s.pos < s.size {
-				c.File, c.Position = s.file, s.pos
+			if result.End = s.end; s.pos < s.size {
+				result.File, result.Position = s.file, s.pos
 			}
 		}
 	}
-	if c.File == "" {
-		return c, false, nil
+	if result.File == "" {
+		return result, false, nil
 	}
-	return c, true, c.saveAndTruncate(fsys, dir, later)
+	return result, true, result.saveAndTruncate(fsys, dir, later)
 }
 
 // saveAndTruncate renames the later segments to .damaged, newest first, copies the damaged segment, and syncs

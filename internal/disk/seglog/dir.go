@@ -325,7 +325,7 @@ func (l *Log) openExistingWithStart(
 	start batch.Offset, hasStart bool, recoveryPoint batch.Offset, hasRecoveryPoint bool,
 ) error {
 	l.start.Store(int64(start))
-	if !hasStart && (l.Tiered() || l.spec.policyUnknown) {
+	if !hasStart && (l.Tiered() || l.spec.topicConfigUnknown) {
 		start = l.assumedLogStart()
 	}
 	l.leaderStart.Store(&start) // While a tiered log loads, it keeps the epochs from this offset on.
@@ -499,17 +499,17 @@ func (d *Dir) eraseStaleCheckpointEntries(l *Log) error {
 
 // DeleteUnopened deletes a log that is on disk and not open, as Log.Delete does.
 func (d *Dir) DeleteUnopened(topic string, partition int32) error {
-	_, err := d.retireLog(TopicPartition{topic, partition}, suffixDirDelete)
+	_, err := d.renameToDeletedOrStray(TopicPartition{topic, partition}, suffixDirDelete)
 	return err
 }
 
 // RenameToStray renames the folder of a log that is on disk and not open to end in -stray, and returns its
 // new path.
 func (d *Dir) RenameToStray(topic string, partition int32) (path string, err error) {
-	return d.retireLog(TopicPartition{topic, partition}, suffixDirStray)
+	return d.renameToDeletedOrStray(TopicPartition{topic, partition}, suffixDirStray)
 }
 
-func (d *Dir) retireLog(tp TopicPartition, suffix string) (path string, err error) {
+func (d *Dir) renameToDeletedOrStray(tp TopicPartition, suffix string) (path string, err error) {
 	// The log may still be open because its Delete failed on a full disk. It is then renamed through the Log,
 	// because the retry of that Delete would fail if the folder were gone.
 	if l := d.Log(tp.Topic, tp.Partition); l != nil {

@@ -53,9 +53,9 @@ func SaveDoubts(fsys vfs.FS, dir string, doubts Doubts) error {
 	return SaveOffsets(fsys, name, entries)
 }
 
-// DoubtAll records that every log in a directory is in doubt. It writes an empty file, so it works on a full
-// disk.
-func DoubtAll(fsys vfs.FS, dir string) error {
+// MarkAllInDoubt records that every log in a directory is in doubt. It writes an empty file, so it works on a
+// full disk.
+func MarkAllInDoubt(fsys vfs.FS, dir string) error {
 	if err := vfs.WriteInPlace(fsys, filepath.Join(dir, fileDoubt), nil, true); err != nil {
 		return err
 	}

@@ -24,7 +24,7 @@ func TestDoubtsSurviveAPowerLoss(t *testing.T) {
 	err := seglog.SaveDoubts(disk, "/", doubts)
 	disk = disk.AfterPowerLoss(0)
 	check(err, doubts, false)
-	err = seglog.DoubtAll(disk, "/")
+	err = seglog.MarkAllInDoubt(disk, "/")
 	disk = disk.AfterPowerLoss(0)
 	check(err, nil, true)
 	check(vfs.WriteFile(disk, "/.kalda_doubt", []byte("7\nunknown\n")), nil, true)

@@ -288,7 +288,7 @@ type segmentCheck struct {
 	// MaxInt64. Checksums are verified from recoveryPoint on.
 	end, nextBase, recoveryPoint batch.Offset
 	deep                         bool  // Verify the checksums before recoveryPoint too.
-	dense                        bool  // A gap in the offsets counts as damage.
+	rejectGaps                   bool  // A gap in the offsets counts as damage.
 	size, pos                    int64 // the file's size, and the position after the last valid batch
 	problem                      error // what is wrong at pos
 }
@@ -311,7 +311,7 @@ func (s *segmentCheck) damageKind(fsys vfs.FS) (DamageKind, error) {
 // accept reports whether a batch can follow the batches so far, and advances end if so.
 func (s *segmentCheck) accept(h *header) bool {
 	if h.last < s.nextBase && h.last >= s.end && (h.magic != 2 || h.base >= s.end) &&
-		!(s.dense && h.base > s.end) {
+		!(s.rejectGaps && h.base > s.end) {
 		s.end = h.last + 1
 		return true
 	}

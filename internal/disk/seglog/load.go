@@ -400,7 +400,7 @@ func (l *Log) loadSegments() (end batch.Offset, err error) {
 			l.segs.Store(&kept)
 			return end, l.renameToDamaged(segs[i+1:])
 		}
-		if sealed && end < next && l.mayBeUnsynced(end) && l.spec.policyUnknown && l.CleanedOffset() < 0 {
+		if sealed && end < next && l.mayBeUnsynced(end) && l.spec.topicConfigUnknown && l.CleanedOffset() < 0 {
 			return 0, errAmbiguousGap
 		}
 		if sealed {
@@ -421,7 +421,7 @@ func (l *Log) compactionExplainsGap(end batch.Offset) bool {
 	if l.dir.standalone || end < l.CleanedOffset() {
 		return true
 	}
-	if !l.cfg.Load().Compact && !l.spec.policyUnknown && l.CleanedOffset() < 0 {
+	if !l.cfg.Load().Compact && !l.spec.topicConfigUnknown && l.CleanedOffset() < 0 {
 		return false
 	}
 	l.dir.mu.Lock()

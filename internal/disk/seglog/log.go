@@ -42,7 +42,7 @@ type Spec struct {
 
 	// topicConfigUnknown is set if Config holds defaults and not the topic's configuration. The log may then be
 	// compacted or tiered although Config does not say so.
-	policyUnknown bool
+	topicConfigUnknown bool
 }
 
 // Log is one partition's log. An open log is not loaded until ensureLoaded has read its files. A loaded log

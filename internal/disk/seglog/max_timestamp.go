@@ -191,7 +191,7 @@ func (s *segment) rememberMaxTime() {
 
 // correctDamagedTimestamp replaces the timestamp in header b with that of formerMaxEntry, if the entry names
 // this batch and the batch fails its checksum. The file is not changed.
-func (s *segment) overruleDamagedTimestamp(h *handle, b *header) {
+func (s *segment) correctDamagedTimestamp(h *handle, b *header) {
 	indexed, at := s.formerMaxEntry.key, s.base+batch.Offset(s.formerMaxEntry.val)
 	if indexed >= 0 && at >= b.base && at <= b.last && indexed != b.maxTimestamp {
 		if intact, err := checksumMatches(h, b); !intact && err == nil {

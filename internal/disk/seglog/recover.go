@@ -117,7 +117,7 @@ func (l *Log) scanFrom(h *handle, s *segment, nextBase batch.Offset, pos int64, 
 		if pos, err = c.acceptBatches(h, pos, r); err != nil {
 			return c.end, false, err
 		}
-		if pos == size && c.lastBaseIsRaised() {
+		if pos == size && c.lastBaseOffsetIsTooHigh() {
 			if err := errors.Join(l.writeBaseOffset(h, s.filePath(suffixLog), c.gapPos, c.endBeforeGap),
 				s.clearIndexes()); err != nil {
 				return 0, false, err
@@ -157,7 +157,7 @@ func (c *segmentScan) acceptBatches(h *handle, pos int64, r scanRules) (int64, e
 	size := c.s.size.Load()
 	pos, err := walk(h, pos, size, func(b *header) bool {
 		c.sawFormat2 = c.sawFormat2 && !isIntactLegacy(h, b)
-		c.s.overruleDamagedTimestamp(h, b)
+		c.s.correctDamagedTimestamp(h, b)
 		return r.trust(b) && c.accept(b)
 	})
 	if err != nil || pos == size || !r.verify {

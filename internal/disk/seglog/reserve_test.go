@@ -86,7 +86,7 @@ func TestSegmentsAreDeletedOnAFullDisk(t *testing.T) {
 	if err := l.Roll(0); !LacksSpace(err) {
 		t.Fatal(err)
 	}
-	err := l.RollExpired(0)
+	err := l.RollWithoutSnapshot(0)
 	if _, errDelete := l.DeleteBefore(180); errors.Join(err, errDelete) != nil {
 		t.Fatal(err, errDelete)
 	}

@@ -85,7 +85,7 @@ func (w *Rewriting) Append(b []byte) error {
 		w.last().indexBatch(&h, cfg.IndexIntervalBytes)
 		w.buf = append(w.buf, b[:h.size]...)
 		b = b[h.size:]
-		if int64(len(w.buf)) >= w.c.chunk {
+		if int64(len(w.buf)) >= w.c.chunkBytes {
 			if err := w.writeBuffer(); err != nil {
 				return err
 			}
@@ -129,7 +129,7 @@ func (w *Rewriting) writeBuffer() error {
 
 // AppendAborted adds an aborted transaction to the new segment's transaction index. The transaction's abort
 // marker was just appended, or is about to be.
-func (w *Rewriting) Aborted(t AbortedTxn) error {
+func (w *Rewriting) AppendAborted(t AbortedTxn) error {
 	s := w.last()
 	return w.c.l.wrapErr("clean", s.txn.add(s, t))
 }

@@ -283,7 +283,7 @@ func (w *Rewriting) copyReplacingHole(hole *HoleError, entries []byte, stale []A
 			b, entries = entries, nil
 		}
 		for writeErr = w.Append(b); writeErr == nil && len(aborted) > 0 && aborted[0].Last <= hd.last; {
-			writeErr, aborted = w.Aborted(aborted[0]), aborted[1:]
+			writeErr, aborted = w.AppendAborted(aborted[0]), aborted[1:]
 		}
 		return writeErr == nil
 	})

@@ -26,7 +26,7 @@ func (l *Log) LogStart() batch.Offset {
 
 // dropDeletedEpochs removes the leader epochs before the log start. The caller holds mu.
 func (l *Log) dropDeletedEpochs() {
-	if l.spec.policyUnknown { // The log may be tiered.
+	if l.spec.topicConfigUnknown { // The log may be tiered.
 		l.epochs.truncateStart(l.LeaderStart())
 	} else {
 		l.epochs.truncateStart(l.LogStart())
@@ -87,8 +87,8 @@ func (l *Log) RestartAfter(prefix *RemotePrefix, o batch.Offset) error {
 	return l.wrapErr("restart after the remote segments", err)
 }
 
-// writePrefix replaces the epochs and the producer snapshots, durably. The caller holds mu.
-func (l *Log) writePrefix(prefix *RemotePrefix, o batch.Offset) error {
+// writeRemotePrefix replaces the epochs and the producer snapshots, durably. The caller holds mu.
+func (l *Log) writeRemotePrefix(prefix *RemotePrefix, o batch.Offset) error {
 	if err := l.dropSnapshots(func(x batch.Offset) bool { return x != o }); err != nil {
 		return err
 	}

@@ -260,7 +260,7 @@ func (l *Log) resetFiles(segs []*segment, o batch.Offset, prefix *RemotePrefix) 
 	if err := l.dir.lowerCheckpoints(l); err != nil {
 		return err
 	}
-	l.endReset()
+	l.removeResetMarker()
 	return nil
 }
 
@@ -268,7 +268,7 @@ func (l *Log) resetFiles(segs []*segment, o batch.Offset, prefix *RemotePrefix) 
 // caller holds mu.
 func (l *Log) resetDerivedFiles(o batch.Offset, prefix *RemotePrefix) error {
 	if prefix != nil {
-		return l.writePrefix(prefix, o)
+		return l.writeRemotePrefix(prefix, o)
 	}
 	err := l.dropSnapshotsAfter(NoOffset)
 	if err == nil && len(l.epochs.entries()) > 0 {
@@ -277,8 +277,8 @@ func (l *Log) resetDerivedFiles(o batch.Offset, prefix *RemotePrefix) error {
 	return err
 }
 
-// endReset removes fileResetting from a folder that has a segment again. The caller holds mu.
-func (l *Log) endReset() {
+// removeResetMarker removes fileResetting from a folder that has a segment again. The caller holds mu.
+func (l *Log) removeResetMarker() {
 	l.hasResetMarker = false
 	_ = l.dir.fs.Remove(l.filePath(fileResetting)) // If this fails, the next startup removes it.
 }

@@ -41,7 +41,7 @@ func (d *Dir) recoverUnopened(tp TopicPartition) error {
 	folder, future := d.unopenedFutures[tp]
 	d.mu.Unlock()
 	l, err := d.open(Spec{
-		Topic: tp.Topic, Partition: tp.Partition, Config: DefaultConfig(), policyUnknown: true,
+		Topic: tp.Topic, Partition: tp.Partition, Config: DefaultConfig(), topicConfigUnknown: true,
 		Producers: func(batch.Offset) []byte { return nil }, // The log's next owner replays the producer state.
 	}, future)
 	if err != nil {

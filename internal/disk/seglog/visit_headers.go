@@ -176,10 +176,10 @@ func (w *headerWalk) visitPending(following batch.Offset) (ok bool, err error) {
 // setPending makes a batch the pending one, unless it is damaged.
 func (w *headerWalk) setPending(hd *header, b []byte) (ok bool, err error) {
 	control := hd.magic == 2 && batch.View(b).Control()
-	firstOld := hd.magic != 2 && hd.size >= batch.HeaderSize && (w.pending.size == 0 || w.pending.magic == 2)
+	firstLegacy := hd.magic != 2 && hd.size >= batch.HeaderSize && (w.pending.size == 0 || w.pending.magic == 2)
 	w.pending = header{}
-	deleted := hd.magic == 2 && hd.last >= w.next && hd.base < w.log.StartOffset() && w.uses(b)
-	if control || firstOld || deleted || hd.magic == 2 && hd.size <= maxMarkerSize {
+	beforeStart := hd.magic == 2 && hd.last >= w.next && hd.base < w.log.StartOffset() && w.uses(b)
+	if control || firstLegacy || beforeStart || hd.magic == 2 && hd.size <= maxMarkerSize {
 		if ok, err = w.verify(hd); !ok {
 			return false, err
 		}

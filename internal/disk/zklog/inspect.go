@@ -290,8 +290,8 @@ func (in *inspection) replay(r Restorer) error {
 	case len(in.required) > 0:
 		return in.missingRequiredError("")
 	}
-	for _, c := range in.tornTails {
-		in.warn("%s: offset %d: torn tail, not replayed (%s)", c.file.path, c.offset, c.reason)
+	for _, point := range in.tornTails {
+		in.warn("%s: offset %d: torn tail, not replayed (%s)", point.file.path, point.offset, point.reason)
 	}
 	return nil
 }
@@ -322,8 +322,8 @@ func (in *inspection) missingRequiredError(badLog string) error {
 func (in *inspection) missingHistoryError(evidence, badLog string) error {
 	where := in.store.logDir
 	if n := len(in.tornTails); n > 0 {
-		c := in.tornTails[n-1]
-		where = fmt.Sprintf("%s: offset %d: %s", c.file.path, c.offset, c.reason)
+		point := in.tornTails[n-1]
+		where = fmt.Sprintf("%s: offset %d: %s", point.file.path, point.offset, point.reason)
 	}
 	return fmt.Errorf("%s: transactions from %v on are missing (%s): %w; check dataDir and dataLogDir, and %s%s",
 		where, in.LastZxid+1, strings.Join(append([]string{evidence}, in.Warnings...), "; "), ErrCorrupt,

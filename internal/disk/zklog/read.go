@@ -99,19 +99,19 @@ func (r *Reader) openNextFile() bool {
 // Damage and I/O errors set r.err.
 func (r *Reader) finishFile(cause error) {
 	defer r.closeFile()
-	d := &unreadableRecord{r.pos, "found zeros where a record was expected"}
+	unreadable := &unreadableRecord{r.pos, "found zeros where a record was expected"}
 	if cause == nil && r.pos > fileHeaderSize {
 		var clean bool
 		if clean, r.err = r.window.endsCleanlyAt(r.pos); clean || r.err != nil {
 			return
 		}
-	} else if cause != nil && !errors.As(cause, &d) {
+	} else if cause != nil && !errors.As(cause, &unreadable) {
 		r.err = cause
 		return
 	}
-	c := truncationPoint{file: r.current, unreadableRecord: *d}
-	if r.err = r.window.checkTornTail(&c); r.err == nil {
-		r.tornTails = append(r.tornTails, c)
+	point := truncationPoint{file: r.current, unreadableRecord: *unreadable}
+	if r.err = r.window.checkTornTail(&point); r.err == nil {
+		r.tornTails = append(r.tornTails, point)
 	}
 }
 

@@ -66,15 +66,15 @@ func (s *Store) repair(found *inspection) (err error) {
 			return err
 		}
 	}
-	for _, c := range found.tornTails {
-		if c.recordsEnd > 0 {
-			path, err := s.saveTornTail(c)
+	for _, point := range found.tornTails {
+		if point.recordsEnd > 0 {
+			path, err := s.saveTornTail(point)
 			if err != nil {
 				return err
 			}
 			found.warn("the unsynced records after the torn record are saved in %s", path)
 		}
-		if err := s.truncateLog(c.file, c.offset); err != nil {
+		if err := s.truncateLog(point.file, point.offset); err != nil {
 			return err
 		}
 	}
@@ -92,14 +92,14 @@ func (s *Store) repair(found *inspection) (err error) {
 }
 
 // saveTornTail copies a torn tail, which is at most one batch, to a new file, and returns its path.
-func (s *Store) saveTornTail(c truncationPoint) (string, error) {
-	w, err := openWindow(s.fs, c.file.path)
+func (s *Store) saveTornTail(point truncationPoint) (string, error) {
+	w, err := openWindow(s.fs, point.file.path)
 	if err != nil {
 		return "", err
 	}
 	defer w.f.Close()
-	tail, readErr := w.read(c.offset, int(c.recordsEnd-c.offset))
-	path, err := s.unusedPath(filepath.Join(s.logDir, "torn."+c.file.name+"."))
+	tail, readErr := w.read(point.offset, int(point.recordsEnd-point.offset))
+	path, err := s.unusedPath(filepath.Join(s.logDir, "torn."+point.file.name+"."))
 	if err := errors.Join(readErr, err); err != nil {
 		return "", err
 	}

@@ -27,8 +27,8 @@ func (w *fileWindow) endsCleanlyAt(pos int64) (bool, error) {
 //     sets point.recordsEnd, and Recover saves them.
 //   - Apache's server writes no sync markers. Without one, the record is torn only if no valid record follows
 //     it.
-func (w *fileWindow) checkTornTail(c *truncationPoint) error {
-	end, err := w.dataEnd(c.offset)
+func (w *fileWindow) checkTornTail(point *truncationPoint) error {
+	end, err := w.dataEnd(point.offset)
 	if err != nil || end <= fileHeaderSize {
 		return err
 	}
@@ -36,16 +36,16 @@ func (w *fileWindow) checkTornTail(c *truncationPoint) error {
 	if err != nil {
 		return err
 	}
-	next, err := w.findValidRecord(max(c.offset+1, fileHeaderSize), end)
+	next, err := w.findValidRecord(max(point.offset+1, fileHeaderSize), end)
 	switch {
 	case err != nil:
 		return err
-	case hasMarker && c.offset < synced, !hasMarker && c.offset < fileHeaderSize:
-		return corruptError(c.file.path, c.offset, "%s", c.reason)
+	case hasMarker && point.offset < synced, !hasMarker && point.offset < fileHeaderSize:
+		return corruptError(point.file.path, point.offset, "%s", point.reason)
 	case !hasMarker && next >= 0:
-		return corruptError(c.file.path, c.offset, "%s, and valid records follow at offset %d", c.reason, next)
+		return corruptError(point.file.path, point.offset, "%s, and valid records follow at offset %d", point.reason, next)
 	case next >= 0:
-		c.recordsEnd = end
+		point.recordsEnd = end
 	}
 	return nil
 }

@@ -112,13 +112,13 @@ type configJSON struct {
 }
 
 // Encode writes version 1.
-func (c Config) Encode() []byte { return c.EncodeLike(nil) }
+func (c Config) Encode() []byte { return c.EncodeInOrderOf(nil) }
 
 // EncodeInOrderOf is like Encode, but writes the keys in the order that KeysInOrderOf returns. That order
 // shows in the output of tools.
-func (c Config) EncodeLike(model []byte) []byte {
+func (c Config) EncodeInOrderOf(model []byte) []byte {
 	var pairs [][]byte
-	for _, key := range c.KeysLike(model) {
+	for _, key := range c.KeysInOrderOf(model) {
 		pairs = append(pairs, fmt.Appendf(nil, "%s:%s", encodeJSON(key), encodeJSON(c[key])))
 	}
 	return fmt.Appendf(nil, `{"version":1,"config":{%s}}`, bytes.Join(pairs, []byte(",")))
@@ -126,7 +126,7 @@ func (c Config) EncodeLike(model []byte) []byte {
 
 // KeysInOrderOf returns the keys in the order in which they occur, in quotes, in the text model. The keys
 // that do not occur there follow, sorted.
-func (c Config) KeysLike(model []byte) []string {
+func (c Config) KeysInOrderOf(model []byte) []string {
 	position := func(key string) uint { return uint(bytes.Index(model, []byte(`"`+key+`"`))) }
 	return slices.SortedFunc(maps.Keys(c), func(a, b string) int {
 		return cmp.Or(cmp.Compare(position(a), position(b)), strings.Compare(a, b))

@@ -82,8 +82,9 @@ func ConsumerOffsetPath(group, topic string, partition int32) string {
 	return ConsumersPath + "/" + group + "/offsets/" + topic + "/" + strconv.Itoa(int(partition))
 }
 
-// Parents returns the empty znodes that every broker creates when it starts, each after its own parent.
-func Parents() []string {
+// BrokerStartupPaths returns the empty znodes that every broker creates when it starts, each after its own
+// parent.
+func BrokerStartupPaths() []string {
 	paths := []string{
 		ConsumersPath, "/cluster", "/brokers", BrokersPath, TopicsPath, BrokerSequencePath, "/admin",
 		DeleteTopicsPath, ISRChangesPath, LogDirEventsPath, ProducerIDBlockPath, ConfigPath, ConfigChangesPath,

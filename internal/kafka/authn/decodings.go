@@ -39,7 +39,7 @@ func (s settings) utf8Users(users sasl.Passwords) sasl.Passwords {
 		if written := textfile.UTF8Reading(name); written != name && s.IsReadAsLatin1(setting.SASLJAASConfig) {
 			s.log.Warn("a user's name outside ASCII is read only as Latin-1, as in Apache Kafka. Release 0.2.0 "+
 				`read it as UTF-8; to keep that meaning, write each such character as \uXXXX`,
-				"key", s.Spelling(setting.SASLJAASConfig), "written", written, "user", name)
+				"key", s.PrefixedKey(setting.SASLJAASConfig), "written", written, "user", name)
 		}
 	}
 	return others

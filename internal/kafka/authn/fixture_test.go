@@ -96,7 +96,7 @@ func login(mechanism, module string) string {
 }
 
 func (f *fixture) load(protocol string, settings ...string) error {
-	load := config.Embedded
+	load := config.BuiltIn
 	if f.text != "" {
 		load = func(_ string, overrides []string) (*config.Server, config.Warnings, error) {
 			return config.Parse("f", f.text, overrides)

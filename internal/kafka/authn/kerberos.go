@@ -25,7 +25,7 @@ func (s settings) kerberosServer(module jaas.Module) (func() sasl.Exchange, erro
 	s.Scope = s.OnListener(s.listener) // Apache Kafka does not read the rules under the mechanism's prefix.
 	rules, err := kerberos.ParseRules(s.List(rulesKey), acceptor.DefaultRealm())
 	if err != nil {
-		return nil, fmt.Errorf("%s: %w", s.Spelling(rulesKey), err)
+		return nil, fmt.Errorf("%s: %w", s.PrefixedKey(rulesKey), err)
 	}
 	return func() sasl.Exchange {
 		exchange := acceptor.Start()

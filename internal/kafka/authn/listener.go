@@ -66,11 +66,11 @@ func (n *Node) server(
 		}
 		if err != nil {
 			err = s.onMechanism(name).hideProvided(err)
-			return nil, fmt.Errorf("%s in %s: %w", name, s.Spelling(setting.SASLEnabledMechanisms), err)
+			return nil, fmt.Errorf("%s in %s: %w", name, s.PrefixedKey(setting.SASLEnabledMechanisms), err)
 		}
 	}
 	if len(server.Mechanisms) == 0 {
-		return nil, errors.New(s.Spelling(setting.SASLEnabledMechanisms) + " is empty, or has no mechanism that this listener can offer")
+		return nil, errors.New(s.PrefixedKey(setting.SASLEnabledMechanisms) + " is empty, or has no mechanism that this listener can offer")
 	}
 	l.keepSessionLimits(server)
 	return server, nil
@@ -83,11 +83,11 @@ func (server *serverSecurity) addTLS(s settings, p *certs.Provider) error {
 	// For HTTPS: the start only warns of an invalid value under listener.name.http., which is no listener's.
 	clientAuth := setting.SSLClientAuth
 	if err := s.Key(clientAuth.Name()).Check(s.String(clientAuth)); err != nil {
-		return fmt.Errorf("%s: %w", s.Spelling(clientAuth), err)
+		return fmt.Errorf("%s: %w", s.PrefixedKey(clientAuth), err)
 	}
 	rules, err := ParseMappingRules(s.String(setting.SSLPrincipalMappingRules))
 	if err != nil {
-		return fmt.Errorf("%s: %w", s.Spelling(setting.SSLPrincipalMappingRules), err)
+		return fmt.Errorf("%s: %w", s.PrefixedKey(setting.SSLPrincipalMappingRules), err)
 	}
 	server.TLS = p.ServerConfig()
 	server.CertificateUser = func(c *x509.Certificate) (string, error) {
@@ -151,7 +151,7 @@ func (n *Node) scram(mechanism string) sasl.Scram {
 		id, hash = meta.ScramSHA512, sha512.New
 	}
 	return sasl.Scram{Hash: hash, Token: n.delegationToken, User: func(name string) *sasl.Credential {
-		c := n.cfg.Image().Scram(name, id)
+		c := n.cfg.Image().ScramCredential(name, id)
 		if c == nil {
 			return nil
 		}

@@ -105,7 +105,7 @@ func (n *Node) addLink(name string, mechanismKey setting.String) {
 	}
 	l.mechanismKey = mechanismKey
 	l.client = &Client{
-		Network: transport.NewRotator(n.cfg.Network), log: obs.RateLimited(n.cfg.Log.With("listener", name)),
+		Network: transport.NewAddressRotator(n.cfg.Network), log: obs.RateLimited(n.cfg.Log.With("listener", name)),
 	}
 }
 

@@ -73,7 +73,7 @@ func (n *Node) tokenValidator(
 	if v.Keys = n.keySets[source]; v.Keys == nil {
 		refresh := s.Duration(setting.SASLOAuthBearerJWKSEndpointRefreshMs)
 		if v.Keys, err = oauth.LoadKeySet(ctx, endpoint, refresh, s.log); err != nil {
-			return nil, fmt.Errorf("%s: %w", s.Spelling(setting.SASLOAuthBearerJWKSEndpointURL), err)
+			return nil, fmt.Errorf("%s: %w", s.PrefixedKey(setting.SASLOAuthBearerJWKSEndpointURL), err)
 		}
 		n.keySets[source] = v.Keys
 	}
@@ -84,7 +84,7 @@ func (n *Node) tokenValidator(
 func (s settings) endpoint(key setting.String, options map[string]string) (e oauth.Endpoint, err error) {
 	e.URL, err = url.Parse(s.String(key))
 	if err != nil || !slices.Contains([]string{"http", "https", "file"}, e.URL.Scheme) {
-		return e, fmt.Errorf("%s must be an http, https or file URL", s.Spelling(key))
+		return e, fmt.Errorf("%s must be an http, https or file URL", s.PrefixedKey(key))
 	}
 	transport := &http.Transport{DisableKeepAlives: true}
 	if transport.Proxy, err = oauth.Proxy(e.URL, s.properties); err != nil && !e.IsFile() {
@@ -121,7 +121,7 @@ func (s settings) checkAllowed(key setting.String, list string) error {
 	property := "org.apache.kafka.sasl.oauthbearer.allowed." + list
 	allowed, restricted := s.properties[property]
 	if value := s.String(key); restricted && value != "" && !slices.Contains(schema.ParseList(allowed), value) {
-		return fmt.Errorf("the value of %s is not in -D%s", s.Spelling(key), property)
+		return fmt.Errorf("the value of %s is not in -D%s", s.PrefixedKey(key), property)
 	}
 	return nil
 }
@@ -217,7 +217,7 @@ func (s settings) assertionSource() (oauth.Source, error) {
 	if path := s.String(template); path != "" {
 		text, err := oauth.ReadFile(path)
 		if err := cmp.Or(err, json.Unmarshal(text, &parts)); err != nil {
-			return nil, fmt.Errorf("%s: %w", s.Spelling(template), err)
+			return nil, fmt.Errorf("%s: %w", s.PrefixedKey(template), err)
 		}
 	}
 	a := &oauth.Assertion{
@@ -231,7 +231,7 @@ func (s settings) assertionSource() (oauth.Source, error) {
 		},
 	}
 	if _, err := a.Sign(context.Background()); err != nil {
-		return nil, fmt.Errorf("%s: %w", s.Spelling(key), err)
+		return nil, fmt.Errorf("%s: %w", s.PrefixedKey(key), err)
 	}
 	return a.Sign, nil
 }

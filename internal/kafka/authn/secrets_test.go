@@ -186,7 +186,7 @@ func TestNoSecretIsShownFromOtherSources(t *testing.T) {
 	key := "-----BEGIN PRIVATE KEY----- " + marker
 	t.Setenv("KALDA_TEST_KEY", key)
 	const providers = "config.providers=env\nconfig.providers.env.class=org.apache.kafka.common.config.provider.EnvVarConfigProvider\n"
-	server, _, err := config.Embedded("data", nil)
+	server, _, err := config.BuiltIn("data", nil)
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -194,7 +194,7 @@ func TestNoSecretIsShownFromOtherSources(t *testing.T) {
 		messages, pages := kafka.load(t, providers+name+"=${env:KALDA_TEST_KEY}")
 		expectHidden(t, "a provider for "+name, messages, pages)
 
-		_, warnings, err := config.Embedded("data", []string{name + "=" + key})
+		_, warnings, err := config.BuiltIn("data", []string{name + "=" + key})
 		expectHidden(t, "--override "+name, fmt.Sprint(warnings, err))
 
 		dynamic := map[string]string{name: key, "listener.name.x." + name: key}
@@ -203,7 +203,7 @@ func TestNoSecretIsShownFromOtherSources(t *testing.T) {
 		expectHidden(t, "kafka-configs "+name, string(described), fmt.Sprint(refusal))
 	}
 	for _, name := range []string{"ssl.keyStore.location", "ssl.protocol", "snapCount", "unknown"} {
-		z, warnings, err := zoocfg.Embedded("data", "-Dzookeeper."+name+"="+secretsByForm[2])
+		z, warnings, err := zoocfg.BuiltIn("data", "-Dzookeeper."+name+"="+secretsByForm[2])
 		if expectHidden(t, "-D"+name, fmt.Sprint(warnings, err)); err == nil {
 			expectHidden(t, "-D"+name, fmt.Sprint(z.Settings()))
 		}

@@ -47,7 +47,7 @@ func (s settings) oneOf(key setting.String, supported ...string) error {
 	if config.BrokerKey(key.Name()).Type == config.Class {
 		advice = "Kalda cannot load Java classes; " + advice
 	}
-	return fmt.Errorf("%s=%s is not supported: %s", s.Spelling(key), value, advice)
+	return fmt.Errorf("%s=%s is not supported: %s", s.PrefixedKey(key), value, advice)
 }
 
 // builtIn are Apache's classes for one mechanism.
@@ -103,7 +103,7 @@ func (s settings) inlineJAASKey(mechanism string) string {
 
 func (s settings) hasInlineJAAS(mechanism string) bool {
 	return s.String(setting.SASLJAASConfig) != "" &&
-		s.Spelling(setting.SASLJAASConfig) == s.inlineJAASKey(mechanism)
+		s.PrefixedKey(setting.SASLJAASConfig) == s.inlineJAASKey(mechanism)
 }
 
 // loginModules returns the JAAS entry of a mechanism, in Apache's order: sasl.jaas.config, the listener's
@@ -137,7 +137,7 @@ func (s settings) hideProvided(err error) error {
 	if !s.IsProvidedDynamically(setting.SASLJAASConfig) {
 		return err
 	}
-	return cmp.Or(s.Unresolved(setting.SASLJAASConfig), fmt.Errorf("%s does not load; the reason is not shown because it may quote a config provider's secret. Put the setting in a file and run kalda doctor to see it", s.Spelling(setting.SASLJAASConfig)))
+	return cmp.Or(s.Unresolved(setting.SASLJAASConfig), fmt.Errorf("%s does not load; the reason is not shown because it may quote a config provider's secret. Put the setting in a file and run kalda doctor to see it", s.PrefixedKey(setting.SASLJAASConfig)))
 }
 
 func checkModules(where string, modules []jaas.Module) error {

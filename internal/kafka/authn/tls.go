@@ -48,7 +48,7 @@ func (s settings) blame(o *certs.Options, cause error) string {
 	case errors.Is(cause, certs.ErrKeyPassword):
 		keys[1] = setting.SSLKeyPassword
 	}
-	return s.Spelling(keys[0]) + ", " + s.Spelling(keys[1])
+	return s.PrefixedKey(keys[0]) + ", " + s.PrefixedKey(keys[1])
 }
 
 func (s settings) checkTLS() error {
@@ -108,7 +108,7 @@ func TLSOptions(s config.Scope, protocol int16, properties map[string]string) ce
 // ignoresClientAuth reports whether ssl.client.auth lacks the listener prefix that SASL_SSL needs (KIP-684).
 func ignoresClientAuth(s config.Scope, protocol int16) bool {
 	key := setting.SSLClientAuth
-	return protocol == config.SASLSSL && s.Spelling(key) == key.Name() && s.String(key) != "none"
+	return protocol == config.SASLSSL && s.PrefixedKey(key) == key.Name() && s.String(key) != "none"
 }
 
 // checkReplacement applies Apache's rules for a certificate that replaces another (KIP-978): the subject is

@@ -39,7 +39,7 @@ type Refusal func(req kmsg.Request, code kerr.Code) kmsg.Response
 
 // RequireClusterPermission declares that an API needs an operation on the cluster. A request without that
 // permission never reaches the handler, and is answered with the response that refuse builds.
-func (a *Authorizer) Cluster(op acl.Operation, refuse Refusal) wire.Access {
+func (a *Authorizer) RequireClusterPermission(op acl.Operation, refuse Refusal) wire.Access {
 	return &clusterGuard{a, op, refuse}
 }
 
@@ -51,7 +51,7 @@ type clusterGuard struct {
 
 // Admit implements wire.Access.
 func (g *clusterGuard) Admit(r *wire.Request) bool {
-	if g.authorizer.For(r).Authorize(g.operation, acl.Cluster, acl.ClusterName) {
+	if g.authorizer.SessionFor(r).Authorize(g.operation, acl.Cluster, acl.ClusterName) {
 		return true
 	}
 	if req := kmsg.RequestForKey(r.Key); r.Decode(req) {

@@ -40,7 +40,7 @@ func (a *Authorizer) CheckTopic(r *wire.Request, name string) kerr.Code {
 	if g.topics[name]&bit != 0 {
 		return kerr.None
 	}
-	code := a.For(r).Check(acl.Topic, name)
+	code := a.SessionFor(r).Check(acl.Topic, name)
 	if code == kerr.None && len(g.topics) < maxGrants {
 		g.topics[name] |= bit
 	}

@@ -24,12 +24,12 @@ type Session struct {
 const noAPI = -1
 
 // Session returns the session of a principal that does not come through the Kafka protocol.
-func (a *Authorizer) Session(who principal.Principal, host netip.Addr) Session {
-	return Session{authorizer: a, principal: who, host: host, api: noAPI}
+func (a *Authorizer) Session(caller principal.Principal, host netip.Addr) Session {
+	return Session{authorizer: a, principal: caller, host: host, api: noAPI}
 }
 
-// For returns the session of a request's client, with the Needs that the request's API declared.
-func (a *Authorizer) For(r *wire.Request) Session {
+// SessionFor returns the session of a request's client, with the Needs that the request's API declared.
+func (a *Authorizer) SessionFor(r *wire.Request) Session {
 	if a == nil {
 		return Session{}
 	}
@@ -39,8 +39,8 @@ func (a *Authorizer) For(r *wire.Request) Session {
 	return s
 }
 
-// ForOrigin returns the session of a forwarded request's client.
-func (a *Authorizer) ForOrigin(from Origin, req kmsg.Request, needs Needs) Session {
+// SessionForOrigin returns the session of a forwarded request's client.
+func (a *Authorizer) SessionForOrigin(from Origin, req kmsg.Request, needs Needs) Session {
 	if from.Internal {
 		return Session{}
 	}
@@ -79,7 +79,7 @@ func (s Session) Check(resource acl.ResourceType, name string) kerr.Code {
 func (s Session) CheckCluster() kerr.Code { return s.Check(acl.Cluster, acl.ClusterName) }
 
 // MayAccess reports whether Check would pass, and logs nothing.
-func (s Session) Permits(resource acl.ResourceType, name string) bool {
+func (s Session) MayAccess(resource acl.ResourceType, name string) bool {
 	return s.Quiet().Check(resource, name) == kerr.None
 }
 
@@ -93,8 +93,8 @@ func (s Session) Allows(op acl.Operation, resource acl.ResourceType, name string
 	return s.Quiet().Authorize(op, resource, name)
 }
 
-// PermitsAny reports whether Check would pass for some resource of a type.
-func (s Session) PermitsAny(resource acl.ResourceType) bool {
+// MayAccessAny reports whether Check would pass for some resource of a type.
+func (s Session) MayAccessAny(resource acl.ResourceType) bool {
 	a := s.authorizer
 	return a == nil || a.policy.AllowsAny(a.index.Load(), acl.Request{
 		Principal: s.principal, Host: s.host, Operation: s.needs.operation(resource), Resource: resource,

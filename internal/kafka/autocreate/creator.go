@@ -52,30 +52,30 @@ type Creator struct {
 	checkGrowth  chan struct{} // wakes GrowInternalTopics
 	createdAlone sync.Map      // names of the internal topics that this process requested while alone
 
-	mu     sync.Mutex
-	topics map[string][]func() // the topics whose creation is under way, with their waiters
+	mu             sync.Mutex
+	waitersByTopic map[string][]func() // the topics whose creation is under way, with their waiters
 }
 
 // New returns a Creator. It starts no goroutine.
 func New(cfg Config) *Creator {
 	return &Creator{
 		cfg: cfg, log: obs.RateLimited(cfg.Log), checkGrowth: make(chan struct{}, 1),
-		topics: map[string][]func(){},
+		waitersByTopic: map[string][]func(){},
 	}
 }
 
 // addWaiter adds a waiter to each topic, and returns the topics whose creation is not yet under way.
-func (c *Creator) addWaiter(topics []kmsg.CreateTopicsRequestTopic, waiter func()) (fresh []string) {
+func (c *Creator) addWaiter(topics []kmsg.CreateTopicsRequestTopic, waiter func()) (toCreate []string) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	for _, t := range topics {
-		waiters, underway := c.topics[t.Topic]
+		waiters, underway := c.waitersByTopic[t.Topic]
 		if !underway {
-			fresh = append(fresh, t.Topic)
+			toCreate = append(toCreate, t.Topic)
 		}
-		c.topics[t.Topic] = append(waiters, waiter)
+		c.waitersByTopic[t.Topic] = append(waiters, waiter)
 	}
-	return fresh
+	return toCreate
 }
 
 // notifyWaiters ends the creation of topics, successful or not, and calls their waiters.
@@ -83,8 +83,8 @@ func (c *Creator) notifyWaiters(topics []string) {
 	var waiters []func()
 	c.mu.Lock()
 	for _, t := range topics {
-		waiters = append(waiters, c.topics[t]...)
-		delete(c.topics, t)
+		waiters = append(waiters, c.waitersByTopic[t]...)
+		delete(c.waitersByTopic, t)
 	}
 	c.mu.Unlock()
 	for _, w := range waiters {
@@ -96,7 +96,7 @@ func (c *Creator) notifyWaiters(topics []string) {
 func (c *Creator) CreateByName(names []string, from authorizer.Origin, done func()) {
 	topics := make([]kmsg.CreateTopicsRequestTopic, len(names))
 	for i, name := range names {
-		topics[i] = c.describeTopic(name)
+		topics[i] = c.createRequestByName(name)
 	}
 	c.Create(topics, from, func(kmsg.Response) { done() })
 }
@@ -118,20 +118,20 @@ func (c *Creator) Create(
 	timer := time.AfterFunc(maxWait, finish)
 	var pending atomic.Int32
 	pending.Store(int32(len(topics)))
-	fresh := c.addWaiter(topics, func() {
+	toCreate := c.addWaiter(topics, func() {
 		if pending.Add(-1) == 0 {
 			timer.Stop()
 			finish()
 		}
 	})
-	if len(fresh) == 0 {
+	if len(toCreate) == 0 {
 		return
 	}
 	req := kmsg.NewPtrCreateTopicsRequest()
 	req.SetVersion(7)
 	req.TimeoutMillis = 30_000
 	for _, t := range topics { // toCreate is in the same order as topics.
-		if n := len(req.Topics); n < len(fresh) && fresh[n] == t.Topic {
+		if n := len(req.Topics); n < len(toCreate) && toCreate[n] == t.Topic {
 			req.Topics = append(req.Topics, t)
 		}
 	}
@@ -140,12 +140,12 @@ func (c *Creator) Create(
 		mu.Lock()
 		response = resp
 		mu.Unlock()
-		c.notifyWaiters(fresh)
+		c.notifyWaiters(toCreate)
 	})
 }
 
-// describeTopic returns the CreateTopics entry for a topic that is known only by its name.
-func (c *Creator) describeTopic(name string) kmsg.CreateTopicsRequestTopic {
+// createRequestByName returns the CreateTopics entry for a topic that is known only by its name.
+func (c *Creator) createRequestByName(name string) kmsg.CreateTopicsRequestTopic {
 	t := kmsg.NewCreateTopicsRequestTopic()
 	t.Topic, t.NumPartitions, t.ReplicationFactor = name, c.cfg.DefaultPartitions, c.cfg.DefaultReplication
 	for _, internal := range c.internalTopics() {

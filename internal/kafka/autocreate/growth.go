@@ -40,8 +40,8 @@ type grower struct {
 	// existedAtStart holds the ids of the internal topics in the first image that was reviewed since the broker
 	// started. It stays empty if growthFile is unreadable, so that no replicas are added to a topic that an
 	// operator may have reassigned.
-	existing   map[meta.UUID]bool
-	unreadable bool // growthFile exists, but could not be read or parsed
+	existedAtStart map[meta.UUID]bool
+	unreadable     bool // growthFile exists, but could not be read or parsed
 }
 
 // ScheduleGrowth makes GrowInternalTopics review the current image. It does not block.
@@ -81,11 +81,11 @@ func (c *Creator) GrowInternalTopics(stop <-chan struct{}) {
 
 // review updates the state of each topic, and returns the requests that are due, by topic.
 func (g *grower) review(img *meta.Image) map[string]kmsg.Request {
-	if g.existing == nil {
-		g.existing = map[meta.UUID]bool{}
+	if g.existedAtStart == nil {
+		g.existedAtStart = map[meta.UUID]bool{}
 		for _, t := range g.topics {
 			if topic := img.Topic(t.name); topic != nil && !g.unreadable {
-				g.existing[topic.ID] = true
+				g.existedAtStart[topic.ID] = true
 			}
 		}
 	}
@@ -99,7 +99,7 @@ func (g *grower) review(img *meta.Image) map[string]kmsg.Request {
 		_, createdAlone := g.c.createdAlone.Load(t.name)
 		state[id] = img.ReviewGrowth(topic, meta.GrowthInput{
 			Self: g.c.cfg.NodeID, Previous: g.state[id], Factor: t.factor,
-			MayPredateCluster: g.existing[topic.ID] || createdAlone,
+			MayHaveBeenCreatedAlone: g.existedAtStart[topic.ID] || createdAlone,
 		})
 		if state[id] == meta.GrowthEnded {
 			continue
@@ -166,8 +166,8 @@ func (t internalTopic) nextGrowthStep(img *meta.Image, topic *meta.Topic) (req k
 	if assignments := img.GrowReplicas(topic, t.factor); len(assignments) > 0 {
 		return reassignmentRequest(t.name, assignments), false
 	}
-	short := func(p *meta.Partition) bool { return len(p.ISR) < max(t.factor, t.minISR, 2) }
-	if slices.ContainsFunc(topic.Partitions, short) {
+	hasSmallISR := func(p *meta.Partition) bool { return len(p.ISR) < max(t.factor, t.minISR, 2) }
+	if slices.ContainsFunc(topic.Partitions, hasSmallISR) {
 		return nil, false
 	}
 	if t.minISR <= 1 || img.Config(meta.ConfigTopic, t.name)[keyMinISR] != "1" {

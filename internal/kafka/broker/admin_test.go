@@ -58,7 +58,7 @@ type adminNode struct {
 
 func newAdminNode(t *testing.T, change func(*Config)) *adminNode {
 	t.Helper()
-	node, _, err := config.Embedded(t.TempDir(), nil)
+	node, _, err := config.BuiltIn(t.TempDir(), nil)
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -147,7 +147,7 @@ func TestMetadataAdvertisesTheDialledAddress(t *testing.T) {
 		{"not alone", "", 2, "host1"},
 	} {
 		t.Run(c.name, func(t *testing.T) {
-			n := newAdminNode(t, func(cfg *Config) { cfg.Announced = map[string]bool{c.announced: true} })
+			n := newAdminNode(t, func(cfg *Config) { cfg.HasAdvertisedHost = map[string]bool{c.announced: true} })
 			for id := range c.brokers {
 				n.apply(registerBroker(meta.NodeID(id+1), "PLAINTEXT")...)
 			}

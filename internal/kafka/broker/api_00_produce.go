@@ -165,16 +165,16 @@ func (q *produce) appendAll(r *wire.Request) {
 	requestErr, txnDenial := q.checkRequest(), q.authorizeTransaction(r)
 	for i := range q.topics {
 		t := &q.topics[i]
-		host := q.hostedTopic(table, t)
+		hosted := q.hostedTopic(table, t)
 		denied := txnDenial
 		if denied == kerr.None && q.b.cfg.Authorizer != nil {
-			denied = q.b.authorizeRecords(r, host, wirecodec.BorrowString(t.name), t.id)
+			denied = q.b.authorizeRecords(r, hosted, wirecodec.BorrowString(t.name), t.id)
 		}
 		for j := t.first; j < t.first+t.count; j++ {
 			p := &q.partitions[j]
 			code := cmp.Or(denied, requestErr)
 			if code == kerr.None {
-				code = q.resolvePartition(p, t, host, r.ClientID)
+				code = q.resolvePartition(p, t, hosted, r.ClientID)
 			}
 			if code != kerr.None {
 				p.AppendResult = partition.Refused(code)
@@ -203,21 +203,21 @@ func (q *produce) checkRequest() kerr.Code {
 	return kerr.None
 }
 
-func (q *produce) hostedTopic(h *partition.Table, t *produceTopic) *partition.Topic {
+func (q *produce) hostedTopic(table *partition.Table, t *produceTopic) *partition.Topic {
 	if q.version >= 13 {
-		return h.TopicByID(t.id)
+		return table.TopicByID(t.id)
 	}
-	return h.Topic(wirecodec.BorrowString(t.name))
+	return table.Topic(wirecodec.BorrowString(t.name))
 }
 
 // resolvePartition sets p.hosted, and returns an error if the client cannot append to it.
 func (q *produce) resolvePartition(
-	p *producePartition, t *produceTopic, host *partition.Topic, client string,
+	p *producePartition, t *produceTopic, hosted *partition.Topic, clientID string,
 ) kerr.Code {
-	if p.hosted = host.Partition(p.index); p.hosted == nil {
+	if p.hosted = hosted.Partition(p.index); p.hosted == nil {
 		return q.errorForUnhostedPartition(p.index, t)
 	}
-	if meta.IsInternalTopic(host.Name) && client != "__admin_client" {
+	if meta.IsInternalTopic(hosted.Name) && clientID != "__admin_client" {
 		return kerr.InvalidTopicException
 	}
 	return kerr.None

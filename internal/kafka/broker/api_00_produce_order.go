@@ -27,7 +27,7 @@ func sequenceOf(records []byte) batchSequence {
 }
 
 // producerStream returns the key under which refusals of p's producer on p's partition are remembered.
-func (t *produceTopic) stream(p *producePartition) replica.ProducerStream {
+func (t *produceTopic) producerStream(p *producePartition) replica.ProducerStream {
 	return replica.ProducerStream{
 		Topic:     maphash.Bytes(topicSeed, t.name) ^ maphash.Bytes(topicSeed, t.id[:]),
 		Partition: p.index, Producer: p.sequence.producer, Epoch: p.sequence.epoch,
@@ -43,7 +43,7 @@ func (q *produce) refusals() *replica.Refusals {
 // followsRefusal reports whether an earlier batch of p's producer was refused and is still to be sent again.
 func (q *produce) followsRefusal(t *produceTopic, p *producePartition, nowMs int64) bool {
 	refusals := q.refusals()
-	return !refusals.Empty() && refusals.Precede(t.stream(p), p.sequence.first, nowMs)
+	return !refusals.Empty() && refusals.HasRefusedBatchBefore(t.producerStream(p), p.sequence.first, nowMs)
 }
 
 // recordRefusals remembers refused batches, so that a pipelined batch of the same producer cannot overtake
@@ -57,14 +57,14 @@ func (q *produce) recordRefusals(nowMs int64) {
 			case p.sequence.producer < 0:
 			case p.Code == kerr.None:
 				if !refusals.Empty() {
-					refusals.Forget(t.stream(p))
+					refusals.Forget(t.producerStream(p))
 				}
 			case replica.WillBeResent(p.Code):
 				if refusals == nil {
 					refusals = new(replica.Refusals)
 					q.conn.RefusedBatches = refusals
 				}
-				refusals.Add(t.stream(p), p.sequence.first, nowMs)
+				refusals.Add(t.producerStream(p), p.sequence.first, nowMs)
 			}
 		}
 	}

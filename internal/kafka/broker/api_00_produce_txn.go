@@ -29,12 +29,12 @@ func (q *produce) holdForVerification(p *producePartition, v batch.View) bool {
 		return true
 	}
 	add := q.version >= implicitAddSince
-	g, needed, code := p.hosted.BeginVerification(v.ProducerID(), v.ProducerEpoch(), add, v)
+	guard, needed, code := p.hosted.BeginVerification(v.ProducerID(), v.ProducerEpoch(), add, v)
 	if code != kerr.None {
 		p.AppendResult = partition.Refused(code)
 		return true
 	}
-	p.guard = g
+	p.guard = guard
 	if !needed {
 		return false
 	}
@@ -48,7 +48,7 @@ func (q *produce) holdForVerification(p *producePartition, v batch.View) bool {
 		return true
 	}
 	q.verification.Partitions = append(q.verification.Partitions,
-		txnclient.GuardedPartition{Partition: p.hosted, Guard: g})
+		txnclient.GuardedPartition{Partition: p.hosted, Guard: guard})
 	p.records = slices.Clone(p.records) // The connection reuses its buffer while the request is parked.
 	p.unverified = true
 	return true
@@ -115,7 +115,7 @@ func (q *produce) authorizeTransaction(r *wire.Request) kerr.Code {
 	}
 	for i := range q.partitions {
 		if v, _, err := batch.Next(q.partitions[i].records); err == nil && v.Transactional() {
-			return q.b.client(r).Check(acl.TransactionalID, wirecodec.BorrowString(q.transactionalID))
+			return q.b.permissions(r).Check(acl.TransactionalID, wirecodec.BorrowString(q.transactionalID))
 		}
 	}
 	return kerr.None

@@ -33,46 +33,47 @@ type fetch struct {
 	sessionEpoch  int32
 	names         []byte // holds copies of the request's strings, whose buffer is reused while it is parked
 	partitions    []fetchPartition
-	forgotten     []replica.PartKey
+	forgotten     []replica.PartitionKey
 
 	session      *replica.Session // nil for a sessionless fetch
-	full         bool             // not incremental: the reply includes unchanged partitions
+	isFullFetch  bool             // not incremental: the reply includes unchanged partitions
 	waitDeadline time.Time        // the end of maxWait
 	// received is when the request arrived. remoteDeadline is zero unless the last read waits for remote
 	// storage.
 	received, remoteDeadline time.Time
 	conn                     *wire.Conn
 
-	totalBytes int  // of the records that were read
-	replyNow   bool // A partition has a result that must be sent without waiting for minBytes.
-	filled     bool // Messages converted for an old client have reached the reply's size limit.
-	reread     bool // This is not the first read.
-	timedOut   bool // The request was resumed by its deadline.
-	copyEnd    int  // Records are copied into the reply while the connection's output is shorter than this.
+	totalBytes            int  // of the records that were read
+	replyNow              bool // A partition has a result that must be sent without waiting for minBytes.
+	convertedLimitReached bool // Messages converted for an old client have reached the reply's size limit.
+	reread                bool // This is not the first read.
+	timedOut              bool // The request was resumed by its deadline.
+	// Records are copied into the reply while the connection's output is shorter than this.
+	copyEnd               int
 
 	// justAppended is the batch whose append woke this fetch. It is valid only until resume returns.
-	fresh *partition.FreshBatch
+	justAppended *partition.FreshBatch
 
-	parked       partition.ParkedFetch
-	waiters      []partition.Waiter
-	committedNow partition.Notifications // other waiting requests that this follower's progress has satisfied
-	onResume     func(*wire.Request)
+	parked   partition.ParkedFetch
+	waiters  []partition.Waiter
+	wakeups  partition.Notifications // other waiting requests that this follower's progress has satisfied
+	onResume func(*wire.Request)
 }
 
 // fetchPartition is one partition of a request, or of its session.
 type fetchPartition struct {
-	topic        string
-	id           [16]byte
-	index        int32
-	leaderEpoch  int32
-	lastEpoch    int32 // of the last batch that the fetcher has (KIP-595)
-	maxBytes     int32
-	offset       batch.Offset
-	logStart     batch.Offset  // the follower's
-	sessionEntry *replica.Part // nil without a session
-	denied       kerr.Code     // the result of authorization
-	noSpace      bool          // the follower's disk is full
-	expired      batch.Offset  // see replica.ExpiredLocallyTag
+	topic          string
+	id             [16]byte
+	index          int32
+	leaderEpoch    int32
+	lastEpoch      int32 // of the last batch that the fetcher has (KIP-595)
+	maxBytes       int32
+	offset         batch.Offset
+	logStart       batch.Offset              // the follower's
+	sessionEntry   *replica.SessionPartition // nil without a session
+	denied         kerr.Code                 // the result of authorization
+	noSpace        bool                      // the follower's disk is full
+	expiredLocally batch.Offset              // see replica.ExpiredLocallyTag
 
 	hosted  *Partition      // nil if the partition has no replica here
 	role    *partition.Role // the role under which it was read
@@ -86,7 +87,7 @@ type readResult struct {
 	code              kerr.Code
 	hw, lso, logStart batch.Offset
 	slice             seglog.Slice
-	fresh             batch.View // the batch that woke the fetch; replaces slice
+	justAppended      batch.View // the batch that woke the fetch; replaces slice
 	converted         []byte     // messages in an old format; replaces slice before recordBatchesSince
 	aborted           []seglog.AbortedTxn
 	readReplica       meta.NodeID // the consumer's preferred read replica (KIP-392)
@@ -97,8 +98,8 @@ type readResult struct {
 	// awaitsRemote is set if the result depends on remote storage. remoteChangeCount is then the partition's
 	// counter of remote progress before the read. When that counter changes, another read may give a different
 	// result.
-	awaitsRemote  bool
-	remoteVersion uint64
+	awaitsRemote      bool
+	remoteChangeCount uint64
 }
 
 func noRecords(code kerr.Code) readResult {
@@ -130,8 +131,8 @@ func (b *Broker) serveFetch(r *wire.Request) {
 		q.free()
 		return
 	}
-	if most, ok := b.quotas.MaxFetchBytes(r); ok && q.obeysClientQuota() {
-		q.maxBytes = min(q.maxBytes, most)
+	if quotaLimit, ok := b.quotas.MaxFetchBytes(r); ok && q.obeysClientQuota() {
+		q.maxBytes = min(q.maxBytes, quotaLimit)
 	}
 	q.maxBytes = r.MaxFetchBytes(q.maxBytes)
 	q.minBytes = min(q.minBytes, q.maxBytes)
@@ -157,7 +158,7 @@ func (q *fetch) free() {
 	q.conn, q.reread, q.timedOut = nil, false, false
 	clear(q.partitions)
 	clear(q.forgotten)
-	q.b, q.session, q.sessionID, q.full, q.readCommitted, q.fresh = nil, nil, 0, false, false, nil
+	q.b, q.session, q.sessionID, q.isFullFetch, q.readCommitted, q.justAppended = nil, nil, 0, false, false, nil
 	q.partitions, q.forgotten, q.names, q.waiters = q.partitions[:0], q.forgotten[:0], q.names[:0], q.waiters[:0]
 	fetchPool.Put(q)
 }
@@ -190,7 +191,7 @@ func (q *fetch) isSatisfied() bool {
 // wake-up is lost. If a partition has changed since the read, it unregisters the fetch and returns false.
 func (q *fetch) park() bool {
 	q.releaseRecords()
-	q.fresh = nil
+	q.justAppended = nil
 	q.parked.MissingBytes.Store(int64(max(q.minBytes-q.totalBytes, 1)))
 	q.waiters = slices.Grow(q.waiters[:0], len(q.partitions)+1)[:len(q.partitions)]
 	for i := range q.partitions {
@@ -199,7 +200,7 @@ func (q *fetch) park() bool {
 		q.partitions[i].hosted.Waiters(q.isolation()).Add(w)
 	}
 	changed := false
-	if resumed := q.resumed(); resumed != nil {
+	if resumed := q.resumedPartitions(); resumed != nil {
 		q.waiters = append(q.waiters, partition.Waiter{Fetch: &q.parked})
 		resumed.Waiters.Add(&q.waiters[len(q.partitions)])
 		changed = !resumed.Empty()
@@ -218,10 +219,10 @@ func (q *fetch) park() bool {
 func (q *fetch) changedSinceRead(f *fetchPartition) bool {
 	if f.result.awaitsRemote {
 		// Appends do not affect a read from remote storage.
-		return f.hosted.RemoteVersion() != f.result.remoteVersion || f.hosted.Role() != f.role
+		return f.hosted.RemoteVersion() != f.result.remoteChangeCount || f.hosted.Role() != f.role
 	}
 	return q.readBound(f) != f.bound || f.hosted.Role() != f.role || f.hosted.LogStart() != f.result.logStart ||
-		q.b.env.FollowerReads && f.hosted.HW() != f.result.hw || q.owesConfirmation(f)
+		q.b.env.FollowerReads && f.hosted.HW() != f.result.hw || q.owesLeadershipConfirmation(f)
 }
 
 func (q *fetch) unpark() {
@@ -247,7 +248,7 @@ func (q *fetch) resume(r *wire.Request) {
 	if q.timedOut = late; late {
 		q.b.metrics.FetchExpired.Inc()
 	}
-	q.fresh, _ = r.ResumeValue().(*partition.FreshBatch)
+	q.justAppended, _ = r.ResumeValue().(*partition.FreshBatch)
 	q.serve(r)
 }
 
@@ -257,7 +258,7 @@ func (q *fetch) read() {
 	q.releaseRecords()
 	table := q.b.host.Table()
 	q.addResumed()
-	q.totalBytes, q.replyNow, q.filled, q.remoteDeadline = 0, false, false, time.Time{}
+	q.totalBytes, q.replyNow, q.convertedLimitReached, q.remoteDeadline = 0, false, false, time.Time{}
 	left, first := q.maxBytes, q.firstToRead()
 	for i := range q.partitions {
 		f := &q.partitions[(first+i)%len(q.partitions)]
@@ -273,26 +274,26 @@ func (q *fetch) read() {
 		}
 		n := f.result.size()
 		q.totalBytes += n
-		if left -= n; q.filled {
+		if left -= n; q.convertedLimitReached {
 			left = 0
 		}
 		q.replyNow = q.replyNow || f.result.code != kerr.None && !f.result.awaitsRemote || f.result.diverging ||
-			f.result.readReplica >= 0 || q.hasNewsForFollower(f) || q.owesConfirmation(f)
+			f.result.readReplica >= 0 || q.hasNewOffsetsForFollower(f) || q.owesLeadershipConfirmation(f)
 	}
 	q.reread = true
-	q.committedNow.Resume()
+	q.wakeups.Resume()
 }
 
 // releaseRecords releases the files and buffers of the last read.
 func (q *fetch) releaseRecords() {
 	for i := range q.partitions {
 		q.partitions[i].result.slice.Release()
-		q.partitions[i].result.fresh, q.partitions[i].result.converted = nil, nil
+		q.partitions[i].result.justAppended, q.partitions[i].result.converted = nil, nil
 	}
 }
 
 // size returns the number of bytes of records.
-func (g *readResult) size() int { return g.slice.Len() + len(g.fresh) + len(g.converted) }
+func (r *readResult) size() int { return r.slice.Len() + len(r.justAppended) + len(r.converted) }
 
 // resolvePartition sets f.hosted, or the error that explains why there is no replica here.
 func (q *fetch) resolvePartition(table *partition.Table, f *fetchPartition) {
@@ -332,7 +333,7 @@ const futureReplica = -3
 // fromOtherReplica reports whether the request comes from a broker that is not fetching as a follower, but
 // knows the current leader epoch. Such a broker repairs its own replica, or catches up before it leads.
 func (q *fetch) fromOtherReplica(f *fetchPartition) bool {
-	return (q.replicaID == debugReplica || q.replicaID == futureReplica) && q.access == fetchAll &&
+	return (q.replicaID == debugReplica || q.replicaID == futureReplica) && q.access == accessAll &&
 		f.role != nil && f.leaderEpoch == f.role.LeaderEpoch
 }
 
@@ -341,7 +342,7 @@ func (q *fetch) fromOtherReplica(f *fetchPartition) bool {
 // fetch as debugReplica, which counts here after an unclean election, and always in ZooKeeper mode.
 func (q *fetch) fromRecoveringLeader(f *fetchPartition) bool {
 	return q.fromOtherReplica(f) &&
-		(q.replicaID == futureReplica || f.role.Recovering || q.b.cfg.ControlPlane != nil)
+		(q.replicaID == futureReplica || f.role.Recovering || q.b.cfg.ZooKeeper != nil)
 }
 
 // readBound returns the offset up to which the request may read a partition.
@@ -355,11 +356,11 @@ func (q *fetch) readBound(f *fetchPartition) batch.Offset {
 
 // justAppendedBatch returns the batch whose append woke this fetch, if it starts at f's fetch offset, is
 // readable and fits into limit. Otherwise it returns nil.
-func (q *fetch) freshBatch(f *fetchPartition, limit int) batch.View {
-	if q.fresh == nil || q.fresh.Partition != f.hosted {
+func (q *fetch) justAppendedBatch(f *fetchPartition, limit int) batch.View {
+	if q.justAppended == nil || q.justAppended.Partition != f.hosted {
 		return nil
 	}
-	v := q.fresh.Batch
+	v := q.justAppended.Batch
 	if len(v) > min(limit, maxCopiedRange) || v.BaseOffset() != f.offset || v.LastOffset() >= f.bound {
 		return nil
 	}
@@ -395,7 +396,7 @@ func (q *fetch) checkRole(f *fetchPartition) kerr.Code {
 	switch {
 	case q.replicaID >= 0 && r.CatchingUp:
 		at := partition.Position{LogStart: f.logStart, LogEnd: f.offset, LastEpoch: batch.Epoch(f.lastEpoch)}
-		f.hosted.RecordPosition(f.leaderEpoch, meta.NodeID(q.replicaID), at, f.expired)
+		f.hosted.RecordPosition(f.leaderEpoch, meta.NodeID(q.replicaID), at, f.expiredLocally)
 	case q.replicaID >= 0:
 		allowed = r.Leading && slices.Contains(r.Replicas, meta.NodeID(q.replicaID))
 		if r.Leading && !allowed && f.leaderEpoch >= 0 {
@@ -495,23 +496,23 @@ func (q *fetch) checkPosition(f *fetchPartition) bool {
 
 func (q *fetch) readSlice(f *fetchPartition, limit int, minOne bool) {
 	p := f.hosted
-	fresh := q.freshBatch(f, limit)
+	justAppended := q.justAppendedBatch(f, limit)
 	var s seglog.Slice
 	var err error
 	switch {
-	case fresh != nil:
+	case justAppended != nil:
 	case q.replicaID == -1:
 		s, err = p.Log().ReadForConsumer(f.offset, f.bound, max(limit, 0), minOne)
 	default:
 		s, err = p.Log().Read(f.offset, f.bound, max(limit, 0), minOne)
 	}
-	if fresh == nil && q.replicaID < 0 && !isOutOfRange(err) {
+	if justAppended == nil && q.replicaID < 0 && !isOutOfRange(err) {
 		p.NoteRead(f.offset)
 	}
 	switch {
 	case err != nil || !q.readCommitted:
-	case fresh != nil:
-		f.result.aborted, err = p.Log().Aborted(f.offset, fresh.LastOffset()+1)
+	case justAppended != nil:
+		f.result.aborted, err = p.Log().Aborted(f.offset, justAppended.LastOffset()+1)
 	default:
 		f.result.aborted, err = p.AbortedIn(&s, f.offset, f.bound)
 	}
@@ -531,8 +532,8 @@ func (q *fetch) readSlice(f *fetchPartition, limit int, minOne bool) {
 		q.storageError(f, err)
 		return
 	}
-	f.result.slice, f.result.fresh = s, fresh
-	if fresh == nil && q.minBytes > 1 && q.totalBytes+s.Len() > 0 && p.Log().LeavesBacklog(&s, f.bound) {
+	f.result.slice, f.result.justAppended = s, justAppended
+	if justAppended == nil && q.minBytes > 1 && q.totalBytes+s.Len() > 0 && p.Log().LeavesBacklog(&s, f.bound) {
 		q.replyNow = true
 	}
 }

@@ -10,9 +10,9 @@ import (
 type fetchAccess uint8
 
 const (
-	fetchNone      fetchAccess = iota // none: the client claims to be a follower, but lacks CLUSTER_ACTION
-	fetchPermitted                    // the topics on which the client has READ
-	fetchAll                          // all: the request comes from a broker, or there is no authorizer
+	accessNone  fetchAccess = iota // none: the client claims to be a follower, but lacks CLUSTER_ACTION
+	accessByACL                    // the topics on which the client has READ
+	accessAll                      // all: the request comes from a broker, or there is no authorizer
 )
 
 // authorizeReplica sets q.access. A client that claims to be a follower without CLUSTER_ACTION is treated as
@@ -21,14 +21,14 @@ const (
 func (q *fetch) authorizeReplica(r *wire.Request) {
 	switch {
 	case q.b.cfg.Authorizer == nil,
-		q.replicaID >= 0 && q.b.client(r).CheckCluster() == kerr.None,
+		q.replicaID >= 0 && q.b.permissions(r).CheckCluster() == kerr.None,
 		(q.replicaID == debugReplica || q.replicaID == futureReplica) && // a broker's repair or catch-up
-			q.b.client(r).Permits(acl.Cluster, acl.ClusterName):
-		q.access = fetchAll
+			q.b.permissions(r).MayAccess(acl.Cluster, acl.ClusterName):
+		q.access = accessAll
 	case q.replicaID >= 0:
-		q.access, q.replicaID = fetchNone, -1
+		q.access, q.replicaID = accessNone, -1
 	default:
-		q.access = fetchPermitted
+		q.access = accessByACL
 	}
 }
 
@@ -36,7 +36,7 @@ func (q *fetch) authorizeReplica(r *wire.Request) {
 // brokers that repair a replica or catch up before they lead. Tools may use the same replica id as those
 // brokers, but only the brokers send a leader epoch.
 func (q *fetch) obeysClientQuota() bool {
-	copiesReplica := (q.replicaID == debugReplica || q.replicaID == futureReplica) && q.access == fetchAll &&
+	copiesReplica := (q.replicaID == debugReplica || q.replicaID == futureReplica) && q.access == accessAll &&
 		len(q.partitions) == 1 && q.partitions[0].leaderEpoch >= 0
 	return q.replicaID < 0 && !copiesReplica
 }
@@ -45,13 +45,13 @@ func (q *fetch) obeysClientQuota() bool {
 // on every request, because the ACLs can change during a session, and any client that knows a session's id
 // can use the session.
 func (q *fetch) authorizeTopics(r *wire.Request) {
-	if q.access == fetchAll {
+	if q.access == accessAll {
 		return
 	}
 	table := q.b.host.Table()
 	for i := range q.partitions {
 		switch f := &q.partitions[i]; {
-		case q.access == fetchNone:
+		case q.access == accessNone:
 			f.denied = kerr.TopicAuthorizationFailed
 		case i > 0 && f.sameTopic(&q.partitions[i-1]):
 			f.denied = q.partitions[i-1].denied

@@ -23,8 +23,8 @@ const (
 	// maxSkippedBytes bounds how much of the log one conversion reads. It matters if the log has a long run of
 	// transaction markers or of batches that compaction has emptied, which yield no messages.
 	maxSkippedBytes = 16 << 20
-	// conversionRead is how much of the log is read at a time, unless one batch is larger.
-	conversionRead = 128 << 10
+	// conversionReadBytes is how much of the log is read at a time, unless one batch is larger.
+	conversionReadBytes = 128 << 10
 )
 
 // firstToRead returns the index of the partition that is read first, and so cannot be crowded out of a full
@@ -79,7 +79,7 @@ func (q *fetch) readConverted(f *fetchPartition, limit int, minOne bool) {
 	q.replyNow = q.replyNow || c.Full // Waiting for minBytes would not add anything.
 	// If the reply's limit has stopped the conversion, read no further partitions. For each of them a whole
 	// batch would be read and decompressed, only to fill the few bytes that are left.
-	q.filled = q.filled || c.Full && limit < int(f.maxBytes)
+	q.convertedLimitReached = q.convertedLimitReached || c.Full && limit < int(f.maxBytes)
 }
 
 var errUnconvertible = errors.New("conversion failed")
@@ -88,7 +88,7 @@ var errUnconvertible = errors.New("conversion failed")
 func convertLog(c *batch.DownConverter, log *seglog.Log, bound batch.Offset) error {
 	var buffer []byte
 	for read := 0; c.From < bound && read < maxSkippedBytes; read += len(buffer) {
-		s, err := log.Read(c.From, bound, conversionRead, true)
+		s, err := log.Read(c.From, bound, conversionReadBytes, true)
 		if err == nil {
 			buffer, err = s.AppendTo(buffer[:0])
 		}

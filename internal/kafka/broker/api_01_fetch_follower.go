@@ -19,10 +19,10 @@ const suspendAfter = 16
 
 // resumedPartitions returns the queue of the session's suspended partitions that have changed. It returns nil
 // unless the request has a follower's session.
-func (q *fetch) resumed() *fetchsession.Resumed {
+func (q *fetch) resumedPartitions() *fetchsession.Resumed {
 	// Resumed partitions join the request after authorizeTopics has run, so only a request that may read all
 	// topics gets them.
-	if q.session == nil || q.access != fetchAll {
+	if q.session == nil || q.access != accessAll {
 		return nil
 	}
 	r, _ := q.session.Attachment.(*fetchsession.Resumed)
@@ -31,7 +31,7 @@ func (q *fetch) resumed() *fetchsession.Resumed {
 
 // addResumed adds the partitions that have changed since their suspension to the request.
 func (q *fetch) addResumed() {
-	if r := q.resumed(); r != nil {
+	if r := q.resumedPartitions(); r != nil {
 		if !q.reread {
 			r.RecordFetch(time.Now())
 		}
@@ -45,7 +45,7 @@ func (q *fetch) addResumed() {
 
 // suspendIdle suspends the partitions on which the follower is up to date. It must run after selectForReply.
 func (q *fetch) suspendIdle() {
-	r := q.resumed()
+	r := q.resumedPartitions()
 	if r == nil {
 		return
 	}
@@ -53,7 +53,7 @@ func (q *fetch) suspendIdle() {
 		f := &q.partitions[i]
 		part := f.sessionEntry
 		if f.result.code != kerr.None || f.result.diverging || f.result.hw != f.offset || !q.timedOut &&
-			part.IdleRounds() < suspendAfter {
+			part.IdleResponses() < suspendAfter {
 			continue
 		}
 		resume := func() time.Time { return r.Add(part) }
@@ -71,14 +71,14 @@ func (q *fetch) updateFollowerState(f *fetchPartition) kerr.Code {
 	}
 	return f.hosted.UpdateFollowerState(f.role.LeaderEpoch, replica.FollowerFetch{
 		Replica: meta.NodeID(q.replicaID), BrokerEpoch: q.brokerEpoch, Connection: q.connection,
-		LogStart: f.logStart, LogEnd: f.offset, NoSpace: f.noSpace, Expired: f.expired,
-	}, &q.committedNow)
+		LogStart: f.logStart, LogEnd: f.offset, NoSpace: f.noSpace, ExpiredLocally: f.expiredLocally,
+	}, &q.wakeups)
 }
 
 // hasNewOffsetsForFollower reports whether a follower should be answered even without records. That is so if
 // the log start has changed, because DeleteRecords waits until the followers know the new start. If consumers
 // may read from followers, it is also so if the high watermark has changed.
-func (q *fetch) hasNewsForFollower(f *fetchPartition) bool {
+func (q *fetch) hasNewOffsetsForFollower(f *fetchPartition) bool {
 	if q.replicaID < 0 || f.sessionEntry == nil {
 		return false
 	}
@@ -88,7 +88,7 @@ func (q *fetch) hasNewsForFollower(f *fetchPartition) bool {
 
 // owesLeadershipConfirmation reports whether Partition.ConfirmLeadership waits for another fetch from this
 // follower. The current fetch is then answered at once, so that the follower sends the next.
-func (q *fetch) owesConfirmation(f *fetchPartition) bool {
+func (q *fetch) owesLeadershipConfirmation(f *fetchPartition) bool {
 	return q.replicaID >= 0 && f.hosted.OwesConfirmation(meta.NodeID(q.replicaID))
 }
 

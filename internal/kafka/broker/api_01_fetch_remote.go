@@ -17,7 +17,7 @@ func (q *fetch) readRemote(f *fetchPartition, limit int, minOne bool) {
 		f.result.code = kerr.OffsetMovedToTieredStorage
 		return
 	}
-	f.result.awaitsRemote, f.result.remoteVersion = true, f.hosted.RemoteVersion()
+	f.result.awaitsRemote, f.result.remoteChangeCount = true, f.hosted.RemoteVersion()
 	limit = min(limit, q.conn.MaxCopiedBytes()-q.totalBytes)
 	s, aborted, err := f.hosted.ReadRemote(&partition.RemoteRead{
 		From: f.offset, Bound: f.bound, MaxBytes: max(limit, 0), MinOne: minOne, Committed: q.readCommitted,
@@ -32,9 +32,9 @@ func (q *fetch) readRemote(f *fetchPartition, limit int, minOne bool) {
 	case errors.Is(err, seglog.ErrChanged):
 		q.replyNow = true
 	default:
-		version := f.result.remoteVersion
+		changeCount := f.result.remoteChangeCount
 		q.storageError(f, err)
-		f.result.awaitsRemote, f.result.remoteVersion = errors.Is(err, partition.ErrRemote), version
+		f.result.awaitsRemote, f.result.remoteChangeCount = errors.Is(err, partition.ErrRemote), changeCount
 	}
 }
 

@@ -164,12 +164,12 @@ func (q *fetch) selectForReply() {
 		// before: a follower ignores the offsets in an answer that reports divergence. It cannot join the ISR until
 		// it has the leader's log start.
 		lacksStart := q.replicaID >= 0 && f.logStart >= 0 && f.logStart < f.result.logStart
-		changed := q.session.RecordAnswer(f.sessionEntry, replica.Answer{
+		changed := q.session.RecordAnswer(f.sessionEntry, replica.PartitionAnswer{
 			HighWatermark: f.result.hw, LogStart: f.result.logStart, Data: f.result.size() > 0,
 			Failed: f.result.code != kerr.None || f.result.diverging, MustSend: lacksStart ||
 				f.result.readReplica >= 0,
 		})
-		f.inReply = changed || q.full
+		f.inReply = changed || q.isFullFetch
 	}
 }
 
@@ -273,9 +273,9 @@ func (q *fetch) tryAppendPartition(o *wire.ReplyWriter, f *fetchPartition) (err 
 	switch mayCopy := len(b) < q.copyEnd; {
 	case n == 0:
 		o.B = b
-	case f.result.fresh != nil:
+	case f.result.justAppended != nil:
 		o.B = b
-		o.AppendBorrowed(f.result.fresh)
+		o.AppendBorrowed(f.result.justAppended)
 	case n <= maxCopiedRange && mayCopy || f.result.slice.File() == nil:
 		if b, err = f.result.slice.AppendRange(b, 0, n); err == nil {
 			err = q.dropDamaged(f, b[len(b)-n:])

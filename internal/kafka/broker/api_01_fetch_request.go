@@ -49,7 +49,7 @@ func (q *fetch) decode(body []byte) error {
 			topic, id := q.decodeTopic(&c)
 			for range c.ArrayLen(4) {
 				q.forgotten = append(q.forgotten,
-					replica.PartKey{Topic: topic, ID: id, Partition: c.Int32()})
+					replica.PartitionKey{Topic: topic, ID: id, Partition: c.Int32()})
 			}
 			c.SkipTags()
 		}
@@ -103,7 +103,7 @@ func (q *fetch) decodePartition(c *wirecodec.Reader, topic string, id [16]byte) 
 		case replica.NoSpaceTag:
 			f.noSpace = true
 		case replica.ExpiredLocallyTag:
-			f.expired = max(0, min(batch.Offset(v.Int64()), f.logStart))
+			f.expiredLocally = max(0, min(batch.Offset(v.Int64()), f.logStart))
 		}
 	})
 	q.addPartition(&f)
@@ -126,7 +126,7 @@ func (q *fetch) beginSession(now time.Time) kerr.Code {
 		if q.sessionID != 0 {
 			q.b.fetchSessions.Close(q.sessionID)
 		}
-		q.full = true
+		q.isFullFetch = true
 		if q.sessionEpoch == replica.InitialEpoch && q.version >= 7 && len(q.partitions) > 0 {
 			s := new(replica.Session)
 			if q.replicaID >= 0 {
@@ -156,10 +156,10 @@ func (q *fetch) beginSession(now time.Time) kerr.Code {
 func (q *fetch) storeInSession(s *replica.Session) {
 	for i := range q.partitions {
 		f := &q.partitions[i]
-		s.Put(replica.Part{
-			PartKey:     replica.PartKey{Topic: f.topic, ID: f.id, Partition: f.index},
-			FetchOffset: f.offset, LogStart: f.logStart, NoSpace: f.noSpace, Expired: f.expired,
-			MaxBytes: f.maxBytes, LeaderEpoch: f.leaderEpoch, LastFetched: f.lastEpoch,
+		s.Put(replica.SessionPartition{
+			PartitionKey: replica.PartitionKey{Topic: f.topic, ID: f.id, Partition: f.index},
+			FetchOffset:  f.offset, LogStart: f.logStart, NoSpace: f.noSpace, ExpiredLocally: f.expiredLocally,
+			MaxBytes: f.maxBytes, LeaderEpoch: f.leaderEpoch, LastFetchedEpoch: f.lastEpoch,
 		})
 	}
 }
@@ -172,11 +172,11 @@ func (q *fetch) loadFromSession() {
 	}
 }
 
-func (q *fetch) addSessionEntry(p *replica.Part) {
+func (q *fetch) addSessionEntry(p *replica.SessionPartition) {
 	q.addPartition(&fetchPartition{
-		topic: p.Topic, id: p.ID, index: p.Partition, leaderEpoch: p.LeaderEpoch, lastEpoch: p.LastFetched,
+		topic: p.Topic, id: p.ID, index: p.Partition, leaderEpoch: p.LeaderEpoch, lastEpoch: p.LastFetchedEpoch,
 		maxBytes: p.MaxBytes, offset: p.FetchOffset, logStart: p.LogStart, noSpace: p.NoSpace,
-		expired: p.Expired, sessionEntry: p,
+		expiredLocally: p.ExpiredLocally, sessionEntry: p,
 	})
 }
 

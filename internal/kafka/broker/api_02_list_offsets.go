@@ -22,7 +22,7 @@ var specialTimestampSince = [...]int16{
 const debugReplica = -2
 
 func (b *Broker) serveListOffsets(r *wire.Request, req *kmsg.ListOffsetsRequest) {
-	client := b.client(r)
+	client := b.permissions(r)
 	resp := kmsg.NewPtrListOffsetsResponse()
 	seen := map[string]map[int32]int{}
 	for i := range req.Topics {

@@ -19,9 +19,9 @@ func (b *Broker) serveMetadata(r *wire.Request, req *kmsg.MetadataRequest) {
 		r.Reply(refuseMetadata(req))
 		return
 	}
-	missing, denied := b.topicsToCreate(b.client(r), req)
+	missing, denied := b.topicsToCreate(b.permissions(r), req)
 	if len(missing) > 0 {
-		b.creator.CreateByName(missing, originOf(r), func() { r.Reply(b.metadataResponse(r, req, denied)) })
+		b.topicCreator.CreateByName(missing, originOf(r), func() { r.Reply(b.metadataResponse(r, req, denied)) })
 		return
 	}
 	r.Reply(b.metadataResponse(r, req, denied))
@@ -67,7 +67,7 @@ func (b *Broker) topicsToCreate(
 	for i := range req.Topics {
 		switch name := req.Topics[i].Topic; {
 		case name == nil, req.Topics[i].TopicID != noID, img.Topic(*name) != nil,
-			!client.Permits(acl.Topic, *name):
+			!client.MayAccess(acl.Topic, *name):
 		case !client.Allows(acl.Create, acl.Cluster, acl.ClusterName) &&
 			!client.Authorize(acl.Create, acl.Topic, *name):
 			denied[*name] = true
@@ -81,7 +81,7 @@ func (b *Broker) topicsToCreate(
 func (b *Broker) metadataResponse(
 	r *wire.Request, req *kmsg.MetadataRequest, uncreatable map[string]bool,
 ) *kmsg.MetadataResponse {
-	client := b.client(r)
+	client := b.permissions(r)
 	img := b.Image()
 	resp := kmsg.NewPtrMetadataResponse()
 	list := b.advertisedBrokers(img, r.Conn, false)
@@ -124,7 +124,7 @@ func (v *metadataView) topics(req *kmsg.MetadataRequest) []kmsg.MetadataResponse
 	if req.Topics == nil || v.version == 0 && len(req.Topics) == 0 {
 		list := make([]kmsg.MetadataResponseTopic, 0, v.img.TopicCount())
 		for t := range v.img.Topics() {
-			if v.client.Permits(acl.Topic, t.Name) {
+			if v.client.MayAccess(acl.Topic, t.Name) {
 				list = append(list, v.topic(t))
 			}
 		}
@@ -159,31 +159,31 @@ func (v *metadataView) topics(req *kmsg.MetadataRequest) []kmsg.MetadataResponse
 }
 
 func (v *metadataView) topicByID(id meta.UUID) kmsg.MetadataResponseTopic {
-	w := lookupAuthorized(v.client, v.img, true, "", id)
-	if w.topic != nil {
-		return v.topic(w.topic)
+	lookup := lookupAuthorized(v.client, v.img, true, "", id)
+	if lookup.topic != nil {
+		return v.topic(lookup.topic)
 	}
 	e := kmsg.NewMetadataResponseTopic()
-	e.ErrorCode, e.TopicID = int16(w.code), id
+	e.ErrorCode, e.TopicID = int16(lookup.code), id
 	return e
 }
 
 func (v *metadataView) topicByName(name string) kmsg.MetadataResponseTopic {
-	w := lookupAuthorized(v.client, v.img, false, name, noID)
-	if w.topic != nil {
-		return v.topic(w.topic)
+	lookup := lookupAuthorized(v.client, v.img, false, name, noID)
+	if lookup.topic != nil {
+		return v.topic(lookup.topic)
 	}
 	e := kmsg.NewMetadataResponseTopic()
 	e.Topic, e.IsInternal = &name, meta.IsInternalTopic(name)
 	switch {
-	case w.code == kerr.TopicAuthorizationFailed:
+	case lookup.code == kerr.TopicAuthorizationFailed:
 		e.IsInternal = false
 	case v.uncreatable[name]:
-		w.code = kerr.TopicAuthorizationFailed
+		lookup.code = kerr.TopicAuthorizationFailed
 	case meta.TopicNameError(name) != "":
-		w.code = kerr.InvalidTopicException
+		lookup.code = kerr.InvalidTopicException
 	}
-	e.ErrorCode = int16(w.code)
+	e.ErrorCode = int16(lookup.code)
 	return e
 }
 

@@ -15,7 +15,7 @@ import (
 )
 
 func (b *Broker) serveOffsetCommit(r *wire.Request, req *kmsg.OffsetCommitRequest) {
-	in, resp, codeFields := b.planCommit(b.client(r), req)
+	in, resp, codeFields := b.prepareOffsetCommit(b.permissions(r), req)
 	if req.Version == 0 {
 		b.commitToZnodes(in, codeFields)
 	}
@@ -32,7 +32,7 @@ func (b *Broker) serveOffsetCommit(r *wire.Request, req *kmsg.OffsetCommitReques
 // prepareOffsetCommit returns the coordinator's input, the response, and a pointer into the response for the
 // error code of each offset in the input. Unknown and unauthorized partitions get their error here, and are
 // left out of the input.
-func (b *Broker) planCommit(client authorizer.Session, req *kmsg.OffsetCommitRequest) (
+func (b *Broker) prepareOffsetCommit(client authorizer.Session, req *kmsg.OffsetCommitRequest) (
 	*group.Commit, *kmsg.OffsetCommitResponse, []*int16,
 ) {
 	img := b.Image()
@@ -55,18 +55,18 @@ func (b *Broker) planCommit(client authorizer.Session, req *kmsg.OffsetCommitReq
 		t, out := &req.Topics[i], &resp.Topics[i]
 		out.Topic, out.TopicID = t.Topic, t.TopicID
 		out.Partitions = make([]kmsg.OffsetCommitResponseTopicPartition, len(t.Partitions))
-		w := topicLookup{code: denied}
+		lookup := topicLookup{code: denied}
 		if denied == kerr.None {
-			w = lookupAuthorized(client, img, req.Version >= 10, t.Topic, t.TopicID)
+			lookup = lookupAuthorized(client, img, req.Version >= 10, t.Topic, t.TopicID)
 		}
 		for j := range t.Partitions {
 			p, out := &t.Partitions[j], &out.Partitions[j]
 			out.Partition = p.Partition
-			if code := w.checkPartition(p.Partition); code != kerr.None {
+			if code := lookup.checkPartition(p.Partition); code != kerr.None {
 				out.ErrorCode = int16(code)
 				continue
 			}
-			o := b.offsetToCommit(w, p.Partition, p.Offset, p.LeaderEpoch, p.Metadata)
+			o := b.offsetToCommit(lookup, p.Partition, p.Offset, p.LeaderEpoch, p.Metadata)
 			if req.Version == 1 {
 				o.CommitTime = p.Timestamp
 			}
@@ -80,20 +80,20 @@ func (b *Broker) planCommit(client authorizer.Session, req *kmsg.OffsetCommitReq
 // stored without the topic's id, because a tool older than Kafka 2.8 can cause an existing topic to get a new
 // id.
 func (b *Broker) offsetToCommit(
-	w topicLookup, partition int32, offset int64, epoch int32, metadata *string,
+	lookup topicLookup, partition int32, offset int64, epoch int32, metadata *string,
 ) group.CommitOffset {
 	o := group.CommitOffset{
-		TopicPartition: group.TopicPartition{Topic: w.topic.Name, Partition: partition},
+		TopicPartition: group.TopicPartition{Topic: lookup.topic.Name, Partition: partition},
 		Offset:         offset, LeaderEpoch: epoch,
 	}
-	if b.cfg.ControlPlane == nil {
-		o.TopicID = group.UUID(w.topic.ID)
+	if b.cfg.ZooKeeper == nil {
+		o.TopicID = group.UUID(lookup.topic.ID)
 	}
 	o.Metadata = nullable.Or(metadata, "")
 	return o
 }
 
-// setErrorCodes writes the coordinator's results to the error fields that planCommit returned.
+// setErrorCodes writes the coordinator's results to the error fields that prepareOffsetCommit returned.
 func setErrorCodes(codeFields []*int16, out *group.PartitionCodes) {
 	for i, code := range codeFields {
 		*code = int16(out.Code)

@@ -16,7 +16,7 @@ import (
 )
 
 func (b *Broker) serveOffsetFetch(r *wire.Request, req *kmsg.OffsetFetchRequest) {
-	client := b.client(r)
+	client := b.permissions(r)
 	resp := kmsg.NewPtrOffsetFetchResponse()
 	if req.Version == 0 {
 		b.fetchFromZnodes(client, req, resp)
@@ -109,13 +109,13 @@ func (b *Broker) fetchOffsets(
 	if g.MemberID != nil && req.Version >= 9 {
 		in.Member, in.HasEmptyMemberID, in.MemberEpoch = *g.MemberID, *g.MemberID == "", g.MemberEpoch
 	}
-	var unknown []kmsg.OffsetFetchResponseGroupTopic
+	var failedTopics []kmsg.OffsetFetchResponseGroupTopic
 	for _, t := range g.Topics {
 		name := t.Topic
-		if w := lookupAuthorized(client, img, req.Version >= 10, name, t.TopicID); w.topic != nil {
-			name = w.topic.Name
-		} else if w.code != kerr.UnknownTopicOrPartition { // An unknown name is no error; it has no offsets.
-			unknown = append(unknown, topicWithError(&t, w.code))
+		if lookup := lookupAuthorized(client, img, req.Version >= 10, name, t.TopicID); lookup.topic != nil {
+			name = lookup.topic.Name
+		} else if lookup.code != kerr.UnknownTopicOrPartition { // An unknown name is no error; it has no offsets.
+			failedTopics = append(failedTopics, topicWithError(&t, lookup.code))
 			continue
 		}
 		for _, p := range t.Partitions {
@@ -123,7 +123,7 @@ func (b *Broker) fetchOffsets(
 		}
 	}
 	b.readOffsets(in, func(out *group.Fetched) {
-		if out.Omitted && b.host.LagsBehindElection(img, offsetsTopic) {
+		if out.OmittedDeletedTopic && b.host.LagsBehindElection(img, offsetsTopic) {
 			// An offset was left out because its topic is not in img. But img may be older than this coordinator's
 			// election, so the topic may be new rather than deleted. This error makes the client retry.
 			out.Code = kerr.CoordinatorLoadInProgress
@@ -132,8 +132,10 @@ func (b *Broker) fetchOffsets(
 		x.Group, x.ErrorCode = g.Group, int16(out.Code)
 		if out.Code == kerr.None {
 			x.Topics = slices.DeleteFunc(groupOffsetsByTopic(img, out.Offsets, req.Version >= 10),
-				func(t kmsg.OffsetFetchResponseGroupTopic) bool { return in.All && !client.Permits(acl.Topic, t.Topic) })
-			x.Topics = append(x.Topics, unknown...)
+				func(t kmsg.OffsetFetchResponseGroupTopic) bool {
+					return in.All && !client.MayAccess(acl.Topic, t.Topic)
+				})
+			x.Topics = append(x.Topics, failedTopics...)
 		}
 		reply(x)
 	})

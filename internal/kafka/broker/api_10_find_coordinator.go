@@ -46,7 +46,7 @@ func (b *Broker) serveFindCoordinator(r *wire.Request, req *kmsg.FindCoordinator
 	answer := func() { r.Reply(b.findCoordinatorResponse(r, req, keys)) }
 	isAnswerable := func(key string) bool {
 		_, ok := coordinatorPartition(req, key, 1)
-		return ok && authorizeCoordinator(b.client(r).Quiet(), req, key) == kerr.None
+		return ok && authorizeCoordinator(b.permissions(r).Quiet(), req, key) == kerr.None
 	}
 	t := b.coordinatorTopic(req.CoordinatorType)
 	if t != "" && b.Image().Topic(t) == nil && slices.ContainsFunc(keys, isAnswerable) {
@@ -85,7 +85,7 @@ func (b *Broker) ensureTopic(topic string, answer func()) {
 		answer()
 		return
 	}
-	b.creator.CreateByName([]string{topic}, Origin{Internal: true}, answer)
+	b.topicCreator.CreateByName([]string{topic}, Origin{Internal: true}, answer)
 }
 
 // coordinatorPartition returns which of the state topic's n partitions holds a key, or false if the key is
@@ -105,8 +105,8 @@ func parseShareKey(s string) (k share.Key, ok bool) {
 		return k, false
 	}
 	id, err := record.ParseUUID(s[middle+1 : last])
-	n, bad := strconv.ParseInt(s[last+1:], 10, 32)
-	return share.Key{Group: s[:middle], TopicID: id, Partition: int32(n)}, err == nil && bad == nil
+	n, numberErr := strconv.ParseInt(s[last+1:], 10, 32)
+	return share.Key{Group: s[:middle], TopicID: id, Partition: int32(n)}, err == nil && numberErr == nil
 }
 
 // invalidRequestMessage is Apache's default message for INVALID_REQUEST.
@@ -123,7 +123,7 @@ func (b *Broker) findCoordinatorResponse(
 	for _, k := range keys {
 		c := kmsg.NewFindCoordinatorResponseCoordinator()
 		c.Key, c.NodeID, c.Port = k, -1, -1
-		code := authorizeCoordinator(b.client(r), req, k)
+		code := authorizeCoordinator(b.permissions(r), req, k)
 		message := acl.DenialMessage(code)
 		if code == kerr.None {
 			code, message = findCoordinator(img, nodes, topic, req, &c)

@@ -22,7 +22,7 @@ func (b *Broker) serveJoinGroup(r *wire.Request, req *kmsg.JoinGroupRequest) {
 		RequireKnownMemberID: req.Version >= 4,
 		CanSkipAssignment:    req.Version >= 9,
 		Image:                b.Image(),
-		MayDescribe:          topicFilter(b.client(r)),
+		MayDescribe:          topicFilter(b.permissions(r)),
 	}
 	if req.Version < 1 {
 		in.RebalanceTimeout = -1 // The session timeout applies.
@@ -30,7 +30,7 @@ func (b *Broker) serveJoinGroup(r *wire.Request, req *kmsg.JoinGroupRequest) {
 	for _, p := range req.Protocols {
 		in.Protocols = append(in.Protocols, group.Protocol{Name: p.Name, Metadata: p.Metadata})
 	}
-	authorizeAndSubmit(b, b.client(r), in.Group, in, func(out *group.Joined) {
+	authorizeAndSubmit(b, b.permissions(r), in.Group, in, func(out *group.Joined) {
 		resp := kmsg.NewPtrJoinGroupResponse()
 		resp.ErrorCode, resp.Generation = int16(out.Code), out.Generation
 		resp.ProtocolType, resp.Protocol = out.ProtocolType, out.Protocol

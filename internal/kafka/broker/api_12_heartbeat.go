@@ -14,7 +14,7 @@ func (b *Broker) serveHeartbeat(r *wire.Request, req *kmsg.HeartbeatRequest) {
 		Instance:   req.InstanceID,
 		Generation: req.Generation,
 	}
-	authorizeAndSubmit(b, b.client(r), in.Group, in, func(out *group.Status) {
+	authorizeAndSubmit(b, b.permissions(r), in.Group, in, func(out *group.Status) {
 		resp := kmsg.NewPtrHeartbeatResponse()
 		resp.ErrorCode = int16(out.Code)
 		r.Reply(resp)

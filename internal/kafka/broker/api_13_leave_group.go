@@ -16,7 +16,7 @@ func (b *Broker) serveLeaveGroup(r *wire.Request, req *kmsg.LeaveGroupRequest) {
 	for _, m := range req.Members {
 		in.Members = append(in.Members, group.LeaveMember{Member: m.MemberID, Instance: m.InstanceID})
 	}
-	authorizeAndSubmit(b, b.client(r), in.Group, in, func(out *group.LeaveReply) {
+	authorizeAndSubmit(b, b.permissions(r), in.Group, in, func(out *group.LeaveReply) {
 		resp := kmsg.NewPtrLeaveGroupResponse()
 		resp.ErrorCode = int16(out.Code)
 		switch {

@@ -26,7 +26,7 @@ func (b *Broker) serveSyncGroup(r *wire.Request, req *kmsg.SyncGroupRequest) {
 	for _, a := range req.GroupAssignment {
 		in.Assignments = append(in.Assignments, group.Assignment{Member: a.MemberID, Data: a.MemberAssignment})
 	}
-	authorizeAndSubmit(b, b.client(r), in.Group, in, func(out *group.Synced) {
+	authorizeAndSubmit(b, b.permissions(r), in.Group, in, func(out *group.Synced) {
 		resp := kmsg.NewPtrSyncGroupResponse()
 		resp.ErrorCode, resp.ProtocolType, resp.Protocol = int16(out.Code), out.ProtocolType, out.Protocol
 		resp.MemberAssignment = out.Assignment

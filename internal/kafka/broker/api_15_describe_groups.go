@@ -13,7 +13,7 @@ import (
 )
 
 func (b *Broker) serveDescribeGroups(r *wire.Request, req *kmsg.DescribeGroupsRequest) {
-	client := b.client(r)
+	client := b.permissions(r)
 	resp := kmsg.NewPtrDescribeGroupsResponse()
 	resp.Groups = make([]kmsg.DescribeGroupsResponseGroup, len(req.Groups))
 	oneDone := countdown(len(req.Groups), func() { r.Reply(resp) })

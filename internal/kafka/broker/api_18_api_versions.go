@@ -31,7 +31,7 @@ func (b *Broker) ServeApiVersions(r *wire.Request, req *kmsg.ApiVersionsRequest)
 		return
 	}
 	resp.ApiKeys = r.Conn.Table().APIVersions()
-	if b.cfg.TelemetryQuiet && !b.telemetry.HasSubscriptions() {
+	if b.cfg.TelemetryIfSubscribed && !b.telemetry.HasSubscriptions() {
 		resp.ApiKeys = slices.DeleteFunc(resp.ApiKeys, func(k kmsg.ApiVersionsResponseApiKey) bool {
 			return k.ApiKey == int16(kmsg.GetTelemetrySubscriptions) || k.ApiKey == int16(kmsg.PushTelemetry)
 		})
@@ -78,7 +78,7 @@ func isFeatureServed(feature string, apis []kmsg.ApiVersionsResponseApiKey) bool
 }
 
 func (b *Broker) fillFeatures(resp *kmsg.ApiVersionsResponse, version int16) {
-	if version < 3 || b.cfg.ControlPlane != nil { // ZooKeeper mode has no features.
+	if version < 3 || b.cfg.ZooKeeper != nil { // ZooKeeper mode has no features.
 		return
 	}
 	supported := meta.SupportedFeatures()

@@ -12,15 +12,15 @@ import (
 // effective configs, with this broker's defaults in place of the controller's.
 func (b *Broker) serveCreateTopics(r *wire.Request, req *kmsg.CreateTopicsRequest) {
 	b.cfg.Forward.Forward(req, originOf(r), func(resp kmsg.Response) {
-		if made, ok := resp.(*kmsg.CreateTopicsResponse); ok && r.Version >= 5 {
-			b.fillCreatedConfigs(req, made)
+		if created, ok := resp.(*kmsg.CreateTopicsResponse); ok && r.Version >= 5 {
+			b.fillCreatedConfigs(req, created)
 		}
 		r.Reply(resp)
 	})
 }
 
 func (b *Broker) fillCreatedConfigs(req *kmsg.CreateTopicsRequest, resp *kmsg.CreateTopicsResponse) {
-	own := make(map[string]map[string]string, len(req.Topics))
+	overrides := make(map[string]map[string]string, len(req.Topics))
 	for i := range req.Topics {
 		set := map[string]string{}
 		for _, c := range req.Topics[i].Configs {
@@ -28,7 +28,7 @@ func (b *Broker) fillCreatedConfigs(req *kmsg.CreateTopicsRequest, resp *kmsg.Cr
 				set[c.Name] = *c.Value
 			}
 		}
-		own[req.Topics[i].Topic] = set
+		overrides[req.Topics[i].Topic] = set
 	}
 	dyn := b.settings.Dynamic(b.Image())
 	for i := range resp.Topics {
@@ -36,7 +36,7 @@ func (b *Broker) fillCreatedConfigs(req *kmsg.CreateTopicsRequest, resp *kmsg.Cr
 		if t.ErrorCode != 0 || t.ConfigErrorCode != 0 {
 			continue
 		}
-		t.Configs = CreatedTopicConfigs(b.cfg.Node.DescribeTopic(own[t.Topic], dyn), own[t.Topic])
+		t.Configs = CreatedTopicConfigs(b.cfg.Node.DescribeTopic(overrides[t.Topic], dyn), overrides[t.Topic])
 	}
 }
 

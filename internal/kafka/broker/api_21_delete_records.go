@@ -34,7 +34,7 @@ type deletedPartition struct {
 // serveDeleteRecords advances the start of logs (KIP-107). The new start is on disk before the reply, so a
 // crash does not bring deleted records back.
 func (b *Broker) serveDeleteRecords(r *wire.Request, req *kmsg.DeleteRecordsRequest) {
-	client := b.client(r)
+	client := b.permissions(r)
 	d := &deletion{resp: kmsg.NewPtrDeleteRecordsResponse()}
 	n := 0
 	for i := range req.Topics {

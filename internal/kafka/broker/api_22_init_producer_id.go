@@ -18,7 +18,7 @@ func (b *Broker) serveInitProducerID(r *wire.Request, req *kmsg.InitProducerIDRe
 		resp.ProducerID, resp.ProducerEpoch, resp.ErrorCode = id, epoch, int16(code)
 		r.Reply(resp)
 	}
-	switch denied := authorizeProducerID(b.client(r), req.TransactionalID); {
+	switch denied := authorizeProducerID(b.permissions(r), req.TransactionalID); {
 	case denied != kerr.None:
 		reply(-1, -1, denied)
 	case req.TransactionalID != nil && *req.TransactionalID == "":
@@ -51,7 +51,7 @@ func authorizeProducerID(client authorizer.Session, transactionalID *string) ker
 	switch {
 	case transactionalID != nil:
 		return client.Check(acl.TransactionalID, *transactionalID)
-	case client.Permits(acl.Cluster, acl.ClusterName), client.PermitsAny(acl.Topic):
+	case client.MayAccess(acl.Cluster, acl.ClusterName), client.MayAccessAny(acl.Topic):
 		return kerr.None
 	}
 	return client.CheckCluster()

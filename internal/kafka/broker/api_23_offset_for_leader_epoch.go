@@ -12,8 +12,8 @@ import (
 // serveOffsetForLeaderEpoch returns where an epoch ends in the leader's log, so that a follower or consumer
 // can tell where its own log or position diverges (KIP-101, KIP-320).
 func (b *Broker) serveOffsetForLeaderEpoch(r *wire.Request, req *kmsg.OffsetForLeaderEpochRequest) {
-	client := b.client(r)
-	isBroker := client.Permits(acl.Cluster, acl.ClusterName)
+	client := b.permissions(r)
+	isBroker := client.MayAccess(acl.Cluster, acl.ClusterName)
 	resp := kmsg.NewPtrOffsetForLeaderEpochResponse()
 	for i := range req.Topics {
 		t := &req.Topics[i]

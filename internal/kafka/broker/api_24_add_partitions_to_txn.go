@@ -18,7 +18,7 @@ import (
 const batchedAddsSince = 4
 
 func (b *Broker) serveAddPartitionsToTxn(r *wire.Request, req *kmsg.AddPartitionsToTxnRequest) {
-	client := b.client(r)
+	client := b.permissions(r)
 	resp := kmsg.NewPtrAddPartitionsToTxnResponse()
 	if r.Version >= batchedAddsSince {
 		if resp.ErrorCode = int16(client.CheckCluster()); resp.ErrorCode != 0 {
@@ -138,10 +138,10 @@ func (b *Broker) addClientPartitions(
 func (b *Broker) unknownPartitions(topics []record.TxnTopic) (unknown []record.TxnTopic) {
 	img := b.Image()
 	for _, t := range topics {
-		w := lookupTopic(img, false, t.Topic, noID)
+		lookup := lookupTopic(img, false, t.Topic, noID)
 		u := record.TxnTopic{Topic: t.Topic}
 		for _, p := range t.Partitions {
-			if w.checkPartition(p) != kerr.None {
+			if lookup.checkPartition(p) != kerr.None {
 				u.Partitions = append(u.Partitions, p)
 			}
 		}

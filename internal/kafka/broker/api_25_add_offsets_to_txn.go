@@ -12,7 +12,7 @@ import (
 // serveAddOffsetsToTxn adds the group's partition of __consumer_offsets to a transaction. A client may send
 // this before any FindCoordinator for a group, so the topic may have to be created first.
 func (b *Broker) serveAddOffsetsToTxn(r *wire.Request, req *kmsg.AddOffsetsToTxnRequest) {
-	if code := checkTxnAndGroup(b.client(r), req.TransactionalID, req.Group); code != kerr.None {
+	if code := checkTxnAndGroup(b.permissions(r), req.TransactionalID, req.Group); code != kerr.None {
 		r.Reply(&kmsg.AddOffsetsToTxnResponse{ErrorCode: int16(code)})
 		return
 	}

@@ -25,7 +25,7 @@ func (b *Broker) serveEndTxn(r *wire.Request, req *kmsg.EndTxnRequest) {
 	if r.Version >= epochBumpSince {
 		in.ClientVersion = 2
 	}
-	if code := b.client(r).Check(acl.TransactionalID, in.ID); code != kerr.None {
+	if code := b.permissions(r).Check(acl.TransactionalID, in.ID); code != kerr.None {
 		reply(in.Reject(code).(*txn.EndReply))
 		return
 	}

@@ -13,7 +13,7 @@ import (
 // serveWriteTxnMarkers serves coordinators on other nodes, and administrators who abort a hanging
 // transaction.
 func (b *Broker) serveWriteTxnMarkers(r *wire.Request, req *kmsg.WriteTxnMarkersRequest) {
-	client := b.client(r)
+	client := b.permissions(r)
 	denied := kerr.None
 	// An administrator needs only ALTER on the cluster (KIP-1037). Brokers have CLUSTER_ACTION.
 	if !client.Allows(acl.Alter, acl.Cluster, acl.ClusterName) {

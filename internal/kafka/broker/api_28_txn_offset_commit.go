@@ -17,7 +17,7 @@ import (
 const offsetsImplicitAddSince = 5
 
 func (b *Broker) serveTxnOffsetCommit(r *wire.Request, req *kmsg.TxnOffsetCommitRequest) {
-	in, resp, codeFields := b.planTxnCommit(b.client(r), req)
+	in, resp, codeFields := b.prepareTxnOffsetCommit(b.permissions(r), req)
 	answer := func(out *group.PartitionCodes) {
 		out.Code = txnCommitCode(out.Code, req.Version)
 		setErrorCodes(codeFields, out)
@@ -44,12 +44,12 @@ func (b *Broker) serveTxnOffsetCommit(r *wire.Request, req *kmsg.TxnOffsetCommit
 	}
 	b.lastTxnOffsetCommit.Store(r.Received.UnixMilli())
 	add := req.Version >= offsetsImplicitAddSince
-	g, needed, code := p.BeginVerification(in.ProducerID, in.ProducerEpoch, add, nil)
+	guard, needed, code := p.BeginVerification(in.ProducerID, in.ProducerEpoch, add, nil)
 	if code != kerr.None {
 		fail(toCoordinatorError(code))
 		return
 	}
-	in.Guard = uint64(g)
+	in.Guard = uint64(guard)
 	commit := func() { submitToGroup(b, in.Group, in, answer) }
 	if !needed {
 		commit()
@@ -57,7 +57,7 @@ func (b *Broker) serveTxnOffsetCommit(r *wire.Request, req *kmsg.TxnOffsetCommit
 	}
 	v := &txnclient.Verification{
 		TransactionalID: req.TransactionalID, ProducerID: in.ProducerID, Epoch: in.ProducerEpoch,
-		Add: add, Partitions: []txnclient.GuardedPartition{{Partition: p, Guard: g}},
+		Add: add, Partitions: []txnclient.GuardedPartition{{Partition: p, Guard: guard}},
 	}
 	b.txnClient.VerifyPartitions(v, func(codes []kerr.Code) {
 		if codes[0] != kerr.None {
@@ -91,8 +91,8 @@ func toCoordinatorError(code kerr.Code) kerr.Code {
 	return code
 }
 
-// planTxnCommit is planCommit for TxnOffsetCommit.
-func (b *Broker) planTxnCommit(client authorizer.Session, req *kmsg.TxnOffsetCommitRequest) (
+// prepareTxnOffsetCommit is prepareOffsetCommit for TxnOffsetCommit.
+func (b *Broker) prepareTxnOffsetCommit(client authorizer.Session, req *kmsg.TxnOffsetCommitRequest) (
 	*group.TxnCommit, *kmsg.TxnOffsetCommitResponse, []*int16,
 ) {
 	img := b.Image()
@@ -107,18 +107,18 @@ func (b *Broker) planTxnCommit(client authorizer.Session, req *kmsg.TxnOffsetCom
 		t, out := &req.Topics[i], &resp.Topics[i]
 		out.Topic, out.TopicID = t.Topic, t.TopicID
 		out.Partitions = make([]kmsg.TxnOffsetCommitResponseTopicPartition, len(t.Partitions))
-		w := topicLookup{code: denied}
+		lookup := topicLookup{code: denied}
 		if denied == kerr.None {
-			w = lookupAuthorized(client, img, req.Version >= 6, t.Topic, t.TopicID)
+			lookup = lookupAuthorized(client, img, req.Version >= 6, t.Topic, t.TopicID)
 		}
 		for j := range t.Partitions {
 			p, out := &t.Partitions[j], &out.Partitions[j]
 			out.Partition = p.Partition
-			if code := w.checkPartition(p.Partition); code != kerr.None {
+			if code := lookup.checkPartition(p.Partition); code != kerr.None {
 				out.ErrorCode = int16(code)
 				continue
 			}
-			in.Offsets = append(in.Offsets, b.offsetToCommit(w, p.Partition, p.Offset, p.LeaderEpoch, p.Metadata))
+			in.Offsets = append(in.Offsets, b.offsetToCommit(lookup, p.Partition, p.Offset, p.LeaderEpoch, p.Metadata))
 			codeFields = append(codeFields, &out.ErrorCode)
 		}
 	}

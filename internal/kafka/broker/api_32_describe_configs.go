@@ -17,7 +17,7 @@ import (
 
 // serveDescribeConfigs returns the effective values of configs, and their sources.
 func (d *Describer) serveDescribeConfigs(r *wire.Request, req *kmsg.DescribeConfigsRequest) {
-	img, client := d.Image(), d.Authorizer.For(r)
+	img, client := d.Image(), d.Authorizer.SessionFor(r)
 	resp := kmsg.NewPtrDescribeConfigsResponse()
 	for i := range req.Resources {
 		q := &req.Resources[i]

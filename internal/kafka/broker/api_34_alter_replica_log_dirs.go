@@ -12,38 +12,38 @@ import (
 // that does not exist here yet will be created in the requested directory. If a partition is named twice, the
 // last entry counts.
 func (b *Broker) serveAlterReplicaLogDirs(r *wire.Request, req *kmsg.AlterReplicaLogDirsRequest) {
-	to := map[seglog.TopicPartition]string{}
+	targetDirs := map[seglog.TopicPartition]string{}
 	var order []seglog.TopicPartition
 	for _, d := range req.Dirs {
 		for _, t := range d.Topics {
 			for _, n := range t.Partitions {
 				tp := seglog.TopicPartition{Topic: t.Topic, Partition: n}
-				if _, known := to[tp]; !known {
+				if _, known := targetDirs[tp]; !known {
 					order = append(order, tp)
 				}
-				to[tp] = d.Dir
+				targetDirs[tp] = d.Dir
 			}
 		}
 	}
 	resp := kmsg.NewPtrAlterReplicaLogDirsResponse()
-	at := map[string]int{}
-	reassign := false
+	topicIndexes := map[string]int{}
+	anyCancelled := false
 	for _, tp := range order {
-		i, known := at[tp.Topic]
+		i, known := topicIndexes[tp.Topic]
 		if !known {
 			i = len(resp.Topics)
-			at[tp.Topic] = i
+			topicIndexes[tp.Topic] = i
 			t := kmsg.NewAlterReplicaLogDirsResponseTopic()
 			t.Topic = tp.Topic
 			resp.Topics = append(resp.Topics, t)
 		}
 		p := kmsg.NewAlterReplicaLogDirsResponseTopicPartition()
-		code, cancelled := b.LogDirs().Move(tp, to[tp])
+		code, cancelled := b.LogDirs().Move(tp, targetDirs[tp])
 		p.Partition, p.ErrorCode = tp.Partition, int16(code)
 		resp.Topics[i].Partitions = append(resp.Topics[i].Partitions, p)
-		reassign = reassign || cancelled
+		anyCancelled = anyCancelled || cancelled
 	}
-	if reassign {
+	if anyCancelled {
 		// A move was cancelled, and the controller may already have recorded its target directory.
 		b.LogDirs().ReportAssignments()
 	}

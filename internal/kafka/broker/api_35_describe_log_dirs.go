@@ -20,7 +20,7 @@ func (b *Broker) serveDescribeLogDirs(r *wire.Request, req *kmsg.DescribeLogDirs
 	found := b.LogDirs().Replicas(logDirFilter(req.Topics))
 	for _, d := range b.LogDirs().Dirs() {
 		dir := kmsg.NewDescribeLogDirsResponseDir()
-		dir.Dir, dir.IsCordoned = d.Path(), d.Cordoned() && b.Image().RecordsCordons()
+		dir.Dir, dir.IsCordoned = d.Path(), d.Cordoned() && b.Image().SupportsCordonedDirs()
 		if d.Failed() {
 			dir.ErrorCode = int16(kerr.KafkaStorageError)
 		} else {

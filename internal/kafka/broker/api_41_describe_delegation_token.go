@@ -23,13 +23,13 @@ func (d *Describer) serveDescribeDelegationToken(r *wire.Request, req *kmsg.Desc
 	for _, o := range req.Owners {
 		owners[principal.Principal{Type: o.PrincipalType, Name: o.PrincipalName}.String()] = true
 	}
-	client, self := d.Authorizer.For(r), map[string]bool{r.Conn.Principal.String(): true}
+	client, self := d.Authorizer.SessionFor(r), map[string]bool{r.Conn.Principal.String(): true}
 	for t := range d.Image().Tokens() {
-		if req.Owners != nil && !involves(t, owners) {
+		if req.Owners != nil && !tokenInvolves(t, owners) {
 			continue
 		}
-		if involves(t, self) || client.Permits(acl.DelegationToken, t.TokenID) ||
-			client.Permits(acl.User, t.Owner) {
+		if tokenInvolves(t, self) || client.MayAccess(acl.DelegationToken, t.TokenID) ||
+			client.MayAccess(acl.User, t.Owner) {
 			resp.TokenDetails = append(resp.TokenDetails, d.tokenDetail(t))
 		}
 	}
@@ -37,7 +37,7 @@ func (d *Describer) serveDescribeDelegationToken(r *wire.Request, req *kmsg.Desc
 }
 
 // tokenInvolves reports whether a token's owner, requester or any renewer is among the principals.
-func involves(t *record.DelegationToken, principals map[string]bool) bool {
+func tokenInvolves(t *record.DelegationToken, principals map[string]bool) bool {
 	return principals[t.Owner] || principals[t.Requester] ||
 		slices.ContainsFunc(t.Renewers, func(p string) bool { return principals[p] })
 }

@@ -13,7 +13,7 @@ import (
 )
 
 func (b *Broker) serveDeleteGroups(r *wire.Request, req *kmsg.DeleteGroupsRequest) {
-	client := b.client(r)
+	client := b.permissions(r)
 	req.Groups = distinct(req.Groups)
 	resp := kmsg.NewPtrDeleteGroupsResponse()
 	resp.Groups = make([]kmsg.DeleteGroupsResponseGroup, len(req.Groups))

@@ -10,7 +10,7 @@ import (
 )
 
 func (b *Broker) serveOffsetDelete(r *wire.Request, req *kmsg.OffsetDeleteRequest) {
-	client := b.client(r)
+	client := b.permissions(r)
 	if code := client.Check(acl.Group, req.Group); code != kerr.None {
 		r.Reply(&kmsg.OffsetDeleteResponse{ErrorCode: int16(code)})
 		return
@@ -23,11 +23,11 @@ func (b *Broker) serveOffsetDelete(r *wire.Request, req *kmsg.OffsetDeleteReques
 	for i, t := range req.Topics {
 		out := &resp.Topics[i]
 		out.Topic, out.Partitions = t.Topic, make([]kmsg.OffsetDeleteResponseTopicPartition, len(t.Partitions))
-		w := lookupAuthorized(client, img, false, t.Topic, noID)
+		lookup := lookupAuthorized(client, img, false, t.Topic, noID)
 		for j, p := range t.Partitions {
 			out := &out.Partitions[j]
 			out.Partition = p.Partition
-			if code := w.checkPartition(p.Partition); code != kerr.None {
+			if code := lookup.checkPartition(p.Partition); code != kerr.None {
 				out.ErrorCode = int16(code)
 				continue
 			}

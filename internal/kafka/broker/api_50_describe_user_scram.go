@@ -49,7 +49,7 @@ func describeScram(
 		}
 	}
 	if len(req.Users) == 0 {
-		for c := range img.Scrams() {
+		for c := range img.ScramCredentials() {
 			if e, known := put(c.Name); !known {
 				e.CredentialInfos = scramInfos(img, c.Name)
 			}
@@ -62,7 +62,7 @@ func scramInfos(
 	img *meta.Image, user string,
 ) (infos []kmsg.DescribeUserSCRAMCredentialsResponseResultCredentialInfo) {
 	for _, mechanism := range []int8{meta.ScramSHA256, meta.ScramSHA512} {
-		if c := img.Scram(user, mechanism); c != nil {
+		if c := img.ScramCredential(user, mechanism); c != nil {
 			info := kmsg.NewDescribeUserSCRAMCredentialsResponseResultCredentialInfo()
 			info.Mechanism, info.Iterations = mechanism, c.Iterations
 			infos = append(infos, info)

@@ -43,7 +43,7 @@ func (b *Broker) serveDescribeCluster(r *wire.Request, req *kmsg.DescribeCluster
 	}
 	resp.ClusterID, resp.ControllerID = b.cfg.ClusterID, b.advertisedController(list, r)
 	if req.IncludeClusterAuthorizedOperations {
-		resp.ClusterAuthorizedOperations = b.client(r).ClusterOperations()
+		resp.ClusterAuthorizedOperations = b.permissions(r).ClusterOperations()
 	}
 	r.Reply(resp)
 }

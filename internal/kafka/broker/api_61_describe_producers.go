@@ -17,7 +17,7 @@ func (b *Broker) serveDescribeProducers(r *wire.Request, req *kmsg.DescribeProdu
 	for i, t := range req.Topics {
 		out := &resp.Topics[i]
 		out.Topic, out.Partitions = t.Topic, make([]kmsg.DescribeProducersResponseTopicPartition, len(t.Partitions))
-		code, message := b.checkDescribedTopic(b.client(r), t.Topic)
+		code, message := b.checkDescribedTopic(b.permissions(r), t.Topic)
 		for j, n := range t.Partitions {
 			p := &out.Partitions[j]
 			if p.Partition = n; code != kerr.None {

@@ -13,7 +13,7 @@ import (
 )
 
 func (b *Broker) serveDescribeTransactions(r *wire.Request, req *kmsg.DescribeTransactionsRequest) {
-	client := b.client(r)
+	client := b.permissions(r)
 	resp := kmsg.NewPtrDescribeTransactionsResponse()
 	resp.TransactionStates = make([]kmsg.DescribeTransactionsResponseTransactionState, len(req.TransactionalIDs))
 	oneDone := countdown(len(req.TransactionalIDs), func() { r.Reply(resp) })
@@ -29,7 +29,7 @@ func (b *Broker) serveDescribeTransactions(r *wire.Request, req *kmsg.DescribeTr
 			fillTransaction(x, out)
 			x.Topics = slices.DeleteFunc(x.Topics,
 				func(t kmsg.DescribeTransactionsResponseTransactionStateTopic) bool {
-					return !client.Permits(acl.Topic, t.Topic)
+					return !client.MayAccess(acl.Topic, t.Topic)
 				})
 			oneDone()
 		})

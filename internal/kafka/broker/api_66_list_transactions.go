@@ -17,9 +17,9 @@ import (
 
 // serveListTransactions lists the transactional ids that this node coordinates.
 func (b *Broker) serveListTransactions(r *wire.Request, req *kmsg.ListTransactionsRequest) {
-	client := b.client(r)
+	client := b.permissions(r)
 	resp := kmsg.NewPtrListTransactionsResponse()
-	in, unknown, code := planListing(req)
+	in, unknown, code := toListInput(req)
 	if code != kerr.None {
 		resp.ErrorCode = int16(code)
 		r.Reply(resp)
@@ -36,7 +36,7 @@ func (b *Broker) serveListTransactions(r *wire.Request, req *kmsg.ListTransactio
 				return
 			}
 			for _, x := range l.IDs {
-				if !client.Permits(acl.TransactionalID, x.ID) {
+				if !client.MayAccess(acl.TransactionalID, x.ID) {
 					continue
 				}
 				resp.TransactionStates = append(resp.TransactionStates, kmsg.ListTransactionsResponseTransactionState{
@@ -51,9 +51,9 @@ func (b *Broker) serveListTransactions(r *wire.Request, req *kmsg.ListTransactio
 
 // toListInput converts the request to the coordinator's input. unknown holds the state filters that are not
 // the name of a transaction state, and so match nothing.
-func planListing(req *kmsg.ListTransactionsRequest) (in *txn.List, unknown []string, code kerr.Code) {
-	longer := min(max(req.DurationFilterMillis, -1), math.MaxInt64/int64(time.Millisecond))
-	in = &txn.List{LongerThan: time.Duration(longer) * time.Millisecond}
+func toListInput(req *kmsg.ListTransactionsRequest) (in *txn.List, unknown []string, code kerr.Code) {
+	minMillis := min(max(req.DurationFilterMillis, -1), math.MaxInt64/int64(time.Millisecond))
+	in = &txn.List{LongerThan: time.Duration(minMillis) * time.Millisecond}
 	if len(req.StateFilters) > 0 {
 		in.States = []record.TxnStatus{}
 	}

@@ -24,14 +24,14 @@ func (b *Broker) serveConsumerGroupHeartbeat(r *wire.Request, req *kmsg.Consumer
 		r.Reply(resp)
 		return
 	}
-	if code := checkSubscription(b.client(r), req.Group, req.SubscribedTopicNames); code != kerr.None {
+	if code := checkSubscription(b.permissions(r), req.Group, req.SubscribedTopicNames); code != kerr.None {
 		resp.ErrorCode = int16(code)
 		r.Reply(resp)
 		return
 	}
-	in := planConsumerHeartbeat(req)
+	in := toConsumerHeartbeatInput(req)
 	in.ClientID, in.ClientHost, in.Image = r.ClientID, clientHost(r), img
-	in.MayDescribe = topicFilter(b.client(r))
+	in.MayDescribe = topicFilter(b.permissions(r))
 	submitToGroup(b, in.Group, in, func(out *group.ConsumerHeartbeatReply) {
 		resp.ErrorCode, resp.MemberEpoch = int16(out.Code), out.Epoch
 		resp.HeartbeatIntervalMillis = int32(out.Interval.Milliseconds())
@@ -57,7 +57,7 @@ func (b *Broker) consumerProtocolEnabled(img *meta.Image) bool {
 		slices.Contains(b.cfg.Node.List(setting.GroupCoordinatorRebalanceProtocols), "consumer")
 }
 
-func planConsumerHeartbeat(req *kmsg.ConsumerGroupHeartbeatRequest) *group.ConsumerHeartbeat {
+func toConsumerHeartbeatInput(req *kmsg.ConsumerGroupHeartbeatRequest) *group.ConsumerHeartbeat {
 	in := &group.ConsumerHeartbeat{
 		Group: req.Group, Member: req.MemberID, Epoch: req.MemberEpoch,
 		Instance: req.InstanceID, Rack: req.RackID, RebalanceTimeout: -1,

@@ -14,7 +14,7 @@ import (
 )
 
 func (b *Broker) serveConsumerGroupDescribe(r *wire.Request, req *kmsg.ConsumerGroupDescribeRequest) {
-	client := b.client(r)
+	client := b.permissions(r)
 	img := b.Image()
 	resp := kmsg.NewPtrConsumerGroupDescribeResponse()
 	resp.Groups = make([]kmsg.ConsumerGroupDescribeResponseGroup, len(req.Groups))

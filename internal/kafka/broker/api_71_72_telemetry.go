@@ -26,8 +26,8 @@ func (b *Broker) serveGetTelemetrySubscriptions(r *wire.Request, req *kmsg.GetTe
 	if id == ([16]byte{}) {
 		id = clientmetrics.NewInstanceID()
 	}
-	who := telemetryClient(r, id)
-	plan, code := b.telemetry.Subscribe(&who)
+	client := telemetryClient(r, id)
+	plan, code := b.telemetry.Subscribe(&client)
 	if resp.ErrorCode = int16(code); code == kerr.None {
 		resp.ClientInstanceID, resp.SubscriptionID = id, plan.ID
 		resp.AcceptedCompressionTypes = []int8{
@@ -51,8 +51,8 @@ func (b *Broker) storePush(r *wire.Request, req *kmsg.PushTelemetryRequest) kerr
 	if req.ClientInstanceID == ([16]byte{}) {
 		return kerr.InvalidRequest
 	}
-	who := telemetryClient(r, req.ClientInstanceID)
-	if code := b.telemetry.AdmitPush(&who, req.SubscriptionID, req.Terminating); code != kerr.None {
+	client := telemetryClient(r, req.ClientInstanceID)
+	if code := b.telemetry.AdmitPush(&client, req.SubscriptionID, req.Terminating); code != kerr.None {
 		return code
 	}
 	codec := batch.Codec(req.CompressionType)
@@ -72,11 +72,11 @@ func (b *Broker) storePush(r *wire.Request, req *kmsg.PushTelemetryRequest) kerr
 			return kerr.InvalidRecord
 		}
 	}
-	points, err := otlp.Decode(raw, b.cfg.TelemetryMetrics)
+	points, err := otlp.Decode(raw, b.cfg.MaxTelemetryMetrics)
 	if err != nil {
 		b.log.Warn("cannot decode pushed client metrics", "client", r.ClientID, "remote", r.Conn.Remote, "error", err)
 		return kerr.InvalidRecord
 	}
-	b.telemetry.Store(&who, points)
+	b.telemetry.Store(&client, points)
 	return kerr.None
 }

@@ -27,7 +27,7 @@ func (b *Broker) serveDescribeTopicPartitions(r *wire.Request, req *kmsg.Describ
 	}
 	pg := &topicPage{
 		metadataView: metadataView{
-			img: b.Image(), listener: r.Conn.Listener, version: 13, client: b.client(r),
+			img: b.Image(), listener: r.Conn.Listener, version: 13, client: b.permissions(r),
 		},
 		left: int(max(min(b.cfg.MaxRequestPartitions, req.ResponsePartitionLimit), 1)),
 		resp: resp,
@@ -71,7 +71,7 @@ func (p *topicPage) requestedTopics(
 	return func(yield func(string, *meta.Topic) bool) {
 		if len(asked) == 0 {
 			for t := range p.img.TopicsFrom(from) {
-				if p.client.Permits(acl.Topic, t.Name) && !yield(t.Name, t) {
+				if p.client.MayAccess(acl.Topic, t.Name) && !yield(t.Name, t) {
 					return
 				}
 			}

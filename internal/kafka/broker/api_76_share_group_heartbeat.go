@@ -19,7 +19,7 @@ func (b *Broker) serveShareGroupHeartbeat(r *wire.Request, req *kmsg.ShareGroupH
 		r.Reply(resp)
 		return
 	}
-	if code := checkSubscription(b.client(r), req.GroupID, req.SubscribedTopicNames); code != kerr.None {
+	if code := checkSubscription(b.permissions(r), req.GroupID, req.SubscribedTopicNames); code != kerr.None {
 		resp.ErrorCode = int16(code)
 		r.Reply(resp)
 		return

@@ -14,7 +14,7 @@ import (
 )
 
 func (b *Broker) serveShareGroupDescribe(r *wire.Request, req *kmsg.ShareGroupDescribeRequest) {
-	client := b.client(r)
+	client := b.permissions(r)
 	img := b.Image()
 	resp := kmsg.NewPtrShareGroupDescribeResponse()
 	resp.Groups = make([]kmsg.ShareGroupDescribeResponseGroup, len(req.GroupIDs))

@@ -50,7 +50,7 @@ type shareFetchPartition struct {
 	id           sharepartition.ID
 	hasAcks      bool // the request has acknowledgements for it
 	ackResult    sharepartition.Result
-	fetch        bool // records are to be fetched from it
+	wantsRecords bool // records are to be fetched from it
 	code         kerr.Code
 	state        *sharepartition.Partition // the group's delivery state of the partition
 	stateVersion uint64                    // state.Version() before the read
@@ -59,15 +59,15 @@ type shareFetchPartition struct {
 	slice        seglog.Slice
 	acquired     []share.Acquired
 
-	remoteVersion uint64 // the replica's counter of remote progress, before the read
-	remote        bool   // slice and aborted come from ReadRemote
-	aborted       []seglog.AbortedTxn
+	remoteChangeCount uint64 // the replica's counter of remote progress, before the read
+	remote            bool   // slice and aborted come from ReadRemote
+	aborted           []seglog.AbortedTxn
 
 	waiters [2]partition.Waiter
 }
 
 func (b *Broker) serveShareFetch(r *wire.Request) {
-	f := &shareFetch{b: b, client: b.client(r), req: kmsg.NewPtrShareFetchRequest()}
+	f := &shareFetch{b: b, client: b.permissions(r), req: kmsg.NewPtrShareFetchRequest()}
 	if !r.Decode(f.req) {
 		return
 	}
@@ -83,8 +83,8 @@ func (f *shareFetch) start(r *wire.Request) {
 		return
 	}
 	f.conn, f.parked.Conn = r.Conn, r.Waker()
-	if most, ok := b.quotas.MaxFetchBytes(r); ok {
-		f.req.MaxBytes = min(f.req.MaxBytes, int32(most))
+	if quotaLimit, ok := b.quotas.MaxFetchBytes(r); ok {
+		f.req.MaxBytes = min(f.req.MaxBytes, int32(quotaLimit))
 	}
 	f.req.MaxBytes = int32(r.MaxFetchBytes(int(min(f.req.MaxBytes, b.cfg.FetchMaxBytes))))
 	f.req.MinBytes = min(f.req.MinBytes, f.req.MaxBytes)
@@ -161,7 +161,7 @@ func (f *shareFetch) beginSession(conn *wire.Conn) kerr.Code {
 			p := &shareFetchPartition{id: id}
 			if !q.IsRenewAck {
 				p.code = f.b.checkTopicID(f.client, id.Topic)
-				p.fetch = p.code == kerr.None
+				p.wantsRecords = p.code == kerr.None
 			}
 			f.partitions = append(f.partitions, p)
 		}
@@ -189,13 +189,13 @@ func (b *Broker) shareMember(
 // partition's acknowledgements. The function adds an entry if the session does not fetch that partition. A
 // partition that the request names twice gets two entries, because the two results are set concurrently.
 func (f *shareFetch) partitionFinder() func(sharepartition.ID) *shareFetchPartition {
-	free := make(map[sharepartition.ID]*shareFetchPartition, len(f.partitions))
+	unclaimed := make(map[sharepartition.ID]*shareFetchPartition, len(f.partitions))
 	for _, p := range f.partitions {
-		free[p.id] = p
+		unclaimed[p.id] = p
 	}
 	return func(id sharepartition.ID) *shareFetchPartition {
-		p := free[id]
-		if delete(free, id); p == nil {
+		p := unclaimed[id]
+		if delete(unclaimed, id); p == nil {
 			p = &shareFetchPartition{id: id}
 			f.partitions = append(f.partitions, p)
 		}
@@ -254,14 +254,14 @@ func (f *shareFetch) serve(r *wire.Request) {
 	f.read()
 	for !f.isSatisfied() {
 		if f.park() {
-			f.passTurn()
+			f.wakeNextMembers()
 			r.Park(f.deadline, f.resume)
 			return
 		}
 		f.read()
 	}
 	f.acquire()
-	f.passTurn()
+	f.wakeNextMembers()
 	f.recordMetrics(r.Received)
 	f.reply(r)
 	if f.req.ShareSessionEpoch == sharepartition.FinalEpoch {
@@ -274,7 +274,7 @@ func (f *shareFetch) serve(r *wire.Request) {
 func (f *shareFetch) isSatisfied() bool {
 	fetches := false
 	for _, p := range f.partitions {
-		fetches = fetches || p.fetch
+		fetches = fetches || p.wantsRecords
 	}
 	return !fetches || f.totalBytes >= int(max(f.req.MinBytes, 1)) || f.backlog && f.totalBytes > 0 ||
 		!time.Now().Before(f.deadline)
@@ -285,7 +285,7 @@ func (f *shareFetch) read() {
 	f.totalBytes, f.backlog = 0, false
 	left := int(f.req.MaxBytes)
 	for _, p := range f.partitions {
-		if !p.fetch {
+		if !p.wantsRecords {
 			continue
 		}
 		p.slice.Release()
@@ -302,7 +302,7 @@ func (f *shareFetch) read() {
 
 func (f *shareFetch) readPartition(p *shareFetchPartition, left int) {
 	hosted := p.state.Replica()
-	p.remoteVersion = hosted.RemoteVersion()
+	p.remoteChangeCount = hosted.RemoteVersion()
 	if f.config.ReadCommitted {
 		if err := hosted.LoadProducers(); err != nil {
 			p.code = hosted.StorageError("loading producers", err)
@@ -340,15 +340,15 @@ func (f *shareFetch) readPartition(p *shareFetchPartition, left int) {
 func (f *shareFetch) park() bool {
 	f.parked.MissingBytes.Store(int64(max(f.req.MinBytes, 1)) - int64(f.totalBytes))
 	for _, p := range f.partitions {
-		if p.slice.Release(); p.fetch && p.state != nil {
+		if p.slice.Release(); p.wantsRecords && p.state != nil {
 			p.state.Park(&f.parked, &p.waiters)
 		}
 	}
 	isolation := partition.ConsumerIsolation(f.config.ReadCommitted)
 	for _, p := range f.partitions {
-		if p.fetch && p.state != nil && (p.state.Version() != p.stateVersion ||
+		if p.wantsRecords && p.state != nil && (p.state.Version() != p.stateVersion ||
 			p.state.Replica().Bound(isolation) != p.bound ||
-			p.state.Replica().RemoteVersion() != p.remoteVersion) {
+			p.state.Replica().RemoteVersion() != p.remoteChangeCount) {
 			f.unpark()
 			return false
 		}
@@ -359,7 +359,7 @@ func (f *shareFetch) park() bool {
 
 func (f *shareFetch) unpark() {
 	for _, p := range f.partitions {
-		if p.fetch && p.state != nil {
+		if p.wantsRecords && p.state != nil {
 			p.waiters[0].Leave()
 			p.waiters[1].Leave()
 			f.unparkedFrom = append(f.unparkedFrom, p.state)
@@ -369,10 +369,10 @@ func (f *shareFetch) unpark() {
 
 // wakeNextMembers wakes the next parked member on each partition on which this fetch has stopped waiting, if
 // records remain there. An append wakes only one member of a group, so each woken fetch must wake the next.
-func (f *shareFetch) passTurn() {
+func (f *shareFetch) wakeNextMembers() {
 	isolation := partition.ConsumerIsolation(f.config.ReadCommitted)
 	for _, s := range f.unparkedFrom {
-		s.PassTurn(isolation)
+		s.WakeNextFetch(isolation)
 	}
 	f.unparkedFrom = nil
 }
@@ -388,7 +388,7 @@ func (f *shareFetch) resume(r *wire.Request) {
 	f.b.metrics.ParkedShareFetch.Add(-1)
 	f.b.metrics.ShareFetchResumes.Inc()
 	if r.Abandoned() {
-		f.passTurn()
+		f.wakeNextMembers()
 	} else {
 		f.serve(r)
 	}
@@ -436,16 +436,16 @@ func (f *shareFetch) acquire() {
 // the byte position in the slice at which each batch ends.
 func (p *shareFetchPartition) scanBatches(
 	maxOffsets int, committed bool,
-) (f share.LogRead, ends []int, err error) {
+) (found share.LogRead, ends []int, err error) {
 	var aborted []seglog.AbortedTxn
-	if log := p.state.Replica(); p.remote {
+	if hosted := p.state.Replica(); p.remote {
 		aborted = p.aborted
-	} else if committed && log.Log() != nil {
-		if aborted, err = log.AbortedIn(&p.slice, batch.Offset(p.from), p.bound); err != nil {
-			return f, nil, err
+	} else if committed && hosted.Log() != nil {
+		if aborted, err = hosted.AbortedIn(&p.slice, batch.Offset(p.from), p.bound); err != nil {
+			return found, nil, err
 		}
 	}
-	f.From = p.from
+	found.From = p.from
 	// abortedUntil maps a producer id to the offset of the abort marker of its latest aborted transaction that
 	// starts at or before the current batch.
 	abortedUntil := map[int64]batch.Offset{}
@@ -458,8 +458,8 @@ func (p *shareFetchPartition) scanBatches(
 		if last, ok := abortedUntil[v.ProducerID()]; ok && v.Transactional() && v.LastOffset() <= last {
 			b.Invisible = true
 		}
-		f.Batches, ends = append(f.Batches, b), append(ends, end)
+		found.Batches, ends = append(found.Batches, b), append(ends, end)
 		return b.Last-p.from < int64(maxOffsets)
 	})
-	return f, ends, err
+	return found, ends, err
 }

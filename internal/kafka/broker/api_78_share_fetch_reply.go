@@ -60,7 +60,7 @@ func (f *shareFetch) reply(r *wire.Request) {
 func (f *shareFetch) replyPartitions() []*shareFetchPartition {
 	var parts []*shareFetchPartition
 	for _, p := range f.partitions {
-		if p.hasAcks || p.code != kerr.None || len(p.acquired) > 0 || p.fetch &&
+		if p.hasAcks || p.code != kerr.None || len(p.acquired) > 0 || p.wantsRecords &&
 			f.req.ShareSessionEpoch == sharepartition.InitialEpoch {
 			parts = append(parts, p)
 		}
@@ -131,11 +131,11 @@ func (f *shareFetch) recordMetrics(arrived time.Time) {
 	var requested, withRecords int64
 	for _, p := range f.partitions {
 		flags := topics[p.id.Topic]
-		if p.fetch {
+		if p.wantsRecords {
 			flags |= fetched
 			requested++
 		}
-		if p.fetch && p.code != kerr.None {
+		if p.wantsRecords && p.code != kerr.None {
 			flags |= failed
 		}
 		if p.hasAcks {

@@ -13,7 +13,7 @@ import (
 )
 
 func (b *Broker) serveShareAcknowledge(r *wire.Request, req *kmsg.ShareAcknowledgeRequest) {
-	client := b.client(r)
+	client := b.permissions(r)
 	resp := kmsg.NewPtrShareAcknowledgeResponse()
 	m, code := b.shareMember(client, req.GroupID, req.MemberID)
 	var s *sharepartition.Session

@@ -13,7 +13,7 @@ func (b *Broker) serveInitializeShareGroupState(r *wire.Request, req *kmsg.Initi
 		req.Topics = nil // Apache Kafka sends an empty response.
 	}
 	resp := kmsg.NewPtrInitializeShareGroupStateResponse()
-	var parts []stateRequest
+	var parts []shareStateRequest
 	for _, t := range req.Topics {
 		answers := make([]kmsg.InitializeShareGroupStateResponseTopicPartition, len(t.Partitions))
 		for i, p := range t.Partitions {
@@ -21,7 +21,7 @@ func (b *Broker) serveInitializeShareGroupState(r *wire.Request, req *kmsg.Initi
 			out.Default()
 			out.Partition = p.Partition
 			key := share.Key{Group: req.GroupID, TopicID: t.TopicID, Partition: p.Partition}
-			parts = append(parts, stateRequest{
+			parts = append(parts, shareStateRequest{
 				key: key, in: &share.Initialize{Key: key, StateEpoch: p.StateEpoch, Start: p.StartOffset},
 				mustExist: true, negativeEpoch: nameIfNegative("state", p.StateEpoch),
 				done: func(a *share.Answer) {
@@ -33,5 +33,5 @@ func (b *Broker) serveInitializeShareGroupState(r *wire.Request, req *kmsg.Initi
 		topic.TopicID, topic.Partitions = t.TopicID, answers
 		resp.Topics = append(resp.Topics, topic)
 	}
-	b.serveStateRequests(r, resp, "initialize share group state", parts)
+	b.serveShareStateRequests(r, resp, "initialize share group state", parts)
 }

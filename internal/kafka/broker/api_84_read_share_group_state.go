@@ -13,7 +13,7 @@ func (b *Broker) serveReadShareGroupState(r *wire.Request, req *kmsg.ReadShareGr
 		req.Topics = nil // Apache Kafka sends an empty response.
 	}
 	resp := kmsg.NewPtrReadShareGroupStateResponse()
-	var parts []stateRequest
+	var parts []shareStateRequest
 	for _, t := range req.Topics {
 		answers := make([]kmsg.ReadShareGroupStateResponseTopicPartition, len(t.Partitions))
 		for i, p := range t.Partitions {
@@ -21,7 +21,7 @@ func (b *Broker) serveReadShareGroupState(r *wire.Request, req *kmsg.ReadShareGr
 			out.Default()
 			out.Partition = p.Partition
 			key := share.Key{Group: req.GroupID, TopicID: t.TopicID, Partition: p.Partition}
-			parts = append(parts, stateRequest{
+			parts = append(parts, shareStateRequest{
 				key: key, in: &share.Read{Key: key, LeaderEpoch: p.LeaderEpoch},
 				negativeEpoch: nameIfNegative("leader", p.LeaderEpoch),
 				done: func(a *share.Answer) {
@@ -40,5 +40,5 @@ func (b *Broker) serveReadShareGroupState(r *wire.Request, req *kmsg.ReadShareGr
 		topic.TopicID, topic.Partitions = t.TopicID, answers
 		resp.Topics = append(resp.Topics, topic)
 	}
-	b.serveStateRequests(r, resp, "read share group state", parts)
+	b.serveShareStateRequests(r, resp, "read share group state", parts)
 }

@@ -16,7 +16,7 @@ func (b *Broker) serveWriteShareGroupState(r *wire.Request, req *kmsg.WriteShare
 		req.Topics = nil // Apache Kafka sends an empty response.
 	}
 	resp := kmsg.NewPtrWriteShareGroupStateResponse()
-	var parts []stateRequest
+	var parts []shareStateRequest
 	for _, t := range req.Topics {
 		answers := make([]kmsg.WriteShareGroupStateResponseTopicPartition, len(t.Partitions))
 		for i, p := range t.Partitions {
@@ -33,7 +33,7 @@ func (b *Broker) serveWriteShareGroupState(r *wire.Request, req *kmsg.WriteShare
 					First: s.FirstOffset, Last: s.LastOffset, State: s.DeliveryState, DeliveryCount: s.DeliveryCount,
 				})
 			}
-			parts = append(parts, stateRequest{
+			parts = append(parts, shareStateRequest{
 				key: key, in: in,
 				negativeEpoch: cmp.Or(nameIfNegative("leader", p.LeaderEpoch), nameIfNegative("state", p.StateEpoch)),
 				done: func(a *share.Answer) {
@@ -45,5 +45,5 @@ func (b *Broker) serveWriteShareGroupState(r *wire.Request, req *kmsg.WriteShare
 		topic.TopicID, topic.Partitions = t.TopicID, answers
 		resp.Topics = append(resp.Topics, topic)
 	}
-	b.serveStateRequests(r, resp, "write share group state", parts)
+	b.serveShareStateRequests(r, resp, "write share group state", parts)
 }

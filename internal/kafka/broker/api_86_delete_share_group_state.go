@@ -13,7 +13,7 @@ func (b *Broker) serveDeleteShareGroupState(r *wire.Request, req *kmsg.DeleteSha
 		req.Topics = nil // Apache Kafka sends an empty response.
 	}
 	resp := kmsg.NewPtrDeleteShareGroupStateResponse()
-	var parts []stateRequest
+	var parts []shareStateRequest
 	for _, t := range req.Topics {
 		answers := make([]kmsg.DeleteShareGroupStateResponseTopicPartition, len(t.Partitions))
 		for i, p := range t.Partitions {
@@ -21,7 +21,7 @@ func (b *Broker) serveDeleteShareGroupState(r *wire.Request, req *kmsg.DeleteSha
 			out.Default()
 			out.Partition = p.Partition
 			key := share.Key{Group: req.GroupID, TopicID: t.TopicID, Partition: p.Partition}
-			parts = append(parts, stateRequest{
+			parts = append(parts, shareStateRequest{
 				key: key, in: &share.Delete{Key: key}, mustExist: true,
 				done: func(a *share.Answer) {
 					out.ErrorCode, out.ErrorMessage = int16(a.Code), nullable.String(a.Message)
@@ -32,5 +32,5 @@ func (b *Broker) serveDeleteShareGroupState(r *wire.Request, req *kmsg.DeleteSha
 		topic.TopicID, topic.Partitions = t.TopicID, answers
 		resp.Topics = append(resp.Topics, topic)
 	}
-	b.serveStateRequests(r, resp, "delete share group state", parts)
+	b.serveShareStateRequests(r, resp, "delete share group state", parts)
 }

@@ -16,7 +16,7 @@ func (b *Broker) serveReadShareGroupStateSummary(
 		req.Topics = nil // Apache Kafka sends an empty response.
 	}
 	resp := kmsg.NewPtrReadShareGroupStateSummaryResponse()
-	var parts []stateRequest
+	var parts []shareStateRequest
 	for _, t := range req.Topics {
 		answers := make([]kmsg.ReadShareGroupStateSummaryResponseTopicPartition, len(t.Partitions))
 		for i, p := range t.Partitions {
@@ -24,7 +24,7 @@ func (b *Broker) serveReadShareGroupStateSummary(
 			out.Default()
 			out.Partition = p.Partition
 			key := share.Key{Group: req.GroupID, TopicID: t.TopicID, Partition: p.Partition}
-			parts = append(parts, stateRequest{
+			parts = append(parts, shareStateRequest{
 				key: key, in: &share.Summary{Key: key}, mustExist: true,
 				done: func(a *share.Answer) {
 					out.ErrorCode, out.ErrorMessage = int16(a.Code), nullable.String(a.Message)
@@ -39,5 +39,5 @@ func (b *Broker) serveReadShareGroupStateSummary(
 		topic.TopicID, topic.Partitions = t.TopicID, answers
 		resp.Topics = append(resp.Topics, topic)
 	}
-	b.serveStateRequests(r, resp, "read share group state summary", parts)
+	b.serveShareStateRequests(r, resp, "read share group state summary", parts)
 }

@@ -19,7 +19,7 @@ import (
 )
 
 func (b *Broker) serveStreamsGroupHeartbeat(r *wire.Request, req *kmsg.StreamsGroupHeartbeatRequest) {
-	client, from, in := b.client(r), originOf(r), planStreamsHeartbeat(req)
+	client, from, in := b.permissions(r), originOf(r), toStreamsHeartbeatInput(req)
 	in.ClientID, in.ClientHost = r.ClientID, clientHost(r)
 	in.Image, in.MayDescribe = b.Image(), topicFilter(client)
 	reply := func(out *group.StreamsHeartbeatReply) { r.Reply(streamsHeartbeatResponse(in.Member, out)) }
@@ -106,7 +106,7 @@ func (b *Broker) createStreamsTopics(
 		done("Unauthorized to CREATE on topics " + strings.Join(denied, ","))
 		return
 	}
-	b.creator.Create(wanted, from, func(resp kmsg.Response) { done(creationFailures(resp)) })
+	b.topicCreator.Create(wanted, from, func(resp kmsg.Response) { done(creationFailures(resp)) })
 }
 
 // creationFailures describes the topics that a CreateTopics response refuses. resp may be nil.
@@ -135,7 +135,7 @@ func (b *Broker) serveStreamsGroupTopologyDescriptionUpdate(
 	r *wire.Request, req *kmsg.StreamsGroupTopologyDescriptionUpdateRequest,
 ) {
 	resp := kmsg.NewPtrStreamsGroupTopologyDescriptionUpdateResponse()
-	if code := b.client(r).Check(acl.Group, req.Group); code != kerr.None {
+	if code := b.permissions(r).Check(acl.Group, req.Group); code != kerr.None {
 		resp.ErrorCode = int16(code)
 	} else {
 		resp.ErrorCode = int16(kerr.UnsupportedVersion)

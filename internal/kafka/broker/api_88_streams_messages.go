@@ -10,7 +10,7 @@ import (
 	"github.com/kalda/kalda/internal/format/record"
 )
 
-func planStreamsHeartbeat(req *kmsg.StreamsGroupHeartbeatRequest) *group.StreamsHeartbeat {
+func toStreamsHeartbeatInput(req *kmsg.StreamsGroupHeartbeatRequest) *group.StreamsHeartbeat {
 	in := &group.StreamsHeartbeat{
 		Group: req.Group, Member: req.MemberID, Epoch: req.MemberEpoch, Instance: req.InstanceID, Rack: req.RackID,
 		Process: req.ProcessID, RebalanceTimeout: req.RebalanceTimeoutMillis, Shutdown: req.ShutdownApplication,

@@ -21,8 +21,8 @@ import (
 const descriptionNotStored = 1
 
 func (b *Broker) serveStreamsGroupDescribe(r *wire.Request, req *kmsg.StreamsGroupDescribeRequest) {
-	client, img := b.client(r), b.Image()
-	isHidden := func(topic string) bool { return !client.Permits(acl.Topic, topic) }
+	client, img := b.permissions(r), b.Image()
+	isHidden := func(topic string) bool { return !client.MayAccess(acl.Topic, topic) }
 	resp := kmsg.NewPtrStreamsGroupDescribeResponse()
 	resp.Groups = make([]kmsg.StreamsGroupDescribeResponseGroup, len(req.Groups))
 	oneDone := countdown(len(req.Groups), func() { r.Reply(resp) })

@@ -15,7 +15,7 @@ import (
 )
 
 func (b *Broker) serveDescribeShareGroupOffsets(r *wire.Request, req *kmsg.DescribeShareGroupOffsetsRequest) {
-	client := b.client(r)
+	client := b.permissions(r)
 	img := b.Image()
 	resp := kmsg.NewPtrDescribeShareGroupOffsetsResponse()
 	resp.Groups = make([]kmsg.DescribeShareGroupOffsetsResponseGroup, len(req.Groups))
@@ -39,7 +39,7 @@ func (b *Broker) serveDescribeShareGroupOffsets(r *wire.Request, req *kmsg.Descr
 					g.ErrorCode = int16(out.Code)
 					var ps []sharepartition.ID
 					for id, ns := range partitionsByTopic(out.Partitions) {
-						if t := img.TopicByID(id); t != nil && client.Permits(acl.Topic, t.Name) {
+						if t := img.TopicByID(id); t != nil && client.MayAccess(acl.Topic, t.Name) {
 							ps = append(ps, addShareOffsetsTopic(g, t.Name, id, ns)...)
 						}
 					}
@@ -58,15 +58,15 @@ func (b *Broker) describeNamedShareOffsets(
 	var ps []sharepartition.ID
 	for i := range query.Topics {
 		id := noID
-		w := lookupAuthorized(client, img, false, query.Topics[i].Topic, noID)
-		if w.topic != nil {
-			id = w.topic.ID
+		lookup := lookupAuthorized(client, img, false, query.Topics[i].Topic, noID)
+		if lookup.topic != nil {
+			id = lookup.topic.ID
 		}
 		ps = append(ps, addShareOffsetsTopic(g, query.Topics[i].Topic, id, query.Topics[i].Partitions)...)
-		if w.code == kerr.TopicAuthorizationFailed {
+		if lookup.code == kerr.TopicAuthorizationFailed {
 			for j := range g.Topics[i].Partitions {
 				p := &g.Topics[i].Partitions[j]
-				p.ErrorCode, p.ErrorMessage = denialFields(w.code)
+				p.ErrorCode, p.ErrorMessage = denialFields(lookup.code)
 			}
 		}
 	}
@@ -93,12 +93,12 @@ func addShareOffsetsTopic(
 func (b *Broker) fillShareOffsets(
 	g *kmsg.DescribeShareGroupOffsetsResponseGroup, ps []sharepartition.ID, done func(),
 ) {
-	var at []*kmsg.DescribeShareGroupOffsetsResponseGroupTopicPartition
+	var results []*kmsg.DescribeShareGroupOffsetsResponseGroupTopicPartition
 	var known []sharepartition.ID
 	for i := range g.Topics {
 		for j := range g.Topics[i].Partitions {
 			if p := ps[0]; p.Topic != noID {
-				at, known = append(at, &g.Topics[i].Partitions[j]), append(known, p)
+				results, known = append(results, &g.Topics[i].Partitions[j]), append(known, p)
 			}
 			ps = ps[1:]
 		}
@@ -108,9 +108,9 @@ func (b *Broker) fillShareOffsets(
 		return
 	}
 	request := func(_ int, key share.Key) share.Input { return &share.Summary{Key: key} }
-	b.persister.SubmitAll(g.GroupID, known, request, func(outs []share.Answer) {
+	b.sharePersister.SubmitAll(g.GroupID, known, request, func(outs []share.Answer) {
 		for i := range outs {
-			out, p := &outs[i], at[i]
+			out, p := &outs[i], results[i]
 			if p.ErrorCode, p.ErrorMessage = int16(out.Code), nullable.String(out.Message); out.Code == kerr.None {
 				p.StartOffset, p.LeaderEpoch = out.State.StartOffset, out.State.LeaderEpoch
 			}
@@ -119,7 +119,7 @@ func (b *Broker) fillShareOffsets(
 			for i, out := range outs {
 				start, complete := out.State.StartOffset, out.State.DeliveryComplete
 				if end, ok := ends[known[i]]; ok && out.Code == kerr.None && start != -1 && complete >= 0 {
-					at[i].Lag = end - start - int64(complete)
+					results[i].Lag = end - start - int64(complete)
 				}
 			}
 			done()

@@ -16,7 +16,7 @@ import (
 // being initialized, the share coordinators initialize them with the new offsets, and the group coordinator
 // records the results.
 func (b *Broker) serveAlterShareGroupOffsets(r *wire.Request, req *kmsg.AlterShareGroupOffsetsRequest) {
-	client := b.client(r)
+	client := b.permissions(r)
 	img := b.Image()
 	resp := kmsg.NewPtrAlterShareGroupOffsetsResponse()
 	if img.Feature(meta.FeatureShare) < 1 {
@@ -31,22 +31,22 @@ func (b *Broker) serveAlterShareGroupOffsets(r *wire.Request, req *kmsg.AlterSha
 	}
 	in := &group.AlterShareOffsets{Group: req.GroupID, Image: img}
 	resp.Topics = make([]kmsg.AlterShareGroupOffsetsResponseTopic, len(req.Topics))
-	var at []*kmsg.AlterShareGroupOffsetsResponseTopicPartition
+	var results []*kmsg.AlterShareGroupOffsetsResponseTopicPartition
 	for i := range req.Topics {
 		t, out := &req.Topics[i], &resp.Topics[i]
 		out.Default()
-		w := lookupAuthorized(client, img, false, t.Topic, noID)
-		if out.Topic = t.Topic; w.topic != nil {
-			out.TopicID = w.topic.ID
+		lookup := lookupAuthorized(client, img, false, t.Topic, noID)
+		if out.Topic = t.Topic; lookup.topic != nil {
+			out.TopicID = lookup.topic.ID
 		}
 		out.Partitions = make([]kmsg.AlterShareGroupOffsetsResponseTopicPartition, len(t.Partitions))
 		for j, p := range t.Partitions {
 			out.Partitions[j].Partition = p.Partition
-			if w.code == kerr.TopicAuthorizationFailed {
-				out.Partitions[j].ErrorCode, out.Partitions[j].ErrorMessage = denialFields(w.code)
+			if lookup.code == kerr.TopicAuthorizationFailed {
+				out.Partitions[j].ErrorCode, out.Partitions[j].ErrorMessage = denialFields(lookup.code)
 				continue
 			}
-			at = append(at, &out.Partitions[j])
+			results = append(results, &out.Partitions[j])
 			in.Offsets = append(in.Offsets, group.ShareStartOffset{
 				TopicPartition: group.TopicPartition{Topic: t.Topic, Partition: p.Partition}, Start: p.StartOffset,
 			})
@@ -60,10 +60,10 @@ func (b *Broker) serveAlterShareGroupOffsets(r *wire.Request, req *kmsg.AlterSha
 		}
 		var begun []*kmsg.AlterShareGroupOffsetsResponseTopicPartition // in the order of out.ToInitialize
 		for i, code := range out.PerPartition {
-			if at[i].ErrorCode = int16(code); code == kerr.None {
-				begun = append(begun, at[i])
+			if results[i].ErrorCode = int16(code); code == kerr.None {
+				begun = append(begun, results[i])
 			} else {
-				at[i].ErrorMessage = nullable.String(unknownPartitionMessage)
+				results[i].ErrorMessage = nullable.String(unknownPartitionMessage)
 			}
 		}
 		b.initializeShareState(req.GroupID, out.ToInitialize, func(outs []share.Answer) {

@@ -15,7 +15,7 @@ import (
 )
 
 func (b *Broker) serveDeleteShareGroupOffsets(r *wire.Request, req *kmsg.DeleteShareGroupOffsetsRequest) {
-	client := b.client(r)
+	client := b.permissions(r)
 	img := b.Image()
 	resp := kmsg.NewPtrDeleteShareGroupOffsetsResponse()
 	if img.Feature(meta.FeatureShare) < 1 {

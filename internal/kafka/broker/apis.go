@@ -24,7 +24,7 @@ func (b *Broker) Table() *wire.Table {
 	apis = append(apis, b.sharePartitionAPIs()...)
 	apis = append(apis, b.telemetryAPIs()...)
 	apis = append(apis, wire.SASLAPIs()...)
-	if b.cfg.ControlPlane != nil {
+	if b.cfg.ZooKeeper != nil {
 		apis = b.zooKeeperAPIs(apis)
 	}
 	return wire.NewTable(apis...).IdentifyNodes(b.isFromNode)
@@ -72,11 +72,11 @@ func (b *Broker) adminAPIs() []wire.API {
 		},
 		{
 			Key: int16(kmsg.AlterReplicaLogDirs), Min: 1, Max: 2, Serve: wire.Decoded(b.serveAlterReplicaLogDirs),
-			Access: b.onCluster(acl.Alter),
+			Access: b.requireClusterPermission(acl.Alter),
 		},
 		{
 			Key: int16(kmsg.DescribeLogDirs), Min: 1, Max: 5, Serve: wire.Decoded(b.serveDescribeLogDirs),
-			Access: b.onCluster(acl.Describe),
+			Access: b.requireClusterPermission(acl.Describe),
 		},
 		{
 			Key: int16(kmsg.IncrementalAlterConfigs), Min: 0, Max: 1,
@@ -84,7 +84,7 @@ func (b *Broker) adminAPIs() []wire.API {
 		},
 		{
 			Key: int16(kmsg.DescribeClientQuotas), Min: 0, Max: 1, Serve: wire.Decoded(b.serveDescribeClientQuotas),
-			Access: b.onCluster(acl.DescribeConfigs),
+			Access: b.requireClusterPermission(acl.DescribeConfigs),
 		},
 		{
 			Key: int16(kmsg.DescribeCluster), Min: 0, Max: 2, Serve: wire.Decoded(b.serveDescribeCluster),
@@ -92,7 +92,7 @@ func (b *Broker) adminAPIs() []wire.API {
 		},
 		{
 			Key: int16(kmsg.ListConfigResources), Min: 0, Max: 1, Serve: wire.Decoded(b.serveListConfigResources),
-			Access: b.onCluster(acl.DescribeConfigs),
+			Access: b.requireClusterPermission(acl.DescribeConfigs),
 		},
 		{
 			Key: int16(kmsg.DescribeTopicPartitions), Min: 0, Max: 0,
@@ -300,7 +300,7 @@ func (b *Broker) sharePartitionAPIs() []wire.API {
 
 // telemetryAPIs returns the APIs of KIP-714, unless the node has no way to export what clients push.
 func (b *Broker) telemetryAPIs() []wire.API {
-	if b.cfg.TelemetryClients < 0 {
+	if b.cfg.MaxTelemetryClients < 0 {
 		return nil
 	}
 	return []wire.API{

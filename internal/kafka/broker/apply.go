@@ -81,7 +81,7 @@ func (b *Broker) Publish(img *meta.Image, d *meta.Delta) {
 		b.shares.EndSessions()
 	}
 	if d.Snapshot || len(d.Topics)+len(d.Brokers)+len(d.Configs) > 0 {
-		b.creator.ScheduleGrowth()
+		b.topicCreator.ScheduleGrowth()
 	}
 	if b.remote != nil && (d.Snapshot || len(d.Topics)+len(d.Deleted)+len(d.Configs) > 0) {
 		b.remote.ScheduleRound()

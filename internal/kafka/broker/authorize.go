@@ -21,12 +21,14 @@ type needs = authorizer.Needs
 
 // permissions returns the session that checks what a request's sender may do. Unlike r, the session stays
 // valid after the reply.
-func (b *Broker) client(r *wire.Request) authorizer.Session { return b.cfg.Authorizer.For(r) }
+func (b *Broker) permissions(r *wire.Request) authorizer.Session {
+	return b.cfg.Authorizer.SessionFor(r)
+}
 
 // requireClusterPermission returns the wire.Access of an API that needs one operation on the cluster.
 // refuseRequest must have a case for the API's request type.
-func (b *Broker) onCluster(op acl.Operation) wire.Access {
-	return b.cfg.Authorizer.Cluster(op, refuseRequest)
+func (b *Broker) requireClusterPermission(op acl.Operation) wire.Access {
+	return b.cfg.Authorizer.RequireClusterPermission(op, refuseRequest)
 }
 
 // authorizeAndSubmit calls submitToGroup if the client has the API's permission on the group.
@@ -46,16 +48,16 @@ func authorizeAndSubmit[T group.Output](
 func lookupAuthorized(
 	client authorizer.Session, img *meta.Image, byID bool, name string, id meta.UUID,
 ) topicLookup {
-	w := lookupTopic(img, byID, name, id)
-	if w.topic != nil {
-		name = w.topic.Name
+	lookup := lookupTopic(img, byID, name, id)
+	if lookup.topic != nil {
+		name = lookup.topic.Name
 	} else if byID {
-		return w
+		return lookup
 	}
 	if code := client.Check(acl.Topic, name); code != kerr.None {
 		return topicLookup{code: code}
 	}
-	return w
+	return lookup
 }
 
 // checkTopicID checks a client's permission on the topic with the given id.
@@ -78,9 +80,9 @@ func (b *Broker) authorizeRecords(
 	case hosted != nil:
 		return b.cfg.Authorizer.CheckTopic(r, hosted.Name)
 	case r.Version >= topicIDsSince:
-		return b.checkTopicID(b.client(r), id)
+		return b.checkTopicID(b.permissions(r), id)
 	}
-	return b.client(r).Check(acl.Topic, name)
+	return b.permissions(r).Check(acl.Topic, name)
 }
 
 // checkSubscription checks a client's permissions on a group and on every topic that it subscribes to.
@@ -102,7 +104,7 @@ func checkTxnAndGroup(client authorizer.Session, transactionalID, groupID string
 
 // topicFilter returns a function that reports whether a client may see a topic.
 func topicFilter(client authorizer.Session) func(topic string) bool {
-	return func(topic string) bool { return client.Permits(acl.Topic, topic) }
+	return func(topic string) bool { return client.MayAccess(acl.Topic, topic) }
 }
 
 // hiddenTopicsMessage explains why a group is not described to a client that may describe the group itself.
@@ -155,8 +157,8 @@ type authenticatedOnly struct{}
 // Admit implements wire.Access.
 func (authenticatedOnly) Admit(r *wire.Request) bool {
 	const code = int16(kerr.DelegationTokenRequestNotAllowed)
-	switch who, key := r.Conn.Principal, kmsg.Key(r.Key); {
-	case meta.MayUseTokenAPIs(who):
+	switch caller, key := r.Conn.Principal, kmsg.Key(r.Key); {
+	case meta.MayUseTokenAPIs(caller):
 		return true
 	case key == kmsg.RenewDelegationToken:
 		r.Reply(&kmsg.RenewDelegationTokenResponse{ErrorCode: code, ExpiryTimestamp: -1})
@@ -165,8 +167,8 @@ func (authenticatedOnly) Admit(r *wire.Request) bool {
 	default:
 		r.Reply(&kmsg.CreateDelegationTokenResponse{
 			ErrorCode: code, IssueTimestamp: -1, ExpiryTimestamp: -1, MaxTimestamp: -1,
-			PrincipalType: who.Type, PrincipalName: who.Name,
-			TokenRequesterPrincipalType: who.Type, TokenRequesterPrincipalName: who.Name,
+			PrincipalType: caller.Type, PrincipalName: caller.Name,
+			TokenRequesterPrincipalType: caller.Type, TokenRequesterPrincipalName: caller.Name,
 		})
 	}
 	return false

@@ -44,16 +44,16 @@ type Broker struct {
 	env           *partition.Env  // the settings and metrics that all partitions share
 	remote        *remotelog.Tier // nil without tiered storage
 	settings      dynconfig.Settings
-	creator       *autocreate.Creator
+	topicCreator  *autocreate.Creator
 	fetchSessions fetchsession.Cache
 	producerIDs   producerid.Allocator
 	quotas        clientquota.Manager
 	telemetry     clientmetrics.Manager
 
-	txnClient    *txnclient.Client
-	shares       *sharepartition.Cache
-	persister    *sharepartition.Persister
-	shareCleaner *sharepartition.StateCleaner // nil without a share coordinator
+	txnClient      *txnclient.Client
+	shares         *sharepartition.Cache
+	sharePersister *sharepartition.Persister
+	shareCleaner   *sharepartition.StateCleaner // nil without a share coordinator
 
 	leaderThrottle, followerThrottle *partition.Throttle
 
@@ -73,14 +73,14 @@ func New(cfg Config) (*Broker, error) {
 		NodeID: cfg.NodeID, Image: b.Image, Forward: cfg.Forward.Forward, Stop: b.stop,
 		Blocks: &b.metrics.ProducerIDBlocks, Log: b.log,
 	}
-	b.quotas.Init(quota.Window{Samples: cfg.QuotaSamples, SampleLength: cfg.QuotaWindow}, cfg.QuotaClients,
+	b.quotas.Init(quota.Window{Samples: cfg.QuotaSamples, SampleLength: cfg.QuotaWindow}, cfg.MaxQuotaClients,
 		cfg.Now)
-	b.telemetry.Init(cfg.TelemetryClients, cfg.TelemetryMaxBytes, cfg.Now)
+	b.telemetry.Init(cfg.MaxTelemetryClients, cfg.TelemetryMaxBytes, cfg.Now)
 	b.settings = dynconfig.Settings{
 		NodeID: cfg.NodeID, Node: cfg.Node, Image: b.Image, LogDirs: b.LogDirs, Logs: cfg.Logs, Log: cfg.Log,
 		ValidateSecurity: cfg.ValidateSecurity, MaxDecompressedBytes: cfg.MaxDecompressedBytes,
 	}
-	b.creator = b.newCreator()
+	b.topicCreator = b.newCreator()
 	b.initCoordination()
 	if err := b.openHost(); err != nil {
 		return nil, err
@@ -105,19 +105,19 @@ func (b *Broker) Start() {
 	if b.remote != nil {
 		b.remote.Start()
 	}
-	if b.cfg.ControlPlane == nil {
+	if b.cfg.ZooKeeper == nil {
 		// Only in KRaft mode does a single node create the internal topics with one replica.
-		b.wg.Go(func() { b.creator.GrowInternalTopics(b.stop) })
+		b.wg.Go(func() { b.topicCreator.GrowInternalTopics(b.stop) })
 	} else {
 		// Request a block of producer ids now, so that producers can start even if ZooKeeper goes down later.
 		b.producerIDs.Allocate(func(int64, kerr.Code) {})
 	}
 	b.every(obs.HistoryInterval, b.sampleThroughput)
 	if b.cfg.Shares != nil {
-		b.every(b.cfg.ShareRefresh, func() {
-			b.shareCleaner.SnapshotColdState(b.cfg.ShareRefresh)
+		b.every(b.cfg.ShareSnapshotInterval, func() {
+			b.shareCleaner.SnapshotColdState(b.cfg.ShareSnapshotInterval)
 		})
-		b.every(b.cfg.SharePrune, func() { b.shareCleaner.Prune(&b.wg, b.stop) })
+		b.every(b.cfg.SharePruneInterval, func() { b.shareCleaner.Prune(&b.wg, b.stop) })
 	}
 }
 

@@ -40,12 +40,12 @@ func (b *Broker) openHost() (err error) {
 		RecoveryCheckpoint: c.RecoveryCheckpoint, HWCheckpoint: c.HWCheckpoint, RetentionCheck: c.RetentionCheck,
 		InitialTaskDelay: c.InitialTaskDelay, FlushCheck: c.FlushCheck, ProducerExpiryCheck: c.ProducerExpiryCheck,
 		BrokerAddr: fetchers.Addr, Network: fetchers.Network, ClusterID: c.ClusterID, Reserves: c.Reserves,
-		RequireTopicID: c.ControlPlane == nil,
+		RequireTopicID: c.ZooKeeper == nil,
 		Settings:       func() config.Scope { return c.Node.With(b.settings.Dynamic(b.Image())) },
 	}
 	b.host, err = hosting.Open(hosting.Config{
 		Env: b.env, Dirs: dirs, Incarnation: c.Incarnation, OnLead: b.onLead, OnResign: b.onResign,
-		ZooKeeper: c.ControlPlane != nil,
+		ZooKeeper: c.ZooKeeper != nil,
 		Fetchers:  fetchers, ScrubRate: c.Node.Int64(setting.KaldaLogScrubBytesPerSecond),
 	})
 	return err
@@ -98,7 +98,7 @@ func (b *Broker) newRemoteTier() *remotelog.Tier {
 		Image: b.Image, Table: func() *partition.Table { return b.host.Table() },
 		CurrentImage: b.producerIDs.CurrentImage,
 		CreateMetadataTopic: func() {
-			b.creator.CreateByName([]string{tiering.MetadataTopic}, internalOrigin(), func() {})
+			b.topicCreator.CreateByName([]string{tiering.MetadataTopic}, internalOrigin(), func() {})
 		},
 		Now: c.Now, Log: c.Log,
 	})
@@ -119,16 +119,16 @@ func (b *Broker) initCoordination() {
 	}
 	b.txnClient = txnclient.New(txnclient.Config{
 		Config: peers, WriteLocal: b.writeMarker, AddLocal: b.addPartitions,
-		RetryBackoff: c.TxnRetry, RetryTimeout: c.TxnRetryMax,
+		RetryBackoff: c.TxnRetryBackoff, RetryTimeout: c.TxnRetryTimeout,
 	})
-	b.persister = sharepartition.NewPersister(sharepartition.PersisterConfig{
+	b.sharePersister = sharepartition.NewPersister(sharepartition.PersisterConfig{
 		Config: peers, RetryTimeout: c.ShareRetryTimeout, SubmitLocal: b.submitToShareCoordinator,
 		CreateTopic: func(done func()) {
-			b.creator.CreateByName([]string{shareTopic}, Origin{Internal: true}, done)
+			b.topicCreator.CreateByName([]string{shareTopic}, Origin{Internal: true}, done)
 		},
 	})
 	b.shares = sharepartition.NewCache(sharepartition.Config{
-		Config: peers, MaxSessions: c.ShareSessions, Persister: b.persister, Metrics: &b.metrics.Share,
+		Config: peers, MaxSessions: c.ShareSessions, Persister: b.sharePersister, Metrics: &b.metrics.Share,
 		Now: c.Now, Hosted: b.PartitionByID, TopicConfig: b.settings.TopicConfig, Forward: b.toController,
 		GroupConfig: func(img *meta.Image, id string) config.ShareConfig {
 			return c.Node.Share(img.Config(meta.ConfigGroup, id), b.settings.Dynamic(img))
@@ -140,7 +140,7 @@ func (b *Broker) initCoordination() {
 // client's request. It must run before the logs are closed. If a transaction marker is still being written
 // afterwards, the closed log refuses it.
 func (b *Broker) closeCoordination() {
-	b.persister.Close()
+	b.sharePersister.Close()
 	b.shares.Close()
 	for _, coordinator := range []interface{ Close() }{b.cfg.Transactions, b.cfg.Groups, b.cfg.Shares} {
 		if coordinator != nil {
@@ -153,8 +153,8 @@ func (b *Broker) closeCoordination() {
 func (b *Broker) newCreator() *autocreate.Creator {
 	c := &b.cfg
 	create := c.Forward.Forward
-	if c.ControlPlane != nil {
-		create = c.ControlPlane.AutoCreate
+	if c.ZooKeeper != nil {
+		create = c.ZooKeeper.AutoCreate
 	}
 	return autocreate.New(autocreate.Config{
 		NodeID: c.NodeID, Node: c.Node, Image: b.Image, FS: c.FS, Log: c.Log,

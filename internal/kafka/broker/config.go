@@ -32,7 +32,7 @@ type Config struct {
 	Incarnation meta.UUID
 	// HasAdvertisedHost is true for the listeners whose host the operator has configured. If the cluster has a
 	// single node, the other listeners advertise the address that the client dialled.
-	Announced map[string]bool
+	HasAdvertisedHost map[string]bool
 
 	Network transport.Network // to other brokers; default: the OS's
 
@@ -77,14 +77,14 @@ type Config struct {
 	OffsetsReplication    int16         // offsets.topic.replication.factor; 3
 	TransactionPartitions int32         // transaction.state.log.num.partitions; 50
 	TelemetryMaxBytes     int           // telemetry.max.bytes; 1 MiB
-	TelemetryClients      int           // kalda.max.telemetry.clients; 1000, negative: no telemetry
-	TelemetryQuiet        bool          // advertise the telemetry APIs only while a subscription exists
-	TelemetryMetrics      int           // kalda.max.telemetry.metrics.per.client; 1000
+	MaxTelemetryClients   int           // kalda.max.telemetry.clients; 1000, negative: no telemetry
+	TelemetryIfSubscribed bool          // advertise the telemetry APIs only while a subscription exists
+	MaxTelemetryMetrics   int           // kalda.max.telemetry.metrics.per.client; 1000
 	QuotaSamples          int           // quota.window.num; 11
 	QuotaWindow           time.Duration // quota.window.size.seconds; 1 s
-	QuotaClients          int           // kalda.max.quota.clients; 10000
+	MaxQuotaClients       int           // kalda.max.quota.clients; 10000
 
-	ControlPlane ControlPlane // nil in KRaft mode
+	ZooKeeper ControlPlane // nil in KRaft mode
 
 	Forward Forward // to the active controller
 	Groups  Groups  // the group coordinator; nil: group requests are not served
@@ -100,7 +100,7 @@ type Config struct {
 	// ShareSnapshotInterval is share.coordinator.cold.partition.snapshot.interval.ms, after which unchanged
 	// share state is written again. SharePruneInterval is share.coordinator.state.topic.prune.interval.ms, the
 	// interval at which superseded share state is deleted. Both default to 5 min.
-	ShareRefresh, SharePrune time.Duration
+	ShareSnapshotInterval, SharePruneInterval time.Duration
 	// ValidateSecurity, if set, checks the dynamic settings that this broker is about to get.
 	ValidateSecurity func(values map[string]string) error
 	// VerifyTransactions returns transaction.partition.verification.enable, which is dynamic; nil means true.
@@ -109,7 +109,7 @@ type Config struct {
 	// add.partitions.to.txn.retry.backoff.max.ms. They say how often and for how long adding a partition to a
 	// transaction is retried while the producer's previous transaction completes. The defaults are 20 ms and 100
 	// ms.
-	TxnRetry, TxnRetryMax time.Duration
+	TxnRetryBackoff, TxnRetryTimeout time.Duration
 
 	Log     *slog.Logger     // default: slog.Default()
 	Metrics *Metrics         // default: a set that nothing exports
@@ -133,11 +133,11 @@ func (c *Config) fillDefaults() {
 	c.OffsetsReplication = cmp.Or(c.OffsetsReplication, 3)
 	c.TransactionPartitions = cmp.Or(c.TransactionPartitions, 50)
 	c.TelemetryMaxBytes = cmp.Or(c.TelemetryMaxBytes, 1<<20)
-	c.TelemetryClients = cmp.Or(c.TelemetryClients, 1000)
-	c.TelemetryMetrics = cmp.Or(c.TelemetryMetrics, 1000)
+	c.MaxTelemetryClients = cmp.Or(c.MaxTelemetryClients, 1000)
+	c.MaxTelemetryMetrics = cmp.Or(c.MaxTelemetryMetrics, 1000)
 	c.QuotaSamples = cmp.Or(c.QuotaSamples, 11)
 	c.QuotaWindow = cmp.Or(c.QuotaWindow, time.Second)
-	c.QuotaClients = cmp.Or(c.QuotaClients, 10000)
+	c.MaxQuotaClients = cmp.Or(c.MaxQuotaClients, 10000)
 	c.FS = cmp.Or(c.FS, vfs.OS())
 	c.Log = cmp.Or(c.Log, slog.Default())
 	c.Metrics = cmp.Or(c.Metrics, new(Metrics))
@@ -146,10 +146,10 @@ func (c *Config) fillDefaults() {
 	}
 	c.ShareSessions = cmp.Or(c.ShareSessions, 2000)
 	c.ShareRetryTimeout = cmp.Or(c.ShareRetryTimeout, 10*time.Second)
-	c.ShareRefresh = cmp.Or(c.ShareRefresh, 5*time.Minute)
-	c.SharePrune = cmp.Or(c.SharePrune, 5*time.Minute)
-	c.TxnRetry = cmp.Or(c.TxnRetry, 20*time.Millisecond)
-	c.TxnRetryMax = cmp.Or(c.TxnRetryMax, 100*time.Millisecond)
+	c.ShareSnapshotInterval = cmp.Or(c.ShareSnapshotInterval, 5*time.Minute)
+	c.SharePruneInterval = cmp.Or(c.SharePruneInterval, 5*time.Minute)
+	c.TxnRetryBackoff = cmp.Or(c.TxnRetryBackoff, 20*time.Millisecond)
+	c.TxnRetryTimeout = cmp.Or(c.TxnRetryTimeout, 100*time.Millisecond)
 	if c.VerifyTransactions == nil {
 		c.VerifyTransactions = func() bool { return true }
 	}

@@ -30,7 +30,7 @@ func (b *Broker) describer() *Describer {
 
 // APIs returns the APIs that the Describer serves.
 func (d *Describer) APIs() []wire.API {
-	describeCluster := d.Authorizer.Cluster(acl.Describe, refuseRequest)
+	needsDescribe := d.Authorizer.RequireClusterPermission(acl.Describe, refuseRequest)
 	return []wire.API{
 		{
 			Key: int16(kmsg.DescribeConfigs), Min: 1, Max: 4, Serve: wire.Decoded(d.serveDescribeConfigs),
@@ -38,11 +38,11 @@ func (d *Describer) APIs() []wire.API {
 		},
 		{
 			Key: int16(kmsg.DescribeACLs), Min: 1, Max: 3, Serve: wire.Decoded(d.serveDescribeACLs),
-			Access: describeCluster,
+			Access: needsDescribe,
 		},
 		{
 			Key: int16(kmsg.DescribeUserSCRAMCredentials), Serve: wire.Decoded(d.serveDescribeUserScram),
-			Access: describeCluster,
+			Access: needsDescribe,
 		},
 		{
 			Key: int16(kmsg.DescribeDelegationToken), Min: 1, Max: 3,

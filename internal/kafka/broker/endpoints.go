@@ -24,12 +24,12 @@ type advertisedBroker struct {
 
 // advertisedBrokers returns the brokers that have an endpoint for conn's listener, sorted by id. Fenced
 // brokers are included only if includeFenced is set.
-func (b *Broker) advertisedBrokers(img *meta.Image, conn *wire.Conn, fenced bool) []advertisedBroker {
+func (b *Broker) advertisedBrokers(img *meta.Image, conn *wire.Conn, includeFenced bool) []advertisedBroker {
 	var list []advertisedBroker
 	alone := true
 	for k := range img.Brokers() {
 		alone = alone && k.ID == b.cfg.NodeID
-		if k.Fenced && !fenced {
+		if k.Fenced && !includeFenced {
 			continue
 		}
 		if e := endpointOf(k, conn.Listener); e != nil {
@@ -37,7 +37,7 @@ func (b *Broker) advertisedBrokers(img *meta.Image, conn *wire.Conn, fenced bool
 		}
 	}
 	sort.Slice(list, func(i, j int) bool { return list[i].id < list[j].id })
-	announced := b.cfg.Announced[conn.Listener] ||
+	announced := b.cfg.HasAdvertisedHost[conn.Listener] ||
 		b.settings.Dynamic(img).Broker["advertised.listeners"] != ""
 	if len(list) == 1 && alone && !announced {
 		// The operator has named no host for this listener, so advertise the address that the client has reached.
@@ -63,7 +63,7 @@ func endpointOf(k *meta.Broker, listener string) *meta.Endpoint {
 func (b *Broker) advertisedController(list []advertisedBroker, r *wire.Request) int32 {
 	var live []advertisedBroker
 	for _, n := range list {
-		if !n.fenced && (b.cfg.ControlPlane == nil || n.id == b.cfg.ControlPlane.ControllerID()) {
+		if !n.fenced && (b.cfg.ZooKeeper == nil || n.id == b.cfg.ZooKeeper.ControllerID()) {
 			live = append(live, n)
 		}
 	}

@@ -84,7 +84,7 @@ func (f *fixture) run(change ...func(*Config)) {
 	f.t.Helper()
 	cfg := Config{NodeID: 1, ClusterID: "c", LogDirs: f.dirs, Forward: f.ctl}
 	cfg.Log = slog.New(slog.NewTextHandler(f.logs, nil))
-	node, _, err := config.Embedded(f.dirs[0], nil)
+	node, _, err := config.BuiltIn(f.dirs[0], nil)
 	if err != nil {
 		f.t.Fatal(err)
 	}

@@ -70,11 +70,11 @@ func lookupTopic(img *meta.Image, byID bool, name string, id meta.UUID) topicLoo
 }
 
 // checkPartition returns the error for a partition of the topic, or kerr.None if it exists.
-func (w topicLookup) checkPartition(partition int32) kerr.Code {
-	if w.topic == nil {
-		return w.code
+func (lookup topicLookup) checkPartition(partition int32) kerr.Code {
+	if lookup.topic == nil {
+		return lookup.code
 	}
-	if partition < 0 || int(partition) >= len(w.topic.Partitions) {
+	if partition < 0 || int(partition) >= len(lookup.topic.Partitions) {
 		return kerr.UnknownTopicOrPartition
 	}
 	return kerr.None

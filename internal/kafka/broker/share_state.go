@@ -35,8 +35,8 @@ func (b *Broker) submitToShareCoordinator(key *share.Key, in share.Input, done f
 	b.cfg.Shares.Submit(key.CoordinatorPartition(n), in, done)
 }
 
-// stateRequest is one share partition of a request to the share coordinator.
-type stateRequest struct {
+// shareStateRequest is one share partition of a request to the share coordinator.
+type shareStateRequest struct {
 	key           share.Key
 	in            share.Input
 	negativeEpoch string              // "leader" or "state" if that epoch is negative
@@ -46,10 +46,10 @@ type stateRequest struct {
 
 // serveShareStateRequests submits the partitions of a request to the share coordinator, and sends resp once
 // all have their results. operation names the API in error messages.
-func (b *Broker) serveStateRequests(
-	r *wire.Request, resp kmsg.Response, operation string, parts []stateRequest,
+func (b *Broker) serveShareStateRequests(
+	r *wire.Request, resp kmsg.Response, operation string, parts []shareStateRequest,
 ) {
-	if code := b.client(r).CheckCluster(); code != kerr.None {
+	if code := b.permissions(r).CheckCluster(); code != kerr.None {
 		for i := range parts {
 			parts[i].done(&share.Answer{Code: code, Message: acl.DenialMessage(code)})
 		}
@@ -59,7 +59,7 @@ func (b *Broker) serveStateRequests(
 	oneDone := countdown(len(parts), func() { r.Reply(resp) })
 	for i := range parts {
 		q := &parts[i]
-		b.submitStateRequest(q, func(out *share.Answer) {
+		b.submitShareStateRequest(q, func(out *share.Answer) {
 			if out.Message == "" {
 				out.Message = sharepartition.StateMessage(operation, out.Code)
 			}
@@ -69,7 +69,7 @@ func (b *Broker) serveStateRequests(
 	}
 }
 
-func (b *Broker) submitStateRequest(q *stateRequest, done func(*share.Answer)) {
+func (b *Broker) submitShareStateRequest(q *shareStateRequest, done func(*share.Answer)) {
 	refuse := func(code kerr.Code, message string) { done(&share.Answer{Code: code, Message: message}) }
 	switch {
 	case q.key.Partition < 0:
@@ -105,7 +105,7 @@ func (b *Broker) initializeShareState(id string, inits []group.ShareStateInit, d
 	request := func(i int, key share.Key) share.Input {
 		return &share.Initialize{Key: key, StateEpoch: inits[i].Epoch, Start: inits[i].Start}
 	}
-	b.persister.SubmitAll(id, parts, request, func(outs []share.Answer) {
+	b.sharePersister.SubmitAll(id, parts, request, func(outs []share.Answer) {
 		in := &group.ShareStateInitialized{Group: id}
 		for i := range outs {
 			if outs[i].Code == kerr.None {
@@ -137,7 +137,7 @@ func (b *Broker) deleteShareState(id string, ps []group.Partition, done func(map
 	}
 	parts := convertAll(ps, sharePartitionID)
 	request := func(_ int, key share.Key) share.Input { return &share.Delete{Key: key} }
-	b.persister.SubmitAll(id, parts, request, func(outs []share.Answer) {
+	b.sharePersister.SubmitAll(id, parts, request, func(outs []share.Answer) {
 		for i := range outs {
 			if _, known := failed[parts[i].Topic]; !known && outs[i].Code != kerr.None {
 				failed[parts[i].Topic] = outs[i]

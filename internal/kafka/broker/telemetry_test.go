@@ -31,7 +31,7 @@ func gaugeOf(name string, value float64) []byte {
 }
 
 func TestTelemetry(t *testing.T) {
-	f := start(t, func(c *Config) { c.TelemetryMaxBytes, c.TelemetryMetrics = 2000, 3 })
+	f := start(t, func(c *Config) { c.TelemetryMaxBytes, c.MaxTelemetryMetrics = 2000, 3 })
 	f.subscribe("s", "metrics", "org.apache.kafka.", "interval.ms", "100")
 	c := f.dial()
 	ask := kmsg.NewPtrGetTelemetrySubscriptionsRequest()
@@ -92,7 +92,7 @@ func TestTelemetry(t *testing.T) {
 	}
 }
 
-// The telemetry APIs are not advertised if the node cannot export metrics nor, with TelemetryQuiet, without a
+// The telemetry APIs are not advertised if the node cannot export metrics nor, with TelemetryIfSubscribed, without a
 // subscription.
 func TestTelemetryIsAdvertisedOnlyIfUsable(t *testing.T) {
 	advertised := func(f *fixture) (n int) {
@@ -104,10 +104,10 @@ func TestTelemetryIsAdvertisedOnlyIfUsable(t *testing.T) {
 		}
 		return n
 	}
-	if n := advertised(start(t, func(c *Config) { c.TelemetryClients = -1 })); n != 0 {
+	if n := advertised(start(t, func(c *Config) { c.MaxTelemetryClients = -1 })); n != 0 {
 		t.Errorf("with telemetry off: %d APIs", n)
 	}
-	f := start(t, func(c *Config) { c.TelemetryQuiet = true })
+	f := start(t, func(c *Config) { c.TelemetryIfSubscribed = true })
 	if n := advertised(f); n != 0 {
 		t.Errorf("without a subscription: %d APIs", n)
 	}

@@ -56,7 +56,7 @@ func (b *Broker) zooKeeperAPIs(apis []wire.API) []wire.API {
 	for i := range apis {
 		apis[i].Min, apis[i].Max = 0, cmp.Or(newest[kmsg.Key(apis[i].Key)], apis[i].Max)
 	}
-	access := b.cfg.Authorizer.Cluster(acl.ClusterAction, RefuseControl)
+	access := b.cfg.Authorizer.RequireClusterPermission(acl.ClusterAction, RefuseControl)
 	for _, a := range []wire.API{
 		{Key: int16(kmsg.LeaderAndISR), Min: 5, Max: 7, Serve: b.serveControl},
 		{Key: int16(kmsg.StopReplica), Min: 3, Max: 4, Serve: b.serveControl},
@@ -82,7 +82,7 @@ func (b *Broker) serveControl(r *wire.Request) {
 	if !r.Decode(req) {
 		return
 	}
-	if resp, err := b.cfg.ControlPlane.Control(req); err != nil {
+	if resp, err := b.cfg.ZooKeeper.Control(req); err != nil {
 		// Close the connection instead of replying with an error, because a controller repeats a request only if it
 		// gets no response.
 		r.Close(kmsg.NameForKey(r.Key) + " cannot be applied yet: " + err.Error())

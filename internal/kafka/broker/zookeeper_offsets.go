@@ -42,7 +42,7 @@ func (b *Broker) commitToZnodes(in *group.Commit, codes []*int16) {
 			offsets, pending = append(offsets, o), append(pending, codes[i])
 		}
 	}
-	setErrorCodes(pending, &group.PartitionCodes{PerPartition: b.cfg.ControlPlane.StoreOffsets(in.Group,
+	setErrorCodes(pending, &group.PartitionCodes{PerPartition: b.cfg.ZooKeeper.StoreOffsets(in.Group,
 		offsets)})
 }
 
@@ -56,13 +56,13 @@ func (b *Broker) fetchFromZnodes(
 	var partitions []group.TopicPartition
 	var pending []*kmsg.OffsetFetchResponseTopicPartition
 	for _, t := range req.Topics {
-		w := topicLookup{code: denied}
+		lookup := topicLookup{code: denied}
 		if denied == kerr.None {
-			w = lookupAuthorized(client, b.Image(), false, t.Topic, [16]byte{})
+			lookup = lookupAuthorized(client, b.Image(), false, t.Topic, [16]byte{})
 		}
 		out := make([]kmsg.OffsetFetchResponseTopicPartition, len(t.Partitions))
 		for i, p := range t.Partitions {
-			out[i] = kmsg.OffsetFetchResponseTopicPartition(noOffset(p, w.checkPartition(p)))
+			out[i] = kmsg.OffsetFetchResponseTopicPartition(noOffset(p, lookup.checkPartition(p)))
 			if out[i].ErrorCode == 0 {
 				partitions = append(partitions, group.TopicPartition{Topic: t.Topic, Partition: p})
 				pending = append(pending, &out[i])
@@ -70,7 +70,7 @@ func (b *Broker) fetchFromZnodes(
 		}
 		resp.Topics = append(resp.Topics, kmsg.OffsetFetchResponseTopic{Topic: t.Topic, Partitions: out})
 	}
-	for i, o := range b.cfg.ControlPlane.LoadOffsets(req.Group, partitions) {
+	for i, o := range b.cfg.ZooKeeper.LoadOffsets(req.Group, partitions) {
 		pending[i].Offset, pending[i].ErrorCode = o.Offset, int16(o.Code)
 	}
 }

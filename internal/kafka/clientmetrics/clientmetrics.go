@@ -77,35 +77,35 @@ func (m *Manager) HasSubscriptions() bool {
 }
 
 // Subscribe registers a client, and returns which metrics it should push and how often.
-func (m *Manager) Subscribe(who *telemetry.Client) (telemetry.Plan, kerr.Code) {
+func (m *Manager) Subscribe(client *telemetry.Client) (telemetry.Plan, kerr.Code) {
 	m.mu.Lock()
 	defer m.mu.Unlock()
 	now := m.now()
 	m.clients.Expire(now)
-	return m.clients.Subscribe(now, who, m.subscriptions)
+	return m.clients.Subscribe(now, client, m.subscriptions)
 }
 
 // AdmitPush checks that a client's push belongs to its current subscription, and is not too early.
-func (m *Manager) AdmitPush(who *telemetry.Client, id int32, terminating bool) kerr.Code {
+func (m *Manager) AdmitPush(client *telemetry.Client, subscriptionID int32, terminating bool) kerr.Code {
 	m.mu.Lock()
 	defer m.mu.Unlock()
 	now := m.now()
 	m.clients.Expire(now)
-	return m.clients.Push(now, who, m.subscriptions, id, terminating)
+	return m.clients.Push(now, client, m.subscriptions, subscriptionID, terminating)
 }
 
 // Store replaces a client's metrics with those of a push. Clients are asked for cumulative values. If a
 // client sends a delta anyway, Store adds it to the previous value.
-func (m *Manager) Store(who *telemetry.Client, points []otlp.Point) {
+func (m *Manager) Store(client *telemetry.Client, points []otlp.Point) {
 	m.mu.Lock()
 	defer m.mu.Unlock()
-	if !m.clients.Knows(who.Instance) { // The client was evicted while its push was being decoded.
+	if !m.clients.Knows(client.Instance) { // The client was evicted while its push was being decoded.
 		return
 	}
-	v := m.values[who.Instance]
+	v := m.values[client.Instance]
 	if v == nil {
-		v = &clientValues{id: who.ID, series: map[string]*otlp.Point{}}
-		m.values[who.Instance] = v
+		v = &clientValues{id: client.ID, series: map[string]*otlp.Point{}}
+		m.values[client.Instance] = v
 	}
 	next := make(map[string]*otlp.Point, len(points))
 	for i := range points {

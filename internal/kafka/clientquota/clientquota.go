@@ -48,22 +48,22 @@ func (q *Manager) ApplyImage(img *meta.Image, d *meta.Delta) {
 
 // charge counts n against a client's quota, and returns the throttle time.
 func (q *Manager) charge(kind quota.Kind, r *wire.Request, n float64) time.Duration {
-	limit, who, ok := q.limits.Load().Find(kind, r.Conn.Principal.Name, r.ClientID)
+	limit, account, ok := q.limits.Load().Find(kind, r.Conn.Principal.Name, r.ClientID)
 	if !ok {
 		return 0
 	}
 	m := &q.meters[kind]
 	m.mu.Lock()
 	defer m.mu.Unlock()
-	return m.Record(who, n, limit, q.now())
+	return m.Record(account, n, limit, q.now())
 }
 
 // refund undoes charge.
 func (q *Manager) refund(kind quota.Kind, r *wire.Request, n float64) {
-	if _, who, ok := q.limits.Load().Find(kind, r.Conn.Principal.Name, r.ClientID); ok {
+	if _, account, ok := q.limits.Load().Find(kind, r.Conn.Principal.Name, r.ClientID); ok {
 		m := &q.meters[kind]
 		m.mu.Lock()
-		m.Unrecord(who, n, q.now())
+		m.Unrecord(account, n, q.now())
 		m.mu.Unlock()
 	}
 }
@@ -119,10 +119,10 @@ func (q *Manager) RecordConnection(from netip.Addr) time.Duration {
 	m := &q.meters[quota.Connections]
 	m.mu.Lock()
 	defer m.mu.Unlock()
-	who, now := quota.Account{Client: ip}, q.now()
-	d := m.Record(who, 1, limit, now)
+	account, now := quota.Account{Client: ip}, q.now()
+	d := m.Record(account, 1, limit, now)
 	if d > 0 {
-		m.Unrecord(who, 1, now)
+		m.Unrecord(account, 1, now)
 	}
 	return d
 }
@@ -156,8 +156,8 @@ func (q *Manager) ThrottleFetch(r *wire.Request, n int) time.Duration {
 	if l.Any(quota.Fetch) {
 		d = q.charge(quota.Fetch, r, float64(n))
 	}
-	busy := q.RecordRequestTime(r, r.BusyTime())
-	if d = max(d, busy); d > 0 && l.Any(quota.Fetch) {
+	requestThrottle := q.RecordRequestTime(r, r.BusyTime())
+	if d = max(d, requestThrottle); d > 0 && l.Any(quota.Fetch) {
 		q.refund(quota.Fetch, r, float64(n))
 	}
 	r.Mute(d)

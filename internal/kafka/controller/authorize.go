@@ -50,7 +50,7 @@ func (c *Controller) authorize(r *request) bool {
 	if !perResource {
 		needs.Cluster = clusterOperations[key]
 	}
-	r.client = c.cfg.Authorizer.ForOrigin(r.from, r.req, needs)
+	r.client = c.cfg.Authorizer.SessionForOrigin(r.from, r.req, needs)
 	switch {
 	case !r.client.Ready(): // A denial would be final, and this error makes the sender retry.
 		r.reply(Refuse(r.req, kerr.NotController, "The controller has not loaded the ACLs yet."))

@@ -55,7 +55,7 @@ func (s *Server) serveDescribeCluster(r *wire.Request, req *kmsg.DescribeCluster
 	leader, _ := s.Quorum.Leader()
 	resp.ClusterID, resp.ControllerID = s.ClusterID, int32(leader)
 	if req.IncludeClusterAuthorizedOperations {
-		resp.ClusterAuthorizedOperations = s.Authorizer.For(r).ClusterOperations()
+		resp.ClusterAuthorizedOperations = s.Authorizer.SessionFor(r).ClusterOperations()
 	}
 	r.Reply(resp)
 }

@@ -50,7 +50,7 @@ func Unwrap(req kmsg.Request, env *kmsg.EnvelopeResponse) (kmsg.Response, error)
 func (s *Server) serveEnvelope(r *wire.Request, env *kmsg.EnvelopeRequest) {
 	var in forwardedRequest
 	code := kerr.NotController // This applies until the ACLs are loaded, so that the broker retries.
-	if sender := s.Authorizer.For(r); sender.Ready() {
+	if sender := s.Authorizer.SessionFor(r); sender.Ready() {
 		code = sender.CheckCluster()
 	}
 	if code == kerr.None {

@@ -21,7 +21,8 @@ func isLogger(resource kmsg.IncrementalAlterConfigsRequestResource) bool {
 func (s *Server) alterConfigsWithLoggers(
 	req *kmsg.IncrementalAlterConfigsRequest, from controller.Origin, reply func(kmsg.Response),
 ) {
-	denied := s.Authorizer.ForOrigin(from, req, authorizer.Needs{Cluster: acl.ClusterAction}).CheckCluster()
+	denied := s.Authorizer.SessionForOrigin(from, req,
+	authorizer.Needs{Cluster: acl.ClusterAction}).CheckCluster()
 	var answers []kmsg.IncrementalAlterConfigsResponseResource
 	for _, resource := range req.Resources {
 		if !isLogger(resource) {

@@ -105,7 +105,7 @@ func (s *Server) Table(extra ...wire.API) *wire.Table {
 		{Key: int16(kmsg.ApiVersions), Max: 5, Access: wire.Public, Serve: wire.Decoded(s.serveAPIVersions)},
 		{
 			Key: int16(kmsg.DescribeCluster), Max: 2, Serve: wire.Decoded(s.serveDescribeCluster),
-			Access: s.Authorizer.Cluster(acl.Alter, refuseDescribeCluster),
+			Access: s.Authorizer.RequireClusterPermission(acl.Alter, refuseDescribeCluster),
 		},
 		{
 			Key:    int16(kmsg.Envelope),
@@ -148,7 +148,8 @@ func (s *Server) Handle(req kmsg.Request, from controller.Origin, reply func(kms
 		s.Controller.Handle(req, from, reply)
 		return
 	}
-	client := s.Authorizer.ForOrigin(from, req, authorizer.Needs{Cluster: quorumOperations[kmsg.Key(req.Key())]})
+	client := s.Authorizer.SessionForOrigin(from, req,
+	authorizer.Needs{Cluster: quorumOperations[kmsg.Key(req.Key())]})
 	ready := client.Ready()
 	switch code := client.CheckCluster(); {
 	case code == kerr.None:

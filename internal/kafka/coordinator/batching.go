@@ -27,7 +27,7 @@ type openBatch[Out any] struct {
 	size            int // upper bound of the records' encoded size
 	firstRecordTime time.Time
 	mark            int    // the core's mark before the first record
-	owner           uint64 // the request that wrote all of the records, or noRequest
+	soleWriter      uint64 // the request that wrote all of the records, or noRequest
 	txn             *Txn
 	afterCommit     []func()
 	replies         []Reply[Out]
@@ -74,9 +74,9 @@ func (s *shard[In, Out]) addToBatch(now time.Time, mark int, ref uint64, e Effec
 			s.reject(e.Replies, retriableError(code))
 			return code
 		}
-		b.mark, b.firstRecordTime, b.owner, b.txn = mark, now, ref, e.Txn
-	case b.owner != ref:
-		b.owner = noRequest
+		b.mark, b.firstRecordTime, b.soleWriter, b.txn = mark, now, ref, e.Txn
+	case b.soleWriter != ref:
+		b.soleWriter = noRequest
 	}
 	b.records, b.size = append(b.records, e.Append...), b.size+size
 	b.afterCommit, b.replies = append(b.afterCommit, e.AfterCommit...), append(b.replies, e.Replies...)
@@ -103,16 +103,16 @@ func (s *shard[In, Out]) flush(now time.Time) kerr.Code {
 		clear(b.records)
 	}
 	if code == kerr.None {
-		s.holdUntilCommit(now, b.afterCommit, b.replies)
+		s.completeAfterCommit(now, b.afterCommit, b.replies)
 		return kerr.None
 	}
 	s.rt.Metrics.AppendFailures.Inc()
-	s.rt.limitedLog.Warn("append failed on a coordinator's partition; rolled back the changes and rejected their requests",
-		"topic", s.rt.cfg.Name, "partition", s.partition, "error", code)
+	s.rt.rateLimitedLog.Warn("append failed on a coordinator's partition; rolled back the changes and rejected their requests",
+		"topic", s.rt.cfg.Topic, "partition", s.partition, "error", code)
 	s.core.Rollback(now, b.mark)
 	code = clientError(code)
 	for i, r := range b.replies {
-		if r.Ref == b.owner {
+		if r.Ref == b.soleWriter {
 			s.reject(b.replies[i:i+1], code)
 		} else {
 			s.reject(b.replies[i:i+1], retriableError(code))
@@ -138,7 +138,7 @@ func (s *shard[In, Out]) appendRecords(now time.Time, records []batch.Record, t 
 		records[i].OffsetDelta = int32(i)
 	}
 	m := batch.NoProducer(0, 0, now.UnixMilli())
-	m.BaseSequence = s.rt.cfg.Sequence
+	m.BaseSequence = s.rt.cfg.BaseSequence
 	m.Codec = s.rt.cfg.Codec
 	if t != nil {
 		m.ProducerID, m.ProducerEpoch, m.Transactional = t.ProducerID, t.ProducerEpoch, true
@@ -149,7 +149,7 @@ func (s *shard[In, Out]) appendRecords(now time.Time, records []batch.Record, t 
 	b, err := batch.Build(s.encodeBuffer[:0], m, records)
 	if err != nil {
 		s.rt.cfg.Log.Error("cannot encode a batch of coordinator records",
-			"topic", s.rt.cfg.Name, "partition", s.partition, "error", err)
+			"topic", s.rt.cfg.Topic, "partition", s.partition, "error", err)
 		return kerr.UnknownServerError
 	}
 	s.encodeBuffer = b
@@ -163,9 +163,9 @@ func (s *shard[In, Out]) appendRecords(now time.Time, records []batch.Record, t 
 	s.rt.Metrics.Appends.Inc()
 	s.rt.Metrics.Records.Add(int64(len(records)))
 	if core, ok := s.core.(offsetListener); ok {
-		core.Placed(int64(base), len(records))
+		core.RecordsAppended(int64(base), len(records))
 	}
-	s.watchCommit(base + batch.Offset(len(records)))
+	s.holdLaterRepliesUntilCommitted(base + batch.Offset(len(records)))
 	return kerr.None
 }
 
@@ -180,4 +180,4 @@ func (s *shard[In, Out]) appendToLog(b []byte, t *Txn) (batch.Offset, kerr.Code)
 }
 
 // offsetListener is implemented by a core that needs to know at which offsets its records were appended.
-type offsetListener interface{ Placed(first int64, n int) }
+type offsetListener interface{ RecordsAppended(first int64, n int) }

@@ -53,7 +53,7 @@ func (m *GroupMetrics) countRecords(recs []batch.Record) {
 
 // NewGroups returns the group coordinator. seed returns the random seed for each new core.
 func NewGroups(cfg Config, groups group.Config, seed func() [32]byte) *Groups {
-	cfg.Name = "__consumer_offsets"
+	cfg.Topic = "__consumer_offsets"
 	cfg.applyDefaults()
 	groups.Warn, groups.Info = cfg.Log.Warn, cfg.Log.Info
 	m := new(GroupMetrics)
@@ -95,7 +95,7 @@ func classifyGroupInput(in group.Input) requestKind {
 	case *group.List, *group.Describe, *group.DescribeConsumers, *group.DescribeShare,
 		*group.ListSharePartitions,
 		*group.DescribeStreams:
-		return advisoryRead
+		return listOrDescribeRead
 	case *group.TopicsDeleted:
 		return topicDeletion
 	case *group.Fetch:

@@ -27,11 +27,11 @@ func (s *shard[In, Out]) load() {
 	now := clock.Now()
 	s.rt.Metrics.LoadTime.ObserveDuration(now.Sub(start))
 	if err != nil && !s.isClosed() {
-		s.rt.limitedLog.Error("cannot load the coordinator's partition; will retry", "topic", s.rt.cfg.Name,
+		s.rt.rateLimitedLog.Error("cannot load the coordinator's partition; will retry", "topic", s.rt.cfg.Topic,
 			"partition", s.partition, "error", err)
 	}
 	if core != nil {
-		s.watchCommit(end)
+		s.holdLaterRepliesUntilCommitted(end)
 		core.Loaded(now)
 		s.core, s.inheritedEnd = core, min(s.log.InheritedEnd(), end)
 	}
@@ -46,7 +46,7 @@ func (s *shard[In, Out]) load() {
 		return
 	default:
 		s.setState(active)
-		s.repeatDeletions()
+		s.requeueTopicDeletions()
 	}
 	s.wakeRequested = s.wakeRequested || core != nil
 	s.startLocked(s.wakeRequested || len(s.queue) > 0)
@@ -91,7 +91,7 @@ func (s *shard[In, Out]) replay(ctx context.Context, from, end batch.Offset) (Co
 		// The buffer grows only as far as the log's contents require, and at most to about Config.LoadBuffer.
 		var damage damagedRangeError
 		if buf, err = s.log.ReadLocal(from, s.rt.cfg.LoadBuffer, buf[:0]); errors.As(err, &damage) {
-			if err := s.skipDamage(from, damage); err != nil {
+			if err := s.skipIfUnrepairable(from, damage); err != nil {
 				return nil, err
 			}
 			from = max(from+1, damage.ResumeOffset())
@@ -125,13 +125,13 @@ type damagedRangeError interface {
 // it returns an error, and the load fails until the log is repaired. Otherwise the records are lost, and it
 // returns nil so that they are skipped. A group that loses an offset commit merely consumes again from its
 // previous commit, whereas refusing to load the partition would stop every group on the partition.
-func (s *shard[In, Out]) skipDamage(at batch.Offset, err error) error {
+func (s *shard[In, Out]) skipIfUnrepairable(at batch.Offset, err error) error {
 	if s.log.ReportDamage(at) {
 		return fmt.Errorf("the records at offset %d are damaged and must first be repaired from another replica: %w", at, err)
 	}
 	s.rt.Metrics.Skipped.Inc()
 	s.rt.cfg.Log.Error("skipped damaged records that no other replica has; the changes in those records are lost, and the coordinator continues without them",
-		"partition", fmt.Sprintf("%s-%d", s.rt.cfg.Name, s.partition), "offset", at, "error", err)
+		"partition", fmt.Sprintf("%s-%d", s.rt.cfg.Topic, s.partition), "offset", at, "error", err)
 	return nil
 }
 
@@ -152,7 +152,7 @@ func (s *shard[In, Out]) replayChunk(
 		}
 		b = rest
 		if err := batch.Verify(v); err != nil {
-			if err := s.skipDamage(from, err); err != nil {
+			if err := s.skipIfUnrepairable(from, err); err != nil {
 				return from, err
 			}
 			// The damaged batch's header may be wrong, so its record count is used to advance only if no later batch
@@ -199,7 +199,7 @@ func (s *shard[In, Out]) replayBatch(core Core[In, Out], v batch.View, from batc
 			// One invalid record must not make the rest of the partition unavailable.
 			s.rt.Metrics.Skipped.Inc()
 			s.rt.cfg.Log.Warn("skipped a record that the coordinator cannot apply",
-				"topic", s.rt.cfg.Name, "partition", s.partition, "error", err)
+				"topic", s.rt.cfg.Topic, "partition", s.partition, "error", err)
 		}
 	}
 	return r.Err()
@@ -210,6 +210,6 @@ func (s *shard[In, Out]) replayBatch(core Core[In, Out], v batch.View, from batc
 func replayMarker[In Input[Out], Out any](core Core[In, Out], producer int64, key []byte) {
 	t, err := record.DecodeControlKey(key)
 	if err == nil && t <= 1 {
-		core.ReplayEnd(producer, t == 1)
+		core.ReplayTxnMarker(producer, t == 1)
 	}
 }

@@ -24,7 +24,7 @@ type Runtime[In Input[Out], Out any] struct {
 	// needsNoCommit, if set, selects requests whose replies do not wait for a commit.
 	needsNoCommit func(In) bool
 
-	limitedLog *slog.Logger // for failures that repeat with every request
+	rateLimitedLog *slog.Logger // for failures that repeat with every request
 
 	mu        sync.RWMutex
 	closed    bool
@@ -48,7 +48,7 @@ func newRuntime[In Input[Out], Out any](
 	cfg.applyDefaults()
 	return &Runtime[In, Out]{
 		cfg: cfg, newCore: newCore, shards: map[int32]*shard[In, Out]{},
-		loadSlots: make(chan struct{}, maxConcurrentLoads), limitedLog: obs.RateLimited(cfg.Log),
+		loadSlots: make(chan struct{}, maxConcurrentLoads), rateLimitedLog: obs.RateLimited(cfg.Log),
 	}
 }
 
@@ -78,7 +78,7 @@ func (r *Runtime[In, Out]) Lead(partition, epoch int32, log Log) {
 		old.mu.Lock()
 		// Without a Resign this node was never a follower, so its log was not truncated, and the logEnd of each
 		// remembered topic deletion is still valid.
-		s.deletions = old.deletions
+		s.topicDeletions = old.topicDeletions
 		old.mu.Unlock()
 	}
 	s.epochCtx, s.cancelEpoch = context.WithCancel(context.Background())

@@ -66,7 +66,7 @@ type shard[In Input[Out], Out any] struct {
 	// uncommitted. They are kept in memory because two other cores need them and cannot replay them from the
 	// log: the read core (see stall.go), and the core of the next epoch if this node stays the leader. The slice
 	// is replaced on every change, never modified in place.
-	deletions []deletion[In]
+	topicDeletions []rememberedDeletion[In]
 
 	// Only the goroutine that runs the shard uses the remaining fields.
 
@@ -118,7 +118,7 @@ func (s *shard[In, Out]) submit(in In, mustDeliver bool, done func(Out)) kerr.Co
 // submitResult queues the result of work that this shard's core has started, such as the writing of
 // transaction markers. The queue's limit does not apply, because the core limits how much work it starts, and
 // needs every result.
-func (s *shard[In, Out]) notify(in In) {
+func (s *shard[In, Out]) submitResult(in In) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	if s.state == active {
@@ -218,8 +218,8 @@ func (s *shard[In, Out]) runIteration(calls []call[In, Out]) {
 			// Due timers run first and as a step of their own, because the request's records may go into a
 			// transactional batch, which must not include the timers' records.
 			s.runDueTimers(now)
-			deletes := s.rt.classify != nil && s.rt.classify(calls[i].request) == topicDeletion
-			if deletes || s.isAdvisory(calls[i].request) {
+			isDeletion := s.rt.classify != nil && s.rt.classify(calls[i].request) == topicDeletion
+			if isDeletion || s.isListOrDescribe(calls[i].request) {
 				// Append the open batch first. If the log refused it later, the rollback would fail this read too, or
 				// would restore offsets that this topic deletion did not see and so did not delete.
 				s.flushAll(now)
@@ -228,15 +228,15 @@ func (s *shard[In, Out]) runIteration(calls []call[In, Out]) {
 			s.pending[s.lastRef] = calls[i]
 			mark := s.core.Mark()
 			s.core.Step(now, s.lastRef, calls[i].request)
-			if deletes {
-				s.rememberDeletion(calls[i].request, s.core.Mark() > mark)
+			if isDeletion {
+				s.rememberTopicDeletion(calls[i].request, s.core.Mark() > mark)
 			}
 			s.collectEffects(now, mark, s.lastRef)
 		}
 		s.runDueTimers(now)
 		if !now.Before(s.lingerDeadline()) {
 			s.flushAll(now)
-			s.core.Forget()
+			s.core.DiscardUndoLog()
 		}
 	}
 	s.resolveCommitWaits(now)
@@ -269,7 +269,7 @@ func (s *shard[In, Out]) runDueTimers(now time.Time) {
 
 // holdLaterRepliesUntilCommitted makes all later replies and actions of the core wait until the log is
 // committed up to end, and asks the log to report that commit.
-func (s *shard[In, Out]) watchCommit(end batch.Offset) {
+func (s *shard[In, Out]) holdLaterRepliesUntilCommitted(end batch.Offset) {
 	s.appendedEnd = end
 	s.log.Await(end, func(code kerr.Code) { s.onCommit(end, code) })
 }
@@ -292,7 +292,7 @@ func (s *shard[In, Out]) onCommit(end batch.Offset, code kerr.Code) {
 // completeAfterCommit keeps actions and replies until everything that has been appended so far is committed.
 // If everything is already committed and nothing earlier is waiting, it runs the actions and delivers the
 // replies at once.
-func (s *shard[In, Out]) holdUntilCommit(now time.Time, afterCommit []func(), replies []Reply[Out]) {
+func (s *shard[In, Out]) completeAfterCommit(now time.Time, afterCommit []func(), replies []Reply[Out]) {
 	if len(afterCommit) == 0 && len(replies) == 0 {
 		return
 	}
@@ -339,7 +339,7 @@ func (s *shard[In, Out]) resolveCommitWaits(now time.Time) {
 			if wait.committedAtStart == committed {
 				s.beginStall(now, committed)
 			}
-			if reads := s.timeOut(wait.replies); len(reads) > 0 {
+			if reads := s.timeOutReplies(wait.replies); len(reads) > 0 {
 				extended = append(extended,
 					commitWait[Out]{wait.endOffset, committed, now.Add(s.rt.cfg.WriteTimeout), nil, reads})
 			}
@@ -358,7 +358,7 @@ func (s *shard[In, Out]) resolveCommitWaits(now time.Time) {
 // returns. During a stall, it returns the reads that the read core can answer. While commits are merely slow,
 // it returns all reads. The caller lets them wait for the same offset as before, because a stall may end
 // before its read core is loaded, and a read that started over would also have to wait for later writes.
-func (s *shard[In, Out]) timeOut(replies []Reply[Out]) (reads []Reply[Out]) {
+func (s *shard[In, Out]) timeOutReplies(replies []Reply[Out]) (reads []Reply[Out]) {
 	s.rt.Metrics.WriteTimeouts.Add(int64(len(replies)))
 	for i, r := range replies {
 		switch c, ok := s.pending[r.Ref]; {

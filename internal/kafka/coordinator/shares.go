@@ -14,7 +14,7 @@ type Shares struct {
 // NewShares returns the share coordinator. It writes a snapshot of a share partition after updatesPerSnapshot
 // updates.
 func NewShares(cfg Config, updatesPerSnapshot int) *Shares {
-	cfg.Name = "__share_group_state"
+	cfg.Topic = "__share_group_state"
 	return &Shares{newRuntime(cfg, func(*shard[share.Input, *share.Answer]) Core[share.Input, *share.Answer] {
 		return &shareCore{share.NewCoordinator(updatesPerSnapshot)}
 	})}
@@ -28,7 +28,7 @@ func (c *shareCore) Step(now time.Time, ref uint64, in share.Input) {
 	c.Coordinator.Step(now, share.Ref(ref), in)
 }
 
-func (c *shareCore) ReplayEnd(int64, bool) {}
+func (c *shareCore) ReplayTxnMarker(int64, bool) {}
 
 func (c *shareCore) Loaded(time.Time) {}
 

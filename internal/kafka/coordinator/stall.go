@@ -28,7 +28,7 @@ const (
 	// listOrDescribeRead may be answered by the read core even if the read core includes records of earlier
 	// leaders that this leader does not yet know to be committed (see Log.InheritedEnd). Leaving those records
 	// out could hide what the previous leader acknowledged.
-	advisoryRead
+	listOrDescribeRead
 	// topicDeletion is a write that also takes effect in the read core, without waiting for its tombstones to be
 	// committed.
 	topicDeletion
@@ -39,7 +39,7 @@ const (
 )
 
 // rememberedDeletion is a topicDeletion request that the core handled when the log ended at logEnd.
-type deletion[In any] struct {
+type rememberedDeletion[In any] struct {
 	request In
 	logEnd  batch.Offset
 }
@@ -48,19 +48,19 @@ type deletion[In any] struct {
 // a record has been committed. A deletion that did not change the core is kept only if there are uncommitted
 // records: those may have removed offsets that the read core still has. Beyond Config.QueueSize deletions the
 // oldest is dropped, as all of them are when another node becomes the coordinator.
-func (s *shard[In, Out]) rememberDeletion(in In, changedCore bool) {
+func (s *shard[In, Out]) rememberTopicDeletion(in In, changedCore bool) {
 	committed := batch.Offset(s.committed.Load())
 	if !changedCore && s.appendedEnd <= committed && len(s.openBatch.records) == 0 {
 		return
 	}
-	kept := slices.DeleteFunc(slices.Clone(s.deletions), func(d deletion[In]) bool {
+	kept := slices.DeleteFunc(slices.Clone(s.topicDeletions), func(d rememberedDeletion[In]) bool {
 		return d.logEnd < committed || any(d.request) == any(in)
 	})
 	kept = kept[max(0, len(kept)+1-s.rt.cfg.QueueSize):]
 	s.mu.Lock()
-	s.deletions = append(kept, deletion[In]{in, s.appendedEnd})
+	s.topicDeletions = append(kept, rememberedDeletion[In]{in, s.appendedEnd})
 	s.mu.Unlock()
-	if st := s.stall; st != nil && st.hasDeletions {
+	if st := s.stall; st != nil && st.deletionsApplied {
 		st.stepDeletion(in)
 	}
 }
@@ -68,8 +68,8 @@ func (s *shard[In, Out]) rememberDeletion(in In, changedCore bool) {
 // requeueTopicDeletions queues again the topic deletions of earlier epochs whose tombstones were refused. It
 // skips a deletion if any record was appended after it, because that record may be an offset of a new topic
 // with the same name. The caller holds mu.
-func (s *shard[In, Out]) repeatDeletions() {
-	for _, d := range s.deletions {
+func (s *shard[In, Out]) requeueTopicDeletions() {
+	for _, d := range s.topicDeletions {
 		if d.logEnd == s.appendedEnd {
 			s.queue = append(s.queue, call[In, Out]{d.request, func(Out) {}})
 		}
@@ -78,13 +78,13 @@ func (s *shard[In, Out]) repeatDeletions() {
 
 // applyDeletionsToReadCore steps the read core with the topic deletions that happened after its last record,
 // and discards the resulting records and replies.
-func (s *shard[In, Out]) applyDeletions(st *stall[In, Out]) {
-	for _, d := range s.deletions {
+func (s *shard[In, Out]) applyDeletionsToReadCore(st *stall[In, Out]) {
+	for _, d := range s.topicDeletions {
 		if d.logEnd >= max(st.readEnd, s.inheritedEnd) {
 			st.stepDeletion(d.request)
 		}
 	}
-	st.hasDeletions = true
+	st.deletionsApplied = true
 }
 
 func (st *stall[In, Out]) stepDeletion(in In) {
@@ -95,14 +95,14 @@ func (st *stall[In, Out]) stepDeletion(in In) {
 // isRead reports whether a request is a committedRead or a listOrDescribeRead. Apache Kafka answers such
 // requests from committed state however slow commits are, so slow commits must not make them time out.
 func (s *shard[In, Out]) isRead(in In) bool {
-	return s.isAdvisory(in) || s.rt.classify != nil && s.rt.classify(in) == committedRead
+	return s.isListOrDescribe(in) || s.rt.classify != nil && s.rt.classify(in) == committedRead
 }
 
 // isListOrDescribe reports whether a request is a listOrDescribeRead. A failed write of another request must
 // not make such a read fail, because Apache Kafka's admin client does not retry ListTransactions after
 // COORDINATOR_NOT_AVAILABLE.
-func (s *shard[In, Out]) isAdvisory(in In) bool {
-	return s.rt.classify != nil && s.rt.classify(in) == advisoryRead
+func (s *shard[In, Out]) isListOrDescribe(in In) bool {
+	return s.rt.classify != nil && s.rt.classify(in) == listOrDescribeRead
 }
 
 // stall is a period in which the shard's committed offset has not moved for at least WriteTimeout.
@@ -119,7 +119,7 @@ type stall[In Input[Out], Out any] struct {
 	loaded     chan struct{}      // closed when the load has finished
 	readCore   Core[In, Out]      // nil if the load failed
 
-	hasDeletions bool // readCore has been stepped with shard.topicDeletions
+	deletionsApplied bool // readCore has been stepped with shard.topicDeletions
 }
 
 // beginStall is called when a reply times out and nothing was committed while it waited.
@@ -171,7 +171,7 @@ func (s *shard[In, Out]) mayDivert(in In) bool {
 		return false
 	}
 	kind := s.rt.classify(in)
-	return kind == advisoryRead || kind == committedRead && st.readEnd >= s.inheritedEnd
+	return kind == listOrDescribeRead || kind == committedRead && st.readEnd >= s.inheritedEnd
 }
 
 // divertWaitingReads takes the reads whose replies are waiting for a commit, and diverts them to the read
@@ -208,15 +208,15 @@ func (s *shard[In, Out]) loadReadCore(ctx context.Context, st *stall[In, Out], e
 	case <-ctx.Done():
 		return
 	}
-	s.rt.limitedLog.Warn("writes to the coordinator's partition are not being committed; answering reads from the last committed state",
-		"topic", s.rt.cfg.Name, "partition", s.partition, "offset", end)
+	s.rt.rateLimitedLog.Warn("writes to the coordinator's partition are not being committed; answering reads from the last committed state",
+		"topic", s.rt.cfg.Topic, "partition", s.partition, "offset", end)
 	core, err := s.replay(ctx, s.log.LogStart(), end)
 	switch {
 	case ctx.Err() != nil:
 		return
 	case err != nil:
-		s.rt.limitedLog.Error("cannot load the last committed state of the coordinator's partition; reads will fail until it commits again",
-			"topic", s.rt.cfg.Name, "partition", s.partition, "error", err)
+		s.rt.rateLimitedLog.Error("cannot load the last committed state of the coordinator's partition; reads will fail until it commits again",
+			"topic", s.rt.cfg.Topic, "partition", s.partition, "error", err)
 	case core == nil:
 		core = s.rt.newCore(s)
 	}
@@ -238,8 +238,8 @@ func (s *shard[In, Out]) answerDivertedReads() {
 	default:
 		return
 	}
-	if st.readCore != nil && !st.hasDeletions {
-		s.applyDeletions(st)
+	if st.readCore != nil && !st.deletionsApplied {
+		s.applyDeletionsToReadCore(st)
 	}
 	if st.hasOverdueReads {
 		st.hasOverdueReads = false

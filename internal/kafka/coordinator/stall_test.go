@@ -240,7 +240,7 @@ func TestAStalledShardKeepsItsLatestDeletions(t *testing.T) {
 			synctest.Wait()
 		}
 		var kept []string
-		for _, d := range g.shards[0].deletions {
+		for _, d := range g.shards[0].topicDeletions {
 			kept = append(kept, d.request.(*group.TopicsDeleted).Topics...)
 		}
 		if !slices.Equal(kept, []string{"2", "3", "4"}) {

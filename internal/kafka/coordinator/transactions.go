@@ -27,7 +27,7 @@ type Transactions struct {
 
 // NewTransactions returns the transaction coordinator. Attach must be called before the first Lead.
 func NewTransactions(cfg Config, txns txn.Config) *Transactions {
-	cfg.Name, cfg.Sequence, cfg.Codec = "__transaction_state", -1, batch.None
+	cfg.Topic, cfg.BaseSequence, cfg.Codec = "__transaction_state", -1, batch.None
 	cfg.applyDefaults()
 	txns.Warn = cfg.Log.Warn
 	t := &Transactions{}
@@ -45,15 +45,15 @@ func NewTransactions(cfg Config, txns txn.Config) *Transactions {
 func classifyTxnInput(in txn.Input) requestKind {
 	switch in.(type) {
 	case *txn.List, *txn.Describe:
-		return advisoryRead
+		return listOrDescribeRead
 	case *txn.AddPartitions:
 		return multiShardWrite
 	}
 	return ordinaryRequest
 }
 
-// Attach sets the Outbox that writes markers and allocates producer ids.
-func (t *Transactions) Attach(out Outbox) { t.outbox = out }
+// SetOutbox sets the Outbox that writes markers and allocates producer ids.
+func (t *Transactions) SetOutbox(out Outbox) { t.outbox = out }
 
 // txnCore adapts txn.Core to the Core interface, and passes the core's markers and requests for producer ids
 // to the Outbox.
@@ -75,12 +75,12 @@ func (c *txnCore) Drain() Effects[txn.Output] {
 		m := &e.Send[i]
 		out.AfterCommit = append(out.AfterCommit, func() {
 			c.outbox.WriteMarkers(c.shard.epochCtx, m, c.shard.epoch,
-				func(done *txn.MarkersDone) { c.shard.notify(done) })
+				func(done *txn.MarkersDone) { c.shard.submitResult(done) })
 		})
 	}
 	for _, id := range e.NeedProducerID {
 		c.outbox.NewProducerID(func(producer int64, code kerr.Code) {
-			c.shard.notify(&txn.ProducerIDAllocated{ID: id, ProducerID: producer, Code: code})
+			c.shard.submitResult(&txn.ProducerIDAllocated{ID: id, ProducerID: producer, Code: code})
 		})
 	}
 	for _, r := range e.Replies {

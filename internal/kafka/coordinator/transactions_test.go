@@ -52,7 +52,7 @@ func newTransactions(t *testing.T) (*Transactions, *fakeOutbox) {
 	t.Helper()
 	x := NewTransactions(Config{Log: slog.New(slog.DiscardHandler), WriteTimeout: 50 * time.Millisecond}, txn.Defaults())
 	o := &fakeOutbox{}
-	x.Attach(o)
+	x.SetOutbox(o)
 	t.Cleanup(x.Close)
 	return x, o
 }

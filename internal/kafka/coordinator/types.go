@@ -86,8 +86,8 @@ type Txn struct {
 type Core[In Input[Out], Out any] interface {
 	// Replay applies a record of the log. producer is -1 outside of transactions.
 	Replay(offset, producer int64, key, value []byte) error
-	// ReplayEnd applies a transaction's marker.
-	ReplayEnd(producer int64, commit bool)
+	// ReplayTxnMarker applies a transaction's marker.
+	ReplayTxnMarker(producer int64, commit bool)
 	// Loaded is called once, after the last replay.
 	Loaded(now time.Time)
 	// Step applies a request. The reply carries ref, and is returned by the next Drain or a later one.
@@ -101,7 +101,7 @@ type Core[In Input[Out], Out any] interface {
 	// append has failed. DiscardUndoLog discards what Rollback needs, which invalidates all marks.
 	Mark() int
 	Rollback(now time.Time, mark int)
-	Forget()
+	DiscardUndoLog()
 }
 
 // Clock is a Runtime's source of time, which a simulation can replace.
@@ -119,13 +119,13 @@ type Timer interface {
 
 // Config configures a Runtime.
 type Config struct {
-	Name         string        // the internal topic, for log messages
+	Topic        string        // the internal topic, for log messages
 	QueueSize    int           // requests queued per shard; further ones get COORDINATOR_NOT_AVAILABLE
 	LoadBuffer   int           // bytes read at once when loading: offsets.load.buffer.size
 	WriteTimeout time.Duration // how long replies wait for a commit: offsets.commit.timeout.ms
 	MaxBatch     int           // steps are collected into one batch up to this many bytes
 	Codec        batch.Codec   // offsets.topic.compression.codec
-	Sequence     int32         // base sequence of batches: 0, or -1 in __transaction_state
+	BaseSequence int32         // base sequence of batches: 0, or -1 in __transaction_state
 	// Linger is how long an open batch waits for more records. If it is zero or less, the batch is appended as
 	// soon as the queued requests have been stepped.
 	Linger        time.Duration

@@ -15,7 +15,7 @@ type Resumed struct {
 	Waiters partition.Waiters // the session's parked fetch
 
 	mu        sync.Mutex
-	parts     []*replica.Part
+	parts     []*replica.SessionPartition
 	lastFetch time.Time // when the session's latest request arrived
 }
 
@@ -28,7 +28,7 @@ func (r *Resumed) RecordFetch(now time.Time) {
 
 // Add queues a changed partition, and wakes the session's parked fetch. It returns the time that RecordFetch
 // stored last.
-func (r *Resumed) Add(p *replica.Part) (lastFetch time.Time) {
+func (r *Resumed) Add(p *replica.SessionPartition) (lastFetch time.Time) {
 	r.mu.Lock()
 	r.parts = append(r.parts, p)
 	first, lastFetch := len(r.parts) == 1, r.lastFetch
@@ -47,7 +47,7 @@ func (r *Resumed) Empty() bool {
 }
 
 // Drain removes and returns the queued partitions.
-func (r *Resumed) Drain() (parts []*replica.Part) {
+func (r *Resumed) Drain() (parts []*replica.SessionPartition) {
 	r.mu.Lock()
 	defer r.mu.Unlock()
 	parts, r.parts = r.parts, nil

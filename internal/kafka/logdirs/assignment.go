@@ -55,7 +55,7 @@ func (s *Set) shouldReportLost(p *partition.Partition) bool {
 	if d := DirOf(p); d != nil && !d.Degraded() && !damaged {
 		return false
 	}
-	r, memberBehind := p.RoleAndMemberBehind()
+	r, isrMemberBehind := p.RoleAndMemberBehind()
 	// A replica may have been elected but be unable to take the new role yet, because an append is blocked. It
 	// then counts as the leader here.
 	if next := p.DeferredRole(); next != nil && next.Leading {
@@ -63,7 +63,7 @@ func (s *Set) shouldReportLost(p *partition.Partition) bool {
 	}
 	if p.Log() == nil {
 		isOther := func(id meta.NodeID) bool { return id != s.cfg.NodeID }
-		if _, moved := s.interruptedMoves.Load(p); moved &&
+		if _, moveInterrupted := s.interruptedMoves.Load(p); moveInterrupted &&
 			!slices.ContainsFunc(slices.Concat(r.ISR, r.ELR), isOther) {
 			return false
 		}
@@ -75,7 +75,7 @@ func (s *Set) shouldReportLost(p *partition.Partition) bool {
 	}
 	// An undamaged leader stays while a follower in the ISR has not caught up since it ran out of space. If that
 	// follower became the leader, records that were acknowledged with acks=1 would be truncated.
-	if !damaged && memberBehind {
+	if !damaged && isrMemberBehind {
 		return false
 	}
 	for i, id := range r.Replicas {

@@ -80,13 +80,13 @@ func (c *cleaner) clearRetry(p *partition.Partition) {
 // and none needs the check: the free space is unknown; the disk is full, so the round's write fails without
 // taking space from appends; or the process may use the blocks that are reserved for root.
 func (d *Dir) cleanerSpaceCheck(failures int) func(n int64) error {
-	total, usable := d.watch.Space(d.path)
+	total, usable := d.watchedFS.Space(d.path)
 	if usable <= 0 {
 		return nil
 	}
 	headroom := min(total/32, maxHeadroom, usable/2) >> min(failures, maxHeadroomHalvings)
 	fits := func(n int64) bool {
-		_, usable := d.watch.Space(d.path)
+		_, usable := d.watchedFS.Space(d.path)
 		return usable < 0 || usable-n >= headroom
 	}
 	return func(n int64) error {

@@ -113,7 +113,7 @@ func TestCompactionThatDoesNotFitWaitsForSpace(t *testing.T) {
 			time.Sleep(15 * time.Second)
 			f.clean()
 		}
-		if DirOf(big).watch.Poll(0).NoSpace || strings.Count(f.logs.String(), "waits for disk space") != 1 {
+		if DirOf(big).watchedFS.Poll(0).NoSpace || strings.Count(f.logs.String(), "waits for disk space") != 1 {
 			t.Errorf("want no failed write and one warning\n%s", f.logs)
 		}
 		if n := f.cleaner.retryOf(big).failures; n != 12 {
@@ -130,7 +130,7 @@ func TestCompactionReusesTheSpaceOfSegmentsThatItReplaced(t *testing.T) {
 	f := newFixture(t, inMemory)
 	p := f.dirtyLog("t", 100_000, 100)
 	f.limitFreeSpace(400_000)
-	if !f.clean() || DirOf(p).watch.Poll(0).NoSpace {
+	if !f.clean() || DirOf(p).watchedFS.Poll(0).NoSpace {
 		t.Errorf("want a finished round and no failed write\n%s", f.logs)
 	}
 }

@@ -147,7 +147,7 @@ func (r *round) run() error {
 	}
 	r.filter = compact.Filter{
 		Keys: r.keys, Codec: &r.config.Codec, Now: r.now, DeleteRetentionMs: r.config.Compact.DeleteRetentionMs,
-		Start: r.state.Start, End: r.Range.End, LastWriteOf: r.p.LastOfProducer,
+		Start: r.state.Start, End: r.Range.End, LastWriteOf: r.p.LastWriteOfProducer,
 		Gate: &compact.Gate{Cleaned: r.First, Others: r.askReplicas},
 	}
 	r.filter.Txns.Keep = func(a compact.Aborted) { r.keptAborts = append(r.keptAborts, a) }
@@ -294,7 +294,7 @@ func (r *round) copyKeptRecords(w *seglog.Rewriting, i int, legacyHorizon int64)
 			return err
 		}
 		for _, a := range r.keptAborts {
-			if err := w.Aborted(seglog.AbortedTxn{
+			if err := w.AppendAborted(seglog.AbortedTxn{
 				ProducerID: a.ProducerID, First: a.First, Last: a.Last, LastStable: a.LastStableOffset,
 			}); err != nil {
 				return err

@@ -24,11 +24,11 @@ const transientLogIntervalMs = 60_000
 // Dir is one entry of log.dirs. It is in one of three states. A healthy directory takes writes. A degraded
 // one is stalled or full, and becomes healthy again by itself. A failed one is offline until the next start.
 type Dir struct {
-	set   *Set
-	disk  *seglog.Dir   // nil if it could not be opened
-	watch *diskwatch.FS // the file system, wrapped to detect stalls, faults and lack of space
-	path  string
-	id    meta.UUID
+	set       *Set
+	disk      *seglog.Dir   // nil if it could not be opened
+	watchedFS *diskwatch.FS // the file system, wrapped to detect stalls, faults and lack of space
+	path      string
+	id        meta.UUID
 
 	partitionCount     atomic.Int32 // partitions placed here
 	failed             atomic.Bool
@@ -59,7 +59,7 @@ func nameOf(p *partition.Partition) seglog.TopicPartition {
 
 func (d *Dir) open() error {
 	cfg := &d.set.cfg
-	disk, err := seglog.OpenDir(d.watch, d.path, seglog.DirOptions{
+	disk, err := seglog.OpenDir(d.watchedFS, d.path, seglog.DirOptions{
 		Logger: cfg.Log, Files: cfg.Files, Reserve: d.reserve(), RequireTopicID: cfg.RequireTopicID,
 		Now: func() int64 { return cfg.Now().UnixMilli() },
 	})

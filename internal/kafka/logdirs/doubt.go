@@ -24,7 +24,7 @@ import (
 // from how its last run ended.
 func (d *Dir) loadDoubts() (err error) {
 	var allInDoubt bool
-	if d.savedDoubts, allInDoubt, err = seglog.LoadDoubts(d.watch, d.path); err != nil {
+	if d.savedDoubts, allInDoubt, err = seglog.LoadDoubts(d.watchedFS, d.path); err != nil {
 		return err
 	}
 	for name, level := range d.savedDoubts {
@@ -56,7 +56,7 @@ func (s *Set) raiseDoubt(name seglog.TopicPartition, level replica.Doubt) {
 // doubt if it has no log on disk, whereas any other replica without a log gets DoubtLost. Except for those
 // new replicas, every replica gets at least the level minLevel.
 func (s *Set) AssignDoubts(
-	parts []*partition.Partition, floor replica.Doubt, isNew func(*partition.Partition) bool,
+	parts []*partition.Partition, minLevel replica.Doubt, isNew func(*partition.Partition) bool,
 ) {
 	raised, deadline := false, time.Now().Add(topicIDTimeout)
 	for _, p := range parts {
@@ -69,7 +69,7 @@ func (s *Set) AssignDoubts(
 			s.raiseDoubt(name, replica.DoubtLost)
 			raised = true
 		}
-		p.SetDoubt(max(replica.Doubt(s.doubts[name]), floor))
+		p.SetDoubt(max(replica.Doubt(s.doubts[name]), minLevel))
 	}
 	if raised {
 		s.doubtFiles.Lock()
@@ -115,14 +115,14 @@ func (s *Set) saveDoubts(doubts seglog.Doubts) {
 		if d.savedDoubts != nil && maps.Equal(d.savedDoubts, doubts) {
 			continue
 		}
-		err := d.reserve().Use(func() error { return seglog.SaveDoubts(d.watch, d.path, doubts) })
+		err := d.reserve().Use(func() error { return seglog.SaveDoubts(d.watchedFS, d.path, doubts) })
 		if err == nil {
 			d.savedDoubts = maps.Clone(doubts)
 			continue
 		}
 		if d.onCheckpointError(err); !d.Failed() && d.hasUnsavedLoss(doubts) {
 			d.savedDoubts = nil
-			if err := seglog.DoubtAll(d.watch, d.path); err != nil {
+			if err := seglog.MarkAllInDoubt(d.watchedFS, d.path); err != nil {
 				d.onCheckpointError(err)
 			}
 		}

@@ -48,7 +48,7 @@ func topicID(name string) (id record.UUID) {
 }
 
 var defaultServerConfig = sync.OnceValue(func() *config.Server {
-	node, _, err := config.Embedded("/data", nil)
+	node, _, err := config.BuiltIn("/data", nil)
 	if err != nil {
 		panic(err)
 	}

@@ -76,7 +76,7 @@ func (s *Set) watchHealth() {
 func (d *Dir) checkHealth() {
 	// Poll is given the nominal interval instead of the measured time, so that a pause of the whole process is
 	// not mistaken for a stalled disk.
-	status := d.watch.Poll(healthInterval)
+	status := d.watchedFS.Poll(healthInterval)
 	d.stalled.Store(status.Stalled)
 	switch {
 	case status.Fault != nil:
@@ -93,8 +93,8 @@ func (d *Dir) checkHealth() {
 func (d *Dir) probeSpace() {
 	defer d.probing.Store(false)
 	name := filepath.Join(d.path, probeFile)
-	err := vfs.WriteInPlace(d.watch, name, make([]byte, probeBytes), false)
-	if errors.Join(err, d.watch.Remove(name)) == nil {
+	err := vfs.WriteInPlace(d.watchedFS, name, make([]byte, probeBytes), false)
+	if errors.Join(err, d.watchedFS.Remove(name)) == nil {
 		d.checksUntilNotFull.Add(-1)
 	}
 }

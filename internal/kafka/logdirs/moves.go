@@ -412,7 +412,7 @@ const maxPreferredDirs = 10_000
 // Move starts moving a replica to the directory at path, or remembers the directory for a replica that is not
 // hosted yet. mustReport is true if Move has cancelled an earlier move whose destination was already reported
 // to the controller. The caller must then call ReportAssignments.
-func (s *Set) Move(name seglog.TopicPartition, path string) (code kerr.Code, reassign bool) {
+func (s *Set) Move(name seglog.TopicPartition, path string) (code kerr.Code, mustReport bool) {
 	dir, known := s.Find(path)
 	switch {
 	case !seglog.FutureNameFits(name.Topic, name.Partition):

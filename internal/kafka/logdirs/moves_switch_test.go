@@ -179,7 +179,7 @@ func startAfterRecreation(t *testing.T, dir int) (*moveFixture, *vfs.Mem) {
 func TestNewLogDoesNotInheritTheCheckpointsOfAFutureLog(t *testing.T) {
 	m, disk := startAfterRecreation(t, 1)
 	m.set.createFolder(m.partition())
-	DirOf(m.partition()).recordLogs()
+	DirOf(m.partition()).checkpointNewLogs()
 	if err := m.start(disk.AfterKill()); err != nil {
 		t.Fatal(err)
 	}

@@ -127,7 +127,7 @@ func (d *Dir) retryOne(opened func(*partition.Partition)) bool {
 	s.placement.Unlock()
 	if attached {
 		opened(p)
-		s.openedLate.Add(1)
+		s.openedAfterRetry.Add(1)
 		s.ScheduleAssignments()
 	}
 	return true
@@ -160,4 +160,4 @@ func (d *Dir) endPostponement(p *partition.Partition) bool {
 }
 
 // OpenedAfterRetry returns the number of logs that OpenPostponed has opened.
-func (s *Set) OpenedLate() int64 { return s.openedLate.Load() }
+func (s *Set) OpenedAfterRetry() int64 { return s.openedAfterRetry.Load() }

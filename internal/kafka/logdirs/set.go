@@ -91,7 +91,7 @@ type Set struct {
 	// metadataCurrent is set by RenameStrays, when the broker has first caught up with the metadata. A partition
 	// that becomes hosted later cannot have had a log here.
 	metadataCurrent  atomic.Bool
-	openedLate       atomic.Int64
+	openedAfterRetry atomic.Int64
 	interruptedMoves sync.Map // hosted partitions that OpenLogs left without a log in the middle of a move
 	retentionRunning sync.Map // partitions for which applyRetentionTo is running
 
@@ -119,7 +119,7 @@ func Open(cfg Config) (*Set, error) {
 		faults = append(faults, err)
 	}
 	for i, path := range cfg.Paths {
-		d := &Dir{set: s, path: path, watch: diskwatch.New(cfg.FS)}
+		d := &Dir{set: s, path: path, watchedFS: diskwatch.New(cfg.FS)}
 		d.pendingFolders = make(chan []*partition.Partition, 64)
 		d.postponed = map[*partition.Partition]chan *seglog.Log{}
 		if i < len(cfg.IDs) {
@@ -227,7 +227,7 @@ func (s *Set) Close(brokerEpoch int64) error {
 	for _, d := range s.dirs {
 		switch {
 		case d.disk == nil:
-		case d.Failed() || d.watch.Poll(0).Fault != nil:
+		case d.Failed() || d.watchedFS.Poll(0).Fault != nil:
 			d.disk.MarkFailed()
 			faults = append(faults, d.disk.Abandon())
 		default:

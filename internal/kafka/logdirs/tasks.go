@@ -197,7 +197,7 @@ func (d *Dir) flushTimedLogs() {
 func (d *Dir) createFolders() {
 	s := d.set
 	d.disk.CreateToolFiles()
-	d.recordLogs()
+	d.checkpointNewLogs()
 	for {
 		select {
 		case <-s.stop:
@@ -210,7 +210,7 @@ func (d *Dir) createFolders() {
 				s.ReportAssignments()
 			}
 			if len(d.pendingFolders) == 0 {
-				d.recordLogs()
+				d.checkpointNewLogs()
 			}
 			if d.pendingOverflow.Swap(false) {
 				d.forEachPartition(s.createFolder)
@@ -230,7 +230,7 @@ func (s *Set) createFolder(p *partition.Partition) {
 
 // checkpointNewLogs adds newly created logs to the directory's checkpoint files, so that a start after a
 // crash need not verify them in full.
-func (d *Dir) recordLogs() {
+func (d *Dir) checkpointNewLogs() {
 	if d.Failed() {
 		return
 	}

@@ -134,7 +134,7 @@ func (p *Partition) ApplyRetention(nowMs int64) (int, error) {
 		p.env.Log.Warn("deleting segments without a durable producer snapshot: a crash may lose the state of their producers",
 			"partition", p.String(), "error", err)
 		// Without an inode for a new segment, the active one stays until the others have made room.
-		if end, err = p.sealExpired(nowMs, (*seglog.Log).RollExpired); err != nil && !vfs.IsFull(err) {
+		if end, err = p.sealExpired(nowMs, (*seglog.Log).RollWithoutSnapshot); err != nil && !vfs.IsFull(err) {
 			return 0, err
 		}
 	case err != nil || end == seglog.NoOffset:

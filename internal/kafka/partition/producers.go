@@ -366,8 +366,8 @@ func (p *Partition) ActiveProducers() ([]batch.ProducerEntry, kerr.Code) {
 	return all, kerr.None
 }
 
-// LastOfProducer tells the cleaner which batch of a producer it must keep.
-func (p *Partition) LastOfProducer(id int64) (compact.LastWrite, bool) {
+// LastWriteOfProducer tells the cleaner which batch of a producer it must keep.
+func (p *Partition) LastWriteOfProducer(id int64) (compact.LastWrite, bool) {
 	p.mu.Lock()
 	defer p.mu.Unlock()
 	if !p.producersLoaded.Load() {

@@ -37,7 +37,7 @@ type Allocator struct {
 
 	requesting bool // a request for a block is in flight, or is about to be retried
 	waiting    []func(int64, kerr.Code)
-	deadline   *time.Timer // fails all callbacks in waiting
+	waitTimer  *time.Timer // fails all callbacks in waiting
 	retryAfter time.Duration
 }
 
@@ -61,17 +61,17 @@ func (a *Allocator) Allocate(done func(int64, kerr.Code)) {
 			return
 		}
 		if len(a.waiting) == 0 {
-			a.deadline = time.AfterFunc(maxWait, a.failWaiters)
+			a.waitTimer = time.AfterFunc(maxWait, a.failWaiters)
 		}
 		a.waiting = append(a.waiting, done)
 	}
-	request := a.needsBlock() && !a.requesting
-	a.requesting = a.requesting || request
+	shouldRequest := a.needsBlock() && !a.requesting
+	a.requesting = a.requesting || shouldRequest
 	a.mu.Unlock()
 	if ok {
 		done(id, kerr.None)
 	}
-	if request {
+	if shouldRequest {
 		a.requestBlock()
 	}
 }
@@ -112,8 +112,8 @@ func (a *Allocator) requestBlock() {
 func (a *Allocator) newRequest() *kmsg.AllocateProducerIDsRequest {
 	req := kmsg.NewPtrAllocateProducerIDsRequest()
 	req.BrokerID, req.BrokerEpoch = int32(a.NodeID), -1
-	if me := a.Image().Broker(a.NodeID); me != nil {
-		req.BrokerEpoch = me.Epoch
+	if self := a.Image().Broker(a.NodeID); self != nil {
+		req.BrokerEpoch = self.Epoch
 	}
 	return req
 }
@@ -140,7 +140,7 @@ func (a *Allocator) takeWaiters() []func(int64, kerr.Code) {
 	waiting := a.waiting
 	if len(waiting) > 0 {
 		a.waiting = nil
-		a.deadline.Stop()
+		a.waitTimer.Stop()
 	}
 	return waiting
 }

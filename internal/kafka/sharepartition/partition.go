@@ -46,7 +46,7 @@ type Partition struct {
 
 	waiters partition.Waiters // fetches that wait for records to be released
 	version atomic.Uint64     // counts the events that they wait for
-	turn    atomic.Bool       // a woken fetch has yet to call PassTurn
+	turn    atomic.Bool       // a woken fetch has yet to call WakeNextFetch
 
 	lockTimeouts obs.Counter
 	acquired     obs.Histogram
@@ -72,16 +72,16 @@ func (p *Partition) Replica() *partition.Partition { return p.log }
 func (p *Partition) Version() uint64 { return p.version.Load() }
 
 // Park registers a fetch both for new records and for released ones. After both waiters have left, the fetch
-// must call PassTurn.
+// must call WakeNextFetch.
 func (p *Partition) Park(f *partition.ParkedFetch, waiters *[2]partition.Waiter) {
 	*waiters = [2]partition.Waiter{{Fetch: f, Turn: &p.turn}, {Fetch: f, Turn: &p.turn}}
 	p.log.Waiters(partition.ReadUncommitted).Add(&waiters[0])
 	p.waiters.Add(&waiters[1])
 }
 
-// PassTurn wakes the next parked fetch if records are left. An append wakes no fetch while p.turn is set, so
-// the flag is cleared before the check for records.
-func (p *Partition) PassTurn(isolation partition.Isolation) {
+// WakeNextFetch wakes the next parked fetch if records are left. An append wakes no fetch while p.turn is
+// set, so the flag is cleared before the check for records.
+func (p *Partition) WakeNextFetch(isolation partition.Isolation) {
 	p.turn.Store(false)
 	if p.waiters.Len() == 0 {
 		return
@@ -214,7 +214,7 @@ func (p *Partition) initialize(cfg *config.ShareConfig) bool {
 // on a new leader. The state is left as it is: a write cannot lower the stored start. The caller holds mu.
 func (p *Partition) warnIfAheadOfLog() {
 	logEnd := int64(p.log.LEO())
-	if logEnd < 0 || !p.core.AheadOf(logEnd) || !p.leads() { // A former leader may have truncated its log.
+	if logEnd < 0 || !p.core.IsAheadOfLog(logEnd) || !p.leads() { // A former leader may have truncated its log.
 		return
 	}
 	p.cache.cfg.Log.Warn("a share group is ahead of the log and may skip new records; "+

@@ -29,7 +29,7 @@ func (in *Inspection) saveDoubts(d *directory) error {
 		doubts[tp] = uint8(replication.DoubtLost)
 	}
 	if in.withReserve(d, func() error { return seglog.SaveDoubts(in.fs, d.Path, doubts) }) != nil {
-		return seglog.DoubtAll(in.fs, d.Path) // The disk may be full.
+		return seglog.MarkAllInDoubt(in.fs, d.Path) // The disk may be full.
 	}
 	return nil
 }

@@ -12,9 +12,9 @@ import (
 // serveBufferedFrames serves every complete request in the read buffer. If it returns false, the caller sends
 // the replies so far and closes the connection.
 func (c *Conn) serveBufferedFrames() bool {
-	isNew := c.partialFrameSize == 0
+	frameJustBegan := c.partialFrameSize == 0
 	c.separatedReplies = 0
-	for ; c.readBuffer != nil; isNew = true {
+	for ; c.readBuffer != nil; frameJustBegan = true {
 		b := c.readBuffer.b[c.readPos:c.writePos]
 		c.partialFrameSize = 0
 		if len(b) < 4 {
@@ -27,10 +27,10 @@ func (c *Conn) serveBufferedFrames() bool {
 		}
 		if len(b)-4 < int(size) {
 			c.partialFrameSize = int(size) + 4
-			c.recordPartialFrame(len(b), isNew)
+			c.recordPartialFrame(len(b), frameJustBegan)
 			return true
 		}
-		c.recordUploadSpeed(int(size)+4, !isNew)
+		c.recordUploadSpeed(int(size)+4, !frameJustBegan)
 		if !c.canServeNow(b[4 : 4+size]) {
 			if c.waitForOneDeferredReply(); c.closing.Load() {
 				return false

@@ -23,7 +23,7 @@ type KRaft struct {
 	Library      bool          // as package raft uses it: reads, leadership transfers, delayed commit notices
 	Faults       bool          // crashes, partitions, loss, duplicates, clock jumps
 	Time         time.Duration // how long there are faults; then the cluster must heal
-	Canary       kraft.Canary
+	Canary       kraft.InjectedBug
 
 	*world
 	nodes      []*kraftNode
@@ -150,7 +150,7 @@ func (k *KRaft) coreConfig(id kraft.ID, voters []kraft.Voter) kraft.Config {
 		Endpoints:       []kraft.Endpoint{endpoint(id)},
 		ElectionTimeout: time.Second, BackoffMax: time.Second, FetchTimeout: 2 * time.Second,
 		FetchWait: 500 * time.Millisecond, RequestTimeout: 2 * time.Second, RetryBackoff: 20 * time.Millisecond,
-		FetchMaxBytes: 4096, SnapshotMaxBytes: 300, Seed: k.Seed, Canary: k.Canary,
+		FetchMaxBytes: 4096, SnapshotMaxBytes: 300, Seed: k.Seed, InjectedBug: k.Canary,
 	}
 	if k.Library {
 		c.CommitNoticeDelay = 5 * time.Millisecond

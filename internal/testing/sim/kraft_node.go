@@ -134,7 +134,7 @@ func (n *kraftNode) Send(s kraft.Send) {
 	answer := func(r kraft.Response) {
 		n.k.carry(to.id, n.id, func() {
 			if n.boots == boot {
-				n.step(kraft.IncomingResponse{Tag: s.Tag, Body: received(r)})
+				n.step(kraft.IncomingResponse{RequestID: s.RequestID, Body: received(r)})
 			}
 		})
 	}
@@ -143,7 +143,7 @@ func (n *kraftNode) Send(s kraft.Send) {
 			if n.k.chance(70) {
 				n.k.carry(to.id, n.id, func() {
 					if n.boots == boot {
-						n.step(kraft.RequestFailed{Tag: s.Tag, Refused: true})
+						n.step(kraft.RequestFailed{RequestID: s.RequestID, Refused: true})
 					}
 				})
 			}
@@ -151,14 +151,14 @@ func (n *kraftNode) Send(s kraft.Send) {
 		}
 		to.tags++
 		to.pending[to.tags] = answer
-		to.step(kraft.IncomingRequest{Tag: to.tags, Body: s.Body})
+		to.step(kraft.IncomingRequest{RequestID: to.tags, Body: s.Body})
 	})
 }
 
 // Reply implements quorum.Outbox.
 func (n *kraftNode) Reply(r kraft.Reply) {
-	if fn := n.pending[r.Tag]; fn != nil {
-		delete(n.pending, r.Tag)
+	if fn := n.pending[r.RequestID]; fn != nil {
+		delete(n.pending, r.RequestID)
 		fn(r.Body)
 	}
 }

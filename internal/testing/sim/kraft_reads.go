@@ -19,7 +19,7 @@ func (n *kraftNode) read() {
 			}
 		}
 	}
-	n.step(kraft.IncomingRequest{Tag: n.tags, Body: kraft.ReadRequest{}})
+	n.step(kraft.IncomingRequest{RequestID: n.tags, Body: kraft.ReadRequest{}})
 }
 
 // readAndTransfer reads from every node that believes it leads, and now and then asks one to hand over.
@@ -34,7 +34,7 @@ func (k *KRaft) readAndTransfer() {
 		case k.chance(1):
 			n.tags++
 			to := k.nodes[k.rng.IntN(len(k.nodes))].id
-			n.step(kraft.IncomingRequest{Tag: n.tags, Body: kraft.TransferRequest{To: to}})
+			n.step(kraft.IncomingRequest{RequestID: n.tags, Body: kraft.TransferRequest{To: to}})
 		case k.chance(1):
 			n.holdUntil = k.now.Add(k.between(2*time.Second, 3*time.Second))
 		}

@@ -53,12 +53,12 @@ func TestSameSeedSameRun(t *testing.T) {
 
 // TestCanary plants bugs. A simulation that doesn't find them is broken.
 func TestCanary(t *testing.T) {
-	for name, bug := range map[string]kraft.Canary{
-		"a follower acknowledges before its sync":      kraft.CanaryEarlyFetch,
-		"a second vote is given in an epoch":           kraft.CanaryForgetVote,
-		"an old epoch's records count as a majority's": kraft.CanaryOldEpochs,
-		"two changes of the voters overlap":            kraft.CanaryConcurrentChanges,
-		"a delayed fetch confirms a read":              kraft.CanaryFetchConfirmsRead,
+	for name, bug := range map[string]kraft.InjectedBug{
+		"a follower acknowledges before its sync":      kraft.BugFetchBeforeSync,
+		"a second vote is given in an epoch":           kraft.BugForgetVote,
+		"an old epoch's records count as a majority's": kraft.BugCommitOldEpochs,
+		"two changes of the voters overlap":            kraft.BugConcurrentVoterChanges,
+		"a delayed fetch confirms a read":              kraft.BugFetchConfirmsRead,
 	} {
 		t.Run(name, func(t *testing.T) {
 			for seed := uint64(1); seed <= 300; seed++ {

@@ -26,7 +26,7 @@ func (k *KRaft) changeVoters(leader, subject *kraftNode) {
 	core := leader.engine.Core()
 	ask := func(r kraft.Request) {
 		leader.tags++
-		leader.step(kraft.IncomingRequest{Tag: leader.tags, Body: r})
+		leader.step(kraft.IncomingRequest{RequestID: leader.tags, Body: r})
 	}
 	switch {
 	case core.State().Version == 0:

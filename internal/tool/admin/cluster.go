@@ -114,7 +114,7 @@ func runAdminCommand(env *cli.Env, o *opt.Options, do func(kclient.Props) error)
 	if _, ok := errors.AsType[*cli.UsageError](err); ok {
 		return env.ArgumentError(err.Error())
 	}
-	if !errors.Is(err, cli.ErrHandled) {
+	if !errors.Is(err, cli.ErrAlreadyPrinted) {
 		fmt.Fprintln(env.Err, java.Throwable(err, env.Name))
 	}
 	return 1

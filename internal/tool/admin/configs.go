@@ -274,7 +274,7 @@ type setting struct{ key, value string }
 func (c *configsRun) settingsToAdd() ([]setting, error) {
 	var list []setting
 	if file := c.Or("add-config-file", ""); file != "" {
-		p, err := kclient.ReadProps(c.Err, file)
+		p, err := kclient.ReadUnresolvedProps(c.Err, file)
 		if err != nil {
 			return nil, err
 		}

@@ -45,7 +45,7 @@ func runDeleteRecords(ctx context.Context, env *cli.Env, client *kgo.Client, o *
 		return err
 	}
 	fmt.Fprintln(env.Out, "Executing records delete operation")
-	results, err := kclient.UntilReachable(ctx, func() (kadm.DeleteRecordsResponses, error) {
+	results, err := kclient.RetryUntilReachable(ctx, func() (kadm.DeleteRecordsResponses, error) {
 		return kadm.NewClient(client).DeleteRecords(ctx, offsets)
 	})
 	fmt.Fprintln(env.Out, "Records delete operation completed:")

@@ -161,7 +161,7 @@ func changeFeatures(
 	}
 	if failed > 0 {
 		fmt.Fprintf(env.Err, "%d out of %d operation(s) failed.\n", failed, len(names))
-		return cli.ErrHandled
+		return cli.ErrAlreadyPrinted
 	}
 	return nil
 }

@@ -120,7 +120,7 @@ const maxVoterFetchAge = 5 * time.Second
 
 // checkMajorityWithout returns an error if fewer than a majority of the remaining voters would be live after
 // v is removed.
-func (q *quorumView) checkRemoval(v *voter) error {
+func (q *quorumView) checkMajorityWithout(v *voter) error {
 	var down []int32
 	remaining := 0
 	for _, r := range q.CurrentVoters {

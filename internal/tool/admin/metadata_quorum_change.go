@@ -73,7 +73,7 @@ func addController(env *cli.Env, o *opt.Options) int {
 			return nil
 		}
 		for key := range p { // The file configures a server, so keep only the client's keys.
-			if !kclient.Admin.Reads(key) {
+			if !kclient.Admin.HasKey(key) {
 				delete(p, key)
 			}
 		}
@@ -236,8 +236,8 @@ func removeController(env *cli.Env, o *opt.Options) int {
 			}
 			// An Apache Kafka leader would accept a removal that leaves no live majority, so the tool checks for that.
 			// The check is skipped if the quorum cannot be described, for example for lack of permission.
-			if q, err := fetchQuorum(ctx, leader); err == nil && q.checkRemoval(v) != nil {
-				return q.checkRemoval(v)
+			if q, err := fetchQuorum(ctx, leader); err == nil && q.checkMajorityWithout(v) != nil {
+				return q.checkMajorityWithout(v)
 			}
 			return removeVoter(ctx, env, leader, v, o.Has("unregister"))
 		})
@@ -260,8 +260,8 @@ func warnOfUnsafeRemoval(env *cli.Env, o *opt.Options, p kclient.Props, v *voter
 			return err
 		}
 		q, err := fetchQuorum(ctx, leader)
-		if err == nil && q.checkRemoval(v) != nil {
-			fmt.Fprintln(env.Err, "WARN", q.checkRemoval(v))
+		if err == nil && q.checkMajorityWithout(v) != nil {
+			fmt.Fprintln(env.Err, "WARN", q.checkMajorityWithout(v))
 		}
 		return err
 	})

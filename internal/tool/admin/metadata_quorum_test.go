@@ -93,7 +93,7 @@ func TestCheckRemoval(t *testing.T) {
 		{ReplicaID: 3, LastFetchTimestamp: -1},
 	}
 	for id, refused := range map[int32]bool{1: true, 2: true, 3: false, 4: false} {
-		if err := q.checkRemoval(&voter{id: id}); (err != nil) != refused {
+		if err := q.checkMajorityWithout(&voter{id: id}); (err != nil) != refused {
 			t.Errorf("removing %d: %v", id, err)
 		}
 	}

@@ -137,9 +137,9 @@ func (r *reassignRun) alterReassignments(
 			req.Topics = append(req.Topics, t)
 		}
 		t := &req.Topics[len(req.Topics)-1]
-		k := kmsg.NewAlterPartitionAssignmentsRequestTopicPartition()
-		k.Partition, k.Replicas = p.number, to[p]
-		t.Partitions = append(t.Partitions, k)
+		entry := kmsg.NewAlterPartitionAssignmentsRequestTopicPartition()
+		entry.Partition, entry.Replicas = p.number, to[p]
+		t.Partitions = append(t.Partitions, entry)
 	}
 	resp, err := req.RequestWith(ctx, r.requestor)
 	if err == nil {
@@ -441,10 +441,10 @@ func (r *reassignRun) setThrottles(
 // brokers.
 func (r *reassignRun) throttleRoutes(ctx context.Context, all map[partition]copyRoute, rate string) error {
 	leaders, followers, brokers := map[string][]string{}, map[string][]string{}, map[int32]bool{}
-	for p, m := range all {
-		leaders[p.topic] = append(leaders[p.topic], throttledReplicaList(p, m.from)...)
-		followers[p.topic] = append(followers[p.topic], throttledReplicaList(p, m.to)...)
-		for _, id := range slices.Concat(m.from, m.to) {
+	for p, route := range all {
+		leaders[p.topic] = append(leaders[p.topic], throttledReplicaList(p, route.from)...)
+		followers[p.topic] = append(followers[p.topic], throttledReplicaList(p, route.to)...)
+		for _, id := range slices.Concat(route.from, route.to) {
 			brokers[id] = true
 		}
 	}

@@ -123,7 +123,7 @@ func txnFailure(err error, format string, args ...any) error {
 // listTransactions sends req to every broker, because each broker coordinates some transactional IDs. It
 // calls visit for every transaction.
 func (t *txnRun) listTransactions(ctx context.Context, req *kmsg.ListTransactionsRequest,
-	each func(broker int32, x *txnListing),
+	visit func(broker int32, x *txnListing),
 ) error {
 	if err := kclient.AwaitBrokers(ctx, t.client); err != nil {
 		return err
@@ -138,7 +138,7 @@ func (t *txnRun) listTransactions(ctx context.Context, req *kmsg.ListTransaction
 				s.Meta.NodeID)
 		}
 		for i := range resp.TransactionStates {
-			each(s.Meta.NodeID, &resp.TransactionStates[i])
+			visit(s.Meta.NodeID, &resp.TransactionStates[i])
 		}
 	}
 	return nil
@@ -167,20 +167,20 @@ func (t *txnRun) list(ctx context.Context) error {
 // describeTransactions asks the coordinators for the state of the transactional IDs, and calls visit for
 // every result.
 func (t *txnRun) describeTransactions(ctx context.Context, ids []string,
-	each func(broker int32, x *txnState) error,
+	visit func(broker int32, x *txnState) error,
 ) error {
 	req := kmsg.NewPtrDescribeTransactionsRequest()
 	req.TransactionalIDs = ids
 	if err := kclient.AwaitCoordinators(ctx, t.client, kclient.TransactionCoordinator, ids...); err != nil {
 		return err
 	}
-	for _, s := range kclient.SendToLeaders(ctx, t.client, req) {
+	for _, s := range kclient.SendToLeadersOrCoordinators(ctx, t.client, req) {
 		if s.Err != nil {
 			return s.Err
 		}
 		resp := s.Resp.(*kmsg.DescribeTransactionsResponse)
 		for i := range resp.TransactionStates {
-			if err := each(s.Meta.NodeID, &resp.TransactionStates[i]); err != nil {
+			if err := visit(s.Meta.NodeID, &resp.TransactionStates[i]); err != nil {
 				return err
 			}
 		}
@@ -231,7 +231,7 @@ func (t *txnRun) terminate(ctx context.Context) error {
 	req := kmsg.NewPtrInitProducerIDRequest()
 	req.TransactionalID, req.TransactionTimeoutMillis = &id, 30_000
 	for {
-		resp, err := req.RequestWith(ctx, kclient.Retrying{Client: t.client})
+		resp, err := req.RequestWith(ctx, kclient.RetryingClient{Client: t.client})
 		if err == nil {
 			err = java.ErrorFor(resp.ErrorCode, nil)
 		}

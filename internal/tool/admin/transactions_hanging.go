@@ -28,7 +28,7 @@ type openTxn struct {
 // fetchProducers asks the partitions' leaders, or the broker of --broker-id, for the active producers, and
 // calls visit for every partition.
 func (t *txnRun) fetchProducers(
-	ctx context.Context, parts kclient.TopicPartitions, each func(string, int32, []activeProducer),
+	ctx context.Context, parts kclient.TopicPartitions, visit func(string, int32, []activeProducer),
 ) error {
 	req := kmsg.NewPtrDescribeProducersRequest()
 	for _, topic := range parts.Topics() {
@@ -40,7 +40,7 @@ func (t *txnRun) fetchProducers(
 				if err := java.ErrorFor(p.ErrorCode, p.ErrorMessage); err != nil {
 					return err
 				}
-				each(topic.Topic, p.Partition, p.ActiveProducers)
+				visit(topic.Topic, p.Partition, p.ActiveProducers)
 			}
 		}
 		return nil
@@ -56,7 +56,7 @@ func (t *txnRun) fetchProducers(
 		}
 		return handle(resp)
 	}
-	for _, s := range kclient.SendToLeaders(ctx, t.client, req) {
+	for _, s := range kclient.SendToLeadersOrCoordinators(ctx, t.client, req) {
 		if s.Err != nil {
 			return s.Err
 		}

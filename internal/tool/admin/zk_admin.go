@@ -162,7 +162,7 @@ func (z zkAdmin) alterConfig(ctx context.Context, e znode.Entity, add []setting,
 	if err != nil {
 		return err
 	}
-	_, err = z.Multi(ctx, z.PutOp(read, e.Path(), after.EncodeLike(read[e.Path()].Data)),
+	_, err = z.Multi(ctx, z.PutOp(read, e.Path(), after.EncodeInOrderOf(read[e.Path()].Data)),
 		z.NotifyOp(znode.ConfigChangePrefix, znode.EncodeConfigChange(e)))
 	return err
 }
@@ -180,7 +180,7 @@ func toZnodeConfig(settings []setting) znode.Config {
 func (z zkAdmin) formatConfig(ctx context.Context, e znode.Entity) (string, error) {
 	values, read, err := z.readConfig(ctx, e)
 	var keys []kmsg.DescribeConfigsResponseResourceConfig
-	for _, key := range values.KeysLike(read[e.Path()].Data) {
+	for _, key := range values.KeysInOrderOf(read[e.Path()].Data) {
 		keys = append(keys, kmsg.DescribeConfigsResponseResourceConfig{Name: key})
 	}
 	var pairs []string

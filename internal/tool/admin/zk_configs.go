@@ -80,7 +80,7 @@ func (c zkConfigs) selectedEntity() (selected znode.Entity) {
 	return selected
 }
 
-func describeEntity(e znode.Entity) string {
+func formatEntity(e znode.Entity) string {
 	label := cmp.Or(map[znode.EntityType]string{
 		znode.Users: "user-principal", znode.Clients: "client-id", znode.Topics: "topic",
 	}[e.Type], string(e.Type))
@@ -90,7 +90,7 @@ func describeEntity(e znode.Entity) string {
 		text = "default " + label
 	}
 	if e.Client != "" {
-		text += ", " + describeEntity(znode.Entity{Type: znode.Clients, Name: e.Client})
+		text += ", " + formatEntity(znode.Entity{Type: znode.Clients, Name: e.Client})
 	}
 	return text
 }
@@ -118,7 +118,7 @@ func (c zkConfigs) describe(ctx context.Context) error {
 			return err
 		}
 		if len(values) > 0 || !allUsers {
-			fmt.Fprintf(c.Out, "Configs for %s are %s\n", describeEntity(e), values)
+			fmt.Fprintf(c.Out, "Configs for %s are %s\n", formatEntity(e), values)
 		}
 	}
 	return nil
@@ -153,7 +153,7 @@ func (c zkConfigs) alter(ctx context.Context) error {
 	if err := c.zk.alterConfig(ctx, e, add, c.keysToDelete()); err != nil {
 		return err
 	}
-	fmt.Fprintf(c.Out, "Completed updating config for entity: %s.\n", describeEntity(e))
+	fmt.Fprintf(c.Out, "Completed updating config for entity: %s.\n", formatEntity(e))
 	return nil
 }
 

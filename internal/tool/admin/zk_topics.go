@@ -133,7 +133,7 @@ func (t *zkTopics) create(ctx context.Context, name string) error {
 		return err
 	}
 	// Store the keys in command-line order, which affects the order in which the tools later print them.
-	configs := toZnodeConfig(t.configs).EncodeLike(fmt.Appendf(nil, "%q", t.configs))
+	configs := toZnodeConfig(t.configs).EncodeInOrderOf(fmt.Appendf(nil, "%q", t.configs))
 	_, err = t.zk.Multi(ctx, t.zk.PutOp(read, configPath, configs), t.zk.CreateOp(path, body))
 	switch {
 	case err == nil:
@@ -282,13 +282,13 @@ func (t *zkTopics) describe(ctx context.Context, name string) error {
 	if slices.Contains(t.markedForDeletion, name) {
 		mark = "\tMarkedForDeletion: true"
 	}
-	all := !t.Has("under-replicated-partitions", "unavailable-partitions", "topics-with-overrides")
-	if all || t.Has("topics-with-overrides") && len(values) > 0 {
+	unfiltered := !t.Has("under-replicated-partitions", "unavailable-partitions", "topics-with-overrides")
+	if unfiltered || t.Has("topics-with-overrides") && len(values) > 0 {
 		writeTopic(t.Out, view, values+mark)
 	}
 	live := brokerIDs(t.brokers)
 	for _, p := range view.partitions {
-		if all || t.Has("under-replicated-partitions") && len(p.isr) < len(p.replicas) ||
+		if unfiltered || t.Has("under-replicated-partitions") && len(p.isr) < len(p.replicas) ||
 			t.Has("unavailable-partitions") && !slices.Contains(live, p.leader) {
 			fmt.Fprintln(t.Out, p.format(name)+mark)
 		}

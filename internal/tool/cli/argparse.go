@@ -168,7 +168,7 @@ func (env *Env) RunArgparse(args []string, spec *opt.Spec, required []string,
 	case errors.As(err, &usageErr), errors.As(err, &optErr):
 		fmt.Fprintf(env.Err, "usage: %s [-h]%s\n", env.Name, spec.UsageLine(required))
 		return env.ArgumentError(err.Error())
-	case !errors.Is(err, ErrHandled):
+	case !errors.Is(err, ErrAlreadyPrinted):
 		fmt.Fprintln(env.Err, java.Throwable(err, env.Name))
 	}
 	return 1

@@ -7,8 +7,8 @@ import (
 	"github.com/kalda/kalda/internal/tool/opt"
 )
 
-// ErrHandled means that the tool failed and has already printed the reason.
-var ErrHandled = errors.New("handled")
+// ErrAlreadyPrinted means that the tool failed and has already printed the reason.
+var ErrAlreadyPrinted = errors.New("handled")
 
 // UsageError is a command-line error that is printed together with the help text.
 type UsageError struct{ Text string }
@@ -89,8 +89,8 @@ func RenamedValues(o *opt.Options, newName, oldName string) []string {
 	return append(append([]string(nil), o.All(oldName)...), o.All(newName)...)
 }
 
-// Failf prints an error message to standard error, without an exception name, and returns ErrHandled.
+// Failf prints an error message to standard error, without an exception name, and returns ErrAlreadyPrinted.
 func Failf(env *Env, format string, args ...any) error {
 	fmt.Fprintf(env.Err, format+"\n", args...)
-	return ErrHandled
+	return ErrAlreadyPrinted
 }

@@ -8,28 +8,28 @@ import (
 
 // Env is the process environment of a tool. Tests supply their own.
 type Env struct {
-	Name   string // the tool's name, such as kafka-topics
-	In     io.Reader
-	Out    io.Writer
-	Err    io.Writer
-	Getenv func(string) string
-	Hooks  Hooks
-	NoWait bool // fail at once if no server is reachable, instead of retrying
+	Name    string // the tool's name, such as kafka-topics
+	In      io.Reader
+	Out     io.Writer
+	Err     io.Writer
+	Getenv  func(string) string
+	Servers Servers
+	NoWait  bool // fail at once if no server is reachable, instead of retrying
 	// Network carries the connections to Kafka nodes. Nil means the operating system's network.
 	Network transport.Network
 }
 
 // Servers holds the functions that run the servers. The main package supplies them, so that the tools need
 // not import the servers.
-type Hooks struct {
+type Servers struct {
 	// RunKafka runs a Kafka node until it is told to stop, and returns its exit code. If file is "", it uses the
 	// built-in configuration: one combined node, clients on 9092, controller on 9093, data in ./data.
-	Server func(file string, overrides []string) int
-	// RunZooKeeper runs a ZooKeeper server until it is told to stop, and returns its exit code. It takes the
+	RunKafka func(file string, overrides []string) int
+	// RunZooKeeper runs a RunZooKeeper server until it is told to stop, and returns its exit code. It takes the
 	// same arguments as Apache's server: a zoo.cfg, or a port and a directory. The default is port 2181 and
 	// ./data-zookeeper.
-	ZooKeeper func(args []string) int
-	// RunDev runs the given number of Kafka nodes and ZooKeeper servers in one process, with the built-in
+	RunZooKeeper func(args []string) int
+	// RunDev runs the given number of Kafka nodes and RunZooKeeper servers in one process, with the built-in
 	// configuration.
-	Dev func(nodes int, overrides []string) int
+	RunDev func(nodes int, overrides []string) int
 }

@@ -60,7 +60,7 @@ func consume(in *invocation) (code int, err error) {
 	stop, stopNotify := notifyShutdown()
 	defer stopNotify()
 	defer func() {
-		if c.reader.Close(10 * time.Second); c.reader.Uncommitted && err == nil {
+		if c.reader.Close(10 * time.Second); c.reader.CommitFailed && err == nil {
 			code, err = 1, errors.New("the final offset commit failed, so the group may read some records again")
 		}
 	}()

@@ -109,15 +109,15 @@ func runConsoleConsumer(env *cli.Env, o *opt.Options) (int, error) {
 	}
 	sub, err := subscriptionFromOptions(o)
 	if err != nil {
-		return 1, unknownConsumerError(err)
+		return 1, formatAsUncaught(err)
 	}
 	c := &consoleConsumer{Env: env, formatter: f, skipErrors: o.Has("skip-message-on-error")}
 	return c.consume(o, p, sub)
 }
 
-// unknownConsumerError formats err as Apache's console consumers print an uncaught exception. It returns nil
+// formatAsUncaught formats err as Apache's console consumers print an uncaught exception. It returns nil
 // and usage errors unchanged.
-func unknownConsumerError(err error) error {
+func formatAsUncaught(err error) error {
 	if _, ok := errors.AsType[*cli.UsageError](err); ok || err == nil {
 		return err
 	}
@@ -132,16 +132,16 @@ func (c *consoleConsumer) consume(o *opt.Options, p kclient.Props,
 	timeout, err2 := o.Int64("timeout-ms", -1)
 	if err := cmp.Or(err1, err2); err != nil {
 		fmt.Fprintln(c.Err, "Processed a total of 0 messages")
-		return 1, unknownConsumerError(err)
+		return 1, formatAsUncaught(err)
 	}
 	c.limit, c.timeout = limit, time.Duration(min(timeout, math.MaxInt32))*time.Millisecond
 	c.out = bufio.NewWriterSize(c.Out, 64<<10)
 	p["bootstrap.servers"] = strings.Join(o.All("bootstrap-server"), ",")
 	if c.reader, err = kclient.NewReader(c.Env, p, sub); err != nil {
-		return 1, unknownConsumerError(err)
+		return 1, formatAsUncaught(err)
 	}
 	code, err = c.run()
-	return code, unknownConsumerError(err)
+	return code, formatAsUncaught(err)
 }
 
 // checkConsumerOptions validates the options in the same order as Apache's tool. It returns the consumer's

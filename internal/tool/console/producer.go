@@ -83,7 +83,7 @@ func runConsoleProducer(env *cli.Env, o *opt.Options) (int, error) {
 		return 0, err
 	}
 	defer s.Close()
-	s.Connect()
+	s.ConnectInBackground()
 	return sendLinesUntilSignal(env, s, reader, o.Has("sync"))
 }
 

@@ -101,7 +101,7 @@ func checkShareConsumerOptions(env *cli.Env, o *opt.Options) (kclient.Props, err
 	}
 	maps.Copy(p, extra)
 	if err := p.CheckForShareGroup(); err != nil {
-		return nil, unknownConsumerError(err)
+		return nil, formatAsUncaught(err)
 	}
 	if p["group.id"] = group; group == "" {
 		p["group.id"] = "console-share-consumer"

@@ -172,7 +172,7 @@ func (v *verifiableShareConsumer) setOffsetReset(ctx context.Context) error {
 			{Name: "share.auto.offset.reset", Op: kmsg.IncrementalAlterConfigOpSet, Value: &strategy},
 		},
 	}}
-	resp, err := req.RequestWith(ctx, kclient.Retrying{Client: client})
+	resp, err := req.RequestWith(ctx, kclient.RetryingClient{Client: client})
 	if err != nil {
 		return err
 	}

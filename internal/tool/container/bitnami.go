@@ -79,9 +79,9 @@ func loginModule(class string, own account, accepted []account) string {
 	return strings.Join(words, " ") + ";"
 }
 
-// namesJAASFile reports whether any of the variables that hold a Kafka node's JVM flags names a JAAS file.
-func (e *environment) namesJAASFile() bool {
-	flags := schema.KafkaFlags(func(name string) string { return e.vars[name] })
+// hasJAASFileFlag reports whether any of the variables that hold a Kafka node's JVM flags names a JAAS file.
+func (e *environment) hasJAASFileFlag() bool {
+	flags := schema.KafkaJVMFlags(func(name string) string { return e.vars[name] })
 	return jaas.SystemProperties(flags)[jaas.ConfigProperty] != ""
 }
 

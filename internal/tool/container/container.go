@@ -31,11 +31,11 @@ KAFKA_* and CLUSTER_ID for Kafka, ZOO_* or ZOOKEEPER_* for ZooKeeper. They also 
 
 // startupPhase selects one phase of the startup; the empty value selects both. Scripts for Confluent's image
 // run the two phases separately.
-type step string
+type startupPhase string
 
 const (
-	configureOnly step = "configure"
-	launchOnly    step = "launch"
+	configureOnly startupPhase = "configure"
+	launchOnly    startupPhase = "launch"
 )
 
 // environment holds a container's variables and mounts.
@@ -50,7 +50,7 @@ func Run(env *cli.Env, args []string) int {
 	if len(args) > 0 && args[0] == "cub" {
 		return cub(env, args[1:])
 	}
-	server, only := "", step("")
+	server, only := "", startupPhase("")
 	for _, arg := range args {
 		switch name, value, isVariable := strings.Cut(arg, "="); {
 		case arg == "--help" || arg == "-h":
@@ -58,8 +58,8 @@ func Run(env *cli.Env, args []string) int {
 			return 0
 		case server == "" && (arg == "kafka" || arg == "zookeeper"):
 			server = arg
-		case only == "" && (step(arg) == configureOnly || step(arg) == launchOnly):
-			only = step(arg)
+		case only == "" && (startupPhase(arg) == configureOnly || startupPhase(arg) == launchOnly):
+			only = startupPhase(arg)
 		case !isVariable || strings.HasPrefix(name, "-") || os.Setenv(name, value) != nil:
 			fmt.Fprintf(env.Err, "kalda container: unexpected argument %q\n%s", name, usage)
 			return 1
@@ -68,7 +68,7 @@ func Run(env *cli.Env, args []string) int {
 	e := &environment{vars: imageenv.Parse(os.Environ()), warnings: env.Err, mounts: readMounts()}
 	err := os.Setenv(serve.ContainerVariable, "1")
 	if err == nil && server == "" {
-		server, err = e.role()
+		server, err = e.chooseServerKind()
 	}
 	switch {
 	case err != nil:
@@ -79,11 +79,11 @@ func Run(env *cli.Env, args []string) int {
 	return e.runKafka(env, only)
 }
 
-// role returns "kafka" or "zookeeper", depending on the server that the variables and mounted files are meant
-// for.
-func (e *environment) role() (string, error) {
+// chooseServerKind returns "kafka" or "zookeeper", depending on the server that the variables and mounted
+// files are meant for.
+func (e *environment) chooseServerKind() (string, error) {
 	kafka, zooKeeper := e.vars.KafkaNames(), e.zooKeeperNames()
-	identity := e.present("ZOO_MY_ID", "ZOO_SERVER_ID", "ZOO_SERVERS", "ZOOKEEPER_SERVER_ID",
+	identity := e.nonEmpty("ZOO_MY_ID", "ZOO_SERVER_ID", "ZOO_SERVERS", "ZOOKEEPER_SERVER_ID",
 		"ZOOKEEPER_SERVERS", "ZOOKEEPER_CLIENT_PORT", "ZOOKEEPER_SECURE_CLIENT_PORT")
 	switch {
 	case len(kafka) > 0 && len(identity) > 0:
@@ -100,7 +100,7 @@ func (e *environment) role() (string, error) {
 
 // nonEmpty returns those of the named variables that the operator has set. It omits empty variables, and
 // those that Kubernetes adds for each service ("service links", such as KAFKA_PORT=tcp://...).
-func (e *environment) present(names ...string) []string {
+func (e *environment) nonEmpty(names ...string) []string {
 	return slices.DeleteFunc(slices.Clone(names), func(name string) bool {
 		return e.vars[name] == "" || e.vars.IsServiceLink(name)
 	})

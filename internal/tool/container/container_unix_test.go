@@ -27,7 +27,7 @@ const readyLine = "Transitioning from RECOVERY to RUNNING"
 
 func TestMain(m *testing.M) {
 	if filepath.Base(os.Args[0]) == "kalda" {
-		os.Exit(tool.Main(os.Args, cli.Hooks{Server: serve.Kafka, ZooKeeper: serve.ZooKeeper}))
+		os.Exit(tool.Main(os.Args, cli.Servers{RunKafka: serve.Kafka, RunZooKeeper: serve.ZooKeeper}))
 	}
 	m.Run()
 }

@@ -128,7 +128,7 @@ func kafkaProbe(env *cli.Env, o *opt.Options, count string) (probe, error) {
 // zooKeeperProbe returns a probe that opens a session. If brokers is positive, the probe also requires that
 // many registered brokers.
 func zooKeeperProbe(env *cli.Env, connect string, brokers int) (probe, error) {
-	flags := schema.KafkaFlags(env.Getenv)
+	flags := schema.KafkaJVMFlags(env.Getenv)
 	if strings.EqualFold(env.Getenv("ZOOKEEPER_SASL_ENABLED"), "false") {
 		flags += " -Dzookeeper.sasl.client=false"
 	}

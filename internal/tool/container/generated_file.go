@@ -21,7 +21,7 @@ func propertiesText(settings map[string]string) string {
 
 // addVariableNames extends an error about a generated file: for each key that the error mentions, it adds the
 // variable that set the key. sources maps keys to variables.
-func nameVariables(err error, sources map[string]string) error {
+func addVariableNames(err error, sources map[string]string) error {
 	words := regexp.MustCompile(`[\w-]+(\.[\w-]+)*`).FindAllString(err.Error(), -1)
 	origins := describeSources(sources, func(key string) bool { return slices.Contains(words, key) })
 	if origins == "" {

@@ -59,7 +59,7 @@ type kafkaPlan struct {
 	scramUsers     []scramUser // created before the node starts
 }
 
-func (e *environment) runKafka(env *cli.Env, only step) int {
+func (e *environment) runKafka(env *cli.Env, only startupPhase) int {
 	plan, err := e.planKafka()
 	if err != nil {
 		return fail(env, err)
@@ -74,7 +74,7 @@ func (e *environment) runKafka(env *cli.Env, only step) int {
 	cfg, _, err := config.Load(file, nil)
 	switch {
 	case err != nil:
-		return fail(env, nameVariables(err, plan.sources))
+		return fail(env, addVariableNames(err, plan.sources))
 	case only == configureOnly:
 		return 0
 	}
@@ -85,7 +85,7 @@ func (e *environment) runKafka(env *cli.Env, only step) int {
 	if code := prepare(env, cfg, plan); code != 0 {
 		return code
 	}
-	code := env.Hooks.Server(file, nil)
+	code := env.Servers.RunKafka(file, nil)
 	// The server checks key stores, classes and logins itself, and its errors name keys, not variables.
 	if origins := describeSources(plan.sources, isSecurityKey); code != 0 && origins != "" {
 		fmt.Fprintln(env.Err, "kalda container: in the messages above,", origins)
@@ -127,13 +127,13 @@ func runStorageFormat(env *cli.Env, args []string) int {
 	watched := *env
 	watched.Err = io.MultiWriter(env.Err, &message)
 	code := storagetool.Storage(&watched, args)
-	if advice := formatAdvice(message.String()); code != 0 && advice != "" {
+	if advice := adviceForFormatError(message.String()); code != 0 && advice != "" {
 		fmt.Fprintln(env.Err, "kalda container:", advice)
 	}
 	return code
 }
 
-func formatAdvice(message string) string {
+func adviceForFormatError(message string) string {
 	switch {
 	case strings.Contains(message, fs.ErrPermission.Error()):
 		return fmt.Sprintf("this container runs as user %d and group %d; make the data folder writable for them, or set `user` to its owner", os.Getuid(), os.Getgid())
@@ -152,7 +152,7 @@ func (e *environment) planKafka() (*kafkaPlan, error) {
 	if err != nil {
 		return nil, err
 	}
-	if evidence := e.findBitnamiSign(); evidence.name != "" {
+	if evidence := e.findBitnamiEvidence(); evidence.name != "" {
 		return plan, e.planBitnamiKafka(plan, evidence)
 	}
 	for _, name := range e.vars.KafkaNames() {
@@ -228,7 +228,7 @@ func (e *environment) setRawValue(plan *kafkaPlan, key, text string) {
 
 // isSingleNode reports whether the settings name no roles, ZooKeeper or quorum, which means a single node.
 func isSingleNode(settings map[string]string) bool {
-	return settings["process.roles"] == "" && settings["zookeeper.connect"] == "" && !namesQuorum(settings)
+	return settings["process.roles"] == "" && settings["zookeeper.connect"] == "" && !hasQuorumSetting(settings)
 }
 
 // deriveSettings adds defaults for the settings that are missing. If listenAsAdvertised is set, listeners
@@ -253,12 +253,12 @@ func (e *environment) deriveSettings(settings map[string]string, listenAsAdverti
 		setDefault("listeners", listenerHost.ReplaceAllString(settings["advertised.listeners"], "://0.0.0.0:"))
 	}
 	setDefault("kalda.log.level", logLevel(e.vars["KAFKA_LOG4J_ROOT_LOGLEVEL"]))
-	if !namesQuorum(settings) && strings.Contains(settings["process.roles"], "broker") {
+	if !hasQuorumSetting(settings) && strings.Contains(settings["process.roles"], "broker") {
 		setDefault("controller.quorum.voters", soleVoter(settings))
 	}
 }
 
-func namesQuorum(settings map[string]string) bool {
+func hasQuorumSetting(settings map[string]string) bool {
 	return settings["controller.quorum.voters"] != "" || settings["controller.quorum.bootstrap.servers"] != ""
 }
 

@@ -39,8 +39,8 @@ var bitnamiKafkaVariables = []string{
 	"KAFKA_CONTROLLER_QUORUM_VOTERS_COMMAND",
 }
 
-// bitnamiOldNames maps the legacy variables that Bitnami's image still accepts to their keys.
-var bitnamiOldNames = map[string]string{
+// bitnamiLegacyVariables maps the legacy variables that Bitnami's image still accepts to their keys.
+var bitnamiLegacyVariables = map[string]string{
 	"KAFKA_LOGS_DIRS": "log.dirs", "KAFKA_SEGMENT_BYTES": "log.segment.bytes",
 	"KAFKA_MAX_MESSAGE_BYTES":            "message.max.bytes",
 	"KAFKA_ZOOKEEPER_CONNECT_TIMEOUT_MS": "zookeeper.connection.timeout.ms",
@@ -63,7 +63,7 @@ func (e *environment) planBitnamiKafka(plan *kafkaPlan, evidence bitnamiEvidence
 	if err != nil {
 		return err
 	}
-	if file := e.bitnamiFile("kafka_jaas.conf"); exists(file) && !e.namesJAASFile() {
+	if file := e.bitnamiFile("kafka_jaas.conf"); exists(file) && !e.hasJAASFileFlag() {
 		if err := e.useJAASFile("KAFKA_OPTS", file); err != nil {
 			return err
 		}
@@ -81,7 +81,7 @@ func (e *environment) planBitnamiKafka(plan *kafkaPlan, evidence bitnamiEvidence
 	} else if e.vars["KAFKA_ENABLE_KRAFT"] != "" && !kraft && plan.settings["zookeeper.connect"] == "" {
 		return errors.New("KAFKA_ENABLE_KRAFT=no selects ZooKeeper mode, but KAFKA_CFG_ZOOKEEPER_CONNECT is not set")
 	}
-	if err := e.checkIgnoredSpellings(plan, evidence); err != nil {
+	if err := e.checkPossiblyIgnoredVariables(plan, evidence); err != nil {
 		return err
 	}
 	for _, dir := range splitList(e.vars["KAFKA_CFG_LOG_DIRS"]) {
@@ -90,7 +90,7 @@ func (e *environment) planBitnamiKafka(plan *kafkaPlan, evidence bitnamiEvidence
 		}
 	}
 	if plan.settings["zookeeper.connect"] != "" {
-		e.useSampleReplication(plan.settings, evidence)
+		e.defaultToSingleReplica(plan.settings, evidence)
 	}
 	e.deriveSettings(plan.settings, e.vars["KAFKA_CFG_ADVERTISED_LISTENERS"] == "")
 	return cmp.Or(resolveSecrets(plan.settings, e.path(secretsDir)), e.planBitnamiSecurity(plan, evidence),
@@ -101,7 +101,7 @@ func (e *environment) planBitnamiKafka(plan *kafkaPlan, evidence bitnamiEvidence
 // which a single broker needs in ZooKeeper mode. Bitnami's image gets these values from Kafka's sample
 // server.properties. Kafka's defaults are kept if some setting asks for more replicas and the variables may
 // have been written for Confluent's image.
-func (e *environment) useSampleReplication(settings map[string]string, evidence bitnamiEvidence) {
+func (e *environment) defaultToSingleReplica(settings map[string]string, evidence bitnamiEvidence) {
 	keys := []string{
 		"offsets.topic.replication.factor", "transaction.state.log.replication.factor",
 		"transaction.state.log.min.isr",
@@ -133,7 +133,7 @@ func (e *environment) bitnamiFile(name string) string {
 // refuseScripts fails if the configuration depends on shell code, which could set the node's identity or
 // security.
 func (e *environment) refuseScripts() error {
-	for _, name := range e.present(bitnamiKafkaVariables...) {
+	for _, name := range e.nonEmpty(bitnamiKafkaVariables...) {
 		if strings.HasSuffix(name, "_COMMAND") {
 			return fmt.Errorf("%s is not supported; run the command before the entry point, and pass its result in a variable", name)
 		}
@@ -164,7 +164,7 @@ func (e *environment) readBitnamiKeys(plan *kafkaPlan) error {
 			continue
 		}
 		key := protocols.Replace(imageenv.KafkaKey(strings.Replace(name, bitnamiKeyPrefix, "KAFKA_", 1)))
-		key = cmp.Or(bitnamiOldNames[name], key)
+		key = cmp.Or(bitnamiLegacyVariables[name], key)
 		if other := plan.sources[key]; other != "" && e.vars[other] != e.vars[name] {
 			return fmt.Errorf("%s and %s set the same property to values that differ; remove one of them", other, name)
 		}

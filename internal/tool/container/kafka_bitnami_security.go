@@ -65,11 +65,11 @@ func (e *environment) planBitnamiSecurity(plan *kafkaPlan, evidence bitnamiEvide
 	isBroker := strings.TrimSpace(plan.settings["process.roles"]) != "controller"
 	var unused []string
 	if !usesSASL && isBroker {
-		unused = e.present("KAFKA_CLIENT_PASSWORDS", "KAFKA_CLIENT_PASSWORD", "KAFKA_BROKER_PASSWORD",
+		unused = e.nonEmpty("KAFKA_CLIENT_PASSWORDS", "KAFKA_CLIENT_PASSWORD", "KAFKA_BROKER_PASSWORD",
 			"KAFKA_INTER_BROKER_PASSWORD", "KAFKA_CONTROLLER_PASSWORD")
 	}
 	if !usesTLS && isBroker {
-		unused = append(unused, e.present("KAFKA_CERTIFICATE_PASSWORD", "KAFKA_TLS_CLIENT_AUTH")...)
+		unused = append(unused, e.nonEmpty("KAFKA_CERTIFICATE_PASSWORD", "KAFKA_TLS_CLIENT_AUTH")...)
 	}
 	allowed, err := e.isYes("ALLOW_PLAINTEXT_LISTENER")
 	// Bitnami's image allows PLAINTEXT listeners if any other listener uses SASL or TLS, because the controller
@@ -168,7 +168,7 @@ func (e *environment) checkBitnamiTLSVariables(plan *kafkaPlan) error {
 		listener, _, _ := strings.Cut(pair, ":")
 		known = append(known, "KAFKA_TLS_"+strings.TrimSpace(listener)+"_CLIENT_AUTH")
 	}
-	for _, name := range e.present(e.vars.SettingNames("KAFKA_TLS_")...) {
+	for _, name := range e.nonEmpty(e.vars.SettingNames("KAFKA_TLS_")...) {
 		if !slices.Contains(known, name) && !strings.EqualFold(e.vars[name], "none") {
 			return fmt.Errorf("%s would have no effect; remove it, or use KAFKA_TLS_<listener>_CLIENT_AUTH with the name of a listener", name)
 		}
@@ -184,16 +184,16 @@ func (e *environment) planBitnamiSASL(plan *kafkaPlan, protocols map[string]stri
 		e.vars["KAFKA_BROKER_PASSWORD"])
 	e.vars["KAFKA_CLIENT_PASSWORDS"] = cmp.Or(given, bitnamiPassword)
 	plan.setDefault("sasl.enabled.mechanisms", bitnamiMechanisms, "KAFKA_CFG_SASL_ENABLED_MECHANISMS")
-	ownLogins := e.namesJAASFile() || slices.ContainsFunc(slices.Collect(maps.Keys(plan.settings)),
+	ownLogins := e.hasJAASFileFlag() || slices.ContainsFunc(slices.Collect(maps.Keys(plan.settings)),
 		func(key string) bool { return strings.HasSuffix(key, ".sasl.jaas.config") })
-	logins := &bitnamiLogins{environment: e, plan: plan, usesDefaults: given == "" && !ownLogins}
-	if given != "" || logins.usesDefaults {
+	logins := &bitnamiLogins{environment: e, plan: plan, usesDefaultPassword: given == "" && !ownLogins}
+	if given != "" || logins.usesDefaultPassword {
 		var err error
 		if logins.clients, err = e.accounts("KAFKA_CLIENT_USERS", "KAFKA_CLIENT_PASSWORDS"); err != nil {
 			return err
 		}
 	}
-	if logins.usesDefaults {
+	if logins.usesDefaultPassword {
 		e.warn("KAFKA_CLIENT_PASSWORDS is not set, so Bitnami's publicly known default password is accepted")
 	}
 	for _, listener := range slices.Sorted(maps.Keys(protocols)) {
@@ -209,9 +209,9 @@ func (e *environment) planBitnamiSASL(plan *kafkaPlan, protocols map[string]stri
 // bitnamiLogins derives the JAAS settings and the SCRAM users.
 type bitnamiLogins struct {
 	*environment
-	plan         *kafkaPlan
-	clients      []account
-	usesDefaults bool // no client passwords are configured, so Bitnami's default password applies
+	plan                *kafkaPlan
+	clients             []account
+	usesDefaultPassword bool // no client passwords are configured, so Bitnami's default password applies
 }
 
 // addListener adds the JAAS settings of one listener. A controller listener accepts only the controllers'
@@ -230,7 +230,7 @@ func (b *bitnamiLogins) addListener(listener string) error {
 		ownMechanism = settings["sasl.mechanism.inter.broker.protocol"]
 	}
 	mechanisms := cmp.Or(settings[prefix+"sasl.enabled.mechanisms"], settings["sasl.enabled.mechanisms"])
-	hasOwnLogin := b.namesJAASFile() ||
+	hasOwnLogin := b.hasJAASFileFlag() ||
 		settings[prefix+strings.ToLower(ownMechanism)+".sasl.jaas.config"] != ""
 	own, err := b.nodeAccount(variable, user, hasOwnLogin)
 	if err != nil {
@@ -249,7 +249,7 @@ func (b *bitnamiLogins) addListener(listener string) error {
 			continue
 		}
 		key := prefix + strings.ToLower(mechanism) + ".sasl.jaas.config"
-		if _, set := settings[key]; !set && !b.namesJAASFile() {
+		if _, set := settings[key]; !set && !b.hasJAASFileFlag() {
 			b.setRawValue(b.plan, key, strings.ReplaceAll(module, `\`, `\\`))
 			b.plan.sources[key] = "KAFKA_CLIENT_USERS"
 		}
@@ -271,7 +271,7 @@ func (b *bitnamiLogins) nodeAccount(prefix, defaultUser string, hasOwnLogin bool
 		return account{}, nil
 	case own.password != "":
 		return own, nil
-	case b.usesDefaults:
+	case b.usesDefaultPassword:
 		b.warn("%sPASSWORD is not set, so Bitnami's publicly known default password is accepted", prefix)
 		return account{own.name, bitnamiPassword}, nil
 	case hasOwnLogin || isOnlyNode:
@@ -312,8 +312,8 @@ func (e *environment) planBitnamiZooKeeperClient(plan *kafkaPlan) error {
 	}
 	own := account{e.vars["KAFKA_ZOOKEEPER_USER"], e.vars["KAFKA_ZOOKEEPER_PASSWORD"]}
 	switch {
-	case e.namesJAASFile() || !strings.HasPrefix(protocol, "SASL"):
-		e.warnIgnored(e.present("KAFKA_ZOOKEEPER_PASSWORD"), variable+" does not use SASL, or a JAAS file is mounted")
+	case e.hasJAASFileFlag() || !strings.HasPrefix(protocol, "SASL"):
+		e.warnIgnored(e.nonEmpty("KAFKA_ZOOKEEPER_PASSWORD"), variable+" does not use SASL, or a JAAS file is mounted")
 		return nil
 	case own.name == "" || own.password == "":
 		return fmt.Errorf("%s=%s needs KAFKA_ZOOKEEPER_USER and KAFKA_ZOOKEEPER_PASSWORD", variable, protocol)

@@ -25,15 +25,15 @@ type bitnamiEvidence struct {
 // effect.
 var commonStrayNames = []string{"ALLOW_PLAINTEXT_LISTENER", "KAFKA_ENABLE_KRAFT", "KAFKA_KRAFT_CLUSTER_ID"}
 
-func (e *environment) findBitnamiSign() bitnamiEvidence {
+func (e *environment) findBitnamiEvidence() bitnamiEvidence {
 	var possiblyStray []string
-	usesPlainNames := len(e.present("KAFKA_ZOOKEEPER_CONNECT", "KAFKA_PROCESS_ROLES")) > 0 &&
-		len(e.present("KAFKA_CFG_ZOOKEEPER_CONNECT", "KAFKA_CFG_PROCESS_ROLES")) == 0
+	usesPlainNames := len(e.nonEmpty("KAFKA_ZOOKEEPER_CONNECT", "KAFKA_PROCESS_ROLES")) > 0 &&
+		len(e.nonEmpty("KAFKA_CFG_ZOOKEEPER_CONNECT", "KAFKA_CFG_PROCESS_ROLES")) == 0
 	// A service for another image sets its listeners without the CFG_ infix, or in a file.
-	usesPlainNames = usesPlainNames && (len(e.present("KAFKA_LISTENERS", "KAFKA_ADVERTISED_LISTENERS")) > 0 ||
-		len(e.present("KAFKA_CFG_LISTENERS", "KAFKA_CFG_ADVERTISED_LISTENERS")) == 0 ||
+	usesPlainNames = usesPlainNames && (len(e.nonEmpty("KAFKA_LISTENERS", "KAFKA_ADVERTISED_LISTENERS")) > 0 ||
+		len(e.nonEmpty("KAFKA_CFG_LISTENERS", "KAFKA_CFG_ADVERTISED_LISTENERS")) == 0 ||
 		exists(e.path(mountedConfig)))
-	names := append(e.vars.KafkaNames(), e.present("BROKER_ID_COMMAND")...)
+	names := append(e.vars.KafkaNames(), e.nonEmpty("BROKER_ID_COMMAND")...)
 	for _, name := range names {
 		isKey := strings.HasPrefix(name, bitnamiKeyPrefix)
 		switch {
@@ -69,7 +69,7 @@ func (e *environment) findBitnamiSign() bitnamiEvidence {
 // checkPossiblyIgnoredVariables refuses a variable that could widen access or delete records, if the image
 // that the container used before may have ignored it. Bitnami's image ignores most KAFKA_* variables that
 // lack CFG_ in their names, and the other images ignore all KAFKA_CFG_* variables.
-func (e *environment) checkIgnoredSpellings(plan *kafkaPlan, evidence bitnamiEvidence) error {
+func (e *environment) checkPossiblyIgnoredVariables(plan *kafkaPlan, evidence bitnamiEvidence) error {
 	readByAll := []string{"log.retention.bytes", "log.retention.hours", "ssl.endpoint.identification.algorithm"}
 	hasFile := exists(e.path(mountedConfig)) || exists(e.bitnamiFile("server.properties"))
 	for _, key := range slices.Sorted(maps.Keys(plan.sources)) {

@@ -63,7 +63,7 @@ func TestFormatAdvice(t *testing.T) {
 		"you must specify one of the following: --standalone":       "KALDA_FORMAT_ARGS",
 		"mkdir /data/__cluster_metadata-0: no space left on device": "",
 	} {
-		if got := formatAdvice(message); !strings.Contains(got, want) || (got == "") != (want == "") {
+		if got := adviceForFormatError(message); !strings.Contains(got, want) || (got == "") != (want == "") {
 			t.Errorf("%s: %q", message, got)
 		}
 	}

@@ -70,7 +70,7 @@ func TestZooKeeperDirs(t *testing.T) {
 		{port, "/etc/confluent/docker/zookeeper.properties.template", "", "template is not read"},
 	} {
 		e := newEnvironment(t, c.variables)
-		for _, name := range e.present("ZOO_DATA_DIR", "ZOO_DATA_LOG_DIR") {
+		for _, name := range e.nonEmpty("ZOO_DATA_DIR", "ZOO_DATA_LOG_DIR") {
 			e.vars[name] = e.path(e.vars[name])
 		}
 		for file := range strings.FieldsSeq(c.files) {
@@ -118,7 +118,7 @@ func TestAnAnonymousVolumeMustNotHideData(t *testing.T) {
 		{"KAFKA_LOG_DIRS=/var/lib/kafka/data", "", parents, ""},
 	} {
 		e := newEnvironment(t, c.variables)
-		for _, name := range e.present("ZOO_DATA_DIR", "ZOO_DATA_LOG_DIR", "KAFKA_CFG_LOG_DIRS") {
+		for _, name := range e.nonEmpty("ZOO_DATA_DIR", "ZOO_DATA_LOG_DIR", "KAFKA_CFG_LOG_DIRS") {
 			e.vars[name] = e.path(e.vars[name])
 		}
 		if c.file != "" {
@@ -184,7 +184,7 @@ func TestRole(t *testing.T) {
 		"KAFKA_NODE_ID=1 ZOOKEEPER_SASL_ENABLED=false":              "kafka",
 		"KAFKA_NODE_ID=1 ZOO_MY_ID=1":                               "ZOO_MY_ID is for ZooKeeper and KAFKA_NODE_ID",
 	} {
-		if role, err := newEnvironment(t, variables).role(); role != want && !strings.HasPrefix(fmt.Sprint(err), want) {
+		if role, err := newEnvironment(t, variables).chooseServerKind(); role != want && !strings.HasPrefix(fmt.Sprint(err), want) {
 			t.Errorf("%s: %s, %v", variables, role, err)
 		}
 	}

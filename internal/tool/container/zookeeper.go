@@ -29,7 +29,7 @@ const (
 type zooKeeperPlan struct {
 	configDir, dataDir string
 	idVariable         string            // the variable that holds the server's id
-	namesDirs          bool              // whether a variable names dataDir or dataLogDir
+	hasDirVariable     bool              // whether a variable names dataDir or dataLogDir
 	text               string            // the content of zoo.cfg; see removeGeneratedConfig
 	sources            map[string]string // the variable that each key came from
 	usedVariables      []string          // the variables that the imitated image reads
@@ -58,7 +58,7 @@ func (e *environment) hasZooKeeperFiles() bool {
 		})
 }
 
-func (e *environment) runZooKeeper(env *cli.Env, only step) int {
+func (e *environment) runZooKeeper(env *cli.Env, only startupPhase) int {
 	plan, err := e.planZooKeeper()
 	if err == nil && (only != launchOnly || !exists(filepath.Join(plan.configDir, "zoo.cfg"))) {
 		err = e.prepareZooKeeper(env, plan)
@@ -76,11 +76,11 @@ func (e *environment) runZooKeeper(env *cli.Env, only step) int {
 func (e *environment) planZooKeeper() (*zooKeeperPlan, error) {
 	plan := &zooKeeperPlan{
 		configDir: cmp.Or(e.vars["ZOO_CONF_DIR"], e.path(zooKeeperConfigDir)), sources: map[string]string{},
-		namesDirs: len(e.present("ZOO_DATA_DIR", "ZOO_DATA_LOG_DIR")) > 0,
+		hasDirVariable: len(e.nonEmpty("ZOO_DATA_DIR", "ZOO_DATA_LOG_DIR")) > 0,
 	}
 	translate := e.planApacheZooKeeper
 	switch {
-	case len(e.present("ZOOKEEPER_CLIENT_PORT", "ZOOKEEPER_SECURE_CLIENT_PORT")) > 0 &&
+	case len(e.nonEmpty("ZOOKEEPER_CLIENT_PORT", "ZOOKEEPER_SECURE_CLIENT_PORT")) > 0 &&
 		!e.isConfluentPortStray():
 		translate = e.planConfluentZooKeeper
 	case e.isBitnamiZooKeeper():
@@ -109,7 +109,7 @@ func (e *environment) checkUnusedZooKeeperVariables(used []string) error {
 	used = append(used, "ZOO_CONF_DIR", "ZOO_LOG_DIR", "ZOO_LOG_FILE", "ZOO_DATADIR_AUTOCREATE_DISABLE",
 		requireSchemeVariable, "ZOOKEEPER_SASL_ENABLED") // Confluent's readiness check reads the last one.
 	unused := slices.DeleteFunc(
-		e.present(slices.Concat(e.vars.SettingNames("ZOO_"), e.vars.SettingNames("ZOOKEEPER_"))...),
+		e.nonEmpty(slices.Concat(e.vars.SettingNames("ZOO_"), e.vars.SettingNames("ZOOKEEPER_"))...),
 		func(name string) bool { return slices.Contains(used, name) })
 	vital := regexp.MustCompile(`AUTH|SASL|SSL|TLS|ACL|SECUR|PASSWORD|USER|_DIR$|_SERVERS$|PEER_TYPE|^ZOO_CFG_`)
 	for _, name := range unused {
@@ -125,8 +125,8 @@ func (e *environment) checkUnusedZooKeeperVariables(used []string) error {
 // configuration for another image. That is assumed if ZOO_SERVERS or ZOO_CFG_EXTRA is set, and no other
 // variable or data directory points to Confluent's image.
 func (e *environment) isConfluentPortStray() bool {
-	if len(e.present("ZOO_SERVERS", "ZOO_CFG_EXTRA")) == 0 || len(e.present(confluentFlags...)) > 0 ||
-		len(e.present("ZOOKEEPER_SERVERS", "ZOOKEEPER_SERVER_ID", "KAFKA_OPTS")) > 0 {
+	if len(e.nonEmpty("ZOO_SERVERS", "ZOO_CFG_EXTRA")) == 0 || len(e.nonEmpty(confluentFlags...)) > 0 ||
+		len(e.nonEmpty("ZOOKEEPER_SERVERS", "ZOOKEEPER_SERVER_ID", "KAFKA_OPTS")) > 0 {
 		return false
 	}
 	l, _ := e.chooseLayout(zooKeeperLayouts, apacheZooKeeperData, "") // zooKeeperDirs reports the error later.
@@ -173,7 +173,7 @@ func (e *environment) prepareZooKeeper(env *cli.Env, plan *zooKeeperPlan) error 
 	for _, path := range written {
 		_ = os.Remove(path) // The file may not exist, if writing it failed.
 	}
-	return nameVariables(err, plan.sources)
+	return addVariableNames(err, plan.sources)
 }
 
 // checkZooKeeperConfig checks the settings that result from the zoo.cfg at path and the JVM flags. isNew is
@@ -185,7 +185,7 @@ func (e *environment) checkZooKeeperConfig(env *cli.Env, plan *zooKeeperPlan, pa
 		return err
 	case err != nil:
 		return nil //nolint:nilerr // The file may need the flags of a java.env, so the server checks it.
-	case plan.namesDirs || !isNew:
+	case plan.hasDirVariable || !isNew:
 		err = cmp.Or(e.checkNotHidden(cfg.DataDir), e.checkNotHidden(cfg.DataLogDir))
 	}
 	if err == nil && len(cfg.RequiredSchemes()) == 0 {
@@ -199,7 +199,7 @@ func (e *environment) checkZooKeeperConfig(env *cli.Env, plan *zooKeeperPlan, pa
 // ZooKeeper has it. Ignoring it would leave the server open, and enforcing it would lock out the clients that
 // have never had to log in, so the operator must choose.
 func (e *environment) refuseRequireScheme() error {
-	for _, name := range e.present(slices.Sorted(maps.Keys(e.vars))...) {
+	for _, name := range e.nonEmpty(slices.Sorted(maps.Keys(e.vars))...) {
 		if name == requireSchemeVariable || strings.Contains(name+"="+e.vars[name], "requireClientAuthScheme=") {
 			return fmt.Errorf("%s asks for logins with requireClientAuthScheme, which has no effect, either here or in Apache ZooKeeper. "+
 				"To require them, add -Dzookeeper.sessionRequireClientSASLAuth=true to KAFKA_OPTS or JVMFLAGS; to keep accepting clients without a login, remove the setting", name)
@@ -219,6 +219,6 @@ func (e *environment) removeGeneratedConfig(path string, plan *zooKeeperPlan) er
 	case strings.HasPrefix(text, zooKeeperHeader) && !strings.Contains(text, "\ndynamicConfigFile="):
 		return os.Remove(path)
 	}
-	e.warnIgnored(e.present(plan.usedVariables...), path+" was mounted or was changed by a reconfiguration, so it is kept and used instead")
+	e.warnIgnored(e.nonEmpty(plan.usedVariables...), path+" was mounted or was changed by a reconfiguration, so it is kept and used instead")
 	return nil
 }

@@ -88,7 +88,7 @@ func bitnamiZooKeeperVariables() []string {
 func (e *environment) bitnamiZooKeeperNames() (names []string) {
 	shared := append(e.vars.ZooKeeperNames(), "ZOO_CFG_EXTRA")
 	for _, name := range bitnamiZooKeeperVariables() {
-		names = append(names, e.present(name, name+"_FILE")...)
+		names = append(names, e.nonEmpty(name, name+"_FILE")...)
 	}
 	return slices.DeleteFunc(append(names, e.vars.SettingNames("ZOO_CFG_")...), func(name string) bool {
 		return slices.Contains(shared, name)
@@ -167,7 +167,7 @@ func (e *environment) planBitnamiZooKeeperLogins() error {
 		{"ZOO_ENABLE_QUORUM_AUTH", "QuorumServer", "ZOO_QUORUM_SERVER_", "QuorumLearner", "ZOO_QUORUM_LEARNER_"},
 	} {
 		if on, _ := e.isYes(s.condition); !on {
-			e.warnIgnored(e.present(s.users+"PASSWORDS"), s.condition+" is not yes")
+			e.warnIgnored(e.nonEmpty(s.users+"PASSWORDS"), s.condition+" is not yes")
 			continue
 		}
 		users, err := e.accounts(s.users+"USERS", s.users+"PASSWORDS")

@@ -37,7 +37,7 @@ func confluentKey(variable string) string {
 }
 
 func (e *environment) confluentZooKeeperNames() []string {
-	return slices.DeleteFunc(e.present(e.vars.SettingNames("ZOOKEEPER_")...), func(name string) bool {
+	return slices.DeleteFunc(e.nonEmpty(e.vars.SettingNames("ZOOKEEPER_")...), func(name string) bool {
 		key := confluentKey(name)
 		return key == "" && confluentLists[name] == "" && name != "ZOOKEEPER_SERVER_ID" ||
 			grantsMoreThanConfluent(key, e.vars[name])

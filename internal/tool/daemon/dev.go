@@ -34,7 +34,7 @@ func Dev(env *cli.Env, args []string) int {
 		fmt.Fprint(env.Err, devUsage)
 		return 1
 	}
-	return env.Hooks.Dev(nodes, s.overrides)
+	return env.Servers.RunDev(nodes, s.overrides)
 }
 
 func cutNodesFlag(args []string) (count string, rest []string) {

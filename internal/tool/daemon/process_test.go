@@ -148,7 +148,7 @@ func TestDev_Nodes(t *testing.T) {
 	for line, want := range map[string]int{
 		"": 101, "--nodes 3": 103, "--override a=b --nodes=5": 105, "--nodes": 1, "--nodes 0": 1, "--nodes x": 1,
 	} {
-		env := &cli.Env{Err: io.Discard, Hooks: cli.Hooks{Dev: func(n int, _ []string) int { return 100 + n }}}
+		env := &cli.Env{Err: io.Discard, Servers: cli.Servers{RunDev: func(n int, _ []string) int { return 100 + n }}}
 		if got := Dev(env, strings.Fields(line)); got != want {
 			t.Errorf("%q: %d, want %d", line, got, want)
 		}

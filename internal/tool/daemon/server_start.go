@@ -123,11 +123,11 @@ func handleStartArgs(env *cli.Env, args []string, usage string) (startArgs, int)
 }
 
 func startInForeground(env *cli.Env, s startArgs) int {
-	if env.Hooks.Server == nil {
+	if env.Servers.RunKafka == nil {
 		fmt.Fprintln(env.Err, "kalda: this build has no server")
 		return 1
 	}
-	return env.Hooks.Server(s.file, s.overrides)
+	return env.Servers.RunKafka(s.file, s.overrides)
 }
 
 // startInBackground starts a node as a detached process, and returns the exit code.

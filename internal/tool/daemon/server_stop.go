@@ -218,7 +218,7 @@ func selectNodes(all []process, role, id string) []process {
 func (p process) settings() kclient.Props {
 	settings := kclient.Props{"process.roles": "broker,controller", "node.id": "1"}
 	if p.file != "" {
-		loaded, err := kclient.ReadProps(io.Discard, p.file)
+		loaded, err := kclient.ReadUnresolvedProps(io.Discard, p.file)
 		if err != nil {
 			loaded = make(kclient.Props)
 		}

@@ -22,7 +22,7 @@ func TestMain(m *testing.M) {
 	}
 	env := &cli.Env{
 		Name: os.Args[1], Out: os.Stdout, Err: os.Stderr, Getenv: os.Getenv,
-		Hooks: cli.Hooks{Server: serve.Kafka, ZooKeeper: serve.ZooKeeper},
+		Servers: cli.Servers{RunKafka: serve.Kafka, RunZooKeeper: serve.ZooKeeper},
 	}
 	os.Exit(map[string]func(*cli.Env, []string) int{
 		"server": Serve, "zookeeper": ServeZooKeeper, "printenv": WithZKEnv(printenv),

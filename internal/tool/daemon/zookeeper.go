@@ -20,5 +20,5 @@ func ServeZooKeeper(env *cli.Env, args []string) int {
 		fmt.Fprint(env.Out, zooKeeperUsage)
 		return 0
 	}
-	return env.Hooks.ZooKeeper(args)
+	return env.Servers.RunZooKeeper(args)
 }

@@ -23,7 +23,7 @@ func ZooKeeperServerStart(env *cli.Env, args []string) int {
 		return 1
 	}
 	if !inBackground {
-		return env.Hooks.ZooKeeper(args)
+		return env.Servers.RunZooKeeper(args)
 	}
 	dir := cmp.Or(env.Getenv("LOG_DIR"), installationPath("logs"))
 	files := serve.LogFiles{Out: filepath.Join(dir, "zookeeper.out"), Log: filepath.Join(dir, "zookeeper.log")}
@@ -47,7 +47,7 @@ func ZooKeeperServerStop(env *cli.Env, args []string) int {
 	}
 	sig, signalErr := parseSignal(env.Getenv("SIGNAL"))
 	servers, err := findProcesses("/proc", os.Getpid(), func(dir string) (process, bool) {
-		return process{}, startsZooKeeper(commandLine(dir))
+		return process{}, isZooKeeperCommandLine(commandLine(dir))
 	})
 	if err := cmp.Or(signalErr, err); err != nil {
 		fmt.Fprintln(env.Err, err)
@@ -60,8 +60,8 @@ func ZooKeeperServerStop(env *cli.Env, args []string) int {
 	return signalAll(env, servers, sig)
 }
 
-// startsZooKeeper reports whether a command line of Kalda runs a ZooKeeper server in that process.
-func startsZooKeeper(words []string) bool {
+// isZooKeeperCommandLine reports whether a command line of Kalda runs a ZooKeeper server in that process.
+func isZooKeeperCommandLine(words []string) bool {
 	if len(words) > 0 && filepath.Base(words[0]) == "kalda" {
 		words = words[1:]
 	}

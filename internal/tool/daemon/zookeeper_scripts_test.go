@@ -18,7 +18,7 @@ func TestStartsZooKeeper(t *testing.T) {
 		"kalda":                                        false,
 		"":                                             false,
 	} {
-		if got := startsZooKeeper(strings.Fields(line)); got != want {
+		if got := isZooKeeperCommandLine(strings.Fields(line)); got != want {
 			t.Errorf("startsZooKeeper(%q) = %v", line, got)
 		}
 	}

@@ -20,7 +20,7 @@ import (
 // answer, the network's next connection tries another.
 func (x *examination) plainNetwork() transport.Network {
 	if x.rotator == nil {
-		x.rotator = transport.NewRotator(x.host.network())
+		x.rotator = transport.NewAddressRotator(x.host.network())
 	}
 	return x.rotator
 }
@@ -33,16 +33,16 @@ func (x *examination) sendRequest(
 	addresses := 1
 	ctx = transport.OnResolved(ctx, func(n int) { addresses = n })
 	for turn := 0; turn < addresses; turn++ {
-		if resp, err = x.host.SendRequest(ctx, via, addr, req); err == nil || isRefusal(err) {
+		if resp, err = x.host.SendRequest(ctx, via, addr, req); err == nil || isSecurityRejection(err) {
 			break
 		}
 	}
 	return resp, err
 }
 
-// isRefusal reports whether the server rejected the client's security settings. A disconnect during a TLS
-// handshake does not count, because a proxy without a backend causes one too.
-func isRefusal(err error) bool { return peer.IsSecurityError(err) && !peer.IsDisconnect(err) }
+// isSecurityRejection reports whether the server rejected the client's security settings. A disconnect during
+// a TLS handshake does not count, because a proxy without a backend causes one too.
+func isSecurityRejection(err error) bool { return peer.IsSecurityError(err) && !peer.IsDisconnect(err) }
 
 // bootstrapServer is the result of contacting one entry of --bootstrap-server.
 type bootstrapServer struct {
@@ -89,8 +89,8 @@ func (x *examination) contact(ctx context.Context, s *bootstrapServer, settings 
 
 // securitySettingsToTry returns the security settings to try: those of --command-config if it is given, and
 // otherwise plaintext followed by the node's own inter-broker settings.
-func (x *examination) clientSecurities() ([]*authn.Client, error) {
-	client, err := authn.NewClient(x.options.Client, jaas.SystemProperties(schema.KafkaFlags(x.host.Getenv)))
+func (x *examination) securitySettingsToTry() ([]*authn.Client, error) {
+	client, err := authn.NewClient(x.options.Client, jaas.SystemProperties(schema.KafkaJVMFlags(x.host.Getenv)))
 	if err != nil {
 		return nil, err
 	}
@@ -106,7 +106,7 @@ func (x *examination) clientSecurities() ([]*authn.Client, error) {
 // that this server accepts. The settings are nil if there is no such server.
 func (x *examination) chooseServer(ctx context.Context) (string, *authn.Client) {
 	const advice = "Pass this listener's client TLS and SASL settings with --command-config."
-	settings, err := x.clientSecurities()
+	settings, err := x.securitySettingsToTry()
 	if err != nil {
 		x.add(Error, "security", x.options.Bootstrap, err.Error(), advice)
 		return "", nil

@@ -17,7 +17,7 @@ import (
 // or ZooKeeper.
 func (x *examination) checkKafkaCertificates(settings config.Scope) {
 	c := x.cfg
-	properties := jaas.SystemProperties(schema.KafkaFlags(x.host.Getenv))
+	properties := jaas.SystemProperties(schema.KafkaJVMFlags(x.host.Getenv))
 	for _, l := range slices.Concat(c.BrokerListeners, c.ControllerListeners) {
 		if l.Protocol != config.SSL && l.Protocol != config.SASLSSL {
 			continue

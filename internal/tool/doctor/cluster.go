@@ -62,7 +62,7 @@ func (x *examination) checkCluster(ctx context.Context) {
 		all, err := describeTopicConfigs(ctx, server, names)
 		x.checkTopicMinISR(all, err, &md)
 	}
-	x.checkBrokerCount(len(md.Brokers))
+	x.checkEnoughBrokers(len(md.Brokers))
 	if x.cfg != nil && x.options.File != "" {
 		all, err := adm.DescribeBrokerConfigs(ctx, x.cfg.NodeID)
 		x.checkDynamicOverrides(all, err)
@@ -215,8 +215,8 @@ func (x *examination) checkTopicMinISR(all kadm.ResourceConfigs, err error, md *
 	}
 }
 
-// checkBrokerCount compares the configured replication factors with the number of live brokers.
-func (x *examination) checkBrokerCount(brokers int) {
+// checkEnoughBrokers compares the configured replication factors with the number of live brokers.
+func (x *examination) checkEnoughBrokers(brokers int) {
 	if x.cfg == nil {
 		return
 	}

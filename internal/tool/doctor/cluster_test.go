@@ -103,13 +103,13 @@ func TestEveryClusterProblemIsFound(t *testing.T) {
 			p.conf["default.replication.factor"] = "3"
 			p.saveConfig()
 			x.loadConfig(t.Context())
-			x.checkBrokerCount(1)
+			x.checkEnoughBrokers(1)
 		}, Error, "replication", "1 brokers are alive"},
 		"too few brokers for an internal topic": {func(p *testNode, x *examination) {
 			p.conf["offsets.topic.replication.factor"] = "3"
 			p.saveConfig()
 			x.loadConfig(t.Context())
-			x.checkBrokerCount(1)
+			x.checkEnoughBrokers(1)
 		}, Warning, "replication", "internal topic"},
 		"a dynamic override": {func(p *testNode, x *examination) {
 			p.conf["log.retention.ms"] = "1000"
@@ -147,7 +147,7 @@ func TestARunningNode(t *testing.T) {
 		fmt.Sprintf("controller.quorum.voters=1@127.0.0.1:%d", ctl), "kalda.http.listener=127.0.0.1:0",
 		"offsets.topic.num.partitions=1", "log.dirs=" + t.TempDir(),
 	}
-	cfg, _, err := config.Embedded("data", overrides)
+	cfg, _, err := config.BuiltIn("data", overrides)
 	if err != nil {
 		t.Fatal(err)
 	}

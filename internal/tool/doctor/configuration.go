@@ -24,7 +24,7 @@ func (x *examination) loadConfig(ctx context.Context) {
 		if aerr != nil {
 			dir = "data"
 		}
-		x.cfg, warnings, err = config.Embedded(dir, x.options.Overrides)
+		x.cfg, warnings, err = config.BuiltIn(dir, x.options.Overrides)
 	} else {
 		x.cfg, warnings, err = config.Load(x.options.File, x.options.Overrides)
 	}

@@ -96,8 +96,8 @@ func (r *Report) count(s Severity) (n int) {
 
 // examination is the state of one Run. Later checks use what earlier ones have stored in it.
 type examination struct {
-	security *authn.Node        // nil if the configuration's security was not loaded
-	rotator  *transport.Rotator // see plainNetwork
+	security *authn.Node               // nil if the configuration's security was not loaded
+	rotator  *transport.AddressRotator // see plainNetwork
 
 	Report
 	options        *Options

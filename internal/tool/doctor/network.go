@@ -124,7 +124,7 @@ func (x *examination) checkOwnHostName(ctx context.Context) {
 	}
 	addrs, err := x.host.Lookup(ctx, name)
 	if err != nil || len(addrs) == 0 {
-		x.addOnce(x.infoIfSingleNode(Error), "names", "hostname", fmt.Sprintf("advertised.listeners names no host, so the node advertises this machine's name, %s, which does not resolve", name),
+		x.addOnce(x.lowerToInfoOnSingleNode(Error), "names", "hostname", fmt.Sprintf("advertised.listeners names no host, so the node advertises this machine's name, %s, which does not resolve", name),
 			"Set advertised.listeners to an address that clients and other nodes can reach.")
 	} else if !slices.ContainsFunc(addrs, isNonLoopback) && !x.isSingleNode() {
 		x.addOnce(Warning, "names", "hostname", fmt.Sprintf("advertised.listeners names no host, so the node advertises this machine's name, %s, which resolves only to loopback (%s)", name, strings.Join(addrs, ", ")),
@@ -132,9 +132,9 @@ func (x *examination) checkOwnHostName(ctx context.Context) {
 	}
 }
 
-// infoIfSingleNode returns s, or Info on a single node, which advertises to each client the address that the
-// client connected to.
-func (x *examination) infoIfSingleNode(s Severity) Severity {
+// lowerToInfoOnSingleNode returns s, or Info on a single node, which advertises to each client the address
+// that the client connected to.
+func (x *examination) lowerToInfoOnSingleNode(s Severity) Severity {
 	if x.isSingleNode() {
 		return Info
 	}

@@ -41,7 +41,7 @@ func (x *examination) controllerAddrs() (addrs []string) {
 // checkControllers checks that the configured controllers form one quorum of this node's cluster.
 func (x *examination) checkControllers(ctx context.Context) {
 	x.checkVoterAddresses()
-	addrs, voters := x.controllerAddrs(), x.recordedVoters()
+	addrs, voters := x.controllerAddrs(), x.votersInOwnLog()
 	x.checkOwnVoter(voters)
 	leaders, answered := x.findLeaders(ctx, voters)
 	switch {
@@ -74,7 +74,8 @@ func (x *examination) findLeaders(
 	}
 	for _, v := range voters {
 		// An address in this node's metadata log may belong to a controller of another cluster by now.
-		if addr := x.voterAddr(&v); !slices.Contains(x.controllerAddrs(), addr) && x.isOwnController(ctx, addr) {
+		if addr := x.voterAddr(&v); !slices.Contains(x.controllerAddrs(), addr) &&
+		x.isControllerOfThisCluster(ctx, addr) {
 			candidates = append(candidates, addr)
 		}
 	}
@@ -88,7 +89,7 @@ func (x *examination) findLeaders(
 	return leaders, answered
 }
 
-func (x *examination) isOwnController(ctx context.Context, addr string) bool {
+func (x *examination) isControllerOfThisCluster(ctx context.Context, addr string) bool {
 	resp, err := x.sendRequest(ctx, x.controllerNetwork(), addr, controllersRequest())
 	return err == nil && resp.(*kmsg.DescribeClusterResponse).ClusterID == x.clusterID
 }
@@ -222,7 +223,7 @@ func (x *examination) compareStaticVoters(voters []kmsg.DescribeQuorumResponseTo
 func (x *examination) checkStaticVotersAreSet(file string) {
 	const what = "the quorum was created with controller.quorum.voters, which is no longer set"
 	switch {
-	case !x.cfg.Controller || len(x.cfg.Voters) > 0 || len(x.recordedVoters()) > 0:
+	case !x.cfg.Controller || len(x.cfg.Voters) > 0 || len(x.votersInOwnLog()) > 0:
 	case x.cfg.BootstrapsFromItself():
 		x.add(Error, "data", file, what+", and controller.quorum.bootstrap.servers names only this node, so there are no voters and the node cannot start", x.cfg.SoleVoterAdvice(x.options.File))
 	default:

@@ -25,12 +25,12 @@ func FindLeader(ctx context.Context, o *Options) (int32, error) {
 		x.clusterID = p.ClusterID
 	}
 	x.checkSecurity(ctx)
-	leaders, _ := x.findLeaders(ctx, x.recordedVoters())
+	leaders, _ := x.findLeaders(ctx, x.votersInOwnLog())
 	return append(leaders, -1)[0], nil
 }
 
-// recordedVoters returns the voters in the node's metadata log, or nil if they are static or unknown.
-func (x *examination) recordedVoters() []record.Voter {
+// votersInOwnLog returns the voters in the node's metadata log, or nil if they are static or unknown.
+func (x *examination) votersInOwnLog() []record.Voter {
 	if x.cfg.ZooKeeper != nil {
 		return nil
 	}

@@ -23,7 +23,7 @@ func (x *examination) checkSecurity(ctx context.Context) {
 	defer cancel()
 	var err error
 	x.security, err = authn.NewNode(ctx, authn.NodeConfig{
-		Server: x.cfg, Properties: jaas.SystemProperties(schema.KafkaFlags(x.host.Getenv)), Image: meta.Empty,
+		Server: x.cfg, Properties: jaas.SystemProperties(schema.KafkaJVMFlags(x.host.Getenv)), Image: meta.Empty,
 		Network: x.host.network(), Log: slog.New(slog.DiscardHandler),
 	})
 	if err == nil && x.cfg.HTTPListener != "" && x.cfg.Bool(setting.KaldaHTTPSSLEnable) {

@@ -23,7 +23,7 @@ import (
 
 // examineZooKeeper examines a zoo.cfg, its data directories and the servers that it lists.
 func (x *examination) examineZooKeeper(ctx context.Context) {
-	if script := zoocfg.UnreadScript(x.options.File, x.host.Getenv); script != "" {
+	if script := zoocfg.IgnoredFlagsScript(x.options.File, x.host.Getenv); script != "" {
 		x.add(Warning, "config", script, "the server flags that this script sets were not checked",
 			"Run the doctor with ZOOCFGDIR="+filepath.Dir(script)+" so that it reads the script.")
 	}

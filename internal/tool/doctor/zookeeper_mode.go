@@ -27,7 +27,7 @@ func (x *examination) checkZooKeeperMode(ctx context.Context) {
 	}
 	stored := x.storedIdentity()
 	connect := x.cfg.String(setting.ZooKeeperConnect)
-	properties := jaas.SystemProperties(schema.KafkaFlags(x.host.Getenv))
+	properties := jaas.SystemProperties(schema.KafkaJVMFlags(x.host.Getenv))
 	session, err := zkbroker.SessionConfig(x.cfg, properties, slog.New(slog.DiscardHandler))
 	if err != nil {
 		x.add(Error, "zookeeper", x.keyLocation("zookeeper.*"), err.Error(), "Correct the zookeeper.* settings. The broker does not start until then.")

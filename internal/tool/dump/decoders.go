@@ -15,8 +15,8 @@ import (
 // recordDecoder turns a record's key and value into text. A nil key or payload is not printed.
 type recordDecoder func(rec *batch.Record, offset int64) (key, payload []byte, err error)
 
-// newClassDecoder returns the decoder for --key-decoder-class and --value-decoder-class.
-func newClassDecoder(keyClass, valueClass string) (recordDecoder, error) {
+// newKeyValueDecoder returns the decoder for --key-decoder-class and --value-decoder-class.
+func newKeyValueDecoder(keyClass, valueClass string) (recordDecoder, error) {
 	key, err := decoderForClass(keyClass)
 	if err != nil {
 		return nil, err

@@ -132,7 +132,7 @@ func (d *logDumper) readOptions(o *opt.Options) (err error) {
 	}
 	d.deepIteration = d.printData || o.Has("deep-iteration")
 	if d.decode == nil {
-		d.decode, err = newClassDecoder(o.Or("key-decoder-class", ""), o.Or("value-decoder-class", ""))
+		d.decode, err = newKeyValueDecoder(o.Or("key-decoder-class", ""), o.Or("value-decoder-class", ""))
 	}
 	return err
 }

@@ -91,7 +91,7 @@ func showGroups[V any](ctx context.Context, g groupPrinter[V], views []V) error 
 func (g *groupsRun) describeGroups(ctx context.Context, ids []string) ([]groupView, error) {
 	var views []groupView
 	classic := ids
-	consumers, err := kclient.UntilReachable(ctx, func() (kadm.DescribedConsumerGroups, error) {
+	consumers, err := kclient.RetryUntilReachable(ctx, func() (kadm.DescribedConsumerGroups, error) {
 		return g.admin.DescribeConsumerGroups(ctx, ids...)
 	})
 	if err == nil || len(consumers) > 0 {
@@ -108,7 +108,7 @@ func (g *groupsRun) describeGroups(ctx context.Context, ids []string) ([]groupVi
 	if len(classic) == 0 {
 		return views, nil
 	}
-	described, err := kclient.UntilReachable(ctx, func() (kadm.DescribedGroups, error) {
+	described, err := kclient.RetryUntilReachable(ctx, func() (kadm.DescribedGroups, error) {
 		return g.admin.DescribeGroups(ctx, classic...)
 	})
 	if err != nil && len(described) == 0 {
@@ -308,7 +308,7 @@ type committedOffset struct {
 func (g *groupsRun) committedOffsets(
 	ctx context.Context, group string,
 ) (map[string]map[int32]committedOffset, error) {
-	fetched, err := kclient.UntilReachable(ctx, func() (kadm.OffsetResponses, error) {
+	fetched, err := kclient.RetryUntilReachable(ctx, func() (kadm.OffsetResponses, error) {
 		return g.admin.FetchOffsets(ctx, group)
 	})
 	if err != nil {

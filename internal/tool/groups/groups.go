@@ -139,7 +139,7 @@ func runGroupsTool(env *cli.Env, args []string, spec *opt.Spec, check func(*cli.
 		return 0
 	case errors.As(err, &usageErr):
 		return env.Usage(spec, usageErr.Text)
-	case !errors.Is(err, cli.ErrHandled):
+	case !errors.Is(err, cli.ErrAlreadyPrinted):
 		printGroupError(env, "Executing %s group command failed due to %s", kind, java.Throwable(err, call))
 		fmt.Fprintln(env.Err, java.Throwable(err, call))
 	}
@@ -503,7 +503,7 @@ func quoteAll(ids []string) string {
 func (g *groupsRun) deleteGroup(ctx context.Context, id string) error {
 	req := kmsg.NewPtrDeleteGroupsRequest()
 	req.Groups = []string{id}
-	resp, err := req.RequestWith(ctx, kclient.Retrying{Client: g.client})
+	resp, err := req.RequestWith(ctx, kclient.RetryingClient{Client: g.client})
 	if err != nil {
 		return err
 	}
@@ -545,7 +545,7 @@ func (g *groupsRun) deleteOffsetsOf(ctx context.Context, group string, wanted kc
 		}
 		req.Topics = append(req.Topics, topic)
 	}
-	resp, err := kclient.UntilCoordinated(ctx, g.client, req,
+	resp, err := kclient.RetryWhileCoordinatorChanges(ctx, g.client, req,
 		func(r *kmsg.OffsetDeleteResponse) int16 { return r.ErrorCode })
 	if err != nil {
 		return err

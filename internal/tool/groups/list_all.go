@@ -61,7 +61,7 @@ func ListAllGroups(env *cli.Env, args []string) int {
 			groups, err := allGroups(ctx, client)
 			if err != nil {
 				fmt.Fprintf(env.Out, "Error while executing groups command : %s\n", java.Message(err, "listGroups"))
-				return cli.ErrHandled
+				return cli.ErrAlreadyPrinted
 			}
 			printGroups(env, slices.DeleteFunc(groups, func(g listedGroup) bool { return !g.matchesFilter(o) }))
 			return nil

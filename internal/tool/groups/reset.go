@@ -225,14 +225,14 @@ func (g *groupsRun) listOffsets(ctx context.Context, scope kclient.TopicPartitio
 }
 
 // clamp limits an offset to its partition's range, and prints a warning if that changes it.
-func (g *groupsRun) clamp(t string, p int32, offset int64, b offsetRange) int64 {
+func (g *groupsRun) clamp(t string, p int32, offset int64, r offsetRange) int64 {
 	switch {
-	case offset > b.end:
-		fmt.Fprintf(g.Err, "WARN New offset (%d) is higher than latest offset for topic partition %s-%d. Value will be set to %d\n", offset, t, p, b.end)
-		return b.end
-	case offset < b.start:
-		fmt.Fprintf(g.Err, "WARN New offset (%d) is lower than earliest offset for topic partition %s-%d. Value will be set to %d\n", offset, t, p, b.start)
-		return b.start
+	case offset > r.end:
+		fmt.Fprintf(g.Err, "WARN New offset (%d) is higher than latest offset for topic partition %s-%d. Value will be set to %d\n", offset, t, p, r.end)
+		return r.end
+	case offset < r.start:
+		fmt.Fprintf(g.Err, "WARN New offset (%d) is lower than earliest offset for topic partition %s-%d. Value will be set to %d\n", offset, t, p, r.start)
+		return r.start
 	}
 	return offset
 }
@@ -257,12 +257,12 @@ func (g *groupsRun) targetOffsets(ctx context.Context, scope kclient.TopicPartit
 	for t, parts := range scope {
 		result[t] = make(map[int32]int64)
 		for _, p := range parts {
-			b := ranges[t][p]
-			offset, err := newOffset(t, p, b)
+			r := ranges[t][p]
+			offset, err := newOffset(t, p, r)
 			if err != nil {
 				return nil, err
 			}
-			result[t][p] = g.clamp(t, p, offset, b)
+			result[t][p] = g.clamp(t, p, offset, r)
 		}
 	}
 	return result, nil
@@ -275,15 +275,15 @@ func (g *groupsRun) offsetRule(committed map[string]map[int32]committedOffset) (
 ) {
 	switch {
 	case g.Has("to-earliest"):
-		return func(_ string, _ int32, b offsetRange) (int64, error) { return b.start, nil }, nil
+		return func(_ string, _ int32, r offsetRange) (int64, error) { return r.start, nil }, nil
 	case g.Has("to-latest"):
-		return func(_ string, _ int32, b offsetRange) (int64, error) { return b.end, nil }, nil
+		return func(_ string, _ int32, r offsetRange) (int64, error) { return r.end, nil }, nil
 	case g.Has("to-current"):
-		return func(t string, p int32, b offsetRange) (int64, error) {
+		return func(t string, p int32, r offsetRange) (int64, error) {
 			if m, ok := committed[t][p]; ok {
 				return m.offset, nil
 			}
-			return b.end, nil
+			return r.end, nil
 		}, nil
 	case g.Has("to-offset"):
 		to, err := g.Int64("to-offset", 0)
@@ -409,7 +409,7 @@ func (g *groupsRun) commitRows(ctx context.Context, id string, rows []resetRow) 
 }
 
 func (g *groupsRun) commitOffsets(ctx context.Context, id string, offsets kadm.Offsets) error {
-	resp, err := kclient.UntilReachable(ctx, func() (kadm.OffsetResponses, error) {
+	resp, err := kclient.RetryUntilReachable(ctx, func() (kadm.OffsetResponses, error) {
 		return g.admin.CommitOffsets(ctx, id, offsets)
 	})
 	if err != nil {

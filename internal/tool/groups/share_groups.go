@@ -131,7 +131,7 @@ func (g *shareRun) describeGroups(ctx context.Context, ids []string) ([]shareVie
 	req := kmsg.NewPtrShareGroupDescribeRequest()
 	req.GroupIDs = ids
 	byID := map[string]shareView{}
-	for _, s := range kclient.SendToLeaders(ctx, g.client, req) {
+	for _, s := range kclient.SendToLeadersOrCoordinators(ctx, g.client, req) {
 		if s.Err != nil {
 			return nil, s.Err
 		}

@@ -32,7 +32,7 @@ func (g *shareRun) startOffsets(ctx context.Context, id string) ([]sharePartitio
 	reqGroup := kmsg.NewDescribeShareGroupOffsetsRequestGroup()
 	reqGroup.GroupID = id
 	req.Groups = append(req.Groups, reqGroup)
-	resp, err := kclient.UntilCoordinated(ctx, g.client, req, firstShareOffsetsError)
+	resp, err := kclient.RetryWhileCoordinatorChanges(ctx, g.client, req, firstShareOffsetsError)
 	if err != nil {
 		return nil, err
 	}
@@ -130,7 +130,7 @@ func (g *shareRun) deleteOffsets(ctx context.Context) error {
 		t.Topic = name
 		req.Topics = append(req.Topics, t)
 	}
-	resp, err := req.RequestWith(ctx, kclient.Retrying{Client: g.client})
+	resp, err := req.RequestWith(ctx, kclient.RetryingClient{Client: g.client})
 	if err != nil {
 		return err
 	}
@@ -238,7 +238,7 @@ func (g *shareRun) checkTopicArgs() error {
 
 // withoutClassName returns an error with the message of err, which java.Throwable prints without the name of
 // a Java exception.
-func withoutClass(err error) error { return errors.New(java.Message(err, "")) }
+func withoutClassName(err error) error { return errors.New(java.Message(err, "")) }
 
 // alterOffsets sets a group's start offsets.
 func (g *shareRun) alterOffsets(ctx context.Context, id string, rows []resetRow) error {
@@ -257,13 +257,13 @@ func (g *shareRun) alterOffsets(ctx context.Context, id string, rows []resetRow)
 		t.Partitions = append(t.Partitions, p)
 		names = append(names, fmt.Sprintf("%s-%d", r.topic, r.partition))
 	}
-	resp, err := kclient.UntilCoordinated(ctx, g.client, req,
+	resp, err := kclient.RetryWhileCoordinatorChanges(ctx, g.client, req,
 		func(r *kmsg.AlterShareGroupOffsetsResponse) int16 { return r.ErrorCode })
 	if err != nil {
 		return err
 	}
 	if err := java.ErrorFor(resp.ErrorCode, resp.ErrorMessage); err != nil {
-		return fmt.Errorf("%w Failed altering group offsets for the following partitions: [%s]", withoutClass(err),
+		return fmt.Errorf("%w Failed altering group offsets for the following partitions: [%s]", withoutClassName(err),
 			strings.Join(names, ", "))
 	}
 	for _, t := range resp.Topics {

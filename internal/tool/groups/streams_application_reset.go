@@ -215,7 +215,7 @@ func (s *streamsReset) removeMembers(ctx context.Context, members []memberView) 
 		}
 		req.Members = append(req.Members, m)
 	}
-	resp, err := req.RequestWith(ctx, kclient.Retrying{Client: s.client})
+	resp, err := req.RequestWith(ctx, kclient.RetryingClient{Client: s.client})
 	if err != nil {
 		return err
 	}
@@ -323,15 +323,15 @@ func (s *streamsReset) planInputOffsets(ctx context.Context, topics []string, of
 
 // clampInclusive limits an offset to its partition's range. Like Apache's tool, it prints its notice even if
 // the offset is exactly at a limit.
-func (s *streamsReset) clampInclusive(offset int64, b offsetRange) int64 {
+func (s *streamsReset) clampInclusive(offset int64, r offsetRange) int64 {
 	switch {
-	case offset >= b.end:
-		fmt.Fprintf(s.Out, "New offset (%d) is higher than latest offset. Value will be set to %d\n", offset, b.end)
-		return b.end
-	case offset <= b.start:
+	case offset >= r.end:
+		fmt.Fprintf(s.Out, "New offset (%d) is higher than latest offset. Value will be set to %d\n", offset, r.end)
+		return r.end
+	case offset <= r.start:
 		fmt.Fprintf(s.Out, "New offset (%d) is lower than earliest offset. Value will be set to %d\n", offset,
-			b.start)
-		return b.start
+			r.start)
+		return r.start
 	}
 	return offset
 }
@@ -342,26 +342,26 @@ func (s *streamsReset) inputOffsetRule(ctx context.Context, scope kclient.TopicP
 ) {
 	switch {
 	case s.Has("to-latest"):
-		return func(_ string, _ int32, b offsetRange) (int64, error) { return b.end, nil }, nil
+		return func(_ string, _ int32, r offsetRange) (int64, error) { return r.end, nil }, nil
 	case s.Has("to-offset"):
 		to, err := s.Int64("to-offset", 0)
-		return func(_ string, _ int32, b offsetRange) (int64, error) { return s.clampInclusive(to, b), nil }, err
+		return func(_ string, _ int32, r offsetRange) (int64, error) { return s.clampInclusive(to, r), nil }, err
 	case s.Has("shift-by"):
 		by, err1 := s.Int64("shift-by", 0)
 		committed, err2 := s.committedOffsets(ctx, s.group)
-		return func(t string, p int32, b offsetRange) (int64, error) {
-			from := b.end // where a consumer without an offset starts
+		return func(t string, p int32, r offsetRange) (int64, error) {
+			from := r.end // where a consumer without an offset starts
 			if m, ok := committed[t][p]; ok {
 				from = m.offset
 			}
-			return s.clampInclusive(from+by, b), nil
+			return s.clampInclusive(from+by, r), nil
 		}, cmp.Or(err1, err2)
 	case s.Has("to-datetime", "by-duration"):
 		return s.timestampRule(ctx, scope)
 	case s.Has("from-file"):
 		return s.fileRule()
 	}
-	return func(_ string, _ int32, b offsetRange) (int64, error) { return b.start, nil }, nil
+	return func(_ string, _ int32, r offsetRange) (int64, error) { return r.start, nil }, nil
 }
 
 // timestampRule is inputOffsetRule for --to-datetime and --by-duration. The returned function gives the first
@@ -377,12 +377,12 @@ func (s *streamsReset) timestampRule(ctx context.Context, scope kclient.TopicPar
 		return nil, err
 	}
 	found, err := s.listOffsets(ctx, scope, timestamp)
-	return func(t string, p int32, b offsetRange) (int64, error) {
+	return func(t string, p int32, r offsetRange) (int64, error) {
 		if offset, ok := found[t][p]; ok {
 			return offset, nil
 		}
 		fmt.Fprintf(s.Out, "Partition %d from topic %s is empty, without a committed record. Falling back to latest known offset.\n", p, t)
-		return b.end, nil
+		return r.end, nil
 	}, err
 }
 
@@ -448,17 +448,17 @@ var internalTopicSuffix = sync.OnceValue(func() *regexp.Regexp {
 })
 
 func (s *streamsReset) deleteInternalTopics(ctx context.Context) error {
-	var own []string
+	var inferred []string
 	for _, t := range s.topics {
 		used := slices.Contains(s.input, t) || slices.Contains(s.intermediate, t)
 		if !used && strings.HasPrefix(t, s.group+"-") && internalTopicSuffix().MatchString(t) {
-			own = append(own, t)
+			inferred = append(inferred, t)
 		}
 	}
-	source, toDelete := "inferred", own
+	source, toDelete := "inferred", inferred
 	if named := listOption(s.Options, "internal-topics"); len(named) > 0 {
 		for _, t := range named {
-			if !slices.Contains(own, t) {
+			if !slices.Contains(inferred, t) {
 				return errors.New("java.lang.IllegalArgumentException: Invalid topic specified in the --internal-topics option. " +
 					"Ensure that the topics specified are all internal topics. " +
 					"Do a dry run without the --internal-topics option to see the list of all internal topics that can be deleted.")

@@ -77,17 +77,17 @@ func (g *streamsRun) delete(ctx context.Context) error {
 	if err != nil {
 		return err
 	}
-	var groups deletionResult
-	var cleaned, topicFailures []string
+	var result deletionResult
+	var withTopicsDeleted, topicFailures []string
 	for _, id := range ids {
 		topics, err := g.deleteIfEmpty(ctx, id, states[id])
-		groups.add(id, err, "deleteStreamsGroups")
+		result.add(id, err, "deleteStreamsGroups")
 		if err != nil || len(topics) == 0 {
 			continue
 		}
 		failed, err := g.deleteTopics(ctx, topics)
 		if err == nil {
-			cleaned = append(cleaned, id)
+			withTopicsDeleted = append(withTopicsDeleted, id)
 			continue
 		}
 		for _, topic := range failed {
@@ -95,13 +95,13 @@ func (g *streamsRun) delete(ctx context.Context) error {
 		}
 		topicFailures = append(topicFailures, fmt.Sprintf("* Internal topics of the streams group '%s' could not be deleted due to: %s", id, java.Throwable(err, "deleteTopics")))
 	}
-	g.showDeletion(groups, ".")
+	g.showDeletion(result, ".")
 	if len(topicFailures) > 0 {
 		fmt.Fprintf(g.Out, "Deletion of some associated internal topics failed:\n%s\n",
 			strings.Join(topicFailures, "\n"))
-	} else if len(cleaned) > 0 {
+	} else if len(withTopicsDeleted) > 0 {
 		fmt.Fprintf(g.Out, "Deletion of associated internal topics of the streams groups (%s) was successful.\n",
-			quoteAll(cleaned))
+			quoteAll(withTopicsDeleted))
 	}
 	return nil
 }

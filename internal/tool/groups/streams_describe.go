@@ -223,15 +223,15 @@ func (g *streamsRun) showOffsets(ctx context.Context, v *streamsView) error {
 	printRow("GROUP", "TOPIC", "CURRENT-OFFSET", "LEADER-EPOCH", "PARTITION", "LOG-END-OFFSET", "OFFSET-LAG")
 	for _, t := range scope.Topics() {
 		for _, p := range scope[t] {
-			b, current, epoch := ranges[t][p], "-", "-"
-			position := b.start
+			r, current, epoch := ranges[t][p], "-", "-"
+			position := r.start
 			if m, ok := committed[t][p]; ok {
 				position, current = m.offset, strconv.FormatInt(m.offset, 10)
 				if m.epoch >= 0 {
 					epoch = strconv.Itoa(int(m.epoch))
 				}
 			}
-			printRow(v.Group, t, current, epoch, p, b.end, b.end-position)
+			printRow(v.Group, t, current, epoch, p, r.end, r.end-position)
 		}
 	}
 	return nil

@@ -54,7 +54,7 @@ func (g *streamsRun) reset(ctx context.Context) error {
 			return err
 		}
 	}
-	if err := g.checkNamedTopics(views); err != nil {
+	if err := g.checkNamedInternalTopics(views); err != nil {
 		return err
 	}
 	if err := g.loadOffsetFile(ids); err != nil {
@@ -84,7 +84,7 @@ func (g *streamsRun) reset(ctx context.Context) error {
 
 // checkNamedInternalTopics rejects a --delete-internal-topic that is not an internal topic of one of the
 // groups. This is stricter than Apache's tool, which deletes whatever topic is named.
-func (g *streamsRun) checkNamedTopics(views map[string]*streamsView) error {
+func (g *streamsRun) checkNamedInternalTopics(views map[string]*streamsView) error {
 	var all []string
 	for _, v := range views {
 		own, _ := v.internalTopics()

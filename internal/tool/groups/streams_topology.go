@@ -39,7 +39,7 @@ func (g *streamsRun) showTopology(v *streamsView) error {
 		printGroupError(g.Env, "No topology description is available for streams group '%s' (status: NOT_REQUESTED).",
 			v.Group)
 	}
-	return cli.ErrHandled
+	return cli.ErrAlreadyPrinted
 }
 
 func writeTopology(w io.Writer, d *kmsg.StreamsGroupDescribeResponseGroupTopologyDescription) {

@@ -14,7 +14,7 @@ import (
 )
 
 // ErrNotServedByController means that a request that only brokers support was addressed to a controller.
-var ErrNotServed = errors.New("the controller doesn't serve this request")
+var ErrNotServedByController = errors.New("the controller doesn't serve this request")
 
 // APIError is an error in a server's response. Message is empty if the server sent only the code.
 type APIError struct {
@@ -24,14 +24,14 @@ type APIError struct {
 
 // Error returns what Apache Kafka's tools print: the server's message, or else the code's standard
 // description.
-func (f *APIError) Error() string {
-	if f.Message != "" {
-		return f.Message
+func (a *APIError) Error() string {
+	if a.Message != "" {
+		return a.Message
 	}
-	if e, ok := errors.AsType[*kerr.Error](kerr.ErrorForCode(f.Code)); ok {
+	if e, ok := errors.AsType[*kerr.Error](kerr.ErrorForCode(a.Code)); ok {
 		return e.Description
 	}
-	return fmt.Sprintf("error code %d", f.Code)
+	return fmt.Sprintf("error code %d", a.Code)
 }
 
 // NodeError means that the node to which a request had to be sent did not answer.
@@ -54,8 +54,8 @@ func ErrorFor(code int16, message *string) error {
 // It returns other errors unchanged.
 func WithDeniedResource(err error, topic, group string) error {
 	cause := err
-	if answer, ok := errors.AsType[*APIError](err); ok {
-		cause = kerr.ErrorForCode(answer.Code)
+	if apiErr, ok := errors.AsType[*APIError](err); ok {
+		cause = kerr.ErrorForCode(apiErr.Code)
 	}
 	switch {
 	case topic != "" && errors.Is(cause, kerr.TopicAuthorizationFailed):
@@ -69,7 +69,7 @@ func WithDeniedResource(err error, topic, group string) error {
 // Message returns the message of the Java exception that corresponds to err. call is the name of the admin
 // operation, which the message for a timeout includes.
 func Message(err error, call string) string {
-	var k *kerr.Error
+	var codeErr *kerr.Error
 	var path *fs.PathError
 	var node *NodeError
 	const timedOut = "Timed out waiting for a node assignment. Call: "
@@ -78,8 +78,8 @@ func Message(err error, call string) string {
 		return timedOut + call + ". " + node.Error()
 	case IsTimeout(err):
 		return timedOut + call
-	case errors.As(err, &k):
-		return k.Description
+	case errors.As(err, &codeErr):
+		return codeErr.Description
 	case IsUnsupported(err):
 		return "The node does not support this request."
 	case errors.As(err, &path):
@@ -96,8 +96,8 @@ func IsTimeout(err error) bool {
 
 // Throwable formats err as Java prints a throwable: the exception's class, followed by Message.
 func Throwable(err error, call string) string {
-	var f *APIError
-	var k *kerr.Error
+	var apiErr *APIError
+	var codeErr *kerr.Error
 	var path *fs.PathError
 	text := Message(err, call)
 	switch {
@@ -105,10 +105,10 @@ func Throwable(err error, call string) string {
 		return "org.apache.kafka.common.errors.TimeoutException: " + text
 	case IsUnsupported(err):
 		return "org.apache.kafka.common.errors.UnsupportedVersionException: " + text
-	case errors.As(err, &f):
-		return ExceptionClass(f.Code) + ": " + text
-	case errors.As(err, &k):
-		return ExceptionClass(k.Code) + ": " + text
+	case errors.As(err, &apiErr):
+		return ExceptionClass(apiErr.Code) + ": " + text
+	case errors.As(err, &codeErr):
+		return ExceptionClass(codeErr.Code) + ": " + text
 	case errors.As(err, &path):
 		return "java.nio.file.NoSuchFileException: " + text
 	}
@@ -165,6 +165,6 @@ func ExceptionClass(code int16) string {
 
 // IsUnsupported reports whether err means that the server does not support the request.
 func IsUnsupported(err error) bool {
-	return err != nil && (errors.Is(err, ErrNotServed) ||
+	return err != nil && (errors.Is(err, ErrNotServedByController) ||
 		strings.Contains(err.Error(), "unknown request key") || strings.Contains(err.Error(), "broker is too old"))
 }

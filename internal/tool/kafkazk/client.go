@@ -64,7 +64,7 @@ func TLSFlag() opt.Flag {
 // As in Apache's tools, Secure is set if the client authenticates. ConnectTool fails if the cluster has
 // migrated to KRaft, because the znodes then no longer hold its metadata.
 func ConnectTool(ctx context.Context, env *cli.Env, connect, tlsFile string) (*Client, error) {
-	security, err := zkclient.LoadToolSecurity(schema.KafkaFlags(env.Getenv), tlsFile)
+	security, err := zkclient.LoadToolSecurity(schema.KafkaJVMFlags(env.Getenv), tlsFile)
 	if err != nil {
 		return nil, err
 	}

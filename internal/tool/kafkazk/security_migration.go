@@ -45,7 +45,7 @@ func SecurityMigration(env *cli.Env, args []string) int {
 func migrateACLs(ctx context.Context, env *cli.Env, o *opt.Options) error {
 	sessionMs, sessionErr := o.Int("zookeeper.session.timeout", 30000)
 	connectMs, connectErr := o.Int("zookeeper.connection.timeout", 30000)
-	security, err := zkclient.LoadToolSecurity(schema.KafkaFlags(env.Getenv), o.Or("zk-tls-config-file", ""))
+	security, err := zkclient.LoadToolSecurity(schema.KafkaJVMFlags(env.Getenv), o.Or("zk-tls-config-file", ""))
 	if err := cmp.Or(sessionErr, connectErr, err); err != nil {
 		return err
 	}
@@ -68,7 +68,7 @@ func migrateACLs(ctx context.Context, env *cli.Env, o *opt.Options) error {
 	// others, which exist only with an authorizer, with delegation tokens or while a broker runs, for example.
 	missing := slices.DeleteFunc(znode.SecureRoots(), func(root string) bool {
 		_, exists := tree[root]
-		return exists || !slices.Contains(znode.Parents(), root)
+		return exists || !slices.Contains(znode.BrokerStartupPaths(), root)
 	})
 	if len(missing) > 0 {
 		fmt.Fprintf(env.Out, "Warning: The following secure root paths do not exist in ZooKeeper: %s\n"+

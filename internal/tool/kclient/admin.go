@@ -51,13 +51,13 @@ func RunAdmin(env *cli.Env, args []string, spec *opt.Spec, required []string,
 		defer cancel()
 		err = do(ctx, env, client, o)
 	}
-	var mistake *cli.UsageError
+	var usageErr *cli.UsageError
 	switch {
 	case err == nil:
 		return 0
-	case errors.As(err, &mistake):
+	case errors.As(err, &usageErr):
 		return env.Usage(spec, err.Error())
-	case !errors.Is(err, cli.ErrHandled):
+	case !errors.Is(err, cli.ErrAlreadyPrinted):
 		fmt.Fprintln(env.Err, java.Message(err, env.Name))
 	}
 	return 1

@@ -151,7 +151,7 @@ func retry(ctx context.Context, env *cli.Env, s *settings, call func(context.Con
 		if !isTransient(err) {
 			return err
 		}
-		if isClosed(err) && !warned {
+		if isClosedByPeer(err) && !warned {
 			fmt.Fprintln(env.Err, "WARN The server closed the connection immediately. It may still be starting, or require TLS or SASL: check security.protocol.")
 			warned = true
 		}
@@ -183,11 +183,11 @@ func RequestVersions(ctx context.Context, at kmsg.Requestor) (*kmsg.ApiVersionsR
 // the connection. Either may mean that the server has not started yet: a container's port proxy accepts and
 // closes connections while its server is not listening.
 func isUnreachable(err error) bool {
-	dial, ok := errors.AsType[*net.OpError](err)
-	return ok && dial.Op != "remote error" || isClosed(err)
+	netErr, ok := errors.AsType[*net.OpError](err)
+	return ok && netErr.Op != "remote error" || isClosedByPeer(err)
 }
 
-func isClosed(err error) bool {
+func isClosedByPeer(err error) bool {
 	_, first := errors.AsType[*kgo.ErrFirstReadEOF](err)
 	return first || errors.Is(err, io.EOF)
 }
@@ -230,50 +230,50 @@ type connectHook struct {
 }
 
 // setBufferSizes sets the socket's buffer sizes. If the system rejects them, its defaults stay in effect.
-func (d *connectHook) setBufferSizes(conn net.Conn) {
+func (h *connectHook) setBufferSizes(conn net.Conn) {
 	if wrapper, ok := conn.(interface{ NetConn() net.Conn }); ok {
-		d.setBufferSizes(wrapper.NetConn())
+		h.setBufferSizes(wrapper.NetConn())
 		return
 	}
 	socket, ok := conn.(*net.TCPConn)
 	if !ok {
 		return
 	}
-	if d.readBufferBytes > 0 {
-		_ = socket.SetReadBuffer(d.readBufferBytes)
+	if h.readBufferBytes > 0 {
+		_ = socket.SetReadBuffer(h.readBufferBytes)
 	}
-	if d.writeBufferBytes > 0 {
-		_ = socket.SetWriteBuffer(d.writeBufferBytes)
+	if h.writeBufferBytes > 0 {
+		_ = socket.SetWriteBuffer(h.writeBufferBytes)
 	}
 }
 
 // OnBrokerConnect implements kgo.HookBrokerConnect.
-func (d *connectHook) OnBrokerConnect(b kgo.BrokerMetadata, _ time.Duration, conn net.Conn, err error) {
+func (h *connectHook) OnBrokerConnect(b kgo.BrokerMetadata, _ time.Duration, conn net.Conn, err error) {
 	now := time.Now().Unix()
 	if err == nil {
-		d.setBufferSizes(conn)
+		h.setBufferSizes(conn)
 		return
 	}
 	id, addr := max(b.NodeID, -1), net.JoinHostPort(b.Host, strconv.Itoa(int(b.Port)))
 	cause, firstRefusal := "", false
 	if peer.IsConnRefused(err) {
-		_, reported := d.refused.LoadOrStore(addr, true)
+		_, reported := h.refused.LoadOrStore(addr, true)
 		cause, firstRefusal = " Cause: connection refused.", !reported
 	}
-	if errors.Is(err, context.Canceled) || d.lastFailure.Swap(now) == now && !firstRefusal {
+	if errors.Is(err, context.Canceled) || h.lastFailure.Swap(now) == now && !firstRefusal {
 		return
 	}
 	if peer.IsSecurityError(err) || errors.Is(err, kerr.SaslAuthenticationFailed) {
-		fmt.Fprintf(d.env.Err, "ERROR Connection to node %d (%s) failed authentication due to: %v\n", id, addr, err)
+		fmt.Fprintf(h.env.Err, "ERROR Connection to node %d (%s) failed authentication due to: %v\n", id, addr, err)
 		return
 	}
 	if _, unknown := errors.AsType[*net.DNSError](err); unknown && id >= 0 {
-		fmt.Fprintf(d.env.Err, "WARN Error connecting to node %s (id: %d): java.net.UnknownHostException: %s. "+
+		fmt.Fprintf(h.env.Err, "WARN Error connecting to node %s (id: %d): java.net.UnknownHostException: %s. "+
 			"The broker advertises this address to clients: check its advertised.listeners.\n", addr, id, b.Host)
 		return
 	}
 	// The cause comes last, so that scripts still find Apache's message unchanged.
-	fmt.Fprintf(d.env.Err, "WARN Connection to node %d (%s) could not be established. Node may not be available.%s\n", id, addr, cause)
+	fmt.Fprintf(h.env.Err, "WARN Connection to node %d (%s) could not be established. Node may not be available.%s\n", id, addr, cause)
 }
 
 // Controller sends requests to a KRaft controller. It first checks that the controller supports the API,
@@ -288,7 +288,7 @@ func (c *Controller) Request(ctx context.Context, req kmsg.Request) (kmsg.Respon
 		return nil, err
 	}
 	if !supportsAPI(versions, req.Key()) {
-		return nil, java.ErrNotServed
+		return nil, java.ErrNotServedByController
 	}
 	return c.Broker.Request(ctx, req)
 }

@@ -51,7 +51,7 @@ func TestProperties(t *testing.T) {
 }
 
 func TestJaas(t *testing.T) {
-	security, err := Security(quietEnv(), Props{
+	security, err := LoadSecurity(quietEnv(), Props{
 		"security.protocol": "sasl_plaintext", "sasl.mechanism": "PLAIN",
 		"sasl.jaas.config": `org.apache.kafka.common.security.plain.PlainLoginModule required ` +
 			`username = 'al ice' password="s\"=;x";`,

@@ -35,9 +35,9 @@ func sleepBeforeRetry(ctx context.Context) bool {
 // returns the index and the response of the first node that answers.
 func firstToAnswer(ctx context.Context, nodes []*kgo.Broker) (int, *kmsg.ApiVersionsResponse, error) {
 	type answer struct {
-		index  int
-		served *kmsg.ApiVersionsResponse
-		err    error
+		index    int
+		versions *kmsg.ApiVersionsResponse
+		err      error
 	}
 	ctx, cancel := context.WithCancel(ctx)
 	defer cancel()
@@ -54,7 +54,7 @@ func firstToAnswer(ctx context.Context, nodes []*kgo.Broker) (int, *kmsg.ApiVers
 			break
 		}
 	}
-	return a.index, a.served, a.err
+	return a.index, a.versions, a.err
 }
 
 // UseOnlySeed makes an address the client's only seed, and returns the node there.
@@ -103,7 +103,7 @@ func (b Broker) Request(ctx context.Context, req kmsg.Request) (kmsg.Response, e
 // RetryUntilReachable repeats call while it fails to connect to a node. A dead broker stays in the metadata
 // until it is fenced. Until then, franz-go returns the dial error if that broker leads the partition or was
 // chosen for FindCoordinator. A host name that does not resolve is not retried.
-func UntilReachable[T any](ctx context.Context, call func() (T, error)) (T, error) {
+func RetryUntilReachable[T any](ctx context.Context, call func() (T, error)) (T, error) {
 	for {
 		result, err := call()
 		dial, ok := errors.AsType[*net.OpError](err)
@@ -117,20 +117,20 @@ func UntilReachable[T any](ctx context.Context, call func() (T, error)) (T, erro
 }
 
 // RetryingClient sends each request through RetryUntilReachable.
-type Retrying struct{ Client *kgo.Client }
+type RetryingClient struct{ Client *kgo.Client }
 
 // Request implements kmsg.Requestor.
-func (r Retrying) Request(ctx context.Context, req kmsg.Request) (kmsg.Response, error) {
-	return UntilReachable(ctx, func() (kmsg.Response, error) { return r.Client.Request(ctx, req) })
+func (r RetryingClient) Request(ctx context.Context, req kmsg.Request) (kmsg.Response, error) {
+	return RetryUntilReachable(ctx, func() (kmsg.Response, error) { return r.Client.Request(ctx, req) })
 }
 
 // SendToLeadersOrCoordinators sends an idempotent request to the partition leaders or coordinators that it
 // concerns, and returns a kgo.ResponseShard for each node. If a node does not answer, the Err of its
 // ResponseShard is a java.NodeError.
-func SendToLeaders(
+func SendToLeadersOrCoordinators(
 	ctx context.Context, client *kgo.Client, req kmsg.Request,
 ) []kgo.ResponseShard {
-	shards, _ := UntilReachable(ctx, func() (shards []kgo.ResponseShard, failures error) {
+	shards, _ := RetryUntilReachable(ctx, func() (shards []kgo.ResponseShard, failures error) {
 		shards = client.RequestSharded(ctx, req)
 		for _, s := range shards {
 			failures = errors.Join(failures, s.Err)
@@ -210,11 +210,11 @@ func isNodeError(err error) bool {
 // RetryWhileCoordinatorChanges sends req through a RetryingClient, and repeats it while the response says
 // that the coordinator is unavailable, is loading or has moved. codeOf extracts the error code from a
 // response, whose type is R.
-func UntilCoordinated[R kmsg.Response](
+func RetryWhileCoordinatorChanges[R kmsg.Response](
 	ctx context.Context, client *kgo.Client, req kmsg.Request, codeOf func(R) int16,
 ) (R, error) {
 	for {
-		untyped, err := Retrying{client}.Request(ctx, req)
+		untyped, err := RetryingClient{client}.Request(ctx, req)
 		resp, _ := untyped.(R)
 		if err != nil || !coordinatorIsChanging(codeOf(resp)) || !sleepBeforeRetry(ctx) {
 			return resp, err
@@ -234,7 +234,7 @@ func SendToCoordinator[R kmsg.Response](
 ) (resp R, _ kgo.BrokerMetadata, _ error) {
 	find := &kmsg.FindCoordinatorRequest{CoordinatorType: GroupCoordinator, CoordinatorKeys: []string{group}}
 	for {
-		found, err := UntilCoordinated(ctx, client, find,
+		found, err := RetryWhileCoordinatorChanges(ctx, client, find,
 			func(r *kmsg.FindCoordinatorResponse) int16 { return firstCoordinator(r).ErrorCode })
 		if err != nil {
 			return resp, kgo.BrokerMetadata{}, err

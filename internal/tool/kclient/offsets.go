@@ -53,8 +53,8 @@ func MatchingPartitions(ctx context.Context, client *kgo.Client, wanted Partitio
 	return parts, nil
 }
 
-// ByLeader groups partitions by their leader's id.
-func ByLeader(parts []OffsetPartition) map[int32][]OffsetPartition {
+// GroupByLeader groups partitions by their leader's id.
+func GroupByLeader(parts []OffsetPartition) map[int32][]OffsetPartition {
 	m := make(map[int32][]OffsetPartition)
 	for _, p := range parts {
 		m[p.leader] = append(m[p.leader], p)
@@ -113,7 +113,7 @@ func ListOffsets(
 			listed[topic][p] = result
 		}
 	}
-	for _, shard := range SendToLeaders(ctx, client, ListOffsetsRequest(parts, at)) {
+	for _, shard := range SendToLeadersOrCoordinators(ctx, client, ListOffsetsRequest(parts, at)) {
 		if shard.Err != nil {
 			for _, t := range shard.Req.(*kmsg.ListOffsetsRequest).Topics {
 				for _, p := range t.Partitions {

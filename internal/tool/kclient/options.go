@@ -22,7 +22,7 @@ import (
 const (
 	minTimeout    = 100 * time.Millisecond
 	minInterval   = 10 * time.Millisecond
-	maxConnTime   = 15 * time.Minute
+	maxTimeout    = 15 * time.Minute
 	minBatchBytes = 512
 	maxFrameBytes = 1 << 30
 )
@@ -39,9 +39,9 @@ func (s *settings) options() []kgo.Opt {
 		kgo.SoftwareNameAndVersion("kalda", cli.KafkaVersion),
 		kgo.MetadataMaxAge(maxAge),
 		kgo.MetadataMinAge(clamp(s.duration("retry.backoff.ms"), minInterval, maxAge)),
-		kgo.ConnIdleTimeout(clamp(s.duration("connections.max.idle.ms"), time.Second, maxConnTime)),
+		kgo.ConnIdleTimeout(clamp(s.duration("connections.max.idle.ms"), time.Second, maxTimeout)),
 		kgo.DialTimeout(s.dialTimeout()),
-		kgo.RequestTimeoutOverhead(clamp(s.duration("request.timeout.ms"), minTimeout, maxConnTime)),
+		kgo.RequestTimeoutOverhead(clamp(s.duration("request.timeout.ms"), minTimeout, maxTimeout)),
 		kgo.RequestRetries(math.MaxInt32),
 		kgo.RetryTimeout(s.callTimeout()),
 		kgo.RetryBackoffFn(s.backoff),

@@ -19,7 +19,7 @@ type Props map[string]string
 
 // LoadProps reads a client's properties file, and resolves its references to config providers.
 func LoadProps(warnings io.Writer, path string) (Props, error) {
-	p, err := ReadProps(warnings, path)
+	p, err := ReadUnresolvedProps(warnings, path)
 	p.resolveReferences(warnings, path+": ")
 	return p, err
 }
@@ -65,7 +65,7 @@ func (p Props) resolveReferences(warnings io.Writer, prefix string) {
 
 // ReadUnresolvedProps reads a properties file without resolving references to config providers. It warns
 // about trailing comments, repeated keys and values that no client accepts, and gives their line numbers.
-func ReadProps(warnings io.Writer, path string) (Props, error) {
+func ReadUnresolvedProps(warnings io.Writer, path string) (Props, error) {
 	data, err := schema.ReadFile(path)
 	if err != nil {
 		return nil, err

@@ -77,7 +77,7 @@ func TestMistakesInSecuritySettingsAreNamedWithoutSecrets(t *testing.T) {
 func TestRevocationFlagsAreRefusedFromEveryVariable(t *testing.T) {
 	for _, variable := range []string{"KAFKA_OPTS", "KAFKA_JVM_PERFORMANCE_OPTS", "JAVA_TOOL_OPTIONS", "_JAVA_OPTIONS"} {
 		set := map[string]string{variable: "-Xmx1g -Dcom.sun.net.ssl.checkRevocation=true"}
-		_, err := Security(&cli.Env{Getenv: func(name string) string { return set[name] }}, Props{"security.protocol": "SSL"})
+		_, err := LoadSecurity(&cli.Env{Getenv: func(name string) string { return set[name] }}, Props{"security.protocol": "SSL"})
 		if !strings.Contains(fmt.Sprint(err), "checkRevocation") {
 			t.Errorf("%s: %v", variable, err)
 		}

@@ -53,7 +53,7 @@ func (p Props) CheckForShareGroup() error {
 type Reader struct {
 	Client *kgo.Client
 	// CommitFailed is set by Close if it could not commit the positions. Close has then printed the cause.
-	Uncommitted bool
+	CommitFailed bool
 
 	env        *cli.Env
 	settings   *settings
@@ -109,8 +109,8 @@ func (r *Reader) AwaitServer() error { return awaitServer(r.env, r.settings, r.C
 // positive. It may return both records and an error. If ctx ends first, it returns no records and no error.
 func (r *Reader) Poll(ctx context.Context, limit int) (records []*kgo.Record, err error) {
 	const timerResolution = 250 * time.Millisecond
-	if most := int(r.settings.number("max.poll.records")); limit <= 0 || limit > most {
-		limit = most
+	if maxRecords := int(r.settings.number("max.poll.records")); limit <= 0 || limit > maxRecords {
+		limit = maxRecords
 	}
 	for len(records) == 0 && err == nil && ctx.Err() == nil {
 		r.commitIfDue()
@@ -204,7 +204,7 @@ func (r *Reader) Close(timeout time.Duration) {
 		// Skip the transaction markers that directly follow the last record, or they would appear as lag.
 		r.Client.PollFetches(nil).EachRecord(r.positions.skipMarker) //nolint:staticcheck // nil: do not wait
 	}
-	r.Uncommitted = !r.commitPositions(ctx)
+	r.CommitFailed = !r.commitPositions(ctx)
 	r.positions.clear()
 	r.Client.AllowRebalance()
 	if member, _ := r.Client.GroupMetadata(); member != "" {

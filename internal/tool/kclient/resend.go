@@ -32,8 +32,8 @@ type rejectedRecord struct {
 // resendIfRecreated wraps a record's callback, so that a record that fails with UNKNOWN_TOPIC_ID is kept for
 // flushLocked to resend. The records of a transaction are not resent. The caller must hold sendMu.
 func (s *Sender) resendIfRecreated(done func(*kgo.Record, error)) func(*kgo.Record, error) {
-	s.sent++
-	number := s.sent
+	s.queuedCount++
+	number := s.queuedCount
 	return func(r *kgo.Record, err error) {
 		if !errors.Is(err, kerr.UnknownTopicID) || s.settings.isSet("transactional.id") {
 			done(r, err)

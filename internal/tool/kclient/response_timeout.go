@@ -19,7 +19,7 @@ type responseTimeoutDialer struct {
 	timeout time.Duration
 	connect func(ctx context.Context, network, addr string) (net.Conn, error)
 	// rotator is the network that connect uses. After a timeout it picks another IP address of the host.
-	rotator *transport.Rotator
+	rotator *transport.AddressRotator
 	// If failFast is set, then once all addresses of a host have timed out, dials to that host fail immediately
 	// until timeout has passed again. A short-lived command would otherwise spend all its time on that node.
 	failFast   bool
@@ -31,25 +31,25 @@ func dialTimeoutError() error {
 	return &net.OpError{Op: "dial", Net: "tcp", Err: os.ErrDeadlineExceeded}
 }
 
-func (l *responseTimeoutDialer) dial(ctx context.Context, network, addr string) (net.Conn, error) {
-	at, ok := l.timedOutAt.Load(addr)
-	if ok && l.failFast && time.Since(at.(time.Time)) < l.timeout && !l.rotator.HasUntried(addr) {
+func (d *responseTimeoutDialer) dial(ctx context.Context, network, addr string) (net.Conn, error) {
+	at, ok := d.timedOutAt.Load(addr)
+	if ok && d.failFast && time.Since(at.(time.Time)) < d.timeout && !d.rotator.HasUntriedAddress(addr) {
 		return nil, dialTimeoutError()
 	}
-	conn, err := l.connect(ctx, network, addr)
+	conn, err := d.connect(ctx, network, addr)
 	if err != nil {
 		if _, ok := errors.AsType[*net.OpError](err); !ok && errors.Is(err, context.DeadlineExceeded) &&
 			ctx.Err() == nil {
 			err = dialTimeoutError() // The TLS handshake was not answered.
 		}
 		if failure, ok := errors.AsType[*net.OpError](err); ok && failure.Timeout() && ctx.Err() == nil {
-			l.timedOutAt.Store(addr, time.Now())
+			d.timedOutAt.Store(addr, time.Now())
 		}
 		return nil, err
 	}
-	c := &firstResponseConn{Conn: conn, onResponse: func() { l.timedOutAt.Delete(addr) }}
-	c.timer = time.AfterFunc(l.timeout, func() {
-		l.timedOutAt.Store(addr, time.Now())
+	c := &firstResponseConn{Conn: conn, onResponse: func() { d.timedOutAt.Delete(addr) }}
+	c.timer = time.AfterFunc(d.timeout, func() {
+		d.timedOutAt.Store(addr, time.Now())
 		c.timedOut.Store(true)
 		// Unlike Close, an expired deadline tells the rotator that the address is unresponsive.
 		_ = conn.SetDeadline(time.Now())

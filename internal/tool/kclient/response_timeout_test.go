@@ -25,7 +25,7 @@ func TestUnansweredTLSHandshakesOfANameWithTwoAddresses(t *testing.T) {
 		network.Hang("a", 1)
 		network.Hang("b", 1)
 		network.SetName("both", "a", "b")
-		rotator := transport.NewRotator(network.Host("client"))
+		rotator := transport.NewAddressRotator(network.Host("client"))
 		security.Network = rotator
 		d := &diagnosingDialer{security: security, timeout: timeout}
 		limit := &responseTimeoutDialer{timeout: timeout, connect: d.dial, rotator: rotator, failFast: true}

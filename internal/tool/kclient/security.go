@@ -23,8 +23,8 @@ import (
 
 // LoadSecurity returns a client's TLS and SASL setup. It reads security.protocol, the ssl. and sasl. keys,
 // and the JAAS file that KAFKA_OPTS names.
-func Security(env *cli.Env, p Props) (*authn.Client, error) {
-	client, err := authn.NewClient(p, jaas.SystemProperties(schema.KafkaFlags(env.Getenv)))
+func LoadSecurity(env *cli.Env, p Props) (*authn.Client, error) {
+	client, err := authn.NewClient(p, jaas.SystemProperties(schema.KafkaJVMFlags(env.Getenv)))
 	if err != nil {
 		return nil, configError("%s", err)
 	}
@@ -37,11 +37,11 @@ func Security(env *cli.Env, p Props) (*authn.Client, error) {
 // securityOptions returns the client options for dialing, TLS and SASL. On a secured connection it first
 // tests the login, because franz-go would retry a wrong password for as long as a consumer runs.
 func securityOptions(env *cli.Env, s *settings, seed string) ([]kgo.Opt, error) {
-	security, err := Security(env, s.values)
+	security, err := LoadSecurity(env, s.values)
 	if err != nil {
 		return nil, err
 	}
-	rotator := transport.NewRotator(security.Network)
+	rotator := transport.NewAddressRotator(security.Network)
 	security.Network = rotator
 	d := &diagnosingDialer{security: security, timeout: s.dialTimeout()}
 	timeoutDialer := &responseTimeoutDialer{

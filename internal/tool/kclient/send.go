@@ -40,7 +40,7 @@ type Sender struct {
 	maxBlock                      time.Duration
 
 	topicFound, compacted bool
-	recordBytes           int64        // see NewSender; 0 if unknown
+	largestRecord         int64        // see NewSender; 0 if unknown
 	batchBytes            atomic.Int64 // the size at which a batch ends
 	// timestampAge is how old the first record's timestamp was when the record was sent. It is added to the
 	// delivery timeout, which franz-go counts from a record's timestamp.
@@ -48,7 +48,7 @@ type Sender struct {
 	manualBatches  bool
 	unflushedBytes int64        // the size of the current manual batch
 	bufferedBytes  atomic.Int64 // the size of the records that have no outcome yet
-	sent           int64        // the number of records queued so far
+	queuedCount    int64        // the number of records queued so far
 	// producerIDDenied is set if the client was refused a producer id. franz-go never asks again, whereas Java's
 	// producer does, so the next Send replaces the client.
 	producerIDDenied atomic.Bool
@@ -63,18 +63,18 @@ type Sender struct {
 // NewSender creates a producer. A caller that knows its largest record in advance passes that record's
 // MaxRecordSize as largestRecord. The Sender then never switches to manual batches, so the Client of a
 // transactional producer is never replaced. Other callers pass 0.
-func NewSender(env *cli.Env, p Props, recordBytes int64, hooks ...kgo.Hook) (*Sender, error) {
+func NewSender(env *cli.Env, p Props, largestRecord int64, hooks ...kgo.Hook) (*Sender, error) {
 	conf, err := loadSettings(env, Producer, p)
 	if err != nil {
 		return nil, err
 	}
 	s := &Sender{
-		env: env, settings: conf, hooks: hooks, recordBytes: recordBytes,
+		env: env, settings: conf, hooks: hooks, largestRecord: largestRecord,
 		maxBlock:        conf.duration("max.block.ms"),
 		maxRequestBytes: conf.number("max.request.size"), bufferMemory: conf.number("buffer.memory"),
 		// With acks=0 a flush does not wait for the broker, so records from a replacement client could overtake
 		// those from the old client. Start with manual batches, so that no switch is needed later.
-		manualBatches: recordBytes == 0 && conf.values["acks"] == "0",
+		manualBatches: largestRecord == 0 && conf.values["acks"] == "0",
 	}
 	s.batchBytes.Store(conf.number("batch.size"))
 	if s.Client, err = s.openClient(); err != nil {
@@ -93,7 +93,7 @@ func (s *Sender) AwaitServer() error { return awaitServer(s.env, s.settings, s.C
 
 // ConnectInBackground dials the bootstrap servers without waiting for them, as Java's producer does, so that
 // the console producer reports a refused connection before the user types the first record.
-func (s *Sender) Connect() {
+func (s *Sender) ConnectInBackground() {
 	seeds := s.Client.SeedBrokers()
 	go func() { _, _, _ = firstToAnswer(s.interrupted, seeds) }() // connectHook reports failures.
 }
@@ -163,7 +163,7 @@ func (s *Sender) prepare(rec *kgo.Record) error {
 			return err
 		}
 		s.loadTopicConfig(rec.Topic)
-		if s.recordBytes == 0 && !rec.Timestamp.IsZero() {
+		if s.largestRecord == 0 && !rec.Timestamp.IsZero() {
 			s.timestampAge = max(time.Since(rec.Timestamp), 0)
 			if err := s.replaceClient(); err != nil {
 				return err
@@ -176,14 +176,14 @@ func (s *Sender) prepare(rec *kgo.Record) error {
 			return err
 		}
 	}
-	bound, batch := MaxRecordSize(rec), s.batchBytes.Load()
+	sizeBound, batch := MaxRecordSize(rec), s.batchBytes.Load()
 	switch {
-	case bound > s.maxRequestBytes:
-		return recordTooLargeError(bound, fmt.Sprintf("%d, which is the value of the max.request.size", s.maxRequestBytes))
-	case bound > s.bufferMemory:
-		return recordTooLargeError(bound, "the total memory buffer you have configured with the buffer.memory")
+	case sizeBound > s.maxRequestBytes:
+		return recordTooLargeError(sizeBound, fmt.Sprintf("%d, which is the value of the max.request.size", s.maxRequestBytes))
+	case sizeBound > s.bufferMemory:
+		return recordTooLargeError(sizeBound, "the total memory buffer you have configured with the buffer.memory")
 	case s.manualBatches:
-	case s.recordBytes == 0 && (bound > batch || batch < minBatchBytes || s.compacted && rec.Key == nil):
+	case s.largestRecord == 0 && (sizeBound > batch || batch < minBatchBytes || s.compacted && rec.Key == nil):
 		s.manualBatches = true
 		if err := s.replaceClient(); err != nil {
 			s.manualBatches = false
@@ -192,11 +192,11 @@ func (s *Sender) prepare(rec *kgo.Record) error {
 	default:
 		return nil
 	}
-	if s.unflushedBytes+bound > batch {
+	if s.unflushedBytes+sizeBound > batch {
 		s.flushLocked()
 		s.unflushedBytes = 0
 	}
-	s.unflushedBytes += bound - batchHeaderBytes
+	s.unflushedBytes += sizeBound - batchHeaderBytes
 	return nil
 }
 

@@ -16,7 +16,7 @@ import (
 // This file opens and replaces the client of a Sender, and gets its metadata.
 
 func (s *Sender) openClient(more ...kgo.Opt) (*kgo.Client, error) {
-	largest := min(s.recordBytes, s.maxRequestBytes)
+	largest := min(s.largestRecord, s.maxRequestBytes)
 	if s.manualBatches {
 		largest = s.maxRequestBytes
 	}

@@ -38,7 +38,7 @@ func resolveSettings(kind Kind, given Props) (*settings, error) {
 	s := &settings{kind: kind, values: Props{}, given: given}
 	for name, value := range given {
 		s.values[name] = strings.TrimSpace(value)
-		if !kind.Reads(name) {
+		if !kind.HasKey(name) {
 			s.ignored = append(s.ignored, name)
 		}
 	}
@@ -72,7 +72,7 @@ func resolveSettings(kind Kind, given Props) (*settings, error) {
 }
 
 // HasKey reports whether name is a configuration key of this kind of client.
-func (k Kind) Reads(name string) bool {
+func (k Kind) HasKey(name string) bool {
 	return name == "bootstrap.servers" || strings.HasPrefix(name, "ssl.") || strings.HasPrefix(name, "sasl.") ||
 		strings.HasPrefix(name, "config.providers.") ||
 		slices.ContainsFunc(keysOf(k), func(known key) bool { return known.name == name })

@@ -42,9 +42,9 @@ func describeACL(a *record.AccessControlEntry) (string, entry) {
 		resources  = "UNKNOWN ANY TOPIC GROUP CLUSTER TRANSACTIONAL_ID DELEGATION_TOKEN USER"
 		operations = "UNKNOWN ANY ALL READ WRITE CREATE DELETE ALTER DESCRIBE CLUSTER_ACTION DESCRIBE_CONFIGS ALTER_CONFIGS IDEMPOTENT_WRITE CREATE_TOKENS DESCRIBE_TOKENS TWO_PHASE_COMMIT"
 	)
-	return a.ID.String(), file(fmt.Sprintf("StandardAcl[resourceType=%s, resourceName=%s, patternType=%s, principal=%s, host=%s, operation=%s, permissionType=%s]", nameOf(a.ResourceType, resources),
-		a.ResourceName, nameOf(a.PatternType, "UNKNOWN ANY MATCH LITERAL PREFIXED"), a.Principal, a.Host,
-		nameOf(a.Operation, operations), nameOf(a.PermissionType, "UNKNOWN ANY DENY ALLOW")))
+	return a.ID.String(), file(fmt.Sprintf("StandardAcl[resourceType=%s, resourceName=%s, patternType=%s, principal=%s, host=%s, operation=%s, permissionType=%s]", enumName(a.ResourceType, resources),
+		a.ResourceName, enumName(a.PatternType, "UNKNOWN ANY MATCH LITERAL PREFIXED"), a.Principal, a.Host,
+		enumName(a.Operation, operations), enumName(a.PermissionType, "UNKNOWN ANY DENY ALLOW")))
 }
 
 func describeToken(t *record.DelegationToken) (string, entry) {
@@ -56,7 +56,7 @@ func formatEndpoints(all []meta.Endpoint) string {
 	var texts []string
 	for _, e := range all {
 		texts = append(texts, fmt.Sprintf("Endpoint(listenerName='%s', securityProtocol=%s, host='%s', port=%d)",
-			e.Name, nameOf(e.Protocol, "PLAINTEXT SSL SASL_PLAINTEXT SASL_SSL"), e.Host, e.Port))
+			e.Name, enumName(e.Protocol, "PLAINTEXT SSL SASL_PLAINTEXT SASL_SSL"), e.Host, e.Port))
 	}
 	slices.Sort(texts)
 	return cli.FormatList(texts)
@@ -75,7 +75,7 @@ func formatFeatureRanges(supported map[string]meta.FeatureRange) string {
 }
 
 // enumName returns the name of a protocol code. names is a space-separated list that starts with code 0.
-func nameOf[T int8 | int16](code T, names string) string {
+func enumName[T int8 | int16](code T, names string) string {
 	if all := strings.Fields(names); code >= 0 && int(code) < len(all) {
 		return all[code]
 	}

@@ -58,7 +58,7 @@ func Run(env *cli.Env, args []string) int {
 		return env.ArgumentError(err.Error())
 	}
 	if err := s.run(env, o.Or("snapshot", ""), o.Rest); err != nil {
-		if !errors.Is(err, cli.ErrHandled) {
+		if !errors.Is(err, cli.ErrAlreadyPrinted) {
 			fmt.Fprintln(env.Err, "Error:", err)
 		}
 		return 1
@@ -77,7 +77,7 @@ func (s *shell) run(env *cli.Env, source string, words []string) error {
 	s.root = buildTree(image)
 	if len(words) > 0 {
 		if !s.execute(words) {
-			return cli.ErrHandled
+			return cli.ErrAlreadyPrinted
 		}
 		return nil
 	}

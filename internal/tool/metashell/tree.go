@@ -155,8 +155,8 @@ func quotasDirectory(image *meta.Image) entry {
 
 func scramDirectory(image *meta.Image) entry {
 	contents := entries{"SCRAM-SHA-256": directory(entries{}), "SCRAM-SHA-512": directory(entries{})}
-	for c := range image.Scrams() {
-		contents.addFile(nameOf(c.Mechanism, "UNKNOWN SCRAM-SHA-256 SCRAM-SHA-512"), c.Name,
+	for c := range image.ScramCredentials() {
+		contents.addFile(enumName(c.Mechanism, "UNKNOWN SCRAM-SHA-256 SCRAM-SHA-512"), c.Name,
 			fmt.Sprintf("ScramCredentialData(salt=%x, storedKey=%x, serverKey=%x, iterations=%d)",
 				c.Salt, c.StoredKey, c.ServerKey, c.Iterations))
 	}

@@ -50,7 +50,7 @@ func Command(env *cli.Env, args []string) int {
 		files: o.Rest, secretFiles: o.All("secret-from"), rollback: o.Or("to", "") == "zookeeper",
 		dryRun: o.Has("dry-run"), controllers: strings.Join(o.All("controllers"), ","),
 		dedicated: o.Has("dedicated"), overrides: o.All("override"), outputDir: o.Or("output-dir", ""),
-		fs: vfs.OS(), network: transport.OS(), jvmFlags: schema.KafkaFlags(env.Getenv), out: env.Out,
+		fs: vfs.OS(), network: transport.OS(), jvmFlags: schema.KafkaJVMFlags(env.Getenv), out: env.Out,
 		onRefused: cli.WarnZooKeeperRefused(env.Err),
 	})
 	if err != nil {

@@ -186,8 +186,8 @@ func (m *migration) lockAll() error {
 	return nil
 }
 
-// planMode adds the steps that rewrite the meta.properties of a node's directories for a mode.
-func (m *migration) planMode(n *node, mode int) {
+// planSetMode adds the steps that rewrite the meta.properties of a node's directories for a mode.
+func (m *migration) planSetMode(n *node, mode int) {
 	for _, d := range n.dirs {
 		if d.mode() == mode || d.mode() == unformatted && mode == zooKeeperMode {
 			continue

@@ -102,7 +102,7 @@ func (m *migration) checkStoredSecurity(n *node, target *config.Server, stored c
 // checkDedicatedControllerSecurity is checkStoredSecurity for a dedicated controller. Its file may be a copy
 // of any broker's file, so the znodes of all brokers are compared. Key store settings are exempt: the
 // controller has its own key store, which grants nobody access.
-func (m *migration) checkCopiedSecurity(n *node, target *config.Server, image *meta.Image) {
+func (m *migration) checkDedicatedControllerSecurity(n *node, target *config.Server, image *meta.Image) {
 	listener, reported := target.ControllerListenerNames[0], map[string]bool{}
 	for _, broker := range m.tree.Children(znode.Brokers.Path()) {
 		stored := config.Dynamic{Broker: image.Config(meta.ConfigBroker, broker)}
@@ -139,8 +139,8 @@ func shadowedKeys(n *node, target *config.Server, stored config.Dynamic) (names 
 		}
 		for _, mechanism := range users {
 			value := func(s config.Scope) string { return effectiveValue(s.OnMechanism(mechanism), k) }
-			isChosen := chosen.OnMechanism(mechanism).Spelling(setting.Key(k.Name)) != k.Name
-			if !isChosen && inEffect.OnMechanism(mechanism).Spelling(setting.Key(k.Name)) == name &&
+			isChosen := chosen.OnMechanism(mechanism).PrefixedKey(setting.Key(k.Name)) != k.Name
+			if !isChosen && inEffect.OnMechanism(mechanism).PrefixedKey(setting.Key(k.Name)) == name &&
 				value(inEffect) != value(inFile) && value(target.OnListener(listener)) == value(inFile) {
 				names = append(names, name)
 			}
@@ -154,7 +154,7 @@ func effectiveValue(s config.Scope, k *config.Key) string {
 	if k.Type == config.Password {
 		return s.StringOf(k)
 	}
-	if value, set := s.DisplayText(s.Spelling(setting.Key(k.Name))); set {
+	if value, set := s.DisplayText(s.PrefixedKey(setting.Key(k.Name))); set {
 		return value
 	}
 	return k.Default

@@ -21,7 +21,7 @@ func (m *migration) planToKRaft(ctx context.Context) error {
 	}
 	isFirstHost := !m.state.Fenced
 	if isFirstHost {
-		if err := m.newState(); err != nil {
+		if err := m.beginConversionState(); err != nil {
 			return err
 		}
 		m.chooseELR()
@@ -33,7 +33,7 @@ func (m *migration) planToKRaft(ctx context.Context) error {
 	}
 	if isFirstHost {
 		m.state.Digest = c.digest
-		m.checkLostStates(c.image)
+		m.checkMissingPartitionStates(c.image)
 	}
 	if err := m.chooseControllers(c.image); err != nil {
 		return err
@@ -54,7 +54,7 @@ func (m *migration) planToKRaft(ctx context.Context) error {
 		if m.state.isBroker(n.id) {
 			m.checkStoredSecurity(n, file.config, stored)
 		} else {
-			m.checkCopiedSecurity(n, file.config, c.image)
+			m.checkDedicatedControllerSecurity(n, file.config, c.image)
 		}
 		m.checkMinISR(n, file.config)
 		if i == 0 {
@@ -71,7 +71,7 @@ func (m *migration) planToKRaft(ctx context.Context) error {
 	return nil
 }
 
-func (m *migration) newState() error {
+func (m *migration) beginConversionState() error {
 	// Apache's zookeeper-security-migration creates this znode without data; a controller never does.
 	if len(m.tree[znode.MigrationPath].Data) > 0 {
 		return errors.New("an online migration has begun (/migration holds its progress); finish it, or revert it and then delete that znode")
@@ -152,7 +152,7 @@ func (m *migration) planNodeToKRaft(n *node, c *convertedMetadata) {
 				log.path(liveFolder))
 		}
 	}
-	m.planMode(n, kraftMode)
+	m.planSetMode(n, kraftMode)
 	if resumes {
 		m.addFileStep(log.restore, "restore the metadata log in %s", log.path(liveFolder))
 	}

@@ -88,7 +88,7 @@ func (m *migration) convertTree() (*convertedMetadata, error) {
 // after a controller has recreated a deleted state znode, and if a partition was reassigned before it had a
 // state. The check must run before ZooKeeper is fenced, while the operator can still start the brokers to
 // repair this.
-func (m *migration) checkLostStates(image *meta.Image) {
+func (m *migration) checkMissingPartitionStates(image *meta.Image) {
 	for t := range image.Topics() {
 		for index := range int32(len(t.Partitions)) {
 			p := t.Partitions[index]
@@ -165,7 +165,7 @@ func summary(image *meta.Image) string {
 		partitions += len(t.Partitions)
 	}
 	return fmt.Sprintf("%d topics, %d partitions, %d quotas, %d ACLs, %d SCRAM credentials and %d tokens",
-		image.TopicCount(), partitions, count(image.Quotas()), count(image.ACLs()), count(image.Scrams()),
+		image.TopicCount(), partitions, count(image.Quotas()), count(image.ACLs()), count(image.ScramCredentials()),
 		count(image.Tokens()))
 }
 

@@ -50,7 +50,7 @@ func (m *migration) planToZooKeeper(ctx context.Context) error {
 		if n.log.live != nil || n.log.unfinished {
 			m.addFileStep(n.log.archive, "back up the metadata log as %s* in %s", archivePrefix, n.log.dir)
 		}
-		m.planMode(n, zooKeeperMode)
+		m.planSetMode(n, zooKeeperMode)
 	}
 	return nil
 }
@@ -118,7 +118,7 @@ func (m *migration) readLog(n *node) (*storage.MetadataLog, error) {
 			return nil, fmt.Errorf("%w. If a majority of the controllers have intact logs, convert those first", err)
 		}
 		if log.Epoch >= m.state.Epoch {
-			m.checkLog(n, log)
+			m.checkRollbackPossible(n, log)
 			return log, nil
 		}
 	}

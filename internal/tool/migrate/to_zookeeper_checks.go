@@ -33,8 +33,8 @@ func (m *migration) mayRunOldRelease() bool {
 	})
 }
 
-// checkLog refuses a cluster that has changed in a way that rules out a rollback.
-func (m *migration) checkLog(n *node, log *storage.MetadataLog) {
+// checkRollbackPossible refuses a cluster that has changed in a way that rules out a rollback.
+func (m *migration) checkRollbackPossible(n *node, log *storage.MetadataLog) {
 	features := maps.Clone(log.Image.Features())
 	if log.DynamicQuorum {
 		features[meta.FeatureKRaft] = 1

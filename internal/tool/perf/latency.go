@@ -198,7 +198,7 @@ func (t *latencyTest) endOffsets(bootstrap string, p kclient.Props) (map[string]
 		return map[string]map[int32]kgo.Offset{t.topic: {0: kgo.NewOffset().At(0)}}, nil
 	}
 	offsets := make(map[int32]kgo.Offset)
-	for leader, led := range kclient.ByLeader(parts) {
+	for leader, led := range kclient.GroupByLeader(parts) {
 		resp, err := kclient.ListOffsetsRequest(led, -1).RequestWith(ctx, client.Broker(int(leader)))
 		if err != nil {
 			return nil, err

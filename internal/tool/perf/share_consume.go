@@ -149,7 +149,7 @@ func (t *shareTest) consume(ctx context.Context, m *shareMember) error {
 		if now := (sample{at: time.Now(), records: m.records, bytes: m.bytes}); t.detailed &&
 			now.at.Sub(reported.at) >= t.interval {
 			t.printMu.Lock()
-			fmt.Fprintf(t.Out, "%s for share consumer %d\n", t.columns(reported, now), m.number)
+			fmt.Fprintf(t.Out, "%s for share consumer %d\n", t.formatRow(reported, now), m.number)
 			t.printMu.Unlock()
 			reported = now
 		}
@@ -166,13 +166,13 @@ func (t *shareTest) report(o *opt.Options, start, end time.Time) error {
 		total.records, total.bytes = total.records+m.records, total.bytes+m.bytes
 		if o.Has("show-consumer-stats") {
 			fmt.Fprintf(t.Out, "Share consumer %d having client id %s consumption metrics- %s\n", m.number, m.clientID,
-				t.columns(sample{at: start}, sample{at: end, records: m.records, bytes: m.bytes}))
+				t.formatRow(sample{at: start}, sample{at: end, records: m.records, bytes: m.bytes}))
 		}
 	}
 	if total.records < t.limit {
 		t.warnOfTimeout(t.Out)
 	}
-	fmt.Fprintln(t.Out, t.columns(sample{at: start}, total))
+	fmt.Fprintln(t.Out, t.formatRow(sample{at: start}, total))
 	if o.Has("print-metrics") {
 		for _, m := range t.members {
 			m.metrics.share = true
@@ -186,7 +186,7 @@ func (t *shareTest) report(o *opt.Options, start, end time.Time) error {
 
 // formatRow formats a line of the table. The megabytes and the number of records are the totals at the sample
 // to, and the rates are calculated between from and to.
-func (t *shareTest) columns(from, to sample) string {
+func (t *shareTest) formatRow(from, to sample) string {
 	ms := to.at.UnixMilli() - from.at.UnixMilli()
 	seconds := float64(max(ms, 1)) / 1000
 	return fmt.Sprintf("%s, %s, %.4f, %.4f, %.4f, %d, %d", t.dateFormat.Format(from.at), t.dateFormat.Format(to.at),

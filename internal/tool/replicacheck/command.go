@@ -72,7 +72,7 @@ func (v *verifier) connect(o *opt.Options) (client *kgo.Client, err error) {
 			return nil, err
 		}
 	}
-	if v.network, err = kclient.Security(v.env, props); err != nil {
+	if v.network, err = kclient.LoadSecurity(v.env, props); err != nil {
 		return nil, err
 	}
 	return kclient.ConnectAdmin(v.env, kclient.BootstrapServers(o), props)

@@ -44,7 +44,7 @@ func (p *partition) compare() (findings []string, diverged bool) {
 			case h.corruption != nil:
 				findings = append(findings, fmt.Sprintf("partition %s: replica %d is damaged at offset %d: %v",
 					p, h.broker, h.lastOffset, h.corruption))
-			case p.compacted && (h.lastOffset != first.lastOffset || h.cleaned || first.cleaned):
+			case p.compacted && (h.lastOffset != first.lastOffset || h.maybeCompacted || first.maybeCompacted):
 				// Such a difference is expected, because each replica compacts on its own schedule.
 			case h.lastOffset != first.lastOffset:
 				return append(findings, fmt.Sprintf(
@@ -63,11 +63,11 @@ func (p *partition) compare() (findings []string, diverged bool) {
 
 // batchSummary describes a replica's first batch that has not been compared yet.
 type batchSummary struct {
-	broker     int32
-	lastOffset int64
-	checksum   uint32
-	cleaned    bool // compaction may have rewritten it
-	corruption error
+	broker         int32
+	lastOffset     int64
+	checksum       uint32
+	maybeCompacted bool // compaction may have rewritten it
+	corruption     error
 }
 
 // nextBatches returns each replica's next committed batch, or nil if one of them has none.
@@ -93,12 +93,12 @@ func (r *replica) nextBatch(from int64) (batchSummary, bool) {
 			}
 			return batchSummary{}, false
 		}
-		h := batchSummary{broker: r.broker, cleaned: true}
+		h := batchSummary{broker: r.broker, maybeCompacted: true}
 		if v := batch.View(entry); batch.IsLegacy(entry) { // formats 0 and 1 start with the last offset
 			h.lastOffset, h.checksum = int64(v.BaseOffset()), binary.BigEndian.Uint32(entry[batch.LogOverhead:])
 		} else {
 			h.lastOffset, h.checksum = int64(v.LastOffset()), v.CRC()
-			h.cleaned = v.Count() <= v.LastOffsetDelta() || v.HasDeleteHorizon()
+			h.maybeCompacted = v.Count() <= v.LastOffsetDelta() || v.HasDeleteHorizon()
 		}
 		if h.lastOffset >= from {
 			h.corruption = batch.VerifyEntry(entry)

@@ -109,11 +109,11 @@ func (p *process) attachToParent() {
 	}
 	signal.Ignore(syscall.SIGHUP) // Apache's scripts start the server with nohup.
 	p.parent = os.NewFile(parentPipe, "parent")
-	p.out = &logFile{path: out, maxSize: maxLogSize, stderr: true}
+	p.out = &logFile{path: out, maxSize: maxLogSize, redirectStderr: true}
 	if log != out {
 		p.out = io.MultiWriter(p.out, &logFile{path: log, maxSize: maxLogSize})
 	}
-	p.errs = p.out
+	p.errOut = p.out
 }
 
 // reportState sends the state of the start to Spawn, if it is still waiting.

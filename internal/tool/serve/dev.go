@@ -26,7 +26,7 @@ const MaxDevNodes = localcluster.MaxNodes
 func Dev(nodes int, overrides []string) int {
 	p := newProcess()
 	if nodes == 1 {
-		return p.runPair(nil, overrides)
+		return p.runKafkaAndZooKeeper(nil, overrides)
 	}
 	c := localcluster.Folder{Dir: "data-cluster"}
 	for i := range nodes {
@@ -38,11 +38,12 @@ func Dev(nodes int, overrides []string) int {
 	return p.runCluster(&c, overrides)
 }
 
-// runPair runs one node and one standalone ZooKeeper server, both with their built-in configuration.
-func (p *process) runPair(zkArgs, overrides []string) int {
+// runKafkaAndZooKeeper runs one node and one standalone ZooKeeper server, both with their built-in
+// configuration.
+func (p *process) runKafkaAndZooKeeper(zkArgs, overrides []string) int {
 	cfg, warnings, err := LoadZooKeeper(zkArgs, p.getenv)
 	if err != nil {
-		fmt.Fprintln(p.errs, err)
+		fmt.Fprintln(p.errOut, err)
 		return 1
 	}
 	log := zooKeeperLog(obs.NewLogs(p.out, slog.LevelInfo), warnings)
@@ -54,7 +55,7 @@ func (p *process) runCluster(c *localcluster.Folder, overrides []string) int {
 	logWarnings(log, ignoredKafkaVariables(os.Environ()))
 	starters, err := p.clusterStarters(c, overrides, log)
 	if err != nil {
-		fmt.Fprintln(p.errs, err)
+		fmt.Fprintln(p.errOut, err)
 		return 1
 	}
 	return p.run(log, starters...)

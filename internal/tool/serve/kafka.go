@@ -26,7 +26,7 @@ func Kafka(file string, overrides []string) int { return newProcess().runKafka(f
 func (p *process) runKafka(file string, overrides []string, others ...starter) int {
 	cfg, warnings, err := loadKafka(file, overrides)
 	if err != nil {
-		fmt.Fprintln(p.errs, err)
+		fmt.Fprintln(p.errOut, err)
 		return 1
 	}
 	logs := obs.NewLogs(p.out, cfg.LogLevel())
@@ -40,7 +40,7 @@ func loadKafka(file string, overrides []string) (*config.Server, config.Warnings
 	if file != "" {
 		return config.Load(file, overrides)
 	}
-	return config.Embedded("data", overrides)
+	return config.BuiltIn("data", overrides)
 }
 
 func (p *process) kafkaStarter(o node.Options) starter {
@@ -53,7 +53,7 @@ func (p *process) kafkaStarter(o node.Options) starter {
 				p.localCluster.kafkaOpened.arriveAndWait(ctx)
 			}
 		}
-		o.Properties = jaas.SystemProperties(schema.KafkaFlags(os.Getenv))
+		o.Properties = jaas.SystemProperties(schema.KafkaJVMFlags(os.Getenv))
 		o.ZooKeeper = p.zooKeeperSource
 		n, err := node.Start(ctx, o)
 		if err != nil {

@@ -28,7 +28,7 @@ func newLocalServers(nodes int) *localServers {
 // expectDisconnects lowers warnings about stopped peers to INFO. It is called before all servers are stopped.
 func (s *localServers) expectDisconnects() {
 	for _, logs := range s.logs {
-		logs.Expect(reportsStoppedPeer)
+		logs.LowerWarningsToInfo(reportsStoppedPeer)
 	}
 }
 

@@ -19,9 +19,9 @@ const (
 // logFile appends to a file and rotates it by size. Several processes may write to the same file, as the
 // nodes that are started from one installation do, and logrotate may rename the file.
 type logFile struct {
-	path    string
-	maxSize int64
-	stderr  bool // keep standard error pointed at the current file, for panics
+	path           string
+	maxSize        int64
+	redirectStderr bool // keep standard error pointed at the current file, for panics
 
 	mu   sync.Mutex
 	file *os.File
@@ -67,7 +67,7 @@ func (l *logFile) reopen() error {
 		_ = l.file.Close() // nothing is buffered
 	}
 	l.file = f
-	if l.stderr {
+	if l.redirectStderr {
 		return platform.RedirectOutput(f)
 	}
 	return nil

@@ -49,11 +49,11 @@ func (e *startError) Unwrap() error { return e.cause }
 
 // process is the state of this process while it runs servers.
 type process struct {
-	out, errs io.Writer
-	getenv    func(string) string
-	startTime time.Time
-	banner    string    // printed when all servers have started, after each server's banner
-	parent    io.Writer // in the background, the pipe on which Spawn waits; else nil
+	out, errOut io.Writer
+	getenv      func(string) string
+	startTime   time.Time
+	banner      string    // printed when all servers have started, after each server's banner
+	parent      io.Writer // in the background, the pipe on which Spawn waits; else nil
 
 	localCluster *localServers // nil unless the process holds a whole cluster
 
@@ -62,7 +62,7 @@ type process struct {
 }
 
 func newProcess() *process {
-	p := &process{out: os.Stdout, errs: os.Stderr, getenv: os.Getenv, startTime: time.Now()}
+	p := &process{out: os.Stdout, errOut: os.Stderr, getenv: os.Getenv, startTime: time.Now()}
 	// A write to a closed standard output then fails, instead of killing the process.
 	signal.Ignore(syscall.SIGPIPE)
 	p.attachToParent()
@@ -83,7 +83,7 @@ func (p *process) run(log *slog.Logger, starters ...starter) int {
 	if err != nil {
 		log.Error("the server failed to start", "error", errors.Join(err, stopAll(servers)))
 		if e, ok := errors.AsType[*startError](err); ok {
-			fmt.Fprintln(p.errs, e.advice)
+			fmt.Fprintln(p.errOut, e.advice)
 			return e.code
 		}
 		return 1

@@ -82,7 +82,7 @@ func TestDev_Pair(t *testing.T) {
 		p.getenv = func(name string) string {
 			return map[string]string{"JVMFLAGS": "-Dzookeeper.admin.enableServer=false"}[name]
 		}
-		return p.runPair([]string{"0", "data/zookeeper"},
+		return p.runKafkaAndZooKeeper([]string{"0", "data/zookeeper"},
 			[]string{"listeners=PLAINTEXT://:0,CONTROLLER://127.0.0.1:0", "kalda.http.listener=127.0.0.1:0"})
 	}
 	banner := regexp.MustCompile(`(?s)Kafka listens on \S+ \(all interfaces\).*HTTP listens on 127.0.0.1:[1-9].*` +

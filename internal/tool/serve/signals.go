@@ -12,7 +12,7 @@ import (
 
 // repeatedSignalWindow is how long a repeated signal counts as the same request to stop. timeout(1) and many
 // supervisors signal a process and then its process group, so the process gets the signal twice.
-const repeatGrace = time.Second
+const repeatedSignalWindow = time.Second
 
 // handleSignals treats signals as a JVM does. SIGTERM, SIGINT and SIGHUP cancel the returned context, and
 // SIGQUIT prints all goroutines' stacks without stopping. Unlike in a JVM, a second SIGTERM or SIGINT kills
@@ -31,7 +31,7 @@ func (p *process) handleSignals() (ctx context.Context, release func()) {
 			select {
 			case s := <-stop:
 				cancel(fmt.Errorf("signal: %s", s))
-				time.AfterFunc(repeatGrace, func() { signal.Stop(stop) })
+				time.AfterFunc(repeatedSignalWindow, func() { signal.Stop(stop) })
 			case s := <-hangup:
 				cancel(fmt.Errorf("signal: %s", s))
 			case <-quit:

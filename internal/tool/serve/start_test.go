@@ -13,7 +13,7 @@ import (
 )
 
 func testProcess(out, errs io.Writer) *process {
-	return &process{out: out, errs: errs, getenv: func(string) string { return "" }}
+	return &process{out: out, errOut: errs, getenv: func(string) string { return "" }}
 }
 
 func TestKafka_AdviceNamesTheVoter(t *testing.T) {

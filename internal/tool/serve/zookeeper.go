@@ -34,7 +34,7 @@ func ZooKeeper(args []string) int {
 func (p *process) runZooKeeper(args []string) int {
 	cfg, warnings, err := LoadZooKeeper(args, p.getenv)
 	if err != nil {
-		fmt.Fprintf(p.errs, "Invalid config, exiting abnormally\n%v\n", err)
+		fmt.Fprintf(p.errOut, "Invalid config, exiting abnormally\n%v\n", err)
 		return exitInvalidConfig
 	}
 	if len(args) == 0 {
@@ -50,13 +50,13 @@ func LoadZooKeeper(args []string, getenv func(string) string) (*zoocfg.Config, [
 	if len(args) == 0 {
 		// The folder is not inside ./data, because Apache's broker refuses a log directory with a folder that is
 		// not a partition.
-		return zoocfg.Embedded("data-zookeeper", flags)
+		return zoocfg.BuiltIn("data-zookeeper", flags)
 	}
 	if len(args) > 1 {
 		return zoocfg.FromArgs(args, flags)
 	}
 	cfg, warnings, err := zoocfg.Load(args[0], flags)
-	if script := zoocfg.UnreadScript(args[0], getenv); script != "" {
+	if script := zoocfg.IgnoredFlagsScript(args[0], getenv); script != "" {
 		warnings = append(warnings, script+": the flags in this script are ignored; to apply them, start the server with zkServer and pass this folder as --config")
 	}
 	return cfg, warnings, err

@@ -73,7 +73,7 @@ func loadNodeConfig(env *cli.Env, o *opt.Options, action string) (*config.Server
 	if err != nil {
 		return nil, none, err
 	}
-	raw, err := kclient.ReadProps(io.Discard, path)
+	raw, err := kclient.ReadUnresolvedProps(io.Discard, path)
 	if err != nil {
 		return nil, none, fmt.Errorf("%s", java.Throwable(err, ""))
 	}

@@ -99,7 +99,7 @@ func commands() []command {
 		},
 		{
 			name: "setquota", args: "-n|-b|-N|-B val path",
-			spec:    optionSpec{values: quotaOptions, exclusive: quotaOptions, requiredGroup: quotaOptionsHelp},
+			spec:    optionSpec{values: quotaOptions, exclusive: quotaOptions, missingGroupText: quotaOptionsHelp},
 			minArgs: 2, run: doSetQuota,
 		},
 		{name: "stat", args: "[-w] path", spec: f("w"), minArgs: 2, run: doStat},

@@ -8,10 +8,10 @@ import (
 
 // optionSpec lists the options of a command. Every option is written with one dash, however long its name.
 type optionSpec struct {
-	flags         []string // the options without a value
-	values        []string // the options that take a value
-	exclusive     []string // a group of options of which at most one may be given
-	requiredGroup string   // if set, one of the group is required, and this describes it in the error
+	flags            []string // the options without a value
+	values           []string // the options that take a value
+	exclusive        []string // a group of options of which at most one may be given
+	missingGroupText string   // if set, one of the group is required, and this describes it in the error
 }
 
 func (s *optionSpec) has(name string) bool {
@@ -67,8 +67,8 @@ func (s *optionSpec) parse(words []string) (*parsedArgs, error) {
 	if err := r.checkNoPendingOption(); err != nil {
 		return nil, err
 	}
-	if s.requiredGroup != "" && r.chosen == "" {
-		return nil, &parseError{"MissingOptionException", "Missing required option: " + s.requiredGroup}
+	if s.missingGroupText != "" && r.chosen == "" {
+		return nil, &parseError{"MissingOptionException", "Missing required option: " + s.missingGroupText}
 	}
 	return p, nil
 }

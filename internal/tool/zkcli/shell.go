@@ -101,7 +101,7 @@ func (s *shell) run(w []string) {
 	switch {
 	case errors.Is(err, errUsage):
 		fmt.Fprintln(s.err, findCommand(w[0]).usage())
-	case errors.Is(err, errNotFound):
+	case errors.Is(err, errUnknownCommand):
 		s.exitCode = exitNotFound
 		s.printUsage()
 		fmt.Fprintf(s.err, "Command not found: Command not found %s\n", w[0])
@@ -118,12 +118,12 @@ func (s *shell) reportSecurityCause(err error) {
 	}
 }
 
-var errNotFound = errors.New("command not found")
+var errUnknownCommand = errors.New("command not found")
 
 func (s *shell) dispatch(w []string) error {
 	c := findCommand(w[0])
 	if c == nil {
-		return errNotFound
+		return errUnknownCommand
 	}
 	if c.runLocal != nil {
 		if err := c.runLocal(s, w); err != nil || s.quit {

@@ -296,7 +296,7 @@ func (q *request) authorize() (status int, refusal string) {
 		if !v.Permits(root.ACL(), perm, ids) {
 			return http.StatusForbidden, "Not authorized for the command"
 		}
-		if q.needsCredentials && cert == nil && !v.Grants(root.ACL(), perm, ids) {
+		if q.needsCredentials && cert == nil && !v.PermitsByIdentity(root.ACL(), perm, ids) {
 			return http.StatusForbidden, "Not authorized for the command: this server enforces authentication, so use the superDigest user or an identity that the ACL of / names"
 		}
 	}

@@ -222,7 +222,7 @@ func (a *queryHandler) exceedsWatchLimit(paths ...string) bool {
 	}
 	count, longBytes := w.CountUnwatched(id, paths)
 	maxBytes := max(minWatchedLongPathBytes, int64(limit)*ztree.MaxShortPathLen)
-	return w.CountOf(id)+count > limit || int64(w.LongPathBytesOf(id)+longBytes) > maxBytes
+	return w.WatchedPathCount(id)+count > limit || int64(w.LongPathBytesOf(id)+longBytes) > maxBytes
 }
 
 func (a *queryHandler) addWatch(path string, kind ztree.WatchKind) {

@@ -28,7 +28,7 @@ func TestKerberosIdentities(t *testing.T) {
 		{noHost + noRealm, "kafka/h@R", "kafka"},
 		{noHost + noRealm, "kafka/h@FOREIGN", "kafka/h@FOREIGN"},
 	} {
-		z, _, err := zoocfg.Embedded(t.TempDir(), c[0])
+		z, _, err := zoocfg.BuiltIn(t.TempDir(), c[0])
 		if err != nil {
 			t.Fatal(err)
 		}

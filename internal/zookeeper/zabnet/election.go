@@ -188,8 +188,9 @@ func (m *mailbox) attach(nc *security.PeekConn) *voteConn {
 
 // detach gives up the connection. A vote that it may have swallowed goes out again. The caller holds mu.
 //
-// An unproven connection stays open until its read ends, because only a timeout makes the transport.Rotator
-// leave an address that hangs, and requests for a new connection can come faster than that.
+// An unproven connection stays open until its read ends, because only a timeout makes the
+// transport.AddressRotator leave an address that hangs, and requests for a new connection can come faster
+// than that.
 func (m *mailbox) detach() {
 	if c := m.conn; c != nil {
 		m.conn, m.unsent = nil, m.unsent || c.awaiting

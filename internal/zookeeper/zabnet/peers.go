@@ -69,7 +69,7 @@ type Config struct {
 // Peers is one server's connections to the others.
 type Peers struct {
 	cfg              Config
-	dialer           *transport.Rotator
+	dialer           *transport.AddressRotator
 	quorum, election Port
 	ctx              context.Context
 	cancel           context.CancelFunc
@@ -89,7 +89,7 @@ type Peers struct {
 func New(cfg Config) *Peers {
 	p := &Peers{
 		cfg: cfg, servers: map[int64]zoocfg.Server{}, mailboxes: map[int64]*mailbox{},
-		rebind: make(chan struct{}, 1), dialer: transport.NewRotator(cfg.Network),
+		rebind: make(chan struct{}, 1), dialer: transport.NewAddressRotator(cfg.Network),
 	}
 	p.dialer.IgnoreHangUps = true // A server that does not lead yet closes its learners' connections.
 	p.ctx, p.cancel = context.WithCancel(context.Background())

@@ -116,7 +116,7 @@ func (m *Member) newNode(path string, data []byte) zkclient.Node {
 }
 
 func (m *Member) createParents(ctx context.Context) error {
-	paths := append([]string{"/"}, znode.Parents()...)
+	paths := append([]string{"/"}, znode.BrokerStartupPaths()...)
 	if m.cfg.Node.String(setting.AuthorizerClassName) != "" {
 		paths = append(paths, znode.ACLParents()...)
 	}

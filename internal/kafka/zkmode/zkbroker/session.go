@@ -199,7 +199,7 @@ func (m *Member) reportDirHealth(ctx context.Context, reported string) (string, 
 		problems.WriteString(m.offlineReplicas())
 	}
 	problems.WriteString(m.tieredTopics())
-	if n := m.parts.Broker.LogDirs().OpenedLate(); n > 0 { // The controller may consider them offline.
+	if n := m.parts.Broker.LogDirs().OpenedAfterRetry(); n > 0 { // The controller may consider them offline.
 		fmt.Fprintf(&problems, " opened late:%d", n)
 	}
 	if problems.String() == reported {

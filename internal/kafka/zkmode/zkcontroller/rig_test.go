@@ -55,7 +55,7 @@ func run(t *testing.T, test func(*rig)) {
 		r.config = zkcontroller.Config{
 			Protocol: 28, Listener: "PLAINTEXT", ACL: func(string) []jute.ACL { return worldACL(allPermissions) },
 		}
-		for _, path := range znode.Parents() {
+		for _, path := range znode.BrokerStartupPaths() {
 			r.must(r.zk.EnsurePath(t.Context(), path, worldACL(allPermissions)))
 		}
 		for id := int32(1); id <= 3; id++ {
