@@ -67,33 +67,32 @@ func Storage(env *cli.Env, args []string) int {
 }
 
 // loadNodeConfig loads the properties file of --config for the given sub-command.
-func loadNodeConfig(env *cli.Env, o *opt.Options, action string) (*config.Server, storage.Node, error) {
-	var none storage.Node
+func loadNodeConfig(env *cli.Env, o *opt.Options, action string) (storage.Node, error) {
 	path, err := o.One("config")
 	if err != nil {
-		return nil, none, err
+		return storage.Node{}, err
 	}
 	raw, err := kclient.ReadUnresolvedProps(io.Discard, path)
 	if err != nil {
-		return nil, none, fmt.Errorf("%s", java.Throwable(err, ""))
+		return storage.Node{}, fmt.Errorf("%s", java.Throwable(err, ""))
 	}
 	if strings.TrimSpace(raw["process.roles"]) == "" && action == "format" {
-		return nil, none, fmt.Errorf("The kafka configuration file appears to be for a legacy cluster. Formatting is only supported for clusters in KRaft mode.")
+		return storage.Node{}, fmt.Errorf("The kafka configuration file appears to be for a legacy cluster. Formatting is only supported for clusters in KRaft mode.")
 	}
 	c, warnings, err := config.Load(path, nil)
 	if err != nil {
-		return nil, none, err
+		return storage.Node{}, err
 	}
 	for _, w := range warnings {
 		if strings.Contains(w, "log.dir") { // The node reports the other warnings when it starts.
 			fmt.Fprintln(env.Err, "WARN", w)
 		}
 	}
-	return c, *storage.NodeOf(c), nil
+	return *storage.NodeOf(c), nil
 }
 
 func storageInfo(env *cli.Env, o *opt.Options) int {
-	_, n, err := loadNodeConfig(env, o, "info")
+	n, err := loadNodeConfig(env, o, "info")
 	if err != nil {
 		fmt.Fprintln(env.Err, err)
 		return 1
@@ -105,7 +104,7 @@ func storageInfo(env *cli.Env, o *opt.Options) int {
 }
 
 func storageFormat(env *cli.Env, o *opt.Options) int {
-	_, n, err := loadNodeConfig(env, o, "format")
+	n, err := loadNodeConfig(env, o, "format")
 	if err == nil && o.Count("standalone", "no-initial-controllers", "initial-controllers") > 1 {
 		err = fmt.Errorf("Only one of --standalone, --no-initial-controllers and --initial-controllers can be given.")
 	}
