@@ -86,6 +86,14 @@ func TestRefusals(t *testing.T) {
 			"kafka-topics --list --create" + b,
 			"Command must include exactly one action: --list, --describe, --create, --alter or --delete",
 		},
+		{
+			"kafka-consumer-groups --group g --delete --reset-offsets --to-earliest --all-topics --dry-run" + b,
+			"Command must include exactly one action: --list, --describe, --delete, --reset-offsets, --delete-offsets, --validate-regex",
+		},
+		{
+			"kafka-share-groups --group g --delete --reset-offsets --to-earliest --all-topics --dry-run" + b,
+			"Command must include exactly one action: --list, --describe, --delete, --reset-offsets, --delete-offsets.",
+		},
 		{"kafka-topics --create" + b, `Missing required argument "[topic]"`},
 		{"kafka-topics --list --if-exists" + b, `Option "[if-exists]" can't be used with option "[list]"`},
 		{"kafka-topics --alter --topic a" + b, `Missing required argument "[partitions]"`},

@@ -210,7 +210,7 @@ func checkConsumerOptions(env *cli.Env, o *opt.Options) error {
 	if err := checkDisplayOptions(o); err != nil {
 		return err
 	}
-	if o.Count("list", "describe", "delete", "reset-offsets", "delete-offsets", "validate-regex") == 0 {
+	if o.Count("list", "describe", "delete", "reset-offsets", "delete-offsets", "validate-regex") != 1 {
 		return cli.Usagef(
 			"Command must include exactly one action: --list, --describe, --delete, --reset-offsets, --delete-offsets, --validate-regex")
 	}

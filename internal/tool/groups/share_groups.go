@@ -48,7 +48,7 @@ func checkShareOptions(_ *cli.Env, o *opt.Options) error {
 	if err := checkDisplayOptions(o); err != nil {
 		return err
 	}
-	if o.Count("list", "describe", "delete", "reset-offsets", "delete-offsets") == 0 {
+	if o.Count("list", "describe", "delete", "reset-offsets", "delete-offsets") != 1 {
 		return cli.Usagef(
 			"Command must include exactly one action: --list, --describe, --delete, --reset-offsets, --delete-offsets.")
 	}
