@@ -10,6 +10,7 @@ import (
 	"strings"
 	"time"
 
+	"github.com/kalda/kalda/internal/format/re2"
 	"github.com/kalda/kalda/internal/format/textfile"
 )
 
@@ -46,7 +47,7 @@ func NewSubscription(name string, values map[string]string) *Subscription {
 	s.Metrics = textfile.SplitList(values["metrics"])
 	for _, m := range textfile.SplitList(values["match"]) {
 		selector, pattern, _ := strings.Cut(m, "=")
-		if re, err := regexp.Compile("^(?:" + strings.TrimSpace(pattern) + ")$"); err == nil {
+		if re, err := re2.CompileFullMatch(strings.TrimSpace(pattern)); err == nil {
 			s.match[strings.TrimSpace(selector)] = re
 		}
 	}

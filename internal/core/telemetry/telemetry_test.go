@@ -28,6 +28,7 @@ func TestMatches(t *testing.T) {
 	}{
 		{"", true},
 		{"client_id=app-.*", true},
+		{`client_id=\Qother`, false},
 		{"client_id=app", false}, // the whole of it
 		{"client_software_name=apache-kafka-java, client_software_version=4\\..*", true},
 		{"client_software_name=apache-kafka-java,client_software_version=3\\..*", false},
