@@ -31,24 +31,8 @@ lint: ## the format, the linters of Go, scripts, Java and workflows, and a compi
 fmt: ## format the Go code
 	$(TOOL) golangci-lint fmt
 
-RACE := ./raft ./embed ./recipes ./internal/peer ./internal/quorum ./internal/node/... ./internal/zookeeper/... ./internal/transport/... ./internal/testing/clustertest ./internal/kafka/... ./internal/disk/...
-
-# In Go 1.26, the timers of a synctest bubble share one context of the race detector, which can crash if two
-# threads use it at once (go.dev/issue/78156). So whole clusters on the virtual clock get one processor.
-RACE_CLUSTERS := ./internal/testing/clustertest ./internal/kafka/zkmode/zkbroker ./internal/kafka/zkmode/zkcontroller
-
-# These repeat one sequential case for every byte or file operation, which takes minutes under the race detector.
-RACE_SKIP := TestAnyOperationFailsOnce|TestCrashAfterEveryOperation|TestUnsyncedDamageEndsTheLog|TestFlippedBitCostsOneBatch|TestOneByteFlipped
-
-# These copy megabytes to a full disk for minutes of virtual time. Other FullDisk tests run the same code.
-RACE_CLUSTERS_SKIP := TestFullDisk_(AllFull|CatchUpSays|FollowerDoesNotJoin|FollowerStaysOut|LeaderRestart|NoHandOver)
-
-RACE_TEST := CGO_ENABLED=1 $(GO) test -race -short
-
-race: ## the short tests of the packages with goroutines, under the race detector. It needs a C compiler
-	$(RACE_TEST) -timeout 40m -cpu 1 -skip '^$(RACE_CLUSTERS_SKIP)' $(RACE_CLUSTERS) & clusters=$$!; \
-	$(RACE_TEST) -timeout 20m -skip '^($(RACE_SKIP))$$' $$($(GO) list $(RACE) | grep -vxF "$$($(GO) list $(RACE_CLUSTERS))"); \
-	others=$$?; wait $$clusters && exit $$others
+race: ## the packages with goroutines under the race detector; PART=2/6 or PART=today selects cluster tests. It needs a C compiler
+	tools/race.sh $(PART)
 
 fuzz: ## every fuzz target for T=60s; some of them with PART=2/6, or PART=today as in CI
 	tools/fuzz.sh $(T) $(PART)
