@@ -126,8 +126,10 @@ func (p *peers) call(ctx context.Context, l *link, s *kraft.Send) kraft.Input {
 	if !unsupported && !errors.Is(err, context.Canceled) && !l.failing.Swap(true) {
 		p.cfg.Logger.Warn("cannot reach a member of the quorum; retrying", "error", err)
 	}
-	return kraft.RequestFailed{RequestID: s.RequestID, Unsupported: unsupported,
-	Refused: peer.IsConnRefused(err)}
+	return kraft.RequestFailed{
+		RequestID: s.RequestID, Unsupported: unsupported,
+		Refused: peer.IsConnRefused(err),
+	}
 }
 
 // close abandons all requests and waits for their goroutines.

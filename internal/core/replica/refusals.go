@@ -43,7 +43,7 @@ func WillBeResent(code kerr.Code) bool { return code.Retriable() || code == kerr
 func (r *Refusals) Add(s ProducerStream, sequence int32, nowMs int64) {
 	r.sweep(nowMs)
 	if _, found := r.lowest[s]; r.HasRefusedBatchBefore(s, sequence, nowMs) || !found &&
-	len(r.lowest) >= maxRefusals {
+		len(r.lowest) >= maxRefusals {
 		return
 	}
 	if r.lowest == nil {

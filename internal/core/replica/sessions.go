@@ -80,7 +80,7 @@ func (s *Session) Put(p SessionPartition) {
 			old.highWater = -1 // A follower discards an answer that arrives after its leader epoch has changed.
 		}
 		old.FetchOffset, old.LogStart, old.MaxBytes, old.ExpiredLocally = p.FetchOffset, p.LogStart, p.MaxBytes,
-		p.ExpiredLocally
+			p.ExpiredLocally
 		old.LeaderEpoch, old.LastFetchedEpoch, old.NoSpace = p.LeaderEpoch, p.LastFetchedEpoch, p.NoSpace
 		s.Resume(old)
 		return

@@ -247,7 +247,7 @@ const MaxExpandedACLBytes = 8 << 20
 func (pl *requestPlan) fixupACL(acl []jute.ACL) []jute.ACL {
 	checker := pl.planner.view.aclChecker
 	if pl.expandedACLBytes += checker.expansionSize(acl,
-	pl.req.Auth); pl.expandedACLBytes > MaxExpandedACLBytes {
+		pl.req.Auth); pl.expandedACLBytes > MaxExpandedACLBytes {
 		return nil
 	}
 	return checker.fixup(acl, pl.req.Auth)

@@ -49,7 +49,7 @@ type fetch struct {
 	reread                bool // This is not the first read.
 	timedOut              bool // The request was resumed by its deadline.
 	// Records are copied into the reply while the connection's output is shorter than this.
-	copyEnd               int
+	copyEnd int
 
 	// justAppended is the batch whose append woke this fetch. It is valid only until resume returns.
 	justAppended *partition.FreshBatch

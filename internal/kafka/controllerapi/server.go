@@ -149,7 +149,7 @@ func (s *Server) Handle(req kmsg.Request, from controller.Origin, reply func(kms
 		return
 	}
 	client := s.Authorizer.SessionForOrigin(from, req,
-	authorizer.Needs{Cluster: quorumOperations[kmsg.Key(req.Key())]})
+		authorizer.Needs{Cluster: quorumOperations[kmsg.Key(req.Key())]})
 	ready := client.Ready()
 	switch code := client.CheckCluster(); {
 	case code == kerr.None:

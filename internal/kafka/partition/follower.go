@@ -144,7 +144,8 @@ func (p *Partition) discardIfUnverifiable(leaderStart batch.Offset) error {
 // keeps its last epoch, which reveals a later unclean election. The caller holds mu.
 func (p *Partition) discardAll(leaderStart batch.Offset) error {
 	log, end := p.Log(), p.LEO()
-	if err := log.RetryIfDiskFull(func() error { return log.RollWithoutSnapshot(p.env.Now().UnixMilli()) }); err != nil {
+	roll := func() error { return log.RollWithoutSnapshot(p.env.Now().UnixMilli()) }
+	if err := log.RetryIfDiskFull(roll); err != nil {
 		// Retention can then delete the committed segments, which frees an inode for the next attempt.
 		return errors.Join(p.reportIfError("roll", err), p.raiseLogStart(leaderStart))
 	}

@@ -75,7 +75,7 @@ func (x *examination) findLeaders(
 	for _, v := range voters {
 		// An address in this node's metadata log may belong to a controller of another cluster by now.
 		if addr := x.voterAddr(&v); !slices.Contains(x.controllerAddrs(), addr) &&
-		x.isControllerOfThisCluster(ctx, addr) {
+			x.isControllerOfThisCluster(ctx, addr) {
 			candidates = append(candidates, addr)
 		}
 	}
