@@ -53,7 +53,7 @@ func TestRefusalsNameTheCause(t *testing.T) {
 		standalone + "DigestAuthenticationProvider.digestAlg=CRC":   `"CRC" is not MD5`,
 		pair + "server.3=c:1:2":                                     "there is no server.1 line",
 		pair + "server.one=a:1:2":                                   `"one" is not a number`,
-		pair + "server.1=a:1:2;2182":                                "differs from 0.0.0.0:2182",
+		pair + "server.1=a:1:2;2182":                                "differs from the client address 0.0.0.0:2182",
 		pair + "server.1=a:1:2\ngroup.1=1":                          "server 2 is in 0 groups",
 		pair + "server.1=a:1:2\nquorum.auth.serverRequireSasl=true": "needs quorum.auth.learnerRequireSasl",
 		standalone + "authProvider.1=com.example.Ldap":              "authProvider.1: Kalda cannot load the Java class com.example.Ldap",

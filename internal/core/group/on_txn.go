@@ -11,7 +11,7 @@ import (
 type Txn struct {
 	ProducerID    int64
 	ProducerEpoch int16
-	Guard         uint64 // the replica.Guard that the transaction's first batch on the partition needs
+	Guard         uint64 // a replica.Guard: KIP-890's verification guard, needed to open the transaction
 	Marker        bool   // the record is the marker that ends the transaction
 	Version       int8   // transaction.version, for a marker
 }

@@ -43,8 +43,9 @@ func (m *streamsMember) hasRevoked(owned streams.Assignment) bool {
 }
 
 // planRevocation divides a member's tasks into those that it keeps and those that it must revoke. If an
-// active task is to become a standby, the member gets the standby at once and must revoke the active role. If
-// a standby or warm-up task is to change its role, it is kept as it is until assignReleasedTasks replaces it.
+// active task is to become a standby, the member must revoke the active role. It gets the standby at once,
+// unless another member of its process still holds the task. If a standby or warm-up task is to change its
+// role, it is kept as it is until assignReleasedTasks replaces it.
 func (s *streamsGroup) planRevocation(m *streamsMember) (kept, revoking streams.Assignment) {
 	for _, r := range m.assigned {
 		next, wanted := s.target[m.id].Find(r.Task)
@@ -59,8 +60,8 @@ func (s *streamsGroup) planRevocation(m *streamsMember) (kept, revoking streams.
 	return streams.NewAssignment(kept), revoking
 }
 
-// assignReleasedTasks gives m those tasks of its target that no other member has yet to revoke. New active
-// tasks get m's epoch as their assignment epoch.
+// assignReleasedTasks gives m the tasks of its target, except those that another member must revoke first.
+// New active tasks get m's epoch as their assignment epoch.
 func (s *streamsGroup) assignReleasedTasks(m *streamsMember) {
 	var assigned streams.Assignment
 	assignedIn := map[streams.Task]int32{}

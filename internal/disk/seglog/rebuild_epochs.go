@@ -132,7 +132,7 @@ func walkPastDamage(f vfs.File, fn func(*header)) error {
 // header with a corrected base offset. The file is not changed.
 type baseOffsetCorrector struct {
 	fn      func(*header)
-	end     batch.Offset // the offset after the batches before pending
+	end     batch.Offset // the expected base offset of pending: where the previous batch ended
 	pending header       // waits for its successor; size is 0 if there is none
 }
 

@@ -136,7 +136,8 @@ func loadOffsetMap(fsys vfs.FS, path string) (map[TopicPartition]batch.Offset, e
 }
 
 // Save writes back BrokerEpoch, RecoveryPoints and StartOffsets, after the caller has corrected them and
-// before the directory is opened. A log without a recovery point is verified from its start.
+// before the directory is opened. To have a log verified from its start, the caller deletes its entry in
+// RecoveryPoints.
 func (s *Survey) Save(fsys vfs.FS) error {
 	// The clean shutdown marker is written first. Until it has the corrected BrokerEpoch, the old checkpoints
 	// may be the only evidence that records were lost.

@@ -1,14 +1,16 @@
 // Package zklog manages ZooKeeper's data directory: the transaction logs, the snapshots and the small files
-// beside them. It writes the formats of Apache ZooKeeper 3.9 byte for byte, and also reads those of 3.4 to
-// 3.8.
+// beside them. It writes snapshots and log records in the formats of Apache ZooKeeper 3.9 byte for byte, and
+// also reads those of 3.4 to 3.8.
 //
 //	<dataDir>/myid, initialize, version-2/snapshot.<zxid>[.gz|.snappy], acceptedEpoch, currentEpoch
 //	<dataLogDir>/version-2/log.<zxid>
 //
-// A log file consists of a 16-byte file header, the records, and preallocated zeros. A record is an Adler-32
-// checksum, a length, a transaction and the end mark 'B'. The zeros are written in advance, so that syncing a
-// small append does not change the file's metadata. This package treats a transaction as bytes: the
-// TxnHeader, the body and the optional digest, exactly as the leader proposed them.
+// A log file consists of a 16-byte file header, the records, and preallocated zeros. Kalda also writes a sync
+// marker into the zeros, which records how far the file was synced and which Apache's servers ignore
+// (append.go). A record is an Adler-32 checksum, a length, a transaction and the end mark 'B'. The zeros are
+// written in advance, so that syncing a small append does not change the file's metadata. This package treats
+// a transaction as bytes: the TxnHeader, the body and the optional digest, exactly as the leader proposed
+// them.
 //
 // A transaction that was synced is either read back or reported as lost. A torn tail, which was never synced,
 // is truncated. Any other unreadable record prevents the start, with an error that names the file and the

@@ -91,7 +91,8 @@ func (s *Store) repair(found *inspection) (err error) {
 	return s.removeTempSnapshots()
 }
 
-// saveTornTail copies a torn tail, which is at most one batch, to a new file, and returns its path.
+// saveTornTail copies a torn tail to a new file, and returns its path. The tail is read into memory whole,
+// because it holds at most the records of one write (a Batch).
 func (s *Store) saveTornTail(point truncationPoint) (string, error) {
 	w, err := openWindow(s.fs, point.file.path)
 	if err != nil {

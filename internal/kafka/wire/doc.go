@@ -28,8 +28,9 @@
 //
 // The requests and replies of all connections draw on one memory budget. It is divided into fixed parts,
 // called shares, so that one kind of traffic cannot starve another. (They have nothing to do with Kafka's
-// share groups.) When a share is full, a connection that needs it either continues in a slower way or waits
-// in the share's queue, and is not read while it waits. An idle connection holds no buffer.
+// share groups.) If a share that only adds speed is full, such as that for large read buffers, a connection
+// continues without the memory. If any other share is full, a connection that needs it waits in the share's
+// queue, and is not read while it waits. An idle connection holds no buffer.
 //
 // budget.go defines the shares and explains why waiting for them cannot deadlock. admission.go decides which
 // share a request uses. deadline.go closes connections that hold memory without making progress.

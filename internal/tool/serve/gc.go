@@ -8,7 +8,8 @@ import (
 )
 
 // heapSlack is how much a small heap may grow between two garbage collections. With the default GOGC, a small
-// heap under load would be collected many times a second. The heap of an idle server does not grow.
+// heap under load would be collected many times a second. The slack costs an idle server no memory, because
+// its heap does not grow.
 const heapSlack = 64 << 20
 
 // tuneGC adjusts GOGC after each collection, so that a small heap can grow by up to about heapSlack before
