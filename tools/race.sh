@@ -13,7 +13,7 @@ selected=$(sed -n 's/^func \(Test[A-Za-z0-9_]*\)(.*/\1/p' internal/testing/clust
   sed -n "${BASH_REMATCH[1]}~${BASH_REMATCH[2]}p" | paste -sd'|')
 echo "race: part $part of the cluster tests; to repeat it: make race PART=$part"
 
-race() { CGO_ENABLED=1 go test -race -short -timeout 40m "$@"; }
+race() { CGO_ENABLED=1 go test -race -timeout 40m "$@"; }
 
 # In Go 1.26, the timers of a synctest bubble share one context of the race detector, which can crash if two threads use it at
 # once (go.dev/issue/78156). So whole clusters on the virtual clock get one processor.

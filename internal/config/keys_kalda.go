@@ -40,7 +40,7 @@ var kaldaKeys = []Key{
 		Name: "kalda.console.contents", Type: Str, Default: "none", Valid: "one:none,loopback,all",
 		Doc: "Which clients of the web console may see records and znode data, subject to their ACLs. " +
 			"With loopback, only clients on this machine that address the console as localhost may. " +
-			"That is the default for a server without a configuration file.",
+			"A server without a configuration file defaults to loopback.",
 	},
 	{
 		Name: "kalda.console.enable", Type: Boolean, Default: "true",

@@ -155,7 +155,9 @@ func runSuite(env *launch.Env, s spec) (r result) {
 		if line = strings.TrimSuffix(line, "\n"); err != nil && line == "" {
 			break
 		}
-		if passLine.MatchString(line) && (s.pkg == "" || !packageLine.MatchString(line)) {
+		// A test passes even if the pattern selects none of its subtests, so only those count then.
+		if passLine.MatchString(line) && (s.pkg == "" || !packageLine.MatchString(line)) &&
+			(!strings.Contains(s.testPattern(), "/") || strings.Contains(line, "/")) {
 			r.passed++
 		}
 		switch {

@@ -198,18 +198,21 @@ func choose(names []string, short bool) (chosen []spec, _ error) {
 	return chosen, nil
 }
 
+func (s spec) testPattern() string {
+	if *short {
+		return cmp.Or(s.shortPattern, s.pattern)
+	}
+	return s.pattern
+}
+
 // commandLine returns the command that runs the suite with the flags that the runner was given.
 func (s spec) commandLine() []string {
 	if s.pkg == "" {
 		return []string{"sh", "-c", s.command()}
 	}
-	pattern := s.pattern
-	if *short {
-		pattern = cmp.Or(s.shortPattern, pattern)
-	}
 	args := []string{
 		"go", "test", "-tags=processes", "-vet=off", "-count=1", "-timeout=0", "-v", "./" + s.pkg,
-		"-run=^Test" + pattern + "$", fmt.Sprint("-short=", *short),
+		"-run=^Test" + s.testPattern() + "$", fmt.Sprint("-short=", *short),
 	}
 	flag.Visit(func(f *flag.Flag) {
 		if !slices.Contains([]string{"short", "jobs", "v"}, f.Name) {

@@ -87,7 +87,7 @@ var clientKeys = []schema.Key{
 	},
 	{
 		Name: "jute.maxbuffer.extrasize", Type: schema.Int, Default: schema.Null, Status: schema.Inapplicable,
-		Doc: "In Apache ZooKeeper, the number of bytes by which a record may exceed jute.maxbuffer. Kalda limits a record only by the frame that holds it.",
+		Doc: "In Apache ZooKeeper, the number of bytes by which a record may exceed jute.maxbuffer. Kalda limits a record only by the size limit of the request or packet that contains it.",
 	},
 	{
 		Name: "kalda.maxIdentitiesPerConnection", Type: schema.Int, Default: "1000", Valid: "1..",
@@ -258,7 +258,7 @@ var adminKeys = []schema.Key{
 		Name: "kalda.console.contents", Type: schema.Str, Default: "none", Valid: "one:none,loopback,all",
 		Doc: "Which clients of the web console may see znode data, subject to their ACLs. " +
 			"With loopback, only clients on this machine that address the console as localhost may. " +
-			"That is the default for a server without a configuration file.",
+			"A server without a configuration file defaults to loopback.",
 	},
 	{
 		Name: "kalda.console.enable", Type: schema.Boolean, Default: "true",

@@ -1,6 +1,7 @@
 package ztree
 
 import (
+	"errors"
 	"fmt"
 
 	"github.com/kalda/kalda/internal/format/jute"
@@ -40,7 +41,7 @@ func (l *Loader) Node(path string, d *jute.DataNode) error {
 	n.acl = l.aclFor(d.ACL)
 	if path == "" {
 		if t.root != nil {
-			return fmt.Errorf("znode %q appears twice", path)
+			return errors.New("the root znode appears twice")
 		}
 		t.root = n
 		t.updateTotals(path, n, 1)

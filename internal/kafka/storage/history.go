@@ -138,7 +138,7 @@ func (h *History) save(seen SeenMetadata) bool {
 			h.removeOutdatedCopies()
 			return true
 		}
-		h.Log.Warn("cannot save the position of the newest metadata seen", "path", location.path, "error", err)
+		h.Log.Warn("cannot record the newest metadata offset, which is used to detect a metadata rollback", "path", location.path, "error", err)
 		h.current = (h.current + 1) % len(h.locations)
 	}
 	return false

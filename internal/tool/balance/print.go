@@ -53,7 +53,7 @@ func (p *printer) printPlan(plan *balance.Plan, view *balancer.View, listMoves b
 	}
 	if listMoves && len(plan.Moves) > 0 {
 		table := tabwriter.NewWriter(p.w, 0, 0, 2, ' ', 0)
-		fmt.Fprintln(table, "PARTITION\tFROM\tTO\tCOPIES\tREASON")
+		fmt.Fprintln(table, "PARTITION\tFROM\tTO\tTO-COPY\tREASON")
 		for _, m := range plan.Moves {
 			copies := "-"
 			if n := len(m.Added()); n > 0 {

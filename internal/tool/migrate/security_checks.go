@@ -113,7 +113,7 @@ func (m *migration) checkDedicatedControllerSecurity(n *node, target *config.Ser
 			}
 			reported[name] = true
 			m.refuse("%s: /config/brokers/%s overrides %s, but the listener %s would get this file's value. "+
-				"Set the right one in the file, with the prefix listener.name.%s.",
+				"Set the value that this listener should use in the file, with the prefix listener.name.%s.",
 				n.config.Path, broker, name, listener, strings.ToLower(listener))
 		}
 	}
