@@ -157,7 +157,7 @@ func TestBadInput(t *testing.T) {
 	for name, start := range kinds {
 		ctx, numericKey := deadline(t), map[string]string{"kafka": "num.partitions", "zookeeper": "tickTime"}[name]
 		for want, opt := range map[string]embed.Option{
-			"0 nodes": embed.Nodes(0), "log.dirs cannot be set": embed.Set("log.dirs", "x"),
+			"number of nodes 0": embed.Nodes(0), "log.dirs cannot be set": embed.Set("log.dirs", "x"),
 			numericKey: embed.Set(numericKey, "many"), "embed_test.go": embed.Dir("embed_test.go"),
 		} {
 			_, err := start(ctx, opt)

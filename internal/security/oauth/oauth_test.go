@@ -57,19 +57,19 @@ func TestValidatorRefusesBadTokens(t *testing.T) {
 		return must(jwt.NewWithClaims(method, parsed.Claims).SignedString(key))
 	}
 	for want, token := range map[string]string{
-		"expired":               with("exp", time.Now().Unix()-60),
-		"exp claim is required": with("exp", nil),
-		"not valid yet":         with("nbf", time.Now().Unix()+3000),
-		"invalid audience":      with("aud", "elsewhere"),
-		"aud claim is required": with("aud", nil),
-		"invalid issuer":        with("iss", "elsewhere"),
-		"iss claim is required": with("iss", nil),
-		"no iat":                with("iat", nil),
-		"lacks the claim sub":   with("sub", 7),
-		"none is invalid":       resign(jwt.SigningMethodNone, jwt.UnsafeAllowNoneSignatureType),
-		"HS256 is invalid":      resign(jwt.SigningMethodHS256, []byte(p.KeySet())),
-		"verification error":    strings.Replace(good, strings.Split(good, ".")[1], "e30", 1),
-		"malformed":             "a.b",
+		"expired":                     with("exp", time.Now().Unix()-60),
+		"exp claim is required":       with("exp", nil),
+		"not valid yet":               with("nbf", time.Now().Unix()+3000),
+		"invalid audience":            with("aud", "elsewhere"),
+		"aud claim is required":       with("aud", nil),
+		"invalid issuer":              with("iss", "elsewhere"),
+		"iss claim is required":       with("iss", nil),
+		"no iat":                      with("iat", nil),
+		"lacks the subject claim sub": with("sub", 7),
+		"none is invalid":             resign(jwt.SigningMethodNone, jwt.UnsafeAllowNoneSignatureType),
+		"HS256 is invalid":            resign(jwt.SigningMethodHS256, []byte(p.KeySet())),
+		"verification error":          strings.Replace(good, strings.Split(good, ".")[1], "e30", 1),
+		"malformed":                   "a.b",
 	} {
 		if _, err := v.Validate(token); err == nil || !strings.Contains(err.Error(), want) {
 			t.Errorf("got %v, want %q", err, want)

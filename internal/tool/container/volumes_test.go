@@ -195,7 +195,7 @@ func TestVariablesThatCannotBeHonouredAreNamed(t *testing.T) {
 	for variables, want := range map[string]string{
 		"KAFKA_CLIENT_USERS=a KAFKA_CLIENT_PASSWORDS=hunter2":                                       "KAFKA_CLIENT_PASSWORDS would protect nothing",
 		"KAFKA_CFG_NODE_ID=1 ALLOW_PLAINTEXT_LISTENER=no":                                           "ALLOW_PLAINTEXT_LISTENER",
-		"KAFKA_CFG_NODE_ID=1 KAFKA_NODE_ID=2":                                                       "KAFKA_CFG_NODE_ID and KAFKA_NODE_ID differ",
+		"KAFKA_CFG_NODE_ID=1 KAFKA_NODE_ID=2":                                                       "KAFKA_CFG_NODE_ID and KAFKA_NODE_ID set the same property to values that differ",
 		"KAFKA_NODE_ID_COMMAND=hostname":                                                            "KAFKA_NODE_ID_COMMAND",
 		"KAFKA_CLIENT_PASSWORDS_FILE=hunter2":                                                       "KAFKA_CLIENT_PASSWORDS_FILE",
 		"KAFKA_CFG_ZOOKEEPER_CONNECT=z KAFKA_CFG_LISTENERS=SSL://:1":                                "KAFKA_TLS_TYPE=JKS needs",
