@@ -341,7 +341,7 @@ func (s *Spec) WriteHelp(w io.Writer) {
 	(&Flag{Name: "version", Help: "Display Kafka version."}).writeHelp(w)
 }
 
-func (f *Flag) writeHelp(w io.Writer) {
+func (f Flag) writeHelp(w io.Writer) {
 	left := "--" + f.Name
 	if len(f.Short) > 2 {
 		left += ", --" + f.Short
