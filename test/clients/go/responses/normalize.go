@@ -62,7 +62,7 @@ var (
 	ids     = regexp.MustCompile(`\b[0-9a-f]{8}-[0-9a-f]{4}-[0-9a-f]{4}-[0-9a-f]{4}-[0-9a-f]{12}\b|\b[\w-]{22}\b`)
 	times   = regexp.MustCompile(`-?\b\d{13,}\b`)
 	ports   = regexp.MustCompile(`127\.0\.0\.1:\d+`)
-	folders = regexp.MustCompile(`/[^ ,=]*beside-[a-z]+`)
+	folders = regexp.MustCompile(`/[^ ,=]*/kalda-test-\d+/[a-z]+`)
 )
 
 // normalize returns a server's reply without what must differ, as strings, lists and fields.
