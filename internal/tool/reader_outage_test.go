@@ -2,6 +2,7 @@ package tool
 
 import (
 	"context"
+	"fmt"
 	"io"
 	"os"
 	"slices"
@@ -139,16 +140,67 @@ func TestReader_FollowsAResetThatWasMadeWhileItWasEvicted(t *testing.T) {
 }
 
 func TestReader_FindsTheNewCoordinatorBeforeItsSessionExpires(t *testing.T) {
-	clustertest.Run(t, clustertest.Config{Controllers: 1, Brokers: 2}, func(t *testing.T, c *clustertest.Cluster) {
-		c.CreateTopicOn("__consumer_offsets", []int32{2, 3})
-		c.CreateTopicOn("t", []int32{3})
-		f := groupFixture{c, t, "consumer"}
+	faults := map[string]func(*clustertest.Cluster){
+		"dead":   func(c *clustertest.Cluster) { c.Node(2).Kill() },
+		"silent": func(c *clustertest.Cluster) { c.Net.Isolate(c.Node(2).Host) },
+	}
+	for protocol, properties := range map[string][]string{"classic": {"session.timeout.ms=20000"}, "consumer": nil} {
+		for name, fault := range faults {
+			t.Run(protocol+"/"+name, func(t *testing.T) {
+				clustertest.Run(t, clustertest.Config{Controllers: 1, Brokers: 2}, func(t *testing.T, c *clustertest.Cluster) {
+					c.CreateTopicOn("__consumer_offsets", []int32{2, 3})
+					c.CreateTopicOn("t", []int32{3})
+					c.Produce("t", 0, "a")
+					f := groupFixture{c, t, protocol}
+					r := f.join(append(properties, "auto.offset.reset=earliest")...)
+					f.wantRead(r, "a")
+					fault(c)
+					f.wantRead(r) // After an eviction it would read the uncommitted record again.
+					f.wantRead(r)
+					if r.Close(time.Minute); r.CommitFailed {
+						t.Error("the member was evicted")
+					}
+					c.Net.Heal()
+				})
+			})
+		}
+	}
+}
+
+func TestReader_DoesNotCommitPastARecordThatItHasNotReturned(t *testing.T) {
+	withBothProtocols(t, func(f groupFixture) {
+		f.Node(3).Stop()
 		r := f.join()
 		f.wantRead(r)
-		f.Node(2).Kill()
+		f.Node(3).Start()
 		f.wantRead(r)
-		if r.Close(time.Minute); r.CommitFailed {
-			t.Error("the member was evicted")
+		f.Produce("t", 0, "a")
+		r.Close(time.Minute)
+		r = f.join()
+		defer r.Close(time.Minute)
+		f.wantRead(r, "a")
+	})
+}
+
+func TestReader_CheckLeaders(t *testing.T) {
+	withBothProtocols(t, func(f groupFixture) {
+		r := f.join("default.api.timeout.ms=3000")
+		defer r.Close(time.Minute)
+		f.wantRead(r)
+		want := func(topic, want string) {
+			f.t.Helper()
+			if got := fmt.Sprint(r.CheckLeaders(f.t.Context(), topic)); got != want {
+				f.t.Errorf("%s: got %s, want %s", topic, got, want)
+			}
 		}
+		want("t", "<nil>")
+		want("missing", "<nil>")
+		f.Net.Partition("app", f.Node(3).Host)
+		want("t", "broker 3, which leads partition 0, does not answer")
+		f.Node(3).Stop()
+		want("t", "partition 0 has no leader")
+		f.Net.Isolate("app")
+		want("t", "no broker answers")
+		f.Net.Heal()
 	})
 }

@@ -81,6 +81,9 @@ func consume(in *invocation) (code int, err error) {
 			outcomes, err = nil, writeErr
 		}
 		if c.finishRecords(records, outcomes); errors.Is(readErr, errPollTimeout) {
+			if err := c.reader.CheckLeaders(ctx, in.topic); err != nil && ctx.Err() == nil {
+				return 1, fmt.Errorf("no record arrived within --timeout-ms, but some may be unread: %w", err)
+			}
 			break
 		}
 		if errors.Is(err, syscall.EPIPE) { // as in `kalda consume t | head`

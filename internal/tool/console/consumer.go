@@ -12,7 +12,6 @@ import (
 	"slices"
 	"strconv"
 	"strings"
-	"sync/atomic"
 	"time"
 
 	"github.com/twmb/franz-go/pkg/kgo"
@@ -274,22 +273,13 @@ func startOffset(o *opt.Options) (kgo.Offset, error) {
 // run prints records until --max-messages or --timeout-ms is reached, a signal arrives or an error occurs.
 // After a signal, the exit code is the one that a JVM would have.
 func (c *consoleConsumer) run() (code int, err error) {
-	ctx, cancel := context.WithCancel(context.Background())
-	defer cancel()
 	ignoreBrokenPipes()
 	stop, stopNotify := notifyShutdown()
 	defer stopNotify()
-	var signalCode atomic.Int32
-	go func() {
-		select {
-		case s := <-stop:
-			signalCode.Store(int32(signalExitCode(s)))
-			cancel()
-		case <-ctx.Done():
-		}
-	}()
+	ctx, cancel, signalCode := cancelOnSignal(stop)
+	defer cancel()
 	err = c.printUntilDone(ctx)
-	if code = int(signalCode.Load()); err != nil {
+	if code = signalCode(); err != nil {
 		code = 1
 	}
 	fmt.Fprintf(c.Err, "Processed a total of %d messages\n", c.processed)

@@ -1,11 +1,13 @@
 package console
 
 import (
+	"context"
 	"encoding/json"
 	"io"
 	"os"
 	"os/signal"
 	"sync"
+	"sync/atomic"
 	"syscall"
 	"time"
 )
@@ -49,6 +51,22 @@ func notifyShutdown() (<-chan os.Signal, func()) {
 		signal.Notify(got, syscall.SIGHUP)
 	}
 	return got, func() { signal.Stop(got) }
+}
+
+// cancelOnSignal returns a context that ends when a signal arrives on stop. exitCode returns that signal's
+// exit code, or 0 if none has arrived.
+func cancelOnSignal(stop <-chan os.Signal) (_ context.Context, _ context.CancelFunc, exitCode func() int) {
+	ctx, cancel := context.WithCancel(context.Background())
+	var code atomic.Int32
+	go func() {
+		select {
+		case s := <-stop:
+			code.Store(int32(signalExitCode(s)))
+			cancel()
+		case <-ctx.Done():
+		}
+	}()
+	return ctx, cancel, func() int { return int(code.Load()) }
 }
 
 // ignoreBrokenPipes turns a write to a closed standard output into an error. Otherwise SIGPIPE would kill a

@@ -1,6 +1,7 @@
 package console
 
 import (
+	"context"
 	"fmt"
 	"maps"
 	"os"
@@ -11,6 +12,7 @@ import (
 
 	"github.com/twmb/franz-go/pkg/kgo"
 
+	"github.com/kalda/kalda/internal/clock"
 	"github.com/kalda/kalda/internal/tool/cli"
 	"github.com/kalda/kalda/internal/tool/java"
 	"github.com/kalda/kalda/internal/tool/kclient"
@@ -109,9 +111,10 @@ func (v *verifiableProducer) run(p kclient.Props, stop <-chan os.Signal) (code i
 	v.noAcks = strings.TrimSpace(p["acks"]) == "0"
 	start := time.Now()
 	v.print(newEvent("startup_complete"))
-	if sig := v.sendAll(start, stop); sig != nil {
-		code = signalExitCode(sig)
-	}
+	ctx, cancel, signalCode := cancelOnSignal(stop)
+	defer cancel()
+	context.AfterFunc(ctx, v.Interrupt)
+	v.sendAll(ctx, start)
 	v.Flush()
 	v.print(newEvent("shutdown_complete"))
 	took := max(time.Since(start).Milliseconds(), 1)
@@ -125,7 +128,7 @@ func (v *verifiableProducer) run(p kclient.Props, stop <-chan os.Signal) (code i
 		newEvent("tool_data"), v.sent, v.acked.Load(), v.throughput,
 		javaDouble(1000 * (float64(v.acked.Load()) / float64(took))),
 	})
-	return code, err
+	return signalCode(), nil
 }
 
 // javaDouble is a number that is formatted in JSON as Java formats a double.
@@ -136,17 +139,12 @@ func (r javaDouble) MarshalJSON() ([]byte, error) {
 	return []byte(java.FormatDouble(float64(r), 64)), nil
 }
 
-// sendAll sends the records. It returns the signal that interrupted it, or nil.
-func (v *verifiableProducer) sendAll(start time.Time, stop <-chan os.Signal) os.Signal {
-	for i := int64(0); v.maxMessages < 0 || i < v.maxMessages; i++ {
+// sendAll sends the records, or fewer if ctx ends.
+func (v *verifiableProducer) sendAll(ctx context.Context, start time.Time) {
+	for i := int64(0); ctx.Err() == nil && (v.maxMessages < 0 || i < v.maxMessages); i++ {
 		v.sendOne(i, start)
-		select {
-		case s := <-stop:
-			return s
-		case <-time.After(kclient.ThrottleDelay(start, i, float64(v.throughput))):
-		}
+		clock.Sleep(ctx.Done(), kclient.ThrottleDelay(start, i, float64(v.throughput)))
 	}
-	return nil
 }
 
 // sendOne sends the number i, and prints the outcome once it is known.

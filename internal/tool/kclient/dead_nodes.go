@@ -21,6 +21,9 @@ import (
 // retryDelay is the wait before retrying a request that could not reach its node.
 const retryDelay = 250 * time.Millisecond
 
+// probeTimeout limits a consumer's wait for a request that a healthy broker answers at once.
+const probeTimeout = 3 * time.Second
+
 // sleepBeforeRetry waits for retryDelay. It returns false if ctx has ended or leaves no time for another
 // attempt.
 func sleepBeforeRetry(ctx context.Context) bool {

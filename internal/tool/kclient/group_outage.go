@@ -4,11 +4,12 @@ import (
 	"context"
 	"errors"
 	"net"
-	"sync/atomic"
 	"time"
 
 	"github.com/twmb/franz-go/pkg/kgo"
 	"github.com/twmb/franz-go/pkg/kmsg"
+
+	"github.com/kalda/kalda/internal/clock"
 )
 
 // Java's consumer keeps its partitions and its positions for as long as it cannot reach the coordinator.
@@ -26,14 +27,15 @@ func (s *settings) retryGroupRequestsWithoutLimit() kgo.Opt {
 	})
 }
 
-// dialFailures is a hook that notes failed dials, after which Poll refreshes the metadata. In consumer
-// and share groups, franz-go sends heartbeats to a dead coordinator for as long as its metadata lists it.
-type dialFailures struct{ seen atomic.Bool }
-
-// OnBrokerConnect implements kgo.HookBrokerConnect.
-func (f *dialFailures) OnBrokerConnect(_ kgo.BrokerMetadata, _ time.Duration, _ net.Conn, err error) {
-	if err != nil {
-		f.seen.Store(true)
+// refreshBrokers requests the list of brokers every few seconds until ctx ends. franz-go sends a group's
+// heartbeats to a dead or silent coordinator for as long as that list has it, and by default reads the list
+// only every five minutes. The new coordinator would meanwhile evict the member.
+func (r *Reader) refreshBrokers(ctx context.Context) {
+	const interval = 2 * time.Second
+	for clock.Sleep(ctx.Done(), interval) {
+		attempt, cancel := context.WithTimeout(ctx, probeTimeout)
+		_, _ = BrokerIDs(attempt, r.Client) // The next attempt asks another broker.
+		cancel()
 	}
 }
 

@@ -10,6 +10,8 @@ import (
 
 	"github.com/twmb/franz-go/pkg/kgo"
 	"github.com/twmb/franz-go/pkg/kmsg"
+
+	"github.com/kalda/kalda/internal/clock"
 )
 
 type topicPartition struct {
@@ -17,8 +19,7 @@ type topicPartition struct {
 	partition int32
 }
 
-// unknownOffset is the position in a partition whose leader did not answer when it was assigned, and which
-// has returned no record since.
+// unknownOffset is the position in a partition whose leader has not answered since it was assigned.
 const unknownOffset = -1
 
 // positions holds the next offset to consume in each assigned partition.
@@ -95,20 +96,25 @@ func (p *positions) snapshot() map[string]map[int32]kgo.EpochOffset {
 }
 
 // unknown returns the partitions whose position is unknownOffset.
-func (p *positions) unknown() startOffsets {
+func (p *positions) unknown() TopicPartitions {
 	p.mu.Lock()
 	defer p.mu.Unlock()
-	found := startOffsets{}
+	found := TopicPartitions{}
 	for tp, at := range p.next {
-		if at.Offset != unknownOffset {
-			continue
+		if at.Offset == unknownOffset {
+			found[tp.topic] = append(found[tp.topic], tp.partition)
 		}
-		if found[tp.topic] == nil {
-			found[tp.topic] = map[int32]kgo.Offset{}
-		}
-		found[tp.topic][tp.partition] = kgo.NewOffset()
 	}
 	return found
+}
+
+// setIfUnknown sets a position, unless the partition has returned a record or was revoked in the meantime.
+func (p *positions) setIfUnknown(tp topicPartition, offset int64) {
+	p.mu.Lock()
+	defer p.mu.Unlock()
+	if p.next[tp].Offset == unknownOffset {
+		p.next[tp] = kgo.EpochOffset{Epoch: -1, Offset: offset}
+	}
 }
 
 // startOffsets holds the offsets at which consumption starts, by topic and partition.
@@ -128,10 +134,14 @@ func (r *Reader) initPositions(ctx context.Context, offsets startOffsets) (start
 	policy := r.settings.values["auto.offset.reset"]
 	var starts, ends, resets map[topicPartition]int64
 	if r.autoCommit && policy != "none" {
+		assigned := TopicPartitions{}
+		for topic, partitions := range offsets {
+			assigned[topic] = slices.Collect(maps.Keys(partitions))
+		}
 		var lists sync.WaitGroup
-		lists.Go(func() { starts = r.listOffsets(ctx, offsets, EarliestTimestamp, false) })
-		lists.Go(func() { ends = r.listOffsets(ctx, offsets, LatestTimestamp, false) })
-		resets = r.listResetOffsets(ctx, offsets, policy)
+		lists.Go(func() { starts = r.listOffsets(ctx, assigned, EarliestTimestamp, false) })
+		lists.Go(func() { ends = r.listOffsets(ctx, assigned, LatestTimestamp, false) })
+		resets = r.listResetOffsets(ctx, assigned, policy)
 		lists.Wait()
 	}
 	for topic, partitions := range offsets {
@@ -159,19 +169,27 @@ func (r *Reader) initPositions(ctx context.Context, offsets startOffsets) (start
 	return offsets, nil
 }
 
-// resolveUnknownPositions applies auto.offset.reset again, just before a last commit. Without a commit, the
+// retryUnknownPositions calls resolveUnknownPositions until ctx ends, so that a partition has a position soon
+// after its leader returns, and before the next commit.
+func (r *Reader) retryUnknownPositions(ctx context.Context) {
+	for clock.Sleep(ctx.Done(), retryDelay) {
+		r.resolveUnknownPositions(ctx)
+	}
+}
+
+// resolveUnknownPositions applies auto.offset.reset again. Without a position there is no commit, so the
 // group's next consumer would apply it later, and could skip what is written until then.
 func (r *Reader) resolveUnknownPositions(ctx context.Context) {
 	if unknown := r.positions.unknown(); len(unknown) > 0 {
 		for tp, offset := range r.listResetOffsets(ctx, unknown, r.settings.values["auto.offset.reset"]) {
-			r.positions.set(tp, kgo.EpochOffset{Epoch: -1, Offset: offset})
+			r.positions.setIfUnknown(tp, offset)
 		}
 	}
 }
 
 // listResetOffsets returns the offsets at which policy, a value of auto.offset.reset, would start the
 // partitions.
-func (r *Reader) listResetOffsets(ctx context.Context, partitionsByTopic startOffsets,
+func (r *Reader) listResetOffsets(ctx context.Context, partitionsByTopic TopicPartitions,
 	policy string,
 ) map[topicPartition]int64 {
 	if policy == "earliest" {
@@ -194,16 +212,16 @@ func (r *Reader) listResetOffsets(ctx context.Context, partitionsByTopic startOf
 	return recent
 }
 
-// listOffsets returns the offsets at a timestamp. It omits partitions whose leader does not answer within 3
-// seconds, so that an unresponsive leader does not hold up the other partitions.
+// listOffsets returns the offsets at a timestamp. It omits partitions whose leader does not answer within
+// probeTimeout, so that an unresponsive leader does not hold up the other partitions.
 func (r *Reader) listOffsets(
-	ctx context.Context, partitionsByTopic startOffsets, timestamp int64, readCommitted bool,
+	ctx context.Context, partitionsByTopic TopicPartitions, timestamp int64, readCommitted bool,
 ) map[topicPartition]int64 {
-	ctx, cancel := context.WithTimeout(ctx, 3*time.Second)
+	ctx, cancel := context.WithTimeout(ctx, probeTimeout)
 	defer cancel()
 	var wanted []OffsetPartition
 	for topic, partitions := range partitionsByTopic {
-		for partition := range partitions {
+		for _, partition := range partitions {
 			wanted = append(wanted, OffsetPartition{Topic: topic, Partition: partition})
 		}
 	}

@@ -60,7 +60,6 @@ type Reader struct {
 	sub           Subscription
 	autoCommit    bool
 	positions     positions
-	dialFailures  dialFailures
 	clientReady   chan struct{}      // closed once Client is set; the group's callbacks may start earlier
 	abortRequests context.CancelFunc // fails all of the client's requests
 
@@ -99,9 +98,17 @@ func NewReader(env *cli.Env, p Props, sub Subscription) (*Reader, error) {
 	}
 	ctx, abort := context.WithCancel(context.Background())
 	r.abortRequests = abort
-	opts = append(opts, kgo.WithContext(ctx), kgo.WithHooks(&r.dialFailures), kgo.WithHooks(sub.Hooks...))
-	r.Client, err = newClient(env, s, opts...)
-	return r, err
+	opts = append(opts, kgo.WithContext(ctx), kgo.WithHooks(sub.Hooks...))
+	if r.Client, err = newClient(env, s, opts...); err != nil {
+		return nil, err
+	}
+	if s.groupMember || sub.ShareGroup {
+		go r.refreshBrokers(ctx)
+	}
+	if r.autoCommit {
+		go r.retryUnknownPositions(ctx)
+	}
+	return r, nil
 }
 
 // AwaitServer waits up to default.api.timeout.ms for a bootstrap server to answer.
@@ -115,9 +122,6 @@ func (r *Reader) Poll(ctx context.Context, limit int) (records []*kgo.Record, er
 		limit = maxRecords
 	}
 	for len(records) == 0 && err == nil && ctx.Err() == nil {
-		if r.dialFailures.seen.Swap(false) {
-			r.Client.ForceMetadataRefresh()
-		}
 		r.commitIfDue(ctx)
 		r.Client.AllowRebalance()
 		if err := r.matchTopicsIfDue(ctx); err != nil {
@@ -293,4 +297,37 @@ func (r *Reader) Commit(ctx context.Context, offsets map[string]map[int32]kgo.Ep
 			}
 		})
 	return first
+}
+
+// CheckLeaders returns an error unless every partition of the topic has a leader that answers. It tells a
+// consumer that gets no records whether it could have got any. A topic that does not exist is no error.
+func (r *Reader) CheckLeaders(ctx context.Context, topic string) error {
+	ctx, cancel := context.WithTimeout(ctx, r.settings.callTimeout())
+	defer cancel()
+	nodes := append(r.Client.DiscoveredBrokers(), r.Client.SeedBrokers()...)
+	first, _, err := firstToAnswer(ctx, nodes)
+	if err != nil {
+		return errors.New("no broker answers")
+	}
+	req := &kmsg.MetadataRequest{Topics: []kmsg.MetadataRequestTopic{{Topic: &topic}}}
+	resp, err := req.RequestWith(ctx, nodes[first])
+	if err != nil {
+		return fmt.Errorf("cannot describe the topic: %w", err)
+	}
+	answered := map[int32]bool{}
+	for _, t := range resp.Topics {
+		for _, p := range t.Partitions {
+			if p.Leader < 0 {
+				return fmt.Errorf("partition %d has no leader", p.Partition)
+			}
+			if answered[p.Leader] {
+				continue
+			}
+			if _, err := RequestAPIVersions(ctx, r.Client.Broker(int(p.Leader))); err != nil {
+				return fmt.Errorf("broker %d, which leads partition %d, does not answer", p.Leader, p.Partition)
+			}
+			answered[p.Leader] = true
+		}
+	}
+	return nil
 }
