@@ -78,13 +78,24 @@ func (l *Log) SyncBeforeRemoval(o batch.Offset) error {
 			return err
 		}
 	}
-	l.flushMu.Lock() // This keeps the folder from being renamed meanwhile.
-	err := l.syncFile(segmentName(o) + suffixSnapshot)
-	l.flushMu.Unlock()
-	if err != nil {
+	if err := l.syncSnapshot(o); err != nil {
 		return l.wrapErr("sync producer snapshot", err)
 	}
 	return l.dir.raiseRecoveryPoint(l, o)
+}
+
+// syncSnapshot syncs the producer snapshot at offset o. It fails once any sync of the log has failed, because
+// the kernel may then report success without writing anything.
+func (l *Log) syncSnapshot(o batch.Offset) error {
+	l.flushMu.Lock() // This keeps the folder from being renamed meanwhile.
+	defer l.flushMu.Unlock()
+	err := l.syncFile(segmentName(o) + suffixSnapshot)
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	if l.syncErr != nil {
+		return l.syncErr
+	}
+	return l.failOnSyncError(err)
 }
 
 // syncFile makes a file of the log and its name durable, if it exists.

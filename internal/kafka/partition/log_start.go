@@ -127,8 +127,8 @@ func (p *Partition) expiresLocally(end batch.Offset) bool {
 // reserve. If the reserve is used up, or the log is damaged, the segments are deleted without a durable
 // snapshot, because waiting would never end.
 func (p *Partition) ApplyRetention(nowMs int64) (int, error) {
-	end, attempts := seglog.NoOffset, 0
-	err := p.Log().RetryIfDiskFull(func() (err error) {
+	log, end, attempts := p.Log(), seglog.NoOffset, 0
+	err := log.RetryIfDiskFull(func() (err error) {
 		attempts++
 		if end, err = p.sealExpired(nowMs, (*seglog.Log).Roll); err != nil || end == seglog.NoOffset {
 			return err
@@ -139,7 +139,7 @@ func (p *Partition) ApplyRetention(nowMs int64) (int, error) {
 		}
 		return p.SyncProducerSnapshot(end)
 	})
-	noSnapshot := end != seglog.NoOffset && (vfs.IsFull(err) || errors.Is(err, seglog.ErrCorrupt)) &&
+	noSnapshot := end != seglog.NoOffset && (seglog.LacksSpace(err) || errors.Is(err, seglog.ErrCorrupt)) &&
 		(!p.Log().Tiered() || end <= p.LogStart()) // A transaction that spans both tiers needs the snapshot.
 	switch {
 	case errors.Is(err, seglog.ErrChanged), errors.Is(err, seglog.ErrClosed):
@@ -156,7 +156,8 @@ func (p *Partition) ApplyRetention(nowMs int64) (int, error) {
 	}
 	p.mu.Lock()
 	defer p.mu.Unlock()
-	if p.removed || end > p.retentionBound() {
+	// A log that a move has swapped in meanwhile has none of the snapshots that were synced.
+	if p.removed || p.Log() != log || end > p.retentionBound() {
 		return 0, nil
 	}
 	n, err := p.deleteExpired(end)

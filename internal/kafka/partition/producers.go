@@ -203,7 +203,10 @@ func (p *Partition) SyncProducerSnapshot(o batch.Offset) error {
 	if err != nil {
 		return err
 	}
-	return log.SyncBeforeRemoval(o)
+	if err = log.SyncBeforeRemoval(o); errors.Is(err, seglog.ErrSync) && p.Log() == log {
+		return p.reportIfError("syncing a producer snapshot", err)
+	}
+	return err
 }
 
 // rebuildSnapshot writes the snapshot at offset o. Appends continue while it reads the log. It fails if a
