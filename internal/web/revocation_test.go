@@ -191,3 +191,17 @@ func TestDeletedUser_OnANodeWithAStalledDirectory(t *testing.T) {
 		carol.expect("/topics/t/"+view, `^401`, "payload")
 	}
 }
+
+func TestTheBrokerPageIsRefusedWithOutdatedACLs(t *testing.T) {
+	c := startWithACLs(t, clustertest.Config{Controllers: 1, Brokers: 2})
+	c.CreateTopicOn("secret-topic", []int32{2})
+	acls := kadm.NewACLs().Allow("User:alice").AllowHosts().Topics("secret-topic").Clusters().
+		ResourcePatternType(kadm.ACLPatternLiteral).Operations(kadm.OpDescribe, kadm.OpDescribeConfigs)
+	_, err := c.Admin().CreateACLs(t.Context(), acls)
+	check(t, err)
+	alice := visit(t, c.Node(3)).as("alice", "a")
+	alice.expect("/brokers/2", `^200 .*secret-topic`)
+	c.Net.Partition(c.Node(1).Host, c.Node(3).Host)
+	alice.expect("/topics", `^503`)
+	alice.expect("/brokers/2", `^503`, "secret-topic")
+}

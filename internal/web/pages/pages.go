@@ -89,7 +89,7 @@ func New(cfg Config) http.Handler {
 		mux.Handle("GET /topics/{topic}/tail", c.scan("tail", tailPage))
 		mux.Handle("GET /topics/{topic}/download", c.scan("", download))
 		mux.Handle("GET /brokers", c.healthPage("Brokers", "brokers", brokersPage))
-		mux.Handle("GET /brokers/{broker}", c.healthPage("Brokers", "broker", brokerPage))
+		mux.Handle("GET /brokers/{broker}", c.page("Brokers", "broker", brokerPage))
 		mux.Handle("GET /moves", c.page("Moves", "moves", movesPage))
 		mux.Handle("GET /acls", c.page("ACLs", "acls", aclsPage))
 		mux.Handle("GET /groups", c.page("Groups", "groups", groupsPage))
