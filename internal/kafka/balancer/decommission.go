@@ -109,7 +109,15 @@ func (b *Balancer) checkNoHiddenLogs(ctx context.Context, v *View) error {
 // Decommission cordons and drains the brokers in cfg.Remove, and removes them from the quorum. If unregister
 // is set, it then waits until they are stopped, and unregisters them. Call CheckRemoval first.
 func (b *Balancer) Decommission(ctx context.Context, cfg balance.Config, unregister bool) error {
-	if err := b.cordon(ctx, cfg.Remove); err != nil {
+	cordoned := map[int32]bool{}
+	err := b.repeat(ctx, func() (done bool, err error) {
+		v, err := b.read(ctx)
+		if err == nil {
+			_, err = b.cordon(ctx, v, cfg.Remove, cordoned)
+		}
+		return true, err
+	})
+	if err != nil {
 		return err
 	}
 	for empty := false; !empty; { // Without a cordon, new topics can bring new replicas.
@@ -123,7 +131,7 @@ func (b *Balancer) Decommission(ctx context.Context, cfg balance.Config, unregis
 		if err := b.removeVoters(ctx, cfg.Remove); err != nil {
 			return err
 		}
-		if empty, err = b.finish(ctx, cfg.Remove, unregister); err != nil {
+		if empty, err = b.finish(ctx, cfg.Remove, cordoned, unregister); err != nil {
 			return err
 		}
 	}
@@ -134,36 +142,42 @@ func (v *View) holdsAny(ids []int32) bool {
 	return slices.ContainsFunc(ids, func(id int32) bool { return len(v.Holders(id)) > 0 })
 }
 
-// cordon keeps new replicas off the brokers, where that is possible (KIP-1066). Elsewhere it marks them, so
-// that at least no balancer fills them again.
-func (b *Balancer) cordon(ctx context.Context, ids []int32) error {
+// cordon keeps new replicas off the brokers that answer, where that is possible (KIP-1066). Elsewhere it
+// marks them, so that at least no balancer fills them again. It skips the brokers in attempted, adds the
+// others to it, and reports whether there were any.
+func (b *Balancer) cordon(
+	ctx context.Context, v *View, ids []int32, attempted map[int32]bool,
+) (changed bool, err error) {
 	all := configChange{Name: "cordoned.log.dirs", Op: kmsg.IncrementalAlterConfigOpSet, Value: new("*")}
-	return b.repeat(ctx, func() (done bool, err error) {
-		v, err := b.read(ctx)
+	for _, broker := range v.Brokers {
+		if !slices.Contains(ids, broker.ID) || broker.Drain || broker.Down || attempted[broker.ID] {
+			continue
+		}
+		err = kerr.UnsupportedVersion
+		if v.cordons[broker.ID] {
+			err = b.alterBroker(ctx, broker.ID, all)
+		}
+		if err == nil {
+			b.events.Notice(fmt.Sprintf("Cordoned broker %d.", broker.ID))
+		} else if errors.Is(err, kerr.UnsupportedVersion) || errors.Is(err, kerr.InvalidConfig) {
+			err = b.markDecommissioned(ctx, broker.ID)
+		}
 		if err != nil {
 			return false, err
 		}
-		for _, broker := range v.Brokers {
-			if !slices.Contains(ids, broker.ID) || broker.Drain || broker.Down {
-				continue
-			}
-			err = kerr.UnsupportedVersion
-			if v.cordons[broker.ID] {
-				err = b.alterBroker(ctx, broker.ID, all)
-			}
-			switch {
-			case err == nil:
-				b.events.Notice(fmt.Sprintf("Cordoned broker %d.", broker.ID))
-			case errors.Is(err, kerr.UnsupportedVersion) || errors.Is(err, kerr.InvalidConfig):
-				if err := b.markDecommissioned(ctx, broker.ID); err != nil {
-					return false, err
-				}
-			default:
-				return false, err
-			}
+		attempted[broker.ID], changed = true, true
+	}
+	return changed, nil
+}
+
+// checkCordoned fails if one of the brokers runs, but has been too silent to be cordoned.
+func (v *View) checkCordoned(ids []int32, attempted map[int32]bool) error {
+	for _, broker := range v.Brokers {
+		if slices.Contains(ids, broker.ID) && v.registered[broker.ID] && !broker.Drain && !attempted[broker.ID] {
+			return fmt.Errorf("broker %d is running but does not answer, so it cannot be cordoned", broker.ID)
 		}
-		return true, nil
-	})
+	}
+	return nil
 }
 
 // markDecommissioned only warns if the broker refuses the mark, as a policy for configurations may.
@@ -182,15 +196,25 @@ func (b *Balancer) markDecommissioned(ctx context.Context, id int32) error {
 
 // finish unregisters each broker once it is stopped: a running one would register again. Every unregistration
 // follows a view in which the brokers are empty, and so does the end. empty is false if they are not.
-func (b *Balancer) finish(ctx context.Context, ids []int32, unregister bool) (empty bool, err error) {
+//
+// A broker that was down at the start is cordoned here, or a balancer would fill it after the command's end.
+func (b *Balancer) finish(
+	ctx context.Context, ids []int32, cordoned map[int32]bool, unregister bool,
+) (empty bool, err error) {
 	left, told := slices.Clone(ids), map[int32]bool{}
 	err = b.repeat(ctx, func() (done bool, err error) {
 		v, err := b.read(ctx)
 		if err != nil {
 			return false, err
 		}
+		if changed, err := b.cordon(ctx, v, ids, cordoned); changed || err != nil {
+			return false, err
+		}
 		if empty = !v.holdsAny(ids); !empty || len(left) == 0 {
 			return true, nil
+		}
+		if err := v.checkCordoned(ids, cordoned); err != nil {
+			return false, err
 		}
 		if err := b.checkNoHiddenLogs(ctx, v); err != nil {
 			return false, err
