@@ -95,7 +95,10 @@ type Executor struct {
 	progressAt    time.Time
 }
 
-type brokerState struct{ down, drain bool }
+type brokerState struct {
+	down, drain bool
+	rack        string // set only in Executor.plannedFor, for a broker that is up
+}
 
 // scope is how much an Executor may do at present. A Loop narrows it.
 type scope int
@@ -197,6 +200,13 @@ func (e *Executor) fail(id PartitionID, why string) {
 
 func (s *step) isUp(id NodeID) bool { return s.brokers[id] != nil && !s.brokers[id].Down }
 
+func (s *step) rackIfUp(id NodeID) string {
+	if !s.isUp(id) {
+		return ""
+	}
+	return s.brokers[id].Rack
+}
+
 func (s *step) drains(id NodeID) bool {
 	return slices.Contains(s.cfg.Remove, id) || s.brokers[id] != nil && s.brokers[id].Drain
 }
@@ -250,7 +260,7 @@ func (s *step) waitFor(id NodeID) {
 func (s *step) planIfNeeded() bool {
 	state := map[NodeID]brokerState{}
 	for id := range s.wasUp {
-		state[id] = brokerState{down: !s.isUp(id), drain: s.drains(id)}
+		state[id] = brokerState{down: !s.isUp(id), drain: s.drains(id), rack: s.rackIfUp(id)}
 	}
 	for _, id := range slices.Sorted(maps.Keys(state)) {
 		// A broker that is being drained is not waited for: it may have been stopped for good.
@@ -270,7 +280,10 @@ func (s *step) planIfNeeded() bool {
 	plan := planExcept(s.cluster, s.cfg.Goals, s.cfg.Owner, s.excluded, s.freeing())
 	plan.Moves = slices.DeleteFunc(plan.Moves, func(m Move) bool { return !s.inScope(&m) })
 	s.pending, s.blocked, s.plannedFor, s.outdated = plan.Moves, plan.Blocked, state, false
-	s.progressAt, s.overfull = time.Time{}, nil
+	if len(plan.Moves) > 0 { // They add to the bytes left.
+		s.progressAt = time.Time{}
+	}
+	s.overfull = nil
 	for _, b := range plan.Brokers {
 		if b.Overfull && !b.Drain {
 			s.overfull = append(s.overfull, b.ID)

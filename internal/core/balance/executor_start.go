@@ -101,6 +101,9 @@ func (s *step) stillValid(m *Move, p *Partition, t *traffic) bool {
 		!s.isUp(p.Leader) {
 		return false
 	}
+	if slices.ContainsFunc(m.To, s.changedRack) || slices.ContainsFunc(m.From, s.changedRack) {
+		return false
+	}
 	if p.copyHazard() != "" && len(m.Added()) > 0 && !slices.ContainsFunc(m.From, s.drains) {
 		return false
 	}
@@ -112,6 +115,10 @@ func (s *step) stillValid(m *Move, p *Partition, t *traffic) bool {
 		}
 	}
 	return true
+}
+
+func (s *step) changedRack(id NodeID) bool {
+	return s.isUp(id) && s.brokers[id].Rack != s.plannedFor[id].rack
 }
 
 func (s *step) mayStart(m *Move, p *Partition, t *traffic) bool {

@@ -197,8 +197,11 @@ func (p *part) fits(from, to *broker) bool {
 
 // mayMove checks the rules that every step obeys. to is an open broker.
 func (p *part) mayMove(from, to *broker) bool {
-	return p.isOn(from) && !p.isOn(to) && p.rackGain(from, to) >= 0 && p.fits(from, to) &&
-		(!p.drainOnly || from.Drain || !p.wasOn(from))
+	return p.mayMoveIgnoringRacks(from, to) && p.rackGain(from, to) >= 0
+}
+
+func (p *part) mayMoveIgnoringRacks(from, to *broker) bool {
+	return p.isOn(from) && !p.isOn(to) && p.fits(from, to) && (!p.drainOnly || from.Drain || !p.wasOn(from))
 }
 
 // move replaces one replica. The new one takes its position, and so its preference as leader.

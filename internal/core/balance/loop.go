@@ -64,6 +64,7 @@ type Loop struct {
 	brokers      map[NodeID]brokerState
 	lastChangeAt time.Time
 	retryAt      time.Time
+	replanAt     time.Time
 	reported     map[Blocked]bool
 }
 
@@ -121,6 +122,13 @@ func (l *Loop) Step(now time.Time, view *Cluster) (Actions, LoopStatus) {
 	e := l.executor
 	if e.scope != allowed {
 		e.scope, e.outdated = allowed, true
+	}
+	// A slow move must not keep the plan from following the disks. Pending moves may be halves of exchanges, so
+	// their plan is kept.
+	if len(e.pending) > 0 {
+		l.replanAt = now.Add(l.cfg.Interval)
+	} else if !now.Before(l.replanAt) {
+		l.replanAt, e.outdated = now.Add(l.cfg.Interval), true
 	}
 	if e.awaited() > 0 || l.retryAt.IsZero() {
 		l.retryAt = now.Add(retryInterval)

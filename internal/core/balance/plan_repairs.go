@@ -12,7 +12,7 @@ func (l *layout) destination(p *part, from *broker, minRackGain int) (best *brok
 	var bestGain, bestCount int
 	for _, to := range l.open {
 		gain := p.rackGain(from, to)
-		if gain < minRackGain || !p.mayMove(from, to) {
+		if gain < minRackGain || !p.mayMoveIgnoringRacks(from, to) {
 			continue
 		}
 		count := p.topic.count(to)
@@ -33,16 +33,19 @@ func (l *layout) drain() {
 		}
 	}
 	for _, p := range largestFirst(parts) {
+		spareRacks := 0 // A step may give up a rack that an earlier step of the same move has added.
 		for _, from := range p.origin {
 			if !from.Drain {
 				continue
 			}
-			to := l.destination(p, from, l.neededRackGain(p, from))
+			minRackGain := l.neededRackGain(p, from) - spareRacks
+			to := l.destination(p, from, minRackGain)
 			if to == nil {
-				p.blocked, p.movable = l.whyNoDestination(p, from), false
+				p.blocked, p.movable = l.whyNoDestination(p, from, minRackGain), false
 				p.revert() // The controller would refuse a target that keeps a cordoned broker.
 				break
 			}
+			spareRacks = p.rackGain(from, to) - minRackGain
 			p.move(from, to, Drain)
 		}
 	}
@@ -65,13 +68,13 @@ func (p *part) revert() {
 	}
 }
 
-func (l *layout) whyNoDestination(p *part, from *broker) string {
+func (l *layout) whyNoDestination(p *part, from *broker, minRackGain int) string {
 	why := fmt.Sprintf("too few brokers are running and not cordoned for its %d replicas", len(p.at))
 	for _, to := range l.open {
 		if p.isOn(to) {
 			continue
 		}
-		if p.rackGain(from, to) >= l.neededRackGain(p, from) {
+		if p.rackGain(from, to) >= minRackGain {
 			return l.noRoom()
 		}
 		why = fmt.Sprintf("moving its replica off broker %d in rack %s would leave the partition in fewer racks", from.ID, from.Rack)

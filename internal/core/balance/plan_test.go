@@ -461,3 +461,15 @@ func TestALimitOfAllTheDiskHasNoMargin(t *testing.T) {
 		t.Fatalf("%+v", plan)
 	}
 }
+
+// The partition is in two racks, and can be in two racks afterwards.
+func TestARackWithTwoReplicasCanBeReplaced(t *testing.T) {
+	c := newCluster(6, 0)
+	for i, rack := range []string{"old", "old", "b", "b", "new", "new"} {
+		c.Brokers[i].Rack = rack
+	}
+	c.add("t", 0, 1000, 1, 2, 3)
+	if plan := NewPlan(c, Goals{85, []NodeID{1, 2}}); len(plan.Blocked) > 0 {
+		t.Errorf("%+v", plan.Blocked)
+	}
+}

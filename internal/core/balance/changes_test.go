@@ -1,0 +1,82 @@
+package balance
+
+import (
+	"slices"
+	"testing"
+)
+
+// A destination's disk fills up during the copy. Kalda's broker keeps the directory online and the log listed.
+func TestAMoveToAFullDiskIsGivenUp(t *testing.T) {
+	c := newCluster(3, 0)
+	for i := range c.Brokers {
+		c.Brokers[i].Disks = []Disk{{Capacity: 100_000, Used: 10_000}}
+	}
+	c.add("t", 0, 5000, 3)
+	m := newModel(t, c, 3)
+	m.steps(3)
+	full := m.inFlight()[0].Adding[0]
+	c.Brokers[full-1].Disks[0].Used = 100_000
+	m.speed = func(p *Partition) int64 {
+		if slices.Contains(p.Adding, full) {
+			return 0
+		}
+		return 100
+	}
+	m.finish()
+}
+
+// One copy never catches up, as when its partition grows faster than the throttle allows.
+func TestALoopRelievesADiskWhileAnotherMoveIsSlow(t *testing.T) {
+	for _, slow := range []bool{false, true} {
+		c := newCluster(6, 0)
+		for i := range c.Brokers {
+			c.Brokers[i].Disks = []Disk{{Capacity: 100_000, Used: 10_000}}
+		}
+		c.add("hot", 0, 1000, 6)
+		for i := range 5 {
+			c.add("t", i, 1000, NodeID(i+1))
+		}
+		c.Brokers[5].Drain = true
+		m := newModel(t, c).startLoop()
+		m.speed = func(p *Partition) int64 {
+			if slow && p.ID.Topic == "hot" {
+				return 0
+			}
+			return 100
+		}
+		m.steps(100)
+		c.partition(PartitionID{"t", 4}).Size, c.Brokers[4].Disks[0].Used = 30_000, 99_000
+		m.steps(3600)
+		if len(c.Holders(5)) > 0 && c.Holders(5)[0] == (PartitionID{"t", 4}) {
+			t.Errorf("slow=%v: after an hour broker 5 is still 99%% full and holds t-4: %+v", slow, m.loopStatus)
+		}
+	}
+}
+
+// A broker is restarted with a corrected broker.rack while the moves to it wait for their turn.
+func TestAPendingMoveDoesNotLowerTheRacksAfterARackChange(t *testing.T) {
+	c := newCluster(4, 0)
+	for i, rack := range []string{"a", "b", "b", "b"} {
+		c.Brokers[i].Rack = rack
+	}
+	for i := range 12 {
+		c.add("t", i, 1000, 1, 2)
+	}
+	m := newModel(t, c, 2)
+	m.steps(3)
+	started := len(m.inFlight())
+	m.kill(4)
+	m.steps(5)
+	c.Brokers[3].Rack = "a"
+	m.revive(4)
+	m.finish()
+	lowered := 0
+	for _, p := range c.Partitions {
+		if c.racksOf(p.Replicas) < 2 {
+			lowered++
+		}
+	}
+	if lowered > started {
+		t.Errorf("%d partitions are in one rack; only %d moves had started before the change", lowered, started)
+	}
+}
