@@ -221,3 +221,29 @@ func TestConsumerGroups_ReportATopicsOwnError(t *testing.T) {
 	expectOutput(t, groups+" --delete-offsets --topic a/b --topic gone --topic other:0", "",
 		`other +0 +Successful.*a/b +- +\S+ \S+InvalidTopicException.*gone +- +\S+ \S+UnknownTopicOrPartitionException`)
 }
+
+func (c *streamsCluster) resetApplication(line string) (output string, code int) {
+	line = "kalda streams-application-reset --bootstrap-server " + c.address + " --application-id " + line
+	out, errs, code := runKalda(c.T, "", strings.Fields(line)...)
+	return out + errs, code
+}
+
+func TestStreamsApplicationReset_RefusesAStreamsGroupWithMembers(t *testing.T) {
+	t.Parallel()
+	c := newStreamsCluster(t)
+	before := c.state("live")
+	for _, options := range []string{"", "--input-topics misspelled", "--force", "--dry-run"} {
+		out, code := c.resetApplication("live " + options)
+		if got := c.state("live"); got != before || code != 1 || !strings.Contains(out, "the members [m1]") {
+			t.Errorf("%q: exit %d, left %q of %q\n%s", options, code, got, before, out)
+		}
+	}
+}
+
+func TestStreamsApplicationReset_WorksWithoutStreamsGroups(t *testing.T) {
+	t.Parallel()
+	node := startNode(t, "127.0.0.1:0", "group.coordinator.rebalance.protocols=classic,consumer")
+	server := " --bootstrap-server " + node.Addr("PLAINTEXT").String()
+	expectOutput(t, "topics --create --topic app-s-changelog"+server, "", "Created")
+	expectOutput(t, "streams-application-reset --application-id app"+server, "", `app-s-changelog\].Done`)
+}

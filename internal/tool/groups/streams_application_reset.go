@@ -45,7 +45,7 @@ func streamsResetSpec() *opt.Spec {
 			opt.Value("shift-by", "number", "Shift the current offsets by this number, which may be negative."),
 			opt.Value("config-file", "file", "Deprecated: use --command-config."),
 			opt.Value("command-config", "file", "Properties file for the admin client."),
-			{Name: "force", Help: "Remove the group's members first. Use this if the application is stopped but its members' sessions have not yet timed out."},
+			{Name: "force", Help: "Remove the group's members first, unless it is a streams group. Use this if the application is stopped but its members' sessions have not yet timed out."},
 			{Name: "dry-run", Help: "Show what would be done, but change nothing."},
 		},
 	}
@@ -159,7 +159,7 @@ func (s *streamsReset) ensureNoMembers(ctx context.Context) error {
 		var apiErr *java.APIError
 		switch {
 		case errors.As(err, &apiErr) && apiErr.Code == kerr.GroupIDNotFound.Code:
-			return nil
+			return s.ensureNoStreamsMembers(ctx)
 		case err != nil:
 			return err
 		case len(views[0].members) == 0:
@@ -180,6 +180,29 @@ func (s *streamsReset) ensureNoMembers(ctx context.Context) error {
 			return err
 		}
 	}
+}
+
+// ensureNoStreamsMembers fails if the group is a streams group with members. The requests that describe
+// consumer groups report such a group as not found, and LeaveGroup cannot remove its members.
+func (s *streamsReset) ensureNoStreamsMembers(ctx context.Context) error {
+	v, err := (&streamsRun{s.groupsRun}).describeGroup(ctx, s.group)
+	code := int16(0)
+	if apiErr, ok := errors.AsType[*java.APIError](err); ok {
+		code = apiErr.Code
+	}
+	switch {
+	case code == kerr.GroupIDNotFound.Code, code == kerr.UnsupportedVersion.Code, java.IsUnsupported(err):
+		return nil
+	case err != nil || len(v.Members) == 0:
+		return err
+	}
+	var members []string
+	for i := range v.Members {
+		members = append(members, v.Members[i].MemberID)
+	}
+	return fmt.Errorf("java.lang.IllegalStateException: Streams group '%s' still has the members %s. "+
+		"Stop all instances of the application, and wait until their sessions have timed out. "+
+		"--force cannot remove the members of a streams group.", s.group, javaList(members))
 }
 
 // String formats a member as Apache's admin client does.
