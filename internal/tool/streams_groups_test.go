@@ -247,3 +247,26 @@ func TestStreamsApplicationReset_WorksWithoutStreamsGroups(t *testing.T) {
 	expectOutput(t, "topics --create --topic app-s-changelog"+server, "", "Created")
 	expectOutput(t, "streams-application-reset --application-id app"+server, "", `app-s-changelog\].Done`)
 }
+
+func TestStreamsApplicationReset_KeepsTheTopicsOfAnotherApplication(t *testing.T) {
+	t.Parallel()
+	c := newStreamsCluster(t)
+	c.join("idle-v2", true)
+	// This group cannot own "idle-s-changelog", because a store's name is never empty.
+	c.join("idle-s", false)
+	_, err := c.admin.CreateTopics(t.Context(), 1, 1, nil, "idle-v2-store-changelog") // a store of "idle"
+	c.must(err)
+	const others = "idle-s-r-repartition idle-s-s-changelog idle-v2-r-repartition idle-v2-s-changelog"
+	for _, step := range []struct{ options, prints, state string }{
+		{
+			"--input-topics in", "Keeping the topic idle-v2-store-changelog, because it may belong to",
+			"0:0 1:0 " + others + " idle-v2-store-changelog",
+		},
+		{"--internal-topics idle-v2-store-changelog", "Deleting specified", "0:0 1:0 " + others},
+	} {
+		out, code := c.resetApplication("idle " + step.options)
+		if got := c.state("idle"); got != step.state || code != 0 || !strings.Contains(out, step.prints) {
+			t.Errorf("%s: exit %d, left %q, want %q\n%s", step.options, code, got, step.state, out)
+		}
+	}
+}

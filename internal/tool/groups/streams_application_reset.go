@@ -35,7 +35,7 @@ func streamsResetSpec() *opt.Spec {
 			{Name: "zookeeper", Arity: opt.Optional, Arg: "host:port", Help: "Ignored; accepted for compatibility."},
 			opt.Value("input-topics", "t1,t2", "Comma-separated list of the application's input topics."),
 			opt.Value("intermediate-topics", "t1,t2", "Deprecated: comma-separated list of topics that the application both writes and reads. Their offsets are moved to the end."),
-			opt.Value("internal-topics", "t1,t2", "Comma-separated list of the internal topics to delete (default: all)."),
+			opt.Value("internal-topics", "t1,t2", "Comma-separated list of the internal topics to delete (default: all that cannot be another group's)."),
 			opt.Value("to-offset", "offset", "Reset to this offset."),
 			opt.Value("to-datetime", "datetime", "Reset to the first record at or after this time. Format: YYYY-MM-DDThh:mm:ss.sss."),
 			opt.Value("by-duration", "PnDTnHnMnS", "Reset to the first record that is no older than this duration."),
@@ -95,6 +95,8 @@ type streamsReset struct {
 	group               string
 	topics              []string // all topics in the cluster, except Kafka's internal ones
 	input, intermediate []string // the application both writes and reads intermediate topics
+
+	otherOwners map[string]string // for each topic that must be kept, the group that it may belong to
 }
 
 func resetApplication(env *cli.Env, o *opt.Options) (code int, err error) {
@@ -141,6 +143,9 @@ func (s *streamsReset) run(ctx context.Context) (code int, err error) {
 		return 1, err
 	}
 	s.topics = listed.Names()
+	if s.otherOwners, err = s.findOtherOwners(ctx); err != nil {
+		return 1, err
+	}
 	if s.Has("dry-run") {
 		fmt.Fprintln(s.Out, "----Dry run displays the actions which will be performed when running Streams Reset Tool----")
 	}
@@ -471,18 +476,57 @@ func (s *streamsReset) planIntermediateOffsets(
 // internalTopicSuffix matches the endings of the names that Kafka Streams gives to its internal topics.
 var internalTopicSuffix = sync.OnceValue(func() *regexp.Regexp {
 	return regexp.MustCompile(`-changelog$|-repartition$|-subscription-registration-topic$|` +
-		`-subscription-response-topic$|.+-KTABLE-FK-JOIN-SUBSCRIPTION-(REGISTRATION|RESPONSE)-\d+-topic$`)
+		`-subscription-response-topic$|(^|-)KTABLE-FK-JOIN-SUBSCRIPTION-(REGISTRATION|RESPONSE)-\d+-topic$`)
 })
 
-func (s *streamsReset) deleteInternalTopics(ctx context.Context) error {
-	var inferred []string
+// inferredTopics returns the topics that are named like internal topics of the application.
+func (s *streamsReset) inferredTopics() (inferred []string) {
 	for _, t := range s.topics {
 		isInputOrIntermediate := slices.Contains(s.input, t) || slices.Contains(s.intermediate, t)
 		if !isInputOrIntermediate && strings.HasPrefix(t, s.group+"-") && internalTopicSuffix().MatchString(t) {
 			inferred = append(inferred, t)
 		}
 	}
-	source, toDelete := "inferred", inferred
+	return inferred
+}
+
+// findOtherOwners maps each inferred topic that is also named like an internal topic of a group with a longer
+// id to that group. For example, "app-v2-s-changelog" is the changelog of the store "v2-s" of "app", or of
+// the store "s" of "app-v2". With --internal-topics the user has decided, and the result is empty.
+func (s *streamsReset) findOtherOwners(ctx context.Context) (map[string]string, error) {
+	inferred := s.inferredTopics()
+	if len(inferred) == 0 || s.Has("internal-topics") {
+		return nil, nil
+	}
+	groups, err := allGroups(ctx, s.client)
+	if err != nil {
+		return nil, err
+	}
+	owners := map[string]string{}
+	for _, g := range groups {
+		if !strings.HasPrefix(g.id, s.group+"-") {
+			continue
+		}
+		for _, t := range inferred {
+			if rest, ok := strings.CutPrefix(t, g.id+"-"); ok && internalTopicSuffix().MatchString(rest) {
+				owners[t] = g.id
+			}
+		}
+	}
+	return owners, nil
+}
+
+func (s *streamsReset) deleteInternalTopics(ctx context.Context) error {
+	inferred := s.inferredTopics()
+	source, toDelete := "inferred", []string(nil)
+	for _, t := range inferred {
+		if owner, ok := s.otherOwners[t]; ok {
+			fmt.Fprintf(s.Out, "WARN: Keeping the topic %s, because it may belong to the group '%s'. "+
+				"If it belongs to '%s', delete it with --internal-topics.\n", t, owner, s.group)
+		} else {
+			toDelete = append(toDelete, t)
+		}
+	}
 	if named := listOption(s.Options, "internal-topics"); len(named) > 0 {
 		for _, t := range named {
 			if !slices.Contains(inferred, t) {
