@@ -270,3 +270,53 @@ func TestStreamsApplicationReset_KeepsTheTopicsOfAnotherApplication(t *testing.T
 		}
 	}
 }
+
+func TestShareGroups_ADryRunDeletesNothing(t *testing.T) {
+	t.Parallel()
+	testDryRunsDeleteNothing(t, "share-groups --group s")
+}
+
+func TestConsumerGroups_ADryRunDeletesNothing(t *testing.T) {
+	t.Parallel()
+	testDryRunsDeleteNothing(t, "consumer-groups --group classic")
+}
+
+func testDryRunsDeleteNothing(t *testing.T, tool string) {
+	t.Helper()
+	tool += " --bootstrap-server " + newStreamsCluster(t).address + " "
+	expectOutput(t, tool+"--reset-offsets --topic in --to-offset 2 --execute", "", "NEW-OFFSET")
+	for _, options := range []string{
+		"--delete --dry-run", "--delete-offsets --topic in --dry-run", "--delete --group --dry-run",
+		"--delete -- --dry-run", "--reset-offsets --to-latest --topic in --execute --topic -dry-run",
+	} {
+		out, errs, code := runKalda(t, "", strings.Fields("kalda "+tool+options)...)
+		if reason, _, _ := strings.Cut(errs, "\n"); code != 1 || !strings.Contains(reason, "dry-run") {
+			t.Errorf("%s: exit %d\n%s%s", options, code, out, errs)
+		}
+		expectOutput(t, tool+"--describe --dry-run", "", ` in +0 +2 `)
+	}
+}
+
+func TestStreamsApplicationReset_ADryRunChangesNothing(t *testing.T) {
+	t.Parallel()
+	c := newStreamsCluster(t)
+	_, err := c.admin.CreateTopics(t.Context(), 1, 1, nil, "classic-s-changelog")
+	c.must(err)
+	join := kmsg.NewPtrConsumerGroupHeartbeatRequest()
+	join.Group, join.MemberID, join.RebalanceTimeoutMillis = "classic", "m2", 600000
+	join.SubscribedTopicNames, join.Topics = []string{"in"}, []kmsg.ConsumerGroupHeartbeatRequestTopic{}
+	if resp, err := join.RequestWith(t.Context(), c.client); err != nil || resp.ErrorCode != 0 {
+		t.Fatalf("%v %+v", err, resp)
+	}
+	before := c.state("classic")
+	for _, step := range []struct{ options, prints string }{
+		{"--force --input-topics in --dry-run", "Deleting inferred"},
+		{"--force --input-topics --dry-run", "--dry-run stands where a value is expected"},
+		{"--dry-run", "memberId=m2"},
+	} {
+		out, _ := c.resetApplication("classic " + step.options)
+		if got := c.state("classic"); got != before || !strings.Contains(out, step.prints) {
+			t.Errorf("%s: left %q of %q\n%s", step.options, got, before, out)
+		}
+	}
+}

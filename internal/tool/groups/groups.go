@@ -110,7 +110,7 @@ func runGroupsTool(env *cli.Env, args []string, spec *opt.Spec, check func(*cli.
 		return code
 	}
 	var usageErr *cli.UsageError
-	if err := check(env, o); errors.As(err, &usageErr) {
+	if err := cmp.Or(check(env, o), checkDryRun(o)); errors.As(err, &usageErr) {
 		return env.PrintUsageError(spec, usageErr.Text)
 	} else if err != nil {
 		fmt.Fprintln(env.Err, err)
@@ -194,6 +194,11 @@ func checkDisplayOptions(o *opt.Options) error {
 		return opt.Errorf(unavailable, "state")
 	}
 	return nil
+}
+
+// checkDryRun rejects --dry-run with the actions that change something and have no preview.
+func checkDryRun(o *opt.Options) error {
+	return cli.AsUsageError(o.RejectWith("dry-run", "delete", "delete-offsets"))
 }
 
 // checkDescribe checks that --describe has groups to describe, and at most one of --members, --offsets and

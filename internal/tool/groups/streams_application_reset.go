@@ -180,6 +180,9 @@ func (s *streamsReset) ensureNoMembers(ctx context.Context) error {
 				javaList(members))
 		}
 		fmt.Fprintln(s.Out, "Force deleting all active members in the group: "+s.group)
+		if s.Has("dry-run") {
+			return nil
+		}
 		err = s.removeMembers(ctx, views[0].members)
 		if !errors.As(err, &apiErr) || apiErr.Code != kerr.UnknownMemberID.Code || tries == 3 {
 			return err

@@ -165,7 +165,17 @@ func (s *Spec) Parse(args []string) (*Options, error) {
 		i += used
 		o.order = append(o.order, f.Name)
 	}
+	if s.isDryRunLost(args, o) {
+		return nil, Errorf("--dry-run stands where a value is expected")
+	}
 	return o, nil
+}
+
+// isDryRunLost reports whether --dry-run was read as a value, so that the command would make its changes.
+// That happens in `--input-topics $EMPTY --dry-run`.
+func (s *Spec) isDryRunLost(args []string, o *Options) bool {
+	given := slices.Contains(args, "--dry-run") || slices.Contains(args, "-dry-run")
+	return given && s.findFlag("dry-run") != nil && !o.Has("dry-run")
 }
 
 // Occurrences returns those of the named options that were given, in command-line order. A name appears in
