@@ -7,6 +7,7 @@ import (
 	"slices"
 	"strings"
 
+	"github.com/kalda/kalda/internal/format/javahash"
 	"github.com/kalda/kalda/internal/format/record"
 )
 
@@ -94,10 +95,20 @@ func (l *Layout) largest(topics []string) (n int32) {
 	return n
 }
 
+// inApacheOrder returns the subtopologies in the order in which Apache Kafka visits them: that of a HashMap
+// of their ids, filled in the alphabetical order in which Kafka Streams sends them. Partition counts depend
+// on the order, because a subtopology passes on the counts that are known when it is visited.
+func (t *Topology) inApacheOrder() []record.Subtopology {
+	all := slices.Clone(t.Subtopologies)
+	slices.SortFunc(all, func(a, b record.Subtopology) int { return strings.Compare(a.ID, b.ID) })
+	javahash.SortAsMap(all, func(s record.Subtopology) string { return s.ID })
+	return all
+}
+
 // sizeRepartitionTopics gives each repartition topic without a count the largest known count among the inputs
 // of the subtopology that writes it. A missing source counts as one partition, so that it hides no cycle.
 func (l *Layout) sizeRepartitionTopics() error {
-	all := l.topology.Subtopologies
+	all := l.topology.inApacheOrder()
 	for i := range all {
 		for _, topic := range all[i].RepartitionSources {
 			if topic.Partitions > 0 {
@@ -156,8 +167,9 @@ func (l *Layout) findSources() *Status {
 
 // copartition gives the inputs of each join the same number of partitions.
 func (l *Layout) copartition() *Status {
-	for i := range l.topology.Subtopologies {
-		s := &l.topology.Subtopologies[i]
+	all := l.topology.inApacheOrder()
+	for i := range all {
+		s := &all[i]
 		for j := range s.CopartitionGroups {
 			if problem := l.copartitionGroup(s, &s.CopartitionGroups[j]); problem != nil {
 				return problem

@@ -2,6 +2,7 @@ package streams
 
 import (
 	"fmt"
+	"strconv"
 	"strings"
 	"testing"
 
@@ -80,5 +81,29 @@ func TestLayout(t *testing.T) {
 		if got := summary(layoutOf(k.topology, k.existing)); !strings.Contains(got, k.want) {
 			t.Errorf("%s: %s", name, got)
 		}
+	}
+}
+
+// The existing internal topics have the sizes that InternalTopicManager of Apache Kafka 4.4.0 gives them.
+func TestLayoutAcceptsTheTopicsThatApacheCreated(t *testing.T) {
+	// Subtopology 0 repartitions "big". Subtopology 11 joins that with the table "small", and repartitions
+	// the result for subtopology 12. In the order of a HashMap, "11" precedes "0".
+	join := record.CopartitionGroup{Sources: []int16{0}, RepartitionSources: []int16{0}}
+	many := subtopologies{
+		{ID: "0", Sources: []string{"big"}, RepartitionSinks: []string{"r1"}},
+		{
+			ID: "11", Sources: []string{"small"}, RepartitionSources: internal{{Name: "r1"}},
+			RepartitionSinks:  []string{"r2"},
+			CopartitionGroups: []record.CopartitionGroup{join},
+		},
+		{ID: "12", RepartitionSources: internal{{Name: "r2"}}},
+	}
+	existing := counts{"big": 8, "small": 2, "r1": 2, "r2": 2}
+	for i := 1; i <= 10; i++ {
+		id := strconv.Itoa(i)
+		many, existing["t"+id] = append(many, record.Subtopology{ID: id, Sources: []string{"t" + id}}), 1
+	}
+	if l, err := layoutOf(many, existing); err != nil || l.Problem != nil {
+		t.Error(summary(l, err))
 	}
 }

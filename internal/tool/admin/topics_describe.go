@@ -1,12 +1,10 @@
 package admin
 
 import (
-	"cmp"
 	"context"
 	"errors"
 	"fmt"
 	"io"
-	"slices"
 	"sort"
 	"strconv"
 	"strings"
@@ -15,6 +13,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kgo"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
+	"github.com/kalda/kalda/internal/format/javahash"
 	"github.com/kalda/kalda/internal/format/nullable"
 	"github.com/kalda/kalda/internal/tool/cli"
 	"github.com/kalda/kalda/internal/tool/java"
@@ -206,20 +205,7 @@ func addTopicConfigs(ctx context.Context, client *kgo.Client, views []topicView)
 func inJavaHashOrder(
 	configs []kmsg.DescribeConfigsResponseResourceConfig,
 ) []kmsg.DescribeConfigsResponseResourceConfig {
-	size := uint32(16)
-	for len(configs) > int(size*3/4) {
-		size *= 2
-	}
-	bucket := func(name string) uint32 {
-		var h uint32
-		for _, b := range []byte(name) {
-			h = 31*h + uint32(b)
-		}
-		return (h ^ h>>16) & (size - 1)
-	}
-	slices.SortStableFunc(configs, func(a, b kmsg.DescribeConfigsResponseResourceConfig) int {
-		return cmp.Compare(bucket(a.Name), bucket(b.Name))
-	})
+	javahash.SortAsMap(configs, func(c kmsg.DescribeConfigsResponseResourceConfig) string { return c.Name })
 	return configs
 }
 
