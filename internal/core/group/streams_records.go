@@ -143,6 +143,9 @@ func (s *streamsGroup) replayTombstone(k *record.GroupKey) {
 		s.hasGroupRecord = false
 	case record.KindStreamsTopology:
 		s.topology = nil
+	case record.KindStreamsTarget:
+		// If compaction has removed the other tombstones, s is reused for a new group with the same id.
+		s.assignmentMetadata = newStreamsGroup().assignmentMetadata
 	case record.KindStreamsTargetOf:
 		delete(s.target, k.Name)
 	case record.KindStreamsMember:
@@ -151,7 +154,7 @@ func (s *streamsGroup) replayTombstone(k *record.GroupKey) {
 		if m := s.member(k.Name); m != nil {
 			s.swapMember(k.Name, &streamsMember{id: m.id, StreamsMember: m.StreamsMember, state: streamsStable})
 		}
-	default: // The assignment epoch needs no action, because it is dropped with the group.
+	default: // Kind 18 is unused.
 	}
 }
 

@@ -418,3 +418,40 @@ func TestATaskChangesItsRoleWithoutLeavingTheMember(t *testing.T) {
 		t.Errorf("%v", threads[1].assigned)
 	}
 }
+
+// logCompactedDuringLoad returns what a load reads if the log is compacted after it has read n records. All
+// tombstones that are the last record of their key stay, as under HoldDeletes.
+func (a *streamsApp) logCompactedDuringLoad(n int) (read []batch.Record) {
+	last := map[string]int{}
+	for i, r := range a.log {
+		last[string(r.Key)] = i
+	}
+	for i, r := range a.log {
+		if i < n || last[string(r.Key)] == i {
+			read = append(read, r)
+		}
+	}
+	return read
+}
+
+func TestARecreatedStreamsGroupDoesNotInheritTheAssignmentEpoch(t *testing.T) {
+	a := newStreamsApp(t)
+	for i := range 5 {
+		a.settle(&streamThread{id: fmt.Sprint(i), process: "a"})
+		a.send(&StreamsHeartbeat{Group: "g", Member: fmt.Sprint(i), Epoch: -1})
+	}
+	beforeDeletion := len(a.log)
+	a.step(&Delete{Group: "g"})
+	a.core.cfg.Streams.InitialDelay.Default = 3 * time.Second
+	th := &streamThread{id: "new", process: "a"}
+	a.settle(th)
+	a.load(a.logCompactedDuringLoad(beforeDeletion))
+	for range 20 {
+		a.now = a.now.Add(5 * time.Second)
+		a.settle(th)
+	}
+	if d := a.describe(); len(th.owned) != 4 {
+		t.Errorf("%s with %d tasks, group epoch %d, assignment epoch %d",
+			d.State, len(th.owned), d.Epoch, d.AssignmentEpoch)
+	}
+}
