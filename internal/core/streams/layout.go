@@ -1,6 +1,7 @@
 package streams
 
 import (
+	"cmp"
 	"errors"
 	"fmt"
 	"maps"
@@ -167,11 +168,11 @@ func (l *Layout) findSources() *Status {
 
 // copartition gives the inputs of each join the same number of partitions.
 func (l *Layout) copartition() *Status {
-	all := l.topology.inApacheOrder()
+	all, commonCount := l.topology.inApacheOrder(), l.topology.commonFixedCount()
 	for i := range all {
 		s := &all[i]
 		for j := range s.CopartitionGroups {
-			if problem := l.copartitionGroup(s, &s.CopartitionGroups[j]); problem != nil {
+			if problem := l.copartitionGroup(s, &s.CopartitionGroups[j], commonCount); problem != nil {
 				return problem
 			}
 		}
@@ -179,7 +180,23 @@ func (l *Layout) copartition() *Status {
 	return nil
 }
 
-func (l *Layout) copartitionGroup(s *record.Subtopology, g *record.CopartitionGroup) *Status {
+// commonFixedCount returns the number of partitions of the repartition topics whose count the application
+// has fixed. It returns 0 if there are none, or if their counts differ.
+func (t *Topology) commonFixedCount() (n int32) {
+	for i := range t.Subtopologies {
+		for _, topic := range t.Subtopologies[i].RepartitionSources {
+			if n > 0 && topic.Partitions > 0 && topic.Partitions != n {
+				return 0
+			}
+			n = max(n, topic.Partitions)
+		}
+	}
+	return n
+}
+
+func (l *Layout) copartitionGroup(
+	s *record.Subtopology, g *record.CopartitionGroup, commonFixedCount int32,
+) *Status {
 	var sources, fixed, flexible []string
 	for _, i := range g.Sources {
 		sources = append(sources, s.Sources[i])
@@ -205,7 +222,8 @@ func (l *Layout) copartitionGroup(s *record.Subtopology, g *record.CopartitionGr
 			strings.Join(counts, ", "))
 	}
 	if n == 0 {
-		n = l.largest(flexible)
+		// As in Apache Kafka, fixed counts decide even if their topics are not inputs of this join.
+		n = cmp.Or(commonFixedCount, l.largest(flexible))
 	}
 	for _, topic := range fixed {
 		if l.partitions(topic) != n {

@@ -107,3 +107,21 @@ func TestLayoutAcceptsTheTopicsThatApacheCreated(t *testing.T) {
 		t.Error(summary(l, err))
 	}
 }
+
+func TestAJoinOfRepartitionTopicsFollowsFixedCountsElsewhere(t *testing.T) {
+	// Apache Kafka 4.4.0 gives the first two results, and refuses the third topology.
+	for fixed, want := range map[[2]int32]int32{{0, 0}: 9, {0, 7}: 7, {5, 7}: 9} {
+		l, err := layoutOf(subtopologies{
+			{ID: "0", Sources: []string{"in"}, RepartitionSinks: []string{"a", "b", "f", "g"}},
+			{
+				ID: "1", RepartitionSources: internal{{Name: "a"}, {Name: "b"}},
+				CopartitionGroups: []record.CopartitionGroup{{RepartitionSources: []int16{0, 1}}},
+			},
+			{ID: "2", RepartitionSources: internal{{Name: "f", Partitions: fixed[0]}}},
+			{ID: "3", RepartitionSources: internal{{Name: "g", Partitions: fixed[1]}}},
+		}, counts{"in": 9})
+		if got := summary(l, err); !strings.Contains(got, fmt.Sprintf("a=%d; b=%[1]d;", want)) {
+			t.Errorf("fixed counts %v: %s", fixed, got)
+		}
+	}
+}
