@@ -9,8 +9,8 @@ import (
 	"errors"
 	"slices"
 	"time"
-	"unicode/utf16"
 
+	"github.com/kalda/kalda/internal/format/javahash"
 	"github.com/kalda/kalda/internal/security/tlsinfo"
 )
 
@@ -54,32 +54,17 @@ func findIssuer(c *x509.Certificate, candidates []*x509.Certificate) *x509.Certi
 	return nil
 }
 
-// javaHash is Java's String.hashCode.
-func javaHash(alias string) (h uint32) {
-	for _, unit := range utf16.Encode([]rune(alias)) {
-		h = 31*h + uint32(unit)
-	}
-	return h
-}
-
 // sortAsJava puts the key first that Java's default key manager would use. Which one that is matters, because
 // a certificate is an identity. Java's peers ask for EC keys before others, and among keys of one algorithm
 // the manager takes the first in a HashMap of the aliases.
 func sortAsJava(entries []keyEntry) {
-	buckets := uint32(16)
-	for 4*len(entries) > 3*int(buckets) {
-		buckets *= 2
-	}
-	bucket := func(e *keyEntry) uint32 {
-		h := javaHash(e.alias)
-		return (h ^ h>>16) % buckets
-	}
+	javahash.SortAsMap(entries, func(e keyEntry) string { return e.alias })
 	algorithm := func(e *keyEntry) int {
 		order := []x509.PublicKeyAlgorithm{x509.ECDSA, x509.Ed25519, x509.RSA}
 		return slices.Index(order, e.pair.Leaf.PublicKeyAlgorithm)
 	}
 	slices.SortStableFunc(entries, func(a, b keyEntry) int {
-		return cmp.Or(cmp.Compare(algorithm(&a), algorithm(&b)), cmp.Compare(bucket(&a), bucket(&b)))
+		return cmp.Compare(algorithm(&a), algorithm(&b))
 	})
 }
 

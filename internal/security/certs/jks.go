@@ -12,6 +12,8 @@ import (
 	"unicode"
 
 	"github.com/pavlo-v-chernykh/keystore-go/v4"
+
+	"github.com/kalda/kalda/internal/format/javahash"
 )
 
 type jksFile struct{ store keystore.KeyStore }
@@ -81,7 +83,7 @@ func jksLengthsFit(data []byte) bool {
 
 func (f jksFile) keyEntries(keyPassword string) (entries []keyEntry, err error) {
 	// Java lists the aliases of a small store from the last of a Hashtable's 11 buckets to the first.
-	bucket := func(alias string) uint32 { return javaHash(alias) & math.MaxInt32 % 11 }
+	bucket := func(alias string) uint32 { return javahash.String(alias) & math.MaxInt32 % 11 }
 	aliases := f.store.Aliases()
 	slices.SortStableFunc(aliases, func(a, b string) int { return cmp.Compare(bucket(b), bucket(a)) })
 	for _, alias := range aliases {
