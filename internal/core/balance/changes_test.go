@@ -80,3 +80,33 @@ func TestAPendingMoveDoesNotLowerTheRacksAfterARackChange(t *testing.T) {
 		t.Errorf("%d partitions are in one rack; only %d moves had started before the change", lowered, started)
 	}
 }
+
+// As TestALoopRelievesADiskWhileAnotherMoveIsSlow, but one more move waits for the slow moves' slots.
+func TestALoopRelievesADiskWhileAMoveWaitsBehindSlowOnes(t *testing.T) {
+	for _, hot := range []int{2, 3} { // MovesPerBroker is 2.
+		c := newCluster(6, 0)
+		for i := range c.Brokers {
+			c.Brokers[i].Disks = []Disk{{Capacity: 100_000, Used: 10_000}}
+		}
+		for i := range hot {
+			c.add("hot", i, 1000, 6)
+		}
+		for i := range 5 {
+			c.add("t", i, 1000, NodeID(i+1))
+		}
+		c.Brokers[5].Drain = true
+		m := newModel(t, c).startLoop()
+		m.speed = func(p *Partition) int64 {
+			if p.ID.Topic == "hot" {
+				return 0
+			}
+			return 100
+		}
+		m.steps(100)
+		c.partition(PartitionID{"t", 4}).Size, c.Brokers[4].Disks[0].Used = 30_000, 99_000
+		m.steps(3600)
+		if slices.Contains(c.Holders(5), PartitionID{"t", 4}) {
+			t.Errorf("%d slow partitions: after an hour broker 5 is still 99%% full and holds t-4: %+v", hot, m.loopStatus.Status)
+		}
+	}
+}

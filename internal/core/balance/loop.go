@@ -64,7 +64,9 @@ type Loop struct {
 	brokers      map[NodeID]brokerState
 	lastChangeAt time.Time
 	retryAt      time.Time
-	replanAt     time.Time
+	// pending is the number of pending moves. It has not changed since pendingSince.
+	pending      int
+	pendingSince time.Time
 	reported     map[Blocked]bool
 }
 
@@ -123,13 +125,7 @@ func (l *Loop) Step(now time.Time, view *Cluster) (Actions, LoopStatus) {
 	if e.scope != allowed {
 		e.scope, e.outdated = allowed, true
 	}
-	// A slow move must not keep the plan from following the disks. Pending moves may be halves of exchanges, so
-	// their plan is kept.
-	if len(e.pending) > 0 {
-		l.replanAt = now.Add(l.cfg.Interval)
-	} else if !now.Before(l.replanAt) {
-		l.replanAt, e.outdated = now.Add(l.cfg.Interval), true
-	}
+	l.renewIdlePlan(now)
 	if e.awaited() > 0 || l.retryAt.IsZero() {
 		l.retryAt = now.Add(retryInterval)
 	} else if !now.Before(l.retryAt) {
@@ -138,6 +134,20 @@ func (l *Loop) Step(now time.Time, view *Cluster) (Actions, LoopStatus) {
 	}
 	actions, status := e.Step(now, &c)
 	return actions, l.report(status, &actions, why)
+}
+
+// renewIdlePlan asks for a new plan while no move starts, so that slow moves do not keep the balancer from
+// following the disks. Pending moves may be halves of exchanges, so a plan that has some is kept longer.
+func (l *Loop) renewIdlePlan(now time.Time) {
+	e, limit := l.executor, l.cfg.Interval
+	if len(e.pending) > 0 {
+		limit = max(limit, retryInterval)
+	}
+	if len(e.pending) != l.pending {
+		l.pending, l.pendingSince = len(e.pending), now
+	} else if now.Sub(l.pendingSince) >= limit {
+		l.pendingSince, e.outdated = now, true
+	}
 }
 
 // relevantBrokers returns the brokers that run or have replicas, including those that only partitions name.

@@ -45,7 +45,9 @@ func (l *layout) drain() {
 				p.revert() // The controller would refuse a target that keeps a cordoned broker.
 				break
 			}
-			spareRacks = p.rackGain(from, to) - minRackGain
+			if !slices.ContainsFunc(p.origin, func(b *broker) bool { return b.rackUnknown }) {
+				spareRacks = p.rackGain(from, to) - minRackGain
+			}
 			p.move(from, to, Drain)
 		}
 	}

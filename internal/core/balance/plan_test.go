@@ -473,3 +473,18 @@ func TestARackWithTwoReplicasCanBeReplaced(t *testing.T) {
 		t.Errorf("%+v", plan.Blocked)
 	}
 }
+
+// Broker 1 has no rack. Broker 3 is stopped and not listed, as before Kafka 4.0, and is in rack a.
+func TestADrainKeepsTheRacksBesideAnUnknownRack(t *testing.T) {
+	truth := newCluster(6, 0)
+	for i, rack := range []string{"", "b", "a", "a", "a", "c"} {
+		truth.Brokers[i].Rack = rack
+	}
+	view := &Cluster{Brokers: slices.Delete(slices.Clone(truth.Brokers), 2, 3)}
+	view.add("t", 0, 1, 1, 2, 3)
+	for _, m := range NewPlan(view, Goals{85, []NodeID{1, 2}}).Moves {
+		if truth.racksOf(m.To) < truth.racksOf(m.From) {
+			t.Errorf("%v in %d racks moves to %v in %d", m.From, truth.racksOf(m.From), m.To, truth.racksOf(m.To))
+		}
+	}
+}

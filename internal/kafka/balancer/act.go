@@ -140,7 +140,7 @@ func (b *Balancer) cancel(ctx context.Context, v *View, ids []balance.PartitionI
 	refusals, err := b.reassign(ctx, moves)
 	for _, m := range moves {
 		if err == nil && refusals[m.ID] == nil {
-			b.events.Notice(fmt.Sprintf("Cancelled the move of %v, because a destination broker is down, or has no replica of this partition in an online log directory.", m.ID))
+			b.events.Notice(fmt.Sprintf("Cancelled the move of %v, because a destination broker is down, has too little disk space, or has no replica of this partition in an online log directory.", m.ID))
 		}
 	}
 	return err

@@ -126,6 +126,9 @@ func (b *Balancer) Decommission(ctx context.Context, cfg balance.Config, unregis
 			return err
 		}
 		if view.holdsAny(cfg.Remove) {
+			if _, err := b.cordon(ctx, view, cfg.Remove, cordoned); err != nil { // It may have returned meanwhile.
+				b.events.Notice(fmt.Sprintf("Could not cordon a broker: %v", err))
+			}
 			return &BlockedError{status.Blocked}
 		}
 		if err := b.removeVoters(ctx, cfg.Remove); err != nil {
