@@ -257,15 +257,18 @@ func TestStreamsApplicationReset_KeepsTheTopicsOfAnotherApplication(t *testing.T
 	_, err := c.admin.CreateTopics(t.Context(), 1, 1, nil, "idle-v2-store-changelog") // a store of "idle"
 	c.must(err)
 	const others = "idle-s-r-repartition idle-s-s-changelog idle-v2-r-repartition idle-v2-s-changelog"
-	for _, step := range []struct{ options, prints, state string }{
+	for _, step := range []struct {
+		options, prints, state string
+		code                   int
+	}{
 		{
 			"--input-topics in", "Keeping the topic idle-v2-store-changelog, because it may belong to",
-			"0:0 1:0 " + others + " idle-v2-store-changelog",
+			"0:0 1:0 " + others + " idle-v2-store-changelog", 1,
 		},
-		{"--internal-topics idle-v2-store-changelog", "Deleting specified", "0:0 1:0 " + others},
+		{"--internal-topics idle-v2-store-changelog", "Deleting specified", "0:0 1:0 " + others, 0},
 	} {
 		out, code := c.resetApplication("idle " + step.options)
-		if got := c.state("idle"); got != step.state || code != 0 || !strings.Contains(out, step.prints) {
+		if got := c.state("idle"); got != step.state || code != step.code || !strings.Contains(out, step.prints) {
 			t.Errorf("%s: exit %d, left %q, want %q\n%s", step.options, code, got, step.state, out)
 		}
 	}

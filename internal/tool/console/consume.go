@@ -74,18 +74,26 @@ func consume(in *invocation) (code int, err error) {
 		case <-ctx.Done():
 		}
 	}()
-	for ctx.Err() == nil && (c.maxMessages < 0 || c.processed < c.maxMessages) {
+	const lateAnswer = 200 * time.Millisecond
+	for wasLate := false; ctx.Err() == nil && (c.maxMessages < 0 || c.processed < c.maxMessages); {
 		records, readErr := c.pollAfterJoin(ctx, joining)
 		outcomes, err := c.printRecords(records)
 		if writeErr := c.out.Flush(); writeErr != nil {
 			outcomes, err = nil, writeErr
 		}
 		if c.finishRecords(records, outcomes); errors.Is(readErr, errPollTimeout) {
+			began := time.Now()
 			if err := c.reader.CheckLeaders(ctx, in.topic); err != nil && ctx.Err() == nil {
 				return 1, fmt.Errorf("no record arrived within --timeout-ms, but some may be unread: %w", err)
 			}
+			// A leader that answers late has just returned, so its records get another --timeout-ms. Two such
+			// answers in a row mean that the network is slow.
+			if wasLate = !wasLate && time.Since(began) > lateAnswer; wasLate {
+				continue
+			}
 			break
 		}
+		wasLate = false
 		if errors.Is(err, syscall.EPIPE) { // as in `kalda consume t | head`
 			return signalExitCode(syscall.SIGPIPE), nil
 		}

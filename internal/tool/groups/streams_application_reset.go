@@ -153,6 +153,9 @@ func (s *streamsReset) run(ctx context.Context) (code int, err error) {
 	if err != nil {
 		return 1, err
 	}
+	if len(s.otherOwners) > 0 { // The application must not start on state that may be its old one.
+		code = 1
+	}
 	return code, s.deleteInternalTopics(ctx)
 }
 
@@ -498,7 +501,7 @@ func (s *streamsReset) inferredTopics() (inferred []string) {
 // the store "s" of "app-v2". With --internal-topics the user has decided, and the result is empty.
 func (s *streamsReset) findOtherOwners(ctx context.Context) (map[string]string, error) {
 	inferred := s.inferredTopics()
-	if len(inferred) == 0 || s.Has("internal-topics") {
+	if len(inferred) == 0 || len(listOption(s.Options, "internal-topics")) > 0 {
 		return nil, nil
 	}
 	groups, err := allGroups(ctx, s.client)
