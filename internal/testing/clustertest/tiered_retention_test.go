@@ -72,3 +72,15 @@ func TestTiered_LocalRetentionGoesUpToDamageThatAwaitsARepair(t *testing.T) {
 		}
 	})
 }
+
+func TestTiered_TheMetadataTopicIsNeverCompacted(t *testing.T) {
+	runWithStore(t, threeBrokers, func(t *testing.T, c tieredCluster) {
+		c.CreateTopicOn(tiering.MetadataTopic, []int32{4}, "cleanup.policy=compact", "segment.ms=1000")
+		c.CreateTopicOn("t", []int32{2}, "remote.storage.enable=true", "local.retention.ms=1000")
+		c.addSegments("a", "b", "c")
+		time.Sleep(time.Minute)
+		c.Node(2).Stop()
+		c.Node(2).Start()
+		wantValues(t, c.Consume("t", 0), "a", "b", "c")
+	})
+}
