@@ -5,6 +5,7 @@ import (
 	"io/fs"
 	"os"
 
+	"github.com/kalda/kalda/internal/disk/vfs"
 	"github.com/kalda/kalda/internal/format/batch"
 )
 
@@ -109,5 +110,8 @@ func (l *Log) syncFile(name string) error {
 	if err := errors.Join(syncFailure(f.Sync()), f.Close()); err != nil {
 		return err
 	}
-	return l.dir.fs.SyncDir(l.Path())
+	if err = l.dir.fs.SyncDir(l.Path()); vfs.IsTransient(err) && !vfs.IsFull(err) {
+		return err // The folder could not be opened.
+	}
+	return syncFailure(err)
 }

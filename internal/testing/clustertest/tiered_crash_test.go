@@ -244,3 +244,35 @@ func TestTiered_SuspendedPartitionsAreCopiedReadAndExpired(t *testing.T) {
 		c.awaitSegments()
 	})
 }
+
+// The sync of the folder makes a snapshot's name durable. Its failure must not be ignored.
+func TestTiered_FailedSyncOfASnapshotsFolderIsNotRepeated(t *testing.T) {
+	for base := 1; base <= 2; base++ {
+		t.Run(fmt.Sprint("snapshot=", base), func(t *testing.T) {
+			runWithStore(t, threeBrokers, func(t *testing.T, c tieredCluster) {
+				c.CreateTopicOn(tiering.MetadataTopic, []int32{4}, "retention.ms=-1")
+				c.CreateTopicOn("t", []int32{2, 3}, "remote.storage.enable=true", "segment.ms=1000")
+				for _, v := range []string{"a", "b", "c"} {
+					c.Produce("t", 0, v)
+					time.Sleep(2 * time.Second)
+				}
+				c.awaitOffset(partition.LatestTiered, 1)
+				n := c.Node(3)
+				proceed := make(chan struct{})
+				n.Faults().Fail(vfs.OpSync, fmt.Sprintf("t-0/%020d.snapshot", base), 1, vfs.Fault{Until: proceed})
+				c.must(c.alter("local.retention.bytes=1"))
+				time.Sleep(3 * time.Second)
+				n.Faults().Fail(vfs.OpSyncDir, "t-0", 1, vfs.Fault{Err: syscall.ENOSPC})
+				close(proceed)
+				time.Sleep(20 * time.Second)
+				if hits := n.Faults().Hits(); len(hits) != 2 {
+					t.Fatal("the folder's sync has not failed:", hits)
+				}
+				if countLocalSegments(n, "/data") == 1 {
+					t.Error("retention has deleted segments after the sync of the folder failed")
+				}
+				n.Kill()
+			})
+		})
+	}
+}
