@@ -49,6 +49,7 @@ type fetch struct {
 	replyNow              bool // A partition has a result that must be sent without waiting for minBytes.
 	convertedLimitReached bool // Messages converted for an old client have reached the reply's size limit.
 	isReread              bool // This is not the first read.
+	slowRemoteReader      bool // See noteSlowRemoteReader.
 	timedOut              bool // The request was resumed by its deadline.
 	// Records are copied into the reply while the connection's output has fewer bytes than copyLimit. After
 	// that, they are sent with sendfile where possible.
@@ -148,6 +149,7 @@ func (b *Broker) serveFetch(r *wire.Request) {
 	q.authorizeTopics(r)
 	b.metrics.FetchPartitions.Add(int64(len(q.partitions)))
 	q.conn, q.received = r.Conn, r.Received
+	q.noteSlowRemoteReader()
 	q.waitDeadline = r.Received.Add(time.Duration(q.maxWait) * time.Millisecond)
 	q.parked.Conn = r.Waker()
 	q.serve(r)
@@ -189,7 +191,7 @@ func (q *fetch) serve(r *wire.Request) {
 
 // isSatisfied reports whether the reply should be sent without waiting for more records.
 func (q *fetch) isSatisfied() bool {
-	if q.totalBytes == 0 && !q.remoteDeadline.IsZero() {
+	if q.waitsForRemote() {
 		return q.replyNow
 	}
 	return q.maxWait <= 0 || q.totalBytes >= q.minBytes || q.replyNow ||

@@ -28,7 +28,7 @@ func (q *fetch) readRemote(f *fetchPartition, limit int, minOne bool) {
 		f.result.slice, f.result.abortedTxns = s, aborted
 		q.replyNow = q.replyNow || s.Len() > 0 // More records follow, so minBytes need not be awaited.
 	case errors.Is(err, partition.ErrRemotePending):
-		q.remoteDeadline = q.received.Add(q.b.remoteTier.FetchWait())
+		q.remoteDeadline, q.conn.RemoteMissAt = q.received.Add(q.b.remoteTier.FetchWait()), q.received
 	case errors.Is(err, seglog.ErrChanged):
 		q.replyNow = true
 	default:
@@ -38,10 +38,23 @@ func (q *fetch) readRemote(f *fetchPartition, limit int, minOne bool) {
 	}
 }
 
-// deadline returns when the request is answered at the latest. As in Apache Kafka, a request that has no
-// records yet waits for a pending remote read until remoteDeadline, even beyond its MaxWaitMs.
+// noteSlowRemoteReader finds out whether the consumer fetches too seldom for the cache to keep the records
+// that its previous request has loaded. Beside a partition with local records, it might never get them.
+func (q *fetch) noteSlowRemoteReader() {
+	missAt := q.conn.RemoteMissAt
+	q.slowRemoteReader = !missAt.IsZero() && q.received.Sub(missAt) > partition.RemoteReservation
+	q.conn.RemoteMissAt = time.Time{}
+}
+
+// waitsForRemote reports whether the reply waits for a pending remote read.
+func (q *fetch) waitsForRemote() bool {
+	return !q.remoteDeadline.IsZero() && (q.totalBytes == 0 || q.slowRemoteReader)
+}
+
+// deadline returns when the request is answered at the latest. As in Apache Kafka, a request that waits for a
+// remote read does so until remoteDeadline, even beyond its MaxWaitMs.
 func (q *fetch) deadline() time.Time {
-	if q.totalBytes == 0 && q.remoteDeadline.After(q.waitDeadline) {
+	if q.waitsForRemote() && (q.totalBytes >= max(q.minBytes, 1) || q.remoteDeadline.After(q.waitDeadline)) {
 		return q.remoteDeadline
 	}
 	return q.waitDeadline

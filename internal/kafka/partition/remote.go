@@ -5,6 +5,7 @@ import (
 	"errors"
 	"fmt"
 	"slices"
+	"time"
 
 	"github.com/kalda/kalda/internal/core/replica"
 	"github.com/kalda/kalda/internal/disk/seglog"
@@ -36,6 +37,10 @@ type RemoteTier interface {
 	// OffsetForTime is seglog.Log.OffsetForTime for the offsets before the local start.
 	OffsetForTime(p *Partition, ts int64) (seglog.TimedOffset, bool, error)
 }
+
+// RemoteReservation is how long a RemoteTier keeps loaded records for the reader that asked for them, even
+// if other readers need the room.
+const RemoteReservation = 5 * time.Second
 
 // RemoteRead has the arguments of seglog.Log.Read.
 type RemoteRead struct {

@@ -11,7 +11,7 @@ import (
 const (
 	// reservedFor is how long an entry is kept for a reader that has not finished with it. Without that, more
 	// readers than fit would evict each other's entries before any was used.
-	reservedFor = 5 * time.Second
+	reservedFor = partition.RemoteReservation
 	// failureKeptFor is the pause before a failed load is tried again.
 	failureKeptFor = time.Second
 	// idleKeptFor is how long an unused entry stays in the cache.
@@ -110,7 +110,10 @@ func entryOf[K comparable, V any](element *list.Element) *cacheEntry[K, V] {
 func (c *cache[K, V]) makeRoom(now time.Time, l *loader[V]) bool {
 	c.removeIf(func(e *cacheEntry[K, V]) (remove, more bool) {
 		stale := now.Sub(e.usedAt) > reservedFor
-		return stale && !e.finished, stale
+		if stale { // Its reader may only be slow, so it stays until its room is needed.
+			c.markFinished(e)
+		}
+		return false, stale
 	})
 	halfFull := 2*c.loading >= c.maxLoading || 2*(c.unfinished+l.size) > c.limit
 	if c.loading >= c.maxLoading || l.ahead && halfFull {

@@ -99,7 +99,7 @@ func (t *Tier) checkDeleted(c *catalog, r *replica, first batch.Offset) error {
 	}
 	if found != "" {
 		return fmt.Errorf("the remote log metadata has no finished segment for offset %d, but remote storage has the object %s. "+
-			"Restore the topic %s or, if this partition's records before offset %d are not needed, delete them with kafka-delete-records",
+			"Unless unclean elections have replaced that offset, restore the topic %s. If this partition's records before offset %d are not needed, delete them with kafka-delete-records",
 			first-1, found, tiering.MetadataTopic, first)
 	}
 	return nil

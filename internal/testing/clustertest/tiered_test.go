@@ -484,7 +484,7 @@ func TestTiered_LostMetadataDeletesNothing(t *testing.T) {
 		if answers, _ := c.fetch(c.Node(2), "t"); kerr.Code(answers[0].ErrorCode) != kerr.KafkaStorageError {
 			t.Errorf("a fetch of the segment without metadata got %+v", answers[0])
 		}
-		if !strings.Contains(c.Node(2).Log(), "Restore the topic "+tiering.MetadataTopic) {
+		if !strings.Contains(c.Node(2).Log(), "restore the topic "+tiering.MetadataTopic) {
 			t.Error("the log does not name the cause")
 		}
 		for key := range c.Store.Objects() {
