@@ -1,8 +1,10 @@
 package balance
 
 import (
+	"math/rand/v2"
 	"slices"
 	"testing"
+	"time"
 )
 
 // A destination's disk fills up during the copy. Kalda's broker keeps the directory online and the log listed.
@@ -15,9 +17,10 @@ func TestAMoveToAFullDiskIsGivenUp(t *testing.T) {
 	m := newModel(t, c, 3)
 	m.steps(3)
 	full := m.inFlight()[0].Adding[0]
-	c.Brokers[full-1].Disks[0].Used = 100_000
+	c.Brokers[full-1].Disks, c.Brokers[full-1].Drain = nil, true // A cordon hides the broker's disks.
 	m.speed = func(p *Partition) int64 {
 		if slices.Contains(p.Adding, full) {
+			p.Free = map[NodeID]int64{full: 0}
 			return 0
 		}
 		return 100
@@ -107,6 +110,34 @@ func TestALoopRelievesADiskWhileAMoveWaitsBehindSlowOnes(t *testing.T) {
 		m.steps(3600)
 		if slices.Contains(c.Holders(5), PartitionID{"t", 4}) {
 			t.Errorf("%d slow partitions: after an hour broker 5 is still 99%% full and holds t-4: %+v", hot, m.loopStatus.Status)
+		}
+	}
+}
+
+func TestALoopWithSlowMovesComesToRest(t *testing.T) {
+	for seed := range uint64(80) {
+		r := rand.New(rand.NewPCG(seed, 1))
+		n := 3 + r.IntN(3)
+		c := newCluster(n, r.IntN(3))
+		for i := range 8 + r.IntN(16) {
+			var ids []NodeID
+			for _, b := range r.Perm(n)[:1+i%2] {
+				ids = append(ids, NodeID(b+1))
+			}
+			c.add([]string{"a", "b"}[i%2], i/2, int64(1+r.IntN(8)*r.IntN(8))<<30, ids...)
+		}
+		plan := NewPlan(c, Goals{MaxDiskPercent: 85})
+		want, _ := plan.CopyTotals()
+		m := newModel(t, c).startLoop(func(cfg *LoopConfig) { cfg.MovesPerBroker = 1 + int(seed%2) })
+		m.speed = func(*Partition) int64 { return 1 << 30 }
+		for range 3000 {
+			m.now = m.now.Add(59 * time.Second)
+			if m.step(); m.loopStatus.State == LoopIdle {
+				break
+			}
+		}
+		if m.loopStatus.State != LoopIdle || m.copies > 2*want+2 {
+			t.Errorf("seed %d: %d copies for a plan of %d, %v", seed, m.copies, want, m.loopStatus.State)
 		}
 	}
 }

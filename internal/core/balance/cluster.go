@@ -60,6 +60,7 @@ type Partition struct {
 	NoLog  []NodeID
 	Size   int64            // bytes of one replica; zero if unknown
 	Copied map[NodeID]int64 // bytes that each of Adding has so far
+	Free   map[NodeID]int64 // bytes free in the directory of each of Adding, where that is known
 	// Unclean means that unclean elections are enabled. If the replicas in sync go down during a move, the
 	// controller then elects the partial copy, and the others truncate their logs to match it.
 	Unclean bool

@@ -67,8 +67,8 @@ func (s *step) hindranceOf(p *Partition) hindrance {
 			why := fmt.Sprintf("destination broker %d has no replica of the partition in an online log directory", id)
 			return hindrance{why: why, atDestination: true}
 		}
-		if free, known := s.brokers[id].room(100); known && p.bytesLeft(id) > max(free, 0) {
-			return hindrance{why: fmt.Sprintf("a disk of destination broker %d is too full", id), atDestination: true}
+		if free, known := p.Free[id]; known && p.bytesLeft(id) > free {
+			return hindrance{why: fmt.Sprintf("the disk of destination broker %d is too full", id), atDestination: true}
 		}
 	}
 	if len(copying) > 0 {

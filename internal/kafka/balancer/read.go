@@ -94,6 +94,7 @@ func (b *Balancer) readPartitions(ctx context.Context, topics []string) ([]balan
 			p := &parts[i]
 			p.Replicas, p.Adding, p.Removing = r.Replicas, r.AddingReplicas, r.RemovingReplicas
 			p.Copied = map[int32]int64{}
+			p.Free = map[int32]int64{}
 		}
 	}
 	return parts, nil
@@ -343,7 +344,9 @@ func (v *View) addSizes(r brokerReport, parts map[balance.PartitionID]*balance.P
 				}
 				p.NoLog = slices.DeleteFunc(p.NoLog, func(id int32) bool { return id == r.ID })
 				if p.Size = max(p.Size, log.Size); slices.Contains(p.Adding, r.ID) {
-					p.Copied[r.ID] = log.Size
+					if p.Copied[r.ID] = log.Size; d.TotalBytes > 0 && d.UsableBytes >= 0 {
+						p.Free[r.ID] = d.UsableBytes
+					}
 				}
 			}
 		}
