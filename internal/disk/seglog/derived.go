@@ -110,7 +110,8 @@ func (l *Log) syncFile(name string) error {
 	if err := errors.Join(syncFailure(f.Sync()), f.Close()); err != nil {
 		return err
 	}
-	if err = l.dir.fs.SyncDir(l.Path()); vfs.IsTransient(err) && !vfs.IsFull(err) {
+	err = l.dir.fs.SyncDir(l.Path())
+	if errors.Is(err, fs.ErrNotExist) || vfs.IsTransient(err) && !vfs.IsFull(err) {
 		return err // The folder could not be opened.
 	}
 	return syncFailure(err)
