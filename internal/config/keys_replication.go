@@ -30,7 +30,7 @@ var replicationKeys = []Key{
 	{
 		Name: "follower.fetch.last.tiered.offset.enable", Type: Boolean, Default: "false",
 		Mode: ClusterWide,
-		Doc:  "Whether a new follower of a tiered partition starts after the last tiered offset, instead of copying the leader's whole local log.",
+		Doc:  "Whether a new follower of a tiered partition starts after the last tiered offset, instead of copying the leader's whole local log. It applies once the leader has deleted a local segment.",
 	},
 	{
 		Name: "follower.replication.throttled.rate", Type: Long, Default: "9223372036854775807",
