@@ -89,7 +89,7 @@ type Conn struct {
 	// Other packages keep their state for this connection here. This package does not read it.
 	AuthorizerCache any // the authorizer's cache of permissions
 	RefusedBatches  any // the batches that the Produce handler has refused
-	// RemoteMissAt is when the last Fetch arrived, if it had to start a read of remote storage.
+	// RemoteMissAt is when the last Fetch last found a read of remote storage pending, or else zero.
 	RemoteMissAt time.Time
 
 	onClose  func()

@@ -1,7 +1,9 @@
 package clustertest
 
 import (
+	"context"
 	"fmt"
+	"slices"
 	"strings"
 	"testing"
 	"time"
@@ -109,4 +111,36 @@ func TestTiered_SlowClientsGetRemoteRecords(t *testing.T) {
 		}
 		t.Errorf("the consumers got %d local records and no remote one", local)
 	})
+}
+
+// A consumer pauses once while the quota of remote reads is used up. Afterwards it fetches without a pause.
+func TestTiered_OnePauseDoesNotSlowLocalRecordsForGood(t *testing.T) {
+	for _, test := range []struct{ waitMs, pause int }{{10000, 0}, {4000, 6}, {10000, 6}} {
+		t.Run(fmt.Sprintf("wait=%d,pause=%d", test.waitMs, test.pause), func(t *testing.T) {
+			properties := append(slices.Clone(tieringProperties), fmt.Sprint("remote.fetch.max.wait.ms=", test.waitMs),
+				"remote.log.manager.fetch.max.bytes.per.second=1", "remote.log.manager.fetch.quota.window.size.seconds=60")
+			Run(t, Config{Controllers: 1, Brokers: 3, Properties: properties}, func(t *testing.T, cluster *Cluster) {
+				c := tieredCluster{cluster}
+				c.CreateTopicOn("t", []int32{2}, "remote.storage.enable=true", "local.retention.ms=1000")
+				c.CreateTopicOn("local", []int32{2})
+				for range 40 {
+					c.Produce("local", 0, incompressible(2000))
+				}
+				c.addSegments(incompressible(20000))
+				c.Consume("t", 0) // This uses up the quota.
+				client := c.Client(kgo.ConsumeTopics("t", "local"), kgo.FetchMaxPartitionBytes(3000),
+					kgo.FetchMaxWait(500*time.Millisecond), kgo.RequestTimeoutOverhead(30*time.Second))
+				got := client.PollFetches(t.Context()).NumRecords()
+				time.Sleep(time.Duration(test.pause) * time.Second)
+				ctx, cancel := context.WithTimeout(t.Context(), time.Minute)
+				defer cancel()
+				for got < 40 && ctx.Err() == nil {
+					got += client.PollFetches(ctx).NumRecords()
+				}
+				if got < 40 {
+					t.Errorf("a minute of polling without a pause got %d of 40 local records", got)
+				}
+			})
+		})
+	}
 }
