@@ -467,8 +467,10 @@ func TestStreamsCommitsUnderRandomEvents(t *testing.T) {
 	for seed := range uint64(50) {
 		a, r := newStreamsApp(t), rand.New(rand.NewPCG(seed, 1))
 		threads := []*streamThread{
-			{id: "a1", process: "a"}, {id: "a2", process: "a"},
-			{id: "b", process: "b", instance: new("b")}, {id: "c", process: "c"},
+			{id: "a1", process: "a"},
+			{id: "a2", process: "a"},
+			{id: "b", process: "b", instance: new("b")},
+			{id: "c", process: "c"},
 		}
 		past := map[ownership]bool{}
 		code := func(o ownership) kerr.Code {
