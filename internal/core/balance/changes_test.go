@@ -9,23 +9,32 @@ import (
 
 // A destination's disk fills up during the copy. Kalda's broker keeps the directory online and the log listed.
 func TestAMoveToAFullDiskIsGivenUp(t *testing.T) {
-	c := newCluster(3, 0)
-	for i := range c.Brokers {
-		c.Brokers[i].Disks = []Disk{{Capacity: 100_000, Used: 10_000}}
-	}
-	c.add("t", 0, 5000, 3)
-	m := newModel(t, c, 3)
-	m.steps(3)
-	full := m.inFlight()[0].Adding[0]
-	c.Brokers[full-1].Disks, c.Brokers[full-1].Drain = nil, true // A cordon hides the broker's disks.
-	m.speed = func(p *Partition) int64 {
-		if slices.Contains(p.Adding, full) {
-			p.Free = map[NodeID]int64{full: 0}
-			return 0
+	for _, shrinks := range []bool{false, true} {
+		c := newCluster(3, 0)
+		for i := range c.Brokers {
+			c.Brokers[i].Disks = []Disk{{Capacity: 100_000, Used: 10_000}}
 		}
-		return 100
+		c.add("t", 0, 5000, 3)
+		m := newModel(t, c, 3)
+		m.steps(3)
+		full := m.inFlight()[0].Adding[0]
+		c.Brokers[full-1].Disks, c.Brokers[full-1].Drain = nil, true // A cordon hides the broker's disks.
+		m.speed = func(p *Partition) int64 {
+			if slices.Contains(p.Adding, full) {
+				p.Free = map[NodeID]int64{full: 0}
+				return 0
+			}
+			return 100
+		}
+		if shrinks { // The view takes the size of the largest replica, which is then the partial copy.
+			p := c.partition(PartitionID{"t", 0})
+			p.Free, p.Copied[full] = map[NodeID]int64{full: 0}, p.Size
+			if h := (&step{brokers: map[NodeID]*Broker{3: {}, full: {}}}).hindranceOf(p); !h.atDestination {
+				t.Errorf("a copy that is as large as its leader's log has the hindrance %+v", h)
+			}
+		}
+		m.finish()
 	}
-	m.finish()
 }
 
 // One copy never catches up, as when its partition grows faster than the throttle allows.

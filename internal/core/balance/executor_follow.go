@@ -52,6 +52,10 @@ func (s *step) followMoves() {
 	}
 }
 
+// minBytesLeft is the room that a copy needs while it is outside the ISR. Sizes may suggest less, because the
+// copy can be the largest replica after the leader has compacted its log.
+const minBytesLeft = 1 << 20
+
 func (s *step) hindranceOf(p *Partition) hindrance {
 	copying := without(p.Adding, p.ISR)
 	for _, id := range p.Adding {
@@ -67,7 +71,7 @@ func (s *step) hindranceOf(p *Partition) hindrance {
 			why := fmt.Sprintf("destination broker %d has no replica of the partition in an online log directory", id)
 			return hindrance{why: why, atDestination: true}
 		}
-		if free, known := p.Free[id]; known && p.bytesLeft(id) > free {
+		if free, known := p.Free[id]; known && max(p.bytesLeft(id), minBytesLeft) > free {
 			return hindrance{why: fmt.Sprintf("the disk of destination broker %d is too full", id), atDestination: true}
 		}
 	}
