@@ -85,17 +85,21 @@ func (l *Log) SyncBeforeRemoval(o batch.Offset) error {
 	return l.dir.raiseRecoveryPoint(l, o)
 }
 
-// syncSnapshot syncs the producer snapshot at offset o. It fails once any sync of the log has failed, because
+// syncSnapshot syncs the producer snapshot at offset o. It fails once such a sync has failed, because
 // the kernel may then report success without writing anything.
 func (l *Log) syncSnapshot(o batch.Offset) error {
 	l.flushMu.Lock() // This keeps the folder from being renamed meanwhile.
 	defer l.flushMu.Unlock()
+	if l.snapshotSyncErr != nil {
+		return l.snapshotSyncErr
+	}
 	err := l.syncFile(segmentName(o) + suffixSnapshot)
+	if !errors.Is(err, ErrSync) {
+		return err
+	}
+	l.snapshotSyncErr = err
 	l.mu.Lock()
 	defer l.mu.Unlock()
-	if l.syncErr != nil {
-		return l.syncErr
-	}
 	return l.failOnSyncError(err)
 }
 

@@ -121,6 +121,7 @@ type Log struct {
 	lastFlushMs      int64
 	closed           bool
 	syncErr          error        // the failed sync that has stopped the log, or nil
+	snapshotSyncErr  error        // the failed sync of a producer snapshot, or nil; guarded by flushMu
 	pendingChange    func() error // the file operations of a change that failed halfway; see completeOnDisk
 }
 
