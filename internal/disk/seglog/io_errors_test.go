@@ -6,6 +6,7 @@ import (
 	"fmt"
 	"maps"
 	"slices"
+	"strings"
 	"syscall"
 	"testing"
 
@@ -192,7 +193,7 @@ func TestAnyOperationFailsOnce(t *testing.T) {
 }
 
 // A compaction that fails at any file operation leaves each key's newest record, in a log that takes appends
-// and can be compacted again.
+// and can be compacted again. Only the failed sync of a producer snapshot stops the log.
 func TestCleaningFailsAnywhere(t *testing.T) {
 	for n := 1; ; n += faultStride {
 		m := vfs.NewMem()
@@ -214,9 +215,16 @@ func TestCleaningFailsAnywhere(t *testing.T) {
 			t.Fatalf("%v: got %v, %v; want %v", f.Hits(), got, err, want)
 		}
 		end := l.EndOffset()
-		mustAppend(t, l, oneBatch(t, end, 1, 5000, 0))
-		if err := l.TruncateTo(end); err != nil {
-			t.Fatalf("%v: %v", f.Hits(), err)
+		appendErr := l.Append(5000, oneBatch(t, end, 1, 5000, 0))
+		if appendErr == nil {
+			appendErr = l.TruncateTo(end)
+		}
+		// The sync of a snapshot is followed by one of its folder, which is not the compaction's only such sync.
+		hit := fmt.Sprint(f.Hits()[0])
+		mustStop := strings.HasPrefix(hit, "sync ") && strings.HasSuffix(hit, suffixSnapshot)
+		mayStop := mustStop || errors.Is(err, ErrSync) && strings.HasSuffix(hit, l.Path())
+		if stopped := errors.Is(appendErr, ErrSync); mustStop && !stopped || appendErr != nil && (!stopped || !mayStop) {
+			t.Fatalf("%v: an append returned %v", hit, appendErr)
 		}
 		checkCompactedLog(t, m.AfterKill(), want, end, fmt.Sprint(f.Hits()))
 	}
