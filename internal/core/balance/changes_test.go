@@ -3,38 +3,86 @@ package balance
 import (
 	"math/rand/v2"
 	"slices"
+	"strings"
 	"testing"
 	"time"
 )
 
+// stopCopy starts to drain a broker's only partition, and lets the copy stop at the given size. It returns
+// the destination.
+func stopCopy(t *testing.T, size int64) (*model, *Broker) {
+	c := newCluster(3, 0)
+	for i := range c.Brokers {
+		c.Brokers[i].Disks = []Disk{{Capacity: 100_000, Used: 10_000}}
+	}
+	c.add("t", 0, 5000, 3)
+	m := newModel(t, c, 3)
+	m.speed = func(*Partition) int64 { return 0 }
+	m.steps(3)
+	to := m.inFlight()[0].Adding[0]
+	m.speed = func(p *Partition) int64 {
+		if slices.Contains(p.Adding, to) {
+			return size - p.Copied[to]
+		}
+		return 100
+	}
+	return m, &c.Brokers[to-1]
+}
+
 // A destination's disk fills up during the copy. Kalda's broker keeps the directory online and the log listed.
 func TestAMoveToAFullDiskIsGivenUp(t *testing.T) {
-	for _, shrinks := range []bool{false, true} {
-		c := newCluster(3, 0)
-		for i := range c.Brokers {
-			c.Brokers[i].Disks = []Disk{{Capacity: 100_000, Used: 10_000}}
+	m, full := stopCopy(t, 1000)
+	full.Disks, full.Drain = nil, true // A cordon hides the broker's disks.
+	m.inFlight()[0].Free = map[NodeID]int64{full.ID: 0}
+	m.steps(200)
+	if m.cancels != 1 || len(m.Holders(3)) > 0 {
+		t.Errorf("after %d cancellations, broker 3 holds %v", m.cancels, m.Holders(3))
+	}
+}
+
+// The view does not show why a copy has stopped: a disk quota, no inodes, or too little room for one fetch.
+func TestAMoveWithoutProgressIsGivenUp(t *testing.T) {
+	t.Run("a copy on a disk above the limit is made elsewhere", func(t *testing.T) {
+		m, to := stopCopy(t, 4999)
+		to.Disks[0].Used = 99_000
+		m.finish()
+		if m.cancels != 1 || len(m.Holders(3))+len(m.Holders(to.ID)) > 0 {
+			t.Errorf("after %d cancellations: %+v", m.cancels, m.Partitions)
 		}
-		c.add("t", 0, 5000, 3)
-		m := newModel(t, c, 3)
-		m.steps(3)
-		full := m.inFlight()[0].Adding[0]
-		c.Brokers[full-1].Disks, c.Brokers[full-1].Drain = nil, true // A cordon hides the broker's disks.
-		m.speed = func(p *Partition) int64 {
-			if slices.Contains(p.Adding, full) {
-				p.Free = map[NodeID]int64{full: 0}
-				return 0
-			}
-			return 100
+	})
+	t.Run("an empty copy is cancelled", func(t *testing.T) {
+		m, _ := stopCopy(t, 0)
+		m.finish()
+		if m.cancels != maxAttempts || len(m.inFlight()) > 0 || len(m.status.Blocked) != 1 {
+			t.Errorf("after %d cancellations: %+v", m.cancels, m.status)
 		}
-		if shrinks { // The view takes the size of the largest replica, which is then the partial copy.
-			p := c.partition(PartitionID{"t", 0})
-			p.Free, p.Copied[full] = map[NodeID]int64{full: 0}, p.Size
-			if h := (&step{brokers: map[NodeID]*Broker{3: {}, full: {}}}).hindranceOf(p); !h.atDestination {
-				t.Errorf("a copy that is as large as its leader's log has the hindrance %+v", h)
+	})
+	t.Run("a partial copy is kept, named, and continues later", func(t *testing.T) {
+		m, _ := stopCopy(t, 1000)
+		m.finish()
+		if b := m.status.Blocked; m.cancels > 0 || len(b) != 1 || !strings.Contains(b[0].Why, "no progress") {
+			t.Errorf("after %d cancellations: %+v", m.cancels, m.status)
+		}
+		m.speed = func(*Partition) int64 { return 100 }
+		m.steps(50)
+		if len(m.Holders(3)) > 0 {
+			t.Errorf("the move has not ended: %+v", m.Partitions)
+		}
+		m.wantNoThrottles()
+	})
+	t.Run("a slow copy is waited for", func(t *testing.T) {
+		m, _ := stopCopy(t, 0)
+		m.speed = func(*Partition) int64 {
+			if m.now.Unix()%int64(copyTimeout.Seconds()-1) == 0 {
+				return 1000
 			}
+			return 0
 		}
 		m.finish()
-	}
+		if m.cancels > 0 || len(m.Holders(3)) > 0 {
+			t.Errorf("after %d cancellations: %+v", m.cancels, m.status)
+		}
+	})
 }
 
 // One copy never catches up, as when its partition grows faster than the throttle allows.
@@ -52,7 +100,8 @@ func TestALoopRelievesADiskWhileAnotherMoveIsSlow(t *testing.T) {
 		m := newModel(t, c).startLoop()
 		m.speed = func(p *Partition) int64 {
 			if slow && p.ID.Topic == "hot" {
-				return 0
+				p.Size++
+				return 1
 			}
 			return 100
 		}

@@ -20,6 +20,8 @@ const (
 	settleTimeout = 15 * time.Second
 	// stallTimeout is how long the bytes left may fail to fall before Status says so.
 	stallTimeout = time.Minute
+	// copyTimeout is how long a copy may keep its size before it counts as stuck.
+	copyTimeout = 5 * time.Minute
 	// maxCancels is how many steps may fail to cancel a move before the move is abandoned.
 	maxCancels = 60
 	// maxAttempts bounds the failed moves of a partition, and its elections, so that a run ends.

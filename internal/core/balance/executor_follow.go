@@ -12,6 +12,10 @@ type flight struct {
 	Move
 	seenAt time.Time // when it was requested, or last listed as a reassignment
 
+	// copied is the size of the new replicas. They have had it, with no other hindrance, since copiedAt.
+	copied   int64
+	copiedAt time.Time
+
 	// stuck is what has kept the move from ending since stuckSince. It is zero while the move can end.
 	stuck      hindrance
 	stuckSince time.Time
@@ -52,10 +56,7 @@ func (s *step) followMoves() {
 	}
 }
 
-// minBytesLeft is the room that a copy needs while it is outside the ISR. Sizes may suggest less, because the
-// copy can be the largest replica after the leader has compacted its log.
-const minBytesLeft = 1 << 20
-
+// hindranceOf returns the hindrances whose cause the view shows.
 func (s *step) hindranceOf(p *Partition) hindrance {
 	copying := without(p.Adding, p.ISR)
 	for _, id := range p.Adding {
@@ -71,7 +72,7 @@ func (s *step) hindranceOf(p *Partition) hindrance {
 			why := fmt.Sprintf("destination broker %d has no replica of the partition in an online log directory", id)
 			return hindrance{why: why, atDestination: true}
 		}
-		if free, known := p.Free[id]; known && max(p.bytesLeft(id), minBytesLeft) > free {
+		if free, known := p.Free[id]; known && p.bytesLeft(id) > free {
 			return hindrance{why: fmt.Sprintf("the disk of destination broker %d is too full", id), atDestination: true}
 		}
 	}
@@ -85,12 +86,42 @@ func (s *step) hindranceOf(p *Partition) hindrance {
 	return hindrance{why: "the controller has not completed its reassignment"}
 }
 
+// lackOfProgress returns a hindrance if the new replicas have kept their size for copyTimeout. That covers the
+// causes which the view does not show, such as a disk quota. The partition's own traffic may also be using up
+// the throttle for a while, so a partial copy is worth discarding only on a disk that is above its limit.
+func (s *step) lackOfProgress(f *flight, p *Partition) hindrance {
+	var copied int64
+	for _, id := range p.Adding {
+		copied += p.Copied[id]
+	}
+	if copied != f.copied || f.copiedAt.IsZero() {
+		f.copied, f.copiedAt = copied, s.now
+	}
+	if s.now.Sub(f.copiedAt) < copyTimeout {
+		return hindrance{}
+	}
+	copying := without(p.Adding, p.ISR)
+	overLimit := slices.ContainsFunc(copying, func(id NodeID) bool {
+		room, _ := s.brokers[id].room(s.cfg.MaxDiskPercent)
+		return room < 0
+	})
+	why := fmt.Sprintf("its copy to broker %d makes no progress: check that broker's log and the throttle", copying[0])
+	return hindrance{why: why, atDestination: copied == 0 || overLimit}
+}
+
 // giveUpIfStuck bounds the wait for any hindrance. Then it cancels the move if that helps and is safe, and
 // abandons it otherwise. An abandoned move is still cancelled once that has become safe.
 func (s *step) giveUpIfStuck(f *flight, p *Partition) {
-	if h := s.hindranceOf(p); h != f.stuck {
-		f.stuck, f.stuckSince, f.cancels = h, s.now, 0
+	h := s.hindranceOf(p)
+	if h.why == "" {
+		h = s.lackOfProgress(f, p)
+	} else {
+		f.copiedAt = s.now
 	}
+	if h.why != f.stuck.why {
+		f.stuckSince, f.cancels = s.now, 0
+	}
+	f.stuck = h
 	if s.scope == scopeNothing { // The wait begins when the Executor may cancel again.
 		f.stuckSince = s.now
 		return
