@@ -34,6 +34,12 @@ func TestAMoveToAFullDiskIsGivenUp(t *testing.T) {
 	m, full := stopCopy(t, 1000)
 	full.Disks, full.Drain = nil, true // A cordon hides the broker's disks.
 	m.inFlight()[0].Free = map[NodeID]int64{full.ID: 0}
+	// The view takes the size of the largest replica, which is the copy if the leader's log has shrunk.
+	shrunk := *m.inFlight()[0]
+	shrunk.Size = 0
+	if h := (&step{brokers: map[NodeID]*Broker{3: {}, full.ID: {}}}).hindranceOf(&shrunk); !h.atDestination {
+		t.Errorf("a copy that is as large as its leader's log has the hindrance %+v", h)
+	}
 	m.steps(200)
 	if m.cancels != 1 || len(m.Holders(3)) > 0 {
 		t.Errorf("after %d cancellations, broker 3 holds %v", m.cancels, m.Holders(3))
@@ -53,7 +59,8 @@ func TestAMoveWithoutProgressIsGivenUp(t *testing.T) {
 	t.Run("an empty copy is cancelled", func(t *testing.T) {
 		m, _ := stopCopy(t, 0)
 		m.finish()
-		if m.cancels != maxAttempts || len(m.inFlight()) > 0 || len(m.status.Blocked) != 1 {
+		b := m.status.Blocked
+		if m.cancels != maxAttempts || len(b) != 1 || !strings.Contains(b[0].Why, "no progress") {
 			t.Errorf("after %d cancellations: %+v", m.cancels, m.status)
 		}
 	})
@@ -69,6 +76,22 @@ func TestAMoveWithoutProgressIsGivenUp(t *testing.T) {
 			t.Errorf("the move has not ended: %+v", m.Partitions)
 		}
 		m.wantNoThrottles()
+	})
+	t.Run("a complete copy that grows does not hide one that has stopped", func(t *testing.T) {
+		c := newCluster(5, 0)
+		c.add("t", 0, 5000, 1, 2, 3)
+		m := newModel(t, c, 2, 3)
+		m.speed = func(p *Partition) int64 {
+			if !slices.Contains(p.ISR, 4) {
+				p.ISR = append(slices.Clone(p.ISR), 4)
+			}
+			p.Copied[4]++
+			return 0
+		}
+		m.finish()
+		if b := m.status.Blocked; m.cancels > 0 || len(b) != 1 || !strings.Contains(b[0].Why, "broker 5") {
+			t.Errorf("after %d cancellations: %+v", m.cancels, m.status)
+		}
 	})
 	t.Run("a slow copy is waited for", func(t *testing.T) {
 		m, _ := stopCopy(t, 0)

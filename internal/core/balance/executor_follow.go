@@ -12,7 +12,8 @@ type flight struct {
 	Move
 	seenAt time.Time // when it was requested, or last listed as a reassignment
 
-	// copied is the size of the new replicas. They have had it, with no other hindrance, since copiedAt.
+	// copied is the size of the new replicas outside the ISR. They have had it, with no other hindrance,
+	// since copiedAt.
 	copied   int64
 	copiedAt time.Time
 
@@ -51,10 +52,18 @@ func (s *step) followMoves() {
 			s.finishedBytes += int64(len(f.Added())) * p.Size
 			s.progressAt, s.finishedAt, s.elections[id] = s.now, s.now, 0
 		case s.now.Sub(f.seenAt) >= settleTimeout:
-			s.fail(id, "its moves were cancelled or had no effect on its replicas")
+			why := "its moves were cancelled or had no effect on its replicas"
+			if f.cancels > 0 {
+				why = "its last move was cancelled, because " + f.stuck.why
+			}
+			s.fail(id, why)
 		}
 	}
 }
+
+// minBytesLeft is the room that a copy needs while it is outside the ISR. Sizes may suggest less, because the
+// copy can be the largest replica after the leader has compacted its log.
+const minBytesLeft = 1 << 20
 
 // hindranceOf returns the hindrances whose cause the view shows.
 func (s *step) hindranceOf(p *Partition) hindrance {
@@ -72,7 +81,7 @@ func (s *step) hindranceOf(p *Partition) hindrance {
 			why := fmt.Sprintf("destination broker %d has no replica of the partition in an online log directory", id)
 			return hindrance{why: why, atDestination: true}
 		}
-		if free, known := p.Free[id]; known && p.bytesLeft(id) > free {
+		if free, known := p.Free[id]; known && max(p.bytesLeft(id), minBytesLeft) > free {
 			return hindrance{why: fmt.Sprintf("the disk of destination broker %d is too full", id), atDestination: true}
 		}
 	}
@@ -90,8 +99,9 @@ func (s *step) hindranceOf(p *Partition) hindrance {
 // causes which the view does not show, such as a disk quota. The partition's own traffic may also be using up
 // the throttle for a while, so a partial copy is worth discarding only on a disk that is above its limit.
 func (s *step) lackOfProgress(f *flight, p *Partition) hindrance {
+	copying := without(p.Adding, p.ISR)
 	var copied int64
-	for _, id := range p.Adding {
+	for _, id := range copying {
 		copied += p.Copied[id]
 	}
 	if copied != f.copied || f.copiedAt.IsZero() {
@@ -100,13 +110,12 @@ func (s *step) lackOfProgress(f *flight, p *Partition) hindrance {
 	if s.now.Sub(f.copiedAt) < copyTimeout {
 		return hindrance{}
 	}
-	copying := without(p.Adding, p.ISR)
 	overLimit := slices.ContainsFunc(copying, func(id NodeID) bool {
 		room, _ := s.brokers[id].room(s.cfg.MaxDiskPercent)
 		return room < 0
 	})
 	why := fmt.Sprintf("its copy to broker %d makes no progress: check that broker's log and the throttle", copying[0])
-	return hindrance{why: why, atDestination: copied == 0 || overLimit}
+	return hindrance{why: why, atDestination: overLimit || copied == 0 && len(copying) == len(p.Adding)}
 }
 
 // giveUpIfStuck bounds the wait for any hindrance. Then it cancels the move if that helps and is safe, and
@@ -147,6 +156,9 @@ func (s *step) giveUpIfStuck(f *flight, p *Partition) {
 		f.abandoned = true
 	}
 }
+
+// WhyCancelled returns the reason for an entry of the last step's Actions.Cancel.
+func (e *Executor) WhyCancelled(id PartitionID) string { return e.running[id].stuck.why }
 
 // safeToCancel reports whether the old replicas suffice. Cancelling deletes the new ones, and where unclean
 // elections are enabled the controller does that even to the only replica in sync. The view is a moment old,

@@ -28,7 +28,7 @@ func (b *Balancer) act(ctx context.Context, v *View, executor *balance.Executor,
 	var unchanged map[balance.PartitionID]bool
 	refused, err := b.alterThrottles(ctx, a.Throttle, false)
 	if err == nil {
-		err = b.cancel(ctx, v, a.Cancel)
+		err = b.cancel(ctx, v, executor, a.Cancel)
 	}
 	if err == nil {
 		unchanged, err = b.readUnchanged(ctx, v, ids)
@@ -126,7 +126,9 @@ func (b *Balancer) readUnchanged(
 	return unchanged, nil
 }
 
-func (b *Balancer) cancel(ctx context.Context, v *View, ids []balance.PartitionID) error {
+func (b *Balancer) cancel(
+	ctx context.Context, v *View, executor *balance.Executor, ids []balance.PartitionID,
+) error {
 	unchanged, err := b.readUnchanged(ctx, v, ids)
 	if err != nil {
 		return err
@@ -140,7 +142,7 @@ func (b *Balancer) cancel(ctx context.Context, v *View, ids []balance.PartitionI
 	refusals, err := b.reassign(ctx, moves)
 	for _, m := range moves {
 		if err == nil && refusals[m.ID] == nil {
-			b.events.Notice(fmt.Sprintf("Cancelled the move of %v, because a destination broker is down, has too little disk space, or has no replica of this partition in an online log directory.", m.ID))
+			b.events.Notice(fmt.Sprintf("Cancelled the move of %v, because %s.", m.ID, executor.WhyCancelled(m.ID)))
 		}
 	}
 	return err
