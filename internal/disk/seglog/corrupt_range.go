@@ -7,7 +7,6 @@ import (
 	"math/bits"
 	"slices"
 
-	"github.com/kalda/kalda/internal/disk/vfs"
 	"github.com/kalda/kalda/internal/format/batch"
 )
 
@@ -410,13 +409,7 @@ func (l *Log) overwriteHeader(h *handle, pos int64, oldHeader, header []byte) er
 
 // syncHeader makes a corrected header durable. If the sync fails, the file's other unsynced writes may be
 // lost too, so its cached pages are dropped and the error is ErrSync.
-func syncHeader(h *handle) error {
-	err := h.Sync()
-	if err != nil {
-		vfs.DropCache(h.File)
-	}
-	return syncFailure(err)
-}
+func syncHeader(h *handle) error { return fileSyncFailure(h.File, h.Sync()) }
 
 // correctBaseOffset handles an intact batch at pos whose offsets are out of order. No checksum covers a base
 // offset, so it infers the right one from the neighbouring batches. If the previous batch turns out to be the

@@ -111,7 +111,7 @@ func (l *Log) syncFile(name string) error {
 	} else if err != nil {
 		return err
 	}
-	if err := errors.Join(syncFailure(f.Sync()), f.Close()); err != nil {
+	if err := errors.Join(fileSyncFailure(f, f.Sync()), f.Close()); err != nil {
 		return err
 	}
 	err = l.dir.fs.SyncDir(l.Path())

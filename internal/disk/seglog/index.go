@@ -397,7 +397,7 @@ func (x *index) sync() error {
 	x.mu.Lock()
 	x.dirty = false
 	x.mu.Unlock()
-	return syncFailure(h.Datasync())
+	return fileSyncFailure(h.File, h.Datasync())
 }
 
 // isMissing reports whether a file does not exist.

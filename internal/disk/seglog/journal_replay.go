@@ -194,7 +194,7 @@ func overwrite(fsys vfs.FS, path string, data []byte, position int64, sync bool)
 		return err
 	}
 	if _, err = f.WriteAt(data, position); err == nil && sync {
-		err = syncFailure(f.Datasync())
+		err = fileSyncFailure(f, f.Datasync())
 	}
 	return errors.Join(err, f.Close())
 }

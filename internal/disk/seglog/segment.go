@@ -237,8 +237,7 @@ func (s *segment) sync(sealed bool) error {
 	return s.syncIndexes(sealed)
 }
 
-// syncBatches syncs the log file. After a failure it drops the file's cached pages, so that recovery reads
-// what is really on the disk.
+// syncBatches syncs the log file.
 func (s *segment) syncBatches() error {
 	h, err := s.open()
 	if err != nil {
@@ -247,8 +246,7 @@ func (s *segment) syncBatches() error {
 	defer h.release()
 	if err := h.Datasync(); err != nil {
 		s.syncFailed.Store(true)
-		vfs.DropCache(h.File)
-		return syncFailure(err)
+		return fileSyncFailure(h.File, err)
 	}
 	return nil
 }
@@ -271,6 +269,15 @@ func syncFailure(err error) error {
 		return nil
 	}
 	return fmt.Errorf("%w: %w", ErrSync, err)
+}
+
+// fileSyncFailure is syncFailure for a sync of f. After a failure it drops the file's cached pages, so that
+// recovery reads what is really on the disk.
+func fileSyncFailure(f vfs.File, err error) error {
+	if err != nil {
+		vfs.DropCache(f)
+	}
+	return syncFailure(err)
 }
 
 // positionOf returns the position of the first batch whose last offset is o or later, or the segment's size

@@ -133,8 +133,7 @@ func (s *segment) truncateAndSync(h *handle, size int64) error {
 		return err
 	}
 	if err := h.Sync(); err != nil {
-		vfs.DropCache(h.File)
-		return syncFailure(err)
+		return fileSyncFailure(h.File, err)
 	}
 	_ = s.fs().Remove(marker) // If this fails, the next startup removes it.
 	return nil

@@ -232,7 +232,7 @@ func (x *txnIndex) sync(s *segment) error {
 	if err != nil {
 		return err
 	}
-	return syncFailure(f.Sync())
+	return fileSyncFailure(f, f.Sync())
 }
 
 // writeTxnIndexes writes the entries that AppendAborted failed to write. It must succeed before a producer

@@ -3,6 +3,7 @@ package clustertest
 import (
 	"context"
 	"fmt"
+	"os"
 	"slices"
 	"strings"
 	"sync"
@@ -275,4 +276,50 @@ func TestTiered_FailedSyncOfASnapshotsFolderIsNotRepeated(t *testing.T) {
 			})
 		})
 	}
+}
+
+// After a failed sync the node drops the snapshot's cached pages, so the restart finds what the disk holds.
+func TestTiered_SnapshotLostToAFailedSyncKeepsAnAbortHidden(t *testing.T) {
+	runWithStore(t, threeBrokers, func(t *testing.T, c tieredCluster) {
+		c.CreateTopicOn(tiering.MetadataTopic, []int32{4}, "retention.ms=-1")
+		c.CreateTopicOn("__transaction_state", []int32{4})
+		c.CreateTopicOn("t", []int32{2, 3}, "remote.storage.enable=true", "segment.bytes=1048576")
+		x, y := c.begin("x"), c.begin("y")
+		c.transact(x, "aborted")
+		for range 3 { // The segments begin at 0, 2 and 3.
+			c.Produce("t", 0, incompressible(900_000))
+		}
+		c.transact(y, "committed")
+		c.Produce("t", 0, incompressible(900_000)) // The segment at 5. The one at 3 waits for y.
+		c.must(x.EndTransaction(t.Context(), kgo.TryAbort))
+		c.awaitOffset(partition.LatestTiered, 2)
+		time.Sleep(6 * time.Second)
+		n := c.Node(3)
+		const name = "/data/t-0/00000000000000000003.snapshot"
+		n.Faults().Fail(vfs.OpSync, name, 1, vfs.Fault{Err: syscall.EIO})
+		c.must(c.alter("local.retention.bytes=1"))
+		time.Sleep(2 * time.Second)
+		if len(n.Faults().Hits()) != 1 {
+			t.Fatal("no sync has failed")
+		}
+		n.Stop()
+		f, err := n.Disk.OpenFile(name, os.O_WRONLY|os.O_TRUNC, 0)
+		c.must(err)
+		c.must(f.Close())
+		n.Start()
+		c.AwaitISR("t", 0, 2, 3)
+		time.Sleep(2 * time.Second)
+		c.PowerOff(0, n)
+		n.Start()
+		c.AwaitISR("t", 0, 2, 3)
+		c.Node(2).Stop()
+		c.must(y.EndTransaction(t.Context(), kgo.TryCommit))
+		c.awaitOffset(partition.EarliestLocal, 5)
+		wantValues(t, c.shortValues(), "committed")
+		c.Node(2).Wipe()
+		c.Node(2).Start()
+		c.AwaitISR("t", 0, 2, 3)
+		n.Stop()
+		wantValues(t, c.shortValues(), "committed")
+	})
 }
