@@ -85,12 +85,17 @@ func (c *TopicConfig) keepAllRecords() {
 // IsTiered reports whether a topic with these overrides uses tiered storage (KIP-405).
 func IsTiered(overrides map[string]string) bool { return isTrue(overrides[keyRemoteStorage]) }
 
+// DeletesOnDisable reports whether these overrides allow a topic's tiering to end.
+func DeletesOnDisable(overrides map[string]string) bool {
+	return isTrue(overrides["remote.log.delete.on.disable"])
+}
+
 func isTrue(value string) bool { return strings.EqualFold(strings.TrimSpace(value), "true") }
 
 // checkTieringDisabled follows KIP-950. Brokers delete a topic's remote segments when its tiering ends, so
 // the request must confirm that with remote.log.delete.on.disable.
 func checkTieringDisabled(before, after map[string]string) *Refusal {
-	if IsTiered(before) && !IsTiered(after) && !isTrue(after["remote.log.delete.on.disable"]) {
+	if IsTiered(before) && !IsTiered(after) && !DeletesOnDisable(after) {
 		return &Refusal{invalidConfig, "Turning remote.storage.enable off deletes the topic's remote segments. To confirm that, also set remote.log.delete.on.disable=true."}
 	}
 	return nil

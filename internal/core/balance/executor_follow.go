@@ -115,7 +115,8 @@ func (s *step) lackOfProgress(f *flight, p *Partition) hindrance {
 		return room < 0
 	})
 	why := fmt.Sprintf("its copy to broker %d makes no progress: check that broker's log and the throttle", copying[0])
-	return hindrance{why: why, atDestination: overLimit || copied == 0 && len(copying) == len(p.Adding)}
+	nothingCopied := copied == 0 && len(copying) == len(p.Adding)
+	return hindrance{why: why, atDestination: overLimit || nothingCopied}
 }
 
 // giveUpIfStuck bounds the wait for any hindrance. Then it cancels the move if that helps and is safe, and

@@ -25,6 +25,7 @@ type localMetadata struct {
 	lastTimestamp   int64              // the newest timestamp of a batch, in ms
 	deleted         map[meta.UUID]bool // topics deleted since the snapshot
 	compacted       map[string]bool    // topics that were compacted before a config change since the snapshot
+	tiered          map[string]bool    // topics that were tiered before such a change
 	voters          []record.Voter     // nil in a static quorum
 	lastControl     record.ControlType
 	tornFile        string // a segment that ends in a damaged or incomplete batch
@@ -33,7 +34,9 @@ type localMetadata struct {
 }
 
 func newLocalMetadata() *localMetadata {
-	return &localMetadata{image: meta.Empty(), deleted: map[meta.UUID]bool{}, compacted: map[string]bool{}}
+	return &localMetadata{
+		image: meta.Empty(), deleted: map[meta.UUID]bool{}, compacted: map[string]bool{}, tiered: map[string]bool{},
+	}
 }
 
 const (
@@ -217,10 +220,14 @@ func (m *localMetadata) apply(v batch.View) error {
 		if strings.Contains(m.image.Config(resource.Kind, resource.Name)["cleanup.policy"], "compact") {
 			m.compacted[resource.Name] = true
 		}
+		if isTiered(m.image, resource.Name) {
+			m.tiered[resource.Name] = true
+		}
 	}
 	m.image = image
 	for _, t := range delta.Deleted {
 		delete(m.compacted, t.Name)
+		delete(m.tiered, t.Name)
 		m.deleted[t.ID] = true
 	}
 	return nil

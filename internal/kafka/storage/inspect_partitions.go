@@ -19,7 +19,7 @@ type replica struct {
 	topicID     meta.UUID
 	dirID       meta.UUID // where the metadata places it
 	compacted   bool
-	tiered      bool
+	tiered      bool // Its folder may be that of a tiered topic.
 	refetchable bool // Another replica has all committed records.
 }
 
@@ -40,12 +40,13 @@ func (in *Inspection) checkPartitions() {
 	in.checkRestoredDirs()
 	for t := range image.Topics() {
 		compacted := strings.Contains(in.cleanupPolicy(t.Name), "compact") || in.metadata.compacted[t.Name]
-		tiered := isTiered(image, t.Name)
+		tiered, wasTiered := isTiered(image, t.Name), in.metadata.mayHaveBeenTiered(t.Name)
 		for n, p := range t.Partitions {
 			if p == nil || !slices.Contains(p.Replicas, self) || tiered && !in.node.TieredStorage {
 				continue
 			}
-			r := replica{topicID: t.ID, compacted: compacted, tiered: tiered, refetchable: isRefetchable(p, self)}
+			r := replica{topicID: t.ID, compacted: compacted, refetchable: isRefetchable(p, self)}
+			r.tiered = tiered || wasTiered
 			if in.node.ZooKeeper {
 				r.refetchable = hasLiveSuccessor(image, p, self)
 			}

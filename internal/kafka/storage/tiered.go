@@ -38,6 +38,12 @@ func isTiered(image *meta.Image, topic string) bool {
 	return config.IsTiered(image.Config(meta.ConfigTopic, topic))
 }
 
+// mayHaveBeenTiered reports whether the metadata shows that a topic's tiering may have ended. The broker may
+// have stopped before it applied that change to the topic's folders.
+func (m *localMetadata) mayHaveBeenTiered(topic string) bool {
+	return m.tiered[topic] || config.DeletesOnDisable(m.image.Config(meta.ConfigTopic, topic))
+}
+
 // checkTiered reports the tiered topics on a broker without tiered storage. If other nodes may have newer
 // metadata, a topic may have been reassigned since this node stopped, so the decision is left to CheckTiered.
 func (in *Inspection) checkTiered() {
