@@ -114,9 +114,9 @@ func (s *step) lackOfProgress(f *flight, p *Partition) hindrance {
 		room, _ := s.brokers[id].room(s.cfg.MaxDiskPercent)
 		return room < 0
 	})
-	why := fmt.Sprintf("its copy to broker %d makes no progress: check that broker's log and the throttle", copying[0])
+	const format = "its copy to broker %d makes no progress (check that broker's log and the throttle)"
 	nothingCopied := copied == 0 && len(copying) == len(p.Adding)
-	return hindrance{why: why, atDestination: overLimit || nothingCopied}
+	return hindrance{why: fmt.Sprintf(format, copying[0]), atDestination: overLimit || nothingCopied}
 }
 
 // giveUpIfStuck bounds the wait for any hindrance. Then it cancels the move if that helps and is safe, and
