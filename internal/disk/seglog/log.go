@@ -129,7 +129,7 @@ func newLog(d *Dir, s Spec, name string) *Log {
 	l := &Log{dir: d, spec: s, verifyFrom: math.MaxInt64, unsyncedFrom: math.MaxInt64}
 	path := filepath.Join(d.path, name)
 	l.path.Store(&path)
-	l.cfg.Store(&s.Config)
+	l.cfg.Store(&l.spec.Config)
 	l.cleanedOffset.Store(-1)
 	l.segs.Store(new([]*segment))
 	return l
@@ -165,7 +165,11 @@ func (l *Log) renameFolder(to string) error {
 func (l *Log) filePath(name string) string { return filepath.Join(*l.path.Load(), name) }
 
 // SetConfig changes the configuration from the next append on.
-func (l *Log) SetConfig(c Config) { l.cfg.Store(&c) }
+func (l *Log) SetConfig(c Config) {
+	if c != l.Config() {
+		l.cfg.Store(new(c))
+	}
+}
 
 // Config returns the current configuration.
 func (l *Log) Config() Config { return *l.cfg.Load() }

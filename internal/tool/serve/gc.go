@@ -12,10 +12,13 @@ import (
 // its heap does not grow.
 const heapSlack = 64 << 20
 
-// tuneGC adjusts GOGC after each collection, so that a small heap can grow by up to about heapSlack before
-// the next. Only a process that runs a single ZooKeeper server and no Kafka node calls it. It does nothing if
-// the operator has set GOGC. To run after each collection, it uses a finalizer that registers itself again.
-func tuneGC() {
+// largeHeap is the live heap of a Kafka node with about 60,000 replicas.
+const largeHeap = 256 << 20
+
+// tuneGC sets GOGC after each collection, to what percent returns for the size of the live heap. It does
+// nothing if the operator has set GOGC. To run after each collection, it uses a finalizer that registers
+// itself again.
+func tuneGC(percent func(live uint64) int) {
 	if os.Getenv("GOGC") != "" {
 		return
 	}
@@ -24,7 +27,7 @@ func tuneGC() {
 	var adjust func(*[16]byte)
 	adjust = func(b *[16]byte) {
 		metrics.Read(live)
-		if want := gcPercent(live[0].Value.Uint64()); want != current {
+		if want := percent(live[0].Value.Uint64()); want != current {
 			current = want
 			debug.SetGCPercent(current)
 		}
@@ -33,12 +36,21 @@ func tuneGC() {
 	adjust(new([16]byte))
 }
 
-// gcPercent returns GOGC for a live heap size: 100, 200, 400 or 800. It uses so few values because each
-// change of GOGC stops the world.
-func gcPercent(live uint64) int {
+// zooKeeperGCPercent lets a small heap grow by up to about heapSlack. It returns only 100, 200, 400 or 800,
+// because each change of GOGC stops the world.
+func zooKeeperGCPercent(live uint64) int {
 	p := 800
 	for p > 100 && live*uint64(p) > heapSlack*100 {
 		p /= 2
 	}
 	return p
+}
+
+// kafkaGCPercent lets a large heap grow by half, where the default would double it. Most of such a heap is
+// the state of idle partitions, and producing and fetching allocate little, so collections stay rare.
+func kafkaGCPercent(live uint64) int {
+	if live >= largeHeap {
+		return 50
+	}
+	return 100
 }

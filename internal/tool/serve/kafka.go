@@ -20,7 +20,10 @@ import (
 
 // Kafka runs a node and returns the exit code. Without a file it runs the built-in configuration in ./data,
 // which is formatted if it is new.
-func Kafka(file string, overrides []string) int { return newProcess().runKafka(file, overrides) }
+func Kafka(file string, overrides []string) int {
+	tuneGC(kafkaGCPercent)
+	return newProcess().runKafka(file, overrides)
+}
 
 // runKafka runs a node, and other servers beside it.
 func (p *process) runKafka(file string, overrides []string, others ...starter) int {

@@ -44,9 +44,17 @@ func TestMemoryLimit_KeyThenEnvironmentThenContainer(t *testing.T) {
 }
 
 // A small heap may grow by up to heapSlack, and a large one may double.
-func TestGCPercent(t *testing.T) {
+func TestZooKeeperGCPercent(t *testing.T) {
 	for live, want := range map[uint64]int{0: 800, 4 << 20: 800, 9 << 20: 400, 30 << 20: 200, 1 << 30: 100} {
-		if got := gcPercent(live); got != want {
+		if got := zooKeeperGCPercent(live); got != want {
+			t.Errorf("a heap of %d MiB: GOGC=%d, not %d", live>>20, got, want)
+		}
+	}
+}
+
+func TestKafkaGCPercent(t *testing.T) {
+	for live, want := range map[uint64]int{0: 100, 255 << 20: 100, 256 << 20: 50, 8 << 30: 50} {
+		if got := kafkaGCPercent(live); got != want {
 			t.Errorf("a heap of %d MiB: GOGC=%d, not %d", live>>20, got, want)
 		}
 	}

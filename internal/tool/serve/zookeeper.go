@@ -27,7 +27,7 @@ const (
 // ZooKeeper runs a ZooKeeper server and returns the exit code. The arguments are either a zoo.cfg or
 // "port dataDir [tickTime [maxClientCnxns]]". Without any, it uses port 2181 and ./data-zookeeper.
 func ZooKeeper(args []string) int {
-	tuneGC()
+	tuneGC(zooKeeperGCPercent)
 	return newProcess().runZooKeeper(args)
 }
 
