@@ -206,6 +206,8 @@ func (l *Log) sealAndFlush() error {
 	if err := l.snapshotProducers(l.EndOffset()); err != nil {
 		return l.wrapErr("close", err)
 	}
+	// If tiering has ended, a start would take the remote offsets' epochs for a sign of missing segments.
+	l.dropDeletedEpochs()
 	j, err := l.planFlush(true)
 	if err == nil {
 		err = l.runFlush(&j)

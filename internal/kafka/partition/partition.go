@@ -176,8 +176,6 @@ func (p *Partition) SetConfig(c *Config) {
 		}
 		start := l.LogStart()
 		if l.SetConfig(c.Log); l.LogStart() != start { // Tiering has ended.
-			// This only drops the remote offsets' epochs, which a start would take for a sign of missing segments.
-			_ = p.reportIfError("dropping leader epochs", l.SetStart(start))
 			p.updateLastStable()
 			p.wakeFollowers()
 		}
