@@ -222,3 +222,26 @@ func TestALoopWithSlowMovesComesToRest(t *testing.T) {
 		}
 	}
 }
+
+// A supervisor keeps restarting a destination that cannot store the copy. Neither its absence nor its fault
+// lasts for DownTimeout.
+func TestAMoveToABrokerThatKeepsRestartingIsGivenUp(t *testing.T) {
+	m, full := stopCopy(t, 1000)
+	full.Disks[0].Used = full.Disks[0].Capacity
+	m.inFlight()[0].Free = map[NodeID]int64{full.ID: 0}
+	m.speed = func(p *Partition) int64 {
+		if slices.Contains(p.Adding, full.ID) {
+			return 0
+		}
+		return 100
+	}
+	for range 60 {
+		m.kill(full.ID)
+		m.steps(30)
+		m.revive(full.ID)
+		m.steps(30)
+	}
+	if m.cancels != 1 || len(m.Holders(3)) > 0 {
+		t.Errorf("after an hour and %d cancellations: %+v", m.cancels, m.status)
+	}
+}

@@ -129,7 +129,11 @@ func (s *step) giveUpIfStuck(f *flight, p *Partition) {
 		f.copiedAt = s.now
 	}
 	if h.why != f.stuck.why {
-		f.stuckSince, f.cancels = s.now, 0
+		f.cancels = 0
+		// A destination that keeps restarting alternates between two hindrances, which share one wait.
+		if !h.atDestination || !f.stuck.atDestination {
+			f.stuckSince = s.now
+		}
 	}
 	f.stuck = h
 	if s.scope == scopeNothing { // The wait begins when the Executor may cancel again.
