@@ -44,3 +44,43 @@ func TestConsume_ExitsWithZeroOnlyAfterReadingFromASilentLeader(t *testing.T) {
 		})
 	}
 }
+
+// A record is on a leader that answers, but that the consumer has not found when --timeout-ms has passed.
+func TestConsume_ExitsWithZeroOnlyAfterReadingFromANewLeader(t *testing.T) {
+	outside := make(chan os.Signal, 1) // The goroutines of os/signal must not start on the virtual clock.
+	signal.Notify(outside, syscall.SIGTERM, syscall.SIGINT, syscall.SIGHUP, syscall.SIGPIPE)
+	defer signal.Stop(outside)
+	for change, timeout := range map[string]string{"failover": "12000", "new partition": "3000"} {
+		t.Run(change, func(t *testing.T) {
+			clustertest.Run(t, clustertest.Config{Controllers: 1, Brokers: 2}, func(t *testing.T, c *clustertest.Cluster) {
+				c.CreateTopicOn("t", []int32{3, 2})
+				c.Produce("t", 0, "a")
+				var out, errs bytes.Buffer
+				env := &cli.Env{Out: &out, Err: &errs, Getenv: os.Getenv, Network: c.Net.Host("app")}
+				exit := make(chan int)
+				go func() {
+					server := c.Node(2).Server().Addr("PLAINTEXT").IP.String() + ":9092"
+					exit <- console.Consume(env, []string{"t", "--timeout-ms", timeout, "-b", server})
+				}()
+				time.Sleep(100 * time.Millisecond)
+				if change == "failover" {
+					c.Net.Partition("app", c.Node(3).Host)
+					c.Produce("t", 0, "b")
+					c.Net.Isolate(c.Node(3).Host)
+				} else {
+					if _, err := c.Admin().CreatePartitions(t.Context(), 1, "t"); err != nil {
+						t.Error(err)
+					}
+					c.Leader("t", 1)
+					c.Produce("t", 1, "b")
+				}
+				code := <-exit
+				c.Net.Heal()
+				// After the failover, the client may still wait for the silent broker's metadata.
+				if complete := out.String() == "a\nb\n"; complete != (code == 0) || !complete && change != "failover" {
+					t.Errorf("exit code %d, %q, %q", code, &out, &errs)
+				}
+			})
+		})
+	}
+}

@@ -74,7 +74,6 @@ func consume(in *invocation) (code int, err error) {
 		case <-ctx.Done():
 		}
 	}()
-	const lateAnswer = 200 * time.Millisecond
 	for wasLate := false; ctx.Err() == nil && (c.maxMessages < 0 || c.processed < c.maxMessages); {
 		records, readErr := c.pollAfterJoin(ctx, joining)
 		outcomes, err := c.printRecords(records)
@@ -88,7 +87,7 @@ func consume(in *invocation) (code int, err error) {
 			}
 			// A leader that answers late has just returned, so its records get another --timeout-ms. Two such
 			// answers in a row mean that the network is slow.
-			if wasLate = !wasLate && time.Since(began) > lateAnswer; wasLate {
+			if wasLate = !wasLate && time.Since(began) >= kclient.LateAnswer; wasLate {
 				continue
 			}
 			break

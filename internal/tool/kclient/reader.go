@@ -13,6 +13,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kgo"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
+	"github.com/kalda/kalda/internal/clock"
 	"github.com/kalda/kalda/internal/security/javaregex"
 	"github.com/kalda/kalda/internal/tool/cli"
 	"github.com/kalda/kalda/internal/tool/java"
@@ -301,6 +302,7 @@ func (r *Reader) Commit(ctx context.Context, offsets map[string]map[int32]kgo.Ep
 
 // CheckLeaders returns an error unless every partition of the topic has a leader that answers. It tells a
 // consumer that gets no records whether it could have got any. A topic that does not exist is no error.
+// If the client does not know a leader yet, CheckLeaders waits for that, for at least LateAnswer.
 func (r *Reader) CheckLeaders(ctx context.Context, topic string) error {
 	ctx, cancel := context.WithTimeout(ctx, r.settings.callTimeout())
 	defer cancel()
@@ -320,6 +322,9 @@ func (r *Reader) CheckLeaders(ctx context.Context, topic string) error {
 			if p.Leader < 0 {
 				return fmt.Errorf("partition %d has no leader", p.Partition)
 			}
+			if !r.awaitLeader(ctx, topic, &p) {
+				return fmt.Errorf("partition %d has a new leader, broker %d, from which nothing was read yet", p.Partition, p.Leader)
+			}
 			if answered[p.Leader] {
 				continue
 			}
@@ -330,4 +335,21 @@ func (r *Reader) CheckLeaders(ctx context.Context, topic string) error {
 		}
 	}
 	return nil
+}
+
+// LateAnswer is the duration of CheckLeaders from which a leader may only just have become readable.
+const LateAnswer = 200 * time.Millisecond
+
+// awaitLeader waits until the client knows the partition's leader, or a later one. It returns false if ctx
+// ends first. A former leader that is silent sends no error that would make the client look for the new one.
+func (r *Reader) awaitLeader(ctx context.Context, topic string, p *kmsg.MetadataResponseTopicPartition) bool {
+	for {
+		leader, epoch, _ := r.Client.PartitionLeader(topic, p.Partition) // An unknown leader is -1.
+		if leader == p.Leader || epoch > p.LeaderEpoch {
+			return true
+		}
+		if r.Client.ForceMetadataRefresh(); !clock.Sleep(ctx.Done(), LateAnswer) {
+			return false
+		}
+	}
 }
