@@ -95,7 +95,7 @@ func (s *step) hindranceOf(p *Partition) hindrance {
 	return hindrance{why: "the controller has not completed its reassignment"}
 }
 
-// lackOfProgress returns a hindrance if the new replicas have kept their size for copyTimeout. That covers the
+// lackOfProgress is a hindrance if the new replicas have kept their size for copyTimeout. That covers the
 // causes which the view does not show, such as a disk quota. The partition's own traffic may also be using up
 // the throttle for a while, so a partial copy is worth discarding only on a disk that is above its limit.
 func (s *step) lackOfProgress(f *flight, p *Partition) hindrance {
