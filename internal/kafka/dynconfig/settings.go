@@ -64,6 +64,9 @@ func (s *Settings) TopicConfig(img *meta.Image, topic string) config.TopicConfig
 		if c.FlushMessages = 1; own["retention.bytes"] == "" {
 			c.RetentionBytes = -1
 		}
+		if own["retention.ms"] == "" { // The broker's default would make older remote segments unreadable.
+			c.RetentionMs = -1
+		}
 		c.CleanupCompact = false // Its records have no keys, so compaction would remove them all.
 	}
 	if meta.IsInternalTopic(topic) || topic == tiering.MetadataTopic {

@@ -84,3 +84,17 @@ func TestTiered_TheMetadataTopicIsNeverCompacted(t *testing.T) {
 		wantValues(t, c.Consume("t", 0), "a", "b", "c")
 	})
 }
+
+// A metadata topic that an operator or a client has created has no retention.ms of its own.
+func TestTiered_TheMetadataTopicIgnoresTheBrokersRetention(t *testing.T) {
+	config := Config{Controllers: 1, Brokers: 1, Properties: []string{"log.retention.ms=30000"}}
+	runWithStore(t, config, func(t *testing.T, c tieredCluster) {
+		c.CreateTopicOn(tiering.MetadataTopic, []int32{2})
+		c.CreateTopicOn("t", []int32{2}, "remote.storage.enable=true", "local.retention.ms=1000", "retention.ms=-1")
+		c.addSegments("a")
+		time.Sleep(time.Minute)
+		c.Node(2).Stop()
+		c.Node(2).Start()
+		wantValues(t, c.Consume("t", 0), "a")
+	})
+}
