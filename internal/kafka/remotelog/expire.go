@@ -6,6 +6,7 @@ import (
 	"strings"
 
 	"github.com/kalda/kalda/internal/core/tier"
+	"github.com/kalda/kalda/internal/disk/seglog"
 	"github.com/kalda/kalda/internal/format/batch"
 	"github.com/kalda/kalda/internal/format/tiering"
 	"github.com/kalda/kalda/internal/kafka/partition"
@@ -60,7 +61,14 @@ func (t *Tier) retainedStart(r *replica, l *tier.Lineage) (batch.Offset, error) 
 	// settings were checked.
 	if cfg.Tiering.CopyDisabled && start >= copied && cfg.Log.RetentionMs == cfg.RetentionMs &&
 		cfg.Log.RetentionBytes == cfg.RetentionBytes {
-		expired, err := r.Log().ExpiredUpTo(now, r.HW())
+		// The log gets a new configuration after its partition does. Under any other one than cfg, its
+		// retention may be meant only for segments that have a copy.
+		log := r.Log()
+		applied := log.Config() == cfg.Log
+		expired, err := log.ExpiredUpTo(now, r.HW())
+		if !applied || r.Config() != cfg {
+			return l.LogStart, seglog.ErrChanged
+		}
 		if expired > copied || err != nil {
 			return expired, err
 		}
