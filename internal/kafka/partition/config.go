@@ -54,7 +54,9 @@ func NewConfig(c config.TopicConfig) *Config {
 		if c.CleanupDelete { // Without a policy, only the local tier is bounded.
 			r.RetentionMs, r.RetentionBytes = c.RetentionMs, c.RetentionBytes
 		}
-		r.Log.RetentionMs, r.Log.RetentionBytes = t.LocalRetentionMs, t.LocalRetentionBytes
+		if !t.CopyDisabled { // Otherwise the total retention also applies to the disk, as in Apache Kafka.
+			r.Log.RetentionMs, r.Log.RetentionBytes = t.LocalRetentionMs, t.LocalRetentionBytes
+		}
 		r.Log.Tiered, r.Log.Delete = true, true
 	}
 	r.Compact = compact.Config{

@@ -57,8 +57,7 @@ func (t *Tier) retainedStart(r *replica, l *tier.Lineage) (batch.Offset, error) 
 	}
 	start := l.RetainedStart(tier.Limits{Ms: cfg.RetentionMs, Bytes: cfg.RetentionBytes}, now, uncopied)
 	// If copying is disabled, retention must also apply to the local segments that have no copy. The local
-	// retention then equals the total retention, unless a broker's default has changed since the topic's
-	// settings were checked.
+	// retention then equals the total retention, unless cleanup.policy is empty.
 	if cfg.Tiering.CopyDisabled && start >= copied && cfg.Log.RetentionMs == cfg.RetentionMs &&
 		cfg.Log.RetentionBytes == cfg.RetentionBytes {
 		// The log gets a new configuration after its partition does. Under any other one than cfg, its

@@ -98,3 +98,14 @@ func TestTiered_TheMetadataTopicIgnoresTheBrokersRetention(t *testing.T) {
 		wantValues(t, c.Consume("t", 0), "a")
 	})
 }
+
+func TestTiered_DisabledCopiesIgnoreTheBrokersLocalRetention(t *testing.T) {
+	runWithStore(t, threeBrokers, func(t *testing.T, c tieredCluster) {
+		c.CreateTopicOn("t", []int32{2}, "remote.storage.enable=true", "remote.log.copy.disable=true", "retention.ms=30000")
+		c.setBrokerConfig("log.local.retention.ms", "1000", 2)
+		c.Produce("t", 0, "a")
+		time.Sleep(15 * time.Second)
+		wantValues(t, c.Consume("t", 0), "a")
+		c.awaitOffset(partition.Earliest, 1)
+	})
+}
