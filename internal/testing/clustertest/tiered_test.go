@@ -227,6 +227,28 @@ func TestTiered_NewFollowerStartsAtTheLastTieredOffset(t *testing.T) {
 	})
 }
 
+// awaitRecords fetches t from an offset until it gets records, and lets the reading ahead finish.
+func (c tieredCluster) awaitRecords(offset int64, isolation int8) (answer kmsg.FetchResponseTopicPartition) {
+	c.t.Helper()
+	n, req, p := c.Leader("t", 0), kmsg.NewPtrFetchRequest(), kmsg.NewFetchRequestTopicPartition()
+	req.IsolationLevel, p.FetchOffset, p.PartitionMaxBytes = isolation, offset, 1
+	req.Topics = []kmsg.FetchRequestTopic{{
+		TopicID: n.Server().Image().Topic("t").ID, Partitions: []kmsg.FetchRequestTopicPartition{p},
+	}}
+	c.Eventually(func(ctx context.Context) error {
+		resp, err := req.RequestWith(ctx, n)
+		if err != nil {
+			return err
+		}
+		if answer = resp.Topics[0].Partitions[0]; len(answer.RecordBatches) == 0 {
+			return errors.New("no records")
+		}
+		return nil
+	})
+	time.Sleep(time.Second)
+	return answer
+}
+
 // KAFKA-17801 and KAFKA-16780.
 func TestTiered_AbortIsFoundInALaterSegmentWithoutReadingAllIndexes(t *testing.T) {
 	runTiered(t, []int32{2}, "", func(t *testing.T, c tieredCluster) {
@@ -240,17 +262,18 @@ func TestTiered_AbortIsFoundInALaterSegmentWithoutReadingAllIndexes(t *testing.T
 			c.must(producer.EndTransaction(t.Context(), kgo.TryAbort))
 			c.awaitRemote()
 		}
-		c.must(c.alter("remote.log.copy.disable=true", "local.retention.ms=-2"))
-		c.Store.SetFault(storetest.Slow) // Reading ahead then lags behind what the first fetch needs.
-		c.Eventually(func(context.Context) error {
-			if answers, _ := c.fetch(c.Node(2), "t"); len(answers[0].RecordBatches) == 0 {
-				return errors.New("no records")
-			} else if len(answers[0].AbortedTransactions) > 0 {
-				t.Errorf("the first segment has the aborts %+v", answers[0].AbortedTransactions)
+		// Offset 0 needs no later index. Offset 1 needs only that of the segment with its marker.
+		for offset, want := range []int{0, 1} {
+			const uncommitted, committed = 0, 1
+			c.awaitRecords(int64(offset), uncommitted) // This loads the indexes that any reader needs or reads ahead.
+			before := c.Store.Reads(tiering.SuffixIndexes)
+			if aborts := c.awaitRecords(int64(offset), committed).AbortedTransactions; len(aborts) != want {
+				t.Errorf("offset %d has the aborts %+v, want %d", offset, aborts, want)
 			}
-			return nil
-		})
-		c.Store.SetFault(storetest.Healthy)
+			if got := c.Store.Reads(tiering.SuffixIndexes) - before; got > want {
+				t.Errorf("the search for aborts at offset %d fetched %d indexes, want at most %d", offset, got, want)
+			}
+		}
 		wantValues(t, c.Consume("t", 0), "a", "between", "between", "between")
 	})
 }
