@@ -151,8 +151,9 @@ func (t *Tier) review(c *catalog, r *replica) error {
 		r.usage.Store(nil)
 		return t.deleteAfterDisabling(c, r, role)
 	}
-	if err := r.RollIfExpired(t.cfg.Now().UnixMilli()); err != nil {
-		return err
+	// A roll fails on a full disk. The review continues, since only copies and expiry can free that disk.
+	if err := r.RollIfExpired(t.cfg.Now().UnixMilli()); t.isFailure(err) {
+		t.limitedLog.Warn("rolling a segment that is past its local retention failed", "partition", r.String(), "error", err)
 	}
 	l, err := t.lineage(r)
 	if err != nil {

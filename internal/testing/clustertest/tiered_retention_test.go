@@ -7,6 +7,7 @@ import (
 
 	"github.com/kalda/kalda/internal/disk/vfs"
 	"github.com/kalda/kalda/internal/format/tiering"
+	"github.com/kalda/kalda/internal/kafka/objectstore/storetest"
 	"github.com/kalda/kalda/internal/kafka/partition"
 )
 
@@ -108,4 +109,32 @@ func TestTiered_DisabledCopiesIgnoreTheBrokersLocalRetention(t *testing.T) {
 		wantValues(t, c.Consume("t", 0), "a")
 		c.awaitOffset(partition.Earliest, 1)
 	})
+}
+
+// The active segment passes its local retention while the disk has no room to roll it.
+func TestTiered_FullDiskIsFreedAfterAStoreOutage(t *testing.T) {
+	for role, replicas := range map[string][]int32{"sole replica": {2}, "leader": {2, 3}, "follower": {3, 2}} {
+		t.Run(role, func(t *testing.T) {
+			runWithStore(t, threeBrokers, func(t *testing.T, c tieredCluster) {
+				c.CreateTopicOn(tiering.MetadataTopic, []int32{4})
+				c.CreateTopicOn("t", replicas, "remote.storage.enable=true", "segment.ms=1000", "local.retention.ms=30000")
+				c.Store.SetFault(storetest.Down)
+				values := []string{incompressible(900_000), "b", "c"}
+				for _, v := range values {
+					c.Produce("t", 0, v)
+					time.Sleep(2 * time.Second)
+				}
+				n := c.Node(2)
+				n.Disk.SetLimit(vfs.Usage{Bytes: n.Disk.Usage().Bytes})
+				defer n.Disk.SetLimit(vfs.Usage{})
+				time.Sleep(time.Minute)
+				c.Store.SetFault(storetest.Healthy)
+				time.Sleep(3 * time.Minute)
+				if got := countLocalSegments(n, "/data"); got != 1 {
+					t.Fatalf("the full disk has %d segments, want 1", got)
+				}
+				wantValues(t, c.Consume("t", 0), values...)
+			})
+		})
+	}
 }
