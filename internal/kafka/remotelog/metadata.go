@@ -238,6 +238,12 @@ func (t *Tier) record(c *catalog, state tiering.State, segments ...*tiering.Segm
 	if err == nil {
 		err = source.append(t.ctx, data)
 	}
+	if half := len(segments) / 2; half > 0 && errors.Is(err, kerr.MessageTooLarge) {
+		if err := t.record(c, state, segments[:half]...); err != nil {
+			return err
+		}
+		return t.record(c, state, segments[half:]...)
+	}
 	if err != nil {
 		return fmt.Errorf("writing to %s: %w", c, err)
 	}

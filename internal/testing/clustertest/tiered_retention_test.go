@@ -138,3 +138,20 @@ func TestTiered_FullDiskIsFreedAfterAStoreOutage(t *testing.T) {
 		})
 	}
 }
+
+func TestTiered_ManySegmentsAreDeletedDespiteASmallMessageLimit(t *testing.T) {
+	config := Config{Controllers: 1, Brokers: 2, Properties: []string{"message.max.bytes=1000"}}
+	for name, metadataLeader := range map[string]int32{"same broker": 2, "other broker": 3} {
+		t.Run(name, func(t *testing.T) {
+			runWithStore(t, config, func(_ *testing.T, c tieredCluster) {
+				c.CreateTopicOn(tiering.MetadataTopic, []int32{metadataLeader})
+				c.CreateTopicOn("t", []int32{2}, "remote.storage.enable=true", "local.retention.ms=1000")
+				for range 20 {
+					c.addSegments("a")
+				}
+				deleteBeforeOffset(c.Cluster, 19)
+				c.awaitSegments(19)
+			})
+		})
+	}
+}
