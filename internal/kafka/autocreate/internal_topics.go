@@ -98,7 +98,7 @@ func (c *Creator) remoteMetadataTopic() internalTopic {
 		minISR: settingOr("min.isr", min(defaultMinISR, factor)),
 		configs: map[string]string{
 			"cleanup.policy": "delete", "retention.ms": "-1", "retention.bytes": "-1",
-			"remote.storage.enable": "false",
+			"remote.storage.enable": "false", "unclean.leader.election.enable": "false",
 		},
 	}
 }

@@ -155,3 +155,20 @@ func TestTiered_ManySegmentsAreDeletedDespiteASmallMessageLimit(t *testing.T) {
 		})
 	}
 }
+
+func TestTiered_TheMetadataTopicIgnoresTheBrokersUncleanElections(t *testing.T) {
+	config := Config{Controllers: 1, Brokers: 3, Properties: []string{"unclean.leader.election.enable=true"}}
+	runWithStore(t, config, func(t *testing.T, c tieredCluster) {
+		c.CreateTopicOn("t", []int32{2, 3}, "remote.storage.enable=true", "local.retention.ms=1000",
+			"unclean.leader.election.enable=false")
+		c.addSegments("a")
+		c.Node(4).Stop()
+		c.addSegments("b")
+		c.Node(2).Stop()
+		c.Node(3).Stop()
+		c.Node(4).Start()
+		time.Sleep(time.Minute)
+		c.Start(c.Node(2), c.Node(3))
+		wantValues(t, c.Consume("t", 0), "a", "b")
+	})
+}
