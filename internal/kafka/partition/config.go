@@ -57,6 +57,10 @@ func NewConfig(c config.TopicConfig) *Config {
 		if !t.CopyDisabled { // Otherwise the total retention also applies to the disk, as in Apache Kafka.
 			r.Log.RetentionMs, r.Log.RetentionBytes = t.LocalRetentionMs, t.LocalRetentionBytes
 		}
+		// A broker's default can exceed the total retention, and would delay the roll that expiry needs.
+		if r.RetentionMs >= 0 && (r.Log.RetentionMs < 0 || r.Log.RetentionMs > r.RetentionMs) {
+			r.Log.RetentionMs = r.RetentionMs
+		}
 		r.Log.Tiered, r.Log.Delete = true, true
 	}
 	r.Compact = compact.Config{

@@ -172,3 +172,12 @@ func TestTiered_TheMetadataTopicIgnoresTheBrokersUncleanElections(t *testing.T) 
 		wantValues(t, c.Consume("t", 0), "a", "b")
 	})
 }
+
+func TestTiered_TheBrokersLocalRetentionDoesNotExtendTheTotal(t *testing.T) {
+	runWithStore(t, threeBrokers, func(_ *testing.T, c tieredCluster) {
+		c.setBrokerConfig("log.local.retention.ms", "86400000", 2)
+		c.CreateTopicOn("t", []int32{2}, "remote.storage.enable=true", "retention.ms=30000")
+		c.Produce("t", 0, "a")
+		c.awaitOffset(partition.Earliest, 1)
+	})
+}
