@@ -19,10 +19,10 @@ import (
 
 const (
 	readBufferSize = 8 << 10
-	// A reused response buffer larger than maxKeptBuffer is released after shrinkAfterResponses consecutive
-	// responses that would have fitted into maxKeptBuffer, so that one burst does not keep its memory allocated.
-	maxKeptBuffer        = 64 << 10
-	shrinkAfterResponses = 64
+	// A reused response buffer larger than maxKeptBuffer is released once no response has needed it for
+	// largeBufferKeptFor, so that one burst does not keep its memory allocated.
+	maxKeptBuffer      = 64 << 10
+	largeBufferKeptFor = 2 * time.Second
 )
 
 // conn is one connection and the versions negotiated on it.
@@ -44,9 +44,9 @@ type conn struct {
 	beingReplaced bool // replaceConn is dialing
 
 	correlationID     int32
-	header            [8]byte // the size and correlation id of the last response
-	request, response []byte  // reused buffers
-	smallResponses    int     // consecutive responses that fitted into maxKeptBuffer
+	header            [8]byte   // the size and correlation id of the last response
+	request, response []byte    // reused buffers
+	largeResponseAt   time.Time // when a response last exceeded maxKeptBuffer
 }
 
 func newConn(closed context.Context, socket net.Conn, cfg *Config) *conn {
@@ -146,11 +146,11 @@ func (c *conn) roundTrip(ctx context.Context, req kmsg.Request, reuseBuffer bool
 func (c *conn) isTLSAlert() bool { return c.correlationID == 1 && string(c.header[:2]) == "\x15\x03" }
 
 func (c *conn) responseBuffer(size int) []byte {
-	c.smallResponses++
 	if size > maxKeptBuffer {
-		c.smallResponses = 0
+		c.largeResponseAt = time.Now()
 	}
-	if size > cap(c.response) || c.smallResponses == shrinkAfterResponses && cap(c.response) > maxKeptBuffer {
+	oversized := cap(c.response) > maxKeptBuffer && time.Since(c.largeResponseAt) > largeBufferKeptFor
+	if size > cap(c.response) || oversized {
 		c.response = make([]byte, size+size/4)
 	}
 	return c.response[:size]
