@@ -98,21 +98,27 @@ func (s *Server) keyOrUnknown(name string) *Key {
 }
 
 // DescribeBroker returns this broker's effective values of all keys that are set or are not internal.
-func (s *Server) DescribeBroker(dyn Dynamic) []Entry {
+// If names are given, it leaves out the other keys.
+func (s *Server) DescribeBroker(dyn Dynamic, names ...string) []Entry {
 	scope := s.With(dyn)
 	var list []Entry
+	add := func(name string) {
+		if len(names) == 0 || slices.Contains(names, name) {
+			list = append(list, s.brokerEntry(scope, name, dyn))
+		}
+	}
 	for _, t := range brokerTables {
 		for i := range *t {
 			k := &(*t)[i]
 			hidden := k.Internal || k.Mode == DynamicOnly || t == &authorizerKeys
 			if !hidden || scope.IsSet(setting.Key(k.Name)) {
-				list = append(list, s.brokerEntry(scope, k.Name, dyn))
+				add(k.Name)
 			}
 		}
 	}
 	for i := range zooKeeperKeys {
 		if name := zooKeeperKeys[i].Name; s.zooKeeper && unprefixedBrokerKey(name) == nil {
-			list = append(list, s.brokerEntry(scope, name, dyn))
+			add(name)
 		}
 	}
 	extra := map[string]bool{}
@@ -120,7 +126,7 @@ func (s *Server) DescribeBroker(dyn Dynamic) []Entry {
 		for name := range layer {
 			if s.unprefixedKey(name) == nil && !extra[name] {
 				extra[name] = true
-				list = append(list, s.brokerEntry(scope, name, dyn))
+				add(name)
 			}
 		}
 	}

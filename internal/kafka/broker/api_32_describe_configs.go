@@ -60,7 +60,7 @@ func (d *Describer) describeResource(
 		if text := checkNodeID(d.NodeID, name, "or empty string, "); text != "" {
 			return nil, kerr.InvalidRequest, text
 		}
-		return node.DescribeBroker(dyn), kerr.None, ""
+		return node.DescribeBroker(dyn, q.ConfigNames...), kerr.None, ""
 	case config.ResourceBrokerLogger:
 		if name == "" {
 			return nil, kerr.InvalidRequest, "Broker id must not be empty"
