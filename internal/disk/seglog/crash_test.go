@@ -74,6 +74,9 @@ func (h *crashHistory) run(fsys vfs.FS) (err error) {
 		func() error { return h.truncate(l, l.EndOffset()-2) },
 		func() error { return h.appendSome(l, 3, 6) },
 		func() error { return l.WriteProducerSnapshot(l.EndOffset(), batch.AppendProducers(nil, nil)) },
+		func() error { return h.appendSome(l, 1, 6) },
+		func() error { return l.WriteProducerSnapshot(l.EndOffset(), batch.AppendProducers(nil, nil)) },
+		func() error { return l.RemoveSupersededSnapshots(l.EndOffset()) },
 		func() error { return d.Close(3) },
 		func() error { h.recordDurable(l); return nil },
 	}

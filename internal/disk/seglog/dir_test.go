@@ -251,6 +251,7 @@ func TestProducerSnapshots(t *testing.T) {
 			t.Fatal(err)
 		}
 	}
+	noErrors(t, l.RemoveSupersededSnapshots(l.EndOffset()))
 	if o, id := latest(l.EndOffset()); o != l.EndOffset() || id != 7 {
 		t.Fatal(o, id)
 	}

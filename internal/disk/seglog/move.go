@@ -404,6 +404,9 @@ func (m *Move) SyncTarget(producers []byte) error {
 	m.flushSource() // This leaves little for Finish to sync.
 	err := m.target.WriteProducerSnapshot(m.target.EndOffset(), producers)
 	if err == nil {
+		err = m.target.RemoveSupersededSnapshots(m.target.EndOffset())
+	}
+	if err == nil {
 		err = m.target.Flush()
 	}
 	if err == nil {

@@ -48,7 +48,7 @@ func (l *Log) writeSnapshot(o batch.Offset, b []byte) error {
 }
 
 // WriteProducerSnapshot writes the producer state at offset o as a snapshot, so that a restart replays only
-// later batches. It removes the older snapshots that are not at the base offset of a segment.
+// later batches.
 func (l *Log) WriteProducerSnapshot(o batch.Offset, b []byte) error {
 	l.mu.Lock()
 	defer l.mu.Unlock()
@@ -58,14 +58,44 @@ func (l *Log) WriteProducerSnapshot(o batch.Offset, b []byte) error {
 	if l.active() == nil || o > l.EndOffset() {
 		return nil
 	}
-	if err := l.writeSnapshot(o, b); err != nil {
-		return l.wrapErr("write producer snapshot", err)
+	return l.wrapErr("write producer snapshot", l.writeSnapshot(o, b))
+}
+
+// RemoveSupersededSnapshots removes the producer snapshots before the one at offset o, except those at the
+// base offset of a segment. Appends continue meanwhile, because removing a file can wait for a busy disk.
+//
+// flushMu excludes the operations after which a removed offset could get a new snapshot. An offset stays
+// listed until its file is gone, so that whatever invalidates the snapshot meanwhile still removes it.
+func (l *Log) RemoveSupersededSnapshots(o batch.Offset) error {
+	l.flushMu.Lock()
+	defer l.flushMu.Unlock()
+	for _, old := range l.snapshotsSupersededBy(o) {
+		err := l.dir.fs.Remove(l.filePath(segmentName(old) + suffixSnapshot))
+		if err != nil && !errors.Is(err, fs.ErrNotExist) {
+			return l.wrapErr("remove producer snapshot", err)
+		}
+		l.mu.Lock()
+		l.snapshotOffsets = slices.DeleteFunc(l.snapshotOffsets, func(x batch.Offset) bool { return x == old })
+		l.fileNamesDirty = true
+		l.mu.Unlock()
+	}
+	return nil
+}
+
+// snapshotsSupersededBy returns nothing if the snapshot at offset o is gone, as after a truncation.
+func (l *Log) snapshotsSupersededBy(o batch.Offset) (superseded []batch.Offset) {
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	if l.closed || l.syncErr != nil || !slices.Contains(l.snapshotOffsets, o) {
+		return nil
 	}
 	segs := l.segments()
-	return l.wrapErr("remove producer snapshot", l.dropSnapshots(func(x batch.Offset) bool {
-		i := floorSegment(segs, x)
-		return x < o && (i < 0 || segs[i].base != x)
-	}))
+	for _, x := range l.snapshotOffsets {
+		if i := floorSegment(segs, x); x < o && (i < 0 || segs[i].base != x) {
+			superseded = append(superseded, x)
+		}
+	}
+	return superseded
 }
 
 // LatestProducerSnapshot returns the offset and the content of the newest readable producer snapshot at or

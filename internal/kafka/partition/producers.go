@@ -327,9 +327,15 @@ func (p *Partition) SnapshotProducers() {
 		return
 	}
 	p.mu.Lock()
-	defer p.mu.Unlock()
-	if p.snapshotBacklog() > 0 {
-		p.writeProducerSnapshot()
+	if p.snapshotBacklog() == 0 {
+		p.mu.Unlock()
+		return
+	}
+	p.writeProducerSnapshot()
+	log, end := p.Log(), p.LEO()
+	p.mu.Unlock()
+	if err := log.RemoveSupersededSnapshots(end); err != nil {
+		p.env.Log.Warn("removing an old producer snapshot failed", "partition", p.String(), "error", err)
 	}
 }
 
