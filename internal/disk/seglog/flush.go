@@ -34,6 +34,17 @@ type flushSegment struct {
 // continue meanwhile.
 func (l *Log) Flush() error { return l.flush(l.dir.now(), false) }
 
+// StartWriteback has the kernel begin to write the active segment, so that the next flush is short. It makes
+// nothing durable, and can wait for a busy disk.
+func (l *Log) StartWriteback() {
+	if s := l.active(); s != nil {
+		if h, err := s.open(); err == nil {
+			vfs.StartWriteback(h.File, s.size.Load())
+			h.release()
+		}
+	}
+}
+
 // flush implements Flush. It holds flushMu throughout, and has three steps:
 //
 //  1. planFlush lists what is not durable yet, under mu.

@@ -55,6 +55,14 @@ func DropCache(f File) {
 	}
 }
 
+// StartWriteback has the kernel begin to write the whole pages among a file's first size bytes. It makes
+// nothing durable. It does not wait for the writes, so the next sync still reports their errors.
+func StartWriteback(f File, size int64) {
+	if o := f.OS(); o != nil && size >= BlockSize {
+		_ = unix.SyncFileRange(int(o.Fd()), 0, size-size%BlockSize, unix.SYNC_FILE_RANGE_WRITE) // only advice
+	}
+}
+
 // Allocate makes a file at least size bytes long and gives it the blocks for that, without writing them.
 func Allocate(f File, size int64) error {
 	o, ok := f.(osFile)

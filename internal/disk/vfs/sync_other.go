@@ -29,5 +29,8 @@ func (f osFile) writeSync(b []byte, at int64) error {
 // DropCache evicts a file's clean pages on Linux, and does nothing elsewhere.
 func DropCache(File) {}
 
+// StartWriteback has the kernel begin to write a file's pages on Linux, and does nothing elsewhere.
+func StartWriteback(File, int64) {}
+
 // Allocate gives a file blocks without writing them on Linux, and fails elsewhere.
 func Allocate(File, int64) error { return errors.ErrUnsupported }

@@ -36,11 +36,6 @@ const (
 	minBackoff = 4 * time.Millisecond
 	// persistentFailures is after how many consecutive errors a partition is logged and counted as failing.
 	persistentFailures = 10
-
-	// A throttled partition pauses for a random number of steps. If all resumed at once, they would be copied in
-	// one large response, and the in-sync partitions of the same fetcher would wait for it.
-	throttleStep  = 10 * time.Millisecond
-	throttleSteps = 10
 )
 
 type partitionKey struct {
@@ -106,13 +101,15 @@ type fetcher struct {
 	session     session
 	response    kmsg.FetchResponse
 	unreachable bool
+
+	writeback chan struct{} // holds an element while startWriteback's goroutine runs
 }
 
 func newFetcher(cfg *Config, id fetcherID) *fetcher {
 	f := &fetcher{
 		cfg: cfg, id: id, log: obs.RateLimited(cfg.Log.With("leader", id.leader)),
 		followers: map[partitionKey]*follower{}, paused: map[*follower]time.Time{},
-		byName: map[partitionName]*follower{},
+		byName: map[partitionName]*follower{}, writeback: make(chan struct{}, 1),
 	}
 	f.ctx, f.stop = context.WithCancel(context.Background())
 	f.client = newClient(cfg, id)
@@ -148,6 +145,7 @@ func (f *fetcher) run() {
 	for f.ctx.Err() == nil {
 		f.round()
 	}
+	f.writeback <- struct{}{} // The logs may be closed next.
 }
 
 // round sends one request and applies its response.
@@ -195,7 +193,7 @@ func (f *fetcher) round() {
 		f.unreachable = false
 		f.log.Info("fetching from the leader works again")
 	}
-	f.applyResponse()
+	f.applyResponse(now)
 	if !f.session.advance(f.response.SessionID) {
 		f.resetSession()
 	}
@@ -307,7 +305,7 @@ func (f *fetcher) position(fo *follower) (pos partition.Position, ok bool) {
 	if _, paused := f.paused[fo]; paused {
 		return pos, false
 	}
-	if fo.p.FollowerThrottled() && !fo.caughtUp && !fo.p.Role().InISR(f.cfg.NodeID) && f.cfg.Throttle.Record(0) {
+	if f.isThrottled(fo) && f.cfg.Throttle.Record(0) {
 		f.pause(fo, throttlePause(time.Now()))
 		return pos, false
 	}
@@ -317,11 +315,6 @@ func (f *fetcher) position(fo *follower) (pos partition.Position, ok bool) {
 	}
 	fo.withdrawn.Store(pos.Withdrawn())
 	return pos, err == nil
-}
-
-// throttlePause ends on a multiple of throttleStep, which bounds the rounds that paused partitions cause.
-func throttlePause(now time.Time) time.Duration {
-	return now.Truncate(throttleStep).Add(time.Duration(1+rand.IntN(throttleSteps)) * throttleStep).Sub(now)
 }
 
 // resetSession makes the next request a full one.

@@ -3,6 +3,7 @@ package fetcher
 import (
 	"context"
 	"errors"
+	"time"
 
 	"github.com/twmb/franz-go/pkg/kmsg"
 
@@ -18,8 +19,8 @@ const maxKeptPartitions = 256
 
 var errWithdrawn = errors.New("the replica stays out of the ISR until its damaged records are repaired")
 
-// applyResponse hands each partition its answer.
-func (f *fetcher) applyResponse() {
+// applyResponse hands each partition its answer to the request that was sent at the given time.
+func (f *fetcher) applyResponse(sent time.Time) {
 	count := 0
 	for i := range f.response.Topics {
 		t := &f.response.Topics[i]
@@ -36,8 +37,11 @@ func (f *fetcher) applyResponse() {
 			fo.caughtUp = err == nil && int64(fo.p.LEO()) >= answer.HighWatermark && answer.HighWatermark >= 0
 			if err != nil {
 				f.backOff(fo, err)
-			} else {
-				fo.failures.Store(0)
+				continue
+			}
+			fo.failures.Store(0)
+			if bytes := len(answer.RecordBatches); bytes > 0 && f.isThrottled(fo) {
+				f.pace(fo, bytes, sent)
 			}
 		}
 	}

@@ -16,6 +16,7 @@ type Throttle struct {
 	mu    sync.Mutex
 	rate  int64
 	meter *quota.Meter
+	pacer quota.Pacer
 }
 
 // NewThrottle returns a Throttle without a limit.
@@ -36,6 +37,14 @@ func (t *Throttle) Record(bytes int) (exceeded bool) {
 	defer t.mu.Unlock()
 	return t.rate < math.MaxInt64 && t.meter.Record(quota.Account{}, float64(bytes), float64(t.rate),
 		time.Now()) > 0
+}
+
+// Pace returns when a replica should fetch again, after a fetch that was sent at the given time has brought
+// it that many bytes. It does not count them.
+func (t *Throttle) Pace(bytes int, sent time.Time) time.Time {
+	t.mu.Lock()
+	defer t.mu.Unlock()
+	return t.pacer.Next(bytes, t.rate, sent)
 }
 
 // throttledReplicas is a parsed list of "partition:broker" pairs, or "*".
