@@ -102,6 +102,9 @@ var suites = []spec{
 	tests("zkmode-tools", "test/quickstart", "ApacheTools", java, "the same with the tools of Apache Kafka 2.8"),
 	tests("zkmode-on-zk", "test/quickstart", "ApacheZooKeeper", java, "the same on Apache ZooKeeper"),
 
+	tests("balancing", "test/balancing", "Resize", java, "three brokers of Kalda, or of Apache Kafka, grow to five and shrink again, with kills").
+		ifShort("Resize$/^kalda"),
+
 	tests("tiered-file", "test/tiered", "FileStore", "", "tiered storage in a folder"),
 	tests("tiered-s3", "test/tiered", "S3Store", "", "tiered storage on SeaweedFS").with("weed or micromamba"),
 	tests("tiered-mixed", "test/tiered", "Mixed", java, "Apache with Aiven's plug-in and Kalda read each other's remote segments"),
@@ -176,7 +179,7 @@ var groups = []group{
 	{"faults", "disk-faults memory-limit", ""},
 	{"canaries", "canaries-kafka canaries-zookeeper", ""},
 	// The longest come first, so that the jobs end at about the same time.
-	{"ci", "zkmode clock-jumps chaos mixed console smoke recipes security differential zk-mixed linearizability curator-tests tiered raftkv", ""},
+	{"ci", "zkmode clock-jumps chaos mixed console smoke recipes security differential zk-mixed linearizability curator-tests balancing tiered raftkv", ""},
 }
 
 // choose returns the suites that the names stand for, each once.
