@@ -124,6 +124,7 @@ func (p *fileProvider) RetrieveWithCredContext(*credentials.CredContext) (creden
 // parseCredentials reads AWS's format with its [profile] sections, and the properties of Aiven's plug-in.
 func parseCredentials(text, profile string) credentials.Value {
 	value, applies := credentials.Value{SignerType: credentials.SignatureV4}, true
+	text = strings.ReplaceAll(text, "\r", "\n")
 	for line := range strings.Lines(strings.TrimPrefix(text, "\uFEFF")) {
 		line = strings.TrimSpace(line)
 		if section, ok := strings.CutPrefix(line, "["); ok {
@@ -136,7 +137,7 @@ func parseCredentials(text, profile string) credentials.Value {
 		}
 		name := strings.TrimPrefix(strings.ToLower(strings.TrimSpace(line[:at])), "rsm.config.storage.")
 		// No key holds a backslash, but Java's properties escape "=" with one.
-		content := strings.ReplaceAll(strings.TrimSpace(line[at+1:]), `\`, "")
+		content := strings.ReplaceAll(parseCredentialValue(line[at+1:]), `\`, "")
 		switch strings.ReplaceAll(name, ".", "_") {
 		case "aws_access_key_id":
 			value.AccessKeyID = content
@@ -147,4 +148,25 @@ func parseCredentials(text, profile string) credentials.Value {
 		}
 	}
 	return value
+}
+
+// parseCredentialValue removes a trailing comment and a pair of enclosing quotes. A comment begins with # or
+// ; after white space that follows the value, since the secrets of other servers than AWS's may hold both.
+func parseCredentialValue(text string) string {
+	startsComment := func(s string) bool {
+		trimmed := strings.TrimLeft(s, " \t")
+		return trimmed != s && strings.IndexAny(trimmed, "#;") == 0
+	}
+	text = strings.TrimSpace(text)
+	if strings.IndexAny(text, `"'`) == 0 {
+		if quoted, rest, closed := strings.Cut(text[1:], text[:1]); closed && (rest == "" || startsComment(rest)) {
+			return quoted
+		}
+	}
+	for i := range text {
+		if startsComment(text[i:]) {
+			return text[:i]
+		}
+	}
+	return text
 }

@@ -285,3 +285,20 @@ func TestCredentials_OfARoleComeOnlyFromTheNamedSource(t *testing.T) {
 	t.Setenv("AWS_WEB_IDENTITY_TOKEN_FILE", token)
 	wantKeyID(t, m, CredentialsConfig{Source: SourceWebIdentity, Endpoint: issuer.URL}, "web")
 }
+
+func TestCredentials_FileWithQuotesCommentsOrCarriageReturns(t *testing.T) {
+	t.Setenv("AWS_PROFILE", "")
+	p := &fileProvider{path: filepath.Join(t.TempDir(), "credentials")}
+	for written, want := range map[string]string{
+		`"s"`: "s", `'s'`: "s", "s # old": "s", "s\t; old": "s", `"s" # "old"`: "s", `"a #b"`: "a #b",
+		"a#b;c": "a#b;c", " #s": "#s", `a"b"`: `a"b"`, `"a"b`: `"a"b`, `"`: `"`, `s\=`: "s=", `""`: "",
+	} {
+		for _, lineEnd := range []string{"\n", "\r\n", "\r"} {
+			text := strings.Join([]string{"[default]", "aws_access_key_id = id", "aws_secret_access_key=" + written, ""}, lineEnd)
+			must(t, os.WriteFile(p.path, []byte(text), 0o600))
+			if got, err := p.Retrieve(); got.SecretAccessKey != want || (err != nil) != (want == "") {
+				t.Errorf("%q has the secret %q (%v), want %q", text, got.SecretAccessKey, err, want)
+			}
+		}
+	}
+}
