@@ -8,6 +8,7 @@ import (
 
 	"github.com/kalda/kalda/internal/core/tier"
 	"github.com/kalda/kalda/internal/format/tiering"
+	"github.com/kalda/kalda/internal/kafka/objectstore"
 )
 
 const (
@@ -33,6 +34,7 @@ func (t *Tier) deleteSegments(c *catalog, counters *Counters, segments []*tier.S
 			return err
 		}
 	}
+	t.warnIfUnmounted(starting)
 	// A failure ends the call, so the order is random: one object that cannot be deleted must not block the
 	// deletion of the others forever.
 	rand.Shuffle(len(segments), func(i, j int) { segments[i], segments[j] = segments[j], segments[i] })
@@ -42,6 +44,27 @@ func (t *Tier) deleteSegments(c *catalog, counters *Counters, segments []*tier.S
 		}
 	}
 	return nil
+}
+
+// warnIfUnmounted looks in a file:// store for one finished segment of each partition. Under an empty mount
+// point, deletions succeed and leave the objects. They cannot be made to fail, because the store looks the
+// same if the objects are lost, or another broker has just deleted them.
+func (t *Tier) warnIfUnmounted(segments []*tiering.Segment) {
+	if t.cfg.Node.RemoteStore.Folder == "" {
+		return
+	}
+	checked := map[tiering.Partition]bool{}
+	for _, s := range segments {
+		if s.State != tiering.CopyFinished || checked[s.Partition] {
+			continue
+		}
+		checked[s.Partition] = true
+		key := s.Key(t.prefix) + tiering.SuffixLog
+		if err := t.store.ReadRange(t.ctx, key, 0, make([]byte, 1)); errors.Is(err, objectstore.ErrNotFound) {
+			t.cfg.Log.Warn("a segment to delete is not in the store. Another broker may have deleted it; "+
+				"but if the mount is missing, remove the objects of this partition's deleted segments yourself", "key", key)
+		}
+	}
 }
 
 func (t *Tier) finishDeletions(c *catalog, counters *Counters, segments []*tier.Segment) (err error) {
