@@ -301,7 +301,7 @@ func (d *Dir) writeCheckpoints(postponeRecoveryPoints bool) error {
 			postponeRecoveryPoints = false
 		}
 		start := l.LeaderStart()
-		if start > segs[0].base || l.leaderStart.Load() != nil || l.Tiered() {
+		if l.needsStartEntry(start, segs[0].base) {
 			starts = append(starts, PartitionOffset{tp, start})
 		}
 		if int64(start) != l.durableStart.Load() {

@@ -22,6 +22,8 @@ type epochCache struct {
 	list  atomic.Pointer[[]EpochEntry]
 	dirty bool // The entries have changed since they were last encoded for a flush.
 
+	startMoved atomic.Bool // truncateStart has changed the entries since the last saveEpochStart.
+
 	latestOnDisk batch.Epoch // No entry in the file has a later epoch.
 	lastEncoded  int         // the number of the latest epochFile
 
@@ -122,6 +124,7 @@ func (c *epochCache) truncateStart(o batch.Offset) {
 	es = slices.Clone(es[n-1:])
 	es[0].Start = o
 	c.set(es)
+	c.startMoved.Store(true)
 }
 
 // endOffset answers OffsetForLeaderEpoch. It returns the largest known epoch that is at most e, and the start

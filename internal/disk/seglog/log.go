@@ -323,6 +323,9 @@ func (l *Log) SetStart(o batch.Offset) error {
 // SaveStart makes the start offset durable. The same write also saves the start offsets of all other logs in
 // the directory.
 func (l *Log) SaveStart() error {
+	if err := l.saveEpochStart(); err != nil {
+		return err
+	}
 	if l.durableStart.Load() == int64(l.LeaderStart()) {
 		return nil
 	}

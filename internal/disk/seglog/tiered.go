@@ -45,6 +45,44 @@ func (l *Log) assumedLogStart() batch.Offset {
 	return 0
 }
 
+// needsStartEntry reports whether the checkpoint of start offsets must list the log, given its LeaderStart
+// and the base of its first segment.
+func (l *Log) needsStartEntry(start, firstBase batch.Offset) bool {
+	return start > firstBase || l.leaderStart.Load() != nil || l.Tiered()
+}
+
+// saveEpochStart writes the epoch file of a log that the checkpoint does not list, if its start has moved.
+// The topic may be tiered by the time the log is next opened, and assumedLogStart then relies on that file.
+// After a lack of space or descriptors, the write is left to the next checkpoint.
+func (l *Log) saveEpochStart() error {
+	if !l.epochs.startMoved.Load() || l.needsStartEntry(l.LeaderStart(), l.FirstSegmentBase()) {
+		return nil
+	}
+	l.flushMu.Lock()
+	defer l.flushMu.Unlock()
+	var file *epochFile
+	l.mu.Lock()
+	if l.epochs.startMoved.Swap(false) && l.epochs.dirty && l.folderExists && l.prepareForChange() == nil {
+		file, l.epochs.dirty = l.epochs.encode(), false
+	}
+	l.mu.Unlock()
+	if file == nil {
+		return nil
+	}
+	err := l.writeEpochs(file)
+	if err == nil {
+		return nil
+	}
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	l.epochs.dirty = true
+	l.dir.needsFlush.Store(true)
+	if vfs.IsTransient(err) {
+		return nil
+	}
+	return l.wrapErr("write leader epochs", err)
+}
+
 // PrependEpochs adds earlier leader epochs before the log's first epoch. It returns ErrChanged unless the
 // log's first epoch entry still equals the argument first.
 func (l *Log) PrependEpochs(earlier []EpochEntry, first EpochEntry) error {

@@ -154,6 +154,17 @@ func (p *Partition) ApplyRetention(nowMs int64) (int, error) {
 	case err != nil || end == seglog.NoOffset:
 		return 0, err
 	}
+	n, err := p.finishRetention(log, end, noSnapshot)
+	if n > 0 && err == nil { // If the topic becomes tiered, its first segment no longer shows the log start.
+		if err := log.SaveStart(); !vfs.IsTransient(err) && !errors.Is(err, seglog.ErrClosed) {
+			return n, err
+		}
+	}
+	return n, err
+}
+
+// finishRetention deletes the segments of log before end, unless the replica has changed in the meantime.
+func (p *Partition) finishRetention(log *seglog.Log, end batch.Offset, noSnapshot bool) (int, error) {
 	p.mu.Lock()
 	defer p.mu.Unlock()
 	// A log that a move has swapped in meanwhile has none of the snapshots that were synced.

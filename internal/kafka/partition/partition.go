@@ -173,6 +173,7 @@ func (p *Partition) SetConfig(c *Config) {
 	if l := p.Log(); l != nil {
 		if c.Log.Tiered && !l.Tiered() && p.IsLeader() { // The log start that clients have seen must stay.
 			_ = p.reportIfError("advancing the log start offset", l.SetStart(l.StartOffset()))
+			_ = p.reportIfError("saving the log's start", l.SaveStart())
 		}
 		start := l.LogStart()
 		if l.SetConfig(c.Log); l.LogStart() != start { // Tiering has ended.
