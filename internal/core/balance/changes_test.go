@@ -245,3 +245,25 @@ func TestAMoveToABrokerThatKeepsRestartingIsGivenUp(t *testing.T) {
 		t.Errorf("after an hour and %d cancellations: %+v", m.cancels, m.status)
 	}
 }
+
+// The most urgent rebuild needs a rate on broker 2, and broker 4 receives one copy at a time.
+func TestAMoveThatLacksARateLeavesItsTurnToOthers(t *testing.T) {
+	c := newCluster(4, 0)
+	c.Brokers[2].Down = true
+	c.Partitions = []Partition{
+		{ID: PartitionID{"urgent", 0}, Leader: 1, Replicas: []NodeID{1, 2, 3}, ISR: []NodeID{1}},
+		{ID: PartitionID{"other", 0}, Leader: 1, Replicas: []NodeID{1, 3}, ISR: []NodeID{1, 3}},
+		{ID: PartitionID{"stays", 0}, Leader: 2, Replicas: []NodeID{2}, ISR: []NodeID{2}},
+		{ID: PartitionID{"stays", 1}, Leader: 2, Replicas: []NodeID{2}, ISR: []NodeID{2}},
+	}
+	e, now := NewExecutor(Config{Goals: Goals{85, []NodeID{3}}, Rate: testRate, MovesPerBroker: 1}), time.Unix(1, 0)
+	e.Step(now, c) // plans
+	for _, want := range []string{"urgent", "other"} {
+		a, _ := e.Step(now, c)
+		if len(a.Start) != 1 || a.Start[0].ID.Topic != want {
+			t.Fatalf("started %+v, want %s", a.Start, want)
+		}
+		e.RatesNotSet([]NodeID{2})
+		e.NotStarted(a.Start[0].ID, "")
+	}
+}

@@ -45,7 +45,7 @@ type Config struct {
 
 // Actions are to be carried out in the order of their fields. After a failure the rest must be left out, and
 // the moves that were not started reported with NotStarted. A refusal of one topic's lists stops only that
-// topic's moves.
+// topic's moves, and a failure of one broker's rates only the copies that need them.
 type Actions struct {
 	Throttle   ThrottleChanges
 	Cancel     []PartitionID
@@ -86,6 +86,7 @@ type Executor struct {
 	failures   map[PartitionID]int
 	excluded   map[PartitionID]string
 	elections  map[PartitionID]int // attempts; has an entry for each partition that is watched
+	lackRates  []NodeID            // see RatesNotSet
 
 	lastView   []Partition
 	departures []departure // of the last freeTimeout, the oldest first
@@ -188,6 +189,19 @@ func (e *Executor) ThrottleRefused(topic, refusal string) {
 		return fails
 	})
 }
+
+// RatesNotSet reports the brokers, if any, at which the last step's rates could not be set.
+func (e *Executor) RatesNotSet(brokers []NodeID) { e.lackRates = brokers }
+
+// LacksRate reports whether a move needs a rate that could not be set.
+func (e *Executor) LacksRate(m *Move) bool {
+	return slices.ContainsFunc(e.lackRates, func(id NodeID) bool {
+		return slices.Contains(m.From, id) || slices.Contains(m.To, id)
+	}) && len(m.Added()) > 0
+}
+
+// AwaitsMoves reports whether moves that were not abandoned are in flight.
+func (e *Executor) AwaitsMoves() bool { return e.awaited() > 0 }
 
 // HasMoves reports whether moves are planned or awaited.
 func (e *Executor) HasMoves() bool { return len(e.pending)+e.awaited() > 0 }
@@ -296,12 +310,16 @@ func (s *step) planIfNeeded() bool {
 
 // startRank puts first the drains that replace a replica outside the ISR, and among them the partitions with
 // the fewest replicas in sync. Those are the nearest to refusing writes and to losing records.
+// Moves that lacked a rate come last, so that they do not use up MovesPerBroker at every step.
 func (s *step) startRank(m *Move) int {
+	if s.LacksRate(m) {
+		return math.MaxInt
+	}
 	p := s.parts[m.ID]
 	if p != nil && m.Reason&Drain != 0 && len(without(without(m.From, m.To), p.ISR)) > 0 {
 		return len(p.ISR)
 	}
-	return math.MaxInt
+	return math.MaxInt - 1
 }
 
 func (s *step) inScope(m *Move) bool {

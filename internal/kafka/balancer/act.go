@@ -26,7 +26,9 @@ func (b *Balancer) act(ctx context.Context, v *View, executor *balance.Executor,
 		ids = append(ids, m.ID)
 	}
 	var unchanged map[balance.PartitionID]bool
-	refused, err := b.alterThrottles(ctx, a.Throttle, false)
+	failed := map[int32]error{}
+	refused, err := b.alterThrottles(ctx, a.Throttle, false, failed)
+	executor.RatesNotSet(slices.Collect(maps.Keys(failed)))
 	if err == nil {
 		err = b.cancel(ctx, v, executor, a.Cancel)
 	}
@@ -35,7 +37,7 @@ func (b *Balancer) act(ctx context.Context, v *View, executor *balance.Executor,
 	}
 	var moves []balance.Move
 	for _, m := range a.Start {
-		if unchanged[m.ID] && (refused[m.ID.Topic] == nil || len(m.Added()) == 0) {
+		if unchanged[m.ID] && !executor.LacksRate(&m) && (refused[m.ID.Topic] == nil || len(m.Added()) == 0) {
 			moves = append(moves, m)
 		} else {
 			executor.NotStarted(m.ID, "")
@@ -66,15 +68,27 @@ func (b *Balancer) act(ctx context.Context, v *View, executor *balance.Executor,
 	if err := b.elect(ctx, a.Elect); err != nil {
 		return err
 	}
-	return b.unthrottle(ctx, executor, a.Unthrottle, postponed)
+	if err := b.unthrottle(ctx, executor, a.Unthrottle, postponed, failed); err != nil || len(failed) == 0 {
+		return err
+	}
+	return rateError{failed[slices.Min(slices.Collect(maps.Keys(failed)))], executor.AwaitsMoves()}
 }
+
+// rateError is the failure to change a broker's rates, in a round whose other requests succeeded.
+type rateError struct {
+	error
+	movesInFlight bool
+}
+
+func (e rateError) Unwrap() error { return e.error }
 
 // unthrottle removes throttles. postponed are this step's refusals of additions to the same topics' lists.
 // They count only if the removal is refused too; otherwise the next step tries again with shorter lists.
 func (b *Balancer) unthrottle(
-	ctx context.Context, executor *balance.Executor, changes balance.ThrottleChanges, postponed map[string]error,
+	ctx context.Context, executor *balance.Executor, changes balance.ThrottleChanges,
+	postponed map[string]error, failed map[int32]error,
 ) error {
-	refused, err := b.alterThrottles(ctx, changes, true)
+	refused, err := b.alterThrottles(ctx, changes, true, failed)
 	maps.DeleteFunc(postponed, func(topic string, _ error) bool { return refused[topic] == nil })
 	b.reportRefusals(executor, postponed)
 	// Entries that cannot be removed are an error only when no other work is left.
@@ -229,19 +243,35 @@ func (b *Balancer) alterRates(ctx context.Context, id int32, changes []balance.R
 	return b.alterBroker(ctx, id, configs...)
 }
 
-// alterThrottles edits lists by entry, so that what the operator writes at the same time stays. For the same
-// reason it does not delete the key of a list that it has emptied. It returns the refusals by topic.
-func (b *Balancer) alterThrottles(
-	ctx context.Context, changes balance.ThrottleChanges, remove bool,
-) (map[string]error, error) {
+// maxFailedBrokers bounds the timeouts that a round waits for when the fault is the controller's.
+const maxFailedBrokers = 3
+
+// alterAllRates adds the errors of single brokers to failed. It returns one that is permanent, is one too
+// many, or is the reader's, whose view may then be outdated.
+func (b *Balancer) alterAllRates(
+	ctx context.Context, changes []balance.RateChange, failed map[int32]error,
+) error {
 	rates := map[int32][]balance.RateChange{}
-	for _, r := range changes.Rates {
+	for _, r := range changes {
 		rates[r.Broker] = append(rates[r.Broker], r)
 	}
 	for id, ofBroker := range rates {
 		if err := b.alterRates(ctx, id, ofBroker); err != nil {
-			return nil, err
+			if failed[id] = err; isPermanent(err) || id == b.reader || len(failed) > maxFailedBrokers {
+				return err
+			}
 		}
+	}
+	return nil
+}
+
+// alterThrottles edits lists by entry, so that what the operator writes at the same time stays. For the same
+// reason it does not delete the key of a list that it has emptied. It returns the refusals by topic.
+func (b *Balancer) alterThrottles(
+	ctx context.Context, changes balance.ThrottleChanges, remove bool, failed map[int32]error,
+) (map[string]error, error) {
+	if err := b.alterAllRates(ctx, changes.Rates, failed); err != nil {
+		return nil, err
 	}
 	var topics []configResource
 	for i, l := range changes.Lists {

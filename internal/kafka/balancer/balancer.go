@@ -43,7 +43,7 @@ type Balancer struct {
 	// starting is called directly before a move is requested.
 	starting func(*balance.Move)
 	// reader is asked for all metadata while it answers, so that successive views do not go back in time.
-	// A failed round resets it to AnyBroker.
+	// A failed round resets it to AnyBroker, except after a rateError.
 	reader int32
 	// lastReader is the latest choice of reader. The next is the broker after it, because one that has stopped
 	// applying metadata still answers reads, and only lets changes time out.
@@ -117,6 +117,9 @@ func (b *Balancer) repeat(ctx context.Context, round func() (done bool, err erro
 	for succeeded := time.Now(); ; {
 		start := time.Now()
 		done, err := round()
+		if partial, ok := errors.AsType[rateError](err); ok && partial.movesInFlight {
+			succeeded = time.Now()
+		}
 		switch {
 		case err == nil && done:
 			return nil
@@ -142,7 +145,9 @@ func (b *Balancer) repeat(ctx context.Context, round func() (done bool, err erro
 // broker, which may be the one that timed out, so the reader then takes its requests too. In ZooKeeper mode
 // the reader refuses them, which ends that.
 func (b *Balancer) roundFailed(err error) {
-	b.reader = AnyBroker
+	if _, readerWorks := errors.AsType[rateError](err); !readerWorks {
+		b.reader = AnyBroker
+	}
 	netErr, ok := errors.AsType[net.Error](err)
 	switch {
 	case ok && netErr.Timeout(), errors.Is(err, kerr.RequestTimedOut):

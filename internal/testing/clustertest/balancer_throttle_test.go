@@ -1,0 +1,70 @@
+package clustertest
+
+import (
+	"slices"
+	"testing"
+	"time"
+
+	"github.com/twmb/franz-go/pkg/kmsg"
+
+	"github.com/kalda/kalda/internal/disk/vfs"
+)
+
+// stallMetadata keeps a broker from applying metadata until resume is closed. It still answers reads.
+func (c *Cluster) stallMetadata(broker int32, resume chan struct{}) {
+	c.CreateTopicOn("old", []int32{broker})
+	c.Produce("old", 0, "x")
+	time.Sleep(20 * time.Second) // A checkpoint that waited for this log's mutex would stop the virtual clock.
+	c.Node(broker).Faults().Fail(vfs.OpRename, "/old-0", 1, vfs.Fault{Until: resume, Forever: true})
+	_, err := c.Node(5).Request(c.t.Context(), &kmsg.DeleteTopicsRequest{
+		TimeoutMillis: 5000, Topics: []kmsg.DeleteTopicsRequestTopic{{Topic: new("old")}},
+	})
+	c.must(err)
+	time.Sleep(time.Second)
+}
+
+// Broker 5 dies while broker 2 cannot confirm a throttle. Only topic a needs broker 2 for its rebuild.
+func TestAThrottleThatCannotBeSetHoldsBackOnlyItsBrokersMoves(t *testing.T) {
+	plain := Config{Controllers: 1, Brokers: 4, Properties: []string{"replica.fetch.max.bytes=20000"}}
+	for name, config := range map[string]Config{
+		"command":  plain,
+		"balancer": withBalancer(plain, "kalda.balancer.interval.ms=30000"),
+	} {
+		t.Run(name, func(t *testing.T) {
+			Run(t, config, func(t *testing.T, c *Cluster) {
+				c.CreateTopicOn("a", []int32{3, 2, 5})
+				c.createLarge("b", 3, 5)
+				for _, topic := range []string{"x", "y", "z"} { // They keep broker 2 from being a destination.
+					c.CreateTopicOn(topic, []int32{2})
+				}
+				for range 20 { // The command's copy takes longer than its rounds may fail.
+					c.fill("b", 1)
+				}
+				resume := make(chan struct{})
+				c.stallMetadata(2, resume)
+				c.Node(5).Kill()
+				var run *balancingRun
+				if time.Sleep(15 * time.Second); name == "command" {
+					run = c.startBalancing("decommission 5 --throttle 20000")
+				}
+				replicas := func(topic string) []int32 {
+					resp, err := c.Node(3).Request(t.Context(), &kmsg.MetadataRequest{
+						Topics: []kmsg.MetadataRequestTopic{{Topic: &topic}},
+					})
+					c.must(err)
+					return resp.(*kmsg.MetadataResponse).Topics[0].Partitions[0].Replicas
+				}
+				for i := 0; i < 600 && slices.Contains(replicas("b"), 5); i++ {
+					time.Sleep(time.Second)
+				}
+				if a, b := replicas("a"), replicas("b"); slices.Contains(a, 4) || slices.Contains(b, 5) {
+					t.Errorf("a is on %v and b on %v, want only b rebuilt", a, b)
+				}
+				if close(resume); run != nil {
+					run.wantExit(0)
+				}
+				c.awaitReplicas("a", 2, 3, 4)
+			})
+		})
+	}
+}
