@@ -22,7 +22,7 @@ type epochCache struct {
 	list  atomic.Pointer[[]EpochEntry]
 	dirty bool // The entries have changed since they were last encoded for a flush.
 
-	startMoved atomic.Bool // truncateStart has changed the entries since the last saveEpochStart.
+	startMoved atomic.Bool // truncateStart has changed the entries since the last SaveEpochStart.
 
 	latestOnDisk batch.Epoch // No entry in the file has a later epoch.
 	lastEncoded  int         // the number of the latest epochFile

@@ -323,7 +323,7 @@ func (l *Log) SetStart(o batch.Offset) error {
 // SaveStart makes the start offset durable. The same write also saves the start offsets of all other logs in
 // the directory.
 func (l *Log) SaveStart() error {
-	if err := l.saveEpochStart(); err != nil {
+	if err := l.SaveEpochStart(); err != nil {
 		return err
 	}
 	if l.durableStart.Load() == int64(l.LeaderStart()) {

@@ -51,10 +51,10 @@ func (l *Log) needsStartEntry(start, firstBase batch.Offset) bool {
 	return start > firstBase || l.leaderStart.Load() != nil || l.Tiered()
 }
 
-// saveEpochStart writes the epoch file of a log that the checkpoint does not list, if its start has moved.
+// SaveEpochStart writes the epoch file of a log that the checkpoint does not list, if its start has moved.
 // The topic may be tiered by the time the log is next opened, and assumedLogStart then relies on that file.
 // After a lack of space or descriptors, the write is left to the next checkpoint.
-func (l *Log) saveEpochStart() error {
+func (l *Log) SaveEpochStart() error {
 	if !l.epochs.startMoved.Load() || l.needsStartEntry(l.LeaderStart(), l.FirstSegmentBase()) {
 		return nil
 	}

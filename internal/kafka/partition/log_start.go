@@ -156,9 +156,7 @@ func (p *Partition) ApplyRetention(nowMs int64) (int, error) {
 	}
 	n, err := p.finishRetention(log, end, noSnapshot)
 	if n > 0 && err == nil { // If the topic becomes tiered, its first segment no longer shows the log start.
-		if err := log.SaveStart(); !vfs.IsTransient(err) && !errors.Is(err, seglog.ErrClosed) {
-			return n, err
-		}
+		err = log.SaveEpochStart()
 	}
 	return n, err
 }
