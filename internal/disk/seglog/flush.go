@@ -38,7 +38,8 @@ func (l *Log) Flush() error { return l.flush(l.dir.now(), false) }
 // nothing durable, and can wait for a busy disk.
 func (l *Log) StartWriteback() {
 	if s := l.active(); s != nil {
-		if h, err := s.open(); err == nil {
+		// It opens no file, because the log may have been closed meanwhile.
+		if h, err := s.logFile.acquire(nil, func() (vfs.File, error) { return nil, ErrClosed }); err == nil {
 			vfs.StartWriteback(h.File, s.size.Load())
 			h.release()
 		}
