@@ -24,8 +24,11 @@ type Broker struct {
 	Down  bool   // it is fenced, or does not answer
 	Drain bool   // it is cordoned or given up, and must lose its replicas
 	Disks []Disk // the volumes that take new replicas; none if their space is unknown
-	// Rates are the replication throttles in effect, in bytes per second, by Side. Zero means none.
+	// Rates are the dynamic replication throttles, in bytes per second, by Side. Zero means none.
 	Rates [2]int64
+	// FileRates are those in the broker's file. Apache's brokers report them but do not enforce them, so moves
+	// set them dynamically, in place of their own rate.
+	FileRates [2]int64
 	// Fenced means that the controller counts it as down too, or does not know it.
 	Fenced bool
 

@@ -170,10 +170,11 @@ func (o Owner) planThrottles(c *Cluster, moves []*Move, rate int64) (set, remove
 	wanted, involved := o.wantedThrottles(c, moves, rate)
 	for _, b := range c.Brokers {
 		for side, current := range b.Rates {
+			marked := o.markedRate(cmp.Or(b.FileRates[side], rate))
 			switch {
 			case b.Down || o.IsForeignRate(current):
-			case involved[b.ID] && current != o.markedRate(rate):
-				set.Rates = append(set.Rates, RateChange{b.ID, Side(side), o.markedRate(rate)})
+			case involved[b.ID] && current != marked:
+				set.Rates = append(set.Rates, RateChange{b.ID, Side(side), marked})
 			case !involved[b.ID] && current != 0:
 				remove.Rates = append(remove.Rates, RateChange{b.ID, Side(side), 0})
 			}

@@ -216,7 +216,8 @@ func (b *Balancer) readBrokerConfigs(ctx context.Context, r *brokerReport) error
 		for _, c := range res.Configs {
 			switch c.Name {
 			case balance.LeaderSide.RateKey(), balance.FollowerSide.RateKey():
-				r.Rates[slices.Index(keys, c.Name)] = rateOf(c)
+				side := slices.Index(keys, c.Name)
+				r.Rates[side], r.FileRates[side] = rateOf(c), fileRateOf(c)
 			case uncleanKey:
 				r.unclean = isTrue(c.Value)
 				for _, overridden := range c.ConfigSynonyms {
@@ -260,10 +261,10 @@ func (b *Balancer) askBroker(ctx context.Context, r *brokerReport) (err error) {
 	return codeError("read a broker's log directories", r.dirs.ErrorCode, nil)
 }
 
-// rateOf returns a throttle in effect. One that is hidden or inherited is never taken for the balancer's.
+// rateOf returns a dynamic throttle. One that is hidden or inherited is never taken for the balancer's.
 func rateOf(c kmsg.DescribeConfigsResponseResourceConfig) int64 {
 	const foreign = 1
-	if c.Source == kmsg.ConfigSourceDefaultConfig {
+	if c.Source == kmsg.ConfigSourceDefaultConfig || c.Source == kmsg.ConfigSourceStaticBrokerConfig {
 		return 0
 	}
 	own := c.Source == kmsg.ConfigSourceDynamicBrokerConfig
@@ -278,6 +279,17 @@ func rateOf(c kmsg.DescribeConfigsResponseResourceConfig) int64 {
 		return foreign
 	}
 	return rate
+}
+
+// fileRateOf returns the throttle in the broker's file, or zero if there is none or its value is hidden.
+func fileRateOf(c kmsg.DescribeConfigsResponseResourceConfig) int64 {
+	for _, s := range c.ConfigSynonyms {
+		rate, err := strconv.ParseInt(strings.TrimSpace(nullable.ValueOr(s.Value, "")), 10, 64)
+		if s.Source == kmsg.ConfigSourceStaticBrokerConfig && err == nil && rate > 0 && rate < math.MaxInt64 {
+			return rate
+		}
+	}
+	return 0
 }
 
 type reassignment = kmsg.ListPartitionReassignmentsResponseTopicPartition

@@ -129,7 +129,8 @@ func (p *printer) printThrottleNotice(plan *balance.Plan, view *balancer.View, r
 		p.printLine(fmt.Sprintf("Copying at up to %s/s for each broker.", formatBytes(rate)))
 	}
 	for _, b := range view.Brokers {
-		if rate > 0 && slices.ContainsFunc(b.Rates[:], balance.IsManualThrottleRate) {
+		hasOwn := slices.ContainsFunc(b.Rates[:], balance.IsManualThrottleRate) || b.FileRates != [2]int64{}
+		if rate > 0 && hasOwn {
 			p.printLine(fmt.Sprintf("Broker %d has a throttle of its own, which applies instead of --throttle.", b.ID))
 		}
 	}
