@@ -202,11 +202,21 @@ func (l *Leader) HighWatermark(v *View) batch.Offset {
 	end := v.LogEnd - v.AwaitingSync
 	for i := range l.followers {
 		f := &l.followers[i]
-		if f.LogEnd < end && (l.inMaximalISR(f.Replica) || f.caughtUp(v) && f.eligible(v)) {
+		if f.LogEnd < end && l.commitWaitsFor(v, f) {
 			end = f.LogEnd
 		}
 	}
 	return max(end, v.HighWatermark)
+}
+
+func (l *Leader) commitWaitsFor(v *View, f *follower) bool {
+	return l.inMaximalISR(f.Replica) || f.caughtUp(v) && f.eligible(v)
+}
+
+// CommitWaitsFor reports whether the high watermark cannot advance without a replica.
+func (l *Leader) CommitWaitsFor(v *View, id meta.NodeID) bool {
+	f := l.follower(id)
+	return f != nil && l.commitWaitsFor(v, f)
 }
 
 // LowWatermark returns the smallest log start offset among the live replicas (KIP-107) and those that can be

@@ -42,12 +42,12 @@ func (q *fetch) owesLeadershipConfirmation(f *fetchPartition) bool {
 }
 
 // isFollowerThrottled reports whether a follower outside the ISR has to wait for the replication quota. A
-// follower that has reached the high watermark is not throttled: it may be joining the ISR, and in that case
-// producers with acks=all already wait for it. Record(0) counts no bytes, and only reports whether the quota
-// is exceeded.
+// follower that is at the high watermark or about to join the ISR is not throttled, because producers with
+// acks=all wait for it. Record(0) counts no bytes, and only reports whether the quota is exceeded.
 func (q *fetch) isFollowerThrottled(f *fetchPartition) bool {
-	return q.replicaID >= 0 && f.hosted.LeaderThrottled() && !f.role.InISR(meta.NodeID(q.replicaID)) &&
-		f.offset < f.hosted.HW() && q.b.leaderThrottle.Record(0)
+	id := meta.NodeID(q.replicaID)
+	return id >= 0 && f.hosted.LeaderThrottled() && !f.role.InISR(id) &&
+		f.offset < f.hosted.HW() && q.b.leaderThrottle.Record(0) && !f.hosted.CommitWaitsFor(id)
 }
 
 // countReplicationBytes adds the bytes of records in a response to a follower to the metrics, and to the

@@ -83,6 +83,7 @@ func (b *Broker) configureReplication() fetcher.Config {
 
 		MaxWait:           s.Duration(setting.ReplicaFetchWaitMaxMs),
 		MaxBackoff:        s.Duration(setting.ReplicaFetchBackoffMs),
+		MaxLag:            b.env.MaxLag,
 		Timeout:           s.Duration(setting.ReplicaSocketTimeoutMs),
 		MinBytes:          int32(s.Int(setting.ReplicaFetchMinBytes)),
 		MaxBytes:          int32(s.Int(setting.ReplicaFetchResponseMaxBytes)),

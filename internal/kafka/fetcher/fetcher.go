@@ -69,9 +69,9 @@ type follower struct {
 	inSession            bool
 	noSpace, sentNoSpace bool // The last answer could not be stored; the leader's session has that.
 	changed              bool // It is in fetcher.changed.
-	// caughtUp means that the last answer brought the log up to the leader's high watermark. The leader may
-	// then wait for this replica before the metadata shows it in the ISR, so it is not throttled.
-	caughtUp bool
+	// caughtUpAt is when a fetch last brought the log up to the leader's high watermark. For Config.MaxLag the
+	// leader may then wait for this replica although it is not in the ISR, so it is not throttled.
+	caughtUpAt time.Time
 
 	leaderHW  atomic.Int64
 	failures  atomic.Int32

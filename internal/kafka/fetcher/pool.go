@@ -30,6 +30,7 @@ type Config struct {
 
 	MaxWait           time.Duration // replica.fetch.wait.max.ms
 	MaxBackoff        time.Duration // replica.fetch.backoff.ms
+	MaxLag            time.Duration // replica.lag.time.max.ms
 	Timeout           time.Duration // replica.socket.timeout.ms
 	MinBytes          int32         // replica.fetch.min.bytes
 	MaxBytes          int32         // replica.fetch.response.max.bytes

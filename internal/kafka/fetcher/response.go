@@ -34,12 +34,14 @@ func (f *fetcher) applyResponse(sent time.Time) {
 			f.markChanged(fo)
 			err := f.applyPartition(fo, answer)
 			fo.noSpace = seglog.LacksSpace(err)
-			fo.caughtUp = err == nil && int64(fo.p.LEO()) >= answer.HighWatermark && answer.HighWatermark >= 0
 			if err != nil {
 				f.backOff(fo, err)
 				continue
 			}
 			fo.failures.Store(0)
+			if int64(fo.p.LEO()) >= answer.HighWatermark && answer.HighWatermark >= 0 {
+				fo.caughtUpAt = sent
+			}
 			if bytes := len(answer.RecordBatches); bytes > 0 && f.isThrottled(fo) {
 				f.pace(fo, bytes, sent)
 			}

@@ -17,7 +17,8 @@ const (
 
 // isThrottled reports whether the replication quota may delay a partition's fetches.
 func (f *fetcher) isThrottled(fo *follower) bool {
-	return fo.p.FollowerThrottled() && !fo.caughtUp && !fo.p.Role().InISR(f.cfg.NodeID)
+	return fo.p.FollowerThrottled() && !fo.p.Role().InISR(f.cfg.NodeID) &&
+		time.Since(fo.caughtUpAt) > f.cfg.MaxLag
 }
 
 // throttlePause ends on a multiple of throttleStep, which bounds the rounds that paused partitions cause.

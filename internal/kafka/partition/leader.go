@@ -43,6 +43,13 @@ func (p *Partition) advanceCommit(v *replica.View, n *Notifications) {
 	p.advanceHighWatermark(p.leader.HighWatermark(v), n)
 }
 
+// CommitWaitsFor reports whether this replica leads, and cannot commit records without a follower.
+func (p *Partition) CommitWaitsFor(id meta.NodeID) bool {
+	p.mu.Lock()
+	defer p.mu.Unlock()
+	return p.leader != nil && p.leader.CommitWaitsFor(new(p.leaderView()), id)
+}
+
 // RoleAndISRMemberBehind returns the role, and the result of replica.Leader.HasMemberBehind while that role
 // was current. It takes no lock, which a stalled write may hold.
 func (p *Partition) RoleAndISRMemberBehind() (*Role, bool) {

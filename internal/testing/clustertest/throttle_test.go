@@ -6,6 +6,8 @@ import (
 	"time"
 
 	"github.com/twmb/franz-go/pkg/kadm"
+
+	"github.com/kalda/kalda/internal/format/kerr"
 )
 
 // The quota alone would let a second's bytes through at once.
@@ -31,5 +33,55 @@ func TestAThrottledCopyIsEvenAndReachesItsRate(t *testing.T) {
 		if copied != batches {
 			t.Fatalf("%d of %d batches were copied", copied, batches)
 		}
+	})
+}
+
+// The high watermark passes a follower that has just copied the whole log, and then waits for it.
+func TestAThrottleDoesNotHoldBackAReplicaThatWritesWaitFor(t *testing.T) {
+	for _, side := range []string{"leader", "follower"} {
+		t.Run(side, func(t *testing.T) {
+			Run(t, threeBrokers, func(t *testing.T, c *Cluster) {
+				c.CreateTopicOn("t", []int32{2}, side+".replication.throttled.replicas=*")
+				large := strings.Repeat("x", 600_000) // One fits into a fetch, and exceeds the quota for 10 s.
+				produceOnce(t, c.Node(2), 1, large)
+				admin, rate := c.Admin(), kadm.AlterConfig{Name: side + ".replication.throttled.rate", Value: new("1000")}
+				admin.AlterBrokerConfigs(t.Context(), []kadm.AlterConfig{rate}, 2, 3)
+				c.Net.Delay(c.Node(3).Host, c.Node(2).Host, 200*time.Millisecond)
+				admin.AlterPartitionAssignments(t.Context(), kadm.AlterPartitionAssignmentsReq{"t": {0: {2, 3}}})
+				for began := time.Now(); ; time.Sleep(time.Millisecond) {
+					if copied, _ := c.Node(3).Segments("t", 0); len(copied) > 0 {
+						break
+					} else if time.Since(began) > Patience {
+						t.Fatal("nothing was copied")
+					}
+				}
+				produceOnce(t, c.Node(2), 1, large)
+				produceOnce(t, c.Node(2), 1, large)
+				time.Sleep(300 * time.Millisecond)
+				began := time.Now()
+				if code := produceOnce(t, c.Node(2), -1, "a"); code != kerr.None || time.Since(began) > time.Second {
+					t.Fatalf("%v after %v of virtual time", code, time.Since(began))
+				}
+			})
+		})
+	}
+}
+
+// Apache's brokers report a rate in their file, but enforce only a dynamic one.
+func TestARateInABrokersFileIsSetDynamicallyDuringMoves(t *testing.T) {
+	config := Config{Combined: 1, Brokers: 2, Properties: []string{"follower.replication.throttled.rate=20000"}}
+	Run(t, config, func(t *testing.T, c *Cluster) {
+		c.CreateTopicOn("t", []int32{1, 2})
+		for range 3 {
+			produceOnce(t, c.Node(1), 1, strings.Repeat("x", 600_000))
+		}
+		run := c.startBalancing("decommission --no-unregister --throttle 90000000 2")
+		c.awaitMoveTo(3)
+		time.Sleep(3 * time.Second)
+		if rates := c.balancerView().Brokers[2].Rates; rates != [2]int64{89_999_347, 19_347} {
+			t.Errorf("the dynamic rates are %v", rates)
+		}
+		run.wantExit(0, "has a throttle of its own")
+		c.wantNoThrottles()
 	})
 }
