@@ -96,7 +96,8 @@ func (c *cluster) createTopic(ctx context.Context, partitions int32) (*topic, er
 	if err := c.callAdmin(ctx, req, &resp); err != nil {
 		return nil, err
 	}
-	if err := kerr.ErrorForCode(resp.Topics[0].ErrorCode); err != nil {
+	// The name is new, but a broker repeats the request if a busy disk has caused an election meanwhile.
+	if err := kerr.ErrorForCode(resp.Topics[0].ErrorCode); err != nil && !errors.Is(err, kerr.TopicAlreadyExists) {
 		return nil, fmt.Errorf("creating %s: %w", t.name, err)
 	}
 	return t, nil
