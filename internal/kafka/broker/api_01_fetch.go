@@ -14,6 +14,7 @@ import (
 	"github.com/kalda/kalda/internal/kafka/fetchsession"
 	"github.com/kalda/kalda/internal/kafka/partition"
 	"github.com/kalda/kalda/internal/kafka/wire"
+	"github.com/kalda/kalda/internal/platform"
 )
 
 // fetch is one Fetch request and the results of its latest read. It is pooled, and only the goroutine that
@@ -149,6 +150,7 @@ func (b *Broker) serveFetch(r *wire.Request) {
 	q.authorizeTopics(r)
 	b.metrics.FetchPartitions.Add(int64(len(q.partitions)))
 	q.conn, q.received = r.Conn, r.Received
+	q.conn.ReadsOldRecords = false
 	q.noteSlowRemoteReader()
 	q.waitDeadline = r.Received.Add(time.Duration(q.maxWait) * time.Millisecond)
 	q.parked.Conn = r.Waker()
@@ -516,6 +518,11 @@ func (q *fetch) prepareRead(f *fetchPartition) bool {
 // from the local log, or from remote storage.
 func (q *fetch) readSlice(f *fetchPartition, limit int, minOne bool) {
 	p := f.hosted
+	// Records that are not synced yet are almost always in the page cache.
+	if !q.isReread && !q.conn.ReadsOldRecords && f.offset < p.Log().RecoveryPoint() {
+		q.conn.ReadsOldRecords = true
+		platform.KeepPolling()
+	}
 	justAppended := q.justAppendedBatch(f, limit)
 	var s seglog.Slice
 	var err error

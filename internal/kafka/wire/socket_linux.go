@@ -9,6 +9,7 @@ import (
 
 	"golang.org/x/sys/unix"
 
+	"github.com/kalda/kalda/internal/platform"
 	"github.com/kalda/kalda/internal/transport"
 )
 
@@ -45,6 +46,9 @@ func (c *Conn) sendFile(f FileRange) error {
 // sendfileUntilBlocked continues to send c.rawIO.file. It returns false if the socket is full, and true when
 // the range has been sent or an error has occurred.
 func (c *Conn) sendfileUntilBlocked(fd int) bool {
+	if c.ReadsOldRecords {
+		platform.KeepPolling()
+	}
 	f := c.rawIO.file
 	src, base, _ := f.Descriptor()
 	for c.rawIO.fileOffset < f.Len() {

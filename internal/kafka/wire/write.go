@@ -5,6 +5,8 @@ import (
 	"fmt"
 	"io"
 	"time"
+
+	"github.com/kalda/kalda/internal/platform"
 )
 
 // Without sendfile, a reply is copied through memory in pieces, and a slow reader keeps one piece allocated.
@@ -90,6 +92,9 @@ func (c *Conn) sendFileByCopy(f FileRange, off int) error {
 	b := newBuffer(piece)
 	defer b.free()
 	for off < f.Len() {
+		if c.ReadsOldRecords {
+			platform.KeepPolling()
+		}
 		p := b.b[:min(f.Len()-off, piece)]
 		n, err := f.ReadAt(p, int64(off))
 		if n < len(p) {
