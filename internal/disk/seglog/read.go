@@ -8,6 +8,7 @@ import (
 	"os"
 	"slices"
 
+	"github.com/kalda/kalda/internal/disk/vfs"
 	"github.com/kalda/kalda/internal/format/batch"
 )
 
@@ -38,6 +39,13 @@ func (s *Slice) File() *os.File {
 		return nil
 	}
 	return s.file.OS()
+}
+
+// ReadAhead has the kernel begin to read the bytes that follow the slice, twice as many as it holds.
+func (s *Slice) ReadAhead() {
+	if s.file != nil {
+		vfs.ReadAhead(s.file.File, s.Pos()+int64(s.Len()), 2*int64(s.Len()))
+	}
 }
 
 // ReadAt implements io.ReaderAt. off is relative to the start of the slice.

@@ -63,6 +63,14 @@ func StartWriteback(f File, size int64) {
 	}
 }
 
+// ReadAhead has the kernel begin to read n bytes of a file into the page cache.
+func ReadAhead(f File, pos, n int64) {
+	const step = 512 << 10 // The kernel cuts a request to the size of the device's largest transfer.
+	for o, end := f.OS(), pos+n; o != nil && pos < end; pos += step {
+		_ = unix.Fadvise(int(o.Fd()), pos, min(step, end-pos), unix.FADV_WILLNEED) // only advice
+	}
+}
+
 // Allocate makes a file at least size bytes long and gives it the blocks for that, without writing them.
 func Allocate(f File, size int64) error {
 	o, ok := f.(osFile)

@@ -32,5 +32,8 @@ func DropCache(File) {}
 // StartWriteback has the kernel begin to write a file's pages on Linux, and does nothing elsewhere.
 func StartWriteback(File, int64) {}
 
+// ReadAhead has the kernel begin to read a range of a file on Linux, and does nothing elsewhere.
+func ReadAhead(File, int64, int64) {}
+
 // Allocate gives a file blocks without writing them on Linux, and fails elsewhere.
 func Allocate(File, int64) error { return errors.ErrUnsupported }

@@ -45,9 +45,14 @@ func (q *fetch) owesLeadershipConfirmation(f *fetchPartition) bool {
 // follower that is at the high watermark or about to join the ISR is not throttled, because producers with
 // acks=all wait for it. Record(0) counts no bytes, and only reports whether the quota is exceeded.
 func (q *fetch) isFollowerThrottled(f *fetchPartition) bool {
-	id := meta.NodeID(q.replicaID)
-	return id >= 0 && f.hosted.LeaderThrottled() && !f.role.InISR(id) &&
-		f.offset < f.hosted.HW() && q.b.leaderThrottle.Record(0) && !f.hosted.CommitWaitsFor(id)
+	return q.isThrottledCopy(f) && q.b.leaderThrottle.Record(0) &&
+		!f.hosted.CommitWaitsFor(meta.NodeID(q.replicaID))
+}
+
+// isThrottledCopy reports whether a follower outside the ISR copies committed records under the quota.
+func (q *fetch) isThrottledCopy(f *fetchPartition) bool {
+	return q.replicaID >= 0 && f.hosted.LeaderThrottled() && !f.role.InISR(meta.NodeID(q.replicaID)) &&
+		f.offset < f.hosted.HW()
 }
 
 // countReplicationBytes adds the bytes of records in a response to a follower to the metrics, and to the

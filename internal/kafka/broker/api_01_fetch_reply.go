@@ -317,7 +317,9 @@ func (q *fetch) appendFileRecords(o *wire.ReplyWriter, f *fetchPartition, copyEd
 	}
 	o.B = b[:middle]
 	s.Narrow(from, to-from)
-	o.AppendFile(newFileRange(s)) // The connection releases the file once the reply is sent.
+	records := newFileRange(s)
+	records.readAhead = q.isThrottledCopy(f)
+	o.AppendFile(records) // The connection releases the file once the reply is sent.
 	o.B = b
 	f.result.slice = seglog.Slice{}
 	return nil
@@ -375,13 +377,18 @@ func (q *fetch) appendPartitionTags(o *wire.ReplyWriter, f *fetchPartition, lead
 }
 
 // fileRange is a slice of a log that a reply holds until it is sent.
-type fileRange struct{ s seglog.Slice }
+type fileRange struct {
+	s seglog.Slice
+	// readAhead has the following records read once the range is sent. A throttled copy shares its fetches with
+	// in-sync partitions, whose producers would otherwise wait for the disk.
+	readAhead bool
+}
 
 var fileRanges = sync.Pool{New: func() any { return new(fileRange) }}
 
 func newFileRange(s seglog.Slice) *fileRange {
 	f := fileRanges.Get().(*fileRange)
-	f.s = s
+	*f = fileRange{s: s}
 	return f
 }
 
@@ -405,6 +412,9 @@ func (f *fileRange) Removed() bool { return f.s.Removed() }
 
 // Release releases the file, and returns f to its pool.
 func (f *fileRange) Release() {
+	if f.readAhead {
+		f.s.ReadAhead()
+	}
 	f.s.Release()
 	fileRanges.Put(f)
 }
