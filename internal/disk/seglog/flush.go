@@ -219,7 +219,10 @@ func (l *Log) sealAndFlush() error {
 		return l.wrapErr("close", err)
 	}
 	// If tiering has ended, a start would take the remote offsets' epochs for a sign of missing segments.
-	l.dropDeletedEpochs()
+	// But if the log may still be tiered, they can be the only record of its start. See assumedLogStart.
+	if !l.spec.topicConfigUnknown {
+		l.dropDeletedEpochs()
+	}
 	j, err := l.planFlush(true)
 	if err == nil {
 		err = l.runFlush(&j)

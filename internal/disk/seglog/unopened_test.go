@@ -32,3 +32,23 @@ func TestRecoverUnopenedDoesNotGuessTheCleanupPolicy(t *testing.T) {
 		}
 	}
 }
+
+// Without an entry in the checkpoint, only the leader epochs show where a tiered log starts.
+func TestRecoverUnopenedKeepsTheEpochsOfRemoteOffsets(t *testing.T) {
+	for tiered, want := range map[bool][]EpochEntry{true: {{0, 2}, {1, 6}}, false: {{1, 9}}} {
+		m := vfs.NewMem()
+		noErrors(t, m.MkdirAll("/data/t-0", 0o755),
+			vfs.WriteFile(m, segmentFile(9), oneBatch(t, 9, 3, 1, 1)),
+			vfs.WriteFile(m, filepath.Join("/data/t-0", fileEpochs), encodeEpochs([]EpochEntry{{0, 2}, {1, 6}})))
+		d := openDir(t, m)
+		noErrors(t, d.RecoverUnopened(func(TopicPartition) bool { return false }))
+		spec := Spec{Topic: "t", Config: testConfig()}
+		spec.Config.Tiered = tiered
+		l, err := d.Open(spec)
+		noErrors(t, err)
+		if l.LeaderStart() != want[0].Start {
+			t.Errorf("tiered %v: the log starts at %d, want %d", tiered, l.LeaderStart(), want[0].Start)
+		}
+		wantEpochs(t, l, want...)
+	}
+}
