@@ -90,6 +90,9 @@ type fetchPartition struct {
 	// positionRecordedIn is the value that role had when this request passed the follower's position to the
 	// partition. It is nil if the request has not done so.
 	positionRecordedIn *partition.Role
+	// commitWaits means that the high watermark waited for this throttled follower at that time. A later read
+	// does not ask again: it may run on a producer's goroutine, and a stalled write may hold the mutex.
+	commitWaits bool
 }
 
 // readResult is the result of reading one partition.

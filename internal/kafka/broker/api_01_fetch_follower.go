@@ -13,10 +13,13 @@ func (q *fetch) updateFollowerState(f *fetchPartition) kerr.Code {
 		return kerr.None
 	}
 	f.positionRecordedIn = f.role
-	return f.hosted.UpdateFollowerState(f.role.LeaderEpoch, replica.FollowerFetch{
-		Replica: meta.NodeID(q.replicaID), BrokerEpoch: q.brokerEpoch, Connection: q.connID,
+	id := meta.NodeID(q.replicaID)
+	code := f.hosted.UpdateFollowerState(f.role.LeaderEpoch, replica.FollowerFetch{
+		Replica: id, BrokerEpoch: q.brokerEpoch, Connection: q.connID,
 		LogStart: f.logStart, LogEnd: f.offset, NoSpace: f.followerDiskFull, ExpiredLocally: f.expiredLocally,
 	}, &q.wakeups)
+	f.commitWaits = f.hosted.LeaderThrottled() && !f.role.InISR(id) && f.hosted.CommitWaitsFor(id)
+	return code
 }
 
 // hasNewOffsetsForFollower reports whether a follower should be answered even without records. That is so if
@@ -45,8 +48,7 @@ func (q *fetch) owesLeadershipConfirmation(f *fetchPartition) bool {
 // follower that is at the high watermark or about to join the ISR is not throttled, because producers with
 // acks=all wait for it. Record(0) counts no bytes, and only reports whether the quota is exceeded.
 func (q *fetch) isFollowerThrottled(f *fetchPartition) bool {
-	return q.isThrottledCopy(f) && q.b.leaderThrottle.Record(0) &&
-		!f.hosted.CommitWaitsFor(meta.NodeID(q.replicaID))
+	return q.isThrottledCopy(f) && !f.commitWaits && q.b.leaderThrottle.Record(0)
 }
 
 // isThrottledCopy reports whether a follower outside the ISR copies committed records under the quota.

@@ -1,12 +1,15 @@
 package clustertest
 
 import (
+	"crypto/rand"
 	"strings"
+	"sync"
 	"testing"
 	"time"
 
 	"github.com/twmb/franz-go/pkg/kadm"
 
+	"github.com/kalda/kalda/internal/disk/vfs"
 	"github.com/kalda/kalda/internal/format/kerr"
 )
 
@@ -83,5 +86,36 @@ func TestARateInABrokersFileIsSetDynamicallyDuringMoves(t *testing.T) {
 		}
 		run.wantExit(0, "has a throttle of its own")
 		c.wantNoThrottles()
+	})
+}
+
+// A producer's goroutine resumes the follower's parked fetch, which also names the stalled partition. If it
+// waits for that partition's mutex, the virtual clock stops and this test hangs.
+func TestAStalledThrottledPartitionDoesNotBlockOtherProducers(t *testing.T) {
+	Run(t, threeBrokers, func(t *testing.T, c *Cluster) {
+		c.CreateTopicOn("t", []int32{2, 3})
+		c.CreateTopicOn("moved", []int32{2}, "leader.replication.throttled.replicas=*", "segment.bytes=2000000")
+		large := make([]byte, 600_000)
+		rand.Read(large)
+		for range 3 {
+			c.Produce("moved", 0, string(large))
+		}
+		admin, rate := c.Admin(), kadm.AlterConfig{Name: "leader.replication.throttled.rate", Value: new("1000")}
+		admin.AlterBrokerConfigs(t.Context(), []kadm.AlterConfig{rate}, 2)
+		admin.AlterPartitionAssignments(t.Context(), kadm.AlterPartitionAssignmentsReq{"moved": {0: {2, 3}}})
+		time.Sleep(2200 * time.Millisecond)
+		produceOnce(t, c.Node(2), -1, "a") // The follower's next fetch is parked for 500 ms.
+		time.Sleep(10 * time.Millisecond)
+
+		resume := make(chan struct{})
+		c.Node(2).Faults().Fail(vfs.OpOpen, "/moved-0/00000000000000000003.log", 1, vfs.Fault{Until: resume})
+		var stalled sync.WaitGroup
+		stalled.Go(func() { c.Produce("moved", 0, string(large)) })
+		time.Sleep(50 * time.Millisecond)
+		if code := produceOnce(t, c.Node(2), 1, "b"); code != kerr.None {
+			t.Error(code)
+		}
+		close(resume)
+		stalled.Wait()
 	})
 }
