@@ -282,8 +282,12 @@ func rateOf(c kmsg.DescribeConfigsResponseResourceConfig) int64 {
 }
 
 // fileRateOf returns the throttle in the broker's file, or zero if there is none or its value is hidden.
+// The cluster's dynamic default overrides the file, and comes before it among the synonyms.
 func fileRateOf(c kmsg.DescribeConfigsResponseResourceConfig) int64 {
 	for _, s := range c.ConfigSynonyms {
+		if s.Source == kmsg.ConfigSourceDynamicDefaultBrokerConfig {
+			return 0
+		}
 		rate, err := strconv.ParseInt(strings.TrimSpace(nullable.ValueOr(s.Value, "")), 10, 64)
 		if s.Source == kmsg.ConfigSourceStaticBrokerConfig && err == nil && rate > 0 && rate < math.MaxInt64 {
 			return rate

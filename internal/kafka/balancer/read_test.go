@@ -61,3 +61,15 @@ func TestAFailedRoundChangesTheBrokers(t *testing.T) {
 		}
 	}
 }
+
+func TestAClusterDefaultLiftsTheRateInABrokersFile(t *testing.T) {
+	c := kmsg.DescribeConfigsResponseResourceConfig{
+		ConfigSynonyms: []kmsg.DescribeConfigsResponseResourceConfigConfigSynonym{
+			{Source: kmsg.ConfigSourceDynamicDefaultBrokerConfig, Value: new("9223372036854775807")},
+			{Source: kmsg.ConfigSourceStaticBrokerConfig, Value: new("20000")},
+		},
+	}
+	if rate := fileRateOf(c); rate != 0 {
+		t.Errorf("moves would be limited to %d bytes per second", rate)
+	}
+}
