@@ -366,6 +366,7 @@ func (l *Log) openExistingWithStart(
 //
 //   - After a clean shutdown, the recovery point is the end of the log, and loading waits for the first use.
 //     If the recovery point is before the active segment or the start offset, the log is loaded now.
+//     So is a log with fileKeptEpochs, because only a loaded log corrects its epoch file.
 //   - After a kill, the indexes are trusted and only the last batches are verified. See boot.go.
 //   - After a power loss, all batches from the recovery point on are verified.
 //   - Without a recovery point, the whole log is verified.
@@ -387,7 +388,7 @@ func (l *Log) openExisting(recoveryPoint batch.Offset, hasRecoveryPoint bool) er
 		l.recoveryPoint.Store(l.start.Load())
 		l.loaded.Store(true)
 		return l.dropSnapshots(func(o batch.Offset) bool { return o > l.EndOffset() })
-	case d.cleanShutdown && hasRecoveryPoint && recoveryPoint >= s.base && recoveryPoint >= l.StartOffset():
+	case d.cleanShutdown && hasRecoveryPoint && recoveryPoint >= max(s.base, l.StartOffset()) && !l.hadKeptEpochs:
 		l.end.Store(int64(recoveryPoint))
 		l.recoveryPoint.Store(int64(recoveryPoint))
 		return nil

@@ -222,6 +222,8 @@ func (l *Log) sealAndFlush() error {
 	// But if the log may still be tiered, they can be the only record of its start. See assumedLogStart.
 	if !l.spec.topicConfigUnknown {
 		l.dropDeletedEpochs()
+	} else if err := l.markKeptEpochs(); err != nil {
+		return l.wrapErr("close", err)
 	}
 	j, err := l.planFlush(true)
 	if err == nil {

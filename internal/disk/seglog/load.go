@@ -28,6 +28,7 @@ func (l *Log) listFolder() error {
 	}
 	l.folderExists, l.namesMayBeUnsynced = true, !l.dir.cleanShutdown
 	l.mayHaveSwitchMarker.Store(slices.Contains(names, fileSwitchMarker))
+	l.hadKeptEpochs = slices.Contains(names, fileKeptEpochs)
 	if slices.Contains(names, fileDamageHints) {
 		l.loadDamageHints()
 	}

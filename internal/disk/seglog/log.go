@@ -87,6 +87,7 @@ type Log struct {
 	folderExists    bool
 	folderNameDirty bool // The folder's own name is not durable yet.
 	fileNamesDirty  bool // Files were created, renamed or removed since the folder was last synced.
+	hadKeptEpochs   bool // The folder contained fileKeptEpochs when the log was opened.
 	hasResetMarker  bool // The folder contains fileResetMarker, which the next new segment removes.
 	// namesMayBeUnsynced is set after an unclean shutdown, because a killed process may have left the folder's
 	// name or the names of its files unsynced. The first flush that moves the recovery point syncs the folder

@@ -32,6 +32,7 @@ type Folder struct {
 	LastEpoch          batch.Epoch     // the leader epoch in the header of the last batch; 0 without one
 	SwapInterrupted    bool            // A compaction was interrupted, so segments may be absent or overlap.
 	ResetInterrupted   bool            // The removal of all segments was interrupted.
+	HasKeptEpochs      bool            // The folder has fileKeptEpochs, so FirstEpochStart may be stale.
 	HasSwitchMarker    bool            // The folder has fileSwitchMarker, so it may be a stale copy.
 	ShowsCompaction    bool            // Batches next to a gap show that the log was compacted at some time.
 	HasDamagedFiles    bool            // The folder holds .damaged files.
@@ -132,6 +133,8 @@ func (f *Folder) listFiles(fsys vfs.FS) error {
 		switch {
 		case e.Name() == fileSwitchMarker:
 			f.HasSwitchMarker = true
+		case e.Name() == fileKeptEpochs:
+			f.HasKeptEpochs = true
 		case e.Name() == fileResetMarker:
 			f.ResetInterrupted = true
 		case !ok || e.IsDir():

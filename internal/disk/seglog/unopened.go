@@ -60,3 +60,17 @@ func (d *Dir) recoverUnopened(tp TopicPartition) error {
 	d.recovered[tp] = err == nil
 	return err
 }
+
+// fileKeptEpochs marks a log whose recovery kept leader epochs before its first segment. They may belong to
+// remote offsets or to segments that retention deleted just before the crash, so they prove no loss. The name
+// ends in .deleted, so whichever broker opens the log next removes the marker.
+var fileKeptEpochs = segmentName(0) + ".kept-epochs" + suffixDeleted
+
+// markKeptEpochs creates fileKeptEpochs if the log needs it. The caller holds mu, and flushes afterwards.
+func (l *Log) markKeptEpochs() error {
+	if epochs := l.epochs.entries(); len(epochs) == 0 || epochs[0].Start >= l.FirstSegmentBase() {
+		return nil
+	}
+	l.fileNamesDirty = true
+	return createMarker(l.dir.fs, l.filePath(fileKeptEpochs))
+}

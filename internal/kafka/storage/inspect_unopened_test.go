@@ -1,0 +1,64 @@
+package storage
+
+import (
+	"errors"
+	"log/slog"
+	"testing"
+
+	"github.com/kalda/kalda/internal/disk/seglog"
+	"github.com/kalda/kalda/internal/disk/vfs"
+	"github.com/kalda/kalda/internal/format/batch"
+)
+
+// A broker is killed after retention. Its next run recovers the log without hosting it, and ends cleanly.
+func TestRetentionBeforeRecoveryOfAnUnopenedLogIsNoLoss(t *testing.T) {
+	for _, role := range []string{"leader", "leader that saved its epochs", "follower"} {
+		must := func(errs ...error) {
+			t.Helper()
+			if err := errors.Join(errs...); err != nil {
+				t.Fatal(err)
+			}
+		}
+		disk, options := vfs.NewMem(), seglog.DirOptions{Logger: slog.New(slog.DiscardHandler)}
+		d, err := seglog.OpenDir(disk, "/data", options)
+		must(err)
+		l, err := d.Open(seglog.Spec{Topic: "t", Config: seglog.DefaultConfig()})
+		must(err)
+		l.AssignEpoch(0, 0)
+		for offset := range batch.Offset(2) {
+			v, _ := batch.Build(nil, batch.Meta{BaseOffset: offset}, []batch.Record{{Value: []byte("value")}})
+			must(l.Append(0, v), l.Roll(0), l.Flush(), d.Checkpoint(1<<40))
+		}
+		if role == "follower" {
+			l.PinLeaderStart()
+			must(l.SaveStart())
+		}
+		_, err = l.DeleteBefore(1)
+		must(err)
+		if role != "leader" {
+			must(l.SaveEpochStart())
+		}
+
+		disk = disk.AfterKill()
+		d, err = seglog.OpenDir(disk, "/data", options)
+		must(err)
+		must(d.RecoverUnopened(func(seglog.TopicPartition) bool { return false }), d.Close(3))
+
+		for restart := range 2 {
+			survey, err := seglog.SurveyDir(disk, "/data")
+			must(err)
+			in, dir, f := new(Inspection), &directory{Survey: survey}, survey.Folders[0]
+			in.checkOldestSegments(&replica{TopicPartition: f.TopicPartition}, folder{f, dir}, dir)
+			if err := in.blockingError(); err != nil {
+				t.Errorf("%s, restart %d: %v", role, restart, err)
+			}
+			if restart > 0 && f.HasKeptEpochs {
+				t.Errorf("%s: the marker outlives a run that hosted the log", role)
+			}
+			d, err = seglog.OpenDir(disk, "/data", options)
+			must(err)
+			_, err = d.Open(seglog.Spec{Topic: "t", Config: seglog.DefaultConfig()})
+			must(err, d.Close(3))
+		}
+	}
+}
