@@ -26,7 +26,7 @@ func (in *Inspection) checkOldestSegments(r *replica, f folder, source *director
 	if r.tiered { // The broker finds out whether the remote tier has them.
 		return
 	}
-	certain := source.Clean && !f.HasKeptEpochs // After a crash, the leader epochs may not reflect retention yet.
+	certain := source.Clean && !f.HasKeptEpochs // After a crash, the epochs may not reflect retention yet.
 	if len(f.OrphanIndexes) > 0 && f.OrphanIndexes[0] < first {
 		start, certain = min(start, f.OrphanIndexes[0]), source.Clean || source.SameBoot
 	}
