@@ -37,6 +37,9 @@ type evener struct {
 type offer struct {
 	part *part   // nil once it has left
 	only *broker // if set, the only destination to consider
+	// unfitRacks has a bit for each of the first 64 racks that was found to lower the partition's spread. The
+	// other brokers of such a rack are ruled out without reading the partition.
+	unfitRacks uint64
 }
 
 func (e *evener) evenOut(parts []*part, reason Reason) (moved bool) {
@@ -134,7 +137,7 @@ func (e *evener) addOffers(p *part, from *broker) {
 	}
 	for _, left := range p.origin {
 		if left.isOpen() && !p.isOn(left) {
-			*held = append(*held, offer{p, left})
+			*held = append(*held, offer{part: p, only: left})
 		}
 	}
 }
@@ -163,13 +166,15 @@ func (e *evener) candidate(from, to *broker) *part {
 	if e.cursors[from.index] == nil {
 		e.cursors[from.index] = make([]int32, len(e.brokers))
 	}
-	held := e.held[from.index]
+	held, rack := e.held[from.index], uint64(1)<<to.rack
 	for next := &e.cursors[from.index][to.index]; int(*next) < len(held); *next++ {
 		switch o := &held[*next]; {
-		case o.part == nil || o.only != nil && o.only != to:
+		case o.part == nil || o.only != nil && o.only != to || o.unfitRacks&rack != 0:
 		case !o.part.isOn(from):
 			o.part = nil
-		case o.part.mayMove(from, to) && o.part.keepsTopicEven(from, to):
+		case o.part.rackGain(from, to) < 0:
+			o.unfitRacks |= rack
+		case o.part.mayMoveIgnoringRacks(from, to) && o.part.keepsTopicEven(from, to):
 			return o.part
 		}
 	}
