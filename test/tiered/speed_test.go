@@ -31,8 +31,8 @@ const (
 	benchBytes    = 512 << 20
 	benchRecord   = 1 << 10
 	benchSegment  = 64 << 20
-	benchRounds   = 3
-	benchWarmUps  = 3 // unmeasured reads, for the JVM's compiler
+	benchRounds   = 5
+	benchWarmUps  = 30 // unmeasured reads, for the JVM's compiler
 	benchLatency  = 50 * time.Millisecond
 	benchSettings = tieringProperties + `rlmm.config.remote.log.metadata.topic.replication.factor=1
 rlmm.config.remote.log.metadata.topic.min.isr=1
