@@ -232,7 +232,7 @@ func (l *Log) sealAndFlush() error {
 	if l.finishFlush(l.lastFlushMs, &j, err); err != nil {
 		return err
 	}
-	return l.wrapErr("close", l.removeJournalMarker())
+	return l.wrapErr("close", errors.Join(l.removeJournalMarker(), l.unmarkKeptEpochs()))
 }
 
 // markClosed makes the log refuse all changes, and closes its files. The caller holds mu.

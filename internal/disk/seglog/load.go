@@ -123,7 +123,8 @@ func (l *Log) cleanUpTemporaryFiles(names []string) ([]string, error) {
 		base, _, ok := parseSegmentName(name)
 		isSwap := ok && strings.HasSuffix(name, suffixSwap)
 		switch {
-		case !isTemporaryFile(name), name == fileResetMarker && !slices.ContainsFunc(names, isSegment):
+		case !isTemporaryFile(name), name == fileKeptEpochs,
+			name == fileResetMarker && !slices.ContainsFunc(names, isSegment):
 			keep = append(keep, name)
 		case isSwap && base < firstCleaned:
 			swaps = append(swaps, name)
