@@ -388,10 +388,13 @@ func (l *Log) openExisting(recoveryPoint batch.Offset, hasRecoveryPoint bool) er
 		l.recoveryPoint.Store(l.start.Load())
 		l.loaded.Store(true)
 		return l.dropSnapshots(func(o batch.Offset) bool { return o > l.EndOffset() })
-	case d.cleanShutdown && hasRecoveryPoint && recoveryPoint >= max(s.base, l.StartOffset()) &&
-		!l.hadKeptEpochs:
+	case d.cleanShutdown && hasRecoveryPoint && recoveryPoint >= max(s.base, l.StartOffset()):
 		l.end.Store(int64(recoveryPoint))
 		l.recoveryPoint.Store(int64(recoveryPoint))
+		if l.hadKeptEpochs {
+			defer l.closeSegmentFiles()
+			return l.ensureLoadedLocked()
+		}
 		return nil
 	case d.cleanShutdown && hasRecoveryPoint:
 		l.recoveryPoint.Store(math.MaxInt64) // A clean shutdown has synced everything.

@@ -1,7 +1,10 @@
 package seglog
 
 import (
+	"log/slog"
 	"path/filepath"
+	"slices"
+	"strings"
 	"syscall"
 	"testing"
 
@@ -82,6 +85,46 @@ func TestKeptEpochsStayMarkedDespiteTransientErrors(t *testing.T) {
 		noErrors(t, err)
 		if f := survey.Folders[0]; survey.Clean && !f.HasKeptEpochs && f.FirstEpochStart < 9 {
 			t.Errorf("after a failed %s, offsets %d to 8 look lost", failing, f.FirstEpochStart)
+		}
+	}
+}
+
+func TestKeptEpochsCauseNoWarningAboutTheLogEnd(t *testing.T) {
+	m := vfs.NewMem()
+	noErrors(t, m.MkdirAll("/data/t-0", 0o755),
+		vfs.WriteFile(m, segmentFile(9), oneBatch(t, 9, 3, 1, 1)),
+		vfs.WriteFile(m, filepath.Join("/data/t-0", fileEpochs), encodeEpochs([]EpochEntry{{1, 6}})))
+	d := openDir(t, m)
+	noErrors(t, d.RecoverUnopened(func(TopicPartition) bool { return false }), d.Close(1))
+
+	var logged strings.Builder
+	d, err := OpenDir(m, "/data", DirOptions{Logger: slog.New(slog.NewTextHandler(&logged, nil))})
+	noErrors(t, err)
+	wantEpochs(t, openLog(t, d), EpochEntry{1, 9})
+	if strings.Contains(logged.String(), "level=WARN") {
+		t.Errorf("opening an intact log warns: %s", &logged)
+	}
+}
+
+// The end that a clean shutdown has recorded bounds the offsets of damaged batches.
+func TestKeptEpochsDoNotChangeTheEndOfADamagedLog(t *testing.T) {
+	intact := slices.Concat(oneBatch(t, 9, 3, 1, 1), oneBatch(t, 12, 3, 1, 1), oneBatch(t, 15, 3, 1, 1))
+	endAfterDamage := func(pos int, epochStart batch.Offset) batch.Offset {
+		m := vfs.NewMem()
+		noErrors(t, m.MkdirAll("/data/t-0", 0o755), vfs.WriteFile(m, segmentFile(9), intact),
+			vfs.WriteFile(m, filepath.Join("/data/t-0", fileEpochs), encodeEpochs([]EpochEntry{{1, epochStart}})))
+		d := openDir(t, m)
+		noErrors(t, d.RecoverUnopened(func(TopicPartition) bool { return false }), d.Close(1))
+		damaged := slices.Clone(intact)
+		damaged[pos] ^= 0x10
+		noErrors(t, vfs.WriteFile(m, segmentFile(9), damaged))
+		l := openLog(t, openDir(t, m))
+		noErrors(t, l.ensureLoaded())
+		return l.EndOffset()
+	}
+	for pos := range intact {
+		if marked, want := endAfterDamage(pos, 6), endAfterDamage(pos, 9); marked != want {
+			t.Errorf("with byte %d of %d damaged, the log ends at %d, want %d", pos, len(intact), marked, want)
 		}
 	}
 }
