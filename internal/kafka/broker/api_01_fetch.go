@@ -153,7 +153,7 @@ func (b *Broker) serveFetch(r *wire.Request) {
 	q.authorizeTopics(r)
 	b.metrics.FetchPartitions.Add(int64(len(q.partitions)))
 	q.conn, q.received = r.Conn, r.Received
-	q.conn.ReadsOldRecords = false
+	q.conn.SendsThrottledCopy = false
 	q.noteSlowRemoteReader()
 	q.waitDeadline = r.Received.Add(time.Duration(q.maxWait) * time.Millisecond)
 	q.parked.Conn = r.Waker()
@@ -521,9 +521,8 @@ func (q *fetch) prepareRead(f *fetchPartition) bool {
 // from the local log, or from remote storage.
 func (q *fetch) readSlice(f *fetchPartition, limit int, minOne bool) {
 	p := f.hosted
-	// Records that are not synced yet are almost always in the page cache.
-	if !q.isReread && !q.conn.ReadsOldRecords && f.offset < p.Log().RecoveryPoint() {
-		q.conn.ReadsOldRecords = true
+	if !q.isReread && !q.conn.SendsThrottledCopy && q.isThrottledCopy(f) {
+		q.conn.SendsThrottledCopy = true
 		platform.KeepPolling()
 	}
 	justAppended := q.justAppendedBatch(f, limit)

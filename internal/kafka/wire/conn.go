@@ -91,8 +91,8 @@ type Conn struct {
 	RefusedBatches  any // the batches that the Produce handler has refused
 	// RemoteMissAt is when the last Fetch last found a read of remote storage pending, or else zero.
 	RemoteMissAt time.Time
-	// ReadsOldRecords is set while the reply to a Fetch has records that may have left the page cache.
-	ReadsOldRecords bool
+	// SendsThrottledCopy is set while a reply has records for a throttled replica, which are often not cached.
+	SendsThrottledCopy bool
 
 	onClose  func()
 	onHangUp func()

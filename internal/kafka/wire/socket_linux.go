@@ -46,7 +46,7 @@ func (c *Conn) sendFile(f FileRange) error {
 // sendfileUntilBlocked continues to send c.rawIO.file. It returns false if the socket is full, and true when
 // the range has been sent or an error has occurred.
 func (c *Conn) sendfileUntilBlocked(fd int) bool {
-	if c.ReadsOldRecords {
+	if c.SendsThrottledCopy {
 		platform.KeepPolling()
 	}
 	f := c.rawIO.file

@@ -92,7 +92,7 @@ func (c *Conn) sendFileByCopy(f FileRange, off int) error {
 	b := newBuffer(piece)
 	defer b.free()
 	for off < f.Len() {
-		if c.ReadsOldRecords {
+		if c.SendsThrottledCopy {
 			platform.KeepPolling()
 		}
 		p := b.b[:min(f.Len()-off, piece)]
