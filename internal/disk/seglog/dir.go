@@ -346,7 +346,10 @@ func (l *Log) openExistingWithStart(
 ) error {
 	l.start.Store(int64(start))
 	if !hasStart && (l.Tiered() || l.spec.topicConfigUnknown) {
-		start = l.assumedLogStart()
+		var err error
+		if start, err = l.assumedLogStart(); err != nil {
+			return err
+		}
 	}
 	l.leaderStart.Store(&start) // While a tiered log loads, it keeps the epochs from this offset on.
 	if err := l.openExisting(recoveryPoint, hasRecoveryPoint); err != nil {

@@ -36,13 +36,16 @@ func (l *Log) dropDeletedEpochs() {
 
 // assumedLogStart returns the log start for a tiered log that the checkpoint does not list. The result is the
 // start of the first leader epoch, or 0. A result that is too low is the safer error, since one that is too
-// high would have remote segments deleted.
-func (l *Log) assumedLogStart() batch.Offset {
-	b, _ := vfs.ReadFile(l.dir.fs, l.filePath(fileEpochs)) // If the file is unreadable, the result is 0.
-	if epochs, _ := decodeEpochs(b); len(epochs) > 0 {
-		return epochs[0].Start
+// high would have remote segments deleted. Only transient errors are returned.
+func (l *Log) assumedLogStart() (batch.Offset, error) {
+	b, err := vfs.ReadFile(l.dir.fs, l.filePath(fileEpochs))
+	if vfs.IsTransient(err) {
+		return 0, err
 	}
-	return 0
+	if epochs, _ := decodeEpochs(b); len(epochs) > 0 {
+		return epochs[0].Start, nil
+	}
+	return 0, nil
 }
 
 // needsStartEntry reports whether the checkpoint of start offsets must list the log, given its LeaderStart

@@ -128,3 +128,23 @@ func TestKeptEpochsDoNotChangeTheEndOfADamagedLog(t *testing.T) {
 		}
 	}
 }
+
+func TestLackOfDescriptorsDoesNotLowerTheAssumedLogStart(t *testing.T) {
+	m := vfs.NewMem()
+	noErrors(t, m.MkdirAll("/data/t-0", 0o755),
+		vfs.WriteFile(m, segmentFile(9), oneBatch(t, 9, 3, 1, 1)),
+		vfs.WriteFile(m, filepath.Join("/data/t-0", fileEpochs), encodeEpochs([]EpochEntry{{1, 6}})))
+	faults := vfs.NewFaults(m)
+	d := openDir(t, faults)
+	faults.Fail(vfs.OpOpen, fileEpochs, 1, vfs.Fault{Err: syscall.EMFILE})
+	spec := Spec{Topic: "t", Config: testConfig()}
+	spec.Config.Tiered = true
+	l, err := d.Open(spec)
+	if vfs.IsTransient(err) {
+		l, err = d.Open(spec)
+	}
+	noErrors(t, err)
+	if l.LogStart() != 6 {
+		t.Errorf("the log starts at %d, want 6", l.LogStart())
+	}
+}
