@@ -90,8 +90,13 @@ const (
 	flushTurns           = 9
 )
 
-// logsToPostpone returns the logs with unsynced batches whose turn has not come. The logs that were flushed
-// longest ago have their turn first, and none is postponed beyond busyLogFlushMs after its last flush.
+// logsToPostpone returns the logs whose turn has not come. Among those with unsynced batches, the logs that
+// were flushed longest ago have their turn first, and none is postponed beyond busyLogFlushMs after its last
+// flush.
+//
+// A failover changes the epochs of every log that this broker takes over, and each epoch file costs two
+// syncs. Such logs take turns among themselves while they have no unsynced batches. They need no deadline,
+// because a flush writes the epoch file before it moves the recovery point past a batch of a new epoch.
 func logsToPostpone(logs []*Log, now int64) map[*Log]bool {
 	if len(logs) <= flushesPerCheckpoint {
 		return nil
@@ -101,21 +106,26 @@ func logsToPostpone(logs []*Log, now int64) map[*Log]bool {
 		ageMs int64
 	}
 	var unsynced []unsyncedLog
+	postponed, epochFiles := map[*Log]bool{}, 0
 	for _, l := range logs {
-		if !l.loaded.Load() || l.RecoveryPoint() >= l.EndOffset() {
+		if !l.loaded.Load() {
 			continue
 		}
 		l.mu.Lock()
-		if l.unflushedBytes() <= busyLogBytes { // flushForCheckpoint decides on the others.
+		switch synced := l.RecoveryPoint() >= l.EndOffset(); {
+		case synced && l.epochs.dirty:
+			if epochFiles++; epochFiles > flushesPerCheckpoint {
+				postponed[l] = true
+			}
+		case !synced && l.unflushedBytes() <= busyLogBytes: // flushForCheckpoint decides on the others.
 			unsynced = append(unsynced, unsyncedLog{l, now - l.lastFlushMs})
 		}
 		l.mu.Unlock()
 	}
 	if len(unsynced) <= flushesPerCheckpoint {
-		return nil
+		return postponed
 	}
 	slices.SortFunc(unsynced, func(a, b unsyncedLog) int { return cmp.Compare(b.ageMs, a.ageMs) })
-	postponed := make(map[*Log]bool, len(unsynced))
 	for _, u := range unsynced[max(flushesPerCheckpoint, len(unsynced)/flushTurns):] {
 		if u.ageMs >= 0 && u.ageMs < busyLogFlushMs { // A negative age means that the clock was set back.
 			postponed[u.log] = true

@@ -1,6 +1,7 @@
 package seglog
 
 import (
+	"strings"
 	"testing"
 
 	"github.com/kalda/kalda/internal/disk/vfs"
@@ -54,5 +55,35 @@ func TestManyLogsTakeTurnsInBeingFlushed(t *testing.T) {
 	}
 	if n := checkpoint(busyLogFlushMs, logs); n != len(logs) {
 		t.Errorf("%d overdue logs were flushed", n)
+	}
+}
+
+func TestEpochFilesTakeTurnsAfterAFailover(t *testing.T) {
+	long.Test(t)
+	fsys := vfs.NewMem()
+	d := openDir(t, fsys)
+	logs := make([]*Log, 2*flushesPerCheckpoint+10)
+	for i := range logs {
+		l, err := d.Open(Spec{Topic: "t", ID: testID, Partition: int32(i), Config: testConfig()})
+		noErrors(t, err)
+		appendBatches(t, l, 1)
+		if i > 0 { // The first log has an unsynced batch, and does not wait for the others.
+			noErrors(t, l.Flush())
+		}
+		l.AssignEpoch(77, l.EndOffset())
+		logs[i] = l
+	}
+	for round, want := range []int{1 + flushesPerCheckpoint, 1 + 2*flushesPerCheckpoint, len(logs)} {
+		noErrors(t, d.Checkpoint(1_000_000+5000*int64(round)))
+		written := 0
+		for _, l := range logs {
+			content, err := vfs.ReadFile(fsys, l.filePath(fileEpochs))
+			noErrors(t, err)
+			written += strings.Count(string(content), "\n77 ")
+		}
+		if written != want || logs[0].RecoveryPoint() != logs[0].EndOffset() {
+			t.Errorf("round %d: %d files have the new epoch, want %d; the first log is synced up to %d", round,
+				written, want, logs[0].RecoveryPoint())
+		}
 	}
 }
