@@ -114,7 +114,10 @@ func (l *Leader) Update(now time.Time, state *meta.Partition) {
 	if l.pending != nil && state.PartitionEpoch > l.pending.PartitionEpoch {
 		l.pending = nil // The controller has applied the change or will reject it.
 	}
-	followers := make([]follower, 0, max(len(state.Replicas)-1, 0))
+	followers := l.followers[:0] // With the same replicas, each follower is rewritten in its own place.
+	if !slices.Equal(state.Replicas, l.state.Replicas) {
+		followers = make([]follower, 0, max(len(state.Replicas)-1, 0))
+	}
 	for _, id := range state.Replicas {
 		if id == l.self {
 			continue

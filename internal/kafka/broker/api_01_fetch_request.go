@@ -13,6 +13,13 @@ import (
 	"github.com/kalda/kalda/internal/kafka/wirecodec"
 )
 
+// Room for a request's partitions is allocated at once, from the size of its body. fetchPartitionBytes is the
+// size of one since version 12.
+const (
+	fetchPartitionBytes       = 33
+	maxPreallocatedPartitions = 1 << 16
+)
+
 // decode parses the body. It copies the strings, so q keeps no reference to the body.
 func (q *fetch) decode(body []byte) error {
 	v := q.version
@@ -37,6 +44,7 @@ func (q *fetch) decode(body []byte) error {
 		q.sessionID = c.Int32()
 		q.sessionEpoch = c.Int32()
 	}
+	q.partitions = slices.Grow(q.partitions, min(len(c.Rest)/fetchPartitionBytes, maxPreallocatedPartitions))
 	// The argument of ArrayLen is the minimum encoded size of one element, in bytes.
 	for range c.ArrayLen(6) {
 		topic, id := q.decodeTopic(&c)

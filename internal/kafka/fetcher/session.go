@@ -54,9 +54,12 @@ func (s *session) forget(fo *follower) {
 	}
 	fo.inSession = false
 	s.size--
-	s.req.ForgottenTopics = append(s.req.ForgottenTopics, kmsg.FetchRequestForgottenTopic{
-		Topic: fo.p.Topic(), TopicID: fo.key.topic, Partitions: []int32{fo.key.number},
-	})
+	if n := len(s.req.ForgottenTopics); n == 0 || s.req.ForgottenTopics[n-1].TopicID != fo.key.topic {
+		s.req.ForgottenTopics = append(s.req.ForgottenTopics,
+			kmsg.FetchRequestForgottenTopic{Topic: fo.p.Topic(), TopicID: fo.key.topic})
+	}
+	t := &s.req.ForgottenTopics[len(s.req.ForgottenTopics)-1]
+	t.Partitions = append(t.Partitions, fo.key.number)
 }
 
 // request completes the next request.
