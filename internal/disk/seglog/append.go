@@ -238,6 +238,7 @@ func (l *Log) addSegment(now int64, base batch.Offset) error {
 	s.size.Store(0)
 	s.maxTimeLoaded, s.offsetIndex.loaded, s.timeIndex.loaded = true, true, true
 	l.fileNamesDirty = true
+	l.dir.needsFlush.Store(true)
 	s.activate(now, l.cfg.Load(), base)
 	segs := l.segments()
 	next := append(slices.Clip(segs), s)

@@ -62,16 +62,13 @@ func TestEpochFilesTakeTurnsAfterAFailover(t *testing.T) {
 	long.Test(t)
 	fsys := vfs.NewMem()
 	d := openDir(t, fsys)
-	logs := make([]*Log, 2*flushesPerCheckpoint+10)
-	for i := range logs {
-		l, err := d.Open(Spec{Topic: "t", ID: testID, Partition: int32(i), Config: testConfig()})
-		noErrors(t, err)
+	logs := openPartitions(t, d, 2*flushesPerCheckpoint+10)
+	for i, l := range logs {
 		appendBatches(t, l, 1)
 		if i > 0 { // The first log has an unsynced batch, and does not wait for the others.
 			noErrors(t, l.Flush())
 		}
 		l.AssignEpoch(77, l.EndOffset())
-		logs[i] = l
 	}
 	for round, want := range []int{1 + flushesPerCheckpoint, 1 + 2*flushesPerCheckpoint, len(logs)} {
 		noErrors(t, d.Checkpoint(1_000_000+5000*int64(round)))
@@ -85,5 +82,16 @@ func TestEpochFilesTakeTurnsAfterAFailover(t *testing.T) {
 			t.Errorf("round %d: %d files have the new epoch, want %d; the first log is synced up to %d", round,
 				written, want, logs[0].RecoveryPoint())
 		}
+	}
+}
+
+func TestCheckpointFlushesARollWithoutAnAppend(t *testing.T) {
+	d := openDir(t, vfs.NewMem())
+	l, err := d.Open(Spec{Topic: "t", ID: testID, Config: testConfig()})
+	noErrors(t, err)
+	appendBatches(t, l, 1)
+	noErrors(t, d.Checkpoint(1_000_000), l.Roll(1_000_000), d.Checkpoint(1_005_000))
+	if l.segments()[0].indexesDirty() || l.fileNamesDirty {
+		t.Error("the sealed segment's indexes, or the name of the new segment, are not synced")
 	}
 }
