@@ -288,3 +288,24 @@ func TestRejectedFollowerBacksOffAcrossLeaderEpochs(t *testing.T) {
 	l.OnFetch(&l.v, FollowerFetch{Replica: 2, BrokerEpoch: 201, LogEnd: 10})
 	l.wantChange(1, 3, 2)
 }
+
+func TestUpdateKeepsEachFollowersPosition(t *testing.T) {
+	l := lead(t, 1, 2, 3)
+	l.fetch(2, 4)
+	l.fetch(3, 6)
+	for i, c := range []struct {
+		replicas, isr []meta.NodeID
+		want2, want3  batch.Offset
+	}{
+		{[]meta.NodeID{1, 2, 3}, []meta.NodeID{1, 2, 3}, 4, 6},
+		{[]meta.NodeID{3, 1, 2}, []meta.NodeID{1, 2, 3}, 4, 6},
+		{[]meta.NodeID{3, 1, 2}, []meta.NodeID{1, 2}, 4, -1},
+	} {
+		state := stateWith(int32(8+i), c.isr...)
+		state.Replicas = c.replicas
+		l.Update(l.v.Now, state)
+		if got2, got3 := l.follower(2).LogEnd, l.follower(3).LogEnd; got2 != c.want2 || got3 != c.want3 {
+			t.Errorf("%+v: the followers are at %d and %d", c, got2, got3)
+		}
+	}
+}
