@@ -132,15 +132,13 @@ func (b *benchmark) runRow(ctx context.Context, r row) (err error) {
 			return err
 		}
 	}
-	for round := range cmp.Or(b.rounds, r.rounds) {
-		for _, side := range compare.Order(sides, round) {
-			figures, err := b.measure(ctx, r, side, cmp.Or(b.duration, r.duration))
-			if err != nil {
-				return fmt.Errorf("%s: %w", side, err)
-			}
-			for _, f := range figures {
-				b.results.Add(r.name, f.name, side, f.value)
-			}
+	for _, side := range compare.Turns(sides, cmp.Or(b.rounds, r.rounds)) {
+		figures, err := b.measure(ctx, r, side, cmp.Or(b.duration, r.duration))
+		if err != nil {
+			return fmt.Errorf("%s: %w", side, err)
+		}
+		for _, f := range figures {
+			b.results.Add(r.name, f.name, side, f.value)
 		}
 	}
 	return nil
@@ -152,7 +150,7 @@ func (b *benchmark) sides(r row) []string {
 		ours, theirs = kaldaZK, apacheZK
 	}
 	if r.zooKeeper && r.steadyLoad {
-		return []string{kaldaZK, kalda}
+		return []string{kaldaZK, kalda, compare.Control}
 	}
 	if b.apache == "" {
 		return []string{ours}
@@ -172,7 +170,7 @@ func (b *benchmark) measure(ctx context.Context, r row, side string, d time.Dura
 	ctx, cancel := context.WithTimeout(ctx, setUpLimit+b.warmup+2*d)
 	defer cancel()
 	if side == compare.Control {
-		side = apache
+		side = b.sides(r)[1]
 	}
 	if r.partitions > 0 { // memory is measured on nodes that have done nothing else
 		b.stopClusters()

@@ -6,6 +6,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"os"
 	"path/filepath"
 	"time"
 
@@ -34,8 +35,8 @@ func (c *cluster) withTopic(
 	if err := c.awaitReplicated(ctx, t); err != nil {
 		return nil, err
 	}
-	if partitions > partitionsPerTopic { // The first checkpoint after their creation syncs every log.
-		if err := c.awaitQuiet(ctx, 3*time.Second); err != nil {
+	if partitions > partitionsPerTopic {
+		if err := errors.Join(c.awaitFirstSync(ctx, t, partitions), c.awaitQuiet(ctx, time.Second)); err != nil {
 			return nil, err
 		}
 	}
@@ -58,6 +59,22 @@ func (c *cluster) withTopic(
 		return nil, fmt.Errorf("deleting %s: %w", t.name, err)
 	}
 	return figures, errors.Join(c.awaitDeleted(ctx, t), c.awaitQuiet(ctx, 500*time.Millisecond))
+}
+
+// awaitFirstSync waits until every replica has written its leader epochs. Kalda does that with a new log's
+// first sync, and spreads those over several checkpoints.
+func (c *cluster) awaitFirstSync(ctx context.Context, t *topic, partitions int32) error {
+	return c.retryEvery(ctx, time.Second, func() error {
+		for _, n := range c.nodes {
+			for p := range partitions {
+				path := filepath.Join(n.Data, fmt.Sprint(t.name, "-", p), "leader-epoch-checkpoint")
+				if info, err := os.Stat(path); err != nil || info.Size() == 0 {
+					return errors.Join(err, fmt.Errorf("%s has not been written", path))
+				}
+			}
+		}
+		return nil
+	})
 }
 
 // awaitDeleted waits until no node has a folder of the topic.

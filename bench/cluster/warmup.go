@@ -54,9 +54,9 @@ func (b *benchmark) warmUp(ctx context.Context, r row, side string) error {
 			return fmt.Errorf("rehearsing on %s: %w", side, err)
 		}
 	}
-	w := &warmUp{shortest: compare.ShortestFirstWarmUp, limit: b.warmup}
-	if len(c.warmedBy) > 0 {
-		w.shortest = compare.ShortestLaterWarmUp
+	w := &warmUp{shortest: compare.ShortestWarmUp(r.nodes, len(c.warmedBy) > 0), limit: b.warmup}
+	if side != apache { // Only the clients have a JVM.
+		w.shortest = compare.ShortestWarmUp(1, b.apache != "")
 	}
 	c.pendingWarmUp = w
 	if _, err := b.measure(ctx, r, side, time.Second); err != nil {

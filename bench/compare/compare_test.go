@@ -13,7 +13,7 @@ import (
 func warm(t *testing.T, limit time.Duration, rate func(seconds float64) float64) WarmUp {
 	t.Helper()
 	var now time.Duration
-	w, err := WarmUntilLevel(ShortestFirstWarmUp, limit, func(d time.Duration) (float64, error) {
+	w, err := WarmUntilLevel(ShortestWarmUp(3, false), limit, func(d time.Duration) (float64, error) {
 		now += d
 		return rate(now.Seconds()), nil
 	})
@@ -67,11 +67,12 @@ func TestWarmUpEnds(t *testing.T) {
 	}
 }
 
-func TestOrderRotates(t *testing.T) {
-	sides := []string{"a", "b", "c"}
-	for round, want := range []string{"abc", "bca", "cab", "abc"} {
-		if got := strings.Join(Order(sides, round), ""); got != want {
-			t.Errorf("round %d: %s, want %s", round, got, want)
+func TestTurnsAlternate(t *testing.T) {
+	for want, sides := range map[string][]string{
+		"a a": {"a"}, "a b a b": {"a", "b"}, "control a b a b": {"a", "b", Control},
+	} {
+		if got := strings.Join(Turns(sides, 2), " "); got != want {
+			t.Errorf("%v: %s, want %s", sides, got, want)
 		}
 	}
 }
@@ -80,7 +81,7 @@ func TestTableHasOneFigureToACell(t *testing.T) {
 	var out strings.Builder
 	r := Results{Out: &out}
 	for side, values := range map[string][]float64{
-		"ours": {200, 900, 400}, "base": {100, 300, 100}, Control: {90, 300, 110},
+		"ours": {200, 900, 400}, "base": {100, 300, 100}, Control: {90},
 	} {
 		for _, v := range values {
 			r.Add("both", "records/s", side, v)
@@ -90,7 +91,7 @@ func TestTableHasOneFigureToACell(t *testing.T) {
 	r.AddWarmUp("both", "base", WarmUp{Took: Window, Rates: []float64{1}})
 	r.Print(Table{Ours: Column{"ours", "Ours"}, Base: Column{"base", "Base"}})
 	for _, want := range []string{
-		"| both | records/s | 400 | 100 | 3.00 | 2.00 | 4.00 | 1.00 | 0.90 | 1.10 |",
+		"| both | records/s | 400 | 100 | 3.00 | 2.00 | 4.00 | 0.90 | 0.33 | 3.00 |",
 		"| alone | ms | 1.50 | - | - | - | - | - | - | - |",
 		"- both: warm-up of base: NOT LEVEL at the limit of 5 s",
 	} {

@@ -6,14 +6,18 @@ import (
 	"slices"
 )
 
-// Control is the side that is the base's servers measured a second time in each round. Its ratio to the base
-// shows how much of a ratio is noise.
+// Control is the side that is the base's servers measured once more, before the first round. Each of our
+// measurements then lies between two of the base's, whose ratio shows the noise, or an unfinished warm-up.
 const Control = "control"
 
-// Order returns the sides in the order of a round. It rotates, so that each side takes each place.
-func Order(sides []string, round int) []string {
-	first := round % len(sides)
-	return slices.Concat(sides[first:], sides[:first])
+// Turns returns the sides in the order of their measurements. They alternate, and Control has only the first
+// turn.
+func Turns(sides []string, rounds int) []string {
+	i := slices.Index(sides, Control)
+	if i < 0 {
+		return slices.Repeat(sides, rounds)
+	}
+	return append([]string{Control}, slices.Repeat(slices.Concat(sides[:i], sides[i+1:]), rounds)...)
 }
 
 // Results collects measurements, and prints each as it arrives.
@@ -86,8 +90,12 @@ func (r *Results) Print(tables ...Table) {
 				continue
 			}
 			ours, base := s.values[t.Ours.Side], s.values[t.Base.Side]
+			var previous []float64 // the base's value before each round
+			if control := s.values[Control]; control != nil {
+				previous = slices.Concat(control, base)
+			}
 			fmt.Fprintf(r.Out, "%s| %s | %s | %s | %s | %s | %s |\n", header, s.row, s.figure,
-				formatMedian(ours), formatMedian(base), ratioCells(ours, base), ratioCells(s.values[Control], base))
+				formatMedian(ours), formatMedian(base), ratioCells(ours, base), ratioCells(previous, base))
 			header = ""
 		}
 	}

@@ -18,13 +18,18 @@ const (
 	// DefaultRounds is how often each side is measured.
 	DefaultRounds = 3
 
-	// ShortestFirstWarmUp is for a new JVM, whose rate can stand still for a minute and then rise by half.
-	ShortestFirstWarmUp = 5 * time.Minute
-	// ShortestLaterWarmUp is for a JVM that has had a warm-up with another load.
-	ShortestLaterWarmUp = 2 * time.Minute
-
 	levelTolerance = 0.03
 )
+
+// ShortestWarmUp is the least time for which that many JVMs get a load. Their compilers share the cores, and
+// the rate of three new ones can stand still for a minute and then rise by half. warm says that they have had
+// a warm-up with another load.
+func ShortestWarmUp(jvms int, warm bool) time.Duration {
+	if warm {
+		return time.Duration(30+30*jvms) * time.Second
+	}
+	return time.Duration(75+75*jvms) * time.Second
+}
 
 // level reports whether the rates of successive windows have stopped changing: the medians of the last two
 // spans of windows differ by at most 3%.

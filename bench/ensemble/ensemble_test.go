@@ -55,7 +55,7 @@ type comparison struct {
 	kinds   []string
 	results compare.Results
 
-	shortestWarmUp time.Duration // of the next load
+	warm bool // Apache's servers have had a warm-up.
 }
 
 // BenchmarkEnsemble prints medians and ratios. Both kinds get the same zoo.cfg and sync every write.
@@ -65,7 +65,6 @@ func BenchmarkEnsemble(b *testing.B) {
 		other = compare.Column{Side: zookeeper.Baseline, Title: "baseline"}
 	}
 	c := &comparison{b: b, kinds: []string{launch.Kalda, other.Side}, results: compare.Results{Out: os.Stdout}}
-	c.shortestWarmUp = compare.ShortestFirstWarmUp
 	if *suite.Only != "" {
 		if !slices.Contains(c.kinds, *suite.Only) {
 			b.Fatalf("-only %s: want one of %v", *suite.Only, c.kinds)
@@ -87,10 +86,8 @@ func BenchmarkEnsemble(b *testing.B) {
 
 // inRounds measures the sides in turns.
 func (c *comparison) inRounds(sides []string, measure func(side string, record recorder)) {
-	for round := range cmp.Or(*suite.RoundsFlag, *passes) {
-		for _, side := range compare.Order(sides, round) {
-			measure(side, func(row, figure string, value float64) { c.results.Add(row, figure, side, value) })
-		}
+	for _, side := range compare.Turns(sides, cmp.Or(*suite.RoundsFlag, *passes)) {
+		measure(side, func(row, figure string, value float64) { c.results.Add(row, figure, side, value) })
 	}
 }
 
@@ -135,12 +132,13 @@ func (c *comparison) measureEnsembles() {
 func (c *comparison) measureLoad(l load, ensembles map[string]zookeeper.Ensemble) {
 	discard := func(string, string, float64) {}
 	if e := ensembles[launch.Apache]; e != nil && *warmup > 0 {
-		w, err := compare.WarmUntilLevel(c.shortestWarmUp, *warmup, func(window time.Duration) (float64, error) {
+		shortest := compare.ShortestWarmUp(len(e), c.warm)
+		w, err := compare.WarmUntilLevel(shortest, *warmup, func(window time.Duration) (float64, error) {
 			defer purge(e)
 			return l.run(c.b, e, window, discard), suite.Context().Err()
 		})
 		suite.Must(c.b, err)
-		c.shortestWarmUp = compare.ShortestLaterWarmUp
+		c.warm = true
 		c.results.AddWarmUp(l.name, launch.Apache, w)
 		awaitQuiet(e)
 	}

@@ -14,7 +14,7 @@ import (
 
 // measurePerfTools runs Apache's producer and consumer performance tools against each node.
 func measurePerfTools(env *launch.Env) error {
-	nodes, err := startNodes(env)
+	nodes, err := startNodes(env, settings)
 	if err != nil {
 		return err
 	}

@@ -1,6 +1,7 @@
 package main
 
 import (
+	"cmp"
 	"errors"
 	"fmt"
 	"sync"
@@ -29,8 +30,23 @@ type member struct {
 	settled bool
 }
 
-func (l *load) rebalance(rounds int) error {
-	if err := l.topic(partitions); err != nil {
+// groupTopic is shared by all measurements, because creating and deleting it would disturb them.
+const groupTopic = "subscribed"
+
+// settleFunc is one member's part in a rebalance.
+type settleFunc func(m *member, round int) error
+
+func rebalance(protocol string, settle settleFunc) row {
+	return row{"rebalance-" + protocol, "rebalances", func(l *load, d time.Duration) (s sample, err error) {
+		l.name = "load-" + newID()
+		err = l.rebalance(l.name+"-"+protocol, settle, d, &s)
+		return s, err
+	}}
+}
+
+func (l *load) rebalance(group string, settle settleFunc, d time.Duration, s *sample) error {
+	err := runTool(l.node, "kafka-topics --create --if-not-exists --topic %s --partitions %d", groupTopic, partitions)
+	if err != nil {
 		return err
 	}
 	all := make([]*member, members)
@@ -42,43 +58,22 @@ func (l *load) rebalance(rounds int) error {
 		defer cl.Close()
 		all[i] = &member{l: l, cl: cl}
 	}
-	for _, protocol := range []struct {
-		name   string
-		settle func(m *member, round int) error
-	}{{"classic", (*member).rejoin}, {"consumer", (*member).reconcile}} {
-		group := l.name + "-" + protocol.name
-		if err := l.find(all, group); err != nil {
-			return err
-		}
-		var times []time.Duration
-		var before time.Duration
-		for round := range rounds + 1 {
-			if round == 1 {
-				var err error
-				if before, err = l.node.CPU(); err != nil {
-					return err
-				}
-			}
-			l.settled.Store(0)
-			for _, m := range all {
-				m.settled = false
-			}
-			start := time.Now()
-			if err := each(all, func(m *member) error { return protocol.settle(m, round) }); err != nil {
-				return fmt.Errorf("%s, round %d: %w", protocol.name, round, err)
-			}
-			if round > 0 { // In the first round, the members join an empty group.
-				times = append(times, time.Since(start))
-			}
-		}
-		after, err := l.node.CPU()
-		if err != nil {
-			return err
-		}
-		report(l.round, l.node, "rebalance-"+protocol.name, float64(median(times).Microseconds())/1000, "ms")
-		report(l.round, l.node, "rebalance-"+protocol.name+"-cpu", float64((after-before).Milliseconds())/float64(rounds), "ms")
+	if err := l.find(all, group); err != nil {
+		return err
 	}
-	return nil
+	rebalanceOnce := func() error {
+		l.settled.Store(0)
+		return each(all, func(m *member) error {
+			m.settled = false
+			return settle(m, int(s.count))
+		})
+	}
+	err = rebalanceOnce() // The members join an empty group, which is not measured.
+	for err == nil && s.took < d {
+		s.count++
+		err = s.time(l.node, rebalanceOnce)
+	}
+	return err
 }
 
 func each(all []*member, fn func(*member) error) error {
@@ -88,7 +83,7 @@ func each(all []*member, fn func(*member) error) error {
 		wg.Go(func() { errs[i] = fn(m) })
 	}
 	wg.Wait()
-	return errors.Join(errs...)
+	return cmp.Or(errs...)
 }
 
 // find connects every member to the coordinator.
@@ -107,8 +102,13 @@ func (l *load) find(all []*member, group string) error {
 			}
 			time.Sleep(100 * time.Millisecond) // __consumer_offsets is being created.
 		}
-		_, err := kmsg.NewPtrApiVersionsRequest().RequestWith(l.ctx, m.at)
-		return err
+		return l.node.Await(func() error { // The coordinator may still be loading.
+			resp, err := (&kmsg.DescribeGroupsRequest{Groups: []string{group}}).RequestWith(l.ctx, m.at)
+			if err != nil || resp.Groups[0].ErrorCode == kerr.GroupIDNotFound.Code {
+				return err
+			}
+			return kerr.ErrorForCode(resp.Groups[0].ErrorCode)
+		})
 	})
 }
 
@@ -122,7 +122,7 @@ func (m *member) rejoin(round int) error {
 	join.Reason = new("the benchmark asks for a rebalance")
 	p := kmsg.NewJoinGroupRequestProtocol()
 	sub := kmsg.NewConsumerMemberMetadata()
-	sub.Topics, sub.UserData = []string{m.l.name}, fmt.Append(nil, round)
+	sub.Topics, sub.UserData = []string{groupTopic}, fmt.Append(nil, round)
 	p.Name, p.Metadata = "range", sub.AppendTo(nil)
 	join.Protocols = append(join.Protocols, p)
 	for {
@@ -189,7 +189,7 @@ func (m *member) allJoined(assignment []byte) (bool, error) {
 func (m *member) assign(all []kmsg.JoinGroupResponseMember) (out []kmsg.SyncGroupRequestGroupAssignment) {
 	for i := range all {
 		t := kmsg.NewConsumerMemberAssignmentTopic()
-		t.Topic = m.l.name
+		t.Topic = groupTopic
 		for p := i; p < partitions; p += len(all) {
 			t.Partitions = append(t.Partitions, int32(p))
 		}
@@ -211,7 +211,7 @@ func (m *member) reconcile(round int) error {
 		req.Group, req.MemberID, req.MemberEpoch = group, m.id, epoch
 		req.RebalanceTimeoutMillis = 60_000
 		if epoch == 0 {
-			req.SubscribedTopicNames, req.ServerAssignor = []string{m.l.name}, new("uniform")
+			req.SubscribedTopicNames, req.ServerAssignor = []string{groupTopic}, new("uniform")
 		}
 		req.Topics = m.owned
 		resp, err := req.RequestWith(m.l.ctx, m.at)

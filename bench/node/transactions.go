@@ -11,27 +11,16 @@ import (
 	"github.com/twmb/franz-go/pkg/kgo"
 )
 
-func (l *load) transactions(d time.Duration) error {
-	if err := l.topic(16); err != nil {
-		return err
-	}
-	for _, producers := range []int{1, 16} {
-		for _, records := range []int{1, 100} {
-			n, used, err := l.transact(producers, records, d)
-			if err != nil {
-				return err
-			}
-			name := fmt.Sprintf("transactions-of-%d-by-%d", records, producers)
-			report(l.round, l.node, name, float64(n)/d.Seconds(), "1/s")
-			report(l.round, l.node, name+"-cpu", float64(used.Microseconds())/float64(n), "us")
-		}
-	}
-	return nil
+func transactions(producers, records int) row {
+	name := fmt.Sprintf("transactions-of-%d-by-%d", records, producers)
+	return row{name, "transactions", func(l *load, d time.Duration) (s sample, err error) {
+		err = l.withTopic(int32(producers), nil, func() error { return l.transact(producers, records, d, &s) })
+		return s, err
+	}}
 }
 
-// transact lets producers commit one transaction after another, each on a partition of its own. used is the
-// server's CPU time.
-func (l *load) transact(producers, records int, d time.Duration) (done int64, used time.Duration, err error) {
+// transact lets producers commit one transaction after another, each on a partition of its own.
+func (l *load) transact(producers, records int, d time.Duration, s *sample) error {
 	var n atomic.Int64
 	var wg sync.WaitGroup
 	errs := make([]error, producers)
@@ -59,12 +48,13 @@ func (l *load) transact(producers, records int, d time.Duration) (done int64, us
 	for range producers {
 		<-ready
 	}
-	before, err := l.node.CPU()
-	end = time.Now().Add(d)
-	close(begin)
-	wg.Wait()
-	after, err2 := l.node.CPU()
-	return n.Load(), after - before, errors.Join(err, err2, errors.Join(errs...))
+	return s.time(l.node, func() error {
+		end = time.Now().Add(d)
+		close(begin)
+		wg.Wait()
+		s.count = float64(n.Load())
+		return errors.Join(errs...)
+	})
 }
 
 var value = bytes.Repeat([]byte("x"), 100)
