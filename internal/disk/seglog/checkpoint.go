@@ -95,8 +95,8 @@ const (
 // flush.
 //
 // A failover changes the epochs of every log that this broker takes over, and each epoch file costs two
-// syncs. Such logs take turns among themselves while they have neither unsynced batches nor new files. They
-// need no deadline, because a flush writes the epoch file before it moves the recovery point.
+// syncs. Such logs take turns among themselves while they have nothing else to sync. They need no deadline,
+// because a flush writes the epoch file before it moves the recovery point.
 func logsToPostpone(logs []*Log, now int64) map[*Log]bool {
 	if len(logs) <= flushesPerCheckpoint {
 		return nil
@@ -113,7 +113,7 @@ func logsToPostpone(logs []*Log, now int64) map[*Log]bool {
 		}
 		l.mu.Lock()
 		switch synced := l.RecoveryPoint() >= l.EndOffset(); {
-		case synced && l.epochs.dirty && l.folderExists && !l.fileNamesDirty:
+		case synced && l.onlyEpochsDirty():
 			if epochFiles++; epochFiles > flushesPerCheckpoint {
 				postponed[l] = true
 			}

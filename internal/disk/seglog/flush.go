@@ -115,19 +115,12 @@ func (l *Log) planFlush(closing bool) (flushJob, error) {
 	if !l.folderExists {
 		return j, nil
 	}
-	segs := l.segments()
 	if s := l.active(); s != nil {
 		// This write is only for tools that read the index files. After an error the entries stay in memory.
 		_ = s.writeIndexes(0)
 		j.active = flushSegment{segment: s, size: s.size.Load()}
 	}
-	for i, s := range segs {
-		size := s.size.Load()
-		sealed := i+1 < len(segs) || closing
-		if size > s.syncedBytes || sealed && s.indexesDirty() || s.txn.isDirty() {
-			j.segs = append(j.segs, flushSegment{s, size, sealed})
-		}
-	}
+	j.segs = l.dirtySegments(closing)
 	if l.namesMayBeUnsynced && j.end > l.RecoveryPoint() {
 		l.fileNamesDirty, l.folderNameDirty, l.namesMayBeUnsynced = true, true, false
 	}
@@ -138,6 +131,25 @@ func (l *Log) planFlush(closing bool) (flushJob, error) {
 		l.epochs.dirty = false
 	}
 	return j, nil
+}
+
+// dirtySegments returns the segments that a flush must sync. The caller holds mu.
+func (l *Log) dirtySegments(closing bool) (dirty []flushSegment) {
+	segs := l.segments()
+	for i, s := range segs {
+		size := s.size.Load()
+		sealed := i+1 < len(segs) || closing
+		if size > s.syncedBytes || sealed && s.indexesDirty() || s.txn.isDirty() {
+			dirty = append(dirty, flushSegment{s, size, sealed})
+		}
+	}
+	return dirty
+}
+
+// onlyEpochsDirty reports whether the epoch file is all that the log has to write. The caller holds mu.
+func (l *Log) onlyEpochsDirty() bool {
+	return l.epochs.dirty && l.folderExists && !l.fileNamesDirty && !l.folderNameDirty &&
+		len(l.dirtySegments(false)) == 0
 }
 
 // runFlush syncs each segment's batches and indexes, writes the epoch file, and then syncs the folder and the

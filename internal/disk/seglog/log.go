@@ -265,6 +265,7 @@ func (l *Log) AssignEpoch(e batch.Epoch, o batch.Offset) {
 		return
 	}
 	l.epochs.assign(e, o)
+	l.dir.needsFlush.Store(true)
 }
 
 // LatestEpoch returns the newest leader epoch, or NoEpoch if there is none.

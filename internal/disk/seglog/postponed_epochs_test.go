@@ -165,3 +165,49 @@ func TestCheckpointSyncsTheIndexesOfRolledLogs(t *testing.T) {
 		check("kill, flush and power loss", killed.AfterPowerLoss(seed))
 	}
 }
+
+func TestIdleDirectoryWritesNewEpochs(t *testing.T) {
+	d := openDir(t, vfs.NewMem())
+	logs := openPartitions(t, d, 1)
+	appendBatches(t, logs[0], 1)
+	noErrors(t, d.Checkpoint(1_000_000))
+	logs[0].AssignEpoch(77, logs[0].EndOffset())
+	noErrors(t, d.Checkpoint(1_005_000))
+	if countDirtyEpochs(logs) > 0 {
+		t.Error("the epoch file is not written")
+	}
+}
+
+// A start rewrites the indexes of a segment that ends at the recovery point. Apache's broker trusts them.
+func TestCheckpointSyncsSealedIndexesAfterARestart(t *testing.T) {
+	long.Test(t)
+	fsys := vfs.NewMem()
+	d := openDir(t, fsys)
+	logs := openPartitions(t, d, 2*flushesPerCheckpoint)
+	for i, l := range logs {
+		appendBatches(t, l, 1+i%10)
+		noErrors(t, l.Roll(1_000_000), l.Flush())
+	}
+	noErrors(t, d.Checkpoint(1_000_000))
+	fsys = fsys.AfterKill()
+	d = openDir(t, fsys)
+	logs = openPartitions(t, d, len(logs))
+	for _, l := range logs {
+		l.AssignEpoch(77, l.EndOffset())
+	}
+	noErrors(t, d.Checkpoint(1_005_000))
+	for seed := range uint64(4) {
+		after, incomplete := fsys.AfterPowerLoss(seed), 0
+		for _, l := range logs {
+			name := l.segments()[0].filePath(suffixTimeIndex)
+			want, err := vfs.ReadFile(fsys, name)
+			noErrors(t, err)
+			if got, _ := vfs.ReadFile(after, name); !bytes.Equal(got, want) {
+				incomplete++
+			}
+		}
+		if incomplete > 0 {
+			t.Errorf("seed %d: %d sealed time indexes are incomplete", seed, incomplete)
+		}
+	}
+}
