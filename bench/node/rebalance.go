@@ -117,7 +117,7 @@ func (l *load) find(all []*member, group string) error {
 func (m *member) rejoin(round int) error {
 	group := m.l.name + "-classic"
 	join := kmsg.NewPtrJoinGroupRequest()
-	join.Group, join.SessionTimeoutMillis, join.RebalanceTimeoutMillis = group, 45_000, 60_000
+	join.Group, join.SessionTimeoutMillis, join.RebalanceTimeoutMillis = group, 1_800_000, 60_000
 	join.ProtocolType = "consumer"
 	join.Reason = new("the benchmark asks for a rebalance")
 	p := kmsg.NewJoinGroupRequestProtocol()

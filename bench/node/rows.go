@@ -15,9 +15,16 @@ import (
 	"github.com/kalda/kalda/test/launch"
 )
 
-// rowSettings shorten the waits before a compaction, a new group's first rebalance, and a deletion.
-const rowSettings = "log.cleaner.backoff.ms=100\ngroup.initial.rebalance.delay.ms=0\n" +
-	"log.segment.delete.delay.ms=100\n"
+// rowSettings shorten the timers that a row would otherwise measure. The sessions are long, so that one
+// measurement's members do not expire during the next.
+const rowSettings = `log.cleaner.backoff.ms=100
+log.segment.delete.delay.ms=100
+add.partitions.to.txn.retry.backoff.ms=1
+group.initial.rebalance.delay.ms=0
+group.consumer.assignment.interval.ms=50
+group.consumer.session.timeout.ms=1800000
+group.consumer.max.session.timeout.ms=1800000
+`
 
 // row is one case of the benchmark. run repeats its work for at least d.
 type row struct {

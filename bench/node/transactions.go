@@ -30,7 +30,7 @@ func (l *load) transact(producers, records int, d time.Duration, s *sample) erro
 		wg.Go(func() {
 			cl, err := l.client(kgo.TransactionalID(fmt.Sprintf("%s-%d-%d", l.name, records, i)), kgo.ProducerLinger(0),
 				kgo.RecordPartitioner(kgo.ManualPartitioner()), kgo.DefaultProduceTopic(l.name),
-				kgo.ProducerBatchCompression(kgo.NoCompression()))
+				kgo.ProducerBatchCompression(kgo.NoCompression()), kgo.ConcurrentTransactionsBackoff(time.Millisecond))
 			if err == nil {
 				defer cl.Close()
 				err = l.commit(cl, int32(i), records) // the first one finds the coordinator

@@ -21,7 +21,9 @@ const ClusterID = "MkU3OEVBNTcwNTJENDM2Qg"
 // Flags for the JVM of an Apache Kafka node.
 const (
 	SmallJVM = "-Xms256m -Xmx512m -XX:TieredStopAtLevel=1 -XX:+UseSerialGC" // starts fast, for tests
-	FullJVM  = "-Xms1g -Xmx1g -XX:+UseG1GC"                                 // as Apache's script, for benchmarks
+	// FullJVM is for benchmarks, and has the flags of Apache's script.
+	FullJVM = "-Xms1g -Xmx1g -XX:+UseG1GC -XX:MaxGCPauseMillis=20 -XX:InitiatingHeapOccupancyPercent=35 " +
+		"-XX:+ExplicitGCInvokesConcurrent -XX:MaxInlineLevel=15"
 )
 
 // Kafka is one broker, controller or combined node. Its fields may change while it is stopped.
