@@ -14,6 +14,9 @@ import (
 	"github.com/kalda/kalda/internal/format/kerr"
 )
 
+// beforeFirstCheckpoint is a time after which a new log has its folder, but has not been flushed.
+const beforeFirstCheckpoint = time.Second
+
 // The batch fits on the disks, but the epoch file that its flush writes does not.
 func TestFullDisk_FlushedRecordSurvivesAPowerCut(t *testing.T) {
 	for _, replicas := range [][]int32{{2}, {2, 3}} {
@@ -21,7 +24,7 @@ func TestFullDisk_FlushedRecordSurvivesAPowerCut(t *testing.T) {
 			t.Run(fmt.Sprint(len(replicas), "/", seed), func(t *testing.T) {
 				Run(t, Config{Controllers: 1, Brokers: len(replicas)}, func(t *testing.T, c *Cluster) {
 					c.CreateTopicOn("t", replicas, "flush.messages=1", "min.insync.replicas=2")
-					time.Sleep(time.Minute)
+					time.Sleep(beforeFirstCheckpoint)
 					brokers := c.Except(c.Node(1))
 					for _, n := range brokers {
 						n.Disk.SetLimit(vfs.Usage{Inodes: n.Disk.Usage().Inodes})
@@ -43,7 +46,7 @@ func TestFullDisk_FlushedRecordSurvivesAPowerCut(t *testing.T) {
 func TestFlushWithoutDescriptorsAcknowledgesNothing(t *testing.T) {
 	Run(t, Config{Controllers: 1, Brokers: 1}, func(t *testing.T, c *Cluster) {
 		c.CreateTopicOn("t", []int32{2}, "flush.messages=1")
-		time.Sleep(time.Minute)
+		time.Sleep(beforeFirstCheckpoint)
 		c.Node(2).Faults().Fail(vfs.OpSyncDir, "t-0", 1, vfs.Fault{Err: syscall.EMFILE, Forever: true})
 		producer := c.Producer()
 		ctx, cancel := context.WithTimeout(t.Context(), time.Minute)
@@ -53,6 +56,24 @@ func TestFlushWithoutDescriptorsAcknowledgesNothing(t *testing.T) {
 			t.Error("a record whose segment has no durable name was acknowledged")
 		}
 	})
+}
+
+// Once a checkpoint has synced a new log's names, a record needs no sync of the folder.
+func TestFlushWithoutDescriptorsAfterACheckpointIsDurable(t *testing.T) {
+	for seed := range uint64(8) {
+		Run(t, Config{Controllers: 1, Brokers: 1}, func(t *testing.T, c *Cluster) {
+			n := c.Node(2)
+			c.CreateTopicOn("t", []int32{2}, "flush.messages=1")
+			time.Sleep(time.Minute)
+			n.Faults().Fail(vfs.OpSyncDir, "t-0", 1, vfs.Fault{Err: syscall.EMFILE, Forever: true})
+			c.Produce("t", 0, "first")
+			c.Produce("t", 0, "second")
+			c.PowerOff(seed, n)
+			c.Start(n)
+			c.Produce("t", 0, "later")
+			wantValues(t, c.Consume("t", 0), "first", "second", "later")
+		})
+	}
 }
 
 // The ways in which a flush can sync its batches, but not write the epoch file.
@@ -108,7 +129,7 @@ func TestFullDisk_SyncedRecordIsNotRefused(t *testing.T) {
 			Run(t, Config{Controllers: 1, Brokers: 1}, func(t *testing.T, c *Cluster) {
 				n := c.Node(2)
 				c.CreateTopicOn("t", []int32{2}, "flush.messages=1")
-				time.Sleep(time.Minute)
+				time.Sleep(beforeFirstCheckpoint)
 				fault(n)
 				for try := 0; try < 10 && produceOnce(t, n, -1, "once") != kerr.None; try++ {
 					time.Sleep(time.Second)
