@@ -55,7 +55,8 @@ func (c *cluster) withTopic(
 	if err := c.callAdmin(ctx, req, &resp); err != nil {
 		return nil, err
 	}
-	if err := kerr.ErrorForCode(resp.Topics[0].ErrorCode); err != nil {
+	err = kerr.ErrorForCode(resp.Topics[0].ErrorCode)
+	if err != nil && !errors.Is(err, kerr.UnknownTopicOrPartition) { // An election repeats the request.
 		return nil, fmt.Errorf("deleting %s: %w", t.name, err)
 	}
 	return figures, errors.Join(c.awaitDeleted(ctx, t), c.awaitQuiet(ctx, 500*time.Millisecond))
