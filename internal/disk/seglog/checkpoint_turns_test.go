@@ -11,12 +11,7 @@ import (
 func TestManyLogsTakeTurnsInBeingFlushed(t *testing.T) {
 	long.Test(t)
 	d := openDir(t, vfs.NewMem())
-	logs := make([]*Log, 2*flushesPerCheckpoint+10)
-	for i := range logs {
-		var err error
-		logs[i], err = d.Open(Spec{Topic: "t", ID: testID, Partition: int32(i), Config: testConfig()})
-		noErrors(t, err)
-	}
+	logs := openPartitions(t, d, 2*flushesPerCheckpoint+10)
 	now := int64(1_000_000)
 	// checkpoint appends to some logs, and returns how many of all logs the next checkpoint flushes.
 	checkpoint := func(afterMs int64, written []*Log) (flushed int) {
@@ -87,8 +82,7 @@ func TestEpochFilesTakeTurnsAfterAFailover(t *testing.T) {
 
 func TestCheckpointFlushesARollWithoutAnAppend(t *testing.T) {
 	d := openDir(t, vfs.NewMem())
-	l, err := d.Open(Spec{Topic: "t", ID: testID, Config: testConfig()})
-	noErrors(t, err)
+	l := openPartitions(t, d, 1)[0]
 	appendBatches(t, l, 1)
 	noErrors(t, d.Checkpoint(1_000_000), l.Roll(1_000_000), d.Checkpoint(1_005_000))
 	if l.segments()[0].indexesDirty() || l.fileNamesDirty {
