@@ -5,12 +5,14 @@ package transport
 import (
 	"syscall"
 	"unsafe"
+
+	"golang.org/x/sys/unix"
 )
 
 // These calls bypass the Go scheduler, which on an idle node would wake its monitor thread for each.
 
-// ReadNonBlocking is read(2) on a non-blocking socket.
-func ReadNonBlocking(fd int, b []byte) (int, error) { return rawSyscall(syscall.SYS_READ, fd, b) }
+// ReadNonBlocking reads from a non-blocking socket. recv(2) skips the file layer that read(2) passes through.
+func ReadNonBlocking(fd int, b []byte) (int, error) { return rawSyscall(unix.SYS_RECVFROM, fd, b) }
 
 // WriteNonBlocking is write(2) on a non-blocking socket.
 func WriteNonBlocking(fd int, b []byte) (int, error) { return rawSyscall(syscall.SYS_WRITE, fd, b) }
@@ -35,7 +37,7 @@ func WritevNonBlocking(fd int, b *[3][]byte) (int, error) {
 
 func rawSyscall(call uintptr, fd int, b []byte) (int, error) {
 	p := unsafe.Pointer(unsafe.SliceData(b))
-	n, _, errno := syscall.RawSyscall(call, uintptr(fd), uintptr(p), uintptr(len(b)))
+	n, _, errno := syscall.RawSyscall6(call, uintptr(fd), uintptr(p), uintptr(len(b)), 0, 0, 0)
 	if errno != 0 {
 		return -1, errno
 	}

@@ -101,8 +101,10 @@ type fetcher struct {
 	session     session
 	response    kmsg.FetchResponse
 	unreachable bool
+	pollTimeout sharedTimeout
 
-	writeback chan struct{} // holds an element while startWriteback's goroutine runs
+	replacement chan *peer.Client // receives the client that an interrupted poll has dialed
+	writeback   chan struct{}     // holds an element while startWriteback's goroutine runs
 }
 
 func newFetcher(cfg *Config, id fetcherID) *fetcher {
@@ -110,6 +112,7 @@ func newFetcher(cfg *Config, id fetcherID) *fetcher {
 		cfg: cfg, id: id, log: obs.RateLimited(cfg.Log.With("leader", id.leader)),
 		followers: map[partitionKey]*follower{}, paused: map[*follower]time.Time{},
 		byName: map[partitionName]*follower{}, writeback: make(chan struct{}, 1),
+		replacement: make(chan *peer.Client),
 	}
 	f.ctx, f.stop = context.WithCancel(context.Background())
 	f.client = newClient(cfg, id)
@@ -143,16 +146,20 @@ func (f *fetcher) assign(key partitionKey, fo *follower) {
 func (f *fetcher) run() {
 	defer func() { f.client.Close() }() // poll may replace it.
 	for f.ctx.Err() == nil {
-		f.round()
+		ctx, interrupt := context.WithCancel(f.ctx) // Rounds share it, because there are thousands a second.
+		for ctx.Err() == nil {
+			f.round(ctx, interrupt)
+		}
+		interrupt()
 	}
 	f.writeback <- struct{}{} // The logs may be closed next.
 }
 
-// round sends one request and applies its response.
-func (f *fetcher) round() {
-	ctx, interrupt := context.WithCancel(f.ctx)
-	defer interrupt()
-	f.applyUpdates(time.Now(), interrupt)
+// round sends one request and applies its response. interrupt cancels ctx.
+func (f *fetcher) round(ctx context.Context, interrupt context.CancelFunc) {
+	if f.applyUpdates(time.Now(), interrupt); ctx.Err() != nil {
+		return // The interruption may be for updates that are now applied, and must not cost the connection.
+	}
 	if f.unreachable { // A full request is expensive, so it is built only once there is a connection.
 		dial, cancel := context.WithTimeout(ctx, f.cfg.Timeout+f.cfg.MaxWait)
 		_, err := f.client.Version(dial, kmsg.Fetch, math.MaxInt16)
@@ -202,8 +209,7 @@ func (f *fetcher) round() {
 // poll sends a Fetch. If interrupted ends first, it gives up the request and its connection, but only after
 // the leader has answered on a new one: a leader at its connection limit may accept none.
 func (f *fetcher) poll(interrupted context.Context, req kmsg.Request) error {
-	ctx, cancel := context.WithTimeout(f.ctx, f.cfg.Timeout+f.cfg.MaxWait)
-	replacement := make(chan *peer.Client)
+	ctx, cancel := f.pollTimeout.atLeast(f.ctx, f.cfg.Timeout+f.cfg.MaxWait)
 	stop := context.AfterFunc(interrupted, func() {
 		next := newClient(f.cfg, f.id)
 		for ctx.Err() == nil {
@@ -211,11 +217,12 @@ func (f *fetcher) poll(interrupted context.Context, req kmsg.Request) error {
 				cancel()
 			}
 		}
-		replacement <- next
+		f.replacement <- next
 	})
 	err := f.client.CallInto(ctx, req, &f.response)
-	if cancel(); !stop() {
-		unused := <-replacement
+	if !stop() {
+		cancel()
+		unused := <-f.replacement
 		if errors.Is(err, context.Canceled) {
 			f.client, unused = unused, f.client
 		}
@@ -277,6 +284,7 @@ func (f *fetcher) collectChanges() {
 		}
 	}
 	groupByTopic(f.changed)
+	f.session.reserve(len(f.changed))
 	for _, fo := range f.changed {
 		if f.followers[fo.key] != fo {
 			continue

@@ -14,7 +14,7 @@ import (
 	"github.com/kalda/kalda/internal/kafka/partition"
 )
 
-// maxKeptPartitions bounds the decoded response that a fetcher keeps for reuse.
+// maxKeptPartitions bounds the request and the decoded response that a fetcher keeps for reuse.
 const maxKeptPartitions = 256
 
 var errWithdrawn = errors.New("the replica stays out of the ISR until its damaged records are repaired")

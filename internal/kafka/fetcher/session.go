@@ -1,6 +1,7 @@
 package fetcher
 
 import (
+	"slices"
 	"time"
 
 	"github.com/twmb/franz-go/pkg/kmsg"
@@ -15,10 +16,15 @@ type session struct {
 	id, epoch int32
 	size      int // partitions that the leader's copy has after the next request
 	req       kmsg.FetchRequest
+
+	partitions []kmsg.FetchRequestTopicPartition // of all topics of req, each of which has a part of the slice
 }
 
 // isNew reports whether the next request must be a full one.
 func (s *session) isNew() bool { return s.epoch == replica.InitialEpoch }
+
+// reserve makes room for n partitions in the next request.
+func (s *session) reserve(n int) { s.partitions = slices.Grow(s.partitions, n) }
 
 // put asks for a partition at a position.
 func (s *session) put(fo *follower, pos partition.Position, maxBytes int32) {
@@ -44,7 +50,8 @@ func (s *session) put(fo *follower, pos partition.Position, maxBytes int32) {
 		s.req.Topics = append(s.req.Topics, kmsg.FetchRequestTopic{Topic: fo.p.Topic(), TopicID: fo.key.topic})
 	}
 	t := &s.req.Topics[len(s.req.Topics)-1]
-	t.Partitions = append(t.Partitions, p)
+	s.partitions = append(s.partitions, p)
+	t.Partitions = s.partitions[len(s.partitions)-len(t.Partitions)-1:]
 }
 
 // forget takes a partition out of the session.
@@ -74,7 +81,11 @@ func (s *session) request(cfg *Config, wait time.Duration) *kmsg.FetchRequest {
 
 // advance moves on after a response. It returns false if the leader keeps no session for this fetcher.
 func (s *session) advance(id int32) bool {
-	s.id, s.epoch, s.req = id, replica.NextSessionEpoch(s.epoch), kmsg.FetchRequest{}
+	s.id, s.epoch = id, replica.NextSessionEpoch(s.epoch)
+	if cap(s.partitions) > maxKeptPartitions {
+		s.req.Topics, s.partitions = nil, nil
+	}
+	s.req, s.partitions = kmsg.FetchRequest{Topics: s.req.Topics[:0]}, s.partitions[:0]
 	return id != 0
 }
 

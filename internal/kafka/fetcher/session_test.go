@@ -7,6 +7,8 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"github.com/kalda/kalda/internal/core/meta"
+	"github.com/kalda/kalda/internal/disk/seglog"
+	"github.com/kalda/kalda/internal/disk/vfs"
 	"github.com/kalda/kalda/internal/kafka/partition"
 )
 
@@ -22,5 +24,33 @@ func TestForgottenPartitionsAreGroupedByTopicID(t *testing.T) {
 	}
 	if !reflect.DeepEqual(s.req.ForgottenTopics, want) || s.size != 0 {
 		t.Errorf("forgot %+v, and kept %d partitions", s.req.ForgottenTopics, s.size)
+	}
+}
+
+func TestRequestsThatShareMemoryListOnlyTheirOwnPartitions(t *testing.T) {
+	var s session
+	spec := seglog.Spec{Topic: "t", Config: seglog.DefaultConfig()}
+	log, err := seglog.OpenStandalone(vfs.NewMem(), "/data", spec, seglog.DirOptions{})
+	if err != nil {
+		t.Fatal(err)
+	}
+	for _, size := range []int32{7, 2, 20, 0, maxKeptPartitions + 1, 4} {
+		var got, want []partitionKey
+		for n := range size {
+			key := partitionKey{meta.UUID{byte(n / 3)}, n}
+			topic := &meta.Topic{ID: key.topic, Partitions: make([]*meta.Partition, size)}
+			p := partition.New(&partition.Env{}, topic, n, &partition.Config{})
+			p.SetLog(nil, log, 0)
+			s.put(&follower{p: p, key: key}, partition.Position{}, 1)
+			want = append(want, key)
+		}
+		for _, topic := range s.req.Topics {
+			for _, p := range topic.Partitions {
+				got = append(got, partitionKey{topic.TopicID, p.Partition})
+			}
+		}
+		if s.advance(1); !reflect.DeepEqual(got, want) || cap(s.partitions) > maxKeptPartitions {
+			t.Errorf("requested %v, want %v; kept room for %d", got, want, cap(s.partitions))
+		}
 	}
 }

@@ -73,6 +73,7 @@ var importRules = []rule{
 	{dir: "internal/core/zkview", ours: coreBaseAnd("internal/core/meta", "internal/core/zkmeta"), std: pureStd},
 	{dir: "internal/platform", libs: []string{"golang.org/x/sys"}},
 	{dir: "internal/disk", ours: formatsAnd("internal/disk", "internal/platform"), noStd: []string{"net"}, libs: []string{"golang.org/x/sys"}},
+	{dir: "internal/transport", libs: []string{"golang.org/x/sys"}},
 	{dir: "internal/obs", libs: []string{"github.com/prometheus"}},
 	{dir: "internal/security", libs: anyLib},
 	{dir: "internal/peer", libs: []string{kmsg, kbin, "github.com/twmb/franz-go/pkg/sasl"}},
