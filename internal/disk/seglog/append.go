@@ -105,11 +105,13 @@ func (l *Log) append(now int64, batches []byte) error {
 	if l.lastFlushMs == 0 {
 		l.lastFlushMs = now
 	}
+	if l.unflushedSinceMs == 0 || l.RecoveryPoint() >= l.EndOffset() {
+		l.unflushedSinceMs = now
+	}
 	end := info.last + 1
 	s.size.Store(size + int64(len(batches)))
 	s.recentAppends.Load().push(end, size+int64(len(batches)))
 	l.end.Store(int64(end))
-	l.dir.needsFlush.Store(true)
 	return nil
 }
 
@@ -238,7 +240,6 @@ func (l *Log) addSegment(now int64, base batch.Offset) error {
 	s.size.Store(0)
 	s.maxTimeLoaded, s.offsetIndex.loaded, s.timeIndex.loaded = true, true, true
 	l.fileNamesDirty = true
-	l.dir.needsFlush.Store(true)
 	s.activate(now, l.cfg.Load(), base)
 	segs := l.segments()
 	next := append(slices.Clip(segs), s)

@@ -102,6 +102,9 @@ func (l *Log) saveDamageHintsLocked() {
 	if l.damageHints == nil {
 		l.damageHints = new(damageHints)
 	}
+	if len(holes) > 0 {
+		l.queueForCheckpoint()
+	}
 	hints := slices.Clone(l.damageHints.unverified)
 	for _, hole := range holes {
 		if h := (damageHint{hole.First, hole.Next}); !slices.Contains(l.damageHints.unverified, h) {
@@ -117,7 +120,9 @@ func (l *Log) saveDamageHintsLocked() {
 	} else if !l.damageHints.writeFailed {
 		l.dir.warn("cannot record which offsets are damaged; retrying", "file", l.filePath(fileDamageHints), "error", err)
 	}
-	l.damageHints.writeFailed = err != nil
+	if l.damageHints.writeFailed = err != nil; err != nil {
+		l.queueForCheckpoint()
+	}
 }
 
 // writeDamageHints durably replaces the file, or removes it if there are no hints.

@@ -38,9 +38,9 @@ func TestCheckpointsAreCorrectedBeforeTheLogGrowsAgain(t *testing.T) {
 	d := openDir(t, m)
 	l := openLog(t, d)
 	appendBatches(t, l, 3)
-	marks := map[TopicPartition]batch.Offset{l.topicPartition(): 9}
+	saved := []PartitionOffset{{l.topicPartition(), 9}}
 	noErrors(t, l.Append(1, oneBatch(t, 9, 1, 1, 5)), l.SetStart(2), l.SaveStart(), d.Checkpoint(1),
-		d.SaveHighWatermarks(func() map[TopicPartition]batch.Offset { return marks }),
+		d.SaveHighWatermarks(func([]PartitionOffset) []PartitionOffset { return saved }),
 		l.TruncateTo(6), l.Append(1, oneBatch(t, 6, 4, 1, 1)))
 	m = m.AfterPowerLoss(0)
 	d = openDir(t, m)

@@ -49,7 +49,6 @@ type Dir struct {
 	sameBoot      bool        // The machine has not restarted since the last run; see boot.go.
 	bootIDSaved   bool        // fileBootID names the current boot. bootMu guards this field.
 	shutdownEpoch int64       // the broker epoch of the last clean shutdown, or -1
-	needsFlush    atomic.Bool // A log may have something to flush.
 	appendFailed  atomic.Bool // The next checkpoint must test whether the directory is writable.
 	failed        atomic.Bool // An I/O error was recorded with MarkFailed.
 	bootMu        sync.Mutex  // held while fileBootID or fileSyncedMarker changes
@@ -61,6 +60,7 @@ type Dir struct {
 
 	highWatermarks highWatermarkFile
 	commits        groupCommit
+	queue          checkpointQueue
 
 	// mu guards all fields below, and is held while the checkpoints are written.
 	mu              sync.Mutex
@@ -336,6 +336,7 @@ func (d *Dir) open(s Spec, future bool) (*Log, error) {
 	delete(d.unopened, tp)
 	delete(d.unopenedFutures, tp)
 	d.logs[tp] = l
+	d.queue.push(l)
 	return l, nil
 }
 
@@ -423,7 +424,6 @@ func (l *Log) openExisting(recoveryPoint batch.Offset, hasRecoveryPoint bool) er
 	if !d.cleanShutdown && !d.sameBoot {
 		l.unsyncedFrom = l.verifyFrom
 	}
-	d.needsFlush.Store(true)
 	if err = l.ensureLoadedLocked(); err == nil && d.cleanShutdown {
 		l.recoveryPoint.Store(l.end.Load())
 	}

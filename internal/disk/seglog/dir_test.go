@@ -316,7 +316,13 @@ func TestOpenAll(t *testing.T) {
 		appendBatches(t, l, int(i)+1)
 		marks[l.topicPartition()] = l.EndOffset()
 	}
-	if err := errors.Join(d.SaveHighWatermarks(func() map[TopicPartition]batch.Offset { return marks }), d.saveCheckpoints(), d.Abandon()); err != nil {
+	unsorted := func(entries []PartitionOffset) []PartitionOffset {
+		for tp, o := range marks {
+			entries = append(entries, PartitionOffset{tp, o})
+		}
+		return entries
+	}
+	if err := errors.Join(d.SaveHighWatermarks(unsorted), d.saveCheckpoints(), d.Abandon()); err != nil {
 		t.Fatal(err)
 	}
 	specs[7].ID = [16]byte{9}

@@ -107,7 +107,7 @@ func (l *Log) flushDue(now int64) bool {
 // the active segment's indexes. A standalone log's epoch file is included only if closing is set, because
 // such a log takes its epochs from its batches when it is loaded. The caller holds mu.
 func (l *Log) planFlush(closing bool) (flushJob, error) {
-	if err := l.prepareForChange(); err != nil {
+	if err := l.prepareForFlush(); err != nil {
 		return flushJob{}, err
 	}
 	j := flushJob{end: l.EndOffset(), truncationCount: l.truncationCount}
@@ -190,9 +190,10 @@ func (l *Log) finishFlush(now int64, j *flushJob, err error) {
 		l.folderNameDirty = l.folderNameDirty || j.syncLogDir
 		l.epochs.dirty = l.epochs.dirty || j.epochs != nil
 		_ = l.failOnSyncError(err)
+		l.queueForCheckpoint()
 		return
 	}
-	l.lastFlushMs = now
+	l.lastFlushMs, l.unflushedSinceMs = now, now
 	for _, s := range j.segs {
 		s.syncedBytes = max(s.syncedBytes, s.size)
 	}

@@ -1,8 +1,8 @@
 package seglog
 
 import (
-	"maps"
 	"path/filepath"
+	"slices"
 	"sync"
 
 	"github.com/kalda/kalda/internal/format/batch"
@@ -12,8 +12,19 @@ import (
 // Dir.mu.
 type highWatermarkFile struct {
 	mu          sync.Mutex
-	onDisk      map[TopicPartition]batch.Offset // nil until the file has been read
-	writeFailed bool                            // A write failed, so the file may differ from onDisk.
+	onDisk      []PartitionOffset // sorted
+	writeFailed bool              // A write failed, so the file may differ from onDisk.
+}
+
+// entry returns the high watermark that the file has for tp, or 0.
+func (f *highWatermarkFile) entry(tp TopicPartition) batch.Offset {
+	i, found := slices.BinarySearchFunc(f.onDisk, tp, func(e PartitionOffset, tp TopicPartition) int {
+		return compareTopicPartitions(e.TopicPartition, tp)
+	})
+	if !found {
+		return 0
+	}
+	return f.onDisk[i].Offset
 }
 
 // LoadHighWatermarks reads replication-offset-checkpoint.
@@ -21,19 +32,26 @@ func (d *Dir) LoadHighWatermarks() (map[TopicPartition]batch.Offset, error) {
 	f := &d.highWatermarks
 	f.mu.Lock()
 	defer f.mu.Unlock()
-	var err error
-	f.onDisk, err = d.loadCheckpoint(fileHighWatermarks)
-	return maps.Clone(f.onDisk), err
+	loaded, err := d.loadCheckpoint(fileHighWatermarks)
+	f.onDisk = make([]PartitionOffset, 0, len(loaded))
+	for tp, o := range loaded {
+		f.onDisk = append(f.onDisk, PartitionOffset{tp, o})
+	}
+	sortOffsets(f.onDisk)
+	return loaded, err
 }
 
 // SaveHighWatermarks replaces replication-offset-checkpoint with the result of current, unless the file is up
 // to date. It holds the file's lock from the call of current until the write is done. Otherwise a log could
 // be truncated and grow again in between, and its old high watermark would cover the new records. An append
 // may wait for that lock, so current must not wait for any lock.
-func (d *Dir) SaveHighWatermarks(current func() map[TopicPartition]batch.Offset) error {
-	d.highWatermarks.mu.Lock()
-	defer d.highWatermarks.mu.Unlock()
-	return d.writeHighWatermarks(current())
+//
+// current appends one entry for each partition to its argument. The order of their names is the fastest.
+func (d *Dir) SaveHighWatermarks(current func([]PartitionOffset) []PartitionOffset) error {
+	f := &d.highWatermarks
+	f.mu.Lock()
+	defer f.mu.Unlock()
+	return d.writeHighWatermarks(current(make([]PartitionOffset, 0, len(f.onDisk))))
 }
 
 // lowerHighWatermarks rewrites the file if the high watermark that it lists for l is after the end of l. A
@@ -43,14 +61,14 @@ func (d *Dir) lowerHighWatermarks(l *Log) error {
 	f := &d.highWatermarks
 	f.mu.Lock()
 	defer f.mu.Unlock()
-	if !f.writeFailed && f.onDisk[l.topicPartition()] <= l.EndOffset() {
+	if !f.writeFailed && f.entry(l.topicPartition()) <= l.EndOffset() {
 		return nil
 	}
-	lowered := maps.Clone(f.onDisk)
+	lowered := slices.Clone(f.onDisk)
 	d.mu.Lock()
-	for tp, o := range lowered {
-		if other := d.logs[tp]; other != nil {
-			lowered[tp] = min(o, other.EndOffset())
+	for i, e := range lowered {
+		if other := d.logs[e.TopicPartition]; other != nil {
+			lowered[i].Offset = min(e.Offset, other.EndOffset())
 		}
 	}
 	d.mu.Unlock()
@@ -58,16 +76,12 @@ func (d *Dir) lowerHighWatermarks(l *Log) error {
 }
 
 // writeHighWatermarks replaces the file if next differs from it. The caller holds the file's lock.
-func (d *Dir) writeHighWatermarks(next map[TopicPartition]batch.Offset) error {
+func (d *Dir) writeHighWatermarks(next []PartitionOffset) error {
 	f := &d.highWatermarks
-	if !f.writeFailed && maps.Equal(next, f.onDisk) {
+	if sortOffsets(next); !f.writeFailed && slices.Equal(next, f.onDisk) {
 		return nil
 	}
-	entries := make([]PartitionOffset, 0, len(next))
-	for tp, o := range next {
-		entries = append(entries, PartitionOffset{tp, o})
-	}
-	err := SaveOffsets(d.fs, filepath.Join(d.path, fileHighWatermarks), entries)
+	err := SaveOffsets(d.fs, filepath.Join(d.path, fileHighWatermarks), next)
 	if f.writeFailed = err != nil; err == nil {
 		f.onDisk = next
 	}

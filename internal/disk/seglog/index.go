@@ -91,6 +91,7 @@ func (x *index) load() error {
 }
 
 func (x *index) open() (*handle, error) {
+	defer x.seg.log.queueForCheckpoint() // Checkpoints close idle files.
 	return x.file.acquire(x.seg.log.dir.opts.FileBudget, func() (vfs.File, error) {
 		return x.seg.openFile(x.suffix, os.O_RDWR|os.O_CREATE)
 	})
@@ -179,12 +180,13 @@ func (x *index) fillCache(first, truncations int, b []byte) {
 }
 
 // closeIfIdle closes the file and frees the cache if the file was not used since the previous call.
-func (x *index) closeIfIdle() {
-	if x.file.closeIfIdle() {
+func (x *index) closeIfIdle() (idle bool) {
+	if idle = x.file.closeIfIdle(); idle {
 		x.mu.Lock()
 		x.cache = nil
 		x.mu.Unlock()
 	}
+	return idle
 }
 
 // search returns how many entries in b are at most key in column c.

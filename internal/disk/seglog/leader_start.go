@@ -24,6 +24,7 @@ func (l *Log) PinLeaderStart() {
 	defer l.dir.mu.Unlock()
 	if l.leaderStart.CompareAndSwap(nil, new(l.StartOffset())) {
 		l.durableStart.Store(int64(NoOffset))
+		l.queueForCheckpoint()
 	}
 }
 

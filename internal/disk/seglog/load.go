@@ -227,6 +227,7 @@ func (l *Log) ensureLoadedLocked() error {
 	l.pendingEpochs = nil
 	l.verifyFrom, l.unsyncedFrom = math.MaxInt64, math.MaxInt64
 	l.loaded.Store(true)
+	l.queueForCheckpoint()
 	l.saveDamageHintsLocked()
 	return nil
 }

@@ -73,6 +73,7 @@ type Log struct {
 	holes               atomic.Pointer[[]*HoleError] // the known holes, sorted by offset
 	lastHoleEnd         atomic.Int64                 // the highest HoleError.Next since the log was opened
 
+	queued      atomic.Bool               // The log is in its directory's checkpointQueue.
 	synced      atomic.Pointer[syncPoint] // nil before the first group commit
 	syncRequest syncRequest               // guarded by groupCommit.mu
 
@@ -120,6 +121,7 @@ type Log struct {
 	// called.
 	lowestTruncation batch.Offset
 	lastFlushMs      int64
+	unflushedSinceMs int64 // the last flush or, if that left nothing unsynced, the next append
 	closed           bool
 	syncErr          error        // the failed sync that has stopped the log, or nil
 	snapshotSyncErr  error        // the failed sync of a producer snapshot, or nil; guarded by flushMu
@@ -132,6 +134,7 @@ func newLog(d *Dir, s Spec, name string) *Log {
 	l.path.Store(&path)
 	l.cfg.Store(&l.spec.Config)
 	l.cleanedOffset.Store(-1)
+	l.queued.Store(true) // Dir.open pushes it, so that no checkpoint visits a log that may yet fail to open.
 	l.segs.Store(new([]*segment))
 	return l
 }
@@ -169,6 +172,7 @@ func (l *Log) filePath(name string) string { return filepath.Join(*l.path.Load()
 func (l *Log) SetConfig(c Config) {
 	if c != l.Config() {
 		l.cfg.Store(new(c))
+		l.queueForCheckpoint() // A tiered log needs an entry for its start.
 	}
 }
 
@@ -208,9 +212,15 @@ func floorSegment(segs []*segment, o batch.Offset) int {
 	return sort.Search(len(segs), func(i int) bool { return segs[i].base > o }) - 1
 }
 
-// prepareForChange must succeed before any change to the log. It refuses a log that is closed or has had a
-// failed sync, loads the log, and completes an earlier change that failed halfway. The caller holds mu.
+// prepareForChange must succeed before any change to the log. The caller holds mu.
 func (l *Log) prepareForChange() error {
+	l.queueForCheckpoint()
+	return l.prepareForFlush()
+}
+
+// prepareForFlush refuses a log that is closed or has had a failed sync, loads the log, and completes an
+// earlier change that failed halfway. The caller holds mu.
+func (l *Log) prepareForFlush() error {
 	if l.closed {
 		return fmt.Errorf("%s: %w", l, ErrClosed)
 	}
@@ -265,7 +275,7 @@ func (l *Log) AssignEpoch(e batch.Epoch, o batch.Offset) {
 		return
 	}
 	l.epochs.assign(e, o)
-	l.dir.needsFlush.Store(true)
+	l.queueForCheckpoint()
 }
 
 // LatestEpoch returns the newest leader epoch, or NoEpoch if there is none.

@@ -45,8 +45,8 @@ func TestLogsWithoutAFolderTakeNoTurn(t *testing.T) {
 	for round := range int64(20) {
 		noErrors(t, d.Checkpoint(1_000_000+5000*round))
 	}
-	if n := countDirtyEpochs(written); n > 0 || d.needsFlush.Load() {
-		t.Errorf("%d of %d epoch files are not written; needsFlush is %v", n, len(written), d.needsFlush.Load())
+	if n := countDirtyEpochs(written); n > 0 || len(d.queue.logs) > 0 {
+		t.Errorf("%d of %d epoch files are not written; %d logs are queued", n, len(written), len(d.queue.logs))
 	}
 }
 

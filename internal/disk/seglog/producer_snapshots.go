@@ -77,6 +77,7 @@ func (l *Log) RemoveSupersededSnapshots(o batch.Offset) error {
 		l.mu.Lock()
 		l.snapshotOffsets = slices.DeleteFunc(l.snapshotOffsets, func(x batch.Offset) bool { return x == old })
 		l.fileNamesDirty = true
+		l.queueForCheckpoint()
 		l.mu.Unlock()
 	}
 	return nil
@@ -148,6 +149,7 @@ func (l *Log) dropSnapshots(drop func(batch.Offset) bool) error {
 			err := l.dir.fs.Remove(l.filePath(segmentName(o) + suffixSnapshot))
 			if err == nil || errors.Is(err, fs.ErrNotExist) {
 				l.fileNamesDirty = true
+				l.queueForCheckpoint()
 				continue
 			}
 			firstErr = err

@@ -48,7 +48,7 @@ func (l *Log) rebuildAllEpochs() error {
 	acceptPrevious(EpochEntry{Epoch: maxEpoch})
 	rebuilt.truncateStart(l.StartOffset())
 	l.epochs.set(rebuilt.entries())
-	l.dir.needsFlush.Store(true)
+	l.queueForCheckpoint()
 	return nil
 }
 

@@ -98,6 +98,7 @@ func (s *segment) isCurrent() bool {
 
 // open returns the segment's log file. The caller releases it.
 func (s *segment) open() (*handle, error) {
+	defer s.log.queueForCheckpoint() // Checkpoints close idle files.
 	return s.logFile.acquire(s.log.dir.opts.FileBudget, func() (vfs.File, error) {
 		return s.openFile(suffixLog, os.O_RDWR)
 	})
@@ -422,11 +423,11 @@ func (s *segment) closeFiles() {
 	s.timeIndex.file.close()
 }
 
-// closeIdleFiles closes the files that were not used since the previous call.
-func (s *segment) closeIdleFiles() {
-	s.logFile.closeIfIdle()
-	s.offsetIndex.closeIfIdle()
-	s.timeIndex.closeIfIdle()
+// closeIdleFiles closes the files that were not used since the previous call, and reports whether all were
+// idle.
+func (s *segment) closeIdleFiles() bool {
+	log, offsets, times := s.logFile.closeIfIdle(), s.offsetIndex.closeIfIdle(), s.timeIndex.closeIfIdle()
+	return log && offsets && times
 }
 
 // indexesDirty reports whether the offset index or the time index has unsynced changes.

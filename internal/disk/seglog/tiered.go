@@ -79,7 +79,7 @@ func (l *Log) SaveEpochStart() error {
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	l.epochs.dirty = true
-	l.dir.needsFlush.Store(true)
+	l.queueForCheckpoint()
 	if vfs.IsTransient(err) {
 		return nil
 	}
@@ -102,7 +102,6 @@ func (l *Log) PrependEpochs(earlier []EpochEntry, first EpochEntry) error {
 		return a.Epoch == b.Epoch
 	}))
 	l.dropDeletedEpochs()
-	l.dir.needsFlush.Store(true)
 	return nil
 }
 

@@ -46,6 +46,8 @@ type Dir struct {
 	pendingFolders           chan []*partition.Partition // partitions whose folders createFolders must create
 	pendingFoldersOverflowed atomic.Bool                 // createFolders must then check all partitions
 
+	snapshots snapshotQueue
+
 	adoptedFutures sync.Map // partitions whose future log must be promoted before their log is opened
 
 	// postponed holds the partitions that are placed here but whose log could not be opened yet because of a

@@ -1,14 +1,12 @@
 package logdirs
 
 import (
-	"cmp"
 	"errors"
 	"slices"
 	"time"
 
 	"github.com/kalda/kalda/internal/clock"
 	"github.com/kalda/kalda/internal/disk/seglog"
-	"github.com/kalda/kalda/internal/format/batch"
 	"github.com/kalda/kalda/internal/kafka/partition"
 )
 
@@ -111,49 +109,6 @@ func (d *Dir) checkpoint() {
 	}
 }
 
-// A producer snapshot costs several file operations, and only shortens the replay after a crash. If at most
-// snapshotAllThreshold partitions of a directory have a positive SnapshotBacklog, a checkpoint writes one for
-// each. Otherwise it writes one for the minSnapshotsPerCheckpoint partitions with the most batches to replay,
-// and for any other partition with at least partition.MaxReplay such batches.
-const (
-	snapshotAllThreshold      = 500
-	minSnapshotsPerCheckpoint = 50
-)
-
-// snapshotProducers writes the producer snapshots of one checkpoint.
-func (d *Dir) snapshotProducers() {
-	var grown []snapshotCandidate
-	d.forEachPartition(func(p *partition.Partition) {
-		if batches := p.SnapshotBacklog(); batches > 0 {
-			grown = append(grown, snapshotCandidate{p, batches})
-		}
-	})
-	for _, c := range selectSnapshots(grown) {
-		if !d.Failed() {
-			c.partition.SnapshotProducers()
-		}
-	}
-}
-
-// snapshotCandidate is a partition with its SnapshotBacklog.
-type snapshotCandidate struct {
-	partition *partition.Partition
-	batches   int64
-}
-
-// selectSnapshots returns the candidates that get a snapshot now. It may reorder its argument.
-func selectSnapshots(grown []snapshotCandidate) []snapshotCandidate {
-	if len(grown) <= snapshotAllThreshold {
-		return grown
-	}
-	slices.SortFunc(grown, func(a, b snapshotCandidate) int { return cmp.Compare(b.batches, a.batches) })
-	n := minSnapshotsPerCheckpoint
-	for n < len(grown) && grown[n].batches >= partition.MaxReplay {
-		n++
-	}
-	return grown[:n]
-}
-
 // SaveHighWatermarks writes the high watermarks of each directory in which one has changed.
 func (s *Set) SaveHighWatermarks() {
 	for _, d := range s.onlineDirs() {
@@ -163,17 +118,20 @@ func (s *Set) SaveHighWatermarks() {
 
 func (s *Set) saveHighWatermarksOf(d *Dir) {
 	unopened := d.unopenedHighWatermarks()
-	err := d.disk.SaveHighWatermarks(func() map[seglog.TopicPartition]batch.Offset {
-		current := map[seglog.TopicPartition]batch.Offset{}
-		for _, e := range unopened {
-			current[e.TopicPartition] = e.Offset
-		}
-		for p := range s.cfg.Table().Partitions() {
-			if hw := p.HW(); hw > 0 && DirOf(p) == d {
-				current[nameOf(p)] = hw
-			} else if DirOf(p) == d {
-				delete(current, nameOf(p))
+	err := d.disk.SaveHighWatermarks(func(current []seglog.PartitionOffset) []seglog.PartitionOffset {
+		for topic := range s.cfg.Table().TopicsByName() {
+			for _, p := range topic.Partitions {
+				if p == nil || DirOf(p) != d {
+					continue
+				}
+				delete(unopened, nameOf(p))
+				if hw := p.HW(); hw > 0 {
+					current = append(current, seglog.PartitionOffset{TopicPartition: nameOf(p), Offset: hw})
+				}
 			}
+		}
+		for name, hw := range unopened {
+			current = append(current, seglog.PartitionOffset{TopicPartition: name, Offset: hw})
 		}
 		return current
 	})

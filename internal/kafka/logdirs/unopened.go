@@ -6,6 +6,7 @@ import (
 
 	"github.com/kalda/kalda/internal/core/meta"
 	"github.com/kalda/kalda/internal/disk/seglog"
+	"github.com/kalda/kalda/internal/format/batch"
 	"github.com/kalda/kalda/internal/kafka/partition"
 )
 
@@ -83,15 +84,16 @@ func (s *Set) recoverUnopened() {
 
 // unopenedHighWatermarks returns the high watermarks that were loaded at the start for the logs that are not
 // open but may still be opened, so that the next checkpoint file keeps them.
-func (d *Dir) unopenedHighWatermarks() (entries []seglog.PartitionOffset) {
+func (d *Dir) unopenedHighWatermarks() map[seglog.TopicPartition]batch.Offset {
 	if d.set.metadataCurrent.Load() && d.postponedCount.Load() == 0 {
 		return nil
 	}
 	d.set.placementMu.Lock()
 	defer d.set.placementMu.Unlock()
+	entries := map[seglog.TopicPartition]batch.Offset{}
 	for name, offset := range d.loadedHW {
 		if d.disk.Has(name.Topic, name.Partition) {
-			entries = append(entries, seglog.PartitionOffset{TopicPartition: name, Offset: offset})
+			entries[name] = offset
 		}
 	}
 	return entries

@@ -172,6 +172,7 @@ func (p *Partition) finishRetention(log *seglog.Log, end batch.Offset, noSnapsho
 	n, err := p.deleteExpired(end)
 	if n > 0 {
 		p.snapshotOverdue = p.snapshotOverdue || noSnapshot
+		p.queueSnapshot()
 		p.updateLastStable()
 		p.wakeFollowers()
 	}

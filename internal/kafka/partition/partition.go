@@ -32,6 +32,7 @@ type Partition struct {
 	hw              atomic.Int64
 	lso             atomic.Int64 // valid while producersLoaded
 	producersLoaded atomic.Bool
+	snapshotQueued  atomic.Bool // see Dir.QueueSnapshot
 	confirming      atomic.Bool // confirmationWaiters is not empty
 	failedRepairs   atomic.Pointer[FailedRepairs]
 	doubt           atomic.Uint32 // a replica.Doubt; lowered only under mu
@@ -120,6 +121,8 @@ func (p *Partition) SetLog(dir Dir, log *seglog.Log, highWatermark batch.Offset)
 	}
 	p.hw.Store(int64(max(min(highWatermark, log.EndOffset()), log.StartOffset())))
 	p.location.Store(&logLocation{dir, log})
+	p.snapshotQueued.Store(false) // It was queued in another directory.
+	p.queueSnapshot()
 }
 
 // AttachLog is SetLog for a log that was just opened. The configuration may have changed since LogSpec.

@@ -20,6 +20,7 @@ import (
 type healthyDir struct{ t *testing.T }
 
 func (healthyDir) Failed() bool                                     { return false }
+func (healthyDir) QueueSnapshot(*Partition)                         {}
 func (d healthyDir) ReportError(_ *Partition, op string, err error) { d.t.Errorf("%s: %v", op, err) }
 
 func ledBy(leader meta.NodeID, epoch int32) *meta.Partition {

@@ -41,6 +41,7 @@ func (p *Partition) loadProducers() error {
 	p.producers, p.replayedTo, p.batchesSinceSnapshot = state, log.EndOffset(), int64(log.EndOffset()-from)
 	p.lso.Store(int64(state.LastStable(p.HW(), log.LogStart())))
 	p.producersLoaded.Store(true)
+	p.queueSnapshot()
 	p.consumers.resumeSessions() // The last stable offset may have moved.
 	if log.EndOffset()-from > MaxReplay {
 		p.writeProducerSnapshot()
@@ -264,6 +265,7 @@ func (p *Partition) LoadProducers() error {
 // dropped: loading it again repairs the index before anybody reads past the marker. The caller holds mu.
 func (p *Partition) recordProducer(v batch.View) error {
 	p.batchesSinceSnapshot++
+	p.queueSnapshot()
 	err := p.indexAborted(p.producers.Append(v))
 	if err != nil {
 		p.producersLoaded.Store(false)
@@ -343,12 +345,21 @@ func (p *Partition) SnapshotProducers() {
 // crash, or 0 if SnapshotProducers would write none. It is MaxInt64 if retention has deleted batches that no
 // snapshot covers.
 func (p *Partition) SnapshotBacklog() int64 {
+	p.snapshotQueued.Store(false)
 	if !p.producersLoaded.Load() {
 		return 0
 	}
 	p.mu.Lock()
 	defer p.mu.Unlock()
 	return p.snapshotBacklog()
+}
+
+// queueSnapshot tells the directory that SnapshotBacklog may have changed. The caller holds mu.
+func (p *Partition) queueSnapshot() {
+	if !p.snapshotQueued.Load() && p.Dir() != nil {
+		p.snapshotQueued.Store(true)
+		p.Dir().QueueSnapshot(p)
+	}
 }
 
 // snapshotBacklog is SnapshotBacklog for a caller that holds mu.
@@ -370,6 +381,7 @@ func (p *Partition) writeProducerSnapshot() {
 		if !vfs.IsFull(err) { // The directory reports that, once for all partitions.
 			p.env.Log.Warn("writing a producer snapshot failed", "partition", p.String(), "error", err)
 		}
+		p.queueSnapshot()
 		return
 	}
 	p.batchesSinceSnapshot, p.snapshotOverdue = 0, false
@@ -383,6 +395,9 @@ func (p *Partition) ExpireProducers(nowMs int64) {
 	p.mu.Lock()
 	defer p.mu.Unlock()
 	p.producers.Expire(nowMs, p.env.ProducerExpiryMs.Load())
+	if p.snapshotBacklog() > 0 { // With fewer producers, fewer batches justify a snapshot.
+		p.queueSnapshot()
+	}
 }
 
 // ActiveProducers lists the known producers by id.

@@ -58,6 +58,7 @@ func (unlockedFS) Lock(string) (io.Closer, error) { return io.NopCloser(nil), ni
 type silentDir struct{}
 
 func (silentDir) Failed() bool                          { return false }
+func (silentDir) QueueSnapshot(*Partition)              {}
 func (silentDir) ReportError(*Partition, string, error) {}
 
 func startProcess(disk vfs.FS, warnings io.Writer) (process, error) {
@@ -90,8 +91,8 @@ func startProcess(disk vfs.FS, warnings io.Writer) (process, error) {
 }
 
 func (p process) saveHighWatermark() error {
-	return p.dir.SaveHighWatermarks(func() map[seglog.TopicPartition]batch.Offset {
-		return map[seglog.TopicPartition]batch.Offset{testPartition: p.HW()}
+	return p.dir.SaveHighWatermarks(func(b []seglog.PartitionOffset) []seglog.PartitionOffset {
+		return append(b, seglog.PartitionOffset{TopicPartition: testPartition, Offset: p.HW()})
 	})
 }
 

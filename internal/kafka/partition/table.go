@@ -66,6 +66,9 @@ func (t *Table) TopicByID(id meta.UUID) *Topic {
 // Topics iterates over the topics.
 func (t *Table) Topics() iter.Seq[*Topic] { return t.byID.Values() }
 
+// TopicsByName iterates over the topics in the order of their names.
+func (t *Table) TopicsByName() iter.Seq[*Topic] { return t.byName.Values() }
+
 // Partitions iterates over the hosted partitions, topic by topic.
 func (t *Table) Partitions() iter.Seq[*Partition] {
 	return func(yield func(*Partition) bool) {

@@ -21,6 +21,7 @@ import (
 type healthyDir struct{}
 
 func (healthyDir) Failed() bool                                    { return false }
+func (healthyDir) QueueSnapshot(*partition.Partition)              {}
 func (healthyDir) ReportError(*partition.Partition, string, error) {}
 
 // keptForever configures a tiered topic with retention.ms=-1.
