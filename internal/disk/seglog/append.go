@@ -106,7 +106,7 @@ func (l *Log) append(now int64, batches []byte) error {
 		l.lastFlushMs = now
 	}
 	if l.unflushedSinceMs == 0 || l.RecoveryPoint() >= l.EndOffset() {
-		l.unflushedSinceMs = now
+		l.unflushedSinceMs = max(l.unflushedSinceMs, now) // A request may have arrived before the last flush.
 	}
 	end := info.last + 1
 	s.size.Store(size + int64(len(batches)))

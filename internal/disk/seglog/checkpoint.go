@@ -99,6 +99,7 @@ func logsToPostpone(logs []*Log, now int64) map[*Log]bool {
 		}
 		l.mu.Lock()
 		switch synced := l.RecoveryPoint() >= l.EndOffset(); {
+		case l.closed: // It was deleted after it was queued.
 		case synced && l.onlyEpochsDirty():
 			if epochFiles++; epochFiles > flushesPerCheckpoint {
 				postponed[l] = true

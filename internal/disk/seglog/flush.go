@@ -193,7 +193,9 @@ func (l *Log) finishFlush(now int64, j *flushJob, err error) {
 		l.queueForCheckpoint()
 		return
 	}
-	l.lastFlushMs, l.unflushedSinceMs = now, now
+	if j.end > l.RecoveryPoint() { // As in Apache Kafka, a flush without new batches does not restart flush.ms.
+		l.lastFlushMs, l.unflushedSinceMs = now, now
+	}
 	for _, s := range j.segs {
 		s.syncedBytes = max(s.syncedBytes, s.size)
 	}
