@@ -1,6 +1,7 @@
 package seglog
 
 import (
+	"cmp"
 	"errors"
 	"fmt"
 	"path/filepath"
@@ -15,12 +16,13 @@ import (
 // recovery after a power loss verifies the batches of this interval too.
 const recoveryPointIntervalMs = 30_000
 
-// canPostponeRecoveryPoints reports whether the recovery points were written less than
-// recoveryPointIntervalMs ago. If not, it starts a new interval.
+// canPostponeRecoveryPoints reports whether the recovery points were written less than an interval ago.
+// If not, it starts a new interval.
 func (d *Dir) canPostponeRecoveryPoints(now int64) bool {
 	d.mu.Lock()
 	defer d.mu.Unlock()
-	if since := now - d.pointsSavedMs; d.pointsSavedMs > 0 && since >= 0 && since < recoveryPointIntervalMs {
+	interval := min(cmp.Or(d.opts.RecoveryPointIntervalMs, recoveryPointIntervalMs), recoveryPointIntervalMs)
+	if since := now - d.pointsSavedMs; d.pointsSavedMs > 0 && since >= 0 && since < interval {
 		return true
 	}
 	d.pointsSavedMs = now

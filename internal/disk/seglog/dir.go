@@ -29,6 +29,8 @@ type DirOptions struct {
 	Reserve *Reserve
 	// RequireTopicID refuses to open a folder without a topic id. Otherwise the folder gets the id in the Spec.
 	RequireTopicID bool
+	// RecoveryPointIntervalMs shortens recoveryPointIntervalMs, unless it is 0.
+	RecoveryPointIntervalMs int64
 	// JournalBytes bounds the directory's journal; see groupCommit. 0 turns the journal off.
 	JournalBytes int64
 	// SyncsAllLogs says that the owner lets no append to any log count before it is synced. The directory only

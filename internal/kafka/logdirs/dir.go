@@ -71,7 +71,8 @@ func (d *Dir) open() error {
 	disk, err := seglog.OpenDir(d.watchedFS, d.path, seglog.DirOptions{
 		Logger: cfg.Log, FileBudget: cfg.Files, Reserve: d.spaceReserve(), RequireTopicID: cfg.RequireTopicID,
 		JournalBytes: cfg.JournalBytes, SyncsAllLogs: cfg.SyncsAllLogs,
-		Now: func() int64 { return cfg.Now().UnixMilli() },
+		RecoveryPointIntervalMs: cfg.RecoveryCheckpointInterval.Milliseconds(),
+		Now:                     func() int64 { return cfg.Now().UnixMilli() },
 	})
 	if err != nil {
 		return err

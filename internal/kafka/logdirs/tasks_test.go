@@ -135,3 +135,21 @@ func TestSnapshotsOfManyPartitionsFollowTheirBatches(t *testing.T) {
 		}
 	}
 }
+
+func TestRecoveryPointsAreWrittenAtAShortConfiguredInterval(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		fsys := vfs.NewMem()
+		f := newFixture(t, inMemory, func(c *Config) {
+			c.FS, c.Paths, c.RecoveryCheckpointInterval = fsys, []string{"/one"}, 500*time.Millisecond
+		})
+		f.createTopic("t", 1000)
+		f.Start()
+		for range 3 {
+			f.appendOne("t")
+			time.Sleep(600 * time.Millisecond)
+		}
+		if b, err := vfs.ReadFile(fsys, "/one/recovery-point-offset-checkpoint"); string(b) != "0\n1\nt 0 3\n" {
+			t.Errorf("recovery points: %q, %v", b, err)
+		}
+	})
+}
