@@ -102,9 +102,6 @@ func (l *Log) append(now int64, batches []byte) error {
 	}
 	// From here on nothing fails.
 	l.indexBatches(s, batches, size)
-	if l.lastFlushMs == 0 {
-		l.lastFlushMs = now
-	}
 	if l.unflushedSinceMs == 0 || l.RecoveryPoint() >= l.EndOffset() {
 		l.unflushedSinceMs = max(l.unflushedSinceMs, now) // A request may have arrived before the last flush.
 	}

@@ -58,3 +58,20 @@ func TestDeletedLogsTakeNoTurn(t *testing.T) {
 		t.Error("the checkpoint did not sync the directory's only log")
 	}
 }
+
+func TestFlushMsAppliesToTheFirstAppend(t *testing.T) {
+	fsys := vfs.NewMem()
+	for _, name := range []string{"new", "reopened"} {
+		d := openDir(t, fsys)
+		l, cfg := openLog(t, d), testConfig()
+		cfg.FlushMs = 1000
+		l.SetConfig(cfg)
+		noErrors(t, l.CreateOnDisk())
+		l.AssignEpoch(0, l.EndOffset())
+		noErrors(t, d.Checkpoint(1_005_000), l.Append(1_060_000, oneBatch(t, l.EndOffset(), 1, 1000, 0)))
+		if got := openLog(t, openDir(t, fsys.AfterPowerLoss(0))).EndOffset(); got != l.EndOffset() {
+			t.Errorf("%s log, idle for 60 s: ends at %d after a power loss, want %d", name, got, l.EndOffset())
+		}
+		noErrors(t, d.Close(1))
+	}
+}

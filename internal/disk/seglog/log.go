@@ -129,7 +129,7 @@ type Log struct {
 }
 
 func newLog(d *Dir, s Spec, name string) *Log {
-	l := &Log{dir: d, spec: s, verifyFrom: math.MaxInt64, unsyncedFrom: math.MaxInt64}
+	l := &Log{dir: d, spec: s, verifyFrom: math.MaxInt64, unsyncedFrom: math.MaxInt64, lastFlushMs: d.now()}
 	path := filepath.Join(d.path, name)
 	l.path.Store(&path)
 	l.cfg.Store(&l.spec.Config)
