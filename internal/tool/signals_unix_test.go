@@ -51,10 +51,11 @@ func TestVerifiableProducer_ASignalEndsItsWaitForAServer(t *testing.T) {
 		t.Fatal(err)
 	}
 	defer listener.Close()
+	// A child inherits an ignored SIGHUP but not a handled one, so this holds under nohup too.
+	handled := make(chan os.Signal, 1)
+	signal.Notify(handled, syscall.SIGHUP)
+	defer signal.Stop(handled)
 	for _, sig := range []syscall.Signal{syscall.SIGTERM, syscall.SIGHUP} {
-		if signal.Ignored(sig) { // Under nohup, the tool inherits that.
-			continue
-		}
 		ctx, cancel := context.WithTimeout(t.Context(), 50*time.Second) // less than max.block.ms
 		defer cancel()
 		cmd := exec.CommandContext(ctx, os.Args[0], "verifiable-producer", "--topic", "t", "--bootstrap-server",
