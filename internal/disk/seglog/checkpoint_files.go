@@ -4,6 +4,7 @@ import (
 	"cmp"
 	"errors"
 	"fmt"
+	"math"
 	"path/filepath"
 	"slices"
 
@@ -11,17 +12,17 @@ import (
 	"github.com/kalda/kalda/internal/format/batch"
 )
 
-// recoveryPointIntervalMs is how often recovery points are written if they have only advanced. Each write
+// maxRecoveryPointIntervalMs is how often recovery points are written if they have only advanced. Each write
 // costs two commits of the file system's journal, which delay appends. Postponing the write only means that
 // recovery after a power loss verifies the batches of this interval too.
-const recoveryPointIntervalMs = 30_000
+const maxRecoveryPointIntervalMs = 30_000
 
 // canPostponeRecoveryPoints reports whether the recovery points were written less than an interval ago.
 // If not, it starts a new interval.
 func (d *Dir) canPostponeRecoveryPoints(now int64) bool {
 	d.mu.Lock()
 	defer d.mu.Unlock()
-	interval := min(cmp.Or(d.opts.RecoveryPointIntervalMs, recoveryPointIntervalMs), recoveryPointIntervalMs)
+	interval := min(cmp.Or(d.opts.RecoveryPointIntervalMs, math.MaxInt64), maxRecoveryPointIntervalMs)
 	if since := now - d.pointsSavedMs; d.pointsSavedMs > 0 && since >= 0 && since < interval {
 		return true
 	}

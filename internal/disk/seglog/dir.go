@@ -29,7 +29,7 @@ type DirOptions struct {
 	Reserve *Reserve
 	// RequireTopicID refuses to open a folder without a topic id. Otherwise the folder gets the id in the Spec.
 	RequireTopicID bool
-	// RecoveryPointIntervalMs shortens recoveryPointIntervalMs, unless it is 0.
+	// RecoveryPointIntervalMs shortens maxRecoveryPointIntervalMs, unless it is 0.
 	RecoveryPointIntervalMs int64
 	// JournalBytes bounds the directory's journal; see groupCommit. 0 turns the journal off.
 	JournalBytes int64
@@ -358,6 +358,13 @@ func (l *Log) openExistingWithStart(
 	if err := l.openExisting(recoveryPoint, hasRecoveryPoint); err != nil {
 		return err
 	}
+	// A killed process may have created, renamed or removed files without a sync. The log now relies on the
+	// names that it found, so a later power loss must not undo them, and bring truncated segments back.
+	if !l.dir.cleanShutdown {
+		if err := l.dir.fs.SyncDir(l.Path()); err != nil {
+			return err
+		}
+	}
 	if start < l.StartOffset() && (hasStart || l.Tiered()) {
 		l.leaderStart.Store(&start)
 		l.durableStart.Store(int64(start))
@@ -410,12 +417,6 @@ func (l *Log) openExisting(recoveryPoint batch.Offset, hasRecoveryPoint bool) er
 		return err
 	}
 	defer l.closeSegmentFiles()
-	// The last run may have been killed before addSegment synced the name of the first segment.
-	if !d.cleanShutdown && l.FirstSegmentBase() > recoveryPoint {
-		if err := l.syncNames(); err != nil {
-			return err
-		}
-	}
 	// Verification may begin before the log start, because the owner's replay also reads those batches.
 	l.verifyFrom = max(recoveryPoint, l.FirstSegmentBase())
 	if !hasRecoveryPoint {
@@ -480,6 +481,9 @@ func OpenStandalone(fsys vfs.FS, parent string, s Spec, o DirOptions) (*Log, err
 		return nil, err
 	}
 	if !absent {
+		if err := fsys.SyncDir(parent); err != nil { // A killed process may have left the folder's name unsynced.
+			return nil, err
+		}
 		d.unopened[TopicPartition{s.Topic, s.Partition}] = true
 	}
 	return d.Open(s)

@@ -121,10 +121,7 @@ func (l *Log) planFlush(closing bool) (flushJob, error) {
 		j.active = flushSegment{segment: s, size: s.size.Load()}
 	}
 	j.segs = l.dirtySegments(closing)
-	if l.namesMayBeUnsynced && j.end > l.RecoveryPoint() {
-		l.fileNamesDirty, l.folderNameDirty, l.namesMayBeUnsynced = true, true, false
-	}
-	j.syncFolder, j.syncLogDir = l.fileNamesDirty || closing && l.namesMayBeUnsynced, l.folderNameDirty
+	j.syncFolder, j.syncLogDir = l.fileNamesDirty, l.folderNameDirty
 	l.fileNamesDirty, l.folderNameDirty = false, false
 	if l.epochs.dirty && (closing || !l.dir.standalone) {
 		j.epochs = l.epochs.encode()

@@ -26,7 +26,7 @@ func (l *Log) listFolder() error {
 			names = append(names, e.Name())
 		}
 	}
-	l.folderExists, l.namesMayBeUnsynced = true, !l.dir.cleanShutdown
+	l.folderExists = true
 	l.mayHaveSwitchMarker.Store(slices.Contains(names, fileSwitchMarker))
 	l.hadKeptEpochs = slices.Contains(names, fileKeptEpochs)
 	if slices.Contains(names, fileDamageHints) {
@@ -47,15 +47,8 @@ func (l *Log) listFolder() error {
 		// The epoch file of a log without segments is not loaded. This value makes the first append replace it.
 		l.epochs.latestOnDisk = math.MaxInt32
 	}
-	checkpointed, first := l.StartOffset(), l.FirstSegmentBase()
-	l.start.Store(int64(max(checkpointed, first)))
+	l.start.Store(int64(max(l.StartOffset(), l.FirstSegmentBase())))
 	l.durableStart.Store(l.start.Load())
-	if checkpointed > 0 && checkpointed <= first && !l.dir.cleanShutdown {
-		// The next checkpoint omits the start offset, because it is not after the first segment's base offset. A
-		// killed process may have deleted earlier segments without a sync, so sync now: otherwise a power loss
-		// could bring them back, and lower the start of the log.
-		return l.dir.fs.SyncDir(l.Path())
-	}
 	return nil
 }
 

@@ -90,10 +90,6 @@ type Log struct {
 	fileNamesDirty  bool // Files were created, renamed or removed since the folder was last synced.
 	hadKeptEpochs   bool // The folder contained fileKeptEpochs when the log was opened.
 	hasResetMarker  bool // The folder contains fileResetMarker, which the next new segment removes.
-	// namesMayBeUnsynced is set after an unclean shutdown, because a killed process may have left the folder's
-	// name or the names of its files unsynced. The first flush that moves the recovery point syncs the folder
-	// and the log directory.
-	namesMayBeUnsynced bool
 	// verifyFrom is the offset from which load verifies batches. It is MaxInt64 if the last shutdown was clean,
 	// and is set to MaxInt64 once the log is loaded.
 	verifyFrom batch.Offset

@@ -89,7 +89,7 @@ func newStore(o Options) (*Store, error) {
 	return s, nil
 }
 
-// checkAndLockDirs checks the directories, creates those that are missing, and locks them.
+// checkAndLockDirs checks the directories, creates those that are missing, and locks and syncs them.
 func (s *Store) checkAndLockDirs() error {
 	if err := s.checkLayout(); err != nil {
 		return err
@@ -110,6 +110,11 @@ func (s *Store) checkAndLockDirs() error {
 			return fmt.Errorf("cannot lock the data directory %s: %w", dir, err)
 		}
 		s.locks = append(s.locks, lock)
+		// A killed process may have renamed or removed files without a sync. The server will report the history
+		// and the epochs that it finds to others, so a later power loss must not undo those changes.
+		if err := s.fs.SyncDir(dir); err != nil {
+			return err
+		}
 	}
 	return nil
 }
