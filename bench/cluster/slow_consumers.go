@@ -31,7 +31,7 @@ func measureSlowConsumers(ctx context.Context, c *cluster, d time.Duration) ([]f
 	if err != nil {
 		return nil, err
 	}
-	return c.withTopic(ctx, loadPartitions, func(l *load) ([]figure, error) {
+	figures, err := c.withTopic(ctx, loadPartitions, func(l *load) ([]figure, error) {
 		var started atomic.Int64
 		acked, err := synchronousWrites(loadPartitions).start(l)
 		if err != nil {
@@ -62,6 +62,10 @@ func measureSlowConsumers(ctx context.Context, c *cluster, d time.Duration) ([]f
 			{"resident MiB", beside[2].value},
 		}, nil
 	})
+	if err != nil {
+		return nil, err
+	}
+	return figures, c.deleteTopic(ctx, &topic{name: wide})
 }
 
 // createWideTopic creates and fills a topic whose only replicas are on the first node.

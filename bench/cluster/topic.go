@@ -50,16 +50,21 @@ func (c *cluster) withTopic(
 	if err := c.checkInSync(ctx, t); err != nil { // the figures would be those of fewer replicas
 		return nil, err
 	}
+	return figures, c.deleteTopic(ctx, t)
+}
+
+// deleteTopic deletes a topic, and waits until its files are gone and the nodes are quiet.
+func (c *cluster) deleteTopic(ctx context.Context, t *topic) error {
 	var resp kmsg.DeleteTopicsResponse
 	req := &kmsg.DeleteTopicsRequest{Version: 3, TopicNames: []string{t.name}, TimeoutMillis: 60_000}
 	if err := c.callAdmin(ctx, req, &resp); err != nil {
-		return nil, err
+		return err
 	}
-	err = kerr.ErrorForCode(resp.Topics[0].ErrorCode)
+	err := kerr.ErrorForCode(resp.Topics[0].ErrorCode)
 	if err != nil && !errors.Is(err, kerr.UnknownTopicOrPartition) { // An election repeats the request.
-		return nil, fmt.Errorf("deleting %s: %w", t.name, err)
+		return fmt.Errorf("deleting %s: %w", t.name, err)
 	}
-	return figures, errors.Join(c.awaitDeleted(ctx, t), c.awaitQuiet(ctx, 500*time.Millisecond))
+	return errors.Join(c.awaitDeleted(ctx, t), c.awaitQuiet(ctx, 500*time.Millisecond))
 }
 
 // awaitFirstSync waits until every replica has written its leader epochs. Kalda does that with a new log's

@@ -4,7 +4,7 @@
 //
 // Each run is a new process with three nodes, which talk over loopback TCP and sync every batch. Proposers
 // send 128-byte commands to the leader, each waiting for its previous one. The runs alternate between the
-// libraries, and the table shows the median of each column. CPU and memory are those of the whole process.
+// libraries, with the control of package compare. CPU and memory are those of the whole process.
 package main
 
 import (
@@ -15,13 +15,14 @@ import (
 	"log"
 	"os"
 	"os/exec"
-	"slices"
-	"time"
+
+	"github.com/kalda/kalda/bench/compare"
 )
 
 var (
-	duration  = flag.Duration("time", 5*time.Second, "length of a run, after a fifth as much warm-up")
-	runs      = flag.Int("runs", 3, "runs for each row")
+	duration  = flag.Duration("time", compare.DefaultDuration, "length of a run, after a fifth as much warm-up")
+	runs      = flag.Int("runs", compare.DefaultRounds, "runs for each row")
+	against   = flag.String("against", "hashicorp", "the other library: hashicorp or hashicorp-tuned")
 	parent    = flag.String("dir", ".", "where to put the logs; it should be a real disk")
 	only      = flag.String("only", "", "make one run, of kalda, hashicorp or hashicorp-tuned, and print JSON")
 	proposers = flag.Int("proposers", 256, "proposers of that run")
@@ -30,7 +31,7 @@ var (
 
 func main() {
 	flag.Parse()
-	run := compare
+	run := compareLibraries
 	if *only != "" {
 		run = runOne
 	}
@@ -42,25 +43,28 @@ func main() {
 	}
 }
 
-func compare() error {
-	libraries := []string{"kalda", "hashicorp", "hashicorp-tuned"}
-	fmt.Println("| proposers | library | commands/s | p50 ms | p99 ms | CPU µs/command | peak RSS MiB |")
-	fmt.Println("|---|---|---|---|---|---|---|")
+// figures names the keys of a result for the table.
+var figures = []struct{ key, name string }{
+	{"rate", "commands/s"}, {"p50", "p50 ms"}, {"p99", "p99 ms"}, {"cpu", "CPU µs/command"}, {"rss", "peak MiB"},
+}
+
+func compareLibraries() error {
+	libraries := map[string]string{"kalda": "kalda", *against: *against, compare.Control: *against}
+	results := compare.Results{Out: os.Stdout}
 	for _, n := range []int{1, 256} {
-		results := map[string][]result{}
-		for _, library := range slices.Repeat(libraries, *runs) {
-			r, err := runProcess(library, n)
+		for _, side := range compare.Turns([]string{"kalda", *against, compare.Control}, *runs) {
+			r, err := runProcess(libraries[side], n)
 			if err != nil {
-				return fmt.Errorf("%s with %d proposers: %w", library, n, err)
+				return fmt.Errorf("%s with %d proposers: %w", libraries[side], n, err)
 			}
-			results[library] = append(results[library], r)
-		}
-		for _, library := range libraries {
-			r := results[library]
-			fmt.Printf("| %d | %s | %.0f | %.2f | %.2f | %.1f | %.0f |\n", n, library,
-				median(r, "rate"), median(r, "p50"), median(r, "p99"), median(r, "cpu"), median(r, "rss"))
+			for _, f := range figures {
+				results.Add(fmt.Sprint("proposers-", n), f.name, side, r[f.key])
+			}
 		}
 	}
+	results.Print(compare.Table{
+		Ours: compare.Column{Side: "kalda", Title: "Kalda"}, Base: compare.Column{Side: *against, Title: *against},
+	})
 	return nil
 }
 
@@ -73,13 +77,4 @@ func runProcess(library string, proposers int) (r result, err error) {
 		err = json.Unmarshal(out, &r)
 	}
 	return r, err
-}
-
-func median(results []result, column string) float64 {
-	var values []float64
-	for _, r := range results {
-		values = append(values, r[column])
-	}
-	slices.Sort(values)
-	return values[len(values)/2]
 }
