@@ -125,7 +125,7 @@ var logKeys = []Key{
 	},
 	{
 		Name: "log.flush.scheduler.interval.ms", Type: Long, Default: "9223372036854775807",
-		Doc: "How often the broker checks for logs whose flush.ms has passed, and syncs them.",
+		Doc: "How often the broker syncs the logs that have flush.ms set, even if that time has not passed yet.",
 	},
 	{
 		Name: "log.flush.start.offset.checkpoint.interval.ms", Type: Int, Default: "60000", Valid: "0..",
