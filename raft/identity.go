@@ -99,18 +99,3 @@ func (id *identity) save(fsys vfs.FS, dir string) error {
 	}
 	return vfs.WriteFile(fsys, filepath.Join(dir, identityFile), append(data, '\n'))
 }
-
-// makeDir creates dir and its missing parents durably.
-func makeDir(fsys vfs.FS, dir string) error {
-	parent := filepath.Dir(dir)
-	if _, err := fsys.Stat(dir); !errors.Is(err, fs.ErrNotExist) || parent == dir {
-		return err
-	}
-	if err := makeDir(fsys, parent); err != nil {
-		return err
-	}
-	if err := fsys.MkdirAll(dir, 0o750); err != nil {
-		return err
-	}
-	return fsys.SyncDir(parent)
-}

@@ -102,7 +102,7 @@ func (n *Node) start() (err error) {
 }
 
 func (n *Node) openFolder() (err error) {
-	if err := makeDir(n.fs, filepath.Clean(n.cfg.Dir)); err != nil {
+	if err := vfs.MakeDir(n.fs, n.cfg.Dir, 0o750); err != nil {
 		return err
 	}
 	if n.lock, err = n.fs.Lock(filepath.Join(n.cfg.Dir, ".lock")); err != nil {

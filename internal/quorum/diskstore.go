@@ -65,7 +65,8 @@ func openDiskStore(cfg *Config) (*diskStore, error) {
 		fs: cfg.FS, logDir: cfg.Dir, dir: filepath.Join(cfg.Dir, partitionDir), logger: cfg.Logger, now: time.Now,
 		reserve: cfg.Reserve, keepReplaced: cfg.KeepReplacedLog,
 	}
-	if err := s.createFolder(); err != nil {
+	// If a crash lost the folder, it would lose the vote too.
+	if err := s.reserve.Use(func() error { return vfs.MakeDir(s.fs, s.dir, 0o755) }); err != nil {
 		return nil, err
 	}
 	if err := s.removeLeftoverSnapshots(); err != nil {
@@ -86,22 +87,6 @@ func openDiskStore(cfg *Config) (*diskStore, error) {
 		return nil, err
 	}
 	return s, s.reserve.Use(s.log.CreateOnDisk)
-}
-
-// createFolder durably creates the partition's folder. If a crash lost the folder, it would lose the vote
-// too.
-func (s *diskStore) createFolder() error {
-	if entries, _ := s.fs.ReadDir(s.dir); len(entries) > 0 { // An empty folder may not have been synced.
-		return nil
-	}
-	if err := s.reserve.Use(func() error { return s.fs.MkdirAll(s.dir, 0o755) }); err != nil {
-		return err
-	}
-	err := s.fs.SyncDir(filepath.Dir(s.logDir))
-	if errors.Is(err, fs.ErrPermission) { // Then this node did not create the log directory either.
-		err = nil
-	}
-	return errors.Join(s.fs.SyncDir(s.logDir), err)
 }
 
 // removeLeftoverSnapshots deletes partial snapshots and those that were marked for deletion.

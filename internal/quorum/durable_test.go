@@ -120,9 +120,8 @@ func TestStartSyncsOnce(t *testing.T) {
 		t.Fatal("the sole voter does not lead")
 	}
 	want := []string{
-		"sync quorum-state.tmp", "sync 00000000000000000000.log",
-		"syncdir __cluster_metadata-0", "syncdir data", // The killed process may not have synced the log's names.
-		"syncdir __cluster_metadata-0",
+		"syncdir data", "syncdir __cluster_metadata-0", // The killed process may not have synced the log's names.
+		"sync quorum-state.tmp", "sync 00000000000000000000.log", "syncdir __cluster_metadata-0",
 	}
 	if !slices.Equal(ops, want) {
 		t.Errorf("%q", ops)

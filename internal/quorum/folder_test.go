@@ -10,9 +10,13 @@ import (
 // The log directory's parent often belongs to another user.
 func TestFolderIsCreatedBelowAnUnreadableDirectory(t *testing.T) {
 	disk := vfs.NewFaults(vfs.NewMem())
+	if err := disk.MkdirAll("/srv/data", 0o755); err != nil {
+		t.Fatal(err)
+	}
 	disk.Fail(vfs.OpSyncDir, "", 1, vfs.Fault{Err: fs.ErrPermission}) // The outer directory is synced first.
-	s := &diskStore{fs: disk, logDir: "/srv/data", dir: "/srv/data/" + partitionDir}
-	if err := s.createFolder(); err != nil {
+	cfg := Config{Dir: "/srv/data", FS: disk}
+	cfg.setDefaults()
+	if _, err := openDiskStore(&cfg); err != nil {
 		t.Error(err)
 	}
 }

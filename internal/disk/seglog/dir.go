@@ -95,7 +95,7 @@ type pendingRemoval struct {
 // It durably removes the clean shutdown marker before any log is opened, so that a crash from then on does
 // not look like a clean shutdown.
 func OpenDir(fsys vfs.FS, path string, o DirOptions) (*Dir, error) {
-	if err := makeDir(fsys, path); err != nil {
+	if err := vfs.MakeDir(fsys, path, 0o755); err != nil {
 		return nil, fmt.Errorf("log directory %s: %w", path, err)
 	}
 	lock, err := fsys.Lock(filepath.Join(path, fileLock))
@@ -108,18 +108,6 @@ func OpenDir(fsys vfs.FS, path string, o DirOptions) (*Dir, error) {
 		return nil, errors.Join(fmt.Errorf("log directory %s: %w", path, err), lock.Close())
 	}
 	return d, nil
-}
-
-// makeDir creates the directory path, if it is missing, and syncs its parent.
-func makeDir(fsys vfs.FS, path string) error {
-	absent, err := isMissing(fsys, path)
-	if err != nil || !absent {
-		return err
-	}
-	if err := fsys.MkdirAll(path, 0o755); err != nil {
-		return err
-	}
-	return fsys.SyncDir(filepath.Dir(path))
 }
 
 func newDir(fsys vfs.FS, path string, o DirOptions) *Dir {
@@ -473,7 +461,7 @@ func (l *Log) closeSegmentFiles() {
 func OpenStandalone(fsys vfs.FS, parent string, s Spec, o DirOptions) (*Log, error) {
 	d := newDir(fsys, parent, o)
 	d.standalone = true
-	if err := makeDir(fsys, parent); err != nil {
+	if err := vfs.MakeDir(fsys, parent, 0o755); err != nil {
 		return nil, err
 	}
 	absent, err := isMissing(fsys, filepath.Join(parent, logName(s.Topic, s.Partition)))

@@ -52,7 +52,7 @@ func TestSwitchMarkerOfAClosedFolderSurvivesAPowerCut(t *testing.T) {
 	if err := f.CreateSwitchMarker(disk); err == nil {
 		t.Error("marked a folder that does not exist")
 	}
-	if err := errors.Join(makeDir(disk, f.Path), f.CreateSwitchMarker(disk)); err != nil {
+	if err := errors.Join(vfs.MakeDir(disk, f.Path, 0o755), f.CreateSwitchMarker(disk)); err != nil {
 		t.Fatal(err)
 	}
 	for seed := range uint64(8) {

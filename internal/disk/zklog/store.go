@@ -102,7 +102,7 @@ func (s *Store) checkAndLockDirs() error {
 		}
 	}
 	for _, dir := range s.dirs() {
-		if err := s.makeDir(dir); err != nil {
+		if err := vfs.MakeDir(s.fs, dir, 0o755); err != nil {
 			return err
 		}
 		lock, err := s.fs.Lock(filepath.Join(dir, lockName))
@@ -136,29 +136,6 @@ func (s *Store) dirs() []string {
 		return []string{s.snapDir}
 	}
 	return []string{s.snapDir, s.logDir}
-}
-
-func (s *Store) makeDir(dir string) error {
-	if _, err := s.fs.Stat(dir); err == nil || !errors.Is(err, fs.ErrNotExist) {
-		return err
-	}
-	// Every new directory has to be synced, and so does the first ancestor that already exists.
-	toSync := []string{dir}
-	for d := filepath.Dir(dir); ; d = filepath.Dir(d) {
-		toSync = append(toSync, d)
-		if _, err := s.fs.Stat(d); err == nil || d == "." || d == filepath.Dir(d) {
-			break
-		}
-	}
-	if err := s.fs.MkdirAll(dir, 0o755); err != nil {
-		return err
-	}
-	for _, d := range toSync {
-		if err := s.fs.SyncDir(d); err != nil {
-			return err
-		}
-	}
-	return nil
 }
 
 // Close syncs what was appended and unlocks the directories.

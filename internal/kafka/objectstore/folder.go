@@ -27,18 +27,12 @@ type folder struct {
 // OpenFolder returns the Store in a folder, which it creates if need be.
 func OpenFolder(fsys vfs.FS, root string) (Store, error) {
 	f := &folder{fsys, filepath.Clean(root)}
-	if _, err := fsys.Stat(f.root); !errors.Is(err, fs.ErrNotExist) {
-		return f, err
-	}
-	if err := fsys.MkdirAll(f.root, 0o755); err != nil {
-		return nil, err
-	}
-	return f, f.syncParents(f.root, "")
+	return f, vfs.MakeDir(fsys, f.root, 0o755)
 }
 
-// syncParents makes the names from path up to the folder top durable, or all of them if top is empty.
-func (f *folder) syncParents(path, top string) error {
-	for ; path != top && filepath.Dir(path) != path; path = filepath.Dir(path) {
+// syncParents makes the names from path up to the store's folder durable.
+func (f *folder) syncParents(path string) error {
+	for ; path != f.root && filepath.Dir(path) != path; path = filepath.Dir(path) {
 		if err := f.fs.SyncDir(filepath.Dir(path)); err != nil {
 			return err
 		}
@@ -72,7 +66,7 @@ func (f *folder) Put(ctx context.Context, key string, body *Body) error {
 	if err := errors.Join(writeSynced(ctx, file, body), file.Close()); err != nil {
 		return err
 	}
-	return f.syncParents(path, f.root)
+	return f.syncParents(path)
 }
 
 func writeSynced(ctx context.Context, file vfs.File, body *Body) error {

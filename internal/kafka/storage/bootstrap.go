@@ -58,7 +58,7 @@ func controlRecord(t record.ControlType, value []byte) batch.Record {
 
 // writeSnapshot atomically writes a snapshot into a metadata log's folder.
 func writeSnapshot(fsys vfs.FS, dir, file string, content []byte) error {
-	if err := fsys.MkdirAll(dir, 0o755); err != nil {
+	if err := MakeDirectory(fsys, dir); err != nil {
 		return err
 	}
 	name := filepath.Join(dir, file)

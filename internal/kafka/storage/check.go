@@ -225,18 +225,7 @@ func (in *Inspection) withReserve(d *directory, work func() error) error {
 }
 
 // MakeDirectory creates a directory and its parents durably, unless it exists.
-func MakeDirectory(fsys vfs.FS, path string) error {
-	if _, err := fsys.Stat(path); !errors.Is(err, fs.ErrNotExist) || path == filepath.Dir(path) {
-		return err
-	}
-	if err := MakeDirectory(fsys, filepath.Dir(path)); err != nil {
-		return err
-	}
-	if err := fsys.MkdirAll(path, 0o755); err != nil {
-		return err
-	}
-	return fsys.SyncDir(filepath.Dir(path))
-}
+func MakeDirectory(fsys vfs.FS, path string) error { return vfs.MakeDir(fsys, path, 0o755) }
 
 // CheckOrFormat is like Check, but first formats a node that was never formatted, and reports whether it did.
 // It is for a node that needs no formatting options: a combined node with the built-in configuration.

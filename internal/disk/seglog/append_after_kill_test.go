@@ -1,0 +1,55 @@
+package seglog
+
+import (
+	"bytes"
+	"testing"
+
+	"github.com/kalda/kalda/internal/disk/vfs"
+	"github.com/kalda/kalda/internal/format/batch"
+)
+
+// Whatever a kill has interrupted, the batches that the next run flushes must survive a power loss.
+func TestFlushAfterKillSurvivesPowerLoss(t *testing.T) {
+	appendOne := func(l *Log) error { return l.Append(1_000_000, oneBatch(t, l.EndOffset(), 3, 5000, 9)) }
+	for name, c := range map[string]struct {
+		batches int
+		change  func(*Log) error
+	}{
+		"first append":    {0, appendOne},
+		"roll":            {40, func(l *Log) error { return l.Roll(1_000_000) }},
+		"truncation":      {40, func(l *Log) error { return l.TruncateTo(15) }},
+		"full truncation": {40, func(l *Log) error { return l.TruncateFully(500) }},
+		"lower start":     {40, func(l *Log) error { return l.TruncateFully(6) }},
+		"retention":       {40, func(l *Log) error { _, err := l.DeleteBefore(l.EndOffset()); return err }},
+		"deletion":        {40, (*Log).Delete},
+	} {
+		for n, finished := 0, false; !finished; n++ {
+			disk := vfs.NewMem()
+			faults := vfs.NewFaults(disk)
+			l := openLog(t, openDir(t, faults))
+			appendBatches(t, l, c.batches)
+			noErrors(t, l.Flush(), l.dir.saveCheckpoints())
+			faults.HaltAfter(n)
+			finished = c.change(l) == nil
+			noErrors(t, l.dir.Abandon())
+
+			l = openLog(t, openDir(t, disk))
+			first := l.EndOffset()
+			for range 8 {
+				noErrors(t, appendOne(l))
+			}
+			noErrors(t, l.Flush(), l.dir.saveCheckpoints())
+			for seed := range uint64(8) {
+				d := openDir(t, disk.AfterPowerLoss(seed))
+				id, errID := d.TopicIDOnDisk("t", 0)
+				got := openLog(t, d)
+				found, _, err := got.OffsetForTime(5000, new(batch.Decompressor))
+				noErrors(t, errID, err)
+				if id != testID || found.Offset > first || !bytes.Equal(readAll(t, got), readAll(t, l)) {
+					t.Errorf("%s, killed after %d operations, seed %d: id %x, end %d of %d, lookup %d of %d",
+						name, n, seed, id, got.EndOffset(), l.EndOffset(), found.Offset, first)
+				}
+			}
+		}
+	}
+}
