@@ -110,20 +110,24 @@ func (f *folder) Delete(_ context.Context, key string) error {
 	if err != nil {
 		return err
 	}
-	if err := f.fs.Remove(path); errors.Is(err, fs.ErrNotExist) || errors.Is(err, syscall.ENAMETOOLONG) {
-		_, err = f.fs.Stat(f.root)
-		return err
-	} else if err != nil {
-		return err
-	}
 	dir := filepath.Dir(path)
-	for dir != f.root && f.fs.Remove(dir) == nil { // This fails unless the folder is empty.
-		dir = filepath.Dir(dir)
-	}
-	if err := f.fs.SyncDir(dir); !errors.Is(err, fs.ErrNotExist) {
+	if err := f.fs.Remove(path); err == nil {
+		for dir != f.root && f.fs.Remove(dir) == nil { // This fails unless the folder is empty.
+			dir = filepath.Dir(dir)
+		}
+	} else if !isAbsent(err) {
 		return err
 	}
-	return nil
+	// The nearest remaining folder is synced even if the object was absent: a killed call may have removed it.
+	for ; ; dir = filepath.Dir(dir) {
+		if err := f.fs.SyncDir(dir); dir == f.root || !isAbsent(err) {
+			return err
+		}
+	}
+}
+
+func isAbsent(err error) bool {
+	return errors.Is(err, fs.ErrNotExist) || errors.Is(err, syscall.ENAMETOOLONG)
 }
 
 func (f *folder) List(_ context.Context, name string, fn func(key string)) error {
