@@ -67,13 +67,27 @@ func (l *Log) verifyDamageHints() {
 	}
 	var failed []damageHint
 	for _, h := range l.damageHints.unverified {
-		if err := l.scrubRange(h.First, h.Next); err != nil {
+		if err := errors.Join(l.scrubRange(h.First, h.Next), l.syncHinted(h)); err != nil {
 			l.dir.warn("cannot verify offsets that were damaged before the restart", "firstOffset", h.First, "error", err)
 			failed = append(failed, h)
 		}
 	}
 	l.damageHints.unverified = failed
 	l.saveDamageHints()
+}
+
+// syncHinted syncs the segments that hold a hint's offsets. A process that was killed in spliceInPlace leaves
+// the repaired bytes only in the page cache, and the hint must stay until they are durable.
+func (l *Log) syncHinted(h damageHint) error {
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	segs := l.segments()
+	for i := max(floorSegment(segs, h.First), 0); i < len(segs) && segs[i].base < h.Next; i++ {
+		if err := segs[i].syncBatches(); err != nil {
+			return l.failOnSyncError(err)
+		}
+	}
+	return nil
 }
 
 // scrubRange verifies the batches with the offsets from first to next-1, and records any damage as holes of

@@ -111,7 +111,7 @@ func (l *Log) cleanUpTemporaryFiles(names []string) ([]string, error) {
 			firstCleaned = min(firstCleaned, base)
 		}
 	}
-	var keep, swaps []string
+	var keep, swaps, uncommitted, leftovers []string
 	for _, name := range names {
 		base, _, ok := parseSegmentName(name)
 		isSwap := ok && strings.HasSuffix(name, suffixSwap)
@@ -121,13 +121,19 @@ func (l *Log) cleanUpTemporaryFiles(names []string) ([]string, error) {
 			keep = append(keep, name)
 		case isSwap && base < firstCleaned:
 			swaps = append(swaps, name)
-		default: // a .deleted file, a .cleaned file, or a .swap file that is not committed
-			if err := l.syncInterruptedTruncation(name); err != nil {
-				return nil, err
-			}
-			if err := l.dir.fs.Remove(l.filePath(name)); err != nil {
-				return nil, err
-			}
+		case isSwap:
+			uncommitted = append(uncommitted, name)
+		default: // a .deleted or .cleaned file
+			leftovers = append(leftovers, name)
+		}
+	}
+	// As in Apache Kafka, the .cleaned files go last. A .swap file that outlived them would count as committed.
+	for _, name := range slices.Concat(uncommitted, leftovers) {
+		if err := l.syncInterruptedTruncation(name); err != nil {
+			return nil, err
+		}
+		if err := l.dir.fs.Remove(l.filePath(name)); err != nil {
+			return nil, err
 		}
 	}
 	if len(swaps) == 0 {

@@ -34,9 +34,9 @@ func syncNameIfEmpty(fsys FS, path string) error {
 	if err == nil && len(entries) == 0 {
 		err = fsys.SyncDir(filepath.Dir(path))
 	}
-	// These errors mean that someone else created the directory, such as a mount point in a read-only image.
-	for _, foreign := range []error{fs.ErrPermission, errors.ErrUnsupported, syscall.EINVAL, syscall.EROFS} {
-		if errors.Is(err, foreign) {
+	// A parent that cannot be synced must not prevent a start. It may be another user's, or a read-only image.
+	for _, ignored := range []error{fs.ErrPermission, errors.ErrUnsupported, syscall.EINVAL, syscall.EROFS} {
+		if errors.Is(err, ignored) {
 			return nil
 		}
 	}
