@@ -226,10 +226,20 @@ func (l *Log) spliceInPlace(hole *HoleError, entries []byte, replay bool) (done 
 	if _, err := h.WriteAt(entries, hole.Pos); err != nil {
 		return false, err
 	}
+	return true, l.finishRepair(s)
+}
+
+// finishRepair syncs a segment whose damaged bytes were overwritten, and durably rebuilds its indexes. The
+// old time index may lack the repaired timestamps, so retention could delete the segment too early. The hole's
+// damage hint must stay until this has succeeded. The caller holds mu.
+func (l *Log) finishRepair(s *segment) error {
 	if err := s.syncBatches(); err != nil {
-		return false, l.failOnSyncError(err)
+		return l.failOnSyncError(err)
 	}
-	return true, l.rescanLocked(s, s.size.Load())
+	if err := l.rescanLocked(s, s.size.Load()); err != nil {
+		return err
+	}
+	return l.failOnSyncError(errors.Join(s.offsetIndex.sync(), s.timeIndex.sync()))
 }
 
 // spliceByRewrite replaces the hole's segment as a compaction would.
