@@ -2,6 +2,7 @@ package seglog
 
 import (
 	"bytes"
+	"errors"
 	"maps"
 	"testing"
 
@@ -74,5 +75,23 @@ func TestSplitSwapSurvivesKillDuringRecovery(t *testing.T) {
 					n, m, len(got), len(want), same, err, holes, folder.Segments[:2])
 			}
 		}
+	}
+}
+
+func TestDamagedSwapDoesNotDeleteTheActiveSegment(t *testing.T) {
+	disk := vfs.NewMem()
+	d := openDir(t, disk)
+	l := openLog(t, d)
+	appendBatches(t, l, 60)
+	want, swap := readAll(t, l), segmentFile(0)+suffixSwap
+	noErrors(t, d.Abandon(), vfs.WriteFile(disk, swap, oneBatch(t, 1<<20, 1, 1000, 0)))
+
+	d = openDir(t, disk)
+	if _, err := d.Open(l.spec); !errors.Is(err, ErrCorrupt) {
+		t.Fatalf("got %v, want ErrCorrupt", err)
+	}
+	noErrors(t, disk.Remove(swap))
+	if got := readAll(t, openLog(t, d)); !bytes.Equal(got, want) {
+		t.Errorf("%d of %d bytes are left", len(got), len(want))
 	}
 }

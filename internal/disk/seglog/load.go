@@ -158,6 +158,11 @@ func (l *Log) finishSwaps(keep, swaps []string) ([]string, error) {
 		}
 		lo, hi = min(lo, base), max(hi, end)
 	}
+	// No checksum covers a batch's base offset. But no swap merges the active segment into an earlier one.
+	if active := lastSegmentBase(keep); lo < active && active < hi {
+		return nil, fmt.Errorf("%s: %w: an interrupted compaction claims the offsets up to %d, but the active segment starts at %d",
+			l.filePath(segmentName(lo)+suffixLog+suffixSwap), ErrCorrupt, hi-1, active)
+	}
 	replaced := func(name string) bool {
 		base, suffix, ok := parseSegmentName(name)
 		return ok && suffix != suffixSnapshot && base >= lo && base < hi
@@ -182,6 +187,16 @@ func (l *Log) finishSwaps(keep, swaps []string) ([]string, error) {
 	// is now listed twice.
 	keep = slices.Compact(keep)
 	return keep, l.dir.fs.SyncDir(l.Path())
+}
+
+// lastSegmentBase returns the base offset of the last segment in the sorted file names, or NoOffset.
+func lastSegmentBase(names []string) batch.Offset {
+	for _, name := range slices.Backward(names) {
+		if base, suffix, ok := parseSegmentName(name); ok && suffix == suffixLog {
+			return base
+		}
+	}
+	return NoOffset
 }
 
 // endOffsetOfFile returns the offset after the last batch of a log file, or base if the file is empty.
