@@ -12,7 +12,7 @@ import (
 
 // A log with holes lists their offsets in a file in its folder, and verifies those offsets again when it is
 // opened. Each range of offsets in that file is called a hint, because it only says where to look. Checksums
-// decide what is damaged, so a wrong hint only costs a scan. If a hint is missing, the damage is found again
+// decide what is damaged, so a wrong hint only costs a read. If a hint is missing, the damage is found again
 // by the background calls of Log.Scrub.
 
 // maxDamageHints limits the number of hints in the file. If there are more holes, the last hint is widened to
@@ -65,42 +65,26 @@ func (l *Log) verifyDamageHints() {
 	if l.damageHints == nil {
 		return
 	}
-	var failed, verified []damageHint
+	var failed []damageHint
 	for _, h := range l.damageHints.unverified {
-		if err := l.scrubRange(h.First, h.Next); err != nil {
+		if err := errors.Join(l.scrubRange(h.First, h.Next), l.syncHinted(h)); err != nil {
 			l.dir.warn("cannot verify offsets that were damaged before the restart", "firstOffset", h.First, "error", err)
 			failed = append(failed, h)
-		} else {
-			verified = append(verified, h)
 		}
-	}
-	if err := l.finishHintedRepairs(verified); err != nil {
-		l.dir.warn("cannot rebuild the indexes of a segment that was damaged", "log", l.String(), "error", err)
-		failed = l.damageHints.unverified
 	}
 	l.damageHints.unverified = failed
 	l.saveDamageHints()
 }
 
-// finishHintedRepairs calls finishRepair for the segments that hold the hints' offsets. The last run may have
-// been killed in spliceInPlace, and only the hint is left to show that.
-func (l *Log) finishHintedRepairs(hints []damageHint) error {
+// syncHinted syncs the segments that hold a hint's offsets. A process that was killed in spliceInPlace leaves
+// the repaired bytes only in the page cache, and the hint must stay until they are durable.
+func (l *Log) syncHinted(h damageHint) error {
 	l.mu.Lock()
 	defer l.mu.Unlock()
-	segs, finished := l.segments(), map[int]bool{}
-	for _, h := range hints {
-		next := min(h.Next, l.EndOffset())
-		if h.First >= next { // scrubRange had nothing to read, and has not loaded the log.
-			continue
-		}
-		for i := max(floorSegment(segs, h.First), 0); i <= floorSegment(segs, next-1); i++ {
-			if finished[i] {
-				continue
-			}
-			if err := l.finishRepair(segs[i]); err != nil {
-				return err
-			}
-			finished[i] = true
+	segs := l.segments()
+	for i := max(floorSegment(segs, h.First), 0); i < len(segs) && segs[i].base < h.Next; i++ {
+		if err := segs[i].syncBatches(); err != nil {
+			return l.failOnSyncError(err)
 		}
 	}
 	return nil

@@ -192,6 +192,17 @@ func (s *segment) rememberMaxTime() {
 	}
 }
 
+// restoreMaxTime brings back the timestamp that rememberMaxTime saved, after a rebuild of the indexes has
+// failed partway. Retention then verifies the whole segment before it deletes it.
+func (s *segment) restoreMaxTime() {
+	s.maxTimeMu.Lock()
+	defer s.maxTimeMu.Unlock()
+	if e := s.formerMaxEntry; e.key > s.maxTime {
+		s.maxTime, s.maxTimeOffset = e.key, s.base+batch.Offset(e.val)
+	}
+	s.unverifiedFrom = s.base
+}
+
 // correctDamagedTimestamp replaces the timestamp in header b with the one that rememberMaxTime saved, if the
 // saved offset is in this batch and the batch fails its checksum. The file is not changed.
 func (s *segment) correctDamagedTimestamp(h *handle, b *header) {

@@ -339,10 +339,11 @@ func (l *Log) rescanLocked(s *segment, verifyFromPos int64) error {
 	}
 	defer h.release()
 	defer l.saveDamageHintsLocked()
-	if err := s.clearIndexes(); err != nil {
-		return err
+	if err = s.clearIndexes(); err == nil {
+		err = l.reindexBatches(h, s, verifyFromPos)
 	}
-	if err := l.reindexBatches(h, s, verifyFromPos); err != nil {
+	if err != nil {
+		s.restoreMaxTime()
 		return l.failOnSyncError(err)
 	}
 	if s == l.active() {

@@ -5,6 +5,7 @@ import (
 	"errors"
 	"fmt"
 	"io"
+	"math"
 	"slices"
 
 	"github.com/kalda/kalda/internal/format/batch"
@@ -223,23 +224,29 @@ func (l *Log) spliceInPlace(hole *HoleError, entries []byte, replay bool) (done 
 			return false, err
 		}
 	}
-	if _, err := h.WriteAt(entries, hole.Pos); err != nil {
-		return false, err
-	}
-	return true, l.finishRepair(s)
+	return true, l.failOnSyncError(l.overwriteBatches(s, h, entries, hole.Pos))
 }
 
-// finishRepair syncs a segment whose damaged bytes were overwritten, and durably rebuilds its indexes. The
-// old time index may lack the repaired timestamps, so retention could delete the segment too early. The hole's
-// damage hint must stay until this has succeeded. The caller holds mu.
-func (l *Log) finishRepair(s *segment) error {
+// overwriteBatches durably writes entries at position pos of a segment, and rebuilds its indexes. The time
+// index is emptied first. It may lack the entries' timestamps, so if it survived a crash, retention could
+// delete the segment too early. The caller holds mu.
+func (l *Log) overwriteBatches(s *segment, h *handle, entries []byte, pos int64) error {
+	if err := s.timeIndex.keepWhile(math.MaxInt, func(_, _ indexEntry) bool { return false }); err != nil {
+		return err
+	}
+	if err := s.timeIndex.sync(); err != nil {
+		return err
+	}
+	if _, err := h.WriteAt(entries, pos); err != nil {
+		return err
+	}
 	if err := s.syncBatches(); err != nil {
-		return l.failOnSyncError(err)
+		return err
 	}
 	if err := l.rescanLocked(s, s.size.Load()); err != nil {
 		return err
 	}
-	return l.failOnSyncError(errors.Join(s.offsetIndex.sync(), s.timeIndex.sync()))
+	return errors.Join(s.offsetIndex.sync(), s.timeIndex.sync())
 }
 
 // spliceByRewrite replaces the hole's segment as a compaction would.

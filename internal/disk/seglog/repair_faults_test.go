@@ -1,0 +1,120 @@
+package seglog
+
+import (
+	"bytes"
+	"errors"
+	"fmt"
+	"syscall"
+	"testing"
+
+	"github.com/kalda/kalda/internal/disk/vfs"
+	"github.com/kalda/kalda/internal/format/batch"
+)
+
+func TestReadErrorInRescanKeepsTimestamps(t *testing.T) {
+	const newest, batches = 900_000, 3000
+	disk, spec := vfs.NewMem(), Spec{Topic: "t", ID: testID, Config: DefaultConfig()}
+	spec.Config.RetentionMs = 100_000
+	d := openDir(t, disk)
+	l, err := d.Open(spec)
+	noErrors(t, err)
+	for range batches {
+		mustAppend(t, l, oneBatch(t, l.EndOffset(), 3, 1000, 0))
+	}
+	last := l.EndOffset()
+	mustAppend(t, l, oneBatch(t, last, 3, newest, 0))
+	noErrors(t, l.Flush(), d.saveCheckpoints(), d.Abandon(), writeDamageHints(disk, hintFile, []damageHint{firstHole}))
+	for n := 1; ; n++ {
+		faults := vfs.NewFaults(disk.AfterKill())
+		d := openDir(t, faults)
+		faults.Fail(vfs.OpRead, segmentFile(0), n, vfs.Fault{Err: syscall.EIO})
+		l, err := d.Open(spec)
+		if err == nil {
+			_ = l.repairSegment(l.active()) // The log stays in use if this fails.
+		}
+		if len(faults.Hits()) == 0 {
+			return
+		}
+		if err != nil {
+			continue
+		}
+		_, ok, errLookup := l.OffsetForTime(newest, new(batch.Decompressor))
+		_, err = l.ApplyRetention(newest+10, l.EndOffset())
+		if !ok && errLookup == nil || l.StartOffset() > last {
+			t.Errorf("read %d failed: lookup %t, start %d of %d, error %v", n, ok, l.StartOffset(), l.EndOffset(), err)
+		}
+	}
+}
+
+func TestKilledSpliceKeepsTimestamp(t *testing.T) {
+	const newest = 900_000
+	for _, hintFails := range []bool{false, true} {
+		t.Run(fmt.Sprintf("hintFails=%t", hintFails), func(t *testing.T) {
+			for n, finished := 0, false; !finished && n < 40; n++ {
+				disk := vfs.NewMem()
+				faults := vfs.NewFaults(disk)
+				d := openDir(t, faults)
+				l := openLog(t, d)
+				good := oneBatch(t, 6, 3, newest, 0)
+				appendBatches(t, l, 2)
+				mustAppend(t, l, good)
+				appendBatches(t, l, 57)
+				noErrors(t, l.Flush(), d.saveCheckpoints())
+				editFile(t, disk, segmentFile(0), func(b []byte) []byte { clear(b[bytes.Index(b, good):][35:43]); return b })
+				if hintFails {
+					faults.Fail(vfs.OpWrite, fileDamageHints, 1, vfs.Fault{Err: syscall.ENOSPC, Forever: true})
+				}
+				hole := scrubAll(t, l)[0]
+				faults.HaltAfter(n)
+				_, err := l.Splice(1, hole, good, false)
+				finished = err == nil
+				noErrors(t, d.Abandon())
+				openLog(t, openDir(t, disk))
+				for _, after := range []*vfs.Mem{disk.AfterKill(), disk.AfterPowerLoss(0)} {
+					if l = openLog(t, openDir(t, after)); len(scrubAll(t, l)) > 0 {
+						continue
+					}
+					cfg := testConfig()
+					cfg.RetentionMs = 100_000
+					l.SetConfig(cfg)
+					if _, err = l.ApplyRetention(newest+10, l.EndOffset()); err != nil || l.StartOffset() > 6 {
+						t.Errorf("killed after %d operations: start %d, error %v", n, l.StartOffset(), err)
+					}
+				}
+			}
+		})
+	}
+}
+
+func TestHintedRescanOnFullDiskKeepsHoles(t *testing.T) {
+	disk := vfs.NewMem()
+	l := logWithTwoHoles(t, disk)
+	scrubAll(t, l)
+	noErrors(t, l.dir.Close(1))
+	faults := vfs.NewFaults(disk)
+	d := openDir(t, faults)
+	faults.Fail(vfs.OpWrite, "index", 1, vfs.Fault{Err: syscall.ENOSPC, Forever: true})
+	l = openLog(t, d)
+	wantHoles(t, l, firstHole, secondHole)
+	wantHoles(t, openLog(t, openDir(t, disk.AfterPowerLoss(0))), firstHole, secondHole)
+	faults.Clear()
+	appendBatches(t, l, 1)
+	noErrors(t, d.Close(1))
+	wantHoles(t, openLog(t, openDir(t, disk)), firstHole, secondHole)
+}
+
+func TestRefusedSwapKeepsTheOldSegment(t *testing.T) {
+	disk := vfs.NewMem()
+	d := openDir(t, disk)
+	l := openLog(t, d)
+	appendBatches(t, l, 60)
+	old := segmentFile(0) + suffixDeleted
+	noErrors(t, d.Abandon(), disk.Rename(segmentFile(0), old),
+		vfs.WriteFile(disk, segmentFile(0)+suffixSwap, oneBatch(t, 1<<20, 1, 1000, 0)))
+	if _, err := openDir(t, disk).Open(l.spec); !errors.Is(err, ErrCorrupt) {
+		t.Fatalf("got %v, want ErrCorrupt", err)
+	}
+	if _, err := disk.Stat(old); err != nil {
+		t.Errorf("the only intact copy is gone: %v", err)
+	}
+}

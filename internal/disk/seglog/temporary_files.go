@@ -1,0 +1,133 @@
+package seglog
+
+import (
+	"fmt"
+	"math"
+	"slices"
+	"strings"
+
+	"github.com/kalda/kalda/internal/format/batch"
+)
+
+// cleanUpTemporaryFiles removes .deleted and .cleaned files, completes committed segment swaps, and returns
+// the remaining names. A .swap file is committed unless a .cleaned file with the same or a lower base offset
+// exists. See Rewriting.swapSegments.
+func (l *Log) cleanUpTemporaryFiles(names []string) ([]string, error) {
+	firstCleaned := batch.Offset(math.MaxInt64)
+	for _, name := range names {
+		if base, _, ok := parseSegmentName(name); ok && strings.HasSuffix(name, suffixCleaned) {
+			firstCleaned = min(firstCleaned, base)
+		}
+	}
+	var keep, swaps, uncommitted, leftovers []string
+	for _, name := range names {
+		base, _, ok := parseSegmentName(name)
+		isSwap := ok && strings.HasSuffix(name, suffixSwap)
+		switch {
+		case !isTemporaryFile(name), name == fileKeptEpochs,
+			name == fileResetMarker && !slices.ContainsFunc(names, isSegment):
+			keep = append(keep, name)
+		case isSwap && base < firstCleaned:
+			swaps = append(swaps, name)
+		case isSwap:
+			uncommitted = append(uncommitted, name)
+		default: // a .deleted or .cleaned file
+			leftovers = append(leftovers, name)
+		}
+	}
+	lo, hi, err := l.swapRange(keep, swaps)
+	if err != nil {
+		return nil, err
+	}
+	// As in Apache Kafka, the .cleaned files go last. A .swap file that outlived them would count as committed.
+	for _, name := range slices.Concat(uncommitted, leftovers) {
+		if err := l.syncInterruptedTruncation(name); err != nil {
+			return nil, err
+		}
+		if err := l.dir.fs.Remove(l.filePath(name)); err != nil {
+			return nil, err
+		}
+	}
+	if len(swaps) == 0 {
+		return keep, nil
+	}
+	return l.finishSwaps(keep, swaps, lo, hi)
+}
+
+// swapRange returns the offsets [lo, hi) that the committed .swap files span. swaps are their names, and keep
+// those of the folder's other files.
+func (l *Log) swapRange(keep, swaps []string) (lo, hi batch.Offset, _ error) {
+	lo, hi = math.MaxInt64, -1
+	for _, name := range swaps {
+		base, suffix, _ := parseSegmentName(name)
+		if suffix != suffixLog+suffixSwap {
+			continue
+		}
+		end, err := l.endOffsetOfFile(name, base)
+		if err != nil {
+			return 0, 0, err
+		}
+		lo, hi = min(lo, base), max(hi, end)
+	}
+	// No checksum covers a batch's base offset. But no swap merges the active segment into an earlier one.
+	if active := lastSegmentBase(keep); lo < active && active < hi {
+		return 0, 0, fmt.Errorf("%s: %w: an interrupted compaction claims the offsets up to %d, but the active segment starts at %d",
+			l.filePath(segmentName(lo)+suffixLog+suffixSwap), ErrCorrupt, hi-1, active)
+	}
+	return lo, hi, nil
+}
+
+// finishSwaps completes a committed segment swap. It removes the segments that start in its swapRange,
+// renames the .swap files to their final names, and syncs the folder. It returns the resulting names.
+func (l *Log) finishSwaps(keep, swaps []string, lo, hi batch.Offset) ([]string, error) {
+	replaced := func(name string) bool {
+		base, suffix, ok := parseSegmentName(name)
+		return ok && suffix != suffixSnapshot && base >= lo && base < hi
+	}
+	for _, name := range keep {
+		if replaced(name) {
+			if err := l.dir.fs.Remove(l.filePath(name)); err != nil {
+				return nil, err
+			}
+		}
+	}
+	keep = slices.DeleteFunc(keep, replaced)
+	for _, name := range swaps {
+		to := strings.TrimSuffix(name, suffixSwap)
+		if err := l.dir.fs.Rename(l.filePath(name), l.filePath(to)); err != nil {
+			return nil, err
+		}
+		keep = append(keep, to)
+	}
+	slices.Sort(keep)
+	// An empty .swap segment spans no offsets, so the old file of its name was not dropped from keep. That name
+	// is now listed twice.
+	keep = slices.Compact(keep)
+	return keep, l.dir.fs.SyncDir(l.Path())
+}
+
+// lastSegmentBase returns the base offset of the last segment in the sorted file names, or NoOffset.
+func lastSegmentBase(names []string) batch.Offset {
+	for _, name := range slices.Backward(names) {
+		if base, suffix, ok := parseSegmentName(name); ok && suffix == suffixLog {
+			return base
+		}
+	}
+	return NoOffset
+}
+
+// endOffsetOfFile returns the offset after the last batch of a log file, or base if the file is empty.
+func (l *Log) endOffsetOfFile(name string, base batch.Offset) (batch.Offset, error) {
+	f, err := l.dir.fs.OpenFile(l.filePath(name), 0, 0)
+	if err != nil {
+		return 0, err
+	}
+	defer f.Close()
+	info, err := f.Stat()
+	if err != nil {
+		return 0, err
+	}
+	end := base
+	_, err = walk(f, 0, info.Size(), func(h *header) bool { end = h.last + 1; return true })
+	return end, err
+}
