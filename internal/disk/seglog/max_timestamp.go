@@ -192,13 +192,13 @@ func (s *segment) rememberMaxTime() {
 	}
 }
 
-// restoreMaxTime brings back the timestamp that rememberMaxTime saved, after a rebuild of the indexes has
+// restoreMaxTime brings back an earlier result of largestTimestamp, after a rebuild of the indexes has
 // failed partway. Retention then verifies the whole segment before it deletes it.
-func (s *segment) restoreMaxTime() {
+func (s *segment) restoreMaxTime(newest int64, at batch.Offset) {
 	s.maxTimeMu.Lock()
 	defer s.maxTimeMu.Unlock()
-	if e := s.formerMaxEntry; e.key > s.maxTime {
-		s.maxTime, s.maxTimeOffset = e.key, s.base+batch.Offset(e.val)
+	if newest > s.maxTime {
+		s.maxTime, s.maxTimeOffset = newest, at
 	}
 	s.unverifiedFrom = s.base
 }

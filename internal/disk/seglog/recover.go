@@ -339,11 +339,14 @@ func (l *Log) rescanLocked(s *segment, verifyFromPos int64) error {
 	}
 	defer h.release()
 	defer l.saveDamageHintsLocked()
+	newest, at, timeErr := s.largestTimestamp() // An unreadable index must not prevent its own rebuild.
 	if err = s.clearIndexes(); err == nil {
 		err = l.reindexBatches(h, s, verifyFromPos)
 	}
 	if err != nil {
-		s.restoreMaxTime()
+		if timeErr == nil {
+			s.restoreMaxTime(newest, at)
+		}
 		return l.failOnSyncError(err)
 	}
 	if s == l.active() {

@@ -1,0 +1,67 @@
+package seglog
+
+import (
+	"strings"
+	"syscall"
+	"testing"
+
+	"github.com/kalda/kalda/internal/disk/vfs"
+	"github.com/kalda/kalda/internal/format/batch"
+)
+
+// A sealed segment's largest timestamp is loaded lazily, and must not come from a partly rebuilt index.
+func TestFailedRescanOfSealedSegmentKeepsTimestamp(t *testing.T) {
+	const newest = 900_000
+	disk, spec := vfs.NewMem(), Spec{Topic: "t", ID: testID, Config: DefaultConfig()}
+	spec.Config.RetentionMs = 100_000
+	d := openDir(t, disk)
+	l, err := d.Open(spec)
+	noErrors(t, err)
+	for range 3000 {
+		mustAppend(t, l, oneBatch(t, l.EndOffset(), 3, 1000, 0))
+	}
+	want := l.EndOffset()
+	mustAppend(t, l, oneBatch(t, want, 3, newest, 0))
+	noErrors(t, l.Roll(1_000_000))
+	mustAppend(t, l, oneBatch(t, l.EndOffset(), 3, newest+5, 0))
+	noErrors(t, d.Close(1))
+	for n := 1; n < 6; n++ {
+		faults := vfs.NewFaults(disk.AfterKill())
+		l, err := openDir(t, faults).Open(spec)
+		noErrors(t, err, l.ensureLoaded())
+		faults.Fail(vfs.OpRead, segmentFile(0), n, vfs.Fault{Err: syscall.EIO})
+		_ = l.repairSegment(l.segments()[0])
+		faults.Clear()
+		if got, _, err := l.OffsetForTime(newest, new(batch.Decompressor)); err == nil && got.Offset != want {
+			t.Errorf("read %d failed: the lookup gives offset %d, want %d", n, got.Offset, want)
+		}
+		faults.Fail(vfs.OpRead, segmentFile(0), 1, vfs.Fault{Err: syscall.EIO})
+		if _, err = l.ApplyRetention(newest+10, l.EndOffset()); l.StartOffset() > want {
+			t.Errorf("read %d failed, then one in retention: start %d, error %v", n, l.StartOffset(), err)
+		}
+	}
+}
+
+// A time index entry that an intact batch contradicts must not stop retention.
+func TestFailedRescanIgnoresDamagedTimeIndex(t *testing.T) {
+	disk := vfs.NewMem()
+	d := openDir(t, disk)
+	appendBatches(t, openLog(t, d), 60)
+	noErrors(t, d.Close(1))
+	editFile(t, disk, strings.TrimSuffix(segmentFile(0), suffixLog)+suffixTimeIndex,
+		func(b []byte) []byte { b[len(b)-timeEntrySize] = 1; return b })
+	faults := vfs.NewFaults(disk)
+	l := openLog(t, openDir(t, faults))
+	_, _, err := l.OffsetForTime(1000, new(batch.Decompressor))
+	noErrors(t, err)
+	faults.Fail(vfs.OpRead, segmentFile(0), 1, vfs.Fault{Err: syscall.EIO})
+	if l.repairSegment(l.segments()[0]) == nil {
+		t.Fatal("the rescan did not fail")
+	}
+	faults.Clear()
+	scrubAll(t, l)
+	readAll(t, l)
+	if _, err := l.ApplyRetention(1<<44, l.EndOffset()); err != nil || l.StartOffset() == 0 {
+		t.Errorf("retention deleted nothing, centuries later: error %v", err)
+	}
+}
