@@ -30,6 +30,9 @@ const maxClockSkewMs = 24 * 60 * 60 * 1000
 func (s *segment) largestTimestamp() (int64, batch.Offset, error) {
 	s.maxTimeMu.Lock()
 	defer s.maxTimeMu.Unlock()
+	if s.pinnedMax != nil {
+		return s.pinnedMax.Timestamp, s.pinnedMax.Offset, nil
+	}
 	if s.maxTimeLoaded {
 		return s.maxTime, s.maxTimeOffset, nil
 	}
@@ -192,13 +195,30 @@ func (s *segment) rememberMaxTime() {
 	}
 }
 
-// restoreMaxTime brings back an earlier result of largestTimestamp, after a rebuild of the indexes has
-// failed partway. Retention then verifies the whole segment before it deletes it.
-func (s *segment) restoreMaxTime(newest int64, at batch.Offset) {
+// pinMaxTime makes largestTimestamp repeat its current result while a rescan computes maxTime again. A lookup
+// by time would otherwise skip the segment meanwhile.
+func (s *segment) pinMaxTime() error {
+	newest, at, err := s.largestTimestamp()
+	if err != nil {
+		return err
+	}
 	s.maxTimeMu.Lock()
 	defer s.maxTimeMu.Unlock()
-	if newest > s.maxTime {
-		s.maxTime, s.maxTimeOffset = newest, at
+	s.pinnedMax = &TimedOffset{Offset: at, Timestamp: newest}
+	return nil
+}
+
+// unpinMaxTime ends pinMaxTime. If the rescan was not completed, maxTime stays at least at the pinned value,
+// and retention verifies the whole segment before it deletes it.
+func (s *segment) unpinMaxTime(completed bool) {
+	s.maxTimeMu.Lock()
+	defer s.maxTimeMu.Unlock()
+	pinned := s.pinnedMax
+	if s.pinnedMax = nil; completed {
+		return
+	}
+	if pinned.Timestamp > s.maxTime {
+		s.maxTime, s.maxTimeOffset = pinned.Timestamp, pinned.Offset
 	}
 	s.unverifiedFrom = s.base
 }

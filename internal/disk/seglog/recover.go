@@ -339,16 +339,16 @@ func (l *Log) rescanLocked(s *segment, verifyFromPos int64) error {
 	}
 	defer h.release()
 	defer l.saveDamageHintsLocked()
-	newest, at, timeErr := s.largestTimestamp() // An unreadable index must not prevent its own rebuild.
+	if err := s.pinMaxTime(); err != nil {
+		return err
+	}
 	if err = s.clearIndexes(); err == nil {
 		err = l.reindexBatches(h, s, verifyFromPos)
 	}
-	if err != nil {
-		if timeErr == nil {
-			s.restoreMaxTime(newest, at)
-		}
+	if s.unpinMaxTime(err == nil); err != nil {
 		return l.failOnSyncError(err)
 	}
+	s.indexCorrupt.Store(false)
 	if s == l.active() {
 		return nil
 	}

@@ -42,6 +42,7 @@ type segment struct {
 	maxTimeLoaded bool
 	maxTime       int64        // the largest timestamp, or -1
 	maxTimeOffset batch.Offset // the last offset of the batch that has it
+	pinnedMax     *TimedOffset // what largestTimestamp returns during a rescan; otherwise nil
 	// unverifiedFrom is the offset of the time index entry that maxTime was loaded from, until the batches after
 	// it have been checked for newer timestamps. Otherwise it is NoOffset.
 	unverifiedFrom batch.Offset
