@@ -15,7 +15,7 @@ import (
 //   - If the batch is damaged, the index's timestamp is used, so that damage does not make a segment look
 //     older.
 //   - A segment with a known hole is kept until its file's modification time is older than retention.ms
-//     too, because the timestamps in the hole are unknown.
+//     too, because the timestamps in the hole are unknown. So is one whose headers could not all be read.
 //   - A future timestamp of a damaged batch is limited to a day after the file's modification time. Otherwise
 //     it could stop retention forever.
 
@@ -58,15 +58,18 @@ func (s *segment) largestTimestamp() (int64, batch.Offset, error) {
 		s.maxTime, s.maxTimeOffset, s.unverifiedFrom, s.maxTimeLoaded = e.key, at, at, true
 		return s.maxTime, s.maxTimeOffset, nil
 	}
-	if _, err := walk(h, 0, s.size.Load(), func(b *header) bool {
+	size := s.size.Load()
+	end, err := walk(h, 0, size, func(b *header) bool {
 		if b.maxTimestamp > s.maxTime {
 			s.maxTime, s.maxTimeOffset = b.maxTimestamp, b.last
 		}
 		return true
-	}); err != nil {
+	})
+	if err != nil {
 		return 0, 0, err
 	}
 	s.maxTimeLoaded = true
+	s.hasUnreadTimes.Store(end < size)
 	return s.maxTime, s.maxTimeOffset, nil
 }
 
@@ -117,7 +120,7 @@ func (s *segment) retentionTime(now, oldestKept int64) (int64, error) {
 	case newest > now && s.hasDamagedBatchAt(at):
 		modified, err := s.modTimeMs()
 		return min(newest, modified+maxClockSkewMs), err
-	case newest < 0, newest < oldestKept && s.hasHole():
+	case newest < 0, newest < oldestKept && (s.hasHole() || s.hasUnreadTimes.Load()):
 		modified, err := s.modTimeMs()
 		return max(newest, modified), err
 	}
@@ -151,6 +154,7 @@ func (s *segment) verifyMaxTime() (int64, error) {
 		return 0, err
 	}
 	s.unverifiedFrom = NoOffset
+	s.hasUnreadTimes.Store(err != nil)
 	return s.maxTime, nil
 }
 
@@ -167,7 +171,8 @@ func (s *segment) raiseMaxTime(from batch.Offset) error {
 	}
 	defer h.release()
 	var readErr error
-	_, err = walk(h, pos, s.size.Load(), func(b *header) bool {
+	size := s.size.Load()
+	pos, err = walk(h, pos, size, func(b *header) bool {
 		intact := false
 		if b.maxTimestamp > s.maxTime {
 			intact, readErr = checksumMatches(h, b)
@@ -177,7 +182,10 @@ func (s *segment) raiseMaxTime(from batch.Offset) error {
 		}
 		return readErr == nil
 	})
-	return errors.Join(err, readErr)
+	if err = errors.Join(err, readErr); err == nil && pos < size {
+		return ErrCorrupt
+	}
+	return err
 }
 
 // rememberMaxTime saves the largest known timestamp and its offset in formerMaxEntry before the indexes are

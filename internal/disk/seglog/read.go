@@ -5,6 +5,7 @@ import (
 	"errors"
 	"io"
 	"io/fs"
+	"math"
 	"os"
 	"slices"
 
@@ -242,15 +243,23 @@ func (l *Log) read(from, bound batch.Offset, maxBytes int, minOne bool, holes ho
 // errRetryAfterRepair means that a read has repaired its segment and must be repeated.
 var errRetryAfterRepair = errors.New("the segment was repaired during the read")
 
+// repairBackoffMs is how long reads wait before they repeat a repair that failed.
+const repairBackoffMs = 10_000
+
 // repairAfterReadError repairs a segment if the failed read has flagged it as damaged, and then returns
 // errRetryAfterRepair. Otherwise it returns err. A repair reads the whole segment, so a repair that has
-// failed is not repeated. Standalone logs are never repaired.
+// failed is not repeated at once, and never if the damage itself made it fail. Standalone logs are
+// never repaired.
 func (l *Log) repairAfterReadError(s *segment, err error) error {
-	if !s.needsRepair.Load() || s.repairFailed.Load() || l.dir.standalone {
+	if !s.needsRepair.Load() || l.dir.now() < s.nextRepairMs.Load() || l.dir.standalone {
 		return err
 	}
 	if repairErr := l.repairSegment(s); repairErr != nil {
-		if !s.repairFailed.Swap(true) {
+		next := l.dir.now() + repairBackoffMs
+		if errors.Is(repairErr, ErrCorrupt) {
+			next = math.MaxInt64
+		}
+		if s.nextRepairMs.Swap(next) == 0 {
 			l.dir.opts.Logger.Error("cannot repair a damaged segment: reads that reach the damage will fail", "error", repairErr)
 		}
 		return errors.Join(err, repairErr)

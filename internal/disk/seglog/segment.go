@@ -27,12 +27,12 @@ type segment struct {
 	offsetIndex, timeIndex index
 	txn                    txnIndex
 
-	indexCorrupt atomic.Bool // An offset index entry was wrong, so the next Read rebuilds the indexes.
-	needsRepair  atomic.Bool // A reader found invalid bytes or offsets, so the next Read repairs them.
-	repaired     atomic.Bool // Such a repair has succeeded.
-	repairFailed atomic.Bool // Such a repair has failed, and is not tried again.
-	syncFailed   atomic.Bool // A sync of the log file has failed.
-	removed      atomic.Bool // The segment has left the log, or the log was deleted or made a stray.
+	indexCorrupt atomic.Bool  // An offset index entry was wrong, so the next Read rebuilds the indexes.
+	needsRepair  atomic.Bool  // A reader found invalid bytes or offsets, so the next Read repairs them.
+	repaired     atomic.Bool  // Such a repair has succeeded.
+	nextRepairMs atomic.Int64 // when such a repair may be tried again; 0 unless one has failed
+	syncFailed   atomic.Bool  // A sync of the log file has failed.
+	removed      atomic.Bool  // The segment has left the log, or the log was deleted or made a stray.
 
 	extraSuffix   atomic.Pointer[string] // .deleted, .cleaned or .swap after .log, .index and so on; or nil
 	indexFileBits uint8                  // the files found at opening: 1 for .index, plus 2 for .timeindex
@@ -50,6 +50,8 @@ type segment struct {
 	// relative offset. If the batch at that offset is damaged, a rebuild of the indexes uses this timestamp and
 	// not the one in the batch's header.
 	formerMaxEntry indexEntry
+
+	hasUnreadTimes atomic.Bool // Damage or an error has kept some batches from counting towards maxTime.
 
 	// The log's mu guards these fields. Readers do not use them.
 	bytesSinceIndexEntry int64
