@@ -223,6 +223,7 @@ func (s *segment) unpinMaxTime(completed bool) {
 	defer s.maxTimeMu.Unlock()
 	pinned := s.pinnedMax
 	if s.pinnedMax = nil; completed {
+		s.hasUnreadTimes.Store(false)
 		return
 	}
 	if pinned.Timestamp > s.maxTime {

@@ -3,6 +3,7 @@ package seglog
 import (
 	"cmp"
 	"errors"
+	"fmt"
 	"io"
 	"slices"
 
@@ -24,7 +25,7 @@ func (l *Log) OffsetForTime(ts int64, d *batch.Decompressor) (t TimedOffset, ok 
 	}
 	start := l.StartOffset()
 	for _, s := range l.segments() {
-		largest, _, err := s.largestTimestamp()
+		largest, _, err := s.completeLargestTimestamp()
 		if err != nil {
 			return t, false, l.wrapErr("look up time", err)
 		}
@@ -37,6 +38,20 @@ func (l *Log) OffsetForTime(ts int64, d *batch.Decompressor) (t TimedOffset, ok 
 		}
 	}
 	return t, false, nil
+}
+
+// completeLargestTimestamp is largestTimestamp, but first repairs damage that hides some of the batches.
+func (s *segment) completeLargestTimestamp() (int64, batch.Offset, error) {
+	newest, at, err := s.largestTimestamp()
+	if err != nil || !s.hasUnreadTimes.Load() {
+		return newest, at, err
+	}
+	s.needsRepair.Store(true)
+	err = fmt.Errorf("%s: %w: not all batch headers can be read", s.filePath(suffixLog), ErrCorrupt)
+	if err = s.log.repairAfterReadError(s, err); !errors.Is(err, errRetryAfterRepair) {
+		return 0, 0, err
+	}
+	return s.largestTimestamp()
 }
 
 // offsetForTime is Log.OffsetForTime for one segment. start is the log's start offset.
@@ -68,7 +83,7 @@ func (s *segment) offsetForTime(
 		}
 	}
 	var recordErr error
-	_, err = walk(h, pos, s.size.Load(), func(b *header) bool {
+	err = s.walkOrRepair(h, pos, func(b *header) bool {
 		if b.maxTimestamp < ts || b.last < start {
 			return true
 		}
@@ -79,6 +94,24 @@ func (s *segment) offsetForTime(
 		err = recordErr
 	}
 	return t, ok, err
+}
+
+// walkOrRepair visits the headers from position from on, until visit returns false. If damage ends the walk
+// before that, it repairs the segment and starts once more at from, or fails.
+func (s *segment) walkOrRepair(h *handle, from int64, visit func(*header) bool) error {
+	attempt := func() error {
+		size, more := s.size.Load(), true
+		pos, err := walk(h, from, size, func(b *header) bool { more = visit(b); return more })
+		if err == nil && more {
+			_, _, err = s.locateResult(pos, 0, size)
+		}
+		return err
+	}
+	err := attempt()
+	if errors.Is(err, ErrCorrupt) && errors.Is(s.log.repairAfterReadError(s, err), errRetryAfterRepair) {
+		return attempt()
+	}
+	return err
 }
 
 // firstRecordFrom finds the first record of a batch with a timestamp of at least ts and an offset of at least
@@ -133,7 +166,7 @@ func (l *Log) MaxTimestamp(d *batch.Decompressor) (t TimedOffset, ok bool, err e
 	bounds := make([]int64, len(segs))
 	order := make([]int, len(segs))
 	for i, s := range segs {
-		if bounds[i], _, err = s.largestTimestamp(); err != nil {
+		if bounds[i], _, err = s.completeLargestTimestamp(); err != nil {
 			return t, false, l.wrapErr("look up time", err)
 		}
 		order[i] = i
@@ -184,7 +217,7 @@ func (s *segment) scanForNewest(start batch.Offset, d *batch.Decompressor) (Time
 		return best, err
 	}
 	var recordErr error
-	_, err = walk(h, pos, s.size.Load(), func(b *header) bool {
+	err = s.walkOrRepair(h, pos, func(b *header) bool {
 		if b.maxTimestamp > best.Timestamp && b.last >= start {
 			recordErr = visitRecordTimes(h, b, d, func(record TimedOffset) bool {
 				if record.Offset >= start && record.outranks(best) {
