@@ -3,8 +3,8 @@ package seglog
 import (
 	"cmp"
 	"errors"
-	"fmt"
 	"io"
+	"math"
 	"slices"
 
 	"github.com/kalda/kalda/internal/format/batch"
@@ -25,7 +25,7 @@ func (l *Log) OffsetForTime(ts int64, d *batch.Decompressor) (t TimedOffset, ok 
 	}
 	start := l.StartOffset()
 	for _, s := range l.segments() {
-		largest, _, err := s.completeLargestTimestamp()
+		largest, err := s.timestampBound()
 		if err != nil {
 			return t, false, l.wrapErr("look up time", err)
 		}
@@ -40,18 +40,14 @@ func (l *Log) OffsetForTime(ts int64, d *batch.Decompressor) (t TimedOffset, ok 
 	return t, false, nil
 }
 
-// completeLargestTimestamp is largestTimestamp, but first repairs damage that hides some of the batches.
-func (s *segment) completeLargestTimestamp() (int64, batch.Offset, error) {
-	newest, at, err := s.largestTimestamp()
-	if err != nil || !s.hasUnreadTimes.Load() {
-		return newest, at, err
+// timestampBound returns an upper bound of the segment's timestamps. It is MaxInt64 if some are unknown.
+func (s *segment) timestampBound() (int64, error) {
+	unread := s.hasUnreadTimes.Load() // A repair may clear it meanwhile, and largestTimestamp may set it.
+	newest, _, err := s.largestTimestamp()
+	if unread || s.hasUnreadTimes.Load() {
+		return math.MaxInt64, err
 	}
-	s.needsRepair.Store(true)
-	err = fmt.Errorf("%s: %w: not all batch headers can be read", s.filePath(suffixLog), ErrCorrupt)
-	if err = s.log.repairAfterReadError(s, err); !errors.Is(err, errRetryAfterRepair) {
-		return 0, 0, err
-	}
-	return s.largestTimestamp()
+	return newest, err
 }
 
 // offsetForTime is Log.OffsetForTime for one segment. start is the log's start offset.
@@ -63,7 +59,7 @@ func (s *segment) offsetForTime(
 		return t, false, err
 	}
 	defer h.release()
-	pos, err := s.positionOf(start)
+	pos, err := s.positionOrRepair(start)
 	if err != nil {
 		return t, false, err
 	}
@@ -96,20 +92,32 @@ func (s *segment) offsetForTime(
 	return t, ok, err
 }
 
+// positionOrRepair is positionOf, but repairs damage that is in its way.
+func (s *segment) positionOrRepair(o batch.Offset) (int64, error) {
+	pos, err := s.positionOf(o)
+	if errors.Is(err, ErrCorrupt) && errors.Is(s.log.repairAfterReadError(s, err), errRetryAfterRepair) {
+		return s.positionOf(o)
+	}
+	return pos, err
+}
+
 // walkOrRepair visits the headers from position from on, until visit returns false. If damage ends the walk
 // before that, it repairs the segment and starts once more at from, or fails.
 func (s *segment) walkOrRepair(h *handle, from int64, visit func(*header) bool) error {
 	attempt := func() error {
 		size, more := s.size.Load(), true
 		pos, err := walk(h, from, size, func(b *header) bool { more = visit(b); return more })
-		if err == nil && more {
+		if err == nil && more && size-pos >= batch.LogOverhead+minLegacyLength { // A shorter rest holds no record.
 			_, _, err = s.locateResult(pos, 0, size)
 		}
 		return err
 	}
 	err := attempt()
 	if errors.Is(err, ErrCorrupt) && errors.Is(s.log.repairAfterReadError(s, err), errRetryAfterRepair) {
-		return attempt()
+		err = attempt()
+	}
+	if errors.Is(err, ErrCorrupt) && !s.isCurrent() { // A truncation has shortened the file.
+		return nil
 	}
 	return err
 }
@@ -166,7 +174,7 @@ func (l *Log) MaxTimestamp(d *batch.Decompressor) (t TimedOffset, ok bool, err e
 	bounds := make([]int64, len(segs))
 	order := make([]int, len(segs))
 	for i, s := range segs {
-		if bounds[i], _, err = s.completeLargestTimestamp(); err != nil {
+		if bounds[i], err = s.timestampBound(); err != nil {
 			return t, false, l.wrapErr("look up time", err)
 		}
 		order[i] = i
@@ -212,7 +220,7 @@ func (s *segment) scanForNewest(start batch.Offset, d *batch.Decompressor) (Time
 		return best, err
 	}
 	defer h.release()
-	pos, err := s.positionOf(start)
+	pos, err := s.positionOrRepair(start)
 	if err != nil {
 		return best, err
 	}
