@@ -241,7 +241,7 @@ func TestSuspendedPartitionsAreSkipped(t *testing.T) {
 func TestRestoreAfterSnapshot(t *testing.T) {
 	state := NewProducers(0)
 	var log []batch.View
-	for seq := range int32(7) {
+	for seq := range int32(12) {
 		v, _ := batch.Build(nil, batch.Meta{ProducerID: 5, BaseSequence: seq}, []batch.Record{{}})
 		batch.Stamp(v, batch.Offset(seq), 0)
 		state.Append(v)
@@ -252,7 +252,7 @@ func TestRestoreAfterSnapshot(t *testing.T) {
 	}
 	r := state.BeginRestore(5)
 	for i, v := range log {
-		if more := r.Add(v); more != (i < 6) {
+		if more := r.Add(v); more != (i < 11) {
 			t.Fatalf("batch %d: %v", i, more)
 		}
 	}

@@ -11,8 +11,8 @@ import (
 )
 
 // rememberedBatches is how many batches of a producer are remembered to recognise a duplicate. A producer has
-// at most five in flight (KIP-98).
-const rememberedBatches = 5
+// at most five in flight on a connection (KIP-98), but during a change of leader it has two connections.
+const rememberedBatches = 10
 
 // noEpoch is the epoch of a producer that does not have one yet.
 const noEpoch int16 = -1

@@ -231,7 +231,7 @@ func (p *Partition) rebuildSnapshot(log *seglog.Log, o batch.Offset, loaded *rep
 const restoreLookback = 1 << 20
 
 // restoreRecentBatches reads from the log the recent batches of a producer that a snapshot omitted, at most
-// once. A snapshot has only the last batch, but a producer may retry its last five. The caller holds mu.
+// once. A snapshot has only the last batch, but a producer may retry earlier ones. The caller holds mu.
 func (p *Partition) restoreRecentBatches(producer int64) error {
 	restore := p.producers.BeginRestore(producer)
 	if restore == nil {

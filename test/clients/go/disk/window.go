@@ -14,7 +14,7 @@ import (
 	"github.com/kalda/kalda/test/clients/go/internal/suite"
 )
 
-// The window: a broker remembers the last five batches of an idempotent producer, and that memory is on disk too. Fill
+// The window: a broker remembers the last few batches of an idempotent producer, and that memory is on disk too. Fill
 // sends seven batches of three records by hand; check sends the seventh again, which must be answered with its first
 // offset and not stored, and then one that skips a sequence number, which must be refused.
 
