@@ -223,13 +223,13 @@ func TestIdempotenceWindow(t *testing.T) {
 	f := start(t)
 	f.topic("t", 1)
 	c := f.dial()
-	for i := range int32(7) {
+	for i := range int32(12) {
 		p := c.produce("t", records(2, idempotent(9, 0, 2*i)), 9)
 		if p.ErrorCode != 0 || p.BaseOffset != int64(2*i) {
 			t.Fatalf("batch %d: %+v", i, p)
 		}
 	}
-	for i := range int32(7) {
+	for i := range int32(12) {
 		p := c.produce("t", records(2, idempotent(9, 0, 2*i)), 9)
 		if i < 2 {
 			if kerr.Code(p.ErrorCode) != kerr.OutOfOrderSequenceNumber {
@@ -239,21 +239,21 @@ func TestIdempotenceWindow(t *testing.T) {
 			t.Errorf("batch %d again: %+v", i, p)
 		}
 	}
-	p := c.produce("t", records(1, idempotent(9, 0, 20)), 9)
+	p := c.produce("t", records(1, idempotent(9, 0, 30)), 9)
 	if kerr.Code(p.ErrorCode) != kerr.OutOfOrderSequenceNumber {
 		t.Errorf("a gap: %+v", p)
 	}
-	if p := c.produce("t", records(1, idempotent(9, 1, 0)), 9); p.ErrorCode != 0 || p.BaseOffset != 14 {
+	if p := c.produce("t", records(1, idempotent(9, 1, 0)), 9); p.ErrorCode != 0 || p.BaseOffset != 24 {
 		t.Errorf("a new epoch: %+v", p)
 	}
-	p = c.produce("t", records(1, idempotent(9, 0, 14)), 9)
+	p = c.produce("t", records(1, idempotent(9, 0, 24)), 9)
 	if kerr.Code(p.ErrorCode) != kerr.InvalidProducerEpoch {
 		t.Errorf("the old epoch: %+v", p)
 	}
 	f.stop()
 	f.run()
 	c = f.dial()
-	if p := c.produce("t", records(1, idempotent(9, 1, 0)), 9); p.ErrorCode != 0 || p.BaseOffset != 14 {
+	if p := c.produce("t", records(1, idempotent(9, 1, 0)), 9); p.ErrorCode != 0 || p.BaseOffset != 24 {
 		t.Errorf("the last batch again, after a restart: %+v", p)
 	}
 }
