@@ -33,6 +33,9 @@ func (l *Log) OffsetForTime(ts int64, d *batch.Decompressor) (t TimedOffset, ok 
 			continue
 		}
 		t, ok, err = s.offsetForTime(ts, start, d)
+		if errors.Is(err, ErrChanged) {
+			return l.OffsetForTime(ts, d)
+		}
 		if ok || err != nil {
 			return t, ok, l.wrapErr("look up time", err)
 		}
@@ -102,12 +105,17 @@ func (s *segment) positionOrRepair(o batch.Offset) (int64, error) {
 }
 
 // walkOrRepair visits the headers from position from on, until visit returns false. If damage ends the walk
-// before that, it repairs the segment and starts once more at from, or fails.
+// before that, it repairs the segment and starts once more at from. It fails if the damage still hides an
+// intact batch, and returns ErrChanged if a truncation or compaction has replaced the segment meanwhile.
 func (s *segment) walkOrRepair(h *handle, from int64, visit func(*header) bool) error {
+	lastVisited := from
 	attempt := func() error {
 		size, more := s.size.Load(), true
-		pos, err := walk(h, from, size, func(b *header) bool { more = visit(b); return more })
-		if err == nil && more && size-pos >= batch.LogOverhead+minLegacyLength { // A shorter rest holds no record.
+		pos, err := walk(h, from, size, func(b *header) bool {
+			lastVisited, more = b.pos, visit(b)
+			return more
+		})
+		if err == nil && more {
 			_, _, err = s.locateResult(pos, 0, size)
 		}
 		return err
@@ -116,8 +124,14 @@ func (s *segment) walkOrRepair(h *handle, from int64, visit func(*header) bool) 
 	if errors.Is(err, ErrCorrupt) && errors.Is(s.log.repairAfterReadError(s, err), errRetryAfterRepair) {
 		err = attempt()
 	}
-	if errors.Is(err, ErrCorrupt) && !s.isCurrent() { // A truncation has shortened the file.
-		return nil
+	if !errors.Is(err, ErrCorrupt) {
+		return err
+	}
+	if !s.isCurrent() {
+		return ErrChanged
+	}
+	if at, readErr := findIntactEntry(h, lastVisited+1, s.size.Load()); at < 0 || readErr != nil {
+		return readErr
 	}
 	return err
 }
@@ -191,6 +205,9 @@ func (l *Log) MaxTimestamp(d *batch.Decompressor) (t TimedOffset, ok bool, err e
 		newest, found, err := segs[i].offsetForTime(bounds[i], start, d)
 		if !found && err == nil {
 			newest, err = segs[i].scanForNewest(start, d)
+		}
+		if errors.Is(err, ErrChanged) {
+			return l.MaxTimestamp(d)
 		}
 		if err != nil {
 			return t, false, l.wrapErr("look up time", err)
