@@ -88,6 +88,9 @@ func withChaos(e *suite.Env, zkMode bool, configure, run func(*chaos)) error {
 			return err
 		}
 	}
+	for _, n := range c.Nodes { // Each node's configuration names the ports of all.
+		n.Port, n.ControllerPort, n.HTTPPort = chaosPort, chaosPort+1, chaosPort+2
+	}
 	for _, n := range c.Nodes {
 		if err := errors.Join(c.configure(n), createHost(n), c.newDisk(n)); err != nil {
 			return err
@@ -101,7 +104,6 @@ func withChaos(e *suite.Env, zkMode bool, configure, run func(*chaos)) error {
 }
 
 func (c *chaos) configure(n *launch.Kafka) error {
-	n.Port, n.ControllerPort, n.HTTPPort = chaosPort, chaosPort+1, chaosPort+2
 	if c.ZKConnect != "" {
 		return cluster.ConfigureZKMode(n, c.ZKConnect, chaosTimeouts+chaosZooKeeperMode+c.settings)
 	}

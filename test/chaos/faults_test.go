@@ -196,12 +196,17 @@ func (c *chaos) failedDisk(n *launch.Kafka) error {
 	return errors.Join(err, unmount(n), boot(n), n.Launch())
 }
 
-// wipedDisk waits for the others to have a leader: Raft is not safe if a voter that forgot its log votes.
+// wipedDisk waits for the others to have a leader and the same metadata. A voter that forgot its log could
+// otherwise elect the one that lacks committed records.
 func (c *chaos) wipedDisk(n *launch.Kafka) error {
 	if err := errors.Join(n.Kill(), unmount(n), c.newDisk(n)); err != nil {
 		return err
 	}
-	_, err := c.ActiveController(c.Others(n)[0])
+	others := c.Others(n)
+	_, err := c.ActiveController(others[0])
+	if err == nil && c.ZKConnect == "" {
+		err = c.AwaitSameMetadata(others[0], others[1])
+	}
 	return errors.Join(err, n.Launch())
 }
 

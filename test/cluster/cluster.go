@@ -144,6 +144,31 @@ func (c *Cluster) ActiveController(asked *launch.Kafka) (leader *launch.Kafka, e
 	if c.ZKConnect != "" {
 		return c.ElectedController()
 	}
+	err = c.awaitQuorum(asked, func(q *quorumState) error {
+		leader = c.Nodes[q.LeaderID-1]
+		return nil
+	})
+	return leader, err
+}
+
+// AwaitSameMetadata waits until two voters have a leader, and metadata logs of the same length.
+func (c *Cluster) AwaitSameMetadata(a, b *launch.Kafka) error {
+	return c.awaitQuorum(a, func(q *quorumState) error {
+		ends := map[int]int64{}
+		for _, v := range q.CurrentVoters {
+			ends[int(v.ReplicaID)] = v.LogEndOffset
+		}
+		if ends[a.ID] != ends[b.ID] || ends[a.ID] <= 0 {
+			return fmt.Errorf("the voters' logs end at %v", ends)
+		}
+		return nil
+	})
+}
+
+type quorumState = kmsg.DescribeQuorumResponseTopicPartition
+
+// awaitQuorum waits until the quorum has a leader, and its description passes a check.
+func (c *Cluster) awaitQuorum(asked *launch.Kafka, check func(*quorumState) error) error {
 	req := kmsg.NewPtrDescribeQuorumRequest()
 	req.Topics = []kmsg.DescribeQuorumRequestTopic{
 		{Topic: "__cluster_metadata", Partitions: []kmsg.DescribeQuorumRequestTopicPartition{{}}},
@@ -156,11 +181,9 @@ func (c *Cluster) ActiveController(asked *launch.Kafka) (leader *launch.Kafka, e
 		if len(resp.Topics) == 0 || resp.Topics[0].Partitions[0].ErrorCode != 0 {
 			return fmt.Errorf("the quorum has no leader: %+v", resp)
 		}
-		leader = c.Nodes[resp.Topics[0].Partitions[0].LeaderID-1]
-		return nil
+		return check(&resp.Topics[0].Partitions[0])
 	}
-	err = c.Await(func() error { return asked.WithClient(describe) })
-	return leader, err
+	return c.Await(func() error { return asked.WithClient(describe) })
 }
 
 // sameReplicas compares the nodes' log files batch by batch, including those of the internal topics.
