@@ -261,6 +261,11 @@ func (x *index) last() (e indexEntry, ok bool, err error) {
 	return x.decode(b[:]), true, nil
 }
 
+// clear removes all entries.
+func (x *index) clear() error {
+	return x.keepWhile(math.MaxInt, func(_, _ indexEntry) bool { return false })
+}
+
 // keepWhile truncates the index, and its file, before the first entry that valid rejects. It checks only the
 // last checkBytes of the file and the buffered entries, and assumes that earlier entries are valid. Only the
 // writer calls it.

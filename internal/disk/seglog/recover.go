@@ -311,11 +311,10 @@ func (s *segment) clearIndexes() error {
 	s.rememberMaxTime()
 	s.bytesSinceIndexEntry, s.lastIndexedTime = 0, -1
 	s.maxTime, s.maxTimeOffset, s.unverifiedFrom = -1, NoOffset, NoOffset
-	none := func(_, _ indexEntry) bool { return false }
-	if err := s.offsetIndex.keepWhile(math.MaxInt, none); err != nil {
+	if err := s.offsetIndex.clear(); err != nil {
 		return err
 	}
-	return s.timeIndex.keepWhile(math.MaxInt, none)
+	return s.timeIndex.clear()
 }
 
 // repairSegment rebuilds the indexes of a segment from its batch headers, and repairs the damage that those

@@ -5,7 +5,6 @@ import (
 	"errors"
 	"fmt"
 	"io"
-	"math"
 	"slices"
 
 	"github.com/kalda/kalda/internal/format/batch"
@@ -231,7 +230,7 @@ func (l *Log) spliceInPlace(hole *HoleError, entries []byte, replay bool) (done 
 // index is emptied first. It may lack the entries' timestamps, so if it survived a crash, retention could
 // delete the segment too early. The caller holds mu.
 func (l *Log) overwriteBatches(s *segment, h *handle, entries []byte, pos int64) error {
-	if err := s.timeIndex.keepWhile(math.MaxInt, func(_, _ indexEntry) bool { return false }); err != nil {
+	if err := s.timeIndex.clear(); err != nil {
 		return err
 	}
 	if err := s.timeIndex.sync(); err != nil {

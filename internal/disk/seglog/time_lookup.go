@@ -95,10 +95,15 @@ func (s *segment) offsetForTime(
 	return t, ok, err
 }
 
+// repairForRetry repairs the damage that a read failed on, if any, and reports whether to read again.
+func (s *segment) repairForRetry(err error) bool {
+	return errors.Is(err, ErrCorrupt) && errors.Is(s.log.repairAfterReadError(s, err), errRetryAfterRepair)
+}
+
 // positionOrRepair is positionOf, but repairs damage that is in its way.
 func (s *segment) positionOrRepair(o batch.Offset) (int64, error) {
 	pos, err := s.positionOf(o)
-	if errors.Is(err, ErrCorrupt) && errors.Is(s.log.repairAfterReadError(s, err), errRetryAfterRepair) {
+	if s.repairForRetry(err) {
 		return s.positionOf(o)
 	}
 	return pos, err
@@ -121,7 +126,7 @@ func (s *segment) walkOrRepair(h *handle, from int64, visit func(*header) bool) 
 		return err
 	}
 	err := attempt()
-	if errors.Is(err, ErrCorrupt) && errors.Is(s.log.repairAfterReadError(s, err), errRetryAfterRepair) {
+	if s.repairForRetry(err) {
 		err = attempt()
 	}
 	if !errors.Is(err, ErrCorrupt) {
