@@ -85,7 +85,7 @@ var kaldaKeys = []Key{
 	},
 	{
 		Name: "kalda.max.producer.ids.per.partition", Type: Int, Default: "20000", Valid: "0..",
-		Doc: "Maximum number of producers whose state a partition keeps, at about 500 bytes each. " +
+		Doc: "Maximum number of producers whose state a partition keeps, at about 400 bytes each. " +
 			"Beyond that, the producers that have been idle longest expire, as they would after producer.id.expiration.ms. 0 means no limit.",
 	},
 	{

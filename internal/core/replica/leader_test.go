@@ -238,35 +238,6 @@ func TestSuspendedPartitionsAreSkipped(t *testing.T) {
 	}
 }
 
-func TestRestoreAfterSnapshot(t *testing.T) {
-	state := NewProducers(0)
-	var log []batch.View
-	for seq := range int32(12) {
-		v, _ := batch.Build(nil, batch.Meta{ProducerID: 5, BaseSequence: seq}, []batch.Record{{}})
-		batch.Stamp(v, batch.Offset(seq), 0)
-		state.Append(v)
-		log = append(log, v)
-	}
-	if err := state.Load(state.Snapshot()); err != nil {
-		t.Fatal(err)
-	}
-	r := state.BeginRestore(5)
-	for i, v := range log {
-		if more := r.Add(v); more != (i < 11) {
-			t.Fatalf("batch %d: %v", i, more)
-		}
-	}
-	r.Finish()
-	for i, v := range log {
-		if got := state.Check(v, 0); got.Duplicate != (i >= 2) {
-			t.Errorf("batch %d: %+v", i, got)
-		}
-	}
-	if state.BeginRestore(5) != nil {
-		t.Error("the log would be searched again")
-	}
-}
-
 func TestRejectedFollowerBacksOffAcrossLeaderEpochs(t *testing.T) {
 	l := lead(t, 1)
 	var proposedAt []int

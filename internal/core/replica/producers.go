@@ -11,8 +11,8 @@ import (
 )
 
 // rememberedBatches is how many batches of a producer are remembered to recognise a duplicate. A producer has
-// at most five in flight on a connection (KIP-98), but during a change of leader it has two connections.
-const rememberedBatches = 10
+// at most five in flight on a connection (KIP-98). A RetrySearch finds earlier batches.
+const rememberedBatches = 5
 
 // noEpoch is the epoch of a producer that does not have one yet.
 const noEpoch int16 = -1
@@ -44,7 +44,6 @@ type producer struct {
 	txnFirst         batch.Offset // first offset of the open transaction, -1 for none
 	lastMarker       batch.Offset // -1 if none was appended since the state was loaded from a snapshot
 	n                int8         // batches remembered
-	fromSnapshot     bool         // earlier batches may be in the log; see Restore
 	batches          [rememberedBatches]batchEntry
 	older, newer     *producer // the list of producers, ordered by their last append
 }

@@ -71,13 +71,12 @@ func TestProducers_CheckFollowsSequences(t *testing.T) {
 	}
 }
 
-// Five batches may await the old leader's answer while the new leader stores five more.
-func TestProducers_RecognisesTheLastTenBatches(t *testing.T) {
+func TestProducers_RecognisesTheLastFiveBatches(t *testing.T) {
 	p := NewProducers(0)
-	for i := range int32(12) {
+	for i := range int32(7) {
 		p.Append(producerBatch(t, 4, 2, 2*i, 2, batch.Offset(100+2*i)))
 	}
-	for i := range int32(12) {
+	for i := range int32(7) {
 		got := p.Check(producerBatch(t, 4, 2, 2*i, 2, 0), 0)
 		if i < 2 {
 			if got.Duplicate || got.Code != kerr.OutOfOrderSequenceNumber {

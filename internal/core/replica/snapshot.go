@@ -35,7 +35,7 @@ func (p *Producers) Load(b []byte) error {
 func (p *Producers) loadProducer(s *batch.ProducerEntry) {
 	q := p.touch(s.ID)
 	q.epoch, q.timestamp, q.coordinatorEpoch = s.Epoch, s.Timestamp, s.CoordinatorEpoch
-	q.n, q.fromSnapshot = 0, true
+	q.n = 0
 	if s.LastOffset >= 0 && s.LastSequence >= 0 {
 		q.remember(batchEntry{
 			lastSeq: s.LastSequence, lastOffset: s.LastOffset, delta: s.OffsetDelta, timestamp: s.Timestamp,
@@ -45,39 +45,4 @@ func (p *Producers) loadProducer(s *batch.ProducerEntry) {
 	if q.txnFirst >= 0 {
 		p.open = insertTxn(p.open, txn{id: q.id, first: q.txnFirst, last: -1})
 	}
-}
-
-// Restore completes the remembered batches of a producer that was loaded from a snapshot.
-type Restore struct {
-	Before  batch.Offset // of the oldest remembered batch
-	known   *producer
-	earlier producer
-}
-
-// BeginRestore returns nil if nothing can be missing.
-func (p *Producers) BeginRestore(id int64) *Restore {
-	known := p.byID[id]
-	if known == nil || !known.fromSnapshot || known.n == 0 || known.n == rememberedBatches {
-		return nil
-	}
-	return &Restore{Before: known.batches[0].baseOffset(), known: known}
-}
-
-// Add takes the log's batches in order, and returns false once they have reached Before.
-func (r *Restore) Add(v batch.View) bool {
-	if v.BaseOffset() >= r.Before {
-		return false
-	}
-	if v.ProducerID() == r.known.id && v.ProducerEpoch() == r.known.epoch && !v.Control() {
-		r.earlier.remember(newBatchEntry(v))
-	}
-	return true
-}
-
-// Finish puts the batches that were found before the remembered ones.
-func (r *Restore) Finish() {
-	for _, e := range r.known.batches[:r.known.n] {
-		r.earlier.remember(e)
-	}
-	r.known.batches, r.known.n, r.known.fromSnapshot = r.earlier.batches, r.earlier.n, false
 }

@@ -231,11 +231,7 @@ func TestIdempotenceWindow(t *testing.T) {
 	}
 	for i := range int32(12) {
 		p := c.produce("t", records(2, idempotent(9, 0, 2*i)), 9)
-		if i < 2 {
-			if kerr.Code(p.ErrorCode) != kerr.OutOfOrderSequenceNumber {
-				t.Errorf("batch %d, out of the window: %+v", i, p)
-			}
-		} else if p.ErrorCode != 0 || p.BaseOffset != int64(2*i) {
+		if p.ErrorCode != 0 || p.BaseOffset != int64(2*i) {
 			t.Errorf("batch %d again: %+v", i, p)
 		}
 	}

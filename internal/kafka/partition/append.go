@@ -127,6 +127,7 @@ func (p *Partition) prepareAppend(acksAll bool) kerr.Code {
 }
 
 // appendLocked appends a valid batch unless its producer's state forbids it. The caller holds mu.
+// For a client's batch that is out of order, and so is not appended, mu may be released for a while.
 func (p *Partition) appendLocked(v batch.View, o AppendOptions, n *Notifications) AppendResult {
 	if code := p.prepareAppend(o.AcksAll); code != kerr.None {
 		return Refused(code)
@@ -157,10 +158,7 @@ func (p *Partition) checkSequence(v batch.View, o AppendOptions) replica.Verdict
 		return replica.Verdict{Code: kerr.NotEnoughReplicas}
 	}
 	if verdict.Code == kerr.OutOfOrderSequenceNumber {
-		if err := p.restoreRecentBatches(v.ProducerID()); err != nil {
-			return replica.Verdict{Code: p.ReportStorageError("reading a producer's recent batches", err)}
-		}
-		verdict = p.producers.Check(v, o.Guard)
+		return p.checkLateRetry(v)
 	}
 	return verdict
 }

@@ -227,30 +227,6 @@ func (p *Partition) rebuildSnapshot(log *seglog.Log, o batch.Offset, loaded *rep
 	return log.WriteProducerSnapshot(o, state.Snapshot())
 }
 
-// restoreLookback is how many offsets before a producer's last batch restoreRecentBatches searches.
-const restoreLookback = 1 << 20
-
-// restoreRecentBatches reads from the log the recent batches of a producer that a snapshot omitted, at most
-// once. A snapshot has only the last batch, but a producer may retry earlier ones. The caller holds mu.
-func (p *Partition) restoreRecentBatches(producer int64) error {
-	restore := p.producers.BeginRestore(producer)
-	if restore == nil {
-		return nil
-	}
-	err := p.Log().VisitHeadersForProducer(producer, max(restore.Before-restoreLookback, 0),
-		func(v batch.View) error {
-			if !isDeletedDamage(p.Log(), v) && !restore.Add(v) {
-				return io.EOF
-			}
-			return nil
-		})
-	if err != nil && !errors.Is(err, io.EOF) {
-		return err
-	}
-	restore.Finish()
-	return nil
-}
-
 // LoadProducers loads the producer state, which makes LSO exact.
 func (p *Partition) LoadProducers() error {
 	if p.producersLoaded.Load() {

@@ -16,10 +16,11 @@ const (
 	lengthAt, afterLength, checksumAt, afterChecksum = 8, 12, 17, 21
 )
 
-// newBatch returns a batch of one record.
+// newBatch returns a batch of one record. Its value is unique, so both servers refuse it if its sequence is
+// older than the batches that they remember.
 func newBatch(producer int64, epoch int16, sequence int32) kmsg.RecordBatch {
 	now := time.Now().UnixMilli()
-	record := kmsg.Record{Key: []byte("k"), Value: []byte("v")}
+	record := kmsg.Record{Key: []byte("k"), Value: fmt.Append(nil, time.Now().UnixNano())}
 	record.Length = int32(len(record.AppendTo(nil)) - 1)
 	return kmsg.RecordBatch{
 		PartitionLeaderEpoch: -1, Magic: 2, FirstTimestamp: now, MaxTimestamp: now,
