@@ -101,12 +101,15 @@ func sameSequences(a, b batch.View) bool {
 		a.Transactional() == b.Transactional()
 }
 
-// IsRetryOf reports whether a batch repeats a stored one: it has its sequences, and the keys and values of
-// the records that compaction has left in it. A client that reuses a sequence for other records must not have
-// them acknowledged. Timestamps and headers are ignored, because some clients set them again for a retry.
+// IsRetryOf reports whether a batch repeats a stored one: it has its sequences, and the records that
+// compaction has left in it. A client that reuses a sequence for other records must not have them
+// acknowledged. The records' timestamps are ignored, because some clients set them again for a retry.
 func IsRetryOf(retry, stored batch.View, d *batch.Decompressor) bool {
 	if !sameSequences(retry, stored) {
 		return false
+	}
+	if stored.Count() == 0 { // Compaction has left nothing else to compare.
+		return stored.MaxTimestamp() == retry.MaxTimestamp()
 	}
 	// Only one large batch can be decompressed at a time, so the batches are compared by their digests.
 	var kept []int32
@@ -121,7 +124,7 @@ func IsRetryOf(retry, stored batch.View, d *batch.Decompressor) bool {
 	return storedErr == nil && retryErr == nil && bytes.Equal(got, want)
 }
 
-// digestRecords hashes the keys and values of the records that include selects.
+// digestRecords hashes the keys, values and headers of the records that include selects.
 func digestRecords(v batch.View, d *batch.Decompressor, include func(delta int32) bool) ([]byte, error) {
 	records, err := v.Records(d)
 	if err != nil {
@@ -129,21 +132,28 @@ func digestRecords(v batch.View, d *batch.Decompressor, include func(delta int32
 	}
 	defer records.Close()
 	digest := sha256.New()
+	var scratch [binary.MaxVarintLen64]byte
+	addNumber := func(n int) { digest.Write(binary.AppendVarint(scratch[:0], int64(n))) }
+	addBytes := func(b []byte) {
+		if b == nil {
+			addNumber(-1)
+			return
+		}
+		addNumber(len(b))
+		digest.Write(b)
+	}
 	var record batch.Record
 	var headers batch.PackedHeaders
-	var prefix []byte
 	for records.NextPacked(&record, &headers) {
 		if !include(record.OffsetDelta) {
 			continue
 		}
-		for _, field := range [][]byte{record.Key, record.Value} {
-			length := int64(len(field))
-			if field == nil {
-				length = -1
-			}
-			prefix = binary.AppendVarint(prefix[:0], length)
-			digest.Write(prefix)
-			digest.Write(field)
+		addBytes(record.Key)
+		addBytes(record.Value)
+		addNumber(headers.Len())
+		for _, h := range headers.All() {
+			addBytes([]byte(h.Key))
+			addBytes(h.Value)
 		}
 	}
 	return digest.Sum(nil), records.Err()

@@ -135,6 +135,8 @@ func TestIsRetryOf(t *testing.T) {
 	}{
 		"recompressed and restamped": {build(batch.Meta{Codec: batch.Gzip, BaseTimestamp: 9}, first, last), true},
 		"compacted":                  {build(batch.Meta{}, last), true},
+		"emptied":                    {build(batch.Meta{}, first, last).AppendEmpty(nil), true},
+		"emptied, of another time":   {build(batch.Meta{BaseTimestamp: 9}, first, last).AppendEmpty(nil), false},
 		"another sequence":           {build(batch.Meta{BaseSequence: 1}, first, last), false},
 		"another key":                {build(batch.Meta{}, batch.Record{Value: first.Value}, last), false},
 		"another value":              {build(batch.Meta{}, batch.Record{Key: first.Key, Value: last.Key}, last), false},
