@@ -21,9 +21,14 @@ func (l *Log) Holes() []*HoleError {
 }
 
 // InHole reports whether offset o is in a known hole.
-func (l *Log) InHole(o batch.Offset) bool {
-	hole := l.nextHole(o)
-	return hole != nil && hole.First <= o
+func (l *Log) InHole(o batch.Offset) bool { return l.HoleAt(o) != nil }
+
+// HoleAt returns the known hole that holds offset o, or nil.
+func (l *Log) HoleAt(o batch.Offset) *HoleError {
+	if hole := l.nextHole(o); hole != nil && hole.First <= o {
+		return hole
+	}
+	return nil
 }
 
 // WasDamagedAfter reports whether any hole that was found since the log was opened ends after offset o, even

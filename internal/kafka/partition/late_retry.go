@@ -2,6 +2,8 @@ package partition
 
 import (
 	"errors"
+	"maps"
+	"slices"
 
 	"github.com/kalda/kalda/internal/core/replica"
 	"github.com/kalda/kalda/internal/disk/seglog"
@@ -18,7 +20,7 @@ func (p *Partition) checkLateRetry(v batch.View) replica.Verdict {
 		return replica.Verdict{Code: kerr.OutOfOrderSequenceNumber}
 	}
 	p.mu.Unlock()
-	verdict, err := p.findOriginal(log, search, v)
+	verdict, skipped, err := p.findOriginal(log, search, v)
 	p.mu.Lock()
 	if code := p.checkWritable(false); code != kerr.None {
 		return replica.Verdict{Code: code}
@@ -29,32 +31,42 @@ func (p *Partition) checkLateRetry(v batch.View) replica.Verdict {
 	case err != nil:
 		return replica.Verdict{Code: p.ReportStorageError("searching for the original of a retry", err)}
 	case !verdict.Duplicate:
-		return replica.Verdict{Code: p.retriableIfRepairPending(kerr.OutOfOrderSequenceNumber, log.Holes())}
+		holes := slices.AppendSeq(log.Holes(), maps.Keys(skipped)) // These may have been repaired meanwhile.
+		return replica.Verdict{Code: p.retriableIfRepairPending(kerr.OutOfOrderSequenceNumber, holes)}
 	}
 	return verdict
 }
 
 // findOriginal runs a search. Its verdict is a duplicate if it finds an intact batch that retry repeats.
+// skipped has the holes whose batches it did not consider.
 func (p *Partition) findOriginal(
 	log *seglog.Log, search *replica.RetrySearch, retry batch.View,
-) (verdict replica.Verdict, err error) {
+) (verdict replica.Verdict, skipped map[*seglog.HoleError]bool, err error) {
+	skipped = map[*seglog.HoleError]bool{}
+	skipIfDamaged := func(o batch.Offset) bool {
+		hole := log.HoleAt(o)
+		if hole != nil {
+			skipped[hole] = true
+		}
+		return hole != nil
+	}
 	for from, ok := search.NextRange(); ok; from, ok = search.NextRange() {
 		err := log.VisitHeadersForProducer(retry.ProducerID(), from, func(h batch.View) error {
-			if log.InHole(h.BaseOffset()) || search.Add(h) {
+			if skipIfDamaged(h.BaseOffset()) || search.Add(h) {
 				return nil
 			}
 			return errVisitDone
 		})
 		if err != nil && !errors.Is(err, errVisitDone) {
-			return verdict, err
+			return verdict, skipped, err
 		}
 	}
 	base, found := search.Original()
 	if !found {
-		return verdict, nil
+		return verdict, skipped, nil
 	}
-	if _, _, err := log.Scrub(base, 1); err != nil || log.InHole(base) {
-		return verdict, err
+	if _, _, err := log.Scrub(base, 1); err != nil || skipIfDamaged(base) {
+		return verdict, skipped, err
 	}
 	err = log.Visit(base, func(stored batch.View) error {
 		if stored.BaseOffset() == base && replica.IsRetryOf(retry, stored, &p.Config().Codec) {
@@ -65,7 +77,7 @@ func (p *Partition) findOriginal(
 	if errors.Is(err, errVisitDone) {
 		err = nil
 	}
-	return verdict, err
+	return verdict, skipped, err
 }
 
 // errVisitDone ends a visit of the log early.
