@@ -36,17 +36,15 @@ func LoadDoubts(fsys vfs.FS, dir string) (doubts Doubts, all bool, err error) {
 	return doubts, malformed != nil || len(entries) == 0, nil //nolint:nilerr // The result all reports it.
 }
 
-// SaveDoubts durably replaces the doubts recorded in a log directory. If there are none, it removes the file.
-// A doubt that reappeared after a power loss could make a synced replica wait for an operator.
+// SaveDoubts durably replaces the doubts recorded in a log directory. If there are none, it removes the file
+// without a sync, since it is safe for an outdated doubt to reappear after a power loss.
 func SaveDoubts(fsys vfs.FS, dir string, doubts Doubts) error {
 	name := filepath.Join(dir, fileDoubt)
 	if len(doubts) == 0 {
-		if err := fsys.Remove(name); errors.Is(err, fs.ErrNotExist) {
-			return nil
-		} else if err != nil {
+		if err := fsys.Remove(name); !errors.Is(err, fs.ErrNotExist) {
 			return err
 		}
-		return fsys.SyncDir(dir)
+		return nil
 	}
 	entries := make([]PartitionOffset, 0, len(doubts))
 	for tp, level := range doubts {

@@ -197,11 +197,7 @@ func (l *Log) truncateInvalidTail(h *handle, c *segmentScan, pos int64) (batch.O
 	if err := l.saveTailAsDamagedFile(h, s, pos); err != nil {
 		return 0, false, err
 	}
-	if unwritten, err := isUnwrittenTail(h, pos, s.size.Load()); err != nil {
-		return 0, false, err
-	} else if !unwritten {
-		l.recordShortening()
-	}
+	l.recordShortening()
 	l.dir.warn("truncating a segment after its last valid batch", "file", s.filePath(suffixLog),
 		"position", pos, "bytes", s.size.Load()-pos)
 	if err := s.truncateAndSync(h, pos); err != nil {

@@ -70,7 +70,7 @@ func (d *Dir) removeSyncedMarker() error {
 
 // ShortenedByRecovery reports whether recovery has cut off the end of the log in this run, or has found the
 // log shorter than its recovery point. That may be the harmless result of a torn write, or a loss of synced
-// batches. An end that is known never to have been synced does not count; see isUnwrittenTail.
+// batches.
 func (l *Log) ShortenedByRecovery() bool {
 	_, found := l.dir.shortened.Load(l.topicPartition())
 	return found

@@ -1,7 +1,6 @@
 package clustertest
 
 import (
-	"bytes"
 	"fmt"
 	"strings"
 	"sync"
@@ -10,7 +9,6 @@ import (
 
 	"github.com/kalda/kalda/internal/disk/journal"
 	"github.com/kalda/kalda/internal/disk/vfs"
-	"github.com/kalda/kalda/internal/format/batch"
 	"github.com/kalda/kalda/internal/format/kerr"
 )
 
@@ -60,64 +58,12 @@ func powerLossBefore(n *Node, file string, run func()) (after *vfs.Mem) {
 	return after
 }
 
-// powerLossWithTail returns a power loss that leaves what tear appends to the segment.
-func powerLossWithTail(tear func(log []byte) []byte) func(*Cluster, *Node) *vfs.Mem {
-	return func(c *Cluster, n *Node) *vfs.Mem {
-		n.Kill()
-		log, err := vfs.ReadFile(n.Disk, firstSegmentOfT)
-		c.must(err)
-		disk := n.Disk.AfterPowerLoss(0)
-		c.must(vfs.WriteFile(disk, firstSegmentOfT, tear(log)))
-		return disk
-	}
-}
-
-func appendLargeBatch(t *testing.T, log []byte) []byte {
-	v, err := batch.Build(nil, batch.MetaWithoutProducer(2, 2, 0), []batch.Record{{Value: bytes.Repeat([]byte("v"), 5000)}})
-	if err != nil {
-		t.Fatal(err)
-	}
-	return append(log, v...)
-}
-
-func TestCatchUp_TailThatMayHaveBeenSyncedNeedsAnOperator(t *testing.T) {
-	for name, tear := range map[string]func([]byte) []byte{
-		"cut within a page": func(log []byte) []byte { return appendLargeBatch(t, log)[:4000] },
-		"zeroed sectors": func(log []byte) []byte {
-			log = appendLargeBatch(t, log)
-			clear(log[512:])
-			return log
-		},
-		"zeroed header": func(log []byte) []byte {
-			longer := appendLargeBatch(t, log)
-			clear(longer[len(log):4500])
-			return longer
-		},
-	} {
-		t.Run(name, func(t *testing.T) {
-			runInMode(t, modeELR, func(t *testing.T, c *Cluster) {
-				restartBrokersWith(c, syncEveryRecord)
-				last := twoUncommittedTails(t, c)
-				last.Disk = powerLossWithTail(tear)(c, last)
-				c.Start()
-				awaitLogged(c, last, "partition waits for an operator")
-			})
-		})
-	}
-}
-
 func TestCatchUp_SyncedLeaderNeedsNoOperatorAfterAPowerLoss(t *testing.T) {
 	for name, cutPower := range map[string]func(*Cluster, *Node) *vfs.Mem{
 		"while it runs": func(_ *Cluster, n *Node) *vfs.Mem {
 			n.Kill()
 			return n.Disk.AfterPowerLoss(0)
 		},
-		"with the size of an append but not its bytes": powerLossWithTail(func(log []byte) []byte {
-			return append(log, make([]byte, 85)...)
-		}),
-		"with the first page of an append": powerLossWithTail(func(log []byte) []byte {
-			return appendLargeBatch(t, log)[:4096]
-		}),
 		"while it stops": func(_ *Cluster, n *Node) *vfs.Mem {
 			return powerLossBefore(n, "/data/.kafka_cleanshutdown", n.Stop)
 		},

@@ -238,6 +238,12 @@ func TestDoubt_EndsWhenTheReplicaHasCaughtUp(t *testing.T) {
 // figureEight leaves x committed on 2 and 4, in an epoch that has no record of its own, and y of a later epoch
 // than x on 3. All are down then, and 4 led last. No checkpoint shows that x is committed.
 func figureEight(t *testing.T, c *Cluster) {
+	figureEightWith(t, c, func() []string { return []string{"a", "x"} })
+}
+
+// figureEightWith calls prepare once a is committed. prepare may produce further records. It returns the
+// values in the log, followed by the value to use for x.
+func figureEightWith(t *testing.T, c *Cluster, prepare func() []string) {
 	for _, n := range c.Nodes[1:] {
 		n.Properties = append(n.Properties, "replica.high.watermark.checkpoint.interval.ms=3600000")
 		n.Stop()
@@ -245,6 +251,7 @@ func figureEight(t *testing.T, c *Cluster) {
 	}
 	c.CreateTopicOn("t", []int32{2, 3, 4}, "min.insync.replicas=2")
 	c.Produce("t", 0, "a")
+	values := prepare()
 	timeOut := func(n *Node, value string) {
 		if code := produceOnce(t, n, -1, value); code != kerr.RequestTimedOut {
 			t.Fatalf("%s: %v", value, code)
@@ -252,7 +259,7 @@ func figureEight(t *testing.T, c *Cluster) {
 	}
 	c.Net.Partition(c.Node(3).Host, c.Node(2).Host)
 	c.Net.Partition(c.Node(3).Host, c.Node(4).Host)
-	timeOut(c.Node(2), "x")
+	timeOut(c.Node(2), values[len(values)-1])
 	c.Node(2).Kill()
 	awaitLeader(c, 3)
 	timeOut(c.Node(3), "y")
@@ -261,7 +268,7 @@ func figureEight(t *testing.T, c *Cluster) {
 	c.Net.Heal()
 	c.Node(2).Start()
 	c.AwaitISR("t", 0, 2, 4)
-	wantValues(t, c.Consume("t", 0), "a", "x")
+	wantValues(t, c.Consume("t", 0), values...)
 	c.Node(2).Kill()
 	c.AwaitISR("t", 0, 4)
 	c.Node(4).Kill()
