@@ -36,15 +36,15 @@ func LoadDoubts(fsys vfs.FS, dir string) (doubts Doubts, all bool, err error) {
 	return doubts, malformed != nil || len(entries) == 0, nil //nolint:nilerr // The result all reports it.
 }
 
-// SaveDoubts durably replaces the doubts recorded in a log directory. If there are none, it removes the file
-// without a sync, since it is safe for an outdated doubt to reappear after a power loss.
+// SaveDoubts durably replaces the doubts recorded in a log directory. If there are none, it removes the file.
+// After an error, the directory has either the old doubts or the new ones.
 func SaveDoubts(fsys vfs.FS, dir string, doubts Doubts) error {
 	name := filepath.Join(dir, fileDoubt)
 	if len(doubts) == 0 {
-		if err := fsys.Remove(name); !errors.Is(err, fs.ErrNotExist) {
+		if err := fsys.Remove(name); err != nil && !errors.Is(err, fs.ErrNotExist) {
 			return err
 		}
-		return nil
+		return fsys.SyncDir(dir)
 	}
 	entries := make([]PartitionOffset, 0, len(doubts))
 	for tp, level := range doubts {

@@ -28,5 +28,7 @@ func TestDoubtsSurviveAPowerLoss(t *testing.T) {
 	disk = disk.AfterPowerLoss(0)
 	check(err, nil, true)
 	check(vfs.WriteFile(disk, "/.kalda_doubt", []byte("7\nunknown\n")), nil, true)
-	check(seglog.SaveDoubts(disk, "/", nil), nil, false)
+	err = seglog.SaveDoubts(disk, "/", nil)
+	disk = disk.AfterPowerLoss(0)
+	check(err, nil, false)
 }

@@ -39,7 +39,8 @@ type Dir struct {
 	transientLoggedMs  atomic.Int64                           // when a transient error was last logged
 	loadedHW           map[seglog.TopicPartition]batch.Offset // checkpointed high watermarks of unopened logs
 	postponedCount     atomic.Int32                           // len(postponed), for readers without the lock
-	savedDoubts        seglog.Doubts                          // what its file of doubts holds; see doubt.go
+	savedDoubts        seglog.Doubts                          // what its file of doubts holds at least
+	mustSaveDoubts     bool                                   // The file may hold more than savedDoubts.
 	doubtError         atomic.Pointer[error]                  // see checkDoubtsSaved
 	unopenedRecovered  bool                                   // guarded by Set.placementMu
 

@@ -45,7 +45,7 @@ func (d *Dir) loadDoubts() (err error) {
 		d.set.raiseDoubt(name, level)
 	}
 	if allInDoubt {
-		d.savedDoubts = nil // This makes saveDoubts rewrite the file.
+		d.savedDoubts, d.mustSaveDoubts = nil, true
 	}
 	return nil
 }
@@ -138,13 +138,16 @@ func (s *Set) saveDoubts(doubts seglog.Doubts) {
 // saveDoubts marks all logs of the directory as in doubt if a new DoubtLost cannot be written, as on a full
 // disk. It returns an error only if that fails too.
 func (d *Dir) saveDoubts(doubts seglog.Doubts) error {
-	if d.savedDoubts != nil && maps.Equal(d.savedDoubts, doubts) {
+	if !d.mustSaveDoubts && maps.Equal(d.savedDoubts, doubts) {
 		return nil
 	}
 	err := d.spaceReserve().Use(func() error { return seglog.SaveDoubts(d.watchedFS, d.path, doubts) })
-	if err == nil {
+	if d.mustSaveDoubts = err != nil; err == nil {
 		d.savedDoubts = maps.Clone(doubts)
 		return nil
+	}
+	for name, level := range d.savedDoubts { // The file may have been replaced before the error.
+		d.savedDoubts[name] = min(level, doubts[name])
 	}
 	if d.onCheckpointError(err); d.Failed() || !d.hasUnsavedLoss(doubts) {
 		return nil

@@ -3,9 +3,12 @@ package logdirs
 import (
 	"os"
 	"path/filepath"
+	"syscall"
 	"testing"
 
 	"github.com/kalda/kalda/internal/core/replica"
+	"github.com/kalda/kalda/internal/disk/seglog"
+	"github.com/kalda/kalda/internal/disk/vfs"
 	"github.com/kalda/kalda/internal/kafka/partition"
 )
 
@@ -28,5 +31,27 @@ func TestFolderWhoseTopicIDCannotBeReadIsInDoubt(t *testing.T) {
 	}
 	if got := assign(); got != replica.DoubtLost {
 		t.Errorf("doubt = %v, want %v", got, replica.DoubtLost)
+	}
+}
+
+func TestDoubtIsSavedAgainAfterAFailedSaveHasRemovedIt(t *testing.T) {
+	lost := replica.DoubtLost.Stored()
+	a, b := seglog.TopicPartition{Topic: "a"}, seglog.TopicPartition{Topic: "b"}
+	for name, between := range map[string]seglog.Doubts{"shorter list": {a: lost}, "no list": {}} {
+		for _, writeFails := range []bool{false, true} {
+			faults := vfs.NewFaults(vfs.OS())
+			f := newFixture(t, func(c *Config) { c.FS = faults })
+			f.saveDoubts(seglog.Doubts{a: lost, b: lost})
+			faults.Fail(vfs.OpSyncDir, "", 1, vfs.Fault{Err: syscall.EMFILE})
+			f.saveDoubts(between)
+			if writeFails {
+				faults.Fail(vfs.OpOpen, ".kalda_doubt.tmp", 1, vfs.Fault{Err: syscall.EMFILE})
+			}
+			f.saveDoubts(seglog.Doubts{a: lost, b: lost})
+			got, all, err := seglog.LoadDoubts(vfs.OS(), f.config.Paths[0])
+			if err != nil || all != writeFails || !all && got[b] != lost {
+				t.Errorf("%s, write fails: %t: doubts = %v, all = %t, error = %v", name, writeFails, got, all, err)
+			}
+		}
 	}
 }
