@@ -26,8 +26,8 @@ func (p *Partition) checkLateRetry(v batch.View) replica.Verdict {
 		return replica.Verdict{Code: code}
 	}
 	switch {
-	case p.LeaderEpoch() != epoch || p.Log() != log || p.producers != producers || !p.producersLoaded.Load():
-		return replica.Verdict{Code: kerr.NotLeaderOrFollower} // The log was truncated, moved or repaired.
+	case p.LeaderEpoch() != epoch || p.producersReplaced(log, producers):
+		return replica.Verdict{Code: kerr.NotLeaderOrFollower}
 	case err != nil:
 		return replica.Verdict{Code: p.ReportStorageError("searching for the original of a retry", err)}
 	case !verdict.Duplicate:

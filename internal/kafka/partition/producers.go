@@ -217,7 +217,7 @@ func (p *Partition) rebuildSnapshot(log *seglog.Log, o batch.Offset, loaded *rep
 	p.mu.Lock()
 	defer p.mu.Unlock()
 	batchesDeleted := err == nil && log.FirstSegmentBase() > from // by retention, during the replay
-	if !p.producersLoaded.Load() || p.producers != loaded || p.Log() != log || batchesDeleted {
+	if p.producersReplaced(log, loaded) || batchesDeleted {
 		return seglog.ErrChanged
 	}
 	if err != nil {
@@ -225,6 +225,12 @@ func (p *Partition) rebuildSnapshot(log *seglog.Log, o batch.Offset, loaded *rep
 	}
 	state.Expire(p.env.Now().UnixMilli(), p.env.ProducerExpiryMs.Load())
 	return log.WriteProducerSnapshot(o, state.Snapshot())
+}
+
+// producersReplaced reports whether a truncation, a move or a repair has replaced the log or its producer
+// state since the caller read them. The caller holds mu.
+func (p *Partition) producersReplaced(log *seglog.Log, producers *replica.Producers) bool {
+	return !p.producersLoaded.Load() || p.producers != producers || p.Log() != log
 }
 
 // LoadProducers loads the producer state, which makes LSO exact.
