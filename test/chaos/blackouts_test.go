@@ -22,16 +22,38 @@ func forBlackouts(settings string) func(*chaos) {
 	return func(c *chaos) { c.settings, c.Without = settings, "rdkafka-consumer" }
 }
 
+// roundsPerOperator limits how often a partition may wait for an operator, which takes a torn batch during a
+// change of leader. About one round in a thousand has both.
+const roundsPerOperator = 250
+
 // TestBlackouts cuts the power of all nodes at once, again and again, while they sync every record.
 func TestBlackouts(t *testing.T) {
 	suite.Must(t, withChaos(suite.New(t), false, forBlackouts("kalda.durability=sync\n"), func(c *chaos) {
-		for round := range suite.Rounds(1000, 4) {
+		rounds, withOperator := suite.Rounds(1000, 4), 0
+		blackOutAndRecover := func(c *chaos, _ *launch.Kafka) error {
+			if err := c.blackOut(nil); err != nil {
+				return err
+			}
+			topics, err := c.recoverAsOperator()
+			if len(topics) > 0 {
+				withOperator++
+				fmt.Fprintln(c.Env.Out, "an operator was needed for", topics)
+			}
+			return err
+		}
+		for round := range rounds {
 			name := fmt.Sprintf("round %d at %s", round+1, time.Now().Format(time.TimeOnly))
-			if !c.Env.Check(name, func() error { return c.round((*chaos).blackOut, nil, round%5 == 4) }) {
+			if !c.Env.Check(name, func() error { return c.round(blackOutAndRecover, nil, round%5 == 4) }) {
 				return
 			}
 		}
 		c.Verify()
+		c.Env.Check(fmt.Sprintf("%d of %d rounds needed an operator", withOperator, rounds), func() error {
+			if limit := 1 + rounds/roundsPerOperator; withOperator > limit {
+				return fmt.Errorf("the limit is %d", limit)
+			}
+			return nil
+		})
 	}))
 }
 

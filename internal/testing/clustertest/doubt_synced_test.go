@@ -2,10 +2,13 @@ package clustertest
 
 import (
 	"fmt"
+	"slices"
 	"strings"
 	"sync"
 	"syscall"
 	"testing"
+
+	"github.com/twmb/franz-go/pkg/kadm"
 
 	"github.com/kalda/kalda/internal/disk/journal"
 	"github.com/kalda/kalda/internal/disk/vfs"
@@ -162,5 +165,29 @@ func TestCatchUp_SyncedLeaderNeedsNoOperatorAfterAKillThatToreAWrite(t *testing.
 		last.Stop()
 		c.Start()
 		c.AwaitISR("t", 0, 2, 3, 4)
+	})
+}
+
+// The manual promises that the operator's election loses nothing if only the power has failed.
+func TestCatchUp_OperatorLosesNothingAfterAPowerLossThatToreAWrite(t *testing.T) {
+	runInMode(t, modeELR, func(t *testing.T, c *Cluster) {
+		restartBrokersWith(c, syncEveryRecord)
+		last := twoUncommittedTails(t, c)
+		last.Kill()
+		b, err := vfs.ReadFile(last.Disk, firstSegmentOfT)
+		c.must(err)
+		last.Disk = last.Disk.AfterPowerLoss(0)
+		c.must(vfs.WriteFile(last.Disk, firstSegmentOfT, append(b, b[:30]...)))
+		c.Start()
+		awaitLogged(c, last, "partition waits for an operator")
+		allow := []kadm.AlterConfig{{Name: "unclean.leader.election.enable", Value: new("true")}}
+		_, err = c.Admin().AlterTopicConfigs(t.Context(), allow, "t")
+		c.must(err)
+		c.AwaitISR("t", 0, 2, 3, 4)
+		c.Produce("t", 0, "b")
+		c.AwaitConverged("t", 0)
+		if got, want := c.Consume("t", 0), []string{"first", "a", "y", "b"}; !slices.Equal(got, want) {
+			t.Errorf("records = %q, want %q", got, want)
+		}
 	})
 }

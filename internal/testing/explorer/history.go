@@ -95,6 +95,11 @@ func (h *history) mayHaveLost(topic string) bool {
 	return h.mayLose[anyTopic] || h.mayLose[topic] || topic == anyTopic && len(h.mayLose) > 0
 }
 
+func (h *history) hadDestructiveFault() bool {
+	defer h.lock()()
+	return h.reached[destructiveFault] > 0
+}
+
 func (h *history) noteLostFiles(host string) {
 	defer h.lock()()
 	h.lostFiles[host] = true

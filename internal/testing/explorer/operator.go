@@ -28,11 +28,6 @@ func (c *client) elect(s Step) error {
 	return err
 }
 
-func (c *client) enableUncleanElections(topic string) error {
-	c.history.allowLoss(topic)
-	return c.setTopicConfig(topic, "unclean.leader.election.enable", "true")
-}
-
 func (c *client) setTopicConfig(topic, key, value string) error {
 	return c.setTopicConfigs(topic, key+"="+value)
 }

@@ -1,6 +1,7 @@
 package explorer
 
 import (
+	"strconv"
 	"time"
 
 	"github.com/kalda/kalda/internal/testing/clustertest"
@@ -23,8 +24,8 @@ func (r *run) settle() {
 	r.heal()
 	// A log directory that has failed stays offline until its broker is restarted.
 	r.killNodes(Step{"kill"}, r.nodesWhere(func(n *clustertest.Node) bool { return r.machines[n].mayExit })...)
-	if !r.awaitHealthy() && r.forceElections() {
-		r.awaitHealthy()
+	if !r.awaitHealthy() {
+		r.forceElections()
 	}
 	if err := r.unhealthy(); err != nil {
 		r.history.report(noRecovery, "%v", err)
@@ -47,16 +48,33 @@ func (r *run) awaitHealthy() bool {
 	})
 }
 
-// forceElections does what an operator must do when a leader that has lost records logs that it cannot tell
-// which replica has the committed ones. It reports whether there was such a partition.
-func (r *run) forceElections() (forced bool) {
-	for _, topic := range r.topicNames() {
-		if r.history.askedForOperator(topic) {
-			forced = true
-			r.await("operator", func(c *client) error { return c.enableUncleanElections(topic) })
-		}
+// forceElections does what an operator must do when a leader logs that it cannot tell which replica has the
+// committed records: it allows unclean elections until the cluster is healthy. That may lose records only if
+// a fault has destroyed some, which a power cut of nodes that sync every record does not.
+func (r *run) forceElections() {
+	topics := filter(r.topicNames(), r.history.askedForOperator)
+	if len(topics) == 0 {
+		return
 	}
-	return forced
+	for _, topic := range topics {
+		if r.history.hadDestructiveFault() {
+			r.history.allowLoss(topic)
+		} else {
+			r.history.count("forced election that must lose nothing")
+		}
+		r.setUncleanElections(topic, true)
+	}
+	r.awaitHealthy()
+	for _, topic := range topics {
+		r.setUncleanElections(topic, r.policy(topic) == "unclean")
+	}
+	r.awaitHealthy() // All brokers must have applied that before the next fault.
+}
+
+func (r *run) setUncleanElections(topic string, allowed bool) {
+	r.await("operator", func(c *client) error {
+		return c.setTopicConfig(topic, "unclean.leader.election.enable", strconv.FormatBool(allowed))
+	})
 }
 
 // stopAll shuts the brokers down cleanly, and reports one that fails to.
