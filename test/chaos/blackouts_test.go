@@ -34,10 +34,10 @@ func TestBlackouts(t *testing.T) {
 			if err := c.blackOut(nil); err != nil {
 				return err
 			}
-			topics, err := c.recoverAsOperator()
-			if len(topics) > 0 {
+			partitions, err := c.recoverAsOperator()
+			if len(partitions) > 0 {
 				withOperator++
-				fmt.Fprintln(c.Env.Out, "an operator was needed for", topics)
+				fmt.Fprintln(c.Env.Out, "an operator was needed for", partitions)
 			}
 			return err
 		}

@@ -3,49 +3,32 @@
 package chaos
 
 import (
-	"context"
 	"errors"
 	"regexp"
 	"slices"
-	"strconv"
-
-	"github.com/twmb/franz-go/pkg/kadm"
-	"github.com/twmb/franz-go/pkg/kgo"
 )
 
-const uncleanElections = "unclean.leader.election.enable"
+var waitsForOperator = regexp.MustCompile(`partition waits for an operator.* partition=((\S+)-(\d+)) `)
 
-var waitsForOperator = regexp.MustCompile(`partition waits for an operator.* partition=(\S+)-\d+ `)
-
-// recoverAsOperator waits until the cluster is in sync. If a leader asks for an operator meanwhile, it follows
-// docs/how-to/recover.md, and allows unclean elections until then. It returns the topics that needed this.
-func (c *chaos) recoverAsOperator() (topics []string, err error) {
-	err = c.Await(func() error {
+// recoverAsOperator waits until the cluster is in sync. If a leader asks for an operator meanwhile, it runs
+// the election that docs/how-to/recover.md prescribes. It returns the partitions that needed one.
+func (c *chaos) recoverAsOperator() (elected []string, err error) {
+	err = c.Await(func() (electionErr error) {
+		notInSync := c.InSync()
+		if notInSync == nil {
+			return nil
+		}
 		for _, n := range c.Nodes {
 			for _, match := range waitsForOperator.FindAllStringSubmatch(n.Log(), -1) {
-				if !slices.Contains(topics, match[1]) {
-					topics = append(topics, match[1])
+				name, topic, index := match[1], match[2], match[3]
+				if !slices.Contains(elected, name) {
+					elected = append(elected, name)
 				}
+				electionErr = errors.Join(electionErr, c.Env.Run("", nil, c.Env.Kalda, "leader-election",
+					"--bootstrap-server", n.Address(), "--election-type", "unclean", "--topic", topic, "--partition", index))
 			}
 		}
-		return errors.Join(c.setUncleanElections(topics, true), c.InSync())
+		return errors.Join(notInSync, electionErr)
 	})
-	if err != nil {
-		return topics, err
-	}
-	return topics, c.Await(func() error { return c.setUncleanElections(topics, false) })
-}
-
-func (c *chaos) setUncleanElections(topics []string, allowed bool) error {
-	if len(topics) == 0 {
-		return nil
-	}
-	change := []kadm.AlterConfig{{Name: uncleanElections, Value: new(strconv.FormatBool(allowed))}}
-	return c.Nodes[0].WithClient(func(ctx context.Context, client *kgo.Client) error {
-		results, err := kadm.NewClient(client).AlterTopicConfigs(ctx, change, topics...)
-		for _, result := range results {
-			err = errors.Join(err, result.Err)
-		}
-		return err
-	})
+	return elected, err
 }

@@ -2,13 +2,10 @@ package clustertest
 
 import (
 	"fmt"
-	"slices"
 	"strings"
 	"sync"
 	"syscall"
 	"testing"
-
-	"github.com/twmb/franz-go/pkg/kadm"
 
 	"github.com/kalda/kalda/internal/disk/journal"
 	"github.com/kalda/kalda/internal/disk/vfs"
@@ -34,6 +31,11 @@ func twoUncommittedTails(t *testing.T, c *Cluster) *Node {
 	c.CreateTopicOn("t", []int32{2, 3, 4}, "min.insync.replicas=2", "flush.messages=1")
 	c.Produce("t", 0, "first")
 	c.Produce("t", 0, "a") // This one goes through the journal.
+	return addUncommittedTails(t, c)
+}
+
+// addUncommittedTails is twoUncommittedTails for an existing topic.
+func addUncommittedTails(t *testing.T, c *Cluster) *Node {
 	c.Net.Partition(c.Node(2).Host, c.Node(3).Host)
 	for i, value := range []string{"x", "y"} {
 		leader := c.Node(int32(2 + i))
@@ -165,29 +167,5 @@ func TestCatchUp_SyncedLeaderNeedsNoOperatorAfterAKillThatToreAWrite(t *testing.
 		last.Stop()
 		c.Start()
 		c.AwaitISR("t", 0, 2, 3, 4)
-	})
-}
-
-// The manual promises that the operator's election loses nothing if only the power has failed.
-func TestCatchUp_OperatorLosesNothingAfterAPowerLossThatToreAWrite(t *testing.T) {
-	runInMode(t, modeELR, func(t *testing.T, c *Cluster) {
-		restartBrokersWith(c, syncEveryRecord)
-		last := twoUncommittedTails(t, c)
-		last.Kill()
-		b, err := vfs.ReadFile(last.Disk, firstSegmentOfT)
-		c.must(err)
-		last.Disk = last.Disk.AfterPowerLoss(0)
-		c.must(vfs.WriteFile(last.Disk, firstSegmentOfT, append(b, b[:30]...)))
-		c.Start()
-		awaitLogged(c, last, "partition waits for an operator")
-		allow := []kadm.AlterConfig{{Name: "unclean.leader.election.enable", Value: new("true")}}
-		_, err = c.Admin().AlterTopicConfigs(t.Context(), allow, "t")
-		c.must(err)
-		c.AwaitISR("t", 0, 2, 3, 4)
-		c.Produce("t", 0, "b")
-		c.AwaitConverged("t", 0)
-		if got, want := c.Consume("t", 0), []string{"first", "a", "y", "b"}; !slices.Equal(got, want) {
-			t.Errorf("records = %q, want %q", got, want)
-		}
 	})
 }

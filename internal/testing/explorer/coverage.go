@@ -43,15 +43,25 @@ func (h *history) countRecoveryPaths(line string) {
 		strings.Contains(line, "partition waits for replicas that cannot send") {
 		_, partition, _ := strings.Cut(line, " partition=")
 		topic, _, _ := strings.Cut(partition, "-")
-		h.count(waitsForOperator + topic)
+		h.noteOperatorRequest(topic)
 	}
 }
 
-const waitsForOperator = "operator needed for "
+func (h *history) noteOperatorRequest(topic string) {
+	defer h.lock()()
+	h.reached["operator needed for "+topic]++
+	h.needsOperator[topic] = true
+}
 
 func (h *history) askedForOperator(topic string) bool {
 	defer h.lock()()
-	return h.reached[waitsForOperator+topic] > 0
+	return h.needsOperator[topic]
+}
+
+// forgetOperatorRequests keeps an old request from excusing a later stall.
+func (h *history) forgetOperatorRequests() {
+	defer h.lock()()
+	clear(h.needsOperator)
 }
 
 func (h *history) count(what string) {

@@ -25,6 +25,8 @@ type history struct {
 	mayLose   map[string]bool // the topics that may have lost records, or anyTopic
 	narrowest map[string]int  // by topic: the fewest replicas that a reassignment has asked for
 	lostFiles map[string]bool // the hosts that have lost synced files since the cluster last settled
+	// needsOperator has the topics whose leaders have asked for an operator since then.
+	needsOperator map[string]bool
 
 	writes      []*write // write number n is at index n-1
 	partitions  map[meta.UUID]*partitionHistory
@@ -40,7 +42,7 @@ type history struct {
 func newHistory() *history {
 	return &history{
 		reached: map[string]int{}, mayLose: map[string]bool{}, partitions: map[meta.UUID]*partitionHistory{},
-		narrowest: map[string]int{}, lostFiles: map[string]bool{},
+		narrowest: map[string]int{}, lostFiles: map[string]bool{}, needsOperator: map[string]bool{},
 		deleteBelow: map[string]int64{}, producers: map[string]map[string]bool{},
 		acknowledged: map[groupTopic][]*offsetCommit{}, accepted: map[int64]shareDelivery{},
 	}

@@ -33,6 +33,7 @@ func (r *run) settle() {
 	r.checkReplicationFactors()
 	r.disturbed, r.loss.destroyed, r.loss.survivorsMayLag = false, nil, false
 	r.history.settleDeletions()
+	r.history.forgetOperatorRequests()
 	r.resetProgressModel()
 }
 
