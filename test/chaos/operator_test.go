@@ -3,7 +3,6 @@
 package chaos
 
 import (
-	"errors"
 	"regexp"
 	"slices"
 )
@@ -13,22 +12,21 @@ var waitsForOperator = regexp.MustCompile(`partition waits for an operator.* par
 // recoverAsOperator waits until the cluster is in sync. If a leader asks for an operator meanwhile, it runs
 // the election that docs/how-to/recover.md prescribes. It returns the partitions that needed one.
 func (c *chaos) recoverAsOperator() (elected []string, err error) {
-	err = c.Await(func() (electionErr error) {
-		notInSync := c.InSync()
-		if notInSync == nil {
-			return nil
-		}
+	err = c.Await(func() error {
 		for _, n := range c.Nodes {
 			for _, match := range waitsForOperator.FindAllStringSubmatch(n.Log(), -1) {
 				name, topic, index := match[1], match[2], match[3]
-				if !slices.Contains(elected, name) {
-					elected = append(elected, name)
+				if slices.Contains(elected, name) {
+					continue
 				}
-				electionErr = errors.Join(electionErr, c.Env.Run("", nil, c.Env.Kalda, "leader-election",
-					"--bootstrap-server", n.Address(), "--election-type", "unclean", "--topic", topic, "--partition", index))
+				if err := c.Env.Run("", nil, c.Env.Kalda, "leader-election", "--bootstrap-server", n.Address(),
+					"--election-type", "unclean", "--topic", topic, "--partition", index); err != nil {
+					return err
+				}
+				elected = append(elected, name)
 			}
 		}
-		return errors.Join(notInSync, electionErr)
+		return c.InSync()
 	})
 	return elected, err
 }
