@@ -246,7 +246,7 @@ func (r *Recovery) Plan(
 			beyond = append(beyond, o)
 		case o.Kind == OfferDiverged && r.yieldsTo(v, local, o):
 			return RecoveryStep{Action: RecoveryTruncate, Source: id, Offset: o.Fork}
-		case o.Kind == OfferRecords && (o.continues(local) || r.doubt == DoubtLost):
+		case o.Kind == OfferRecords && (o.continues(local) || r.neverGuesses(v)):
 			continuing = append(continuing, o)
 		case o.Kind == OfferFailed, o.Kind == OfferOutOfRange && o.at.LogEnd > local.LogEnd:
 			failed = append(failed, o)
@@ -369,7 +369,7 @@ func (r *Recovery) planUncommitted(
 	case len(wait.Missing) > 0 || len(continuing) == 0:
 		return wait, len(wait.Missing) > 0
 	case disputed.Action != RecoveryReset && disputed.Action != RecoveryRestore &&
-		!slices.ContainsFunc(continuing, differs) && (verified || !r.neverGuesses(v)):
+		!slices.ContainsFunc(continuing, differs) && verified:
 		// The logs may still part where the first of them leaves this epoch.
 		return copyFrom(slices.MinFunc(continuing, func(a, b sourceOffer) int { return cmp.Compare(a.End, b.End) }))
 	case r.neverGuesses(v), disputed.Action != RecoveryWait && !v.AllowUnclean:

@@ -17,12 +17,13 @@ func TestRecovery_EmptyLogCopiesOnlyWhatContinuesIt(t *testing.T) {
 		offers   map[meta.NodeID]Offer
 		want     RecoveryAction
 	}{
-		"complete":            {DoubtCrashed, false, map[meta.NodeID]Offer{2: stale, 3: stale}, RecoveryLead},
-		"old copy":            {DoubtCrashed, false, map[meta.NodeID]Offer{2: stale, 3: current}, RecoveryCopy},
-		"synced":              {DoubtSynced, false, map[meta.NodeID]Offer{2: stale, 3: stale}, RecoveryLead},
-		"lost":                {DoubtLost, false, map[meta.NodeID]Offer{2: stale, 3: stale}, RecoveryConflict},
-		"lost, and confirmed": {DoubtLost, false, map[meta.NodeID]Offer{2: stale, 3: current}, RecoveryCopy},
-		"lost, and forced":    {DoubtLost, true, map[meta.NodeID]Offer{2: stale, 3: stale}, RecoveryCopy},
+		"complete":              {DoubtCrashed, false, map[meta.NodeID]Offer{2: stale, 3: stale}, RecoveryLead},
+		"old copy":              {DoubtCrashed, false, map[meta.NodeID]Offer{2: stale, 3: current}, RecoveryCopy},
+		"synced":                {DoubtSynced, false, map[meta.NodeID]Offer{2: stale, 3: stale}, RecoveryLead},
+		"lost":                  {DoubtLost, false, map[meta.NodeID]Offer{2: stale, 3: stale}, RecoveryConflict},
+		"lost, and confirmed":   {DoubtLost, false, map[meta.NodeID]Offer{2: stale, 3: current}, RecoveryCopy},
+		"lost, and forced":      {DoubtLost, true, map[meta.NodeID]Offer{2: stale, 3: stale}, RecoveryLead},
+		"forced, and confirmed": {DoubtLost, true, map[meta.NodeID]Offer{2: stale, 3: current}, RecoveryCopy},
 	} {
 		r := electReplica(c.doubt, c.outsider)
 		r.OnFetch(2, Position{0, 7, 1})
