@@ -246,7 +246,7 @@ func (r *Recovery) Plan(
 			beyond = append(beyond, o)
 		case o.Kind == OfferDiverged && r.yieldsTo(v, local, o):
 			return RecoveryStep{Action: RecoveryTruncate, Source: id, Offset: o.Fork}
-		case o.Kind == OfferRecords && (o.continues(local) || r.neverGuesses(v)):
+		case o.Kind == OfferRecords && (o.continues(local) || r.doubt == DoubtLost):
 			continuing = append(continuing, o)
 		case o.Kind == OfferFailed, o.Kind == OfferOutOfRange && o.at.LogEnd > local.LogEnd:
 			failed = append(failed, o)
@@ -374,6 +374,8 @@ func (r *Recovery) planUncommitted(
 		return copyFrom(slices.MinFunc(continuing, func(a, b sourceOffer) int { return cmp.Compare(a.End, b.End) }))
 	case r.neverGuesses(v), disputed.Action != RecoveryWait && !v.AllowUnclean:
 		return RecoveryStep{Action: RecoveryConflict, Offset: local.LogEnd, Stalled: true}, true
+	case !verified: // The records may be of an aborted transaction whose marker was deleted.
+		return RecoveryStep{}, false
 	}
 	return copyFrom(continuing[0])
 }

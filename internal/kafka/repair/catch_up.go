@@ -21,7 +21,7 @@ const (
 	restoreInterval = 200 * time.Millisecond
 )
 
-const overrideAdvice = "to lead with what the running replicas have, and risk losing acknowledged records, run kalda leader-election --election-type unclean for this partition or, if it still waits, set unclean.leader.election.enable=true on the topic until it serves"
+const overrideAdvice = "to lead with what the running replicas have, and risk losing acknowledged records, set unclean.leader.election.enable=true on the topic; first read docs/how-to/recover.md, which has safer ways"
 
 // catchUpLoop drives the replica.Recovery of elected replicas.
 func (r *repairer) catchUpLoop(ctx context.Context) {
