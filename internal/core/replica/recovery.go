@@ -196,7 +196,7 @@ type RecoveryStep struct {
 	Action  RecoveryAction
 	Source  meta.NodeID
 	Offset  batch.Offset
-	Missing []meta.NodeID // replicas that are silent, or cannot send their records
+	Missing []meta.NodeID // replicas that are silent, or whose records cannot be sent or checked
 	// Stalled marks a wait that has outlasted the usual limit and has none of its own.
 	Stalled bool
 }
@@ -275,6 +275,9 @@ func (r *Recovery) Plan(
 		if r.abandoned(v, state, id) {
 			missing = append(missing, id)
 		}
+	}
+	for _, unchecked := range continuing {
+		missing = append(missing, unchecked.id)
 	}
 	return RecoveryStep{Action: RecoveryLead, Offset: r.deletedBefore(local), Missing: missing}
 }
@@ -360,7 +363,9 @@ func (r *Recovery) planUncommitted(
 	}
 	wait := r.waitFor(v, slices.DeleteFunc(slices.Clone(failed), func(f sourceOffer) bool {
 		// Logs that end in the same epoch are prefixes of that leader's log, so one can speak for the other.
-		sameLeader := func(o sourceOffer) bool { return !f.at.Withdrawn() && o.at.LastEpoch == f.at.LastEpoch }
+		sameLeader := func(o sourceOffer) bool {
+			return !f.at.Withdrawn() && o.at.LastEpoch == f.at.LastEpoch && o.continues(local)
+		}
 		return slices.ContainsFunc(continuing, sameLeader)
 	}))
 	differs := func(o sourceOffer) bool { return o.Epoch != continuing[0].Epoch }
@@ -374,8 +379,8 @@ func (r *Recovery) planUncommitted(
 		return copyFrom(slices.MinFunc(continuing, func(a, b sourceOffer) int { return cmp.Compare(a.End, b.End) }))
 	case r.neverGuesses(v), disputed.Action != RecoveryWait && !v.AllowUnclean:
 		return RecoveryStep{Action: RecoveryConflict, Offset: local.LogEnd, Stalled: true}, true
-	case !verified: // The records may be of an aborted transaction whose marker was deleted.
-		return RecoveryStep{}, false
+	case !verified && disputed.Action == RecoveryWait:
+		return RecoveryStep{}, false // The records may be of an aborted transaction whose marker was deleted.
 	}
 	return copyFrom(continuing[0])
 }

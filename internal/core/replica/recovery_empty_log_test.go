@@ -33,3 +33,14 @@ func TestRecovery_EmptyLogCopiesOnlyWhatContinuesIt(t *testing.T) {
 		}
 	}
 }
+
+func TestRecovery_EmptyLogNamesTheSourcesThatItDrops(t *testing.T) {
+	r := electReplica(DoubtLost, true)
+	r.OnFetch(2, Position{0, 7, 1})
+	r.OnFetch(3, Position{5, 5, -1})
+	offers := map[meta.NodeID]Offer{2: {Kind: OfferRecords, Epoch: 1, First: 5, End: 7, HighWatermark: 4}}
+	got := r.Plan(&View{HighWatermark: 5}, electedState, Position{5, 5, -1}, offers)
+	if got.Action != RecoveryLead || len(got.Missing) != 1 || got.Missing[0] != 2 {
+		t.Errorf("got %+v, want to lead without replica 2", got)
+	}
+}
