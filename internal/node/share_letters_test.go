@@ -199,6 +199,9 @@ func TestLetters_Wait(t *testing.T) {
 	if got := r.readShare(topic, 0, 0); got != "NONE 1 0 0-1:3*1 2-2:0*1" {
 		t.Fatal(got)
 	}
+	if err := b.tell(2, 2, 2); err != nil { // A release stores the delivery count, which a stop need not do.
+		t.Fatal(err)
+	}
 	if err := r.end(); err != nil {
 		t.Fatal(err)
 	}
