@@ -70,6 +70,7 @@ func (x *examination) checkCluster(ctx context.Context) {
 		x.checkDynamicOverrides(all, err)
 	}
 	x.checkBrokerClock(ctx, addr)
+	x.checkLeaders(ctx, cl, server)
 }
 
 // retryingBroker repeats a request to one broker after a retriable error.

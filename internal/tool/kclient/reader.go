@@ -300,7 +300,7 @@ func (r *Reader) Commit(ctx context.Context, offsets map[string]map[int32]kgo.Ep
 	return first
 }
 
-// CheckLeaders returns an error unless every partition of the topic has a leader that answers. It tells a
+// CheckLeaders returns an error unless every partition of the topic has a leader that serves it. It tells a
 // consumer that gets no records whether it could have got any. A topic that does not exist is no error.
 // If the client does not know a leader yet, CheckLeaders waits for that, for at least LateAnswer.
 func (r *Reader) CheckLeaders(ctx context.Context, topic string) error {
@@ -316,7 +316,6 @@ func (r *Reader) CheckLeaders(ctx context.Context, topic string) error {
 	if err != nil {
 		return fmt.Errorf("cannot describe the topic: %w", err)
 	}
-	answered := map[int32]bool{}
 	for _, t := range resp.Topics {
 		for _, p := range t.Partitions {
 			if p.Leader < 0 {
@@ -325,13 +324,16 @@ func (r *Reader) CheckLeaders(ctx context.Context, topic string) error {
 			if !r.awaitLeader(ctx, topic, &p) {
 				return fmt.Errorf("partition %d has a new leader, broker %d, from which nothing was read yet", p.Partition, p.Leader)
 			}
-			if answered[p.Leader] {
-				continue
-			}
-			if _, err := RequestAPIVersions(ctx, r.Client.Broker(int(p.Leader))); err != nil {
-				return fmt.Errorf("broker %d, which leads partition %d, does not answer", p.Leader, p.Partition)
-			}
-			answered[p.Leader] = true
+		}
+	}
+	for leader, partitions := range PartitionsByLeader(resp) {
+		failed, err := ProbeLeader(ctx, r.Client.Broker(int(leader)), partitions)
+		if err != nil {
+			return fmt.Errorf("broker %d, which leads partition %d, does not answer", leader, partitions[topic][0])
+		}
+		if len(failed) > 0 {
+			return fmt.Errorf("broker %d, which leads partition %d, does not serve it (%s)", leader,
+				failed[0].Partition, failed[0].Err.Message)
 		}
 	}
 	return nil
