@@ -51,6 +51,9 @@ func (b *Broker) openHost() (err error) {
 
 		Settings: func() config.Scope { return c.Node.With(b.settings.Dynamic(b.Image())) },
 	}
+	if dirs.SyncsAllLogs {
+		c.Log.Info("syncing every record before it is acknowledged, because of kalda.durability=sync")
+	}
 	b.host, err = hosting.Open(hosting.Config{
 		Env: b.env, Dirs: dirs, Incarnation: c.Incarnation, OnLead: b.onLead, OnResign: b.onResign,
 		ZooKeeper: c.ZooKeeper != nil,

@@ -154,7 +154,7 @@ func applyStep(
 
 func (r *repairer) finishCatchUp(p *partition.Partition, epoch int32, missing []meta.NodeID) {
 	if len(missing) > 0 {
-		r.Log.Warn("leading without having heard from all replicas; if the missing replicas hold records that no other replica has, those records are lost",
+		r.Log.Warn("leading without having heard from all replicas, or without having read and verified their logs; if these replicas hold records that no other replica has, those records are lost",
 			"partition", p.String(), "replicas", missing)
 	}
 	r.Log.Info("caught up with the other replicas before leading", "partition", p.String(), "logEnd", p.LEO())

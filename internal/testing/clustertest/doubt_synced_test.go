@@ -169,3 +169,14 @@ func TestCatchUp_SyncedLeaderNeedsNoOperatorAfterAKillThatToreAWrite(t *testing.
 		c.AwaitISR("t", 0, 2, 3, 4)
 	})
 }
+
+func TestStart_LogsThatEveryRecordIsSynced(t *testing.T) {
+	Run(t, Config{Controllers: 1, Brokers: 1}, func(t *testing.T, c *Cluster) {
+		const message = "syncing every record"
+		if strings.Contains(c.Node(2).Log(), message) {
+			t.Errorf("a broker with the default durability has logged %q", message)
+		}
+		restartBrokersWith(c, syncEveryRecord)
+		awaitLogged(c, c.Node(2), message)
+	})
+}
