@@ -196,7 +196,7 @@ type RecoveryStep struct {
 	Action  RecoveryAction
 	Source  meta.NodeID
 	Offset  batch.Offset
-	Missing []meta.NodeID // replicas that are silent, or whose records cannot be sent or checked
+	Missing []meta.NodeID // replicas that are silent, or whose records cannot be sent or verified
 	// Stalled marks a wait that has outlasted the usual limit and has none of its own.
 	Stalled bool
 }
@@ -276,8 +276,8 @@ func (r *Recovery) Plan(
 			missing = append(missing, id)
 		}
 	}
-	for _, unchecked := range continuing {
-		missing = append(missing, unchecked.id)
+	for _, unverified := range continuing {
+		missing = append(missing, unverified.id)
 	}
 	return RecoveryStep{Action: RecoveryLead, Offset: r.deletedBefore(local), Missing: missing}
 }

@@ -1,7 +1,6 @@
 package clustertest
 
 import (
-	"slices"
 	"testing"
 	"time"
 
@@ -49,9 +48,7 @@ func TestCatchUp_OperatorLosesNothingAfterAPowerLossThatToreAWrite(t *testing.T)
 				c.AwaitISR("t", 0, 2, 3, 4, 5)
 				c.Produce("t", 0, "b")
 				c.AwaitConverged("t", 0)
-				if got, want := c.Consume("t", 0), []string{"first", "a", "y", "b"}; !slices.Equal(got, want) {
-					t.Errorf("records = %q, want %q", got, want)
-				}
+				wantValues(t, c.Consume("t", 0), "first", "a", "y", "b")
 			})
 		})
 	}
