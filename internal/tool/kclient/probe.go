@@ -2,10 +2,14 @@ package kclient
 
 import (
 	"context"
+	"time"
 
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kmsg"
 )
+
+// LeaderChangeTime is how long to wait before a probe is repeated. Leaders refuse briefly in any election.
+const LeaderChangeTime = time.Second
 
 // PartitionError is a broker's error for one partition.
 type PartitionError struct {

@@ -304,6 +304,16 @@ func (r *Reader) Commit(ctx context.Context, offsets map[string]map[int32]kgo.Ep
 // consumer that gets no records whether it could have got any. A topic that does not exist is no error.
 // If the client does not know a leader yet, CheckLeaders waits for that, for at least LateAnswer.
 func (r *Reader) CheckLeaders(ctx context.Context, topic string) error {
+	err := r.checkLeadersOnce(ctx, topic)
+	if errors.Is(err, errNotServed) && clock.Sleep(ctx.Done(), LeaderChangeTime) {
+		return r.checkLeadersOnce(ctx, topic)
+	}
+	return err
+}
+
+var errNotServed = errors.New("does not serve it")
+
+func (r *Reader) checkLeadersOnce(ctx context.Context, topic string) error {
 	ctx, cancel := context.WithTimeout(ctx, r.settings.callTimeout())
 	defer cancel()
 	nodes := append(r.Client.DiscoveredBrokers(), r.Client.SeedBrokers()...)
@@ -332,8 +342,8 @@ func (r *Reader) CheckLeaders(ctx context.Context, topic string) error {
 			return fmt.Errorf("broker %d, which leads partition %d, does not answer", leader, partitions[topic][0])
 		}
 		if len(failed) > 0 {
-			return fmt.Errorf("broker %d, which leads partition %d, does not serve it (%s)", leader,
-				failed[0].Partition, failed[0].Err.Message)
+			return fmt.Errorf("broker %d, which leads partition %d, %w (%s)", leader,
+				failed[0].Partition, errNotServed, failed[0].Err.Message)
 		}
 	}
 	return nil
