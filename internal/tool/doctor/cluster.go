@@ -71,6 +71,7 @@ func (x *examination) checkCluster(ctx context.Context) {
 	}
 	x.checkBrokerClock(ctx, addr)
 	x.checkLeaders(ctx, cl, server)
+	x.checkDurability(ctx, cl, md.Brokers)
 }
 
 // retryingBroker repeats a request to one broker after a retriable error.

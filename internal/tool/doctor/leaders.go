@@ -2,11 +2,9 @@ package doctor
 
 import (
 	"context"
-	"errors"
 	"fmt"
 	"slices"
 	"sync"
-	"time"
 
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kgo"
@@ -16,23 +14,25 @@ import (
 	"github.com/kalda/kalda/internal/tool/kclient"
 )
 
-// leaderChangeTime is how long a leader may refuse clients without a finding, as it does in any election.
-const leaderChangeTime = time.Second
-
 // leadership is a partition with its leader.
 type leadership struct {
 	topic             string
 	partition, leader int32
 }
 
-// checkLeaders reports the partitions whose leader keeps refusing clients.
+// checkLeaders reports silent leaders, and the partitions whose leader keeps refusing clients.
 func (x *examination) checkLeaders(ctx context.Context, cl *kgo.Client, server kmsg.Requestor) {
-	before := refusingLeaders(ctx, cl, server)
-	if len(before) == 0 || !clock.Sleep(ctx.Done(), leaderChangeTime) {
+	before, silent := probeLeaders(ctx, cl, server)
+	if len(silent) > 0 && ctx.Err() == nil {
+		x.addFinding(Warning, "cluster", abbreviateList(silent), "a leader of partitions does not answer within "+dialTimeout.String(),
+			"Check whether its process is paused or overloaded.")
+	}
+	if len(before) == 0 || !clock.Sleep(ctx.Done(), kclient.LeaderChangeTime) {
 		return
 	}
 	var names []string
-	for l := range refusingLeaders(ctx, cl, server) {
+	after, _ := probeLeaders(ctx, cl, server)
+	for l := range after {
 		if before[l] {
 			names = append(names, fmt.Sprintf("%s-%d on broker %d", l.topic, l.partition, l.leader))
 		}
@@ -44,29 +44,38 @@ func (x *examination) checkLeaders(ctx context.Context, cl *kgo.Client, server k
 	}
 }
 
-// refusingLeaders probes all leaders in the server's metadata at once. It omits those that do not answer.
-func refusingLeaders(ctx context.Context, cl *kgo.Client, server kmsg.Requestor) map[leadership]bool {
+// refusals are the errors of a leader that does not serve all acknowledged records.
+var refusals = []*kerr.Error{kerr.NotLeaderForPartition, kerr.KafkaStorageError, kerr.OffsetNotAvailable}
+
+// probeLeaders probes all leaders in the server's metadata at once.
+func probeLeaders(
+	ctx context.Context, cl *kgo.Client, server kmsg.Requestor,
+) (refusing map[leadership]bool, silent []string) {
 	md, err := kmsg.NewPtrMetadataRequest().RequestWith(ctx, server)
 	if err != nil {
-		return nil
+		return nil, nil
 	}
 	ctx, cancel := context.WithTimeout(ctx, dialTimeout)
 	defer cancel()
-	refusing := map[leadership]bool{}
+	refusing = map[leadership]bool{}
 	var mu sync.Mutex
 	var probes sync.WaitGroup
 	for leader, partitions := range kclient.PartitionsByLeader(md) {
 		probes.Go(func() {
-			failed, _ := kclient.ProbeLeader(ctx, cl.Broker(int(leader)), partitions)
+			failed, err := kclient.ProbeLeader(ctx, cl.Broker(int(leader)), partitions)
 			mu.Lock()
 			defer mu.Unlock()
+			if err != nil && ctx.Err() != nil {
+				silent = append(silent, fmt.Sprintf("broker %d", leader))
+			}
 			for _, f := range failed {
-				if errors.Is(f.Err, kerr.NotLeaderForPartition) || errors.Is(f.Err, kerr.KafkaStorageError) {
+				if slices.Contains(refusals, f.Err) {
 					refusing[leadership{f.Topic, f.Partition, leader}] = true
 				}
 			}
 		})
 	}
 	probes.Wait()
-	return refusing
+	slices.Sort(silent)
+	return refusing, silent
 }
