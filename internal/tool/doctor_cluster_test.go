@@ -57,6 +57,7 @@ func TestDoctor_ReportsASilentLeader(t *testing.T) {
 		c.Net.Partition("app", c.Node(3).Host)
 		defer c.Net.Heal()
 		wantFindings(t, c, doctor.Warning, "does not answer", "broker 3")
+		wantFindings(t, c, doctor.Info, "cannot read kalda.durability", "broker 3")
 	})
 }
 
@@ -71,7 +72,9 @@ func TestDoctor_ReportsBrokersThatDoNotSyncLikeTheOthers(t *testing.T) {
 		wantFindings(t, c, doctor.Warning, "kalda.durability")
 		restart(c.Node(2), "kalda.durability=sync")
 		wantFindings(t, c, doctor.Warning, "kalda.durability", "broker 3")
-		restart(c.Node(3), "log.flush.interval.messages=1")
+		restart(c.Node(3), "log.flush.interval.messages=1") // A topic can override this.
+		wantFindings(t, c, doctor.Warning, "kalda.durability", "broker 3")
+		restart(c.Node(3), "kalda.durability=sync")
 		wantFindings(t, c, doctor.Warning, "kalda.durability")
 	})
 }

@@ -24,14 +24,22 @@ func (x *examination) checkDurability(ctx context.Context, cl *kgo.Client, broke
 		requests.Go(func() { configs[i] = describeBroker(ctx, cl, int(b.NodeID), durability, flushInterval) })
 	}
 	requests.Wait()
-	var unsynced []string
+	var unsynced, unknown []string
 	anySynced := false
 	for i, c := range configs {
-		if c[durability] == "sync" {
+		switch name := fmt.Sprintf("broker %d", brokers[i].NodeID); {
+		case c == nil:
+			unknown = append(unknown, name)
+		case c[durability] == "sync":
 			anySynced = true
-		} else if c != nil && c[flushInterval] != "1" {
-			unsynced = append(unsynced, fmt.Sprintf("broker %d", brokers[i].NodeID))
+		case c[durability] == "" && c[flushInterval] == "1": // Apache's brokers have only this setting.
+		default:
+			unsynced = append(unsynced, name)
 		}
+	}
+	if len(unknown) > 0 && len(brokers) > 1 {
+		x.addFinding(Info, "replication", abbreviateList(unknown), "cannot read kalda.durability to compare it between the brokers",
+			"Check that these brokers answer, and that this client has DescribeConfigs on the cluster.")
 	}
 	if anySynced && len(unsynced) > 0 {
 		x.addFinding(Warning, "replication", abbreviateList(unsynced),

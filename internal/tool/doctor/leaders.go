@@ -25,7 +25,7 @@ func (x *examination) checkLeaders(ctx context.Context, cl *kgo.Client, server k
 	before, silent := probeLeaders(ctx, cl, server)
 	if len(silent) > 0 && ctx.Err() == nil {
 		x.addFinding(Warning, "cluster", abbreviateList(silent), "a leader of partitions does not answer within "+dialTimeout.String(),
-			"Check whether its process is paused or overloaded.")
+			"Check whether its process is paused or overloaded, and check its connection limits and security settings.")
 	}
 	if len(before) == 0 || !clock.Sleep(ctx.Done(), kclient.LeaderChangeTime) {
 		return
@@ -65,7 +65,7 @@ func probeLeaders(
 			failed, err := kclient.ProbeLeader(ctx, cl.Broker(int(leader)), partitions)
 			mu.Lock()
 			defer mu.Unlock()
-			if err != nil && ctx.Err() != nil {
+			if err != nil {
 				silent = append(silent, fmt.Sprintf("broker %d", leader))
 			}
 			for _, f := range failed {
