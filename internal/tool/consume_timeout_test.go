@@ -13,11 +13,16 @@ import (
 	"github.com/kalda/kalda/internal/tool/console"
 )
 
+// startSignalHandling starts the goroutines of os/signal, which must not start on the virtual clock.
+func startSignalHandling(t *testing.T) {
+	signals := make(chan os.Signal, 1)
+	signal.Notify(signals, syscall.SIGTERM, syscall.SIGINT, syscall.SIGHUP, syscall.SIGPIPE)
+	t.Cleanup(func() { signal.Stop(signals) })
+}
+
 // The leader is silent for the whole of --timeout-ms, and answers again during CheckLeaders.
 func TestConsume_ExitsWithZeroOnlyAfterReadingFromASilentLeader(t *testing.T) {
-	outside := make(chan os.Signal, 1) // The goroutines of os/signal must not start on the virtual clock.
-	signal.Notify(outside, syscall.SIGTERM, syscall.SIGINT, syscall.SIGHUP, syscall.SIGPIPE)
-	defer signal.Stop(outside)
+	startSignalHandling(t)
 	for _, silence := range []time.Duration{0, 6 * time.Second, time.Minute} {
 		t.Run(silence.String(), func(t *testing.T) {
 			clustertest.Run(t, clustertest.Config{Controllers: 1, Brokers: 2}, func(t *testing.T, c *clustertest.Cluster) {
@@ -47,9 +52,7 @@ func TestConsume_ExitsWithZeroOnlyAfterReadingFromASilentLeader(t *testing.T) {
 
 // A record is on a leader that answers, but that the consumer has not found when --timeout-ms has passed.
 func TestConsume_ExitsWithZeroOnlyAfterReadingFromANewLeader(t *testing.T) {
-	outside := make(chan os.Signal, 1) // The goroutines of os/signal must not start on the virtual clock.
-	signal.Notify(outside, syscall.SIGTERM, syscall.SIGINT, syscall.SIGHUP, syscall.SIGPIPE)
-	defer signal.Stop(outside)
+	startSignalHandling(t)
 	for change, timeout := range map[string]string{"failover": "12000", "new partition": "3000"} {
 		t.Run(change, func(t *testing.T) {
 			clustertest.Run(t, clustertest.Config{Controllers: 1, Brokers: 2}, func(t *testing.T, c *clustertest.Cluster) {

@@ -3,9 +3,7 @@ package tool
 import (
 	"bytes"
 	"os"
-	"os/signal"
 	"strings"
-	"syscall"
 	"testing"
 	"time"
 
@@ -32,9 +30,7 @@ func withWaitingPartition(t *testing.T, test func(t *testing.T, c *clustertest.C
 }
 
 func TestConsume_FailsWhileALeaderWaitsForItsReplicas(t *testing.T) {
-	outside := make(chan os.Signal, 1) // The goroutines of os/signal must not start on the virtual clock.
-	signal.Notify(outside, syscall.SIGTERM, syscall.SIGINT, syscall.SIGHUP, syscall.SIGPIPE)
-	defer signal.Stop(outside)
+	startSignalHandling(t)
 	withWaitingPartition(t, func(t *testing.T, c *clustertest.Cluster) {
 		server := c.Node(2).Server().Addr("PLAINTEXT").IP.String() + ":9092"
 		want := func(topic string, wantCode int, wantOut, wantErr string) {

@@ -60,7 +60,7 @@ func probeLeaders(
 	refusing = map[leadership]bool{}
 	var mu sync.Mutex
 	var probes sync.WaitGroup
-	for leader, partitions := range kclient.PartitionsByLeader(md) {
+	for leader, partitions := range kclient.GroupByLeader(kclient.PartitionsWithLeader(md)) {
 		probes.Go(func() {
 			failed, err := kclient.ProbeLeader(ctx, cl.Broker(int(leader)), partitions)
 			mu.Lock()

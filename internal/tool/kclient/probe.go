@@ -21,20 +21,9 @@ type PartitionError struct {
 // ProbeLeader asks a broker for the end offsets of partitions, and returns those for which it has an error.
 // Metadata alone does not show that a leader serves: it also names one that still waits for its replicas.
 func ProbeLeader(
-	ctx context.Context, leader kmsg.Requestor, partitions map[string][]int32,
+	ctx context.Context, leader kmsg.Requestor, partitions []OffsetPartition,
 ) ([]PartitionError, error) {
-	const latest = -1
-	req := kmsg.NewPtrListOffsetsRequest()
-	for topic, numbers := range partitions {
-		t := kmsg.ListOffsetsRequestTopic{Topic: topic}
-		for _, number := range numbers {
-			p := kmsg.NewListOffsetsRequestTopicPartition()
-			p.Partition, p.Timestamp = number, latest
-			t.Partitions = append(t.Partitions, p)
-		}
-		req.Topics = append(req.Topics, t)
-	}
-	resp, err := req.RequestWith(ctx, leader)
+	resp, err := ListOffsetsRequest(partitions, LatestTimestamp).RequestWith(ctx, leader)
 	if err != nil {
 		return nil, err
 	}
@@ -49,19 +38,15 @@ func ProbeLeader(
 	return failed, nil
 }
 
-// PartitionsByLeader returns the partitions that each broker leads, by topic.
-func PartitionsByLeader(md *kmsg.MetadataResponse) map[int32]map[string][]int32 {
-	led := map[int32]map[string][]int32{}
+// PartitionsWithLeader returns the partitions that have a leader.
+func PartitionsWithLeader(md *kmsg.MetadataResponse) []OffsetPartition {
+	var parts []OffsetPartition
 	for _, t := range md.Topics {
 		for _, p := range t.Partitions {
-			if p.Leader < 0 || t.Topic == nil {
-				continue
+			if p.Leader >= 0 && t.Topic != nil {
+				parts = append(parts, OffsetPartition{*t.Topic, p.Partition, p.Leader})
 			}
-			if led[p.Leader] == nil {
-				led[p.Leader] = map[string][]int32{}
-			}
-			led[p.Leader][*t.Topic] = append(led[p.Leader][*t.Topic], p.Partition)
 		}
 	}
-	return led
+	return parts
 }

@@ -336,10 +336,10 @@ func (r *Reader) checkLeadersOnce(ctx context.Context, topic string) error {
 			}
 		}
 	}
-	for leader, partitions := range PartitionsByLeader(resp) {
+	for leader, partitions := range GroupByLeader(PartitionsWithLeader(resp)) {
 		failed, err := ProbeLeader(ctx, r.Client.Broker(int(leader)), partitions)
 		if err != nil {
-			return fmt.Errorf("broker %d, which leads partition %d, does not answer", leader, partitions[topic][0])
+			return fmt.Errorf("broker %d, which leads partition %d, does not answer", leader, partitions[0].Partition)
 		}
 		if len(failed) > 0 {
 			return fmt.Errorf("broker %d, which leads partition %d, %w (%s)", leader,
