@@ -14,8 +14,9 @@ type adapter struct {
 	node      *Node
 	delivered int64 // the applier has been given everything below
 
-	abortSnapshot func() // fails the latest snapshot's writer and waits for the write function; nil at first
-	snapshotErr   error  // belongs to the goroutine that writes the snapshot
+	abortSnapshot context.CancelCauseFunc // fails the latest snapshot's writer; nil at first
+	snapshotDone  chan struct{}           // closed when its write function has returned; nil at first
+	snapshotErr   error                   // belongs to the goroutine that writes the snapshot
 }
 
 var _ quorum.AsyncMachine = (*adapter)(nil)
@@ -31,13 +32,19 @@ func (a *adapter) Backlogged() bool { return a.node.applier.backlogged() }
 // CaughtUp has nothing to do, because every read waits for its own offset.
 func (a *adapter) CaughtUp() {}
 
-func (a *adapter) Lead(w quorum.Writer) { a.Follow(quorum.NodeID(a.node.cfg.ID), w.Epoch()) }
+func (a *adapter) Lead(w quorum.Writer) {
+	a.node.inheritedEnd.Store(a.delivered)
+	a.node.enterEpoch(w.Epoch())
+}
 
 func (a *adapter) Follow(_ quorum.NodeID, epoch int32) { a.node.enterEpoch(epoch) }
 
 // Tick runs after a round's committed batches were delivered, so their callers do not wait for the next sync.
 func (a *adapter) Tick(_ time.Time, w quorum.Writer) time.Time {
-	a.node.proposals.flush(w)
+	// A batch that the applier has no room for would have an unknown outcome if the leader changed meanwhile.
+	if !w.Leading() || !a.Backlogged() {
+		a.node.proposals.flush(w)
+	}
 	return time.Time{}
 }
 
@@ -49,10 +56,7 @@ func (a *adapter) Snapshot() func(yield func([]byte) bool) {
 	captured := a.node.applier.schedule(a.delivered, func(m StateMachine) { write = m.Snapshot() })
 	ctx, cancel := context.WithCancelCause(a.node.ctx)
 	finished := make(chan struct{})
-	a.abortSnapshot = func() {
-		cancel(errors.New("a newer snapshot has arrived from the leader"))
-		<-finished
-	}
+	a.abortSnapshot, a.snapshotDone = cancel, finished
 	return func(yield func([]byte) bool) {
 		defer close(finished)
 		defer cancel(nil)
@@ -63,16 +67,21 @@ func (a *adapter) Snapshot() func(yield func([]byte) bool) {
 
 func (a *adapter) SnapshotErr() error { return a.snapshotErr }
 
-// Restore holds up the engine, which owns the file. That happens only at the start and on a follower that
-// was too far behind to count toward a majority.
+// Restore only queues the snapshot, so that the node replicates meanwhile. Otherwise the leader could trim
+// its log during a slow Restore, and the node would need one snapshot after another.
 func (a *adapter) Restore(s *quorum.Snapshot) {
-	if a.abortSnapshot != nil {
-		a.abortSnapshot()
+	written := a.snapshotDone
+	if written != nil {
+		a.abortSnapshot(errors.New("a newer snapshot has arrived from the leader"))
 	}
-	<-a.node.applier.schedule(a.delivered, func(m StateMachine) {
+	restore := func(m StateMachine) {
+		if written != nil {
+			<-written
+		}
 		if err := readChunks(a.node.ctx, s, m.Restore); err != nil {
 			a.node.stop(fmt.Errorf("StateMachine.Restore of the snapshot at index %d: %w", s.Offset-1, err))
 		}
-	})
+	}
+	a.node.applier.supersede(task{offset: a.delivered, call: restore, done: s.Close})
 	a.delivered = s.Offset
 }

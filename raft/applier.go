@@ -22,7 +22,10 @@ type applier struct {
 	fail       func(error)     // ends ctx
 	wakeEngine func()
 
-	stateMu sync.RWMutex // excludes readers from the machine's methods
+	// turn and readers exclude readers from the machine's methods. Unlike a sync.RWMutex, they let a reader
+	// give up. A task holds turn while it runs, and a reader only while it joins readers.
+	turn    chan struct{}
+	readers sync.WaitGroup
 	machine StateMachine
 
 	ready chan struct{} // holds a token when the queue may have grown
@@ -42,7 +45,7 @@ type task struct {
 	bytes     int
 
 	call func(StateMachine)
-	done chan struct{} // closed when call has returned or will never run
+	done func() // called when call has returned or will never run
 }
 
 func (t *task) finish(applied int) {
@@ -50,12 +53,15 @@ func (t *task) finish(applied int) {
 		failProposals(t.proposals[applied:], unknown, "the leader stopped before it had applied the command")
 	}
 	if t.done != nil {
-		close(t.done)
+		t.done()
 	}
 }
 
 func newApplier(ctx context.Context, machine StateMachine, fail func(error), wake func()) *applier {
-	return &applier{ctx: ctx, machine: machine, fail: fail, wakeEngine: wake, ready: make(chan struct{}, 1)}
+	return &applier{
+		ctx: ctx, machine: machine, fail: fail, wakeEngine: wake,
+		turn: make(chan struct{}, 1), ready: make(chan struct{}, 1),
+	}
 }
 
 func (a *applier) enqueue(t task) {
@@ -79,8 +85,26 @@ func (a *applier) enqueue(t task) {
 // schedule queues a call. The channel is closed when it has returned or will never run.
 func (a *applier) schedule(offset int64, call func(StateMachine)) <-chan struct{} {
 	done := make(chan struct{})
-	a.enqueue(task{offset: offset, call: call, done: done})
+	a.enqueue(task{offset: offset, call: call, done: func() { close(done) }})
 	return done
+}
+
+// supersede queues a task that replaces the whole state, and drops the tasks that have not started.
+func (a *applier) supersede(t task) {
+	a.mu.Lock()
+	if a.stopped || len(a.queue) < 2 {
+		a.mu.Unlock()
+		a.enqueue(t)
+		return
+	}
+	dropped := a.queue[1:]
+	t.offset = dropped[0].offset
+	a.queue = []task{a.queue[0], t}
+	a.bytes = a.queue[0].bytes
+	a.mu.Unlock()
+	for i := range dropped {
+		dropped[i].finish(0)
+	}
 }
 
 func (a *applier) backlogged() bool {
@@ -141,8 +165,8 @@ func (a *applier) pop() {
 
 // execute runs a task, and returns how many of its commands it applied.
 func (a *applier) execute(t *task) int {
-	a.stateMu.Lock()
-	defer a.stateMu.Unlock()
+	a.lockMachine()
+	defer a.unlockMachine()
 	if t.call != nil {
 		t.call(a.machine)
 	}
@@ -198,13 +222,22 @@ func (a *applier) await(ctx context.Context, end int64) bool {
 	}
 }
 
-// view runs read between two tasks, unless the node is stopping: a failure may have left half a change.
-func (a *applier) view(read func()) bool {
+// view runs read between two tasks, unless ctx ends first or the node is stopping: a failure may have left
+// half a change.
+func (a *applier) view(ctx context.Context, read func()) bool {
 	if read == nil {
 		return a.ctx.Err() == nil
 	}
-	a.stateMu.RLock()
-	defer a.stateMu.RUnlock()
+	select {
+	case a.turn <- struct{}{}:
+	case <-ctx.Done():
+		return false
+	case <-a.ctx.Done():
+		return false
+	}
+	a.readers.Add(1)
+	defer a.readers.Done()
+	<-a.turn
 	if a.ctx.Err() != nil {
 		return false
 	}
@@ -212,8 +245,15 @@ func (a *applier) view(read func()) bool {
 	return true
 }
 
+func (a *applier) lockMachine() {
+	a.turn <- struct{}{}
+	a.readers.Wait()
+}
+
+func (a *applier) unlockMachine() { <-a.turn }
+
 func (a *applier) waitForReaders() {
-	a.stateMu.Lock()
-	defer a.stateMu.Unlock()
+	a.lockMachine()
+	defer a.unlockMachine()
 	a.machine = nil
 }

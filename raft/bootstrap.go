@@ -23,12 +23,13 @@ import (
 type introduction struct {
 	Identity *identity `json:"identity"`
 	Peers    []Peer    `json:"peers"`
+	Applied  *uint64   `json:"applied,omitempty"` // Status.AppliedIndex; release 0.3.0 does not send it
 
 	err error // why the node did not answer, or is not the expected member
 }
 
 func (n *Node) introduce() *introduction {
-	return &introduction{Identity: n.identity.Load(), Peers: n.cfg.Peers}
+	return &introduction{Identity: n.identity.Load(), Peers: n.cfg.Peers, Applied: new(n.Status().AppliedIndex)}
 }
 
 func (n *Node) identify(ctx context.Context, p Peer) *introduction {
@@ -49,11 +50,11 @@ func (n *Node) identify(ctx context.Context, p Peer) *introduction {
 	return in
 }
 
-// identifyPeers returns an introduction for each of Config.Peers.
-func (n *Node) identifyPeers(ctx context.Context) []*introduction {
-	all := make([]*introduction, len(n.cfg.Peers))
+// identifyPeers returns an introduction for each of the peers.
+func (n *Node) identifyPeers(ctx context.Context, peers []Peer) []*introduction {
+	all := make([]*introduction, len(peers))
 	var calls sync.WaitGroup
-	for i, p := range n.cfg.Peers {
+	for i, p := range peers {
 		if p.ID == n.cfg.ID {
 			all[i] = n.introduce()
 		} else {
@@ -71,7 +72,7 @@ func (n *Node) checkCluster() (confirmed bool, err error) {
 	defer cancel()
 	own := n.identity.Load().ClusterID
 	var foreign []string
-	for i, in := range n.identifyPeers(ctx) {
+	for i, in := range n.identifyPeers(ctx, n.cfg.Peers) {
 		switch {
 		case in.Identity == nil || in.Identity.ClusterID == "" || n.cfg.Peers[i].ID == n.cfg.ID:
 		case in.Identity.ClusterID == own:
@@ -132,7 +133,7 @@ func (n *Node) bootstrap() error {
 	var previous []founder
 	warnAt := time.Now().Add(n.cfg.ElectionTimeout)
 	for attempt := 0; ; attempt++ {
-		founders, exists, err := planFounders(n.cfg.Peers, n.identifyPeers(n.ctx))
+		founders, exists, err := planFounders(n.cfg.Peers, n.identifyPeers(n.ctx, n.cfg.Peers))
 		// Two equal rounds prove that all these folders were empty at one moment.
 		if exists || err == nil && slices.Equal(founders, previous) {
 			return n.format(founders)

@@ -39,7 +39,7 @@ func (n *Node) Read(ctx context.Context, read func()) error {
 	if errors.Is(err, quorum.ErrClosed) {
 		<-n.ctx.Done()
 	}
-	if err != nil || !n.applier.await(ctx, resp.ReadOffset) || !n.applier.view(read) {
+	if err != nil || !n.applier.await(ctx, resp.ReadOffset) || !n.applier.view(ctx, read) {
 		return fmt.Errorf("raft: read: waiting for this node to catch up: %w", n.interrupted(ctx))
 	}
 	return nil
@@ -65,8 +65,8 @@ func (n *Node) RemoveVoter(ctx context.Context, id int) error {
 }
 
 // TransferLeadership makes the given voter the leader, and returns once it leads. Proposals wait meanwhile.
-// If the voter does not answer and catch up within half of [Config.ElectionTimeout], the leader stays and
-// the call fails.
+// If the voter does not answer, or its log or its state machine does not catch up, each within half of
+// [Config.ElectionTimeout], the leader stays and the call fails.
 func (n *Node) TransferLeadership(ctx context.Context, id int) error {
 	return n.changeMember(ctx, opTransfer, id)
 }
@@ -130,9 +130,9 @@ func (n *Node) attempt(ctx context.Context, req request) response {
 		return failure(retriable, "%s", *n.waitingFor.Load())
 	}
 	switch s := q.Status(); {
-	case s.Active:
+	case s.InSync && int(s.Leader) == n.cfg.ID:
 		return n.execute(ctx, req)
-	case s.InSync && int(s.Leader) != n.cfg.ID:
+	case s.InSync:
 		return n.forward(ctx, s.Epoch, s.LeaderAddr, req)
 	}
 	return failure(retriable, "there is no leader, or this node has not caught up with it")

@@ -25,6 +25,7 @@ func TestMain(m *testing.M) { goleak.VerifyTestMain(m) }
 type journal struct {
 	commands []string
 	restores int
+	delay    time.Duration // of each Apply
 
 	onApply   func(command []byte) ([]byte, error) // replaces Apply
 	onWrite   func(io.Writer) error                // runs after the commands are written
@@ -32,6 +33,7 @@ type journal struct {
 }
 
 func (j *journal) Apply(_ uint64, command []byte) ([]byte, error) {
+	time.Sleep(j.delay)
 	if j.onApply != nil {
 		return j.onApply(command)
 	}

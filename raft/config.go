@@ -48,6 +48,11 @@ type Config struct {
 	// the host in this node's address that is valid for servers and clients. Unless ClientAuth is set, callers
 	// must present a certificate from ClientCAs or, without those, from RootCAs. Without TLS, anyone who can
 	// reach the port can read and change the state.
+	//
+	// A configuration from GetConfigForClient inherits ClientAuth, the CAs, MinVersion and the Verify callbacks
+	// where it leaves them unset. Without Certificates and GetClientCertificate, the node calls others with the
+	// certificate that it serves; the ClientHelloInfo then has no Context. InsecureSkipVerify leaves the check
+	// of a called member to the Verify callbacks, and without those skips only the host name.
 	TLS *tls.Config
 
 	// SnapshotBytes is how much the log grows between snapshots. The default is 64 MiB. Raise it if snapshots

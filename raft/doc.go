@@ -36,6 +36,9 @@
 // never start a member from an older copy of its folder: start it empty. Keep [Config.Peers] current, because
 // an empty node whose only peer is itself founds a new cluster.
 //
+// Those calls need a majority. If that is lost for good, as when one of two voters loses its folder,
+// [Recover] continues the cluster from a survivor's log.
+//
 // To move a member, restart it with its new address in [Config.Peers]. Members that move at the same time
 // need each other's new addresses there too.
 package raft

@@ -4,7 +4,6 @@ import (
 	"context"
 	"sync"
 
-	"github.com/kalda/kalda/internal/clock"
 	"github.com/kalda/kalda/internal/peer"
 )
 
@@ -98,15 +97,22 @@ func (n *Node) enterEpoch(epoch int32) {
 	f.epoch = epoch
 }
 
-// retirePool gives the previous leader a moment to answer, and then fails the calls that still wait for it.
-// The caller holds forwarder.mu.
+// retirePool lets the calls to the previous leader finish, which may take as long as its Apply. It fails them
+// as soon as that member is silent. The caller holds forwarder.mu.
 func (n *Node) retirePool() {
 	pool := n.forwarder.pool
 	n.forwarder.pool = nil
 	close(pool.retired)
 	n.tasks.Go(func() {
-		clock.Sleep(n.ctx.Done(), n.cfg.ElectionTimeout/4)
-		pool.close()
+		defer pool.close()
+		probe := n.newClient(pool.addr)
+		defer probe.Close()
+		for waiting := true; waiting; {
+			ctx, cancel := context.WithTimeout(n.ctx, n.cfg.ElectionTimeout/4)
+			waiting = len(pool.slots) > 0 && exchange(ctx, probe, request{Op: opIdentify}).Outcome == succeeded
+			<-ctx.Done()
+			cancel()
+		}
 	})
 }
 

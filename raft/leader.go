@@ -167,6 +167,11 @@ func (n *Node) transfer(ctx context.Context, id int) response {
 		return changeInProgress()
 	case i < 0:
 		return failure(rejected, "member %d is not a voter", id)
+	case id != n.cfg.ID && !n.awaitMachineOf(ctx, id):
+		if n.interrupted(ctx) != nil {
+			return changeInProgress()
+		}
+		return failure(rejected, "the state machine of member %d has not caught up", id)
 	}
 	resp := n.callEngine(ctx, kraft.TransferRequest{To: kraft.ID(id)})
 	if resp.Outcome == succeeded && id != n.cfg.ID {

@@ -29,11 +29,12 @@ type Node struct {
 	quorum     atomic.Pointer[quorum.Quorum] // nil until the node has founded or joined a cluster
 	waitingFor atomic.Pointer[string]        // why quorum is still nil
 
-	server      *server
-	forwarder   forwarder
-	proposals   proposalQueue
-	applier     *applier
-	engineCalls chan struct{} // a semaphore
+	server       *server
+	forwarder    forwarder
+	proposals    proposalQueue
+	applier      *applier
+	engineCalls  chan struct{} // a semaphore
+	inheritedEnd atomic.Int64  // where the commands of earlier terms ended when this node last began to lead
 
 	ctx      context.Context // ends when the node begins to stop; the cause is ErrClosed or a failure
 	stop     context.CancelCauseFunc
@@ -116,10 +117,14 @@ func (n *Node) openFolder() (err error) {
 func (n *Node) listen() (err error) {
 	var security *tls.Config
 	if n.cfg.TLS != nil {
-		if security, err = serverTLS(n.cfg.TLS); err != nil {
+		if security, err = serverTLS(n.cfg.TLS.Clone()); err != nil {
 			return err
 		}
-		n.network = tlsDialer{n.network, n.cfg.TLS.Clone()}
+		client, err := clientTLS(n.cfg.TLS)
+		if err != nil {
+			return err
+		}
+		n.network = tlsDialer{n.network, client, n.cfg.self().endpoint().Host}
 	}
 	self := n.cfg.self()
 	if n.cfg.Listener == nil {
@@ -139,10 +144,16 @@ func (n *Node) startQuorum() error {
 	if err != nil {
 		return err
 	}
+	snapshotEnd := q.Status().Snapshot
 	err = q.Start()
 	n.quorum.Store(q)
 	q.Wake() // The applier could not wake it during Start.
-	return errors.Join(err, context.Cause(n.ctx))
+	if err != nil {
+		return err
+	}
+	n.tasks.Go(n.handOverWhileReplaying)
+	n.applier.await(n.ctx, snapshotEnd)
+	return context.Cause(n.ctx)
 }
 
 func (n *Node) wake() {
@@ -202,8 +213,8 @@ func (n *Node) shutdown() {
 }
 
 // Close stops the node and releases its folder and port. A leader first asks the others to elect a successor.
-// Calls in progress fail with [ErrClosed]. When Close returns, the state machine is no longer in use. Close
-// may be called more than once.
+// Calls in progress fail with [ErrClosed]. Close waits for a running method of the state machine, which is
+// not in use afterwards. Close may be called more than once.
 func (n *Node) Close() error {
 	n.stop(ErrClosed)
 	<-n.done
@@ -234,6 +245,9 @@ type Status struct {
 	CommitIndex   uint64 // the log is known to be committed up to this index
 	AppliedIndex  uint64 // the state machine reflects the log up to this index
 	SnapshotIndex uint64 // the newest snapshot reflects the log up to this index; 0 if there is none
+
+	LastIndex uint64 // of the last entry in this node's log, committed or not
+	LastTerm  uint64 // in which that entry was written
 }
 
 // Status returns the node's current view, without waiting.
@@ -244,7 +258,7 @@ func (n *Node) Status() Status {
 		return out
 	}
 	s := q.Status()
-	if n.ctx.Err() == nil && (s.Active || s.Role == kraft.Follower.String()) {
+	if n.ctx.Err() == nil && (s.InSync || s.Role == kraft.Follower.String()) {
 		out.Leader = int(s.Leader)
 	}
 	for _, v := range q.Voters() {
@@ -253,6 +267,7 @@ func (n *Node) Status() Status {
 	out.Term, out.IsVoter, out.Voters = uint64(s.Epoch), !s.Observer, sortedPeers(out.Voters)
 	lastBefore := func(end int64) uint64 { return uint64(max(end-1, 0)) }
 	out.CommitIndex, out.SnapshotIndex = lastBefore(s.HighWatermark), lastBefore(s.Snapshot)
+	out.LastIndex, out.LastTerm = lastBefore(s.LogEnd), uint64(s.LastEpoch)
 	out.AppliedIndex = lastBefore(min(s.Applied, n.applier.firstUnapplied()))
 	return out
 }

@@ -44,6 +44,9 @@ type proposalQueue struct {
 }
 
 func (n *Node) propose(ctx context.Context, command []byte) response {
+	if n.isReplaying() {
+		return failure(retriable, "the leader is still applying the commands of earlier terms")
+	}
 	q := &n.proposals
 	p, ok := q.reusable.Get().(*proposal)
 	if !ok {

@@ -8,7 +8,8 @@ import "io"
 // commands after that. So a machine that keeps its state on disk need not sync it.
 //
 // Its methods are called one at a time, and never while a function passed to [Node.Read] runs, so it needs
-// no lock of its own. They must not call any method of the Node but Status.
+// no lock of its own. They must not call any method of the Node but Status. They may take long: the node
+// votes and replicates meanwhile.
 type StateMachine interface {
 	// Apply executes a committed command. Every member gets the same commands in the same order and must
 	// reach the same state, so Apply must not depend on time, chance or the order of a map.

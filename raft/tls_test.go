@@ -5,6 +5,8 @@ import (
 	"crypto/rand"
 	"crypto/tls"
 	"crypto/x509"
+	"errors"
+	"sync/atomic"
 	"testing"
 	"time"
 )
@@ -44,5 +46,73 @@ func TestTLS(t *testing.T) {
 		c.start(5)
 		c.expect(5, "x")
 		wantError(c, c.nodes[1].AddVoter(c.within(time.Second), member(5)), "not host5", ErrNotApplied)
+	})
+}
+
+func reloading(outer, inner *tls.Config) *tls.Config {
+	outer.GetConfigForClient = func(*tls.ClientHelloInfo) (*tls.Config, error) { return inner, nil }
+	return outer
+}
+
+func TestEveryTLSConfigurationAuthenticatesBothWays(t *testing.T) {
+	for name, configure := range map[string]func(own *tls.Config) *tls.Config{
+		"reloaded configuration": func(own *tls.Config) *tls.Config { return reloading(own.Clone(), own) },
+		"nothing reloaded":       func(own *tls.Config) *tls.Config { return reloading(own, nil) },
+		"reloaded certificate": func(own *tls.Config) *tls.Config {
+			return reloading(&tls.Config{RootCAs: own.RootCAs}, &tls.Config{Certificates: own.Certificates})
+		},
+		"GetCertificate": func(own *tls.Config) *tls.Config {
+			get := func(*tls.ClientHelloInfo) (*tls.Certificate, error) { return &own.Certificates[0], nil }
+			return &tls.Config{RootCAs: own.RootCAs, GetCertificate: get}
+		},
+		"only ClientCAs": func(own *tls.Config) *tls.Config {
+			return &tls.Config{ClientCAs: own.RootCAs, Certificates: own.Certificates}
+		},
+		"InsecureSkipVerify": func(own *tls.Config) *tls.Config {
+			own.InsecureSkipVerify, own.ServerName = true, "another"
+			return own
+		},
+		"own verification": func(own *tls.Config) *tls.Config {
+			return reloading(&tls.Config{
+				InsecureSkipVerify: true, ClientAuth: tls.RequireAnyClientCert,
+				VerifyConnection: func(s tls.ConnectionState) error { return verifyChain(own, s.PeerCertificates) },
+			}, &tls.Config{Certificates: own.Certificates})
+		},
+	} {
+		t.Run(name, func(t *testing.T) {
+			withCluster(t, 2, func(c *cluster) {
+				trusted := c.selfSigned()
+				c.config.TLS = configure(trusted)
+				c.start(1, 2)
+				c.propose(2, "x")
+				c.config.Peers = []Peer{member(1), member(4)}
+				c.config.TLS = &tls.Config{RootCAs: trusted.RootCAs, Certificates: c.selfSigned().Certificates}
+				c.start(4)
+				wantError(c, c.nodes[4].identify(c.ctx(), member(1)).err, "remote error: tls")
+				wantError(c, c.nodes[1].identify(c.ctx(), member(4)).err, "unknown authority")
+			})
+		})
+	}
+}
+
+func TestRevokedCertificateCannotResumeASession(t *testing.T) {
+	withCluster(t, 2, func(c *cluster) {
+		own := c.selfSigned()
+		own.ClientSessionCache = tls.NewLRUClientSessionCache(4)
+		c.config.TLS = own
+		c.start(2)
+		var revoked atomic.Bool
+		c.config.TLS = reloading(own.Clone(), own)
+		c.config.TLS.VerifyPeerCertificate = func([][]byte, [][]*x509.Certificate) error {
+			if revoked.Load() {
+				return errors.New("revoked")
+			}
+			return nil
+		}
+		c.start(1)
+		c.propose(1, "x")
+		revoked.Store(true)
+		wantError(c, c.nodes[2].identify(c.ctx(), member(1)).err, "remote error: tls")
+		wantError(c, c.nodes[1].identify(c.ctx(), member(2)).err, "revoked")
 	})
 }

@@ -179,22 +179,23 @@ func (e *Engine) verifySnapshot(id kraft.SnapshotID) (snapshotHeader, error) {
 	return readSnapshot(f, id, ignoreRecord)
 }
 
-// restoreSnapshot loads a snapshot into the machine.
-func (e *Engine) restoreSnapshot(id kraft.SnapshotID) error {
-	h, err := e.verifySnapshot(id) // The machine must see nothing of a corrupt snapshot.
-	if err != nil {
-		return err
-	}
+// restoreSnapshot loads a snapshot into the machine, which must see nothing of a corrupt one. So h comes from
+// verifySnapshot.
+func (e *Engine) restoreSnapshot(h snapshotHeader) error {
+	id := h.id
 	f, err := e.store.OpenSnapshot(id)
 	if err != nil {
 		return err
 	}
-	defer f.Close()
-	s := &Snapshot{Offset: int64(id.Offset), Epoch: int32(id.Epoch), Time: h.lastAppendTime}
+	s := &Snapshot{Offset: int64(id.Offset), Epoch: int32(id.Epoch), Time: h.lastAppendTime, file: f}
 	s.Records = func(yield func([]byte) bool) { _, s.Err = readSnapshot(f, id, yield) }
 	e.machine.Restore(s)
 	e.applied, e.lastEpoch, e.lastAppendTime = id.Offset, id.Epoch, h.lastAppendTime
 	e.bytesSinceSnapshot, e.lastSnapshotAt, e.tickNeeded = 0, e.now, true
+	if e.async != nil {
+		return nil
+	}
+	s.Close()
 	return s.Err
 }
 

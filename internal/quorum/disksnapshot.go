@@ -99,8 +99,12 @@ func (s *diskStore) InstallSnapshot(id kraft.SnapshotID) error {
 	if err != nil {
 		return err
 	}
-	return s.removeSnapshots(
-		slices.DeleteFunc(ids, func(o kraft.SnapshotID) bool { return o.Offset >= id.Offset }))
+	older := slices.DeleteFunc(ids, func(o kraft.SnapshotID) bool { return o.Offset >= id.Offset })
+	if err := s.removeSnapshots(older); err != nil {
+		// Windows keeps a file that an AsyncMachine is still reading. The next Trim or start removes it.
+		s.logger.Warn("cannot remove an old snapshot", "error", err)
+	}
+	return nil
 }
 
 // OpenSnapshot implements Store.

@@ -100,7 +100,11 @@ func (e *Engine) Begin(now time.Time) error {
 	if len(ids) == 0 {
 		return nil
 	}
-	return e.restoreSnapshot(ids[len(ids)-1])
+	h, err := e.verifySnapshot(newestSnapshot(ids))
+	if err != nil {
+		return err
+	}
+	return e.restoreSnapshot(h)
 }
 
 // Core returns the engine's core. The caller may only read from it.
@@ -308,7 +312,7 @@ func (e *Engine) installSnapshot(id kraft.SnapshotID) error {
 		return err
 	}
 	e.core.Step(e.now, kraft.SnapshotInstalled{ID: id, Control: h.controls()})
-	return e.restoreSnapshot(id)
+	return e.restoreSnapshot(h)
 }
 
 // readReplyData reads the part of the log or of a snapshot that a reply must carry.

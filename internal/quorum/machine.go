@@ -40,7 +40,8 @@ type Machine interface {
 	Snapshot() func(yield func(record []byte) bool)
 }
 
-// AsyncMachine is a Machine that queues batches and applies them on a goroutine of its own.
+// AsyncMachine is a Machine that queues batches and applies them on a goroutine of its own. It may read
+// a Snapshot after Restore has returned, and must check its Err and close it.
 type AsyncMachine interface {
 	Machine
 	// Backlogged reports that the queue is full. Committed batches then wait in the log while replication and
@@ -65,7 +66,12 @@ type Snapshot struct {
 	Time    int64 // The append time of the last batch that it contains, in Unix ms.
 	Records iter.Seq[[]byte]
 	Err     error // It is set if Records ended early. The quorum then stops.
+
+	file SnapshotFile
 }
+
+// Close releases the snapshot's file. Only an AsyncMachine calls it.
+func (s *Snapshot) Close() { s.file.Close() }
 
 // Writer is the Machine's access to the log. It is valid only during the call to which it was passed.
 type Writer interface {

@@ -25,6 +25,7 @@ type Status struct {
 	Voters        int
 	LogStart      int64
 	LogEnd        int64
+	LastEpoch     int32 // The epoch of the record before LogEnd.
 	HighWatermark int64 // -1 if unknown
 	Applied       int64 // The Machine has every record below this offset.
 	Snapshot      int64 // The end offset of the newest snapshot, or 0 if there is none.
@@ -49,6 +50,7 @@ func (q *Quorum) publishStatus() {
 		LogStart: int64(s.Log.Start), LogEnd: int64(s.Log.End), HighWatermark: int64(s.HighWatermark),
 		Applied: int64(q.engine.Applied()), KRaftVersion: s.Version, Voters: len(q.engine.Core().Voters()),
 		Snapshot: int64(newestSnapshot(s.Log.Snapshots).Offset), AddressPending: q.engine.Core().AddressPending(),
+		LastEpoch: int32(s.Log.LastEpoch()),
 	}
 	status.Displaced = s.Observer && slices.ContainsFunc(q.engine.Core().Voters(),
 		func(v kraft.Voter) bool { return NodeID(v.ID) == q.cfg.NodeID })

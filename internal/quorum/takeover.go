@@ -3,6 +3,7 @@ package quorum
 import (
 	"errors"
 	"fmt"
+	"math"
 	"time"
 
 	"github.com/kalda/kalda/internal/core/kraft"
@@ -18,6 +19,23 @@ func AppendTakeover(cfg Config, end kraft.Offset, t *kraft.Takeover) error {
 		}
 		batches, election := t.Plan(end, time.Now())
 		return errors.Join(s.Append(batches), s.SaveElection(election), s.Sync())
+	})
+}
+
+// MakeSoleVoter makes v the only voter of the dynamic quorum whose log is in cfg.Dir. No node may be using
+// that log. The change is a single batch, so a crash leaves either the old voters or the new one.
+func MakeSoleVoter(cfg Config, v kraft.Voter) error {
+	return withOfflineStore(cfg, func(s *diskStore, disk kraft.DiskState) error {
+		if disk.Log.End == 0 {
+			return fmt.Errorf("the log in %s is empty", s.dir)
+		}
+		epoch := max(disk.Election.Epoch, disk.Log.LastEpoch())
+		if epoch > math.MaxInt32-2*kraft.RebuildEpochGap {
+			return fmt.Errorf("epoch %d of the log in %s is too high to be raised", epoch, s.dir)
+		}
+		t := kraft.Takeover{Voter: v, Epoch: epoch + kraft.RebuildEpochGap, Dynamic: true}
+		batches, _ := t.Plan(disk.Log.End, time.Now()) // A start takes the epoch from the log.
+		return errors.Join(s.Append(batches), s.Sync())
 	})
 }
 

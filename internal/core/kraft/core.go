@@ -91,7 +91,7 @@ func New(cfg Config, disk DiskState, now time.Time) (*Core, error) {
 // enterInitialState chooses the state after a start from the stored election state.
 func (c *Core) enterInitialState(e Election) {
 	c.epoch, c.leader, c.votedFor = e.Epoch, e.Leader, e.Voted
-	if last := c.log.lastEpoch(); last > c.epoch {
+	if last := c.log.LastEpoch(); last > c.epoch {
 		c.epoch, c.leader, c.votedFor = last, NoID, Key{ID: NoID}
 	}
 	c.role = Unattached

@@ -9,8 +9,8 @@ type Log struct {
 	Snapshots  []SnapshotID // In ascending order, without the bootstrap snapshot 0-0.
 }
 
-// lastEpoch returns the epoch of the last record. For an empty log it is that of the latest snapshot, or 0.
-func (l *Log) lastEpoch() Epoch {
+// LastEpoch returns the epoch of the last record. For an empty log it is that of the latest snapshot, or 0.
+func (l *Log) LastEpoch() Epoch {
 	if n := len(l.Epochs); n > 0 {
 		return l.Epochs[n-1].Epoch
 	}
@@ -43,7 +43,7 @@ func (l *Log) endOfEpoch(e Epoch) EpochEnd {
 	})
 	switch {
 	case i == len(l.Epochs):
-		return EpochEnd{l.lastEpoch(), l.End}
+		return EpochEnd{l.LastEpoch(), l.End}
 	case i == 0:
 		return EpochEnd{e, l.Epochs[0].Start}
 	}

@@ -149,7 +149,7 @@ func (c *Core) mayFetch() bool {
 
 func (c *Core) sendFetch(to ID, at Endpoint) {
 	sent := c.send(to, at, &FetchRequest{
-		From: c.cfg.Self, Epoch: c.epoch, Offset: c.log.End, LastEpoch: c.log.lastEpoch(), HighWatermark: c.hw,
+		From: c.cfg.Self, Epoch: c.epoch, Offset: c.log.End, LastEpoch: c.log.LastEpoch(), HighWatermark: c.hw,
 		MaxWait: c.cfg.FetchWait, MaxBytes: c.cfg.FetchMaxBytes,
 	})
 	if sent {

@@ -56,7 +56,7 @@ func (c *Core) truncateDiverged(end EpochEnd) {
 func (c *Core) appendFetched(p *peer, r *FetchResponse) {
 	for i := range r.Batches {
 		b := &r.Batches[i]
-		if b.Base != c.log.End || b.Last < b.Base || b.Epoch > c.epoch || b.Epoch < c.log.lastEpoch() {
+		if b.Base != c.log.End || b.Last < b.Base || b.Epoch > c.epoch || b.Epoch < c.log.LastEpoch() {
 			r.HasInvalidData = true
 			break
 		}

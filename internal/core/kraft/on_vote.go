@@ -53,7 +53,7 @@ func (c *Core) checkVote(r *VoteRequest) kerr.Code {
 }
 
 func (c *Core) canGrantVote(r *VoteRequest) bool {
-	last := c.log.lastEpoch()
+	last := c.log.LastEpoch()
 	logUpToDate := r.LastEpoch > last || r.LastEpoch == last && r.End >= c.log.End
 	switch {
 	case c.role == Leader:
@@ -76,7 +76,7 @@ func (c *Core) requestVotes(preVote bool) {
 			continue
 		}
 		c.sendToVoter(v, &VoteRequest{
-			Candidate: c.cfg.Self, Voter: v.ReplicaKey, Epoch: c.epoch, LastEpoch: c.log.lastEpoch(),
+			Candidate: c.cfg.Self, Voter: v.ReplicaKey, Epoch: c.epoch, LastEpoch: c.log.LastEpoch(),
 			End: c.log.End, PreVote: preVote,
 		})
 	}

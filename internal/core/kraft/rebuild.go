@@ -60,7 +60,7 @@ func (t *Takeover) Plan(end Offset, now time.Time) ([]Batch, Election) {
 
 // predatesRebuild reports whether the quorum was rebuilt after the last record of this node's log.
 func (c *Core) predatesRebuild() bool {
-	return c.log.End > 0 && c.epoch-c.log.lastEpoch() >= RebuildEpochGap/2
+	return c.log.End > 0 && c.epoch-c.log.LastEpoch() >= RebuildEpochGap/2
 }
 
 // stopIfRebuildLostRecords is called before the log is truncated to the offset to. If the quorum was rebuilt,

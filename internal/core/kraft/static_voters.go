@@ -57,11 +57,11 @@ func (c *Core) excludedByLeadersVoterList() bool {
 // differs from its leader's.
 func (c *Core) warnIfStaticVotersDiffer() {
 	leaderVoters := c.voterHistory.lastLeaderChangeVoters()
-	if c.staticVotersComparedEpoch == c.log.lastEpoch() || !c.isStaticVoter() || !c.reachedFirstHW() ||
+	if c.staticVotersComparedEpoch == c.log.LastEpoch() || !c.isStaticVoter() || !c.reachedFirstHW() ||
 		len(leaderVoters) == 0 {
 		return
 	}
-	c.staticVotersComparedEpoch = c.log.lastEpoch()
+	c.staticVotersComparedEpoch = c.log.LastEpoch()
 	own := c.voterIDs()
 	if slices.Sort(own); !slices.Equal(own, leaderVoters) {
 		c.warn("controller.quorum.voters lists the nodes %v here, but %v on leader %d; records are committed by a majority of the leader's list, and this node does not adopt that list, so set the same list on all nodes", own, leaderVoters, c.leader)
