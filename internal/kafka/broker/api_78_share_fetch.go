@@ -262,6 +262,7 @@ func (f *shareFetch) serve(r *wire.Request) {
 		}
 		f.read()
 	}
+	f.endTurn()
 	f.acquire()
 	f.wakeNextMembers()
 	f.recordMetrics(r.Received)
@@ -394,6 +395,16 @@ func (f *shareFetch) resume(r *wire.Request) {
 		f.wakeNextMembers()
 	} else {
 		f.serve(r)
+	}
+}
+
+// endTurn lets the session's next fetch begin with another partition.
+func (f *shareFetch) endTurn() {
+	for _, p := range f.partitions {
+		if p.slice.Len() > 0 {
+			f.b.sharePartitions.EndTurn(f.session, p.id)
+			return
+		}
 	}
 }
 

@@ -94,8 +94,7 @@ func (c *Cache) ContinueSession(m Member, epoch int32) (*Session, kerr.Code) {
 	return s, kerr.None
 }
 
-// UpdateSession adds and forgets partitions and returns those to fetch. The order rotates with each request,
-// so that none starves.
+// UpdateSession adds and forgets partitions and returns those to fetch, in the order of their turns.
 func (c *Cache) UpdateSession(s *Session, add, forget []ID) []ID {
 	c.mu.Lock()
 	defer c.mu.Unlock()
@@ -106,11 +105,18 @@ func (c *Cache) UpdateSession(s *Session, add, forget []ID) []ID {
 		}
 	}
 	s.fetched = slices.DeleteFunc(s.fetched, func(id ID) bool { return !s.known[id] })
-	if len(s.fetched) == 0 {
-		return nil
+	return slices.Clone(s.fetched)
+}
+
+// EndTurn moves a partition to the end of a session's order. A fetch calls it for the first partition in
+// which it found records, the only one that could use the request's whole limits. A partition with a backlog
+// thus advances with every fetch until it is first, whatever other requests the member sends in between.
+func (c *Cache) EndTurn(s *Session, id ID) {
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	if i := slices.Index(s.fetched, id); i >= 0 {
+		s.fetched = append(slices.Delete(s.fetched, i, i+1), id)
 	}
-	first := int(s.epoch-1) % len(s.fetched)
-	return slices.Concat(s.fetched[first:], s.fetched[:first])
 }
 
 // EndSession ends a session and releases the records that its member holds.
