@@ -409,8 +409,14 @@ func (*Commit) Reject(c kerr.Code) Output {
 	return &PartitionCodes{Code: c}
 }
 
-// Reject implements Input.
-func (*Fetch) Reject(c kerr.Code) Output { return &Fetched{Code: c} }
+// Reject implements Input. Like Apache Kafka, it avoids COORDINATOR_NOT_AVAILABLE, on which Java consumers
+// before 3.9 throw.
+func (*Fetch) Reject(c kerr.Code) Output {
+	if c == kerr.CoordinatorNotAvailable {
+		c = kerr.NotCoordinator
+	}
+	return &Fetched{Code: c}
+}
 
 // Reject implements Input.
 func (*DeleteOffsets) Reject(c kerr.Code) Output { return &PartitionCodes{Code: mapMessageTooLarge(c)} }

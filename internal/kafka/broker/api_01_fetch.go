@@ -24,7 +24,6 @@ type fetch struct {
 	version       int16
 	replicaID     int32  // a follower's node id, negative for consumers
 	brokerEpoch   int64  // sent by followers
-	connID        int64  // wire.Conn.ID
 	rack          string // sent by consumers (KIP-392)
 	access        fetchAccess
 	maxWait       int32
@@ -132,7 +131,7 @@ func newFetch() *fetch {
 
 func (b *Broker) serveFetch(r *wire.Request) {
 	q := newFetch()
-	q.b, q.version, q.connID = b, r.Version, r.Conn.ID
+	q.b, q.version = b, r.Version
 	if err := q.decode(r.Body); err != nil {
 		r.Close("cannot decode the Fetch request: " + err.Error())
 		q.free()
@@ -233,7 +232,7 @@ func (q *fetch) changedSinceRead(f *fetchPartition) bool {
 		return f.hosted.RemoteChangeCount() != f.result.remoteChangeCount || f.hosted.Role() != f.role
 	}
 	return q.readBound(f) != f.bound || f.hosted.Role() != f.role || f.hosted.LogStart() != f.result.logStart ||
-		q.b.env.FollowerReads && f.hosted.HW() != f.result.hw || q.owesLeadershipConfirmation(f)
+		q.b.env.FollowerReads && f.hosted.HW() != f.result.hw
 }
 
 func (q *fetch) unpark() {
@@ -292,7 +291,7 @@ func (q *fetch) read() {
 			bytesLeft = 0
 		}
 		q.replyNow = q.replyNow || f.result.code != kerr.None && !f.result.awaitsRemote || f.result.diverging ||
-			f.result.preferredReplica >= 0 || q.hasNewOffsetsForFollower(f) || q.owesLeadershipConfirmation(f)
+			f.result.preferredReplica >= 0 || q.hasNewOffsetsForFollower(f)
 	}
 	q.isReread = true
 	q.wakeups.Resume()

@@ -15,7 +15,7 @@ func (q *fetch) updateFollowerState(f *fetchPartition) kerr.Code {
 	f.positionRecordedIn = f.role
 	id := meta.NodeID(q.replicaID)
 	code := f.hosted.UpdateFollowerState(f.role.LeaderEpoch, replica.FollowerFetch{
-		Replica: id, BrokerEpoch: q.brokerEpoch, Connection: q.connID,
+		Replica: id, BrokerEpoch: q.brokerEpoch,
 		LogStart: f.logStart, LogEnd: f.offset, NoSpace: f.followerDiskFull, ExpiredLocally: f.expiredLocally,
 	}, &q.wakeups)
 	f.commitWaits = f.hosted.LeaderThrottled() && !f.role.InISR(id) && f.hosted.CommitWaitsFor(id)
@@ -36,12 +36,6 @@ func (q *fetch) hasNewOffsetsForFollower(f *fetchPartition) bool {
 // followerLacksLogStart reports whether a follower's log start is behind the leader's.
 func (q *fetch) followerLacksLogStart(f *fetchPartition) bool {
 	return q.replicaID >= 0 && f.logStart >= 0 && f.logStart < f.result.logStart
-}
-
-// owesLeadershipConfirmation reports whether Partition.ConfirmLeadership waits for another fetch from this
-// follower. The current fetch is then answered at once, so that the follower sends the next.
-func (q *fetch) owesLeadershipConfirmation(f *fetchPartition) bool {
-	return q.replicaID >= 0 && f.hosted.OwesConfirmation(meta.NodeID(q.replicaID))
 }
 
 // isFollowerThrottled reports whether a follower outside the ISR has to wait for the replication quota. A

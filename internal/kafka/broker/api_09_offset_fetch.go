@@ -2,11 +2,9 @@ package broker
 
 import (
 	"slices"
-	"time"
 
 	"github.com/twmb/franz-go/pkg/kmsg"
 
-	"github.com/kalda/kalda/internal/config/setting"
 	"github.com/kalda/kalda/internal/core/acl"
 	"github.com/kalda/kalda/internal/core/group"
 	"github.com/kalda/kalda/internal/core/meta"
@@ -58,18 +56,23 @@ func singleGroupRequest(req *kmsg.OffsetFetchRequest) kmsg.OffsetFetchRequestGro
 
 // fillSingleGroupResponse converts a group entry of later versions to a response before version 8. Before
 // version 2 a response has no top-level error, so the group's error is repeated for every partition.
+//
+// Unlike Apache Kafka, later versions repeat the two errors that ask for a retry. aiokafka reads only the
+// partitions. It takes a missing one to have no committed offset, and skips to the end of the log.
 func fillSingleGroupResponse(
 	resp *kmsg.OffsetFetchResponse, g *kmsg.OffsetFetchRequestGroup, out *kmsg.OffsetFetchResponseGroup,
 	version int16,
 ) {
 	resp.ErrorCode = out.ErrorCode
 	topics := out.Topics
-	if out.ErrorCode != 0 && version < 2 {
+	code := kerr.Code(out.ErrorCode)
+	asksForRetry := code == kerr.CoordinatorLoadInProgress || code == kerr.NotCoordinator
+	if asksForRetry || code != kerr.None && version < 2 {
 		topics = nil
 		for _, t := range g.Topics {
 			x := kmsg.OffsetFetchResponseGroupTopic{Topic: t.Topic}
 			for _, p := range t.Partitions {
-				x.Partitions = append(x.Partitions, resultWithoutOffset(p, kerr.Code(out.ErrorCode)))
+				x.Partitions = append(x.Partitions, resultWithoutOffset(p, code))
 			}
 			topics = append(topics, x)
 		}
@@ -122,7 +125,7 @@ func (b *Broker) fetchOffsets(
 			in.Partitions = append(in.Partitions, group.TopicPartition{Topic: name, Partition: p})
 		}
 	}
-	b.readOffsets(in, func(out *group.Fetched) {
+	submitToGroup(b, g.Group, in, func(out *group.Fetched) {
 		if out.HasOmittedOffsets && b.host.LagsBehindElection(img, offsetsTopic) {
 			// An offset was left out because its topic is not in img. But img may be older than this coordinator's
 			// election, so the topic may be new rather than deleted. This error makes the client retry.
@@ -138,34 +141,6 @@ func (b *Broker) fetchOffsets(
 			x.Topics = append(x.Topics, failedTopics...)
 		}
 		reply(x)
-	})
-}
-
-// readOffsets asks the group coordinator for committed offsets. It first confirms with the in-sync followers
-// that this broker still leads the group's partition of __consumer_offsets, because a consumer that resumed
-// from a deposed coordinator's offsets would process records twice. A request for all offsets of a group
-// without RequireStable, as monitoring tools send it, skips the confirmation, and so is answered even while a
-// follower does not fetch.
-func (b *Broker) readOffsets(in *group.Fetch, reply func(*group.Fetched)) {
-	var p *Partition
-	if index, ok := b.groupPartition(in.Group); ok {
-		p = b.Partition(offsetsTopic, index)
-	}
-	if p == nil || len(p.Role().Replicas) == 1 || in.All && !in.RequireStable {
-		submitToGroup(b, in.Group, in, reply)
-		return
-	}
-	reject := func(code kerr.Code) { reply(in.Reject(code).(*group.Fetched)) }
-	limit := b.cfg.Node.Duration(setting.OffsetsCommitTimeoutMs)
-	timeout := time.AfterFunc(limit, func() { reject(kerr.CoordinatorNotAvailable) })
-	p.ConfirmLeadership(func(code kerr.Code) {
-		switch {
-		case !timeout.Stop(): // The timer has already sent the reply.
-		case code == kerr.None:
-			submitToGroup(b, in.Group, in, reply)
-		default:
-			reject(kerr.NotCoordinator)
-		}
 	})
 }
 

@@ -117,7 +117,7 @@ func TestAFailedSharedBatchIsRetriableForAll(t *testing.T) {
 		g, log := newGroups(t, Config{Linger: time.Millisecond}), &memLog{}
 		g.Lead(0, 0, log)
 		log.failAppends(kerr.MessageTooLarge)
-		got := submitTogether(g, commitRequest("a", 1), fetchRequest("a"), commitRequest("b", 1), &group.EndTxn{ProducerID: 1})
+		got := submitTogether(g, commitRequest("a", 1), &group.Heartbeat{Group: "a"}, commitRequest("b", 1), &group.EndTxn{ProducerID: 1})
 		if !slices.Equal(got, slices.Repeat([]kerr.Code{kerr.CoordinatorNotAvailable}, 4)) {
 			t.Errorf("codes %v", got)
 		}

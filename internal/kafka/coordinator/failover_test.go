@@ -89,7 +89,7 @@ func TestDamageIsSkippedOnlyWithoutAnotherReplica(t *testing.T) {
 		log.batches[1][70] ^= 1
 		log.replicated.Store(true)
 		g.Lead(0, 2, log)
-		if got := ask[*group.Fetched](t, g, 0, fetchRequest("g")); got.Code != kerr.CoordinatorNotAvailable {
+		if got := ask[*group.Fetched](t, g, 0, fetchRequest("g")); got.Code != kerr.NotCoordinator {
 			t.Fatalf("served %+v although another replica has the newer commit", got)
 		}
 		log.replicated.Store(false)

@@ -22,11 +22,10 @@ type call[In Input[Out], Out any] struct {
 // commitWait holds actions (the functions of Effects.AfterCommit) and replies that wait until all offsets
 // below endOffset are committed. The replies time out at the deadline, whereas the actions keep waiting.
 type commitWait[Out any] struct {
-	endOffset        batch.Offset
-	committedAtStart batch.Offset // shard.committedEnd when the wait began
-	deadline         time.Time
-	afterCommit      []func()
-	replies          []Reply[Out]
+	endOffset   batch.Offset
+	deadline    time.Time
+	afterCommit []func()
+	replies     []Reply[Out]
 }
 
 // shardState is the state of a shard. A shard begins as loading, and becomes active when its log has been
@@ -82,7 +81,8 @@ type shard[In Input[Out], Out any] struct {
 	appendedEnd  batch.Offset      // the offset after the last record that was loaded or appended
 	commitWaits  []commitWait[Out] // ordered by deadline
 
-	inheritedEnd batch.Offset    // see Log.InheritedEnd
+	inheritedEnd batch.Offset // see Log.InheritedEnd
+	progress     commitProgress
 	stall        *stall[In, Out] // nil unless commits have stopped; see stall.go
 
 	timer         Timer
@@ -218,14 +218,14 @@ func (s *shard[In, Out]) runIteration(calls []call[In, Out]) {
 	}
 	if s.core != nil {
 		for i := range calls {
-			if s.divertRead(calls[i]) || s.refuseWhileStalled(calls[i]) {
+			if s.divertRead(calls[i]) || s.refuseWhileStalled(now, calls[i]) {
 				continue
 			}
 			// Due timers run first and as a step of their own, because the request's records may go into a
 			// transactional batch, which must not include the timers' records.
 			s.runDueTimers(now)
 			isDeletion := s.isTopicDeletion(calls[i].request)
-			if isDeletion || s.isListOrDescribe(calls[i].request) {
+			if isDeletion || s.isRead(calls[i].request) {
 				// Append the open batch first. If the log refused it later, the rollback would fail this read too, or
 				// would restore offsets that this topic deletion did not see and so did not delete.
 				s.flushAll(now)
@@ -307,8 +307,11 @@ func (s *shard[In, Out]) completeAfterCommit(now time.Time, afterCommit []func()
 		s.completeWait(afterCommit, replies)
 		return
 	}
+	if len(s.commitWaits) == 0 && s.stall == nil {
+		s.progress = commitProgress{committed, now}
+	}
 	s.commitWaits = append(s.commitWaits,
-		commitWait[Out]{s.appendedEnd, committed, now.Add(s.rt.cfg.WriteTimeout), afterCommit, replies})
+		commitWait[Out]{s.appendedEnd, now.Add(s.rt.cfg.WriteTimeout), afterCommit, replies})
 }
 
 // completeWait runs the actions and delivers the replies that waited for a commit. The actions run first, so
@@ -329,7 +332,8 @@ func (s *shard[In, Out]) completeWait(afterCommit []func(), replies []Reply[Out]
 func (s *shard[In, Out]) resolveCommitWaits(now time.Time) {
 	code := kerr.Code(s.commitError.Load())
 	committed := batch.Offset(s.committedEnd.Load())
-	if s.stall != nil && (s.stall.committedEnd != committed || code != kerr.None) {
+	if committed != s.progress.committedEnd || code != kerr.None {
+		s.progress = commitProgress{committed, now}
 		s.endStall()
 	}
 	kept := s.commitWaits[:0]
@@ -343,12 +347,9 @@ func (s *shard[In, Out]) resolveCommitWaits(now time.Time) {
 			s.reject(wait.replies, clientError(code))
 			continue
 		case len(wait.replies) > 0 && !now.Before(wait.deadline):
-			if wait.committedAtStart == committed {
-				s.beginStall(now, committed)
-			}
 			if reads := s.timeOutReplies(wait.replies); len(reads) > 0 {
 				extended = append(extended,
-					commitWait[Out]{wait.endOffset, committed, now.Add(s.rt.cfg.WriteTimeout), nil, reads})
+					commitWait[Out]{wait.endOffset, now.Add(s.rt.cfg.WriteTimeout), nil, reads})
 			}
 			wait.replies = nil
 		}
@@ -359,6 +360,7 @@ func (s *shard[In, Out]) resolveCommitWaits(now time.Time) {
 	clear(s.commitWaits[len(kept):])
 	kept = append(kept, extended...) // Deadlines stay in order.
 	s.commitWaits = kept
+	s.beginStallIfDue(now)
 }
 
 // timeOutReplies rejects replies that have waited too long for a commit, except for some replies to reads,
@@ -421,7 +423,7 @@ func (s *shard[In, Out]) armTimer(now time.Time) {
 	if s.core != nil {
 		at = s.core.Deadline()
 	}
-	for _, t := range []time.Time{s.replyDeadline(), s.lingerDeadline()} {
+	for _, t := range []time.Time{s.replyDeadline(), s.lingerDeadline(), s.stallDeadline()} {
 		if !t.IsZero() && (at.IsZero() || t.Before(at)) {
 			at = t
 		}

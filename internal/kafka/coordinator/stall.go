@@ -17,6 +17,16 @@ import (
 // the last commit. Setting a read aside for that core is called diverting the read. The read core is loaded
 // when the first read needs it, and dropped with the next commit.
 
+// stallDelay is how long replies wait without any commit before a stall begins. It is far above the usual
+// time for a commit, because a read core costs a replay of the log, and far below the timeouts of clients.
+const stallDelay = 500 * time.Millisecond
+
+// commitProgress says since when a shard has been waiting for a commit beyond committedEnd.
+type commitProgress struct {
+	committedEnd batch.Offset
+	since        time.Time
+}
+
 // requestKind says how a stalled shard treats a request.
 type requestKind int8
 
@@ -32,9 +42,9 @@ const (
 	// topicDeletion is a write that also takes effect in the read core, without waiting for its tombstones to be
 	// committed.
 	topicDeletion
-	// multiShardWrite is a write that a stalled shard refuses at once. A broker sends it in one request together
-	// with writes for other shards, and has only one such request in flight. If the write waited for the stalled
-	// shard, it would delay the writes for the other shards too.
+	// multiShardWrite is a write that a shard refuses at once if nothing has been committed for WriteTimeout. A
+	// broker sends it in one request together with writes for other shards, and has only one such request in
+	// flight. If the write waited for the stalled shard, it would delay the writes for the other shards too.
 	multiShardWrite
 )
 
@@ -115,27 +125,24 @@ func (s *shard[In, Out]) isTopicDeletion(in In) bool {
 }
 
 // isRead reports whether a request is a committedRead or a listOrDescribeRead. Apache Kafka answers such
-// requests from committed state however slow commits are, so slow commits must not make them time out.
+// requests from committed state, so neither slow commits nor the failed write of another request may fail
+// them.
 func (s *shard[In, Out]) isRead(in In) bool {
-	return s.isListOrDescribe(in) || s.rt.classify != nil && s.rt.classify(in) == committedRead
+	if s.rt.classify == nil {
+		return false
+	}
+	kind := s.rt.classify(in)
+	return kind == committedRead || kind == listOrDescribeRead
 }
 
-// isListOrDescribe reports whether a request is a listOrDescribeRead. A failed write of another request must
-// not make such a read fail, because Apache Kafka's admin client does not retry ListTransactions after
-// COORDINATOR_NOT_AVAILABLE.
-func (s *shard[In, Out]) isListOrDescribe(in In) bool {
-	return s.rt.classify != nil && s.rt.classify(in) == listOrDescribeRead
-}
-
-// stall is a period in which the shard's committed offset has not moved for at least WriteTimeout.
+// stall is a period in which the shard's committed offset has not moved for at least stallDelay.
 type stall[In Input[Out], Out any] struct {
-	committedEnd batch.Offset // the offset at which commits have stopped
-	// readEnd is the high watermark when the stall began. It can be above committedEnd, if Log.NotifyOnCommit
-	// had not yet reported the last commit to the shard.
+	// readEnd is the high watermark when the stall began. It can be above shard.committedEnd, if
+	// Log.NotifyOnCommit had not yet reported the last commit to the shard.
 	readEnd         batch.Offset
 	since           time.Time
 	divertedReads   []call[In, Out] // reads that wait for readCore to load, at most Config.QueueSize
-	hasOverdueReads bool            // timed-out reads in shard.commitWaits wait for readCore too
+	hasOverdueReads bool            // reads in shard.commitWaits wait for readCore too
 
 	cancelLoad   context.CancelFunc // ends the load; nil until it starts
 	loadFinished chan struct{}      // closed when the load has finished
@@ -144,13 +151,30 @@ type stall[In Input[Out], Out any] struct {
 	deletionsApplied bool // readCore has been stepped with shard.topicDeletions
 }
 
-// beginStall is called when a reply times out and nothing was committed while it waited.
-func (s *shard[In, Out]) beginStall(now time.Time, committed batch.Offset) {
-	if s.stall == nil {
-		readEnd := max(committed, min(s.log.HW(), s.appendedEnd))
-		s.stall = &stall[In, Out]{
-			committedEnd: committed, readEnd: readEnd, since: now,
-			loadFinished: make(chan struct{}),
+// stallDeadline returns when a stall begins unless something is committed first, or zero if none is ahead.
+func (s *shard[In, Out]) stallDeadline() time.Time {
+	if s.stall != nil || len(s.commitWaits) == 0 {
+		return time.Time{}
+	}
+	return s.progress.since.Add(min(stallDelay, s.rt.cfg.WriteTimeout/2))
+}
+
+// beginStallIfDue begins a stall at its deadline, and starts loading the read core if a read is waiting.
+func (s *shard[In, Out]) beginStallIfDue(now time.Time) {
+	deadline := s.stallDeadline()
+	if deadline.IsZero() || now.Before(deadline) {
+		return
+	}
+	s.stall = &stall[In, Out]{
+		readEnd:      max(s.progress.committedEnd, min(s.log.HW(), s.appendedEnd)),
+		since:        now,
+		loadFinished: make(chan struct{}),
+	}
+	for _, c := range s.unanswered {
+		if s.mayDivert(c.request) {
+			s.stall.hasOverdueReads = true
+			s.startLoadingReadCore()
+			return
 		}
 	}
 }
@@ -169,10 +193,13 @@ func (s *shard[In, Out]) endStall() {
 	}
 }
 
-// refuseWhileStalled rejects a multiShardWrite during a stall, and reports whether it did.
-func (s *shard[In, Out]) refuseWhileStalled(c call[In, Out]) bool {
-	if s.stall == nil || s.rt.classify == nil || s.rt.classify(c.request) != multiShardWrite ||
-		s.stall.committedEnd != batch.Offset(s.committedEnd.Load()) {
+// refuseWhileStalled rejects a multiShardWrite during a long stall, and reports whether it did.
+func (s *shard[In, Out]) refuseWhileStalled(now time.Time, c call[In, Out]) bool {
+	if s.stall == nil || s.rt.classify == nil || s.rt.classify(c.request) != multiShardWrite {
+		return false
+	}
+	hasJustCommitted := s.progress.committedEnd != batch.Offset(s.committedEnd.Load())
+	if hasJustCommitted || now.Sub(s.progress.since) < s.rt.cfg.WriteTimeout {
 		return false
 	}
 	c.done(c.request.Reject(kerr.CoordinatorNotAvailable))

@@ -48,7 +48,7 @@ func TestStalledShardReadsItsLastCommit(t *testing.T) {
 		}
 		stable := fetchRequest("a")
 		stable.RequireStable = true
-		if got := ask[*group.Fetched](t, g, 0, stable); got.Code != kerr.CoordinatorNotAvailable {
+		if got := ask[*group.Fetched](t, g, 0, stable); got.Code != kerr.NotCoordinator {
 			t.Errorf("stable offsets: %+v", got)
 		}
 		log.releaseCommits(kerr.None)
@@ -65,7 +65,7 @@ func TestStalledNewLeaderListsGroupsButServesNoOffsets(t *testing.T) {
 		if names := listedGroups(t, g); len(names) != 2 {
 			t.Errorf("groups %v", names)
 		}
-		if got := ask[*group.Fetched](t, g, 0, fetchRequest("a")); got.Code != kerr.CoordinatorNotAvailable {
+		if got := ask[*group.Fetched](t, g, 0, fetchRequest("a")); got.Code != kerr.NotCoordinator {
 			t.Errorf("offsets: %+v", got)
 		}
 	})
@@ -117,19 +117,24 @@ func TestAListingDoesNotTimeOutWhileCommitsAreSlow(t *testing.T) {
 	for commits := 1; commits <= 3; commits++ {
 		synctest.Test(t, func(t *testing.T) {
 			x, _ := newTransactions(t)
-			log := &memLog{holdCommits: true}
+			log := &memLog{}
 			x.Lead(0, 1, log)
+			beginTxn(t, x)
+			log.holdCommits = true
 			for _, id := range []string{"a", "b", "c"} {
 				x.Submit(0, &txn.Init{ID: id, Timeout: time.Minute, ProducerID: -1, Epoch: -1}, func(txn.Output) {})
 				synctest.Wait()
 			}
+			log.readGate = make(chan struct{}) // No read core is loaded between two commits.
 			listing := make(chan txn.Output, 1)
 			x.Submit(0, &txn.List{LongerThan: -1}, func(out txn.Output) { listing <- out })
 			for _, committed := range log.waiting[:commits] {
 				time.Sleep(x.cfg.WriteTimeout * 4 / 5)
 				committed(kerr.None)
 			}
-			if got := (<-listing).(*txn.ListReply); len(got.IDs) != commits {
+			synctest.Wait()
+			close(log.readGate)
+			if got := (<-listing).(*txn.ListReply); len(got.IDs) != 1+commits {
 				t.Errorf("%+v after %d commits", got, commits)
 			}
 		})
@@ -245,6 +250,31 @@ func TestAStalledShardKeepsItsLatestDeletions(t *testing.T) {
 		}
 		if !slices.Equal(kept, []string{"2", "3", "4"}) {
 			t.Errorf("kept the deletions of %v", kept)
+		}
+	})
+}
+
+func TestAnOffsetFetchDoesNotFailWithARefusedWrite(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		g := newGroups(t, Config{Linger: time.Second})
+		log := &memLog{}
+		g.Lead(0, 0, log)
+		ask[*group.PartitionCodes](t, g, 0, commitRequest("a", 1))
+		log.failAppends(kerr.NotEnoughReplicas)
+		g.Submit(0, commitRequest("a", 2), func(group.Output) {})
+		if at := fetchOffsets(t, g, "a"); !slices.Equal(at, []int64{1}) {
+			t.Errorf("offsets %v, want the committed 1", at)
+		}
+	})
+}
+
+func TestAReadDoesNotWaitForTheWriteTimeout(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		g := newGroups(t, Config{})
+		stalledLog(t, g)
+		at := fetchOffsets(t, g, "a")
+		if timeouts := g.Metrics.WriteTimeouts.Load(); timeouts > 0 || !slices.Equal(at, []int64{1}) {
+			t.Errorf("offsets %v after %d timeouts", at, timeouts)
 		}
 	})
 }

@@ -190,35 +190,3 @@ func TestFirstBrokerOfAClusterCreatesNoInternalTopic(t *testing.T) {
 		c.AwaitPartition(offsetsTopic, 0, func(p Partition) bool { return len(p.Replicas) == 3 })
 	})
 }
-
-// A client can be sent back to a coordinator that has not yet learned of its successor.
-func TestDeposedCoordinatorServesNoOldOffsets(t *testing.T) {
-	Run(t, coordinatorCluster, func(t *testing.T, c *Cluster) {
-		placeCoordinators(c)
-		commitOffset(c, "", -1, 7)
-		deposed := c.Node(2)
-		fetch := func() *kmsg.OffsetFetchResponseGroup {
-			req := &kmsg.OffsetFetchRequest{Groups: []kmsg.OffsetFetchRequestGroup{{
-				Group: "g", MemberEpoch: -1,
-				Topics: []kmsg.OffsetFetchRequestGroupTopic{{TopicID: idOfTopic(t, deposed, "t"), Partitions: []int32{0}}},
-			}}}
-			resp, err := req.RequestWith(t.Context(), deposed)
-			c.must(err)
-			return &resp.Groups[0]
-		}
-		for _, idle := range []time.Duration{0, 10 * time.Millisecond, time.Minute} {
-			time.Sleep(idle)
-			start := time.Now() // on the virtual clock
-			if g := fetch(); g.ErrorCode != 0 || time.Since(start) > 100*time.Millisecond {
-				t.Fatalf("after %v of silence, the coordinator took %v for %+v", idle, time.Since(start), g)
-			}
-		}
-		c.Isolate(deposed)
-		c.AwaitISR(offsetsTopic, 0, 3, 4)
-		commitOffset(c, "", -1, 8)
-		if g := fetch(); g.ErrorCode != kerr.CoordinatorNotAvailable.Code {
-			t.Errorf("the deposed coordinator answered %+v", g)
-		}
-		wantCommitted(t, c, 8)
-	})
-}

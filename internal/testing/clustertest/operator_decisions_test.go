@@ -135,16 +135,3 @@ func TestFirstGroupDuringARollingRestart(t *testing.T) {
 		awaitInternalTopics(c, "2", 2, 3)
 	})
 }
-
-// The follower keeps its session and is at the log end, so only the confirmations that it owes remove it.
-func TestOffsetFetchOutlastsASilentFollower(t *testing.T) {
-	Run(t, coordinatorCluster, func(t *testing.T, c *Cluster) {
-		placeCoordinators(c)
-		commitOffset(c, "", -1, 7)
-		time.Sleep(time.Second)
-		c.Net.Partition(c.Node(2).Host, c.Node(3).Host)
-		wantCommitted(t, c, 7)
-		c.Net.Heal()
-		c.AwaitISR(offsetsTopic, 0, 2, 3, 4)
-	})
-}

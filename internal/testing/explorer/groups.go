@@ -40,6 +40,7 @@ func (c *client) commitOffset(s Step) error {
 	})
 	if id, known := r.topicID(topic); err == nil && known {
 		c.history.count("committed offset")
+		c.history.coordinatorAcknowledged(c.partition(offsetsTopic).LeaderEpoch)
 		c.history.commitAcknowledged(commit, id, c.unanswered > unanswered)
 	} else if err != nil && !retriable(err) {
 		c.member.protocol = ""
@@ -137,11 +138,11 @@ func (c *client) fetchOffset(n *clustertest.Node, group, topic string) (err erro
 		return err
 	}
 	// docs/reference/guarantees.md excepts recreated topics in ZooKeeper mode, whose offsets have no topic
-	// id, and a deposed coordinator that was alone in its ISR.
+	// id, and a deposed coordinator.
 	if c.zooKeeperMode() && c.policy(topic) == "recreated" {
 		return nil
 	}
-	if p := r.before.Topic(offsetsTopic).Partition(0); p != nil && len(p.ISR) > 1 {
+	if p := r.before.Topic(offsetsTopic).Partition(0); p != nil && !c.history.isDeposed(p.LeaderEpoch) {
 		offset := r.body.Groups[0].Topics[0].Partitions[0].Offset
 		c.history.offsetRead(groupTopic{group, id}, offset, r.sent, topic+" on "+r.node.Host)
 	}

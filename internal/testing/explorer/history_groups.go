@@ -43,6 +43,22 @@ func (h *history) commitAcknowledged(commit *offsetCommit, id meta.UUID, mayRepe
 	}
 }
 
+// coordinatorAcknowledged notes the leader epoch in which the group coordinator has acknowledged a commit.
+func (h *history) coordinatorAcknowledged(leaderEpoch int32) {
+	defer h.lock()()
+	h.coordinatorEpoch = max(h.coordinatorEpoch, leaderEpoch)
+}
+
+// isDeposed reports whether the group coordinator of a later leader epoch has acknowledged a commit.
+func (h *history) isDeposed(leaderEpoch int32) bool {
+	defer h.lock()()
+	if leaderEpoch >= h.coordinatorEpoch {
+		return false
+	}
+	h.reached["offset read from a deposed coordinator"]++
+	return true
+}
+
 func (h *history) takeEffect(commit *offsetCommit) {
 	key := groupTopic{commit.group, commit.topicID}
 	commit.effective, h.acknowledged[key] = time.Now(), append(h.acknowledged[key], commit)

@@ -1,0 +1,55 @@
+package clustertest
+
+import (
+	"testing"
+	"time"
+
+	"github.com/twmb/franz-go/pkg/kerr"
+	"github.com/twmb/franz-go/pkg/kmsg"
+
+	"github.com/kalda/kalda/internal/peer"
+)
+
+// fetchOffsetOnce asks a broker for the offset of t-0 in the group g, in a version before 8.
+func fetchOffsetOnce(t *testing.T, n *Node, version int16) *kmsg.OffsetFetchResponse {
+	client := peer.New(peer.Config{
+		Addr: peer.FixedAddr(n.Addr()), Network: n.cluster.Net.Host(ClientHost),
+		MaxVersions: map[kmsg.Key]int16{kmsg.OffsetFetch: version},
+	})
+	defer client.Close()
+	resp, err := client.Call(t.Context(), &kmsg.OffsetFetchRequest{
+		Group: "g", RequireStable: true,
+		Topics: []kmsg.OffsetFetchRequestTopic{{Topic: "t", Partitions: []int32{0}}},
+	})
+	n.cluster.must(err)
+	return resp.(*kmsg.OffsetFetchResponse)
+}
+
+func TestOffsetFetchNeedsNoFollower(t *testing.T) {
+	Run(t, coordinatorCluster, func(t *testing.T, c *Cluster) {
+		placeCoordinators(c)
+		commitOffset(c, "", -1, 7)
+		time.Sleep(time.Second)
+		c.Isolate(c.Node(1), c.Node(3)) // Without the controller, the follower stays in the ISR.
+		for version := int16(1); version <= 7; version++ {
+			resp := fetchOffsetOnce(t, c.Node(2), version)
+			if resp.ErrorCode != 0 || resp.Topics[0].Partitions[0].Offset != 7 {
+				t.Errorf("version %d: %+v", version, resp)
+			}
+		}
+		c.Net.Heal()
+	})
+}
+
+func TestOffsetFetchAsksEachPartitionToRetry(t *testing.T) {
+	Run(t, coordinatorCluster, func(t *testing.T, c *Cluster) {
+		placeCoordinators(c)
+		want := kerr.NotCoordinator.Code
+		for version := int16(2); version <= 7; version++ {
+			resp := fetchOffsetOnce(t, c.Node(3), version)
+			if resp.ErrorCode != want || len(resp.Topics) != 1 || resp.Topics[0].Partitions[0].ErrorCode != want {
+				t.Errorf("version %d: %+v", version, resp)
+			}
+		}
+	})
+}
