@@ -58,12 +58,6 @@ func (h *history) askedForOperator(topic string) bool {
 	return h.needsOperator[topic]
 }
 
-// forgetOperatorRequests keeps an old request from excusing a later stall.
-func (h *history) forgetOperatorRequests() {
-	defer h.lock()()
-	clear(h.needsOperator)
-}
-
 func (h *history) count(what string) {
 	defer h.lock()()
 	h.reached[what]++

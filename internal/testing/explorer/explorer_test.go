@@ -13,7 +13,7 @@ import (
 
 var kafka = search.Explorer{
 	Package: "./internal/testing/explorer", Language: language(), Generate: Generate, Run: Run,
-	Paths: slices.AppendSeq(progressPaths(), maps.Keys(recoveryPaths)),
+	Paths: slices.AppendSeq(append(progressPaths(), excusePaths()...), maps.Keys(recoveryPaths)),
 }
 
 func TestSchedules(t *testing.T) {

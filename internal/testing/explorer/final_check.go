@@ -65,22 +65,17 @@ func (r *run) userTopics() []string {
 	return slices.DeleteFunc(r.topicNames(), func(name string) bool { return strings.HasPrefix(name, "__") })
 }
 
-// checkReplicas reads every replica of every topic. They may need time to agree, and to repair damage.
+// checkReplicas reads every replica of every topic.
 func (r *run) checkReplicas() {
 	r.await("checker", func(c *client) error {
 		for _, topic := range r.topicNames() {
-			deadline := time.Now().Add(2 * recoveryLimit)
-			logs, v := c.readReplicas(topic)
-			for pause := 100 * time.Millisecond; v != nil && time.Now().Before(deadline); pause *= 2 {
-				if time.Sleep(pause); r.ctx.Err() != nil {
-					return r.ctx.Err()
-				}
-				logs, v = c.readReplicas(topic)
+			logs, v := c.awaitReplicas(topic, true)
+			if v != nil && v.Kind == transactionOpen {
+				r.history.reportUnless(r.history.everLost(topic, transactionsTopic), v.Kind, "%s", v.Detail)
+				logs, v = c.awaitReplicas(topic, false) // The records behind it must be there all the same.
 			}
-			if v != nil && v.Kind == replicasDiffer {
+			if v != nil {
 				r.history.report(v.Kind, "%s", v.Detail)
-			} else if v != nil {
-				r.history.reportUnlessLost(anyTopic, v.Kind, "%s", v.Detail)
 			}
 			for _, log := range logs {
 				r.history.checkReplica(topic, r.policy(topic), log)
@@ -90,14 +85,26 @@ func (r *run) checkReplicas() {
 	})
 }
 
+// awaitReplicas repeats readReplicas, because replicas may need time to agree, and to repair damage.
+func (c *client) awaitReplicas(topic string, committed bool) ([]replicaLog, *Violation) {
+	deadline := time.Now().Add(2 * recoveryLimit)
+	for pause := 100 * time.Millisecond; ; pause *= 2 {
+		logs, v := c.readReplicas(topic, committed)
+		if v == nil || c.ctx.Err() != nil || time.Now().After(deadline) {
+			return logs, v
+		}
+		time.Sleep(pause)
+	}
+}
+
 // readReplicas returns the logs of a topic's replicas if they are readable, complete and equal.
-func (c *client) readReplicas(topic string) (logs []replicaLog, _ *Violation) {
+func (c *client) readReplicas(topic string, committed bool) (logs []replicaLog, _ *Violation) {
 	for _, n := range c.nodesOf(c.partition(topic).Replicas...) {
-		log, err := c.readLog(n, topic, true, 1<<20)
+		log, err := c.readLog(n, topic, committed, 1<<20)
 		switch {
 		case err != nil:
 			return nil, newViolation(noProgress, "reading %s from %s: %v", topic, n.Host, err)
-		case log.lastStable < log.highWatermark:
+		case committed && log.lastStable < log.highWatermark:
 			return nil, newViolation(transactionOpen, "%s has %s stable up to offset %d of %d",
 				n.Host, topic, log.lastStable, log.highWatermark)
 		}
@@ -151,26 +158,28 @@ func (r *run) checkGroups() {
 			reads["share"] = step("share topic=%s", s.Text("topic"))
 		}
 	}
-	r.awaitUnlessLost("checker", func(c *client) (err error) {
-		for _, s := range reads {
-			if len(r.partition(s.Text("topic")).Replicas) == 0 {
-				continue
-			}
-			if s[0] == "share" {
-				err = errors.Join(err, c.consumeShare(s), c.consumeShare(s))
-			} else {
-				err = errors.Join(err, c.checkOffset(s))
-			}
+	for _, s := range reads {
+		topic := s.Text("topic")
+		switch {
+		case len(r.partition(topic).Replicas) == 0:
+		case s[0] == "share":
+			r.awaitUnlessLost("checker", []string{topic, offsetsTopic, sharesTopic}, func(c *client) error {
+				return errors.Join(c.consumeShare(s), c.consumeShare(s))
+			})
+		default:
+			r.awaitUnlessLost("checker", []string{offsetsTopic, transactionsTopic}, func(c *client) error {
+				return c.checkOffset(s)
+			})
 		}
-		return err
-	})
+	}
 }
 
-// awaitUnlessLost is await for requests that can fail for ever once a coordinator has lost records.
-func (r *run) awaitUnlessLost(name string, fn func(*client) error) {
+// awaitUnlessLost is await for requests that can fail for ever once one of the topics has lost records.
+func (r *run) awaitUnlessLost(name string, topics []string, fn func(*client) error) {
 	r.await(name, func(c *client) error {
 		if err := fn(c); err != nil {
-			r.history.reportUnlessLost(anyTopic, noProgress, "client %s fails on a healthy cluster: %v", name, err)
+			r.history.reportUnless(r.history.everLost(topics...), noProgress,
+				"client %s fails on a healthy cluster: %v", name, err)
 		}
 		return nil
 	})
@@ -200,8 +209,9 @@ func (r *run) checkProgress() {
 		return err
 	})
 	r.await("last-group", func(c *client) error { return c.commitOffset(step("commit topic=%s", topics[0])) })
+	involved := append([]string{offsetsTopic, transactionsTopic}, topics...)
 	for _, id := range r.transactionalIDsUsed() {
-		r.awaitUnlessLost("last-"+id, func(c *client) error {
+		r.awaitUnlessLost("last-"+id, involved, func(c *client) error {
 			return c.transact(step("transact id=%s topics=%s offset=%s repeat=1", id, strings.Join(topics, ","),
 				topics[0]))
 		})

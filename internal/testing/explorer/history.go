@@ -11,20 +11,19 @@ import (
 	"github.com/kalda/kalda/internal/core/meta"
 )
 
-// anyTopic stands for all topics where a loss is allowed or looked up.
-const anyTopic = ""
-
 // history is the oracle: it keeps what clients have sent and seen, and checks each new observation against
 // it. It knows nothing of the cluster. Its methods are safe for concurrent use.
 type history struct {
 	endRun func()
 
-	mu        sync.Mutex
-	violation *Violation
-	reached   map[string]int
-	mayLose   map[string]bool // the topics that may have lost records, or anyTopic
-	narrowest map[string]int  // by topic: the fewest replicas that a reassignment has asked for
-	lostFiles map[string]bool // the hosts that have lost synced files since the cluster last settled
+	mu         sync.Mutex
+	violation  *Violation
+	reached    map[string]int
+	period     period
+	losses     []allowedLoss
+	lostDataAt map[string]time.Time // by host: when a fault last destroyed some of its data
+	narrowest  map[string]int       // by topic: the fewest replicas that a reassignment has asked for
+	lostFiles  map[string]bool      // the hosts that have lost synced files since the cluster last settled
 	// needsOperator has the topics whose leaders have asked for an operator since then.
 	needsOperator map[string]bool
 
@@ -43,8 +42,9 @@ type history struct {
 
 func newHistory() *history {
 	return &history{
-		reached: map[string]int{}, mayLose: map[string]bool{}, partitions: map[meta.UUID]*partitionHistory{},
+		reached: map[string]int{}, period: 1, partitions: map[meta.UUID]*partitionHistory{},
 		narrowest: map[string]int{}, lostFiles: map[string]bool{}, needsOperator: map[string]bool{},
+		lostDataAt:  map[string]time.Time{},
 		deleteBelow: map[string]int64{}, producers: map[string]map[string]bool{},
 		acknowledged: map[groupTopic][]*offsetCommit{}, accepted: map[int64]shareDelivery{},
 	}
@@ -74,36 +74,6 @@ func (h *history) reportLocked(kind Kind, format string, args ...any) {
 	}
 }
 
-// reportUnlessLost is report for the promises that hold only while a topic keeps its records.
-func (h *history) reportUnlessLost(topic string, kind Kind, format string, args ...any) {
-	defer h.lock()()
-	h.reportUnlessLostLocked(topic, kind, format, args...)
-}
-
-func (h *history) reportUnlessLostLocked(topic string, kind Kind, format string, args ...any) {
-	if !h.mayHaveLost(topic) {
-		h.reportLocked(kind, format, args...)
-	}
-}
-
-// allowLoss waives the promises about a topic's records for the rest of the run.
-func (h *history) allowLoss(topic string) {
-	defer h.lock()()
-	if len(h.mayLose) == 0 {
-		h.reached["run with an allowed loss"]++
-	}
-	h.mayLose[topic] = true
-}
-
-func (h *history) mayHaveLost(topic string) bool {
-	return h.mayLose[anyTopic] || h.mayLose[topic] || topic == anyTopic && len(h.mayLose) > 0
-}
-
-func (h *history) hadDestructiveFault() bool {
-	defer h.lock()()
-	return h.reached[destructiveFault] > 0
-}
-
 func (h *history) noteLostFiles(host string) {
 	defer h.lock()()
 	h.lostFiles[host] = true
@@ -122,9 +92,9 @@ func (h *history) leastCopies(topic string, minISR int) int {
 	return min(minISR, cmp.Or(h.narrowest[topic], minISR))
 }
 
-func (h *history) hasReassigned() bool {
+func (h *history) wasReassigned(topic string) bool {
 	defer h.lock()()
-	return len(h.narrowest) > 0
+	return h.narrowest[topic] > 0
 }
 
 func (h *history) quotaAcknowledged(clientID string) {

@@ -1,7 +1,7 @@
 package explorer
 
 import (
-	"slices"
+	"cmp"
 	"time"
 
 	"github.com/kalda/kalda/internal/core/meta"
@@ -13,6 +13,7 @@ type offsetCommit struct {
 	group  string
 	offset int64
 	txn    *transaction // nil outside a transaction
+	period period       // in which it was sent
 
 	acknowledged bool
 	topicID      meta.UUID // once it is acknowledged
@@ -27,7 +28,7 @@ type groupTopic struct {
 
 func (h *history) newCommit(group string, txn *transaction) *offsetCommit {
 	defer h.lock()()
-	commit := &offsetCommit{group: group, offset: int64(len(h.commits) + 1), txn: txn}
+	commit := &offsetCommit{group: group, offset: int64(len(h.commits) + 1), txn: txn, period: h.period}
 	h.commits = append(h.commits, commit)
 	return commit
 }
@@ -72,48 +73,52 @@ func (h *history) offsetRead(key groupTopic, offset int64, sent time.Time, where
 		commit := h.commits[offset-1]
 		certain := commit.acknowledged && !commit.mayRepeat
 		if certain && commit.topicID != key.topicID {
-			h.reportUnlessLostLocked(offsetsTopic, offsetOfOldTopic, "%s has offset %d for %s", key.group, offset,
-				where)
+			h.reportUnlessLocked(h.lostSinceLocked(commit.period, offsetsTopic), offsetOfOldTopic,
+				"%s has offset %d for %s", key.group, offset, where)
 		}
-		if commit.txn != nil {
-			h.sawOutcome(commit.txn, "its offset was read", "")
-		} else if !certain {
+		if commit.txn == nil && !certain {
 			return // It may have arrived after later commits.
 		}
+		if commit.txn != nil && h.showsOutcome(offsetsTopic, commit.txn) {
+			h.sawOutcome(commit.txn, "its offset was read", "")
+		}
 	}
-	i := slices.IndexFunc(h.acknowledged[key], func(c *offsetCommit) bool {
-		return c.offset > offset && c.effective.Before(sent)
-	})
-	if i < 0 {
-		return
+	for _, lost := range h.acknowledged[key] {
+		if lost.offset <= offset || !lost.effective.Before(sent) {
+			continue
+		}
+		e := h.lostSinceLocked(lost.period, offsetsTopic)
+		if lost.txn != nil {
+			e = cmp.Or(e, h.everLostLocked(transactionsTopic))
+		}
+		h.reportUnlessLocked(e, offsetRewound, "%s has offset %d for %s, but had committed %d at %s",
+			key.group, offset, where, lost.offset, lost.effective.Format("15:04:05,000"))
 	}
-	lost, scope := h.acknowledged[key][i], offsetsTopic
-	if lost.txn != nil {
-		scope = anyTopic
-	}
-	h.reportUnlessLostLocked(scope, offsetRewound, "%s has offset %d for %s, but had committed %d at %s",
-		key.group, offset, where, lost.offset, lost.effective.Format("15:04:05,000"))
 }
 
 // shareDelivery says when a record was acquired or accepted, and in which leader epoch.
 type shareDelivery struct {
 	at          time.Time
 	leaderEpoch int32
+	period      period // of an acceptance
 }
 
 func (h *history) shareAccepted(offset int64, d shareDelivery) {
 	defer h.lock()()
-	if _, ok := h.accepted[offset]; !ok {
+	d.period = h.period
+	if h.accepted[offset].period < d.period {
 		h.accepted[offset] = d
 	}
 }
 
 // shareAcquired reports a record that is delivered after it was accepted, unless a deposed leader did that.
-func (h *history) shareAcquired(offset int64, d shareDelivery, host string) {
+func (h *history) shareAcquired(topic string, offset int64, d shareDelivery, host string) {
 	defer h.lock()()
 	if accepted, ok := h.accepted[offset]; ok && accepted.at.Before(d.at) &&
 		accepted.leaderEpoch <= d.leaderEpoch {
-		h.reportUnlessLostLocked(anyTopic, shareRedelivered, "%s delivers offset %d, which was accepted at %s",
+		// A group that has lost its own records initializes its share state again.
+		e := cmp.Or(h.lostSinceLocked(accepted.period, topic, sharesTopic), h.everLostLocked(offsetsTopic))
+		h.reportUnlessLocked(e, shareRedelivered, "%s delivers offset %d, which was accepted at %s",
 			host, offset, accepted.at.Format("15:04:05,000"))
 	}
 }

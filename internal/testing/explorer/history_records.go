@@ -1,6 +1,7 @@
 package explorer
 
 import (
+	"cmp"
 	"fmt"
 	"maps"
 	"slices"
@@ -19,12 +20,24 @@ type write struct {
 	sequence   int32
 	txn        *transaction // nil outside a transaction
 	at         time.Time    // its timestamp
+	period     period       // in which it was first sent
+
+	// These bound the time at which a broker may have appended it.
+	lastReply      time.Time // that was no refusal
+	lastUnanswered period
+}
+
+// mayFollow reports whether w may have been appended after another write.
+func (w *write) mayFollow(other *write) bool {
+	answeredLater := !w.lastReply.IsZero() && !w.lastReply.Before(other.at)
+	return answeredLater || w.lastUnanswered >= other.period
 }
 
 // transaction collects the evidence for each outcome. Evidence for both is a violation.
 type transaction struct {
 	name            string
 	began           time.Time
+	period          period // in which it began
 	commitRequested bool
 	committed       string // why it is known to be committed, or ""
 	aborted         string // why it is known to be aborted, or ""
@@ -33,14 +46,21 @@ type transaction struct {
 
 // partitionHistory is about one incarnation of a topic.
 type partitionHistory struct {
-	stored map[int64]observation // by offset: what was acknowledged with acks=all, or consumed
-	// deletedBelow is the highest offset in an acknowledged DeleteRecords, by the host on which it depends.
-	deletedBelow map[string]int64
+	stored    map[int64]observation // by offset: what was acknowledged with acks=all, or consumed
+	deletions []deletion
+}
+
+// deletion is an acknowledged DeleteRecords.
+type deletion struct {
+	below     int64
+	dependsOn string // the host with whose files it may be lost, or ""
+	period    period
 }
 
 type observation struct {
 	*write
-	how string
+	how    string
+	seenIn period
 }
 
 func (h *history) partition(id meta.UUID) *partitionHistory {
@@ -52,9 +72,21 @@ func (h *history) partition(id meta.UUID) *partitionHistory {
 
 func (h *history) newWrite(w write) *write {
 	defer h.lock()()
-	w.number = len(h.writes) + 1
+	w.number, w.period = len(h.writes)+1, h.period
 	h.writes = append(h.writes, &w)
 	return &w
+}
+
+// mayBeAppended notes a request that a broker has not refused for certain.
+func (h *history) mayBeAppended(writes []*write, answered bool) {
+	defer h.lock()()
+	for _, w := range writes {
+		if answered {
+			w.lastReply = time.Now()
+		} else {
+			w.lastUnanswered = h.period
+		}
+	}
 }
 
 // stored notes that a write is committed at an offset, where it must stay.
@@ -65,16 +97,21 @@ func (h *history) stored(id meta.UUID, offset int64, w *write, how string) {
 
 func (h *history) storedLocked(id meta.UUID, offset int64, w *write, how string) {
 	p := h.partition(id)
-	if earlier, ok := p.stored[offset]; !ok {
-		p.stored[offset] = observation{w, how}
-	} else if earlier.write != w {
+	earlier, taken := p.stored[offset]
+	if taken && earlier.write != w {
 		// A coordinator that has lost its log's tail hands out an epoch again, whose batches pass for retries.
-		if w.txn != nil && h.mayHaveLost(transactionsTopic) && w.producerID == earlier.producerID &&
-			w.epoch == earlier.epoch && w.sequence == earlier.sequence {
-			h.mayLose[w.topic] = true
+		passesForRetry := w.txn != nil && w.producerID == earlier.producerID && w.epoch == earlier.epoch &&
+			w.sequence == earlier.sequence
+		e := h.lostFrom(earlier.seenIn, w.topic)
+		if passesForRetry {
+			e = cmp.Or(e, h.everLostLocked(transactionsTopic))
 		}
-		h.reportUnlessLostLocked(w.topic, recordChanged, "offset %d of %s had write %d (%s), and now write %d (%s)",
+		h.reportUnlessLocked(e, recordChanged, "offset %d of %s had write %d (%s), and now write %d (%s)",
 			offset, w.topic, earlier.number, earlier.how, w.number, how)
+	}
+	// A record that has survived an allowed loss is promised anew.
+	if earlier.write != w || h.lostFrom(earlier.seenIn, w.topic) != noExcuse {
+		p.stored[offset] = observation{w, how, h.period}
 	}
 }
 
@@ -96,12 +133,26 @@ func (h *history) storedWrite(topic string, n int) *write {
 	return h.writes[candidates[n%len(candidates)]-1]
 }
 
-// checkCopies checks the number of disks that hold a write when it is acknowledged.
-func (h *history) checkCopies(w *write, copies, minISR int) {
+// checkCopies takes the hosts whose disks hold a write when it is acknowledged.
+func (h *history) checkCopies(w *write, holders []string, minISR int) {
+	least := h.leastCopies(w.topic, minISR)
 	defer h.lock()()
-	if copies < minISR && len(h.narrowest) == 0 && h.reached[destructiveFault] == 0 {
-		h.reportUnlessLostLocked(w.topic, tooFewCopies, "write %d to %s is on %d disks", w.number, w.topic, copies)
+	h.reached["copies counted"]++
+	if len(holders) >= minISR {
+		return
 	}
+	destroyed := 0
+	for host, at := range h.lostDataAt {
+		if !at.Before(w.at) && !slices.Contains(holders, host) {
+			destroyed++
+		}
+	}
+	e := cmp.Or(fewerReplicas.when(len(holders) >= least), copyDestroyed.when(len(holders)+destroyed >= least),
+		h.lostSinceLocked(w.period, w.topic))
+	if w.txn != nil { // It may have passed for a retry.
+		e = cmp.Or(e, h.everLostLocked(transactionsTopic))
+	}
+	h.reportUnlessLocked(e, tooFewCopies, "write %d to %s is only on %v", w.number, w.topic, holders)
 }
 
 // entriesRead takes what a consumer got, with read_committed if committed is set.
@@ -113,7 +164,7 @@ func (h *history) entriesRead(id meta.UUID, entries []entry, committed bool, how
 		}
 		w := h.writes[e.write-1]
 		h.storedLocked(id, e.offset, w, how)
-		if w.txn == nil || !committed || h.mayHaveLost(w.topic) { // Without its marker, a later one decides.
+		if w.txn == nil || !committed || !h.showsOutcome(w.topic, w.txn) {
 			continue
 		}
 		if why := fmt.Sprintf("offset %d of %s was %s", e.offset, w.topic, how); e.aborted {
@@ -123,6 +174,11 @@ func (h *history) entriesRead(id meta.UUID, entries []entry, committed bool, how
 			h.sawOutcome(w.txn, why, "")
 		}
 	}
+}
+
+// showsOutcome is false if a topic may have lost a transaction's marker. A later one then decides there.
+func (h *history) showsOutcome(topic string, txn *transaction) bool {
+	return h.lostSinceLocked(txn.period, topic) == noExcuse
 }
 
 func (h *history) usesTransactionalID(id, client string) {
@@ -140,7 +196,8 @@ func (h *history) contended(id string) bool {
 }
 
 func (h *history) newTransaction(id string) *transaction {
-	return &transaction{name: id + time.Now().Format(" of 15:04:05,000"), began: time.Now()}
+	now := time.Now()
+	return &transaction{name: id + now.Format(" of 15:04:05,000"), began: now, period: h.currentPeriod()}
 }
 
 func (h *history) commitRequested(txn *transaction) {
@@ -164,12 +221,13 @@ func (h *history) sawOutcome(txn *transaction, committed, aborted string) {
 	if txn.aborted == "" {
 		txn.aborted = aborted
 	}
+	e := h.everLostLocked(transactionsTopic)
 	switch {
 	case txn.committed == "":
 	case !txn.commitRequested:
-		h.reportUnlessLostLocked(anyTopic, transactionSplit, "nobody committed %s, but %s", txn.name, txn.committed)
+		h.reportUnlessLocked(e, transactionSplit, "nobody committed %s, but %s", txn.name, txn.committed)
 	case txn.aborted != "":
-		h.reportUnlessLostLocked(anyTopic, transactionSplit, "%s: %s, but %s", txn.name, txn.committed, txn.aborted)
+		h.reportUnlessLocked(e, transactionSplit, "%s: %s, but %s", txn.name, txn.committed, txn.aborted)
 	}
 }
 
@@ -183,24 +241,17 @@ func (h *history) deletionRequested(topic string, offset int64) {
 func (h *history) deletionAcknowledged(id meta.UUID, offset int64, dependsOn string) {
 	defer h.lock()()
 	p := h.partition(id)
-	if p.deletedBelow == nil {
-		p.deletedBelow = map[string]int64{}
-	}
-	p.deletedBelow[dependsOn] = max(p.deletedBelow[dependsOn], offset)
+	p.deletions = append(p.deletions, deletion{offset, dependsOn, h.period})
 }
 
 // settleDeletions notes that all replicas are in sync. A deletion that has survived until now is on all of
 // them, so it no longer depends on one host.
 func (h *history) settleDeletions() {
-	defer h.lock()()
 	for _, p := range h.partitions {
-		var highest int64
-		for dependsOn, offset := range p.deletedBelow {
-			if !h.lostFiles[dependsOn] {
-				highest = max(highest, offset)
-			}
+		p.deletions = slices.DeleteFunc(p.deletions, func(d deletion) bool { return h.lostFiles[d.dependsOn] })
+		for i := range p.deletions {
+			p.deletions[i].dependsOn = ""
 		}
-		p.deletedBelow = map[string]int64{"": highest}
 	}
 	clear(h.lostFiles)
 }
@@ -216,10 +267,10 @@ func (h *history) trimmed(topic string) bool {
 func (h *history) checkReplica(topic, policy string, log replicaLog) {
 	defer h.lock()()
 	p := h.partition(log.topicID)
-	for dependsOn, offset := range p.deletedBelow {
-		if log.start < offset && !h.lostFiles[dependsOn] {
-			h.reportUnlessLostLocked(topic, deletedReturned, "%s starts %s at offset %d, after a deletion up to %d",
-				log.host, topic, log.start, offset)
+	for _, d := range p.deletions {
+		if log.start < d.below && !h.lostFiles[d.dependsOn] {
+			h.reportUnlessLocked(h.lostFrom(d.period, topic), deletedReturned,
+				"%s starts %s at offset %d, after a deletion up to %d", log.host, topic, log.start, d.below)
 		}
 	}
 	present, latest := map[int64]bool{}, map[int64]int{} // by offset; by producer id
@@ -229,7 +280,8 @@ func (h *history) checkReplica(topic, policy string, log replicaLog) {
 		}
 		w := h.writes[e.write-1]
 		if w.producerID >= 0 && w.number <= latest[w.producerID] {
-			h.reportUnlessLostLocked(topic, recordRepeated, "%s has write %d at offset %d of %s, after write %d",
+			h.reportUnlessLocked(h.lostSinceLocked(w.period, topic), recordRepeated,
+				"%s has write %d at offset %d of %s, after write %d",
 				log.host, w.number, e.offset, topic, latest[w.producerID])
 		}
 		present[e.offset], latest[w.producerID] = true, w.number
@@ -243,8 +295,8 @@ func (h *history) checkReplica(topic, policy string, log replicaLog) {
 		case policy == "compact":
 			h.checkCompacted(p, offset, log, present)
 		default:
-			h.reportUnlessLostLocked(topic, recordLost, "%s lacks write %d at offset %d of %s (%s)",
-				log.host, o.number, offset, topic, o.how)
+			h.reportUnlessLocked(h.lostFrom(o.seenIn, topic), recordLost,
+				"%s lacks write %d at offset %d of %s (%s)", log.host, o.number, offset, topic, o.how)
 		}
 	}
 }
@@ -257,30 +309,38 @@ func (h *history) checkCompacted(p *partitionHistory, offset int64, log replicaL
 	if missing.txn != nil && missing.txn.committed == "" {
 		return
 	}
+	lost := h.lostSinceLocked(missing.period, missing.topic)
+	if missing.txn != nil { // It may have been aborted after all.
+		lost = cmp.Or(h.lostSinceLocked(missing.txn.period, missing.topic), h.everLostLocked(transactionsTopic))
+	}
 	superseded, newest := missing.tombstone, int64(-1) // the key's last offset in this log
 	for other, o := range p.stored {
 		if o.key != missing.key || o.txn != nil && o.txn.aborted != "" {
 			continue
 		}
-		superseded = superseded || other > offset
+		// A higher offset from an earlier period belongs to records that were lost.
+		superseded = superseded || other > offset && o.seenIn >= missing.period
 		if present[other] {
 			newest = max(newest, other)
 		}
 	}
 	if missing.tombstone && newest >= 0 && newest < offset && !p.stored[newest].tombstone {
-		h.reportUnlessLostLocked(missing.topic, deletedReturned,
+		h.reportUnlessLocked(lost, deletedReturned,
 			"%s has key %s of %s at offset %d, without its tombstone at %d",
 			log.host, missing.key, missing.topic, newest, offset)
 	}
-	// A tombstone whose acknowledgement was lost can have come and gone unseen.
-	superseded = superseded || slices.ContainsFunc(h.writes, func(w *write) bool {
-		return w.tombstone && w.topic == missing.topic && w.key == missing.key && !p.has(w)
-	})
-	if !superseded {
-		h.reportUnlessLostLocked(missing.topic, recordLost,
-			"%s lacks write %d at offset %d of %s, the last of key %s",
-			log.host, missing.number, offset, missing.topic, missing.key)
+	if superseded {
+		return
 	}
+	// A tombstone whose acknowledgement was lost can have come and gone unseen.
+	mayBeDeleted := slices.ContainsFunc(h.writes, func(w *write) bool {
+		deletesKey := w.tombstone && w.topic == missing.topic && w.key == missing.key
+		mayBeCommitted := w.txn == nil || w.txn.commitRequested || !h.showsOutcome(w.topic, w.txn)
+		return deletesKey && mayBeCommitted && w.mayFollow(missing.write) && !p.has(w)
+	})
+	h.reportUnlessLocked(cmp.Or(lost, unseenTombstone.when(mayBeDeleted)), recordLost,
+		"%s lacks write %d at offset %d of %s, the last of key %s",
+		log.host, missing.number, offset, missing.topic, missing.key)
 }
 
 func (p *partitionHistory) has(w *write) bool {

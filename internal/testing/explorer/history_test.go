@@ -42,6 +42,49 @@ func TestHistory(t *testing.T) {
 			h.allowLoss("b")
 			h.checkReplica("a", "", replica(0))
 		}},
+		{"a loss after the cluster has settled", recordLost, func(h *history) {
+			h.allowLoss("a")
+			h.settled()
+			acknowledge(h, 0, write{})
+			h.checkReplica("a", "", replica(0))
+		}},
+		{"a loss of the record that replaced a lost one", recordLost, func(h *history) {
+			acknowledge(h, 0, write{})
+			h.allowLoss("a")
+			h.settled()
+			acknowledge(h, 0, write{})
+			h.checkReplica("a", "", replica(0))
+		}},
+		{"an unclean election that loses what all replicas had", recordLost, func(h *history) {
+			acknowledge(h, 0, write{})
+			h.settled()
+			h.allowRecentLoss("a")
+			h.checkReplica("a", "", replica(0))
+		}},
+		{"one copy, after unrelated faults and moves", tooFewCopies, func(h *history) {
+			h.noteLostData("other")
+			h.noteReassignment("a", 3)
+			h.noteReassignment("b", 1)
+			h.checkCopies(h.newWrite(write{topic: "a", at: later}), []string{"leader"}, 2)
+		}},
+		{"one copy, and one that was destroyed meanwhile", "", func(h *history) {
+			h.noteLostData("other")
+			h.checkCopies(h.newWrite(write{topic: "a"}), []string{"leader"}, 2)
+		}},
+		{"a broken transaction beside an unrelated loss", transactionSplit, func(h *history) {
+			h.allowLoss("b")
+			h.entriesRead(topic, []entry{acknowledge(h, 0, write{txn: h.newTransaction("x")})}, true, "read")
+		}},
+		{"a missing value after a tombstone that failed earlier", recordLost, func(h *history) {
+			h.mayBeAppended([]*write{h.newWrite(write{topic: "a", tombstone: true})}, true)
+			acknowledge(h, 0, write{at: later})
+			h.checkReplica("a", "compact", replica(0))
+		}},
+		{"a missing value after a tombstone without a reply", "", func(h *history) {
+			h.mayBeAppended([]*write{h.newWrite(write{topic: "a", tombstone: true})}, false)
+			acknowledge(h, 0, write{at: later})
+			h.checkReplica("a", "compact", replica(0))
+		}},
 		{"retention of an old record", "", func(h *history) {
 			acknowledge(h, 0, write{})
 			h.checkReplica("a", "retention", replica(1))
@@ -71,18 +114,18 @@ func TestHistory(t *testing.T) {
 		{"a deletion that only a destroyed leader had", "", func(h *history) {
 			h.deletionAcknowledged(topic, 1, "leader")
 			h.noteLostFiles("leader")
-			h.settleDeletions()
+			h.settled()
 			h.checkReplica("a", "", replica(0))
 		}},
 		{"a deletion that the followers had time to copy", deletedReturned, func(h *history) {
 			h.deletionAcknowledged(topic, 1, "leader")
-			h.settleDeletions()
+			h.settled()
 			h.noteLostFiles("leader")
 			h.checkReplica("a", "", replica(0))
 		}},
 		{"a deletion on a leader whose disk was replaced earlier", deletedReturned, func(h *history) {
 			h.noteLostFiles("leader")
-			h.settleDeletions()
+			h.settled()
 			h.deletionAcknowledged(topic, 1, "leader")
 			h.checkReplica("a", "", replica(0))
 		}},
@@ -119,7 +162,7 @@ func TestHistory(t *testing.T) {
 		}},
 		{"a second delivery", shareRedelivered, func(h *history) {
 			h.shareAccepted(0, shareDelivery{})
-			h.shareAcquired(0, shareDelivery{at: later}, "node")
+			h.shareAcquired("a", 0, shareDelivery{at: later}, "node")
 		}},
 	} {
 		h := newHistory()
@@ -140,6 +183,18 @@ func TestHistory_AReassignmentToFewerReplicasLowersTheCopies(t *testing.T) {
 		if got := h.leastCopies(topic, 2); got != want {
 			t.Errorf("%s: %d copies, want %d", topic, got, want)
 		}
+	}
+}
+
+func TestANewEpochFencesLateRequestsExceptInitProducerID(t *testing.T) {
+	c := &client{unanswered: 1, producer: producer{unansweredInit: 1}}
+	c.beginEpoch(7, 1, 1)
+	if !c.hasLateRequests() {
+		t.Error("an InitProducerId of this period can still arrive")
+	}
+	c.beginEpoch(7, 2, 2)
+	if c.hasLateRequests() {
+		t.Error("an old request still excuses errors")
 	}
 }
 

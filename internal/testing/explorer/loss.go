@@ -7,8 +7,6 @@ import (
 	"github.com/kalda/kalda/internal/testing/clustertest"
 )
 
-const destructiveFault = "destructive fault"
-
 // lossModel decides when the faults may have destroyed every in-sync copy of a record.
 //
 // A committed record is on min.insync.replicas replicas, and on all of them once the cluster has settled. So
@@ -22,9 +20,36 @@ type lossModel struct {
 	survivorsMayLag bool
 }
 
+func (m *lossModel) anyDataLost() bool { return len(m.destroyed)+len(m.damaged) > 0 }
+
+// allowUncleanElection allows what the election of any replica can lose. Each has the records from before the
+// cluster last settled, unless it is new or has lost data.
+func (r *run) allowUncleanElection(topic string) {
+	if r.loss.anyDataLost() || r.history.wasReassigned(topic) {
+		r.history.allowLoss(topic)
+	} else {
+		r.history.allowRecentLoss(topic)
+	}
+}
+
+// expectUncleanElections is called before time passes. Only a fault leads to an unclean election.
+func (r *run) expectUncleanElections() {
+	if !r.disturbed || r.history.currentPeriod() == 1 { // The first period is the setup.
+		return
+	}
+	for _, topic := range r.topicNames() {
+		if r.policy(topic) == "unclean" {
+			r.allowUncleanElection(topic)
+		}
+	}
+}
+
 // destroy reports whether a fault may destroy data on the nodes, and if so records that. Only a schedule with
 // loss=allowed lets it go so far that acknowledged records can be lost.
 func (r *run) destroy(nodes ...*clustertest.Node) bool {
+	if len(nodes) == 0 {
+		return false
+	}
 	atRisk := r.topicsAtRisk(nodes)
 	if r.Cluster.Text("loss") != "allowed" && len(atRisk) > 0 {
 		r.cluster.Logf("the fault could destroy every copy of a record, and is weakened or left out")
@@ -35,8 +60,8 @@ func (r *run) destroy(nodes ...*clustertest.Node) bool {
 	}
 	for _, n := range nodes {
 		r.progress.crashed[n.Host], r.progress.lostData[n.Host] = true, true
+		r.history.noteLostData(n.Host)
 	}
-	r.history.count(destructiveFault)
 	r.loss.destroyed, r.disturbed = append(r.loss.destroyed, nodes...), true
 	return true
 }
@@ -55,10 +80,12 @@ func (r *run) destroyFiles(nodes ...*clustertest.Node) bool {
 // topicsAtRisk returns the topics that could lose a committed record if the nodes lost their data now.
 func (r *run) topicsAtRisk(nodes []*clustertest.Node) (topics []string) {
 	victims := slices.Concat(nodes, r.loss.destroyed, r.loss.damaged)
-	allInSync := !r.disturbed && !r.loss.survivorsMayLag && !r.history.hasReassigned() && r.unhealthy() == nil
+	healthy := !r.disturbed && !r.loss.survivorsMayLag && r.unhealthy() == nil
 	for _, topic := range r.topicNames() {
+		reassigned := r.history.wasReassigned(topic)
+		allInSync := healthy && !reassigned
 		replicas := r.brokers() // After a reassignment, any broker may hold a copy that counts.
-		if !r.history.hasReassigned() {
+		if !reassigned {
 			replicas = nil
 			for _, id := range nodeIDs(r.topicStep(topic).List("replicas")) {
 				replicas = append(replicas, r.nodesOf(meta.NodeID(id))...)

@@ -23,6 +23,7 @@ func (c *client) elect(s Step) error {
 		}
 		req.ElectionType = 1
 		c.history.allowLoss(topic)
+		defer c.history.allowLoss(topic) // The retries may outlast this period.
 	}
 	_, err := ask(c, anyBroker, req, func(r *kmsg.ElectLeadersResponse) int16 { return r.ErrorCode })
 	return err

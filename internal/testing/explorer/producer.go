@@ -9,6 +9,7 @@ import (
 
 	"github.com/kalda/kalda/internal/format/batch"
 	"github.com/kalda/kalda/internal/format/kerr"
+	"github.com/kalda/kalda/internal/testing/clustertest"
 )
 
 // writeHeader is the key of the record header that identifies a write. Tombstones have it too.
@@ -24,6 +25,11 @@ type producer struct {
 	epoch       int16
 	sequences   map[string]int32 // by topic
 	sent        []sentBatch
+	since       period // in which it got its epoch
+	// fencedRequests counts the client's unanswered requests that a newer epoch has made harmless.
+	fencedRequests int
+	// unansweredInit is the last period in which an InitProducerId got no reply. No epoch fences that request.
+	unansweredInit period
 
 	transactionalID *string
 	open            *transaction    // nil between transactions
@@ -82,18 +88,18 @@ func (c *client) acknowledged(b sentBatch, r reply[*kmsg.ProduceResponse]) {
 		c.history.stored(id, r.body.Topics[0].Partitions[0].BaseOffset+int64(i), w, "acknowledged by "+r.node.Host)
 	}
 	if c.policy(topic) == "" && !c.history.trimmed(topic) && !c.isInStore(b.writes[0]) {
-		c.history.checkCopies(b.writes[0], c.countCopies(b.writes[0]), c.minISR())
+		c.history.checkCopies(b.writes[0], c.holders(b.writes[0]), c.minISR())
 	}
 }
 
-// countCopies returns the number of disks that hold a write.
-func (c *client) countCopies(w *write) (copies int) {
+// holders returns the hosts whose disks hold a write.
+func (c *client) holders(w *write) (hosts []string) {
 	for _, n := range c.brokers() {
 		if _, at := findWrite(n.LastDisk(), w); at >= 0 {
-			copies++
+			hosts = append(hosts, n.Host)
 		}
 	}
-	return copies
+	return hosts
 }
 
 // writeOnce sends one record without idempotence and without a retry, so that it can stay unreplicated.
@@ -105,7 +111,27 @@ func (c *client) writeOnce(s Step) error {
 	}
 	b := c.newBatch(topic, 1, batch.MetaWithoutProducer(0, 0, time.Now().UnixMilli()))
 	b.request.Acks = int16(cmp.Or(s.Number("acks"), -1))
-	r, err := call(c, n, b.request, produceCode)
+	return c.deliver(b, n)
+}
+
+// deliver sends a batch to n once, or with retries to the leader if n is nil, and tells the history.
+func (c *client) deliver(b sentBatch, n *clustertest.Node) (err error) {
+	code := func(r *kmsg.ProduceResponse) int16 {
+		if kerr.Code(produceCode(r)) != kerr.NotEnoughReplicas {
+			c.history.mayBeAppended(b.writes, true)
+		}
+		return produceCode(r)
+	}
+	var r reply[*kmsg.ProduceResponse]
+	unanswered := c.unanswered
+	if n != nil {
+		r, err = call(c, n, b.request, code)
+	} else {
+		r, err = ask(c, b.request.Topics[0].Topic, b.request, code)
+	}
+	if c.unanswered > unanswered {
+		c.history.mayBeAppended(b.writes, false)
+	}
 	if err == nil && b.request.Acks == -1 {
 		c.acknowledged(b, r)
 	}
@@ -124,8 +150,10 @@ func (c *client) produce(s Step) error {
 	if err != nil {
 		c.producer.initialized = false
 	}
-	if err != nil && !retriable(err) && !c.mayForgetProducers(topic) && !c.hasDeposedLeader() {
-		c.history.reportUnlessLost(topic, fatalError, "idempotent producer %s gets %v from %s", c.name, err, topic)
+	if err != nil && !retriable(err) {
+		e := cmp.Or(batchesRemoved.when(c.mayForgetProducers(topic)), deposedLeader.when(c.hasDeposedLeader()),
+			c.history.lostSince(c.producer.since, topic))
+		c.history.reportUnless(e, fatalError, "idempotent producer %s gets %v from %s", c.name, err, topic)
 	}
 	return err
 }
@@ -141,16 +169,32 @@ func (c *client) initProducer() error {
 	if p.transactionalID != nil {
 		coordinator = transactionsTopic
 	}
+	unanswered, began := c.unanswered, c.history.currentPeriod()
 	r, err := ask(c, coordinator, &kmsg.InitProducerIDRequest{
 		TransactionalID: p.transactionalID, ProducerID: -1, ProducerEpoch: -1,
 		TransactionTimeoutMillis: int32(c.transactionTimeout().Milliseconds()),
 	}, func(r *kmsg.InitProducerIDResponse) int16 { return r.ErrorCode })
+	if c.unanswered > unanswered {
+		p.unansweredInit = c.history.currentPeriod()
+	}
 	if err == nil {
-		p.initialized, p.sequences = true, map[string]int32{}
-		p.id, p.epoch = r.body.ProducerID, r.body.ProducerEpoch
+		c.beginEpoch(r.body.ProducerID, r.body.ProducerEpoch, began)
 	}
 	return err
 }
+
+// beginEpoch takes the reply to a request that was first sent in the given period.
+func (c *client) beginEpoch(id int64, epoch int16, requested period) {
+	p := &c.producer
+	p.initialized, p.sequences = true, map[string]int32{}
+	p.id, p.epoch, p.since = id, epoch, requested
+	if p.unansweredInit < requested {
+		p.fencedRequests = c.unanswered
+	}
+}
+
+// hasLateRequests reports whether a request without a reply can still affect the producer's epoch.
+func (c *client) hasLateRequests() bool { return c.unanswered > c.producer.fencedRequests }
 
 // send writes the producer's next batch to a topic.
 func (c *client) send(topic string, count int) error {
@@ -161,10 +205,9 @@ func (c *client) send(topic string, count int) error {
 	b := c.newBatch(topic, count, header)
 	b.request.TransactionID = p.transactionalID
 	p.sent = append(p.sent, b)
-	r, err := ask(c, topic, b.request, produceCode)
+	err := c.deliver(b, nil)
 	if err == nil {
 		p.sequences[topic] += int32(count)
-		c.acknowledged(b, r)
 	}
 	return err
 }
@@ -183,9 +226,5 @@ func (c *client) resend(s Step) error {
 		return nil
 	}
 	c.timeout = time.Second
-	r, err := ask(c, topic, b.request, produceCode)
-	if err == nil {
-		c.acknowledged(b, r)
-	}
-	return err
+	return c.deliver(b, nil)
 }

@@ -77,6 +77,7 @@ func (r *run) wait(d time.Duration) {
 	timer := time.NewTimer(d)
 	defer timer.Stop()
 	for {
+		r.expectUncleanElections()
 		select {
 		case fn := <-r.deferred:
 			fn()

@@ -32,8 +32,7 @@ func (r *run) settle() {
 	}
 	r.checkReplicationFactors()
 	r.disturbed, r.loss.destroyed, r.loss.survivorsMayLag = false, nil, false
-	r.history.settleDeletions()
-	r.history.forgetOperatorRequests()
+	r.history.settled()
 	r.resetProgressModel()
 }
 
@@ -58,7 +57,7 @@ func (r *run) forceElections() {
 		return
 	}
 	for _, topic := range topics {
-		if r.history.hadDestructiveFault() {
+		if r.loss.anyDataLost() {
 			r.history.allowLoss(topic)
 		} else {
 			r.history.count("forced election that must lose nothing")

@@ -85,11 +85,6 @@ func (r *run) setUp() {
 		}
 		return nil
 	})
-	for _, name := range r.topicNames() {
-		if r.policy(name) == "unclean" {
-			r.history.allowLoss(name)
-		}
-	}
 	r.waitUntil(recoveryLimit, func() bool { return r.unhealthy() == nil })
 	if epoch := r.Cluster.Number("epoch"); epoch > 0 {
 		r.await("__admin_client", func(c *client) error { return c.presetProducerEpochs(int16(epoch)) })

@@ -30,7 +30,7 @@ func (c *client) consumeShare(s Step) error {
 	if p := r.before.Topic(topic).Partition(0); p != nil {
 		delivery.leaderEpoch = p.LeaderEpoch
 	}
-	c.history.shareAcquired(offset, delivery, r.node.Host)
+	c.history.shareAcquired(topic, offset, delivery, r.node.Host)
 	c.cluster.Logf("%s acquired offset %d from %s", c.name, offset, r.node.Host)
 	how := share.AckAccept
 	switch s.Text("ack") {

@@ -98,7 +98,7 @@ func (c *client) compareTiers() *Violation {
 				starts[folder] = start
 			}
 		}
-		if c.history.mayLoseRecords(name) { // Segments that an unclean election has cut off may stay.
+		if c.history.everLost(name) != noExcuse { // Segments that an unclean election has cut off may stay.
 			starts[folder] = -1
 		}
 	}
@@ -125,9 +125,4 @@ func findLeftover(objects map[string][]byte, starts map[string]int64) *Violation
 		}
 	}
 	return nil
-}
-
-func (h *history) mayLoseRecords(topic string) bool {
-	defer h.lock()()
-	return h.mayHaveLost(topic)
 }

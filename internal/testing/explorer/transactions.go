@@ -34,7 +34,7 @@ func (c *client) runTransaction(s Step) error {
 	p := &c.producer
 	if !p.initialized {
 		if err := c.initProducer(); err != nil {
-			return c.checkProducerError("InitProducerId", err)
+			return c.checkProducerError("InitProducerId", transactionsTopic, err)
 		}
 	}
 	if p.open == nil {
@@ -60,22 +60,19 @@ func (c *client) runTransaction(s Step) error {
 func (c *client) fillTransaction(s Step) error {
 	for _, topic := range s.List("topics") {
 		if err := c.addToTransaction(topic); err != nil {
-			return c.checkProducerError("AddPartitionsToTxn", err)
+			return c.checkProducerError("AddPartitionsToTxn", transactionsTopic, err)
 		}
 		if err := c.send(topic, 1); err != nil {
-			if c.mayForgetProducers(topic) && c.producer.sequences[topic] > 0 {
-				return err
-			}
-			return c.checkProducerError("Produce to "+topic, err)
+			return c.checkProducerError("Produce", topic, err)
 		}
 	}
 	if s.Text("offset") == "" {
 		return nil
 	}
 	if err := c.addToTransaction(offsetsTopic); err != nil {
-		return c.checkProducerError("AddOffsetsToTxn", err)
+		return c.checkProducerError("AddOffsetsToTxn", transactionsTopic, err)
 	}
-	return c.checkProducerError("TxnOffsetCommit", c.commitInTransaction(s.Text("offset")))
+	return c.checkProducerError("TxnOffsetCommit", offsetsTopic, c.commitInTransaction(s.Text("offset")))
 }
 
 // addToTransaction registers a topic with the coordinator. From transaction.version 2 on, its leader does.
@@ -137,11 +134,10 @@ func (c *client) endTransaction(commit, failed bool) error {
 	switch {
 	case err != nil:
 		p.initialized = false
-		return c.checkProducerError("EndTxn", err)
+		return c.checkProducerError("EndTxn", transactionsTopic, err)
 	case c.transactionsV2():
-		p.id, p.epoch = r.body.ProducerID, r.body.ProducerEpoch
-		clear(p.sequences)
-	case failed || c.unanswered > 0:
+		c.beginEpoch(r.body.ProducerID, r.body.ProducerEpoch, txn.period)
+	case failed || c.hasLateRequests():
 		p.initialized = false
 	}
 	if commit {
@@ -153,15 +149,21 @@ func (c *client) endTransaction(commit, failed bool) error {
 
 // checkProducerError reports an error that ends a transaction although nothing can have fenced its producer:
 // no rival, no timeout, and no request of its own that could arrive late. It returns err.
-func (c *client) checkProducerError(request string, err error) error {
-	p := &c.producer
-	timedOut := p.open != nil && time.Since(p.open.began) >= c.transactionTimeout()
-	excused := timedOut || c.unanswered > 0 || c.history.contended(*p.transactionalID) ||
-		c.hasDeposedLeader()
-	if err != nil && !retriable(err) && !excused {
-		c.history.reportUnlessLost(anyTopic, fatalError,
-			"%s, the only producer with its transactional id (producer %d, epoch %d), gets %v for %s",
-			c.name, p.id, p.epoch, err, request)
+func (c *client) checkProducerError(request, topic string, err error) error {
+	if err == nil || retriable(err) {
+		return err
 	}
+	p := &c.producer
+	e := cmp.Or(
+		rivalProducer.when(c.history.contended(*p.transactionalID)),
+		timedOut.when(p.open != nil && time.Since(p.open.began) >= c.transactionTimeout()),
+		batchesRemoved.when(p.sequences[topic] > 0 && c.mayForgetProducers(topic)),
+		deposedLeader.when(c.hasDeposedLeader()),
+		lateRequest.when(c.hasLateRequests()),
+		c.history.everLost(topic, transactionsTopic),
+	)
+	c.history.reportUnless(e, fatalError,
+		"%s, the only producer with its transactional id (producer %d, epoch %d), gets %v for %s to %s",
+		c.name, p.id, p.epoch, err, request, topic)
 	return err
 }
