@@ -1,6 +1,8 @@
 #!/usr/bin/env bash
 # Checks the fault explorer: builds it with one known bug at a time, and fails unless it finds each within LIMIT.
 # The bugs are patches in the explorer's testdata/canaries. They are applied to copies, through go's -overlay.
+# A bug counts as found only by a violation that a line "Violation: KIND" of its patch names. A patch with a line
+# "Known miss: WHY" is run and reported like the others, but missing it does not fail this script.
 #
 #   tools/canaries.sh [NAME]...     LIMIT=10m for each; SEED=1 is the first seed, 0 a fresh one
 #   EXPLORER=internal/testing/explorer/zookeeper selects the explorer for ZooKeeper
@@ -32,22 +34,31 @@ if [ $# -eq 0 ]; then
   for patch in "$canaries"/*.patch; do set -- "$@" "$(basename "$patch" .patch)"; done
 fi
 go test -c -vet=off -o "$work/unchanged" "./$explorer"
-found=0 missed=0
+found=0 failed=0 known=0
 for name; do
   rm -rf "$work/failures"
   build "$name"
-  "$work/explorer" -test.run TestExplore -test.timeout 0 -explore.time "${LIMIT:-10m}" -explore.seed "${SEED:-1}" \
-    -explore.shrink 0 -explore.out "$work/failures" >"$work/output" 2>&1 || true
+  kinds=$(sed -n 's/^Violation: //p' "$canaries/$name.patch" | tr '\n' ';')
+  "$work/explorer" -test.run TestExplore -test.v -test.timeout 0 -explore.time "${LIMIT:-10m}" -explore.seed "${SEED:-1}" \
+    -explore.kinds "$kinds" -explore.shrink 0 -explore.out "$work/failures" >"$work/output" 2>&1 || true
   if ! violation=$(grep -om1 'seed [0-9]*, after .*' "$work/output"); then
-    echo "MISSED $name"
-    missed=$((missed + 1))
+    runs=$(grep -om1 '[0-9]* schedules' "$work/output")
+    if why=$(grep -m1 '^Known miss: ' "$canaries/$name.patch"); then
+      echo "missed $name in $runs. $why"
+      known=$((known + 1))
+    else
+      echo "MISSED $name in $runs"
+      failed=$((failed + 1))
+    fi
   elif ! "$work/unchanged" -test.run TestSchedules -test.cpu 1 -explore.schedule "$work/failures/*.txt" >/dev/null; then
     echo "FAILED $name, also without the planted bug: $violation"
-    missed=$((missed + 1))
+    failed=$((failed + 1))
   else
     echo "found  $name: $violation"
     found=$((found + 1))
   fi
+  grep -o ' *[0-9]*  other violation: .*' "$work/output" || true
 done
-echo "$found passed, $missed failed"
-[ "$missed" -eq 0 ]
+echo "$known known misses"
+echo "$found passed, $failed failed"
+[ "$failed" -eq 0 ]

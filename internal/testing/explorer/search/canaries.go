@@ -21,6 +21,9 @@ func CheckCanaries(t *testing.T, pattern, root string) {
 		if err != nil {
 			t.Fatal(err)
 		}
+		if !strings.Contains(string(patch), "\nViolation: ") {
+			t.Errorf("%s has no line \"Violation: KIND\" that says how the bug shows", path)
+		}
 		for _, section := range strings.Split(string(patch), "\n+++ b/")[1:] {
 			name, hunks, _ := strings.Cut(section, "\n")
 			if strings.HasSuffix(name, "_test.go") {

@@ -24,6 +24,7 @@ var (
 	failures  = flag.Int("explore.failures", 1, "the number of failures that ends a search")
 	shrinking = flag.Duration("explore.shrink", 2*time.Minute, "how long to shrink each failure")
 	output    = flag.String("explore.out", "", "the folder for failures; default: a temporary one")
+	kinds     = flag.String("explore.kinds", "", "the violations to look for, separated by ;. Default: all")
 	schedules = flag.String("explore.schedule", "", "the files that TestSchedules runs; default: testdata")
 )
 
@@ -99,6 +100,9 @@ func (e Explorer) Explore(t *testing.T) {
 	search := Search{
 		Generate: e.Generate, Run: inChildProcess(t), Paths: e.Paths,
 		FirstSeed: *firstSeed, Duration: *duration, Workers: *workers, MaxFailures: *failures,
+	}
+	for kind := range strings.FieldsFuncSeq(*kinds, func(r rune) bool { return r == ';' }) {
+		search.Kinds = append(search.Kinds, Kind(kind))
 	}
 	if search.FirstSeed == 0 {
 		search.FirstSeed = uint64(time.Now().UnixMilli()) * 1000

@@ -49,6 +49,7 @@ type Search struct {
 	Duration    time.Duration
 	Workers     int
 	MaxFailures int
+	Kinds       []Kind        // if there are any, a violation of another kind is only counted
 	OnFailure   func(Failure) // called one at a time
 }
 
@@ -78,7 +79,11 @@ func (s Search) Explore() Summary {
 				for path := range result.Reached {
 					summary.Reached[path]++
 				}
-				if result.Violation != nil {
+				switch v := result.Violation; {
+				case v == nil:
+				case len(s.Kinds) > 0 && !slices.Contains(s.Kinds, v.Kind):
+					summary.Reached["other violation: "+string(v.Kind)]++
+				default:
 					summary.Failures = append(summary.Failures, Failure{seed, schedule, result.Violation, log})
 					s.OnFailure(summary.Failures[len(summary.Failures)-1])
 				}

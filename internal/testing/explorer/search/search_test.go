@@ -32,3 +32,19 @@ func TestViolationOfSeveralLinesIsSavedAsAComment(t *testing.T) {
 		t.Errorf("got %q, want %q", got, want)
 	}
 }
+
+func TestASearchForOneKindContinuesPastOthers(t *testing.T) {
+	kinds := []Kind{runFailed, "wanted"}
+	summary := Search{
+		Generate: func(uint64) Schedule { return Schedule{} },
+		Run: func(Schedule) (Result, string) {
+			v := &Violation{Kind: kinds[0]}
+			kinds = kinds[1:]
+			return Result{Violation: v}, ""
+		},
+		Kinds: []Kind{"wanted"}, Duration: time.Hour, Workers: 1, MaxFailures: 1, OnFailure: func(Failure) {},
+	}.Explore()
+	if summary.Failures[0].Seed != 1 || summary.Reached["other violation: "+string(runFailed)] != 1 {
+		t.Errorf("got %+v", summary)
+	}
+}
