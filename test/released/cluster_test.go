@@ -235,10 +235,14 @@ func readReplica(
 
 func TestClusterFolders(t *testing.T) {
 	t.Parallel()
+	forEachRelease(t, testClusterFolders)
+}
+
+func testClusterFolders(t *testing.T, r release) {
 	if *recording {
 		recordCluster(t)
 	}
-	dir, recorded := unpack(t, "cluster.zip"), recordedList(t, "cluster.txt")
+	dir, recorded := r.unpack(t, "cluster.zip"), r.list(t, "cluster.txt")
 	for id := 1; id <= 3; id++ {
 		requireFiles(t, dir, fmt.Sprintf("kafka/kafka-%d/__cluster_metadata-0/*[1-9]*.checkpoint", id))
 	}

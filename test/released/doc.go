@@ -1,6 +1,6 @@
-// Package released checks that what a user of release 0.2.0 depends on still works: the names in its
+// Package released checks that what a user of an earlier release depends on still works: the names in its
 // interfaces, and the data that it wrote. It has only tests.
 //
-// The same tests, run with -record in the source tree of that release, made the files in testdata.
+// The same tests, run with -record in the source tree of each release, made the files in testdata.
 // testdata/README.md lists the files and the commands.
 package released

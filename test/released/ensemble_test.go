@@ -169,10 +169,14 @@ func awaitTree(t *testing.T, ensemble *embed.Cluster, recorded []string, added m
 
 func TestEnsembleFolders(t *testing.T) {
 	t.Parallel()
+	forEachRelease(t, testEnsembleFolders)
+}
+
+func testEnsembleFolders(t *testing.T, r release) {
 	if *recording {
 		recordEnsemble(t)
 	}
-	dir, recorded := unpack(t, "ensemble.zip"), recordedList(t, "ensemble.txt")
+	dir, recorded := r.unpack(t, "ensemble.zip"), r.list(t, "ensemble.txt")
 	for id := 1; id <= 3; id++ {
 		data := fmt.Sprintf("zookeeper/zookeeper-%d/version-2/", id)
 		requireFiles(t, dir, data+"snapshot.1*", data+"log.1*")

@@ -61,6 +61,12 @@ kafka KAFKA_SSL_TRUSTSTORE_CREDENTIALS=file => opt/kafka/config/server.propertie
 kafka KAFKA_SSL_KEY_CREDENTIALS=file => opt/kafka/config/server.properties ssl.key.password=secret
 kafka KAFKA_LOG_DIRS=ROOT/logs CLUSTER_ID=r1a0WbGkQ5mZ3x8NcT7vHg => logs/meta.properties cluster.id=r1a0WbGkQ5mZ3x8NcT7vHg
 kafka KAFKA_LOG_DIRS=ROOT/logs KALDA_FORMAT_ARGS=--add-scram=SCRAM-SHA-256=[name=alice,password=secret] => logs/__cluster_metadata-0/00000000000000000000-0000000000.checkpoint alice
+kafka KAFKA_CFG_NUM_PARTITIONS=7 => opt/kafka/config/server.properties num.partitions=7
+kafka KAFKA_CFG_LOG_DIRS=ROOT/logs KAFKA_KRAFT_CLUSTER_ID=r1a0WbGkQ5mZ3x8NcT7vHg => logs/meta.properties cluster.id=r1a0WbGkQ5mZ3x8NcT7vHg
+kafka KAFKA_CFG_LOG_DIRS=ROOT/logs KAFKA_CLUSTER_ID=r1a0WbGkQ5mZ3x8NcT7vHg => logs/meta.properties cluster.id=r1a0WbGkQ5mZ3x8NcT7vHg
+zookeeper ZOOKEEPER_CLIENT_PORT=7181 => conf/zoo.cfg clientPort=7181
+zookeeper ZOOKEEPER_CLIENT_PORT=7181 ZOOKEEPER_TICK_TIME=777 => conf/zoo.cfg tickTime=777
+zookeeper ALLOW_ANONYMOUS_LOGIN=yes ZOO_PORT_NUMBER=7181 => conf/zoo.cfg clientPort=7181
 zookeeper ZOO_MY_ID=7 ZOO_SERVERS=server.7=localhost:2888:3888;2181 => data/myid 7
 zookeeper ZOO_CONF_DIR=ROOT/other => other/zoo.cfg tickTime=2000
 zookeeper ZOO_DATA_DIR=ROOT/other => conf/zoo.cfg dataDir=ROOT/other

@@ -105,11 +105,14 @@ func recordRaft(t *testing.T) {
 
 func TestRaftFolders(t *testing.T) {
 	t.Parallel()
+	forEachRelease(t, testRaftFolders)
+}
+
+func testRaftFolders(t *testing.T, r release) {
 	if *recording {
 		recordRaft(t)
-		return // The rest moves all members to other ports, which only later releases support.
 	}
-	dir, recorded := unpack(t, "raft.zip"), recordedList(t, "raft.txt")
+	dir, recorded := r.unpack(t, "raft.zip"), r.list(t, "raft.txt")
 	ports := []int{reservePort(t), reservePort(t), reservePort(t)}
 	cluster := openRaft(t, dir, ports, 0)
 	for _, member := range cluster {

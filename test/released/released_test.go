@@ -14,13 +14,31 @@ import (
 	"time"
 
 	"github.com/kalda/kalda/internal/transport"
+	"github.com/kalda/kalda/internal/version"
 )
 
 var recording = flag.Bool("record", false, "write the files in testdata; only for the source tree of the release")
 
+// release is a version whose interfaces and data are recorded in testdata.
+type release string
+
+// releases returns the releases to check. With -record that is only the one whose source tree this is.
+func releases() []release {
+	if *recording {
+		return []release{version.Number}
+	}
+	return []release{"0.2.0", "0.3.0"}
+}
+
+func forEachRelease(t *testing.T, test func(*testing.T, release)) {
+	for _, r := range releases() {
+		t.Run(string(r), func(t *testing.T) { test(t, r) })
+	}
+}
+
 const (
-	recordedDir = "testdata/0.2.0"
-	moduleRoot  = "../.."
+	recordingDir = "testdata/" + version.Number
+	moduleRoot   = "../.."
 
 	// waitLimit bounds every wait. Only a failing test reaches it.
 	waitLimit = time.Minute
@@ -33,10 +51,19 @@ func check(t *testing.T, err error) {
 	}
 }
 
-// recordedList returns the lines of a recorded file.
-func recordedList(t *testing.T, name string) []string {
+// recordedList returns the lines that a recorded file has in any release.
+func recordedList(t *testing.T, name string) (items []string) {
 	t.Helper()
-	text, err := os.ReadFile(filepath.Join(recordedDir, name))
+	for _, r := range releases() {
+		items = append(items, r.list(t, name)...)
+	}
+	return slices.Compact(slices.Sorted(slices.Values(items)))
+}
+
+// list returns the lines of a recorded file.
+func (r release) list(t *testing.T, name string) []string {
+	t.Helper()
+	text, err := os.ReadFile(filepath.Join("testdata", string(r), name))
 	check(t, err)
 	if len(text) == 0 {
 		t.Fatalf("%s is empty", name)
@@ -46,9 +73,9 @@ func recordedList(t *testing.T, name string) []string {
 
 func recordList(t *testing.T, name string, items []string) {
 	t.Helper()
-	check(t, os.MkdirAll(recordedDir, 0o755))
+	check(t, os.MkdirAll(recordingDir, 0o755))
 	text := strings.Join(slices.Compact(slices.Sorted(slices.Values(items))), "\n") + "\n"
-	check(t, os.WriteFile(filepath.Join(recordedDir, name), []byte(text), 0o644))
+	check(t, os.WriteFile(filepath.Join(recordingDir, name), []byte(text), 0o644))
 }
 
 // without returns the items that are not among the others.
@@ -130,9 +157,9 @@ func reservePort(t *testing.T) int {
 }
 
 // unpack copies a recorded archive into a new folder.
-func unpack(t *testing.T, name string) string {
+func (r release) unpack(t *testing.T, name string) string {
 	t.Helper()
-	archive, err := zip.OpenReader(filepath.Join(recordedDir, name))
+	archive, err := zip.OpenReader(filepath.Join("testdata", string(r), name))
 	check(t, err)
 	defer archive.Close()
 	dir := t.TempDir()
@@ -140,19 +167,19 @@ func unpack(t *testing.T, name string) string {
 	return dir
 }
 
-// recordFolder archives a folder, without the files that describe the recording machine: its boot id, and
-// the configurations that package embed writes at each start.
+// recordFolder archives a folder, without the files that describe the recording machine: its boot id,
+// its reserved disk space, and the configurations that package embed writes at each start.
 func recordFolder(t *testing.T, name, dir string) {
 	t.Helper()
-	ofMachine := regexp.MustCompile(`^(\.kalda_boot|kafka-\d\.properties|zookeeper-\d\.cfg)$`)
+	ofMachine := regexp.MustCompile(`^(\.kalda_boot|\.kalda_reserve.*|kafka-\d\.properties|zookeeper-\d\.cfg)$`)
 	check(t, filepath.WalkDir(dir, func(path string, entry fs.DirEntry, err error) error {
 		if err == nil && ofMachine.MatchString(entry.Name()) {
 			return os.Remove(path)
 		}
 		return err
 	}))
-	check(t, os.MkdirAll(recordedDir, 0o755))
-	file, err := os.Create(filepath.Join(recordedDir, name))
+	check(t, os.MkdirAll(recordingDir, 0o755))
+	file, err := os.Create(filepath.Join(recordingDir, name))
 	check(t, err)
 	archive := zip.NewWriter(file)
 	check(t, archive.AddFS(os.DirFS(dir)))

@@ -254,14 +254,15 @@ func TestRunningServers(t *testing.T) {
 func (l listeners) testRoutes(t *testing.T) {
 	candidates := func() (items []string) {
 		paths := []string{"/metrics", "/health/live", "/health/ready"}
-		example := strings.NewReplacer("{$}", "", "{topic}", "orders", "/group\"", "/group?name=readers", `"`, "")
-		for _, path := range findInSource(t, "internal/console/pages/pages.go", `"GET (/[^"]*")`) {
+		example := strings.NewReplacer("{$}", "", "{topic}", "orders", "{broker}", "1",
+			"/group\"", "/group?name=readers", `"`, "")
+		for _, path := range findInSource(t, "internal/web/pages/pages.go", `"GET (/[^"]*")`) {
 			paths = append(paths, example.Replace(path))
 		}
 		for _, name := range []string{"kafka", "kafka-zookeeper-mode", "zookeeper", "metrics-provider"} {
 			items = append(items, withPrefix(name+" GET", paths)...)
 		}
-		for _, word := range findInSource(t, "internal/server/ensemble/admin/commands.go", `"([a-z_]+)"`) {
+		for _, word := range findInSource(t, "internal/zookeeper/admin/commands.go", `"([a-z_]+)"`) {
 			items = append(items, "admin-server GET /commands/"+word, "admin-server POST /commands/"+word)
 		}
 		return append(items, "admin-server GET /commands")
@@ -288,7 +289,7 @@ func prepareWords(t *testing.T, addr string) {
 
 func (l listeners) testWords(t *testing.T) {
 	candidates := func() []string {
-		return findInSource(t, "internal/server/ensemble/admin/words.go", `"([a-z]{4})"`)
+		return findInSource(t, "internal/zookeeper/admin/words.go", `"([a-z]{4})"`)
 	}
 	port := l["zookeeper-client"][0]
 	prepareWords(t, loopback(port))
