@@ -16,6 +16,7 @@ import (
 	"sync/atomic"
 	"time"
 
+	"github.com/kalda/kalda/internal/disk/journal"
 	"github.com/kalda/kalda/internal/disk/vfs"
 	"github.com/kalda/kalda/internal/format/batch"
 )
@@ -150,6 +151,10 @@ func (d *Dir) load() error {
 	}
 	if d.cleanShutdown {
 		d.shutdownEpoch = decodeCleanShutdown(b)
+		// The shutdown has synced all segments, so a journal is left over, from that run or an earlier copy.
+		if err := journal.Remove(d.fs, d.path); err != nil {
+			return err
+		}
 		if err := d.fs.Remove(marker); err != nil {
 			return err
 		}

@@ -24,6 +24,8 @@ import (
 //  3. Before the segment is truncated or replaced, it is synced and its marker is removed.
 //  4. The marker's name ends in .deleted, so whichever broker opens the log next removes the marker before
 //     it changes the log. That includes Apache's broker and earlier releases, which ignore the journal.
+//
+// A copy of the directory can break these rules, so a replay also checks the batches; see replayTarget.
 type journalMarker struct {
 	segment *segment
 	token   uint64

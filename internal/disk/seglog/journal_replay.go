@@ -3,25 +3,24 @@ package seglog
 import (
 	"errors"
 	"fmt"
-	"io/fs"
 	"maps"
 	"os"
-	"path/filepath"
 	"slices"
 
 	"github.com/kalda/kalda/internal/disk/journal"
 	"github.com/kalda/kalda/internal/disk/vfs"
 )
 
-// replayBufferBytes bounds the entries that a replay collects in memory before it writes them.
+// replayBufferBytes bounds the entries that a replay collects in memory.
 const replayBufferBytes = 8 << 20
 
 // replayJournal applies the journal that an unclean shutdown has left, before any log is opened. The steps
 // are:
 //
-//  1. Find the segments that have a journal marker.
-//  2. Write the journal's entries into them, and sync them. After a crash, the next startup repeats this.
-//  3. Keep a copy of a damaged journal file, and remove the journal.
+//  1. Find the segments that have a journal marker, and the first journaled batch that each one lacks.
+//  2. Leave out the segments that this batch does not continue; see replayTarget.
+//  3. Write the entries into the others, and sync them. After a crash, the next startup repeats this.
+//  4. Keep the files of a journal that could not be applied in full, and otherwise remove it.
 //
 // The result is a state that the power loss could also have left without a journal, so the recovery of the
 // logs need not know about the journal.
@@ -30,161 +29,107 @@ func (d *Dir) replayJournal() error {
 	if err != nil || len(files) == 0 && !d.lastRunSynced {
 		return err
 	}
-	targets, err := d.findJournalTargets()
+	byToken, err := d.findJournalTargets()
 	if err != nil {
 		return err
 	}
-	r := journalReplay{dir: d, targets: targets}
-	damage, err := journal.Read(d.fs, d.path, r.add)
+	entries, damage, err := d.visitJournal(byToken, (*replayTarget).compare)
 	if err != nil {
 		return err
 	}
-	if err := r.writeBuffers(true); err != nil {
+	for _, place := range damage {
+		d.opts.Logger.Error("the journal is damaged, and is kept as *.damaged files: logs of this directory may lack their last synced records, which only other replicas can restore",
+			"file", place.Path, "position", place.Position)
+	}
+	targets := slices.Concat(slices.Collect(maps.Values(byToken))...)
+	// A segment that lacks an entry has lost writes, even if the machine has not restarted: the directory may be
+	// a copy. Recovery must then verify the logs as after a power loss.
+	if slices.ContainsFunc(targets, func(t *replayTarget) bool { return t.firstMissing != nil }) {
+		if err := d.eraseBootID(); err != nil {
+			return err
+		}
+		if err := forEachInParallel(targets, (*replayTarget).checkContinues); err != nil {
+			return err
+		}
+		if _, _, err := d.visitJournal(byToken, (*replayTarget).write); err != nil {
+			return err
+		}
+		d.opts.Logger.Info("replayed the journal into the segments", "path", d.path, "entries", entries)
+	}
+	if err := forEachInParallel(targets, (*replayTarget).sync); err != nil {
 		return err
 	}
+	incomplete := len(damage) > 0 || slices.ContainsFunc(targets, func(t *replayTarget) bool { return t.rejected })
 	// Markers without any entry mean that the journal was not needed yet, or that it was removed or emptied.
-	if len(damage) > 0 || len(targets) > 0 && !r.sawEntry {
+	if incomplete || len(targets) > 0 && entries == 0 {
 		if err := d.distrustLastRun(); err != nil {
 			return err
 		}
 	}
-	for _, place := range damage {
-		kept, err := unusedDamagedName(d.fs, place.Path)
-		if err == nil {
-			err = d.fs.Rename(place.Path, kept)
-		}
-		if err != nil {
-			return err
-		}
-		d.opts.Logger.Error("the journal is damaged: logs of this directory may lack their last synced records, which only other replicas can restore",
-			"file", place.Path, "position", place.Position, "keptAs", kept)
-	}
-	if r.replayedBytes > 0 {
-		d.opts.Logger.Info("replayed the journal into the segments", "path", d.path, "bytes", r.replayedBytes)
+	if incomplete {
+		return d.keepJournal(files)
 	}
 	return journal.Remove(d.fs, d.path)
 }
 
-// replayTarget is what a replay writes for one token, the number by which journal entries name their segment
-// (see journalMarker).
-type replayTarget struct {
-	paths    []string // the marked segment; more than one only if a folder was copied by hand
-	size     int64    // of the segment before the replay
-	position int64    // where buffer belongs in the segment
-	buffer   []byte   // consecutive entries that are not written yet
-	replayed bool     // The journal has an entry for this token.
-}
-
-// findJournalTargets returns the segments that have a journal marker, by token.
-func (d *Dir) findJournalTargets() (map[uint64]*replayTarget, error) {
-	entries, err := d.fs.ReadDir(d.path)
-	if err != nil {
-		return nil, err
-	}
-	targets := map[uint64]*replayTarget{}
-	for _, e := range entries {
-		folder := newFolder(filepath.Join(d.path, e.Name()), e)
-		if folder == nil || !e.IsDir() || folder.State == FolderDeleted {
-			continue
-		}
-		files, err := d.fs.ReadDir(folder.Path)
-		if err != nil && folder.State != FolderStray { // A stray is not served, and may belong to another user.
-			return nil, err
-		}
-		for _, file := range files {
-			base, token, ok := parseJournalMarker(file.Name())
-			if !ok {
-				continue
-			}
-			size, err := sizeIfWritable(d.fs, folder.SegmentPath(base))
-			deleted := errors.Is(err, fs.ErrNotExist) // by retention
-			if deleted || errors.Is(err, fs.ErrPermission) && folder.State == FolderStray {
-				continue
-			} else if err != nil {
-				return nil, err
-			}
-			if targets[token] == nil {
-				targets[token] = &replayTarget{size: size}
-			}
-			targets[token].paths = append(targets[token].paths, folder.SegmentPath(base))
-		}
-	}
-	return targets, nil
-}
-
-// sizeIfWritable returns the size of a file, or the error that keeps it from being opened for writing.
-func sizeIfWritable(fsys vfs.FS, path string) (int64, error) {
-	f, err := fsys.OpenFile(path, os.O_RDWR, 0)
-	if err != nil {
-		return 0, err
-	}
-	defer f.Close()
-	info, err := f.Stat()
-	if err != nil {
-		return 0, err
-	}
-	return info.Size(), nil
-}
-
-// journalReplay joins the consecutive entries of each segment into few writes.
-type journalReplay struct {
-	dir           *Dir
-	targets       map[uint64]*replayTarget
-	bufferedBytes int
-	replayedBytes int64
-	bootIDErased  bool
-	sawEntry      bool
-}
-
-func (r *journalReplay) add(e journal.Entry) error {
-	r.sawEntry = true
-	t := r.targets[e.Target]
-	if t == nil {
-		return nil
-	}
-	// A segment that lacks an entry has lost writes, even if the machine has not restarted: the directory may be
-	// a copy. Recovery must then verify the logs as after a power loss.
-	if e.Position+int64(len(e.Data)) > t.size && !r.bootIDErased {
-		if err := r.dir.eraseBootID(); err != nil {
-			return err
-		}
-		r.bootIDErased = true
-	}
-	if e.Position != t.position+int64(len(t.buffer)) {
-		if err := r.write(t, false); err != nil {
-			return err
-		}
-		t.position = e.Position
-	}
-	t.buffer, t.replayed = append(t.buffer, e.Data...), true
-	r.replayedBytes += int64(len(e.Data))
-	if r.bufferedBytes += len(e.Data); r.bufferedBytes < replayBufferBytes {
-		return nil
-	}
-	return r.writeBuffers(false)
-}
-
-// writeBuffers writes the buffers of all targets. If sync is set, it also syncs every segment that the replay
-// has written.
-func (r *journalReplay) writeBuffers(sync bool) error {
-	r.bufferedBytes = 0
-	return forEachInParallel(slices.Collect(maps.Values(r.targets)), func(t *replayTarget) error {
-		return r.write(t, sync && t.replayed)
-	})
-}
-
-func (r *journalReplay) write(t *replayTarget, sync bool) error {
-	if len(t.buffer) == 0 && !sync {
-		return nil
-	}
-	for _, path := range t.paths {
-		err := r.dir.RetryIfDiskFull(func() error { return overwrite(r.dir.fs, path, t.buffer, t.position, sync) })
+// keepJournal durably renames the files of the journal to .damaged files.
+func (d *Dir) keepJournal(files []string) error {
+	for _, path := range files {
+		kept, err := unusedDamagedName(d.fs, path)
 		if err != nil {
-			return fmt.Errorf("%s: %w", path, err)
+			return err
+		}
+		if err := d.fs.Rename(path, kept); err != nil {
+			return err
 		}
 	}
-	t.position, t.buffer = t.position+int64(len(t.buffer)), nil
-	return nil
+	return d.fs.SyncDir(d.path)
+}
+
+// visitJournal calls visit for the journaled bytes of each target, in no particular order. It joins
+// consecutive entries, so that there are few calls. Calls for different targets may run at the same time.
+func (d *Dir) visitJournal(
+	byToken map[uint64][]*replayTarget, visit func(t *replayTarget, pos int64, batches []byte) error,
+) (entries int, damage []journal.Damage, err error) {
+	joined, joinedBytes := map[uint64]journal.Entry{}, 0
+	visitTargets := func(e journal.Entry) error {
+		for _, t := range byToken[e.Target] {
+			if err := visit(t, e.Position, e.Data); err != nil {
+				return fmt.Errorf("%s: %w", t.path(), err)
+			}
+		}
+		return nil
+	}
+	visitJoined := func() error {
+		all := slices.Collect(maps.Values(joined))
+		clear(joined)
+		joinedBytes = 0
+		return forEachInParallel(all, visitTargets)
+	}
+	damage, err = journal.Read(d.fs, d.path, func(e journal.Entry) error {
+		entries++
+		run, found := joined[e.Target]
+		continues := found && e.Position == run.Position+int64(len(run.Data))
+		if found && !continues {
+			if err := visitTargets(run); err != nil {
+				return err
+			}
+		}
+		if !continues {
+			run = journal.Entry{Target: e.Target, Position: e.Position}
+		}
+		run.Data = append(run.Data, e.Data...)
+		joined[e.Target] = run
+		joinedBytes += len(e.Data)
+		if joinedBytes < replayBufferBytes {
+			return nil
+		}
+		return visitJoined()
+	})
+	if err != nil {
+		return 0, nil, err
+	}
+	return entries, damage, visitJoined()
 }
 
 // overwrite writes data at a position of an existing file.

@@ -1,0 +1,217 @@
+package seglog
+
+import (
+	"bytes"
+	"errors"
+	"io"
+	"io/fs"
+	"math"
+	"os"
+	"path/filepath"
+
+	"github.com/kalda/kalda/internal/disk/vfs"
+	"github.com/kalda/kalda/internal/format/batch"
+)
+
+// replayTarget is a segment that has a journal marker.
+//
+// The marker is only a hint. A directory that is copied twice without deleting files keeps the marker and the
+// journal of the first pass, beside a segment that may have been compacted or truncated since. So the batches
+// decide: a replay only adds what the segment lacks, and only if that continues the segment.
+type replayTarget struct {
+	dir            *Dir
+	folder         *Folder
+	base, nextBase batch.Offset // nextBase is that of the next segment, or MaxInt64.
+	size           int64        // before the replay
+	// The batches before recoveryPoint were synced in the segment, so their entries are obsolete. That includes
+	// all batches that compaction has seen; see SyncBeforeRemoval.
+	recoveryPoint batch.Offset
+
+	hasEntries   bool
+	firstMissing *journaledBatch // the first batch that the segment lacks, or nil
+	rejected     bool            // firstMissing does not continue the segment.
+}
+
+// journaledBatch is a batch in the journal. Its position is that in the segment.
+type journaledBatch struct {
+	header
+	identity [identityEnd - identityStart]byte
+}
+
+// The length, leader epoch, magic byte and checksum identify a batch. The base offset is left out, because a
+// power loss can tear it off a batch that still passes its checksum.
+const (
+	identityStart = 8
+	identityEnd   = 21
+)
+
+// findJournalTargets returns the segments that have a journal marker, by token. A token has several only if a
+// folder was copied by hand.
+func (d *Dir) findJournalTargets() (map[uint64][]*replayTarget, error) {
+	entries, err := d.fs.ReadDir(d.path)
+	if err != nil {
+		return nil, err
+	}
+	targets := map[uint64][]*replayTarget{}
+	for _, e := range entries {
+		folder := newFolder(filepath.Join(d.path, e.Name()), e)
+		if folder == nil || !e.IsDir() || folder.State == FolderDeleted {
+			continue
+		}
+		files, err := d.fs.ReadDir(folder.Path)
+		if err != nil && folder.State != FolderStray { // A stray is not served, and may belong to another user.
+			return nil, err
+		}
+		for _, file := range files {
+			base, token, ok := parseJournalMarker(file.Name())
+			if !ok {
+				continue
+			}
+			size, err := sizeIfWritable(d.fs, folder.SegmentPath(base))
+			deleted := errors.Is(err, fs.ErrNotExist) // by retention
+			if deleted || errors.Is(err, fs.ErrPermission) && folder.State == FolderStray {
+				continue
+			} else if err != nil {
+				return nil, err
+			}
+			t := &replayTarget{dir: d, folder: folder, base: base, nextBase: baseAfter(files, base), size: size}
+			if folder.State == FolderLive {
+				t.recoveryPoint = d.recoveryPoints[folder.TopicPartition]
+			}
+			targets[token] = append(targets[token], t)
+		}
+	}
+	return targets, nil
+}
+
+// baseAfter returns the base offset of the first segment after base in a sorted listing, or MaxInt64.
+func baseAfter(files []fs.DirEntry, base batch.Offset) batch.Offset {
+	for _, file := range files {
+		if next, suffix, ok := parseSegmentName(file.Name()); ok && suffix == suffixLog && next > base {
+			return next
+		}
+	}
+	return math.MaxInt64
+}
+
+// sizeIfWritable returns the size of a file, or the error that keeps it from being opened for writing.
+func sizeIfWritable(fsys vfs.FS, path string) (int64, error) {
+	f, err := fsys.OpenFile(path, os.O_RDWR, 0)
+	if err != nil {
+		return 0, err
+	}
+	defer f.Close()
+	info, err := f.Stat()
+	if err != nil {
+		return 0, err
+	}
+	return info.Size(), nil
+}
+
+func (t *replayTarget) path() string { return t.folder.SegmentPath(t.base) }
+
+// compare updates firstMissing with journaled batches that belong at position pos.
+func (t *replayTarget) compare(pos int64, batches []byte) error {
+	t.hasEntries = true
+	f, err := t.dir.fs.OpenFile(t.path(), os.O_RDONLY, 0)
+	if err != nil {
+		return err
+	}
+	defer f.Close()
+	stored := make([]byte, len(batches))
+	n, err := f.ReadAt(stored, pos)
+	if err != nil && !errors.Is(err, io.EOF) {
+		return err
+	}
+	_, err = walk(bytes.NewReader(batches), 0, int64(len(batches)), func(h *header) bool {
+		end := h.pos + h.size
+		present := end <= int64(n) && bytes.Equal(stored[h.pos:end], batches[h.pos:end])
+		if present || h.last < t.recoveryPoint {
+			return true
+		}
+		missing := &journaledBatch{header: *h}
+		missing.pos += pos
+		copy(missing.identity[:], batches[h.pos+identityStart:])
+		if t.firstMissing == nil || missing.pos < t.firstMissing.pos {
+			t.firstMissing = missing
+		}
+		return false
+	})
+	return err
+}
+
+// checkContinues rejects the target if the segment ends before the position of firstMissing, or has an intact
+// batch that contradicts it.
+func (t *replayTarget) checkContinues() error {
+	missing := t.firstMissing
+	if missing == nil {
+		return nil
+	}
+	f, err := t.dir.fs.OpenFile(t.path(), os.O_RDONLY, 0)
+	if err != nil {
+		return err
+	}
+	defer f.Close()
+	t.rejected = missing.pos > t.size || missing.last >= t.nextBase
+	_, err = walkChunks(f, t.indexedBatchBefore(f, missing.pos), t.size, largeBufferBytes,
+		func(h *header, b []byte) bool {
+			if missing.isContradictedBy(h, b) && batch.VerifyEntry(b) == nil {
+				t.rejected = true
+			}
+			return h.pos+h.size <= missing.pos
+		})
+	if t.rejected {
+		t.dir.warn("not replaying the journal into a segment that it does not continue, as in a copy of a running node; the journal is kept as *.damaged files",
+			"file", t.path(), "offset", missing.base)
+	}
+	return err
+}
+
+// isContradictedBy reports whether one segment cannot hold both j and a batch that starts at or before it.
+func (j *journaledBatch) isContradictedBy(h *header, b []byte) bool {
+	switch end := h.pos + h.size; {
+	case h.pos == j.pos:
+		return !bytes.Equal(b[identityStart:identityEnd], j.identity[:])
+	case end == j.pos:
+		return h.last >= j.base || h.epoch > j.epoch
+	default:
+		return end > j.pos
+	}
+}
+
+// indexedBatchBefore returns the position of the last batch before pos that the offset index has, or 0.
+func (t *replayTarget) indexedBatchBefore(f vfs.File, pos int64) int64 {
+	// Without the index, the caller only reads more of the segment.
+	content, _ := vfs.ReadFile(t.dir.fs, filepath.Join(t.folder.Path, segmentName(t.base)+suffixIndex))
+	offsets := index{suffix: suffixIndex, entrySize: offsetEntrySize}
+	for n := len(content)/offsetEntrySize - 1; n >= 0; n-- {
+		e := offsets.decode(content[n*offsetEntrySize:])
+		if e.val <= 0 || e.val >= pos {
+			continue
+		}
+		if h, ok, _ := headerAt(f, e.val, t.size); ok && h.last == t.base+batch.Offset(e.key) {
+			return e.val
+		}
+	}
+	return 0
+}
+
+// write writes journaled batches that belong at position pos, except for those before firstMissing.
+func (t *replayTarget) write(pos int64, batches []byte) error {
+	if t.firstMissing == nil || t.rejected {
+		return nil
+	}
+	skip := max(t.firstMissing.pos-pos, 0)
+	if skip >= int64(len(batches)) {
+		return nil
+	}
+	return t.dir.RetryIfDiskFull(func() error { return overwrite(t.dir.fs, t.path(), batches[skip:], pos+skip, false) })
+}
+
+// sync syncs a segment that has entries. After a kill, it may hold them only in the page cache.
+func (t *replayTarget) sync() error {
+	if !t.hasEntries {
+		return nil
+	}
+	return overwrite(t.dir.fs, t.path(), nil, 0, true)
+}
