@@ -6,7 +6,6 @@ import (
 	"slices"
 	"testing"
 	"testing/synctest"
-	"time"
 
 	"github.com/twmb/franz-go/pkg/kmsg"
 
@@ -55,22 +54,6 @@ func TestOpenRefusesBadInput(t *testing.T) {
 	}
 	_, err := Open(Config{}, nil)
 	wantError(t, err, "state machine is nil")
-}
-
-func TestOpenRefusesDamagedFiles(t *testing.T) {
-	for _, name := range []string{"00000000000000000000.log", "00000000000000000023-0000000001.checkpoint"} {
-		withCluster(t, 1, func(c *cluster) {
-			c.start(1)
-			c.propose(1, numbered(20)...)
-			time.Sleep(2 * time.Hour)
-			c.stop(1)
-			data, err := vfs.ReadFile(c.disks[1], logDir+name)
-			c.must(err)
-			data[bytes.Index(data, []byte("command 5"))]++
-			c.must(vfs.WriteFile(c.disks[1], logDir+name, data))
-			wantError(c, c.open(1), name)
-		})
-	}
 }
 
 // The power fails after each file operation in turn, from the first start through snapshots and trimming.

@@ -1,7 +1,6 @@
 package quorum
 
 import (
-	"errors"
 	"fmt"
 	"slices"
 	"time"
@@ -76,7 +75,7 @@ func (e *Engine) updateMachine() (progressed bool, err error) {
 	for e.applied < s.HighWatermark && (e.async == nil || !e.async.Backlogged()) {
 		batches := e.cache.take(e.applied, s.HighWatermark)
 		if len(batches) == 0 {
-			if batches, err = e.readUnapplied(s.HighWatermark); err != nil {
+			if batches, _, err = e.readLog(e.applied, s.HighWatermark, 1<<20); err != nil {
 				return progressed, err
 			}
 		}
@@ -117,22 +116,10 @@ func (e *Engine) reportFollow(s *kraft.State) bool {
 	return true
 }
 
-func (e *Engine) readUnapplied(bound kraft.Offset) ([]kraft.Batch, error) {
-	raw, err := e.store.Read(e.applied, bound, 1<<20)
-	if err != nil {
-		return nil, fmt.Errorf("reading the metadata log at offset %d: %w", e.applied, err)
-	}
-	batches, err := kraft.ParseBatches(raw)
-	if err == nil && (len(batches) == 0 || batches[0].Base != e.applied) {
-		err = errors.New("no batch begins at that offset")
-	}
-	if err != nil {
-		return nil, fmt.Errorf("reading the metadata log at offset %d: %w: %w", e.applied, batch.ErrCorrupt, err)
-	}
-	return batches, nil
-}
-
 func (e *Engine) apply(b *kraft.Batch) error {
+	if b.Base != e.applied {
+		return fmt.Errorf("%w: no batch of the metadata log begins at offset %d", batch.ErrCorrupt, e.applied)
+	}
 	v := batch.View(b.Data)
 	if !v.Control() {
 		recs, err := recordValues(v)
@@ -211,12 +198,16 @@ func (e *Engine) snapshotDeadline() time.Time {
 // maybeSnapshot starts a snapshot if enough bytes were applied, or enough time has passed, since the last
 // one.
 func (e *Engine) maybeSnapshot() {
-	if e.snapshotting || e.bytesSinceSnapshot == 0 || e.applied == 0 {
+	if e.snapshotting || e.applied == 0 {
+		return
+	}
+	if !e.replaceAt.IsZero() && !e.now.Before(e.replaceAt) {
+		e.replaceDamagedFiles()
 		return
 	}
 	due := e.cfg.SnapshotBytes > 0 && e.bytesSinceSnapshot >= e.cfg.SnapshotBytes ||
 		e.cfg.SnapshotInterval > 0 && e.now.Sub(e.lastSnapshotAt) >= e.cfg.SnapshotInterval
-	if due {
+	if due && e.bytesSinceSnapshot > 0 {
 		e.startSnapshot()
 	}
 }
@@ -231,6 +222,7 @@ func (e *Engine) startSnapshot() {
 	h.voters, h.version = e.core.VotersAndVersionAt(id.Offset)
 	now := e.now.UnixMilli()
 	e.snapshotting, e.bytesSinceSnapshot, e.lastSnapshotAt = true, 0, e.now
+	replaces := !e.replaceAt.IsZero()
 	e.cfg.Spawn(func() func() {
 		err := e.writeSnapshot(h, now, records)
 		return func() {
@@ -240,7 +232,10 @@ func (e *Engine) startSnapshot() {
 				return
 			}
 			e.core.Step(e.now, kraft.SnapshotTaken{ID: id})
-			if e.cfg.KeepSnapshots > 0 {
+			if replaces {
+				e.replaceAt, e.damagedBelow, e.served = time.Time{}, id.Offset, snapshotCursor{}
+			}
+			if replaces || e.cfg.KeepSnapshots > 0 {
 				e.nextTrimAt = e.now
 			}
 		}
@@ -270,14 +265,20 @@ func (e *Engine) maybeTrim() error {
 	}
 	e.nextTrimAt = e.now.Add(retentionCheckInterval)
 	for {
-		ids := e.core.State().Log.Snapshots
-		if len(ids) < 2 || !e.oldestSnapshotExpired(ids) {
+		log := e.core.State().Log
+		var start kraft.Offset
+		switch {
+		case log.Start < e.damagedBelow:
+			start = e.damagedBelow
+		case len(log.Snapshots) >= 2 && e.oldestSnapshotExpired(log.Snapshots):
+			start = log.Snapshots[1].Offset
+		default:
 			return nil
 		}
-		if err := e.store.Trim(ids[1].Offset); err != nil {
+		if err := e.store.Trim(start); err != nil {
 			return fmt.Errorf("deleting old metadata snapshots and segments: %w", err)
 		}
-		e.core.Step(e.now, kraft.LogTrimmed{Start: ids[1].Offset})
+		e.core.Step(e.now, kraft.LogTrimmed{Start: start})
 	}
 }
 

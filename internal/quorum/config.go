@@ -43,6 +43,9 @@ type Config struct {
 	Committed Position
 	// KeepReplacedLog keeps a copy of the last log that a leader's snapshot has replaced.
 	KeepReplacedLog bool
+	// NeverRestored says that no backup is ever unpacked over Dir. A log that is shorter than when it was closed
+	// has then lost records, even if it shows no damage.
+	NeverRestored bool
 
 	AutoJoin     bool // controller.quorum.auto.join.enable
 	FastFailover bool // kalda.fast.failover.enable

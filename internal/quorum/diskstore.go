@@ -86,7 +86,11 @@ func openDiskStore(cfg *Config) (*diskStore, error) {
 	if err != nil {
 		return nil, err
 	}
-	return s, s.reserve.Use(s.log.CreateOnDisk)
+	if err := s.reserve.Use(s.log.CreateOnDisk); err != nil {
+		_ = s.Close()
+		return nil, err
+	}
+	return s, nil
 }
 
 // removeLeftoverSnapshots deletes partial snapshots and those that were marked for deletion.
@@ -114,14 +118,9 @@ func (s *diskStore) forEachFile(fn func(name string) error) error {
 
 // Load implements Store. It reads and checks every batch of the log.
 func (s *diskStore) Load() (kraft.DiskState, error) {
-	out := kraft.DiskState{Election: kraft.Election{Leader: kraft.NoID, Voted: kraft.Key{ID: kraft.NoID}}}
-	name := filepath.Join(s.dir, quorumStateFile)
-	data, err := vfs.ReadFile(s.fs, name)
-	if err == nil {
-		if out.Election, err = decodeElection(data); err != nil {
-			return out, fmt.Errorf("%s: %w", name, err)
-		}
-	} else if !errors.Is(err, fs.ErrNotExist) {
+	election, err := readElection(s.fs, s.dir)
+	out := kraft.DiskState{Election: election}
+	if err != nil && !errors.Is(err, fs.ErrNotExist) {
 		return out, err
 	}
 	if out.Log.Snapshots, err = s.listSnapshots(); err != nil {
@@ -138,6 +137,19 @@ func (s *diskStore) Load() (kraft.DiskState, error) {
 		return out, fmt.Errorf("%s: %w", s.dir, err)
 	}
 	return out, nil
+}
+
+func readElection(fsys vfs.FS, dir string) (kraft.Election, error) {
+	name := filepath.Join(dir, quorumStateFile)
+	data, err := vfs.ReadFile(fsys, name)
+	if err != nil {
+		return kraft.Election{Leader: kraft.NoID, Voted: kraft.Key{ID: kraft.NoID}}, err
+	}
+	e, err := decodeElection(data)
+	if err != nil {
+		return e, fmt.Errorf("%s: %w", name, err)
+	}
+	return e, nil
 }
 
 // listSnapshots returns the complete snapshots in ascending order, without the bootstrap snapshot.
@@ -184,8 +196,8 @@ func (s *diskStore) reconcileWithSnapshots(l *kraft.Log) error {
 	if start > 0 {
 		i := slices.IndexFunc(l.Snapshots, func(id kraft.SnapshotID) bool { return id.Offset >= start })
 		if i < 0 {
-			return fmt.Errorf("%s: the log starts at offset %d, but no snapshot reaches that far: records are missing",
-				s.dir, start)
+			return fmt.Errorf("%s: %w: the log starts at offset %d, but no snapshot reaches that far: records are missing",
+				s.dir, seglog.ErrCorrupt, start)
 		}
 		// The log start offset is not stored. The oldest snapshot within the log covers everything before it, so
 		// the log can start there.
@@ -274,10 +286,9 @@ func (s *diskStore) SaveElection(e kraft.Election) error {
 func (s *diskStore) Append(batches []kraft.Batch) error {
 	now := s.now().UnixMilli()
 	if s.smallSegmentBytes > 0 && s.bytesSinceRoll >= s.smallSegmentBytes {
-		if err := s.retryWhileFull(func() error { return s.log.Roll(now) }); err != nil {
+		if err := s.retryWhileFull(s.Roll); err != nil {
 			return err
 		}
-		s.bytesSinceRoll = 0
 	}
 	s.buf = s.buf[:0]
 	for i := range batches {
@@ -365,6 +376,12 @@ func (s *diskStore) Read(from, bound kraft.Offset, limit int) ([]byte, error) {
 		}
 		remaining = rest
 	}
+}
+
+// Roll implements Store.
+func (s *diskStore) Roll() error {
+	s.bytesSinceRoll = 0
+	return s.log.Roll(s.now().UnixMilli())
 }
 
 // Trim implements Store.

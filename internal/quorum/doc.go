@@ -8,4 +8,6 @@
 //
 // The Machine's methods are called from that one goroutine, in log order, and only with committed batches.
 // Only the iterator that Machine.Snapshot returns runs on another goroutine, so it must read immutable state.
+//
+// Damage that a leader finds while it runs is handled in serve.go, and damage at a start in repair_plan.go.
 package quorum

@@ -7,7 +7,6 @@ import (
 	"time"
 
 	"github.com/kalda/kalda/internal/core/kraft"
-	"github.com/kalda/kalda/internal/format/kerr"
 )
 
 // Outbox takes an Engine's outgoing messages. Its methods must not call the Engine.
@@ -61,6 +60,10 @@ type Engine struct {
 	snapshotting       bool
 	nextTrimAt         time.Time
 	snapshotServedAt   time.Time // When a follower last fetched a chunk of a snapshot.
+
+	served       snapshotCursor
+	replaceAt    time.Time    // When a snapshot is due that replaces damaged files, or zero. See serve.go.
+	damagedBelow kraft.Offset // The end of the latest such snapshot. Nothing before it is retained.
 }
 
 // reportedRole is what the latest call of Machine.Lead or Machine.Follow reported.
@@ -199,7 +202,9 @@ func (e *Engine) performEffects() error {
 				return err
 			}
 		}
-		e.sendMessages(&eff)
+		if err := e.sendMessages(&eff); err != nil {
+			return err
+		}
 		if appended {
 			if err := e.syncLog(); err != nil {
 				return err
@@ -225,14 +230,17 @@ func (e *Engine) syncIfNeeded() error {
 
 // sendMessages sends the replies and the requests. It runs before the log is synced, so that the followers
 // write at the same time as this node.
-func (e *Engine) sendMessages(eff *kraft.Effects) {
+func (e *Engine) sendMessages(eff *kraft.Effects) error {
 	for _, r := range eff.Replies {
-		e.readReplyData(&r)
+		if err := e.readReplyData(&r); err != nil {
+			return err
+		}
 		e.outbox.Reply(r)
 	}
 	for _, s := range eff.Sends {
 		e.outbox.Send(s)
 	}
+	return nil
 }
 
 func (e *Engine) syncLog() error {
@@ -313,44 +321,4 @@ func (e *Engine) installSnapshot(id kraft.SnapshotID) error {
 	}
 	e.core.Step(e.now, kraft.SnapshotInstalled{ID: id, Control: h.controls()})
 	return e.restoreSnapshot(h)
-}
-
-// readReplyData reads the part of the log or of a snapshot that a reply must carry.
-func (e *Engine) readReplyData(r *kraft.Reply) {
-	switch b := r.Body.(type) {
-	case *kraft.FetchResponse:
-		if !b.NeedsLogRead {
-			return
-		}
-		if b.Records = e.cache.lastBatchAt(b.ReadFrom); b.Records != nil {
-			return
-		}
-		var err error
-		if b.Records, err = e.store.Read(b.ReadFrom, e.core.State().Log.End, int(b.MaxBytes)); err != nil {
-			e.cfg.Logger.Error("cannot read the metadata log for a follower", "offset", b.ReadFrom, "error", err)
-			b.Error = kerr.UnknownServerError
-		}
-	case *kraft.FetchSnapshotResponse:
-		if b.Error == kerr.None && b.TopLevelError == kerr.None {
-			b.Error = e.readSnapshotChunk(b)
-		}
-	}
-}
-
-func (e *Engine) readSnapshotChunk(b *kraft.FetchSnapshotResponse) kerr.Code {
-	f, err := e.store.OpenSnapshot(b.ID)
-	if err != nil {
-		return kerr.SnapshotNotFound
-	}
-	defer f.Close()
-	if b.Size = f.Size(); b.Position >= b.Size {
-		return kerr.PositionOutOfRange
-	}
-	e.snapshotServedAt = e.now
-	b.Data = make([]byte, min(int64(b.MaxBytes), b.Size-b.Position))
-	if _, err := f.ReadAt(b.Data, b.Position); err != nil {
-		e.cfg.Logger.Error("cannot read a snapshot for a follower", "snapshot", b.ID.String(), "error", err)
-		return kerr.UnknownServerError
-	}
-	return kerr.None
 }

@@ -181,6 +181,9 @@ func (s *MemStore) Read(from, bound kraft.Offset, limit int) ([]byte, error) {
 	return out, nil
 }
 
+// Roll implements Store. A MemStore has no segments.
+func (s *MemStore) Roll() error { return nil }
+
 // Trim implements Store.
 func (s *MemStore) Trim(start kraft.Offset) error {
 	n := 0

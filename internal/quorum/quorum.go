@@ -59,10 +59,10 @@ type pendingRequest struct {
 	local chan<- kraft.Response // Call sets this field instead of the other two.
 }
 
-// Open reads and validates what is on disk. It starts nothing and does not call the Machine.
+// Open validates and repairs what is on disk. It starts nothing and does not call the Machine.
 func Open(cfg Config, m Machine) (*Quorum, error) {
 	cfg.setDefaults()
-	store, err := openDiskStore(&cfg)
+	store, err := loadDiskStore(&cfg)
 	if err != nil {
 		return nil, fmt.Errorf("opening the metadata log in %s: %w", cfg.Dir, err)
 	}
@@ -91,7 +91,7 @@ func open(cfg Config, m Machine, store Store) (*Quorum, error) {
 		wake: make(chan struct{}, 1), done: make(chan struct{}),
 		quit: make(chan struct{}),
 	}
-	if s, ok := store.(*diskStore); ok {
+	if s, ok := store.(*loadedStore); ok {
 		s.quit = q.quit
 	}
 	q.peers = newPeers(&q.cfg, func(in kraft.Input) {

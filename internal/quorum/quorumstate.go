@@ -17,15 +17,21 @@ func encodeElection(e *kraft.Election) []byte {
 		b = append(b, key...)
 		b = strconv.AppendInt(b, v, 10)
 	}
+	b = append(b, '{')
+	if e.Lost != (kraft.EpochEnd{}) { // Apache Kafka and earlier releases ignore these keys.
+		number(`"lostEpoch":`, int64(e.Lost.Epoch))
+		number(`,"lostEndOffset":`, int64(e.Lost.End))
+		b = append(b, ',')
+	}
 	if e.Version >= 1 {
-		number(`{"leaderId":`, int64(e.Leader))
+		number(`"leaderId":`, int64(e.Leader))
 		number(`,"leaderEpoch":`, int64(e.Epoch))
 		number(`,"votedId":`, int64(e.Voted.ID))
 		b = append(b, `,"votedDirectoryId":"`...)
 		b = base64.RawURLEncoding.AppendEncode(b, e.Voted.Dir[:])
 		return append(b, `","data_version":1}`...)
 	}
-	number(`{"clusterId":"","leaderId":`, int64(e.Leader))
+	number(`"clusterId":"","leaderId":`, int64(e.Leader))
 	number(`,"leaderEpoch":`, int64(e.Epoch))
 	number(`,"votedId":`, int64(e.Voted.ID))
 	b = append(b, `,"appliedOffset":0,"currentVoters":[`...)
@@ -46,6 +52,8 @@ type quorumStateJSON struct {
 	LeaderEpoch *kraft.Epoch `json:"leaderEpoch"`
 	VotedID     *kraft.ID    `json:"votedId"`
 	VotedDir    string       `json:"votedDirectoryId"`
+	LostEpoch   kraft.Epoch  `json:"lostEpoch"`
+	LostEnd     kraft.Offset `json:"lostEndOffset"`
 	DataVersion *int16       `json:"data_version"`
 	Voters      []struct {
 		ID kraft.ID `json:"voterId"`
@@ -70,6 +78,7 @@ func decodeElection(b []byte) (kraft.Election, error) {
 		return e, fmt.Errorf("leaderEpoch is negative, or leaderId or votedId is below -1")
 	}
 	e.Leader, e.Epoch, e.Voted.ID, e.Version = *s.LeaderID, *s.LeaderEpoch, *s.VotedID, *s.DataVersion
+	e.Lost = kraft.EpochEnd{Epoch: s.LostEpoch, End: s.LostEnd}
 	for _, v := range s.Voters {
 		e.Voters = append(e.Voters, v.ID)
 	}

@@ -138,7 +138,7 @@ func nextBatch(in *bufio.Reader) (batch.View, error) {
 		return nil, io.EOF
 	}
 	if err != nil {
-		return nil, fmt.Errorf("%w: %w", batch.ErrCorrupt, io.ErrUnexpectedEOF)
+		return nil, corruptIfShort(err)
 	}
 	size := batch.View(head).Size()
 	if size < batch.HeaderSize || size > maxSnapshotBatchBytes {
@@ -146,13 +146,17 @@ func nextBatch(in *bufio.Reader) (batch.View, error) {
 	}
 	b := make([]byte, size)
 	if _, err := io.ReadFull(in, b); err != nil {
-		return nil, fmt.Errorf("%w: %w", batch.ErrCorrupt, err)
+		return nil, corruptIfShort(err)
 	}
-	v := batch.View(b)
-	if v.CRC() != v.ComputeCRC() {
-		return nil, fmt.Errorf("%w: checksum mismatch in the batch at offset %d", batch.ErrCorrupt, v.BaseOffset())
+	return b, batch.Verify(b)
+}
+
+// corruptIfShort turns an early end of file into ErrCorrupt. Other I/O errors say nothing about the content.
+func corruptIfShort(err error) error {
+	if errors.Is(err, io.EOF) || errors.Is(err, io.ErrUnexpectedEOF) {
+		return fmt.Errorf("%w: %w", batch.ErrCorrupt, io.ErrUnexpectedEOF)
 	}
-	return v, nil
+	return err
 }
 
 type snapshotReader struct {

@@ -23,6 +23,8 @@ type Store interface {
 	// Read returns complete batches, from the one at offset from up to the offset bound. It returns about max
 	// bytes, but at least one batch.
 	Read(from, bound kraft.Offset, max int) ([]byte, error)
+	// Roll starts a new segment, so that Trim can remove all that was written so far.
+	Roll() error
 	// Trim removes the snapshots below start, and as much of the log below start as it can.
 	Trim(start kraft.Offset) error
 	// LogSize returns the size of the log in bytes.

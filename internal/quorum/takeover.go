@@ -43,7 +43,7 @@ func MakeSoleVoter(cfg Config, v kraft.Voter) error {
 // where a node would wait for disk space.
 func withOfflineStore(cfg Config, fn func(*diskStore, kraft.DiskState) error) (err error) {
 	cfg.setDefaults()
-	s, err := openDiskStore(&cfg)
+	s, err := loadDiskStore(&cfg)
 	if err != nil {
 		return err
 	}
@@ -51,9 +51,5 @@ func withOfflineStore(cfg Config, fn func(*diskStore, kraft.DiskState) error) (e
 	noRetry := make(chan struct{})
 	close(noRetry)
 	s.quit = noRetry
-	disk, err := s.Load()
-	if err != nil {
-		return err
-	}
-	return fn(s, disk)
+	return fn(s.diskStore, s.state)
 }

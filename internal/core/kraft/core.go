@@ -28,6 +28,7 @@ type Core struct {
 	leader          ID // NoID if the leader of this epoch is not known.
 	leaderEndpoints []Endpoint
 	votedFor        Key
+	lost            EpochEnd // See Election.Lost.
 	savedElection   Election // The election state that Drain last asked the driver to store.
 	shuttingDown    bool     // A Shutdown input has arrived.
 
@@ -71,7 +72,7 @@ func New(cfg Config, disk DiskState, now time.Time) (*Core, error) {
 		syncedEnd:    disk.Log.End,
 		voterHistory: voterHistory{static: cfg.StaticVoters}, hw: NoOffset, firstHW: NoOffset, now: now,
 		peers: map[ID]*peer{}, votedFor: Key{ID: NoID}, leader: NoID, savedElection: Election{Epoch: -1},
-		routes: map[ID]route{},
+		routes: map[ID]route{}, lost: disk.Election.Lost,
 	}
 	c.voterHistory.add(disk.Control)
 	if s, ok := c.log.latestSnapshot(); ok {
@@ -85,6 +86,9 @@ func New(cfg Config, disk DiskState, now time.Time) (*Core, error) {
 	}
 	c.nextContact = c.rng.IntN(1 << 16)
 	c.enterInitialState(disk.Election)
+	if c.lacksRecords() {
+		c.warn("damage has shortened this node's log; until a leader has restored it, the node cannot lead, and votes only for a node that has the lost records")
+	}
 	return c, nil
 }
 
@@ -110,7 +114,7 @@ func (c *Core) enterInitialState(e Election) {
 	case c.leader == c.cfg.Self.ID:
 		// A leader must not resume its epoch (KAFKA-10527), because its log may have lost an unsynced tail.
 		c.role, c.resignationAcks = Resigned, map[ID]bool{}
-	case c.leader == NoID && c.votedFor.ID == c.cfg.Self.ID &&
+	case c.leader == NoID && c.votedFor.ID == c.cfg.Self.ID && !c.lacksRecords() &&
 		voterMatches(&Voter{ReplicaKey: c.votedFor}, c.cfg.Self):
 		c.role, c.votes = Candidate, map[ID]bool{c.cfg.Self.ID: true}
 	case len(endpoints) > 0:
@@ -287,7 +291,7 @@ func (c *Core) Drain() Effects {
 
 func (c *Core) electionState() Election {
 	e := Election{Epoch: c.epoch, Leader: c.leader, Voted: c.votedFor, Version: c.voterHistory.kraftVersion()}
-	e.Voters = c.voterIDs()
+	e.Voters, e.Lost = c.voterIDs(), c.lost
 	if e.Leader == c.cfg.Self.ID {
 		e.Voted = Key{ID: NoID} // A leader's own vote is implied, and Apache Kafka does not store it.
 	}
@@ -295,7 +299,7 @@ func (c *Core) electionState() Election {
 }
 
 func sameElection(a, b Election) bool {
-	return a.Epoch == b.Epoch && a.Leader == b.Leader && a.Voted == b.Voted
+	return a.Epoch == b.Epoch && a.Leader == b.Leader && a.Voted == b.Voted && a.Lost == b.Lost
 }
 
 // Deadline returns the time by which Step must be called again, or the zero time if no timer is running.

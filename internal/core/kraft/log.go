@@ -20,6 +20,8 @@ func (l *Log) LastEpoch() Epoch {
 	return 0
 }
 
+func (l *Log) epochEnd() EpochEnd { return EpochEnd{l.LastEpoch(), l.End} }
+
 func (l *Log) latestSnapshot() (SnapshotID, bool) {
 	if n := len(l.Snapshots); n > 0 {
 		return l.Snapshots[n-1], true
@@ -48,6 +50,12 @@ func (l *Log) endOfEpoch(e Epoch) EpochEnd {
 		return EpochEnd{e, l.Epochs[0].Start}
 	}
 	return EpochEnd{l.Epochs[i-1].Epoch, l.Epochs[i].Start}
+}
+
+// InEpoch reports whether the log has a record of epoch e at the offset o.
+func (l *Log) InEpoch(o Offset, e Epoch) bool {
+	end := l.endOfEpoch(e)
+	return end.Epoch == e && o < end.End && o >= l.endOfEpoch(e-1).End
 }
 
 func (l *Log) append(b *Batch) {

@@ -113,7 +113,7 @@ func (c *Core) onVoterResponse(p *peer, r *VoterResponse) {
 // its removal is committed: it may hold the only copy of the record that removes it, and then no other node
 // can win (section 4.2.2 of Ongaro's dissertation). A removed voter's own vote does not count.
 func (c *Core) mayCampaign() bool {
-	if c.shuttingDown || !c.cfg.CanVote || c.excludedByLeadersVoterList() {
+	if c.shuttingDown || !c.cfg.CanVote || c.lacksRecords() || c.excludedByLeadersVoterList() {
 		return false
 	}
 	return c.isVoter() || !c.votersCommitted() && findVoter(c.voterHistory.previousVoters(), c.cfg.Self) != nil

@@ -24,6 +24,7 @@ func (c *Core) onFetchResponse(p *peer, r *FetchResponse) {
 		// appear to continue this log.
 		c.backOff(p)
 	default:
+		c.forgetLossIfRestored(r)
 		c.appendFetched(p, r)
 	}
 	c.fetchDeadline = c.now.Add(c.cfg.FetchTimeout)

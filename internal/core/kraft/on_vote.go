@@ -53,8 +53,8 @@ func (c *Core) checkVote(r *VoteRequest) kerr.Code {
 }
 
 func (c *Core) canGrantVote(r *VoteRequest) bool {
-	last := c.log.LastEpoch()
-	logUpToDate := r.LastEpoch > last || r.LastEpoch == last && r.End >= c.log.End
+	candidate := EpochEnd{r.LastEpoch, r.End}
+	logUpToDate := !candidate.Before(c.log.epochEnd()) && !candidate.Before(c.lost)
 	switch {
 	case c.role == Leader:
 		return false

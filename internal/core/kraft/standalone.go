@@ -16,7 +16,7 @@ func (c *Core) isStandalone() bool {
 // controller.quorum.bootstrap.servers lists several controllers. Before such a node elects itself, it spends
 // one fetch timeout asking those controllers whether a leader already exists.
 func (c *Core) isBootstrappingAlone() bool {
-	return c.log.End == 0 && len(c.cfg.BootstrapServers) > 1 && c.isStandalone()
+	return c.log.End == 0 && len(c.cfg.BootstrapServers) > 1 && c.isStandalone() && !c.lacksRecords()
 }
 
 // isFromRivalQuorum reports whether a request addressed to the voter k comes from a rival quorum. That is so

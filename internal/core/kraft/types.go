@@ -73,6 +73,11 @@ type EpochEnd struct {
 	End   Offset
 }
 
+// Before reports whether a log that ends at e is less up to date than one that ends at other.
+func (e EpochEnd) Before(other EpochEnd) bool {
+	return e.Epoch < other.Epoch || e.Epoch == other.Epoch && e.End < other.End
+}
+
 // Election is the content of the quorum-state file. Version is the finalized kraft.version, which selects the
 // file's format.
 type Election struct {
@@ -81,6 +86,10 @@ type Election struct {
 	Voted   Key // Its ID is NoID if this node has not voted.
 	Version int16
 	Voters  []ID // The voters of a static quorum, which version 0 of the file lists.
+
+	// Lost is where the log ended before damage shortened it, or a later position. It is zero if the log lacks
+	// nothing. See lost_records.go.
+	Lost EpochEnd
 }
 
 // Control is a control record that the core must know about.

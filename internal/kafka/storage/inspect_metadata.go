@@ -5,16 +5,19 @@ import (
 	"encoding/json"
 	"errors"
 	"fmt"
+	"io/fs"
 	"path/filepath"
 	"slices"
 	"strconv"
 	"strings"
+	"syscall"
 
 	"github.com/kalda/kalda/internal/core/meta"
 	"github.com/kalda/kalda/internal/disk/seglog"
 	"github.com/kalda/kalda/internal/disk/vfs"
 	"github.com/kalda/kalda/internal/format/batch"
 	"github.com/kalda/kalda/internal/format/record"
+	"github.com/kalda/kalda/internal/quorum"
 )
 
 // localMetadata is the result of replaying the node's own copy of the metadata log.
@@ -44,6 +47,10 @@ const (
 
 	unsupportedMetadataRemedy = "The log is not damaged: keep it, and start the software that wrote it."
 
+	metadataPermissionRemedy = "Run the node as the user who owns its directories, or make this user their owner with `chown -R`."
+
+	metadataIOErrorRemedy = "Correct the cause of this error, and start the node again. Check the mount and the disk (dmesg, smartctl)."
+
 	refetchMetadataRemedy = "Restore the log from a backup. If other controllers hold the log, move " + metadataFolderName +
 		" away instead, and it is fetched again. Otherwise `kalda doctor --repair` truncates a damaged log and saves the part that it removes."
 )
@@ -54,21 +61,8 @@ func (in *Inspection) checkMetadataLog() {
 	in.metadata = newLocalMetadata()
 	m, d := in.metadata, in.metadataDirectory()
 	log, path := d.MetadataLog, filepath.Join(d.Path, metadataFolderName)
-	if log != nil {
-		switch file, err := m.replay(in.fs, log); {
-		case errors.Is(err, seglog.ErrCorrupt) && !in.node.Controller:
-			// A broker's copy is only a cache. It is not synced, so a power loss can damage it.
-			in.report(Warning, file, "the broker's copy of the metadata log is damaged: "+err.Error(),
-				"Its folder is renamed with the suffix -stray, and the log is fetched again from the controllers.")
-			d.refetchMetadata, in.treatAsUnclean = true, true
-			return
-		case errors.Is(err, meta.ErrUnsupported):
-			in.report(Conflict, file, cmp.Or(m.image.CheckFeatures(0), err).Error(), unsupportedMetadataRemedy)
-			return
-		case err != nil:
-			in.report(Conflict, file, "the metadata log cannot be read: "+err.Error(), refetchMetadataRemedy)
-			return
-		}
+	if log != nil && !in.replayMetadata(d) {
+		return
 	}
 	sole := in.node.SoleVoter
 	if m.voters != nil {
@@ -110,6 +104,73 @@ func (in *Inspection) checkMetadataLog() {
 		!in.metadataDirHasAny(filepath.Join(metadataFolderName, bootstrapSnapshot), "bootstrap.checkpoint"):
 		in.report(Loss, path, "a node has run in this directory, but the metadata log is missing", restoreMetadataRemedy)
 	}
+}
+
+// replayMetadata replays the metadata log in d, and reports whether all its records could be read.
+func (in *Inspection) replayMetadata(d *directory) bool {
+	m := in.metadata
+	file, err := m.replay(in.fs, d.MetadataLog)
+	damaged := errors.Is(err, seglog.ErrCorrupt)
+	switch {
+	case err == nil:
+		return true
+	case errors.Is(err, fs.ErrPermission):
+		in.report(Conflict, file, "the metadata log cannot be read: "+err.Error(), metadataPermissionRemedy)
+	case isIOError(err):
+		in.report(Conflict, file, "the metadata log cannot be read: "+err.Error(), metadataIOErrorRemedy)
+	case damaged && !in.node.Controller:
+		// A broker's copy is only a cache. It is not synced, so a power loss can damage it.
+		in.report(Warning, file, "the broker's copy of the metadata log is damaged: "+err.Error(),
+			"Its folder is renamed with the suffix -stray, and the log is fetched again from the controllers.")
+		d.refetchMetadata, in.treatAsUnclean = true, true
+	case damaged && d.MetadataLog.TopicIDErr == nil:
+		return in.replayDamagedMetadata(d.MetadataLog.Path, file, err)
+	case errors.Is(err, meta.ErrUnsupported):
+		in.report(Conflict, file, cmp.Or(m.image.CheckFeatures(0), err).Error(), unsupportedMetadataRemedy)
+	default:
+		in.report(Conflict, file, "the metadata log cannot be read: "+err.Error(), refetchMetadataRemedy)
+	}
+	return false
+}
+
+func isIOError(err error) bool {
+	return errors.As(err, new(*fs.PathError)) || errors.As(err, new(syscall.Errno))
+}
+
+// replayDamagedMetadata replays what a controller keeps of the damaged log in dir when it opens it. The
+// result is that of replayMetadata.
+func (in *Inspection) replayDamagedMetadata(dir, file string, damage error) bool {
+	repair, err := quorum.PlanRepair(in.fs, dir)
+	if err == nil {
+		err = in.metadata.replayKept(in.fs, repair)
+	}
+	switch {
+	case isIOError(err):
+		in.report(Conflict, dir, "the metadata log cannot be read: "+err.Error(), metadataIOErrorRemedy)
+	case err != nil || !repair.Allowed(in.node.ID, in.node.SoleVoter):
+		in.report(Conflict, file, "the metadata log cannot be read: "+damage.Error(), refetchMetadataRemedy)
+	case repair.LosesRecords:
+		in.report(Warning, file, "the metadata log is damaged: "+damage.Error(),
+			"A start moves the rest of the log to .damaged files, and fetches it again from the other controllers. Check the disk.")
+		in.treatAsUnclean = true
+	default:
+		in.report(Warning, file, "the metadata log is damaged: "+damage.Error(),
+			"Nothing is lost: a start rebuilds the metadata from the intact snapshots and batches. Check the disk.")
+		return true
+	}
+	return false
+}
+
+// replayKept starts over, and applies what a repair keeps.
+func (m *localMetadata) replayKept(fsys vfs.FS, repair *quorum.Repair) error {
+	*m = *newLocalMetadata()
+	m.end, m.epoch = repair.Snapshot.Offset, int32(repair.Snapshot.Epoch)
+	if repair.SnapshotFile != "" {
+		if err := m.loadSnapshot(fsys, repair.SnapshotFile); err != nil {
+			return err
+		}
+	}
+	return repair.VisitKept(m.apply)
 }
 
 func (d *directory) hasPartitions() bool {

@@ -270,13 +270,12 @@ func TestAVoterRecoversFromDamagedMetadata(t *testing.T) {
 		n.awaitReadiness("")
 
 		name, damaged := damageNewest(".checkpoint")
-		n.Launch()
-		if err := n.AwaitStarted(); err == nil || !strings.Contains(err.Error(), name) {
-			t.Fatalf("the start with a damaged %s: %v", name, err)
-		}
-		if kept, err := vfs.ReadFile(n.Disk, name); err != nil || !bytes.Equal(kept, damaged) {
+		n.Start()
+		awaitLogged(c, n, name)
+		if kept, err := vfs.ReadFile(n.Disk, name+".damaged"); err != nil || !bytes.Equal(kept, damaged) {
 			t.Fatal("the damaged snapshot was changed", err)
 		}
+		n.Kill()
 		c.must(n.Disk.Rename(quorumLogDir, "/aside"))
 		n.Start()
 		c.AwaitConverged("t", 0)

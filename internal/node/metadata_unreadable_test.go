@@ -1,0 +1,25 @@
+package node
+
+import (
+	"strings"
+	"syscall"
+	"testing"
+
+	"github.com/kalda/kalda/internal/disk/vfs"
+)
+
+func TestUnreadableMetadataLogIsNotCalledDamaged(t *testing.T) {
+	m := emptyDisk(t)
+	if err := mustBoot(t, m).end(); err != nil {
+		t.Fatal(err)
+	}
+	for cause, advice := range map[syscall.Errno]string{syscall.EACCES: "chown", syscall.EIO: "dmesg"} {
+		disk := vfs.NewFaults(m.AfterKill())
+		disk.Fail(vfs.OpOpen, "0.checkpoint", 1, vfs.Fault{Err: cause})
+		r, err := boot(t, disk)
+		_ = r.end()
+		if err == nil || !strings.Contains(err.Error(), advice) || strings.Contains(err.Error(), "backup") {
+			t.Errorf("%v: %v", cause, err)
+		}
+	}
+}
