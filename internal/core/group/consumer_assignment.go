@@ -126,13 +126,14 @@ func (c *Core) reconcile(g *group, old, updated *consumerMember, r *reconciler) 
 }
 
 // updateRevocationTimer starts the timer that removes a member unless it revokes its partitions within its
-// rebalance timeout. It stops the timer if the member has nothing to revoke.
+// rebalance timeout. It stops the timer if the member has nothing to revoke. Each revocation gets the whole
+// timeout, also one that directly follows another and so leaves the member's state and epoch as they were.
 func (c *Core) updateRevocationTimer(g *group, before, after *consumerMember) {
 	timers := c.timersOf(g, after.id)
 	switch {
 	case after.state != memberUnrevoked:
 		c.timers.cancel(timers.rebalance)
-	case before.state != memberUnrevoked || before.epoch != after.epoch || !timers.rebalance.armed():
+	case !slices.Equal(before.revoking, after.revoking) || !timers.rebalance.armed():
 		c.timers.set(timers.rebalance, c.now.Add(after.rebalanceTimeout))
 	}
 }
