@@ -218,7 +218,8 @@ func (n *Node) buildBroker() error {
 	c.Transactions, c.VerifyTransactions = n.txns, n.verifyTxns.Load
 	n.shares = n.buildShares()
 	c.Shares, c.ShareSessions = n.shares, n.cfg.Int(setting.GroupShareMaxShareSessions)
-	c.ShareRetryTimeout = 2 * n.cfg.Duration(setting.ShareCoordinatorWriteTimeoutMs)
+	// By default this outlasts the failover of a hung broker, and ends before a client's request.timeout.ms.
+	c.ShareRetryTimeout = 5 * n.cfg.Duration(setting.ShareCoordinatorWriteTimeoutMs)
 	c.ShareSnapshotInterval = n.cfg.Duration(setting.ShareCoordinatorColdPartitionSnapshotIntervalMs)
 	c.SharePruneInterval = n.cfg.Duration(setting.ShareCoordinatorStateTopicPruneIntervalMs)
 	c.TxnRetryBackoff = n.cfg.Duration(setting.AddPartitionsToTxnRetryBackoffMs)

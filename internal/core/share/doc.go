@@ -36,7 +36,7 @@
 //     leader never stored.
 //   - The number of records in flight is limited by the configuration, which bounds the memory.
 //   - An acknowledgement other than a renewal succeeds only once its effect is stored by the share
-//     coordinator. A gap or a new log start offset moves the start in memory only, so acknowledging an offset
+//     coordinator. A gap or a new log start offset first moves the start in memory; acknowledging an offset
 //     that was skipped in this way returns a plan that stores the new start.
 //   - A member that is gone keeps no records: they are released when its session ends or their locks expire.
 //

@@ -108,17 +108,24 @@ type Partition struct {
 
 	// storedStart is the highest start offset that the share coordinator is known to have stored. The offsets
 	// from storedStart to start may be complete only in memory: this leader moves start past offsets whose
-	// records its log no longer has, without storing the new start offset.
+	// records its log no longer has, and stores the new start offset afterwards.
 	storedStart int64
+	// storedProgress is the start offset plus the DeliveryComplete count at the share coordinator, or
+	// unknownProgress. The group's lag is the distance from there to the high watermark.
+	storedProgress int64
+	progressPlanID uint64 // the pending plan from PlanProgress, or 0
 }
+
+const unknownProgress = -1
 
 // New returns a partition with the given start offset and no records in flight.
 func New(start int64, limits Limits) *Partition {
-	return &Partition{limits: limits, start: start, end: start, storedStart: start}
+	return &Partition{limits: limits, start: start, end: start, storedStart: start, storedProgress: start}
 }
 
 // Load returns a partition with the state that the share coordinator has stored. Acquisitions are not stored,
-// so records that were acquired and never acknowledged are available again.
+// so records that were acquired and never acknowledged are available again. The coordinator does not
+// return its DeliveryComplete count, so PlanProgress stores the count again unless it is 0.
 func Load(start int64, batches []record.ShareBatch, limits Limits) *Partition {
 	p := New(start, limits)
 	for _, b := range orderByFirstOffset(batches) {
@@ -137,7 +144,7 @@ func Load(start int64, batches []record.ShareBatch, limits Limits) *Partition {
 
 // MarkStartUnstored declares that the start offset given to Load was chosen by this leader, and that the
 // share coordinator has not stored it.
-func (p *Partition) MarkStartUnstored() { p.storedStart = 0 }
+func (p *Partition) MarkStartUnstored() { p.storedStart, p.storedProgress = 0, unknownProgress }
 
 // IsAheadOfLog reports whether the share partition's end offset is beyond logEnd, the end offset of the log.
 // The group may then never get the records that are later appended between the two offsets.
@@ -198,7 +205,8 @@ func (p *Partition) Acquire(now time.Time, member string, read LogRead, options 
 	}
 	from := read.From
 	for _, b := range read.Batches {
-		if acq.remaining <= 0 {
+		// A marker after the last record is passed at once, because the member may never fetch again.
+		if acq.remaining <= 0 && !b.HiddenFromConsumers {
 			break
 		}
 		// Archive the gap before the batch even if there is no capacity for the batch. Offsets in the gap that are

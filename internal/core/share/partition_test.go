@@ -90,13 +90,13 @@ func TestConcurrentPlansCorrectTheCompleteCount(t *testing.T) {
 	b, _ := p.Acknowledge(now, "B", []Ack{ack(5, 9, AckAccept)})
 	wantText(t, []int32{a.DeliveryComplete, b.DeliveryComplete}, "[5 10]")
 	p.Commit(b)
-	if correction := p.PlanCountCorrection(b); correction != nil {
+	if correction := p.PlanProgress(); correction != nil {
 		t.Errorf("got a correction while A has acquired records: %+v", correction)
 	}
 	p.Commit(a)
-	correction := p.PlanCountCorrection(a)
+	correction := p.PlanProgress()
 	wantText(t, *correction, "{3 10 [] 0 []}")
-	if p.Commit(correction); p.PlanCountCorrection(correction) != nil {
+	if p.Commit(correction); p.PlanProgress() != nil {
 		t.Error("the count was corrected twice")
 	}
 }

@@ -244,21 +244,25 @@ func (p *Partition) deliveryCompleteCount() int32 {
 	return int32(min(n, math.MaxInt32)) // A gap in a compacted log can be arbitrarily long.
 }
 
-// PlanCountCorrection returns a plan that only stores the current DeliveryComplete count, or nil if the
-// stored count is right. last is the plan that was stored last. The count in that plan assumed that all other
-// pending plans would be stored, and may be wrong if they were stored in another order or have failed. While
-// any record is acquired no correction is needed, because the plan that ends that acquisition will store the
-// count.
-func (p *Partition) PlanCountCorrection(last *Plan) *Plan {
-	for i := range p.runs {
-		if p.runs[i].state == record.ShareAcquired {
-			return nil
-		}
+// PlanProgress returns a plan that stores only the start offset and the DeliveryComplete count, from which
+// the group's lag follows, or nil if none is needed now. The stored values fall behind when offsets complete
+// without an acknowledgement: transaction markers, aborted records, and records that compaction or retention
+// has removed. They can also be wrong after plans have failed or were stored out of order.
+//
+// At most one such plan is pending. While a record is acquired, the plan that ends the acquisition will store
+// the values, so a busy partition makes no extra writes.
+func (p *Partition) PlanProgress() *Plan {
+	isAcquired := func(r offsetRun) bool { return r.state == record.ShareAcquired }
+	mayWait := slices.ContainsFunc(p.runs, isAcquired) && p.storedProgress != unknownProgress
+	if p.progressPlanID != 0 || mayWait {
+		return nil
 	}
-	if n := p.deliveryCompleteCount(); p.start+int64(n) != last.Start+int64(last.DeliveryComplete) {
-		return &Plan{id: p.newPlanID(), Start: p.start, DeliveryComplete: n}
+	count := p.deliveryCompleteCount()
+	if p.start+int64(count) == p.storedProgress {
+		return nil
 	}
-	return nil
+	p.progressPlanID = p.newPlanID()
+	return &Plan{id: p.progressPlanID, Start: p.start, DeliveryComplete: count}
 }
 
 // Commit applies a plan that the share coordinator has stored.
@@ -269,8 +273,14 @@ func (p *Partition) Commit(plan *Plan) { p.finishPlan(plan, true) }
 func (p *Partition) Fail(plan *Plan) { p.finishPlan(plan, false) }
 
 func (p *Partition) finishPlan(plan *Plan, commit bool) {
-	if commit {
-		p.storedStart = max(p.storedStart, plan.Start)
+	switch {
+	case !commit: // The write may have been stored all the same.
+		p.storedProgress = unknownProgress
+	case plan.Start >= p.storedStart: // The coordinator ignores the count that comes with an older start.
+		p.storedStart, p.storedProgress = plan.Start, plan.Start+int64(plan.DeliveryComplete)
+	}
+	if plan.id == p.progressPlanID {
+		p.progressPlanID = 0
 	}
 	for i := range p.runs {
 		r := &p.runs[i]

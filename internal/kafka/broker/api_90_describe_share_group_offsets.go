@@ -8,7 +8,6 @@ import (
 	"github.com/kalda/kalda/internal/core/meta"
 	"github.com/kalda/kalda/internal/core/share"
 	"github.com/kalda/kalda/internal/format/kerr"
-	"github.com/kalda/kalda/internal/format/nullable"
 	"github.com/kalda/kalda/internal/kafka/authorizer"
 	"github.com/kalda/kalda/internal/kafka/sharepartition"
 	"github.com/kalda/kalda/internal/kafka/wire"
@@ -91,6 +90,7 @@ func addShareOffsetsTopic(
 }
 
 // fillShareOffsets fills in the group's start offset and lag for ps, which are the partitions of g in order.
+// As in Apache Kafka, a partition whose state cannot be read gets no error, and keeps -1 for both.
 func (b *Broker) fillShareOffsets(
 	g *kmsg.DescribeShareGroupOffsetsResponseGroup, ps []sharepartition.ID, done func(),
 ) {
@@ -112,8 +112,7 @@ func (b *Broker) fillShareOffsets(
 	b.sharePersister.SubmitAll(g.GroupID, known, request, func(outs []share.Answer) {
 		for i := range outs {
 			out, p := &outs[i], results[i]
-			if p.ErrorCode, p.ErrorMessage = int16(out.Code),
-				nullable.NullIfEmpty(out.Message); out.Code == kerr.None {
+			if out.Code == kerr.None {
 				p.StartOffset, p.LeaderEpoch = out.State.StartOffset, out.State.LeaderEpoch
 			}
 		}

@@ -95,7 +95,7 @@ type Config struct {
 	// ShareSessions is group.share.max.share.sessions, the number of share group members that may fetch here at
 	// a time. The default is 2000.
 	ShareSessions int
-	// ShareRetryTimeout bounds the retries of a request to a share coordinator. The default is 10 s.
+	// ShareRetryTimeout bounds the retries of a request to a share coordinator. The default is 25 s.
 	ShareRetryTimeout time.Duration
 	// ShareSnapshotInterval is share.coordinator.cold.partition.snapshot.interval.ms, after which unchanged
 	// share state is written again. SharePruneInterval is share.coordinator.state.topic.prune.interval.ms, the
@@ -145,7 +145,7 @@ func (c *Config) fillDefaults() {
 		c.Now = time.Now
 	}
 	c.ShareSessions = cmp.Or(c.ShareSessions, 2000)
-	c.ShareRetryTimeout = cmp.Or(c.ShareRetryTimeout, 10*time.Second)
+	c.ShareRetryTimeout = cmp.Or(c.ShareRetryTimeout, 25*time.Second)
 	c.ShareSnapshotInterval = cmp.Or(c.ShareSnapshotInterval, 5*time.Minute)
 	c.SharePruneInterval = cmp.Or(c.SharePruneInterval, 5*time.Minute)
 	c.TxnRetryBackoff = cmp.Or(c.TxnRetryBackoff, 20*time.Millisecond)

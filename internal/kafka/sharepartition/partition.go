@@ -111,10 +111,19 @@ func (p *Partition) wakeOne() {
 func (p *Partition) leads() bool { return p.log.IsLeader() && p.leaderEpoch == p.log.LeaderEpoch() }
 
 // load reads the state, which also fences the partition's earlier leaders at the coordinator.
+//
+// While no coordinator answers, the partition has no records and no error, and each fetch that finds it
+// closed loads it again. Java's consumer throws from poll() if a fetch reports COORDINATOR_NOT_AVAILABLE.
 func (p *Partition) load() {
 	start := time.Now()
 	p.cache.cfg.Persister.Submit(p.key, &share.Read{Key: p.key, LeaderEpoch: p.leaderEpoch},
 		func(out *share.Answer) {
+			if out.Code == kerr.CoordinatorNotAvailable {
+				p.cache.cfg.Log.Warn("a share group gets no records until its share coordinator is available",
+					"group", p.key.Group, "partition", p.log.String())
+				p.close()
+				return
+			}
 			p.mu.Lock()
 			if out.Code == kerr.None {
 				p.loaded = out
@@ -160,6 +169,7 @@ func (p *Partition) close() {
 
 // NextOffset returns where a fetch should read. ok is false if nothing can be acquired now.
 func (p *Partition) NextOffset(cfg *config.ShareConfig) (from int64, ok bool, code kerr.Code) {
+	defer p.storeProgress()
 	p.mu.Lock()
 	defer p.mu.Unlock()
 	switch {
@@ -196,13 +206,11 @@ func (p *Partition) initialize(cfg *config.ShareConfig) bool {
 			p.loadErr, p.failedAt = code, time.Now()
 			return false
 		}
-		// The offset is stored at once. Otherwise a change of leader before the first acknowledgement would
-		// choose a later one, and the group would miss the records in between.
-		in := &share.Write{Key: p.key, StateEpoch: state.StateEpoch, LeaderEpoch: p.leaderEpoch, Start: start}
-		p.cache.cfg.Persister.Submit(p.key, in, func(*share.Answer) {})
 	}
 	p.core, p.stateEpoch, p.loaded = share.Load(start, state.Batches, limitsOf(cfg)), state.StateEpoch, nil
 	if state.StartOffset < 0 {
+		// NextOffset then stores it at once. Otherwise a change of leader before the first acknowledgement would
+		// choose a later offset, and the group would miss the records in between.
 		p.core.MarkStartUnstored()
 	}
 	p.warnIfAheadOfLog()
@@ -242,6 +250,7 @@ func (p *Partition) resetOffset(cfg *config.ShareConfig) (int64, kerr.Code) {
 
 // Acquire locks records that were found in the log for a session's member, within the limits in d.
 func (p *Partition) Acquire(s *Session, found share.LogRead, d share.FetchOptions) []share.Acquired {
+	defer p.storeProgress()
 	p.mu.Lock()
 	defer p.mu.Unlock()
 	if p.closed || p.core == nil || s.ended.Load() {
@@ -313,17 +322,11 @@ func (p *Partition) release(decide func() *share.Plan) {
 // persist stores a plan with the coordinator and then applies it. Any error but COORDINATOR_NOT_AVAILABLE
 // means that this Partition is out of date, so it is closed and the next fetch loads a new one.
 func (p *Partition) persist(plan *share.Plan, done func(Result)) {
-	in := &share.Write{
-		Key: p.key, StateEpoch: p.stateEpoch, LeaderEpoch: p.leaderEpoch, Start: plan.Start,
-		DeliveryComplete: plan.DeliveryComplete, Batches: plan.Batches,
-	}
-	p.cache.cfg.Persister.Submit(p.key, in, func(out *share.Answer) {
-		var correction *share.Plan
+	p.write(plan, func(out *share.Answer) {
 		p.mu.Lock()
 		_, wasAvailable := p.core.NextFetchOffset()
 		if out.Code == kerr.None {
 			p.core.Commit(plan)
-			correction = p.core.PlanCountCorrection(plan)
 			p.setLockTimer(0)
 		} else {
 			p.core.Fail(plan)
@@ -345,10 +348,41 @@ func (p *Partition) persist(plan *share.Plan, done func(Result)) {
 		}
 		p.queueDeadLetters(plan.DeadLetters)
 		done(Result{})
-		if correction != nil {
-			p.persist(correction, func(Result) {})
-		}
+		p.storeProgress()
 	})
+}
+
+// storeProgress brings the values from which the group's lag follows up to date at the coordinator. No
+// request waits for that. After a failure, the next fetch tries again. The caller does not hold mu.
+func (p *Partition) storeProgress() {
+	var plan *share.Plan
+	p.mu.Lock()
+	if p.core != nil {
+		plan = p.core.PlanProgress()
+	}
+	p.mu.Unlock()
+	if plan == nil {
+		return
+	}
+	p.write(plan, func(out *share.Answer) {
+		p.mu.Lock()
+		if out.Code != kerr.None {
+			p.core.Fail(plan)
+			p.mu.Unlock()
+			return
+		}
+		p.core.Commit(plan)
+		p.mu.Unlock()
+		p.storeProgress()
+	})
+}
+
+func (p *Partition) write(plan *share.Plan, done func(*share.Answer)) {
+	in := &share.Write{
+		Key: p.key, StateEpoch: p.stateEpoch, LeaderEpoch: p.leaderEpoch, Start: plan.Start,
+		DeliveryComplete: plan.DeliveryComplete, Batches: plan.Batches,
+	}
+	p.cache.cfg.Persister.Submit(p.key, in, done)
 }
 
 // setLockTimer schedules the next lock expiry, at least minDelay from now. The caller holds mu.
