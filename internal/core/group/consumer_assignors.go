@@ -3,6 +3,8 @@ package group
 import (
 	"cmp"
 	"slices"
+
+	"github.com/kalda/kalda/internal/core/spread"
 )
 
 // This file has the server-side assignors of consumer groups (KIP-848). They are deterministic: the same spec
@@ -84,8 +86,37 @@ func compareForRange(a, b *memberSpec) int {
 	return cmp.Compare(a.id, b.id)
 }
 
-// assignUniform gives all members the same number of partitions, as far as their subscriptions allow.
+// assignUniform gives all members the same number of partitions, as far as their subscriptions allow. It
+// also divides each topic evenly, as far as that takes no more partitions from their previous owners.
 func assignUniform(s *assignmentSpec) []partitionSet {
+	topicIndex := make(map[UUID]int, len(s.topics))
+	for t, topic := range s.topics {
+		topicIndex[topic.id] = t
+	}
+	assigned := assignEqualTotals(s)
+	spread.Topics(assigned, spread.Rules[Partition, int]{
+		Topic: func(p Partition) int { return topicIndex[p.topic] },
+		Subscribes: func(m, topic int) bool {
+			_, found := slices.BinarySearch(s.members[m].topics, topic)
+			return found
+		},
+		Cost: func(m int, p Partition) int { return moveCost(s.members[m].previous, p) },
+	})
+	for _, partitions := range assigned {
+		slices.SortFunc(partitions, comparePartitions)
+	}
+	return assigned
+}
+
+// moveCost is the spread.Rules.Cost of giving p to a member with that previous assignment.
+func moveCost(previous partitionSet, p Partition) int {
+	if previous.has(p) {
+		return 0
+	}
+	return 1
+}
+
+func assignEqualTotals(s *assignmentSpec) []partitionSet {
 	for i := 1; i < len(s.members); i++ {
 		if !slices.Equal(s.members[i].topics, s.members[0].topics) {
 			return newHeterogeneousAssignor(s).balance()
@@ -137,7 +168,6 @@ func assignHomogeneous(s *assignmentSpec) []partitionSet {
 		n := min(max(quota-len(out[i]), 0), len(free))
 		out[i] = append(out[i], free[:n]...)
 		free = free[n:]
-		slices.SortFunc(out[i], comparePartitions)
 	}
 	return out
 }

@@ -4,32 +4,30 @@ import (
 	"slices"
 
 	"github.com/kalda/kalda/internal/core/meta"
+	"github.com/kalda/kalda/internal/core/spread"
 )
 
 // computeTarget implements the simple assignor (KIP-932). Members share partitions if there are fewer
-// partitions than members, and otherwise each partition has one member. Topics with the same subscribers are
-// assigned together, so that their subscribers get equal numbers of partitions, give or take one.
+// partitions than members, and otherwise each partition has one member. The subscribers of a topic get equal
+// numbers of its partitions, give or take one.
+//
+// As in Apache Kafka, the topics are assigned together if all members have the same subscription, so that the
+// totals are even too. Otherwise each topic is assigned by itself.
 func (s *shareGroup) computeTarget(img *meta.Image) map[string]partitionSet {
 	members := slices.Collect(s.members.Values())
+	previous := func(m int) partitionSet { return s.target[members[m].id] }
+	differs := func(m *shareMember) bool { return !slices.Equal(m.topics, members[0].topics) }
+	isHomogeneous := !slices.ContainsFunc(members, differs)
 	var pools []*sharePool
-	poolsBySubscribers := map[string]*sharePool{}
 	for _, name := range s.subscribedTopics() {
 		id, initialized := s.initializedPartitions(img, name)
 		if len(initialized) == 0 {
 			continue
 		}
-		key := make([]byte, len(members)) // identifies the set of subscribers: 1 for each, by member index
-		var subscribers []int
-		for i, m := range members {
-			if _, ok := slices.BinarySearch(m.topics, name); ok {
-				key[i], subscribers = 1, append(subscribers, i)
-			}
+		if len(pools) == 0 || !isHomogeneous {
+			pools = append(pools, &sharePool{members: subscribersOf(members, name)})
 		}
-		p := poolsBySubscribers[string(key)]
-		if p == nil {
-			p = &sharePool{members: subscribers}
-			poolsBySubscribers[string(key)], pools = p, append(pools, p)
-		}
+		p := pools[len(pools)-1]
 		for _, n := range initialized {
 			p.partitions = append(p.partitions, Partition{id, n})
 		}
@@ -37,7 +35,10 @@ func (s *shareGroup) computeTarget(img *meta.Image) map[string]partitionSet {
 	assigned := make([]partitionSet, len(members))
 	for _, p := range pools {
 		slices.SortFunc(p.partitions, comparePartitions)
-		p.assign(assigned, func(i int) partitionSet { return s.target[members[i].id] })
+		p.assign(assigned, previous)
+	}
+	if isHomogeneous {
+		spreadSharePartitions(assigned, previous)
 	}
 	next := make(map[string]partitionSet, len(members))
 	for i, m := range members {
@@ -47,7 +48,32 @@ func (s *shareGroup) computeTarget(img *meta.Image) map[string]partitionSet {
 	return next
 }
 
-// sharePool holds the partitions of all topics that have the same subscribers.
+// subscribersOf returns the indexes of the members that subscribe to a topic.
+func subscribersOf(members []*shareMember, topic string) (subscribers []int) {
+	for i, m := range members {
+		if _, ok := slices.BinarySearch(m.topics, topic); ok {
+			subscribers = append(subscribers, i)
+		}
+	}
+	return subscribers
+}
+
+// spreadSharePartitions divides each topic evenly. It first tries without moving more partitions, and then
+// moves what it must, since a share group revokes nothing.
+//
+// No member gets a partition twice. If partitions are shared, a member has two at most, so a swap gives each
+// side a topic that it lacked.
+func spreadSharePartitions(assigned []partitionSet, previous func(member int) partitionSet) {
+	rules := spread.Rules[Partition, UUID]{
+		Topic: func(p Partition) UUID { return p.topic },
+		Cost:  func(m int, p Partition) int { return moveCost(previous(m), p) },
+	}
+	spread.Topics(assigned, rules)
+	rules.Cost = nil
+	spread.Topics(assigned, rules)
+}
+
+// sharePool holds partitions that are assigned together, and their subscribers.
 type sharePool struct {
 	members    []int // indexes into the group's members
 	partitions partitionSet
@@ -65,7 +91,12 @@ func (p *sharePool) assign(assigned []partitionSet, previous func(member int) pa
 	holderCounts := make([]int, len(p.partitions))
 	count := make(map[int]int, len(p.members)) // by member: how many of the pool's partitions it has
 	for _, m := range p.members {
-		for _, partition := range previous(m) {
+		had := previous(m)
+		first, _ := slices.BinarySearchFunc(had, p.partitions[0], comparePartitions)
+		for _, partition := range had[first:] {
+			if comparePartitions(partition, p.partitions[len(p.partitions)-1]) > 0 {
+				break
+			}
 			i, ok := slices.BinarySearchFunc(p.partitions, partition, comparePartitions)
 			if !ok || holderCounts[i] == membersPerPartition || count[m] > minQuota || count[m] == minQuota &&
 				extra == 0 {
@@ -96,7 +127,8 @@ func (p *sharePool) leastLoaded(assigned []partitionSet, count map[int]int, x Pa
 			count[m] == count[best] && len(assigned[m]) >= len(assigned[best])) {
 			continue
 		}
-		if !hasHolder || !slices.Contains(assigned[m], x) {
+		ofPool := assigned[m][len(assigned[m])-count[m]:]
+		if !hasHolder || !slices.Contains(ofPool, x) {
 			best = m
 		}
 	}

@@ -3,6 +3,8 @@ package streams
 import (
 	"cmp"
 	"slices"
+
+	"github.com/kalda/kalda/internal/core/spread"
 )
 
 // AssignorName is the name of the only assignor.
@@ -19,6 +21,7 @@ type Member struct {
 //
 //  1. Every task is active on one member, and the members' numbers of active tasks differ by at most one.
 //     Within that quota a task stays where it is, or else goes to a member that has some of its state.
+//     Where that leaves a choice, the members get equal shares of each subtopology.
 //  2. Every task with a changelog gets standbys, on the same preference. No process has a task twice, so
 //     there are fewer standbys if processes are lacking.
 //
@@ -28,6 +31,7 @@ func (l *Layout) Assign(members []Member, standbys int) []Assignment {
 	if len(members) > 0 && l.Problem == nil {
 		all, stateful := l.listTasks()
 		a.assignActive(all)
+		a.spreadSubtopologies()
 		a.assignStandbys(stateful, min(standbys, len(a.processes)-1), len(all))
 	}
 	result := make([]Assignment, len(members))
@@ -114,6 +118,48 @@ func (a *assignor) assignActive(tasks []Task) {
 	for _, task := range pending {
 		place(task, a.leastLoaded(task, quota+min(spare, 1)))
 	}
+}
+
+// spreadSubtopologies swaps active tasks so that the threads share each subtopology. It runs before
+// assignStandbys.
+func (a *assignor) spreadSubtopologies() {
+	assigned := make([][]TaskWithRole, len(a.threads))
+	for i, t := range a.threads {
+		assigned[i] = t.assigned
+	}
+	spread.Topics(assigned, spread.Rules[TaskWithRole, string]{
+		Topic: func(r TaskWithRole) string { return r.Task.Subtopology },
+		Cost:  func(i int, r TaskWithRole) int { return a.moveCost(a.threads[i], r.Task) },
+	})
+	for _, p := range a.processes {
+		clear(p.tasks)
+		for _, t := range p.threads {
+			for _, r := range t.assigned {
+				p.tasks[r.Task] = true
+			}
+		}
+	}
+}
+
+// moveCost ranks a thread as the place of an active task, in the order of assignActive's preferences. Moving
+// a task at all costs more than any choice among the places for two others can save.
+func (a *assignor) moveCost(t *thread, task Task) int {
+	const anyMove = 100
+	if slices.Contains(a.previous[Active][task], t) {
+		return 0
+	}
+	cost := anyMove
+	preferences := [][]*thread{a.previous[Active][task], a.previous[Standby][task], a.reporters[task]}
+	for _, preferred := range preferences {
+		if slices.Contains(preferred, t) {
+			return cost
+		}
+		if slices.ContainsFunc(preferred, func(u *thread) bool { return u.process == t.process }) {
+			return cost + 1
+		}
+		cost += 2
+	}
+	return cost
 }
 
 func (a *assignor) assignStandbys(tasks []Task, standbys, active int) {

@@ -96,3 +96,26 @@ func TestAnOrphanedTaskGoesWhereItsStateIs(t *testing.T) {
 		}
 	}
 }
+
+func TestMembersThatJoinOneByOneShareEachSubtopology(t *testing.T) {
+	for seed := range uint64(100) {
+		r := rand.New(rand.NewPCG(seed, 0))
+		l := twoSubtopologies(t, 1+r.Int32N(12), 1+r.Int32N(36))
+		var members []Member
+		for n := range 6 {
+			members = slices.Insert(members, r.IntN(n+1), Member{Process: fmt.Sprint(n)})
+			checkedAssign(t, l, members, 0)
+			shares := map[string][]int{"0": make([]int, n+1), "1": make([]int, n+1)}
+			for i, m := range members {
+				for _, task := range m.PreviousTarget {
+					shares[task.Subtopology][i]++
+				}
+			}
+			for _, counts := range shares {
+				if slices.Max(counts)-slices.Min(counts) > 2 {
+					t.Fatalf("seed %d: the shares are %v", seed, shares)
+				}
+			}
+		}
+	}
+}
