@@ -386,8 +386,14 @@ func (j *Join) Reject(c kerr.Code) Output {
 	return &Joined{Code: mapMessageTooLarge(c), Generation: -1, Member: j.Member}
 }
 
-// Reject implements Input.
-func (*Sync) Reject(c kerr.Code) Output { return &Synced{Code: mapMessageTooLarge(c)} }
+// Reject implements Input. Java consumers throw on COORDINATOR_LOAD_IN_PROGRESS here. A coordinator that
+// loads has lost the rebalance in any case, so the member is told to join again, as by Apache Kafka 3.9.
+func (*Sync) Reject(c kerr.Code) Output {
+	if c == kerr.CoordinatorLoadInProgress {
+		c = kerr.RebalanceInProgress
+	}
+	return &Synced{Code: mapMessageTooLarge(c)}
+}
 
 // Reject implements Input. A heartbeat succeeds while the coordinator is loading, because an error would only
 // delay the client.

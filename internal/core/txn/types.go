@@ -222,10 +222,13 @@ func (*MarkersDone) Reject(c kerr.Code) Output { return &EventReply{Code: c} }
 func (*Describe) Reject(c kerr.Code) Output { return &DescribeReply{Code: c} }
 
 // Reject implements Input. If the partition has moved to another coordinator, the list is empty and there is
-// no error.
+// no error. COORDINATOR_LOAD_IN_PROGRESS is the only error that Apache Kafka's admin client retries here.
 func (*List) Reject(c kerr.Code) Output {
-	if c == kerr.NotCoordinator {
+	switch c {
+	case kerr.NotCoordinator:
 		c = kerr.None
+	case kerr.CoordinatorNotAvailable:
+		c = kerr.CoordinatorLoadInProgress
 	}
 	return &ListReply{Code: c}
 }

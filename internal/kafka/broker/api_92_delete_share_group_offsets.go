@@ -57,10 +57,8 @@ func (b *Broker) serveDeleteShareGroupOffsets(r *wire.Request, req *kmsg.DeleteS
 				}
 			}
 			submitToGroup(b, req.GroupID, stateDeleted, func(out *group.Status) {
-				for i := range resp.Topics {
-					if resp.Topics[i].ErrorCode == 0 {
-						resp.Topics[i].ErrorCode = int16(out.Code)
-					}
+				if out.Code != kerr.None { // Clients retry only the top-level error.
+					resp.ErrorCode, resp.Topics = int16(out.Code), nil
 				}
 				r.Reply(resp)
 			})

@@ -86,7 +86,7 @@ func (c *manualClock) advance(d time.Duration) {
 
 // startWithShares starts a broker with a group coordinator and a share coordinator. The former uses clock,
 // unless that is nil.
-func startWithShares(t *testing.T, clock coordinator.Clock) *fixture {
+func startWithShares(t *testing.T, clock coordinator.Clock, changes ...func(*Config)) *fixture {
 	cfg := group.Defaults()
 	cfg.ShareAssignmentInterval.Default = 0
 	var g testGroups
@@ -96,6 +96,9 @@ func startWithShares(t *testing.T, clock coordinator.Clock) *fixture {
 		g = testGroups{coordinator.NewGroups(coordinator.Config{Log: c.Log, Clock: clock}, cfg, seed)}
 		s = testShares{coordinator.NewShares(coordinator.Config{Log: c.Log}, 500)}
 		c.Groups, c.Shares = g, s
+		for _, change := range changes {
+			change(c)
+		}
 	})
 	t.Cleanup(g.Close)
 	t.Cleanup(s.Close)

@@ -18,13 +18,21 @@ func (c *Controller) notController(req kmsg.Request) kmsg.Response {
 			message = fmt.Sprintf("The active controller appears to be node %d.", id)
 		}
 	}
-	return Refuse(req, kerr.NotController, message)
+	return Refuse(req, notControllerCode(req.Key()), message)
+}
+
+// notControllerCode returns the error with which an API says that this node is not the active controller.
+func notControllerCode(key int16) kerr.Code {
+	if kmsg.Key(key) == kmsg.ControlledShutdown { // It is older than NOT_CONTROLLER.
+		return kerr.StaleControllerEpoch
+	}
+	return kerr.NotController
 }
 
 // IsNotController reports whether a response has the error NOT_CONTROLLER. The node that forwarded the
 // request should then try another controller.
 func IsNotController(resp kmsg.Response) bool {
-	const code = int16(kerr.NotController)
+	code := int16(notControllerCode(resp.Key()))
 	switch r := resp.(type) {
 	case *kmsg.CreateTopicsResponse:
 		return len(r.Topics) > 0 && r.Topics[0].ErrorCode == code

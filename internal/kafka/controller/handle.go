@@ -1,6 +1,7 @@
 package controller
 
 import (
+	"errors"
 	"fmt"
 	"time"
 
@@ -131,7 +132,10 @@ func (c *Controller) commitAndReplyUnlimited(r *request, recs [][]byte, resp kms
 
 func (c *Controller) appendOrRefuse(r *request, recs [][]byte) bool {
 	err := c.append(r.w, recs)
-	if err != nil {
+	switch {
+	case errors.Is(err, quorum.ErrNotLeader):
+		r.reply(c.notController(r.req))
+	case err != nil:
 		c.cfg.Logger.Error("cannot write the metadata records of a request", "error", err)
 		r.reply(Refuse(r.req, kerr.UnknownServerError, ""))
 	}

@@ -8,6 +8,7 @@ import (
 	"github.com/kalda/kalda/internal/core/group"
 	"github.com/kalda/kalda/internal/core/replica"
 	"github.com/kalda/kalda/internal/format/batch"
+	"github.com/kalda/kalda/internal/format/kerr"
 	"github.com/kalda/kalda/internal/format/record"
 	"github.com/kalda/kalda/internal/obs"
 )
@@ -62,12 +63,30 @@ func NewGroups(cfg Config, groups group.Config, seed func() [32]byte) *Groups {
 		shardConfig.MaxBatchBytes = func() int { return s.log.MaxBatchBytes() }
 		return &groupCore{group.New(shardConfig, seed()), m}
 	})
-	r.classify = classifyGroupInput
+	r.classify, r.timedOutReply = classifyGroupInput, timedOutGroupReply
 	// In ZooKeeper mode, Apache Kafka answers Heartbeat and every OffsetFetch from memory.
 	if cfg.ZooKeeperMode {
 		r.classify, r.needsNoCommit = classifyZooKeeperGroupInput, isHeartbeat
 	}
 	return &Groups{r, m}
+}
+
+// timedOutGroupReply returns what a request gets instead of a reply that has waited too long for a commit.
+// Apache Kafka's JoinGroup does not wait, and a SyncGroup that times out on 3.9 makes the member rejoin. So
+// both get a code that every client knows from an ordinary rebalance or failover.
+func timedOutGroupReply(in group.Input, waiting group.Output) group.Output {
+	switch waiting := waiting.(type) {
+	case *group.Joined:
+		// This reply promises nothing. Without it, the next rebalance would wait a whole session timeout for a
+		// member id that no client knows.
+		if waiting.Code == kerr.MemberIDRequired {
+			return waiting
+		}
+		return in.Reject(kerr.NotCoordinator)
+	case *group.Synced:
+		return in.Reject(kerr.RebalanceInProgress)
+	}
+	return in.Reject(kerr.CoordinatorNotAvailable)
 }
 
 // isHeartbeat selects the requests whose replies need not wait for a commit. The reply to a Heartbeat gives

@@ -24,6 +24,8 @@ type Runtime[In Input[Out], Out any] struct {
 	classify func(In) requestKind
 	// needsNoCommit, if set, selects requests whose replies do not wait for a commit.
 	needsNoCommit func(In) bool
+	// timedOutReply returns what a request gets instead of a reply that has waited too long for a commit.
+	timedOutReply func(in In, waiting Out) Out
 
 	rateLimitedLog *slog.Logger // for failures that repeat with every request
 
@@ -50,6 +52,7 @@ func newRuntime[In Input[Out], Out any](
 	return &Runtime[In, Out]{
 		cfg: cfg, newCore: newCore, shards: map[int32]*shard[In, Out]{},
 		loadSlots: make(chan struct{}, maxConcurrentLoads), rateLimitedLog: obs.RateLimited(cfg.Log),
+		timedOutReply: func(in In, _ Out) Out { return in.Reject(kerr.CoordinatorNotAvailable) },
 	}
 }
 
@@ -78,6 +81,7 @@ func (r *Runtime[In, Out]) Lead(partition, epoch int32, log Log) {
 	}
 	if old != nil {
 		waiting := old.deletionsWaitingForLoad() // Closing the shard empties its queue.
+		old.hasSuccessor.Store(true)
 		old.close()
 		old.mu.Lock()
 		// The new shard inherits the topic deletions whose tombstones may still have to be written. There was no

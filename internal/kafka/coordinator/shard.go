@@ -53,6 +53,7 @@ type shard[In Input[Out], Out any] struct {
 	initialEnd   batch.Offset // the log end offset when the shard was created
 	committedEnd atomic.Int64 // all offsets below this one are committed
 	commitError  atomic.Int32 // a kerr.Code: why nothing more will commit in this epoch; normally None
+	hasSuccessor atomic.Bool  // this node loads the partition again, for a later leader epoch
 
 	// mu guards the fields from queue to topicDeletions.
 	mu            sync.Mutex
@@ -108,7 +109,7 @@ func (s *shard[In, Out]) submit(in In, mustDeliver bool, done func(Out)) kerr.Co
 	case s.state == loading && !mustDeliver:
 		code = kerr.CoordinatorLoadInProgress
 	case s.state == closed:
-		code = kerr.NotCoordinator
+		code = s.closedError(in)
 	case s.state == failed && !mustDeliver:
 		code = kerr.CoordinatorNotAvailable
 	case len(s.queue) >= s.rt.cfg.QueueSize && (s.state == failed || !mustDeliver):
@@ -371,7 +372,7 @@ func (s *shard[In, Out]) resolveCommitWaits(now time.Time) {
 // wait for the commit of later writes.
 func (s *shard[In, Out]) timeOutReplies(replies []Reply[Out]) (reads []Reply[Out]) {
 	s.rt.Metrics.WriteTimeouts.Add(int64(len(replies)))
-	for i, r := range replies {
+	for _, r := range replies {
 		switch c, ok := s.unanswered[r.Ref]; {
 		case !ok:
 		case s.mayDivert(c.request):
@@ -381,7 +382,8 @@ func (s *shard[In, Out]) timeOutReplies(replies []Reply[Out]) (reads []Reply[Out
 		case s.stall == nil && s.isRead(c.request):
 			reads = append(reads, r)
 		default:
-			s.reject(replies[i:i+1], clientError(kerr.RequestTimedOut))
+			delete(s.unanswered, r.Ref)
+			c.done(s.rt.timedOutReply(c.request, r.Out))
 		}
 	}
 	return reads
@@ -443,20 +445,29 @@ func (s *shard[In, Out]) armTimer(now time.Time) {
 	}
 }
 
-// rejectAllCalls rejects all unanswered calls of a closed shard, including those in queued, with
-// NOT_COORDINATOR, and drops the core.
+// closedError returns the error for a request to a closed shard. If this node remains the coordinator, a read
+// must not get NOT_COORDINATOR: a listing would succeed without the shard's groups or transactions.
+func (s *shard[In, Out]) closedError(in In) kerr.Code {
+	if s.hasSuccessor.Load() && s.isRead(in) {
+		return kerr.CoordinatorLoadInProgress
+	}
+	return kerr.NotCoordinator
+}
+
+// rejectAllCalls rejects all unanswered calls of a closed shard, including those in queued, and drops the
+// core.
 func (s *shard[In, Out]) rejectAllCalls(queued []call[In, Out]) {
 	if s.timer != nil {
 		s.timer.Stop()
 	}
 	for _, ref := range slices.SortedFunc(maps.Keys(s.unanswered), cmp.Compare[uint64]) {
 		c := s.unanswered[ref]
-		c.done(c.request.Reject(kerr.NotCoordinator))
+		c.done(c.request.Reject(s.closedError(c.request)))
 	}
 	clear(s.unanswered)
 	s.endStall()
-	for i := range queued {
-		queued[i].done(queued[i].request.Reject(kerr.NotCoordinator))
+	for _, c := range queued {
+		c.done(c.request.Reject(s.closedError(c.request)))
 	}
 	s.core, s.commitWaits, s.openBatch, s.encodeBuffer = nil, nil, openBatch[Out]{}, nil
 }
