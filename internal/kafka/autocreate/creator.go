@@ -55,13 +55,14 @@ type Creator struct {
 
 	mu             sync.Mutex
 	waitersByTopic map[string][]func() // the topics whose creation is under way, with their waiters
+	deletedNames   map[string]bool     // at most maxDeletedNames
 }
 
 // New returns a Creator. It starts no goroutine.
 func New(cfg Config) *Creator {
 	return &Creator{
 		cfg: cfg, log: obs.RateLimited(cfg.Log), growthWakeup: make(chan struct{}, 1),
-		waitersByTopic: map[string][]func(){},
+		waitersByTopic: map[string][]func(){}, deletedNames: map[string]bool{},
 	}
 }
 

@@ -20,11 +20,18 @@ func (b *Broker) serveMetadata(r *wire.Request, req *kmsg.MetadataRequest) {
 		return
 	}
 	missing, denied := b.topicsToCreate(b.permissions(r), req)
-	if len(missing) > 0 {
+	switch {
+	case len(missing) == 0:
+		r.Reply(b.metadataResponse(r, req, denied))
+	case slices.ContainsFunc(missing, b.topicCreator.WasDeleted):
+		// The client may be waiting for its deletion to take effect, and would take the new topic for the old one.
+		// So it is told that the topic is missing, as by Apache Kafka.
+		resp := b.metadataResponse(r, req, denied)
+		b.topicCreator.CreateByName(missing, originOf(r), func() {})
+		r.Reply(resp)
+	default:
 		b.topicCreator.CreateByName(missing, originOf(r), func() { r.Reply(b.metadataResponse(r, req, denied)) })
-		return
 	}
-	r.Reply(b.metadataResponse(r, req, denied))
 }
 
 // hasValidTopicRefs reports whether a request identifies each topic in a valid way. Before version 12, a

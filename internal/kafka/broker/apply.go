@@ -67,14 +67,14 @@ func (b *Broker) beginUpdate(img *meta.Image, d *meta.Delta) hosting.Update {
 // what d has changed.
 func (b *Broker) Publish(img *meta.Image, d *meta.Delta) {
 	b.newestImage.Store(img)
-	old := b.image.Swap(img)
+	gone := deletedTopics(b.Image(), img, d)
+	b.topicCreator.NoteDeleted(gone.Topics) // before a request can find them missing
+	b.image.Store(img)
 	b.quotas.ApplyImage(img, d)
 	b.telemetry.ApplyImage(img, d)
 	b.settings.WarnIneffectiveConfigs(img, d)
-	if b.cfg.Groups != nil {
-		if gone := deletedTopics(old, img, d); len(gone.Topics) > 0 {
-			b.cfg.Groups.DeleteTopicOffsets(gone)
-		}
+	if b.cfg.Groups != nil && len(gone.Topics) > 0 {
+		b.cfg.Groups.DeleteTopicOffsets(gone)
 	}
 	if b.cfg.Shares != nil && len(d.Deleted) > 0 {
 		b.shareCleaner.DeleteStateOfDeletedTopics()
