@@ -37,6 +37,9 @@ type Config struct {
 	JVMFlags            string   // -Dkey=value flags, for every node and ZooKeeper server
 
 	OnLog func(line string) // if set, gets every line of the log, one at a time
+	// OnWrongErrorCode, if set, is told of each reply of a node that package errorcodes does not permit. It
+	// needs listeners without TLS.
+	OnWrongErrorCode func(error)
 }
 
 // Cluster is a set of nodes and their network. Methods that can fail the test belong on its goroutine.

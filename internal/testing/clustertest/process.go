@@ -16,6 +16,8 @@ import (
 	"github.com/kalda/kalda/internal/node"
 	"github.com/kalda/kalda/internal/obs"
 	"github.com/kalda/kalda/internal/security/jaas"
+	"github.com/kalda/kalda/internal/testing/errorcodes"
+	"github.com/kalda/kalda/internal/transport"
 	"github.com/kalda/kalda/internal/transport/memnet"
 )
 
@@ -78,8 +80,12 @@ func (n *Node) Launch() {
 	if crashAt := n.CrashAt; crashAt != nil {
 		p.disk.HaltWhen(func(op vfs.Op, name string) bool { return p.crashNow(crashAt(op, name)) })
 	}
+	var network transport.Network = p.host
+	if report := c.config.OnWrongErrorCode; report != nil {
+		network = errorcodes.Watch(network, report)
+	}
 	go p.run(running, &n.serving, node.Options{
-		Config: n.config, Logs: obs.NewLogs(processLog{n, p.alive}, slog.LevelInfo), FS: p.disk, Network: p.host,
+		Config: n.config, Logs: obs.NewLogs(processLog{n, p.alive}, slog.LevelInfo), FS: p.disk, Network: network,
 		Properties: jaas.SystemProperties(c.config.JVMFlags), RemoteStore: n.remoteStore(p),
 	})
 }

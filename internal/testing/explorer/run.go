@@ -46,6 +46,7 @@ func Run(t *testing.T, s Schedule, done func(Result)) {
 	h := newHistory()
 	config := clusterConfig(s.Cluster)
 	config.OnLog = h.countRecoveryPaths
+	config.OnWrongErrorCode = h.reportErrorCode
 	clustertest.Run(t, config, func(t *testing.T, c *clustertest.Cluster) {
 		r := &run{
 			Schedule: s, cluster: c, history: h, t: t, machines: map[*clustertest.Node]*machine{},
