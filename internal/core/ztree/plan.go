@@ -50,8 +50,8 @@ func (p *Planner) OutstandingCount() int { return len(p.outstanding) }
 
 // Plan returns the transaction for a request. A request that fails gets an error transaction, so zxid is
 // always used. The transaction shares the memory of the request's znode data, and the tree may keep that
-// memory, so the caller must never change the data. now is the wall clock in ms, and should not run
-// backwards.
+// memory, so the caller must never change the data. now is the wall clock in ms. It runs backwards when
+// the clock is corrected.
 func (p *Planner) Plan(r *Request, zxid Zxid, now int64) *jute.Txn {
 	if len(p.outstanding) == 0 {
 		p.digest = p.view.digest // This picks up changes that were made without a transaction.
@@ -357,6 +357,8 @@ func (pl *requestPlan) planChildRemoval(path string, parent *node, numChildren i
 	pl.planner.addChange(pl.zxid, path, parent, &updated, numChildren-1)
 }
 
+// deleteContainer deletes a container or a TTL znode if it has still expired after all outstanding changes.
+// A client may have renewed it, or created it again, since View.ExpiredNodes listed it.
 func (pl *requestPlan) deleteContainer(path string) (jute.Record, jute.Code) {
 	if pl.req.Op != jute.OpDeleteContainer || pl.req.Owner != 0 {
 		return nil, jute.Unimplemented
@@ -370,7 +372,7 @@ func (pl *requestPlan) deleteContainer(path string) (jute.Record, jute.Code) {
 		return nil, jute.NoNode
 	case numChildren > 0:
 		return nil, jute.NotEmpty
-	case !pl.planner.view.ephemeralTypes.isContainerOrTTL(n.ephemeralOwner):
+	case !pl.planner.view.hasExpired(n, numChildren, pl.now):
 		return nil, jute.BadVersion
 	}
 	parentPath, _ := splitPath(path)

@@ -295,3 +295,58 @@ func TestPlan_ExpandedACLsAreBounded(t *testing.T) {
 		}
 	}
 }
+
+func TestDeleteContainer_ChecksExpiryAgain(t *testing.T) {
+	create := func(flags int32) *jute.CreateRequest {
+		return &jute.CreateRequest{Path: "/a", ACL: jute.OpenACL(), Flags: flags}
+	}
+	var (
+		withTTL     = &jute.CreateTTLRequest{CreateRequest: *create(jute.FlagPersistentTTL), TTL: 100}
+		ttl         = jute.Op{Type: jute.OpCreateTTL, Body: withTTL}
+		container   = jute.Op{Type: jute.OpCreateContainer, Body: create(jute.FlagContainer)}
+		renew       = jute.Op{Type: jute.OpSetData, Body: &jute.SetDataRequest{Path: "/a", Version: -1}}
+		multi       = jute.Op{Type: jute.OpMulti, Body: &jute.MultiRequest{Ops: []jute.Op{renew}}}
+		remove      = jute.Op{Type: jute.OpDelete, Body: &jute.PathVersion{Path: "/a", Version: -1}}
+		addChild    = jute.Op{Type: jute.OpCreate, Body: createOpen("/a/b")}
+		removeChild = jute.Op{Type: jute.OpDelete, Body: &jute.PathVersion{Path: "/a/b", Version: -1}}
+		sweep       = jute.Op{Type: jute.OpDeleteContainer, Body: &jute.PathOnly{Path: "/a"}}
+		emptied     = []jute.Op{container, addChild, removeChild}
+	)
+	for name, c := range map[string]struct {
+		before, meanwhile []jute.Op
+		deleted           bool
+	}{
+		"TTL lapsed":                {[]jute.Op{ttl}, nil, true},
+		"TTL renewed":               {[]jute.Op{ttl}, []jute.Op{renew}, false},
+		"TTL renewed in a multi":    {[]jute.Op{ttl}, []jute.Op{multi}, false},
+		"TTL created again":         {[]jute.Op{ttl}, []jute.Op{remove, ttl}, false},
+		"container emptied again":   {emptied, []jute.Op{addChild, removeChild}, true},
+		"container filled":          {emptied, []jute.Op{addChild}, false},
+		"container created again":   {emptied, []jute.Op{remove, container}, false},
+		"container replaced by TTL": {emptied, []jute.Op{remove, ttl}, false},
+		"unused container written":  {[]jute.Op{container}, []jute.Op{renew}, false},
+	} {
+		for _, outstanding := range []bool{false, true} {
+			tree := New(Config{ExtendedTypes: true, MaxNeverUsedIntervalMs: 100})
+			planner := NewPlanner(tree.View(), NewSessions(1, 0, 10))
+			write := func(now int64, ops ...jute.Op) {
+				for _, op := range ops {
+					tree.Apply(planner.Plan(&Request{Op: op.Type, Body: op.Body}, tree.Zxid()+1, now))
+				}
+			}
+			write(0, c.before...)
+			planner.Rebase(tree.View())
+			if len(tree.View().ExpiredNodes(1000, 10)) != 1 {
+				t.Fatalf("%s: the znode has not expired", name)
+			}
+			write(1000, c.meanwhile...)
+			if !outstanding {
+				planner.Rebase(tree.View())
+			}
+			write(1001, sweep)
+			if _, code := tree.View().Read("/a", nil); (code == jute.NoNode) != c.deleted {
+				t.Errorf("%s, outstanding %t: reading the znode gives %v", name, outstanding, code)
+			}
+		}
+	}
+}

@@ -20,6 +20,7 @@ import (
 //	delete PATH [VERSION]
 //	acl PATH ACL            setACL
 //	close                   close the session
+//	clock NOW               set the time of the following writes
 //	reap PATH               the server's deleteContainer
 //	get PATH, getacl PATH   read a znode or its ACL
 //	tree                    list all znodes
@@ -123,6 +124,9 @@ func (s *scenario) runLine(t *testing.T, w []string) string {
 		return s.write(jute.OpSetACL, &jute.SetACLRequest{Path: w[1], ACL: parseACL(w[2]), Version: -1})
 	case "close":
 		return s.write(jute.OpCloseSession, nil)
+	case "clock":
+		s.clock = number(w[1])
+		return ""
 	case "reap":
 		return s.write(jute.OpDeleteContainer, &jute.PathOnly{Path: w[1]})
 	}

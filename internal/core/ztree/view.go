@@ -194,7 +194,7 @@ func (v *View) DeadSessions() (dead []SessionID) {
 }
 
 // ExpiredNodes returns at most limit containers and TTL znodes that have expired at now. The driver submits a
-// deleteContainer request for each, which checks again that the znode has no children.
+// deleteContainer request for each, which checks again that the znode has expired.
 func (v *View) ExpiredNodes(now int64, limit int) []string {
 	var out []string
 	v.ephemeralIndex.Scan(func(key string, _ struct{}) bool {
@@ -202,7 +202,10 @@ func (v *View) ExpiredNodes(now int64, limit int) []string {
 		if owner > 0 {
 			return false // All remaining keys belong to sessions.
 		}
-		if v.ephemeralTypes.isContainerOrTTL(owner) && v.hasExpired(lookup(v.root, path), now) {
+		if !v.ephemeralTypes.isContainerOrTTL(owner) {
+			return true
+		}
+		if n := lookup(v.root, path); n != nil && v.hasExpired(n, n.numChildren(), now) {
 			out = append(out, path)
 		}
 		return len(out) < limit
@@ -210,8 +213,8 @@ func (v *View) ExpiredNodes(now int64, limit int) []string {
 	return out
 }
 
-func (v *View) hasExpired(n *node, now int64) bool {
-	if n == nil || n.numChildren() > 0 {
+func (v *View) hasExpired(n *node, numChildren int, now int64) bool {
+	if numChildren > 0 || !v.ephemeralTypes.isContainerOrTTL(n.ephemeralOwner) {
 		return false
 	}
 	if ttl, ok := v.ephemeralTypes.ttl(n.ephemeralOwner); ok {
