@@ -222,3 +222,19 @@ func TestExpiry_PingsAreReadWhileSmallRepliesFillTheSocket(t *testing.T) {
 		}
 	})
 }
+
+// Times in the future would keep TTL znodes from expiring.
+func TestExpiry_TimesFollowACorrectedClock(t *testing.T) {
+	withCluster(t, 3, "", func(t *testing.T, c *cluster) {
+		leader, _ := c.settle()
+		s := leader.session()
+		s.create("/a", "", 0)
+		leader.engine.call(func() { leader.engine.leader.wall += time.Hour.Milliseconds() })
+		time.Sleep(time.Second)
+		var r jute.StatResponse
+		s.must(jute.OpSetData, setOf("/a", 1), &r)
+		if ahead := r.Stat.Mtime - time.Now().UnixMilli(); ahead > 0 {
+			t.Errorf("the mtime is %d ms in the future", ahead)
+		}
+	})
+}

@@ -111,7 +111,7 @@ func (p *proposer) propose(o *op) {
 		r.Owner = 0 // The session's own server has checked it.
 	}
 	if p.wallAt != p.now {
-		p.wall, p.wallAt = max(p.wall, time.Now().UnixMilli()), p.now
+		p.wall, p.wallAt = time.Now().UnixMilli(), p.now
 	}
 	pending := p.planner.OutstandingCount()
 	proposal.Txn = p.planner.Plan(r, proposal.Zxid, p.wall)
