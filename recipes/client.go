@@ -50,8 +50,9 @@ type Config struct {
 	// ACL is given to the znodes that the client creates. The default allows everything to everyone.
 	ACL []zk.ACL
 	// Dial opens a connection. The default is plain TCP; for TLS use the DialContext of a tls.Dialer. An
-	// attempt has a third of the session timeout, which includes the lookup of the name. Only the default
-	// goes on to a name's next address if one accepts connections and then hangs or closes them.
+	// attempt has a third of the session timeout, or less if a lease would run out. That includes the lookup
+	// of the name. Only the default goes on to a name's next address if one accepts connections and then
+	// hangs or closes them.
 	Dial func(ctx context.Context, network, address string) (net.Conn, error)
 }
 

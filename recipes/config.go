@@ -11,6 +11,9 @@ import (
 
 // SetConfig stores data in the persistent znode at path. The last write wins, and a write whose reply is lost
 // is repeated. If ctx ends meanwhile, the error matches [ErrOutcomeUnknown].
+//
+// A znode that is empty and was never written may be the container of another recipe. It gets the child
+// _recipes_keep, so that ZooKeeper does not remove it with the value.
 func (c *Client) SetConfig(ctx context.Context, path string, data []byte) error {
 	data = bytes.Clone(data)
 	attempted := false
@@ -18,7 +21,11 @@ func (c *Client) SetConfig(ctx context.Context, path string, data []byte) error 
 		attempted = true
 		return s.do(ctx, func() error {
 			for {
-				if _, err := s.conn.Set(path, data, -1); !errors.Is(err, zk.ErrNoNode) {
+				err := ignore(s.keepIfContainer(path), zk.ErrNoAuth) // The right to write is enough.
+				if err == nil {
+					_, err = s.conn.Set(path, data, -1)
+				}
+				if !errors.Is(err, zk.ErrNoNode) {
 					return err
 				}
 				if _, err := s.create(path, data, zk.FlagPersistent); !errors.Is(err, zk.ErrNodeExists) {

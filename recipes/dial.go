@@ -164,13 +164,20 @@ func (c *watchedConn) Read(p []byte) (int, error) {
 	return n, err
 }
 
-// dial gives a server a third of the session timeout to connect and answer, so that another can still be
-// tried.
+// closeSilent closes a connection whose server has stopped answering.
+func closeSilent(socket net.Conn) {
+	if c, ok := socket.(*watchedConn); ok {
+		c.dialer.recordSilence(c.name, c.RemoteAddr().String())
+	}
+	socket.Close()
+}
+
+// dial is the session's zk.Dialer.
 func (s *session) dial(network, address string, _ time.Duration) (net.Conn, error) {
 	if err := s.ctx.Err(); err != nil {
 		return nil, err
 	}
-	deadline := time.Now().Add(max(s.client.cfg.SessionTimeout/3, time.Second))
+	deadline := time.Now().Add(s.connectTimeout())
 	ctx, cancel := context.WithDeadline(s.ctx, deadline)
 	defer cancel()
 	socket, err := s.client.cfg.Dial(ctx, network, address)
@@ -182,7 +189,7 @@ func (s *session) dial(network, address string, _ time.Duration) (net.Conn, erro
 	if err := s.ctx.Err(); err != nil {
 		return nil, errors.Join(err, socket.Close())
 	}
-	s.socket = socket
+	s.socket, s.dialedAt = socket, time.Now()
 	return &sessionConn{Conn: socket, session: s, deadline: deadline}, nil
 }
 
@@ -228,7 +235,9 @@ func (c *sessionConn) Read(p []byte) (int, error) {
 	if err != nil {
 		c.session.client.dialErr.Store(&err)
 	} else if len(c.header) == connectHeaderBytes {
-		c.session.timeout.Store(int64(binary.BigEndian.Uint32(c.header[8:])) * int64(time.Millisecond))
+		if ms := binary.BigEndian.Uint32(c.header[8:]); ms > 0 { // It is 0 if the session has expired.
+			c.session.timeout.Store(int64(ms) * int64(time.Millisecond))
+		}
 	}
 	return n, err
 }

@@ -10,7 +10,8 @@
 //   - Watched configuration: [Client.SetConfig], [Client.WatchConfig]
 //
 // Give each lock, election, barrier, queue and group a path of its own, and put nothing else below it.
-// Missing parents are created. A path has at most 512 bytes, and a value at most 1,000,000.
+// Missing parents are created as containers, which ZooKeeper removes when they are empty; only those of a
+// configuration are persistent. A path has at most 512 bytes, and a value at most 1,000,000.
 //
 // # Failures
 //
@@ -18,12 +19,19 @@
 // stays held after the context of Lock has ended. A call that fails or is cancelled leaves no ephemeral
 // znode behind, even if the reply to its create was lost.
 //
-// A client that has had no answer for two thirds of the session timeout gives its session up and opens a new
-// one. Its locks, leaderships and claimed queue items end at that moment, before ZooKeeper can give them to
-// another client; see [Lease]. Waiting calls, watches and memberships continue in the new session.
+// A client whose server goes silent moves to another one, and keeps all that it holds. If no quorum answers
+// for two thirds of the session timeout, its locks, leaderships and claimed queue items end, before ZooKeeper
+// can give them to another client; see [Lease]. To hold them while ZooKeeper replaces a silent leader, choose
+// a session timeout of at least twice its syncLimit plus 5 s.
+//
+// Memberships and places in line last as long as the session. The client opens a new one when that has
+// expired, or after two timeouts without an answer. Watches, memberships and waiting calls other than
+// [Client.Barrier] continue in the new session.
 //
 // # Cost
 //
 // A waiter watches only the contender before it, so a release wakes only those who can proceed. A client
 // sends twelve heartbeats per session timeout. They are writes while it holds a lease, and reads otherwise.
+// A watch that has ended keeps one entry for its path, in the client and the server, until the znode changes
+// or the session ends.
 package recipes

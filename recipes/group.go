@@ -158,6 +158,7 @@ func (c *Client) WatchMembers(ctx context.Context, path string) iter.Seq2[[]Memb
 
 func (s *session) readMembers(ctx context.Context, dir string) (members []Member, err error) {
 	names, err := s.children(ctx, dir)
+	names = slices.DeleteFunc(names, func(name string) bool { return name == keepName })
 	slices.Sort(names)
 	for _, name := range names {
 		switch data, err := s.data(ctx, dir+"/"+name); {

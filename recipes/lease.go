@@ -6,8 +6,11 @@ import (
 	"errors"
 	"fmt"
 	"path"
+	"sync/atomic"
 
 	"github.com/go-zookeeper/zk"
+
+	"github.com/kalda/kalda/internal/clock"
 )
 
 // Lease is the ownership of a lock, a leadership or a queue item. It lasts until it is released or lost.
@@ -20,7 +23,13 @@ type Lease struct {
 	token  int64
 	ctx    context.Context
 	end    context.CancelCauseFunc
+
+	trusted      context.Context // the period of trust in which the lease was granted
+	acknowledged atomic.Bool     // Item.Ack was called, and deletes the ticket
 }
+
+// leaseKey marks the contexts that derive from a lease's.
+type leaseKey struct{ lease *Lease }
 
 // Context ends when the lease does. [context.Cause] then returns an error that matches [ErrLost], [ErrClosed]
 // or, after a release, [context.Canceled].
@@ -31,40 +40,75 @@ func (l *Lease) Context() context.Context { return l.ctx }
 // a lock together with different tokens, so compare a reader's token only with those of writers.
 func (l *Lease) Token() int64 { return l.token }
 
-// Release gives the lease up. It returns [ErrLost] if the lease was lost before. If ctx ends first, the
-// release still completes in the background. Calling it again is harmless.
+// Release gives the lease up. It returns [ErrLost] if the lease was lost before. If ctx ends first, or
+// ZooKeeper is out of reach, the release still completes in the background. Calling it again is harmless.
+//
+// ctx may derive from [Lease.Context], which Release ends. Only its deadline then applies.
 func (l *Lease) Release(ctx context.Context) error {
-	l.end(nil)
-	lost := ignore(context.Cause(l.ctx), context.Canceled)
-	err := ignore(l.ticket.remove(ctx), ErrLost, ErrClosed) // The znode ends with its session.
-	return operation{name: "release", path: path.Dir(l.ticket.path)}.wrap(cmp.Or(lost, err))
+	l.end(nil) // The work must stop before the next holder can start.
+	if ctx.Err() != nil && ctx.Value(leaseKey{l}) != nil {
+		var cancel context.CancelFunc
+		ctx, cancel = withDeadlineOnly(ctx)
+		defer cancel()
+	}
+	l.ticket.discard()
+	var err error
+	select {
+	case <-l.ticket.deleted:
+		err = ignore(l.ticket.err, ErrLost, ErrClosed) // The znode ends with its session.
+	case <-l.trusted.Done():
+	case <-ctx.Done():
+		err = ctx.Err()
+	}
+	return operation{name: "release", path: path.Dir(l.ticket.path)}.wrap(cmp.Or(l.lost(), err))
+}
+
+// lost returns why the lease has ended, or nil if it is held or its holder has ended it.
+func (l *Lease) lost() error { return ignore(context.Cause(l.ctx), context.Canceled) }
+
+func withDeadlineOnly(ctx context.Context) (context.Context, context.CancelFunc) {
+	if deadline, ok := ctx.Deadline(); ok {
+		return context.WithDeadline(context.Background(), deadline)
+	}
+	return context.WithCancel(context.Background())
 }
 
 // newLease turns a ticket whose turn has come into a lease. On an error it discards the ticket.
-func newLease(ctx context.Context, t *ticket) (_ *Lease, err error) {
+func newLease(ctx context.Context, t *ticket) (*Lease, error) {
 	s, l := t.session, &Lease{ticket: t}
-	l.ctx, l.end = context.WithCancelCause(s.ctx)
-	// From here on only a quorum prolongs the session. The check below covers the heartbeats sent before.
+	// From here on only a quorum prolongs the trust. The check in confirm covers the heartbeats sent before.
 	s.mu.Lock()
 	s.leases[t.path] = true
 	s.mu.Unlock()
-	go l.monitor()
-	l.token, err = fetch(ctx, s, func() (int64, error) {
-		_, stat, err := s.conn.Get(t.path)
-		if err != nil {
-			return 0, err
-		}
-		return stat.Czxid, s.checkWithQuorum(t.path)
-	})
+	err := s.do(ctx, l.confirm)
 	if errors.Is(err, zk.ErrNoNode) {
 		err = errDeleted
 	}
 	if err != nil {
-		l.end(err)
+		s.forgetLease(t.path)
 		t.discard()
 		return nil, err
 	}
+	l.ctx, l.end = context.WithCancelCause(context.WithValue(l.trusted, leaseKey{l}, true))
+	go l.monitor()
 	return l, nil
+}
+
+// confirm reads the token, and has a quorum confirm the ticket within one period of trust.
+func (l *Lease) confirm() error {
+	t, s := l.ticket, l.ticket.session
+	_, stat, err := s.conn.Get(t.path)
+	if err != nil {
+		return err
+	}
+	l.token, l.trusted = stat.Czxid, s.trust.latest()
+	if err := s.checkWithQuorum(t.path); err != nil {
+		return err
+	}
+	if s.trust.remaining() <= 0 || l.trusted.Err() != nil {
+		return zk.ErrConnectionClosed // The next connection begins a new period.
+	}
+	return nil
 }
 
 // monitor ends the lease if its znode is deleted, as by an operator, and cleans up when the lease has ended.
@@ -74,11 +118,25 @@ func (l *Lease) monitor() {
 	if err := s.awaitDeletion(l.ctx, t.path); err != nil {
 		cause = fmt.Errorf("%w: %w", ErrLost, err)
 	}
-	l.end(cmp.Or(context.Cause(s.ctx), cause)) // No effect after a release.
-	if errors.Is(context.Cause(l.ctx), ErrLost) {
+	if l.acknowledged.Load() {
+		<-l.ctx.Done() // Ack may be waiting for its reply under this context.
+	}
+	l.end(cmp.Or(context.Cause(s.ctx), cause)) // No effect if the lease has ended.
+	s.forgetLease(t.path)
+	if !errors.Is(context.Cause(l.ctx), ErrLost) {
+		return
+	}
+	if l.trusted.Err() != nil {
+		// The session may live on. Unless it calls Release, the holder gets as long to stop as before an expiry.
+		clock.Sleep(t.deleted, s.heartbeats(heartbeatsPerTimeout-trustedHeartbeats))
+	}
+	if !l.acknowledged.Load() {
 		t.discard()
 	}
+}
+
+func (s *session) forgetLease(path string) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	delete(s.leases, t.path)
+	delete(s.leases, path)
 }

@@ -2,6 +2,7 @@ package recipes
 
 import (
 	"bytes"
+	"cmp"
 	"context"
 	"errors"
 	"path"
@@ -39,7 +40,11 @@ func (c *Client) Put(ctx context.Context, path string, data []byte) error {
 		item := &zk.CreateRequest{
 			Path: path + itemsDir + "/" + itemPrefix, Data: bytes.Clone(data), Acl: c.cfg.ACL, Flags: zk.FlagSequence,
 		}
-		return markUnknown(t.redeem(ctx, item))
+		err = t.redeem(ctx, item)
+		if errors.Is(err, zk.ErrNoNode) {
+			return errDeleted // ZooKeeper has just removed the empty queue, so start again.
+		}
+		return markUnknown(err)
 	})
 }
 
@@ -50,11 +55,11 @@ func (s *session) prepareQueue(items string) error {
 	case err != nil:
 		return err
 	case !exists:
-		_, err = s.create(items, nil, zk.FlagPersistent)
+		return s.createUsedContainer(items)
 	case stat.NumChildren >= maxQueueItems:
 		return ErrQueueFull
 	}
-	return ignore(err, zk.ErrNodeExists)
+	return nil
 }
 
 // Item is a queue item that a consumer has claimed. If its lease is released or lost, the item returns to its
@@ -144,14 +149,23 @@ func (s *session) claim(ctx context.Context, queue, name string) (_ *Item, err e
 }
 
 // Ack removes the item from the queue and ends its lease. After an error the item may be delivered again.
+// ctx may derive from [Lease.Context].
 func (i *Item) Ack(ctx context.Context) error {
 	op := operation{name: "acknowledge", path: path.Dir(path.Dir(i.path))}
-	if cause := context.Cause(i.ctx); errors.Is(cause, context.Canceled) {
-		return op.wrap(errors.New("the item was already acknowledged or released"))
-	} else if cause != nil {
+	repeated := i.acknowledged.Swap(true)
+	cause := context.Cause(i.ctx)
+	if repeated || errors.Is(cause, context.Canceled) {
+		return op.wrap(cmp.Or(i.lost(), errors.New("the item was already acknowledged or released")))
+	}
+	defer i.ticket.discard()
+	if cause != nil {
 		return op.wrap(cause)
 	}
-	i.end(nil)
-	defer i.ticket.discard()
-	return op.wrap(markUnknown(i.ticket.redeem(ctx, &zk.DeleteRequest{Path: i.path, Version: -1})))
+	// Unlike a release, the transaction leaves nothing for a next holder, so the lease can end after it.
+	defer i.end(nil)
+	err := i.ticket.redeem(ctx, &zk.DeleteRequest{Path: i.path, Version: -1})
+	if errors.Is(err, context.Canceled) {
+		err = cmp.Or(i.lost(), err)
+	}
+	return op.wrap(markUnknown(err))
 }

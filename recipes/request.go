@@ -5,7 +5,6 @@ import (
 	"context"
 	"errors"
 	"fmt"
-	"path"
 	"slices"
 	"time"
 
@@ -101,27 +100,6 @@ func (s *session) data(ctx context.Context, znode string) ([]byte, error) {
 		data, _, err := s.conn.Get(znode)
 		return data, err
 	})
-}
-
-// create creates a znode and its missing parents. The parent of a ticket is a container, which ZooKeeper
-// removes when it is empty, so that locks on ever new paths leave nothing behind.
-func (s *session) create(znode string, data []byte, flags int32) (string, error) {
-	request, parentFlags := s.conn.Create, int32(zk.FlagPersistent)
-	switch flags {
-	case zk.FlagContainer:
-		request = s.conn.CreateContainer
-	case zk.FlagEphemeralSequential:
-		parentFlags = zk.FlagContainer
-	}
-	for {
-		created, err := request(znode, data, flags, s.client.cfg.ACL)
-		if !errors.Is(err, zk.ErrNoNode) {
-			return created, err
-		}
-		if _, err := s.create(path.Dir(znode), nil, parentFlags); ignore(err, zk.ErrNodeExists) != nil {
-			return "", err
-		}
-	}
 }
 
 // transact runs a transaction, which must fail if it is applied a second time.

@@ -9,16 +9,6 @@ import (
 	"time"
 
 	"github.com/go-zookeeper/zk"
-
-	"github.com/kalda/kalda/internal/clock"
-)
-
-// A session is trusted for 8/12 of its timeout after a heartbeat was sent that was then answered. The rest
-// is a safety margin. Sessions expire at the leader, which hears of a follower's clients every half tick, at
-// most 3/12 of a timeout, and that report can be one heartbeat old.
-const (
-	heartbeatsPerTimeout = 12
-	trustedHeartbeats    = 8
 )
 
 var (
@@ -35,21 +25,24 @@ type session struct {
 	events  <-chan zk.Event // closed when conn has stopped
 	ctx     context.Context
 	end     context.CancelCauseFunc
-	timeout atomic.Int64 // as negotiated, in nanoseconds
+	timeout atomic.Int64 // in nanoseconds: as requested, and then as negotiated
+	trust   trust
 
 	mu          sync.Mutex
 	socket      net.Conn
+	dialedAt    time.Time     // when socket was opened
 	reconnected chan struct{} // closed and replaced at each successful connection
-	watches     map[watchKey]chan struct{}
+	watches     map[watchKey]<-chan zk.Event
 	leases      map[string]bool // the paths of their znodes
 }
 
 func newSession(c *Client) *session {
 	s := &session{
 		client: c, reconnected: make(chan struct{}),
-		watches: map[watchKey]chan struct{}{}, leases: map[string]bool{},
+		watches: map[watchKey]<-chan zk.Event{}, leases: map[string]bool{},
 	}
 	s.ctx, s.end = context.WithCancelCause(c.ctx)
+	s.timeout.Store(int64(c.cfg.SessionTimeout))
 	return s
 }
 
@@ -80,47 +73,16 @@ func (s *session) establish() (err error) {
 func (s *session) onEvent(e zk.Event) {
 	switch {
 	case e.Type != zk.EventSession:
+		s.forgetWatches(e)
 	case e.State == zk.StateExpired:
 		s.end(errExpired)
 	case e.State == zk.StateHasSession:
 		s.mu.Lock()
 		defer s.mu.Unlock()
+		s.trust.begin(s.ctx, s.dialedAt.Add(s.heartbeats(trustedHeartbeats)), s.closeSocket)
 		close(s.reconnected)
 		s.reconnected = make(chan struct{})
 	}
-}
-
-// sendHeartbeats ends the session before ZooKeeper can expire it. A broken connection alone does not end it:
-// all clients reconnect whenever ZooKeeper elects a leader.
-func (s *session) sendHeartbeats() {
-	interval := func() time.Duration { return time.Duration(s.timeout.Load()) / heartbeatsPerTimeout }
-	giveUp := time.AfterFunc(trustedHeartbeats*interval(), func() { s.end(errUnreachable) })
-	defer giveUp.Stop()
-	for s.ctx.Err() == nil {
-		sent := time.Now()
-		if s.heartbeat() == nil {
-			giveUp.Reset(trustedHeartbeats*interval() - time.Since(sent))
-		}
-		clock.Sleep(s.ctx.Done(), interval()-time.Since(sent))
-	}
-}
-
-// heartbeat is a write while a lease is held, because a server that is cut off from the others answers reads.
-func (s *session) heartbeat() (err error) {
-	if path := s.anyLease(); path != "" {
-		return ignore(s.checkWithQuorum(path), zk.ErrNoNode) // That answer also comes from the quorum.
-	}
-	_, _, err = s.conn.Exists("/")
-	return ignore(err, zk.ErrNoAuth)
-}
-
-func (s *session) anyLease() string {
-	s.mu.Lock()
-	defer s.mu.Unlock()
-	for path := range s.leases {
-		return path
-	}
-	return ""
 }
 
 // checkWithQuorum returns nil or zk.ErrNoNode only if a quorum agrees that the session is alive.

@@ -24,7 +24,7 @@ type watchKey struct {
 
 // watch tells when to read a znode again. Set it before the read.
 type watch struct {
-	fired <-chan struct{}
+	fired <-chan zk.Event // zk.Conn closes it after the event, which wakes all who share it
 	// zk.Conn restores its watches concurrently with new requests, so it can miss a change made during an
 	// outage.
 	reconnected <-chan struct{}
@@ -37,15 +37,14 @@ func (s *session) watch(ctx context.Context, path string, kind watchKind) (watch
 	s.mu.Lock()
 	existing, reconnected := s.watches[key], s.reconnected
 	s.mu.Unlock()
-	if existing != nil {
+	if existing != nil && !hasFired(existing) {
 		return watch{existing, reconnected}, nil
 	}
-	fired, err := fetch(ctx, s, func() (<-chan struct{}, error) { return s.setWatch(key) })
+	fired, err := fetch(ctx, s, func() (<-chan zk.Event, error) { return s.setWatch(key) })
 	return watch{fired, reconnected}, err
 }
 
-func (s *session) setWatch(key watchKey) (_ <-chan struct{}, err error) {
-	var event <-chan zk.Event
+func (s *session) setWatch(key watchKey) (event <-chan zk.Event, err error) {
 	var created bool
 	switch key.kind {
 	case watchData:
@@ -55,22 +54,39 @@ func (s *session) setWatch(key watchKey) (_ <-chan struct{}, err error) {
 	case watchCreation:
 		created, _, event, err = s.conn.ExistsW(key.path)
 	}
-	fired := make(chan struct{})
 	if err != nil || created {
+		fired := make(chan zk.Event)
 		close(fired)
 		return fired, err
 	}
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	s.watches[key] = fired
-	go func() {
-		<-event // zk.Conn also sends one when it stops.
-		s.mu.Lock()
-		defer s.mu.Unlock()
-		delete(s.watches, key)
-		close(fired)
-	}()
-	return fired, nil
+	if !hasFired(event) {
+		s.watches[key] = event
+	}
+	return event, nil
+}
+
+func hasFired(event <-chan zk.Event) bool {
+	select {
+	case <-event:
+		return true
+	default:
+		return false
+	}
+}
+
+// forgetWatches drops the watches that an event fires.
+func (s *session) forgetWatches(e zk.Event) {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	if e.Type != zk.EventNodeChildrenChanged {
+		delete(s.watches, watchKey{e.Path, watchData})
+		delete(s.watches, watchKey{e.Path, watchCreation})
+	}
+	if e.Type == zk.EventNodeChildrenChanged || e.Type == zk.EventNodeDeleted {
+		delete(s.watches, watchKey{e.Path, watchChildren})
+	}
 }
 
 // watchOrCreation is watch for a znode that may not exist yet.
@@ -83,7 +99,7 @@ func (s *session) watchOrCreation(ctx context.Context, path string, kind watchKi
 }
 
 // await waits for a watch, or for one of two.
-func (s *session) await(ctx context.Context, w watch, other <-chan struct{}) error {
+func (s *session) await(ctx context.Context, w watch, other <-chan zk.Event) error {
 	select {
 	case <-w.fired:
 	case <-w.reconnected:
