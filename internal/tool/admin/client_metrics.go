@@ -38,8 +38,8 @@ func subscriptionsSpec() *opt.Spec {
 			opt.Value("name", "name", "The name of the subscription."),
 			{Name: "generate-name", Help: "With --alter: generate a random name for the subscription."},
 			opt.Value("interval", "ms", "The interval at which clients push metrics. An empty value restores the default."),
-			opt.Value("match", "k1=v1,k2=v2", "Comma-separated list of key=regex pairs that select the clients. The keys are client_id, client_instance_id, client_software_name, client_software_version, client_source_address and client_source_port."),
-			opt.Value("metrics", "m1,m2", "Comma-separated list of prefixes of the metric names to collect."),
+			opt.Values("match", "k1=v1,k2=v2", "Comma-separated list of key=regex pairs that select the clients. The keys are client_id, client_instance_id, client_software_name, client_software_version, client_source_address and client_source_port."),
+			opt.Values("metrics", "m1,m2", "Comma-separated list of prefixes of the metric names to collect."),
 		},
 	}
 }
@@ -154,7 +154,7 @@ func (r *subscriptionsRun) alter(ctx context.Context, e entity) error {
 	var add []setting
 	var remove []string
 	for _, k := range subscriptionKeys {
-		switch value := r.ValueOr(k.flag, ""); {
+		switch value := strings.Join(r.AllValues(k.flag), ","); {
 		case !r.Has(k.flag):
 		case value == "":
 			remove = append(remove, k.key)

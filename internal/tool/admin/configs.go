@@ -30,11 +30,11 @@ func configsSpec() *opt.Spec {
 			{Name: "describe", Help: "Show an entity's configuration."},
 			{Name: "all", Help: "With --describe: show all configs, including static and default values."},
 			{Name: "alter", Help: "Change an entity's configuration."},
-			opt.Value("add-config", "k=v,k=[v,v]", "Comma-separated list of configs to set. Enclose a value that contains commas in square brackets."),
+			opt.Values("add-config", "k=v,k=[v,v]", "Comma-separated list of configs to set. Enclose a value that contains commas in square brackets."),
 			opt.Value("add-config-file", "file", "Properties file with the configs to set."),
-			opt.Value("delete-config", "k,k", "Comma-separated list of configs to remove."),
-			opt.Value("entity-type", "type", "The entity type: topics, clients, users, brokers, broker-loggers, ips, client-metrics or groups."),
-			opt.Value("entity-name", "name", "The entity's name. For a user and a client together, give one after each --entity-type."),
+			opt.Values("delete-config", "k,k", "Comma-separated list of configs to remove."),
+			opt.Values("entity-type", "type", "The entity type: topics, clients, users, brokers, broker-loggers, ips, client-metrics or groups."),
+			opt.Values("entity-name", "name", "The entity's name. For a user and a client together, give one after each --entity-type."),
 			{Name: "entity-default", Help: "Select the default entity instead of a named one, for users, clients, brokers or ips."},
 			opt.Value("topic", "topic", "Select this topic."),
 			opt.Value("client", "id", "Select this client ID."),
@@ -73,7 +73,7 @@ type configsRun struct {
 // Configs is kafka-configs.
 func Configs(env *cli.Env, args []string) int {
 	spec := configsSpec()
-	o, err := spec.Parse(args)
+	o, err := env.Parse(spec, args)
 	if err != nil {
 		fmt.Fprintln(env.Err, err)
 		return 1
@@ -88,6 +88,9 @@ func Configs(env *cli.Env, args []string) int {
 	if err != nil {
 		fmt.Fprintln(env.Err, err)
 		return 1
+	}
+	if hasSurplusEntityNames(o) {
+		fmt.Fprintln(env.Err, "Warning: ignoring each --entity-name or --entity-default that has no --entity-type of its own.")
 	}
 	if o.Has("zookeeper") {
 		return configsOnZooKeeper(&configsRun{Env: env, Options: o, entities: entities})
@@ -197,6 +200,11 @@ func parseEntities(o *opt.Options) []entity {
 	return all
 }
 
+// hasSurplusEntityNames reports whether parseEntities leaves a name or a default unpaired.
+func hasSurplusEntityNames(o *opt.Options) bool {
+	return len(o.Occurrences("entity-name", "entity-default")) > len(o.AllValues("entity-type"))
+}
+
 const entityKinds = "broker-loggers, topics, clients, users, brokers, ips, client-metrics, groups"
 
 // checkConfigsOptions validates the command line and returns its entities.
@@ -231,6 +239,9 @@ func checkConfigsOptions(o *opt.Options) ([]entity, error) {
 		if err := checkEntity(o, e); err != nil {
 			return nil, err
 		}
+	}
+	if o.Has("alter") && hasSurplusEntityNames(o) {
+		return nil, errors.New("An entity name must be specified for every entity type")
 	}
 	if o.Has("alter") && !o.Has("add-config", "add-config-file", "delete-config") {
 		return nil, errors.New("At least one of --add-config, --add-config-file, or --delete-config must be specified with --alter")

@@ -28,8 +28,8 @@ func tokenSpec() *opt.Spec {
 			{Name: "renew", Help: "Renew a token. Requires --hmac and --renew-time-period."},
 			{Name: "expire", Help: "Expire a token. Requires --hmac and --expiry-time-period."},
 			{Name: "describe", Help: "List the tokens that you are authorized to describe."},
-			opt.Value("owner-principal", "principal", "The owner of the new token, or of the tokens to list."),
-			opt.Value("renewer-principal", "principal", "A principal, other than the owner, that may renew the new token. Repeatable."),
+			opt.Values("owner-principal", "principal", "The owner of the new token, or of the tokens to list."),
+			opt.Values("renewer-principal", "principal", "A principal, other than the owner, that may renew the new token. Repeatable."),
 			opt.Value("max-life-time-period", "ms", "The maximum lifetime of the new token; -1 uses the server's limit."),
 			opt.Value("renew-time-period", "ms", "How long from now the renewed token stays valid; -1 uses the server's default."),
 			opt.Value("expiry-time-period", "ms", "The time until the token expires; -1 expires it immediately."),
@@ -89,6 +89,9 @@ func createToken(ctx context.Context, env *cli.Env, c *clusterClient, o *opt.Opt
 	fmt.Fprintf(env.Out, "Calling create token operation with renewers :%s , max-life-time-period :%d\n",
 		cli.FormatList(renewers), maxLifetimeMs)
 	req := &kmsg.CreateDelegationTokenRequest{MaxLifetimeMillis: maxLifetimeMs}
+	if len(owners) > 1 {
+		fmt.Fprintln(env.Err, "Warning: a token has one owner; only the first --owner-principal is used.")
+	}
 	if len(owners) > 0 {
 		req.OwnerPrincipalType, req.OwnerPrincipalName = &owners[0].Type, &owners[0].Name
 	}

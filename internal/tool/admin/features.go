@@ -43,7 +43,7 @@ func Features(env *cli.Env, args []string) int {
 		{
 			Name: "feature-dependencies", Spec: &opt.Spec{
 				About: "Look up dependencies for a given feature version.",
-				Flags: []opt.Flag{opt.Value("feature", "name=level", "The feature level to look up. Repeatable.")},
+				Flags: []opt.Flag{opt.Values("feature", "name=level", "The feature level to look up. Repeatable.")},
 			},
 			Required: []string{"feature"},
 			Run:      FeatureDependencies,

@@ -25,7 +25,7 @@ type featureChange struct {
 func featureChangeCommands() []cli.Command {
 	dryRun := opt.Flag{Name: "dry-run", Help: "Validate the change, but do not apply it."}
 	unsafe := opt.Flag{Name: "unsafe", Help: "Downgrade even if that may irreversibly destroy metadata."}
-	feature := opt.Value("feature", "feature=level", "A feature and its new level. Repeatable.")
+	feature := opt.Values("feature", "feature=level", "A feature and its new level. Repeatable.")
 	levelFlags := []opt.Flag{
 		feature, dryRun,
 		opt.Value("metadata", "version", "Deprecated: use --release-version. Sets only metadata.version."),
@@ -55,7 +55,7 @@ func featureChangeCommands() []cli.Command {
 			Name: "disable", Spec: &opt.Spec{
 				About: "Disable one or more feature flags. This is the same as downgrading the version to zero.",
 				Flags: []opt.Flag{
-					opt.Value("feature", "feature", "A feature to disable. Repeatable."), unsafe, dryRun,
+					opt.Values("feature", "feature", "A feature to disable. Repeatable."), unsafe, dryRun,
 				},
 			}, Run: run(featureChange{"disable", "disabled", meta.SafeDowngrade}),
 		},

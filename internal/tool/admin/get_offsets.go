@@ -21,8 +21,8 @@ import (
 
 func getOffsetsSpec() *opt.Spec {
 	return &opt.Spec{About: "An interactive shell for getting topic-partition offsets.", Flags: []opt.Flag{
-		opt.Value("bootstrap-server", "host:port,...", "REQUIRED: the brokers to connect to."),
-		opt.Value("broker-list", "host:port,...", "Deprecated: use --bootstrap-server."),
+		opt.Values("bootstrap-server", "host:port,...", "REQUIRED: the brokers to connect to."),
+		opt.Values("broker-list", "host:port,...", "Deprecated: use --bootstrap-server."),
 		opt.Value("topic-partitions", "pattern[:range],...", "Comma-separated list of topic regular expressions, each with an optional partition or range, such as 0, 0-2, 1- or -2. The end of a range is exclusive."),
 		opt.Value("topic", "regex", "Regular expression for the topics (default: all)."),
 		opt.Value("partitions", "p,p,...", "Comma-separated list of partitions (default: all)."),
@@ -35,7 +35,7 @@ func getOffsetsSpec() *opt.Spec {
 // GetOffsets is kafka-get-offsets.
 func GetOffsets(env *cli.Env, args []string) int {
 	spec := getOffsetsSpec()
-	o, err := spec.Parse(args)
+	o, err := env.Parse(spec, args)
 	if err == nil {
 		if code := env.HandleHelpAndVersion(spec, o, args); code >= 0 {
 			return code

@@ -35,8 +35,8 @@ func topicsSpec() *opt.Spec {
 		{Name: "describe", Help: "Show partitions, replicas and configuration."},
 		opt.Value("topic", "topic", "The topic name. With any action but --create, it is a regular expression."),
 		opt.Value("topic-id", "id", withDescribe+"select the topic by its ID."),
-		opt.Value("config", "name=value", "With --create, or with --zookeeper --alter: a config to set on the topic. Repeatable."),
-		opt.Value("delete-config", "name", "With --zookeeper --alter: a config to remove."),
+		opt.Values("config", "name=value", "With --create, or with --zookeeper --alter: a config to set on the topic. Repeatable."),
+		opt.Values("delete-config", "name", "With --zookeeper --alter: a config to remove."),
 		opt.Value("partitions", "number", "The number of partitions of the new topic or, with --alter, the new total."),
 		opt.Value("replication-factor", "number", "The number of replicas of each partition."),
 		opt.Value("replica-assignment", "id:id,id:id,...", "Comma-separated list of partitions, each a colon-separated list of broker IDs."),
@@ -68,7 +68,7 @@ type topicsRun struct {
 // Topics is kafka-topics.
 func Topics(env *cli.Env, args []string) int {
 	spec := topicsSpec()
-	o, err := spec.Parse(args)
+	o, err := env.Parse(spec, args)
 	if err != nil {
 		fmt.Fprintln(env.Err, err)
 		return 1

@@ -119,7 +119,7 @@ func (env *Env) runCommand(c *Command, global *opt.Spec, before, after []string)
 		fmt.Fprintf(env.Err, "usage: %s %s [-h]%s\n", env.Name, c.Name, spec.UsageLine(c.Required))
 		return env.PrintArgumentError(message)
 	}
-	o, err := spec.Parse(append(append([]string(nil), before...), after...))
+	o, err := env.Parse(spec, append(append([]string(nil), before...), after...))
 	if err != nil {
 		return failWithUsage(err.Error())
 	}
@@ -151,7 +151,7 @@ func (env *Env) RunArgparse(args []string, spec *opt.Spec, required []string,
 		return 0
 	}
 	spec.Argparse = true
-	o, err := spec.Parse(args)
+	o, err := env.Parse(spec, args)
 	switch {
 	case err != nil:
 	case o.Has("version"):

@@ -26,10 +26,24 @@ func AsUsageError(err error) error {
 	return err
 }
 
+// Parse parses a command line, and warns of what the tool ignores in it. Unless s.Argparse is set, that
+// includes all positional arguments, such as b in `--topic a b`.
+func (env *Env) Parse(s *opt.Spec, args []string) (*opt.Options, error) {
+	o, err := s.Parse(args)
+	if err != nil {
+		return nil, err
+	}
+	fmt.Fprint(env.Err, o.Warnings)
+	if n := len(o.Positional); n > 0 && !s.Argparse {
+		fmt.Fprintf(env.Err, "Warning: ignoring %d argument(s) without an option. An option takes at most one value.\n", n)
+	}
+	return o, nil
+}
+
 // ParseArgs parses a command line. It prints the response to an invalid or empty command line, to --help and
 // to --version. In those cases o is nil, and the tool must exit with exitCode.
 func (env *Env) ParseArgs(s *opt.Spec, args []string) (o *opt.Options, exitCode int) {
-	o, err := s.Parse(args)
+	o, err := env.Parse(s, args)
 	if err != nil {
 		return nil, env.PrintUsageError(s, err.Error())
 	}

@@ -7,6 +7,7 @@ import (
 	"errors"
 	"fmt"
 	"math"
+	"strings"
 	"syscall"
 	"time"
 
@@ -40,7 +41,7 @@ func Consume(env *cli.Env, args []string) int {
 	}, connectionFlags()...)}
 	return runKaldaCommand(env, spec, args, kclient.Props{
 		"client.id": "kalda-consume", "default.api.timeout.ms": serverWaitMillis, "auto.offset.reset": "earliest",
-		"isolation.level": "read_committed", "allow.auto.create.topics": "false",
+		"isolation.level":     "read_committed",
 		"metadata.max.age.ms": "5000", // so that a new topic or partition is found quickly
 	}, consume)
 }
@@ -142,9 +143,7 @@ func newConsumerFromOptions(in *invocation) (*consoleConsumer, error) {
 	case o.Has("from-end"):
 		in.props["auto.offset.reset"] = "latest"
 	}
-	if o.Has("group") {
-		in.props["group.id"] = o.ValueOr("group", "")
-	}
+	overrideSideEffects(in)
 	f, err := newTextFormatter(nil)
 	if err != nil {
 		return nil, err
@@ -155,6 +154,24 @@ func newConsumerFromOptions(in *invocation) (*consoleConsumer, error) {
 		Env: in.Env, formatter: f, out: bufio.NewWriterSize(in.Out, 64<<10), maxMessages: limit,
 		pollTimeout: time.Duration(min(timeout, math.MaxInt32)) * time.Millisecond,
 	}, nil
+}
+
+// overrideSideEffects keeps client properties from changing the cluster. They are often an application's,
+// borrowed for its login, and looking at a topic must not move that application's offsets.
+func overrideSideEffects(in *invocation) {
+	if strings.EqualFold(in.props["allow.auto.create.topics"], "true") {
+		fmt.Fprintln(in.Err, "Warning: ignoring allow.auto.create.topics. This command creates no topic.")
+	}
+	in.props["allow.auto.create.topics"] = "false"
+	if in.options.Has("group") {
+		in.props["group.id"] = in.options.ValueOr("group", "")
+		return
+	}
+	if group := in.props["group.id"]; group != "" {
+		fmt.Fprintf(in.Err, "Warning: ignoring group.id. To join that group and commit its offsets, add --group %s.\n", group)
+	}
+	delete(in.props, "group.id")
+	delete(in.props, "group.instance.id")
 }
 
 // openTopicReader returns a reader once a broker has answered. A topic that does not exist yet is read from

@@ -29,7 +29,7 @@ func consumerSpec() *opt.Spec {
 		Flags: []opt.Flag{
 			opt.Value("topic", "topic", "The topic to consume."),
 			opt.Value("include", "regex", "A regular expression for the topics to consume.").WithShort("whitelist"),
-			opt.Value("bootstrap-server", "host:port,...", "REQUIRED: the brokers to connect to."),
+			opt.Values("bootstrap-server", "host:port,...", "REQUIRED: the brokers to connect to."),
 			opt.Value("partition", "number", "Consume only this partition, without a group."),
 			opt.Value("offset", "offset", "With --partition, the offset to start at: a number, earliest or latest (default: latest)."),
 			{Name: "from-beginning", Help: "Start with the oldest record if the group has no committed offset."},
@@ -42,11 +42,11 @@ func consumerSpec() *opt.Spec {
 			opt.Value("key-deserializer", "class", "The deserializer for keys: the name of one of Apache Kafka's built-in classes."),
 			opt.Value("value-deserializer", "class", "The deserializer for values; see --key-deserializer."),
 			opt.Value("formatter", "class", "The formatter class: DefaultMessageFormatter (the default), LoggingMessageFormatter, NoOpMessageFormatter, OffsetsMessageFormatter or GroupMetadataMessageFormatter."),
-			opt.Value("formatter-property", "name=value", "A formatter property; repeatable. The names are print.timestamp, print.key, print.value, print.offset, print.partition, print.headers, print.epoch, print.delivery, key.separator, line.separator, headers.separator, null.literal, key.deserializer, value.deserializer and headers.deserializer."),
-			opt.Value("property", "name=value", "Deprecated; use --formatter-property."),
+			opt.Values("formatter-property", "name=value", "A formatter property; repeatable. The names are print.timestamp, print.key, print.value, print.offset, print.partition, print.headers, print.epoch, print.delivery, key.separator, line.separator, headers.separator, null.literal, key.deserializer, value.deserializer and headers.deserializer."),
+			opt.Values("property", "name=value", "Deprecated; use --formatter-property."),
 			opt.Value("formatter-config", "file", "A file of formatter properties."),
-			opt.Value("command-property", "name=value", "A consumer property; repeatable."),
-			opt.Value("consumer-property", "name=value", "Deprecated; use --command-property."),
+			opt.Values("command-property", "name=value", "A consumer property; repeatable."),
+			opt.Values("consumer-property", "name=value", "Deprecated; use --command-property."),
 			opt.Value("command-config", "file", "A file of consumer properties."),
 			opt.Value("consumer.config", "file", "Deprecated; use --command-config."),
 		},
@@ -189,6 +189,7 @@ func consumerProps(env *cli.Env, o *opt.Options) (p kclient.Props, group string,
 		if o.Has("partition") {
 			return nil, "", cli.Usagef("Options group and partition cannot be specified together.")
 		}
+		warnOfFilesGroup(env, o, extra, group)
 		p["group.id"] = group
 	}
 	if level := o.ValueOr("isolation-level", ""); level != "" {
@@ -233,6 +234,14 @@ func resolveGroupID(flags []string, property, file kclient.Props) (string, error
 		return "", nil
 	}
 	return ids[0], nil
+}
+
+// warnOfFilesGroup warns if only the properties file names the group. Apache's tools join it too, but the
+// file may be an application's, borrowed for its login.
+func warnOfFilesGroup(env *cli.Env, o *opt.Options, commandProperties kclient.Props, group string) {
+	if group != "" && !o.Has("group") && commandProperties["group.id"] == "" {
+		fmt.Fprintf(env.Err, "Warning: joining the group %s, which the properties file names. That can move its offsets.\n", group)
+	}
 }
 
 // subscriptionFromOptions returns what to consume: one partition, or topics as a member of a group.

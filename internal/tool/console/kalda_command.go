@@ -26,11 +26,11 @@ func connectionFlags() []opt.Flag {
 	return []opt.Flag{
 		opt.Value("topic", "topic", "The topic, as an alternative to the TOPIC argument.").WithShort("t"),
 		{
-			Name: "bootstrap-server", Short: "b", Arity: opt.Required, Arg: "host:port,...",
+			Name: "bootstrap-server", Short: "b", Arity: opt.Required, Arg: "host:port,...", OnRepeat: opt.UseAll,
 			Help: "The brokers to connect to (default: the property bootstrap.servers, or " + defaultBootstrap + ").",
 		},
 		opt.Value("command-config", "file", "A file of client properties, such as those for TLS and SASL."),
-		opt.Value("command-property", "name=value", "A client property; repeatable."),
+		opt.Values("command-property", "name=value", "A client property; repeatable."),
 	}
 }
 

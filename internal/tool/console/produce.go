@@ -31,7 +31,7 @@ func Produce(env *cli.Env, args []string) int {
 	spec := &opt.Spec{About: produceAbout, Flags: append([]opt.Flag{
 		opt.Value("key", "key", "Use this key for every record.").WithShort("k"),
 		opt.Value("key-separator", "text", "Split each line or VALUE into a key and a value at the first occurrence of this text."),
-		opt.Value("header", "name=value", "Add this header to every record; repeatable.").WithShort("H"),
+		opt.Values("header", "name=value", "Add this header to every record; repeatable.").WithShort("H"),
 	}, connectionFlags()...)}
 	defaults := kclient.Props{"client.id": "kalda-produce", "max.block.ms": serverWaitMillis}
 	return runKaldaCommand(env, spec, args, defaults, produce)

@@ -21,8 +21,8 @@ func producerSpec() *opt.Spec {
 		About: "This tool helps to read data from standard input and publish it to Kafka.",
 		Flags: append([]opt.Flag{
 			opt.Value("topic", "topic", "REQUIRED: the topic to write to."),
-			opt.Value("bootstrap-server", "host:port,...", "REQUIRED: the brokers to connect to."),
-			opt.Value("broker-list", "host:port,...", "Deprecated; use --bootstrap-server."),
+			opt.Values("bootstrap-server", "host:port,...", "REQUIRED: the brokers to connect to."),
+			opt.Values("broker-list", "host:port,...", "Deprecated; use --bootstrap-server."),
 			{Name: "sync", Help: "Wait for each record's acknowledgement before reading the next line."},
 			{
 				Name: "compression-codec", Arity: opt.Optional, Arg: "codec",
@@ -48,11 +48,11 @@ func producerReaderFlags() []opt.Flag {
 	return []opt.Flag{
 		opt.Value("line-reader", "class", "The class that parses the input. Only LineMessageReader is supported."),
 		opt.Value("socket-buffer-size", "bytes", "The size of the socket's send buffer (default: 102400)."),
-		opt.Value("reader-property", "name=value", "A property of the line reader; repeatable. The names are parse.key, key.separator, parse.headers, headers.delimiter, headers.separator, headers.key.separator, null.marker and ignore.error."),
-		opt.Value("property", "name=value", "Deprecated; use --reader-property."),
+		opt.Values("reader-property", "name=value", "A property of the line reader; repeatable. The names are parse.key, key.separator, parse.headers, headers.delimiter, headers.separator, headers.key.separator, null.marker and ignore.error."),
+		opt.Values("property", "name=value", "Deprecated; use --reader-property."),
 		opt.Value("reader-config", "file", "A file of line reader properties."),
-		opt.Value("command-property", "name=value", "A producer property; repeatable."),
-		opt.Value("producer-property", "name=value", "Deprecated; use --command-property."),
+		opt.Values("command-property", "name=value", "A producer property; repeatable."),
+		opt.Values("producer-property", "name=value", "Deprecated; use --command-property."),
 		opt.Value("command-config", "file", "A file of producer properties."),
 		opt.Value("producer.config", "file", "Deprecated; use --command-config."),
 	}

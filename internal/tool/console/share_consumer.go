@@ -103,6 +103,7 @@ func checkShareConsumerOptions(env *cli.Env, o *opt.Options) (kclient.Props, err
 	if err := p.ValidateForShareGroup(); err != nil {
 		return nil, formatAsUncaught(err)
 	}
+	warnOfFilesGroup(env, o, extra, group)
 	if p["group.id"] = group; group == "" {
 		p["group.id"] = "console-share-consumer"
 	}

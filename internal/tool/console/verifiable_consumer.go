@@ -36,8 +36,8 @@ func verifiableConsumerSpec() *opt.Spec {
 			opt.Value("close-timeout", "ms", "The timeout for closing the consumer (default: 30000)."),
 			opt.Value("reset-policy", "policy", "Where to start without a committed offset: earliest (the default), latest or none."),
 			opt.Value("assignment-strategy", "class", "The assignor class for the classic protocol (default: RangeAssignor)."),
-			opt.Value("consumer.config", "file", "Deprecated; use --command-config."),
-			opt.Value("command-config", "file", "A file of consumer properties. Command-line options override them."),
+			opt.Values("consumer.config", "file", "Deprecated; use --command-config."),
+			opt.Values("command-config", "file", "A file of consumer properties. Command-line options override them."),
 		},
 	}
 }

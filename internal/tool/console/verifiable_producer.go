@@ -29,11 +29,11 @@ func verifiableProducerSpec() *opt.Spec {
 			opt.Value("throughput", "records/s",
 				"Limit the rate to about this many records per second (default: -1, no limit)."),
 			opt.Value("acks", "acks", "The acknowledgements to wait for: 0 (none), 1 (the leader's) or -1 (every in-sync replica's; the default)."),
-			opt.Value("producer.config", "file", "Deprecated; use --command-config."),
+			opt.Values("producer.config", "file", "Deprecated; use --command-config."),
 			opt.Value("message-create-time", "ms", "The timestamp of the first record, since the epoch. Later records get later timestamps."),
 			opt.Value("value-prefix", "number", "Prefix each value with this number and a dot."),
 			opt.Value("repeating-keys", "number", "Add keys that cycle from 0 up to, but not including, this number."),
-			opt.Value("command-config", "file", "A file of producer properties. They override the command-line options."),
+			opt.Values("command-config", "file", "A file of producer properties. They override the command-line options."),
 		},
 	}
 }

@@ -31,7 +31,7 @@ func verifiableShareSpec() *opt.Spec {
 			opt.Value("ack-pattern", "types", "With sync or async: a comma-separated cycle of accept, release, reject and renew. "+
 				"A record gets the entry at its offset modulo the list's length. After each renewal it gets the next entry."),
 			opt.Value("offset-reset-strategy", "strategy", "Set the group's share.auto.offset.reset before joining: earliest or latest."),
-			opt.Value("command-config", "file", "A file of client properties. Command-line options override them."),
+			opt.Values("command-config", "file", "A file of client properties. Command-line options override them."),
 		},
 	}
 }

@@ -63,15 +63,16 @@ func cub(env *cli.Env, args []string) int {
 
 func parseCub(env *cli.Env, args []string) (check probe, seconds string, err error) {
 	spec := &opt.Spec{Flags: []opt.Flag{
-		{Name: "bootstrap_broker_list", Short: "b", Arity: opt.Required},
-		{Name: "zookeeper_connect", Short: "z", Arity: opt.Required},
-		{Name: "config", Short: "c", Arity: opt.Required},
-		{Name: "security-protocol", Short: "s", Arity: opt.Required}, // ignored
+		{Name: "bootstrap_broker_list", Short: "b", Arity: opt.Required, OnRepeat: opt.UseLast},
+		{Name: "zookeeper_connect", Short: "z", Arity: opt.Required, OnRepeat: opt.UseLast},
+		{Name: "config", Short: "c", Arity: opt.Required, OnRepeat: opt.UseLast},
+		{Name: "security-protocol", Short: "s", Arity: opt.Required, OnRepeat: opt.UseLast}, // ignored
 	}}
 	o, err := spec.Parse(args)
 	if err != nil {
 		return nil, "", err
 	}
+	fmt.Fprint(env.Err, o.Warnings)
 	httpPaths := map[string]string{"sr-ready": "/config", "connect-ready": "/"}
 	switch words := o.Positional; {
 	case len(words) == 3 && words[0] == "zk-ready":

@@ -6,6 +6,7 @@ import (
 	"strings"
 
 	"github.com/kalda/kalda/internal/tool/cli"
+	"github.com/kalda/kalda/internal/tool/opt"
 	"github.com/kalda/kalda/internal/tool/serve"
 )
 
@@ -21,7 +22,11 @@ process, and runs until it is stopped with Ctrl-C or a signal.
 
 // Dev starts Kafka and ZooKeeper in this process.
 func Dev(env *cli.Env, args []string) int {
-	count, args := cutNodesFlag(args)
+	counts, args := cutNodesFlag(args)
+	count := "1"
+	if len(counts) > 0 {
+		count = opt.UseLast.Pick(env.Err, "--nodes", counts)
+	}
 	nodes, err := strconv.Atoi(count)
 	if err != nil || nodes < 1 || nodes > serve.MaxDevNodes {
 		fmt.Fprintf(env.Err, "--nodes takes a number from 1 to %d, not %q\n", serve.MaxDevNodes, count)
@@ -38,19 +43,18 @@ func Dev(env *cli.Env, args []string) int {
 	return env.Servers.RunDev(nodes, s.overrides)
 }
 
-// cutNodesFlag returns the value of --nodes, which defaults to "1", and the other arguments.
-func cutNodesFlag(args []string) (count string, rest []string) {
-	count = "1"
+// cutNodesFlag returns the values of --nodes and the other arguments.
+func cutNodesFlag(args []string) (counts, rest []string) {
 	for i := 0; i < len(args); i++ {
 		switch name, value, joined := strings.Cut(args[i], "="); {
 		case name != "--nodes" && name != "-nodes":
 			rest = append(rest, args[i])
 		case joined || i+1 == len(args):
-			count = value
+			counts = append(counts, value)
 		default:
 			i++
-			count = args[i]
+			counts = append(counts, args[i])
 		}
 	}
-	return count, rest
+	return counts, rest
 }

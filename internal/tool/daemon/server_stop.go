@@ -21,8 +21,8 @@ func serverStopSpec() *opt.Spec {
 	return &opt.Spec{
 		About: "Stops all of Kalda's Kafka brokers and controllers on this machine, or only those with a given role or id.",
 		Flags: []opt.Flag{
-			opt.Value("process-role", "role", "Stop only the nodes with this role: broker or controller."),
-			opt.Value("node-id", "id", "Stop only the node with this id. Takes precedence over --process-role."),
+			opt.Value("process-role", "role", "Stop only the nodes with this role: broker or controller.").IfRepeated(opt.UseLast),
+			opt.Value("node-id", "id", "Stop only the node with this id. Takes precedence over --process-role.").IfRepeated(opt.UseLast),
 		},
 	}
 }
@@ -52,6 +52,7 @@ func ServerStop(env *cli.Env, args []string) int {
 		fmt.Fprintln(env.Out, cli.KafkaVersion)
 		return 0
 	}
+	fmt.Fprint(env.Err, o.Warnings)
 	sig, err := parseSignal(env.Getenv("SIGNAL"))
 	if err != nil {
 		fmt.Fprintln(env.Err, err)

@@ -24,7 +24,7 @@ func commandSpec() *opt.Spec {
 	return &opt.Spec{About: about, Flags: []opt.Flag{
 		opt.Value("bootstrap-server", "host:port", "Also check the running cluster at this address. Without a file, check only the cluster.").WithShort("b"),
 		opt.Value("command-config", "file", "Client TLS and SASL settings for --bootstrap-server. By default, plaintext is tried first, and then the node's own inter-broker settings."),
-		opt.Value("override", "key=value", "Override one property of the file; repeatable."),
+		opt.Values("override", "key=value", "Override one property of the file; repeatable."),
 		{Name: "deep", Help: "Verify every record batch, not only those after the recovery points."},
 		{
 			Name: "repair",

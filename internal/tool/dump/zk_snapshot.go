@@ -14,6 +14,7 @@ import (
 	"github.com/kalda/kalda/internal/disk/zklog"
 	"github.com/kalda/kalda/internal/format/jute"
 	"github.com/kalda/kalda/internal/tool/cli"
+	"github.com/kalda/kalda/internal/tool/opt"
 )
 
 const zkSnapshotUsage = `USAGE: SnapshotFormatter [-d|-json] snapshot_file
@@ -23,7 +24,8 @@ const zkSnapshotUsage = `USAGE: SnapshotFormatter [-d|-json] snapshot_file
 
 // ZKSnapshot runs zkSnapShotToolkit, which prints a ZooKeeper snapshot, and returns its exit code.
 func ZKSnapshot(env *cli.Env, args []string) int {
-	withData, asJSON, file := false, false, ""
+	var withData, asJSON bool
+	var files []string
 	for _, a := range args {
 		switch a {
 		case "-d":
@@ -34,9 +36,10 @@ func ZKSnapshot(env *cli.Env, args []string) int {
 			fmt.Fprint(env.Out, zkSnapshotUsage)
 			return 0
 		default:
-			file = a
+			files = append(files, a)
 		}
 	}
+	file := opt.UseLast.Pick(env.Err, "the file", files)
 	if file == "" {
 		fmt.Fprint(env.Err, zkSnapshotUsage)
 		return 2

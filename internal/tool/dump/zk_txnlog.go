@@ -13,6 +13,7 @@ import (
 	"github.com/kalda/kalda/internal/disk/zklog"
 	"github.com/kalda/kalda/internal/format/jute"
 	"github.com/kalda/kalda/internal/tool/cli"
+	"github.com/kalda/kalda/internal/tool/opt"
 )
 
 const zkTxnLogUsage = `usage: TxnLogToolkit [-dhrvc] <txn_log_file_name> (-z <zxid>)
@@ -41,6 +42,7 @@ type txnLogTool struct {
 // copy that has repaired checksums or ends after a given transaction.
 func ZKTxnLog(env *cli.Env, args []string) int {
 	t := &txnLogTool{env: env, answers: bufio.NewReader(env.In)}
+	var files, zxids []string
 	for i := 0; i < len(args); i++ {
 		switch a := args[i]; a {
 		case "-h", "--help":
@@ -57,12 +59,14 @@ func ZKTxnLog(env *cli.Env, args []string) int {
 			t.chopMode = true
 		case "-z", "--zxid":
 			if i++; i < len(args) {
-				t.chopZxid = args[i]
+				zxids = append(zxids, args[i])
 			}
 		default:
-			t.file = a
+			files = append(files, a)
 		}
 	}
+	t.file = opt.UseFirst.Pick(env.Err, "the file", files)
+	t.chopZxid = opt.UseFirst.Pick(env.Err, "--zxid", zxids)
 	if t.file == "" {
 		fmt.Fprint(env.Out, zkTxnLogUsage)
 		return 1

@@ -39,9 +39,9 @@ func groupToolSpec(kind string, omitted ...string) *opt.Spec {
 		{Name: "delete-offsets", Help: "Delete a group's offsets for the given topics."},
 		{Name: "reset-offsets", Help: "Reset the offsets of groups. They must have no active members."},
 		opt.Value("validate-regex", "regex", "Check that a regular expression is valid RE2 syntax."),
-		opt.Value("group", "id", "A "+kind+" group to act on. Repeatable."),
+		opt.Values("group", "id", "A "+kind+" group to act on. Repeatable."),
 		{Name: "all-groups", Help: "Act on all " + kind + " groups."},
-		opt.Value("topic", "topic[:p,p]", "The topic whose offsets to reset or delete. A colon and a comma-separated list of partitions may follow, except when deleting a share group's offsets. Repeatable."),
+		opt.Values("topic", "topic[:p,p]", "The topic whose offsets to reset or delete. A colon and a comma-separated list of partitions may follow, except when deleting a share group's offsets. Repeatable."),
 		{Name: "all-topics", Help: withReset + "reset every topic that the group has offsets for."},
 		{Name: "offsets", Help: "With --describe: show offsets and lag (the default)."},
 		{Name: "members", Help: "With --describe: show the members."},
@@ -57,14 +57,14 @@ func groupToolSpec(kind string, omitted ...string) *opt.Spec {
 		{Name: "dry-run", Help: withReset + "show the new offsets, but do not apply them."},
 		{Name: "execute", Help: withReset + "apply the new offsets. Without this option, nothing is changed."},
 		{Name: "export", Help: withReset + "print the new offsets as CSV."},
-		opt.Value("to-offset", "offset", withReset+"reset to this offset."),
-		opt.Value("to-datetime", "datetime", withReset+"reset to the first record at or after this time. Format: YYYY-MM-DDThh:mm:ss.sss, with an optional time zone (default: UTC)."),
+		opt.Value("to-offset", "offset", withReset+"reset to this offset.").IfRepeated(opt.UseFirst),
+		opt.Value("to-datetime", "datetime", withReset+"reset to the first record at or after this time. Format: YYYY-MM-DDThh:mm:ss.sss, with an optional time zone (default: UTC).").IfRepeated(opt.UseFirst),
 		opt.Value("by-duration", "PnDTnHnMnS", withReset+"reset to the first record that is no older than this duration."),
 		{Name: "to-earliest", Help: withReset + "reset to the earliest offset."},
 		{Name: "to-latest", Help: withReset + "reset to the latest offset."},
 		{Name: "to-current", Help: withReset + "reset to the group's current offset."},
 		opt.Value("shift-by", "number", withReset+"shift the current offset by this number, which may be negative."),
-		opt.Value("from-file", "file", withReset+"reset to the offsets in this CSV file."),
+		opt.Value("from-file", "file", withReset+"reset to the offsets in this CSV file.").IfRepeated(opt.UseFirst),
 	}
 	return &opt.Spec{
 		About: "This tool helps to list, describe, delete and manage the offsets of " + kind + " groups.",
@@ -101,7 +101,7 @@ func runGroupsTool(env *cli.Env, args []string, spec *opt.Spec, check func(*cli.
 	if kind == "streams" {
 		failureCode = 1
 	}
-	o, err := spec.Parse(args)
+	o, err := env.Parse(spec, args)
 	if err != nil {
 		fmt.Fprintln(env.Err, err)
 		return 1

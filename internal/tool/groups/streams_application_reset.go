@@ -33,9 +33,9 @@ func streamsResetSpec() *opt.Spec {
 			opt.Value("application-id", "id", "REQUIRED: the application.id of the application to reset."),
 			opt.Value("bootstrap-server", "host:port,...", "The brokers to connect to (default: localhost:9092).").WithShort("bootstrap-servers"),
 			{Name: "zookeeper", Arity: opt.Optional, Arg: "host:port", Help: "Ignored; accepted for compatibility."},
-			opt.Value("input-topics", "t1,t2", "Comma-separated list of the application's input topics."),
-			opt.Value("intermediate-topics", "t1,t2", "Deprecated: comma-separated list of topics that the application both writes and reads. Their offsets are moved to the end."),
-			opt.Value("internal-topics", "t1,t2", "Comma-separated list of the internal topics to delete (default: all that cannot be another group's)."),
+			opt.Values("input-topics", "t1,t2", "Comma-separated list of the application's input topics."),
+			opt.Values("intermediate-topics", "t1,t2", "Deprecated: comma-separated list of topics that the application both writes and reads. Their offsets are moved to the end."),
+			opt.Values("internal-topics", "t1,t2", "Comma-separated list of the internal topics to delete (default: all that cannot be another group's)."),
 			opt.Value("to-offset", "offset", "Reset to this offset."),
 			opt.Value("to-datetime", "datetime", "Reset to the first record at or after this time. Format: YYYY-MM-DDThh:mm:ss.sss."),
 			opt.Value("by-duration", "PnDTnHnMnS", "Reset to the first record that is no older than this duration."),
@@ -54,7 +54,7 @@ func streamsResetSpec() *opt.Spec {
 // ResetStreams is kafka-streams-application-reset.
 func ResetStreams(env *cli.Env, args []string) int {
 	spec := streamsResetSpec()
-	o, err := spec.Parse(args)
+	o, err := env.Parse(spec, args)
 	if err != nil {
 		return env.PrintUsageError(spec, err.Error())
 	}

@@ -13,13 +13,13 @@ func streamsGroupsSpec() *opt.Spec {
 	spec := groupToolSpec("streams", "validate-regex", "type", "topic", "all-topics")
 	spec.Flags = append(spec.Flags,
 		opt.Flag{Name: "topology", Help: "With --describe: show the processor topology, if the broker has stored it."},
-		opt.Value("input-topic", "topic[:p,p]",
+		opt.Values("input-topic", "topic[:p,p]",
 			"With --reset-offsets or --delete-offsets: an input topic, with an optional comma-separated list of partitions. Repeatable."),
 		opt.Flag{
 			Name: "all-input-topics",
 			Help: "With --reset-offsets or --delete-offsets: select every input topic that the group has offsets for.",
 		},
-		opt.Value("delete-internal-topic", "topic",
+		opt.Values("delete-internal-topic", "topic",
 			"With --reset-offsets --execute: delete this changelog or repartition topic of the group. Repeatable."),
 		opt.Flag{
 			Name: "delete-all-internal-topics",

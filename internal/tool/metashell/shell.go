@@ -39,7 +39,7 @@ func Run(env *cli.Env, args []string) int {
 	spec := &opt.Spec{Argparse: true, Flags: []opt.Flag{opt.Value("snapshot", "file", "A .log or .checkpoint file of __cluster_metadata-0.").WithShort("s")}}
 	const usage = "usage: kafka-metadata-shell [-h] --snapshot FILE [command ...]"
 	s := &shell{out: env.Out, dir: "/"}
-	o, err := spec.Parse(args)
+	o, err := env.Parse(spec, args)
 	switch {
 	case slices.Contains(args, "-h") || slices.Contains(args, "--help"):
 		s.println(usage + "\n\nBrowses a cluster's metadata. The commands are:")

@@ -21,11 +21,11 @@ func spec() *opt.Spec {
 	return &opt.Spec{About: about, Flags: []opt.Flag{
 		opt.Value("to", "mode", "The mode to convert to: kraft (the default) or zookeeper."),
 		{Name: "dry-run", Help: "Check everything and print the steps, but change nothing."},
-		opt.Value("controllers", "id@host:port,...", "The brokers that also become controllers. Required on the first host that you convert, unless that host has all the brokers."),
+		opt.Values("controllers", "id@host:port,...", "The brokers that also become controllers. Required on the first host that you convert, unless that host has all the brokers."),
 		{Name: "dedicated", Help: "The nodes in --controllers are new, dedicated controllers, not brokers."},
-		opt.Value("override", "key=value", "Set a property in the new configuration files; repeatable."),
+		opt.Values("override", "key=value", "Set a property in the new configuration files; repeatable."),
 		opt.Value("output-dir", "folder", "Write node-ID.properties to this folder, instead of NAME.kraft.properties next to each input file."),
-		opt.Value("secret-from", "server.properties", "A copy of the configuration file of a broker on another host. Its password.encoder.secret decrypts that broker's dynamic passwords; repeatable."),
+		opt.Values("secret-from", "server.properties", "A copy of the configuration file of a broker on another host. Its password.encoder.secret decrypts that broker's dynamic passwords; repeatable."),
 	}}
 }
 

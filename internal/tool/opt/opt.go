@@ -29,6 +29,8 @@ type Flag struct {
 	Arity Arity
 	Arg   string // the placeholder for the value in the help text
 	Help  string
+
+	OnRepeat Repeat
 }
 
 // Value returns a Flag that requires a value.
@@ -57,6 +59,7 @@ type Options struct {
 	values     map[string][]string // by option name; nil for an option given without a value
 	order      []string            // the option names in command-line order, with repeats
 	Positional []string            // the positional arguments; see also Parse
+	Warnings   string              // a line for each option that has lost values; see Repeat
 }
 
 // Error is an invalid command line. The errors of this package have the same text as Apache's.
@@ -168,6 +171,9 @@ func (s *Spec) Parse(args []string) (*Options, error) {
 	if s.isDryRunLost(args, o) {
 		return nil, Errorf("--dry-run stands where a value is expected")
 	}
+	if err := s.resolveRepeats(o); err != nil {
+		return nil, err
+	}
 	return o, nil
 }
 
@@ -251,7 +257,7 @@ func (o *Options) Has(names ...string) bool {
 	return false
 }
 
-// AllValues returns every value of an option.
+// AllValues returns every value of an option. Only one with UseAll or Many can have several.
 func (o *Options) AllValues(name string) []string { return o.values[name] }
 
 // SingleValue returns the value of an option, or "" if it has none. It fails if the option has several
@@ -263,7 +269,7 @@ func (o *Options) SingleValue(name string) (string, error) {
 	case 1:
 		return v[0], nil
 	default:
-		return "", Errorf("Found multiple arguments for option %s, but you asked for only one", name)
+		return "", repeatedError(name)
 	}
 }
 

@@ -9,7 +9,7 @@ import (
 
 func testSpec() *Spec {
 	return &Spec{Flags: []Flag{
-		{Name: "topic", Arity: Required, Arg: "t", Help: "A topic."},
+		{Name: "topic", Arity: Required, Arg: "t", Help: "A topic.", OnRepeat: UseAll},
 		{Name: "list", Help: "List."},
 		{Name: "state", Arity: Optional, Arg: "s", Help: "States."},
 		{Name: "config", Short: "c", Arity: Required, Arg: "f", Help: "A file."},
@@ -121,4 +121,29 @@ func FuzzParse(f *testing.F) {
 			t.Errorf("%q: %q", words, o.Positional)
 		}
 	})
+}
+
+func TestRepeats(t *testing.T) {
+	for _, c := range []struct {
+		rule         Repeat
+		argparse     bool
+		second, want string
+		warnings     int
+	}{
+		{Refuse, false, "b", "", 0},
+		{Refuse, false, "a", "a", 0},
+		{Refuse, true, "b", "b", 1},
+		{UseAll, true, "b", "a b", 0},
+		{UseFirst, false, "b", "a", 1},
+		{UseLast, false, "b", "b", 1},
+	} {
+		s := &Spec{Argparse: c.argparse, Flags: []Flag{Value("name", "", "").WithShort("n").IfRepeated(c.rule)}}
+		o, err := s.Parse([]string{"--name=a", "-n", c.second})
+		if (err != nil) != (c.want == "") {
+			t.Errorf("%+v: %v", c, err)
+		}
+		if err == nil && (strings.Join(o.AllValues("name"), " ") != c.want || strings.Count(o.Warnings, "\n") != c.warnings) {
+			t.Errorf("%+v: %+v", c, o)
+		}
+	}
 }

@@ -22,7 +22,7 @@ import (
 
 func consumePerfSpec() *opt.Spec {
 	return &opt.Spec{About: "This tool is used to verify the consumer performance.", Flags: []opt.Flag{
-		opt.Value("bootstrap-server", "host:port,...", "REQUIRED: the brokers to connect to.").WithShort("broker-list"),
+		opt.Values("bootstrap-server", "host:port,...", "REQUIRED: the brokers to connect to.").WithShort("broker-list"),
 		opt.Value("topic", "topic", "The topic to consume."),
 		opt.Value("include", "regex", "A regular expression for the topics to consume."),
 		opt.Value("num-records", "count", "REQUIRED: the number of records to consume."),
@@ -41,7 +41,7 @@ func consumePerfSpec() *opt.Spec {
 		{Name: "hide-header", Help: "Do not print the column names."},
 		opt.Value("command-config", "file", "A file of consumer properties."),
 		opt.Value("consumer.config", "file", "Deprecated; use --command-config."),
-		opt.Value("command-property", "name=value", "A consumer property; repeatable."),
+		opt.Values("command-property", "name=value", "A consumer property; repeatable."),
 	}}
 }
 
@@ -53,7 +53,7 @@ func Consumer(env *cli.Env, args []string) int {
 func runConsumePerf(env *cli.Env, spec *opt.Spec, args []string, check func(*cli.Env, *opt.Options) error,
 	run func(*opt.Options) error,
 ) int {
-	o, err := spec.Parse(args)
+	o, err := env.Parse(spec, args)
 	if err == nil {
 		if code := env.HandleHelpAndVersion(spec, o, args); code >= 0 {
 			return code

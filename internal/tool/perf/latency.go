@@ -49,7 +49,7 @@ func EndToEnd(env *cli.Env, args []string) int {
 		fmt.Fprintln(env.Err, err)
 		return 1
 	}
-	if o, err = spec.Parse(args); err == nil {
+	if o, err = env.Parse(spec, args); err == nil {
 		if code := env.HandleHelpAndVersion(spec, o, args); code >= 0 {
 			return code
 		}

@@ -21,22 +21,19 @@ import (
 )
 
 func spec() *opt.Spec {
-	option := func(name, arg, help string) opt.Flag {
-		return opt.Flag{Name: name, Arity: opt.Required, Arg: arg, Help: help}
-	}
 	return &opt.Spec{
 		About: "Checks that all replicas of a set of topics hold the same data, until it is interrupted.",
 		Flags: []opt.Flag{
-			option("broker-list", "host:port,...", "REQUIRED: the brokers to connect to."),
-			option("bootstrap-server", "host:port,...", "The same as --broker-list."),
-			option("command-config", "file", "A file of client properties, such as those for TLS and SASL."),
-			option("fetch-size", "bytes", "The maximum amount to fetch per partition in one request (default: 1048576)."),
-			option("max-wait-ms", "ms", "How long a fetch request waits for new records (default: 1000)."),
-			option("report-interval-ms", "ms", "The interval between reports of the maximum lag (default: 30000)."),
-			option("time", "timestamp",
+			opt.Values("broker-list", "host:port,...", "REQUIRED: the brokers to connect to."),
+			opt.Values("bootstrap-server", "host:port,...", "The same as --broker-list."),
+			opt.Value("command-config", "file", "A file of client properties, such as those for TLS and SASL."),
+			opt.Value("fetch-size", "bytes", "The maximum amount to fetch per partition in one request (default: 1048576)."),
+			opt.Value("max-wait-ms", "ms", "How long a fetch request waits for new records (default: 1000)."),
+			opt.Value("report-interval-ms", "ms", "The interval between reports of the maximum lag (default: 30000)."),
+			opt.Value("time", "timestamp",
 				"The timestamp to start at, -1 for the end or -2 for the beginning (default: -1, or -2 with --once)."),
-			option("topics-include", "Java regex", "A regular expression for the topics to verify (default: .*)."),
-			option("topic-white-list", "Java regex", "Deprecated; use --topics-include."),
+			opt.Value("topics-include", "Java regex", "A regular expression for the topics to verify (default: .*)."),
+			opt.Value("topic-white-list", "Java regex", "Deprecated; use --topics-include."),
 			{Name: "once", Help: "Stop at the current end of each partition. Exit with 1 unless everything was verified and matched."},
 		},
 	}

@@ -28,13 +28,13 @@ const maxListedNames = 20
 func recoverQuorumSpec() *opt.Spec {
 	return &opt.Spec{About: recoverQuorumAbout, Flags: []opt.Flag{
 		{Name: "dry-run", Help: "Show the metadata logs and what may be lost, without changing anything. Also works on a broker."},
-		opt.Value("from", "directory", "A copy of another controller's or a broker's metadata directory, with meta.properties and "+storage.MetadataFolder+"; repeatable."),
+		opt.Values("from", "directory", "A copy of another controller's or a broker's metadata directory, with meta.properties and "+storage.MetadataFolder+"; repeatable."),
 		{Name: "ignore-own-log", Help: "Choose only among the logs given with --from, and ignore this node's own."},
 		{
 			Name: "join",
 			Help: "Run this on the other nodes once the rebuilt controller is running. It adds the suffix -stray to the folder of the node's metadata log, so that the node fetches the rebuilt log. Changes that only this node has seen are lost.",
 		},
-		opt.Value("override", "key=value", "Override one property of the file; repeatable."),
+		opt.Values("override", "key=value", "Override one property of the file; repeatable."),
 	}}
 }
 

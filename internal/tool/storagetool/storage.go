@@ -21,7 +21,7 @@ import (
 func Storage(env *cli.Env, args []string) int {
 	config := opt.Value("config", "file", "The node's properties file.").WithShort("c")
 	release := opt.Value("release-version", "version", "The release that determines the feature levels, such as 4.4 or 4.0-IV3. The default is the newest.").WithShort("r")
-	feature := opt.Value("feature", "name=level", "A feature and its level; repeatable.").WithShort("f")
+	feature := opt.Values("feature", "name=level", "A feature and its level; repeatable.").WithShort("f")
 	return env.RunSubcommands(args, &opt.Spec{About: "The Kafka storage tool."}, []cli.Command{
 		{
 			Name: "info", Spec: &opt.Spec{
@@ -34,7 +34,7 @@ func Storage(env *cli.Env, args []string) int {
 		{Name: "format", Spec: &opt.Spec{About: "Format the Kafka log directories on this node.", Flags: []opt.Flag{
 			config,
 			opt.Value("cluster-id", "id", "The cluster id, which is the same on all nodes. The random-uuid command generates one.").WithShort("t"),
-			opt.Value("add-scram", "credential", "A SCRAM user to create with the cluster, such as 'SCRAM-SHA-256=[name=alice,password=secret]'; repeatable.").WithShort("S"),
+			opt.Values("add-scram", "credential", "A SCRAM user to create with the cluster, such as 'SCRAM-SHA-256=[name=alice,password=secret]'; repeatable.").WithShort("S"),
 			{Name: "ignore-formatted", Short: "g", Help: "Skip directories that are already formatted."},
 			release, feature,
 			{Name: "standalone", Short: "s", Help: "Make this controller the only voter of a new dynamic quorum. More voters can be added later."},

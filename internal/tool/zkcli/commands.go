@@ -81,8 +81,11 @@ func commands() []command {
 		{name: "quit", runLocal: doQuit},
 		{
 			name: "reconfig", args: reconfigArgs,
-			spec: optionSpec{flags: []string{"s"}, values: []string{"v", "file", "members", "add", "remove"}},
-			run:  doReconfig,
+			spec: optionSpec{
+				flags: []string{"s"}, values: []string{"v", "file", "members", "add", "remove"},
+				repeatable: []string{"add", "remove"},
+			},
+			run: doReconfig,
 		},
 		{name: "redo", args: "cmdno", runLocal: doRedo},
 		{

@@ -11,6 +11,7 @@ import (
 	"time"
 
 	"github.com/kalda/kalda/internal/tool/cli"
+	"github.com/kalda/kalda/internal/tool/opt"
 	"github.com/kalda/kalda/internal/zkclient"
 )
 
@@ -32,17 +33,21 @@ type flags struct {
 	readOnly, waitForConnection, help bool
 	// the command to run and its arguments; empty to read commands from the input
 	command []string
+	// all values of each option; the fields above have the last
+	values map[string][]string
 }
 
 // parseFlags parses the options up to the first argument that is not one, which begins the command. Like
 // Apache's shell, it ignores unknown options.
 func parseFlags(args []string) (f flags, err error) {
 	f.server, f.timeout = "localhost:2181", defaultSessionTimeout
+	f.values = map[string][]string{}
 	for i := 0; i < len(args); i++ {
 		value := func() (string, error) {
 			if i++; i >= len(args) {
 				return "", commandError("Error: no argument found for option " + args[i-1])
 			}
+			f.values[args[i-1]] = append(f.values[args[i-1]], args[i])
 			return args[i], nil
 		}
 		switch arg := args[i]; {
@@ -80,6 +85,9 @@ func Main(streams Streams, args []string) int {
 	if err != nil {
 		fmt.Fprintln(streams.Err, err)
 		return exitFailed
+	}
+	for name, values := range f.values {
+		opt.UseLast.Pick(streams.Err, name, values)
 	}
 	var mu sync.Mutex
 	s := &shell{

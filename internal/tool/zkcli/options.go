@@ -2,14 +2,18 @@ package zkcli
 
 import (
 	"fmt"
+	"io"
 	"slices"
 	"strings"
+
+	"github.com/kalda/kalda/internal/tool/opt"
 )
 
 // optionSpec lists the options of a command. Every option is written with one dash, however long its name.
 type optionSpec struct {
 	flags            []string // the options without a value
 	values           []string // the options that take a value
+	repeatable       []string // those among values whose values are all used
 	exclusive        []string // a group of options of which at most one may be given
 	missingGroupText string   // if set, one of exclusive is required; the error then shows this text
 }
@@ -22,7 +26,7 @@ func (s *optionSpec) takesValue(name string) bool { return slices.Contains(s.val
 
 // parsedArgs holds the options and the positional arguments of a command.
 type parsedArgs struct {
-	opts      map[string]string   // the last value of each option; "" for a flag
+	opts      map[string]string   // the value of each option, see resolveRepeats; "" for a flag
 	args      []string            // the positional arguments, starting with the command's name
 	allValues map[string][]string // all values of each option
 }
@@ -71,6 +75,15 @@ func (s *optionSpec) parse(words []string) (*parsedArgs, error) {
 		return nil, &parseError{"MissingOptionException", "Missing required option: " + s.missingGroupText}
 	}
 	return p, nil
+}
+
+// resolveRepeats gives a repeated option its first value, as Commons CLI does, and warns of the others.
+func (s *optionSpec) resolveRepeats(warnings io.Writer, p *parsedArgs) {
+	for _, name := range s.values {
+		if p.has(name) && !slices.Contains(s.repeatable, name) {
+			p.opts[name] = opt.UseFirst.Pick(warnings, "-"+name, p.allValues[name])
+		}
+	}
 }
 
 // isOption reports whether a word that could be a value is an option instead. Negative numbers are values.

@@ -153,6 +153,7 @@ func (s *shell) dispatch(words []string) error {
 	if len(p.args) < c.minArgs {
 		return errUsage
 	}
+	c.spec.resolveRepeats(s.errOut, p)
 	return c.run(s, p)
 }
 

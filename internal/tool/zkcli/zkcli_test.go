@@ -148,3 +148,16 @@ func TestExpectedConfigVersion_IsHexadecimal(t *testing.T) {
 		}
 	}
 }
+
+func TestRepeatedOptionKeepsItsFirstValue(t *testing.T) {
+	s := optionSpec{values: []string{"v", "add"}, repeatable: []string{"add"}}
+	p, err := s.parse(splitWords("reconfig -v 1 -v 2 -add a -add b"))
+	if err != nil {
+		t.Fatal(err)
+	}
+	var warnings strings.Builder
+	s.resolveRepeats(&warnings, p)
+	if p.opts["v"] != "1" || strings.Count(warnings.String(), "Warning") != 1 {
+		t.Errorf("%v, %q", p.opts, &warnings)
+	}
+}
