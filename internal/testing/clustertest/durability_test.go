@@ -109,7 +109,7 @@ func TestDurability_DeleteRecordsIsRetriedUntilARestartedLeaderHasSynced(t *test
 		c.must(n.AwaitStarted())
 		time.Sleep(3 * time.Second)
 		for _, offset := range []int64{3, -1} {
-			if err := deleteRecordsBefore(t, n, offset); err == nil || !strings.HasPrefix(err.Error(), "LEADER_NOT_AVAILABLE") {
+			if err := deleteRecordsBefore(t, n, offset); err == nil || !strings.HasPrefix(err.Error(), "NOT_LEADER_") {
 				t.Errorf("deleting before %d: %v", offset, err)
 			}
 		}
