@@ -11,6 +11,7 @@ import (
 	"github.com/kalda/kalda/internal/config"
 	"github.com/kalda/kalda/internal/config/setting"
 	"github.com/kalda/kalda/internal/core/meta"
+	"github.com/kalda/kalda/internal/core/quota"
 	"github.com/kalda/kalda/internal/web"
 	"github.com/kalda/kalda/internal/web/access"
 	"github.com/kalda/kalda/internal/web/kafkaquery"
@@ -27,7 +28,13 @@ func (n *Node) startConsole(zooKeeper func() zkquery.Source) error {
 	if err != nil {
 		return err
 	}
-	queries := kafkaquery.Config{Image: n.image.Load, Addr: n.brokerAddr, Self: meta.NodeID(n.cfg.NodeID)}
+	queries := kafkaquery.Config{
+		Image: n.image.Load, Addr: n.brokerAddr, Self: meta.NodeID(n.cfg.NodeID), CheckACLs: n.checkAccessRules,
+		QuotaWindow: quota.Window{
+			Samples: n.cfg.Int(setting.QuotaWindowNum), SampleLength: n.cfg.Duration(setting.QuotaWindowSizeSeconds),
+		},
+		MaxQuotaClients: n.cfg.Int(setting.KaldaMaxQuotaClients),
+	}
 	if network, err := n.security.BrokerClient(n.running); err == nil {
 		queries.Network = network
 	} else {
@@ -43,16 +50,9 @@ func (n *Node) startConsole(zooKeeper func() zkquery.Source) error {
 		n.closeAtStop(remote.Close)
 		zooKeeper, kafka.Controller = func() zkquery.Source { return remote }, mode.member.ControllerID
 	}
-	withoutACLs := kafkaquery.New(queries)
-	n.closeAtStop(withoutACLs.Close)
-	queries.CheckACLs = n.checkAccessRules
-	kafka.Cluster = kafkaquery.New(queries)
+	kafka.Pool = kafkaquery.New(queries)
 	n.closeAtStop(kafka.Close)
-	if n.cfg.String(setting.KaldaMetricsDetail) == "all" {
-		n.register(withoutACLs)
-	} else {
-		n.register(kafka.Cluster)
-	}
+	n.register(kafka.Pool)
 	cfg := web.Config{
 		Addr: n.cfg.HTTPListener, TLS: tlsConfig, Metrics: gate.Optional(n.reg.Handler()), Ready: n.Ready,
 		Log: n.logs.Named("console"),

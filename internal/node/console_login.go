@@ -49,14 +49,14 @@ func (n *Node) httpSecurity() (*access.Gate, *tls.Config, error) {
 }
 
 func (n *Node) namedUser(name string, client netip.Addr) *access.User {
-	return &access.User{Name: name, Kafka: n.authorizer.Session(principal.User(name), client).Allows}
+	return &access.User{Name: name, Kafka: new(n.authorizer.Session(principal.User(name), client))}
 }
 
 func (n *Node) anonymousUser(client netip.Addr) *access.User {
 	if n.needsLogin() {
 		return nil
 	}
-	return &access.User{Kafka: n.authorizer.Session(principal.Anonymous(), client).Allows}
+	return &access.User{Kafka: new(n.authorizer.Session(principal.Anonymous(), client))}
 }
 
 // needsLogin reports whether any listener of this node or of a broker authenticates its clients. A TLS

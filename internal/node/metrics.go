@@ -40,7 +40,7 @@ func gauge(name, help string, labels ...string) *obs.Desc {
 }
 
 // register registers all metrics of the node. Nothing is computed before the first scrape.
-func (n *Node) register(cluster *kafkaquery.Cluster) {
+func (n *Node) register(queries *kafkaquery.Pool) {
 	web.RegisterReady(n.reg, n.Ready)
 	n.registerSockets()
 	n.registerDiskIO()
@@ -56,7 +56,7 @@ func (n *Node) register(cluster *kafkaquery.Cluster) {
 		n.registerMembership()
 		n.registerGroups()
 		n.registerShares()
-		n.registerTopics(cluster)
+		n.registerTopics(queries)
 	}
 	if n.cfg.Controller {
 		n.registerController()

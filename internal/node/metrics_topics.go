@@ -27,7 +27,7 @@ func (n *Node) scraper(ctx context.Context) *access.User {
 }
 
 // registerTopics exposes the series that name topics and groups, as far as the scraper may see those.
-func (n *Node) registerTopics(cluster *kafkaquery.Cluster) {
+func (n *Node) registerTopics(queries *kafkaquery.Pool) {
 	detail, log := n.cfg.String(setting.KaldaMetricsDetail), obs.RateLimited(n.logs.Named("console"))
 	n.reg.Hide = func(ctx context.Context, label, value string) bool { // for share groups and clients' metrics
 		return label == "topic" && !n.scraper(ctx).SeesTopic(value) ||
@@ -54,6 +54,12 @@ func (n *Node) registerTopics(cluster *kafkaquery.Cluster) {
 		groups, self := make([]*kafkaquery.Group, len(listed)), meta.NodeID(n.cfg.NodeID)
 		for i, g := range listed {
 			groups[i] = &kafkaquery.Group{Name: g.Group, Type: g.Type, State: g.State, Coordinator: self}
+		}
+		cluster := queries.AsNode()
+		if detail != "all" {
+			asUser, release := queries.As(*user.Kafka)
+			defer release()
+			cluster = asUser
 		}
 		err := exporter.WriteGroups(ctx, w, cluster, groups, user)
 		if exporter.WriteLagComplete(w, complete && err == nil); err != nil {

@@ -57,6 +57,8 @@ type Config struct {
 	// Identity, if set, returns the node that is expected at Addr. Each new connection is checked against it. It
 	// may be called on a goroutine other than the caller's.
 	Identity func() Identity
+	// Delegation, if set, names the user for whom all requests are sent.
+	Delegation *Delegation
 
 	// MaxVersions caps the version of some APIs. The others use the highest that both sides know.
 	MaxVersions map[kmsg.Key]int16
@@ -206,6 +208,14 @@ func (c *Client) exchange(ctx context.Context, req kmsg.Request, resp kmsg.Respo
 		}
 	}
 	dropNewerTags(req)
+	if d := c.cfg.Delegation; d != nil && !c.conn.delegated {
+		return d.Fallback(req, resp, func() error { return c.send(ctx, req, resp, reuseBuffer) })
+	}
+	return c.send(ctx, req, resp, reuseBuffer)
+}
+
+// send makes one round trip on the current connection, and gives the connection up if that fails.
+func (c *Client) send(ctx context.Context, req kmsg.Request, resp kmsg.Response, reuseBuffer bool) error {
 	body, err := c.conn.roundTrip(ctx, req, reuseBuffer)
 	c.probeSASL = err != nil && !c.conn.answered && IsDisconnect(err)
 	if err == nil {
@@ -309,6 +319,9 @@ func (c *Client) dial(
 		fresh := newConn(c.closed, socket, &c.cfg)
 		if err = fresh.setUp(ctx, c.mechanism(), addr, probeSASL); err == nil && c.cfg.Identity != nil {
 			err = fresh.checkIdentity(ctx, c.cfg.Identity())
+		}
+		if err == nil && c.cfg.Delegation != nil {
+			err = fresh.delegate(ctx, c.cfg.Delegation.User)
 		}
 		if err == nil {
 			return fresh, nil

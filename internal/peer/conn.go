@@ -38,6 +38,7 @@ type conn struct {
 	renewAt     time.Time // shortly before the SASL session expires; zero if it never does
 	usedAt      time.Time // when the latest round trip ended
 	answered    bool      // at least one caller's request has had a response
+	delegated   bool      // the peer has agreed to Config.Delegation
 	// refusingSince is when the peer began to refuse every request, or when replaceConn last started. It is zero
 	// after any other answer.
 	refusingSince time.Time

@@ -20,6 +20,12 @@ import (
 
 // startWithACLs starts brokers whose consoles need a login. The test's own clients are anonymous super users.
 func startWithACLs(t *testing.T, cfg clustertest.Config, properties ...string) *clustertest.Cluster {
+	c := layOutWithACLs(t, cfg, properties...)
+	c.Start()
+	return c
+}
+
+func layOutWithACLs(t *testing.T, cfg clustertest.Config, properties ...string) *clustertest.Cluster {
 	class := "org.apache.kafka.metadata.authorizer.StandardAuthorizer"
 	if cfg.Stopped = true; cfg.ZooKeepers > 0 {
 		class = "kafka.security.authorizer.AclAuthorizer"
@@ -27,6 +33,7 @@ func startWithACLs(t *testing.T, cfg clustertest.Config, properties ...string) *
 	c := startCluster(t, cfg, append(properties,
 		"listener.security.protocol.map=PLAINTEXT:PLAINTEXT,INTERNAL:SASL_PLAINTEXT,CONTROLLER:PLAINTEXT",
 		"sasl.enabled.mechanisms=PLAIN", "offsets.topic.replication.factor=1", "listener.name.internal"+plainLogin,
+		"share.coordinator.state.topic.replication.factor=1", "share.coordinator.state.topic.min.isr=1",
 		"authorizer.class.name="+class, "super.users=User:node;User:ANONYMOUS")...)
 	for i, n := range c.Nodes {
 		login := ",INTERNAL://" + n.Host + ":9094"
@@ -36,7 +43,6 @@ func startWithACLs(t *testing.T, cfg clustertest.Config, properties ...string) *
 			}
 		}
 	}
-	c.Start()
 	return c
 }
 

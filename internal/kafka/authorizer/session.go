@@ -16,6 +16,7 @@ type Session struct {
 	authorizer *Authorizer
 	principal  principal.Principal
 	host       netip.Addr
+	onBehalfOf *principal.Client // if not nil, this user needs each permission too
 	needs      Needs
 	api        int16 // the request's key, for the log; noAPI outside the Kafka protocol
 	quiet      bool
@@ -36,6 +37,7 @@ func (a *Authorizer) SessionFor(r *wire.Request) Session {
 	s := a.Session(r.Conn.Principal, r.Conn.Remote.Addr())
 	s.needs, _ = r.Access().(Needs)
 	s.api = r.Key
+	s.onBehalfOf = r.Conn.OnBehalfOf()
 	return s
 }
 
@@ -46,6 +48,18 @@ func (a *Authorizer) SessionForOrigin(from Origin, req kmsg.Request, needs Needs
 	}
 	host, _ := netip.AddrFromSlice(from.Host)
 	return Session{authorizer: a, principal: from.Principal, host: host, needs: needs, api: req.Key()}
+}
+
+// Client returns the sender of the session's requests.
+func (s Session) Client() principal.Client {
+	return principal.Client{Principal: s.principal, Host: s.host}
+}
+
+// user returns the session of the user for whom the sender acts.
+func (s Session) user() Session {
+	s.principal, s.host = s.onBehalfOf.Principal, s.onBehalfOf.Host
+	s.onBehalfOf = nil
+	return s
 }
 
 // Quiet returns a session that does not log denials. Use it where a denial is not a failure: to filter a
@@ -97,6 +111,9 @@ func (s Session) Allows(op acl.Operation, resource acl.ResourceType, name string
 
 // AllowsAnyForAPI reports whether AuthorizeForAPI would pass for some resource of a type.
 func (s Session) AllowsAnyForAPI(resource acl.ResourceType) bool {
+	if s.onBehalfOf != nil && !s.user().AllowsAnyForAPI(resource) {
+		return false
+	}
 	a := s.authorizer
 	return a == nil || a.policy.AllowsAny(a.index.Load(), acl.Request{
 		Principal: s.principal, Host: s.host, Operation: s.needs.operation(resource), Resource: resource,
@@ -125,6 +142,9 @@ func (s Session) ClusterOperations() int32 {
 const maxLoggedName = 256
 
 func (s Session) decide(op acl.Operation, resource acl.ResourceType, name string) bool {
+	if s.onBehalfOf != nil && !s.user().decide(op, resource, name) {
+		return false
+	}
 	a := s.authorizer
 	q := acl.Request{Principal: s.principal, Host: s.host, Operation: op, Resource: resource, Name: name}
 	decision := a.policy.Decide(a.index.Load(), &q)

@@ -38,6 +38,7 @@ func (b *Broker) ServeApiVersions(r *wire.Request, req *kmsg.ApiVersionsRequest)
 		})
 	}
 	b.fillFeatures(resp, r.Version)
+	b.acceptDelegation(r, &req.UnknownTags, &resp.UnknownTags)
 	r.Reply(resp)
 }
 

@@ -50,7 +50,7 @@ func (q *Manager) ApplyImage(img *meta.Image, d *meta.Delta) {
 // charge counts n bytes, or n units of request time, against the quota of r's client. It returns the throttle
 // time.
 func (q *Manager) charge(kind quota.Kind, r *wire.Request, n float64) time.Duration {
-	limit, account, ok := q.limits.Load().Find(kind, r.Conn.Principal.Name, r.ClientID)
+	limit, account, ok := q.limits.Load().Find(kind, r.Conn.QuotaUser(), r.ClientID)
 	if !ok {
 		return 0
 	}
@@ -62,7 +62,7 @@ func (q *Manager) charge(kind quota.Kind, r *wire.Request, n float64) time.Durat
 
 // refund undoes charge.
 func (q *Manager) refund(kind quota.Kind, r *wire.Request, n float64) {
-	if _, account, ok := q.limits.Load().Find(kind, r.Conn.Principal.Name, r.ClientID); ok {
+	if _, account, ok := q.limits.Load().Find(kind, r.Conn.QuotaUser(), r.ClientID); ok {
 		m := &q.meters[kind]
 		m.mu.Lock()
 		m.Unrecord(account, n, q.now())
@@ -77,7 +77,7 @@ func (q *Manager) MaxFetchBytes(r *wire.Request) (int, bool) {
 	if !l.HasKind(quota.Fetch) {
 		return 0, false
 	}
-	limit, _, ok := l.Find(quota.Fetch, r.Conn.Principal.Name, r.ClientID)
+	limit, _, ok := l.Find(quota.Fetch, r.Conn.QuotaUser(), r.ClientID)
 	if !ok {
 		return 0, false
 	}

@@ -86,6 +86,8 @@ type Conn struct {
 
 	pipeline pipeline
 
+	onBehalfOf *principal.Client // see Delegate
+
 	// Other packages keep their state for this connection here. This package does not read it.
 	AuthorizerCache any // the authorizer's cache of permissions
 	RefusedBatches  any // the batches that the Produce handler has refused

@@ -113,6 +113,9 @@ func (c *Conn) serveFrame(frame []byte) bool {
 		c.replyUnsupportedApiVersions(r)
 		return true
 	}
+	if c.onBehalfOf != nil && !isDelegable(r.Key) {
+		return c.rejectFrame(fmt.Sprintf("API %d cannot be sent on behalf of a user", r.Key))
+	}
 	maxBody := r.api.MaxBody
 	maxBody = cmp.Or(maxBody, c.srv.cfg.MaxBody)
 	if len(r.Body) > maxBody {

@@ -24,6 +24,9 @@ type Quotas interface {
 // once and tells the client to wait. If the client sends more requests anyway, they are not served until then
 // (KIP-219). Mute must be called before the reply is finished.
 func (r *Request) Mute(d time.Duration) {
+	if r.Conn.onBehalfOf != nil {
+		d = min(d, maxDelegatedMute)
+	}
 	if d > 0 {
 		r.Conn.mutedUntilNanos.Store(int64(time.Since(r.Conn.srv.startTime) + d))
 	}

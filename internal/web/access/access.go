@@ -16,23 +16,25 @@ import (
 
 	"github.com/kalda/kalda/internal/core/acl"
 	"github.com/kalda/kalda/internal/format/jute"
+	"github.com/kalda/kalda/internal/kafka/authorizer"
 )
 
 // User is the sender of a request. The zero User may see nothing of Kafka, and of ZooKeeper what anyone may.
 type User struct {
 	Name      string // empty without a login
-	Kafka     func(acl.Operation, acl.ResourceType, string) bool
+	Kafka     *authorizer.Session
 	ZooKeeper []jute.ID
 }
 
 // Unrestricted returns a user whom Kafka's ACLs do not limit.
 func Unrestricted() *User {
-	return &User{Kafka: func(acl.Operation, acl.ResourceType, string) bool { return true }}
+	return &User{Kafka: new(authorizer.Session)}
 }
 
-// May reports whether Kafka's ACLs allow the user an operation.
+// May reports whether Kafka's ACLs allow the user an operation. It is for what the node shows of its own
+// state, such as metrics. Brokers authorize what is asked of them.
 func (u *User) May(op acl.Operation, kind acl.ResourceType, name string) bool {
-	return u.Kafka != nil && u.Kafka(op, kind, name)
+	return u.Kafka != nil && u.Kafka.Allows(op, kind, name)
 }
 
 // MayOnCluster reports whether Kafka's ACLs allow the user an operation on the cluster.

@@ -28,7 +28,7 @@ func WriteGroups(
 	})
 	ctx, cancel := context.WithTimeout(ctx, lagTimeout)
 	defer cancel()
-	err := errors.Join(c.LoadMembers(ctx, groups), c.LoadLag(ctx, groups, user.SeesTopic))
+	err := errors.Join(c.LoadMembers(ctx, groups), c.LoadLag(ctx, groups, kafkaquery.AllTopics))
 	err = errors.Join(err, c.LoadAges(ctx, groups))
 	w.Family(consumerGroup+"members", "gauge", "Members of the group.")
 	for _, g := range groups {

@@ -8,6 +8,7 @@ import (
 
 	"github.com/twmb/franz-go/pkg/kmsg"
 
+	"github.com/kalda/kalda/internal/core/acl"
 	"github.com/kalda/kalda/internal/core/meta"
 	"github.com/kalda/kalda/internal/format/kerr"
 )
@@ -58,7 +59,7 @@ type Move struct {
 
 // Moves returns the reassignments in the metadata image, which is enough in KRaft mode.
 func (c *Cluster) Moves() (moves []Move) {
-	for t := range c.Image().Topics() {
+	for t := range c.Topics {
 		for i, p := range t.Partitions {
 			if p.Reassigning() {
 				moves = append(moves, Move{Partition{t.Name, int32(i)}, p.Replicas, p.Adding, p.Removing})
@@ -69,8 +70,10 @@ func (c *Cluster) Moves() (moves []Move) {
 }
 
 // AskForMoves gets the reassignments from the controller in ZooKeeper mode, where no other broker knows all.
+// They complete the metadata image, so the node asks under its own identity.
 func (c *Cluster) AskForMoves(ctx context.Context, controller meta.NodeID) (moves []Move, err error) {
-	resp, err := kmsg.NewPtrListPartitionReassignmentsRequest().RequestWith(ctx, c.broker(controller))
+	req := kmsg.NewPtrListPartitionReassignmentsRequest()
+	resp, err := req.RequestWith(ctx, c.pool.node.broker(controller))
 	if err == nil {
 		err = kerr.FromWire(resp.ErrorCode)
 	}
@@ -78,6 +81,9 @@ func (c *Cluster) AskForMoves(ctx context.Context, controller meta.NodeID) (move
 		return nil, fmt.Errorf("the controller did not list the reassignments: %w", err)
 	}
 	for _, t := range resp.Topics {
+		if !c.lists(acl.Topic, t.Topic) {
+			continue
+		}
 		for _, p := range t.Partitions {
 			moves = append(moves, Move{
 				Partition{t.Topic, p.Partition},

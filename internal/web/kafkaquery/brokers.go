@@ -150,15 +150,15 @@ func (b *Broker) Replicas(yield func(Partition, int64) bool) {
 // Quorum is the metadata quorum as its leader sees it.
 type Quorum = kmsg.DescribeQuorumResponseTopicPartition
 
-// Quorum describes the metadata quorum. In ZooKeeper mode it returns nil.
+// Quorum describes the metadata quorum, under the node's identity. In ZooKeeper mode it returns nil.
 func (c *Cluster) Quorum(ctx context.Context) (*Quorum, error) {
-	if c.quorum == nil {
+	if c.pool.quorum == nil {
 		return nil, nil
 	}
 	req := kmsg.DescribeQuorumRequest{Topics: []kmsg.DescribeQuorumRequestTopic{{
 		Topic: "__cluster_metadata", Partitions: []kmsg.DescribeQuorumRequestTopicPartition{{}},
 	}}}
-	resp, err := req.RequestWith(ctx, c.quorum)
+	resp, err := req.RequestWith(ctx, c.pool.quorum)
 	switch {
 	case err != nil:
 		return nil, err

@@ -1,9 +1,9 @@
 // Package kafkaquery asks the brokers of a cluster for what the metadata image lacks: offsets, sizes, groups,
 // lag and records. It serves the console's pages and the lag metrics.
 //
-// It speaks Kafka's protocol with the node's own identity, so it works on a controller and beside Apache's
-// brokers; its callers apply the user's ACLs. Brokers are asked in parallel, and a failure leaves only that
-// broker's share of an answer Unknown. Nothing is cached, and nothing runs between queries.
+// It speaks Kafka's protocol on connections that act for one user, so each broker applies that user's ACLs
+// and quotas. fallback.go covers the brokers that cannot. Brokers are asked in parallel, and a failure leaves
+// only that broker's share of an answer Unknown. No answer is cached, and nothing runs between queries.
 package kafkaquery
 
 import (
@@ -16,8 +16,11 @@ import (
 
 	"github.com/twmb/franz-go/pkg/kmsg"
 
+	"github.com/kalda/kalda/internal/core/acl"
 	"github.com/kalda/kalda/internal/core/meta"
+	"github.com/kalda/kalda/internal/core/quota"
 	"github.com/kalda/kalda/internal/format/kerr"
+	"github.com/kalda/kalda/internal/kafka/authorizer"
 	"github.com/kalda/kalda/internal/peer"
 	"github.com/kalda/kalda/internal/transport"
 )
@@ -31,90 +34,80 @@ var ErrNoRoute = errors.New("this node lacks inter.broker.listener.name, or the 
 // ErrOutdated is the error of a query to another broker while Config.CheckACLs fails.
 var ErrOutdated = errors.New("this node's logins and ACLs may be outdated")
 
-// Config connects a Cluster to its node.
+// Config connects a Pool to its node.
 type Config struct {
 	Image   func() *meta.Image
 	Addr    func(meta.NodeID) (string, error) // of a broker
 	Network transport.Network
 
-	// CheckACLs, if not nil, says why the node may have missed a change of ACLs or logins. Other brokers
-	// would answer what the user may no longer see, so only the broker Self is asked meanwhile.
+	// CheckACLs says why the node may have missed a change of ACLs or logins. It cannot vouch for a user then,
+	// so only the broker Self is asked meanwhile.
 	CheckACLs func() error
 	Self      meta.NodeID
+
+	// These configure the meters of the fallback.
+	QuotaWindow     quota.Window
+	MaxQuotaClients int
 
 	// QuorumLeader returns the address of the active controller. It is nil in ZooKeeper mode.
 	QuorumLeader      func() (string, error)
 	ControllerNetwork transport.Network
 }
 
-// Cluster is safe for concurrent use.
+// Cluster is the cluster as one user sees it. It is safe for concurrent use.
 type Cluster struct {
-	cfg    Config
-	quorum *link // nil in ZooKeeper mode
+	pool *Pool
+	user *authorizer.Session // nil for the node itself
 
 	mu      sync.Mutex
-	brokers map[meta.NodeID]*link // nil once closed
+	brokers map[meta.NodeID]*link
 }
 
-// New returns a Cluster that connects on demand.
-func New(cfg Config) *Cluster {
-	c := &Cluster{cfg: cfg, brokers: map[meta.NodeID]*link{}}
-	if cfg.QuorumLeader != nil {
-		c.quorum = newLink(cfg.QuorumLeader, cfg.ControllerNetwork)
-	}
-	return c
-}
+// Image returns the node's current metadata, which includes what the user may not see.
+func (c *Cluster) Image() *meta.Image { return c.pool.cfg.Image() }
 
-// Close interrupts the queries in progress and closes the connections.
-func (c *Cluster) Close() {
-	c.mu.Lock()
-	brokers := c.brokers
-	c.brokers = nil
-	c.mu.Unlock()
-	for _, l := range brokers {
-		l.close()
-	}
-	if c.quorum != nil {
-		c.quorum.close()
+// Topics iterates over the topics of the image that the user may describe.
+func (c *Cluster) Topics(yield func(*meta.Topic) bool) {
+	for t := range c.Image().Topics() {
+		if c.lists(acl.Topic, t.Name) && !yield(t) {
+			return
+		}
 	}
 }
 
-// Image returns the node's current metadata.
-func (c *Cluster) Image() *meta.Image { return c.cfg.Image() }
-
-// CheckACLs returns an ErrOutdated with its cause, or nil.
-func (c *Cluster) CheckACLs() error {
-	if c.cfg.CheckACLs == nil {
-		return nil
-	}
-	if err := c.cfg.CheckACLs(); err != nil {
-		return fmt.Errorf("%w: %w", ErrOutdated, err)
-	}
-	return nil
+// lists reports whether a resource belongs in the user's lists.
+func (c *Cluster) lists(resource acl.ResourceType, name string) bool {
+	return c.user == nil || c.user.Allows(acl.Describe, resource, name)
 }
 
-// broker returns the way to a broker, and drops the links of those that have left the cluster.
+// IsDenial reports whether a query failed for lack of a permission.
+func IsDenial(err error) bool {
+	return errors.Is(err, kerr.TopicAuthorizationFailed) || errors.Is(err, kerr.GroupAuthorizationFailed) ||
+		errors.Is(err, kerr.ClusterAuthorizationFailed)
+}
+
+// broker returns the way to a broker.
 func (c *Cluster) broker(id meta.NodeID) kmsg.Requestor {
 	if id == meta.NoNode {
 		return unavailable{kerr.LeaderNotAvailable}
 	}
-	if err := c.CheckACLs(); err != nil && id != c.cfg.Self {
-		return unavailable{err}
+	if c.user != nil && id != c.pool.cfg.Self {
+		if err := c.pool.CheckACLs(); err != nil {
+			return unavailable{err}
+		}
 	}
+	e := c.pool.endpoint(id)
 	c.mu.Lock()
 	defer c.mu.Unlock()
-	if c.brokers == nil {
-		return unavailable{peer.ErrClosed}
+	if l := c.brokers[id]; l != nil && l.endpoint.closed.Err() == nil {
+		return l
 	}
-	if c.brokers[id] == nil {
-		for other, l := range c.brokers {
-			if c.Image().Broker(other) == nil {
-				l.close()
-				delete(c.brokers, other)
-			}
-		}
-		c.brokers[id] = newLink(func() (string, error) { return c.cfg.Addr(id) }, c.cfg.Network)
+	maps.DeleteFunc(c.brokers, func(_ meta.NodeID, l *link) bool { return l.endpoint.closed.Err() != nil })
+	var delegation *peer.Delegation
+	if c.user != nil {
+		delegation = &peer.Delegation{User: c.user.Client(), Fallback: fallback{*c.user, e.quota}.call}
 	}
+	c.brokers[id] = newLink(e, delegation)
 	return c.brokers[id]
 }
 

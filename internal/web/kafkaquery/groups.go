@@ -10,6 +10,7 @@ import (
 
 	"github.com/twmb/franz-go/pkg/kmsg"
 
+	"github.com/kalda/kalda/internal/core/acl"
 	"github.com/kalda/kalda/internal/core/meta"
 	"github.com/kalda/kalda/internal/format/kerr"
 )
@@ -32,6 +33,7 @@ type Group struct {
 
 	Members      []Member // see LoadMembers
 	MembersKnown bool
+	Refused      bool     // The group uses a topic that the user may not describe, so its members are not known.
 	Offsets      []Offset // see LoadLag; sorted by topic and partition
 	OffsetsKnown bool
 }
@@ -65,6 +67,9 @@ func (c *Cluster) Groups(ctx context.Context) ([]*Group, error) {
 		mu.Lock()
 		defer mu.Unlock()
 		for _, g := range resp.Groups {
+			if !c.lists(acl.Group, g.Group) {
+				continue // Describe on the cluster lists all groups, but every request about this one would fail.
+			}
 			kind := cmp.Or(strings.ToLower(g.GroupType), Classic)
 			groups = append(groups, &Group{Name: g.Group, Type: kind, State: g.GroupState, Coordinator: id})
 		}
@@ -86,6 +91,10 @@ type groupBatch struct {
 
 // answered returns the group that a part of a response describes, or nil if that part is an error.
 func (b *groupBatch) answered(name string, code int16) *Group {
+	if g := b.groups[name]; g != nil && kerr.Code(code) == kerr.TopicAuthorizationFailed {
+		g.Refused = true
+		return nil
+	}
 	if b.failed(code) {
 		return nil
 	}

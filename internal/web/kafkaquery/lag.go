@@ -11,6 +11,7 @@ import (
 
 	"github.com/twmb/franz-go/pkg/kmsg"
 
+	"github.com/kalda/kalda/internal/core/acl"
 	"github.com/kalda/kalda/internal/core/meta"
 	"github.com/kalda/kalda/internal/format/montag"
 )
@@ -48,18 +49,24 @@ func TotalLag(offsets []Offset) (lag int64, age time.Duration) {
 	return lag, age
 }
 
-// LoadLag fills in the groups' offsets and their lag in records, for the topics that visible accepts. Call
+// AllTopics makes LoadLag cover every topic.
+const AllTopics = ""
+
+// LoadLag fills in the groups' offsets and their lag in records, in one topic or in AllTopics. Call
 // LoadMembers first, so that it finds the topics that are assigned but have no commit yet. It reads the ends
 // after the commits and the starts, so that a busy group never seems to be ahead of the log.
-func (c *Cluster) LoadLag(ctx context.Context, groups []*Group, visible func(topic string) bool) error {
+func (c *Cluster) LoadLag(ctx context.Context, groups []*Group, topic string) error {
+	wanted := func(name string) bool { return topic == AllTopics || name == topic }
 	commitErr := c.loadCommitted(ctx, groups)
 	img := c.Image()
 	for _, g := range groups {
 		g.Offsets = slices.DeleteFunc(g.Offsets, func(o Offset) bool {
-			return o.Committed < 0 || img.Topic(o.Topic) == nil || !visible(o.Topic)
+			return o.Committed < 0 || img.Topic(o.Topic) == nil || !wanted(o.Topic)
 		})
 	}
-	limitErr := addUncommitted(img, groups, visible)
+	limitErr := addUncommitted(img, groups, func(name string) bool {
+		return wanted(name) && c.lists(acl.Topic, name) // A classic group's assignment may name any topic.
+	})
 	partitions, uncommitted := map[Partition]bool{}, map[Partition]bool{}
 	for _, g := range groups {
 		slices.SortFunc(g.Offsets, func(a, b Offset) int { return a.Compare(b.Partition) })

@@ -4,111 +4,127 @@ import (
 	"context"
 	"errors"
 	"fmt"
-	"sync"
+	"sync/atomic"
 	"time"
 
 	"github.com/twmb/franz-go/pkg/kmsg"
 
+	"github.com/kalda/kalda/internal/clock"
 	"github.com/kalda/kalda/internal/peer"
-	"github.com/kalda/kalda/internal/transport"
 )
 
 const (
-	probePatience = 600 * time.Millisecond // how long after its start a probe is waited for
-	probeTimeout  = 10 * time.Second
-	callTimeout   = 4 * time.Second
-	maxResponse   = 64 << 20
+	callTimeout = 4 * time.Second
 	// groupTimeout is short because these requests are small, and a coordinator holds its replies for as long
 	// as a silent follower keeps its log from committing.
 	groupTimeout = 750 * time.Millisecond
 )
 
-var errSilent = errors.New("not responding")
-
-// link calls one node. Each call follows a cheap probe on another connection, which tells a paused or
-// partitioned node from a slow query. Callers share the probe in flight, so a silent node delays only the
-// first of them; and the probe outlives them, so a slow handshake still completes.
+// link calls one node for one user. Fetches have a connection of their own, so that a user who has exceeded
+// the byte rate can still open other pages.
 type link struct {
-	cfg                    peer.Config
-	probes, groups, others *peer.Client
-
-	mu       sync.Mutex
-	inFlight *probe
+	endpoint                *endpoint
+	delegation              *peer.Delegation // nil for the node's own requests
+	groups, fetches, others *connection
 }
 
-type probe struct {
-	overdue time.Time
-	done    chan struct{}
-	err     error
-}
-
-func newLink(addr func() (string, error), network transport.Network) *link {
-	cfg := peer.Config{
-		Addr: addr, Network: network, ClientID: "kalda-console", Idempotent: true,
-		MaxResponseBytes: maxResponse, MaxBackoff: 10 * time.Millisecond,
-		// Later versions of Fetch and OffsetFetch name topics only by id.
-		MaxVersions: map[kmsg.Key]int16{kmsg.ApiVersions: 0, kmsg.Fetch: 12, kmsg.OffsetFetch: 8},
-	}
-	return &link{cfg: cfg, probes: peer.New(cfg), groups: peer.New(cfg), others: peer.New(cfg)}
+func newLink(e *endpoint, delegation *peer.Delegation) *link {
+	l := &link{endpoint: e, delegation: delegation}
+	l.groups = l.newConnection(groupTimeout)
+	l.fetches = l.newConnection(callTimeout)
+	l.others = l.newConnection(callTimeout)
+	return l
 }
 
 func (l *link) close() {
-	l.groups.Close()
-	l.others.Close()
-	l.probes.Close()
+	l.groups.close()
+	l.fetches.close()
+	l.others.close()
+}
+
+// dropThrottledFetches replaces a throttled connection, whose wait could last for hours, even after the quota
+// is raised. That evades nothing: the broker withholds the records of every fetch that exceeds the quota.
+func (l *link) dropThrottledFetches() {
+	if l.fetches.throttledUntil.Load() != nil {
+		l.fetches.close()
+		l.fetches = l.newConnection(callTimeout)
+	}
 }
 
 // Request implements kmsg.Requestor.
 func (l *link) Request(ctx context.Context, req kmsg.Request) (kmsg.Response, error) {
-	p := l.probe()
-	select {
-	case <-p.done:
-	case <-time.After(time.Until(p.overdue)):
-		return nil, errSilent
+	if err := l.endpoint.checkAlive(); err != nil {
+		return nil, err
 	}
-	if p.err != nil {
-		return nil, p.err
-	}
-	client, timeout := l.others, callTimeout
 	switch kmsg.Key(req.Key()) {
 	case kmsg.ListGroups, kmsg.OffsetFetch, kmsg.DescribeGroups, kmsg.ConsumerGroupDescribe,
 		kmsg.ShareGroupDescribe, kmsg.DescribeShareGroupOffsets, kmsg.StreamsGroupDescribe:
-		client, timeout = l.groups, groupTimeout
+		return l.groups.Request(ctx, req)
+	case kmsg.Fetch:
+		return l.fetches.Request(ctx, req)
+	}
+	return l.others.Request(ctx, req)
+}
+
+// connection dials on demand, and obeys the broker's throttle times (KIP-219).
+type connection struct {
+	client         *peer.Client
+	close          context.CancelFunc
+	timeout        time.Duration
+	reuseBuffer    bool // a response is valid only until the next request
+	throttledUntil atomic.Pointer[time.Time]
+}
+
+func (l *link) newConnection(timeout time.Duration) *connection {
+	cfg := l.endpoint.cfg
+	cfg.Delegation = l.delegation
+	closed, markClosed := context.WithCancel(l.endpoint.closed)
+	c := &connection{client: peer.New(cfg), close: markClosed, timeout: timeout}
+	context.AfterFunc(closed, c.client.Close)
+	return c
+}
+
+// Request implements kmsg.Requestor.
+func (c *connection) Request(ctx context.Context, req kmsg.Request) (resp kmsg.Response, err error) {
+	if err := c.awaitThrottle(ctx); err != nil {
+		return nil, err
 	}
 	ctx, cancel := context.WithTimeout(ctx, callTimeout)
 	defer cancel()
 	// The time for a handshake does not count against the request.
-	if _, err := client.Version(ctx, kmsg.ApiVersions, 0); err != nil {
+	if _, err := c.client.Version(ctx, kmsg.ApiVersions, 0); err != nil {
 		return nil, err
 	}
-	ctx, cancel = context.WithTimeout(ctx, timeout)
+	ctx, cancel = context.WithTimeout(ctx, c.timeout)
 	defer cancel()
-	resp, err := client.Call(ctx, req)
+	if c.reuseBuffer {
+		resp = req.ResponseKind()
+		err = c.client.CallInto(ctx, req, resp)
+	} else {
+		resp, err = c.client.Call(ctx, req)
+	}
 	if errors.Is(err, context.DeadlineExceeded) {
-		err = fmt.Errorf("%s timed out", kmsg.NameForKey(req.Key()))
+		return nil, fmt.Errorf("%s timed out", kmsg.NameForKey(req.Key()))
+	}
+	if throttled, ok := resp.(kmsg.ThrottleResponse); ok && err == nil {
+		if ms, _ := throttled.Throttle(); ms > 0 {
+			c.throttledUntil.Store(new(time.Now().Add(time.Duration(ms) * time.Millisecond)))
+		}
 	}
 	return resp, err
 }
 
-func (l *link) probe() *probe {
-	l.mu.Lock()
-	defer l.mu.Unlock()
-	if l.inFlight != nil {
-		return l.inFlight
+var errQuota = errors.New("your quota is used up; try again later")
+
+// awaitThrottle waits until the broker reads the connection again. It fails at once if ctx would end first.
+func (c *connection) awaitThrottle(ctx context.Context) error {
+	until := c.throttledUntil.Load()
+	if until == nil || time.Now().After(*until) {
+		return nil
 	}
-	p := &probe{overdue: time.Now().Add(probePatience), done: make(chan struct{})}
-	l.inFlight = p
-	go func() { // Closing the link ends the call.
-		ctx, cancel := context.WithTimeout(context.Background(), probeTimeout)
-		defer cancel()
-		_, p.err = l.probes.Call(ctx, kmsg.NewPtrApiVersionsRequest())
-		if cause := errors.Unwrap(p.err); cause != nil {
-			p.err = cause // The name of the probe's API would only distract.
-		}
-		l.mu.Lock()
-		l.inFlight = nil
-		l.mu.Unlock()
-		close(p.done)
-	}()
-	return p
+	if deadline, ok := ctx.Deadline(); ok && deadline.Before(*until) {
+		return errQuota
+	}
+	clock.Sleep(ctx.Done(), time.Until(*until))
+	return ctx.Err()
 }

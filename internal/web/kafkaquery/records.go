@@ -5,7 +5,6 @@ import (
 	"errors"
 	"fmt"
 	"math"
-	"time"
 
 	"github.com/twmb/franz-go/pkg/kmsg"
 
@@ -42,11 +41,7 @@ func (c *Cluster) ReadRecords(
 	r := recordReader{next: from, end: math.MaxInt64, visit: visit, codec: codec}
 	for range maxFetches {
 		f, err := c.awaitRemote(p, r.next, func() (fetched, error) {
-			resp, err := newFetch(p, r.next, fetchBytes).RequestWith(ctx, c.broker(c.leaderOf(p)))
-			if err != nil {
-				return fetched{}, err
-			}
-			return fetchedFrom(resp)
+			return fetchFrom(ctx, c.broker(c.leaderOf(p)), newFetch(p, r.next, fetchBytes))
 		})
 		if err != nil || len(f.batches) == 0 {
 			return r.next, err
@@ -88,16 +83,26 @@ func newFetch(p Partition, offset int64, maxBytes int32) *kmsg.FetchRequest {
 type fetched struct {
 	batches       []byte
 	highWatermark int64
-	throttle      time.Duration
 }
 
-func fetchedFrom(resp *kmsg.FetchResponse) (fetched, error) {
-	f := fetched{throttle: time.Duration(resp.ThrottleMillis) * time.Millisecond}
+// fetchFrom sends a fetch. It repeats one that was throttled, for which the connection first waits.
+func fetchFrom(ctx context.Context, broker kmsg.Requestor, req *kmsg.FetchRequest) (fetched, error) {
+	for {
+		resp, err := req.RequestWith(ctx, broker)
+		if err != nil {
+			return fetched{}, err
+		}
+		// A throttle time below one millisecond arrives as 0, so only the missing topic shows it.
+		if resp.ErrorCode != 0 || len(resp.Topics) > 0 {
+			return fetchedFrom(resp)
+		}
+	}
+}
+
+func fetchedFrom(resp *kmsg.FetchResponse) (f fetched, err error) {
 	switch {
 	case resp.ErrorCode != 0:
 		return f, kerr.FromWire(resp.ErrorCode)
-	case len(resp.Topics) == 0 && f.throttle > 0:
-		return f, nil
 	case len(resp.Topics) != 1 || len(resp.Topics[0].Partitions) != 1:
 		return f, errNoPartition
 	}

@@ -4,13 +4,12 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"net/http"
 
-	"github.com/twmb/franz-go/pkg/kmsg"
-
-	"github.com/kalda/kalda/internal/clock"
 	"github.com/kalda/kalda/internal/core/meta"
 	"github.com/kalda/kalda/internal/format/batch"
-	"github.com/kalda/kalda/internal/peer"
+	"github.com/kalda/kalda/internal/format/kerr"
+	"github.com/kalda/kalda/internal/web/access"
 )
 
 // Range is the offsets of a partition from Start up to, but without, End.
@@ -27,8 +26,8 @@ type Scan struct {
 	Ranges   []Range
 	MaxBytes int64
 	Progress func() // if not nil, called after each fetch
-	// Authorize, if not nil, is called before each fetch. Its first error fails all that is unread.
-	Authorize func() error
+	// Check, if not nil, is called before each fetch. Its first error fails all that is unread.
+	Check func() error
 
 	Bytes, Records int64 // read so far; bytes as stored
 	Limited        bool  // the context or MaxBytes ended the scan
@@ -37,13 +36,13 @@ type Scan struct {
 	close func()
 	codec batch.Decompressor
 	errs  []error
-	// denied is the error of Authorize.
+	// denied is the error of Check, or a broker's refusal of the topic.
 	denied error
 }
 
 // NewScan prepares a scan, which must be closed.
 func (c *Cluster) NewScan(ranges []Range, maxBytes int64) *Scan {
-	f := &scanFetcher{cluster: c, own: map[meta.NodeID]*peer.Client{}, failed: map[meta.NodeID]error{}}
+	f := &scanFetcher{cluster: c, own: map[meta.NodeID]*connection{}, failed: map[meta.NodeID]error{}}
 	return &Scan{
 		Ranges: ranges, MaxBytes: maxBytes, fetch: f.fetch, close: f.close,
 		codec: batch.Decompressor{MaxBytes: maxDecompressed},
@@ -61,7 +60,7 @@ func (s *Scan) Unread() (offsets int64) {
 	return offsets
 }
 
-// Err says which partitions failed, and why Authorize ended the scan.
+// Err says which partitions failed, and what ended the scan for all of them.
 func (s *Scan) Err() error { return errors.Join(s.denied, errors.Join(s.errs...)) }
 
 // Oldest calls visit for the records of one partition after the other, in the order of their offsets, until
@@ -107,14 +106,19 @@ var errNoProgress = errors.New("the leader sent no records")
 
 // readOnce fetches at the reader's position and passes the records to it.
 func (s *Scan) readOnce(ctx context.Context, p Partition, r *recordReader, maxBytes int32) error {
-	if s.denied == nil && s.Authorize != nil {
-		s.denied = s.Authorize()
+	if s.denied == nil && s.Check != nil {
+		s.denied = s.Check()
 	}
 	if s.denied != nil {
 		return s.denied
 	}
 	from := r.next
 	f, err := s.fetch(ctx, p, from, maxBytes)
+	if IsDenial(err) {
+		s.denied = &access.Refusal{
+			Status: http.StatusForbidden, Reason: "You lack the READ permission on topic " + p.Topic + ".",
+		}
+	}
 	if err != nil {
 		return err
 	}
@@ -126,10 +130,6 @@ func (s *Scan) readOnce(ctx context.Context, p Partition, r *recordReader, maxBy
 		s.Progress()
 	}
 	switch {
-	case f.throttle > 0: // A quota applies to the node's identity (KIP-219).
-		if !clock.Sleep(ctx.Done(), f.throttle) {
-			return ctx.Err()
-		}
 	case r.next > from:
 	case len(f.batches) == 0 && f.highWatermark >= r.end: // Compaction has removed the last records.
 		r.next = r.end
@@ -150,7 +150,7 @@ const (
 // does not grow with the bytes read, and they do not delay other pages.
 type scanFetcher struct {
 	cluster *Cluster
-	own     map[meta.NodeID]*peer.Client
+	own     map[meta.NodeID]*connection
 	failed  map[meta.NodeID]error // so that a silent broker costs one timeout, not one for each partition
 }
 
@@ -163,35 +163,24 @@ func (f *scanFetcher) fetch(ctx context.Context, p Partition, offset int64, maxB
 	l, isLink := broker.(*link)
 	if isLink && maxBytes > sharedFetchBytes {
 		if f.own[leader] == nil && len(f.own) < maxScanConnections {
-			f.own[leader] = peer.New(l.cfg)
+			f.own[leader] = l.newConnection(callTimeout)
+			f.own[leader].reuseBuffer = true
 		}
 	}
 	if client := f.own[leader]; client != nil && isLink {
-		broker = bufferReusing{client}
+		broker = client
 	}
 	return f.cluster.awaitRemote(p, offset, func() (fetched, error) {
-		resp, err := newFetch(p, offset, maxBytes).RequestWith(ctx, broker)
-		if err != nil {
+		answer, err := fetchFrom(ctx, broker, newFetch(p, offset, maxBytes))
+		if err != nil && !errors.As(err, new(kerr.Code)) { // A code concerns only this partition.
 			f.failed[leader] = err
-			return fetched{}, err
 		}
-		return fetchedFrom(resp)
+		return answer, err
 	})
 }
 
 func (f *scanFetcher) close() {
 	for _, client := range f.own {
-		client.Close()
+		client.close()
 	}
-}
-
-// bufferReusing returns responses that are valid until its next request.
-type bufferReusing struct{ client *peer.Client }
-
-// Request implements kmsg.Requestor.
-func (b bufferReusing) Request(ctx context.Context, req kmsg.Request) (kmsg.Response, error) {
-	ctx, cancel := context.WithTimeout(ctx, callTimeout)
-	defer cancel()
-	resp := req.ResponseKind()
-	return resp, b.client.CallInto(ctx, req, resp)
 }

@@ -8,7 +8,8 @@ import (
 	"math/rand/v2"
 	"slices"
 	"testing"
-	"time"
+
+	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"github.com/kalda/kalda/internal/format/batch"
 )
@@ -166,7 +167,6 @@ func TestEmptyFetch(t *testing.T) {
 	}{
 		"compacted to the end":   {[]fetched{{highWatermark: 5}}, 0},
 		"a new leader is behind": {[]fetched{{highWatermark: 4}}, 5},
-		"throttled":              {[]fetched{{highWatermark: 5, throttle: time.Nanosecond}, {highWatermark: 4}}, 5},
 	} {
 		s := &Scan{Ranges: []Range{{Partition{"t", 0}, 0, 5}}, MaxBytes: 1}
 		s.fetch = func(context.Context, Partition, int64, int32) (f fetched, _ error) {
@@ -176,6 +176,21 @@ func TestEmptyFetch(t *testing.T) {
 		if s.Oldest(t.Context(), nil); s.Unread() != c.unread || (s.Err() != nil) != (c.unread > 0) {
 			t.Errorf("%s: %d unread, error %v", name, s.Unread(), s.Err())
 		}
+	}
+}
+
+type scriptedBroker []*kmsg.FetchResponse
+
+func (b *scriptedBroker) Request(context.Context, kmsg.Request) (resp kmsg.Response, _ error) {
+	resp, *b = (*b)[0], (*b)[1:]
+	return resp, nil
+}
+
+func TestThrottledFetchIsRepeated(t *testing.T) {
+	answer := []kmsg.FetchResponseTopic{{Partitions: []kmsg.FetchResponseTopicPartition{{HighWatermark: 5}}}}
+	broker := &scriptedBroker{{ThrottleMillis: 1}, {}, {Topics: answer}}
+	if f, err := fetchFrom(t.Context(), broker, new(kmsg.FetchRequest)); err != nil || f.highWatermark != 5 {
+		t.Errorf("got %+v, %v", f, err)
 	}
 }
 

@@ -32,7 +32,7 @@ func aclsPage(_ context.Context, r *request) (any, error) {
 		return nil, err
 	}
 	var rows []acl.Binding
-	for entry := range r.Kafka.Image().ACLs() {
+	for entry := range r.cluster.Image().ACLs() {
 		if b := acl.FromRecord(entry); r.matches(b.Principal) || r.matches(b.Name) {
 			rows = append(rows, b)
 		}

@@ -26,10 +26,7 @@ var brokerColumns = columns[brokerRow]{
 
 // needsCluster refuses a user who may not describe the cluster.
 func (r *request) needsCluster() error {
-	if !r.User.MayOnCluster(acl.Describe) {
-		return refuse(http.StatusForbidden, "You lack the %v permission on the cluster.", acl.Describe)
-	}
-	return nil
+	return r.require(acl.Describe, acl.Cluster, acl.ClusterName)
 }
 
 // brokersPage is the overview's part about brokers.
@@ -37,7 +34,7 @@ func brokersPage(ctx context.Context, r *request) (any, error) {
 	if err := r.needsCluster(); err != nil {
 		return nil, err
 	}
-	o, brokers := new(overview), r.Kafka.Brokers(ctx)
+	o, brokers := new(overview), r.cluster.Brokers(ctx)
 	o.addBrokers(r, brokers)
 	o.addCharts(brokers)
 	return o, nil
@@ -78,7 +75,7 @@ func brokerPage(ctx context.Context, r *request) (any, error) {
 		return nil, err
 	}
 	id := r.http.PathValue("broker")
-	brokers := slices.DeleteFunc(r.Kafka.Brokers(ctx), func(b *kafkaquery.Broker) bool {
+	brokers := slices.DeleteFunc(r.cluster.Brokers(ctx), func(b *kafkaquery.Broker) bool {
 		return strconv.Itoa(int(b.ID)) != id
 	})
 	if len(brokers) == 0 {
@@ -91,9 +88,9 @@ func brokerPage(ctx context.Context, r *request) (any, error) {
 	d.addCharts(brokers)
 	stored := d.addDirs(b)
 	var rows []replicaRow
-	for t := range r.Kafka.Image().Topics() {
+	for t := range r.cluster.Topics {
 		for i, p := range t.Partitions {
-			if !slices.Contains(p.Replicas, b.ID) || !r.User.SeesTopic(t.Name) {
+			if !slices.Contains(p.Replicas, b.ID) {
 				continue
 			}
 			name := kafkaquery.Partition{Topic: t.Name, Index: int32(i)}
@@ -104,9 +101,11 @@ func brokerPage(ctx context.Context, r *request) (any, error) {
 	}
 	replicaColumns.sort(r, rows)
 	d.Replicas, d.Pager = paginate(r, "page", rows)
-	if !b.Fenced && r.User.MayOnCluster(acl.DescribeConfigs) {
-		settings, err := r.Kafka.BrokerSettings(ctx, b.ID)
-		r.warn(err)
+	if !b.Fenced {
+		settings, err := r.cluster.BrokerSettings(ctx, b.ID)
+		if !kafkaquery.IsDenial(err) {
+			r.warn(err)
+		}
 		isDefault := func(s settingRow) bool { return s.source == kmsg.ConfigSourceDefaultConfig }
 		d.Settings = slices.DeleteFunc(settingRows(settings), isDefault)
 	}

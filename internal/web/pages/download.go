@@ -20,7 +20,7 @@ func download(ctx context.Context, r *request) (any, error) {
 	if err != nil {
 		return nil, err
 	}
-	ranges, err := s.ranges(ctx, r.Kafka)
+	ranges, err := s.ranges(ctx, r.cluster)
 	if len(ranges) == 0 {
 		return nil, err
 	}

@@ -7,6 +7,7 @@ import (
 	"slices"
 	"time"
 
+	"github.com/kalda/kalda/internal/core/acl"
 	"github.com/kalda/kalda/internal/web/kafkaquery"
 )
 
@@ -34,16 +35,14 @@ func (g groupRow) Uncommitted() (n int) {
 	return n
 }
 
-// groupsByLag returns the groups that the user may see and has searched for, with their lag in some topics.
-// The group that is furthest behind comes first.
-func groupsByLag(ctx context.Context, r *request, topics func(string) bool) []*kafkaquery.Group {
-	groups, err := r.Kafka.Groups(ctx)
+// groupsByLag returns the groups that the user may see and has searched for, with their lag in one topic or
+// in all. The group that is furthest behind comes first.
+func groupsByLag(ctx context.Context, r *request, topic string) []*kafkaquery.Group {
+	groups, err := r.cluster.Groups(ctx)
 	r.warn(err)
-	groups = slices.DeleteFunc(groups, func(g *kafkaquery.Group) bool {
-		return !r.matches(g.Name) || !r.User.SeesGroup(g.Name)
-	})
-	r.warn(r.Kafka.LoadMembers(ctx, groups))
-	r.warn(r.Kafka.LoadLag(ctx, groups, topics))
+	groups = slices.DeleteFunc(groups, func(g *kafkaquery.Group) bool { return !r.matches(g.Name) })
+	r.warn(r.cluster.LoadMembers(ctx, groups))
+	r.warn(r.cluster.LoadLag(ctx, groups, topic))
 	lags := make(map[*kafkaquery.Group]int64, len(groups))
 	for _, g := range groups {
 		for _, o := range g.Offsets {
@@ -68,7 +67,7 @@ var groupColumns = columns[groupRow]{
 func listGroups(ctx context.Context, r *request, parameter string, groups []*kafkaquery.Group) *groupList {
 	column, _ := r.sortedBy()
 	if column == "age" {
-		r.warn(r.Kafka.LoadAges(ctx, groups))
+		r.warn(r.cluster.LoadAges(ctx, groups))
 	}
 	list, rows := &groupList{Sorter: r}, groupRows(groups)
 	groupColumns.sort(r, rows)
@@ -84,7 +83,7 @@ func listGroups(ctx context.Context, r *request, parameter string, groups []*kaf
 
 // describeGroups loads what is needed only for the groups on the page.
 func describeGroups(ctx context.Context, r *request, groups []*kafkaquery.Group) []groupRow {
-	r.warn(r.Kafka.LoadAges(ctx, groups))
+	r.warn(r.cluster.LoadAges(ctx, groups))
 	return groupRows(groups)
 }
 
@@ -109,7 +108,7 @@ func groupRows(groups []*kafkaquery.Group) (rows []groupRow) {
 }
 
 func groupsPage(ctx context.Context, r *request) (any, error) {
-	return listGroups(ctx, r, "page", groupsByLag(ctx, r, r.User.SeesTopic)), nil
+	return listGroups(ctx, r, "page", groupsByLag(ctx, r, kafkaquery.AllTopics)), nil
 }
 
 type groupDetail struct {
@@ -136,17 +135,17 @@ var memberColumns = columns[kafkaquery.Member]{
 
 func groupPage(ctx context.Context, r *request) (any, error) {
 	name := r.Query.Get("name")
-	if !r.User.SeesGroup(name) {
-		return nil, refuse(http.StatusForbidden, "You lack the DESCRIBE permission on group %s.", name)
+	if err := r.require(acl.Describe, acl.Group, name); err != nil {
+		return nil, err
 	}
-	groups, err := r.Kafka.Groups(ctx)
+	groups, err := r.cluster.Groups(ctx)
 	groups = slices.DeleteFunc(groups, func(g *kafkaquery.Group) bool { return g.Name != name })
 	if len(groups) == 0 {
 		return nil, cmp.Or(err, refuse(http.StatusNotFound, "There is no group %s.", name))
 	}
 	r.Title = name
-	r.warn(r.Kafka.LoadMembers(ctx, groups))
-	r.warn(r.Kafka.LoadLag(ctx, groups, r.User.SeesTopic))
+	r.warn(r.cluster.LoadMembers(ctx, groups))
+	r.warn(r.cluster.LoadLag(ctx, groups, kafkaquery.AllTopics))
 	d := &groupDetail{Group: describeGroups(ctx, r, groups)[0], Owners: map[kafkaquery.Partition]string{}}
 	for _, m := range d.Group.Members {
 		for _, p := range m.Assigned {

@@ -32,13 +32,12 @@ func movesPage(ctx context.Context, r *request) (any, error) {
 	if err != nil {
 		return nil, err
 	}
-	moves := r.Kafka.Moves()
+	moves := r.cluster.Moves()
 	if r.Kafka.Controller != nil {
-		if moves, err = r.Kafka.AskForMoves(ctx, r.Kafka.Controller()); err != nil {
+		if moves, err = r.cluster.AskForMoves(ctx, r.Kafka.Controller()); err != nil {
 			return nil, err
 		}
 	}
-	moves = slices.DeleteFunc(moves, func(m kafkaquery.Move) bool { return !r.User.SeesTopic(m.Topic) })
 	list := new(moveList)
 	if len(moves) == 0 {
 		return list, nil
@@ -47,11 +46,11 @@ func movesPage(ctx context.Context, r *request) (any, error) {
 	for i, m := range moves {
 		partitions[i] = m.Partition
 	}
-	sizes, err := r.Kafka.ReplicaSizes(ctx, partitions)
+	sizes, err := r.cluster.ReplicaSizes(ctx, partitions)
 	r.warn(err)
 	rows := make([]moveRow, len(moves))
 	for i, m := range moves {
-		rows[i] = newMoveRow(m, r.Kafka.Image().Topic(m.Topic), sizes)
+		rows[i] = newMoveRow(m, r.cluster.Image().Topic(m.Topic), sizes)
 		list.Left = addKnown(list.Left, rows[i].Left)
 	}
 	slices.SortFunc(rows, moveColumns["topic"])

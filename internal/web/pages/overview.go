@@ -9,7 +9,6 @@ import (
 	"sync"
 	"time"
 
-	"github.com/kalda/kalda/internal/core/acl"
 	"github.com/kalda/kalda/internal/core/meta"
 	"github.com/kalda/kalda/internal/format/kerr"
 	"github.com/kalda/kalda/internal/web/kafkaquery"
@@ -58,19 +57,19 @@ type voterRow struct {
 }
 
 func overviewPage(ctx context.Context, r *request) (any, error) {
-	o := &overview{SeesCluster: r.User.MayOnCluster(acl.Describe)}
+	o := &overview{SeesCluster: r.SeesCluster()}
 	var brokers []*kafkaquery.Broker
 	var ensemble zkquery.Ensemble
 	var quorumErr error
 	var wg sync.WaitGroup
 	if o.SeesCluster {
-		wg.Go(func() { brokers = r.Kafka.Brokers(ctx) })
-		wg.Go(func() { o.Quorum, quorumErr = r.Kafka.Quorum(ctx) })
+		wg.Go(func() { brokers = r.cluster.Brokers(ctx) })
+		wg.Go(func() { o.Quorum, quorumErr = r.cluster.Quorum(ctx) })
 		if r.HasZooKeeper() {
 			wg.Go(func() { ensemble = r.ZooKeeper().Ensemble(ctx) })
 		}
 	}
-	groups := groupsByLag(ctx, r, r.User.SeesTopic)
+	groups := groupsByLag(ctx, r, kafkaquery.AllTopics)
 	o.Groups, o.Lagging.Groups = len(groups), describeGroups(ctx, r, groups[:min(len(groups), overviewGroups)])
 	if wg.Wait(); len(groups) == 0 && len(r.Warnings) > 0 {
 		o.Groups = kafkaquery.Unknown
@@ -93,10 +92,11 @@ func overviewPage(ctx context.Context, r *request) (any, error) {
 
 func (o *overview) addPartitions(r *request) {
 	var counts [partitionStates]int
-	for t := range r.Kafka.Image().Topics() {
-		if !o.SeesCluster && !r.User.SeesTopic(t.Name) {
-			continue
-		}
+	topics := r.cluster.Topics
+	if o.SeesCluster {
+		topics = r.cluster.Image().Topics()
+	}
+	for t := range topics {
 		o.Topics, o.Partitions = o.Topics+1, o.Partitions+len(t.Partitions)
 		for _, state := range partitionStatesOf(t, r.Kafka.MinISR) {
 			counts[state]++
@@ -114,7 +114,7 @@ func (o *overview) addPartitions(r *request) {
 
 func (o *overview) addBrokers(r *request, brokers []*kafkaquery.Broker) {
 	leaders, replicas := map[meta.NodeID]int{}, map[meta.NodeID]int{}
-	for t := range r.Kafka.Image().Topics() {
+	for t := range r.cluster.Image().Topics() {
 		for _, p := range t.Partitions {
 			leaders[p.Leader]++
 			for _, id := range p.Replicas {

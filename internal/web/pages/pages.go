@@ -23,6 +23,7 @@ import (
 	"time"
 
 	"github.com/kalda/kalda/internal/config"
+	"github.com/kalda/kalda/internal/core/acl"
 	"github.com/kalda/kalda/internal/core/meta"
 	"github.com/kalda/kalda/internal/web/access"
 	"github.com/kalda/kalda/internal/web/kafkaquery"
@@ -56,7 +57,7 @@ type Config struct {
 
 // Kafka is the cluster of a Kafka node.
 type Kafka struct {
-	*kafkaquery.Cluster
+	*kafkaquery.Pool
 	ClusterID string
 	MinISR    func(topic string) int
 	// DescribeTopic returns a topic's settings as this node would report them, without secrets.
@@ -127,6 +128,7 @@ type request struct {
 	http      *http.Request
 	response  http.ResponseWriter
 	templates *template.Template
+	cluster   *kafkaquery.Cluster // acts for User; nil on a ZooKeeper server
 
 	Query url.Values
 	User  *access.User // nil if the request is refused
@@ -215,6 +217,11 @@ func (c *console) render(out *bytes.Buffer, r *request, route route) (err error)
 			return err
 		}
 	}
+	if c.Kafka != nil {
+		cluster, release := c.Kafka.As(*r.User.Kafka)
+		defer release()
+		r.cluster = cluster
+	}
 	ctx, cancel := context.WithTimeout(r.http.Context(), route.timeout)
 	defer cancel()
 	// The listener's deadline began before the wait for a slot. A test's recorder has none.
@@ -235,6 +242,19 @@ func (r *request) send(templateName string, data any) {
 
 func refuse(status int, format string, args ...any) error {
 	return &access.Refusal{Status: status, Reason: fmt.Sprintf(format, args...)}
+}
+
+// require refuses a whole page, and logs the denial, unless the node's authorizer allows an operation. Pages
+// need it because they begin with the node's own metadata, for which no broker is asked.
+func (r *request) require(op acl.Operation, resource acl.ResourceType, name string) error {
+	if r.User.Kafka.Authorize(op, resource, name) {
+		return nil
+	}
+	what := strings.ToLower(resource.String()) + " " + name
+	if resource == acl.Cluster {
+		what = "the cluster"
+	}
+	return refuse(http.StatusForbidden, "You lack the %v permission on %s.", op, what)
 }
 
 // oneLine returns the distinct lines of a joined error, separated by semicolons.
@@ -294,7 +314,7 @@ func (r *request) Root() string {
 func (r *request) Self() string { return "." + r.http.URL.EscapedPath() }
 
 // SeesCluster reports whether the user may open the pages about brokers, moves and ACLs.
-func (r *request) SeesCluster() bool { return r.needsCluster() == nil }
+func (r *request) SeesCluster() bool { return r.User.MayOnCluster(acl.Describe) }
 
 // HasZooKeeper reports whether there are ZooKeeper pages.
 func (r *request) HasZooKeeper() bool { return r.ZooKeeper != nil && r.ZooKeeper() != nil }

@@ -73,7 +73,7 @@ func recordsPage(ctx context.Context, r *request) (any, error) {
 		return nil, err
 	}
 	l.Older = max(l.Start, l.From-pageSize)
-	l.Next, err = r.Kafka.ReadRecords(ctx, l.Partition, l.From, func(rec *kafkaquery.Record) bool {
+	l.Next, err = r.cluster.ReadRecords(ctx, l.Partition, l.From, func(rec *kafkaquery.Record) bool {
 		if !r.Query.Has("raw") {
 			rec = decodeInternal(t.Name, rec)
 		}
@@ -89,7 +89,7 @@ func recordsPage(ctx context.Context, r *request) (any, error) {
 }
 
 func firstWithRecords(ctx context.Context, r *request, among []kafkaquery.Partition) kafkaquery.Partition {
-	ends, _ := r.Kafka.Offsets(ctx, among, kafkaquery.Latest) // Only the chosen one has to be available.
+	ends, _ := r.cluster.Offsets(ctx, among, kafkaquery.Latest) // Only the chosen one has to be available.
 	for _, p := range among {
 		if ends[p] > 0 {
 			return p
@@ -101,7 +101,7 @@ func firstWithRecords(ctx context.Context, r *request, among []kafkaquery.Partit
 // seek finds the log's ends and the first offset to show: by time, by offset, or else of the newest page.
 func (l *recordList) seek(ctx context.Context, r *request) (err error) {
 	offsetAt := func(timestamp int64) int64 {
-		offsets, lookupErr := r.Kafka.Offsets(ctx, []kafkaquery.Partition{l.Partition}, timestamp)
+		offsets, lookupErr := r.cluster.Offsets(ctx, []kafkaquery.Partition{l.Partition}, timestamp)
 		err = cmp.Or(err, lookupErr)
 		return offsets[l.Partition]
 	}

@@ -44,7 +44,7 @@ func searchPage(ctx context.Context, r *request) (any, error) {
 		return nil, err
 	}
 	began := time.Now()
-	ranges, err := selected.ranges(ctx, r.Kafka)
+	ranges, err := selected.ranges(ctx, r.cluster)
 	s := &search{selection: selected, Scan: selected.newScan(r, ranges), MaxTime: scanTimeout}
 	defer s.Scan.Close()
 	r.Model = s
@@ -73,7 +73,11 @@ func searchPage(ctx context.Context, r *request) (any, error) {
 // tailPage returns the newest matches after a cursor. The script asks for Next every second, so the login,
 // the ACLs and the rule for contents are checked each time.
 func tailPage(ctx context.Context, r *request) (any, error) {
-	if t, err := r.readableTopic(); err == nil && isOfEarlierTopic(r, t) {
+	t, err := r.readableTopic()
+	if err != nil {
+		return nil, err
+	}
+	if isOfEarlierTopic(r, t) {
 		r.warn(errRecreated)
 		r.Query.Del("id")
 		r.Query.Set("after", "") // All records of the new topic are new.
@@ -82,7 +86,7 @@ func tailPage(ctx context.Context, r *request) (any, error) {
 	if err != nil {
 		return nil, err
 	}
-	ranges, err := selected.ranges(ctx, r.Kafka)
+	ranges, err := selected.ranges(ctx, r.cluster)
 	s := &search{selection: selected, Scan: selected.newScan(r, ranges)}
 	defer s.Scan.Close()
 	s.Next = s.pageLink(r, "tail", "after", s.advance(s.after, ranges, endOf))

@@ -186,7 +186,7 @@ func (s *selection) matchesAnyHeader(headers batch.PackedHeaders) bool {
 }
 
 // ranges returns the offsets to read. It leaves out the partitions whose leaders do not answer, and says why.
-func (s *selection) ranges(ctx context.Context, k *Kafka) ([]kafkaquery.Range, error) {
+func (s *selection) ranges(ctx context.Context, k *kafkaquery.Cluster) ([]kafkaquery.Range, error) {
 	startTime := int64(kafkaquery.Earliest)
 	if s.from > 0 {
 		startTime = s.from
@@ -223,21 +223,26 @@ func (s *selection) ranges(ctx context.Context, k *Kafka) ([]kafkaquery.Range, e
 	return ranges, err
 }
 
-// newScan returns a scan that ends when the user may no longer read the topic.
+// newScan returns a scan that ends with the user's login, or with the topic.
 func (s *selection) newScan(r *request, ranges []kafkaquery.Range) *kafkaquery.Scan {
-	scan, identified := r.Kafka.NewScan(ranges, s.MaxBytes), r.Now
-	scan.Authorize = func() error {
+	scan, identified := r.cluster.NewScan(ranges, s.MaxBytes), r.Now
+	scan.Check = func() error {
 		if time.Since(identified) >= loginInterval {
 			if _, refusal := r.Gate.Identify(r.http); refusal != nil {
 				return refusal
 			}
+			if _, err := r.readableTopic(); err != nil { // The leader may have missed a revocation.
+				return err
+			}
 			identified = time.Now()
 		}
-		t, err := r.readableTopic()
-		if err == nil && t.ID.String() != s.topicID {
-			err = errRecreated
+		switch t := r.cluster.Image().Topic(s.Topic); {
+		case t == nil:
+			return refuse(http.StatusNotFound, "There is no topic %s.", s.Topic)
+		case t.ID.String() != s.topicID:
+			return errRecreated
 		}
-		return cmp.Or(r.Kafka.CheckACLs(), err)
+		return r.Kafka.CheckACLs()
 	}
 	return scan
 }

@@ -8,6 +8,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"github.com/kalda/kalda/internal/config"
+	"github.com/kalda/kalda/internal/core/acl"
 	"github.com/kalda/kalda/internal/core/meta"
 	"github.com/kalda/kalda/internal/web/kafkaquery"
 )
@@ -55,9 +56,10 @@ func settingRows(settings []kafkaquery.Setting) (rows []settingRow) {
 // topicSettings returns a topic's effective settings or, if no leader answers, only its overrides. Those
 // pass through the broker's rules for sensitive values.
 func topicSettings(ctx context.Context, r *request, t *meta.Topic) []settingRow {
-	settings, err := r.Kafka.TopicSettings(ctx, t)
-	if r.warn(err); err != nil {
-		for _, e := range r.Kafka.DescribeTopic(r.Kafka.Image().Config(meta.ConfigTopic, t.Name)) {
+	settings, err := r.cluster.TopicSettings(ctx, t)
+	if err != nil && r.User.May(acl.DescribeConfigs, acl.Topic, t.Name) {
+		r.warn(err)
+		for _, e := range r.Kafka.DescribeTopic(r.cluster.Image().Config(meta.ConfigTopic, t.Name)) {
 			if e.Source == config.SourceTopic {
 				settings = append(settings, kafkaquery.Setting{
 					Name: e.Key.Name, Value: e.Value, IsSensitive: e.Key.Sensitive(),

@@ -47,8 +47,8 @@ var topicColumns = columns[topicRow]{
 
 func topicsPage(ctx context.Context, r *request) (any, error) {
 	var rows, internal []topicRow
-	for t := range r.Kafka.Image().Topics() {
-		if !r.matches(t.Name) || !r.User.SeesTopic(t.Name) {
+	for t := range r.cluster.Topics {
+		if !r.matches(t.Name) {
 			continue
 		}
 		switch row := newTopicRow(t, partitionStatesOf(t, r.Kafka.MinISR)); {
@@ -99,13 +99,13 @@ type logExtent struct{ Start, End, Records, Size int64 }
 func loadLogs(ctx context.Context, r *request, of []kafkaquery.Partition) map[kafkaquery.Partition]logExtent {
 	var sizes map[kafkaquery.Partition]int64
 	var err error
-	if r.User.MayOnCluster(acl.Describe) { // as for DescribeLogDirs
-		sizes, err = r.Kafka.Sizes(ctx, of)
+	if r.SeesCluster() { // Otherwise every broker would log a denial.
+		sizes, err = r.cluster.Sizes(ctx, of)
 		r.warn(err)
 	}
-	starts, err := r.Kafka.Offsets(ctx, of, kafkaquery.Earliest)
+	starts, err := r.cluster.Offsets(ctx, of, kafkaquery.Earliest)
 	r.warn(err)
-	ends, err := r.Kafka.Offsets(ctx, of, kafkaquery.Latest)
+	ends, err := r.cluster.Offsets(ctx, of, kafkaquery.Latest)
 	r.warn(err)
 	logs := make(map[kafkaquery.Partition]logExtent, len(of))
 	for _, p := range of {
@@ -170,10 +170,10 @@ var partitionColumns = columns[partitionRow]{
 // topic returns the topic that the path names. It checks the ACLs first, which hides whether it exists.
 func (r *request) topic(op acl.Operation) (*meta.Topic, error) {
 	name := r.http.PathValue("topic")
-	if !r.User.May(op, acl.Topic, name) {
-		return nil, refuse(http.StatusForbidden, "You lack the %v permission on topic %s.", op, name)
+	if err := r.require(op, acl.Topic, name); err != nil {
+		return nil, err
 	}
-	t := r.Kafka.Image().Topic(name)
+	t := r.cluster.Image().Topic(name)
 	if t == nil {
 		return nil, refuse(http.StatusNotFound, "There is no topic %s.", name)
 	}
@@ -190,21 +190,19 @@ func topicPage(ctx context.Context, r *request) (any, error) {
 	logs := loadLogs(ctx, r, partitions)
 	d := &topicDetail{Topic: newTopicRow(t, states)}
 	d.Topic.addTotals(logs)
-	if r.User.May(acl.DescribeConfigs, acl.Topic, t.Name) {
-		d.Settings = topicSettings(ctx, r, t)
-	}
+	d.Settings = topicSettings(ctx, r, t)
 	rows := make([]partitionRow, len(partitions))
 	for i, p := range partitions {
 		rows[i] = partitionRow{t.Partitions[i], i, states[i], logs[p], kafkaquery.Unknown, kafkaquery.Unknown}
 	}
-	if d.Tiered = config.IsTiered(r.Kafka.Image().Config(meta.ConfigTopic, t.Name)); d.Tiered {
+	if d.Tiered = config.IsTiered(r.cluster.Image().Config(meta.ConfigTopic, t.Name)); d.Tiered {
 		d.RemoteSize = addTiers(ctx, r, partitions, rows)
 	}
 	slices.SortStableFunc(rows, func(a, b partitionRow) int { return cmp.Compare(b.State, a.State) })
 	partitionColumns.sort(r, rows)
 	d.Partitions, d.Pager = paginate(r, "page", rows)
 
-	groups := groupsByLag(ctx, r, func(topic string) bool { return topic == t.Name })
+	groups := groupsByLag(ctx, r, t.Name)
 	groups = slices.DeleteFunc(groups, func(g *kafkaquery.Group) bool { return len(g.Offsets) == 0 })
 	d.Groups = listGroups(ctx, r, "groups", groups)
 	return d, nil
@@ -212,10 +210,10 @@ func topicPage(ctx context.Context, r *request) (any, error) {
 
 // addTiers fills in the rows of a tiered topic's partitions, and returns its remote size.
 func addTiers(ctx context.Context, r *request, of []kafkaquery.Partition, rows []partitionRow) (total int64) {
-	if !r.User.MayOnCluster(acl.Describe) { // as for DescribeLogDirs
+	if !r.SeesCluster() { // Otherwise every broker would log a denial.
 		return kafkaquery.Unknown
 	}
-	all := r.Kafka.Tiers(ctx, of)
+	all := r.cluster.Tiers(ctx, of)
 	for i, p := range of {
 		if tiers, known := all[p]; known {
 			rows[i].LocalStart, rows[i].RemoteSize = tiers.LocalStart, tiers.RemoteBytes

@@ -19,8 +19,10 @@ func (r *request) zooKeeper(op acl.Operation) (zkquery.Source, error) {
 	if !r.HasZooKeeper() {
 		return nil, refuse(http.StatusNotFound, "This cluster does not use ZooKeeper.")
 	}
-	if r.Kafka != nil && !r.User.MayOnCluster(op) {
-		return nil, refuse(http.StatusForbidden, "You lack the %v permission on the cluster.", op)
+	if r.Kafka != nil {
+		if err := r.require(op, acl.Cluster, acl.ClusterName); err != nil {
+			return nil, err
+		}
 	}
 	return r.ZooKeeper(), nil
 }

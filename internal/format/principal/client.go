@@ -1,0 +1,32 @@
+package principal
+
+import (
+	"net/netip"
+
+	"github.com/twmb/franz-go/pkg/kbin"
+)
+
+// Client is a principal at an address, which is what ACLs match.
+type Client struct {
+	Principal Principal
+	Host      netip.Addr
+}
+
+// DelegationTag is a tagged field that Kalda adds to ApiVersions. In the request it holds the Client for whom
+// a node sends all further requests of the connection. A broker that agrees repeats the field in its response.
+// Package montag has the neighboring tags.
+const DelegationTag = 0x4b20
+
+// Encode returns the principal as compact bytes, followed by the address.
+func (c Client) Encode() []byte {
+	host, _ := c.Host.MarshalBinary() // It cannot fail.
+	return append(kbin.AppendCompactBytes(nil, c.Principal.Encode()), host...)
+}
+
+// DecodeClient reads what Client.Encode writes.
+func DecodeClient(b []byte) (c Client, ok bool) {
+	r := kbin.Reader{Src: b}
+	c.Principal, ok = Decode(r.CompactBytes())
+	err := c.Host.UnmarshalBinary(r.Src)
+	return c, ok && err == nil && c.Host.IsValid()
+}

@@ -1,0 +1,50 @@
+package wire
+
+import (
+	"time"
+
+	"github.com/twmb/franz-go/pkg/kmsg"
+
+	"github.com/kalda/kalda/internal/format/principal"
+)
+
+// maxDelegatedMute bounds how long a connection that acts for a user is not read. The node obeys the whole
+// throttle time by itself, or hangs up. A muted connection does not notice that, so a user who reloads a page
+// would otherwise pile up connections on the inter-broker listener.
+const maxDelegatedMute = time.Second
+
+// Delegate makes the connection act for a user until it closes. It returns false if it already acts for one,
+// or has not authenticated. Principal and Remote remain those of the sender. Only a handler may call it.
+func (c *Conn) Delegate(user principal.Client) bool {
+	awaitsLogin := c.sasl != nil && c.sasl.state != authenticated
+	if c.onBehalfOf != nil || awaitsLogin {
+		return false
+	}
+	c.onBehalfOf, c.AuthorizerCache = &user, nil
+	return true
+}
+
+// OnBehalfOf returns the user for whom the connection acts, or nil.
+func (c *Conn) OnBehalfOf() *principal.Client { return c.onBehalfOf }
+
+// QuotaUser returns the name of the user whose quotas the connection's requests count against.
+func (c *Conn) QuotaUser() string {
+	if c.onBehalfOf != nil {
+		return c.onBehalfOf.Principal.Name
+	}
+	return c.Principal.Name
+}
+
+// isDelegable reports whether an API is served on a connection that acts for a user. An API can be added if
+// its handler decides only through the authorizer's session. One that is forwarded to the controller cannot,
+// because an Envelope has room for only one principal.
+func isDelegable(key int16) bool {
+	switch kmsg.Key(key) {
+	case kmsg.ApiVersions, kmsg.SASLHandshake, kmsg.SASLAuthenticate,
+		kmsg.Fetch, kmsg.ListOffsets, kmsg.DescribeConfigs, kmsg.DescribeLogDirs,
+		kmsg.ListGroups, kmsg.OffsetFetch, kmsg.DescribeShareGroupOffsets,
+		kmsg.DescribeGroups, kmsg.ConsumerGroupDescribe, kmsg.ShareGroupDescribe, kmsg.StreamsGroupDescribe:
+		return true
+	}
+	return false
+}
