@@ -4,6 +4,7 @@ import (
 	"slices"
 
 	"github.com/kalda/kalda/internal/config/setting"
+	"github.com/kalda/kalda/internal/format/redact"
 )
 
 // Entry is one effective value as DescribeConfigs shows it.
@@ -27,7 +28,7 @@ func displayValue(k *Key, value string) *string {
 	if k.Sensitive() || value == Null || value == Required {
 		return nil
 	}
-	value = k.HideSecret(k.Canonical(value))
+	value = k.HideSecret(redact.URLs(k.Canonical(value)))
 	return &value
 }
 

@@ -11,6 +11,7 @@ import (
 
 	"github.com/kalda/kalda/internal/config/schema"
 	"github.com/kalda/kalda/internal/config/setting"
+	"github.com/kalda/kalda/internal/format/redact"
 	"github.com/kalda/kalda/internal/format/textfile"
 )
 
@@ -93,7 +94,7 @@ func parse(path, text string, overrides []string) (*Server, Warnings, error) {
 		case !ok && len(kept) == 0:
 			return nil, nil, fmt.Errorf("--override number %d: property=value is expected", i+1)
 		case !ok:
-			return nil, nil, fmt.Errorf("--override %s: property=value is expected", o)
+			return nil, nil, fmt.Errorf("--override %s: property=value is expected", redact.URLs(o))
 		case len(kept) == 0:
 			continue
 		}
@@ -217,7 +218,9 @@ func (l *loader) locationOf(key string) string {
 	return e.Error()
 }
 
-func (l *loader) warn(key, text string) { l.warnings = append(l.warnings, l.locationOf(key)+text) }
+func (l *loader) warn(key, text string) {
+	l.warnings = append(l.warnings, l.locationOf(key)+redact.URLs(text))
+}
 
 // fail records an error for a key. It adds the key and its value unless the reason has them, and points out a
 // misspelling if the key is missing.
@@ -226,7 +229,7 @@ func (l *loader) fail(key, reason string) {
 	secret := l.Key(key).Type == Password
 	switch {
 	case set && !secret && !(strings.Contains(reason, v) && strings.Contains(reason, key)):
-		reason = key + "=" + v + ": " + reason
+		reason = key + "=" + redact.URLs(v) + ": " + reason
 	case !strings.Contains(reason, key):
 		reason = key + ": " + reason
 	}

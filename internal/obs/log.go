@@ -8,6 +8,8 @@ import (
 	"sync"
 	"sync/atomic"
 	"time"
+
+	"github.com/kalda/kalda/internal/format/redact"
 )
 
 // Logs writes one line for each record. It uses the layout of Apache Kafka's default log4j pattern, because
@@ -124,7 +126,7 @@ func (h *handler) Handle(ctx context.Context, r slog.Record) error {
 		b = append(b, h.name...)
 		b = append(b, "] "...)
 	}
-	b = appendLine(b, r.Message)
+	b = appendLine(b, redact.URLs(r.Message))
 	b = append(b, h.attrs...)
 	r.Attrs(func(a slog.Attr) bool {
 		b = appendAttr(b, h.group, a)
@@ -199,7 +201,7 @@ func appendAttr(b []byte, group string, a slog.Attr) []byte {
 	case slog.KindTime:
 		return v.Time().AppendFormat(b, time.RFC3339Nano)
 	}
-	return appendText(b, v.String())
+	return appendText(b, redact.URLs(v.String()))
 }
 
 // appendLine keeps a message on one line: text from the outside must not forge lines of the log.

@@ -11,6 +11,7 @@ import (
 	"time"
 
 	"github.com/kalda/kalda/internal/format/layout"
+	"github.com/kalda/kalda/internal/format/redact"
 	"github.com/kalda/kalda/internal/format/textfile"
 )
 
@@ -38,7 +39,7 @@ func invalidValueError(k *Key, value, reason string) error {
 		value = Hidden
 	}
 	return fmt.Errorf("Invalid value %s for configuration %s: %s",
-		k.HideSecret(value), k.Name, HideSecret(reason))
+		k.HideSecret(redact.URLs(value)), k.Name, HideSecret(redact.URLs(reason)))
 }
 
 // Check returns an error if a value does not have the key's type or is not among its valid values.

@@ -6,11 +6,12 @@ import (
 	"slices"
 	"strings"
 
+	"github.com/kalda/kalda/internal/format/redact"
 	"github.com/kalda/kalda/internal/format/textfile"
 )
 
 // Hidden replaces a secret in a value or a message.
-const Hidden = "[hidden]"
+const Hidden = redact.Hidden
 
 // secretForms matches the start of a text that is a secret, whichever key it is set under.
 var secretForms = lazyRegexp(strings.Join([]string{
@@ -24,7 +25,7 @@ var secretForms = lazyRegexp(strings.Join([]string{
 }, "|"))
 
 // urlWithPassword matches the part of a URL that holds a user's name and password.
-var urlWithPassword = lazyRegexp(`://[^/\s:@]*:[^/\s@]+@`)
+var urlWithPassword = lazyRegexp(`://[^/\s:@]*:[^/\s@]+@([^/\s,]*@)?`)
 
 // portAndVoterID matches what only looks like a password in 1@CONTROLLER://a:9093,2@CONTROLLER://b:9093.
 var portAndVoterID = lazyRegexp(`:\d+,+\d+@$`)
@@ -49,7 +50,8 @@ func HideSecret(text string) string {
 }
 
 // HideSecret hides the recognizable secrets in a value of this key. It leaves the value of a password key
-// alone, because that is never shown. The password in a URL is kept only under a key that ends in ".url".
+// alone, because that is never shown. The password in a URL is kept only under a key that ends in ".url",
+// where it is used. Whoever shows a value also calls redact.URLs.
 func (k *Key) HideSecret(value string) string {
 	if k.Type == Password {
 		return value

@@ -7,6 +7,7 @@ import (
 
 	"github.com/kalda/kalda/internal/config/schema"
 	"github.com/kalda/kalda/internal/config/zksetting"
+	"github.com/kalda/kalda/internal/format/redact"
 )
 
 // tables lists the key tables of zoo.cfg, in the order of the documentation.
@@ -207,7 +208,7 @@ func (z *Config) Settings() []Setting {
 	out := make([]Setting, 0, len(z.values))
 	for name, value := range z.values {
 		if isPublic(name) {
-			out = append(out, Setting{name, value})
+			out = append(out, Setting{name, redact.URLs(value)})
 		}
 	}
 	slices.SortFunc(out, func(a, b Setting) int { return strings.Compare(a.Name, b.Name) })

@@ -36,3 +36,10 @@ func TestRedactHidesEverySpellingOfASecretKey(t *testing.T) {
 		}
 	}
 }
+
+func TestRedact_HidesPasswordsInURLs(t *testing.T) {
+	const file = "# was http://me:hunter2@h\nadmin.commandURL=http\\://me:a/hunter2@h\n"
+	if shown := Redact([]byte(file)); strings.Contains(shown, "hunter2") {
+		t.Error(shown)
+	}
+}

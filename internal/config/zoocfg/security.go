@@ -6,6 +6,7 @@ import (
 
 	"github.com/kalda/kalda/internal/config/schema"
 	"github.com/kalda/kalda/internal/config/zksetting"
+	"github.com/kalda/kalda/internal/format/redact"
 	"github.com/kalda/kalda/internal/format/textfile"
 )
 
@@ -147,6 +148,7 @@ func Redact(file []byte) string {
 	var b strings.Builder
 	hiding, replacements := false, hiddenEntries(file)
 	for i, line := range slices.Collect(strings.Lines(text)) {
+		line = redact.URLs(line)
 		start, secret := schema.CutAfterSecretName(line)
 		replacement, hidden := replacements[i+1]
 		switch {
@@ -176,7 +178,7 @@ func hiddenEntries(file []byte) map[int]string {
 		shown[p.Line], written[p.Line] = "", p.Value
 	}
 	for _, p := range kept {
-		if shown[p.Line] = p.Key + "="; isPublic(p.Key) && p.Value == written[p.Line] {
+		if shown[p.Line] = p.Key + "="; isPublic(p.Key) && redact.URLs(p.Value) == written[p.Line] {
 			delete(shown, p.Line)
 		}
 	}

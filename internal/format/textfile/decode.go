@@ -12,6 +12,8 @@ import (
 	"unicode"
 	"unicode/utf16"
 	"unicode/utf8"
+
+	"github.com/kalda/kalda/internal/format/redact"
 )
 
 // Error is a fault at a place in a file. The parsers leave Path empty; see InFile.
@@ -23,15 +25,16 @@ type Error struct {
 
 // Error returns "path:line: reason", without the parts that are unknown.
 func (e *Error) Error() string {
+	reason := redact.URLs(e.Reason) // It may quote a value.
 	switch {
 	case e.Path == "" && e.Line == 0:
-		return e.Reason
+		return reason
 	case e.Path == "":
-		return fmt.Sprintf("line %d: %s", e.Line, e.Reason)
+		return fmt.Sprintf("line %d: %s", e.Line, reason)
 	case e.Line == 0:
-		return e.Path + ": " + e.Reason
+		return e.Path + ": " + reason
 	}
-	return fmt.Sprintf("%s:%d: %s", e.Path, e.Line, e.Reason)
+	return fmt.Sprintf("%s:%d: %s", e.Path, e.Line, reason)
 }
 
 // InFile adds a file's name to an error of a parser. It returns nil for nil.

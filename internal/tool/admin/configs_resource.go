@@ -13,6 +13,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"github.com/kalda/kalda/internal/format/nullable"
+	"github.com/kalda/kalda/internal/format/redact"
 	"github.com/kalda/kalda/internal/tool/java"
 	"github.com/kalda/kalda/internal/tool/kclient"
 )
@@ -285,12 +286,15 @@ func isSetOnEntity(e entity, c *kmsg.DescribeConfigsResponseResourceConfig) bool
 	return c.Source == 8 // DYNAMIC_GROUP_CONFIG
 }
 
+// shownValue hides the passwords in URLs, which Apache's brokers send.
+func shownValue(value *string) string { return redact.URLs(nullable.ValueOr(value, "null")) }
+
 func configLine(c *kmsg.DescribeConfigsResponseResourceConfig) string {
 	var synonyms []string
 	for _, s := range c.ConfigSynonyms {
-		synonyms = append(synonyms, sourceName(s.Source)+":"+s.Name+"="+nullable.ValueOr(s.Value, "null"))
+		synonyms = append(synonyms, sourceName(s.Source)+":"+s.Name+"="+shownValue(s.Value))
 	}
-	return fmt.Sprintf("  %s=%s sensitive=%t synonyms={%s}", c.Name, nullable.ValueOr(c.Value, "null"), c.IsSensitive,
+	return fmt.Sprintf("  %s=%s sensitive=%t synonyms={%s}", c.Name, shownValue(c.Value), c.IsSensitive,
 		strings.Join(synonyms, ", "))
 }
 

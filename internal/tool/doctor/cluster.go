@@ -16,6 +16,7 @@ import (
 
 	"github.com/kalda/kalda/internal/config"
 	"github.com/kalda/kalda/internal/config/setting"
+	"github.com/kalda/kalda/internal/format/redact"
 )
 
 // clusterCheckTimeout bounds the checks of a running cluster, and those that read from ZooKeeper.
@@ -257,7 +258,7 @@ func (x *examination) checkDynamicOverrides(all kadm.ResourceConfigs, err error)
 		if c.Sensitive || c.Value == nil || k == nil || !set || k.Mode == config.ReadOnly {
 			continue
 		}
-		liveValue, fileValue := c.MaybeValue(), strings.TrimSpace(fileValue)
+		liveValue, fileValue := redact.URLs(c.MaybeValue()), redact.URLs(strings.TrimSpace(fileValue))
 		if fileValue != liveValue && c.Source != kmsg.ConfigSourceStaticBrokerConfig {
 			x.addFinding(Info, "config", x.keyLocation(c.Key),
 				fmt.Sprintf("the running node uses the dynamic setting %s=%s, which overrides the file's value %s",

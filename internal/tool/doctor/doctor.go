@@ -14,6 +14,7 @@ import (
 
 	"github.com/kalda/kalda/internal/config"
 	"github.com/kalda/kalda/internal/core/meta"
+	"github.com/kalda/kalda/internal/format/redact"
 	"github.com/kalda/kalda/internal/kafka/authn"
 	"github.com/kalda/kalda/internal/security/certs"
 	"github.com/kalda/kalda/internal/transport"
@@ -116,7 +117,11 @@ type examination struct {
 // addFinding adds a finding to the report. check is its category, such as "config". where is the file, key or
 // address that it concerns, and what describes the problem.
 func (x *examination) addFinding(s Severity, check, where, what, advice string) {
-	x.Findings = append(x.Findings, Finding{s, check, what, where, advice})
+	x.Findings = append(x.Findings, newFinding(s, check, where, what, advice))
+}
+
+func newFinding(s Severity, check, where, what, advice string) Finding {
+	return Finding{s, check, redact.URLs(what), redact.URLs(where), redact.URLs(advice)}
 }
 
 // findingMatcher reports whether a finding means that a check did not pass.
@@ -139,7 +144,7 @@ func problemAt(check, place string) findingMatcher {
 // recordCheck adds a line to Checked. The line counts as passed if failsWith matches none of the findings.
 // That is decided at the end of Run, because later checks can find a problem with the same file or setting.
 func (x *examination) recordCheck(line string, failsWith findingMatcher) {
-	x.Checked, x.failMatchers = append(x.Checked, line), append(x.failMatchers, failsWith)
+	x.Checked, x.failMatchers = append(x.Checked, redact.URLs(line)), append(x.failMatchers, failsWith)
 }
 
 func newExamination(o *Options) *examination {

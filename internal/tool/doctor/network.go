@@ -81,7 +81,7 @@ func rootCause(err error) error {
 
 // addFindingOnce adds a finding unless the report already has an identical one.
 func (x *examination) addFindingOnce(s Severity, check, where, what, advice string) {
-	if f := (Finding{s, check, what, where, advice}); !slices.Contains(x.Findings, f) {
+	if f := newFinding(s, check, where, what, advice); !slices.Contains(x.Findings, f) {
 		x.Findings = append(x.Findings, f)
 	}
 }

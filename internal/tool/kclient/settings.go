@@ -10,6 +10,7 @@ import (
 	"strings"
 	"time"
 
+	"github.com/kalda/kalda/internal/format/redact"
 	"github.com/kalda/kalda/internal/tool/cli"
 )
 
@@ -29,7 +30,7 @@ func configError(format string, args ...any) error {
 
 func (k configKey) validate(value string) error {
 	if problem := k.check(value); problem != "" {
-		return configError("Invalid value %s for configuration %s: %s", value, k.name, problem)
+		return configError("Invalid value %s for configuration %s: %s", redact.URLs(value), k.name, redact.URLs(problem))
 	}
 	return nil
 }
@@ -191,7 +192,7 @@ func loadSettings(env *cli.Env, kind Kind, given Props) (*settings, error) {
 	if env.Getenv("KALDA_PRINT_CLIENT_SETTINGS") != "" {
 		for _, k := range keysOf(kind) {
 			if v := s.values[k.name]; v != k.defaultValue {
-				fmt.Fprintf(env.Err, "INFO %s %s=%s\n", kind, k.name, v)
+				fmt.Fprintf(env.Err, "INFO %s %s=%s\n", kind, k.name, redact.URLs(v))
 			}
 		}
 	}

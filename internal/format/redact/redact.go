@@ -1,0 +1,59 @@
+// Package redact hides the credentials inside URLs, for every place that shows a setting or a message.
+package redact
+
+import (
+	"regexp"
+	"strings"
+	"sync"
+)
+
+// Hidden replaces a secret.
+const Hidden = "[hidden]"
+
+const afterScheme = "://"
+
+func lazyRegexp(expr string) func() *regexp.Regexp {
+	return sync.OnceValue(func() *regexp.Regexp { return regexp.MustCompile(expr) })
+}
+
+var (
+	onlyScheme = lazyRegexp(`^\s*[a-zA-Z][\w+.:-]*$`)
+	// userInfo extends to the last "@", because people paste passwords without escaping "/" and "@".
+	userInfo = lazyRegexp(`^[^\s/:\[]*:.+@`)
+	// These two match what only looks like a password: https://host:8443/a@b, and 1@C://a:9093,2@C://b:9093.
+	portAndPath    = lazyRegexp(`^[^:]*:\d{1,5}[/?]`)
+	portAndVoterID = lazyRegexp(`^[^:]*:\d+\s*,[,\s]*\d+@`)
+
+	secretParameter = lazyRegexp(`(?i)([?&;][\w.-]*(password|passwd|pwd|secret|token|signature|(api|access|secret)[_.-]?key)=)[^&\s"]+`)
+)
+
+// URLs returns a text in which Hidden replaces the user and password of each URL that has a password, and the
+// values of parameters such as client_secret. The URLs need not be valid. One ends at white space, unless the
+// text begins with it, as the value of a setting does.
+func URLs(text string) string {
+	if !strings.Contains(text, afterScheme) {
+		return text
+	}
+	parts := strings.Split(text, afterScheme)
+	for i := 1; i < len(parts); i++ {
+		url, rest := parts[i], ""
+		beginsText := i == 1 && onlyScheme().MatchString(parts[0])
+		if end := strings.IndexAny(url, " \t\r\n"); end >= 0 && !beginsText {
+			url, rest = url[:end], url[end:]
+		}
+		isBucket := strings.HasSuffix(parts[i-1], "s3") // It has no port, and its secret keys contain "/".
+		hasPort := !isBucket && (portAndPath().MatchString(url) || portAndVoterID().MatchString(url))
+		url = secretParameter().ReplaceAllString(url, "${1}"+Hidden)
+		if !hasPort {
+			url = userInfo().ReplaceAllString(url, Hidden+"@")
+		}
+		parts[i] = url + rest
+	}
+	return strings.Join(parts, afterScheme)
+}
+
+// IsRedactedURL reports whether a value looks like one that URLs has changed.
+func IsRedactedURL(value string) bool {
+	_, url, _ := strings.Cut(value, afterScheme)
+	return strings.Contains(url, Hidden)
+}
