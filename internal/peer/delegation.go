@@ -6,21 +6,21 @@ import (
 
 	"github.com/twmb/franz-go/pkg/kmsg"
 
-	"github.com/kalda/kalda/internal/format/principal"
+	"github.com/kalda/kalda/internal/security/onbehalf"
 	"github.com/kalda/kalda/internal/version"
 )
 
 // Delegation makes a Client act for a user. Each connection authenticates as the node, and then asks the
 // broker to apply the user's ACLs and quotas.
 type Delegation struct {
-	User principal.Client
+	User onbehalf.Client
 	// Fallback runs each call on a connection whose broker has not agreed. Its argument send fills resp with the
 	// answer that the node itself gets. Fallback is required.
 	Fallback func(req kmsg.Request, resp kmsg.Response, send func() error) error
 }
 
 // delegate names the user to the broker, and records whether the broker agrees.
-func (c *conn) delegate(ctx context.Context, user principal.Client) error {
+func (c *conn) delegate(ctx context.Context, user onbehalf.Client) error {
 	const firstWithTags = 3
 	if c.versions[int16(kmsg.ApiVersions)].MaxVersion < firstWithTags {
 		return nil
@@ -29,7 +29,7 @@ func (c *conn) delegate(ctx context.Context, user principal.Client) error {
 		Version: firstWithTags, ClientSoftwareName: "kalda", ClientSoftwareVersion: version.Number,
 	}
 	sent := user.Encode()
-	req.UnknownTags.Set(principal.DelegationTag, sent)
+	req.UnknownTags.Set(onbehalf.Tag, sent)
 	body, err := c.roundTrip(ctx, req, false)
 	if err != nil {
 		return err
@@ -39,7 +39,7 @@ func (c *conn) delegate(ctx context.Context, user principal.Client) error {
 		return err
 	}
 	resp.UnknownTags.Each(func(tag uint32, field []byte) {
-		if tag == principal.DelegationTag {
+		if tag == onbehalf.Tag {
 			c.delegated = bytes.Equal(field, sent)
 		}
 	})

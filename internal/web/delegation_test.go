@@ -17,6 +17,7 @@ import (
 	"github.com/kalda/kalda/internal/format/kerr"
 	"github.com/kalda/kalda/internal/format/principal"
 	"github.com/kalda/kalda/internal/peer"
+	"github.com/kalda/kalda/internal/security/onbehalf"
 	"github.com/kalda/kalda/internal/testing/clustertest"
 	"github.com/kalda/kalda/internal/transport"
 )
@@ -134,7 +135,7 @@ func TestDelegationGivesTheSenderNothing(t *testing.T) {
 		client := peer.New(peer.Config{
 			Addr: peer.FixedAddr("node2:9094"), Network: bobsNetwork{c.Net.Host("bob")},
 			Delegation: &peer.Delegation{
-				User:     principal.Client{Principal: principal.User("node"), Host: netip.IPv6Loopback()},
+				User:     onbehalf.Client{Principal: principal.User("node"), Host: netip.IPv6Loopback()},
 				Fallback: func(kmsg.Request, kmsg.Response, func() error) error { return errDeclined },
 			},
 		})

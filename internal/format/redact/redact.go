@@ -10,7 +10,10 @@ import (
 // Hidden replaces a secret.
 const Hidden = "[hidden]"
 
-const afterScheme = "://"
+const (
+	afterScheme = "://"
+	secretNames = `password|passwd|pwd|secret|token|signature|(api|access|secret)[_.-]?key`
+)
 
 func lazyRegexp(expr string) func() *regexp.Regexp {
 	return sync.OnceValue(func() *regexp.Regexp { return regexp.MustCompile(expr) })
@@ -24,7 +27,7 @@ var (
 	portAndPath    = lazyRegexp(`^[^:]*:\d{1,5}[/?]`)
 	portAndVoterID = lazyRegexp(`^[^:]*:\d+\s*,[,\s]*\d+@`)
 
-	secretParameter = lazyRegexp(`(?i)([?&;][\w.-]*(password|passwd|pwd|secret|token|signature|(api|access|secret)[_.-]?key)=)[^&\s"]+`)
+	secretParameter = lazyRegexp(`(?i)([?&;][\w.-]*(` + secretNames + `)=)[^&\s"]+`)
 )
 
 // URLs returns a text in which Hidden replaces the user and password of each URL that has a password, and the

@@ -9,6 +9,7 @@ import (
 	"github.com/kalda/kalda/internal/format/kerr"
 	"github.com/kalda/kalda/internal/format/principal"
 	"github.com/kalda/kalda/internal/kafka/wire"
+	"github.com/kalda/kalda/internal/security/onbehalf"
 )
 
 // Session answers authorization questions about one client. It is a small value that needs no cleanup.
@@ -16,7 +17,7 @@ type Session struct {
 	authorizer *Authorizer
 	principal  principal.Principal
 	host       netip.Addr
-	onBehalfOf *principal.Client // if not nil, this user needs each permission too
+	onBehalfOf *onbehalf.Client // if not nil, this user needs each permission too
 	needs      Needs
 	api        int16 // the request's key, for the log; noAPI outside the Kafka protocol
 	quiet      bool
@@ -51,8 +52,8 @@ func (a *Authorizer) SessionForOrigin(from Origin, req kmsg.Request, needs Needs
 }
 
 // Client returns the sender of the session's requests.
-func (s Session) Client() principal.Client {
-	return principal.Client{Principal: s.principal, Host: s.host}
+func (s Session) Client() onbehalf.Client {
+	return onbehalf.Client{Principal: s.principal, Host: s.host}
 }
 
 // user returns the session of the user for whom the sender acts.

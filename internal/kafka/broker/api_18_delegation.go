@@ -4,8 +4,8 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"github.com/kalda/kalda/internal/core/acl"
-	"github.com/kalda/kalda/internal/format/principal"
 	"github.com/kalda/kalda/internal/kafka/wire"
+	"github.com/kalda/kalda/internal/security/onbehalf"
 )
 
 // maxDelegationBytes bounds the user's name and address, which the connection keeps.
@@ -17,10 +17,10 @@ const maxDelegationBytes = 4 << 10
 // same, since it can spend the user's quota and put the user's name into the log of denials.
 func (b *Broker) acceptDelegation(r *wire.Request, request, response *kmsg.Tags) {
 	request.Each(func(tag uint32, field []byte) {
-		if tag != principal.DelegationTag || len(field) > maxDelegationBytes {
+		if tag != onbehalf.Tag || len(field) > maxDelegationBytes {
 			return
 		}
-		user, valid := principal.DecodeClient(field)
+		user, valid := onbehalf.DecodeClient(field)
 		isNode := b.permissions(r).Allows(acl.ClusterAction, acl.Cluster, acl.ClusterName)
 		if valid && isNode && r.Conn.Delegate(user) {
 			response.Set(tag, field)

@@ -11,6 +11,7 @@ import (
 
 	"github.com/kalda/kalda/internal/format/principal"
 	"github.com/kalda/kalda/internal/platform"
+	"github.com/kalda/kalda/internal/security/onbehalf"
 )
 
 // Conn is one client connection. Its goroutine (see serve) is always in one of these states:
@@ -86,7 +87,7 @@ type Conn struct {
 
 	pipeline pipeline
 
-	onBehalfOf *principal.Client // see Delegate
+	onBehalfOf *onbehalf.Client // see Delegate
 
 	// Other packages keep their state for this connection here. This package does not read it.
 	AuthorizerCache any // the authorizer's cache of permissions

@@ -5,7 +5,7 @@ import (
 
 	"github.com/twmb/franz-go/pkg/kmsg"
 
-	"github.com/kalda/kalda/internal/format/principal"
+	"github.com/kalda/kalda/internal/security/onbehalf"
 )
 
 // maxDelegatedMute bounds how long a connection that acts for a user is not read. The node obeys the whole
@@ -15,7 +15,7 @@ const maxDelegatedMute = time.Second
 
 // Delegate makes the connection act for a user until it closes. It returns false if it already acts for one,
 // or has not authenticated. Principal and Remote remain those of the sender. Only a handler may call it.
-func (c *Conn) Delegate(user principal.Client) bool {
+func (c *Conn) Delegate(user onbehalf.Client) bool {
 	awaitsLogin := c.sasl != nil && c.sasl.state != authenticated
 	if c.onBehalfOf != nil || awaitsLogin {
 		return false
@@ -25,7 +25,7 @@ func (c *Conn) Delegate(user principal.Client) bool {
 }
 
 // OnBehalfOf returns the user for whom the connection acts, or nil.
-func (c *Conn) OnBehalfOf() *principal.Client { return c.onBehalfOf }
+func (c *Conn) OnBehalfOf() *onbehalf.Client { return c.onBehalfOf }
 
 // QuotaUser returns the name of the user whose quotas the connection's requests count against.
 func (c *Conn) QuotaUser() string {

@@ -1,21 +1,24 @@
-package principal
+// Package onbehalf defines how a node tells a broker for which user a connection acts.
+package onbehalf
 
 import (
 	"net/netip"
 
 	"github.com/twmb/franz-go/pkg/kbin"
+
+	"github.com/kalda/kalda/internal/format/principal"
 )
 
 // Client is a principal at an address, which is what ACLs match.
 type Client struct {
-	Principal Principal
+	Principal principal.Principal
 	Host      netip.Addr
 }
 
-// DelegationTag is a tagged field that Kalda adds to ApiVersions. In the request it holds the Client for whom
-// a node sends all further requests of the connection. A broker that agrees repeats the field in its response.
-// Package montag has the neighboring tags.
-const DelegationTag = 0x4b20
+// Tag is a tagged field that Kalda adds to ApiVersions. In the request it holds the Client for whom
+// a node sends all further requests of the connection. A broker that agrees repeats the field in its
+// response. Package montag has the neighboring tags.
+const Tag = 0x4b20
 
 // Encode returns the principal as compact bytes, followed by the address.
 func (c Client) Encode() []byte {
@@ -26,7 +29,7 @@ func (c Client) Encode() []byte {
 // DecodeClient reads what Client.Encode writes.
 func DecodeClient(b []byte) (c Client, ok bool) {
 	r := kbin.Reader{Src: b}
-	c.Principal, ok = Decode(r.CompactBytes())
+	c.Principal, ok = principal.Decode(r.CompactBytes())
 	err := c.Host.UnmarshalBinary(r.Src)
 	return c, ok && err == nil && c.Host.IsValid()
 }
