@@ -13,6 +13,8 @@ canaries=$PWD/$explorer/testdata/canaries
 work=$(mktemp -d)
 trap 'rm -rf "$work"' EXIT
 
+compile() { go test -c -vet=off -tags=slowsyncs -ldflags=-checklinkname=0 "$@"; }
+
 build() { # NAME
   local file separator=
   rm -rf "$work/src"
@@ -27,13 +29,13 @@ build() { # NAME
     printf '}}\n'
   } >"$work/overlay.json"
   git -C "$work/src" apply "$canaries/$1.patch"
-  go test -c -vet=off -overlay "$work/overlay.json" -o "$work/explorer" "./$explorer"
+  compile -overlay "$work/overlay.json" -o "$work/explorer" "./$explorer"
 }
 
 if [ $# -eq 0 ]; then
   for patch in "$canaries"/*.patch; do set -- "$@" "$(basename "$patch" .patch)"; done
 fi
-go test -c -vet=off -o "$work/unchanged" "./$explorer"
+compile -o "$work/unchanged" "./$explorer"
 found=0 failed=0 known=0
 for name; do
   rm -rf "$work/failures"

@@ -8,6 +8,7 @@ import (
 	"slices"
 	"strings"
 	"sync"
+	"sync/atomic"
 	"time"
 )
 
@@ -40,12 +41,15 @@ type Fault struct {
 	Forever bool  // The fault also applies to every later operation that matches.
 	// Until blocks an operation of FS until the channel is closed, while others continue. Err may then be nil.
 	Until <-chan struct{}
+	// Expires, if set, is when the fault passes.
+	Expires time.Time
 }
 
 // Faults wraps a file system and injects scripted faults. It counts the mutating operations, which are all
 // but OpRead, OpStat and OpReadDir.
 type Faults struct {
-	base FS
+	base      FS
+	syncDelay atomic.Pointer[syncDelay]
 
 	mu       sync.Mutex
 	count    int // the mutating operations so far
@@ -78,6 +82,7 @@ func (f *Faults) Clear() {
 	f.mu.Lock()
 	defer f.mu.Unlock()
 	f.rules, f.haltAt = nil, 0
+	f.setSyncDelay(nil)
 }
 
 // HaltAfter lets n more mutating operations succeed, and halts the file system at the next one.
@@ -85,6 +90,7 @@ func (f *Faults) HaltAfter(n int) {
 	f.mu.Lock()
 	defer f.mu.Unlock()
 	f.haltAt = f.count + n + 1
+	f.setSyncDelay(nil)
 }
 
 // HaltWhen calls fn before every mutating operation. Once fn returns true, that operation and all later ones
@@ -100,6 +106,7 @@ func (f *Faults) ClearRules() {
 	f.mu.Lock()
 	defer f.mu.Unlock()
 	f.rules = nil
+	f.setSyncDelay(nil)
 }
 
 // Watch calls fn before every mutating operation, with that operation's number.
@@ -141,6 +148,9 @@ func (f *Faults) nextFault(op Op, name string) *Fault {
 	}
 	for _, r := range f.rules {
 		if r.op != OpAny && r.op != op || !strings.Contains(name, r.namePart) {
+			continue
+		}
+		if !r.fault.Expires.IsZero() && !time.Now().Before(r.fault.Expires) {
 			continue
 		}
 		r.remaining--
@@ -219,7 +229,7 @@ func (f *Faults) Chtime(name string, modified time.Time) error { return f.base.C
 
 // SyncDir implements FS.
 func (f *Faults) SyncDir(name string) error {
-	return runUnlessError(f.injectFault(OpSyncDir, name), func() error { return f.base.SyncDir(name) })
+	return f.runSync(OpSyncDir, name, func() error { return f.base.SyncDir(name) })
 }
 
 // Lock implements FS.
@@ -269,11 +279,11 @@ func (f *faultyFile) WriteAt(p []byte, at int64) (int, error) {
 }
 
 func (f *faultyFile) Sync() error {
-	return runUnlessError(f.f.injectFault(OpSync, f.name), f.File.Sync)
+	return f.f.runSync(OpSync, f.name, f.File.Sync)
 }
 
 func (f *faultyFile) Datasync() error {
-	return runUnlessError(f.f.injectFault(OpSync, f.name), f.File.Datasync)
+	return f.f.runSync(OpSync, f.name, f.File.Datasync)
 }
 
 func (f *faultyFile) Truncate(size int64) error {

@@ -1,6 +1,8 @@
 package explorer
 
 import (
+	"maps"
+	"slices"
 	"strings"
 )
 
@@ -30,6 +32,29 @@ var recoveryPaths = map[string]string{
 	"balancer rebuilds":              "rebuild a replica of dead broker",
 	"balancer halts":                 "the balancer is halted",
 	"balancer cancels":               "Cancelled the move of",
+}
+
+// What the storage faults count when they take effect.
+const (
+	logMoved       = "move between log directories"
+	timeLookedUp   = "time looked up"
+	headerDamaged  = "header damaged"
+	syncsSlowed    = "slow syncs"
+	errorsPassed   = "passing disk errors"
+	fileRemoved    = "file removed"
+	nodeRetired    = "node never returns"
+	nodeExited     = "node ends by itself"
+	copiedTwice    = "second pass of a copy"
+	backupRestored = "backup restored"
+)
+
+// expectedPaths returns the counts that a search lists even if they are 0.
+func expectedPaths() []string {
+	storage := []string{
+		logMoved, timeLookedUp, headerDamaged, syncsSlowed, errorsPassed, fileRemoved, nodeRetired, nodeExited,
+		copiedTwice, backupRestored,
+	}
+	return slices.Concat(storage, progressPaths(), excusePaths(), slices.Collect(maps.Keys(recoveryPaths)))
 }
 
 func (h *history) countRecoveryPaths(line string) {

@@ -2,27 +2,13 @@ package explorer
 
 import (
 	"bytes"
-	"os"
-	"path"
 	"slices"
 	"syscall"
+	"time"
 
 	"github.com/kalda/kalda/internal/disk/vfs"
 	"github.com/kalda/kalda/internal/testing/clustertest"
 )
-
-func partitionDir(topic string) string { return "/data/" + topic + "-0" }
-
-// segmentFiles returns the paths of a partition's segments in the order of their offsets.
-func segmentFiles(disk *vfs.Mem, topic string) (paths []string) {
-	entries, _ := disk.ReadDir(partitionDir(topic)) // A node that is no replica has no folder.
-	for _, e := range entries {
-		if path.Ext(e.Name()) == ".log" {
-			paths = append(paths, path.Join(partitionDir(topic), e.Name()))
-		}
-	}
-	return paths
-}
 
 // plainBrokers returns those of a step's nodes that are not controllers. A voter that has lost files has
 // forgotten its votes, which Raft does not tolerate.
@@ -47,58 +33,7 @@ func (r *run) removeFolder(s Step) {
 		r.killNodes(s, nodes...)
 		for _, n := range nodes {
 			r.machines[n].mayRefuse = true
-			r.must(n.Disk.RemoveAll(partitionDir(topicName(s.Text("topic")))))
-		}
-	}
-}
-
-// backup is a snapshot of a running broker's disk.
-type backup struct {
-	node *clustertest.Node
-	disk *vfs.Mem
-}
-
-func (r *run) backUp(s Step) {
-	for _, n := range r.plainBrokers(s) {
-		if n.Server() != nil {
-			r.backup = &backup{n, n.Disk.AfterPowerLoss(clustertest.KeepUnsynced)}
-			r.backup.disk.SetLimit(vfs.Usage{})
-		}
-	}
-}
-
-func (r *run) restore(s Step) {
-	if b := r.backup; b != nil && r.destroyFiles(b.node) {
-		r.killNodes(s, b.node)
-		r.cluster.Logf("%s: disk restored from a backup", b.node.Host)
-		for _, topic := range r.topicNames() {
-			// In ZooKeeper mode a log with an old topic id waits for the operator, as on Apache's broker.
-			if r.zooKeeperMode() && r.policy(topic) == "recreated" {
-				r.must(b.disk.RemoveAll(partitionDir(topic)))
-			}
-		}
-		b.node.Disk, r.backup, r.machines[b.node].mayRefuse = b.disk, nil, true
-	}
-}
-
-// damage flips a bit in a replica's copy of a committed record. Followers cannot get past the only copy of a
-// damaged batch, so it leaves schedules alone that may destroy the other copies.
-func (r *run) damage(s Step) {
-	w := r.history.storedWrite(s.Text("topic"), s.Number("seed"))
-	if w == nil || r.Cluster.Text("loss") == "allowed" {
-		return
-	}
-	for _, n := range r.selectNodes(s.List("node")) {
-		name, at := findWrite(n.Disk, w)
-		if at < 0 || !r.destroy(n) {
-			continue
-		}
-		r.cluster.Logf("%s: damaged byte %d of %s", n.Host, at, name)
-		r.loss.damaged = append(r.loss.damaged, n)
-		delete(r.progress.topics, w.topic) // A follower cannot get past the damage until it is repaired.
-		if f, err := n.Disk.OpenFile(name, os.O_WRONLY, 0); err == nil {
-			_, err = f.WriteAt([]byte{w.label()[0] ^ 1}, int64(at))
-			r.must(err)
+			r.must(n.Disk.RemoveAll(partitionDir(n.Disk, topicName(s.Text("topic")))))
 		}
 	}
 }
@@ -147,9 +82,38 @@ func (r *run) failDisk(s Step) {
 		r.cluster.Logf("%s: disk will fail", n.Host)
 		r.progress.crashed[n.Host] = true
 		r.progress.change(func(f faults) { f.diskFailed[n.Host] = true })
-		r.machines[n].mayExit = true
+		r.machines[n].mayExit, r.machines[n].needsRestart = true, true
 		n.Faults().Fail(vfs.OpWrite, "", s.Number("skip")+1, vfs.Fault{Err: syscall.EIO, Short: 7})
 	}
+}
+
+// failForAWhile fails one kind of file operation for some time, everywhere or in one topic's folder. The node
+// must then serve again without an operator. After an I/O error it may exit for that, but not after a lack of
+// descriptors. Only a node that can go on with another log directory is restarted by hand.
+func (r *run) failForAWhile(s Step) {
+	op, shortage := vfs.Op(s.Text("of")), s.Text("of") == "descriptors"
+	fault := vfs.Fault{Err: syscall.EIO, Short: 7, Forever: true, Expires: time.Now().Add(s.Duration("for"))}
+	if shortage {
+		op, fault.Err = vfs.OpOpen, syscall.EMFILE
+	} else if op == "any" {
+		op = vfs.OpAny
+	}
+	for _, n := range r.beginFault(s) {
+		r.cluster.Logf("%s: disk fails for a while", n.Host)
+		r.history.count(errorsPassed)
+		m, starting := r.machines[n], n.Server() == nil
+		m.mayExit = m.mayExit || !shortage || starting
+		m.needsRestart = m.needsRestart || !shortage && r.Cluster.Number("dirs") > 1
+		n.Faults().Fail(op, faultScope(s), 1, fault)
+	}
+}
+
+// faultScope returns what the paths in the folder of a step's topic contain, or "" if it names none.
+func faultScope(s Step) string {
+	if s.Text("topic") == "" {
+		return ""
+	}
+	return "/" + topicName(s.Text("topic")) + "-0"
 }
 
 func (r *run) must(err error) {

@@ -2,9 +2,8 @@ package explorer
 
 import (
 	"flag"
-	"maps"
 	"math/rand/v2"
-	"slices"
+	"strings"
 	"testing"
 
 	"github.com/kalda/kalda/internal/testing/explorer/search"
@@ -13,7 +12,7 @@ import (
 
 var kafka = search.Explorer{
 	Package: "./internal/testing/explorer", Language: language(), Generate: Generate, Run: Run,
-	Paths: slices.AppendSeq(append(progressPaths(), excusePaths()...), maps.Keys(recoveryPaths)),
+	Paths: expectedPaths(),
 }
 
 func TestSchedules(t *testing.T) {
@@ -28,10 +27,22 @@ var alwaysTier = flag.Bool("explore.tiering", false, "use tiered storage in ever
 var alwaysBlackOut = flag.Bool("explore.blackouts", false,
 	"sync every record, and cut the power of all nodes at once, in every schedule")
 
+var alwaysStorage = flag.String("explore.storage", "",
+	"use some of these storage faults in every schedule: "+strings.Join(storageFaultNames(), ","))
+
 func TestExplore(t *testing.T) {
+	storage := strings.FieldsFunc(*alwaysStorage, func(r rune) bool { return r == ',' })
+	for _, name := range storage {
+		if storageFaults[name] == nil {
+			t.Fatalf("unknown storage fault %q; there are: %v", name, storageFaultNames())
+		}
+	}
 	e := kafka
+	if clockPassesMutexes {
+		e.Package = slowSyncFlags + " " + e.Package
+	}
 	e.Generate = func(seed uint64) Schedule {
-		return generate(seed, always{*alwaysBalance, *alwaysTier, *alwaysBlackOut})
+		return generate(seed, always{*alwaysBalance, *alwaysTier, *alwaysBlackOut, storage})
 	}
 	e.Explore(t)
 }
@@ -57,7 +68,16 @@ func TestBlackoutsLoseRecordsOnlyWithoutSync(t *testing.T) {
 	t.Fatal("no blackout lost a record, although the nodes did not sync")
 }
 
-func TestGeneratedSchedulesParseAndUseEveryAction(t *testing.T) { kafka.CheckGenerator(t) }
+func TestGeneratedSchedulesParseAndUseEveryAction(t *testing.T) {
+	e := kafka
+	e.Generate = func(seed uint64) Schedule {
+		if seed%4 == 0 {
+			return generate(seed, always{storage: storageFaultNames()})
+		}
+		return Generate(seed)
+	}
+	e.CheckGenerator(t)
+}
 
 func TestCanariesStillApply(t *testing.T) {
 	search.CheckCanaries(t, "testdata/canaries/*.patch", "../../..")

@@ -6,6 +6,7 @@ import (
 	"fmt"
 	"io/fs"
 	"maps"
+	"path"
 	"slices"
 	"strings"
 	"time"
@@ -20,8 +21,9 @@ func (r *run) finish() { r.inStages(r.verify, r.stopAll, r.checkEpochFiles) }
 // verify heals the cluster and checks it. The replicas are compared before anything new is written, because
 // new records can repair the states that an idle partition would keep.
 func (r *run) verify() {
-	r.inStages(r.settle, r.drainClients, r.settle, r.awaitBalancer, r.endTransactions, r.checkReplicas,
-		r.checkGroups, r.checkMetadata, r.checkProgress, r.checkTiers, r.checkReplicas)
+	r.inStages(r.settle, r.drainClients, r.settle, r.awaitBalancer, r.checkLogMoves, r.endTransactions,
+		r.checkReplicas, r.checkLookups, r.checkGroups, r.checkMetadata, r.checkProgress, r.checkTiers,
+		r.checkReplicas)
 }
 
 // inStages calls each function until there is a violation.
@@ -99,7 +101,7 @@ func (c *client) awaitReplicas(topic string, committed bool) ([]replicaLog, *Vio
 
 // readReplicas returns the logs of a topic's replicas if they are readable, complete and equal.
 func (c *client) readReplicas(topic string, committed bool) (logs []replicaLog, _ *Violation) {
-	for _, n := range c.nodesOf(c.partition(topic).Replicas...) {
+	for _, n := range c.replicas(topic) {
 		log, err := c.readLog(n, topic, committed, 1<<20)
 		switch {
 		case err != nil:
@@ -221,11 +223,12 @@ func (r *run) checkProgress() {
 // checkEpochFiles checks the files that a clean stop leaves, and that Apache's broker would believe.
 func (r *run) checkEpochFiles() {
 	for _, n := range r.brokers() {
-		if _, err := n.Disk.Stat("/data/.kafka_cleanshutdown"); err != nil {
-			continue // It has a folder that it never recovered, so the next start recovers all.
-		}
-		r.history.count("clean stop")
 		for _, topic := range r.topicNames() {
+			dir := path.Dir(partitionDir(n.Disk, topic))
+			if _, err := n.Disk.Stat(dir + "/.kafka_cleanshutdown"); err != nil {
+				continue // It has a folder that was never recovered, so the next start recovers all.
+			}
+			r.history.count("clean stop")
 			if err := checkEpochFile(n, topic); err != nil {
 				r.history.report(epochFileWrong, "%s on %s: %v", topic, n.Host, err)
 			}
@@ -234,7 +237,7 @@ func (r *run) checkEpochFiles() {
 }
 
 func checkEpochFile(n *clustertest.Node, topic string) error {
-	text, err := vfs.ReadFile(n.Disk, partitionDir(topic)+"/leader-epoch-checkpoint")
+	text, err := vfs.ReadFile(n.Disk, partitionDir(n.Disk, topic)+"/leader-epoch-checkpoint")
 	if errors.Is(err, fs.ErrNotExist) {
 		return nil
 	}

@@ -23,24 +23,35 @@ type generator struct {
 	// recoveryCrashes is the percentage of faults after which the brokers crash again while they recover.
 	recoveryCrashes int
 	bursts          int // of transactions, so far
+	// epilogue, if set, adds the last steps, which begin on a healthy cluster.
+	epilogue func()
 }
 
 // Generate returns the schedule of a seed.
 func Generate(seed uint64) Schedule { return generate(seed, always{}) }
 
 // always names the features that every schedule uses if it can.
-type always struct{ balancer, tiering, blackouts bool }
+type always struct {
+	balancer, tiering, blackouts bool
+	storage                      []string // names of storageFaults
+}
 
 func generate(seed uint64, use always) Schedule {
 	g := &generator{Rand: rand.New(rand.NewPCG(seed, 0))}
 	g.chooseCluster(use.tiering)
 	g.chooseSwarm()
 	tiered := g.chooseTiering(seed, use.tiering)
+	storage := !use.balancer && g.chooseStorageFaults(seed, use.storage)
 	for range 2 + g.IntN(3) {
 		g.episode()
 	}
 	g.addBlackouts(use.blackouts)
-	if use.balancer || tiered || !g.addProgressChecks(seed) {
+	switch {
+	case g.epilogue != nil:
+		g.add("verify")
+		g.epilogue()
+	case storage:
+	case use.balancer || tiered || !g.addProgressChecks(seed):
 		g.addBalancerEpisodes(seed, use.balancer)
 	}
 	return g.Schedule

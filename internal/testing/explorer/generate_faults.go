@@ -2,7 +2,6 @@ package explorer
 
 import (
 	"fmt"
-	"maps"
 	"slices"
 )
 
@@ -174,7 +173,8 @@ func (g *generator) refuse() {
 }
 
 func (g *generator) trigger() {
-	event := pick(g, slices.Sorted(maps.Keys(triggerEvents))...)
+	event := g.oneOf(`any append checkpoint compaction decision delete download expire metadata roll start
+		truncate upload`)
 	g.addTrigger(pick(g, "all", "brokers", g.node()), event, pick(g, 0, 0, 0, g.IntN(6)))
 	if g.percent(60) {
 		pick(g, g.crash, g.deposeLeader)()

@@ -15,8 +15,8 @@ var movedTopics = map[string]string{"evacuate": "e", "reassign": "m", "elect": "
 // addProgressChecks appends faults that last, and requires each operation while they do. It has a random
 // stream of its own and begins with the final checks, so it does not change what the earlier steps find.
 func (g *generator) addProgressChecks(seed uint64) (added bool) {
-	g.Rand = rand.New(rand.NewPCG(seed, 1))
-	if !g.percent(progressPercent) {
+	g.Rand, added = progressStream(seed)
+	if !added {
 		return false
 	}
 	g.add("verify")
@@ -50,6 +50,12 @@ func (g *generator) addProgressChecks(seed uint64) (added bool) {
 		}
 	}
 	return true
+}
+
+// progressStream returns the random stream of a seed's progress checks, and whether it has any.
+func progressStream(seed uint64) (random *rand.Rand, chosen bool) {
+	random = rand.New(rand.NewPCG(seed, 1))
+	return random, random.IntN(100) < progressPercent
 }
 
 func (g *generator) addProgressTopics() {

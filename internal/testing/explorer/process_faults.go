@@ -4,6 +4,7 @@ import (
 	"fmt"
 	"slices"
 	"strings"
+	"time"
 
 	"github.com/kalda/kalda/internal/testing/clustertest"
 )
@@ -14,6 +15,8 @@ type machine struct {
 	down bool
 	// mayExit means that its disk has reported errors, after which the process may stop.
 	mayExit bool
+	// needsRestart means that a log directory may be offline until the operator restarts the node.
+	needsRestart bool
 	// filled means that fillDisk has failed all its writes since it started, even those into the reserve.
 	filled bool
 	// mayRefuse means that its files were tampered with or are out of date, so it may refuse to start.
@@ -110,11 +113,50 @@ func (r *run) blackOut(s Step) {
 
 func (r *run) start(s Step) { r.launch(r.selectNodes(s.List("node"))) }
 
+// retire ends a broker of a healthy cluster for good, alone or in a power cut of all nodes. The others must
+// then pass all checks without it, and without an operator. A run can lose one node in this way.
+func (r *run) retire(s Step) {
+	if r.disturbed || r.loss.survivorsMayLag {
+		r.settle()
+	}
+	nodes := r.selectNodes(s.List("node"))
+	if len(nodes) != 1 || nodes[0].Roles == clustertest.Controller || r.retired.Load() != nil ||
+		!r.destroyFiles(nodes...) {
+		return
+	}
+	r.cluster.Logf("%s: never returns", nodes[0].Host)
+	r.history.count(nodeRetired)
+	r.retired.Store(nodes[0])
+	othersHaveAll := r.Cluster.Number("flush") > 0 && r.minISR() > 1
+	switch {
+	case s.Text("crash") == "kill":
+		r.killNodes(s, nodes...)
+	case s.Text("crash") == "blackout" && othersHaveAll:
+		r.powerOff(step("poweroff node=all restart=3s"))
+	default:
+		r.cluster.PowerOff(clustertest.LoseUnsynced, nodes...)
+		r.markDown(s, nodes...)
+	}
+}
+
+// supervisorInterval is how often the nodes that have ended by themselves are started again.
+const supervisorInterval = 5 * time.Second
+
+func (r *run) supervise() {
+	r.launch(r.nodesWhere(func(n *clustertest.Node) bool { return !r.machines[n].down }))
+}
+
+func (r *run) pauseSupervisor() (resume func()) {
+	r.supervisor.Stop()
+	return func() { r.supervisor.Reset(supervisorInterval) }
+}
+
 func (r *run) launch(nodes []*clustertest.Node) {
 	for _, n := range nodes {
-		if !n.Running() && !r.triggers.crashing(n) {
+		if !n.Running() && !r.triggers.crashing(n) && !r.isRetired(n) {
 			r.checkExit(n)
-			r.machines[n].down, r.machines[n].mayExit, r.machines[n].filled = false, false, false
+			m := r.machines[n]
+			m.down, m.mayExit, m.needsRestart, m.filled = false, false, false, false
 			n.Launch()
 			r.progress.change(func(f faults) {
 				delete(f.down, n.Host)
@@ -140,13 +182,14 @@ func (r *run) checkExit(n *clustertest.Node) {
 		return
 	}
 	m.down = true
+	r.history.count(nodeExited)
 	switch err := n.AwaitExit(); {
 	case m.mayExit:
 	case strings.Contains(fmt.Sprint(err), "zookeeper.connection.timeout.ms"),
 		strings.Contains(fmt.Sprint(err), "initial.broker.registration.timeout.ms"): // Apache's start fails too.
 	case strings.Contains(fmt.Sprint(err), "meta.properties.tmp: no space left"),
 		strings.Contains(fmt.Sprint(err), "mkdir /data: no space left"): // A new disk was already full.
-	case strings.Contains(fmt.Sprint(err), "write /data/.kalda_doubt: no space left"):
+	case strings.Contains(fmt.Sprint(err), "/.kalda_doubt: no space left"):
 		// Only fillDisk fails this empty write. A start that cannot record a loss must not use the directory.
 	case m.filled && needsSpaceToStart(fmt.Sprint(err)):
 	case m.mayRefuse && strings.Contains(fmt.Sprint(err), "--accept-loss"):
@@ -160,6 +203,7 @@ func (r *run) checkExit(n *clustertest.Node) {
 
 func (r *run) restartZooKeeper(s Step) {
 	r.disturbed = true
+	defer r.pauseSupervisor()() // To accept a loss, the operator needs ZooKeeper.
 	for _, z := range r.cluster.ZooKeepers {
 		z.Stop()
 		r.progress.interrupt(func(f faults) { f.down[z.Host] = true })

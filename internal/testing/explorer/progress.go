@@ -136,6 +136,7 @@ func (r *run) requireProgress(s Step) {
 // repeatUntilDone repeats an attempt on a new client, which asks only the given brokers for metadata. It
 // returns the last error if no attempt has succeeded within progressLimit.
 func (r *run) repeatUntilDone(try attempt, brokers []*clustertest.Node) error {
+	defer r.pauseSupervisor()() // A restart would end a disk fault that the model takes to last.
 	c, results := r.client(fmt.Sprint("progress-", len(r.clients))), make(chan error, 1)
 	deadline := time.Now().Add(r.progressLimit())
 	c.enqueue(func() {

@@ -20,6 +20,7 @@ import (
 type entry struct {
 	offset      int64
 	leaderEpoch batch.Epoch
+	timestamp   int64
 	write       int  // 0 for a marker, and in the internal topics
 	aborted     bool // the fetch listed its transaction as aborted
 }
@@ -134,6 +135,7 @@ func decodeFetch(p *kmsg.FetchResponseTopicPartition, from int64) (entries []ent
 				delete(aborting, v.ProducerID())
 			}
 			e := entry{offset: int64(v.BaseOffset()) + int64(r.OffsetDelta), leaderEpoch: v.LeaderEpoch()}
+			e.timestamp = v.BaseTimestamp() + r.TimestampDelta
 			if len(r.Headers) > 0 {
 				e.write, _ = strconv.Atoi(string(bytes.Trim(r.Headers[0].Value, "<>")))
 			}

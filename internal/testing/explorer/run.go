@@ -21,20 +21,23 @@ type run struct {
 	cluster *clustertest.Cluster
 	// topics are the lines that describe the topics: those of the setup, and the create steps so far.
 	topics       atomic.Pointer[[]Step]
-	timers       atomic.Int32 // the calls of after whose functions have yet to return
-	movesPending atomic.Int32 // see moving
+	timers       atomic.Int32                     // the calls of after whose functions have yet to return
+	movesPending atomic.Int32                     // see moving
+	retired      atomic.Pointer[clustertest.Node] // the node that never returns, or nil
+	movedLogs    sync.Map                         // the log directory that each servedReplica was last moved to
 	history      *history
 
-	t        *testing.T
-	machines map[*clustertest.Node]*machine
-	clients  map[string]*client
-	working  sync.WaitGroup // the clients' goroutines
-	deferred chan func()    // what timers and triggers ask this goroutine to do
-	triggers triggers
-	loss     lossModel
-	progress progressModel
-	backup   *backup
-	balancer []string // the properties that turn it on; nil while it is off
+	t          *testing.T
+	machines   map[*clustertest.Node]*machine
+	clients    map[string]*client
+	working    sync.WaitGroup // the clients' goroutines
+	deferred   chan func()    // what timers and triggers ask this goroutine to do
+	supervisor *time.Ticker
+	triggers   triggers
+	loss       lossModel
+	progress   progressModel
+	backup     *backup
+	balancer   []string // the properties that turn it on; nil while it is off
 	// disturbed means that a fault other than a refusal has happened since the cluster last settled.
 	disturbed bool
 }
@@ -51,6 +54,7 @@ func Run(t *testing.T, s Schedule, done func(Result)) {
 		r := &run{
 			Schedule: s, cluster: c, history: h, t: t, machines: map[*clustertest.Node]*machine{},
 			clients: map[string]*client{}, deferred: make(chan func(), len(s.Steps)+1),
+			supervisor: time.NewTicker(supervisorInterval),
 		}
 		r.ctx, h.endRun = context.WithCancel(t.Context())
 		defer r.working.Wait()
@@ -83,6 +87,8 @@ func (r *run) wait(d time.Duration) {
 		case fn := <-r.deferred:
 			fn()
 			r.timers.Add(-1)
+		case <-r.supervisor.C:
+			r.supervise()
 		case <-timer.C:
 			r.checkNobodyFenced()
 			return
@@ -149,6 +155,9 @@ func clusterConfig(s Step) clustertest.Config {
 	}
 	if s.Text("mode") == "zookeeper" {
 		config.ZooKeepers = 1
+	}
+	if s.Number("dirs") > 1 {
+		config.Properties = append(config.Properties, "log.dirs="+strings.Join(logDirs, ","))
 	}
 	if lag := s.Duration("lag"); lag > 0 {
 		config.Properties = append(config.Properties, fmt.Sprint("replica.lag.time.max.ms=", lag.Milliseconds()))

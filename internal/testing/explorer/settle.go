@@ -23,8 +23,9 @@ func (r *run) settle() {
 	r.triggers.disarm()
 	r.heal()
 	// A log directory that has failed stays offline until its broker is restarted.
-	r.killNodes(Step{"kill"}, r.nodesWhere(func(n *clustertest.Node) bool { return r.machines[n].mayExit })...)
-	if !r.awaitHealthy() {
+	failed := r.nodesWhere(func(n *clustertest.Node) bool { return r.machines[n].needsRestart })
+	r.killNodes(Step{"kill"}, failed...)
+	if !r.awaitHealthy() && r.retired.Load() == nil {
 		r.forceElections()
 	}
 	if err := r.unhealthy(); err != nil {

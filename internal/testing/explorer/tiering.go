@@ -86,7 +86,7 @@ func (c *client) compareTiers() *Violation {
 			continue
 		}
 		folder := tiering.Partition{Topic: name, TopicID: topic.ID}.Folder()
-		for _, n := range c.nodesOf(c.partition(name).Replicas...) {
+		for _, n := range c.replicas(name) {
 			start, startErr := c.listOffset(n, name, earliestOffset)
 			local, localErr := c.listOffset(n, name, earliestLocalOffset)
 			end, err := c.listOffset(n, name, latestOffset)

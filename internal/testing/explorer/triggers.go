@@ -38,6 +38,8 @@ var triggerEvents = map[string]func(op vfs.Op, name string) bool{
 	"delete":     func(op vfs.Op, file string) bool { return removes(op) && isSegment(file) },
 	"compaction": func(op vfs.Op, file string) bool { return removes(op) && strings.Contains(file, ".cleaned") },
 	"checkpoint": func(op vfs.Op, file string) bool { return removes(op) && isCheckpoint(file) },
+	"future":     func(_ vfs.Op, file string) bool { return strings.Contains(file, "-future") },
+	"switch":     func(op vfs.Op, file string) bool { return op == vfs.OpRename && path.Ext(file) == "" },
 	"upload":     func(_ vfs.Op, name string) bool { return strings.HasPrefix(name, "/store/put/") },
 	"download":   func(_ vfs.Op, name string) bool { return strings.HasPrefix(name, "/store/get/") },
 	"expire":     func(_ vfs.Op, name string) bool { return strings.HasPrefix(name, "/store/delete/") },

@@ -25,8 +25,17 @@ func (r *run) nodesWhere(keep func(*clustertest.Node) bool) []*clustertest.Node 
 	return slices.DeleteFunc(slices.Clone(r.cluster.Nodes), func(n *clustertest.Node) bool { return !keep(n) })
 }
 
+func (r *run) isRetired(n *clustertest.Node) bool { return n == r.retired.Load() }
+
+// brokers leaves out one that never returns, and so does replicas.
 func (r *run) brokers() []*clustertest.Node {
-	return r.nodesWhere(func(n *clustertest.Node) bool { return n.Roles != clustertest.Controller })
+	return r.nodesWhere(func(n *clustertest.Node) bool {
+		return n.Roles != clustertest.Controller && !r.isRetired(n)
+	})
+}
+
+func (r *run) replicas(topic string) []*clustertest.Node {
+	return slices.DeleteFunc(r.nodesOf(r.partition(topic).Replicas...), r.isRetired)
 }
 
 func (r *run) nodesOf(ids ...meta.NodeID) (nodes []*clustertest.Node) {
@@ -94,7 +103,7 @@ func (r *run) resolve(selector string) []*clustertest.Node {
 			return server != nil && server.IsActiveController()
 		})
 	case "down":
-		return r.nodesWhere(func(n *clustertest.Node) bool { return n.Server() == nil })
+		return r.nodesWhere(func(n *clustertest.Node) bool { return n.Server() == nil && !r.isRetired(n) })
 	case "adding":
 		destinations := r.destinations()
 		return destinations[:min(1, len(destinations))]
@@ -141,12 +150,19 @@ func (r *run) unhealthy() error {
 				continue // The operator gave up between the deletion and the creation.
 			}
 			if p == nil || p.Leader == meta.NoNode || p.Leader != newest.Leader || p.Recovering ||
-				len(p.ISR) < len(p.Replicas) || len(p.Adding)+len(p.Removing) > 0 {
+				!r.hasFullISR(p) || len(p.Adding)+len(p.Removing) > 0 {
 				return fmt.Errorf("%s has for %s: %s", n.Host, topic, describe(p))
 			}
 		}
 	}
 	return nil
+}
+
+// hasFullISR reports whether the ISR consists of the replicas that have not been retired.
+func (r *run) hasFullISR(p *meta.Partition) bool {
+	return every(r.nodesOf(p.Replicas...), func(n *clustertest.Node) bool {
+		return slices.Contains(p.ISR, meta.NodeID(n.ID)) != r.isRetired(n)
+	})
 }
 
 func describe(p *meta.Partition) string {

@@ -14,6 +14,8 @@ const (
 	metadataLost     Kind = "metadata change lost"
 	fatalError       Kind = "fatal error for a well-behaved client"
 	replyTooLarge    Kind = "reply over its limit"
+	lookupWrong      Kind = "wrong offset for a time"
+	waitsForSync     Kind = "write waits for another partition's sync"
 	liveBrokerFenced Kind = "live broker fenced"
 	operationStalls  Kind = "operation stalls while a part of the cluster is down"
 )
@@ -27,6 +29,7 @@ const (
 	noProgress      Kind = "client makes no progress"
 	factorLowered   Kind = "replication factor lowered"
 	throttleLeft    Kind = "the balancer does not finish and remove its throttles"
+	logMisplaced    Kind = "move between log directories does not end as requested"
 	notTiered       Kind = "records are not moved to remote storage"
 	objectLeft      Kind = "object left in remote storage"
 	nodeFailed      Kind = "node failed"

@@ -1,0 +1,92 @@
+package explorer
+
+import (
+	"errors"
+	"os"
+	"path"
+
+	"github.com/kalda/kalda/internal/disk/vfs"
+	"github.com/kalda/kalda/internal/format/batch"
+	"github.com/kalda/kalda/internal/testing/clustertest"
+)
+
+// headerFields are the places of the fields in a batch's header.
+var headerFields = map[string]struct{ at, size int }{
+	"offset": {0, 8}, "length": {8, 4}, "epoch": {12, 4}, "magic": {16, 1}, "checksum": {17, 4},
+	"attributes": {21, 2}, "delta": {23, 4}, "time": {27, 16}, "producer": {43, 10}, "sequence": {53, 4},
+	"count": {57, 4},
+}
+
+// damage flips a bit in a replica's copy of a committed record, or in a field of that batch's header.
+func (r *run) damage(s Step) {
+	seed := s.Number("seed")
+	field, inHeader := headerFields[s.Text("field")]
+	if !inHeader && s.Text("field") != "" {
+		r.t.Fatalf("%s: unknown field", s)
+	}
+	w := r.history.storedWrite(s.Text("topic"), seed)
+	if w == nil {
+		return
+	}
+	for _, n := range r.selectNodes(s.List("node")) {
+		name, at := findWrite(n.Disk, w)
+		content, err := vfs.ReadFile(n.Disk, name)
+		if at < 0 || err != nil || at >= len(content) || !r.destroyUnnoticed(n, w.topic) {
+			continue
+		}
+		bit := 0
+		if inHeader {
+			at, bit = batchStart(content, at)+field.at+seed/8%field.size, seed%8
+			r.history.count(headerDamaged)
+		}
+		r.cluster.Logf("%s: damaged bit %d of byte %d of %s", n.Host, bit, at, name)
+		if f, err := n.Disk.OpenFile(name, os.O_WRONLY, 0); err == nil {
+			_, err = f.WriteAt([]byte{content[at] ^ 1<<bit}, int64(at))
+			r.must(err)
+		}
+	}
+}
+
+// batchStart returns where the batch around a position begins, or an earlier one that is unreadable already.
+func batchStart(segment []byte, position int) (start int) {
+	for {
+		v, _, err := batch.Next(segment[start:])
+		if err != nil || start+len(v) > position {
+			return max(0, min(start, len(segment)-batch.HeaderSize))
+		}
+		start += len(v)
+	}
+}
+
+// destroyUnnoticed is destroy for a fault that a healthy cluster may not notice. Followers cannot get past
+// the only copy of a damaged batch, so it leaves schedules alone that may destroy the other copies.
+func (r *run) destroyUnnoticed(n *clustertest.Node, topic string) bool {
+	if r.Cluster.Text("loss") == "allowed" || !r.destroy(n) {
+		return false
+	}
+	r.loss.damaged = append(r.loss.damaged, n)
+	delete(r.progress.topics, topic) // A follower cannot get past the damage until it is repaired.
+	return true
+}
+
+// unlink removes a file from a partition's folder or its log directory, whether or not the node runs. The
+// step names a suffix. Only a segment counts as data: the node can rebuild the other files.
+func (r *run) unlink(s Step) {
+	topic, suffix := topicName(s.Text("topic")), s.Text("file")
+	for _, n := range r.selectNodes(s.List("node")) {
+		folder := partitionDir(n.Disk, topic)
+		names := append(filesIn(n.Disk, folder, suffix), filesIn(n.Disk, path.Dir(folder), suffix)...)
+		if len(names) == 0 {
+			continue
+		}
+		name := names[s.Number("seed")%len(names)]
+		if isSegment(name) && !r.destroyUnnoticed(n, topic) {
+			continue
+		}
+		r.cluster.Logf("%s: removed %s", n.Host, name)
+		r.history.count(fileRemoved)
+		if err := n.Disk.Remove(name); !errors.Is(err, os.ErrNotExist) { // The node may have been quicker.
+			r.must(err)
+		}
+	}
+}

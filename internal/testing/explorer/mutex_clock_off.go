@@ -1,0 +1,5 @@
+//go:build !slowsyncs
+
+package explorer
+
+const clockPassesMutexes = false
