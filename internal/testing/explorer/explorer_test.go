@@ -27,6 +27,8 @@ var alwaysTier = flag.Bool("explore.tiering", false, "use tiered storage in ever
 var alwaysBlackOut = flag.Bool("explore.blackouts", false,
 	"sync every record, and cut the power of all nodes at once, in every schedule")
 
+var alwaysDrill = flag.Bool("explore.drills", false, "make every schedule a drill")
+
 var alwaysStorage = flag.String("explore.storage", "",
 	"use some of these storage faults in every schedule: "+strings.Join(storageFaultNames(), ","))
 
@@ -42,7 +44,7 @@ func TestExplore(t *testing.T) {
 		e.Package = slowSyncFlags + " " + e.Package
 	}
 	e.Generate = func(seed uint64) Schedule {
-		return generate(seed, always{*alwaysBalance, *alwaysTier, *alwaysBlackOut, storage})
+		return generate(seed, always{*alwaysBalance, *alwaysTier, *alwaysBlackOut, *alwaysDrill, storage})
 	}
 	e.Explore(t)
 }
@@ -71,7 +73,7 @@ func TestBlackoutsLoseRecordsOnlyWithoutSync(t *testing.T) {
 func TestGeneratedSchedulesParseAndUseEveryAction(t *testing.T) {
 	e := kafka
 	e.Generate = func(seed uint64) Schedule {
-		if seed%4 == 0 {
+		if seed%3 == 0 {
 			return generate(seed, always{storage: storageFaultNames()})
 		}
 		return Generate(seed)

@@ -46,13 +46,16 @@ func (r *run) drainClients() {
 // endTransactions starts a new producer for each transactional id, which aborts what the others left open.
 func (r *run) endTransactions() {
 	for _, id := range r.transactionalIDsUsed() {
-		r.await("last-"+id, func(c *client) error {
-			c.producer.transactionalID = &id
+		r.await(lastProducer(id), func(c *client) error {
+			c.producer.transactionalID, c.producer.open = &id, nil
 			c.history.usesTransactionalID(id, c.name)
 			return c.initProducer()
 		})
 	}
 }
+
+// lastProducer names the client with which the checks use a transactional id.
+func lastProducer(id string) string { return "last-" + id }
 
 func (r *run) transactionalIDsUsed() (ids []string) {
 	for _, s := range r.Steps {
@@ -213,7 +216,7 @@ func (r *run) checkProgress() {
 	r.await("last-group", func(c *client) error { return c.commitOffset(step("commit topic=%s", topics[0])) })
 	involved := append([]string{offsetsTopic, transactionsTopic}, topics...)
 	for _, id := range r.transactionalIDsUsed() {
-		r.awaitUnlessLost("last-"+id, involved, func(c *client) error {
+		r.awaitUnlessLost(lastProducer(id), involved, func(c *client) error {
 			return c.transact(step("transact id=%s topics=%s offset=%s repeat=1", id, strings.Join(topics, ","),
 				topics[0]))
 		})

@@ -32,11 +32,15 @@ func Generate(seed uint64) Schedule { return generate(seed, always{}) }
 
 // always names the features that every schedule uses if it can.
 type always struct {
-	balancer, tiering, blackouts bool
-	storage                      []string // names of storageFaults
+	balancer, tiering, blackouts, drills bool
+	storage                              []string // names of storageFaults
 }
 
 func generate(seed uint64, use always) Schedule {
+	selected := use.balancer || use.tiering || use.blackouts || len(use.storage) > 0
+	if use.drills || !selected && seed%drillInterval == 0 {
+		return generateDrill(seed)
+	}
 	g := &generator{Rand: rand.New(rand.NewPCG(seed, 0))}
 	g.chooseCluster(use.tiering)
 	g.chooseSwarm()

@@ -33,7 +33,10 @@ var storageFaults = map[string]func(*generator){
 }
 
 // failingStorageFaults expose faults of Kalda that docs/dev/testing.md lists. They run only when selected.
-var failingStorageFaults = []string{}
+var failingStorageFaults = []string{
+	"bystanders", "copies", "header-epochs", "header-offsets", "io-errors", "lost-in-blackout",
+	"removed-segments", "two-pass-copies",
+}
 
 // cacheFiles are the suffixes of the files that a node can rebuild from the batches.
 const cacheFiles = `.index .timeindex leader-epoch-checkpoint recovery-point-offset-checkpoint
@@ -119,7 +122,7 @@ func (g *generator) slowNeighbour() {
 	replicas := g.replicas()
 	g.add("create name=slow replicas=%s policy=%s", replicas, g.oneOf("retention compact"))
 	g.add("create name=quick replicas=%s", replicas)
-	g.add("bystander node=%s:slow topic=slow beside=quick delay=2s for=20s", g.oneOf("leader follower1"))
+	g.add("bystander node=%s:slow topic=slow beside=quick delay=2s for=45s", g.oneOf("leader follower1"))
 }
 
 func (g *generator) useErrors(kinds string) {

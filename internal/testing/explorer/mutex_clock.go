@@ -4,6 +4,7 @@ package explorer
 
 import (
 	"slices"
+	"sync"
 	_ "unsafe" // for go:linkname
 )
 
@@ -23,7 +24,8 @@ var waitReasonNames [waitReasons]string
 //go:linkname letsClockAdvance runtime.isIdleInSynctest
 var letsClockAdvance [waitReasons]bool
 
-func init() {
+// prepareClock must be called before the first run.
+var prepareClock = sync.OnceFunc(func() {
 	for _, name := range []string{"sync.Mutex.Lock", "sync.RWMutex.RLock", "sync.RWMutex.Lock"} {
 		i := slices.Index(waitReasonNames[:], name)
 		if i < 0 {
@@ -31,4 +33,4 @@ func init() {
 		}
 		letsClockAdvance[i] = true
 	}
-}
+})

@@ -3,3 +3,5 @@
 package explorer
 
 const clockPassesMutexes = false
+
+func prepareClock() {}

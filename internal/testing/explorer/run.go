@@ -46,6 +46,7 @@ type run struct {
 // the result goes to a function. A schedule with unsynced=1 expects a violation, and does not fail.
 func Run(t *testing.T, s Schedule, done func(Result)) {
 	t.Helper()
+	prepareClock()
 	h := newHistory()
 	config := clusterConfig(s.Cluster)
 	config.OnLog = h.countRecoveryPaths

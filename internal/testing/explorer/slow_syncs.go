@@ -18,8 +18,9 @@ func (r *run) slowSyncs(s Step) {
 	}
 }
 
-// checkBystander writes to two topics of a healthy cluster, while the syncs of the first are slow. Unless
-// every record is synced, no write to the second may wait for one of them.
+// checkBystander slows the syncs of a node in a healthy cluster. One topic gets writes for a third of the
+// time, and is then left to retention or compaction. Unless every record is synced, no write to a second
+// topic may wait for the disk meanwhile.
 func (r *run) checkBystander(s Step) {
 	bystander, limit := s.Text("beside"), s.Duration("delay")/2
 	if r.Cluster.Number("flush") > 0 || r.topicStep(bystander).Text("name") == "" {
@@ -28,9 +29,11 @@ func (r *run) checkBystander(s Step) {
 	r.inStages(r.settle, r.drainClients, r.settle)
 	write := func(c *client) error { return c.produce(step("produce topic=%s", bystander)) }
 	r.await("bystander", write)
-	r.slowSyncs(s)
-	for end := time.Now().Add(s.Duration("for")); r.ctx.Err() == nil && time.Now().Before(end); {
-		r.performOnClient(step("write topic=%s", s.Text("topic")), (*client).writeOnce)
+	r.slowSyncs(step("slowsync node=%s delay=%s", s.Text("node"), s.Text("delay")))
+	for slowed := time.Now(); r.ctx.Err() == nil && time.Since(slowed) < s.Duration("for"); {
+		if time.Since(slowed) < s.Duration("for")/3 {
+			r.performOnClient(step("write topic=%s", s.Text("topic")), (*client).writeOnce)
+		}
 		began := time.Now()
 		r.await("bystander", write)
 		if took := time.Since(began); took > limit {
