@@ -59,7 +59,8 @@ func (d *Dir) replayJournal() error {
 	if err := forEachInParallel(targets, (*replayTarget).sync); err != nil {
 		return err
 	}
-	incomplete := len(damage) > 0 || slices.ContainsFunc(targets, func(t *replayTarget) bool { return t.rejected })
+	anyRejected := slices.ContainsFunc(targets, func(t *replayTarget) bool { return t.rejected })
+	incomplete := len(damage) > 0 || anyRejected
 	// Markers without any entry mean that the journal was not needed yet, or that it was removed or emptied.
 	if incomplete || len(targets) > 0 && entries == 0 {
 		if err := d.distrustLastRun(); err != nil {

@@ -205,7 +205,9 @@ func (t *replayTarget) write(pos int64, batches []byte) error {
 	if skip >= int64(len(batches)) {
 		return nil
 	}
-	return t.dir.RetryIfDiskFull(func() error { return overwrite(t.dir.fs, t.path(), batches[skip:], pos+skip, false) })
+	return t.dir.RetryIfDiskFull(func() error {
+		return overwrite(t.dir.fs, t.path(), batches[skip:], pos+skip, false)
+	})
 }
 
 // sync syncs a segment that has entries. After a kill, it may hold them only in the page cache.
