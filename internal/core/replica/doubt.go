@@ -20,21 +20,23 @@ const (
 	// DoubtCrashed follows the death of the process on a machine that kept running, which loses no write.
 	DoubtCrashed
 	// DoubtSynced follows a power loss of a node that synced every record. That loses nothing that was
-	// committed, unless the disk ignores syncs. The replica waits for the others like one with DoubtLost, but
-	// needs no operator to choose between records that none of them knows to be committed.
+	// committed, unless the disk ignores syncs.
 	DoubtSynced
+	// DoubtTorn is DoubtSynced with a sign that is harmless unless a second fault has caused it, such as a torn
+	// last batch. The replica then does not choose between records on which the others disagree.
+	DoubtTorn
 	// DoubtLost follows any other power loss or a disk failure, and marks a log that is missing or too short.
 	DoubtLost
 )
 
 // storedDoubts lists the levels by their numbers on disk.
-var storedDoubts = []Doubt{NoDoubt, DoubtRestarted, DoubtCrashed, DoubtLost}
+var storedDoubts = []Doubt{NoDoubt, DoubtRestarted, DoubtCrashed, DoubtLost, DoubtTorn}
 
-// Stored returns the level's number on disk. DoubtSynced is stored as DoubtLost, because recovery removes the
+// Stored returns the level's number on disk. DoubtSynced is stored as DoubtTorn, because recovery removes the
 // signs of a loss that would contradict it. So it holds only for the first run after the power loss.
 func (d Doubt) Stored() uint8 {
 	if d == DoubtSynced {
-		d = DoubtLost
+		d = DoubtTorn
 	}
 	return uint8(slices.Index(storedDoubts, d))
 }
@@ -82,11 +84,11 @@ func (d Doubt) WhenRecovering(state *meta.Partition, latest batch.Epoch) Doubt {
 }
 
 // AfterISRChange returns the doubt that remains when a follower's state changes from old to next. A leader
-// admits only a follower that has caught up. In ZooKeeper mode it may have judged by a fetch of the broker's
-// previous run (KIP-903).
-func (d Doubt) AfterISRChange(self meta.NodeID, old, next *meta.Partition, zooKeeper bool) Doubt {
+// admits only a follower that has caught up. But it may have judged by a fetch from before the loss: one of a
+// log that was set aside since or, in ZooKeeper mode, of the broker's previous run (KIP-903).
+func (d Doubt) AfterISRChange(self meta.NodeID, old, next *meta.Partition) Doubt {
 	admitted := !isCandidate(old, self) && slices.Contains(next.ISR, self) && !next.Recovering
-	if admitted && (d < DoubtSynced || !zooKeeper) {
+	if admitted && d < DoubtSynced {
 		return NoDoubt
 	}
 	return d

@@ -98,26 +98,39 @@ func (r *Recovery) LeaderStart(id meta.NodeID) batch.Offset {
 	return r.positions[id].LogStart - r.expired[id]
 }
 
-// strict reports whether the replica waits for as long as it takes.
+// strict reports whether the replica waits without a time limit for the replicas that it needs.
 func (r *Recovery) strict(v *View) bool {
 	return r.doubt >= DoubtSynced && !r.forced && !v.AllowUnclean
 }
 
 // neverGuesses reports whether the replica leaves it to an operator to choose between records that may have
 // been committed. A replica that has lost nothing knows that none beyond its own log were.
-func (r *Recovery) neverGuesses(v *View) bool { return r.doubt == DoubtLost && r.strict(v) }
+func (r *Recovery) neverGuesses(v *View) bool { return r.doubt >= DoubtTorn && r.strict(v) }
 
 func overdue(v *View, since time.Time) bool { return v.Now.Sub(since) > max(v.MaxLag, minRecoveryWait) }
 
 // unheard returns the replicas whose position is unknown, and whether to wait for them.
+//
+// Only a replica that has lost records needs all others. One that synced every record has all committed ones.
+// But its folder may be an old copy, so it gives the others the usual time to appear, and waits for as many
+// as a write with acks=all would need anyway.
 func (r *Recovery) unheard(v *View, state *meta.Partition) (ids []meta.NodeID, wait bool) {
+	anyRunning := false
 	for _, id := range state.Replicas {
 		if _, heard := r.positions[id]; !heard && id != state.Leader {
 			ids = append(ids, id)
-			wait = wait || r.doubt >= DoubtCrashed && !r.forced || v.Brokers.Broker(id).Active()
+			anyRunning = anyRunning || v.Brokers.Broker(id).Active()
 		}
 	}
-	return ids, wait && (r.strict(v) || !overdue(v, r.began))
+	if len(ids) == 0 {
+		return nil, false
+	}
+	tooFewHeard := len(state.Replicas)-len(ids) < v.MinISR
+	if r.strict(v) && (r.doubt == DoubtLost || tooFewHeard) {
+		return ids, true
+	}
+	awaitsStopped := r.doubt >= DoubtCrashed && !r.forced
+	return ids, (anyRunning || awaitsStopped) && !overdue(v, r.began)
 }
 
 // Sources returns the replicas to fetch from, at the end of the local log, before the next call of Plan.
@@ -246,7 +259,7 @@ func (r *Recovery) Plan(
 			beyond = append(beyond, o)
 		case o.Kind == OfferDiverged && r.yieldsTo(v, local, o):
 			return RecoveryStep{Action: RecoveryTruncate, Source: id, Offset: o.Fork}
-		case o.Kind == OfferRecords && (o.continues(local) || r.doubt == DoubtLost):
+		case o.Kind == OfferRecords && (o.continues(local) || r.doubt >= DoubtTorn):
 			continuing = append(continuing, o)
 		case o.Kind == OfferFailed, o.Kind == OfferOutOfRange && o.at.LogEnd > local.LogEnd:
 			failed = append(failed, o)

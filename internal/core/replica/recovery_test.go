@@ -39,12 +39,12 @@ func TestRecovery_DoubtAfterARebuild(t *testing.T) {
 }
 
 func TestDoubtsKeepTheirNumbersOnDisk(t *testing.T) {
-	for number, want := range []Doubt{NoDoubt, DoubtRestarted, DoubtCrashed, DoubtLost, DoubtLost} {
-		if got := StoredDoubt(uint8(number)); got != want || number < 4 && int(want.Stored()) != number {
+	for number, want := range []Doubt{NoDoubt, DoubtRestarted, DoubtCrashed, DoubtLost, DoubtTorn, DoubtLost} {
+		if got := StoredDoubt(uint8(number)); got != want || number < 5 && int(want.Stored()) != number {
 			t.Errorf("%d is read as level %d, and level %d is stored as %d", number, got, want, want.Stored())
 		}
 	}
-	if got := StoredDoubt(DoubtSynced.Stored()); got != DoubtLost {
+	if got := StoredDoubt(DoubtSynced.Stored()); got != DoubtTorn {
 		t.Errorf("DoubtSynced is level %d after a restart", got)
 	}
 }
@@ -187,9 +187,9 @@ func TestDoubt_EndsOnlyWithProof(t *testing.T) {
 		}
 	}
 	outside, eligible := &meta.Partition{}, &meta.Partition{ELR: []meta.NodeID{1}}
-	if DoubtLost.AfterISRChange(1, outside, electedState, false) != NoDoubt ||
-		DoubtLost.AfterISRChange(1, outside, electedState, true) != DoubtLost ||
-		DoubtLost.AfterISRChange(1, eligible, electedState, false) != DoubtLost {
-		t.Error("only an admission by a leader that checks broker epochs ends the doubt")
+	if DoubtCrashed.AfterISRChange(1, outside, electedState) != NoDoubt ||
+		DoubtLost.AfterISRChange(1, outside, electedState) != DoubtLost ||
+		DoubtCrashed.AfterISRChange(1, eligible, electedState) != DoubtCrashed {
+		t.Error("an admission by a leader must end only the doubt of a replica that has lost nothing")
 	}
 }

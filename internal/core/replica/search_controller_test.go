@@ -222,7 +222,7 @@ func (c *controller) register(m *metadata, old *meta.Broker, kind restartKind) *
 		in.PreviousEpoch = old.Epoch
 	case wiped:
 		in.Broker.LogDirs = []meta.UUID{unique}
-	case killed, lostPower:
+	case killed, lostPowerSynced, lostPower:
 	}
 	records, _, failure := c.planner(m.image).RegisterBroker(in)
 	if !failure.OK() {

@@ -72,6 +72,7 @@ type restartKind uint8
 const (
 	stopped restartKind = iota
 	killed
+	lostPowerSynced // The node keeps its committed records.
 	lostPower
 	wiped
 )
@@ -151,6 +152,9 @@ func (s *search) faults(w world, m *metadata, id meta.NodeID) {
 	}
 	for end := range n.log.end() + 1 {
 		s.restart(w, id, lostPower, n.log.prefix(end))
+		if s.synced != replica.NoDoubt && end >= w.committed.shared(n.log) {
+			s.restart(w, id, lostPowerSynced, n.log.prefix(end))
+		}
 	}
 }
 
@@ -162,6 +166,8 @@ func (s *search) restart(w world, id meta.NodeID, kind restartKind, log modelLog
 	switch {
 	case kind >= lostPower:
 		n.doubt = replica.DoubtLost
+	case kind == lostPowerSynced:
+		n.doubt = max(n.doubt, s.synced)
 	case kind == killed:
 		n.doubt = max(n.doubt, replica.DoubtCrashed)
 	case s.mode.zooKeeper():
@@ -350,7 +356,7 @@ func (s *search) catchUp(w world, m *metadata) {
 
 func (s *search) catchUpStep(w world, m *metadata, all [3]contact) {
 	n, r := &w.nodes[m.state.Leader], s.newRecovery(w, m)
-	v := &replica.View{Now: began, Brokers: m.image}
+	v := &replica.View{Now: began, MinISR: m.minISR, Brokers: m.image}
 	offers := map[meta.NodeID]replica.Offer{}
 	for _, id := range nodeIDs {
 		if all[id].heard {

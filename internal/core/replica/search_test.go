@@ -7,6 +7,7 @@ import (
 	"strings"
 	"testing"
 
+	"github.com/kalda/kalda/internal/core/replica"
 	"github.com/kalda/kalda/internal/testing/long"
 )
 
@@ -39,6 +40,8 @@ type search struct {
 	minISR          int
 	records, epochs int
 	operator        bool // min.insync.replicas changes, and replicas hand over by reporting a lost directory
+	// synced, if set, adds power losses of nodes that sync every record, and is the doubt that they leave.
+	synced replica.Doubt
 
 	preferLaterEpoch, forgetDoubt bool // faults that the search must find
 
@@ -94,12 +97,15 @@ func TestSearch_CommittedRecordsSurvive(t *testing.T) {
 		{mode: apacheWithoutELR, minISR: 2, records: 2, epochs: 2},
 		{mode: apacheZooKeeper, minISR: 2, records: 2, epochs: 1},
 		{mode: withELR, minISR: 2, records: 1, epochs: 2, operator: true},
+		{mode: withELR, minISR: 2, records: 2, epochs: 2, synced: replica.DoubtSynced},
+		{mode: withoutELR, minISR: 1, records: 2, epochs: 2, synced: replica.DoubtTorn},
+		{mode: withZooKeeper, minISR: 2, records: 1, epochs: 2, synced: replica.DoubtTorn},
 	}
 	for _, s := range searches {
 		if *fullSearch {
 			s.records, s.epochs = 3, 4
 		}
-		t.Run(fmt.Sprintf("%s/min %d/operator %t", s.mode, s.minISR, s.operator), func(t *testing.T) {
+		t.Run(fmt.Sprintf("%s/min %d/operator %t/synced %d", s.mode, s.minISR, s.operator, s.synced), func(t *testing.T) {
 			if history := s.run(); history != "" {
 				t.Fatal("\n" + history)
 			}

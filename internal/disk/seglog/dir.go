@@ -57,9 +57,10 @@ type Dir struct {
 	bootMu        sync.Mutex  // held while fileBootID or fileSyncedMarker changes
 	standalone    bool        // The Dir holds one standalone log: no lock, checkpoints or delayed deletion.
 
-	lastRunSynced    bool     // see LastRunSyncedAllLogs
-	shortened        sync.Map // has the TopicPartition of each log that is ShortenedByRecovery
-	owesSyncedMarker bool     // fileSyncedMarker is yet to be created. bootMu guards this field.
+	lastRunSynced     bool     // see LastRunSyncedAllLogs
+	shortened         sync.Map // has the TopicPartition of each log that recovery has shortened
+	journalIncomplete bool     // The last run's journal was damaged, empty or missing, or did not fit the segments.
+	owesSyncedMarker  bool     // fileSyncedMarker is yet to be created. bootMu guards this field.
 
 	highWatermarks highWatermarkFile
 	commits        groupCommit

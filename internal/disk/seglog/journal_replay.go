@@ -62,11 +62,7 @@ func (d *Dir) replayJournal() error {
 	anyRejected := slices.ContainsFunc(targets, func(t *replayTarget) bool { return t.rejected })
 	incomplete := len(damage) > 0 || anyRejected
 	// Markers without any entry mean that the journal was not needed yet, or that it was removed or emptied.
-	if incomplete || len(targets) > 0 && entries == 0 {
-		if err := d.distrustLastRun(); err != nil {
-			return err
-		}
-	}
+	d.journalIncomplete = incomplete || len(targets) > 0 && entries == 0
 	if incomplete {
 		return d.keepJournal(files)
 	}

@@ -14,8 +14,7 @@ import (
 // After a clean shutdown the file takes the place of fileCleanShutdown, so that one of them always exists.
 // After a power loss it is created with the boot id, when the owner has recorded that loss. It is not created
 // after a kill of a run without the option, whose writes may still be unsynced. It is removed by a startup
-// without the option, by a clean shutdown, and when the disk or the journal proves faulty. Its absence is
-// always safe.
+// without the option, by a clean shutdown, and when the disk proves faulty. Its absence is always safe.
 
 // LastRunSyncedAllLogs reports whether the last run had DirOptions.SyncsAllLogs, did not stop cleanly, and
 // left no sign that the disk has lost synced writes.
@@ -35,14 +34,6 @@ func (d *Dir) loadSyncedMarker() error {
 		return err
 	}
 	return nil
-}
-
-// distrustLastRun records that the directory may have lost synced writes. It is part of a startup. The marker
-// returns with the boot id.
-func (d *Dir) distrustLastRun() error {
-	d.owesSyncedMarker = d.owesSyncedMarker || d.opts.SyncsAllLogs && (d.lastRunSynced || d.cleanShutdown)
-	d.lastRunSynced = false
-	return d.removeSyncedMarker()
 }
 
 // saveSyncedMarker creates the marker if this run needs one. After the startup, the caller holds bootMu.
@@ -68,14 +59,14 @@ func (d *Dir) removeSyncedMarker() error {
 	return d.fs.SyncDir(d.path)
 }
 
-// ShortenedByRecovery reports whether recovery has cut off the end of the log in this run, or has found the
-// log shorter than its recovery point. That may be the harmless result of a torn write, or a loss of synced
-// batches.
-func (l *Log) ShortenedByRecovery() bool {
-	_, found := l.dir.shortened.Load(l.topicPartition())
-	return found
+// MayLackSyncedBatches reports whether recovery has cut off the end of the log in this run, has found the log
+// shorter than its recovery point, or has found no complete journal. That may be the harmless result of a
+// torn write or an unused journal, or a loss of synced batches.
+func (l *Log) MayLackSyncedBatches() bool {
+	_, shortened := l.dir.shortened.Load(l.topicPartition())
+	return shortened || l.dir.journalIncomplete
 }
 
-// recordShortening is called before recovery removes the evidence for ShortenedByRecovery. The directory
+// recordShortening is called before recovery removes the evidence for MayLackSyncedBatches. The directory
 // keeps the result, because this attempt to open the log may still fail.
 func (l *Log) recordShortening() { l.dir.shortened.Store(l.topicPartition(), true) }

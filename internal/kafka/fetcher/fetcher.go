@@ -75,6 +75,7 @@ type follower struct {
 
 	leaderHW  atomic.Int64
 	failures  atomic.Int32
+	refused   atomic.Bool // Its latest failure was NOT_LEADER_OR_FOLLOWER.
 	withdrawn atomic.Bool // Its latest position was a replica.WithdrawnPosition.
 }
 
@@ -334,6 +335,7 @@ func (f *fetcher) resetSession() {
 
 // backOff pauses a partition after an error, twice as long each time.
 func (f *fetcher) backOff(fo *follower, err error) {
+	fo.refused.Store(errors.Is(err, kerr.NotLeaderOrFollower))
 	failures := fo.failures.Add(1)
 	if failures == persistentFailures {
 		f.log.Warn("replicating a partition keeps failing; retrying", "partition", fo.p.String(),

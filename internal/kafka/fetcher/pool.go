@@ -132,6 +132,14 @@ func (pool *Pool) Stats() (maxLag int64, failing int) {
 	return maxLag, failing
 }
 
+// LeaderRefuses reports whether the elected leader of a follower keeps answering that it does not lead.
+func (pool *Pool) LeaderRefuses(p *partition.Partition) bool {
+	pool.mu.Lock()
+	defer pool.mu.Unlock()
+	fo := pool.followers[p]
+	return fo != nil && fo.refused.Load() && fo.failures.Load() >= persistentFailures
+}
+
 // Close stops all fetchers and waits for them.
 func (pool *Pool) Close() {
 	pool.mu.Lock()

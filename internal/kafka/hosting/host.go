@@ -106,8 +106,8 @@ func (h *Host) Fetchers() *fetcher.Pool { return h.fetchers }
 
 // Ready returns an error until all replicas have rejoined their ISRs after the start, so that a rolling
 // restart can move on to the next broker. It does not wait for replicas that a reassignment adds or that have
-// no leader, and a replica that falls behind later does not make the broker unready. A log directory that is
-// offline, stalled or full makes the broker unready at any time.
+// no leader that serves, and a replica that falls behind later does not make the broker unready. A log
+// directory that is offline, stalled or full makes the broker unready at any time.
 func (h *Host) Ready() error {
 	if err := h.dirs.Health(); err != nil || h.inSync.Load() {
 		return err
@@ -115,18 +115,32 @@ func (h *Host) Ready() error {
 	if h.epoch.Load() < 0 {
 		return errors.New("the broker is not registered with the controller yet")
 	}
-	self, behind := h.cfg.Env.NodeID, 0
+	self, behind, blocked := h.cfg.Env.NodeID, 0, false
 	var example *partition.Partition
 	for p := range h.Table().Partitions() {
-		if r := p.Role(); r.Leader != meta.NoNode && !r.InISR(self) && !slices.Contains(r.Adding, self) {
+		switch r := p.Role(); {
+		case r.Leader == meta.NoNode, r.InISR(self), slices.Contains(r.Adding, self):
+		case h.leaderAwaitsStoppedBroker(p):
+			blocked = true
+		default:
 			behind, example = behind+1, p
 		}
 	}
 	if behind > 0 {
 		return fmt.Errorf("%d replicas are not in sync yet, such as %s", behind, example)
 	}
-	h.inSync.Store(true)
+	if !blocked {
+		h.inSync.Store(true)
+	}
 	return nil
+}
+
+// leaderAwaitsStoppedBroker reports whether a follower's leader is catching up while another replica is down.
+// That replica's broker may not be started until this one is ready.
+func (h *Host) leaderAwaitsStoppedBroker(p *partition.Partition) bool {
+	brokers := h.cfg.Env.Brokers()
+	isStopped := func(id meta.NodeID) bool { return !brokers.Broker(id).Active() }
+	return h.fetchers.LeaderRefuses(p) && slices.ContainsFunc(p.Role().Replicas, isStopped)
 }
 
 // Start starts the background work.

@@ -147,7 +147,7 @@ func (d *Dir) saveDoubts(doubts seglog.Doubts) error {
 		return nil
 	}
 	for name, level := range d.savedDoubts { // The file may have been replaced before the error.
-		d.savedDoubts[name] = min(level, doubts[name])
+		d.savedDoubts[name] = min(replica.StoredDoubt(level), replica.StoredDoubt(doubts[name])).Stored()
 	}
 	if d.onCheckpointError(err); d.Failed() || !d.hasUnsavedLoss(doubts) {
 		return nil
@@ -165,11 +165,11 @@ func (d *Dir) checkDoubtsSaved() error {
 	return nil
 }
 
-// hasUnsavedLoss reports whether doubts has a DoubtLost that is not in this directory's file.
+// hasUnsavedLoss reports whether doubts has a DoubtTorn or DoubtLost that is not in this directory's file.
 func (d *Dir) hasUnsavedLoss(doubts seglog.Doubts) bool {
 	for name, number := range doubts {
 		level, saved := replica.StoredDoubt(number), replica.StoredDoubt(d.savedDoubts[name])
-		if level == replica.DoubtLost && saved < level {
+		if level >= replica.DoubtTorn && saved < level {
 			return true
 		}
 	}

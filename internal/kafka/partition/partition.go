@@ -116,8 +116,8 @@ func (p *Partition) LogSpec() seglog.Spec {
 
 // SetLog attaches a log, with the last known high watermark. A move calls it while it holds the mutex.
 func (p *Partition) SetLog(dir Dir, log *seglog.Log, highWatermark batch.Offset) {
-	if p.Doubt() == replica.DoubtSynced && log.ShortenedByRecovery() {
-		p.SetDoubt(replica.DoubtLost)
+	if p.Doubt() == replica.DoubtSynced && log.MayLackSyncedBatches() {
+		p.SetDoubt(replica.DoubtTorn)
 	}
 	p.hw.Store(int64(max(min(highWatermark, log.EndOffset()), log.StartOffset())))
 	p.location.Store(&logLocation{dir, log})
