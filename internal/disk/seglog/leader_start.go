@@ -20,6 +20,9 @@ func (l *Log) LeaderStart() batch.Offset {
 // PinLeaderStart pins LeaderStart at its current value, so that DeleteBefore does not move it. SetStart still
 // moves it. The pinned value is durable after SaveStart.
 func (l *Log) PinLeaderStart() {
+	if l.leaderStart.Load() != nil {
+		return
+	}
 	l.dir.mu.Lock() // A checkpoint in progress must not mark the new value as durable.
 	defer l.dir.mu.Unlock()
 	if l.leaderStart.CompareAndSwap(nil, new(l.StartOffset())) {

@@ -328,6 +328,11 @@ func (l *Log) SetStart(o batch.Offset) error {
 	return nil
 }
 
+// StartSaved reports whether LeaderStart is durable, so that SaveStart has nothing to do.
+func (l *Log) StartSaved() bool {
+	return l.durableStart.Load() == int64(l.LeaderStart()) && !l.epochStartUnsaved()
+}
+
 // SaveStart makes the start offset durable. The same write also saves the start offsets of all other logs in
 // the directory.
 func (l *Log) SaveStart() error {

@@ -54,11 +54,15 @@ func (l *Log) needsStartEntry(start, firstBase batch.Offset) bool {
 	return start > firstBase || l.leaderStart.Load() != nil || l.Tiered()
 }
 
+func (l *Log) epochStartUnsaved() bool {
+	return l.epochs.startMoved.Load() && !l.needsStartEntry(l.LeaderStart(), l.FirstSegmentBase())
+}
+
 // SaveEpochStart writes the epoch file of a log that the checkpoint does not list, if its start has moved.
 // The topic may be tiered by the time the log is next opened, and assumedLogStart then relies on that file.
 // After a lack of space or descriptors, the write is left to the next checkpoint.
 func (l *Log) SaveEpochStart() error {
-	if !l.epochs.startMoved.Load() || l.needsStartEntry(l.LeaderStart(), l.FirstSegmentBase()) {
+	if !l.epochStartUnsaved() {
 		return nil
 	}
 	l.flushMu.Lock()

@@ -68,6 +68,7 @@ type follower struct {
 	sentExpired          batch.Offset       // the same for replica.ExpiredLocallyTag
 	inSession            bool
 	noSpace, sentNoSpace bool // The last answer could not be stored; the leader's session has that.
+	skipped              bool // Its last answer was dropped because it was busy.
 	changed              bool // It is in fetcher.changed.
 	// caughtUpAt is when a fetch last brought the log up to the leader's high watermark. For Config.MaxLag the
 	// leader may then wait for this replica although it is not in the ISR, so it is not throttled.
@@ -103,6 +104,7 @@ type fetcher struct {
 	response    kmsg.FetchResponse
 	unreachable bool
 	pollTimeout sharedTimeout
+	starts      startSaver
 
 	replacement chan *peer.Client // receives the client that an interrupted poll has dialed
 	writeback   chan struct{}     // holds an element while startWriteback's goroutine runs
@@ -154,6 +156,7 @@ func (f *fetcher) run() {
 		interrupt()
 	}
 	f.writeback <- struct{}{} // The logs may be closed next.
+	f.starts.wait()
 }
 
 // round sends one request and applies its response. interrupt cancels ctx.
@@ -171,9 +174,11 @@ func (f *fetcher) round(ctx context.Context, interrupt context.CancelFunc) {
 	}
 	now := time.Now()
 	f.resumePaused(now)
+	f.collectSavedStarts()
 	f.collectChanges()
+	f.starts.begin()
 	wait := f.cfg.MaxWait
-	if now.Before(f.settledAt) {
+	if now.Before(f.settledAt) || f.starts.running() {
 		wait = min(wait, shortWait)
 	}
 	if len(f.paused) > 0 {
@@ -318,9 +323,17 @@ func (f *fetcher) position(fo *follower) (pos partition.Position, ok bool) {
 		f.pause(fo, throttlePause(time.Now()))
 		return pos, false
 	}
+	// A paused partition leaves the session, so the leader later repeats the watermarks of a dropped answer.
+	if fo.skipped || fo.p.Busy() {
+		fo.skipped = false
+		f.pause(fo, minBackoff)
+		return pos, false
+	}
 	pos, err := fo.p.FetchPosition(fo.leaderEpoch)
 	if err != nil {
 		f.backOff(fo, err)
+	} else if !pos.Withdrawn() && fo.p.StartUnreported() {
+		f.starts.add(fo)
 	}
 	fo.withdrawn.Store(pos.Withdrawn())
 	return pos, err == nil

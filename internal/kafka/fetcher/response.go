@@ -32,6 +32,10 @@ func (f *fetcher) applyResponse(sent time.Time) {
 				continue
 			}
 			f.markChanged(fo)
+			if fo.p.Busy() {
+				fo.skipped = true
+				continue
+			}
 			err := f.applyPartition(fo, answer)
 			fo.noSpace = seglog.LacksSpace(err)
 			if err != nil {

@@ -56,6 +56,9 @@ func (p *Partition) StoppedPosition() (Position, error) {
 	if !p.Role().Stopped() || p.removed || p.Offline() {
 		return Position{}, ErrRoleChanged
 	}
+	if err := p.SaveStart(); err != nil {
+		return Position{}, err
+	}
 	return p.position()
 }
 
@@ -84,9 +87,21 @@ func (p *Partition) position() (pos Position, err error) {
 	if p.offsetsAwaitingSync() > 0 { // The log or its configuration has changed since awaitSync.
 		return pos, errNotSynced
 	}
-	// The leader acknowledges DeleteRecords once it sees this log start, so the start must be durable.
 	pos.LogStart, pos.LogEnd = p.LogStart(), p.LEO()
-	return pos, p.reportIfError("saving the log's start", p.Log().SaveStart())
+	if p.Log().StartSaved() {
+		p.savedStart.Store(int64(p.Log().LeaderStart()))
+	}
+	return pos, nil
+}
+
+// Busy reports whether an operation holds the replica, such as retention, which syncs meanwhile. A fetcher
+// then passes over it, so that its other partitions do not wait.
+func (p *Partition) Busy() bool {
+	if !p.mu.TryLock() {
+		return true
+	}
+	p.mu.Unlock()
+	return false
 }
 
 // reportIfError passes an error of the log, if there is one, to the directory and returns it.

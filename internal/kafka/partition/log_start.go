@@ -154,6 +154,9 @@ func (p *Partition) ApplyRetention(nowMs int64) (int, error) {
 	case err != nil || end == seglog.NoOffset:
 		return 0, err
 	}
+	if !p.IsLeader() || log.Tiered() {
+		_ = log.SaveStart() // This spares deleteExpired a checkpoint under the mutex. It reports any error.
+	}
 	n, err := p.finishRetention(log, end, noSnapshot)
 	if n > 0 && err == nil { // If the topic becomes tiered, its first segment no longer shows the log start.
 		err = log.SaveEpochStart()
@@ -196,10 +199,22 @@ func (p *Partition) deleteExpired(end batch.Offset) (int, error) {
 	return n, err
 }
 
+// SaveStart makes the log start durable.
+func (p *Partition) SaveStart() error {
+	return p.reportIfError("saving the log's start", p.Log().SaveStart())
+}
+
 // ExpiredLocally returns how many offsets below pos.LogStart only this replica's own retention has deleted. A
 // fetch at pos sends that number as replica.ExpiredLocallyTag.
+//
+// A leader's start counts only once it is durable here, because the leader then acknowledges DeleteRecords.
 func (p *Partition) ExpiredLocally(pos Position) batch.Offset {
-	return max(pos.LogStart-p.Log().LeaderStart(), 0)
+	return max(pos.LogStart-min(p.Log().LeaderStart(), batch.Offset(p.savedStart.Load())), 0)
+}
+
+// StartUnreported reports whether the last FetchPosition found the leader's start not yet durable.
+func (p *Partition) StartUnreported() bool {
+	return batch.Offset(p.savedStart.Load()) != p.Log().LeaderStart()
 }
 
 // TagExpiredLocally adds the result of ExpiredLocally to a partition of a Fetch request.

@@ -37,6 +37,7 @@ type Partition struct {
 	failedRepairs   atomic.Pointer[FailedRepairs]
 	doubt           atomic.Uint32 // a replica.Doubt; lowered only under mu
 	endAfterDoubt   atomic.Int64  // the end of the log when the doubt was last lowered
+	savedStart      atomic.Int64  // a LeaderStart that is known to be durable; see ExpiredLocally
 	lowestRead      atomic.Int64  // see TrackLowestRead; the offset plus one, or 0
 	memberBehind    atomic.Bool   // see RoleAndISRMemberBehind
 	remoteVersion   atomic.Uint64
@@ -176,7 +177,7 @@ func (p *Partition) SetConfig(c *Config) {
 	if l := p.Log(); l != nil {
 		if c.Log.Tiered && !l.Tiered() && p.IsLeader() { // The log start that clients have seen must stay.
 			_ = p.reportIfError("advancing the log start offset", l.SetStart(l.StartOffset()))
-			_ = p.reportIfError("saving the log's start", l.SaveStart())
+			_ = p.SaveStart()
 		}
 		start := l.LogStart()
 		if l.SetConfig(c.Log); l.LogStart() != start { // Tiering has ended.

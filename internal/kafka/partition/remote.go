@@ -186,7 +186,7 @@ func (p *Partition) AdvanceLogStart(leaderEpoch int32, o batch.Offset) error {
 	if err != nil {
 		return err
 	}
-	return p.reportIfError("saving the log's start", p.Log().SaveStart())
+	return p.SaveStart()
 }
 
 // ProducersAt returns the producer snapshot at offset o, the base of a segment. It also completes the
