@@ -209,7 +209,7 @@ func (n *Node) buildBroker() error {
 	for _, l := range n.cfg.BrokerListeners {
 		c.HasAdvertisedHost[l.Name] = n.cfg.HasAdvertisedHost(l.Name)
 	}
-	c.Reserves = n.reserves
+	c.Reserves, c.OnFatal = n.reserves, n.fail
 	c.FS, c.MaxDecompressedBytes = n.fs, n.memory.unpacked()
 	c.ValidateSecurity = func(values map[string]string) error { return n.validateSettings(n.running, values) }
 	n.groups = n.buildGroups()

@@ -24,16 +24,32 @@ type FS struct {
 	operations, syncs inFlight
 	noSpace           atomic.Bool
 	fault             atomic.Pointer[error]
+	onFileError       func(*FileError)
 }
 
-// New observes the operations that go through the result.
-func New(fsys vfs.FS) *FS { return &FS{FS: fsys} }
+// New observes the operations that go through the result. It calls onFileError for each file that cannot be
+// found or read. That function must not block.
+func New(fsys vfs.FS, onFileError func(*FileError)) *FS {
+	return &FS{FS: fsys, onFileError: onFileError}
+}
+
+// FileError is an error that may concern only one file: the file is missing, or a range of it is unreadable.
+type FileError struct {
+	Path string
+	Pos  int64
+	Size int // 0 if the file is missing
+	Err  error
+}
+
+func (e *FileError) Error() string { return e.Err.Error() }
+
+func (e *FileError) Unwrap() error { return e.Err }
 
 // Status is the state of a disk.
 type Status struct {
 	Stalled bool  // an operation is overdue
 	NoSpace bool  // one has failed for lack of space since the previous Poll
-	Fault   error // the first error of the device or file system, if any
+	Fault   error // the first error of the device or file system, if any; a failed read is none
 }
 
 // Poll returns the state, given the time since the previous call. One goroutine calls it, and it never
@@ -88,9 +104,23 @@ func (w *FS) OpenFile(name string, flag int, perm fs.FileMode) (vfs.File, error)
 	op := w.operations.begin()
 	f, err := w.FS.OpenFile(name, flag, perm)
 	if err := w.end(op, err); err != nil {
+		w.reportIfMissing(name, err)
 		return nil, err
 	}
-	return &file{f, w}, nil
+	return &file{f, w, name}, nil
+}
+
+// Stat implements vfs.FS.
+func (w *FS) Stat(name string) (fs.FileInfo, error) {
+	info, err := w.FS.Stat(name)
+	w.reportIfMissing(name, err)
+	return info, err
+}
+
+func (w *FS) reportIfMissing(name string, err error) {
+	if errors.Is(err, fs.ErrNotExist) {
+		w.onFileError(&FileError{Path: name, Err: err})
+	}
 }
 
 // Rename implements vfs.FS.
@@ -113,13 +143,20 @@ func (w *FS) SyncDir(name string) error {
 
 type file struct {
 	vfs.File
-	w *FS
+	w    *FS
+	name string
 }
 
 func (f *file) ReadAt(b []byte, at int64) (int, error) {
 	op := f.w.operations.begin()
 	n, err := f.File.ReadAt(b, at)
-	return n, f.w.end(op, err)
+	op.Add(-1)
+	if !errors.Is(err, syscall.EIO) {
+		return n, err
+	}
+	failed := &FileError{Path: f.name, Pos: at, Size: len(b), Err: err}
+	f.w.onFileError(failed)
+	return n, failed
 }
 
 func (f *file) WriteAt(b []byte, at int64) (int, error) {

@@ -15,14 +15,16 @@ func TestErrorsAreClassified(t *testing.T) {
 		for _, errno := range []syscall.Errno{syscall.EIO, syscall.ENOSPC, syscall.EMFILE} {
 			faults := vfs.NewFaults(vfs.NewMem())
 			faults.Fail(op, "", 1, vfs.Fault{Err: errno})
-			w := New(faults)
+			unreadable := false
+			w := New(faults, func(e *FileError) { unreadable = unreadable || e.Size > 0 && e.Path == "/f" })
 			err := errors.Join(w.MkdirAll("/d", 0o755), vfs.WriteFile(w, "/f", []byte("x")))
 			if _, readErr := vfs.ReadFile(w, "/f"); !errors.Is(errors.Join(err, readErr), errno) {
 				t.Errorf("%s: %v was swallowed", op, errno)
 			}
 			first, second := w.Poll(time.Hour), w.Poll(time.Hour)
-			if first.NoSpace != (errno == syscall.ENOSPC) || second.NoSpace || second.Stalled ||
-				(second.Fault != nil) != (errno == syscall.EIO) {
+			isRead, isEIO := op == vfs.OpRead, errno == syscall.EIO
+			if first.NoSpace != (errno == syscall.ENOSPC && !isRead) || second.NoSpace || second.Stalled ||
+				(second.Fault != nil) != (isEIO && !isRead) || unreadable != (isEIO && isRead) {
 				t.Errorf("%s, %v: %+v, then %+v", op, errno, first, second)
 			}
 		}
@@ -30,7 +32,7 @@ func TestErrorsAreClassified(t *testing.T) {
 }
 
 func TestBusyIsNotStalled(t *testing.T) {
-	w := New(vfs.NewMem())
+	w := New(vfs.NewMem(), nil)
 	running := w.operations.begin()
 	for range 100 { // some operation is always in flight, but none for long
 		next := w.operations.begin()

@@ -44,16 +44,20 @@ func analyzeBatches(batches []byte, end batch.Offset) (s appendInfo, err error) 
 // the end of the log fails with ErrOutOfOrder.
 //
 // Append syncs the new batches only if flush.messages or flush.ms requires it. If that sync fails, the
-// batches stay in the log and the error is ErrSync.
+// batches stay in the log and the error is ErrSync. If it cannot begin, it is left to the next append or
+// checkpoint, so a caller that needs every batch to be durable uses AppendWithoutFlush.
 func (l *Log) Append(now int64, batches []byte) error {
 	l.mu.Lock()
 	err := l.append(now, batches)
 	due := err == nil && l.flushDue(now)
 	l.mu.Unlock()
-	if due {
-		return l.flush(now, true)
+	if !due {
+		return err
 	}
-	return err
+	if err := l.flush(now, true); !SyncNotAttempted(err) {
+		return err
+	}
+	return nil
 }
 
 // AppendWithoutFlush is like Append, but ignores flush.messages and flush.ms. It is for a caller that asks

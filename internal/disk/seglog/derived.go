@@ -5,7 +5,6 @@ import (
 	"io/fs"
 	"os"
 
-	"github.com/kalda/kalda/internal/disk/vfs"
 	"github.com/kalda/kalda/internal/format/batch"
 )
 
@@ -115,7 +114,7 @@ func (l *Log) syncFile(name string) error {
 		return err
 	}
 	err = l.dir.fs.SyncDir(l.Path())
-	if errors.Is(err, fs.ErrNotExist) || vfs.IsTransient(err) && !vfs.IsFull(err) {
+	if SyncNotAttempted(err) {
 		return err // The folder could not be opened.
 	}
 	return syncFailure(err)

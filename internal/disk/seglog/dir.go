@@ -59,7 +59,7 @@ type Dir struct {
 
 	lastRunSynced     bool     // see LastRunSyncedAllLogs
 	shortened         sync.Map // has the TopicPartition of each log that recovery has shortened
-	journalIncomplete bool     // The last run's journal was damaged, empty or missing, or did not fit the segments.
+	journalIncomplete bool     // The journal was damaged, empty or missing, or did not fit the segments.
 	owesSyncedMarker  bool     // fileSyncedMarker is yet to be created. bootMu guards this field.
 
 	highWatermarks highWatermarkFile

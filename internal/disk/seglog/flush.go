@@ -3,6 +3,7 @@ package seglog
 import (
 	"errors"
 	"fmt"
+	"io/fs"
 	"math"
 	"path/filepath"
 
@@ -54,15 +55,22 @@ func (l *Log) StartWriteback() {
 //     point to disk, so the recovery point on disk is never ahead of the synced batches.
 //
 // required is set if flush.messages, flush.ms or a group commit asks for the flush. Any failure to sync the
-// batches then counts as ErrSync, after which the log refuses all changes and flushes, because the batches
-// would otherwise be replicated and acknowledged as if they were durable. Once the batches are synced, a lack
-// of space or descriptors for an index or the epoch file is not returned, because Append's caller would
-// conclude that its batches are not in the log. The next checkpoint retries those files.
+// batches then counts as ErrSync, after which the log refuses all changes and flushes, unless the sync could
+// not even begin; see SyncNotAttempted. Once the batches are synced, a lack of space or descriptors for an
+// index or the epoch file is not returned, because Append's caller would conclude that its batches are not in
+// the log. The next checkpoint retries those files.
 func (l *Log) flush(now int64, required bool) error {
 	l.flushMu.Lock()
 	defer l.flushMu.Unlock()
 	_, err := l.flushLocked(now, required)
 	return err
+}
+
+// SyncNotAttempted reports whether a flush has failed because it could not open a file. Unlike a failed sync,
+// that drops no written bytes, so the flush may be repeated.
+func SyncNotAttempted(err error) bool {
+	lacksDescriptors := vfs.IsTransient(err) && !vfs.IsFull(err)
+	return (lacksDescriptors || errors.Is(err, fs.ErrNotExist)) && !errors.Is(err, ErrSync)
 }
 
 // flushLocked is flush for a caller that holds flushMu. It also returns the job that it has run.
@@ -78,7 +86,7 @@ func (l *Log) flushLocked(now int64, required bool) (flushJob, error) {
 	} else if !required || errors.Is(err, ErrClosed) {
 		return j, err
 	}
-	if required && !j.batchesDurable && !errors.Is(err, ErrSync) {
+	if required && !j.batchesDurable && !errors.Is(err, ErrSync) && !SyncNotAttempted(err) {
 		err = syncFailure(err)
 	}
 	l.mu.Lock()
@@ -87,7 +95,7 @@ func (l *Log) flushLocked(now int64, required bool) (flushJob, error) {
 		err = l.syncErr
 	}
 	l.finishFlush(now, &j, err)
-	if required && vfs.IsTransient(err) && !errors.Is(err, ErrSync) {
+	if required && j.batchesDurable && vfs.IsTransient(err) && !errors.Is(err, ErrSync) {
 		return j, nil
 	}
 	return j, err
@@ -283,7 +291,7 @@ func (l *Log) renameAndClose(suffix string) error {
 	if l.closed {
 		return fmt.Errorf("%s: %w", l, ErrClosed)
 	}
-	if l.folderExists {
+	if removed, _ := isMissing(l.dir.fs, l.Path()); l.folderExists && !removed {
 		to := filepath.Join(l.dir.path, uniqueFolderName(l.spec.Topic, l.spec.Partition, suffix))
 		// The rename can fail on a full disk, because the longer name may need another block of the directory.
 		err := l.RetryIfDiskFull(func() error { return l.renameFolder(to) })

@@ -11,8 +11,9 @@ import (
 // each use, until Dir.Checkpoint has closed idle files. Several directories may share a budget. A nil budget
 // has no limit.
 type FileBudget struct {
-	held  atomic.Int64
-	limit func() int64
+	held   atomic.Int64
+	excess atomic.Int64 // the files that are open for one use
+	limit  func() int64
 }
 
 // NewFileBudget returns a budget of limit() files. The budget calls limit whenever a file is to be kept open,
@@ -37,11 +38,20 @@ func (b *FileBudget) release() {
 	}
 }
 
+// maxExcessFiles bounds the files beyond the budget that replies may hold open while clients read them.
+const maxExcessFiles = 256
+
+// overdrawn reports whether more files are open beyond the budget than readers may hold.
+func (b *FileBudget) overdrawn() bool {
+	return b != nil && b.excess.Load() > min(max(b.limit()/16, 8), maxExcessFiles)
+}
+
 // handle is a reference-counted open file. The last release closes it.
 type handle struct {
 	vfs.File
-	refs   atomic.Int32
-	budget *FileBudget // the budget that the file counts against, or nil
+	refs    atomic.Int32
+	budget  *FileBudget // the budget that the file counts against, or nil
+	exceeds *FileBudget // the budget that had no room for the file, or nil
 }
 
 // tryHold adds a reference, unless the last release has already closed the file.
@@ -59,6 +69,9 @@ func (h *handle) release() {
 		// An error from Close is ignored: writes and syncs have already reported their own errors.
 		_ = h.Close()
 		h.budget.release()
+		if h.exceeds != nil {
+			h.exceeds.excess.Add(-1)
+		}
 	}
 }
 
@@ -107,7 +120,8 @@ func (s *fileSlot) adopt(budget *FileBudget, f vfs.File) *handle {
 		h.refs.Add(1)
 		h.budget, s.h, s.overBudget = budget, h, nil
 	} else {
-		s.overBudget = h
+		budget.excess.Add(1)
+		h.exceeds, s.overBudget = budget, h
 	}
 	return h
 }

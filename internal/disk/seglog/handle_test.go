@@ -76,3 +76,28 @@ func TestAShrunkBudgetClosesAFileAfterItsNextUse(t *testing.T) {
 		}
 	}
 }
+
+func TestSlowReaderOfManyLogsHoldsFewFilesBeyondTheBudget(t *testing.T) {
+	options := quietOptions
+	options.FileBudget = NewFileBudget(func() int64 { return 0 })
+	d, err := OpenDir(vfs.NewMem(), "/data", options)
+	noErrors(t, err)
+	served := 0
+	for _, l := range openPartitions(t, d, 20) {
+		appendBatches(t, l, 1)
+		first, err := l.Read(0, l.EndOffset(), 1<<20, true)
+		if err != nil || first.Len() == 0 {
+			t.Fatalf("the first partition of a fetch got %d bytes: %v", first.Len(), err)
+		}
+		first.Release()
+		held, err := l.Read(0, l.EndOffset(), 1<<20, false)
+		noErrors(t, err)
+		t.Cleanup(held.Release)
+		if held.Len() > 0 {
+			served++
+		}
+	}
+	if served != 8 {
+		t.Errorf("the reader holds %d files, want 8", served)
+	}
+}

@@ -167,7 +167,8 @@ func (l *Log) WaitAddsNothing(s *Slice, bound batch.Offset) bool {
 
 // Read returns the bytes from the batch that holds offset from, or from the next batch if from is in a gap.
 // The bytes end before the batch that holds offset bound, at a known hole, or at the end of the segment. They
-// are limited to maxBytes, but minOne asks for the whole first batch however large it is.
+// are limited to maxBytes, but minOne asks for the whole first batch however large it is. Without minOne,
+// nothing is returned while descriptors are scarce, because a slow client keeps each slice's file open.
 //
 // The slice is empty if there is nothing to read yet. The error is ErrOffsetOutOfRange if from is before the
 // start or after the end of the log, and a HoleError if from is in a hole.
@@ -232,6 +233,10 @@ func (l *Log) read(from, bound batch.Offset, maxBytes int, minOne bool, holes ho
 				s.Release()
 				return s, l.wrapErr("rebuild indexes", err)
 			}
+		}
+		if s.length > 0 && !minOne && s.file.exceeds.overdrawn() {
+			s.Release()
+			break
 		}
 		if s.length > 0 {
 			return s, l.wrapErr("read", s.limitSize(maxBytes, minOne))

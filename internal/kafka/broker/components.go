@@ -35,7 +35,7 @@ func (b *Broker) openHost() (err error) {
 		b.env.Remote, fetchers.Restore = b.remoteTier, b.remoteTier.Restore
 	}
 	dirs := logdirs.Config{
-		NodeID: c.NodeID, FS: c.FS, Files: c.LogFiles, Paths: c.LogDirs, IDs: c.DirIDs,
+		NodeID: c.NodeID, FS: c.FS, Files: c.LogFiles, Paths: c.LogDirs, IDs: c.DirIDs, OnFatal: c.OnFatal,
 		UnidentifiedDirs: c.FailedDirs, Reserves: c.Reserves, RequireTopicID: c.ZooKeeper == nil,
 		Image: b.Image, ToController: b.toController, Log: c.Log, Metrics: &b.metrics.LogDirs, Now: c.Now,
 		BrokerAddr: fetchers.Addr, Network: fetchers.Network, ClusterID: c.ClusterID,

@@ -43,6 +43,8 @@ type Config struct {
 	DirIDs []meta.UUID
 	// FailedDirs holds the entries of log.dirs whose directory id could not be read, each with its error.
 	FailedDirs map[string]error
+	// OnFatal, if set, is called with an error after which the broker can serve nothing.
+	OnFatal func(error)
 	// LogFiles bounds the files that logs keep open; nil means no bound.
 	LogFiles *seglog.FileBudget
 	// Reserves holds the reserved disk space of each log directory, keyed by its cleaned path. The space is

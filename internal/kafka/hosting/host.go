@@ -155,9 +155,8 @@ func (h *Host) Start() {
 		repair.Run(h.stop, repair.Config{
 			NodeID: h.cfg.Env.NodeID, Network: h.cfg.Fetchers.Network, Addr: h.cfg.Fetchers.Addr, Table: h.Table,
 			Elected: h.elected, NeedLeaderEnd: h.needLeaderEnd, OnCaughtUp: h.finishCatchUp, OnDamage: h.onDamage,
-			OnRepaired: h.dirs.ResumeCleaning, ScrubRate: h.cfg.ScrubRate, Log: h.cfg.Env.Log,
+			Dirs: h.dirs, ScrubRate: h.cfg.ScrubRate, Log: h.cfg.Env.Log,
 			ClusterID: h.cfg.Fetchers.ClusterID, ZooKeeper: h.cfg.ZooKeeper, Restore: h.cfg.Fetchers.Restore,
-			OnDegradedDisk: func(p *partition.Partition) bool { return logdirs.DirOf(p).Degraded() },
 		})
 	})
 }

@@ -2,12 +2,10 @@ package logdirs
 
 import (
 	"errors"
-	"io/fs"
 	"path/filepath"
 	"slices"
 	"sync"
 	"sync/atomic"
-	"syscall"
 
 	"github.com/kalda/kalda/internal/config/setting"
 	"github.com/kalda/kalda/internal/core/meta"
@@ -17,10 +15,6 @@ import (
 	"github.com/kalda/kalda/internal/format/batch"
 	"github.com/kalda/kalda/internal/kafka/partition"
 )
-
-// transientLogIntervalMs limits how often a transient error, such as a full disk, is logged: producers keep
-// retrying, and the node's own log file may be on the same disk.
-const transientLogIntervalMs = 60_000
 
 // Dir is one entry of log.dirs. It is in one of three states. A healthy directory takes writes. A degraded
 // one is full or stalled (a disk operation hangs), and becomes healthy again without a restart. A failed one
@@ -36,7 +30,7 @@ type Dir struct {
 	failed             atomic.Bool
 	stalled, probing   atomic.Bool                            // an operation hangs; probeSpace is running
 	checksUntilNotFull atomic.Int32                           // positive while the directory counts as full
-	transientLoggedMs  atomic.Int64                           // when a transient error was last logged
+	errorLoggedMs      atomic.Int64                           // see shouldLog
 	loadedHW           map[seglog.TopicPartition]batch.Offset // checkpointed high watermarks of unopened logs
 	postponedCount     atomic.Int32                           // len(postponed), for readers without the lock
 	savedDoubts        seglog.Doubts                          // what its file of doubts holds at least
@@ -48,6 +42,8 @@ type Dir struct {
 	pendingFoldersOverflowed atomic.Bool                 // createFolders must then check all partitions
 
 	snapshots snapshotQueue
+
+	fileErrors sync.Map // the latest *diskwatch.FileError of each log, by seglog.TopicPartition
 
 	adoptedFutures sync.Map // partitions whose future log must be promoted before their log is opened
 
@@ -124,63 +120,4 @@ func (d *Dir) Cordoned() bool {
 	return slices.ContainsFunc(settings().List(setting.CordonedLogDirs), func(path string) bool {
 		return path == "*" || samePath(d.path, CordonedPath(path))
 	})
-}
-
-// ReportError implements partition.Dir.
-func (d *Dir) ReportError(p *partition.Partition, operation string, err error) {
-	if !isTransient(err) || d.shouldLogTransient() {
-		d.set.log.Error(operation+" failed", "partition", p.String(), "error", err)
-	}
-	d.failOnIOError(err)
-}
-
-func (d *Dir) shouldLogTransient() bool {
-	now, last := d.set.cfg.Now().UnixMilli(), d.transientLoggedMs.Load()
-	due := last == 0 || now < last || now-last >= transientLogIntervalMs
-	return due && d.transientLoggedMs.CompareAndSwap(last, now)
-}
-
-// failOnIOError takes the directory offline if err is a disk fault. An error about a closed or damaged log
-// does not count as a disk fault.
-func (d *Dir) failOnIOError(err error) {
-	if errors.As(err, new(syscall.Errno)) && !isTransient(err) && !errors.Is(err, fs.ErrNotExist) {
-		d.TakeOffline(err)
-	}
-}
-
-func (d *Dir) onCheckpointError(err error) {
-	if !isTransient(err) || d.shouldLogTransient() {
-		d.set.log.Error("checkpoint failed in a log directory", "path", d.path, "error", err)
-	}
-	if !isTransient(err) {
-		d.TakeOffline(err)
-	}
-}
-
-// isTransient reports whether a retry may succeed. It is false for a failed sync, whatever the cause, because
-// the log then has to be verified by a restart.
-func isTransient(err error) bool { return vfs.IsTransient(err) && !errors.Is(err, seglog.ErrSync) }
-
-// TakeOffline marks the directory as failed until the next start, which verifies its logs. The next heartbeat
-// reports the failure, and asks for the broker to be fenced if this was the last directory.
-func (d *Dir) TakeOffline(cause error) {
-	if d.failed.Swap(true) {
-		return
-	}
-	d.set.reportOffline(d.path, cause)
-	go d.disk.MarkFailed() // This runs on its own goroutine because the disk may hang.
-	go func() {            // So does this, because the caller may hold a partition's mutex.
-		for p := range d.set.cfg.Table().Partitions() {
-			if DirOf(p) == d {
-				p.FailWaiters()
-			}
-		}
-	}()
-}
-
-func (s *Set) reportOffline(path string, cause error) {
-	s.anyFailed.Store(true)
-	s.cfg.Metrics.OfflineLogDirs.Add(1)
-	s.log.Error("log directory is offline; its partitions stay offline until it is repaired and the node is restarted",
-		"path", path, "error", cause)
 }

@@ -87,10 +87,15 @@ func (s *Set) AssignDoubts(
 		p.SetDoubt(max(s.doubts[name], minLevel))
 	}
 	if raised {
-		s.doubtFilesMu.Lock()
-		defer s.doubtFilesMu.Unlock()
-		s.saveDoubts(s.storedDoubts())
+		s.saveCurrentDoubts()
 	}
+}
+
+// saveCurrentDoubts writes Set.doubts to all directories. The caller holds the placement lock.
+func (s *Set) saveCurrentDoubts() {
+	s.doubtFilesMu.Lock()
+	defer s.doubtFilesMu.Unlock()
+	s.saveDoubts(s.storedDoubts())
 }
 
 // hasLogOnDisk reports whether an online directory has the log. Unless id is zero, two kinds of folder do not

@@ -84,7 +84,7 @@ func (d *Dir) retryOpenLog(p *partition.Partition) (*seglog.Log, error) {
 	case !isTransient(err):
 		d.set.log.Error("cannot open a log: its partition is offline",
 			"partition", p.String(), "path", d.path, "error", err)
-	case d.shouldLogTransient():
+	case d.shouldLog(err):
 		d.set.log.Error("cannot open a log yet: its partition is offline until a retry succeeds",
 			"partition", p.String(), "path", d.path, "error", err)
 	}

@@ -41,6 +41,9 @@ type Config struct {
 	JournalBytes   int64 // kalda.log.journal.bytes
 	SyncsAllLogs   bool  // kalda.durability is sync.
 
+	// OnFatal, if set, is called when the last directory has failed. It must not block.
+	OnFatal func(error)
+
 	// Table returns the hosted partitions. It changes only inside WithPlacementLock.
 	Table func() *partition.Table
 	// Image returns the published metadata.
@@ -92,6 +95,7 @@ type Set struct {
 	stop               chan struct{}
 	wg                 sync.WaitGroup
 	anyFailed          atomic.Bool // a directory failed, now or before the start
+	anyUnreadable      atomic.Bool // see HasUnreadableLogs
 	assignmentsPending atomic.Bool // the next health check must call ReportAssignments
 	// metadataCurrent is set by RenameStrays, when the broker has first caught up with the metadata. A partition
 	// that becomes hosted later cannot have had a log here.
@@ -124,7 +128,8 @@ func Open(cfg Config) (*Set, error) {
 		faults = append(faults, err)
 	}
 	for i, path := range cfg.Paths {
-		d := &Dir{set: s, path: path, watchedFS: diskwatch.New(cfg.FS)}
+		d := &Dir{set: s, path: path}
+		d.watchedFS = diskwatch.New(cfg.FS, d.onFileError)
 		d.pendingFolders = make(chan []*partition.Partition, 64)
 		d.postponed = map[*partition.Partition]chan *seglog.Log{}
 		if i < len(cfg.IDs) {

@@ -135,7 +135,7 @@ func (s *Set) saveHighWatermarksOf(d *Dir) {
 		}
 		return current
 	})
-	if err != nil && (!isTransient(err) || d.shouldLogTransient()) {
+	if err != nil && d.shouldLog(err) {
 		s.log.Error("writing high watermarks failed", "path", d.path, "error", err)
 	}
 }

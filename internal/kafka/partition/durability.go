@@ -2,6 +2,7 @@ package partition
 
 import (
 	"errors"
+	"time"
 
 	"github.com/kalda/kalda/internal/core/replica"
 	"github.com/kalda/kalda/internal/disk/seglog"
@@ -58,6 +59,9 @@ func (p *Partition) awaitSync() error {
 // not wait for mu.
 func (p *Partition) onSync(err error) {
 	switch {
+	case seglog.SyncNotAttempted(err):
+		_ = p.ReportStorageError("sync", err)
+		p.retrySync()
 	case err != nil && !errors.Is(err, seglog.ErrClosed): // A move closes the log that it has replaced.
 		_ = p.ReportStorageError("sync", err)
 		go p.FailWaiters()
@@ -70,6 +74,19 @@ func (p *Partition) onSync(err error) {
 			p.commitSyncedAndUnlock()
 		}()
 	}
+}
+
+const syncRetryInterval = 100 * time.Millisecond
+
+// retrySync has a leader ask for its sync again soon. A follower does so before its next fetch.
+func (p *Partition) retrySync() {
+	if p.retriesSync.Swap(true) {
+		return
+	}
+	time.AfterFunc(syncRetryInterval, func() {
+		p.retriesSync.Store(false)
+		p.CheckISR()
+	})
 }
 
 // commitSyncedAndUnlock completes what has waited for the leader's sync. The caller has locked mu.

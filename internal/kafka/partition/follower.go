@@ -64,6 +64,9 @@ func (p *Partition) StoppedPosition() (Position, error) {
 
 // position returns the position that the replica reports to a leader. The caller holds mu.
 func (p *Partition) position() (pos Position, err error) {
+	if p.NeedsNewLog() && p.Role().Following {
+		return replica.WithdrawnPosition(p.LogStart(), seglog.NoEpoch), nil
+	}
 	pos.LastEpoch = seglog.NoEpoch
 	if p.LEO() > p.LogStart() {
 		if _, err := p.Log().LatestEpoch(); err != nil { // Loading the log may move its end.

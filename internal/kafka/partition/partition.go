@@ -40,6 +40,8 @@ type Partition struct {
 	savedStart      atomic.Int64  // a LeaderStart that is known to be durable; see ExpiredLocally
 	lowestRead      atomic.Int64  // see TrackLowestRead; the offset plus one, or 0
 	memberBehind    atomic.Bool   // see RoleAndISRMemberBehind
+	needsNewLog     atomic.Bool
+	retriesSync     atomic.Bool // see retrySync
 	remoteVersion   atomic.Uint64
 
 	mu                   sync.Mutex

@@ -9,6 +9,7 @@ import (
 	"github.com/kalda/kalda/internal/clock"
 	"github.com/kalda/kalda/internal/core/meta"
 	"github.com/kalda/kalda/internal/format/batch"
+	"github.com/kalda/kalda/internal/kafka/logdirs"
 	"github.com/kalda/kalda/internal/kafka/partition"
 )
 
@@ -48,7 +49,7 @@ func (r *repairer) logStartLoop(ctx context.Context) {
 	for clock.Sleep(ctx.Done(), checkInterval) {
 		asks := offsetQuestions{}
 		for p := range r.replicated {
-			if !p.Role().Stopped() || !r.OnDegradedDisk(p) {
+			if !p.Role().Stopped() || !logdirs.DirOf(p).Degraded() {
 				continue
 			}
 			if state := p.MetadataState(); state != nil && state.Leader != meta.NoNode && state.Leader != r.NodeID {

@@ -4,6 +4,7 @@
 // follower does, and replicas that are damaged in different places all become whole again. Damage is found by
 // recovery, by readers, where a follower makes no progress, and by a throttled scrub of all replicated logs.
 // A replica whose repair does not succeed at once leaves the ISR until it does: see replica.Damage.
+// A log with a missing file or an unreadable sector is copied again as a whole.
 //
 // It also restores the end of a log that a crash has shortened, when that replica is elected leader, and
 // passes the leader's log start to a replica that has stopped following because its disk is full.
@@ -25,6 +26,7 @@ import (
 	"github.com/kalda/kalda/internal/disk/seglog"
 	"github.com/kalda/kalda/internal/format/batch"
 	"github.com/kalda/kalda/internal/format/kerr"
+	"github.com/kalda/kalda/internal/kafka/logdirs"
 	"github.com/kalda/kalda/internal/kafka/partition"
 	"github.com/kalda/kalda/internal/obs"
 	"github.com/kalda/kalda/internal/transport"
@@ -39,10 +41,10 @@ type Config struct {
 	Addr func(meta.NodeID) (string, error)
 	// Table returns the hosted partitions.
 	Table func() *partition.Table
+	// Dirs holds their logs.
+	Dirs *logdirs.Set
 	// OnDamage is called when the result of HasLocalDamage or Withdrawn may have changed for a partition.
 	OnDamage func(*partition.Partition)
-	// OnRepaired is called after a range has been replaced.
-	OnRepaired func(*partition.Partition)
 	// Elected signals that a partition has been elected, and has begun to catch up.
 	Elected <-chan struct{}
 	// OnCaughtUp is called when such a partition may lead.
@@ -54,8 +56,6 @@ type Config struct {
 	NeedLeaderEnd <-chan struct{}
 	// ZooKeeper says that the cluster is in ZooKeeper mode.
 	ZooKeeper bool
-	// OnDegradedDisk reports whether an online partition's disk is full or stalled.
-	OnDegradedDisk func(*partition.Partition) bool
 	// ScrubRate is kalda.log.scrub.bytes.per.second. 0 turns the scrub off.
 	ScrubRate int64
 	Log       *slog.Logger
@@ -84,6 +84,7 @@ func Run(stop <-chan struct{}, cfg Config) {
 	ctx, cancel := context.WithCancel(context.Background())
 	var wg sync.WaitGroup
 	wg.Go(func() { r.repairLoop(ctx) })
+	wg.Go(func() { r.replaceLoop(ctx) })
 	wg.Go(func() { r.catchUpLoop(ctx) })
 	wg.Go(func() { r.leaderEndLoop(ctx) })
 	if cfg.ZooKeeper {
@@ -163,7 +164,7 @@ func (r *repairer) repair(
 		if err == nil {
 			r.Log.Info("repaired damaged records from another replica", "partition", p.String(),
 				"firstOffset", hole.First, "lastOffset", hole.Next-1, "replica", c.from)
-			r.OnRepaired(p)
+			r.Dirs.ResumeCleaning(p)
 			return nil, nil
 		}
 		copies = append(copies, replica.Copy{

@@ -1,0 +1,118 @@
+package clustertest
+
+import (
+	"errors"
+	"slices"
+	"strings"
+	"syscall"
+	"testing"
+	"time"
+
+	"github.com/kalda/kalda/internal/disk/vfs"
+)
+
+const logSetAside = "copying an unreadable log again"
+
+// idleTopic creates t on nodes 2 and 3, and returns once they have closed its files.
+func idleTopic(c *Cluster) {
+	c.CreateTopicOn("t", []int32{2, 3})
+	c.Produce("t", 0, "a")
+	time.Sleep(25 * time.Second)
+}
+
+func requireValuesOfT(t *testing.T, c *Cluster, want ...string) {
+	t.Helper()
+	if got := c.Consume("t", 0); !slices.Equal(got, want) {
+		t.Fatalf("read %q, want %q", got, want)
+	}
+}
+
+func TestDiskError_ReplicaWithRemovedFilesIsCopiedAgain(t *testing.T) {
+	for name, removal := range map[string]struct {
+		node int32
+		path string
+	}{
+		"leader's segment": {2, firstSegmentOfT}, "leader's folder": {2, "/data/t-0"}, "follower's segment": {3, firstSegmentOfT},
+	} {
+		t.Run(name, func(t *testing.T) {
+			runInAllModes(t, func(t *testing.T, c *Cluster) {
+				idleTopic(c)
+				c.must(c.Node(removal.node).Disk.RemoveAll(removal.path))
+				c.Produce("t", 0, "b")
+				awaitLogged(c, c.Node(removal.node), logSetAside)
+				c.AwaitISR("t", 0, 2, 3)
+				c.AwaitConverged("t", 0)
+				requireValuesOfT(t, c, "a", "b")
+			})
+		})
+	}
+}
+
+func TestDiskError_UnreadableSectorCostsOnlyItsReplica(t *testing.T) {
+	runInMode(t, modeELR, func(t *testing.T, c *Cluster) {
+		idleTopic(c)
+		c.CreateTopicOn("other", []int32{3})
+		follower := c.Node(3)
+		follower.Faults().Fail(vfs.OpRead, firstSegmentOfT, 1, vfs.Fault{Err: syscall.EIO, Forever: true})
+		awaitLogged(c, follower, logSetAside)
+		follower.Faults().ClearRules()
+		c.Produce("other", 0, "x")
+		c.AwaitISR("t", 0, 2, 3)
+		c.Node(2).Stop()
+		requireValuesOfT(t, c, "a")
+	})
+}
+
+func TestDiskError_LogStaysWithoutABetterCopyOrALastingError(t *testing.T) {
+	for name, lasting := range map[string]bool{"on all replicas": true, "once": false} {
+		t.Run(name, func(t *testing.T) {
+			runInMode(t, modeELR, func(t *testing.T, c *Cluster) {
+				idleTopic(c)
+				replicas := []*Node{c.Node(2), c.Node(3)}
+				for _, n := range replicas {
+					n.Faults().Fail(vfs.OpRead, firstSegmentOfT, 1, vfs.Fault{Err: syscall.EIO, Forever: lasting})
+				}
+				time.Sleep(time.Minute) // for the scrub
+				for _, n := range replicas {
+					if len(n.Faults().Hits()) == 0 || strings.Contains(n.Log(), "to be copied again") {
+						t.Errorf("%s has not met the error, or has left the ISR", n.Host)
+					}
+					n.Faults().ClearRules()
+				}
+				requireValuesOfT(t, c, "a")
+			})
+		})
+	}
+}
+
+func TestDiskError_SyncIsRetriedAfterALackOfDescriptors(t *testing.T) {
+	Run(t, Config{Controllers: 1, Brokers: 1, Properties: []string{syncEveryRecord}}, func(t *testing.T, c *Cluster) {
+		c.CreateTopicOn("t", []int32{2}, "segment.ms=1000")
+		c.Produce("t", 0, "a")
+		time.Sleep(2 * time.Second) // The next record rolls the log, so the folder must be synced.
+		faults := c.Node(2).Faults()
+		faults.Fail(vfs.OpSyncDir, "t-0", 1, vfs.Fault{Err: syscall.EMFILE, Forever: true})
+		time.AfterFunc(time.Second, faults.ClearRules)
+		c.Produce("t", 0, "b")
+		if len(faults.Hits()) == 0 {
+			t.Error("no sync has failed")
+		}
+		c.PowerOff(0, c.Node(2))
+		c.Start()
+		requireValuesOfT(t, c, "a", "b")
+	})
+}
+
+func TestDiskError_NodeWithoutAUsableDirectoryExits(t *testing.T) {
+	runInAllModes(t, func(t *testing.T, c *Cluster) {
+		idleTopic(c)
+		c.Node(3).Faults().Fail(vfs.OpSync, firstSegmentOfT, 1, vfs.Fault{Err: syscall.EIO})
+		c.Produce("t", 0, "b")
+		if err := c.Node(3).AwaitExit(); !errors.Is(err, syscall.EIO) {
+			t.Fatalf("the node ended with %v", err)
+		}
+		c.Start()
+		c.AwaitISR("t", 0, 2, 3)
+		c.AwaitConverged("t", 0)
+	})
+}
