@@ -239,8 +239,8 @@ func mayBeRestoredByJournal(d seglog.Damage) bool {
 		filepath.Base(filepath.Dir(d.File)) != "__cluster_metadata-0"
 }
 
-// handleMetadataDamage reports damage in the metadata log, which keeps the node from starting, or repairs it
-// if Options.Repair is set and the node is stopped. It returns false if the damage is in another log.
+// handleMetadataDamage reports damage in the metadata log, or repairs it if Options.Repair is set and
+// the node is stopped. It returns false if the damage is in another log.
 func (x *examination) handleMetadataDamage(d *seglog.Damage) bool {
 	log := seglog.TopicPartition{Topic: "__cluster_metadata"}
 	dir := filepath.Dir(filepath.Dir(d.File))
@@ -248,9 +248,9 @@ func (x *examination) handleMetadataDamage(d *seglog.Damage) bool {
 		return false
 	}
 	if _, live := x.lockedDirs[dir]; !x.options.Repair || live {
-		x.addFinding(Error, "data", d.File, fmt.Sprintf("the metadata log is damaged at byte %d, with valid batches after it, so the node cannot start: %v", d.Position, d.Err),
-			"Check the disk (dmesg, smartctl). If there are other controllers, stop the node and delete "+log.String()+"; the node then fetches the log again. "+
-				"Otherwise restore the file from a backup, or run `kalda doctor --repair` to truncate the log at the damage. "+
+		x.addFinding(Error, "data", d.File, fmt.Sprintf("the metadata log is damaged at byte %d, with valid batches after it: %v", d.Position, d.Err),
+			"Check the disk (dmesg, smartctl). Restart the node: it recovers the log from a snapshot or from the other controllers. "+
+				"If it refuses because it has the only copy, restore the file from a backup, or run `kalda doctor --repair` to truncate the log at the damage. "+
 				"That undoes every later metadata change: the partition folders of topics created since get the suffix -stray, and are not deleted.")
 		return true
 	}
