@@ -31,8 +31,8 @@ type Waiter struct {
 	// it, and wakes the next if records are left.
 	Turn *atomic.Bool
 
-	list  *Waiters
-	index int
+	list       *Waiters
+	prev, next *Waiter
 }
 
 // Waiters is a list of parked fetches, and of the watches of sessions that have suspended the partition. The
@@ -40,7 +40,7 @@ type Waiter struct {
 type Waiters struct {
 	count, watchCount atomic.Int32 // let an append skip the mutex if the list is empty
 	mu                sync.Mutex
-	entries           []*Waiter
+	first, last       *Waiter // in the order of arrival, so that a Turn goes to the longest wait
 	watches           []*Watch
 }
 
@@ -58,9 +58,14 @@ func (l *Waiters) Len() int { return int(l.count.Load()) }
 // Add parks w. The caller then checks its condition again, in case it became true in between.
 func (l *Waiters) Add(w *Waiter) {
 	l.mu.Lock()
-	w.list, w.index = l, len(l.entries)
-	l.entries = append(l.entries, w)
-	l.count.Store(int32(len(l.entries)))
+	w.list, w.prev, w.next = l, l.last, nil
+	if l.last == nil {
+		l.first = w
+	} else {
+		l.last.next = w
+	}
+	l.last = w
+	l.count.Add(1)
 	l.mu.Unlock()
 }
 
@@ -68,12 +73,17 @@ func (l *Waiters) Add(w *Waiter) {
 func (w *Waiter) Leave() {
 	l := w.list
 	l.mu.Lock()
-	last := len(l.entries) - 1
-	l.entries[w.index] = l.entries[last]
-	l.entries[w.index].index = w.index
-	l.entries[last] = nil
-	l.entries = l.entries[:last]
-	l.count.Store(int32(last))
+	if w.prev == nil {
+		l.first = w.next
+	} else {
+		w.prev.next = w.next
+	}
+	if w.next == nil {
+		l.last = w.prev
+	} else {
+		w.next.prev = w.prev
+	}
+	l.count.Add(-1)
 	l.mu.Unlock()
 	*w = Waiter{}
 }
@@ -86,7 +96,7 @@ func (l *Waiters) AddReadableBytes(bytes int, n *Notifications) {
 	}
 	l.mu.Lock()
 	defer l.mu.Unlock()
-	for _, w := range l.entries {
+	for w := l.first; w != nil; w = w.next {
 		if w.Fetch.MissingBytes.Add(-int64(bytes)) <= 0 && (w.Turn == nil || w.Turn.CompareAndSwap(false, true)) {
 			n.addFetch(w.Fetch.Conn)
 		}
@@ -110,7 +120,7 @@ func (l *Waiters) WakeAll() {
 	}
 	l.mu.Lock()
 	defer l.mu.Unlock()
-	for _, w := range l.entries {
+	for w := l.first; w != nil; w = w.next {
 		w.Fetch.MissingBytes.Store(0)
 		w.Fetch.Conn.Wake()
 	}
