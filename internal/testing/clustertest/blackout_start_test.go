@@ -34,9 +34,7 @@ func TestBlackout_TwoSyncedNodesOfThreeServe(t *testing.T) {
 				c.Start(survivors...)
 				c.AwaitISR("t", 0, 1, 2)
 				c.Produce("t", 0, "c")
-				if got := c.Consume("t", 0); !slices.Equal(got, []string{"a", "b", "c"}) {
-					t.Fatalf("read %q", got)
-				}
+				wantValues(t, c.Consume("t", 0), "a", "b", "c")
 			})
 		})
 	}
@@ -56,8 +54,6 @@ func TestBlackout_BrokersStartOneAtATimeByReadiness(t *testing.T) {
 			c.Eventually(func(context.Context) error { return n.process.server.Ready() })
 		}
 		c.AwaitISR("t", 0, 2, 3, 4)
-		if got := c.Consume("t", 0); !slices.Equal(got, []string{"a"}) {
-			t.Fatalf("read %q", got)
-		}
+		wantValues(t, c.Consume("t", 0), "a")
 	})
 }

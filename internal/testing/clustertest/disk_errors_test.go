@@ -2,7 +2,6 @@ package clustertest
 
 import (
 	"errors"
-	"slices"
 	"strings"
 	"syscall"
 	"testing"
@@ -20,10 +19,10 @@ func idleTopic(c *Cluster) {
 	time.Sleep(25 * time.Second)
 }
 
-func requireValuesOfT(t *testing.T, c *Cluster, want ...string) {
+func awaitExitAfterEIO(t *testing.T, n *Node) {
 	t.Helper()
-	if got := c.Consume("t", 0); !slices.Equal(got, want) {
-		t.Fatalf("read %q, want %q", got, want)
+	if err := n.AwaitExit(); !errors.Is(err, syscall.EIO) {
+		t.Fatalf("%s ended with %v", n.Host, err)
 	}
 }
 
@@ -42,7 +41,7 @@ func TestDiskError_ReplicaWithRemovedFilesIsCopiedAgain(t *testing.T) {
 				awaitLogged(c, c.Node(removal.node), logSetAside)
 				c.AwaitISR("t", 0, 2, 3)
 				c.AwaitConverged("t", 0)
-				requireValuesOfT(t, c, "a", "b")
+				wantValues(t, c.Consume("t", 0), "a", "b")
 			})
 		})
 	}
@@ -59,7 +58,7 @@ func TestDiskError_UnreadableSectorCostsOnlyItsReplica(t *testing.T) {
 		c.Produce("other", 0, "x")
 		c.AwaitISR("t", 0, 2, 3)
 		c.Node(2).Stop()
-		requireValuesOfT(t, c, "a")
+		wantValues(t, c.Consume("t", 0), "a")
 	})
 }
 
@@ -79,7 +78,7 @@ func TestDiskError_LogStaysWithoutABetterCopyOrALastingError(t *testing.T) {
 					}
 					n.Faults().ClearRules()
 				}
-				requireValuesOfT(t, c, "a")
+				wantValues(t, c.Consume("t", 0), "a")
 			})
 		})
 	}
@@ -99,7 +98,7 @@ func TestDiskError_SyncIsRetriedAfterALackOfDescriptors(t *testing.T) {
 		}
 		c.PowerOff(0, c.Node(2))
 		c.Start()
-		requireValuesOfT(t, c, "a", "b")
+		wantValues(t, c.Consume("t", 0), "a", "b")
 	})
 }
 
@@ -108,9 +107,7 @@ func TestDiskError_NodeWithoutAUsableDirectoryExits(t *testing.T) {
 		idleTopic(c)
 		c.Node(3).Faults().Fail(vfs.OpSync, firstSegmentOfT, 1, vfs.Fault{Err: syscall.EIO})
 		c.Produce("t", 0, "b")
-		if err := c.Node(3).AwaitExit(); !errors.Is(err, syscall.EIO) {
-			t.Fatalf("the node ended with %v", err)
-		}
+		awaitExitAfterEIO(t, c.Node(3))
 		c.Start()
 		c.AwaitISR("t", 0, 2, 3)
 		c.AwaitConverged("t", 0)

@@ -166,7 +166,7 @@ func TestDisk_FullOrFailedLeaderHandsOver(t *testing.T) {
 					t.Fatal("the node still leads")
 				}
 				if n.Faults().Clear(); errno == syscall.EIO {
-					n.Stop()
+					awaitExitAfterEIO(t, n)
 					n.Start()
 				}
 				awaitAllReplicasHold(t, c, values)
@@ -232,11 +232,9 @@ func TestDisk_TopicCreatedOnAFailedDiskDoesNotPreventAStart(t *testing.T) {
 		c.Produce("t", 0, "a")
 		c.Node(3).Stop()
 		n := c.Node(2)
-		n.Faults().Fail(vfs.OpWrite, firstSegment, 1, vfs.Fault{Err: syscall.EIO})
-		produceOnce(t, n, 1, "refused")
+		n.Faults().Fail(vfs.OpMkdir, "new-0", 1, vfs.Fault{Err: syscall.EIO, Forever: true})
 		c.CreateTopicOn("new", []int32{2, 3})
-		time.Sleep(time.Minute)
-		n.Kill()
+		awaitExitAfterEIO(t, n)
 		c.Start(n, c.Node(3))
 		c.Produce("new", 0, "b")
 		wantValues(t, c.Consume("t", 0), "a")

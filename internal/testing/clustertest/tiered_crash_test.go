@@ -302,7 +302,7 @@ func TestTiered_SnapshotLostToAFailedSyncKeepsAnAbortHidden(t *testing.T) {
 		if len(n.Faults().Hits()) != 1 {
 			t.Fatal("no sync has failed")
 		}
-		n.Stop()
+		awaitExitAfterEIO(t, n)
 		f, err := n.Disk.OpenFile(name, os.O_WRONLY|os.O_TRUNC, 0)
 		c.must(err)
 		c.must(f.Close())
