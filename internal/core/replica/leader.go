@@ -40,7 +40,6 @@ type View struct {
 type FollowerFetch struct {
 	Replica        meta.NodeID
 	BrokerEpoch    int64
-	Connection     int64 // on which the request arrived
 	LogStart       batch.Offset
 	LogEnd         batch.Offset // the fetch offset
 	NoSpace        bool         // Its disk had no space for the previous answer.
@@ -58,7 +57,6 @@ type follower struct {
 	leaderEndAtFetch batch.Offset
 	join             joinBackoff
 	behind           bool // It has run out of space or joined the ISR early, and has not caught up since.
-	confirmation     confirmation
 }
 
 func newFollower(id meta.NodeID) follower {
@@ -90,7 +88,6 @@ type Leader struct {
 	followers  []follower
 	pending    *ISRChange
 	retryAt    time.Time // no change is proposed earlier
-	round      Round
 }
 
 // NewLeader starts a leader epoch at logEnd. The members of the ISR have MaxLag from now to fetch.
@@ -187,7 +184,6 @@ func (l *Leader) OnFetch(v *View, fetch FollowerFetch) kerr.Code {
 		// Under steady load a healthy follower is always one fetch behind.
 		f.caughtUpAt, f.behind = f.fetchedAt, false
 	}
-	f.confirmation.onFetch(v.Now, fetch.Connection == f.Connection, l.round)
 	f.FollowerFetch, f.fetchedAt, f.leaderEndAtFetch = fetch, v.Now, v.LogEnd
 	return kerr.None
 }
@@ -276,3 +272,6 @@ func (l *Leader) FollowersBehind(end batch.Offset) (behind []FollowerPosition) {
 	}
 	return behind
 }
+
+// inMaximalISR also counts a replica whose addition the controller may have committed already (KIP-497).
+func (l *Leader) inMaximalISR(id meta.NodeID) bool { return l.InISR(id) || l.pending.has(id) }

@@ -102,7 +102,7 @@ func (l *Leader) PlanISR(v *View) *ISRChange {
 func (l *Leader) belongsInISR(v *View, f *follower) bool {
 	if l.InISR(f.Replica) {
 		lostRecords := f.LogEnd >= 0 && f.LogEnd < v.HighWatermark
-		return f.caughtUp(v) && !lostRecords && !f.confirmation.overdue(v)
+		return f.caughtUp(v) && !lostRecords
 	}
 	// Below min.insync.replicas only a join moves the high watermark. A follower without space needs that,
 	// because retention stops there. Others first catch up: if elected, they would drop the rest of the log.

@@ -23,7 +23,7 @@ func (p *Partition) SuspendFollower(id meta.NodeID, seen *Role, start, end batch
 	p.mu.Lock()
 	defer p.mu.Unlock()
 	if p.Role() != seen || p.leader == nil || !p.leader.InISR(id) || p.LogStart() != start || p.LEO() != end ||
-		p.owesConfirmation(id) || p.Offline() {
+		p.Offline() {
 		return false
 	}
 	// One entry for each follower bounds what closed sessions leave behind. A session whose entry is replaced

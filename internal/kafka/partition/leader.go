@@ -33,7 +33,6 @@ func (p *Partition) updateISRAndWatermarks(v replica.View, n *Notifications) {
 	p.startSync(&v)
 	p.advanceCommit(&v, n)
 	p.completeLowWatermarkWaiters(n)
-	p.completeConfirmationWaiters(n)
 }
 
 // advanceCommit raises the high watermark as far as the replicas' copies allow, and completes the appends

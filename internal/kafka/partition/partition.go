@@ -33,7 +33,6 @@ type Partition struct {
 	lso             atomic.Int64 // valid while producersLoaded
 	producersLoaded atomic.Bool
 	snapshotQueued  atomic.Bool // see Dir.QueueSnapshot
-	confirming      atomic.Bool // confirmationWaiters is not empty
 	failedRepairs   atomic.Pointer[FailedRepairs]
 	doubt           atomic.Uint32 // a replica.Doubt; lowered only under mu
 	endAfterDoubt   atomic.Int64  // the end of the log when the doubt was last lowered
@@ -50,14 +49,13 @@ type Partition struct {
 	leader               *replica.Leader   // nil unless leading
 	recovery             *replica.Recovery // while catching up
 	producers            *replica.Producers
-	replayedTo           batch.Offset         // the log end when the producers were loaded
-	batchesSinceSnapshot int64                // an upper bound on the batches after the newest producer snapshot
-	snapshotOverdue      bool                 // Retention has deleted batches that no snapshot covers.
-	uncommittedBytes     int                  // an upper bound on the bytes above the high watermark
-	commitWaiters        []offsetWaiter       // sorted by offset
-	syncWaiters          []offsetWaiter       // for acks=1; sorted by offset
-	lowWatermarkWaiters  []*offsetWaiter      // for the low watermark
-	confirmationWaiters  []confirmationWaiter // sorted by round
+	replayedTo           batch.Offset    // the log end when the producers were loaded
+	batchesSinceSnapshot int64           // an upper bound on the batches after the newest producer snapshot
+	snapshotOverdue      bool            // Retention has deleted batches that no snapshot covers.
+	uncommittedBytes     int             // an upper bound on the bytes above the high watermark
+	commitWaiters        []offsetWaiter  // sorted by offset
+	syncWaiters          []offsetWaiter  // for acks=1; sorted by offset
+	lowWatermarkWaiters  []*offsetWaiter // for the low watermark
 	idleFollowers        []idleFollower
 
 	openAtHoles map[*seglog.HoleError]batch.Offset // caches firstOpenTransactionAt until a replay or repair

@@ -113,7 +113,6 @@ func (p *Partition) becomeLeader(state *meta.Partition, n *Notifications) {
 		r.leaderSince, r.inheritedEnd = old.leaderSince, old.inheritedEnd
 		leader.KeepBackoffs(p.leader)
 	}
-	p.failConfirmationWaiters(kerr.NotLeaderOrFollower, n)
 	p.leader = leader
 	p.uncommittedBytes = 0
 	p.SetDoubt(replica.NoDoubt)
@@ -154,7 +153,6 @@ func (p *Partition) failWaiters(code kerr.Code, n *Notifications) {
 		n.addCompletion(w.fn, code)
 	}
 	p.commitWaiters, p.syncWaiters, p.lowWatermarkWaiters = nil, nil, nil
-	p.failConfirmationWaiters(code, n)
 	p.consumers.WakeAll()
 	p.wakeFollowers()
 }
