@@ -84,11 +84,11 @@ func (d Doubt) WhenRecovering(state *meta.Partition, latest batch.Epoch) Doubt {
 }
 
 // AfterISRChange returns the doubt that remains when a follower's state changes from old to next. A leader
-// admits only a follower that has caught up. But it may have judged by a fetch from before the loss: one of a
-// log that was set aside since or, in ZooKeeper mode, of the broker's previous run (KIP-903).
-func (d Doubt) AfterISRChange(self meta.NodeID, old, next *meta.Partition) Doubt {
+// admits only a follower that has caught up. mayBeStale says that it may have judged by a fetch from before
+// the loss: one of a log that was replaced since or, in ZooKeeper mode, of the broker's last run (KIP-903).
+func (d Doubt) AfterISRChange(self meta.NodeID, old, next *meta.Partition, mayBeStale bool) Doubt {
 	admitted := !isCandidate(old, self) && slices.Contains(next.ISR, self) && !next.Recovering
-	if admitted && d < DoubtSynced {
+	if admitted && (d < DoubtSynced || !mayBeStale) {
 		return NoDoubt
 	}
 	return d

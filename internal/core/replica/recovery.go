@@ -112,12 +112,15 @@ func overdue(v *View, since time.Time) bool { return v.Now.Sub(since) > max(v.Ma
 // unheard returns the replicas whose position is unknown, and whether to wait for them.
 //
 // Only a replica that has lost records needs all others. One that synced every record has all committed ones.
-// But its folder may be an old copy, so it gives the others the usual time to appear, and waits for as many
-// as a write with acks=all would need anyway.
+// But its folder may be a restored snapshot. So it gives the others the usual time to appear, and needs as
+// many recent copies as a write with acks=all would, among them at least one besides its own.
 func (r *Recovery) unheard(v *View, state *meta.Partition) (ids []meta.NodeID, wait bool) {
-	anyRunning := false
+	anyRunning, recentCopies := false, 0
 	for _, id := range state.Replicas {
-		if _, heard := r.positions[id]; !heard && id != state.Leader {
+		switch at, heard := r.positions[id]; {
+		case id == state.Leader, heard && at.LogEnd >= v.HighWatermark:
+			recentCopies++
+		case !heard:
 			ids = append(ids, id)
 			anyRunning = anyRunning || v.Brokers.Broker(id).Active()
 		}
@@ -125,8 +128,7 @@ func (r *Recovery) unheard(v *View, state *meta.Partition) (ids []meta.NodeID, w
 	if len(ids) == 0 {
 		return nil, false
 	}
-	tooFewHeard := len(state.Replicas)-len(ids) < v.MinISR
-	if r.strict(v) && (r.doubt == DoubtLost || tooFewHeard) {
+	if r.strict(v) && (r.doubt == DoubtLost || recentCopies < max(v.MinISR, 2)) {
 		return ids, true
 	}
 	awaitsStopped := r.doubt >= DoubtCrashed && !r.forced

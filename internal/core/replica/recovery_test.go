@@ -187,9 +187,9 @@ func TestDoubt_EndsOnlyWithProof(t *testing.T) {
 		}
 	}
 	outside, eligible := &meta.Partition{}, &meta.Partition{ELR: []meta.NodeID{1}}
-	if DoubtCrashed.AfterISRChange(1, outside, electedState) != NoDoubt ||
-		DoubtLost.AfterISRChange(1, outside, electedState) != DoubtLost ||
-		DoubtCrashed.AfterISRChange(1, eligible, electedState) != DoubtCrashed {
-		t.Error("an admission by a leader must end only the doubt of a replica that has lost nothing")
+	if DoubtLost.AfterISRChange(1, outside, electedState, false) != NoDoubt ||
+		DoubtLost.AfterISRChange(1, outside, electedState, true) != DoubtLost ||
+		DoubtLost.AfterISRChange(1, eligible, electedState, false) != DoubtLost {
+		t.Error("only an admission by a leader that checks broker epochs ends the doubt")
 	}
 }

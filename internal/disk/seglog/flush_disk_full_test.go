@@ -30,7 +30,7 @@ func TestFlushWithoutSpaceSyncsTheBatches(t *testing.T) {
 	}
 }
 
-func TestARequiredFlushThatCannotSyncFailsTheLog(t *testing.T) {
+func TestARequiredFlushWithoutDescriptorsCanBeRepeated(t *testing.T) {
 	for _, test := range []struct {
 		op    vfs.Op
 		file  string
@@ -44,8 +44,12 @@ func TestARequiredFlushThatCannotSyncFailsTheLog(t *testing.T) {
 			t.Errorf("a flush in the background returned %v", err)
 		}
 		err := l.flush(0, true)
-		if (err != nil) != test.fails || errors.Is(err, ErrSync) != test.fails {
+		if (err != nil) != test.fails || SyncNotAttempted(err) != test.fails || l.SyncedEnd() != 0 {
 			t.Errorf("a required flush that fails at %v %q returned %v", test.op, test.file, err)
+		}
+		faults.Clear()
+		if err := l.flush(0, true); err != nil || l.SyncedEnd() != l.EndOffset() {
+			t.Errorf("the next flush has synced up to %d: %v", l.SyncedEnd(), err)
 		}
 	}
 }

@@ -435,3 +435,15 @@ func TestCrashesKeepWhatGroupCommitsConfirmed_ManySeeds(t *testing.T) {
 		crashRepeatedly(t, 20+seed)
 	}
 }
+
+func TestBadSectorUnderTheJournalCostsNoDirectory(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		j := openJournaled(t, vfs.NewMem(), 1<<20, 2)
+		noErrors(t, j.appendToAll(), j.appendToAll(), j.appendToAll(), j.Abandon())
+		faults := vfs.NewFaults(j.disk)
+		faults.Fail(vfs.OpRead, segmentFile(0), 1, vfs.Fault{Err: syscall.EIO, Forever: true})
+		d, err := OpenDir(faults, "/data", quietOptions)
+		noErrors(t, err)
+		noErrors(t, d.Abandon())
+	})
+}

@@ -8,6 +8,7 @@ import (
 	"math"
 	"os"
 	"path/filepath"
+	"syscall"
 
 	"github.com/kalda/kalda/internal/disk/vfs"
 	"github.com/kalda/kalda/internal/format/batch"
@@ -120,7 +121,7 @@ func (t *replayTarget) compare(pos int64, batches []byte) error {
 	defer f.Close()
 	stored := make([]byte, len(batches))
 	n, err := f.ReadAt(stored, pos)
-	if err != nil && !errors.Is(err, io.EOF) {
+	if err != nil && !errors.Is(err, io.EOF) && !errors.Is(err, syscall.EIO) { // Unreadable counts as missing.
 		return err
 	}
 	_, err = walk(bytes.NewReader(batches), 0, int64(len(batches)), func(h *header) bool {
@@ -160,8 +161,11 @@ func (t *replayTarget) checkContinues() error {
 			}
 			return h.pos+h.size <= missing.pos
 		})
+	if errors.Is(err, syscall.EIO) { // A bad sector must not keep the other logs from opening.
+		t.rejected, err = true, nil
+	}
 	if t.rejected {
-		t.dir.warn("not replaying the journal into a segment that it does not continue, as in a copy of a running node; the journal is kept as *.damaged files",
+		t.dir.warn("not replaying the journal into a segment that is unreadable or that it does not continue, as in a copy of a running node; the journal is kept as *.damaged files",
 			"file", t.path(), "offset", missing.base)
 	}
 	return err

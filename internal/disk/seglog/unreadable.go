@@ -10,13 +10,8 @@ import (
 	"github.com/kalda/kalda/internal/format/batch"
 )
 
-// LogOfFile returns the log whose folder holds a file. ok is false unless the file is a segment or one that
-// flushes write. A log finds its other files missing in ordinary use.
+// LogOfFile returns the log whose folder holds a file.
 func LogOfFile(path string) (tp TopicPartition, ok bool) {
-	name := filepath.Base(path)
-	if _, _, ofSegment := parseSegmentName(name); !ofSegment && name != fileEpochs+".tmp" {
-		return tp, false
-	}
 	tp.Topic, tp.Partition, ok = parseLogName(filepath.Base(filepath.Dir(path)))
 	return tp, ok
 }

@@ -326,7 +326,7 @@ func (f *fetcher) position(fo *follower) (pos partition.Position, ok bool) {
 	// A paused partition leaves the session, so the leader later repeats the watermarks of a dropped answer.
 	if fo.skipped || fo.p.Busy() {
 		fo.skipped = false
-		f.pause(fo, minBackoff)
+		f.pause(fo, shortWait/2)
 		return pos, false
 	}
 	pos, err := fo.p.FetchPosition(fo.leaderEpoch)

@@ -11,7 +11,7 @@ import (
 )
 
 // Operators move logs off a failing disk, whose errors must not take the healthy destination offline.
-func TestUnreadableTransactionIndexFailsOnlyTheSource(t *testing.T) {
+func TestUnreadableTransactionIndexCostsOnlyTheReplica(t *testing.T) {
 	m, disk := newMoveFixture(t), vfs.NewMem()
 	if err := m.start(disk); err != nil || !m.append(30) {
 		t.Fatal(err)
@@ -33,8 +33,11 @@ func TestUnreadableTransactionIndexFailsOnlyTheSource(t *testing.T) {
 	m.set.startMove(m.partition(), m.set.dirs[1])
 	faults.Fail(vfs.OpRead, ".txnindex", 1, vfs.Fault{Err: syscall.EIO, Forever: true})
 	m.runMove()
-	if source, destination := m.set.dirs[0].Failed(), m.set.dirs[1].Failed(); !source || destination {
+	if source, destination := m.set.dirs[0].Failed(), m.set.dirs[1].Failed(); source || destination {
 		t.Errorf("the source has failed: %t, the destination: %t", source, destination)
+	}
+	if _, found := m.set.UnreadableLogs()[m.partition()]; !found {
+		t.Error("the log does not count as unreadable")
 	}
 }
 

@@ -1,7 +1,6 @@
 package logdirs
 
 import (
-	"fmt"
 	"path/filepath"
 
 	"github.com/kalda/kalda/internal/core/replica"
@@ -56,20 +55,21 @@ func (s *Set) HasUnreadableLogs() bool { return s.anyUnreadable.Load() }
 // can block a disk for seconds.
 func (s *Set) ForgetFileErrors(p *partition.Partition) { DirOf(p).fileErrors.Delete(nameOf(p)) }
 
+// HasRoomFor reports whether a tenth of the directory's file system stays free after that many more bytes.
+func (d *Dir) HasRoomFor(bytes int64) bool {
+	total, usable := d.watchedFS.Space(d.path)
+	return usable < 0 || usable-bytes >= total/10
+}
+
 // SetAside replaces the log of a follower outside the ISR with an empty one, and returns the new path of the
 // old folder. That is kept as a stray, because the leader's log may be damaged elsewhere. The steps are:
 //
-//  1. Check that the disk has room for a second copy.
-//  2. Durably record that the replica has lost records. This also shows that the device still works.
-//  3. Rename the folder, and start a new log.
+//  1. Durably record that the replica has lost records. This also shows that the device still works.
+//  2. Rename the folder, and start a new log.
 func (s *Set) SetAside(p *partition.Partition, leaderEpoch int32) (stray string, err error) {
 	s.placementMu.Lock()
 	defer s.placementMu.Unlock()
 	d := DirOf(p)
-	size, _ := p.Log().Size() // It is unknown if the log cannot be loaded.
-	if _, usable := d.watchedFS.Space(d.path); usable >= 0 && usable < size {
-		return "", fmt.Errorf("a second copy needs %d bytes, and %s has only %d free", size, d.path, usable)
-	}
 	s.raiseDoubt(nameOf(p), replica.DoubtLost)
 	s.saveCurrentDoubts()
 	if err := d.checkDoubtsSaved(); err != nil {

@@ -346,6 +346,7 @@ func (p *Partition) truncateTail(offset batch.Offset) error {
 func (p *Partition) truncate(offset batch.Offset, discard bool) (err error) {
 	p.producersLoaded.Store(false)
 	p.lso.Store(0)
+	p.savedStart.Store(min(p.savedStart.Load(), int64(offset)))
 	if !discard && p.Log().Tiered() && offset < p.LocalStart() {
 		// The leader epochs and producers at that offset are gone. The next fetch is at the log start, and the
 		// leader's response makes the follower restore them from remote storage.

@@ -45,6 +45,7 @@ type Partition struct {
 
 	mu                   sync.Mutex
 	matched              *matchedLeader // see updateDoubtAfterFetch
+	logReplaced          bool           // by ReplaceLog, in this run
 	removed              bool
 	leader               *replica.Leader   // nil unless leading
 	recovery             *replica.Recovery // while catching up

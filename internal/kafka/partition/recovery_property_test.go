@@ -300,11 +300,19 @@ func (h *randomHistory) deleteRecords() error {
 	if err := h.AppendFetched(followedEpoch, h.LEO(), Fetched{LogStart: start}); err != nil {
 		return err
 	}
-	pos, err := h.FetchPosition(followedEpoch)
-	if err == nil {
-		h.model.minStart = pos.LogStart
+	// As a fetcher does, it reports its position both before and after the start is saved.
+	for range 2 {
+		pos, err := h.FetchPosition(followedEpoch)
+		if err != nil {
+			return err
+		}
+		h.model.minStart = max(h.model.minStart, pos.LogStart-h.ExpiredLocally(pos))
+		if err := h.SaveStart(); err != nil {
+			return err
+		}
 	}
-	return err
+	h.model.minStart = h.LogStart()
+	return nil
 }
 
 func (h *randomHistory) checkpoint() error {

@@ -20,7 +20,7 @@ func (p *Partition) ReplaceLog(leaderEpoch int32, replace func() (*seglog.Log, e
 			return ErrRoleChanged
 		}
 		p.SetDoubt(replica.DoubtLost)
-		p.matched = nil
+		p.matched, p.logReplaced = nil, true
 		log, err := replace()
 		if err != nil {
 			return err

@@ -70,6 +70,7 @@ type repairer struct {
 	Config
 	limitedLog *slog.Logger
 	lagging    map[position]followerCheck     // the offsets that lagging followers were about to fetch
+	replacing  map[*partition.Partition]int64 // the sizes of the logs being copied; owned by replaceLoop
 	stalls     map[*partition.Partition]stall // owned by catchUpLoop
 }
 

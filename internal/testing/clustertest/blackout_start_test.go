@@ -4,6 +4,7 @@ import (
 	"context"
 	"slices"
 	"testing"
+	"time"
 
 	"github.com/kalda/kalda/internal/disk/vfs"
 )
@@ -55,5 +56,24 @@ func TestBlackout_BrokersStartOneAtATimeByReadiness(t *testing.T) {
 		}
 		c.AwaitISR("t", 0, 2, 3, 4)
 		wantValues(t, c.Consume("t", 0), "a")
+	})
+}
+
+// A snapshot of a running node looks like a power loss, after which a synced node has lost nothing.
+func TestBlackout_RestoredSnapshotDoesNotLeadAlone(t *testing.T) {
+	Run(t, Config{Controllers: 1, Brokers: 2, Properties: []string{syncEveryRecord}}, func(t *testing.T, c *Cluster) {
+		c.CreateTopicOn("t", []int32{2, 3})
+		c.Produce("t", 0, "a")
+		time.Sleep(10 * time.Second)
+		snapshot := c.Node(2).Disk.AfterPowerLoss(KeepUnsynced)
+		c.Produce("t", 0, "b")
+		c.PowerOff(KeepUnsynced, c.Node(3))
+		c.AwaitISR("t", 0, 2)
+		c.PowerOff(KeepUnsynced, c.Node(2))
+		c.Node(2).Disk = snapshot
+		c.Node(2).Start()
+		awaitLogged(c, c.Node(2), "partition waits for replicas that are down")
+		c.Start()
+		wantValues(t, c.Consume("t", 0), "a", "b")
 	})
 }

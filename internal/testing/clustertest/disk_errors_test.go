@@ -113,3 +113,64 @@ func TestDiskError_NodeWithoutAUsableDirectoryExits(t *testing.T) {
 		c.AwaitConverged("t", 0)
 	})
 }
+
+func TestDiskError_UnreadableEpochFileOnTheLeader(t *testing.T) {
+	config := Config{Controllers: 1, Brokers: 2}
+	Run(t, config, func(t *testing.T, c *Cluster) {
+		idleTopic(c)
+		c.Node(3).Stop()
+		c.Node(2).Stop()
+		startWithBadSector(c, c.Node(2), "t-0/leader-epoch-checkpoint")
+		c.Start()
+		c.Produce("t", 0, "b")
+		wantValues(t, c.Consume("t", 0), "a", "b")
+	})
+}
+
+func startWithBadSector(c *Cluster, n *Node, path string) {
+	armed := make(chan struct{})
+	n.CrashAt = func(vfs.Op, string) Crash { <-armed; return NoCrash }
+	n.Launch()
+	n.Faults().Fail(vfs.OpRead, path, 1, vfs.Fault{Err: syscall.EIO, Forever: true})
+	close(armed)
+	c.must(n.AwaitStarted())
+	n.CrashAt = nil
+}
+
+func TestDiskError_CopiesDoNotFillTheDisk(t *testing.T) {
+	runInMode(t, modeELR, func(t *testing.T, c *Cluster) {
+		topics := []string{"t", "u", "v", "w"}
+		for _, topic := range topics {
+			c.CreateTopicOn(topic, []int32{2, 3}, "segment.ms=1000")
+			c.Produce(topic, 0, "old")
+			time.Sleep(2 * time.Second)
+			c.Produce(topic, 0, incompressible(900_000))
+		}
+		time.Sleep(25 * time.Second)
+		n := c.Node(3)
+		n.Disk.SetLimit(vfs.Usage{Bytes: n.Disk.Usage().Bytes + 2_000_000})
+		for _, topic := range topics {
+			c.must(n.Disk.Remove("/data/" + topic + "-0/00000000000000000000.log"))
+		}
+		time.Sleep(90 * time.Second)
+		c.must(n.Server().Ready())
+		for _, topic := range topics {
+			c.AwaitISR(topic, 0, 2, 3)
+		}
+	})
+}
+
+func TestDiskError_ReplicasThatLackDifferentSegments(t *testing.T) {
+	runInMode(t, modeELR, func(t *testing.T, c *Cluster) {
+		c.CreateTopicOn("t", []int32{2, 3}, "segment.ms=1000")
+		for _, v := range []string{"a", "b", "c", "d"} {
+			c.Produce("t", 0, v)
+			time.Sleep(2 * time.Second)
+		}
+		time.Sleep(40 * time.Second)
+		c.must(c.Node(2).Disk.Remove("/data/t-0/00000000000000000001.log"))
+		c.must(c.Node(3).Disk.Remove("/data/t-0/00000000000000000002.log"))
+		time.Sleep(90 * time.Second)
+		c.AwaitISR("t", 0, 2, 3)
+	})
+}

@@ -32,6 +32,10 @@ func runWithUnreadableTopicID(t *testing.T, whileStopped, check func(*testing.T,
 					n.Faults().Fail(vfs.OpOpen, topicIDFile, nth, vfs.Fault{Err: errno})
 					must(t, n.AwaitStarted())
 					time.Sleep(time.Minute)
+					if errno == syscall.EIO && !n.Running() { // Its only directory has failed.
+						n.Start()
+						time.Sleep(time.Minute)
+					}
 					check(t, c)
 				})
 			})
