@@ -8,6 +8,7 @@ import (
 	"path/filepath"
 	"slices"
 	"strings"
+	"syscall"
 
 	"github.com/kalda/kalda/internal/disk/vfs"
 	"github.com/kalda/kalda/internal/format/batch"
@@ -251,7 +252,9 @@ func (l *Log) discardUnusableTxnIndexes() error {
 // therefore skip the epoch file, except for the flush in Close.
 func (l *Log) loadEpochs() error {
 	b, err := vfs.ReadFile(l.dir.fs, l.filePath(fileEpochs))
-	if err != nil && !errors.Is(err, fs.ErrNotExist) {
+	if errors.Is(err, syscall.EIO) && !l.Tiered() && !l.spec.topicConfigUnknown { // The batches have all epochs.
+		b, l.epochs.latestOnDisk = nil, math.MaxInt32 // The first append replaces the file.
+	} else if err != nil && !errors.Is(err, fs.ErrNotExist) {
 		return err
 	}
 	es, err := decodeEpochs(b)
