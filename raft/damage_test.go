@@ -160,7 +160,7 @@ func TestVoterNoticesAnEmptiedSegment(t *testing.T) {
 }
 
 func TestDamagedVoterElectsTheIntactOne(t *testing.T) {
-	for _, command := range []string{"command 25", "command 29", ""} {
+	for _, command := range []string{"command 25", "command 28", "command 29", ""} {
 		withCluster(t, 2, func(c *cluster) {
 			c.config.SnapshotInterval, c.config.SegmentBytes = 2*time.Second, 300
 			c.start(1, 2)
@@ -211,5 +211,31 @@ func TestPowerLossAtEveryStepOfARepair(t *testing.T) {
 				c.stop(members...)
 			}
 		})
+	}
+}
+
+// The repair takes the member back to a voter set that holds only the founder.
+func TestDamageBeforeTheVotersWereAdded(t *testing.T) {
+	for _, size := range []int{2, 3} {
+		for _, damaged := range []int{1, 2} {
+			t.Run(fmt.Sprint(damaged, " of ", size), func(t *testing.T) {
+				withCluster(t, 1, func(c *cluster) {
+					members := []int{1, 2, 3}[:size]
+					c.start(1)
+					c.propose(1, numbered(10)...)
+					for _, id := range members[1:] {
+						c.config.Peers = append(c.config.Peers, member(id))
+						c.start(id)
+						c.must(c.nodes[1].AddVoter(c.ctx(), member(id)))
+					}
+					c.propose(1, numbered(20)[10:]...)
+					c.stop(damaged)
+					c.damage(damaged, ".log", "command 5", 70)
+					time.Sleep(10 * time.Second)
+					c.start(damaged)
+					c.expect(damaged, numbered(20)...)
+				})
+			})
+		}
 	}
 }

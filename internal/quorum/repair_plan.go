@@ -151,7 +151,7 @@ func (r *Repair) formerEnd() kraft.EpochEnd {
 		end = r.newestSnapshot
 	}
 	n := len(s.segments)
-	lastIsTrusted := s.lastInSequence || s.last == logMark{}
+	lastIsTrusted := s.lastInSequence || s.lastAfterGap || s.last == logMark{}
 	if n > 0 && s.segments[n-1].offset <= end.End && s.endsIntact() && lastIsTrusted {
 		return end
 	}

@@ -124,6 +124,7 @@ type logScan struct {
 
 	last           logMark // The end of the last intact batch, or zero.
 	lastInSequence bool    // That batch continues the one before it.
+	lastAfterGap   bool    // Damaged bytes precede that batch, and explain why its offset is higher.
 }
 
 type scanState uint8
@@ -158,6 +159,7 @@ func (s *logScan) add(at logPlace, v batch.View) {
 	default:
 		s.state = afterRun
 	}
+	s.lastAfterGap = !adjacent && v.BaseOffset() > max(s.last.End, s.start.End) && !epochFalls
 	s.last, s.lastInSequence = end, inSequence
 }
 
