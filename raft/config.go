@@ -52,7 +52,8 @@ type Config struct {
 	// A configuration from GetConfigForClient inherits ClientAuth, the CAs, MinVersion and the Verify callbacks
 	// where it leaves them unset. Without Certificates and GetClientCertificate, the node calls others with the
 	// certificate that it serves; the ClientHelloInfo then has no Context. InsecureSkipVerify leaves the check
-	// of a called member to the Verify callbacks, and without those skips only the host name.
+	// of a called member to the Verify callbacks, and without those skips only the host name, unless no CAs are
+	// set. Without it and RootCAs, a called member needs a certificate that the system trusts.
 	TLS *tls.Config
 
 	// SnapshotBytes is how much the log grows between snapshots. The default is 64 MiB. Raise it if snapshots

@@ -120,11 +120,7 @@ func (n *Node) listen() (err error) {
 		if security, err = serverTLS(n.cfg.TLS.Clone()); err != nil {
 			return err
 		}
-		client, err := clientTLS(n.cfg.TLS)
-		if err != nil {
-			return err
-		}
-		n.network = tlsDialer{n.network, client, n.cfg.self().endpoint().Host}
+		n.network = tlsDialer{n.network, clientTLS(n.cfg.TLS), n.cfg.self().endpoint().Host}
 	}
 	self := n.cfg.self()
 	if n.cfg.Listener == nil {

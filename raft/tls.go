@@ -58,20 +58,18 @@ func requireAuthentication(cfg, outer *tls.Config) {
 	cfg.SessionTicketsDisabled = true // A resumed session would skip VerifyPeerCertificate.
 }
 
-// clientTLS returns cfg for calling other members. A node applies whatever its leader sends, so the called
-// member is always verified: against the configured CAs, or by the user's callback.
-func clientTLS(cfg *tls.Config) (*tls.Config, error) {
+// clientTLS returns cfg for calling other members. A node applies whatever its leader sends, so
+// InsecureSkipVerify alone does not turn the configured CAs off. Without any, serverTLS has made sure that
+// the user has turned the check of callers off too.
+func clientTLS(cfg *tls.Config) *tls.Config {
 	cfg = cfg.Clone()
-	cfg.RootCAs = cmp.Or(cfg.RootCAs, cfg.ClientCAs)
 	cfg.SessionTicketsDisabled = true
-	switch {
-	case cfg.InsecureSkipVerify && (cfg.VerifyPeerCertificate != nil || cfg.VerifyConnection != nil):
-	case cfg.RootCAs == nil:
-		return nil, errNoTrustedCAs
-	case cfg.InsecureSkipVerify:
+	verifies := !cfg.InsecureSkipVerify || cfg.VerifyPeerCertificate != nil || cfg.VerifyConnection != nil
+	if roots := cmp.Or(cfg.RootCAs, cfg.ClientCAs); !verifies && roots != nil {
+		cfg.RootCAs = roots
 		cfg.VerifyConnection = func(s tls.ConnectionState) error { return verifyChain(cfg, s.PeerCertificates) }
 	}
-	return cfg, nil
+	return cfg
 }
 
 // verifyChain verifies a server's certificate without regard to its host name.

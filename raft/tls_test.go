@@ -65,8 +65,8 @@ func TestEveryTLSConfigurationAuthenticatesBothWays(t *testing.T) {
 			get := func(*tls.ClientHelloInfo) (*tls.Certificate, error) { return &own.Certificates[0], nil }
 			return &tls.Config{RootCAs: own.RootCAs, GetCertificate: get}
 		},
-		"only ClientCAs": func(own *tls.Config) *tls.Config {
-			return &tls.Config{ClientCAs: own.RootCAs, Certificates: own.Certificates}
+		"ClientCAs and InsecureSkipVerify": func(own *tls.Config) *tls.Config {
+			return &tls.Config{ClientCAs: own.RootCAs, Certificates: own.Certificates, InsecureSkipVerify: true}
 		},
 		"InsecureSkipVerify": func(own *tls.Config) *tls.Config {
 			own.InsecureSkipVerify, own.ServerName = true, "another"
@@ -114,5 +114,23 @@ func TestRevokedCertificateCannotResumeASession(t *testing.T) {
 		revoked.Store(true)
 		wantError(c, c.nodes[2].identify(c.ctx(), member(1)).err, "remote error: tls")
 		wantError(c, c.nodes[1].identify(c.ctx(), member(2)).err, "revoked")
+	})
+}
+
+func TestTLS_WithoutRootCAsTheSystemsApply(t *testing.T) {
+	for _, cfg := range []*tls.Config{{ClientCAs: x509.NewCertPool()}, {ClientAuth: tls.RequireAnyClientCert}} {
+		if client := clientTLS(cfg); client.RootCAs != nil || client.InsecureSkipVerify {
+			t.Errorf("with ClientAuth %v, the system's CAs do not verify a called member", cfg.ClientAuth)
+		}
+	}
+}
+
+func TestTLS_BothChecksCanBeTurnedOff(t *testing.T) {
+	withCluster(t, 2, func(c *cluster) {
+		c.config.TLS = &tls.Config{Certificates: c.selfSigned().Certificates, InsecureSkipVerify: true}
+		wantError(c, c.open(1), "neither RootCAs nor ClientCAs")
+		c.config.TLS.ClientAuth = tls.RequireAnyClientCert
+		c.start(1, 2)
+		c.propose(2, "x")
 	})
 }
