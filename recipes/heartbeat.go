@@ -36,14 +36,20 @@ func (s *session) heartbeats(n int64) time.Duration {
 func (s *session) sendHeartbeats() {
 	giveUp := time.AfterFunc(s.heartbeats(patienceWithEnsemble), func() { s.end(errUnreachable) })
 	defer giveUp.Stop()
+	// If the next server is slow too, the cause is the quorum or this client's link. Moving again would only
+	// throw away each answer just before it comes.
+	var patientUntil time.Time
 	for s.ctx.Err() == nil {
 		s.mu.Lock()
 		socket, reconnected := s.socket, s.reconnected
 		s.mu.Unlock()
 		sent := time.Now()
-		if s.heartbeat(socket) == nil {
+		if s.heartbeat(socket, sent.Before(patientUntil)) == nil {
 			s.trust.prolong(sent.Add(s.heartbeats(trustedHeartbeats)))
 			giveUp.Reset(s.heartbeats(patienceWithEnsemble))
+		}
+		if time.Since(sent) >= s.heartbeats(patienceWithLease) {
+			patientUntil = time.Now().Add(s.heartbeats(heartbeatsPerTimeout))
 		}
 		select {
 		case <-time.After(s.heartbeats(1) - time.Since(sent)):
@@ -55,10 +61,10 @@ func (s *session) sendHeartbeats() {
 
 // heartbeat is a write while a lease is held, because a server that is cut off from the others answers reads.
 // If the answer is overdue it closes socket, and zk.Conn takes the session to the next server.
-func (s *session) heartbeat(socket net.Conn) error {
+func (s *session) heartbeat(socket net.Conn, patient bool) error {
 	lease := s.anyLease()
 	patience := s.heartbeats(patienceWithoutLease)
-	if lease != "" {
+	if lease != "" && !patient {
 		patience = s.heartbeats(patienceWithLease)
 	}
 	overdue := time.AfterFunc(patience, func() { closeSilent(socket) })
