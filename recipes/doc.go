@@ -11,7 +11,8 @@
 //
 // Give each lock, election, barrier, queue and group a path of its own, and put nothing else below it.
 // Missing parents are created as containers, which ZooKeeper removes when they are empty; only those of a
-// configuration are persistent. A path has at most 512 bytes, and a value at most 1,000,000.
+// configuration, and the topmost that [Config.ACL] protects, are persistent. A path has at most 512 bytes,
+// and a value at most 1,000,000.
 //
 // # Failures
 //

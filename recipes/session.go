@@ -28,6 +28,8 @@ type session struct {
 	timeout atomic.Int64 // in nanoseconds: as requested, and then as negotiated
 	trust   trust
 
+	containers sync.Map // the paths of the parents that it has created, until they are written or removed
+
 	mu          sync.Mutex
 	socket      net.Conn
 	dialedAt    time.Time     // when socket was opened
@@ -74,6 +76,7 @@ func (s *session) onEvent(e zk.Event) {
 	switch {
 	case e.Type != zk.EventSession:
 		s.forgetWatches(e)
+		s.onContainerEvent(e)
 	case e.State == zk.StateExpired:
 		s.end(errExpired)
 	case e.State == zk.StateHasSession:
