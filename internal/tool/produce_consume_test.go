@@ -5,6 +5,7 @@ import (
 	"io"
 	"os"
 	"os/signal"
+	"path/filepath"
 	"strings"
 	"syscall"
 	"testing"
@@ -27,6 +28,10 @@ func withLongTimeout(line string) []string {
 
 func TestProduceAndConsume(t *testing.T) {
 	addr := startDefaultNode(t)
+	borrowed := filepath.Join(t.TempDir(), "app.properties")
+	if err := os.WriteFile(borrowed, []byte("group.id=g\nallow.auto.create.topics=true"), 0o600); err != nil {
+		t.Fatal(err)
+	}
 	for _, c := range []struct {
 		line, stdin, out, errs string
 		code                   int
@@ -38,13 +43,14 @@ func TestProduceAndConsume(t *testing.T) {
 		{line: "consume t -n 5 --keys", out: "null\ta\nnull\tb\nk\t1:2\nl\t\nK\t\n"},
 		{line: "consume t -n 6 -v", out: "\tPartition:0\tOffset:5\th:v\tK\tlast\n"},
 		{line: "consume t -n 2 -g g", out: "a\nb\n"},
-		{line: "consume t -n 1 --command-property group.id=g", out: "a\n", errs: "ignoring group.id"},
+		{line: "consume t -n 1 --command-config " + borrowed, out: "a\n", errs: "ignoring group.id"},
 		{line: "consume t -n 1 -g g", out: "1:2\n"},
+		{line: "consume t -n 3 --command-property group.id=g", out: "\n\nlast\n"},
 		{line: "consume t --from-end --timeout-ms 50"},
 		{line: "produce t", stdin: strings.Repeat("x", 2<<20), errs: "record 1 failed: ", code: 1},
 		{line: "produce a/b x", errs: "Invalid topics", code: 1},
 		{line: "consume a/b", errs: "INVALID_TOPIC", code: 1},
-		{line: "consume missing --timeout-ms 50 --command-property allow.auto.create.topics=true", errs: "creates no topic"},
+		{line: "consume missing --timeout-ms 50 --command-config " + borrowed, errs: "creates no topic"},
 		{line: "consume missing --timeout-ms 50", errs: "The topic missing does not exist"},
 		{line: "consume missing --timeout-ms 50", errs: "The topic missing does not exist"}, // It was not created.
 		{line: "consume missing -g g --timeout-ms 50", errs: "The topic missing does not exist"},

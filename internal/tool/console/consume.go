@@ -156,15 +156,18 @@ func newConsumerFromOptions(in *invocation) (*consoleConsumer, error) {
 	}, nil
 }
 
-// overrideSideEffects keeps client properties from changing the cluster. They are often an application's,
-// borrowed for its login, and looking at a topic must not move that application's offsets.
+// overrideSideEffects lets only the command line change the cluster. A properties file is often an
+// application's, borrowed for its login, and looking at a topic must not move that application's offsets.
 func overrideSideEffects(in *invocation) {
-	if strings.EqualFold(in.props["allow.auto.create.topics"], "true") {
+	const autoCreate = "allow.auto.create.topics"
+	explicit := kclient.Props{}
+	explicit.AddPairs(in.options.AllValues("command-property"))
+	if explicit[autoCreate] == "" && strings.EqualFold(in.props[autoCreate], "true") {
 		fmt.Fprintln(in.Err, "Warning: ignoring allow.auto.create.topics. This command creates no topic.")
 	}
-	in.props["allow.auto.create.topics"] = "false"
-	if in.options.Has("group") {
-		in.props["group.id"] = in.options.ValueOr("group", "")
+	in.props[autoCreate] = explicit.Get(autoCreate, "false")
+	if in.options.Has("group") || explicit["group.id"] != "" {
+		in.props["group.id"] = in.options.ValueOr("group", explicit["group.id"])
 		return
 	}
 	if group := in.props["group.id"]; group != "" {
