@@ -32,6 +32,8 @@ func TestNoArgumentIsDroppedSilently(t *testing.T) {
 		{"client-metrics SERVER --describe --name m", "metrics=a,b", 0},
 		{"storage version-mapping --release-version 3.8 --release-version 3.9", "only the last is used", 0},
 		{"zkTxnLogToolkit FILE.1 FILE.2", "only the first is used", 1},
+		{"zkTxnLogToolkit -dv FILE.1", "app.properties.1", 1},
+		{"zkTxnLogToolkit -x FILE.1", "ignoring the option -x", 1},
 		{"zkSnapShotToolkit FILE.1 FILE.2", "only the last is used", 2},
 	} {
 		args := strings.Fields("kalda " + c.line)

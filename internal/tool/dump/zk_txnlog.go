@@ -43,6 +43,7 @@ type txnLogTool struct {
 func ZKTxnLog(env *cli.Env, args []string) int {
 	t := &txnLogTool{env: env, answers: bufio.NewReader(env.In)}
 	var files, zxids []string
+	args = splitTxnLogFlags(args)
 	for i := 0; i < len(args); i++ {
 		switch a := args[i]; a {
 		case "-h", "--help":
@@ -62,6 +63,10 @@ func ZKTxnLog(env *cli.Env, args []string) int {
 				zxids = append(zxids, args[i])
 			}
 		default:
+			if strings.HasPrefix(a, "-") {
+				fmt.Fprintf(env.Err, "Warning: ignoring the option %s.\n", a)
+				continue
+			}
 			files = append(files, a)
 		}
 	}
@@ -224,4 +229,18 @@ func formatACL(acl []jute.ACL) string {
 		out = append(out, fmt.Sprintf("%d,%s\n", a.Perms, formatIdentity(a.ID)))
 	}
 	return "[" + strings.Join(out, ", ") + "]"
+}
+
+// splitTxnLogFlags turns -dv into -d -v.
+func splitTxnLogFlags(args []string) (split []string) {
+	for _, a := range args {
+		if len(a) < 3 || strings.TrimRight(a, "cdhrvyz") != "-" {
+			split = append(split, a)
+			continue
+		}
+		for _, letter := range a[1:] {
+			split = append(split, "-"+string(letter))
+		}
+	}
+	return split
 }
