@@ -195,9 +195,10 @@ func retriable(err error) bool {
 
 // route returns the leader of a topic according to a random broker, or nil.
 func (c *client) route(topic string) *clustertest.Node {
-	if n := c.leaders[topic]; n != nil {
+	if n := c.leaders[topic]; n != nil && !c.isRetired(n) {
 		return n
 	}
+	delete(c.leaders, topic)
 	asked := c.bootstrap[c.random.IntN(len(c.bootstrap))]
 	if topic == anyBroker {
 		if c.findsController {
