@@ -1,6 +1,7 @@
 package group
 
 import (
+	"fmt"
 	"slices"
 
 	"github.com/kalda/kalda/internal/core/meta"
@@ -12,22 +13,35 @@ import (
 // numbers of its partitions, give or take one.
 //
 // As in Apache Kafka, the topics are assigned together if all members have the same subscription, so that the
-// totals are even too. Otherwise each topic is assigned by itself.
+// totals are even too. Otherwise each topic is assigned by itself, which gives every subscriber a part of it.
+// If that would exceed spread.MaxPairs, topics with the same subscribers are only assigned together.
 func (s *shareGroup) computeTarget(img *meta.Image) map[string]partitionSet {
 	members := slices.Collect(s.members.Values())
 	previous := func(m int) partitionSet { return s.target[members[m].id] }
 	differs := func(m *shareMember) bool { return !slices.Equal(m.topics, members[0].topics) }
 	isHomogeneous := !slices.ContainsFunc(members, differs)
+	pairs := 0
+	for _, m := range members {
+		pairs += len(m.topics)
+	}
 	var pools []*sharePool
+	poolsByKey := map[string]*sharePool{}
 	for _, name := range s.subscribedTopics() {
 		id, initialized := s.initializedPartitions(img, name)
 		if len(initialized) == 0 {
 			continue
 		}
-		if len(pools) == 0 || !isHomogeneous {
-			pools = append(pools, &sharePool{members: subscribersOf(members, name)})
+		key := name
+		if isHomogeneous {
+			key = ""
+		} else if pairs > spread.MaxPairs {
+			key = fmt.Sprint(subscribersOf(members, name))
 		}
-		p := pools[len(pools)-1]
+		p := poolsByKey[key]
+		if p == nil {
+			p = &sharePool{members: subscribersOf(members, name)}
+			poolsByKey[key], pools = p, append(pools, p)
+		}
 		for _, n := range initialized {
 			p.partitions = append(p.partitions, Partition{id, n})
 		}

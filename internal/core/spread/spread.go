@@ -20,6 +20,10 @@ import (
 // serves no request meanwhile. The assignment is valid after every swap.
 const maxSteps = 4_000_000
 
+// MaxPairs is the number of pairs of a member and a topic that it has, beyond which topics are not divided.
+// Each pair adds 18 bytes to the group's target assignment, which must fit into a batch of 1 MB by default.
+const MaxPairs = 16_384
+
 // Rules say which swaps of items of type T are allowed. A member is an index into the assignment.
 type Rules[T any, K comparable] struct {
 	// Topic returns the topic of an item.
@@ -55,6 +59,7 @@ type search[T any, K comparable] struct {
 	// would raise the cost.
 	unmoved []bool
 	steps   int
+	pairs   int // how many of the counts are above 0
 }
 
 func newSearch[S ~[]T, T any, K comparable](r Rules[T, K], assigned []S) *search[T, K] {
@@ -68,10 +73,13 @@ func newSearch[S ~[]T, T any, K comparable](r Rules[T, K], assigned []S) *search
 		}
 		s.assigned = append(s.assigned, items)
 		s.counts = append(s.counts, counts)
+		s.pairs += len(counts)
 		s.unmoved = append(s.unmoved, unmoved)
 	}
 	return s
 }
+
+func (s *search[T, K]) isWithinBounds() bool { return s.steps < maxSteps && s.pairs < MaxPairs }
 
 func (s *search[T, K]) subscribes(m int, topic K) bool {
 	return s.Subscribes == nil || s.Subscribes(m, topic)
@@ -110,7 +118,7 @@ func (s *search[T, K]) surplusTopics(m int) (topics []K) {
 // shareSurplus offers a's surplus to each other member, and reports whether any took some.
 func (s *search[T, K]) shareSurplus(a int) (swapped bool) {
 	topics := s.surplusTopics(a)
-	for i := 1; i < len(s.assigned) && len(topics) > 0 && s.steps < maxSteps; i++ {
+	for i := 1; i < len(s.assigned) && len(topics) > 0 && s.isWithinBounds(); i++ {
 		b := (a + i) % len(s.assigned)
 		s.steps++
 		if s.unmoved[a] && s.unmoved[b] {
@@ -158,7 +166,7 @@ func (s *search[T, K]) offers(from, to, minSurplus int) (offers []offer[K]) {
 // swapBetween swaps a's surplus for b's as far as the rules allow, and reports whether anything changed.
 func (s *search[T, K]) swapBetween(a, b int) (swapped bool) {
 	gives, takes := s.offers(a, b, 2), s.offers(b, a, 1)
-	for len(gives) > 0 && len(takes) > 0 {
+	for len(gives) > 0 && len(takes) > 0 && s.isWithinBounds() {
 		give, take := gives[0], takes[0]
 		switch {
 		case s.surplus(a, b, give.topic) < 2:
@@ -182,6 +190,13 @@ func (s *search[T, K]) swapBetween(a, b int) (swapped bool) {
 func (s *search[T, K]) replace(m int, old offer[K], item T) {
 	s.assigned[m][old.index] = item
 	s.counts[m][old.topic]--
-	s.counts[m][s.Topic(item)]++
+	if s.counts[m][old.topic] == 0 {
+		s.pairs--
+	}
+	topic := s.Topic(item)
+	if s.counts[m][topic] == 0 {
+		s.pairs++
+	}
+	s.counts[m][topic]++
 	s.unmoved[m] = false
 }
