@@ -127,8 +127,13 @@ func (*Read) Reject(c kerr.Code) *Answer { return &Answer{Code: c} }
 // Reject implements Input.
 func (*ReadSummary) Reject(c kerr.Code) *Answer { return &Answer{Code: c} }
 
-// Reject implements Input.
-func (*Write) Reject(c kerr.Code) *Answer { return &Answer{Code: c} }
+// Reject implements Input. As in Apache Kafka, state that exceeds a batch gives UNKNOWN_SERVER_ERROR.
+func (*Write) Reject(c kerr.Code) *Answer {
+	if c == kerr.MessageTooLarge {
+		c = kerr.UnknownServerError
+	}
+	return &Answer{Code: c}
+}
 
 // Reject implements Input.
 func (*Delete) Reject(c kerr.Code) *Answer { return &Answer{Code: c} }

@@ -6,6 +6,7 @@ import (
 	"time"
 
 	"github.com/kalda/kalda/internal/core/group"
+	"github.com/kalda/kalda/internal/core/share"
 	"github.com/kalda/kalda/internal/core/txn"
 	"github.com/kalda/kalda/internal/format/kerr"
 )
@@ -41,6 +42,12 @@ func TestRejectedRequestsGetCodesThatClientsRetry(t *testing.T) {
 	listed := new(txn.List).Reject(kerr.CoordinatorNotAvailable).(*txn.ListReply)
 	if listed.Code != kerr.CoordinatorLoadInProgress {
 		t.Errorf("ListTransactions with a full queue: %v", listed.Code)
+	}
+}
+
+func TestOversizedShareStateGetsApachesCode(t *testing.T) {
+	if got := new(share.Write).Reject(kerr.MessageTooLarge).Code; got != kerr.UnknownServerError {
+		t.Error(got)
 	}
 }
 
