@@ -21,7 +21,7 @@ type groups struct{ *coordinator.Groups }
 
 // Lead implements broker.Groups.
 func (g groups) Lead(number, epoch int32, log partition.Leadership) {
-	g.Groups.Lead(number, epoch, log)
+	g.Groups.Lead(number, epoch, groupLog{log})
 }
 
 func (n *Node) buildGroups() groups {

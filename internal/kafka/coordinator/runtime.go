@@ -59,13 +59,19 @@ func newRuntime[In Input[Out], Out any](
 // Lead tells the runtime that this node leads a partition in the given leader epoch. The partition's shard is
 // loaded from log and then serves requests.
 //
-// Every new epoch loads the shard again, even without a Resign in between. If this node caught up from a
-// metadata snapshot, it may never have seen that another node led the partition and wrote to it meanwhile.
+// A shard on a ContinuousLog that still leads is kept, because nothing else has changed its log. Otherwise a
+// new epoch loads the shard again, even without a Resign in between. If this node caught up from a metadata
+// snapshot, it may never have seen that another node led the partition and wrote to it meanwhile.
 func (r *Runtime[In, Out]) Lead(partition, epoch int32, log Log) {
 	end := log.LEO()
 	r.mu.Lock()
 	old := r.shards[partition]
 	if r.closed || old != nil && old.epoch >= epoch {
+		r.mu.Unlock()
+		return
+	}
+	if old != nil && stillLeads(old.log) {
+		old.epoch = epoch
 		r.mu.Unlock()
 		return
 	}
@@ -101,6 +107,11 @@ func (r *Runtime[In, Out]) Lead(partition, epoch int32, log Log) {
 		return
 	}
 	go s.loadWhenSlotIsFree()
+}
+
+func stillLeads(log Log) bool {
+	continuous, ok := log.(ContinuousLog)
+	return ok && continuous.StillLeads()
 }
 
 // Resign tells the runtime that this node no longer leads a partition as of the given leader epoch. All

@@ -11,6 +11,13 @@ import (
 	"github.com/kalda/kalda/internal/obs"
 )
 
+// ContinuousLog is a Log that also works in later leader epochs, while this node leads without interruption.
+type ContinuousLog interface {
+	Log
+	// StillLeads reports whether there has been no interruption. After one, appends and NotifyOnCommit fail.
+	StillLeads() bool
+}
+
 // Log is a shard's partition during one leader epoch. When that epoch is over, appends and NotifyOnCommit
 // fail. Every method may be called from any goroutine.
 type Log interface {
