@@ -23,13 +23,14 @@ const (
 	rivalProducer   excuse = "excuse: the producer has a rival"
 	timedOut        excuse = "excuse: the transaction has timed out"
 	deposedLeader   excuse = "excuse: a deposed leader may have answered"
+	laterEpoch      excuse = "excuse: the offset was committed after this coordinator was deposed"
 	batchesRemoved  excuse = "excuse: the producer's batches may have been removed"
 )
 
 func excusePaths() (paths []string) {
 	for _, e := range []excuse{
 		recordsLost, stateLost, copyDestroyed, fewerReplicas, unseenTombstone, lateRequest, rivalProducer,
-		timedOut, deposedLeader, batchesRemoved,
+		timedOut, deposedLeader, laterEpoch, batchesRemoved,
 	} {
 		paths = append(paths, string(e))
 	}

@@ -40,8 +40,7 @@ func (c *client) commitOffset(s Step) error {
 	})
 	if id, known := r.topicID(topic); err == nil && known {
 		c.history.count("committed offset")
-		c.history.coordinatorAcknowledged(c.partition(offsetsTopic).LeaderEpoch)
-		c.history.commitAcknowledged(commit, id, c.unanswered > unanswered)
+		c.history.commitAcknowledged(commit, id, c.partition(offsetsTopic).LeaderEpoch, c.unanswered > unanswered)
 	} else if err != nil && !retriable(err) {
 		c.member.protocol = ""
 	}
@@ -137,14 +136,13 @@ func (c *client) fetchOffset(n *clustertest.Node, group, topic string) (err erro
 	if err != nil || !known {
 		return err
 	}
-	// docs/reference/guarantees.md excepts recreated topics in ZooKeeper mode, whose offsets have no topic
-	// id, and a deposed coordinator.
+	// docs/reference/guarantees.md excepts recreated topics in ZooKeeper mode, whose offsets have no topic id.
 	if c.zooKeeperMode() && c.policy(topic) == "recreated" {
 		return nil
 	}
-	if p := r.before.Topic(offsetsTopic).Partition(0); p != nil && !c.history.isDeposed(p.LeaderEpoch) {
+	if p := r.before.Topic(offsetsTopic).Partition(0); p != nil {
 		offset := r.body.Groups[0].Topics[0].Partitions[0].Offset
-		c.history.offsetRead(groupTopic{group, id}, offset, r.sent, topic+" on "+r.node.Host)
+		c.history.offsetRead(groupTopic{group, id}, offset, p.LeaderEpoch, r.sent, topic+" on "+r.node.Host)
 	}
 	return nil
 }

@@ -36,8 +36,6 @@ type history struct {
 	acknowledged map[groupTopic][]*offsetCommit
 	accepted     map[int64]shareDelivery // by offset
 	quotas       []string
-
-	coordinatorEpoch int32 // the latest leader epoch in which an offset commit was acknowledged
 }
 
 func newHistory() *history {

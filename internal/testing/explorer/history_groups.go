@@ -17,6 +17,7 @@ type offsetCommit struct {
 
 	acknowledged bool
 	topicID      meta.UUID // once it is acknowledged
+	leaderEpoch  int32     // the newest of the offsets topic when it was acknowledged
 	mayRepeat    bool      // a copy of its request got no reply, and can still arrive
 	effective    time.Time // from when every reader must see it, or a later one
 }
@@ -34,30 +35,15 @@ func (h *history) newCommit(group string, txn *transaction) *offsetCommit {
 }
 
 // commitAcknowledged takes the reply to OffsetCommit or TxnOffsetCommit.
-func (h *history) commitAcknowledged(commit *offsetCommit, id meta.UUID, mayRepeat bool) {
+func (h *history) commitAcknowledged(commit *offsetCommit, id meta.UUID, leaderEpoch int32, mayRepeat bool) {
 	defer h.lock()()
 	commit.acknowledged, commit.topicID, commit.mayRepeat = true, id, mayRepeat
+	commit.leaderEpoch = leaderEpoch
 	if commit.txn != nil {
 		commit.txn.offsets = append(commit.txn.offsets, commit)
 	} else {
 		h.takeEffect(commit)
 	}
-}
-
-// coordinatorAcknowledged notes the leader epoch in which the group coordinator has acknowledged a commit.
-func (h *history) coordinatorAcknowledged(leaderEpoch int32) {
-	defer h.lock()()
-	h.coordinatorEpoch = max(h.coordinatorEpoch, leaderEpoch)
-}
-
-// isDeposed reports whether the group coordinator of a later leader epoch has acknowledged a commit.
-func (h *history) isDeposed(leaderEpoch int32) bool {
-	defer h.lock()()
-	if leaderEpoch >= h.coordinatorEpoch {
-		return false
-	}
-	h.reached["offset read from a deposed coordinator"]++
-	return true
 }
 
 func (h *history) takeEffect(commit *offsetCommit) {
@@ -66,7 +52,8 @@ func (h *history) takeEffect(commit *offsetCommit) {
 }
 
 // offsetRead takes the stable offset, or -1, that an OffsetFetch sent at the given time has returned.
-func (h *history) offsetRead(key groupTopic, offset int64, sent time.Time, where string) {
+// leaderEpoch is that of the offsets topic, as the answering broker knew it then.
+func (h *history) offsetRead(key groupTopic, offset int64, leaderEpoch int32, sent time.Time, where string) {
 	defer h.lock()()
 	h.reached["offset read"]++
 	if offset >= 0 {
@@ -87,7 +74,7 @@ func (h *history) offsetRead(key groupTopic, offset int64, sent time.Time, where
 		if lost.offset <= offset || !lost.effective.Before(sent) {
 			continue
 		}
-		e := h.lostSinceLocked(lost.period, offsetsTopic)
+		e := cmp.Or(h.lostSinceLocked(lost.period, offsetsTopic), laterEpoch.when(lost.leaderEpoch > leaderEpoch))
 		if lost.txn != nil {
 			e = cmp.Or(e, h.everLostLocked(transactionsTopic))
 		}

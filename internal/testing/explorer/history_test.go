@@ -151,14 +151,23 @@ func TestHistory(t *testing.T) {
 		}},
 		{"a commit without its offset", offsetRewound, func(h *history) {
 			txn := h.newTransaction("x")
-			h.commitAcknowledged(h.newCommit("g", txn), topic, false)
+			h.commitAcknowledged(h.newCommit("g", txn), topic, 0, false)
 			h.commitRequested(txn)
 			h.transactionAcknowledged(txn)
-			h.offsetRead(groupTopic{"g", topic}, -1, later, "a")
+			h.offsetRead(groupTopic{"g", topic}, -1, 0, later, "a")
+		}},
+		{"a deposed coordinator without its successor's commit", "", func(h *history) {
+			h.commitAcknowledged(h.newCommit("g", nil), topic, 1, false)
+			h.offsetRead(groupTopic{"g", topic}, -1, 0, later, "a")
+		}},
+		{"a deposed coordinator without its own commit", offsetRewound, func(h *history) {
+			h.commitAcknowledged(h.newCommit("g", nil), topic, 0, false)
+			h.commitAcknowledged(h.newCommit("g", nil), topic, 1, false)
+			h.offsetRead(groupTopic{"g", topic}, -1, 0, later, "a")
 		}},
 		{"an inherited offset", offsetOfOldTopic, func(h *history) {
-			h.commitAcknowledged(h.newCommit("g", nil), topic, false)
-			h.offsetRead(groupTopic{"g", recreated}, 1, later, "a")
+			h.commitAcknowledged(h.newCommit("g", nil), topic, 0, false)
+			h.offsetRead(groupTopic{"g", recreated}, 1, 0, later, "a")
 		}},
 		{"a second delivery", shareRedelivered, func(h *history) {
 			h.shareAccepted(0, shareDelivery{})
