@@ -4,7 +4,6 @@ package clients
 
 import (
 	"context"
-	"errors"
 	"syscall"
 	"testing"
 	"time"
@@ -28,13 +27,9 @@ func runPython(e *suite.Env, script string, env ...string) {
 
 // runNode runs suite.js of a folder, with the packages of its package.json.
 func runNode(e *suite.Env, folder string, env ...string) {
-	list := e.Path("clients/" + folder + "/package.json")
-	dir, err := e.Fetch(folder, list, func(dir string) error {
-		return errors.Join(e.Run(dir, nil, "cp", list, "."),
-			e.Run(dir, nil, "npm", "install", "--no-audit", "--no-fund", "--no-package-lock"))
-	})
+	modules, err := e.NodeModules(folder)
 	suite.Must(e.T, err)
-	runScript(e, folder, append(env, "NODE_PATH="+dir+"/node_modules"), "node", "suite.js")
+	runScript(e, folder, append(env, "NODE_PATH="+modules), "node", "suite.js")
 }
 
 // withKafka returns the test's Env and the address of -bootstrap, or else of a new node.
@@ -62,12 +57,23 @@ func TestJavaClients(t *testing.T) { runJavaClass(t, "Clients") }
 func TestJavaGroups(t *testing.T)  { runJavaClass(t, "Groups") }
 func TestJavaShare(t *testing.T)   { runJavaClass(t, "Shares") }
 
-func runJavaClass(t *testing.T, class string) {
+func runJavaClass(t *testing.T, class string) { runJava(t, launch.LatestKafka, "java", class) }
+
+// runJava runs a subclass of Checks with the named jars. Its arguments are the node's address and args.
+func runJava(t *testing.T, jars, folder, class string, args ...string) {
 	e, address := withKafka(t)
-	libs, err := e.Jars(launch.LatestKafka)
-	suite.Must(t, err, e.Run(e.Path("clients/java"), nil,
-		"javac", "-J-XX:TieredStopAtLevel=1", "-d", e.Work, "-cp", libs+"/*", "Checks.java", class+".java"))
-	runScript(e, "java", []string{"LIBS=" + libs, "CLASSES=" + e.Work}, e.ApacheScript(), "run", class, address)
+	env, err := e.CompileJava(jars, "java/Checks.java", "java/NumberTopic.java", folder+"/"+class+".java")
+	suite.Must(t, err)
+	runScript(e, folder, env, append([]string{e.ApacheScript(), "run", class, address}, args...)...)
+}
+
+func TestSpring(t *testing.T) { runJava(t, "spring", "spring", "SpringKafka") }
+
+// The sink's strategy for naming transactions also decides how it finds those to abort after a restore.
+func TestFlink(t *testing.T) {
+	for _, naming := range []string{"INCREMENTING", "POOLING"} {
+		t.Run(naming, func(t *testing.T) { runJava(t, "flink", "flink", "FlinkRestore", naming, t.TempDir()) })
+	}
 }
 
 func TestKcat(t *testing.T) {

@@ -20,6 +20,7 @@ type Process struct {
 	Name      string
 	Dir       string        // its working folder
 	Wrapper   []string      // a command that runs the program, such as ip netns exec
+	Stdin     *os.File      // nil for no input
 	StopLimit time.Duration // how long Stop waits
 	// ExitExpected says that an exit is no crash. Stop and Wait set it, and Spawn clears it.
 	ExitExpected bool
@@ -58,6 +59,9 @@ func (p *Process) Spawn(env []string, args ...string) error {
 		return err
 	}
 	cmd := Command(context.WithoutCancel(p.Env.Ctx), p.Dir, env, log, slices.Concat(p.Wrapper, args)...)
+	if p.Stdin != nil {
+		cmd.Stdin = p.Stdin
+	}
 	if err := cmd.Start(); err != nil {
 		return err
 	}

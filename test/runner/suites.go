@@ -55,6 +55,9 @@ var suites = []spec{
 	tests("kafkajs", "test/clients", "KafkaJS", "node npm", "kafkajs"),
 	tests("sarama", "test/clients", "Sarama", "", "sarama"),
 	tests("franz-go", "test/clients", "FranzGo", "", "franz-go"),
+	tests("flink", "test/clients", "Flink", java, "Flink's exactly-once connector, through restores from checkpoints").
+		ifShort("Flink$/^INCREMENTING"),
+	tests("spring", "test/clients", "Spring", java, "Spring Kafka's transactions and share container"),
 	tests("go-zookeeper", "test/clients", "GoZooKeeper", "", "the integration tests of go-zookeeper/zk"),
 	tests("zk-c", "test/clients", "ZooKeeperC", "gcc", "Apache's C client").with("libzookeeper-mt-dev"),
 	tests("zk-node", "test/clients", "ZooKeeperNode", "node npm", "node-zookeeper-client"),
@@ -79,6 +82,9 @@ var suites = []spec{
 	tests("exactly-once", "test/exactlyonce", "Pipeline", java+" python3", "transactions copy each record once while the node and the clients are killed"),
 	tests("streams", "test/exactlyonce", "Streams", java, "Kafka Streams counts each word once while it and the node are killed"),
 	tests("streams-groups", "test/exactlyonce", "StreamsGroups", java, "a streams group's coordinator moves between Apache and Kalda"),
+
+	tests("failover", "test/failover", "Consumers", java+" python3 node npm", "six clients' consumers skip nothing while a broker is killed, paused, stopped or drained").
+		ifShort("Consumers$/^pause"),
 
 	tests("chaos-kraft", "test/chaos", "KRaft", namespaces, "three nodes under faults of processes, network and disks lose nothing"),
 	tests("chaos-zkmode", "test/chaos", "ZKMode", namespaces, "the same in ZooKeeper mode, with faults of ZooKeeper too"),
@@ -167,7 +173,8 @@ var groups = []group{
 	{"kafka-clients", "java-tools java-clients java-groups java-share kcat kafka-python confluent kafkajs sarama franz-go", ""},
 	{"zk", "zk-words zk-differential go-zookeeper zk-c zk-node kazoo zk-java curator", ""},
 	{"storage", "disk-from-kalda disk-from-apache zk-disk-from-kalda zk-disk-from-apache compaction", ""},
-	{"compat", "kafka-clients zk storage kafka-responses kafka-39-on-zk exactly-once streams", ""},
+	{"applications", "streams flink spring", ""},
+	{"compat", "kafka-clients zk storage kafka-responses kafka-39-on-zk exactly-once applications", ""},
 	{"chaos", "chaos-kraft chaos-zkmode chaos-blackouts chaos-canary", ""},
 	{"mixed", "mixed-44 mixed-39", "mixed-44"},
 	{"mixed-versions", "mixed-40 mixed-41 mixed-42 mixed-43", ""},
@@ -179,7 +186,7 @@ var groups = []group{
 	{"faults", "disk-faults memory-limit", ""},
 	{"canaries", "canaries-kafka canaries-zookeeper", ""},
 	// The longest come first, so that the jobs end at about the same time.
-	{"ci", "zkmode clock-jumps chaos mixed console smoke recipes security differential zk-mixed linearizability curator-tests balancing tiered raftkv", ""},
+	{"ci", "zkmode clock-jumps chaos mixed failover console flink spring smoke recipes security differential zk-mixed linearizability curator-tests balancing tiered raftkv", ""},
 }
 
 // choose returns the suites that the names stand for, each once.

@@ -158,6 +158,29 @@ func (e *Env) Python() (string, error) {
 	return dir + "/bin/python", err
 }
 
+// NodeModules returns the NODE_PATH for the packages that the package.json of a folder in test/clients lists.
+func (e *Env) NodeModules(folder string) (string, error) {
+	list := e.Path("clients/" + folder + "/package.json")
+	dir, err := e.Fetch(folder, list, func(dir string) error {
+		return errors.Join(e.Run(dir, nil, "cp", list, "."),
+			e.Run(dir, nil, "npm", "install", "--no-audit", "--no-fund", "--no-package-lock"))
+	})
+	return dir + "/node_modules", err
+}
+
+// CompileJava compiles sources in test/clients with the named jars. It returns the environment variables with
+// which ApacheScript runs the classes.
+func (e *Env) CompileJava(jars string, sources ...string) ([]string, error) {
+	libs, err := e.Jars(jars)
+	if err != nil {
+		return nil, err
+	}
+	classes := filepath.Join(e.Work, "classes-"+jars)
+	args := []string{"javac", "-J-XX:TieredStopAtLevel=1", "-proc:none", "-d", classes, "-cp", libs + "/*"}
+	err = e.Run(e.Path("clients"), nil, append(args, sources...)...)
+	return []string{"LIBS=" + libs, "CLASSES=" + classes}, err
+}
+
 // FrequentSnapshots makes a node write a metadata snapshot after a few records.
 const FrequentSnapshots = "metadata.log.max.record.bytes.between.snapshots=4000\n"
 

@@ -8,7 +8,7 @@ import org.apache.kafka.clients.admin.Admin;
 abstract class Checks {
     /** What a run makes carries this in its name: a broker may have seen other runs. */
     static final String RUN = Long.toHexString(System.nanoTime());
-    private static final Duration LIMIT = Duration.ofSeconds(60);
+    private static final Duration LIMIT = Duration.ofMinutes(3);
 
     interface Body { void run() throws Exception; }
 
