@@ -20,7 +20,7 @@ test: ## all tests that need only Go, including the long ones that a plain go te
 
 check: lint test ## lint and test: what to run before a commit. It needs only Go
 
-lint: ## the format, and the linters of Go, scripts, Java and workflows
+lint: ## the format, and the linters of Go, scripts, Java, Python, JavaScript and workflows
 	$(TOOL) golangci-lint fmt --diff
 	$(TOOL) golangci-lint run
 	$(TOOL) actionlint

@@ -1,5 +1,5 @@
 #!/usr/bin/env bash
-# Lints what the main module's linter does not see: the other Go modules, the shell scripts and the Java sources.
+# Lints what the main module's linter does not see: the other Go modules, shell, Java, Python and JavaScript.
 # A part that needs a missing program is skipped, unless REQUIRE_LINTERS is set. So are the files in
 # tools/unlinted.txt.
 set -euo pipefail
@@ -16,6 +16,9 @@ have() { # PART PROGRAM...
 }
 checked() { grep -vxFf tools/unlinted.txt | grep -v /testdata/; }
 
+scratch=$(mktemp -d)
+trap 'rm -rf "$scratch"' EXIT
+
 golangci=$(go tool -modfile=tools/go.mod -n golangci-lint)
 for module in examples/raftkv bench/raft; do (cd "$module" && "$golangci" run); done
 if have "the librdkafka client is" gcc; then (cd test/clients/rdkafka && CGO_ENABLED=1 "$golangci" run); fi
@@ -25,12 +28,33 @@ if have "the shell scripts are" git shellcheck; then
 fi
 
 if have "the Java sources are" git javac mvn; then
-  classes=$(mktemp -d)
-  trap 'rm -rf "$classes"' EXIT
-  lint_java() { checked | xargs javac -proc:none -Xlint:all,-path,-classfile -Werror -cp "$1" -d "$classes"; }
+  classes=$scratch/classes
+  lint_java() { checked | xargs javac -proc:none -Xlint:all,-path,-classfile -Werror -cp "$classes:$1" -d "$classes"; }
   kafka=$(test/run -jars kafka-4.4)
   curator=$(test/run -jars curator) # with ZooKeeper's client
   curator_tests=$(test/run -jars curator-tests)
-  git ls-files '*.java' ':!test/curator/*' | lint_java "$kafka/*:$curator/*"
+  javac -proc:none -cp "$kafka/*" -d "$classes" test/clients/java/Checks.java # unlinted, but others use it
+  git ls-files '*.java' ':!test/curator/*' ':!test/clients/flink/*' ':!test/clients/spring/*' |
+    lint_java "$kafka/*:$curator/*"
   git ls-files 'test/curator/*.java' | lint_java "$curator_tests/*"
+  for application in flink spring; do
+    jars=$(test/run -jars "$application")
+    git ls-files "test/clients/$application/*.java" | lint_java "$jars/*"
+  done
+fi
+
+if have "the Python sources are" git python3; then
+  python3 -m venv "$scratch/python"
+  "$scratch/python/bin/pip" install -q --disable-pip-version-check -r tools/linters/requirements.txt
+  ruff() { git ls-files '*.py' | checked | xargs "$scratch/python/bin/ruff" "$@" --no-cache --config tools/linters/ruff.toml; }
+  ruff check -q
+  ruff format -q --diff
+fi
+
+if have "the JavaScript sources are" git node npm; then
+  # Outside the repository, where Go's tools would walk through node_modules.
+  cp -R tools/linters "$scratch/node"
+  (cd "$scratch/node" && npm ci --loglevel=error --prefer-offline --ignore-scripts --no-audit --no-fund >/dev/null)
+  git ls-files '*.js' | checked |
+    xargs "$scratch/node/node_modules/.bin/eslint" --max-warnings 0 --config "$scratch/node/eslint.config.js"
 fi
