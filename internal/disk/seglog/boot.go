@@ -2,13 +2,16 @@ package seglog
 
 import (
 	"errors"
+	"fmt"
 	"io/fs"
 	"math"
 	"os"
 	"path/filepath"
+	"strings"
 
 	"github.com/kalda/kalda/internal/disk/vfs"
 	"github.com/kalda/kalda/internal/format/batch"
+	"github.com/kalda/kalda/internal/platform"
 )
 
 // A killed process loses none of its writes, but a power loss may. To tell them apart, a log directory
@@ -16,6 +19,10 @@ import (
 // only when no log still needs recovery. If a startup after an unclean shutdown finds the current boot id
 // there, it trusts the logs and verifies only their tails, however much was appended since the last
 // checkpoint.
+//
+// A second line holds the time at which the file system created meta.properties. No copying tool can preserve
+// that time, so it shows whether the directory was copied file by file. A block snapshot keeps both lines, and
+// is recognized only by the writes that it lacks; see Survey.Distrust.
 
 // trustAllOffsets, as the trustedUpTo argument of trimIndexes, keeps every plausible index entry. MaxInt64
 // would keep all entries without checking that they are plausible.
@@ -35,8 +42,8 @@ func (d *Dir) loadBootID() error {
 	if err != nil && !errors.Is(err, fs.ErrNotExist) {
 		return err
 	}
-	d.sameBoot = isThisBoot(d.fs, b)
-	d.bootIDSaved = d.sameBoot
+	d.sameBoot, _ = decodeBootID(d.fs, d.path, b)
+	d.bootIDSaved = string(b) == encodeBootID(d.fs, d.path)
 	if d.opts.SyncsAllLogs && !d.lastRunSynced && d.MayHaveLostWrites() {
 		d.owesSyncedMarker = true
 	}
@@ -47,9 +54,26 @@ func (d *Dir) loadBootID() error {
 	return nil
 }
 
-func isThisBoot(fsys vfs.FS, content []byte) bool {
-	boot := fsys.Boot()
-	return boot != "" && string(content) == boot+"\n"
+func encodeBootID(fsys vfs.FS, dir string) string { return fsys.Boot() + "\n" + birthLine(fsys, dir) }
+
+// decodeBootID reports whether the content of fileBootID was written since the machine started, and whether
+// it was written in another directory, of which dir is a copy.
+func decodeBootID(fsys vfs.FS, dir string, content []byte) (sameBoot, copied bool) {
+	boot, recorded, complete := strings.Cut(string(content), "\n")
+	actual := birthLine(fsys, dir)
+	return complete && boot != "" && boot == fsys.Boot(), recorded != "" && actual != "" && recorded != actual
+}
+
+// birthLine returns the second line of fileBootID, or "" if the file system does not tell.
+func birthLine(fsys vfs.FS, dir string) string {
+	path := filepath.Join(dir, fileMetaProperties)
+	if info, err := fsys.Stat(path); err != nil || info.Sys() == nil { // Only real files have Sys.
+		return ""
+	}
+	if born, ok := platform.BirthTime(path); ok {
+		return fmt.Sprintln(born.UnixNano())
+	}
+	return ""
 }
 
 // MarkFailed records an I/O error in the directory, so that the next startup verifies everything after the
@@ -97,7 +121,8 @@ func (d *Dir) saveBootID() error {
 		return nil
 	}
 	if !d.bootIDSaved {
-		if err := vfs.WriteFile(d.fs, filepath.Join(d.path, fileBootID), []byte(d.fs.Boot()+"\n")); err != nil {
+		content := []byte(encodeBootID(d.fs, d.path))
+		if err := vfs.WriteFile(d.fs, filepath.Join(d.path, fileBootID), content); err != nil {
 			return err
 		}
 		d.bootIDSaved = true

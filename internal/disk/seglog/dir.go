@@ -373,7 +373,6 @@ func (l *Log) openExistingWithStart(
 //
 //   - After a clean shutdown, the recovery point is the end of the log, and loading waits for the first use.
 //     If the recovery point is before the active segment or the start offset, the log is loaded now.
-//     So is a log with fileKeptEpochs, because only a loaded log corrects its epoch file.
 //   - After a kill, the indexes are trusted and only the last batches are verified. See boot.go.
 //   - After a power loss, all batches from the recovery point on are verified.
 //   - Without a recovery point, the whole log is verified.
@@ -398,10 +397,6 @@ func (l *Log) openExisting(recoveryPoint batch.Offset, hasRecoveryPoint bool) er
 	case d.cleanShutdown && hasRecoveryPoint && recoveryPoint >= max(s.base, l.StartOffset()):
 		l.end.Store(int64(recoveryPoint))
 		l.recoveryPoint.Store(int64(recoveryPoint))
-		if l.hadKeptEpochs {
-			defer l.closeSegmentFiles()
-			return l.ensureLoadedLocked()
-		}
 		return nil
 	case d.cleanShutdown && hasRecoveryPoint:
 		l.recoveryPoint.Store(math.MaxInt64) // A clean shutdown has synced everything.

@@ -242,8 +242,6 @@ func (l *Log) sealAndFlush() error {
 	// But if the log may still be tiered, they can be the only record of its start. See assumedLogStart.
 	if !l.spec.topicConfigUnknown {
 		l.dropDeletedEpochs()
-	} else if err := l.markKeptEpochs(); err != nil {
-		return l.wrapErr("close", err)
 	}
 	j, err := l.planFlush(true)
 	if err == nil {
@@ -252,7 +250,7 @@ func (l *Log) sealAndFlush() error {
 	if l.finishFlush(l.lastFlushMs, &j, err); err != nil {
 		return err
 	}
-	return l.wrapErr("close", errors.Join(l.removeJournalMarker(), l.unmarkKeptEpochs()))
+	return l.wrapErr("close", l.removeJournalMarker())
 }
 
 // markClosed makes the log refuse all changes, and closes its files. The caller holds mu.

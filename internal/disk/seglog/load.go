@@ -29,7 +29,6 @@ func (l *Log) listFolder() error {
 	}
 	l.folderExists = true
 	l.mayHaveSwitchMarker.Store(slices.Contains(names, fileSwitchMarker))
-	l.hadKeptEpochs = slices.Contains(names, fileKeptEpochs)
 	if slices.Contains(names, fileDamageHints) {
 		l.loadDamageHints()
 	}
@@ -94,9 +93,9 @@ func (l *Log) segmentsFromNames(names []string) ([]*segment, error) {
 		case suffix == suffixTxnIndex:
 			segs[i].txn.fileExists = true
 		case suffix == suffixIndex:
-			segs[i].indexFileBits |= 1 // .index exists.
+			segs[i].foundIndexes.offset = true
 		default:
-			segs[i].indexFileBits |= 2 // .timeindex exists.
+			segs[i].foundIndexes.time = true
 		}
 	}
 	return segs, nil
@@ -188,7 +187,7 @@ func (l *Log) load() error {
 		return err
 	}
 	l.active().activate(l.dir.now(), l.cfg.Load(), end)
-	if l.active().indexFileBits != 3 { // The offset index or the time index is missing.
+	if !l.active().foundIndexes.complete() {
 		l.createFilesForExternalTools(l.active())
 	}
 	return nil
@@ -231,7 +230,7 @@ func (l *Log) reconcileDerivedFiles() error {
 // segment's base offset.
 func (l *Log) discardUnusableTxnIndexes() error {
 	for _, s := range l.segments() {
-		lost := !s.txn.fileExists && s.indexFileBits&1 == 0 // The value 1 stands for the offset index.
+		lost := !s.txn.fileExists && !s.foundIndexes.offset
 		_, err := s.txn.load(s)
 		s.txn.setEntries(nil, false)
 		if err != nil && !errors.Is(err, ErrCorrupt) {
@@ -283,8 +282,8 @@ func (l *Log) loadSegments() (end batch.Offset, err error) {
 	for i, s := range segs {
 		sealed := i+1 < len(segs)
 		// A segment that ends at the recovery point may have been sealed after the flush, with unsynced indexes, so
-		// it is scanned too. An indexFileBits of 3 means that both index files exist.
-		if sealed && segs[i+1].base < l.verifyFrom && s.indexFileBits == 3 {
+		// it is scanned too.
+		if sealed && segs[i+1].base < l.verifyFrom && s.foundIndexes.complete() {
 			if err := s.loadSizes(); err != nil {
 				return 0, err
 			}
@@ -327,8 +326,8 @@ func (l *Log) loadSegments() (end batch.Offset, err error) {
 // compactionExplainsGap reports whether compaction, and not a power loss, may have left a gap between two
 // segments at offset end, which is after the recovery point. Kalda compacts only before the recovery point on
 // disk (see SyncBeforeRemoval). So a gap at or after the cleaned offset can come from compaction only if the
-// log's recovery point is missing from the checkpoint, or if Apache's broker wrote the directory, which then
-// has no fileBootID.
+// log's recovery point is missing from the checkpoint, or if the directory has no fileBootID: Apache's broker
+// wrote it, or it is a copy whose checkpoints may be older than its segments.
 func (l *Log) compactionExplainsGap(end batch.Offset) bool {
 	if l.dir.standalone || end < l.CleanedOffset() {
 		return true

@@ -88,7 +88,6 @@ type Log struct {
 	folderExists    bool
 	folderNameDirty bool // The folder's own name is not durable yet.
 	fileNamesDirty  bool // Files were created, renamed or removed since the folder was last synced.
-	hadKeptEpochs   bool // The folder contained fileKeptEpochs when the log was opened.
 	hasResetMarker  bool // The folder contains fileResetMarker, which the next new segment removes.
 	// verifyFrom is the offset from which load verifies batches. It is MaxInt64 if the last shutdown was clean,
 	// and is set to MaxInt64 once the log is loaded.

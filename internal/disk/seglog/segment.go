@@ -34,8 +34,8 @@ type segment struct {
 	syncFailed   atomic.Bool  // A sync of the log file has failed.
 	removed      atomic.Bool  // The segment has left the log, or the log was deleted or made a stray.
 
-	extraSuffix   atomic.Pointer[string] // .deleted, .cleaned or .swap after .log, .index and so on; or nil
-	indexFileBits uint8                  // the files found at opening: 1 for .index, plus 2 for .timeindex
+	extraSuffix  atomic.Pointer[string] // .deleted, .cleaned or .swap after .log, .index and so on; or nil
+	foundIndexes indexFiles             // as the log was opened
 
 	// maxTimeMu guards this group. See max_timestamp.go.
 	maxTimeMu     sync.Mutex
@@ -435,3 +435,8 @@ func (s *segment) closeIdleFiles() bool {
 
 // indexesDirty reports whether the offset index or the time index has unsynced changes.
 func (s *segment) indexesDirty() bool { return s.offsetIndex.isDirty() || s.timeIndex.isDirty() }
+
+// indexFiles says which index files a segment has.
+type indexFiles struct{ offset, time bool }
+
+func (f indexFiles) complete() bool { return f.offset && f.time }

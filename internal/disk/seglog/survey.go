@@ -19,6 +19,7 @@ type Survey struct {
 	Clean       bool  // The last shutdown was clean.
 	BrokerEpoch int64 // the broker epoch of that shutdown, or -1 if it is unknown
 	SameBoot    bool  // The machine has not restarted since the last run, so unsynced writes survived.
+	Copied      bool  // The directory was copied file by file since the last run.
 
 	// The checkpoints. A map is nil if its file is absent or unreadable.
 	RecoveryPoints, StartOffsets, CleanedOffsets map[TopicPartition]batch.Offset
@@ -77,7 +78,7 @@ func (s *Survey) addEntry(fsys vfs.FS, e fs.DirEntry) (err error) {
 		s.Clean, s.BrokerEpoch = true, decodeCleanShutdown(content)
 	case fileBootID:
 		content, err = vfs.ReadFile(fsys, path)
-		s.SameBoot = isThisBoot(fsys, content)
+		s.SameBoot, s.Copied = decodeBootID(fsys, s.Path, content)
 	case fileRecoveryPoints:
 		s.RecoveryPoints, err = loadOffsetMap(fsys, path)
 	case fileStartOffsets:
@@ -162,4 +163,29 @@ func (s *Survey) Save(fsys vfs.FS) error {
 		return SaveOffsets(fsys, filepath.Join(s.Path, name), entries)
 	}
 	return errors.Join(save(fileStartOffsets, s.StartOffsets), save(fileRecoveryPoints, s.RecoveryPoints))
+}
+
+// Distrust durably removes the signs that the last run has lost no writes, so that the logs are recovered as
+// after a power loss. It needs no space.
+func (s *Survey) Distrust(fsys vfs.FS) error {
+	boot := filepath.Join(s.Path, fileBootID)
+	if err := removeIfExists(fsys, filepath.Join(s.Path, fileCleanShutdown)); err != nil {
+		return err
+	}
+	missing, err := isMissing(fsys, boot)
+	switch {
+	case err != nil, missing:
+	case s.Copied: // See compactionExplainsGap.
+		err = fsys.Remove(boot)
+	default:
+		err = vfs.WriteInPlace(fsys, boot, nil, true)
+	}
+	return errors.Join(err, fsys.SyncDir(s.Path))
+}
+
+func removeIfExists(fsys vfs.FS, path string) error {
+	if err := fsys.Remove(path); !errors.Is(err, fs.ErrNotExist) {
+		return err
+	}
+	return nil
 }

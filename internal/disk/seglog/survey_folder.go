@@ -24,15 +24,15 @@ type Folder struct {
 	TopicIDErr error    // why partition.metadata is unreadable
 	Err        error    // why the folder could not be read completely
 
-	Segments           []SegmentExtent // sorted by base offset
+	Segments           []SegmentExtent // sorted by base offset; without the Unused ones
+	Unused             []SegmentExtent // the segments that are no part of the log; see Exclude
 	OrphanIndexes      []batch.Offset  // the base offsets of segments that have a time index but no log file
 	LastSnapshotOffset batch.Offset    // the offset of the newest producer snapshot
 	EndPastDamage      batch.Offset    // where a damaged last segment ends; 0 if that is unknown
-	FirstEpochStart    batch.Offset    // the first leader epoch's start, or the first segment's base if lower
+	FirstEpochStart    batch.Offset    // the first leader epoch's start, or the first segment's base
 	LastEpoch          batch.Epoch     // the leader epoch in the header of the last batch; 0 without one
 	SwapInterrupted    bool            // A compaction was interrupted, so segments may be absent or overlap.
 	ResetInterrupted   bool            // The removal of all segments was interrupted.
-	HasKeptEpochs      bool            // The folder has fileKeptEpochs, so FirstEpochStart may be stale.
 	HasSwitchMarker    bool            // The folder has fileSwitchMarker, so it may be a stale copy.
 	ShowsCompaction    bool            // Batches next to a gap show that the log was compacted at some time.
 	HasDamagedFiles    bool            // The folder holds .damaged files.
@@ -86,6 +86,33 @@ func (f *Folder) RenameToStray(fsys vfs.FS) error {
 	return fsys.SyncDir(dir)
 }
 
+// Exclude moves Segments[from:to] to Unused. The survey itself excludes the segments that an earlier one
+// covers. A copy of a folder has those if compaction merged them, or a truncation removed them, meanwhile.
+func (f *Folder) Exclude(from, to int) {
+	f.Unused = append(f.Unused, f.Segments[from:to]...)
+	f.Segments = slices.Delete(f.Segments, from, to)
+}
+
+// SetUnusedAside durably renames the Unused segments, so that no broker reads them, and removes the files that
+// were derived from them. After a crash in between, the next survey finds the rest.
+func (f *Folder) SetUnusedAside(fsys vfs.FS) error {
+	for _, s := range f.Unused {
+		for _, suffix := range []string{suffixIndex, suffixTimeIndex, suffixTxnIndex, suffixSnapshot} {
+			if err := removeIfExists(fsys, filepath.Join(f.Path, segmentName(s.Base)+suffix)); err != nil {
+				return err
+			}
+		}
+		kept, err := unusedDamagedName(fsys, f.SegmentPath(s.Base)+".unused")
+		if err != nil {
+			return err
+		}
+		if err := fsys.Rename(f.SegmentPath(s.Base), kept); err != nil && !errors.Is(err, fs.ErrNotExist) {
+			return err
+		}
+	}
+	return fsys.SyncDir(f.Path)
+}
+
 // SurveyFolder surveys a log's folder whatever its name is.
 func SurveyFolder(fsys vfs.FS, path string) *Folder {
 	f := &Folder{Path: path, State: FolderLive}
@@ -115,11 +142,11 @@ func (f *Folder) read(fsys vfs.FS) {
 	for i := 0; i < len(f.Segments) && f.Err == nil; i++ {
 		f.Err = f.measureSegment(fsys, i)
 	}
-	if len(f.Segments) > 0 && f.Segments[0].Base > 0 {
+	if len(f.Segments) > 1 || len(f.Segments) == 1 && f.Segments[0].Base > 0 {
 		f.FirstEpochStart = f.Segments[0].Base
 		b, _ := vfs.ReadFile(fsys, filepath.Join(f.Path, fileEpochs)) // An unreadable file proves nothing.
 		if epochs, _ := decodeEpochs(b); len(epochs) > 0 {
-			f.FirstEpochStart = min(f.FirstEpochStart, epochs[0].Start)
+			f.FirstEpochStart = epochs[0].Start
 		}
 	}
 }
@@ -133,8 +160,6 @@ func (f *Folder) listFiles(fsys vfs.FS) error {
 		switch {
 		case e.Name() == fileSwitchMarker:
 			f.HasSwitchMarker = true
-		case e.Name() == fileKeptEpochs:
-			f.HasKeptEpochs = true
 		case e.Name() == fileResetMarker:
 			f.ResetInterrupted = true
 		case !ok || e.IsDir():
@@ -159,8 +184,8 @@ func (f *Folder) listFiles(fsys vfs.FS) error {
 	return err
 }
 
-// measureSegment finds the end of segment i. If a gap follows the segment, it also collects the evidence that
-// distinguishes compaction from lost data: IndexedEnd and ShowsCompaction.
+// measureSegment finds the end of segment i, and excludes the segments that it covers. If a gap follows, it
+// collects the evidence that distinguishes compaction from lost data: IndexedEnd and ShowsCompaction.
 func (f *Folder) measureSegment(fsys vfs.FS, i int) error {
 	s := &f.Segments[i]
 	next, sealed := batch.Offset(math.MaxInt64), i+1 < len(f.Segments)
@@ -176,17 +201,29 @@ func (f *Folder) measureSegment(fsys vfs.FS, i int) error {
 			return err
 		}
 	}
-	if sealed && s.End < next {
-		e, ok, err := f.lastIndexEntry(fsys, s.Base, &index{suffix: suffixTimeIndex, entrySize: timeEntrySize})
-		if end := s.Base + batch.Offset(e.val) + 1; ok && end <= next {
-			s.IndexedEnd = end
-		}
-		if err != nil || f.ShowsCompaction {
-			return err
-		}
-		return errors.Join(f.detectCompaction(fsys, s.Base), f.detectCompaction(fsys, next))
+	if !sealed || s.End == next {
+		return nil
 	}
-	return nil
+	var indexedEnd batch.Offset
+	e, ok, err := f.lastIndexEntry(fsys, s.Base, &index{suffix: suffixTimeIndex, entrySize: timeEntrySize})
+	if err != nil {
+		return err
+	} else if ok {
+		indexedEnd = s.Base + batch.Offset(e.val) + 1
+	}
+	// No checksum covers the last batch's base offset, so an overlap needs a second witness.
+	if s.End > next && max(s.End-s.LastGap, indexedEnd) > next {
+		f.Exclude(i+1, i+2)
+		f.Segments[i] = SegmentExtent{Base: s.Base, End: s.Base}
+		return errors.Join(f.detectCompaction(fsys, s.Base), f.measureSegment(fsys, i))
+	}
+	if s.End > next {
+		return nil
+	}
+	if indexedEnd <= next {
+		s.IndexedEnd = indexedEnd
+	}
+	return errors.Join(f.detectCompaction(fsys, s.Base), f.detectCompaction(fsys, next))
 }
 
 // readTail finds the end of a segment from the headers after its last index entry. If those headers have
@@ -305,6 +342,9 @@ const compactionSampleBytes = 1 << 20
 // detectCompaction sets ShowsCompaction if the first batches of a segment have a gap between them, or a
 // record count that differs from their number of offsets.
 func (f *Folder) detectCompaction(fsys vfs.FS, base batch.Offset) error {
+	if f.ShowsCompaction {
+		return nil
+	}
 	file, err := fsys.OpenFile(f.SegmentPath(base), os.O_RDONLY, 0)
 	if err != nil {
 		return err

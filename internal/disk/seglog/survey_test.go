@@ -39,7 +39,7 @@ func TestSurveyTellsLossFromDamage(t *testing.T) {
 		},
 		"overlapping": {
 			func(b []byte) []byte { return append(b, oneBatch(t, 600, 1, 0, 0)...) },
-			SegmentExtent{End: 601, Misplaced: true},
+			SegmentExtent{End: 601},
 		},
 	} {
 		m := disk.AfterKill()

@@ -1,6 +1,7 @@
 package seglog
 
 import (
+	"errors"
 	"fmt"
 	"math"
 	"slices"
@@ -13,6 +14,9 @@ import (
 // the remaining names. A .swap file is committed unless a .cleaned file with the same or a lower base offset
 // exists. See Rewriting.swapSegments.
 func (l *Log) cleanUpTemporaryFiles(names []string) ([]string, error) {
+	if err := l.revokeOutdatedSwap(names); err != nil {
+		return nil, err
+	}
 	firstCleaned := batch.Offset(math.MaxInt64)
 	for _, name := range names {
 		if base, _, ok := parseSegmentName(name); ok && strings.HasSuffix(name, suffixCleaned) {
@@ -24,8 +28,7 @@ func (l *Log) cleanUpTemporaryFiles(names []string) ([]string, error) {
 		base, _, ok := parseSegmentName(name)
 		isSwap := ok && strings.HasSuffix(name, suffixSwap)
 		switch {
-		case !isTemporaryFile(name), name == fileKeptEpochs,
-			name == fileResetMarker && !slices.ContainsFunc(names, isSegment):
+		case !isTemporaryFile(name), name == fileResetMarker && !slices.ContainsFunc(names, isSegment):
 			keep = append(keep, name)
 		case isSwap && base < firstCleaned:
 			swaps = append(swaps, name)
@@ -52,6 +55,28 @@ func (l *Log) cleanUpTemporaryFiles(names []string) ([]string, error) {
 		return keep, nil
 	}
 	return l.finishSwaps(keep, swaps, lo, hi)
+}
+
+// revokeOutdatedSwap renames the first .swap segment back to .cleaned, on disk and in names, if a segment
+// covers more than it does. Either the swap has not removed any old segment yet, or it is left from an earlier
+// pass of a copy, and would replace the result of a later compaction.
+func (l *Log) revokeOutdatedSwap(names []string) error {
+	i := slices.IndexFunc(names, func(name string) bool {
+		return isTemporaryFile(name) && strings.HasSuffix(name, suffixLog+suffixSwap)
+	})
+	base := lastSegmentBase(names[:max(i, 0)])
+	if base == NoOffset {
+		return nil
+	}
+	swapBase, _, _ := parseSegmentName(names[i])
+	swapEnd, swapErr := l.endOffsetOfFile(names[i], swapBase)
+	end, err := l.endOffsetOfFile(segmentName(base)+suffixLog, base)
+	if err := errors.Join(swapErr, err); err != nil || end <= swapEnd {
+		return err
+	}
+	swap := names[i]
+	names[i] = segmentName(swapBase) + suffixLog + suffixSwap + suffixCleaned
+	return l.dir.fs.Rename(l.filePath(swap), l.filePath(names[i]))
 }
 
 // swapRange returns the offsets [lo, hi) that the committed .swap files span. swaps are their names, and keep

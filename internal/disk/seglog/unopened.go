@@ -2,11 +2,9 @@ package seglog
 
 import (
 	"errors"
-	"io/fs"
 	"maps"
 	"slices"
 
-	"github.com/kalda/kalda/internal/disk/vfs"
 	"github.com/kalda/kalda/internal/format/batch"
 )
 
@@ -61,29 +59,4 @@ func (d *Dir) recoverUnopened(tp TopicPartition) error {
 	}
 	d.recovered[tp] = err == nil
 	return err
-}
-
-// fileKeptEpochs marks a log whose recovery kept leader epochs before its first segment. They may belong to
-// remote offsets or to segments that retention deleted just before the crash, so they prove no loss. The name
-// ends in .deleted, so a broker that does not know the marker removes it.
-var fileKeptEpochs = segmentName(0) + ".kept-epochs" + suffixDeleted
-
-// markKeptEpochs creates fileKeptEpochs if the log needs it. The caller holds mu, and flushes afterwards.
-func (l *Log) markKeptEpochs() error {
-	if epochs := l.epochs.entries(); len(epochs) == 0 || epochs[0].Start >= l.FirstSegmentBase() {
-		return nil
-	}
-	l.fileNamesDirty = true
-	return vfs.WriteInPlace(l.dir.fs, l.filePath(fileKeptEpochs), nil, false)
-}
-
-// unmarkKeptEpochs removes fileKeptEpochs. The caller holds mu, and has made the corrected epochs durable.
-func (l *Log) unmarkKeptEpochs() error {
-	if !l.hadKeptEpochs || l.spec.topicConfigUnknown {
-		return nil
-	}
-	if err := l.dir.fs.Remove(l.filePath(fileKeptEpochs)); !errors.Is(err, fs.ErrNotExist) {
-		return err
-	}
-	return nil
 }

@@ -57,38 +57,6 @@ func TestRecoverUnopenedKeepsTheEpochsOfRemoteOffsets(t *testing.T) {
 	}
 }
 
-// A start refuses a cleanly closed folder whose epochs begin before its first segment, unless it is marked.
-func TestKeptEpochsStayMarkedDespiteTransientErrors(t *testing.T) {
-	for _, failing := range []string{"recovery", "next open"} {
-		m := vfs.NewMem()
-		noErrors(t, m.MkdirAll("/data/t-0", 0o755),
-			vfs.WriteFile(m, segmentFile(9), oneBatch(t, 9, 3, 1, 1)),
-			vfs.WriteFile(m, filepath.Join("/data/t-0", fileEpochs), encodeEpochs([]EpochEntry{{1, 6}})))
-		faults := vfs.NewFaults(m)
-		if failing == "recovery" {
-			faults.Fail(vfs.OpOpen, fileKeptEpochs, 1, vfs.Fault{Err: syscall.ENOSPC})
-		}
-		d := openDir(t, faults)
-		_ = d.RecoverUnopened(func(TopicPartition) bool { return false }) // The broker only logs this error.
-		noErrors(t, d.Close(1))
-
-		if failing == "next open" {
-			d = openDir(t, faults)
-			faults.Fail(vfs.OpOpen, fileEpochs, 1, vfs.Fault{Err: syscall.EMFILE})
-			if _, err := d.Open(Spec{Topic: "t", Config: testConfig()}); err == nil {
-				t.Fatal("the log opened without a descriptor")
-			}
-			openLog(t, d)
-			noErrors(t, d.Close(2))
-		}
-		survey, err := SurveyDir(m, "/data")
-		noErrors(t, err)
-		if f := survey.Folders[0]; survey.Clean && !f.HasKeptEpochs && f.FirstEpochStart < 9 {
-			t.Errorf("after a failed %s, offsets %d to 8 look lost", failing, f.FirstEpochStart)
-		}
-	}
-}
-
 func TestKeptEpochsCauseNoWarningAboutTheLogEnd(t *testing.T) {
 	m := vfs.NewMem()
 	noErrors(t, m.MkdirAll("/data/t-0", 0o755),
@@ -100,7 +68,9 @@ func TestKeptEpochsCauseNoWarningAboutTheLogEnd(t *testing.T) {
 	var logged strings.Builder
 	d, err := OpenDir(m, "/data", DirOptions{Logger: slog.New(slog.NewTextHandler(&logged, nil))})
 	noErrors(t, err)
-	wantEpochs(t, openLog(t, d), EpochEntry{1, 9})
+	l := openLog(t, d)
+	noErrors(t, l.ensureLoaded())
+	wantEpochs(t, l, EpochEntry{1, 9})
 	if strings.Contains(logged.String(), "level=WARN") {
 		t.Errorf("opening an intact log warns: %s", &logged)
 	}

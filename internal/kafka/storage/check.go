@@ -192,6 +192,16 @@ func (in *Inspection) prepare(d *directory, clusterID string) error {
 	if err := in.saveDoubts(d); err != nil {
 		return err
 	}
+	for _, f := range d.withUnusedSegments() {
+		if err := in.withReserve(d, func() error { return f.SetUnusedAside(in.fs) }); err != nil {
+			return err
+		}
+	}
+	if d.distrusted {
+		if err := d.Distrust(in.fs); err != nil {
+			return err
+		}
+	}
 	for _, f := range d.superseded {
 		if err := f.CreateSwitchMarker(in.fs); err != nil {
 			return err

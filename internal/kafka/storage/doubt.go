@@ -13,6 +13,12 @@ func (in *Inspection) markInDoubt(tp seglog.TopicPartition) {
 	in.inDoubt = append(in.inDoubt, tp)
 }
 
+func (in *Inspection) markAllInDoubt(d *directory) {
+	for _, f := range d.Folders {
+		in.markInDoubt(f.TopicPartition)
+	}
+}
+
 // saveDoubts writes the replicas in doubt to a directory. It must run before any checkpoint is corrected,
 // because the checkpoint may be the only evidence of the loss.
 func (in *Inspection) saveDoubts(d *directory) error {

@@ -38,6 +38,7 @@ type directory struct {
 	props              *seglog.Properties // nil if it is not formatted
 	id                 record.UUID        // zero if it has none
 	hasHistory         bool               // It holds a HistoryFile that belongs to it.
+	distrusted         bool               // Its logs are to be recovered as after a power loss.
 	refetchMetadata    bool               // Its metadata log is to be set aside.
 	discardMetadata    bool               // That log is removed instead, so that refused starts leave one copy.
 	checkpointsChanged bool               // Its checkpoints were corrected, and are to be saved.
@@ -173,12 +174,14 @@ func (in *Inspection) stages() []func() {
 	switch {
 	case !in.node.ZooKeeper:
 		return []func(){
-			in.checkRebuild, in.checkLayout, in.checkMigrated, in.checkMetadataLog, in.checkTiered, in.checkPartitions,
+			in.checkRebuild, in.checkLayout, in.checkMigrated, in.excludeTrimmedMetadata, in.checkMetadataLog,
+			in.checkTiered, in.checkPartitions, in.reportUnusedSegments,
 		}
 	case in.node.Metadata == nil:
 		return []func(){in.checkNotKRaft, in.checkLayout}
 	}
 	return []func(){
 		in.checkNotKRaft, in.checkLayout, in.checkAgainstZooKeeper, in.checkTiered, in.checkPartitions,
+		in.reportUnusedSegments,
 	}
 }

@@ -16,11 +16,13 @@ import (
 // replica is a partition that the metadata places on this node.
 type replica struct {
 	seglog.TopicPartition
-	topicID     meta.UUID
-	dirID       meta.UUID // where the metadata places it
-	compacted   bool
-	tiered      bool // Its folder may be that of a tiered topic.
-	refetchable bool // Another replica has all committed records.
+	topicID      meta.UUID
+	dirID        meta.UUID // where the metadata places it
+	compacted    bool
+	expires      bool // Retention deletes its oldest segments.
+	unreplicated bool
+	tiered       bool // Its folder may be that of a tiered topic.
+	refetchable  bool // Another replica has all committed records.
 }
 
 // checkPartitions compares the partitions' folders with the metadata, in both directions.
@@ -28,18 +30,19 @@ func (in *Inspection) checkPartitions() {
 	in.identifyFolders()
 	image, self := in.metadata.image, meta.NodeID(in.node.ID)
 	for _, d := range in.dirs {
+		in.checkLastRun(d)
 		for _, f := range d.Folders {
 			if f.State == seglog.FolderLive && (f.HasData() || f.Err != nil) {
-				in.checkFolderIsKnown(f)
+				in.checkFolderIsKnown(folder{f, d})
 			}
 		}
 	}
 	if in.node.ControllerOnly {
 		return
 	}
-	in.checkRestoredDirs()
 	for t := range image.Topics() {
-		compacted := strings.Contains(in.cleanupPolicy(t.Name), "compact") || in.metadata.compacted[t.Name]
+		policy := in.cleanupPolicy(t.Name)
+		compacted := strings.Contains(policy, "compact") || in.metadata.compacted[t.Name]
 		tiered, wasTiered := isTiered(image, t.Name), in.metadata.mayHaveBeenTiered(t.Name)
 		for n, p := range t.Partitions {
 			if p == nil || !slices.Contains(p.Replicas, self) || tiered && !in.node.TieredStorage {
@@ -47,6 +50,7 @@ func (in *Inspection) checkPartitions() {
 			}
 			r := replica{topicID: t.ID, compacted: compacted, refetchable: isRefetchable(p, self)}
 			r.tiered = tiered || wasTiered
+			r.expires, r.unreplicated = strings.Contains(policy, "delete"), len(p.Replicas) == 1
 			if in.node.ZooKeeper {
 				r.refetchable = hasLiveSuccessor(image, p, self)
 			}
@@ -87,7 +91,7 @@ func (in *Inspection) checkUnaccounted(d *directory) {
 	}
 	for _, f := range d.Folders {
 		damaged := f.Err != nil || len(f.Segments) > 0 && f.Segments[len(f.Segments)-1].Damaged
-		if d.Clean && f.State == seglog.FolderLive && !damaged && !in.isAssigned(f.TopicPartition, f.TopicID) {
+		if f.State == seglog.FolderLive && !damaged && !in.isAssigned(f.TopicPartition, f.TopicID) {
 			folder{Folder: f, dir: d}.correctRecoveryPoint(f.End())
 		}
 	}
@@ -136,12 +140,14 @@ func (in *Inspection) cleanupPolicy(topic string) string {
 
 // checkFolderIsKnown reports a folder that the metadata cannot account for. It is called for the folders that
 // have records or cannot be read.
-func (in *Inspection) checkFolderIsKnown(f *seglog.Folder) {
+func (in *Inspection) checkFolderIsKnown(f folder) {
 	m, id := in.metadata, meta.UUID(f.TopicID)
 	topic := m.image.TopicByID(id)
 	if id == (meta.UUID{}) {
 		topic = m.image.Topic(f.Topic)
 	}
+	_, listed := f.dir.RecoveryPoints[f.TopicPartition]
+	unusedInLastRun := !listed && f.dir.RecoveryPoints != nil && (f.dir.Clean || f.dir.Copied)
 	switch {
 	case topic != nil && topic.Name != f.Topic:
 		in.report(Conflict, f.Path, "its partition.metadata says that it belongs to the topic "+topic.Name,
@@ -150,6 +156,9 @@ func (in *Inspection) checkFolderIsKnown(f *seglog.Folder) {
 	case m.isAuthoritative && f.Err != nil:
 		in.report(Loss, f.Path, "the metadata log does not know the partition, and its folder would be renamed to -stray, but cannot be read: "+f.Err.Error(),
 			"Check the disk and the permissions, or move the folder out of the log directories.")
+	case m.isAuthoritative && unusedInLastRun:
+		in.report(Warning, f.Path, "neither the metadata log nor the directory's checkpoint knows the partition",
+			"The folder may be a deleted topic's, so it is renamed with the suffix -stray.")
 	case m.isAuthoritative:
 		in.report(Loss, f.Path, "it holds records of a partition that the metadata log does not know (topic id "+id.String()+"), and would be renamed to -stray",
 			m.likelyCause()+"If the metadata log is older than the data, restore the newer one. "+
@@ -199,7 +208,8 @@ func (in *Inspection) checkReplica(r *replica) {
 		// A move that is interrupted in its last step leaves the source behind, but never with more records.
 		_, listed := other.dir.RecoveryPoints[r.TopicPartition]
 		mayBeOlderTopic := lacksTopicID(used.Folder) && other.TopicID != used.TopicID
-		if other.dir.Clean && !listed || other.End() > used.End() || mayBeOlderTopic {
+		addedByHand := other.dir.Clean && !listed && !other.dir.Copied
+		if addedByHand || other.End() > used.End() || mayBeOlderTopic {
 			in.report(Conflict, used.Path, fmt.Sprintf("the partition ends at offset %d here, and is also in %s, where it ends at %d", used.End(), other.Path, other.End()),
 				"Move one of the two out of the log directories.")
 			return
@@ -358,26 +368,6 @@ func (in *Inspection) reportEmpty(r *replica) {
 	}
 	in.report(Warning, r.String(), "the partition has no folder, and starts empty",
 		"This is expected only if the partition was created just before the node stopped.")
-}
-
-// checkRestoredDirs finds a directory that was replaced by an older copy. Its checkpoints agree with its
-// logs, but it was last closed before the broker last registered with it. A start that failed before it
-// opened the directory can leave the same state, so this is only a warning.
-func (in *Inspection) checkRestoredDirs() {
-	self := in.metadata.image.Broker(meta.NodeID(in.node.ID))
-	if self == nil {
-		return
-	}
-	for _, d := range in.dirs {
-		if d.BrokerEpoch >= 0 && d.BrokerEpoch < self.Epoch && slices.Contains(self.LogDirs, d.id) {
-			in.treatAsUnclean = true
-			for _, f := range d.Folders {
-				in.markInDoubt(f.TopicPartition)
-			}
-			in.report(Warning, d.Path, fmt.Sprintf("the directory is older than the metadata log: it was closed in broker epoch %d, and the last run had epoch %d", d.BrokerEpoch, self.Epoch),
-				"If it was restored from a backup, the records written since then are missing.")
-		}
-	}
 }
 
 // lacksRegisteredDir reports whether a directory that the broker last registered with is not there.

@@ -37,7 +37,8 @@ func TestCheckEndLooksPastDamage(t *testing.T) {
 		}
 		err := errors.Join(disk.MkdirAll("/data/t-0", 0o755),
 			vfs.WriteFile(disk, "/data/t-0/00000000000000000000.log", segment),
-			vfs.WriteFile(disk, "/data/recovery-point-offset-checkpoint", []byte("0\n1\nt 0 3\n")))
+			vfs.WriteFile(disk, "/data/recovery-point-offset-checkpoint", []byte("0\n1\nt 0 3\n")),
+			vfs.WriteFile(disk, "/data/.kafka_cleanshutdown", nil))
 		survey, surveyErr := seglog.SurveyDir(disk, "/data")
 		if err := errors.Join(err, surveyErr); err != nil {
 			t.Fatal(err)

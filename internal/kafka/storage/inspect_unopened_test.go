@@ -52,9 +52,6 @@ func TestRetentionBeforeRecoveryOfAnUnopenedLogIsNoLoss(t *testing.T) {
 			if err := in.blockingError(); err != nil {
 				t.Errorf("%s, restart %d: %v", role, restart, err)
 			}
-			if restart > 0 && f.HasKeptEpochs {
-				t.Errorf("%s: the marker outlives a run that hosted the log", role)
-			}
 			d, err = seglog.OpenDir(disk, "/data", options)
 			must(err)
 			_, err = d.Open(seglog.Spec{Topic: "t", Config: seglog.DefaultConfig()})
