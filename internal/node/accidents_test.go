@@ -247,11 +247,8 @@ func TestFaults_LossesAreRefusedUntilAccepted(t *testing.T) {
 	for want, accident := range map[string]func(*site){
 		"folder is missing":            func(s *site) { s.remove("b/sync-1") },
 		"is missing or was emptied":    func(s *site) { s.edit("b", nil) },
-		"offsets 0 to 4 are missing":   func(s *site) { s.removeAll("b/sync-1/*00.*") },
-		"offsets 5 to 9 are missing":   func(s *site) { s.removeAll(segment5 + ".*") },
 		"offsets 15 to 19 are missing": func(s *site) { s.removeAll("b/sync-1/*15.*") },
 		"offsets 0 to 19 are missing":  func(s *site) { s.removeAll("b/sync-1/*.log") },
-		"does not know":                func(s *site) { s.copy("b/sync-1", "b/sync-7") },
 		"Rename the folder": func(s *site) {
 			s.move("b/sync-1", "b/sync-1."+strings.Repeat("0", 32)+"-stray")
 		},
@@ -270,6 +267,35 @@ func TestFaults_LossesAreRefusedUntilAccepted(t *testing.T) {
 				s.awaitLeader(r, "sync", 1)
 				_, err = r.put("sync", 1, batch.MetaWithoutProducer(0, -1, 0), []byte("more"))
 				s.must(errors.Join(err, r.end()))
+			}
+		})
+	}
+}
+
+// Starting destroys nothing here, and the missing files can still be put back afterwards.
+func TestFaults_WhatIsLeftIsServedAndKept(t *testing.T) {
+	for want, c := range map[string]struct {
+		accident func(*site)
+		served   string
+	}{
+		"offsets 0 to 4 are missing": {func(s *site) { s.removeAll("b/sync-1/*00.*") }, numbered("b", 5, 19)},
+		"offsets 5 to 9 are missing": {
+			func(s *site) { s.removeAll(segment5 + ".*") }, numbered("b", 0, 4) + numbered("b", 10, 19),
+		},
+		"sync-7: neither the metadata": {func(s *site) { s.copy("b/sync-1", "b/sync-7") }, numbered("b", 0, 19)},
+	} {
+		t.Run(want, func(t *testing.T) {
+			s := newSite(t, "stopped")
+			c.accident(s)
+			s.mustReport(want)
+			before := len(s.glob("b/sync-*/*.log"))
+			r, err := s.boot()
+			s.must(err)
+			if got, err := s.values(r, "sync-1"); err != nil || got != c.served {
+				t.Errorf("served %q, %v", got, err)
+			}
+			if after := len(s.glob("b/sync-*/*.log")); after < before {
+				t.Errorf("%d of %d segments are left", after, before)
 			}
 		})
 	}

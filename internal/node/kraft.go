@@ -40,6 +40,7 @@ type kraftNode struct {
 	balancer *balancer.Service // nil without the controller role or kalda.balancer.enable
 
 	historyTrimmed atomic.Bool // the leader had only a snapshot in place of the recorded batch
+	historyLost    atomic.Bool // the leader lacks that batch
 }
 
 func (n *kraftNode) identify(ctx context.Context) (err error) {
@@ -159,7 +160,7 @@ func (n *kraftNode) runBroker(ctx context.Context) error {
 	if err := n.wait(ctx, caughtUp, quorumLeader); err != nil {
 		return err
 	}
-	if n.historyTrimmed.Load() {
+	if n.historyTrimmed.Load() && n.id.history.IsUnrelated(n.image.Load()) {
 		if err := n.checkKnown(n.image.Load()); err != nil {
 			return err
 		}
@@ -280,6 +281,9 @@ func (n *kraftNode) close(ctx context.Context) (err error) {
 	}
 	if n.lock != nil {
 		_ = n.lock.Close()
+	}
+	if !n.cfg.Broker { // Its start has not waited for the leader, so it is the next start that follows it.
+		n.rejoin(context.WithoutCancel(ctx))
 	}
 	return err
 }

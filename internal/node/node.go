@@ -103,6 +103,21 @@ type Options struct {
 
 // Start creates a node and returns when it serves. On an error nothing is left running.
 func Start(ctx context.Context, o Options) (*Node, error) {
+	if o.Opened != nil {
+		o.Opened = sync.OnceFunc(o.Opened)
+	}
+	n, err := startOnce(ctx, o)
+	if err != nil && n.source.rejoin(ctx) {
+		n, err = startOnce(ctx, o)
+	}
+	if err != nil {
+		return nil, err
+	}
+	return n, nil
+}
+
+// startOnce returns the node also with an error, and has closed it then.
+func startOnce(ctx context.Context, o Options) (*Node, error) {
 	n := &Node{
 		fs: cmp.Or(o.FS, vfs.OS()), network: cmp.Or(o.Network, transport.OS()),
 		cfg: o.Config, logs: o.Logs, log: o.Logs.Named("node"), reg: new(obs.Registry),
@@ -131,7 +146,7 @@ func Start(ctx context.Context, o Options) (*Node, error) {
 	}
 	if err != nil {
 		n.abort()
-		return nil, err
+		return n, err
 	}
 	n.unready.Store(nil)
 	return n, nil

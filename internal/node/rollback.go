@@ -4,6 +4,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"math"
 	"slices"
 	"time"
 
@@ -12,26 +13,32 @@ import (
 	"github.com/kalda/kalda/internal/clock"
 	"github.com/kalda/kalda/internal/config/setting"
 	"github.com/kalda/kalda/internal/core/meta"
+	"github.com/kalda/kalda/internal/disk/vfs"
 	"github.com/kalda/kalda/internal/format/kerr"
+	"github.com/kalda/kalda/internal/kafka/controller"
 	"github.com/kalda/kalda/internal/kafka/storage"
 	"github.com/kalda/kalda/internal/obs"
 	"github.com/kalda/kalda/internal/quorum"
 )
 
-// A broker refuses metadata that is older than what it has seen, as after a restore of the controllers:
+// A node must not act on metadata that is older than what it has seen, as after a restore of the controllers:
 //
 //  1. Before the broker registers, the leader's log must hold the last batch that the broker recorded
-//     (verifyHistory). If a snapshot has replaced that part of the log, the metadata must know the broker
-//     (checkKnown).
+//     (verifyHistory). If a snapshot has replaced that part of the log, the metadata must know the broker or
+//     its topics. If the batch is lost, but no change that matters, the node accepts that (rejoin).
 //  2. The image that holds the broker's registration must have reached the leader epochs and producer ids
 //     that the broker has seen (checkRollback).
-//  3. If the operator has accepted the loss, the broker has the controller raise both (repairRollback).
+//  3. If step 1 has passed or the loss is accepted, the broker has the controller raise both (repairRollback).
 
 const (
 	// verifyInterval is how often a running broker repeats step 1.
 	verifyInterval = 5 * time.Second
 	// maxRaisedPartitions bounds one request to raise leader epochs.
 	maxRaisedPartitions = 1000
+	// observeTimeout bounds the fetch of the quorum's metadata for rejoin.
+	observeTimeout = 30 * time.Second
+	// observerID is the node id of that fetch. With a voter's own id, it would count as an acknowledgement.
+	observerID = math.MaxInt32
 )
 
 func (n *kraftNode) awaitVerifiedHistory(ctx context.Context) error {
@@ -69,6 +76,7 @@ func (n *kraftNode) verifyHistory(ctx context.Context, verified chan<- struct{})
 		if !errors.Is(err, quorum.ErrHistoryLost) {
 			return err
 		}
+		n.historyLost.Store(true)
 		if n.broker == nil {
 			return fmt.Errorf("%w, so most voters have lost metadata. To keep that metadata, stop all nodes and run `kalda recover-quorum` on this one. "+
 				"To discard it, run `kalda recover-quorum --join`", err)
@@ -99,6 +107,47 @@ func (n *kraftNode) verifyHistory(ctx context.Context, verified chan<- struct{})
 		}
 	}
 	return nil
+}
+
+// rejoin implements metadataSource.
+func (n *kraftNode) rejoin(ctx context.Context) bool {
+	if n.quorum == nil || !n.historyLost.Load() && !quorum.HasDiverged(n.quorum.Err()) {
+		return false
+	}
+	current, err := n.observeQuorum(ctx)
+	if err == nil {
+		err = storage.JoinIfHarmless(n.fs, storage.NodeOf(n.cfg), current)
+	}
+	if err != nil {
+		n.log.Error("this node cannot continue with the controllers' metadata by itself", "reason", err)
+		return false
+	}
+	n.log.Warn("the controllers' metadata is older than this node's, but has the same topics, configs and access rights; this node's copy is set aside, and it follows the controllers when it starts again")
+	return true
+}
+
+// observeQuorum fetches the quorum's metadata into memory, so that the node's own log stays as it is.
+func (n *kraftNode) observeQuorum(ctx context.Context) (*meta.Image, error) {
+	ctx, cancel := context.WithTimeout(ctx, observeTimeout)
+	defer cancel()
+	ctx, finish := context.WithCancelCause(ctx)
+	defer finish(nil)
+	c := quorumConfig(n.cfg, n.id)
+	c.NodeID, c.Controller, c.AutoJoin = observerID, false, false
+	c.FS, c.Dir, c.Logger, c.Network = vfs.NewMem(), "/metadata", n.logs.Named("raft"), n.controllerNetwork()
+	loader := controller.NewLoader(func(*meta.Image, *meta.Delta) { finish(nil) }, finish, c.Logger)
+	observer, err := quorum.Open(c, loader)
+	if err != nil {
+		return nil, err
+	}
+	if err := observer.Start(); err != nil {
+		finish(err)
+	}
+	<-ctx.Done()
+	if err := observer.Close(ctx); loader.Image().Offset < 0 {
+		return nil, fmt.Errorf("fetching the controllers' metadata: %w", errors.Join(context.Cause(ctx), err))
+	}
+	return loader.Image(), nil
 }
 
 // checkKnown refuses metadata that could not be verified and has no registration of this broker. The broker
@@ -132,11 +181,13 @@ func (n *kraftNode) rollbackIn(img *meta.Image) storage.Rollback {
 // checkRollback is step 2. If it returns false without an error, the image must not be applied until step 3
 // is done.
 func (n *kraftNode) checkRollback(img *meta.Image) (usable bool, err error) {
+	seen := n.id.history.Seen()
+	verified := seen.Offset > 0 && !n.historyTrimmed.Load() // Logs that are ahead were then copied later.
 	switch r := n.rollbackIn(img); {
 	case r.Evidence() == "":
 		n.id.history.ClearRollback()
 		return true, nil
-	case !n.id.history.Seen().Accepted:
+	case !seen.Accepted && !verified:
 		return false, n.id.history.ReportRollback(r.Evidence())
 	}
 	return false, nil
@@ -152,7 +203,7 @@ func (n *kraftNode) repairRollback(ctx context.Context) error {
 	if r.Evidence() == "" || !n.isRegistered(img) {
 		return nil
 	}
-	n.log.Warn("the metadata is older than this broker's data, and the operator has accepted the loss; raising the leader epochs and producer ids in the metadata", "reason", r.Evidence())
+	n.log.Warn("the metadata is older than this broker's data; raising the leader epochs and producer ids in the metadata", "reason", r.Evidence())
 	ctx, cancel := context.WithTimeout(ctx, n.cfg.Duration(setting.InitialBrokerRegistrationTimeoutMs))
 	defer cancel()
 	for logs := range slices.Chunk(r.Logs, maxRaisedPartitions) {

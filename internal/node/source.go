@@ -10,7 +10,7 @@ import (
 
 // metadataSource is the part of a node that depends on where the cluster keeps its metadata. The node calls
 // the first four methods in order to start, and the last three to stop. After a failed start it calls only
-// stopTasks and close.
+// stopTasks, close and rejoin.
 type metadataSource interface {
 	// identify loads the security settings and checks the directories, before anything opens them. It sets
 	// Node.security and Node.id.
@@ -21,6 +21,10 @@ type metadataSource interface {
 	open() error
 	// run joins the cluster and returns when the node serves.
 	run(ctx context.Context) error
+
+	// rejoin is called on the closed node after a failed start. If the cause was a harmless loss of metadata, it
+	// accepts that loss, and returns true so that the start is repeated.
+	rejoin(ctx context.Context) bool
 
 	// setEndpoints changes what the broker advertises. It does not wait for the registration.
 	setEndpoints([]meta.Endpoint)

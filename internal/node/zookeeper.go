@@ -145,3 +145,8 @@ func (n *zooKeeperNode) stopTasks() {
 }
 
 func (n *zooKeeperNode) close(context.Context) error { return nil }
+
+// rejoin implements metadataSource. The member has decided already whether the loss is harmless.
+func (n *zooKeeperNode) rejoin(context.Context) bool {
+	return n.member != nil && n.member.HasAcceptedRollback()
+}

@@ -29,6 +29,12 @@ type Position struct {
 // ErrHistoryLost means that the quorum's leader lacks a batch that was committed.
 var ErrHistoryLost = errors.New("the controllers' log lacks a committed batch")
 
+// HasDiverged reports whether an error of Verify or Quorum.Err says that the leader has another history than
+// this node.
+func HasDiverged(err error) bool {
+	return errors.Is(err, ErrHistoryLost) || errors.As(err, new(kraft.DivergedError))
+}
+
 // ErrHistoryTrimmed means that the leader has replaced the part of its log that held the batch by a snapshot,
 // so it is unknown whether the leader had the batch.
 var ErrHistoryTrimmed = errors.New("the controllers' log has been trimmed by a snapshot, so a committed batch cannot be verified")

@@ -39,7 +39,7 @@ func (c *Core) truncateDiverged(end EpochEnd) {
 		return
 	}
 	if end.End < c.hw || to < c.hw {
-		c.fatal("the leader's log has epoch %d only up to offset %d, below this node's high watermark %d, so it lacks committed metadata; "+
+		c.fatalDiverged("the leader's log has epoch %d only up to offset %d, below this node's high watermark %d, so it lacks committed metadata; "+
 			"back up this node's directories before you start it again", end.Epoch, end.End, c.hw)
 		return
 	}

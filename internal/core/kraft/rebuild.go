@@ -118,7 +118,7 @@ func (c *Core) stopIfLeaderLacks(from, committed Offset) bool {
 	if !c.cfg.CanVote {
 		rebuild = "`kalda recover-quorum --ignore-own-log --from DIR` on a controller, where DIR is a copy of this node's metadata directory"
 	}
-	c.fatal("the leader's log lacks the committed offsets %d to %d of this node's log, so most voters have lost metadata. "+
+	c.fatalDiverged("the leader's log lacks the committed offsets %d to %d of this node's log, so most voters have lost metadata. "+
 		"To keep that metadata, stop all nodes and run %s. To give it up, run `kalda recover-quorum --join` on this node", from, committed-1, rebuild)
 	return true
 }
@@ -135,4 +135,15 @@ func (c *Core) stopIfSnapshotIsFromRebuild() bool {
 	c.fatal("the quorum was rebuilt, and its log no longer reaches back to the end of this node's log. " +
 		"To keep this node's log as a backup and follow the new quorum, run `kalda recover-quorum --join` on its configuration file")
 	return true
+}
+
+// DivergedError is the Effects.Fatal of a node whose committed history is not the leader's, as after most
+// voters were restored from older copies.
+type DivergedError struct{ error }
+
+func (c *Core) fatalDiverged(format string, args ...any) {
+	if c.effects.Fatal == nil {
+		c.fatal(format, args...)
+		c.effects.Fatal = DivergedError{c.effects.Fatal}
+	}
 }

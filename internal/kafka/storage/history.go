@@ -55,7 +55,7 @@ type SeenMetadata struct {
 	NextProducerID int64
 
 	Rollback string `json:",omitempty"` // why the last run ended with ErrRollback
-	Accepted bool   `json:",omitempty"` // The operator has chosen to continue with the older metadata.
+	Accepted bool   `json:",omitempty"` // The next start continues with the older metadata.
 }
 
 // ZnodeChanges is how often a znode's data and children have changed. Czxid and Ctime identify the znode: one
@@ -214,6 +214,14 @@ func (h *History) ReportRollback(evidence string) error {
 // acceptance.
 func (h *History) ClearRollback() {
 	h.Record(func(s *SeenMetadata) { s.Rollback, s.Accepted, h.folders = "", false, nil })
+}
+
+// IsUnrelated reports whether the broker has records, and image knows none of their topics.
+func (h *History) IsUnrelated(image *meta.Image) bool {
+	h.mu.Lock()
+	defer h.mu.Unlock()
+	return len(h.folders) > 0 &&
+		!slices.ContainsFunc(h.folders, func(f *seglog.Folder) bool { return image.TopicByID(f.TopicID) != nil })
 }
 
 // LogAhead is a log with a leader epoch that the metadata has not reached.

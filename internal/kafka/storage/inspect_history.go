@@ -86,6 +86,11 @@ func (in *Inspection) forgetLostHistory() {
 		d.refetchMetadata = d.MetadataLog != nil
 		d.discardMetadata = !in.seen.Accepted && in.hasStrayMetadata()
 	}
+	if in.seen.Accepted { // The older metadata may have an outdated ISR.
+		for _, d := range in.dirs {
+			in.markAllInDoubt(d)
+		}
+	}
 	// The inspection has compared a sole voter's log with the data already, and any loss was accepted.
 	in.seen.Accepted = in.seen.Accepted || in.metadata != nil && in.metadata.isSoleVoter
 	if in.seen.Accepted || in.node.ZooKeeper {
@@ -121,7 +126,7 @@ func (in *Inspection) newHistory(failed map[string]error) *History {
 		}
 		h.locations = append(h.locations, historyLocation{in.node.historyPath(d.Path), *d.props, d.hasHistory})
 		for _, f := range d.Folders {
-			if f.State == seglog.FolderLive && f.LastEpoch > 0 {
+			if f.State == seglog.FolderLive && f.HasData() {
 				h.folders = append(h.folders, f)
 			}
 		}

@@ -302,7 +302,7 @@ func TestShorterLogThatTheLocalMetadataDoesNotAssignIsInDoubt(t *testing.T) {
 	}
 }
 
-func TestRebuild_BrokerThatIsOlderThanTheLogNeedsItsRegistration(t *testing.T) {
+func TestRebuild_BrokerThatIsOlderThanTheLogNeedsNoRegistration(t *testing.T) {
 	properties := []string{"metadata.log.max.snapshot.interval.ms=15000", "metadata.max.retention.ms=1000"}
 	Run(t, Config{Controllers: 1, Brokers: 3, Properties: properties}, func(t *testing.T, c *Cluster) {
 		known, unregistered := c.Node(2), c.Node(3)
@@ -316,11 +316,6 @@ func TestRebuild_BrokerThatIsOlderThanTheLogNeedsItsRegistration(t *testing.T) {
 		})
 		time.Sleep(5 * time.Minute)
 		known.Start()
-		unregistered.Launch()
-		if err := unregistered.AwaitStarted(); !errors.Is(err, storage.ErrRollback) {
-			t.Fatalf("the unregistered broker started with %v", err)
-		}
-		unregistered.AcceptLosses()
 		unregistered.Start()
 		wantValues(t, c.Consume("t", 0), "a")
 	})

@@ -9,6 +9,7 @@ import (
 	"testing"
 	"time"
 
+	"github.com/twmb/franz-go/pkg/kadm"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"github.com/kalda/kalda/internal/core/meta"
@@ -159,13 +160,24 @@ func TestRollback_OfProducerIDsIsFoundAfterPowerLoss(t *testing.T) {
 		backup := store.backup()
 		c.Eventually(func(context.Context) error { return brokers[0].Server().Ready() })
 		client := c.Client().Broker(int(brokers[0].ID))
+		var used int64
 		for range meta.ProducerIDBlockSize + 1 { // more than the block that the broker has already
-			_, err := kmsg.NewPtrInitProducerIDRequest().RequestWith(t.Context(), client)
+			resp, err := kmsg.NewPtrInitProducerIDRequest().RequestWith(t.Context(), client)
 			c.must(err)
+			used = max(used, resp.ProducerID)
 		}
 		c.PowerOff(LoseUnsynced, brokers...)
 		store.replace(backup)
-		wantRollbackRefused(t, brokers[0])
+		brokers[0].Launch()
+		if err := brokers[0].AwaitStarted(); errors.Is(err, storage.ErrRollback) {
+			acceptLossOn(c, brokers[0]) // The power loss has taken the end of its copy of the metadata.
+			brokers[0].Start()
+		}
+		resp, err := brokers[0].Request(t.Context(), kmsg.NewPtrInitProducerIDRequest())
+		c.must(err)
+		if id := resp.(*kmsg.InitProducerIDResponse).ProducerID; id <= used {
+			t.Errorf("got the producer id %d, although %d was used", id, used)
+		}
 	})
 }
 
@@ -280,39 +292,93 @@ func TestRollback_IsNotHiddenByAnEarlierSnapshot(t *testing.T) {
 
 // The restored controller lacks only NoOp records, so it passes the history check. Its snapshot ends before
 // the broker's own, and a log cannot continue from there.
-func TestRollback_BehindABrokersSnapshotLeavesItsLogUsable(t *testing.T) {
+func TestRollback_BehindABrokersSnapshotIsHarmless(t *testing.T) {
 	properties := []string{"metadata.log.max.snapshot.interval.ms=60000"}
-	for advice, follow := range map[string]func(c *Cluster, controller, broker *Node){
-		"recover-quorum --join": func(c *Cluster, _, broker *Node) {
-			c.must(storage.JoinQuorum(broker.Disk, storage.NodeOf(broker.config), false))
-		},
-		"recover-quorum --ignore-own-log --from": func(_ *Cluster, controller, broker *Node) {
-			controller.Stop()
-			controller.rebuildQuorum(storage.RebuildOptions{IgnoreOwn: true}, broker)
-		},
-	} {
-		t.Run(advice, func(t *testing.T) {
-			Run(t, Config{Controllers: 1, Brokers: 1, Properties: properties}, func(t *testing.T, c *Cluster) {
-				controller, broker := c.Node(1), c.Node(2)
-				c.CreateTopicOn("t", []int32{2})
-				c.Produce("t", 0, "a")
-				time.Sleep(time.Second)
-				backup := controller.Disk.AfterPowerLoss(KeepUnsynced)
-				time.Sleep(10 * time.Minute)
-				broker.Kill()
-				controller.Kill()
-				controller.Disk = backup
-				controller.Start()
-				time.Sleep(90 * time.Second)
-				for range 2 {
-					_ = wantStartRefused(t, broker, advice)
-				}
-				follow(c, controller, broker)
-				c.Start()
-				wantValues(t, c.Consume("t", 0), "a")
-			})
+	Run(t, Config{Controllers: 1, Brokers: 1, Properties: properties}, func(t *testing.T, c *Cluster) {
+		controller, broker := c.Node(1), c.Node(2)
+		c.CreateTopicOn("t", []int32{2})
+		c.Produce("t", 0, "a")
+		time.Sleep(time.Second)
+		backup := controller.Disk.AfterPowerLoss(KeepUnsynced)
+		time.Sleep(10 * time.Minute)
+		broker.Kill()
+		controller.Kill()
+		controller.Disk = backup
+		controller.Start()
+		time.Sleep(90 * time.Second)
+		broker.Start()
+		wantValues(t, c.Consume("t", 0), "a")
+	})
+}
+
+// Each copy has later epochs and more records than the one before, and the oldest copies start first.
+func TestRollback_NodesThatWereBackedUpInTurnServe(t *testing.T) {
+	runWithMetadataStore(t, func(t *testing.T, c *Cluster, store metadataStore, brokers []*Node) {
+		backup := store.backup()
+		var copies []*vfs.Mem
+		for i, n := range brokers {
+			c.Produce("t", 0, fmt.Sprint(i))
+			n.Stop()
+			copies = append(copies, n.Disk.AfterKill())
+			n.Start()
+			c.AwaitISR("t", 0, brokers[0].ID, brokers[1].ID)
+		}
+		c.PowerOff(KeepUnsynced, brokers...)
+		store.replace(backup)
+		for i, n := range brokers {
+			n.Disk = copies[i]
+			n.Start()
+			time.Sleep(time.Minute)
+		}
+		c.Produce("t", 0, "after")
+		c.AwaitConverged("t", 0)
+		wantValues(t, c.Consume("t", 0), "0", "1", "after")
+	})
+}
+
+func TestRollback_VoterWithTheNewestBackupJoinsTheOthers(t *testing.T) {
+	for _, config := range []Config{{Combined: 3}, {Controllers: 3, Brokers: 3}} {
+		Run(t, config, func(t *testing.T, c *Cluster) {
+			c.CreateTopic("t", 1, 3)
+			c.Produce("t", 0, "a")
+			var copies []*vfs.Mem
+			for _, n := range c.Nodes {
+				n.Stop()
+				copies = append(copies, n.Disk.AfterKill())
+				n.Start()
+				time.Sleep(10 * time.Second)
+			}
+			c.PowerOff(KeepUnsynced, c.Nodes...)
+			for i, n := range c.Nodes {
+				n.Disk = copies[i]
+			}
+			c.Start(c.Nodes[:2]...)
+			time.Sleep(time.Minute)
+			if config.Controllers > 0 { // Without the broker role, it takes a second start.
+				c.Node(3).Launch()
+				_ = c.Node(3).AwaitExit()
+			}
+			c.Start(c.Nodes[2:]...)
+			c.Produce("t", 0, "b")
+			c.AwaitConverged("t", 0)
+			wantValues(t, c.Consume("t", 0), "a", "b")
+			c.Eventually(func(context.Context) error { return c.Node(3).Server().Ready() })
 		})
 	}
+}
+
+func TestRollback_OfALongerRetentionIsRefused(t *testing.T) {
+	runWithMetadataStore(t, func(t *testing.T, c *Cluster, store metadataStore, brokers []*Node) {
+		backup := store.backup()
+		c.Produce("t", 0, "a")
+		_, err := c.Admin().AlterTopicConfigs(t.Context(),
+			[]kadm.AlterConfig{{Name: "retention.ms", Value: new("-1")}}, "t")
+		c.must(err)
+		time.Sleep(time.Second)
+		c.PowerOff(KeepUnsynced, brokers...)
+		store.replace(backup)
+		wantRollbackRefused(t, brokers...)
+	})
 }
 
 // metadataStoreOf returns the first ZooKeeper server, or else the first node.

@@ -110,6 +110,8 @@ type Member struct {
 
 	active   activeController
 	requests requestPool
+
+	acceptedRollback atomic.Bool // see HasAcceptedRollback
 }
 
 // lock is a mutex whose waiters are served in order and can give up.

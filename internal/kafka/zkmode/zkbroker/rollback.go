@@ -6,6 +6,7 @@ import (
 	"errors"
 	"fmt"
 	"math"
+	"slices"
 
 	"github.com/kalda/kalda/internal/clock"
 	"github.com/kalda/kalda/internal/core/meta"
@@ -18,10 +19,13 @@ import (
 // from a backup. Zxids cannot reveal such a rollback, because every election makes them jump ahead. The
 // broker compares the number of changes of certain znodes instead.
 
-// countedZnodes returns the znodes whose changes are counted. Together they change with every topic, config,
-// ACL, token, registration and controller.
+// definingZnodes returns the znodes that change with every topic, config, ACL and token.
+func definingZnodes() []string { return append(notificationParents(), znode.TopicsPath) }
+
+// countedZnodes returns the znodes whose changes are counted. They also change with every registration and
+// controller.
 func countedZnodes() []string {
-	return append(notificationParents(), znode.TopicsPath, znode.BrokersPath, znode.ControllerEpochPath)
+	return append(definingZnodes(), znode.BrokersPath, znode.ControllerEpochPath)
 }
 
 // progress describes how far the metadata in ZooKeeper has advanced.
@@ -110,8 +114,8 @@ func (m *Member) followProgress(ctx context.Context) error {
 	}
 }
 
-// checkRollback compares the view, as read for this start, with the logs. If the operator has accepted a
-// loss, it advances ZooKeeper's leader epochs and producer ids past those that were used.
+// checkRollback compares the view, as read for this start, with the logs. If a loss was
+// accepted, it advances ZooKeeper's leader epochs and producer ids past those that were used.
 func (m *Member) checkRollback(ctx context.Context) error {
 	now, err := m.store().readProgress(ctx)
 	if err != nil {
@@ -120,10 +124,15 @@ func (m *Member) checkRollback(ctx context.Context) error {
 	seen, r := m.history.Seen(), m.history.Compare(m.view.Image(), m.id, now.nextProducerID)
 	evidence := cmp.Or(r.Evidence(), now.lacks(&seen))
 	if evidence != "" && !seen.Accepted {
-		return m.history.ReportRollback(evidence)
+		err := m.history.ReportRollback(evidence)
+		if m.isHarmless(&now, &seen, &r) {
+			m.history.Record(func(s *storage.SeenMetadata) { s.Accepted = true })
+			m.acceptedRollback.Store(true)
+		}
+		return err
 	}
 	if seen.Accepted {
-		m.log.Warn("continuing with metadata that is older than this broker's data, because the operator has accepted the loss", "reason", seen.Rollback)
+		m.log.Warn("continuing with metadata that is older than this broker's data", "reason", seen.Rollback)
 		if err := m.repairRollback(ctx, &r); err != nil {
 			return err
 		}
@@ -131,6 +140,21 @@ func (m *Member) checkRollback(ctx context.Context) error {
 	m.history.ClearRollback()
 	return nil
 }
+
+// isHarmless reports whether ZooKeeper lacks only registrations, elections and producer ids, as it does if it
+// was backed up just before the brokers.
+func (m *Member) isHarmless(now *progress, seen *storage.SeenMetadata, r *storage.Rollback) bool {
+	differs := func(path string) bool { return seen.Znodes[path] != now.znodes[path] }
+	isUnassigned := func(l storage.LogAhead) bool {
+		p := m.view.Image().TopicByID(l.TopicID).Partition(l.Partition)
+		return p == nil || !slices.Contains(p.Replicas, m.id)
+	}
+	return !slices.ContainsFunc(definingZnodes(), differs) && !slices.ContainsFunc(r.Logs, isUnassigned)
+}
+
+// HasAcceptedRollback reports whether Run has failed because of a harmless rollback. The next start puts the
+// replicas in doubt, and continues.
+func (m *Member) HasAcceptedRollback() bool { return m.acceptedRollback.Load() }
 
 // repairRollback raises the leader epochs and producer ids in ZooKeeper past those in r. It then deletes
 // /controller to force an election, so that the controller reads the znodes again.
