@@ -111,6 +111,9 @@ var suites = []spec{
 	tests("balancing", "test/balancing", "Resize", java, "three brokers of Kalda, or of Apache Kafka, grow to five and shrink again, with kills").
 		ifShort("Resize$/^kalda"),
 
+	tests("backup", "test/backup", "Restore", "rsync root mkfs.ext4", "one node and all are restored from copies and snapshots of a loaded cluster").
+		ifShort("Restore$/^rsync(-then-stopped)?"),
+
 	tests("tiered-file", "test/tiered", "FileStore", "", "tiered storage in a folder"),
 	tests("tiered-s3", "test/tiered", "S3Store", "", "tiered storage on SeaweedFS").with("weed or micromamba"),
 	tests("tiered-mixed", "test/tiered", "Mixed", java, "Apache with Aiven's plug-in and Kalda read each other's remote segments"),
@@ -186,7 +189,7 @@ var groups = []group{
 	{"faults", "disk-faults memory-limit", ""},
 	{"canaries", "canaries-kafka canaries-zookeeper", ""},
 	// The longest come first, so that the jobs end at about the same time.
-	{"ci", "zkmode clock-jumps chaos mixed failover console flink spring smoke recipes security differential zk-mixed linearizability curator-tests balancing tiered raftkv", ""},
+	{"ci", "zkmode clock-jumps chaos mixed failover console flink spring smoke recipes security differential zk-mixed linearizability curator-tests backup balancing tiered raftkv", ""},
 }
 
 // choose returns the suites that the names stand for, each once.
