@@ -230,7 +230,7 @@ func TestFaults_ConflictsAreRefused(t *testing.T) {
 		"is also in":               func(s *site) { s.copy("a/txn-0", "b/txn-0") },
 		"the same folder":          func(s *site) { s.link("a/txn-0", "b/txn-0") },
 		"belongs to the topic txn": func(s *site) { s.move("a/txn-0", "a/other-0") },
-		"contradicts its name":     func(s *site) { s.copy(segment5+".log", "b/sync-1/00000000000000000099.log") },
+		"contradicts its name":     func(s *site) { s.copy(segment5+".log", "b/sync-1/00000000000000000020.log") },
 	} {
 		t.Run(want, func(t *testing.T) {
 			s := newSite(t, "stopped")
@@ -276,25 +276,27 @@ func TestFaults_LossesAreRefusedUntilAccepted(t *testing.T) {
 func TestFaults_WhatIsLeftIsServedAndKept(t *testing.T) {
 	for want, c := range map[string]struct {
 		accident func(*site)
-		served   string
+		start    int64
+		records  int
 	}{
-		"offsets 0 to 4 are missing": {func(s *site) { s.removeAll("b/sync-1/*00.*") }, numbered("b", 5, 19)},
-		"offsets 5 to 9 are missing": {
-			func(s *site) { s.removeAll(segment5 + ".*") }, numbered("b", 0, 4) + numbered("b", 10, 19),
-		},
-		"sync-7: neither the metadata": {func(s *site) { s.copy("b/sync-1", "b/sync-7") }, numbered("b", 0, 19)},
+		"offsets 0 to 4 are missing":   {func(s *site) { s.removeAll("b/sync-1/*00.*") }, 5, 15},
+		"offsets 5 to 9 are missing":   {func(s *site) { s.removeAll(segment5 + ".*") }, 0, 15},
+		"sync-7: neither the metadata": {func(s *site) { s.copy("b/sync-1", "b/sync-7") }, 0, 20},
+		"do not fit the log":           {func(s *site) { s.copy(segment5+".log", "b/sync-1/00000000000000000099.log") }, 0, 20},
 	} {
 		t.Run(want, func(t *testing.T) {
 			s := newSite(t, "stopped")
 			c.accident(s)
 			s.mustReport(want)
-			before := len(s.glob("b/sync-*/*.log"))
+			before := len(s.glob("b/sync-*/*.log*"))
 			r, err := s.boot()
 			s.must(err)
-			if got, err := s.values(r, "sync-1"); err != nil || got != c.served {
-				t.Errorf("served %q, %v", got, err)
+			s.awaitLeader(r, "sync", 1)
+			got := map[int64][]byte{}
+			if err := r.readFrom("sync", 1, c.start, got); err != nil || len(got) != c.records {
+				t.Errorf("served %d records, %v", len(got), err)
 			}
-			if after := len(s.glob("b/sync-*/*.log")); after < before {
+			if after := len(s.glob("b/sync-*/*.log*")); after < before {
 				t.Errorf("%d of %d segments are left", after, before)
 			}
 		})

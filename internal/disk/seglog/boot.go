@@ -20,7 +20,7 @@ import (
 // there, it trusts the logs and verifies only their tails, however much was appended since the last
 // checkpoint.
 //
-// A second line holds the time at which the file system created meta.properties. No copying tool can preserve
+// A second line holds the time at which the file system created fileLock. No copying tool can preserve
 // that time, so it shows whether the directory was copied file by file. A block snapshot keeps both lines, and
 // is recognized only by the writes that it lacks; see Survey.Distrust.
 
@@ -66,7 +66,7 @@ func decodeBootID(fsys vfs.FS, dir string, content []byte) (sameBoot, copied boo
 
 // birthLine returns the second line of fileBootID, or "" if the file system does not tell.
 func birthLine(fsys vfs.FS, dir string) string {
-	path := filepath.Join(dir, fileMetaProperties)
+	path := filepath.Join(dir, fileLock)
 	if info, err := fsys.Stat(path); err != nil || info.Sys() == nil { // Only real files have Sys.
 		return ""
 	}

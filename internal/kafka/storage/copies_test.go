@@ -35,6 +35,9 @@ func TestCopiesAreServed(t *testing.T) {
 		"snapshot without unsynced writes": {
 			segments: files{0: {0, 1}, 4: {4}}, point: 1, served: []int{0, 1}, kept: 1, inDoubt: true,
 		},
+		"stopped node": {
+			segments: files{0: {0}}, point: 1, clean: true, copied: true, served: []int{0}, inDoubt: true,
+		},
 		"newer checkpoint": {segments: files{0: {0, 1}}, point: 9, served: []int{0, 1}, inDoubt: true},
 		"checkpoint from before a compaction": {
 			segments: files{0: {0, 1}, 4: {5}, 6: {6}}, point: 1, copied: true, replica: compacted,
@@ -127,16 +130,15 @@ func (c copiedLog) check(t *testing.T) {
 
 func TestACopyIsToldFromItsOriginal(t *testing.T) {
 	original := t.TempDir()
-	wantNoErrors(t, os.WriteFile(original+"/meta.properties", nil, 0o600))
 	dir, err := seglog.OpenDir(vfs.OS(), original, seglog.DirOptions{})
 	wantNoErrors(t, err)
 	wantNoErrors(t, dir.Abandon())
-	born, known := platform.BirthTime(original + "/meta.properties")
+	born, known := platform.BirthTime(original + "/.lock")
 	var copied string
 	for again := true; again; { // until the file system's clock has ticked
 		copied = t.TempDir()
 		wantNoErrors(t, os.CopyFS(copied, os.DirFS(original)))
-		copiedAt, _ := platform.BirthTime(copied + "/meta.properties")
+		copiedAt, _ := platform.BirthTime(copied + "/.lock")
 		again = known && born.Unix() > 0 && copiedAt.Equal(born)
 	}
 	for path, want := range map[string]bool{original: false, copied: known && born.Unix() > 0} {

@@ -13,9 +13,10 @@ func (in *Inspection) markInDoubt(tp seglog.TopicPartition) {
 	in.inDoubt = append(in.inDoubt, tp)
 }
 
+// markAllInDoubt records that a directory may be outdated. The controller judges that by the broker epoch.
 func (in *Inspection) markAllInDoubt(d *directory) {
 	for _, f := range d.Folders {
-		in.markInDoubt(f.TopicPartition)
+		in.inDoubt = append(in.inDoubt, f.TopicPartition)
 	}
 }
 

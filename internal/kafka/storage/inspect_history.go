@@ -87,6 +87,7 @@ func (in *Inspection) forgetLostHistory() {
 		d.discardMetadata = !in.seen.Accepted && in.hasStrayMetadata()
 	}
 	if in.seen.Accepted { // The older metadata may have an outdated ISR.
+		in.treatAsUnclean = true
 		for _, d := range in.dirs {
 			in.markAllInDoubt(d)
 		}

@@ -18,7 +18,10 @@ func (in *Inspection) checkLastRun(d *directory) {
 	// A start that failed before it opened the directory can leave this state too.
 	case self != nil && d.BrokerEpoch >= 0 && d.BrokerEpoch < self.Epoch && slices.Contains(self.LogDirs, d.id):
 		problem = fmt.Sprintf("the directory is older than the metadata log: it was closed in broker epoch %d, and the last run had epoch %d", d.BrokerEpoch, self.Epoch)
-	case !d.Clean && d.Copied:
+	case d.Clean && d.Copied: // Its files agree with each other, but the node may have run since.
+		in.markAllInDoubt(d)
+		return
+	case d.Copied:
 		problem = "the directory is a copy from a node that had not stopped cleanly"
 	case !d.Clean && d.SameBoot && slices.ContainsFunc(d.Folders, d.showsLostWrites):
 		problem = "the directory has lost writes, although the machine has not restarted"

@@ -174,14 +174,13 @@ func TestLogDirs_UnreadableFolderOfAnUnknownTopicIsNotSetAside(t *testing.T) {
 		records, err := vfs.ReadFile(n.Disk, "/data/t-0/00000000000000000000.log")
 		c.must(err)
 		c.must(vfs.WriteFile(n.Disk, "/data/unknown-0/00000000000000000000.log", records))
-		for _, unreadable := range []bool{false, true} {
-			n.Launch()
-			if unreadable {
-				n.Faults().Fail(vfs.OpOpen, idFile, 1, vfs.Fault{Err: syscall.EIO})
-			}
-			if n.AwaitStarted() == nil {
-				t.Fatalf("started with unreadable=%v", unreadable)
-			}
+		n.Launch()
+		n.Faults().Fail(vfs.OpOpen, idFile, 1, vfs.Fault{Err: syscall.EIO})
+		if n.AwaitStarted() == nil {
+			t.Fatal("started with an unreadable folder")
 		}
+		n.Start()
+		wantValues(t, c.Consume("t", 0), "a")
+		wantFolderWith(t, n, "unknown-0.", string(records))
 	})
 }

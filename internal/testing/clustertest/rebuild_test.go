@@ -453,8 +453,6 @@ func TestRebuild_WaitsForALateReplica(t *testing.T) {
 					time.Sleep(2 * time.Minute)
 					want := []string{"a", "c"}
 					if returns {
-						wantRollbackRefused(t, newer)
-						acceptLossOn(c, newer)
 						newer.Start()
 						want = []string{"a", "b", "c"}
 					} else {

@@ -315,6 +315,12 @@ func TestRollback_BehindABrokersSnapshotIsHarmless(t *testing.T) {
 func TestRollback_NodesThatWereBackedUpInTurnServe(t *testing.T) {
 	runWithMetadataStore(t, func(t *testing.T, c *Cluster, store metadataStore, brokers []*Node) {
 		backup := store.backup()
+		for range 3 { // A disk in memory does not show that it is a copy, so each broker must see a lost change.
+			time.Sleep(5 * time.Second)
+			brokers[1].Stop()
+			brokers[1].Start()
+			c.AwaitISR("t", 0, brokers[0].ID, brokers[1].ID)
+		}
 		var copies []*vfs.Mem
 		for i, n := range brokers {
 			c.Produce("t", 0, fmt.Sprint(i))
