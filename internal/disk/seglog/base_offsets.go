@@ -86,9 +86,8 @@ func (s *segment) confirmsBaseOffset(h *handle, e indexEntry) (confirmed bool, e
 // log's last batch: the batch follows a gap, and without that gap it would end exactly at the end offset that
 // the clean shutdown recorded. This needs its own check, because no later batch exists that it could overlap.
 func (c *segmentScan) lastBaseOffsetIsTooHigh() bool {
-	// A limit of MaxInt64 means that the segment is the last one, and a verifyFrom of MaxInt64 that the shutdown
-	// was clean.
-	return c.offsetLimit == math.MaxInt64 && c.log.verifyFrom == math.MaxInt64 && c.prev.size > 0 &&
+	// A limit of MaxInt64 means that the segment is the last one.
+	return c.offsetLimit == math.MaxInt64 && c.log.recovery.mode == trustAll && c.prev.size > 0 &&
 		c.gapPos == c.prev.pos && c.endBeforeGap+c.end-c.prev.base == c.log.EndOffset()
 }
 

@@ -4,7 +4,6 @@ import (
 	"errors"
 	"fmt"
 	"io/fs"
-	"math"
 	"os"
 	"path/filepath"
 	"strings"
@@ -23,10 +22,6 @@ import (
 // A second line holds the time at which the file system created fileLock. No copying tool can preserve
 // that time, so it shows whether the directory was copied file by file. A block snapshot keeps both lines, and
 // is recognized only by the writes that it lacks; see Survey.Distrust.
-
-// trustAllOffsets, as the trustedUpTo argument of trimIndexes, keeps every plausible index entry. MaxInt64
-// would keep all entries without checking that they are plausible.
-const trustAllOffsets batch.Offset = math.MaxInt64 - 1
 
 // indexCheckBytes is how much of the end of each index is checked after a kill. It is more than one write of
 // buffered index entries, because the kill may have interrupted the last write.
@@ -153,7 +148,7 @@ func (l *Log) scanSegmentTail(s *segment, nextBase batch.Offset) (batch.Offset, 
 	}
 	size := info.Size()
 	s.size.Store(size)
-	pos, err := s.trimIndexes(h, trustAllOffsets)
+	pos, err := s.trimIndexes(h, l.recovery)
 	if err != nil {
 		return 0, false, err
 	}
@@ -166,7 +161,7 @@ func (l *Log) scanSegmentTail(s *segment, nextBase batch.Offset) (batch.Offset, 
 		isTrusted: func(b *header) bool { return b.pos < size-tailVerifyBytes }, verifyRest: true,
 	})
 	// If nothing was appended after the recovery point, the whole segment is already durable.
-	if err == nil && untruncated && end <= l.verifyFrom && end > 0 {
+	if err == nil && untruncated && end <= l.recovery.from && end > 0 {
 		s.syncedBytes = size
 	}
 	return end, untruncated, err

@@ -174,7 +174,7 @@ func isIntactLegacy(h *handle, hd *header) bool {
 // mayBeUnsynced reports whether the machine may have stopped before offset o was synced. Damage there is the
 // expected result of a power loss.
 func (l *Log) mayBeUnsynced(o batch.Offset) bool {
-	return o >= l.unsyncedFrom
+	return l.recovery.mode == verifyUnsynced && l.recovery.covers(o)
 }
 
 // nextValidBatch looks for evidence that the damage at pos is more than an interrupted last write. It
@@ -254,12 +254,10 @@ func offsetsInLastBatch(h *handle, pos, size int64) (batch.Offset, error) {
 
 // knownEnd returns an offset up to which the log is known to have been written.
 func (l *Log) knownEnd() batch.Offset {
-	// verifyFrom is MaxInt64 after a clean shutdown and once the log is loaded. Otherwise it is the offset from
-	// which recovery verifies batches, normally the recovery point.
-	if l.verifyFrom == math.MaxInt64 {
+	if l.recovery.mode == trustAll {
 		return l.EndOffset() // After a clean shutdown, this comes from the checkpoint.
 	}
-	return l.verifyFrom
+	return l.recovery.from
 }
 
 // validBatchAt returns the header at pos. ok is set if that batch is intact, has offsets that the segment can

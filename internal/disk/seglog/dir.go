@@ -407,14 +407,17 @@ func (l *Log) openExisting(recoveryPoint batch.Offset, hasRecoveryPoint bool) er
 	}
 	defer l.closeSegmentFiles()
 	// Verification may begin before the log start, because the owner's replay also reads those batches.
-	l.verifyFrom = max(recoveryPoint, l.FirstSegmentBase())
-	if !hasRecoveryPoint {
-		l.verifyFrom = 0
+	if hasRecoveryPoint {
+		l.recovery.from = max(recoveryPoint, l.FirstSegmentBase())
 	}
-	l.recoveryPoint.Store(int64(l.verifyFrom))
-	l.verifyTailOnly = d.sameBoot && hasRecoveryPoint
-	if !d.cleanShutdown && !d.sameBoot {
-		l.unsyncedFrom = l.verifyFrom
+	l.recoveryPoint.Store(int64(l.recovery.from))
+	switch {
+	case d.MayHaveLostWrites():
+		l.recovery.mode = verifyUnsynced
+	case hasRecoveryPoint:
+		l.recovery.mode = verifyTails
+	default:
+		l.recovery.mode = verifyBatches
 	}
 	if err = l.ensureLoadedLocked(); err == nil && d.cleanShutdown {
 		l.recoveryPoint.Store(l.end.Load())

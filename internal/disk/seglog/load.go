@@ -125,7 +125,7 @@ func (l *Log) ensureLoadedLocked() error {
 		l.epochs.assign(e.Epoch, e.Start)
 	}
 	l.pendingEpochs = nil
-	l.verifyFrom, l.unsyncedFrom = math.MaxInt64, math.MaxInt64
+	l.recovery = recovery{}
 	l.loaded.Store(true)
 	l.queueForCheckpoint()
 	l.saveDamageHintsLocked()
@@ -136,7 +136,7 @@ func (l *Log) ensureLoadedLocked() error {
 // are:
 //
 //  1. Read the leader epoch file, and discard transaction indexes that are unreadable.
-//  2. Scan the segments from verifyFrom on. This finds the end of the log, rebuilds the indexes, and
+//  2. Scan the segments that need recovery. This finds the end of the log, rebuilds the indexes, and
 //     truncates or repairs damage.
 //  3. If the log ends before its start offset, keep the segments as .damaged files, and continue with an
 //     empty log at that offset.
@@ -171,7 +171,7 @@ func (l *Log) load() error {
 		}
 		return l.reset(l.StartOffset())
 	}
-	if claimed := l.EndOffset(); l.verifyFrom == math.MaxInt64 && claimed != end {
+	if claimed := l.EndOffset(); l.recovery.mode == trustAll && claimed != end {
 		l.dir.warn("the log does not end at the offset that the clean shutdown recorded", "log", l.String(),
 			"end", end, "recordedEnd", claimed)
 	}
@@ -208,9 +208,9 @@ func (l *Log) reconcileDerivedFiles() error {
 	// The transaction indexes are trusted only up to the offset where verification began. The owner's replay
 	// rebuilds the rest. The replay starts at the newest producer snapshot, so the snapshots after that offset
 	// are removed. A log without producers has nothing to replay.
-	trusted := min(end, max(l.verifyFrom, l.FirstSegmentBase()))
-	if l.verifyTailOnly || l.spec.Producers == nil {
-		trusted = end
+	trusted := end
+	if l.recovery.mode >= verifyBatches && l.spec.Producers != nil {
+		trusted = min(end, max(l.recovery.from, l.FirstSegmentBase()))
 	}
 	if err := l.dropSnapshots(func(o batch.Offset) bool { return o > trusted }); err != nil {
 		return err
@@ -275,7 +275,7 @@ func (l *Log) loadEpochs() error {
 }
 
 // loadSegments returns the end of the log. It scans the active segment, any segment that lacks an index file,
-// and the segments that reach verifyFrom. Of the other segments it reads only the file sizes. If a power loss
+// and the segments that need recovery. Of the other segments it reads only the file sizes. If a power loss
 // has left a sealed segment short, the log ends there, and the later segments become .damaged files.
 func (l *Log) loadSegments() (end batch.Offset, err error) {
 	segs := l.segments()
@@ -283,7 +283,7 @@ func (l *Log) loadSegments() (end batch.Offset, err error) {
 		sealed := i+1 < len(segs)
 		// A segment that ends at the recovery point may have been sealed after the flush, with unsynced indexes, so
 		// it is scanned too.
-		if sealed && segs[i+1].base < l.verifyFrom && s.foundIndexes.complete() {
+		if sealed && !l.recovery.covers(segs[i+1].base) && s.foundIndexes.complete() {
 			if err := s.loadSizes(); err != nil {
 				return 0, err
 			}
@@ -294,10 +294,10 @@ func (l *Log) loadSegments() (end batch.Offset, err error) {
 		if sealed {
 			next = segs[i+1].base
 		}
-		if l.verifyTailOnly {
+		if l.recovery.mode == verifyTails {
 			end, untruncated, err = l.scanSegmentTail(s, next)
 		} else {
-			end, untruncated, err = l.scanSegment(s, l.verifyFrom, l.verifyFrom, next)
+			end, untruncated, err = l.scanSegment(s, l.recovery, l.recovery, next)
 		}
 		if err != nil {
 			return 0, err

@@ -3,7 +3,6 @@ package seglog
 import (
 	"errors"
 	"fmt"
-	"math"
 	"path/filepath"
 	"sort"
 	"sync"
@@ -89,13 +88,8 @@ type Log struct {
 	folderNameDirty bool // The folder's own name is not durable yet.
 	fileNamesDirty  bool // Files were created, renamed or removed since the folder was last synced.
 	hasResetMarker  bool // The folder contains fileResetMarker, which the next new segment removes.
-	// verifyFrom is the offset from which load verifies batches. It is MaxInt64 if the last shutdown was clean,
-	// and is set to MaxInt64 once the log is loaded.
-	verifyFrom batch.Offset
-	// unsyncedFrom is the offset from which a power loss may have lost writes. It is MaxInt64 if there was no
-	// power loss, and is set to MaxInt64 once the log is loaded.
-	unsyncedFrom    batch.Offset
-	verifyTailOnly  bool           // Only the process died, so load verifies just the last batches; see boot.go.
+
+	recovery        recovery       // what load has to verify
 	pendingEpochs   []EpochEntry   // from AssignEpoch calls before the log was loaded
 	damageHints     *damageHints   // nil until the log has had a hole
 	snapshotOffsets []batch.Offset // the producer snapshots on disk, in ascending order
@@ -124,7 +118,7 @@ type Log struct {
 }
 
 func newLog(d *Dir, s Spec, name string) *Log {
-	l := &Log{dir: d, spec: s, verifyFrom: math.MaxInt64, unsyncedFrom: math.MaxInt64, lastFlushMs: d.now()}
+	l := &Log{dir: d, spec: s, lastFlushMs: d.now()}
 	path := filepath.Join(d.path, name)
 	l.path.Store(&path)
 	l.cfg.Store(&l.spec.Config)

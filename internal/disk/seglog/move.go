@@ -95,7 +95,7 @@ func (m *Move) lastBatchDiffers() bool {
 // a power loss it truncates the future log to its recovery point, because a segment may have lost its last
 // batches and the later segments would not show that. The truncated batches are copied from the source again.
 func (l *Log) prepareAsTarget(sourceHoles []*HoleError) error {
-	if durable := l.RecoveryPoint(); !l.verifyTailOnly && durable < l.EndOffset() {
+	if durable := l.RecoveryPoint(); !l.dir.sameBoot && durable < l.EndOffset() {
 		if err := l.TruncateTo(durable); err != nil {
 			return err
 		}

@@ -61,15 +61,15 @@ func (c *segmentScan) accept(b *header) bool {
 // epoch in a batch's header. So the batch's epoch is ignored where the epoch file is known to be complete:
 // before the recovery point, and once the log is loaded.
 func (l *Log) recoverEpoch(b *header) {
-	if b.last >= l.verifyFrom && b.epoch > l.epochs.latest() {
+	if l.recovery.covers(b.last) && b.epoch > l.epochs.latest() {
 		l.epochs.assign(b.epoch, b.base)
 	}
 }
 
-// scanSegment completes the segment's indexes, whose entries are trusted before offset trustedUpTo, and
-// verifies the checksums from offset verifyFrom on. It returns the offset after the last batch, and false if
-// it truncated the segment. nextBase is the next segment's base offset, or MaxInt64.
-func (l *Log) scanSegment(s *segment, trustedUpTo, verifyFrom, nextBase batch.Offset) (
+// scanSegment rebuilds the index entries that indexes covers, adds the missing ones, and verifies the checksums
+// that batches covers. It returns the offset after the last batch, and false if it truncated the segment.
+// nextBase is the next segment's base offset, or MaxInt64.
+func (l *Log) scanSegment(s *segment, indexes, batches recovery, nextBase batch.Offset) (
 	batch.Offset, bool, error,
 ) {
 	h, err := s.open()
@@ -84,13 +84,13 @@ func (l *Log) scanSegment(s *segment, trustedUpTo, verifyFrom, nextBase batch.Of
 	size := info.Size()
 	s.size.Store(size)
 	s.syncedBytes = size
-	pos, err := s.trimIndexes(h, trustedUpTo)
+	pos, err := s.trimIndexes(h, indexes)
 	if err != nil {
 		return 0, false, err
 	}
 	return l.scanFrom(h, s, nextBase, pos, scanRules{
-		isTrusted:  func(b *header) bool { return b.last < verifyFrom },
-		verifyRest: verifyFrom < math.MaxInt64, trustedAreSynced: true,
+		isTrusted:  func(b *header) bool { return !batches.covers(b.last) },
+		verifyRest: batches.mode != trustAll, trustedAreSynced: true,
 	})
 }
 
@@ -213,7 +213,7 @@ func (l *Log) truncateInvalidTail(h *handle, c *segmentScan, pos int64) (batch.O
 			return 0, false, err
 		}
 		var err error
-		if end, _, err = l.scanSegment(s, math.MaxInt64, math.MaxInt64, c.offsetLimit); err != nil {
+		if end, _, err = l.scanSegment(s, recovery{}, recovery{}, c.offsetLimit); err != nil {
 			return 0, false, err
 		}
 	}
@@ -222,19 +222,12 @@ func (l *Log) truncateInvalidTail(h *handle, c *segmentScan, pos int64) (batch.O
 	return end, false, nil
 }
 
-// trimIndexes keeps the plausible index entries before offset trustedUpTo, and returns the position of the
-// last indexed batch, where a scan can resume. It also truncates the transaction index at trustedUpTo. If the
+// trimIndexes keeps the plausible index entries that r trusts, and returns the position of the
+// last indexed batch, where a scan can resume. It also truncates the transaction index likewise. If the
 // batches contradict the last entry of the offset index or the time index, it empties both and returns 0.
-func (s *segment) trimIndexes(h *handle, trustedUpTo batch.Offset) (pos int64, err error) {
+func (s *segment) trimIndexes(h *handle, r recovery) (pos int64, err error) {
 	size := s.size.Load()
-	limit := int64(math.MaxInt64) // After a clean shutdown the indexes are complete.
-	if trustedUpTo < math.MaxInt64 {
-		limit = int64(trustedUpTo - s.base)
-		if err := s.txn.truncateTo(s, trustedUpTo); err != nil {
-			return 0, err
-		}
-	}
-	if err := s.dropInvalidIndexEntries(limit, size); err != nil {
+	if err := s.dropInvalidIndexEntries(r, size); err != nil {
 		return 0, err
 	}
 	s.maxTimeLoaded = true
@@ -269,20 +262,23 @@ func (s *segment) trimIndexes(h *handle, trustedUpTo batch.Offset) (pos int64, e
 	return pos, err
 }
 
-// dropInvalidIndexEntries truncates both indexes at the first entry that is out of order, points to a
-// position at or after size, or has a relative offset of limit or more. It keeps all entries if limit is
-// MaxInt64.
-func (s *segment) dropInvalidIndexEntries(limit, size int64) error {
-	if limit == math.MaxInt64 {
+// dropInvalidIndexEntries truncates each index at the first entry that is out of order, points to a position
+// at or after size, or belongs to a batch that r verifies.
+func (s *segment) dropInvalidIndexEntries(r recovery, size int64) error {
+	if r.mode == trustAll {
 		if err := s.offsetIndex.load(); err != nil {
 			return err
 		}
 		return s.timeIndex.load()
 	}
-	checkBytes := math.MaxInt
-	if limit >= int64(trustAllOffsets-s.base) {
-		checkBytes = indexCheckBytes
+	trustedUpTo, checkBytes := r.from, math.MaxInt
+	if r.mode == verifyTails {
+		trustedUpTo, checkBytes = math.MaxInt64, indexCheckBytes
 	}
+	if err := s.txn.truncateTo(s, trustedUpTo); err != nil {
+		return err
+	}
+	limit := int64(trustedUpTo - s.base)
 	// A preallocated index ends in zeros. No real entry is zero, because the first batch of a segment gets no
 	// entry.
 	if err := s.offsetIndex.keepWhile(checkBytes, func(prev, e indexEntry) bool {
@@ -292,7 +288,7 @@ func (s *segment) dropInvalidIndexEntries(limit, size int64) error {
 	}
 	if err := s.timeIndex.keepWhile(checkBytes, func(prev, e indexEntry) bool {
 		return e.key > max(prev.key, 0) && e.val >= max(prev.val, 0) && e.val < limit
-	}); err != nil || checkBytes < math.MaxInt {
+	}); err != nil || r.mode == verifyTails {
 		return err
 	}
 	// A power loss may have lost more entries of the time index than of the offset index. The offset index is

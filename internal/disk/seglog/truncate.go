@@ -100,7 +100,7 @@ func (l *Log) truncateFiles(segs []*segment, i int, pos int64, o batch.Offset) e
 	if err := s.truncateAndSync(h, pos); err != nil {
 		return err
 	}
-	if _, _, err := l.scanSegment(s, o, math.MaxInt64, math.MaxInt64); err != nil {
+	if _, _, err := l.scanSegment(s, recovery{verifyBatches, o}, recovery{}, math.MaxInt64); err != nil {
 		return err
 	}
 	// Flushes do not sync the indexes of an active segment, so a power loss would bring the old entries back.
