@@ -111,7 +111,7 @@ func TestCompactionRestsWithATombstoneBeforeTheLogStart(t *testing.T) {
 }
 
 // The backup's shorter segment replaces the full one, and the newer segment stays.
-func TestBackupUnpackedOverACompactedLogIsRefused(t *testing.T) {
+func TestBackupUnpackedOverACompactedLogIsCompleted(t *testing.T) {
 	Run(t, Config{Controllers: 1, Brokers: 2}, func(t *testing.T, cluster *Cluster) {
 		c, n := compactedTopic{cluster}, cluster.Node(2)
 		c.CreateTopicOn("t", []int32{2, 3}, "cleanup.policy=compact", "segment.ms=600000")
@@ -134,11 +134,10 @@ func TestBackupUnpackedOverACompactedLogIsRefused(t *testing.T) {
 		for name, data := range backup {
 			c.must(vfs.WriteFile(n.Disk, name, data))
 		}
-		if n.Launch(); n.AwaitStarted() == nil {
-			t.Fatal("the node started")
-		}
-		if err := n.AwaitExit(); err == nil || !strings.Contains(err.Error(), "offsets 1 to 1 are missing") {
-			t.Errorf("the node ended with %v", err)
-		}
+		n.Start()
+		c.AwaitISR("t", 0, 2, 3)
+		wantServedBy(t, cluster, n, []string{"1", "1", "1"})
+		_, err := n.Disk.Stat("/data/t-0/00000000000000000002.log.unused.damaged")
+		c.must(err)
 	})
 }
