@@ -28,7 +28,7 @@ import (
 //     its topics. If the batch is lost, but no change that matters, the node accepts that (rejoin).
 //  2. The image that holds the broker's registration must have reached the leader epochs and producer ids
 //     that the broker has seen (checkRollback).
-//  3. If step 1 has passed or the loss is accepted, the broker has the controller raise both (repairRollback).
+//  3. If step 1 passed or the loss is accepted, the broker has the controller raise both (repairRollback).
 
 const (
 	// verifyInterval is how often a running broker repeats step 1.

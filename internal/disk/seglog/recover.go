@@ -66,9 +66,9 @@ func (l *Log) recoverEpoch(b *header) {
 	}
 }
 
-// scanSegment rebuilds the index entries that indexes covers, adds the missing ones, and verifies the checksums
-// that batches covers. It returns the offset after the last batch, and false if it truncated the segment.
-// nextBase is the next segment's base offset, or MaxInt64.
+// scanSegment rebuilds the index entries that indexes covers, adds the missing ones, and verifies the
+// checksums that batches covers. It returns the offset after the last batch, and false if it truncated the
+// segment. nextBase is the next segment's base offset, or MaxInt64.
 func (l *Log) scanSegment(s *segment, indexes, batches recovery, nextBase batch.Offset) (
 	batch.Offset, bool, error,
 ) {

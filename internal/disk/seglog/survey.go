@@ -19,6 +19,7 @@ type Survey struct {
 	Clean       bool  // The last shutdown was clean.
 	BrokerEpoch int64 // the broker epoch of that shutdown, or -1 if it is unknown
 	SameBoot    bool  // The machine has not restarted since the last run, so unsynced writes survived.
+	HasBootID   bool  // Kalda has run in the directory.
 	Copied      bool  // The directory was copied file by file since the last run.
 
 	// The checkpoints. A map is nil if its file is absent or unreadable.
@@ -78,6 +79,7 @@ func (s *Survey) addEntry(fsys vfs.FS, e fs.DirEntry) (err error) {
 		s.Clean, s.BrokerEpoch = true, decodeCleanShutdown(content)
 	case fileBootID:
 		content, err = vfs.ReadFile(fsys, path)
+		s.HasBootID = true
 		s.SameBoot, s.Copied = decodeBootID(fsys, s.Path, content)
 	case fileRecoveryPoints:
 		s.RecoveryPoints, err = loadOffsetMap(fsys, path)

@@ -93,8 +93,8 @@ func (f *Folder) Exclude(from, to int) {
 	f.Segments = slices.Delete(f.Segments, from, to)
 }
 
-// SetUnusedAside durably renames the Unused segments, so that no broker reads them, and removes the files that
-// were derived from them. After a crash in between, the next survey finds the rest.
+// SetUnusedAside durably renames the Unused segments, so that no broker reads them, and removes the files
+// that were derived from them. After a crash in between, the next survey finds the rest.
 func (f *Folder) SetUnusedAside(fsys vfs.FS) error {
 	for _, s := range f.Unused {
 		for _, suffix := range []string{suffixIndex, suffixTimeIndex, suffixTxnIndex, suffixSnapshot} {

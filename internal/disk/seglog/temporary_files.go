@@ -58,8 +58,8 @@ func (l *Log) cleanUpTemporaryFiles(names []string) ([]string, error) {
 }
 
 // revokeOutdatedSwap renames the first .swap segment back to .cleaned, on disk and in names, if a segment
-// covers more than it does. Either the swap has not removed any old segment yet, or it is left from an earlier
-// pass of a copy, and would replace the result of a later compaction.
+// covers more than it does. Either the swap has not removed any old segment yet, or it is left from an
+// earlier pass of a copy, and would replace the result of a later compaction.
 func (l *Log) revokeOutdatedSwap(names []string) error {
 	i := slices.IndexFunc(names, func(name string) bool {
 		return isTemporaryFile(name) && strings.HasSuffix(name, suffixLog+suffixSwap)

@@ -90,8 +90,8 @@ func (in *Inspection) checkMetadataLog() {
 			reached, evidence = registered, "the clean shutdown marker in "+d.Path
 		}
 	}
-	copiedWhileRunning := d.Copied && !d.Clean // Its HistoryFile may have been copied after its log.
-	if seen := batch.Offset(in.seen.Offset); reached <= m.end && seen > 0 && seen >= m.end && !copiedWhileRunning {
+	liveCopy := d.Copied && !d.Clean // Its HistoryFile may have been copied after its log.
+	if seen := batch.Offset(in.seen.Offset); reached <= m.end && seen > 0 && seen >= m.end && !liveCopy {
 		reached, evidence = seen+1, filepath.Join(in.seenIn.Path, HistoryFile)
 	}
 	switch {

@@ -59,7 +59,7 @@ func (in *Inspection) checkRecords(r *replica, f folder, source *directory) {
 	if !f.SwapInterrupted && len(f.Segments) > 0 {
 		f.Exclude(0, countDeletedSegments(r, f, source))
 		in.checkOldestSegments(r, f, source)
-		for i := 0; i < len(f.Segments); i++ { // checkGap may shorten the list.
+		for i := 0; i < len(f.Segments); i++ { // checkSegment may shorten the list.
 			in.checkSegment(r, f, source, i)
 		}
 	}
@@ -104,6 +104,8 @@ func (in *Inspection) checkOldestSegments(r *replica, f folder, source *director
 // checkSegment looks for a segment that is out of place or damaged, and for a gap after it.
 func (in *Inspection) checkSegment(r *replica, f folder, source *directory, i int) {
 	switch s := f.Segments[i]; {
+	case s.Misplaced && r.refetchable:
+		in.endLogBefore(f, i, "the offsets in "+filepath.Base(f.SegmentPath(s.Base))+" do not fit its name")
 	case s.Misplaced:
 		in.report(Conflict, f.SegmentPath(s.Base), fmt.Sprintf("the last offset of the segment is %d, which contradicts its name or the name of the next one", s.End-1), misplacedRemedy)
 	case !source.Clean && !source.SameBoot && s.End >= source.RecoveryPoints[r.TopicPartition]:
@@ -126,17 +128,24 @@ func (in *Inspection) checkGap(r *replica, f folder, source *directory, i int) {
 	hadRecords := s.Torn || s.IndexedEnd > s.End ||
 		slices.ContainsFunc(f.OrphanIndexes, func(o batch.Offset) bool { return o >= s.End && o < next })
 	problem := fmt.Sprintf("offsets %d to %d are missing before %s", s.End, next-1, filepath.Base(f.SegmentPath(next)))
+	// A gap that no earlier start has seen is this replica's own. Any other may be in all replicas.
+	isNew := source.HasBootID && !in.accepted[(&Finding{Path: f.Path, Problem: problem}).key()]
 	switch {
 	case r.compacted && !hadRecords && !closedHere:
-	case closedHere, r.refetchable && (hadRecords || source.distrusted):
-		f.Exclude(i+1, len(f.Segments))
-		in.markInDoubt(r.TopicPartition)
-		in.report(Warning, f.Path, problem, "The log ends there, and the replica fetches what other replicas have.")
+	case closedHere, r.refetchable && isNew:
+		in.endLogBefore(f, i+1, problem)
 	case r.unreplicated:
 		in.report(Warning, f.Path, problem, "The other records are served. Restore the segment that held these.")
 	default:
 		in.report(Loss, f.Path, problem, "Restore the segment that held them, for example with the folder of another replica. If the topic was once compacted, another broker may have written this gap, and nothing is lost.")
 	}
+}
+
+// endLogBefore sets the segments from index i on aside.
+func (in *Inspection) endLogBefore(f folder, i int, problem string) {
+	f.Exclude(i, len(f.Segments))
+	in.markInDoubt(f.TopicPartition)
+	in.report(Warning, f.Path, problem, "The log ends there, and the replica fetches what other replicas have.")
 }
 
 // checkEnd looks for missing newest records.

@@ -12,8 +12,8 @@ import (
 	"github.com/kalda/kalda/internal/disk/vfs"
 )
 
-// JoinIfHarmless is JoinQuorum for a stopped node whose metadata log has diverged from the quorum's. It fails,
-// and changes nothing, if the node's log has a change that matters and that the current image lacks.
+// JoinIfHarmless is JoinQuorum for a stopped node whose metadata log has diverged from the quorum's. It
+// fails, and changes nothing, if the node's log has a change that matters and that the current image lacks.
 func JoinIfHarmless(fsys vfs.FS, n *Node, current *meta.Image) error {
 	in, err := Inspect(fsys, n)
 	if err != nil {
@@ -29,8 +29,9 @@ func JoinIfHarmless(fsys vfs.FS, n *Node, current *meta.Image) error {
 }
 
 // findLostChange returns the first reason why replacing the image own by current could destroy or hide
-// records, or widen access. Registrations, leaders, epochs and producer ids may differ, as they do between the
-// copies of nodes that were backed up one at a time: a broker repairs those, and puts its replicas in doubt.
+// records, or widen access. Registrations, leaders, epochs and producer ids may differ, as they do between
+// the copies of nodes that were backed up one at a time: a broker repairs those, and puts its replicas in
+// doubt.
 func findLostChange(own, current *meta.Image, self meta.NodeID) error {
 	for t := range own.Topics() {
 		for i, was := range t.Partitions {

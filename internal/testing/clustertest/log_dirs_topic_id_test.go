@@ -7,6 +7,7 @@ import (
 	"time"
 
 	"github.com/kalda/kalda/internal/disk/vfs"
+	"github.com/kalda/kalda/internal/kafka/storage"
 )
 
 // leaveOlderTopic creates a folder for t in /one with another topic id, and returns the file with that id.
@@ -174,10 +175,10 @@ func TestLogDirs_UnreadableFolderOfAnUnknownTopicIsNotSetAside(t *testing.T) {
 		records, err := vfs.ReadFile(n.Disk, "/data/t-0/00000000000000000000.log")
 		c.must(err)
 		c.must(vfs.WriteFile(n.Disk, "/data/unknown-0/00000000000000000000.log", records))
-		n.Launch()
-		n.Faults().Fail(vfs.OpOpen, idFile, 1, vfs.Fault{Err: syscall.EIO})
-		if n.AwaitStarted() == nil {
-			t.Fatal("started with an unreadable folder")
+		faults := vfs.NewFaults(n.Disk)
+		faults.Fail(vfs.OpOpen, idFile, 1, vfs.Fault{Err: syscall.EIO})
+		if _, err := storage.Check(faults, storage.NodeOf(n.config), ""); err == nil {
+			t.Fatal("an unreadable folder passed the inspection")
 		}
 		n.Start()
 		wantValues(t, c.Consume("t", 0), "a")
