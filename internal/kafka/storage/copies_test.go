@@ -29,7 +29,7 @@ type copiedLog struct {
 
 func TestCopiesAreServed(t *testing.T) {
 	type files = map[int][]int
-	compacted := replica{compacted: true}
+	compacted, outOfSync := replica{compacted: true}, replica{refetchable: true, dispensable: true}
 	for name, c := range map[string]copiedLog{
 		"kill": {segments: files{0: {0, 1}, 2: {2}}, point: 1, served: []int{0, 1, 2}},
 		"snapshot without unsynced writes": {
@@ -58,7 +58,7 @@ func TestCopiesAreServed(t *testing.T) {
 			segments: files{0: {0, 1}, 6: {6}}, point: 2, clean: true, served: []int{0, 1}, kept: 1, inDoubt: true,
 		},
 		"vanished segment that another replica has": {
-			segments: files{0: {0, 1}, 4: {4}}, point: 5, copied: true, replica: replica{refetchable: true},
+			segments: files{0: {0, 1}, 4: {4}}, point: 5, copied: true, replica: outOfSync,
 			served: []int{0, 1}, kept: 1, inDoubt: true,
 		},
 	} {
@@ -145,5 +145,17 @@ func TestACopyIsToldFromItsOriginal(t *testing.T) {
 		if s, err := seglog.SurveyDir(vfs.OS(), path); err != nil || s.Copied != want {
 			t.Errorf("%s: %+v, %v", path, s, err)
 		}
+	}
+}
+
+// Every member of the ISR may have a gap, so none may give up the records after it.
+func TestGapInAMemberOfTheISRIsRefused(t *testing.T) {
+	disk := copiedLog{segments: map[int][]int{0: {0, 1}, 4: {4}}, point: 5}.write(t)
+	survey, err := seglog.SurveyDir(disk, "/data")
+	wantNoErrors(t, err)
+	in, d, f := new(Inspection), &directory{Survey: survey}, survey.Folders[0]
+	in.checkRecords(&replica{TopicPartition: f.TopicPartition, refetchable: true}, folder{f, d}, d)
+	if in.blockingError() == nil || len(f.Unused) > 0 {
+		t.Errorf("findings %v, unused %v", in.Findings, f.Unused)
 	}
 }

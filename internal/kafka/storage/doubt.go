@@ -23,7 +23,7 @@ func (in *Inspection) markAllInDoubt(d *directory) {
 // saveDoubts writes the replicas in doubt to a directory. It must run before any checkpoint is corrected,
 // because the checkpoint may be the only evidence of the loss.
 func (in *Inspection) saveDoubts(d *directory) error {
-	if len(in.inDoubt) == 0 || !slices.ContainsFunc(d.Folders, func(f *seglog.Folder) bool {
+	if len(in.inDoubt) == 0 && !d.Copied || !slices.ContainsFunc(d.Folders, func(f *seglog.Folder) bool {
 		return f.State == seglog.FolderLive
 	}) {
 		return nil // A replica without a folder is in doubt anyway.
@@ -31,6 +31,11 @@ func (in *Inspection) saveDoubts(d *directory) error {
 	doubts, all, err := seglog.LoadDoubts(in.fs, d.Path)
 	if err != nil || all {
 		return err
+	}
+	if d.Copied { // The node may have run since, but a move to a new disk must not wait for ever.
+		for _, f := range d.Folders {
+			doubts[f.TopicPartition] = max(doubts[f.TopicPartition], replication.DoubtCrashed.Stored())
+		}
 	}
 	for _, tp := range in.inDoubt {
 		doubts[tp] = replication.DoubtLost.Stored()

@@ -224,6 +224,18 @@ func (h *History) IsUnrelated(image *meta.Image) bool {
 		!slices.ContainsFunc(h.folders, func(f *seglog.Folder) bool { return image.TopicByID(f.TopicID) != nil })
 }
 
+// HasUnassignedLog reports whether the broker has records of a topic in image, in a partition that image does
+// not assign to it.
+func (h *History) HasUnassignedLog(image *meta.Image, self meta.NodeID) bool {
+	h.mu.Lock()
+	defer h.mu.Unlock()
+	return slices.ContainsFunc(h.folders, func(f *seglog.Folder) bool {
+		topic := image.Topic(f.Topic)
+		p := topic.Partition(f.Partition)
+		return topic != nil && (p == nil || !slices.Contains(p.Replicas, self))
+	})
+}
+
 // LogAhead is a log with a leader epoch that the metadata has not reached.
 type LogAhead struct {
 	seglog.TopicPartition

@@ -23,6 +23,7 @@ type replica struct {
 	unreplicated bool
 	tiered       bool // Its folder may be that of a tiered topic.
 	refetchable  bool // Another replica has all committed records.
+	dispensable  bool // It is also outside the ISR and ELR, which cannot be true of all replicas.
 }
 
 // checkPartitions compares the partitions' folders with the metadata, in both directions.
@@ -54,6 +55,8 @@ func (in *Inspection) checkPartitions() {
 			if in.node.ZooKeeper {
 				r.refetchable = hasLiveSuccessor(image, p, self)
 			}
+			candidates := slices.Concat(p.ISR, p.ELR)
+			r.dispensable = len(candidates) > 0 && !slices.Contains(candidates, self)
 			r.Topic, r.Partition = t.Name, int32(n)
 			if i := slices.Index(p.Replicas, self); i < len(p.Dirs) {
 				r.dirID = p.Dirs[i]

@@ -18,10 +18,7 @@ func (in *Inspection) checkLastRun(d *directory) {
 	// A start that failed before it opened the directory can leave this state too.
 	case self != nil && d.BrokerEpoch >= 0 && d.BrokerEpoch < self.Epoch && slices.Contains(self.LogDirs, d.id):
 		problem = fmt.Sprintf("the directory is older than the metadata log: it was closed in broker epoch %d, and the last run had epoch %d", d.BrokerEpoch, self.Epoch)
-	case d.Clean && d.Copied: // Its files agree with each other, but the node may have run since.
-		in.markAllInDoubt(d)
-		return
-	case d.Copied:
+	case !d.Clean && d.Copied:
 		problem = "the directory is a copy from a node that had not stopped cleanly"
 	case !d.Clean && d.SameBoot && slices.ContainsFunc(d.Folders, d.showsLostWrites):
 		problem = "the directory has lost writes, although the machine has not restarted"
@@ -78,8 +75,8 @@ func countDeletedSegments(r *replica, f folder, source *directory) int {
 	for n := len(f.Segments) - 1; n > 0; n-- {
 		end, next := f.Segments[n-1].End, f.Segments[n].Base
 		deleted := start >= next && end < source.RecoveryPoints[r.TopicPartition]
-		if source.Copied { // Its start may lag behind its segments, and a tiered log records no local start.
-			deleted = start >= end && start > f.Segments[0].Base || r.tiered
+		if source.Copied { // Its start may lag behind its segments.
+			deleted = start >= end && start > f.Segments[0].Base
 		}
 		if end < next && deleted && !f.Segments[n-1].Damaged {
 			return n
@@ -104,7 +101,7 @@ func (in *Inspection) checkOldestSegments(r *replica, f folder, source *director
 // checkSegment looks for a segment that is out of place or damaged, and for a gap after it.
 func (in *Inspection) checkSegment(r *replica, f folder, source *directory, i int) {
 	switch s := f.Segments[i]; {
-	case s.Misplaced && r.refetchable:
+	case s.Misplaced && r.dispensable:
 		in.endLogBefore(f, i, "the offsets in "+filepath.Base(f.SegmentPath(s.Base))+" do not fit its name")
 	case s.Misplaced:
 		in.report(Conflict, f.SegmentPath(s.Base), fmt.Sprintf("the last offset of the segment is %d, which contradicts its name or the name of the next one", s.End-1), misplacedRemedy)
@@ -132,7 +129,7 @@ func (in *Inspection) checkGap(r *replica, f folder, source *directory, i int) {
 	isNew := source.HasBootID && !in.accepted[(&Finding{Path: f.Path, Problem: problem}).key()]
 	switch {
 	case r.compacted && !hadRecords && !closedHere:
-	case closedHere, r.refetchable && isNew:
+	case closedHere, r.dispensable && isNew:
 		in.endLogBefore(f, i+1, problem)
 	case r.unreplicated:
 		in.report(Warning, f.Path, problem, "The other records are served. Restore the segment that held these.")

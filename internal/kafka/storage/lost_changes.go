@@ -40,9 +40,7 @@ func findLostChange(own, current *meta.Image, self meta.NodeID) error {
 				return fmt.Errorf("the controllers lack the partition %s-%d, or assign it to other brokers", t.Name, i)
 			}
 			complete := slices.Concat(was.ISR, was.ELR)
-			before, leader := own.Broker(now.Leader), current.Broker(now.Leader)
-			hasReturned := before != nil && leader != nil && before.Incarnation != leader.Incarnation
-			if hasReturned && !now.Recovering && slices.Contains(complete, self) &&
+			if now.Leader != meta.NoNode && !now.Recovering && slices.Contains(complete, self) &&
 				!slices.Contains(complete, now.Leader) {
 				return fmt.Errorf("broker %d leads %s-%d, but may lack records that this broker has", now.Leader, t.Name, i)
 			}

@@ -145,11 +145,13 @@ func (m *Member) checkRollback(ctx context.Context) error {
 // was backed up just before the brokers.
 func (m *Member) isHarmless(now *progress, seen *storage.SeenMetadata, r *storage.Rollback) bool {
 	differs := func(path string) bool { return seen.Znodes[path] != now.znodes[path] }
-	isUnassigned := func(l storage.LogAhead) bool {
-		p := m.view.Image().TopicByID(l.TopicID).Partition(l.Partition)
-		return p == nil || !slices.Contains(p.Replicas, m.id)
+	image := m.view.Image()
+	wouldBeTruncated := func(l storage.LogAhead) bool {
+		p := image.TopicByID(l.TopicID).Partition(l.Partition)
+		return p == nil || p.Leader != m.id && image.Broker(p.Leader).Active()
 	}
-	return !slices.ContainsFunc(definingZnodes(), differs) && !slices.ContainsFunc(r.Logs, isUnassigned)
+	return !slices.ContainsFunc(definingZnodes(), differs) && !slices.ContainsFunc(r.Logs, wouldBeTruncated) &&
+		!m.history.HasUnassignedLog(image, m.id)
 }
 
 // HasAcceptedRollback reports whether Run has failed because of a harmless rollback. The next start puts the
