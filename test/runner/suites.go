@@ -112,7 +112,7 @@ var suites = []spec{
 		ifShort("Resize$/^kalda"),
 
 	tests("backup", "test/backup", "Restore", "rsync root mkfs.ext4", "one node and all are restored from copies and snapshots of a loaded cluster").
-		ifShort("Restore$/^rsync(-then-stopped)?"),
+		ifShort("Restore$/^rsync-then-stopped"),
 
 	tests("tiered-file", "test/tiered", "FileStore", "", "tiered storage in a folder"),
 	tests("tiered-s3", "test/tiered", "S3Store", "", "tiered storage on SeaweedFS").with("weed or micromamba"),

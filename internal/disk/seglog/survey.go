@@ -174,10 +174,13 @@ func (s *Survey) Distrust(fsys vfs.FS) error {
 	if err := removeIfExists(fsys, filepath.Join(s.Path, fileCleanShutdown)); err != nil {
 		return err
 	}
-	missing, err := isMissing(fsys, boot)
+	content, err := vfs.ReadFile(fsys, boot)
+	sameBoot, _ := decodeBootID(fsys, s.Path, content)
 	switch {
-	case err != nil, missing:
-	case s.Copied: // See compactionExplainsGap.
+	case errors.Is(err, fs.ErrNotExist):
+		err = nil
+	case err != nil:
+	case s.Copied && sameBoot: // No power loss can have left a gap; see compactionExplainsGap.
 		err = fsys.Remove(boot)
 	default:
 		err = vfs.WriteInPlace(fsys, boot, nil, true)

@@ -15,11 +15,12 @@ import (
 	"github.com/kalda/kalda/internal/platform"
 )
 
-// copiedLog is the folder t-0 as a copy or a snapshot has left it, within one boot of the machine.
+// copiedLog is the folder t-0 as a copy or a snapshot has left it.
 type copiedLog struct {
 	segments, swaps map[int][]int // the offsets in each file, by its base offset
 	point, start    int           // according to the checkpoint and the epoch file
 	clean, copied   bool
+	rebooted        bool
 	replica         replica
 
 	served  []int
@@ -42,6 +43,14 @@ func TestCopiesAreServed(t *testing.T) {
 		"checkpoint from before a compaction": {
 			segments: files{0: {0, 1}, 4: {5}, 6: {6}}, point: 1, copied: true, replica: compacted,
 			served: []int{0, 1, 5, 6}, inDoubt: true,
+		},
+		"compacted log copied after a power loss": {
+			segments: files{0: {0, 1}, 4: {4}}, point: 1, copied: true, rebooted: true, replica: compacted,
+			served: []int{0, 1}, kept: 1, inDoubt: true,
+		},
+		"tiered log with an unsynced gap": {
+			segments: files{0: {0, 1}, 2: {2}, 4: {4}}, point: 2, copied: true, replica: replica{tiered: true},
+			served: []int{0, 1, 2}, kept: 1, inDoubt: true,
 		},
 		"segments that retention deleted": {
 			segments: files{0: {0, 1}, 2: {2}, 6: {6}}, point: 7, start: 6, clean: true, served: []int{6}, kept: 2,
@@ -79,6 +88,9 @@ func (c copiedLog) write(t *testing.T) *vfs.Mem {
 		vfs.WriteFile(disk, "/data/.kalda_boot", []byte(disk.Boot()+"\n")),
 		vfs.WriteFile(disk, "/data/t-0/leader-epoch-checkpoint", fmt.Appendf(nil, "0\n1\n0 %d\n", c.start)),
 		vfs.WriteFile(disk, "/data/recovery-point-offset-checkpoint", fmt.Appendf(nil, "0\n1\nt 0 %d\n", c.point)))
+	if c.rebooted {
+		wantNoErrors(t, vfs.WriteFile(disk, "/data/.kalda_boot", []byte("another\n")))
+	}
 	if c.clean {
 		wantNoErrors(t, vfs.WriteFile(disk, "/data/.kafka_cleanshutdown", nil))
 	}
