@@ -34,8 +34,7 @@ var storageFaults = map[string]func(*generator){
 
 // failingStorageFaults expose faults of Kalda that docs/dev/testing.md lists. They run only when selected.
 var failingStorageFaults = []string{
-	"bystanders", "copies", "header-epochs", "header-offsets", "io-errors", "lost-in-blackout",
-	"removed-segments", "two-pass-copies",
+	"bystanders", "copies", "header-epochs", "header-offsets", "removed-segments", "two-pass-copies",
 }
 
 // cacheFiles are the suffixes of the files that a node can rebuild from the batches.
