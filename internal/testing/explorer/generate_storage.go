@@ -32,8 +32,8 @@ var storageFaults = map[string]func(*generator){
 	"two-pass-copies":  func(g *generator) { g.useCopies(2) },
 }
 
-// failingStorageFaults expose faults of Kalda that docs/dev/testing.md lists. They run only when selected.
-var failingStorageFaults = []string{
+// optInStorageFaults run only when selected. docs/dev/testing.md says why.
+var optInStorageFaults = []string{
 	"bystanders", "copies", "header-epochs", "header-offsets", "removed-segments", "two-pass-copies",
 }
 
@@ -52,7 +52,7 @@ func (g *generator) chooseStorageFaults(seed uint64, selected []string) bool {
 			return false
 		}
 		selected = filter(storageFaultNames(), func(name string) bool {
-			return !slices.Contains(failingStorageFaults, name)
+			return !slices.Contains(optInStorageFaults, name)
 		})
 	}
 	g.workloads, g.focus = append(g.workloads, g.produce), append(g.focus, "a")
