@@ -9,7 +9,6 @@ import (
 
 	"github.com/twmb/franz-go/pkg/kmsg"
 
-	"github.com/kalda/kalda/internal/clock"
 	"github.com/kalda/kalda/internal/peer"
 )
 
@@ -116,6 +115,14 @@ func (c *connection) Request(ctx context.Context, req kmsg.Request) (resp kmsg.R
 
 var errQuota = errors.New("your quota is used up; try again later")
 
+type preemptionKey struct{}
+
+// WithPreemption returns a context in which a query that waits for its user's quota fails as soon as it
+// receives from preempt.
+func WithPreemption(ctx context.Context, preempt <-chan struct{}) context.Context {
+	return context.WithValue(ctx, preemptionKey{}, preempt)
+}
+
 // awaitThrottle waits until the broker reads the connection again. It fails at once if ctx would end first.
 func (c *connection) awaitThrottle(ctx context.Context) error {
 	until := c.throttledUntil.Load()
@@ -125,6 +132,12 @@ func (c *connection) awaitThrottle(ctx context.Context) error {
 	if deadline, ok := ctx.Deadline(); ok && deadline.Before(*until) {
 		return errQuota
 	}
-	clock.Sleep(ctx.Done(), time.Until(*until))
+	preempt, _ := ctx.Value(preemptionKey{}).(<-chan struct{})
+	select {
+	case <-preempt:
+		return errQuota
+	case <-time.After(time.Until(*until)):
+	case <-ctx.Done():
+	}
 	return ctx.Err()
 }

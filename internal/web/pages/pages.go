@@ -70,13 +70,12 @@ type console struct {
 	Config
 	templates           func() *template.Template
 	admitted            atomic.Int32
-	rendering, scanning chan struct{}
+	rendering, scanning *slots
 }
 
 // New returns the console's handler. It parses the templates at the first request.
 func New(cfg Config) http.Handler {
-	c := &console{Config: cfg, rendering: make(chan struct{}, maxRendering)}
-	c.scanning = make(chan struct{}, maxScanning)
+	c := &console{Config: cfg, rendering: newSlots(maxRendering), scanning: newSlots(maxScanning)}
 	c.templates = sync.OnceValue(func() *template.Template {
 		return template.Must(template.New("").Funcs(templateFuncs()).ParseFS(files, "templates/*.html"))
 	})
@@ -150,7 +149,7 @@ type route struct {
 	section  string
 	template string // empty if build writes the whole response
 	build    builder
-	slots    chan struct{} // one is held while build runs
+	slots    *slots        // one is held while build runs
 	timeout  time.Duration // of build
 	health   bool          // served even while the node's ACLs may be outdated
 }
@@ -204,14 +203,10 @@ func (c *console) render(out *bytes.Buffer, r *request, route route) (err error)
 	if r.User, refusal = c.Gate.Identify(r.http); refusal != nil {
 		return refusal
 	}
-	select {
-	case route.slots <- struct{}{}:
-		defer func() { <-route.slots }()
-	case <-r.http.Context().Done():
-		return errBusy
-	case <-time.After(pageTimeout):
-		return errBusy
+	if err := route.slots.acquire(r.http.Context()); err != nil {
+		return err
 	}
+	defer route.slots.release()
 	if c.Kafka != nil && !route.health {
 		if err := c.Kafka.CheckACLs(); err != nil {
 			return err
@@ -224,6 +219,7 @@ func (c *console) render(out *bytes.Buffer, r *request, route route) (err error)
 	}
 	ctx, cancel := context.WithTimeout(r.http.Context(), route.timeout)
 	defer cancel()
+	ctx = kafkaquery.WithPreemption(ctx, route.slots.preempt)
 	// The listener's deadline began before the wait for a slot. A test's recorder has none.
 	_ = http.NewResponseController(r.response).SetWriteDeadline(time.Now().Add(route.timeout + writeTimeout))
 	if r.Model, err = route.build(ctx, r); err != nil || route.template == "" {
