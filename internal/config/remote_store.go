@@ -142,7 +142,7 @@ func (store *RemoteStore) parseURL(text string) error {
 	u, err := url.Parse(text)
 	switch {
 	case err != nil || u.User != nil || strings.ContainsAny(text, "?#"):
-	case u.Scheme == "s3" && u.Host != "" && u.Port() == "":
+	case u.Scheme == "s3" && u.Host != "" && !strings.Contains(u.Host, ":"):
 		if store.Bucket, store.Prefix = u.Host, strings.Trim(u.Path, "/"); store.Prefix != "" {
 			store.Prefix += "/"
 		}

@@ -21,10 +21,10 @@ func lazyRegexp(expr string) func() *regexp.Regexp {
 
 var (
 	onlyScheme = lazyRegexp(`^\s*[a-zA-Z][\w+.:-]*$`)
-	// userInfo extends to the last "@", because people paste passwords without escaping "/" and "@".
+	// userInfo extends to the last "@", because people paste passwords without escaping "/" and "@". So it also
+	// matches in https://host:8443/a@b, where 8443/a could be a password.
 	userInfo = lazyRegexp(`^[^\s/:\[]*:.+@`)
-	// These two match what only looks like a password: https://host:8443/a@b, and 1@C://a:9093,2@C://b:9093.
-	portAndPath    = lazyRegexp(`^[^:]*:\d{1,5}[/?]`)
+	// portAndVoterID matches what only looks like a password: 1@C://a:9093,2@C://b:9093.
 	portAndVoterID = lazyRegexp(`^[^:]*:\d+\s*,[,\s]*\d+@`)
 
 	secretParameter = lazyRegexp(`(?i)([?&;][\w.-]*(` + secretNames + `)=)[^&\s"]+`)
@@ -44,10 +44,8 @@ func URLs(text string) string {
 		if end := strings.IndexAny(url, " \t\r\n"); end >= 0 && !beginsText {
 			url, rest = url[:end], url[end:]
 		}
-		isBucket := strings.HasSuffix(parts[i-1], "s3") // It has no port, and its secret keys contain "/".
-		hasPort := !isBucket && (portAndPath().MatchString(url) || portAndVoterID().MatchString(url))
 		url = secretParameter().ReplaceAllString(url, "${1}"+Hidden)
-		if !hasPort {
+		if !portAndVoterID().MatchString(url) {
 			url = userInfo().ReplaceAllString(url, Hidden+"@")
 		}
 		parts[i] = url + rest
