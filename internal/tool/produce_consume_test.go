@@ -32,6 +32,10 @@ func TestProduceAndConsume(t *testing.T) {
 	if err := os.WriteFile(borrowed, []byte("group.id=g\nallow.auto.create.topics=true"), 0o600); err != nil {
 		t.Fatal(err)
 	}
+	latest := filepath.Join(t.TempDir(), "latest.properties")
+	if err := os.WriteFile(latest, []byte("auto.offset.reset=latest"), 0o600); err != nil {
+		t.Fatal(err)
+	}
 	for _, c := range []struct {
 		line, stdin, out, errs string
 		code                   int
@@ -46,6 +50,8 @@ func TestProduceAndConsume(t *testing.T) {
 		{line: "consume t -n 1 --command-config " + borrowed, out: "a\n", errs: "ignoring group.id"},
 		{line: "consume t -n 1 -g g", out: "1:2\n"},
 		{line: "consume t -n 3 --command-property group.id=g", out: "\n\nlast\n"},
+		{line: "consume t --timeout-ms 50 --command-config " + latest, errs: "auto.offset.reset may skip"},
+		{line: "consume t -n 1 --from-beginning --command-config " + latest, out: "a\n"},
 		{line: "consume t --from-end --timeout-ms 50"},
 		{line: "produce t", stdin: strings.Repeat("x", 2<<20), errs: "record 1 failed: ", code: 1},
 		{line: "produce a/b x", errs: "Invalid topics", code: 1},

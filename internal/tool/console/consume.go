@@ -142,6 +142,8 @@ func newConsumerFromOptions(in *invocation) (*consoleConsumer, error) {
 		in.props["auto.offset.reset"] = "earliest"
 	case o.Has("from-end"):
 		in.props["auto.offset.reset"] = "latest"
+	default:
+		warnOfResetPolicy(in)
 	}
 	overrideSideEffects(in)
 	f, err := newTextFormatter(nil)
@@ -154,6 +156,16 @@ func newConsumerFromOptions(in *invocation) (*consoleConsumer, error) {
 		Env: in.Env, formatter: f, out: bufio.NewWriterSize(in.Out, 64<<10), maxMessages: limit,
 		pollTimeout: time.Duration(min(timeout, math.MaxInt32)) * time.Millisecond,
 	}, nil
+}
+
+// warnOfResetPolicy warns if the properties file keeps the command from starting at the beginning.
+func warnOfResetPolicy(in *invocation) {
+	const key = "auto.offset.reset"
+	explicit := kclient.Props{}
+	explicit.AddPairs(in.options.AllValues("command-property"))
+	if explicit[key] == "" && in.props[key] != "earliest" {
+		fmt.Fprintf(in.Err, "Warning: the file's %s may skip existing records. To read them, add --from-beginning.\n", key)
+	}
 }
 
 // overrideSideEffects lets only the command line change the cluster. A properties file is often an
