@@ -20,6 +20,7 @@ func TestNoArgumentIsDroppedSilently(t *testing.T) {
 	}{
 		{"topics SERVER --create --topic a b", "ignoring 1 argument", 0},
 		{"topics SERVER --create --topic b --topic b --config retention.ms=1 --config segment.ms=9", "Created topic b", 0},
+		{"topics SERVER --create --topic c --config retention.ms=-1 --config retention.ms=1", "retention.ms is given more than once", 0},
 		{"configs SERVER --alter --topic a --topic b --add-config retention.ms=1", refused + "topic", 1},
 		{"configs SERVER --alter --entity-type topics --entity-name a --entity-name b --delete-config retention.ms", "every entity type", 1},
 		{"configs SERVER --alter --topic a --entity-name b --delete-config retention.ms", "every entity type", 1},

@@ -83,6 +83,7 @@ func Topics(env *cli.Env, args []string) int {
 		fmt.Fprintln(env.Err, err)
 		return 1
 	}
+	warnOfRepeatedConfigs(env, o.AllValues("config"))
 	if o.Has("zookeeper") {
 		return topicsOnZooKeeper(env, o)
 	}
@@ -101,6 +102,19 @@ func Topics(env *cli.Env, args []string) int {
 		return 1
 	}
 	return 0
+}
+
+// warnOfRepeatedConfigs warns of each key=value pair that replaces another value of its key.
+func warnOfRepeatedConfigs(env *cli.Env, pairs []string) {
+	values := map[string]string{}
+	for _, pair := range pairs {
+		key, value, _ := strings.Cut(pair, "=")
+		key, value = strings.TrimSpace(key), strings.TrimSpace(value)
+		if earlier, ok := values[key]; ok {
+			value = opt.UseLast.Pick(env.Err, "--config "+key, []string{earlier, value})
+		}
+		values[key] = value
+	}
 }
 
 // checkTopicsOptions rejects invalid combinations of options, in the same order as Apache's tool.
