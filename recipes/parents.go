@@ -4,6 +4,7 @@ import (
 	"errors"
 	"path"
 	"slices"
+	"time"
 
 	"github.com/go-zookeeper/zk"
 )
@@ -20,6 +21,8 @@ const (
 // ZooKeeper does not tell clients which znodes are containers. So that keepIfContainer can guess, a container
 // gets empty data, as Curator's do, and a persistent znode without a value gets null.
 func (s *session) create(znode string, data []byte, flags int32) (string, error) {
+	s.creating.Add(1)
+	defer s.creating.Add(-1)
 	request := s.conn.Create
 	switch flags {
 	case zk.FlagContainer:
@@ -37,6 +40,17 @@ func (s *session) create(znode string, data []byte, flags int32) (string, error)
 		if err := s.createParent(path.Dir(znode), flags); ignore(err, zk.ErrNodeExists) != nil {
 			return "", err
 		}
+	}
+}
+
+// createGrace is how long Close waits for the creates in progress.
+const createGrace = time.Second
+
+// awaitCreates lets new containers get their first child, without which ZooKeeper never removes them.
+func (s *session) awaitCreates() {
+	deadline := time.Now().Add(createGrace)
+	for s.creating.Load() > 0 && time.Now().Before(deadline) {
+		time.Sleep(retryPause)
 	}
 }
 

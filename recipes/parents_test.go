@@ -1,8 +1,10 @@
 package recipes_test
 
 import (
+	"bytes"
 	"context"
 	"net"
+	"slices"
 	"testing"
 	"time"
 
@@ -53,6 +55,42 @@ func TestParents_IdlePathKeepsItsACL(t *testing.T) {
 		e.wantError(e.clientOf(0, e.leader).Put(e.ctx, "/app/jobs", nil), zk.ErrNoAuth)
 		if left, err := owner.Members(e.ctx, "/app"); len(left) > 0 || err != nil {
 			e.Errorf("left below /app: %v, %v", left, err)
+		}
+	})
+}
+
+// cancellingConn cancels a call while the request that creates /jobs is on its way.
+type cancellingConn struct {
+	net.Conn
+	cancel context.CancelFunc
+}
+
+func (c cancellingConn) Write(request []byte) (int, error) {
+	if bytes.Contains(request, []byte("/jobs\x00")) {
+		c.cancel()
+		time.Sleep(time.Millisecond)
+	}
+	return c.Conn.Write(request)
+}
+
+func TestParents_CancelAndCloseLeaveNone(t *testing.T) {
+	withVirtualEnsemble(t, func(e *virtualEnsemble) {
+		locking, cancel := context.WithCancel(e.ctx)
+		defer cancel()
+		c, err := recipes.Connect(e.ctx, recipes.Config{
+			Servers: []string{e.leader + ":2181"},
+			Dial: func(ctx context.Context, _, address string) (net.Conn, error) {
+				conn, err := e.cluster.Net.Host("app").Dial(ctx, address)
+				return cancellingConn{conn, cancel}, err
+			},
+		})
+		e.must(err)
+		_, err = c.Lock(locking, "/jobs/lock")
+		c.Close()
+		e.wantError(err, context.Canceled)
+		time.Sleep(5 * time.Second)
+		if slices.Contains(e.list("/"), "jobs") {
+			e.Error("/jobs is left")
 		}
 	})
 }

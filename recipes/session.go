@@ -28,7 +28,8 @@ type session struct {
 	timeout atomic.Int64 // in nanoseconds: as requested, and then as negotiated
 	trust   trust
 
-	containers sync.Map // the paths of the parents that it has created, until they are written or removed
+	containers sync.Map     // the paths of the parents that it has created, until they are written or removed
+	creating   atomic.Int32 // the calls of create in progress
 
 	mu          sync.Mutex
 	socket      net.Conn
@@ -102,6 +103,8 @@ func (s *session) close() {
 	if s.client.ctx.Err() == nil {
 		// The session is left to expire. Closing it would hand its locks over before their holders have stopped.
 		s.closeSocket()
+	} else {
+		s.awaitCreates()
 	}
 	s.conn.Close()
 	s.closeSocket()
