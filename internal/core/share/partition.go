@@ -125,7 +125,7 @@ func New(start int64, limits Limits) *Partition {
 
 // Load returns a partition with the state that the share coordinator has stored. Acquisitions are not stored,
 // so records that were acquired and never acknowledged are available again. The coordinator does not
-// return its DeliveryComplete count, so PlanProgress stores the count again unless it is 0.
+// return its DeliveryComplete count, which is taken to match the batches, as in Apache Kafka.
 func Load(start int64, batches []record.ShareBatch, limits Limits) *Partition {
 	p := New(start, limits)
 	for _, b := range orderByFirstOffset(batches) {
@@ -139,6 +139,7 @@ func Load(start int64, batches []record.ShareBatch, limits Limits) *Partition {
 		})
 	}
 	p.advanceStart()
+	p.storedProgress = p.start + int64(p.deliveryCompleteCount())
 	return p
 }
 

@@ -18,11 +18,10 @@ func TestProgressWithoutAcknowledgementsIsStored(t *testing.T) {
 	expired.AdvanceLogStart(10)
 	chosen.MarkStartUnstored()
 	for name, p := range map[string]*Partition{
-		"aborted records":          skip(Range{0, 9}),
-		"a gap and a marker":       skip(Range{9, 9}),
-		"retention":                expired,
-		"a chosen start":           chosen,
-		"an earlier leader's work": Load(0, []record.ShareBatch{{Last: 9, State: record.ShareArchived}}, limits),
+		"aborted records":    skip(Range{0, 9}),
+		"a gap and a marker": skip(Range{9, 9}),
+		"retention":          expired,
+		"a chosen start":     chosen,
 	} {
 		t.Run(name, func(t *testing.T) {
 			for _, finish := range []func(*Plan){p.Fail, p.Commit} {
@@ -51,4 +50,9 @@ func TestTheLastRecordTakesItsMarkerAlong(t *testing.T) {
 		p.Commit(plan)
 		wantText(t, p.PlanProgress(), "<nil>")
 	}
+}
+
+func TestLoadAloneStoresNothing(t *testing.T) {
+	p := Load(0, []record.ShareBatch{{Last: 9, State: record.ShareArchived}}, Limits{})
+	wantText(t, p.PlanProgress(), "<nil>")
 }
