@@ -224,15 +224,19 @@ func (h *History) IsUnrelated(image *meta.Image) bool {
 		!slices.ContainsFunc(h.folders, func(f *seglog.Folder) bool { return image.TopicByID(f.TopicID) != nil })
 }
 
-// HasUnassignedLog reports whether the broker has records of a topic in image, in a partition that image does
-// not assign to it.
-func (h *History) HasUnassignedLog(image *meta.Image, self meta.NodeID) bool {
+// EndangersRecords reports whether image could hide or truncate the broker's records of one of its topics,
+// because it does not assign their partition to this broker, or because another running broker leads it.
+func (h *History) EndangersRecords(image *meta.Image, self meta.NodeID) bool {
 	h.mu.Lock()
 	defer h.mu.Unlock()
 	return slices.ContainsFunc(h.folders, func(f *seglog.Folder) bool {
 		topic := image.Topic(f.Topic)
 		p := topic.Partition(f.Partition)
-		return topic != nil && (p == nil || !slices.Contains(p.Replicas, self))
+		if p == nil {
+			return topic != nil
+		}
+		ledByOther := p.Leader != self && image.Broker(p.Leader).Active()
+		return ledByOther || !slices.Contains(p.Replicas, self)
 	})
 }
 

@@ -20,6 +20,10 @@ func TestRollback_RestoredMetadataWithAnOutdatedLeader(t *testing.T) {
 		backup := store.backup()
 		c.AwaitISR("u", 0, b.ID)
 		c.Produce("u", 0, "newer")
+		for range 3 { // In ZooKeeper mode, only the count of registrations shows this restore.
+			b.Stop()
+			b.Start()
+		}
 		b.Stop()
 		store.replace(backup)
 		a.Start()

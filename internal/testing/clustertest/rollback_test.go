@@ -333,6 +333,10 @@ func TestRollback_NodesThatWereBackedUpInTurnServe(t *testing.T) {
 		store.replace(backup)
 		for i, n := range brokers {
 			n.Disk = copies[i]
+			if i > 0 && len(c.ZooKeepers) > 0 { // Nothing shows there that the leader waits for this broker.
+				wantRollbackRefused(t, n)
+				acceptLossOn(c, n)
+			}
 			n.Start()
 			time.Sleep(time.Minute)
 		}

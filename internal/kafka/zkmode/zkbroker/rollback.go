@@ -125,7 +125,7 @@ func (m *Member) checkRollback(ctx context.Context) error {
 	evidence := cmp.Or(r.Evidence(), now.lacks(&seen))
 	if evidence != "" && !seen.Accepted {
 		err := m.history.ReportRollback(evidence)
-		if m.isHarmless(&now, &seen, &r) {
+		if m.isHarmless(&now, &seen) {
 			m.history.Record(func(s *storage.SeenMetadata) { s.Accepted = true })
 			m.acceptedRollback.Store(true)
 		}
@@ -143,15 +143,9 @@ func (m *Member) checkRollback(ctx context.Context) error {
 
 // isHarmless reports whether ZooKeeper lacks only registrations, elections and producer ids, as it does if it
 // was backed up just before the brokers.
-func (m *Member) isHarmless(now *progress, seen *storage.SeenMetadata, r *storage.Rollback) bool {
+func (m *Member) isHarmless(now *progress, seen *storage.SeenMetadata) bool {
 	differs := func(path string) bool { return seen.Znodes[path] != now.znodes[path] }
-	image := m.view.Image()
-	wouldBeTruncated := func(l storage.LogAhead) bool {
-		p := image.TopicByID(l.TopicID).Partition(l.Partition)
-		return p == nil || p.Leader != m.id && image.Broker(p.Leader).Active()
-	}
-	return !slices.ContainsFunc(definingZnodes(), differs) && !slices.ContainsFunc(r.Logs, wouldBeTruncated) &&
-		!m.history.HasUnassignedLog(image, m.id)
+	return !slices.ContainsFunc(definingZnodes(), differs) && !m.history.EndangersRecords(m.view.Image(), m.id)
 }
 
 // HasAcceptedRollback reports whether Run has failed because of a harmless rollback. The next start puts the
