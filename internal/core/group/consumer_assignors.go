@@ -2,6 +2,7 @@ package group
 
 import (
 	"cmp"
+	"math"
 	"slices"
 
 	"github.com/kalda/kalda/internal/core/spread"
@@ -94,11 +95,19 @@ func assignUniform(s *assignmentSpec) []partitionSet {
 		topicIndex[topic.id] = t
 	}
 	assigned := assignEqualTotals(s)
+	// A topic must not go to a member that has two partitions more than another of its subscribers, or the next
+	// assignment would move that partition again.
+	leastLoad := slices.Repeat([]int{math.MaxInt}, len(s.topics))
+	for m, partitions := range assigned {
+		for _, t := range s.members[m].topics {
+			leastLoad[t] = min(leastLoad[t], len(partitions))
+		}
+	}
 	spread.Topics(assigned, spread.Rules[Partition, int]{
 		Topic: func(p Partition) int { return topicIndex[p.topic] },
 		Subscribes: func(m, topic int) bool {
 			_, found := slices.BinarySearch(s.members[m].topics, topic)
-			return found
+			return found && len(assigned[m])-leastLoad[topic] <= 1
 		},
 		Cost: func(m int, p Partition) int { return moveCost(s.members[m].previous, p) },
 	})

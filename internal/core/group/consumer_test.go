@@ -585,7 +585,22 @@ func TestAssignors(t *testing.T) {
 	})
 }
 
-func checkAssignment(t *rapid.T, s *assignmentSpec, got []partitionSet, uniform bool) {
+func TestUniformStaysBalancedWhenItDividesTopics(t *testing.T) {
+	s := &assignmentSpec{topics: []topicSpec{{topicID("a"), 5}, {topicID("b"), 7}}}
+	previous := [][]int32{{4, 8}, {1, 3}, {0, 5}, {9, 7}}
+	for i, topics := range [][]int{{0, 1}, {0, 1}, {1}, {0}} {
+		m := memberSpec{id: fmt.Sprint(i), topics: topics}
+		for j, count := range previous[i] {
+			for n := range count {
+				m.previous = append(m.previous, Partition{s.topics[j].id, n})
+			}
+		}
+		s.members = append(s.members, m)
+	}
+	checkAssignment(t, s, assignUniform(s), true)
+}
+
+func checkAssignment(t rapid.TB, s *assignmentSpec, got []partitionSet, uniform bool) {
 	owner := map[Partition]int{}
 	for i, ps := range got {
 		for _, p := range ps {
