@@ -77,9 +77,6 @@ func (b *Broker) deleteRecords(topic string, n int32, o batch.Offset) (*Partitio
 		return nil, 0, kerr.KafkaStorageError
 	}
 	o, code := p.DeleteRecords(o)
-	if code == kerr.LeaderNotAvailable { // A new leader is syncing its log. Apache never sends that code here.
-		code = kerr.NotLeaderOrFollower
-	}
 	return p, o, code
 }
 

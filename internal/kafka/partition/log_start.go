@@ -32,7 +32,7 @@ func (p *Partition) DeleteRecords(o batch.Offset) (batch.Offset, kerr.Code) {
 		hwIsStale = p.HW() < p.Role().epochStart && v.AwaitingSync > 0
 	}
 	if hwIsStale && (o == ToHighWatermark || o > p.HW()) {
-		return 0, kerr.LeaderNotAvailable
+		return 0, kerr.NotLeaderOrFollower // Clients retry it. Apache never sends LEADER_NOT_AVAILABLE here.
 	}
 	if o == ToHighWatermark {
 		o = p.HW()
