@@ -114,6 +114,9 @@ var suites = []spec{
 	tests("balancing", "test/balancing", "Resize", java, "three brokers of Kalda, or of Apache Kafka, grow to five and shrink again, with kills").
 		ifShort("Resize$/^kalda"),
 
+	tests("containers", "test/containers", "Image", "unshare ip", "the image on a real Docker engine").
+		with("root and apt-get, or -docker"),
+
 	tests("backup", "test/backup", "Restore", "rsync root mkfs.ext4", "one node and all are restored from copies and snapshots of a loaded cluster").
 		ifShort("Restore$/^rsync-then-stopped"),
 

@@ -38,6 +38,7 @@ var (
 	Standalone = flag.Bool("standalone", false, "curator-tests, bench/ensemble.sh: one standalone server instead of three members")
 	Baseline   = flag.String("baseline", "", "zk-mixed, bench/ensemble.sh: another Kalda `binary` in place of Apache")
 	Shots      = flag.String("shots", "", "console: a `folder` for a screenshot of each page")
+	Docker     = flag.String("docker", "", "containers: use the engine at this `address`, as in DOCKER_HOST, and the real base images")
 )
 
 // Rounds returns -rounds, or else the default for a full or a short run.
