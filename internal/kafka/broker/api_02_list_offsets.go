@@ -7,8 +7,8 @@ import (
 
 	"github.com/kalda/kalda/internal/core/acl"
 	"github.com/kalda/kalda/internal/format/kerr"
-	"github.com/kalda/kalda/internal/kafka/broker/serving"
 	"github.com/kalda/kalda/internal/kafka/partition"
+	"github.com/kalda/kalda/internal/kafka/peerlog"
 	"github.com/kalda/kalda/internal/kafka/wire"
 )
 
@@ -89,7 +89,7 @@ func (b *Broker) lookUpOffset(
 	if req.Version < 4 {
 		epoch = -1
 	}
-	p, code := b.replicaAtEpoch(topic, query.Partition, epoch, req.ReplicaID != serving.DebugReplica)
+	p, code := b.replicaAtEpoch(topic, query.Partition, epoch, req.ReplicaID != peerlog.DebugReplica)
 	if code != kerr.None {
 		return code
 	}

@@ -15,10 +15,6 @@ import (
 	"github.com/kalda/kalda/internal/kafka/peerlog"
 )
 
-// futureReplica is the replica id that Apache's followers, like Kalda's, serve past their high watermark.
-// Older versions of Kalda refuse it, and serve DebugReplica that far if they know that the leader recovers.
-const futureReplica = -3
-
 // sources asks the brokers whose logs are compared with the local ones.
 type sources struct{ *peerlog.Clients }
 
@@ -43,7 +39,7 @@ func (s sources) ask(
 	}
 	req := peerlog.NewFetchRequest(p, epoch, local.LogEnd)
 	req.Topics[0].Partitions[0].LastFetchedEpoch = int32(local.LastEpoch)
-	for _, as := range []int32{peerlog.DebugReplica, futureReplica} {
+	for _, as := range []int32{peerlog.DebugReplica, peerlog.FutureReplica} {
 		req.ReplicaID, req.ReplicaState.ID = as, as
 		part, err := s.Fetch(ctx, id, req)
 		switch {

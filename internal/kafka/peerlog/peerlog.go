@@ -21,6 +21,9 @@ import (
 const (
 	// DebugReplica is the replica id that leaders and followers both serve, without taking it for a follower.
 	DebugReplica = -2
+	// FutureReplica is the replica id that Apache's followers, like Kalda's, serve past their high watermark.
+	// Older versions of Kalda refuse it, and serve DebugReplica that far if they know that the leader recovers.
+	FutureReplica = -3
 
 	fetchBytes       = 1 << 20
 	maxResponseBytes = 128 << 20

@@ -12,14 +12,13 @@ import (
 	"github.com/kalda/kalda/internal/format/batch"
 	"github.com/kalda/kalda/internal/format/kerr"
 	"github.com/kalda/kalda/internal/format/tiering"
+	"github.com/kalda/kalda/internal/kafka/peerlog"
 	"github.com/kalda/kalda/internal/peer"
 )
 
 const (
 	// consumerID is the replica id of a request that does not come from a follower.
 	consumerID = -1
-	// debugReplica is the replica id that followers serve too.
-	debugReplica = -2
 	// fetchBytes is how much of a log is read at a time.
 	fetchBytes = 1 << 20
 	// callTimeout bounds a request to another broker.
@@ -80,7 +79,7 @@ func (c replicaClient) listOffset(ctx context.Context, timestamp int64) (batch.O
 // hasEpochUpTo reports whether the replica's log has the given epoch, and no later epoch before offset end. A
 // follower does not answer OffsetForLeaderEpoch, so it is sent a Fetch, which makes the same check.
 func (c replicaClient) hasEpochUpTo(ctx context.Context, epoch batch.Epoch, end batch.Offset) (bool, error) {
-	if c.replicaID != debugReplica {
+	if c.replicaID != peerlog.DebugReplica {
 		epochEnd, err := c.epochEnd(ctx, epoch)
 		return epochEnd >= end, err
 	}

@@ -12,6 +12,7 @@ import (
 	"github.com/kalda/kalda/internal/format/batch"
 	"github.com/kalda/kalda/internal/format/tiering"
 	"github.com/kalda/kalda/internal/kafka/partition"
+	"github.com/kalda/kalda/internal/kafka/peerlog"
 )
 
 // Restore starts to move a replica past the offsets that a source replica has only in remote storage. For a
@@ -37,7 +38,7 @@ func (t *Tier) restore(r *replica, leaderEpoch int32, source meta.NodeID) error 
 	}
 	client := t.replicaClient(r.id, source, leaderEpoch, int32(t.self))
 	if role.CatchingUp {
-		client.replicaID = debugReplica
+		client.replicaID = peerlog.DebugReplica
 	}
 	localStart, err := client.listOffset(t.ctx, partition.EarliestLocal)
 	if err != nil {
@@ -114,7 +115,7 @@ func (t *Tier) findRestorePoint(r *replica, client replicaClient, from batch.Off
 			return s, err
 		}
 	}
-	if client.replicaID == debugReplica {
+	if client.replicaID == peerlog.DebugReplica {
 		if s, err := findContinuation(t.ctx, client, candidates); s != nil || err != nil {
 			return s, err
 		}

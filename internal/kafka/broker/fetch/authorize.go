@@ -4,6 +4,7 @@ import (
 	"github.com/kalda/kalda/internal/core/acl"
 	"github.com/kalda/kalda/internal/format/kerr"
 	"github.com/kalda/kalda/internal/kafka/broker/serving"
+	"github.com/kalda/kalda/internal/kafka/peerlog"
 	"github.com/kalda/kalda/internal/kafka/wire"
 )
 
@@ -35,7 +36,7 @@ func (q *fetch) authorizeReplica(r *wire.Request) {
 
 // readsAnyReplica reports whether the request's replica id is one that followers serve too.
 func (q *fetch) readsAnyReplica() bool {
-	return q.replicaID == serving.DebugReplica || q.replicaID == futureReplica
+	return q.replicaID == peerlog.DebugReplica || q.replicaID == peerlog.FutureReplica
 }
 
 // obeysClientQuota reports whether client quotas apply to the request. They do not apply to followers, or to

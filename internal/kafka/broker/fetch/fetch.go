@@ -15,6 +15,7 @@ import (
 	"github.com/kalda/kalda/internal/kafka/broker/serving"
 	"github.com/kalda/kalda/internal/kafka/fetchsession"
 	"github.com/kalda/kalda/internal/kafka/partition"
+	"github.com/kalda/kalda/internal/kafka/peerlog"
 	"github.com/kalda/kalda/internal/kafka/waiting"
 	"github.com/kalda/kalda/internal/kafka/wire"
 	"github.com/kalda/kalda/internal/platform"
@@ -348,10 +349,6 @@ func (q *fetch) isolation() partition.Isolation {
 	return partition.ConsumerIsolation(q.readCommitted)
 }
 
-// futureReplica is the replica id that Apache Kafka reserves for future replicas. A broker fetches with it to
-// read another replica up to the log end, without being that replica's follower.
-const futureReplica = -3
-
 // fromOtherReplica reports whether the request comes from a broker that is not fetching as a follower, but
 // knows the current leader epoch. Such a broker fetches records to replace damaged ones in its own replica,
 // or has been elected leader and first copies the records that it lacks.
@@ -361,12 +358,12 @@ func (q *fetch) fromOtherReplica(f *fetchPartition) bool {
 }
 
 // fromRecoveringLeader reports whether the request comes from a newly elected leader that copies the records
-// it lacks from this follower before it starts to lead. Such a leader sends the replica id futureReplica.
+// it lacks from this follower before it starts to lead. Such a leader sends the replica id FutureReplica.
 // Older versions of Kalda send DebugReplica instead, so that id is also accepted while the partition recovers
 // from an unclean election, and always in ZooKeeper mode.
 func (q *fetch) fromRecoveringLeader(f *fetchPartition) bool {
 	return q.fromOtherReplica(f) &&
-		(q.replicaID == futureReplica || f.role.Recovering || q.b.ZooKeeperMode)
+		(q.replicaID == peerlog.FutureReplica || f.role.Recovering || q.b.ZooKeeperMode)
 }
 
 // readBound returns the offset up to which the request may read a partition.
@@ -430,7 +427,7 @@ func (q *fetch) checkRole(f *fetchPartition) kerr.Code {
 			// than this broker. This error makes it retry.
 			return kerr.UnknownLeaderEpoch
 		}
-	case r.Leading, q.replicaID == serving.DebugReplica, q.fromOtherReplica(f):
+	case r.Leading, q.replicaID == peerlog.DebugReplica, q.fromOtherReplica(f):
 		allowed = true
 	default:
 		// A consumer reads from a follower. If the fetch offset is beyond the follower's log end, the answer is
@@ -601,7 +598,7 @@ func (q *fetch) readSlice(f *fetchPartition, limit int, minOne bool) {
 // setReadError reports a failed read of the log, and replaces f.result with the error for the client.
 func (q *fetch) setReadError(f *fetchPartition, err error) {
 	f.result = emptyResult(serving.CountReadError(f.hosted, f.offset, err))
-	if q.replicaID == serving.DebugReplica && errors.Is(err, seglog.ErrCorrupt) {
+	if q.replicaID == peerlog.DebugReplica && errors.Is(err, seglog.ErrCorrupt) {
 		// Tell a broker that is repairing its own replica that this copy is damaged too, so that it does not wait
 		// for this copy to become readable.
 		f.result.code = kerr.CorruptMessage

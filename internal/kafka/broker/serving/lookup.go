@@ -95,9 +95,6 @@ func (b *State) AuthorizeProduceOrFetch(
 	return b.Authorizer.SessionFor(r).AuthorizeForAPI(acl.Topic, name)
 }
 
-// DebugReplica is the replica id of a client that may read any replica, not only the leader.
-const DebugReplica = -2
-
 // PartitionName names a partition for the log. Its topic is given by name or, if that is empty, by id.
 func (b *State) PartitionName(topic string, id [16]byte, index int32) string {
 	if known := b.Image().TopicByID(id); topic == "" && known != nil {
