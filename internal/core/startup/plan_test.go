@@ -92,7 +92,7 @@ func TestMake(t *testing.T) {
 		"live copy":                 {steps{liveCopy}, OpenInDoubt, "is a copy"},
 		"no oldest segment":         {steps{withoutSegment(0)}, CopyAgain, "0 to 9"},
 		"oldest segment is remote":  {steps{withoutSegment(0), tiered}, Open, ""},
-		"it would lead without it":  {steps{withoutSegment(0), lastInISR}, Refuse, "make the others delete"},
+		"it would lead without it":  {steps{withoutSegment(0), lastInISR}, CopyAgain, "0 to 9"},
 		"retention during a copy":   {steps{withoutSegment(0), lastInISR, liveCopy}, CopyAgain, "0 to 9"},
 		"gap":                       {steps{withoutSegment(1)}, CopyAgain, "10 to 19"},
 		"gap, last in the ISR":      {steps{withoutSegment(1), lastInISR}, CopyAgain, "10 to 19"},

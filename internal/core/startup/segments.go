@@ -73,17 +73,8 @@ func (pl *planner) checkOldestSegments(r *replica, f folder, source *Dir) {
 		return
 	}
 	pl.reportMissing(f, Range{start, first})
-	if !r.replicated {
-		return
-	}
-	if !listed {
+	if r.replicated && !listed {
 		f.setStartOffset(start) // Otherwise the replica would report the records as deleted on request.
-	}
-	// Compaction, and recovery in ZooKeeper mode, can leave epochs before the first segment.
-	witnessed := slices.Contains(f.OrphanIndexes, start) || !r.compacted && !pl.ZooKeeper
-	if witnessed && source.Clean && !source.Copied {
-		pl.reportLoss(r, f.Path, fmt.Sprintf("as a leader, this replica would make the others delete the offsets before %d", first),
-			"Restore the oldest segments, for example with the folder of another replica.")
 	}
 }
 

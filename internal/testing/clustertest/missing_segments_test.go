@@ -149,6 +149,21 @@ func TestMissingSegment_FollowersKeepTheOldestThatTheirLeaderLacks(t *testing.T)
 	})
 }
 
+func TestMissingSegment_TheLastLeaderStartsWithoutTheOldestAfterACleanStop(t *testing.T) {
+	runInAllModes(t, func(t *testing.T, c *Cluster) {
+		fillSegments(c)
+		c.Node(4).Stop()
+		c.Node(3).Stop()
+		c.AwaitISR("t", 0, 2)
+		c.Node(2).Stop()
+		removeSegmentFiles(c, c.Node(2), 0)
+		restartWithoutSegments(c, nil)
+		for _, id := range []int32{2, 3, 4} {
+			wantServedBy(t, c, c.Node(id), []string{"a", "b", "c", "d"})
+		}
+	})
+}
+
 func TestMissingSegment_TheOldestIsRememberedAcrossARestart(t *testing.T) {
 	runInMode(t, modeELR, func(t *testing.T, c *Cluster) {
 		fillSegments(c)
