@@ -3,17 +3,23 @@ package transport
 import (
 	"context"
 	"net"
+	"slices"
 	"time"
+
+	"github.com/kalda/kalda/internal/clock"
 )
 
 // dialStagger is how long one address of a name may stay silent before the next is tried beside it (RFC
 // 8305). net.Dialer waits at least 2 s for each, which is the whole timeout of a Raft request.
 const dialStagger = 250 * time.Millisecond
 
+// resolveAgainInterval is how often a name is looked up while a dial of it is unanswered.
+const resolveAgainInterval = 500 * time.Millisecond
+
 type resolvedKey struct{}
 
 // OnResolved makes a Dial call report with the number of addresses that its name has, before it connects and
-// on its own goroutine. A Dial of an IP address does not call it.
+// on its own goroutine, and again if the name changes meanwhile. A Dial of an IP address does not call it.
 func OnResolved(ctx context.Context, report func(addresses int)) context.Context {
 	outer := ctx
 	return context.WithValue(ctx, resolvedKey{}, func(addresses int) {
@@ -36,14 +42,54 @@ func (osNetwork) Dial(ctx context.Context, addr string) (net.Conn, error) {
 	if err != nil || host == "" || net.ParseIP(host) != nil {
 		return dial(ctx, addr)
 	}
-	addrs, err := osResolver.resolveForDial(ctx, host)
+	resolve := func(ctx context.Context) ([]string, error) {
+		addrs, err := osResolver.resolveForDial(ctx, host)
+		for i, ip := range addrs {
+			addrs[i] = net.JoinHostPort(ip, port)
+		}
+		return addrs, err
+	}
+	return dialName(ctx, resolve, dial)
+}
+
+type resolveFunc func(context.Context) ([]string, error)
+
+// dialName dials the addresses of a name, and starts over when the name gets a new one. The old address of a
+// pod drops packets, so the dial would otherwise last for its whole timeout.
+func dialName(
+	ctx context.Context, resolve resolveFunc, dial func(context.Context, string) (net.Conn, error),
+) (net.Conn, error) {
+	addrs, err := resolve(ctx)
 	if err != nil {
 		return nil, &net.OpError{Op: "dial", Net: "tcp", Err: err}
 	}
-	for i, ip := range addrs {
-		addrs[i] = net.JoinHostPort(ip, port)
+	var tried []string // all so far, because a name server may answer with another subset each time
+	for {
+		tried = append(tried, addrs...)
+		attempt, cancel := context.WithCancel(ctx)
+		moved := make(chan []string, 1)
+		go func() {
+			moved <- awaitNewAddress(attempt, resolve, tried)
+			cancel()
+		}()
+		conn, err := dialFirst(attempt, Rotate(ctx, addrs), dial)
+		cancel()
+		addrs = <-moved
+		if err == nil || addrs == nil {
+			return conn, err
+		}
 	}
-	return dialFirst(ctx, Rotate(ctx, addrs), dial)
+}
+
+// awaitNewAddress returns the first answer with an address that is not among tried, or nil when ctx ends.
+func awaitNewAddress(ctx context.Context, resolve resolveFunc, tried []string) []string {
+	isNew := func(addr string) bool { return !slices.Contains(tried, addr) }
+	for clock.Sleep(ctx.Done(), resolveAgainInterval) {
+		if addrs, err := resolve(ctx); err == nil && slices.ContainsFunc(addrs, isNew) {
+			return addrs
+		}
+	}
+	return nil
 }
 
 type dialResult struct {

@@ -110,3 +110,30 @@ func TestRotation_IsBounded(t *testing.T) {
 		t.Errorf("it holds %d addresses", len(r.abandoned))
 	}
 }
+
+func TestADialLeavesASilentAddressWhenTheNameChanges(t *testing.T) {
+	for later, want := range map[string]error{"new": nil, "old": context.DeadlineExceeded} {
+		synctest.Test(t, func(t *testing.T) {
+			ctx, cancel := context.WithTimeout(t.Context(), 10*time.Second)
+			defer cancel()
+			began, dials := time.Now(), map[string]int{}
+			resolve := func(context.Context) ([]string, error) {
+				if time.Since(began) < 8*time.Second {
+					return []string{"old"}, nil
+				}
+				return []string{later}, nil
+			}
+			_, err := dialName(ctx, resolve, func(ctx context.Context, addr string) (net.Conn, error) {
+				dials[addr]++
+				if addr == "old" {
+					<-ctx.Done()
+					return nil, ctx.Err()
+				}
+				return namedConn{name: addr}, nil
+			})
+			if !errors.Is(err, want) || dials["old"] != 1 {
+				t.Errorf("to %s: %v after the dials %v", later, err, dials)
+			}
+		})
+	}
+}

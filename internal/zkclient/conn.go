@@ -105,6 +105,7 @@ func (s *Session) dial(addr string, rotation *transport.Rotation) (net.Conn, tim
 	socket, err := s.cfg.Network.Dial(transport.OnResolved(ctx, func(n int) {
 		if n > len(s.cfg.Servers) {
 			share = s.timeout / time.Duration(n)
+			stopTimer() // The name may have changed during the dial.
 			stopTimer = time.AfterFunc(share, cancel).Stop
 		}
 	}), addr)
