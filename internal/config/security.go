@@ -179,6 +179,8 @@ type secretInfo struct {
 	err     error // why a reference is unresolved
 	dynamic bool  // The secret is a dynamic value, and a provider has supplied part of it.
 	latin1  bool  // The secret is UTF-8 in the file, and was decoded as Latin-1.
+
+	provided *providedSecret // nil unless RefreshSecrets follows the secret
 }
 
 // IsReadAsLatin1 reports whether a secret is UTF-8 in the file, and was decoded as Latin-1, as Java does.
@@ -219,7 +221,7 @@ func (s *Server) WithResolvedSecrets(dyn Dynamic) Scope {
 			dyn.Broker[name], secrets[name] = value, secretInfo{err: err, dynamic: value != written}
 		}
 	}
-	scope := s.With(dyn)
+	scope := s.withLatestSecrets().With(dyn)
 	scope.secrets = secrets
 	return scope
 }

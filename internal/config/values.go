@@ -36,6 +36,8 @@ func (l *loader) readValues(entries map[string]textfile.Property) {
 		case name == "log.dir" && len(schema.ParseList(l.values["log.dirs"])) > 0: // log.dirs overrides it.
 		case k.IsPath():
 			l.readPaths(k, entries[name], written, err)
+		case err == nil && value != written && k.Type == Password && isAuthentication(k):
+			l.secrets[name] = secretInfo{provided: newProvidedSecret(providers, written, value)}
 		case err == nil:
 		case k.Sensitive():
 			_, err = providers.ResolveSecret(written)
@@ -47,7 +49,9 @@ func (l *loader) readValues(entries map[string]textfile.Property) {
 			l.warn(name, name+": "+err.Error())
 		}
 		if p := entries[name]; k.Type == Password && p.JavaValue() != p.Value {
-			l.secrets[name] = secretInfo{err: l.secrets[name].err, latin1: true}
+			info := l.secrets[name]
+			info.latin1 = true
+			l.secrets[name] = info
 		}
 	}
 }

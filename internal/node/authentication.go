@@ -2,7 +2,10 @@ package node
 
 import (
 	"context"
+	"fmt"
+	"time"
 
+	"github.com/kalda/kalda/internal/clock"
 	"github.com/kalda/kalda/internal/kafka/authn"
 	"github.com/kalda/kalda/internal/kafka/wire"
 	"github.com/kalda/kalda/internal/obs"
@@ -24,6 +27,22 @@ func (n *kraftNode) controllerNetwork() *authn.Client {
 func (n *Node) reconfigureSecurity() {
 	if err := n.security.Reconfigure(n.running, n.cfg.WithResolvedSecrets(n.dynamic())); err != nil {
 		n.log.Error("cannot apply the dynamic security settings; keeping the previous ones", "error", err)
+	}
+}
+
+// secretReloadInterval is how often the files with credentials are read.
+const secretReloadInterval = time.Second
+
+// reloadSecretFiles runs until the node stops. It begins before the node joins its cluster, which may take
+// corrected credentials.
+func (n *Node) reloadSecretFiles() {
+	var previous error
+	for clock.Sleep(n.running.Done(), secretReloadInterval) {
+		err := n.security.ReloadFiles(n.running, n.dynamic)
+		if err != nil && err.Error() != fmt.Sprint(previous) {
+			n.log.Error("cannot reload credentials from their files; keeping the previous ones", "error", err)
+		}
+		previous = err
 	}
 }
 

@@ -149,6 +149,7 @@ func startOnce(ctx context.Context, o Options) (*Node, error) {
 	}
 	if err == nil {
 		n.keepReserves()
+		n.wg.Go(n.reloadSecretFiles)
 		if o.Opened != nil {
 			o.Opened()
 		}

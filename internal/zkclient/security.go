@@ -65,7 +65,7 @@ func LoadSecurity(systemProperties, settings map[string]string, log *slog.Logger
 		err = fmt.Errorf("zookeeper.client.secure or zookeeper.ssl.client.enable is %q, not true or false", secure)
 	}
 	if err == nil && !strings.EqualFold(p["zookeeper.sasl.client"], "false") {
-		err = s.loadSASL(p)
+		err = s.loadSASL(p, log)
 	}
 	return s, err
 }
@@ -105,20 +105,20 @@ func (s *Security) loadTLS(p map[string]string, log *slog.Logger) error {
 	return nil
 }
 
-func (s *Security) loadSASL(p map[string]string) error {
+func (s *Security) loadSASL(p map[string]string, log *slog.Logger) error {
 	file, err := jaas.FromProperties(p)
 	named := p["zookeeper.sasl.clientconfig"]
 	section := cmp.Or(named, "Client")
 	if err != nil || file[section] == nil && named == "" {
 		return err
 	}
-	client, err := zkauth.NewClient(file[section], p)
+	client, err := jaas.NewReloading(p, section, log, zkauth.NewClient)
 	if err != nil {
 		return fmt.Errorf("JAAS section %s: %w", section, err)
 	}
 	s.SASL = func(ctx context.Context, host string, remote net.Addr) zkauth.Exchange {
 		principal := func() kerberos.Name { return serverPrincipal(ctx, p, host, remote) }
-		return client.Start(zkauth.ClientService(), principal)
+		return client.Current().Start(zkauth.ClientService(), principal)
 	}
 	return nil
 }

@@ -22,21 +22,35 @@ type Providers map[string]string
 // Resolve replaces the references in a value. As in Apache Kafka, the result is not searched again, and a
 // reference that cannot be resolved stays as it is; the error says why.
 func (p Providers) Resolve(value string) (string, error) {
-	return p.resolve(value, func(string) bool { return true })
+	return resolve(value, p.lookup, func(string) bool { return true })
 }
 
 // ResolveSecret is Resolve for a value that may hold "${...}" by chance, which an error must not quote. It
 // reports only references to a declared provider, to one with a customary name, or to an absolute path.
 func (p Providers) ResolveSecret(value string) (string, error) {
 	names := append(ParseList(p.nameSetting("config.providers")), "env", "file", "dir", "directory")
-	return p.resolve(value, func(reference string) bool {
+	return resolve(value, p.lookup, func(reference string) bool {
 		name, rest, qualified := strings.Cut(reference, ":")
 		return qualified && !strings.ContainsAny(rest, `"=`) && // Without its "}", it includes the next option.
 			(slices.Contains(names, name) || p["config.providers."+name+".class"] != "" || filepath.IsAbs(rest))
 	})
 }
 
-func (p Providers) resolve(value string, shouldReport func(reference string) bool) (string, error) {
+// ResolveNonEmpty is Resolve, but also fails for a reference whose value is blank.
+func (p Providers) ResolveNonEmpty(value string) (string, error) {
+	lookup := func(reference string) (string, error) {
+		text, err := p.lookup(reference)
+		if err == nil && strings.TrimSpace(text) == "" {
+			return "", errors.New("it is empty")
+		}
+		return text, err
+	}
+	return resolve(value, lookup, func(string) bool { return true })
+}
+
+func resolve(
+	value string, lookup func(reference string) (string, error), shouldReport func(reference string) bool,
+) (string, error) {
 	var out strings.Builder
 	var firstErr error
 	for {
@@ -45,7 +59,7 @@ func (p Providers) resolve(value string, shouldReport func(reference string) boo
 		if !closed {
 			return out.String() + value, firstErr
 		}
-		text, err := p.lookup(reference)
+		text, err := lookup(reference)
 		if err != nil {
 			text = "${" + reference + "}"
 		}

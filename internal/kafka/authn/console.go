@@ -28,11 +28,18 @@ func (n *Node) HTTPS() (*wire.Security, *certs.Provider, error) {
 	} else if o.TrustStore.IsZero() { // The system's authorities would admit any public certificate.
 		return nil, nil, errors.New("listener.name.http.ssl.client.auth needs ssl.truststore.location, to verify client certificates")
 	}
+	n.mu.Lock()
+	defer n.mu.Unlock()
+	n.consoleReloads = append(n.consoleReloads, func(_ context.Context, scope config.Scope) error {
+		o := TLSOptions(scope.OnListener(s.listener), config.SASLSSL, s.properties)
+		o.Log = s.log
+		return provider.Update(o)
+	})
 	return &server.Security, provider, nil
 }
 
-// BrokerClient returns the network for the web console's calls to brokers. A controller makes no other such
-// calls, so NewNode does not demand these settings of it.
+// BrokerClient returns the network for the calls of the web console and the readiness check to brokers. A
+// controller works without them, so NewNode does not demand these settings of it.
 func (n *Node) BrokerClient(ctx context.Context) (*Client, error) {
 	c := n.cfg.Server
 	if c.Broker {
@@ -43,10 +50,18 @@ func (n *Node) BrokerClient(ctx context.Context) (*Client, error) {
 		mechanismKey: setting.SASLMechanismInterBrokerProtocol,
 		client:       &Client{Network: n.cfg.Network, log: obs.RateLimited(n.cfg.Log)},
 	}
-	state, err := n.load(ctx, l, c.Scope)
-	if err != nil {
+	load := func(ctx context.Context, scope config.Scope) error {
+		state, err := n.load(ctx, l, scope)
+		if err == nil {
+			l.publish(state)
+		}
+		return err
+	}
+	n.mu.Lock()
+	defer n.mu.Unlock()
+	if err := load(ctx, c.Scope); err != nil {
 		return nil, err
 	}
-	l.publish(state)
+	n.consoleReloads = append(n.consoleReloads, load)
 	return l.client, nil
 }

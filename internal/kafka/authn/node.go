@@ -19,6 +19,7 @@ import (
 	"github.com/kalda/kalda/internal/kafka/wire"
 	"github.com/kalda/kalda/internal/obs"
 	"github.com/kalda/kalda/internal/security/certs"
+	"github.com/kalda/kalda/internal/security/jaas"
 	"github.com/kalda/kalda/internal/security/oauth"
 	"github.com/kalda/kalda/internal/security/sasl"
 	"github.com/kalda/kalda/internal/transport"
@@ -43,6 +44,11 @@ type Node struct {
 	keySets   map[string]*oauth.KeySet // by listener and URL; kept, so that a change does not wait for them
 	unapplied error
 	serving   bool // whether the broker's listeners are served
+
+	logins        jaas.File // as ReloadFiles last saw it
+	loginsVersion int       // counts its changes
+	// consoleReloads update the results of HTTPS and BrokerClient, which belong to no listener.
+	consoleReloads []func(context.Context, config.Scope) error
 }
 
 // listener is a listener name that the node binds, dials or both. Both directions share its settings.
@@ -65,11 +71,13 @@ type listenerState struct {
 	client *clientSecurity
 
 	needsCertificate bool
+	loginsVersion    int // Node.loginsVersion when it was loaded
 }
 
 // NewNode reads every key store, JAAS entry and key set that the node needs.
 func NewNode(ctx context.Context, cfg NodeConfig) (*Node, error) {
 	n, c := &Node{cfg: cfg, keySets: map[string]*oauth.KeySet{}}, cfg.Server
+	n.logins, _ = jaas.FromProperties(cfg.Properties) // A listener that needs the file reports the error.
 	var bound []*listener
 	for _, l := range slices.Concat(c.BrokerListeners, c.ControllerListeners) {
 		bound = append(bound, &listener{name: l.Name, protocol: l.Protocol, bound: true})
@@ -131,7 +139,7 @@ func (n *Node) settings(l *listener, scope config.Scope) settings {
 
 func (n *Node) load(ctx context.Context, l *listener, scope config.Scope) (*listenerState, error) {
 	s := n.settings(l, scope)
-	state := &listenerState{scope: s.Scope, client: new(clientSecurity)}
+	state := &listenerState{scope: s.Scope, client: new(clientSecurity), loginsVersion: n.loginsVersion}
 	err := s.oneOf(setting.PrincipalBuilderClass, kafkaSecurity+"authenticator.DefaultKafkaPrincipalBuilder",
 		kafkaSecurity+"auth.DefaultPrincipalBuilder")
 	if err != nil || l.protocol == config.Plaintext {
@@ -239,15 +247,17 @@ func (n *Node) Reconfigure(ctx context.Context, scope config.Scope) error {
 	defer n.mu.Unlock()
 	all := n.listenersFor(scope)
 	defer n.replaceListeners(all)
-	n.unapplied = n.forChanged(ctx, all, scope, func(l *listener, next *listenerState) error {
-		l.publish(next)
-		if n.serving && l.initial == nil {
-			l.initial = next
-		}
-		n.cfg.Log.Info("applied new security settings", "listener", l.name)
-		return nil
-	})
+	n.unapplied = n.forChanged(ctx, all, scope, n.apply)
 	return n.unapplied
+}
+
+func (n *Node) apply(l *listener, next *listenerState) error {
+	l.publish(next)
+	if n.serving && l.initial == nil {
+		l.initial = next
+	}
+	n.cfg.Log.Info("applied new security settings", "listener", l.name)
+	return nil
 }
 
 // Unapplied returns the error of the latest Reconfigure.
@@ -285,7 +295,9 @@ func (n *Node) forChanged(
 ) error {
 	var errs []error
 	for _, l := range all {
-		if old := l.state.Load(); old != nil && old.scope.SameSecurity(scope) {
+		old := l.state.Load()
+		sameLogins := old != nil && (old.loginsVersion == n.loginsVersion || !usesSASL(l.protocol))
+		if sameLogins && old.scope.SameSecurity(scope) {
 			continue
 		}
 		next, err := n.load(ctx, l, scope)

@@ -48,7 +48,7 @@ func (c *Console) passwordIdentities(name, password string) []jute.ID {
 	packet := jute.AuthPacket{Scheme: "digest", Auth: []byte(name + ":" + password)}
 	ids, _ := c.server.Authenticate(&packet)
 	switch {
-	case clients.SASL != nil && sasl.Passwords(clients.SASL.Passwords).Match(name, password):
+	case clients.SASL != nil && sasl.Passwords(clients.SASL.Current().Passwords).Match(name, password):
 		return append(ids, clients.SASLIdentities(name)...)
 	case !clients.Authenticates(), slices.Contains(clients.Required, "digest"),
 		slices.Contains(ids, jute.ID{Scheme: "super"}):

@@ -155,7 +155,7 @@ func (m *material) checkValidity() error {
 }
 
 func statFiles(o *Options) (files []os.FileInfo) {
-	for _, path := range []string{o.KeyStore.Path, o.TrustStore.Path} {
+	for _, path := range append(o.KeyStore.files(), o.TrustStore.Path) {
 		if info, err := os.Stat(path); err == nil {
 			files = append(files, info)
 		}

@@ -12,6 +12,8 @@ import (
 	"crypto/x509"
 	"errors"
 	"fmt"
+	"os"
+	"path/filepath"
 	"strings"
 
 	"github.com/kalda/kalda/internal/format/textfile"
@@ -23,7 +25,7 @@ type Store struct {
 	// Type is JKS, PKCS12, PEM or empty. The content decides among these, because Java reads a PKCS12 file
 	// that is declared as JKS, and keytool has written such files by default since Java 9.
 	Type         string
-	Path         string
+	Path         string // a file, or for a key store a directory with tls.key and tls.crt
 	Password     string
 	PasswordPath string // a file that holds Password
 	KeyPassword  string // default: Password
@@ -115,6 +117,9 @@ func (s Store) Trusted() ([]*x509.Certificate, error) {
 // readTrusted also returns why it left certificates out. One that Go cannot use, such as an authority with a
 // Brainpool key, must not make the others unusable.
 func (s Store) readTrusted() (all []*x509.Certificate, skipped, err error) {
+	if s.isDirectory() {
+		return nil, nil, fmt.Errorf("trust store %s is a directory; name a file, such as its ca.crt", s)
+	}
 	err = s.decode(func(f storeFile, _ string) error {
 		encoded, err := f.trusted()
 		all, skipped = parseCertificates(encoded)
@@ -152,6 +157,33 @@ func (s Store) checkType() error {
 	return errors.New("its type is unknown; use JKS, PKCS12 or PEM")
 }
 
+// files returns what the store is read from. A directory has the layout of a Kubernetes TLS secret.
+func (s Store) files() []string {
+	if s.isDirectory() {
+		return []string{filepath.Join(s.Path, "tls.key"), filepath.Join(s.Path, "tls.crt")}
+	}
+	return []string{s.Path}
+}
+
+func (s Store) isDirectory() bool {
+	info, err := os.Stat(s.Path)
+	return err == nil && info.IsDir()
+}
+
+// read joins the store's files. A key and a certificate from two versions of a secret do not match, so such a
+// load fails and is repeated.
+func (s Store) read() ([]byte, error) {
+	var parts [][]byte
+	for _, path := range s.files() {
+		data, err := secretfile.Read(path)
+		if err != nil {
+			return nil, err
+		}
+		parts = append(parts, data)
+	}
+	return bytes.Join(parts, []byte("\n")), nil
+}
+
 // decode opens the store and passes it to use.
 func (s Store) decode(use func(f storeFile, keyPassword string) error) (err error) {
 	// The libraries panic on some damage, such as an initialization vector of the wrong length.
@@ -176,7 +208,7 @@ func (s Store) decode(use func(f storeFile, keyPassword string) error) (err erro
 		if s.Key != "" || s.Certificates != "" {
 			return errors.New("both a file and inline PEM are configured")
 		}
-		if data, err = secretfile.Read(s.Path); err != nil {
+		if data, err = s.read(); err != nil {
 			return err
 		}
 	}

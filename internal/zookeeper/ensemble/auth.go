@@ -178,7 +178,7 @@ func (c *conn) stepSASL(body []byte) (challenge []byte, err error) {
 	case d.Err() != nil:
 		return nil, d.Err()
 	case c.sasl == nil:
-		c.sasl = clients.SASL.Start(zkauth.ClientService())
+		c.sasl = clients.SASL.Current().Start(zkauth.ClientService())
 	}
 	challenge, done, err := c.sasl.Step(token)
 	if done && !c.addIdentities(clients.SASLIdentities(c.sasl.Principal())) {

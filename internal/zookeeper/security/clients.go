@@ -9,6 +9,7 @@ import (
 	"github.com/kalda/kalda/internal/config/zksetting"
 	"github.com/kalda/kalda/internal/config/zoocfg"
 	"github.com/kalda/kalda/internal/format/jute"
+	"github.com/kalda/kalda/internal/security/jaas"
 	"github.com/kalda/kalda/internal/security/kerberos"
 	"github.com/kalda/kalda/internal/security/tlsinfo"
 	"github.com/kalda/kalda/internal/security/zkauth"
@@ -16,9 +17,9 @@ import (
 
 // Clients authenticates clients, and turns what they have proved into identities for ACLs.
 type Clients struct {
-	TLS      *TLS           // nil if no client port accepts TLS
-	SASL     *zkauth.Server // nil without a JAAS section
-	Required []string       // schemes of which a client needs one; empty if authentication is optional
+	TLS      *TLS                           // nil if no client port accepts TLS
+	SASL     *jaas.Reloading[zkauth.Server] // nil without a JAAS section
+	Required []string                       // schemes of which a client needs one; empty if none is needed
 
 	z     *zoocfg.Config
 	rules *kerberos.Rules
@@ -37,22 +38,30 @@ func (l *loader) loadClients(c *Clients) (err error) {
 	if l.logins[section] == nil && !z.IsSet(zksetting.SASLServerconfig) && !slices.Contains(c.Required, "sasl") {
 		return nil
 	}
-	if c.SASL, err = zkauth.NewServer(l.logins[section], z.Properties); err != nil {
+	if c.SASL, err = jaas.NewReloading(z.Properties, section, l.log, c.newSASLServer); err != nil {
 		return fmt.Errorf("JAAS section %s: %w", section, err)
 	}
-	// Apache ZooKeeper uses this password only for a user that the JAAS section lists.
-	password, set := z.String(zksetting.SASLAuthenticationProviderSuperPassword)
-	if _, listed := c.SASL.Passwords["super"]; set && listed {
-		c.SASL.Passwords["super"] = password
-	}
 	realm := ""
-	if c.SASL.Kerberos != nil {
-		realm = c.SASL.Kerberos.DefaultRealm()
+	if acceptor := c.SASL.Current().Kerberos; acceptor != nil {
+		realm = acceptor.DefaultRealm()
 	}
 	if c.rules, err = kerberos.ParseRules([]string{z.Text(zksetting.SecurityAuthToLocal)}, realm); err != nil {
 		return fmt.Errorf("security.auth_to_local: %w", err)
 	}
 	return nil
+}
+
+func (c *Clients) newSASLServer(section []jaas.Module, properties map[string]string) (*zkauth.Server, error) {
+	server, err := zkauth.NewServer(section, properties)
+	if err != nil {
+		return nil, err
+	}
+	// Apache ZooKeeper uses this password only for a user that the JAAS section lists.
+	password, set := c.z.String(zksetting.SASLAuthenticationProviderSuperPassword)
+	if _, listed := server.Passwords["super"]; set && listed {
+		server.Passwords["super"] = password
+	}
+	return server, nil
 }
 
 // Admits reports whether a connection with these identities may send requests.

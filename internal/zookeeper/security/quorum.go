@@ -12,6 +12,7 @@ import (
 
 	"github.com/kalda/kalda/internal/config/zksetting"
 	"github.com/kalda/kalda/internal/format/jute"
+	"github.com/kalda/kalda/internal/security/jaas"
 	"github.com/kalda/kalda/internal/security/kerberos"
 	"github.com/kalda/kalda/internal/security/tlsinfo"
 	"github.com/kalda/kalda/internal/security/zkauth"
@@ -25,8 +26,8 @@ type Quorum struct {
 	TLS *TLS // nil if TLS is not accepted
 
 	dialTLS, requireTLS bool
-	learner             *zkauth.Client // nil if this server does not log in
-	server              *zkauth.Server // nil if it does not check logins
+	learner             *jaas.Reloading[zkauth.Client] // nil if this server does not log in
+	server              *jaas.Reloading[zkauth.Server] // nil if it does not check logins
 	requireSASL         bool
 	servicePrincipal    kerberos.Name
 	canonicalize        bool
@@ -63,13 +64,13 @@ func (l *loader) loadQuorum(q *Quorum) (err error) {
 		}
 	}
 	if section := z.Text(zksetting.QuorumAuthServerSASLLoginContext); z.Bool(zksetting.QuorumAuthEnableSASL) {
-		if q.server, err = zkauth.NewServer(l.logins[section], z.Properties); err != nil {
+		if q.server, err = jaas.NewReloading(z.Properties, section, l.log, zkauth.NewServer); err != nil {
 			return fmt.Errorf("JAAS section %s: %w", section, err)
 		}
 	}
 	if z.Bool(zksetting.QuorumAuthLearnerRequireSASL) {
 		section := z.Text(zksetting.QuorumAuthLearnerSASLLoginContext)
-		if q.learner, err = zkauth.NewClient(l.logins[section], z.Properties); err != nil {
+		if q.learner, err = jaas.NewReloading(z.Properties, section, l.log, zkauth.NewClient); err != nil {
 			return fmt.Errorf("JAAS section %s: %w", section, err)
 		}
 	}
@@ -121,7 +122,7 @@ func (q *Quorum) kerberosHost(ctx context.Context, host string) string {
 
 // logIn is the dialer's side of SASL. Both sides must be satisfied, so that it authenticates the server too.
 func (q *Quorum) logIn(ctx context.Context, c *PeekConn, host string) error {
-	exchange := q.learner.Start(zkauth.QuorumService(), func() kerberos.Name {
+	exchange := q.learner.Current().Start(zkauth.QuorumService(), func() kerberos.Name {
 		name := q.servicePrincipal
 		if name.Host == "_HOST" {
 			name.Host = q.kerberosHost(ctx, host)
@@ -224,7 +225,8 @@ func (q *Quorum) AcceptSASL(ctx context.Context, c *PeekConn, members []string, 
 }
 
 func (q *Quorum) checkLogin(ctx context.Context, c *PeekConn, members []string) error {
-	exchange := q.server.Start(zkauth.QuorumService())
+	server := q.server.Current()
+	exchange := server.Start(zkauth.QuorumService())
 	for {
 		packet, err := jute.ReadQuorumAuthPacket(c)
 		if err != nil {
@@ -233,7 +235,10 @@ func (q *Quorum) checkLogin(ctx context.Context, c *PeekConn, members []string) 
 		challenge, done, err := exchange.Step(packet.Token)
 		reply := jute.QuorumAuthPacket{Token: challenge}
 		if done {
-			reply.Status, err = jute.QuorumAuthSuccess, q.authorize(ctx, exchange.Principal(), members)
+			reply.Status = jute.QuorumAuthSuccess
+		}
+		if done && server.Kerberos != nil {
+			err = q.authorize(ctx, exchange.Principal(), members)
 		}
 		if err != nil {
 			return err
@@ -249,7 +254,7 @@ func (q *Quorum) checkLogin(ctx context.Context, c *PeekConn, members []string) 
 func (q *Quorum) authorize(ctx context.Context, principal string, members []string) error {
 	host := kerberos.ParseName(principal).Host
 	isHost := func(member string) bool { return strings.EqualFold(host, q.kerberosHost(ctx, member)) }
-	if q.server.Kerberos != nil && (host == "" || !slices.ContainsFunc(members, isHost)) {
+	if host == "" || !slices.ContainsFunc(members, isHost) {
 		return fmt.Errorf("the host of principal %s is not in a server.N line", principal)
 	}
 	return nil

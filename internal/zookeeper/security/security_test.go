@@ -5,11 +5,10 @@ import (
 
 	"github.com/kalda/kalda/internal/config/zoocfg"
 	"github.com/kalda/kalda/internal/security/kerberos"
-	"github.com/kalda/kalda/internal/security/zkauth"
 )
 
 func TestQuorumAdmitsOnlyPrincipalsOfMemberHosts(t *testing.T) {
-	q := Quorum{server: &zkauth.Server{Kerberos: &kerberos.Acceptor{}}}
+	var q Quorum
 	for principal, want := range map[string]bool{
 		"zk/zk1@R": true, "zk/laptop@R": false, "zk1@R": false, "zk@zk1": false, "zk/zk1/x@R": false,
 	} {

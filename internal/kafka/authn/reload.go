@@ -1,0 +1,36 @@
+package authn
+
+import (
+	"context"
+	"errors"
+	"reflect"
+
+	"github.com/kalda/kalda/internal/config"
+	"github.com/kalda/kalda/internal/security/jaas"
+)
+
+// ReloadFiles applies changes of the JAAS file, and of the files behind config providers, to new connections.
+// Whatever does not load keeps its previous settings. Key stores and trust stores reload by themselves.
+// dynamic is called under the lock of Reconfigure, so that an older configuration cannot replace a newer one.
+func (n *Node) ReloadFiles(ctx context.Context, dynamic func() config.Dynamic) error {
+	changed, secretsErr := n.cfg.Server.RefreshSecrets()
+	logins, loginsErr := jaas.FromProperties(n.cfg.Properties)
+	n.mu.Lock()
+	defer n.mu.Unlock()
+	if loginsErr == nil && !reflect.DeepEqual(logins, n.logins) {
+		n.logins, changed = logins, true
+		n.loginsVersion++
+	}
+	errs := []error{secretsErr}
+	if n.logins != nil { // A node that has started without the file does not need it.
+		errs = append(errs, loginsErr)
+	}
+	if changed {
+		scope := n.cfg.Server.WithResolvedSecrets(dynamic())
+		errs = append(errs, n.forChanged(ctx, n.current(), scope, n.apply))
+		for _, reload := range n.consoleReloads {
+			errs = append(errs, reload(ctx, n.cfg.Server.WithResolvedSecrets(config.Dynamic{})))
+		}
+	}
+	return errors.Join(errs...)
+}
