@@ -24,13 +24,14 @@ import (
 
 // startMonitoring prepares what the HTTP listener and the doctor's requests share.
 func (n *Node) startMonitoring() {
+	if network, err := n.security.BrokerClient(n.running); err == nil {
+		n.toBrokers = network
+	} else if n.cfg.HTTPListener != "" {
+		n.log.Warn("the web console of this controller cannot send requests to the brokers, and its readiness leaves them out", "error", err)
+	}
 	var brokers transport.Network
 	if n.cfg.Broker || n.cfg.HTTPListener != "" {
-		if network, err := n.security.BrokerClient(n.running); err == nil {
-			brokers = network
-		} else {
-			n.log.Warn("the web console of this controller cannot send requests to the brokers", "error", err)
-		}
+		brokers = n.toBrokers
 	}
 	n.startHealth(brokers)
 	n.queries = sync.OnceValue(func() *kafkaquery.Pool {

@@ -19,6 +19,9 @@ const maxDiagnosticBytes = 16 << 20
 // DescribeLogDirs and ListGroups name every topic and group.
 func (n *Node) answerAsBroker(user authorizer.Session, request, response *kmsg.Tags) {
 	healthquery.Respond(request, response, func(q healthquery.Question) healthquery.Answer {
+		if q.CallBack != nil {
+			return n.answerCallBack(q.CallBack)
+		}
 		a := healthquery.Answer{Report: n.report()}
 		if q.ControlPlane {
 			a.ControlPlane = n.source.controlPlane(n.running)
@@ -32,9 +35,12 @@ func (n *Node) answerAsBroker(user authorizer.Session, request, response *kmsg.T
 	})
 }
 
-// answerAsController answers montag.Health with the report alone.
+// answerAsController answers montag.Health without the control plane and the diagnostics.
 func (n *Node) answerAsController(request, response *kmsg.Tags) (asked bool) {
-	return healthquery.Respond(request, response, func(healthquery.Question) healthquery.Answer {
+	return healthquery.Respond(request, response, func(q healthquery.Question) healthquery.Answer {
+		if q.CallBack != nil {
+			return n.answerCallBack(q.CallBack)
+		}
 		return healthquery.Answer{Report: n.report()}
 	})
 }

@@ -25,6 +25,7 @@ import (
 	"github.com/kalda/kalda/internal/kafka/remotelog"
 	"github.com/kalda/kalda/internal/kafka/storage"
 	"github.com/kalda/kalda/internal/kafka/wire"
+	"github.com/kalda/kalda/internal/node/reachcheck"
 	"github.com/kalda/kalda/internal/obs"
 	"github.com/kalda/kalda/internal/platform"
 	"github.com/kalda/kalda/internal/transport"
@@ -48,6 +49,7 @@ type Node struct {
 	reserves map[string]*reserve.Reserve // by directory
 
 	network    transport.Network // without security; calls to other nodes use security.Client
+	toBrokers  transport.Network // nil on a controller without the inter-broker listener's settings
 	security   *authn.Node
 	properties map[string]string
 
@@ -70,7 +72,8 @@ type Node struct {
 	queries    func() *kafkaquery.Pool
 	diagnosing atomic.Bool // Metrics and stacks are being rendered for a bundle.
 
-	unready atomic.Pointer[string] // why the node does not serve yet or any more; nil while it does
+	unready   atomic.Pointer[string] // why the node does not serve yet or any more; nil while it does
+	reachable reachcheck.Check
 
 	image      atomic.Pointer[meta.Image] // the newest that the source has delivered
 	verifyTxns atomic.Bool                // transaction.partition.verification.enable
@@ -139,6 +142,7 @@ func startOnce(ctx context.Context, o Options) (*Node, error) {
 	n.unready.Store(new("starting"))
 	n.authorizer = newAuthorizer(n.cfg, n.logs)
 	n.source = newSource(n)
+	n.reachable.Peers, n.reachable.Log = n.callers, n.log
 	err := n.source.identify(ctx)
 	if err == nil {
 		err = n.build()
@@ -160,6 +164,7 @@ func startOnce(ctx context.Context, o Options) (*Node, error) {
 		return n, err
 	}
 	n.unready.Store(nil)
+	n.wg.Go(n.checkReachability)
 	return n, nil
 }
 
@@ -258,7 +263,7 @@ func (n *Node) buildBroker() error {
 	if c.RemoteStore != nil {
 		c.RemoteStore = watchedStore{c.RemoteStore, &n.vitals}
 	}
-	c.AnswerHealth = n.answerAsBroker
+	c.AnswerHealth, c.PostponeFetching = n.answerAsBroker, n.postponesFetching
 	if n.broker, err = broker.New(c); err != nil {
 		return err
 	}

@@ -1,6 +1,7 @@
 package node
 
 import (
+	"cmp"
 	"errors"
 
 	"github.com/kalda/kalda/internal/core/meta"
@@ -12,13 +13,17 @@ func (n *Node) Ready() error {
 	if reason := n.unready.Load(); reason != nil {
 		return errors.New(*reason)
 	}
-	if err := n.source.ready(); err != nil || n.broker == nil {
+	if err := n.source.ready(); err != nil {
 		return err
+	}
+	if n.broker == nil {
+		return n.reachable.Err()
 	}
 	if err := n.listeners.failure.Load(); err != nil {
 		return *err
 	}
-	return n.broker.Ready()
+	// Replicas may be out of sync because the node cannot be reached, so that cause is named first.
+	return cmp.Or(n.broker.LogDirs().Health(), n.reachable.Err(), n.broker.Ready())
 }
 
 // Image returns the metadata that the node answers requests from.

@@ -95,6 +95,7 @@ func (b *Broker) configureReplication() fetcher.Config {
 	return fetcher.Config{
 		NodeID: b.cfg.NodeID, Network: b.cfg.Network, Addr: b.brokerAddr, Throttle: b.followerThrottle,
 		Log: b.log, BytesIn: &b.metrics.ReplicationBytesIn, ClusterID: b.cfg.ClusterID,
+		Postpone: b.cfg.PostponeFetching,
 
 		MaxWait:           s.Duration(setting.ReplicaFetchWaitMaxMs),
 		MaxBackoff:        s.Duration(setting.ReplicaFetchBackoffMs),

@@ -16,6 +16,7 @@ import (
 	"github.com/kalda/kalda/internal/kafka/authorizer"
 	"github.com/kalda/kalda/internal/kafka/coordinator"
 	"github.com/kalda/kalda/internal/kafka/objectstore"
+	"github.com/kalda/kalda/internal/kafka/partition"
 	"github.com/kalda/kalda/internal/obs"
 	"github.com/kalda/kalda/internal/transport"
 )
@@ -50,6 +51,8 @@ type Config struct {
 	OnFatal func(error)
 	// AnswerHealth, if set, answers the tagged field montag.Health for a user who may describe the cluster.
 	AnswerHealth func(user authorizer.Session, request, response *kmsg.Tags)
+	// PostponeFetching is fetcher.Config.Postpone.
+	PostponeFetching func(*partition.Partition) bool
 	// LogFiles bounds the files that logs keep open; nil means no bound.
 	LogFiles *filecache.Budget
 	// Reserves holds the reserved disk space of each log directory, keyed by its cleaned path. The space is

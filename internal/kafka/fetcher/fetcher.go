@@ -34,6 +34,8 @@ const (
 	// minBackoff is the first pause after a partition's error. Most errors only mean that the leader has not
 	// yet seen the metadata that the follower has.
 	minBackoff = 4 * time.Millisecond
+	// postponeWait is how often Config.Postpone is asked again.
+	postponeWait = 50 * time.Millisecond
 	// persistentFailures is after how many consecutive errors a partition is logged and counted as failing.
 	persistentFailures = 10
 )
@@ -319,6 +321,10 @@ func groupByTopic(followers []*follower) {
 // position returns where to fetch a partition, or false if it is paused.
 func (f *fetcher) position(fo *follower) (pos partition.Position, ok bool) {
 	if _, paused := f.paused[fo]; paused {
+		return pos, false
+	}
+	if fo.caughtUpAt.IsZero() && f.cfg.Postpone != nil && f.cfg.Postpone(fo.p) {
+		f.pause(fo, postponeWait)
 		return pos, false
 	}
 	if f.isThrottled(fo) && f.cfg.Throttle.Record(0) {

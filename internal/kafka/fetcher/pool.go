@@ -28,6 +28,8 @@ type Config struct {
 
 	// Restore moves a follower past offsets that are only in remote storage, in the background. It may be nil.
 	Restore func(p *partition.Partition, leaderEpoch int32, source meta.NodeID)
+	// Postpone reports whether a follower that has not caught up yet should wait. It may be nil.
+	Postpone func(*partition.Partition) bool
 
 	MaxWait           time.Duration // replica.fetch.wait.max.ms
 	MaxBackoff        time.Duration // replica.fetch.backoff.ms

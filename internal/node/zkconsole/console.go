@@ -4,7 +4,6 @@ package zkconsole
 import (
 	"cmp"
 	"context"
-	"errors"
 	"fmt"
 	"log/slog"
 	"slices"
@@ -17,6 +16,7 @@ import (
 	"github.com/kalda/kalda/internal/config/zoocfg"
 	"github.com/kalda/kalda/internal/core/health"
 	"github.com/kalda/kalda/internal/format/jute"
+	"github.com/kalda/kalda/internal/node/reachcheck"
 	"github.com/kalda/kalda/internal/obs"
 	"github.com/kalda/kalda/internal/transport"
 	"github.com/kalda/kalda/internal/web"
@@ -40,7 +40,9 @@ type Console struct {
 	vitals   vitals
 	findings *healthquery.Cache
 	stop     context.CancelFunc
-	sampler  sync.WaitGroup
+	tasks    sync.WaitGroup
+
+	reachable reachcheck.Check
 }
 
 // Start serves the console, metrics and health checks at kalda.http.listener. If that key is not set, it
@@ -49,6 +51,7 @@ func Start(server *ensemble.Server, fallback string, log *slog.Logger) (*Console
 	key := zksetting.KaldaHTTPListener
 	running, stop := context.WithCancel(context.Background())
 	c := &Console{server: server, config: server.Config(), log: log, security: server.Security(), stop: stop}
+	c.reachable.Peers, c.reachable.Log = c.callers, log
 	c.startHealth(running)
 	if c.config.IsSet(key) {
 		if err := c.listen(c.config.Text(key)); err != nil {
@@ -58,7 +61,8 @@ func Start(server *ensemble.Server, fallback string, log *slog.Logger) (*Console
 	} else if err := c.listen(fallback); err != nil {
 		c.log.Warn("continuing without the web console", "error", err)
 	}
-	c.sampler.Go(func() { c.sample(running) })
+	c.tasks.Go(func() { c.checkReachability(running) })
+	c.tasks.Go(func() { c.sample(running) })
 	return c, nil
 }
 
@@ -106,7 +110,7 @@ func (c *Console) URL() string { return c.listener.PagesURL() }
 // Close stops the console.
 func (c *Console) Close(ctx context.Context) {
 	c.stop()
-	c.sampler.Wait()
+	c.tasks.Wait()
 	if c.listener != nil {
 		_ = c.listener.Close(ctx) // Its connections are closed in any case.
 	}
@@ -125,15 +129,6 @@ func (c *Console) sample(running context.Context) {
 		}
 	}
 }
-
-func (c *Console) ready() error {
-	if role := c.server.Role(); !role.Serving || role.Mode == admin.ReadOnly {
-		return errNoQuorum
-	}
-	return nil
-}
-
-var errNoQuorum = errors.New("this server is not part of a quorum")
 
 // Znode implements zkquery.Source.
 func (c *Console) Znode(_ context.Context, path string, ids []jute.ID) (*zkquery.Znode, error) {

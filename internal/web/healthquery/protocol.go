@@ -10,16 +10,19 @@ import (
 	"github.com/kalda/kalda/internal/format/montag"
 )
 
-// Question is the field montag.Health of a request. Every question asks for the node's report.
+// Question is the field montag.Health of a request. All but a CallBack ask for the node's report.
 type Question struct {
 	ControlPlane bool `json:",omitempty"`
 	Diagnostics  bool `json:",omitempty"` // needs Alter on the cluster
+
+	CallBack *CallBack `json:",omitempty"`
 }
 
 // Answer is the field montag.Health of a response.
 type Answer struct {
 	Report *health.Report
 	health.ControlPlane
+	CalledBack *CalledBack `json:",omitempty"`
 
 	// The diagnostics, or the reason why there are none.
 	Metrics, Stacks, Refusal string `json:",omitempty"`

@@ -50,15 +50,23 @@ func AskControllers(ctx context.Context, links *Links, addrs map[meta.NodeID]str
 		c := &controllers[i]
 		c.ID = id
 		calls.Go(func() {
-			req := kafkaquery.QuorumRequest()
-			montag.SetJSON(&req.UnknownTags, montag.Health, Question{})
-			if resp, err := req.RequestWith(ctx, links.To(id, addrs[id])); err != nil {
+			if a, err := askController(ctx, links.To(id, addrs[id]), Question{}); err != nil {
 				c.Failure = reason(err)
 			} else {
-				c.Report = answerIn(&resp.UnknownTags).Report
+				c.Report = a.Report
 			}
 		})
 	}
 	calls.Wait()
 	return controllers
+}
+
+func askController(ctx context.Context, controller kmsg.Requestor, q Question) (Answer, error) {
+	req := kafkaquery.QuorumRequest()
+	montag.SetJSON(&req.UnknownTags, montag.Health, q)
+	resp, err := req.RequestWith(ctx, controller)
+	if err != nil {
+		return Answer{}, err
+	}
+	return answerIn(&resp.UnknownTags), nil
 }

@@ -2,6 +2,7 @@ package ensemble
 
 import (
 	"bufio"
+	"context"
 	"errors"
 	"fmt"
 	"io"
@@ -10,6 +11,7 @@ import (
 	"time"
 
 	"github.com/kalda/kalda/internal/config/zksetting"
+	"github.com/kalda/kalda/internal/core/reach"
 	"github.com/kalda/kalda/internal/core/zab"
 	"github.com/kalda/kalda/internal/core/ztree"
 	"github.com/kalda/kalda/internal/disk/zklog"
@@ -59,6 +61,11 @@ func newNetwork(e *engine) *network {
 		InitTimeout:      zabConfig(z).InitTimeout,
 	})
 	return n
+}
+
+// AskToCallBack asks another member of the ensemble whether it can reach this server.
+func (s *Server) AskToCallBack(ctx context.Context, member int64) reach.Answer {
+	return s.engine.peers.sockets.AskToCallBack(ctx, member)
 }
 
 // OnNotification implements zabnet.Handler.

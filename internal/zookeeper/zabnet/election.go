@@ -108,6 +108,10 @@ func (m *mailbox) dial(addrs []string) {
 }
 
 func (p *Peers) serveVoter(nc *security.PeekConn) {
+	if first, _ := nc.Peek(len(jute.ProbeHello)); string(first) == jute.ProbeHello {
+		p.serveProbe(nc)
+		return
+	}
 	hello, err := jute.ReadElectionHello(nc)
 	if err != nil {
 		if errors.Is(err, jute.ErrMalformed) {
