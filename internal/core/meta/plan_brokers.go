@@ -3,6 +3,7 @@ package meta
 import (
 	"iter"
 	"slices"
+	"strconv"
 
 	"github.com/kalda/kalda/internal/format/kerr"
 	"github.com/kalda/kalda/internal/format/record"
@@ -200,7 +201,23 @@ func (p *Planner) UnregisterBroker(id NodeID) (recs [][]byte, f Failure) {
 	o := p.newOutput()
 	p.removeAfterUncleanShutdown(o, b)
 	o.add(&record.UnregisterBroker{BrokerID: id, BrokerEpoch: b.Epoch})
+	if b.Fenced { // A running broker registers again at once, and must stay cordoned.
+		p.liftDecommissioning(o, id)
+	}
 	return o.recs, Failure{}
+}
+
+// liftDecommissioning deletes the settings that keep all replicas off a broker. They would otherwise apply to
+// the next broker with that id, and a client cannot delete them through a broker that is gone.
+func (p *Planner) liftDecommissioning(o *planOutput, id NodeID) {
+	broker := ConfigResource{Kind: ConfigBroker, Name: strconv.Itoa(int(id))}
+	settings := p.Image.Config(broker.Kind, broker.Name)
+	if settings[keyCordoned] == "*" {
+		o.add(configRecord(broker, keyCordoned, nil))
+	}
+	if _, marked := settings[keyDecommissioned]; marked {
+		o.add(configRecord(broker, keyDecommissioned, nil))
+	}
 }
 
 // LeadsAnyPartition reports whether a broker leads at least one partition.

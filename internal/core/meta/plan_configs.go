@@ -45,6 +45,7 @@ const (
 	keyMinISR           = "min.insync.replicas"
 	keyUnclean          = "unclean.leader.election.enable"
 	keyCordoned         = "cordoned.log.dirs"
+	keyDecommissioned   = "kalda.decommissioned"
 	maxConfigValueBytes = 32767
 )
 
