@@ -139,6 +139,7 @@ func unlistedWords(tool string) []string {
 	return strings.Fields(map[string]string{
 		"completion":             "bash zsh",
 		"container":              "kafka zookeeper configure launch cub",
+		"kubernetes":             "kafka zookeeper before-upgrade after-upgrade",
 		"zkCleanup":              "--config -n",
 		"zkCli":                  "--config -server -timeout -r -client-configuration -waitforconnection",
 		"zkServer":               "--config " + actions,

@@ -130,8 +130,7 @@ func runCommand(env *cli.Env, args []string, spec *opt.Spec, takesIDs bool,
 	if err == nil {
 		defer client.Close()
 		ctx := context.Background()
-		events := balancer.Events{Progress: s.out.printProgress, Notice: s.out.printLine}
-		s.Balancer = balancer.New(newBalancerAdmin(client), events)
+		s.Balancer = s.out.newBalancer(client)
 		if s.view, err = s.Read(ctx); err == nil {
 			err = do(ctx, s, o)
 		}
@@ -176,6 +175,16 @@ func parseConfig(o *opt.Options, takesIDs bool) (cfg balance.Config, err error) 
 	}
 	cfg.Remove = slices.Compact(cli.SortInPlace(cfg.Remove))
 	return cfg, o.Require("bootstrap-server")
+}
+
+// NewBalancer returns a Balancer for another command, which prints its progress as these commands do.
+func NewBalancer(env *cli.Env, client *kgo.Client) *balancer.Balancer {
+	return newPrinter(env).newBalancer(client)
+}
+
+func (p *printer) newBalancer(client *kgo.Client) *balancer.Balancer {
+	events := balancer.Events{Progress: p.printProgress, Notice: p.printLine}
+	return balancer.New(newBalancerAdmin(client), events)
 }
 
 // newBalancerAdmin returns a balancer.Admin that sends requests through client, and marks as permanent the

@@ -1,0 +1,178 @@
+package kubernetes
+
+import (
+	"cmp"
+	"context"
+	"encoding/json"
+	"errors"
+	"fmt"
+	"math"
+	"slices"
+	"strings"
+
+	"github.com/kalda/kalda/internal/core/balance"
+)
+
+// The annotations of the StatefulSet.
+const (
+	// fixedAnnotation is set by the chart to the values that no upgrade may change.
+	fixedAnnotation = "kalda/fixed"
+	// leavingAnnotation lists the brokers that a hook may have cordoned. It is written before the cordons, so
+	// that a later upgrade can finish or undo an interrupted one.
+	leavingAnnotation = "kalda/leaving"
+	// drainedAnnotation, such as "5 to 3", is the one decrease that the chart's admission policy lets through.
+	// It is present only while those brokers are empty and cordoned.
+	drainedAnnotation = "kalda/drained"
+)
+
+// brokerAdmin changes the membership of a cluster. Each method may be repeated.
+type brokerAdmin interface {
+	checkRemoval(ctx context.Context, ids []int32) error
+	drain(ctx context.Context, ids []int32) error
+	uncordon(ctx context.Context, ids []int32) error
+	unregister(ctx context.Context, ids []int32) error
+}
+
+// upgrade is an upgrade or a rollback of a release. Unless brokers leave, its hooks do not call Kafka, so an
+// upgrade can still repair a cluster that is down.
+type upgrade struct {
+	api      *apiClient
+	path     string // of the StatefulSet
+	brokers  brokerAdmin
+	replicas int32  // the new size
+	fixed    string // the new value of fixedAnnotation
+}
+
+func (in *invocation) runHook(hook func(*upgrade, context.Context) error) error {
+	replicas, replicasErr := in.options.Int64("replicas", 0)
+	rate, rateErr := in.options.Int64("throttle", balance.DefaultRate)
+	if err := cmp.Or(in.options.Require("stateful-set", "replicas"), replicasErr, rateErr); err != nil {
+		return err
+	}
+	namespace, name, found := strings.Cut(in.options.ValueOr("stateful-set", ""), "/")
+	switch {
+	case !found:
+		return errors.New("--stateful-set must be namespace/name")
+	case replicas < 1 || replicas > math.MaxInt32:
+		return errors.New("--replicas must be a positive 32-bit number")
+	case rate < balance.MinRate:
+		return fmt.Errorf("--throttle must be at least %d", balance.MinRate)
+	}
+	api, err := connectAPI(in.env.Getenv)
+	if err != nil {
+		return err
+	}
+	return hook(&upgrade{
+		api:      api,
+		path:     "/apis/apps/v1/namespaces/" + namespace + "/statefulsets/" + name,
+		brokers:  &kafkaAdmin{env: in.env, settings: in.settings, rate: rate},
+		replicas: int32(replicas),
+		fixed:    in.options.ValueOr("fixed", ""),
+	}, context.Background())
+}
+
+// before returns nil once the upgrade may be applied.
+func (u *upgrade) before(ctx context.Context) error {
+	set, leaving, err := u.read(ctx)
+	switch {
+	case errors.Is(err, errNotFound): // Argo CD also runs this hook for the first installation.
+		return nil
+	case err != nil:
+		return err
+	case set.Metadata.Annotations[fixedAnnotation] != u.fixed:
+		return fmt.Errorf("these values cannot change in a running cluster: it has %q, and the upgrade has %q",
+			set.Metadata.Annotations[fixedAnnotation], u.fixed)
+	case set.Spec.Replicas <= u.replicas:
+		return nil
+	}
+	leaving, err = u.keepBrokers(ctx, leaving, u.replicas)
+	if err != nil {
+		return err
+	}
+	var removed []int32
+	for id := u.replicas; id < set.Spec.Replicas; id++ {
+		removed = append(removed, id)
+	}
+	change := fmt.Sprintf("%d to %d", set.Spec.Replicas, u.replicas)
+	if err := u.brokers.checkRemoval(ctx, removed); err != nil {
+		return fmt.Errorf("scaling from %s brokers is refused: %w", change, err)
+	}
+	leaving = append(leaving, removed...)
+	slices.Sort(leaving)
+	leaving = slices.Compact(leaving)
+	if err := u.recordLeaving(ctx, leaving); err != nil {
+		return err
+	}
+	if err := u.brokers.drain(ctx, removed); err != nil {
+		_, undoErr := u.keepBrokers(ctx, leaving, set.Spec.Replicas)
+		return fmt.Errorf("scaling from %s brokers is refused: %w", change, errors.Join(err, undoErr))
+	}
+	return u.api.annotate(ctx, u.path, map[string]any{drainedAnnotation: change})
+}
+
+// after unregisters the brokers that have left, and uncordons those that stay after all.
+func (u *upgrade) after(ctx context.Context) error {
+	set, leaving, err := u.read(ctx)
+	switch {
+	case errors.Is(err, errNotFound):
+		return nil
+	case err != nil:
+		return err
+	case set.Spec.Replicas != u.replicas: // `kubectl apply` starts both hooks at once.
+		return nil
+	}
+	leaving, err = u.keepBrokers(ctx, leaving, u.replicas)
+	if err != nil || len(leaving) == 0 {
+		return err
+	}
+	// Unregistering lifts the cordons, so drainedAnnotation must go first.
+	if err := u.recordLeaving(ctx, leaving); err != nil {
+		return err
+	}
+	if err := u.brokers.unregister(ctx, leaving); err != nil {
+		return err
+	}
+	return u.recordLeaving(ctx, nil)
+}
+
+// keepBrokers uncordons the leaving brokers whose id is below size, and returns the others.
+func (u *upgrade) keepBrokers(ctx context.Context, leaving []int32, size int32) ([]int32, error) {
+	kept, _ := slices.BinarySearch(leaving, size)
+	if kept == 0 {
+		return leaving, nil
+	}
+	if err := u.recordLeaving(ctx, leaving); err != nil {
+		return nil, err
+	}
+	if err := u.brokers.uncordon(ctx, leaving[:kept]); err != nil {
+		return nil, err
+	}
+	return leaving[kept:], u.recordLeaving(ctx, leaving[kept:])
+}
+
+// read returns the StatefulSet, and the ids of leavingAnnotation in ascending order.
+func (u *upgrade) read(ctx context.Context) (set *object, leaving []int32, err error) {
+	set, err = u.api.get(ctx, u.path)
+	if err != nil {
+		return nil, nil, err
+	}
+	list := cmp.Or(set.Metadata.Annotations[leavingAnnotation], "[]")
+	if err := json.Unmarshal([]byte(list), &leaving); err != nil {
+		return nil, nil, fmt.Errorf("the annotation %s is not a list of ids: %w", leavingAnnotation, err)
+	}
+	slices.Sort(leaving)
+	return set, leaving, nil
+}
+
+// recordLeaving sets leavingAnnotation, and removes drainedAnnotation.
+func (u *upgrade) recordLeaving(ctx context.Context, ids []int32) error {
+	annotations := map[string]any{leavingAnnotation: nil, drainedAnnotation: nil}
+	if len(ids) > 0 {
+		list, err := json.Marshal(ids)
+		if err != nil {
+			return err
+		}
+		annotations[leavingAnnotation] = string(list)
+	}
+	return u.api.annotate(ctx, u.path, annotations)
+}

@@ -1,0 +1,3 @@
+server: zookeeper
+tls: {secret: tls, clientAuth: true}
+sasl: {secret: users}

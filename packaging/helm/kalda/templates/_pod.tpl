@@ -1,0 +1,157 @@
+{{/* What the pods of servers and of hooks share. */}}
+{{- define "kalda.podBasics" -}}
+enableServiceLinks: false
+{{- range $key, $value := pick .Values.pod "securityContext" "nodeSelector" "tolerations" "priorityClassName" }}
+{{- if $value }}
+{{ dict $key $value | toYaml }}
+{{- end }}
+{{- end }}
+{{- with .Values.image.pullSecrets }}
+imagePullSecrets:
+  {{- range . }}
+  - name: {{ quote . }}
+  {{- end }}
+{{- end }}
+{{- end }}
+
+{{- define "kalda.containerBasics" -}}
+{{- $repository := required "set image.repository to Kalda's image in your registry" .Values.image.repository -}}
+image: {{ printf "%s:%s" $repository (.Values.image.tag | default .Chart.AppVersion) | quote }}
+imagePullPolicy: {{ .Values.image.pullPolicy }}
+command: [kalda, kubernetes]
+terminationMessagePolicy: FallbackToLogsOnError
+securityContext:
+  readOnlyRootFilesystem: true
+  allowPrivilegeEscalation: false
+  capabilities: {drop: [ALL]}
+{{- end }}
+
+{{- define "kalda.setSelector" -}}
+{{ include "kalda.selector" . }}
+app.kubernetes.io/component: {{ .set.component }}
+{{- end }}
+
+{{/* The spec of a server's pod. .set describes its StatefulSet. */}}
+{{- define "kalda.serverPod" -}}
+{{- $v := .Values }}
+{{- $isBroker := eq .set.component "kafka" }}
+{{- $hasRack := and $isBroker (not (empty $v.racks.label)) }}
+{{- $scheme := empty $v.tls.secret | ternary "HTTP" "HTTPS" }}
+{{- $secrets := dict "tls" $v.tls.secret }}
+{{- if ne .set.component "controller" }}
+  {{- $secrets = dict "tls" $v.tls.secret "users" $v.sasl.secret "s3" $v.tieredStorage.s3.secret }}
+{{- end }}
+{{- include "kalda.podBasics" . }}
+serviceAccountName: {{ include "kalda.name" . | quote }}
+automountServiceAccountToken: {{ $hasRack }}
+terminationGracePeriodSeconds: {{ $v.pod.terminationGracePeriodSeconds }}
+{{- if or $v.pod.nodeAffinity $v.pod.onePerMachine }}
+affinity:
+  {{- with $v.pod.nodeAffinity }}
+  nodeAffinity: {{- toYaml . | nindent 4 }}
+  {{- end }}
+  {{- if $v.pod.onePerMachine }}
+  podAntiAffinity:
+    requiredDuringSchedulingIgnoredDuringExecution:
+      - topologyKey: kubernetes.io/hostname
+        labelSelector:
+          matchLabels: {{- include "kalda.setSelector" . | nindent 12 }}
+  {{- end }}
+{{- end }}
+{{- with $v.racks.label }}
+topologySpreadConstraints:
+  - topologyKey: {{ quote . }}
+    maxSkew: 1
+    whenUnsatisfiable: DoNotSchedule
+    labelSelector:
+      matchLabels: {{- include "kalda.setSelector" $ | nindent 8 }}
+{{- end }}
+containers:
+  - name: kalda
+    {{- include "kalda.containerBasics" . | nindent 4 }}
+    args:
+      - {{ $v.server }}
+      - --run-dir=/run/kalda
+      {{- if eq $v.server "kafka" }}
+      - --cluster-id={{ include "kalda.clusterId" . }}
+      {{- end }}
+      {{- if $secrets.users }}
+      - --users=/mnt/users
+      {{- end }}
+      {{- if $hasRack }}
+      - --rack-label={{ $v.racks.label }}
+      {{- end }}
+      {{- if and $isBroker $v.external.enabled (eq $v.external.type "NodePort") }}
+      - --first-node-port={{ add1 $v.external.nodePort }}
+      {{- end }}
+      {{- include "kalda.settings" . | trim | nindent 6 }}
+    env:
+      - name: KALDA_NODE_ID
+        valueFrom: {fieldRef: {fieldPath: "metadata.labels['apps.kubernetes.io/pod-index']"}}
+      {{- if $hasRack }}
+      - name: KALDA_MACHINE
+        valueFrom: {fieldRef: {fieldPath: spec.nodeName}}
+      {{- end }}
+      {{- if and $isBroker $v.external.enabled }}
+      - name: KALDA_MACHINE_IP
+        valueFrom: {fieldRef: {fieldPath: status.hostIP}}
+      {{- end }}
+      {{- if and (eq $v.server "zookeeper") $secrets.users }}
+      - name: SERVER_JVMFLAGS
+        value: -Djava.security.auth.login.config=/run/kalda/users.jaas
+      {{- end }}
+      {{- with $v.pod.env }}
+      {{- toYaml . | nindent 6 }}
+      {{- end }}
+    ports:
+      - {name: http, containerPort: 9404}
+      {{- if ne .set.component "controller" }}
+      - {name: client, containerPort: {{ include "kalda.clientPort" . }}}
+      {{- end }}
+    resources: {{- toYaml .set.resources | nindent 6 }}
+    {{- /* A server checks its data before it listens. Liveness must not use "ready", which fails without a quorum. */}}
+    startupProbe:
+      httpGet: {path: /health/live, port: 9404, scheme: {{ $scheme }}}
+      periodSeconds: 2
+      timeoutSeconds: 5
+      failureThreshold: 1800
+    livenessProbe:
+      httpGet: {path: /health/live, port: 9404, scheme: {{ $scheme }}}
+      periodSeconds: 10
+      timeoutSeconds: 5
+      failureThreshold: 6
+    readinessProbe:
+      httpGet: {path: /health/ready, port: 9404, scheme: {{ $scheme }}}
+      periodSeconds: 2
+      timeoutSeconds: 5
+    volumeMounts:
+      - {name: data, mountPath: /var/lib/{{ $v.server }}/data}
+      - {name: run, mountPath: /run/kalda}
+      {{- range $volume, $secret := $secrets }}
+      {{- if $secret }}
+      - {name: {{ $volume }}, mountPath: /mnt/{{ $volume }}, readOnly: true}
+      {{- end }}
+      {{- end }}
+      {{- if and $isBroker $v.tieredStorage.claim }}
+      - {name: remote, mountPath: /mnt/remote}
+      {{- end }}
+      {{- with $v.pod.volumeMounts }}
+      {{- toYaml . | nindent 6 }}
+      {{- end }}
+volumes:
+  - name: run
+    emptyDir: {medium: Memory, sizeLimit: 16Mi}
+  {{- range $volume, $secret := $secrets }}
+  {{- if $secret }}
+  - name: {{ $volume }}
+    secret: {secretName: {{ quote $secret }}}
+  {{- end }}
+  {{- end }}
+  {{- if and $isBroker $v.tieredStorage.claim }}
+  - name: remote
+    persistentVolumeClaim: {claimName: {{ quote $v.tieredStorage.claim }}}
+  {{- end }}
+  {{- with $v.pod.volumes }}
+  {{- toYaml . | nindent 2 }}
+  {{- end }}
+{{- end }}

@@ -1,0 +1,67 @@
+{{- /* The hooks compare the values with the live StatefulSet when they run. So they need no lookup, and work in a rollback. */}}
+{{- $v := .Values }}
+{{- range eq $v.server "kafka" | ternary (list "before-upgrade" "after-upgrade") (list "before-upgrade") }}
+---
+apiVersion: batch/v1
+kind: Job
+metadata:
+  name: {{ include "kalda.name" $ }}-{{ . }}
+  namespace: {{ quote $.Release.Namespace }}
+  labels: {{- include "kalda.labels" $ | nindent 4 }}
+  annotations:
+    {{- if eq . "before-upgrade" }}
+    helm.sh/hook: pre-upgrade,pre-rollback
+    argocd.argoproj.io/hook: Sync
+    argocd.argoproj.io/sync-wave: "-1"
+    {{- else }}
+    helm.sh/hook: post-upgrade,post-rollback
+    argocd.argoproj.io/hook: PostSync
+    {{- end }}
+    helm.sh/hook-delete-policy: before-hook-creation,hook-succeeded
+    helm.sh/hook-output-log-policy: hook-failed
+spec:
+  backoffLimit: 0
+  podFailurePolicy:
+    rules:
+      - {action: Ignore, onPodConditions: [{type: DisruptionTarget, status: "True"}]}
+  ttlSecondsAfterFinished: 3600
+  template:
+    metadata:
+      labels:
+        app.kubernetes.io/name: kalda-hook
+        app.kubernetes.io/instance: {{ include "kalda.name" $ | quote }}
+    spec:
+      {{- include "kalda.podBasics" $ | nindent 6 }}
+      serviceAccountName: {{ include "kalda.name" $ }}-hooks
+      restartPolicy: Never
+      {{- with $v.pod.nodeAffinity }}
+      affinity:
+        nodeAffinity: {{- toYaml . | nindent 10 }}
+      {{- end }}
+      containers:
+        - name: kalda
+          {{- include "kalda.containerBasics" $ | nindent 10 }}
+          resources:
+            requests: {cpu: 50m, memory: 64Mi}
+            limits: {memory: 512Mi}
+          args:
+            - {{ . }}
+            - --stateful-set={{ $.Release.Namespace }}/{{ include "kalda.name" $ }}
+            - --replicas={{ $v.replicas }}
+            - --fixed={{ include "kalda.fixed" $ }}
+            {{- with get (default dict $v.config) "kalda.balancer.throttle.bytes.per.second" }}
+            - --throttle={{ include "kalda.text" . }}
+            {{- end }}
+      {{- if eq $v.server "kafka" }}
+            - bootstrap.servers={{ include "kalda.serviceHost" $ }}:9091
+      {{- with $v.tls.secret }}
+            - security.protocol=SSL
+            {{- include "kalda.arguments" (include "kalda.kafka.stores" $ | fromYaml) | trim | nindent 12 }}
+          volumeMounts:
+            - {name: tls, mountPath: /mnt/tls, readOnly: true}
+      volumes:
+        - name: tls
+          secret: {secretName: {{ quote . }}, optional: true}
+      {{- end }}
+      {{- end }}
+{{- end }}

@@ -1,0 +1,161 @@
+# docs/how-to/kubernetes.md has the procedures. An upgrade that changes a value marked "Fixed" is refused.
+
+image:
+  # Required: the image of Kalda's Dockerfile, with your registry.
+  repository: ""
+  # The default is the chart's appVersion.
+  tag: ""
+  pullPolicy: IfNotPresent
+  # Names of secrets.
+  pullSecrets: []
+
+# kafka or zookeeper. Fixed.
+server: kafka
+
+# The number of brokers, with ids from 0. New brokers are filled, and an upgrade drains those that it removes.
+# For ZooKeeper it is the number of servers, with ids from 1, and is fixed.
+replicas: 3
+
+# Kalda sizes its buffers and caches from the memory limit, which must be at least 128Mi.
+resources:
+  requests: {cpu: 250m}
+  limits: {memory: 1Gi}
+
+# Each pod's claim, which outlives the release. Kubernetes refuses changes here: enlarge the claims themselves.
+storage:
+  size: 20Gi
+  # Empty selects the default class.
+  className: ""
+
+controllers:
+  # The number of voters in Kafka's metadata quorum. Fixed.
+  count: 3
+  # If false, the first brokers are also the controllers. If true, those have their own pods, with ids from 1000. Fixed.
+  dedicated: false
+  # For dedicated controllers.
+  resources:
+    requests: {cpu: 100m}
+    limits: {memory: 512Mi}
+  storage:
+    size: 5Gi
+    className: ""
+
+# Kafka's cluster id. The default follows from the release's namespace and name, so a reinstall accepts the old claims. Fixed.
+clusterId: ""
+
+# More keys for server.properties or zoo.cfg, such as "log.retention.hours: 72". They are visible in the pods' definitions.
+# For a secret in Kafka's keys, write ${env:NAME} and add that variable to pod.env.
+config: {}
+
+racks:
+  # A label of the machines, such as topology.kubernetes.io/zone. Pods are spread over its values, and each broker takes its
+  # machine's value as broker.rack. That needs a ClusterRole, which the chart creates.
+  label: ""
+
+tls:
+  # A secret with tls.key, tls.crt and ca.crt, as cert-manager writes it. It turns on TLS for every port, and is reloaded when it
+  # changes. The certificate must be valid for servers and clients, and name RELEASE.NAMESPACE.svc,
+  # *.RELEASE-nodes.NAMESPACE.svc.cluster.local and the external hosts. Whether there is a secret is fixed.
+  secret: ""
+  # Whether clients need a certificate from that authority. Nodes always do.
+  clientAuth: false
+
+sasl:
+  # A secret whose keys are user names and whose values are passwords. It is reloaded when it changes. Clients must then log
+  # in: to Kafka with PLAIN (or SCRAM, for users added with `kalda configs`), to ZooKeeper with DIGEST-MD5. Needs tls.secret.
+  secret: ""
+
+acls:
+  # Kafka's authorizer. Needs tls.secret.
+  enabled: false
+  # The subject of the certificate in tls.secret, such as CN=kafka. It becomes a super user.
+  nodeSubject: ""
+  # Such as User:admin.
+  superUsers: []
+
+# Kafka for clients outside Kubernetes: a Service for each broker, and RELEASE-external to bootstrap from.
+external:
+  enabled: false
+  # NodePort, or LoadBalancer on port 9094.
+  type: NodePort
+  # The name that clients dial. {id} stands for the broker's id, as in kafka-{id}.example.com.
+  # With NodePort, the default is the address of the broker's machine.
+  host: ""
+  # With NodePort, the port to bootstrap from. Broker 0 has the next port, and so on.
+  nodePort: 30090
+  # For the Services. {id} stands for the broker's id, or for "bootstrap".
+  annotations: {}
+  # With LoadBalancer, the networks that may connect.
+  sourceRanges: []
+  # Permits outside access with neither sasl.secret nor tls.clientAuth.
+  allowAnonymous: false
+
+# A store for topics with remote.storage.enable=true. Set s3.url or claim.
+tieredStorage:
+  s3:
+    # s3://BUCKET/PREFIX
+    url: ""
+    region: ""
+    # For another server than AWS's.
+    endpoint: ""
+    # A secret whose key "credentials" holds a file in AWS's format. It is reloaded when it changes. For a role instead, set
+    # serviceAccount.annotations, and kalda.remote.storage.s3.credentials.source in config.
+    secret: ""
+  # An existing claim that all brokers can write to (ReadWriteMany).
+  claim: ""
+
+# The read-only web console on port 9404. It asks for a login if clients need one.
+console:
+  enabled: true
+  # Whether it shows records and znode data.
+  showContents: false
+
+monitoring:
+  # A PodMonitor and a PrometheusRule, which need the Prometheus Operator.
+  podMonitor: false
+  # The rules and the dashboard cover every cluster that a Prometheus scrapes, so enable them in one release only.
+  alerts: false
+  # A ConfigMap with the label grafana_dashboard, which Grafana's sidecar loads.
+  dashboard: false
+  # The labels by which your Prometheus selects these.
+  labels: {}
+  # A secret with the keys username and password. Where clients log in, the series of topics and groups need it.
+  loginSecret: ""
+
+# An admission policy that refuses scaling down without a drain, as by `kubectl scale`. Installing it needs cluster-wide rights.
+scaleGuard: true
+
+# A NetworkPolicy that closes the ports between nodes to the pods of other releases.
+networkPolicy: true
+
+# The DNS suffix of the Kubernetes cluster. Fixed.
+clusterDomain: cluster.local
+
+serviceAccount:
+  annotations: {}
+
+pod:
+  # Keeps replicas on different machines. Turn it off only for a trial, as on kind or minikube.
+  onePerMachine: true
+  # How long an upgrade waits after each pod. Readiness covers the DNS caches of other nodes; this covers those of clients.
+  minReadySeconds: 30
+  # A clean stop may take five minutes.
+  terminationGracePeriodSeconds: 330
+  # On OpenShift, set the three ids to null.
+  securityContext:
+    runAsUser: 1000
+    runAsGroup: 1000
+    fsGroup: 1000
+    fsGroupChangePolicy: OnRootMismatch
+    runAsNonRoot: true
+    seccompProfile: {type: RuntimeDefault}
+  # These have Kubernetes' own form.
+  labels: {}
+  annotations: {}
+  nodeSelector: {}
+  nodeAffinity: {}
+  tolerations: []
+  priorityClassName: ""
+  env: []
+  volumes: []
+  volumeMounts: []
