@@ -117,6 +117,10 @@ var suites = []spec{
 	tests("containers", "test/containers", "Image", "unshare ip", "the image on a real Docker engine").
 		with("root and apt-get, or -docker"),
 
+	tests("chart", "test/kubernetes", "Chart", "micromamba", "the Helm chart is linted and rendered, and Kalda parses its settings"),
+	tests("kubernetes", "test/kubernetes", "Cluster", "micromamba", "the Helm chart on a real API server: upgrades, scaling and faults under load").
+		with("root, unshare, ip and apt-get, or -kubeconfig"),
+
 	tests("backup", "test/backup", "Restore", "rsync root mkfs.ext4", "one node and all are restored from copies and snapshots of a loaded cluster").
 		ifShort("Restore$/^rsync-then-stopped"),
 
@@ -196,7 +200,7 @@ var groups = []group{
 	{"faults", "disk-faults memory-limit", ""},
 	{"canaries", "canaries-kafka canaries-zookeeper", ""},
 	// The longest come first, so that the jobs end at about the same time.
-	{"ci", "zkmode clock-jumps chaos mixed failover console flink spring smoke recipes security differential zk-mixed linearizability curator-tests drills backup manual balancing tiered raftkv", ""},
+	{"ci", "zkmode kubernetes chart clock-jumps chaos mixed failover console flink spring smoke recipes security differential zk-mixed linearizability curator-tests drills backup manual balancing tiered raftkv", ""},
 }
 
 // choose returns the suites that the names stand for, each once.

@@ -1,0 +1,11 @@
+// Package kubernetes tests the Helm chart. The suite chart lints and renders it, and the suite kubernetes
+// installs it.
+//
+// The second suite uses the cluster of -kubeconfig, and the image of -image there. It never reads $KUBECONFIG
+// or ~/.kube. Without those flags it starts the cluster of package standin, and runs itself with them.
+// -only selects scenarios.
+//
+// Each scenario creates and deletes a namespace, in which its clients run as pods. A given cluster needs five
+// machines and a default storage class. The scenario dedicated also needs three zones, ReadWriteMany claims,
+// and node ports that this machine can reach.
+package kubernetes

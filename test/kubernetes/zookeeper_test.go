@@ -1,0 +1,60 @@
+//go:build processes
+
+package kubernetes
+
+import (
+	"fmt"
+	"maps"
+	"strings"
+
+	"github.com/kalda/kalda/internal/security/certs/certtest"
+)
+
+func testZooKeeper(r *release) {
+	shell := func(host, command string) []string {
+		return strings.Fields("kalda zkCli -server " + host + ":2181 " + command)
+	}
+	r.set("pod.minReadySeconds=0")
+	r.must(r.helm("install"))
+	r.awaitOutput(shell(r.host(), "create /node its-data"), "Created|exists")
+	r.mustRefuse(r.helm("upgrade", "replicas=5"), "cannot change in a running cluster")
+	r.mustRefuse(r.command("kubectl", "scale", "statefulset/kk", "--replicas=1"), "voters is fixed")
+	r.roll(3, "config.snapCount=1000000")
+	r.loseVolume("kk-1")
+	r.awaitServers(3)
+	r.must(r.api.Delete(r.path(serverPods + "&gracePeriodSeconds=0")))
+	r.awaitServers(3)
+	r.awaitOutput(shell("kk-1.kk-nodes", "get /node"), "its-data")
+	r.passed("an ensemble keeps its data through an upgrade, a lost volume and the death of all pods")
+}
+
+func testSecureZooKeeper(r *release) {
+	ca := certtest.NewCA(r.T)
+	r.issueCertificate(ca, ca.TrustStore())
+	r.setSecret("users", fields{"app": "first"})
+	const login = `Client { org.apache.zookeeper.server.auth.DigestLoginModule required username="app" password=%q; };`
+	r.setSecret("client", fields{
+		"first":   fmt.Sprintf(login, "first"),
+		"second":  fmt.Sprintf(login, "second"),
+		"ca.pem":  readFile(r.T, ca.TrustStore().Path),
+		"key.pem": readFile(r.T, ca.Issue("client").Path),
+		"tls":     "zookeeper.client.secure=true\nzookeeper.ssl.trustStore.location=/client/ca.pem\nzookeeper.ssl.keyStore.location=/client/key.pem\n",
+	})
+	shell := func(password, command string) []string {
+		return strings.Fields(fmt.Sprintf("env CLIENT_JVMFLAGS=-Djava.security.auth.login.config=/client/%s kalda zkCli -client-configuration /client/tls -server %s:2281 %s",
+			password, r.host(), command))
+	}
+	r.set("pod.minReadySeconds=0")
+	r.must(r.helm("install"))
+	pods := r.awaitServers(3)
+	r.awaitOutput(shell("first", "create /node its-data"), "Created|exists")
+	if out, err := r.runClient(shell("second", "get /node")...); err == nil {
+		r.T.Fatal("a wrong password is accepted:", out)
+	}
+	r.setSecret("users", fields{"app": "second"})
+	r.awaitOutput(shell("second", "get /node"), "its-data")
+	if !maps.Equal(pods, r.awaitServers(3)) {
+		r.T.Fatal("a pod has restarted")
+	}
+	r.passed("an ensemble with TLS and SASL takes a new password")
+}
