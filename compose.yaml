@@ -1,11 +1,12 @@
 # Three Kafka nodes. Clients on the host use localhost:19092, clients in this network kafka-1:9092.
 # The web console is at http://localhost:19404.
 x-node: &node
-  build: .
+  build: {context: ., target: no-volumes}
+  read_only: true
   restart: unless-stopped
   stop_grace_period: 1m
   healthcheck:
-    test: wget -q -O /dev/null http://127.0.0.1:9404/health/ready
+    test: kalda container health ready
     interval: 5s
 
 x-environment: &environment

@@ -10,6 +10,7 @@
 package web
 
 import (
+	"cmp"
 	"context"
 	"crypto/tls"
 	"errors"
@@ -35,6 +36,7 @@ const (
 
 // Config configures the HTTP listener.
 type Config struct {
+	Network  string       // "unix", or empty for TCP
 	Addr     string       // host:port, kalda.http.listener
 	Metrics  http.Handler // obs.Registry.Handler
 	Pages    http.Handler // nil without the web console
@@ -55,7 +57,7 @@ type Server struct {
 
 // Start listens and serves until Close.
 func Start(cfg Config) (*Server, error) {
-	l, err := new(net.ListenConfig).Listen(context.Background(), "tcp", cfg.Addr)
+	l, err := new(net.ListenConfig).Listen(context.Background(), cmp.Or(cfg.Network, "tcp"), cfg.Addr)
 	if err != nil {
 		return nil, fmt.Errorf("kalda.http.listener=%s: %w", cfg.Addr, err)
 	}

@@ -20,6 +20,8 @@ cp "$here/run" etc/kafka/docker/run
 cp "$here"/confluent/* etc/confluent/docker/
 chmod -R g+w opt/kafka/config opt/kafka/logs etc/kafka etc/confluent etc/zookeeper mnt/shared/config var/lib/kafka \
   var/lib/zookeeper var/log/kafka bitnami opt/bitnami conf data datalog logs home/appuser
+# A new volume inherits the mode of its folder, and the container may run as any user.
+chmod 777 var/lib/kafka/data var/lib/zookeeper/data var/lib/zookeeper/log bitnami/kafka/data bitnami/zookeeper/data data datalog
 
 # The paths that commands and health checks use in the other images.
 ln -s ../../opt/kafka/config/server.properties etc/kafka/kafka.properties
@@ -32,8 +34,15 @@ for server in kafka zookeeper; do
 done
 ln -s opt/bitnami/scripts/kafka/entrypoint.sh opt/bitnami/scripts/kafka/run.sh .
 cp "$here/bitnami/healthcheck.sh" opt/bitnami/scripts/zookeeper/
+cp "$here/bitnami/library.sh" opt/bitnami/scripts/libkafka.sh
+for library in libos liblog libfile libvalidations; do
+  ln -s libkafka.sh "opt/bitnami/scripts/$library.sh"
+done
 mkdir -p bin usr/bin
-cp "$here/cub" "$here/dub" usr/bin/
+cp "$here/dub" usr/bin/
+for name in cub keytool wait-for-port; do
+  cp "$here/utility" "usr/bin/$name"
+done
 for script in opt/kafka/bin/kafka-*.sh opt/kafka/bin/zookeeper-*.sh; do
   name=${script##*/}
   ln -s "../../$script" "usr/bin/${name%.sh}"

@@ -114,8 +114,8 @@ var suites = []spec{
 	tests("balancing", "test/balancing", "Resize", java, "three brokers of Kalda, or of Apache Kafka, grow to five and shrink again, with kills").
 		ifShort("Resize$/^kalda"),
 
-	tests("containers", "test/containers", "Image", "unshare ip", "the image on a real Docker engine").
-		with("root and apt-get, or -docker"),
+	tests("containers", "test/containers", "Image", "unshare ip", "the image on a real Docker engine: any user, Compose, Testcontainers, 128 MiB").
+		with("root and apt-get, or -docker", "unless -short: java, mvn, python3, and docker-compose or micromamba"),
 
 	tests("chart", "test/kubernetes", "Chart", "micromamba", "the Helm chart is linted and rendered, and Kalda parses its settings"),
 	tests("kubernetes", "test/kubernetes", "Cluster", "micromamba", "the Helm chart on a real API server: upgrades, scaling and faults under load").
@@ -200,7 +200,7 @@ var groups = []group{
 	{"faults", "disk-faults memory-limit", ""},
 	{"canaries", "canaries-kafka canaries-zookeeper", ""},
 	// The longest come first, so that the jobs end at about the same time.
-	{"ci", "zkmode kubernetes chart clock-jumps chaos mixed failover console flink spring smoke recipes security differential zk-mixed linearizability curator-tests drills backup manual balancing tiered raftkv", ""},
+	{"ci", "zkmode kubernetes chart clock-jumps chaos mixed failover console flink spring smoke recipes security differential zk-mixed linearizability curator-tests drills containers backup manual balancing tiered raftkv", ""},
 }
 
 // choose returns the suites that the names stand for, each once.

@@ -150,8 +150,11 @@ func (e *Env) BuildGoClient(name string) (string, error) {
 }
 
 // Python returns the interpreter of a virtual environment with the Python clients.
-func (e *Env) Python() (string, error) {
-	list := e.Path("clients/python/requirements.txt")
+func (e *Env) Python() (string, error) { return e.PythonWith("clients/python/requirements.txt") }
+
+// PythonWith returns the interpreter of a virtual environment with the packages that a file below test lists.
+func (e *Env) PythonWith(requirements string) (string, error) {
+	list := e.Path(requirements)
 	dir, err := e.Fetch("python", list, func(dir string) error {
 		if err := e.Run(dir, nil, "python3", "-m", "venv", dir); err != nil {
 			return err

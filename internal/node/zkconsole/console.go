@@ -107,6 +107,9 @@ func (c *Console) listen(addr string) (err error) {
 // URL returns the URL at which a browser on this machine finds the console, or "" if there is none.
 func (c *Console) URL() string { return c.listener.PagesURL() }
 
+// Ready returns the answer of /health/ready.
+func (c *Console) Ready() error { return c.ready() }
+
 // Close stops the console.
 func (c *Console) Close(ctx context.Context) {
 	c.stop()

@@ -17,6 +17,7 @@ import (
 
 	"github.com/kalda/kalda/internal/config/imageenv"
 	"github.com/kalda/kalda/internal/tool/cli"
+	"github.com/kalda/kalda/internal/tool/container/keytool"
 	"github.com/kalda/kalda/internal/tool/serve"
 )
 
@@ -27,7 +28,8 @@ KAFKA_* and CLUSTER_ID for Kafka, ZOO_* or ZOOKEEPER_* for ZooKeeper. They also 
   launch              start with the file that configure wrote
   KALDA_FORMAT_ARGS   extra arguments for formatting a new Kafka node, such as --add-scram
   KALDA_ROOT          a folder that replaces / in the image's paths, for running outside a container
-"kalda container cub" runs the image's cub command, which waits until a server is ready.
+"kalda container health live" and "kalda container health ready" check this container's server.
+"kalda container cub", "wait-for-port" and "keytool" run the image's commands of those names.
 `
 
 // startupPhase selects one phase of the startup; the empty value selects both. Scripts for Confluent's image
@@ -44,12 +46,21 @@ type environment struct {
 	vars     imageenv.Variables
 	warnings io.Writer
 	mounts   []mount
+
+	uncopiedConfig string // Bitnami's mounted configuration folder, if its files are used in place
+}
+
+// utility returns the subcommand of that name which starts no server, or nil.
+func utility(name string) func(*cli.Env, []string) int {
+	return map[string]func(*cli.Env, []string) int{
+		"health": health, "cub": cub, "wait-for-port": waitForPort, "keytool": keytool.Run,
+	}[name]
 }
 
 // Run is `kalda container`.
 func Run(env *cli.Env, args []string) int {
-	if len(args) > 0 && args[0] == "cub" {
-		return cub(env, args[1:])
+	if len(args) > 0 && utility(args[0]) != nil {
+		return utility(args[0])(env, args[1:])
 	}
 	server, phase := "", startupPhase("")
 	for _, arg := range args {
@@ -147,5 +158,8 @@ func writePrivateFile(path, text string) error {
 
 func reportFailure(env *cli.Env, err error) int {
 	fmt.Fprintln(env.Err, "kalda container:", err)
+	if advice := adviceOnAccess(err.Error()); advice != "" {
+		fmt.Fprintln(env.Err, "kalda container:", advice)
+	}
 	return 1
 }

@@ -21,30 +21,34 @@ import (
 	"github.com/kalda/kalda/internal/kafka/storage"
 	"github.com/kalda/kalda/internal/obs"
 	"github.com/kalda/kalda/internal/tool/cli"
+	"github.com/kalda/kalda/internal/tool/container/scratch"
 	"github.com/kalda/kalda/internal/tool/storagetool"
 )
 
 // The paths and the default cluster id of Apache's image.
 const (
-	mountedConfig    = "/mnt/shared/config/server.properties"
-	generatedConfig  = "/opt/kafka/config/server.properties"
-	secretsDir       = "/etc/kafka/secrets"
-	defaultClusterID = "5L6g3nShT-eMCtK--X86sw"
+	mountedConfig      = "/mnt/shared/config/server.properties"
+	generatedConfigDir = "/opt/kafka/config"
+	generatedConfig    = generatedConfigDir + "/server.properties"
+	secretsDir         = "/etc/kafka/secrets"
+	defaultClusterID   = "5L6g3nShT-eMCtK--X86sw"
 )
 
 const generatedHeader = "# Written at each start, from " + mountedConfig + " and the KAFKA_* variables.\n"
 
-// writeGeneratedConfig writes a configuration file. It fails if a file exists at path that this command did
-// not write.
-func writeGeneratedConfig(path, text string) error {
-	switch old, err := os.ReadFile(path); {
+// writeGeneratedConfig writes the configuration file, and returns its path. It fails if a file that this
+// command did not write is in the usual place, even if another place would be used.
+func (e *environment) writeGeneratedConfig(settings map[string]string) (string, error) {
+	usual := e.imagePath(generatedConfig)
+	switch old, err := os.ReadFile(usual); {
 	case errors.Is(err, fs.ErrNotExist):
 	case err != nil:
-		return err
+		return "", err
 	case !bytes.HasPrefix(old, []byte(generatedHeader)):
-		return fmt.Errorf("%s already exists and was not written by this command, so it is kept", path)
+		return "", fmt.Errorf("%s already exists and was not written by this command, so it is kept; that path is for a generated file: put your own at %s",
+			usual, mountedConfig)
 	}
-	return writePrivateFile(path, text)
+	return e.generate(usual, generatedHeader+propertiesText(settings))
 }
 
 // kafkaPlan describes how to configure and format a Kafka node.
@@ -64,11 +68,10 @@ func (e *environment) runKafka(env *cli.Env, phase startupPhase) int {
 	if err != nil {
 		return reportFailure(env, err)
 	}
-	file := e.imagePath(generatedConfig)
+	file := scratch.Find(e.getenv, e.imagePath(generatedConfig))
 	if phase != launchOnly || !exists(file) {
-		if err := writeGeneratedConfig(file, generatedHeader+propertiesText(plan.settings)); err != nil {
-			return reportFailure(env, fmt.Errorf("%w; that path is for a generated file: put your own at %s", err,
-				mountedConfig))
+		if file, err = e.writeGeneratedConfig(plan.settings); err != nil {
+			return reportFailure(env, err)
 		}
 	}
 	cfg, _, err := config.Load(file, nil)
@@ -78,6 +81,7 @@ func (e *environment) runKafka(env *cli.Env, phase startupPhase) int {
 	case phase == configureOnly:
 		return 0
 	}
+	e.warnIfEphemeral(append([]string{cfg.MetadataLogDir}, cfg.LogDirs...)...)
 	prepare := e.formatIfNew
 	if cfg.ZooKeeper != nil {
 		prepare = createScramUsers
@@ -113,6 +117,10 @@ func (e *environment) formatIfNew(env *cli.Env, cfg *config.Server, plan *kafkaP
 		}
 		return runStorageFormat(env, args)
 	case err != nil:
+		// Whatever else the check has concluded may follow from the files that it could not read.
+		if denied := accessError(err.Error()); denied != nil {
+			err = fmt.Errorf("this user has no access to the data: %w", denied)
+		}
 		return reportFailure(env, err)
 	}
 	// Log the warnings here. storage.Check has already corrected some of the problems, so the node will not find
@@ -134,13 +142,11 @@ func runStorageFormat(env *cli.Env, args []string) int {
 }
 
 func adviceForFormatError(message string) string {
-	switch {
-	case strings.Contains(message, fs.ErrPermission.Error()):
-		return fmt.Sprintf("this container runs as user %d and group %d; make the data folder writable for them, or run the container as the folder's owner (docker run --user, or `user` in Compose)", os.Getuid(), os.Getgid())
-	case strings.Contains(message, " --"): // The error message mentions a command-line option.
+	advice := adviceOnAccess(message)
+	if advice == "" && strings.Contains(message, " --") { // The error message mentions a command-line option.
 		return "set KALDA_FORMAT_ARGS to pass extra arguments for formatting"
 	}
-	return ""
+	return advice
 }
 
 // planKafka merges the mounted file with the variables, which override it, and adds the defaults.
@@ -153,7 +159,11 @@ func (e *environment) planKafka() (*kafkaPlan, error) {
 		return nil, err
 	}
 	if evidence := e.findBitnamiEvidence(); evidence.name != "" {
-		return plan, e.planBitnamiKafka(plan, evidence)
+		if err := e.planBitnamiKafka(plan, evidence); err != nil {
+			return plan, err
+		}
+		e.referToUncopiedFiles(plan.settings)
+		return plan, e.checkChartMetrics(plan)
 	}
 	for _, name := range e.vars.KafkaNames() {
 		e.setFromVariable(plan, imageenv.KafkaKey(name), name)

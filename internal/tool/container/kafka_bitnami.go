@@ -12,6 +12,7 @@ import (
 
 	"github.com/kalda/kalda/internal/config/imageenv"
 	"github.com/kalda/kalda/internal/config/schema"
+	"github.com/kalda/kalda/internal/tool/container/scratch"
 )
 
 const (
@@ -31,6 +32,11 @@ var bitnamiKafkaVariables = []string{
 	"KAFKA_BROKER_USER", "KAFKA_BROKER_PASSWORD", "KAFKA_CLIENT_LISTENER_NAME", "KAFKA_CLIENT_SASL_MECHANISM",
 	"KAFKA_INTER_BROKER_USER", "KAFKA_INTER_BROKER_PASSWORD",
 	"KAFKA_CONTROLLER_USER", "KAFKA_CONTROLLER_PASSWORD",
+	// The charts set these too. The settings in their server.properties have the same effect.
+	"KAFKA_KRAFT_BOOTSTRAP_SCRAM_USERS", "KAFKA_ZOOKEEPER_BOOTSTRAP_SCRAM_USERS",
+	"KAFKA_INTER_BROKER_CLIENT_ID", "KAFKA_INTER_BROKER_CLIENT_SECRET",
+	"KAFKA_CONTROLLER_CLIENT_ID", "KAFKA_CONTROLLER_CLIENT_SECRET",
+
 	"KAFKA_CERTIFICATE_PASSWORD", "KAFKA_TLS_TYPE", "KAFKA_TLS_CLIENT_AUTH", "KAFKA_TLS_TRUSTSTORE_FILE",
 	"KAFKA_ZOOKEEPER_PROTOCOL", "KAFKA_ZOOKEEPER_USER", "KAFKA_ZOOKEEPER_PASSWORD", "KAFKA_ZOOKEEPER_TLS_TYPE",
 	"KAFKA_ZOOKEEPER_TLS_KEYSTORE_PASSWORD", "KAFKA_ZOOKEEPER_TLS_TRUSTSTORE_PASSWORD",
@@ -59,8 +65,7 @@ func (e *environment) planBitnamiKafka(plan *kafkaPlan, evidence bitnamiEvidence
 		return err
 	}
 	mounted := cmp.Or(e.vars["KAFKA_MOUNTED_CONF_DIR"], e.imagePath(bitnamiMountedConfig))
-	err := cmp.Or(e.refuseScripts(), copyTree(mounted, e.imagePath(bitnamiKafkaConfig), 0),
-		e.planBitnamiFormat(plan))
+	err := cmp.Or(e.refuseScripts(), e.copyMountedConfig(mounted), e.planBitnamiFormat(plan))
 	if err != nil {
 		return err
 	}
@@ -124,6 +129,9 @@ func (e *environment) defaultToSingleReplica(settings map[string]string, evidenc
 // bitnamiFile returns the path of a file in Bitnami's configuration folder, or in the older folder if only
 // that one has it.
 func (e *environment) bitnamiFile(name string) string {
+	if path := filepath.Join(e.uncopiedConfig, name); e.uncopiedConfig != "" && exists(path) {
+		return path
+	}
 	path := filepath.Join(e.imagePath(bitnamiKafkaConfig), name)
 	if old := filepath.Join(e.imagePath(bitnamiOldConfig), name); !exists(path) && exists(old) {
 		return old
@@ -173,6 +181,26 @@ func (e *environment) readBitnamiKeys(plan *kafkaPlan) error {
 		e.setFromVariable(plan, key, name)
 	}
 	return nil
+}
+
+// copyMountedConfig copies the mounted folder to Bitnami's configuration folder. If that is not writable, the
+// files are used where they are.
+func (e *environment) copyMountedConfig(mounted string) error {
+	to := e.imagePath(bitnamiKafkaConfig)
+	if exists(mounted) && !scratch.IsWritable(to) {
+		e.uncopiedConfig = mounted
+		return nil
+	}
+	return copyTree(mounted, to, 0)
+}
+
+// referToUncopiedFiles corrects the settings that name a copy which copyMountedConfig could not make.
+func (e *environment) referToUncopiedFiles(settings map[string]string) {
+	for key, value := range settings {
+		if name, ok := strings.CutPrefix(value, e.imagePath(bitnamiKafkaConfig)+"/"); ok && e.uncopiedConfig != "" {
+			settings[key] = e.bitnamiFile(name)
+		}
+	}
 }
 
 // copyTree recursively copies the mounted folder from, if it exists. Bitnami's image makes the same copy, and

@@ -125,8 +125,9 @@ func (e *environment) bitnamiStores(name, prefix string) (kind, keyStore, trustS
 	if key := e.findBitnamiStore(name + ".keystore.key"); kind == "PEM" && key != "" && keyStore != "" {
 		keyText, keyErr := schema.ReadFile(key)
 		chain, chainErr := schema.ReadFile(keyStore)
-		keyStore = filepath.Join(e.imagePath(bitnamiKafkaConfig), name+".keypair.pem")
-		err = cmp.Or(keyErr, chainErr, writePrivateFile(keyStore, string(keyText)+"\n"+string(chain)))
+		joined := filepath.Join(e.imagePath(bitnamiKafkaConfig), name+".keypair.pem")
+		keyStore, err = e.generate(joined, string(keyText)+"\n"+string(chain))
+		err = cmp.Or(keyErr, chainErr, err)
 	}
 	return kind, keyStore, trustStore, err
 }
@@ -322,9 +323,12 @@ func (e *environment) planBitnamiZooKeeperClient(plan *kafkaPlan) error {
 	case own.name == "" || own.password == "":
 		return fmt.Errorf("%s=%s needs KAFKA_ZOOKEEPER_USER and KAFKA_ZOOKEEPER_PASSWORD", variable, protocol)
 	}
-	file := filepath.Join(e.imagePath(bitnamiKafkaConfig), "zookeeper_client_jaas.conf")
-	return cmp.Or(writePrivateFile(file, "Client { "+jaasEntry(zkauth.DigestLoginModule, own, nil)+" };\n"),
-		e.useJAASFile("KAFKA_OPTS", file))
+	file, err := e.generate(filepath.Join(e.imagePath(bitnamiKafkaConfig), "zookeeper_client_jaas.conf"),
+		"Client { "+jaasEntry(zkauth.DigestLoginModule, own, nil)+" };\n")
+	if err != nil {
+		return err
+	}
+	return e.useJAASFile("KAFKA_OPTS", file)
 }
 
 // planZooKeeperHostnameCheck turns off the verification of ZooKeeper's host name if the variable is false, as

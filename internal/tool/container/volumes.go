@@ -7,7 +7,6 @@ import (
 	"io/fs"
 	"os"
 	"path/filepath"
-	"regexp"
 	"slices"
 	"strings"
 
@@ -25,11 +24,6 @@ type dataLayout struct {
 	// inDockerfile is set if Kalda's Dockerfile has a VOLUME instruction for the path. The container engine then
 	// mounts a volume there in every container, so a mount does not prove that the operator asked for it.
 	inDockerfile bool
-}
-
-type mount struct {
-	point     string
-	anonymous bool // The container engine created the volume, and a new container will not reuse it.
 }
 
 var (
@@ -123,39 +117,12 @@ func (e *environment) checkNoVolumeHidesData(dir string) error {
 	if hasFiles(dir, "meta.properties") || hasFiles(dir, zooKeeperFilesGlob) {
 		return nil
 	}
-	var above []mount // from the innermost outwards
-	for _, m := range e.mounts {
-		if isWithin(dir, m.point) {
-			above = append(above, m)
-		}
-	}
-	slices.SortStableFunc(above, func(a, b mount) int { return len(b.point) - len(a.point) })
+	above := e.mountsAbove(dir)
 	if len(above) < 2 || !above[0].anonymous || above[1].anonymous {
 		return nil
 	}
 	return fmt.Errorf("this image declares a volume at %[1]s, which is empty and hides whatever the mount at %[2]s has there; "+
 		"mount the matching subfolder of that mount's source at %[1]s too", above[0].point, above[1].point)
-}
-
-// readMounts returns the process's mounts, or none if there is no /proc.
-func readMounts() []mount {
-	text, _ := os.ReadFile("/proc/self/mountinfo")
-	return parseMounts(string(text))
-}
-
-// parseMounts reads the format of proc_pid_mountinfo(5). Container engines name the folder of an anonymous
-// volume with 64 hexadecimal digits.
-func parseMounts(text string) (mounts []mount) {
-	const sourceField, pointField = 3, 4
-	anonymous := regexp.MustCompile(`/[0-9a-f]{64}(/_data)?$`)
-	for line := range strings.Lines(text) {
-		if fields := strings.Fields(line); len(fields) > pointField {
-			mounts = append(mounts, mount{
-				point: filepath.Clean(fields[pointField]), anonymous: anonymous.MatchString(fields[sourceField]),
-			})
-		}
-	}
-	return mounts
 }
 
 // chooseLogDirs sets log.dirs unless the settings name a directory.

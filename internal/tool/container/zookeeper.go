@@ -13,6 +13,7 @@ import (
 	"strconv"
 	"strings"
 
+	"github.com/kalda/kalda/internal/config/zksetting"
 	"github.com/kalda/kalda/internal/tool/cli"
 	"github.com/kalda/kalda/internal/tool/daemon"
 	"github.com/kalda/kalda/internal/tool/serve"
@@ -28,6 +29,7 @@ const (
 // zooKeeperPlan describes how to configure a ZooKeeper server.
 type zooKeeperPlan struct {
 	configDir, dataDir string
+	configFile         string            // zoo.cfg; see placeZooKeeperConfig
 	idVariable         string            // the variable that holds the server's id
 	hasDirVariable     bool              // whether a variable names dataDir or dataLogDir
 	configText         string            // the content of zoo.cfg; see removeGeneratedConfig
@@ -63,7 +65,7 @@ func (e *environment) hasZooKeeperFiles() bool {
 
 func (e *environment) runZooKeeper(env *cli.Env, phase startupPhase) int {
 	plan, err := e.planZooKeeper()
-	if err == nil && (phase != launchOnly || !exists(filepath.Join(plan.configDir, "zoo.cfg"))) {
+	if err == nil && (phase != launchOnly || !exists(plan.configFile)) {
 		err = e.prepareZooKeeper(env, plan)
 	}
 	switch {
@@ -73,7 +75,11 @@ func (e *environment) runZooKeeper(env *cli.Env, phase startupPhase) int {
 		return 0
 	}
 	env.Name = "zkServer"
-	return daemon.WithZKEnv(daemon.ZKServer)(env, []string{"--config", plan.configDir, "start-foreground"})
+	args := []string{"--config", plan.configDir, "start-foreground"}
+	if plan.isConfigInScratch() {
+		args = append(args, plan.configFile)
+	}
+	return daemon.WithZKEnv(daemon.ZKServer)(env, args)
 }
 
 func (e *environment) planZooKeeper() (*zooKeeperPlan, error) {
@@ -103,7 +109,26 @@ func (e *environment) planZooKeeper() (*zooKeeperPlan, error) {
 	if e.vars[plan.idVariable] == "" && e.vars["ZOO_SERVER_ID"] != "" && e.vars["ZOO_SERVERS"] != "" {
 		plan.idVariable, plan.usedVariables = "ZOO_SERVER_ID", append(plan.usedVariables, "ZOO_SERVER_ID")
 	}
-	return plan, cmp.Or(e.checkUnusedZooKeeperVariables(plan.usedVariables), e.refuseZooKeeperTemplate())
+	return plan, cmp.Or(e.checkUnusedZooKeeperVariables(plan.usedVariables), e.refuseZooKeeperTemplate(),
+		e.placeZooKeeperConfig(plan))
+}
+
+// placeZooKeeperConfig sets plan.configFile. It is in plan.configDir, unless it would have to be written there
+// and cannot be. The scratch folder may be on a volume that outlives the variables, so a file there always gets
+// the header that has it written again.
+func (e *environment) placeZooKeeperConfig(plan *zooKeeperPlan) (err error) {
+	plan.configFile = filepath.Join(plan.configDir, "zoo.cfg")
+	if _, statErr := os.Lstat(plan.configFile); errors.Is(statErr, fs.ErrNotExist) {
+		plan.configFile, err = e.placeFor(plan.configFile)
+	}
+	if plan.isConfigInScratch() {
+		plan.configText = zooKeeperHeader + strings.TrimPrefix(plan.configText, zooKeeperHeader)
+	}
+	return err
+}
+
+func (plan *zooKeeperPlan) isConfigInScratch() bool {
+	return plan.configFile != filepath.Join(plan.configDir, "zoo.cfg")
 }
 
 // checkUnusedZooKeeperVariables warns about variables that are misspelt or meant for another image. It fails
@@ -158,7 +183,7 @@ func (e *environment) prepareZooKeeper(env *cli.Env, plan *zooKeeperPlan) error 
 	if _, err := strconv.ParseUint(id, 10, 63); err != nil {
 		return fmt.Errorf("%s=%q is not a number", plan.idVariable, id)
 	}
-	config, myID := filepath.Join(plan.configDir, "zoo.cfg"), filepath.Join(plan.dataDir, "myid")
+	config, myID := plan.configFile, filepath.Join(plan.dataDir, "myid")
 	if old, err := os.ReadFile(myID); err == nil && e.vars[plan.idVariable] != "" &&
 		strings.TrimSpace(string(old)) != id {
 		e.warn("%s=%s is ignored, because %s holds another id", plan.idVariable, id, myID)
@@ -194,10 +219,17 @@ func (e *environment) checkZooKeeperConfig(env *cli.Env, plan *zooKeeperPlan, pa
 	case plan.hasDirVariable || !isNew:
 		err = cmp.Or(e.checkNoVolumeHidesData(cfg.DataDir), e.checkNoVolumeHidesData(cfg.DataLogDir))
 	}
-	if err == nil && len(cfg.RequiredSchemes()) == 0 {
-		err = e.refuseRequireScheme()
+	if err != nil {
+		return err
 	}
-	return err
+	e.warnIfEphemeral(cfg.DataDir, cfg.DataLogDir)
+	if plan.isConfigInScratch() && cfg.Bool(zksetting.ReconfigEnabled) {
+		e.warn("a restart can forget a reconfiguration, because %s is not writable; mount a volume there", plan.configDir)
+	}
+	if len(cfg.RequiredSchemes()) == 0 {
+		return e.refuseRequireScheme()
+	}
+	return nil
 }
 
 // refuseRequireScheme fails if a variable asks for logins with requireClientAuthScheme. It is called only for

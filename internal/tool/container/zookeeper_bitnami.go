@@ -12,6 +12,7 @@ import (
 
 	"github.com/kalda/kalda/internal/format/textfile"
 	"github.com/kalda/kalda/internal/security/zkauth"
+	"github.com/kalda/kalda/internal/tool/container/scratch"
 )
 
 const bitnamiZooKeeperConfig = "/opt/bitnami/zookeeper/conf"
@@ -121,8 +122,7 @@ func (e *environment) planBitnamiZooKeeper(plan *zooKeeperPlan) error {
 	}
 	if e.hasBitnamiZooKeeperFiles() {
 		plan.configDir = e.imagePath(bitnamiZooKeeperConfig)
-		// The link lets a health check with `zkServer.sh status` find zoo.cfg. The server does not need it.
-		_ = os.Symlink(filepath.Join(plan.configDir, "zoo.cfg"), e.imagePath(zooKeeperConfigDir+"/zoo.cfg"))
+		e.linkZooKeeperConfig(plan.configDir)
 	}
 	plan.configText, plan.dataDir, plan.idVariable = zooKeeperHeader, data, "ZOO_SERVER_ID"
 	plan.set("dataDir", textfile.Escape(data), "ZOO_DATA_DIR")
@@ -147,6 +147,18 @@ func (e *environment) planBitnamiZooKeeper(plan *zooKeeperPlan) error {
 		plan.set(strings.ReplaceAll(strings.TrimPrefix(name, "ZOO_CFG_"), "_", "."), e.vars[name], name)
 	}
 	return cmp.Or(e.requireClientLogins(), e.planBitnamiZooKeeperLogins())
+}
+
+// linkZooKeeperConfig lets a health check with `zkServer.sh status` find the zoo.cfg in dir. The server does not
+// need the link, so a failure is ignored.
+func (e *environment) linkZooKeeperConfig(dir string) {
+	target := filepath.Join(dir, "zoo.cfg")
+	if !exists(target) && !scratch.IsWritable(dir) {
+		return // The file is generated in the scratch folder, where the check looks too.
+	}
+	if link, err := e.placeFor(e.imagePath(zooKeeperConfigDir + "/zoo.cfg")); err == nil {
+		_ = os.Symlink(target, link)
+	}
 }
 
 // requireClientLogins implements ZOO_ENABLE_AUTH. Bitnami's image keeps unauthenticated clients out by
@@ -186,8 +198,11 @@ func (e *environment) planBitnamiZooKeeperLogins() error {
 	if err := e.checkAnonymousLogin(); err != nil || text.Len() == 0 {
 		return err
 	}
-	file := filepath.Join(e.imagePath(zooKeeperConfigDir), "zoo_jaas.conf")
-	return cmp.Or(writePrivateFile(file, text.String()), e.useJAASFile(loginFlagsVariable, file))
+	file, err := e.generate(e.imagePath(zooKeeperConfigDir+"/zoo_jaas.conf"), text.String())
+	if err != nil {
+		return err
+	}
+	return e.useJAASFile(loginFlagsVariable, file)
 }
 
 // checkAnonymousLogin refuses a server without authentication if the variables forbid anonymous logins, or

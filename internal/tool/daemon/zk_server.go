@@ -23,6 +23,7 @@ import (
 	"github.com/kalda/kalda/internal/platform"
 	"github.com/kalda/kalda/internal/security/tlsinfo"
 	"github.com/kalda/kalda/internal/tool/cli"
+	"github.com/kalda/kalda/internal/tool/container/scratch"
 	"github.com/kalda/kalda/internal/tool/serve"
 	"github.com/kalda/kalda/internal/version"
 )
@@ -53,6 +54,9 @@ func ZKServer(env *cli.Env, args []string) int {
 		file = args[1]
 	}
 	z := &zkServerRun{env: env, configFile: zooCfgPath(env, file)}
+	if action == "status" && file == "" { // It is the usual health check of a container.
+		z.configFile = scratch.Find(env.Getenv, z.configFile)
+	}
 	fmt.Fprintln(env.Err, "ZooKeeper JMX enabled by default")
 	if action != "version" && action != "" {
 		fmt.Fprintf(env.Err, "Using config: %s\n", z.configFile)

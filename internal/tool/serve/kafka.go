@@ -49,6 +49,7 @@ func loadKafka(file string, overrides []string) (*config.Server, config.Warnings
 func (p *process) kafkaStarter(o node.Options) starter {
 	return func(ctx context.Context) (*server, error) {
 		o.Opened = func() {
+			p.health.open(o.Config.HTTPListener != "", o.Logs.Named("node"))
 			if !isSoleVoter(o.Config) {
 				p.reportState(stateWaiting)
 			}
@@ -62,6 +63,7 @@ func (p *process) kafkaStarter(o node.Options) starter {
 		if err != nil {
 			return nil, &startError{cause: err, advice: kafkaAdvice(o.Config, err), code: 1}
 		}
+		p.health.started(n.Ready)
 		var bound []any
 		for _, l := range n.Listeners() {
 			bound = append(bound, l.Name, n.Addr(l.Name))

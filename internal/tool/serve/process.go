@@ -56,6 +56,7 @@ type process struct {
 	statePipe   io.Writer // in the background, the pipe on which Spawn waits; else nil
 
 	localCluster *localServers // nil unless the process holds a whole cluster
+	health       containerHealth
 
 	startedZooKeeperConsole atomic.Pointer[zkconsole.Console] // nil until a ZooKeeper server has started
 	defaultConsoleAddr      string                            // for ZooKeeper's console, if none is configured
@@ -73,6 +74,7 @@ func newProcess() *process {
 func (p *process) run(log *slog.Logger, starters ...starter) int {
 	ctx, release := p.handleSignals()
 	defer release()
+	defer p.health.close()
 	ctx, cancel := context.WithCancelCause(ctx)
 	defer cancel(nil)
 	servers, err := startAll(ctx, cancel, starters)

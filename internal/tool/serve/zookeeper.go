@@ -11,6 +11,7 @@ import (
 	"strings"
 	"time"
 
+	"github.com/kalda/kalda/internal/config/zksetting"
 	"github.com/kalda/kalda/internal/config/zoocfg"
 	"github.com/kalda/kalda/internal/node/zkconsole"
 	"github.com/kalda/kalda/internal/obs"
@@ -90,6 +91,8 @@ func (p *process) zooKeeperStarter(cfg *zoocfg.Config, log *slog.Logger) starter
 		}
 		p.startedZooKeeperConsole.Store(console)
 		adminEndpoints := ensemble.StartAdminEndpoints(ctx, zk)
+		p.health.started(console.Ready)
+		p.health.open(cfg.IsSet(zksetting.KaldaHTTPListener), log)
 		took := time.Since(p.startTime).Milliseconds()
 		log.Info(fmt.Sprintf("ZooKeeper server started in %d ms", took),
 			"address", cmp.Or(zk.Addr(), zk.SecureAddr()))

@@ -28,12 +28,18 @@ for applet in $(bin/busybox --list-full); do
 done
 echo 'root:x:0:0::/root:/bin/sh' >etc/passwd
 echo 'root:x:0:' >etc/group
+# Alpine's busybox has pgrep, and the Dockerfile installs openssl. The machine's programs take their place.
+for name in openssl pgrep; do
+  path=$(command -v "$name") || continue
+  cp --remove-destination "$path" usr/bin/
+  ldd "$path" | grep -o '/[^ ]*' | xargs cp --dereference --parents --target-directory .
+done
 program sbin/apk </dev/null
 program usr/sbin/adduser <<'SCRIPT'
 # adduser -D -u ID NAME
 echo "$4:x:$3:$3::/home/$4:/bin/sh" >>/etc/passwd
 echo "$4:x:$3:" >>/etc/group
-mkdir "/home/$4"
+mkdir -p "/home/$4"
 SCRIPT
 import "$base"
 
