@@ -110,8 +110,8 @@ var kaldaKeys = []Key{
 	},
 	{
 		Name: "kalda.memory.limit", Type: Long, Default: "-1", Valid: "-1..",
-		Doc: "Memory limit of the process, in bytes. Requests may use a quarter of it, unless queued.max.request.bytes is set. " +
-			"When requests have used up that memory, the node reads new requests more slowly. " +
+		Doc: "Memory limit of the process, in bytes. Buffers and caches are lowered to their shares of it, whatever their own keys say. " +
+			"The container's limit applies if it is lower. " +
 			"-1 uses GOMEMLIMIT or the container's limit, if there is one. 0 means no limit.",
 	},
 	{

@@ -49,7 +49,7 @@ func (n *Node) newQueries(brokers transport.Network) *kafkaquery.Pool {
 		QuotaWindow: quota.Window{
 			Samples: n.cfg.Int(setting.QuotaWindowNum), SampleLength: n.cfg.Duration(setting.QuotaWindowSizeSeconds),
 		},
-		MaxQuotaClients: n.cfg.Int(setting.KaldaMaxQuotaClients), Network: brokers,
+		MaxQuotaClients: n.cfg.Int(setting.KaldaMaxQuotaClients), Network: brokers, Memory: n.memory,
 	}
 	if brokers == nil {
 		queries.Addr = func(meta.NodeID) (string, error) { return "", kafkaquery.ErrNoRoute }

@@ -27,7 +27,7 @@ func (g groups) Lead(number, epoch int32, log partition.Leadership) {
 func (n *Node) buildGroups() groups {
 	c := n.cfg
 	cfg := coordinator.Config{
-		LoadBufferBytes:      c.Int(setting.OffsetsLoadBufferSize),
+		LoadBufferBytes:      n.loadBufferBytes(setting.OffsetsLoadBufferSize),
 		WriteTimeout:         c.Duration(setting.OffsetsCommitTimeoutMs),
 		Linger:               c.Duration(setting.GroupCoordinatorAppendLingerMs),
 		MaxReusedBufferBytes: func() int { return int(n.groupBuffer.Load()) },

@@ -3,19 +3,19 @@ package node
 import (
 	"fmt"
 	"log/slog"
-	"math"
 	"slices"
 
 	"github.com/kalda/kalda/internal/config"
 	"github.com/kalda/kalda/internal/config/setting"
+	"github.com/kalda/kalda/internal/core/memory"
+	"github.com/kalda/kalda/internal/kafka/coordinator"
 	"github.com/kalda/kalda/internal/kafka/wire"
 	"github.com/kalda/kalda/internal/platform"
 )
 
-// memory derives the node's limits on requests and connections from its memory limit.
-type memory struct {
-	// limit is the number of bytes that the node may use. Zero means no limit.
-	limit int64
+// socketMemory derives the node's limits on requests and connections from its memory limit.
+type socketMemory struct {
+	limit memory.Limit
 	tls   bool // a listener uses TLS
 }
 
@@ -27,66 +27,51 @@ func (n *Node) bound(w *wire.Config) {
 	n.conns.text = limitsText(n.cfg.Scope)
 }
 
-func (n *Node) memoryForListeners() memory {
-	m := n.memory
+func (n *Node) memoryForListeners() socketMemory {
+	m := socketMemory{limit: n.memory}
 	m.tls = slices.ContainsFunc(n.listeners.applied.Load().BrokerListeners, func(l config.Listener) bool {
 		return n.security.Certificate(l.Name) != nil
 	})
 	return m
 }
 
-// unpacked returns the maximum decompressed size of a record batch, or 0 if the node has no memory limit.
-// Only one batch at a time is that large, and its buffer takes twice as much memory while it grows.
-func (m memory) unpacked() int {
-	if m.limit <= 0 {
-		return 0
-	}
-	return int(max(min(m.limit/unpackShare, math.MaxInt32), minUnpacked))
+// loadBufferBytes returns the size of a coordinator's read buffer, which the given key asks for.
+func (n *Node) loadBufferBytes(key setting.Int) int {
+	const buffers = 3 * coordinator.MaxConcurrentLoads // for groups, transactions and share groups
+	return int(min(n.cfg.Int64(key), n.memory.Of(memory.CoordinatorLoads)/buffers))
 }
 
-// Each constant named ...Share is a divisor of the memory limit: requests may use a quarter of it, for
-// example. connBytes and tlsConnBytes are the estimated memory of an idle connection.
 const (
-	requestShare = 4
-	frameShare   = 2
-	connShare    = 2
-	connBytes    = 10 << 10
-	tlsConnBytes = 64 << 10 // crypto/tls keeps its read buffer
-	bodyShare    = 256
-	unpackShare  = 8
-	minUnpacked  = 8 << 20
-	minBody      = 1 << 20
-	maxBody      = 16 << 20
-	logFiles     = 4096 // the most file descriptors that are reserved for logs
+	bodyFactor = 64 // how many times larger a request's body can become when it is decoded
+	minBody    = 1 << 20
+	maxBody    = 16 << 20
+	logFiles   = 4096 // the most file descriptors that are reserved for logs
 )
 
 // bound lowers the limits in w to fit the memory limit and files, the limit on open files.
-func (m memory) bound(c *config.Server, w *wire.Config, files uint64, log *slog.Logger) {
+func (m socketMemory) bound(c *config.Server, w *wire.Config, files uint64, log *slog.Logger) {
 	w.MemoryBudget = c.Int64(setting.QueuedMaxRequestBytes)
 	if m.limit > 0 {
 		if w.MemoryBudget <= 0 {
-			w.MemoryBudget = m.limit / requestShare
+			w.MemoryBudget = m.limit.Of(memory.Requests)
 		}
-		if most := m.limit / frameShare; int64(w.MaxFrame) > most {
+		if most := m.limit.Of(memory.ConfiguredRequests); w.MemoryBudget > most {
+			w.MemoryBudget = most
+			log.Warn(fmt.Sprintf("queued.max.request.bytes is lowered to %d, which is half of the node's memory limit", most))
+		}
+		if most := m.limit.Of(memory.LargestRequest); int64(w.MaxFrame) > most {
 			w.MaxFrame = int32(most)
 			log.Warn(fmt.Sprintf("requests of more than %d bytes are refused: socket.request.max.bytes is more than half of the node's memory limit", most))
 		}
-		w.MaxBody = int(min(max(m.limit/bodyShare, minBody), maxBody))
+		w.MaxBody = int(min(max(m.limit.Of(memory.Requests)/bodyFactor, minBody), maxBody))
 	}
 	w.MaxConns = min(w.MaxConns, m.connections(files))
 }
 
 // connections returns how many connections the memory and the limit on open files allow, whatever
 // max.connections says.
-func (m memory) connections(files uint64) int {
-	most := uint64(math.MaxInt32)
-	each := int64(connBytes)
-	if m.tls {
-		each = tlsConnBytes
-	}
-	if m.limit > 0 {
-		most = min(most, uint64(m.limit/connShare/each))
-	}
+func (m socketMemory) connections(files uint64) int {
+	most := uint64(m.limit.MaxConnections(m.tls))
 	if files > 0 { // A quarter of the files, up to logFiles, is reserved for logs.
 		most = min(most, files-min(files/4, logFiles))
 	}

@@ -7,18 +7,19 @@ import (
 	"strings"
 	"testing"
 
+	"github.com/kalda/kalda/internal/core/memory"
 	"github.com/kalda/kalda/internal/kafka/wire"
 )
 
 func TestMemory_BoundsTheSockets(t *testing.T) {
 	cfg := embedded(t, t.TempDir())
 	log := new(bytes.Buffer)
-	bound := func(limit int64, files uint64) wire.Config {
+	bound := func(limit memory.Limit, files uint64) wire.Config {
 		w, err := wireConfig(cfg, cfg.Scope)
 		if err != nil {
 			t.Fatal(err)
 		}
-		memory{limit: limit}.bound(cfg, &w, files, slog.New(slog.NewTextHandler(log, nil)))
+		socketMemory{limit: limit}.bound(cfg, &w, files, slog.New(slog.NewTextHandler(log, nil)))
 		return w
 	}
 	if w := bound(256<<20, 20000); w.MemoryBudget != 64<<20 || w.MaxConns != 13107 || w.MaxFrame != 100<<20 {

@@ -12,6 +12,7 @@ import (
 
 	"github.com/kalda/kalda/internal/config"
 	"github.com/kalda/kalda/internal/config/setting"
+	"github.com/kalda/kalda/internal/core/memory"
 	"github.com/kalda/kalda/internal/core/meta"
 	"github.com/kalda/kalda/internal/disk/diskwatch"
 	"github.com/kalda/kalda/internal/disk/reserve"
@@ -81,7 +82,7 @@ type Node struct {
 	groupBuffer, shareBuffer atomic.Int64
 	listeners                brokerListeners
 	conns                    connLimits
-	memory                   memory
+	memory                   memory.Limit
 	descriptors              *descriptors
 
 	incarnation meta.UUID
@@ -105,7 +106,7 @@ type Options struct {
 	Properties map[string]string
 	// MemoryLimit is the number of bytes that the node fits its buffers into. If it is 0, kalda.memory.limit
 	// applies.
-	MemoryLimit int64
+	MemoryLimit memory.Limit
 	// Opened, if set, is called when the ports are bound and the directories checked and locked, before the
 	// node waits for the controllers.
 	Opened func()
@@ -137,7 +138,7 @@ func startOnce(ctx context.Context, o Options) (*Node, error) {
 		remoteStore: o.RemoteStore,
 	}
 	n.running, n.cancel = context.WithCancel(context.Background())
-	n.memory.limit = cmp.Or(o.MemoryLimit, max(n.cfg.Int64(setting.KaldaMemoryLimit), 0))
+	n.memory = cmp.Or(o.MemoryLimit, memory.Limit(max(n.cfg.Int64(setting.KaldaMemoryLimit), 0)))
 	n.image.Store(meta.Empty())
 	n.unready.Store(new("starting"))
 	n.authorizer = newAuthorizer(n.cfg, n.logs)
@@ -242,7 +243,7 @@ func (n *Node) buildBroker() error {
 	}
 	c.Reserves, c.OnFatal = n.reserves, n.fail
 	c.FS = diskwatch.TimeSyncs(n.fs, n.metrics.syncTime.ObserveDuration)
-	c.MaxDecompressedBytes = n.memory.unpacked()
+	c.Memory = n.memory
 	c.ValidateSecurity = func(values map[string]string) error { return n.validateSettings(n.running, values) }
 	n.groups = n.buildGroups()
 	c.Groups = n.groups

@@ -9,7 +9,7 @@ import (
 func (n *Node) buildShares() *coordinator.Shares {
 	c := n.cfg
 	cfg := coordinator.Config{
-		LoadBufferBytes:      c.Int(setting.ShareCoordinatorLoadBufferSize),
+		LoadBufferBytes:      n.loadBufferBytes(setting.ShareCoordinatorLoadBufferSize),
 		WriteTimeout:         c.Duration(setting.ShareCoordinatorWriteTimeoutMs),
 		Linger:               c.Duration(setting.ShareCoordinatorAppendLingerMs),
 		MaxBatchBytes:        c.Int(setting.MessageMaxBytes),

@@ -10,7 +10,7 @@ import (
 func (n *Node) buildTransactions() *coordinator.Transactions {
 	c := n.cfg
 	cfg := coordinator.Config{
-		LoadBufferBytes: c.Int(setting.TransactionStateLogLoadBufferSize),
+		LoadBufferBytes: n.loadBufferBytes(setting.TransactionStateLogLoadBufferSize),
 		MaxBatchBytes:   c.Int(setting.MessageMaxBytes),
 		Log:             n.logs.Named("transaction-coordinator"),
 	}

@@ -95,6 +95,7 @@ var (
 
 // Longs.
 var (
+	KaldaMemoryLimit    = Long{"kalda.memory.limit"}
 	PreAllocSize        = Long{"preAllocSize"}
 	SnapSizeLimitInKb   = Long{"snapSizeLimitInKb"}
 	TxnLogSizeLimitInKb = Long{"txnLogSizeLimitInKb"}

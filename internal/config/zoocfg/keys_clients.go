@@ -106,6 +106,11 @@ var clientKeys = []schema.Key{
 			"Apache's clients ignore the error when they restore their watches, so use the same value on all servers. 0 means no limit.",
 	},
 	{
+		Name: "kalda.memory.limit", Type: schema.Long, Default: "-1", Valid: "-1..",
+		Doc: "Memory limit of the process, in bytes. Znodes may fill about half of it; beyond that, writes that enlarge the tree fail with QUOTAEXCEEDED. " +
+			"Use the same value on all servers. The container's limit applies if it is lower, or if this is -1. 0 means no limit.",
+	},
+	{
 		Name: "largeRequestMaxBytes", Type: schema.Int, Default: "104857600", Valid: "1..",
 		Doc: "Maximum total size, in bytes, of the large requests in progress. See largeRequestThreshold.",
 	},

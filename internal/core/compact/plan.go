@@ -31,6 +31,7 @@ type State struct {
 	Stable     batch.Offset // the last stable offset
 	Cleaned    batch.Offset // the cleaner's checkpoint, or -1 if the log was never cleaned
 	Released   bool         // tombstones or markers that a Gate kept may be removed now
+	Goal       batch.Offset // an earlier round set out to clean up to here; or 0
 }
 
 // Range is the part of a log that can be cleaned now.
@@ -40,6 +41,7 @@ type Range struct {
 	OverdueMs       int64        // ms since the oldest dirty record should have been compacted, or 0
 	ResetCheckpoint bool         // the checkpoint is outside the log, and must be set to First
 	Revisit         bool         // a round is due for the clean part, however little is dirty
+	Unfinished      bool         // the log is not clean up to State.Goal yet
 }
 
 // Plan returns the part of a log that can be cleaned. That excludes the offsets from the last stable offset
@@ -79,6 +81,7 @@ func Plan(s *State, c *Config, now int64) Range {
 			r.Dirty += s.Segments[i].Size
 		}
 	}
+	r.Unfinished = r.First < s.Goal
 	r.Revisit = s.Released && r.Clean > 0 && r.End == s.Segments[stop].Base && r.End <= end
 	return r
 }
@@ -93,7 +96,7 @@ func (r *Range) Ratio() float64 {
 
 // Due reports whether the log should be cleaned.
 func (r *Range) Due(c *Config) bool {
-	return r.Revisit || r.Dirty > 0 && (r.OverdueMs > 0 || r.Ratio() > c.MinDirty)
+	return r.Revisit || r.Dirty > 0 && (r.Unfinished || r.OverdueMs > 0 || r.Ratio() > c.MinDirty)
 }
 
 // DirtierThan reports whether r is to be cleaned before o. As in Apache Kafka, being late only makes a log

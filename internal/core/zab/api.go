@@ -33,6 +33,7 @@ type Config struct {
 	MinResend, MaxResend time.Duration
 
 	HistoryLength int  // committed transactions kept in memory for DIFF (commitLogCount)
+	HistoryBytes  int  // their total size; 0 means MaxHistoryBytes
 	ForceSnapshot bool // always synchronize with SNAP
 
 	Reconfig        bool // the membership may change (reconfigEnabled)

@@ -1,14 +1,15 @@
 package zab
 
 import (
+	"cmp"
 	"slices"
 	"sort"
 
 	"github.com/kalda/kalda/internal/format/jute"
 )
 
-// maxHistoryBytes bounds a History whose transactions are large.
-const maxHistoryBytes = 32 << 20
+// MaxHistoryBytes bounds a History whose transactions are large.
+const MaxHistoryBytes = 32 << 20
 
 // History is the most recent transactions that the state machine has applied, without gaps.
 type History struct {
@@ -25,15 +26,15 @@ func (h *History) Last() Zxid {
 	return h.entries[len(h.entries)-1].Zxid
 }
 
-// Add appends a transaction and keeps at most limit of them.
-func (h *History) Add(zxid Zxid, data []byte, limit int) {
+// Add appends a transaction and keeps at most limit of them, and at most maxBytes. 0 is MaxHistoryBytes.
+func (h *History) Add(zxid Zxid, data []byte, limit, maxBytes int) {
 	if limit == 0 {
 		*h = History{Base: zxid}
 		return
 	}
 	h.entries = append(h.entries, Proposal{Zxid: zxid, Data: data})
 	h.bytes += len(data)
-	for len(h.entries) > limit || h.bytes > maxHistoryBytes {
+	for len(h.entries) > limit || h.bytes > cmp.Or(maxBytes, MaxHistoryBytes) {
 		oldest := popFront(&h.entries)
 		h.Base = oldest.Zxid
 		h.bytes -= len(oldest.Data)

@@ -24,7 +24,7 @@ func describeCatchUp(c CatchUp, log LogReader) string {
 func TestCatchUp(t *testing.T) {
 	var h History
 	for zxid := range strings.FieldsSeq("1.1 1.2 1.3 1.4 3.1 3.2") {
-		h.Add(parseZxid(zxid), nil, 3)
+		h.Add(parseZxid(zxid), nil, 3, 0)
 	}
 	log := func(after, through Zxid) (Zxid, []Proposal, bool) {
 		return after, []Proposal{{Zxid: through}}, after == through-1

@@ -273,7 +273,7 @@ func (n *Node) checkDisk() error {
 
 func (n *Node) deliverNext() Proposal {
 	p := popFront(&n.uncommitted)
-	n.history.Add(p.Zxid, p.Data, n.cfg.HistoryLength)
+	n.history.Add(p.Zxid, p.Data, n.cfg.HistoryLength, n.cfg.HistoryBytes)
 	n.app.Deliver(p)
 	return p
 }

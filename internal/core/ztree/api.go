@@ -23,6 +23,8 @@ type Config struct {
 	MaxNeverUsedIntervalMs int64
 	ReconfigEnabled        bool    // Clients may change the ensemble's membership (reconfigEnabled).
 	Schemes                Schemes // The ACL schemes other than world and auth. nil means digest and ip.
+	// Requests that would take View.Bytes above this are refused, unless it is 0.
+	MaxBytes int64
 }
 
 // Schemes implements the schemes of ACLs, like ZooKeeper's authentication providers.

@@ -392,12 +392,16 @@ func (pl *requestPlan) setData(b *jute.SetDataRequest) (jute.Record, jute.Code) 
 	if !pl.permits(n, jute.PermWrite) {
 		return nil, jute.NoAuth
 	}
-	if code := pl.planner.checkQuota(b.Path, int64(len(b.Data)-int(n.data.size)), 0); code != jute.OK {
+	growth := int64(len(b.Data) - int(n.data.size))
+	if code := pl.planner.checkQuota(b.Path, growth, 0); code != jute.OK {
 		return nil, code
 	}
 	next, ok := checkAndIncVersion(n.version, b.Version)
 	if !ok {
 		return nil, jute.BadVersion
+	}
+	if code := pl.planner.checkCapacity(b.Path, growth, growth <= smallGrowthBytes); code != jute.OK {
+		return nil, code
 	}
 	updated := *n
 	updated.borrowData(b.Data)
@@ -437,6 +441,10 @@ func (pl *requestPlan) setACL(b *jute.SetACLRequest) (jute.Record, jute.Code) {
 	next, ok := checkAndIncVersion(n.aversion, b.Version)
 	if !ok {
 		return nil, jute.BadVersion
+	}
+	growth := sizeOfACL(acl) - sizeOfACL(n.acl.list)
+	if code := pl.planner.checkCapacity(b.Path, growth, growth <= smallGrowthBytes); code != jute.OK {
+		return nil, code
 	}
 	updated := *n
 	updated.acl, updated.aversion = &aclEntry{list: acl}, next

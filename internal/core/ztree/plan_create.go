@@ -72,6 +72,10 @@ func (pl *requestPlan) create(op jute.OpCode, b *jute.CreateRequest, ttl int64) 
 	if code := pl.planner.checkQuota(path, int64(len(b.Data)), 1); code != jute.OK {
 		return nil, code
 	}
+	growth := int64(NodeBytes + len(path) + len(b.Data))
+	if code := pl.planner.checkCapacity(path, growth, mode.ephemeral); code != jute.OK {
+		return nil, code
+	}
 	newParent := *parent
 	newParent.cversion++
 	newParent.pzxid = pl.zxid

@@ -29,6 +29,7 @@ type Tree struct {
 	nodeCount      int   // The number of znodes, including the root.
 	ephemeralCount int   // The number of znodes that a session owns.
 	dataSize       int64 // The total length of all paths and data.
+	aclSize        int64 // The estimated memory of the distinct ACLs.
 	quotaNodeCount int   // The number of znodes below /zookeeper/quota.
 
 	acls      aclTable
@@ -95,7 +96,7 @@ func (t *Tree) View() *View {
 	t.cachedView = &View{
 		cfg: &t.cfg, ephemeralTypes: &t.ephemeralTypes, aclChecker: &t.aclChecker, root: t.root, zxid: t.zxid,
 		digest:    t.digest,
-		nodeCount: t.nodeCount, ephemeralCount: t.ephemeralCount, dataSize: t.dataSize,
+		nodeCount: t.nodeCount, ephemeralCount: t.ephemeralCount, dataSize: t.dataSize, aclSize: t.aclSize,
 		quotaNodeCount: t.quotaNodeCount,
 		acls:           t.aclsByKey.share(), sessions: t.sessions.share(), ephemeralIndex: t.ephemeralIndex.share(),
 	}
@@ -115,7 +116,7 @@ func (t *Tree) Peek() *View {
 	t.peek = View{
 		cfg: &t.cfg, ephemeralTypes: &t.ephemeralTypes, aclChecker: &t.aclChecker, root: t.root, zxid: t.zxid,
 		digest:    t.digest,
-		nodeCount: t.nodeCount, ephemeralCount: t.ephemeralCount, dataSize: t.dataSize,
+		nodeCount: t.nodeCount, ephemeralCount: t.ephemeralCount, dataSize: t.dataSize, aclSize: t.aclSize,
 		quotaNodeCount: t.quotaNodeCount,
 		acls:           t.aclsByKey.m, sessions: t.sessions.m, ephemeralIndex: t.ephemeralIndex.m,
 	}

@@ -36,6 +36,7 @@ type Watches struct {
 	byID           map[WatcherID]map[string]struct{}
 	recursiveCount int // The number of recursive watches. If it is 0, ancestors are not searched.
 	count          int
+	pathBytes      int64             // The total length of the paths of all connections.
 	longPathBytes  map[WatcherID]int // For each connection, the total length of its paths above MaxShortPathLen.
 
 	notifiedIDs   []WatcherID // The notifications of the latest Trigger point into this slice.
@@ -60,9 +61,10 @@ func NewWatches() *Watches {
 // limits the total length; see LongPathBytesOf.
 const MaxShortPathLen = 256
 
-// countLongPath updates longPathBytes. delta is 1 when a connection starts to watch path, and -1 when it
-// stops.
-func (w *Watches) countLongPath(id WatcherID, path string, delta int) {
+// countPath updates pathBytes and longPathBytes. delta is 1 when a connection starts to watch path, and -1
+// when it stops.
+func (w *Watches) countPath(id WatcherID, path string, delta int) {
+	w.pathBytes += int64(delta * len(path))
 	if len(path) <= MaxShortPathLen {
 		return
 	}
@@ -110,7 +112,7 @@ func (w *Watches) Add(id WatcherID, path string, kind WatchKind) {
 			w.byID[id] = watchedPaths
 		}
 		watchedPaths[path] = struct{}{}
-		w.countLongPath(id, path, 1)
+		w.countPath(id, path, 1)
 	}
 	w.updateTotals(list[i].kinds, list[i].kinds|kind)
 	list[i].kinds |= kind
@@ -194,7 +196,7 @@ func (w *Watches) removeKinds(path string, kinds WatchKind, selected func(Watche
 }
 
 func (w *Watches) removeFromIndex(id WatcherID, path string) {
-	w.countLongPath(id, path, -1)
+	w.countPath(id, path, -1)
 	watchedPaths := w.byID[id]
 	delete(watchedPaths, path)
 	if len(watchedPaths) == 0 {
@@ -226,7 +228,7 @@ func (w *Watches) DropSome(id WatcherID, maxPaths int) bool {
 			w.paths[path] = list
 		}
 		delete(watchedPaths, path)
-		w.countLongPath(id, path, -1)
+		w.countPath(id, path, -1)
 	}
 	delete(w.byID, id)
 	return false

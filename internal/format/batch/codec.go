@@ -26,6 +26,8 @@ var ErrTooBig = fmt.Errorf("%w: decompresses to more than allowed", ErrCorrupt)
 // ready, and a nil pointer stands for a shared Decompressor with the default limit.
 type Decompressor struct {
 	MaxBytes int // the limit for one batch; 0 means DefaultMaxBytes; set it before the first use
+	// Gate, if not nil, bounds the batches that are held at once.
+	Gate *Gate
 
 	once             sync.Once
 	zstd             *zstd.Decoder
@@ -56,13 +58,17 @@ var (
 // decompressed holds decompressed records. free must be called exactly once.
 type decompressed struct {
 	buf   *[]byte
-	large bool // whether it holds largeBatchMu
+	large bool          // whether it holds largeBatchMu
+	slots chan struct{} // the slots of a Gate, of which it holds one, or nil
 }
 
 func (u decompressed) free() {
 	putBuffer(u.buf)
 	if u.large {
 		largeBatchMu.Unlock()
+	}
+	if u.slots != nil {
+		<-u.slots
 	}
 }
 
@@ -95,6 +101,9 @@ func putBuffer(b *[]byte) {
 func (d *Decompressor) decompress(c Codec, src []byte, mode strictness) (decompressed, error) {
 	if d == nil {
 		d = &defaultDecompressor
+	}
+	if d.Gate != nil {
+		return d.Gate.decompress(d, c, src, mode)
 	}
 	u := decompressed{buf: getBuffer()}
 	first := d
@@ -257,8 +266,14 @@ func compressZstd(dst []byte, level int, src []byte) []byte {
 	}
 	e := &zstdEncoders[l]
 	e.once.Do(func() {
-		e.z, _ = zstd.NewWriter(nil, zstd.WithEncoderLevel(l), zstd.WithLowerEncoderMem(true),
-			zstd.WithEncoderCRC(false), zstd.WithEncoderConcurrency(2))
+		options := []zstd.EOption{
+			zstd.WithEncoderLevel(l), zstd.WithLowerEncoderMem(true), zstd.WithEncoderCRC(false),
+			zstd.WithEncoderConcurrency(2),
+		}
+		if l <= zstd.SpeedDefault { // An encoder keeps its window for good. This is libzstd's for level 3.
+			options = append(options, zstd.WithWindowSize(2<<20))
+		}
+		e.z, _ = zstd.NewWriter(nil, options...)
 	})
 	return e.z.EncodeAll(src, dst)
 }

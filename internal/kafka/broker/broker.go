@@ -9,7 +9,9 @@ import (
 
 	"github.com/kalda/kalda/internal/clock"
 	"github.com/kalda/kalda/internal/config/setting"
+	"github.com/kalda/kalda/internal/core/memory"
 	"github.com/kalda/kalda/internal/core/meta"
+	"github.com/kalda/kalda/internal/format/batch"
 	"github.com/kalda/kalda/internal/format/kerr"
 	"github.com/kalda/kalda/internal/kafka/autocreate"
 	"github.com/kalda/kalda/internal/kafka/broker/serving"
@@ -24,6 +26,7 @@ import (
 	"github.com/kalda/kalda/internal/kafka/throttle"
 	"github.com/kalda/kalda/internal/kafka/wire"
 	"github.com/kalda/kalda/internal/obs"
+	"github.com/kalda/kalda/internal/platform/garbage"
 )
 
 // Broker is the broker role of a node. Create it with New, pass it each metadata image with ApplyImage, call
@@ -73,7 +76,11 @@ func New(cfg Config) (*Broker, error) {
 	b.telemetry.Init(cfg.MaxTelemetryClients, cfg.Node.Int(setting.TelemetryMaxBytes), cfg.Now)
 	b.settings = dynconfig.Settings{
 		NodeID: cfg.NodeID, Node: cfg.Node, Image: b.Image, LogDirs: b.LogDirs, Logs: cfg.Logs, Log: cfg.Log,
-		ValidateSecurity: cfg.ValidateSecurity, MaxDecompressedBytes: cfg.MaxDecompressedBytes,
+		ValidateSecurity: cfg.ValidateSecurity, Memory: cfg.Memory,
+	}
+	if cfg.Memory > 0 {
+		b.settings.Gate = batch.NewGate(cfg.Memory.Of(memory.Decompression))
+		b.settings.Gate.OnAllocated = garbage.Pace
 	}
 	b.topicCreator = b.newTopicCreator()
 	b.initCoordination()

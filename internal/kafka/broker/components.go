@@ -50,6 +50,7 @@ func (b *Broker) openHost() (err error) {
 
 		Peers: peerlog.Config{ClusterID: c.ClusterID, NodeID: c.NodeID, Network: c.Network, Addr: b.brokerAddr},
 
+		Memory:       c.Memory,
 		JournalBytes: c.Node.Int64(setting.KaldaLogJournalBytes),
 		SyncsAllLogs: c.Node.String(setting.KaldaDurability) == "sync",
 
@@ -94,8 +95,8 @@ func (b *Broker) configureReplication() fetcher.Config {
 	b.state.LeaderThrottle, b.followerThrottle = throttle.New(window), throttle.New(window)
 	return fetcher.Config{
 		NodeID: b.cfg.NodeID, Network: b.cfg.Network, Addr: b.brokerAddr, Throttle: b.followerThrottle,
-		Log: b.log, BytesIn: &b.metrics.ReplicationBytesIn, ClusterID: b.cfg.ClusterID,
 		Postpone: b.cfg.PostponeFetching,
+		Log:      b.log, BytesIn: &b.metrics.ReplicationBytesIn, ClusterID: b.cfg.ClusterID, Memory: b.cfg.Memory,
 
 		MaxWait:           s.Duration(setting.ReplicaFetchWaitMaxMs),
 		MaxBackoff:        s.Duration(setting.ReplicaFetchBackoffMs),
@@ -127,7 +128,7 @@ func (b *Broker) newRemoteTier() *remotelog.Tier {
 		CreateMetadataTopic: func() {
 			b.topicCreator.CreateByName([]string{tiering.MetadataTopic}, internalOrigin(), func() {})
 		},
-		Now: c.Now, Log: c.Log,
+		Now: c.Now, Log: c.Log, Memory: c.Memory,
 	})
 }
 

@@ -7,6 +7,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"github.com/kalda/kalda/internal/config"
+	"github.com/kalda/kalda/internal/core/memory"
 	"github.com/kalda/kalda/internal/core/meta"
 	"github.com/kalda/kalda/internal/core/quota"
 	"github.com/kalda/kalda/internal/core/startup"
@@ -67,7 +68,7 @@ type Config struct {
 	// Logs holds the log levels that BROKER_LOGGER configs read and change.
 	Logs *obs.Logs
 
-	MaxDecompressedBytes  int  // limit per batch; if 0, it is derived from max.message.bytes
+	Memory                memory.Limit
 	MaxTelemetryClients   int  // 0: the telemetry APIs are not served
 	TelemetryIfSubscribed bool // advertise the telemetry APIs only while a subscription exists
 	QuotaWindow           quota.Window

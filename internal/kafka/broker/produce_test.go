@@ -249,7 +249,7 @@ func TestIdempotenceWindow(t *testing.T) {
 }
 
 func TestDecompressedLimitIsForEachRecord(t *testing.T) {
-	f := start(t, func(c *Config) { c.MaxDecompressedBytes = 100_000 })
+	f := start(t, func(c *Config) { c.Memory = 64 << 20 })
 	f.topic("t", 1, "max.decompressed.message.bytes=1000")
 	gzip := func(m *batch.Meta) { m.Codec = batch.Gzip }
 	meta := batch.MetaWithoutProducer(0, 0, time.Now().UnixMilli())
@@ -258,8 +258,16 @@ func TestDecompressedLimitIsForEachRecord(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
+	small := make([]batch.Record, 10_000)
+	for i := range small {
+		small[i] = batch.Record{OffsetDelta: int32(i), Value: make([]byte, 900)}
+	}
+	many, err := batch.Build(nil, meta, small)
+	if err != nil {
+		t.Fatal(err)
+	}
 	for want, records := range map[kerr.Code][]byte{
-		kerr.None: records(200, gzip), kerr.InvalidRecord: large, kerr.MessageTooLarge: records(10_000, gzip),
+		kerr.None: records(200, gzip), kerr.InvalidRecord: large, kerr.MessageTooLarge: many,
 	} {
 		if p := f.dial().produce("t", records, 9); kerr.Code(p.ErrorCode) != want {
 			t.Errorf("got %v, want %v", kerr.Code(p.ErrorCode), want)

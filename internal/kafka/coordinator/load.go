@@ -59,7 +59,7 @@ func (s *shard[In, Out]) setState(to shardState) {
 	s.updateStateGauge(1)
 }
 
-// loadWhenSlotIsFree calls load as soon as fewer than maxConcurrentLoads other shards are loading.
+// loadWhenSlotIsFree calls load as soon as fewer than MaxConcurrentLoads other shards are loading.
 func (s *shard[In, Out]) loadWhenSlotIsFree() {
 	s.rt.loadSlots <- struct{}{}
 	defer func() { <-s.rt.loadSlots }()

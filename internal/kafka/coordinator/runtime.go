@@ -37,8 +37,8 @@ type Runtime[In Input[Out], Out any] struct {
 	loadSlots chan struct{}  // a semaphore that limits concurrent loads, and so the memory of their buffers
 }
 
-// maxConcurrentLoads is how many shards may load at the same time.
-const maxConcurrentLoads = 4
+// MaxConcurrentLoads is how many shards may load at the same time.
+const MaxConcurrentLoads = 4
 
 // maxInlineLoadOffsets is the length, in offsets, of the longest log that Lead loads before it returns; a
 // longer log is loaded in the background. Reading so short a log takes microseconds, and the first requests
@@ -52,7 +52,7 @@ func newRuntime[In Input[Out], Out any](
 	cfg.applyDefaults()
 	return &Runtime[In, Out]{
 		cfg: cfg, newCore: newCore, shards: map[int32]*shard[In, Out]{},
-		loadSlots: make(chan struct{}, maxConcurrentLoads), rateLimitedLog: obs.RateLimited(cfg.Log),
+		loadSlots: make(chan struct{}, MaxConcurrentLoads), rateLimitedLog: obs.RateLimited(cfg.Log),
 		classify:      func(In) requestKind { return ordinaryRequest },
 		timedOutReply: func(in In, _ Out) Out { return in.Reject(kerr.CoordinatorNotAvailable) },
 	}

@@ -10,7 +10,9 @@ import (
 
 	"github.com/kalda/kalda/internal/config"
 	"github.com/kalda/kalda/internal/config/setting"
+	"github.com/kalda/kalda/internal/core/memory"
 	"github.com/kalda/kalda/internal/core/meta"
+	"github.com/kalda/kalda/internal/format/batch"
 	"github.com/kalda/kalda/internal/format/tiering"
 	"github.com/kalda/kalda/internal/kafka/logdirs"
 	"github.com/kalda/kalda/internal/kafka/partition"
@@ -29,8 +31,9 @@ type Settings struct {
 	// ValidateSecurity, if set, checks the listener and key store settings among the dynamic configs that this
 	// broker would have after a change.
 	ValidateSecurity func(values map[string]string) error
-	// MaxDecompressedBytes bounds a decompressed batch. If it is 0, the bound follows max.message.bytes.
-	MaxDecompressedBytes int
+	// Memory bounds a decompressed batch, and Gate all of them together. Gate is nil without a limit.
+	Memory memory.Limit
+	Gate   *batch.Gate
 
 	warnedKeys map[string]bool // the keys that WarnIneffectiveConfigs has logged
 }
@@ -120,14 +123,24 @@ func (s *Settings) WarnIneffectiveConfigs(img *meta.Image, d *meta.Delta) {
 func (s *Settings) PartitionConfig(img *meta.Image, topic string) *partition.Config {
 	c := s.TopicConfig(img, topic)
 	cfg := partition.NewConfig(c)
-	cfg.Codec.MaxBytes = s.MaxDecompressedBytes
-	// MaxDecompressedBytes is not set if the node has no memory limit. The bound on a decompressed batch then
-	// grows with the topic's max.message.bytes.
-	if s.MaxDecompressedBytes <= 0 {
-		cfg.Codec.MaxBytes = int(min(max(minDecompressionLimit, 8*int64(c.MaxMessageBytes)), math.MaxInt32))
+	largest := max(minDecompressionLimit, 8*int64(c.MaxMessageBytes))
+	if s.Memory > 0 {
+		largest = max(s.Memory.Of(memory.LargestBatch), minLimitedDecompression)
+	}
+	cfg.Codec.MaxBytes, cfg.Codec.Gate = int(min(largest, math.MaxInt32)), s.Gate
+	if c.CompressionType == "zstd" && s.Memory.Of(memory.ZstdTables) < zstdTableBytes {
+		cfg.Batch.Level = min(cfg.Batch.Level, defaultZstdLevel)
 	}
 	return cfg
 }
+
+const (
+	// minLimitedDecompression is the size to which a batch may decompress under any memory limit.
+	minLimitedDecompression = 8 << 20
+	// zstdTableBytes is about what the encoders of the levels above defaultZstdLevel keep allocated.
+	zstdTableBytes   = 112 << 20
+	defaultZstdLevel = 3
+)
 
 // minDecompressionLimit is the size to which any batch may decompress if the node has no memory limit.
 const minDecompressionLimit = 256 << 20

@@ -7,8 +7,10 @@ package fetcher
 import (
 	"log/slog"
 	"sync"
+	"sync/atomic"
 	"time"
 
+	"github.com/kalda/kalda/internal/core/memory"
 	"github.com/kalda/kalda/internal/core/meta"
 	"github.com/kalda/kalda/internal/kafka/partition"
 	"github.com/kalda/kalda/internal/kafka/throttle"
@@ -42,6 +44,19 @@ type Config struct {
 
 	Log     *slog.Logger
 	BytesIn *obs.Counter
+
+	// Memory bounds the responses of all fetchers together.
+	Memory  memory.Limit
+	running *atomic.Int64 // the number of fetchers; set by NewPool
+}
+
+// responseBytes returns how much one fetcher asks for. A leader sends the first batch whole in any case.
+func (c *Config) responseBytes() int32 {
+	if c.Memory == 0 {
+		return c.MaxBytes
+	}
+	each := c.Memory.Of(memory.ReplicaFetches) / max(c.running.Load(), 1)
+	return int32(min(int64(c.MaxBytes), each))
 }
 
 // fetcherID names one of the fetchers for a leader.
@@ -65,6 +80,7 @@ type Pool struct {
 
 // NewPool returns a Pool with one fetcher for each leader.
 func NewPool(cfg Config) *Pool {
+	cfg.running = new(atomic.Int64)
 	return &Pool{
 		cfg: cfg, perLeader: 1, fetchers: map[fetcherID]*fetcher{}, followers: map[*partition.Partition]*follower{},
 	}
@@ -110,6 +126,7 @@ func (pool *Pool) assign(p *partition.Partition) {
 		if f == nil {
 			f = newFetcher(&pool.cfg, id)
 			pool.fetchers[id] = f
+			pool.cfg.running.Add(1)
 			pool.wg.Go(f.run)
 		}
 		pool.followers[p] = &follower{p: p, key: key, fetcher: f, leaderEpoch: role.LeaderEpoch}
@@ -118,6 +135,7 @@ func (pool *Pool) assign(p *partition.Partition) {
 	}
 	if old != nil && old.fetcher.assigned == 0 {
 		old.fetcher.stop()
+		pool.cfg.running.Add(-1)
 		delete(pool.fetchers, old.fetcher.id)
 	}
 }

@@ -74,7 +74,7 @@ func (s *session) request(cfg *Config, wait time.Duration) *kmsg.FetchRequest {
 	r := &s.req
 	r.ReplicaID = int32(cfg.NodeID)
 	r.ReplicaState = kmsg.FetchRequestReplicaState{ID: r.ReplicaID, Epoch: cfg.BrokerEpoch()}
-	r.MaxWaitMillis, r.MinBytes, r.MaxBytes = int32(wait.Milliseconds()), cfg.MinBytes, cfg.MaxBytes
+	r.MaxWaitMillis, r.MinBytes, r.MaxBytes = int32(wait.Milliseconds()), cfg.MinBytes, cfg.responseBytes()
 	r.SessionID, r.SessionEpoch = s.id, s.epoch
 	return r
 }

@@ -161,7 +161,7 @@ func (h *Host) Start() {
 	h.wg.Go(func() {
 		repair.Run(h.stop, repair.Config{
 			Config: peers, Table: h.Table, Log: h.cfg.Env.Log,
-			Dirs: h.dirs, OnDamage: h.onDamage, ScrubRate: h.cfg.ScrubRate,
+			Dirs: h.dirs, OnDamage: h.onDamage, ScrubRate: h.cfg.ScrubRate, Memory: h.cfg.Dirs.Memory,
 		})
 	})
 	h.wg.Go(func() {

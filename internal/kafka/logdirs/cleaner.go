@@ -10,7 +10,9 @@ import (
 	"github.com/kalda/kalda/internal/clock"
 	"github.com/kalda/kalda/internal/config/setting"
 	"github.com/kalda/kalda/internal/core/compact"
+	"github.com/kalda/kalda/internal/core/memory"
 	"github.com/kalda/kalda/internal/disk/seglog"
+	"github.com/kalda/kalda/internal/format/batch"
 	"github.com/kalda/kalda/internal/kafka/partition"
 )
 
@@ -29,6 +31,9 @@ type cleaner struct {
 	claimed map[*partition.Partition]bool
 	// retentionDue holds the claimed logs that a retention check has skipped.
 	retentionDue map[*partition.Partition]bool
+	// goals holds, for each log whose dirty range did not fit into a reduced key map, the end of that range. The
+	// log stays due up to there, so that a memory limit costs more rounds but leaves no more duplicates.
+	goals map[*partition.Partition]batch.Offset
 	// retries holds the logs whose last round did not finish. Until the time deprioritizeRetriesUntil, such a
 	// log is cleaned only if no other log needs cleaning.
 	retries                  map[*partition.Partition]retryState
@@ -47,6 +52,19 @@ type cleanerSettings struct {
 	bufferBytes    int     // each worker's read buffer, a share of log.cleaner.io.buffer.size
 	bytesPerSecond float64 // log.cleaner.io.max.bytes.per.second
 	backoff        time.Duration
+	mapIsReduced   bool // The memory limit has made the key maps smaller than configured.
+}
+
+// minWorkerBytes is the least key map memory for which a further worker runs. Each also holds a whole batch.
+const minWorkerBytes = 16 << 20
+
+// fit lowers the totals of all workers to the memory limit.
+func (s *cleanerSettings) fit(limit memory.Limit) {
+	forMaps := limit.Of(memory.CleanerMaps)
+	s.mapIsReduced = s.keyMapBytes > forMaps
+	s.keyMapBytes = min(s.keyMapBytes, forMaps)
+	s.bufferBytes = limit.Fit(memory.CleanerBuffers, s.bufferBytes)
+	s.threads = int(min(int64(s.threads), max(forMaps/minWorkerBytes, 1)))
 }
 
 func (c *cleaner) init(s *Set) {
@@ -55,6 +73,7 @@ func (c *cleaner) init(s *Set) {
 	_, _ = rand.Read(seed[:]) // never fails
 	c.seed = [2]uint64{binary.LittleEndian.Uint64(seed[:]), binary.LittleEndian.Uint64(seed[8:])}
 	c.claimed, c.uncleanable = map[*partition.Partition]bool{}, map[*partition.Partition]int64{}
+	c.goals = map[*partition.Partition]batch.Offset{}
 	c.holds, c.lastSearch = map[*partition.Partition]deleteHold{}, time.Now()
 	c.retentionDue, c.retries = map[*partition.Partition]bool{}, map[*partition.Partition]retryState{}
 }
@@ -71,6 +90,7 @@ func (c *cleaner) settings() cleanerSettings {
 	if !k.Bool(setting.LogCleanerEnable) {
 		s.threads = 0
 	}
+	s.fit(c.set.cfg.Memory)
 	workers := max(s.threads, 1)
 	s.keyMapBytes /= int64(workers)
 	s.bufferBytes /= 2 * workers // Each worker needs a read buffer and a write buffer.
@@ -234,7 +254,7 @@ func (c *cleaner) plan(p *partition.Partition, now int64, bufferBytes int) (*cle
 	cfg := &j.config.Compact
 	j.state = compact.State{
 		Start: l.LocalStart(), End: l.EndOffset(), Stable: p.HW(), Cleaned: l.CleanedOffset(),
-		Released: c.holdReleased(p),
+		Released: c.holdReleased(p), Goal: c.goalOf(p),
 	}
 	infos := j.segments.Segments()
 	j.state.Segments = make([]compact.Segment, len(infos))

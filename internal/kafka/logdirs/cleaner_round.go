@@ -1,6 +1,7 @@
 package logdirs
 
 import (
+	"cmp"
 	"errors"
 	"io"
 	"math"
@@ -12,6 +13,7 @@ import (
 	"github.com/kalda/kalda/internal/disk/vfs"
 	"github.com/kalda/kalda/internal/format/batch"
 	"github.com/kalda/kalda/internal/kafka/partition"
+	"github.com/kalda/kalda/internal/platform/garbage"
 )
 
 // errStopped ends a round because the broker stops, or the log is being moved or is no longer compacted.
@@ -39,7 +41,7 @@ func (c *cleaner) clean(j *cleaningJob, s *cleanerSettings, now int64) bool {
 	defer c.releaseClaim(j.p)
 	defer c.applyDeferredRetention(j.p)
 	start := time.Now()
-	r := round{cleaner: c, settings: s, cleaningJob: j, now: now}
+	r := round{cleaner: c, settings: s, cleaningJob: j, now: now, codec: j.config.Codec.Ungated()}
 	err := r.run()
 	took := time.Since(start)
 	if err != nil {
@@ -48,6 +50,7 @@ func (c *cleaner) clean(j *cleaningJob, s *cleanerSettings, now int64) bool {
 		return false
 	}
 	c.clearRetry(j.p)
+	c.updateGoal(&r)
 	stats := &r.filter.Stats
 	m := c.set.cfg.Metrics
 	m.CleanerTime.Set(int64(took.Seconds()))
@@ -91,11 +94,30 @@ func wasInterrupted(err error) bool {
 	return errors.Is(err, errStopped) || errors.Is(err, seglog.ErrChanged) || errors.Is(err, seglog.ErrClosed)
 }
 
-// forget removes p's uncleanable mark, hold and retry state.
+func (c *cleaner) goalOf(p *partition.Partition) batch.Offset {
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	return c.goals[p]
+}
+
+// updateGoal sets or clears the goal of a log after a finished round.
+func (c *cleaner) updateGoal(r *round) {
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	goal := min(cmp.Or(c.goals[r.p], r.Range.End), r.Range.End)
+	if r.settings.mapIsReduced && r.end < goal {
+		c.goals[r.p] = goal
+	} else {
+		delete(c.goals, r.p)
+	}
+}
+
+// forget removes p's uncleanable mark, goal, hold and retry state.
 func (c *cleaner) forget(p *partition.Partition) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	delete(c.uncleanable, p)
+	delete(c.goals, p)
 	delete(c.holds, p)
 	delete(c.retries, p)
 }
@@ -107,6 +129,7 @@ type round struct {
 	cleaner  *cleaner
 	settings *cleanerSettings
 	now      int64
+	codec    *batch.Decompressor
 	keys     *compact.OffsetMap
 	end      batch.Offset // the log is clean up to this offset after the round
 	filter   compact.Filter
@@ -146,7 +169,7 @@ func (r *round) run() error {
 		return err
 	}
 	r.filter = compact.Filter{
-		Keys: r.keys, Codec: &r.config.Codec, Now: r.now, DeleteRetentionMs: r.config.Compact.DeleteRetentionMs,
+		Keys: r.keys, Codec: r.codec, Now: r.now, DeleteRetentionMs: r.config.Compact.DeleteRetentionMs,
 		Start: r.state.Start, End: r.Range.End, LastWriteOf: r.p.LastWriteOfProducer,
 		Gate: &compact.Gate{Cleaned: r.First, OtherReplicasCleaned: r.slowestReplicaOffset},
 	}
@@ -202,9 +225,12 @@ func (r *round) segmentEnd(i int) batch.Offset { return r.state.Segments[i+1].Ba
 // buildKeyMap is the first pass. It stops early if the map is full, and sets r.end to where it stopped.
 func (r *round) buildKeyMap() error {
 	s := r.settings
+	if s.mapIsReduced { // The previous round's map may not have been collected yet.
+		garbage.Pace(int(s.keyMapBytes))
+	}
 	r.keys = compact.NewOffsetMap(s.keyMapBytes, s.loadFactor, int64(r.Range.End-r.First), r.cleaner.seed)
 	r.keys.MarkMappedThrough(r.First - 1) // This makes r.end equal r.First if the dirty range has no records.
-	m := compact.Mapper{Keys: r.keys, From: r.First, Codec: &r.config.Codec}
+	m := compact.Mapper{Keys: r.keys, From: r.First, Codec: r.codec}
 	aborted, err := r.abortedTxns(r.First, r.Range.End)
 	if err != nil {
 		return err

@@ -13,6 +13,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"github.com/kalda/kalda/internal/config"
+	"github.com/kalda/kalda/internal/core/memory"
 	"github.com/kalda/kalda/internal/core/meta"
 	"github.com/kalda/kalda/internal/core/replica"
 	"github.com/kalda/kalda/internal/disk/diskwatch"
@@ -42,6 +43,8 @@ type Config struct {
 	RequireTopicID bool
 	JournalBytes   int64 // kalda.log.journal.bytes
 	SyncsAllLogs   bool  // kalda.durability is sync.
+	// Memory bounds the cleaner.
+	Memory memory.Limit
 
 	// OnFatal, if set, is called when the last directory has failed. It must not block.
 	OnFatal func(error)

@@ -10,6 +10,7 @@ import (
 	"github.com/kalda/kalda/internal/format/batch"
 	"github.com/kalda/kalda/internal/format/tiering"
 	"github.com/kalda/kalda/internal/kafka/partition"
+	"github.com/kalda/kalda/internal/platform/garbage"
 )
 
 // extent is the place of a block in its segment.
@@ -106,6 +107,7 @@ func (rd reader) blockOf(s *tiering.Segment, l *layout, i int, ahead bool) (bloc
 
 func (t *Tier) loadBlock(s *tiering.Segment, l *layout, i int) (*block, error) {
 	e := extentOf(s, l.blocks, i)
+	garbage.Pace(int(e.to - e.from))
 	data, err := t.readRange(s, l, e.from, e.to)
 	if err != nil {
 		return nil, err

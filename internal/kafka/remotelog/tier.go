@@ -9,6 +9,7 @@ import (
 
 	"github.com/kalda/kalda/internal/config"
 	"github.com/kalda/kalda/internal/config/setting"
+	"github.com/kalda/kalda/internal/core/memory"
 	"github.com/kalda/kalda/internal/core/meta"
 	"github.com/kalda/kalda/internal/core/quota"
 	"github.com/kalda/kalda/internal/format/tiering"
@@ -25,6 +26,7 @@ type Config struct {
 	Node      *config.Server
 	ClusterID string
 	Store     objectstore.Store
+	Memory    memory.Limit
 
 	Image   func() *meta.Image
 	Table   func() *partition.Table
@@ -118,9 +120,9 @@ func New(cfg *Config) *Tier {
 	pending := node.Int(setting.RemoteLogReaderMaxPendingTasks)
 	t.layouts = newCache[[16]byte, *layout](pending, t.spawnRead)
 	t.inherited = newCache[spanKey, spanAborts](pending, t.spawnRead)
-	t.inherited.setLimit(maxInheritedCache)
+	t.inherited.setLimit(min(maxInheritedCache, cfg.Memory.Of(memory.RemoteIndexes)/2))
 	t.blocks = newCache[blockKey, *block](pending, t.spawnRead)
-	t.blocks.setLimit(node.Int64(setting.KaldaRemoteCacheBytes))
+	t.blocks.setLimit(min(node.Int64(setting.KaldaRemoteCacheBytes), cfg.Memory.Of(memory.RemoteBlocks)))
 	t.ApplySettings(node.Scope)
 	return t
 }
@@ -138,7 +140,8 @@ func (t *Tier) ApplySettings(s config.Scope) {
 	t.deleters.resize(s.Int(setting.RemoteLogManagerExpirationThreadPoolSize))
 	t.readers.resize(s.Int(setting.RemoteLogReaderThreads))
 	t.restorers.resize(s.Int(setting.RemoteLogReaderThreads))
-	t.layouts.setLimit(min(s.Int64(setting.RemoteLogIndexFileCacheTotalSizeBytes), maxLayoutCache))
+	forLayouts := min(maxLayoutCache, t.cfg.Memory.Of(memory.RemoteIndexes)/2)
+	t.layouts.setLimit(min(s.Int64(setting.RemoteLogIndexFileCacheTotalSizeBytes), forLayouts))
 	t.settings.Store(&settings{
 		fetchWait:          s.Duration(setting.RemoteFetchMaxWaitMs),
 		listOffsetsTimeout: s.Duration(setting.RemoteListOffsetsRequestTimeoutMs),

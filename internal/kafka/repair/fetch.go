@@ -5,6 +5,7 @@ import (
 	"context"
 	"errors"
 
+	"github.com/kalda/kalda/internal/core/memory"
 	"github.com/kalda/kalda/internal/core/meta"
 	"github.com/kalda/kalda/internal/disk/seglog"
 	"github.com/kalda/kalda/internal/format/batch"
@@ -37,7 +38,7 @@ func (r *repairer) fetchRange(
 			return nil, err
 		}
 		// This follows the fetch, so that a large range is also recognized as deleted or damaged there.
-		if max(hole.End-hole.Pos, int64(len(entries))) > maxRangeBytes {
+		if max(hole.End-hole.Pos, int64(len(entries))) > min(maxRangeBytes, r.Memory.Of(memory.LargestRepair)) {
 			return nil, seglog.ErrCopyDiffers
 		}
 		entries, at = append(entries, records...), next

@@ -18,6 +18,7 @@ import (
 	"time"
 
 	"github.com/kalda/kalda/internal/clock"
+	"github.com/kalda/kalda/internal/core/memory"
 	"github.com/kalda/kalda/internal/core/replica"
 	"github.com/kalda/kalda/internal/disk/seglog"
 	"github.com/kalda/kalda/internal/format/batch"
@@ -39,6 +40,7 @@ type Config struct {
 	OnDamage func(*partition.Partition)
 	// ScrubRate is kalda.log.scrub.bytes.per.second. 0 turns the scrub off.
 	ScrubRate int64
+	Memory    memory.Limit
 	Log       *slog.Logger
 }
 

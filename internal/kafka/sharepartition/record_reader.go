@@ -66,7 +66,7 @@ func (r *recordReader) load(offset batch.Offset) error {
 	if err != nil || len(raw) == 0 {
 		return err
 	}
-	if r.records, err = batch.View(raw).Records(&r.log.Config().Codec); err != nil {
+	if r.records, err = batch.View(raw).Records(r.log.Config().Codec.Ungated()); err != nil {
 		return err
 	}
 	r.view, r.valid = raw, r.records.Next(&r.current)

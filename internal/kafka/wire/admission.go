@@ -200,7 +200,7 @@ func namesTopics(r *Request) bool {
 // listing rises at once, and falls by an eighth of the difference with each shorter reply.
 func (c *Conn) learnReplySize(r *Request, n int) {
 	if isFetch(r.Key) {
-		c.lastFetchReplySize = n
+		c.lastFetchReplySize, c.refusedRecordBytes = max(n, c.refusedRecordBytes), 0
 		return
 	}
 	recent := c.srv.recentReplySize(r)
@@ -242,6 +242,24 @@ func (c *Conn) MaxCopiedBytes() int {
 	const least, most = 64 << 10, 4 << 20
 	s := &c.srv.budget.shares[sharesOf[c.traffic].copies]
 	return int(min(max((s.capacity-s.used.Load())/3, least), most))
+}
+
+// ReserveRecords reports whether the reply to the current fetch may hold n bytes of records that cannot be
+// sent from a file. If not, the reply must leave them out, and the connection's next fetch queues for that
+// much memory. Otherwise each consumer could hold one whole batch beyond MaxCopiedBytes.
+func (c *Conn) ReserveRecords(n int) bool {
+	// Twice the estimate is allowed, so that a fetch which has queued is not refused for a few more bytes.
+	if n <= c.MaxCopiedBytes() || n <= 2*c.replyEstimate {
+		return true
+	}
+	var grant reservation
+	if !c.srv.budget.tryAcquire(&grant, sharesOf[c.traffic].replies, n) {
+		c.refusedRecordBytes = n
+		return false
+	}
+	c.srv.budget.release(&c.replyMemory)
+	c.replyMemory, c.replyEstimate = grant, n
+	return true
 }
 
 // reserveDecoding waits for the memory to decode a body. It returns false if the connection closed first.

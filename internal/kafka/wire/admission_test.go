@@ -337,3 +337,22 @@ func TestManyProducersShareLittleMemory(t *testing.T) {
 		producers.Wait()
 	})
 }
+
+func TestReserveRecords_ARefusedConsumerQueuesWithItsNextFetch(t *testing.T) {
+	const batchBytes = 1 << 20 // The share for replies has room for one.
+	srv := new(Server)
+	srv.budget.init(testBudget)
+	first, second := &Conn{srv: srv, traffic: fetchTraffic}, &Conn{srv: srv, traffic: fetchTraffic}
+	if !first.ReserveRecords(batchBytes) || second.ReserveRecords(batchBytes) || !second.ReserveRecords(1000) {
+		t.Fatal("want one large batch and any small one to be admitted")
+	}
+	second.learnReplySize(&Request{Key: int16(kmsg.Fetch)}, 100)
+	second.replyEstimate = second.lastFetchReplySize
+	if second.tryReserveReply() {
+		t.Fatal("the next fetch does not wait")
+	}
+	first.releaseReplyBuffer()
+	if !second.tryReserveReply() || !second.ReserveRecords(batchBytes) {
+		t.Error("the next fetch is refused again")
+	}
+}

@@ -3,6 +3,8 @@ package wire
 import (
 	"math/bits"
 	"sync"
+
+	"github.com/kalda/kalda/internal/platform/garbage"
 )
 
 // Buffers come in size classes: the powers of two from smallBufferBytes to largeBufferBytes, and then four
@@ -45,6 +47,7 @@ func newBuffer(n int) *buffer {
 	if b, ok := bufferPools[class].Get().(*buffer); ok {
 		return b
 	}
+	garbage.Pace(size)
 	return &buffer{make([]byte, size), class}
 }
 

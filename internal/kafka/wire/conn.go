@@ -84,6 +84,7 @@ type Conn struct {
 	copyMemory         reservation // for records copied into out; see ReplyWriter.Grow
 	pieceMemory        reservation // for a buffer that copies a file or encrypts; see pieceSize
 	lastFetchReplySize int         // the memory that the last fetch's reply required
+	refusedRecordBytes int         // what ReserveRecords has refused the current fetch
 	closeReason        string      // if not empty, the connection closes and logs this reason
 
 	pipeline pipeline

@@ -59,7 +59,7 @@ func (x *examination) checkMemoryLimit() {
 	}
 	if n := x.cfg.Int64(setting.QueuedMaxRequestBytes); n > limit/2 {
 		x.addFinding(Warning, "limits", x.keyLocation("queued.max.request.bytes"),
-			fmt.Sprintf("queued requests may use %s, which is more than half of kalda.memory.limit (%s) and leaves too little for the rest of the node", formatBytes(uint64(n)), formatBytes(uint64(limit))),
+			fmt.Sprintf("queued.max.request.bytes is %s, which is more than half of kalda.memory.limit (%s) and leaves too little for the rest of the node, so the node lowers it", formatBytes(uint64(n)), formatBytes(uint64(limit))),
 			"Set queued.max.request.bytes to at most half of kalda.memory.limit, or remove it to get the default of a quarter.")
 	}
 	if n := int64(x.cfg.Int(setting.SocketRequestMaxBytes)); n > limit/2 {

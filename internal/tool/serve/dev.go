@@ -13,6 +13,7 @@ import (
 	"strconv"
 	"strings"
 
+	"github.com/kalda/kalda/internal/core/memory"
 	"github.com/kalda/kalda/internal/node"
 	"github.com/kalda/kalda/internal/node/localcluster"
 	"github.com/kalda/kalda/internal/obs"
@@ -20,6 +21,9 @@ import (
 
 // MaxDevNodes is the largest cluster that Dev runs.
 const MaxDevNodes = localcluster.MaxNodes
+
+// devZooKeeperDivisor gives a ZooKeeper server the third of a memory limit that a Kafka node's shares leave.
+const devZooKeeperDivisor = 3
 
 // Dev runs the given number of Kafka nodes, and as many ZooKeeper servers, in this process. It returns the
 // exit code. The overrides apply to every Kafka node.
@@ -88,7 +92,7 @@ func (p *process) clusterStarters(
 	overrides = append([]string{"controlled.shutdown.enable=false"}, overrides...)
 	p.localCluster = newLocalServers(len(c.Ports))
 	var starters []starter
-	var memoryShare int64
+	var memoryShare memory.Limit
 	var brokerAddrs, zkAddrs []string
 	for id := 1; id <= len(c.Ports); id++ {
 		kafka, warnings, err := c.PrepareKafka(id, overrides)
@@ -97,7 +101,8 @@ func (p *process) clusterStarters(
 		}
 		logWarnings(log, warnings)
 		if id == 1 {
-			memoryShare = limitMemory(kafka, log) / int64(len(c.Ports))
+			memoryShare = limitKafkaMemory(kafka, log) / memory.Limit(len(c.Ports))
+			p.zooKeeperMemory = memoryShare / devZooKeeperDivisor
 		}
 		zooFile, err := c.PrepareZooKeeper(id, nil)
 		if err != nil {

@@ -22,12 +22,17 @@ func tuneGC(percent func(live uint64) int) {
 	if os.Getenv("GOGC") != "" {
 		return
 	}
-	live := []metrics.Sample{{Name: "/gc/heap/live:bytes"}}
+	samples := []metrics.Sample{{Name: "/gc/heap/live:bytes"}, {Name: "/gc/gomemlimit:bytes"}}
 	current := 100
 	var adjust func(*[16]byte)
 	adjust = func(b *[16]byte) {
-		metrics.Read(live)
-		if want := percent(live[0].Value.Uint64()); want != current {
+		metrics.Read(samples)
+		live, limit := samples[0].Value.Uint64(), samples[1].Value.Uint64()
+		want := percent(live)
+		if live > limit/3 { // Garbage must leave room for bursts, and for the page cache.
+			want = min(want, 50)
+		}
+		if want != current {
 			current = want
 			debug.SetGCPercent(current)
 		}

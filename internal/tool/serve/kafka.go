@@ -35,7 +35,9 @@ func (p *process) runKafka(file string, overrides []string, others ...starter) i
 	logs := obs.NewLogs(p.out, cfg.LogLevel())
 	log := logs.Named("node")
 	logWarnings(log, append(warnings, kafkaVariableWarnings(os.Environ())...))
-	start := p.kafkaStarter(node.Options{Config: cfg, Logs: logs, MemoryLimit: limitMemory(cfg, log)})
+	limit := limitKafkaMemory(cfg, log)
+	p.zooKeeperMemory = limit / devZooKeeperDivisor
+	start := p.kafkaStarter(node.Options{Config: cfg, Logs: logs, MemoryLimit: limit})
 	return p.run(log, append([]starter{start}, others...)...)
 }
 

@@ -13,6 +13,10 @@ import (
 
 	"github.com/kalda/kalda/internal/config"
 	"github.com/kalda/kalda/internal/config/setting"
+	"github.com/kalda/kalda/internal/config/zksetting"
+	"github.com/kalda/kalda/internal/config/zoocfg"
+	"github.com/kalda/kalda/internal/core/memory"
+	"github.com/kalda/kalda/internal/platform/garbage"
 )
 
 // memoryLimit is the process's memory limit in bytes and where it was set. A limit of zero means none.
@@ -21,39 +25,75 @@ type memoryLimit struct {
 	source string
 }
 
-// limitMemory finds the process's memory limit, passes it to the garbage collector, and returns it.
-func limitMemory(cfg *config.Server, log *slog.Logger) int64 {
-	m := findMemoryLimit(cfg.Int64(setting.KaldaMemoryLimit), debug.SetMemoryLimit(-1), os.DirFS("/"))
-	if m.limit == 0 {
-		return 0
-	}
-	log.Info(fmt.Sprintf("memory is limited to %d MiB by %s", m.limit>>20, m.source))
-	if m.source != "GOMEMLIMIT" {
-		// Leave room for what the runtime does not count, such as the program's code.
-		debug.SetMemoryLimit(max(m.limit-m.limit/10-16<<20, m.limit/2))
-	}
-	return m.limit
+// limitKafkaMemory finds the process's memory limit, passes it to the garbage collector, and returns it.
+func limitKafkaMemory(cfg *config.Server, log *slog.Logger) memory.Limit {
+	found := findMemoryLimit(cfg.Int64(setting.KaldaMemoryLimit), debug.SetMemoryLimit(-1), os.DirFS("/"))
+	return found.apply(log)
 }
 
-// findMemoryLimit returns the first limit that is set: kalda.memory.limit, then GOMEMLIMIT, which the runtime
-// has already applied, then the container's.
-func findMemoryLimit(configured int64, goMemLimit int64, root fs.FS) memoryLimit {
-	switch {
-	case configured >= 0:
-		return memoryLimit{configured, "kalda.memory.limit"}
-	case goMemLimit < math.MaxInt64:
-		return memoryLimit{goMemLimit, "GOMEMLIMIT"}
+// limitZooKeeperMemory is limitKafkaMemory for ZooKeeper. GOMEMLIMIT only steers its garbage collector,
+// because a soft limit is no reason to refuse znodes.
+func limitZooKeeperMemory(cfg *zoocfg.Config, log *slog.Logger) memory.Limit {
+	found := findMemoryLimit(cfg.Long(zksetting.KaldaMemoryLimit), math.MaxInt64, os.DirFS("/"))
+	return found.apply(log)
+}
+
+func (m memoryLimit) apply(log *slog.Logger) memory.Limit {
+	limit := memory.Limit(m.limit)
+	if limit == 0 {
+		return 0
 	}
-	if n := cgroupLimit(root); n > 0 {
-		return memoryLimit{n, "the container"}
+	log.Info(fmt.Sprintf("memory is limited to %d MiB by %s", limit>>20, m.source))
+	if m.source != "GOMEMLIMIT" {
+		debug.SetMemoryLimit(min(limit.Heap(), debug.SetMemoryLimit(-1)))
+		garbage.SetLimit(limit.Heap())
+	}
+	return limit
+}
+
+// findMemoryLimit returns the first limit that is set and fits into the container: kalda.memory.limit, then
+// GOMEMLIMIT, which the runtime has already applied, then the container's own.
+func findMemoryLimit(configured int64, goMemLimit int64, root fs.FS) memoryLimit {
+	container := cgroupLimit(root)
+	switch {
+	case configured >= 0 && (container == 0 || configured <= container):
+		return memoryLimit{configured, "kalda.memory.limit"}
+	case goMemLimit < memory.Limit(container).Heap():
+		return memoryLimit{goMemLimit, "GOMEMLIMIT"}
+	case container > 0:
+		return memoryLimit{container, "the container"}
 	}
 	return memoryLimit{}
 }
 
-// cgroupLimit returns the lowest memory limit of this process's control groups, or 0 if there is none. It
-// reads memory.max of cgroup v2 and memory.limit_in_bytes of v1, where a huge number means no limit.
+// limitFiles are the files of a control group that hold a memory limit, each with the text before the number.
+var limitFiles = map[string]string{
+	"memory.max":            "",                           // v2
+	"memory.high":           "",                           // v2; above it, the kernel all but stops the process
+	"memory.limit_in_bytes": "",                           // v1
+	"memory.stat":           "hierarchical_memory_limit ", // v1; covers parents that a container cannot see
+}
+
+// unlimited is below the huge number by which cgroup v1 says that there is no limit.
+const unlimited = 1 << 60
+
+// limitOfGroup returns the lowest limit in the folder of one control group, or unlimited.
+func limitOfGroup(root fs.FS, dir string) int64 {
+	lowest := int64(unlimited)
+	for name, label := range limitFiles {
+		text, _ := fs.ReadFile(root, path.Join(dir, name)) // A missing file sets no limit.
+		_, rest, _ := strings.Cut(string(text), label)
+		number, _, _ := strings.Cut(rest, "\n")
+		if n, err := strconv.ParseInt(number, 10, 64); err == nil && n > 0 {
+			lowest = min(lowest, n)
+		}
+	}
+	return lowest
+}
+
+// cgroupLimit returns the lowest memory limit of this process's control groups and their parents, or 0 if
+// there is none.
 func cgroupLimit(root fs.FS) int64 {
-	const unlimited = 1 << 60
 	text, err := fs.ReadFile(root, "proc/self/cgroup")
 	if err != nil {
 		return 0
@@ -64,21 +104,18 @@ func cgroupLimit(root fs.FS) int64 {
 		if len(f) != 3 {
 			continue
 		}
-		base, file := "sys/fs/cgroup", "memory.max"
+		base := "sys/fs/cgroup"
 		switch {
 		case f[0] == "0" && f[1] == "":
 		case strings.Contains(","+f[1]+",", ",memory,"):
-			base, file = "sys/fs/cgroup/memory", "memory.limit_in_bytes"
+			base = "sys/fs/cgroup/memory"
 		default:
 			continue
 		}
 		// In a container, the group's path may be the host's path, which does not exist in the container. Then only
 		// the root group's file is found.
 		for dir := path.Clean("/" + f[2]); ; dir = path.Dir(dir) {
-			b, err := fs.ReadFile(root, path.Join(base, dir, file))
-			if n, perr := strconv.ParseInt(strings.TrimSpace(string(b)), 10, 64); err == nil && perr == nil && n > 0 {
-				lowest = min(lowest, n)
-			}
+			lowest = min(lowest, limitOfGroup(root, path.Join(base, dir)))
 			if dir == "/" {
 				break
 			}

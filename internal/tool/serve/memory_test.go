@@ -1,9 +1,14 @@
 package serve
 
 import (
+	"log/slog"
 	"math"
+	"runtime/debug"
 	"testing"
 	"testing/fstest"
+
+	"github.com/kalda/kalda/internal/config/zoocfg"
+	"github.com/kalda/kalda/internal/platform/garbage"
 )
 
 func TestMemoryLimit_KeyThenEnvironmentThenContainer(t *testing.T) {
@@ -19,6 +24,12 @@ func TestMemoryLimit_KeyThenEnvironmentThenContainer(t *testing.T) {
 		"proc/self/cgroup":                           file("5:cpu:/x\n4:hugetlb,memory:/docker/1\n"),
 		"sys/fs/cgroup/memory/memory.limit_in_bytes": file("3000\n"),
 	}
+	hiddenParent := fstest.MapFS{
+		"proc/self/cgroup":                           file("4:memory:/\n"),
+		"sys/fs/cgroup/memory/memory.limit_in_bytes": file("9223372036854771712\n"),
+		"sys/fs/cgroup/memory/memory.stat":           file("cache 5\nhierarchical_memory_limit 4000\nrss 6\n"),
+	}
+	throttled := fstest.MapFS{"proc/self/cgroup": file("0::/a\n"), "sys/fs/cgroup/a/memory.high": file("500\n")}
 	none := fstest.MapFS{
 		"proc/self/cgroup":                           file("4:memory:/\n"),
 		"sys/fs/cgroup/memory/memory.limit_in_bytes": file("9223372036854771712\n"),
@@ -29,6 +40,11 @@ func TestMemoryLimit_KeyThenEnvironmentThenContainer(t *testing.T) {
 		want         memoryLimit
 	}{
 		{7, 8, v2, memoryLimit{7, "kalda.memory.limit"}},
+		{5000, math.MaxInt64, v2, memoryLimit{1000, "the container"}},
+		{-1, 1000, v2, memoryLimit{1000, "the container"}},
+		{-1, 1000, none, memoryLimit{1000, "GOMEMLIMIT"}},
+		{-1, math.MaxInt64, hiddenParent, memoryLimit{4000, "the container"}},
+		{-1, math.MaxInt64, throttled, memoryLimit{500, "the container"}},
 		{0, 8, v2, memoryLimit{0, "kalda.memory.limit"}},
 		{-1, 8, v2, memoryLimit{8, "GOMEMLIMIT"}},
 		{-1, math.MaxInt64, v2, memoryLimit{1000, "the container"}},
@@ -57,5 +73,18 @@ func TestKafkaGCPercent(t *testing.T) {
 		if got := kafkaGCPercent(live); got != want {
 			t.Errorf("a heap of %d MiB: GOGC=%d, not %d", live>>20, got, want)
 		}
+	}
+}
+
+func TestZooKeeper_LimitsItsGarbageCollector(t *testing.T) {
+	defer debug.SetMemoryLimit(debug.SetMemoryLimit(math.MaxInt64))
+	defer garbage.SetLimit(0)
+	cfg, _, err := zoocfg.BuiltIn(t.TempDir(), "-Dzookeeper.kalda.memory.limit=268435456")
+	if err != nil {
+		t.Fatal(err)
+	}
+	limit := limitZooKeeperMemory(cfg, slog.New(slog.DiscardHandler))
+	if heap := debug.SetMemoryLimit(-1); limit != 256<<20 || heap>>20 != 214 {
+		t.Errorf("a limit of %d, and %d for the heap", limit, heap)
 	}
 }

@@ -18,6 +18,7 @@ import (
 	"syscall"
 	"time"
 
+	"github.com/kalda/kalda/internal/core/memory"
 	"github.com/kalda/kalda/internal/node/zkconsole"
 )
 
@@ -55,8 +56,9 @@ type process struct {
 	banner      string    // printed when all servers have started, after each server's banner
 	statePipe   io.Writer // in the background, the pipe on which Spawn waits; else nil
 
-	localCluster *localServers // nil unless the process holds a whole cluster
-	health       containerHealth
+	health          containerHealth
+	localCluster    *localServers // nil unless the process holds a whole cluster
+	zooKeeperMemory memory.Limit  // of each ZooKeeper server; set before the servers start
 
 	startedZooKeeperConsole atomic.Pointer[zkconsole.Console] // nil until a ZooKeeper server has started
 	defaultConsoleAddr      string                            // for ZooKeeper's console, if none is configured

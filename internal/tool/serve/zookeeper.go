@@ -42,6 +42,7 @@ func (p *process) runZooKeeper(args []string) int {
 		p.defaultConsoleAddr = defaultZooKeeperConsole
 	}
 	log := zooKeeperLog(obs.NewLogs(p.out, slog.LevelInfo), warnings)
+	p.zooKeeperMemory = limitZooKeeperMemory(cfg, log)
 	return p.run(log, p.zooKeeperStarter(cfg, log))
 }
 
@@ -72,7 +73,7 @@ func zooKeeperLog(logs *obs.Logs, warnings []string) *slog.Logger {
 
 func (p *process) zooKeeperStarter(cfg *zoocfg.Config, log *slog.Logger) starter {
 	return func(ctx context.Context) (*server, error) {
-		o := ensemble.Options{Config: cfg, Log: log}
+		o := ensemble.Options{Config: cfg, Log: log, MemoryLimit: p.zooKeeperMemory}
 		if p.localCluster != nil {
 			o.Opened = func() { p.localCluster.zooKeeperOpened.arriveAndWait(ctx) }
 		}

@@ -17,6 +17,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"github.com/kalda/kalda/internal/core/acl"
+	"github.com/kalda/kalda/internal/core/memory"
 	"github.com/kalda/kalda/internal/core/meta"
 	"github.com/kalda/kalda/internal/core/quota"
 	"github.com/kalda/kalda/internal/format/kerr"
@@ -39,6 +40,7 @@ type Config struct {
 	Image   func() *meta.Image
 	Addr    func(meta.NodeID) (string, error) // of a broker
 	Network transport.Network
+	Memory  memory.Limit
 
 	// CheckACLs says why the node may have missed a change of ACLs or logins. It cannot vouch for a user then,
 	// so only the broker Self is asked meanwhile.

@@ -6,8 +6,11 @@ import (
 	"slices"
 	"sync"
 
+	"github.com/kalda/kalda/internal/core/memory"
 	"github.com/kalda/kalda/internal/core/meta"
+	"github.com/kalda/kalda/internal/format/batch"
 	"github.com/kalda/kalda/internal/kafka/authorizer"
+	"github.com/kalda/kalda/internal/platform/garbage"
 )
 
 // maxIdle bounds the released Clusters whose connections stay open for their users' next requests.
@@ -17,7 +20,8 @@ const maxIdle = 4
 type Pool struct {
 	cfg    Config
 	node   *Cluster
-	quorum *link // nil in ZooKeeper mode
+	quorum *link       // nil in ZooKeeper mode
+	gate   *batch.Gate // nil without a memory limit
 
 	closed     context.Context
 	markClosed context.CancelFunc
@@ -31,6 +35,10 @@ type Pool struct {
 func New(cfg Config) *Pool {
 	p := &Pool{cfg: cfg, endpoints: map[meta.NodeID]*endpoint{}}
 	p.closed, p.markClosed = context.WithCancel(context.Background())
+	if cfg.Memory > 0 {
+		p.gate = batch.NewGate(cfg.Memory.Of(memory.Console))
+		p.gate.OnAllocated = garbage.Pace
+	}
 	p.node = p.newCluster(nil)
 	if cfg.QuorumLeader != nil {
 		p.quorum = newLink(newEndpoint(p.closed, cfg.QuorumLeader, cfg.ControllerNetwork), nil)
@@ -99,6 +107,7 @@ func (p *Pool) endpoint(id meta.NodeID) *endpoint {
 		}
 	}
 	e := newEndpoint(p.closed, func() (string, error) { return p.cfg.Addr(id) }, p.cfg.Network)
+	e.cfg.MaxResponseBytes = p.cfg.Memory.Fit(memory.LargestBatch, maxResponse)
 	e.quota = newFetchQuota(&p.cfg)
 	p.endpoints[id] = e
 	return e

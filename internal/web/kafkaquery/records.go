@@ -37,7 +37,7 @@ type Record struct {
 func (c *Cluster) ReadRecords(
 	ctx context.Context, p Partition, from int64, visit func(*Record) bool,
 ) (next int64, err error) {
-	codec := &batch.Decompressor{MaxBytes: maxDecompressed}
+	codec := &batch.Decompressor{MaxBytes: maxDecompressed, Gate: c.pool.gate}
 	r := recordReader{next: from, end: math.MaxInt64, visit: visit, codec: codec}
 	for range maxFetches {
 		f, err := c.awaitRemote(p, r.next, func() (fetched, error) {

@@ -6,6 +6,7 @@ import (
 	"fmt"
 	"net/http"
 
+	"github.com/kalda/kalda/internal/core/memory"
 	"github.com/kalda/kalda/internal/core/meta"
 	"github.com/kalda/kalda/internal/format/batch"
 	"github.com/kalda/kalda/internal/format/kerr"
@@ -45,7 +46,7 @@ func (c *Cluster) NewScan(ranges []Range, maxBytes int64) *Scan {
 	f := &scanFetcher{cluster: c, own: map[meta.NodeID]*connection{}, failed: map[meta.NodeID]error{}}
 	return &Scan{
 		Ranges: ranges, MaxBytes: maxBytes, fetch: f.fetch, close: f.close,
-		codec: batch.Decompressor{MaxBytes: maxDecompressed},
+		codec: batch.Decompressor{MaxBytes: maxDecompressed, Gate: c.pool.gate},
 	}
 }
 
@@ -164,7 +165,8 @@ func (f *scanFetcher) fetch(ctx context.Context, p Partition, offset int64, maxB
 	broker := f.cluster.broker(leader)
 	l, isLink := broker.(*link)
 	if isLink && maxBytes > sharedFetchBytes {
-		if f.own[leader] == nil && len(f.own) < maxScanConnections {
+		buffers := f.cluster.pool.cfg.Memory.Of(memory.Console) / (2 * fetchBytes) // Two scans may run at once.
+		if f.own[leader] == nil && int64(len(f.own)) < min(maxScanConnections, buffers) {
 			f.own[leader] = l.newConnection(callTimeout)
 			f.own[leader].reuseBuffer = true
 		}

@@ -14,6 +14,7 @@ import (
 	"github.com/kalda/kalda/internal/core/ztree"
 	"github.com/kalda/kalda/internal/format/jute"
 	"github.com/kalda/kalda/internal/platform"
+	"github.com/kalda/kalda/internal/platform/garbage"
 	"github.com/kalda/kalda/internal/security/zkauth"
 )
 
@@ -54,6 +55,8 @@ type conn struct {
 	hasWaited   bool // see traceWait
 	sasl        zkauth.ServerExchange
 
+	holdsFrameSlot bool // see clientMemory
+
 	// Owned by the engine.
 	reported int64 // the last activity that was reported to the leader
 	fenced   bool  // its requests that are not yet proposed or forwarded never will be
@@ -81,6 +84,12 @@ type conn struct {
 	closing        bool   // the connection ends once out is sent
 	watchesDropped bool   // no more watches may be set; guarded by watchMu
 	stats          connCounters
+
+	// These are kept only under a memory limit, and are guarded by mu too.
+	sending       int   // the size of the buffer that is being written to the socket
+	sendingSince  int64 // on the server's clock
+	admittedReply int   // the estimate of a reply that has waited for memory, until the next flush
+	countedOut    int   // its part of clientMemory.replies
 }
 
 func newConn(s *Server, nc net.Conn) *conn {
@@ -229,7 +238,9 @@ func (c *conn) cleanup() {
 	}
 	c.s.largeBytes.Add(-int64(c.largeBytes))
 	c.fifo, c.staged, c.held = nil, nil, nil
+	c.countOutput()
 	c.mu.Unlock()
+	c.releaseFrameSlot()
 	c.releaseBuffer()
 	c.s.conns.remove(c)
 	c.s.metrics.Drops.Inc()
@@ -275,7 +286,7 @@ func (c *conn) nextFrame() (b []byte, ok bool) {
 
 // fill reads more bytes from the socket. If no input is buffered, it holds no buffer while it waits.
 func (c *conn) fill() error {
-	if c.dead.Load() {
+	if c.dead.Load() || !c.awaitFrameMemory() {
 		return io.EOF
 	}
 	if c.r < c.w {
@@ -285,6 +296,7 @@ func (c *conn) fill() error {
 	if err != nil {
 		return err
 	}
+	garbage.Pace(n)
 	c.w += n
 	c.now = c.s.clock.now()
 	c.s.metrics.BytesReceived.Add(int64(n))
@@ -445,6 +457,7 @@ func (c *conn) mergeDirectReplies() {
 
 // submitAndFlush submits the writes that were read, and flushes the replies.
 func (c *conn) submitAndFlush() {
+	replies := len(c.direct)
 	c.mergeDirectReplies()
 	if len(c.ops) > 0 {
 		c.s.engine.submit(c.ops...)
@@ -452,18 +465,22 @@ func (c *conn) submitAndFlush() {
 		c.ops = c.ops[:0]
 	}
 	c.flush()
+	garbage.Pace(replies)
 }
 
 // flush sends out, unless another goroutine is doing so. What the socket does not take at once is left to a
 // new goroutine, so that the client's pings are still read.
 func (c *conn) flush() {
 	c.mu.Lock()
+	c.admittedReply = 0
 	if c.writing || len(c.out) == 0 {
+		c.countOutput()
 		c.mu.Unlock()
 		return
 	}
 	b := c.out
 	c.out, c.writing = nil, true
+	c.setSending(len(b))
 	c.mu.Unlock()
 	c.writeOut(b, 0, false)
 }
@@ -489,6 +506,7 @@ func (c *conn) writeOut(b []byte, sent int, block bool) {
 			b = nil
 		}
 		c.writing, closing = len(b) > 0, c.closing
+		c.setSending(len(b))
 		c.mu.Unlock()
 		c.unpark()
 	}

@@ -35,7 +35,7 @@ func (t *connTable) tryAdd(c *conn, maxPerIP, maxTotal int) (why string) {
 	case t.closed:
 		return "the server is stopping"
 	case maxTotal > 0 && len(t.byID) >= maxTotal:
-		return fmt.Sprintf("too many connections, maxCnxns is %d", maxTotal)
+		return fmt.Sprintf("too many connections, maxCnxns is %d, as configured or as lowered by the memory limit", maxTotal)
 	case maxPerIP > 0 && t.perIP[ip] >= maxPerIP:
 		return fmt.Sprintf("too many connections from this address, maxClientCnxns is %d", maxPerIP)
 	}
@@ -96,9 +96,9 @@ func (t *connTable) throttle(c *conn) {
 	t.throttledMu.Unlock()
 }
 
-// unthrottle wakes the throttled connections if the server is below globalOutstandingLimit.
+// unthrottle wakes the throttled connections if the server has capacity again.
 func (t *connTable) unthrottle(s *Server) {
-	if s.outstanding.Load() >= s.opts.maxOutstanding {
+	if !s.hasCapacity() {
 		return
 	}
 	t.throttledMu.Lock()

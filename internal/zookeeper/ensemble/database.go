@@ -7,6 +7,7 @@ import (
 	"github.com/kalda/kalda/internal/core/ztree"
 	"github.com/kalda/kalda/internal/disk/zklog"
 	"github.com/kalda/kalda/internal/format/jute"
+	"github.com/kalda/kalda/internal/platform/garbage"
 )
 
 // database is the state that the data directory holds.
@@ -75,14 +76,14 @@ type replayer struct {
 
 // Begin implements zklog.Restorer.
 func (r *replayer) Begin() zklog.SnapshotVisitor {
-	r.loader = ztree.NewLoader(treeConfig(r.s.zoo))
+	r.loader = ztree.NewLoader(r.s.boundedTreeConfig())
 	return r.loader
 }
 
 // Loaded implements zklog.Restorer.
 func (r *replayer) Loaded(info *zklog.SnapshotInfo) (err error) {
 	if info == nil {
-		r.tree = ztree.New(treeConfig(r.s.zoo))
+		r.tree = ztree.New(r.s.boundedTreeConfig())
 	} else {
 		if r.tree, err = r.loader.Finish(info.Zxid); err != nil {
 			return err
@@ -99,6 +100,7 @@ func (r *replayer) Loaded(info *zklog.SnapshotInfo) (err error) {
 
 // Txn implements zklog.Restorer.
 func (r *replayer) Txn(e zklog.Entry) error {
+	garbage.Pace(len(e.Data))
 	txn, err := jute.DecodeTxn(e.Data)
 	if err != nil {
 		return err
@@ -110,7 +112,7 @@ func (r *replayer) Txn(e zklog.Entry) error {
 		r.s.checkDigest(r.tree, txn, &r.digests)
 	}
 	if r.historyLength > 0 && e.Zxid > r.history.Last() {
-		r.history.Add(e.Zxid, append([]byte(nil), e.Data...), r.historyLength)
+		r.history.Add(e.Zxid, append([]byte(nil), e.Data...), r.historyLength, r.s.opts.historyBytes)
 	}
 	return nil
 }

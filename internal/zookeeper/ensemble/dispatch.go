@@ -21,8 +21,9 @@ type op struct {
 	q         *query // set for an opQuery
 	arrivedAt int64  // when it arrived, on the server's clock
 
-	timeout    int32 // the timeout that a new or resumed session asks for
-	largeBytes int   // its size, if it counts against largeRequestMaxBytes
+	timeout      int32 // the timeout that a new or resumed session asks for
+	largeBytes   int   // its size, if it counts against largeRequestMaxBytes
+	countedBytes int   // its part of clientMemory.writes
 
 	set jute.SetDataRequest // req.Body of the most frequent request, to save an allocation
 }
@@ -140,7 +141,7 @@ func (e *engine) reply(o *op, code jute.Code) {
 		e.s.retire(o)
 		return
 	}
-	e.s.releaseLarge(o)
+	e.s.releaseBytes(o)
 	o.kind, o.q = opQuery, &query{xid: o.req.Cxid, op: o.req.Op, body: o.body, code: code}
 	e.stage(c, e.tree.Zxid())
 	c.mu.Unlock()

@@ -5,6 +5,7 @@ import (
 	"sync"
 	"time"
 
+	"github.com/kalda/kalda/internal/core/memory"
 	"github.com/kalda/kalda/internal/core/zab"
 	"github.com/kalda/kalda/internal/core/ztree"
 	"github.com/kalda/kalda/internal/format/jute"
@@ -34,6 +35,8 @@ type engine struct {
 	backlog   int            // bytes of committed
 	barriers  []barrier      // waiting for the tree, in zxid order
 	restoring bool           // the queue is held while the tree is replaced
+
+	droppedNodes int // the size of the tree that dropTree has freed; 0 while the engine has its tree
 
 	// While the server is in a quorum, one of the two is set.
 	leader  *proposer
@@ -72,7 +75,9 @@ func newEngine(s *Server, db *database) (*engine, error) {
 
 func (e *engine) startNode(r zab.Recovered) {
 	e.readClocks()
-	e.node = zab.New(zabConfig(e.s.zoo), r, e.peers, e.disk, e)
+	cfg := zabConfig(e.s.zoo)
+	cfg.HistoryBytes = e.s.opts.historyBytes
+	e.node = zab.New(cfg, r, e.peers, e.disk, e)
 	e.node.Start(e.now)
 }
 
@@ -111,7 +116,8 @@ func (e *engine) turn() {
 	}
 	e.flush() // The disk and the other servers work while this one applies.
 	e.applySome()
-	for e.backlog > maxApplyBacklog || e.backlog > 0 && e.status.Phase != zab.Broadcast {
+	maxBacklog := e.s.opts.memory.Fit(memory.LargestBacklog, maxApplyBacklog)
+	for e.backlog > maxBacklog || e.backlog > 0 && e.status.Phase != zab.Broadcast {
 		e.applySome()
 	}
 	if len(e.committed) > 0 || len(e.queue) > 0 && e.canDispatch() {
@@ -203,7 +209,7 @@ func (e *engine) applyChunk(proposals []zab.Proposal) (n int) {
 			e.forgetSession(p.Txn.Header.ClientID, o)
 		}
 		if o != nil && o.conn != nil {
-			e.s.releaseLarge(o)
+			e.s.releaseBytes(o)
 			answered++
 		}
 	}

@@ -11,11 +11,13 @@ import (
 	"time"
 
 	"github.com/kalda/kalda/internal/config/zksetting"
+	"github.com/kalda/kalda/internal/core/memory"
 	"github.com/kalda/kalda/internal/core/reach"
 	"github.com/kalda/kalda/internal/core/zab"
 	"github.com/kalda/kalda/internal/core/ztree"
 	"github.com/kalda/kalda/internal/disk/zklog"
 	"github.com/kalda/kalda/internal/format/jute"
+	"github.com/kalda/kalda/internal/platform/garbage"
 	"github.com/kalda/kalda/internal/zookeeper/zabnet"
 )
 
@@ -98,6 +100,7 @@ func (n *network) receive(l *zabnet.Link, packets []jute.Packet) {
 		if packets[i].Type == jute.PacketProposal {
 			proposals++
 		}
+		garbage.Pace(len(packets[i].Data))
 		e.node.Receive(e.now, l.ID, packets[i])
 	}
 	n.s.metrics.LearnerProposals.Add(proposals)
@@ -108,7 +111,14 @@ func (n *network) receive(l *zabnet.Link, packets []jute.Packet) {
 
 // OnSnapshot implements zabnet.Handler.
 func (n *network) OnSnapshot(l *zabnet.Link, snap jute.Packet, r *bufio.Reader) error {
-	loader := ztree.NewLoader(treeConfig(n.s.zoo))
+	loader := n.s.newSecondTree(func() error {
+		n.e.call(func() {
+			if !l.Closed() && n.e.status.Phase == zab.Discovery {
+				n.e.dropTree()
+			}
+		})
+		return nil
+	})
 	if err := zklog.ReadStream(r, loader); err != nil {
 		return err
 	}
@@ -223,9 +233,9 @@ func (n *network) readLog(after, through jute.Zxid) (base jute.Zxid, proposals [
 	if err != nil || size == 0 || factor < 0 {
 		return 0, nil, false
 	}
-	limit := int64(maxDiffBytes)
+	limit := min(maxDiffBytes, n.s.opts.memory.Of(memory.LargestBacklog))
 	if factor > 0 {
-		limit = int64(min(maxDiffBytes, factor*float64(size)))
+		limit = int64(min(float64(limit), factor*float64(size)))
 	}
 	base, entries, err := n.s.store.ReadDiff(after, through, limit)
 	if err != nil && !errors.Is(err, zklog.ErrNotFound) {

@@ -139,7 +139,7 @@ func (a *queryHandler) answerNodeRead(dst []byte) ([]byte, jute.Code) {
 	if a.q.op == jute.OpExists && strings.IndexByte(r.Path, 0) >= 0 { // The other reads answer NoNode.
 		return dst, jute.BadArguments
 	}
-	if r.Watch && a.exceedsWatchLimit(r.Path) {
+	if r.Watch && !a.mayWatch(r.Path) {
 		return dst, jute.QuotaExceeded
 	}
 	n, code := a.v.Read(r.Path, a.q.auth)
@@ -320,7 +320,7 @@ func (a *queryHandler) answerWatchRequest(dst []byte) ([]byte, jute.Code) {
 		default:
 			return dst, jute.MarshallingError
 		}
-		if a.exceedsWatchLimit(r.Path) {
+		if !a.mayWatch(r.Path) {
 			return dst, jute.QuotaExceeded
 		}
 		a.addWatch(r.Path, kind)

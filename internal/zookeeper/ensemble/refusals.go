@@ -60,7 +60,7 @@ func (c *conn) traceWait() {
 	c.s.metrics.Errors.Waits.Inc()
 	if !c.hasWaited {
 		c.hasWaited = true
-		c.s.limitedLog.Info("a client waits because the server has reached globalOutstandingLimit",
+		c.s.limitedLog.Info("a client waits because the server has reached globalOutstandingLimit, or the memory limit has no room for more writes",
 			"remote", c.remote, "session", c.session, "limit", c.s.opts.maxOutstanding)
 	}
 }

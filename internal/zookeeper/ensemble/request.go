@@ -31,6 +31,7 @@ func (c *conn) handleFrames() bool {
 			c.s.largeBytes.Add(-int64(c.largeBytes))
 			c.largeBytes = 0
 		}
+		c.releaseFrameSlot()
 		if !c.awaitCapacity(h) {
 			return false
 		}
@@ -103,6 +104,7 @@ func (c *conn) onWrite(h jute.RequestHeader, body []byte) bool {
 	c.pending.Add(1)
 	c.mu.Unlock()
 	c.s.outstanding.Add(1)
+	c.s.countWrite(o)
 	c.ops = append(c.ops, o)
 	if h.Type != jute.OpCloseSession {
 		return true
@@ -115,6 +117,9 @@ func (c *conn) onWrite(h jute.RequestHeader, body []byte) bool {
 // onRead answers a read, or queues it behind the connection's unanswered writes. An expensive one would hold
 // up the engine there, so the connection waits for those writes and answers it itself.
 func (c *conn) onRead(q query) bool {
+	if !c.awaitReplyMemory(&q) {
+		return false
+	}
 	q.auth = c.identities()
 	if c.pending.Load() > 0 {
 		q.replyEstimate = c.estimateReply(&q)
@@ -218,13 +223,13 @@ func (c *conn) reply(h jute.RequestHeader, zxid jute.Zxid, code jute.Code, body 
 // false if the connection has ended.
 func (c *conn) awaitCapacity(h jute.RequestHeader) bool {
 	exempt := h.Xid <= 0 && !isWrite(h.Type) && h.Type != jute.OpSync
-	if c.pending.Load() == 0 || c.s.outstanding.Load() < c.s.opts.maxOutstanding || exempt {
+	if c.pending.Load() == 0 || c.s.hasCapacity() || exempt {
 		return c.awaitReplyRoom()
 	}
 	c.submitAndFlush()
 	c.traceWait()
 	c.s.conns.throttle(c)
 	return c.park(func() bool {
-		return c.pending.Load() == 0 || c.s.outstanding.Load() < c.s.opts.maxOutstanding
+		return c.pending.Load() == 0 || c.s.hasCapacity()
 	}) && c.awaitReplyRoom()
 }

@@ -21,7 +21,7 @@ func (s *Server) Restore(r io.Reader) (jute.Zxid, error) {
 		return 0, errors.New("restoring one member would make it differ from the others: stop all servers and give each the snapshot file, as docs/how-to/backup.md describes")
 	}
 	began := time.Now()
-	loader := ztree.NewLoader(treeConfig(s.zoo))
+	loader := s.newSecondTree(func() error { return errNoRoomForRestore })
 	info, err := zklog.ReadSnapshot(r, loader)
 	if err != nil {
 		return 0, err

@@ -32,6 +32,10 @@ func (s *Server) setService(next *service) {
 
 // StatusChanged implements zab.StateMachine.
 func (e *engine) StatusChanged(status zab.Status) {
+	if e.lacksTreeFor(status) {
+		e.s.fail(errTreeDropped)
+		return
+	}
 	e.applyCommitted()
 	if !e.s.zoo.Standalone {
 		e.reportStatus(status)
@@ -128,7 +132,7 @@ func (e *engine) stopServing() {
 
 // replaceTree publishes another tree. No client is connected.
 func (e *engine) replaceTree(t *ztree.Tree, digests digestLog) {
-	e.tree, e.digests = t, digests
+	e.tree, e.digests, e.droppedNodes = t, digests, 0
 	e.s.view.Store(t.View())
 }
 

@@ -43,6 +43,7 @@ type Server struct {
 	service           atomic.Pointer[service]
 	outstanding       atomic.Int64 // requests in the pipeline
 	largeBytes        atomic.Int64 // bytes of the requests above largeRequestThreshold
+	clientMemory      clientMemory
 	handshakeThrottle connectionThrottle
 	conns             connTable
 	snapshots         snapshotter
@@ -77,6 +78,7 @@ func Start(_ context.Context, o Options) (*Server, error) {
 	}
 	s.sessionClock.start(s.clock, s.opts.tick)
 	s.conns.init()
+	s.clientMemory.init(&s.opts)
 	s.handshakeThrottle.init(o.Config)
 	s.admin, s.limitedLog = admin.New(s, &s.metrics, o.Config, o.Log), obs.RateLimited(o.Log)
 	s.ready = make(chan struct{})

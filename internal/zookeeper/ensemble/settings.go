@@ -9,6 +9,7 @@ import (
 	"github.com/kalda/kalda/internal/config/schema"
 	"github.com/kalda/kalda/internal/config/zksetting"
 	"github.com/kalda/kalda/internal/config/zoocfg"
+	"github.com/kalda/kalda/internal/core/memory"
 	"github.com/kalda/kalda/internal/core/zab"
 	"github.com/kalda/kalda/internal/core/ztree"
 	"github.com/kalda/kalda/internal/disk/vfs"
@@ -22,6 +23,9 @@ type Options struct {
 	Log     *slog.Logger
 	FS      vfs.FS            // nil: the operating system's
 	Network transport.Network // nil: the operating system's
+	// MemoryLimit is the number of bytes that the server fits its tree and buffers into. If it is 0,
+	// kalda.memory.limit applies.
+	MemoryLimit memory.Limit
 	// Opened, if set, is called when the ports are bound and the data is loaded, before the server looks for a
 	// leader.
 	Opened func()
@@ -29,6 +33,8 @@ type Options struct {
 
 // settings caches the values of zoo.cfg that are read often.
 type settings struct {
+	memory             memory.Limit
+	historyBytes       int // of the committed transactions that are kept for learners
 	maxFrame           int
 	maxPerIP           int
 	maxConns           int
@@ -83,7 +89,7 @@ func newSettings(o Options) settings {
 	if z.Standalone {
 		prefix = 1
 	}
-	return settings{
+	s := settings{
 		sessionPrefix: prefix, localSessions: z.Bool(zksetting.LocalSessionsEnabled) && !z.Standalone,
 		upgradeSessions: z.Bool(zksetting.LocalSessionsUpgradingEnabled),
 		maxInFlight:     cmp.Or(z.Int(zksetting.RequestThrottleMaxRequests), 2*z.Int(zksetting.MaxBatchSize)),
@@ -110,6 +116,22 @@ func newSettings(o Options) settings {
 		superDigest:             super,
 		digestAlg:               hashName(z.Text(zksetting.DigestAuthenticationProviderDigestAlg)),
 		digestScheme:            z.Bool(zksetting.DigestAuthenticationProviderEnabled),
+	}
+	if limit := cmp.Or(o.MemoryLimit, memory.Limit(z.Long(zksetting.KaldaMemoryLimit))); limit > 0 {
+		s.fit(limit, z.SecureAddr != "")
+	}
+	return s
+}
+
+// fit lowers the settings to their shares of a memory limit.
+func (s *settings) fit(limit memory.Limit, tls bool) {
+	s.memory = limit
+	s.historyBytes = limit.Fit(memory.CommittedLog, zab.MaxHistoryBytes)
+	s.maxQueued = max(limit.Fit(memory.LargestBacklog, s.maxQueued), minQueued(s.maxFrame))
+	ordinaryOut := 2 * (maxUnsent + s.maxFrame) // Backpressure lets a client's reads queue this much.
+	s.maxOut = max(limit.Fit(memory.LargestBacklog, s.maxOut), min(s.maxOut, ordinaryOut))
+	if most := limit.MaxConnections(tls); s.maxConns <= 0 || s.maxConns > most {
+		s.maxConns = most
 	}
 }
 

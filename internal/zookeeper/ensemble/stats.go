@@ -261,6 +261,11 @@ func (s *Server) DirSizes() (data, logs int64, err error) { return s.store.Sizes
 
 // reportQuotaBreach counts and logs a request that exceeded a quota.
 func (s *Server) reportQuotaBreach(b *ztree.QuotaBreach) {
+	if b.Name == ztree.MemoryQuota {
+		s.limitedLog.Warn("refused a write, because the znodes fill their part of the memory limit; delete znodes, or raise the limit on all servers",
+			"path", obs.Clip(b.Path), "limit", b.Limit, "usage", b.Usage)
+		return
+	}
 	if n := s.metrics.Namespaces.Of(b.Path); n != nil && b.Refused {
 		n.QuotaExceeded.Inc()
 	}

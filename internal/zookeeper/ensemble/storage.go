@@ -1,6 +1,7 @@
 package ensemble
 
 import (
+	"cmp"
 	"errors"
 	"sync"
 	"time"
@@ -30,8 +31,9 @@ type storage struct {
 	wake  chan struct{}
 
 	// Owned by the writer.
-	batch  zklog.Batch
-	config configFiles
+	batch              zklog.Batch
+	config             configFiles
+	sinceSnapshotBegan int64 // see paceSnapshot
 }
 
 // diskWrite is a transaction to log or, if run is set, any other write.
@@ -97,6 +99,9 @@ func (d *storage) Truncate(zxid jute.Zxid) {
 		var db *database
 		err := d.s.store.TruncateTo(zxid)
 		if err == nil {
+			if !d.s.fitsBesideTree(d.s.View().Bytes()) {
+				e.call(e.dropTree)
+			}
 			db, err = d.s.loadDatabase()
 		}
 		if err != nil && !errors.Is(err, zklog.ErrNotFound) {
@@ -119,7 +124,7 @@ func (d *storage) InstallSnapshot(link zab.LinkID, committed []zab.Proposal) {
 	for _, p := range committed {
 		tree.Apply(p.Txn)
 	}
-	oldZxid, oldNodes := d.s.View().Zxid(), d.s.View().NodeCount()
+	oldZxid, oldNodes := d.s.View().Zxid(), cmp.Or(d.e.droppedNodes, d.s.View().NodeCount())
 	d.e.replaceTree(tree, nil)
 	d.sinceSnapshot.txns, d.sinceSnapshot.bytes = 0, 0
 	view := tree.View()
@@ -212,6 +217,7 @@ func (d *storage) writeSome(writes []diskWrite) (n int, err error) {
 	} else {
 		e.tryTurn()
 	}
+	d.paceSnapshot(n, bytes)
 	return n, nil
 }
 

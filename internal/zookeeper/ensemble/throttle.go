@@ -143,7 +143,7 @@ func (e *engine) shed(o *op) bool {
 // retire takes a client's request out of the pipeline's counts.
 func (s *Server) retire(o *op) {
 	s.outstanding.Add(-1)
-	s.releaseLarge(o)
+	s.releaseBytes(o)
 }
 
 // reserveLarge counts a large frame against largeRequestMaxBytes, or reports false if it does not fit.
@@ -163,8 +163,12 @@ func (c *conn) reserveLarge(n int) bool {
 	return true
 }
 
-// releaseLarge undoes reserveLarge.
-func (s *Server) releaseLarge(o *op) {
+// releaseBytes undoes reserveLarge and countWrite.
+func (s *Server) releaseBytes(o *op) {
+	if o.countedBytes > 0 {
+		s.clientMemory.writes.Add(-int64(o.countedBytes))
+		o.countedBytes = 0
+	}
 	if o.largeBytes > 0 {
 		s.largeBytes.Add(-int64(o.largeBytes))
 		o.largeBytes = 0

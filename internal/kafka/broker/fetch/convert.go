@@ -69,6 +69,8 @@ func (q *fetch) readConverted(f *fetchPartition, limit int, minOne bool) {
 		q.setReadError(f, err)
 	}
 	switch {
+	case len(c.Set) > 0 && !q.conn.ReserveRecords(q.totalBytes+len(c.Set)):
+		q.replyNow, q.convertedLimitReached = true, true
 	case len(c.Set) <= max(limit, 0):
 		f.result.converted = c.Set
 	case q.version < replyLimitSince && batch.View(c.Set).Size() > int(f.maxBytes):

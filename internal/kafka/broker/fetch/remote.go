@@ -24,6 +24,9 @@ func (q *fetch) readRemote(f *fetchPartition, limit int, minOne bool) {
 		Reader: q.conn,
 	})
 	switch {
+	case err == nil && s.InMemory() && !q.conn.ReserveRecords(s.Len()):
+		s.Release()
+		q.replyNow = true
 	case err == nil:
 		f.result.slice, f.result.abortedTxns = s, aborted
 		q.replyNow = q.replyNow || s.Len() > 0 // More records follow, so minBytes need not be awaited.

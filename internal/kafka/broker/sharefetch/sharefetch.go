@@ -340,6 +340,9 @@ func (f *shareFetch) readPartition(p *shareFetchPartition, bytesLeft int) {
 		})
 	}
 	switch {
+	case err == nil && p.slice.InMemory() && !f.conn.ReserveRecords(p.slice.Len()):
+		p.slice.Release()
+		p.slice, p.aborted = seglog.Slice{}, nil
 	case err == nil:
 		f.hasBacklog = f.hasBacklog || p.slice.InMemory() || log.WaitAddsNothing(&p.slice, p.bound)
 	// These errors are not reported. The partition has no records in this read.

@@ -1,0 +1,28 @@
+package memory
+
+import (
+	"math"
+	"testing"
+)
+
+func TestSharesFitIntoTheHeap(t *testing.T) {
+	for role, total := range map[string]Share{
+		"Kafka": Requests + CleanerMaps + CleanerBuffers + RemoteBlocks + RemoteIndexes + Decompression +
+			ReplicaFetches + CoordinatorLoads + Console,
+		"ZooKeeper": Znodes + Watches + OldZnodes + ClientWrites + ClientFrames + ClientReplies + CommittedLog,
+	} {
+		for _, l := range []Limit{128 << 20, 1 << 30, math.MaxInt64} {
+			if got := l.Of(total); got <= 0 || got > l.Heap() {
+				t.Errorf("%s under a limit of %d: the shares take %d of %d", role, l, got, l.Heap())
+			}
+		}
+	}
+}
+
+func TestFit_OnlyLowers(t *testing.T) {
+	for limit, want := range map[Limit]int{0: 128 << 20, 128 << 20: 16 << 20, 8 << 30: 128 << 20} {
+		if got := limit.Fit(CleanerMaps, 128<<20); got != want {
+			t.Errorf("under a limit of %d: %d, want %d", limit, got, want)
+		}
+	}
+}

@@ -1,0 +1,13 @@
+package fetcher
+
+import "testing"
+
+func TestFetchersDivideTheirShareOfMemory(t *testing.T) {
+	pool := NewPool(Config{MaxBytes: 10 << 20, Memory: 256 << 20, BrokerEpoch: func() int64 { return 1 }})
+	for fetchers, want := range map[int64]int32{1: 10 << 20, 6: 2 << 20} {
+		pool.cfg.running.Store(fetchers)
+		if got := new(session).request(&pool.cfg, 0).MaxBytes; got != want {
+			t.Errorf("each of %d fetchers asks for %d bytes, want %d", fetchers, got, want)
+		}
+	}
+}

@@ -1,0 +1,192 @@
+package ensemble
+
+import (
+	"encoding/binary"
+	"sync/atomic"
+	"time"
+
+	"github.com/kalda/kalda/internal/core/memory"
+)
+
+// clientMemory bounds the requests and replies of all connections together, if the server has a memory limit.
+// Only messages above largeBuf wait for memory, so they hold up no other client's pings, locks or deletes.
+type clientMemory struct {
+	frameSlots chan struct{} // one is held while a large request arrives; nil without a limit
+	writes     atomic.Int64  // the bytes of unanswered writes
+	replies    atomic.Int64  // the sum of the connections' countedOut
+	checkedAt  atomic.Int64  // when closeSlowReaders last ran, on the server's clock
+}
+
+const (
+	memoryPollInterval = 5 * time.Millisecond
+	// slowReaderMs is how long a client may take to read a buffer of replies while others wait for its memory.
+	slowReaderMs = 5000
+	// minFrameSlots keeps a few slow uploads from delaying all other large requests.
+	minFrameSlots = 4
+)
+
+func (m *clientMemory) init(o *settings) {
+	if o.memory > 0 {
+		slots := o.memory.Of(memory.ClientFrames) / int64(max(o.maxFrame, largeBuf))
+		m.frameSlots = make(chan struct{}, max(slots, minFrameSlots))
+	}
+}
+
+func (s *Server) hasRoomForWrites() bool {
+	return s.clientMemory.writes.Load() < s.opts.memory.Of(memory.ClientWrites)
+}
+
+// hasCapacity reports whether the pipeline is below its limits, in requests and in bytes.
+func (s *Server) hasCapacity() bool {
+	return s.outstanding.Load() < s.opts.maxOutstanding && s.hasRoomForWrites()
+}
+
+// countWrite counts a client's write until releaseBytes.
+func (s *Server) countWrite(o *op) {
+	if s.opts.memory > 0 {
+		o.countedBytes = len(o.body)
+		s.clientMemory.writes.Add(int64(o.countedBytes))
+	}
+}
+
+// awaitMemory waits until there is room, and reports false if the connection ends first. The server causes
+// the wait, so the session stays alive meanwhile.
+func (c *conn) awaitMemory(hasRoom func() bool) bool {
+	if hasRoom() {
+		return true
+	}
+	c.submitAndFlush()
+	c.s.limitedLog.Info("a large request or reply waits for room within the memory limit", "remote", c.remote)
+	ticker := time.NewTicker(memoryPollInterval)
+	defer ticker.Stop()
+	return c.parkAndPoll(hasRoom, ticker.C, c.markHeard)
+}
+
+// awaitFrameMemory waits for a slot if the incomplete frame in the buffer is large. A client that stalls in
+// the frame loses the slot with its session.
+func (c *conn) awaitFrameMemory() bool {
+	if c.s.opts.memory == 0 || c.holdsFrameSlot || !c.admitted || c.w-c.r < 4 {
+		return true
+	}
+	if binary.BigEndian.Uint32(c.in[c.r:]) <= largeBuf {
+		return true
+	}
+	c.takeFrameSlot()
+	return c.awaitMemory(c.s.hasRoomForWrites)
+}
+
+// takeFrameSlot waits for its turn. Holders that are killed give their slots back, so the wait always ends.
+func (c *conn) takeFrameSlot() {
+	slots := c.s.clientMemory.frameSlots
+	c.holdsFrameSlot = true
+	select {
+	case slots <- struct{}{}:
+		return
+	default:
+	}
+	// The send has its own goroutine, because a select that wakes up for a tick loses its place in the queue.
+	granted := make(chan struct{})
+	go func() {
+		slots <- struct{}{}
+		close(granted)
+	}()
+	ticker := time.NewTicker(readAheadWait)
+	defer ticker.Stop()
+	for {
+		select {
+		case <-granted:
+			return
+		case <-ticker.C:
+			c.markHeard()
+		}
+	}
+}
+
+func (c *conn) releaseFrameSlot() {
+	if c.holdsFrameSlot {
+		c.holdsFrameSlot = false
+		c.releaseIdleBuffer()
+		<-c.s.clientMemory.frameSlots
+	}
+}
+
+// countOutput brings the connection's part of clientMemory.replies up to date. The caller holds mu.
+func (c *conn) countOutput() {
+	if c.s.opts.memory == 0 {
+		return
+	}
+	n := c.sending + len(c.out) + c.replyEstimate + c.admittedReply
+	if n <= largeBuf || c.dead.Load() {
+		n = 0
+	}
+	if n != c.countedOut {
+		c.s.clientMemory.replies.Add(int64(n - c.countedOut))
+		c.countedOut = n
+	}
+}
+
+// setSending records the size of the buffer that is being written to the socket. The caller holds mu.
+func (c *conn) setSending(n int) {
+	if c.s.opts.memory > 0 {
+		c.sending, c.sendingSince = n, c.s.clock.now()
+		c.countOutput()
+	}
+}
+
+// awaitReplyMemory delays a read while the memory for replies is used up, unless the connection has little
+// unsent output and the reply is small.
+func (c *conn) awaitReplyMemory(q *query) bool {
+	hasRoom := func() bool {
+		return c.s.clientMemory.replies.Load() < c.s.opts.memory.Of(memory.ClientReplies)
+	}
+	if hasRoom() {
+		return true
+	}
+	if c.pending.Load() == 0 { // No write is left that could enlarge the reply.
+		c.maxWrite = 0
+	}
+	size := c.estimateReply(q)
+	return c.awaitMemory(func() bool {
+		c.s.closeSlowReaders()
+		c.mu.Lock()
+		defer c.mu.Unlock()
+		if len(c.out)+len(c.direct)+size <= largeBuf {
+			return true
+		}
+		if !hasRoom() {
+			return false
+		}
+		c.admittedReply = size // Otherwise all waiting connections would take the same room.
+		c.countOutput()
+		return true
+	})
+}
+
+// closeSlowReaders ends the connections that hold memory for replies too long. Their sessions live on.
+func (s *Server) closeSlowReaders() {
+	now, last := s.clock.now(), s.clientMemory.checkedAt.Load()
+	if now-last < slowReaderMs/10 || !s.clientMemory.checkedAt.CompareAndSwap(last, now) {
+		return
+	}
+	for _, c := range s.conns.all() {
+		c.mu.Lock()
+		slow := c.countedOut > 0 && c.sending > 0 && now-c.sendingSince > slowReaderMs
+		c.mu.Unlock()
+		if slow {
+			s.limitedLog.Warn("closing connection: it reads its replies too slowly, and the memory limit has no room for more", "remote", c.remote)
+			c.kill()
+		}
+	}
+}
+
+// mayWatch reports whether the connection may watch a path. The memory limit does not apply to the watches
+// that a client restores, because Apache's clients would not notice their loss.
+func (a *queryHandler) mayWatch(path string) bool {
+	limit := a.s.opts.memory
+	unused := max(limit.Of(memory.Znodes)-a.v.Bytes(), 0)
+	if a.s.watches.Bytes()-unused > limit.Of(memory.Watches) {
+		a.s.limitedLog.Warn("refused a watch, because znodes and watches fill their part of the memory limit", "remote", a.c.remote)
+		return false
+	}
+	return !a.exceedsWatchLimit(path)
+}
