@@ -146,6 +146,8 @@ var suites = []spec{
 	tests("console", "test/console", ".*", "chromium chromedriver prometheus promtool", "the web console in a browser, the alert rules and the dashboard"),
 	tests("drills", "test/drills", "Drills", "root unshare mount prlimit ps strace", "the doctor, the console and the metric name each single fault, and its runbook clears it"),
 	tests("memory-limit", "test/memory", "MemoryLimit", "", "a node stays within its memory limit under overload").alone(),
+	tests("memory-cgroup", "test/memory", "Container_.*", "root", "Kafka and ZooKeeper survive their heaviest work in a control group of 128 MiB").
+		ifShort("Container_Workload"),
 
 	shell("long", "all tests of go test ./..., including the long ones that it skips", func() string {
 		return "go test -timeout 30m -run . ./..."
@@ -200,7 +202,7 @@ var groups = []group{
 	{"faults", "disk-faults memory-limit", ""},
 	{"canaries", "canaries-kafka canaries-zookeeper", ""},
 	// The longest come first, so that the jobs end at about the same time.
-	{"ci", "zkmode kubernetes chart clock-jumps chaos mixed failover console flink spring smoke recipes security differential zk-mixed linearizability curator-tests drills containers backup manual balancing tiered raftkv", ""},
+	{"ci", "zkmode kubernetes chart clock-jumps chaos mixed failover console flink spring smoke recipes security differential zk-mixed linearizability curator-tests drills containers backup manual balancing tiered memory-cgroup raftkv", ""},
 }
 
 // choose returns the suites that the names stand for, each once.
