@@ -90,7 +90,20 @@ func New(t testing.TB, config Config) *Cluster {
 	if !config.Stopped {
 		c.Start()
 	}
+	c.awaitCallBacks()
 	return c
+}
+
+// awaitCallBacks lets the nodes confirm that they reach each other, so that a test's first fault meets a
+// settled cluster. It gives up after a while, because some tests configure wrong addresses.
+func (c *Cluster) awaitCallBacks() {
+	waits := func(n *Node) bool {
+		server := n.Server()
+		return server != nil && strings.Contains(fmt.Sprint(server.Ready()), "reach this node")
+	}
+	for polls := 0; polls < 200 && slices.ContainsFunc(c.Nodes, waits); polls++ {
+		time.Sleep(10 * time.Millisecond)
+	}
 }
 
 func (c *Cluster) voters() int { return c.config.Combined + c.config.Controllers }
