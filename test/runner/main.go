@@ -29,6 +29,7 @@ import (
 var (
 	short   = flag.Bool("short", false, "run the short form of each suite and group")
 	jobs    = flag.Int("jobs", 1, "how many suites run at once")
+	skip    = flag.String("skip", "", "leave out these suites or groups, separated by commas")
 	verbose = flag.Bool("v", false, "show all output, not only that of failed suites")
 	list    = flag.Bool("list", false, "list the suites and groups")
 	jars    = flag.String("jars", "", "fetch the jars of test/launch/jars/`NAME`.xml and print their folder")
@@ -69,6 +70,10 @@ func run(ctx context.Context, names []string) error {
 		return err
 	}
 	chosen, err := choose(names, *short)
+	if err != nil {
+		return err
+	}
+	chosen, err = leaveOut(chosen, *skip)
 	if err != nil {
 		return err
 	}

@@ -28,6 +28,7 @@ const (
 	workload   = java + " gcc"
 	namespaces = workload + " root unshare ip nft mkfs.ext4"
 	kerberos   = java + " keytool krb5kdc kadmin.local kinit"
+	systemd    = "root unshare nsenter setpriv ip curl systemctl"
 )
 
 func tests(name, pkg, pattern, needs, about string) spec {
@@ -110,6 +111,11 @@ var suites = []spec{
 
 	tests("manual", "test/manual", "(Pages|MetricsPage)", "root unshare nsenter ip curl rsync openssl make", "the shell blocks of the manual work as printed, and its metrics exist").
 		ifShort("Pages"),
+
+	tests("arm64", "test/arm64", ".*", workload+" qemu-aarch64-static", "the emulated arm64 build passes the tests of formats and disks, and serves beside amd64 nodes"),
+	tests("deb", "test/packages", "Deb", systemd+" dpkg", "the deb installs, serves under systemd, upgrades, and is purged with its data kept"),
+	tests("rpm", "test/packages", "RPM", systemd+" rpm", "the same for the rpm"),
+	tests("reproducible", "test/packages", "Release", "make rsync zip python3", "two builds of a release have the same bytes, and a valid SBOM"),
 
 	tests("balancing", "test/balancing", "Resize", java, "three brokers of Kalda, or of Apache Kafka, grow to five and shrink again, with kills").
 		ifShort("Resize$/^kalda"),
@@ -199,6 +205,7 @@ var groups = []group{
 	{"security-kafka", "mixed-secure logins key-stores security-parsers", ""},
 	{"security", "security-zk security-kafka acl", ""},
 	{"linearizability", "linearizability-ensemble linearizability-standalone", ""},
+	{"packages", "deb rpm reproducible", "deb"},
 	{"faults", "disk-faults memory-limit", ""},
 	{"canaries", "canaries-kafka canaries-zookeeper", ""},
 	// The longest come first, so that the jobs end at about the same time.
@@ -229,6 +236,19 @@ func choose(names []string, short bool) (chosen []spec, _ error) {
 	return chosen, nil
 }
 
+// leaveOut removes the suites and groups of a comma-separated list, and says so.
+func leaveOut(chosen []spec, names string) ([]spec, error) {
+	if names == "" {
+		return chosen, nil
+	}
+	skipped, err := choose(strings.Split(names, ","), false)
+	for _, skip := range skipped {
+		fmt.Printf("%s: not run: -skip names it\n", skip.name)
+		chosen = slices.DeleteFunc(chosen, func(s spec) bool { return s.name == skip.name })
+	}
+	return chosen, err
+}
+
 func (s spec) testPattern() string {
 	if *short {
 		return cmp.Or(s.shortPattern, s.pattern)
@@ -246,7 +266,7 @@ func (s spec) commandLine() []string {
 		"-run=^Test" + s.testPattern() + "$", fmt.Sprint("-short=", *short),
 	}
 	flag.Visit(func(f *flag.Flag) {
-		if !slices.Contains([]string{"short", "jobs", "v"}, f.Name) {
+		if !slices.Contains([]string{"short", "jobs", "skip", "v"}, f.Name) {
 			args = append(args, "-"+f.Name+"="+f.Value.String())
 		}
 	})

@@ -21,6 +21,17 @@ func TestGroupsNameSuites(t *testing.T) {
 	}
 }
 
+func TestLeaveOut(t *testing.T) {
+	chosen, _ := choose([]string{"smoke", "deb", "rpm"}, false)
+	left, err := leaveOut(chosen, "smoke,rpm")
+	if err != nil || len(left) != 1 || left[0].name != "deb" {
+		t.Errorf("left %v, %v; want only deb", left, err)
+	}
+	if _, err := leaveOut(left, "no-such-suite"); err == nil {
+		t.Error("an unknown name was accepted")
+	}
+}
+
 // A test behind the build tag runs only as part of a suite, so none may be left out.
 func TestSuitesAndTestsMatch(t *testing.T) {
 	files, _ := filepath.Glob("../../test/*/*_test.go")

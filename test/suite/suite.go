@@ -36,7 +36,7 @@ var (
 	Requests   = flag.Int("requests", 0, "differential: how many requests to compare (default: 103000, short: 3000)")
 	Classes    = flag.String("classes", "", "curator-tests: a `regexp` for the test classes")
 	Standalone = flag.Bool("standalone", false, "curator-tests, bench/ensemble.sh: one standalone server instead of three members")
-	Baseline   = flag.String("baseline", "", "zk-mixed, bench/ensemble.sh: another Kalda `binary` in place of Apache")
+	Baseline   = flag.String("baseline", "", "zk-mixed, bench/ensemble.sh: another Kalda `binary` in place of Apache; deb, rpm: the one to upgrade from")
 	Kubeconfig = flag.String("kubeconfig", "", "kubernetes: use the cluster of this `file` instead of starting one")
 	Image      = flag.String("image", "", "kubernetes, with -kubeconfig: Kalda's image there, as `repository:tag`")
 	Shots      = flag.String("shots", "", "console: a `folder` for a screenshot of each page")
