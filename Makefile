@@ -1,10 +1,12 @@
 # Every command a developer needs. `make help` lists them, and test/README.md explains the suites.
 GO   ?= go
-TOOL := $(GO) tool -modfile=tools/go.mod
 T    ?= 60s
+# go tool would ignore the compiler's flags in GOFLAGS, and so share no compiled package with the other steps of CI.
+TOOL     := $(GO) run -modfile=tools/go.mod
+GOLANGCI := $(TOOL) github.com/golangci/golangci-lint/v2/cmd/golangci-lint
 
 .DEFAULT_GOAL := help
-.PHONY: help build run test check lint fmt race fuzz cover suite explore chaos bench dist release clean
+.PHONY: help build run test check lint fmt vuln race fuzz cover suite explore chaos bench dist release clean
 
 help: ## this list
 	@sed -n 's/^\([a-z-]*\):.*## \(.*\)/  \1\t\2/p' $(MAKEFILE_LIST) | expand -t 12
@@ -21,13 +23,16 @@ test: ## all tests that need only Go, including the long ones that a plain go te
 check: lint test ## lint and test: what to run before a commit. It needs only Go
 
 lint: ## the format, and the linters of Go, scripts, Java, Python, JavaScript and workflows
-	$(TOOL) golangci-lint fmt --diff
-	$(TOOL) golangci-lint run
-	$(TOOL) actionlint
+	$(GOLANGCI) fmt --diff
+	$(GOLANGCI) run
+	$(TOOL) github.com/rhysd/actionlint/cmd/actionlint
 	REQUIRE_LINTERS=$(REQUIRE_LINTERS) tools/lint-extra.sh
 
 fmt: ## format the Go code
-	$(TOOL) golangci-lint fmt
+	$(GOLANGCI) fmt
+
+vuln: ## known vulnerabilities in the code that the binary and the libraries call. It downloads Go's database
+	$(GO) run golang.org/x/vuln/cmd/govulncheck@v1.11.0 ./cmd/... ./embed ./raft ./recipes
 
 race: ## the packages with goroutines under the race detector; some with PART=2/6, or PART=today as in CI. It needs a C compiler
 	tools/race.sh $(PART)
@@ -64,7 +69,7 @@ bench: ## microbenchmarks, in benchstat's format; bench/README.md has the compar
 dist: build ## a folder laid out like Apache's: dist/kalda-VERSION, and a link dist/kalda
 	packaging/dist.sh
 
-release: build ## archives and checksums in dist/release-VERSION; PLATFORMS="linux/arm64". It needs GNU tar and zip
+release: build ## archives, deb, rpm, SBOMs and checksums in dist/release-VERSION; PLATFORMS="linux/arm64". It needs GNU tar and zip
 	packaging/release.sh $(PLATFORMS)
 
 clean: ## remove what the other targets made

@@ -19,7 +19,8 @@ checked() { grep -vxFf tools/unlinted.txt | grep -v /testdata/; }
 scratch=$(mktemp -d)
 trap 'rm -rf "$scratch"' EXIT
 
-golangci=$(go tool -modfile=tools/go.mod -n golangci-lint)
+golangci=$scratch/golangci-lint
+go build -modfile=tools/go.mod -ldflags='-s -w' -o "$golangci" github.com/golangci/golangci-lint/v2/cmd/golangci-lint
 for module in examples/raftkv bench/raft; do (cd "$module" && "$golangci" run); done
 if have "the librdkafka client is" gcc; then (cd test/clients/rdkafka && CGO_ENABLED=1 "$golangci" run); fi
 

@@ -4,8 +4,8 @@ name: CI
 on:
   push:
     branches: [main]
-    tags: ["v*"]
   pull_request:
+  workflow_call: # by release.yml, for a tag
 
 permissions:
   contents: read
@@ -42,8 +42,29 @@ jobs:
         with:
           go-version: "1.26"
           cache: false # Root has a Go cache of its own.
+      - uses: mamba-org/setup-micromamba@v2
+        with:
+          init-shell: none
       # The script installs packages, and its suites create network namespaces. sudo would drop Go from PATH.
-      - run: sudo env "PATH=$PATH" .ci/run
+      # Two suites start an engine that needs version 1 of cgroups, which this runner lacks.
+      - run: sudo env "PATH=$PATH" .ci/run -skip containers,kubernetes
+
+  containers:
+    name: The image on its real bases
+    runs-on: ubuntu-24.04
+    timeout-minutes: 45
+    steps:
+      - uses: actions/checkout@v5
+        with:
+          persist-credentials: false
+      - uses: actions/setup-go@v6
+        with:
+          go-version: "1.26"
+          cache: false # Root has a Go cache of its own.
+      - uses: mamba-org/setup-micromamba@v2
+        with:
+          init-shell: none
+      - run: sudo env "PATH=$PATH" test/run -docker unix:///var/run/docker.sock containers
 
   race:
     name: Race detector # .ci/run has time for only a part of it.
@@ -73,10 +94,59 @@ jobs:
           cache-dependency-path: "**/go.sum"
       - run: make fuzz T=10s
 
-  release:
-    name: Release archives
-    if: github.ref_type == 'tag'
-    needs: [check, all, race, fuzz]
+  macos:
+    name: macOS on arm64
+    runs-on: macos-15
+    timeout-minutes: 45
+    steps:
+      - uses: actions/checkout@v5
+        with:
+          persist-credentials: false
+      - uses: actions/setup-go@v6
+        with:
+          go-version: "1.26"
+          cache-dependency-path: "**/go.sum"
+      # Some tests use a second loopback address, and macOS has only 127.0.0.1.
+      - run: sudo ifconfig lo0 alias 127.0.0.2 up
+      - run: make build
+      # The tests of tool/container run the scripts of the Linux image.
+      - run: go list ./... | grep -v /internal/tool/container | xargs go test -timeout 30m
+        shell: bash
+        env:
+          TMPDIR: ${{ runner.temp }} # The default path is long, and leads through a symbolic link.
+
+  arm64:
+    name: Linux on arm64
+    runs-on: ubuntu-24.04-arm
+    timeout-minutes: 45
+    steps:
+      - uses: actions/checkout@v5
+        with:
+          persist-credentials: false
+      - uses: actions/setup-go@v6
+        with:
+          go-version: "1.26"
+          cache-dependency-path: "**/go.sum"
+      - run: make build
+      - run: make test
+
+  emulated:
+    name: Emulated arm64 beside amd64
+    runs-on: ubuntu-24.04
+    timeout-minutes: 45
+    steps:
+      - uses: actions/checkout@v5
+        with:
+          persist-credentials: false
+      - uses: actions/setup-go@v6
+        with:
+          go-version: "1.26"
+          cache-dependency-path: "**/go.sum"
+      - run: sudo apt-get update -q && sudo apt-get install -qy --no-install-recommends qemu-user-static
+      - run: test/run -short arm64
+
+  packages:
+    name: Packages and archives
     runs-on: ubuntu-24.04
     timeout-minutes: 30
     steps:
@@ -86,11 +156,21 @@ jobs:
       - uses: actions/setup-go@v6
         with:
           go-version: "1.26"
-          cache: false # A release is built from the source alone.
-      # This fails unless the tag names the version in the source.
-      - run: VERSION="${GITHUB_REF_NAME#v}" make release
-      - uses: actions/upload-artifact@v6
+          cache: false # Root has a Go cache of its own.
+      - run: sudo apt-get update -q && sudo apt-get install -qy --no-install-recommends rpm
+      - run: sudo env "PATH=$PATH" test/run packages
+
+  vulnerabilities:
+    name: Known vulnerabilities
+    runs-on: ubuntu-24.04
+    timeout-minutes: 15
+    steps:
+      - uses: actions/checkout@v5
         with:
-          name: kalda-${{ github.ref_name }}
-          path: dist/release-*/*
-          if-no-files-found: error
+          persist-credentials: false
+      - uses: actions/setup-go@v6
+        with:
+          go-version: "1.26"
+          cache-dependency-path: "**/go.sum"
+          check-latest: true # A release is built with the latest patch of Go too.
+      - run: make vuln

@@ -8,6 +8,7 @@ import (
 	"os"
 	"path/filepath"
 	"regexp"
+	"runtime"
 	"slices"
 	"strings"
 	"testing"
@@ -51,11 +52,17 @@ func check(t *testing.T, err error) {
 	}
 }
 
-// recordedList returns the lines that a recorded file has in any release.
+// linuxOnly matches the metrics that come from Linux's /proc. The releases were recorded on Linux.
+var linuxOnly = regexp.MustCompile(` (kafka_server_kafkaserver_linux_disk|zk_process_network)_`)
+
+// recordedList returns the lines that a recorded file has in any release, and that apply to this platform.
 func recordedList(t *testing.T, name string) (items []string) {
 	t.Helper()
 	for _, r := range releases() {
 		items = append(items, r.list(t, name)...)
+	}
+	if runtime.GOOS != "linux" {
+		items = slices.DeleteFunc(items, linuxOnly.MatchString)
 	}
 	return slices.Compact(slices.Sorted(slices.Values(items)))
 }
