@@ -25,7 +25,9 @@ const (
 type kafkaAdmin struct {
 	env      *cli.Env
 	settings kclient.Props
-	rate     int64
+
+	rate           int64
+	maxDiskPercent int
 }
 
 func (a *kafkaAdmin) checkRemoval(ctx context.Context, ids []int32) error {
@@ -77,7 +79,7 @@ func (a *kafkaAdmin) unregister(ctx context.Context, ids []int32) error {
 
 func (a *kafkaAdmin) removal(ids []int32) balance.Config {
 	return balance.Config{
-		Goals:          balance.Goals{MaxDiskPercent: balance.DefaultMaxDiskPercent, Remove: ids},
+		Goals:          balance.Goals{MaxDiskPercent: a.maxDiskPercent, Remove: ids},
 		Rate:           a.rate,
 		MovesPerBroker: balance.DefaultMovesPerBroker,
 		DownTimeout:    balance.DefaultDownTimeout,

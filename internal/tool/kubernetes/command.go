@@ -33,6 +33,7 @@ func newSpec() *opt.Spec {
 		opt.Value("replicas", "count", "Its size after the upgrade."),
 		opt.Value("fixed", "text", "The values that no upgrade may change."),
 		opt.Value("throttle", "bytes/s", "Maximum rate at which a broker sends or receives replicas during a drain."),
+		opt.Value("max-disk-percent", "percent", "How full a drain may make a disk."),
 	}}
 }
 

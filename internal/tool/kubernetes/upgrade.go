@@ -46,7 +46,8 @@ type upgrade struct {
 func (in *invocation) runHook(hook func(*upgrade, context.Context) error) error {
 	replicas, replicasErr := in.options.Int64("replicas", 0)
 	rate, rateErr := in.options.Int64("throttle", balance.DefaultRate)
-	if err := cmp.Or(in.options.Require("stateful-set", "replicas"), replicasErr, rateErr); err != nil {
+	diskPercent, diskErr := in.options.Int("max-disk-percent", balance.DefaultMaxDiskPercent)
+	if err := cmp.Or(in.options.Require("stateful-set", "replicas"), replicasErr, rateErr, diskErr); err != nil {
 		return err
 	}
 	namespace, name, found := strings.Cut(in.options.ValueOr("stateful-set", ""), "/")
@@ -55,6 +56,8 @@ func (in *invocation) runHook(hook func(*upgrade, context.Context) error) error 
 		return errors.New("--stateful-set must be namespace/name")
 	case replicas < 1 || replicas > math.MaxInt32:
 		return errors.New("--replicas must be a positive 32-bit number")
+	case diskPercent < 1 || diskPercent > 100:
+		return errors.New("--max-disk-percent must be between 1 and 100")
 	case rate < balance.MinRate:
 		return fmt.Errorf("--throttle must be at least %d", balance.MinRate)
 	}
@@ -65,7 +68,7 @@ func (in *invocation) runHook(hook func(*upgrade, context.Context) error) error 
 	return hook(&upgrade{
 		api:      api,
 		path:     "/apis/apps/v1/namespaces/" + namespace + "/statefulsets/" + name,
-		brokers:  &kafkaAdmin{env: in.env, settings: in.settings, rate: rate},
+		brokers:  &kafkaAdmin{env: in.env, settings: in.settings, rate: rate, maxDiskPercent: diskPercent},
 		replicas: int32(replicas),
 		fixed:    in.options.ValueOr("fixed", ""),
 	}, context.Background())

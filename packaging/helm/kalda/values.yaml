@@ -58,6 +58,7 @@ tls:
   # *.RELEASE-nodes.NAMESPACE.svc.cluster.local and the external hosts. Whether there is a secret is fixed.
   secret: ""
   # Whether clients need a certificate from that authority. Nodes always do.
+  # ZooKeeper's port 9404 then stays without TLS for the probes, and its console takes only a password, through port-forward.
   clientAuth: false
 
 sasl:

@@ -21,6 +21,12 @@ kalda.{{ .Release.Namespace }}.{{ include "kalda.name" . }}
 {{ if eq .Values.server "kafka" }}9092{{ else if .Values.tls.secret }}2281{{ else }}2181{{ end }}
 {{- end }}
 
+{{/* The scheme of port 9404. With tls.clientAuth, ZooKeeper's HTTPS would demand a certificate, which probes do not have. */}}
+{{- define "kalda.httpScheme" -}}
+{{- $demandsCertificate := and (eq .Values.server "zookeeper") .Values.tls.clientAuth -}}
+{{ if and .Values.tls.secret (not $demandsCertificate) }}https{{ else }}http{{ end }}
+{{- end }}
+
 {{/* Selects every server of the release. */}}
 {{- define "kalda.selector" -}}
 app.kubernetes.io/name: kalda

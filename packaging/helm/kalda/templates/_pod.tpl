@@ -36,7 +36,7 @@ app.kubernetes.io/component: {{ .set.component }}
 {{- $v := .Values }}
 {{- $isBroker := eq .set.component "kafka" }}
 {{- $hasRack := and $isBroker (not (empty $v.racks.label)) }}
-{{- $scheme := empty $v.tls.secret | ternary "HTTP" "HTTPS" }}
+{{- $scheme := include "kalda.httpScheme" . | upper }}
 {{- $secrets := dict "tls" $v.tls.secret }}
 {{- if ne .set.component "controller" }}
   {{- $secrets = dict "tls" $v.tls.secret "users" $v.sasl.secret "s3" $v.tieredStorage.s3.secret }}

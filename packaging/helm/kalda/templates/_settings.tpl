@@ -149,7 +149,7 @@ ssl.quorum.clientHostnameVerification: false
 
 {{- define "kalda.http" -}}
 kalda.http.listener: ":9404"
-kalda.http.ssl.enable: {{ not (empty .Values.tls.secret) }}
+kalda.http.ssl.enable: {{ include "kalda.httpScheme" . | eq "https" }}
 kalda.console.enable: {{ .Values.console.enabled }}
 kalda.console.contents: {{ .Values.console.showContents | ternary "all" "none" }}
 {{- end }}

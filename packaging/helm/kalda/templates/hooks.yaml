@@ -52,6 +52,9 @@ spec:
             {{- with get (default dict $v.config) "kalda.balancer.throttle.bytes.per.second" }}
             - --throttle={{ include "kalda.text" . }}
             {{- end }}
+            {{- with get (default dict $v.config) "kalda.balancer.max.disk.percent" }}
+            - --max-disk-percent={{ . }}
+            {{- end }}
       {{- if eq $v.server "kafka" }}
             - bootstrap.servers={{ include "kalda.serviceHost" $ }}:9091
       {{- with $v.tls.secret }}

@@ -21,14 +21,14 @@ spec:
         - {action: keep, sourceLabels: [__meta_kubernetes_pod_label_app_kubernetes_io_component], regex: {{ . }}}
         # A pod keeps its name in a restart, but not its address.
         - {action: replace, sourceLabels: [__meta_kubernetes_pod_name], targetLabel: instance}
-      {{- with $.Values.tls.secret }}
+      {{- if include "kalda.httpScheme" $ | eq "https" }}
       scheme: https
       tlsConfig:
         serverName: {{ include "kalda.serviceHost" $ }}
         ca:
-          secret: {name: {{ quote . }}, key: ca.crt}
+          secret: {name: {{ quote $.Values.tls.secret }}, key: ca.crt}
       {{- end }}
-      {{- if and $monitoring.loginSecret (ne . "controller") }}
+      {{- if and $monitoring.loginSecret (eq . "kafka") }}
       basicAuth:
         username: {name: {{ quote $monitoring.loginSecret }}, key: username}
         password: {name: {{ quote $monitoring.loginSecret }}, key: password}
