@@ -90,10 +90,8 @@ func (r *release) checkShrunk(brokers, replicas int) {
 		fmt.Sprintf(`ID .*\n(\d .*\n){%d}$`, brokers))
 }
 
-// testSingleNode moves the only copy of partitions to a second broker and back. It is the suite's short form.
+// testSingleNode removes a broker that has the only copy of partitions. It is the suite's short form.
 func testSingleNode(r *release) {
-	r.set(`pod.minReadySeconds=0,config.kalda\.balancer\.interval\.ms=1000,config.default\.replication\.factor=1`)
-	r.set(`config.group\.initial\.rebalance\.delay\.ms=0,config.offsets\.topic\.num\.partitions=1`)
 	r.must(r.helm("install", "replicas=2"))
 	l := r.startLoad()
 	r.must(r.helm("upgrade"))
@@ -116,7 +114,8 @@ func testScaling(r *release) {
 	r.mustRefuse(r.command("helm", "rollback", "kk", "1", "--no-hooks"), "must be drained first")
 	r.awaitOutput(r.kafkaTool("topics --create --topic wide --replication-factor 4"), "Created|exists")
 	r.mustRefuse(r.helm("upgrade"), "wide-0 has 4 replicas")
-	r.awaitOutput(r.kafkaTool("topics --delete --if-exists --topic wide"), "^$")
+	_, err := r.runClient(r.kafkaTool("topics --delete --topic wide")...)
+	r.must(err)
 	l.step("refusals")
 
 	r.must(r.command("helm", "rollback", "kk", "1", "--wait"))
@@ -152,6 +151,6 @@ func testScaling(r *release) {
 	r.awaitServers(0)
 	r.must(r.helm("install", "replicas=4"))
 	r.verify(acks)
-	r.awaitOutput([]string{"wget", "-qO-", "http://" + r.host() + ":9404/topics"}, "/topics/load")
+	r.awaitOutput([]string{"wget", "-qO-", "http://" + r.host() + ":9404/topics"}, "topics/load")
 	r.passed("a reinstall, and the console")
 }

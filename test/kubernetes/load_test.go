@@ -4,6 +4,7 @@ package kubernetes
 
 import (
 	"encoding/json"
+	"errors"
 	"fmt"
 	"os"
 	"regexp"
@@ -40,7 +41,13 @@ func (r *release) startLoad() *load {
 	r.awaitOutput(r.kafkaTool(fmt.Sprint("topics --create --topic load --partitions ", partitions)), "Created|exists")
 	args := fmt.Sprintf("verifiable-producer --topic load --acks -1 --throughput %d --repeating-keys %d", loadRate, loadKeys)
 	l := &load{release: r, pod: r.startClient(r.kafkaTool(args)...)}
-	r.await(func() error { return r.api.Get(l.pod+"/log", nil) })
+	r.await(func() error {
+		var log string
+		if err := r.api.Get(l.pod+"/log", &log); err != nil || log != "" {
+			return err
+		}
+		return errors.New("the producer has not started")
+	})
 	l.step("installation")
 	return l
 }

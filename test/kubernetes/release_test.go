@@ -229,7 +229,7 @@ func (r *release) runClient(command ...string) (output string, err error) {
 // awaitOutput repeats a client until its output, after a success or a failure, matches a pattern.
 func (r *release) awaitOutput(command []string, pattern string) {
 	r.T.Helper()
-	r.must(launch.Poll(r.Ctx, 4*time.Minute, 3*time.Second, func() error {
+	r.must(launch.Poll(r.Ctx, 4*time.Minute, 8*time.Second, func() error {
 		if out, _ := r.runClient(command...); !regexp.MustCompile(pattern).MatchString(out) {
 			return fmt.Errorf("the output of %q does not match %s:\n%.3000s", command, pattern, out)
 		}

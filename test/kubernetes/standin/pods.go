@@ -205,7 +205,7 @@ func (p *pod) setStatus(phase string, ready bool) {
 		"metadata": fields{"uid": p.Metadata.UID}, // A successor of the same name refuses this.
 		"status": fields{
 			"phase": phase, "podIP": p.ip, "hostIP": machineIP(p.Spec.NodeName), "conditions": []fields{condition},
-			"containerStatuses": []fields{{"name": p.Spec.Containers[0].Name, "ready": ready, "restartCount": p.restarts}},
+			"containerStatuses": []fields{{"name": p.Spec.Containers[0].Name, "restartCount": p.restarts}},
 		},
 	})
 	if p.stopping.Err() == nil {

@@ -27,6 +27,9 @@ func (c *cluster) claimChanged(claim *claim, deleted bool) {
 		return
 	}
 	m := claim.Metadata
+	// The balancer looks at free space, so a volume needs a file system of its own.
+	report(os.MkdirAll(c.volumeDir(m.UID), 0o700))
+	report(c.env.Run("", nil, "mount", "-t", "tmpfs", "-o", "size=200m", "volume", c.volumeDir(m.UID)))
 	report(c.api.Create("/api/v1/persistentvolumes", fields{
 		"metadata": fields{"name": m.UID},
 		"spec": fields{
