@@ -57,7 +57,7 @@ type kafkaPlan struct {
 	sources  map[string]string // the variable that each key came from
 
 	clusterID      string // used unless CLUSTER_ID is set
-	formatArgs     []string
+	initialVoters  string // for --initial-controllers
 	skipFormat     bool
 	mayBeSoleVoter bool        // use --standalone if the only bootstrap server is this node
 	scramUsers     []scramUser // created before the node starts
@@ -107,8 +107,13 @@ func (e *environment) formatIfNew(env *cli.Env, cfg *config.Server, plan *kafkaP
 	switch {
 	case errors.Is(err, storage.ErrNotFormatted) && !plan.skipFormat:
 		id := cmp.Or(e.vars["CLUSTER_ID"], plan.clusterID, defaultClusterID)
-		args := slices.Concat([]string{"format", "--config", cfg.Path, "--cluster-id=" + id}, plan.formatArgs,
+		args := slices.Concat([]string{"format", "--config", cfg.Path, "--cluster-id=" + id},
 			strings.Fields(e.vars["KALDA_FORMAT_ARGS"]))
+		if len(cfg.Voters) > 0 { // Bitnami's chart names initial controllers for a static quorum too.
+			e.warnIgnored(e.givenVariables("KAFKA_INITIAL_CONTROLLERS"), "controller.quorum.voters names the controllers")
+		} else if plan.initialVoters != "" {
+			args = append(args, "--initial-controllers="+plan.initialVoters)
+		}
 		if plan.mayBeSoleVoter && cfg.BootstrapsFromItself() {
 			args = append(args, "--standalone")
 		}
@@ -163,7 +168,7 @@ func (e *environment) planKafka() (*kafkaPlan, error) {
 			return plan, err
 		}
 		e.referToUncopiedFiles(plan.settings)
-		return plan, e.checkChartMetrics(plan)
+		return plan, e.adaptChartSettings(plan)
 	}
 	for _, name := range e.vars.KafkaNames() {
 		e.setFromVariable(plan, imageenv.KafkaKey(name), name)

@@ -32,8 +32,10 @@ var bitnamiKafkaVariables = []string{
 	"KAFKA_BROKER_USER", "KAFKA_BROKER_PASSWORD", "KAFKA_CLIENT_LISTENER_NAME", "KAFKA_CLIENT_SASL_MECHANISM",
 	"KAFKA_INTER_BROKER_USER", "KAFKA_INTER_BROKER_PASSWORD",
 	"KAFKA_CONTROLLER_USER", "KAFKA_CONTROLLER_PASSWORD",
+	"KAFKA_KRAFT_BOOTSTRAP_SCRAM_USERS",
+
 	// The charts set these too. The settings in their server.properties have the same effect.
-	"KAFKA_KRAFT_BOOTSTRAP_SCRAM_USERS", "KAFKA_ZOOKEEPER_BOOTSTRAP_SCRAM_USERS",
+	"KAFKA_ZOOKEEPER_BOOTSTRAP_SCRAM_USERS",
 	"KAFKA_INTER_BROKER_CLIENT_ID", "KAFKA_INTER_BROKER_CLIENT_SECRET",
 	"KAFKA_CONTROLLER_CLIENT_ID", "KAFKA_CONTROLLER_CLIENT_SECRET",
 
@@ -65,7 +67,8 @@ func (e *environment) planBitnamiKafka(plan *kafkaPlan, evidence bitnamiEvidence
 		return err
 	}
 	mounted := cmp.Or(e.vars["KAFKA_MOUNTED_CONF_DIR"], e.imagePath(bitnamiMountedConfig))
-	err := cmp.Or(e.refuseScripts(), e.copyMountedConfig(mounted), e.planBitnamiFormat(plan))
+	err := cmp.Or(e.refuseScripts(), e.copyMountedConfig(mounted), e.planBitnamiFormat(plan),
+		e.dropGeneratedJAASFlag())
 	if err != nil {
 		return err
 	}
@@ -99,8 +102,8 @@ func (e *environment) planBitnamiKafka(plan *kafkaPlan, evidence bitnamiEvidence
 		e.defaultToSingleReplica(plan.settings, evidence)
 	}
 	e.addDefaultSettings(plan.settings, e.vars["KAFKA_CFG_ADVERTISED_LISTENERS"] == "")
-	return cmp.Or(resolveSecrets(plan.settings, e.imagePath(secretsDir)), e.planBitnamiSecurity(plan, evidence),
-		e.chooseLogDirs(plan.settings, bitnamiKafkaData))
+	return cmp.Or(resolveSecrets(plan.settings, e.imagePath(secretsDir)), e.planBootstrapScramUsers(plan),
+		e.planBitnamiSecurity(plan, evidence), e.chooseLogDirs(plan.settings, bitnamiKafkaData))
 }
 
 // defaultToSingleReplica sets the replication settings of the internal topics to 1 where they are unset,
@@ -157,11 +160,8 @@ func (e *environment) refuseScripts() error {
 // planBitnamiFormat reads the variables that say how a new KRaft node's directories are formatted.
 func (e *environment) planBitnamiFormat(plan *kafkaPlan) (err error) {
 	plan.clusterID = cmp.Or(e.vars["KAFKA_CLUSTER_ID"], e.vars["KAFKA_KRAFT_CLUSTER_ID"])
-	if initial := e.vars["KAFKA_INITIAL_CONTROLLERS"]; initial != "" {
-		plan.formatArgs = []string{"--initial-controllers=" + initial}
-	} else {
-		plan.mayBeSoleVoter = e.vars["KALDA_FORMAT_ARGS"] == ""
-	}
+	plan.initialVoters = e.vars["KAFKA_INITIAL_CONTROLLERS"]
+	plan.mayBeSoleVoter = plan.initialVoters == "" && e.vars["KALDA_FORMAT_ARGS"] == ""
 	plan.skipFormat, err = e.isYes("KAFKA_SKIP_KRAFT_STORAGE_INIT")
 	return err
 }

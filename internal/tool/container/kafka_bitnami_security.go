@@ -247,7 +247,7 @@ func (b *bitnamiLogins) addListener(listener string) error {
 		module := jaasEntry(plainModule, own, users)
 		if strings.HasPrefix(mechanism, "SCRAM-") {
 			module = jaasEntry(scramModule, own, nil)
-			b.addScramUsers(mechanism, users)
+			b.plan.addScramUsers(mechanism, users)
 		} else if mechanism != sasl.Plain {
 			continue
 		}
@@ -286,10 +286,10 @@ func (b *bitnamiLogins) nodeAccount(prefix, defaultUser string, hasJAASLogin boo
 }
 
 // addScramUsers adds users to the plan. A user that is added again keeps only the last password.
-func (b *bitnamiLogins) addScramUsers(mechanism string, users []account) {
+func (plan *kafkaPlan) addScramUsers(mechanism string, users []account) {
 	for _, a := range users {
 		same := func(u scramUser) bool { return u.name == a.name && u.mechanism == mechanism }
-		b.plan.scramUsers = append(slices.DeleteFunc(b.plan.scramUsers, same), scramUser{a, mechanism})
+		plan.scramUsers = append(slices.DeleteFunc(plan.scramUsers, same), scramUser{a, mechanism})
 	}
 }
 

@@ -50,6 +50,7 @@ func TestReadOnlyRoot_BitnamiFiles(t *testing.T) {
 		KAFKA_CFG_LISTENER_SECURITY_PROTOCOL_MAP=PLAINTEXT:PLAINTEXT,CONTROLLER:PLAINTEXT,SSL:SSL
 		up Kafka Server started
 		JMX_PORT=5555
+		KAFKA_CFG_LOG_DIR={/}bitnami/kafka/data
 		KAFKA_CFG_LOGS_DIR=/logs
 		stops metrics.jmx.enabled`)
 }
@@ -70,6 +71,11 @@ func TestReadOnlyRoot_BitnamiZooKeeperWithoutQuorum(t *testing.T) {
 		runs exit:0 opt/bitnami/scripts/zookeeper/healthcheck.sh
 		runs quorum opt/kafka/bin/kalda container health ready
 		runs quorum opt/kafka/bin/zkServer.sh status`)
+}
+
+func TestBitnamiChart_StaticQuorum(t *testing.T) {
+	newCompose(t).runAll("service\n" + singleNode + `KAFKA_INITIAL_CONTROLLERS=1@127.0.0.1:{9093}:4L6g3nShT-eMCtK--X86sw
+		up Kafka Server started`)
 }
 
 func TestHealthListener_ServesNothingElse(t *testing.T) {
