@@ -36,6 +36,7 @@ func TestImage(t *testing.T) {
 			{"compose-anonymous", compose.anonymousVolumes},
 			{"testcontainers-java", javaTestcontainers(e)},
 			{"testcontainers-python", pythonTestcontainers(e)},
+			{"memory", memoryLimit},
 		}...)
 	}
 	engine.Run(e, func(d *engine.Engine) {
@@ -95,7 +96,7 @@ type container struct {
 // start runs the image with flags of docker run, which are split at spaces.
 func (f *fixture) start(flags string, command ...string) container {
 	f.Helper()
-	args := slices.Concat([]string{"run", "--detach"}, strings.Fields(flags), []string{f.image}, command)
+	args := slices.Concat(strings.Fields("run --detach --pull=never "+flags), []string{f.image}, command)
 	c := container{f, f.docker(args...)}
 	f.Cleanup(func() {
 		if f.Failed() {
