@@ -91,8 +91,8 @@ func (c composeCommand) cluster(f *fixture) {
 	}
 }
 
-// anonymousVolumes shows why the default image declares its volumes: a service that mounts none keeps its data
-// when Compose recreates it, as it does for an upgrade.
+// anonymousVolumes shows why the default image declares its volumes: a service that mounts none keeps its
+// data when Compose recreates it, as it does for an upgrade.
 func (c composeCommand) anonymousVolumes(f *fixture) {
 	const services = `services:
   kafka: {image: %[1]q}

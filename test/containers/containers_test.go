@@ -50,7 +50,8 @@ func TestImage(t *testing.T) {
 	})
 }
 
-// fixture is what a scenario works with. It removes what it creates, because the engine may be somebody's own.
+// fixture is what a scenario works with. It removes what it creates, because the engine may be somebody's
+// own.
 type fixture struct {
 	*testing.T
 	env    *suite.Env

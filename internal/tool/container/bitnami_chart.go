@@ -17,8 +17,8 @@ import (
 
 // This file has what only Bitnami's Helm charts need.
 
-// adaptChartSettings removes the key logs.dir, which only the chart writes and which has no effect in Kafka. The
-// server would suggest log.dir in its place, and that would move the data.
+// adaptChartSettings removes the key logs.dir, which only the chart writes and which has no effect in Kafka.
+// The server would suggest log.dir in its place, and that would move the data.
 //
 // It also refuses the chart's option metrics.jmx.enabled, whose exporter would find nothing, so that no alert
 // would ever fire. Earlier releases of this image ran the chart if the root was writable, so such a node only

@@ -22,7 +22,8 @@ import (
 	"github.com/kalda/kalda/internal/transport/porttest"
 )
 
-// These tests run the image's entry point as a process, on the image's files. No container engine is involved.
+// These tests run the image's entry point as a process, on the image's files. No container engine is
+// involved.
 
 const readyLine = "Transitioning from RECOVERY to RUNNING"
 

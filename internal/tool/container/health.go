@@ -26,9 +26,10 @@ var errNoServer = errors.New("no server of the entry point has opened its ports 
 
 // health is `kalda container health [live|ready]`.
 //
-// Without an argument it is the image's HEALTHCHECK, which asks for live. Ready would be harmful as a default:
-// Swarm replaces unhealthy containers and does not resolve their names, so a quorum could never form. For the
-// same reason it passes in a container that runs something other than the entry point, such as a client.
+// Without an argument it is the image's HEALTHCHECK, which asks for live. Ready would be harmful as a
+// default: Swarm replaces unhealthy containers and does not resolve their names, so a quorum could never
+// form. For the same reason it passes in a container that runs something other than the entry point, such as
+// a client.
 func health(env *cli.Env, args []string) int {
 	route := "live"
 	if len(args) > 0 {

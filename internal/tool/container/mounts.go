@@ -52,8 +52,8 @@ func (e *environment) mountsAbove(dir string) (above []mount) {
 	return above
 }
 
-// warnIfEphemeral warns about each data folder that does not outlive the container. It does not stop the start,
-// because tests want exactly that.
+// warnIfEphemeral warns about each data folder that does not outlive the container. It does not stop the
+// start, because tests want exactly that.
 func (e *environment) warnIfEphemeral(dirs ...string) {
 	for _, dir := range slices.Compact(slices.Sorted(slices.Values(dirs))) {
 		if danger := e.describeEphemeral(resolveLinks(dir)); dir != "" && danger != "" {

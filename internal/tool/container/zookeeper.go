@@ -113,9 +113,9 @@ func (e *environment) planZooKeeper() (*zooKeeperPlan, error) {
 		e.placeZooKeeperConfig(plan))
 }
 
-// placeZooKeeperConfig sets plan.configFile. It is in plan.configDir, unless it would have to be written there
-// and cannot be. The scratch folder may be on a volume that outlives the variables, so a file there always gets
-// the header that has it written again.
+// placeZooKeeperConfig sets plan.configFile. It is in plan.configDir, unless it would have to be written
+// there and cannot be. The scratch folder may be on a volume that outlives the variables, so a file there
+// always gets the header that has it written again.
 func (e *environment) placeZooKeeperConfig(plan *zooKeeperPlan) (err error) {
 	plan.configFile = filepath.Join(plan.configDir, "zoo.cfg")
 	if _, statErr := os.Lstat(plan.configFile); errors.Is(statErr, fs.ErrNotExist) {

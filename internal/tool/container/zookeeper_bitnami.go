@@ -149,8 +149,8 @@ func (e *environment) planBitnamiZooKeeper(plan *zooKeeperPlan) error {
 	return cmp.Or(e.requireClientLogins(), e.planBitnamiZooKeeperLogins())
 }
 
-// linkZooKeeperConfig lets a health check with `zkServer.sh status` find the zoo.cfg in dir. The server does not
-// need the link, so a failure is ignored.
+// linkZooKeeperConfig lets a health check with `zkServer.sh status` find the zoo.cfg in dir. The server does
+// not need the link, so a failure is ignored.
 func (e *environment) linkZooKeeperConfig(dir string) {
 	target := filepath.Join(dir, "zoo.cfg")
 	if !exists(target) && !scratch.IsWritable(dir) {

@@ -21,9 +21,10 @@ const (
 	defaultHealthListener  = ":9404"
 )
 
-// HealthSocket returns the abstract Unix socket at which this container's server answers health checks. Unlike
-// a port, it needs no TLS and never leads to another container's server. Unlike a file, it needs no writable
-// folder. Containers can share a network, and with it these names, so the name is that of their file system.
+// HealthSocket returns the abstract Unix socket at which this container's server answers health checks.
+// Unlike a port, it needs no TLS and never leads to another container's server. Unlike a file, it needs no
+// writable folder. Containers can share a network, and with it these names, so the name is that of their file
+// system.
 func HealthSocket() string {
 	fileSystem := os.Getenv("KALDA_ROOT")
 	if fileSystem == "" {

@@ -1,8 +1,9 @@
 // Package engine gives a test a real Docker engine, and builds Kalda's image on it.
 //
-// By default the test and the engine run in namespaces of their own, which have no route to any other network.
-// That needs root and version 1 of cgroups. No registry can be reached from there, so the image is built on
-// stand-ins for its base images. With the flag -docker, the test uses that engine and the real bases instead.
+// By default the test and the engine run in namespaces of their own, which have no route to any other
+// network. That needs root and version 1 of cgroups. No registry can be reached from there, so the image is
+// built on stand-ins for its base images. With the flag -docker, the test uses that engine and the real bases
+// instead.
 //
 //	e := suite.New(t)
 //	jars, err := e.Jars("kafka-4.4") // Download first.

@@ -19,8 +19,8 @@ import (
 // insideVariable is set for the test that runs in the namespaces.
 const insideVariable = "KALDA_TEST_ENGINE_NAMESPACES"
 
-// repeatInNamespaces runs the current test again in new namespaces. When it exits, the kernel ends every process
-// in them and removes their mounts and networks.
+// repeatInNamespaces runs the current test again in new namespaces. When it exits, the kernel ends every
+// process in them and removes their mounts and networks.
 func repeatInNamespaces(e *suite.Env, packages string) (err error) {
 	self, err := os.Executable()
 	if err != nil {

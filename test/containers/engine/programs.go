@@ -17,8 +17,8 @@ func debianPackages(e *launch.Env) (string, error) {
 	})
 }
 
-// Conda returns the folder with the programs of the conda-forge packages that a file lists, one to a line. The
-// first call installs them in the suites' cache, and needs micromamba.
+// Conda returns the folder with the programs of the conda-forge packages that a file lists, one to a line.
+// The first call installs them in the suites' cache, and needs micromamba.
 func Conda(e *launch.Env, name, listFile string) (string, error) {
 	dir, err := e.Fetch(name, listFile, func(dir string) error {
 		list, err := os.ReadFile(listFile)
