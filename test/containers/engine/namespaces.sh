@@ -48,6 +48,12 @@ while IFS=: read -r _ controllers _; do
   mkdir "/sys/fs/cgroup/${controllers#name=}"
   mount -t cgroup -o "$options" cgroup "/sys/fs/cgroup/${controllers#name=}"
 done </proc/self/cgroup
+# On a busy machine, a new cgroup gets as much CPU as one thread, and all containers together a part of that.
+for cgroup in /sys/fs/cgroup/cpu*; do
+  [[ -e $cgroup/cpu.shares ]] || continue
+  mkdir "$cgroup/docker"
+  echo 10240 | tee "$cgroup/cpu.shares" >"$cgroup/docker/cpu.shares"
+done
 for dir in kernel vm fs; do
   mount --bind -o ro "/proc/sys/$dir" "/proc/sys/$dir"
 done
