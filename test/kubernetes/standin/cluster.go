@@ -9,6 +9,7 @@ import (
 	"crypto/rand"
 	"errors"
 	"fmt"
+	"io"
 	"os"
 	"path/filepath"
 	"strings"
@@ -85,7 +86,7 @@ func Start(e *suite.Env, d *engine.Engine, dnsCache time.Duration) (kubeconfig s
 
 // report logs a failure of a stand-in. If it matters, the test notices its effect.
 func report(err error) {
-	if err != nil {
+	if err != nil && !errors.Is(err, io.ErrUnexpectedEOF) { // The watches end in that way with the test.
 		fmt.Fprintln(os.Stderr, "stand-in:", err)
 	}
 }

@@ -19,7 +19,8 @@ type claim struct {
 	}
 }
 
-func (c *cluster) volumeDir(name string) string { return filepath.Join(c.env.Work, "volumes", name) }
+// volumeDir is in the private /run, so the mounts there end with the namespaces.
+func volumeDir(name string) string { return filepath.Join("/run/volumes", name) }
 
 // claimChanged provisions a volume, which Kubernetes' controller then binds.
 func (c *cluster) claimChanged(claim *claim, deleted bool) {
@@ -28,14 +29,14 @@ func (c *cluster) claimChanged(claim *claim, deleted bool) {
 	}
 	m := claim.Metadata
 	// The balancer looks at free space, so a volume needs a file system of its own.
-	report(os.MkdirAll(c.volumeDir(m.UID), 0o700))
-	report(c.env.Run("", nil, "mount", "-t", "tmpfs", "-o", "size=200m", "volume", c.volumeDir(m.UID)))
+	report(os.MkdirAll(volumeDir(m.UID), 0o700))
+	report(c.env.Run("", nil, "mount", "-t", "tmpfs", "-o", "size=200m", "volume", volumeDir(m.UID)))
 	report(c.api.Create("/api/v1/persistentvolumes", fields{
 		"metadata": fields{"name": m.UID},
 		"spec": fields{
 			"capacity":    fields{"storage": "1Pi"},
 			"accessModes": claim.Spec.AccessModes,
-			"hostPath":    fields{"path": c.volumeDir(m.UID)},
+			"hostPath":    fields{"path": volumeDir(m.UID)},
 			"claimRef":    fields{"namespace": m.Namespace, "name": m.Name, "uid": m.UID},
 		},
 	}))
@@ -43,7 +44,7 @@ func (c *cluster) claimChanged(claim *claim, deleted bool) {
 
 func (c *cluster) secretChanged(secret *kubeapi.Secret, deleted bool) {
 	if !deleted {
-		report(project(c.volumeDir(secret.Metadata.UID), secret.Data))
+		report(project(volumeDir(secret.Metadata.UID), secret.Data))
 	}
 }
 
@@ -79,7 +80,7 @@ func (p *pod) prepareMounts() (flags []string, err error) {
 	for _, m := range p.Spec.Containers[0].VolumeMounts {
 		flags = append(flags, fmt.Sprintf("--mount=type=bind,src=%s,dst=%s,readonly=%t", dirs[m.Name], m.MountPath, m.ReadOnly))
 	}
-	etc, domain := p.cluster.volumeDir(p.Metadata.UID), p.Metadata.Namespace+".svc.cluster.local"
+	etc, domain := volumeDir(p.Metadata.UID), p.Metadata.Namespace+".svc.cluster.local"
 	names := p.Metadata.Name
 	if p.Spec.Subdomain != "" {
 		names = fmt.Sprintf("%s.%s.%s %[1]s", p.Metadata.Name, p.Spec.Subdomain, domain)
@@ -98,9 +99,9 @@ func (p *pod) prepareVolume(volume kubeapi.Volume) (dir string, err error) {
 	dirOf := func(resource string) (string, error) {
 		var object kubeapi.Object
 		err := p.cluster.api.Get(kubeapi.Path(p.Metadata.Namespace, resource), &object)
-		return p.cluster.volumeDir(object.Metadata.UID), err
+		return volumeDir(object.Metadata.UID), err
 	}
-	dir = p.cluster.volumeDir(p.Metadata.UID + "." + volume.Name)
+	dir = volumeDir(p.Metadata.UID + "." + volume.Name)
 	switch {
 	case volume.Secret != nil:
 		return dirOf("secrets/" + volume.Secret.SecretName)
