@@ -49,10 +49,6 @@ func Start(e *suite.Env, d *engine.Engine, dnsCache time.Duration) (kubeconfig s
 	if !d.Private() {
 		e.T.Fatal("the stand-ins change the network, so they need a private engine; use -kubeconfig, not -docker")
 	}
-	// On a busy machine, the test's own cgroup would get as much CPU as one process, and all pods a part of that.
-	for _, cgroup := range []string{"/sys/fs/cgroup/cpu", "/sys/fs/cgroup/cpu/docker"} {
-		report(errors.Join(os.MkdirAll(cgroup, 0o755), os.WriteFile(cgroup+"/cpu.shares", []byte("10240"), 0o644)))
-	}
 	ca := certtest.NewCA(e.T)
 	c := &cluster{
 		env: e, engine: d, pods: map[string]*pod{},
