@@ -58,8 +58,8 @@ var (
 // decompressed holds decompressed records. free must be called exactly once.
 type decompressed struct {
 	buf   *[]byte
-	large bool          // whether it holds largeBatchMu
-	slots chan struct{} // the slots of a Gate, of which it holds one, or nil
+	large bool   // whether it holds largeBatchMu
+	slots *slots // the slots of a Gate, of which it holds one, or nil
 }
 
 func (u decompressed) free() {
@@ -68,7 +68,7 @@ func (u decompressed) free() {
 		largeBatchMu.Unlock()
 	}
 	if u.slots != nil {
-		<-u.slots
+		u.slots.release()
 	}
 }
 

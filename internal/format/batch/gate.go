@@ -1,6 +1,9 @@
 package batch
 
-import "errors"
+import (
+	"errors"
+	"sync"
+)
 
 // Gate bounds the memory of the batches that are decompressed at the same time, by making callers wait. It
 // admits several small batches and one large batch. A batch's size is not known in advance, so a large batch
@@ -12,7 +15,7 @@ type Gate struct {
 	OnAllocated func(bytes int)
 
 	small                  Decompressor
-	smallSlots, largeSlots chan struct{}
+	smallSlots, largeSlots *slots
 }
 
 // NewGate returns a Gate whose small batches together take about the given number of bytes, but at least
@@ -26,8 +29,8 @@ func NewGate(bytes int64) *Gate {
 	each := min(max(bytes/wantedSlots, minSmallBytes), smallBatchBytes)
 	return &Gate{
 		small:      Decompressor{MaxBytes: int(each)},
-		smallSlots: make(chan struct{}, max(bytes/each, minSlots)),
-		largeSlots: make(chan struct{}, 1),
+		smallSlots: newSlots(max(bytes/each, minSlots)),
+		largeSlots: newSlots(1),
 	}
 }
 
@@ -53,10 +56,10 @@ func (g *Gate) decompress(d *Decompressor, c Codec, src []byte, mode strictness)
 
 // decompressInSlot waits for a slot, which the result holds until it is freed.
 func (g *Gate) decompressInSlot(
-	slots chan struct{}, d *Decompressor, c Codec, src []byte, mode strictness,
+	from *slots, d *Decompressor, c Codec, src []byte, mode strictness,
 ) (decompressed, error) {
-	slots <- struct{}{}
-	u := decompressed{buf: getBuffer(), slots: slots}
+	from.acquire()
+	u := decompressed{buf: getBuffer(), slots: from}
 	out, err := d.decode((*u.buf)[:0], c, src, mode)
 	allocated := cap(out)
 	if errors.Is(err, ErrTooBig) {
@@ -71,4 +74,33 @@ func (g *Gate) decompressInSlot(
 	}
 	*u.buf = out
 	return u, nil
+}
+
+// slots is a lock that several callers can hold. A released slot goes straight to the longest waiter.
+type slots struct {
+	mu         sync.Mutex
+	handedOver sync.Cond
+	free       int64 // if negative, the number of waiters
+}
+
+func newSlots(n int64) *slots {
+	s := &slots{free: n}
+	s.handedOver.L = &s.mu
+	return s
+}
+
+func (s *slots) acquire() {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	s.free--
+	if s.free < 0 {
+		s.handedOver.Wait()
+	}
+}
+
+func (s *slots) release() {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	s.free++
+	s.handedOver.Signal()
 }
