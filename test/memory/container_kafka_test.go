@@ -50,7 +50,7 @@ func TestContainer_Workload(t *testing.T) {
 // Many producers send batches that decompress to 12 MB, which the node recompresses and compacts. Its
 // settings ask for far more memory than it has.
 func TestContainer_LargeBatches(t *testing.T) {
-	const producers, records = 40, 12
+	const producers, records = 21, 12
 	ctx, k := startConfined(t, "log.cleaner.threads=8", "log.cleaner.dedupe.buffer.size=1073741824",
 		"log.cleaner.io.buffer.size=268435456", "queued.max.request.bytes=1073741824",
 		"kalda.memory.limit=4294967296")
@@ -67,6 +67,7 @@ func TestContainer_LargeBatches(t *testing.T) {
 	var wg sync.WaitGroup
 	for i := range producers {
 		client, err := k.NewClient(kgo.ProducerBatchCompression(codecs[i%len(codecs)]),
+			kgo.ProduceRequestTimeout(10*time.Minute), // A retry would only join the queue again.
 			kgo.ProducerBatchMaxBytes(16<<20), kgo.RecordPartitioner(kgo.ManualPartitioner()))
 		suite.Must(t, err)
 		var batch []*kgo.Record

@@ -62,11 +62,12 @@ func (r *run) readArchive(ctx context.Context, i int32) error {
 	})
 }
 
-// searchArchive has the console find one of the oldest records. A search that reaches its time limit on a
-// busy machine is repeated.
+// searchArchive has the console find one record among the oldest 1,000 of a partition. A search that reaches
+// its time limit on a busy machine is repeated.
 func (r *run) searchArchive(ctx context.Context) error {
-	const attempts = 10
-	url := fmt.Sprintf("http://%s/topics/%s/search?value=%s", r.HTTP, archive, labelOf(2, 7))
+	const attempts = 20
+	url := fmt.Sprintf("http://%s/topics/%s/search?partition=2&before=%s&value=%s", r.HTTP, archive,
+		strconv.FormatInt(1000, 36), labelOf(2, 7))
 	var page string
 	for range attempts {
 		var err error

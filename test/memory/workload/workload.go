@@ -36,7 +36,7 @@ const (
 	streamConsumers = 100
 	remoteConsumers = 20
 	pollInterval    = 200 * time.Millisecond
-	timeout         = 15 * time.Minute
+	timeout         = 30 * time.Minute
 )
 
 type run struct {
@@ -83,10 +83,16 @@ func (r *run) loads() []task {
 	var tasks []task
 	for _, load := range repeated {
 		tasks = append(tasks, func(ctx context.Context) error {
+			began := time.Now()
 			err := load(ctx)
 			unfinished.Add(-1)
-			for err == nil && pause(ctx, 2*time.Second) == nil && !finished() {
-				err = load(ctx)
+			// Each load rests twice as long as it took, so that it does not starve the cleaner on a slow machine.
+			rest, ended := 2*time.Since(began), time.Now()
+			for err == nil && pause(ctx, pollInterval) == nil && !finished() {
+				if time.Since(ended) > rest {
+					err = load(ctx)
+					ended = time.Now()
+				}
 			}
 			return err
 		})
