@@ -18,6 +18,13 @@ import (
 
 const emulator = "qemu-aarch64-static"
 
+// settings allow for an emulated voter on an overloaded machine, which takes seconds to answer.
+const settings = `broker.heartbeat.interval.ms=500
+controller.quorum.election.timeout.ms=10000
+controller.quorum.fetch.timeout.ms=10000
+controller.quorum.request.timeout.ms=10000
+`
+
 // crossCompile makes the go command build for arm64.
 var crossCompile = []string{"GOARCH=arm64", "CGO_ENABLED=0"}
 
@@ -51,8 +58,7 @@ func TestKafka(t *testing.T) {
 	binary := build(e)
 	w := cluster.NewWorkload(cluster.New(e, launch.Kalda))
 	suite.Must(t, launch.Each(w.Nodes, func(n *launch.Kafka) error {
-		settings := w.StaticQuorum() + "broker.heartbeat.interval.ms=500\n"
-		return errors.Join(cluster.ConfigureKRaft(n, settings), n.Format())
+		return errors.Join(cluster.ConfigureKRaft(n, w.StaticQuorum()+settings), n.Format())
 	}))
 	restartAs := func(n *launch.Kafka, binary string, wrapper ...string) error {
 		n.Binary, n.Wrapper = binary, wrapper
