@@ -360,6 +360,9 @@ func (c *conn) releaseIdleBuffer() {
 func (c *conn) releaseBuffer() {
 	putReadBuf(c.in)
 	c.in, c.r, c.w = nil, 0, 0
+	// The last query aliases the buffer, and would keep it allocated for as long as the connection is idle.
+	c.reader.dec.Reset(nil)
+	c.reader.pathWatch.Path, c.reader.pathOnly.Path = "", ""
 }
 
 func (c *conn) allSent() bool {
