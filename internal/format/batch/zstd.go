@@ -29,7 +29,9 @@ func zstdWindow(n int) (descriptor byte, size uint64) {
 
 func (d *Decompressor) decompressZstd(dst, src []byte, limit int, mode strictness) ([]byte, error) {
 	d.once.Do(func() {
-		d.windowDescriptor, d.window = zstdWindow(max(limit, zstdMaxBlock))
+		// The library checks the size after each block, so the block that passes the limit must decode too.
+		// Otherwise a long match in it would make a batch that is too big look corrupt.
+		d.windowDescriptor, d.window = zstdWindow(limit + zstdMaxBlock)
 		// The options are in range, so there is no error.
 		d.zstd, _ = zstd.NewReader(nil, zstd.WithDecoderMaxMemory(d.window), zstd.WithDecoderMaxWindow(d.window),
 			zstd.WithDecoderLowmem(true), zstd.WithDecoderConcurrency(0))
