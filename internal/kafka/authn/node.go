@@ -12,6 +12,7 @@ import (
 	"strings"
 	"sync"
 	"sync/atomic"
+	"time"
 
 	"github.com/kalda/kalda/internal/config"
 	"github.com/kalda/kalda/internal/config/setting"
@@ -47,6 +48,8 @@ type Node struct {
 
 	logins        jaas.File // as ReloadFiles last saw it
 	loginsVersion int       // counts its changes
+	reloadErr     error     // why the changed files did not load
+	reloadedAt    time.Time
 	// consoleReloads update the results of HTTPS and BrokerClient, which belong to no listener.
 	consoleReloads []func(context.Context, config.Scope) error
 }

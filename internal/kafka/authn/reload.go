@@ -4,10 +4,15 @@ import (
 	"context"
 	"errors"
 	"reflect"
+	"time"
 
 	"github.com/kalda/kalda/internal/config"
 	"github.com/kalda/kalda/internal/security/jaas"
 )
+
+// reloadRetryInterval is the pause after a failed load. The cause may be another file, such as a key store
+// that is replaced later than its password.
+const reloadRetryInterval = 5 * time.Second
 
 // ReloadFiles applies changes of the JAAS file, and of the files behind config providers, to new connections.
 // Whatever does not load keeps its previous settings. Key stores and trust stores reload by themselves.
@@ -25,12 +30,19 @@ func (n *Node) ReloadFiles(ctx context.Context, dynamic func() config.Dynamic) e
 	if n.logins != nil { // A node that has started without the file does not need it.
 		errs = append(errs, loginsErr)
 	}
-	if changed {
-		scope := n.cfg.Server.WithResolvedSecrets(dynamic())
-		errs = append(errs, n.forChanged(ctx, n.current(), scope, n.apply))
-		for _, reload := range n.consoleReloads {
-			errs = append(errs, reload(ctx, n.cfg.Server.WithResolvedSecrets(config.Dynamic{})))
-		}
+	retryIsDue := n.reloadErr != nil && time.Since(n.reloadedAt) >= reloadRetryInterval
+	if changed || retryIsDue {
+		n.reloadErr = n.applyFiles(ctx, dynamic())
+		n.reloadedAt = time.Now()
+	}
+	return errors.Join(append(errs, n.reloadErr)...)
+}
+
+// applyFiles loads what depends on the changed files. The caller holds mu.
+func (n *Node) applyFiles(ctx context.Context, dynamic config.Dynamic) error {
+	errs := []error{n.forChanged(ctx, n.current(), n.cfg.Server.WithResolvedSecrets(dynamic), n.apply)}
+	for _, reload := range n.consoleReloads {
+		errs = append(errs, reload(ctx, n.cfg.Server.WithResolvedSecrets(config.Dynamic{})))
 	}
 	return errors.Join(errs...)
 }

@@ -105,3 +105,24 @@ func TestMountedPasswordsReload(t *testing.T) {
 		}
 	}
 }
+
+func TestAFailedReloadIsRepeated(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		f, logins, stores := newFixture(t), t.TempDir(), t.TempDir()
+		mount(logins, map[string]string{"a": "revoked"})
+		mount(stores, tlsSecret(t, "first"))
+		must(0, f.load("SASL_SSL", directoryProvider, offer("PLAIN", plainModule+`user_a="${dir:`+logins+`:a}"`),
+			fmt.Sprintf("ssl.keystore.location=%[1]s\nssl.truststore.location=%[1]s/ca.crt", stores)))
+		mount(logins, map[string]string{"a": secret})
+		mount(stores, map[string]string{"tls.key": ""})
+		if f.reloadFiles() == nil {
+			t.Error("no error for a half-written key store")
+		}
+		mount(stores, tlsSecret(t, "second"))
+		time.Sleep(time.Minute)
+		f.contains(f.reloadFiles(), "<nil>")
+		if f.node.CheckPassword("a", "revoked") == nil {
+			t.Error("the old password still works")
+		}
+	})
+}
