@@ -49,7 +49,7 @@ func (t *Tree) acquireACL(list []jute.ACL) *aclEntry {
 	if e == nil {
 		e = &aclEntry{key: t.acls.nextKey, list: cloneACL(list), encoded: string(t.scratch)}
 		t.acls.nextKey++
-		t.aclSize += sizeOfACL(list)
+		t.overhead += sizeOfACL(list)
 		t.acls.byEncoding[e.encoded] = e
 		t.aclsByKey.mutable().Set(e.key, e)
 	}
@@ -66,7 +66,7 @@ func (t *Tree) releaseACL(e *aclEntry) {
 	if e.refs == 0 {
 		if t.acls.byEncoding[e.encoded] == e {
 			delete(t.acls.byEncoding, e.encoded)
-			t.aclSize -= sizeOfACL(e.list)
+			t.overhead -= sizeOfACL(e.list)
 		}
 		t.aclsByKey.mutable().Delete(e.key)
 	}

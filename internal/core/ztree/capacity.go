@@ -1,12 +1,17 @@
 package ztree
 
-import "github.com/kalda/kalda/internal/format/jute"
+import (
+	"strings"
+
+	"github.com/kalda/kalda/internal/format/jute"
+)
 
 // These estimate the memory that each thing takes apart from its strings.
 const (
 	// NodeBytes is for a znode and its entry among its parent's children.
 	NodeBytes      = 160
-	ephemeralBytes = 96 // for its entry in the index of ephemerals
+	parentBytes    = 112 // for its childMap
+	ephemeralBytes = 96  // for its entry in the index of ephemerals
 	aclBytes       = 160
 	aclEntryBytes  = 64
 	watchBytes     = 160
@@ -19,8 +24,21 @@ const MemoryQuota = "memory"
 const smallGrowthBytes = 256
 
 // Bytes estimates the memory of the tree.
-func (v *View) Bytes() int64 {
-	return v.dataSize + v.aclSize + int64(v.nodeCount)*NodeBytes + int64(v.ephemeralCount)*ephemeralBytes
+func (v *View) Bytes() int64 { return v.dataSize + v.overhead }
+
+// overheadOf estimates the memory of a znode, less the length of its path and data.
+func overheadOf(path string, n *node) int64 {
+	size := NodeBytes
+	if prefix := strings.LastIndexByte(path, '/') + 1; prefix > maxPinnedBytes { // Only its name is stored.
+		size -= prefix
+	}
+	if n.children != nil {
+		size += parentBytes
+	}
+	if n.ephemeralOwner != 0 {
+		size += ephemeralBytes + len(path)
+	}
+	return int64(size)
 }
 
 // Bytes estimates the memory of what has been loaded so far.
@@ -42,13 +60,16 @@ func sizeOfACL(list []jute.ACL) int64 {
 // does not count the outstanding changes, whose size the driver bounds.
 //
 // The last sixteenth is a reserve for ephemerals and small updates, so that locks, elections and Kafka's
-// brokers keep working when an application has filled the tree.
+// brokers keep working when an application has filled the tree. A tree that was stored under a higher limit
+// may be past that reserve when the Planner starts, and then gets a smaller one.
 func (p *Planner) checkCapacity(path string, growth int64, mayUseReserve bool) jute.Code {
 	limit := p.view.cfg.MaxBytes
 	if limit == 0 || growth <= 0 {
 		return jute.OK
 	}
-	if !mayUseReserve {
+	if mayUseReserve {
+		limit = max(limit, p.initialBytes+limit/64)
+	} else {
 		limit -= limit / 16
 	}
 	usage := p.view.Bytes() + growth

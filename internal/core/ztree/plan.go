@@ -19,6 +19,7 @@ type Planner struct {
 	digestCalculator digestCalculator
 	lastQuotaBreach  *QuotaBreach // The limit that the latest request exceeded, if any.
 	hint             ApplyHint
+	initialBytes     int64 // View.Bytes of the first view.
 
 	ephemerals plannedEphemerals
 }
@@ -41,7 +42,7 @@ const maxFreeRecords = 1024
 func NewPlanner(v *View, s *Sessions) *Planner {
 	return &Planner{
 		view: v, sessions: s, byPath: map[string]*changeRecord{}, digest: v.digest,
-		digestCalculator: digestCalculator{enabled: v.cfg.Digest},
+		digestCalculator: digestCalculator{enabled: v.cfg.Digest}, initialBytes: v.Bytes(),
 	}
 }
 

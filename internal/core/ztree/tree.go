@@ -29,7 +29,7 @@ type Tree struct {
 	nodeCount      int   // The number of znodes, including the root.
 	ephemeralCount int   // The number of znodes that a session owns.
 	dataSize       int64 // The total length of all paths and data.
-	aclSize        int64 // The estimated memory of the distinct ACLs.
+	overhead       int64 // The estimated memory of the tree, less dataSize.
 	quotaNodeCount int   // The number of znodes below /zookeeper/quota.
 
 	acls      aclTable
@@ -96,7 +96,7 @@ func (t *Tree) View() *View {
 	t.cachedView = &View{
 		cfg: &t.cfg, ephemeralTypes: &t.ephemeralTypes, aclChecker: &t.aclChecker, root: t.root, zxid: t.zxid,
 		digest:    t.digest,
-		nodeCount: t.nodeCount, ephemeralCount: t.ephemeralCount, dataSize: t.dataSize, aclSize: t.aclSize,
+		nodeCount: t.nodeCount, ephemeralCount: t.ephemeralCount, dataSize: t.dataSize, overhead: t.overhead,
 		quotaNodeCount: t.quotaNodeCount,
 		acls:           t.aclsByKey.share(), sessions: t.sessions.share(), ephemeralIndex: t.ephemeralIndex.share(),
 	}
@@ -116,7 +116,7 @@ func (t *Tree) Peek() *View {
 	t.peek = View{
 		cfg: &t.cfg, ephemeralTypes: &t.ephemeralTypes, aclChecker: &t.aclChecker, root: t.root, zxid: t.zxid,
 		digest:    t.digest,
-		nodeCount: t.nodeCount, ephemeralCount: t.ephemeralCount, dataSize: t.dataSize, aclSize: t.aclSize,
+		nodeCount: t.nodeCount, ephemeralCount: t.ephemeralCount, dataSize: t.dataSize, overhead: t.overhead,
 		quotaNodeCount: t.quotaNodeCount,
 		acls:           t.aclsByKey.m, sessions: t.sessions.m, ephemeralIndex: t.ephemeralIndex.m,
 	}
@@ -224,6 +224,7 @@ func (t *Tree) mutableChildren(n *node) *childMap {
 	switch {
 	case n.children == nil:
 		n.children = &childMap{generation: t.generation, m: newChildTree()}
+		t.overhead += parentBytes
 	case n.children.generation != t.generation:
 		n.children = &childMap{generation: t.generation, m: n.children.m.Copy()}
 	}
@@ -263,6 +264,7 @@ func (t *Tree) remove(path string, n *node) {
 func (t *Tree) updateTotals(path string, n *node, delta int) {
 	t.nodeCount += delta
 	t.dataSize += int64(delta) * int64(len(path)+int(n.data.size))
+	t.overhead += int64(delta) * overheadOf(path, n)
 	if strings.HasPrefix(path, quotaPath+"/") {
 		t.quotaNodeCount += delta
 	}

@@ -21,7 +21,7 @@ type View struct {
 	nodeCount      int
 	ephemeralCount int
 	dataSize       int64
-	aclSize        int64
+	overhead       int64
 	quotaNodeCount int
 	acls           *btree.Map[int64, *aclEntry]
 	sessions       *btree.Map[SessionID, int32]
