@@ -55,7 +55,8 @@ type conn struct {
 	hasWaited   bool // see traceWait
 	sasl        zkauth.ServerExchange
 
-	holdsFrameSlot bool // see clientMemory
+	holdsFrameSlot bool         // see clientMemory
+	uploadDue      atomic.Int64 // while it reads in that slot, when it counts as stalled; else 0
 
 	// Owned by the engine.
 	reported int64 // the last activity that was reported to the leader
@@ -292,7 +293,7 @@ func (c *conn) fill() error {
 	if c.r < c.w {
 		c.growReadBuffer()
 	}
-	n, err := c.sock.read(c)
+	n, err := c.readSocket()
 	if err != nil {
 		return err
 	}

@@ -14,13 +14,15 @@ type clientMemory struct {
 	frameSlots chan struct{} // one is held while a large request arrives; nil without a limit
 	writes     atomic.Int64  // the bytes of unanswered writes
 	replies    atomic.Int64  // the sum of the connections' countedOut
-	checkedAt  atomic.Int64  // when closeSlowReaders last ran, on the server's clock
+	checkedAt  atomic.Int64  // when closeSlowClients last ran, on the server's clock
 }
 
 const (
 	memoryPollInterval = 5 * time.Millisecond
 	// slowReaderMs is how long a client may take to read a buffer of replies while others wait for its memory.
 	slowReaderMs = 5000
+	// stalledUploadMs is how long a client may be silent within a large request while others wait for its slot.
+	stalledUploadMs = 5000
 	// minFrameSlots keeps a few slow uploads from delaying all other large requests.
 	minFrameSlots = 4
 )
@@ -34,6 +36,10 @@ func (m *clientMemory) init(o *settings) {
 
 func (s *Server) hasRoomForWrites() bool {
 	return s.clientMemory.writes.Load() < s.opts.memory.Of(memory.ClientWrites)
+}
+
+func (s *Server) hasRoomForReplies() bool {
+	return s.clientMemory.replies.Load() < s.opts.memory.Of(memory.ClientReplies)
 }
 
 // hasCapacity reports whether the pipeline is below its limits, in requests and in bytes.
@@ -59,11 +65,13 @@ func (c *conn) awaitMemory(hasRoom func() bool) bool {
 	c.s.limitedLog.Info("a large request or reply waits for room within the memory limit", "remote", c.remote)
 	ticker := time.NewTicker(memoryPollInterval)
 	defer ticker.Stop()
-	return c.parkAndPoll(hasRoom, ticker.C, c.markHeard)
+	return c.parkAndPoll(hasRoom, ticker.C, func() {
+		c.markHeard()
+		c.s.closeSlowClients()
+	})
 }
 
-// awaitFrameMemory waits for a slot if the incomplete frame in the buffer is large. A client that stalls in
-// the frame loses the slot with its session.
+// awaitFrameMemory waits for a slot if the incomplete frame in the buffer is large.
 func (c *conn) awaitFrameMemory() bool {
 	if c.s.opts.memory == 0 || c.holdsFrameSlot || !c.admitted || c.w-c.r < 4 {
 		return true
@@ -98,8 +106,18 @@ func (c *conn) takeFrameSlot() {
 			return
 		case <-ticker.C:
 			c.markHeard()
+			c.s.closeSlowClients()
 		}
 	}
+}
+
+// readSocket reads once, and lets closeSlowClients see how long that keeps a frame slot idle.
+func (c *conn) readSocket() (int, error) {
+	if c.holdsFrameSlot {
+		c.uploadDue.Store(c.s.clock.now() + stalledUploadMs)
+		defer c.uploadDue.Store(0)
+	}
+	return c.sock.read(c)
 }
 
 func (c *conn) releaseFrameSlot() {
@@ -136,10 +154,7 @@ func (c *conn) setSending(n int) {
 // awaitReplyMemory delays a read while the memory for replies is used up, unless the connection has little
 // unsent output and the reply is small.
 func (c *conn) awaitReplyMemory(q *query) bool {
-	hasRoom := func() bool {
-		return c.s.clientMemory.replies.Load() < c.s.opts.memory.Of(memory.ClientReplies)
-	}
-	if hasRoom() {
+	if c.s.hasRoomForReplies() {
 		return true
 	}
 	if c.pending.Load() == 0 { // No write is left that could enlarge the reply.
@@ -147,13 +162,12 @@ func (c *conn) awaitReplyMemory(q *query) bool {
 	}
 	size := c.estimateReply(q)
 	return c.awaitMemory(func() bool {
-		c.s.closeSlowReaders()
 		c.mu.Lock()
 		defer c.mu.Unlock()
 		if len(c.out)+len(c.direct)+size <= largeBuf {
 			return true
 		}
-		if !hasRoom() {
+		if !c.s.hasRoomForReplies() {
 			return false
 		}
 		c.admittedReply = size // Otherwise all waiting connections would take the same room.
@@ -162,17 +176,25 @@ func (c *conn) awaitReplyMemory(q *query) bool {
 	})
 }
 
-// closeSlowReaders ends the connections that hold memory for replies too long. Their sessions live on.
-func (s *Server) closeSlowReaders() {
+// closeSlowClients ends the connections that hold too long what has run out. Their sessions live on.
+func (s *Server) closeSlowClients() {
 	now, last := s.clock.now(), s.clientMemory.checkedAt.Load()
 	if now-last < slowReaderMs/10 || !s.clientMemory.checkedAt.CompareAndSwap(last, now) {
 		return
 	}
+	noFreeSlot := len(s.clientMemory.frameSlots) == cap(s.clientMemory.frameSlots)
+	noReplyRoom := !s.hasRoomForReplies()
 	for _, c := range s.conns.all() {
 		c.mu.Lock()
 		slow := c.countedOut > 0 && c.sending > 0 && now-c.sendingSince > slowReaderMs
 		c.mu.Unlock()
-		if slow {
+		due := c.uploadDue.Load()
+		stalled := due != 0 && now > due
+		switch {
+		case stalled && noFreeSlot:
+			s.limitedLog.Warn("closing connection: it has stalled within a large request, and the memory limit has no room for more", "remote", c.remote)
+			c.kill()
+		case slow && noReplyRoom:
 			s.limitedLog.Warn("closing connection: it reads its replies too slowly, and the memory limit has no room for more", "remote", c.remote)
 			c.kill()
 		}

@@ -16,6 +16,8 @@ const (
 	bulkBytes   = 104_000
 )
 
+const longSessions = "\nminSessionTimeout=30000\nmaxSessionTimeout=30000"
+
 func (c *client) fillMemory() (znodes int) {
 	for ; znodes < 100; znodes++ {
 		create := createOf("/"+itoa(znodes), strings.Repeat("x", bulkBytes), 0)
@@ -145,4 +147,48 @@ func TestMemory_AFollowerFreesItsTreeForASnapshot(t *testing.T) {
 			}
 		})
 	}
+}
+
+// A snapshot cannot keep more znodes in memory than it has, however many writes follow it.
+func TestMemory_ASlowSnapshotOfASmallTreeDelaysNoWrite(t *testing.T) {
+	withStandalone(t, smallMemory, func(t *testing.T, m *member) {
+		s := m.session()
+		s.create("/n", "", 0)
+		m.faults.DelaySyncs("snapshot", time.Hour)
+		defer m.faults.ClearRules()
+		go m.TakeSnapshot()
+		time.Sleep(100 * time.Millisecond)
+		for range 60 {
+			if code := s.call(jute.OpSetData, setOf("/n", bulkBytes), nil).Err; code != jute.OK {
+				t.Fatal(code)
+			}
+		}
+	})
+}
+
+func TestMemory_ASlowReaderStaysWhileNobodyWaits(t *testing.T) {
+	withStandalone(t, smallMemory+longSessions, func(t *testing.T, m *member) {
+		slow, s := m.session(), m.session()
+		s.create("/large", strings.Repeat("x", 1_000_000), 0)
+		slow.send(jute.OpGetData, &jute.PathWatch{Path: "/large"})
+		time.Sleep((slowReaderMs + 1000) * time.Millisecond)
+		s.get("/", false)
+		if h, _ := slow.reply(); h.Err != jute.OK {
+			t.Error(h.Err)
+		}
+	})
+}
+
+func TestMemory_StalledUploadsGiveUpTheirSlots(t *testing.T) {
+	withStandalone(t, smallMemory+longSessions, func(t *testing.T, m *member) {
+		for range minFrameSlots {
+			m.session().nc.Write([]byte{0, 2, 0, 0, 0}) // the start of a frame of 128 KiB
+		}
+		time.Sleep(time.Second)
+		began := time.Now() // on the simulated clock
+		m.session().create("/n", strings.Repeat("x", bulkBytes), 0)
+		if took := time.Since(began); took > 10*time.Second {
+			t.Errorf("a large write waited for %v", took)
+		}
+	})
 }

@@ -38,9 +38,10 @@ func (s *Server) fitsBesideTree(bytes int64) bool {
 // there is no more room for those, the log waits until the snapshot is written.
 func (d *storage) paceSnapshot(txns, bytes int) {
 	d.sinceSnapshotBegan += int64(bytes + txns*ztree.NodeBytes)
-	if d.s.snapshots.writers.Load() == 0 {
+	held := d.s.snapshots.held.Load() // No number of writes replaces more than this.
+	if held == 0 {
 		d.sinceSnapshotBegan = 0
-	} else if !d.s.fitsBesideTree(d.sinceSnapshotBegan) {
+	} else if !d.s.fitsBesideTree(min(d.sinceSnapshotBegan, held)) {
 		d.s.limitedLog.Info("writes wait for a snapshot, because the memory limit has no room for both")
 		d.s.snapshots.wg.Wait()
 		d.sinceSnapshotBegan = 0

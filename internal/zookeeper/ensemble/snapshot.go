@@ -18,7 +18,7 @@ type snapshotter struct {
 	s       *Server
 	wg      sync.WaitGroup
 	running atomic.Bool
-	writers atomic.Int32 // the snapshots in progress, including those that an operator has asked for
+	held    atomic.Int64 // the bytes of the Views that are being written, also at an operator's request
 
 	// The next snapshot is due when the log has grown by more than either of these. The engine owns them.
 	txns  int
@@ -83,8 +83,8 @@ func (s *Server) snapshotOf(v *ztree.View) *zklog.Snapshot {
 
 // saveSnapshot writes a snapshot of a View.
 func (s *Server) saveSnapshot(v *ztree.View) (path string, err error) {
-	s.snapshots.writers.Add(1)
-	defer s.snapshots.writers.Add(-1)
+	s.snapshots.held.Add(v.Bytes())
+	defer s.snapshots.held.Add(-v.Bytes())
 	began := time.Now()
 	path, size, err := s.store.SaveSnapshot(s.snapshotOf(v))
 	if err != nil {
