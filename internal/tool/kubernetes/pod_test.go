@@ -1,6 +1,7 @@
 package kubernetes
 
 import (
+	"fmt"
 	"io"
 	"maps"
 	"os"
@@ -64,8 +65,25 @@ func TestAVolumeKeepsItsOwner(t *testing.T) {
 	}
 	volume = t.TempDir()
 	for _, id := range []int{1, 2, 1} {
-		if err := claimDataDir(volume, id); (err == nil) != (id == 1) {
+		if err := claimDataDir(volume, id, 3); (err == nil) != (id == 1) {
 			t.Errorf("ZooKeeper server %d: %v", id, err)
+		}
+	}
+}
+
+func TestAReinstallCannotResizeAnEnsemble(t *testing.T) {
+	volume := t.TempDir()
+	for _, size := range []int{3, 7, 1, 3} {
+		var out strings.Builder
+		env := &cli.Env{Out: io.Discard, Err: &out, Getenv: func(string) string { return "1" }}
+		env.Servers.RunZooKeeper = func([]string) int { return 0 }
+		args := []string{"zookeeper", "--run-dir=" + t.TempDir(), "dataDir=" + volume}
+		for i := range size {
+			args = append(args, fmt.Sprintf("server.%d=127.0.0.%[1]d:2888:3888", i+1))
+		}
+		started := Run(env, args) == 0
+		if started != (size == 3) || !started && !strings.Contains(out.String(), "replicas=3") {
+			t.Errorf("%d servers: started is %t: %s", size, started, &out)
 		}
 	}
 }

@@ -11,7 +11,11 @@ import (
 	"strings"
 
 	"github.com/kalda/kalda/internal/config/zoocfg"
+	"github.com/kalda/kalda/internal/disk/vfs"
 )
+
+// ensembleSizeFile lies beside myid, and holds the number of servers at the volume's first start.
+const ensembleSizeFile = "ensemble-size"
 
 func (in *invocation) runZooKeeper() (exitCode int, err error) {
 	id, err := in.nodeID()
@@ -23,7 +27,7 @@ func (in *invocation) runZooKeeper() (exitCode int, err error) {
 		return 0, err
 	}
 	defer stopWatching()
-	if err := claimDataDir(in.settings["dataDir"], id); err != nil {
+	if err := claimDataDir(in.settings["dataDir"], id, countServers(in.settings)); err != nil {
 		return 0, err
 	}
 	file := in.runFile("zoo.cfg")
@@ -38,22 +42,50 @@ func (in *invocation) runZooKeeper() (exitCode int, err error) {
 	return in.env.Servers.RunZooKeeper([]string{file}), nil
 }
 
-// claimDataDir writes the file myid, and refuses the volume of another server.
-func claimDataDir(dir string, id int) error {
+func countServers(settings map[string]string) (count int) {
+	for key := range settings {
+		if strings.HasPrefix(key, "server.") {
+			count++
+		}
+	}
+	return count
+}
+
+// claimDataDir refuses the volume of another server, or of an ensemble of another size. No hook sees a
+// reinstall on old claims. With another size, servers that lack committed writes could form a majority, and
+// this one would give up its tree for theirs.
+func claimDataDir(dir string, id, size int) error {
 	if dir == "" {
 		return errors.New("the setting dataDir is required")
 	}
 	file := filepath.Join(dir, "myid")
-	data, err := os.ReadFile(file)
-	if err != nil && !errors.Is(err, fs.ErrNotExist) {
+	owner, err := readOrRecord(file, id)
+	if err != nil {
 		return err
 	}
-	switch owner := strings.TrimSpace(string(data)); owner {
-	case strconv.Itoa(id):
-		return nil
-	case "": // A power cut can leave the file empty.
-		return replaceFile(file, fmt.Sprintln(id))
-	default:
+	if owner != strconv.Itoa(id) {
 		return fmt.Errorf("%s says that this volume belongs to server %q, but this pod is server %d", file, owner, id)
 	}
+	file = filepath.Join(dir, ensembleSizeFile)
+	oldSize, err := readOrRecord(file, size)
+	if err != nil {
+		return err
+	}
+	if oldSize != strconv.Itoa(size) {
+		return fmt.Errorf("%s says that this volume was used with replicas=%s, and replicas=%d could lose its znodes: reinstall with the old value, or delete all claims to start empty",
+			file, oldSize, size)
+	}
+	return nil
+}
+
+// readOrRecord returns the text in a file. If there is none, it first writes the number there.
+func readOrRecord(file string, number int) (string, error) {
+	data, err := os.ReadFile(file)
+	if err != nil && !errors.Is(err, fs.ErrNotExist) {
+		return "", err
+	}
+	if text := strings.TrimSpace(string(data)); text != "" {
+		return text, nil
+	}
+	return strconv.Itoa(number), vfs.WriteFile(vfs.OS(), file, fmt.Appendln(nil, number))
 }
