@@ -95,6 +95,8 @@ func TestChart(t *testing.T) {
 				switch m.Kind {
 				case "StatefulSet":
 					text += generateConfig(t, e, &m)
+				case "Job":
+					checkHook(t, variant, &m.Spec.Template)
 				case "PrometheusRule":
 					shipped := "spec:\n " + strings.ReplaceAll(readFile(t, e.Root+"/packaging/prometheus/alerts.yml"), "\n", "\n ")
 					if !reflect.DeepEqual(m.Spec.Groups, parseManifests(t, shipped)[0].Spec.Groups) {
@@ -117,6 +119,18 @@ func TestChart(t *testing.T) {
 	}
 }
 
+// checkHook checks what quotas, admission policies and sidecar injectors look at. If they stop a hook, they
+// stop every upgrade.
+func checkHook(t *testing.T, variant string, pod *kubeapi.Pod) {
+	if limits := pod.Spec.Containers[0].Resources.Limits; limits.CPU == "" || limits.Memory == "" {
+		t.Errorf("a hook lacks a limit: %+v", limits)
+	}
+	meta := pod.Metadata
+	if variant == "cloud" && (meta.Labels["team"] == "" || meta.Annotations["example.com/note"] == "") {
+		t.Errorf("a hook lacks pod.labels or pod.annotations: %+v", meta)
+	}
+}
+
 var wantRendered = map[string][]string{
 	"default": {
 		"kalda:" + version.Number, "\ndefault.replication.factor=3\n", "\nmin.insync.replicas=2\n",
@@ -128,6 +142,7 @@ var wantRendered = map[string][]string{
 		"\nlog.cleaner.min.cleanable.ratio=0.25\n", "\nlog.cleanup.policy=compact,delete\n",
 		"\nkalda.balancer.enable=false\n", `=a$$b$(KALDA_NODE_ID)\é"`, "--throttle=200000000",
 		"EXTERNAL://kafka-1.example.com:9094", "kind: PrometheusRule", "kind: PodMonitor", "kalda.json",
+		"- port: 9094\n      from: " + `[{"podSelector":{"matchLabels":{"team":"shop"}}}]`,
 	},
 	"zookeeper": {`"server=zookeeper tls=false clusterDomain=cluster.local replicas=3"`},
 }
@@ -147,6 +162,8 @@ var refusedValues = map[string]string{
 	`config={"log.dirs":"/tmp"}`:       "cannot set log.dirs",
 	`config={"a":9223372036854775807}`: "put it in quotes",
 	`server="zookeeper",replicas=4`:    "for ZooKeeper",
+
+	`networkPolicy=false,networkPolicyPeers=[{"podSelector":{}}]`: "needs networkPolicy",
 }
 
 // generateConfig runs the command of a StatefulSet's last pod with --check, in which Kalda's parser reads the

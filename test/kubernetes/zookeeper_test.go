@@ -15,17 +15,35 @@ func testZooKeeper(r *release) {
 		return strings.Fields("kalda zkCli -server " + host + ":2181 " + command)
 	}
 	r.set("pod.minReadySeconds=0")
-	r.must(r.helm("install"))
+	r.installWronglyAndRepair()
 	r.awaitOutput(shell(r.host(), "create /node its-data"), "Created|exists")
 	r.mustRefuse(r.helm("upgrade", "replicas=5"), "cannot change in a running cluster")
 	r.mustRefuse(r.command("kubectl", "scale", "statefulset/kk", "--replicas=1"), "voters is fixed")
 	r.roll(3, "config.snapCount=1000000")
+	pods := r.awaitServers(3)
+	r.set("storage.size=30Gi")
+	r.must(r.command("kubectl", "delete", "statefulset/kk", "--cascade=orphan"), r.helm("upgrade"))
+	if !maps.Equal(pods, r.awaitServers(3)) {
+		r.T.Fatal("a new storage.size has restarted a pod")
+	}
 	r.loseVolume("kk-1")
+	r.must(r.command("kubectl", "wait", "pvc/data-kk-1", "--for=jsonpath={.spec.resources.requests.storage}=30Gi"))
 	r.awaitServers(3)
 	r.must(r.api.Delete(r.path(serverPods + "&gracePeriodSeconds=0")))
 	r.awaitServers(3)
 	r.awaitOutput(shell("kk-1.kk-nodes", "get /node"), "its-data")
 	r.passed("an ensemble keeps its data through an upgrade, a lost volume and the death of all pods")
+}
+
+// installWronglyAndRepair follows the guide's advice for an upgrade while no pod is ready.
+func (r *release) installWronglyAndRepair() {
+	helmWithoutWait := func(verb, value string) error {
+		return r.command(append([]string{"helm", verb, "kk", r.chart, "--set=" + value}, r.values...)...)
+	}
+	r.must(helmWithoutWait("install", "config.tickTime=wrong"))
+	r.must(helmWithoutWait("upgrade", "config.tickTime=2000"))
+	r.must(r.command("kubectl", "delete", "pod/kk-1", "pod/kk-2"))
+	r.awaitServers(3)
 }
 
 func testSecureZooKeeper(r *release) {

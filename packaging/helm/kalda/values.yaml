@@ -21,7 +21,7 @@ resources:
   requests: {cpu: 250m}
   limits: {memory: 1Gi}
 
-# Each pod's claim, which outlives the release. Kubernetes refuses changes here: enlarge the claims themselves.
+# Each pod's claim, which outlives the release. To change these, follow "Enlarge the volumes" in the guide.
 storage:
   size: 20Gi
   # Empty selects the default class.
@@ -128,6 +128,9 @@ scaleGuard: true
 
 # A NetworkPolicy that closes the ports between nodes to the pods of other releases.
 networkPolicy: true
+# Whom it admits to the clients' ports and to port 9404, in the form of a rule's "from". Include Prometheus and outside clients.
+# Empty admits everybody, even in a namespace that denies by default, and no other policy can narrow that.
+networkPolicyPeers: []
 
 # The DNS suffix of the Kubernetes cluster. Fixed.
 clusterDomain: cluster.local
@@ -150,7 +153,8 @@ pod:
     fsGroupChangePolicy: OnRootMismatch
     runAsNonRoot: true
     seccompProfile: {type: RuntimeDefault}
-  # These have Kubernetes' own form.
+  # These have Kubernetes' own form. All but the last three also apply to the Jobs that run in an upgrade.
+  # A sidecar that is not a native one keeps such a Job from ending, so turn its injection off here.
   labels: {}
   annotations: {}
   nodeSelector: {}

@@ -53,7 +53,7 @@ type Container struct {
 		Name, MountPath string
 		ReadOnly        bool
 	}
-	Resources       struct{ Limits struct{ Memory string } }
+	Resources       struct{ Limits struct{ CPU, Memory string } }
 	SecurityContext struct{ ReadOnlyRootFilesystem bool }
 
 	StartupProbe, LivenessProbe, ReadinessProbe *Probe

@@ -14,6 +14,7 @@ external:
 tieredStorage:
   s3: {url: "s3://bucket/kafka", region: eu-west-1, endpoint: "http://127.0.0.1:8333", secret: s3}
 monitoring: {podMonitor: true, alerts: true, dashboard: true, labels: {release: prometheus}, loginSecret: scraper}
+networkPolicyPeers: [{podSelector: {matchLabels: {team: shop}}}]
 serviceAccount:
   annotations: {example.com/role: kafka}
 config:

@@ -34,6 +34,10 @@
   {{- end }}
 {{- end }}
 
+{{- if and $v.networkPolicyPeers (not $v.networkPolicy) }}
+  {{- fail "networkPolicyPeers needs networkPolicy" }}
+{{- end }}
+
 {{- if and $s3.url $v.tieredStorage.claim }}
   {{- fail "set tieredStorage.s3.url or tieredStorage.claim, not both" }}
 {{- else if and (not $s3.url) (or $s3.region $s3.endpoint $s3.secret) }}

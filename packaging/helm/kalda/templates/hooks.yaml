@@ -27,9 +27,11 @@ spec:
   ttlSecondsAfterFinished: 3600
   template:
     metadata:
-      labels:
-        app.kubernetes.io/name: kalda-hook
-        app.kubernetes.io/instance: {{ include "kalda.name" $ | quote }}
+      {{- $labels := dict "app.kubernetes.io/name" "kalda-hook" "app.kubernetes.io/instance" (include "kalda.name" $) }}
+      labels: {{- merge $labels (default dict $v.pod.labels) | toYaml | nindent 8 }}
+      {{- with $v.pod.annotations }}
+      annotations: {{- toYaml . | nindent 8 }}
+      {{- end }}
     spec:
       {{- include "kalda.podBasics" $ | nindent 6 }}
       serviceAccountName: {{ include "kalda.name" $ }}-hooks
@@ -43,7 +45,8 @@ spec:
           {{- include "kalda.containerBasics" $ | nindent 10 }}
           resources:
             requests: {cpu: 50m, memory: 64Mi}
-            limits: {memory: 512Mi}
+            {{- /* A quota on limits.cpu refuses a pod without one. */}}
+            limits: {cpu: 500m, memory: 512Mi}
           args:
             - {{ . }}
             - --stateful-set={{ $.Release.Namespace }}/{{ include "kalda.name" $ }}

@@ -20,4 +20,7 @@ spec:
         {{- if .Values.external.enabled }}
         - port: 9094
         {{- end }}
+      {{- with .Values.networkPolicyPeers }}
+      from: {{ toJson . }}
+      {{- end }}
 {{- end }}
