@@ -97,6 +97,7 @@ func (o operator) installOld() {
 }
 
 func (o operator) firstSession() {
+	o.run("chown root: /var/lib/kalda") // as if a new disk were mounted there
 	o.run(o.block("docs/how-to/install.md", "enable --now kalda-kafka"))
 	o.run("systemctl enable --now kalda-zookeeper")
 	o.awaitReady()
