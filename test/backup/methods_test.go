@@ -111,7 +111,10 @@ func (s *site) createVolume(n *launch.Kafka) error {
 	if !s.method.blocks {
 		return shell(n, "mkdir volume")
 	}
-	s.Env.T.Cleanup(func() { _ = exec.Command("umount", "--lazy", n.Dir+"/volume").Run() })
+	s.Env.T.Cleanup(func() {
+		_ = n.Kill() // It would otherwise exit by itself without its volume, which counts as a failure.
+		_ = exec.Command("umount", "--lazy", n.Dir+"/volume").Run()
+	})
 	return shell(n, "mkdir volume; truncate -s 256M disk; mkfs.ext4 -q disk; mount -o loop disk volume")
 }
 
