@@ -18,12 +18,7 @@ import (
 
 const emulator = "qemu-aarch64-static"
 
-// settings allow for an emulated voter on an overloaded machine, which takes seconds to answer.
-const settings = `broker.heartbeat.interval.ms=500
-controller.quorum.election.timeout.ms=10000
-controller.quorum.fetch.timeout.ms=10000
-controller.quorum.request.timeout.ms=10000
-`
+const settings = "broker.heartbeat.interval.ms=500\n"
 
 // crossCompile makes the go command build for arm64.
 var crossCompile = []string{"GOARCH=arm64", "CGO_ENABLED=0"}
