@@ -31,7 +31,7 @@ func newCgroup(t testing.TB) string {
 		parent = filepath.Join("/sys/fs/cgroup", filepath.Dir(strings.TrimSpace(path)))
 		limitFile, swapFile = "memory.max", "memory.swap.max"
 	}
-	dir, err := os.MkdirTemp(parent, "kalda-memory-")
+	dir, err := os.MkdirTemp(parent, "kalda-memory-") //nolint:usetesting // It is a control group.
 	suite.Must(t, err)
 	t.Cleanup(func() {
 		remove := func() error { return os.Remove(dir) }

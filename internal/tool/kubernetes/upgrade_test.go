@@ -53,6 +53,7 @@ func (c *fakeCluster) drain(_ context.Context, ids []int32) error { return c.rec
 func (c *fakeCluster) uncordon(_ context.Context, ids []int32) error {
 	return c.record("uncordon", ids)
 }
+
 func (c *fakeCluster) unregister(_ context.Context, ids []int32) error {
 	return c.record("unregister", ids)
 }
