@@ -29,8 +29,9 @@ jobs:
       - run: packaging/check-tag.sh "$GITHUB_REF_NAME"
       - id: names
         env:
-          REGISTRY: ${{ vars.REGISTRY || format('ghcr.io/{0}', github.repository_owner) }}
+          REGISTRY: ${{ vars.REGISTRY }}
         run: |
+          : "${REGISTRY:?set the repository variable REGISTRY to host/namespace}"
           echo "version=${GITHUB_REF_NAME#v}" >>"$GITHUB_OUTPUT"
           echo "registry=${REGISTRY,,}" >>"$GITHUB_OUTPUT"
 
@@ -112,8 +113,6 @@ jobs:
     needs: [names, ci, files, image]
     runs-on: ubuntu-24.04
     timeout-minutes: 15
-    permissions:
-      packages: write
     env:
       VERSION: ${{ needs.names.outputs.version }}
       REGISTRY: ${{ needs.names.outputs.registry }}
@@ -122,8 +121,7 @@ jobs:
       - name: Log in
         env:
           LOGIN: ${{ vars.REGISTRY_USER || github.actor }}
-          # GitHub's token goes only to GitHub's registry.
-          PASSWORD: ${{ secrets.REGISTRY_PASSWORD || startsWith(env.REGISTRY, 'ghcr.io/') && github.token || '' }}
+          PASSWORD: ${{ secrets.REGISTRY_PASSWORD }}
         run: |
           : "${PASSWORD:?set the secret REGISTRY_PASSWORD}"
           docker login "${REGISTRY%%/*}" --username "$LOGIN" --password-stdin <<<"$PASSWORD"
