@@ -1,0 +1,51 @@
+// Package schema defines what the registry, the console and the tools need of a schema, whatever its language.
+// The packages avro, protobuf and jsonschema implement it. None of them reads a file or opens a connection.
+package schema
+
+import "errors"
+
+// Type names a schema language as Confluent's API does.
+type Type string
+
+// The three schema languages.
+const (
+	Avro     Type = "AVRO"
+	Protobuf Type = "PROTOBUF"
+	JSON     Type = "JSON"
+)
+
+// ErrLimit is wrapped by the errors for a schema or a value that is too large, too deep or too costly to check.
+var ErrLimit = errors.New("limit exceeded")
+
+// Source is the text of a schema, with the texts that it refers to.
+type Source struct {
+	Text string
+	// Imports holds the direct and indirect references. Each comes after those that it refers to itself.
+	Imports []Import
+	// Stored is true if a registry has already accepted the text. It is then parsed as leniently as Confluent's
+	// server parses its stored schemas, which may have invalid names or defaults.
+	Stored bool
+}
+
+// Import is a schema that another refers to.
+type Import struct {
+	Name string // Avro's full name, Protobuf's import path, or the target of a $ref
+	Text string
+}
+
+// Schema is a parsed schema. It is safe for concurrent use.
+type Schema interface {
+	// Canonical returns the text that the registry stores and compares.
+	Canonical() string
+	// Normalized returns the text that takes its place when a request or a setting asks for normalization.
+	Normalized() string
+	// CheckReads returns the reasons why this schema cannot read data that was written with writer, or none.
+	// An error means that there is no verdict.
+	CheckReads(writer Schema) (reasons []string, err error)
+	// Decode appends the JSON form of a payload to dst. The payload is what follows the schema's id in a key or
+	// value, so for Protobuf it starts with the index path of its message.
+	Decode(dst, payload []byte) ([]byte, error)
+	// Encode appends the payload for a JSON value to dst. It accepts whatever Decode returns. For Protobuf,
+	// message names the type, and is empty for the first one in the file.
+	Encode(dst, value []byte, message string) ([]byte, error)
+}
