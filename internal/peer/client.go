@@ -322,7 +322,7 @@ func (c *Client) dial(
 			err = fresh.checkIdentity(ctx, c.cfg.Identity())
 		}
 		if err == nil && c.cfg.Delegation != nil {
-			err = fresh.delegate(ctx, c.cfg.Delegation.User)
+			err = fresh.delegate(ctx, c.cfg.Delegation)
 		}
 		if err == nil {
 			return fresh, nil

@@ -57,8 +57,12 @@ type Origin struct {
 	Direct bool
 }
 
-// OriginOf returns the origin of a client's request.
+// OriginOf returns the origin of a client's request. If the connection acts for a user, that is the user.
 func OriginOf(r *wire.Request) Origin {
-	host := r.Conn.Remote.Addr().Unmap().AsSlice()
-	return Origin{Principal: r.Conn.Principal, ClientID: r.ClientID, Host: host, Listener: r.Conn.Listener}
+	caller, addr := r.Conn.Principal, r.Conn.Remote.Addr()
+	if user := r.Conn.OnBehalfOf(); user != nil {
+		caller, addr = user.Principal, user.Host
+	}
+	host := addr.Unmap().AsSlice()
+	return Origin{Principal: caller, ClientID: r.ClientID, Host: host, Listener: r.Conn.Listener}
 }

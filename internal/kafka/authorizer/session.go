@@ -63,6 +63,12 @@ func (s Session) user() Session {
 	return s
 }
 
+// Sender returns the session of the sender alone, without the user for whom it acts.
+func (s Session) Sender() Session {
+	s.onBehalfOf = nil
+	return s
+}
+
 // Quiet returns a session that does not log denials. Use it where a denial is not a failure: to filter a
 // listing, or to try a permission when another permission would also do.
 func (s Session) Quiet() Session {

@@ -4,6 +4,8 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"github.com/kalda/kalda/internal/core/acl"
+	"github.com/kalda/kalda/internal/format/kerr"
+	"github.com/kalda/kalda/internal/kafka/controllerapi"
 	"github.com/kalda/kalda/internal/kafka/wire"
 	"github.com/kalda/kalda/internal/security/onbehalf"
 )
@@ -24,6 +26,35 @@ func (b *Broker) acceptDelegation(r *wire.Request, request, response *kmsg.Tags)
 		isNode := b.permissions(r).Allows(acl.ClusterAction, acl.Cluster, acl.ClusterName)
 		if valid && isNode && r.Conn.Delegate(user) {
 			response.Set(tag, field)
+			response.Set(onbehalf.WritesTag, nil)
 		}
 	})
+}
+
+// admitForwarding refuses a request for a user that the sender could not make for itself, and then returns
+// false. The controller sees only the user. Of all configs, only those of topics can be changed for a user.
+func (b *Broker) admitForwarding(r *wire.Request, req kmsg.Request) bool {
+	if r.Conn.OnBehalfOf() == nil {
+		return true
+	}
+	sender, allowed := b.permissions(r).Sender(), true
+	switch req := req.(type) {
+	case *kmsg.CreateTopicsRequest:
+		mayCreateAny := sender.Allows(acl.Create, acl.Cluster, acl.ClusterName)
+		for _, t := range req.Topics {
+			allowed = allowed && (mayCreateAny || sender.Authorize(acl.Create, acl.Topic, t.Topic))
+		}
+	case *kmsg.IncrementalAlterConfigsRequest:
+		for _, resource := range req.Resources {
+			isTopic := resource.ResourceType == kmsg.ConfigResourceTypeTopic
+			allowed = allowed && isTopic && sender.Authorize(acl.AlterConfigs, acl.Topic, resource.ResourceName)
+		}
+	default:
+		allowed = false
+	}
+	if !allowed {
+		const message = "The node that acts for the user may not make this request."
+		r.Reply(controllerapi.Refuse(req, kerr.TopicAuthorizationFailed, message))
+	}
+	return allowed
 }

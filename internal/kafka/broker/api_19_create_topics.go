@@ -12,6 +12,9 @@ import (
 // committed and visible on this node, or when the request times out. Since version 5 it shows each topic's
 // effective configs, with this broker's defaults in place of the controller's.
 func (b *Broker) serveCreateTopics(r *wire.Request, req *kmsg.CreateTopicsRequest) {
+	if !b.admitForwarding(r, req) {
+		return
+	}
 	b.cfg.Forward.Forward(req, authorizer.OriginOf(r), func(resp kmsg.Response) {
 		if created, ok := resp.(*kmsg.CreateTopicsResponse); ok && r.Version >= 5 {
 			b.fillCreatedConfigs(req, created)

@@ -35,6 +35,9 @@ func (b *Broker) serveAlterConfigs(r *wire.Request, req *kmsg.AlterConfigsReques
 // serveIncrementalAlterConfigs changes individual keys. This broker applies log levels itself, and forwards
 // the other valid changes to the controller.
 func (b *Broker) serveIncrementalAlterConfigs(r *wire.Request, req *kmsg.IncrementalAlterConfigsRequest) {
+	if !b.admitForwarding(r, req) {
+		return
+	}
 	changes := convertAll(req.Resources, dynconfig.IncrementalChange)
 	b.settings.DecideLocalChanges(b.permissions(r), changes, req.ValidateOnly)
 	req.Resources = undecided(req.Resources, changes)

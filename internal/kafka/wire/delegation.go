@@ -36,14 +36,17 @@ func (c *Conn) QuotaUser() string {
 }
 
 // isDelegable reports whether an API is served on a connection that acts for a user. An API can be added if
-// its handler decides only through the authorizer's session. One that is forwarded to the controller cannot,
-// because an Envelope has room for only one principal.
+// its handler decides only through the authorizer's session. One that is forwarded to the controller goes
+// there under the user's name. An Envelope has room for only one principal, so the handler must first check
+// the sender's own permission.
 func isDelegable(key int16) bool {
 	switch kmsg.Key(key) {
 	case kmsg.ApiVersions, kmsg.SASLHandshake, kmsg.SASLAuthenticate,
 		kmsg.Fetch, kmsg.ListOffsets, kmsg.DescribeConfigs, kmsg.DescribeLogDirs,
 		kmsg.ListGroups, kmsg.OffsetFetch, kmsg.DescribeShareGroupOffsets,
-		kmsg.DescribeGroups, kmsg.ConsumerGroupDescribe, kmsg.ShareGroupDescribe, kmsg.StreamsGroupDescribe:
+		kmsg.DescribeGroups, kmsg.ConsumerGroupDescribe, kmsg.ShareGroupDescribe, kmsg.StreamsGroupDescribe,
+		kmsg.Produce, kmsg.OffsetCommit, kmsg.AlterShareGroupOffsets,
+		kmsg.CreateTopics, kmsg.IncrementalAlterConfigs:
 		return true
 	}
 	return false
