@@ -102,6 +102,16 @@ var intendedDifferences = map[string]string{
 	"broker_1.txt kalda.balancer.moves.per.broker":          "ours",
 	"broker_1.txt kalda.balancer.rebuild.delay.ms":          "ours",
 	"broker_1.txt kalda.balancer.throttle.bytes.per.second": "ours",
+
+	"broker_1.txt kalda.console.actions":                                 "ours",
+	"broker_1.txt kalda.console.schema.registry.password":                "ours",
+	"broker_1.txt kalda.console.schema.registry.ssl.keystore.location":   "ours",
+	"broker_1.txt kalda.console.schema.registry.ssl.keystore.password":   "ours",
+	"broker_1.txt kalda.console.schema.registry.ssl.truststore.location": "ours",
+	"broker_1.txt kalda.console.schema.registry.ssl.truststore.password": "ours",
+	"broker_1.txt kalda.console.schema.registry.url":                     "ours",
+	"broker_1.txt kalda.console.schema.registry.username":                "ours",
+	"broker_1.txt kalda.console.origins":                                 "ours",
 }
 
 func TestDescribeAsApache(t *testing.T) {

@@ -37,6 +37,11 @@ var kaldaKeys = []Key{
 			"A replication throttle that the operator has set takes precedence.",
 	},
 	{
+		Name: "kalda.console.actions", Type: Str, Default: "none", Valid: "one:none,loopback,all",
+		Doc: "Which clients of the web console may produce records, reset offsets, create topics and change their settings, subject to their ACLs. " +
+			"With loopback, only clients on this machine that address the console as localhost may.",
+	},
+	{
 		Name: "kalda.console.contents", Type: Str, Default: "none", Valid: "one:none,loopback,all",
 		Doc: "Which clients of the web console may see records and znode data, subject to their ACLs. " +
 			"With loopback, only clients on this machine that address the console as localhost may. " +
@@ -44,7 +49,40 @@ var kaldaKeys = []Key{
 	},
 	{
 		Name: "kalda.console.enable", Type: Boolean, Default: "true",
-		Doc: "Whether the read-only web console is served at kalda.http.listener.",
+		Doc: "Whether the web console is served at kalda.http.listener.",
+	},
+	{
+		Name: "kalda.console.origins", Type: List, Default: "",
+		Doc: "Further addresses of the web console from which actions are accepted, such as http://kafka1:9404. " +
+			"Those with HTTPS, an IP address or localhost usually need no entry.",
+	},
+	{
+		Name: "kalda.console.schema.registry.password", Type: Password, Default: Null,
+		Doc: "Password of kalda.console.schema.registry.username.",
+	},
+	{
+		Name: "kalda.console.schema.registry.ssl.keystore.location", Type: Str, Default: Null,
+		Doc: "JKS, PKCS12 or PEM file with the client certificate and its key for kalda.console.schema.registry.url.",
+	},
+	{
+		Name: "kalda.console.schema.registry.ssl.keystore.password", Type: Password, Default: Null,
+		Doc: "Password of that keystore.",
+	},
+	{
+		Name: "kalda.console.schema.registry.ssl.truststore.location", Type: Str, Default: Null,
+		Doc: "JKS, PKCS12 or PEM file with the certificates that are trusted for kalda.console.schema.registry.url. Without it, the operating system's are.",
+	},
+	{
+		Name: "kalda.console.schema.registry.ssl.truststore.password", Type: Password, Default: Null,
+		Doc: "Password of that truststore.",
+	},
+	{
+		Name: "kalda.console.schema.registry.url", Type: Str, Default: Null,
+		Doc: "URL of the schema registry with which the web console decodes records. Without it, the console uses this node's own registry, if it has one.",
+	},
+	{
+		Name: "kalda.console.schema.registry.username", Type: Str, Default: Null,
+		Doc: "User name with which the web console logs in to kalda.console.schema.registry.url, by HTTP Basic authentication.",
 	},
 	{
 		Name: "kalda.durability", Type: Str, Default: "default", Valid: "one:default,sync",
