@@ -175,16 +175,19 @@ func (l *loader) deriveDirs() {
 }
 
 func (l *loader) deriveHTTPListener() {
-	key := setting.KaldaHTTPListener
-	l.HTTPListener = l.String(key)
-	if l.HTTPListener == "" {
-		return
+	l.HTTPListener = l.httpAddress(setting.KaldaHTTPListener)
+	l.SchemaRegistryListener = l.httpAddress(setting.KaldaSchemaRegistryListener)
+}
+
+func (l *loader) httpAddress(key setting.String) string {
+	if l.String(key) == "" {
+		return ""
 	}
-	host, port, ok := splitHostPort(l.HTTPListener)
+	host, port, ok := splitHostPort(l.String(key))
 	if !ok {
 		l.fail(key.Name(), "host:port is expected")
 	}
-	l.HTTPListener = net.JoinHostPort(host, strconv.Itoa(port))
+	return net.JoinHostPort(host, strconv.Itoa(port))
 }
 
 // splitHostPort splits [scheme://]host:port at the last colon, as Java's clients do, so that an IPv6 address

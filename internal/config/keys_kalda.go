@@ -211,6 +211,15 @@ var kaldaKeys = []Key{
 		Doc: "Timeout for slow connections that hold or await scarce resources. " +
 			"While memory for requests is short, a connection is closed if its request has been arriving for this long at less than 16 KiB per second, if the request has waited this long for memory, or if its reply has made no progress for this long. The last rule always applies to a reply that is sent from a deleted segment.",
 	},
+	{
+		Name: "kalda.schema.registry.foreign.group.id", Type: Str, Default: "schema-registry",
+		Doc: "Group in which the servers of another schema registry elect their writer. While it has members, Kalda's registry writes nothing.",
+	},
+	{
+		Name: "kalda.schema.registry.listener", Type: Str, Valid: "word", Default: "",
+		Doc: "Address at which a broker serves the schema registry, as host:port; see docs/how-to/schemas.md. If empty, the registry is off. " +
+			"It has the TLS settings and logins of kalda.http.listener.",
+	},
 }
 
 // authorizerKeys lists the keys that in Apache Kafka belong to the authorizer, and not to the broker.

@@ -59,6 +59,8 @@ type Server struct {
 	MetadataLogDir string   // absolute
 	HTTPListener   string   // host:port of the web console, metrics and health checks, or empty
 
+	SchemaRegistryListener string // host:port, or empty; only a broker serves it
+
 	RemoteStore *RemoteStore // nil unless this is a broker with tiered storage
 }
 

@@ -188,6 +188,8 @@ var (
 	KaldaRemoteStorageS3Region                      = String{"kalda.remote.storage.s3.region"}
 	KaldaRemoteStorageS3SecretAccessKey             = String{"kalda.remote.storage.s3.secret.access.key"}
 	KaldaRemoteStorageURL                           = String{"kalda.remote.storage.url"}
+	KaldaSchemaRegistryForeignGroupID               = String{"kalda.schema.registry.foreign.group.id"}
+	KaldaSchemaRegistryListener                     = String{"kalda.schema.registry.listener"}
 	ListenerSecurityProtocolMap                     = String{"listener.security.protocol.map"}
 	MaxConnectionsPerIPOverrides                    = String{"max.connections.per.ip.overrides"}
 	MetadataLogDir                                  = String{"metadata.log.dir"}

@@ -24,6 +24,7 @@ const (
 	ReplicaFetches   Share = 3  // the responses that all replica fetchers hold
 	CoordinatorLoads Share = 1  // the read buffers of coordinators that load their partitions
 	Console          Share = 2  // the records that the web console searches
+	ParsedSchemas    Share = 1  // the schema registry's cache
 )
 
 // The shares of a ZooKeeper server. They can all be full at once, and then take three quarters of the limit.

@@ -8,7 +8,7 @@ import (
 func TestSharesFitIntoTheHeap(t *testing.T) {
 	for role, total := range map[string]Share{
 		"Kafka": Requests + CleanerMaps + CleanerBuffers + RemoteBlocks + RemoteIndexes + Decompression +
-			ReplicaFetches + CoordinatorLoads + Console,
+			ReplicaFetches + CoordinatorLoads + Console + ParsedSchemas,
 		"ZooKeeper": Znodes + Watches + OldZnodes + ClientWrites + ClientFrames + ClientReplies + CommittedLog,
 	} {
 		for _, l := range []Limit{128 << 20, 1 << 30, math.MaxInt64} {
