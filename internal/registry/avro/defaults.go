@@ -1,0 +1,77 @@
+package avro
+
+import (
+	"cmp"
+	"errors"
+	"slices"
+	"strconv"
+	"strings"
+
+	"github.com/kalda/kalda/internal/registry/jsontree"
+)
+
+// parseDefault returns a field's default, or nil. That of a float or a double may be a string, such as "NaN".
+func parseDefault(f *field) *jsontree.Value {
+	v := f.source.Get("default")
+	if !v.Is(jsontree.String) || f.typ.kind != kindFloat && f.typ.kind != kindDouble {
+		return v
+	}
+	text := strings.TrimSpace(v.Text)
+	if last := len(text) - 1; last > 0 && strings.ContainsAny(text[last:], "fFdD") {
+		text = text[:last] // as in Java's literals
+	}
+	number, err := strconv.ParseFloat(text, 64)
+	onlyGoAccepts := strings.ContainsAny(text, "nN_") && !isNonFinite(strings.TrimPrefix(text, "+"))
+	if errors.Is(err, strconv.ErrSyntax) || onlyGoAccepts {
+		return v
+	}
+	literal := strconv.FormatFloat(number, 'e', -1, 64)
+	return &jsontree.Value{Kind: jsontree.Number, Text: literal, Offset: v.Offset}
+}
+
+func isNonFinite(text string) bool { return text == "NaN" || text == "Infinity" || text == "-Infinity" }
+
+func (p *parser) checkDefaults() {
+	var work budget
+	for _, n := range p.nodes {
+		for _, f := range n.fields {
+			if f.defaultValue == nil || isDefaultOf(f.typ, f.defaultValue, &work, 0) {
+				continue
+			}
+			if work.err != nil {
+				p.failf(f.defaultValue, "the default of field %q: %w", f.name, work.err)
+			} else {
+				p.failf(f.defaultValue, "the default of field %q is not a valid %.500v", f.name, f.typ)
+			}
+			return
+		}
+	}
+}
+
+// isDefaultOf is as loose as Java's check, which takes any string for an enum or a fixed.
+func isDefaultOf(n *node, v *jsontree.Value, work *budget, depth int) bool {
+	if v == nil || !work.spend(1, depth) {
+		return false
+	}
+	fits := func(n *node, v *jsontree.Value) bool { return isDefaultOf(n, v, work, depth+1) }
+	if n.kind == kindUnion {
+		return slices.ContainsFunc(n.branches, func(branch *node) bool { return fits(branch, v) })
+	}
+	if v.Kind != n.kind.jsonKind() {
+		return false
+	}
+	switch n.kind {
+	case kindInt, kindLong:
+		_, err := strconv.ParseInt(v.Text, 10, n.kind.bits())
+		return err == nil
+	case kindArray, kindMap:
+		return !slices.ContainsFunc(v.Children, func(v *jsontree.Value) bool { return !fits(n.element, v) })
+	case kindRecord:
+		for _, f := range n.fields {
+			if !fits(f.typ, cmp.Or(v.Get(f.name), f.defaultValue)) {
+				return false
+			}
+		}
+	}
+	return true
+}
