@@ -11,11 +11,12 @@ import (
 	"os"
 	"time"
 
+	"github.com/kalda/kalda/bench/slow"
 	"github.com/kalda/kalda/internal/clock"
 	"github.com/kalda/kalda/test/launch"
 )
 
-// cluster is a set of nodes on loopback.
+// cluster is a set of nodes on this machine.
 type cluster struct {
 	kind   string
 	nodes  []*node // by node id
@@ -26,7 +27,12 @@ type cluster struct {
 	hasACLs   bool
 	settings  string // from options.settings
 
+	machine       *slow.Machine
+	delayed       bool  // The nodes reach each other over the machine's link.
+	retainedBytes int64 // of a bulk load, over all replicas
+
 	// For the current row.
+	conditions      slow.Conditions
 	java            *javaClients
 	flushEveryWrite bool // new topics get flush.messages=1, which needs no restart of warm nodes
 	pendingWarmUp   *warmUp
@@ -63,6 +69,7 @@ func newNodes(o *options, kind string, size int) (nodes []*node) {
 func newCluster(o *options, kind string, r row) (_ *cluster, err error) {
 	c := &cluster{kind: kind, nodes: newNodes(o, kind, r.nodes), security: r.security}
 	c.settings, c.warmedBy = o.settings(kind, r), map[string]string{}
+	c.machine, c.delayed, c.retainedBytes = o.machine, r.delayed, int64(o.retainedGB*1e9)
 	if kind == kaldaZK || kind == apacheZK {
 		return c, c.useZooKeeper(o)
 	}
@@ -82,7 +89,11 @@ func newCluster(o *options, kind string, r row) (_ *cluster, err error) {
 	}
 	return c, launch.Each(c.nodes, func(n *node) error {
 		n.tls = client
-		return errors.Join(n.ConfigureKRaft(quorum+serverProperties+secured+c.settings), n.Format())
+		settings := quorum + serverProperties + secured
+		if c.delayed {
+			settings += c.farListeners(n)
+		}
+		return errors.Join(n.ConfigureKRaft(settings+c.settings), n.Format())
 	})
 }
 

@@ -22,7 +22,7 @@ const coldBatches = 2048
 // consumer reads another topic from disk as fast as it can.
 func measureColdRead(ctx context.Context, c *cluster, d time.Duration) ([]figure, error) {
 	return c.withTopic(ctx, loadPartitions, func(reader *load) ([]figure, error) {
-		old, err := newBacklog(reader, coldBatches)
+		old, err := c.newBacklog(reader, coldBatches)
 		if err != nil {
 			return nil, err
 		}

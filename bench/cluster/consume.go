@@ -15,6 +15,9 @@ import (
 // Each partition gets 32 MiB in batches of 64 KiB.
 const consumeBatches, consumeBatchRecords = 512, 63
 
+// consumeFetchBytes is the default max.partition.fetch.bytes of Apache's consumer.
+const consumeFetchBytes = 1 << 20
+
 // backlog is a topic whose partitions hold equal batches, after the record of awaitReplicated.
 type backlog struct {
 	*topic
@@ -26,13 +29,13 @@ type backlog struct {
 // measureConsume reads each partition over and over, from the page cache.
 func measureConsume(ctx context.Context, c *cluster, d time.Duration) ([]figure, error) {
 	return c.withTopic(ctx, loadPartitions, func(l *load) ([]figure, error) {
-		b, err := newBacklog(l, consumeBatches)
+		b, err := c.newBacklog(l, consumeBatches)
 		if err != nil {
 			return nil, err
 		}
 		for leader, partitions := range l.led {
 			for _, p := range partitions {
-				l.connect(leader, func(c *conn) (err error) {
+				l.connect(c.fromAfar(leader), func(c *conn) (err error) {
 					for err == nil {
 						err = b.readPartition(c, p)
 					}
@@ -45,12 +48,14 @@ func measureConsume(ctx context.Context, c *cluster, d time.Duration) ([]figure,
 }
 
 // newBacklog writes that many batches to each partition of the load's topic.
-func newBacklog(l *load, batches int) (*backlog, error) {
+func (c *cluster) newBacklog(l *load, batches int) (*backlog, error) {
+	restore := c.withoutDelays()
+	defer restore()
 	batch := encodeBatch(consumeBatchRecords, randomValue(1024))
 	for leader, partitions := range l.led {
-		c, err := leader.dial(l.ctx)
+		producer, err := leader.dial(l.ctx)
 		for i := 0; err == nil && i < batches*len(partitions); i++ {
-			err = c.produce(encode(produceRequest(l.name, batch, partitions[i%len(partitions)])))
+			err = producer.produce(encode(produceRequest(l.name, batch, partitions[i%len(partitions)])))
 		}
 		if err != nil {
 			return nil, err
@@ -62,7 +67,7 @@ func newBacklog(l *load, batches int) (*backlog, error) {
 // readPartition reads a partition once, 1 MiB at a time.
 func (b *backlog) readPartition(c *conn, partition int32) error {
 	req, position := kmsg.NewPtrFetchRequest(), kmsg.NewFetchRequestTopicPartition()
-	req.Version, position.Partition, position.PartitionMaxBytes = 11, partition, 1<<20
+	req.Version, position.Partition, position.PartitionMaxBytes = 11, partition, consumeFetchBytes
 	for next := 0; next < b.batches; {
 		position.FetchOffset = int64(next+1) * consumeBatchRecords // inside that batch: a probe precedes them
 		req.Topics = []kmsg.FetchRequestTopic{

@@ -9,12 +9,11 @@ import (
 	"slices"
 	"sync"
 	"sync/atomic"
+	"syscall"
 	"time"
 
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kmsg"
-
-	"github.com/kalda/kalda/internal/clock"
 )
 
 // probeInterval is the pause between a probe's writes, and so the resolution of the figure.
@@ -24,6 +23,7 @@ const probeInterval = 10 * time.Millisecond
 // partitions that the node follows count too: they stall until it leaves the ISR.
 type failover struct {
 	controller bool // kill the active controller; otherwise another node
+	silent     bool // stop the process instead, so that its connections stay open
 }
 
 func (f failover) measure(ctx context.Context, c *cluster, _ time.Duration) ([]figure, error) {
@@ -40,7 +40,7 @@ func (f failover) measure(ctx context.Context, c *cluster, _ time.Duration) ([]f
 
 // silence probes one partition of each leader in each topic.
 func (f failover) silence(ctx context.Context, c *cluster, topics ...*topic) (figure, error) {
-	id, err := c.activeController(ctx)
+	id, _, err := c.activeController(ctx)
 	if err != nil {
 		return figure{}, err
 	}
@@ -59,12 +59,18 @@ func (f failover) silence(ctx context.Context, c *cluster, topics ...*topic) (fi
 	for _, t := range topics {
 		for _, partitions := range t.led {
 			p := &probe{cluster: c, bootstrap: survivor, topic: t.name, partition: slices.Max(partitions)}
+			p.watchLeader = f.silent
 			probes = append(probes, p)
 			running.Go(func() { p.run(ctx, &killed) })
 		}
 	}
 	time.Sleep(time.Second) // The probes connect.
-	err = victim.Kill()
+	if f.silent {
+		err = victim.Signal(syscall.SIGSTOP)
+		defer func() { _ = victim.Signal(syscall.SIGCONT) }() // The next start reports a crash.
+	} else {
+		err = victim.Kill()
+	}
 	killed.Store(true)
 	running.Wait()
 	var longest time.Duration
@@ -74,7 +80,7 @@ func (f failover) silence(ctx context.Context, c *cluster, topics ...*topic) (fi
 	return figure{"silence ms", milliseconds(longest)}, errors.Join(err, context.Cause(ctx))
 }
 
-func (c *cluster) activeController(ctx context.Context) (id int, err error) {
+func (c *cluster) activeController(ctx context.Context) (id int, epoch int32, err error) {
 	req := &kmsg.DescribeQuorumRequest{Topics: []kmsg.DescribeQuorumRequestTopic{
 		{Topic: "__cluster_metadata", Partitions: make([]kmsg.DescribeQuorumRequestTopicPartition, 1)},
 	}}
@@ -86,51 +92,9 @@ func (c *cluster) activeController(ctx context.Context) (id int, err error) {
 		if err := kerr.ErrorForCode(resp.ErrorCode); err != nil {
 			return err
 		}
-		id = int(resp.Topics[0].Partitions[0].LeaderID)
-		return kerr.ErrorForCode(resp.Topics[0].Partitions[0].ErrorCode)
+		quorum := resp.Topics[0].Partitions[0]
+		id, epoch = int(quorum.LeaderID), quorum.LeaderEpoch
+		return kerr.ErrorForCode(quorum.ErrorCode)
 	})
-	return id, err
-}
-
-// probe writes to one partition and follows its leader, without the backoff of a client library.
-type probe struct {
-	cluster    *cluster
-	bootstrap  *node
-	topic      string
-	partition  int32
-	conn       *conn
-	longestGap time.Duration // between two acknowledgements
-}
-
-// run returns once 100 writes have succeeded after the kill, so that a second stall is seen too.
-func (p *probe) run(ctx context.Context, killed *atomic.Bool) {
-	request := encode(produceRequest(p.topic, encodeBatch(1, randomValue(100)), p.partition))
-	for last, left := time.Now(), 100; left > 0 && clock.Sleep(ctx.Done(), probeInterval); {
-		if p.conn == nil && !p.connect(ctx) {
-			continue
-		}
-		if p.conn.produce(request) != nil {
-			p.conn.Close()
-			p.conn = nil
-			continue
-		}
-		p.longestGap, last = max(p.longestGap, time.Since(last)), time.Now()
-		if killed.Load() {
-			left--
-		}
-	}
-}
-
-func (p *probe) connect(ctx context.Context) bool {
-	m, err := p.bootstrap.metadata(ctx, p.topic)
-	if err != nil {
-		return false
-	}
-	for _, partition := range m.Topics[0].Partitions {
-		if partition.Partition == p.partition && partition.Leader >= 0 {
-			p.conn, err = p.cluster.nodes[partition.Leader].dial(ctx)
-			return err == nil
-		}
-	}
-	return false
+	return id, epoch, err
 }

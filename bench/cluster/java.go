@@ -68,7 +68,7 @@ func measureJavaProducer(ctx context.Context, c *cluster, d time.Duration) ([]fi
 
 func measureJavaGroup(ctx context.Context, c *cluster, d time.Duration) ([]figure, error) {
 	return c.withTopic(ctx, groupPartitions, func(l *load) ([]figure, error) {
-		if _, err := newBacklog(l, consumeBatches); err != nil {
+		if _, err := c.newBacklog(l, consumeBatches); err != nil {
 			return nil, err
 		}
 		return c.javaThroughput(l, d, "consume")

@@ -20,6 +20,7 @@ import (
 	"time"
 
 	"github.com/kalda/kalda/bench/compare"
+	"github.com/kalda/kalda/bench/slow"
 	"github.com/kalda/kalda/test/launch"
 )
 
@@ -34,14 +35,16 @@ const (
 )
 
 type options struct {
-	kalda, apache    string
-	baseline         string
-	properties       string
-	syncSetting      string
-	env              *launch.Env
-	rounds           int
-	duration, warmup time.Duration
-	fillCache        bool
+	kalda, apache      string
+	baseline           string
+	properties         string
+	syncSetting        string
+	env                *launch.Env
+	rounds             int
+	duration, warmup   time.Duration
+	fillCache, control bool
+	retainedGB         float64
+	machine            *slow.Machine
 }
 
 func main() {
@@ -56,6 +59,8 @@ func main() {
 	flag.StringVar(&o.syncSetting, "sync-setting", "kalda.durability=sync",
 		"`key=value` for Kalda's nodes in the synced- and both-synced- rows")
 	flag.BoolVar(&o.fillCache, "fill-cache", true, "fill free memory with page cache before bulk writes")
+	flag.BoolVar(&o.control, "control", true, "measure the other side once more, to show the noise")
+	flag.Float64Var(&o.retainedGB, "retain", defaultRetainedGB, "`GB` that retention keeps of a bulk load")
 	flag.Func("set", "`key=value` for every server.properties; may be repeated", func(line string) error {
 		o.properties += line + "\n"
 		return nil
@@ -86,6 +91,9 @@ func run(o *options, names []string) error {
 	}
 	ctx, stop := signal.NotifyContext(context.Background(), os.Interrupt, syscall.SIGTERM)
 	defer stop()
+	if o.machine, err = newMachine(ctx, o, rows); err != nil {
+		return err
+	}
 	if o.env, err = launch.New(ctx, o.kalda); err != nil {
 		return err
 	}
@@ -126,6 +134,9 @@ func (b *benchmark) runRow(ctx context.Context, r row) (err error) {
 		}
 		defer b.java.close()
 	}
+	if err := b.noteLimit(ctx, r); err != nil {
+		return err
+	}
 	sides := b.sides(r)
 	// Apache comes first: its long warm-up also warms the Java clients.
 	for _, side := range slices.Backward(sides) {
@@ -160,7 +171,7 @@ func (b *benchmark) sides(r row) []string {
 		b.results.Note("%s: Apache is not run: %v", r.name, err)
 		return []string{ours}
 	}
-	if r.steadyLoad {
+	if r.steadyLoad && b.control {
 		return []string{kalda, apache, compare.Control}
 	}
 	return []string{ours, theirs}
@@ -189,7 +200,10 @@ func (b *benchmark) measure(ctx context.Context, r row, side string, d time.Dura
 	}
 	isWarmUp, start := c.pendingWarmUp != nil, time.Now()
 	idleBefore, errBefore := b.cpuOfOthers(c)
+	c.conditions = r.conditions
+	restore := b.machine.Apply(r.conditions)
 	figures, err := r.measure(ctx, c, d)
+	restore()
 	idle, errAfter := b.cpuOfOthers(c)
 	if !isWarmUp {
 		b.results.NoteIdleLoad(r.name, side, float64(idle-idleBefore)/float64(time.Since(start)))
@@ -216,7 +230,8 @@ func (b *benchmark) cpuOfOthers(measured *cluster) (sum time.Duration, _ error) 
 // configuration does not fit, so Apache's stay warm when Kalda's change their durability.
 func (b *benchmark) cluster(ctx context.Context, kind string, r row) (c *cluster, err error) {
 	for k, c := range b.clusters {
-		if len(c.nodes) != r.nodes || c.security != r.security || c.settings != b.settings(k, r) {
+		sameNetwork := len(c.nodes) == r.nodes && c.security == r.security && c.delayed == r.delayed
+		if !sameNetwork || c.settings != b.settings(k, r) {
 			c.remove()
 			delete(b.clusters, k)
 		}
@@ -228,11 +243,16 @@ func (b *benchmark) cluster(ctx context.Context, kind string, r row) (c *cluster
 		}
 		b.clusters[kind] = c
 	}
-	c.java, c.flushEveryWrite = b.java, r.durability == bothSynced && (kind == apache || kind == apacheZK)
+	c.java, c.flushEveryWrite = b.java, r.durability == bothSynced && b.isApache(kind)
 	if err := c.start(ctx); err != nil || existed || !c.hasACLs {
 		return c, err
 	}
 	return c, c.createACLs(ctx)
+}
+
+// isApache reports whether that side runs Apache's servers, and not a Kalda binary.
+func (o *options) isApache(kind string) bool {
+	return (kind == apache || kind == apacheZK) && o.baseline == ""
 }
 
 // settings returns the lines of server.properties that the row and the flags add.
@@ -240,7 +260,13 @@ func (o *options) settings(kind string, r row) (lines string) {
 	if r.partitions == 0 { // By default retention begins after 30 s, in which a load can fill the disk.
 		lines = "log.initial.task.delay.ms=1000\n"
 	}
-	if r.durability != "" && (kind == kalda || kind == kaldaZK) {
+	if r.load == "saturated" {
+		lines += "log.retention.check.interval.ms=1000\n"
+	}
+	if r.delayed && o.isApache(kind) {
+		lines += apacheTuning
+	}
+	if r.durability != "" && !o.isApache(kind) {
 		lines += o.syncSetting + "\n"
 	}
 	return lines + o.properties

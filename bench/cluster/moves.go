@@ -6,6 +6,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"net"
 	"slices"
 	"sync"
 	"syscall"
@@ -29,7 +30,7 @@ type throttle int
 // measureMoves measures how long a producer waits for its acknowledgements: first in a quiet cluster, then
 // while kalda balance gives an empty broker its share of that producer's topic.
 func (rate throttle) measureMoves(ctx context.Context, c *cluster, d time.Duration) ([]figure, error) {
-	topic, err := c.createUnevenTopic(ctx)
+	topic, err := c.createUnevenTopic(ctx, pacedPartitions, 2)
 	if err != nil {
 		return nil, err
 	}
@@ -74,21 +75,28 @@ func (rate throttle) measureMoves(ctx context.Context, c *cluster, d time.Durati
 // javaBackoff is the pause of Apache's producer before it retries or asks for metadata again.
 const javaBackoff = 100 * time.Millisecond
 
-// newProducer returns a client for p99During.
-func (c *cluster) newProducer(topic string) (*kgo.Client, error) {
-	return kgo.NewClient(kgo.SeedBrokers(c.nodes[0].addr), kgo.DialTLSConfig(c.nodes[0].tls),
+// newProducer returns a client that is near every node.
+func (c *cluster) newProducer(topic string, options ...kgo.Opt) (*kgo.Client, error) {
+	dialer := kgo.DialTLSConfig(c.nodes[0].tls)
+	if c.delayed {
+		dialer = kgo.Dialer(func(ctx context.Context, network, address string) (net.Conn, error) {
+			return new(net.Dialer).DialContext(ctx, network, nearAddress(address))
+		})
+	}
+	return kgo.NewClient(append(options, kgo.SeedBrokers(c.nodes[0].addr), dialer,
 		kgo.DefaultProduceTopic(topic), kgo.RecordPartitioner(kgo.ManualPartitioner()), kgo.ProducerLinger(0),
 		kgo.ProducerBatchCompression(kgo.NoCompression()), kgo.MetadataMinAge(javaBackoff),
-		kgo.RetryBackoffFn(func(int) time.Duration { return javaBackoff }))
+		kgo.RetryBackoffFn(func(int) time.Duration { return javaBackoff }))...)
 }
 
-// createUnevenTopic creates a topic with two replicas of each partition, and none on the third node.
-func (c *cluster) createUnevenTopic(ctx context.Context) (string, error) {
+// createUnevenTopic creates a topic with one or two replicas of each partition, and none on the third node.
+func (c *cluster) createUnevenTopic(ctx context.Context, partitions int32, replicas int) (string, error) {
 	c.topics++
 	t := kmsg.CreateTopicsRequestTopic{Topic: fmt.Sprint("uneven-", c.topics), NumPartitions: -1, ReplicationFactor: -1}
-	for p := range int32(pacedPartitions) {
+	for p := range partitions {
+		nodes := []int32{p % 2, 1 - p%2}
 		t.ReplicaAssignment = append(t.ReplicaAssignment,
-			kmsg.CreateTopicsRequestTopicReplicaAssignment{Partition: p, Replicas: []int32{p % 2, 1 - p%2}})
+			kmsg.CreateTopicsRequestTopicReplicaAssignment{Partition: p, Replicas: nodes[:replicas]})
 	}
 	var created kmsg.CreateTopicsResponse
 	req := &kmsg.CreateTopicsRequest{Version: 4, TimeoutMillis: 60_000, Topics: []kmsg.CreateTopicsRequestTopic{t}}

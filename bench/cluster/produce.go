@@ -23,6 +23,12 @@ func synchronousWrites(partitions int32) produceLoad {
 	return produceLoad{partitions: partitions, conns: 64, inFlight: 1, records: 1, size: 100}
 }
 
+// bulkWrites keeps 32 MB in flight to each leader, which is several of TCP's largest windows. It uses many
+// connections, because Apache handles one request of each at a time.
+func bulkWrites(partitions int32) produceLoad {
+	return produceLoad{partitions: partitions, conns: 64, inFlight: 1, records: 480, size: 1024}
+}
+
 func (p produceLoad) batch() ([]byte, error) {
 	if p.lz4 {
 		return encodeLZ4Batch(p.records, p.size)

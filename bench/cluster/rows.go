@@ -10,6 +10,7 @@ import (
 	"time"
 
 	"github.com/kalda/kalda/bench/compare"
+	"github.com/kalda/kalda/bench/slow"
 )
 
 // row is one case of the benchmark.
@@ -23,6 +24,9 @@ type row struct {
 	zooKeeper     bool // measures ZooKeeper mode
 	javaClients   bool // runs Apache's clients
 	partitions    int  // of a row that measures their cost on new nodes
+	delayed       bool // has a prefix of package slow
+	conditions    slow.Conditions
+	limit         limit // nil if the row states none
 	durability    durability
 	security      security
 	measure       func(ctx context.Context, c *cluster, d time.Duration) ([]figure, error)
@@ -47,8 +51,9 @@ var defaultRows = []string{
 const rowsHelp = `other rows: consume slow-consumers moves moves-10mb produce-one produce-100b produce-lz4
   start-1 start-10000 growth-groups growth-offsets growth-producers growth-aborts
   zk-produce-64k zk-produce-sync zk-consume zk-latency
-  produce-sync-N; partitions-N and zk-takeover-N for a multiple of 100
-prefixes, in this order: synced- or both-synced-, tls- or acls-, single-`
+  small-writes transactions saturated silent-broker silent-controller
+  bulk-N refill-N produce-sync-N; partitions-N and zk-takeover-N for a multiple of 100
+prefixes, in this order: rttMS-, fsyncMS-, synced- or both-synced-, tls- or acls-, single-`
 
 func selectRows(names []string) ([]row, error) {
 	if len(names) == 0 {
@@ -62,6 +67,9 @@ func selectRows(names []string) ([]row, error) {
 		}
 		if r.security == withTLS && r.javaClients {
 			return nil, fmt.Errorf("row %q: the Java clients are not set up for TLS", name)
+		}
+		if r.delayed && (r.security == withTLS || r.zooKeeper || r.javaClients) {
+			return nil, fmt.Errorf("row %q: delays are not set up for TLS, ZooKeeper or Java's clients", name)
 		}
 		rows[i] = r
 	}
@@ -84,7 +92,8 @@ func rowNamed(name string) row {
 	if g, ok := growthRows[name]; ok {
 		return g.row(name)
 	}
-	r := row{name: name, load: name, nodes: 3, rounds: compare.DefaultRounds, duration: compare.DefaultDuration}
+	r := row{name: name, nodes: 3, rounds: compare.DefaultRounds, duration: compare.DefaultDuration}
+	r.conditions, r.load, r.delayed = slow.CutPrefix(name)
 	r.durability = cutPrefix(&r.load, kaldaSynced, bothSynced)
 	r.security = cutPrefix(&r.load, withTLS, withACLs)
 	if cutPrefix(&r.load, "single-") != "" {
@@ -124,7 +133,11 @@ func (r *row) chooseSteadyLoad() {
 	case "slow-consumers":
 		r.measure = measureSlowConsumers
 	case "consume":
-		r.measure = measureConsume
+		r.measure, r.limit = measureConsume, consumeLimit
+	case "small-writes":
+		r.measure, r.limit = measureSmallWrites, writeLimit
+	case "transactions":
+		r.measure, r.limit = measureTransactions, transactionLimit
 	case "latency":
 		r.measure = measureLatency
 	case "cold-read":
@@ -134,6 +147,9 @@ func (r *row) chooseSteadyLoad() {
 	case "java-group":
 		r.measure, r.javaClients = measureJavaGroup, true
 	default:
+		if n := numberAfter(r.load, "bulk-"); n > 0 {
+			r.measure, r.bulk, r.limit = bulkWrites(int32(n)).measure, true, bulkLimit
+		}
 		if n := numberAfter(r.load, "produce-sync-"); n > 0 {
 			r.measure = synchronousWrites(int32(n)).measure
 		}
@@ -153,6 +169,14 @@ func (r *row) chooseEvent() {
 		r.measure = restart(r.partitions).measure
 	case "kill-broker", "kill-controller":
 		r.measure = failover{controller: r.load == "kill-controller"}.measure
+	case "silent-broker", "silent-controller":
+		r.measure = failover{controller: r.load == "silent-controller", silent: true}.measure
+		r.limit = silenceLimit
+	case "saturated":
+		r.measure, r.rounds, r.duration = measureSaturated, 1, 10*time.Minute
+	}
+	if n := numberAfter(r.load, "refill-"); n > 0 && r.nodes == 3 {
+		r.measure, r.bulk, r.limit = refill(n).measure, true, copyLimit
 	}
 	if n := numberAfter(r.load, "partitions-"); n > 0 && n%partitionsPerTopic == 0 {
 		r.measure, r.partitions = manyPartitions(n).measure, n

@@ -11,7 +11,8 @@ func TestRowNames(t *testing.T) {
 	known := append(strings.Fields(`consume slow-consumers tls-slow-consumers moves moves-10mb start-1
 		start-10000 growth-groups zk-produce-64k zk-produce-sync zk-consume zk-latency zk-takeover-10000
 		single-produce-one single-produce-100b single-produce-lz4 single-latency tls-single-consume
-		acls-single-produce-sync partitions-100000`), defaultRows...)
+		acls-single-produce-sync partitions-100000 rtt20-bulk-1 rtt2-refill-12 saturated silent-broker
+		rtt2-fsync5-both-synced-small-writes fsync600-kill-controller rtt20-transactions`), defaultRows...)
 	if _, err := selectRows(known); err != nil {
 		t.Error(err)
 	}

@@ -17,6 +17,9 @@ import (
 // loadPartitions is the size of a topic that is put under load.
 const loadPartitions = 4
 
+// widePartitions is the size of a topic that gives each leader several partitions.
+const widePartitions = 12
+
 // topic has a replica of every partition on every node.
 type topic struct {
 	name string
@@ -55,6 +58,8 @@ func (c *cluster) withTopic(
 
 // deleteTopic deletes a topic, and waits until its files are gone and the nodes are quiet.
 func (c *cluster) deleteTopic(ctx context.Context, t *topic) error {
+	restore := c.withoutDelays()
+	defer restore()
 	var resp kmsg.DeleteTopicsResponse
 	req := &kmsg.DeleteTopicsRequest{Version: 3, TopicNames: []string{t.name}, TimeoutMillis: 60_000}
 	if err := c.callAdmin(ctx, req, &resp); err != nil {
@@ -64,7 +69,7 @@ func (c *cluster) deleteTopic(ctx context.Context, t *topic) error {
 	if err != nil && !errors.Is(err, kerr.UnknownTopicOrPartition) { // An election repeats the request.
 		return fmt.Errorf("deleting %s: %w", t.name, err)
 	}
-	return errors.Join(c.awaitDeleted(ctx, t), c.awaitQuiet(ctx, 500*time.Millisecond))
+	return errors.Join(c.awaitDeleted(ctx, t), c.awaitQuiet(ctx, 250*time.Millisecond))
 }
 
 // awaitFirstSync waits until every replica has written its leader epochs. Kalda does that with a new log's
@@ -85,7 +90,7 @@ func (c *cluster) awaitFirstSync(ctx context.Context, t *topic, partitions int32
 
 // awaitDeleted waits until no node has a folder of the topic.
 func (c *cluster) awaitDeleted(ctx context.Context, t *topic) error {
-	return c.retryEvery(ctx, 250*time.Millisecond, func() error {
+	return c.retryEvery(ctx, 100*time.Millisecond, func() error {
 		for _, n := range c.nodes {
 			left, err := filepath.Glob(filepath.Join(n.Data, t.name+"-*"))
 			if err != nil || len(left) > 0 {
@@ -96,19 +101,23 @@ func (c *cluster) awaitDeleted(ctx context.Context, t *topic) error {
 	})
 }
 
-// retainedBytes is what retention leaves of a topic of loadPartitions, over all its replicas. It is more than
-// the kernel keeps unwritten, so a bulk load does reach the disk.
-const retainedBytes int64 = 9e9
+// defaultRetainedGB is what retention leaves of a topic under a bulk load, over all its replicas. It is more
+// than the kernel keeps unwritten, so the load does reach the disk.
+const defaultRetainedGB = 9
 
 func (c *cluster) createTopic(ctx context.Context, partitions int32) (*topic, error) {
+	restore := c.withoutDelays()
+	defer restore()
+	const retainedSegments = 36
+	replicas := int64(min(partitions, widePartitions)) * int64(len(c.nodes))
 	c.topics++
 	t := &topic{name: fmt.Sprint("bench-", c.topics)}
 	req := &kmsg.CreateTopicsRequest{Version: 4, TimeoutMillis: 60_000, Topics: []kmsg.CreateTopicsRequestTopic{{
 		Topic: t.name, NumPartitions: partitions, ReplicationFactor: int16(len(c.nodes)),
 		Configs: []kmsg.CreateTopicsRequestTopicConfig{
 			{Name: "min.insync.replicas", Value: new(fmt.Sprint(len(c.nodes)/2 + 1))},
-			{Name: "retention.bytes", Value: new(fmt.Sprint(retainedBytes / loadPartitions / int64(len(c.nodes))))},
-			{Name: "segment.bytes", Value: new("250000000")},
+			{Name: "retention.bytes", Value: new(fmt.Sprint(c.retainedBytes / replicas))},
+			{Name: "segment.bytes", Value: new(fmt.Sprint(c.retainedBytes / retainedSegments))},
 		},
 	}}}
 	if c.flushEveryWrite {
@@ -128,6 +137,8 @@ func (c *cluster) createTopic(ctx context.Context, partitions int32) (*topic, er
 
 // awaitReplicated waits until every replica of the topic holds a record.
 func (c *cluster) awaitReplicated(ctx context.Context, t *topic) error {
+	restore := c.withoutDelays()
+	defer restore()
 	batch := encodeBatch(1, make([]byte, 100))
 	return c.retry(ctx, func() error {
 		if err := c.checkInSync(ctx, t); err != nil {

@@ -8,6 +8,7 @@ import (
 	"time"
 
 	"github.com/kalda/kalda/bench/compare"
+	"github.com/kalda/kalda/bench/slow"
 	"github.com/kalda/kalda/internal/clock"
 )
 
@@ -33,6 +34,9 @@ type progress struct {
 // warmUp loads a side until it is level. It skips a side without a JVM, and one whose nodes have had a
 // warm-up with the same load since they started.
 func (b *benchmark) warmUp(ctx context.Context, r row, side string) error {
+	if r.delayed {
+		r.load, r.measure, r.steadyLoad, r.conditions = "mixed", measureMixedLoad, true, slow.Conditions{}
+	}
 	hasJVM := r.javaClients || side == apache && b.baseline == ""
 	if !r.steadyLoad || !hasJVM || side == compare.Control || b.warmup <= 0 {
 		return nil
@@ -42,7 +46,7 @@ func (b *benchmark) warmUp(ctx context.Context, r row, side string) error {
 		return err
 	}
 	load := r.load
-	if c.flushEveryWrite {
+	if c.flushEveryWrite && !r.delayed {
 		load += " with flush.messages=1"
 	}
 	if earlier, ok := c.warmedBy[load]; ok && !r.javaClients { // Each row has a new JVM for its clients.

@@ -1,0 +1,88 @@
+//go:build linux
+
+package slow
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"net"
+	"os"
+	"sync"
+	"sync/atomic"
+	"time"
+)
+
+// Capacity is what the link carries at one round trip, in MB/s.
+type Capacity struct {
+	Window   float64 // the kernel's largest send buffer in each round trip
+	One, All float64 // measured on one connection, and on manyConnections together
+}
+
+const manyConnections = 8
+
+// String describes the capacity in a sentence.
+func (c Capacity) String() string {
+	return fmt.Sprintf("TCP's window allows %.0f MB/s a connection; the bare link carried %.0f MB/s on one, "+
+		"and %.0f on %d", c.Window, c.One, c.All, manyConnections)
+}
+
+// Capacity measures the link, which takes about two seconds for each new round trip.
+func (m *Machine) Capacity(ctx context.Context, roundTrip time.Duration) (Capacity, error) {
+	if c, ok := m.capacities[roundTrip]; ok {
+		return c, nil
+	}
+	restore := m.Apply(Conditions{RoundTrip: roundTrip})
+	defer restore()
+	var least, initial, largest float64
+	sizes, errRead := os.ReadFile("/proc/sys/net/ipv4/tcp_wmem")
+	_, errScan := fmt.Sscan(string(sizes), &least, &initial, &largest)
+	one, errOne := measureRate(ctx, 1, roundTrip)
+	all, errAll := measureRate(ctx, manyConnections, roundTrip)
+	if err := errors.Join(errRead, errScan, errOne, errAll); err != nil {
+		return Capacity{}, fmt.Errorf("measuring the link: %w", err)
+	}
+	m.capacities[roundTrip] = Capacity{Window: largest / 1e6 / roundTrip.Seconds(), One: one, All: all}
+	return m.capacities[roundTrip], nil
+}
+
+// measureRate returns the MB/s of that many connections, after their slow start.
+func measureRate(ctx context.Context, connections int, roundTrip time.Duration) (float64, error) {
+	var config net.ListenConfig
+	config.SetMultipathTCP(false)
+	listener, err := config.Listen(ctx, "tcp4", ":0")
+	if err != nil {
+		return 0, err
+	}
+	defer func() { _ = listener.Close() }()
+	var running sync.WaitGroup
+	defer running.Wait()
+	var sent, received atomic.Int64
+	address := net.JoinHostPort(FarHost, fmt.Sprint(listener.Addr().(*net.TCPAddr).Port))
+	for range connections {
+		sender, err := new(net.Dialer).DialContext(ctx, "tcp", address)
+		if err != nil {
+			return 0, err
+		}
+		defer sender.Close()
+		receiver, err := listener.Accept()
+		if err != nil {
+			return 0, err
+		}
+		defer receiver.Close()
+		running.Go(func() { transfer(sender.Write, &sent) })
+		running.Go(func() { transfer(receiver.Read, &received) })
+	}
+	time.Sleep(20 * roundTrip)
+	start, before := time.Now(), received.Load()
+	time.Sleep(500 * time.Millisecond)
+	return float64(received.Load()-before) / 1e6 / time.Since(start).Seconds(), nil
+}
+
+// transfer reads or writes until the connection closes.
+func transfer(move func([]byte) (int, error), total *atomic.Int64) {
+	buffer := make([]byte, 256<<10)
+	for n, err := move(buffer); err == nil; n, err = move(buffer) {
+		total.Add(int64(n))
+	}
+}

@@ -1,0 +1,27 @@
+package slow
+
+import (
+	"regexp"
+	"time"
+)
+
+// FarHost is this machine, a round trip away. A server that listens on 0.0.0.0 is reachable there, and without
+// a delay on 127.0.0.1. The address is reserved for documentation, and exists only in the private namespace.
+const FarHost = "192.0.2.2"
+
+// Conditions are the delays of one measurement.
+type Conditions struct {
+	RoundTrip time.Duration // to FarHost
+	Sync      time.Duration // added to each sync
+}
+
+var prefixes = regexp.MustCompile(`^(?:rtt(\d{1,4})-)?(?:fsync(\d{1,5})-)?`)
+
+// CutPrefix reads the conditions from the start of a row's name, such as "rtt20-fsync5-writes". The numbers
+// are milliseconds, and either prefix may be missing.
+func CutPrefix(name string) (c Conditions, rest string, found bool) {
+	match := prefixes.FindStringSubmatch(name)
+	c.RoundTrip, _ = time.ParseDuration("0" + match[1] + "ms") // The pattern admits only digits.
+	c.Sync, _ = time.ParseDuration("0" + match[2] + "ms")
+	return c, name[len(match[0]):], match[0] != ""
+}
