@@ -165,7 +165,7 @@ var kaldaKeys = []Key{
 	},
 	{
 		Name: "kalda.remote.cache.bytes", Type: Long, Default: "33554432", Valid: "4194304..",
-		Doc: "Size of the memory cache for records that are read from remote storage. Read-ahead may fill half of it.",
+		Doc: "Size of the memory cache for records that are read from remote storage. Read-ahead may fill half of it. If unset, a larger memory cache of Aiven's plug-in applies.",
 	},
 	{
 		Name: "kalda.remote.storage.s3.access.key.id", Type: Str, Valid: "word", Default: "",
@@ -192,7 +192,7 @@ var kaldaKeys = []Key{
 	},
 	{
 		Name: "kalda.remote.storage.s3.region", Type: Str, Valid: "word", Default: "",
-		Doc: "Region of the S3 bucket. If empty, the variable AWS_REGION or AWS_DEFAULT_REGION is used, or else us-east-1.",
+		Doc: "Region of the S3 bucket. If empty, the variable AWS_REGION or AWS_DEFAULT_REGION is used, or else the region that the server names.",
 	},
 	{
 		Name: "kalda.remote.storage.s3.secret.access.key", Type: Password, Default: Null,

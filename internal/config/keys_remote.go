@@ -14,7 +14,7 @@ var remoteKeys = []Key{
 	{
 		Name: "remote.log.index.file.cache.total.size.bytes", Type: Long, Default: "1073741824",
 		Valid: "1..", Mode: ClusterWide,
-		Doc: "Size of the cache for the indexes of remote segments. Kalda keeps this cache in memory, and limits it to 16 MiB.",
+		Doc: "Size of the cache for the indexes of remote segments. Kalda keeps this cache in memory, and limits it to 64 MiB.",
 	},
 	{
 		Name: "remote.log.index.file.cache.ttl.ms", Type: Long, Default: "900000", Valid: "-1..",
@@ -24,7 +24,7 @@ var remoteKeys = []Key{
 	{
 		Name: "remote.log.manager.copier.thread.pool.size", Type: Int, Default: "10", Valid: "1..",
 		Mode: ClusterWide,
-		Doc:  "Number of segments that are copied to remote storage at the same time.",
+		Doc:  "Number of partitions whose segments are copied to remote storage at the same time.",
 	},
 	{
 		Name: "remote.log.manager.copy.max.bytes.per.second", Type: Long, Default: "9223372036854775807",

@@ -25,11 +25,14 @@ type RemoteStore struct {
 	Folder, Bucket string
 	Prefix         string // of all object keys
 	UploadRate     int64  // the limit that is set for Aiven's plug-in, in bytes per second, or 0
+	CacheBytes     int64  // the memory for remote records
+	PartBytes      int64  // the part size that is set for Aiven's plug-in, or 0 for uploads in one request
 
-	Endpoint, Region string
-	PathStyle        *bool // If nil, the endpoint decides.
-	StorageClass     string
-	SkipCertificate  bool
+	Endpoint        string
+	Region          string // If empty, the server is asked.
+	PathStyle       *bool  // If nil, the endpoint decides.
+	StorageClass    string
+	SkipCertificate bool
 
 	CredentialsSource, CredentialsFile, CredentialsEndpoint string
 	KeyID, SecretKey, SessionToken                          string
@@ -92,6 +95,7 @@ func (l *loader) readRemoteStore() {
 		}
 	}
 	store := l.s3Settings()
+	store.CacheBytes = l.Int64(setting.KaldaRemoteCacheBytes)
 	switch plugin := l.String(setting.RemoteLogStorageManagerClassName); {
 	case plugin != "" && plugin != aivenPlugin:
 		l.fail(setting.RemoteLogStorageManagerClassName.Name(), "Kalda runs no Java plug-ins, and supports only the storage format of "+aivenPlugin)
@@ -117,7 +121,7 @@ func (l *loader) s3Settings() *RemoteStore {
 		Endpoint: cmp.Or(l.String(setting.KaldaRemoteStorageS3Endpoint), plugin("s3.endpoint.url"),
 			os.Getenv("AWS_ENDPOINT_URL_S3"), os.Getenv("AWS_ENDPOINT_URL")),
 		Region: cmp.Or(l.String(setting.KaldaRemoteStorageS3Region), plugin("s3.region"), os.Getenv("AWS_REGION"),
-			os.Getenv("AWS_DEFAULT_REGION"), "us-east-1"),
+			os.Getenv("AWS_DEFAULT_REGION")),
 		StorageClass:    plugin("s3.storage.class"),
 		SkipCertificate: strings.EqualFold(plugin("aws.certificate.check.enabled"), "false"),
 
@@ -198,6 +202,7 @@ func (l *loader) readPluginStore(store *RemoteStore) error {
 			return unsupported("upload.rate.limit.bytes.per.second")
 		}
 	}
+	l.readPluginSizes(store)
 	location := "storage.root"
 	switch l.pluginSetting("storage.backend.class") {
 	case aivenFolder:
@@ -212,6 +217,24 @@ func (l *loader) readPluginStore(store *RemoteStore) error {
 		return fmt.Errorf("%s%s is missing", prefix, location)
 	}
 	return nil
+}
+
+// readPluginSizes takes over the plug-in's sizes of parts and of its cache in memory. Release 0.3.0 starts
+// whatever their values are, so an invalid one is no error.
+func (l *loader) readPluginSizes(store *RemoteStore) {
+	const partSize, minPartBytes = "storage.s3.multipart.upload.part.size", 5 << 20
+	text := l.pluginSetting(partSize)
+	if n, err := strconv.ParseInt(text, 10, 32); err == nil && n >= minPartBytes {
+		store.PartBytes = n
+	} else if text != "" {
+		key := l.String(setting.RemoteLogStorageManagerImplPrefix) + partSize
+		l.warn(key, key+" has no effect: it must be from 5242880 to 2147483647")
+	}
+	inMemory := strings.HasSuffix(l.pluginSetting("fetch.chunk.cache.class"), "MemoryChunkCache")
+	n, err := strconv.ParseInt(l.pluginSetting("fetch.chunk.cache.size"), 10, 64)
+	if err == nil && inMemory && !l.IsSet(setting.KaldaRemoteCacheBytes) {
+		store.CacheBytes = max(store.CacheBytes, n)
+	}
 }
 
 // isTieringPluginKey reports whether tiered storage is on and a key configures one of its two plug-ins.

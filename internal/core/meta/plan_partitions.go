@@ -65,7 +65,7 @@ func (p *Planner) addPartitions(o *planOutput, in *MorePartitions, pl *placer) F
 			"The topic %s currently has %d partition(s); %d would not be an increase.", in.Name, current, in.Count)
 	case IsInternalTopic(in.Name):
 		return failf(kerr.InvalidPartitions, "The partitions of %s cannot be changed: their number decides where each coordinator's state is, so offsets and transactions would be lost.", in.Name)
-	case in.Name == "__remote_log_metadata":
+	case in.Name == remoteLogMetadataTopic:
 		return failf(kerr.InvalidPartitions, "The partitions of %s cannot be changed: their number decides where each remote segment is recorded, so tiered records would become unreadable.", in.Name)
 	case in.Assigned && len(in.Assignments) != int(in.Count)-current:
 		return badAssignment(

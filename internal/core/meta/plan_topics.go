@@ -332,6 +332,9 @@ func (p *Planner) DeleteTopics(refs []TopicRef) (recs [][]byte, results []TopicR
 			r.Name, r.ID = t.Name, t.ID
 			r.Failure = failf(kerr.InvalidRequest, "The provided topic name maps to an ID that was already supplied.")
 		default:
+			r.Failure = p.checkNotNeeded(t)
+		}
+		if r.OK() {
 			r.Failure = p.chargeMutationQuota(len(t.Partitions))
 		}
 		if r.OK() {
@@ -341,6 +344,24 @@ func (p *Planner) DeleteTopics(refs []TopicRef) (recs [][]byte, results []TopicR
 		results = append(results, r)
 	}
 	return o.recs, results
+}
+
+// remoteLogMetadataTopic records which objects make up the logs of tiered topics.
+const remoteLogMetadataTopic = "__remote_log_metadata"
+
+// checkNotNeeded refuses the deletion of a topic without which the records of others would be unreadable.
+func (p *Planner) checkNotNeeded(t *Topic) Failure {
+	if t.Name != remoteLogMetadataTopic {
+		return Failure{}
+	}
+	for other := range p.Image.Topics() {
+		tiered := p.Image.Config(ConfigTopic, other.Name)["remote.storage.enable"]
+		if other.ID != t.ID && strings.EqualFold(strings.TrimSpace(tiered), "true") {
+			return failf(kerr.InvalidRequest, "%s cannot be deleted while the topic %s uses tiered storage: its remote records would become unreadable. Delete the tiered topics or turn their tiering off, and wait until their objects are gone.",
+				t.Name, other.Name)
+		}
+	}
+	return Failure{}
 }
 
 func (p *Planner) findTopic(ref TopicRef) (*Topic, Failure) {

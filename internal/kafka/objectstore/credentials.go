@@ -69,7 +69,9 @@ func openCredentials(c *config.RemoteStore) (*credentials.Credentials, error) {
 	if source == SourceWebIdentity { // The other two are on the machine's own link.
 		client.Transport = &http.Transport{DisableKeepAlives: true, Proxy: http.ProxyFromEnvironment}
 	}
-	role := &credentials.IAM{Client: client, Endpoint: c.CredentialsEndpoint, Region: c.Region}
+	role := &credentials.IAM{
+		Client: client, Endpoint: c.CredentialsEndpoint, Region: cmp.Or(c.Region, defaultRegion),
+	}
 	return credentials.New(role), nil
 }
 

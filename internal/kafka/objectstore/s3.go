@@ -1,6 +1,7 @@
 package objectstore
 
 import (
+	"cmp"
 	"context"
 	"crypto/md5" //nolint:gosec // S3 verifies an upload by its MD5.
 	"crypto/tls"
@@ -21,6 +22,9 @@ import (
 // attempts is how often a request is sent, with growing random pauses, while it fails for a passing reason:
 // a broken connection, throttling, or an error of the server.
 const attempts = 4
+
+// defaultRegion is assumed if none is configured.
+const defaultRegion = "us-east-1"
 
 type s3 struct {
 	client       minio.Core
@@ -45,7 +49,8 @@ func OpenS3(cfg *config.RemoteStore) (Store, error) {
 		return nil, err
 	}
 	options := &minio.Options{
-		Creds: creds, Secure: endpoint.Scheme == "https", Region: cfg.Region, MaxRetries: attempts,
+		Creds: creds, Secure: endpoint.Scheme == "https", MaxRetries: attempts,
+		Region: cmp.Or(cfg.Region, defaultRegion),
 		Transport: &http.Transport{
 			Proxy: http.ProxyFromEnvironment, MaxIdleConnsPerHost: 32, IdleConnTimeout: 15 * time.Second,
 			DisableCompression: true, WriteBufferSize: 64 << 10,

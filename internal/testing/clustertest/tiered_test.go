@@ -496,11 +496,30 @@ func TestTiered_DeletedTopicIsRemovedWhoeverWasDown(t *testing.T) {
 	})
 }
 
+func TestTiered_MetadataTopicIsKeptWhileItIsNeeded(t *testing.T) {
+	runTiered(t, []int32{2}, "", func(t *testing.T, c tieredCluster) {
+		c.addSegments("a")
+		result, _ := c.Admin().DeleteTopic(t.Context(), tiering.MetadataTopic)
+		if !strings.Contains(result.ErrMessage, "the topic t uses tiered storage") {
+			t.Fatalf("the deletion got %+v", result)
+		}
+		wantValues(t, c.Consume("t", 0), "a")
+		for _, topic := range []string{"t", tiering.MetadataTopic} {
+			_, err := c.Admin().DeleteTopic(t.Context(), topic)
+			c.must(err)
+			c.awaitSegments()
+		}
+	})
+}
+
 func TestTiered_LostMetadataDeletesNothing(t *testing.T) {
 	runTiered(t, []int32{2}, "", func(t *testing.T, c tieredCluster) {
 		c.addSegments("a")
-		_, err := c.Admin().DeleteTopic(t.Context(), tiering.MetadataTopic)
-		c.must(err)
+		all := kadm.Offsets{tiering.MetadataTopic: {0: {Topic: tiering.MetadataTopic, At: -1}}}
+		deleted, err := c.Admin().DeleteRecords(t.Context(), all)
+		c.must(errors.Join(err, deleted.Error()))
+		c.Node(2).Stop()
+		c.Node(2).Start()
 		c.addSegments("b")
 		c.wantOffset(partition.Earliest, 0)
 		c.awaitSegments(0, 1)
