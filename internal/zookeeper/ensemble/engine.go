@@ -2,7 +2,6 @@ package ensemble
 
 import (
 	"slices"
-	"sync"
 	"time"
 
 	"github.com/kalda/kalda/internal/core/memory"
@@ -23,7 +22,7 @@ type engine struct {
 	done  chan struct{} // closed after the last turn
 
 	// turnMu guards the engine's state. It is free only while run waits for input.
-	turnMu  sync.Mutex
+	turnMu  turnLock
 	now     zab.Time // when this turn began
 	timer   *time.Timer
 	timerAt zab.Time
@@ -57,7 +56,8 @@ func newEngine(s *Server, db *database) (*engine, error) {
 		owners: map[jute.SessionID]*conn{}, readOnlyAt: zab.Never, recentWarned: map[string]zab.Time{},
 		local: ztree.NewSessions(s.opts.sessionPrefix, s.clock.now(), s.opts.tick),
 	}
-	e.turnMu.Lock()
+	e.turnMu = make(turnLock, 1)
+	e.turnMu.lock()
 	e.disk = newStorage(e)
 	if !s.zoo.Standalone { // A standalone server takes a snapshot at its start.
 		e.disk.sinceSnapshot.txns = db.recovery.ReplayedTxns

@@ -23,6 +23,23 @@ func (in *inbox) addEvent(fn func()) {
 	in.events = append(in.events, fn)
 }
 
+// turnLock is a mutex. It is a channel because a goroutine that waits for a sync.Mutex stops the virtual
+// clock of tests, and a slow turn would then never end.
+type turnLock chan struct{}
+
+func (l turnLock) lock() { l <- struct{}{} }
+
+func (l turnLock) unlock() { <-l }
+
+func (l turnLock) tryLock() bool {
+	select {
+	case l <- struct{}{}:
+		return true
+	default:
+		return false
+	}
+}
+
 func signal(c chan struct{}) {
 	select {
 	case c <- struct{}{}:
@@ -70,12 +87,12 @@ func (e *engine) await(c <-chan struct{}) bool {
 // tryTurn runs a turn on the caller's goroutine if the engine is idle, which saves waking a thread. Otherwise
 // it leaves that turn to run. The caller holds no lock.
 func (e *engine) tryTurn() {
-	if e.s.stopping() || !e.turnMu.TryLock() {
+	if e.s.stopping() || !e.turnMu.tryLock() {
 		signal(e.inbox.wake)
 		return
 	}
 	e.turn()
-	e.turnMu.Unlock()
+	e.turnMu.unlock()
 }
 
 // run is the engine's own goroutine. Whatever arrives during one turn is handled together in the next, so
@@ -84,13 +101,13 @@ func (e *engine) run() {
 	e.timer, e.timerAt = time.AfterFunc(time.Hour, func() { signal(e.inbox.wake) }), zab.Never
 	for !e.s.stopping() {
 		e.turn()
-		e.turnMu.Unlock()
+		e.turnMu.unlock()
 		select {
 		case <-e.inbox.wake:
 		case <-e.s.stop:
 		}
 		e.s.yieldUnderLoad()
-		e.turnMu.Lock()
+		e.turnMu.lock()
 	}
 	e.timer.Stop()
 	close(e.done)

@@ -262,3 +262,20 @@ func TestOrder_LockFindsItsTicket(t *testing.T) {
 		}
 	})
 }
+
+// A slow turn can run on any goroutine. The engine's own must then wait without stopping the virtual clock.
+func TestEngine_WaitsForATurnOnAnotherGoroutine(t *testing.T) {
+	withStandalone(t, "", func(t *testing.T, m *member) {
+		time.Sleep(time.Millisecond) // The engine becomes idle.
+		began := time.Now()
+		waited := make(chan time.Duration, 1)
+		m.engine.inbox.addEvent(func() {
+			m.engine.post(func() { waited <- time.Since(began) })
+			time.Sleep(50 * time.Millisecond)
+		})
+		m.engine.tryTurn()
+		if d := <-waited; d != 50*time.Millisecond {
+			t.Errorf("the next turn began after %v", d)
+		}
+	})
+}
