@@ -126,7 +126,7 @@ var networkKeys = []Key{
 	},
 	{
 		Name: "socket.send.buffer.bytes", Type: Int, Default: "102400",
-		Doc: "Size of the send buffer of a server socket. With -1, the operating system sizes the buffer. It also does so for TLS connections if the key is not set.",
+		Doc: "Size of the send buffer of a server socket. If the key is -1 or not set, the operating system sizes the buffer. A fixed size limits the rate of distant consumers and followers.",
 	},
 	{
 		Name: "unstable.api.versions.enable", Type: Boolean, Default: "false", Status: Unimplemented,

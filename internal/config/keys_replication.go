@@ -73,7 +73,7 @@ var replicationKeys = []Key{
 	},
 	{
 		Name: "replica.fetch.max.bytes", Type: Int, Default: "1048576", Valid: "0..",
-		Doc: "Maximum number of bytes that a follower requests for each partition in one fetch.",
+		Doc: "Maximum number of bytes that a follower requests for each partition in one fetch. If the key is not set, a partition that lags may use up to half of the response.",
 	},
 	{
 		Name: "replica.fetch.min.bytes", Type: Int, Default: "1",

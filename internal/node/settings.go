@@ -125,12 +125,14 @@ func wireConfig(c *config.Server, limits config.Scope) (wire.Config, error) {
 		MaxIdle:          cmp.Or(c.Duration(setting.ConnectionsMaxIdleMs), disabled),
 		SlowFrameTimeout: c.Duration(setting.KaldaRequestSlowMs),
 		Backlog:          c.Int(setting.SocketListenBacklogSize),
-		SendBuffer:       c.Int(setting.SocketSendBufferBytes),
 	}
 	w.InterBrokerListener = c.InterBrokerListener
 	w.BareGSSAPI = c.ZooKeeper != nil
-	w.TLSIgnoresSendBuffer = !c.IsSet(setting.SocketSendBufferBytes)
-	if key := setting.SocketReceiveBufferBytes; c.IsSet(key) { // The default would split up large batches.
+	// Apache's defaults would limit each connection to about 100 KiB in a round trip.
+	if key := setting.SocketSendBufferBytes; c.IsSet(key) {
+		w.SendBuffer = c.Int(key)
+	}
+	if key := setting.SocketReceiveBufferBytes; c.IsSet(key) {
 		w.ReceiveBuffer = c.Int(key)
 	}
 	for _, list := range [][]config.Listener{c.BrokerListeners, c.ControllerListeners} {

@@ -108,6 +108,7 @@ type Client struct {
 	// was closed at its first request, which is what such a listener does, without saying why.
 	probeSASL bool
 
+	responseBegan    time.Time          // see ResponseBegan
 	rotation         transport.Rotation // which of a name's addresses is dialed first
 	refusalTolerance time.Duration      // see recordOutcome; 0 means minRefusalTolerance
 }
@@ -217,10 +218,16 @@ func (c *Client) exchange(ctx context.Context, req kmsg.Request, resp kmsg.Respo
 // send makes one round trip on the current connection, and gives the connection up if that fails.
 func (c *Client) send(ctx context.Context, req kmsg.Request, resp kmsg.Response, reuseBuffer bool) error {
 	body, err := c.conn.roundTrip(ctx, req, reuseBuffer)
+	resp.SetVersion(req.GetVersion())
+	return c.finishExchange(resp, body, err)
+}
+
+// finishExchange decodes the body that was read, or handles the error that came instead.
+func (c *Client) finishExchange(resp kmsg.Response, body []byte, err error) error {
 	c.probeSASL = err != nil && !c.conn.answered && IsDisconnect(err)
 	if err == nil {
 		c.conn.answered = true
-		resp.SetVersion(req.GetVersion())
+		c.responseBegan = c.conn.usedAt
 		err = DecodeResponse(resp, body)
 	}
 	switch {

@@ -36,13 +36,17 @@ type conn struct {
 	traffic     *Traffic // may be nil
 	versions    map[int16]kmsg.ApiVersionsResponseApiKey
 	renewAt     time.Time // shortly before the SASL session expires; zero if it never does
-	usedAt      time.Time // when the latest round trip ended
+	usedAt      time.Time // when the latest response began to arrive
 	answered    bool      // at least one caller's request has had a response
 	delegated   bool      // the peer has agreed to Config.Delegation
 	// refusingSince is when the peer began to refuse every request, or when replaceConn last started. It is zero
 	// after any other answer.
 	refusingSince time.Time
 	beingReplaced bool // replaceConn is dialing
+
+	unread   int32         // the number of requests whose responses have not been read
+	written  chan struct{} // closed once the latest writeInBackground has ended
+	readable chan struct{} // of Client.Readable, whose goroutine owns the reader until it is closed
 
 	correlationID     int32
 	header            [8]byte   // the size and correlation id of the last response
@@ -103,39 +107,89 @@ func (c *conn) highestVersion(key, limit int16) (int16, error) {
 func (c *conn) roundTrip(ctx context.Context, req kmsg.Request, reuseBuffer bool) (body []byte, err error) {
 	stop := context.AfterFunc(ctx, c.interrupt)
 	defer func() {
-		c.usedAt = time.Now()
 		if !stop() {
 			body, err = nil, ctx.Err()
 		}
 	}()
-	c.correlationID++
-	frame := c.formatter.AppendRequest(c.request[:0], req, c.correlationID)
+	if c.unread > 0 {
+		c.writeInBackground(c.encode(nil, req))
+		if err := c.discardEarlierResponses(); err != nil {
+			return nil, err
+		}
+		return c.read(reuseBuffer)
+	}
+	frame := c.encode(c.request[:0], req)
 	if cap(frame) <= maxKeptBuffer {
 		c.request = frame
 	}
-	if _, err := c.socket.Write(frame); err != nil {
+	if err := c.write(frame); err != nil {
 		return nil, err
 	}
-	if c.traffic != nil {
+	return c.read(reuseBuffer)
+}
+
+// encode appends the frame of the connection's next request.
+func (c *conn) encode(dst []byte, req kmsg.Request) []byte {
+	c.correlationID++
+	c.unread++
+	return c.formatter.AppendRequest(dst, req, c.correlationID)
+}
+
+func (c *conn) write(frame []byte) error {
+	_, err := c.socket.Write(frame)
+	if err == nil && c.traffic != nil {
 		c.traffic.Requests.Add(1)
 		c.traffic.BytesOut.Add(int64(len(frame)))
 	}
-	if _, err := io.ReadFull(c.reader, c.header[:]); c.isTLSAlert() {
-		return nil, fmt.Errorf("%w: the listener requires TLS; check the security protocol", ErrTLS)
-	} else if err != nil {
-		return nil, err
+	return err
+}
+
+func (c *conn) discardEarlierResponses() error {
+	for c.unread > 1 {
+		size, err := c.readHeader()
+		if err != nil {
+			return err
+		}
+		if _, err := c.reader.Discard(size); err != nil {
+			return err
+		}
 	}
+	return nil
+}
+
+// readHeader begins to read the oldest unread response, and returns the size of the rest.
+func (c *conn) readHeader() (int, error) {
+	if c.readable != nil {
+		<-c.readable
+		c.readable = nil
+	}
+	if _, err := io.ReadFull(c.reader, c.header[:]); c.isTLSAlert() {
+		return 0, fmt.Errorf("%w: the listener requires TLS; check the security protocol", ErrTLS)
+	} else if err != nil {
+		return 0, err
+	}
+	c.usedAt = time.Now()
+	c.unread--
 	size := int(int32(binary.BigEndian.Uint32(c.header[:])))
 	if size < 4 || size > c.maxResponse {
-		return nil, fmt.Errorf("response size %d is not between 4 and %d", size, c.maxResponse)
+		return 0, fmt.Errorf("response size %d is not between 4 and %d", size, c.maxResponse)
 	}
-	if id := int32(binary.BigEndian.Uint32(c.header[4:])); id != c.correlationID {
-		return nil, fmt.Errorf("response has correlation id %d, expected %d", id, c.correlationID)
+	if id, want := int32(binary.BigEndian.Uint32(c.header[4:])), c.correlationID-c.unread; id != want {
+		return 0, fmt.Errorf("response has correlation id %d, expected %d", id, want)
+	}
+	return size - 4, nil
+}
+
+// read returns the oldest unread response, as roundTrip does.
+func (c *conn) read(reuseBuffer bool) (body []byte, err error) {
+	size, err := c.readHeader()
+	if err != nil {
+		return nil, err
 	}
 	if reuseBuffer {
-		body = c.responseBuffer(size - 4)
+		body = c.responseBuffer(size)
 	} else {
-		body = make([]byte, size-4)
+		body = make([]byte, size)
 	}
 	if _, err = io.ReadFull(c.reader, body); err == nil && c.traffic != nil {
 		c.traffic.Responses.Add(1)

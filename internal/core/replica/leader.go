@@ -42,6 +42,7 @@ type FollowerFetch struct {
 	BrokerEpoch    int64
 	LogStart       batch.Offset
 	LogEnd         batch.Offset // the fetch offset
+	InFlight       batch.Offset // how many offsets after LogEnd the leader has already sent
 	NoSpace        bool         // Its disk had no space for the previous answer.
 	ExpiredLocally batch.Offset // a number of offsets; see ExpiredLocallyTag
 }
@@ -55,8 +56,12 @@ type follower struct {
 	caughtUpAt       time.Time // the last time at which it is known to have had the whole log
 	fetchedAt        time.Time
 	leaderEndAtFetch batch.Offset
-	join             joinBackoff
-	behind           bool // It has run out of space or joined the ISR early, and has not caught up since.
+	// The leader has sent all that its log held at sentAllAt, up to sentAllEnd. The time is zero unless the
+	// follower has yet to acknowledge that.
+	sentAllAt  time.Time
+	sentAllEnd batch.Offset
+	join       joinBackoff
+	behind     bool // It has run out of space or joined the ISR early, and has not caught up since.
 }
 
 func newFollower(id meta.NodeID) follower {
@@ -171,6 +176,7 @@ func (l *Leader) OnFetch(v *View, fetch FollowerFetch) kerr.Code {
 			return kerr.NotLeaderOrFollower // A delayed request of an earlier incarnation.
 		}
 	}
+	hadAllAt := f.trackSentRecords(&fetch)
 	switch {
 	case fetch.LogEnd >= v.LogEnd:
 		f.caughtUpAt, f.behind = v.Now, false
@@ -180,12 +186,32 @@ func (l *Leader) OnFetch(v *View, fetch FollowerFetch) kerr.Code {
 			// It can help this ISR to commit nothing more. Writes must not wait for it, nor may it be elected.
 			f.caughtUpAt = time.Time{}
 		}
-	case fetch.LogEnd >= f.leaderEndAtFetch && f.fetchedAt.After(f.caughtUpAt):
-		// Under steady load a healthy follower is always one fetch behind.
-		f.caughtUpAt, f.behind = f.fetchedAt, false
+	case hadAllAt.After(f.caughtUpAt):
+		// Under steady load a healthy follower is always behind by its fetches in flight.
+		f.caughtUpAt, f.behind = hadAllAt, false
 	}
 	f.FollowerFetch, f.fetchedAt, f.leaderEndAtFetch = fetch, v.Now, v.LogEnd
 	return kerr.None
+}
+
+// trackSentRecords returns the time of an earlier fetch whose answer reached the end of the leader's log, if
+// this fetch acknowledges that answer. Otherwise it returns zero. Without pipelining, only the previous fetch
+// can be such a one, as in Apache Kafka.
+func (f *follower) trackSentRecords(fetch *FollowerFetch) (hadAllAt time.Time) {
+	sentEnd := fetch.LogEnd + fetch.InFlight
+	switch {
+	case fetch.LogEnd >= f.leaderEndAtFetch:
+		f.sentAllAt = time.Time{}
+		return f.fetchedAt
+	case fetch.LogEnd >= f.sentAllEnd:
+		hadAllAt, f.sentAllAt = f.sentAllAt, time.Time{}
+	case sentEnd < f.sentAllEnd: // The follower has discarded answers.
+		f.sentAllAt = time.Time{}
+	}
+	if f.sentAllAt.IsZero() && sentEnd >= f.leaderEndAtFetch {
+		f.sentAllAt, f.sentAllEnd = f.fetchedAt, f.leaderEndAtFetch
+	}
+	return hadAllAt
 }
 
 // HighWatermark returns the offset below which the log is committed, at least v.HighWatermark.

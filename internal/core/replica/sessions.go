@@ -41,12 +41,14 @@ type SessionPartition struct {
 	LastFetchedEpoch int32        // epoch of the last fetched record, -1: not checked
 	NoSpace          bool         // see FollowerFetch
 	ExpiredLocally   batch.Offset // a number of offsets; see ExpiredLocallyTag
+	Continue         bool         // see ContinueTag
 	Attachment       any          // for the owner of the cache
 	turn             int64        // the place in the session's order, which a suspension does not change
 	idleResponses    int32
 	suspended        bool
 	highWater        batch.Offset
 	sentLogStart     batch.Offset
+	sentEnd          batch.Offset // the Span.Next of the latest answer; -1 if that was not pipelined
 	prev, next       *SessionPartition
 }
 
@@ -112,6 +114,10 @@ func (s *Session) Put(p SessionPartition) *SessionPartition {
 		if s.privileged && old.LeaderEpoch != p.LeaderEpoch {
 			old.highWater = -1 // A follower discards an answer that arrives after its leader epoch has changed.
 		}
+		if !p.Continue && old.sentEnd >= 0 {
+			old.highWater, old.sentEnd = -1, -1 // The follower discards the answers in flight.
+		}
+		old.Continue = p.Continue
 		old.FetchOffset, old.LogStart, old.MaxBytes, old.ExpiredLocally = p.FetchOffset, p.LogStart, p.MaxBytes,
 			p.ExpiredLocally
 		old.LeaderEpoch, old.LastFetchedEpoch, old.NoSpace = p.LeaderEpoch, p.LastFetchedEpoch, p.NoSpace
@@ -123,7 +129,7 @@ func (s *Session) Put(p SessionPartition) *SessionPartition {
 	}
 	n := new(p)                      // With &p, an update would allocate too.
 	n.Topic = strings.Clone(p.Topic) // The caller's string may alias a request buffer that is reused.
-	n.highWater, n.sentLogStart = -1, -1
+	n.highWater, n.sentLogStart, n.sentEnd = -1, -1, -1
 	s.parts[n.PartitionKey] = n
 	s.linkWithLastTurn(n)
 	return n
@@ -164,11 +170,16 @@ func (p *SessionPartition) LastSent() (highWatermark, logStart batch.Offset) {
 	return p.highWater, p.sentLogStart
 }
 
+// SentEnd returns where a pipelined request continues to read.
+func (p *SessionPartition) SentEnd() batch.Offset { return max(p.FetchOffset, p.sentEnd) }
+
 // PartitionAnswer is the result of reading a partition.
 type PartitionAnswer struct {
 	HighWatermark, LogStart batch.Offset
 	Data, Failed            bool
 	MustSend                bool // a preferred replica, or a log start that the follower lacks, must be sent
+	Pipelined               bool
+	Next                    batch.Offset // of a pipelined answer's Span
 }
 
 // RecordAnswer reports whether an incremental response must hold the partition, and remembers the offsets
@@ -178,6 +189,10 @@ type PartitionAnswer struct {
 func (s *Session) RecordAnswer(p *SessionPartition, a PartitionAnswer) bool {
 	include := a.Data || a.Failed || a.MustSend || a.HighWatermark != p.highWater || a.LogStart != p.sentLogStart
 	p.highWater, p.sentLogStart = a.HighWatermark, a.LogStart
+	p.sentEnd = -1
+	if a.Pipelined {
+		p.sentEnd = a.Next
+	}
 	p.idleResponses++
 	if include {
 		p.idleResponses = 0

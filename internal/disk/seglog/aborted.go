@@ -103,15 +103,9 @@ func (l *Log) abortedInSlice(s *Slice, from, bound batch.Offset) ([]AbortedTxn, 
 // EndOffset returns the offset after the last batch that begins in the slice, or NoOffset if a damaged header
 // keeps the walk from reaching that batch.
 func (s *Slice) EndOffset() (batch.Offset, error) {
-	pos, limit := s.pos, s.pos+int64(s.length)
-	// The offset index only shortens the walk, so an unreadable or wrong index entry is ignored.
-	if e, ok, _ := s.seg.offsetIndex.floorBy(byValue, limit-1); ok && e.Val > pos && e.Val < limit {
-		if ok, _ := s.seg.offsetEntryIsValid(s.file, e); ok {
-			pos = e.Val
-		}
-	}
+	limit := s.pos + int64(s.length)
 	end := NoOffset
-	pos, err := segscan.Walk(s.file, pos, s.seg.size.Load(), func(b *segscan.Header) bool {
+	pos, err := segscan.Walk(s.file, s.indexedBatchBefore(limit), s.seg.size.Load(), func(b *segscan.Header) bool {
 		if b.Pos < limit {
 			end = max(end, b.Last+1)
 		}

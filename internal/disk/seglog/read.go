@@ -88,6 +88,34 @@ func (s *Slice) Narrow(off, n int) {
 	s.length = n
 }
 
+// TrimToWholeBatches cuts off an incomplete last batch, and returns the offset at which a reader continues.
+// If the headers cannot be read, it leaves the slice as it is and returns fallback.
+func (s *Slice) TrimToWholeBatches(fallback batch.Offset) batch.Offset {
+	limit := s.pos + int64(s.length)
+	next, length := fallback, s.length
+	// The last indexed batch can be the incomplete one.
+	start := s.indexedBatchBefore(s.indexedBatchBefore(limit))
+	_, _ = segscan.Walk(s.file, start, s.seg.size.Load(), func(b *segscan.Header) bool {
+		if b.Pos+b.Size <= limit {
+			next, length = b.Last+1, int(b.Pos+b.Size-s.pos)
+		}
+		return b.Pos+b.Size < limit
+	})
+	s.length = length
+	return next
+}
+
+// indexedBatchBefore returns the position of a batch of the slice that begins shortly before limit, or that
+// of the slice. The index only shortens a walk, so an unreadable or wrong entry is ignored.
+func (s *Slice) indexedBatchBefore(limit int64) int64 {
+	if e, ok, _ := s.seg.offsetIndex.floorBy(byValue, limit-1); ok && e.Val > s.pos && e.Val < limit {
+		if ok, _ := s.seg.offsetEntryIsValid(s.file, e); ok {
+			return e.Val
+		}
+	}
+	return s.pos
+}
+
 // VisitHeaders calls fn for each complete batch in the slice, until fn returns false. fn gets the batch's
 // header, which is valid during the call, and the position in the slice where the batch ends. It stops before
 // a damaged header, and fails if that is the first.

@@ -104,6 +104,7 @@ func (b *Broker) configureReplication() fetcher.Config {
 		Timeout:           s.Duration(setting.ReplicaSocketTimeoutMs),
 		MinBytes:          int32(s.Int(setting.ReplicaFetchMinBytes)),
 		MaxBytes:          int32(s.Int(setting.ReplicaFetchResponseMaxBytes)),
+		AdaptsFetchSize:   !s.IsSet(setting.ReplicaFetchMaxBytes),
 		PartitionMaxBytes: int32(s.Int(setting.ReplicaFetchMaxBytes)),
 	}
 }

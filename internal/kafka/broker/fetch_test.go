@@ -13,7 +13,6 @@ import (
 	"github.com/kalda/kalda/internal/format/batch"
 	"github.com/kalda/kalda/internal/format/kerr"
 	"github.com/kalda/kalda/internal/format/record"
-	"github.com/kalda/kalda/internal/kafka/broker/fetch"
 	"github.com/kalda/kalda/internal/kafka/broker/serving"
 	"github.com/kalda/kalda/internal/kafka/partition"
 	"github.com/kalda/kalda/internal/kafka/waiting"
@@ -321,8 +320,8 @@ func TestBigFetchesComeFromTheFile(t *testing.T) {
 	}
 }
 
-// A limit that is slightly above one packet is lowered to it, unless the first batch or MinBytes is larger.
-func TestFetchRepliesAreTrimmedToOnePacket(t *testing.T) {
+// A reply fills its limit, and exceeds it only for its first batch.
+func TestFetchRepliesFillTheirLimit(t *testing.T) {
 	f := start(t)
 	f.topic("small", 1)
 	f.topic("large", 1)
@@ -331,7 +330,7 @@ func TestFetchRepliesAreTrimmedToOnePacket(t *testing.T) {
 		c.produce("small", records(100), 9)
 	}
 	large := records(4000)
-	for n := 4000; len(large) <= fetch.OnePacket; n += 10 {
+	for n := 4000; len(large) <= 64<<10; n += 10 {
 		large = records(n)
 	}
 	c.produce("large", bytes.Clone(large), 9)
@@ -340,7 +339,7 @@ func TestFetchRepliesAreTrimmedToOnePacket(t *testing.T) {
 		topic          string
 		least, most, n int
 	}{
-		{"small", 1, 64 << 10, fetch.OnePacket},
+		{"small", 1, 64 << 10, 64 << 10},
 		{"small", 64 << 10, 64 << 10, 64 << 10},
 		{"small", 1, 64<<10 + 1, 64<<10 + 1},
 		{"small", 1, 60_000, 60_000},

@@ -18,6 +18,7 @@ import (
 
 	"github.com/kalda/kalda/internal/clock"
 	"github.com/kalda/kalda/internal/core/meta"
+	"github.com/kalda/kalda/internal/core/replica"
 	"github.com/kalda/kalda/internal/format/batch"
 	"github.com/kalda/kalda/internal/format/kerr"
 	"github.com/kalda/kalda/internal/kafka/partition"
@@ -68,7 +69,9 @@ type follower struct {
 
 	sent                 partition.Position // as the leader's session has it
 	sentExpired          batch.Offset       // the same for replica.ExpiredLocallyTag
+	stream               replica.FetchStream
 	inSession            bool
+	lagging              bool // Its latest records filled most of Config.PartitionMaxBytes, or more.
 	noSpace, sentNoSpace bool // The last answer could not be stored; the leader's session has that.
 	skipped              bool // Its last answer was dropped because it was busy.
 	changed              bool // It is in fetcher.changed.
@@ -103,6 +106,8 @@ type fetcher struct {
 	resumeAt    time.Time                   // the earliest of those
 	settledAt   time.Time
 	session     session
+	window      replica.FetchWindow
+	lagging     int32 // the number of such followers in the latest response
 	response    kmsg.FetchResponse
 	unreachable bool
 	pollTimeout sharedTimeout
@@ -117,7 +122,7 @@ func newFetcher(cfg *Config, id fetcherID) *fetcher {
 		cfg: cfg, id: id, log: obs.RateLimited(cfg.Log.With("leader", id.leader)),
 		followers: map[partitionKey]*follower{}, paused: map[*follower]time.Time{},
 		byName: map[partitionName]*follower{}, writeback: make(chan struct{}, 1),
-		replacement: make(chan *peer.Client),
+		replacement: make(chan *peer.Client), window: replica.FetchWindow{Syncs: id.synced},
 	}
 	f.ctx, f.stop = context.WithCancel(context.Background())
 	f.client = newClient(cfg, id)
@@ -161,7 +166,7 @@ func (f *fetcher) run() {
 	f.starts.wait()
 }
 
-// round sends one request and applies its response. interrupt cancels ctx.
+// round sends one request, and applies responses until the next is due. interrupt cancels ctx.
 func (f *fetcher) round(ctx context.Context, interrupt context.CancelFunc) {
 	f.applyUpdates(time.Now(), interrupt)
 	if ctx.Err() != nil {
@@ -179,6 +184,7 @@ func (f *fetcher) round(ctx context.Context, interrupt context.CancelFunc) {
 	now := time.Now()
 	f.resumePaused(now)
 	f.collectSavedStarts()
+	f.session.pipelined = f.window.Pipelines(now)
 	f.collectChanges()
 	f.starts.begin()
 	wait := f.cfg.MaxWait
@@ -193,25 +199,12 @@ func (f *fetcher) round(ctx context.Context, interrupt context.CancelFunc) {
 		clock.Sleep(ctx.Done(), max(wait, minBackoff))
 		return
 	}
-	err := f.poll(ctx, f.session.request(f.cfg, wait))
-	if err == nil && f.response.ErrorCode != 0 {
-		err = kerr.Code(f.response.ErrorCode)
-		clock.Sleep(ctx.Done(), shortWait)
-	}
-	if err != nil {
-		if !f.unreachable && !errors.Is(err, context.Canceled) {
+	if err := f.exchange(ctx, f.session.request(f.cfg, wait)); err != nil {
+		expected := errors.Is(err, context.Canceled) || errors.Is(err, peer.ErrPipelineEnded)
+		if !f.unreachable && !expected {
 			f.unreachable = true
 			f.log.Warn("fetching from the leader failed; retrying", "error", err)
 		}
-		f.resetSession()
-		return
-	}
-	if f.unreachable {
-		f.unreachable = false
-		f.log.Info("fetching from the leader works again")
-	}
-	f.applyResponse(now)
-	if !f.session.advance(f.response.SessionID) {
 		f.resetSession()
 	}
 }
@@ -254,6 +247,8 @@ func (f *fetcher) applyUpdates(now time.Time, cancel context.CancelFunc) {
 	f.mu.Unlock()
 	// The answer to a withdrawn position is discarded, and a session does not repeat its watermarks.
 	endsWithdrawal := false
+	// An interrupted round has not sent its request. If that forgets a partition, it cannot also add it.
+	forgets := len(f.session.req.ForgottenTopics) > 0
 	for key, fo := range updates {
 		old := f.followers[key]
 		endsWithdrawal = endsWithdrawal || old != nil && old.inSession && old.sent.Withdrawn()
@@ -271,7 +266,7 @@ func (f *fetcher) applyUpdates(now time.Time, cancel context.CancelFunc) {
 	if len(updates) > 0 {
 		clear(f.byName)
 		// Forgetting a deleted topic by name would also forget its successor.
-		if f.response.Version < firstFetchByID || endsWithdrawal {
+		if f.response.Version < firstFetchByID || endsWithdrawal || forgets {
 			f.resetSession()
 		}
 	}
@@ -300,7 +295,8 @@ func (f *fetcher) collectChanges() {
 			continue
 		}
 		if pos, ok := f.position(fo); ok {
-			f.session.put(fo, pos, f.cfg.PartitionMaxBytes)
+			// A throttled copy pauses after an answer, and would discard those in flight.
+			f.session.put(fo, pos, f.partitionBytes(fo), f.session.pipelined && !f.isThrottled(fo))
 		} else {
 			f.session.forget(fo)
 		}
@@ -308,6 +304,15 @@ func (f *fetcher) collectChanges() {
 	}
 	clear(f.changed)
 	f.changed = f.changed[:0]
+}
+
+// partitionBytes returns how much to ask for. With a fixed size, a long round trip or a slow sync would limit
+// a partition's rate. So those that lag divide the response, and leave one part for the others.
+func (f *fetcher) partitionBytes(fo *follower) int32 {
+	if !f.cfg.AdaptsFetchSize || !fo.lagging || f.isThrottled(fo) {
+		return f.cfg.PartitionMaxBytes
+	}
+	return max(f.cfg.PartitionMaxBytes, f.cfg.responseBytes()/(max(f.lagging, 1)+1))
 }
 
 // groupByTopic lets a request name each topic once. The topics' order is random, because a leader without a
@@ -347,8 +352,9 @@ func (f *fetcher) position(fo *follower) (pos partition.Position, ok bool) {
 	return pos, err == nil
 }
 
-// resetSession makes the next request a full one.
+// resetSession makes the next request a full one, which discards the responses in flight.
 func (f *fetcher) resetSession() {
+	f.window.Abandon()
 	f.session.reset()
 	clear(f.changed)
 	f.changed = f.changed[:0]

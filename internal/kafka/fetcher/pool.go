@@ -1,7 +1,8 @@
 // Package fetcher copies records from leaders to this broker's followers.
 //
 // Each fetcher is one goroutine with one connection and one incremental fetch session (KIP-227) for its share
-// of the partitions that one broker leads. A round costs work only for the partitions that changed.
+// of the partitions that one broker leads. A round costs work only for the partitions that changed. While a
+// distant leader is loaded, several fetches are in flight (ADR 20).
 package fetcher
 
 import (
@@ -40,6 +41,7 @@ type Config struct {
 	MinBytes          int32         // replica.fetch.min.bytes
 	MaxBytes          int32         // replica.fetch.response.max.bytes
 	PartitionMaxBytes int32         // replica.fetch.max.bytes
+	AdaptsFetchSize   bool          // A partition that lags may ask for more than PartitionMaxBytes.
 	Throttle          *throttle.Throttle
 
 	Log     *slog.Logger

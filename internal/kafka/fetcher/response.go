@@ -20,9 +20,10 @@ const maxKeptPartitions = 256
 
 var errWithdrawn = errors.New("the replica stays out of the ISR until its damaged records are repaired")
 
-// applyResponse hands each partition its answer to the request that was sent at the given time.
-func (f *fetcher) applyResponse(sent time.Time) {
+// applyResponse hands each partition its answer to the request with that number and time.
+func (f *fetcher) applyResponse(request int64, sent time.Time) {
 	count := 0
+	f.lagging = 0
 	for i := range f.response.Topics {
 		t := &f.response.Topics[i]
 		count += len(t.Partitions)
@@ -33,27 +34,52 @@ func (f *fetcher) applyResponse(sent time.Time) {
 				continue
 			}
 			f.markChanged(fo)
-			if fo.p.Busy() {
-				fo.skipped = true
-				continue
-			}
-			err := f.applyPartition(fo, answer)
-			fo.noSpace = vfs.LacksSpace(err)
-			if err != nil {
-				f.backOff(fo, err)
-				continue
-			}
-			fo.failures.Store(0)
-			if int64(fo.p.LEO()) >= answer.HighWatermark && answer.HighWatermark >= 0 {
-				fo.caughtUpAt = sent
-			}
-			if bytes := len(answer.RecordBatches); bytes > 0 && f.isThrottled(fo) {
-				f.pace(fo, bytes, sent)
+			if offset, ok := fo.accept(request, answer); ok {
+				f.applyAnswer(fo, offset, answer, sent)
 			}
 		}
 	}
 	if count > maxKeptPartitions {
 		f.response.Topics = nil
+	}
+}
+
+// accept returns the offset that an answer is about, or false if the answer is outdated.
+func (fo *follower) accept(request int64, answer *kmsg.FetchResponseTopicPartition) (batch.Offset, bool) {
+	if span, ok := replica.DecodeSpan(tagValue(&answer.UnknownTags, replica.SpanTag)); ok {
+		return span.From, fo.stream.AcceptSpan(request, span)
+	}
+	return fo.sent.LogEnd, fo.stream.Accept(request)
+}
+
+func (f *fetcher) applyAnswer(
+	fo *follower, offset batch.Offset, answer *kmsg.FetchResponseTopicPartition, sent time.Time,
+) {
+	if fo.p.Busy() {
+		fo.skipped = true
+		fo.stream.Break()
+		return
+	}
+	err := f.applyPartition(fo, offset, answer)
+	if err != nil || answer.ErrorCode != 0 || answer.DivergingEpoch.EndOffset >= 0 {
+		fo.stream.Break()
+	}
+	fo.noSpace = vfs.LacksSpace(err)
+	if err != nil {
+		f.backOff(fo, err)
+		return
+	}
+	fo.failures.Store(0)
+	if int64(fo.p.LEO()) >= answer.HighWatermark && answer.HighWatermark >= 0 {
+		fo.caughtUpAt = sent
+	}
+	bytes := len(answer.RecordBatches)
+	fo.lagging = bytes > int(f.cfg.PartitionMaxBytes/2)
+	if fo.lagging {
+		f.lagging++
+	}
+	if bytes > 0 && f.isThrottled(fo) {
+		f.pace(fo, bytes, sent)
 	}
 }
 
@@ -69,7 +95,7 @@ func (f *fetcher) followerOf(t *kmsg.FetchResponseTopic, number int32) *follower
 	return f.byName[partitionName{t.Topic, number}]
 }
 
-func (f *fetcher) applyPartition(fo *follower, answer *kmsg.FetchResponseTopicPartition) error {
+func (f *fetcher) applyPartition(fo *follower, offset batch.Offset, answer *kmsg.FetchResponseTopicPartition) error {
 	switch code, diverging := kerr.Code(answer.ErrorCode), &answer.DivergingEpoch; {
 	case fo.sent.Withdrawn(): // The answer is not about the end of the log.
 		return errWithdrawn
@@ -90,7 +116,7 @@ func (f *fetcher) applyPartition(fo *follower, answer *kmsg.FetchResponseTopicPa
 	if fo.p.FollowerThrottled() {
 		f.cfg.Throttle.Record(len(answer.RecordBatches))
 	}
-	return fo.p.AppendFetched(fo.leaderEpoch, fo.sent.LogEnd, partition.Fetched{
+	return fo.p.AppendFetched(fo.leaderEpoch, offset, partition.Fetched{
 		Records: answer.RecordBatches, HighWatermark: batch.Offset(answer.HighWatermark),
 		LogStart: batch.Offset(answer.LogStartOffset),
 	})
@@ -98,6 +124,9 @@ func (f *fetcher) applyPartition(fo *follower, answer *kmsg.FetchResponseTopicPa
 
 // resetToLeader handles OFFSET_OUT_OF_RANGE by asking the leader for its range.
 func (f *fetcher) resetToLeader(fo *follower) error {
+	if f.window.InFlight() > 0 { // These calls discard the responses in flight.
+		f.resetSession()
+	}
 	start, err := f.leaderOffset(fo, partition.Earliest)
 	if err != nil {
 		return err

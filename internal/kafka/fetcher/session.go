@@ -16,6 +16,8 @@ type session struct {
 	id, epoch int32
 	size      int // partitions that the leader's copy has after the next request
 	req       kmsg.FetchRequest
+	number    int64 // of that request; see replica.FetchStream
+	pipelined bool  // Others may follow that request before its response.
 
 	partitions []kmsg.FetchRequestTopicPartition // of all topics of req, each of which has a part of the slice
 }
@@ -26,12 +28,15 @@ func (s *session) isNew() bool { return s.epoch == replica.InitialEpoch }
 // reserve makes room for n partitions in the next request.
 func (s *session) reserve(n int) { s.partitions = slices.Grow(s.partitions, n) }
 
-// put asks for a partition at a position.
-func (s *session) put(fo *follower, pos partition.Position, maxBytes int32) {
+// put asks for a partition at a position. mayContinue allows the leader to send further records before
+// the follower has acknowledged those in flight.
+func (s *session) put(fo *follower, pos partition.Position, maxBytes int32, mayContinue bool) {
+	intact := fo.inSession && fo.stream.ContinuesAt(pos.LogEnd)
+	continues := mayContinue && intact && !pos.Withdrawn() && !fo.sent.Withdrawn()
 	expired := fo.p.ExpiredLocally(pos)
 	if !fo.inSession {
 		s.size++
-	} else if pos == fo.sent && fo.noSpace == fo.sentNoSpace && expired == fo.sentExpired {
+	} else if intact && pos == fo.sent && fo.noSpace == fo.sentNoSpace && expired == fo.sentExpired {
 		return
 	}
 	fo.inSession, fo.sent, fo.sentNoSpace, fo.sentExpired = true, pos, fo.noSpace, expired
@@ -42,6 +47,12 @@ func (s *session) put(fo *follower, pos partition.Position, maxBytes int32) {
 	p.Partition, p.CurrentLeaderEpoch, p.PartitionMaxBytes = fo.key.number, fo.leaderEpoch, maxBytes
 	p.FetchOffset, p.LogStartOffset, p.LastFetchedEpoch = int64(pos.LogEnd), int64(pos.LogStart),
 		int32(pos.LastEpoch)
+	if continues {
+		fo.stream.Acknowledge(s.number)
+		p.UnknownTags.Set(replica.ContinueTag, nil)
+	} else {
+		fo.stream.Start(s.number, pos.LogEnd)
+	}
 	if fo.noSpace {
 		p.UnknownTags.Set(replica.NoSpaceTag, nil)
 	}
@@ -76,17 +87,29 @@ func (s *session) request(cfg *Config, wait time.Duration) *kmsg.FetchRequest {
 	r.ReplicaState = kmsg.FetchRequestReplicaState{ID: r.ReplicaID, Epoch: cfg.BrokerEpoch()}
 	r.MaxWaitMillis, r.MinBytes, r.MaxBytes = int32(wait.Milliseconds()), cfg.MinBytes, cfg.responseBytes()
 	r.SessionID, r.SessionEpoch = s.id, s.epoch
+	r.UnknownTags = singleFetchTags
+	if s.pipelined {
+		r.UnknownTags = pipelinedFetchTags
+	}
 	return r
 }
 
-// advance moves on after a response. It returns false if the leader keeps no session for this fetcher.
-func (s *session) advance(id int32) bool {
-	s.id, s.epoch = id, replica.NextSessionEpoch(s.epoch)
+// All requests share these tags, and do not change them.
+var singleFetchTags, pipelinedFetchTags = requestTags(0), requestTags(1)
+
+func requestTags(pipelined byte) (tags kmsg.Tags) {
+	tags.Set(replica.PipelineTag, []byte{pipelined})
+	return tags
+}
+
+// advance begins the next request, after one was sent.
+func (s *session) advance() {
+	s.epoch = replica.NextSessionEpoch(s.epoch)
+	s.number++
 	if cap(s.partitions) > maxKeptPartitions {
 		s.req.Topics, s.partitions = nil, nil
 	}
 	s.req, s.partitions = kmsg.FetchRequest{Topics: s.req.Topics[:0]}, s.partitions[:0]
-	return id != 0
 }
 
 // reset empties the session. It keeps the id, so that the next request closes the leader's copy.

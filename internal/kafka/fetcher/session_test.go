@@ -41,7 +41,7 @@ func TestRequestsThatShareMemoryListOnlyTheirOwnPartitions(t *testing.T) {
 			topic := &meta.Topic{ID: key.topic, Partitions: make([]*meta.Partition, size)}
 			p := partition.New(&partition.Env{}, topic, n, &partition.Config{})
 			p.SetLog(nil, log, 0)
-			s.put(&follower{p: p, key: key}, partition.Position{}, 1)
+			s.put(&follower{p: p, key: key}, partition.Position{}, 1, false)
 			want = append(want, key)
 		}
 		for _, topic := range s.req.Topics {
@@ -49,7 +49,7 @@ func TestRequestsThatShareMemoryListOnlyTheirOwnPartitions(t *testing.T) {
 				got = append(got, partitionKey{topic.TopicID, p.Partition})
 			}
 		}
-		if s.advance(1); !reflect.DeepEqual(got, want) || cap(s.partitions) > maxKeptPartitions {
+		if s.advance(); !reflect.DeepEqual(got, want) || cap(s.partitions) > maxKeptPartitions {
 			t.Errorf("requested %v, want %v; kept room for %d", got, want, cap(s.partitions))
 		}
 	}

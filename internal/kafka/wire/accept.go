@@ -177,13 +177,20 @@ func (s *Server) newConn(l *listener, nc net.Conn, table *Table) *Conn {
 	c.lastActivityMs.Store(s.uptimeMs(time.Now()))
 	c.initSecurity(l)
 	if tcp, ok := nc.(*net.TCPConn); ok {
-		if s.cfg.SendBuffer <= 0 || c.tls != nil && s.cfg.TLSIgnoresSendBuffer {
-			limitUnsentBytes(tcp)
+		if s.cfg.SendBuffer <= 0 {
+			limitUnsentBytes(tcp, unsentBytesFor(s.cfg.MemoryBudget))
 		} else {
 			_ = tcp.SetWriteBuffer(s.cfg.SendBuffer)
 		}
 	}
 	return c
+}
+
+// unsentBytesFor returns the limit on the unsent bytes in a socket whose send buffer the kernel sizes. They
+// count towards a container's memory. Bytes in flight are not included, so it does not limit a distant client.
+func unsentBytesFor(memoryBudget int64) int {
+	const least, most, socketsPerBudget = 64 << 10, 512 << 10, 512
+	return int(min(max(memoryBudget/socketsPerBudget, least), most))
 }
 
 // register adds c to the server's connections, and evicts another connection if max.connections is reached.

@@ -41,6 +41,10 @@ func (c *Conn) waitForAnswer(r *Request) bool {
 	c.awaitingReply.Store(true)
 	c.waitingRequest = r
 	for r.state.Load() != requestAnswered {
+		if c.watchesNextRequest && !c.nextRequestWaits && c.readPos < c.writePos {
+			c.nextRequestWaits = true
+			c.resumeRequested.Store(true)
+		}
 		c.resumeOwner.Store(ownedByNone)
 		c.waitForEvent(r)
 		c.reclaimResume()

@@ -36,10 +36,9 @@ type Config struct {
 	SlowFrameTimeout time.Duration // kalda.request.slow.ms; default: 30 s; see deadline.go
 
 	// For these sizes, zero or less leaves the choice to the operating system.
-	Backlog              int  // socket.listen.backlog.size
-	SendBuffer           int  // socket.send.buffer.bytes
-	TLSIgnoresSendBuffer bool // TLS connections let the operating system size their send buffer
-	ReceiveBuffer        int  // socket.receive.buffer.bytes
+	Backlog       int // socket.listen.backlog.size
+	SendBuffer    int // socket.send.buffer.bytes
+	ReceiveBuffer int // socket.receive.buffer.bytes
 
 	// BareGSSAPI admits the Kerberos clients of Kafka 0.9, which send their GSSAPI tokens without a
 	// SaslHandshake request and without request headers.

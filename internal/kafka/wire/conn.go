@@ -107,6 +107,8 @@ type Conn struct {
 	readClosed     bool // the client has closed its sending side
 	waitAbandoned  bool // the connection is closing, so no answer will be sent
 	waitingRequest *Request
+	// See Request.ResumeOnNextRequest.
+	watchesNextRequest, nextRequestWaits bool
 
 	// Other goroutines use these to find out what the connection's goroutine is doing, and to wake it.
 	wakeup              chan struct{}

@@ -132,6 +132,7 @@ func (c *Conn) serveFrame(frame []byte) bool {
 	r.resume = nil
 	r.state.Store(requestPending)
 	c.resumeRequested.Store(false)
+	c.watchesNextRequest, c.nextRequestWaits = false, false
 	if !r.api.ReuseRequest {
 		c.req = new(Request)
 	}

@@ -12,9 +12,9 @@ import (
 
 // A connection stops reading requests while it has maxDeferred deferred replies, or while those replies
 // retain maxDeferredBytes of memory. For comparison, idempotent producers keep at most five requests in
-// flight for each partition.
+// flight for each partition, and librdkafka sends one partition in each.
 const (
-	maxDeferred      = 64
+	maxDeferred      = 512
 	maxDeferredBytes = 256 << 10
 )
 

@@ -204,6 +204,13 @@ func (r *Request) Park(until time.Time, resume func(*Request)) {
 	}
 }
 
+// ResumeOnNextRequest also has a parked request resumed once the client begins another, which would
+// otherwise wait behind it. Only Serve may call it.
+func (r *Request) ResumeOnNextRequest() { r.Conn.watchesNextRequest = true }
+
+// NextRequestWaits tells a resume function that the event of ResumeOnNextRequest has occurred.
+func (r *Request) NextRequestWaits() bool { return r.Conn.nextRequestWaits }
+
 // ResumeValue returns the value that Conn.ResumeWith passed to the running resume function, or nil.
 func (r *Request) ResumeValue() any { return r.Conn.resumeValue }
 

@@ -18,4 +18,4 @@ func (c *Conn) sendFile(f FileRange) error { return c.sendFileByCopy(f, 0) }
 // sendfileUntilBlocked has nothing to do, because sendFile never uses sendfile here. true means finished.
 func (c *Conn) sendfileUntilBlocked(int) bool { return true }
 
-func limitUnsentBytes(*net.TCPConn) {}
+func limitUnsentBytes(*net.TCPConn, int) {}

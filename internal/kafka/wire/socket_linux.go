@@ -71,17 +71,13 @@ func (c *Conn) sendfileUntilBlocked(fd int) bool {
 	return true
 }
 
-// maxUnsentBytes limits the unsent bytes in a socket if the kernel chooses the size of its send buffer. Bytes
-// in flight are not counted, so it does not limit the throughput of a link with high latency.
-const maxUnsentBytes = 512 << 10
-
 // limitUnsentBytes keeps clients that read slowly from filling send buffers of megabytes each. A thousand
 // such buffers reach the kernel's memory limit for all of TCP, and then every connection of the machine loses
 // packets.
-func limitUnsentBytes(tcp *net.TCPConn) {
+func limitUnsentBytes(tcp *net.TCPConn, limit int) {
 	if raw, err := tcp.SyscallConn(); err == nil {
 		_ = raw.Control(func(fd uintptr) { // Without the option, the connection still works.
-			_ = unix.SetsockoptInt(int(fd), unix.IPPROTO_TCP, unix.TCP_NOTSENT_LOWAT, maxUnsentBytes)
+			_ = unix.SetsockoptInt(int(fd), unix.IPPROTO_TCP, unix.TCP_NOTSENT_LOWAT, limit)
 		})
 	}
 }

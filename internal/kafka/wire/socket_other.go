@@ -30,4 +30,4 @@ func configureListener(_ *net.TCPListener, _, receiveBuffer int) error {
 	return nil
 }
 
-func limitUnsentBytes(*net.TCPConn) {}
+func limitUnsentBytes(*net.TCPConn, int) {}

@@ -40,6 +40,10 @@ type fetch struct {
 	partitions    []fetchPartition
 	forgotten     []replica.PartitionKey
 
+	sentPipelineTag bool // The request has replica.PipelineTag.
+	pipelined       bool // It is a follower's, has a session, and others may follow before its response.
+	wasParked       bool
+
 	session      *replica.Session          // nil for a sessionless fetch
 	suspensions  *fetchsession.Suspensions // nil if the session suspends no partitions
 	isFullFetch  bool                      // not incremental: the reply includes unchanged partitions
@@ -81,6 +85,7 @@ type fetchPartition struct {
 	sessionEntry     *replica.SessionPartition // nil without a session
 	authError        kerr.Code                 // kerr.None if the client may read the topic
 	followerDiskFull bool                      // the follower's disk is full
+	continues        bool                      // The request has replica.ContinueTag.
 	// expiredLocally is a count, not a position: how many offsets just below logStart the follower has deleted
 	// through its own retention, rather than because a leader raised the log start.
 	expiredLocally batch.Offset
@@ -89,7 +94,8 @@ type fetchPartition struct {
 	role    *partition.Role      // the replica's leader or follower state at the time of the read
 	bound   batch.Offset         // the offset at which the read had to stop
 	result  readResult
-	inReply bool // set by selectForReply
+	inReply bool         // set by selectForReply
+	span    replica.Span // the same
 	// positionRecordedIn is the value that role had when this request passed the follower's position to the
 	// partition. It is nil if the request has not done so.
 	positionRecordedIn *partition.Role
@@ -103,13 +109,18 @@ type readResult struct {
 	code              kerr.Code
 	hw, lso, logStart batch.Offset
 	slice             seglog.Slice
-	justAppended      batch.View // the batch that woke the fetch; if set, it is sent instead of slice
-	converted         []byte     // messages in format 0 or 1, sent instead of slice in Fetch v0 to v3
+	end               batch.Offset // the offset after the records; set only by readPipelined
+	justAppended      batch.View   // the batch that woke the fetch; if set, it is sent instead of slice
+	converted         []byte       // messages in format 0 or 1, sent instead of slice in Fetch v0 to v3
 	abortedTxns       []seglog.AbortedTxn
 	preferredReplica  meta.NodeID // the consumer's preferred read replica (KIP-392)
 	diverging         bool
 	divergingEpoch    int32
 	divergingEnd      batch.Offset
+
+	// withheld means that the follower must first acknowledge the records in flight. The reply leaves the
+	// partition out, because an empty answer would suggest that the follower has caught up.
+	withheld bool
 
 	// awaitsRemote is set if the result depends on remote storage. remoteChangeCount is then the partition's
 	// counter of remote progress before the read. When that counter changes, another read may give a different
@@ -148,6 +159,10 @@ func Serve(b *serving.State, r *wire.Request) {
 		q.free()
 		return
 	}
+	q.pipelined = q.pipelined && q.replicaID >= 0 && q.session != nil
+	if q.pipelined {
+		r.ResumeOnNextRequest() // That request may acknowledge records.
+	}
 	q.loadSession(r)
 	if quotaLimit, ok := b.Quotas.MaxFetchBytes(r); ok && q.obeysClientQuota() {
 		q.maxBytes = min(q.maxBytes, quotaLimit)
@@ -176,6 +191,7 @@ func (q *fetch) endSession() {
 func (q *fetch) free() {
 	q.endSession()
 	q.conn, q.isReread, q.timedOut = nil, false, false
+	q.sentPipelineTag, q.pipelined, q.wasParked = false, false, false
 	clear(q.partitions)
 	clear(q.forgotten)
 	q.b, q.session, q.sessionID, q.isFullFetch, q.readCommitted, q.justAppended = nil, nil, 0, false, false, nil
@@ -187,8 +203,9 @@ func (q *fetch) free() {
 // resume.
 func (q *fetch) serve(r *wire.Request) {
 	q.read()
-	for !q.isSatisfied() && time.Now().Before(q.deadline()) {
+	for !q.isSatisfied() && time.Now().Before(q.deadline()) && !r.NextRequestWaits() {
 		if q.park() {
+			q.wasParked = true
 			r.Park(q.deadline(), q.onResume)
 			return
 		}
@@ -254,7 +271,7 @@ func (q *fetch) unpark() {
 // disconnected.
 func (q *fetch) resume(r *wire.Request) {
 	deadlinePassed := !time.Now().Before(q.deadline())
-	if !r.Abandoned() && !deadlinePassed && q.parked.MissingBytes.Load() > 0 {
+	if !r.Abandoned() && !deadlinePassed && !r.NextRequestWaits() && q.parked.MissingBytes.Load() > 0 {
 		return
 	}
 	q.unpark()
@@ -375,30 +392,17 @@ func (q *fetch) readBound(f *fetchPartition) batch.Offset {
 	return f.hosted.Bound(q.isolation())
 }
 
-// justAppendedBatch returns the batch whose append woke this fetch, if it starts at f's fetch offset, is
+// justAppendedBatch returns the batch whose append woke this fetch, if it starts at offset from, is
 // readable and fits into limit. Otherwise it returns nil.
-func (q *fetch) justAppendedBatch(f *fetchPartition, limit int) batch.View {
+func (q *fetch) justAppendedBatch(f *fetchPartition, from batch.Offset, limit int) batch.View {
 	if q.justAppended == nil || q.justAppended.Partition != f.hosted {
 		return nil
 	}
 	v := q.justAppended.Batch
-	if len(v) > min(limit, serving.MaxCopiedRange) || v.BaseOffset() != f.offset || v.LastOffset() >= f.bound {
+	if len(v) > min(limit, serving.MaxCopiedRange) || v.BaseOffset() != from || v.LastOffset() >= f.bound {
 		return nil
 	}
 	return v
-}
-
-// OnePacket is how many bytes of records fit into the largest IP packet, together with the rest of a reply.
-const OnePacket = 64<<10 - 512
-
-// trimToPacket lowers the byte limit for the first records of a reply to OnePacket, if the limit is only
-// slightly higher. The bytes that are cut off would most likely be an incomplete batch. On a link with 64 KiB
-// packets, such as loopback, they would need a second packet, which would wake the client a second time.
-func (q *fetch) trimToPacket(limit int, isFirstRecords bool) int {
-	if isFirstRecords && limit > OnePacket && limit <= serving.MaxCopiedRange && q.minBytes <= OnePacket {
-		return OnePacket
-	}
-	return limit
 }
 
 // followerReadsSince is the first version whose consumers may read from a follower (KIP-392).
@@ -454,10 +458,13 @@ func (q *fetch) readPartition(f *fetchPartition, bytesLeft int, minOne bool) {
 		return
 	}
 	if q.prepareRead(f) && f.offset < f.bound && (bytesLeft > 0 || minOne) && !q.isFollowerThrottled(f) {
-		if limit := min(bytesLeft, int(f.maxBytes)); q.version < recordBatchesSince {
+		switch limit := min(bytesLeft, int(f.maxBytes)); {
+		case q.version < recordBatchesSince:
 			q.readConverted(f, limit, minOne)
-		} else {
-			q.readSlice(f, q.trimToPacket(limit, minOne), minOne)
+		case q.pipelined:
+			q.readPipelined(f, limit, minOne)
+		default:
+			q.readSlice(f, f.offset, limit, minOne)
 		}
 	}
 	// Reads take no lock. If the epoch has changed, the log may have been truncated during the read.
@@ -544,33 +551,33 @@ func (q *fetch) stopsAtGap(f *fetchPartition) bool {
 
 // readSlice reads up to limit bytes of batches into f.result. They come from the batch that woke the fetch,
 // from the local log, or from remote storage.
-func (q *fetch) readSlice(f *fetchPartition, limit int, minOne bool) {
+func (q *fetch) readSlice(f *fetchPartition, from batch.Offset, limit int, minOne bool) {
 	p := f.hosted
 	if !q.isReread && !q.conn.SendsThrottledCopy && q.isThrottledCopy(f) {
 		q.conn.SendsThrottledCopy = true
 		platform.KeepPolling()
 	}
-	justAppended := q.justAppendedBatch(f, limit)
+	justAppended := q.justAppendedBatch(f, from, limit)
 	var s seglog.Slice
 	var err error
 	switch {
 	case justAppended != nil:
 	case q.replicaID == -1:
-		s, err = p.Log().ReadForConsumer(f.offset, f.bound, max(limit, 0), minOne)
+		s, err = p.Log().ReadForConsumer(from, f.bound, max(limit, 0), minOne)
 	default:
-		s, err = p.Log().Read(f.offset, f.bound, max(limit, 0), minOne)
+		s, err = p.Log().Read(from, f.bound, max(limit, 0), minOne)
 	}
 	if justAppended == nil && q.replicaID < 0 && !errors.Is(err, seglog.ErrOffsetOutOfRange) {
-		p.TrackLowestRead(f.offset)
+		p.TrackLowestRead(from)
 	}
 	switch {
 	case err != nil || !q.readCommitted:
 	case justAppended != nil:
-		f.result.abortedTxns, err = p.Log().Aborted(f.offset, justAppended.LastOffset()+1)
+		f.result.abortedTxns, err = p.Log().Aborted(from, justAppended.LastOffset()+1)
 	default:
-		f.result.abortedTxns, err = p.AbortedIn(&s, f.offset, f.bound)
+		f.result.abortedTxns, err = p.AbortedIn(&s, from, f.bound)
 	}
-	if errors.Is(err, seglog.ErrOffsetOutOfRange) && p.IsRemote(f.offset) {
+	if errors.Is(err, seglog.ErrOffsetOutOfRange) && p.IsRemote(from) {
 		s.Release()
 		q.readRemote(f, limit, minOne)
 		return

@@ -15,7 +15,7 @@ func (q *fetch) updateFollowerState(f *fetchPartition) kerr.Code {
 	f.positionRecordedIn = f.role
 	id := meta.NodeID(q.replicaID)
 	code := f.hosted.UpdateFollowerState(f.role.LeaderEpoch, replica.FollowerFetch{
-		Replica: id, BrokerEpoch: q.brokerEpoch,
+		Replica: id, BrokerEpoch: q.brokerEpoch, InFlight: q.sentEnd(f) - f.offset,
 		LogStart: f.logStart, LogEnd: f.offset, NoSpace: f.followerDiskFull, ExpiredLocally: f.expiredLocally,
 	}, &q.wakeups)
 	f.commitWaits = f.hosted.LeaderThrottled() && !f.role.InISR(id) && f.hosted.CommitWaitsFor(id)
@@ -26,7 +26,7 @@ func (q *fetch) updateFollowerState(f *fetchPartition) kerr.Code {
 // the log start has changed, because DeleteRecords waits until the followers know the new start. If consumers
 // may read from followers, it is also so if the high watermark has changed.
 func (q *fetch) hasNewOffsetsForFollower(f *fetchPartition) bool {
-	if q.replicaID < 0 || f.sessionEntry == nil {
+	if q.replicaID < 0 || f.sessionEntry == nil || f.result.withheld {
 		return false
 	}
 	hw, start := f.sessionEntry.LastSent()

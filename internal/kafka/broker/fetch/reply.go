@@ -68,10 +68,14 @@ func (q *fetch) reply(r *wire.Request) {
 	for i := 0; i < len(q.partitions); {
 		i = q.appendTopic(o, i, &leaders)
 	}
+	tagCount := len(o.B)
 	if q.version >= 16 && len(leaders) > 0 {
 		o.B = q.b.AppendEndpointsTag(o.B, r.Conn, leaders)
 	} else {
 		o.B = wirecodec.AppendNoTags(o.B, flex)
+	}
+	if q.sentPipelineTag {
+		o.B = q.appendPipelineTag(o.B, tagCount)
 	}
 	q.traceResults(r)
 	q.endSession()
@@ -132,15 +136,17 @@ func (q *fetch) headerBytes() int { return 32 + 40*len(q.partitions) }
 func (q *fetch) selectForReply() {
 	for i := range q.partitions {
 		f := &q.partitions[i]
-		f.inReply = true
-		if f.sessionEntry == nil {
+		f.inReply = !f.result.withheld
+		if f.sessionEntry == nil || !f.inReply {
 			continue
 		}
 		// Include the partition whenever the follower's log start is behind, even if the current log start was sent
 		// before: a follower ignores the offsets in an answer that reports divergence. It cannot join the ISR until
 		// it has the leader's log start.
 		lacksStart := q.followerLacksLogStart(f)
+		f.span = q.spanOf(f)
 		changed := q.session.RecordAnswer(f.sessionEntry, replica.PartitionAnswer{
+			Pipelined: q.pipelined, Next: f.span.Next,
 			HighWatermark: f.result.hw, LogStart: f.result.logStart, Data: f.result.size() > 0,
 			Failed: f.result.code != kerr.None || f.result.diverging, MustSend: lacksStart ||
 				f.result.preferredReplica >= 0,
@@ -265,37 +271,10 @@ func (q *fetch) tryAppendPartition(o *wire.ReplyWriter, f *fetchPartition) (err 
 		}
 	default:
 		o.B = b
-		err = q.appendFileRecords(o, f, mayCopy)
+		serving.AppendFileRange(o, f.result.slice, q.isThrottledCopy(f))
+		f.result.slice = seglog.Slice{}
 	}
 	return err
-}
-
-// appendFileRecords adds records to the reply as a file range for sendfile. sendfile moves 16 pages at a
-// time, and a partial page at either end of the range can cost it an extra transfer. So if copyEdges is set,
-// those partial pages are copied into the reply instead.
-func (q *fetch) appendFileRecords(o *wire.ReplyWriter, f *fetchPartition, copyEdges bool) error {
-	s := f.result.slice
-	from, to := 0, s.Len()
-	if copyEdges {
-		from = int(-s.Pos() & (serving.PageSize - 1))
-		to -= int((s.Pos() + int64(to)) & (serving.PageSize - 1))
-	}
-	// Both partial pages are read first, because after a read error the file range could not be removed from the
-	// reply.
-	b, err := s.AppendRange(o.B, 0, from)
-	middle := len(b)
-	if err == nil {
-		b, err = s.AppendRange(b, to, s.Len()-to)
-	}
-	if err != nil {
-		return err
-	}
-	o.B = b[:middle]
-	s.Narrow(from, to-from)
-	serving.AppendFileRange(o, s, q.isThrottledCopy(f))
-	o.B = b
-	f.result.slice = seglog.Slice{}
-	return nil
 }
 
 // appendAborted appends the partition's list of aborted transactions.
@@ -316,8 +295,8 @@ func (q *fetch) appendAborted(b []byte, f *fetchPartition) []byte {
 	return b
 }
 
-// appendPartitionTags appends the partition's tagged fields: DivergingEpoch (tag 0) and CurrentLeader (tag
-// 1). It adds the leader that it names to leaders.
+// appendPartitionTags appends the partition's tagged fields: DivergingEpoch (tag 0), CurrentLeader (tag 1)
+// and replica.SpanTag. It adds the leader that it names to leaders.
 func (q *fetch) appendPartitionTags(o *wire.ReplyWriter, f *fetchPartition, leaders *[]int32) {
 	if q.version < 12 {
 		return
@@ -336,6 +315,9 @@ func (q *fetch) appendPartitionTags(o *wire.ReplyWriter, f *fetchPartition, lead
 			*leaders = append(*leaders, leader)
 		}
 	}
+	if q.sendsSpan(f) {
+		n++
+	}
 	b := append(o.B, byte(n))
 	if f.result.diverging {
 		b = append(b, 0, 13) // the tag, and the size of its value
@@ -345,6 +327,11 @@ func (q *fetch) appendPartitionTags(o *wire.ReplyWriter, f *fetchPartition, lead
 	}
 	if leader >= 0 {
 		b = serving.AppendLeaderTag(b, 1, leader, epoch)
+	}
+	if q.sendsSpan(f) {
+		b = kbin.AppendUvarint(b, replica.SpanTag)
+		b = append(b, replica.SpanBytes)
+		b = f.span.AppendTo(b)
 	}
 	o.B = b
 }

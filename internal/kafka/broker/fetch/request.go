@@ -66,8 +66,11 @@ func (q *fetch) decode(body []byte) error {
 		q.rack = q.copyString(c.StringBytes())
 	}
 	c.ReadTags(func(tag uint64, t *wirecodec.Reader) {
-		if tag == 1 && v >= 15 { // ReplicaState
+		switch {
+		case tag == 1 && v >= 15: // ReplicaState
 			q.replicaID, q.brokerEpoch = t.Int32(), t.Int64()
+		case tag == replica.PipelineTag:
+			q.sentPipelineTag, q.pipelined = true, t.Int8() == 1
 		}
 	})
 	if c.Failed {
@@ -110,6 +113,8 @@ func (q *fetch) decodePartition(c *wirecodec.Reader, topic string, id [16]byte) 
 		switch tag {
 		case replica.NoSpaceTag:
 			f.followerDiskFull = true
+		case replica.ContinueTag:
+			f.continues = true
 		case replica.ExpiredLocallyTag:
 			f.expiredLocally = max(0, min(batch.Offset(v.Int64()), f.logStart))
 		}
@@ -163,8 +168,8 @@ func (q *fetch) storeInSession(s *replica.Session) {
 		entry := s.Put(replica.SessionPartition{
 			PartitionKey: replica.PartitionKey{Topic: f.topic, ID: f.id, Partition: f.index},
 			FetchOffset:  f.offset, LogStart: f.logStart, NoSpace: f.followerDiskFull,
-			ExpiredLocally: f.expiredLocally,
-			MaxBytes:       f.maxBytes, LeaderEpoch: f.leaderEpoch, LastFetchedEpoch: f.lastEpoch,
+			ExpiredLocally: f.expiredLocally, Continue: f.continues,
+			MaxBytes: f.maxBytes, LeaderEpoch: f.leaderEpoch, LastFetchedEpoch: f.lastEpoch,
 		})
 		fetchsession.CancelWatch(entry)
 	}

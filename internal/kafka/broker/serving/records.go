@@ -17,18 +17,6 @@ const MaxCopiedRange = 64 << 10
 // budget does not allow it.
 const maxCopiedTotal = 256 << 10
 
-// PageSize is the unit in which sendfile moves data.
-const PageSize = 4 << 10
-
-// copyableBytes returns how much of a range of n bytes may be copied into the reply: all of a small range, or
-// the partial pages at both ends of a large range.
-func copyableBytes(n int) int {
-	if n > MaxCopiedRange {
-		return 2 * PageSize
-	}
-	return n
-}
-
 // CopySizes counts the bytes of a reply's records. The optional bytes may be copied into the reply, or sent
 // with sendfile. The remote bytes must be copied, because they come from remote storage and have no file.
 type CopySizes struct{ optional, remote int }
@@ -37,8 +25,8 @@ type CopySizes struct{ optional, remote int }
 func (c *CopySizes) Add(s *seglog.Slice, n int) {
 	if s.InMemory() {
 		c.remote += n
-	} else {
-		c.optional += copyableBytes(n)
+	} else if n <= MaxCopiedRange {
+		c.optional += n
 	}
 }
 
