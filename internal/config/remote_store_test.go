@@ -29,7 +29,8 @@ func TestRemoteStore_IsChosenByURLOrByThePluginsKeys(t *testing.T) {
 		aivenOnS3 + "rsm.config.storage.backend.class=" + aivenFolder + "\nrsm.config.storage.root=/r": {Folder: "/r"},
 	} {
 		s, _, err := Parse("server.properties", tieredNode+text, nil)
-		if want.Region = "here"; err != nil || *s.RemoteStore != want {
+		want.Region, want.CacheBytes = "here", 32<<20
+		if err != nil || *s.RemoteStore != want {
 			t.Errorf("%s: %v; want %+v", text, err, want)
 		}
 	}

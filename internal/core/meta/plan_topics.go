@@ -357,8 +357,8 @@ func (p *Planner) checkNotNeeded(t *Topic) Failure {
 	for other := range p.Image.Topics() {
 		tiered := p.Image.Config(ConfigTopic, other.Name)["remote.storage.enable"]
 		if other.ID != t.ID && strings.EqualFold(strings.TrimSpace(tiered), "true") {
-			return failf(kerr.InvalidRequest, "%s cannot be deleted while the topic %s uses tiered storage: its remote records would become unreadable. Delete the tiered topics or turn their tiering off, and wait until their objects are gone.",
-				t.Name, other.Name)
+			return failf(kerr.InvalidRequest, "%s cannot be deleted while a topic has remote.storage.enable=true: its remote records would become unreadable. Delete the tiered topics or turn their tiering off, and wait until their objects are gone.",
+				t.Name)
 		}
 	}
 	return Failure{}

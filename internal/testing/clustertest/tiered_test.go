@@ -500,7 +500,7 @@ func TestTiered_MetadataTopicIsKeptWhileItIsNeeded(t *testing.T) {
 	runTiered(t, []int32{2}, "", func(t *testing.T, c tieredCluster) {
 		c.addSegments("a")
 		result, _ := c.Admin().DeleteTopic(t.Context(), tiering.MetadataTopic)
-		if !strings.Contains(result.ErrMessage, "the topic t uses tiered storage") {
+		if !strings.Contains(result.ErrMessage, "remote.storage.enable=true") {
 			t.Fatalf("the deletion got %+v", result)
 		}
 		wantValues(t, c.Consume("t", 0), "a")
