@@ -70,6 +70,39 @@ func TestPlacement(t *testing.T) {
 	})
 }
 
+func TestEachTopicOfARequestHasEvenLeaders(t *testing.T) {
+	rapid.Check(t, func(t *rapid.T) {
+		rackCount := rapid.IntRange(1, 2).Draw(t, "racks")
+		racks := make([]bool, rackCount*rapid.IntRange(2, 5).Draw(t, "per rack"))
+		for i := range racks {
+			racks[i] = i%rackCount == 1
+		}
+		p := &meta.Planner{
+			Image: imageWithTwoRacks(t, racks, make([]bool, len(racks))), Rules: &meta.Rules{},
+			Rand: rand.New(rand.NewPCG(rapid.Uint64().Draw(t, "seed"), 1)),
+		}
+		var topics []meta.NewTopic
+		for i, n := range rapid.SliceOfN(rapid.Int32Range(1, 25), 2, 20).Draw(t, "partitions") {
+			topics = append(topics,
+				meta.NewTopic{Name: fmt.Sprint("t", i), Partitions: n, ReplicationFactor: int16(1 + i%2)})
+		}
+		recs, _ := p.CreateTopics(topics)
+		img, _, err := p.Image.Apply(100, 1, 0, recs)
+		if err != nil {
+			t.Fatal(err)
+		}
+		for _, topic := range topics {
+			leaders := make([]int, len(racks))
+			for _, part := range img.Topic(topic.Name).Partitions {
+				leaders[part.Leader]++
+			}
+			if slices.Max(leaders)-slices.Min(leaders) > 1 {
+				t.Fatalf("%s has the leaders %v", topic.Name, leaders)
+			}
+		}
+	})
+}
+
 func checkReplicas(t *rapid.T, p *meta.Partition, racks, fenced []bool) {
 	seen, inRack := map[meta.NodeID]bool{}, map[bool]int{}
 	for _, r := range p.Replicas {

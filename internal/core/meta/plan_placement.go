@@ -140,15 +140,25 @@ func (pl *placer) spread(partitions, replicas int) ([][]NodeID, Failure) {
 	}
 	out := make([][]NodeID, partitions)
 	for i := range out {
+		if pl.shufflesBefore(i) {
+			pl.shuffle()
+		}
 		out[i] = pl.placePartition(replicas)
 	}
 	return out, Failure{}
 }
 
-func (pl *placer) placePartition(replicas int) []NodeID {
-	if pl.placed-pl.shuffledAt == pl.unfenced && pl.unfenced > 1 {
-		pl.shuffle()
+// shufflesBefore reports whether the brokers get a new order before a topic's nth new partition. A round has
+// one partition for each unfenced broker, and a shuffle within a topic's round would let a broker lead twice.
+// A topic continues an unfinished round of the same request, so that small topics are even in sum too.
+func (pl *placer) shufflesBefore(n int) bool {
+	if n == 0 {
+		n = pl.placed - pl.shuffledAt
 	}
+	return n > 0 && n%pl.unfenced == 0 && pl.unfenced > 1
+}
+
+func (pl *placer) placePartition(replicas int) []NodeID {
 	pl.placed++
 	out := make([]NodeID, 0, replicas)
 	first := pl.nextRack
