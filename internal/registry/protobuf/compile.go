@@ -1,0 +1,181 @@
+package protobuf
+
+import (
+	"errors"
+	"fmt"
+	"strings"
+
+	"github.com/bufbuild/protocompile/ast"
+	"github.com/bufbuild/protocompile/linker"
+	"github.com/bufbuild/protocompile/options"
+	"github.com/bufbuild/protocompile/parser"
+	"github.com/bufbuild/protocompile/reporter"
+
+	"github.com/kalda/kalda/internal/registry/schema"
+)
+
+// compiler compiles one schema and the references that it imports.
+type compiler struct {
+	texts map[string]string      // by import path
+	files map[string]linker.File // nil while a file is being compiled
+}
+
+func newCompiler(source schema.Source) (*compiler, error) {
+	c := &compiler{texts: map[string]string{}, files: map[string]linker.File{}}
+	size := 0
+	for _, imported := range source.Imports {
+		c.texts[imported.Name] = imported.Text
+		size += len(imported.Text)
+	}
+	switch {
+	case len(c.texts) > maxImports:
+		return nil, limitError(maxImports, "references")
+	case size > maxImportsSize:
+		return nil, limitError(maxImportsSize, "bytes of references")
+	}
+	return c, nil
+}
+
+// compile compiles a file in either form. stored means that a registry has accepted it.
+func (c *compiler) compile(path, text string, stored bool) (linker.Result, error) {
+	switch {
+	case len(text) > maxFileSize:
+		return nil, limitError(maxFileSize, "bytes")
+	case strings.TrimSpace(text) == "":
+		return nil, errors.New("the schema is empty")
+	}
+	if raw, ok := decodeBase64(text); ok {
+		return c.compileDescriptor(path, raw)
+	}
+	file, err := c.compileText(path, text, stored)
+	if located, ok := errors.AsType[reporter.ErrorWithPos](err); ok {
+		return nil, errorAt(located.GetPosition(), fmt.Errorf("%.500s", located.Unwrap().Error()))
+	}
+	return file, err
+}
+
+func errorAt(place ast.SourcePos, err error) error {
+	if place.Line == 0 {
+		return err
+	}
+	return fmt.Errorf("line %d, column %d: %w", place.Line, place.Col, err)
+}
+
+func (c *compiler) compileText(path, text string, stored bool) (linker.Result, error) {
+	if err := checkText(text); err != nil {
+		return nil, err
+	}
+	tree, err := parser.Parse(path, strings.NewReader(text), reporter.NewHandler(nil))
+	if err != nil {
+		return nil, err
+	}
+	if err := checkSyntaxTree(tree); err != nil {
+		return nil, err
+	}
+	u := &unit{tree: tree}
+	if err := c.importAll(u); err != nil {
+		return nil, err
+	}
+	file, err := u.linkStrictly()
+	if err != nil && strings.Contains(text, mapEntryOption) {
+		if rewritten, ok := u.rewriteMapEntries(); ok {
+			return c.compileText(path, rewritten, stored)
+		}
+	}
+	if err != nil && stored {
+		return u.linkLeniently()
+	}
+	return file, err
+}
+
+// unit is a parsed file with its compiled imports.
+type unit struct {
+	tree    *ast.FileNode
+	imports linker.Files
+}
+
+func (c *compiler) importAll(u *unit) error {
+	paths := 0
+	for _, declaration := range u.tree.Decls {
+		statement, ok := declaration.(*ast.ImportNode)
+		if !ok {
+			continue
+		}
+		path := statement.Name.AsString()
+		file, err := c.importFile(path)
+		if err != nil {
+			return errorAt(u.tree.NodeInfo(statement).Start(), fmt.Errorf("import %.200q: %w", path, err))
+		}
+		u.imports = append(u.imports, file)
+		paths += countPublicPaths(file)
+		if paths > maxImports {
+			return limitError(maxImports, "direct and public imports")
+		}
+	}
+	if u.imports.FindFileByPath(metaPath) != nil || !usesConfluentOptions(u.tree) {
+		return nil
+	}
+	meta, err := c.importFile(metaPath)
+	u.imports = append(u.imports, meta)
+	return err
+}
+
+// importFile prefers a reference to a built-in file, except for google/protobuf: the compiler and the JSON
+// forms depend on the exact fields of those types.
+func (c *compiler) importFile(path string) (linker.File, error) {
+	text, isReference := c.texts[path]
+	load := builtIns()[path]
+	file, isStarted := c.files[path]
+	switch {
+	case load != nil && (!isReference || isStandard(path)):
+		return load()
+	case !isReference:
+		return nil, errors.New("no reference has this name, and the file is not built in")
+	case file != nil:
+		return file, nil
+	case isStarted:
+		return nil, errors.New("the imports form a cycle")
+	}
+	c.files[path] = nil
+	file, err := c.compile(path, text, true)
+	c.files[path] = file
+	return file, err
+}
+
+// describe returns the file's descriptor, with names and options still unresolved.
+func (u *unit) describe(validate bool) (parser.Result, error) {
+	unlinked, err := parser.ResultFromAST(u.tree, validate, reporter.NewHandler(nil))
+	if err != nil {
+		return nil, err
+	}
+	file := unlinked.FileDescriptorProto()
+	for _, implied := range u.imports[len(file.Dependency):] {
+		file.Dependency = append(file.Dependency, implied.Path())
+	}
+	return unlinked, checkDeclarations(file)
+}
+
+// linkStrictly accepts what protoc accepts.
+func (u *unit) linkStrictly() (linker.Result, error) {
+	unlinked, err := u.describe(true)
+	if err != nil {
+		return nil, err
+	}
+	return u.link(unlinked)
+}
+
+func (u *unit) link(unlinked parser.Result) (linker.Result, error) {
+	handler, symbols := reporter.NewHandler(nil), new(linker.Symbols)
+	file, err := linker.Link(unlinked, u.imports, symbols, handler)
+	if err != nil {
+		return nil, err
+	}
+	if _, err := options.InterpretOptions(file, handler); err != nil {
+		return nil, err
+	}
+	if err := file.ValidateOptions(handler, symbols); err != nil {
+		return nil, err
+	}
+	file.RemoveAST()
+	return file, handler.Error()
+}
