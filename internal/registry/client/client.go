@@ -1,0 +1,155 @@
+// Package client reads from a schema registry through Confluent's REST API: the built-in one or any other.
+package client
+
+import (
+	"cmp"
+	"context"
+	"crypto/tls"
+	"encoding/base64"
+	"encoding/json"
+	"errors"
+	"fmt"
+	"io"
+	"net/http"
+	"net/url"
+	"strings"
+	"sync/atomic"
+	"time"
+)
+
+const (
+	requestTimeout = 10 * time.Second // for each URL
+	maxReplySize   = 16 << 20
+)
+
+// Config says where a registry is, and how to log in.
+type Config struct {
+	URL       string            // one or more, separated by commas; each may hold user:password
+	Transport http.RoundTripper // nil for direct connections
+	TLS       *tls.Config       // used only if Transport is nil
+	UserInfo  string            // user:password; overrides the URL's
+	Token     string            // a bearer token; overrides any password
+}
+
+// Client is safe for concurrent use. It follows no redirects, so a login goes only to the configured servers.
+type Client struct {
+	transport http.RoundTripper
+	servers   []server
+	preferred atomic.Int32 // the index of the server to ask first
+}
+
+type server struct {
+	url           string // without a login or a final slash
+	authorization string
+}
+
+// Error is a reply other than 200.
+type Error struct {
+	Status  int    `json:"-"`          // of HTTP
+	Code    int    `json:"error_code"` // Confluent's, or 0
+	Message string `json:"message"`
+}
+
+func (e *Error) Error() string {
+	return fmt.Sprintf("the schema registry answered %d: %.500s", cmp.Or(e.Code, e.Status), e.Message)
+}
+
+// New checks the configuration. It opens no connection.
+func New(cfg Config) (*Client, error) {
+	c := &Client{transport: cfg.Transport}
+	if c.transport == nil {
+		c.transport = &http.Transport{
+			TLSClientConfig: cfg.TLS, TLSHandshakeTimeout: requestTimeout, IdleConnTimeout: time.Minute,
+		}
+	}
+	for text := range strings.SplitSeq(cfg.URL, ",") {
+		u, err := url.Parse(strings.TrimSpace(text))
+		if err != nil || !isBaseURL(u) { // The parser's error would repeat the password.
+			return nil, errors.New("a schema registry's URL must have the form http[s]://[USER:PASSWORD@]HOST[:PORT][/PATH]")
+		}
+		authorization := cfg.authorization(u.User)
+		u.User = nil
+		c.servers = append(c.servers, server{strings.TrimRight(u.String(), "/"), authorization})
+	}
+	return c, nil
+}
+
+// isBaseURL also refuses an @ in the path, which comes from an unescaped slash in a password.
+func isBaseURL(u *url.URL) bool {
+	isHTTP := u.Scheme == "http" || u.Scheme == "https"
+	return isHTTP && u.Hostname() != "" && u.RawQuery == "" && u.Fragment == "" && !strings.Contains(u.Path, "@")
+}
+
+func (cfg Config) authorization(inURL *url.Userinfo) string {
+	login := cfg.UserInfo
+	if login == "" && inURL != nil {
+		password, _ := inURL.Password()
+		login = inURL.Username() + ":" + password
+	}
+	switch {
+	case cfg.Token != "":
+		return "Bearer " + cfg.Token
+	case login != "":
+		return "Basic " + base64.StdEncoding.EncodeToString([]byte(login))
+	}
+	return ""
+}
+
+// Close closes the idle connections.
+func (c *Client) Close() {
+	if t, ok := c.transport.(interface{ CloseIdleConnections() }); ok {
+		t.CloseIdleConnections()
+	}
+}
+
+// get asks each server in turn, until one answers with a status below 500.
+func get[T any](ctx context.Context, c *Client, path string) (reply T, err error) {
+	first := int(c.preferred.Load())
+	for i := range c.servers {
+		index := (first + i) % len(c.servers)
+		err = c.ask(ctx, c.servers[index], path, &reply)
+		refusal, answered := errors.AsType[*Error](err)
+		if err == nil || answered && refusal.Status < http.StatusInternalServerError {
+			break
+		}
+		c.preferred.Store(int32((index + 1) % len(c.servers)))
+		if ctx.Err() != nil {
+			break
+		}
+	}
+	return reply, err
+}
+
+func (c *Client) ask(ctx context.Context, s server, path string, reply any) error {
+	ctx, cancel := context.WithTimeout(ctx, requestTimeout)
+	defer cancel()
+	req, err := http.NewRequestWithContext(ctx, http.MethodGet, s.url+path, http.NoBody)
+	if err != nil {
+		return err
+	}
+	req.Header.Set("Accept", "application/vnd.schemaregistry.v1+json, application/json")
+	if s.authorization != "" {
+		req.Header.Set("Authorization", s.authorization)
+	}
+	resp, err := c.transport.RoundTrip(req)
+	if err != nil {
+		return fmt.Errorf("cannot reach the schema registry at %s: %w", s.url, err)
+	}
+	defer resp.Body.Close()
+	body, err := io.ReadAll(io.LimitReader(resp.Body, maxReplySize+1))
+	switch {
+	case err != nil:
+	case len(body) > maxReplySize:
+		err = fmt.Errorf("it has more than %d bytes", maxReplySize)
+	case resp.StatusCode != http.StatusOK:
+		refusal := &Error{Status: resp.StatusCode, Message: http.StatusText(resp.StatusCode)}
+		_ = json.Unmarshal(body, refusal) // A proxy may answer in HTML.
+		return refusal
+	default:
+		err = json.Unmarshal(body, reply)
+	}
+	if err != nil {
+		return fmt.Errorf("cannot read the reply of the schema registry at %s: %w", s.url, err)
+	}
+	return nil
+}
