@@ -1,0 +1,168 @@
+package subjects
+
+import (
+	"cmp"
+	"maps"
+	"slices"
+	"strings"
+
+	"github.com/kalda/kalda/internal/format/schemalog"
+)
+
+const (
+	modeReadWrite        = "READWRITE"
+	modeReadOnly         = "READONLY"
+	modeReadOnlyOverride = "READONLY_OVERRIDE" // in a scope, it overrides the modes of the subjects
+	modeImport           = "IMPORT"
+
+	fieldLevel = "compatibilityLevel"
+)
+
+// scopesOf returns the names whose settings apply to a subject. Each overrides those before it.
+func scopesOf(subject string) []string { return []string{"", Sibling(subject, ""), subject} }
+
+// Config returns the config that is in effect for a subject or scope.
+func (s *State) Config(subject string) schemalog.Settings {
+	config := schemalog.Settings{fieldLevel: []byte(`"BACKWARD"`)}
+	for _, scope := range scopesOf(subject) {
+		own, _ := s.OwnConfig(scope)
+		maps.Copy(config, own)
+	}
+	return config
+}
+
+// OwnConfig returns what is set for exactly this subject or scope.
+func (s *State) OwnConfig(subject string) (schemalog.Settings, error) {
+	stored, ok := s.configs.Get(subject)
+	if !ok {
+		return nil, ConfigNotFound.Errorf("Subject '%s' does not have subject-level compatibility configured", subject)
+	}
+	config := schemalog.Settings{}
+	for name, value := range stored {
+		describesRecord := name == "subject" || name == "offset" || name == "ts"
+		if !describesRecord && string(value) != "null" {
+			config[name] = value
+		}
+	}
+	return config, nil
+}
+
+// Resolve returns the subject for which this one is an alias, or else the subject itself.
+func (s *State) Resolve(subject string) string {
+	config, _ := s.configs.Get(subject)
+	if alias := config.Text("alias"); alias != "" && !IsScope(subject) {
+		return Sibling(subject, alias)
+	}
+	return subject
+}
+
+// Mode returns the mode that is in effect for a subject or scope.
+func (s *State) Mode(subject string) string {
+	mode := modeReadWrite
+	for _, scope := range scopesOf(subject) {
+		if mode != modeReadOnlyOverride {
+			own, _ := s.modes.Get(scope)
+			mode = cmp.Or(own.Text("mode"), mode)
+		}
+	}
+	return mode
+}
+
+// OwnMode returns the mode that is set for exactly this subject or scope.
+func (s *State) OwnMode(subject string) (string, error) {
+	own, ok := s.modes.Get(subject)
+	if !ok {
+		return "", ModeNotFound.Errorf("Subject '%s' does not have subject-level mode configured", subject)
+	}
+	return own.Text("mode"), nil
+}
+
+// checkWritable treats a mode that it does not know, such as FORWARD, as read-only.
+func (s *State) checkWritable(subject string) error {
+	if mode := s.Mode(subject); mode != modeReadWrite && mode != modeImport {
+		return NotPermitted.Errorf("Subject '%s' is in read-only mode (%s)", subject, mode)
+	}
+	return nil
+}
+
+// PlanConfig changes the fields that a request names, and keeps the others.
+func (s *State) PlanConfig(subject string, request schemalog.Settings) ([]schemalog.Record, error) {
+	if err := cmp.Or(checkSubject(subject), s.checkWritable(subject)); err != nil {
+		return nil, err
+	}
+	changes := schemalog.Settings{}
+	for _, name := range slices.Sorted(maps.Keys(request)) {
+		text := request.Text(name)
+		switch {
+		case string(request[name]) == "null":
+		case name == "compatibility" || name == fieldLevel:
+			level := strings.ToUpper(text)
+			if _, err := parseLevel(level); err != nil {
+				return nil, err
+			}
+			changes[fieldLevel] = schemalog.Marshal(level)
+		case name == "alias" || name == "compatibilityGroup":
+			if err := checkSubject(Sibling(subject, text)); err != nil {
+				return nil, err
+			}
+			changes[name] = schemalog.Marshal(text)
+		case name == "normalize" && (text == "true" || text == "false"):
+			changes[name] = []byte(text)
+		case text != "false" && text != "STRICT": // These ask for what Kalda does anyway.
+			return nil, NotPermitted.Errorf("Kalda does not support the setting %.100s=%.100s", name, text)
+		}
+	}
+	old, _ := s.configs.Get(subject)
+	return settingsRecord(schemalog.TypeConfig, subject, old, changes), nil
+}
+
+// PlanMode sets a mode. Without force, only an empty subject or scope may enter IMPORT.
+func (s *State) PlanMode(subject, mode string, force bool) ([]schemalog.Record, error) {
+	if err := checkSubject(subject); err != nil {
+		return nil, err
+	}
+	valid := []string{modeReadWrite, modeReadOnly, modeReadOnlyOverride, modeImport}
+	if !slices.Contains(valid, mode) {
+		return nil, InvalidMode.Errorf("Invalid mode. Valid values are %s.", strings.Join(valid, ", "))
+	}
+	if mode == modeImport && s.Mode(subject) != modeImport && !force {
+		for v := range s.within(subject) {
+			if !v.Deleted {
+				return nil, NotPermitted.Errorf("Cannot import since found existing subjects; use force=true")
+			}
+		}
+	}
+	old, _ := s.modes.Get(subject)
+	changes := schemalog.Settings{"mode": schemalog.Marshal(mode)}
+	return settingsRecord(schemalog.TypeMode, subject, old, changes), nil
+}
+
+func settingsRecord(keyType, subject string, old, changes schemalog.Settings) []schemalog.Record {
+	value := schemalog.Settings{}
+	maps.Copy(value, old)
+	maps.Copy(value, changes)
+	if subject != "" {
+		value["subject"] = schemalog.Marshal(subject)
+	}
+	key := schemalog.Key{Type: keyType, Subject: subject}
+	return []schemalog.Record{{Key: key.Encode(), Value: schemalog.Marshal(value)}}
+}
+
+// PlanDeleteConfig removes the config of a subject or scope.
+func (s *State) PlanDeleteConfig(subject string) ([]schemalog.Record, error) {
+	if _, ok := s.configs.Get(subject); !ok && subject != "" {
+		return nil, errNoSubject(subject)
+	}
+	if err := s.checkWritable(subject); err != nil {
+		return nil, err
+	}
+	return s.tombstones(schemalog.Key{Type: schemalog.TypeConfig, Subject: subject}), nil
+}
+
+// PlanDeleteMode removes the mode of a subject or scope.
+func (s *State) PlanDeleteMode(subject string) ([]schemalog.Record, error) {
+	if _, ok := s.modes.Get(subject); !ok && subject != "" {
+		return nil, errNoSubject(subject)
+	}
+	return s.tombstones(schemalog.Key{Type: schemalog.TypeMode, Subject: subject}), nil
+}

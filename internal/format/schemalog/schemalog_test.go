@@ -1,0 +1,54 @@
+package schemalog
+
+import (
+	"encoding/json"
+	"reflect"
+	"testing"
+)
+
+func TestKey_Spelling(t *testing.T) {
+	for stored, want := range map[string]string{
+		`{"subject":"a<","version":2,"magic":0,"keytype":"SCHEMA"}`: `{"keytype":"SCHEMA","subject":"a<","version":2,"magic":1}`,
+		`{"keytype":"CONFIG","subject":null,"magic":0}`:             `{"keytype":"CONFIG","magic":0}`,
+		`{"kaldaHighestId":".","keytype":"NOOP"}`:                   `{"keytype":"NOOP","kaldaHighestId":".","magic":0}`,
+	} {
+		if key, err := DecodeKey([]byte(stored)); err != nil || string(key.Encode()) != want {
+			t.Errorf("%s becomes %s, %v", stored, key.Encode(), err)
+		}
+	}
+}
+
+const stored = `{"subject":"a","version":2,"id":7,"schemaType":"JSON","references":[{"name":"n","subject":"b","version":1}],"metadata":{"properties":{"k":"v"}},"schema":"{\"a\":\"\\\\é\r\"}","deleted":false,"ts":1,"future":{"x":["}",null]}}`
+
+func TestSchema_KeepsUnknownFields(t *testing.T) {
+	s, err := DecodeSchema([]byte(stored))
+	if err != nil || string(s.Record().Value) != stored {
+		t.Fatalf("%+v, %v", s, err)
+	}
+}
+
+func FuzzRecord(f *testing.F) {
+	f.Add([]byte(stored))
+	f.Add([]byte(` { "version" : 1, "schema" : "\"\\\n\t", "ruleSet" : {"a":null}, "md5":"AAECAwQFBgcICQoLDA0ODw==" } `))
+	f.Fuzz(func(t *testing.T, data []byte) {
+		if key, err := DecodeKey(data); err == nil {
+			if again, _ := DecodeKey(key.Encode()); again != key {
+				t.Errorf("%+v becomes %+v", key, again)
+			}
+		}
+		var fast, slow string
+		if json.Unmarshal(data, &slow) == nil && data[len(data)-1] == '"' {
+			if err := decodeString(data, &fast); err != nil || fast != slow {
+				t.Errorf("%q, %v; want %q", fast, err, slow)
+			}
+		}
+		s, err := DecodeSchema(data)
+		if err != nil {
+			return
+		}
+		again, err := DecodeSchema(s.Record().Value)
+		if err != nil || !again.Equal(&s.Body) || again.GUID() != s.GUID() || !reflect.DeepEqual(again.Record(), s.Record()) {
+			t.Errorf("%+v becomes %+v, %v", s, again, err)
+		}
+	})
+}
