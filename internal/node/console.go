@@ -65,10 +65,11 @@ func (n *Node) startConsole(zooKeeper func() zkquery.Source) error {
 	if n.cfg.HTTPListener == "" {
 		return nil
 	}
-	gate, tlsConfig, err := n.httpSecurity()
+	security, err := n.httpAccess()
 	if err != nil {
 		return err
 	}
+	gate, tlsConfig := security.gate, security.tls
 	kafka := &pages.Kafka{
 		Pool: n.queries(), ClusterID: n.id.cluster, MinISR: n.minISR, DescribeTopic: n.describeTopic,
 	}

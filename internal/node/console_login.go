@@ -14,8 +14,13 @@ import (
 	"github.com/kalda/kalda/internal/web/access"
 )
 
-// httpSecurity returns how the HTTP listener identifies users, and its TLS configuration if it has one.
-func (n *Node) httpSecurity() (*access.Gate, *tls.Config, error) {
+// httpAccess is how the web console and the schema registry identify users.
+type httpAccess struct {
+	gate *access.Gate
+	tls  *tls.Config // nil for plain HTTP
+}
+
+func (n *Node) loadHTTPAccess() (httpAccess, error) {
 	gate := &access.Gate{
 		Anonymous: n.anonymousUser, PlaintextLogin: n.cfg.Bool(setting.KaldaHTTPPlaintextLoginEnable),
 	}
@@ -30,11 +35,11 @@ func (n *Node) httpSecurity() (*access.Gate, *tls.Config, error) {
 		}
 	}
 	if !n.cfg.Bool(setting.KaldaHTTPSSLEnable) {
-		return gate, nil, nil
+		return httpAccess{gate: gate}, nil
 	}
 	https, stores, err := n.security.HTTPS()
 	if err != nil {
-		return nil, nil, fmt.Errorf("kalda.http.ssl.enable: %w", err)
+		return httpAccess{}, fmt.Errorf("kalda.http.ssl.enable: %w", err)
 	}
 	n.reg.Func(obs.CertificateExpiry, func() float64 { return float64(stores.Leaf().NotAfter.Unix()) }, "http")
 	n.vitals.httpsExpiry = func() time.Time { return stores.Leaf().NotAfter }
@@ -47,7 +52,7 @@ func (n *Node) httpSecurity() (*access.Gate, *tls.Config, error) {
 			return nil
 		}
 	}
-	return gate, https.TLS, nil
+	return httpAccess{gate, https.TLS}, nil
 }
 
 func (n *Node) namedUser(name string, client netip.Addr) *access.User {

@@ -29,6 +29,7 @@ import (
 	"github.com/kalda/kalda/internal/node/reachcheck"
 	"github.com/kalda/kalda/internal/obs"
 	"github.com/kalda/kalda/internal/platform"
+	"github.com/kalda/kalda/internal/registry"
 	"github.com/kalda/kalda/internal/transport"
 	"github.com/kalda/kalda/internal/web"
 	"github.com/kalda/kalda/internal/web/kafkaquery"
@@ -66,6 +67,10 @@ type Node struct {
 	shares  *coordinator.Shares
 	console *web.Server // nil when off
 	metrics metrics
+
+	registry    *registry.Registry // nil when off
+	registryURL atomic.Pointer[string]
+	httpAccess  func() (httpAccess, error) // loads it once
 
 	vitals   vitals
 	observer observer
@@ -143,6 +148,7 @@ func startOnce(ctx context.Context, o Options) (*Node, error) {
 	n.unready.Store(new("starting"))
 	n.authorizer = newAuthorizer(n.cfg, n.logs)
 	n.source = newSource(n)
+	n.httpAccess = sync.OnceValues(n.loadHTTPAccess)
 	n.reachable.Peers, n.reachable.Log = n.callers, n.log
 	err := n.source.identify(ctx)
 	if err == nil {
@@ -150,6 +156,7 @@ func startOnce(ctx context.Context, o Options) (*Node, error) {
 	}
 	if err == nil {
 		n.startMonitoring()
+		n.buildRegistry()
 		err = n.startConsole(o.ZooKeeper)
 	}
 	if err == nil {
@@ -164,6 +171,7 @@ func startOnce(ctx context.Context, o Options) (*Node, error) {
 		n.abort()
 		return n, err
 	}
+	n.startRegistry()
 	n.unready.Store(nil)
 	n.wg.Go(n.checkReachability)
 	return n, nil

@@ -9,6 +9,7 @@ import (
 
 	"github.com/kalda/kalda/internal/config/setting"
 	"github.com/kalda/kalda/internal/core/meta"
+	"github.com/kalda/kalda/internal/format/schemalog"
 	"github.com/kalda/kalda/internal/format/tiering"
 	"github.com/kalda/kalda/internal/kafka/txnclient"
 )
@@ -52,6 +53,9 @@ func (c *Creator) internalTopics() []internalTopic {
 	}}
 	if c.cfg.TieredStorage {
 		topics = append(topics, c.remoteMetadataTopic())
+	}
+	if node.SchemaRegistryListener != "" {
+		topics = append(topics, c.schemasTopic())
 	}
 	return topics
 }
@@ -100,6 +104,19 @@ func (c *Creator) remoteMetadataTopic() internalTopic {
 		configs: map[string]string{
 			"cleanup.policy": "delete", "retention.ms": "-1", "retention.bytes": "-1",
 			"remote.storage.enable": "false", "unclean.leader.election.enable": "false",
+		},
+	}
+}
+
+// schemasTopic returns the configuration of _schemas. Each record is synced, so that no id is assigned again
+// after a power cut. Retention is off, so that a mistaken cleanup.policy deletes nothing.
+func (c *Creator) schemasTopic() internalTopic {
+	factor := c.cfg.Node.Int(setting.OffsetsTopicReplicationFactor)
+	return internalTopic{
+		name: schemalog.Topic, partitions: 1, factor: factor, minISR: min(2, max(factor-1, 1)),
+		configs: map[string]string{
+			"cleanup.policy": "compact", "retention.ms": "-1", "retention.bytes": "-1", "flush.messages": "1",
+			"unclean.leader.election.enable": "false",
 		},
 	}
 }

@@ -9,7 +9,6 @@ import (
 	"github.com/kalda/kalda/internal/core/acl"
 	"github.com/kalda/kalda/internal/kafka/authorizer"
 	"github.com/kalda/kalda/internal/kafka/broker/fetch"
-	"github.com/kalda/kalda/internal/kafka/broker/produce"
 	"github.com/kalda/kalda/internal/kafka/broker/serving"
 	"github.com/kalda/kalda/internal/kafka/broker/sharefetch"
 	"github.com/kalda/kalda/internal/kafka/wire"
@@ -33,7 +32,7 @@ func (b *Broker) dataAPIs() []wire.API {
 	return []wire.API{
 		{
 			Key: 0, Min: 3, Max: 13, AdvertiseMin: &zero, MaxBody: math.MaxInt, ReuseRequest: true, Pipelined: true,
-			Serve: b.withState(produce.Serve), Access: needs{Txn: acl.Write, Topic: acl.Write},
+			Serve: b.serveProduce, Access: needs{Txn: acl.Write, Topic: acl.Write},
 		},
 		{
 			Key: 1, Min: 4, Max: 18, ReuseRequest: true, Serve: b.withState(fetch.Serve),
@@ -102,7 +101,7 @@ func (b *Broker) adminAPIs() []wire.API {
 func (b *Broker) forwardedAPIs() []wire.API {
 	apis := []wire.API{
 		{Key: int16(kmsg.CreateTopics), Min: 2, Max: 7, Serve: wire.Decoded(b.serveCreateTopics)},
-		{Key: int16(kmsg.DeleteTopics), Min: 1, Max: 6},
+		{Key: int16(kmsg.DeleteTopics), Min: 1, Max: 6, Serve: wire.Decoded(b.serveDeleteTopics)},
 		{Key: int16(kmsg.CreatePartitions), Min: 0, Max: 3},
 		{Key: int16(kmsg.AlterClientQuotas), Min: 0, Max: 1},
 		{Key: int16(kmsg.AlterUserSCRAMCredentials), Min: 0, Max: 0},

@@ -37,6 +37,7 @@ type Broker struct {
 	metrics             *Metrics
 	state               serving.State
 	lastTxnOffsetCommit atomic.Int64 // in Unix milliseconds; see ShutdownLinger
+	appendingSchemas    atomic.Bool  // see appendAtEnd
 
 	stop chan struct{}
 	wg   sync.WaitGroup

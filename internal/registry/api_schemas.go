@@ -1,0 +1,131 @@
+package registry
+
+import (
+	"iter"
+	"slices"
+	"strconv"
+	"strings"
+
+	"github.com/kalda/kalda/internal/core/subjects"
+	"github.com/kalda/kalda/internal/format/schemalog"
+)
+
+func (q *request) getByID() (any, error) {
+	return q.readCurrent(func(s *subjects.State) (any, error) { return q.showBody(s, q.versionsOfID(s)) })
+}
+
+func (q *request) getByGUID() (any, error) {
+	guid, ok := schemalog.ParseGUID(q.arg)
+	if !ok {
+		return nil, q.errNoSchema()
+	}
+	return q.readCurrent(func(s *subjects.State) (any, error) { return q.showBody(s, s.WithGUID(guid)) })
+}
+
+func (q *request) errNoSchema() error {
+	return subjects.SchemaNotFound.Errorf("Schema %s not found", q.arg)
+}
+
+func (q *request) versionsOfID(s *subjects.State) iter.Seq[*subjects.Version] {
+	id, err := strconv.ParseInt(q.arg, 10, 32)
+	if err != nil {
+		id = -1 // No schema has it.
+	}
+	subject := s.Resolve(subjects.Qualify(q.context, q.query.Get("subject")))
+	return s.WithID(int32(id), s.Locate(int32(id), subject))
+}
+
+// firstReadable returns the first of a schema's versions that the user may see.
+func (q *request) firstReadable(versions iter.Seq[*subjects.Version]) (*subjects.Version, error) {
+	exists := false
+	for v := range versions {
+		if MayRead(q.user, v.Subject) {
+			return v, nil
+		}
+		exists = true
+	}
+	if exists {
+		return nil, subjects.Forbidden.Errorf("Schema %s needs the permission DESCRIBE on the topic of one of its subjects", q.arg)
+	}
+	return nil, q.errNoSchema()
+}
+
+func (q *request) showBody(s *subjects.State, versions iter.Seq[*subjects.Version]) (any, error) {
+	v, err := q.firstReadable(versions)
+	if err != nil {
+		return nil, err
+	}
+	answer, err := q.show(s, v)
+	return &schemaAnswer{GUID: answer.GUID, Body: answer.Body}, err
+}
+
+// listed returns the versions that the request selects and the user may see.
+func (q *request) listed(versions iter.Seq[*subjects.Version]) (list []*subjects.Version) {
+	for v := range versions {
+		if q.lists(v) && MayRead(q.user, v.Subject) {
+			list = append(list, v)
+		}
+	}
+	return list
+}
+
+func (q *request) listSubjectsOfID() (any, error) {
+	return q.read(func(s *subjects.State) (any, error) {
+		_, err := q.firstReadable(q.versionsOfID(s))
+		return page(q, subjectsOf(q.listed(q.versionsOfID(s)))), err
+	})
+}
+
+func (q *request) listVersionsOfID() (any, error) {
+	return q.read(func(s *subjects.State) (any, error) {
+		var list []object
+		for _, v := range q.listed(q.versionsOfID(s)) {
+			list = append(list, object{"subject": v.Subject, "version": v.Version})
+		}
+		_, err := q.firstReadable(q.versionsOfID(s))
+		return page(q, list), err
+	})
+}
+
+// matching returns the listed versions whose subjects have the subjectPrefix. Without that parameter or a
+// context in the path, those of all contexts match.
+func (q *request) matching(s *subjects.State) []*subjects.Version {
+	prefix := q.query.Get("subjectPrefix")
+	if q.context != subjects.DefaultContext {
+		prefix = subjects.Qualify(q.context, strings.TrimPrefix(prefix, subjects.AnyContext))
+	} else if !q.query.Has("subjectPrefix") {
+		prefix = subjects.AnyContext
+	}
+	return slices.DeleteFunc(q.listed(s.All()), func(v *subjects.Version) bool {
+		return !subjects.HasPrefix(v.Subject, prefix)
+	})
+}
+
+func (q *request) listSchemas() (any, error) {
+	return q.read(func(s *subjects.State) (any, error) {
+		list := slices.DeleteFunc(q.matching(s), func(v *subjects.Version) bool {
+			return q.flag("latestOnly") && v != s.Newest(v.Subject, q.flag("deleted"))
+		})
+		return versionList(page(q, list)), nil
+	})
+}
+
+func (q *request) listSubjects() (any, error) {
+	return q.read(func(s *subjects.State) (any, error) {
+		names := slices.DeleteFunc(subjectsOf(q.matching(s)), func(subject string) bool {
+			return q.flag("deletedOnly") && s.Newest(subject, false) != nil
+		})
+		return page(q, names), nil
+	})
+}
+
+func (q *request) listContexts() (any, error) {
+	return q.read(func(s *subjects.State) (any, error) { return page(q, s.Contexts()), nil })
+}
+
+func subjectsOf(sorted []*subjects.Version) (names []string) {
+	for _, v := range sorted {
+		names = append(names, v.Subject)
+	}
+	return slices.Compact(names)
+}

@@ -1,0 +1,175 @@
+package registry
+
+import (
+	"slices"
+
+	"github.com/kalda/kalda/internal/core/acl"
+	"github.com/kalda/kalda/internal/core/subjects"
+	"github.com/kalda/kalda/internal/format/schemalog"
+)
+
+func (q *request) register() (any, error) {
+	var r subjects.Request
+	if err := q.decodeBody(&r); err != nil {
+		return nil, err
+	}
+	return q.write(func(s *subjects.State) (any, []schemalog.Record, error) {
+		if err := q.authorizeSchema(s, acl.Write, &r); err != nil {
+			return nil, nil, err
+		}
+		v, records, err := s.PlanRegister(q.parser(), r)
+		if err == nil && r.ID > 0 && len(records) > 0 { // An import takes ids that all subjects share.
+			err = q.authorizeOnCluster()
+		}
+		if err != nil {
+			return nil, nil, err
+		}
+		answer, err := q.show(s, v)
+		return answer, records, err
+	})
+}
+
+func (q *request) lookUp() (any, error) {
+	var r subjects.Request
+	if err := q.decodeBody(&r); err != nil {
+		return nil, err
+	}
+	return q.read(func(s *subjects.State) (any, error) {
+		if err := q.authorizeSchema(s, acl.Describe, &r); err != nil {
+			return nil, err
+		}
+		v, err := s.Lookup(q.parser(), r, q.flag("deleted"))
+		if err != nil {
+			return nil, err
+		}
+		return q.show(s, v)
+	})
+}
+
+func (q *request) checkCompatibility() (any, error) {
+	var r subjects.Request
+	var number int32
+	err := q.decodeBody(&r)
+	if err == nil && q.arg != "" {
+		number, err = q.versionNumber()
+	}
+	if err != nil {
+		return nil, err
+	}
+	return q.read(func(s *subjects.State) (any, error) {
+		if err := q.authorizeSchema(s, acl.Describe, &r); err != nil {
+			return nil, err
+		}
+		reasons, err := s.Check(q.parser(), r, number)
+		answer := object{"is_compatible": len(reasons) == 0}
+		if q.flag("verbose") {
+			answer["messages"] = append([]string{}, reasons...)
+		}
+		return answer, err
+	})
+}
+
+func (q *request) versions(s *subjects.State) ([]*subjects.Version, error) {
+	subject, err := q.target(s, acl.Describe)
+	if err != nil {
+		return nil, err
+	}
+	versions, err := s.Versions(subject, q.flag("deleted") || q.flag("deletedOnly"))
+	return q.listed(slices.Values(versions)), err
+}
+
+func (q *request) listVersions() (any, error) {
+	return q.read(func(s *subjects.State) (any, error) {
+		versions, err := q.versions(s)
+		return page(q, numbersOf(versions)), err
+	})
+}
+
+// getByMetadata returns the newest version that has the given properties.
+func (q *request) getByMetadata() (any, error) {
+	return q.read(func(s *subjects.State) (any, error) {
+		versions, err := q.versions(s)
+		if err != nil {
+			return nil, err
+		}
+		for _, v := range slices.Backward(versions) {
+			has := func(key, value string) bool { return subjects.Property(&v.Body, key) == value }
+			if slices.EqualFunc(q.query["key"], q.query["value"], has) {
+				return q.show(s, v)
+			}
+		}
+		return nil, subjects.SchemaNotFound.Errorf("Schema not found")
+	})
+}
+
+// readVersion answers from the version that the path names.
+func (q *request) readVersion(answer func(*subjects.State, *subjects.Version) (any, error)) (any, error) {
+	number, err := q.versionNumber()
+	if err != nil {
+		return nil, err
+	}
+	return q.read(func(s *subjects.State) (any, error) {
+		subject, err := q.target(s, acl.Describe)
+		if err != nil {
+			return nil, err
+		}
+		v, err := s.Version(subject, number, q.flag("deleted"))
+		if err != nil {
+			return nil, err
+		}
+		return answer(s, v)
+	})
+}
+
+func (q *request) getVersion() (any, error) {
+	return q.readVersion(func(s *subjects.State, v *subjects.Version) (any, error) {
+		return q.show(s, v)
+	})
+}
+
+func (q *request) listReferrers() (any, error) {
+	return q.readVersion(func(s *subjects.State, v *subjects.Version) (any, error) {
+		var ids []int32
+		for _, referrer := range q.listed(s.Referrers(v)) {
+			ids = append(ids, referrer.ID)
+		}
+		slices.Sort(ids)
+		return page(q, slices.Compact(ids)), nil
+	})
+}
+
+func (q *request) deleteSubject() (any, error) {
+	return q.write(func(s *subjects.State) (any, []schemalog.Record, error) {
+		subject, err := q.target(s, acl.Delete)
+		if err != nil {
+			return nil, nil, err
+		}
+		versions, records, err := s.PlanDeleteSubject(subject, q.flag("permanent"))
+		return numbersOf(versions), records, err
+	})
+}
+
+func (q *request) deleteVersion() (any, error) {
+	number, err := q.versionNumber()
+	if err != nil {
+		return nil, err
+	}
+	return q.write(func(s *subjects.State) (any, []schemalog.Record, error) {
+		subject, err := q.target(s, acl.Delete)
+		if err != nil {
+			return nil, nil, err
+		}
+		v, records, err := s.PlanDeleteVersion(subject, number, q.flag("permanent"))
+		if err != nil {
+			return nil, nil, err
+		}
+		return v.Version, records, nil
+	})
+}
+
+func numbersOf(versions []*subjects.Version) (numbers []int32) {
+	for _, v := range versions {
+		numbers = append(numbers, v.Version)
+	}
+	return numbers
+}

@@ -1,0 +1,136 @@
+package registry
+
+import (
+	"cmp"
+	"context"
+	"crypto/sha256"
+	"fmt"
+	"sync"
+
+	"github.com/kalda/kalda/internal/core/subjects"
+	"github.com/kalda/kalda/internal/registry/parse"
+	"github.com/kalda/kalda/internal/registry/schema"
+)
+
+const (
+	maxCacheBytes = 32 << 20
+	// A parsed schema is estimated to take entryBytes, and bytesPerByte for each byte of its texts.
+	entryBytes, bytesPerByte = 4 << 10, 24
+	// maxChecks bounds the schemas that are parsed or compared at once, and so the cores taken from the broker.
+	maxChecks = 2
+)
+
+// schemaCache holds parsed schemas by the hash of their texts. When it is full, random ones make room.
+type schemaCache struct {
+	checks   slots
+	capacity int
+
+	mu      sync.Mutex
+	entries map[[sha256.Size]byte]cachedSchema
+	bytes   int
+}
+
+type cachedSchema struct {
+	schema schema.Schema
+	bytes  int
+}
+
+func newSchemaCache(capacity int) *schemaCache {
+	return &schemaCache{
+		checks: make(slots, maxChecks), capacity: capacity, entries: map[[sha256.Size]byte]cachedSchema{},
+	}
+}
+
+func (c *schemaCache) parse(from subjects.Source) (schema.Schema, error) {
+	source := schema.Source{Text: from.Text, Stored: from.Stored}
+	hash := sha256.New()
+	size, _ := fmt.Fprintf(hash, "%q %t %d %s", from.Type, from.Stored, len(from.Text), from.Text)
+	for _, imported := range from.Imports {
+		n, _ := fmt.Fprintf(hash, "%q %d %s", imported.Name, len(imported.Text), imported.Text)
+		size += n
+		source.Imports = append(source.Imports, schema.Import(imported))
+	}
+	key := [sha256.Size]byte(hash.Sum(nil))
+	c.mu.Lock()
+	entry, ok := c.entries[key]
+	c.mu.Unlock()
+	if ok {
+		return entry.schema, nil
+	}
+	parsed, err := parse.Schema(cmp.Or(schema.Type(from.Type), schema.Avro), source)
+	if err != nil {
+		return nil, subjects.InvalidSchema.Errorf("Invalid schema: %v", err)
+	}
+	c.add(key, cachedSchema{parsed, entryBytes + size*bytesPerByte})
+	return parsed, nil
+}
+
+func (c *schemaCache) add(key [sha256.Size]byte, entry cachedSchema) {
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	if _, ok := c.entries[key]; ok || entry.bytes > c.capacity {
+		return
+	}
+	c.bytes += entry.bytes
+	for victim, old := range c.entries {
+		if c.bytes <= c.capacity {
+			break
+		}
+		delete(c.entries, victim)
+		c.bytes -= old.bytes
+	}
+	c.entries[key] = entry
+}
+
+// parser is the subjects.Parser of one request. It takes a slot for each step, so that a long transitive
+// check lets other requests through, and ends at the request's deadline.
+type parser struct {
+	ctx   context.Context
+	cache *schemaCache
+}
+
+func (q *request) parser() parser { return parser{q.ctx, q.schemas} }
+
+// Print implements subjects.Parser.
+func (p parser) Print(source subjects.Source, normalize bool) (string, error) {
+	if normalize {
+		return p.render(source, schema.Schema.Normalized)
+	}
+	return p.render(source, schema.Schema.Canonical)
+}
+
+// serialize returns the descriptor of a Protobuf schema, in base64.
+func (p parser) serialize(source subjects.Source) (string, error) {
+	type protobuf interface{ Serialized() string }
+	return p.render(source, func(s schema.Schema) string { return s.(protobuf).Serialized() })
+}
+
+func (p parser) render(source subjects.Source, form func(schema.Schema) string) (string, error) {
+	if err := p.cache.checks.acquire(p.ctx); err != nil {
+		return "", err
+	}
+	defer p.cache.checks.release()
+	parsed, err := p.cache.parse(source)
+	if err != nil {
+		return "", err
+	}
+	return form(parsed), nil
+}
+
+// CheckReads implements subjects.Parser.
+func (p parser) CheckReads(reader, writer subjects.Source) ([]string, error) {
+	if err := p.cache.checks.acquire(p.ctx); err != nil {
+		return nil, err
+	}
+	defer p.cache.checks.release()
+	parsedReader, readerErr := p.cache.parse(reader)
+	parsedWriter, writerErr := p.cache.parse(writer)
+	if err := cmp.Or(readerErr, writerErr); err != nil {
+		return nil, err
+	}
+	reasons, err := parsedReader.CheckReads(parsedWriter)
+	if err != nil {
+		return nil, subjects.InvalidSchema.Errorf("Cannot check the compatibility: %v", err)
+	}
+	return reasons, nil
+}

@@ -1,0 +1,167 @@
+package registry
+
+import (
+	"bytes"
+	"context"
+	"encoding/json"
+	"errors"
+	"io"
+	"mime"
+	"net/http"
+	"net/url"
+	"strconv"
+	"strings"
+
+	"github.com/kalda/kalda/internal/core/subjects"
+	"github.com/kalda/kalda/internal/format/schemalog"
+	"github.com/kalda/kalda/internal/kafka/authorizer"
+)
+
+// request is one call of the API.
+type request struct {
+	*Registry
+	ctx   context.Context
+	http  *http.Request
+	user  authorizer.Session
+	query url.Values
+
+	// From the path. subject includes the context, and arg is a version, an id or a guid.
+	context, subject, arg string
+
+	hasLargeBody bool
+}
+
+// read answers from a state that has all acknowledged writes. If the leader is out of reach, the node's own
+// state may give an answer, but never a refusal: a client takes "not found" as final.
+func (q *request) read(answer func(*subjects.State) (any, error)) (any, error) {
+	ctx, cancel := context.WithTimeout(q.ctx, freshTimeout)
+	defer cancel()
+	_, _ = q.store.Sync(ctx)
+	return q.readCurrent(answer)
+}
+
+// readCurrent is read for what never changes once it exists. It asks other nodes only before a refusal.
+func (q *request) readCurrent(answer func(*subjects.State) (any, error)) (result any, err error) {
+	current := q.store.Current()
+	if current != nil {
+		if result, err = answer(current.State); err == nil {
+			return result, nil
+		}
+	}
+	confirmed, syncErr := q.store.SyncConfirmed(q.ctx)
+	switch {
+	case syncErr != nil:
+		return nil, syncErr
+	case confirmed == current:
+		return nil, err
+	}
+	return answer(confirmed.State)
+}
+
+// write commits what a plan returns. The plan first runs as a read, so that a request that changes nothing
+// needs no leader, and slow checks do not hold up other writes.
+func (q *request) write(plan func(*subjects.State) (any, []schemalog.Record, error)) (any, error) {
+	var (
+		plannedFor *subjects.State
+		answer     any
+		records    []schemalog.Record
+		refusal    error
+	)
+	planOnce := func(s *subjects.State) ([]schemalog.Record, error) {
+		if s != plannedFor {
+			plannedFor = s
+			answer, records, refusal = plan(s)
+		}
+		return records, refusal
+	}
+	_, err := q.read(func(s *subjects.State) (any, error) { return planOnce(s) })
+	if err == nil && len(records) > 0 {
+		err = q.store.Write(q.ctx, planOnce, q.http.Method != http.MethodDelete)
+	}
+	return answer, err
+}
+
+// decodeBody refuses the content types that an HTML form can send.
+func (q *request) decodeBody(into any) error {
+	if header := q.http.Header.Get("Content-Type"); header != "" {
+		media, _, _ := mime.ParseMediaType(header)
+		if !strings.HasSuffix(media, "json") && media != "application/octet-stream" {
+			return statusError(http.StatusUnsupportedMediaType)
+		}
+	}
+	var body bytes.Buffer
+	_, err := io.CopyN(&body, q.http.Body, smallBodyBytes)
+	if err == nil {
+		if err := q.largeBodies.acquire(q.ctx); err != nil {
+			return err
+		}
+		q.hasLargeBody = true
+		_, err = io.CopyN(&body, q.http.Body, maxBodyBytes-smallBodyBytes+1)
+	}
+	if err == nil {
+		return subjects.TooLarge.Errorf("The request has more than %d bytes", maxBodyBytes)
+	}
+	if errors.Is(err, io.EOF) {
+		err = json.Unmarshal(body.Bytes(), into)
+	}
+	if err != nil {
+		return subjects.BadRequest.Errorf("Cannot read the request's body: %v", err)
+	}
+	return nil
+}
+
+func (q *request) releaseBody() {
+	if q.hasLargeBody {
+		q.largeBodies.release()
+	}
+}
+
+func (q *request) flag(name string) bool { return strings.EqualFold(q.query.Get(name), "true") }
+
+// lists reports whether the parameters deleted and deletedOnly select a version.
+func (q *request) lists(v *subjects.Version) bool {
+	if q.flag("deletedOnly") {
+		return v.Deleted
+	}
+	return !v.Deleted || q.flag("deleted")
+}
+
+func (q *request) versionNumber() (int32, error) {
+	if strings.EqualFold(q.arg, "latest") || q.arg == "-1" {
+		return subjects.Latest, nil
+	}
+	n, err := strconv.ParseInt(q.arg, 10, 32)
+	if err != nil || n < 1 {
+		return 0, subjects.InvalidVersion.Errorf("The specified version '%s' is not a valid version id. Allowed values are between [1, 2^31-1] and the string \"latest\"", q.arg)
+	}
+	return int32(n), nil
+}
+
+// page applies the parameters offset and limit. The result is never nil, which JSON would show as null.
+func page[T any](q *request, items []T) []T {
+	offset, _ := strconv.Atoi(q.query.Get("offset"))
+	if max(offset, 0) >= len(items) {
+		return []T{}
+	}
+	items = items[max(offset, 0):]
+	if limit, _ := strconv.Atoi(q.query.Get("limit")); limit > 0 && limit < len(items) {
+		return items[:limit]
+	}
+	return items
+}
+
+// slots bounds how many requests do something at once.
+type slots chan struct{}
+
+func (s slots) acquire(ctx context.Context) error {
+	if ctx.Err() == nil {
+		select {
+		case s <- struct{}{}:
+			return nil
+		case <-ctx.Done():
+		}
+	}
+	return subjects.Timeout.Errorf("The request did not finish within %v", requestTimeout)
+}
+
+func (s slots) release() { <-s }

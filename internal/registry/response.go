@@ -1,0 +1,107 @@
+package registry
+
+import (
+	"errors"
+	"io"
+	"net/http"
+
+	"github.com/kalda/kalda/internal/core/subjects"
+	"github.com/kalda/kalda/internal/format/schemalog"
+)
+
+type (
+	object      = map[string]any
+	bareText    string              // is sent as it is
+	versionList []*subjects.Version // is encoded one by one, because it may hold the whole registry
+)
+
+// schemaAnswer is a version as the API shows it.
+type schemaAnswer struct {
+	Subject string `json:"subject,omitempty"`
+	Version int32  `json:"version,omitempty"`
+	ID      int32  `json:"id,omitempty"`
+	GUID    string `json:"guid"`
+	schemalog.Body
+	Deleted bool `json:"deleted,omitempty"`
+}
+
+func newSchemaAnswer(v *subjects.Version) *schemaAnswer {
+	return &schemaAnswer{v.Subject, v.Version, v.ID, v.GUID().String(), v.Body, v.Deleted}
+}
+
+// show returns a version in the format that the request asks for.
+func (q *request) show(s *subjects.State, v *subjects.Version) (*schemaAnswer, error) {
+	answer := newSchemaAnswer(v)
+	if v.Type != "PROTOBUF" || q.query.Get("format") != "serialized" {
+		return answer, nil
+	}
+	source, err := s.SourceOf(v)
+	if err == nil {
+		answer.Text, err = q.parser().serialize(source)
+	}
+	return answer, err
+}
+
+// textOnly adapts a handler that returns a *schemaAnswer.
+func textOnly(serve func(*request) (any, error)) func(*request) (any, error) {
+	return func(q *request) (any, error) {
+		answer, err := serve(q)
+		if err != nil {
+			return nil, err
+		}
+		return bareText(answer.(*schemaAnswer).Text), nil
+	}
+}
+
+func setHeaders(w http.ResponseWriter) {
+	w.Header().Set("Content-Type", "application/vnd.schemaregistry.v1+json")
+	w.Header().Set("X-Content-Type-Options", "nosniff")
+}
+
+func writeAnswer(w http.ResponseWriter, answer any) {
+	setHeaders(w)
+	switch answer := answer.(type) {
+	case bareText:
+		_, _ = io.WriteString(w, string(answer))
+	case versionList:
+		_, _ = io.WriteString(w, "[")
+		for i, v := range answer {
+			if i > 0 {
+				_, _ = io.WriteString(w, ",")
+			}
+			if _, err := w.Write(schemalog.Marshal(newSchemaAnswer(v))); err != nil {
+				return
+			}
+		}
+		_, _ = io.WriteString(w, "]")
+	default:
+		_, _ = w.Write(schemalog.Marshal(answer))
+	}
+}
+
+func statusError(status int) error {
+	return subjects.Code(status).Errorf("HTTP %d %s", status, http.StatusText(status))
+}
+
+// RefuseLogin answers a request whose sender could not be identified.
+func (g *Registry) RefuseLogin(w http.ResponseWriter, status int, reason string) {
+	if status == http.StatusUnauthorized {
+		w.Header().Set("WWW-Authenticate", `Basic realm="Kalda", charset="UTF-8"`)
+	}
+	g.writeError(w, subjects.Code(status).Errorf("%s", reason))
+}
+
+func (g *Registry) writeError(w http.ResponseWriter, err error) {
+	code := subjects.StoreError
+	if refusal, ok := errors.AsType[*subjects.Error](err); ok {
+		code = refusal.Code
+	}
+	if code.Status() >= http.StatusInternalServerError {
+		g.failed.Inc()
+	} else {
+		g.refused.Inc()
+	}
+	setHeaders(w)
+	w.WriteHeader(code.Status())
+	_, _ = w.Write(schemalog.Marshal(subjects.Error{Code: code, Message: err.Error()}))
+}

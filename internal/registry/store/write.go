@@ -1,0 +1,163 @@
+package store
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"time"
+
+	"github.com/twmb/franz-go/pkg/kmsg"
+
+	"github.com/kalda/kalda/internal/clock"
+	"github.com/kalda/kalda/internal/core/meta"
+	"github.com/kalda/kalda/internal/core/subjects"
+	"github.com/kalda/kalda/internal/format/batch"
+	"github.com/kalda/kalda/internal/format/kerr"
+	"github.com/kalda/kalda/internal/format/schemalog"
+)
+
+const (
+	// conflictPause gives the write that came first time to commit.
+	conflictPause = 2 * time.Millisecond
+	// A batch above compressBytes is compressed, so that the largest schemas fit max.message.bytes.
+	compressBytes = 256 << 10
+)
+
+// Plan returns the records, if any, that carry out a request on a state.
+type Plan func(*subjects.State) ([]schemalog.Record, error)
+
+// Write commits a plan's records directly after the state that they were planned for. It plans again if
+// another write comes first. After an append with an unknown outcome, it does so only if the request is
+// repeatable; deleting a subject's latest version, for example, is not.
+func (s *Store) Write(ctx context.Context, plan Plan, repeatable bool) error {
+	if err := s.cfg.CheckTopic(); err != nil {
+		return err
+	}
+	select {
+	case s.writeSlot <- struct{}{}:
+		defer func() { <-s.writeSlot }()
+	case <-ctx.Done():
+		return subjects.Timeout.Errorf("earlier writes to _schemas did not finish in time")
+	}
+	for {
+		err := s.checkNoForeignRegistry(ctx)
+		if err == nil {
+			err = s.planAndAppend(ctx, plan, repeatable)
+		}
+		if err == nil || isPermanent(err) || !clock.Sleep(ctx.Done(), retryPause) {
+			return err
+		}
+	}
+}
+
+// planAndAppend repeats only after conflicts.
+func (s *Store) planAndAppend(ctx context.Context, plan Plan, repeatable bool) error {
+	for pause := conflictPause; ; pause = min(pause+conflictPause, retryPause) {
+		snapshot, err := s.Sync(ctx)
+		if err != nil {
+			return err
+		}
+		records, err := plan(snapshot.State)
+		if err != nil || len(records) == 0 {
+			return err
+		}
+		err = s.append(ctx, snapshot, records)
+		if err == nil {
+			_, _ = s.Sync(ctx) // Look-ups by id now show the write. It is committed even if this fails.
+			return nil
+		}
+		if !errors.Is(err, kerr.OffsetOutOfRange) {
+			if repeatable || isPermanent(err) || errors.Is(err, kerr.NotEnoughReplicas) {
+				return fmt.Errorf("writing to _schemas: %w", err)
+			}
+			return subjects.StoreError.Errorf("the write to _schemas may or may not have taken effect: %v", err)
+		}
+		if !clock.Sleep(ctx.Done(), pause) {
+			return subjects.Timeout.Errorf("other writes to _schemas kept coming first, or are not committed yet")
+		}
+	}
+}
+
+// append returns OffsetOutOfRange, and has appended nothing, if the log does not end where the snapshot does.
+func (s *Store) append(ctx context.Context, after *Snapshot, records []schemalog.Record) error {
+	topicID, p, err := s.partition()
+	if err != nil || topicID != after.topicID {
+		return kerr.OffsetOutOfRange
+	}
+	encoded, err := encodeBatch(after, records)
+	if err != nil {
+		return err
+	}
+	req := &kmsg.ProduceRequest{
+		Acks: schemalog.ConditionalAcks, TimeoutMillis: int32(callTimeout.Milliseconds()),
+		Topics: []kmsg.ProduceRequestTopic{
+			{Topic: schemalog.Topic, Partitions: []kmsg.ProduceRequestTopicPartition{{Records: encoded}}},
+		},
+	}
+	resp, err := call[*kmsg.ProduceResponse](ctx, &s.writes, p.Leader, req)
+	if err != nil {
+		return err
+	}
+	if len(resp.Topics) != 1 || len(resp.Topics[0].Partitions) != 1 {
+		return errMalformed
+	}
+	return explain(resp.Topics[0].Partitions[0].ErrorCode)
+}
+
+func encodeBatch(after *Snapshot, records []schemalog.Record) ([]byte, error) {
+	list := make([]batch.Record, len(records))
+	for i, r := range records {
+		list[i] = batch.Record{OffsetDelta: int32(i), Key: r.Key, Value: r.Value}
+	}
+	now := time.Now().UnixMilli()
+	header := batch.MetaWithoutProducer(batch.Offset(after.next), batch.Epoch(after.leaderEpoch), now)
+	if batch.MaxRecordsSize(list) > compressBytes {
+		header.Codec = batch.Gzip
+	}
+	return batch.Build(nil, header, list)
+}
+
+// checkNoForeignRegistry refuses a write while another registry runs. Its writes have no condition, so it
+// could assign an id that Kalda has just assigned.
+func (s *Store) checkNoForeignRegistry(ctx context.Context) error {
+	members, err := s.foreignMembers(ctx)
+	if err != nil {
+		return fmt.Errorf("looking for another registry in the group %s: %w", s.cfg.ForeignGroup, err)
+	}
+	if members > 0 {
+		return subjects.NotPermitted.Errorf("Kalda's registry is read-only while another registry runs: the group %s has members",
+			s.cfg.ForeignGroup)
+	}
+	return nil
+}
+
+func (s *Store) foreignMembers(ctx context.Context) (int, error) {
+	_, p, err := s.partition()
+	if err != nil {
+		_, syncErr := s.Sync(ctx) // It waits for a leader, or says why there is none.
+		return 0, errors.Join(syncErr, err)
+	}
+	if s.cfg.Image().Topic("__consumer_offsets") == nil { // There are no groups, and asking would create it.
+		// The append must not be the first request on a connection that the leader has closed as idle.
+		_, err := call[*kmsg.MetadataResponse](ctx, &s.writes, p.Leader,
+			&kmsg.MetadataRequest{Topics: []kmsg.MetadataRequestTopic{}})
+		return 0, err
+	}
+	find := &kmsg.FindCoordinatorRequest{CoordinatorKey: s.cfg.ForeignGroup}
+	found, err := call[*kmsg.FindCoordinatorResponse](ctx, &s.writes, p.Leader, find)
+	if err != nil {
+		return 0, err
+	}
+	if err := explain(found.ErrorCode); err != nil {
+		return 0, err
+	}
+	describe := &kmsg.DescribeGroupsRequest{Groups: []string{s.cfg.ForeignGroup}}
+	resp, err := call[*kmsg.DescribeGroupsResponse](ctx, &s.writes, meta.NodeID(found.NodeID), describe)
+	if err != nil {
+		return 0, err
+	}
+	if len(resp.Groups) != 1 {
+		return 0, errMalformed
+	}
+	return len(resp.Groups[0].Members), explain(resp.Groups[0].ErrorCode)
+}
