@@ -91,6 +91,9 @@ func (c *Cluster) prepare(ctx context.Context) (err error) {
 	ports := make([]localcluster.Ports, c.nodes)
 	for i := range ports {
 		needed := c.kind.ports(&ports[i])
+		if c.registry {
+			needed = append(needed, &ports[i].Registry)
+		}
 		for _, port := range needed {
 			reserved, err := transport.ReservePort(ctx)
 			if err != nil {
@@ -132,6 +135,22 @@ func (c *Cluster) Addrs() []string { return slices.Clone(c.addrs) }
 
 // Addr returns the addresses separated by commas: a value for bootstrap.servers or zookeeper.connect.
 func (c *Cluster) Addr() string { return strings.Join(c.addrs, ",") }
+
+// SchemaRegistryURLs returns each node's URL for the option [SchemaRegistry], or nil without that option. The
+// URLs do not change when nodes restart.
+func (c *Cluster) SchemaRegistryURLs() (urls []string) {
+	if !c.registry {
+		return nil
+	}
+	scheme := "http"
+	if strings.EqualFold(c.setting("kalda.http.ssl.enable"), "true") {
+		scheme = "https"
+	}
+	for _, ports := range c.folder.Ports {
+		urls = append(urls, fmt.Sprintf("%s://127.0.0.1:%d", scheme, ports.Registry))
+	}
+	return urls
+}
 
 // Start starts the given nodes, or all nodes, on their data unless they run already. It returns when they
 // have caught up, so that the next node can be stopped. They cannot while a majority is stopped: start enough

@@ -19,6 +19,7 @@ type options struct {
 	settings []string // "key=value"
 	log      io.Writer
 	strict   bool
+	registry bool
 	topics   []topic
 }
 
@@ -47,6 +48,9 @@ func Topic(name string, partitions int, configs ...string) Option {
 	return func(o *options) { o.topics = append(o.topics, t) }
 }
 
+// SchemaRegistry has every Kafka node serve a schema registry, at [Cluster.SchemaRegistryURLs].
+func SchemaRegistry() Option { return func(o *options) { o.registry = true } }
+
 // Log sends the servers' logs to w, one line for each write. By default a test that fails shows their end,
 // and they are discarded otherwise.
 func Log(w io.Writer) Option { return func(o *options) { o.log = w } }
@@ -66,6 +70,9 @@ func newOptions(k kind, list []Option) (options, error) {
 	}
 	if len(o.topics) > 0 && !k.hasTopics {
 		return o, errNoTopics
+	}
+	if o.registry && !k.hasTopics {
+		return o, errors.New("only a Kafka cluster has a schema registry")
 	}
 	if o.strict {
 		return o, o.rejectUnknownKeys(k)

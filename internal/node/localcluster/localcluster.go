@@ -21,9 +21,10 @@ import (
 // MaxNodes is the size of the largest local cluster.
 const MaxNodes = 9
 
-// Ports are the loopback ports of one Kafka node and one ZooKeeper server. A zero turns HTTP or ZKAdmin off.
+// Ports are the loopback ports of one Kafka node and one ZooKeeper server. A zero turns HTTP, Registry or
+// ZKAdmin off.
 type Ports struct {
-	Broker, Controller, HTTP                int
+	Broker, Controller, HTTP, Registry      int
 	ZKClient, ZKQuorum, ZKElection, ZKAdmin int
 }
 
@@ -130,6 +131,9 @@ func (f *Folder) kafkaConfig(id int, dir string) string {
 	text := fmt.Sprintf(kraftLines, id, own.Broker, own.Controller, strings.Join(voters, ","))
 	if f.ZooKeeper != "" {
 		text = fmt.Sprintf(zooKeeperModeLines, id, own.Broker, textfile.Escape(f.ZooKeeper))
+	}
+	if own.Registry != 0 {
+		text += fmt.Sprintf("kalda.schema.registry.listener=127.0.0.1:%d\n", own.Registry)
 	}
 	if own.HTTP != 0 {
 		text += fmt.Sprintf("kalda.http.listener=127.0.0.1:%d\nkalda.console.contents=loopback\n", own.HTTP)

@@ -2,6 +2,7 @@ package daemon
 
 import (
 	"fmt"
+	"slices"
 	"strconv"
 	"strings"
 
@@ -10,13 +11,14 @@ import (
 	"github.com/kalda/kalda/internal/tool/serve"
 )
 
-const devUsage = `Usage: dev [--nodes N] [--override property=value]...
+const devUsage = `Usage: dev [--nodes N] [--schema-registry] [--override property=value]...
 
 Starts Kafka (clients on 9092, data in ./data) and ZooKeeper (port 2181, data in ./data-zookeeper) in one
 process, and runs until it is stopped with Ctrl-C or a signal.
   --nodes N                   if N is 2 or more, run a cluster of N Kafka nodes (9092, 9192, ...) and an
                               ensemble of N ZooKeeper servers (2181, 2182, ...) on 127.0.0.1, with data in
                               ./data-cluster; N=1 is the same as omitting this option
+  --schema-registry           serve a schema registry on port 8081, or in a cluster on 8181, 8281, ...
   --override property=value   override one property of every Kafka node; repeatable
 `
 
@@ -32,7 +34,12 @@ func Dev(env *cli.Env, args []string) int {
 		fmt.Fprintf(env.Err, "--nodes takes a number from 1 to %d, not %q\n", serve.MaxDevNodes, count)
 		return 1
 	}
-	s, code := handleStartArgs(env, args, devUsage)
+	isRegistryFlag := func(arg string) bool { return arg == "--schema-registry" || arg == "-schema-registry" }
+	var overrides []string
+	if slices.ContainsFunc(args, isRegistryFlag) {
+		overrides = append(overrides, serve.DevRegistry(nodes))
+	}
+	s, code := handleStartArgs(env, slices.DeleteFunc(args, isRegistryFlag), devUsage)
 	switch {
 	case code >= 0:
 		return code
@@ -40,7 +47,7 @@ func Dev(env *cli.Env, args []string) int {
 		fmt.Fprint(env.Err, devUsage)
 		return 1
 	}
-	return env.Servers.RunDev(nodes, s.overrides)
+	return env.Servers.RunDev(nodes, append(overrides, s.overrides...))
 }
 
 // cutNodesFlag returns the values of --nodes and the other arguments.

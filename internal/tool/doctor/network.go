@@ -154,6 +154,9 @@ func (x *examination) checkPorts() {
 	if h := x.cfg.HTTPListener; h != "" && !strings.HasSuffix(h, ":0") {
 		x.checkBind("kalda.http.listener", "HTTP", h)
 	}
+	if h := x.cfg.SchemaRegistryListener; x.cfg.Broker && h != "" && !strings.HasSuffix(h, ":0") {
+		x.checkBind("kalda.schema.registry.listener", "schema registry", h)
+	}
 	// The check also fails if a listener's host does not resolve, because its port could not be tested.
 	x.recordCheck("listener ports", func(f Finding) bool {
 		return problemIn("ports")(f) || problemAt("names", x.keyLocation("listeners"))(f)

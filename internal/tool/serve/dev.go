@@ -42,6 +42,28 @@ func Dev(nodes int, overrides []string) int {
 	return p.runCluster(&c, overrides)
 }
 
+// DevRegistry returns the override that has Dev serve a schema registry.
+func DevRegistry(nodes int) string {
+	if nodes == 1 {
+		return registryOverride + ":8081"
+	}
+	return registryOverride + "127.0.0.1:8181" // The second ZooKeeper server has 8081.
+}
+
+const registryOverride = "kalda.schema.registry.listener="
+
+// withOwnRegistryPort raises an overridden port of the schema registry by 100 for each node after the first.
+func withOwnRegistryPort(overrides []string, id int) []string {
+	overrides = slices.Clone(overrides)
+	for i, override := range overrides {
+		at := strings.LastIndexByte(override, ':') + 1
+		if port, _ := strconv.Atoi(override[at:]); port > 0 && strings.HasPrefix(override, registryOverride) {
+			overrides[i] = override[:at] + strconv.Itoa(port+100*(id-1))
+		}
+	}
+	return overrides
+}
+
 // runKafkaAndZooKeeper runs one Kafka node and one standalone ZooKeeper server. The node has its built-in
 // configuration, and so does the ZooKeeper server if zkArgs is empty.
 func (p *process) runKafkaAndZooKeeper(zkArgs, overrides []string) int {
@@ -94,8 +116,9 @@ func (p *process) clusterStarters(
 	var starters []starter
 	var memoryShare memory.Limit
 	var brokerAddrs, zkAddrs []string
+	var registryLines strings.Builder
 	for id := 1; id <= len(c.Ports); id++ {
-		kafka, warnings, err := c.PrepareKafka(id, overrides)
+		kafka, warnings, err := c.PrepareKafka(id, withOwnRegistryPort(overrides, id))
 		if err != nil {
 			return nil, err
 		}
@@ -121,13 +144,16 @@ func (p *process) clusterStarters(
 		for _, l := range kafka.BrokerListeners {
 			brokerAddrs = append(brokerAddrs, net.JoinHostPort(cmp.Or(l.Host, "0.0.0.0"), strconv.Itoa(l.Port)))
 		}
+		if addr := kafka.SchemaRegistryListener; addr != "" {
+			fmt.Fprintf(&registryLines, "The schema registry listens on %s.\n", addr)
+		}
 		zkAddrs = append(zkAddrs, zoo.ClientAddr)
 	}
 	brokers := strings.Join(brokerAddrs, ",")
 	first, _, _ := strings.Cut(brokers, ",")
 	p.banner = fmt.Sprintf("\nKalda is running %d nodes. Data and configuration are in %s.\n"+
 		"Kafka listens on %s.\nZooKeeper listens on %s.\n%s",
-		len(c.Ports), c.Dir, brokers, strings.Join(zkAddrs, ","), kafkaExamples(first))
+		len(c.Ports), c.Dir, brokers, strings.Join(zkAddrs, ","), registryLines.String()+kafkaExamples(first))
 	return starters, nil
 }
 

@@ -129,6 +129,9 @@ func kafkaBanner(n *node.Node, cfg *config.Server) string {
 		url := cmp.Or(n.ConsoleURL(), dial+"/")
 		fmt.Fprintf(&text, "HTTP listens on %s: %smetrics, %[2]shealth/ready\n", bound, url)
 	}
+	if url := n.SchemaRegistryURL(); url != "" {
+		fmt.Fprintf(&text, "The schema registry is at %s\n", url)
+	}
 	return text.String() + kafkaExamples(bootstrap)
 }
 

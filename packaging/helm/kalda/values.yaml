@@ -111,6 +111,10 @@ console:
   # Whether it shows records and znode data.
   showContents: false
 
+# A schema registry on the brokers, at port 8081 of the clients' Service. It has the clients' TLS, logins and ACLs.
+schemaRegistry:
+  enabled: false
+
 monitoring:
   # A PodMonitor and a PrometheusRule, which need the Prometheus Operator.
   podMonitor: false

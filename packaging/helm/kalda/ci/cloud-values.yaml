@@ -38,3 +38,5 @@ pod:
   env: [{name: AWS_PROFILE, value: kafka}]
   volumes: [{name: scratch, emptyDir: {}}]
   volumeMounts: [{name: scratch, mountPath: /scratch}]
+schemaRegistry:
+  enabled: true

@@ -27,6 +27,11 @@ kalda.{{ .Release.Namespace }}.{{ include "kalda.name" . }}
 {{ if and .Values.tls.secret (not $demandsCertificate) }}https{{ else }}http{{ end }}
 {{- end }}
 
+{{/* Not empty if the brokers serve a schema registry. Values that are reused from an older chart lack the section. */}}
+{{- define "kalda.hasRegistry" -}}
+{{ if and (eq .Values.server "kafka") (.Values.schemaRegistry).enabled }}true{{ end }}
+{{- end }}
+
 {{/* Selects every server of the release. */}}
 {{- define "kalda.selector" -}}
 app.kubernetes.io/name: kalda

@@ -105,6 +105,9 @@ containers:
       {{- end }}
     ports:
       - {name: http, containerPort: 9404}
+      {{- if and $isBroker (include "kalda.hasRegistry" .) }}
+      - {name: registry, containerPort: 8081}
+      {{- end }}
       {{- if ne .set.component "controller" }}
       - {name: client, containerPort: {{ include "kalda.clientPort" . }}}
       {{- end }}

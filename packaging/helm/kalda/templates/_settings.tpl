@@ -75,6 +75,9 @@ kalda.remote.storage.s3.endpoint: {{ quote . }}
 kalda.remote.storage.s3.credentials.source: file
 kalda.remote.storage.s3.credentials.file: /mnt/s3/credentials
 {{- end }}
+{{- if and (eq .set.component "kafka") (include "kalda.hasRegistry" .) }}
+kalda.schema.registry.listener: ":8081"
+{{- end }}
 {{ include "kalda.http" . }}
 {{- end }}
 

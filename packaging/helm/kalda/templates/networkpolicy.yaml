@@ -17,6 +17,9 @@ spec:
     - ports:
         - port: {{ include "kalda.clientPort" . }}
         - port: 9404
+        {{- if include "kalda.hasRegistry" . }}
+        - port: 8081
+        {{- end }}
         {{- if .Values.external.enabled }}
         - port: 9094
         {{- end }}

@@ -36,3 +36,6 @@ spec:
     - {name: tcp-internal, port: 9091}
     {{- end }}
     - {name: console, port: 9404}
+    {{- if include "kalda.hasRegistry" . }}
+    - {name: registry, port: 8081}
+    {{- end }}
