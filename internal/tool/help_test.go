@@ -57,7 +57,7 @@ func TestCompletion_Words(t *testing.T) {
 		"kafka-top":             "kafka-topics",
 		"help doc":              "doctor",
 		"--over":                "--override",
-		"dev --":                "--help --nodes --override",
+		"dev --":                "--help --nodes --override --schema-registry",
 		"kafka-topics.sh --cr":  "--create",
 		"topics --topic --":     "",
 		"topics --list --boot":  "--bootstrap-server",

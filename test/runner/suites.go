@@ -184,6 +184,9 @@ var suites = []spec{
 	shell("bench-console", "measures the console's pages, a scrape, the doctor and a search", func() string {
 		return "go test -tags processes -run '^$' -bench . -benchtime 7x ./test/console"
 	}).alone(),
+	shell("bench-registry", "measures the schema registry's load, look-ups and cost when off", func() string {
+		return "go test -tags processes -run '^$' -bench . -benchtime 3x ./test/registrybench"
+	}).alone(),
 	shell("bench-raft", "compares package raft with hashicorp/raft", func() string { return "go -C bench/raft run ." }).alone(),
 }
 
