@@ -4,7 +4,6 @@ package registrybench
 
 import (
 	"bufio"
-	"flag"
 	"fmt"
 	"io"
 	"net"
@@ -21,8 +20,6 @@ import (
 	"github.com/kalda/kalda/test/launch"
 	"github.com/kalda/kalda/test/suite"
 )
-
-var without = flag.String("without", "", "a binary without the registry, for BenchmarkUnused")
 
 const versions, clients, lookUpsPerClient = 100_000, 16, 4000
 
@@ -111,13 +108,13 @@ func BenchmarkRegistry(b *testing.B) {
 	})
 }
 
-// BenchmarkUnused reports the median start and resident memory of a node whose registry is off.
+// BenchmarkUnused reports the median start and resident memory of a node whose registry is off, and of -baseline.
 func BenchmarkUnused(b *testing.B) {
 	node := suite.New(b).NewKafka("node", launch.Kalda, 1)
 	suite.Must(b, node.ConfigureSingle(""))
 	binaries := map[string]string{"off": ""}
-	if *without != "" {
-		binaries["without"] = *without
+	if *suite.Baseline != "" {
+		binaries["baseline"] = *suite.Baseline
 	}
 	samples := map[string][]float64{}
 	for b.Loop() {
