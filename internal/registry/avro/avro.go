@@ -1,8 +1,9 @@
-// Package avro parses, prints and compares Avro schemas as Apache Avro's Java library does, and converts between
-// Avro's binary encoding and readable JSON. The suite in test/avro compares it with that library.
+// Package avro parses, prints and compares Avro schemas as Apache Avro's Java library does, and converts
+// between Avro's binary encoding and readable JSON. The suite in test/avro compares it with that library.
 //
-// It has its own parser because a registry must accept what Java accepts, and print properties in their order.
-// The library twmb/avro does neither; the tests use it as a second implementation of the binary encoding.
+// It has its own parser because a registry must accept what Java accepts, and print properties in their
+// order. The library twmb/avro does neither; the tests use it as a second implementation of the binary
+// encoding.
 package avro
 
 import (

@@ -5,14 +5,15 @@ import (
 	"math"
 	"slices"
 	"strconv"
+	"sync"
 
 	"github.com/kalda/kalda/internal/registry/jsontree"
 	"github.com/kalda/kalda/internal/registry/mismatch"
 	"github.com/kalda/kalda/internal/registry/schema"
 )
 
-// A null or an empty record takes no bytes of a payload, but every value takes some of the JSON form. So a limit
-// on that form also bounds the work, in proportion to the payload.
+// A null or an empty record takes no bytes of a payload, but every value takes some of the JSON form. So a
+// limit on that form also bounds the work, in proportion to the payload.
 const (
 	baseJSONSize = 64 << 10
 	maxExpansion = 256
@@ -21,7 +22,9 @@ const (
 // Decode writes JSON as it reads, without building the value.
 func (s *parsed) Decode(dst, payload []byte) ([]byte, error) {
 	allowed := min(baseJSONSize+maxExpansion*int64(len(payload)), maxValueSize)
-	d := decoder{in: payload, out: dst, maxOut: len(dst) + int(allowed)}
+	d := decoders.Get().(*decoder)
+	defer d.release()
+	*d = decoder{in: payload, out: dst, maxOut: len(dst) + int(allowed)}
 	if err := d.value(s.root, 0); err != nil {
 		return dst, err
 	}
@@ -34,6 +37,14 @@ func (s *parsed) Decode(dst, payload []byte) ([]byte, error) {
 type decoder struct {
 	in, out []byte
 	maxOut  int
+}
+
+// decoders saves the one allocation that a record would take.
+var decoders = sync.Pool{New: func() any { return new(decoder) }}
+
+func (d *decoder) release() {
+	*d = decoder{}
+	decoders.Put(d)
 }
 
 func (d *decoder) value(n *node, depth int) *mismatch.Error {
@@ -114,6 +125,12 @@ func (d *decoder) take(length int64) ([]byte, *mismatch.Error) {
 func (d *decoder) bytes(n *node) ([]byte, *mismatch.Error) {
 	if n.kind == kindFixed {
 		return d.take(int64(n.size))
+	}
+	if in := d.in; len(in) > 0 && in[0]&0x81 == 0 { // The usual length, 0 to 63, is one even byte.
+		if end := 1 + int(in[0]/2); end <= len(in) {
+			d.in = in[end:]
+			return in[1:end], nil
+		}
 	}
 	length, err := d.integer(kindLong)
 	if err != nil {

@@ -39,7 +39,8 @@ type encoder struct {
 	budget
 	out    []byte
 	maxOut int
-	// inDefault is set inside a default, which has no wrappers, ignores logical types and may have extra fields.
+	// inDefault is set inside a default, which has no wrappers, ignores logical types and may have extra
+	// fields.
 	inDefault bool
 }
 

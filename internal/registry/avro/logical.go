@@ -17,7 +17,8 @@ type logicalType interface {
 	encode(e *encoder, n *node, v *jsontree.Value) *mismatch.Error
 }
 
-// parseLogicalType returns nil for an unknown or invalid logical type, which the specification says to ignore.
+// parseLogicalType returns nil for an unknown or invalid logical type, which the specification says to
+// ignore.
 func parseLogicalType(v *jsontree.Value, k kind, size int) logicalType {
 	written := v.Get("logicalType")
 	switch {

@@ -3,6 +3,7 @@ package avro
 import (
 	"cmp"
 	"math"
+	"slices"
 	"strconv"
 	"strings"
 
@@ -84,6 +85,9 @@ func (p *parser) parseType(v *jsontree.Value, namespace string) *node {
 	}
 	if k, ok := primitive(typeName.Text); ok {
 		return &node{kind: k, source: v, logical: parseLogicalType(v, k, 0)}
+	}
+	if strings.HasPrefix(typeName.Text, ".") && !p.lenient {
+		p.failf(typeName, "a reference to a type cannot start with a dot")
 	}
 	wanted := p.qualify(typeName, namespace)
 	if n := cmp.Or(p.types[wanted.full], p.types[typeName.Text]); n != nil {
@@ -231,7 +235,19 @@ func (p *parser) define(n *node) *node {
 	if p.err == nil && printType(earlier, essentialForm) != printType(n, essentialForm) {
 		p.failf(n.source, "%q already has a different definition", n.name.full)
 	}
+	for _, f := range earlier.fields {
+		if p.err == nil && !p.lenient && usesUnresolved(f.typ) { // Java does not find such definitions equal.
+			p.failf(n.source, "%q is defined already: refer to it by its name", n.name.full)
+		}
+	}
 	return earlier
+}
+
+func usesUnresolved(n *node) bool {
+	for n.element != nil {
+		n = n.element
+	}
+	return n.kind == kindUnresolved || slices.ContainsFunc(n.branches, usesUnresolved)
 }
 
 func (p *parser) parseRecord(v *jsontree.Value, namespace string) *node {

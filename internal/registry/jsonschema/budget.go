@@ -7,24 +7,26 @@ import (
 	"github.com/kalda/kalda/internal/registry/schema"
 )
 
-// The limits on one validation or one comparison. The engine for patterns cannot count steps, so it gets time.
+// The limits on one validation or one comparison. The engine for patterns cannot count steps, so it gets
+// time.
 const (
 	maxSteps     = 5_000_000
 	maxDepth     = 1000
 	maxMatchTime = 2 * time.Second
 )
 
-// budget bounds a validation or a comparison. It ends one by a panic, the only way out of the library's recursion.
+// budget bounds a validation or a comparison. It ends one by a panic, the only way out of the library's
+// recursion.
 type budget struct {
-	steps     int
-	matchTime time.Duration
+	steps, allowed int
+	matchTime      time.Duration
 }
 
 type limitExceeded string
 
-// run calls work with a full budget.
-func (b *budget) run(work func()) (err error) {
-	*b = budget{}
+// run calls work and allows it a number of steps.
+func (b *budget) run(steps int, work func()) (err error) {
+	*b = budget{allowed: steps}
 	defer func() {
 		switch cause := recover().(type) {
 		case nil:
@@ -40,8 +42,8 @@ func (b *budget) run(work func()) (err error) {
 
 func (b *budget) spend(steps int) {
 	b.steps += steps
-	if b.steps > maxSteps {
-		panic(limitExceeded(fmt.Sprintf("more than %d steps", maxSteps)))
+	if b.steps > b.allowed {
+		panic(limitExceeded(fmt.Sprintf("more than %d steps", b.allowed)))
 	}
 }
 

@@ -10,8 +10,8 @@ import (
 	"github.com/kalda/kalda/internal/registry/schema"
 )
 
-// CheckReads passes if each of the reader's keywords is implied by its counterpart in the writer. The reader then
-// accepts whatever the writer does, apart from a few exceptions that Confluent's rules make too.
+// CheckReads passes if each of the reader's keywords is implied by its counterpart in the writer. The reader
+// then accepts whatever the writer does, apart from the exceptions in docs/dev/limits/avro-json-schema.md.
 func (s *parsed) CheckReads(writer schema.Schema) (texts []string, err error) {
 	other, ok := writer.(*parsed)
 	if !ok {
@@ -25,7 +25,7 @@ func (s *parsed) CheckReads(writer schema.Schema) (texts []string, err error) {
 		return nil, fmt.Errorf("the writer's schema: %w", err)
 	}
 	var reasons mismatch.List
-	if err := c.run(func() { reasons = c.schemas(c.reader.root, c.writer.root) }); err != nil {
+	if err := c.run(maxSteps, func() { reasons = c.schemas(c.reader.root, c.writer.root) }); err != nil {
 		return nil, fmt.Errorf("comparing the schemas: %w", err)
 	}
 	return reasons.Strings(), nil
@@ -59,8 +59,8 @@ func (c *comparison) accepts(reader, writer *validator.Schema) bool {
 	return len(c.schemas(reader, writer)) == 0
 }
 
-// terms compares each pair once. While a pair is being compared, a recursive use assumes that it passes. If it
-// then fails, the passes that may rest on that assumption are forgotten.
+// terms compares each pair once. While a pair is being compared, a recursive use assumes that it passes. If
+// it then fails, the passes that may rest on that assumption are forgotten.
 func (c *comparison) terms(reader, writer *term) mismatch.List {
 	c.spend(1)
 	if reader == trueTerm || writer == falseTerm {
@@ -151,7 +151,8 @@ func (c *comparison) choices(reader, writer *term) (reasons mismatch.List) {
 	return reasons
 }
 
-// canPair looks for a matching that gives each writer a reader of its own, by augmenting paths (Kuhn's algorithm).
+// canPair looks for a matching that gives each writer a reader of its own, by augmenting paths (Kuhn's
+// algorithm).
 func (c *comparison) canPair(readers, writers []*term) bool {
 	partners := map[int]int{} // the writer of each reader
 	shift := 0                // Branches rarely move, so the search begins where the last one ended.

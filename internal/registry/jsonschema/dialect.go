@@ -1,12 +1,11 @@
 package jsonschema
 
 import (
-	"slices"
 	"strings"
 )
 
-// adaptDialect prepares a document for the library, which would try to load an unknown $schema, and which is
-// stricter than other registries about draft 4's habits in a schema that names no draft.
+// adaptDialect prepares a document for the library, which would try to load an unknown $schema, and would
+// refuse draft 4's "exclusiveMinimum": true in a schema that names no draft.
 func adaptDialect(document any) {
 	root, _ := document.(map[string]any)
 	declared, _ := root["$schema"].(string)
@@ -16,23 +15,13 @@ func adaptDialect(document any) {
 		return
 	}
 	delete(root, "$schema")
-	if hasBooleanBound(root) {
+	isDraft4 := false
+	forEachObject(root, func(members map[string]any) {
+		_, flagsMinimum := members["exclusiveMinimum"].(bool)
+		_, flagsMaximum := members["exclusiveMaximum"].(bool)
+		isDraft4 = isDraft4 || flagsMinimum || flagsMaximum
+	})
+	if isDraft4 {
 		root["$schema"] = "http://json-schema.org/draft-04/schema#"
 	}
-}
-
-// hasBooleanBound looks for "exclusiveMinimum": true and the like, which only draft 4 allows.
-func hasBooleanBound(value any) bool {
-	if items, ok := value.([]any); ok {
-		return slices.ContainsFunc(items, hasBooleanBound)
-	}
-	members, _ := value.(map[string]any)
-	for key, member := range members {
-		_, isBoolean := member.(bool)
-		isBound := key == "exclusiveMinimum" || key == "exclusiveMaximum"
-		if isBound && isBoolean || hasBooleanBound(member) {
-			return true
-		}
-	}
-	return false
 }

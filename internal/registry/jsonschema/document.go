@@ -11,7 +11,10 @@ import (
 	"github.com/kalda/kalda/internal/registry/schema"
 )
 
-const maxNesting = 128
+const (
+	maxNesting  = 128
+	maxDepthSum = 2_000_000 // over all values, since the library may keep the path of each
+)
 
 // document is a schema or a value, within the limits that the library needs.
 type document struct {
@@ -19,9 +22,11 @@ type document struct {
 	tree  *jsontree.Value
 	value any // as the library takes it
 
-	subschemas     int        // at most: the number of objects and booleans
-	pointersSize   int        // the bytes of their JSON pointers, which the library keeps
-	dynamicAnchors [][]string // the paths of the objects that have one
+	depth, depthSum int
+	baseSize        int        // the bytes of the ids around the value that is being converted
+	subschemas      int        // at most: the number of objects and booleans
+	pointersSize    int        // the bytes of their addresses, which the library keeps
+	dynamicAnchors  [][]string // the paths of the objects that have one
 }
 
 func parseDocument(text string) (*document, error) {
@@ -42,8 +47,22 @@ func (d *document) convert(v *jsontree.Value, path []string) (converted any, err
 	if len(path) > maxNesting {
 		return nil, d.errorAt(v, "%w: more than %d levels of nesting", schema.ErrLimit, maxNesting)
 	}
+	d.depth = max(d.depth, len(path))
+	d.depthSum += len(path)
+	if d.depthSum > maxDepthSum {
+		return nil, d.errorAt(v, "%w: too many deeply nested values", schema.ErrLimit)
+	}
+	idSize := 0
+	for _, id := range [...]*jsontree.Value{v.Get("$id"), v.Get("id")} {
+		if id != nil {
+			idSize += len(id.Text)
+		}
+	}
+	d.baseSize += idSize
+	defer func() { d.baseSize -= idSize }()
 	if v.Kind == jsontree.Object || v.Kind == jsontree.Boolean {
 		d.subschemas++
+		d.pointersSize += d.baseSize
 		for _, token := range path {
 			d.pointersSize += 1 + len(token)
 		}
@@ -67,7 +86,7 @@ func (d *document) convert(v *jsontree.Value, path []string) (converted any, err
 		}
 		return items, nil
 	case jsontree.Object:
-		if v.Get("$dynamicAnchor").Is(jsontree.String) && d.subschemas <= maxSubschemas {
+		if v.Get("$dynamicAnchor").Is(jsontree.String) {
 			d.dynamicAnchors = append(d.dynamicAnchors, slices.Clone(path))
 		}
 		members := make(map[string]any, len(v.Children))
@@ -79,6 +98,21 @@ func (d *document) convert(v *jsontree.Value, path []string) (converted any, err
 		return members, nil
 	}
 	return nil, nil
+}
+
+// forEachObject visits all objects in a converted value.
+func forEachObject(value any, visit func(members map[string]any)) {
+	switch value := value.(type) {
+	case []any:
+		for _, item := range value {
+			forEachObject(item, visit)
+		}
+	case map[string]any:
+		visit(value)
+		for _, member := range value {
+			forEachObject(member, visit)
+		}
+	}
 }
 
 // fragment returns a path as a JSON pointer in a URL.

@@ -1,5 +1,5 @@
-// Package jsonschema parses, prints and compares JSON Schemas, and validates values. A schema is of draft 7 unless
-// its $schema names another. The library santhosh-tekuri/jsonschema resolves references and validates.
+// Package jsonschema parses, prints and compares JSON Schemas, and validates values. A schema is of draft 7
+// unless its $schema names another. The library santhosh-tekuri/jsonschema resolves references and validates.
 package jsonschema
 
 import (
@@ -23,6 +23,9 @@ type parsed struct {
 // Parse parses a schema. A stored one only has to be JSON, since printing and decoding need no more. It is
 // compiled when it is first compared, or a value is encoded.
 func Parse(source schema.Source) (schema.Schema, error) {
+	if len(source.Text) > maxSchemaSize && !source.Stored {
+		return nil, tooLarge(maxSchemaSize, "bytes")
+	}
 	tree, err := jsontree.Parse(source.Text)
 	if err != nil {
 		return nil, err

@@ -86,9 +86,9 @@ func (k *keywordCheck) property(name string) (reasons mismatch.List) {
 	switch {
 	case len(reasons) == 0:
 	case written[0] == anything:
-		return mismatch.One(`only the reader defines the property, and the writer's object is open ("additionalProperties" is not false), so its data may hold any value there`)
+		return mismatch.One("only the reader defines the property, and the writer's object is open (additionalProperties is not false), so its data may hold any value there")
 	case accepted[0] == nothing:
-		return mismatch.One(`only the writer defines the property, and the reader's object is closed ("additionalProperties" is false)`)
+		return mismatch.One("only the writer defines the property, and the reader's object is closed (additionalProperties is false)")
 	}
 	return reasons
 }

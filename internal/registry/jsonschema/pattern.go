@@ -74,7 +74,8 @@ func compileExpression(text string) (find func(string) (bool, error), err error)
 }
 
 // repeatsTooOften multiplies the minimum counts of nested repetitions. The engine takes memory for each, even
-// if it matches no text, so "((){9999}){9999}" would take gigabytes before its time is up.
+// if it matches no text, so "((){9999}){9999}" could take gigabytes before its time is up. Comments
+// inside a pattern can hide the nesting from this estimate; then only the timeout applies.
 func repeatsTooOften(text string) bool {
 	var enclosing []int64
 	largest, last := int64(1), int64(1) // in the current group, and for the last atom
@@ -95,7 +96,7 @@ func repeatsTooOften(text string) bool {
 			end := len(text) - len(strings.TrimLeft(text[i+1:], "0123456789"))
 			count, _ := strconv.ParseInt(text[i+1:end], 10, 32) // Out of range, it is the maximum.
 			last *= max(count, 1)
-		default:
+		case c > ' ': // The flag x ignores white space.
 			last = 1
 		}
 		largest = max(largest, last)

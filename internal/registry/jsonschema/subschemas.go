@@ -71,7 +71,8 @@ func reachable(queue []*validator.Schema) (found []*validator.Schema) {
 	return found
 }
 
-// dependencies joins "dependentRequired" or "dependentSchemas" with the like entries of the older "dependencies".
+// dependencies joins "dependentRequired" or "dependentSchemas" with the like entries of the older
+// "dependencies".
 func dependencies[T any](s *validator.Schema, newer map[string]T) map[string]T {
 	if len(s.Dependencies) == 0 {
 		return newer

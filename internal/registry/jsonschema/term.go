@@ -6,6 +6,8 @@ import (
 	"reflect"
 
 	validator "github.com/santhosh-tekuri/jsonschema/v6"
+
+	"github.com/kalda/kalda/internal/registry/schema"
 )
 
 type operator uint8
@@ -47,22 +49,28 @@ func (c *compiled) lookup(s *validator.Schema) *term {
 	return falseTerm
 }
 
-// termOf builds the term of a subschema, unless it has one.
-func (c *compiled) termOf(s *validator.Schema) (*term, error) {
-	if t := c.lookup(s); t != nil {
-		return t, nil
+// buildTerm gives a subschema its term, unless it has one. It records in heights the longest chain of
+// subschemas that apply to the same value, through which the library recurses.
+func (c *compiled) buildTerm(s *validator.Schema, heights map[*validator.Schema]int) error {
+	if c.lookup(s) != nil {
+		return nil
 	}
-	if _, begun := c.terms[s]; begun {
-		return nil, fmt.Errorf("%.200q refers to itself without descending into the value", withoutBase(s.Location))
+	if heights[s] > 0 {
+		return fmt.Errorf("%.200q refers to itself without descending into the value", withoutBase(s.Location))
 	}
-	c.terms[s] = nil
+	heights[s] = 1
 	for _, sub := range inPlaceSubschemas(s) {
-		if _, err := c.termOf(sub); err != nil {
-			return nil, err
+		if err := c.buildTerm(sub, heights); err != nil {
+			return err
 		}
+		heights[s] = max(heights[s], heights[sub]+1)
+	}
+	if heights[s] > maxChain {
+		return fmt.Errorf("%.200q: %w: more than %d nested references and combinations",
+			withoutBase(s.Location), schema.ErrLimit, maxChain)
 	}
 	c.terms[s] = c.combine(s)
-	return c.terms[s], nil
+	return nil
 }
 
 // combine requires the terms of the schema's in-place subschemas.

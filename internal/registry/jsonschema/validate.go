@@ -26,22 +26,24 @@ func (c *compiled) validate(doc *document) error {
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	var invalid error
-	if err := c.work.run(func() { invalid = c.root.Validate(doc.value) }); err != nil {
+	// Each complaint of the library keeps a copy of its path, so a deep value gets fewer steps.
+	steps := maxSteps / (1 + doc.depth/16)
+	if err := c.work.run(steps, func() { invalid = c.root.Validate(doc.value) }); err != nil {
 		return fmt.Errorf("validating the value: %w", err)
 	}
 	return doc.explain(invalid)
 }
 
-// meter makes the library pay for each use of s, since a few nested "anyOf" can take exponential time. The check
-// of "format" is the only callback that runs before the library descends. A subschema that fails on its type or
-// its enum does not get that far, so its parent pays for it.
-func (c *compiled) meter(s *validator.Schema) {
+// meter makes the library pay for each use of s, since a few nested "anyOf" can take exponential time. The
+// check of "format" is the only callback that runs before the library descends. A subschema that fails on its
+// type or its enum does not get that far, so its parent pays for it.
+func (c *compiled) meter(s *validator.Schema, costs map[*validator.Schema]int) {
 	perUse, perChild := 1+len(s.Required)+len(s.Dependencies)+len(s.DependentRequired), visitSteps
 	for _, sub := range inPlaceSubschemas(s) {
-		perUse += entryCost(sub)
+		perUse += visitSteps + costs[sub]
 	}
 	for _, sub := range childSubschemas(s) {
-		perChild = max(perChild, entryCost(sub))
+		perChild = max(perChild, visitSteps+costs[sub])
 	}
 	perChild *= 1 + len(s.PatternProperties)
 	format := cmp.Or(s.Format, &validator.Format{})
@@ -65,11 +67,11 @@ func (c *compiled) meter(s *validator.Schema) {
 	}}
 }
 
-// entryCost is the cost of a subschema up to its "format".
-func entryCost(s *validator.Schema) int {
+// enumCost is the cost of looking for a value in "enum" or "const".
+func enumCost(s *validator.Schema) int {
 	const valuesPerStep = 16
 	values, _ := allowedValues(s)
-	return visitSteps + weight(values)/valuesPerStep
+	return weight(values) / valuesPerStep
 }
 
 // weight estimates the cost of comparing a value with another.
@@ -123,7 +125,7 @@ func (d *document) explain(err error) error {
 
 // deepestCause prefers the longest path, and then a branch whose type fits: the one that the author meant.
 func deepestCause(e *validator.ValidationError) *validator.ValidationError {
-	if len(e.Causes) == 0 {
+	if _, aboutName := e.ErrorKind.(*kind.PropertyNames); aboutName || len(e.Causes) == 0 {
 		return e
 	}
 	var causes []*validator.ValidationError

@@ -18,7 +18,7 @@ const (
 // Parse reads a text that holds one value. Errors name the line and column.
 func Parse(text string) (*Value, error) { return (&parser{text: text}).document() }
 
-// ParseWithComments is Parse for a text that may hold both kinds of Java's comments.
+// ParseWithComments is Parse for a text that may hold both kinds of Java's comments, except at its end.
 func ParseWithComments(text string) (*Value, error) {
 	return (&parser{text: text, comments: true}).document()
 }
@@ -35,6 +35,7 @@ func (p *parser) document() (*Value, error) {
 	if err != nil {
 		return nil, err
 	}
+	p.comments = false
 	p.skipSpace()
 	if p.offset < len(p.text) {
 		return nil, p.expected("the end of the text")

@@ -1,6 +1,7 @@
 package jsontree
 
 import (
+	"encoding/binary"
 	"slices"
 	"strconv"
 	"strings"
@@ -56,7 +57,7 @@ func (f Format) AppendMembers(dst []byte, members []*Value) []byte {
 func AppendString(dst, text []byte) []byte {
 	dst = append(dst, '"')
 	copied := 0
-	for i := 0; i < len(text); i++ {
+	for i := plainPrefix(text); i < len(text); i++ {
 		c := text[i]
 		if c >= ' ' && c < utf8.RuneSelf && c != '"' && c != '\\' {
 			continue
@@ -76,6 +77,23 @@ func AppendString(dst, text []byte) []byte {
 	}
 	dst = append(dst, text[copied:]...)
 	return append(dst, '"')
+}
+
+// plainPrefix returns how many bytes at the start of text are known to be ASCII that needs no escape. It
+// tests eight at a time: subtracting n from each byte sets a high bit if one of them is below n.
+func plainPrefix(text []byte) (length int) {
+	const eachByte = 0x0101010101010101
+	for ; len(text) >= 8; text = text[8:] {
+		word := binary.LittleEndian.Uint64(text)
+		control := word - eachByte*' '
+		quote := (word ^ eachByte*'"') - eachByte
+		backslash := (word ^ eachByte*'\\') - eachByte
+		if (word|control|quote|backslash)&(eachByte*0x80) != 0 {
+			break
+		}
+		length += 8
+	}
+	return length
 }
 
 // AppendLatin1 appends a string with one character, U+0000 to U+00FF, for each byte.

@@ -1,5 +1,5 @@
-// Package jsontree reads and prints JSON as Java's Jackson does. Unlike encoding/json it keeps the order of keys,
-// on which the identity of a schema depends, and the position of each value, for error messages.
+// Package jsontree reads and prints JSON as Java's Jackson does. Unlike encoding/json it keeps the order of
+// keys, on which the identity of a schema depends, and the position of each value, for error messages.
 package jsontree
 
 import (
