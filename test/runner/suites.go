@@ -59,6 +59,7 @@ var suites = []spec{
 	tests("flink", "test/clients", "Flink", java, "Flink's exactly-once connector, through restores from checkpoints").
 		ifShort("Flink$/^INCREMENTING"),
 	tests("spring", "test/clients", "Spring", java, "Spring Kafka's transactions and share container"),
+	tests("avro", "test/avro", "Avro", java, "generated pairs of Avro schemas get the texts and verdicts of Apache Avro's Java library"),
 	tests("go-zookeeper", "test/clients", "GoZooKeeper", "", "the integration tests of go-zookeeper/zk"),
 	tests("zk-c", "test/clients", "ZooKeeperC", "gcc", "Apache's C client").with("libzookeeper-mt-dev"),
 	tests("zk-node", "test/clients", "ZooKeeperNode", "node npm", "node-zookeeper-client"),
