@@ -213,7 +213,7 @@ var groups = []group{
 	{"faults", "disk-faults memory-limit", ""},
 	{"canaries", "canaries-kafka canaries-zookeeper", ""},
 	// The longest come first, so that the jobs end at about the same time.
-	{"ci", "zkmode kubernetes chart clock-jumps chaos mixed failover console flink spring smoke recipes security differential zk-mixed linearizability curator-tests drills containers backup manual balancing tiered memory-cgroup raftkv", ""},
+	{"ci", "zkmode kubernetes chart clock-jumps chaos mixed failover console flink spring smoke recipes security differential zk-mixed linearizability curator-tests drills containers backup manual balancing tiered memory-cgroup avro raftkv", ""},
 }
 
 // choose returns the suites that the names stand for, each once.

@@ -108,5 +108,6 @@ func jsonValue(d dice, depth int) string {
 		}
 		return d.object(children...)
 	}
-	return d.pick("scalar", "null", "true", "0", "1", "1.5", "2", "3", "4", `""`, `"a"`, `"ab"`, `"bcd"`, `"acde"`)
+	return d.pick("scalar",
+		"null", "true", "0", "1", "1.5", "2", "3", "4", `""`, `"a"`, `"ab"`, `"bcd"`, `"acde"`)
 }
