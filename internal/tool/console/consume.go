@@ -15,6 +15,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kgo"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
+	"github.com/kalda/kalda/internal/registry/serde"
 	"github.com/kalda/kalda/internal/tool/cli"
 	"github.com/kalda/kalda/internal/tool/kclient"
 	"github.com/kalda/kalda/internal/tool/opt"
@@ -26,7 +27,8 @@ Prints the values of a topic's records, one per line, from the beginning, and th
 you press Ctrl-C. Skips the records of aborted transactions, and does not create the topic.
 
   kalda consume greetings
-  kalda consume scores --keys --max-messages 2`
+  kalda consume scores --keys --max-messages 2
+  kalda consume orders --schema-registry http://localhost:8081`
 
 // Consume is `kalda consume`.
 func Consume(env *cli.Env, args []string) int {
@@ -38,6 +40,7 @@ func Consume(env *cli.Env, args []string) int {
 		opt.Value("group", "id", "Consume as a member of this group, starting at its committed offsets.").WithShort("g"),
 		{Name: "keys", Help: "Print the key and a tab before each value."},
 		{Name: "verbose", Short: "v", Help: "Also print the timestamp, partition, offset, headers and key."},
+		opt.Value(registryFlag, "url", "Print Avro, Protobuf and JSON Schema records as JSON, with the schemas of this registry."),
 	}, connectionFlags()...)}
 	return runKaldaCommand(env, spec, args, kclient.Props{
 		"client.id": "kalda-consume", "default.api.timeout.ms": serverWaitMillis, "auto.offset.reset": "earliest",
@@ -53,6 +56,17 @@ func consume(in *invocation) (code int, err error) {
 	}
 	ctx, cancel := context.WithCancel(context.Background())
 	defer cancel()
+	if in.options.Has(registryFlag) {
+		registry, err := in.openRegistry()
+		if err != nil {
+			return 1, err
+		}
+		defer registry.Close()
+		c.formatter = &decodingFormatter{
+			formatter: c.formatter, ctx: ctx, decoder: serde.NewDecoder(registry),
+			keys: in.options.Count("keys", "verbose") > 0, warnings: in.Err,
+		}
+	}
 	joining, endJoining := context.WithCancel(ctx)
 	defer endJoining()
 	if c.reader, err = openTopicReader(in, endJoining); err != nil {
@@ -76,6 +90,11 @@ func consume(in *invocation) (code int, err error) {
 		case <-ctx.Done():
 		}
 	}()
+	return c.printTopic(ctx, joining, in.topic)
+}
+
+// printTopic prints records until a limit is reached or ctx ends. For joining, see pollAfterJoin.
+func (c *consoleConsumer) printTopic(ctx, joining context.Context, topic string) (code int, _ error) {
 	for wasLate := false; ctx.Err() == nil && (c.maxMessages < 0 || c.processed < c.maxMessages); {
 		records, readErr := c.pollAfterJoin(ctx, joining)
 		outcomes, err := c.printRecords(records)
@@ -85,7 +104,7 @@ func consume(in *invocation) (code int, err error) {
 		c.finishRecords(records, outcomes)
 		if errors.Is(readErr, errPollTimeout) {
 			began := time.Now()
-			if err := c.reader.CheckLeaders(ctx, in.topic); err != nil && ctx.Err() == nil {
+			if err := c.reader.CheckLeaders(ctx, topic); err != nil && ctx.Err() == nil {
 				return 1, fmt.Errorf("no record arrived within --timeout-ms, but some may be unread: %w", err)
 			}
 			// A leader that answers late has just returned, so its records get another --timeout-ms. Two such
@@ -97,6 +116,9 @@ func consume(in *invocation) (code int, err error) {
 			break
 		}
 		wasLate = false
+		if errors.Is(err, context.Canceled) { // A signal has interrupted the look-up of a schema.
+			break
+		}
 		if errors.Is(err, syscall.EPIPE) { // as in `kalda consume t | head`
 			return signalExitCode(syscall.SIGPIPE), nil
 		}

@@ -6,6 +6,7 @@ import (
 	"errors"
 	"fmt"
 	"io"
+	"slices"
 	"strings"
 	"sync"
 	"sync/atomic"
@@ -24,15 +25,16 @@ Writes each VALUE as a record or, if there is none, each line of standard input.
 topic if its settings allow it. The exit code is 0 only if all records were acknowledged (with acks=0, sent).
 
   kalda produce greetings hello
-  printf 'ann:1\nbob:2\n' | kalda produce scores --key-separator :`
+  printf 'ann:1\nbob:2\n' | kalda produce scores --key-separator :
+  kalda produce orders '{"id": 1}' --schema-registry http://localhost:8081`
 
 // Produce is `kalda produce`.
 func Produce(env *cli.Env, args []string) int {
-	spec := &opt.Spec{About: produceAbout, Flags: append([]opt.Flag{
+	spec := &opt.Spec{About: produceAbout, Flags: slices.Concat([]opt.Flag{
 		opt.Value("key", "key", "Use this key for every record.").WithShort("k"),
 		opt.Value("key-separator", "text", "Split each line or VALUE into a key and a value at the first occurrence of this text."),
 		opt.Values("header", "name=value", "Add this header to every record; repeatable.").WithShort("H"),
-	}, connectionFlags()...)}
+	}, encodingFlags(), connectionFlags())}
 	defaults := kclient.Props{"client.id": "kalda-produce", "max.block.ms": serverWaitMillis}
 	return runKaldaCommand(env, spec, args, defaults, produce)
 }
@@ -44,6 +46,7 @@ type produceCommand struct {
 	key          []byte
 	keySeparator []byte
 	headers      []kgo.RecordHeader
+	encoder      recordEncoder
 
 	sendMu       sync.Mutex // held during each Send, and locked permanently at shutdown
 	acknowledged atomic.Int64
@@ -54,6 +57,9 @@ type produceCommand struct {
 func produce(in *invocation) (code int, err error) {
 	p := &produceCommand{invocation: in, failed: make(chan struct{})}
 	if err := p.readOptions(); err != nil {
+		return 1, err
+	}
+	if p.encoder, err = newRecordEncoder(in); err != nil {
 		return 1, err
 	}
 	if p.sender, err = kclient.NewSender(in.Env, in.props, 0); err != nil {
@@ -152,6 +158,9 @@ func (p *produceCommand) send(number int, text []byte) error {
 		if !found {
 			return fmt.Errorf("record %d has no key separator %q", number, p.keySeparator)
 		}
+	}
+	if err := p.encoder.encode(rec); err != nil {
+		return fmt.Errorf("record %d: %w", number, err)
 	}
 	p.sendMu.Lock()
 	defer p.sendMu.Unlock()

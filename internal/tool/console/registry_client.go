@@ -1,0 +1,92 @@
+package console
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"fmt"
+	"net"
+	"net/http"
+	"strings"
+
+	"github.com/kalda/kalda/internal/registry/client"
+	"github.com/kalda/kalda/internal/security/jaas"
+	"github.com/kalda/kalda/internal/tool/kclient"
+	"github.com/kalda/kalda/internal/tool/opt"
+)
+
+const (
+	registryFlag   = "schema-registry"
+	registryPrefix = "schema.registry."
+)
+
+// openRegistry returns a client for --schema-registry. It removes the properties that it uses from in.props,
+// where the Kafka client would report them as having no effect.
+func (in *invocation) openRegistry() (*client.Client, error) {
+	url, err := in.options.SingleValue(registryFlag)
+	if err != nil {
+		return nil, err
+	}
+	delete(in.props, registryPrefix+"url")
+	cfg := client.Config{URL: url}
+	if cfg.UserInfo, cfg.Token, err = takeRegistryLogin(in.props); err != nil {
+		return nil, err
+	}
+	security, err := kclient.LoadSecurity(in.Env, takeRegistryTLS(in.props))
+	if err != nil {
+		return nil, fmt.Errorf("TLS for the schema registry: %w", err)
+	}
+	cfg.Transport = &http.Transport{
+		DialContext: func(ctx context.Context, _, addr string) (net.Conn, error) {
+			return security.Network.Dial(ctx, addr)
+		},
+		DialTLSContext: func(ctx context.Context, _, addr string) (net.Conn, error) {
+			return security.Dial(ctx, addr)
+		},
+	}
+	registry, err := client.New(cfg)
+	if err != nil {
+		return nil, opt.Errorf("invalid --%s: %v", registryFlag, err)
+	}
+	return registry, nil
+}
+
+// takeRegistryTLS returns the schema.registry.ssl.* properties as those of a Kafka client.
+func takeRegistryTLS(props kclient.Props) kclient.Props {
+	tls := kclient.Props{"security.protocol": "SSL"}
+	for name, value := range props {
+		if strings.HasPrefix(name, registryPrefix+"ssl.") {
+			tls[strings.TrimPrefix(name, registryPrefix)] = value
+			delete(props, name)
+		}
+	}
+	return tls
+}
+
+// takeRegistryLogin reads the login properties of Confluent's serializers, with or without their prefix.
+func takeRegistryLogin(props kclient.Props) (userInfo, token string, err error) {
+	take := func(name string) string {
+		value := cmp.Or(props[registryPrefix+name], props[name])
+		delete(props, registryPrefix+name)
+		delete(props, name)
+		return strings.TrimSpace(value)
+	}
+	userInfo, token = take("basic.auth.user.info"), take("bearer.auth.token")
+	if source := take("bearer.auth.credentials.source"); source != "" && source != "STATIC_TOKEN" {
+		return "", "", errors.New("bearer.auth.credentials.source must be STATIC_TOKEN, with bearer.auth.token")
+	}
+	switch take("basic.auth.credentials.source") {
+	case "", "USER_INFO":
+		return userInfo, token, nil
+	case "URL":
+		return "", token, nil
+	case "SASL_INHERIT":
+		modules, err := jaas.ParseInline(props["sasl.jaas.config"])
+		user, password := jaas.Credentials(modules)
+		if err != nil || user == "" {
+			return "", "", errors.New("SASL_INHERIT needs a valid sasl.jaas.config with a username and a password")
+		}
+		return user + ":" + password, token, nil
+	}
+	return "", "", errors.New("basic.auth.credentials.source must be URL, USER_INFO or SASL_INHERIT")
+}

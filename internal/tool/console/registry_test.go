@@ -1,0 +1,123 @@
+package console
+
+import (
+	"encoding/base64"
+	"encoding/pem"
+	"errors"
+	"fmt"
+	"io"
+	"net/http"
+	"net/http/httptest"
+	"strings"
+	"testing"
+
+	"github.com/twmb/franz-go/pkg/kgo"
+
+	"github.com/kalda/kalda/internal/registry/client"
+	"github.com/kalda/kalda/internal/registry/serde"
+	"github.com/kalda/kalda/internal/tool/cli"
+	"github.com/kalda/kalda/internal/tool/kclient"
+	"github.com/kalda/kalda/internal/tool/opt"
+)
+
+func serveSchemas(w http.ResponseWriter, r *http.Request) {
+	switch r.URL.Path {
+	case "/schemas/ids/1", "/subjects/t-value/versions/latest", "/subjects/k/versions/2":
+		io.WriteString(w, `{"id":1,"schema":"\"int\""}`)
+	case "/schemas/ids/5":
+		w.WriteHeader(http.StatusServiceUnavailable)
+	case "/subjects":
+		fmt.Fprintf(w, "[%q]", r.Header.Get("Authorization"))
+	default:
+		http.NotFound(w, r)
+	}
+}
+
+func invocationOf(t *testing.T, line string, props kclient.Props) *invocation {
+	spec := &opt.Spec{Flags: append(encodingFlags(), opt.Value("key", "", ""), opt.Value("key-separator", "", ""))}
+	o, err := spec.Parse(strings.Split(line, " "))
+	if err != nil {
+		t.Fatal(err)
+	}
+	env := &cli.Env{Err: io.Discard, Getenv: func(string) string { return "" }}
+	return &invocation{Env: env, options: o, topic: "t", props: props}
+}
+
+func TestOpenRegistry_LoginAndTLS(t *testing.T) {
+	server := httptest.NewTLSServer(http.HandlerFunc(serveSchemas))
+	defer server.Close()
+	authority := pem.EncodeToMemory(&pem.Block{Type: "CERTIFICATE", Bytes: server.Certificate().Raw})
+	basic := func(login string) string { return "[Basic " + base64.StdEncoding.EncodeToString([]byte(login)) }
+	for property, want := range map[string]string{
+		"basic.auth.user.info=a:b":                   basic("a:b"),
+		"schema.registry.basic.auth.user.info=a:b":   basic("a:b"),
+		"basic.auth.credentials.source=SASL_INHERIT": basic("u:p"),
+		"bearer.auth.token=t":                        "[Bearer t]",
+		"schema.registry.url=ignored":                "[] <nil>",
+	} {
+		props := kclient.Props{
+			"sasl.jaas.config":                            `a.Module required username="u" password="p";`,
+			"schema.registry.ssl.truststore.type":         "PEM",
+			"schema.registry.ssl.truststore.certificates": string(authority),
+		}
+		props.AddPairs([]string{property})
+		registry, err := invocationOf(t, "--schema-registry "+server.URL, props).openRegistry()
+		if err != nil {
+			t.Fatal(err)
+		}
+		if got := fmt.Sprint(registry.Subjects(t.Context())); !strings.HasPrefix(got, want) || len(props) != 1 {
+			t.Errorf("%s: got %s, and %d properties are left", property, got, len(props))
+		}
+	}
+	registry, _ := invocationOf(t, "--schema-registry "+server.URL, kclient.Props{}).openRegistry()
+	if _, err := registry.Subjects(t.Context()); err == nil {
+		t.Error("an unknown authority is trusted")
+	}
+}
+
+func TestRecordEncoder(t *testing.T) {
+	server := httptest.NewServer(http.HandlerFunc(serveSchemas))
+	defer server.Close()
+	with := "--schema-registry " + server.URL
+	for _, c := range [][3]string{
+		{"--key 1", "3", "[49] [51] <nil>"},
+		{with, "3", "[49] [0 0 0 0 1 6] <nil>"},
+		{with + " --subject  --key 1 --key-subject k --key-subject-version 2", "3", "[0 0 0 0 1 2] [51] <nil>"},
+		{with, "true", "the value does not fit schema 1"},
+		{with + " --subject none", "", "subject none: the schema registry answered 404"},
+		{with + " --message M", "", "only Protobuf"},
+		{with + " --key-subject k", "", "needs --key"},
+		{with + " --key-message M", "", "need --key-subject"},
+		{"--subject s", "", "--subject needs --schema-registry"},
+		{"--schema-registry nonsense", "", "invalid --schema-registry"},
+	} {
+		r := &kgo.Record{Key: []byte("1"), Value: []byte(c[1])}
+		e, err := newRecordEncoder(invocationOf(t, c[0], kclient.Props{}))
+		if err == nil {
+			err = e.encode(r)
+		}
+		if got := fmt.Sprint(r.Key, r.Value, err); !strings.Contains(got, c[2]) {
+			t.Errorf("%s: got %s, want %s", c[0], got, c[2])
+		}
+	}
+}
+
+func TestDecodingFormatter(t *testing.T) {
+	var out, warnings strings.Builder
+	text, _ := newTextFormatter(kclient.Props{"print.key": "true"})
+	decoder := serde.NewDecoder(client.InProcess(http.HandlerFunc(serveSchemas)))
+	f := &decodingFormatter{formatter: text, ctx: t.Context(), decoder: decoder, keys: true, warnings: &warnings}
+	f.write(&out, &kgo.Record{Key: []byte{0, 0, 0, 0, 1, 2}})
+	f.write(&out, &kgo.Record{
+		Key: []byte("k"), Value: []byte{6},
+		Headers: []kgo.RecordHeader{{Key: serde.ValueHeader, Value: []byte{0, 0, 0, 0, 1}}},
+	})
+	f.write(&out, &kgo.Record{Value: []byte("\x00abcd"), Offset: 7})
+	err := f.write(&out, &kgo.Record{Value: []byte{0, 0, 0, 0, 5}})
+	if out.String() != "1\tnull\nk\t3\nnull\t\x00abcd\n" || !errors.Is(err, serde.ErrUnavailable) {
+		t.Errorf("got %q, %v", &out, err)
+	}
+	if !strings.HasPrefix(warnings.String(), "Warning: the value at offset 7 of partition 0 is not decoded: unknown") {
+		t.Errorf("got %q", &warnings)
+	}
+}
