@@ -56,6 +56,7 @@ var suites = []spec{
 	tests("kafkajs", "test/clients", "KafkaJS", "node npm", "kafkajs"),
 	tests("sarama", "test/clients", "Sarama", "", "sarama"),
 	tests("franz-go", "test/clients", "FranzGo", "", "franz-go"),
+	tests("serializers", "test/clients", "Serializers", "python3 node npm", "Confluent's serializers, franz-go's sr and the tools share schemas and records"),
 	tests("flink", "test/clients", "Flink", java, "Flink's exactly-once connector, through restores from checkpoints").
 		ifShort("Flink$/^INCREMENTING"),
 	tests("spring", "test/clients", "Spring", java, "Spring Kafka's transactions and share container"),
@@ -196,7 +197,7 @@ type group struct{ name, members, short string }
 
 var groups = []group{
 	{"smoke", "java-smoke java-clients", ""},
-	{"kafka-clients", "java-tools java-clients java-groups java-share kcat kafka-python confluent kafkajs sarama franz-go", ""},
+	{"kafka-clients", "java-tools java-clients java-groups java-share kcat kafka-python confluent kafkajs sarama franz-go serializers", ""},
 	{"zk", "zk-words zk-differential go-zookeeper zk-c zk-node kazoo zk-java curator", ""},
 	{"storage", "disk-from-kalda disk-from-apache zk-disk-from-kalda zk-disk-from-apache compaction", ""},
 	{"applications", "streams flink spring", ""},
