@@ -3,6 +3,7 @@
 # servers of Kalda and of Apache 3.9.5 under the same load. Needs java, mvn, go, Linux, and 30 GB in the
 # temporary folder.
 # -standalone measures one server. -baseline /PATH/TO/kalda compares with that binary in place of Apache.
+# -rows rtt20-writes,rtt20-snapshot measures only those rows, with the delays that they name.
 # -expiry measures the CPU time to expire 2,000 and 20,000 sessions, and needs 10 GB of memory.
 set -euo pipefail
 cd "$(dirname "$0")/.."

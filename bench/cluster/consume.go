@@ -10,6 +10,8 @@ import (
 
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kmsg"
+
+	"github.com/kalda/kalda/test/launch"
 )
 
 // Each partition gets 32 MiB in batches of 64 KiB.
@@ -52,16 +54,24 @@ func (c *cluster) newBacklog(l *load, batches int) (*backlog, error) {
 	restore := c.withoutDelays()
 	defer restore()
 	batch := encodeBatch(consumeBatchRecords, randomValue(1024))
+	const writersPerPartition = 8
+	var writers []func() error
 	for leader, partitions := range l.led {
-		producer, err := leader.dial(l.ctx)
-		for i := 0; err == nil && i < batches*len(partitions); i++ {
-			err = producer.produce(encode(produceRequest(l.name, batch, partitions[i%len(partitions)])))
-		}
-		if err != nil {
-			return nil, err
+		for _, partition := range partitions {
+			request := encode(produceRequest(l.name, batch, partition))
+			for first := range writersPerPartition {
+				writers = append(writers, func() error {
+					producer, err := leader.dial(l.ctx)
+					for i := first; err == nil && i < batches; i += writersPerPartition {
+						err = producer.produce(request)
+					}
+					return err
+				})
+			}
 		}
 	}
-	return &backlog{topic: l.topic, batches: batches, batchSize: len(batch)}, nil
+	err := launch.Each(writers, func(write func() error) error { return write() })
+	return &backlog{topic: l.topic, batches: batches, batchSize: len(batch)}, err
 }
 
 // readPartition reads a partition once, 1 MiB at a time.

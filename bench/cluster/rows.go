@@ -51,7 +51,7 @@ var defaultRows = []string{
 const rowsHelp = `other rows: consume slow-consumers moves moves-10mb produce-one produce-100b produce-lz4
   start-1 start-10000 growth-groups growth-offsets growth-producers growth-aborts
   zk-produce-64k zk-produce-sync zk-consume zk-latency
-  small-writes transactions saturated silent-broker silent-controller
+  small-writes transactions saturated silent-broker silent-controller kraft-snapshot
   bulk-N refill-N produce-sync-N; partitions-N and zk-takeover-N for a multiple of 100
 prefixes, in this order: rttMS-, fsyncMS-, synced- or both-synced-, tls- or acls-, single-`
 
@@ -172,6 +172,8 @@ func (r *row) chooseEvent() {
 	case "silent-broker", "silent-controller":
 		r.measure = failover{controller: r.load == "silent-controller", silent: true}.measure
 		r.limit = silenceLimit
+	case "kraft-snapshot":
+		r.measure, r.bulk, r.limit = measureKRaftSnapshot, true, copyLimit
 	case "saturated":
 		r.measure, r.rounds, r.duration = measureSaturated, 1, 10*time.Minute
 	}

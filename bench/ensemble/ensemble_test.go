@@ -10,6 +10,7 @@ import (
 	"os"
 	"slices"
 	"strconv"
+	"strings"
 	"sync"
 	"sync/atomic"
 	"syscall"
@@ -17,6 +18,7 @@ import (
 	"time"
 
 	"github.com/kalda/kalda/bench/compare"
+	"github.com/kalda/kalda/bench/slow"
 	"github.com/kalda/kalda/internal/format/jute"
 	"github.com/kalda/kalda/test/launch"
 	"github.com/kalda/kalda/test/suite"
@@ -28,7 +30,8 @@ var (
 	duration = flag.Duration("duration", compare.DefaultDuration, "length of a measurement")
 	warmup   = flag.Duration("warmup", compare.DefaultWarmUpLimit,
 		"upper bound of Apache's warm-up for each load, which ends earlier if the rate is level; 0 for none")
-	znodes = flag.Int("znodes", 1_000_000, "size of the tree that a server rejoins with")
+	control = flag.Bool("control", true, "measure the other side once more, to show the noise")
+	znodes  = flag.Int("znodes", 1_000_000, "size of the tree that a server rejoins with")
 
 	expiry = flag.Bool("expiry", false, "measure the expiry of many sessions instead of the loads")
 )
@@ -75,6 +78,8 @@ func BenchmarkEnsemble(b *testing.B) {
 	switch {
 	case *suite.Standalone && *expiry:
 		b.Fatal("-expiry measures three servers, and cannot be combined with -standalone")
+	case *rowNames != "":
+		c.measureRows(strings.Split(*rowNames, ","))
 	case *suite.Standalone:
 		c.measureStandalone()
 	case *expiry:
@@ -106,9 +111,7 @@ func newBenchEnsemble(b *testing.B, kinds ...string) zookeeper.Ensemble {
 func (c *comparison) measureEnsembles() {
 	ensembles := map[string]zookeeper.Ensemble{}
 	for _, k := range c.kinds {
-		ensembles[k] = newBenchEnsemble(c.b, k, k, k)
-		ensembles[k].Configure("initLimit=60")
-		ensembles[k].Serve()
+		ensembles[k] = c.startEnsemble(k, false)
 	}
 	for _, l := range loads {
 		c.measureLoad(l, ensembles)
@@ -118,32 +121,47 @@ func (c *comparison) measureEnsembles() {
 		ensembles[k].Serve()
 		awaitQuiet(ensembles[k])
 	})
-	for _, e := range ensembles {
-		fillTree(c.b, e.Serve()).CloseSession()
-		awaitQuiet(e)
-	}
+	c.fillTrees(ensembles)
 	c.inRounds(c.kinds, func(k string, record recorder) {
 		measureRejoin(c.b, ensembles[k], record)
 		awaitQuiet(ensembles[k])
 	})
 }
 
-// measureLoad warms Apache's servers up with a load, and then measures it on each kind and on the control.
-func (c *comparison) measureLoad(l load, ensembles map[string]zookeeper.Ensemble) {
-	discard := func(string, string, float64) {}
-	if e := ensembles[launch.Apache]; e != nil && *warmup > 0 {
-		shortest := compare.ShortestWarmUp(len(e), c.warm)
-		w, err := compare.WarmUntilLevel(shortest, *warmup, func(window time.Duration) (float64, error) {
-			defer purge(e)
-			return l.run(c.b, e, window, discard), suite.Context().Err()
-		})
-		suite.Must(c.b, err)
-		c.warm = true
-		c.results.AddWarmUp(l.name, launch.Apache, w)
+func (c *comparison) fillTrees(ensembles map[string]zookeeper.Ensemble) {
+	for _, e := range ensembles {
+		fillTree(c.b, e.Serve()).CloseSession()
 		awaitQuiet(e)
 	}
+}
+
+func discard(string, string, float64) {}
+
+// measureLoad warms Apache's servers up with a load, and then measures it on each kind and on the control.
+func (c *comparison) measureLoad(l load, ensembles map[string]zookeeper.Ensemble) {
+	c.warmUp(l, ensembles[launch.Apache])
+	c.measureWarmLoad(l, ensembles)
+}
+
+// warmUp runs a load on Apache's servers, if there are any, until its rate is level.
+func (c *comparison) warmUp(l load, e zookeeper.Ensemble) {
+	if e == nil || *warmup <= 0 {
+		return
+	}
+	shortest := compare.ShortestWarmUp(len(e), c.warm)
+	w, err := compare.WarmUntilLevel(shortest, *warmup, func(window time.Duration) (float64, error) {
+		defer purge(e)
+		return l.run(c.b, e, window, discard), suite.Context().Err()
+	})
+	suite.Must(c.b, err)
+	c.warm = true
+	c.results.AddWarmUp(l.name, launch.Apache, w)
+	awaitQuiet(e)
+}
+
+func (c *comparison) measureWarmLoad(l load, ensembles map[string]zookeeper.Ensemble) {
 	sides := c.kinds
-	if len(sides) > 1 {
+	if len(sides) > 1 && *control {
 		sides = append(slices.Clone(sides), compare.Control)
 	}
 	c.inRounds(sides, func(side string, record recorder) {
@@ -194,16 +212,18 @@ func usage(e zookeeper.Ensemble) (cpu, memory float64) {
 
 // run applies the load for d, and returns its requests per second.
 func (l load) run(b *testing.B, e zookeeper.Ensemble, d time.Duration, record recorder) float64 {
+	restore := machine.Apply(slow.Conditions{}) // Opening and closing the sessions is not measured.
 	requests := map[*zookeeper.Client]jute.Record{}
 	for i := range l.conns {
 		c, node := zookeeper.Connect(b, zookeeper.Ensemble{e[i%len(e)]}, zookeeper.WaitLimit), fmt.Sprint("/load-", i)
-		defer c.CloseSession()
 		c.Create(node, jute.FlagPersistent)
 		requests[c] = &jute.SetDataRequest{Path: node, Data: bytes.Repeat([]byte{'x'}, 1024), Version: -1}
 		if c.Retry(jute.OpSetData, requests[c], nil); l.op == jute.OpGetData {
 			requests[c] = &jute.PathWatch{Path: node}
 		}
 	}
+	restore()
+	defer closeSessions(requests)
 	var answered atomic.Int64
 	var stop atomic.Bool
 	var clients sync.WaitGroup
@@ -229,9 +249,18 @@ func (l load) run(b *testing.B, e zookeeper.Ensemble, d time.Duration, record re
 	record(l.name, "CPU us/request", (cpu-cpuBefore)*1e6/n)
 	record(l.name, "memory MiB", memory)
 	if slices.Sort(latencies); len(latencies) > 0 {
+		record(l.name, "p50 us", latencies[len(latencies)/2].Seconds()*1e6)
 		record(l.name, "p99 us", latencies[len(latencies)*99/100].Seconds()*1e6)
 	}
 	return rate
+}
+
+func closeSessions(clients map[*zookeeper.Client]jute.Record) {
+	restore := machine.Apply(slow.Conditions{})
+	defer restore()
+	for c := range clients {
+		c.CloseSession()
+	}
 }
 
 // pipeline keeps l.depth requests in flight until stop is set. At depth 1 it also times each.

@@ -3,9 +3,11 @@
 package main
 
 import (
+	"context"
 	"errors"
 	"fmt"
 	"io"
+	"net"
 	"path/filepath"
 	"time"
 
@@ -13,7 +15,7 @@ import (
 	wal "github.com/hashicorp/raft-wal"
 )
 
-type fsm struct{ state counter }
+type fsm struct{ state *counter }
 
 func (f *fsm) Apply(entry *raft.Log) any {
 	f.state.bytes += len(entry.Data)
@@ -32,36 +34,56 @@ func (write fsmSnapshot) Persist(sink raft.SnapshotSink) error {
 
 func (fsmSnapshot) Release() {}
 
+// streamLayer is the library's TCP transport on a given listener.
+type streamLayer struct{ listener }
+
+func (streamLayer) Dial(address raft.ServerAddress, timeout time.Duration) (net.Conn, error) {
+	return (&net.Dialer{Timeout: timeout}).DialContext(context.Background(), "tcp", string(address))
+}
+
 // startHashicorp uses the default settings and a log cache. tuned allows the library's largest batches.
 func (c *cluster) startHashicorp(dir string, tuned bool) (err error) {
 	var members raft.Configuration
-	var transports [nodes]*raft.NetworkTransport
+	var transports [nodes + 1]*raft.NetworkTransport // The last is for a non-voter.
 	for i := range transports {
-		transports[i], err = raft.NewTCPTransport("127.0.0.1:0", nil, 3, 10*time.Second, io.Discard)
+		l, err := listen()
 		if err != nil {
 			return err
 		}
+		transports[i] = raft.NewNetworkTransport(streamLayer{l}, 3, 10*time.Second, io.Discard)
 		server := raft.Server{ID: raft.ServerID(fmt.Sprint(i)), Address: transports[i].LocalAddr()}
 		members.Servers = append(members.Servers, server)
 	}
-	var all [nodes]*raft.Raft
-	for i := range all {
+	open := func(i int, state *counter) (*raft.Raft, error) {
 		cfg := raft.DefaultConfig()
 		cfg.LocalID, cfg.LogOutput = members.Servers[i].ID, io.Discard
 		if tuned {
 			cfg.MaxAppendEntries, cfg.BatchApplyCh = 1024, true
 		}
-		if all[i], err = c.openHashicorp(cfg, filepath.Join(dir, fmt.Sprint(i)), transports[i]); err != nil {
+		if copiesSnapshot() {
+			cfg.TrailingLogs = 0
+		}
+		return c.openHashicorp(cfg, filepath.Join(dir, fmt.Sprint(i)), transports[i], state)
+	}
+	var all [nodes]*raft.Raft
+	for i := range all {
+		if all[i], err = open(i, &counter{}); err != nil {
 			return err
 		}
 	}
-	if err := all[0].BootstrapCluster(members).Error(); err != nil {
+	if err := all[0].BootstrapCluster(raft.Configuration{Servers: members.Servers[:nodes]}).Error(); err != nil {
 		return err
 	}
 	for deadline := time.Now().Add(time.Minute); time.Now().Before(deadline); time.Sleep(10 * time.Millisecond) {
 		for _, node := range all {
 			if node.State() == raft.Leader {
 				c.propose = func(command []byte) error { return node.Apply(command, 0).Error() }
+				c.takeSnapshot = func() error { return node.Snapshot().Error() }
+				c.addNonVoter = func(state *counter) error {
+					_, err := open(nodes, state)
+					added := members.Servers[nodes]
+					return errors.Join(err, node.AddNonvoter(added.ID, added.Address, 0, 0).Error())
+				}
 				return nil
 			}
 		}
@@ -69,7 +91,9 @@ func (c *cluster) startHashicorp(dir string, tuned bool) (err error) {
 	return errors.New("no leader was elected")
 }
 
-func (c *cluster) openHashicorp(cfg *raft.Config, dir string, transport raft.Transport) (*raft.Raft, error) {
+func (c *cluster) openHashicorp(
+	cfg *raft.Config, dir string, transport raft.Transport, state *counter,
+) (*raft.Raft, error) {
 	snapshots, err := raft.NewFileSnapshotStore(dir, 2, io.Discard)
 	if err != nil {
 		return nil, err
@@ -82,7 +106,7 @@ func (c *cluster) openHashicorp(cfg *raft.Config, dir string, transport raft.Tra
 	if err != nil {
 		return nil, err
 	}
-	node, err := raft.NewRaft(cfg, &fsm{}, cache, store, snapshots, transport)
+	node, err := raft.NewRaft(cfg, &fsm{state}, cache, store, snapshots, transport)
 	if err == nil {
 		c.closers = append(c.closers, func() error { return node.Shutdown().Error() }, store.Close)
 	}

@@ -4,59 +4,74 @@ package main
 
 import (
 	"context"
+	"errors"
 	"fmt"
-	"io"
-	"net"
 	"path/filepath"
 	"time"
 
 	"github.com/kalda/kalda/raft"
 )
 
-// counter is the state of both libraries' nodes: the number of bytes applied.
-type counter struct{ bytes int }
-
-func (c *counter) Apply(_ uint64, command []byte) ([]byte, error) {
-	c.bytes += len(command)
-	return nil, nil
-}
-
-func (c *counter) Snapshot() func(io.Writer) error {
-	bytes := c.bytes
-	return func(w io.Writer) error {
-		_, err := fmt.Fprint(w, bytes)
-		return err
-	}
-}
-
-func (c *counter) Restore(r io.Reader) error {
-	_, err := fmt.Fscan(r, &c.bytes)
-	return err
-}
+// snapshotTrigger is the size of the command that causes a snapshot, in the row that copies one.
+const snapshotTrigger = 64 << 10
 
 // startKalda uses the default settings.
 func (c *cluster) startKalda(dir string) (err error) {
 	ctx, cancel := context.WithTimeout(context.Background(), time.Minute)
 	defer cancel()
 	var peers []raft.Peer
-	var listeners [nodes]net.Listener
+	var listeners [nodes + 1]listener // The last is for a non-voter.
 	for i := range listeners {
-		if listeners[i], err = new(net.ListenConfig).Listen(ctx, "tcp", "127.0.0.1:0"); err != nil {
+		if listeners[i], err = listen(); err != nil {
 			return err
 		}
 		peers = append(peers, raft.Peer{ID: i + 1, Addr: listeners[i].Addr().String()})
 	}
-	var node *raft.Node
-	for i, p := range peers {
-		cfg := raft.Config{ID: p.ID, Dir: filepath.Join(dir, fmt.Sprint(i)), Peers: peers, Listener: listeners[i]}
-		if node, err = raft.Open(cfg, &counter{}); err != nil {
-			return err
+	var opened []*raft.Node
+	open := func(i int, peers []raft.Peer, state *counter) error {
+		cfg := raft.Config{ID: i + 1, Dir: filepath.Join(dir, fmt.Sprint(i)), Peers: peers, Listener: listeners[i]}
+		if copiesSnapshot() {
+			cfg.SnapshotBytes = snapshotTrigger
 		}
-		c.closers = append(c.closers, node.Close)
-	}
-	c.propose = func(command []byte) error {
-		_, err := node.Propose(context.Background(), command)
+		node, err := raft.Open(cfg, state)
+		if err == nil {
+			opened, c.closers = append(opened, node), append(c.closers, node.Close)
+		}
 		return err
 	}
-	return node.TransferLeadership(ctx, node.Status().ID)
+	for i := range nodes {
+		if err := open(i, peers[:nodes], &counter{}); err != nil {
+			return err
+		}
+	}
+	leader := opened[0]
+	c.propose = func(command []byte) error {
+		_, err := leader.Propose(context.Background(), command)
+		return err
+	}
+	c.takeSnapshot = func() error { return awaitSnapshots(opened) }
+	c.addNonVoter = func(state *counter) error { return open(nodes, peers, state) }
+	if err := leader.Read(ctx, nil); err != nil {
+		return err
+	}
+	for _, node := range opened {
+		if s := node.Status(); s.Leader == s.ID {
+			leader = node
+			return nil
+		}
+	}
+	return errors.New("the leader has changed")
+}
+
+func awaitSnapshots(all []*raft.Node) error {
+	deadline := time.Now().Add(time.Minute)
+	for _, node := range all {
+		for node.Status().SnapshotIndex == 0 {
+			if time.Now().After(deadline) {
+				return errors.New("a node took no snapshot")
+			}
+			time.Sleep(10 * time.Millisecond)
+		}
+	}
+	return nil
 }

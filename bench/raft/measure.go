@@ -7,6 +7,7 @@ import (
 	"encoding/json"
 	"errors"
 	"fmt"
+	"math"
 	"os"
 	"runtime"
 	"runtime/pprof"
@@ -26,8 +27,10 @@ type result map[string]float64
 
 // cluster is three running nodes with a leader.
 type cluster struct {
-	propose func(command []byte) error
-	closers []func() error
+	propose      func(command []byte) error
+	takeSnapshot func() error
+	addNonVoter  func(*counter) error
+	closers      []func() error
 }
 
 func runOne() (err error) {
@@ -50,7 +53,7 @@ func runOne() (err error) {
 	default:
 		err = fmt.Errorf("unknown library %q", *only)
 	}
-	if err == nil {
+	if err == nil && !copiesSnapshot() {
 		_, err = c.measure(*duration / 5)
 	}
 	if err != nil {
@@ -75,6 +78,9 @@ func runOne() (err error) {
 }
 
 func (c *cluster) measure(length time.Duration) (result, error) {
+	if copiesSnapshot() {
+		return c.measureSnapshot()
+	}
 	var latencies histogram
 	var running sync.WaitGroup
 	errs := make([]error, *proposers)
@@ -115,14 +121,16 @@ func usage() (cpu time.Duration, rss float64) {
 // histogram has a fixed size, so that the faster library is not charged for more samples.
 type histogram struct {
 	count   atomic.Int64
-	buckets [50_000]atomic.Int32
+	buckets [10_000]atomic.Int32
 }
 
-const bucketWidth = 5 * time.Microsecond
+// bucketsPerDoubling gives a resolution of 0.3%, for latencies of up to nine minutes.
+const bucketsPerDoubling = 256
 
 func (h *histogram) add(d time.Duration) {
 	h.count.Add(1)
-	h.buckets[min(int(d/bucketWidth), len(h.buckets)-1)].Add(1)
+	bucket := int(math.Log2(float64(d+1)) * bucketsPerDoubling)
+	h.buckets[min(bucket, len(h.buckets)-1)].Add(1)
 }
 
 func (h *histogram) quantile(q float64) time.Duration {
@@ -130,5 +138,5 @@ func (h *histogram) quantile(q float64) time.Duration {
 	for rest := q * float64(h.count.Load()); rest > 0; i++ {
 		rest -= float64(h.buckets[i].Load())
 	}
-	return time.Duration(i) * bucketWidth
+	return time.Duration(math.Exp2(float64(i) / bucketsPerDoubling))
 }

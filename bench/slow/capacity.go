@@ -13,20 +13,6 @@ import (
 	"time"
 )
 
-// Capacity is what the link carries at one round trip, in MB/s.
-type Capacity struct {
-	Window   float64 // the kernel's largest send buffer in each round trip
-	One, All float64 // measured on one connection, and on manyConnections together
-}
-
-const manyConnections = 8
-
-// String describes the capacity in a sentence.
-func (c Capacity) String() string {
-	return fmt.Sprintf("TCP's window allows %.0f MB/s a connection; the bare link carried %.0f MB/s on one, "+
-		"and %.0f on %d", c.Window, c.One, c.All, manyConnections)
-}
-
 // Capacity measures the link, which takes about two seconds for each new round trip.
 func (m *Machine) Capacity(ctx context.Context, roundTrip time.Duration) (Capacity, error) {
 	if c, ok := m.capacities[roundTrip]; ok {

@@ -1,6 +1,7 @@
 package slow
 
 import (
+	"fmt"
 	"regexp"
 	"time"
 )
@@ -8,6 +9,9 @@ import (
 // FarHost is this machine, a round trip away. A server that listens on 0.0.0.0 is reachable there, and without
 // a delay on 127.0.0.1. The address is reserved for documentation, and exists only in the private namespace.
 const FarHost = "192.0.2.2"
+
+// LinkHost is where the packets for FarHost arrive.
+const LinkHost = "192.0.2.1"
 
 // Conditions are the delays of one measurement.
 type Conditions struct {
@@ -24,4 +28,18 @@ func CutPrefix(name string) (c Conditions, rest string, found bool) {
 	c.RoundTrip, _ = time.ParseDuration("0" + match[1] + "ms") // The pattern admits only digits.
 	c.Sync, _ = time.ParseDuration("0" + match[2] + "ms")
 	return c, name[len(match[0]):], match[0] != ""
+}
+
+// Capacity is what the link carries at one round trip, in MB/s.
+type Capacity struct {
+	Window   float64 // the kernel's largest send buffer in each round trip
+	One, All float64 // measured on one connection, and on manyConnections together
+}
+
+const manyConnections = 8
+
+// String describes the capacity in a sentence.
+func (c Capacity) String() string {
+	return fmt.Sprintf("TCP's window allows %.0f MB/s a connection; the bare link carried %.0f MB/s on one, "+
+		"and %.0f on %d", c.Window, c.One, c.All, manyConnections)
 }

@@ -46,7 +46,7 @@ func enterNamespace() error {
 // linkSetUp is input for "ip -batch". The link loses nothing, so congestion control only has to open the
 // window. BBR and CUBIC remember a connection's shortest round trip, and would take a new delay for congestion.
 const linkSetUp = `link set lo up
-address add 192.0.2.1/32 dev far
+address add ` + LinkHost + `/32 dev far
 link set far up txqueuelen 10000 mtu 9000
 route add ` + FarHost + ` dev far congctl reno
 `

@@ -1,0 +1,81 @@
+//go:build unix
+
+package main
+
+import (
+	"context"
+	"fmt"
+	"net"
+	"slices"
+	"strconv"
+	"strings"
+
+	"github.com/kalda/kalda/bench/compare"
+	"github.com/kalda/kalda/bench/slow"
+)
+
+// row is one case of the benchmark: [rttMS-][fsyncMS-], and then proposers-N or snapshot.
+type row struct {
+	name       string
+	conditions slow.Conditions
+	delayed    bool
+	proposers  int // 0 for the copy of a snapshot
+}
+
+func parseRows(names []string) (rows []row, _ error) {
+	if len(names) == 0 {
+		names = []string{"proposers-1", "proposers-256"}
+	}
+	for _, name := range names {
+		conditions, load, delayed := slow.CutPrefix(name)
+		n, _ := strconv.Atoi(strings.TrimPrefix(load, "proposers-"))
+		if n < 1 && load != "snapshot" {
+			return nil, fmt.Errorf("unknown row %q: want [rttMS-][fsyncMS-] and proposers-N or snapshot", name)
+		}
+		rows = append(rows, row{name, conditions, delayed, n})
+	}
+	return rows, nil
+}
+
+// newMachine prepares the delays that the rows need. It may start the program again, as slow.New does.
+func newMachine(rows []row) (*slow.Machine, error) {
+	if !slices.ContainsFunc(rows, func(r row) bool { return r.delayed }) {
+		return new(slow.Machine), nil
+	}
+	return slow.New(slices.ContainsFunc(rows, func(r row) bool { return r.conditions.Sync > 0 }))
+}
+
+func (r row) noteLimit(machine *slow.Machine, results *compare.Results) error {
+	commit := r.conditions.RoundTrip + r.conditions.Sync
+	switch {
+	case r.proposers > 0 && commit > 0:
+		results.Note("%s: limit: %.0f commands/s, as a round trip and a sync take %v",
+			r.name, float64(r.proposers)/commit.Seconds(), commit)
+	case r.conditions.RoundTrip > 0:
+		link, err := machine.Capacity(context.Background(), r.conditions.RoundTrip)
+		if err != nil {
+			return err
+		}
+		results.Note("%s: limit: %v", r.name, link)
+	}
+	return nil
+}
+
+// listener is a node's socket, whose Addr is where the other nodes reach it.
+type listener struct {
+	net.Listener
+	host string
+}
+
+func (l listener) Addr() net.Addr {
+	return &net.TCPAddr{IP: net.ParseIP(l.host), Port: l.Listener.Addr().(*net.TCPAddr).Port}
+}
+
+func listen() (listener, error) {
+	bound, advertised := "127.0.0.1", "127.0.0.1"
+	if *far {
+		bound, advertised = slow.LinkHost, slow.FarHost
+	}
+	l, err := new(net.ListenConfig).Listen(context.Background(), "tcp", bound+":0")
+	return listener{l, advertised}, err
+}
