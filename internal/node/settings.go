@@ -24,21 +24,25 @@ func quorumConfig(c *config.Server, id identity) quorum.Config {
 	q := quorum.Config{
 		NodeID: quorum.NodeID(c.NodeID), ClusterID: id.cluster, DirectoryID: id.metadataDir,
 		Dir: c.MetadataLogDir, Controller: c.Controller,
-		AutoJoin:              c.Bool(setting.ControllerQuorumAutoJoinEnable),
-		FastFailover:          c.Bool(setting.KaldaFastFailoverEnable),
-		ElectionTimeout:       c.Duration(setting.ControllerQuorumElectionTimeoutMs),
-		ElectionBackoffMax:    c.Duration(setting.ControllerQuorumElectionBackoffMaxMs),
-		FetchTimeout:          c.Duration(setting.ControllerQuorumFetchTimeoutMs),
-		RequestTimeout:        c.Duration(setting.ControllerQuorumRequestTimeoutMs),
-		RetryBackoff:          c.Duration(setting.ControllerQuorumRetryBackoffMs),
-		FetchMaxBytes:         int32(c.Int(setting.ControllerQuorumFetchMaxBytes)),
-		FetchSnapshotMaxBytes: int32(c.Int(setting.ControllerQuorumFetchSnapshotMaxBytes)),
-		SegmentBytes:          int64(c.Int(setting.MetadataLogSegmentBytes)),
-		SegmentTime:           c.Duration(setting.MetadataLogSegmentMs),
-		SnapshotBytes:         c.Int64(setting.MetadataLogMaxRecordBytesBetweenSnapshots),
-		SnapshotInterval:      cmp.Or(c.Duration(setting.MetadataLogMaxSnapshotIntervalMs), disabled),
-		RetentionBytes:        c.Int64(setting.MetadataMaxRetentionBytes),
-		Retention:             c.Duration(setting.MetadataMaxRetentionMs),
+		AutoJoin:           c.Bool(setting.ControllerQuorumAutoJoinEnable),
+		FastFailover:       c.Bool(setting.KaldaFastFailoverEnable),
+		ElectionTimeout:    c.Duration(setting.ControllerQuorumElectionTimeoutMs),
+		ElectionBackoffMax: c.Duration(setting.ControllerQuorumElectionBackoffMaxMs),
+		FetchTimeout:       c.Duration(setting.ControllerQuorumFetchTimeoutMs),
+		RequestTimeout:     c.Duration(setting.ControllerQuorumRequestTimeoutMs),
+		RetryBackoff:       c.Duration(setting.ControllerQuorumRetryBackoffMs),
+		SegmentBytes:       int64(c.Int(setting.MetadataLogSegmentBytes)),
+		SegmentTime:        c.Duration(setting.MetadataLogSegmentMs),
+		SnapshotBytes:      c.Int64(setting.MetadataLogMaxRecordBytesBetweenSnapshots),
+		SnapshotInterval:   cmp.Or(c.Duration(setting.MetadataLogMaxSnapshotIntervalMs), disabled),
+		RetentionBytes:     c.Int64(setting.MetadataMaxRetentionBytes),
+		Retention:          c.Duration(setting.MetadataMaxRetentionMs),
+	}
+	if key := setting.ControllerQuorumFetchMaxBytes; c.IsSet(key) {
+		q.FetchMaxBytes = int32(c.Int(key))
+	}
+	if key := setting.ControllerQuorumFetchSnapshotMaxBytes; c.IsSet(key) {
+		q.FetchSnapshotMaxBytes = int32(c.Int(key))
 	}
 	for _, v := range c.Voters {
 		q.Voters = append(q.Voters, quorum.Voter{ID: quorum.NodeID(v.ID), Host: v.Host, Port: uint16(v.Port)})

@@ -56,8 +56,8 @@ type Config struct {
 	RequestTimeout     time.Duration // controller.quorum.request.timeout.ms
 	RetryBackoff       time.Duration // controller.quorum.retry.backoff.ms
 
-	FetchMaxBytes         int32 // controller.quorum.fetch.max.bytes
-	FetchSnapshotMaxBytes int32 // controller.quorum.fetch.snapshot.max.bytes
+	FetchMaxBytes         int32 // controller.quorum.fetch.max.bytes; 0 adapts to the link
+	FetchSnapshotMaxBytes int32 // controller.quorum.fetch.snapshot.max.bytes; likewise
 
 	SegmentBytes     int64         // metadata.log.segment.bytes
 	SegmentTime      time.Duration // metadata.log.segment.ms
@@ -92,8 +92,6 @@ func (c *Config) setDefaults() {
 	duration(&c.SegmentTime, 7*24*time.Hour)
 	duration(&c.SnapshotInterval, time.Hour)
 	duration(&c.Retention, 7*24*time.Hour)
-	c.FetchMaxBytes = cmp.Or(c.FetchMaxBytes, 1<<20)
-	c.FetchSnapshotMaxBytes = cmp.Or(c.FetchSnapshotMaxBytes, 1<<20)
 	c.SegmentBytes = cmp.Or(c.SegmentBytes, 1<<30)
 	c.SnapshotBytes = cmp.Or(c.SnapshotBytes, 20<<20)
 	c.RetentionBytes = cmp.Or(c.RetentionBytes, 100<<20)

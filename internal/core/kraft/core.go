@@ -49,6 +49,7 @@ type Core struct {
 	routes          map[ID]route
 	lastRequestID   uint64 // The id of the latest request that was sent. Ids only increase.
 	inFlightFetchID uint64 // The request id of the Fetch or FetchSnapshot in flight, or 0.
+	fetchSize       fetchSize
 	download        *snapshotDownload
 
 	nextContact               int        // The index into contacts() of the next one to ask for the leader.
@@ -202,6 +203,7 @@ func (c *Core) onResponse(in IncomingResponse) {
 	p.requestID = 0
 	if c.inFlightFetchID == in.RequestID {
 		c.inFlightFetchID = 0
+		c.adaptFetchSize(p, in.Body)
 	}
 	switch r := in.Body.(type) {
 	case *VoteResponse:

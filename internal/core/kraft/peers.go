@@ -41,6 +41,7 @@ func (c *Core) send(id ID, at Endpoint, body Request) bool {
 		p = &peer{id: id}
 		c.peers[id] = p
 	}
+	c.sizeFetch(body)
 	c.lastRequestID++
 	p.endpoint, p.requestID, p.sentAt, p.busyUntil = at, c.lastRequestID, c.now,
 		c.now.Add(c.cfg.RequestTimeout)

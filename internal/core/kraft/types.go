@@ -146,8 +146,8 @@ type Config struct {
 	// them at the same time. If the delay is zero, the fetch is answered immediately.
 	CommitNoticeDelay time.Duration
 
-	FetchMaxBytes         int32 // The MaxBytes of this node's Fetch requests.
-	FetchSnapshotMaxBytes int32 // The MaxBytes of its FetchSnapshot requests, each for one chunk.
+	FetchMaxBytes         int32 // The MaxBytes of this node's Fetch requests; 0 adapts it to the link.
+	FetchSnapshotMaxBytes int32 // The same for its FetchSnapshot requests, each for one chunk.
 
 	// CommittedBeforeRestart is the epoch and the end offset of a batch that this node knew to be committed
 	// before it restarted, or zero. This node's log may lack that batch. Unless the field is zero, a follower
