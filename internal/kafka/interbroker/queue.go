@@ -1,6 +1,6 @@
 // Package interbroker batches the requests that coordinators and partition leaders send to other brokers.
 //
-// A Queue has one connection to each broker and one request in flight on it. Items that arrive meanwhile go
+// A Queue has one request in flight on each of its connections to a broker. Items that arrive meanwhile go
 // out together in the next request. A goroutine runs only while a broker has items waiting. Retrying is left
 // to the caller, which knows where a partition has moved.
 package interbroker
@@ -35,6 +35,12 @@ const (
 	// fenceCheckInterval is how often a request in flight checks whether its broker was fenced. Its
 	// partitions have moved by then, so waiting out the timeout would only prolong the failover.
 	fenceCheckInterval = 200 * time.Millisecond
+
+	// An unordered queue spreads up to maxConnections requests evenly over the time that one takes. Requests
+	// that take less than minSpacing never overlap, because larger batches are then worth the wait.
+	maxConnections = 4
+	minSpacing     = 2 * time.Millisecond
+	maxSpacing     = 50 * time.Millisecond
 )
 
 // ErrQueueFull fails an item when too many already wait for its broker.
@@ -60,10 +66,11 @@ type Sender[T any] func(call Call, items []T) (deferred []T)
 
 // Queue delivers items of one kind to other brokers. It is safe for concurrent use.
 type Queue[T any] struct {
-	cfg  Config
-	name string
-	send Sender[T]
-	wg   sync.WaitGroup
+	cfg         Config
+	name        string
+	send        Sender[T]
+	connections int // to each broker
+	wg          sync.WaitGroup
 
 	mu      sync.Mutex
 	brokers map[meta.NodeID]*destination[T] // nil after Close
@@ -71,15 +78,27 @@ type Queue[T any] struct {
 
 type destination[T any] struct {
 	id      meta.NodeID
-	client  *peer.Client
+	clients []*peer.Client
+	idle    []*peer.Client // a stack, so that a light load opens only one connection
 	items   []T
-	running bool
+
+	sentAt   time.Time     // of the latest request
+	spacing  time.Duration // between the starts of requests that overlap
+	timerSet bool          // dispatch will run again
 }
 
-// NewQueue returns a Queue. name ends the client id of its connections.
+// NewQueue returns a Queue that keeps the order of items. name ends the client id of its connections.
 func NewQueue[T any](cfg Config, name string, send Sender[T]) *Queue[T] {
 	cfg.Log = obs.RateLimited(cfg.Log)
-	return &Queue[T]{cfg: cfg, name: name, send: send, brokers: map[meta.NodeID]*destination[T]{}}
+	return &Queue[T]{cfg: cfg, name: name, send: send, connections: 1, brokers: map[meta.NodeID]*destination[T]{}}
+}
+
+// NewUnorderedQueue returns a Queue whose items overtake a slow request on further connections. On a long
+// link, an item then waits for a fraction of a request's time, and not for all of it.
+func NewUnorderedQueue[T any](cfg Config, name string, send Sender[T]) *Queue[T] {
+	q := NewQueue(cfg, name, send)
+	q.connections = maxConnections
+	return q
 }
 
 // Add queues an item without blocking. If the queue is full or closed, the item fails before Add returns.
@@ -96,7 +115,9 @@ func (q *Queue[T]) Close() {
 	q.brokers = nil
 	q.mu.Unlock()
 	for _, d := range brokers {
-		d.client.Close()
+		for _, client := range d.clients {
+			client.Close()
+		}
 	}
 	q.wg.Wait()
 }
@@ -109,46 +130,78 @@ func (q *Queue[T]) enqueue(to meta.NodeID, item T) error {
 	}
 	d := q.brokers[to]
 	if d == nil {
-		d = &destination[T]{id: to, client: peer.New(peer.Config{
-			Addr: func() (string, error) { return Address(q.cfg.Image(), to, q.cfg.Listener) }, Network: q.cfg.Network,
-			ClientID: fmt.Sprintf("broker-%d-%s", q.cfg.Self, q.name), Idempotent: true,
-			Identity: peer.FixedIdentity(q.cfg.ClusterID, to),
-		})}
+		d = q.newDestination(to)
 		q.brokers[to] = d
 	}
 	if len(d.items) >= maxQueued {
 		return ErrQueueFull
 	}
 	d.items = append(d.items, item)
-	if !d.running {
-		d.running = true
-		q.wg.Go(func() { q.drain(d) })
-	}
+	q.dispatch(d)
 	return nil
 }
 
-func (q *Queue[T]) drain(d *destination[T]) {
-	call := func(req kmsg.Request) (kmsg.Response, error) { return q.call(d, req) }
-	for batch := q.fill(d, nil); len(batch) > 0; {
-		batch = q.fill(d, q.send(call, batch))
+func (q *Queue[T]) newDestination(id meta.NodeID) *destination[T] {
+	d := &destination[T]{id: id, spacing: minSpacing}
+	for range q.connections {
+		d.clients = append(d.clients, peer.New(peer.Config{
+			Addr:    func() (string, error) { return Address(q.cfg.Image(), id, q.cfg.Listener) },
+			Network: q.cfg.Network, Identity: peer.FixedIdentity(q.cfg.ClusterID, id),
+			ClientID: fmt.Sprintf("broker-%d-%s", q.cfg.Self, q.name), Idempotent: true,
+		}))
 	}
+	d.idle = slices.Clone(d.clients)
+	return d
 }
 
-// fill tops batch up with waiting items. If it stays empty, the caller's goroutine must end.
-func (q *Queue[T]) fill(d *destination[T], batch []T) []T {
+// dispatch sends the waiting items on an idle connection: at once if no request is in flight, and otherwise
+// d.spacing after the latest. The caller holds q.mu.
+func (q *Queue[T]) dispatch(d *destination[T]) {
+	if len(d.items) == 0 || len(d.idle) == 0 {
+		return
+	}
+	inFlight := len(d.clients) - len(d.idle)
+	if wait := d.spacing - time.Since(d.sentAt); inFlight > 0 && wait > 0 {
+		q.dispatchAfter(d, wait)
+		return
+	}
+	last, n := len(d.idle)-1, min(len(d.items), maxBatch)
+	client, batch := d.idle[last], slices.Clone(d.items[:n])
+	d.idle = d.idle[:last]
+	d.items = slices.Delete(d.items, 0, n)
+	d.sentAt = time.Now()
+	q.wg.Go(func() { q.deliver(d, client, batch) })
+}
+
+func (q *Queue[T]) dispatchAfter(d *destination[T], wait time.Duration) {
+	if d.timerSet {
+		return
+	}
+	d.timerSet = true
+	time.AfterFunc(wait, func() {
+		q.mu.Lock()
+		defer q.mu.Unlock()
+		d.timerSet = false
+		q.dispatch(d)
+	})
+}
+
+// deliver makes one request, and puts the items that it had no room for back at the head of the queue.
+func (q *Queue[T]) deliver(d *destination[T], client *peer.Client, batch []T) {
+	began := time.Now()
+	deferred := q.send(func(req kmsg.Request) (kmsg.Response, error) { return q.call(d.id, client, req) }, batch)
 	q.mu.Lock()
 	defer q.mu.Unlock()
-	n := min(len(d.items), maxBatch-len(batch))
-	batch = append(batch, d.items[:n]...)
-	d.items = slices.Delete(d.items, 0, n)
-	d.running = len(batch) > 0
-	return batch
+	d.spacing = min(max(time.Since(began)/maxConnections, minSpacing), maxSpacing)
+	d.items = slices.Insert(d.items, 0, deferred...)
+	d.idle = append(d.idle, client)
+	q.dispatch(d)
 }
 
-func (q *Queue[T]) call(d *destination[T], req kmsg.Request) (kmsg.Response, error) {
-	b := q.cfg.Image().Broker(d.id)
+func (q *Queue[T]) call(id meta.NodeID, client *peer.Client, req kmsg.Request) (kmsg.Response, error) {
+	b := q.cfg.Image().Broker(id)
 	if b == nil || b.Fenced {
-		return nil, fmt.Errorf("broker %d is fenced or not registered", d.id)
+		return nil, fmt.Errorf("broker %d is fenced or not registered", id)
 	}
 	ctx, cancel := context.WithTimeout(context.Background(), cmp.Or(q.cfg.Timeout, defaultTimeout))
 	defer cancel()
@@ -156,25 +209,25 @@ func (q *Queue[T]) call(d *destination[T], req kmsg.Request) (kmsg.Response, err
 		q.awaitFence(ctx, b)
 		cancel()
 	}).Stop()
-	if req.Key() == int16(kmsg.AddPartitionsToTxn) && d.servesOnlyClients(ctx) {
+	if req.Key() == int16(kmsg.AddPartitionsToTxn) && servesOnlyClients(ctx, client) {
 		return nil, fmt.Errorf("%w: the other broker lacks AddPartitionsToTxn v4, the first version for requests between brokers", peer.ErrUnsupportedVersion)
 	}
-	resp, err := d.client.Call(ctx, req)
+	resp, err := client.Call(ctx, req)
 	if err != nil && !errors.Is(err, peer.ErrClosed) {
-		q.cfg.Log.Warn("request to another broker failed", "broker", d.id, "error", err)
+		q.cfg.Log.Warn("request to another broker failed", "broker", id, "error", err)
 	}
 	return resp, err
 }
 
 // servesOnlyClients reports whether the broker lacks the versions of AddPartitionsToTxn that brokers send.
-func (d *destination[T]) servesOnlyClients(ctx context.Context) bool {
+func servesOnlyClients(ctx context.Context, client *peer.Client) bool {
 	const firstForBrokers = 4
-	version, err := d.client.Version(ctx, kmsg.AddPartitionsToTxn, firstForBrokers)
+	version, err := client.Version(ctx, kmsg.AddPartitionsToTxn, firstForBrokers)
 	if err != nil || version == firstForBrokers {
 		return false
 	}
 	// Nothing else uses this connection, so only a round trip notices that the broker has been replaced.
-	_, err = d.client.Call(ctx, &kmsg.ApiVersionsRequest{
+	_, err = client.Call(ctx, &kmsg.ApiVersionsRequest{
 		ClientSoftwareName: "kalda", ClientSoftwareVersion: "1", NodeID: -1,
 	})
 	return err == nil

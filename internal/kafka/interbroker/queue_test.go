@@ -4,6 +4,7 @@ import (
 	"context"
 	"errors"
 	"log/slog"
+	"sync"
 	"sync/atomic"
 	"testing"
 	"testing/synctest"
@@ -91,6 +92,54 @@ func TestQueueIsBoundedAndCloseCompletesEveryItem(t *testing.T) {
 			if err := <-results; !errors.Is(err, peer.ErrClosed) {
 				t.Fatal(err)
 			}
+		}
+	})
+}
+
+// longestWait adds an item every millisecond to a queue whose requests take a round trip. It returns the
+// longest time that one of the later items waited to be sent, and the most requests that were in flight.
+func longestWait(
+	t *testing.T, newQueue func(Config, string, Sender[time.Time]) *Queue[time.Time], roundTrip time.Duration,
+) (longest time.Duration, mostInFlight int) {
+	cfg, _ := silentBroker(t)
+	var mu sync.Mutex
+	inFlight, sent, settled := 0, 0, time.Now().Add(5*roundTrip)
+	q := newQueue(cfg, "test", func(_ Call, added []time.Time) []time.Time {
+		mu.Lock()
+		inFlight++
+		mostInFlight, sent = max(mostInFlight, inFlight), sent+len(added)
+		if added[0].After(settled) {
+			longest = max(longest, time.Since(added[0]))
+		}
+		mu.Unlock()
+		time.Sleep(roundTrip)
+		mu.Lock()
+		defer mu.Unlock()
+		inFlight--
+		return nil
+	})
+	for range 1000 {
+		q.Add(2, time.Now())
+		time.Sleep(time.Millisecond)
+	}
+	q.Close()
+	if sent != 1000 {
+		t.Errorf("%d items were sent", sent)
+	}
+	return longest, mostInFlight
+}
+
+func TestItemsDoNotWaitForASlowRequest(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		const far, near = 40 * time.Millisecond, 1500 * time.Microsecond
+		if wait, n := longestWait(t, NewUnorderedQueue, far); wait > far/3 || n > maxConnections {
+			t.Errorf("far: waited %v, with %d requests in flight", wait, n)
+		}
+		if _, n := longestWait(t, NewUnorderedQueue, near); n != 1 {
+			t.Errorf("near: %d requests in flight", n)
+		}
+		if _, n := longestWait(t, NewQueue, far); n != 1 {
+			t.Errorf("ordered: %d requests in flight", n)
 		}
 	})
 }

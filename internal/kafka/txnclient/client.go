@@ -44,12 +44,13 @@ type Client struct {
 	overdueMarkers atomic.Int32 // local appends that have outlasted maxLocalAppendWait
 }
 
-// New returns a Client that connects on demand.
+// New returns a Client that connects on demand. Its requests need no order: a partition has one attempt at a
+// transaction's marker under way, and a producer's connection waits for its verification.
 func New(cfg Config) *Client {
 	return &Client{
 		cfg:           cfg,
-		markers:       interbroker.NewQueue(cfg.Config, "txn-marker-sender", sendMarkers),
-		verifications: interbroker.NewQueue(cfg.Config, "txn-verifier", sendVerifications),
+		markers:       interbroker.NewUnorderedQueue(cfg.Config, "txn-marker-sender", sendMarkers),
+		verifications: interbroker.NewUnorderedQueue(cfg.Config, "txn-verifier", sendVerifications),
 	}
 }
 
