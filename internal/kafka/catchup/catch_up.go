@@ -3,6 +3,8 @@ package catchup
 import (
 	"context"
 	"errors"
+	"slices"
+	"sync"
 	"time"
 
 	"github.com/kalda/kalda/internal/clock"
@@ -20,6 +22,8 @@ const (
 	stalledInterval = time.Second
 	// restoreInterval is the pause between the steps of a partition that waits for remote storage.
 	restoreInterval = 200 * time.Millisecond
+	// maxSurveys is how many partitions share a round trip. Each holds one fetch from each of its sources.
+	maxSurveys = 8
 )
 
 const overrideAdvice = "to lead with what the running replicas have, and risk losing acknowledged records, set unclean.leader.election.enable=true on the topic; first read docs/how-to/recover.md, which has safer ways"
@@ -45,56 +49,97 @@ type stall struct {
 
 // catchUpAll makes passes over the partitions, a step for each, until none is catching up.
 func (r *runner) catchUpAll(ctx context.Context) {
-	peers := sources{r.NewClients("repair")}
-	defer peers.Close()
+	clients := r.NewClients("repair")
+	peers := make([]sources, maxSurveys)
+	for i := range peers {
+		peers[i] = sources{clients.Sibling()}
+		defer peers[i].Close()
+	}
 	r.stalls = map[*partition.Partition]stall{}
 	for pending, pause := true, time.Duration(0); pending && clock.Sleep(ctx.Done(), pause); {
 		pending, pause = false, catchUpInterval
+		var due []*partition.Partition
 		for p := range r.Table().Replicated {
-			if role := p.Role(); role.CatchingUp && ctx.Err() == nil {
-				pending = true
-				if !time.Now().Before(r.stalls[p].retryAt) && r.catchUp(ctx, p, role, peers) {
+			if !p.Role().CatchingUp {
+				continue
+			}
+			pending = true
+			if !time.Now().Before(r.stalls[p].retryAt) {
+				due = append(due, p)
+			}
+		}
+		for some := range slices.Chunk(due, maxSurveys) {
+			for _, s := range surveyAll(ctx, some, peers) {
+				if ctx.Err() == nil && r.catchUp(s) {
 					pause = 0
 				}
 			}
 		}
-		peers.ForgetErrors()
+		clients.ForgetErrors()
 	}
 }
 
-// catchUp takes one step for a partition, and reports whether its log has changed.
-func (r *runner) catchUp(
-	ctx context.Context, p *partition.Partition, role *partition.Role, s sources,
-) bool {
-	epoch := role.LeaderEpoch
-	local, err := p.FetchPosition(epoch)
-	if err != nil {
-		return false
-	}
-	var ids []meta.NodeID
-	p.WhileCatchingUp(epoch, func(rec *replica.Recovery, v *replica.View) {
-		ids = rec.Sources(v, role.Partition, local)
-	})
-	answers, offers := map[meta.NodeID]answer{}, map[meta.NodeID]replica.Offer{}
-	var failures error
-	for _, id := range ids {
-		if answers[id], err = s.ask(ctx, id, p, epoch, local); err != nil {
-			failures = errors.Join(failures, err)
+// survey is what the other replicas offer to a partition whose log stands at local.
+type survey struct {
+	partition *partition.Partition
+	role      *partition.Role
+	local     replica.Position
+	answers   map[meta.NodeID]answer
+	failures  error
+}
+
+// surveyAll asks about the partitions at the same time, each through its own element of peers. It leaves out
+// those that no longer catch up.
+func surveyAll(ctx context.Context, partitions []*partition.Partition, peers []sources) (surveys []*survey) {
+	var asking sync.WaitGroup
+	for i, p := range partitions {
+		role := p.Role()
+		if !role.CatchingUp || ctx.Err() != nil {
+			continue
 		}
-		offers[id] = answers[id].Offer
+		local, err := p.FetchPosition(role.LeaderEpoch)
+		if err != nil {
+			continue
+		}
+		var ids []meta.NodeID
+		p.WhileCatchingUp(role.LeaderEpoch, func(rec *replica.Recovery, v *replica.View) {
+			ids = rec.Sources(v, role.Partition, local)
+		})
+		s := &survey{partition: p, role: role, local: local, answers: map[meta.NodeID]answer{}}
+		surveys = append(surveys, s)
+		if len(ids) == 0 {
+			continue
+		}
+		asking.Go(func() {
+			for _, id := range ids {
+				a, err := peers[i].ask(ctx, id, p, role.LeaderEpoch, local)
+				s.answers[id], s.failures = a, errors.Join(s.failures, err)
+			}
+		})
+	}
+	asking.Wait()
+	return surveys
+}
+
+// catchUp takes one step for a partition, and reports whether its log has changed.
+func (r *runner) catchUp(s *survey) bool {
+	p, epoch, local := s.partition, s.role.LeaderEpoch, s.local
+	offers := map[meta.NodeID]replica.Offer{}
+	for id, a := range s.answers {
+		offers[id] = a.Offer
 	}
 	step := replica.RecoveryStep{Action: replica.RecoveryWait}
 	var source answer
 	p.WhileCatchingUp(epoch, func(rec *replica.Recovery, v *replica.View) {
-		step = rec.Plan(v, role.Partition, local, offers)
-		source = answers[step.Source]
+		step = rec.Plan(v, s.role.Partition, local, offers)
+		source = s.answers[step.Source]
 		if start := rec.LeaderStart(step.Source); start >= 0 { // A withdrawn replica has reported none.
 			source.logStart = min(source.logStart, start)
 		}
 	})
 	switch step.Action {
 	case replica.RecoveryWait, replica.RecoveryConflict:
-		r.reportStall(p, epoch, step, failures)
+		r.reportStall(p, epoch, step, s.failures)
 		return false
 	case replica.RecoveryRestore:
 		// It runs in the background, and logs its failures. The source is not given up for those: it is intact,
@@ -113,7 +158,8 @@ func (r *runner) catchUp(
 		}
 		return false
 	}
-	if err = applyStep(p, epoch, local, step, source); vfs.LacksSpace(err) {
+	err := applyStep(p, epoch, local, step, source)
+	if vfs.LacksSpace(err) {
 		r.limitedLog.Error("partition waits for disk space, to copy records that its leader may have lost",
 			"partition", p.String(), "replica", step.Source, "error", err,
 			"advice", "free space in its log directory; or, "+overrideAdvice)

@@ -6,6 +6,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"sync"
 	"time"
 
 	"github.com/twmb/franz-go/pkg/kmsg"
@@ -47,16 +48,21 @@ type Clients struct {
 	cfg     Config
 	purpose string
 	clients map[meta.NodeID]*peer.Client
-	errs    map[meta.NodeID]error
+	errs    *sync.Map // an error for each meta.NodeID that has failed; shared with siblings
 }
 
 // NewClients returns Clients that connect on first use. purpose is the last part of their client id.
 func (cfg Config) NewClients(purpose string) *Clients {
-	return &Clients{cfg, purpose, map[meta.NodeID]*peer.Client{}, map[meta.NodeID]error{}}
+	return &Clients{cfg, purpose, map[meta.NodeID]*peer.Client{}, new(sync.Map)}
+}
+
+// Sibling returns Clients for another goroutine. They have their own connections, but share c's errors.
+func (c *Clients) Sibling() *Clients {
+	return &Clients{c.cfg, c.purpose, map[meta.NodeID]*peer.Client{}, c.errs}
 }
 
 // ForgetErrors lets Call try the brokers again that have failed.
-func (c *Clients) ForgetErrors() { clear(c.errs) }
+func (c *Clients) ForgetErrors() { c.errs.Clear() }
 
 // Close closes the connections.
 func (c *Clients) Close() {
@@ -68,8 +74,8 @@ func (c *Clients) Close() {
 // Call sends a request to a broker. After a failure it returns the same error until ForgetErrors, so that a
 // dead broker costs one timeout, and not one for each partition.
 func (c *Clients) Call(ctx context.Context, id meta.NodeID, req kmsg.Request) (kmsg.Response, error) {
-	if err := c.errs[id]; err != nil {
-		return nil, err
+	if err, failed := c.errs.Load(id); failed {
+		return nil, err.(error)
 	}
 	if c.clients[id] == nil {
 		c.clients[id] = peer.New(peer.Config{
@@ -81,7 +87,9 @@ func (c *Clients) Call(ctx context.Context, id meta.NodeID, req kmsg.Request) (k
 	ctx, cancel := context.WithTimeout(ctx, callTimeout)
 	defer cancel()
 	resp, err := c.clients[id].Call(ctx, req)
-	c.errs[id] = err
+	if err != nil {
+		c.errs.Store(id, err)
+	}
 	return resp, err
 }
 
@@ -109,7 +117,7 @@ func (c *Clients) Fetch(
 	}
 	r := resp.(*kmsg.FetchResponse)
 	if len(r.Topics) == 0 && r.ThrottleMillis > 0 {
-		c.errs[id] = errThrottled
+		c.errs.Store(id, errThrottled)
 		return nil, errThrottled
 	}
 	if len(r.Topics) != 1 || len(r.Topics[0].Partitions) != 1 {

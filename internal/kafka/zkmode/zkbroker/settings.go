@@ -228,13 +228,17 @@ func (m *Member) storeWrites(ctx context.Context, writes []zkview.Write) error {
 	}
 	var ops []zkclient.Op
 	size := 0
+	ensured := map[string]bool{} // Each parent costs a round trip.
 	for _, w := range writes {
 		op, notify := zkclient.SetOp(w.Path, w.Data, w.Version), m.notifyOp(w.NotificationPrefix, w.Notification)
 		if w.Data == nil {
 			op = zkclient.DeleteOp(w.Path, w.Version)
 		} else if !w.Exists {
-			if err := m.store().EnsurePath(ctx, path.Dir(w.Path), m.ACL(w.Path)); err != nil {
-				return err
+			if parent := path.Dir(w.Path); !ensured[parent] {
+				if err := m.store().EnsurePath(ctx, parent, m.ACL(w.Path)); err != nil {
+					return err
+				}
+				ensured[parent] = true
 			}
 			op = zkclient.CreateOp(m.newNode(w.Path, w.Data))
 		}
