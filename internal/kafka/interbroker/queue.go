@@ -90,7 +90,8 @@ type destination[T any] struct {
 // NewQueue returns a Queue that keeps the order of items. name ends the client id of its connections.
 func NewQueue[T any](cfg Config, name string, send Sender[T]) *Queue[T] {
 	cfg.Log = obs.RateLimited(cfg.Log)
-// NewQueue returns a Queue that keeps its items in order. name ends the client id of its connections.
+	brokers := map[meta.NodeID]*destination[T]{}
+	return &Queue[T]{cfg: cfg, name: name, send: send, connections: 1, brokers: brokers}
 }
 
 // NewUnorderedQueue returns a Queue whose items overtake a slow request on further connections. On a long
