@@ -182,7 +182,7 @@ func browseMarkup(b *browser, client *kgo.Client) {
 	b.expect("#name", "^"+literal+"$")
 	b.inspect("group-markup")
 	b.click("0")
-	b.expect("#records", "("+literal+` ){4}.* null 00 ff 22 .* binary .* a\\u202eb x{512} first 512 B of 900 KiB`)
+	b.expect("#records", "("+literal+` ){4}.* null \\x00\\xff"><img.* binary .* a\\u202eb x{512} first 512 B of 900 KiB`)
 	b.inspect("records-markup")
 	b.click("1")
 	b.expect("#record", `00000000 00 ff 22 3e .*\|\.\."><img`)

@@ -43,8 +43,11 @@ func (c *Cluster) ReadRecords(
 		f, err := c.awaitRemote(p, r.next, func() (fetched, error) {
 			return fetchFrom(ctx, c.broker(c.leaderOf(p)), newFetch(p, r.next, fetchBytes))
 		})
-		if err != nil || len(f.batches) == 0 {
+		if err != nil {
 			return r.next, err
+		}
+		if len(f.batches) == 0 { // Compaction may have removed the last records.
+			return max(r.next, f.highWatermark), nil
 		}
 		if err := r.readBatches(ctx, f.batches); err != nil || r.stopped {
 			return r.next, err

@@ -85,9 +85,10 @@ func escapeInvisible(s, keep string) string {
 	return out.String()
 }
 
-// value is the beginning of a key, a value or a znode's data, as text or as a hex dump.
+// value is the beginning of a key, a value or a znode's data.
 type value struct {
-	Text         string
+	Text         string // with escapes for what is not printable, or in hex if nothing is readable
+	Dump         string // of a binary value on its own page
 	Size, Shown  int64
 	Null, Binary bool
 	Indented     bool
@@ -102,14 +103,38 @@ func preview(data []byte, limit int) value {
 	switch {
 	case !v.Binary:
 		v.Text = escapeInvisible(shown, whitespace)
+	case hasReadablePart(shown):
+		v.Text = escapeInvisible(shown, "")
 	case limit <= maxPreview:
 		v.Shown = min(v.Size, int64(limit/8))
 		v.Text = fmt.Sprintf("% x", data[:v.Shown])
 	default:
 		v.Shown = min(v.Size, int64(limit/4))
-		v.Text = hex.Dump(data[:v.Shown])
+	}
+	if v.Binary && limit > maxPreview {
+		v.Dump = hex.Dump(data[:min(len(data), limit/4)])
 	}
 	return v
+}
+
+// hasReadablePart reports whether binary data has three bytes of letters or digits in a row, or five
+// printable characters. Binary numbers seldom do.
+func hasReadablePart(data string) bool {
+	word, run := 0, 0
+	for _, r := range data {
+		switch {
+		case r == utf8.RuneError || !unicode.IsGraphic(r):
+			word, run = 0, 0
+		case unicode.IsLetter(r) || unicode.IsDigit(r):
+			word, run = word+utf8.RuneLen(r), run+1
+		default:
+			word, run = 0, run+1
+		}
+		if word >= 3 || run >= 5 {
+			return true
+		}
+	}
+	return false
 }
 
 // maxIndentDepth bounds the indented text, which grows with the square of the depth.

@@ -18,6 +18,10 @@ func TestFormats(t *testing.T) {
 		{printable("é\u202e\x00\xff"), `é\u202e\x00\xff`},
 		{preview([]byte("aéé"), 4).Text, "aé"},
 		{preview([]byte("a\x00"), maxPreview).Text, "61 00"},
+		{preview([]byte("\x00\x07{\"a\":1}"), maxPreview).Text, `\x00\a{"a":1}`},
+		{preview([]byte("\x06Bob\xff"), maxValue).Text, `\x06Bob\xff`},
+		{preview([]byte("\x06東京"), maxPreview).Text, `\x06東京`},
+		{preview([]byte("\x1b[31mERROR"), maxPreview).Text, `\x1b[31mERROR`},
 	} {
 		if c[0] != c[1] {
 			t.Errorf("got %q, want %q", c[0], c[1])

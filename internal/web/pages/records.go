@@ -3,7 +3,10 @@ package pages
 import (
 	"cmp"
 	"context"
+	"errors"
+	"fmt"
 	"net/http"
+	"slices"
 	"strconv"
 	"strings"
 	"time"
@@ -19,13 +22,19 @@ const (
 	maxHeaders       = 100
 )
 
+const (
+	maxHeaderBytes = 2 * maxValue // shown on a record's own page, after which its headers get only previews
+	maxPageBytes   = 32 << 20     // read for the records before an offset
+)
+
 type recordList struct {
 	kafkaquery.Partition
-	LastPartition     int
-	Start, End        int64
-	From, Older, Next int64
-	Single            bool // one record, at length
-	Records           []recordRow
+	LastPartition int
+	Start, End    int64
+	From, Next    int64 // the page has all records between these offsets
+	backward      bool  // the page ends at Next, and From is yet to be found
+	Single        bool  // one record, at length
+	Records       []recordRow
 }
 
 type recordRow struct {
@@ -72,20 +81,50 @@ func recordsPage(ctx context.Context, r *request) (any, error) {
 	if err := l.seek(ctx, r); err != nil {
 		return nil, err
 	}
-	l.Older = max(l.Start, l.From-pageSize)
+	if l.backward {
+		r.warn(l.readBackward(ctx, r))
+		return l, nil
+	}
 	l.Next, err = r.cluster.ReadRecords(ctx, l.Partition, l.From, func(rec *kafkaquery.Record) bool {
-		if !r.Query.Has("raw") {
-			rec = decodeInternal(t.Name, rec)
-		}
-		row := newRecordRow(l.Partition, rec, l.Single)
-		if l.Single && !r.Query.Has("raw") {
-			row.Value.indentJSON(rec.Value)
-		}
-		l.Records = append(l.Records, row)
+		l.Records = append(l.Records, l.row(ctx, r, rec))
 		return !l.Single && len(l.Records) < pageSize
 	})
 	r.warn(err)
 	return l, nil
+}
+
+// readBackward reads the records before Next. Compaction may have left any gaps between their offsets.
+func (l *recordList) readBackward(ctx context.Context, r *request) error {
+	scan := r.cluster.NewScan([]kafkaquery.Range{{Partition: l.Partition, Start: l.Start, End: l.Next}}, maxPageBytes)
+	defer scan.Close()
+	keep := func(_ kafkaquery.Partition, rec *kafkaquery.Record) (recordRow, bool) {
+		return l.row(ctx, r, rec), true
+	}
+	count := pageSize
+	if l.Single {
+		count = 1
+	}
+	l.Records = kafkaquery.Newest(ctx, scan, count, keep)
+	slices.SortFunc(l.Records, by(func(row recordRow) int64 { return row.Offset }))
+	l.From = scan.Ranges[0].End
+	return errors.Join(scan.Err(), ctx.Err())
+}
+
+func (l *recordList) row(ctx context.Context, r *request, rec *kafkaquery.Record) recordRow {
+	if !r.Query.Has("raw") {
+		rec = decodeInternal(l.Topic, rec)
+	}
+	row := newRecordRow(l.Partition, rec, l.Single)
+	if l.Single && !r.Query.Has("raw") {
+		row.Value.indentJSON(rec.Value)
+	}
+	return row
+}
+
+// DownloadURL returns the link to this record alone, whole and as it is stored.
+func (row recordRow) DownloadURL() string {
+	return fmt.Sprintf("topics/%s/download?raw=1&partition=%d&after=%v&before=%v",
+		row.Topic, row.Index, cursor{row.Offset}, cursor{row.Offset + 1})
 }
 
 func firstWithRecords(ctx context.Context, r *request, among []kafkaquery.Partition) kafkaquery.Partition {
@@ -98,7 +137,7 @@ func firstWithRecords(ctx context.Context, r *request, among []kafkaquery.Partit
 	return among[0]
 }
 
-// seek finds the log's ends and the first offset to show: by time, by offset, or else of the newest page.
+// seek finds the log's ends and where the page begins or ends. By default it ends with the log.
 func (l *recordList) seek(ctx context.Context, r *request) (err error) {
 	offsetAt := func(timestamp int64) int64 {
 		offsets, lookupErr := r.cluster.Offsets(ctx, []kafkaquery.Partition{l.Partition}, timestamp)
@@ -118,14 +157,24 @@ func (l *recordList) seek(ctx context.Context, r *request) (err error) {
 			l.From = l.End
 		}
 	case offset != "":
-		if l.From, err = strconv.ParseInt(strings.ReplaceAll(offset, ",", ""), 10, 64); err != nil || l.From < 0 {
-			return refuse(http.StatusBadRequest, "The offset must be a whole number, 0 or more.")
-		}
+		l.From, err = parseOffset(offset)
+	case r.Query.Has("before"):
+		l.From, err = parseOffset(r.Query.Get("before"))
+		l.backward = true
 	default:
-		l.From = l.End - pageSize
+		l.From, l.backward = l.End, true
 	}
 	l.From = max(l.Start, min(l.From, l.End))
+	l.Next = l.From
 	return err
+}
+
+func parseOffset(text string) (int64, error) {
+	offset, err := strconv.ParseInt(strings.ReplaceAll(text, ",", ""), 10, 64)
+	if err != nil || offset < 0 {
+		return 0, refuse(http.StatusBadRequest, "The offset must be a whole number, 0 or more.")
+	}
+	return offset, nil
 }
 
 var errBadTime = refuse(http.StatusBadRequest, "The time must look like 2025-03-01 14:30, 2025-03-01T14:30:00+01:00, 15m (ago) or 1740839400000 (milliseconds since 1970).")
@@ -168,11 +217,17 @@ func newRecordRow(p kafkaquery.Partition, rec *kafkaquery.Record, atLength bool)
 	}
 	row.Key, row.Value = preview(rec.Key, limit/4), preview(rec.Value, limit)
 	row.Transactional, row.MoreHeaders = rec.Transactional, rec.Headers.Len()-headers
+	room := maxHeaderBytes
 	for i, h := range rec.Headers.All() {
 		if i == headers {
 			break
 		}
-		row.Headers = append(row.Headers, headerRow{printable(h.Key), preview(h.Value, min(limit/4, maxPreview))})
+		headerLimit := maxPreview / 4
+		if atLength {
+			headerLimit = max(maxPreview, min(len(h.Value), maxValue, room))
+			room -= min(len(h.Value), headerLimit)
+		}
+		row.Headers = append(row.Headers, headerRow{printable(h.Key), preview(h.Value, headerLimit)})
 	}
 	return row
 }

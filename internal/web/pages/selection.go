@@ -1,7 +1,6 @@
 package pages
 
 import (
-	"bytes"
 	"cmp"
 	"context"
 	"errors"
@@ -15,6 +14,7 @@ import (
 	"github.com/kalda/kalda/internal/core/meta"
 	"github.com/kalda/kalda/internal/format/batch"
 	"github.com/kalda/kalda/internal/web/access"
+	"github.com/kalda/kalda/internal/web/jsonmatch"
 	"github.com/kalda/kalda/internal/web/kafkaquery"
 )
 
@@ -37,7 +37,7 @@ type selection struct {
 	MaxBytes   int64
 	partitions []kafkaquery.Partition
 
-	key, value, headerValue []byte // substrings
+	key, value, headerValue *jsonmatch.Text
 	headerName              string // empty for any
 	from, to                int64  // milliseconds, inclusive
 	late                    bool   // read past the first record that is newer than to
@@ -88,8 +88,9 @@ func newSelection(r *request, maxMiB int) (*selection, error) {
 	q := r.Query
 	headerName, headerValue, _ := strings.Cut(q.Get("header"), "=")
 	s := &selection{
-		Topic: t.Name, key: []byte(q.Get("key")), value: []byte(q.Get("value")), headerName: headerName,
-		headerValue: []byte(headerValue), late: q.Has("late"), raw: q.Has("raw"), topicID: t.ID.String(),
+		Topic: t.Name, key: jsonmatch.NewText(q.Get("key")), value: jsonmatch.NewText(q.Get("value")),
+		headerName: headerName, headerValue: jsonmatch.NewText(headerValue),
+		late: q.Has("late"), raw: q.Has("raw"), topicID: t.ID.String(),
 	}
 	if isOfEarlierTopic(r, t) {
 		return nil, refuse(http.StatusGone, "The offsets in this link belong to a deleted topic of this name.")
@@ -162,15 +163,15 @@ func (s *selection) match(rec *kafkaquery.Record) *kafkaquery.Record {
 	switch {
 	case rec.Err != nil:
 		return rec
-	case rec.Timestamp < s.from || rec.Timestamp > s.to, rec.Control && len(s.key)+len(s.value) > 0:
+	case rec.Timestamp < s.from || rec.Timestamp > s.to, rec.Control && !(s.key.IsEmpty() && s.value.IsEmpty()):
 		return nil
 	case !s.raw:
 		rec = decodeInternal(s.Topic, rec)
 	}
-	if !bytes.Contains(rec.Key, s.key) || !bytes.Contains(rec.Value, s.value) {
+	if !s.key.In(rec.Key) || !s.value.In(rec.Value) {
 		return nil
 	}
-	if (s.headerName != "" || len(s.headerValue) > 0) && !s.matchesAnyHeader(rec.Headers) {
+	if (s.headerName != "" || !s.headerValue.IsEmpty()) && !s.matchesAnyHeader(rec.Headers) {
 		return nil
 	}
 	return rec
@@ -178,7 +179,7 @@ func (s *selection) match(rec *kafkaquery.Record) *kafkaquery.Record {
 
 func (s *selection) matchesAnyHeader(headers batch.PackedHeaders) bool {
 	for _, h := range headers.All() {
-		if (s.headerName == "" || h.Key == s.headerName) && bytes.Contains(h.Value, s.headerValue) {
+		if (s.headerName == "" || h.Key == s.headerName) && s.headerValue.In(h.Value) {
 			return true
 		}
 	}
