@@ -329,7 +329,7 @@ func (c *Client) dial(
 			err = fresh.checkIdentity(ctx, c.cfg.Identity())
 		}
 		if err == nil && c.cfg.Delegation != nil {
-			err = fresh.delegate(ctx, c.cfg.Delegation)
+			err = fresh.delegate(ctx, c.cfg.Delegation.User)
 		}
 		if err == nil {
 			return fresh, nil

@@ -14,15 +14,13 @@ import (
 // broker to apply the user's ACLs and quotas.
 type Delegation struct {
 	User onbehalf.Client
-	// Writes is true if a broker that serves only reads for the user counts as not having agreed.
-	Writes bool
 	// Fallback runs each call on a connection whose broker has not agreed. Its argument send fills resp with the
 	// answer that the node itself gets. Fallback is required.
 	Fallback func(req kmsg.Request, resp kmsg.Response, send func() error) error
 }
 
 // delegate names the user to the broker, and records whether the broker agrees.
-func (c *conn) delegate(ctx context.Context, d *Delegation) error {
+func (c *conn) delegate(ctx context.Context, user onbehalf.Client) error {
 	const firstWithTags = 3
 	if c.versions[int16(kmsg.ApiVersions)].MaxVersion < firstWithTags {
 		return nil
@@ -30,7 +28,7 @@ func (c *conn) delegate(ctx context.Context, d *Delegation) error {
 	req := &kmsg.ApiVersionsRequest{
 		Version: firstWithTags, ClientSoftwareName: "kalda", ClientSoftwareVersion: version.Number,
 	}
-	sent := d.User.Encode()
+	sent := user.Encode()
 	req.UnknownTags.Set(onbehalf.Tag, sent)
 	body, err := c.roundTrip(ctx, req, false)
 	if err != nil {
@@ -40,15 +38,10 @@ func (c *conn) delegate(ctx context.Context, d *Delegation) error {
 	if err := DecodeResponse(resp, body); err != nil {
 		return err
 	}
-	var confirmed, servesWrites bool
 	resp.UnknownTags.Each(func(tag uint32, field []byte) {
-		switch tag {
-		case onbehalf.Tag:
-			confirmed = bytes.Equal(field, sent)
-		case onbehalf.WritesTag:
-			servesWrites = true
+		if tag == onbehalf.Tag {
+			c.delegated = bytes.Equal(field, sent)
 		}
 	})
-	c.delegated = confirmed && (servesWrites || !d.Writes)
 	return nil
 }

@@ -26,7 +26,6 @@ func (b *Broker) acceptDelegation(r *wire.Request, request, response *kmsg.Tags)
 		isNode := b.permissions(r).Allows(acl.ClusterAction, acl.Cluster, acl.ClusterName)
 		if valid && isNode && r.Conn.Delegate(user) {
 			response.Set(tag, field)
-			response.Set(onbehalf.WritesTag, nil)
 		}
 	})
 }

@@ -20,10 +20,6 @@ type Client struct {
 // response. Package montag has the neighboring tags.
 const Tag = 0x4b20
 
-// WritesTag is an empty tagged field beside Tag in the response. It says that the broker also serves writes
-// for the user. Kalda 0.3.0 does not send it, and closes the connection on a write.
-const WritesTag = 0x4b2f
-
 // Encode returns the principal as compact bytes, followed by the address.
 func (c Client) Encode() []byte {
 	host, _ := c.Host.MarshalBinary() // It cannot fail.
