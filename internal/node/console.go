@@ -17,6 +17,7 @@ import (
 	"github.com/kalda/kalda/internal/transport"
 	"github.com/kalda/kalda/internal/web"
 	"github.com/kalda/kalda/internal/web/access"
+	"github.com/kalda/kalda/internal/web/actions"
 	"github.com/kalda/kalda/internal/web/kafkaquery"
 	"github.com/kalda/kalda/internal/web/pages"
 	"github.com/kalda/kalda/internal/web/zkquery"
@@ -83,9 +84,17 @@ func (n *Node) startConsole(zooKeeper func() zkquery.Source) error {
 		Log: n.logs.Named("console"),
 	}
 	if n.cfg.Bool(setting.KaldaConsoleEnable) {
+		actors := access.Audience(n.cfg.String(setting.KaldaConsoleActions))
+		kafka.Actions, err = actions.NewGuard(actors, n.cfg.List(setting.KaldaConsoleOrigins), cfg.Log)
+		if err != nil {
+			return err
+		}
+		if kafka.Schemas, err = n.consoleSchemas(); err != nil {
+			return err
+		}
 		cfg.Pages = pages.New(pages.Config{
 			Node: fmt.Sprint("node ", n.cfg.NodeID), Health: n.observer.findings, Gate: gate, ZooKeeper: zooKeeper,
-			Contents: access.Contents(n.cfg.String(setting.KaldaConsoleContents)),
+			Contents: access.Audience(n.cfg.String(setting.KaldaConsoleContents)),
 			Kafka:    kafka,
 		})
 	}

@@ -48,7 +48,11 @@ var tags = regexp.MustCompile(`<[^>]*>`)
 
 // fetch returns a response with its body, or nil with the text of the error.
 func (v visitor) fetch(path string) (*http.Response, string) {
-	req, err := http.NewRequest(http.MethodGet, v.url+path[1:], nil)
+	return v.send(http.MethodGet, path, "")
+}
+
+func (v visitor) send(method, path, content string) (*http.Response, string) {
+	req, err := http.NewRequest(method, v.url+path[1:], strings.NewReader(content))
 	check(v.t, err)
 	if v.user != "" {
 		req.SetBasicAuth(v.user, v.password)
@@ -64,8 +68,9 @@ func (v visitor) fetch(path string) (*http.Response, string) {
 }
 
 // get returns the status and the text of a page, with single spaces.
-func (v visitor) get(path string) string {
-	resp, body := v.fetch(path)
+func (v visitor) get(path string) string { return textOf(v.fetch(path)) }
+
+func textOf(resp *http.Response, body string) string {
 	if resp == nil {
 		return body
 	}

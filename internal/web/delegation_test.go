@@ -30,8 +30,8 @@ func grant(t *testing.T, c *clustertest.Cluster, acls *kadm.ACLBuilder, user, ho
 
 // startWithControllerAsBob starts controller 1, which logs in to broker 2 as bob. Since bob lacks
 // CLUSTER_ACTION, the broker ignores the controller's delegations, as Apache's would.
-func startWithControllerAsBob(t *testing.T) *clustertest.Cluster {
-	c := layOutWithACLs(t, clustertest.Config{Controllers: 1, Brokers: 1})
+func startWithControllerAsBob(t *testing.T, properties ...string) *clustertest.Cluster {
+	c := layOutWithACLs(t, clustertest.Config{Controllers: 1, Brokers: 1}, properties...)
 	c.Node(1).Properties = []string{
 		"listeners=CONTROLLER://node1:9093,USERS://node1:9094", "controller.listener.names=CONTROLLER,USERS",
 		"listener.security.protocol.map=CONTROLLER:PLAINTEXT,USERS:SASL_PLAINTEXT,INTERNAL:SASL_PLAINTEXT",
@@ -153,6 +153,21 @@ func TestDelegationGivesTheSenderNothing(t *testing.T) {
 		}
 		return err
 	})
+	resp, err := callAsSuperUser(&kmsg.CreateTopicsRequest{
+		Topics: []kmsg.CreateTopicsRequestTopic{{Topic: "t", NumPartitions: 1, ReplicationFactor: 1}},
+	})
+	if err != nil || kerr.Code(resp.(*kmsg.CreateTopicsResponse).Topics[0].ErrorCode) != kerr.TopicAuthorizationFailed {
+		t.Errorf("the sender created a topic with the user's permission: %+v, %v", resp, err)
+	}
+	for _, kind := range []kmsg.ConfigResourceType{kmsg.ConfigResourceTypeTopic, kmsg.ConfigResourceTypeBroker} {
+		resp, err = callAsSuperUser(&kmsg.IncrementalAlterConfigsRequest{
+			Resources: []kmsg.IncrementalAlterConfigsRequestResource{{ResourceType: kind, ResourceName: "2"}},
+		})
+		check(t, err)
+		if code := resp.(*kmsg.IncrementalAlterConfigsResponse).Resources[0].ErrorCode; kerr.Code(code) != kerr.TopicAuthorizationFailed {
+			t.Errorf("the sender changed a %v with the user's permission: %+v", kind, resp)
+		}
+	}
 	if _, err := callAsSuperUser(new(kmsg.CreateACLsRequest)); !peer.IsDisconnect(err) {
 		t.Errorf("a request for the controller: %v", err)
 	}

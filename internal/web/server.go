@@ -6,7 +6,7 @@
 //	/debug/pprof/  Go's profiles, if they are enabled
 //	all others     the web console of package pages
 //
-// It allows few connections and short waits, and reads no request bodies. Package access identifies users.
+// It allows few connections and short waits. Package access identifies users.
 package web
 
 import (
@@ -150,6 +150,7 @@ func handler(cfg Config) http.Handler {
 	})
 	if cfg.Pages != nil {
 		mux.Handle("GET /", cfg.Pages)
+		mux.Handle("POST /", cfg.Pages)
 		return mux
 	}
 	mux.HandleFunc("GET /{$}", func(w http.ResponseWriter, _ *http.Request) {

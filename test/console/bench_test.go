@@ -14,6 +14,7 @@ import (
 
 	"github.com/twmb/franz-go/pkg/kgo"
 
+	"github.com/kalda/kalda/internal/transport/porttest"
 	"github.com/kalda/kalda/test/suite"
 )
 
@@ -133,7 +134,7 @@ func BenchmarkSearch(b *testing.B) {
 		b.Run(codec.name, func(b *testing.B) {
 			node := startKafka(b, 1)[0]
 			client := newClient(b, node, kgo.ProducerBatchCompression(codec.CompressionCodec))
-			b.SetBytes(fillMillion(b, client, 140, &kgo.Record{Value: []byte(`{"customer":"needle"}`)}))
+			b.SetBytes(fillMillion(b, client, 140, jsonEvent, &kgo.Record{Value: []byte(`{"customer":"needle"}`)}))
 			suite.Must(b, os.WriteFile(fmt.Sprintf("/proc/%d/clear_refs", node.Pid()), []byte("5"), 0)) // Resets VmHWM.
 			before := kibibytes(b, node.ResidentKiB)
 			for b.Loop() {
@@ -143,6 +144,32 @@ func BenchmarkSearch(b *testing.B) {
 				}
 			}
 			b.ReportMetric((kibibytes(b, node.PeakResidentKiB)-before)/1024, "added-MiB")
+		})
+	}
+}
+
+// BenchmarkDecodingSearch finds one Avro record by a field, among a million of ten values each. MB/s counts
+// keys and values as they are stored, and must reach 50.
+func BenchmarkDecodingSearch(b *testing.B) {
+	for _, padding := range []int{40, 140} {
+		b.Run(fmt.Sprint(60+padding, "-bytes"), func(b *testing.B) {
+			registry := porttest.Addr(b)
+			node := startKafka(b, 1, "kalda.schema.registry.listener="+registry, "offsets.topic.replication.factor=1")[0]
+			id := register(b, registry, "events-value", fmt.Sprintf(orderSchema, ""))
+			client := newClient(b, node, kgo.ProducerBatchCompression(kgo.NoCompression()))
+			encode := func(i int64, customer, note string) []byte { return avroOrder(id, i, customer, note) }
+			size := fillMillion(b, client, padding, encode, &kgo.Record{Value: encode(0, "needle", "")})
+			b.SetBytes(size)
+			for b.Loop() {
+				body, err := get(node.url + "/topics/events/search?field=customer.name=needle")
+				if suite.Must(b, err); !strings.Contains(body, "1 record found, newest first. Read 1,000,000 ") ||
+					strings.Contains(body, `id="warnings"`) {
+					b.Fatalf("the answer is incomplete: %s", body)
+				}
+			}
+			if rate := float64(size) * float64(b.N) / 1e6 / b.Elapsed().Seconds(); rate < 50 {
+				b.Errorf("the search read %.0f MB/s", rate)
+			}
 		})
 	}
 }

@@ -17,9 +17,16 @@ import (
 	"github.com/kalda/kalda/test/suite"
 )
 
+func jsonEvent(id int64, customer, note string) []byte {
+	return fmt.Appendf(nil, `{"id":%d,"customer":"%s","note":"%s"}`, id, customer, note)
+}
+
 // fillMillion writes a million records to the four partitions of topic "events", and returns the size of
 // their keys and values. The needle is at offset 30,864 of partition 1.
-func fillMillion(t testing.TB, client *kgo.Client, padding int, needle *kgo.Record) (size int64) {
+func fillMillion(
+	t testing.TB, client *kgo.Client, padding int, encode func(id int64, customer, note string) []byte,
+	needle *kgo.Record,
+) (size int64) {
 	_, err := kadm.NewClient(client).CreateTopic(t.Context(), 4, 1, nil, "events")
 	suite.Must(t, err)
 	random, note := rand.New(rand.NewPCG(1, 2)), strings.Repeat("lorem ipsum ", padding)[:padding]
@@ -27,7 +34,7 @@ func fillMillion(t testing.TB, client *kgo.Client, padding int, needle *kgo.Reco
 	for i := range 1_000_000 {
 		r := &kgo.Record{
 			Key:   fmt.Append(nil, "event-", i),
-			Value: fmt.Appendf(nil, `{"id":%d,"customer":"%016x","note":"%s"}`, i, random.Uint64(), note),
+			Value: encode(int64(i), fmt.Sprintf("%016x", random.Uint64()), note),
 		}
 		if i == 123_457 {
 			r = needle
@@ -44,7 +51,7 @@ func TestBrowser_Search(t *testing.T) {
 	client := newClient(t, node)
 	text, literal := []byte(markup), regexp.QuoteMeta(markup)
 	value := `{"customer":"needle","note":"<img/src=x><marquee><script>alert(1)</script>","items":[1,2]}`
-	fillMillion(t, client, 0, &kgo.Record{
+	fillMillion(t, client, 0, jsonEvent, &kgo.Record{
 		Key: text, Value: []byte(value), Headers: []kgo.RecordHeader{{Key: markup, Value: text}},
 	})
 	b := startBrowser(t)

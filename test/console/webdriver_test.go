@@ -132,6 +132,24 @@ func (b *browser) submit(field, text string) {
 	b.navigate(b.element("css selector", "input[name="+field+"]")+"/value", object{"text": text + "\ue007"})
 }
 
+// fill types at the end of a field.
+func (b *browser) fill(selector, text string) {
+	b.t.Helper()
+	b.call(http.MethodPost, b.element("css selector", selector)+"/value", object{"text": text}, nil)
+}
+
+// choose clicks an option or a checkbox.
+func (b *browser) choose(selector string) {
+	b.t.Helper()
+	b.call(http.MethodPost, b.element("css selector", selector)+"/click", object{}, nil)
+}
+
+// press clicks the button of a form.
+func (b *browser) press(selector string) {
+	b.t.Helper()
+	b.navigate(b.element("css selector", selector)+"/click", object{})
+}
+
 // match checks the visible text of an element, with single spaces, against a pattern.
 func (b *browser) match(selector, pattern string) error {
 	var text string

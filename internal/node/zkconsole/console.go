@@ -91,9 +91,9 @@ func (c *Console) listen(addr string) (err error) {
 		cfg.Profiles = web.Profiles(gate, c.authorizeProfiles)
 	}
 	if c.config.Bool(zksetting.KaldaConsoleEnable) {
-		contents := access.Contents(c.config.Text(zksetting.KaldaConsoleContents))
+		contents := access.Audience(c.config.Text(zksetting.KaldaConsoleContents))
 		if c.config.Path == "" && !c.config.IsSet(zksetting.KaldaConsoleContents) {
-			contents = access.ContentsLoopback
+			contents = access.Loopback
 		}
 		cfg.Pages = pages.New(pages.Config{
 			Node: fmt.Sprint("server ", c.config.MyID), Gate: gate, Contents: contents, Health: c.findings,

@@ -7,6 +7,7 @@ package access
 import (
 	"context"
 	"crypto/x509"
+	"errors"
 	"net/http"
 	"net/netip"
 	"net/url"
@@ -71,6 +72,14 @@ type Refusal struct {
 }
 
 func (r *Refusal) Error() string { return r.Reason }
+
+// RefusalOf returns the Refusal within an error. Any other error means that the service is unavailable.
+func RefusalOf(err error) *Refusal {
+	if refusal, ok := errors.AsType[*Refusal](err); ok {
+		return refusal
+	}
+	return &Refusal{http.StatusServiceUnavailable, err.Error()}
+}
 
 // WriteHeader sends the status, and asks for a password if one may help.
 func (r *Refusal) WriteHeader(w http.ResponseWriter) {
@@ -169,19 +178,19 @@ func clientAddr(r *http.Request) netip.Addr {
 	return addr.Addr().Unmap()
 }
 
-// Contents is a value of kalda.console.contents: to whom records and znode data are shown.
-type Contents string
+// Audience is a value of kalda.console.contents or kalda.console.actions: which clients get that feature.
+type Audience string
 
-// The values of Contents.
+// The values of Audience.
 const (
-	ContentsNone     Contents = "none"
-	ContentsLoopback Contents = "loopback"
-	ContentsAll      Contents = "all"
+	Nobody    Audience = "none"
+	Loopback  Audience = "loopback"
+	Everybody Audience = "all"
 )
 
-// ShownTo reports whether a request may get contents.
-func (c Contents) ShownTo(r *http.Request) bool {
-	return c == ContentsAll || c == ContentsLoopback && isLocal(r)
+// Includes reports whether a request's client belongs to the audience.
+func (a Audience) Includes(r *http.Request) bool {
+	return a == Everybody || a == Loopback && isLocal(r)
 }
 
 // isLocal reports whether a request began on this machine. The Host header exposes a web site that has

@@ -25,7 +25,7 @@ func TestContents(t *testing.T) {
 		{"127.0.0.1:1", "localhost", "Forwarded", false},
 	} {
 		r := &http.Request{RemoteAddr: c.client, Host: c.host, Header: http.Header{c.header: {"x"}}}
-		if ContentsLoopback.ShownTo(r) != c.local || !ContentsAll.ShownTo(r) || ContentsNone.ShownTo(r) {
+		if Loopback.Includes(r) != c.local || !Everybody.Includes(r) || Nobody.Includes(r) {
 			t.Errorf("%+v", c)
 		}
 	}

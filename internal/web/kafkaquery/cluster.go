@@ -1,5 +1,5 @@
 // Package kafkaquery asks the brokers of a cluster for what the metadata image lacks: offsets, sizes, groups,
-// lag and records. It serves the console's pages and the lag metrics.
+// lag and records. It serves the console's pages and the lag metrics, and sends the writes of its actions.
 //
 // It speaks Kafka's protocol on connections that act for one user, so each broker applies that user's ACLs
 // and quotas. fallback.go covers the brokers that cannot. Brokers are asked in parallel, and a failure leaves

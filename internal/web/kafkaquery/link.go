@@ -25,6 +25,7 @@ type link struct {
 	endpoint                *endpoint
 	delegation              *peer.Delegation // nil for the node's own requests
 	groups, fetches, others *connection
+	writesThrottledUntil    atomic.Pointer[time.Time]
 }
 
 func newLink(e *endpoint, delegation *peer.Delegation) *link {

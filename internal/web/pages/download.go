@@ -33,10 +33,20 @@ func download(ctx context.Context, r *request) (any, error) {
 		return s, nil
 	}
 	w := lineWriter{bufio.NewWriterSize(r.response, lineChunk)}
+	asStored := r.Query.Get("stored") != "" // Unlike with raw, the filter still sees the decoded record.
 	scan.Oldest(ctx, func(p kafkaquery.Partition, rec *kafkaquery.Record) bool {
-		rec = s.match(rec)
-		return rec == nil || w.writeRecord(p, rec) == nil
+		if !s.matches(ctx, rec) {
+			return true
+		}
+		key, value := &part{data: rec.Key}, &part{data: rec.Value}
+		if !asStored {
+			key, value = s.view.key(ctx), s.view.value(ctx)
+		}
+		return w.writeRecord(p, rec, key, value) == nil
 	})
+	if warning := s.undecodedWarning(); warning != nil {
+		_ = json.NewEncoder(w).Encode(map[string]string{"warning": printable(warning.Error())})
+	}
 	if err = errors.Join(err, scan.Err()); scan.Limited {
 		limits := fmt.Errorf("the download stopped at its size limit of %s or its time limit of %s", formatBytes(s.MaxBytes), formatAge(scanTimeout))
 		err = errors.Join(limits, err)
@@ -60,7 +70,7 @@ const lineChunk = 32 << 10
 // checked.
 type lineWriter struct{ *bufio.Writer }
 
-func (w lineWriter) writeRecord(p kafkaquery.Partition, rec *kafkaquery.Record) error {
+func (w lineWriter) writeRecord(p kafkaquery.Partition, rec *kafkaquery.Record, key, value *part) error {
 	_, _ = fmt.Fprintf(w, `{"partition":%d,"offset":%d,"timestamp":%d,`, p.Index, rec.Offset, rec.Timestamp)
 	if rec.Transactional {
 		_, _ = fmt.Fprintf(w, `"transactional":true,"producer_id":%d,`, rec.ProducerID)
@@ -68,7 +78,9 @@ func (w lineWriter) writeRecord(p kafkaquery.Partition, rec *kafkaquery.Record) 
 	if note := noteOn(rec); note != "" {
 		w.writeField("note", []byte(note))
 	} else {
-		w.writePair(rec.Key, rec.Value)
+		w.writePair(key.data, value.data)
+		w.writeDecoding("key", key)
+		w.writeDecoding("value", value)
 		w.put(`,"headers":[`)
 		for i, h := range rec.Headers.All() {
 			if i > 0 {
@@ -92,6 +104,18 @@ func (w lineWriter) writePair(key, value []byte) {
 	w.writeField("key", key)
 	w.put(",")
 	w.writeField("value", value)
+}
+
+// writeDecoding names the schema with which a key or value was decoded, or says why it was not.
+func (w lineWriter) writeDecoding(name string, p *part) {
+	switch {
+	case p.err != nil:
+		w.put(",")
+		w.writeField(name+"_error", []byte(printable(p.err.Error())))
+	case p.schema.Type != "":
+		w.put(",")
+		w.writeField(name+"_schema", []byte(p.schema.String()))
+	}
 }
 
 // writeField writes UTF-8 as a string in which <, > and & are escaped, and other bytes as NAME_base64.

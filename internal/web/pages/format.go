@@ -15,6 +15,7 @@ import (
 
 	"github.com/kalda/kalda/internal/core/meta"
 	"github.com/kalda/kalda/internal/format/jute"
+	"github.com/kalda/kalda/internal/web/schemaquery"
 )
 
 // unknown is shown in place of a negative number.
@@ -33,6 +34,8 @@ func templateFuncs() template.FuncMap {
 		"count":    func(n int) string { return formatNumber(int64(n)) },
 		"zxid":     func(z jute.Zxid) string { return fmt.Sprintf("%#x", uint64(z)) },
 		"instant":  func(ms int64) string { return time.UnixMilli(ms).UTC().Format(time.RFC3339Nano) },
+		"language": schemaquery.Language,
+		"message":  message,
 		"plural":   plural,
 		"sentence": sentence,
 		"contains": slices.Contains[[]meta.NodeID],
@@ -47,6 +50,9 @@ func sentence(s string) string {
 	first, size := utf8.DecodeRuneInString(s)
 	return escapeInvisible(string(unicode.ToUpper(first))+strings.TrimSuffix(s[size:], ".")+".", "")
 }
+
+// message is printable for the text of an error, which may be longer than a name.
+func message(s string) string { return escapeInvisible(cutAtRune(s, 4*maxPreview), "") }
 
 // printable shortens a name, and spells out what a browser would hide or let reorder the text around it.
 func printable(s string) string {
@@ -92,6 +98,8 @@ type value struct {
 	Size, Shown  int64
 	Null, Binary bool
 	Indented     bool
+	Schema       schemaquery.Ref // with which it was decoded, if any
+	Problem      string          // why it was not decoded
 }
 
 func preview(data []byte, limit int) value {

@@ -134,17 +134,27 @@ var memberColumns = columns[kafkaquery.Member]{
 	"assigned": by(func(m kafkaquery.Member) int { return len(m.Assigned) }),
 }
 
-func groupPage(ctx context.Context, r *request) (any, error) {
+// group returns the group that the query names. It checks the ACLs first, which hides whether it exists.
+func (r *request) group(ctx context.Context, op acl.Operation) (*kafkaquery.Group, error) {
 	name := r.Query.Get("name")
-	if err := r.require(acl.Describe, acl.Group, name); err != nil {
+	if err := r.require(op, acl.Group, name); err != nil {
 		return nil, err
 	}
 	groups, err := r.cluster.Groups(ctx)
-	groups = slices.DeleteFunc(groups, func(g *kafkaquery.Group) bool { return g.Name != name })
-	if len(groups) == 0 {
+	i := slices.IndexFunc(groups, func(g *kafkaquery.Group) bool { return g.Name == name })
+	if i < 0 {
 		return nil, cmp.Or(err, refuse(http.StatusNotFound, "There is no group %s.", name))
 	}
 	r.Title = name
+	return groups[i], nil
+}
+
+func groupPage(ctx context.Context, r *request) (any, error) {
+	g, err := r.group(ctx, acl.Describe)
+	if err != nil {
+		return nil, err
+	}
+	groups := []*kafkaquery.Group{g}
 	r.warn(r.cluster.LoadMembers(ctx, groups))
 	r.warn(r.cluster.LoadLag(ctx, groups, kafkaquery.AllTopics))
 	d := &groupDetail{Group: describeGroups(ctx, r, groups)[0], Owners: map[kafkaquery.Partition]string{}}

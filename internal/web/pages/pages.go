@@ -1,6 +1,6 @@
-// Package pages is the read-only web console. Each page is a function that gathers a model within the user's
+// Package pages is the web console. Each page is a function that gathers a model within the user's
 // ACLs, and an html/template that shows it. The only script is static/console.js, and nothing is loaded from
-// elsewhere.
+// elsewhere. A GET changes nothing; forms.go passes submitted forms to package actions.
 //
 // Whatever a client of the cluster wrote passes through printable or preview, which bound its length and make
 // control characters visible, and then through the templates' escaping. A download has the whole
@@ -26,8 +26,10 @@ import (
 	"github.com/kalda/kalda/internal/core/acl"
 	"github.com/kalda/kalda/internal/core/meta"
 	"github.com/kalda/kalda/internal/web/access"
+	"github.com/kalda/kalda/internal/web/actions"
 	"github.com/kalda/kalda/internal/web/healthquery"
 	"github.com/kalda/kalda/internal/web/kafkaquery"
+	"github.com/kalda/kalda/internal/web/schemaquery"
 	"github.com/kalda/kalda/internal/web/zkquery"
 )
 
@@ -37,6 +39,7 @@ var files embed.FS
 const (
 	maxRendering = 4  // pages that are being built
 	maxScanning  = 2  // searches and downloads, which do not count as pages being built
+	maxActing    = 2  // submitted forms, which do not count either
 	maxAdmitted  = 24 // requests in progress; the listener's other connections stay free for health checks
 	pageTimeout  = 8 * time.Second
 	writeTimeout = 20 * time.Second // for a client to take the page, once it is built
@@ -49,7 +52,7 @@ type Config struct {
 	Node     string // this node's name, such as "node 1"
 	Health   *healthquery.Cache
 	Gate     *access.Gate
-	Contents access.Contents
+	Contents access.Audience
 
 	Kafka *Kafka // nil on a ZooKeeper server
 	// ZooKeeper returns the ensemble that belongs to this node, or nil.
@@ -65,18 +68,23 @@ type Kafka struct {
 	DescribeTopic func(overrides map[string]string) []config.Entry
 	// Controller returns the broker that is the controller. It is nil unless in ZooKeeper mode.
 	Controller func() meta.NodeID
+	Actions    *actions.Guard
+	Schemas    *schemaquery.Source // nil without a schema registry
 }
 
 type console struct {
 	Config
-	templates           func() *template.Template
-	admitted            atomic.Int32
-	rendering, scanning *slots
+	templates                   func() *template.Template
+	admitted                    atomic.Int32
+	rendering, scanning, acting *slots
 }
 
 // New returns the console's handler. It parses the templates at the first request.
 func New(cfg Config) http.Handler {
-	c := &console{Config: cfg, rendering: newSlots(maxRendering), scanning: newSlots(maxScanning)}
+	c := &console{
+		Config: cfg, rendering: newSlots(maxRendering), scanning: newSlots(maxScanning),
+		acting: newSlots(maxActing),
+	}
 	c.templates = sync.OnceValue(func() *template.Template {
 		return template.Must(template.New("").Funcs(templateFuncs()).ParseFS(files, "templates/*.html"))
 	})
@@ -95,6 +103,9 @@ func New(cfg Config) http.Handler {
 		mux.Handle("GET /acls", c.page("ACLs", "acls", aclsPage))
 		mux.Handle("GET /groups", c.page("Groups", "groups", groupsPage))
 		mux.Handle("GET /group", c.page("Groups", "group", groupPage)) // A name such as ".." fits no path.
+		mux.Handle("GET /schemas", c.page("Schemas", "subjects", subjectsPage))
+		mux.Handle("GET /schema", c.page("Schemas", "schema", schemaPage))
+		c.handleForms(mux)
 	} else {
 		mux.Handle("GET /{$}", c.page("Ensemble", "ensemble", ensemblePage))
 	}
@@ -128,13 +139,17 @@ type request struct {
 	http      *http.Request
 	response  http.ResponseWriter
 	templates *template.Template
-	cluster   *kafkaquery.Cluster // acts for User; nil on a ZooKeeper server
+	cluster   *kafkaquery.Cluster   // acts for User; nil on a ZooKeeper server
+	schemas   *schemaquery.Registry // likewise; nil without a schema registry
+	attempt   *actions.Attempt      // nil unless a form is submitted
 
-	Query url.Values
-	User  *access.User // nil if the request is refused
+	Query   url.Values
+	Form    url.Values   // as submitted; empty for a GET
+	Failure string       // of the submitted form
+	User    *access.User // nil if the request is refused
 
 	Section, Title string
-	Scans          bool // The page may read many records, so it does not offer to refresh itself.
+	Refreshable    bool // false for a form, and for a page that may read many records
 	Now            time.Time
 	Model          any
 
@@ -142,7 +157,7 @@ type request struct {
 	Warnings []string
 }
 
-// builder gathers a page's model.
+// builder gathers a page's model. It returns none after a redirect.
 type builder func(context.Context, *request) (model any, err error)
 
 // route is how one path is served.
@@ -153,42 +168,47 @@ type route struct {
 	slots    *slots        // one is held while build runs
 	timeout  time.Duration // of build
 	health   bool          // served even while the node's ACLs may be outdated
+	action   string        // for the log; empty unless the page is a form
 }
 
 func (c *console) page(section, templateName string, build builder) http.HandlerFunc {
-	return c.serve(route{section, templateName, build, c.rendering, pageTimeout, false})
+	return c.serve(route{section, templateName, build, c.rendering, pageTimeout, false, ""})
 }
 
 // healthPage serves a route that an operator needs when the node has lost its source of metadata. The page
 // then lacks what other brokers would answer.
 func (c *console) healthPage(section, templateName string, build builder) http.HandlerFunc {
-	return c.serve(route{section, templateName, build, c.rendering, pageTimeout, true})
+	return c.serve(route{section, templateName, build, c.rendering, pageTimeout, true, ""})
 }
 
 // scan serves a route that may read many records.
 func (c *console) scan(templateName string, build builder) http.HandlerFunc {
-	return c.serve(route{"Topics", templateName, build, c.scanning, scanTimeout, false})
+	return c.serve(route{"Topics", templateName, build, c.scanning, scanTimeout, false, ""})
 }
 
 func (c *console) serve(route route) http.HandlerFunc {
 	return func(w http.ResponseWriter, hr *http.Request) {
-		defer c.admitted.Add(-1)
-		if c.admitted.Add(1) > maxAdmitted {
-			http.Error(w, errBusy.Error(), http.StatusServiceUnavailable)
-			return
-		}
 		r := &request{
 			Config: &c.Config, http: hr, response: w, templates: c.templates(), Query: hr.URL.Query(),
-			Section: route.section, Title: route.section, Scans: route.slots == c.scanning, Now: time.Now(),
+			Section: route.section, Title: route.section, Now: time.Now(),
+			Refreshable: route.slots == c.rendering && route.action == "",
+		}
+		var err error
+		if hr.Method == http.MethodPost {
+			r.attempt = &actions.Attempt{Action: route.action}
+			defer func() { r.logAttempt(err) }()
+		}
+		defer c.admitted.Add(-1)
+		if c.admitted.Add(1) > maxAdmitted {
+			err = errBusy
+			http.Error(w, err.Error(), http.StatusServiceUnavailable)
+			return
 		}
 		var out bytes.Buffer
 		w.Header().Set("Content-Type", "text/html; charset=utf-8")
-		if err := c.render(&out, r, route); err != nil {
-			refusal, ok := errors.AsType[*access.Refusal](err)
-			if !ok {
-				refusal = &access.Refusal{Status: http.StatusServiceUnavailable, Reason: oneLine(err)}
-			}
-			r.Title, r.Model = http.StatusText(refusal.Status), refusal.Reason
+		if err = c.render(&out, r, route); err != nil {
+			refusal := access.RefusalOf(err)
+			r.Title, r.Model = http.StatusText(refusal.Status), oneLine(refusal)
 			refusal.WriteHeader(w)
 			out.Reset()
 			_ = c.templates().ExecuteTemplate(&out, "error.html", r) // The status tells of the failure.
@@ -205,6 +225,11 @@ func (c *console) render(out *bytes.Buffer, r *request, route route) (err error)
 	if refusal != nil {
 		return refusal
 	}
+	if r.attempt != nil {
+		if err := c.Kafka.Actions.Admit(r.http); err != nil {
+			return err
+		}
+	}
 	if err := route.slots.acquire(r.http.Context()); err != nil {
 		return err
 	}
@@ -217,14 +242,15 @@ func (c *console) render(out *bytes.Buffer, r *request, route route) (err error)
 	if c.Kafka != nil {
 		cluster, release := c.Kafka.As(*r.User.Kafka)
 		defer release()
-		r.cluster = cluster
+		r.cluster, r.schemas = cluster, c.Kafka.Schemas.As(*r.User.Kafka)
 	}
 	ctx, cancel := context.WithTimeout(r.http.Context(), route.timeout)
 	defer cancel()
 	ctx = kafkaquery.WithPreemption(ctx, route.slots.preempt)
 	// The listener's deadline began before the wait for a slot. A test's recorder has none.
 	_ = http.NewResponseController(r.response).SetWriteDeadline(time.Now().Add(route.timeout + writeTimeout))
-	if r.Model, err = route.build(ctx, r); err != nil || route.template == "" {
+	r.Model, err = route.build(ctx, r)
+	if err != nil || r.Model == nil || route.template == "" {
 		return err
 	}
 	return c.templates().ExecuteTemplate(out, route.template+".html", r)
@@ -285,9 +311,9 @@ func (r *request) warn(err error) {
 // whyNoContents returns the reason why this request gets no records or znode data, or "".
 func (r *request) whyNoContents() string {
 	switch {
-	case r.Contents.ShownTo(r.http):
+	case r.Contents.Includes(r.http):
 		return ""
-	case r.Contents == access.ContentsLoopback:
+	case r.Contents == access.Loopback:
 		return "Contents (records and znode data) are shown only at localhost on the node's own machine. kalda.console.contents=all shows them to other clients too."
 	}
 	return "Contents (records and znode data) are hidden. Set kalda.console.contents to loopback or all to show them."
@@ -297,6 +323,7 @@ func (r *request) whyNoContents() string {
 func (r *request) With(name string, value any) string {
 	query := r.http.URL.Query()
 	query.Set(name, fmt.Sprint(value))
+	query.Del(receiptParameter)
 	if value == "" {
 		query.Del(name)
 	}

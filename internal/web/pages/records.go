@@ -35,12 +35,14 @@ type recordList struct {
 	backward      bool  // the page ends at Next, and From is yet to be found
 	Single        bool  // one record, at length
 	Records       []recordRow
+	view          *recordView
 }
 
 type recordRow struct {
 	kafkaquery.Partition
 	Offset, Timestamp int64
 	Key, Value        value
+	Size              int64 // of the value, as stored
 	Headers           []headerRow
 	MoreHeaders       int
 	Transactional     bool
@@ -70,6 +72,7 @@ func recordsPage(ctx context.Context, r *request) (any, error) {
 		return nil, err
 	}
 	l := &recordList{LastPartition: len(t.Partitions) - 1, Single: r.Query.Has("single")}
+	l.view = newRecordView(r, t.Name)
 	index, err := strconv.Atoi(cmp.Or(r.Query.Get("partition"), "0"))
 	if err != nil || index < 0 || index > l.LastPartition {
 		return nil, refuse(http.StatusBadRequest, "The partition must be a number from 0 to %d.", l.LastPartition)
@@ -86,7 +89,7 @@ func recordsPage(ctx context.Context, r *request) (any, error) {
 		return l, nil
 	}
 	l.Next, err = r.cluster.ReadRecords(ctx, l.Partition, l.From, func(rec *kafkaquery.Record) bool {
-		l.Records = append(l.Records, l.row(ctx, r, rec))
+		l.Records = append(l.Records, l.row(ctx, rec))
 		return !l.Single && len(l.Records) < pageSize
 	})
 	r.warn(err)
@@ -95,10 +98,11 @@ func recordsPage(ctx context.Context, r *request) (any, error) {
 
 // readBackward reads the records before Next. Compaction may have left any gaps between their offsets.
 func (l *recordList) readBackward(ctx context.Context, r *request) error {
-	scan := r.cluster.NewScan([]kafkaquery.Range{{Partition: l.Partition, Start: l.Start, End: l.Next}}, maxPageBytes)
+	older := kafkaquery.Range{Partition: l.Partition, Start: l.Start, End: l.Next}
+	scan := r.cluster.NewScan([]kafkaquery.Range{older}, maxPageBytes)
 	defer scan.Close()
 	keep := func(_ kafkaquery.Partition, rec *kafkaquery.Record) (recordRow, bool) {
-		return l.row(ctx, r, rec), true
+		return l.row(ctx, rec), true
 	}
 	count := pageSize
 	if l.Single {
@@ -110,15 +114,9 @@ func (l *recordList) readBackward(ctx context.Context, r *request) error {
 	return errors.Join(scan.Err(), ctx.Err())
 }
 
-func (l *recordList) row(ctx context.Context, r *request, rec *kafkaquery.Record) recordRow {
-	if !r.Query.Has("raw") {
-		rec = decodeInternal(l.Topic, rec)
-	}
-	row := newRecordRow(l.Partition, rec, l.Single)
-	if l.Single && !r.Query.Has("raw") {
-		row.Value.indentJSON(rec.Value)
-	}
-	return row
+func (l *recordList) row(ctx context.Context, rec *kafkaquery.Record) recordRow {
+	l.view.load(rec)
+	return l.view.row(ctx, l.Partition, l.Single)
 }
 
 // DownloadURL returns the link to this record alone, whole and as it is stored.
@@ -206,7 +204,8 @@ func noteOn(rec *kafkaquery.Record) string {
 	return ""
 }
 
-func newRecordRow(p kafkaquery.Partition, rec *kafkaquery.Record, atLength bool) recordRow {
+func (v *recordView) row(ctx context.Context, p kafkaquery.Partition, atLength bool) recordRow {
+	rec := v.stored
 	row := recordRow{Partition: p, Offset: rec.Offset, Timestamp: rec.Timestamp, Note: noteOn(rec)}
 	if row.Note != "" {
 		return row
@@ -215,7 +214,11 @@ func newRecordRow(p kafkaquery.Partition, rec *kafkaquery.Record, atLength bool)
 	if atLength {
 		limit, headers = maxValue, min(rec.Headers.Len(), maxHeaders)
 	}
-	row.Key, row.Value = preview(rec.Key, limit/4), preview(rec.Value, limit)
+	row.Key, row.Value = v.key(ctx).preview(limit/4), v.value(ctx).preview(limit)
+	if atLength && !v.raw {
+		row.Value.indentJSON(v.value(ctx).data)
+	}
+	row.Size = int64(len(rec.Value))
 	row.Transactional, row.MoreHeaders = rec.Transactional, rec.Headers.Len()-headers
 	room := maxHeaderBytes
 	for i, h := range rec.Headers.All() {

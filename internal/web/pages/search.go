@@ -29,11 +29,10 @@ func (s *search) pageLink(r *request, view, cursorName string, c cursor) string 
 
 func (s *search) readNewest(ctx context.Context) {
 	keep := func(p kafkaquery.Partition, rec *kafkaquery.Record) (recordRow, bool) {
-		rec = s.match(rec)
-		if rec == nil {
+		if !s.matches(ctx, rec) {
 			return recordRow{}, false
 		}
-		return newRecordRow(p, rec, false), true
+		return s.view.row(ctx, p, false), true
 	}
 	s.Records = kafkaquery.Newest(ctx, s.Scan, pageSize, keep)
 }
@@ -64,6 +63,7 @@ func searchPage(ctx context.Context, r *request) (any, error) {
 	s.readNewest(ctx)
 	err = errors.Join(err, s.Scan.Err())
 	r.warn(err)
+	r.warn(s.undecodedWarning())
 	s.Elapsed, s.Failed, s.DownloadURL = time.Since(began), err != nil, s.pageLink(r, "download", "", nil)
 	if s.Scan.Unread() > 0 || s.Failed {
 		s.Next = s.pageLink(r, "search", "before", s.advance(s.before, s.Scan.Ranges, endOf))
@@ -92,6 +92,6 @@ func tailPage(ctx context.Context, r *request) (any, error) {
 	defer s.Scan.Close()
 	s.Next = s.pageLink(r, "tail", "after", s.advance(s.after, ranges, endOf))
 	s.readNewest(ctx)
-	r.warn(errors.Join(err, s.Scan.Err()))
+	r.warn(errors.Join(err, s.Scan.Err(), s.undecodedWarning()))
 	return s, nil
 }

@@ -12,9 +12,7 @@ import (
 	"time"
 
 	"github.com/kalda/kalda/internal/core/meta"
-	"github.com/kalda/kalda/internal/format/batch"
 	"github.com/kalda/kalda/internal/web/access"
-	"github.com/kalda/kalda/internal/web/jsonmatch"
 	"github.com/kalda/kalda/internal/web/kafkaquery"
 )
 
@@ -37,11 +35,8 @@ type selection struct {
 	MaxBytes   int64
 	partitions []kafkaquery.Partition
 
-	key, value, headerValue *jsonmatch.Text
-	headerName              string // empty for any
-	from, to                int64  // milliseconds, inclusive
-	late                    bool   // read past the first record that is newer than to
-	raw                     bool   // do not decode internal topics
+	*filter
+	late bool // read past the first record that is newer than the filter's range
 
 	after, before cursor
 	topicID       string // of the topic to which the offsets of a cursor belong
@@ -86,12 +81,7 @@ func newSelection(r *request, maxMiB int) (*selection, error) {
 		return nil, refuse(http.StatusForbidden, "This request came from a page of another site. Other sites may link to this page, but may not load it themselves.")
 	}
 	q := r.Query
-	headerName, headerValue, _ := strings.Cut(q.Get("header"), "=")
-	s := &selection{
-		Topic: t.Name, key: jsonmatch.NewText(q.Get("key")), value: jsonmatch.NewText(q.Get("value")),
-		headerName: headerName, headerValue: jsonmatch.NewText(headerValue),
-		late: q.Has("late"), raw: q.Has("raw"), topicID: t.ID.String(),
-	}
+	s := &selection{Topic: t.Name, late: q.Has("late"), topicID: t.ID.String()}
 	if isOfEarlierTopic(r, t) {
 		return nil, refuse(http.StatusGone, "The offsets in this link belong to a deleted topic of this name.")
 	}
@@ -103,16 +93,12 @@ func newSelection(r *request, maxMiB int) (*selection, error) {
 	if s.partitions, err = selectPartitions(t, strings.TrimSpace(q.Get("partition"))); err != nil {
 		return nil, err
 	}
-	var errs [4]error
-	s.from, errs[0] = r.timeParameter("from", math.MinInt64)
-	s.to, errs[1] = r.timeParameter("to", math.MaxInt64)
-	s.after, errs[2] = parseCursor(q.Get("after"), len(s.partitions))
-	s.before, errs[3] = parseCursor(q.Get("before"), len(s.partitions))
+	var errs [3]error
+	s.filter, errs[0] = newFilter(r, t.Name)
+	s.after, errs[1] = parseCursor(q.Get("after"), len(s.partitions))
+	s.before, errs[2] = parseCursor(q.Get("before"), len(s.partitions))
 	if err := cmp.Or(errs[:]...); err != nil {
 		return nil, err
-	}
-	if s.from > s.to {
-		return nil, refuse(http.StatusBadRequest, "The time range ends before it begins.")
 	}
 	return s, nil
 }
@@ -155,35 +141,6 @@ func selectPartitions(t *meta.Topic, text string) ([]kafkaquery.Partition, error
 		return nil, refuse(http.StatusBadRequest, "At most %d partitions are read at once. Add a range to the URL, such as ?partition=0-%d.", maxScanPartitions, maxScanPartitions-1)
 	}
 	return all, nil
-}
-
-// match returns the record as it is shown, or nil if it is not selected. An unreadable batch is always
-// selected, because it might hold a match.
-func (s *selection) match(rec *kafkaquery.Record) *kafkaquery.Record {
-	switch {
-	case rec.Err != nil:
-		return rec
-	case rec.Timestamp < s.from || rec.Timestamp > s.to, rec.Control && !(s.key.IsEmpty() && s.value.IsEmpty()):
-		return nil
-	case !s.raw:
-		rec = decodeInternal(s.Topic, rec)
-	}
-	if !s.key.In(rec.Key) || !s.value.In(rec.Value) {
-		return nil
-	}
-	if (s.headerName != "" || !s.headerValue.IsEmpty()) && !s.matchesAnyHeader(rec.Headers) {
-		return nil
-	}
-	return rec
-}
-
-func (s *selection) matchesAnyHeader(headers batch.PackedHeaders) bool {
-	for _, h := range headers.All() {
-		if (s.headerName == "" || h.Key == s.headerName) && s.headerValue.In(h.Value) {
-			return true
-		}
-	}
-	return false
 }
 
 // ranges returns the offsets to read. It leaves out the partitions whose leaders do not answer, and says why.
@@ -266,7 +223,7 @@ func (s *selection) link(r *request, view, cursorName string, c cursor) string {
 	q := r.http.URL.Query()
 	for name := range q {
 		ofCursor := name == "after" || name == "before" || name == "id"
-		if ofCursor || q.Get(name) == "" && name != "raw" && name != "late" {
+		if ofCursor || strings.Join(q[name], "") == "" && name != "raw" && name != "late" {
 			q.Del(name)
 		}
 	}

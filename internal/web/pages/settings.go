@@ -7,7 +7,6 @@ import (
 
 	"github.com/twmb/franz-go/pkg/kmsg"
 
-	"github.com/kalda/kalda/internal/config"
 	"github.com/kalda/kalda/internal/core/acl"
 	"github.com/kalda/kalda/internal/core/meta"
 	"github.com/kalda/kalda/internal/format/redact"
@@ -60,14 +59,19 @@ func topicSettings(ctx context.Context, r *request, t *meta.Topic) []settingRow 
 	settings, err := r.cluster.TopicSettings(ctx, t)
 	if err != nil && r.User.May(acl.DescribeConfigs, acl.Topic, t.Name) {
 		r.warn(err)
-		for _, e := range r.Kafka.DescribeTopic(r.cluster.Image().Config(meta.ConfigTopic, t.Name)) {
-			if e.Source == config.SourceTopic {
-				settings = append(settings, kafkaquery.Setting{
-					Name: e.Key.Name, Value: e.Value, IsSensitive: e.Key.Sensitive(),
-					Source: kmsg.ConfigSourceDynamicTopicConfig,
-				})
-			}
-		}
+		settings = slices.DeleteFunc(r.localSettings(t), func(s kafkaquery.Setting) bool {
+			return s.Source != kmsg.ConfigSourceDynamicTopicConfig
+		})
 	}
 	return settingRows(settings)
+}
+
+// localSettings returns a topic's settings as this node would report them.
+func (r *request) localSettings(t *meta.Topic) (settings []kafkaquery.Setting) {
+	for _, e := range r.Kafka.DescribeTopic(r.cluster.Image().Config(meta.ConfigTopic, t.Name)) {
+		settings = append(settings, kafkaquery.Setting{
+			Name: e.Key.Name, Value: e.Value, IsSensitive: e.Key.Sensitive(), Source: kmsg.ConfigSource(e.Source),
+		})
+	}
+	return settings
 }

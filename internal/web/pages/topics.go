@@ -170,7 +170,10 @@ var partitionColumns = columns[partitionRow]{
 
 // topic returns the topic that the path names. It checks the ACLs first, which hides whether it exists.
 func (r *request) topic(op acl.Operation) (*meta.Topic, error) {
-	name := r.http.PathValue("topic")
+	return r.namedTopic(op, r.http.PathValue("topic"))
+}
+
+func (r *request) namedTopic(op acl.Operation, name string) (*meta.Topic, error) {
 	if err := r.require(op, acl.Topic, name); err != nil {
 		return nil, err
 	}

@@ -105,7 +105,7 @@ tieredStorage:
   # An existing claim that all brokers can write to (ReadWriteMany).
   claim: ""
 
-# The read-only web console on port 9404. It asks for a login if clients need one.
+# The web console on port 9404. It asks for a login if clients need one.
 console:
   enabled: true
   # Whether it shows records and znode data.

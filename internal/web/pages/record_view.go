@@ -1,0 +1,76 @@
+package pages
+
+import (
+	"context"
+
+	"github.com/kalda/kalda/internal/core/meta"
+	"github.com/kalda/kalda/internal/web/kafkaquery"
+	"github.com/kalda/kalda/internal/web/schemaquery"
+)
+
+// recordView is one record at a time, as it is shown and searched. It decodes a key or a value only when
+// that is asked for, and into the same memory each time.
+type recordView struct {
+	topic string
+	raw   bool // decode nothing
+
+	stored             *kafkaquery.Record
+	keyPart, valuePart part
+}
+
+// part is a key or a value.
+type part struct {
+	data   []byte          // JSON if it was decoded, and else as stored
+	schema schemaquery.Ref // with which it was decoded, if any
+	err    error           // why it was not decoded, although it seems to name a schema
+
+	decoder *schemaquery.Decoder // nil if no registry applies
+	pending bool                 // the decoder has not seen data yet
+}
+
+func newRecordView(r *request, topic string) *recordView {
+	v := &recordView{topic: topic, raw: r.Query.Has("raw")}
+	if r.schemas != nil && !v.raw && !meta.IsInternalTopic(topic) {
+		v.keyPart.decoder, v.valuePart.decoder = r.schemas.Decoders(topic)
+	}
+	return v
+}
+
+// load moves on to another record.
+func (v *recordView) load(rec *kafkaquery.Record) {
+	v.stored = rec
+	if !v.raw {
+		rec = decodeInternal(v.topic, rec)
+	}
+	v.keyPart = part{data: rec.Key, decoder: v.keyPart.decoder, pending: !rec.Control}
+	v.valuePart = part{data: rec.Value, decoder: v.valuePart.decoder, pending: !rec.Control}
+}
+
+func (v *recordView) key(ctx context.Context) *part   { return v.decode(ctx, &v.keyPart) }
+func (v *recordView) value(ctx context.Context) *part { return v.decode(ctx, &v.valuePart) }
+
+func (v *recordView) decode(ctx context.Context, p *part) *part {
+	if p.pending && p.decoder != nil {
+		p.pending = false
+		p.data, p.schema, p.err = p.decoder.Decode(ctx, p.data, v.stored.Headers)
+	}
+	return p
+}
+
+func (p *part) preview(limit int) value {
+	v := preview(p.data, limit)
+	v.Schema = p.schema
+	if p.err != nil {
+		v.Problem = printable(p.err.Error())
+	}
+	return v
+}
+
+// json returns the text in which fields are looked for. JSON behind a schema's id needs no registry.
+func (p *part) json() []byte {
+	const frameSize = 5
+	if len(p.data) > frameSize && p.data[0] == 0 {
+		return p.data[frameSize:]
+	}
+	return p.data
+}
