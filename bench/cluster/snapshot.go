@@ -14,8 +14,9 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 )
 
-// The metadata gets about 63 MB of client quotas, which is enough for three snapshots at the default interval.
-const quotaRequests, quotasPerRequest, quotaNameBytes = 70, 30, 30_000
+// The metadata gets about 49 MB of client quotas, which is enough for two snapshots at the default interval.
+// Apache cannot write a snapshot if 1,024 records exceed 8 MiB.
+const quotaRequests, quotasPerRequest, quotaNameBytes = 50, 140, 7000
 
 // measureKRaftSnapshot starts a new broker, and times its copy of the metadata snapshot: from the creation of
 // the partial file until that is verified, synced and renamed. The quotas stay, so the row should come last.
