@@ -94,7 +94,11 @@ func TestDecode_Errors(t *testing.T) {
 	for range maxDepth {
 		deep = protowire.AppendBytes([]byte{10}, deep)
 	}
-	for _, data := range [][]byte{deep, bytes.Repeat([]byte{10, 0}, maxOpenItems+1)} {
+	merged := protowire.AppendBytes([]byte{18}, make([]byte, 1<<20))
+	for range 70 {
+		merged = protowire.AppendBytes([]byte{10, 0, 10}, merged)
+	}
+	for _, data := range [][]byte{deep, merged, bytes.Repeat([]byte{10, 0}, maxOpenItems+1)} {
 		if _, err := s.Decode(nil, append([]byte{0}, data...)); !errors.Is(err, schema.ErrLimit) {
 			t.Errorf("got %v", err)
 		}

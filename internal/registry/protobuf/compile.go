@@ -62,17 +62,18 @@ func errorAt(place ast.SourcePos, err error) error {
 }
 
 func (c *compiler) compileText(path, text string, stored bool) (linker.Result, error) {
-	if err := checkText(text); err != nil {
+	text, err := prepareText(text)
+	if err != nil {
 		return nil, err
 	}
 	tree, err := parser.Parse(path, strings.NewReader(text), reporter.NewHandler(nil))
 	if err != nil {
 		return nil, err
 	}
-	if err := checkSyntaxTree(tree); err != nil {
+	u := &unit{tree: tree}
+	if u.optionParts, err = checkSyntaxTree(tree); err != nil {
 		return nil, err
 	}
-	u := &unit{tree: tree}
 	if err := c.importAll(u); err != nil {
 		return nil, err
 	}
@@ -90,8 +91,9 @@ func (c *compiler) compileText(path, text string, stored bool) (linker.Result, e
 
 // unit is a parsed file with its compiled imports.
 type unit struct {
-	tree    *ast.FileNode
-	imports linker.Files
+	tree        *ast.FileNode
+	imports     linker.Files
+	optionParts int
 }
 
 func (c *compiler) importAll(u *unit) error {
@@ -168,6 +170,9 @@ func (u *unit) link(unlinked parser.Result) (linker.Result, error) {
 	handler, symbols := reporter.NewHandler(nil), new(linker.Symbols)
 	file, err := linker.Link(unlinked, u.imports, symbols, handler)
 	if err != nil {
+		return nil, err
+	}
+	if err := checkOptionWork(file, u.optionParts); err != nil {
 		return nil, err
 	}
 	if _, err := options.InterpretOptions(file, handler); err != nil {

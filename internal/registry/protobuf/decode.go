@@ -111,7 +111,8 @@ func (d *decoder) field(f *field, items []item) *mismatch.Error {
 		return d.value(f, combine(f, items))
 	}
 	d.out = append(d.out, '[')
-	for i, it := range items {
+	for i := range items {
+		it := &items[i]
 		if it.isPacked {
 			if err := d.packed(f, it.data); err != nil {
 				return err
@@ -134,7 +135,7 @@ func (d *decoder) packed(f *field, data []byte) *mismatch.Error {
 		if size < 0 {
 			return mismatch.New("an element is cut off or invalid")
 		}
-		if err := d.value(f, it); err != nil {
+		if err := d.value(f, &it); err != nil {
 			return err
 		}
 		d.out = append(d.out, ',')
@@ -148,7 +149,7 @@ type span struct{ start, keyEnd, end int }
 
 func (d *decoder) entries(entry *message, items []item) *mismatch.Error {
 	d.out = append(d.out, '{')
-	spans := make([]span, 0, 16)
+	spans := make([]span, 0, 8)
 	for _, it := range items {
 		base := len(d.items)
 		parts, err := d.scan(entry, it.data)
@@ -156,7 +157,6 @@ func (d *decoder) entries(entry *message, items []item) *mismatch.Error {
 			return err
 		}
 		key, value := pair(entry, parts)
-		d.items = d.items[:base]
 		start := len(d.out)
 		d.out = appendScalar(d.out, entry.fields[0], key)
 		if d.out[start] != '"' {
@@ -168,6 +168,7 @@ func (d *decoder) entries(entry *message, items []item) *mismatch.Error {
 			return err.Under(string(d.out[start+1 : keyEnd-1]))
 		}
 		d.out = append(d.out, ',')
+		d.items = d.items[:base]
 		spans = append(spans, span{start, keyEnd, len(d.out)})
 	}
 	if len(spans) > 1 {
@@ -177,8 +178,8 @@ func (d *decoder) entries(entry *message, items []item) *mismatch.Error {
 	return nil
 }
 
-// sortEntries rewrites the entries at the end of the output in the order of their keys' texts. Of entries with
-// the same key, the last one counts.
+// sortEntries rewrites the entries at the end of the output in the order of their keys' texts. Of entries
+// with the same key, the last one counts.
 func (d *decoder) sortEntries(spans []span) {
 	start, end := spans[0].start, len(d.out)
 	compare := func(a, b span) int { return bytes.Compare(d.out[a.start:a.keyEnd], d.out[b.start:b.keyEnd]) }
@@ -191,7 +192,10 @@ func (d *decoder) sortEntries(spans []span) {
 	d.out = append(d.out[:start], d.out[end:]...)
 }
 
-func (d *decoder) value(f *field, it item) *mismatch.Error {
+func (d *decoder) value(f *field, it *item) *mismatch.Error {
+	if it.isCopy { // Each level of a message can need its own copy, so copies count as output.
+		d.outLimit -= len(it.data)
+	}
 	if len(d.out)+len(it.data) > d.outLimit {
 		return overLimit(maxValueSize, "bytes of JSON")
 	}
@@ -202,7 +206,7 @@ func (d *decoder) value(f *field, it item) *mismatch.Error {
 	return nil
 }
 
-func appendScalar(dst []byte, f *field, it item) []byte {
+func appendScalar(dst []byte, f *field, it *item) []byte {
 	switch v := it.number; f.kind {
 	case protoreflect.StringKind:
 		return jsontree.AppendString(dst, it.data)

@@ -14,8 +14,8 @@ import (
 	"google.golang.org/protobuf/types/dynamicpb"
 )
 
-// decodeBase64 accepts both alphabets, with or without padding. No .proto text that declares anything is valid
-// base64, because it has a semicolon or a brace.
+// decodeBase64 accepts both alphabets, with or without padding. No .proto text that declares anything is
+// valid base64, because it has a semicolon or a brace.
 func decodeBase64(text string) (raw []byte, ok bool) {
 	encoding := base64.RawStdEncoding
 	if strings.ContainsAny(text, "-_") {

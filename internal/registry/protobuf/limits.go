@@ -15,13 +15,17 @@ import (
 
 // The compiler cannot be interrupted, so the limits of a schema bound each input that multiplies its work.
 const (
-	maxFileSize     = 2 << 20 // bytes, as sent and as printed
-	maxImportsSize  = 4 << 20 // bytes of all references
-	maxImports      = 1000    // references; also the paths from a file through public imports
-	maxDeclarations = 20_000  // in one file
-	maxNameSize     = 512     // bytes of a full name
-	maxNesting      = 64      // levels of brackets; parts of an option's name
-	maxSharedRanges = 8       // extension ranges in one statement with options, which each of them copies
+	maxFileSize     = 2 << 20    // bytes, as sent and as printed
+	maxImportsSize  = 4 << 20    // bytes of all references
+	maxImports      = 1000       // references; also the paths from a file through public imports
+	maxDeclarations = 20_000     // in one file
+	maxPunctuation  = 200_000    // separators, strings and opening brackets, which bound the syntax tree
+	maxFields       = 5000       // in one message
+	maxRanges       = 100        // extension ranges of one message
+	maxOptionWork   = 20_000_000 // see checkOptionWork
+	maxNameSize     = 512        // bytes of a full name
+	maxNesting      = 64         // levels of brackets; parts of an option's name
+	maxSharedRanges = 8          // extension ranges in one statement with options, which each of them copies
 
 	maxValueSize = 64 << 20   // bytes of JSON
 	maxDepth     = 100        // levels of messages in a value, as in Google's parsers
@@ -33,32 +37,66 @@ func limitError(limit int, what string) error {
 	return fmt.Errorf("%w: more than %d %s", schema.ErrLimit, limit, what)
 }
 
-// checkText applies the limits that the parser itself needs.
-func checkText(text string) error {
+// prepareText applies the limits that the parser itself needs. It also replaces comments with spaces, because
+// the parser scans the whole line again for each comment.
+func prepareText(text string) (string, error) {
 	if len(text) > maxFileSize {
-		return limitError(maxFileSize, "bytes")
+		return "", limitError(maxFileSize, "bytes")
 	}
-	depth := 0
-	for rest := text; rest != ""; {
-		c := rest[0]
-		rest = rest[1:]
-		switch {
-		case c == '/' && strings.HasPrefix(rest, "/"):
-			_, rest, _ = strings.Cut(rest, "\n")
-		case c == '/' && strings.HasPrefix(rest, "*"):
-			_, rest, _ = strings.Cut(rest[1:], "*/")
-		case c == '"' || c == '\'':
+	var out strings.Builder
+	depth, marks := 0, 0
+	for text != "" {
+		if size := commentSize(text); size > 0 {
+			out.WriteString(strings.Map(blank, text[:size]))
+			text = text[size:]
+			continue
+		}
+		c, rest := text[0], text[1:]
+		switch c {
+		case '"', '\'':
 			rest = skipString(rest, c)
-		case c == '{' || c == '[' || c == '<':
+		case '{', '[', '<':
 			depth++
-		case c == '}' || c == ']' || c == '>':
+		case '}', ']', '>':
 			depth = max(0, depth-1)
+		case '/': // The parser stops here with an error.
+			rest = ""
 		}
-		if depth > maxNesting {
-			return limitError(maxNesting, "levels of brackets")
+		if strings.IndexByte(`"'{[<;:,.`, c) >= 0 {
+			marks++
+		}
+		switch {
+		case depth > maxNesting:
+			return "", limitError(maxNesting, "levels of brackets")
+		case marks > maxPunctuation:
+			return "", limitError(maxPunctuation, "punctuation marks")
+		}
+		out.WriteString(text[:len(text)-len(rest)])
+		text = rest
+	}
+	return out.String(), nil
+}
+
+// commentSize returns the length of the complete comment at the start of text, or 0.
+func commentSize(text string) int {
+	if strings.HasPrefix(text, "//") {
+		line, _, _ := strings.Cut(text, "\n")
+		return len(line)
+	}
+	if inner, ok := strings.CutPrefix(text, "/*"); ok {
+		if _, rest, ok := strings.Cut(inner, "*/"); ok {
+			return len(text) - len(rest)
 		}
 	}
-	return nil
+	return 0
+}
+
+// blank keeps the characters on which lines and columns depend.
+func blank(r rune) rune {
+	if r == '\n' || r == '\t' {
+		return r
+	}
+	return ' '
 }
 
 // skipString returns what follows the closing quote.
@@ -74,13 +112,18 @@ func skipString(text string, quote byte) string {
 	return ""
 }
 
-func checkSyntaxTree(tree *ast.FileNode) error {
-	return ast.Walk(tree, &ast.SimpleVisitor{DoVisitNode: func(node ast.Node) error {
+// checkSyntaxTree also counts the names and list elements in options.
+func checkSyntaxTree(tree *ast.FileNode) (optionParts int, err error) {
+	err = ast.Walk(tree, &ast.SimpleVisitor{DoVisitNode: func(node ast.Node) error {
 		switch n := node.(type) {
 		case ast.IdentValueNode:
 			if len(strings.TrimPrefix(string(n.AsIdentifier()), ".")) > maxNameSize {
 				return limitError(maxNameSize, "bytes in a name")
 			}
+		case *ast.FieldReferenceNode:
+			optionParts++
+		case *ast.ArrayLiteralNode:
+			optionParts += len(n.Elements)
 		case *ast.OptionNameNode:
 			if len(n.Parts) > maxNesting {
 				return limitError(maxNesting, "parts in an option's name")
@@ -92,13 +135,39 @@ func checkSyntaxTree(tree *ast.FileNode) error {
 		}
 		return nil
 	}})
+	return optionParts, err
+}
+
+// checkOptionWork limits the interpretation of options, which searches the fields of a message or the values
+// of an enum for each part of an option.
+func checkOptionWork(file protoreflect.FileDescriptor, optionParts int) error {
+	if optionParts <= maxOptionWork/maxDeclarations {
+		return nil
+	}
+	widest := 0
+	visitDeclarations(file, map[string]bool{}, func(declaration protoreflect.Descriptor) {
+		switch d := declaration.(type) {
+		case protoreflect.MessageDescriptor:
+			widest = max(widest, d.Fields().Len())
+		case protoreflect.EnumDescriptor:
+			widest = max(widest, d.Values().Len())
+		}
+	})
+	if widest > maxOptionWork/optionParts {
+		return limitError(maxOptionWork, "steps to interpret options")
+	}
+	return nil
 }
 
 func checkDeclarations(file *descriptorpb.FileDescriptorProto) error {
 	count := 0
-	return walk.DescriptorProtos(file, func(name protoreflect.FullName, _ proto.Message) error {
+	return walk.DescriptorProtos(file, func(name protoreflect.FullName, declaration proto.Message) error {
 		count++
-		switch {
+		switch m, _ := declaration.(*messageProto); {
+		case len(m.GetField()) > maxFields:
+			return limitError(maxFields, "fields in a message")
+		case len(m.GetExtensionRange()) > maxRanges:
+			return limitError(maxRanges, "extension ranges in a message")
 		case count > maxDeclarations:
 			return limitError(maxDeclarations, "declarations")
 		case len(name) > maxNameSize:

@@ -24,6 +24,7 @@ type printer struct {
 	syntax      string
 	normalize   bool
 	out         []byte
+	enums       map[protoreflect.FullName]*enum // those that options use
 	depth       int
 	optionsSize int   // see countOption
 	err         error // the first one
@@ -31,6 +32,7 @@ type printer struct {
 
 func printFile(file *descriptorpb.FileDescriptorProto, normalize bool) (string, error) {
 	p := &printer{syntax: cmp.Or(file.GetSyntax(), proto2), normalize: normalize}
+	p.enums = map[protoreflect.FullName]*enum{}
 	if p.syntax == editions {
 		p.line("edition = %s;", quote(strings.TrimPrefix(file.GetEdition().String(), "EDITION_")))
 	} else {

@@ -119,7 +119,7 @@ func (p *printer) optionValue(f protoreflect.FieldDescriptor, v protoreflect.Val
 	case protoreflect.MessageKind, protoreflect.GroupKind:
 		return p.messageLiteral(v.Message())
 	case protoreflect.StringKind:
-		if !utf8.ValidString(v.String()) {
+		if f.Syntax() != protoreflect.Proto2 && !utf8.ValidString(v.String()) {
 			p.failf("the option %s is not valid UTF-8", f.FullName())
 		}
 		return quote(v.String())
@@ -131,8 +131,12 @@ func (p *printer) optionValue(f protoreflect.FieldDescriptor, v protoreflect.Val
 		}
 		return strings.ToLower(strings.TrimPrefix(v.String(), "+")) // +Inf becomes inf.
 	case protoreflect.EnumKind:
-		if value := f.Enum().Values().ByNumber(v.Enum()); value != nil {
-			return p.countOption(string(value.Name()))
+		typeName := f.Enum().FullName()
+		if p.enums[typeName] == nil {
+			p.enums[typeName] = newEnum(f.Enum())
+		}
+		if name, ok := p.enums[typeName].names[int32(v.Enum())]; ok {
+			return p.countOption(name)
 		}
 	}
 	return v.String()

@@ -1,7 +1,8 @@
-// Package protobuf parses, prints and compares Protobuf schemas, and converts between their messages and JSON.
+// Package protobuf parses, prints and compares Protobuf schemas, and converts between their messages and
+// JSON.
 //
-// A schema arrives as .proto text or as a base64 FileDescriptorProto. A descriptor is first printed as text, so
-// that both forms pass the same checks and get the same canonical text.
+// A schema arrives as .proto text or as a base64 FileDescriptorProto. A descriptor is first printed as text,
+// so that both forms pass the same checks and get the same canonical text.
 //
 // The package calls the phases of bufbuild/protocompile itself. That library's root package would build all
 // the standard descriptors whenever the program starts.
@@ -49,7 +50,7 @@ func Parse(source schema.Source) (result schema.Schema, err error) {
 		return nil, err
 	}
 	// The registry stores the canonical text, so that must be within the limits too.
-	if err := checkText(canonical); err != nil {
+	if _, err := prepareText(canonical); err != nil {
 		return nil, err
 	}
 	types := sync.OnceValue(func() typeTable { return newTypeTable(file) })
@@ -70,7 +71,8 @@ func (s *parsed) Normalized() string {
 
 // Serialized returns the base64 FileDescriptorProto that clients ask for with format=serialized.
 func (s *parsed) Serialized() string {
+	writer := proto.MarshalOptions{Deterministic: true, AllowPartial: true}
 	// The only possible error is invalid UTF-8 in a custom option, which printFile has ruled out.
-	raw, _ := proto.MarshalOptions{Deterministic: true, AllowPartial: true}.Marshal(s.file.FileDescriptorProto())
+	raw, _ := writer.Marshal(s.file.FileDescriptorProto())
 	return base64.StdEncoding.EncodeToString(raw)
 }

@@ -149,6 +149,8 @@ func TestParse_Errors(t *testing.T) {
 	imports := []schema.Import{{Name: "loop", Text: `import "loop";`}, {Name: "bad", Text: "\n\n}"}}
 	for _, c := range [][2]string{
 		{" ", "empty"},
+		{"// a\n/* \né */ }", "line 3, column 6: syntax error"},
+		{"message A {} /*/", "never terminates"},
 		{"nonsense", "neither .proto text nor"},
 		{p3 + "\nmessage A { int32 a = ; }", "line 2, column 23: syntax error"},
 		{p3 + "\nmessage A { B b = 1; }", "line 2, column 13: field A.b: unknown type B"},
@@ -166,6 +168,14 @@ func TestParse_Errors(t *testing.T) {
 	}
 }
 
+func numbered(count int, format string) string {
+	var text strings.Builder
+	for i := range count {
+		fmt.Fprintf(&text, format, i+1)
+	}
+	return text.String()
+}
+
 func TestParse_Limits(t *testing.T) {
 	diamonds := []schema.Import{{Name: "0", Text: p3}, {Name: "1", Text: p3}}
 	for i := range 60 {
@@ -181,6 +191,10 @@ func TestParse_Limits(t *testing.T) {
 		strings.Repeat("message A {}\n", maxDeclarations+1),
 		"message A { extensions 1,2,3,4,5,6,7,8,9 [verification = UNVERIFIED]; }",
 		`import "61";`,
+		strings.Repeat(";", maxPunctuation+1),
+		"message A {" + numbered(maxRanges+1, "extensions %d;") + "}",
+		p3 + "message A {" + numbered(maxFields+1, "A f%[1]d = %[1]d;") + "}",
+		"enum E {" + numbered(5000, "V%[1]d = %[1]d [deprecated = true];") + "}",
 	} {
 		if _, err := Parse(schema.Source{Text: text, Imports: diamonds}); !errors.Is(err, schema.ErrLimit) {
 			t.Errorf("%.50s: %v", text, err)

@@ -10,13 +10,20 @@ import (
 	"github.com/kalda/kalda/internal/registry/mismatch"
 )
 
-// item is one occurrence of a field on the wire. The zero item is any field's zero value.
+// moreBytes is the continuation bit of a varint. Most tags and lengths lack it, and are read inline.
+const moreBytes = 0x80
+
+// item is one occurrence of a field on the wire.
 type item struct {
 	field    int32 // the index in message.fields
 	isPacked bool
+	isCopy   bool // data is not part of the payload
 	number   uint64
 	data     []byte
 }
+
+// zeroItem is any field's zero value.
+var zeroItem item
 
 // scan pushes a message's items on d.items, and returns them sorted by field. The caller pops them.
 // Like Google's parsers, it skips unknown fields and those with an unexpected wire type.
@@ -29,29 +36,31 @@ func (d *decoder) scan(m *message, data []byte) ([]item, *mismatch.Error) {
 	base := len(d.items)
 	isSorted, previous, oneofItems := true, int32(0), 0
 	for len(data) > 0 {
-		number, wireType, tagSize := protowire.ConsumeTag(data)
-		if tagSize < 0 {
+		number, wireType := protowire.DecodeTag(uint64(data[0]))
+		tagSize := 1
+		if data[0] >= moreBytes {
+			number, wireType, tagSize = protowire.ConsumeTag(data)
+		}
+		if number < protowire.MinValidNumber {
 			return nil, mismatch.New("a field's tag is invalid")
 		}
-		var it item
+		d.items = append(d.items, item{})
+		it := &d.items[len(d.items)-1]
 		size := it.read(number, wireType, data[tagSize:])
 		if size < 0 {
 			return nil, mismatch.New("field %d is cut off or invalid", number)
 		}
 		data = data[tagSize+size:]
 		f := m.field(number)
-		if f == nil {
+		it.isPacked = f != nil && f.isRepeated && wireType == protowire.BytesType && f.isNumeric()
+		if f == nil || wireType != f.wireType && !it.isPacked {
+			d.items = slices.Delete(d.items, len(d.items)-1, len(d.items))
 			continue
 		}
-		it.field = f.index
-		it.isPacked = wireType == protowire.BytesType && f.isRepeated && f.isNumeric()
-		if wireType != f.wireType && !it.isPacked {
-			continue
-		}
-		if len(d.items) == maxOpenItems {
+		if len(d.items) > maxOpenItems {
 			return nil, overLimit(maxOpenItems, "fields and elements")
 		}
-		d.items = append(d.items, it)
+		it.field = f.index
 		isSorted, previous = isSorted && previous <= f.index, f.index
 		if f.oneof != nil {
 			oneofItems++
@@ -80,6 +89,10 @@ func (it *item) read(number protowire.Number, wireType protowire.Type, data []by
 		value, size = protowire.ConsumeFixed32(data)
 		it.number = uint64(value)
 	case protowire.BytesType:
+		if len(data) > 0 && data[0] < moreBytes && int(data[0]) < len(data) {
+			it.data = data[1 : 1+data[0]]
+			return 1 + len(it.data)
+		}
 		it.data, size = protowire.ConsumeBytes(data)
 	case protowire.StartGroupType:
 		it.data, size = protowire.ConsumeGroup(number, data)
@@ -118,14 +131,14 @@ func cutField(items []item, index int32) (own, rest []item) {
 }
 
 // combine returns the value of a singular field: the last scalar, or all parts of a message merged.
-func combine(f *field, items []item) item {
+func combine(f *field, items []item) *item {
 	if len(items) == 0 {
-		return item{}
+		return &zeroItem
 	}
 	if len(items) == 1 || f.message == nil {
-		return items[len(items)-1]
+		return &items[len(items)-1]
 	}
-	var merged item
+	merged := &item{isCopy: true}
 	for _, it := range items {
 		merged.data = append(merged.data, it.data...)
 	}
@@ -133,7 +146,7 @@ func combine(f *field, items []item) item {
 }
 
 // pair returns the values of a message with two singular fields.
-func pair(m *message, items []item) (first, second item) {
+func pair(m *message, items []item) (first, second *item) {
 	own, rest := cutField(items, 0)
 	return combine(m.fields[0], own), combine(m.fields[1], rest)
 }

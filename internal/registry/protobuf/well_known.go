@@ -16,8 +16,9 @@ import (
 	"github.com/kalda/kalda/internal/registry/mismatch"
 )
 
-// form is how a message looks in JSON. Google's well-known types have forms of their own. A value that its form
-// cannot express, such as an Any of an unknown type, falls back to objectForm, so its record stays readable.
+// form is how a message looks in JSON. Google's well-known types have forms of their own. A value that its
+// form cannot express, such as an Any of an unknown type, falls back to objectForm, so its record stays
+// readable.
 type form uint8
 
 const (

@@ -18,8 +18,9 @@ const (
 	entryOverhead = 1 << 10 // what an entry counts besides its text
 	// retryAfter is how long a failure is remembered.
 	retryAfter = 10 * time.Second
-	// maxMisses limits a subject's look-ups of unknown or forbidden ids within retryAfter. One in 128 random keys
-	// looks like a prefix, each with another id. The limit is by subject so that such keys do not affect values.
+	// maxMisses limits a subject's look-ups of unknown or forbidden ids within retryAfter. One in 128 random
+	// keys looks like a prefix, each with another id. The limit is by subject so that such keys do not affect
+	// values.
 	maxMisses = 100
 )
 

@@ -15,8 +15,8 @@ type Encoder struct {
 	message string
 }
 
-// NewEncoder fetches a version of a subject, which may be client.Latest. For Protobuf, message names the type,
-// and is empty for the first one in the file.
+// NewEncoder fetches a version of a subject, which may be client.Latest. For Protobuf, message names the
+// type, and is empty for the first one in the file.
 func NewEncoder(ctx context.Context, r Registry, subject string, version int32, message string,
 ) (*Encoder, error) {
 	found, err := r.Version(ctx, subject, version)

@@ -1,7 +1,7 @@
 // Package serde converts between JSON and the keys and values that Confluent's serializers write.
 //
-// Such a key or value starts with byte 0 and a schema's id, or with byte 1 and its guid. That prefix, together
-// with Protobuf's index path, may be in a header of the record instead.
+// Such a key or value starts with byte 0 and a schema's id, or with byte 1 and its guid. That prefix,
+// together with Protobuf's index path, may be in a header of the record instead.
 package serde
 
 import (

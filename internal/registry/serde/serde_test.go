@@ -17,7 +17,8 @@ import (
 
 const guid = "30313233-3435-3637-3839-616263646566" // "0123456789abcdef"
 
-// fakeRegistry has schema 1, which refers to b and through it to c, all in a context. Ids up to 9999 are ints.
+// fakeRegistry has schema 1, which refers to b and through it to c, all in a context. Ids up to 9999 are
+// ints.
 type fakeRegistry struct {
 	calls int
 	err   error

@@ -61,6 +61,6 @@ for line in sys.stdin:
     request = json.loads(line)
     try:
         reply = read(request) if request["Data"] else write(request)
-    except Exception as error:
+    except sr.SchemaRegistryError as error:
         reply = {"Error": f"{type(error).__name__}: {error}"}
     print(json.dumps(reply), flush=True)
