@@ -24,6 +24,11 @@ type Broker struct {
 	Down  bool   // it is fenced, or does not answer
 	Drain bool   // it is cordoned or given up, and must lose its replicas
 	Disks []Disk // the volumes that take new replicas; none if their space is unknown
+	// Lookalikes are further directories that report the same figures as one of Disks. They may share its
+	// volume, or be identical disks, as those of a new broker are. The protocol does not tell.
+	Lookalikes []Disk
+	// FailedDisk means that a log directory is offline. The broker then gets only replicas that must move.
+	FailedDisk bool
 	// Rates are the dynamic replication throttles, in bytes per second, by Side. Zero means none.
 	Rates [2]int64
 	// FileRates are those in the broker's file. Apache's brokers report them but do not enforce them, so moves
@@ -61,24 +66,33 @@ type Partition struct {
 	// NoLog are the replicas whose brokers answer and list no log of the partition. Their directory has
 	// failed, or the log is about to be created.
 	NoLog  []NodeID
-	Size   int64            // bytes of one replica; zero if unknown
+	Size   int64            // local bytes of one replica, without those only in tiered storage; zero if unknown
 	Copied map[NodeID]int64 // bytes that each of Adding has so far
 	Free   map[NodeID]int64 // bytes free in the directory of each of Adding, where that is known
 	// Unclean means that unclean elections are enabled. If the replicas in sync go down during a move, the
 	// controller then elects the partial copy, and the others truncate their logs to match it.
 	Unclean bool
 	MinISR  int // min.insync.replicas; zero if unknown
+
+	awaitsRebuild bool // a Loop's delay has not yet passed for its lost replicas
 }
 
-// copyHazard returns the harm that a new replica can do while it is copied, or "". Only a drain is worth it.
-func (p *Partition) copyHazard() string {
-	switch {
-	case p.Unclean:
-		return "with unclean.leader.election.enable=true a partial copy could become its leader and lose records"
-	case p.MinISR > len(p.Replicas): // Brokers cap the minimum at the number of replicas, which a move raises.
-		return "it has fewer replicas than min.insync.replicas, so writes with acks=all would fail during the copy"
+// isLost reports whether the partition's replica on a running broker was in a log directory that has failed.
+func (p *Partition) isLost(b *Broker) bool {
+	return b != nil && b.FailedDisk && slices.Contains(p.NoLog, b.ID) && !slices.Contains(p.ISR, b.ID) &&
+		!slices.Contains(p.Adding, b.ID)
+}
+
+// copyHazards returns the harm that a new replica can do while it is copied. Only a drain or a rebuild is
+// worth it.
+func (p *Partition) copyHazards() (hazards []string) {
+	if p.Unclean {
+		hazards = append(hazards, "with unclean.leader.election.enable=true a partial copy could become its leader and lose records")
 	}
-	return ""
+	if p.MinISR > len(p.Replicas) { // Brokers cap the minimum at the number of replicas, which a move raises.
+		hazards = append(hazards, "it has fewer replicas than min.insync.replicas, so writes with acks=all would fail during the copy")
+	}
+	return hazards
 }
 
 // Reassigning reports whether a reassignment is in flight.
@@ -112,7 +126,10 @@ func without(ids, others []NodeID) (rest []NodeID) {
 	return rest
 }
 
-// room is how many more bytes the broker may take. A broker picks the directory of a new replica itself, so
+// volumes is the number of disks over which the broker is expected to spread new replicas.
+func (b *Broker) volumes() int64 { return int64(max(len(b.Disks)+len(b.Lookalikes), 1)) }
+
+// room is how many bytes the broker may take at once. It picks the directory of a new replica itself, so
 // the fullest disk counts. known is false without figures.
 func (b *Broker) room(maxPercent int) (bytes int64, known bool) {
 	for i, d := range b.Disks {

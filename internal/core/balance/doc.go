@@ -2,9 +2,10 @@
 // the admin protocol tells, as a Cluster, so it works for Apache's brokers too.
 //
 // NewPlan returns at most one Move for each partition. Its goals, of which a later one never worsens an
-// earlier one, are: empty the brokers to be drained; spread each partition over the racks; bring disks under
-// the limit; even out each topic's replicas, then all replicas, then bytes, then preferred leaders. Every
-// step improves one goal strictly, so a plan is finite, and so is a series of plans.
+// earlier one, are: empty the brokers to be drained; replace the replicas of failed disks; spread each
+// partition over the racks; bring disks under the limit; even out each topic's replicas, then all replicas,
+// then bytes, then each topic's preferred leaders, then all of them. Every step improves one goal strictly,
+// so a plan is finite, and so is a series of plans.
 //
 // A move keeps the number of replicas, does not lower the number of racks, and fits its destination even if
 // no other move has freed space yet. The moves of a plan can therefore run in any order, or only in part.

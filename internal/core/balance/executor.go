@@ -41,7 +41,12 @@ type Config struct {
 	// moves, and how long a run waits for a move that cannot end.
 	DownTimeout time.Duration
 	Owner       Owner
+	// FinishOnly plans nothing. The run lets the moves of an earlier one end, and removes their throttles.
+	FinishOnly bool
 }
+
+// balancesAll reports whether the run is about the whole cluster.
+func (c *Config) balancesAll() bool { return len(c.Remove) == 0 && !c.FinishOnly }
 
 // Actions are to be carried out in the order of their fields. After a failure the rest must be left out, and
 // the moves that were not started reported with NotStarted. A refusal of one topic's lists stops only that
@@ -65,6 +70,7 @@ type Status struct {
 	Done     bool
 	Blocked  []Blocked // of the latest plan, and the abandoned moves
 	Overfull []NodeID  // the brokers that stay and that the latest plan marks as BrokerLoad.Overfull
+	Notes    []string  // of the latest plan
 }
 
 // Executor carries out plans. It keeps a plan while that is valid: planning at every step could undo the
@@ -75,6 +81,7 @@ type Executor struct {
 	running  map[PartitionID]*flight
 	blocked  []Blocked
 	overfull []NodeID
+	notes    []string
 	// outdated asks for a new plan. plannedFor is the brokers' state that the plan assumed.
 	outdated   bool
 	plannedFor map[NodeID]brokerState
@@ -87,6 +94,9 @@ type Executor struct {
 	excluded   map[PartitionID]string
 	elections  map[PartitionID]int // attempts; has an entry for each partition that is watched
 	lackRates  []NodeID            // see RatesNotSet
+
+	growth     Growth
+	allowances map[NodeID]int64 // see updateAllowances
 
 	lastView   []Partition
 	departures []departure // of the last freeTimeout, the oldest first
@@ -108,7 +118,7 @@ type scope int
 
 const (
 	scopeAll      scope = iota
-	scopeRebuilds       // start only the moves that replace a broker that is down and to be drained
+	scopeRebuilds       // start only the moves that replace a dead broker or a failed disk
 	scopeNothing        // start, cancel and elect nothing; only keep the throttles in line with the moves
 )
 
@@ -144,6 +154,7 @@ func (e *Executor) Step(now time.Time, c *Cluster) (Actions, Status) {
 		parts: make(map[PartitionID]*Partition, len(c.Partitions)),
 	}
 	s.observe()
+	e.growth.Observe(now, c)
 	s.noteDepartures()
 	s.followMoves()
 	// A new plan starts at the next step, if that view agrees: this one may be from a broker that lags.
@@ -156,7 +167,8 @@ func (e *Executor) Step(now time.Time, c *Cluster) (Actions, Status) {
 	for _, f := range e.running {
 		moves = append(moves, &f.Move)
 	}
-	s.actions.Throttle, s.actions.Unthrottle = e.cfg.Owner.planThrottles(c, moves, e.cfg.Rate)
+	s.updateAllowances()
+	s.actions.Throttle, s.actions.Unthrottle = e.cfg.Owner.planThrottles(c, moves, e.cfg.Rate, e.allowances)
 	s.status.Done = planned && !e.HasMoves() && len(s.actions.Elect) == 0 &&
 		s.actions.Unthrottle.Empty() && !s.waitForSpace()
 	s.measure()
@@ -295,13 +307,16 @@ func (s *step) planIfNeeded() bool {
 	if !s.outdated && maps.Equal(state, s.plannedFor) && s.HasMoves() {
 		return false
 	}
-	plan := planExcept(s.cluster, s.cfg.Goals, s.cfg.Owner, s.excluded, s.freeing())
+	var plan Plan
+	if !s.cfg.FinishOnly {
+		plan = planExcept(s.cluster, s.cfg.Goals, s.cfg.Owner, s.excluded, s.freeing())
+	}
 	plan.Moves = slices.DeleteFunc(plan.Moves, func(m Move) bool { return !s.inScope(&m) })
 	s.pending, s.blocked, s.plannedFor, s.outdated = plan.Moves, plan.Blocked, state, false
 	if len(plan.Moves) > 0 { // They add to the bytes left.
 		s.progressAt = time.Time{}
 	}
-	s.overfull = nil
+	s.overfull, s.notes = nil, plan.Notes
 	for _, b := range plan.Brokers {
 		if b.Overfull && !b.Drain {
 			s.overfull = append(s.overfull, b.ID)
@@ -310,23 +325,26 @@ func (s *step) planIfNeeded() bool {
 	return true
 }
 
-// startRank puts first the drains that replace a replica outside the ISR, and among them the partitions with
+// startRank puts first the moves that replace a replica outside the ISR, and among them the partitions with
 // the fewest replicas in sync. Those are the nearest to refusing writes and to losing records.
-// Moves that lacked a rate come last, so that they do not use up MovesPerBroker at every step.
+// Moves that lacked a rate, or that cannot catch up, come last, so that they do not use up MovesPerBroker.
 func (s *step) startRank(m *Move) int {
-	if s.LacksRate(m) {
+	if s.LacksRate(m) || s.growth.outruns(m, s.cfg.Rate) {
 		return math.MaxInt
 	}
 	p := s.parts[m.ID]
-	if p != nil && m.Reason&Drain != 0 && len(without(without(m.From, m.To), p.ISR)) > 0 {
+	if p != nil && m.Reason&(Drain|Rebuild) != 0 && len(without(without(m.From, m.To), p.ISR)) > 0 {
 		return len(p.ISR)
 	}
 	return math.MaxInt - 1
 }
 
 func (s *step) inScope(m *Move) bool {
-	return s.scope == scopeAll || s.scope == scopeRebuilds &&
-		slices.ContainsFunc(without(m.From, m.To), func(id NodeID) bool { return s.drains(id) && !s.isUp(id) })
+	if s.scope != scopeRebuilds {
+		return s.scope == scopeAll
+	}
+	isDead := func(id NodeID) bool { return s.drains(id) && !s.isUp(id) }
+	return m.Reason&Rebuild != 0 || slices.ContainsFunc(without(m.From, m.To), isDead)
 }
 
 // electLeaders returns leadership to the first replica. A Loop does so only for the partitions that it moved.
@@ -335,11 +353,11 @@ func (s *step) electLeaders() {
 	if s.scope == scopeNothing {
 		return
 	}
-	onlyWatched := len(s.cfg.Remove) > 0 || len(s.pending) > 0 || s.cfg.Owner == LoopOwner
+	onlyWatched := !s.cfg.balancesAll() || len(s.pending) > 0 || s.cfg.Owner == LoopOwner
 	for i := range s.cluster.Partitions {
 		p := &s.cluster.Partitions[i]
 		preferred := len(p.Replicas) > 0 && p.Leader == p.Replicas[0]
-		if _, watched := s.elections[p.ID]; preferred && !watched && len(s.cfg.Remove) > 0 {
+		if _, watched := s.elections[p.ID]; preferred && !watched && !s.cfg.balancesAll() {
 			s.elections[p.ID] = 0
 		}
 		if len(p.Replicas) == 0 || preferred || p.Reassigning() || s.running[p.ID] != nil {
@@ -360,7 +378,7 @@ func (s *step) electLeaders() {
 func (s *step) measure() {
 	st := &s.status
 	st.Finished, st.Running, st.Pending, st.Blocked = s.finished, s.awaited(), len(s.pending), s.allBlocked()
-	st.BytesCopied, st.Overfull = s.finishedBytes, s.overfull
+	st.BytesCopied, st.Overfull, st.Notes = s.finishedBytes, s.overfull, s.notes
 	count := func(m *Move) {
 		if p := s.parts[m.ID]; p != nil {
 			for _, id := range m.Added() {

@@ -51,7 +51,7 @@ func (e *Executor) freeing() map[NodeID]int64 {
 // waitForSpace reports whether a broker that was relieved still looks too full. The run must not end then:
 // the broker may need more relief, and a new run would not know what it is about to free.
 func (s *step) waitForSpace() bool {
-	if len(s.cfg.Remove) > 0 || s.now.Sub(s.finishedAt) >= freeTimeout {
+	if !s.cfg.balancesAll() || s.now.Sub(s.finishedAt) >= freeTimeout {
 		return false
 	}
 	freeing := s.freeing()

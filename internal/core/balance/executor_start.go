@@ -11,6 +11,7 @@ import (
 type traffic struct {
 	sending, receiving map[NodeID]int
 	incoming           map[NodeID]int64
+	upkeep             map[throttleID]int64 // see step.upkeep
 	// lagging has the brokers of replicas that have left the ISR during the run, and of their leaders. They
 	// are overloaded or catching up after a restart, and more copies would make it worse.
 	lagging map[NodeID]PartitionID
@@ -18,7 +19,13 @@ type traffic struct {
 	lists map[string]listBytes
 }
 
-func (t *traffic) add(p *Partition, destinations []NodeID) {
+func (s *step) addTraffic(t *traffic, p *Partition, destinations []NodeID) {
+	// Nothing waits for the bandwidth of a move that may never end.
+	if f := s.running[p.ID]; f != nil && !s.growth.outruns(&f.Move, s.cfg.Rate) {
+		for id, rate := range s.upkeep(p, destinations) {
+			t.upkeep[id] += rate
+		}
+	}
 	for _, id := range destinations {
 		t.sending[p.Leader]++
 		t.receiving[id]++
@@ -28,7 +35,8 @@ func (t *traffic) add(p *Partition, destinations []NodeID) {
 
 func (s *step) currentTraffic() *traffic {
 	t := &traffic{
-		map[NodeID]int{}, map[NodeID]int{}, map[NodeID]int64{}, map[NodeID]PartitionID{}, map[string]listBytes{},
+		sending: map[NodeID]int{}, receiving: map[NodeID]int{}, incoming: map[NodeID]int64{},
+		upkeep: map[throttleID]int64{}, lagging: map[NodeID]PartitionID{}, lists: map[string]listBytes{},
 	}
 	for _, f := range s.running {
 		if !f.abandoned {
@@ -43,7 +51,7 @@ func (s *step) currentTraffic() *traffic {
 		}
 		// A copy that is complete, or cannot proceed, must not keep other moves from starting.
 		if s.isUp(p.Leader) && (f == nil || !f.abandoned) {
-			t.add(p, slices.DeleteFunc(without(adding, p.ISR), func(id NodeID) bool { return !s.isUp(id) }))
+			s.addTraffic(t, p, slices.DeleteFunc(without(adding, p.ISR), func(id NodeID) bool { return !s.isUp(id) }))
 		}
 		for _, id := range without(without(without(p.Replicas, p.ISR), adding), p.NoLog) {
 			if s.isUp(id) && s.isUp(p.Leader) && !s.drains(id) && !s.wasLagging[replicaID{p.ID, id}] {
@@ -87,9 +95,9 @@ func (s *step) startMoves() {
 		if len(s.actions.Start) >= maxBatch || !s.mayStart(&m, p, t) {
 			return false
 		}
-		t.add(p, m.Added())
 		s.countListEntries(t, &m)
 		s.running[m.ID] = &flight{Move: m, seenAt: s.now}
+		s.addTraffic(t, p, m.Added())
 		s.actions.Start = append(s.actions.Start, m)
 		return true
 	})
@@ -104,12 +112,16 @@ func (s *step) stillValid(m *Move, p *Partition, t *traffic) bool {
 	if slices.ContainsFunc(m.To, s.changedRack) || slices.ContainsFunc(m.From, s.changedRack) {
 		return false
 	}
-	if p.copyHazard() != "" && len(m.Added()) > 0 && !slices.ContainsFunc(m.From, s.drains) {
+	rebuilds := m.Reason&Rebuild != 0
+	if rebuilds && !slices.ContainsFunc(m.From, func(id NodeID) bool { return p.isLost(s.brokers[id]) }) {
+		return false
+	}
+	if p.copyHazards() != nil && len(m.Added()) > 0 && !rebuilds && !slices.ContainsFunc(m.From, s.drains) {
 		return false
 	}
 	for _, id := range m.Added() {
 		if b := s.brokers[id]; b != nil {
-			if room, known := b.room(s.cfg.MaxDiskPercent); known && p.Size > room-t.incoming[id] {
+			if room, known := b.room(s.cfg.MaxDiskPercent); known && p.Size > room-t.incoming[id]/b.volumes() {
 				return false
 			}
 		}
@@ -123,9 +135,9 @@ func (s *step) changedRack(id NodeID) bool {
 
 func (s *step) mayStart(m *Move, p *Partition, t *traffic) bool {
 	added := m.Added()
-	// A drain needs only its destinations. Other moves also wait for the replicas that stay.
+	// A drain or a rebuild needs only its destinations. Other moves also wait for the replicas that stay.
 	for _, id := range m.To {
-		if !s.isUp(id) && (m.Reason&Drain == 0 || slices.Contains(added, id)) {
+		if !s.isUp(id) && (m.Reason&(Drain|Rebuild) == 0 || slices.Contains(added, id)) {
 			s.waitFor(id)
 			return false
 		}
@@ -145,6 +157,14 @@ func (s *step) mayStart(m *Move, p *Partition, t *traffic) bool {
 	if t.sending[p.Leader]+min(len(added), limit) > limit ||
 		slices.ContainsFunc(added, func(id NodeID) bool { return t.receiving[id] >= limit }) {
 		return false
+	}
+	if !s.hasBandwidth(p, added, t) {
+		return false
+	}
+	for _, id := range added { // All the copies in flight may be on the fullest disk.
+		if room, known := s.brokers[id].room(s.cfg.MaxDiskPercent); known && p.Size > room-t.incoming[id] {
+			return false
+		}
 	}
 	// One move of a topic is always tried, so that lists which the operator has filled lead to a refusal that is
 	// reported, and not to an endless wait.

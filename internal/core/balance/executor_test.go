@@ -186,7 +186,7 @@ func (m *model) inFlight() (parts []*Partition) {
 
 func (m *model) wantNoThrottles() {
 	m.t.Helper()
-	set, remove := m.cfg.Owner.planThrottles(m.Cluster, nil, 0)
+	set, remove := m.cfg.Owner.planThrottles(m.Cluster, nil, 0, nil)
 	for name, lists := range m.Throttled {
 		if len(lists[0])+len(lists[1]) > 0 {
 			m.t.Errorf("%s has %v", name, lists)

@@ -2,6 +2,7 @@ package balance
 
 import (
 	"cmp"
+	"math"
 	"slices"
 )
 
@@ -23,12 +24,17 @@ type broker struct {
 	rack  int // 0: none, or unknown
 	// rackUnknown is set for a broker that is not listed. Before Kafka 4.0 no stopped broker is.
 	rackUnknown bool
-	// room is what the fullest disk may still take. Replicas that leave do not add to it, because they may
-	// leave last. slack is what all disks together may take once every move has ended.
+	// room is what the disks may still take, in equal parts, until the fullest reaches the limit. Replicas that
+	// leave do not add to it, because they may leave last. slack is what all disks together may take once every
+	// move has ended.
 	room, slack int64
 	spaceKnown  bool
-	// margin is the part of room and slack that only a drain may use. Sizes change all the time, and a disk
-	// that is filled to the limit would soon be relieved again.
+	// diskRoom is what the fullest disk may take before the plan. largestCopy is the largest replica that the
+	// plan has sent here: it is not spread over the disks, and the next one may join it.
+	diskRoom, largestCopy int64
+	heavy                 int // its replicas of heavy topics
+	// margin is the part of room and slack that only a drain or a rebuild may use. Sizes change all the time,
+	// and a disk that is filled to the limit would soon be relieved again.
 	margin int64
 	// freeing is the size of replicas that have just left, and may still be on the disks. It is no reason to
 	// relieve the broker, and no room for other replicas.
@@ -39,11 +45,17 @@ func (b *broker) drains() bool   { return b.Drain }
 func (b *broker) isOpen() bool   { return !b.Drain && !b.Down }
 func (b *broker) overfull() bool { return b.spaceKnown && b.slack+b.freeing < 0 }
 
+func (b *broker) hasRoom(bytes int64) bool {
+	n := b.volumes()
+	return bytes*n <= b.room && (n == 1 || bytes <= b.diskRoom-b.largestCopy)
+}
+
 type topic struct {
 	parts []*part
-	// counts are the replicas by broker index. A small topic has none, and is counted on demand: a cluster
-	// may have as many topics as partitions.
-	counts []int32
+	heavy bool // see markHeavyTopics
+	// counts and leaders are the replicas and the preferred leaders by broker index. A small topic has none, and
+	// is counted on demand: a cluster may have as many topics as partitions.
+	counts, leaders []int32
 }
 
 const smallTopic = 4
@@ -57,7 +69,7 @@ type part struct {
 	topic      *topic
 	origin, at []*broker // the replicas before the plan, and now
 	movable    bool
-	drainOnly  bool // its replicas leave only brokers that are drained
+	drainOnly  bool // its replicas move only if they must
 	reason     Reason
 	blocked    string
 	// storage backs at and origin for up to three replicas. Searches are bound by cache misses.
@@ -70,7 +82,7 @@ func newLayout(c *Cluster, goals Goals) *layout {
 	topics, parts := map[string]*topic{}, make([]part, len(c.Partitions))
 	for i := range parts {
 		p := &parts[i]
-		p.Partition, p.drainOnly = &c.Partitions[i], c.Partitions[i].copyHazard() != ""
+		p.Partition, p.drainOnly = &c.Partitions[i], c.Partitions[i].copyHazards() != nil
 		p.topic = topics[p.ID.Topic]
 		if p.topic == nil {
 			p.topic = &topic{}
@@ -83,14 +95,39 @@ func newLayout(c *Cluster, goals Goals) *layout {
 		if len(t.parts) <= smallTopic {
 			continue
 		}
-		t.counts = make([]int32, len(l.brokers))
+		t.counts, t.leaders = make([]int32, len(l.brokers)), make([]int32, len(l.brokers))
 		for _, p := range t.parts {
+			if len(p.at) > 0 {
+				t.leaders[p.at[0].index]++
+			}
 			for _, b := range p.at {
 				t.counts[b.index]++
 			}
 		}
 	}
+	l.markHeavyTopics()
 	return l
+}
+
+// heavyDivisor makes a topic heavy if one of its partitions has a 64th of the size of the cluster's largest.
+const heavyDivisor = 64
+
+// markHeavyTopics sets apart the topics that are costly to copy from those that are nearly empty.
+func (l *layout) markHeavyTopics() {
+	var largest int64
+	for _, p := range l.parts {
+		largest = max(largest, p.Size)
+	}
+	for _, t := range l.topics {
+		t.heavy = slices.ContainsFunc(t.parts, func(p *part) bool { return p.Size > largest/heavyDivisor })
+	}
+	for _, p := range l.parts {
+		if p.topic.heavy {
+			for _, b := range p.at {
+				b.heavy++
+			}
+		}
+	}
 }
 
 func (l *layout) addBrokers(c *Cluster) {
@@ -125,6 +162,11 @@ func (l *layout) addBrokers(c *Cluster) {
 				limit := d.limit(l.goals.MaxDiskPercent)
 				b.margin = min(limit/marginDivisor, d.limit(100)-limit)
 			}
+		}
+		b.diskRoom = b.room
+		b.room *= b.volumes()
+		for _, d := range b.Lookalikes {
+			b.slack += max(d.room(l.goals.MaxDiskPercent), 0)
 		}
 		if b.isOpen() {
 			l.open = append(l.open, b)
@@ -165,6 +207,33 @@ func (t *topic) count(b *broker) (n int) {
 	return n
 }
 
+func (t *topic) ledBy(b *broker) (n int) {
+	if t.leaders != nil {
+		return int(t.leaders[b.index])
+	}
+	for _, p := range t.parts {
+		if len(p.at) > 0 && p.at[0] == b {
+			n++
+		}
+	}
+	return n
+}
+
+func leadersOf(b *broker) int { return b.Leaders }
+
+// spread returns the greatest difference of a count between two open brokers.
+func (l *layout) spread(count func(*broker) int) int {
+	least, most := math.MaxInt, 0
+	for _, b := range l.open {
+		n := count(b)
+		least, most = min(least, n), max(most, n)
+	}
+	return max(most-least, 0)
+}
+
+func (p *part) isLostOn(b *broker) bool  { return b.FailedDisk && p.isLost(&b.Broker) }
+func (p *part) mustLeave(b *broker) bool { return b.Drain || p.isLostOn(b) }
+
 func (p *part) isOn(b *broker) bool  { return slices.Contains(p.at, b) }
 func (p *part) wasOn(b *broker) bool { return slices.Contains(p.origin, b) }
 
@@ -189,11 +258,18 @@ func (p *part) rackGain(from, to *broker) int {
 }
 
 func (p *part) fits(from, to *broker) bool {
+	urgent := p.mustLeave(from)
+	if to.FailedDisk && !urgent {
+		return false
+	}
+	if !to.spaceKnown {
+		return true
+	}
 	needed := p.Size
-	if !from.Drain {
+	if !urgent {
 		needed += to.margin
 	}
-	return !to.spaceKnown || needed <= to.slack && (needed <= to.room || p.wasOn(to))
+	return needed <= to.slack && (to.hasRoom(needed) || p.wasOn(to))
 }
 
 // mayMove checks the rules that every step obeys. to is an open broker.
@@ -202,7 +278,10 @@ func (p *part) mayMove(from, to *broker) bool {
 }
 
 func (p *part) mayMoveIgnoringRacks(from, to *broker) bool {
-	return p.isOn(from) && !p.isOn(to) && p.fits(from, to) && (!p.drainOnly || from.Drain || !p.wasOn(from))
+	if p.drainOnly && p.wasOn(from) && !p.mustLeave(from) {
+		return false
+	}
+	return p.isOn(from) && !p.isOn(to) && !p.isLostOn(to) && p.fits(from, to)
 }
 
 // move replaces one replica. The new one takes its position, and so its preference as leader.
@@ -218,15 +297,29 @@ func (p *part) move(from, to *broker, reason Reason) {
 
 func (p *part) account(b *broker, position, sign int) {
 	bytes := int64(sign) * p.Size
-	b.Replicas, b.Bytes, b.slack = b.Replicas+sign, b.Bytes+bytes, b.slack-bytes
+	b.Replicas, b.Bytes = b.Replicas+sign, b.Bytes+bytes
+	if !p.isLostOn(b) {
+		b.slack -= bytes
+	}
 	if !p.wasOn(b) {
 		b.room -= bytes
+		b.largestCopy = max(b.largestCopy, bytes)
+	}
+	if p.topic.heavy {
+		b.heavy += sign
 	}
 	if position == 0 {
-		b.Leaders += sign
+		p.accountLeader(b, sign)
 	}
 	if p.topic.counts != nil {
 		p.topic.counts[b.index] += int32(sign)
+	}
+}
+
+func (p *part) accountLeader(b *broker, sign int) {
+	b.Leaders += sign
+	if p.topic.leaders != nil {
+		p.topic.leaders[b.index] += int32(sign)
 	}
 }
 

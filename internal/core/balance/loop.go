@@ -1,6 +1,7 @@
 package balance
 
 import (
+	"cmp"
 	"fmt"
 	"maps"
 	"slices"
@@ -19,7 +20,8 @@ type LoopConfig struct {
 	// Interval is how long the brokers must be unchanged, and nobody else's move in flight, before the Loop
 	// starts a move other than a rebuild.
 	Interval time.Duration
-	// RebuildDelay is how long a broker must be fenced to count as dead. A negative one means never.
+	// RebuildDelay is how long a broker must be fenced to count as dead, and how long the replicas of a failed
+	// disk are waited for. A negative one means for ever.
 	RebuildDelay time.Duration
 	// MaxDownPercent is the share of the brokers that may be down while the Loop acts. One always may.
 	MaxDownPercent int
@@ -57,6 +59,8 @@ type Loop struct {
 
 	fencedSince map[NodeID]time.Time
 	dead        []NodeID
+	lostSince   map[replicaID]time.Time // the replicas of failed disks
+	rebuildsDue int                     // for how many of them the delay had passed at the last step
 	// readFailingSince is when reads of the cluster began to fail. It is zero if the last read succeeded.
 	readFailingSince time.Time
 	// brokers is the state of each broker at the last step. lastChangeAt is when that state last changed, or
@@ -121,6 +125,7 @@ func (l *Loop) Step(now time.Time, view *Cluster) (Actions, LoopStatus) {
 			c.Brokers = append(c.Brokers, b)
 		}
 	}
+	l.delayRebuilds(now, &c)
 	e := l.executor
 	if e.scope != allowed {
 		e.scope, e.outdated = allowed, true
@@ -204,6 +209,35 @@ func (l *Loop) checkDownBrokers(now time.Time, brokers []Broker) (allowed scope,
 		}
 	}
 	return allowed, why
+}
+
+// delayRebuilds marks the partitions whose replicas on failed disks are not yet to be rebuilt, because the
+// operator may still repair the disk. It leaves the caller's partitions unchanged.
+func (l *Loop) delayRebuilds(now time.Time, c *Cluster) {
+	failed := slices.DeleteFunc(slices.Clone(c.Brokers), func(b Broker) bool { return !b.FailedDisk })
+	if len(failed) > 0 {
+		c.Partitions = slices.Clone(c.Partitions)
+	}
+	lostSince, due := map[replicaID]time.Time{}, 0
+	for _, b := range failed {
+		for i := range c.Partitions {
+			p := &c.Partitions[i]
+			if !p.isLost(&b) {
+				continue
+			}
+			id := replicaID{p.ID, b.ID}
+			lostSince[id] = cmp.Or(l.lostSince[id], now)
+			if l.cfg.RebuildDelay < 0 || now.Sub(lostSince[id]) < l.cfg.RebuildDelay {
+				p.awaitsRebuild = true
+			} else {
+				due++
+			}
+		}
+	}
+	if due > l.rebuildsDue {
+		l.executor.outdated = true
+	}
+	l.lostSince, l.rebuildsDue = lostSince, due
 }
 
 // reasonToWait returns why it is too early to balance, or "". The wait lets several new brokers join before a

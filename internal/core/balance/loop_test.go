@@ -125,10 +125,10 @@ func TestALoopAndACommandDoNotShareMarks(t *testing.T) {
 		}
 		m.Throttled, m.Brokers[3].Rates = map[string][2][]string{}, [2]int64{}
 		m.Brokers[0].Rates, m.Brokers[1].Rates, m.Brokers[2].Rates = [2]int64{}, [2]int64{}, [2]int64{}
-		set, _ := owner.planThrottles(m.Cluster, moves, testRate)
+		set, _ := owner.planThrottles(m.Cluster, moves, testRate, nil)
 		m.configure(set, false)
 		other := 1 - owner
-		if _, remove := other.planThrottles(m.Cluster, nil, testRate); !remove.Empty() ||
+		if _, remove := other.planThrottles(m.Cluster, nil, testRate, nil); !remove.Empty() ||
 			m.marksMove(other, m.inFlight()[0]) || !m.marksMove(owner, m.inFlight()[0]) {
 			t.Errorf("owner %d takes %v for its own", other, m.Throttled)
 		}

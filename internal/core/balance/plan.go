@@ -22,7 +22,8 @@ type Reason uint8
 
 // The reasons, from the most urgent.
 const (
-	Drain Reason = 1 << iota
+	Rebuild Reason = 1 << iota
+	Drain
 	RackSpread
 	FullDisk
 	EvenTopic
@@ -34,8 +35,8 @@ const (
 func (r Reason) String() string {
 	var words []string
 	for i, word := range []string{
-		"drain a broker", "spread over racks", "relieve a full disk", "even out the topic", "even out replicas",
-		"even out bytes", "even out leaders",
+		"rebuild a replica of a failed disk", "drain a broker", "spread over racks", "relieve a full disk",
+		"even out the topic", "even out replicas", "even out bytes", "even out leaders",
 	} {
 		if r&(1<<i) != 0 {
 			words = append(words, word)
@@ -51,6 +52,7 @@ type Move struct {
 	From, To []NodeID
 	Size     int64 // of one replica
 	Reason   Reason
+	Hazards  []string // the harm that the copy can do
 }
 
 // Added returns the brokers that have to copy the partition.
@@ -82,6 +84,8 @@ type Plan struct {
 	Moves   []Move // the most urgent first
 	Blocked []Blocked
 	Brokers []BrokerLoad
+	// Notes are sentences on what the plan assumes, and on what it leaves uneven and why.
+	Notes []string
 	// Resumed counts the moves in flight that an Executor started. They are neither in Moves nor in Blocked.
 	Resumed int
 }
@@ -124,9 +128,11 @@ func planExcept(
 		p.movable = p.blocked == ""
 	}
 	l.drain()
+	l.rebuild()
 	l.improve()
 	l.evenOutLeaders()
 	l.report(&plan)
+	plan.Notes = l.notes()
 	plan.Blocked = append(plan.Blocked, l.withheld()...)
 	slices.SortFunc(plan.Blocked, func(a, b Blocked) int { return a.ID.Compare(b.ID) })
 	return plan
@@ -141,10 +147,12 @@ func (l *layout) improve() {
 	l.repairRacks()
 	l.relieveDisks()
 	l.evenOutCounts()
-	l.evenOutBytes()
+	for again := true; again; { // An exchange changes which moves the racks allow.
+		again = l.evenOutBytes() && l.evenOutCounts()
+	}
 }
 
-// withheld returns the partitions that stay only because of their copyHazard. It finds them by
+// withheld returns the partitions that stay only because of their copyHazards. It finds them by
 // planning further without that rule, so the layout is of no use afterwards.
 func (l *layout) withheld() (blocked []Blocked) {
 	var staying []*part
@@ -158,7 +166,7 @@ func (l *layout) withheld() (blocked []Blocked) {
 	}
 	for _, p := range staying {
 		if p.copies() {
-			blocked = append(blocked, Blocked{p.ID, p.copyHazard()})
+			blocked = append(blocked, Blocked{p.ID, strings.Join(p.copyHazards(), ", and ")})
 		}
 	}
 	return blocked
@@ -174,8 +182,9 @@ func (l *layout) obstacle(p *part) string {
 	if leader := l.byID[p.Leader]; leader == nil || leader.Down {
 		return "it has no running leader to copy from"
 	}
-	// Older controllers end a reassignment only when all its replicas are in sync. Only a drain is worth that.
-	if !slices.ContainsFunc(p.at, (*broker).drains) {
+	// Older controllers end a reassignment only when all its replicas are in sync. Only a drain or a rebuild is
+	// worth that.
+	if !slices.ContainsFunc(p.at, (*broker).drains) && !l.rebuilds(p) {
 		for _, b := range p.at {
 			if b.Down {
 				return fmt.Sprintf("its replica on broker %d is down", b.ID)
@@ -205,7 +214,9 @@ func (l *layout) report(plan *Plan) {
 		for _, b := range p.at {
 			m.To = append(m.To, b.ID)
 		}
-		if !p.copies() { // Later steps took the copies back.
+		if p.copies() {
+			m.Hazards = p.copyHazards()
+		} else { // Later steps took the copies back.
 			m.Reason = EvenLeaders
 		}
 		plan.Moves = append(plan.Moves, m)

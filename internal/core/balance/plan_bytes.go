@@ -14,17 +14,11 @@ const (
 
 // evenOutBytes exchanges large replicas of heavy brokers for small ones of light brokers, which keeps the
 // counts. Each exchange lowers the sum of the squares of the brokers' bytes.
-func (l *layout) evenOutBytes() {
+func (l *layout) evenOutBytes() (moved bool) {
 	if len(l.open) < 2 {
-		return
+		return false
 	}
-	var mean int64
-	for _, b := range l.open {
-		mean += b.Bytes
-	}
-	mean /= int64(len(l.open))
-	margin := max(mean/10, minByteMargin)
-	outside := func(b *broker) bool { return b.Bytes > mean+margin || b.Bytes < mean-margin }
+	mean, outside := l.byteTarget()
 	var bySize []*part
 	for again := true; again && slices.ContainsFunc(l.open, outside); {
 		again = false
@@ -39,11 +33,32 @@ func (l *layout) evenOutBytes() {
 					return heavy.Bytes > mean && light.Bytes < mean && (outside(heavy) || outside(light))
 				}
 				if wanted() && exchange(heavy, light, held, wanted) {
-					again = true
+					again, moved = true, true
 				}
 			}
 		}
 	}
+	return moved
+}
+
+// byteTarget returns the mean of the open brokers' bytes, and a test for a broker that is too far from it.
+func (l *layout) byteTarget() (mean int64, outside func(*broker) bool) {
+	for _, b := range l.open {
+		mean += b.Bytes
+	}
+	mean /= int64(len(l.open))
+	margin := max(mean/10, minByteMargin)
+	return mean, func(b *broker) bool { return b.Bytes > mean+margin || b.Bytes < mean-margin }
+}
+
+// fillsABroker reports whether a broker lacks most of its share of the bytes, as a new one does. Small
+// replicas would save it no copying, because they would have to be exchanged for large ones.
+func (l *layout) fillsABroker() bool {
+	if len(l.open) == 0 {
+		return false
+	}
+	mean, outside := l.byteTarget()
+	return slices.ContainsFunc(l.open, func(b *broker) bool { return outside(b) && b.Bytes < mean/2 })
 }
 
 // exchange swaps replicas between two brokers while wanted holds. held is ordered by falling size.

@@ -53,6 +53,38 @@ func (l *layout) drain() {
 	}
 }
 
+// rebuilds reports whether the plan is to replace replicas of the partition that were on failed disks.
+func (l *layout) rebuilds(p *part) bool {
+	return len(l.goals.Remove) == 0 && !p.awaitsRebuild && slices.ContainsFunc(p.at, p.isLostOn)
+}
+
+// rebuild copies the replicas of failed disks to other brokers. A reassignment cannot keep them on their own.
+func (l *layout) rebuild() {
+	var parts []*part
+	for _, p := range l.parts {
+		if p.movable && l.rebuilds(p) {
+			parts = append(parts, p)
+		}
+	}
+	for _, p := range largestFirst(parts) {
+		for _, from := range p.at {
+			if !p.isLostOn(from) {
+				continue
+			}
+			if to := l.destination(p, from, 0); to != nil {
+				p.move(from, to, Rebuild)
+				continue
+			}
+			why := l.whyNoDestination(p, from, 0)
+			if !slices.ContainsFunc(l.open, func(b *broker) bool { return !p.isOn(b) && !p.isLostOn(b) }) {
+				why = "no other broker can take the replica"
+			}
+			p.blocked = fmt.Sprintf("its log directory on broker %d has failed, and %s", from.ID, why)
+			p.movable = false
+		}
+	}
+}
+
 // neededRackGain is 1 if the broker's rack is unknown and may be one that the partition would then lack.
 func (l *layout) neededRackGain(p *part, from *broker) int {
 	addsRack := func(b *broker) bool { return !b.Drain && p.rackGain(from, b) > 0 }

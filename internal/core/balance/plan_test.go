@@ -129,6 +129,26 @@ func (c *Cluster) wantEven(t *testing.T) {
 	}
 }
 
+// wantEvenByTopic is wantEven for mixed replication factors, and also checks each topic's leaders. Those come
+// first, so the totals may differ by two where partitions with few replicas are not evenly spread.
+func (c *Cluster) wantEvenByTopic(t *testing.T) {
+	t.Helper()
+	replicas, leaders := c.counts()
+	for topic, led := range c.leadersByTopic() {
+		if led = led[:len(replicas)]; slices.Max(led)-slices.Min(led) > 1 { // The drained brokers are the last.
+			t.Fatalf("%s has the leaders %v", topic, led)
+		}
+	}
+	if slices.Max(leaders)-slices.Min(leaders) == 2 && slices.Max(replicas)-slices.Min(replicas) <= 1 {
+		notes := NewPlan(c, defaultGoals).Notes
+		if len(notes) == 1 && strings.Contains(notes[0], "leaders stay uneven") {
+			t.Logf("leaders %v: %s", leaders, notes[0])
+			return
+		}
+	}
+	c.wantEven(t)
+}
+
 // leastCopies is a lower bound on the copies that make the replicas even.
 func (c *Cluster) leastCopies() int {
 	replicas, _ := c.counts()
@@ -253,7 +273,7 @@ func TestThreeBrokersGrowToFiveAndShrinkWithFewCopies(t *testing.T) {
 			for _, g := range goals {
 				copies += c.apply(t, NewPlan(c, g))
 			}
-			c.wantEven(t)
+			c.wantEvenByTopic(t)
 			if worst = max(worst, float64(copies)/float64(least)); worst > 1.2 {
 				t.Fatalf("%d copies where %d could do", copies, least)
 			}

@@ -77,6 +77,7 @@ type View struct {
 	// Warnings name what could not be read, and what a plan therefore ignores.
 	Warnings []string
 
+	readAt      time.Time       // when the brokers were asked for their sizes
 	registered  map[int32]bool  // by id, whether the controller counts the broker as running
 	listsFenced bool            // registered includes stopped brokers (from Kafka 4.0 on)
 	cordons     map[int32]bool  // the brokers whose version knows cordons
@@ -90,6 +91,27 @@ func (b *Balancer) Read(ctx context.Context) (view *View, err error) {
 		return err == nil, err
 	})
 	return view, err
+}
+
+// Preview returns the plan for a view that was just read. If the plan has throttled copies, it reads the
+// cluster again after a moment, to find the partitions that are written too fast for the throttle.
+func (b *Balancer) Preview(ctx context.Context, view *View, cfg balance.Config) (balance.Plan, error) {
+	var growth balance.Growth
+	growth.Observe(view.readAt, &view.Cluster)
+	plan := balance.NewPlan(&view.Cluster, cfg.Goals)
+	if _, bytes := plan.CopyTotals(); bytes == 0 || cfg.Rate == 0 {
+		return plan, nil
+	}
+	if !clock.Sleep(ctx.Done(), roundInterval) {
+		return plan, ctx.Err()
+	}
+	later, err := b.Read(ctx)
+	if err != nil {
+		return plan, err
+	}
+	growth.Observe(later.readAt, &later.Cluster)
+	growth.AddHazards(&plan, cfg.Rate)
+	return plan, nil
 }
 
 // Run plans and moves until nothing more can be done, and returns the last status and view.

@@ -39,6 +39,7 @@ type brokerReport struct {
 
 func (b *Balancer) read(ctx context.Context) (*View, error) {
 	v := &View{registered: map[int32]bool{}, cordons: map[int32]bool{}, unlisted: map[string]bool{}}
+	v.readAt = time.Now()
 	reports, err := b.readBrokers(ctx, v)
 	if err != nil {
 		return nil, err
@@ -247,20 +248,37 @@ func (b *Balancer) askBroker(ctx context.Context, r *brokerReport) (err error) {
 		return err
 	}
 	online, cordoned := 0, 0
+	logBytes := map[balance.Disk]int64{} // of the first directory with these figures
 	for _, d := range r.dirs.Dirs {
 		if d.ErrorCode != 0 {
+			r.FailedDisk = r.FailedDisk || d.ErrorCode == kerr.KafkaStorageError.Code
 			continue
 		}
 		online++
 		disk := balance.Disk{Capacity: d.TotalBytes, Used: d.TotalBytes - d.UsableBytes}
-		if d.IsCordoned {
+		first, seen := logBytes[disk]
+		switch {
+		case d.IsCordoned:
 			cordoned++
-		} else if d.TotalBytes > 0 && d.UsableBytes >= 0 && !slices.Contains(r.Disks, disk) {
-			r.Disks = append(r.Disks, disk) // Directories with the same figures share a volume.
+		case d.TotalBytes <= 0 || d.UsableBytes < 0:
+		case !seen:
+			logBytes[disk] = sizeOfLogs(d)
+			r.Disks = append(r.Disks, disk)
+		case first == sizeOfLogs(d): // With other logs and the same free space, it shares the volume.
+			r.Lookalikes = append(r.Lookalikes, disk)
 		}
 	}
 	r.Drain = r.decommissioned || online > 0 && cordoned == online
 	return codeError("read a broker's log directories", r.dirs.ErrorCode, nil)
+}
+
+func sizeOfLogs(d kmsg.DescribeLogDirsResponseDir) (bytes int64) {
+	for _, t := range d.Topics {
+		for _, log := range t.Partitions {
+			bytes += log.Size
+		}
+	}
+	return bytes
 }
 
 // rateOf returns a dynamic throttle. One that is hidden or inherited is never taken for the balancer's.

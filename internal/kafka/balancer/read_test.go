@@ -30,6 +30,16 @@ func TestABrokersDisksAreItsVolumesThatTakeNewReplicas(t *testing.T) {
 	if err != nil || r.Drain || !slices.Equal(r.Disks, []balance.Disk{{Capacity: 1000, Used: 700}}) {
 		t.Errorf("%+v, %v", r.Broker, err)
 	}
+	if !r.FailedDisk || len(r.Lookalikes) != 1 {
+		t.Errorf("want a failed disk and a lookalike: %+v", r.Broker)
+	}
+	dirs[3].Topics = []kmsg.DescribeLogDirsResponseDirTopic{
+		{Partitions: []kmsg.DescribeLogDirsResponseDirTopicPartition{{Size: 100}}},
+	}
+	r = brokerReport{}
+	if err := b.askBroker(t.Context(), &r); err != nil || len(r.Disks)+len(r.Lookalikes) != 1 {
+		t.Errorf("with different logs and the same space: %+v, %v", r.Broker, err)
+	}
 	dirs = dirs[:2]
 	if err := b.askBroker(t.Context(), &r); err != nil || !r.Drain {
 		t.Errorf("with every working directory cordoned: %+v, %v", r.Broker, err)

@@ -4,7 +4,6 @@ import (
 	"context"
 	"errors"
 	"fmt"
-	"math"
 	"slices"
 
 	"github.com/twmb/franz-go/pkg/kmsg"
@@ -26,8 +25,7 @@ func (b *Balancer) Recommission(ctx context.Context, cfg balance.Config) error {
 	if err != nil {
 		return err
 	}
-	const noSuchBroker = math.MaxInt32 // A run that removes it plans no move.
-	cfg.Remove = []int32{noSuchBroker}
+	cfg.Remove, cfg.FinishOnly = nil, true
 	_, _, err = b.Run(ctx, cfg)
 	return err
 }

@@ -142,6 +142,9 @@ func (t *term) logMove(m *balance.Move) {
 	t.started.Inc()
 	t.cfg.Log.Info("moving a partition", "partition", m.ID.String(), "from", m.From, "to", m.To,
 		"copies", len(m.Added()), "bytes", int64(len(m.Added()))*m.Size, "reason", t.loop.Explain(m))
+	for _, hazard := range m.Hazards {
+		t.cfg.Log.Warn("a necessary move has a hazard", "partition", m.ID.String(), "hazard", hazard)
+	}
 }
 
 // publish updates the metrics, and logs what has changed since the last round.
@@ -158,6 +161,11 @@ func (t *term) publish(s *balance.LoopStatus) {
 		if !slices.Contains(t.last.Overfull, id) {
 			log.Warn("a disk is above kalda.balancer.max.disk.percent, and the balancer cannot relieve it by moving replicas to other brokers",
 				"broker", id)
+		}
+	}
+	for _, note := range s.Notes {
+		if !slices.Contains(t.last.Notes, note) {
+			log.Info(note)
 		}
 	}
 	switch {

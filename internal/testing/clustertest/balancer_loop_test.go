@@ -274,10 +274,11 @@ func TestTheBalancerPlansAgainIfADestinationFails(t *testing.T) {
 func TestTheBalancerLimitsItsMovesAndRefillsThem(t *testing.T) {
 	config := withBalancer(Config{Combined: 1}, slowMoves, "kalda.balancer.moves.per.broker=2")
 	Run(t, config, func(t *testing.T, c *Cluster) {
-		c.CreateTopic("t", 12, 1)
-		c.fill("t", 12)
-		for range 5 {
-			c.fill("t", 1)
+		c.CreateTopic("t", 10, 1)
+		c.fill("t", 10)
+		c.CreateTopic("large", 2, 1) // One of these must move, although small replicas go first.
+		for range 6 {
+			c.fill("large", 2)
 		}
 		c.Start(c.Add(2, Broker))
 		c.awaitMoveTo(2)
@@ -290,7 +291,7 @@ func TestTheBalancerLimitsItsMovesAndRefillsThem(t *testing.T) {
 				t.Fatalf("in flight: %+v", moving)
 			}
 			requested := c.logged("moving a partition")
-			overtaken = overtaken || requested > 2 && len(moving) > 0 && moving[0].ID.Index == 0
+			overtaken = overtaken || requested > 2 && len(moving) > 0 && moving[0].ID.Topic == "large"
 			if requested < 6 {
 				return errors.New("moves remain")
 			}

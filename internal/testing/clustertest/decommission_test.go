@@ -74,3 +74,11 @@ func TestAStrayLogDoesNotStopADecommissionInZooKeeperMode(t *testing.T) {
 		c.startBalancing("decommission 2 --no-unregister").wantExit(0)
 	})
 }
+
+func TestADryRunOfADecommissionNamesItsHazards(t *testing.T) {
+	risky := []string{"min.insync.replicas=2", "unclean.leader.election.enable=true"}
+	Run(t, Config{Combined: 1, Brokers: 1, Properties: risky}, func(t *testing.T, c *Cluster) {
+		c.CreateTopicOn("t", []int32{2})
+		c.startBalancing("decommission 2 --dry-run").wantExit(0, "min.insync.replicas", "unclean.leader")
+	})
+}

@@ -55,14 +55,15 @@ type commandRun struct {
 func Balance(env *cli.Env, args []string) int {
 	s := newSpec(aboutBalance, opt.Flag{Name: "execute", Help: "Run the plan. Without this option, the plan is only printed."})
 	return runCommand(env, args, s, false, func(ctx context.Context, s *commandRun, o *opt.Options) error {
-		plan := balance.NewPlan(&s.view.Cluster, s.cfg.Goals)
-		s.out.printPlan(&plan, s.view, !o.Has("execute"))
 		if !o.Has("execute") {
-			if len(plan.Moves) > 0 {
+			plan, err := s.dryRun(ctx)
+			if err == nil && len(plan.Moves) > 0 {
 				s.out.printLine("Nothing was changed. Add --execute to run this plan.")
 			}
-			return nil
+			return err
 		}
+		plan := balance.NewPlan(&s.view.Cluster, s.cfg.Goals)
+		s.out.printPlan(&plan, s.view, false)
 		s.out.printThrottleNotice(&plan, s.view, s.cfg.Rate)
 		status, view, err := s.Run(ctx, s.cfg)
 		if err != nil {
@@ -73,6 +74,7 @@ func Balance(env *cli.Env, args []string) int {
 		after := balance.NewPlan(&view.Cluster, s.cfg.Goals)
 		if status.Finished > 0 {
 			s.out.printBrokers(after.Brokers)
+			s.out.printNotes(status.Notes)
 		}
 		s.out.printBlocked(status.Blocked)
 		if len(status.Blocked) > 0 {
@@ -91,11 +93,12 @@ func Decommission(env *cli.Env, args []string) int {
 		if err := s.CheckRemoval(ctx, s.view, s.cfg.Remove); err != nil {
 			return err
 		}
-		plan := balance.NewPlan(&s.view.Cluster, s.cfg.Goals)
-		s.out.printPlan(&plan, s.view, o.Has("dry-run"))
 		if o.Has("dry-run") {
-			return nil
+			_, err := s.dryRun(ctx)
+			return err
 		}
+		plan := balance.NewPlan(&s.view.Cluster, s.cfg.Goals)
+		s.out.printPlan(&plan, s.view, false)
 		s.out.printThrottleNotice(&plan, s.view, s.cfg.Rate)
 		err := s.Decommission(ctx, s.cfg, !o.Has("no-unregister"))
 		if blocked, ok := errors.AsType[*balancer.BlockedError](err); ok {
@@ -103,6 +106,15 @@ func Decommission(env *cli.Env, args []string) int {
 		}
 		return err
 	})
+}
+
+// dryRun prints the plan with all its moves.
+func (s *commandRun) dryRun(ctx context.Context) (balance.Plan, error) {
+	plan, err := s.Preview(ctx, s.view, s.cfg)
+	if err == nil {
+		s.out.printPlan(&plan, s.view, true)
+	}
+	return plan, err
 }
 
 // runCommand parses args, reads the state of the cluster, calls do, and returns the exit code. takesIDs means

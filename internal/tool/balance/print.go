@@ -66,7 +66,9 @@ func (p *printer) printPlan(plan *balance.Plan, view *balancer.View, listMoves b
 		fmt.Fprintln(p.w)
 	}
 	p.printBrokers(plan.Brokers)
+	p.printNotes(plan.Notes)
 	p.printBlocked(plan.Blocked)
+	p.printHazards(plan.Moves)
 	if plan.Resumed > 0 {
 		p.printLine(fmt.Sprintf("Still in progress from an earlier run, and counted as done in the table above: %s.",
 			cli.CountOf(plan.Resumed, "move")))
@@ -94,6 +96,9 @@ func (p *printer) printBrokers(loads []balance.BrokerLoad) {
 		if b.Down {
 			state = "down"
 		}
+		if b.FailedDisk {
+			state += ", failed disk"
+		}
 		if b.Drain {
 			state += ", draining"
 		} else if b.Overfull {
@@ -116,6 +121,25 @@ func (p *printer) printBlocked(all []balance.Blocked) {
 	}
 	for _, why := range slices.Sorted(maps.Keys(byReason)) {
 		p.printLine(fmt.Sprintf("Cannot move, because %s: %s", why, strings.Join(byReason[why], " ")))
+	}
+}
+
+// printHazards lists the partitions whose moves can do harm, one line for each hazard.
+func (p *printer) printHazards(moves []balance.Move) {
+	byHazard := map[string][]string{}
+	for _, m := range moves {
+		for _, hazard := range m.Hazards {
+			byHazard[hazard] = append(byHazard[hazard], m.ID.String())
+		}
+	}
+	for _, hazard := range slices.Sorted(maps.Keys(byHazard)) {
+		p.printLine(fmt.Sprintf("Warning: planned although %s: %s", hazard, strings.Join(byHazard[hazard], " ")))
+	}
+}
+
+func (p *printer) printNotes(notes []string) {
+	for _, note := range notes {
+		p.printLine(note)
 	}
 }
 

@@ -1,0 +1,83 @@
+package balance
+
+import (
+	"math/rand/v2"
+	"testing"
+)
+
+// finishUnderLoad writes to the partitions that broker 1 leads, from a given step on. Its throttle counts as
+// Kafka's does: the copies share what the followers in sync leave. Odd partitions are tiered, and delete
+// local segments every 20 s.
+func (m *model) finishUnderLoad(written []int64, firstStep int) {
+	m.t.Helper()
+	var allowed, copied int64
+	for step := 0; !m.status.Done; step++ {
+		if step == 20_000 {
+			m.t.Fatalf("with writes of %v the run does not end: %+v", written, m.status)
+		}
+		var inSync int64
+		for i := range m.Partitions {
+			p := &m.Partitions[i]
+			if step < firstStep {
+				continue
+			}
+			p.Size += written[i]
+			if p.Reassigning() {
+				inSync += written[i] * int64(len(p.ISR)-1)
+			}
+			if i%2 == 1 && (step-firstStep)%20 == 19 {
+				p.Size -= 20 * written[i]
+				for id := range p.Copied {
+					p.Copied[id] = max(p.Copied[id]-20*written[i], 0)
+				}
+			}
+		}
+		moving := int64(len(m.inFlight()))
+		share := max(m.Brokers[0].Rates[LeaderSide]-inSync, 0) / max(moving, 1) * min(moving, 1)
+		m.speed = func(*Partition) int64 { return share }
+		allowed, copied = allowed+testRate, copied+share*moving
+		m.step()
+	}
+	if len(m.Holders(2)) > 0 || copied > allowed {
+		m.t.Errorf("copied %d of %d allowed bytes: %+v", copied, allowed, m.status)
+	}
+	m.wantNoThrottles()
+}
+
+func TestFiveBusyPartitionsOfOneLeaderAreMoved(t *testing.T) {
+	for _, firstStep := range []int{0, 5} { // The writes may begin when all five are in flight.
+		m := newModel(t, newCluster(4, 0), 2)
+		m.cfg.MovesPerBroker = DefaultMovesPerBroker
+		var written []int64
+		for i := range 5 {
+			m.add("t", i, 6*testRate, 1, 2, 3)
+			written = append(written, testRate/8)
+		}
+		m.finishUnderLoad(written, firstStep)
+	}
+}
+
+func TestGrowingPartitionsAreMovedWithinTheThrottle(t *testing.T) {
+	eachSeed(t, 100, func(t *testing.T, r *rand.Rand) {
+		m := newModel(t, newCluster(6, 0), 2)
+		m.cfg.MovesPerBroker = 1 + r.IntN(10)
+		var written []int64
+		for i := range 1 + r.IntN(8) {
+			m.add("t", i, 1+r.Int64N(10*testRate), []NodeID{1, 2, 3, 4}[:2+r.IntN(3)]...)
+			written = append(written, r.Int64N(testRate*7/10)>>r.IntN(3))
+		}
+		m.finishUnderLoad(written, 0)
+	})
+}
+
+func TestARunThatOnlyFinishesStartsNothing(t *testing.T) {
+	m := growing(t)
+	m.steps(2)
+	m.cfg.FinishOnly = true
+	m.restartExecutor()
+	m.finish()
+	m.wantNoThrottles()
+	if m.copies != 2 || len(m.inFlight()) > 0 {
+		t.Errorf("%d copies, %+v", m.copies, m.status)
+	}
+}

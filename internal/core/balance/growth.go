@@ -1,0 +1,58 @@
+package balance
+
+import "time"
+
+// growthWindow is the time over which Growth averages.
+const growthWindow = 10 * time.Second
+
+// Growth estimates from successive views how fast each partition is written. The zero value is ready to use.
+type Growth struct {
+	observedAt time.Time
+	partitions map[PartitionID]partitionGrowth // those of the last view that were not empty
+}
+
+type partitionGrowth struct {
+	size     int64
+	rate     float64       // bytes per second
+	measured time.Duration // for how long, up to growthWindow
+}
+
+// Observe takes the next view. An interval in which a log shrank does not count: retention, compaction or
+// tiering has hidden what was written in it. Nor does one that begins at zero, which may mean unknown.
+func (g *Growth) Observe(now time.Time, c *Cluster) {
+	elapsed := now.Sub(g.observedAt)
+	next := make(map[PartitionID]partitionGrowth, len(g.partitions))
+	for i := range c.Partitions {
+		p := &c.Partitions[i]
+		if p.Size == 0 {
+			continue
+		}
+		estimate, known := g.partitions[p.ID]
+		if known && elapsed > 0 && p.Size >= estimate.size {
+			estimate.measured = min(estimate.measured+elapsed, growthWindow)
+			weight := min(elapsed.Seconds()/estimate.measured.Seconds(), 1)
+			latest := float64(p.Size-estimate.size) / elapsed.Seconds()
+			estimate.rate += weight * (latest - estimate.rate)
+		}
+		estimate.size = p.Size
+		next[p.ID] = estimate
+	}
+	g.observedAt, g.partitions = now, next
+}
+
+func (g *Growth) rate(id PartitionID) int64 { return int64(g.partitions[id].rate) }
+
+// outruns reports whether a move's copies could not catch up even if they had the whole throttle.
+func (g *Growth) outruns(m *Move, rate int64) bool {
+	written := g.rate(m.ID)
+	return rate > 0 && written > 0 && written*int64(len(m.Added())) >= rate
+}
+
+// AddHazards marks the plan's moves that cannot end with a throttle of rate bytes per second.
+func (g *Growth) AddHazards(plan *Plan, rate int64) {
+	for i := range plan.Moves {
+		if m := &plan.Moves[i]; g.outruns(m, rate) {
+			m.Hazards = append(m.Hazards, "it is written faster than the throttle lets it be copied, so its move would not end")
+		}
+	}
+}
