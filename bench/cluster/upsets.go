@@ -27,6 +27,8 @@ type partitionID struct {
 
 // countUpsets reads the active controller's metadata log, since polling would miss short events.
 func (c *cluster) countUpsets(ctx context.Context) (*upsets, error) {
+	restore := c.withoutDelays() // They may keep the nodes from electing a controller.
+	defer restore()
 	id, epoch, err := c.activeController(ctx)
 	if err != nil {
 		return nil, err
