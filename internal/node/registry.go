@@ -28,7 +28,8 @@ func (n *Node) buildRegistry() {
 	n.registry = registry.New(store.Config{
 		ClusterID: n.id.cluster, Image: n.Image, Network: n.toBrokers, Addr: n.brokerAddr,
 		CreateTopic: func() {
-			n.broker.TopicCreator().CreateByName([]string{schemalog.Topic}, authorizer.Origin{Internal: true}, func() {})
+			self := authorizer.Origin{Internal: true}
+			n.broker.TopicCreator().CreateByName([]string{schemalog.Topic}, self, func() {})
 		},
 		CheckTopic:   n.broker.CheckSchemasTopic,
 		ForeignGroup: n.cfg.String(setting.KaldaSchemaRegistryForeignGroupID), Log: n.logs.Named("registry"),

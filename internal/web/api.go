@@ -16,7 +16,9 @@ const (
 )
 
 // ServeAPI serves applications on a listener of their own until ctx ends. tlsConfig may be nil.
-func ServeAPI(ctx context.Context, l net.Listener, tlsConfig *tls.Config, api http.Handler, log *slog.Logger) {
+func ServeAPI(
+	ctx context.Context, l net.Listener, tlsConfig *tls.Config, api http.Handler, log *slog.Logger,
+) {
 	bounded := newLimited(l, maxAPIConns)
 	l = bounded
 	if tlsConfig != nil {

@@ -21,7 +21,7 @@ import (
 	"github.com/kalda/kalda/test/suite"
 )
 
-const versions, clients, lookUpsPerClient = 100_000, 16, 4000
+const versions, clients, requestsPerClient = 100_000, 16, 4000
 
 // text returns an Avro schema of 1 KiB.
 func text(id int32) string {
@@ -68,6 +68,11 @@ func BenchmarkRegistry(b *testing.B) {
 		suite.Must(b, err)
 		b.ReportMetric(float64(peak)/1024, "peak-MiB")
 	}
+	cpu := func(b *testing.B) time.Duration {
+		used, err := node.CPU()
+		suite.Must(b, err)
+		return used
+	}
 	suite.Must(b, node.ConfigureSingle("kalda.schema.registry.listener="+address+"\n"))
 	startAndGet(b, "/subjects")
 	client, err := node.NewClient(kgo.ProducerBatchCompression(kgo.NoCompression()))
@@ -89,22 +94,30 @@ func BenchmarkRegistry(b *testing.B) {
 			b.StartTimer()
 			startAndGet(b, fmt.Sprint("/schemas/ids/", versions))
 		}
+		b.ReportMetric(cpu(b).Seconds(), "server-cpu-s")
 		reportPeak(b)
 	})
-	b.Run("look-ups", func(b *testing.B) {
+	measure := func(b *testing.B, path func(i int) string) {
+		before := cpu(b)
 		var starts []int
 		for i := range clients {
-			starts = append(starts, i*lookUpsPerClient)
+			starts = append(starts, i*requestsPerClient)
 		}
 		for b.Loop() {
 			suite.Must(b, launch.Each(starts, func(start int) error {
-				return get(address, lookUpsPerClient, func(i int) string {
-					return fmt.Sprint("/schemas/ids/", 1+(start+i)*7919%versions)
-				})
+				return get(address, requestsPerClient, func(i int) string { return path(start + i) })
 			}))
 		}
-		b.ReportMetric(float64(b.N*clients*lookUpsPerClient)/b.Elapsed().Seconds(), "look-ups/s")
+		requests := float64(b.N * clients * requestsPerClient)
+		b.ReportMetric(float64((cpu(b)-before).Microseconds())/requests, "server-cpu-µs/request")
+		b.ReportMetric(requests/b.Elapsed().Seconds(), "requests/s")
 		reportPeak(b)
+	}
+	b.Run("look-ups", func(b *testing.B) {
+		measure(b, func(i int) string { return fmt.Sprint("/schemas/ids/", 1+i*7919%versions) })
+	})
+	b.Run("empty", func(b *testing.B) { // what HTTP alone costs on this machine
+		measure(b, func(int) string { return "/" })
 	})
 }
 

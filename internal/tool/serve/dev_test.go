@@ -207,3 +207,10 @@ func alterFirstBatch(t *testing.T, segment string) {
 	_, err = f.Write(first)
 	check(t, errors.Join(err, f.Close()))
 }
+
+func TestDev_EachNodeHasItsOwnRegistryPort(t *testing.T) {
+	got := withOwnRegistryPort([]string{DevRegistry(3), "other=:1"}, 3)
+	if got[0] != "kalda.schema.registry.listener=127.0.0.1:8381" || got[1] != "other=:1" {
+		t.Error(got)
+	}
+}
