@@ -27,9 +27,13 @@ func TestRemoteStore_IsChosenByURLOrByThePluginsKeys(t *testing.T) {
 			Bucket: "b", Prefix: "p-", CredentialsSource: "environment",
 		},
 		aivenOnS3 + "rsm.config.storage.backend.class=" + aivenFolder + "\nrsm.config.storage.root=/r": {Folder: "/r"},
+		aivenOnS3 + "rsm.config.storage.s3.multipart.upload.part.size=8388608":                         {Bucket: "b", PartBytes: 8 << 20},
+		aivenOnS3 + "rsm.config.storage.s3.multipart.upload.part.size=1":                               {Bucket: "b"},
+		aivenOnS3 + "rsm.config.fetch.chunk.cache.size=67108864\nrsm.config.fetch.chunk.cache.class=" +
+			"io.aiven.kafka.tieredstorage.fetch.cache.MemoryChunkCache": {Bucket: "b", CacheBytes: 64 << 20},
 	} {
 		s, _, err := Parse("server.properties", tieredNode+text, nil)
-		want.Region, want.CacheBytes = "here", 32<<20
+		want.Region, want.CacheBytes = "here", max(want.CacheBytes, 32<<20)
 		if err != nil || *s.RemoteStore != want {
 			t.Errorf("%s: %v; want %+v", text, err, want)
 		}

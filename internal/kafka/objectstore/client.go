@@ -6,6 +6,7 @@ import (
 	"errors"
 	"fmt"
 	"io"
+	"sync"
 	"time"
 )
 
@@ -23,17 +24,32 @@ type Client struct {
 type watchdog struct {
 	timer   *time.Timer
 	timeout time.Duration
+
+	mu      sync.Mutex
+	resting int // the parts of the call that wait for a quota
 }
 
-func (w watchdog) progress() { w.timer.Reset(w.timeout) }
+func (w *watchdog) progress() { w.addResting(0) }
+
+// addResting restarts the timeout, which runs only while no part of the call rests.
+func (w *watchdog) addResting(n int) {
+	w.mu.Lock()
+	defer w.mu.Unlock()
+	w.resting += n
+	if w.resting > 0 {
+		w.timer.Stop()
+	} else {
+		w.timer.Reset(w.timeout)
+	}
+}
 
 // watched runs one call under a watchdog, and names it in the error.
 func (c *Client) watched(
-	ctx context.Context, operation, key string, call func(context.Context, watchdog) error,
+	ctx context.Context, operation, key string, call func(context.Context, *watchdog) error,
 ) error {
 	ctx, cancel := context.WithCancelCause(ctx)
 	defer cancel(nil)
-	w := watchdog{time.AfterFunc(c.Timeout, func() { cancel(ErrStalled) }), c.Timeout}
+	w := &watchdog{timer: time.AfterFunc(c.Timeout, func() { cancel(ErrStalled) }), timeout: c.Timeout}
 	defer w.timer.Stop()
 	err := call(ctx, w)
 	switch {
@@ -45,19 +61,29 @@ func (c *Client) watched(
 	return fmt.Errorf("%s %s: %w", operation, key, err)
 }
 
-// watchedReader reports each read as progress. The watchdog rests during afterRead, which may be nil.
+// watchedReader reports each read as progress.
 type watchedReader struct {
 	io.Reader
-	io.Seeker
-	watchdog  watchdog
-	afterRead func(n int) error
+	watchdog *watchdog
 }
 
 func (r *watchedReader) Read(b []byte) (int, error) {
-	n, err := r.Reader.Read(b)
 	defer r.watchdog.progress()
+	return r.Reader.Read(b)
+}
+
+// watchedContent reports each read as progress. The watchdog rests during afterRead, which may be nil.
+type watchedContent struct {
+	content   io.ReaderAt
+	watchdog  *watchdog
+	afterRead func(n int) error
+}
+
+func (r watchedContent) ReadAt(b []byte, pos int64) (int, error) {
+	n, err := r.content.ReadAt(b, pos)
+	r.watchdog.addResting(1)
+	defer r.watchdog.addResting(-1)
 	if r.afterRead != nil && n > 0 {
-		r.watchdog.timer.Stop()
 		if err := r.afterRead(n); err != nil {
 			return 0, err
 		}
@@ -70,25 +96,31 @@ func (r *watchedReader) Read(b []byte) (int, error) {
 func (c *Client) Put(
 	ctx context.Context, key string, data io.ReaderAt, size int64, pace func(int) error,
 ) error {
-	return c.watched(ctx, "write", key, func(ctx context.Context, w watchdog) error {
-		content := io.NewSectionReader(data, 0, size)
+	return c.watched(ctx, "write", key, func(ctx context.Context, w *watchdog) error {
 		return c.Store.Put(ctx, key, &Body{
-			ReadSeeker: &watchedReader{Reader: content, Seeker: content, watchdog: w, afterRead: pace},
-			Local:      &watchedReader{Reader: io.NewSectionReader(data, 0, size), watchdog: w}, Size: size,
+			ReaderAt: watchedContent{data, w, pace}, Local: watchedContent{data, w, nil}, Size: size,
 		})
 	})
 }
 
-// ReadRange fills b from position pos of an object.
-func (c *Client) ReadRange(ctx context.Context, key string, pos int64, b []byte) error {
-	return c.watched(ctx, "read", key, func(ctx context.Context, w watchdog) error {
-		body, err := c.Store.Get(ctx, key, pos, int64(len(b)))
+// ReadRange fills buffers, one after the other, from position pos of an object. It sends one request.
+func (c *Client) ReadRange(ctx context.Context, key string, pos int64, buffers ...[]byte) error {
+	var size, got int
+	for _, b := range buffers {
+		size += len(b)
+	}
+	return c.watched(ctx, "read", key, func(ctx context.Context, w *watchdog) error {
+		body, err := c.Store.Get(ctx, key, pos, int64(size))
 		if err != nil {
 			return err
 		}
 		defer body.Close()
-		if n, err := io.ReadFull(&watchedReader{Reader: body, watchdog: w}, b); err != nil {
-			return fmt.Errorf("got %d of %d bytes from position %d: %w", n, len(b), pos, err)
+		for _, b := range buffers {
+			n, err := io.ReadFull(&watchedReader{Reader: body, watchdog: w}, b)
+			got += n
+			if err != nil {
+				return fmt.Errorf("got %d of %d bytes from position %d: %w", got, size, pos, err)
+			}
 		}
 		return nil
 	})
@@ -97,7 +129,7 @@ func (c *Client) ReadRange(ctx context.Context, key string, pos int64, b []byte)
 // ReadAll returns an object of at most limit bytes.
 func (c *Client) ReadAll(ctx context.Context, key string, limit int64) ([]byte, error) {
 	var content bytes.Buffer
-	err := c.watched(ctx, "read", key, func(ctx context.Context, w watchdog) error {
+	err := c.watched(ctx, "read", key, func(ctx context.Context, w *watchdog) error {
 		body, err := c.Store.Get(ctx, key, 0, ToEnd)
 		if err != nil {
 			return err
@@ -114,14 +146,14 @@ func (c *Client) ReadAll(ctx context.Context, key string, limit int64) ([]byte, 
 
 // Delete removes an object, if there is one.
 func (c *Client) Delete(ctx context.Context, key string) error {
-	return c.watched(ctx, "delete", key, func(ctx context.Context, _ watchdog) error {
+	return c.watched(ctx, "delete", key, func(ctx context.Context, _ *watchdog) error {
 		return c.Store.Delete(ctx, key)
 	})
 }
 
 // List calls fn with the key of each object in a folder.
 func (c *Client) List(ctx context.Context, folder string, fn func(key string)) error {
-	return c.watched(ctx, "list", folder, func(ctx context.Context, w watchdog) error {
+	return c.watched(ctx, "list", folder, func(ctx context.Context, w *watchdog) error {
 		return c.Store.List(ctx, folder, func(key string) {
 			w.progress()
 			fn(key)

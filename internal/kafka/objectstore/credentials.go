@@ -72,7 +72,7 @@ func openCredentials(c *config.RemoteStore) (*credentials.Credentials, error) {
 	role := &credentials.IAM{
 		Client: client, Endpoint: c.CredentialsEndpoint, Region: cmp.Or(c.Region, defaultRegion),
 	}
-	return credentials.New(role), nil
+	return credentials.New(&roleProvider{issuer: role}), nil
 }
 
 func roleSourceOfEnvironment() string {

@@ -72,7 +72,7 @@ func (f *folder) Put(ctx context.Context, key string, body *Body) error {
 func writeSynced(ctx context.Context, file vfs.File, body *Body) error {
 	w, buffer := io.NewOffsetWriter(file, 0), make([]byte, min(body.Size+1, 256<<10))
 	for left := body.Size; ; {
-		n, err := io.CopyBuffer(w, io.LimitReader(body, min(left, syncEvery)), buffer)
+		n, err := io.CopyBuffer(w, io.NewSectionReader(body, body.Size-left, min(left, syncEvery)), buffer)
 		if err == nil && n < min(left, syncEvery) {
 			err = io.ErrUnexpectedEOF
 		}

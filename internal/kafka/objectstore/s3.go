@@ -3,18 +3,18 @@ package objectstore
 import (
 	"cmp"
 	"context"
-	"crypto/md5" //nolint:gosec // S3 verifies an upload by its MD5.
 	"crypto/tls"
-	"encoding/base64"
 	"errors"
 	"fmt"
 	"io"
 	"net/http"
 	"net/url"
+	"regexp"
+	"sync/atomic"
 	"time"
 
 	"github.com/minio/minio-go/v7"
-	"github.com/minio/minio-go/v7/pkg/credentials"
+	"github.com/minio/minio-go/v7/pkg/s3utils"
 
 	"github.com/kalda/kalda/internal/config"
 )
@@ -27,10 +27,16 @@ const attempts = 4
 const defaultRegion = "us-east-1"
 
 type s3 struct {
-	client       minio.Core
-	credentials  *credentials.Credentials
-	bucket       string
-	storageClass string
+	cfg     *config.RemoteStore
+	host    string
+	options minio.Options
+	client  atomic.Pointer[regionalClient]
+}
+
+// regionalClient signs its requests for one region.
+type regionalClient struct {
+	*minio.Core
+	region string
 }
 
 // OpenS3 returns the Store in a bucket. It sends no request.
@@ -48,11 +54,10 @@ func OpenS3(cfg *config.RemoteStore) (Store, error) {
 	if err != nil {
 		return nil, err
 	}
-	options := &minio.Options{
+	options := minio.Options{
 		Creds: creds, Secure: endpoint.Scheme == "https", MaxRetries: attempts,
-		Region: cmp.Or(cfg.Region, defaultRegion),
 		Transport: &http.Transport{
-			Proxy: http.ProxyFromEnvironment, MaxIdleConnsPerHost: 32, IdleConnTimeout: 15 * time.Second,
+			Proxy: http.ProxyFromEnvironment, MaxIdleConnsPerHost: 64, IdleConnTimeout: 15 * time.Second,
 			DisableCompression: true, WriteBufferSize: 64 << 10,
 			//nolint:gosec // The operator has asked for it.
 			TLSClientConfig: &tls.Config{MinVersion: tls.VersionTLS12, InsecureSkipVerify: cfg.SkipCertificate},
@@ -64,25 +69,45 @@ func OpenS3(cfg *config.RemoteStore) (Store, error) {
 			options.BucketLookup = minio.BucketLookupPath
 		}
 	}
-	client, err := minio.NewCore(endpoint.Host, options)
-	if err != nil {
-		return nil, fmt.Errorf("S3 endpoint %s: %w", endpoint.Host, err)
+	s := &s3{cfg: cfg, host: endpoint.Host, options: options}
+	if err := s.setRegion(cmp.Or(cfg.Region, s3utils.GetRegionFromURL(*endpoint), defaultRegion)); err != nil {
+		return nil, err
 	}
-	client.SetS3EnableDualstack(false) // Private endpoints of a VPC do not answer to the dual-stack names.
-	return &s3{client: *client, credentials: creds, bucket: cfg.Bucket, storageClass: cfg.StorageClass}, nil
+	return s, nil
 }
 
-// Put uses one request. That takes up to 5 GiB, and unlike a multipart upload leaves nothing behind if the
-// broker dies.
-func (s *s3) Put(ctx context.Context, key string, body *Body) error {
-	digest := md5.New() //nolint:gosec // See the import.
-	if _, err := io.CopyBuffer(digest, body.Local, make([]byte, min(body.Size+1, 256<<10))); err != nil {
+func (s *s3) setRegion(region string) error {
+	options := s.options
+	options.Region = region
+	client, err := minio.NewCore(s.host, &options)
+	if err != nil {
+		return fmt.Errorf("S3 endpoint %s: %w", s.host, err)
+	}
+	client.SetS3EnableDualstack(false) // Private endpoints of a VPC do not answer to the dual-stack names.
+	s.client.Store(&regionalClient{client, region})
+	return nil
+}
+
+var regionName = regexp.MustCompile(`^[\w-]{1,64}$`)
+
+// call makes a request. If no region is configured and a refusal names one, it repeats the request there. The
+// library's own discovery would depend on GetBucketLocation, which not all servers have.
+func (s *s3) call(request func(*minio.Core) error) error {
+	client := s.client.Load()
+	err := request(client.Core)
+	response := minio.ToErrorResponse(err)
+	refused := response.StatusCode >= http.StatusMovedPermanently && response.StatusCode <= http.StatusForbidden
+	if !refused || response.Region == client.region || !regionName.MatchString(response.Region) {
+		return s.explain(err)
+	}
+	if s.cfg.Region != "" {
+		return fmt.Errorf("%w (the bucket is in %s, but the configured region is %s)", s.explain(err),
+			response.Region, s.cfg.Region)
+	}
+	if err := s.setRegion(response.Region); err != nil {
 		return err
 	}
-	_, err := s.client.PutObject(ctx, s.bucket, key, body.ReadSeeker, body.Size,
-		base64.StdEncoding.EncodeToString(digest.Sum(nil)), "",
-		minio.PutObjectOptions{StorageClass: s.storageClass, DisableContentSha256: true})
-	return s.explain(err)
+	return s.explain(request(s.client.Load().Core))
 }
 
 func (s *s3) Get(ctx context.Context, key string, pos, n int64) (io.ReadCloser, error) {
@@ -92,9 +117,14 @@ func (s *s3) Get(ctx context.Context, key string, pos, n int64) (io.ReadCloser, 
 	} else if pos > 0 {
 		options.Set("Range", fmt.Sprintf("bytes=%d-", pos))
 	}
-	body, _, header, err := s.client.GetObject(ctx, s.bucket, key, options)
+	var body io.ReadCloser
+	var header http.Header
+	err := s.call(func(c *minio.Core) (err error) {
+		body, _, header, err = c.GetObject(ctx, s.cfg.Bucket, key, options)
+		return err
+	})
 	if err != nil {
-		return nil, s.explain(err)
+		return nil, err
 	}
 	var first int64
 	_, _ = fmt.Sscanf(header.Get("Content-Range"), "bytes %d-", &first) // Without one, the body begins at 0.
@@ -106,7 +136,9 @@ func (s *s3) Get(ctx context.Context, key string, pos, n int64) (io.ReadCloser, 
 }
 
 func (s *s3) Delete(ctx context.Context, key string) error {
-	err := s.explain(s.client.RemoveObject(ctx, s.bucket, key, minio.RemoveObjectOptions{}))
+	err := s.call(func(c *minio.Core) error {
+		return c.RemoveObject(ctx, s.cfg.Bucket, key, minio.RemoveObjectOptions{})
+	})
 	if errors.Is(err, ErrNotFound) {
 		return nil
 	}
@@ -114,13 +146,15 @@ func (s *s3) Delete(ctx context.Context, key string) error {
 }
 
 func (s *s3) List(ctx context.Context, folder string, fn func(key string)) error {
-	for object := range s.client.ListObjectsIter(ctx, s.bucket, minio.ListObjectsOptions{Prefix: folder}) {
-		if object.Err != nil {
-			return s.explain(object.Err)
+	return s.call(func(c *minio.Core) error {
+		for object := range c.ListObjectsIter(ctx, s.cfg.Bucket, minio.ListObjectsOptions{Prefix: folder}) {
+			if object.Err != nil {
+				return object.Err
+			}
+			fn(object.Key)
 		}
-		fn(object.Key)
-	}
-	return ctx.Err()
+		return ctx.Err()
+	})
 }
 
 // explain adds the bucket and S3's error code. After a refusal, the next request gets fresh credentials.
@@ -130,9 +164,9 @@ func (s *s3) explain(err error) error {
 	case response.Code == "":
 		return err
 	case response.Code == minio.NoSuchKey:
-		return fmt.Errorf("%w in bucket %s", ErrNotFound, s.bucket)
+		return fmt.Errorf("%w in bucket %s", ErrNotFound, s.cfg.Bucket)
 	case response.StatusCode == http.StatusForbidden, response.Code == "ExpiredToken":
-		s.credentials.Expire()
+		s.options.Creds.Expire()
 	}
-	return fmt.Errorf("bucket %s: %s (HTTP %d): %w", s.bucket, response.Code, response.StatusCode, err)
+	return fmt.Errorf("bucket %s: %s (HTTP %d): %w", s.cfg.Bucket, response.Code, response.StatusCode, err)
 }

@@ -28,9 +28,9 @@ type Store interface {
 
 // Body is the content of an upload.
 type Body struct {
-	// ReadSeeker delivers the content for sending. It is paced, and its reads count as progress.
-	io.ReadSeeker
+	// ReaderAt delivers the content for sending. It is paced, and its reads count as progress.
+	io.ReaderAt
 	// Local delivers the same content at full speed, for computing a checksum.
-	Local io.Reader
+	Local io.ReaderAt
 	Size  int64
 }

@@ -48,6 +48,7 @@ type Store struct {
 	faults  map[string]Fault // by client; "" stands for all
 	calls   int
 	reads   map[string]int
+	bytes   int // that were read
 	pending []*time.Timer
 }
 
@@ -96,6 +97,13 @@ func (s *Store) Reads(suffix string) (n int) {
 		}
 	}
 	return n
+}
+
+// BytesRead counts the bytes of all reads.
+func (s *Store) BytesRead() int {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	return s.bytes
 }
 
 // Close drops the late writes that have yet to arrive.
@@ -160,9 +168,9 @@ func (c client) Put(ctx context.Context, key string, body *objectstore.Body) err
 	if err != nil {
 		return err
 	}
-	var r io.Reader = body
+	var r io.Reader = io.NewSectionReader(body, 0, body.Size)
 	if fault == Hung {
-		r = io.MultiReader(io.LimitReader(body, body.Size/2), hung{ctx})
+		r = io.MultiReader(io.LimitReader(r, body.Size/2), hung{ctx})
 	}
 	content, err := io.ReadAll(r)
 	switch {
@@ -198,6 +206,7 @@ func (c client) Get(ctx context.Context, key string, pos, n int64) (io.ReadClose
 	if n != objectstore.ToEnd {
 		content = content[:min(n, int64(len(content)))]
 	}
+	c.bytes += len(content)
 	switch {
 	case fault == Hung:
 		return io.NopCloser(io.MultiReader(bytes.NewReader(content[:len(content)/2]), hung{ctx})), nil

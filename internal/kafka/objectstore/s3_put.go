@@ -1,0 +1,108 @@
+package objectstore
+
+import (
+	"context"
+	"crypto/md5" //nolint:gosec // S3 verifies an upload by its MD5.
+	"encoding/base64"
+	"hash/crc32"
+	"io"
+	"net/http"
+	"strings"
+	"time"
+
+	"github.com/minio/minio-go/v7"
+)
+
+const (
+	// OverlappingParts is how many parts of a multipart upload are sent at a time.
+	OverlappingParts = 4
+	// abortTimeout bounds the removal of a failed upload's parts.
+	abortTimeout = 3 * time.Second
+
+	checksumHeader = "X-Amz-Checksum-Crc32c"
+)
+
+// isExpress reports whether the bucket is a directory bucket (S3 Express). Those do not take Content-MD5,
+// whereas many other servers take nothing else.
+func (s *s3) isExpress() bool { return strings.HasSuffix(s.cfg.Bucket, "--x-s3") }
+
+// checksum covers a range of a body. One of its fields is set, in base64.
+type checksum struct{ md5, crc32c string }
+
+func (s *s3) checksumOf(body *Body, pos, n int64) (sum checksum, err error) {
+	digest, field := md5.New(), &sum.md5 //nolint:gosec // See the import.
+	if s.isExpress() {
+		digest, field = crc32.New(crc32.MakeTable(crc32.Castagnoli)), &sum.crc32c
+	}
+	_, err = io.CopyBuffer(digest, io.NewSectionReader(body.Local, pos, n), make([]byte, min(n+1, 256<<10)))
+	*field = base64.StdEncoding.EncodeToString(digest.Sum(nil))
+	return sum, err
+}
+
+// Put uses one request unless a part size is configured. One takes up to 5 GiB, and unlike a multipart upload
+// leaves nothing behind if the broker dies.
+func (s *s3) Put(ctx context.Context, key string, body *Body) error {
+	if s.cfg.PartBytes > 0 && body.Size > s.cfg.PartBytes {
+		return s.putInParts(ctx, key, body)
+	}
+	sum, err := s.checksumOf(body, 0, body.Size)
+	if err != nil {
+		return err
+	}
+	options := minio.PutObjectOptions{StorageClass: s.cfg.StorageClass, DisableContentSha256: true}
+	if s.isExpress() {
+		options.UserMetadata = map[string]string{checksumHeader: sum.crc32c}
+	}
+	return s.call(func(c *minio.Core) error {
+		content := io.NewSectionReader(body, 0, body.Size)
+		_, err := c.PutObject(ctx, s.cfg.Bucket, key, content, body.Size, sum.md5, "", options)
+		return err
+	})
+}
+
+func (s *s3) putInParts(ctx context.Context, key string, body *Body) error {
+	options := minio.PutObjectOptions{StorageClass: s.cfg.StorageClass}
+	if s.isExpress() {
+		options.UserMetadata = map[string]string{"X-Amz-Checksum-Algorithm": "CRC32C"}
+	}
+	var id string
+	err := s.call(func(c *minio.Core) (err error) {
+		id, err = c.NewMultipartUpload(ctx, s.cfg.Bucket, key, options)
+		return err
+	})
+	if err != nil {
+		return err
+	}
+	parts := make([]minio.CompletePart, (body.Size+s.cfg.PartBytes-1)/s.cfg.PartBytes)
+	_, err = Overlap(len(parts), OverlappingParts, func(i int) (err error) {
+		parts[i], err = s.putPart(ctx, key, id, body, i)
+		return err
+	})
+	client := s.client.Load()
+	if err == nil {
+		_, err = client.CompleteMultipartUpload(ctx, s.cfg.Bucket, key, id, parts, minio.PutObjectOptions{})
+	}
+	if err != nil {
+		ctx, cancel := context.WithTimeout(context.WithoutCancel(ctx), abortTimeout)
+		defer cancel()
+		_ = client.AbortMultipartUpload(ctx, s.cfg.Bucket, key, id) // Otherwise a lifecycle rule has to.
+	}
+	return s.explain(err)
+}
+
+// putPart sends the ith part of an upload. S3 numbers them from 1.
+func (s *s3) putPart(ctx context.Context, key, id string, body *Body, i int) (minio.CompletePart, error) {
+	pos := int64(i) * s.cfg.PartBytes
+	n := min(s.cfg.PartBytes, body.Size-pos)
+	sum, err := s.checksumOf(body, pos, n)
+	if err != nil {
+		return minio.CompletePart{}, err
+	}
+	options := minio.PutObjectPartOptions{Md5Base64: sum.md5, DisableContentSha256: true}
+	if s.isExpress() {
+		options.CustomHeader = http.Header{checksumHeader: {sum.crc32c}}
+	}
+	content := io.NewSectionReader(body, pos, n)
+	part, err := s.client.Load().PutObjectPart(ctx, s.cfg.Bucket, key, id, i+1, content, n, options)
+	return minio.CompletePart{PartNumber: i + 1, ETag: part.ETag, ChecksumCRC32C: sum.crc32c}, err
+}
