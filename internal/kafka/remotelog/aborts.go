@@ -41,36 +41,48 @@ func (l *layout) abortsBefore(span tier.Span, o batch.Offset) (a spanAborts) {
 // inheritedAborts returns the result of abortsBefore for the span's first offset. The results have their own
 // cache, because the layouts of all the segments that one transaction covers may not fit into the layout
 // cache together.
-func (rd reader) inheritedAborts(span tier.Span) (spanAborts, error) {
+func (rd reader) inheritedAborts(span tier.Span, ahead bool) (spanAborts, error) {
 	const entryBytes = 32
 	t, s := rd.t, &span.Segment.Segment
-	key := spanKey{s.ID, span.From, span.To}
-	got := t.inherited.get(key, &loader[spanAborts]{
-		notify: rd.r.OnRemoteProgress,
-		load: func() (spanAborts, int64, error) {
+	if state, _ := t.layouts.get(s.ID, nil); state.value != nil {
+		return state.value.abortsBefore(span, span.From), nil
+	}
+	return t.inherited.getOrLoad(rd.r, &loader[spanKey, spanAborts]{
+		keys: []spanKey{{s.ID, span.From, span.To}}, sizes: []int64{entryOverhead}, ahead: ahead,
+		load: func(int) []cached[spanAborts] {
 			l := &layout{}
 			_, indexes, err := t.readObjects(s)
 			if err == nil {
 				err = l.readTransactions(s, indexes)
 			}
 			if err != nil {
-				return spanAborts{}, 0, t.readFailure(rd.r, s, err)
+				return []cached[spanAborts]{{err: t.readFailure(rd.r, s, err)}}
 			}
 			a := l.abortsBefore(span, span.From)
-			return a, int64(entryBytes * cap(a.list)), nil
+			return []cached[spanAborts]{{value: a, size: int64(entryBytes * cap(a.list))}}
 		},
-	})
-	t.inherited.finish(key)
-	return got.value, got.err
+	}, rd.mayLoad)
+}
+
+// prefetchAborts starts to load the inherited aborts of n segments from offset o on.
+func (rd reader) prefetchAborts(o batch.Offset, n int) {
+	for span := range rd.Spans(o) {
+		if n == 0 || span.From >= rd.LocalStart {
+			return
+		}
+		if !span.NoAborts {
+			_, _ = rd.inheritedAborts(span, true) // A failure matters only once the search gets there.
+			n--
+		}
+	}
 }
 
 // aborted lists the aborted transactions that overlap a span's offsets before to. A transaction is indexed in
 // the segment that holds its marker, so the search continues through later segments, and then the local log,
 // until every transaction that began before offset to is known to have ended.
 func (rd reader) aborted(span tier.Span, l *layout, to batch.Offset) (list []seglog.AbortedTxn, err error) {
-	defer func() { seglog.SortAborted(list) }()
 	own := l.abortsBefore(span, to)
-	list, stable := own.list, own.stable
+	list, stable, searched := own.list, own.stable, 0
 	for stable < to && span.To < rd.LocalStart {
 		if span, err = rd.spanAt(span.To); err != nil {
 			return nil, err
@@ -78,10 +90,12 @@ func (rd reader) aborted(span tier.Span, l *layout, to batch.Offset) (list []seg
 		if span.NoAborts {
 			continue
 		}
-		later, err := rd.inheritedAborts(span)
+		later, err := rd.inheritedAborts(span, false)
 		if err != nil {
+			rd.prefetchAborts(span.To, min(searched, maxSegmentsAhead))
 			return nil, err
 		}
+		searched++
 		for _, txn := range later.list {
 			if txn.First < to {
 				list = append(list, txn)

@@ -1,6 +1,7 @@
 package remotelog
 
 import (
+	"errors"
 	"fmt"
 	"sort"
 
@@ -10,7 +11,6 @@ import (
 	"github.com/kalda/kalda/internal/format/batch"
 	"github.com/kalda/kalda/internal/format/tiering"
 	"github.com/kalda/kalda/internal/kafka/partition"
-	"github.com/kalda/kalda/internal/platform/garbage"
 )
 
 // extent is the place of a block in its segment.
@@ -34,6 +34,7 @@ func extentOf(s *tiering.Segment, blocks []tiering.Block, i int) extent {
 type blockKey struct {
 	segment  [16]byte
 	from, to int64
+	head     bool // see layout.headKeyOf
 }
 
 // block is a verified run of batches from a remote segment.
@@ -42,7 +43,8 @@ type block struct {
 	batches []batchRef // the intact ones
 	// damage is set if data also holds bytes that are not intact batches. Readers get it in place of those
 	// bytes.
-	damage error
+	damage  error
+	summary *blockSummary // nil if there is damage
 }
 
 type batchRef struct {
@@ -83,35 +85,24 @@ func visitIntact(data []byte, e extent, fn func(batchRef)) (intact bool) {
 	return intact
 }
 
-// blockOf returns the ith block of a segment from the cache.
-func (rd reader) blockOf(s *tiering.Segment, l *layout, i int, ahead bool) (blockKey, cached[*block]) {
-	t, r := rd.t, rd.r
-	e := extentOf(s, l.blocks, i)
-	key := blockKey{s.ID, e.from, e.to}
-	return key, t.blocks.get(key, &loader[*block]{
-		size: e.to - e.from + l.chunks.Size(), reader: rd.client, ahead: ahead, notify: r.OnRemoteProgress,
-		load: func() (*block, int64, error) {
-			b, err := t.loadBlock(s, l, i)
-			if err != nil {
-				return nil, 0, t.readFailure(r, s, err)
-			}
-			if b.damage != nil { // The cache keeps a damaged block only briefly: the next read may be intact.
-				b.damage = t.readFailure(r, s, b.damage)
-				t.layouts.forget(s.ID)
-			}
-			const refBytes = 48
-			return b, int64(cap(b.data)+refBytes*cap(b.batches)) + l.chunks.Size()/2, b.damage
-		},
-	})
+// errNeedsChecksum means that only the manifest's checksums can tell whether a block is intact.
+var errNeedsChecksum = errors.New("the block has gaps or damage")
+
+// matchesMetadata verifies what the batches' own checksums leave out: the offsets have no gap and agree with
+// the index, and the leader epochs are those of the segment's metadata. b is the ith of blocks.
+func (b *block) matchesMetadata(s *tiering.Segment, blocks []tiering.Block, i int) (anchored bool) {
+	for k, ref := range b.batches {
+		if k > 0 && ref.Base != b.batches[k-1].Last+1 || ref.Epoch != tier.EpochAt(s.Epochs, ref.Base) {
+			return false
+		}
+		anchored = anchored || i == 0 && ref.Base == s.Start || i > 0 && ref.Last == blocks[i].Offset
+	}
+	return anchored
 }
 
-func (t *Tier) loadBlock(s *tiering.Segment, l *layout, i int) (*block, error) {
+// verifyBlock finds the intact batches in the bytes of the ith block.
+func verifyBlock(s *tiering.Segment, l *layout, i int, data []byte) (*block, error) {
 	e := extentOf(s, l.blocks, i)
-	garbage.Pace(int(e.to - e.from))
-	data, err := t.readRange(s, l, e.from, e.to)
-	if err != nil {
-		return nil, err
-	}
 	if l.checksum && tiering.BlockChecksum(data) != l.blocks[i].Checksum {
 		return nil, fmt.Errorf("%w: the bytes from position %d to %d fail their checksum", tiering.ErrCorrupt,
 			e.from, e.to)
@@ -121,7 +112,11 @@ func (t *Tier) loadBlock(s *tiering.Segment, l *layout, i int) (*block, error) {
 		b.batches = append(b.batches, ref)
 		summary.end, summary.maxTimestamp = ref.Last+1, max(summary.maxTimestamp, ref.MaxTimestamp)
 	})
+	if l.subdivided && !(intact && b.matchesMetadata(s, l.blocks, i)) {
+		return nil, errNeedsChecksum
+	}
 	if intact {
+		b.summary = summary
 		l.summaries[i].Store(summary)
 		return b, nil
 	}

@@ -2,71 +2,93 @@ package remotelog
 
 import (
 	"container/list"
+	"errors"
+	"math"
 	"sync"
+	"sync/atomic"
 	"time"
 
+	"github.com/kalda/kalda/internal/core/tier"
 	"github.com/kalda/kalda/internal/kafka/partition"
 )
 
 const (
-	// reservedFor is how long an entry is kept for a reader that has not finished with it. Without that, more
-	// readers than fit would evict each other's entries before any was used.
-	reservedFor = partition.RemoteReservation
 	// failureKeptFor is the pause before a failed load is tried again.
 	failureKeptFor = time.Second
-	// idleKeptFor is how long an unused entry stays in the cache.
-	idleKeptFor = time.Minute
+	// entryOverhead is about the memory of an entry without its value.
+	entryOverhead = 256
 )
 
-// cache holds values that are loaded in the background. Its size exceeds the limit by at most one entry,
-// apart from errors in the callers' estimates.
+// cache holds values that are loaded in the background. Its size exceeds the limit by at most one load, apart
+// from errors in the callers' estimates.
+//
+// An entry is reserved for the stream that asked for it, until that stream has read it. When reserved entries
+// fill the cache, further readers wait. If they evicted those entries, all would load the same bytes again
+// and again. cache_room.go has the rules.
 type cache[K comparable, V any] struct {
-	spawn      func(load func())
-	maxLoading int
+	spawn, spawnRead func(func())
+	maxLoading       int
 
 	mu          sync.Mutex
 	limit, size int64
-	unfinished  int64         // the size of the entries that no reader has finished with
-	heldBy      map[any]int64 // the part of unfinished that was loaded for each reader
 	loading     int
-	entries     map[K]*list.Element
-	byUse       list.List // of *cacheEntry, the least recently used first
+	entries     map[K]*cacheEntry[K, V]
+	// Each entry is in one of these lists, the oldest first. A lapsed entry has lost its reservation without
+	// having been read. Its reader may only be slow, so finished entries are evicted before it.
+	reserved, lapsed, finished list.List
+	reservedBytes              int64
+	heldBy                     map[any]int64     // reservedBytes by client
+	waiting                    map[*replica]bool // the hosted partitions whose readers have found no room
+	reviewedAt                 time.Time
 }
 
 type cacheEntry[K comparable, V any] struct {
 	key K
 	cached[V]
-	reader   any
-	size     int64
-	usedAt   time.Time
-	failedAt time.Time
-	loaded   bool
-	awaited  bool // A reader has asked for it.
-	served   bool // A reader has got its value.
-	finished bool // A reader has finished with it.
+	list             *list.List
+	element          *list.Element
+	owner            streamKey
+	lease            *lease    // the owner's
+	loadedAt, usedAt time.Time // loadedAt is zero during the load.
 }
 
 // cached is the state of an entry. A load may return a value along with an error.
 type cached[V any] struct {
 	value V
+	size  int64
 	err   error // partition.ErrRemotePending until it is loaded
-	ahead bool  // It was loaded before a reader asked for it.
 }
 
-// loader describes an entry that is not cached yet.
-type loader[V any] struct {
-	size   int64 // an estimate
-	load   func() (value V, size int64, err error)
-	reader any
-	// ahead is set if no reader needs the entry yet.
+// claim says for whom entries are reserved, and for how long.
+type claim struct {
+	streamKey
+	tier.Allowance
+	lease *lease
+}
+
+// lease is the time until which all of a stream's entries are reserved. Each read extends it.
+type lease struct{ until atomic.Pointer[time.Time] }
+
+func (l *lease) set(until time.Time) { l.until.Store(&until) }
+
+func (l *lease) expired(now time.Time) bool { return now.After(*l.until.Load()) }
+
+// loader describes entries that one request to the store can load.
+type loader[K comparable, V any] struct {
+	keys  []K
+	sizes []int64 // estimates
+	// ahead is set if no reader waits for the entries yet.
 	ahead bool
-	// notify is called after the load, if a reader has asked for the entry meanwhile.
-	notify func()
+	// whole is set if the entries must be loaded together. Otherwise the cache admits as many as fit.
+	whole bool
+	// load returns the first n entries. One with the error partition.ErrRemotePending is not kept.
+	load func(n int) []cached[V]
 }
 
-func newCache[K comparable, V any](maxLoading int, spawn func(func())) *cache[K, V] {
+func newCache[K comparable, V any](maxLoading int, spawn, spawnRead func(func())) *cache[K, V] {
 	return &cache[K, V]{
-		spawn: spawn, maxLoading: maxLoading, entries: map[K]*list.Element{}, heldBy: map[any]int64{},
+		spawn: spawn, spawnRead: spawnRead, maxLoading: maxLoading,
+		entries: map[K]*cacheEntry[K, V]{}, heldBy: map[any]int64{}, waiting: map[*replica]bool{},
 	}
 }
 
@@ -76,142 +98,156 @@ func (c *cache[K, V]) setLimit(bytes int64) {
 	c.limit = bytes
 }
 
-// get returns an entry's state, and starts to load it if there is room.
-func (c *cache[K, V]) get(key K, l *loader[V]) cached[V] {
+// get returns an entry's state. present is false unless it is loaded or being loaded. If by is not nil, get
+// reserves the entry, unless another stream has.
+func (c *cache[K, V]) get(key K, by *claim) (state cached[V], present bool) {
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	e, now := c.entries[key], time.Now()
+	if e != nil && e.err != nil && e.loaded() && now.Sub(e.loadedAt) >= failureKeptFor {
+		c.remove(e)
+		e = nil
+	}
+	if e == nil {
+		return cached[V]{err: partition.ErrRemotePending}, false
+	}
+	e.usedAt = now
+	if by != nil && e.list != &c.reserved {
+		e.owner = by.streamKey
+		c.move(e, &c.reserved)
+	}
+	if by != nil && e.owner == by.streamKey {
+		e.lease = by.lease
+	}
+	return e.cached, true
+}
+
+func (e *cacheEntry[K, V]) loaded() bool { return !e.loadedAt.IsZero() }
+
+// start begins to load the entries that there is room for, and returns their number.
+func (c *cache[K, V]) start(by *claim, l *loader[K, V]) int {
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	for _, key := range l.keys {
+		if c.entries[key] != nil { // Another reader was faster, and its load will wake this one.
+			return 0
+		}
+	}
+	entries := make([]*cacheEntry[K, V], c.makeRoom(by, l))
+	if len(entries) == 0 {
+		if !l.ahead {
+			c.waiting[by.replica] = true
+		}
+		return 0
+	}
+	for i := range entries {
+		e := &cacheEntry[K, V]{key: l.keys[i], owner: by.streamKey, lease: by.lease}
+		e.size, e.err = l.sizes[i], partition.ErrRemotePending
+		c.move(e, &c.reserved)
+		c.entries[e.key], entries[i] = e, e
+	}
+	c.loading++
+	r := by.replica
+	c.spawnRead(func() {
+		c.fill(entries, l.load(len(entries)))
+		r.OnRemoteProgress()
+	})
+	return len(entries)
+}
+
+// fill ends a load.
+func (c *cache[K, V]) fill(entries []*cacheEntry[K, V], states []cached[V]) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	now := time.Now()
-	if element := c.entries[key]; element != nil {
-		e := entryOf[K, V](element)
-		if e.failedAt.IsZero() || now.Sub(e.failedAt) < failureKeptFor {
-			e.usedAt, e.awaited, e.served = now, e.awaited || !l.ahead, e.served || e.loaded && !l.ahead
-			c.byUse.MoveToBack(element)
-			return e.cached
+	for i, e := range entries {
+		c.move(e, nil)
+		e.cached, e.loadedAt, e.usedAt = states[i], now, now
+		e.size += entryOverhead
+		c.move(e, &c.reserved)
+		if errors.Is(e.err, partition.ErrRemotePending) {
+			c.remove(e)
 		}
-		c.remove(element)
 	}
-	e := &cacheEntry[K, V]{key: key, reader: l.reader, size: l.size, usedAt: now, awaited: !l.ahead}
-	e.err, e.ahead = partition.ErrRemotePending, l.ahead
-	if c.makeRoom(now, l) {
-		c.entries[key] = c.byUse.PushBack(e)
-		c.size, c.loading = c.size+e.size, c.loading+1
-		c.addUnfinished(e.reader, e.size)
-		c.spawn(func() { c.load(e, l) })
-	}
-	return e.cached
+	c.loading--
+	c.wakeWaiting()
 }
 
-func entryOf[K comparable, V any](element *list.Element) *cacheEntry[K, V] {
-	return element.Value.(*cacheEntry[K, V])
-}
-
-// makeRoom evicts entries for a new entry, and reports whether the new entry may be loaded. Reading ahead may
-// fill half of the cache, and use half of maxLoading. The caller holds mu.
-func (c *cache[K, V]) makeRoom(now time.Time, l *loader[V]) bool {
-	c.removeIf(func(e *cacheEntry[K, V]) (remove, more bool) {
-		stale := now.Sub(e.usedAt) > reservedFor
-		if stale { // Its reader may only be slow, so it stays until its room is needed.
-			c.markFinished(e)
-		}
-		return false, stale
-	})
-	halfFull := 2*c.loading >= c.maxLoading || 2*(c.unfinished+l.size) > c.limit
-	if c.loading >= c.maxLoading || l.ahead && halfFull {
-		return false
+// getOrLoad is for a value that all readers of a partition share. It is reserved only until its first use.
+// The loader has one key, and is used only if mayLoad returns true.
+func (c *cache[K, V]) getOrLoad(r *replica, l *loader[K, V], mayLoad func() bool) (V, error) {
+	owner := streamKey{replica: r}
+	state, present := c.get(l.keys[0], nil)
+	if !present && mayLoad() {
+		by := &claim{streamKey: owner, Allowance: tier.Allowance{Share: math.MaxInt64}, lease: new(lease)}
+		by.lease.set(time.Now().Add(partition.RemoteReservation))
+		c.start(by, l)
+	} else {
+		c.finish(l.keys[0], owner)
 	}
-	c.removeIf(func(e *cacheEntry[K, V]) (remove, more bool) {
-		full := c.size+l.size > c.limit
-		return full && e.finished, full
-	})
-	// A reader with many partitions must not fill the cache at the expense of other readers. An entry that has
-	// not been served yet is evicted only if its reader still holds more than the new entry's reader afterwards,
-	// so that readers do not undo each other's loads.
-	c.removeIf(func(e *cacheEntry[K, V]) (remove, more bool) {
-		full, excess := c.size >= c.limit && !l.ahead, c.heldBy[e.reader]-c.heldBy[l.reader]
-		return full && (excess > e.size+l.size || e.served && excess > e.size/2), full
-	})
-	return c.size < c.limit
+	return state.value, state.err
 }
 
-func (c *cache[K, V]) addUnfinished(reader any, size int64) {
-	c.unfinished += size
-	c.heldBy[reader] += size
-	if c.heldBy[reader] == 0 {
-		delete(c.heldBy, reader)
+// move puts an entry at the end of a list, or into none. The caller holds mu.
+func (c *cache[K, V]) move(e *cacheEntry[K, V], to *list.List) {
+	if e.list != nil {
+		e.list.Remove(e.element)
+		c.account(e, -e.size)
+	}
+	e.list = to
+	if to != nil {
+		e.element = to.PushBack(e)
+		c.account(e, e.size)
 	}
 }
 
-// removeIf calls decide for the loaded entries, the least recently used first, until decide returns false for
-// more. It removes the entries that decide selects. The caller holds mu.
-func (c *cache[K, V]) removeIf(decide func(*cacheEntry[K, V]) (remove, more bool)) {
-	for element, more := c.byUse.Front(), true; element != nil && more; {
-		next, e := element.Next(), entryOf[K, V](element)
-		if e.loaded {
-			var remove bool
-			remove, more = decide(e)
-			if remove {
-				c.remove(element)
-			}
-		}
-		element = next
+func (c *cache[K, V]) account(e *cacheEntry[K, V], bytes int64) {
+	c.size += bytes
+	if e.list != &c.reserved {
+		return
+	}
+	c.reservedBytes += bytes
+	c.heldBy[e.owner.client] += bytes
+	if c.heldBy[e.owner.client] == 0 {
+		delete(c.heldBy, e.owner.client)
 	}
 }
 
-func (c *cache[K, V]) remove(element *list.Element) {
-	e := entryOf[K, V](element)
-	c.markFinished(e)
-	c.size -= e.size
-	c.byUse.Remove(element)
+func (c *cache[K, V]) remove(e *cacheEntry[K, V]) {
+	c.move(e, nil)
 	delete(c.entries, e.key)
 }
 
-func (c *cache[K, V]) markFinished(e *cacheEntry[K, V]) {
-	if !e.finished {
-		e.finished = true
-		c.addUnfinished(e.reader, -e.size)
-	}
-}
-
-func (c *cache[K, V]) load(e *cacheEntry[K, V], l *loader[V]) {
-	const entryBytes = 256
-	value, size, err := l.load()
-	size += entryBytes
+// finish records that a stream has read an entry, which may then be evicted unless it is another stream's.
+func (c *cache[K, V]) finish(key K, by streamKey) {
 	c.mu.Lock()
-	c.size, c.loading = c.size+size-e.size, c.loading-1
-	c.addUnfinished(e.reader, size-e.size)
-	e.value, e.size, e.err, e.usedAt, e.loaded = value, size, err, time.Now(), true
-	c.byUse.MoveToBack(c.entries[e.key])
-	if err != nil {
-		e.failedAt = e.usedAt
+	defer c.mu.Unlock()
+	e := c.entries[key]
+	if e == nil || !e.loaded() || e.owner != by {
+		return
 	}
-	awaited := e.awaited
-	c.mu.Unlock()
-	if awaited {
-		l.notify()
+	if e.list == &c.reserved {
+		c.wakeWaiting()
 	}
-}
-
-// finish records that a reader no longer needs a loaded entry, so that the entry may be evicted.
-func (c *cache[K, V]) finish(key K) {
-	c.update(key, func(e *list.Element) { c.markFinished(entryOf[K, V](e)) })
+	c.move(e, &c.finished)
 }
 
 // forget removes a loaded entry.
-func (c *cache[K, V]) forget(key K) { c.update(key, c.remove) }
-
-func (c *cache[K, V]) update(key K, change func(*list.Element)) {
+func (c *cache[K, V]) forget(key K) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
-	if element := c.entries[key]; element != nil && entryOf[K, V](element).loaded {
-		change(element)
+	if e := c.entries[key]; e != nil && e.loaded() {
+		c.remove(e)
 	}
 }
 
 func (c *cache[K, V]) dropIdle() {
 	c.mu.Lock()
 	defer c.mu.Unlock()
-	c.removeIf(func(e *cacheEntry[K, V]) (remove, more bool) {
-		idle := time.Since(e.usedAt) > idleKeptFor
-		return idle, idle
-	})
+	for _, e := range c.entries {
+		if e.loaded() && time.Since(e.usedAt) > tier.MaxPause {
+			c.remove(e)
+		}
+	}
+	c.wakeWaiting()
 }

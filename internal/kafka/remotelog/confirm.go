@@ -3,6 +3,7 @@ package remotelog
 import (
 	"errors"
 	"fmt"
+	"slices"
 
 	"github.com/kalda/kalda/internal/core/tier"
 	"github.com/kalda/kalda/internal/format/batch"
@@ -48,18 +49,22 @@ func (t *Tier) startConfirming(r *replica, l *tier.Lineage) {
 		return
 	}
 	t.start(&r.confirming, &t.confirmers, r, func() error {
-		confirmed := segmentSet{}
-		defer r.confirmed.Store(&confirmed)
-		for span := range l.Copied() {
-			if !r.isConfirmed(span.Segment) {
-				if err := t.checkStored(r, span.Segment); err != nil {
-					t.count(r, func(c *Counters) { c.CopyErrors.Inc() })
-					return err
-				}
+		spans := slices.Collect(l.Copied())
+		n, err := objectstore.Overlap(len(spans), overlappingSegments, func(i int) error {
+			if r.isConfirmed(spans[i].Segment) {
+				return nil
 			}
+			return t.checkStored(r, spans[i].Segment)
+		})
+		if err != nil {
+			t.count(r, func(c *Counters) { c.CopyErrors.Inc() })
+		}
+		confirmed := segmentSet{}
+		for _, span := range spans[:n] {
 			confirmed[span.ID] = true
 		}
-		return nil
+		r.confirmed.Store(&confirmed)
+		return err
 	})
 }
 

@@ -2,22 +2,28 @@ package remotelog
 
 import (
 	"bytes"
+	"cmp"
 	"crypto/rand"
 	"errors"
 	"fmt"
+	"slices"
 	"time"
 
 	"github.com/kalda/kalda/internal/clock"
+	"github.com/kalda/kalda/internal/core/memory"
 	"github.com/kalda/kalda/internal/core/tier"
 	"github.com/kalda/kalda/internal/disk/seglog"
 	"github.com/kalda/kalda/internal/format/batch"
 	"github.com/kalda/kalda/internal/format/tiering"
+	"github.com/kalda/kalda/internal/kafka/objectstore"
 	"github.com/kalda/kalda/internal/kafka/partition"
 )
 
 const (
 	// quotaPause is how long an upload waits before it asks the quota again.
 	quotaPause = 10 * time.Millisecond
+	// maxOverlappingBytes bounds the segments that are copied together, and so their buffers.
+	maxOverlappingBytes = 16 << 20
 	// lateWriteWait is how long after a failed write the copy must not be recorded as finished. The failed write
 	// may still take effect, and if it did so after the segment's deletion, nothing would delete that object
 	// again.
@@ -33,6 +39,9 @@ const (
 //
 // A failed step is repeated under the same id. So a store that is down adds one record for each partition,
 // and not two for each attempt.
+//
+// Consecutive small segments take each step together, so that they share its round trips. CopyFinished is
+// always recorded in the order of the log.
 type upload struct {
 	tiering.Segment
 	source      seglog.SealedSegment
@@ -45,16 +54,16 @@ type upload struct {
 // startCopying starts the copying task if a segment is due, or if an earlier upload must be retried or
 // abandoned.
 func (t *Tier) startCopying(c *catalog, r *replica, l *tier.Lineage) {
-	if due, err := t.nextToCopy(r, l, r.HW()); due == nil && err == nil && !r.retrying.Load() {
+	if due, err := t.dueSegments(r, l, r.HW()); len(due) == 0 && err == nil && !r.retrying.Load() {
 		return
 	}
 	t.start(&r.copying, &t.copiers, r, func() error {
 		defer t.updateUsage(r)
 		err := t.copySegments(c, r)
-		if r.upload != nil && !r.isCopyWanted(r.upload) {
-			t.giveUp(c, r)
+		if slices.ContainsFunc(r.uploads, func(u *upload) bool { return !r.isCopyWanted(u) }) {
+			t.giveUp(c, r, 0)
 		}
-		r.retrying.Store(r.upload != nil)
+		r.retrying.Store(len(r.uploads) > 0)
 		if t.isFailure(err) {
 			t.count(r, func(c *Counters) { c.CopyErrors.Inc() })
 		}
@@ -62,24 +71,42 @@ func (t *Tier) startCopying(c *catalog, r *replica, l *tier.Lineage) {
 	})
 }
 
-// nextToCopy returns the first segment that is not in remote storage, if it is due and ends by offset stable.
-func (t *Tier) nextToCopy(r *replica, l *tier.Lineage, stable batch.Offset) (*seglog.SealedSegment, error) {
+// overlappingBytes is how much of a log one task holds in memory to overlap its requests.
+func (t *Tier) overlappingBytes() int64 {
+	const tasks = 10 // the default size of the pools
+	return min(maxOverlappingBytes, t.cfg.Memory.Of(memory.RemoteBlocks)/tasks)
+}
+
+// dueSegments returns the first segments that are not in remote storage, are due and end by offset stable, as
+// many as may be copied together.
+func (t *Tier) dueSegments(r *replica, l *tier.Lineage, stable batch.Offset) ([]seglog.SealedSegment, error) {
 	settings := r.Config().Tiering
 	if !r.IsLeader() || !settings.Enabled || settings.CopyDisabled {
-		return nil, nil //nolint:nilnil // Nothing is due.
+		return nil, nil
 	}
 	sealed, err := r.Log().SealedSegmentsFrom(l.CopiedEnd())
-	if err != nil || len(sealed) == 0 || sealed[0].End > stable {
+	if err != nil {
 		return nil, err
 	}
-	next, now := &sealed[0], t.cfg.Now().UnixMilli()
-	newest, err := next.RetentionTime(now)
-	after, sizeErr := r.Log().BytesFrom(next.End)
-	lag := tier.Limits{Ms: settings.CopyLagMs, Bytes: settings.CopyLagBytes}
-	if err = errors.Join(err, sizeErr); err != nil || !tier.CopyDue(lag, now-newest, after) {
-		return nil, err
+	lag, now := tier.Limits{Ms: settings.CopyLagMs, Bytes: settings.CopyLagBytes}, t.cfg.Now().UnixMilli()
+	var size int64
+	for i := range sealed {
+		s := &sealed[i]
+		size += s.Size
+		if s.End > stable || i == overlappingSegments || i > 0 && size > t.overlappingBytes() {
+			return sealed[:i], nil
+		}
+		newest, err := s.RetentionTime(now)
+		after, sizeErr := r.Log().BytesFrom(s.End)
+		err = errors.Join(err, sizeErr)
+		if err != nil && i == 0 {
+			return nil, err
+		}
+		if err != nil || !tier.CopyDue(lag, now-newest, after) {
+			return sealed[:i], nil //nolint:nilerr // The error is returned once that segment is the first.
+		}
 	}
-	return next, nil
+	return sealed, nil
 }
 
 // copySegments copies the due segments that end by the last stable offset as it was when the call began. It
@@ -98,23 +125,35 @@ func (t *Tier) copySegments(c *catalog, r *replica) error {
 		if err != nil {
 			return err
 		}
-		next, err := t.nextToCopy(r, l, stable)
-		if u := r.upload; err == nil && u != nil && (next == nil || *next != u.source || !r.isCopyWanted(u)) {
-			t.giveUp(c, r)
-		}
-		if err != nil || next == nil {
+		due, err := t.dueSegments(r, l, stable)
+		if err != nil {
 			return err
 		}
-		if next.Base == previous {
-			return fmt.Errorf("the segment at offset %d was copied, but the leader epochs of its copy do not match those of the local log", previous)
+		for i, u := range r.uploads {
+			if i == len(due) || due[i] != u.source || !r.isCopyWanted(u) {
+				t.giveUp(c, r, i)
+				break
+			}
+		}
+		if len(due) == 0 {
+			return nil
+		}
+		if due[0].Base <= previous {
+			return fmt.Errorf("the segment at offset %d was copied, but the leader epochs of its copy do not match those of the local log", due[0].Base)
+		}
+		if previous < 0 { // One segment finds out whether the store works.
+			due = due[:1]
 		}
 		if err := t.checkPredecessor(r, l); err != nil {
 			return err
 		}
-		if err := t.copySegment(c, r, leaderEpoch, next); err != nil {
+		for len(r.uploads) < len(due) {
+			r.uploads = append(r.uploads, t.newUpload(r, leaderEpoch, &due[len(r.uploads)]))
+		}
+		if err := t.copyTogether(c, r, r.uploads[:len(due)]); err != nil {
 			return err
 		}
-		previous = next.Base
+		previous = due[len(due)-1].Base
 	}
 }
 
@@ -125,94 +164,131 @@ func (r *replica) isCopyWanted(u *upload) bool {
 		settings.Enabled && !settings.CopyDisabled
 }
 
-func (t *Tier) copySegment(c *catalog, r *replica, leaderEpoch int32, source *seglog.SealedSegment) error {
-	if r.upload == nil {
-		r.upload = &upload{source: *source, leaderEpoch: leaderEpoch}
-		r.upload.Partition, r.upload.Broker, r.upload.EventTime = r.id, int32(t.self), t.cfg.Now().UnixMilli()
-		r.upload.Start, r.upload.End, r.upload.Size = source.Base, source.End, source.Size
-		_, _ = rand.Read(r.upload.ID[:]) // It never fails.
+func (t *Tier) newUpload(r *replica, leaderEpoch int32, source *seglog.SealedSegment) *upload {
+	u := &upload{source: *source, leaderEpoch: leaderEpoch}
+	u.Partition, u.Broker, u.EventTime = r.id, int32(t.self), t.cfg.Now().UnixMilli()
+	u.Start, u.End, u.Size = source.Base, source.End, source.Size
+	_, _ = rand.Read(u.ID[:]) // It never fails.
+	return u
+}
+
+// copyTogether takes all steps for the first of the replica's uploads. If one fails, those before it are
+// finished all the same.
+func (t *Tier) copyTogether(c *catalog, r *replica, uploads []*upload) error {
+	t.count(r, func(c *Counters) { c.CopyRequests.Add(int64(len(uploads))) })
+	err := t.storeSegments(c, r, uploads)
+	var stored []*tiering.Segment
+	for i := 0; i < len(uploads) && uploads[i].stored; i++ {
+		stored = append(stored, &uploads[i].Segment)
 	}
-	u := r.upload
-	t.count(r, func(c *Counters) { c.CopyRequests.Inc() })
-	if !u.stored {
-		if err := t.storeSegment(c, r, u); err != nil {
-			return err
+	if err := t.record(c, tiering.CopyFinished, stored...); err != nil {
+		return err
+	}
+	r.uploads = slices.Delete(r.uploads, 0, len(stored))
+	for _, u := range stored {
+		if s := c.segment(u.ID); s == nil || s.State != tiering.CopyFinished { // Its deletion was recorded first.
+			err = errors.Join(err, seglog.ErrChanged, t.deleteObjects(u))
+			continue
 		}
-		u.stored = r.isCopyWanted(u)
-		if !u.stored {
+		t.count(r, func(c *Counters) { c.CopyBytes.Add(u.Size) })
+		t.cfg.Log.Info("copied a segment to remote storage", "partition", r.String(), "from", u.Start,
+			"to", u.End-1, "bytes", u.Size)
+	}
+	return err
+}
+
+// objects are what one attempt of an upload writes.
+type objects struct {
+	*upload
+	data              *checkedSegment
+	indexes, manifest []byte
+}
+
+// storeSegments takes steps 1 to 3, up to the first upload that fails.
+func (t *Tier) storeSegments(c *catalog, r *replica, uploads []*upload) (exportErr error) {
+	var ready []objects
+	var unrecorded []*tiering.Segment
+	for i, u := range uploads {
+		if u.stored {
+			continue
+		}
+		export, indexes, err := t.export(r, u)
+		if err != nil {
+			exportErr = err
+			break
+		}
+		o := objects{upload: u, data: &checkedSegment{data: export.Data, blocks: u.blocks}}
+		defer o.data.close()
+		o.indexes, o.manifest = tiering.EncodeObjects(&u.Segment, indexes, u.blocks)
+		checksum := tiering.ObjectChecksum(o.indexes, o.manifest)
+		if u.Checksum != nil && *u.Checksum != checksum { // The log start has moved, or an index was corrected.
+			t.giveUp(c, r, i)
+			exportErr = seglog.ErrChanged
+			break
+		}
+		u.Checksum = &checksum
+		ready = append(ready, o)
+		if c.segment(u.ID) == nil {
+			unrecorded = append(unrecorded, &u.Segment)
+		}
+	}
+	if err := t.record(c, tiering.CopyStarted, unrecorded...); err != nil {
+		return err
+	}
+	n, err := objectstore.Overlap(len(ready), len(ready), func(i int) error { return t.write(r, ready[i]) })
+	for _, o := range ready[:n] {
+		o.stored = r.isCopyWanted(o.upload)
+		if !o.stored {
 			return partition.ErrRoleChanged
 		}
 	}
-	if err := t.record(c, tiering.CopyFinished, &u.Segment); err != nil {
-		return err
-	}
-	r.upload = nil
-	if s := c.segment(u.ID); s == nil || s.State != tiering.CopyFinished { // Its deletion was recorded first.
-		return errors.Join(seglog.ErrChanged, t.deleteObjects(&u.Segment))
-	}
-	t.count(r, func(c *Counters) { c.CopyBytes.Add(u.Size) })
-	t.cfg.Log.Info("copied a segment to remote storage", "partition", r.String(), "from", u.Start, "to", u.End-1,
-		"bytes", u.Size)
-	return nil
+	return cmp.Or(err, exportErr)
 }
 
-// storeSegment takes steps 1 and 2.
-func (t *Tier) storeSegment(c *catalog, r *replica, u *upload) error {
-	export, indexes, err := t.export(r, u)
-	if err != nil {
-		return err
-	}
-	data := &checkedSegment{data: export.Data, blocks: u.blocks}
-	defer data.close()
-	indexObject, manifest := tiering.EncodeObjects(&u.Segment, indexes, u.blocks)
-	checksum := tiering.ObjectChecksum(indexObject, manifest)
-	if u.Checksum != nil && *u.Checksum != checksum { // The log start has moved, or an index was corrected.
-		t.giveUp(c, r)
-		return seglog.ErrChanged
-	}
-	u.Checksum = &checksum
-	if c.segment(u.ID) == nil {
-		if err := t.record(c, tiering.CopyStarted, &u.Segment); err != nil {
-			return err
-		}
-	}
+// write takes step 2. The manifest comes last, because it tells other brokers that the rest is there.
+func (t *Tier) write(r *replica, o objects) error {
 	pace := func(n int) error {
-		for waiting := t.copyQuota.Record(n); r.isCopyWanted(u); waiting = t.copyQuota.Record(0) {
+		for waiting := t.copyQuota.Record(n); r.isCopyWanted(o.upload); waiting = t.copyQuota.Record(0) {
 			if !waiting || !clock.Sleep(t.ctx.Done(), quotaPause) {
 				return t.ctx.Err()
 			}
 		}
 		return partition.ErrRoleChanged
 	}
-	key := u.Key(t.prefix)
-	err = t.store.Put(t.ctx, key+tiering.SuffixLog, data, u.Size, pace)
+	key := o.Key(t.prefix)
+	put := func(suffix string, content []byte) error {
+		return t.store.Put(t.ctx, key+suffix, bytes.NewReader(content), int64(len(content)), pace)
+	}
+	err := t.store.Put(t.ctx, key+tiering.SuffixLog, o.data, o.Size, pace)
 	if err == nil {
-		err = t.store.Put(t.ctx, key+tiering.SuffixIndexes, bytes.NewReader(indexObject), int64(len(indexObject)),
-			nil)
+		err = put(tiering.SuffixIndexes, o.indexes)
 	}
 	if err == nil {
-		err = t.store.Put(t.ctx, key+tiering.SuffixManifest, bytes.NewReader(manifest), int64(len(manifest)), nil)
+		err = put(tiering.SuffixManifest, o.manifest)
 	}
 	if err != nil {
-		u.failedAt = time.Now()
-	} else if wait := lateWriteWait - time.Since(u.failedAt); wait > 0 && !clock.Sleep(t.ctx.Done(), wait) {
+		o.failedAt = time.Now()
+	} else if wait := lateWriteWait - time.Since(o.failedAt); wait > 0 && !clock.Sleep(t.ctx.Done(), wait) {
 		err = t.ctx.Err()
 	}
 	return err
 }
 
-// giveUp abandons the replica's upload. Only this broker could finish the upload, so it may delete the
-// objects, unless it has already tried to record CopyFinished. If the deletion fails, the leader's expire
-// finds what is left.
-func (t *Tier) giveUp(c *catalog, r *replica) {
-	u := r.upload
-	r.upload = nil
-	if u.stored || u.Checksum == nil {
-		return
+// giveUp abandons the replica's uploads from index first on. Only this broker could finish an upload, so it
+// may delete the objects, unless it has already tried to record CopyFinished. If the deletion fails, the
+// leader's expire finds what is left.
+func (t *Tier) giveUp(c *catalog, r *replica, first int) {
+	var recorded []*tier.Segment
+	for _, u := range r.uploads[first:] {
+		if u.stored || u.Checksum == nil {
+			continue
+		}
+		if s := c.segment(u.ID); s != nil {
+			recorded = append(recorded, s)
+		} else {
+			_ = t.deleteObjects(&u.Segment)
+		}
 	}
-	if s := c.segment(u.ID); s != nil {
-		_ = t.deleteSegments(c, r.counters, []*tier.Segment{s})
-	} else {
-		_ = t.deleteObjects(&u.Segment)
-	}
+	r.uploads = r.uploads[:first]
+	_ = t.deleteSegments(c, r.counters, recorded)
 }

@@ -68,26 +68,25 @@ func (t *Tier) warnIfUnmounted(segments []*tiering.Segment) {
 	}
 }
 
-func (t *Tier) finishDeletions(c *catalog, counters *Counters, segments []*tier.Segment) (err error) {
-	var deleted []*tiering.Segment
-	for _, s := range segments {
-		s = c.segment(s.ID)
+func (t *Tier) finishDeletions(c *catalog, counters *Counters, segments []*tier.Segment) error {
+	deleted := make([]*tiering.Segment, len(segments))
+	_, err := objectstore.Overlap(len(segments), overlappingSegments, func(i int) error {
+		s := c.segment(segments[i].ID)
 		if s == nil || s.State != tiering.DeleteStarted {
-			continue
+			return nil
 		}
 		t.countIn(counters, func(c *Counters) { c.DeleteRequests.Inc() })
-		if err = t.deleteObjects(&s.Segment); err != nil {
+		if err := t.deleteObjects(&s.Segment); err != nil {
 			t.countIn(counters, func(c *Counters) { c.DeleteErrors.Inc() })
-			break
+			return err
 		}
 		if !s.Abandoned || t.cfg.Now().Sub(time.UnixMilli(s.EventTime)).Abs() > abandonedGrace {
-			deleted = append(deleted, &s.Segment)
+			deleted[i] = &s.Segment
 		}
-	}
-	if len(deleted) > 0 {
-		err = errors.Join(err, t.record(c, tiering.DeleteFinished, deleted...))
-	}
-	return err
+		return nil
+	})
+	deleted = slices.DeleteFunc(deleted, func(s *tiering.Segment) bool { return s == nil })
+	return errors.Join(err, t.record(c, tiering.DeleteFinished, deleted...))
 }
 
 func (t *Tier) deleteObjects(s *tiering.Segment) error {

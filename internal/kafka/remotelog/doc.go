@@ -8,7 +8,8 @@
 // slots.
 //
 // Requests never wait for the store. A read is answered from a cache, or starts a load and gets
-// partition.ErrRemotePending.
+// partition.ErrRemotePending. The cache holds small blocks, and one request to the store loads a run of
+// them. tier.Stream decides how long the runs are, so that all readers fit and each byte is loaded once.
 //
 // Lock order: a partition's mutex, then Tier.mu or catalog.mu. Neither of the latter two is held during a
 // call to a partition.

@@ -5,11 +5,13 @@ import (
 	"fmt"
 	"io"
 	"io/fs"
+	"slices"
 	"sort"
 	"sync"
 
 	"github.com/kalda/kalda/internal/disk/seglog"
 	"github.com/kalda/kalda/internal/format/tiering"
+	"github.com/kalda/kalda/internal/kafka/objectstore"
 )
 
 // export opens the segment of an upload and completes the upload's description. The remote copy will replace
@@ -85,50 +87,72 @@ func checksumBlocks(
 type checkedSegment struct {
 	blocks []tiering.Block
 
-	mu       sync.Mutex
-	data     seglog.Slice
-	closed   bool
-	buffer   []byte // the block that was read last
-	bufferAt int64
+	mu     sync.Mutex
+	data   seglog.Slice
+	closed bool
+	// buffers has one block for each part that is being uploaded, the least recently used first.
+	buffers []blockBuffer
 }
+
+type blockBuffer struct {
+	pos  int64
+	data []byte
+}
+
+func (b blockBuffer) end() int64 { return b.pos + int64(len(b.data)) }
 
 func (c *checkedSegment) ReadAt(b []byte, pos int64) (n int, err error) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	for n < len(b) {
 		at := pos + int64(n)
-		if at < c.bufferAt || at >= c.bufferAt+int64(len(c.buffer)) {
-			if err := c.load(at); err != nil {
+		buffer := c.takeBuffer(at)
+		if at < buffer.pos || at >= buffer.end() {
+			if buffer, err = c.load(at, buffer.data[:0]); err != nil {
 				return n, err
 			}
 		}
-		n += copy(b[n:], c.buffer[at-c.bufferAt:])
+		c.buffers = append(c.buffers, buffer)
+		n += copy(b[n:], buffer.data[at-buffer.pos:])
 	}
 	return n, nil
 }
 
-func (c *checkedSegment) load(pos int64) error {
+// takeBuffer removes and returns the buffer that holds a position, or else one to reuse.
+func (c *checkedSegment) takeBuffer(pos int64) blockBuffer {
+	i := slices.IndexFunc(c.buffers, func(b blockBuffer) bool { return b.pos <= pos && pos < b.end() })
+	if i < 0 {
+		i = slices.IndexFunc(c.buffers, func(b blockBuffer) bool {
+			return b.end() == pos || pos == 0 // The reader has left it behind, or begins again.
+		})
+	}
+	if i < 0 && len(c.buffers) < objectstore.OverlappingParts {
+		return blockBuffer{}
+	}
+	i = max(i, 0)
+	buffer := c.buffers[i]
+	c.buffers = slices.Delete(c.buffers, i, i+1)
+	return buffer
+}
+
+func (c *checkedSegment) load(pos int64, into []byte) (blockBuffer, error) {
 	if c.closed {
-		return fs.ErrClosed
+		return blockBuffer{}, fs.ErrClosed
 	}
 	end := int64(c.data.Len())
 	if pos >= end {
-		return io.EOF
+		return blockBuffer{}, io.EOF
 	}
 	next := sort.Search(len(c.blocks), func(i int) bool { return c.blocks[i].Position > pos })
 	if next < len(c.blocks) {
 		end = c.blocks[next].Position
 	}
 	block := c.blocks[next-1]
-	buffer, err := c.data.AppendRange(c.buffer[:0], int(block.Position), int(end-block.Position))
-	if err == nil && tiering.BlockChecksum(buffer) != block.Checksum {
+	data, err := c.data.AppendRange(into, int(block.Position), int(end-block.Position))
+	if err == nil && tiering.BlockChecksum(data) != block.Checksum {
 		err = errors.New("the local segment has changed since it was verified")
 	}
-	c.buffer, c.bufferAt = buffer, block.Position
-	if err != nil {
-		c.buffer = buffer[:0]
-	}
-	return err
+	return blockBuffer{block.Position, data}, err
 }
 
 func (c *checkedSegment) close() {

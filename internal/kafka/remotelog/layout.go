@@ -1,8 +1,10 @@
 package remotelog
 
 import (
+	"cmp"
 	"fmt"
 	"math"
+	"slices"
 	"sort"
 	"sync"
 	"sync/atomic"
@@ -19,6 +21,11 @@ const (
 	maxIndexesBytes  = 256 << 20
 	// layoutEstimate is the size that the cache assumes for a layout until it is loaded.
 	layoutEstimate = 16 << 10
+	// bytesPerBlock is the memory that a layout needs for each block.
+	bytesPerBlock = 64
+	// minBlockBytes is the size of the smallest blocks. A slow reader keeps one block in the cache, so small
+	// blocks let many readers share it.
+	minBlockBytes = 32 << 10
 )
 
 // layout is what readers need of a segment's manifest and indexes: a few bytes for each block, and the
@@ -33,6 +40,39 @@ type layout struct {
 	firstOpen batch.Offset
 	// summaries let readers skip the blocks that have been loaded before, without loading them again.
 	summaries []atomic.Pointer[blockSummary]
+
+	// subdivided is set if the blocks are smaller than those that the manifest has checksums for. They are then
+	// verified by matchesMetadata. If one fails, readers change to the manifest's blocks.
+	subdivided bool
+}
+
+func (l *layout) keyOf(s *tiering.Segment, i int) blockKey {
+	e := extentOf(s, l.blocks, i)
+	return blockKey{segment: s.ID, from: e.from, to: e.to}
+}
+
+// blocksBefore counts the blocks that end by a position.
+func (l *layout) blocksBefore(s *tiering.Segment, pos int64) int {
+	return sort.Search(len(l.blocks), func(i int) bool { return extentOf(s, l.blocks, i).to > pos })
+}
+
+func (l *layout) compressed() bool { return l.chunks.Size() > 0 }
+
+// chunkEnd rounds a position in a compressed segment up to the end of a chunk.
+func (l *layout) chunkEnd(s *tiering.Segment, pos int64) int64 {
+	size := l.chunks.Size()
+	return min((pos+size-1)/size*size, s.Size)
+}
+
+// headKeyOf names the head of a block that begins inside a compressed chunk and ends in a later one: its
+// bytes in the first chunk. Caching the head saves reading that chunk twice.
+func (l *layout) headKeyOf(s *tiering.Segment, i int) (key blockKey, ok bool) {
+	if !l.compressed() || i == len(l.blocks) {
+		return key, false
+	}
+	whole := l.keyOf(s, i)
+	key = blockKey{segment: s.ID, from: whole.from, to: l.chunkEnd(s, whole.from), head: true}
+	return key, key.from < key.to && key.to < whole.to
 }
 
 type blockSummary struct {
@@ -41,19 +81,45 @@ type blockSummary struct {
 }
 
 // layoutOf returns a segment's layout from the cache.
-func (t *Tier) layoutOf(r *replica, s *tiering.Segment, ahead bool) (*layout, error) {
-	got := t.layouts.get(s.ID, &loader[*layout]{
-		size: layoutEstimate, ahead: ahead, notify: r.OnRemoteProgress,
-		load: func() (*layout, int64, error) {
-			l, err := t.loadLayout(s)
-			if err != nil {
-				return nil, 0, t.readFailure(r, s, err)
+func (rd reader) layoutOf(s *tiering.Segment, ahead bool) (*layout, error) {
+	t := rd.t
+	return t.layouts.getOrLoad(rd.r, &loader[[16]byte, *layout]{
+		keys: [][16]byte{s.ID}, sizes: []int64{layoutEstimate}, ahead: ahead,
+		load: func(int) []cached[*layout] {
+			blockSize := max(minBlockBytes, s.Size/t.settings.Load().blocksPerSegment)
+			if rd.r.needsChecksums(s) {
+				blockSize = largeBlocks
 			}
-			return l, int64(64*len(l.blocks) + 32*len(l.aborted) + l.chunks.Memory()), nil
+			l, err := t.loadLayout(s, blockSize)
+			if err != nil {
+				return []cached[*layout]{{err: t.readFailure(rd.r, s, err)}}
+			}
+			size := bytesPerBlock*len(l.blocks) + 32*len(l.aborted) + l.chunks.Memory()
+			return []cached[*layout]{{value: l, size: int64(size)}}
 		},
-	})
-	t.layouts.finish(s.ID)
-	return got.value, got.err
+	}, rd.mayLoad)
+}
+
+// maxIrregular bounds replica.irregular.
+const maxIrregular = 2 * maxSegmentsAhead
+
+// needsChecksums reports whether a block of a segment has lately failed matchesMetadata.
+func (r *replica) needsChecksums(s *tiering.Segment) bool {
+	ids := r.irregular.Load()
+	return ids != nil && slices.Contains(*ids, s.ID)
+}
+
+// useChecksums replaces a segment's subdivided layout. Of two concurrent calls one may be lost, and is then
+// repeated after the next load.
+func (t *Tier) useChecksums(r *replica, s *tiering.Segment) {
+	if !r.needsChecksums(s) {
+		ids := [][16]byte{s.ID}
+		if old := r.irregular.Load(); old != nil {
+			ids = append(ids, (*old)[:min(len(*old), maxIrregular-1)]...)
+		}
+		r.irregular.Store(&ids)
+	}
+	t.layouts.forget(s.ID)
 }
 
 // readFailure logs and counts the failure of a load, and returns the error for readers.
@@ -79,6 +145,7 @@ func (t *Tier) readObjects(s *tiering.Segment) (*tiering.Manifest, *tiering.Inde
 	})
 	indexes, err := t.store.ReadAll(t.ctx, key+tiering.SuffixIndexes, maxIndexesBytes)
 	wg.Wait()
+	t.fetchQuota.Record(len(indexes) + len(manifest))
 	if manifestErr != nil {
 		err = manifestErr
 	}
@@ -88,19 +155,27 @@ func (t *Tier) readObjects(s *tiering.Segment) (*tiering.Manifest, *tiering.Inde
 	return tiering.DecodeObjects(s, indexes, manifest)
 }
 
-func (t *Tier) loadLayout(s *tiering.Segment) (*layout, error) {
+// largeBlocks is the block size that selects the manifest's blocks, if it has any.
+const largeBlocks = 0
+
+// loadLayout divides a segment into blocks of about blockSize bytes.
+func (t *Tier) loadLayout(s *tiering.Segment, blockSize int64) (*layout, error) {
 	manifest, indexes, err := t.readObjects(s)
 	if err != nil {
 		return nil, err
 	}
-	l := &layout{chunks: manifest.Chunks, blocks: manifest.Blocks, checksum: len(manifest.Blocks) > 0}
-	if !l.checksum {
-		// A block that is not aligned with the compressed chunks shares a chunk with each neighbouring block.
-		blockSize := max(tiering.BlockSize, l.chunks.Size())
-		l.blocks = tiering.SplitBlocks(s, indexes.Offsets, blockSize)
-		if l.blocks, err = t.splitLargeBlocks(s, l, blockSize); err != nil {
+	l := &layout{chunks: manifest.Chunks}
+	largeSize := max(tiering.BlockSize, l.chunks.Size())
+	l.blocks = tiering.SplitBlocks(s, indexes.Offsets, cmp.Or(blockSize, largeSize))
+	switch {
+	case len(manifest.Blocks) == 0:
+		if l.blocks, err = t.splitLargeBlocks(s, l, largeSize); err != nil {
 			return nil, err
 		}
+	case blockSize == largeBlocks || len(l.blocks) <= len(manifest.Blocks):
+		l.blocks, l.checksum = manifest.Blocks, true
+	default:
+		l.subdivided = true
 	}
 	l.times = tiering.ThinTimeIndex(s, indexes.Times, l.blocks)
 	l.summaries = make([]atomic.Pointer[blockSummary], len(l.blocks))
@@ -136,7 +211,10 @@ func (t *Tier) splitLargeBlocks(
 	for i, b := range l.blocks {
 		split = append(split, b)
 		for end := extentOf(s, l.blocks, i).to; end-b.Position > tolerated*blockSize; {
-			data, err := t.readRange(s, l, b.Position, b.Position+blockSize+batch.HeaderSize)
+			to := b.Position + blockSize + batch.HeaderSize
+			_, stored := l.chunks.Locate(b.Position, to)
+			t.fetchQuota.Record(int(stored))
+			data, err := t.readRange(s, l, b.Position, to)
 			if err != nil {
 				return nil, err
 			}
@@ -169,7 +247,7 @@ func followHeaders(data []byte, pos, end int64) (next tiering.Block, err error) 
 	return next, nil
 }
 
-// readRange returns the bytes of a segment between two positions.
+// readRange returns the bytes of a segment between two positions. The caller counts them for the quota.
 func (t *Tier) readRange(s *tiering.Segment, l *layout, from, to int64) ([]byte, error) {
 	pos, n := l.chunks.Locate(from, to)
 	if n <= 0 || n > math.MaxInt32 {

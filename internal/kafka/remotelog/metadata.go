@@ -223,6 +223,9 @@ func (c *catalog) applyBatch(v batch.View) error {
 // record moves segments into a state, and reads the records back. The catalog may have dropped some of them
 // as illegal transitions. After an error, they may still be committed later.
 func (t *Tier) record(c *catalog, state tiering.State, segments ...*tiering.Segment) error {
+	if len(segments) == 0 {
+		return nil
+	}
 	now := t.cfg.Now().UnixMilli()
 	records := make([]batch.Record, len(segments))
 	for i, s := range segments {

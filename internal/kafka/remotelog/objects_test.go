@@ -11,10 +11,13 @@ import (
 	"testing"
 	"time"
 
+	"github.com/kalda/kalda/internal/core/quota"
 	"github.com/kalda/kalda/internal/format/batch"
 	"github.com/kalda/kalda/internal/format/tiering"
 	"github.com/kalda/kalda/internal/kafka/objectstore"
 	"github.com/kalda/kalda/internal/kafka/objectstore/storetest"
+	"github.com/kalda/kalda/internal/kafka/partition"
+	"github.com/kalda/kalda/internal/kafka/throttle"
 )
 
 const aivenKey = "p/t-oUJRRhb9QnKqUkaFFA_LeA/0/00000000000000000000-emyfVnoaSvuvKiJdbRBt8A"
@@ -39,6 +42,7 @@ func aivenSegment(t testing.TB) (*tiering.Segment, *Tier, *storetest.Store) {
 	}
 	client := store.Client("", func(string, string) error { return nil })
 	tier := &Tier{ctx: t.Context(), prefix: "changed/", store: objectstore.Client{Store: client, Timeout: time.Minute}}
+	tier.fetchQuota = throttle.New(quota.Window{Samples: 1, SampleLength: time.Second})
 	segments, _ := c.segments(slices.Collect(c.state.Partitions())[0])
 	return &segments.All()[0].Segment, tier, store
 }
@@ -104,7 +108,7 @@ func TestCompressedSegmentIsReadInBlocksOfAnySize(t *testing.T) {
 	}
 	for _, size := range []int64{1, 300, 1000, 1500, 1 << 20} {
 		for _, indexed := range []bool{true, false} {
-			l, err := tier.loadLayout(s)
+			l, err := tier.loadLayout(s, largeBlocks)
 			_, indexes, readErr := tier.readObjects(s)
 			if err = errors.Join(err, readErr); err != nil {
 				t.Fatal(err)
@@ -128,7 +132,7 @@ func TestEncryptedSegmentIsRefusedByName(t *testing.T) {
 	s, tier, store := aivenSegment(t)
 	store.Set(aivenKey+tiering.SuffixManifest, bytes.Replace(fixture(t, "segment.rsm-manifest"),
 		[]byte(`"compression"`), []byte(`"encryption":{"dataKey":"k:AA==","aad":"AA=="},"compression"`), 1))
-	if _, err := tier.loadLayout(s); !errors.Is(err, tiering.ErrEncrypted) {
+	if _, err := tier.loadLayout(s, largeBlocks); !errors.Is(err, tiering.ErrEncrypted) {
 		t.Errorf("got %v", err)
 	}
 }
@@ -137,7 +141,7 @@ func TestEncryptedSegmentIsRefusedByName(t *testing.T) {
 // right batch or an error, and never skips one. Only a leader epoch is beyond any check.
 func TestDamagedBlockNeverServesWrongRecords(t *testing.T) {
 	s, tier, _ := aivenSegment(t)
-	l, err := tier.loadLayout(s)
+	l, err := tier.loadLayout(s, largeBlocks)
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -187,7 +191,7 @@ func FuzzObjects(f *testing.F) {
 		store.Set(aivenKey+tiering.SuffixLog, log)
 		store.Set(aivenKey+tiering.SuffixIndexes, indexes)
 		store.Set(aivenKey+tiering.SuffixManifest, manifest)
-		l, err := tier.loadLayout(s)
+		l, err := tier.loadLayout(s, largeBlocks)
 		for i := 0; err == nil && i < len(l.blocks); i++ {
 			var b *block
 			if b, err = tier.loadBlock(s, l, i); err == nil && len(b.batches) > 0 && b.batches[0].Last >= s.End {
@@ -195,4 +199,32 @@ func FuzzObjects(f *testing.F) {
 			}
 		}
 	})
+}
+
+func TestCompressedChunksAreLoadedOnce(t *testing.T) {
+	for _, window := range []int64{1, 2500, 1 << 20} {
+		s, tier, store := aivenSegment(t)
+		var loads []func()
+		tier.blocks = newCache[blockKey, *block](10, nil, func(load func()) { loads = append(loads, load) })
+		tier.blocks.setLimit(1 << 20)
+		l, err := tier.loadLayout(s, 1)
+		if err != nil || len(l.blocks) < 2 {
+			t.Fatalf("%+v, %v", l, err)
+		}
+		rd, before := reader{t: tier, r: &replica{Partition: new(partition.Partition)}}, store.BytesRead()
+		rd.claim, _ = newStreams(1<<20).begin(streamKey{replica: rd.r}, 0, window)
+		for i := range l.blocks {
+			rd.prefetchBlocks(s, l, i, window, false)
+			for _, load := range loads {
+				load()
+			}
+			loads = nil
+			if b, err := rd.blockOf(s, l, i); err != nil || b.damage != nil {
+				t.Fatalf("block %d: %+v, %v", i, b, err)
+			}
+		}
+		if got, want := store.BytesRead()-before, len(fixture(t, "segment.log")); got != want {
+			t.Errorf("a window of %d bytes has read %d bytes of %d", window, got, want)
+		}
+	}
 }

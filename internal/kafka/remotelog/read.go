@@ -1,23 +1,17 @@
 package remotelog
 
 import (
+	"bytes"
 	"errors"
 	"fmt"
+	"slices"
 
 	"github.com/kalda/kalda/internal/core/tier"
 	"github.com/kalda/kalda/internal/disk/seglog"
 	"github.com/kalda/kalda/internal/format/batch"
 	"github.com/kalda/kalda/internal/format/tiering"
 	"github.com/kalda/kalda/internal/kafka/partition"
-)
-
-// At first, one block is read ahead for a reader. Once the reader asks for a block that was read ahead,
-// fullWindow is read ahead: at 50 ms for each request to the store, that is enough for about 300 MB/s.
-const (
-	firstWindow = tiering.BlockSize
-	fullWindow  = 8 * tiering.BlockSize
-	// maxSegmentsAhead bounds the work of reading ahead over tiny segments.
-	maxSegmentsAhead = 32
+	"github.com/kalda/kalda/internal/platform/garbage"
 )
 
 // reader is one attempt to answer a request from the caches.
@@ -25,13 +19,37 @@ type reader struct {
 	t *Tier
 	r *replica
 	*tier.Lineage
-	client any // see partition.RemoteRead.Reader
+	claim
+	unthrottled bool
 }
 
-func (t *Tier) newReader(p *partition.Partition) (reader, error) {
+func (t *Tier) newReader(p *partition.Partition, client any, o batch.Offset, maxBytes int) (reader, error) {
 	r := t.replicaOf(p)
 	l, err := t.lineage(r)
-	return reader{t: t, r: r, Lineage: l}, err
+	if err != nil {
+		return reader{}, err
+	}
+	c, jumped := t.streams.begin(streamKey{client, r}, o, int64(maxBytes))
+	if jumped {
+		t.blocks.release(c.streamKey)
+	}
+	return reader{t: t, r: r, Lineage: l, claim: c}, nil
+}
+
+// end gives up the stream's part of the cache.
+func (rd reader) end() {
+	rd.t.streams.end(rd.streamKey)
+	rd.t.blocks.release(rd.streamKey)
+}
+
+// blockOf returns the ith block of a segment if it is cached.
+func (rd reader) blockOf(s *tiering.Segment, l *layout, i int) (*block, error) {
+	state, _ := rd.t.blocks.get(l.keyOf(s, i), &rd.claim)
+	if state.value == nil {
+		return nil, state.err
+	}
+	l.summaries[i].Store(state.value.summary) // The block may have been loaded with an earlier layout.
+	return state.value, nil
 }
 
 // spanAt returns the span for an offset before the local start.
@@ -52,158 +70,120 @@ func (rd reader) spanAt(o batch.Offset) (tier.Span, error) {
 	return span, fmt.Errorf("%w: no segment holds offset %d", partition.ErrRemote, o)
 }
 
-// Read implements partition.RemoteTier. It returns batches of one block.
+// answer collects the batches for a read. From, MaxBytes and MinOne describe what is left of the read.
+type answer struct {
+	partition.RemoteRead
+	parts   [][]byte
+	aborted []seglog.AbortedTxn
+	used    []blockKey // the blocks that have no more batches for the reader
+	full    bool       // The next batch is too large, or beyond the bound.
+}
+
+// Read implements partition.RemoteTier. It returns the batches that are cached, also across segments.
 func (t *Tier) Read(
 	p *partition.Partition, read *partition.RemoteRead,
 ) (got partition.RemoteRecords, err error) {
-	rd, err := t.newReader(p)
+	rd, err := t.newReader(p, read.Reader, read.From, read.MaxBytes)
 	if err != nil {
 		return got, err
 	}
-	if t.fetchQuota.Record(0) {
-		return got, partition.ErrRemotePending
+	a, err := rd.collect(read)
+	for _, key := range a.used {
+		t.blocks.finish(key, rd.streamKey)
 	}
-	rd.client = read.Reader
-	from := read.From
-	for from < min(rd.LocalStart, read.Bound) {
-		span, err := rd.spanAt(from)
-		if err != nil {
-			return got, err
+	if len(a.parts) == 0 {
+		if err == nil && !a.full && a.From < read.Bound {
+			got.LocalFrom = a.From
 		}
-		if got, found, err := rd.readSpan(span, read); found || err != nil {
-			return got, err
+		span, found := rd.SpanAt(a.From)
+		if found && errors.Is(err, partition.ErrRemotePending) && (read.MaxBytes > 0 || read.MinOne) {
+			rd.prefetch(span, max(rd.Needed, rd.Ahead), false)
 		}
-		from = span.To // Compaction has removed the rest of the segment.
+		return got, err
 	}
-	if from < read.Bound {
-		got.LocalFrom = from
+	got.Batches = a.parts[0]
+	if len(a.parts) > 1 {
+		garbage.Pace(read.MaxBytes - a.MaxBytes)
+		got.Batches = bytes.Join(a.parts, nil)
 	}
-	return got, nil
+	seglog.SortAborted(a.aborted)
+	got.Aborted = slices.Compact(a.aborted)
+	t.count(rd.r, func(c *Counters) {
+		c.FetchRequests.Inc()
+		c.FetchBytes.Add(int64(len(got.Batches)))
+	})
+	t.streams.served(rd.streamKey, a.From, int64(len(got.Batches)))
+	if a.From >= rd.LocalStart {
+		rd.end()
+	} else if span, found := rd.SpanAt(a.From); found && rd.Ahead > 0 {
+		rd.prefetch(span, rd.Ahead, true)
+	}
+	return got, nil // If an error has ended the answer, the next read gets it.
 }
 
-// readSpan reads from the start of a span. found is true if the span has a batch, even if that batch is too
-// large to be returned.
-func (rd reader) readSpan(span tier.Span, read *partition.RemoteRead) (
-	got partition.RemoteRecords, found bool, err error,
-) {
-	t, s := rd.t, &span.Segment.Segment
-	l, err := t.layoutOf(rd.r, s, false)
-	if err != nil {
-		return got, false, err
-	}
-	for i := l.firstBlock(span.From); i < len(l.blocks); i++ {
-		key, cached := rd.blockOf(s, l, i, false)
-		rd.readAhead(span, l, i+1, cached.ahead)
-		if cached.value == nil {
-			return got, false, cached.err
+// collect gathers batches until the read is full, or an error stops it. The answer is valid in either case.
+func (rd reader) collect(read *partition.RemoteRead) (answer, error) {
+	a := answer{RemoteRead: *read}
+	for n := 0; a.From < min(rd.LocalStart, a.Bound) && !a.full; n++ {
+		if len(a.parts) > 0 && n >= maxSegmentsAhead {
+			break
 		}
-		batches, err := cached.value.from(span.From)
-		if err != nil || len(batches) > 0 && batches[0].Last >= span.To {
-			return got, false, err
+		span, err := rd.spanAt(a.From)
+		if err != nil {
+			return a, err
 		}
-		n := countFitting(batches, read, min(span.To, read.Bound))
-		if n > 0 && read.Committed {
-			if got.Aborted, err = rd.aborted(span, l, batches[n-1].Last+1); err != nil {
-				return got, false, err
+		l, err := rd.layoutOf(&span.Segment.Segment, len(a.parts) > 0)
+		if err != nil {
+			return a, err
+		}
+		before := a
+		err = rd.collectSpan(&a, span, l)
+		if a.Committed && len(a.parts) > len(before.parts) {
+			aborted, err := rd.aborted(span, l, a.From)
+			if err != nil {
+				return before, err
 			}
+			a.aborted = append(a.aborted, aborted...)
 		}
-		if n == len(batches) {
-			t.blocks.finish(key)
+		if err != nil || a.full {
+			return a, err
 		}
+		a.From = span.To // Compaction may have removed the rest of the segment.
+	}
+	return a, nil
+}
+
+// collectSpan adds the batches of a span to an answer.
+func (rd reader) collectSpan(a *answer, span tier.Span, l *layout) error {
+	s, first := &span.Segment.Segment, l.firstBlock(span.From)
+	if first > 0 { // It was loaded for this reader if the index could not tell which block has the offset.
+		a.used = append(a.used, l.keyOf(s, first-1))
+	}
+	for i := first; i < len(l.blocks) && a.From < span.To && !a.full; {
+		b, err := rd.blockOf(s, l, i)
+		if err != nil {
+			return err
+		}
+		batches, err := b.from(a.From)
+		if err != nil {
+			return err
+		}
+		n := countFitting(batches, &a.RemoteRead, min(span.To, a.Bound))
 		if n > 0 {
-			got.Batches = cached.value.data[batches[0].pos:batches[n-1].end()]
-			t.fetchQuota.Record(len(got.Batches))
-			t.count(rd.r, func(c *Counters) {
-				c.FetchRequests.Inc()
-				c.FetchBytes.Add(int64(len(got.Batches)))
-			})
+			part := b.data[batches[0].pos:batches[n-1].end()]
+			a.parts = append(a.parts, part)
+			a.From, a.MaxBytes, a.MinOne = batches[n-1].Last+1, a.MaxBytes-len(part), false
 		}
-		if len(batches) > 0 {
-			return got, true, nil
-		}
-	}
-	return got, false, nil
-}
-
-// readAhead starts to load the following blocks, beginning with block i of the span's segment. Layouts are
-// loaded twice as far ahead as blocks, because a segment's blocks can be requested only once its layout is
-// loaded.
-func (rd reader) readAhead(span tier.Span, l *layout, i int, sequential bool) {
-	window, ahead := int64(firstWindow), int64(0)
-	if sequential {
-		window = fullWindow
-	}
-	for range maxSegmentsAhead {
-		s := &span.Segment.Segment
-		if l == nil {
-			ahead += s.Size
-		}
-		for ; l != nil && i < len(l.blocks) && ahead < 2*window; i++ {
-			if ahead < window {
-				rd.blockOf(s, l, i, true)
-			}
-			e := extentOf(s, l.blocks, i)
-			ahead += e.to - e.from
-		}
-		var found bool
-		span, found = rd.SpanAt(span.To)
-		if !found || span.From >= rd.LocalStart || ahead >= 2*window {
-			return
-		}
-		l, _ = rd.t.layoutOf(rd.r, &span.Segment.Segment, true)
-		if l != nil {
-			i = l.firstBlock(span.From)
+		switch {
+		case n < len(batches) && batches[n].Last < span.To:
+			a.full = true
+		case n < len(batches):
+			a.used = append(a.used, l.keyOf(s, i))
+			return nil
+		case n == 0 || b.damage == nil: // Otherwise the next turn finds out whether damage follows.
+			a.used = append(a.used, l.keyOf(s, i))
+			i++
 		}
 	}
-}
-
-// OffsetForTime implements partition.RemoteTier.
-func (t *Tier) OffsetForTime(p *partition.Partition, ts int64) (seglog.TimedOffset, bool, error) {
-	rd, err := t.newReader(p)
-	if err != nil {
-		return seglog.TimedOffset{}, false, err
-	}
-	for at := rd.LogStart; at < rd.LocalStart; {
-		span, err := rd.spanAt(at)
-		if errors.Is(err, seglog.ErrOffsetOutOfRange) { // The log start has moved.
-			return t.OffsetForTime(p, ts)
-		} else if err != nil {
-			return seglog.TimedOffset{}, false, err
-		}
-		if span.MaxTimestamp >= ts {
-			if result, found, err := rd.findTime(span, ts); found || err != nil {
-				return result, found, err
-			}
-		}
-		at = span.To
-	}
-	return seglog.TimedOffset{}, false, nil
-}
-
-func (rd reader) findTime(span tier.Span, ts int64) (result seglog.TimedOffset, found bool, err error) {
-	t, s := rd.t, &span.Segment.Segment
-	l, err := t.layoutOf(rd.r, s, false)
-	if err != nil {
-		return result, false, err
-	}
-	for i := l.firstBlock(max(span.From, l.firstOffsetFor(ts))); i < len(l.blocks); i++ {
-		if summary := l.summaries[i].Load(); summary != nil && summary.maxTimestamp < ts {
-			continue
-		}
-		key, cached := rd.blockOf(s, l, i, false)
-		t.blocks.finish(key)
-		if cached.value == nil {
-			return result, false, cached.err
-		}
-		done, damage := cached.value.visit(span, func(_ batchRef, data []byte) bool {
-			result, found, err = seglog.FindTimeInBatch(data, ts, span.From, &rd.r.Config().Codec)
-			return !found && err == nil
-		})
-		if err != nil {
-			return result, false, t.readFailure(rd.r, s, err)
-		} else if done || damage != nil {
-			return result, found, damage
-		}
-	}
-	return result, false, nil
+	return nil
 }

@@ -19,7 +19,8 @@ type replica struct {
 	id       tiering.Partition
 	counters *Counters // its topic's
 	usage    atomic.Pointer[Usage]
-	led      atomic.Bool // It was the leader when a round last saw it.
+	led      atomic.Bool               // It was the leader when a round last saw it.
+	rolledAt atomic.Pointer[time.Time] // when local retention last caused a roll
 
 	// reviewed is the topic's configuration as it was before the catalog was last refreshed. If the
 	// configuration has changed since, tiering may have been off in between, and the catalog may still list
@@ -29,8 +30,9 @@ type replica struct {
 	copying, confirming, deleting, restoring task
 
 	confirmed atomic.Pointer[segmentSet] // the copies of local segments that this broker has seen in its store
+	irregular atomic.Pointer[[][16]byte] // see needsChecksums; the latest segment comes first
 
-	upload   *upload     // the current copy, or the one to retry; it belongs to the copying task
+	uploads  []*upload   // the unfinished copies of consecutive segments; they belong to the copying task
 	retrying atomic.Bool // The copying task has ended and left an upload unfinished.
 }
 

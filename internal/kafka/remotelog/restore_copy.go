@@ -7,6 +7,8 @@ import (
 	"github.com/kalda/kalda/internal/core/tier"
 	"github.com/kalda/kalda/internal/disk/seglog"
 	"github.com/kalda/kalda/internal/format/batch"
+	"github.com/kalda/kalda/internal/format/tiering"
+	"github.com/kalda/kalda/internal/kafka/objectstore"
 	"github.com/kalda/kalda/internal/kafka/partition"
 )
 
@@ -75,23 +77,31 @@ func (t *Tier) lineageOfSource(r *replica, client replicaClient, source sourceBo
 // visitSpan reads a span's batches from the store, bypassing the caches.
 func (t *Tier) visitSpan(span tier.Span, fn func(batchRef, []byte) error) error {
 	s := &span.Segment.Segment
-	l, err := t.loadLayout(s)
+	l, err := t.loadLayout(s, largeBlocks)
 	if err != nil {
 		return err
 	}
-	for i := l.firstBlock(span.From); i < len(l.blocks); i++ {
-		b, err := t.loadBlock(s, l, i)
-		if err != nil {
+	width := int(max(t.overlappingBytes()/max(tiering.BlockSize, 2*l.chunks.Size()), 1))
+	end := min(l.firstBlock(span.To)+2, len(l.blocks)) // A block's first batch may begin before its offset.
+	for first := l.firstBlock(span.From); first < end; first += width {
+		blocks := make([]*block, min(width, end-first))
+		n, loadErr := objectstore.Overlap(len(blocks), width, func(i int) (err error) {
+			blocks[i], err = t.loadBlock(s, l, first+i)
 			return err
-		}
-		done, damage := b.visit(span, func(ref batchRef, data []byte) bool {
-			err = fn(ref, data)
-			return err == nil
 		})
-		if damage != nil {
-			return fmt.Errorf("%s: %w", s.Key(t.prefix), damage)
-		} else if done {
-			return err
+		for _, b := range blocks[:n] {
+			done, damage := b.visit(span, func(ref batchRef, data []byte) bool {
+				err = fn(ref, data)
+				return err == nil
+			})
+			if damage != nil {
+				return fmt.Errorf("%s: %w", s.Key(t.prefix), damage)
+			} else if done {
+				return err
+			}
+		}
+		if loadErr != nil {
+			return loadErr
 		}
 	}
 	return nil

@@ -4,6 +4,7 @@ import (
 	"time"
 
 	"github.com/kalda/kalda/internal/clock"
+	"github.com/kalda/kalda/internal/config/setting"
 	"github.com/kalda/kalda/internal/core/meta"
 	"github.com/kalda/kalda/internal/core/tier"
 	"github.com/kalda/kalda/internal/disk/seglog"
@@ -39,6 +40,7 @@ func (t *Tier) round() {
 	t.layouts.dropIdle()
 	t.inherited.dropIdle()
 	t.blocks.dropIdle()
+	t.streams.sweep()
 	t.dropRemovedReplicas()
 	catalogs, byCatalog := t.catalogs(), map[*catalog][]*replica{}
 	missing := false // the metadata topic
@@ -153,7 +155,7 @@ func (t *Tier) review(c *catalog, r *replica) error {
 		return t.deleteAfterDisabling(c, r, role)
 	}
 	// A roll fails on a full disk. The review continues, since only copies and expiry can free that disk.
-	if err := r.RollIfExpired(t.cfg.Now().UnixMilli()); t.isFailure(err) {
+	if err := t.rollIfExpired(r); t.isFailure(err) {
 		t.limitedLog.Warn("rolling a segment that is past its local retention failed", "partition", r.String(), "error", err)
 	}
 	l, err := t.lineage(r)
@@ -171,6 +173,21 @@ func (t *Tier) review(c *catalog, r *replica) error {
 		return nil
 	}
 	return t.expire(c, r, role.LeaderEpoch, l)
+}
+
+// rollIfExpired rolls at most once in log.retention.check.interval.ms. The records of a backfill have expired
+// when they arrive, and each roll costs three objects, and metadata that is never removed.
+func (t *Tier) rollIfExpired(r *replica) error {
+	interval := t.cfg.Node.Duration(setting.LogRetentionCheckIntervalMs)
+	if last := r.rolledAt.Load(); last != nil && time.Since(*last) < interval {
+		return nil
+	}
+	segments := r.Log().SegmentCount()
+	err := r.RollIfExpired(t.cfg.Now().UnixMilli())
+	if r.Log().SegmentCount() > segments {
+		r.rolledAt.Store(new(time.Now()))
+	}
+	return err
 }
 
 // restoreEpochs gives the log the epochs of its remote segments, if it has lost them.

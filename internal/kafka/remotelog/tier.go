@@ -44,9 +44,13 @@ type Config struct {
 
 const (
 	// maxLayoutCache bounds the memory for the layouts of segments, whatever the configuration allows on disk.
-	maxLayoutCache = 16 << 20
+	maxLayoutCache = 64 << 20
+	// A segment has so many blocks that wantedLayouts fit into their cache, within these bounds.
+	wantedLayouts, minBlocks, maxBlocks = 64, 512, 4096
 	// maxInheritedCache bounds the memory for aborts across segments. It suffices for about 60,000 segments.
 	maxInheritedCache = 16 << 20
+	// overlappingSegments is how many segments one task copies, confirms or deletes at a time.
+	overlappingSegments = 16
 	// closeWait is how long Close waits for calls that cannot be interrupted, as on a hung network mount.
 	closeWait = 5 * time.Second
 )
@@ -68,6 +72,7 @@ type Tier struct {
 	layouts   *cache[[16]byte, *layout]
 	inherited *cache[spanKey, spanAborts]
 	blocks    *cache[blockKey, *block]
+	streams   *streams
 	totals    Counters
 
 	ctx      context.Context
@@ -87,6 +92,7 @@ type Tier struct {
 type settings struct {
 	fetchWait, listOffsetsTimeout time.Duration
 	startAtLastTiered             bool
+	blocksPerSegment              int64
 }
 
 // New returns a Tier that does nothing in the background until Start.
@@ -118,11 +124,12 @@ func New(cfg *Config) *Tier {
 	t.fetchQuota = newThrottle(setting.RemoteLogManagerFetchQuotaWindowNum,
 		setting.RemoteLogManagerFetchQuotaWindowSizeSeconds)
 	pending := node.Int(setting.RemoteLogReaderMaxPendingTasks)
-	t.layouts = newCache[[16]byte, *layout](pending, t.spawnRead)
-	t.inherited = newCache[spanKey, spanAborts](pending, t.spawnRead)
-	t.inherited.setLimit(min(maxInheritedCache, cfg.Memory.Of(memory.RemoteIndexes)/2))
-	t.blocks = newCache[blockKey, *block](pending, t.spawnRead)
-	t.blocks.setLimit(min(node.Int64(setting.KaldaRemoteCacheBytes), cfg.Memory.Of(memory.RemoteBlocks)))
+	t.layouts = newCache[[16]byte, *layout](pending, t.spawn, t.spawnRead)
+	t.inherited = newCache[spanKey, spanAborts](pending, t.spawn, t.spawnRead)
+	t.inherited.setLimit(min(maxInheritedCache, cfg.Memory.Of(memory.RemoteIndexes)/4))
+	t.blocks = newCache[blockKey, *block](pending, t.spawn, t.spawnRead)
+	t.streams = newStreams(min(node.RemoteStore.CacheBytes, cfg.Memory.Of(memory.RemoteBlocks)))
+	t.blocks.setLimit(t.streams.cacheBytes)
 	t.ApplySettings(node.Scope)
 	return t
 }
@@ -140,9 +147,11 @@ func (t *Tier) ApplySettings(s config.Scope) {
 	t.deleters.resize(s.Int(setting.RemoteLogManagerExpirationThreadPoolSize))
 	t.readers.resize(s.Int(setting.RemoteLogReaderThreads))
 	t.restorers.resize(s.Int(setting.RemoteLogReaderThreads))
-	forLayouts := min(maxLayoutCache, t.cfg.Memory.Of(memory.RemoteIndexes)/2)
-	t.layouts.setLimit(min(s.Int64(setting.RemoteLogIndexFileCacheTotalSizeBytes), forLayouts))
+	forLayouts := min(maxLayoutCache, t.cfg.Memory.Of(memory.RemoteIndexes)/4*3,
+		s.Int64(setting.RemoteLogIndexFileCacheTotalSizeBytes))
+	t.layouts.setLimit(forLayouts)
 	t.settings.Store(&settings{
+		blocksPerSegment:   min(max(forLayouts/wantedLayouts/bytesPerBlock, minBlocks), maxBlocks),
 		fetchWait:          s.Duration(setting.RemoteFetchMaxWaitMs),
 		listOffsetsTimeout: s.Duration(setting.RemoteListOffsetsRequestTimeoutMs),
 		startAtLastTiered:  s.Bool(setting.FollowerFetchLastTieredOffsetEnable),

@@ -127,7 +127,7 @@ func TestTiered_OnePauseDoesNotSlowLocalRecordsForGood(t *testing.T) {
 					c.Produce("local", 0, incompressible(2000))
 				}
 				c.addSegments(incompressible(20000))
-				c.Consume("t", 0) // This uses up the quota.
+				c.fetch(c.Node(2), "t") // The segment's indexes use up the quota.
 				client := c.Client(kgo.ConsumeTopics("t", "local"), kgo.FetchMaxPartitionBytes(3000),
 					kgo.FetchMaxWait(500*time.Millisecond), kgo.RequestTimeoutOverhead(30*time.Second))
 				got := client.PollFetches(t.Context()).NumRecords()
