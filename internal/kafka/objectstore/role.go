@@ -6,7 +6,7 @@ import (
 	"github.com/minio/minio-go/v7/pkg/credentials"
 )
 
-// roleRetry is the pause after a failed refresh. It is well above roleTimeout, since requests wait during one.
+// roleRetry is the pause after a failed refresh. It far exceeds roleTimeout, since requests wait during one.
 const roleRetry = time.Minute
 
 // roleProvider keeps a role's credentials until they expire. The library refreshes them after four fifths of

@@ -9,7 +9,7 @@ import (
 	"io"
 	"net/http"
 	"net/url"
-	"regexp"
+	"strings"
 	"sync/atomic"
 	"time"
 
@@ -88,7 +88,9 @@ func (s *s3) setRegion(region string) error {
 	return nil
 }
 
-var regionName = regexp.MustCompile(`^[\w-]{1,64}$`)
+func isRegionName(s string) bool {
+	return s != "" && strings.Trim(strings.ToLower(s), "abcdefghijklmnopqrstuvwxyz0123456789-_") == ""
+}
 
 // call makes a request. If no region is configured and a refusal names one, it repeats the request there. The
 // library's own discovery would depend on GetBucketLocation, which not all servers have.
@@ -97,7 +99,7 @@ func (s *s3) call(request func(*minio.Core) error) error {
 	err := request(client.Core)
 	response := minio.ToErrorResponse(err)
 	refused := response.StatusCode >= http.StatusMovedPermanently && response.StatusCode <= http.StatusForbidden
-	if !refused || response.Region == client.region || !regionName.MatchString(response.Region) {
+	if !refused || response.Region == client.region || !isRegionName(response.Region) {
 		return s.explain(err)
 	}
 	if s.cfg.Region != "" {
