@@ -184,7 +184,7 @@ func (n *Node) withSpace(d health.Disk) health.Disk {
 
 func (n *kraftNode) reportMetadataDir(r *health.Report) {
 	path, full := n.cfg.MetadataLogDir, n.metadataReserve().Depleted()
-	stalled := n.quorum.Stalled() > n.cfg.Duration(setting.ControllerQuorumFetchTimeoutMs)
+	stalled := n.isMetadataDiskStalled()
 	if i := slices.IndexFunc(r.Disks, func(d health.Disk) bool { return d.Path == path }); i >= 0 {
 		r.Disks[i].Stalled = r.Disks[i].Stalled || stalled
 		return

@@ -8,6 +8,7 @@ import (
 	"path/filepath"
 	"slices"
 	"sync/atomic"
+	"time"
 
 	"github.com/kalda/kalda/internal/config/setting"
 	"github.com/kalda/kalda/internal/core/meta"
@@ -62,6 +63,7 @@ func (n *kraftNode) open() (err error) {
 	if n.cfg.Controller {
 		c := n.controllerConfig(func() *meta.Image { return n.ctl.Image() })
 		c.Bootstrap = func() [][]byte { return n.quorum.Bootstrap() }
+		c.LeaderHeardAt = func() time.Time { return n.quorum.LeaderHeardAt() }
 		n.ctl = controller.New(c, n.publish)
 		m = n.ctl
 	} else {
@@ -211,9 +213,12 @@ func (n *kraftNode) whenApplied(ok func(*meta.Image) bool) <-chan struct{} {
 	return done
 }
 
+// isMetadataDiskStalled warns before the quorum gives up the disk, but not of one that is only busy.
+func (n *kraftNode) isMetadataDiskStalled() bool { return n.quorum.Stalled() > quorum.MaxDiskWait/2 }
+
 func (n *kraftNode) ready() error {
 	switch s := n.quorum.Status(); {
-	case n.quorum.Stalled() > n.cfg.Duration(setting.ControllerQuorumFetchTimeoutMs),
+	case n.isMetadataDiskStalled(),
 		n.metadataReserve().Depleted():
 		return errors.New("the metadata disk is stalled or full")
 	case n.ctl == nil && s.Displaced:

@@ -73,10 +73,16 @@ func (r *batchCache) take(from, bound kraft.Offset) []kraft.Batch {
 func (e *Engine) updateMachine() (progressed bool, err error) {
 	s := e.core.State()
 	progressed = e.reportFollow(&s)
-	for e.applied < s.HighWatermark && (e.async == nil || !e.async.Backlogged()) {
-		batches := e.cache.take(e.applied, s.HighWatermark)
+	// A leader does not wait for its own disk if a majority has the records without it. Any other node does, so
+	// that no snapshot or trim passes the offset from which it fetches.
+	end := s.HighWatermark
+	if s.Role != kraft.Leader {
+		end = e.limitToStored(end)
+	}
+	for e.applied < end && (e.async == nil || !e.async.Backlogged()) {
+		batches := e.cache.take(e.applied, end)
 		if len(batches) == 0 {
-			if batches, _, err = e.readLog(e.applied, s.HighWatermark, 1<<20); err != nil {
+			if batches, _, err = e.readLog(e.applied, end, 1<<20); err != nil {
 				return progressed, err
 			}
 		}
@@ -259,28 +265,27 @@ func (e *Engine) writeSnapshot(h snapshotHeader, now int64, records func(func([]
 	return w.Commit()
 }
 
-// maybeTrim enforces retention. It removes old snapshots, and the log below the oldest remaining snapshot.
-func (e *Engine) maybeTrim() error {
+// maybeTrim enforces retention. It has the oldest snapshot removed, and the log below the next one. The core
+// forgets them first, so that nothing reads them meanwhile.
+func (e *Engine) maybeTrim() {
 	if e.now.Before(e.nextTrimAt) {
-		return nil
+		return
 	}
 	e.nextTrimAt = e.now.Add(retentionCheckInterval)
-	for {
-		log := e.core.State().Log
-		var start kraft.Offset
-		switch {
-		case log.Start < e.damagedBelow:
-			start = e.damagedBelow
-		case len(log.Snapshots) >= 2 && e.oldestSnapshotExpired(log.Snapshots):
-			start = log.Snapshots[1].Offset
-		default:
-			return nil
-		}
-		if err := e.store.Trim(start); err != nil {
-			return fmt.Errorf("deleting old metadata snapshots and segments: %w", err)
-		}
-		e.core.Step(e.now, kraft.LogTrimmed{Start: start})
+	log := e.core.State().Log
+	var start kraft.Offset
+	switch {
+	case log.Start < e.damagedBelow:
+		start = e.damagedBelow
+	case len(log.Snapshots) >= 2 && e.oldestSnapshotExpired(log.Snapshots):
+		start = log.Snapshots[1].Offset
+	default:
+		return
 	}
+	e.core.Step(e.now, kraft.LogTrimmed{Start: start})
+	j := e.nextJob()
+	j.trimTo = start
+	j.onDone = append(j.onDone, func() { e.nextTrimAt = e.now }) // The next snapshot may have expired too.
 }
 
 // oldestSnapshotExpired reports whether retention allows the first of the snapshots to be deleted.

@@ -4,7 +4,7 @@
 //
 // That goroutine works in rounds. A round takes all queued inputs, passes them to the core, carries out the
 // core's effects, and applies what has been committed. Engine implements a round, and Quorum adds the
-// goroutine, the clock and the sockets.
+// goroutine, the clock and the sockets. A round does not wait for appends and their syncs; see disk_jobs.go.
 //
 // The Machine's methods are called from that one goroutine, in log order, and only with committed batches.
 // Only the iterator that Machine.Snapshot returns runs on another goroutine, so it must read immutable state.

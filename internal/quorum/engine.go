@@ -28,7 +28,10 @@ type EngineConfig struct {
 	KeepSnapshots int
 	// Spawn runs work on another goroutine, and then runs the returned function on the engine's goroutine.
 	Spawn func(work func() (done func()))
-	// OnAppend, if set, sees each batch just before it is written, on the engine's goroutine.
+	// StartJob runs job on another goroutine, and has Flush called afterwards. wait returns once the job has
+	// run. If StartJob is nil, Flush does all writes itself.
+	StartJob func(job func()) (wait func())
+	// OnAppend, if set, sees each batch before it is written, on the engine's goroutine.
 	OnAppend func(b kraft.Batch)
 }
 
@@ -48,7 +51,9 @@ type Engine struct {
 	lastEpoch      kraft.Epoch  // The epoch of the last applied record.
 	lastAppendTime int64        // The append time of its batch, in Unix ms.
 	cache          batchCache
-	needsSync      bool // The loaded log or the election state is not durable yet. See syncIfNeeded.
+
+	running, queued *diskJob // Each may be nil. See disk_jobs.go.
+	waitedForDisk   bool     // This round has made a write that is not part of a job.
 
 	reported   reportedRole
 	tickNeeded bool      // The machine was called since its last Tick.
@@ -92,7 +97,7 @@ func NewEngine(cfg EngineConfig, store Store, m Machine, out Outbox, now time.Ti
 	return &Engine{
 		cfg: cfg, core: core, store: store, machine: m, outbox: out, now: now,
 		lastSnapshotAt: now, nextTrimAt: now.Add(retentionCheckInterval),
-		applied: disk.Log.Start, needsSync: cfg.Core.CanVote, async: async,
+		applied: disk.Log.Start, async: async,
 	}, nil
 }
 
@@ -132,7 +137,7 @@ func (e *Engine) Do(now time.Time, fn func(w Writer)) {
 // Deadline returns the latest time at which Flush must be called, or the zero time if there is none.
 func (e *Engine) Deadline() time.Time {
 	next := e.core.Deadline()
-	for _, t := range [...]time.Time{e.tickAt, e.nextTrimAt, e.snapshotDeadline()} {
+	for _, t := range [...]time.Time{e.tickAt, e.nextTrimAt, e.snapshotDeadline(), e.jobDeadline()} {
 		if !t.IsZero() && (next.IsZero() || t.Before(next)) {
 			next = t
 		}
@@ -167,7 +172,23 @@ func (e *Engine) Flush(now time.Time) error {
 		e.tickAt = now // The machine changed after its Tick, so it gets another in the next round.
 	}
 	e.maybeSnapshot()
-	return e.maybeTrim()
+	e.maybeTrim()
+	if e.queued != nil && e.running == nil {
+		_, err := e.advanceJobs()
+		return err
+	}
+	return nil
+}
+
+// ReportDiskWait is called after Flush, with the time at which that returned. If Flush has held back messages
+// for a write, it tells the core for how long, and returns true: another round is then due at once.
+func (e *Engine) ReportDiskWait(now time.Time) bool {
+	if !e.waitedForDisk {
+		return false
+	}
+	e.waitedForDisk = false
+	e.Step(now, kraft.DiskWaited{Duration: now.Sub(e.now)})
+	return true
 }
 
 // performEffects carries out the core's effects, in the order that package kraft requires, until none are
@@ -179,7 +200,10 @@ func (e *Engine) performEffects() error {
 			return eff.Fatal
 		}
 		if eff.Empty() {
-			return e.syncIfNeeded()
+			if finished, err := e.advanceJobs(); err != nil || !finished {
+				return err
+			}
+			continue
 		}
 		for _, n := range eff.InfoMessages {
 			e.cfg.Logger.Info(n)
@@ -187,45 +211,34 @@ func (e *Engine) performEffects() error {
 		for _, w := range eff.Warnings {
 			e.cfg.Logger.Warn(w)
 		}
-		if eff.Election != nil {
-			if err := e.store.SaveElection(*eff.Election); err != nil {
-				return fmt.Errorf("saving the quorum state: %w", err)
-			}
-			e.needsSync = true
-		}
-		appended, err := e.performDiskOps(eff.Disk)
-		if err != nil {
+		if err := e.performWrites(&eff); err != nil {
 			return err
-		}
-		if len(eff.Replies)+len(eff.Sends) > 0 {
-			if err := e.syncIfNeeded(); err != nil {
-				return err
-			}
 		}
 		if err := e.sendMessages(&eff); err != nil {
 			return err
 		}
-		if appended {
-			if err := e.syncLog(); err != nil {
-				return err
-			}
-		}
 	}
 }
 
-// syncIfNeeded makes the election state, and the log that the node found at startup, durable. It must run
-// before any message is sent, so that the node never votes twice in an epoch and never loses a log that
-// others count on. A sole voter sends nothing, so one sync covers both its election and its LeaderChange
-// record.
-func (e *Engine) syncIfNeeded() error {
-	if !e.needsSync {
-		return nil
+// performWrites returns when the messages of eff may be sent. A new election state must be durable by then,
+// together with the log, so that the node never votes twice in an epoch and never loses a log that others
+// count on. The first round always has an election state, so it syncs the log that the node found at startup.
+func (e *Engine) performWrites(eff *kraft.Effects) error {
+	if eff.Election == nil {
+		return e.performDiskOps(eff.Disk)
 	}
-	if err := e.store.Sync(); err != nil {
-		return fmt.Errorf("syncing the quorum state: %w", err)
+	e.waitedForDisk = true
+	if err := e.awaitJobs(); err != nil {
+		return err
 	}
-	e.needsSync = false
-	return nil
+	if err := e.store.SaveElection(*eff.Election); err != nil {
+		return fmt.Errorf("saving the quorum state: %w", err)
+	}
+	if err := e.performDiskOps(eff.Disk); err != nil {
+		return err
+	}
+	e.nextJob().sync = true
+	return e.awaitJobs()
 }
 
 // sendMessages sends the replies and the requests. It runs before the log is synced, so that the followers
@@ -243,51 +256,22 @@ func (e *Engine) sendMessages(eff *kraft.Effects) error {
 	return nil
 }
 
-func (e *Engine) syncLog() error {
-	end := e.core.State().Log.End
-	if e.cfg.Core.CanVote || e.core.InVoterSet() {
-		// An observer skips the sync. No commit depends on its copy, which is fetched again if it is lost.
-		if err := e.store.Sync(); err != nil {
-			return fmt.Errorf("syncing the metadata log: %w", err)
-		}
-		e.needsSync = false
-	}
-	e.core.Step(e.now, kraft.LogSynced{End: end})
-	return nil
-}
-
-// performDiskOps performs the operations in order, and writes consecutive appends together.
-func (e *Engine) performDiskOps(ops []kraft.DiskOp) (appended bool, err error) {
-	var appends []kraft.Batch
-	flush := func() error {
-		if len(appends) == 0 {
-			return nil
-		}
-		err := e.store.Append(appends)
-		appends = appends[:0]
-		if err != nil {
-			return fmt.Errorf("appending to the metadata log: %w", err)
-		}
-		return nil
-	}
+// performDiskOps queues the appends, and performs the other operations at once, in order.
+func (e *Engine) performDiskOps(ops []kraft.DiskOp) error {
 	for _, op := range ops {
 		if a, ok := op.(kraft.Append); ok {
-			appends = append(appends, a.Batch)
-			e.cache.add(a.Batch)
-			if e.cfg.OnAppend != nil {
-				e.cfg.OnAppend(a.Batch)
-			}
-			appended = true
+			e.queueAppend(a.Batch)
 			continue
 		}
-		if err := flush(); err != nil {
-			return appended, err
+		e.waitedForDisk = true
+		if err := e.awaitJobs(); err != nil {
+			return err
 		}
 		if err := e.performNonAppend(op); err != nil {
-			return appended, fmt.Errorf("disk operation %T: %w", op, err)
+			return fmt.Errorf("disk operation %T: %w", op, err)
 		}
 	}
-	return appended, flush()
+	return nil
 }
 
 func (e *Engine) performNonAppend(op kraft.DiskOp) error {

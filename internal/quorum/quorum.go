@@ -25,6 +25,7 @@ type Quorum struct {
 	store     Store
 	engine    *Engine // After Start, only the loop's goroutine uses it.
 	peers     *peers
+	disk      *diskWorker
 	bootstrap [][]byte
 
 	// Only the loop's goroutine uses these fields.
@@ -89,7 +90,7 @@ func open(cfg Config, m Machine, store Store) (*Quorum, error) {
 	q := &Quorum{
 		cfg: cfg, store: store, pending: map[uint64]pendingRequest{},
 		wake: make(chan struct{}, 1), done: make(chan struct{}),
-		quit: make(chan struct{}),
+		quit: make(chan struct{}), disk: newDiskWorker(),
 	}
 	if s, ok := store.(*loadedStore); ok {
 		s.quit = q.quit
@@ -164,9 +165,13 @@ func (q *Quorum) Start() error {
 	if err != nil {
 		q.fail(err)
 		close(q.done)
+		close(q.disk.stopped)
 		return err
 	}
 	q.publishStatus()
+	q.engine.ReportDiskWait(time.Now())
+	q.engine.cfg.StartJob = q.disk.start // The first round has made its own writes, to be complete on return.
+	go q.disk.run(q.wakeLoop)
 	go q.loop()
 	return nil
 }
@@ -174,12 +179,16 @@ func (q *Quorum) Start() error {
 // loop is the quorum's goroutine. Each round runs everything in the inbox, flushes the engine and publishes
 // the new status.
 func (q *Quorum) loop() {
+	defer close(q.disk.jobs)
 	defer close(q.done)
 	timer := time.NewTimer(time.Hour)
 	defer timer.Stop()
 	for {
 		work, stop := q.takeInbox()
 		if stop {
+			if err := q.engine.awaitJobs(); err != nil {
+				q.fail(err)
+			}
 			return
 		}
 		now := time.Now()
@@ -197,7 +206,9 @@ func (q *Quorum) loop() {
 		}
 		q.publishStatus()
 		q.roundBegan.Store(nil)
-		q.waitForWork(timer)
+		if !q.engine.ReportDiskWait(time.Now()) {
+			q.waitForWork(timer)
+		}
 	}
 }
 
@@ -262,11 +273,11 @@ func (q *Quorum) Submit(fn func(w Writer)) error {
 
 // Sync makes the log durable up to what has been applied. An observer does not sync its log otherwise.
 func (q *Quorum) Sync(ctx context.Context) error {
-	result := make(chan error, 1)
-	q.enqueue(func(time.Time) { result <- q.engine.store.Sync() })
+	synced := make(chan struct{})
+	q.enqueue(func(time.Time) { q.engine.queueSync(func() { close(synced) }) })
 	select {
-	case err := <-result:
-		return err
+	case <-synced:
+		return nil
 	case <-q.done:
 		return cmp.Or(q.Err(), ErrClosed)
 	case <-ctx.Done():
@@ -386,7 +397,7 @@ func (q *Quorum) Close(ctx context.Context) error {
 		q.wakeLoop()
 		close(q.quit)
 		select {
-		case <-q.done:
+		case <-q.disk.stopped: // The worker stops after the loop.
 		case <-time.After(closeTimeout):
 			return fmt.Errorf("the metadata log in %s was not closed: its disk is stalled", q.cfg.Dir)
 		}

@@ -24,7 +24,7 @@ const replaceBackoff = 5 * time.Second
 // readLog returns verified batches from the offset from on, and their bytes. It stops before damage, and
 // fails if that leaves nothing. No checksum covers offsets and epochs, so it compares those with the core's.
 func (e *Engine) readLog(from, bound kraft.Offset, limit int) ([]kraft.Batch, []byte, error) {
-	raw, err := e.store.Read(from, bound, limit)
+	raw, err := e.read(from, bound, limit)
 	if err != nil {
 		return nil, nil, fmt.Errorf("reading the metadata log at offset %d: %w", from, err)
 	}
@@ -52,7 +52,7 @@ func (e *Engine) beginsBatch(o kraft.Offset) bool {
 	if o <= log.Start {
 		return o == log.Start
 	}
-	raw, err := e.store.Read(o-1, log.End, 1)
+	raw, err := e.read(o-1, log.End, 1)
 	return err == nil && len(raw) > 0 && batch.View(raw).LastOffset() == o-1
 }
 
@@ -186,6 +186,9 @@ func (e *Engine) reportUnreadable(err error) {
 
 func (e *Engine) replaceDamagedFiles() {
 	e.replaceAt = e.now.Add(replaceBackoff)
+	if e.running != nil {
+		e.running.wait() // The next round finishes the job.
+	}
 	if err := e.store.Roll(); err != nil {
 		e.cfg.Logger.Warn("cannot start a new segment of the metadata log", "error", err)
 	}

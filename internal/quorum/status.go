@@ -109,20 +109,26 @@ func (q *Quorum) Leader() (id NodeID, epoch int32) {
 // HighWatermark returns the first offset that is not known to be committed, or -1 if that is unknown.
 func (q *Quorum) HighWatermark() int64 { return q.Status().HighWatermark }
 
-// Stalled returns how long the current round has lasted, zero between rounds. A round takes long only when
-// the metadata disk is stalled or full, and Status is out of date meanwhile.
-func (q *Quorum) Stalled() time.Duration {
-	if began := q.roundBegan.Load(); began != nil {
-		return time.Since(*began)
+// Stalled returns how long the current round or disk job has lasted, whichever is longer, or zero. They take
+// long only when the metadata disk is slow, stalled or full. Status is out of date during a round.
+func (q *Quorum) Stalled() (longest time.Duration) {
+	for _, began := range [...]*time.Time{q.roundBegan.Load(), q.disk.jobBegan.Load()} {
+		if began != nil {
+			longest = max(longest, time.Since(*began))
+		}
 	}
-	return 0
+	return longest
 }
+
+// LeaderHeardAt returns when a leader last answered a fetch of this node, or the zero time. Unlike the other
+// methods here, only the Machine may call it.
+func (q *Quorum) LeaderHeardAt() time.Time { return q.engine.Core().LeaderHeardAt() }
 
 // IsCurrentSince reports whether the Machine has everything that its leader knew to be committed at time t,
 // which is in the past. A leader may have been replaced during a stall, so it counts only once a majority
 // has its whole log.
 func (q *Quorum) IsCurrentSince(t time.Time) bool {
-	if q.Stalled() == 0 { // This is checked first, because the status is out of date during a round.
+	if q.roundBegan.Load() == nil { // This comes first, because the status is out of date during a round.
 		if s := q.Status(); s.Active && s.Applied >= s.LogEnd {
 			return true
 		}

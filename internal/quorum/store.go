@@ -6,8 +6,8 @@ import (
 	"github.com/kalda/kalda/internal/core/kraft"
 )
 
-// Store is the storage of one replica: its log, its snapshots and its quorum-state file. One goroutine uses
-// it, except that the goroutine that writes a snapshot calls CreateSnapshot and uses its result.
+// Store is the storage of one replica: its log, its snapshots and its quorum-state file. One goroutine at a
+// time writes to it. Read, LogSize, OpenSnapshot and CreateSnapshot may run beside Append, Sync and Trim.
 type Store interface {
 	// Load verifies the stored state and returns what the core must know of it. A process that died may have
 	// left that state in the page cache, so it is durable only after the first Sync.

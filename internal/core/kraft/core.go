@@ -19,7 +19,8 @@ type Core struct {
 	hw           Offset // The high watermark, or NoOffset until one is known. It never decreases.
 	firstHW      Offset // The first high watermark that a leader reported in this run, or NoOffset.
 
-	caughtUpAt time.Time // When the latest fetch that reached the leader's high watermark was sent.
+	caughtUpAt    time.Time // When the latest fetch that reached the leader's high watermark was sent.
+	leaderHeardAt time.Time // When a leader last answered a fetch.
 
 	committedBatchVerified bool // A leader has shown that it has Config.CommittedBeforeRestart.
 
@@ -50,6 +51,7 @@ type Core struct {
 	lastRequestID   uint64 // The id of the latest request that was sent. Ids only increase.
 	inFlightFetchID uint64 // The request id of the Fetch or FetchSnapshot in flight, or 0.
 	fetchSize       fetchSize
+	keepAliveID     uint64 // The request id of the latest Fetch of sendKeepAlive.
 	download        *snapshotDownload
 
 	nextContact               int        // The index into contacts() of the next one to ask for the leader.
@@ -140,6 +142,8 @@ func (c *Core) Step(now time.Time, in Input) {
 		c.onFailure(in)
 	case LogSynced:
 		c.syncedEnd = max(c.syncedEnd, min(in.End, c.log.End))
+	case DiskWaited:
+		c.onDiskWaited(in.Duration)
 	case SnapshotInstalled:
 		c.onSnapshotInstalled(in)
 	case SnapshotTaken:
@@ -213,7 +217,11 @@ func (c *Core) onResponse(in IncomingResponse) {
 	case *EndQuorumEpochResponse:
 		c.onEndQuorumEpochResponse(p, r)
 	case *FetchResponse:
-		c.onFetchResponse(p, r)
+		if in.RequestID == c.keepAliveID {
+			c.onKeepAliveResponse(p, r)
+		} else {
+			c.onFetchResponse(p, r)
+		}
 	case *FetchSnapshotResponse:
 		c.onSnapshotResponse(p, r)
 	case *VoterResponse:
@@ -318,6 +326,9 @@ func (c *Core) Deadline() time.Time {
 	switch c.role {
 	case Follower:
 		consider(c.fetchDeadline)
+		if c.awaitsSync() {
+			consider(c.keepAliveAt())
+		}
 	case Leader:
 		consider(c.leaderState.nextBeginQuorumEpochAt)
 		consider(c.leaderState.checkQuorumDeadline)
@@ -382,6 +393,9 @@ func (c *Core) State() State {
 
 // CaughtUpAt returns when this node sent the latest fetch that brought it up to its leader's high watermark.
 func (c *Core) CaughtUpAt() time.Time { return c.caughtUpAt }
+
+// LeaderHeardAt returns when a leader last answered a fetch of this node, or the zero time.
+func (c *Core) LeaderHeardAt() time.Time { return c.leaderHeardAt }
 
 // Voters returns the voter set that is in force. The caller must not change it.
 func (c *Core) Voters() []Voter { return c.voters() }

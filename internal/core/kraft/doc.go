@@ -11,10 +11,11 @@
 //  3. Send the replies and the requests.
 //  4. Sync the log, and report that with a LogSynced input.
 //
-// Until step 4 is done, a follower does not fetch again, because a fetch acknowledges everything before its
-// offset. Likewise, a leader does not count its own new records toward the high watermark until then. So a
-// leader syncs while its followers fetch, and yet nothing is committed before a majority has it on disk. In
-// contrast, Apache Kafka's leader counts its own records before it has synced them.
+// The driver may leave the appends of step 2, and step 4, to the background. Until LogSynced, a follower does
+// not advance its fetch offset, because a fetch acknowledges everything before it. Likewise, a leader does
+// not count its own new records toward the high watermark until then. So a leader syncs while its followers
+// fetch, and yet nothing is committed before a majority has it on disk. In contrast, Apache Kafka's leader
+// counts its own records before it has synced them.
 //
 // # States
 //

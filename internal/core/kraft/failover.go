@@ -15,6 +15,15 @@ func (c *Core) suspectLeader(delay time.Duration) {
 	}
 }
 
+// suspectSilentLeader staggers the elections after a fetch timeout too. A leader answers its parked fetches
+// together, so its followers' timers expire together.
+func (c *Core) suspectSilentLeader() {
+	if c.cfg.FastFailover && c.fetchedFromLeader && c.mayCampaign() && !c.now.Before(c.fetchDeadline) {
+		c.fetchedFromLeader, c.leaderSuspected = false, true
+		c.fetchDeadline = c.now.Add(c.failoverDelay())
+	}
+}
+
 // failoverDelay staggers the surviving voters by id. They all notice the failure at once, and would otherwise
 // split the vote.
 func (c *Core) failoverDelay() (delay time.Duration) {

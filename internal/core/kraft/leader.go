@@ -73,6 +73,7 @@ func (c *Core) becomeLeader() {
 	}
 	c.leaderState.trackVoters(c.voters())
 	c.resetCheckQuorum()
+	postpone(&c.leaderState.checkQuorumDeadline, c.electionBackoff())
 	c.appendControl(c.epochStartRecords(granted))
 }
 
@@ -188,10 +189,14 @@ func (c *Core) sendBeginQuorumEpochTo(v *Voter) {
 
 // resetCheckQuorum starts a new period in which a majority of the voters must fetch, or the leader resigns.
 func (c *Core) resetCheckQuorum() {
-	clear(c.leaderState.activeVoters)
-	c.leaderState.checkQuorumDeadline = time.Time{}
-	if len(c.voters()) > 1 || !c.isVoter() {
-		c.leaderState.checkQuorumDeadline = c.now.Add(c.cfg.FetchTimeout * 3 / 2)
+	l := c.leaderState
+	clear(l.activeVoters)
+	switch deadline := c.now.Add(c.cfg.FetchTimeout * 3 / 2); {
+	case len(c.voters()) <= 1 && c.isVoter():
+		l.checkQuorumDeadline = time.Time{}
+	case l.committedInEpoch || deadline.After(l.checkQuorumDeadline):
+		// The election's extensions last until the first commit, because a follower may have to truncate.
+		l.checkQuorumDeadline = deadline
 	}
 }
 

@@ -1,6 +1,9 @@
 package kraft
 
-import "slices"
+import (
+	"math"
+	"slices"
+)
 
 // Log describes the log on disk as far as the core needs to compare it with other logs. It holds no records.
 type Log struct {
@@ -10,9 +13,14 @@ type Log struct {
 }
 
 // LastEpoch returns the epoch of the last record. For an empty log it is that of the latest snapshot, or 0.
-func (l *Log) LastEpoch() Epoch {
-	if n := len(l.Epochs); n > 0 {
-		return l.Epochs[n-1].Epoch
+func (l *Log) LastEpoch() Epoch { return l.epochBefore(math.MaxInt64) }
+
+// epochBefore returns what LastEpoch would if the log ended at the offset end.
+func (l *Log) epochBefore(end Offset) Epoch {
+	for _, e := range slices.Backward(l.Epochs) {
+		if e.Start < end {
+			return e.Epoch
+		}
 	}
 	if s, ok := l.latestSnapshot(); ok {
 		return s.Epoch

@@ -33,6 +33,10 @@ type RequestFailed struct {
 // LogSynced reports that the log is durable below End.
 type LogSynced struct{ End Offset }
 
+// DiskWaited reports that the driver has spent Duration on the election state or on disk operations other
+// than appends, and has held back all messages meanwhile.
+type DiskWaited struct{ Duration time.Duration }
+
 // SnapshotInstalled reports the result of an InstallSnapshot. The log now starts and ends at ID.Offset, and
 // Control holds the snapshot's control records. If Corrupt is set, the snapshot was deleted and the log is
 // unchanged.
@@ -243,6 +247,7 @@ type VersionsResponse struct {
 func (IncomingRequest) input()            {}
 func (IncomingResponse) input()           {}
 func (RequestFailed) input()              {}
+func (DiskWaited) input()                 {}
 func (LogSynced) input()                  {}
 func (SnapshotInstalled) input()          {}
 func (SnapshotTaken) input()              {}

@@ -126,6 +126,10 @@ func (c *Core) failParkedFetches() {
 // after a failure, it sends the Fetch to the other voters and configured controllers, which may know of a new
 // leader.
 func (c *Core) fetchFromLeader() {
+	if c.awaitsSync() {
+		c.sendKeepAlive()
+		return
+	}
 	if !c.mayFetch() {
 		return
 	}
@@ -143,8 +147,11 @@ func (c *Core) fetchFromLeader() {
 // mayFetch is false until everything that was fetched is synced, because a Fetch acknowledges all that
 // precedes its offset.
 func (c *Core) mayFetch() bool {
-	return c.inFlightFetchID == 0 && (c.syncedEnd >= c.log.End || c.cfg.InjectedBug == BugFetchBeforeSync) &&
-		!c.isInstallingSnapshot()
+	return c.inFlightFetchID == 0 && !c.awaitsSync() && !c.isInstallingSnapshot()
+}
+
+func (c *Core) awaitsSync() bool {
+	return c.syncedEnd < c.log.End && c.cfg.InjectedBug != BugFetchBeforeSync
 }
 
 func (c *Core) sendFetch(to ID, at Endpoint) {

@@ -27,6 +27,12 @@ func (c *Core) onFetchResponse(p *peer, r *FetchResponse) {
 		c.forgetLossIfRestored(r)
 		c.appendFetched(p, r)
 	}
+	c.markLeaderAlive()
+}
+
+// markLeaderAlive restarts a follower's timers after a successful fetch.
+func (c *Core) markLeaderAlive() {
+	c.leaderHeardAt = c.now
 	c.fetchDeadline = c.now.Add(c.cfg.FetchTimeout)
 	c.fetchedFromLeader, c.leaderSuspected = true, false
 }

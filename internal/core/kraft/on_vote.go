@@ -28,8 +28,12 @@ func (c *Core) onVote(in IncomingRequest, r *VoteRequest) {
 	}
 	granted := c.canGrantVote(r)
 	if granted && !r.PreVote {
+		repeated := c.votedFor.ID != NoID
 		c.votedFor = r.Candidate
-		c.electionDeadline = c.randomElectionDeadline()
+		deadline := c.randomElectionDeadline().Add(c.electionBackoff())
+		if !repeated || deadline.After(c.electionDeadline) { // A retry must not undo onDiskWaited.
+			c.electionDeadline = deadline
+		}
 	}
 	c.reply(in, &VoteResponse{Status: c.responseStatus(in, kerr.None), Granted: granted})
 }

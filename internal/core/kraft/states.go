@@ -95,7 +95,7 @@ func (c *Core) becomeCandidate() {
 	c.votedFor = c.cfg.Self
 	c.transitionTo(Candidate, "finished the pre-vote")
 	c.votes = map[ID]bool{c.cfg.Self.ID: true}
-	c.electionDeadline = c.randomElectionDeadline()
+	c.electionDeadline = c.randomElectionDeadline().Add(c.electionBackoff())
 }
 
 func (c *Core) becomeResigned(reason string) {
@@ -182,6 +182,7 @@ func (c *Core) pollCandidate() {
 }
 
 func (c *Core) pollFollower() {
+	c.suspectSilentLeader()
 	if c.now.Before(c.fetchDeadline) {
 		c.fetchFromLeader()
 		c.pollMembership()

@@ -9,7 +9,7 @@ import (
 	"github.com/kalda/kalda/internal/quorum"
 )
 
-// Lead makes this node the active controller. Every unfenced broker gets a full session in which to send its
+// Lead makes this node the active controller. Every unfenced broker gets a new session in which to send its
 // first heartbeat. A metadata transaction that another leader left open is aborted, and an empty log gets its
 // bootstrap records.
 func (c *Controller) Lead(w quorum.Writer) {
@@ -24,6 +24,7 @@ func (c *Controller) Lead(w quorum.Writer) {
 			l.touchSession(b.ID, b.Epoch, now)
 		}
 	}
+	c.backdatePreviousActive(now)
 	c.reviewConnectionLosses(now)
 	if err := c.activate(w); err != nil {
 		c.cfg.Logger.Error("cannot become the active controller", "error", err)
@@ -35,6 +36,19 @@ func (c *Controller) Lead(w quorum.Writer) {
 	}
 	c.Metrics.Activations.Inc()
 	c.cfg.Logger.Info("active controller", "epoch", l.epoch, "offset", l.startOffset)
+}
+
+// backdatePreviousActive counts the previous controller's silence toward the session of the broker in the
+// same process. Otherwise the loss of that machine would cost the fetch timeout and then a whole session. A
+// live broker still has half a session in which to reach this controller.
+func (c *Controller) backdatePreviousActive(now time.Time) {
+	s := c.active.sessions[c.previousActive]
+	if s == nil || !c.cfg.FastFailover || c.cfg.LeaderHeardAt == nil {
+		return
+	}
+	if heard := c.cfg.LeaderHeardAt(); !heard.IsZero() {
+		s.lastHeard = now.Add(-min(now.Sub(heard), c.cfg.SessionTimeout/2))
+	}
 }
 
 func (c *Controller) activate(w quorum.Writer) error {

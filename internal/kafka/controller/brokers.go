@@ -114,6 +114,12 @@ func (c *Controller) heartbeat(r *request, q *kmsg.BrokerHeartbeatRequest) {
 	if res.ShouldShutDown {
 		delete(c.active.sessions, in.Broker) // Its next incarnation may register at once.
 	}
+	// If the broker's state is committed and stays the same, the answer depends on no record that is still being
+	// synced. The broker sends its next heartbeat only after this answer.
+	if len(recs) == 0 && !in.WantShutDown && c.committed.Broker(in.Broker) == p.Image.Broker(in.Broker) {
+		r.reply(resp)
+		return
+	}
 	c.commitAndReplyUnlimited(r, recs, resp)
 	if res.MovedLeaders && c.active != nil && len(c.active.uncommitted) > 0 {
 		s.shutdownOffset = c.active.pending.Offset

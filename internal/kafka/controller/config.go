@@ -37,6 +37,8 @@ type Config struct {
 	// Bootstrap returns the records with which an empty log must begin; see quorum.Quorum.Bootstrap. If there
 	// are none, the log begins with the defaults of the latest metadata.version.
 	Bootstrap func() [][]byte
+	// LeaderHeardAt returns when this node last heard from another active controller. It may be nil.
+	LeaderHeardAt func() time.Time
 	// Rand is the source of topic ids and of replica placement. The default has a random seed.
 	Rand *rand.Rand
 	// Fault is called if the metadata cannot be applied or is not supported, after which the node must stop. The

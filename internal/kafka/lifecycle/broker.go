@@ -45,6 +45,9 @@ const (
 	maxRetryBackoff = time.Second
 	// transitionInterval is the pause between heartbeats while the broker waits to be unfenced or to stop.
 	transitionInterval = 20 * time.Millisecond
+	// minCommitWait is the least time that the controller gets to commit a registration or a shutdown, however
+	// short the session is. It is half of the default session.
+	minCommitWait = 4500 * time.Millisecond
 )
 
 var errStalled = errors.New("the metadata disk is stalled or full")
@@ -154,11 +157,11 @@ func (b *Broker) Unfence() <-chan struct{} {
 }
 
 // Shutdown asks the controller to move the broker's leaderships away and waits until it has. It gives up when
-// ctx ends or no controller has answered for half a session, as when the last nodes of a cluster stop.
+// ctx ends or no controller has answered within commitWait, as when the last nodes of a cluster stop.
 func (b *Broker) Shutdown(ctx context.Context) error {
 	b.wantShutdown.Store(true)
 	b.HeartbeatNow()
-	maxSilence := b.cfg.SessionTimeout / 2
+	maxSilence := b.commitWait()
 	for wait := maxSilence; wait > 0; wait = maxSilence - b.SinceContact() {
 		select {
 		case <-b.done:
@@ -251,9 +254,15 @@ func (b *Broker) heartbeat(ctx context.Context) (*kmsg.BrokerHeartbeatResponse, 
 	return r, kerr.FromWire(r.ErrorCode)
 }
 
+func (b *Broker) commitWait() time.Duration { return max(b.cfg.SessionTimeout/2, minCommitWait) }
+
 // call sends a request to the controller, and gives up well before the session would expire (KAFKA-14392).
 func (b *Broker) call(ctx context.Context, req kmsg.Request) (kmsg.Response, error) {
-	ctx, cancel := context.WithTimeout(ctx, b.cfg.SessionTimeout/2)
+	timeout := b.cfg.SessionTimeout / 2
+	if b.Epoch() < 0 { // There is no session yet, and each attempt to register waits for a commit of its own.
+		timeout = b.commitWait()
+	}
+	ctx, cancel := context.WithTimeout(ctx, timeout)
 	defer cancel()
 	return b.cfg.Call(ctx, req)
 }

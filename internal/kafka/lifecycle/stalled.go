@@ -10,6 +10,7 @@ import (
 
 	"github.com/kalda/kalda/internal/clock"
 	"github.com/kalda/kalda/internal/core/meta"
+	"github.com/kalda/kalda/internal/quorum"
 )
 
 // A broker whose metadata disk is stalled or full sends no heartbeats, and cannot read the record that fences
@@ -22,12 +23,14 @@ const (
 	probeTimeout  = time.Second
 )
 
-// isDiskStalled reports whether the metadata disk has been stalled for half a session. A pause of the whole
-// process looks the same at first, but the interrupted work then ends at once. So a new stall counts only if
-// it goes on while this goroutine watches it.
+// isDiskStalled reports whether the metadata disk has been stalled for half a session. With a short session
+// the limit is higher, so that the session does not expire before the quorum too takes the disk for hung.
+//
+// A pause of the whole process looks the same at first, but the interrupted work then ends at once. So a new
+// stall counts only if it goes on while this goroutine watches it.
 func (b *Broker) isDiskStalled(ctx context.Context) bool {
 	const checks = 10
-	limit := b.cfg.SessionTimeout / 2
+	limit := max(b.cfg.SessionTimeout/2, quorum.MaxDiskWait-b.cfg.SessionTimeout)
 	for range checks {
 		stalled := b.cfg.Stalled()
 		if stalled <= limit {
@@ -36,7 +39,7 @@ func (b *Broker) isDiskStalled(ctx context.Context) bool {
 		if time.Since(b.stalledAt) < stalled { // This stall has been seen before.
 			break
 		}
-		clock.Sleep(ctx.Done(), limit/2/checks)
+		clock.Sleep(ctx.Done(), b.cfg.SessionTimeout/4/checks)
 	}
 	return true
 }

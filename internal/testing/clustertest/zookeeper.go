@@ -8,6 +8,7 @@ import (
 	"os"
 	"path/filepath"
 	"strings"
+	"time"
 
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kmsg"
@@ -37,6 +38,8 @@ group.initial.rebalance.delay.ms=0
 type ZooKeeper struct {
 	Host string // zk1, zk2, ...
 	Disk *vfs.Mem
+	// SyncDelay is how long each sync takes, from the next start on.
+	SyncDelay time.Duration
 
 	cluster    *Cluster
 	configPath string
@@ -70,8 +73,12 @@ func (z *ZooKeeper) Start() {
 	c.Logf("%s: start", z.Host)
 	cfg, _, err := zoocfg.Load(z.configPath, c.config.JVMFlags)
 	c.must(err)
+	disk := vfs.NewFaults(z.Disk)
+	if z.SyncDelay > 0 {
+		disk.DelaySyncs("", z.SyncDelay)
+	}
 	server, err := ensemble.Start(c.t.Context(), ensemble.Options{
-		Config: cfg, Log: slog.New(slog.DiscardHandler), FS: z.Disk, Network: c.Net.Host(z.Host),
+		Config: cfg, Log: slog.New(slog.DiscardHandler), FS: disk, Network: c.Net.Host(z.Host),
 	})
 	c.must(err)
 	z.stop = server.Stop

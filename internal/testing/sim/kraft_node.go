@@ -4,6 +4,7 @@ import (
 	"errors"
 	"log/slog"
 	"slices"
+	"sync"
 	"time"
 
 	"github.com/kalda/kalda/internal/core/kraft"
@@ -43,7 +44,7 @@ func (n *kraftNode) boot() {
 	n.pending, n.m = map[uint64]func(kraft.Response){}, &machine{n: n}
 	cfg := quorum.EngineConfig{
 		Core: n.cfg, SnapshotBytes: 8000, SnapshotInterval: time.Hour, RetentionBytes: 1, Retention: -1,
-		Logger: slog.New(slog.DiscardHandler), Spawn: n.spawn,
+		Logger: slog.New(slog.DiscardHandler), Spawn: n.spawn, StartJob: n.startJob,
 	}
 	cfg.Core.Seed += uint64(n.boots)
 	e, err := quorum.NewEngine(cfg, &riskyStore{n.store, n}, n.m, n, n.now())
@@ -69,6 +70,22 @@ func (n *kraftNode) spawn(work func() func()) {
 		work()()
 		n.flush()
 	})
+}
+
+// startJob runs a disk job later, or when the engine waits for it. A few jobs outlast the fetch timeout.
+func (n *kraftNode) startJob(job func()) (wait func()) {
+	boot, run := n.boots, sync.OnceFunc(job)
+	limit := 5 * time.Millisecond
+	if n.k.Faults && n.k.chance(1) {
+		limit = 4 * time.Second
+	}
+	n.k.after(n.k.between(0, limit), func() {
+		if n.engine != nil && n.boots == boot {
+			run()
+			n.flush()
+		}
+	})
+	return run
 }
 
 // crash loses everything that isn't synced, or all but a part of it.
