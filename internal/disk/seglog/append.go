@@ -116,6 +116,7 @@ func (l *Log) append(now int64, batches []byte) error {
 	s.size.Store(size + int64(len(batches)))
 	s.recentAppends.Load().push(end, size+int64(len(batches)))
 	l.end.Store(int64(end))
+	l.dir.limitDirtyBytes(s, size, size+int64(len(batches)))
 	return nil
 }
 

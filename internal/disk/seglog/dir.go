@@ -61,6 +61,8 @@ type Dir struct {
 	bootMu        sync.Mutex  // held while logdir.FileBootID or logdir.FileSyncedMarker changes
 	standalone    bool        // The Dir holds one standalone log: no lock, checkpoints or delayed deletion.
 
+	recentChunks recentChunks // see writeback.go
+
 	lastRunSynced     bool     // see LastRunSyncedAllLogs
 	shortened         sync.Map // has the TopicPartition of each log that recovery has shortened
 	journalIncomplete bool     // The journal was damaged, empty or missing, or did not fit the segments.

@@ -54,7 +54,7 @@
 // and Dir.Checkpoint syncs all logs, but the busiest ones less often. Index entries collect in memory and are
 // written in chunks, and recovery rebuilds the missing ones from the batches. After a power loss, recovery
 // verifies the batches after the recovery point. After a kill, it verifies only the batches at the end of a
-// segment; see boot.go.
+// segment; see boot.go. The dirty pages of a directory are bounded; see writeback.go.
 //
 // An owner that needs every batch to be durable calls AppendWithoutFlush and RequestSync. The directory then
 // syncs the appends to all its logs together, through a journal. See groupCommit and journalMarker.

@@ -41,18 +41,6 @@ type flushSegment struct {
 // continue meanwhile.
 func (l *Log) Flush() error { return l.flush(l.dir.now(), false) }
 
-// StartWriteback has the kernel begin to write the active segment, so that the next flush is short. It makes
-// nothing durable, and can wait for a busy disk.
-func (l *Log) StartWriteback() {
-	if s := l.active(); s != nil {
-		// It opens no file, because the log may have been closed meanwhile.
-		if h, err := s.logFile.Acquire(nil, func() (vfs.File, error) { return nil, ErrClosed }); err == nil {
-			vfs.StartWriteback(h.File, s.size.Load())
-			h.Release()
-		}
-	}
-}
-
 // flush implements Flush. It holds flushMu throughout, which excludes truncations, and has three steps:
 //
 //  1. planFlush lists what is not durable yet, under mu.

@@ -55,11 +55,13 @@ func DropCache(f File) {
 	}
 }
 
-// StartWriteback has the kernel begin to write the whole pages among a file's first size bytes. It makes
-// nothing durable. It does not wait for the writes, so the next sync still reports their errors.
-func StartWriteback(f File, size int64) {
-	if o := f.OS(); o != nil && size >= BlockSize {
-		_ = unix.SyncFileRange(int(o.Fd()), 0, size-size%BlockSize, unix.SYNC_FILE_RANGE_WRITE) // only advice
+// StartWriteback has the kernel begin to write a file's pages from start to end, except a partial last one.
+// It makes nothing durable. It waits for room in the disk's queue but not for the writes, so the next sync
+// still reports their errors.
+func StartWriteback(f File, start, end int64) {
+	end -= end % BlockSize
+	if o := f.OS(); o != nil && end > start {
+		_ = unix.SyncFileRange(int(o.Fd()), start, end-start, unix.SYNC_FILE_RANGE_WRITE) // only advice
 	}
 }
 

@@ -30,7 +30,7 @@ func (f osFile) writeSync(b []byte, at int64) error {
 func DropCache(File) {}
 
 // StartWriteback has the kernel begin to write a file's pages on Linux, and does nothing elsewhere.
-func StartWriteback(File, int64) {}
+func StartWriteback(File, int64, int64) {}
 
 // ReadAhead has the kernel begin to read a range of a file on Linux, and does nothing elsewhere.
 func ReadAhead(File, int64, int64) {}
