@@ -65,8 +65,8 @@ type Config struct {
 	// SegmentBytes is about how large a log file gets. Only whole files are deleted. The default is 64 MiB.
 	SegmentBytes int64
 	// ElectionTimeout is how long the leader may be silent before another is elected. It should be well above
-	// the time of a disk sync and of a round trip that carries 1 MiB. The default is one second, and the minimum
-	// 10 ms. A leader whose process has died is replaced without this wait.
+	// the time of a round trip that carries 1 MiB. The default is one second, and the minimum 10 ms. A leader
+	// whose process has died is replaced without this wait. One whose disk hangs falls silent after 10 s.
 	ElectionTimeout time.Duration
 
 	// Logger receives elections, membership changes and failures. By default nothing is logged.

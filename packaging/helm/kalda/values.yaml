@@ -45,6 +45,8 @@ clusterId: ""
 
 # More keys for server.properties or zoo.cfg, such as "log.retention.hours: 72". They are visible in the pods' definitions.
 # For a secret in Kafka's keys, write ${env:NAME} and add that variable to pod.env.
+# The chart shortens Kafka's timeouts, so that a silent pod loses its partitions after 3 s. On a new cluster, or once every pod runs
+# this chart, "broker.session.timeout.ms: 2000" is safe. If you set broker.heartbeat.interval.ms, the session's default is 9 s.
 config: {}
 
 racks:

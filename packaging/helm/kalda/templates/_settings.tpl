@@ -98,6 +98,12 @@ ssl.truststore.location: /mnt/tls/ca.crt
 default.replication.factor: {{ $factor }}
 min.insync.replicas: {{ $minISR }}
 kalda.balancer.enable: true
+{{- /* The session outlasts the default heartbeat interval of 2 s, which old pods still have during an upgrade. */}}
+broker.session.timeout.ms: {{ get (default dict .Values.config) "broker.heartbeat.interval.ms" | empty | ternary 3000 9000 }}
+broker.heartbeat.interval.ms: 250
+controller.quorum.fetch.timeout.ms: 1000
+controller.quorum.request.timeout.ms: 1000
+controller.quorum.election.timeout.ms: 500
 {{- /* Internal topics wait for three brokers, except on a lone node, where they grow with the cluster. */}}
 {{- if or (eq $factor 2) (and (eq $factor 1) .Values.controllers.dedicated) }}
 offsets.topic.replication.factor: {{ $factor }}
