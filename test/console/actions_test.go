@@ -170,7 +170,6 @@ func checkSchemaPages(b *browser) {
 	b.click("Compare with version 1")
 	b.await("#outcome", "6 lines added, 0 removed")
 	b.await("#schema", regexp.QuoteMeta(fmt.Sprintf(`"doc": %q`, markup)))
-	b.eval(`document.querySelector(".added").scrollIntoView()`, nil)
 	b.inspect("schema-differences")
 }
 

@@ -7,7 +7,11 @@ const maxDiffCells = 2 << 20
 const (
 	added   = "added"
 	removed = "removed"
+	folded  = "folded" // stands for unchanged lines
 )
+
+// contextLines is how many unchanged lines stay visible on each side of a change.
+const contextLines = 8
 
 type sourceLine struct {
 	Text   string
@@ -52,6 +56,24 @@ func diffLines(before, after []string) (lines []sourceLine) {
 	lines = appendLines(lines, removed, before[i:n]...)
 	lines = appendLines(lines, added, after[j:m]...)
 	return appendLines(lines, "", after[m:]...)
+}
+
+// foldUnchanged replaces the middle of each long run of unchanged lines by their number.
+func foldUnchanged(lines []sourceLine) (shown []sourceLine) {
+	for len(lines) > 0 {
+		n := 1
+		for n < len(lines) && lines[n].Change == lines[0].Change {
+			n++
+		}
+		run := lines[:n]
+		if hidden := n - 2*contextLines; run[0].Change == "" && hidden > 1 {
+			shown = append(shown, run[:contextLines]...)
+			shown = appendLines(shown, folded, plural(hidden, "unchanged line"))
+			run = run[n-contextLines:]
+		}
+		shown, lines = append(shown, run...), lines[n:]
+	}
+	return shown
 }
 
 // commonLengths returns, at [i][j], the length of the longest common subsequence of a[i:] and b[j:].

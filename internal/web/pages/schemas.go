@@ -125,7 +125,7 @@ func schemaPage(ctx context.Context, r *request) (_ any, err error) {
 		return nil, schemaquery.Refusal(err)
 	}
 	d.Lines = slices.Concat(diffLines(referenceLines(base), referenceLines(d.Schema)),
-		diffLines(r.schemaLines(base.Text), r.schemaLines(d.Text)))
+		foldUnchanged(diffLines(r.schemaLines(base.Text), r.schemaLines(d.Text))))
 	return d, nil
 }
 
