@@ -31,7 +31,9 @@ type NewTopic struct {
 }
 
 // CreateTopic creates a topic. controller is nil unless in ZooKeeper mode, where no other broker can do that.
-func CreateTopic(ctx context.Context, c *kafkaquery.Cluster, controller func() meta.NodeID, t NewTopic) error {
+func CreateTopic(
+	ctx context.Context, c *kafkaquery.Cluster, controller func() meta.NodeID, t NewTopic,
+) error {
 	topic := kmsg.CreateTopicsRequestTopic{
 		Topic: t.Name, NumPartitions: t.Partitions, ReplicationFactor: t.Factor,
 	}

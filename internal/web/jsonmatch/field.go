@@ -14,6 +14,7 @@ type Field struct {
 	operator        string // empty if the field only has to exist
 	operand         []byte
 	quoted, numeric bool
+	spelledOut      bool   // every match contains the operand, unless it has escapes
 	number          number // the operand, if it is numeric
 
 	// These are reused for each value.
@@ -23,6 +24,9 @@ type Field struct {
 
 // In reports whether data is JSON in which some value at the path meets the condition.
 func (f *Field) In(data []byte) bool {
+	if f.spelledOut && !bytes.Contains(data, f.operand) && bytes.IndexByte(data, '\\') < 0 {
+		return false
+	}
 	// Most texts do not match, so only the others are validated.
 	return f.search(bytes.TrimSpace(data), f.path, 0) && json.Valid(data)
 }
@@ -62,8 +66,8 @@ func (f *Field) searchArray(elements items, path []step, depth int) bool {
 func (f *Field) searchObject(members items, path []step, depth int) bool {
 	for name := members.next(); name != nil; name = members.next() {
 		value := members.next()
-		if string(f.textOf(name)) == path[0].name && f.search(value, path[1:], depth) {
-			return true
+		if string(f.textOf(name)) == path[0].name { // Of several members with one name, the first counts.
+			return f.search(value, path[1:], depth)
 		}
 	}
 	return false

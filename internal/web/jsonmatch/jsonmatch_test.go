@@ -24,6 +24,7 @@ const order = ` { "id": 9007199254740993, "long": "9223372036854775807", "price"
 	"items": [{"sku": "A", "n": 1}, {"sku": "B", "tags": [["x"], ["y"]]}], "none": [], "day": "2025-03-01" }`
 
 func TestField(t *testing.T) {
+	withoutEscapes := strings.NewReplacer(`\\`, "", `\"`, "", `\u0061`, "a", `\u00fc`, "ü").Replace(order)
 	for want, conditions := range map[bool][]string{
 		true: {
 			"id=9007199254740993", "id > 9007199254740992", "id==9.007199254740993e15", "long=9223372036854775807",
@@ -40,7 +41,10 @@ func TestField(t *testing.T) {
 		for _, condition := range conditions {
 			f, err := ParseField(condition)
 			if err != nil || f.In([]byte(order)) != want || f.In([]byte(order[:len(order)-1])) {
-				t.Errorf("%s: want %t; %v", condition, want, err)
+				t.Fatalf("%s: want %t; %v", condition, want, err)
+			}
+			if f.In([]byte(withoutEscapes)) != want {
+				t.Errorf("%s: want %t without escapes", condition, want)
 			}
 		}
 	}

@@ -90,5 +90,7 @@ func (f *Field) setOperand(text string) error {
 	}
 	f.operand = []byte(text)
 	f.numeric = !f.quoted && f.number.parse(f.operand)
+	isEquality := f.operator == "=" || f.operator == "=="
+	f.spelledOut = f.operator == "~" || isEquality && !f.numeric
 	return nil
 }
