@@ -105,7 +105,8 @@ func (l *Log) abortedInSlice(s *Slice, from, bound batch.Offset) ([]AbortedTxn, 
 func (s *Slice) EndOffset() (batch.Offset, error) {
 	limit := s.pos + int64(s.length)
 	end := NoOffset
-	pos, err := segscan.Walk(s.file, s.indexedBatchBefore(limit), s.seg.size.Load(), func(b *segscan.Header) bool {
+	start := s.indexedBatchBefore(limit)
+	pos, err := segscan.Walk(s.file, start, s.seg.size.Load(), func(b *segscan.Header) bool {
 		if b.Pos < limit {
 			end = max(end, b.Last+1)
 		}

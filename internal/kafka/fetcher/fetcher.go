@@ -312,7 +312,7 @@ func (f *fetcher) partitionBytes(fo *follower) int32 {
 	if !f.cfg.AdaptsFetchSize || !fo.lagging || f.isThrottled(fo) {
 		return f.cfg.PartitionMaxBytes
 	}
-	return max(f.cfg.PartitionMaxBytes, f.cfg.responseBytes()/(max(f.lagging, 1)+1))
+	return max(f.cfg.PartitionMaxBytes, f.cfg.responseBytes(f.session.pipelined)/(max(f.lagging, 1)+1))
 }
 
 // groupByTopic lets a request name each topic once. The topics' order is random, because a leader without a

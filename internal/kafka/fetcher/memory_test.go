@@ -11,3 +11,11 @@ func TestFetchersDivideTheirShareOfMemory(t *testing.T) {
 		}
 	}
 }
+
+func TestPipelinedResponsesFitTheShareTogether(t *testing.T) {
+	pool := NewPool(Config{MaxBytes: 10 << 20, Memory: 256 << 20})
+	pool.cfg.running.Store(6)
+	if all, each := pool.cfg.windowBytes(), pool.cfg.responseBytes(true); all != 2<<20 || each != 256<<10 {
+		t.Errorf("%d bytes may be in flight, and %d in each response", all, each)
+	}
+}

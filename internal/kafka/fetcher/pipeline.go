@@ -43,7 +43,7 @@ func (f *fetcher) exchange(interrupted context.Context, req *kmsg.FetchRequest) 
 // awaitResponse returns true if the fetcher should read a response, and false if it should send a request.
 func (f *fetcher) awaitResponse(interrupted context.Context) bool {
 	hasNews := len(f.changed) > 0 || interrupted.Err() != nil
-	wait, sends := f.window.NextSend(time.Now(), hasNews, int(f.cfg.responseBytes()))
+	wait, sends := f.window.NextSend(time.Now(), hasNews, int(f.cfg.windowBytes()))
 	switch {
 	case sends && wait == 0:
 		return false

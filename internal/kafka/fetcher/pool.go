@@ -52,13 +52,26 @@ type Config struct {
 	running *atomic.Int64 // the number of fetchers; set by NewPool
 }
 
+// responsesPerWindow is how many full responses a fetcher that pipelines has in flight. With several small
+// ones, the link stays busy while the follower writes.
+const responsesPerWindow = 8
+
 // responseBytes returns how much one fetcher asks for. A leader sends the first batch whole in any case.
-func (c *Config) responseBytes() int32 {
-	if c.Memory == 0 {
-		return c.MaxBytes
+func (c *Config) responseBytes(pipelined bool) int32 {
+	if pipelined {
+		return int32(c.windowBytes() / responsesPerWindow)
 	}
-	each := c.Memory.Of(memory.ReplicaFetches) / max(c.running.Load(), 1)
-	return int32(min(int64(c.MaxBytes), each))
+	return int32(c.fitMemory(int64(c.MaxBytes)))
+}
+
+// windowBytes returns how much one fetcher may have in flight. The kernel's buffers can hold all of that.
+func (c *Config) windowBytes() int64 { return c.fitMemory(2 * int64(c.MaxBytes)) }
+
+func (c *Config) fitMemory(wanted int64) int64 {
+	if c.Memory == 0 {
+		return wanted
+	}
+	return min(wanted, c.Memory.Of(memory.ReplicaFetches)/max(c.running.Load(), 1))
 }
 
 // fetcherID names one of the fetchers for a leader.

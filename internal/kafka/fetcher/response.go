@@ -95,7 +95,9 @@ func (f *fetcher) followerOf(t *kmsg.FetchResponseTopic, number int32) *follower
 	return f.byName[partitionName{t.Topic, number}]
 }
 
-func (f *fetcher) applyPartition(fo *follower, offset batch.Offset, answer *kmsg.FetchResponseTopicPartition) error {
+func (f *fetcher) applyPartition(
+	fo *follower, offset batch.Offset, answer *kmsg.FetchResponseTopicPartition,
+) error {
 	switch code, diverging := kerr.Code(answer.ErrorCode), &answer.DivergingEpoch; {
 	case fo.sent.Withdrawn(): // The answer is not about the end of the log.
 		return errWithdrawn

@@ -85,7 +85,8 @@ func (s *session) request(cfg *Config, wait time.Duration) *kmsg.FetchRequest {
 	r := &s.req
 	r.ReplicaID = int32(cfg.NodeID)
 	r.ReplicaState = kmsg.FetchRequestReplicaState{ID: r.ReplicaID, Epoch: cfg.BrokerEpoch()}
-	r.MaxWaitMillis, r.MinBytes, r.MaxBytes = int32(wait.Milliseconds()), cfg.MinBytes, cfg.responseBytes()
+	r.MaxWaitMillis = int32(wait.Milliseconds())
+	r.MinBytes, r.MaxBytes = cfg.MinBytes, cfg.responseBytes(s.pipelined)
 	r.SessionID, r.SessionEpoch = s.id, s.epoch
 	r.UnknownTags = singleFetchTags
 	if s.pipelined {

@@ -186,13 +186,6 @@ func (s *Server) newConn(l *listener, nc net.Conn, table *Table) *Conn {
 	return c
 }
 
-// unsentBytesFor returns the limit on the unsent bytes in a socket whose send buffer the kernel sizes. They
-// count towards a container's memory. Bytes in flight are not included, so it does not limit a distant client.
-func unsentBytesFor(memoryBudget int64) int {
-	const least, most, socketsPerBudget = 64 << 10, 512 << 10, 512
-	return int(min(max(memoryBudget/socketsPerBudget, least), most))
-}
-
 // register adds c to the server's connections, and evicts another connection if max.connections is reached.
 // It returns false if c's address has too many connections, or the listener has closed. throttled means that
 // c exceeds the connection rate quota of its address. Such a connection will never be served, so at

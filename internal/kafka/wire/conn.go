@@ -73,6 +73,7 @@ type Conn struct {
 	lastReadTime       time.Time
 	lastRequestTime    time.Time   // when the last request arrived
 	parkTimer          *time.Timer // resumes a parked request at its deadline
+	sendBufferEnlarged bool
 	rawIO              ioState
 
 	// These belong to the goroutine that is answering the current request, and at all other times to the

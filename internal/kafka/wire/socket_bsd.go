@@ -19,3 +19,5 @@ func (c *Conn) sendFile(f FileRange) error { return c.sendFileByCopy(f, 0) }
 func (c *Conn) sendfileUntilBlocked(int) bool { return true }
 
 func limitUnsentBytes(*net.TCPConn, int) {}
+
+func raiseSendBuffer(*net.TCPConn, int) {}

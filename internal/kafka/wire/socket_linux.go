@@ -5,6 +5,9 @@ import (
 	"fmt"
 	"io"
 	"net"
+	"os"
+	"strconv"
+	"strings"
 	"syscall"
 
 	"golang.org/x/sys/unix"
@@ -80,4 +83,22 @@ func limitUnsentBytes(tcp *net.TCPConn, limit int) {
 			_ = unix.SetsockoptInt(int(fd), unix.IPPROTO_TCP, unix.TCP_NOTSENT_LOWAT, limit)
 		})
 	}
+}
+
+// raiseSendBuffer sets a send buffer of up to wanted bytes, unless the kernel's own sizing can reach as much.
+func raiseSendBuffer(tcp *net.TCPConn, wanted int) {
+	automatic := lastNumberIn("/proc/sys/net/ipv4/tcp_wmem")
+	size := min(wanted, 2*lastNumberIn("/proc/sys/net/core/wmem_max")) // Linux doubles what it is given.
+	if automatic > 0 && size > automatic {
+		_ = tcp.SetWriteBuffer(size / 2)
+	}
+}
+
+// lastNumberIn returns the last number in a kernel setting, or 0 if it cannot be read.
+func lastNumberIn(path string) (n int) {
+	text, _ := os.ReadFile(path)
+	for field := range strings.FieldsSeq(string(text)) {
+		n, _ = strconv.Atoi(field)
+	}
+	return n
 }

@@ -31,3 +31,5 @@ func configureListener(_ *net.TCPListener, _, receiveBuffer int) error {
 }
 
 func limitUnsentBytes(*net.TCPConn, int) {}
+
+func raiseSendBuffer(*net.TCPConn, int) {}

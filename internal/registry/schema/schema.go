@@ -14,7 +14,7 @@ const (
 	JSON     Type = "JSON"
 )
 
-// ErrLimit is wrapped by the errors for a schema or a value that is too large, too deep or too costly to check.
+// ErrLimit is wrapped by the errors for a schema or value that is too large, too deep or too costly.
 var ErrLimit = errors.New("limit exceeded")
 
 // Source is the text of a schema, with the texts that it refers to.

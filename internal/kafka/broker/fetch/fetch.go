@@ -162,6 +162,7 @@ func Serve(b *serving.State, r *wire.Request) {
 	q.pipelined = q.pipelined && q.replicaID >= 0 && q.session != nil
 	if q.pipelined {
 		r.ResumeOnNextRequest() // That request may acknowledge records.
+		r.Conn.EnlargeSendBuffer()
 	}
 	q.loadSession(r)
 	if quotaLimit, ok := b.Quotas.MaxFetchBytes(r); ok && q.obeysClientQuota() {
