@@ -11,6 +11,7 @@ import (
 	"errors"
 	"fmt"
 	"log/slog"
+	"math"
 	"net"
 	"slices"
 	"strconv"
@@ -79,7 +80,7 @@ type Queue[T any] struct {
 type destination[T any] struct {
 	id      meta.NodeID
 	clients []*peer.Client
-	idle    []*peer.Client // a stack, so that a light load opens only one connection
+	busy    []bool // for each client
 	items   []T
 
 	sentAt   time.Time     // of the latest request
@@ -143,7 +144,7 @@ func (q *Queue[T]) enqueue(to meta.NodeID, item T) error {
 }
 
 func (q *Queue[T]) newDestination(id meta.NodeID) *destination[T] {
-	d := &destination[T]{id: id, spacing: minSpacing}
+	d := &destination[T]{id: id, busy: make([]bool, q.connections), spacing: minSpacing}
 	for range q.connections {
 		d.clients = append(d.clients, peer.New(peer.Config{
 			Addr:    func() (string, error) { return Address(q.cfg.Image(), id, q.cfg.Listener) },
@@ -151,27 +152,37 @@ func (q *Queue[T]) newDestination(id meta.NodeID) *destination[T] {
 			ClientID: fmt.Sprintf("broker-%d-%s", q.cfg.Self, q.name), Idempotent: true,
 		}))
 	}
-	d.idle = slices.Clone(d.clients)
 	return d
 }
 
-// dispatch sends the waiting items on an idle connection: at once if no request is in flight, and otherwise
-// d.spacing after the latest. The caller holds q.mu.
+// dispatch sends the waiting items on the first idle connection: at once if no request is in flight, and
+// otherwise d.spacing after the latest. The caller holds q.mu.
 func (q *Queue[T]) dispatch(d *destination[T]) {
-	if len(d.items) == 0 || len(d.idle) == 0 {
+	idle := slices.Index(d.busy, false)
+	if len(d.items) == 0 || idle < 0 {
 		return
 	}
-	inFlight := len(d.clients) - len(d.idle)
-	if wait := d.spacing - time.Since(d.sentAt); inFlight > 0 && wait > 0 {
+	if wait := d.spacing - time.Since(d.sentAt); wait > 0 && slices.Contains(d.busy, true) {
 		q.dispatchAfter(d, wait)
 		return
 	}
-	last, n := len(d.idle)-1, min(len(d.items), maxBatch)
-	client, batch := d.idle[last], slices.Clone(d.items[:n])
-	d.idle = d.idle[:last]
-	d.items = slices.Delete(d.items, 0, n)
-	d.sentAt = time.Now()
-	q.wg.Go(func() { q.deliver(d, client, batch) })
+	d.busy[idle], d.sentAt = true, time.Now()
+	q.wg.Go(func() {
+		// A broker at its connection limit may accept no further connection, so no item waits for one.
+		if client := d.clients[idle]; idle == 0 || connect(client) == nil {
+			q.deliver(d, client)
+		}
+		q.mu.Lock()
+		defer q.mu.Unlock()
+		d.busy[idle] = false
+		q.dispatch(d)
+	})
+}
+
+// connect dials unless the client has a connection. The client itself bounds the wait.
+func connect(client *peer.Client) error {
+	_, err := client.Version(context.Background(), kmsg.ApiVersions, math.MaxInt16)
+	return err
 }
 
 func (q *Queue[T]) dispatchAfter(d *destination[T], wait time.Duration) {
@@ -188,15 +199,20 @@ func (q *Queue[T]) dispatchAfter(d *destination[T], wait time.Duration) {
 }
 
 // deliver makes one request, and puts the items that it had no room for back at the head of the queue.
-func (q *Queue[T]) deliver(d *destination[T], client *peer.Client, batch []T) {
+func (q *Queue[T]) deliver(d *destination[T], client *peer.Client) {
+	q.mu.Lock()
+	batch := slices.Clone(d.items[:min(len(d.items), maxBatch)])
+	d.items = slices.Delete(d.items, 0, len(batch))
+	q.mu.Unlock()
+	if len(batch) == 0 {
+		return
+	}
 	began := time.Now()
 	deferred := q.send(func(req kmsg.Request) (kmsg.Response, error) { return q.call(d.id, client, req) }, batch)
 	q.mu.Lock()
 	defer q.mu.Unlock()
 	d.spacing = min(max(time.Since(began)/maxConnections, minSpacing), maxSpacing)
 	d.items = slices.Insert(d.items, 0, deferred...)
-	d.idle = append(d.idle, client)
-	q.dispatch(d)
 }
 
 func (q *Queue[T]) call(id meta.NodeID, client *peer.Client, req kmsg.Request) (kmsg.Response, error) {

@@ -21,9 +21,29 @@ import (
 
 // silentBroker returns a Config whose broker 2 accepts connections and never answers.
 func silentBroker(t *testing.T) (cfg Config, fence func()) {
+	cfg, _, fence = listeningBroker(t, 0)
+	return cfg, fence
+}
+
+// servingBroker returns a Config whose broker 2 answers ApiVersions on at most maxConns connections.
+func servingBroker(t *testing.T, maxConns int) Config {
+	cfg, server, _ := listeningBroker(t, maxConns)
+	err := server.Serve("INTERNAL", wire.NewTable(wire.API{
+		Key: int16(kmsg.ApiVersions), Access: wire.Public, Serve: func(r *wire.Request) {
+			r.Reply(&kmsg.ApiVersionsResponse{ApiKeys: r.Conn.Table().APIVersions()})
+		},
+	}))
+	if err != nil {
+		t.Fatal(err)
+	}
+	return cfg
+}
+
+func listeningBroker(t *testing.T, maxConns int) (cfg Config, server *wire.Server, fence func()) {
 	network := memnet.New()
 	server, err := wire.Listen(wire.Config{
 		Network: network.Host("b"), Listeners: []wire.Listener{{Name: "INTERNAL", Host: "b", Port: 9092}},
+		MaxConns: maxConns,
 	})
 	if err != nil {
 		t.Fatal(err)
@@ -43,7 +63,7 @@ func silentBroker(t *testing.T) (cfg Config, fence func()) {
 	register(false)
 	return Config{
 		Self: 1, Image: image.Load, Listener: "INTERNAL", Network: network.Host("a"), Log: slog.New(slog.DiscardHandler),
-	}, func() { register(true) }
+	}, server, func() { register(true) }
 }
 
 // reportErrors is a Sender whose items receive the error of their request.
@@ -101,7 +121,7 @@ func TestQueueIsBoundedAndCloseCompletesEveryItem(t *testing.T) {
 func longestWait(
 	t *testing.T, newQueue func(Config, string, Sender[time.Time]) *Queue[time.Time], roundTrip time.Duration,
 ) (longest time.Duration, mostInFlight int) {
-	cfg, _ := silentBroker(t)
+	cfg := servingBroker(t, maxConnections)
 	var mu sync.Mutex
 	inFlight, sent, settled := 0, 0, time.Now().Add(5*roundTrip)
 	q := newQueue(cfg, "test", func(_ Call, added []time.Time) []time.Time {
@@ -140,6 +160,29 @@ func TestItemsDoNotWaitForASlowRequest(t *testing.T) {
 		}
 		if _, n := longestWait(t, NewQueue, far); n != 1 {
 			t.Errorf("ordered: %d requests in flight", n)
+		}
+	})
+}
+
+func TestOneConnectionSufficesForABrokerAtItsLimit(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		const items, requestTime = 1000, 40 * time.Millisecond
+		var prompt atomic.Int32
+		q := NewUnorderedQueue(servingBroker(t, 1), "test", func(call Call, added []time.Time) []time.Time {
+			_, err := call(kmsg.NewPtrApiVersionsRequest())
+			if err == nil && time.Since(added[0]) < 2*requestTime {
+				prompt.Add(int32(len(added)))
+			}
+			time.Sleep(requestTime)
+			return nil
+		})
+		defer q.Close()
+		for i := range items {
+			q.Add(2, time.Now())
+			time.Sleep(time.Duration(i) * 100 * time.Microsecond) // Only the earlier requests overlap.
+		}
+		if n := prompt.Load(); n != items {
+			t.Errorf("%d of %d items were delivered promptly", n, items)
 		}
 	})
 }
