@@ -3,6 +3,7 @@ package raft
 import (
 	"fmt"
 	"testing"
+	"testing/synctest"
 	"time"
 )
 
@@ -95,4 +96,32 @@ func TestKeepAlivesAcknowledgeNothing(t *testing.T) {
 		}
 		c.delaySyncs(0, 2, 3)
 	})
+}
+
+func TestALeadersSnapshotMayBeAheadOfItsLog(t *testing.T) {
+	for _, powerFails := range []bool{false, true} {
+		withCluster(t, 3, func(c *cluster) {
+			c.config.SnapshotBytes = 300
+			c.startLedByOne()
+			synced := c.nodes[1].quorum.Load().Status().LogEnd
+			c.faults[1].DelaySyncs(".log", time.Hour)
+			c.propose(1, numbered(30)...)
+			if c.nodes[1].quorum.Load().Status().Snapshot <= synced {
+				c.Fatal("the leader took no snapshot")
+			}
+			time.Sleep(15 * time.Second)
+			if powerFails {
+				c.net.Host(host(1)).PowerOff()
+				synctest.Wait()
+				c.disks[1] = c.disks[1].AfterPowerLoss(0)
+			}
+			c.delaySyncs(0, 1)
+			if powerFails {
+				c.nodes[1].Close()
+				c.start(1)
+			}
+			c.propose(2, "last")
+			c.expect(1, append(numbered(30), "last")...)
+		})
+	}
 }

@@ -165,3 +165,17 @@ func TestRollingOutShortTimeoutsExpiresNoSession(t *testing.T) {
 		}
 	})
 }
+
+// The node has acted on records that its own log lacks, which must not look like restored controllers.
+func TestActiveControllerLosesWhatOnlyItsFollowersHaveSynced(t *testing.T) {
+	Run(t, Config{Combined: 3}, func(t *testing.T, c *Cluster) {
+		active := c.ActiveController()
+		delayMetadataSyncs(time.Hour, active)
+		c.topicLedBy(active)
+		time.Sleep(3 * time.Second)
+		c.PowerOff(LoseUnsynced, active)
+		active.Start()
+		c.AwaitConverged("t", 0)
+		wantValues(t, c.Consume("t", 0), "a")
+	})
+}
