@@ -68,12 +68,19 @@ func (r *runner) catchUpAll(ctx context.Context) {
 				due = append(due, p)
 			}
 		}
-		for some := range slices.Chunk(due, maxSurveys) {
+		for some := range slices.Chunk(due, len(peers)) {
 			for _, s := range surveyAll(ctx, some, peers) {
 				if ctx.Err() == nil && r.catchUp(s) {
 					pause = 0
 				}
 			}
+		}
+		if len(peers) > 1 && clients.HasErrors() {
+			// The source may have room for only one connection, or its link for only one fetch at a time.
+			for _, further := range peers[1:] {
+				further.Close()
+			}
+			peers = peers[:1]
 		}
 		clients.ForgetErrors()
 	}

@@ -61,6 +61,14 @@ func (c *Clients) Sibling() *Clients {
 	return &Clients{c.cfg, c.purpose, map[meta.NodeID]*peer.Client{}, c.errs}
 }
 
+// HasErrors reports whether a broker has failed since ForgetErrors.
+func (c *Clients) HasErrors() bool {
+	for range c.errs.Range {
+		return true
+	}
+	return false
+}
+
 // ForgetErrors lets Call try the brokers again that have failed.
 func (c *Clients) ForgetErrors() { c.errs.Clear() }
 

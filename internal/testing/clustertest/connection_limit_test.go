@@ -1,6 +1,7 @@
 package clustertest
 
 import (
+	"fmt"
 	"testing"
 	"time"
 
@@ -33,6 +34,21 @@ func TestFollowerKeepsItsConnectionToALeaderAtItsLimit(t *testing.T) {
 		began := time.Now()
 		if compacted.put(p, "k", "after"); time.Since(began) > time.Second {
 			t.Errorf("a write took %v", time.Since(began))
+		}
+	})
+}
+
+func TestCatchUpNeedsOnlyOneConnectionToItsSource(t *testing.T) {
+	const partitions = 16
+	runInMode(t, modeNoELR, func(t *testing.T, c *Cluster) {
+		wipeTheLastLeader(c, partitions)
+		source := c.Node(3)
+		source.Properties = []string{"max.connections.per.ip=1"}
+		source.Launch()
+		awaitCatchUps(c, partitions)
+		source.Stop()
+		for p := range int32(partitions) {
+			wantValues(t, c.Consume("t", p), fmt.Sprint(p))
 		}
 	})
 }

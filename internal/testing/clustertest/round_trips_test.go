@@ -44,31 +44,40 @@ func TestRoundTrips_NewACLsInZooKeeperShareThem(t *testing.T) {
 	})
 }
 
+// wipeTheLastLeader leaves the only copy of topic t on node 3, which is down. Each partition holds its number.
+func wipeTheLastLeader(c *Cluster, partitions int32) {
+	topic := kmsg.CreateTopicsRequestTopic{Topic: "t", NumPartitions: -1, ReplicationFactor: -1}
+	for p := range partitions {
+		topic.ReplicaAssignment = append(topic.ReplicaAssignment,
+			kmsg.CreateTopicsRequestTopicReplicaAssignment{Partition: p, Replicas: []int32{2, 3}})
+	}
+	c.create(topic, nil)
+	for p := range partitions {
+		c.Produce("t", p, fmt.Sprint(p))
+	}
+	c.Node(3).Kill()
+	c.AwaitISR("t", partitions-1, 2)
+	c.Node(2).Kill()
+	c.Node(2).Wipe()
+	c.Start(c.Node(2))
+}
+
+func awaitCatchUps(c *Cluster, partitions int) {
+	c.Eventually(func(context.Context) error {
+		if n := strings.Count(c.Node(2).Log(), "caught up with the other replicas"); n < partitions {
+			return fmt.Errorf("%d partitions have caught up", n)
+		}
+		return nil
+	})
+}
+
 func TestRoundTrips_PartitionsCatchUpTogether(t *testing.T) {
 	const partitions = 64
 	runInMode(t, modeNoELR, func(t *testing.T, c *Cluster) {
-		topic := kmsg.CreateTopicsRequestTopic{Topic: "t", NumPartitions: -1, ReplicationFactor: -1}
-		for p := range int32(partitions) {
-			topic.ReplicaAssignment = append(topic.ReplicaAssignment,
-				kmsg.CreateTopicsRequestTopicReplicaAssignment{Partition: p, Replicas: []int32{2, 3}})
-		}
-		c.create(topic, nil)
-		for p := range int32(partitions) {
-			c.Produce("t", p, fmt.Sprint(p))
-		}
-		c.Node(3).Kill()
-		c.AwaitISR("t", partitions-1, 2)
-		c.Node(2).Kill()
-		c.Node(2).Wipe()
-		c.Start(c.Node(2))
+		wipeTheLastLeader(c, partitions)
 		got := roundTripsOf(c, func() {
 			c.Node(3).Launch()
-			c.Eventually(func(context.Context) error {
-				if n := strings.Count(c.Node(2).Log(), "caught up with the other replicas"); n < partitions {
-					return fmt.Errorf("%d partitions have caught up", n)
-				}
-				return nil
-			})
+			awaitCatchUps(c, partitions)
 		})
 		if got >= partitions {
 			t.Errorf("%d partitions took %d round trips", partitions, got)
