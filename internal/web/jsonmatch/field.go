@@ -3,6 +3,7 @@ package jsonmatch
 import (
 	"bytes"
 	"encoding/json"
+	"time"
 )
 
 // maxDepth bounds how deep a field is looked for, and with that how often a text is read.
@@ -16,6 +17,8 @@ type Field struct {
 	quoted, numeric bool
 	spelledOut      bool   // every match contains the operand, unless it has escapes
 	number          number // the operand, if it is numeric
+	isTime          bool
+	time            time.Time // the operand, if it is a time with a zone
 
 	// These are reused for each value.
 	unescaped []byte
@@ -92,11 +95,14 @@ func (f *Field) textOf(value []byte) []byte {
 func (f *Field) accepts(value []byte) bool {
 	text, isString := f.textOf(value), value[0] == '"'
 	var order int
+	var foundTime time.Time
 	switch {
 	case f.operator == "~":
 		return bytes.Contains(text, f.operand)
 	case f.numeric && f.found.parse(text):
 		order = f.found.compare(&f.number)
+	case f.isTime && foundTime.UnmarshalText(text) == nil:
+		order = foundTime.Compare(f.time)
 	case !f.numeric && isString:
 		order = bytes.Compare(text, f.operand)
 	case f.quoted || !bytes.Equal(text, f.operand): // Values of different types have no order.

@@ -21,7 +21,8 @@ func TestTextIsFoundHoweverItIsEscaped(t *testing.T) {
 
 const order = ` { "id": 9007199254740993, "long": "9223372036854775807", "price": 0.10, "zero": -0.0, "zip": "007",
 	"trap": "\\\"id\":1,}\\", "customer": {"n\u0061me": "M\u00fcller", "vip": true, "fax": null}, "a.b": -2,
-	"items": [{"sku": "A", "n": 1}, {"sku": "B", "tags": [["x"], ["y"]]}], "none": [], "day": "2025-03-01" }`
+	"items": [{"sku": "A", "n": 1}, {"sku": "B", "tags": [["x"], ["y"]]}], "none": [], "day": "2025-03-01",
+	"at": "2030-01-01T00:00:00.25Z" }`
 
 func TestField(t *testing.T) {
 	withoutEscapes := strings.NewReplacer(`\\`, "", `\"`, "", `\u0061`, "a", `\u00fc`, "ü").Replace(order)
@@ -31,11 +32,13 @@ func TestField(t *testing.T) {
 			"price=0.1", "price<=1e-1", "price>0.09", "zero=0", "zip=007", "customer.name=Müller", "customer.name~üll",
 			`$.customer.name="Müller"`, "customer.vip=true", "customer.fax=null", "customer!=null", `"a.b"<-1`,
 			"items.sku=B", "items[1].sku=B", "items[*].n>=1", "items.tags=y", "items.tags[1][0]=y", "none", "day>2025-02-28",
+			"at>=2030-01-01T00:00:00Z", "at=2030-01-01T02:00:00.250+02:00", "at>2030-01-01",
 		},
 		false: {
 			"id=9007199254740992", "id=1", `id="9007199254740993"`, "long=9223372036854775806", "zip=7", "name=Müller",
 			"customer.name=Mül", "customer.name>1", "customer.fax>a", `customer.vip="true"`, "customer.fax!=null",
 			"a.b=-2", "items[0].sku=B", "items[2]", "customer[0]", "none=1", "missing", "missing!=1", "price!=0.1",
+			"at<2030-01-01T01:00:00+02:00", `at="2030-01-01T00:00:00.250Z"`,
 		},
 	} {
 		for _, condition := range conditions {

@@ -90,7 +90,8 @@ func (f *Field) setOperand(text string) error {
 	}
 	f.operand = []byte(text)
 	f.numeric = !f.quoted && f.number.parse(f.operand)
+	f.isTime = !f.quoted && f.time.UnmarshalText(f.operand) == nil
 	isEquality := f.operator == "=" || f.operator == "=="
-	f.spelledOut = f.operator == "~" || isEquality && !f.numeric
+	f.spelledOut = f.operator == "~" || isEquality && !f.numeric && !f.isTime
 	return nil
 }
