@@ -21,7 +21,7 @@ func (n *Node) consoleSchemas() (*schemaquery.Source, error) {
 	case cfg.URL == "" && n.registry == nil:
 		return nil, nil
 	case cfg.URL == "":
-		return &schemaquery.Source{BuiltIn: n.registry.Handler}, nil
+		return &schemaquery.Source{BuiltIn: n.registry.Handler, Memory: n.memory}, nil
 	}
 	if user := n.cfg.String(setting.KaldaConsoleSchemaRegistryUsername); user != "" {
 		cfg.UserInfo = user + ":" + n.cfg.String(setting.KaldaConsoleSchemaRegistryPassword)
@@ -45,7 +45,7 @@ func (n *Node) consoleSchemas() (*schemaquery.Source, error) {
 		return nil, fmt.Errorf("kalda.console.schema.registry.url: %w", err)
 	}
 	n.closeAtStop(outside.Close)
-	return &schemaquery.Source{Outside: outside}, nil
+	return &schemaquery.Source{Outside: outside, Memory: n.memory}, nil
 }
 
 // registryTransport configures TLS for each connection, so that it follows renewed certificates.

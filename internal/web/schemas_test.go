@@ -6,6 +6,7 @@ import (
 	"net"
 	"net/http"
 	"net/http/httptest"
+	"strings"
 	"sync/atomic"
 	"testing"
 
@@ -63,7 +64,7 @@ func TestBuiltInRegistry(t *testing.T) {
 	addr, network := c.Node(2).Host+":8081", c.Net.Host("serializer")
 	dial := func(ctx context.Context, _, addr string) (net.Conn, error) { return network.Dial(ctx, addr) }
 	c.Node(2).Properties = append(c.Node(2).Properties, "kalda.schema.registry.listener="+addr,
-		"kalda.http.plaintext.login.enable=true")
+		"kalda.http.plaintext.login.enable=true", "kalda.memory.limit=268435456")
 	c.Start()
 	client, err := sr.NewClient(sr.URLs("http://"+addr), sr.BasicAuth("node", "n"),
 		sr.HTTPClient(&http.Client{Transport: &http.Transport{DisableKeepAlives: true, DialContext: dial}}))
@@ -87,6 +88,15 @@ func TestBuiltInRegistry(t *testing.T) {
 		`key={"id":1}`, `value={"n":9007199254740993}`, "value_subject=a/b.proto", "value_message=B")
 	v.expect("/topics/t/search?field=n=9007199254740993&field=key:id=1", `1 record found`)
 	visit(t, c.Node(1)).as("node", "n").expect("/schemas", `^404 .* kalda.console.schema.registry.url`)
+
+	// Each of these records has 8,192 small items, which take 1.6 MiB as JSON.
+	name := strings.Repeat("n", 200)
+	register("avro", sr.TypeAvro, `{"type":"array","items":{"type":"enum","name":"E","symbols":["`+name+`"]}}`)
+	register("proto", sr.TypeProtobuf, `syntax = "proto3"; message M { repeated M m = 1; int32 `+name+` = 2; }`)
+	c.CreateTopic("large", 1, 1)
+	c.Produce("large", 0, "\x00\x00\x00\x00\x06\x80\x80\x01"+strings.Repeat("\x00", 8193),
+		"\x00\x00\x00\x00\x07\x00"+strings.Repeat("\x0a\x00", 8192))
+	v.expect("/topics/large/records", `limit exceeded.*limit exceeded`)
 }
 
 func TestOutsideRegistry(t *testing.T) {

@@ -7,6 +7,7 @@
 package avro
 
 import (
+	"cmp"
 	"fmt"
 
 	"github.com/kalda/kalda/internal/registry/jsontree"
@@ -22,7 +23,10 @@ const (
 )
 
 // parsed implements schema.Schema. Nothing in it changes after Parse.
-type parsed struct{ root *node }
+type parsed struct {
+	root           *node
+	maxDecodedSize int
+}
 
 // Parse parses a schema. Errors name the line and column.
 func Parse(source schema.Source) (schema.Schema, error) {
@@ -46,7 +50,7 @@ func Parse(source schema.Source) (schema.Schema, error) {
 	if err != nil {
 		return nil, err
 	}
-	s := &parsed{root}
+	s := &parsed{root, cmp.Or(source.MaxDecodedSize, maxValueSize)}
 	if !source.Stored {
 		// Printing moves each definition to its first use, which can nest it too deeply to be read again.
 		source.Text, source.Stored = s.Canonical(), true

@@ -21,7 +21,7 @@ const (
 
 // Decode writes JSON as it reads, without building the value.
 func (s *parsed) Decode(dst, payload []byte) ([]byte, error) {
-	allowed := min(baseJSONSize+maxExpansion*int64(len(payload)), maxValueSize)
+	allowed := min(baseJSONSize+maxExpansion*int64(len(payload)), int64(s.maxDecodedSize))
 	d := decoders.Get().(*decoder)
 	defer d.release()
 	*d = decoder{in: payload, out: dst, maxOut: len(dst) + int(allowed)}

@@ -14,6 +14,7 @@ import (
 
 	"github.com/kalda/kalda/internal/registry/jsontree"
 	"github.com/kalda/kalda/internal/registry/mismatch"
+	"github.com/kalda/kalda/internal/registry/schema"
 )
 
 // decoder writes JSON straight from the wire, without building messages. Each member and element is followed
@@ -39,7 +40,7 @@ func (s *parsed) Decode(dst, payload []byte) ([]byte, error) {
 	}
 	d := decoders.Get().(*decoder)
 	defer d.release()
-	d.types, d.out, d.outLimit = s.types(), dst, len(dst)+maxValueSize
+	d.types, d.out, d.outLimit = s.types(), dst, len(dst)+s.maxDecodedSize
 	if err := d.message(d.types[descriptor.FullName()], data); err != nil {
 		return dst, err
 	}
@@ -197,7 +198,7 @@ func (d *decoder) value(f *field, it *item) *mismatch.Error {
 		d.outLimit -= len(it.data)
 	}
 	if len(d.out)+len(it.data) > d.outLimit {
-		return overLimit(maxValueSize, "bytes of JSON")
+		return mismatch.New("%w: the value is too large as JSON", schema.ErrLimit)
 	}
 	if f.message != nil {
 		return d.message(f.message, it.data)

@@ -9,6 +9,7 @@
 package protobuf
 
 import (
+	"cmp"
 	"encoding/base64"
 	"fmt"
 	"sync"
@@ -27,6 +28,8 @@ type parsed struct {
 	file      linker.Result
 	canonical string
 	types     func() typeTable // built on first use
+
+	maxDecodedSize int
 }
 
 // Parse parses .proto text or a base64 FileDescriptorProto. Errors in a text name the line and column.
@@ -54,7 +57,8 @@ func Parse(source schema.Source) (result schema.Schema, err error) {
 		return nil, err
 	}
 	types := sync.OnceValue(func() typeTable { return newTypeTable(file) })
-	return &parsed{file: file, canonical: canonical, types: types}, nil
+	limit := cmp.Or(source.MaxDecodedSize, maxValueSize)
+	return &parsed{file: file, canonical: canonical, types: types, maxDecodedSize: limit}, nil
 }
 
 // Canonical returns the schema without comments, with full type names and sorted options.

@@ -25,6 +25,8 @@ type Source struct {
 	// Stored is true if a registry has already accepted the text. It is then parsed as leniently as Confluent's
 	// server parses its stored schemas, which may have invalid names or defaults.
 	Stored bool
+	// MaxDecodedSize, unless it is 0, replaces the default limit on the bytes that a payload may expand to.
+	MaxDecodedSize int
 }
 
 // Import is a schema that another refers to.

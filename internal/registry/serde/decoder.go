@@ -26,6 +26,9 @@ const (
 
 // Decoder turns keys and values into JSON. It is cheap to create, and safe for concurrent use.
 type Decoder struct {
+	// MaxSize, unless it is 0, bounds the bytes of a payload and of its JSON form. Set it before any use.
+	MaxSize int
+
 	registry Registry
 
 	mu        sync.RWMutex
@@ -66,6 +69,9 @@ func (d *Decoder) Decode(ctx context.Context, dst []byte, in Input) ([]byte, Inf
 	}
 	if e.err != nil {
 		return dst, e.info, e.err
+	}
+	if d.MaxSize > 0 && len(payload) > d.MaxSize {
+		return dst, e.info, fmt.Errorf("%w: more than %d bytes", schema.ErrLimit, d.MaxSize)
 	}
 	out, err := e.schema.Decode(dst, payload)
 	if err != nil {
@@ -151,7 +157,7 @@ func (d *Decoder) fetch(ctx context.Context, key schemaKey) *entry {
 	}
 	found.Subject = cmp.Or(found.Subject, key.subject)
 	e := &entry{info: Info{ID: found.ID, GUID: found.GUID, Type: found.Type}}
-	if e.schema, e.size, err = resolve(ctx, d.registry, found); err != nil {
+	if e.schema, e.size, err = resolve(ctx, d.registry, found, d.MaxSize); err != nil {
 		e.err = fmt.Errorf("schema %v: %w", key, err)
 	}
 	return e

@@ -26,7 +26,7 @@ func NewEncoder(ctx context.Context, r Registry, subject string, version int32, 
 	if message != "" && found.Type != schema.Protobuf {
 		return nil, fmt.Errorf("subject %s has the type %s, but only Protobuf has messages", subject, found.Type)
 	}
-	parsed, _, err := resolve(ctx, r, found)
+	parsed, _, err := resolve(ctx, r, found, 0)
 	if err != nil {
 		return nil, fmt.Errorf("subject %s: %w", subject, err)
 	}

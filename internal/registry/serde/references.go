@@ -16,12 +16,15 @@ const (
 )
 
 // resolve fetches a schema's references and parses it. size is the length of all the texts.
-func resolve(ctx context.Context, r Registry, s client.Schema) (_ schema.Schema, size int, _ error) {
+func resolve(
+	ctx context.Context, r Registry, s client.Schema, maxDecodedSize int,
+) (_ schema.Schema, size int, _ error) {
 	c := importCollector{registry: r, seen: map[string]bool{}, size: len(s.Text)}
 	if err := c.collect(ctx, s); err != nil {
 		return nil, 0, err
 	}
-	parsed, err := parse.Schema(s.Type, schema.Source{Text: s.Text, Imports: c.imports, Stored: true})
+	source := schema.Source{Text: s.Text, Imports: c.imports, Stored: true, MaxDecodedSize: maxDecodedSize}
+	parsed, err := parse.Schema(s.Type, source)
 	return parsed, c.size, err
 }
 

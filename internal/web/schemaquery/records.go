@@ -5,10 +5,18 @@ import (
 	"errors"
 	"fmt"
 
+	"github.com/kalda/kalda/internal/core/memory"
 	"github.com/kalda/kalda/internal/format/batch"
 	"github.com/kalda/kalda/internal/registry/client"
 	"github.com/kalda/kalda/internal/registry/schema"
 	"github.com/kalda/kalda/internal/registry/serde"
+)
+
+// A decoded key or value has at most maxDecoded bytes, and fewer under a memory limit: each of the console's
+// requests in progress may hold one.
+const (
+	maxDecoded      = 64 << 20
+	decodedPerShare = 8
 )
 
 // Ref names the schema of a decoded key or value. Its Type is empty if there is none.
@@ -44,6 +52,7 @@ type Decoder struct {
 // Decoders returns the two decoders of a topic.
 func (r *Registry) Decoders(topic string) (keys, values *Decoder) {
 	shared := serde.NewDecoder(r)
+	shared.MaxSize = int(min(r.memory.Of(memory.Console)/decodedPerShare, maxDecoded))
 	return &Decoder{serde: shared, subject: topic + "-key", header: serde.KeyHeader},
 		&Decoder{serde: shared, subject: topic + "-value", header: serde.ValueHeader}
 }

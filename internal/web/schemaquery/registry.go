@@ -13,6 +13,7 @@ import (
 	"time"
 
 	"github.com/kalda/kalda/internal/core/acl"
+	"github.com/kalda/kalda/internal/core/memory"
 	"github.com/kalda/kalda/internal/format/schemalog"
 	"github.com/kalda/kalda/internal/kafka/authorizer"
 	"github.com/kalda/kalda/internal/registry"
@@ -23,12 +24,13 @@ import (
 // callTimeout leaves a page the time to show its records without their schemas.
 const callTimeout = 3 * time.Second
 
-// Source is a node's registry. Exactly one of its fields is set.
+// Source is a node's registry. Either BuiltIn or Outside is set.
 type Source struct {
 	// BuiltIn returns the API of this node's registry, which applies the user's ACLs.
 	BuiltIn func(user authorizer.Session) http.Handler
 	// Outside has one login for all users, so this package applies the built-in registry's rule for it.
 	Outside *client.Client
+	Memory  memory.Limit
 }
 
 // Registry serves one HTTP request. It is not safe for concurrent use.
@@ -36,6 +38,7 @@ type Registry struct {
 	client     *client.Client
 	restricted *authorizer.Session // nil if the user may see whatever the client gets
 	outage     error               // so that a silent registry costs one timeout
+	memory     memory.Limit
 }
 
 // As returns the registry as a user sees it, or nil if s is nil.
@@ -44,11 +47,11 @@ func (s *Source) As(user authorizer.Session) *Registry {
 	case s == nil:
 		return nil
 	case s.BuiltIn != nil:
-		return &Registry{client: client.InProcess(s.BuiltIn(user))}
+		return &Registry{client: client.InProcess(s.BuiltIn(user)), memory: s.Memory}
 	case user.Allows(acl.Read, acl.Topic, schemalog.Topic):
-		return &Registry{client: s.Outside}
+		return &Registry{client: s.Outside, memory: s.Memory}
 	}
-	return &Registry{client: s.Outside, restricted: &user}
+	return &Registry{client: s.Outside, restricted: &user, memory: s.Memory}
 }
 
 var errDenied = &client.Error{
