@@ -69,10 +69,10 @@ func (n *Node) anonymousUser(client netip.Addr) *access.User {
 // needsLogin reports whether any listener of this node or of a broker authenticates its clients. A TLS
 // listener that only other nodes have is assumed to do so.
 func (n *Node) needsLogin() bool {
-	own, settings := map[string]int16{}, n.cfg.With(n.dynamic())
+	own := map[string]int16{}
 	for _, l := range n.Listeners() {
 		onlyEncrypts := l.Protocol == config.SSL &&
-			settings.OnListener(l.Name).String(setting.SSLClientAuth) == "none"
+			n.cfg.With(n.dynamic()).OnListener(l.Name).String(setting.SSLClientAuth) == "none"
 		own[l.Name] = l.Protocol
 		if l.Protocol != config.Plaintext && !onlyEncrypts {
 			return true

@@ -32,6 +32,7 @@ func (n *Node) buildRegistry() {
 			n.broker.TopicCreator().CreateByName([]string{schemalog.Topic}, self, func() {})
 		},
 		CheckTopic:   n.broker.CheckSchemasTopic,
+		CheckACLs:    n.checkAccessRules,
 		ForeignGroup: n.cfg.String(setting.KaldaSchemaRegistryForeignGroupID), Log: n.logs.Named("registry"),
 	}, n.memory)
 	n.registry.RegisterMetrics(n.reg)

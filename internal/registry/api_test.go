@@ -2,6 +2,7 @@ package registry_test
 
 import (
 	"encoding/base64"
+	"errors"
 	"os"
 	"path/filepath"
 	"strconv"
@@ -10,6 +11,9 @@ import (
 	"time"
 
 	"github.com/twmb/franz-go/pkg/kadm"
+	"github.com/twmb/franz-go/pkg/kerr"
+	"github.com/twmb/franz-go/pkg/kgo"
+	"github.com/twmb/franz-go/pkg/sasl/plain"
 
 	"github.com/kalda/kalda/internal/testing/clustertest"
 )
@@ -41,7 +45,8 @@ func TestBoundsAndCrossSiteRequests(t *testing.T) {
 	run(t, clustertest.Config{Combined: 1}, func(r rig) {
 		r.with("Sec-Fetch-Site", "cross-site").want(1, register("a", "A"), "403")
 		r.with("Origin", "http://elsewhere.invalid").want(1, register("a", "A"), "403")
-		r.with("Content-Type", "text/plain").want(1, register("a", "A"), "415")
+		r.with("Content-Type", "text/plain").want(1, register("a", "A"), "415 *application/json")
+		r.want(1, "PUT /config \ufeff{}", "200")
 		r.want(1, register("a", strings.Repeat("A", 1<<20)), "422 *42209")
 		r.want(1, register("a", strings.Repeat("A", 4<<20)), "422 *42209")
 		r.want(1, "GET /subjects", "200 []")
@@ -96,9 +101,28 @@ func TestLoginsAndACLs(t *testing.T) {
 		} {
 			alice.want(1, request, "403 *40301")
 		}
+		login := kgo.SASL(plain.Auth{User: "alice", Pass: "pw"}.AsMechanism())
+		refusal, _ := kadm.NewClient(r.Client(login, kgo.SeedBrokers("node1:9094"))).DeleteTopic(r.t.Context(), "_schemas")
+		if !errors.Is(refusal.Err, kerr.TopicAuthorizationFailed) || refusal.ID != (kadm.TopicID{}) {
+			r.t.Errorf("alice's deletion of _schemas: %+v", refusal)
+		}
 		_, err = r.Admin().DeleteACLs(r.t.Context(), grant)
 		r.must(err)
 		time.Sleep(time.Second)
 		alice.want(1, "GET /schemas/ids/2", "403") // although her login is cached
 	})
+}
+
+// The node appends under its own name, so nobody else would notice that the user has lost a permission.
+func TestNoWritesWithOutdatedACLs(t *testing.T) {
+	runApart(t, func(r rig) {
+		r.want(2, register("a", "A"), "200")
+		r.Net.Partition(r.Node(1).Host, r.Node(2).Host)
+		time.Sleep(10 * time.Second)
+		r.want(2, "DELETE /subjects/a", "500 *ACLs may be outdated")
+		r.want(2, register("a", "A"), "200")
+		r.Net.Heal()
+		time.Sleep(10 * time.Second)
+		r.want(2, "DELETE /subjects/a", "200")
+	}, "authorizer.class.name=org.apache.kafka.metadata.authorizer.StandardAuthorizer", "super.users=User:ANONYMOUS")
 }

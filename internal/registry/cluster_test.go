@@ -15,8 +15,8 @@ import (
 const off = "kalda.schema.registry.listener="
 
 // runApart runs a registry on brokers 2 and 3, and has only broker 4, which has none, store _schemas.
-func runApart(t *testing.T, test func(rig)) {
-	run(t, clustertest.Config{Controllers: 1, Brokers: 3, Stopped: true}, func(r rig) {
+func runApart(t *testing.T, test func(rig), properties ...string) {
+	run(t, clustertest.Config{Controllers: 1, Brokers: 3, Stopped: true, Properties: properties}, func(r rig) {
 		r.Node(4).Properties = []string{off}
 		r.Start(r.Node(1), r.Node(4))
 		r.CreateTopicOn("_schemas", []int32{4}, "cleanup.policy=compact", "min.insync.replicas=1")
@@ -97,6 +97,22 @@ func TestDeposedLeader(t *testing.T) {
 	})
 }
 
+func TestWritesResumeOnceASilentBrokerIsFenced(t *testing.T) {
+	short := []string{"broker.session.timeout.ms=2000", "broker.heartbeat.interval.ms=250"}
+	run(t, clustertest.Config{Controllers: 1, Brokers: 3, Properties: short}, func(r rig) {
+		r.want(2, register("a", "A"), "200")
+		r.client.Timeout = 5 * time.Second // on the virtual clock
+		for silent, other := range map[int32]int32{2: 3, 3: 4, 4: 2} {
+			r.AwaitISR("_schemas", 0, 2, 3, 4)
+			r.Isolate(r.Node(silent))
+			r.want(other, "GET /schemas/ids/99", "404")
+			r.want(other, register(r.Node(silent).Host, "A"), "200")
+			r.Net.Heal()
+			time.Sleep(15 * time.Second)
+		}
+	})
+}
+
 func TestTakeover(t *testing.T) {
 	run(t, clustertest.Config{Combined: 1}, func(r rig) {
 		r.want(1, "GET /subjects", "200 []")
@@ -159,6 +175,10 @@ func TestTopicIsProtected(t *testing.T) {
 				if !strings.Contains(refusal.ErrMessage, "schema registry") {
 					r.t.Fatalf("the deletion: %+v", refusal)
 				}
+				grown, _ := r.Admin().CreatePartitions(r.t.Context(), 1, "_schemas")
+				if !strings.Contains(grown["_schemas"].ErrMessage, "schema registry") {
+					r.t.Fatalf("a second partition: %+v", grown)
+				}
 				r.configureTopic("cleanup.policy=delete")
 				r.want(1, register("b", "B"), "500 *cleanup.policy")
 				_, err := r.Admin().DeleteTopic(r.t.Context(), "_schemas")
@@ -171,6 +191,7 @@ func TestTopicIsProtected(t *testing.T) {
 				r.produce(string(backup.Key), string(backup.Value))
 				r.want(1, register("b", "B"), `200 *"id":2,`)
 
+				r.configureTopic("cleanup.policy=delete")
 				_, err = r.Admin().CreatePartitions(r.t.Context(), 1, "_schemas")
 				r.must(err)
 				time.Sleep(time.Second)

@@ -89,7 +89,7 @@ type parser struct {
 	cache *schemaCache
 }
 
-func (q *request) parser() parser { return parser{q.ctx, q.schemas} }
+func (q *request) parser() parser { return parser{q.ctx(), q.schemas} }
 
 // Print implements subjects.Parser.
 func (p parser) Print(source subjects.Source, normalize bool) (string, error) {

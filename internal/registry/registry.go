@@ -54,10 +54,7 @@ func (g *Registry) Run(ctx context.Context) { g.store.Run(ctx) }
 func (g *Registry) Handler(user authorizer.Session) http.Handler {
 	return http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
 		q := &request{Registry: g, http: r, user: user, query: r.URL.Query()}
-		var cancel context.CancelFunc
-		q.ctx, cancel = context.WithTimeout(r.Context(), requestTimeout)
-		defer cancel()
-		defer q.releaseBody()
+		defer q.release()
 		answer, err := q.dispatch()
 		if err != nil {
 			g.writeError(w, err)

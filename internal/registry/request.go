@@ -20,7 +20,6 @@ import (
 // request is one call of the API.
 type request struct {
 	*Registry
-	ctx   context.Context
 	http  *http.Request
 	user  authorizer.Session
 	query url.Values
@@ -29,12 +28,22 @@ type request struct {
 	context, subject, arg string
 
 	hasLargeBody bool
+	timed        context.Context // nil until the first call of ctx
+	cancel       context.CancelFunc
+}
+
+// ctx bounds all of the request's waits. It is made on demand, because a look-up by id needs no timer.
+func (q *request) ctx() context.Context {
+	if q.timed == nil {
+		q.timed, q.cancel = context.WithTimeout(q.http.Context(), requestTimeout)
+	}
+	return q.timed
 }
 
 // read answers from a state that has all acknowledged writes. If the leader is out of reach, the node's own
 // state may give an answer, but never a refusal: a client takes "not found" as final.
 func (q *request) read(answer func(*subjects.State) (any, error)) (any, error) {
-	ctx, cancel := context.WithTimeout(q.ctx, freshTimeout)
+	ctx, cancel := context.WithTimeout(q.ctx(), freshTimeout)
 	defer cancel()
 	_, _ = q.store.Sync(ctx)
 	return q.readCurrent(answer)
@@ -48,7 +57,7 @@ func (q *request) readCurrent(answer func(*subjects.State) (any, error)) (result
 			return result, nil
 		}
 	}
-	confirmed, syncErr := q.store.SyncConfirmed(q.ctx)
+	confirmed, syncErr := q.store.SyncConfirmed(q.ctx())
 	switch {
 	case syncErr != nil:
 		return nil, syncErr
@@ -76,7 +85,7 @@ func (q *request) write(plan func(*subjects.State) (any, []schemalog.Record, err
 	}
 	_, err := q.read(func(s *subjects.State) (any, error) { return planOnce(s) })
 	if err == nil && len(records) > 0 {
-		err = q.store.Write(q.ctx, planOnce, q.http.Method != http.MethodDelete)
+		err = q.store.Write(q.ctx(), planOnce, q.http.Method != http.MethodDelete)
 	}
 	return answer, err
 }
@@ -86,13 +95,13 @@ func (q *request) decodeBody(into any) error {
 	if header := q.http.Header.Get("Content-Type"); header != "" {
 		media, _, _ := mime.ParseMediaType(header)
 		if !strings.HasSuffix(media, "json") && media != "application/octet-stream" {
-			return statusError(http.StatusUnsupportedMediaType)
+			return subjects.Code(http.StatusUnsupportedMediaType).Errorf("Send the header Content-Type: application/json")
 		}
 	}
 	var body bytes.Buffer
 	_, err := io.CopyN(&body, q.http.Body, smallBodyBytes)
 	if err == nil {
-		if err := q.largeBodies.acquire(q.ctx); err != nil {
+		if err := q.largeBodies.acquire(q.ctx()); err != nil {
 			return err
 		}
 		q.hasLargeBody = true
@@ -102,7 +111,8 @@ func (q *request) decodeBody(into any) error {
 		return subjects.TooLarge.Errorf("The request has more than %d bytes", maxBodyBytes)
 	}
 	if errors.Is(err, io.EOF) {
-		err = json.Unmarshal(body.Bytes(), into)
+		const byteOrderMark = "\ufeff" // Editors on Windows may start a file with it.
+		err = json.Unmarshal(bytes.TrimPrefix(body.Bytes(), []byte(byteOrderMark)), into)
 	}
 	if err != nil {
 		return subjects.BadRequest.Errorf("Cannot read the request's body: %v", err)
@@ -110,7 +120,10 @@ func (q *request) decodeBody(into any) error {
 	return nil
 }
 
-func (q *request) releaseBody() {
+func (q *request) release() {
+	if q.timed != nil {
+		q.cancel()
+	}
 	if q.hasLargeBody {
 		q.largeBodies.release()
 	}

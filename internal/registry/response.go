@@ -69,13 +69,13 @@ func writeAnswer(w http.ResponseWriter, answer any) {
 			if i > 0 {
 				_, _ = io.WriteString(w, ",")
 			}
-			if _, err := w.Write(schemalog.Marshal(newSchemaAnswer(v))); err != nil {
+			if err := schemalog.Write(w, newSchemaAnswer(v)); err != nil {
 				return
 			}
 		}
 		_, _ = io.WriteString(w, "]")
 	default:
-		_, _ = w.Write(schemalog.Marshal(answer))
+		_ = schemalog.Write(w, answer)
 	}
 }
 
@@ -103,5 +103,5 @@ func (g *Registry) writeError(w http.ResponseWriter, err error) {
 	}
 	setHeaders(w)
 	w.WriteHeader(code.Status())
-	_, _ = w.Write(schemalog.Marshal(subjects.Error{Code: code, Message: err.Error()}))
+	_ = schemalog.Write(w, subjects.Error{Code: code, Message: err.Error()})
 }

@@ -56,7 +56,8 @@ func (q *request) showBody(s *subjects.State, versions iter.Seq[*subjects.Versio
 		return nil, err
 	}
 	answer, err := q.show(s, v)
-	return &schemaAnswer{GUID: answer.GUID, Body: answer.Body}, err
+	*answer = schemaAnswer{GUID: answer.GUID, Body: answer.Body}
+	return answer, err
 }
 
 // listed returns the versions that the request selects and the user may see.

@@ -5,7 +5,7 @@
 // so the driver appends them on that condition, and otherwise plans again.
 //
 // Invariants:
-//   - Within a context, an id names one schema, and a new id is higher than all earlier ones.
+//   - Within a context, an id names one schema, even after its deletion. A new id is above all earlier ones.
 //   - Replaying planned records gives the same state before and after compaction.
 //   - A version that a live version refers to is not deleted.
 //

@@ -73,12 +73,9 @@ func (s *State) checkDeletable(versions []*Version, permanent bool) error {
 // planRemoval deletes one or more versions of a subject for good, and its settings with the last of them.
 func (s *State) planRemoval(versions []*Version) []schemalog.Record {
 	subject := versions[0].Subject
-	highest, _ := s.highestID.Get(contextOf(subject))
-	records := []schemalog.Record{{
-		Key:   schemalog.Key{Type: schemalog.TypeNoop, HighestIDOf: contextOf(subject)}.Encode(),
-		Value: schemalog.Marshal(schemalog.HighestID{Format: schemalog.HighestIDFormat, ID: highest}),
-	}}
+	var records []schemalog.Record
 	for _, v := range versions {
+		records = append(records, schemalog.RetiredRecord(contextOf(subject), v))
 		records = append(records, s.planDropClashes(v)...)
 		records = append(records, s.tombstones(v.Key())...)
 	}

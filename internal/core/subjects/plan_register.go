@@ -107,6 +107,9 @@ func (s *State) planImport(r Request) (*Version, []schemalog.Record, error) {
 	if err := r.validate(); err != nil {
 		return nil, nil, err
 	}
+	if old, ok := s.retired.Get(indexKey(contextOf(r.Subject), r.ID)); ok && !old.Matches(&r.Body) {
+		return nil, nil, NotPermitted.Errorf("Overwrite new schema with id %d is not permitted. Records may still carry that id for a schema that was permanently deleted; import into another context.", r.ID)
+	}
 	for v := range s.WithID(r.ID, r.Subject) {
 		if !v.Equal(&r.Body) {
 			return nil, nil, NotPermitted.Errorf("Overwrite new schema with id %d is not permitted.", r.ID)

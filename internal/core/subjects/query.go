@@ -27,7 +27,8 @@ func (s *State) within(subject string) iter.Seq[*Version] {
 
 func (s *State) versionsOf(subject string, withDeleted bool) (versions []*Version) {
 	for v := range withPrefix(&s.versions, subject+"\x00") {
-		if withDeleted || !v.Deleted {
+		// A name that ends in zero bytes is also a prefix of another subject's keys.
+		if v.Subject == subject && (withDeleted || !v.Deleted) {
 			versions = append(versions, v)
 		}
 	}
@@ -85,7 +86,11 @@ func (s *State) Locate(id int32, subject string) string {
 	if subject == "" || contextOf(subject) != DefaultContext {
 		return subject
 	}
-	for _, context := range s.Contexts() {
+	contexts := s.Contexts()
+	if len(contexts) == 1 {
+		return subject
+	}
+	for _, context := range contexts {
 		candidate := Qualify(context, subject)
 		if first(withPrefix(&s.byID, indexKey(context, id)+candidate+"\x00")) != nil {
 			return candidate

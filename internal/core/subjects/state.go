@@ -30,6 +30,7 @@ type State struct {
 	clashes index
 
 	highestID      sortedmap.Map[int32]              // by context
+	retired        sortedmap.Map[*schemalog.Retired] // by context and id
 	configs, modes sortedmap.Map[schemalog.Settings] // by subject or scope
 	// spellings lists the other spellings of a key that the log has values for. Compaction compares bytes, so
 	// each needs its own tombstone.
@@ -55,6 +56,7 @@ func (s *State) Copy() *State {
 		versions: *s.versions.Copy(), byID: *s.byID.Copy(), byGUID: *s.byGUID.Copy(),
 		byReference: *s.byReference.Copy(), highestID: *s.highestID.Copy(), clashes: *s.clashes.Copy(),
 		configs: *s.configs.Copy(), modes: *s.modes.Copy(), spellings: *s.spellings.Copy(),
+		retired: *s.retired.Copy(),
 	}
 }
 
@@ -84,13 +86,24 @@ func (s *State) Apply(r schemalog.Record) error {
 			}
 		}
 	case schemalog.TypeNoop:
-		if key.HighestIDOf != "" && r.Value != nil {
-			var highest schemalog.HighestID
-			err = json.Unmarshal(r.Value, &highest)
-			s.reserveID(key.HighestIDOf, highest.ID)
+		if key.RetiredID > 0 {
+			return s.applyRetired(key, r.Value)
 		}
 	}
-	return err
+	return nil
+}
+
+// applyRetired keeps an id retired even if the value is unreadable. Only an operator writes its tombstone.
+func (s *State) applyRetired(key schemalog.Key, value []byte) error {
+	at := indexKey(key.Context, key.RetiredID)
+	if value == nil {
+		s.retired.Delete(at)
+		return nil
+	}
+	retired := new(schemalog.Retired)
+	s.retired.Set(at, retired)
+	s.reserveID(key.Context, key.RetiredID)
+	return json.Unmarshal(value, retired)
 }
 
 func (s *State) applySpelling(key schemalog.Key, r schemalog.Record) {

@@ -30,7 +30,7 @@ func planAny(s *State, random *rand.Rand) (records []schemalog.Record) {
 		records, _ = s.PlanMode(subject, []string{modeImport, modeReadWrite}[random.IntN(2)], flag)
 	case 4:
 		highest, _ := s.highestID.Get(contextOf(subject))
-		r.ID, r.Version = highest+2, version
+		r.ID, r.Version = 1+random.Int32N(highest+2), version
 		_, records, _ = s.PlanRegister(anyText{}, r)
 	default:
 		if flag {
@@ -57,7 +57,7 @@ func replayCompacted(log []schemalog.Record) *State {
 func dump(s *State) string {
 	return string(schemalog.Marshal([]any{
 		slices.Collect(s.All()), slices.Collect(s.highestID.Values()), slices.Collect(s.modes.Values()),
-		s.byID.Len(), s.byGUID.Len(), s.byReference.Len(),
+		s.byID.Len(), s.byGUID.Len(), s.byReference.Len(), slices.Collect(s.retired.Values()),
 	}))
 }
 
@@ -87,6 +87,17 @@ func TestInvariants(t *testing.T) {
 				t.Fatalf("seed %d, after compaction:\n%s\nwant\n%s", seed, got, want)
 			}
 		}
+	}
+}
+
+func TestTombstoneReleasesARetiredID(t *testing.T) {
+	log, _ := new(State).PlanMode("", modeImport, false)
+	retired := schemalog.RetiredRecord(DefaultContext, &Version{ID: 1, Body: schemalog.Body{Text: "old"}})
+	s, r := replayCompacted(append(log, retired)), Request{Subject: "a", ID: 1, Body: schemalog.Body{Text: "new"}}
+	_, _, before := s.PlanRegister(anyText{}, r)
+	s.Apply(schemalog.Record{Key: retired.Key})
+	if _, _, after := s.PlanRegister(anyText{}, r); before == nil || after != nil {
+		t.Errorf("before the tombstone: %v; after it: %v", before, after)
 	}
 }
 

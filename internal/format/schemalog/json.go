@@ -5,24 +5,41 @@ import (
 	"encoding/json"
 	"errors"
 	"strconv"
-	"strings"
 	"unicode/utf8"
 )
 
-// eachField calls visit with each name and value of an object, as they are written. Package json keeps
-// unknown fields only by decoding into a map, which would scan and copy every schema's text twice more.
+var errNoObject = errors.New("the value is not a JSON object with fields")
+
+// eachField calls visit with each name and value of an object, as they are written. visit must validate the
+// value. Package json would scan every schema's text three times, which is most of the time of a load.
 func eachField(object []byte, visit func(name, value []byte) error) error {
-	object = bytes.TrimSpace(object)
-	if !json.Valid(object) || object[0] != '{' {
-		return errors.New("the value is not a JSON object")
+	const space = " \t\r\n"
+	rest, ok := bytes.CutPrefix(bytes.Trim(object, space), []byte("{"))
+	for ok {
+		name, colon, afterName := cutItem(rest)
+		value, end, afterValue := cutItem(afterName)
+		name = bytes.Trim(name, space)
+		if colon != ':' || !json.Valid(name) || name[0] != '"' {
+			break
+		}
+		if err := visit(name[1:len(name)-1], bytes.Trim(value, space)); err != nil {
+			return err
+		}
+		if end == '}' && len(afterValue) == 0 {
+			return nil
+		}
+		rest, ok = afterValue, end == ','
 	}
-	var name []byte // with its quotes
-	depth, start := 0, 1
-	for i := 1; i < len(object); i++ {
-		switch c := object[i]; {
+	return errNoObject
+}
+
+// cutItem splits text around the delimiter after its first name or value. That is 0 if there is none.
+func cutItem(text []byte) (item []byte, delimiter byte, rest []byte) {
+	for i, depth := 0, 0; i < len(text); i++ {
+		switch c := text[i]; {
 		case c == '"':
-			for i++; object[i] != '"'; i++ {
-				if object[i] == '\\' {
+			for i++; i < len(text) && text[i] != '"'; i++ {
+				if text[i] == '\\' {
 					i++
 				}
 			}
@@ -30,33 +47,33 @@ func eachField(object []byte, visit func(name, value []byte) error) error {
 			depth++
 		case depth > 0 && (c == '}' || c == ']'):
 			depth--
-		case depth == 0 && c == ':':
-			name, start = bytes.TrimSpace(object[start:i]), i+1
-		case depth == 0 && name != nil && (c == ',' || c == '}'):
-			if err := visit(name[1:len(name)-1], bytes.TrimSpace(object[start:i])); err != nil {
-				return err
-			}
-			start = i + 1
+		case depth == 0 && (c == ':' || c == ',' || c == '}'):
+			return text[:i], c, text[i+1:]
 		}
 	}
-	return nil
+	return text, 0, nil
 }
 
-// decodeString is json.Unmarshal for valid JSON, without garbage if the string has only common escapes.
+// unescaped maps the second byte of a common escape to its meaning.
+var unescaped = [256]byte{'"': '"', '\\': '\\', 'n': '\n', 't': '\t'}
+
+// decodeString is json.Unmarshal, in one pass and without garbage if the string has only common escapes.
 func decodeString(raw []byte, to *string) error {
-	if raw[0] != '"' || !utf8.Valid(raw) {
+	last := len(raw) - 1
+	if last < 1 || raw[0] != '"' || raw[last] != '"' || !utf8.Valid(raw) {
 		return json.Unmarshal(raw, to)
 	}
 	text := make([]byte, 0, 4096) // Most fit on the stack.
-	for i := 1; i < len(raw)-1; i++ {
+	for i := 1; i < last; i++ {
 		c := raw[i]
+		common := c >= ' ' && c != '"'
 		if c == '\\' {
 			i++
-			escape := strings.IndexByte(`"\nt`, raw[i])
-			if escape < 0 {
-				return json.Unmarshal(raw, to)
-			}
-			c = "\"\\\n\t"[escape]
+			c = unescaped[raw[i]]
+			common = c != 0 && i < last
+		}
+		if !common {
+			return json.Unmarshal(raw, to)
 		}
 		text = append(text, c)
 	}

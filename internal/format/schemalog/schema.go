@@ -85,6 +85,15 @@ type Schema struct {
 	StoredGUID GUID `json:"-"`
 
 	otherFields string // as they were stored, each after a comma
+	digest      GUID   // of Body, if DecodeSchema has computed it
+}
+
+// Digest returns the digest of the body, which must not have changed since DecodeSchema.
+func (s *Schema) Digest() GUID {
+	if s.digest != (GUID{}) {
+		return s.digest
+	}
+	return s.Body.Digest()
 }
 
 // GUID returns the schema's guid.
@@ -110,6 +119,12 @@ func DecodeSchema(value []byte) (*Schema, error) {
 	s := new(Schema)
 	var others []byte
 	err := eachField(value, func(name, raw []byte) error {
+		if string(name) == "schema" {
+			return decodeString(raw, &s.Text)
+		}
+		if !json.Valid(raw) {
+			return errNoObject
+		}
 		known, err := s.decodeField(string(name), raw)
 		if !known {
 			others = fmt.Appendf(others, `,"%s":%s`, name, raw)
@@ -124,10 +139,11 @@ func DecodeSchema(value []byte) (*Schema, error) {
 	}
 	s.otherFields = string(others)
 	s.Canonicalize()
+	s.digest = s.Body.Digest()
 	return s, nil
 }
 
-// decodeField reports whether the field is one that Marshal writes again.
+// decodeField reads any field but the text, and reports whether Marshal writes it again.
 func (s *Schema) decodeField(name string, raw []byte) (known bool, err error) {
 	switch name {
 	case "subject":
@@ -144,8 +160,6 @@ func (s *Schema) decodeField(name string, raw []byte) (known bool, err error) {
 		return true, s.Metadata.UnmarshalJSON(raw)
 	case "ruleSet":
 		return true, s.RuleSet.UnmarshalJSON(raw)
-	case "schema":
-		return true, decodeString(raw, &s.Text)
 	case "deleted":
 		s.Deleted = string(raw) == "true"
 		return true, nil

@@ -5,6 +5,7 @@ package schemalog
 import (
 	"bytes"
 	"encoding/json"
+	"io"
 )
 
 // Topic holds the registry's state in its only partition.
@@ -39,9 +40,9 @@ type Key struct {
 	Version int32  `json:"version,omitempty"`
 	Tenant  string `json:"tenant,omitempty"`
 	Context string `json:"context,omitempty"`
-	// HighestIDOf is Kalda's addition. It names a context in a NOOP record, which other registries skip. The
-	// record's value is a HighestID.
-	HighestIDOf string `json:"kaldaHighestId,omitempty"`
+	// RetiredID is Kalda's addition. It names an id of Context in a NOOP record, which other registries skip.
+	// The record's value is a Retired.
+	RetiredID int32 `json:"kaldaRetiredId,omitempty"`
 }
 
 // DecodeKey reads a key in any spelling.
@@ -62,14 +63,21 @@ func (k Key) Encode() []byte {
 	return Marshal(spelled)
 }
 
-// HighestID remembers the highest id of a context after its schema is gone.
-type HighestID struct {
-	Format int   `json:"format"` // HighestIDFormat; later formats may only add fields
-	ID     int32 `json:"id"`
+// Retired remembers which schema an id has named, after a permanent deletion.
+type Retired struct {
+	Format int    `json:"format"` // later formats may only add fields
+	Type   string `json:"schemaType,omitempty"`
+	Digest string `json:"digest"`
 }
 
-// HighestIDFormat is the version of HighestID that this release writes.
-const HighestIDFormat = 1
+// RetiredRecord returns the record that keeps a schema's id from going to another schema.
+func RetiredRecord(context string, s *Schema) Record {
+	key := Key{Type: TypeNoop, Context: context, RetiredID: s.ID}
+	return Record{key.Encode(), Marshal(Retired{Format: 1, Type: s.Type, Digest: s.Digest().String()})}
+}
+
+// Matches reports whether b is the schema that was deleted.
+func (r *Retired) Matches(b *Body) bool { return r.Type == b.Type && r.Digest == b.Digest().String() }
 
 // DeleteSubject soft-deletes a subject's versions up to Version.
 type DeleteSubject struct {
@@ -95,13 +103,25 @@ func (s Settings) Text(name string) (text string) {
 	return text
 }
 
-// Marshal returns the JSON form of a value that has one. Like Java's encoder, it does not escape HTML.
+// Marshal returns the JSON form of a value that has one.
 func Marshal(v any) []byte {
 	var b bytes.Buffer
-	encoder := json.NewEncoder(&b)
-	encoder.SetEscapeHTML(false)
-	if err := encoder.Encode(v); err != nil {
+	if err := Write(&b, v); err != nil {
 		panic(err)
 	}
-	return bytes.TrimSuffix(b.Bytes(), []byte("\n"))
+	return b.Bytes()
+}
+
+// Write writes the JSON form of a value. Like Java's encoder, it does not escape HTML, or end the line.
+func Write(w io.Writer, v any) error {
+	encoder := json.NewEncoder(withoutNewline{w})
+	encoder.SetEscapeHTML(false)
+	return encoder.Encode(v)
+}
+
+type withoutNewline struct{ to io.Writer }
+
+func (w withoutNewline) Write(p []byte) (int, error) {
+	_, err := w.to.Write(bytes.TrimSuffix(p, []byte("\n")))
+	return len(p), err
 }

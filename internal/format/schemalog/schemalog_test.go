@@ -10,7 +10,7 @@ func TestKey_Spelling(t *testing.T) {
 	for stored, want := range map[string]string{
 		`{"subject":"a<","version":2,"magic":0,"keytype":"SCHEMA"}`: `{"keytype":"SCHEMA","subject":"a<","version":2,"magic":1}`,
 		`{"keytype":"CONFIG","subject":null,"magic":0}`:             `{"keytype":"CONFIG","magic":0}`,
-		`{"kaldaHighestId":".","keytype":"NOOP"}`:                   `{"keytype":"NOOP","kaldaHighestId":".","magic":0}`,
+		`{"kaldaRetiredId":7,"context":".","keytype":"NOOP"}`:       `{"keytype":"NOOP","context":".","kaldaRetiredId":7,"magic":0}`,
 	} {
 		if key, err := DecodeKey([]byte(stored)); err != nil || string(key.Encode()) != want {
 			t.Errorf("%s becomes %s, %v", stored, key.Encode(), err)
@@ -27,6 +27,21 @@ func TestSchema_KeepsUnknownFields(t *testing.T) {
 	}
 }
 
+func TestEachField_AgreesWithPackageJSON(t *testing.T) {
+	for i := range len(stored) {
+		for _, other := range []string{"", " ", "\n", `"`, `\`, ",", ":", "{", "}", "[", "]"} {
+			for _, text := range []string{stored[:i] + other, stored[:i] + other + stored[i:], stored[:i] + other + stored[i+1:]} {
+				err := eachField([]byte(text), func(_, value []byte) error { return json.Unmarshal(value, new(any)) })
+				_, schemaErr := DecodeSchema([]byte(text))
+				valid := json.Valid([]byte(text)) && text != "{}"
+				if (err == nil) != valid || schemaErr == nil && !valid {
+					t.Fatalf("%s: %v, %v", text, err, schemaErr)
+				}
+			}
+		}
+	}
+}
+
 func FuzzRecord(f *testing.F) {
 	f.Add([]byte(stored))
 	f.Add([]byte(` { "version" : 1, "schema" : "\"\\\n\t", "ruleSet" : {"a":null}, "md5":"AAECAwQFBgcICQoLDA0ODw==" } `))
@@ -37,10 +52,9 @@ func FuzzRecord(f *testing.F) {
 			}
 		}
 		var fast, slow string
-		if json.Unmarshal(data, &slow) == nil && data[len(data)-1] == '"' {
-			if err := decodeString(data, &fast); err != nil || fast != slow {
-				t.Errorf("%q, %v; want %q", fast, err, slow)
-			}
+		valid := json.Unmarshal(data, &slow) == nil
+		if err := decodeString(data, &fast); (err == nil) != valid || fast != slow {
+			t.Errorf("%q, %v; want %q", fast, err, slow)
 		}
 		s, err := DecodeSchema(data)
 		if err != nil {

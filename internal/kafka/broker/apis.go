@@ -102,7 +102,7 @@ func (b *Broker) forwardedAPIs() []wire.API {
 	apis := []wire.API{
 		{Key: int16(kmsg.CreateTopics), Min: 2, Max: 7, Serve: wire.Decoded(b.serveCreateTopics)},
 		{Key: int16(kmsg.DeleteTopics), Min: 1, Max: 6, Serve: wire.Decoded(b.serveDeleteTopics)},
-		{Key: int16(kmsg.CreatePartitions), Min: 0, Max: 3},
+		{Key: int16(kmsg.CreatePartitions), Min: 0, Max: 3, Serve: wire.Decoded(b.serveCreatePartitions)},
 		{Key: int16(kmsg.AlterClientQuotas), Min: 0, Max: 1},
 		{Key: int16(kmsg.AlterUserSCRAMCredentials), Min: 0, Max: 0},
 		{Key: int16(kmsg.DescribeQuorum), Min: 0, Max: 2},

@@ -116,27 +116,62 @@ func (b *Broker) CheckSchemasTopic() error {
 	return nil
 }
 
+// schemasInUse returns _schemas if this broker's schema registry uses it, and else nil.
+func (b *Broker) schemasInUse() *meta.Topic {
+	if b.cfg.Node.SchemaRegistryListener == "" || b.CheckSchemasTopic() != nil {
+		return nil
+	}
+	return b.Image().Topic(schemalog.Topic)
+}
+
+// refuseSchemasChange gives the reason only to a client that may know of the topic.
+func (b *Broker) refuseSchemasChange(r *wire.Request) (code int16, message *string) {
+	if !b.permissions(r).Authorize(acl.Describe, acl.Topic, schemalog.Topic) {
+		return int16(kerr.TopicAuthorizationFailed), nil
+	}
+	return int16(kerr.InvalidRequest), new("The schema registry keeps all schemas in this topic's only partition. To go on anyway, first set its cleanup.policy to delete.")
+}
+
 // serveDeleteTopics forwards the request, but without the topic that this broker's schema registry uses.
 func (b *Broker) serveDeleteTopics(r *wire.Request, req *kmsg.DeleteTopicsRequest) {
-	topic := b.Image().Topic(schemalog.Topic)
-	inUse := b.cfg.Node.SchemaRegistryListener != "" && topic != nil && b.CheckSchemasTopic() == nil
-	asked := len(req.TopicNames) + len(req.Topics)
-	if inUse {
-		req.TopicNames = slices.DeleteFunc(req.TopicNames, func(name string) bool { return name == topic.Name })
-		req.Topics = slices.DeleteFunc(req.Topics, func(t kmsg.DeleteTopicsRequestTopic) bool {
+	var refusal *kmsg.DeleteTopicsResponseTopic
+	if topic := b.schemasInUse(); topic != nil {
+		refuse := func(t kmsg.DeleteTopicsRequestTopic) bool {
+			matches := t.TopicID == topic.ID
 			if t.Topic != nil {
-				return *t.Topic == topic.Name
+				matches = *t.Topic == topic.Name
 			}
-			return t.TopicID == topic.ID
+			if matches {
+				refusal = &kmsg.DeleteTopicsResponseTopic{Topic: t.Topic, TopicID: t.TopicID}
+				refusal.ErrorCode, refusal.ErrorMessage = b.refuseSchemasChange(r)
+			}
+			return matches
+		}
+		req.Topics = slices.DeleteFunc(req.Topics, refuse)
+		req.TopicNames = slices.DeleteFunc(req.TopicNames, func(name string) bool {
+			return refuse(kmsg.DeleteTopicsRequestTopic{Topic: &name})
 		})
 	}
-	refused := len(req.TopicNames)+len(req.Topics) < asked
 	b.cfg.Forward.Forward(req, authorizer.OriginOf(r), func(resp kmsg.Response) {
-		if deleted, ok := resp.(*kmsg.DeleteTopicsResponse); ok && refused {
-			deleted.Topics = append(deleted.Topics, kmsg.DeleteTopicsResponseTopic{
-				Topic: &topic.Name, TopicID: topic.ID, ErrorCode: int16(kerr.InvalidRequest),
-				ErrorMessage: new("The schema registry keeps all schemas in this topic. To delete it anyway, first set its cleanup.policy to delete."),
-			})
+		if deleted, ok := resp.(*kmsg.DeleteTopicsResponse); ok && refusal != nil {
+			deleted.Topics = append(deleted.Topics, *refusal)
+		}
+		r.Reply(resp)
+	})
+}
+
+// serveCreatePartitions is like serveDeleteTopics. A second partition would stop the registry for good.
+func (b *Broker) serveCreatePartitions(r *wire.Request, req *kmsg.CreatePartitionsRequest) {
+	var refusal *kmsg.CreatePartitionsResponseTopic
+	isSchemas := func(t kmsg.CreatePartitionsRequestTopic) bool { return t.Topic == schemalog.Topic }
+	if slices.ContainsFunc(req.Topics, isSchemas) && b.schemasInUse() != nil {
+		req.Topics = slices.DeleteFunc(req.Topics, isSchemas)
+		refusal = &kmsg.CreatePartitionsResponseTopic{Topic: schemalog.Topic}
+		refusal.ErrorCode, refusal.ErrorMessage = b.refuseSchemasChange(r)
+	}
+	b.cfg.Forward.Forward(req, authorizer.OriginOf(r), func(resp kmsg.Response) {
+		if created, ok := resp.(*kmsg.CreatePartitionsResponse); ok && refusal != nil {
+			created.Topics = append(created.Topics, *refusal)
 		}
 		r.Reply(resp)
 	})

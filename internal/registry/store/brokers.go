@@ -9,6 +9,7 @@ import (
 
 	"github.com/twmb/franz-go/pkg/kmsg"
 
+	"github.com/kalda/kalda/internal/clock"
 	"github.com/kalda/kalda/internal/core/meta"
 	"github.com/kalda/kalda/internal/core/subjects"
 	"github.com/kalda/kalda/internal/format/kerr"
@@ -16,7 +17,11 @@ import (
 	"github.com/kalda/kalda/internal/peer"
 )
 
-const callTimeout = 10 * time.Second
+const (
+	callTimeout = 10 * time.Second
+	// fenceCheckInterval is how often a call that waits looks whether its broker has been fenced.
+	fenceCheckInterval = 250 * time.Millisecond
+)
 
 var errMalformed = errors.New("a broker's response does not match the request")
 
@@ -37,11 +42,21 @@ func call[R kmsg.Response](ctx context.Context, b *brokers, id meta.NodeID, req 
 	}
 	ctx, cancel := context.WithTimeout(ctx, callTimeout)
 	defer cancel()
+	go b.cancelOnceFenced(ctx, id, cancel)
 	resp, err := client.Call(ctx, req)
 	if err != nil {
 		return none, fmt.Errorf("%s request to broker %d: %w", kmsg.NameForKey(req.Key()), id, err)
 	}
 	return resp.(R), nil
+}
+
+// cancelOnceFenced ends the wait for a silent broker as soon as others can have taken over from it.
+func (b *brokers) cancelOnceFenced(ctx context.Context, id meta.NodeID, cancel func()) {
+	for clock.Sleep(ctx.Done(), fenceCheckInterval) {
+		if broker := b.cfg.Image().Broker(id); broker == nil || broker.Fenced {
+			cancel()
+		}
+	}
 }
 
 // client returns nil after close.

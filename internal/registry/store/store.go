@@ -36,6 +36,9 @@ type Config struct {
 	CreateTopic func()
 	// CheckTopic returns why the existing _schemas cannot hold a registry, or nil.
 	CheckTopic func() error
+	// CheckACLs returns why the node may have missed a revocation, or nil. The leader checks only the node's
+	// own permission, so nothing is written then.
+	CheckACLs func() error
 	// ForeignGroup is the group that another registry's servers would join.
 	ForeignGroup string
 	Log          *slog.Logger

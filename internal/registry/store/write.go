@@ -33,6 +33,9 @@ func (s *Store) Write(ctx context.Context, plan Plan, repeatable bool) error {
 	if err := s.cfg.CheckTopic(); err != nil {
 		return err
 	}
+	if err := s.cfg.CheckACLs(); err != nil {
+		return fmt.Errorf("this node's ACLs may be outdated: %w", err)
+	}
 	select {
 	case s.writeSlot <- struct{}{}:
 		defer func() { <-s.writeSlot }()

@@ -12,8 +12,8 @@ import (
 // its heap does not grow.
 const heapSlack = 64 << 20
 
-// largeHeap is the live heap of a Kafka node with about 60,000 replicas.
-const largeHeap = 256 << 20
+// largeHeap is the live heap of a Kafka node with about 30,000 replicas, or 90,000 schemas of 1 KiB.
+const largeHeap = 128 << 20
 
 // tuneGC sets GOGC after each collection, to what percent returns for the size of the live heap. It does
 // nothing if the operator has set GOGC. To run after each collection, it uses a finalizer that registers
@@ -52,7 +52,7 @@ func zooKeeperGCPercent(live uint64) int {
 }
 
 // kafkaGCPercent lets a large heap grow by half, where the default would double it. Most of such a heap is
-// the state of idle partitions, and producing and fetching allocate little, so collections stay rare.
+// idle partitions or schemas, and producing and fetching allocate little, so collections stay rare.
 func kafkaGCPercent(live uint64) int {
 	if live >= largeHeap {
 		return 50

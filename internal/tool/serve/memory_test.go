@@ -69,7 +69,7 @@ func TestZooKeeperGCPercent(t *testing.T) {
 }
 
 func TestKafkaGCPercent(t *testing.T) {
-	for live, want := range map[uint64]int{0: 100, 255 << 20: 100, 256 << 20: 50, 8 << 30: 50} {
+	for live, want := range map[uint64]int{0: 100, 127 << 20: 100, 128 << 20: 50, 8 << 30: 50} {
 		if got := kafkaGCPercent(live); got != want {
 			t.Errorf("a heap of %d MiB: GOGC=%d, not %d", live>>20, got, want)
 		}
