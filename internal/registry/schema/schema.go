@@ -1,4 +1,4 @@
-// Package schema defines what the registry, the console and the tools need of a schema, whatever its language.
+// Package schema defines what the registry, the console and the tools need of a schema, in any language.
 // The packages avro, protobuf and jsonschema implement it. None of them reads a file or opens a connection.
 package schema
 
