@@ -61,6 +61,10 @@ func Parse(source schema.Source) (schema.Schema, error) {
 	return s, nil
 }
 
+// omitsLength reports whether the whole schema is "bytes". Confluent's serializers write such a value as it
+// is, although Avro's specification puts its length first.
+func (s *parsed) omitsLength() bool { return s.root.kind == kindBytes }
+
 // budget bounds a recursive walk. Once err is set, the walk's result means nothing.
 type budget struct {
 	steps int

@@ -25,6 +25,9 @@ func (s *parsed) Decode(dst, payload []byte) ([]byte, error) {
 	d := decoders.Get().(*decoder)
 	defer d.release()
 	*d = decoder{in: payload, out: dst, maxOut: len(dst) + int(allowed)}
+	if s.omitsLength() {
+		d.in = append(binary.AppendVarint(nil, int64(len(payload))), payload...)
+	}
 	if err := d.value(s.root, 0); err != nil {
 		return dst, err
 	}
@@ -145,9 +148,9 @@ func (d *decoder) float(k kind) *mismatch.Error {
 		return err
 	}
 	if k == kindFloat {
-		d.out = appendFloat(d.out, float64(math.Float32frombits(binary.LittleEndian.Uint32(data))), 32)
+		d.out = jsontree.AppendFloat(d.out, float64(math.Float32frombits(binary.LittleEndian.Uint32(data))), 32)
 	} else {
-		d.out = appendFloat(d.out, math.Float64frombits(binary.LittleEndian.Uint64(data)), 64)
+		d.out = jsontree.AppendFloat(d.out, math.Float64frombits(binary.LittleEndian.Uint64(data)), 64)
 	}
 	return nil
 }

@@ -5,6 +5,7 @@ import (
 	"encoding/binary"
 	"fmt"
 	"math"
+	"slices"
 	"strconv"
 
 	"github.com/kalda/kalda/internal/registry/jsontree"
@@ -31,6 +32,9 @@ func (s *parsed) Encode(dst, value []byte, _ string) ([]byte, error) {
 		return dst, fmt.Errorf("encoding the value: %w", e.err)
 	case problem != nil:
 		return dst, problem
+	case s.omitsLength():
+		_, size := binary.Varint(e.out[len(dst):])
+		return slices.Delete(e.out, len(dst), len(dst)+size), nil
 	}
 	return e.out, nil
 }

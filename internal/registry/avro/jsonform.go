@@ -1,9 +1,6 @@
 package avro
 
 import (
-	"math"
-	"strconv"
-
 	"github.com/kalda/kalda/internal/registry/jsontree"
 )
 
@@ -67,18 +64,4 @@ func ambiguousBranches(union *node) []bool {
 // isOptional reports whether a union is of null and one other type.
 func (n *node) isOptional() bool {
 	return len(n.branches) == 2 && (n.branches[0].kind == kindNull || n.branches[1].kind == kindNull)
-}
-
-func appendFloat(dst []byte, number float64, bits int) []byte {
-	switch magnitude := math.Abs(number); {
-	case magnitude == 0 || magnitude >= 1e-6 && magnitude < 1e21:
-		return strconv.AppendFloat(dst, number, 'f', -1, bits)
-	case math.IsNaN(number):
-		return append(dst, `"NaN"`...)
-	case math.IsInf(number, 1):
-		return append(dst, `"Infinity"`...)
-	case math.IsInf(number, -1):
-		return append(dst, `"-Infinity"`...)
-	}
-	return strconv.AppendFloat(dst, number, 'e', -1, bits)
 }

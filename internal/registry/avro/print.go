@@ -220,7 +220,7 @@ func javaNumber(literal string) string {
 	number, _ := strconv.ParseFloat(literal, 64) // Out of range, it is infinite, as in Java.
 	magnitude := math.Abs(number)
 	if math.IsNaN(number) || math.IsInf(number, 0) {
-		return string(appendFloat(nil, number, 64))
+		return string(jsontree.AppendFloat(nil, number, 64))
 	}
 	format := byte('E')
 	if magnitude == 0 || magnitude >= 1e-3 && magnitude < 1e7 {

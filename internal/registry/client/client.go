@@ -143,6 +143,9 @@ func (c *Client) ask(ctx context.Context, s server, path string, reply any) erro
 		err = fmt.Errorf("it has more than %d bytes", maxReplySize)
 	case resp.StatusCode != http.StatusOK:
 		refusal := &Error{Status: resp.StatusCode, Message: http.StatusText(resp.StatusCode)}
+		if resp.StatusCode == http.StatusBadRequest && req.URL.Scheme == "http" {
+			refusal.Message += "; the URL may need https"
+		}
 		_ = json.Unmarshal(body, refusal) // A proxy may answer in HTML.
 		return refusal
 	default:

@@ -44,6 +44,15 @@ func TestCalls(t *testing.T) {
 	}
 }
 
+func TestPlainRequestToATLSPort(t *testing.T) {
+	c := InProcess(http.HandlerFunc(func(w http.ResponseWriter, _ *http.Request) {
+		w.WriteHeader(http.StatusBadRequest)
+	}))
+	if _, err := c.Subjects(t.Context()); !strings.Contains(fmt.Sprint(err), "may need https") {
+		t.Errorf("got %v", err)
+	}
+}
+
 type transportFunc func(*http.Request) (*http.Response, error)
 
 func (f transportFunc) RoundTrip(r *http.Request) (*http.Response, error) { return f(r) }

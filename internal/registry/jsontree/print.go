@@ -2,6 +2,7 @@ package jsontree
 
 import (
 	"encoding/binary"
+	"math"
 	"slices"
 	"strconv"
 	"strings"
@@ -56,44 +57,52 @@ func (f Format) AppendMembers(dst []byte, members []*Value) []byte {
 // AppendString appends text in quotes, and escapes only what JSON requires. Invalid UTF-8 becomes U+FFFD.
 func AppendString(dst, text []byte) []byte {
 	dst = append(dst, '"')
-	copied := 0
-	for i := plainPrefix(text); i < len(text); i++ {
-		c := text[i]
-		if c >= ' ' && c < utf8.RuneSelf && c != '"' && c != '\\' {
-			continue
+	for {
+		plain := plainPrefix(text)
+		dst = append(dst, text[:plain]...)
+		if plain == len(text) {
+			return append(dst, '"')
 		}
-		r, size := utf8.DecodeRune(text[i:])
-		if size > 1 {
-			i += size - 1
-			continue
-		}
-		dst = append(dst, text[copied:i]...)
-		copied = i + 1
-		if r == utf8.RuneError {
-			dst = utf8.AppendRune(dst, r)
-		} else {
+		if c := text[plain]; c < utf8.RuneSelf {
 			dst = appendEscape(dst, c)
+		} else {
+			dst = utf8.AppendRune(dst, utf8.RuneError)
 		}
+		text = text[plain+1:]
 	}
-	dst = append(dst, text[copied:]...)
-	return append(dst, '"')
 }
 
-// plainPrefix returns how many bytes at the start of text are known to be ASCII that needs no escape. It
-// tests eight at a time: subtracting n from each byte sets a high bit if one of them is below n.
+// plainPrefix returns how many bytes at the start of text are valid UTF-8 that needs no escape.
 func plainPrefix(text []byte) (length int) {
-	const eachByte = 0x0101010101010101
-	for ; len(text) >= 8; text = text[8:] {
-		word := binary.LittleEndian.Uint64(text)
-		control := word - eachByte*' '
-		quote := (word ^ eachByte*'"') - eachByte
-		backslash := (word ^ eachByte*'\\') - eachByte
-		if (word|control|quote|backslash)&(eachByte*0x80) != 0 {
-			break
-		}
+	for len(text)-length >= 8 && startsWithPlainWord(text[length:]) {
 		length += 8
 	}
+	if length > 0 && len(text)-length < 8 && startsWithPlainWord(text[len(text)-8:]) {
+		return len(text)
+	}
+	for length < len(text) {
+		if c := text[length]; c >= ' ' && c < utf8.RuneSelf && c != '"' && c != '\\' {
+			length++
+			continue
+		}
+		_, size := utf8.DecodeRune(text[length:])
+		if size == 1 {
+			break
+		}
+		length += size
+	}
 	return length
+}
+
+// startsWithPlainWord reports whether the first eight bytes are ASCII that needs no escape. Subtracting n
+// from each byte sets a high bit if one of them is below n.
+func startsWithPlainWord(text []byte) bool {
+	const eachByte = 0x0101010101010101
+	word := binary.LittleEndian.Uint64(text)
+	control := word - eachByte*' '
+	quote := (word ^ eachByte*'"') - eachByte
+	backslash := (word ^ eachByte*'\\') - eachByte
+	return (word|control|quote|backslash)&(eachByte*0x80) == 0
 }
 
 // AppendLatin1 appends a string with one character, U+0000 to U+00FF, for each byte.
@@ -115,6 +124,22 @@ func appendEscape(dst []byte, c byte) []byte {
 		return append(dst, '\\', `"\bfnrt`[i])
 	}
 	return append(dst, '\\', 'u', '0', '0', digits[c>>4], digits[c&15])
+}
+
+// AppendFloat appends the shortest digits of a number with 32 or 64 bits, with an exponent where JavaScript
+// has one. NaN and the infinities become strings.
+func AppendFloat(dst []byte, number float64, bits int) []byte {
+	switch magnitude := math.Abs(number); {
+	case magnitude == 0 || magnitude >= 1e-6 && magnitude < 1e21:
+		return strconv.AppendFloat(dst, number, 'f', -1, bits)
+	case math.IsNaN(number):
+		return append(dst, `"NaN"`...)
+	case math.IsInf(number, 1):
+		return append(dst, `"Infinity"`...)
+	case math.IsInf(number, -1):
+		return append(dst, `"-Infinity"`...)
+	}
+	return strconv.AppendFloat(dst, number, 'e', -1, bits)
 }
 
 // HasHugeExponent reports whether a number's exponent is beyond ±1000, which makes exact arithmetic costly.

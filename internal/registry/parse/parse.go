@@ -3,6 +3,7 @@ package parse
 
 import (
 	"fmt"
+	"strings"
 
 	"github.com/kalda/kalda/internal/registry/avro"
 	"github.com/kalda/kalda/internal/registry/jsonschema"
@@ -12,6 +13,7 @@ import (
 
 // Schema parses a schema. An empty type means Avro, as in Confluent's API.
 func Schema(language schema.Type, source schema.Source) (schema.Schema, error) {
+	source.Text = strings.TrimPrefix(source.Text, "\ufeff") // Editors on Windows add a byte order mark.
 	switch language {
 	case schema.Avro, "":
 		return avro.Parse(source)

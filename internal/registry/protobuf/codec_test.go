@@ -61,6 +61,19 @@ func TestIndexPaths(t *testing.T) {
 	}
 }
 
+func TestDecode_WithoutIndexPath(t *testing.T) {
+	s := mustParse(t, p3+"message A { int32 n = 1; string s = 2; } message B {}")
+	for payload, want := range map[string]string{
+		"\x08\x02":             `{"n":2,"s":""}`,
+		"\x12\x01x":            `{"n":0,"s":"x"}`,
+		"\x04\x02\x00\x08\x02": "", // A wrong path is not taken for a field.
+	} {
+		if got, err := s.Decode(nil, []byte(payload)); string(got) != want {
+			t.Errorf("%q: got %s, %v", payload, got, err)
+		}
+	}
+}
+
 func TestEncode_SpellingsAndErrors(t *testing.T) {
 	s := mustParse(t, sample(t, "proto3.proto"))
 	for _, c := range [][2]string{
@@ -124,7 +137,7 @@ func FuzzCodec(f *testing.F) {
 			if err != nil {
 				continue
 			}
-			m, _, _ := s.cutIndexPath(payload)
+			m, _, _ := s.splitPayload(payload)
 			if _, err := s.Encode(nil, value, string(m.FullName())); err != nil || !json.Valid(value) {
 				t.Fatalf("%s: %v", value, err)
 			}

@@ -34,7 +34,7 @@ var decoders = sync.Pool{New: func() any { return new(decoder) }}
 // Decode writes Protobuf's standard JSON with the field names of the .proto file. Fields are sorted by number
 // and maps by key. A field without presence appears even if it is zero, so that a search can find it.
 func (s *parsed) Decode(dst, payload []byte) ([]byte, error) {
-	descriptor, data, err := s.cutIndexPath(payload)
+	descriptor, data, err := s.splitPayload(payload)
 	if err != nil {
 		return dst, err
 	}
@@ -230,9 +230,9 @@ func appendScalar(dst []byte, f *field, it *item) []byte {
 	case protoreflect.Sint64Kind:
 		return append(strconv.AppendInt(append(dst, '"'), protowire.DecodeZigZag(v), 10), '"')
 	case protoreflect.FloatKind:
-		return appendFloat(dst, float64(math.Float32frombits(uint32(v))), 32)
+		return jsontree.AppendFloat(dst, float64(math.Float32frombits(uint32(v))), 32)
 	default:
-		return appendFloat(dst, math.Float64frombits(v), 64)
+		return jsontree.AppendFloat(dst, math.Float64frombits(v), 64)
 	}
 }
 
@@ -246,19 +246,4 @@ func (e *enum) appendName(dst []byte, number int32) []byte {
 		dst = append(append(dst, '"'), name...)
 		return append(dst, '"')
 	}
-}
-
-// appendFloat uses an exponent where JavaScript does.
-func appendFloat(dst []byte, v float64, bits int) []byte {
-	switch size := math.Abs(v); {
-	case math.IsNaN(v):
-		return append(dst, `"NaN"`...)
-	case math.IsInf(v, 1):
-		return append(dst, `"Infinity"`...)
-	case math.IsInf(v, -1):
-		return append(dst, `"-Infinity"`...)
-	case size != 0 && (size < 1e-6 || size >= 1e21):
-		return strconv.AppendFloat(dst, v, 'e', -1, bits)
-	}
-	return strconv.AppendFloat(dst, v, 'f', -1, bits)
 }

@@ -7,6 +7,7 @@ import (
 	"slices"
 	"strings"
 
+	"google.golang.org/protobuf/encoding/protowire"
 	"google.golang.org/protobuf/reflect/protoreflect"
 )
 
@@ -17,6 +18,20 @@ var (
 	errIndexPath = errors.New("the index path names no message of the schema")
 	errNoMessage = errors.New("the schema has no message")
 )
+
+// splitPayload returns a payload's message type and its fields. KafkaJS's serializer writes no index path, so
+// a payload that starts with a field instead is of the first message.
+func (s *parsed) splitPayload(payload []byte) (protoreflect.MessageDescriptor, []byte, error) {
+	found, fields, err := s.cutIndexPath(payload)
+	if err == nil {
+		return found, fields, nil
+	}
+	if _, _, size := protowire.ConsumeField(payload); size < 0 {
+		return nil, nil, err
+	}
+	found, err = s.findMessage("")
+	return found, payload, err
+}
 
 func (s *parsed) cutIndexPath(payload []byte) (found protoreflect.MessageDescriptor, rest []byte, err error) {
 	count, n := binary.Varint(payload)

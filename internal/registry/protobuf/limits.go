@@ -43,6 +43,9 @@ func prepareText(text string) (string, error) {
 	if len(text) > maxFileSize {
 		return "", limitError(maxFileSize, "bytes")
 	}
+	if !strings.Contains(text, "\n") { // If lines end in CR, the first comment must not hide all the rest.
+		text = strings.ReplaceAll(text, "\r", "\n")
+	}
 	var out strings.Builder
 	depth, marks := 0, 0
 	for text != "" {

@@ -259,3 +259,9 @@ func FuzzParse(f *testing.F) {
 		}
 	})
 }
+
+func TestParse_LinesThatEndInCR(t *testing.T) {
+	if got := mustParse(t, p3+"// a comment\rmessage A {}\r").Canonical(); !strings.Contains(got, "message A") {
+		t.Errorf("got %q", got)
+	}
+}
