@@ -130,14 +130,22 @@ func (p *produceCommand) sendAll() error {
 	if isTerminal(p.In) {
 		fmt.Fprintf(p.Err, "Each line becomes a record in %s. Press Ctrl-D to finish.\n", p.topic)
 	}
-	for lines := (&lineReader{in: bufio.NewReaderSize(p.In, 64<<10)}); ; {
+	if p.encoder.readsJSON() {
+		return forEachJSONLine(p.In, p.send)
+	}
+	return forEachLine(p.In, p.send)
+}
+
+// forEachLine calls use with each line and its number, until it fails.
+func forEachLine(in io.Reader, use func(number int, line []byte) error) error {
+	for lines := (&lineReader{in: bufio.NewReaderSize(in, 64<<10)}); ; {
 		line, err := lines.readLine()
 		if errors.Is(err, io.EOF) {
 			return nil
 		}
 		lines.lineNumber++
 		if err == nil {
-			err = p.send(lines.lineNumber, line)
+			err = use(lines.lineNumber, line)
 		}
 		if err != nil {
 			return err

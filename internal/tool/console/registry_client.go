@@ -9,6 +9,7 @@ import (
 	"net/http"
 	"strings"
 
+	"github.com/kalda/kalda/internal/format/textfile"
 	"github.com/kalda/kalda/internal/registry/client"
 	"github.com/kalda/kalda/internal/security/jaas"
 	"github.com/kalda/kalda/internal/tool/kclient"
@@ -41,7 +42,11 @@ func (in *invocation) openRegistry() (*client.Client, error) {
 			return security.Network.Dial(ctx, addr)
 		},
 		DialTLSContext: func(ctx context.Context, _, addr string) (net.Conn, error) {
-			return security.Dial(ctx, addr)
+			conn, err := security.Dial(ctx, addr)
+			if err != nil {
+				return nil, fmt.Errorf("%w (its TLS settings start with %sssl.)", err, registryPrefix)
+			}
+			return conn, nil
 		},
 	}
 	registry, err := client.New(cfg)
@@ -86,7 +91,8 @@ func takeRegistryLogin(props kclient.Props) (userInfo, token string, err error) 
 		if err != nil || user == "" {
 			return "", "", errors.New("SASL_INHERIT needs a valid sasl.jaas.config with a username and a password")
 		}
-		return user + ":" + password, token, nil
+		// A file's sasl.jaas.config has Java's Latin-1 reading, but basic.auth.user.info is sent as written.
+		return textfile.UTF8Reading(user + ":" + password), token, nil
 	}
 	return "", "", errors.New("basic.auth.credentials.source must be URL, USER_INFO or SASL_INHERIT")
 }

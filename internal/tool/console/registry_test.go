@@ -8,6 +8,8 @@ import (
 	"io"
 	"net/http"
 	"net/http/httptest"
+	"os"
+	"path/filepath"
 	"strings"
 	"testing"
 
@@ -70,8 +72,21 @@ func TestOpenRegistry_LoginAndTLS(t *testing.T) {
 		}
 	}
 	registry, _ := invocationOf(t, "--schema-registry "+server.URL, kclient.Props{}).openRegistry()
-	if _, err := registry.Subjects(t.Context()); err == nil {
-		t.Error("an unknown authority is trusted")
+	if _, err := registry.Subjects(t.Context()); !strings.Contains(fmt.Sprint(err), "schema.registry.ssl.") {
+		t.Errorf("with an unknown authority: %v", err)
+	}
+}
+
+func TestRegistryProperties_FromAFile(t *testing.T) {
+	path := filepath.Join(t.TempDir(), "client.properties")
+	writeErr := os.WriteFile(path, []byte(`sasl.jaas.config=a.Module required username="u" password="grün";
+basic.auth.credentials.source=SASL_INHERIT # as for the brokers
+schema.registry.ssl.truststore.location="trust.pem"`), 0o600)
+	props, loadErr := kclient.LoadProps(io.Discard, path)
+	login, _, err := takeRegistryLogin(props)
+	store := takeRegistryTLS(props)["ssl.truststore.location"]
+	if err := errors.Join(writeErr, loadErr, err); err != nil || login != "u:grün" || store != "trust.pem" {
+		t.Errorf("got %q, %q, %v", login, store, err)
 	}
 }
 
@@ -98,6 +113,24 @@ func TestRecordEncoder(t *testing.T) {
 		}
 		if got := fmt.Sprint(r.Key, r.Value, err); !strings.Contains(got, c[2]) {
 			t.Errorf("%s: got %s, want %s", c[0], got, c[2])
+		}
+	}
+}
+
+func TestForEachJSONLine(t *testing.T) {
+	for input, want := range map[string]string{
+		"":                              "",
+		"7":                             "1=7 ",
+		"\ufeffk:7\r\n \r\n\ufeff8\n\n": "1=k:7 3=8 ",
+		"\xff\xfe\xe9\x00\n\x008\x00":   "1=é 2=8 ",
+	} {
+		var got strings.Builder
+		err := forEachJSONLine(strings.NewReader(input), func(number int, line []byte) error {
+			fmt.Fprintf(&got, "%d=%s ", number, line)
+			return nil
+		})
+		if err != nil || got.String() != want {
+			t.Errorf("%q: got %q, %v", input, &got, err)
 		}
 	}
 }

@@ -143,7 +143,8 @@ func unknownSecurityKeyWarning(name string) string {
 // key's values may contain them. warning says what was removed, or why the value is invalid.
 func cleanValue(name, value string) (cleaned, warning string) {
 	singleWord := &schema.Key{Name: name, Type: schema.Str, Valid: "word"}
-	if strings.HasPrefix(name, "ssl.") && strings.HasSuffix(name, ".location") {
+	isTLSKey := strings.HasPrefix(name, "ssl.") || strings.HasPrefix(name, "schema.registry.ssl.")
+	if isTLSKey && strings.HasSuffix(name, ".location") {
 		if _, err := os.Stat(strings.TrimSpace(value)); err != nil && !strings.Contains(value, "${") {
 			return singleWord.Clean(value)
 		}
@@ -177,7 +178,7 @@ func isSingleWordKey(name string) bool {
 		return true
 	}
 	return first == "print" || first == "parse" || name == "ignore.error" ||
-		strings.HasSuffix(name, "store.type")
+		strings.HasSuffix(name, "store.type") || strings.HasSuffix(name, ".auth.credentials.source")
 }
 
 // AddPairs adds key=value arguments, such as those of --command-property. An argument without "=" gets an
