@@ -329,7 +329,7 @@ func (s *step) planIfNeeded() bool {
 // the fewest replicas in sync. Those are the nearest to refusing writes and to losing records.
 // Moves that lacked a rate, or that cannot catch up, come last, so that they do not use up MovesPerBroker.
 func (s *step) startRank(m *Move) int {
-	if s.LacksRate(m) || s.growth.outruns(m, s.cfg.Rate) {
+	if s.LacksRate(m) || s.outruns(m) {
 		return math.MaxInt
 	}
 	p := s.parts[m.ID]

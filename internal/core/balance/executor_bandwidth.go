@@ -37,7 +37,8 @@ func (s *step) hasBandwidth(p *Partition, destinations []NodeID, t *traffic) boo
 		return true
 	}
 	for id, needed := range s.upkeep(p, destinations) {
-		rate, used := s.rateOf(id), t.upkeep[id]
+		rate, _ := s.cfg.rateAt(s.brokers[id.broker], id.side)
+		used := t.upkeep[id]
 		isQuiet := min(needed, used) <= rate/100
 		if !isQuiet && used+needed > rate/2 {
 			return false
@@ -46,14 +47,64 @@ func (s *step) hasBandwidth(p *Partition, destinations []NodeID, t *traffic) boo
 	return true
 }
 
-// rateOf returns the throttle that applies at a running broker. A rate below MinRate may stand for one whose
-// value is hidden.
-func (s *step) rateOf(id throttleID) int64 {
-	b := s.brokers[id.broker]
-	if rate := b.Rates[id.side]; rate >= MinRate && s.cfg.Owner.IsForeignRate(rate) {
-		return rate
+// rateAt returns the throttle that applies at a broker, and whether it is the operator's, which gets no
+// allowance. A rate below MinRate may stand for one whose value is hidden.
+func (c *Config) rateAt(b *Broker, side Side) (rate int64, fixed bool) {
+	foreign := c.Owner.IsForeignRate(b.Rates[side])
+	if foreign && b.Rates[side] >= MinRate {
+		return b.Rates[side], true
 	}
-	return cmp.Or(b.FileRates[id.side], s.cfg.Rate)
+	return cmp.Or(b.FileRates[side], c.Rate), foreign || b.FileRates[side] != 0
+}
+
+// writeShare returns the largest fraction of any of a move's throttles that its partition's new records take.
+func (g *Growth) writeShare(m *Move, p *Partition, brokers map[NodeID]*Broker, cfg *Config) (share float64) {
+	written := float64(g.rate(m.ID))
+	if written == 0 || cfg.Rate == 0 || p == nil {
+		return 0
+	}
+	added := m.Added()
+	if leader := brokers[p.Leader]; leader != nil && len(added) > 0 {
+		rate, fixed := cfg.rateAt(leader, LeaderSide)
+		followers := len(added)
+		if fixed {
+			followers += len(without(p.ISR, added)) - 1
+		}
+		share = written * float64(followers) / float64(rate)
+	}
+	for _, id := range added {
+		if b := brokers[id]; b != nil {
+			rate, _ := cfg.rateAt(b, FollowerSide)
+			share = max(share, written/float64(rate))
+		}
+	}
+	return share
+}
+
+// outruns reports whether a move's copies could not catch up even if they had their throttles to themselves.
+func (s *step) outruns(m *Move) bool {
+	return s.growth.writeShare(m, s.parts[m.ID], s.brokers, &s.cfg) >= 1
+}
+
+// maxSafeShare is the part of a throttle that a partition's writes may take if its move is to end. An
+// allowance may fall short by a quarter of the throttle, and quiet partitions take a little more.
+const maxSafeShare = 0.7
+
+// AddHazards marks the plan's moves that may not end with the throttles that a run would use.
+func (g *Growth) AddHazards(plan *Plan, c *Cluster, cfg *Config) {
+	brokers, parts := map[NodeID]*Broker{}, map[PartitionID]*Partition{}
+	for i := range c.Brokers {
+		brokers[c.Brokers[i].ID] = &c.Brokers[i]
+	}
+	for i := range c.Partitions {
+		parts[c.Partitions[i].ID] = &c.Partitions[i]
+	}
+	for i := range plan.Moves {
+		m := &plan.Moves[i]
+		if g.writeShare(m, parts[m.ID], brokers, cfg) > maxSafeShare {
+			m.Hazards = append(m.Hazards, "its new records would take most or all of the throttle, so its move may never end")
+		}
+	}
 }
 
 // updateAllowances sets how much each leader's rate is raised. An allowance is at most what the followers in

@@ -3,6 +3,7 @@ package balance
 import (
 	"math/rand/v2"
 	"testing"
+	"time"
 )
 
 // finishUnderLoad writes to the partitions that broker 1 leads, from a given step on. Its throttle counts as
@@ -68,6 +69,30 @@ func TestGrowingPartitionsAreMovedWithinTheThrottle(t *testing.T) {
 		}
 		m.finishUnderLoad(written, 0)
 	})
+}
+
+func TestAMoveEndsUnlessTheDryRunWarns(t *testing.T) {
+	// A rate in the leader's file gets no allowance, so it carries the writes to three followers.
+	for fileRate, safePercent := range map[int64]int64{0: 70, testRate: 23, testRate / 2: 11} {
+		for percent := int64(1); percent <= 120; percent++ {
+			m, written := newModel(t, newCluster(4, 0), 2), testRate/100*percent
+			m.Brokers[0].FileRates[LeaderSide] = fileRate
+			p := m.add("t", 0, 5*testRate, 1, 2, 3)
+			var growth Growth
+			growth.Observe(time.Unix(1, 0), m.Cluster)
+			p.Size += written
+			growth.Observe(time.Unix(2, 0), m.Cluster)
+			plan := NewPlan(m.Cluster, m.cfg.Goals)
+			growth.AddHazards(&plan, m.Cluster, &m.cfg)
+			warned := plan.Moves[0].Hazards != nil
+			if !warned {
+				m.finishUnderLoad([]int64{written}, 0)
+			}
+			if warned != (percent > safePercent) {
+				t.Errorf("writes at %d%%, and the rate %d in the file: warned is %v", percent, fileRate, warned)
+			}
+		}
+	}
 }
 
 func TestARunThatOnlyFinishesStartsNothing(t *testing.T) {

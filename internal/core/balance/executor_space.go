@@ -10,6 +10,18 @@ import (
 // after log.segment.delete.delay.ms, which is a minute by default, and list them nowhere meanwhile.
 const freeTimeout = 2 * time.Minute
 
+// reliefDivisor makes a run wait only for deletions that free more than a thousandth of a disk.
+const reliefDivisor = 1000
+
+// roomFor is how many bytes a broker may take at once if a move is among them.
+func (s *step) roomFor(m *Move, b *Broker) (bytes int64, known bool) {
+	bytes, known = b.room(s.cfg.MaxDiskPercent)
+	if known && m.overLimit {
+		bytes = max(bytes, b.ampleRoom(s.cfg.MaxDiskPercent))
+	}
+	return bytes, known
+}
+
 // departure is a replica that has left a broker.
 type departure struct {
 	broker NodeID
@@ -56,7 +68,10 @@ func (s *step) waitForSpace() bool {
 	}
 	freeing := s.freeing()
 	for _, b := range s.cluster.Brokers {
-		if room, _ := b.room(s.cfg.MaxDiskPercent); room < 0 && freeing[b.ID] > 0 && !b.Down && !b.Drain {
+		awaitsRelief := slices.ContainsFunc(b.Disks, func(d Disk) bool {
+			return d.room(s.cfg.MaxDiskPercent) < 0 && freeing[b.ID] > d.Capacity/reliefDivisor
+		})
+		if awaitsRelief && !b.Down && !b.Drain {
 			if s.status.Waiting == "" {
 				s.status.Waiting = fmt.Sprintf("broker %d lacks space until it has deleted the replicas that were moved off it", b.ID)
 			}

@@ -21,7 +21,7 @@ type traffic struct {
 
 func (s *step) addTraffic(t *traffic, p *Partition, destinations []NodeID) {
 	// Nothing waits for the bandwidth of a move that may never end.
-	if f := s.running[p.ID]; f != nil && !s.growth.outruns(&f.Move, s.cfg.Rate) {
+	if f := s.running[p.ID]; f != nil && !s.outruns(&f.Move) {
 		for id, rate := range s.upkeep(p, destinations) {
 			t.upkeep[id] += rate
 		}
@@ -121,7 +121,7 @@ func (s *step) stillValid(m *Move, p *Partition, t *traffic) bool {
 	}
 	for _, id := range m.Added() {
 		if b := s.brokers[id]; b != nil {
-			if room, known := b.room(s.cfg.MaxDiskPercent); known && p.Size > room-t.incoming[id]/b.volumes() {
+			if room, known := s.roomFor(m, b); known && p.Size > room-t.incoming[id]/b.volumes() {
 				return false
 			}
 		}
@@ -162,7 +162,7 @@ func (s *step) mayStart(m *Move, p *Partition, t *traffic) bool {
 		return false
 	}
 	for _, id := range added { // All the copies in flight may be on the fullest disk.
-		if room, known := s.brokers[id].room(s.cfg.MaxDiskPercent); known && p.Size > room-t.incoming[id] {
+		if room, known := s.roomFor(m, s.brokers[id]); known && p.Size > room-t.incoming[id] {
 			return false
 		}
 	}

@@ -41,18 +41,3 @@ func (g *Growth) Observe(now time.Time, c *Cluster) {
 }
 
 func (g *Growth) rate(id PartitionID) int64 { return int64(g.partitions[id].rate) }
-
-// outruns reports whether a move's copies could not catch up even if they had the whole throttle.
-func (g *Growth) outruns(m *Move, rate int64) bool {
-	written := g.rate(m.ID)
-	return rate > 0 && written > 0 && written*int64(len(m.Added())) >= rate
-}
-
-// AddHazards marks the plan's moves that cannot end with a throttle of rate bytes per second.
-func (g *Growth) AddHazards(plan *Plan, rate int64) {
-	for i := range plan.Moves {
-		if m := &plan.Moves[i]; g.outruns(m, rate) {
-			m.Hazards = append(m.Hazards, "it is written faster than the throttle lets it be copied, so its move would not end")
-		}
-	}
-}

@@ -39,6 +39,10 @@ type broker struct {
 	// freeing is the size of replicas that have just left, and may still be on the disks. It is no reason to
 	// relieve the broker, and no room for other replicas.
 	freeing int64
+
+	capacity     int64 // of the fullest disk
+	ample        int64 // see Broker.ampleRoom
+	initialSlack int64 // slack without any move
 }
 
 func (b *broker) drains() bool   { return b.Drain }
@@ -70,6 +74,8 @@ type part struct {
 	origin, at []*broker // the replicas before the plan, and now
 	movable    bool
 	drainOnly  bool // its replicas move only if they must
+	tiny       bool // its size matters to no disk
+	overLimit  bool // see Move.overLimit
 	reason     Reason
 	blocked    string
 	// storage backs at and origin for up to three replicas. Searches are bound by cache misses.
@@ -106,6 +112,7 @@ func newLayout(c *Cluster, goals Goals) *layout {
 		}
 	}
 	l.markHeavyTopics()
+	l.markTinyParts()
 	return l
 }
 
@@ -161,6 +168,7 @@ func (l *layout) addBrokers(c *Cluster) {
 			if d.room(l.goals.MaxDiskPercent) == b.room {
 				limit := d.limit(l.goals.MaxDiskPercent)
 				b.margin = min(limit/marginDivisor, d.limit(100)-limit)
+				b.capacity = d.Capacity
 			}
 		}
 		b.diskRoom = b.room
@@ -168,6 +176,7 @@ func (l *layout) addBrokers(c *Cluster) {
 		for _, d := range b.Lookalikes {
 			b.slack += max(d.room(l.goals.MaxDiskPercent), 0)
 		}
+		b.ample, b.initialSlack = b.ampleRoom(l.goals.MaxDiskPercent), b.slack
 		if b.isOpen() {
 			l.open = append(l.open, b)
 		}
@@ -257,21 +266,6 @@ func (p *part) rackGain(from, to *broker) int {
 	return won - lost
 }
 
-func (p *part) fits(from, to *broker) bool {
-	urgent := p.mustLeave(from)
-	if to.FailedDisk && !urgent {
-		return false
-	}
-	if !to.spaceKnown {
-		return true
-	}
-	needed := p.Size
-	if !urgent {
-		needed += to.margin
-	}
-	return needed <= to.slack && (to.hasRoom(needed) || p.wasOn(to))
-}
-
 // mayMove checks the rules that every step obeys. to is an open broker.
 func (p *part) mayMove(from, to *broker) bool {
 	return p.mayMoveIgnoringRacks(from, to) && p.rackGain(from, to) >= 0
@@ -288,6 +282,9 @@ func (p *part) mayMoveIgnoringRacks(from, to *broker) bool {
 func (p *part) move(from, to *broker, reason Reason) {
 	if p.wasOn(from) && !p.wasOn(to) { // Otherwise it only redirects a copy that has its reason already.
 		p.reason |= reason
+	}
+	if !p.wasOn(to) && !p.leavesMargin(to, 0) {
+		p.overLimit = true
 	}
 	position := slices.Index(p.at, from)
 	p.at[position] = to

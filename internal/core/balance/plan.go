@@ -11,7 +11,7 @@ const DefaultMaxDiskPercent = 85
 
 // Goals says what a plan is to achieve.
 type Goals struct {
-	// MaxDiskPercent is how full a move may make a disk. Fuller brokers are relieved.
+	// MaxDiskPercent is how full a move may make a disk, unless it is harmless. Fuller brokers are relieved.
 	MaxDiskPercent int
 	// Remove, if not empty, names brokers to drain, and confines the plan to their replicas.
 	Remove []NodeID
@@ -53,6 +53,8 @@ type Move struct {
 	Size     int64 // of one replica
 	Reason   Reason
 	Hazards  []string // the harm that the copy can do
+
+	overLimit bool // it may pass Goals.MaxDiskPercent, because the plan has found that harmless
 }
 
 // Added returns the brokers that have to copy the partition.
@@ -210,7 +212,7 @@ func (l *layout) report(plan *Plan) {
 		if slices.Equal(p.at, p.origin) {
 			continue
 		}
-		m := Move{ID: p.ID, From: p.Replicas, Size: p.Size, Reason: p.reason}
+		m := Move{ID: p.ID, From: p.Replicas, Size: p.Size, Reason: p.reason, overLimit: p.overLimit}
 		for _, b := range p.at {
 			m.To = append(m.To, b.ID)
 		}

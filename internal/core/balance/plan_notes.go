@@ -9,8 +9,7 @@ import (
 // changes with the traffic, so that a log can report each of them once.
 func (l *layout) notes() (notes []string) {
 	for _, b := range l.open {
-		incoming := b.diskRoom*b.volumes() - b.room
-		if len(b.Lookalikes) > 0 && incoming > max(b.diskRoom, 0)*int64(len(b.Disks)) {
+		if len(b.Lookalikes) > 0 && b.incoming() > max(b.diskRoom, 0)*int64(len(b.Disks)) {
 			notes = append(notes, fmt.Sprintf("Several log directories of broker %d report the same space. The plan counts them as separate disks; if they share one, not all replicas will fit.", b.ID))
 		}
 	}

@@ -6,13 +6,24 @@ import (
 	"slices"
 )
 
-// destination returns the best broker for a replica, or nil: the one that adds a rack, then the one with the
+// destination returns the best broker for a replica, or nil. It prefers those that stay within the limit of
+// their disks.
+func (l *layout) destination(p *part, from *broker, minRackGain int) *broker {
+	if to := l.bestBroker(p, from, minRackGain, p.fitsLimit); to != nil {
+		return to
+	}
+	return l.bestBroker(p, from, minRackGain, p.fits)
+}
+
+// bestBroker chooses among the brokers that the replica fits: the one that adds a rack, then the one with the
 // fewest replicas of the topic, then with the fewest replicas, then with the fewest bytes.
-func (l *layout) destination(p *part, from *broker, minRackGain int) (best *broker) {
+func (l *layout) bestBroker(
+	p *part, from *broker, minRackGain int, fits func(from, to *broker) bool,
+) (best *broker) {
 	var bestGain, bestCount int
 	for _, to := range l.open {
 		gain := p.rackGain(from, to)
-		if gain < minRackGain || !p.mayMoveIgnoringRacks(from, to) {
+		if gain < minRackGain || !p.mayMoveIgnoringRacks(from, to) || !fits(from, to) {
 			continue
 		}
 		count := p.topic.count(to)
@@ -166,10 +177,10 @@ func (l *layout) relieveDisks() {
 	held := l.byBroker(largestFirst(l.parts))
 	for _, from := range l.open {
 		for _, p := range held[from.index] {
-			if !from.overfull() || p.Size == 0 {
+			if !from.overfull() || p.tiny {
 				break
 			}
-			if to := l.destination(p, from, 0); to != nil {
+			if to := l.bestBroker(p, from, 0, p.fitsLimit); to != nil {
 				p.move(from, to, FullDisk)
 			}
 		}

@@ -2,6 +2,7 @@ package balance
 
 import (
 	"fmt"
+	"maps"
 	"math/rand/v2"
 	"slices"
 	"strings"
@@ -130,7 +131,7 @@ func (c *Cluster) wantEven(t *testing.T) {
 }
 
 // wantEvenByTopic is wantEven for mixed replication factors, and also checks each topic's leaders. Those come
-// first, so the totals may differ by two where partitions with few replicas are not evenly spread.
+// first, so the totals may differ by two, but only if no choice of leaders among the replicas evens out both.
 func (c *Cluster) wantEvenByTopic(t *testing.T) {
 	t.Helper()
 	replicas, leaders := c.counts()
@@ -140,6 +141,9 @@ func (c *Cluster) wantEvenByTopic(t *testing.T) {
 		}
 	}
 	if slices.Max(leaders)-slices.Min(leaders) == 2 && slices.Max(replicas)-slices.Min(replicas) <= 1 {
+		if c.canLeadEvenly(len(leaders)) {
+			t.Fatalf("leaders %v, although the topics and the totals could both be even", leaders)
+		}
 		notes := NewPlan(c, defaultGoals).Notes
 		if len(notes) == 1 && strings.Contains(notes[0], "leaders stay uneven") {
 			t.Logf("leaders %v: %s", leaders, notes[0])
@@ -147,6 +151,61 @@ func (c *Cluster) wantEvenByTopic(t *testing.T) {
 		}
 	}
 	c.wantEven(t)
+}
+
+// canLeadEvenly tries every choice of leaders among the replicas, which are on brokers 1 to n, at most five.
+// It reports whether one makes each topic and the totals even. A topic's partitions must be adjacent.
+func (c *Cluster) canLeadEvenly(n int) bool {
+	type counts [5]int
+	isEven := func(led counts) bool { return slices.Max(led[:n])-slices.Min(led[:n]) <= 1 }
+	partitions := map[string]int{}
+	for _, p := range c.Partitions {
+		partitions[p.ID.Topic]++
+	}
+	totals := map[counts]bool{{}: true}
+	for rest := c.Partitions; len(rest) > 0; {
+		size := partitions[rest[0].ID.Topic]
+		choices := map[counts]bool{{}: true}
+		for _, p := range rest[:size] {
+			next := map[counts]bool{}
+			for before := range choices {
+				for _, id := range p.Replicas {
+					led := before
+					led[id-1]++
+					if led[id-1] <= (size+n-1)/n {
+						next[led] = true
+					}
+				}
+			}
+			choices = next
+		}
+		maps.DeleteFunc(choices, func(led counts, _ bool) bool { return !isEven(led) })
+		sums := map[counts]bool{}
+		for led := range choices {
+			for sum := range totals {
+				for i := range sum {
+					sum[i] += led[i]
+				}
+				sums[sum] = true
+			}
+		}
+		totals, rest = sums, rest[size:]
+	}
+	return slices.ContainsFunc(slices.Collect(maps.Keys(totals)), isEven)
+}
+
+func TestTheSearchForEvenLeadersFindsThemWhereTheyExist(t *testing.T) {
+	c := newCluster(2, 0)
+	c.add("pair", 0, 0, 1, 2)
+	c.add("pair", 1, 0, 1, 2)
+	c.add("single", 0, 0, 1)
+	if !c.canLeadEvenly(2) {
+		t.Error("broker 2 can lead half of the pair")
+	}
+	c.add("another", 0, 0, 1)
+	if c.canLeadEvenly(2) {
+		t.Error("the totals are even only if broker 2 leads the whole pair")
+	}
 }
 
 // leastCopies is a lower bound on the copies that make the replicas even.

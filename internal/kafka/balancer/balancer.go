@@ -110,7 +110,7 @@ func (b *Balancer) Preview(ctx context.Context, view *View, cfg balance.Config) 
 		return plan, err
 	}
 	growth.Observe(later.readAt, &later.Cluster)
-	growth.AddHazards(&plan, cfg.Rate)
+	growth.AddHazards(&plan, &later.Cluster, &cfg)
 	return plan, nil
 }
 
