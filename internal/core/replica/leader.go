@@ -235,7 +235,11 @@ func (l *Leader) HighWatermark(v *View) batch.Offset {
 }
 
 func (l *Leader) commitWaitsFor(v *View, f *follower) bool {
-	return l.inMaximalISR(f.Replica) || f.caughtUp(v) && f.eligible(v)
+	if l.inMaximalISR(f.Replica) {
+		return true
+	}
+	// A follower whose directory has failed may fetch until its next append, but it cannot join.
+	return f.caughtUp(v) && f.eligible(v) && l.state.DirOnline(v.Brokers.Broker(f.Replica))
 }
 
 // CommitWaitsFor reports whether the high watermark cannot advance without a replica.

@@ -29,3 +29,27 @@ func TestReplicaOnANewDiskJoinsOnceItsDirectoryIsRecorded(t *testing.T) {
 		}
 	}
 }
+
+func TestWritesWaitForAFailedDirectoryOnlyWhileItsReplicaIsInTheISR(t *testing.T) {
+	failed, online := meta.UUID{1}, meta.UUID{2}
+	for _, test := range []struct {
+		dir   meta.UUID
+		isr   []meta.NodeID
+		waits bool
+	}{
+		{failed, []meta.NodeID{1}, false},
+		{meta.DirLost, []meta.NodeID{1}, false},
+		{failed, []meta.NodeID{1, 2}, true},
+		{online, []meta.NodeID{1}, true},
+	} {
+		v := &View{Now: time.Unix(1, 0), Brokers: brokersOnDisk(online), MaxLag: time.Minute}
+		l := NewLeader(v.Now, &meta.Partition{
+			Leader: 1, Replicas: []meta.NodeID{1, 2}, ISR: test.isr, Dirs: []meta.UUID{online, test.dir},
+		}, 0)
+		l.OnFetch(v, FollowerFetch{Replica: 2})
+		v.LogEnd = 1
+		if committed := l.HighWatermark(v); (committed == 0) != test.waits {
+			t.Errorf("%+v: the high watermark is %d", test, committed)
+		}
+	}
+}
