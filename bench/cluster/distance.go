@@ -18,7 +18,7 @@ import (
 )
 
 // apacheTuning is what Apache's nodes get in the rows with a delay. Kalda's keep their defaults.
-const apacheTuning = `socket.send.buffer.bytes=-1
+const apacheTuning = `socket.send.buffer.bytes=%d
 socket.receive.buffer.bytes=-1
 replica.socket.receive.buffer.bytes=-1
 replica.fetch.max.bytes=16777216

@@ -264,7 +264,8 @@ func (o *options) settings(kind string, r row) (lines string) {
 		lines += "log.retention.check.interval.ms=1000\n"
 	}
 	if r.delayed && o.isApache(kind) {
-		lines += apacheTuning
+		_, sendBuffer, _ := slow.LargestSendBuffer() // After an error, the kernel sizes it.
+		lines += fmt.Sprintf(apacheTuning, sendBuffer)
 	}
 	if r.durability != "" && !o.isApache(kind) {
 		lines += o.syncSetting + "\n"

@@ -20,16 +20,28 @@ func (m *Machine) Capacity(ctx context.Context, roundTrip time.Duration) (Capaci
 	}
 	restore := m.Apply(Conditions{RoundTrip: roundTrip})
 	defer restore()
-	var least, initial, largest float64
-	sizes, errRead := os.ReadFile("/proc/sys/net/ipv4/tcp_wmem")
-	_, errScan := fmt.Sscan(string(sizes), &least, &initial, &largest)
+	largest, _, errRead := LargestSendBuffer()
 	one, errOne := measureRate(ctx, 1, roundTrip)
 	all, errAll := measureRate(ctx, manyConnections, roundTrip)
-	if err := errors.Join(errRead, errScan, errOne, errAll); err != nil {
+	if err := errors.Join(errRead, errOne, errAll); err != nil {
 		return Capacity{}, fmt.Errorf("measuring the link: %w", err)
 	}
-	m.capacities[roundTrip] = Capacity{Window: largest / 1e6 / roundTrip.Seconds(), One: one, All: all}
+	m.capacities[roundTrip] = Capacity{Window: float64(largest) / 1e6 / roundTrip.Seconds(), One: one, All: all}
 	return m.capacities[roundTrip], nil
+}
+
+// LargestSendBuffer returns the largest send buffer that a socket can have, and the size to request for it.
+// That is -1 if the kernel's own sizing reaches it.
+func LargestSendBuffer() (bytes, request int, err error) {
+	var least, initial, automatic int
+	sizes, errRead := os.ReadFile("/proc/sys/net/ipv4/tcp_wmem")
+	_, errScan := fmt.Sscan(string(sizes), &least, &initial, &automatic)
+	limit, _ := os.ReadFile("/proc/sys/net/core/wmem_max") // Older kernels hide it in a network namespace.
+	_, _ = fmt.Sscan(string(limit), &request)
+	if 2*request > automatic { // Linux doubles the request.
+		return 2 * request, request, nil
+	}
+	return automatic, -1, errors.Join(errRead, errScan)
 }
 
 // measureRate returns the MB/s of that many connections, after their slow start.

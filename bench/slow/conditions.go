@@ -40,6 +40,6 @@ const manyConnections = 8
 
 // String describes the capacity in a sentence.
 func (c Capacity) String() string {
-	return fmt.Sprintf("TCP's window allows %.0f MB/s a connection; the bare link carried %.0f MB/s on one, "+
+	return fmt.Sprintf("TCP's window allows %.0f MB/s a connection; with kernel-sized buffers, the bare link carried %.0f MB/s on one, "+
 		"and %.0f on %d", c.Window, c.One, c.All, manyConnections)
 }
