@@ -38,6 +38,7 @@ func TestOnlyTheLatestRatioToApacheCounts(t *testing.T) {
 		})
 	}
 	got := map[figureID]float64{}
+	addRatios(got, "# NOT LEVEL\n"+strings.ReplaceAll(out.String(), "load", "cold"))
 	addRatios(got, out.String())
 	if want := (map[figureID]float64{{"load", "MB/s"}: 2}); !maps.Equal(got, want) {
 		t.Errorf("got %v, want %v", got, want)

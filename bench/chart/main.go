@@ -71,8 +71,11 @@ func readRatios(repository fs.FS) (map[figureID]float64, error) {
 	return ratios, err
 }
 
-// addRatios reads the tables that package compare prints.
+// addRatios reads the tables that package compare prints, unless a JVM was still warming up.
 func addRatios(ratios map[figureID]float64, text string) {
+	if strings.Contains(text, "NOT LEVEL") {
+		return
+	}
 	const row, figure, ours, base, ratio = 0, 1, 2, 3, 4
 	againstApache := false
 	for line := range strings.Lines(text) {

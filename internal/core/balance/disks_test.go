@@ -10,8 +10,12 @@ import (
 func TestADrainCountsAllDisksOfItsDestination(t *testing.T) {
 	disks := slices.Repeat([]Disk{{Capacity: 100_000}}, 4)
 	for _, test := range []struct{ distinct, partitions, size, blocked, notes int }{
-		{4, 16, 9000, 0, 0}, {1, 16, 9000, 0, 1}, {1, 8, 9000, 0, 0}, {4, 1, 90_000, 1, 0},
-		{4, 32, 9000, 0, 0}, {4, 4, 40_000, 0, 0},
+		{4, 16, 9000, 0, 0},
+		{1, 16, 9000, 0, 1},
+		{1, 8, 9000, 0, 0},
+		{4, 1, 90_000, 1, 0},
+		{4, 32, 9000, 0, 0},
+		{4, 4, 40_000, 0, 0},
 		{4, 2, 50_000, 1, 0}, // The broker could put both on one disk.
 	} {
 		c := newCluster(1, 0)

@@ -8,7 +8,7 @@ import (
 
 // fetchSizes returns the MiB that a follower asks for while it copies a snapshot or a log. Each response takes
 // the next of the times, and a negative one fails.
-func fetchSizes(t *testing.T, snapshot bool, configured int32, ms []time.Duration) (sizes []int32) {
+func fetchSizes(t *testing.T, snapshot bool, configured int32, ms []int) (sizes []int32) {
 	cfg := Config{
 		Self: Key{ID: 2}, Listener: "C", ElectionTimeout: time.Second, ElectionBackoffMax: time.Second,
 		FetchTimeout: 2 * time.Second, RequestTimeout: 2 * time.Second, FetchWait: time.Second,
@@ -46,7 +46,7 @@ func fetchSizes(t *testing.T, snapshot bool, configured int32, ms []time.Duratio
 			c.Step(now, RequestFailed{RequestID: sent.RequestID})
 			continue
 		}
-		now = now.Add(took * time.Millisecond)
+		now = now.Add(time.Duration(took) * time.Millisecond)
 		c.Step(now, answer)
 	}
 	return sizes
@@ -55,14 +55,14 @@ func fetchSizes(t *testing.T, snapshot bool, configured int32, ms []time.Duratio
 func TestFetchSizeAdaptsToTheLink(t *testing.T) {
 	for name, tc := range map[string]struct {
 		configured int32
-		ms         []time.Duration
+		ms         []int
 		want       []int32
 	}{
-		"long link":           {0, []time.Duration{20, 20, 20, 20, 20}, []int32{1, 2, 4, 8, 8}},
-		"narrow link":         {0, []time.Duration{200, 400, 400}, []int32{1, 2, 2}},
-		"congestion":          {0, []time.Duration{20, 20, 900, 900, 900, 900}, []int32{1, 2, 4, 2, 1, 1}},
-		"failure":             {0, []time.Duration{20, 20, -1, 20}, []int32{1, 2, 4, 1}},
-		"set by the operator": {1 << 20, []time.Duration{20, 20, 20}, []int32{1, 1, 1}},
+		"long link":           {0, []int{20, 20, 20, 20, 20}, []int32{1, 2, 4, 8, 8}},
+		"narrow link":         {0, []int{200, 400, 400}, []int32{1, 2, 2}},
+		"congestion":          {0, []int{20, 20, 900, 900, 900, 900}, []int32{1, 2, 4, 2, 1, 1}},
+		"failure":             {0, []int{20, 20, -1, 20}, []int32{1, 2, 4, 1}},
+		"set by the operator": {1 << 20, []int{20, 20, 20}, []int32{1, 1, 1}},
 	} {
 		for _, snapshot := range []bool{false, true} {
 			if got := fetchSizes(t, snapshot, tc.configured, tc.ms); !slices.Equal(got, tc.want) {

@@ -12,6 +12,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kbin"
 
 	"github.com/kalda/kalda/internal/format/batch"
+	"github.com/kalda/kalda/internal/format/keyhash"
 )
 
 // MetadataTopic records the life cycle of all remote segments.
@@ -187,16 +188,5 @@ func readTags(r *kbin.Reader, fn func(tag uint32, field []byte)) {
 func (p Partition) MetadataPartition(count int) int32 {
 	fold := func(half []byte) uint32 { return binary.BigEndian.Uint32(half) ^ binary.BigEndian.Uint32(half[4:]) }
 	hash := 31*(31*(31+fold(p.TopicID[8:]))+fold(p.TopicID[:8])) + uint32(p.Number)
-	return int32(murmur2(binary.BigEndian.AppendUint32(nil, hash))&0x7fffffff) % int32(count)
-}
-
-// murmur2 is the hash of Kafka's producers, for a key of four bytes.
-func murmur2(key []byte) uint32 {
-	const seed, m = 0x9747b28c, 0x5bd1e995
-	k := binary.LittleEndian.Uint32(key) * m
-	k = (k ^ k>>24) * m
-	h := uint32(seed ^ 4)
-	h = h*m ^ k
-	h = (h ^ h>>13) * m
-	return h ^ h>>15
+	return keyhash.Partition(binary.BigEndian.AppendUint32(nil, hash), count)
 }

@@ -111,7 +111,7 @@ func TestRecordEncoder(t *testing.T) {
 		if err == nil {
 			err = e.encode(r)
 		}
-		if got := fmt.Sprint(r.Key, r.Value, err); !strings.Contains(got, c[2]) {
+		if got := fmt.Sprintf("%d %d %v", r.Key, r.Value, err); !strings.Contains(got, c[2]) {
 			t.Errorf("%s: got %s, want %s", c[0], got, c[2])
 		}
 	}

@@ -32,7 +32,7 @@ func TestField(t *testing.T) {
 			"price=0.1", "price<=1e-1", "price>0.09", "zero=0", "zip=007", "customer.name=Müller", "customer.name~üll",
 			`$.customer.name="Müller"`, "customer.vip=true", "customer.fax=null", "customer!=null", `"a.b"<-1`,
 			"items.sku=B", "items[1].sku=B", "items[*].n>=1", "items.tags=y", "items.tags[1][0]=y", "none", "day>2025-02-28",
-			"at>=2030-01-01T00:00:00Z", "at=2030-01-01T02:00:00.250+02:00", "at>2030-01-01",
+			"at>=2030-01-01T00:00:00Z", "at=2030-01-01T02:00:00.250+02:00", "at>2030-01-01", "zip='007'",
 		},
 		false: {
 			"id=9007199254740992", "id=1", `id="9007199254740993"`, "long=9223372036854775806", "zip=7", "name=Müller",

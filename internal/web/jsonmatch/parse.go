@@ -88,6 +88,9 @@ func (f *Field) setOperand(text string) error {
 	if f.quoted && json.Unmarshal([]byte(text), &text) != nil {
 		return errQuotes
 	}
+	if len(text) >= 2 && !f.quoted && strings.HasPrefix(text, "'") && strings.HasSuffix(text, "'") {
+		text, f.quoted = text[1:len(text)-1], true
+	}
 	f.operand = []byte(text)
 	f.numeric = !f.quoted && f.number.parse(f.operand)
 	f.isTime = !f.quoted && f.time.UnmarshalText(f.operand) == nil

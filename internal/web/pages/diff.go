@@ -1,5 +1,7 @@
 package pages
 
+import "slices"
+
 // maxDiffCells bounds the table of one comparison, at two bytes each.
 const maxDiffCells = 2 << 20
 
@@ -82,9 +84,9 @@ func commonLengths(a, b []string) [][]uint16 {
 	for i := range lengths {
 		lengths[i] = make([]uint16, len(b)+1)
 	}
-	for i := len(a) - 1; i >= 0; i-- {
-		for j := len(b) - 1; j >= 0; j-- {
-			if a[i] == b[j] {
+	for i, lineOfA := range slices.Backward(a) {
+		for j, lineOfB := range slices.Backward(b) {
+			if lineOfA == lineOfB {
 				lengths[i][j] = lengths[i+1][j+1] + 1
 			} else {
 				lengths[i][j] = max(lengths[i+1][j], lengths[i][j+1])
