@@ -17,7 +17,7 @@ var kaldaKeys = []Key{
 	},
 	{
 		Name: "kalda.balancer.max.disk.percent", Type: Int, Default: "85", Valid: "1..100",
-		Doc: "The balancer fills no disk beyond this percentage, and moves replicas off disks that are fuller.",
+		Doc: "The balancer moves replicas off disks that are fuller than this percentage. Only small or equalizing moves fill a disk beyond it, by up to five points.",
 	},
 	{
 		Name: "kalda.balancer.max.down.percent", Type: Int, Default: "25", Valid: "0..100",
@@ -29,7 +29,7 @@ var kaldaKeys = []Key{
 	},
 	{
 		Name: "kalda.balancer.rebuild.delay.ms", Type: Long, Default: "1800000", Valid: "-1..",
-		Doc: "How long a broker must be fenced before the balancer rebuilds its replicas on other brokers. -1 disables rebuilding.",
+		Doc: "How long a broker must be fenced, or a disk failed, before the balancer rebuilds its replicas on other brokers. -1 disables rebuilding.",
 	},
 	{
 		Name: "kalda.balancer.throttle.bytes.per.second", Type: Long, Default: "50000000", Valid: "10000..",

@@ -51,11 +51,11 @@ var kraftKeys = []Key{
 	},
 	{
 		Name: "controller.quorum.fetch.max.bytes", Type: Int, Default: "1048576", Valid: "1..",
-		Doc: "Maximum number of bytes in one fetch of the metadata log.",
+		Doc: "Maximum number of bytes in one fetch of the metadata log. If the key is not set, it grows to 8 MiB on a fast link.",
 	},
 	{
 		Name: "controller.quorum.fetch.snapshot.max.bytes", Type: Int, Default: "1048576", Valid: "1..",
-		Doc: "Maximum number of bytes in one fetch of a metadata snapshot.",
+		Doc: "Maximum number of bytes in one fetch of a metadata snapshot. If the key is not set, it grows to 8 MiB on a fast link.",
 	},
 	{
 		Name: "controller.quorum.fetch.timeout.ms", Type: Int, Default: "2000", Valid: "0..",
