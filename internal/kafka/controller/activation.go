@@ -24,7 +24,7 @@ func (c *Controller) Lead(w quorum.Writer) {
 			l.touchSession(b.ID, b.Epoch, now)
 		}
 	}
-	c.backdatePreviousActive(now)
+	c.backdatePreviousActive(w)
 	c.reviewConnectionLosses(now)
 	if err := c.activate(w); err != nil {
 		c.cfg.Logger.Error("cannot become the active controller", "error", err)
@@ -41,12 +41,13 @@ func (c *Controller) Lead(w quorum.Writer) {
 // backdatePreviousActive counts the previous controller's silence toward the session of the broker in the
 // same process. Otherwise the loss of that machine would cost the fetch timeout and then a whole session. A
 // live broker still has half a session in which to reach this controller.
-func (c *Controller) backdatePreviousActive(now time.Time) {
+func (c *Controller) backdatePreviousActive(w quorum.Writer) {
 	s := c.active.sessions[c.previousActive]
 	if s == nil || !c.cfg.FastFailover || c.cfg.LeaderHeardAt == nil {
 		return
 	}
-	if heard := c.cfg.LeaderHeardAt(); !heard.IsZero() {
+	if heard := c.cfg.LeaderHeardAt(); !heard.IsZero() && c.Planner(w).MayFenceEarly(c.previousActive) {
+		now := w.Now()
 		s.lastHeard = now.Add(-min(now.Sub(heard), c.cfg.SessionTimeout/2))
 	}
 }

@@ -116,7 +116,7 @@ func (c *Controller) heartbeat(r *request, q *kmsg.BrokerHeartbeatRequest) {
 	}
 	// If the broker's state is committed and stays the same, the answer depends on no record that is still being
 	// synced. The broker sends its next heartbeat only after this answer.
-	if len(recs) == 0 && !in.WantShutDown && c.committed.Broker(in.Broker) == p.Image.Broker(in.Broker) {
+	if len(recs) == 0 && c.committed.Broker(in.Broker) == p.Image.Broker(in.Broker) {
 		r.reply(resp)
 		return
 	}

@@ -179,3 +179,34 @@ func TestActiveControllerLosesWhatOnlyItsFollowersHaveSynced(t *testing.T) {
 		wantValues(t, c.Consume("t", 0), "a")
 	})
 }
+
+func TestSlowSyncsAllowAControlledShutdown(t *testing.T) {
+	runWithBothTimeouts(t, func(t *testing.T, c *Cluster) {
+		c.Start()
+		broker := c.Nodes[3]
+		c.topicLedBy(broker)
+		delayMetadataSyncs(1500*time.Millisecond, c.Except(broker)...)
+		time.Sleep(5 * time.Second)
+		broker.Stop()
+		delayMetadataSyncs(0, c.Except(broker)...)
+		if c.countLogged("without a controlled shutdown") > 0 {
+			t.Error("the broker gave up its controlled shutdown")
+		}
+	})
+}
+
+// Apache's new controller gives each broker a whole session, so a pause of 10 s loses nothing there.
+func TestASilentControllerKeepsItsSessionIfFencingWouldLoseRecords(t *testing.T) {
+	Run(t, Config{Combined: 3, Brokers: 1}, func(t *testing.T, c *Cluster) {
+		active, other := c.ActiveController(), c.Nodes[3]
+		c.CreateTopicOn("t", []int32{active.ID, other.ID}, "min.insync.replicas=1", "unclean.leader.election.enable=true")
+		other.Stop()
+		c.AwaitISR("t", 0, active.ID)
+		c.Isolate(active)
+		time.Sleep(10 * time.Second)
+		if !c.Except(active, other)[0].Server().SeesBroker(active.ID) {
+			t.Error("the last in-sync replica was fenced early")
+		}
+		c.Net.Heal()
+	})
+}
