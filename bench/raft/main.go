@@ -48,7 +48,11 @@ func main() {
 
 // figures names the keys of a result for the table.
 var figures = []struct{ key, name string }{
-	{"rate", "commands/s"}, {"p50", "p50 ms"}, {"p99", "p99 ms"}, {"cpu", "CPU µs/command"}, {"rss", "peak MiB"},
+	{"rate", "commands/s"},
+	{"p50", "p50 ms"},
+	{"p99", "p99 ms"},
+	{"cpu", "CPU µs/command"},
+	{"rss", "peak MiB"},
 	{"copy", "MB/s"},
 }
 

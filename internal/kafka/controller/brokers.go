@@ -116,7 +116,14 @@ func (c *Controller) heartbeat(r *request, q *kmsg.BrokerHeartbeatRequest) {
 	}
 	// If the broker's state is committed and stays the same, the answer depends on no record that is still being
 	// synced. The broker sends its next heartbeat only after this answer.
-	if len(recs) == 0 && c.committed.Broker(in.Broker) == p.Image.Broker(in.Broker) {
+	committed := c.committed.Broker(in.Broker)
+	if len(recs) == 0 && committed == p.Image.Broker(in.Broker) {
+		r.reply(resp)
+		return
+	}
+	// A stopping broker repeats its request if the commit is slow, and gives up if it gets no answer at all.
+	if len(recs) == 0 && in.WantShutDown && committed != nil {
+		resp.IsFenced, resp.ShouldShutdown = committed.Fenced, false
 		r.reply(resp)
 		return
 	}
