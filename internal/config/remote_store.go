@@ -106,7 +106,7 @@ func (l *loader) readRemoteStore() {
 			l.fail(setting.RemoteLogStorageManagerClassName.Name(), err.Error())
 		}
 	default:
-		if err := store.parseURL(l.String(setting.KaldaRemoteStorageURL)); err != nil {
+		if err := store.ParseURL(l.String(setting.KaldaRemoteStorageURL)); err != nil {
 			key := setting.KaldaRemoteStorageURL.Name()
 			l.errs = append(l.errs, errors.New(l.locationOf(key)+key+": "+err.Error()))
 		}
@@ -140,9 +140,9 @@ func (l *loader) s3Settings() *RemoteStore {
 	return store
 }
 
-// parseURL sets the bucket and prefix, or the folder. Its error never quotes the URL, which may hold a
+// ParseURL sets the bucket and prefix, or the folder. Its error never quotes the URL, which may hold a
 // password.
-func (store *RemoteStore) parseURL(text string) error {
+func (store *RemoteStore) ParseURL(text string) error {
 	u, err := url.Parse(text)
 	switch {
 	case err != nil || u.User != nil || strings.ContainsAny(text, "?#"):
