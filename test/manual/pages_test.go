@@ -17,7 +17,7 @@ import (
 	"github.com/kalda/kalda/test/suite"
 )
 
-var shortPages = []string{"tutorial", "daily-tasks", "secure", "zookeeper", "containers"}
+var shortPages = []string{"tutorial", "daily-tasks", "secure", "zookeeper", "containers", "mirror"}
 
 func TestPages(t *testing.T) {
 	names := slices.Sorted(maps.Keys(pages(t)))

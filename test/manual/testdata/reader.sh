@@ -7,6 +7,7 @@ set_up_network() {
     echo "127.0.0.1 localhost"
     for i in 1 2 3 4; do printf '127.0.1.%s kafka%s\n127.0.2.%s zk%s\n' "$i" "$i" "$i" "$i"; done
     echo "127.0.1.1 k1.example.com"
+    printf '127.0.3.%s\n' "1 old1" "2 standby1" "3 new1"
   } >"$WORK/hosts"
   mount --bind "$WORK/hosts" /etc/hosts
 }
@@ -57,6 +58,17 @@ restart_node() { stop && start_node && printed kafka-cluster sh 6 | bash -e; }
 ready() { curl -sS --fail-with-body "http://${1:-$(hostname):9404}/health/ready"; }
 fails() { ! "$@"; }
 checkout() { rsync -a --exclude={.git,/bin,/dist,'/data*',testdata} "$REPO/" .; }
+
+# start_single_node makes the machine a cluster of its own.
+start_single_node() {
+  local host
+  host=$(hostname)
+  printf '%s\n' process.roles=broker,controller node.id=1 controller.listener.names=CONTROLLER \
+    "listeners=PLAINTEXT://$host:9092,CONTROLLER://$host:9093" "controller.quorum.bootstrap.servers=$host:9093" \
+    log.dirs=/var/lib/kalda/kafka "kalda.http.listener=$host:9404" group.initial.rebalance.delay.ms=0 \
+    offsets.topic.{replication.factor,num.partitions}=1 >server.properties
+  kalda storage format -c server.properties -t "$(kalda storage random-uuid)" --standalone && start_node
+}
 
 # admin TOOL ARGUMENT... runs a tool on the three-node cluster.
 admin() { kalda "$1" --bootstrap-server kafka1:9092 "${@:2}"; }
