@@ -14,10 +14,11 @@ func (id TopicID) String() string { return base64.RawURLEncoding.EncodeToString(
 
 // Topic describes a topic of the source.
 type Topic struct {
-	Name       string
-	ID         TopicID
-	Partitions int32
-	Internal   bool // the brokers' own, such as __consumer_offsets
+	Name              string
+	ID                TopicID
+	Partitions        int32
+	ReplicationFactor int16
+	Internal          bool // the brokers' own, such as __consumer_offsets
 }
 
 // Settings are the settings of a topic of the source.
@@ -77,7 +78,7 @@ type BatchID struct {
 	LeaderEpoch int32  `json:"leaderEpoch"` // the source's, or -1
 	Records     int32  `json:"records"`
 	HeaderSum   uint32 `json:"headerSum"`  // a checksum of the fields that compaction keeps
-	ContentSum  uint32 `json:"contentSum"` // the batch's own checksum
+	ContentSum  uint32 `json:"contentSum"` // the batch's own checksum, or 0 if compaction has rewritten it
 }
 
 // Group is a consumer group with its committed offsets.

@@ -1,0 +1,75 @@
+package source
+
+import (
+	"cmp"
+	"context"
+	"fmt"
+	"net"
+	"slices"
+	"strconv"
+
+	"github.com/twmb/franz-go/pkg/kerr"
+	"github.com/twmb/franz-go/pkg/kgo"
+	"github.com/twmb/franz-go/pkg/kmsg"
+
+	"github.com/kalda/kalda/internal/core/mirror"
+)
+
+// metadata is one broker's view of the cluster.
+type metadata struct {
+	clusterID string
+	addresses map[int32]string
+	topics    map[string]kmsg.MetadataResponseTopic
+	leaders   map[mirror.Partition]leader
+}
+
+type leader struct{ id, epoch int32 }
+
+// loadMetadata describes the given topics, or all if that is nil. It never creates one.
+func loadMetadata(ctx context.Context, client *kgo.Client, topics []string) (*metadata, error) {
+	topics = slices.Compact(slices.Sorted(slices.Values(topics)))
+	resp, err := askAnyBroker(ctx, func(ctx context.Context) (*kmsg.MetadataResponse, error) {
+		req := &kmsg.MetadataRequest{AllowAutoTopicCreation: false}
+		for _, topic := range topics {
+			req.Topics = append(req.Topics, kmsg.MetadataRequestTopic{Topic: &topic})
+		}
+		return req.RequestWith(ctx, client)
+	})
+	if err == nil && len(resp.Brokers) == 0 {
+		err = kerr.BrokerNotAvailable // The broker has not heard from its controller, and knows no topics either.
+	}
+	if err != nil {
+		return nil, fmt.Errorf("read the cluster's metadata: %w", err)
+	}
+	m := &metadata{
+		clusterID: *cmp.Or(resp.ClusterID, new("")),
+		addresses: map[int32]string{},
+		topics:    map[string]kmsg.MetadataResponseTopic{},
+		leaders:   map[mirror.Partition]leader{},
+	}
+	for _, b := range resp.Brokers {
+		m.addresses[b.NodeID] = net.JoinHostPort(b.Host, strconv.Itoa(int(b.Port)))
+	}
+	for _, t := range resp.Topics {
+		if t.Topic == nil {
+			continue
+		}
+		m.topics[*t.Topic] = t
+		for _, p := range t.Partitions {
+			m.leaders[mirror.Partition{Topic: *t.Topic, Index: p.Partition}] = leader{p.Leader, p.LeaderEpoch}
+		}
+	}
+	return m, nil
+}
+
+// leaderOf returns a partition's leader, or why it has none.
+func (m *metadata) leaderOf(p mirror.Partition) (leader, error) {
+	l, ok := m.leaders[p]
+	if !ok {
+		return l, kerr.ErrorForCode(cmp.Or(m.topics[p.Topic].ErrorCode, kerr.UnknownTopicOrPartition.Code))
+	}
+	if m.addresses[l.id] == "" {
+		return l, kerr.LeaderNotAvailable
+	}
+	return l, nil
+}

@@ -1,0 +1,91 @@
+package source
+
+import (
+	"context"
+	"errors"
+	"time"
+
+	"github.com/twmb/franz-go/pkg/kerr"
+	"github.com/twmb/franz-go/pkg/kmsg"
+
+	"github.com/kalda/kalda/internal/clock"
+)
+
+const (
+	// requestTimeout limits a request without records.
+	requestTimeout = 10 * time.Second
+	// A request that any broker can answer is also sent to another one after hedgeDelay, up to maxHedged in all.
+	hedgeDelay = time.Second
+	maxHedged  = 4
+	// retryPeriod is how long a description repeats what has failed. It covers an ordinary change of leader.
+	retryPeriod = 2 * time.Second
+	minBackoff  = 100 * time.Millisecond
+)
+
+// askAnyBroker returns the first answer to a request that franz-go sends to its brokers in turn. A silent
+// broker thus costs hedgeDelay, and a slow answer is still awaited.
+func askAnyBroker[R any](ctx context.Context, ask func(context.Context) (R, error)) (R, error) {
+	type answer struct {
+		response R
+		err      error
+	}
+	ctx, cancel := context.WithTimeout(ctx, 2*requestTimeout)
+	defer cancel()
+	answers := make(chan answer, maxHedged)
+	for sent, failed := 0, 0; ; {
+		if sent < maxHedged {
+			sent++
+			go func() {
+				response, err := ask(ctx)
+				answers <- answer{response, err}
+			}()
+		}
+		select {
+		case <-time.After(hedgeDelay):
+		case a := <-answers:
+			failed++
+			if a.err == nil || failed == sent {
+				return a.response, a.err
+			}
+		}
+	}
+}
+
+// retryBriefly repeats attempt until it succeeds, is denied, or retryPeriod has passed.
+func retryBriefly(ctx context.Context, attempt func() error) error {
+	deadline := time.Now().Add(retryPeriod)
+	for backoff := minBackoff; ; backoff *= 2 {
+		err := attempt()
+		if err == nil || isDenied(err) || time.Until(deadline) < backoff || !clock.Sleep(ctx.Done(), backoff) {
+			return err
+		}
+	}
+}
+
+func isDenied(err error) bool {
+	return errors.Is(err, kerr.TopicAuthorizationFailed) || errors.Is(err, kerr.GroupAuthorizationFailed) ||
+		errors.Is(err, kerr.ClusterAuthorizationFailed)
+}
+
+// cappedRequest is a request that must not be sent in a later version than its limit.
+type cappedRequest struct {
+	kmsg.Request
+	limit int16
+}
+
+func (r cappedRequest) MaxVersion() int16 { return r.limit }
+
+// broker sends each request to one broker, and waits for at most requestTimeout.
+type broker struct {
+	to         kmsg.Requestor
+	maxVersion int16 // 0 means any
+}
+
+func (b broker) Request(ctx context.Context, req kmsg.Request) (kmsg.Response, error) {
+	ctx, cancel := context.WithTimeout(ctx, requestTimeout)
+	defer cancel()
+	if b.maxVersion > 0 {
+		req = cappedRequest{req, b.maxVersion}
+	}
+	return b.to.Request(ctx, req)
+}
