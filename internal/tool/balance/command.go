@@ -70,7 +70,7 @@ func Balance(env *cli.Env, args []string) int {
 			return err
 		}
 		s.out.printLine(fmt.Sprintf("Finished: %s, %s copied.", cli.CountOf(status.Finished, "move"),
-			formatBytes(status.BytesCopied)))
+			cli.FormatBytes(status.BytesCopied)))
 		after := balance.NewPlan(&view.Cluster, s.cfg.Goals)
 		if status.Finished > 0 {
 			s.out.printBrokers(after.Brokers)

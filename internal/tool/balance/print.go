@@ -57,7 +57,7 @@ func (p *printer) printPlan(plan *balance.Plan, view *balancer.View, listMoves b
 		for _, m := range plan.Moves {
 			bytesToCopy := "-"
 			if n := len(m.Added()); n > 0 {
-				bytesToCopy = formatBytes(int64(n) * m.Size)
+				bytesToCopy = cli.FormatBytes(int64(n) * m.Size)
 			}
 			fmt.Fprintf(table, "%v\t%s\t%s\t%s\t%v\n", m.ID, cli.JoinIDs(m.From), cli.JoinIDs(m.To), bytesToCopy,
 				m.Reason)
@@ -79,7 +79,7 @@ func (p *printer) printPlan(plan *balance.Plan, view *balancer.View, listMoves b
 	}
 	replicas, bytes := plan.CopyTotals()
 	p.printLine(fmt.Sprintf("Planned: %s, copying %s (%s).", cli.CountOf(len(plan.Moves), "move"),
-		cli.CountOf(replicas, "replica"), formatBytes(bytes)))
+		cli.CountOf(replicas, "replica"), cli.FormatBytes(bytes)))
 }
 
 func (p *printer) printBrokers(loads []balance.BrokerLoad) {
@@ -108,7 +108,7 @@ func (p *printer) printBrokers(loads []balance.BrokerLoad) {
 		fmt.Fprintf(table, "%d\t%s\t%s\t%s\t%s\t%s\n", b.ID, rack,
 			formatChange(b.Before.Replicas, b.After.Replicas),
 			formatChange(b.Before.Leaders, b.After.Leaders),
-			formatChange(formatBytes(b.Before.Bytes), formatBytes(b.After.Bytes)), state)
+			formatChange(cli.FormatBytes(b.Before.Bytes), cli.FormatBytes(b.After.Bytes)), state)
 	}
 	_ = table.Flush()
 }
@@ -150,7 +150,7 @@ func (p *printer) printThrottleNotice(plan *balance.Plan, view *balancer.View, r
 		return
 	}
 	if rate > 0 {
-		p.printLine(fmt.Sprintf("Copying at up to %s/s for each broker.", formatBytes(rate)))
+		p.printLine(fmt.Sprintf("Copying at up to %s/s for each broker.", cli.FormatBytes(rate)))
 	}
 	for _, b := range view.Brokers {
 		hasOwn := slices.ContainsFunc(b.Rates[:], balance.IsManualThrottleRate) || b.FileRates != [2]int64{}
@@ -183,7 +183,7 @@ func (p *printer) printProgress(s balance.Status) {
 		filled = int(width * s.BytesCopied / (s.BytesCopied + s.BytesLeft))
 	}
 	line := fmt.Sprintf("[%s%s] %d/%d moves done, %d running, %s left", strings.Repeat("#", filled),
-		strings.Repeat(".", width-filled), s.Finished, total, s.Running, formatBytes(s.BytesLeft))
+		strings.Repeat(".", width-filled), s.Finished, total, s.Running, cli.FormatBytes(s.BytesLeft))
 	p.lastPrintedAt = time.Now()
 	if !p.isTerminal {
 		p.printLine(line)
@@ -194,15 +194,4 @@ func (p *printer) printProgress(s balance.Status) {
 	if s.Done {
 		p.endProgressLine()
 	}
-}
-
-func formatBytes(n int64) string {
-	if n < 1000 {
-		return fmt.Sprintf("%d B", n)
-	}
-	value, unit := float64(n)/1000, 0
-	for ; value >= 999.95; value /= 1000 {
-		unit++
-	}
-	return fmt.Sprintf("%.1f %cB", value, "kMGTPE"[unit])
 }

@@ -81,7 +81,27 @@ func APITimeoutContext(p Props) (context.Context, context.CancelFunc) {
 	return context.WithTimeout(context.Background(), p.AdminTimeout("default.api.timeout.ms"))
 }
 
+// Options returns the options of an admin client, for a long-running tool that makes its own clients. They
+// keep all bootstrap servers. It fails if a server refuses the login, but not if none answers.
+func Options(env *cli.Env, bootstrap string, p Props) ([]kgo.Opt, error) {
+	p["bootstrap.servers"] = bootstrap
+	p["client.id"] = p.Get("client.id", "kalda-"+env.Name)
+	s, err := loadSettings(env, Admin, p)
+	if err != nil {
+		return nil, err
+	}
+	return connectionOptions(env, s)
+}
+
 func newClient(env *cli.Env, s *settings, extraOpts ...kgo.Opt) (*kgo.Client, error) {
+	opts, err := connectionOptions(env, s)
+	if err != nil {
+		return nil, err
+	}
+	return kgo.NewClient(append(opts, extraOpts...)...)
+}
+
+func connectionOptions(env *cli.Env, s *settings) ([]kgo.Opt, error) {
 	seeds, err := ParseBootstrapServers(s.values["bootstrap.servers"])
 	if errors.Is(err, errUnresolvable) && len(seeds) > 0 && s.number("bootstrap.resolve.timeout.ms") > 0 {
 		err = nil // each dial resolves the names again (KIP-909)
@@ -115,7 +135,7 @@ func newClient(env *cli.Env, s *settings, extraOpts ...kgo.Opt) (*kgo.Client, er
 	}
 	opts := append(s.clientOptions(),
 		kgo.SeedBrokers(seeds...), kgo.WithHooks(hook, slow), kgo.WithLogger(slow))
-	return kgo.NewClient(slices.Concat(opts, security, extraOpts)...)
+	return slices.Clip(append(opts, security...)), nil
 }
 
 // awaitServer waits until a bootstrap server answers, because scripts that start a server rely on the tools
