@@ -17,7 +17,7 @@ import (
 )
 
 const (
-	// ClusterID is what the nodes are formatted with.
+	// ClusterID is what the nodes are formatted with, unless the Config has another.
 	ClusterID = "MkU3OEVBNTcwNTJENDM2Qg"
 	// Patience is how long the helpers wait for a condition before they fail the test.
 	Patience = 2 * time.Minute
@@ -32,6 +32,8 @@ type Config struct {
 	Dynamic     bool     // kraft.version 1: voters come from formatting, not from controller.quorum.voters
 	Properties  []string // key=value, for every node
 	Stopped     bool     // leave the nodes unstarted, so that the test can change their settings first
+
+	ClusterID string // for a second cluster in one test; the default is the constant
 
 	ZooKeeperProperties []string // key=value, for every zoo.cfg
 	JVMFlags            string   // -Dkey=value flags, for every node and ZooKeeper server

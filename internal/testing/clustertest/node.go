@@ -1,6 +1,7 @@
 package clustertest
 
 import (
+	"cmp"
 	"fmt"
 	"io"
 	"os"
@@ -50,7 +51,8 @@ type Node struct {
 func (c *Cluster) Add(id int32, roles Roles, properties ...string) *Node {
 	n := &Node{
 		ID: id, Roles: roles, Host: fmt.Sprint("node", len(c.Nodes)+1), Properties: properties,
-		Disk: vfs.NewMem(), Format: storage.Options{ClusterID: ClusterID}, cluster: c,
+		Disk: vfs.NewMem(), cluster: c,
+		Format: storage.Options{ClusterID: cmp.Or(c.config.ClusterID, ClusterID)},
 	}
 	n.network = c.Net.Host(n.Host)
 	c.Nodes = append(c.Nodes, n)
