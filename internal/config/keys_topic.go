@@ -66,6 +66,10 @@ var topicKeys = []Key{
 		Doc: "For tests: the segment size, which may be below the minimum of segment.bytes.",
 	},
 	{
+		Name: "kalda.mirror", Type: Str, Default: Null, Internal: true,
+		Doc: "Makes the topic a read-only copy, and names its source. The commands kalda mirror and kalda restore set and remove it.",
+	},
+	{
 		Name: "leader.replication.throttled.replicas", Type: List, Default: "", Valid: "replicas",
 		Doc: "Replicas to which leader.replication.throttled.rate applies, as partition:broker pairs, or * for all.",
 	},

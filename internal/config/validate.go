@@ -55,7 +55,8 @@ func (s *Server) Validate(r Resource, name string, before, after map[string]stri
 	}
 	switch r {
 	case ResourceTopic:
-		return cmp.Or(s.validateTopic(changed, before, after), checkTieringDisabled(before, after))
+		return cmp.Or(s.validateTopic(changed, before, after), checkTieringDisabled(before, after),
+			s.validateMirror(name, changed, after))
 	case ResourceBroker:
 		return s.validateBroker(name, changed, before, after)
 	case ResourceGroup:

@@ -1,10 +1,10 @@
 package meta
 
 import (
-	"math"
 	"strconv"
 
 	"github.com/kalda/kalda/internal/format/kerr"
+	"github.com/kalda/kalda/internal/format/mirrortag"
 	"github.com/kalda/kalda/internal/format/record"
 )
 
@@ -17,9 +17,9 @@ func (p *Planner) AllocateProducerIDs(broker NodeID, epoch int64) (recs [][]byte
 		return nil, -1, f
 	}
 	start = p.Image.NextProducerID()
-	if start > math.MaxInt64-ProducerIDBlockSize {
+	if start > mirrortag.ProducerIDShift-ProducerIDBlockSize {
 		return nil, -1, failf(kerr.UnknownServerError,
-			"Exhausted all producerIds as the next block's end producerId has exceeded the int64 type limit")
+			"Exhausted all producerIds as the next block's end producerId would reach 2^48, where the ids of mirrored batches begin")
 	}
 	o := p.newOutput()
 	o.add(&record.ProducerIDs{BrokerID: broker, BrokerEpoch: epoch, NextProducerID: start + ProducerIDBlockSize})

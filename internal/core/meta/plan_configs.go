@@ -7,6 +7,7 @@ import (
 	"strings"
 
 	"github.com/kalda/kalda/internal/format/kerr"
+	"github.com/kalda/kalda/internal/format/mirrortag"
 	"github.com/kalda/kalda/internal/format/nullable"
 	"github.com/kalda/kalda/internal/format/record"
 	"github.com/kalda/kalda/internal/format/textfile"
@@ -31,7 +32,7 @@ type ConfigChange struct {
 }
 
 // ResourceChange is a change of one resource's configuration. If Replace is set, the keys that Changes does
-// not name are deleted.
+// not name are deleted, except for a topic's mirror setting.
 type ResourceChange struct {
 	Resource ConfigResource
 	Changes  []ConfigChange
@@ -134,7 +135,8 @@ func (p *Planner) alterConfig(o *planOutput, in *ResourceChange) (f Failure, tou
 	}
 	if in.Replace {
 		for _, name := range sortedKeys(old) {
-			if !slices.Contains(names, name) {
+			kept := in.Resource.Kind == ConfigTopic && name == mirrortag.Key
+			if !kept && !slices.Contains(names, name) {
 				delete(values, name)
 				names = append(names, name)
 			}
@@ -144,6 +146,9 @@ func (p *Planner) alterConfig(o *planOutput, in *ResourceChange) (f Failure, tou
 		return failf(kerr.InvalidConfig, "When updating cordoned.log.dirs via controllers, the new value must be a subset of the current configuration value."), false
 	}
 	f = p.validateConfig(in.Resource, values)
+	if topic := in.Resource.Name; f.OK() && in.Resource.Kind == ConfigTopic {
+		f = checkMirrorChange(topic, p.Image.Mirror(topic), mirrortag.Parse(values[mirrortag.Key]))
+	}
 	if !f.OK() {
 		return f, false
 	}

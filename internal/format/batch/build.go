@@ -128,6 +128,18 @@ func Build(dst []byte, m Meta, recs []Record) ([]byte, error) {
 	return dst, nil
 }
 
+// AppendEmpty appends a batch without records or producer that spans n offsets from base on. Compaction leaves
+// such batches too, so clients skip them.
+func AppendEmpty(dst []byte, base Offset, n int32, maxTimestamp int64) []byte {
+	dst = append(dst, make([]byte, HeaderSize)...)
+	v := View(dst[len(dst)-HeaderSize:])
+	v.putHeader(new(MetaWithoutProducer(base, -1, -1)))
+	v.putCounts(n-1, 0)
+	binary.BigEndian.PutUint64(v[posMaxTimestamp:], uint64(maxTimestamp))
+	v.SetCRC()
+	return dst
+}
+
 // putHeader writes the fields of m, the length and the magic byte into v's header.
 func (v View) putHeader(m *Meta) {
 	a := uint16(m.Codec)

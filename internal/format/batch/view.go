@@ -152,6 +152,12 @@ func (v View) SetBaseOffset(o Offset) { binary.BigEndian.PutUint64(v, uint64(o))
 // SetLeaderEpoch sets the leader epoch, which the checksum does not cover.
 func (v View) SetLeaderEpoch(e Epoch) { binary.BigEndian.PutUint32(v[posLeaderEpoch:], uint32(e)) }
 
+// SetProducerID sets the producer id, and updates the checksum.
+func (v View) SetProducerID(id int64) {
+	binary.BigEndian.PutUint64(v[posProducerID:], uint64(id))
+	v.SetCRC()
+}
+
 // SetMaxTimestamp sets the maximum timestamp and the timestamp type, and updates the checksum if either
 // changed.
 func (v View) SetMaxTimestamp(ms int64, logAppend bool) {

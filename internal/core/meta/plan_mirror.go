@@ -1,0 +1,36 @@
+package meta
+
+import (
+	"github.com/kalda/kalda/internal/format/kerr"
+	"github.com/kalda/kalda/internal/format/mirrortag"
+)
+
+// Mirror returns a topic's mirror setting.
+func (i *Image) Mirror(topic string) mirrortag.Setting {
+	return mirrortag.Parse(i.Config(ConfigTopic, topic)[mirrortag.Key])
+}
+
+// checkMirrorChange allows only these changes of an existing topic's mirror setting, all with one source:
+//
+//	none <-> adopting -> mirroring <-> sealed -> none
+//
+// So a delayed tool cannot seal a topic that has been promoted, and a program that deletes the settings that
+// it does not know cannot end a mirror.
+func checkMirrorChange(topic string, from, to mirrortag.Setting) Failure {
+	var allowed bool
+	switch sameSource := from.Source == to.Source; to.State {
+	case mirrortag.None:
+		allowed = from.State != mirrortag.Mirroring
+	case mirrortag.Adopting:
+		allowed = from.State == mirrortag.None
+	case mirrortag.Mirroring:
+		allowed = sameSource && (from.State == mirrortag.Adopting || from.State == mirrortag.Sealed)
+	case mirrortag.Sealed:
+		allowed = sameSource && from.State == mirrortag.Mirroring
+	case mirrortag.Invalid:
+	}
+	if allowed || from == to {
+		return Failure{}
+	}
+	return failf(kerr.PolicyViolation, "%s cannot be changed in this way. %s", mirrortag.Key, from.Explain(topic))
+}
