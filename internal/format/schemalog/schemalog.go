@@ -11,14 +11,6 @@ import (
 // Topic holds the registry's state in its only partition.
 const Topic = "_schemas"
 
-// A Produce request with this client id and these acks is a conditional append. It is like one with acks=all,
-// but fails with OFFSET_OUT_OF_RANGE unless the batch's base offset is the end of the log, and its leader
-// epoch the current one. A broker that does not know this appends nothing, and answers INVALID_REQUIRED_ACKS.
-const (
-	ClientID        = "kalda-schema-registry"
-	ConditionalAcks = 0x4b01
-)
-
 // The values of Key.Type.
 const (
 	TypeSchema        = "SCHEMA"

@@ -1,6 +1,7 @@
 package broker
 
 import (
+	"slices"
 	"time"
 
 	"github.com/twmb/franz-go/pkg/kmsg"
@@ -9,6 +10,7 @@ import (
 	"github.com/kalda/kalda/internal/core/acl"
 	"github.com/kalda/kalda/internal/core/group"
 	"github.com/kalda/kalda/internal/format/kerr"
+	"github.com/kalda/kalda/internal/format/mirrortag"
 	"github.com/kalda/kalda/internal/format/nullable"
 	"github.com/kalda/kalda/internal/kafka/authorizer"
 	"github.com/kalda/kalda/internal/kafka/broker/serving"
@@ -16,6 +18,12 @@ import (
 )
 
 func (b *Broker) serveOffsetCommit(r *wire.Request, req *kmsg.OffsetCommitRequest) {
+	// A copier's commit is checked and queued under one image. So once this broker shows a topic as sealed, no
+	// commit from before the seal can follow the promotion's.
+	if slices.ContainsFunc(req.Topics, isFromCopier) {
+		b.mirrorFence.Lock()
+		defer b.mirrorFence.Unlock()
+	}
 	in, resp, codeFields := b.prepareOffsetCommit(b.permissions(r), req)
 	if req.Version == 0 {
 		b.commitToZnodes(in, codeFields)
@@ -28,6 +36,10 @@ func (b *Broker) serveOffsetCommit(r *wire.Request, req *kmsg.OffsetCommitReques
 		setErrorCodes(codeFields, out)
 		r.Reply(resp)
 	})
+}
+
+func isFromCopier(t kmsg.OffsetCommitRequestTopic) bool {
+	return t.UnknownTags.Len() > 0 && mirrortag.Expected(new(t.UnknownTags)).State != mirrortag.None
 }
 
 // prepareOffsetCommit returns the coordinator's input, the response, and a pointer into the response for the
@@ -59,6 +71,11 @@ func (b *Broker) prepareOffsetCommit(client authorizer.Session, req *kmsg.Offset
 		lookup := serving.TopicLookup{Code: denied}
 		if denied == kerr.None {
 			lookup = serving.LookupAuthorized(client, img, req.Version >= 10, t.Topic, t.TopicID)
+		}
+		fenced := lookup.Topic != nil && isFromCopier(*t) &&
+			mirrortag.Expected(&t.UnknownTags) != img.Mirror(lookup.Topic.Name)
+		if fenced {
+			lookup = serving.TopicLookup{Code: kerr.PolicyViolation}
 		}
 		for j := range t.Partitions {
 			p, out := &t.Partitions[j], &out.Partitions[j]

@@ -69,7 +69,9 @@ func (b *Broker) Publish(img *meta.Image, d *meta.Delta) {
 	b.state.NewestImage.Store(img)
 	gone := deletedTopics(b.Image(), img, d)
 	b.topicCreator.NoteDeleted(gone.Topics) // before a request can find them missing
+	b.mirrorFence.Lock()
 	b.state.PublishedImage.Store(img)
+	b.mirrorFence.Unlock()
 	b.state.Quotas.ApplyImage(img, d)
 	b.telemetry.ApplyImage(img, d)
 	b.settings.WarnIneffectiveConfigs(img, d)

@@ -37,7 +37,7 @@ type Broker struct {
 	metrics             *Metrics
 	state               serving.State
 	lastTxnOffsetCommit atomic.Int64 // in Unix milliseconds; see ShutdownLinger
-	appendingSchemas    atomic.Bool  // see appendAtEnd
+	mirrorFence         sync.Mutex   // see serveOffsetCommit
 
 	stop chan struct{}
 	wg   sync.WaitGroup

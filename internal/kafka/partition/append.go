@@ -133,6 +133,9 @@ func (p *Partition) appendLocked(v batch.View, o AppendOptions, n *Notifications
 	if code := p.prepareAppend(o.AcksAll); code != kerr.None {
 		return Refused(code)
 	}
+	if cfg := p.Config(); cfg.IsMirror() {
+		return p.refuseWriteToMirror(cfg)
+	}
 	switch verdict := p.checkAgainstDamage(v.ProducerID(), p.checkSequence(v, o)); {
 	case verdict.Duplicate:
 		a := p.resultOfAppend(verdict.Base, v)
@@ -181,15 +184,20 @@ func (p *Partition) write(v batch.View, o AppendOptions, n *Notifications) Appen
 	case p.LeadershipEnded(): // The append hung. Its batch stays in the log, but is not acknowledged.
 		return Refused(kerr.NotLeaderOrFollower)
 	}
+	p.announceAppend(len(v), o.AcksAll, n)
+	n.Offer(waiting.FreshBatch{Partition: p, Batch: v})
+	return p.resultOfAppend(base, v)
+}
+
+// announceAppend starts to replicate, sync and commit the bytes just appended. The caller holds mu and leads.
+func (p *Partition) announceAppend(size int, acksAll bool, n *Notifications) {
 	view := p.leaderView()
-	p.uncommittedBytes = min(p.uncommittedBytes+len(v), enoughForAnyFetch)
-	p.followers.AddReadableBytes(len(v), n)
-	if awaitsFollowers := o.AcksAll && len(p.Role().ISR) > 1; !awaitsFollowers || n.HasFetches() {
+	p.uncommittedBytes = min(p.uncommittedBytes+size, enoughForAnyFetch)
+	p.followers.AddReadableBytes(size, n)
+	if awaitsFollowers := acksAll && len(p.Role().ISR) > 1; !awaitsFollowers || n.HasFetches() {
 		p.startSync(&view)
 	}
 	p.advanceCommit(&view, n)
-	n.Offer(waiting.FreshBatch{Partition: p, Batch: v})
-	return p.resultOfAppend(base, v)
 }
 
 func (p *Partition) resultOfAppend(base batch.Offset, v batch.View) AppendResult {

@@ -5,6 +5,7 @@ import (
 	"github.com/kalda/kalda/internal/core/compact"
 	"github.com/kalda/kalda/internal/disk/seglog"
 	"github.com/kalda/kalda/internal/format/batch"
+	"github.com/kalda/kalda/internal/format/mirrortag"
 )
 
 // Config is a topic's configuration in the form that its partitions use. It is immutable, except for the
@@ -25,6 +26,8 @@ type Config struct {
 	RetentionMs, RetentionBytes int64
 	// NoDownConversion refuses consumers that need message format 0 or 1.
 	NoDownConversion bool
+	// Mirror says which writes the topic takes. See conditional.go.
+	Mirror mirrortag.Setting
 
 	leaderThrottled, followerThrottled throttledReplicas
 }
@@ -34,6 +37,7 @@ func NewConfig(c config.TopicConfig) *Config {
 	r := &Config{MinISR: c.MinInsyncReplicas, AllowUnclean: c.UncleanLeaderElection, Tiering: c.Tiering}
 	r.SyncEveryAppend = c.FlushMessages <= 1 || c.FlushMs == 0
 	r.NoDownConversion = c.NoDownConversion
+	r.Mirror = c.Mirror
 	r.leaderThrottled = parseThrottledReplicas(c.LeaderThrottledReplicas)
 	r.followerThrottled = parseThrottledReplicas(c.FollowerThrottledReplicas)
 	r.Batch = batch.Rules{

@@ -58,6 +58,7 @@ func (l Leadership) AppendTxn(b []byte, guard replica.Guard) (base batch.Offset,
 }
 
 // AppendMarker appends the marker that ends a producer's transaction. version is its transaction.version.
+// base is -1 if a mirror needs no marker.
 func (l Leadership) AppendMarker(b []byte, version int8) (base batch.Offset, code kerr.Code) {
 	v := batch.View(b)
 	_, coordinatorEpoch, ok := replica.Marker(v)
@@ -71,10 +72,13 @@ func (l Leadership) AppendMarker(b []byte, version int8) (base batch.Offset, cod
 	if l.LeaderEpoch() != l.Epoch {
 		return -1, kerr.NotLeaderOrFollower
 	}
-	if code = l.prepareAppend(true); code == kerr.None {
-		code = l.checkMarker(v, coordinatorEpoch, version)
+	if code = l.prepareAppend(true); code != kerr.None {
+		return -1, code
 	}
-	if code != kerr.None {
+	if leaveOut, code := l.screenMarker(v.ProducerID()); leaveOut {
+		return -1, code
+	}
+	if code = l.checkMarker(v, coordinatorEpoch, version); code != kerr.None {
 		return -1, code
 	}
 	a := l.write(v, AppendOptions{AcksAll: true, NowMs: l.env.Now().UnixMilli()}, &n)

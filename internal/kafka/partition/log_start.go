@@ -41,17 +41,24 @@ func (p *Partition) DeleteRecords(o batch.Offset) (batch.Offset, kerr.Code) {
 	switch {
 	case !p.IsLeader():
 		return 0, kerr.NotLeaderOrFollower
+	case p.Config().IsMirror(): // Its log start follows the source's.
+		return 0, kerr.PolicyViolation
 	case cfg.Compact && !cfg.Delete: // An empty cleanup.policy does allow deletion by hand.
 		return 0, kerr.PolicyViolation
 	case o < 0 || o > p.HW():
 		return 0, kerr.OffsetOutOfRange
 	}
+	return o, p.moveLeaderStart(o)
+}
+
+// moveLeaderStart raises the log start in memory, and tells the followers. The caller holds mu and leads.
+func (p *Partition) moveLeaderStart(o batch.Offset) kerr.Code {
 	if err := p.Log().SetStart(o); err != nil {
-		return 0, p.ReportStorageError("advancing the log start offset", err)
+		return p.ReportStorageError("advancing the log start offset", err)
 	}
 	p.updateLastStable()
 	p.wakeFollowers()
-	return o, kerr.None
+	return kerr.None
 }
 
 // MetadataState returns the partition as the latest UpdateMetadata request described it, or nil in

@@ -23,6 +23,8 @@ const (
 	fenceCheckInterval = 250 * time.Millisecond
 )
 
+const clientID = "kalda-schema-registry"
+
 var errMalformed = errors.New("a broker's response does not match the request")
 
 // brokers holds at most one connection to each broker.
@@ -72,7 +74,7 @@ func (b *brokers) client(id meta.NodeID) *peer.Client {
 	if b.clients[id] == nil {
 		b.clients[id] = peer.New(peer.Config{
 			Addr:    func() (string, error) { return b.cfg.Addr(id) },
-			Network: b.cfg.Network, Identity: peer.FixedIdentity(b.cfg.ClusterID, id), ClientID: schemalog.ClientID,
+			Network: b.cfg.Network, Identity: peer.FixedIdentity(b.cfg.ClusterID, id), ClientID: clientID,
 			// Later versions need topic ids, which ZooKeeper mode may lack, or have another shape.
 			MaxVersions: map[kmsg.Key]int16{
 				kmsg.Produce: 12, kmsg.Fetch: 12, kmsg.FindCoordinator: 3, kmsg.DescribeGroups: 5,

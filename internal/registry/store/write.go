@@ -13,6 +13,7 @@ import (
 	"github.com/kalda/kalda/internal/core/subjects"
 	"github.com/kalda/kalda/internal/format/batch"
 	"github.com/kalda/kalda/internal/format/kerr"
+	"github.com/kalda/kalda/internal/format/mirrortag"
 	"github.com/kalda/kalda/internal/format/schemalog"
 )
 
@@ -87,14 +88,16 @@ func (s *Store) append(ctx context.Context, after *Snapshot, records []schemalog
 	if err != nil || topicID != after.topicID {
 		return kerr.OffsetOutOfRange
 	}
-	encoded, err := encodeBatch(after, records)
+	encoded, err := encodeBatch(records)
 	if err != nil {
 		return err
 	}
+	sent := kmsg.ProduceRequestTopicPartition{Records: encoded}
+	mirrortag.Condition{End: after.next, LeaderEpoch: int64(after.leaderEpoch)}.Set(&sent.UnknownTags)
 	req := &kmsg.ProduceRequest{
-		Acks: schemalog.ConditionalAcks, TimeoutMillis: int32(callTimeout.Milliseconds()),
+		Acks: mirrortag.Acks, TimeoutMillis: int32(callTimeout.Milliseconds()),
 		Topics: []kmsg.ProduceRequestTopic{
-			{Topic: schemalog.Topic, Partitions: []kmsg.ProduceRequestTopicPartition{{Records: encoded}}},
+			{Topic: schemalog.Topic, Partitions: []kmsg.ProduceRequestTopicPartition{sent}},
 		},
 	}
 	resp, err := call[*kmsg.ProduceResponse](ctx, &s.writes, p.Leader, req)
@@ -104,16 +107,24 @@ func (s *Store) append(ctx context.Context, after *Snapshot, records []schemalog
 	if len(resp.Topics) != 1 || len(resp.Topics[0].Partitions) != 1 {
 		return errMalformed
 	}
-	return explain(resp.Topics[0].Partitions[0].ErrorCode)
+	answer := &resp.Topics[0].Partitions[0]
+	_, compared := mirrortag.GetStatus(&answer.UnknownTags)
+	switch code := kerr.Code(answer.ErrorCode); {
+	case code == kerr.NotLeaderOrFollower && !compared:
+		return kerr.OffsetOutOfRange
+	case code == kerr.PolicyViolation && answer.ErrorMessage != nil: // _schemas is a mirror.
+		return subjects.NotPermitted.Errorf("%s", *answer.ErrorMessage)
+	}
+	return explain(answer.ErrorCode)
 }
 
-func encodeBatch(after *Snapshot, records []schemalog.Record) ([]byte, error) {
+func encodeBatch(records []schemalog.Record) ([]byte, error) {
 	list := make([]batch.Record, len(records))
 	for i, r := range records {
 		list[i] = batch.Record{OffsetDelta: int32(i), Key: r.Key, Value: r.Value}
 	}
 	now := time.Now().UnixMilli()
-	header := batch.MetaWithoutProducer(batch.Offset(after.next), batch.Epoch(after.leaderEpoch), now)
+	header := batch.MetaWithoutProducer(0, -1, now)
 	if batch.MaxRecordsSize(list) > compressBytes {
 		header.Codec = batch.Gzip
 	}

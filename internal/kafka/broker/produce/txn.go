@@ -29,6 +29,9 @@ func (q *produce) holdForVerification(p *producePartition, v batch.View) bool {
 		p.AppendResult = partition.Refused(kerr.TransactionalIDAuthorizationFailed)
 		return true
 	}
+	if p.hosted.Config().IsMirror() { // The append refuses the batch, with the reason.
+		return false
+	}
 	addsPartition := q.version >= implicitAddSince
 	guard, needsVerification, code := p.hosted.BeginVerification(v.ProducerID(), v.ProducerEpoch(),
 		addsPartition, v)

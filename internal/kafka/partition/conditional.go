@@ -1,0 +1,167 @@
+package partition
+
+import (
+	"cmp"
+	"errors"
+
+	"github.com/kalda/kalda/internal/core/replica"
+	"github.com/kalda/kalda/internal/format/batch"
+	"github.com/kalda/kalda/internal/format/kerr"
+	"github.com/kalda/kalda/internal/format/mirrortag"
+	"github.com/kalda/kalda/internal/format/record"
+)
+
+// ConditionalResult is the outcome of AppendIf.
+type ConditionalResult struct {
+	Code    kerr.Code
+	Message string
+	Status  *mirrortag.Status // nil if the request failed before its condition was compared
+	Epoch   int32             // with Status.End, the arguments for NotifyOnCommit
+}
+
+// AppendIf carries out a conditional append, as if with acks=all. It stamps the batches in place. The caller
+// delivers n while their bytes are still valid, and saves the log start.
+func (p *Partition) AppendIf(a replica.ConditionalAppend, n *Notifications) (r ConditionalResult) {
+	writes := len(a.Records) > 0
+	if code := p.checkWritable(writes); code != kerr.None {
+		return ConditionalResult{Code: code}
+	}
+	if reject := p.validateConditional(&a); reject != nil { // The costly part needs no lock.
+		return ConditionalResult{Code: reject.Code, Message: reject.Message}
+	}
+	p.mu.Lock()
+	defer p.mu.Unlock()
+	willWait := writes || p.HW() < p.LEO()
+	if code := p.prepareAppend(willWait); code != kerr.None {
+		return ConditionalResult{Code: code}
+	}
+	setting := p.Config().Mirror
+	r.Epoch = p.LeaderEpoch()
+	r.Code = a.Compare(setting, r.Epoch, p.LEO())
+	switch {
+	case r.Code == kerr.PolicyViolation:
+		r.Message = setting.Explain(p.topic)
+	case r.Code != kerr.None || a.IsProbe():
+	case setting.State == mirrortag.Mirroring:
+		r.Code = p.writeCopied(a.Records, n)
+		if r.Code == kerr.None {
+			r.Code = p.adoptSourceStart(batch.Offset(a.LogStart))
+		}
+	case setting.State == mirrortag.Sealed:
+		r.Code = p.abortCopiedTransactions(n)
+	default:
+		r.Code = p.write(a.Records, AppendOptions{AcksAll: true, NowMs: p.env.Now().UnixMilli()}, n).Code
+	}
+	r.Status = &mirrortag.Status{
+		State: setting.State, OtherSource: setting.Source != a.Expected.Source,
+		LogStart: int64(p.LogStart()), End: int64(p.LEO()), HighWatermark: int64(p.HW()),
+		OpenTransactions: p.producers.OpenCount(),
+	}
+	return r
+}
+
+// validateConditional checks the request's batches. It replaces an ordinary batch that it had to recompress.
+func (p *Partition) validateConditional(a *replica.ConditionalAppend) *batch.Reject {
+	var err error
+	switch state := a.Expected.State; {
+	case state == mirrortag.None && !a.IsProbe():
+		v := batch.View(a.Records)
+		if err = batch.Verify(v); err != nil || v.ProducerID() != -1 || v.Transactional() {
+			err = cmp.Or(err, errors.New("the batch must not have a producer id"))
+			break
+		}
+		cfg := p.Config()
+		checked, reject := batch.Check(v, p.env.Now().UnixMilli(), &cfg.Batch, &cfg.Codec)
+		a.Records = checked.Batch
+		return reject
+	case state == mirrortag.Mirroring && !a.IsProbe():
+		err = replica.VerifyCopied(a.Records, batch.Offset(a.End))
+	case len(a.Records) > 0:
+		err = errors.New("this request must not have batches")
+	}
+	if err != nil {
+		return &batch.Reject{Code: kerr.InvalidRecord, Message: err.Error()}
+	}
+	return nil
+}
+
+// writeCopied appends verified batches as a follower would, but in this leader's epoch. They are written
+// together, so old timestamps start at most one segment for each request. The caller holds mu and leads.
+func (p *Partition) writeCopied(records []byte, n *Notifications) kerr.Code {
+	if len(records) == 0 {
+		return kerr.None
+	}
+	for v, rest, err := batch.Next(records); err == nil; v, rest, err = batch.Next(rest) {
+		v.SetLeaderEpoch(batch.Epoch(p.LeaderEpoch()))
+	}
+	end := p.LEO()
+	err := p.appendReplicated(records, 0)
+	if p.LEO() > end && !p.LeadershipEnded() { // Some batches may be in the log despite an error.
+		p.resumeIdleFollowers()
+		p.announceAppend(len(records), true, n)
+	}
+	switch {
+	case err != nil:
+		return p.ReportStorageError("append", err)
+	case p.LeadershipEnded():
+		return kerr.NotLeaderOrFollower
+	}
+	return kerr.None
+}
+
+// adoptSourceStart raises the log start, at most to the high watermark. The caller holds mu and leads.
+func (p *Partition) adoptSourceStart(start batch.Offset) kerr.Code {
+	if start = min(start, p.HW()); start > p.LogStart() {
+		return p.moveLeaderStart(start)
+	}
+	return kerr.None
+}
+
+// abortCopiedTransactions ends the source's open transactions, which no coordinator here knows. The caller
+// holds mu and leads.
+func (p *Partition) abortCopiedTransactions(n *Notifications) kerr.Code {
+	var markers []byte
+	next := p.LEO()
+	for _, producer := range p.producers.Active() {
+		if producer.TxnFirstOffset < 0 || producer.ID < mirrortag.ProducerIDShift {
+			continue
+		}
+		if len(p.holesOfProducer(producer.ID)) > 0 { // Damage may hide the marker that committed it.
+			return kerr.KafkaStorageError
+		}
+		header := batch.MetaWithoutProducer(next, 0, p.env.Now().UnixMilli())
+		header.ProducerID, header.ProducerEpoch = producer.ID, producer.Epoch
+		header.Transactional, header.Control = true, true
+		abort := record.TxnMarker(false, max(producer.CoordinatorEpoch, 0))
+		markers, _ = batch.Build(markers, header, []batch.Record{abort}) // Only compression can fail.
+		next++
+	}
+	return p.writeCopied(markers, n)
+}
+
+// IsMirror reports whether the topic refuses ordinary writes.
+func (c *Config) IsMirror() bool { return c.Mirror.State != mirrortag.None }
+
+// refuseWriteToMirror uses a code that no client retries.
+func (p *Partition) refuseWriteToMirror(cfg *Config) AppendResult {
+	a := Refused(kerr.PolicyViolation)
+	a.Message = cfg.Mirror.Explain(p.topic)
+	return a
+}
+
+// screenMarker decides whether a mirror leaves out a marker from this cluster, and with which answer. The
+// caller holds mu.
+//
+// A local producer can add a mirror to its transaction, although its batches are refused. That marker would
+// end nothing, and take an offset of the source. It counts as written, because a coordinator retries for
+// ever. A local transaction can be open only in a topic whose adoption is about to fail.
+func (p *Partition) screenMarker(producer int64) (leaveOut bool, code kerr.Code) {
+	if !p.Config().IsMirror() {
+		return false, kerr.None
+	}
+	if producer >= mirrortag.ProducerIDShift {
+		return true, kerr.PolicyViolation
+	}
+	_, open := p.producers.OpenTransactions()[producer]
+	return !open, kerr.None
+}
