@@ -1,0 +1,183 @@
+package destination
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"fmt"
+	"maps"
+	"slices"
+	"strconv"
+	"strings"
+
+	"github.com/twmb/franz-go/pkg/kmsg"
+
+	"github.com/kalda/kalda/internal/config"
+	"github.com/kalda/kalda/internal/format/kerr"
+	"github.com/kalda/kalda/internal/format/mirrortag"
+	"github.com/kalda/kalda/internal/format/nullable"
+)
+
+const keyMinISR = "min.insync.replicas"
+
+var (
+	// deletionKeys decide which records a topic keeps, so a default must not take the place of their values.
+	deletionKeys = []string{
+		"cleanup.policy", "retention.ms", "retention.bytes", "delete.retention.ms", "min.compaction.lag.ms",
+	}
+	// durabilityKeys keep the value that an operator gave them on the destination, unless the source has one.
+	durabilityKeys = []string{keyMinISR, "flush.messages", "flush.ms", "unclean.leader.election.enable"}
+)
+
+// isCopied reports whether Kalda knows a key, and its value means the same in another cluster.
+func isCopied(name string) bool {
+	key := config.TopicKey(name)
+	isTiering := strings.HasPrefix(name, "remote.") || strings.HasPrefix(name, "local.retention.")
+	return key != nil && !key.Internal && !isTiering && !strings.HasSuffix(name, ".throttled.replicas")
+}
+
+// selectSettings returns the source's settings that the copy gets, and the sorted keys of the others.
+func selectSettings(source map[string]string) (copied map[string]string, leftOut []string, err error) {
+	copied = map[string]string{}
+	for _, name := range slices.Sorted(maps.Keys(source)) {
+		switch value := source[name]; {
+		case name == mirrortag.Key: // The source is itself a mirror.
+		case isCopied(name) && config.TopicKey(name).Check(value) == nil:
+			copied[name] = value
+		case slices.Contains(deletionKeys, name):
+			return nil, nil, fmt.Errorf("%w the setting %s=%s, without which it could delete records", ErrRefused, name, value)
+		default:
+			leftOut = append(leftOut, name)
+		}
+	}
+	return copied, leftOut, nil
+}
+
+// changes maps keys to their new values. nil deletes a key.
+type changes map[string]*string
+
+// planSettings returns the changes that give a topic with this many replicas the wanted settings.
+func planSettings(current, wanted map[string]string, replicas int) changes {
+	plan := changes{}
+	for name, value := range wanted {
+		value = config.TopicKey(name).Canonical(value)
+		if n, err := strconv.Atoi(value); name == keyMinISR && err == nil {
+			value = strconv.Itoa(min(n, replicas))
+		}
+		if old, set := current[name]; !set || old != value {
+			plan[name] = &value
+		}
+	}
+	for name := range current {
+		if _, set := wanted[name]; !set && isCopied(name) && !slices.Contains(durabilityKeys, name) {
+			plan[name] = nil
+		}
+	}
+	return plan
+}
+
+// changeState returns the change that gives a copy of source a state.
+func changeState(source mirrortag.Source, state mirrortag.State) changes {
+	value := mirrortag.Setting{State: state, Source: source}.String()
+	return changes{mirrortag.Key: nullable.NullIfEmpty(value)}
+}
+
+// alter changes the settings of at most maxEntries topics, and returns the outcome for each.
+func (w *Writer) alter(ctx context.Context, plans map[string]changes) map[string]error {
+	if len(plans) == 0 {
+		return nil
+	}
+	req := &kmsg.IncrementalAlterConfigsRequest{}
+	for _, topic := range slices.Sorted(maps.Keys(plans)) {
+		resource := kmsg.NewIncrementalAlterConfigsRequestResource()
+		resource.ResourceType, resource.ResourceName = kmsg.ConfigResourceTypeTopic, topic
+		for _, name := range slices.Sorted(maps.Keys(plans[topic])) {
+			change := kmsg.IncrementalAlterConfigsRequestResourceConfig{Name: name, Value: plans[topic][name]}
+			if change.Value == nil {
+				change.Op = kmsg.IncrementalAlterConfigOpDelete
+			}
+			resource.Configs = append(resource.Configs, change)
+		}
+		req.Resources = append(req.Resources, resource)
+	}
+	resp, err := call[*kmsg.IncrementalAlterConfigsResponse](ctx, w.client, req)
+	errs := map[string]error{}
+	for topic := range plans {
+		errs[topic] = cmp.Or(err, errNoAnswer)
+	}
+	if err == nil {
+		for _, r := range resp.Resources {
+			errs[r.ResourceName] = brokerError(r.ErrorCode, r.ErrorMessage)
+		}
+	}
+	return errs
+}
+
+// overrides are the settings of a topic itself.
+type overrides struct {
+	err    error
+	values map[string]string
+}
+
+func (o overrides) setting() mirrortag.Setting { return mirrortag.Parse(o.values[mirrortag.Key]) }
+
+func (o overrides) isMissing() bool { return errors.Is(o.err, kerr.UnknownTopicOrPartition) }
+
+// fetchOverrides reads the given keys of topics, or else all keys.
+func fetchOverrides(
+	ctx context.Context, from kmsg.Requestor, topics []string, keys ...string,
+) (map[string]overrides, error) {
+	found := map[string]overrides{}
+	for run := range slices.Chunk(topics, maxEntries) {
+		req := &kmsg.DescribeConfigsRequest{}
+		for _, topic := range run {
+			found[topic] = overrides{err: errNoAnswer}
+			req.Resources = append(req.Resources, kmsg.DescribeConfigsRequestResource{
+				ResourceType: kmsg.ConfigResourceTypeTopic, ResourceName: topic, ConfigNames: keys,
+			})
+		}
+		resp, err := call[*kmsg.DescribeConfigsResponse](ctx, from, req)
+		if err != nil {
+			return nil, err
+		}
+		for _, r := range resp.Resources {
+			o := overrides{err: brokerError(r.ErrorCode, r.ErrorMessage), values: map[string]string{}}
+			for _, c := range r.Configs {
+				if c.Source == kmsg.ConfigSourceDynamicTopicConfig && c.Value != nil {
+					o.values[c.Name] = *c.Value
+				}
+			}
+			found[r.ResourceName] = o
+		}
+	}
+	return found, nil
+}
+
+// brokersShow fails unless each topic has one of the states on every running broker. A topic that does not
+// exist has the state None. A broker that is down reads all metadata before it leads or coordinates again.
+func (w *Writer) brokersShow(ctx context.Context, topics []string, states ...mirrortag.State) error {
+	if len(topics) == 0 {
+		return nil
+	}
+	_, err := w.askEachBroker(ctx, func(broker kmsg.Requestor) error {
+		found, err := fetchOverrides(ctx, broker, topics, mirrortag.Key)
+		if err != nil {
+			return err
+		}
+		for _, topic := range topics {
+			switch o := found[topic]; {
+			case o.err != nil && !o.isMissing():
+				return fmt.Errorf("topic %s: %w", topic, o.err)
+			case !slices.Contains(states, o.setting().State):
+				return fmt.Errorf("the mirror state of topic %s is still %q", topic, o.setting().State)
+			}
+		}
+		return nil
+	})
+	return err
+}
+
+// awaitBrokers waits until brokersShow succeeds.
+func (w *Writer) awaitBrokers(ctx context.Context, topics []string, states ...mirrortag.State) error {
+	return retry(ctx, func() error { return w.brokersShow(ctx, topics, states...) })
+}
