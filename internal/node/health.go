@@ -93,6 +93,7 @@ func (n *Node) describeCluster(callsBrokers bool) *health.Cluster {
 	for t := range img.Topics() {
 		c.Topics = append(c.Topics, health.Topic{Name: t.Name, MinISR: n.minISR(t.Name), Partitions: t.Partitions})
 	}
+	c.Mirrors = health.MirrorsIn(img, img.Topics())
 	brokers := slices.Collect(img.Brokers())
 	for _, registered := range brokers {
 		b := &health.Broker{ID: registered.ID, Fenced: registered.Fenced}

@@ -13,6 +13,7 @@ import (
 	"github.com/kalda/kalda/internal/core/group"
 	"github.com/kalda/kalda/internal/core/health"
 	"github.com/kalda/kalda/internal/core/replica"
+	"github.com/kalda/kalda/internal/format/mirrortag"
 	"github.com/kalda/kalda/internal/kafka/partition"
 	"github.com/kalda/kalda/internal/obs"
 )
@@ -60,12 +61,14 @@ func healthID(p *partition.Partition) health.PartitionID {
 func (n *Node) samplePartitions() {
 	stableOffsets, moveLags := map[health.PartitionID]int64{}, map[health.PartitionID]int64{}
 	throttled := false
+	img := n.image.Load()
 	for p := range n.broker.Host().Table().Partitions() {
 		role := p.Role()
 		if !role.Leading || p.Offline() {
 			continue
 		}
-		if stable := p.LSO(); stable < p.HW() {
+		// A mirror's transactions have their coordinator in the source, and stay open while the copy pauses.
+		if stable := p.LSO(); stable < p.HW() && img.Mirror(p.Topic()).State == mirrortag.None {
 			stableOffsets[healthID(p)] = int64(stable)
 		}
 		if len(role.Adding) > 0 {

@@ -307,6 +307,56 @@ groups:
           summary: "{{ $labels.instance }} omits consumer lag; see its log, or give the scrape a login."
           runbook_url: https://github.com/kalda/kalda/blob/main/docs/runbooks.md#consumer-lag
 
+  - name: kalda-mirrors
+    rules:
+      - alert: KaldaMirrorBehind
+        expr: max by (job) (kalda_health_finding{finding="mirror-behind", severity="warning"}) > 0
+        for: 10m
+        labels: {severity: warning}
+        annotations:
+          summary: "A mirror into {{ $labels.job }} is behind its source."
+          runbook_url: https://github.com/kalda/kalda/blob/main/docs/runbooks.md#mirror-behind
+
+      - alert: KaldaMirrorFailing
+        expr: max by (job) (kalda_health_finding{finding="mirror-failing"}) > 0
+        for: 5m
+        labels: {severity: warning}
+        annotations:
+          summary: "A mirror into {{ $labels.job }} cannot copy; its source may be down."
+          runbook_url: https://github.com/kalda/kalda/blob/main/docs/runbooks.md#mirror-failing
+
+      - alert: KaldaMirrorNotRunning
+        expr: max by (job) (kalda_health_finding{finding="mirror-not-running"}) > 0
+        for: 5m
+        labels: {severity: warning}
+        annotations:
+          summary: "No process copies some mirrored topics of {{ $labels.job }}."
+          runbook_url: https://github.com/kalda/kalda/blob/main/docs/runbooks.md#mirror-not-running
+
+      - alert: KaldaMirrorStopped
+        expr: max by (job) (kalda_health_finding{finding="mirror-stopped"}) > 0
+        for: 1m
+        labels: {severity: critical}
+        annotations:
+          summary: "A mirror into {{ $labels.job }} has stopped partitions, which need an operator."
+          runbook_url: https://github.com/kalda/kalda/blob/main/docs/runbooks.md#mirror-stopped
+
+      - alert: KaldaPromotionUnfinished
+        expr: max by (job) (kalda_health_finding{finding="promotion-unfinished"}) > 0
+        for: 5m
+        labels: {severity: critical}
+        annotations:
+          summary: "Topics of {{ $labels.job }} refuse writes, because their promotion has not ended."
+          runbook_url: https://github.com/kalda/kalda/blob/main/docs/runbooks.md#promotion-unfinished
+
+      - alert: KaldaRestoreUnfinished
+        expr: max by (job) (kalda_health_finding{finding="restore-unfinished"}) > 0
+        for: 30m
+        labels: {severity: warning}
+        annotations:
+          summary: "Topics of {{ $labels.job }} refuse writes, because their restore has not ended."
+          runbook_url: https://github.com/kalda/kalda/blob/main/docs/runbooks.md#restore-unfinished
+
   - name: kalda-zookeeper
     rules:
       - alert: ZooKeeperNoQuorum

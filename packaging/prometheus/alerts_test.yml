@@ -595,3 +595,89 @@ tests:
             exp_annotations:
               summary: "k has too few brokers to create an internal topic."
               runbook_url: https://github.com/kalda/kalda/blob/main/docs/runbooks.md#internal-topic-missing
+
+  - interval: 1m
+    input_series:
+      - series: kalda_health_finding{job="k",instance="n1",finding="mirror-behind",severity="info"} # a first copy
+        values: 1x60
+      - series: kalda_health_finding{job="k",instance="n1",finding="mirror-behind",severity="warning"}
+        values: _x20 1x40
+    alert_rule_test:
+      - {alertname: KaldaMirrorBehind, eval_time: 29m, exp_alerts: []}
+      - alertname: KaldaMirrorBehind
+        eval_time: 30m
+        exp_alerts:
+          - exp_labels: {severity: warning, job: k}
+            exp_annotations:
+              summary: "A mirror into k is behind its source."
+              runbook_url: https://github.com/kalda/kalda/blob/main/docs/runbooks.md#mirror-behind
+
+  - interval: 1m
+    input_series:
+      - series: kalda_health_finding{job="k",instance="n1",finding="mirror-failing",severity="warning"}
+        values: _x20 1x40
+    alert_rule_test:
+      - {alertname: KaldaMirrorFailing, eval_time: 24m, exp_alerts: []}
+      - alertname: KaldaMirrorFailing
+        eval_time: 25m
+        exp_alerts:
+          - exp_labels: {severity: warning, job: k}
+            exp_annotations:
+              summary: "A mirror into k cannot copy; its source may be down."
+              runbook_url: https://github.com/kalda/kalda/blob/main/docs/runbooks.md#mirror-failing
+
+  - interval: 1m
+    input_series:
+      - series: kalda_health_finding{job="k",instance="n1",finding="mirror-not-running",severity="warning"}
+        values: _x20 1x40
+    alert_rule_test:
+      - {alertname: KaldaMirrorNotRunning, eval_time: 24m, exp_alerts: []}
+      - alertname: KaldaMirrorNotRunning
+        eval_time: 25m
+        exp_alerts:
+          - exp_labels: {severity: warning, job: k}
+            exp_annotations:
+              summary: "No process copies some mirrored topics of k."
+              runbook_url: https://github.com/kalda/kalda/blob/main/docs/runbooks.md#mirror-not-running
+
+  - interval: 1m
+    input_series:
+      - series: kalda_health_finding{job="k",instance="n1",finding="mirror-stopped",severity="error"}
+        values: _x20 1x40
+    alert_rule_test:
+      - {alertname: KaldaMirrorStopped, eval_time: 20m, exp_alerts: []}
+      - alertname: KaldaMirrorStopped
+        eval_time: 21m
+        exp_alerts:
+          - exp_labels: {severity: critical, job: k}
+            exp_annotations:
+              summary: "A mirror into k has stopped partitions, which need an operator."
+              runbook_url: https://github.com/kalda/kalda/blob/main/docs/runbooks.md#mirror-stopped
+
+  - interval: 1m
+    input_series:
+      - series: kalda_health_finding{job="k",instance="n1",finding="promotion-unfinished",severity="warning"}
+        values: _x20 1x40
+    alert_rule_test:
+      - {alertname: KaldaPromotionUnfinished, eval_time: 24m, exp_alerts: []}
+      - alertname: KaldaPromotionUnfinished
+        eval_time: 25m
+        exp_alerts:
+          - exp_labels: {severity: critical, job: k}
+            exp_annotations:
+              summary: "Topics of k refuse writes, because their promotion has not ended."
+              runbook_url: https://github.com/kalda/kalda/blob/main/docs/runbooks.md#promotion-unfinished
+
+  - interval: 1m
+    input_series:
+      - series: kalda_health_finding{job="k",instance="n1",finding="restore-unfinished",severity="warning"}
+        values: _x20 1x40
+    alert_rule_test:
+      - {alertname: KaldaRestoreUnfinished, eval_time: 49m, exp_alerts: []}
+      - alertname: KaldaRestoreUnfinished
+        eval_time: 50m
+        exp_alerts:
+          - exp_labels: {severity: warning, job: k}
+            exp_annotations:
+              summary: "Topics of k refuse writes, because their restore has not ended."
+              runbook_url: https://github.com/kalda/kalda/blob/main/docs/runbooks.md#restore-unfinished

@@ -28,6 +28,8 @@ var drills = []struct {
 	{"rebalance-loop", false, rebalanceLoop},
 	{"open-transaction", true, openTransaction},
 	{"stuck-move", true, stuckMove},
+	{"dead-mirror", false, deadMirror},
+	{"dead-mirror-source", false, deadMirrorSource},
 	{"stalled-disk", false, stalledDisk},
 	{"slow-disk", true, slowDisk},
 	{"store-outage", true, storeOutage},

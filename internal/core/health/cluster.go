@@ -14,6 +14,7 @@ type Cluster struct {
 	Address string // of a broker, for the commands that findings suggest
 	Brokers []*Broker
 	Topics  []Topic
+	Mirrors []*Mirror
 
 	ZooKeeperMode bool
 	Controller    meta.NodeID // in ZooKeeper mode

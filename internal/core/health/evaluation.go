@@ -58,6 +58,7 @@ func (c *Cluster) Findings(viewer Viewer) []Finding {
 	for _, id := range nodes {
 		e.checkWorkload(id, e.reports[id])
 	}
+	e.checkMirrors()
 	e.checkSettings()
 	e.checkMissingTopics()
 	e.checkGaps()

@@ -1,6 +1,10 @@
 package health
 
-import "fmt"
+import (
+	"fmt"
+
+	"github.com/kalda/kalda/internal/format/mirrorlog"
+)
 
 // Gap is an observation that could not be made.
 type Gap struct {
@@ -14,9 +18,10 @@ type GapKind int8
 
 // The kinds of gaps.
 const (
-	Failed      GapKind = iota // the request timed out, or had an error
-	Denied                     // the observer lacks a permission
-	Unavailable                // the observation is not on offer, as from Apache's servers
+	Failed        GapKind = iota // the request timed out, or had an error
+	Denied                       // the observer lacks a permission
+	DeniedMirrors                // the observer may not read the mirrors' status
+	Unavailable                  // the observation is not on offer, as from Apache's servers
 )
 
 // Finding returns the finding for a gap that nothing explains.
@@ -26,6 +31,8 @@ func (g Gap) Finding(where string) Finding {
 	case Failed:
 	case Denied:
 		next = "Grant the user Describe and DescribeConfigs on the cluster and on all topics, with `kalda acls --add`."
+	case DeniedMirrors:
+		next = "Grant the user Read on the topic " + mirrorlog.Topic + ", with `kalda acls --add`. The console and the metric use the node's own user."
 	case Unavailable:
 		severity, next = Info, "Read the node's log, and run `kalda doctor` with its configuration file on its machine."
 	}

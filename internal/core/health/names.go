@@ -35,6 +35,12 @@ const (
 	TransactionHanging        Name = "transaction-hanging"
 	RebalanceLoop             Name = "rebalance-loop"
 	RebalanceStuck            Name = "rebalance-stuck"
+	MirrorBehind              Name = "mirror-behind"
+	MirrorFailing             Name = "mirror-failing"
+	MirrorNotRunning          Name = "mirror-not-running"
+	MirrorStopped             Name = "mirror-stopped"
+	PromotionUnfinished       Name = "promotion-unfinished"
+	RestoreUnfinished         Name = "restore-unfinished"
 	CertificateExpiring       Name = "certificate-expiring"
 	FileDescriptorsLow        Name = "file-descriptors-low"
 	ConnectionLimit           Name = "connection-limit"
@@ -74,6 +80,12 @@ var kinds = map[Name]struct{ category, effect string }{
 	TransactionHanging:        {"cluster", "Consumers with isolation.level=read_committed get nothing past its first offset."},
 	RebalanceLoop:             {"cluster", "The group's consumers pause often, and may process records twice."},
 	RebalanceStuck:            {"cluster", "Some or all of the group's partitions are not consumed."},
+	MirrorBehind:              {"mirror", "A failover would lose the records that are not copied yet."},
+	MirrorFailing:             {"mirror", "The copy falls behind, and a failover would lose what it lacks."},
+	MirrorNotRunning:          {"mirror", "These topics get no new records, and still refuse other writes."},
+	MirrorStopped:             {"mirror", "These partitions get no new records until an operator acts."},
+	PromotionUnfinished:       {"mirror", "These topics are no longer copied, and still refuse writes."},
+	RestoreUnfinished:         {"mirror", "These topics may lack records, and refuse writes."},
 	CertificateExpiring:       {"tls", "Clients and other nodes cannot connect to a listener with an expired certificate."},
 	FileDescriptorsLow:        {"limits", "New connections are refused when none is left."},
 	ConnectionLimit:           {"limits", "At the limit, new clients wait without an answer."},

@@ -4,5 +4,6 @@
 // It uses Kafka's ordinary requests and ZooKeeper's four-letter words, so it also works on Apache's servers.
 // Kalda's nodes add a health.Report: in the tagged field montag.Health, or as the answer to the word hlth.
 //
-// Nodes are asked in parallel, and every call has a timeout. A healthy broker gets two requests.
+// Nodes are asked in parallel, and every call has a timeout. A healthy broker gets two requests. If there
+// are mirrors, one broker is also asked for their status.
 package healthquery

@@ -12,6 +12,7 @@ import (
 	"github.com/kalda/kalda/internal/core/health"
 	"github.com/kalda/kalda/internal/core/meta"
 	"github.com/kalda/kalda/internal/format/kerr"
+	"github.com/kalda/kalda/internal/format/mirrortag"
 )
 
 // Describe asks a broker for what a node reads from its metadata image: the brokers and the topics. Like any
@@ -49,13 +50,15 @@ func Describe(ctx context.Context, server kmsg.Requestor) (*health.Cluster, erro
 		}
 	}
 	slices.SortFunc(c.Brokers, func(a, b *health.Broker) int { return cmp.Compare(a.ID, b.ID) })
+	ids := map[string]meta.UUID{}
 	for _, t := range md.Topics {
 		if t.Topic != nil {
 			c.Topics = append(c.Topics, topicOf(&t))
+			ids[*t.Topic] = t.TopicID
 		}
 	}
 	slices.SortFunc(c.Topics, func(a, b health.Topic) int { return cmp.Compare(a.Name, b.Name) })
-	if err := addMinISR(ctx, server, c.Topics); err != nil {
+	if err := addTopicSettings(ctx, server, c, ids); err != nil {
 		c.Gaps = append(c.Gaps, gap("the min.insync.replicas of some topics", err))
 	}
 	return c, nil
@@ -90,15 +93,22 @@ func addFencedBrokers(ctx context.Context, server kmsg.Requestor, c *health.Clus
 	return kerr.FromWire(resp.ErrorCode)
 }
 
-func addMinISR(ctx context.Context, server kmsg.Requestor, topics []health.Topic) error {
+// addTopicSettings fills in each topic's min.insync.replicas, and finds the mirrors.
+func addTopicSettings(
+	ctx context.Context, server kmsg.Requestor, c *health.Cluster, ids map[string]meta.UUID,
+) error {
 	const key = "min.insync.replicas"
-	names := make([]string, len(topics))
-	for i, t := range topics {
+	names := make([]string, len(c.Topics))
+	for i, t := range c.Topics {
 		names[i] = t.Name
 	}
-	settings, err := Settings(ctx, server, kmsg.ConfigResourceTypeTopic, names, key)
-	for i, t := range topics {
-		topics[i].MinISR, _ = strconv.Atoi(valueOf(settings[t.Name], key)) // It stays 0 if it is unknown.
+	settings, err := Settings(ctx, server, kmsg.ConfigResourceTypeTopic, names, key, mirrortag.Key)
+	for i, t := range c.Topics {
+		c.Topics[i].MinISR, _ = strconv.Atoi(valueOf(settings[t.Name], key)) // It stays 0 if it is unknown.
+		if value := valueOf(settings[t.Name], mirrortag.Key); value != "" {
+			m := &health.Mirror{Topic: t.Name, ID: ids[t.Name], Setting: mirrortag.Parse(value)}
+			c.Mirrors = append(c.Mirrors, m)
+		}
 	}
 	return err
 }

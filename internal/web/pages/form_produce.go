@@ -31,6 +31,9 @@ func produceForm(ctx context.Context, r *request) (any, error) {
 	if err != nil {
 		return nil, err
 	}
+	if r.Form == nil && r.IsMirror(t.Name) {
+		return nil, refuse(http.StatusConflict, "%s takes no writes until its mirror is promoted, or its restore has ended.", t.Name)
+	}
 	var subjects []string
 	if r.schemas != nil {
 		subjects, err = r.schemas.Subjects(ctx)

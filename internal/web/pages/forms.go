@@ -162,7 +162,8 @@ func (r *request) OffersActions() bool { return r.Kafka.Actions.CheckOffered(r.h
 
 // MayProduce reports whether to offer the form for a new record.
 func (r *request) MayProduce(topic string) bool {
-	return r.OffersActions() && !meta.IsInternalTopic(topic) && r.User.May(acl.Write, acl.Topic, topic)
+	takesWrites := !meta.IsInternalTopic(topic) && !r.IsMirror(topic)
+	return r.OffersActions() && takesWrites && r.User.May(acl.Write, acl.Topic, topic)
 }
 
 // MayConfigure reports whether to offer the form for a topic's settings.

@@ -24,6 +24,11 @@ type topicRow struct {
 	Factor, InSync, Replicas int
 	State                    partitionState // the worst
 	Records, Size            int64
+	Mirror                   *mirrorView // nil for an ordinary topic
+}
+
+func (t *topicRow) isUnhealthy() bool {
+	return t.State >= underReplicated || t.Mirror != nil && t.Mirror.Status.Level >= warning
 }
 
 func newTopicRow(t *meta.Topic, states []partitionState) topicRow {
@@ -46,13 +51,19 @@ var topicColumns = columns[topicRow]{
 }
 
 func topicsPage(ctx context.Context, r *request) (any, error) {
-	var rows, internal []topicRow
+	var topics []*meta.Topic
 	for t := range r.cluster.Topics {
-		if !r.matches(t.Name) {
-			continue
+		if r.matches(t.Name) {
+			topics = append(topics, t)
 		}
-		switch row := newTopicRow(t, partitionStatesOf(t, r.Kafka.MinISR)); {
-		case r.Query.Has("unhealthy") && row.State < underReplicated:
+	}
+	mirrors := loadMirrors(ctx, r, topics...)
+	var rows, internal []topicRow
+	for _, t := range topics {
+		row := newTopicRow(t, partitionStatesOf(t, r.Kafka.MinISR))
+		row.Mirror = mirrors[t.Name]
+		switch {
+		case r.Query.Has("unhealthy") && !row.isUnhealthy():
 		case row.Internal:
 			internal = append(internal, row)
 		default:
@@ -194,6 +205,7 @@ func topicPage(ctx context.Context, r *request) (any, error) {
 	logs := loadLogs(ctx, r, partitions)
 	d := &topicDetail{Topic: newTopicRow(t, states)}
 	d.Topic.addTotals(logs)
+	d.Topic.Mirror = loadMirrors(ctx, r, t)[t.Name]
 	d.Settings = topicSettings(ctx, r, t)
 	rows := make([]partitionRow, len(partitions))
 	for i, p := range partitions {

@@ -1,0 +1,74 @@
+package health
+
+import (
+	"fmt"
+	"strings"
+	"testing"
+	"time"
+
+	"github.com/kalda/kalda/internal/format/mirrorlog"
+	"github.com/kalda/kalda/internal/format/mirrortag"
+)
+
+func addMirror(c *Cluster, topic string) *Mirror {
+	now := time.Unix(100_000, 0)
+	m := &Mirror{Topic: topic, Status: &mirrorlog.Status{Time: now, CaughtUp: now}}
+	m.Setting.State = mirrortag.Mirroring
+	c.Mirrors = append(c.Mirrors, m)
+	return m
+}
+
+func TestMirrorFindings(t *testing.T) {
+	var m *Mirror
+	fallBehind := func() { m.Status.Time = m.Status.Time.Add(time.Minute) }
+	for i, tc := range []struct {
+		want   string
+		change func()
+	}{
+		{"", func() { m.Status.Lag, m.Age = 1e6, mirrorlog.MaxHeartbeatInterval }},
+		{"", func() { m.Status.Problem = "a leader has moved" }},
+		{"", func() { m.Status, m.Unknown = nil, true }},
+		{"info:mirror-behind", func() { m.Status.CaughtUp = time.Time{} }},
+		{"warning:mirror-behind", fallBehind},
+		{"warning:mirror-failing", func() { fallBehind(); m.Status.Problem = "refused" }},
+		{"warning:mirror-failing", func() { m.Status.CaughtUp, m.Status.Problem = time.Time{}, "denied" }},
+		{"warning:mirror-not-running", func() { fallBehind(); m.Age = time.Minute }},
+		{"warning:mirror-not-running", func() { m.Status = nil }},
+		{"error:mirror-stopped", func() { m.Status.Stopped, m.Age = 1, time.Hour }},
+		{"warning:promotion-unfinished", func() { m.Setting.State = mirrortag.Sealed }},
+		{"warning:restore-unfinished", func() { m.Setting.Source.Restore, m.Status = true, nil }},
+		{"warning:restore-unfinished", func() { m.Setting.Source.Restore, m.Setting.State = true, mirrortag.Sealed }},
+	} {
+		c := healthyCluster()
+		for n := range 1000 {
+			m = addMirror(c, fmt.Sprint("orders", n))
+			tc.change()
+		}
+		findings := c.Findings(nil)
+		if got := summarize(t, findings); got != tc.want || len(fmt.Sprint(findings)) > 1000 {
+			t.Errorf("case %d: got %.1000v, want %q", i, findings, tc.want)
+		}
+		if text := fmt.Sprint(c.Findings(seesNothing{})); strings.Contains(text, "orders") {
+			t.Errorf("case %d: %s", i, text)
+		}
+	}
+}
+
+type seesOnly string
+
+func (s seesOnly) SeesTopic(name string) bool { return name == string(s) }
+func (seesOnly) SeesGroup(string) bool        { return false }
+
+func TestMirrorsCauseIsPlainAndPrivate(t *testing.T) {
+	c := healthyCluster()
+	m := addMirror(c, "orders")
+	m.Status.Stopped, m.Status.Cause = 2, "partition 3: secret\n\x1b[2J"
+	if cause := c.Findings(nil)[0].Cause; !strings.HasSuffix(cause, "orders, partition 3: secret [2J") {
+		t.Errorf("%q", cause)
+	}
+	for _, viewer := range []seesOnly{"orders", mirrorlog.Topic} {
+		if cause := c.Findings(viewer)[0].Cause; strings.Contains(cause, "secret") {
+			t.Error(cause)
+		}
+	}
+}
