@@ -31,7 +31,17 @@ const (
 // Beside an error, it returns what it could read. An offset that an open transaction is about to replace is
 // left out, with the error kerr.UnstableOffsetCommit if nothing else has failed.
 func Groups(ctx context.Context, client *kgo.Client, wanted func(group string) bool) ([]mirror.Group, error) {
-	l := &groupListing{wanted: wanted, groups: map[string]mirror.Group{}, complete: map[string]bool{}}
+	return (&groupListing{wanted: wanted, requireStable: true}).read(ctx, client)
+}
+
+// GroupsSoFar is like Groups, but also returns the committed offsets that open transactions are about to
+// replace. A busy exactly-once application may never have others.
+func GroupsSoFar(ctx context.Context, client *kgo.Client, wanted func(string) bool) ([]mirror.Group, error) {
+	return (&groupListing{wanted: wanted}).read(ctx, client)
+}
+
+func (l *groupListing) read(ctx context.Context, client *kgo.Client) ([]mirror.Group, error) {
+	l.groups, l.complete = map[string]mirror.Group{}, map[string]bool{}
 	err := retryBriefly(ctx, func() error { return l.readCluster(ctx, client) })
 	byName := func(a, b mirror.Group) int { return cmp.Compare(a.Name, b.Name) }
 	return slices.SortedFunc(maps.Values(l.groups), byName), err
@@ -39,6 +49,8 @@ func Groups(ctx context.Context, client *kgo.Client, wanted func(group string) b
 
 // groupListing collects groups from all brokers, over several attempts.
 type groupListing struct {
+	requireStable bool
+
 	mu       sync.Mutex
 	wanted   func(string) bool
 	groups   map[string]mirror.Group
@@ -103,7 +115,7 @@ func (l *groupListing) readBroker(ctx context.Context, to kmsg.Requestor) error 
 	}
 	states := l.selectGroups(listed.Groups)
 	for names := range slices.Chunk(slices.Sorted(maps.Keys(states)), groupsPerRoundTrip) {
-		answers, err := broker{to, offsetNamesUntil}.fetchOffsets(ctx, names)
+		answers, err := broker{to, offsetNamesUntil}.fetchOffsets(ctx, names, l.requireStable)
 		if err != nil {
 			return err
 		}
@@ -163,10 +175,11 @@ func (l *groupListing) add(answer kmsg.OffsetFetchResponseGroup, state string) {
 	}
 }
 
-// fetchOffsets reads the stable offsets of one or more groups. An older broker answers only for the first
+// fetchOffsets reads the offsets of one or more groups. An older broker answers only for the first
 // group, and then gets pipelined requests for the others.
-func (b broker) fetchOffsets(ctx context.Context, groups []string) ([]kmsg.OffsetFetchResponseGroup, error) {
-	req := &kmsg.OffsetFetchRequest{Group: groups[0], RequireStable: true}
+func (b broker) fetchOffsets(ctx context.Context, groups []string, requireStable bool,
+) ([]kmsg.OffsetFetchResponseGroup, error) {
+	req := &kmsg.OffsetFetchRequest{Group: groups[0], RequireStable: requireStable}
 	for _, name := range groups {
 		req.Groups = append(req.Groups, kmsg.OffsetFetchRequestGroup{Group: name, MemberEpoch: -1})
 	}
@@ -189,7 +202,7 @@ func (b broker) fetchOffsets(ctx context.Context, groups []string) ([]kmsg.Offse
 	errs := make([]error, len(others))
 	var wg sync.WaitGroup
 	for i, name := range groups[1:] {
-		wg.Go(func() { others[i], errs[i] = b.fetchOffsets(ctx, []string{name}) })
+		wg.Go(func() { others[i], errs[i] = b.fetchOffsets(ctx, []string{name}, requireStable) })
 	}
 	wg.Wait()
 	return append(slices.Concat(others...), first), cmp.Or(errs...)
