@@ -65,11 +65,14 @@ func (c *Client) watched(
 type watchedReader struct {
 	io.Reader
 	watchdog *watchdog
+	ended    bool // the body has come to its proper end
 }
 
 func (r *watchedReader) Read(b []byte) (int, error) {
 	defer r.watchdog.progress()
-	return r.Reader.Read(b)
+	n, err := r.Reader.Read(b)
+	r.ended = err == io.EOF
+	return n, err
 }
 
 // watchedContent reports each read as progress. The watchdog rests during afterRead, which may be nil.
@@ -115,9 +118,13 @@ func (c *Client) ReadRange(ctx context.Context, key string, pos int64, buffers .
 			return err
 		}
 		defer body.Close()
+		reader := &watchedReader{Reader: body, watchdog: w}
 		for _, b := range buffers {
-			n, err := io.ReadFull(&watchedReader{Reader: body, watchdog: w}, b)
+			n, err := io.ReadFull(reader, b)
 			got += n
+			if err != nil && reader.ended {
+				err = fmt.Errorf("%w: %w", err, ErrTooShort)
+			}
 			if err != nil {
 				return fmt.Errorf("got %d of %d bytes from position %d: %w", got, size, pos, err)
 			}

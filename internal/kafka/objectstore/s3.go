@@ -167,6 +167,8 @@ func (s *s3) explain(err error) error {
 		return err
 	case response.Code == minio.NoSuchKey:
 		return fmt.Errorf("%w in bucket %s", ErrNotFound, s.cfg.Bucket)
+	case response.StatusCode == http.StatusRequestedRangeNotSatisfiable:
+		err = fmt.Errorf("%w: %w", ErrTooShort, err)
 	case response.StatusCode == http.StatusForbidden, response.Code == "ExpiredToken":
 		s.options.Creds.Expire()
 	}

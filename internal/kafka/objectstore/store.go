@@ -10,6 +10,9 @@ import (
 // ErrNotFound is returned for a key that has no object.
 var ErrNotFound = errors.New("no such object")
 
+// ErrTooShort is returned for a range beyond the end of its object, but not for a broken connection.
+var ErrTooShort = errors.New("the object is too short")
+
 // ToEnd is the length of a range that reaches the end of its object.
 const ToEnd = -1
 
