@@ -22,6 +22,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kgo"
 
 	"github.com/kalda/kalda/test/launch"
+	"github.com/kalda/kalda/test/seaweedfs"
 	"github.com/kalda/kalda/test/suite"
 )
 
@@ -49,7 +50,7 @@ type benchNode struct {
 func TestSpeed(t *testing.T) { suite.Run(t, measureSpeed) }
 
 func measureSpeed(e *suite.Env) error {
-	dir, s3 := e.Work, startSeaweedFS(e)
+	dir, s3 := e.Work, seaweedfs.Start(e)
 	slowS3, stopProxy, err := startDelayingProxy(s3)
 	if err != nil {
 		return err

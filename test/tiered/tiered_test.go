@@ -20,6 +20,7 @@ import (
 
 	"github.com/kalda/kalda/test/cluster"
 	"github.com/kalda/kalda/test/launch"
+	"github.com/kalda/kalda/test/seaweedfs"
 	"github.com/kalda/kalda/test/suite"
 )
 
@@ -63,7 +64,7 @@ func TestFileStore(t *testing.T) {
 
 func TestS3Store(t *testing.T) {
 	c := newTieredCluster(suite.New(t), "kalda")
-	c.s3 = startSeaweedFS(c.Env)
+	c.s3 = seaweedfs.Start(c.Env)
 	c.checkStore(s3Properties(c.s3))
 }
 
@@ -316,7 +317,7 @@ func (t *tieredCluster) deleteTopic() error {
 
 func (t *tieredCluster) countObjects() (n int, err error) {
 	if t.s3 != "" {
-		return countS3Objects(t.Env, t.s3)
+		return seaweedfs.CountObjects(t.Env, t.s3)
 	}
 	err = filepath.WalkDir(t.storeRoot, func(_ string, entry os.DirEntry, err error) error {
 		if err == nil && !entry.IsDir() {
