@@ -7,6 +7,7 @@ import (
 	"strings"
 
 	"github.com/kalda/kalda/internal/tool/admin"
+	"github.com/kalda/kalda/internal/tool/backup"
 	"github.com/kalda/kalda/internal/tool/balance"
 	"github.com/kalda/kalda/internal/tool/cli"
 	"github.com/kalda/kalda/internal/tool/console"
@@ -215,6 +216,8 @@ func clusterTools() []Tool {
 		{"balance", "spread replicas, disk usage and leaders evenly over the brokers", balance.Balance},
 		{"decommission", "move all replicas off a broker and remove it from the cluster", balance.Decommission},
 		{"kafka-cluster", "show a cluster's id, nodes and API versions, or unregister a node", admin.Cluster},
+		{"backup", "copy a running cluster to a folder or to S3; list, verify and prune the copies", backup.Backup},
+		{"restore", "restore topics from a backup, with the same offsets", backup.Restore},
 		{"kafka-metadata-quorum", "describe the metadata quorum, and add or remove controllers", admin.MetadataQuorum},
 		{
 			"kafka-reassign-partitions", "move partitions to other brokers and log directories",

@@ -131,6 +131,9 @@ var suites = []spec{
 
 	tests("backup", "test/backup", "Restore", "rsync root mkfs.ext4", "one node and all are restored from copies and snapshots of a loaded cluster").
 		ifShort("Restore$/^rsync-then-stopped"),
+	tests("backup-s3", "test/backup", "OnlineS3", "", "kalda backup under load to SeaweedFS; kalda restore onto two brokers instead of three").
+		with("weed or micromamba"),
+	tests("backup-file", "test/backup", "OnlineFolder", "", "the same with a folder"),
 
 	tests("tiered-file", "test/tiered", "FileStore", "", "tiered storage in a folder"),
 	tests("tiered-s3", "test/tiered", "S3Store", "", "tiered storage on SeaweedFS").with("weed or micromamba"),
@@ -214,7 +217,7 @@ var groups = []group{
 	{"faults", "disk-faults memory-limit", ""},
 	{"canaries", "canaries-kafka canaries-zookeeper", ""},
 	// The longest come first, so that the jobs end at about the same time.
-	{"ci", "zkmode kubernetes chart clock-jumps chaos mixed failover console flink spring smoke recipes security differential zk-mixed linearizability curator-tests drills containers backup manual balancing tiered memory-cgroup avro raftkv", ""},
+	{"ci", "zkmode kubernetes chart clock-jumps chaos mixed failover console flink spring smoke recipes security differential zk-mixed linearizability curator-tests drills containers backup backup-file manual balancing tiered memory-cgroup avro raftkv", ""},
 }
 
 // choose returns the suites that the names stand for, each once.

@@ -1,0 +1,117 @@
+package backupfile
+
+import (
+	"fmt"
+	"regexp"
+	"strconv"
+	"time"
+)
+
+// The folders below a backup's URL.
+const (
+	ManifestFolder = "manifests/"
+	PackFolder     = "packs/"
+	LeaseFolder    = "leases/"
+)
+
+const (
+	timeLayout  = "20060102T150405Z"
+	timePattern = `\d{8}T\d{6}Z`
+	idPattern   = timePattern + `-[0-9a-f]{8}`
+)
+
+var (
+	manifestKey = regexp.MustCompile(`^manifests/(` + idPattern + `)\.manifest$`)
+	packKey     = regexp.MustCompile(`^packs/(` + idPattern + `)_(\d{8})_(\d{6})-([0-9a-f]{8})_(\d{5})\.pack$`)
+	leaseKey    = regexp.MustCompile(
+		`^leases/(` + idPattern + `)_(` + idPattern + `)?_(` + timePattern + `)\.lease$`)
+)
+
+// ID names a backup. A backup's id sorts after those of all backups that had begun before it.
+type ID string
+
+// NewID returns an id that sorts after newest, even if the clock has gone back.
+func NewID(now time.Time, newest ID, random uint32) ID {
+	if earliest := newest.Time().Add(time.Second); now.Before(earliest) {
+		now = earliest
+	}
+	return ID(fmt.Sprintf("%s-%08x", now.UTC().Format(timeLayout), random))
+}
+
+// Time returns the time in the id, or zero if it has none.
+func (id ID) Time() time.Time {
+	t, _ := time.Parse(timeLayout, string(id[:min(len(id), len(timeLayout))]))
+	return t
+}
+
+// ManifestKey returns the key of the backup's manifest.
+func (id ID) ManifestKey() string { return ManifestFolder + string(id) + ".manifest" }
+
+// ParseManifestKey is the inverse of ID.ManifestKey.
+func ParseManifestKey(key string) (id ID, ok bool) {
+	m := manifestKey.FindStringSubmatch(key)
+	if m == nil {
+		return "", false
+	}
+	return ID(m[1]), true
+}
+
+// PackID names a pack: the backup that wrote it, and its number among that backup's packs, from zero.
+type PackID struct {
+	Backup ID
+	Number int
+}
+
+// String returns what the keys of all of the pack's revisions begin with.
+func (p PackID) String() string { return fmt.Sprintf("%s%s_%08d", PackFolder, p.Backup, p.Number) }
+
+// PackKey names one revision of a pack. A backup writes revision 0, and pruning writes smaller ones.
+type PackKey struct {
+	Pack     PackID
+	Revision int
+	Random   uint32 // keeps two prunes from writing the same object
+	Chunks   int    // gives the size of the index, so that one request reads it
+}
+
+// String returns the key.
+func (k PackKey) String() string {
+	return fmt.Sprintf("%s_%06d-%08x_%05d.pack", k.Pack, k.Revision, k.Random, k.Chunks)
+}
+
+// ParsePackKey is the inverse of PackKey.String.
+func ParsePackKey(key string) (k PackKey, ok bool) {
+	m := packKey.FindStringSubmatch(key)
+	if m == nil {
+		return k, false
+	}
+	// The pattern admits only numbers that fit.
+	k.Pack.Backup = ID(m[1])
+	k.Pack.Number, _ = strconv.Atoi(m[2])
+	k.Revision, _ = strconv.Atoi(m[3])
+	random, _ := strconv.ParseUint(m[4], 16, 32)
+	k.Random = uint32(random)
+	k.Chunks, _ = strconv.Atoi(m[5])
+	return k, true
+}
+
+// Lease says that a backup was running at some time. Its key holds all of it, so it cannot be half written.
+type Lease struct {
+	Backup ID
+	Base   ID // the backup that it continues, or ""
+	Time   time.Time
+}
+
+// String returns the key.
+func (l Lease) String() string {
+	return fmt.Sprintf("%s%s_%s_%s.lease", LeaseFolder, l.Backup, l.Base, l.Time.UTC().Format(timeLayout))
+}
+
+// ParseLease is the inverse of Lease.String.
+func ParseLease(key string) (l Lease, ok bool) {
+	m := leaseKey.FindStringSubmatch(key)
+	if m == nil {
+		return l, false
+	}
+	t, err := time.Parse(timeLayout, m[3])
+	return Lease{Backup: ID(m[1]), Base: ID(m[2]), Time: t}, err == nil
+}

@@ -1,0 +1,115 @@
+package backup
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"fmt"
+	"slices"
+
+	"github.com/twmb/franz-go/pkg/kerr"
+	"github.com/twmb/franz-go/pkg/kgo"
+	"github.com/twmb/franz-go/pkg/kmsg"
+
+	"github.com/kalda/kalda/internal/core/backup"
+	"github.com/kalda/kalda/internal/format/backupfile"
+)
+
+// ACLChoice says whether a restore creates the ACLs that the destination lacks.
+type ACLChoice int
+
+const (
+	// ACLsIfNewCluster creates them in a cluster that has no topics. Any other restore is refused, because both
+	// adding an old ACL and leaving one out can widen access.
+	ACLsIfNewCluster ACLChoice = iota
+	// WithACLs creates them in any cluster.
+	WithACLs
+	// WithoutACLs leaves the destination's ACLs alone.
+	WithoutACLs
+)
+
+// aclsPerRequest is below a controller's limit on the records of one operation.
+const aclsPerRequest = 5000
+
+func describeACLs(ctx context.Context, client *kgo.Client) (acls []backupfile.ACL, err error) {
+	req := kmsg.NewPtrDescribeACLsRequest()
+	req.ResourceType, req.ResourcePatternType = kmsg.ACLResourceTypeAny, kmsg.ACLResourcePatternTypeAny
+	req.Operation, req.PermissionType = kmsg.ACLOperationAny, kmsg.ACLPermissionTypeAny
+	resp, err := req.RequestWith(ctx, client)
+	if err != nil {
+		return nil, err
+	}
+	for _, r := range resp.Resources {
+		for _, a := range r.ACLs {
+			acls = append(acls, backupfile.ACL{
+				ResourceType: int8(r.ResourceType), ResourceName: r.ResourceName, PatternType: int8(r.ResourcePatternType),
+				Principal: a.Principal, Host: a.Host, Operation: int8(a.Operation), Permission: int8(a.PermissionType),
+			})
+		}
+	}
+	return acls, kerr.ErrorForCode(resp.ErrorCode)
+}
+
+// createACLs begins with those that deny, so that an interruption grants nothing that they take away.
+func createACLs(ctx context.Context, client *kgo.Client, acls []backupfile.ACL) error {
+	slices.SortStableFunc(acls, func(a, b backupfile.ACL) int { return cmp.Compare(a.Permission, b.Permission) })
+	for part := range slices.Chunk(acls, aclsPerRequest) {
+		req := kmsg.NewPtrCreateACLsRequest()
+		for _, a := range part {
+			req.Creations = append(req.Creations, kmsg.CreateACLsRequestCreation{
+				ResourceType: kmsg.ACLResourceType(a.ResourceType), ResourceName: a.ResourceName,
+				ResourcePatternType: kmsg.ACLResourcePatternType(a.PatternType), Principal: a.Principal, Host: a.Host,
+				Operation: kmsg.ACLOperation(a.Operation), PermissionType: kmsg.ACLPermissionType(a.Permission),
+			})
+		}
+		resp, err := req.RequestWith(ctx, client)
+		if err != nil {
+			return err
+		}
+		for _, result := range resp.Results {
+			if err := kerr.ErrorForCode(result.ErrorCode); err != nil {
+				return err
+			}
+		}
+	}
+	return nil
+}
+
+// restoreACLs runs before any topic is created, so that no record is ever readable without its ACLs.
+func (r *restoreRun) restoreACLs(ctx context.Context, isNewCluster bool) error {
+	if len(r.manifest.ACLs) == 0 || r.ACLs == WithoutACLs {
+		return nil
+	}
+	wanted := r.manifest.ACLs
+	present, err := describeACLs(ctx, r.client)
+	isWhole := len(r.topics) == len(r.manifest.Topics) && !slices.ContainsFunc(r.topics, (*topicRestore).isRenamed)
+	if !isWhole {
+		newNames, sameNames := map[string]string{}, map[string]string{}
+		for _, t := range r.topics {
+			if !t.exists { // Another topic of that name must not get these ACLs.
+				newNames[t.saved.Name], sameNames[t.name] = t.name, t.name
+			}
+		}
+		wanted, present = backup.TopicACLs(wanted, newNames), backup.TopicACLs(present, sameNames)
+		r.repo.Notice("a restore of some topics, or under new names, leaves out the ACLs of groups, transactional ids and the cluster")
+	}
+	missing := backup.MissingACLs(wanted, present)
+	switch {
+	case errors.Is(err, kerr.SecurityDisabled):
+		return errors.New("the backup has ACLs, but the destination has no authorizer, so anybody could read the records; configure one, or add --no-acls")
+	case err != nil:
+		return fmt.Errorf("reading the destination's ACLs (--no-acls leaves them alone): %w", err)
+	case len(missing) == 0:
+		return nil
+	case r.ACLs == ACLsIfNewCluster && !isNewCluster:
+		a := missing[0]
+		return fmt.Errorf("the destination is in use and lacks %d of the backup's ACLs, such as %v %v on %v %s for %s; add --acls to create them, or --no-acls",
+			len(missing), kmsg.ACLPermissionType(a.Permission), kmsg.ACLOperation(a.Operation),
+			kmsg.ACLResourceType(a.ResourceType), a.ResourceName, a.Principal)
+	}
+	if err := createACLs(ctx, r.client, missing); err != nil {
+		return fmt.Errorf("creating the ACLs: %w", err)
+	}
+	r.result.ACLs = len(missing)
+	return nil
+}

@@ -1,0 +1,225 @@
+package backup
+
+import (
+	"cmp"
+	"context"
+	"encoding/json"
+	"errors"
+	"fmt"
+	"slices"
+	"sync"
+	"time"
+
+	"github.com/kalda/kalda/internal/core/backup"
+	"github.com/kalda/kalda/internal/core/mirror"
+	"github.com/kalda/kalda/internal/format/backupfile"
+	"github.com/kalda/kalda/internal/kafka/mirror/source"
+)
+
+const (
+	// causeUnavailable stops a partition that could not be read within the timeout.
+	causeUnavailable mirror.Cause = "source-unavailable"
+
+	// maxStarts bounds how often one backup begins to copy a partition from its start.
+	maxStarts = 3
+	// maxGoals bounds how often the goal of a compacted partition is set, so that a backup ends under load.
+	maxGoals = 4
+)
+
+// hasDiverged reports whether the partition in the cluster no longer continues the one in the backup.
+func hasDiverged(stop *backupfile.Stop) bool {
+	return stop != nil && slices.Contains([]mirror.Cause{
+		mirror.CauseTruncated, mirror.CauseRecreated, mirror.CauseDiffers, mirror.CauseExpired,
+		mirror.CauseCompacted,
+	}, mirror.Cause(stop.Cause))
+}
+
+// partitionCopy is a partition during a backup.
+type partitionCopy struct {
+	source.Assignment                       // Its Position follows the copy.
+	entry             *backupfile.Partition // in the new manifest
+	old               *backupfile.Partition // in the base, or nil
+	groups            map[string]backupfile.Position
+
+	starts int   // how often this backup has begun a new log
+	goal   int64 // the offset at which the copy may end
+	goals  int   // how often that was set; zero until the first response
+}
+
+// resume continues the base's log, unless that has never begun.
+func (p *partitionCopy) resume(old backupfile.Partition) bool {
+	neverRead := old.Stop != nil && old.End == 0 && !hasDiverged(old.Stop)
+	if neverRead || json.Unmarshal(old.Resume, &p.Position) != nil || p.Position.Offset != old.End {
+		return false
+	}
+	p.old = &old
+	*p.entry = old
+	p.entry.Stop = nil
+	return true
+}
+
+// startLog begins a new copy of a partition, at its log start.
+func (b *backupRun) startLog(p *partitionCopy) {
+	*p.entry = backupfile.Partition{Log: b.manifest.NextLog}
+	b.manifest.NextLog++
+	p.Position, p.AcceptGap = mirror.Position{}, b.startsOver(p.Partition.Topic)
+	p.goals = 0
+	p.starts++
+}
+
+// finish completes the entry in the manifest.
+func (p *partitionCopy) finish() {
+	stop := p.entry.Stop
+	p.entry.Resume, _ = json.Marshal(p.Position) // It holds only numbers.
+	if stop != nil && p.old != nil && p.old.Log != p.entry.Log {
+		*p.entry = *p.old // A whole old copy is worth more than a part of a new one.
+		p.entry.Stop = stop
+	}
+	if hasDiverged(stop) && p.old != nil {
+		return // Today's positions do not refer to these records.
+	}
+	for name, position := range p.groups {
+		position.Offset = min(position.Offset, p.entry.End)
+		p.groups[name] = position
+	}
+	p.entry.Groups = p.groups
+}
+
+// copyPartitions reads each partition up to the high watermark of its first response, or until it stops.
+func (b *backupRun) copyPartitions(ctx context.Context, copies []*partitionCopy) error {
+	if len(copies) == 0 {
+		return nil
+	}
+	responses := make(chan []source.Fetched)
+	reader, err := source.NewReader(source.Config{
+		Options: b.client.Opts(), ClusterID: b.manifest.Cluster, BytesPerSecond: b.Rate,
+		Sink: func(ctx context.Context, response []source.Fetched) {
+			select {
+			case responses <- slices.Clone(response):
+			case <-ctx.Done():
+			}
+		},
+	})
+	if err != nil {
+		return err
+	}
+	var running sync.WaitGroup
+	defer running.Wait()
+	readerCtx, stopReader := context.WithCancel(ctx)
+	defer stopReader()
+	running.Go(func() { reader.Run(readerCtx) })
+
+	c := &copying{backupRun: b, reader: reader, active: map[mirror.Partition]*partitionCopy{}}
+	assignments := make([]source.Assignment, len(copies))
+	for i, p := range copies {
+		c.active[p.Partition], assignments[i] = p, p.Assignment
+	}
+	reader.Assign(assignments...)
+	c.quietSince = time.Now()
+	tick := time.NewTicker(time.Second)
+	defer tick.Stop()
+	for len(c.active) > 0 && err == nil {
+		select {
+		case response := <-responses:
+			for _, f := range response {
+				c.onFetched(ctx, f)
+			}
+			b.repo.Progress(b.manifest.NewBytes)
+		case <-tick.C:
+			c.stopIfStalled()
+			err = b.renewLease(ctx)
+		case <-ctx.Done():
+			err = context.Cause(ctx)
+		}
+	}
+	return err
+}
+
+// copying is one run of copyPartitions.
+type copying struct {
+	*backupRun
+	reader     *source.Reader
+	active     map[mirror.Partition]*partitionCopy
+	quietSince time.Time // the last progress, plus the pause that the throttle takes for it
+}
+
+func (c *copying) onFetched(ctx context.Context, f source.Fetched) {
+	p := c.active[f.Partition]
+	if p == nil {
+		return
+	}
+	if f.Stop != nil {
+		c.onStop(p, f.Stop)
+		return
+	}
+	if f.From != p.Position.Offset {
+		panic(fmt.Sprintf("%v: the reader went from offset %d to %d", f.Partition, p.Position.Offset, f.From))
+	}
+	if f.Skipped > 0 {
+		c.repo.noticef("%v: %d offsets were deleted before they were copied", f.Partition, f.Skipped)
+	}
+	if p.goals == 0 || f.Skipped > 0 {
+		p.entry.Start = max(p.entry.Start, f.LogStart)
+	}
+	if f.Next.Offset > f.From {
+		c.packs.add(ctx, backupfile.Chunk{
+			Log: p.entry.Log, From: f.From, To: f.Next.Offset, OldestMs: backup.OldestMs(f.Batches), Batches: f.Batches,
+		})
+		c.manifest.NewBytes += int64(len(f.Batches))
+	}
+	p.Position, p.entry.End = f.Next, f.Next.Offset
+	c.noteProgress(len(f.Batches))
+
+	// Meanwhile, compaction may have removed a record in favor of one that lies beyond the goal.
+	compacted := mirror.RetentionOf(f.Partition.Topic, p.Settings).Compacted
+	if p.goals == 0 || compacted && p.entry.End >= p.goal && p.goals < maxGoals {
+		p.goal = f.HighWatermark
+		p.goals++
+	}
+	if p.entry.End >= p.goal {
+		c.end(p)
+	}
+}
+
+func (c *copying) noteProgress(bytes int) {
+	if now := time.Now(); now.After(c.quietSince) {
+		c.quietSince = now
+	}
+	if c.Rate > 0 {
+		c.quietSince = c.quietSince.Add(time.Duration(bytes) * time.Second / time.Duration(c.Rate))
+	}
+}
+
+func (c *copying) end(p *partitionCopy) {
+	c.reader.Remove(p.Partition)
+	delete(c.active, p.Partition)
+}
+
+// onStop copies a partition anew if that loses nothing that the backups were to hold, or if the operator has
+// asked for it. A compacted partition holds its whole state at all times.
+func (c *copying) onStop(p *partitionCopy, cause *mirror.Stop) {
+	stop := &backupfile.Stop{Cause: string(cause.Cause), Message: cause.Message}
+	isNewLog := p.starts > 0
+	losesNothing := cause.Cause == mirror.CauseCompacted || cause.Cause == mirror.CauseExpired && isNewLog
+	requested := hasDiverged(stop) && c.startsOver(p.Partition.Topic)
+	if (losesNothing || requested) && p.starts < maxStarts {
+		c.repo.noticef("%v is copied anew: %s", p.Partition, cause.Message)
+		c.startLog(p)
+		c.reader.Assign(p.Assignment)
+		return
+	}
+	p.entry.Stop = stop
+	c.end(p)
+}
+
+// stopIfStalled gives up on the remaining partitions once none has made progress within the timeout.
+func (c *copying) stopIfStalled() {
+	if time.Since(c.quietSince) < c.Timeout {
+		return
+	}
+	statuses := c.reader.Status()
+	for partition, p := range c.active {
+		cause := cmp.Or(statuses[partition].Err, errors.New("its leader sends nothing"))
+		c.onStop(p, mirror.Stopf(causeUnavailable, "it could not be read for %v: %v", c.Timeout, cause))
+	}
+}

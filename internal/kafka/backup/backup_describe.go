@@ -1,0 +1,154 @@
+package backup
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"maps"
+	"time"
+
+	"github.com/twmb/franz-go/pkg/kerr"
+
+	"github.com/kalda/kalda/internal/clock"
+	"github.com/kalda/kalda/internal/core/mirror"
+	"github.com/kalda/kalda/internal/format/backupfile"
+	"github.com/kalda/kalda/internal/format/mirrorlog"
+	"github.com/kalda/kalda/internal/format/mirrortag"
+	"github.com/kalda/kalda/internal/format/schemalog"
+	"github.com/kalda/kalda/internal/kafka/mirror/source"
+)
+
+// isUserTopic is false for _schemas, and for the topics that mean nothing in another cluster.
+func isUserTopic(t mirror.Topic) bool {
+	return !t.Internal && t.Name != schemalog.Topic && t.Name != mirrorlog.Topic &&
+		t.Name != "__remote_log_metadata"
+}
+
+// omit tells the operator what the backup lacks, now and at a restore.
+func (b *backupRun) omit(report func(string), format string, args ...any) {
+	text := fmt.Sprintf(format, args...)
+	b.manifest.Omissions = append(b.manifest.Omissions, text)
+	report(text)
+}
+
+func (b *backupRun) startsOver(topic string) bool { return b.StartOver != nil && b.StartOver(topic) }
+
+// describeTopics enters the topics in the manifest, and returns the partitions that are to be read.
+func (b *backupRun) describeTopics(ctx context.Context, cluster source.Cluster,
+) (records, schemas []*partitionCopy, err error) {
+	var topics []mirror.Topic
+	var names []string
+	matched := b.Topics == nil
+	for _, t := range cluster.Topics {
+		selected := b.Topics == nil || b.Topics(t.Name)
+		if t.Name == schemalog.Topic || isUserTopic(t) && selected {
+			topics, names = append(topics, t), append(names, t.Name)
+			matched = matched || selected
+		}
+	}
+	if !matched {
+		return nil, nil, errors.New("--topics matches no topic that this user may see; it must match the whole name")
+	}
+	settings, err := source.Settings(ctx, b.client, names)
+	if err != nil {
+		b.repo.problemf("some topics' settings could not be read: %v", err)
+	}
+	for _, t := range topics {
+		copies := b.addTopic(t, settings[t.Name])
+		if t.Name == schemalog.Topic {
+			schemas = copies
+		} else {
+			records = append(records, copies...)
+		}
+	}
+	for _, t := range b.base.Topics {
+		if b.manifest.Topic(t.Name) == nil {
+			b.repo.noticef("topic %s is deleted, hidden from this user or not selected; the last backup that holds it is %s", t.Name, b.base.ID)
+		}
+	}
+	return records, schemas, nil
+}
+
+func (b *backupRun) addTopic(t mirror.Topic, settings mirror.Settings) (copies []*partitionCopy) {
+	old := b.base.Topic(t.Name)
+	if old != nil && isRecreated(old, t) {
+		if !b.startsOver(t.Name) {
+			for i := range old.Partitions {
+				old.Partitions[i].Stop = &backupfile.Stop{
+					Cause: string(mirror.CauseRecreated), Message: "the topic was deleted and recreated, and the backup holds the old one",
+				}
+			}
+			b.manifest.Topics = append(b.manifest.Topics, *old)
+			return nil
+		}
+		b.repo.noticef("topic %s was recreated and is copied anew; backup %s holds the old one", t.Name, b.base.ID)
+		old = nil
+	}
+	if !settings.Known {
+		b.omit(b.repo.Notice, "the backup lacks the settings of topic %s; reading them takes DescribeConfigs", t.Name)
+	}
+	entry := backupfile.Topic{
+		Name: t.Name, ID: t.ID.String(), ReplicationFactor: t.ReplicationFactor, SettingsKnown: settings.Known,
+		Overrides: maps.Clone(settings.Overrides), Inherited: settings.Inherited,
+		Partitions: make([]backupfile.Partition, t.Partitions),
+	}
+	delete(entry.Overrides, mirrortag.Key)
+	for i := range entry.Partitions {
+		p := &partitionCopy{entry: &entry.Partitions[i], Assignment: source.Assignment{
+			Partition: mirror.Partition{Topic: t.Name, Index: int32(i)}, TopicID: t.ID, Settings: settings,
+		}}
+		if old == nil || i >= len(old.Partitions) || !p.resume(old.Partitions[i]) {
+			b.startLog(p)
+		}
+		copies = append(copies, p)
+	}
+	b.manifest.Topics = append(b.manifest.Topics, entry)
+	return copies
+}
+
+func isRecreated(old *backupfile.Topic, t mirror.Topic) bool {
+	var none mirror.TopicID
+	hasIDs := old.ID != none.String() && t.ID != none
+	return hasIDs && old.ID != t.ID.String() || int(t.Partitions) < len(old.Partitions)
+}
+
+// readGroups reads the groups' positions. If it cannot read all, the base's stand in for the absent ones.
+func (b *backupRun) readGroups(ctx context.Context, copies []*partitionCopy) {
+	groups, err := source.GroupsSoFar(ctx, b.client, nil)
+	deadline := time.Now().Add(b.Timeout)
+	for err != nil && time.Now().Before(deadline) && clock.Sleep(ctx.Done(), retryPause) {
+		groups, err = source.GroupsSoFar(ctx, b.client, nil) // A coordinator may be moving.
+	}
+	if err != nil {
+		b.omit(b.repo.Problem, "some groups' positions are missing or those of the backup before: %v", err)
+	}
+	byPartition := map[mirror.Partition]*partitionCopy{}
+	for _, p := range copies {
+		byPartition[p.Partition] = p
+		p.groups = map[string]backupfile.Position{}
+		if err != nil {
+			maps.Copy(p.groups, p.entry.Groups)
+		}
+	}
+	for _, g := range groups {
+		for _, o := range g.Offsets {
+			if p := byPartition[o.Partition]; p != nil {
+				p.groups[g.Name] = backupfile.Position{Offset: o.Offset, Metadata: []byte(o.Metadata)}
+			}
+		}
+	}
+}
+
+func (b *backupRun) readACLs(ctx context.Context) {
+	acls, err := describeACLs(ctx, b.client)
+	switch {
+	case err == nil:
+		b.manifest.ACLs = acls
+	case errors.Is(err, kerr.SecurityDisabled):
+		b.omit(b.repo.Notice, "the backup holds no ACLs, because its cluster has no authorizer")
+	case errors.Is(err, kerr.ClusterAuthorizationFailed):
+		b.omit(b.repo.Notice, "the backup holds no ACLs, because its user lacks Describe on the cluster; for the same reason it may lack groups")
+	default:
+		b.omit(b.repo.Problem, "the backup holds no ACLs: %v", err)
+	}
+}

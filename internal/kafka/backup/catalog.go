@@ -1,0 +1,161 @@
+package backup
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"slices"
+
+	"github.com/kalda/kalda/internal/format/backupfile"
+)
+
+var (
+	// ErrUnfinished is wrapped by the error for a backup that has begun, but has written no whole manifest.
+	ErrUnfinished = errors.New("unfinished: it was interrupted, or is still running")
+
+	errNoBackup = errors.New("there is no finished backup at this URL")
+)
+
+// catalog is a listing of a repository.
+type catalog struct {
+	repo   *Repository
+	packs  packList
+	leases []backupfile.Lease
+	ids    []backupfile.ID // of the finished, unfinished and damaged backups, oldest first
+}
+
+// readCatalog lists packs, then leases, then manifests. A backup has a lease from before its first pack until
+// after its manifest, so the owner of each listed pack shows in one of the later lists.
+func (r *Repository) readCatalog(ctx context.Context) (c *catalog, err error) {
+	c = &catalog{repo: r}
+	if c.packs, err = r.listPacks(ctx); err != nil {
+		return nil, err
+	}
+	if c.leases, err = list(ctx, r, backupfile.LeaseFolder, backupfile.ParseLease); err != nil {
+		return nil, err
+	}
+	if c.ids, err = r.listManifests(ctx); err != nil {
+		return nil, err
+	}
+	newestManifest := c.newest()
+	for pack := range c.packs {
+		if pack.Backup > newestManifest { // Pruning cannot have removed this one's manifest.
+			c.ids = append(c.ids, pack.Backup)
+		}
+	}
+	for _, lease := range c.leases {
+		c.ids = append(c.ids, lease.Backup)
+	}
+	slices.Sort(c.ids)
+	c.ids = slices.Compact(c.ids)
+	return c, nil
+}
+
+func (c *catalog) newest() backupfile.ID {
+	if len(c.ids) == 0 {
+		return ""
+	}
+	return c.ids[len(c.ids)-1]
+}
+
+// manifest reads a backup's manifest. If the fault is the backup's, the error satisfies isUnusable.
+func (c *catalog) manifest(ctx context.Context, id backupfile.ID) (m *backupfile.Manifest, err error) {
+	if !slices.Contains(c.ids, id) {
+		return nil, fmt.Errorf("there is no backup %q at this URL; `kalda backup list` shows the ids", id)
+	}
+	err = retry(ctx, func() error {
+		object, err := c.repo.Store.ReadAll(ctx, c.repo.Prefix+id.ManifestKey(), backupfile.MaxManifestBytes)
+		if err != nil {
+			return err
+		}
+		m, err = backupfile.DecodeManifest(object)
+		if err == nil && m.ID != id {
+			err = fmt.Errorf("%w: it describes backup %q", backupfile.ErrDamaged, m.ID)
+		}
+		if err != nil {
+			return fmt.Errorf("%s is %w", id.ManifestKey(), err)
+		}
+		return nil
+	})
+	leased := slices.ContainsFunc(c.leases, func(l backupfile.Lease) bool { return l.Backup == id })
+	if isDamage(err) && leased {
+		return nil, fmt.Errorf("backup %s is %w", id, ErrUnfinished)
+	}
+	if err != nil {
+		return nil, err
+	}
+	return m, nil
+}
+
+func isUnusable(err error) bool { return isDamage(err) || errors.Is(err, ErrUnfinished) }
+
+// findNewest returns the newest usable backup that is wanted, or nil, and the faults of the later ones.
+func (c *catalog) findNewest(ctx context.Context, wanted func(*backupfile.Manifest) bool,
+) (_ *backupfile.Manifest, skipped []error, _ error) {
+	for _, id := range slices.Backward(c.ids) {
+		m, err := c.manifest(ctx, id)
+		switch {
+		case isUnusable(err):
+			skipped = append(skipped, err)
+		case err != nil:
+			return nil, nil, err
+		case wanted(m):
+			return m, skipped, nil
+		}
+	}
+	return nil, skipped, nil
+}
+
+func anyBackup(*backupfile.Manifest) bool { return true }
+
+// Latest stands for the id of the newest finished backup.
+const Latest backupfile.ID = "latest"
+
+// choose reads the manifest of a backup, which may be Latest. Only the operator may pass over a damaged one.
+func (c *catalog) choose(ctx context.Context, id backupfile.ID) (*backupfile.Manifest, error) {
+	if id != Latest {
+		return c.manifest(ctx, id)
+	}
+	m, skipped, err := c.findNewest(ctx, anyBackup)
+	if err != nil {
+		return nil, err
+	}
+	if m == nil {
+		return nil, errors.Join(append(skipped, errNoBackup)...)
+	}
+	for _, fault := range skipped {
+		if isDamage(fault) {
+			return nil, fmt.Errorf("%w; to use the backup before it, add --backup %s", fault, m.ID)
+		}
+		c.repo.noticef("%v; using backup %s", fault, m.ID)
+	}
+	return m, nil
+}
+
+// Manifest returns the manifest of a backup, which may be Latest.
+func (r *Repository) Manifest(ctx context.Context, id backupfile.ID) (*backupfile.Manifest, error) {
+	c, err := r.readCatalog(ctx)
+	if err != nil {
+		return nil, err
+	}
+	return c.choose(ctx, id)
+}
+
+// List calls visit for each backup, oldest first, with its manifest or with the reason why it has none.
+func (r *Repository) List(ctx context.Context, visit func(backupfile.ID, *backupfile.Manifest, error)) error {
+	c, err := r.readCatalog(ctx)
+	if err != nil {
+		return err
+	}
+	if len(c.ids) == 0 {
+		return errNoBackup
+	}
+	for _, id := range c.ids {
+		m, err := c.manifest(ctx, id)
+		if err != nil && !isUnusable(err) && !errors.Is(err, backupfile.ErrNewerVersion) {
+			return err
+		}
+		visit(id, m, err)
+	}
+	return nil
+}

@@ -1,0 +1,115 @@
+package backup
+
+import (
+	"bytes"
+	"cmp"
+	"context"
+	"errors"
+	"fmt"
+	"slices"
+	"strings"
+	"time"
+
+	"github.com/kalda/kalda/internal/clock"
+	"github.com/kalda/kalda/internal/format/backupfile"
+	"github.com/kalda/kalda/internal/kafka/objectstore"
+)
+
+const (
+	// DefaultTimeout is how long a command waits for a cluster that makes no progress.
+	DefaultTimeout = 2 * time.Minute
+
+	storeAttempts = 3
+	retryPause    = time.Second
+)
+
+// Repository holds the backups of one cluster. Its methods call the three functions on their own goroutine.
+type Repository struct {
+	Store  *objectstore.Client
+	Prefix string // of all keys; empty, or ending in a slash
+
+	// Notice gets what the operator should know about a command that succeeds all the same.
+	Notice func(text string)
+	// Problem gets each part of a command that has failed. The command goes on, and returns no error for it.
+	Problem func(text string)
+	// Progress gets the bytes of batches that the command has read so far.
+	Progress func(bytes int64)
+}
+
+func (r *Repository) noticef(format string, args ...any)  { r.Notice(fmt.Sprintf(format, args...)) }
+func (r *Repository) problemf(format string, args ...any) { r.Problem(fmt.Sprintf(format, args...)) }
+
+// isDamage tells a fault of an object from a fault of the store, which says nothing about the backup.
+func isDamage(err error) bool {
+	return errors.Is(err, backupfile.ErrDamaged) || errors.Is(err, objectstore.ErrNotFound)
+}
+
+// retry repeats a call to the store that fails. It also reads damage again, which may have arisen on the way.
+func retry(ctx context.Context, call func() error) error {
+	for attempt := 1; ; attempt++ {
+		err := call()
+		if err == nil || attempt == storeAttempts || errors.Is(err, backupfile.ErrNewerVersion) {
+			return err
+		}
+		if !isDamage(err) && !clock.Sleep(ctx.Done(), retryPause) {
+			return err
+		}
+	}
+}
+
+func (r *Repository) put(ctx context.Context, key string, object []byte) error {
+	return retry(ctx, func() error {
+		return r.Store.Put(ctx, r.Prefix+key, bytes.NewReader(object), int64(len(object)), nil)
+	})
+}
+
+func (r *Repository) delete(ctx context.Context, key string) error {
+	return retry(ctx, func() error { return r.Store.Delete(ctx, r.Prefix+key) })
+}
+
+// deleteAll deletes objects in order, and stops at the first failure.
+func deleteAll[K fmt.Stringer](ctx context.Context, r *Repository, keys []K) error {
+	for _, key := range keys {
+		if err := r.delete(ctx, key.String()); err != nil {
+			return err
+		}
+	}
+	return nil
+}
+
+// list returns the keys of a folder in order. It leaves out those that do not parse, which are not ours.
+func list[K any](ctx context.Context, r *Repository, folder string, parse func(string) (K, bool),
+) (parsed []K, err error) {
+	var keys []string
+	err = retry(ctx, func() error {
+		keys = nil
+		return r.Store.List(ctx, r.Prefix+folder, func(key string) { keys = append(keys, key) })
+	})
+	slices.Sort(keys)
+	for _, key := range keys {
+		if k, ok := parse(strings.TrimPrefix(key, r.Prefix)); ok {
+			parsed = append(parsed, k)
+		}
+	}
+	return parsed, err
+}
+
+func (r *Repository) listManifests(ctx context.Context) ([]backupfile.ID, error) {
+	return list(ctx, r, backupfile.ManifestFolder, backupfile.ParseManifestKey)
+}
+
+// packList holds the revisions of each pack, oldest first.
+type packList map[backupfile.PackID][]backupfile.PackKey
+
+func (r *Repository) listPacks(ctx context.Context) (packList, error) {
+	keys, err := list(ctx, r, backupfile.PackFolder, backupfile.ParsePackKey)
+	packs := packList{}
+	for _, key := range keys {
+		packs[key.Pack] = append(packs[key.Pack], key)
+	}
+	return packs, err
+}
+
+func comparePacks(a, b backupfile.PackID) int {
+	return cmp.Or(cmp.Compare(a.Backup, b.Backup), cmp.Compare(a.Number, b.Number))
+}

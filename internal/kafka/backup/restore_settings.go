@@ -1,0 +1,121 @@
+package backup
+
+import (
+	"cmp"
+	"context"
+	"maps"
+	"strings"
+	"time"
+
+	"github.com/twmb/franz-go/pkg/kmsg"
+
+	"github.com/kalda/kalda/internal/core/backup"
+	"github.com/kalda/kalda/internal/core/mirror"
+	"github.com/kalda/kalda/internal/format/backupfile"
+	"github.com/kalda/kalda/internal/format/schemalog"
+	"github.com/kalda/kalda/internal/kafka/mirror/destination"
+)
+
+const (
+	keyRetention = "retention.ms"
+	keyPolicy    = "cleanup.policy"
+)
+
+func settingsOf(t *backupfile.Topic) mirror.Settings {
+	return mirror.Settings{Known: t.SettingsKnown, Overrides: t.Overrides, Inherited: t.Inherited}
+}
+
+// topicDefaults returns the settings that a new topic would inherit on the destination, as far as it tells.
+func (r *restoreRun) topicDefaults(ctx context.Context) map[string]string {
+	req := kmsg.NewPtrCreateTopicsRequest()
+	req.ValidateOnly = true
+	req.Topics = []kmsg.CreateTopicsRequestTopic{
+		{Topic: "kalda-restore-" + string(r.manifest.ID), NumPartitions: 1, ReplicationFactor: 1},
+	}
+	defaults := map[string]string{}
+	if resp, err := req.RequestWith(ctx, r.client); err == nil && len(resp.Topics) == 1 {
+		for _, c := range resp.Topics[0].Configs {
+			if c.Value != nil {
+				defaults[c.Name] = *c.Value
+			}
+		}
+	}
+	return defaults
+}
+
+// restoredSettings returns a topic's own settings, and those that it inherited if the defaults now differ. A
+// topic whose settings are unknown gets such that delete nothing.
+func restoredSettings(t *backupfile.Topic, defaults map[string]string) map[string]string {
+	switch {
+	case !t.SettingsKnown && t.Name == schemalog.Topic:
+		return map[string]string{keyPolicy: "compact"}
+	case !t.SettingsKnown:
+		return map[string]string{keyPolicy: "delete", keyRetention: "-1", "retention.bytes": "-1"}
+	}
+	settings := map[string]string{}
+	for key, value := range t.Inherited {
+		if present, known := defaults[key]; !known || present != value {
+			settings[key] = value
+		}
+	}
+	maps.Copy(settings, t.Overrides)
+	return settings
+}
+
+// createTopics suspends retention by time, which would otherwise delete old records as they arrive.
+func (r *restoreRun) createTopics(ctx context.Context) {
+	defaults := r.topicDefaults(ctx)
+	topics := r.pending()
+	var specs []destination.Topic
+	for _, t := range topics {
+		t.settings = restoredSettings(t.saved, defaults)
+		spec := r.specOf(t)
+		spec.Configs[keyRetention] = "-1"
+		specs = append(specs, spec)
+	}
+	fewerReplicas := false
+	for i, result := range r.writer.Ensure(ctx, specs) {
+		t := topics[i]
+		if result.Err != nil {
+			r.failTopic(t, result.Err)
+			continue
+		}
+		t.id, t.state = result.ID, result.State
+		if len(result.LeftOut) > 0 {
+			r.repo.noticef("topic %s does not get the settings %s", t.name, strings.Join(result.LeftOut, ", "))
+		}
+		fewerReplicas = fewerReplicas || int(specs[i].ReplicationFactor) > r.brokers
+	}
+	if fewerReplicas {
+		r.repo.noticef("replication factors and min.insync.replicas are lowered to the number of brokers, %d", r.brokers)
+	}
+}
+
+func (r *restoreRun) specOf(t *topicRestore) destination.Topic {
+	return destination.Topic{
+		Name: t.name, Source: t.source, Partitions: int32(len(t.partitions)), Configs: maps.Clone(t.settings),
+		ReplicationFactor: cmp.Or(r.ReplicationFactor, t.saved.ReplicationFactor),
+	}
+}
+
+// applyRetention gives the topics their retention back, unless that would delete what was just restored.
+func (r *restoreRun) applyRetention(ctx context.Context) {
+	var topics []*topicRestore
+	var specs []destination.Topic
+	for _, t := range r.pending() {
+		saved := settingsOf(t.saved)
+		retention := saved.Get(keyRetention)
+		if !r.KeepRetention && backup.ExpiresSoon(saved.Get(keyPolicy), retention, t.oldestMs, time.Now()) {
+			r.repo.noticef("topic %s has retention.ms=-1, because its own would soon delete restored records. It grows until you run: kalda configs --bootstrap-server ADDRESS --alter --topic %[1]s --add-config retention.ms=%s", t.name, retention)
+			continue
+		}
+		spec := r.specOf(t)
+		spec.MustExist = true
+		topics, specs = append(topics, t), append(specs, spec)
+	}
+	for i, result := range r.writer.Ensure(ctx, specs) {
+		if result.Err != nil {
+			r.failTopic(topics[i], result.Err)
+		}
+	}
+}

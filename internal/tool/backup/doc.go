@@ -1,0 +1,2 @@
+// Package backup implements `kalda backup` and `kalda restore` on top of package kafka/backup.
+package backup

@@ -1,0 +1,144 @@
+package backup
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"strconv"
+	"strings"
+	"text/tabwriter"
+	"time"
+
+	"github.com/kalda/kalda/internal/format/backupfile"
+	"github.com/kalda/kalda/internal/kafka/backup"
+	"github.com/kalda/kalda/internal/tool/cli"
+	"github.com/kalda/kalda/internal/tool/opt"
+)
+
+const (
+	aboutList   = "Lists the backups at a URL, oldest first."
+	aboutVerify = "Reads all records of the backups, and reports each partition that cannot be restored whole."
+	aboutPrune  = `Removes old backups, and the records that no other backup holds. It keeps the
+latest backup, and may run beside a new one. If it is interrupted, run it again.`
+)
+
+func urlFlagsAnd(more ...opt.Flag) []opt.Flag {
+	return append([]opt.Flag{opt.Value("from", "url", urlHelp), opt.Value("to", "url", "The same as --from.")}, more...)
+}
+
+func listFlags() []opt.Flag {
+	return urlFlagsAnd(opt.Value("backup", "id", "List the topics of this backup, which may be `latest`."))
+}
+
+func verifyFlags() []opt.Flag {
+	return urlFlagsAnd(opt.Value("backup", "id", "Verify only this backup, which may be `latest`."))
+}
+
+func pruneFlags() []opt.Flag {
+	return urlFlagsAnd(
+		opt.Value("older-than", "age", "REQUIRED: remove the backups that began longer ago than this, such as 30d, 12h or 90s."),
+		opt.Flag{Name: "dry-run", Help: "Print what would be removed, but change nothing."})
+}
+
+func (c *commandRun) openExisting() (*backup.Repository, error) {
+	c.reject(c.RejectWith("to", "from"))
+	if c.Has("to") {
+		return c.openRepository("to", false)
+	}
+	return c.openRepository("from", false)
+}
+
+func (c *commandRun) list(ctx context.Context) error {
+	id := backupfile.ID(c.text("backup"))
+	repo, err := c.openExisting()
+	if err != nil {
+		return err
+	}
+	table := tabwriter.NewWriter(c.env.Out, 0, 0, 2, ' ', 0)
+	if id != "" {
+		m, err := repo.Manifest(ctx, id)
+		if err != nil {
+			return err
+		}
+		fmt.Fprintln(table, "TOPIC\tPARTITIONS\tOFFSETS\tGROUPS\tSTATE")
+		for _, t := range m.Topics {
+			n := count(t)
+			fmt.Fprintf(table, "%s\t%d\t%d\t%d\t%s\n", t.Name, n.partitions, n.offsets, n.groups, n.state())
+		}
+		for _, omission := range m.Omissions {
+			c.notice(omission)
+		}
+		return table.Flush()
+	}
+	fmt.Fprintln(table, "BACKUP\tBEGAN\tTOPICS\tADDED\tSTATE")
+	err = repo.List(ctx, func(id backupfile.ID, m *backupfile.Manifest, err error) {
+		switch {
+		case err == nil:
+			fmt.Fprintf(table, "%s\t%s\t%d\t%s\t%s\n", id, m.Time.Format(time.RFC3339), len(m.Topics),
+				cli.FormatBytes(m.NewBytes), count(m.Topics...).state())
+		case errors.Is(err, backup.ErrUnfinished):
+			fmt.Fprintf(table, "%s\t-\t-\t-\tunfinished\n", id)
+		default:
+			fmt.Fprintf(table, "%s\t-\t-\t-\tunreadable\n", id)
+			c.problem(err.Error())
+		}
+	})
+	if err != nil {
+		return err
+	}
+	return table.Flush()
+}
+
+func (c *commandRun) verify(ctx context.Context) error {
+	id := backupfile.ID(c.text("backup"))
+	repo, err := c.openExisting()
+	if err != nil {
+		return err
+	}
+	v, err := repo.Verify(ctx, id)
+	if err != nil {
+		return err
+	}
+	c.printf("Verified %s: %s intact.", cli.FormatBytes(v.Bytes), cli.CountOf(v.Intact, "backup"))
+	if v.Damaged > 0 {
+		return fmt.Errorf("%s damaged. New backups depend on old objects, so take the next one with --full", cli.CountOf(v.Damaged, "backup"))
+	}
+	return nil
+}
+
+// parseAge reads whole days, or a duration in Go's form.
+func parseAge(text string) (age time.Duration, ok bool) {
+	if number, isDays := strings.CutSuffix(text, "d"); isDays {
+		days, err := strconv.ParseUint(number, 10, 16)
+		return time.Duration(days) * 24 * time.Hour, err == nil
+	}
+	age, err := time.ParseDuration(text)
+	meansMonths := strings.HasSuffix(text, "m") && age > 0 && age <= 36*time.Minute // or may do so
+	return age, err == nil && age >= 0 && !meansMonths
+}
+
+func (c *commandRun) prune(ctx context.Context) error {
+	c.reject(c.Require("older-than"))
+	age, ok := parseAge(c.text("older-than"))
+	if !ok {
+		c.reject(opt.Errorf("--older-than takes days, hours or seconds, such as 30d, 12h or 90s. An age such as 6m is refused, because it could mean months."))
+	}
+	repo, err := c.openExisting()
+	if err != nil {
+		return err
+	}
+	p, err := repo.Prune(ctx, age, c.Has("dry-run"))
+	if err != nil {
+		return err
+	}
+	verb := "Removed"
+	if c.Has("dry-run") {
+		verb = "Would remove"
+	}
+	for _, id := range p.Removed {
+		c.printf("%s backup %s.", verb, id)
+	}
+	c.printf("%s %s and %s of records, leaving %s.", verb, cli.CountOf(len(p.Removed), "backup"),
+		cli.FormatBytes(p.Bytes), cli.CountOf(p.Kept, "backup"))
+	return nil
+}

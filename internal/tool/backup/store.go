@@ -1,0 +1,110 @@
+package backup
+
+import (
+	"cmp"
+	"errors"
+	"fmt"
+	"os"
+	"path/filepath"
+	"slices"
+	"strings"
+	"time"
+
+	"github.com/kalda/kalda/internal/config"
+	"github.com/kalda/kalda/internal/disk/vfs"
+	"github.com/kalda/kalda/internal/kafka/backup"
+	"github.com/kalda/kalda/internal/kafka/objectstore"
+	"github.com/kalda/kalda/internal/tool/cli"
+	"github.com/kalda/kalda/internal/tool/opt"
+)
+
+// storeTimeout ends a call to the store that makes no progress.
+const storeTimeout = time.Minute
+
+const urlHelp = "REQUIRED: where the backups are, as file:///PATH or s3://BUCKET/PREFIX."
+
+var credentialSources = []string{
+	objectstore.SourceEnvironment, objectstore.SourceFile, objectstore.SourceAnonymous,
+	objectstore.SourceWebIdentity, objectstore.SourceContainer, objectstore.SourceInstance,
+}
+
+func s3Flags() []opt.Flag {
+	return []opt.Flag{
+		opt.Value("s3-endpoint", "url", "The S3 server (default: AWS_ENDPOINT_URL_S3, AWS_ENDPOINT_URL, or else Amazon's)."),
+		opt.Value("s3-region", "region", "The bucket's region (default: AWS_REGION, AWS_DEFAULT_REGION, or else what the server says)."),
+		opt.Value("s3-credentials-file", "file", "A credentials file in AWS's format; AWS_PROFILE selects its section. The default is AWS_ACCESS_KEY_ID and AWS_SECRET_ACCESS_KEY, or else AWS_SHARED_CREDENTIALS_FILE or ~/.aws/credentials."),
+		opt.Value("s3-credentials-source", "source", "One of "+strings.Join(credentialSources, ", ")+". The last three use an IAM role."),
+	}
+}
+
+// openRepository opens the URL of an option, unless an option is invalid. Only a backup creates a folder.
+func (c *commandRun) openRepository(option string, create bool) (*backup.Repository, error) {
+	c.reject(c.Require(option))
+	var location config.RemoteStore
+	if location.ParseURL(c.text(option)) != nil { // The URL is not quoted, since it may hold a password.
+		c.reject(opt.Errorf("--%s must be file:///PATH, with an absolute path, or s3://BUCKET/PREFIX. A server's address belongs in --s3-endpoint.", option))
+	}
+	if c.invalid != nil {
+		return nil, c.invalid
+	}
+	store, err := c.openStore(&location, create)
+	if err != nil {
+		return nil, err
+	}
+	began := time.Now()
+	return &backup.Repository{
+		Store: &objectstore.Client{Store: store, Timeout: storeTimeout}, Prefix: location.Prefix,
+		Notice: c.notice, Problem: c.problem,
+		Progress: func(bytes int64) {
+			if time.Since(began) > time.Second {
+				c.out.Update(cli.FormatBytes(bytes) + " so far")
+			}
+		},
+	}, nil
+}
+
+func (c *commandRun) openStore(location *config.RemoteStore, create bool) (objectstore.Store, error) {
+	if location.Folder == "" {
+		if err := c.configureS3(location); err != nil {
+			return nil, err
+		}
+		return objectstore.OpenS3(location)
+	}
+	_, err := os.Stat(location.Folder)
+	if create && errors.Is(err, os.ErrNotExist) {
+		err = vfs.MakeDir(vfs.OS(), filepath.Clean(location.Folder), 0o700) // No ACL guards the records here.
+	}
+	if err != nil {
+		return nil, fmt.Errorf("the folder of the backups: %w", err)
+	}
+	return objectstore.OpenFolder(vfs.OS(), location.Folder)
+}
+
+// configureS3 prefers options to variables. As for tiered storage, no service is asked for credentials unless
+// the operator names it.
+func (c *commandRun) configureS3(s *config.RemoteStore) error {
+	getenv := c.env.Getenv
+	s.Endpoint = cmp.Or(c.text("s3-endpoint"), getenv("AWS_ENDPOINT_URL_S3"), getenv("AWS_ENDPOINT_URL"))
+	s.Region = cmp.Or(c.text("s3-region"), getenv("AWS_REGION"), getenv("AWS_DEFAULT_REGION"))
+	s.CredentialsSource = c.text("s3-credentials-source")
+	s.CredentialsFile = cmp.Or(c.text("s3-credentials-file"), getenv("AWS_SHARED_CREDENTIALS_FILE"))
+	if home := cmp.Or(getenv("HOME"), getenv("USERPROFILE")); home != "" && s.CredentialsFile == "" {
+		path := filepath.Join(home, ".aws", "credentials")
+		if _, err := os.Stat(path); err == nil {
+			s.CredentialsFile = path
+		}
+	}
+	if !c.Has("s3-credentials-file") {
+		s.KeyID, s.SecretKey = getenv("AWS_ACCESS_KEY_ID"), getenv("AWS_SECRET_ACCESS_KEY")
+		s.SessionToken = getenv("AWS_SESSION_TOKEN")
+	}
+	switch {
+	case s.CredentialsSource == objectstore.SourceEnvironment:
+		s.CredentialsSource = objectstore.SourceStatic
+	case s.CredentialsSource != "" && !slices.Contains(credentialSources, s.CredentialsSource):
+		return opt.Errorf("--s3-credentials-source must be one of %s.", strings.Join(credentialSources, ", "))
+	case s.CredentialsSource+s.KeyID+s.SecretKey+s.CredentialsFile == "":
+		return errors.New("there are no credentials for S3: set AWS_ACCESS_KEY_ID and AWS_SECRET_ACCESS_KEY, add --s3-credentials-file, or, for an IAM role, add --s3-credentials-source with web-identity, container or instance")
+	}
+	return c.invalid
+}
