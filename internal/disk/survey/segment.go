@@ -193,7 +193,8 @@ func (f reader) lastIndexEntry(
 const compactionSampleBytes = 1 << 20
 
 // detectCompaction sets ShowsCompaction if the first batches of a segment have a gap between them, or a
-// record count that differs from their number of offsets.
+// record count that differs from their number of offsets. Empty batches that lead up to a whole one are no
+// such sign, because the log of a mirror begins like that.
 func (f reader) detectCompaction(base batch.Offset) error {
 	if f.ShowsCompaction {
 		return nil
@@ -203,10 +204,11 @@ func (f reader) detectCompaction(base batch.Offset) error {
 		return err
 	}
 	defer file.Close()
-	end := base
+	end, leading := base, true
 	_, err = segscan.Walk(file, 0, size, func(h *segscan.Header) bool {
+		leading = leading && h.Base == end && h.Size == batch.HeaderSize && !h.HasProducerID
 		f.ShowsCompaction, end = h.CountMismatch || h.Base > end, h.Last+1
-		return !f.ShowsCompaction && h.Pos < compactionSampleBytes
+		return (leading || !f.ShowsCompaction) && h.Pos < compactionSampleBytes
 	})
 	return err
 }
