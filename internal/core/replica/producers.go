@@ -8,6 +8,7 @@ import (
 
 	"github.com/kalda/kalda/internal/format/batch"
 	"github.com/kalda/kalda/internal/format/kerr"
+	"github.com/kalda/kalda/internal/format/mirrortag"
 )
 
 // rememberedBatches is how many batches of a producer are remembered to recognise a duplicate. A producer has
@@ -285,6 +286,10 @@ func removeTxn(list []txn, t txn) []txn {
 // LastStable is the last stable offset: what a read_committed consumer may read up to.
 func (p *Producers) LastStable(highWatermark, logStart batch.Offset) batch.Offset {
 	p.unstable = slices.DeleteFunc(p.unstable, func(t txn) bool { return t.last < highWatermark })
+	if len(p.open) > 0 && p.open[0].first < logStart {
+		// A mirror's source may have deleted the marker before it was copied.
+		p.forgetTransactions(logStart, mirrortag.ProducerIDShift)
+	}
 	stable := highWatermark
 	if len(p.open) > 0 {
 		stable = min(stable, p.open[0].first)
@@ -309,10 +314,13 @@ func (p *Producers) Expire(now, retention int64) {
 
 // ForgetTransactionsBefore closes the open transactions whose batches all end before offset o, where the log
 // begins. None of their records can be read, so they need not hold back the last stable offset.
-func (p *Producers) ForgetTransactionsBefore(o batch.Offset) {
+func (p *Producers) ForgetTransactionsBefore(o batch.Offset) { p.forgetTransactions(o, 0) }
+
+// forgetTransactions is ForgetTransactionsBefore for the producers from minID on.
+func (p *Producers) forgetTransactions(o batch.Offset, minID int64) {
 	p.open = slices.DeleteFunc(p.open, func(t txn) bool {
 		q := p.byID[t.id]
-		gone := q.last() != nil && q.last().lastOffset < o
+		gone := t.id >= minID && q.last() != nil && q.last().lastOffset < o
 		if gone {
 			q.txnFirst = -1
 		}
