@@ -128,8 +128,8 @@ func Build(dst []byte, m Meta, recs []Record) ([]byte, error) {
 	return dst, nil
 }
 
-// AppendEmpty appends a batch without records or producer that spans n offsets from base on. Compaction leaves
-// such batches too, so clients skip them.
+// AppendEmpty appends a batch without records or producer that spans n offsets from base on. Compaction
+// leaves such batches too, so clients skip them.
 func AppendEmpty(dst []byte, base Offset, n int32, maxTimestamp int64) []byte {
 	dst = append(dst, make([]byte, HeaderSize)...)
 	v := View(dst[len(dst)-HeaderSize:])

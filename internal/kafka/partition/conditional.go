@@ -126,8 +126,9 @@ func (p *Partition) abortCopiedTransactions(n *Notifications) kerr.Code {
 		if producer.TxnFirstOffset < 0 || producer.ID < mirrortag.ProducerIDShift {
 			continue
 		}
-		if len(p.holesOfProducer(producer.ID)) > 0 { // Damage may hide the marker that committed it.
-			return kerr.KafkaStorageError
+		// Damage may hide the marker that committed it.
+		if code := p.retriableIfRepairPending(kerr.None, p.holesOfProducer(producer.ID)); code != kerr.None {
+			return code
 		}
 		header := batch.MetaWithoutProducer(next, 0, p.env.Now().UnixMilli())
 		header.ProducerID, header.ProducerEpoch = producer.ID, producer.Epoch

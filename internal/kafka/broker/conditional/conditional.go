@@ -54,8 +54,9 @@ type outcome struct {
 // Serve appends to each partition whose condition holds, and replies once the log ends that it reports are
 // committed. Meanwhile the connection serves its next request.
 func Serve(b *serving.State, r *wire.Request) {
-	var req kmsg.ProduceRequest
-	if !r.Decode(&req) {
+	req, err := decode(r.Body)
+	if err != nil {
+		r.Close("cannot decode the conditional append: " + err.Error())
 		return
 	}
 	q := &reply{b: b, trace: r.Trace()}

@@ -96,8 +96,8 @@ func (c *converter) checkGap(to batch.Offset) error {
 	return nil
 }
 
-// fill adds empty batches up to an offset. They get the timestamp of the batch after them, if there is one, so
-// that a segment rolls and expires as it would without them.
+// fill adds empty batches up to an offset. They get the timestamp of the batch after them, if there is one,
+// so that a segment rolls and expires as it would without them.
 func (c *converter) fill(to batch.Offset, timestamp int64) {
 	for c.end < to {
 		n := min(to-c.end, mirrortag.MaxBatchSpan)

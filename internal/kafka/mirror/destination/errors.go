@@ -5,6 +5,7 @@ import (
 	"fmt"
 
 	"github.com/kalda/kalda/internal/format/kerr"
+	"github.com/kalda/kalda/internal/format/mirrortag"
 )
 
 // permanentError is an error that trying again does not mend.
@@ -48,6 +49,9 @@ func brokerError(code int16, message *string) error {
 	err := kerr.FromWire(code)
 	if err != nil && message != nil && *message != "" {
 		err = fmt.Errorf("%w: %s", err, *message)
+		if *message == "Unknown topic config name: "+mirrortag.Key { // Check cannot ask the controllers.
+			err = errOldBroker
+		}
 	}
 	switch kerr.Code(code) {
 	case kerr.InvalidRequiredAcks:

@@ -41,8 +41,8 @@ func newAppendRequest() appendRequest {
 // MaxVersion implements kmsg.Request.
 func (appendRequest) MaxVersion() int16 { return mirrortag.MaxVersion }
 
-// exchangeAll sends each exchange to its partition's leader, and again if that may help. The condition makes a
-// repetition harmless.
+// exchangeAll sends each exchange to its partition's leader, and again if that may help. The condition makes
+// a repetition harmless.
 func (w *Writer) exchangeAll(ctx context.Context, all []*exchange) {
 	pending := slices.Clone(all)
 	_ = retry(ctx, func() error { // The results hold the errors.

@@ -44,7 +44,8 @@ func (w *Writer) Mirrors(ctx context.Context, match func(topic string) bool) (mi
 				return fmt.Errorf("topic %s: %w", name, err)
 			}
 			if setting.State != mirrortag.None {
-				mirrors = append(mirrors, Mirror{Name: name, ID: l.id, Partitions: int32(len(l.leaders)), Setting: setting})
+				m := Mirror{Name: name, ID: l.id, Partitions: int32(len(l.leaders)), Setting: setting}
+				mirrors = append(mirrors, m)
 			}
 		}
 		return nil
@@ -52,8 +53,8 @@ func (w *Writer) Mirrors(ctx context.Context, match func(topic string) bool) (mi
 	return mirrors, err
 }
 
-// Seal ends the copying. Once it returns, no broker accepts a copier's batches or offsets for these topics. It
-// leaves a topic alone that has been released, or whose adoption is unfinished.
+// Seal ends the copying. Once it returns, no broker accepts a copier's batches or offsets for these topics.
+// It leaves a topic alone that has been released, or whose adoption is unfinished.
 func (w *Writer) Seal(ctx context.Context, mirrors []Mirror) error {
 	return w.setState(ctx, mirrors, mirrortag.Sealed)
 }
@@ -100,14 +101,7 @@ func (w *Writer) setState(ctx context.Context, mirrors []Mirror, state mirrortag
 			return refusal
 		}
 		// A second process may have finished the promotion meanwhile.
-		err = retry(ctx, func() error {
-			err := w.brokersShow(ctx, changed, state)
-			if err != nil && state != mirrortag.None && w.brokersShow(ctx, changed, mirrortag.None) == nil {
-				return nil
-			}
-			return err
-		})
-		if err != nil {
+		if err := w.awaitBrokers(ctx, changed, state, mirrortag.None); err != nil {
 			return err
 		}
 	}
@@ -117,6 +111,15 @@ func (w *Writer) setState(ctx context.Context, mirrors []Mirror, state mirrortag
 // AbortOpen has the leaders of sealed topics abort the source's open transactions. It returns their number,
 // counting a transaction once for each partition. Like Seal, it passes over released topics.
 func (w *Writer) AbortOpen(ctx context.Context, mirrors []Mirror) (aborted int, err error) {
+	names := map[string]bool{}
+	for _, m := range mirrors {
+		names[m.Name] = true
+	}
+	// A copier may have added partitions before the seal.
+	mirrors, err = w.Mirrors(ctx, func(topic string) bool { return names[topic] })
+	if err != nil {
+		return 0, err
+	}
 	var targets []Target
 	for _, m := range mirrors {
 		targets = append(targets, m.Targets()...)

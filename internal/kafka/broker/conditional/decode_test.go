@@ -1,0 +1,58 @@
+package conditional
+
+import (
+	"bytes"
+	"errors"
+	"slices"
+	"testing"
+
+	"github.com/twmb/franz-go/pkg/kmsg"
+
+	"github.com/kalda/kalda/internal/core/replica"
+	"github.com/kalda/kalda/internal/format/batch"
+	"github.com/kalda/kalda/internal/format/mirrortag"
+)
+
+func request(partitions int) []byte {
+	p := kmsg.ProduceRequestTopicPartition{Partition: 3, Records: []byte("records")}
+	mirrortag.Condition{End: 7}.Set(&p.UnknownTags)
+	t := kmsg.ProduceRequestTopic{Topic: "t", Partitions: slices.Repeat([]kmsg.ProduceRequestTopicPartition{p}, partitions)}
+	mirrortag.SetExpected(&t.UnknownTags, mirrortag.Setting{State: mirrortag.Sealed})
+	return (&kmsg.ProduceRequest{Version: 12, Acks: mirrortag.Acks, Topics: []kmsg.ProduceRequestTopic{t}}).AppendTo(nil)
+}
+
+func TestDecode(t *testing.T) {
+	body := request(2)
+	req, err := decode(body)
+	if err != nil {
+		t.Fatal(err)
+	}
+	if req.Version = 12; !bytes.Equal(req.AppendTo(nil), body) {
+		t.Errorf("decoded %+v", req)
+	}
+	for n := range body {
+		if _, err := decode(body[:n]); err == nil {
+			t.Errorf("the first %d bytes were accepted", n)
+		}
+	}
+	if _, err := decode(request(maxEntries)); !errors.Is(err, errTooManyEntries) {
+		t.Error(err)
+	}
+}
+
+func FuzzDecode(f *testing.F) {
+	f.Add(request(2))
+	f.Fuzz(func(_ *testing.T, body []byte) {
+		req, err := decode(body)
+		if err != nil {
+			return
+		}
+		for _, t := range req.Topics {
+			mirrortag.Expected(&t.UnknownTags)
+			for _, p := range t.Partitions {
+				c, _ := mirrortag.GetCondition(&p.UnknownTags)
+				_ = replica.VerifyCopied(p.Records, batch.Offset(c.End))
+			}
+		}
+	})
+}

@@ -1,0 +1,80 @@
+package partition
+
+import (
+	"slices"
+	"testing"
+
+	"github.com/kalda/kalda/internal/core/replica"
+	"github.com/kalda/kalda/internal/format/batch"
+	"github.com/kalda/kalda/internal/format/kerr"
+	"github.com/kalda/kalda/internal/format/mirrortag"
+	"github.com/kalda/kalda/internal/format/record"
+)
+
+func setMirror(p *Partition, state mirrortag.State) {
+	cfg := &Config{Batch: p.Config().Batch, Log: p.Config().Log, MinISR: p.Config().MinISR}
+	cfg.Mirror.State = state
+	p.SetConfig(cfg)
+}
+
+func copyTo(p *Partition, expected mirrortag.State, records []byte) kerr.Code {
+	var n Notifications
+	defer n.Wake()
+	return p.AppendIf(replica.ConditionalAppend{
+		Condition: mirrortag.Condition{LeaderEpoch: mirrortag.Any}, Expected: mirrortag.Setting{State: expected}, Records: records,
+	}, &n).Code
+}
+
+func controlBatch(producer int64, r batch.Record) []byte {
+	b, _ := batch.Build(nil, batch.Meta{ProducerID: producer, Transactional: true, Control: true}, []batch.Record{r})
+	return b
+}
+
+func TestMirrorTakesNoOtherWrite(t *testing.T) {
+	for state := mirrortag.Adopting; state <= mirrortag.Invalid; state++ {
+		p := openReplica(t, ledBy(1, 0))
+		setMirror(p, state)
+		plain, _ := batch.Build(nil, batch.MetaWithoutProducer(0, 0, 0), []batch.Record{{Key: []byte("k")}})
+		abort := record.TxnMarker(false, 0)
+		codes := map[string]kerr.Code{"client": produce(p, 0).Code, "registry": copyTo(p, mirrortag.None, plain)}
+		_, codes["coordinator"] = p.Leadership().AppendLocal(plain)
+		_, codes["marker"] = p.Leadership().AppendMarker(controlBatch(mirrortag.ProducerIDShift, abort), 0)
+		_, codes["deletion"] = p.DeleteRecords(0)
+		if state != mirrortag.Mirroring {
+			codes["copier"] = copyTo(p, mirrortag.Mirroring, plain)
+		}
+		for writer, code := range codes {
+			if code != kerr.PolicyViolation {
+				t.Errorf("%v, %s: %v", state, writer, code)
+			}
+		}
+		if _, code := p.Leadership().AppendMarker(controlBatch(5, abort), 0); code != kerr.None || p.LEO() != 0 {
+			t.Errorf("%v: a local marker got %v, and the log ends at %d", state, code, p.LEO())
+		}
+	}
+}
+
+func TestMirrorVerifiesAllBatchesBeforeItAppendsOne(t *testing.T) {
+	p := openReplica(t, ledBy(1, 0))
+	setMirror(p, mirrortag.Mirroring)
+	good := slices.Clip(batch.AppendEmpty(nil, 0, 5, -1))
+	damaged := batch.AppendEmpty(good, 5, 1, -1)
+	damaged[len(damaged)-20] ^= 1
+	for name, records := range map[string][]byte{
+		"checksum":    damaged,
+		"cut off":     damaged[:len(damaged)-1],
+		"gap":         batch.AppendEmpty(good, 6, 1, -1),
+		"overlap":     batch.AppendEmpty(good, 4, 2, -1),
+		"span":        batch.AppendEmpty(good, 5, mirrortag.MaxBatchSpan+1, -1),
+		"producer id": controlBatch(5, record.TxnMarker(true, 0)),
+		"control":     controlBatch(mirrortag.ProducerIDShift, batch.Record{Key: []byte{0}}),
+	} {
+		if code := copyTo(p, mirrortag.Mirroring, records); code != kerr.InvalidRecord || p.LEO() != 0 {
+			t.Errorf("%s: %v, and the log ends at %d", name, code, p.LEO())
+		}
+	}
+	setMirror(p, mirrortag.Sealed)
+	if code := copyTo(p, mirrortag.Sealed, good); code != kerr.InvalidRecord {
+		t.Errorf("batches for a sealed topic: %v", code)
+	}
+}
