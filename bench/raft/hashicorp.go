@@ -35,7 +35,7 @@ func (write fsmSnapshot) Persist(sink raft.SnapshotSink) error {
 func (fsmSnapshot) Release() {}
 
 // streamLayer is the library's TCP transport on a given listener.
-type streamLayer struct{ listener }
+type streamLayer struct{ net.Listener }
 
 func (streamLayer) Dial(address raft.ServerAddress, timeout time.Duration) (net.Conn, error) {
 	return (&net.Dialer{Timeout: timeout}).DialContext(context.Background(), "tcp", string(address))

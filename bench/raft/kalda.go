@@ -6,6 +6,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"net"
 	"path/filepath"
 	"time"
 
@@ -20,7 +21,7 @@ func (c *cluster) startKalda(dir string) (err error) {
 	ctx, cancel := context.WithTimeout(context.Background(), time.Minute)
 	defer cancel()
 	var peers []raft.Peer
-	var listeners [nodes + 1]listener // The last is for a non-voter.
+	var listeners [nodes + 1]net.Listener // The last is for a non-voter.
 	for i := range listeners {
 		if listeners[i], err = listen(); err != nil {
 			return err

@@ -61,21 +61,10 @@ func (r row) noteLimit(machine *slow.Machine, results *compare.Results) error {
 	return nil
 }
 
-// listener is a node's socket, whose Addr is where the other nodes reach it.
-type listener struct {
-	net.Listener
-	host string
-}
-
-func (l listener) Addr() net.Addr {
-	return &net.TCPAddr{IP: net.ParseIP(l.host), Port: l.Listener.Addr().(*net.TCPAddr).Port}
-}
-
-func listen() (listener, error) {
-	bound, advertised := "127.0.0.1", "127.0.0.1"
+func listen() (net.Listener, error) {
+	host := "127.0.0.1"
 	if *far {
-		bound, advertised = slow.LinkHost, slow.FarHost
+		host = slow.FarHost
 	}
-	l, err := new(net.ListenConfig).Listen(context.Background(), "tcp", bound+":0")
-	return listener{l, advertised}, err
+	return new(net.ListenConfig).Listen(context.Background(), "tcp", host+":0")
 }

@@ -10,9 +10,6 @@ import (
 // a delay on 127.0.0.1. The address is reserved for documentation, and exists only in the private namespace.
 const FarHost = "192.0.2.2"
 
-// LinkHost is where the packets for FarHost arrive.
-const LinkHost = "192.0.2.1"
-
 // Conditions are the delays of one measurement.
 type Conditions struct {
 	RoundTrip time.Duration // to FarHost

@@ -49,7 +49,7 @@ func (m *Machine) Apply(c Conditions) (restore func()) {
 // delay is a duration that can change while it is in use.
 type delay struct{ atomic.Int64 }
 
-// maxDelayed bounds the items in a delay line. As packets, they take at most 512 MiB.
+// maxDelayed bounds the items in a delay line.
 const maxDelayed = 8192
 
 // delayLine returns a function whose arguments reach deliver in order, each after the delay.
