@@ -127,9 +127,12 @@ func (w *FetchWindow) NextSend(now time.Time, hasNews bool, maxBytes int) (wait 
 // responsesAreQueued reports whether responses are overdue. The follower then reads them first, and
 // acknowledges several in one request. One queued response keeps the link busy, unless it costs a sync.
 func (w *FetchWindow) responsesAreQueued(now time.Time) bool {
-	allowed := 1
-	if w.Syncs {
+	allowed, margin := 1, w.roundTrip/4
+	switch {
+	case w.Syncs:
 		allowed = 0
+	case w.lastBytes > maxTimedBytes: // A response that finds TCP's window full waits up to a round trip.
+		margin = w.roundTrip
 	}
-	return w.InFlight() > allowed && now.Sub(w.sentAt[allowed]) > w.roundTrip+w.roundTrip/4
+	return w.InFlight() > allowed && now.Sub(w.sentAt[allowed]) > w.roundTrip+margin
 }
