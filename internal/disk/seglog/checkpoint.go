@@ -3,8 +3,6 @@ package seglog
 import (
 	"cmp"
 	"errors"
-	"io/fs"
-	"math"
 	"slices"
 
 	"github.com/kalda/kalda/internal/disk/vfs"
@@ -19,7 +17,7 @@ import (
 //     holes (see damage_hints.go).
 //  3. Write the checkpoint files that have changed. Recovery points only name batches that are already
 //     synced.
-//  4. Record the boot id, and remove the deleted files whose delay has passed.
+//  4. Record the boot id.
 func (d *Dir) Checkpoint(now int64) error {
 	d.commits.checkpoints.Add(1)
 	logs := d.queue.take()
@@ -45,7 +43,7 @@ func (d *Dir) Checkpoint(now int64) error {
 	if postpone := d.canPostponeRecoveryPoints(now); !postpone || d.checkpointsOutdated(logs) {
 		err = errors.Join(err, d.writeCheckpoints(postpone))
 	}
-	return errors.Join(err, d.saveBootID(), d.PurgeDeleted(now))
+	return errors.Join(err, d.saveBootID())
 }
 
 // closeIdleFiles closes the files that were not used since the previous call. Those of a segment with
@@ -141,54 +139,4 @@ func (l *Log) unflushedBytes() (n int64) {
 		n += max(seg.size.Load()-seg.syncedBytes, 0)
 	}
 	return n
-}
-
-// PurgeDeleted removes the deleted files and folders whose delay has passed, and retries the deletions of
-// logs that failed for lack of space or descriptors.
-func (d *Dir) PurgeDeleted(now int64) error {
-	_, err := d.removeDueFiles(now)
-	d.mu.Lock()
-	failedDeletes := d.failedDeletes
-	d.failedDeletes = nil
-	d.mu.Unlock()
-	for _, l := range failedDeletes {
-		if retryErr := l.Delete(); !errors.Is(retryErr, ErrClosed) {
-			err = errors.Join(err, retryErr)
-		}
-	}
-	return err
-}
-
-// removeDueFiles removes the deleted files and folders whose delay has passed, and reports whether there were
-// any.
-func (d *Dir) removeDueFiles(now int64) (found bool, err error) {
-	d.removalsMu.Lock()
-	var due []pendingRemoval
-	d.pendingRemovals = slices.DeleteFunc(d.pendingRemovals, func(t pendingRemoval) bool {
-		if t.dueMs > now {
-			return false
-		}
-		due = append(due, t)
-		return true
-	})
-	d.removalsMu.Unlock()
-	for _, t := range due {
-		removeErr := d.fs.RemoveAll(t.path)
-		if errors.Is(removeErr, fs.ErrExist) { // The folder is not empty, because a file was created meanwhile.
-			removeErr = d.fs.RemoveAll(t.path)
-		}
-		if removeErr != nil {
-			err = errors.Join(err, removeErr)
-			d.scheduleRemoval(t.path, 0)
-		}
-	}
-	return len(due) > 0, err
-}
-
-// PurgeDeletedNow removes deleted files and folders without waiting for file.delete.delay.ms, and reports
-// whether that freed anything. It is used when the disk is full. It takes no lock of a log, because its
-// caller may hold one.
-func (d *Dir) PurgeDeletedNow() bool {
-	found, err := d.removeDueFiles(math.MaxInt64)
-	return found && err == nil // A failed removal is retried by the next checkpoint, which reports the error.
 }

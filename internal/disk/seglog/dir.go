@@ -85,11 +85,10 @@ type Dir struct {
 	pointsSavedMs int64                   // when Checkpoint last wrote the recovery points
 	strays        []string                // the names of the stray folders that OpenDir found
 
-	failedDeletes []*Log // the logs whose Delete must be retried
-
 	// Retention must not wait for mu, which a checkpoint holds while it syncs.
 	removalsMu      sync.Mutex
 	pendingRemovals []pendingRemoval
+	failedDeletes   []*Log // the logs whose Delete must be retried
 }
 
 // pendingRemoval is a deleted file or folder that is removed from the disk at time dueMs.

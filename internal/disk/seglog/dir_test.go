@@ -55,7 +55,7 @@ func TestOpenDirClassifiesFolders(t *testing.T) {
 	if got := fmt.Sprint(d.UnopenedLogs(), d.Strays(), d.UnopenedFutures()); got != "[a--1 a-b-7] [a-1."+hex+"-stray] [a-2]" {
 		t.Fatal(got)
 	}
-	if err := d.Checkpoint(0); err != nil {
+	if err := errors.Join(d.Checkpoint(0), d.PurgeDeleted(0)); err != nil {
 		t.Fatal(err)
 	}
 	ents, _ := m.ReadDir("/data")

@@ -248,8 +248,8 @@ func (l *Log) markClosed() {
 func (l *Log) Delete() error {
 	err := l.renameAndClose(logdir.SuffixDirDelete)
 	if vfs.IsTransient(err) {
-		l.dir.mu.Lock()
-		defer l.dir.mu.Unlock()
+		l.dir.removalsMu.Lock()
+		defer l.dir.removalsMu.Unlock()
 		l.dir.failedDeletes = append(l.dir.failedDeletes, l)
 	}
 	return err

@@ -1,6 +1,7 @@
 package seglog
 
 import (
+	"errors"
 	"fmt"
 	"strconv"
 	"strings"
@@ -111,7 +112,7 @@ func (s *scenario) runChange(c *datadriven.TestData) (string, error) {
 	case "flush":
 		err = s.l.Flush()
 	case "checkpoint":
-		err = s.d.Checkpoint(s.now)
+		err = errors.Join(s.d.Checkpoint(s.now), s.d.PurgeDeleted(s.now))
 	case "roll":
 		err = s.l.Roll(s.now)
 	case "retain":

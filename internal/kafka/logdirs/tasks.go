@@ -7,6 +7,7 @@ import (
 
 	"github.com/kalda/kalda/internal/clock"
 	"github.com/kalda/kalda/internal/disk/seglog"
+	"github.com/kalda/kalda/internal/disk/vfs"
 	"github.com/kalda/kalda/internal/format/logdir"
 	"github.com/kalda/kalda/internal/kafka/partition"
 )
@@ -20,11 +21,17 @@ const maxCheckpointInterval = 5 * time.Second
 // moves, and updating the list of replicas that may lack records (those "in doubt"). Each directory has its
 // own goroutines for folders, checkpoints and retention, so that a directory that hangs does not stop those
 // tasks in the other directories.
+//
+// Checkpoints, retention and the removal of deleted files also run apart from each other. On a busy disk each
+// takes many seconds, and in turns they would free space more slowly than producers fill it. None of them
+// waits for the placement lock, whose holder may be busy recovering logs for a long time.
 func (s *Set) Start() {
 	s.wg.Go(s.watchHealth)
 	for _, d := range s.onlineDirs() {
 		s.wg.Go(d.createFolders)
 		s.wg.Go(d.maintainLogs)
+		s.wg.Go(d.maintainRetention)
+		s.wg.Go(func() { s.runTasks(&task{interval: s.checkpointInterval(), run: d.removeDeletedFiles}) })
 		s.wg.Go(d.maintainHighWatermarks)
 	}
 	s.wg.Go(func() { s.runTasks(&task{interval: healthInterval, run: s.forgetSettledDoubts}) })
@@ -38,14 +45,21 @@ type task struct {
 	due      time.Time
 }
 
-// maintainLogs runs a directory's periodic tasks: checkpoints, retention, the expiry of producers and
-// flush.ms. Some of them free disk space, so they never wait for the placement lock, whose holder may be busy
-// recovering logs for a long time.
+func (s *Set) checkpointInterval() time.Duration {
+	return min(s.cfg.RecoveryCheckpointInterval, maxCheckpointInterval)
+}
+
+func (d *Dir) maintainRetention() {
+	cfg := &d.set.cfg
+	first := time.Now().Add(cfg.InitialTaskDelay)
+	d.set.runTasks(&task{interval: cfg.RetentionCheckInterval, run: d.applyRetention, due: first})
+}
+
+// maintainLogs runs a directory's checkpoints, the expiry of producers and flush.ms.
 func (d *Dir) maintainLogs() {
-	cfg, start := &d.set.cfg, time.Now()
+	cfg := &d.set.cfg
 	tasks := []*task{
-		{interval: min(cfg.RecoveryCheckpointInterval, maxCheckpointInterval), run: d.checkpoint},
-		{interval: cfg.RetentionCheckInterval, run: d.applyRetention, due: start.Add(cfg.InitialTaskDelay)},
+		{interval: d.set.checkpointInterval(), run: d.checkpoint},
 		{interval: cfg.ProducerExpiryCheckInterval, run: d.expireProducers},
 	}
 	if cfg.FlushCheckInterval > 0 {
@@ -90,9 +104,10 @@ func (d *Dir) forEachPartition(fn func(p *partition.Partition)) {
 	})
 }
 
-// Checkpoint runs the periodic checkpoint of all directories now; see seglog.Dir.Checkpoint.
+// Checkpoint runs the periodic checkpoint and removal of deleted files in all directories now.
 func (s *Set) Checkpoint() {
 	for _, d := range s.onlineDirs() {
+		d.removeDeletedFiles()
 		d.checkpoint()
 	}
 }
@@ -101,10 +116,20 @@ func (d *Dir) checkpoint() {
 	if d.Failed() {
 		return
 	}
+	if err := d.disk.Checkpoint(d.set.cfg.Now().UnixMilli()); err != nil {
+		d.onCheckpointError(err)
+	}
+}
+
+// removeDeletedFiles does not wait for file.delete.delay.ms if the disk is full.
+func (d *Dir) removeDeletedFiles() {
+	if d.Failed() {
+		return
+	}
 	if d.checksUntilNotFull.Load() > 0 {
 		d.disk.PurgeDeletedNow()
 	}
-	if err := d.disk.Checkpoint(d.set.cfg.Now().UnixMilli()); err != nil {
+	if err := d.disk.PurgeDeleted(d.set.cfg.Now().UnixMilli()); err != nil {
 		d.onCheckpointError(err)
 	}
 }
@@ -147,14 +172,21 @@ func (s *Set) ApplyRetention() {
 	}
 }
 
+// applyRetention works on several partitions at once, because each waits for a series of syncs.
 func (d *Dir) applyRetention() {
-	now := d.set.cfg.Now().UnixMilli()
-	due := map[*partition.Partition]bool{}
-	d.forEachPartition(func(p *partition.Partition) { due[p] = p.PrepareRetention(now) })
+	s, now := d.set, d.set.cfg.Now().UnixMilli()
+	var due []*partition.Partition
 	d.forEachPartition(func(p *partition.Partition) {
-		if due[p] && !d.set.cleaner.deferRetention(p) {
-			d.set.applyRetentionTo(p, now)
+		if p.PrepareRetention(now) {
+			due = append(due, p)
 		}
+	})
+	_ = vfs.InParallel(vfs.ParallelSyncs, due, func(p *partition.Partition) error {
+		stillHere := !s.stopped() && !p.Offline() && DirOf(p) == d
+		if stillHere && !s.cleaner.deferRetention(p) {
+			s.applyRetentionTo(p, now)
+		}
+		return nil
 	})
 }
 

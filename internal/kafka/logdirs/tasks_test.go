@@ -134,3 +134,38 @@ func TestRecoveryPointsAreWrittenAtAShortConfiguredInterval(t *testing.T) {
 		}
 	})
 }
+
+func TestSpaceIsFreedWhileOtherWorkWaitsForTheDisk(t *testing.T) {
+	for name, slow := range map[string]struct{ path, retention string }{
+		"a checkpoint":                  {"/a-0/", "retention.ms=-1"},
+		"another partition's retention": {"/a-0/00000000000000000001.snapshot", "retention.ms=1"},
+	} {
+		t.Run(name, func(t *testing.T) {
+			synctest.Test(t, func(t *testing.T) {
+				faults, release := vfs.NewFaults(vfs.NewMem()), make(chan struct{})
+				defer close(release)
+				f := newFixture(t, inMemory, func(c *Config) {
+					c.FS, c.Paths, c.RecoveryCheckpointInterval = faults, []string{"/one"}, 5*time.Second
+					c.InitialTaskDelay, c.RetentionCheckInterval = 6*time.Second, time.Hour
+				})
+				f.createTopic("a", 1000, slow.retention, "file.delete.delay.ms=0")
+				f.createTopic("b", 1000, "retention.ms=1", "file.delete.delay.ms=0")
+				f.appendOne("a")
+				f.appendOne("b")
+				faults.Fail(vfs.OpSync, slow.path, 1, vfs.Fault{Until: release})
+				f.Start()
+				time.Sleep(7 * time.Second)
+				if start := f.Partition("b", 0).LogStart(); start != 1 {
+					t.Fatalf("log start = %d, want 1", start)
+				}
+				if slow.retention == "retention.ms=1" {
+					return // The next checkpoint would wait for a mutex, which stops the virtual clock.
+				}
+				time.Sleep(4 * time.Second)
+				if _, err := faults.Stat("/one/b-0/00000000000000000000.log.deleted"); err == nil {
+					t.Error("the deleted segment was not removed")
+				}
+			})
+		})
+	}
+}

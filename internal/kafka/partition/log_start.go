@@ -168,13 +168,30 @@ func (p *Partition) applyRetentionStep(nowMs int64) (int, error) {
 		return 0, err
 	}
 	if !p.IsLeader() || log.Tiered() {
-		_ = log.SaveStart() // This spares deleteExpired a checkpoint under the mutex. It reports any error.
+		p.savePinnedStart(end)
 	}
 	n, err := p.finishRetention(log, end, noSnapshot)
 	if n > 0 && err == nil { // If the topic becomes tiered, its first segment no longer shows the log start.
 		err = log.SaveEpochStart()
 	}
 	return n, err
+}
+
+// savePinnedStart spares deleteExpired a checkpoint under the mutex, and leaves any error to it. The leader
+// applies retention at about the same time, so its start often moves during the first attempt.
+func (p *Partition) savePinnedStart(end batch.Offset) {
+	const attempts = 3
+	for range attempts {
+		p.mu.Lock()
+		log := p.Log()
+		if !p.removed && p.expiresLocally(end) {
+			log.PinLeaderStart()
+		}
+		p.mu.Unlock()
+		if log.StartSaved() || log.SaveStart() != nil {
+			return
+		}
+	}
 }
 
 // finishRetention deletes the segments of log before end, unless the replica has changed in the meantime.

@@ -1,0 +1,69 @@
+package seglog
+
+import (
+	"errors"
+	"io/fs"
+	"math"
+	"slices"
+
+	"github.com/kalda/kalda/internal/disk/vfs"
+)
+
+// PurgeDeleted removes the deleted files and folders whose delay has passed, and retries the deletions of
+// logs that failed for lack of space or descriptors. The owner calls it every few seconds.
+func (d *Dir) PurgeDeleted(now int64) error {
+	_, err := d.removeDueFiles(now)
+	d.removalsMu.Lock()
+	failedDeletes := d.failedDeletes
+	d.failedDeletes = nil
+	d.removalsMu.Unlock()
+	for _, l := range failedDeletes {
+		if retryErr := l.Delete(); !errors.Is(retryErr, ErrClosed) {
+			err = errors.Join(err, retryErr)
+		}
+	}
+	return err
+}
+
+// parallelRemovals returns how many files to remove at once. Where the file system discards blocks, a removal
+// waits in the disk's queue. One at a time can then fall behind the producers, whereas many stall all syncs.
+func parallelRemovals(overdueMs int64) int {
+	const overdueMsPerRemoval = 15_000
+	return int(min(1+overdueMs/overdueMsPerRemoval, vfs.ParallelSyncs))
+}
+
+// removeDueFiles removes the deleted files and folders whose delay has passed, and reports whether there were
+// any.
+func (d *Dir) removeDueFiles(now int64) (found bool, err error) {
+	d.removalsMu.Lock()
+	var due []pendingRemoval
+	var overdueMs int64
+	d.pendingRemovals = slices.DeleteFunc(d.pendingRemovals, func(t pendingRemoval) bool {
+		if t.dueMs > now {
+			return false
+		}
+		due = append(due, t)
+		overdueMs = max(overdueMs, now-t.dueMs)
+		return true
+	})
+	d.removalsMu.Unlock()
+	err = vfs.InParallel(parallelRemovals(overdueMs), due, func(t pendingRemoval) error {
+		err := d.fs.RemoveAll(t.path)
+		if errors.Is(err, fs.ErrExist) { // The folder is not empty, because a file was created meanwhile.
+			err = d.fs.RemoveAll(t.path)
+		}
+		if err != nil {
+			d.scheduleRemoval(t.path, 0)
+		}
+		return err
+	})
+	return len(due) > 0, err
+}
+
+// PurgeDeletedNow removes deleted files and folders without waiting for file.delete.delay.ms, and reports
+// whether that freed anything. It is used when the disk is full. It takes no lock of a log, because its
+// caller may hold one.
+func (d *Dir) PurgeDeletedNow() bool {
+	found, err := d.removeDueFiles(math.MaxInt64)
+	return found && err == nil // The next PurgeDeleted retries a failed removal, and reports the error.
+}
