@@ -140,6 +140,7 @@ func unlistedWords(tool string) []string {
 		"completion":             "bash zsh",
 		"container":              "kafka zookeeper configure launch cub",
 		"kubernetes":             "kafka zookeeper before-upgrade after-upgrade",
+		"mirror":                 "status promote failover",
 		"zkCleanup":              "--config -n",
 		"zkCli":                  "--config -server -timeout -r -client-configuration -waitforconnection",
 		"zkServer":               "--config " + actions,

@@ -20,6 +20,7 @@ import (
 	"github.com/kalda/kalda/internal/tool/kubernetes"
 	"github.com/kalda/kalda/internal/tool/metashell"
 	"github.com/kalda/kalda/internal/tool/migrate"
+	"github.com/kalda/kalda/internal/tool/mirror"
 	"github.com/kalda/kalda/internal/tool/perf"
 	"github.com/kalda/kalda/internal/tool/replicacheck"
 	"github.com/kalda/kalda/internal/tool/storagetool"
@@ -215,6 +216,7 @@ func clusterTools() []Tool {
 	return []Tool{
 		{"balance", "spread replicas, disk usage and leaders evenly over the brokers", balance.Balance},
 		{"decommission", "move all replicas off a broker and remove it from the cluster", balance.Decommission},
+		{"mirror", "copy topics from another cluster with the same offsets, and switch over to them", mirror.Mirror},
 		{"kafka-cluster", "show a cluster's id, nodes and API versions, or unregister a node", admin.Cluster},
 		{"backup", "copy a running cluster to a folder or to S3; list, verify and prune the copies", backup.Backup},
 		{"restore", "restore topics from a backup, with the same offsets", backup.Restore},

@@ -1,0 +1,143 @@
+package mirror
+
+import (
+	"maps"
+
+	"github.com/kalda/kalda/internal/format/mirrorlog"
+	"github.com/kalda/kalda/internal/format/mirrortag"
+)
+
+// The causes that a mirror finds without reading the source's records.
+const (
+	CauseDeleted Cause = "source-deleted"      // the source no longer shows the topic
+	CauseRefused Cause = "destination-refuses" // it does not take the topic, or one of its batches
+)
+
+// Reversible reports whether a stop ends when the source shows the same topic again. A withdrawn ACL looks
+// like a deletion, and an address can lead to another cluster for a while.
+func (c Cause) Reversible() bool { return c == CauseDeleted || c == CauseOtherCluster }
+
+// absencesUntilDeleted is how often in a row a topic must be missing. One broker's metadata can lag.
+const absencesUntilDeleted = 3
+
+// BelongsToCluster reports whether a topic holds a cluster's own state, which means nothing in another.
+func BelongsToCluster(topic string) bool {
+	switch topic {
+	case "__consumer_offsets", "__transaction_state", "__share_group_state", "__remote_log_metadata",
+		"__cluster_metadata", mirrorlog.Topic:
+		return true
+	}
+	return false
+}
+
+// TopicFacts is what both clusters say about one topic name.
+type TopicFacts struct {
+	Cluster      string // the source's id when the mirror started
+	FoundCluster string // the id of the cluster that answers at its address now
+	Source       *Topic // nil if that cluster does not show the topic
+	Absences     int    // how often in a row it has not
+
+	CopyID   TopicID           // of the destination's topic; zero if there is none
+	Setting  mirrortag.Setting // of that topic
+	Promoted bool              // its promotion has been decided
+}
+
+// TopicAction is what a mirror does about a topic.
+type TopicAction int8
+
+// The actions. HaltTopic and RefuseTopic come with a Stop.
+const (
+	IgnoreTopic   TopicAction = iota // It is no concern of this mirror.
+	CreateTopic                      // Create the copy, or adopt an empty topic.
+	FollowTopic                      // Copy records, partitions and settings.
+	AwaitTopic                       // The source may have deleted it; look again.
+	HaltTopic                        // Stop its partitions durably.
+	RefuseTopic                      // Report it, but record nothing: it may belong to another mirror.
+	LeaveSealed                      // Its promotion is under way.
+	LeavePromoted                    // It belongs to the destination's clients.
+)
+
+// PlanTopic decides what a mirror does about a topic.
+func PlanTopic(f TopicFacts) (TopicAction, *Stop) {
+	origin, state := f.Setting.Source, f.Setting.State
+	onSource := f.Source != nil && f.FoundCluster == f.Cluster
+	ours := state != mirrortag.None && state != mirrortag.Invalid && !origin.Restore &&
+		origin.Cluster == f.Cluster
+	switch {
+	case state == mirrortag.None && f.Promoted:
+		return LeavePromoted, nil
+	case !ours && !onSource:
+		return IgnoreTopic, nil
+	case onSource && f.CopyID != (TopicID{}) && f.CopyID == f.Source.ID:
+		return RefuseTopic, Stopf(CauseRefused, "the source and the destination hold the very same topic")
+	case state == mirrortag.None || ours && onSource && state == mirrortag.Adopting:
+		return CreateTopic, nil
+	case state == mirrortag.Invalid:
+		return RefuseTopic, Stopf(CauseRefused, "this release does not understand the topic's setting %s", mirrortag.Key)
+	case !ours:
+		return RefuseTopic, Stopf(CauseOtherCluster, "the destination's topic is a copy of %s, but the source is the cluster %s",
+			origin, f.Cluster)
+	case state == mirrortag.Sealed || f.Promoted:
+		return LeaveSealed, nil
+	}
+	found := Identity{Cluster: f.FoundCluster}
+	if f.Source != nil {
+		found.Topic = f.Source.ID
+	}
+	stop := Identity{Cluster: origin.Cluster, Topic: origin.TopicID}.Check(found)
+	switch {
+	case stop != nil:
+		return HaltTopic, stop
+	case f.Source != nil:
+		return FollowTopic, nil
+	case f.Absences < absencesUntilDeleted:
+		return AwaitTopic, nil
+	}
+	return HaltTopic, Stopf(CauseDeleted, "the topic was deleted on the source, or the user may no longer describe it")
+}
+
+// SettingsOfCopy returns the settings that a copy gets. If the source's are unknown, a new copy deletes
+// nothing, and for an existing one the result is nil: it keeps what it has.
+func SettingsOfCopy(topic string, s Settings, isNew bool) map[string]string {
+	switch {
+	case s.Known:
+		all := map[string]string{}
+		maps.Copy(all, s.Inherited)
+		maps.Copy(all, s.Overrides)
+		return all
+	case !isNew:
+		return nil
+	case topic == "_schemas": // Every registry requires this policy.
+		return map[string]string{"cleanup.policy": "compact"}
+	}
+	return map[string]string{"cleanup.policy": "delete", "retention.ms": "-1", "retention.bytes": "-1"}
+}
+
+// ResumePosition returns the furthest of the known positions that a copy still reaches. If the destination
+// has lost records below all of them, that is the zero Position, and so the whole copy is compared again.
+func ResumePosition(copyEnd int64, known ...Position) (best Position) {
+	for _, p := range known {
+		further := p.Offset > best.Offset || p.Offset == best.Offset && p.CaughtUpMs > best.CaughtUpMs
+		if further && p.Offset <= copyEnd {
+			best = p
+		}
+	}
+	return best
+}
+
+// CopiedOffset is a group's committed offset on the destination.
+type CopiedOffset struct {
+	Offset      int64
+	LeaderEpoch int32
+	Metadata    string
+}
+
+// Replaces reports whether the source's offset takes the place of the destination's. It does so even after a
+// rewind, unless a consumer has moved to the destination early and has read further there. Such a consumer
+// commits a leader epoch, which a mirror never does.
+func (o GroupOffset) Replaces(current CopiedOffset) bool {
+	if current.LeaderEpoch >= 0 {
+		return o.Offset > current.Offset
+	}
+	return o.Offset != current.Offset || o.Metadata != current.Metadata
+}

@@ -1,0 +1,134 @@
+package mirror
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"fmt"
+	"slices"
+	"time"
+
+	"github.com/twmb/franz-go/pkg/kerr"
+	"github.com/twmb/franz-go/pkg/kmsg"
+
+	"github.com/kalda/kalda/internal/core/mirror"
+	"github.com/kalda/kalda/internal/format/mirrortag"
+	"github.com/kalda/kalda/internal/format/nullable"
+	"github.com/kalda/kalda/internal/kafka/mirror/destination"
+	"github.com/kalda/kalda/internal/kafka/mirror/source"
+)
+
+// groupsPerRequest bounds the groups whose offsets are read from the destination at once.
+const groupsPerRequest = 250
+
+// syncGroups copies the offsets that the source's groups have committed so far.
+func (c *copier) syncGroups(ctx context.Context) error {
+	readAt := time.Now()
+	groups, readErr := source.GroupsSoFar(ctx, c.from, c.Groups)
+	err := cmp.Or(c.commitGroups(ctx, mirrortag.Mirroring, c.relevantGroups(groups)), readErr)
+	if err != nil {
+		return err
+	}
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	for _, t := range c.topics {
+		if slices.ContainsFunc(t.partitions, (*partition).takesOffsets) {
+			t.groupsAt = readAt
+		}
+	}
+	return nil
+}
+
+// takesOffsets is false where the source's offsets may mean other records than the copy's.
+func (p *partition) takesOffsets() bool { return p != nil && p.confirmed && p.stop == nil }
+
+// relevantGroups reduces groups, in place, to their offsets in the partitions that are copied.
+func (c *copier) relevantGroups(groups []mirror.Group) []mirror.Group {
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	for i := range groups {
+		groups[i].Offsets = slices.DeleteFunc(groups[i].Offsets, func(o mirror.GroupOffset) bool {
+			return !c.find(o.Partition).takesOffsets()
+		})
+	}
+	return slices.DeleteFunc(groups, func(g mirror.Group) bool { return len(g.Offsets) == 0 })
+}
+
+// commitGroups commits the offsets that differ on the destination. One group's failure holds up no other.
+func (c *copier) commitGroups(ctx context.Context, state mirrortag.State, groups []mirror.Group) error {
+	var failure error
+	var changed []destination.Offset
+	for some := range slices.Chunk(groups, groupsPerRequest) {
+		current, err := c.copiedOffsets(ctx, some)
+		failure = cmp.Or(failure, err)
+		c.mu.Lock()
+		for _, g := range some {
+			for _, o := range g.Offsets {
+				p := c.find(o.Partition)
+				old, exists := current[g.Name][o.Partition]
+				if p.takesOffsets() && current[g.Name] != nil && (!exists || o.Replaces(old)) {
+					offset := destination.Offset{Target: p.Target, Group: g.Name, Offset: o.Offset, Metadata: o.Metadata}
+					changed = append(changed, offset)
+				}
+			}
+		}
+		c.mu.Unlock()
+	}
+	skipped := map[string]bool{}
+	for _, result := range c.writer.CommitOffsets(ctx, state, changed) {
+		switch {
+		case errors.Is(result.Err, destination.ErrGroupActive):
+			skipped[result.Group] = true
+			if !c.skipped[result.Group] {
+				c.noticef("The group %s has members on the destination, so its positions are not copied.", result.Group)
+			}
+		case result.Err != nil:
+			failure = cmp.Or(failure, fmt.Errorf("the group %s: %w", result.Group, result.Err))
+		}
+	}
+	c.skipped = skipped
+	return failure
+}
+
+// copiedOffsets reads groups' offsets from the destination. The groups that fail are missing.
+func (c *copier) copiedOffsets(
+	ctx context.Context, groups []mirror.Group,
+) (all map[string]map[mirror.Partition]mirror.CopiedOffset, failure error) {
+	ctx, cancel := context.WithTimeout(ctx, requestTimeout)
+	defer cancel()
+	req := kmsg.NewPtrOffsetFetchRequest()
+	for _, g := range groups {
+		req.Groups = append(req.Groups, kmsg.OffsetFetchRequestGroup{Group: g.Name, MemberEpoch: -1})
+	}
+	names := map[[16]byte]string{} // Since version 10, the response has only ids.
+	c.mu.Lock()
+	for _, t := range c.topics {
+		names[t.ID] = t.Name
+	}
+	c.mu.Unlock()
+	var answers []kmsg.OffsetFetchResponseGroup
+	for _, shard := range c.to.RequestSharded(ctx, req) {
+		if shard.Err != nil {
+			failure = fmt.Errorf("the destination: %w", shard.Err)
+			continue
+		}
+		answers = append(answers, shard.Resp.(*kmsg.OffsetFetchResponse).Groups...)
+	}
+	all = map[string]map[mirror.Partition]mirror.CopiedOffset{}
+	for _, g := range answers {
+		if err := kerr.ErrorForCode(g.ErrorCode); err != nil && !errors.Is(err, kerr.GroupIDNotFound) {
+			failure = fmt.Errorf("the group %s on the destination: %w", g.Group, err)
+			continue
+		}
+		all[g.Group] = map[mirror.Partition]mirror.CopiedOffset{}
+		for _, t := range g.Topics {
+			for _, p := range t.Partitions {
+				name := mirror.Partition{Topic: cmp.Or(t.Topic, names[t.TopicID]), Index: p.Partition}
+				all[g.Group][name] = mirror.CopiedOffset{
+					Offset: p.Offset, LeaderEpoch: p.LeaderEpoch, Metadata: nullable.ValueOr(p.Metadata, ""),
+				}
+			}
+		}
+	}
+	return all, failure
+}

@@ -1,0 +1,182 @@
+package mirror
+
+import (
+	"cmp"
+	"errors"
+	"fmt"
+	"time"
+
+	"github.com/kalda/kalda/internal/core/mirror"
+	"github.com/kalda/kalda/internal/format/mirrorlog"
+	"github.com/kalda/kalda/internal/format/mirrortag"
+	"github.com/kalda/kalda/internal/kafka/mirror/destination"
+)
+
+// ErrStopped means that a partition or a topic is not copied until the operator acts.
+var ErrStopped = errors.New("stopped")
+
+// The states of a topic.
+const (
+	StateWaiting   = "waiting" // it has no copy yet
+	StateRefused   = "refused" // the destination has another topic of its name, or does not take it
+	StateMirroring = "mirroring"
+	StateSealed    = "sealed" // a promotion or a failover has begun
+	StatePromoted  = "promoted"
+)
+
+// Report describes the selected topics, sorted by name.
+type Report struct {
+	Topics []TopicReport `json:"topics"`
+	// Bytes is what this process has copied.
+	Bytes int64 `json:"copiedBytes"`
+	// SourceError says why the source's ends are only the last that a mirror has seen.
+	SourceError string `json:"sourceError,omitempty"`
+}
+
+// TopicReport describes a topic. For a promoted one, it shows the time of the promotion.
+type TopicReport struct {
+	Name  string `json:"name"`
+	State string `json:"state"`
+	// Lag counts the source's offsets that the copy is known to lack.
+	Lag int64 `json:"lag"`
+	// CaughtUp is a time at which the source had nothing that the running partitions lack; after a promotion,
+	// that any partition lacks. It is zero during the first copy.
+	CaughtUp  time.Time `json:"caughtUp,omitzero"`
+	Groups    time.Time `json:"groupsCopied,omitzero"`
+	Heartbeat time.Time `json:"heartbeat,omitzero"` // when a mirror last ran
+	Refusal   string    `json:"refusal,omitempty"`  // why it is StateRefused
+	Problem   string    `json:"problem,omitempty"`  // a fault that may pass
+
+	Promoted time.Time `json:"promoted,omitzero"`
+	Failover bool      `json:"failover,omitempty"`
+	Aborted  int32     `json:"abortedTransactions,omitempty"` // counted in each partition
+
+	Partitions []PartitionReport `json:"partitions,omitempty"`
+}
+
+// PartitionReport describes a partition.
+type PartitionReport struct {
+	Partition int32        `json:"partition"`
+	End       int64        `json:"end"`
+	SourceEnd int64        `json:"sourceEnd"` // -1 if it is unknown
+	Cause     mirror.Cause `json:"cause,omitempty"`
+	Stopped   string       `json:"stopped,omitempty"` // the cause in words
+}
+
+// Stopped returns the stopped partitions.
+func (t TopicReport) Stopped() (stopped []PartitionReport) {
+	for _, p := range t.Partitions {
+		if p.Cause != "" {
+			stopped = append(stopped, p)
+		}
+	}
+	return stopped
+}
+
+// Err returns an ErrStopped that names what is stopped, refused or sealed, or else nil.
+func (r Report) Err() error {
+	var names []string
+	var cause string
+	for _, t := range r.Topics {
+		if t.State == StateRefused || t.State == StateSealed {
+			names = append(names, t.Name)
+			cause = cmp.Or(cause, t.Refusal, "its promotion is unfinished")
+		}
+		for _, p := range t.Stopped() {
+			names = append(names, mirror.Partition{Topic: t.Name, Index: p.Partition}.String())
+			cause = cmp.Or(cause, p.Stopped)
+		}
+	}
+	if len(names) == 0 {
+		return nil
+	}
+	names[0] += " (" + cause + ")"
+	return fmt.Errorf("%w: %s", ErrStopped, abbreviate(names))
+}
+
+func stateOf(m destination.Mirror) string {
+	if m.Setting.State == mirrortag.Sealed {
+		return StateSealed
+	}
+	return StateMirroring
+}
+
+func (c *copier) report() Report {
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	r := Report{Bytes: c.bytes, Topics: make([]TopicReport, 0, len(c.topics))}
+	for _, t := range sortedValues(c.topics) {
+		r.Topics = append(r.Topics, c.reportTopic(t))
+	}
+	return r
+}
+
+func (c *copier) reportTopic(t *topic) TopicReport {
+	r := t.report(c.journal)
+	if t.state == StateMirroring {
+		r.Heartbeat = time.Now()
+		r.Problem = cmp.Or(c.problems.describe(followTopics), r.Problem, c.problems.describe(copyGroups))
+	}
+	return r
+}
+
+func (t *topic) report(j *journal) TopicReport {
+	r := TopicReport{Name: t.Name, State: t.state, Groups: t.groupsAt}
+	if done, ok := j.promotion(t.Mirror); ok {
+		r.Promoted, r.Failover, r.Aborted = done.Time, done.Failover, done.Aborted
+		r.CaughtUp, r.Groups = done.CaughtUp, done.Groups
+		for i, ends := range done.Ends {
+			entry := PartitionReport{Partition: int32(i), End: ends.Copy, SourceEnd: ends.Source}
+			r.Partitions = append(r.Partitions, entry)
+			r.Lag += max(ends.Source-ends.Copy, 0)
+		}
+		return r
+	}
+	if t.refusal != nil {
+		r.Refusal = t.refusal.Message
+	}
+	if err := t.problem(); err != nil {
+		r.Problem = err.Error()
+	}
+	var running []*partition
+	for _, p := range t.partitions {
+		entry := PartitionReport{Partition: p.Partition.Index, End: p.end, SourceEnd: p.sourceEnd}
+		if p.stop != nil {
+			entry.Cause, entry.Stopped = p.stop.Cause, p.stop.Message
+		} else {
+			running = append(running, p)
+		}
+		r.Partitions = append(r.Partitions, entry)
+		r.Lag += max(p.sourceEnd-p.end, 0)
+	}
+	if len(running) == 0 {
+		running = t.partitions
+	}
+	r.CaughtUp = caughtUp(running)
+	return r
+}
+
+// caughtUp returns the time up to which all partitions are complete, or the zero time.
+func caughtUp(partitions []*partition) (earliest time.Time) {
+	for i, p := range partitions {
+		if p.firstCopy || p.position.CaughtUpMs == 0 {
+			return time.Time{}
+		}
+		if at := time.UnixMilli(p.position.CaughtUpMs); i == 0 || at.Before(earliest) {
+			earliest = at
+		}
+	}
+	return earliest
+}
+
+func (t TopicReport) status(id [16]byte) mirrorlog.Status {
+	stopped := t.Stopped()
+	s := mirrorlog.Status{
+		TopicID: id, Time: t.Heartbeat, CaughtUp: t.CaughtUp, Groups: t.Groups,
+		Lag: t.Lag, Stopped: int32(len(stopped)), Problem: t.Problem,
+	}
+	if len(stopped) > 0 {
+		s.Cause = fmt.Sprintf("partition %d: %s", stopped[0].Partition, stopped[0].Stopped)
+	}
+	return s
+}

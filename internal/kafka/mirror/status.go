@@ -1,0 +1,164 @@
+package mirror
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"fmt"
+	"slices"
+
+	"github.com/kalda/kalda/internal/core/mirror"
+	"github.com/kalda/kalda/internal/format/mirrortag"
+	"github.com/kalda/kalda/internal/kafka/mirror/destination"
+	"github.com/kalda/kalda/internal/kafka/mirror/source"
+)
+
+var errNoMirrors = errors.New("no mirrored topic of the destination matches; the expression must match a whole name")
+
+// Status describes the mirrored topics, and changes nothing. It asks the source only briefly, if at all.
+func Status(ctx context.Context, config Config) (Report, error) {
+	s, err := openSession(config)
+	if err != nil {
+		return Report{}, err
+	}
+	defer s.close()
+	s.patience = cmp.Or(config.Timeout, requestTimeout)
+	v, err := s.loadStandby(ctx)
+	if err != nil {
+		return Report{}, err
+	}
+	s.glanceAtSource(ctx, v)
+	// A partition without a leader is shown with its checkpoint.
+	ends, _ := source.Offsets(ctx, s.to, namesOf(v.topics))
+	for _, p := range partitionsOf(v.topics) {
+		if end, ok := ends[p.Partition]; ok {
+			p.end = end.HighWatermark
+		}
+	}
+	return s.reportStandby(v), nil
+}
+
+// standby is what the destination knows of the selected topics, without a copier.
+type standby struct {
+	all       map[string]destination.Mirror
+	topics    []*topic // those that are mirrors, or have been
+	uncopied  []*topic // the source's other topics
+	sourceErr error
+}
+
+func (s *session) loadStandby(ctx context.Context) (*standby, error) {
+	v := &standby{}
+	err := s.retry(ctx, useDestination, func() (err error) {
+		v.all, err = s.destinationTopics(ctx)
+		return err
+	})
+	if err != nil {
+		return nil, err
+	}
+	for _, m := range sortedValues(v.all) {
+		status := s.journal.status(m)
+		t := &topic{Mirror: m, state: stateOf(m), groupsAt: status.Groups}
+		done, promoted := s.journal.promotion(m)
+		switch state := m.Setting.State; {
+		case state == mirrortag.None && promoted:
+			t.state, t.Setting.Source.Cluster = StatePromoted, done.Cluster
+		case (state == mirrortag.Mirroring || state == mirrortag.Sealed) && !m.Setting.Source.Restore:
+			for _, p := range t.loadPartitions(s.journal, m.Partitions) {
+				if p.stop == nil { // An idle partition's checkpoint can be older than the status.
+					p.position.CaughtUpMs = max(p.position.CaughtUpMs, status.CaughtUp.UnixMilli())
+				}
+			}
+		default:
+			continue
+		}
+		v.topics = append(v.topics, t)
+	}
+	if len(v.topics) == 0 {
+		return nil, errNoMirrors
+	}
+	return v, nil
+}
+
+// narrowTo keeps the copies of one cluster. If there are none, it changes nothing and returns an error.
+func (v *standby) narrowTo(cluster string) error {
+	others := func(t *topic) bool { return t.Setting.Source.Cluster != cluster }
+	kept := slices.DeleteFunc(slices.Clone(v.topics), others)
+	if len(kept) == 0 {
+		return fmt.Errorf("the source is the cluster %s, but %s is a copy from the cluster %s",
+			cluster, v.topics[0].Name, v.topics[0].Setting.Source.Cluster)
+	}
+	v.topics = kept
+	return nil
+}
+
+// unreleased returns the topics that still refuse writes.
+func (v *standby) unreleased() []*topic {
+	return slices.DeleteFunc(slices.Clone(v.topics), func(t *topic) bool { return t.state == StatePromoted })
+}
+
+// glanceAtSource adds what the source says within OptionalSourceTimeout.
+func (s *session) glanceAtSource(ctx context.Context, v *standby) {
+	if s.from == nil {
+		v.sourceErr = errors.New("it was not asked")
+		return
+	}
+	ctx, cancel := context.WithTimeout(ctx, OptionalSourceTimeout)
+	defer cancel()
+	cluster, originals, err := s.sourceTopics(ctx)
+	if err == nil {
+		err = v.narrowTo(cluster)
+	}
+	if err != nil {
+		v.sourceErr = err
+		return
+	}
+	var unchanged []*topic
+	for _, t := range v.topics {
+		original := originals[t.Name]
+		delete(originals, t.Name)
+		if original == nil {
+			t.err = errAbsent
+			continue
+		}
+		stop := mirror.Identity{Topic: t.Setting.Source.TopicID}.Check(mirror.Identity{Topic: original.ID})
+		for _, p := range t.partitions {
+			p.stop = cmp.Or(p.stop, stop)
+		}
+		if stop == nil {
+			unchanged = append(unchanged, t)
+		}
+		if original.Partitions > t.Partitions {
+			t.err = fmt.Errorf("the source has %d partitions, and the copy only %d", original.Partitions, t.Partitions)
+		}
+	}
+	for name := range originals {
+		t := &topic{Mirror: destination.Mirror{Name: name}, state: StateWaiting}
+		if _, exists := v.all[name]; exists {
+			t.state = StateRefused
+			t.refusal = mirror.Stopf(mirror.CauseRefused, "the destination's topic is no copy of this source")
+		}
+		v.uncopied = append(v.uncopied, t)
+	}
+	ends, err := source.Offsets(ctx, s.from, namesOf(unchanged))
+	v.sourceErr = err
+	for _, p := range partitionsOf(unchanged) {
+		if end, ok := ends[p.Partition]; ok {
+			p.sourceEnd = end.HighWatermark
+		}
+	}
+}
+
+func (s *session) reportStandby(v *standby) (r Report) {
+	if v.sourceErr != nil {
+		r.SourceError = v.sourceErr.Error()
+	}
+	for _, t := range slices.Concat(v.topics, v.uncopied) {
+		entry := t.report(s.journal)
+		if status := s.journal.status(t.Mirror); t.state == StateMirroring {
+			entry.Heartbeat, entry.Problem = status.Time, cmp.Or(entry.Problem, status.Problem)
+		}
+		r.Topics = append(r.Topics, entry)
+	}
+	slices.SortFunc(r.Topics, func(a, b TopicReport) int { return cmp.Compare(a.Name, b.Name) })
+	return r
+}
