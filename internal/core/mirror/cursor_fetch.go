@@ -62,7 +62,7 @@ func (c *Cursor) OnFetch(r Response) (Step, error) {
 	c.logStart = max(c.logStart, r.LogStart)
 	c.highWatermark = r.HighWatermark
 	if c.phase == checkingLastBatch {
-		if len(r.Batches) == 0 && gapEnd == 0 {
+		if len(r.Batches) == 0 && gapEnd < c.position.Last.End {
 			return Step{}, nil
 		}
 		if stop := c.checkLastBatch(r.Batches); stop != nil {
@@ -158,7 +158,7 @@ func rewrittenAt(offset int64) *Stop {
 }
 
 // nextRun takes the batches that ascend from the position and begin below the high watermark. No checksum
-// covers a base offset, so these two bounds are its only check.
+// covers a base offset, so this order is its only check.
 func (c *Cursor) nextRun(batches []byte, gapEnd int64) (batchRun, error) {
 	offset := c.position.Offset
 	run := batchRun{start: max(offset, gapEnd), end: max(offset, gapEnd), firstAbsent: -1}
@@ -171,7 +171,9 @@ func (c *Cursor) nextRun(batches []byte, gapEnd int64) (batchRun, error) {
 	noteAbsent(offset, gapEnd)
 	for rest := batches; len(rest) > 0; {
 		v := batch.View(rest)
-		if batchBase(v) < run.end || batchBase(v) >= c.highWatermark {
+		rest = rest[v.Size():]
+		jumpsOverNext := batchBase(v) > run.end && len(rest) > 0 && batchBase(rest) < batchEnd(v)
+		if batchBase(v) < run.end || batchBase(v) >= c.highWatermark || jumpsOverNext {
 			break
 		}
 		if run.last == nil {
@@ -181,7 +183,6 @@ func (c *Cursor) nextRun(batches []byte, gapEnd int64) (batchRun, error) {
 		if isSparse(v) {
 			noteAbsent(batchBase(v), batchEnd(v))
 		}
-		rest = rest[v.Size():]
 		size := len(batches) - len(rest)
 		run.batches, run.last, run.end = batches[:size:size], v, batchEnd(v)
 	}

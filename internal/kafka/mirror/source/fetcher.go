@@ -273,7 +273,7 @@ func (f *fetcher) setLimits(req *kmsg.FetchRequest, claims []claim) int {
 	}
 	size := r.budget.Reserve(f.limit, busy, all)
 	wait := fetchWait
-	if all > parallelFetchers {
+	if all > maxResponses*3/4 {
 		wait /= 10 // Other fetchers may be waiting for this one's token.
 	}
 	// An empty partition should be reported at once. Only the first request for it needs to hurry.
