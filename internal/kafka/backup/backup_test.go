@@ -198,11 +198,13 @@ func TestBackup_LosesItsCluster(t *testing.T) {
 	run(t, func(r *rig) {
 		r.CreateTopic("t", 1, 1)
 		r.CreateTopic("_schemas", 1, 1, "cleanup.policy=compact")
+		r.backup()
 		repo, once := r.repo(), sync.Once{}
 		repo.Progress = func(int64) { once.Do(r.Nodes[0].Kill) }
 		_, err := repo.Backup(r.t.Context(), r.Client(), backup.Options{Timeout: 5 * time.Second})
 		r.must(err)
 		r.mentions(r.problems, "_schemas-0", "source-unavailable")
+		r.equal(r.prune().Kept, 2)
 		d := r.another()
 		d.equal(d.restore(backup.RestoreOptions{}, 1).Topics, 1)
 		d.mentions(d.problems, "unfinished")
@@ -293,11 +295,11 @@ func TestPrune_BesideAReaderOrAnotherPrune(t *testing.T) {
 				}
 				return nil
 			})
-			v, err := repo.Verify(r.t.Context(), backup.Latest)
+			v, err := repo.Verify(r.t.Context(), "")
 			r.must(err)
 			_, err = repo.Prune(r.t.Context(), 0, false)
 			r.must(err)
-			r.equal([]any{v.Intact, r.verify(0).Intact, overtaken.Load()}, []any{1, 1, true})
+			r.equal([]any{v.Damaged, r.verify(0).Intact, overtaken.Load()}, []any{0, 1, true})
 		})
 	}
 }

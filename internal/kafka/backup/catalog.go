@@ -7,21 +7,24 @@ import (
 	"slices"
 
 	"github.com/kalda/kalda/internal/format/backupfile"
+	"github.com/kalda/kalda/internal/kafka/objectstore"
 )
 
 var (
 	// ErrUnfinished is wrapped by the error for a backup that has begun, but has written no whole manifest.
 	ErrUnfinished = errors.New("unfinished: it was interrupted, or is still running")
 
+	errPruned   = errors.New("has just been pruned")
 	errNoBackup = errors.New("there is no finished backup at this URL")
 )
 
 // catalog is a listing of a repository.
 type catalog struct {
-	repo   *Repository
-	packs  packList
-	leases []backupfile.Lease
-	ids    []backupfile.ID // of the finished, unfinished and damaged backups, oldest first
+	repo      *Repository
+	packs     packList
+	leases    []backupfile.Lease
+	manifests []backupfile.ID
+	ids       []backupfile.ID // of the finished, unfinished and damaged backups, oldest first
 }
 
 // readCatalog lists packs, then leases, then manifests. A backup has a lease from before its first pack until
@@ -34,9 +37,10 @@ func (r *Repository) readCatalog(ctx context.Context) (c *catalog, err error) {
 	if c.leases, err = list(ctx, r, backupfile.LeaseFolder, backupfile.ParseLease); err != nil {
 		return nil, err
 	}
-	if c.ids, err = r.listManifests(ctx); err != nil {
+	if c.manifests, err = r.listManifests(ctx); err != nil {
 		return nil, err
 	}
+	c.ids = slices.Clone(c.manifests)
 	newestManifest := c.newest()
 	for pack := range c.packs {
 		if pack.Backup > newestManifest { // Pruning cannot have removed this one's manifest.
@@ -77,6 +81,9 @@ func (c *catalog) manifest(ctx context.Context, id backupfile.ID) (m *backupfile
 		}
 		return nil
 	})
+	if errors.Is(err, objectstore.ErrNotFound) && slices.Contains(c.manifests, id) {
+		return nil, fmt.Errorf("backup %s %w", id, errPruned)
+	}
 	leased := slices.ContainsFunc(c.leases, func(l backupfile.Lease) bool { return l.Backup == id })
 	if isDamage(err) && leased {
 		return nil, fmt.Errorf("backup %s is %w", id, ErrUnfinished)
@@ -87,7 +94,9 @@ func (c *catalog) manifest(ctx context.Context, id backupfile.ID) (m *backupfile
 	return m, nil
 }
 
-func isUnusable(err error) bool { return isDamage(err) || errors.Is(err, ErrUnfinished) }
+func isUnusable(err error) bool {
+	return isDamage(err) || errors.Is(err, ErrUnfinished) || errors.Is(err, errPruned)
+}
 
 // findNewest returns the newest usable backup that is wanted, or nil, and the faults of the later ones.
 func (c *catalog) findNewest(ctx context.Context, wanted func(*backupfile.Manifest) bool,
@@ -155,7 +164,9 @@ func (r *Repository) List(ctx context.Context, visit func(backupfile.ID, *backup
 		if err != nil && !isUnusable(err) && !errors.Is(err, backupfile.ErrNewerVersion) {
 			return err
 		}
-		visit(id, m, err)
+		if !errors.Is(err, errPruned) {
+			visit(id, m, err)
+		}
 	}
 	return nil
 }

@@ -50,7 +50,8 @@ func (r *Repository) Prune(ctx context.Context, age time.Duration, dryRun bool) 
 	return p.Pruned, err
 }
 
-// latestForPruning returns the id of the newest usable backup, or "" if there are only unusable ones.
+// latestForPruning returns the id of the newest backup that could read all partitions, or else of the newest
+// usable one, or else "".
 func (r *Repository) latestForPruning(ctx context.Context) (backupfile.ID, error) {
 	c, err := r.readCatalog(ctx)
 	if err != nil {
@@ -59,11 +60,24 @@ func (r *Repository) latestForPruning(ctx context.Context) (backupfile.ID, error
 	if len(c.ids) == 0 {
 		return "", errNoBackup
 	}
-	m, _, err := c.findNewest(ctx, anyBackup)
+	var newest backupfile.ID
+	m, _, err := c.findNewest(ctx, func(m *backupfile.Manifest) bool {
+		newest = max(newest, m.ID)
+		return !slices.ContainsFunc(m.Topics, hasUnreadPartition)
+	})
 	if m == nil {
-		return "", err
+		return newest, err
+	}
+	if m.ID != newest {
+		r.noticef("backup %s is the last that could read all partitions, so it and the later ones stay", m.ID)
 	}
 	return m.ID, nil
+}
+
+func hasUnreadPartition(t backupfile.Topic) bool {
+	return slices.ContainsFunc(t.Partitions, func(p backupfile.Partition) bool {
+		return p.Stop != nil && !hasDiverged(p.Stop)
+	})
 }
 
 func (p *pruning) chooseBackups(ctx context.Context, latest backupfile.ID, before time.Time) error {
@@ -82,6 +96,8 @@ func (p *pruning) chooseBackups(ctx context.Context, latest backupfile.ID, befor
 			p.repo.noticef("%v; it and the backup that it continues stay until it has been silent for an hour", err)
 		case (expired || unfinished) && !p.needs.Manifest(id):
 			p.Removed = append(p.Removed, id)
+		case errors.Is(err, errPruned): // Its successor may be missing from this listing.
+			return fmt.Errorf("%w by another process; run this again", err)
 		case err != nil:
 			return fmt.Errorf("%w; nothing was removed, because it is unknown what that backup needs. Repair the manifest, or delete it and take a new backup", err)
 		default:

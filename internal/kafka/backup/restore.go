@@ -64,7 +64,7 @@ type topicRestore struct {
 	source     mirrortag.Source
 	partitions []*partitionRestore
 
-	// exists means that an ordinary topic with records has this name. It is only compared with the backup.
+	// exists means that an ordinary topic has this name, and is only compared with the backup.
 	exists bool
 	// failed means that the topic, or one of its partitions, has had a Problem.
 	failed bool
@@ -76,6 +76,10 @@ type topicRestore struct {
 }
 
 func (t *topicRestore) isRenamed() bool { return t.name != t.saved.Name }
+
+func (t *topicRestore) isEmpty() bool {
+	return !slices.ContainsFunc(t.partitions, func(p *partitionRestore) bool { return p.goal > 0 })
+}
 
 // Restore writes topics of a backup to a cluster, with their offsets. Each takes no other writes until all of
 // its partitions are whole. A topic or partition that fails is a Problem.
@@ -202,7 +206,7 @@ func (r *restoreRun) commitPositions(ctx context.Context) {
 		}
 		for _, t := range slices.Compact(topicsOf[result.Group]) {
 			switch active := errors.Is(result.Err, destination.ErrGroupActive); {
-			case active && t.isRenamed(): // It presumably reads the original.
+			case active && (t.isRenamed() || t.isEmpty()): // It reads the original, or has nothing to resume.
 				r.repo.noticef("group %s has members, so it gets no positions in topic %s", result.Group, t.name)
 			case active:
 				r.failTopic(t, fmt.Errorf("group %s has members, so its positions cannot be restored; stop them and run this again, or add --no-groups", result.Group))

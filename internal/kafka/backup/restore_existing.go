@@ -46,7 +46,10 @@ func (r *restoreRun) findExisting(ctx context.Context, cluster source.Cluster, m
 	}
 	for _, t := range r.topics {
 		if !hasRecords[t.name] {
-			continue
+			if !t.isEmpty() || int(counts[t.name]) < len(t.partitions) {
+				continue
+			}
+			r.repo.noticef("topic %s is empty both here and in the backup, and keeps its present settings", t.name)
 		}
 		t.exists = true
 		if int(counts[t.name]) < len(t.partitions) {

@@ -41,11 +41,11 @@ func (r *Repository) Verify(ctx context.Context, id backupfile.ID) (Verified, er
 	for _, id := range slices.Backward(ids) {
 		m, err := c.choose(ctx, id)
 		switch {
-		case errors.Is(err, ErrUnfinished) && len(ids) > 1:
-			r.Notice(err.Error())
 		case isDamage(err):
 			r.Problem(err.Error())
 			v.Damaged++
+		case isUnusable(err) && len(ids) > 1:
+			r.Notice(err.Error())
 		case err != nil:
 			return v.Verified, err
 		default:
