@@ -68,7 +68,7 @@ func (r *restoreRun) findExisting(ctx context.Context, cluster source.Cluster, m
 
 func (r *restoreRun) refuse(t *topicRestore, format string, args ...any) {
 	t.exists = true
-	r.failTopic(t, fmt.Errorf("it already exists with other records, and is left unchanged: %s. Use --rename or --prefix, or delete it",
+	r.failTopic(t, fmt.Errorf("it already exists, and is left unchanged: %s. Use --rename or --prefix, or delete it",
 		fmt.Sprintf(format, args...)))
 }
 
@@ -92,7 +92,7 @@ func (r *restoreRun) compare(ctx context.Context, p *partitionRestore, c backupf
 		Compacted: mirror.RetentionOf(t.name, settingsOf(t.saved)).Compacted,
 	})
 	if differs != nil {
-		r.refuse(t, "%v was not restored from this backup (%v)", partition, backup.Range{From: from, To: c.To})
+		r.refuse(t, "%v holds other records than a restore would write (%v)", partition, backup.Range{From: from, To: c.To})
 	}
 	p.matched = p.matched || backup.OldestMs(present) >= 0
 }

@@ -6,6 +6,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"sync/atomic"
 	"time"
 
 	"github.com/kalda/kalda/internal/clock"
@@ -30,6 +31,9 @@ type partitionRestore struct {
 
 	stopped bool
 	matched bool // an existing partition holds some of the backup's records
+
+	// ended tells the goroutines that read ahead to spare the partition's chunks.
+	ended atomic.Bool
 }
 
 // replay is one pass over the packs. It holds at most one unwritten chunk of each partition.
@@ -69,7 +73,7 @@ func (r *restoreRun) restoreRecords(ctx context.Context) error {
 	}
 	wanted := func(_ backupfile.PackID, c backupfile.Chunk) bool {
 		start, selected := starts[c.Log]
-		return selected && c.To > start
+		return selected && c.To > start && !s.logs[c.Log].ended.Load()
 	}
 	if err := r.repo.scan(ctx, r.manifest, wanted, func(p pack) error { return s.usePack(ctx, p) }); err != nil {
 		return err
@@ -132,6 +136,7 @@ func (s *replay) usePack(ctx context.Context, pack pack) error {
 		if !p.stopped && e.To > p.next {
 			s.useChunk(ctx, p, e.Chunk)
 		}
+		p.ended.Store(p.stopped || p.next >= p.goal)
 	}
 	s.flush(ctx)
 	s.repo.Progress(s.result.Bytes)
