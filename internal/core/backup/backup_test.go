@@ -18,7 +18,12 @@ func TestCutAfter(t *testing.T) {
 	})
 	batches, _ = batch.Build(batches, batch.Meta{BaseOffset: 15, BaseTimestamp: 120, Control: true}, []batch.Record{{}})
 	for _, c := range []struct{ logStart, until, to, records int64 }{
-		{0, 99, 10, 0}, {0, 104, 11, 1}, {0, 105, 13, 2}, {0, 119, 15, 4}, {0, 120, 20, 5}, {14, 101, 15, 4},
+		{0, 99, 10, 0},
+		{0, 104, 11, 1},
+		{0, 105, 13, 2},
+		{0, 119, 15, 4},
+		{0, 120, 20, 5},
+		{14, 101, 15, 4},
 	} {
 		cut, err := CutAfter(backupfile.Chunk{To: 20, Batches: batches}, c.logStart, c.until)
 		var records int64

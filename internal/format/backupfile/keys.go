@@ -4,6 +4,7 @@ import (
 	"fmt"
 	"regexp"
 	"strconv"
+	"sync"
 	"time"
 )
 
@@ -21,11 +22,14 @@ const (
 )
 
 var (
-	manifestKey = regexp.MustCompile(`^manifests/(` + idPattern + `)\.manifest$`)
-	packKey     = regexp.MustCompile(`^packs/(` + idPattern + `)_(\d{8})_(\d{6})-([0-9a-f]{8})_(\d{5})\.pack$`)
-	leaseKey    = regexp.MustCompile(
-		`^leases/(` + idPattern + `)_(` + idPattern + `)?_(` + timePattern + `)\.lease$`)
+	manifestKey = lazyPattern(`^manifests/(` + idPattern + `)\.manifest$`)
+	packKey     = lazyPattern(`^packs/(` + idPattern + `)_(\d{8})_(\d{6})-([0-9a-f]{8})_(\d{5})\.pack$`)
+	leaseKey    = lazyPattern(`^leases/(` + idPattern + `)_(` + idPattern + `)?_(` + timePattern + `)\.lease$`)
 )
+
+func lazyPattern(text string) func() *regexp.Regexp {
+	return sync.OnceValue(func() *regexp.Regexp { return regexp.MustCompile(text) })
+}
 
 // ID names a backup. A backup's id sorts after those of all backups that had begun before it.
 type ID string
@@ -49,7 +53,7 @@ func (id ID) ManifestKey() string { return ManifestFolder + string(id) + ".manif
 
 // ParseManifestKey is the inverse of ID.ManifestKey.
 func ParseManifestKey(key string) (id ID, ok bool) {
-	m := manifestKey.FindStringSubmatch(key)
+	m := manifestKey().FindStringSubmatch(key)
 	if m == nil {
 		return "", false
 	}
@@ -80,7 +84,7 @@ func (k PackKey) String() string {
 
 // ParsePackKey is the inverse of PackKey.String.
 func ParsePackKey(key string) (k PackKey, ok bool) {
-	m := packKey.FindStringSubmatch(key)
+	m := packKey().FindStringSubmatch(key)
 	if m == nil {
 		return k, false
 	}
@@ -108,7 +112,7 @@ func (l Lease) String() string {
 
 // ParseLease is the inverse of Lease.String.
 func ParseLease(key string) (l Lease, ok bool) {
-	m := leaseKey.FindStringSubmatch(key)
+	m := leaseKey().FindStringSubmatch(key)
 	if m == nil {
 		return l, false
 	}

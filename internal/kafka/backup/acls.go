@@ -82,8 +82,8 @@ func (r *restoreRun) restoreACLs(ctx context.Context, isNewCluster bool) error {
 	}
 	wanted := r.manifest.ACLs
 	present, err := describeACLs(ctx, r.client)
-	isWhole := len(r.topics) == len(r.manifest.Topics) && !slices.ContainsFunc(r.topics, (*topicRestore).isRenamed)
-	if !isWhole {
+	renames := slices.ContainsFunc(r.topics, (*topicRestore).isRenamed)
+	if renames || len(r.topics) < len(r.manifest.Topics) {
 		newNames, sameNames := map[string]string{}, map[string]string{}
 		for _, t := range r.topics {
 			if !t.exists { // Another topic of that name must not get these ACLs.

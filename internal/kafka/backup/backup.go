@@ -40,7 +40,8 @@ type backupRun struct {
 
 // Backup copies what the cluster has gained since the latest backup, and returns the new manifest. A
 // partition that stops is a Problem. After an error, the earlier backups are as they were.
-func (r *Repository) Backup(ctx context.Context, client *kgo.Client, o Options) (*backupfile.Manifest, error) {
+func (r *Repository) Backup(ctx context.Context, client *kgo.Client, o Options,
+) (*backupfile.Manifest, error) {
 	o.Timeout = cmp.Or(o.Timeout, DefaultTimeout)
 	cluster, err := source.Describe(ctx, client)
 	if err != nil {

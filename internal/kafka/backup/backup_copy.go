@@ -163,7 +163,8 @@ func (c *copying) onFetched(ctx context.Context, f source.Fetched) {
 	}
 	if f.Next.Offset > f.From {
 		c.packs.add(ctx, backupfile.Chunk{
-			Log: p.entry.Log, From: f.From, To: f.Next.Offset, OldestMs: backup.OldestMs(f.Batches), Batches: f.Batches,
+			Log: p.entry.Log, From: f.From, To: f.Next.Offset,
+			OldestMs: backup.OldestMs(f.Batches), Batches: f.Batches,
 		})
 		c.manifest.NewBytes += int64(len(f.Batches))
 	}

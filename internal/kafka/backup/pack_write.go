@@ -41,7 +41,8 @@ func (w *packWriter) closePack(ctx context.Context) {
 	if len(chunks) == 0 || ctx.Err() != nil {
 		return
 	}
-	key := backupfile.PackKey{Pack: backupfile.PackID{Backup: w.backup, Number: len(w.keys)}, Chunks: len(chunks)}
+	id := backupfile.PackID{Backup: w.backup, Number: len(w.keys)}
+	key := backupfile.PackKey{Pack: id, Chunks: len(chunks)}
 	w.keys = append(w.keys, key)
 	w.slots <- struct{}{}
 	w.uploads.Go(func() {

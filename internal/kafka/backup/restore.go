@@ -193,7 +193,8 @@ func (r *restoreRun) commitPositions(ctx context.Context) {
 		for _, p := range t.partitions {
 			for group, position := range p.saved.Groups {
 				offsets = append(offsets, destination.Offset{
-					Target: p.target, Group: group, Offset: min(position.Offset, p.goal), Metadata: string(position.Metadata),
+					Target: p.target, Group: group,
+					Offset: min(position.Offset, p.goal), Metadata: string(position.Metadata),
 				})
 				topicsOf[group] = append(topicsOf[group], t)
 			}

@@ -9,8 +9,8 @@ import (
 
 	"github.com/twmb/franz-go/pkg/kgo"
 
+	"github.com/kalda/kalda/internal/format/re2"
 	"github.com/kalda/kalda/internal/kafka/backup"
-	"github.com/kalda/kalda/internal/security/javaregex"
 	"github.com/kalda/kalda/internal/tool/cli"
 	"github.com/kalda/kalda/internal/tool/kclient"
 	"github.com/kalda/kalda/internal/tool/opt"
@@ -120,17 +120,12 @@ func (c *commandRun) topicFilter(name string) func(string) bool {
 	if !c.Has(name) {
 		return nil
 	}
-	pattern, err := javaregex.Compile(c.text(name))
+	pattern, err := re2.CompileFullMatch(c.text(name))
 	if err != nil {
 		c.reject(opt.Errorf("--%s is not a valid regular expression: %v", name, err))
+		return nil
 	}
-	return func(topic string) bool {
-		matches, err := pattern.Matches(topic)
-		if err != nil {
-			c.problem(fmt.Sprintf("matching --%s against %s: %v", name, topic, err))
-		}
-		return matches
-	}
+	return pattern.MatchString
 }
 
 func (c *commandRun) connect() (*kgo.Client, error) {

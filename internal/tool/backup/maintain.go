@@ -23,7 +23,8 @@ latest backup, and may run beside a new one. If it is interrupted, run it again.
 )
 
 func urlFlagsAnd(more ...opt.Flag) []opt.Flag {
-	return append([]opt.Flag{opt.Value("from", "url", urlHelp), opt.Value("to", "url", "The same as --from.")}, more...)
+	flags := []opt.Flag{opt.Value("from", "url", urlHelp), opt.Value("to", "url", "The same as --from.")}
+	return append(flags, more...)
 }
 
 func listFlags() []opt.Flag {
