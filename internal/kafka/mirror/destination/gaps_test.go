@@ -74,9 +74,6 @@ func (f *fixture) checkTimeLookups(firstMs int64) {
 		f.is(err, nil)
 		f.prints(listed["t"][0].Offset, want)
 	}
-	listed, err := admin.ListMaxTimestampOffsets(f.ctx, "t")
-	f.is(err, nil)
-	f.prints(listed["t"][0].Offset, "5000000000")
 }
 
 func TestGapsSurviveRecoveryAndRepair(t *testing.T) {
@@ -98,6 +95,9 @@ func TestGapsSurviveRecoveryAndRepair(t *testing.T) {
 		f.AwaitConverged("t", 0)
 		f.reads(sparseRecords)
 		f.checkTimeLookups(firstMs)
+		listed, err := f.Admin().ListMaxTimestampOffsets(f.ctx, "t")
+		f.is(err, nil)
+		f.prints(listed["t"][0].Offset, "5000000000")
 	})
 }
 

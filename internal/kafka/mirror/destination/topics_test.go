@@ -119,7 +119,7 @@ func TestOnlyEmptyTopicsAreAdopted(t *testing.T) {
 }
 
 func TestTwoWritersPrepareManyTopics(t *testing.T) {
-	run(t, oneBroker, func(t *testing.T, f *fixture) {
+	run(t, oneBroker, func(_ *testing.T, f *fixture) {
 		f.CreateTopic("t0", 1, 1)
 		var topics []Topic
 		var appends []Append
