@@ -82,13 +82,28 @@ func changeState(source mirrortag.Source, state mirrortag.State) changes {
 	return changes{mirrortag.Key: nullable.NullIfEmpty(value)}
 }
 
-// alter changes the settings of at most maxEntries topics, and returns the outcome for each.
+// alter changes the settings of topics, and returns the outcome for each.
 func (w *Writer) alter(ctx context.Context, plans map[string]changes) map[string]error {
-	if len(plans) == 0 {
-		return nil
+	errs := map[string]error{}
+	records := func(topic string) int { return len(plans[topic]) }
+	for _, run := range chunkBy(slices.Sorted(maps.Keys(plans)), maxRecords, records) {
+		resp, err := call[*kmsg.IncrementalAlterConfigsResponse](ctx, w.client, alterRequest(run, plans))
+		for _, topic := range run {
+			errs[topic] = cmp.Or(err, errNoAnswer)
+		}
+		if err != nil {
+			continue
+		}
+		for _, r := range resp.Resources {
+			errs[r.ResourceName] = brokerError(r.ErrorCode, r.ErrorMessage)
+		}
 	}
+	return errs
+}
+
+func alterRequest(topics []string, plans map[string]changes) *kmsg.IncrementalAlterConfigsRequest {
 	req := &kmsg.IncrementalAlterConfigsRequest{}
-	for _, topic := range slices.Sorted(maps.Keys(plans)) {
+	for _, topic := range topics {
 		resource := kmsg.NewIncrementalAlterConfigsRequestResource()
 		resource.ResourceType, resource.ResourceName = kmsg.ConfigResourceTypeTopic, topic
 		for _, name := range slices.Sorted(maps.Keys(plans[topic])) {
@@ -100,17 +115,7 @@ func (w *Writer) alter(ctx context.Context, plans map[string]changes) map[string
 		}
 		req.Resources = append(req.Resources, resource)
 	}
-	resp, err := call[*kmsg.IncrementalAlterConfigsResponse](ctx, w.client, req)
-	errs := map[string]error{}
-	for topic := range plans {
-		errs[topic] = cmp.Or(err, errNoAnswer)
-	}
-	if err == nil {
-		for _, r := range resp.Resources {
-			errs[r.ResourceName] = brokerError(r.ErrorCode, r.ErrorMessage)
-		}
-	}
-	return errs
+	return req
 }
 
 // overrides are the settings of a topic itself.

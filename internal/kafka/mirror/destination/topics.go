@@ -15,8 +15,9 @@ import (
 	"github.com/kalda/kalda/internal/format/nullable"
 )
 
-// maxNewPartitions is how many partitions a controller creates for one request.
-const maxNewPartitions = 10_000
+// maxRecords bounds the metadata records that one request causes: one for each topic, partition and setting.
+// A controller refuses more than 10,000, which leaves room for a large topic's settings.
+const maxRecords = 5_000
 
 // Topic describes the copy of a topic.
 type Topic struct {
@@ -48,6 +49,9 @@ type topicJob struct {
 	layout  *layout
 	current overrides
 }
+
+// records counts the metadata records that create the topic with its mirror setting.
+func (j *topicJob) records() int { return 2 + int(j.Partitions) + len(j.wanted) }
 
 func namesOf(jobs []*topicJob) []string {
 	names := make([]string, len(jobs))
@@ -82,7 +86,7 @@ func (w *Writer) Ensure(ctx context.Context, topics []Topic) []TopicResult {
 	jobs = withoutFailed(jobs)
 	_ = retry(ctx, func() error { // The results hold the errors.
 		var unreachable error
-		for _, run := range chunkBy(jobs, maxNewPartitions, func(j *topicJob) int { return int(j.Partitions) }) {
+		for _, run := range chunkBy(jobs, maxRecords, (*topicJob).records) {
 			for _, j := range run {
 				j.Err = nil
 			}
@@ -184,7 +188,7 @@ func (w *Writer) create(ctx context.Context, jobs []*topicJob) error {
 	req := &kmsg.CreateTopicsRequest{TimeoutMillis: brokerTimeoutMs}
 	for _, j := range jobs {
 		t := kmsg.CreateTopicsRequestTopic{
-			Topic: j.Name, NumPartitions: min(j.Partitions, maxNewPartitions), ReplicationFactor: -1,
+			Topic: j.Name, NumPartitions: min(j.Partitions, maxRecords), ReplicationFactor: -1,
 		}
 		if j.ReplicationFactor > 0 {
 			t.ReplicationFactor = int16(min(int(j.ReplicationFactor), brokers))
@@ -213,7 +217,7 @@ func (w *Writer) create(ctx context.Context, jobs []*topicJob) error {
 // grow adds the partitions that the topic lacks.
 func (w *Writer) grow(ctx context.Context, j *topicJob) error {
 	for count := int32(len(j.layout.leaders)); count < j.Partitions; {
-		count += min(j.Partitions-count, maxNewPartitions)
+		count += min(j.Partitions-count, maxRecords)
 		t := kmsg.CreatePartitionsRequestTopic{Topic: j.Name, Count: count}
 		mirrortag.SetExpected(&t.UnknownTags, j.current.setting())
 		req := &kmsg.CreatePartitionsRequest{TimeoutMillis: brokerTimeoutMs}

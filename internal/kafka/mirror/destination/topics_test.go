@@ -13,6 +13,7 @@ import (
 	"github.com/kalda/kalda/internal/format/kerr"
 	"github.com/kalda/kalda/internal/format/mirrortag"
 	"github.com/kalda/kalda/internal/testing/clustertest"
+	"github.com/kalda/kalda/internal/testing/long"
 )
 
 func (f *fixture) settings() map[string]string {
@@ -119,6 +120,7 @@ func TestOnlyEmptyTopicsAreAdopted(t *testing.T) {
 }
 
 func TestTwoWritersPrepareManyTopics(t *testing.T) {
+	long.Test(t)
 	run(t, oneBroker, func(_ *testing.T, f *fixture) {
 		f.CreateTopic("t0", 1, 1)
 		var topics []Topic
@@ -137,5 +139,14 @@ func TestTwoWritersPrepareManyTopics(t *testing.T) {
 		}
 		f.promote(f.mirrors())
 		f.prints(f.mirrors(), "[]")
+	})
+}
+
+func TestMorePartitionsThanAControllerCreatesAtOnce(t *testing.T) {
+	run(t, oneBroker, func(_ *testing.T, f *fixture) {
+		topic := topicWith("retention.ms=-1")
+		topic.Partitions = 10_001
+		f.is(f.ensure(topic).Err, nil)
+		f.prints(f.mirrors()[0].Partitions, "10001")
 	})
 }
