@@ -42,8 +42,10 @@ func describeACLs(ctx context.Context, client *kgo.Client) (acls []backupfile.AC
 	for _, r := range resp.Resources {
 		for _, a := range r.ACLs {
 			acls = append(acls, backupfile.ACL{
-				ResourceType: int8(r.ResourceType), ResourceName: r.ResourceName, PatternType: int8(r.ResourcePatternType),
-				Principal: a.Principal, Host: a.Host, Operation: int8(a.Operation), Permission: int8(a.PermissionType),
+				ResourceType: int8(r.ResourceType), ResourceName: r.ResourceName,
+				PatternType: int8(r.ResourcePatternType),
+				Principal:   a.Principal, Host: a.Host,
+				Operation: int8(a.Operation), Permission: int8(a.PermissionType),
 			})
 		}
 	}

@@ -106,7 +106,7 @@ func (c *commandRun) restore(ctx context.Context) error {
 	if r.Aborted > 0 {
 		c.printf("Aborted %s, counting each partition's separately.", cli.CountOf(r.Aborted, "open transaction"))
 	}
-	if r.Topics > 0 {
+	if r.Topics > 0 && options.Topics == nil {
 		c.printf(notInBackups)
 	}
 	return nil
