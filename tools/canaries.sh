@@ -3,6 +3,7 @@
 # The bugs are patches in the explorer's testdata/canaries. They are applied to copies, through go's -overlay.
 # A bug counts as found only by a violation that a line "Violation: KIND" of its patch names. A patch with a line
 # "Known miss: WHY" is run and reported like the others, but missing it does not fail this script.
+# A line "Flag: FLAG" limits the search to the schedules that run the patched code.
 #
 #   tools/canaries.sh [NAME]...     LIMIT=10m for each; SEED=1 is the first seed, 0 a fresh one
 #   EXPLORER=internal/testing/explorer/zookeeper selects the explorer for ZooKeeper
@@ -41,7 +42,8 @@ for name; do
   rm -rf "$work/failures"
   build "$name"
   kinds=$(sed -n 's/^Violation: //p' "$canaries/$name.patch" | tr '\n' ';')
-  "$work/explorer" -test.run TestExplore -test.v -test.timeout 0 -explore.time "${LIMIT:-10m}" -explore.seed "${SEED:-1}" \
+  flag=$(sed -n 's/^Flag: //p' "$canaries/$name.patch")
+  "$work/explorer" ${flag:+"$flag"} -test.run TestExplore -test.v -test.timeout 0 -explore.time "${LIMIT:-10m}" -explore.seed "${SEED:-1}" \
     -explore.kinds "$kinds" -explore.shrink 0 -explore.out "$work/failures" >"$work/output" 2>&1 || true
   if ! violation=$(grep -om1 'seed [0-9]*, after .*' "$work/output"); then
     runs=$(grep -om1 '[0-9]* schedules' "$work/output")

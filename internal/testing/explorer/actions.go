@@ -69,5 +69,13 @@ var actions = map[string]action{
 	"offsets":  {"client group topic node version", onClient((*client).checkOffset)},
 	"share":    {"client topic count ack timeout", onClient((*client).consumeShare)},
 
+	"mirror":    {"host interval once accept", onMirror((*mirrorRun).startCopier)},
+	"interrupt": {"host signal", onMirror((*mirrorRun).interrupt)},
+	"compare":   {"", onMirror((*mirrorRun).compare)},
+	"drain":     {"", onMirror((*mirrorRun).stopProducers)},
+	"promote":   {"host event", onMirror((*mirrorRun).startEnding)},
+	"failover":  {"host event", onMirror((*mirrorRun).startEnding)},
+	"switch":    {"by", onMirror((*mirrorRun).switchOver)},
+
 	"disconnect": {"client", onClient((*client).hangUp)},
 }

@@ -48,13 +48,25 @@ const (
 	backupRestored = "backup restored"
 )
 
+// What mirrored schedules count.
+const (
+	twoCopiers      = "mirror: two copiers"
+	copyCaughtUp    = "mirror: copy equals its source"
+	copyComplete    = "mirror: copy checked against the history"
+	positionCopied  = "mirror: group's offset copied"
+	sealInterrupted = "mirror: interrupted while sealed"
+	writeRefused    = "mirror: ordinary write refused"
+)
+
 // expectedPaths returns the counts that a search lists even if they are 0.
 func expectedPaths() []string {
 	storage := []string{
 		logMoved, timeLookedUp, headerDamaged, syncsSlowed, errorsPassed, fileRemoved, nodeRetired, nodeExited,
 		copiedTwice, backupRestored,
 	}
-	return slices.Concat(storage, progressPaths(), excusePaths(), slices.Collect(maps.Keys(recoveryPaths)))
+	mirrors := []string{twoCopiers, copyCaughtUp, copyComplete, positionCopied, sealInterrupted, writeRefused}
+	return slices.Concat(storage, mirrors, progressPaths(), excusePaths(),
+		slices.Collect(maps.Keys(recoveryPaths)))
 }
 
 func (h *history) countRecoveryPaths(line string) {

@@ -24,7 +24,7 @@ func (r *run) damage(s Step) {
 	if !inHeader && s.Text("field") != "" {
 		r.t.Fatalf("%s: unknown field", s)
 	}
-	w := r.history.storedWrite(s.Text("topic"), seed)
+	w := r.sides()[0].history.storedWrite(s.Text("topic"), seed) // A copy holds the source's writes.
 	if w == nil {
 		return
 	}

@@ -9,6 +9,8 @@
 //   - The history checks each reply against all earlier ones. The loss model says when the faults have
 //     destroyed so much that a loss is allowed. After the last step, the cluster is healed and every replica
 //     is compared with the history.
+//   - A mirrored schedule has a second cluster, and runs the code of kalda mirror between the two. See
+//     mirrorRun and copyHistory.
 //   - Package search runs many seeds, and removes steps from a schedule while it still fails.
 //
 // A schedule fixes the steps but not the order in which goroutines run, so a failure may need several runs to

@@ -25,12 +25,20 @@ const (
 	deposedLeader   excuse = "excuse: a deposed leader may have answered"
 	laterEpoch      excuse = "excuse: the offset was committed after this coordinator was deposed"
 	batchesRemoved  excuse = "excuse: the producer's batches may have been removed"
+
+	sourceTruncated excuse = "excuse: a mirror stops, and its source may have lost records"
+	sourceRecreated excuse = "excuse: a mirror stops, and its source was recreated"
+	sourceExpired   excuse = "excuse: a mirror stops, and its source has deleted what it lacks"
+	sourceCompacted excuse = "excuse: a mirror stops, and its source has compacted what it lacks"
+	sourceDamaged   excuse = "excuse: a mirror stops, and its source was damaged"
+	rivalOperator   excuse = "excuse: promote or failover fails beside another one"
 )
 
 func excusePaths() (paths []string) {
 	for _, e := range []excuse{
 		recordsLost, stateLost, copyDestroyed, fewerReplicas, unseenTombstone, lateRequest, rivalProducer,
 		timedOut, deposedLeader, laterEpoch, batchesRemoved,
+		sourceTruncated, sourceRecreated, sourceExpired, sourceCompacted, sourceDamaged, rivalOperator,
 	} {
 		paths = append(paths, string(e))
 	}

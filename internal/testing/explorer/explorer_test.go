@@ -29,6 +29,8 @@ var alwaysBlackOut = flag.Bool("explore.blackouts", false,
 
 var alwaysDrill = flag.Bool("explore.drills", false, "make every schedule a drill")
 
+var alwaysMirror = flag.Bool("explore.mirrors", false, "mirror a cluster in every schedule")
+
 var alwaysStorage = flag.String("explore.storage", "",
 	"use some of these storage faults in every schedule: "+strings.Join(storageFaultNames(), ","))
 
@@ -43,8 +45,10 @@ func TestExplore(t *testing.T) {
 	if clockPassesMutexes {
 		e.Package = slowSyncFlags + " " + e.Package
 	}
-	e.Generate = func(seed uint64) Schedule {
-		return generate(seed, always{*alwaysBalance, *alwaysTier, *alwaysBlackOut, *alwaysDrill, storage})
+	use := always{*alwaysBalance, *alwaysTier, *alwaysBlackOut, *alwaysDrill, *alwaysMirror, storage}
+	e.Generate = func(seed uint64) Schedule { return generate(seed, use) }
+	if !use.selects() && !use.drills && !use.mirrors {
+		e.ExtraSeed = mirrorSeedAfter
 	}
 	e.Explore(t)
 }
@@ -73,6 +77,9 @@ func TestBlackoutsLoseRecordsOnlyWithoutSync(t *testing.T) {
 func TestGeneratedSchedulesParseAndUseEveryAction(t *testing.T) {
 	e := kafka
 	e.Generate = func(seed uint64) Schedule {
+		if seed%10 == 4 {
+			return Generate(firstMirrorSeed + seed)
+		}
 		if seed%3 == 0 {
 			return generate(seed, always{storage: storageFaultNames()})
 		}

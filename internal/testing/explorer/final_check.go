@@ -18,9 +18,13 @@ import (
 	"github.com/kalda/kalda/internal/testing/clustertest"
 )
 
-func (r *run) finish() {
-	r.inStages(r.verify, r.checkOutcomesFromEachOffset, r.stopAll, r.checkEpochFiles)
-}
+// lastGroup is the group with which the checks commit an offset.
+const lastGroup = "last-group"
+
+func (r *run) finish() { r.inStages(r.verify, r.conclude) }
+
+// conclude runs the checks that no step can follow.
+func (r *run) conclude() { r.inStages(r.checkOutcomesFromEachOffset, r.stopAll, r.checkEpochFiles) }
 
 // verify heals the cluster and checks it. The replicas are compared before anything new is written, because
 // new records can repair the states that an idle partition would keep.
@@ -257,7 +261,7 @@ func (r *run) checkProgress() {
 		}
 		return err
 	})
-	r.await("last-group", func(c *client) error { return c.commitOffset(step("commit topic=%s", topics[0])) })
+	r.await(lastGroup, func(c *client) error { return c.commitOffset(step("commit topic=%s", topics[0])) })
 	involved := append([]string{offsetsTopic, transactionsTopic}, topics...)
 	for _, id := range r.transactionalIDsUsed() {
 		r.awaitUnlessLost(lastProducer(id), involved, func(c *client) error {

@@ -11,6 +11,7 @@ import (
 type generator struct {
 	*rand.Rand
 	Schedule
+	source  *generator // of a mirror's destination: the generator that collects its steps
 	brokers []int
 	topics  []string // the user topics that are never recreated
 
@@ -32,13 +33,18 @@ func Generate(seed uint64) Schedule { return generate(seed, always{}) }
 
 // always names the features that every schedule uses if it can.
 type always struct {
-	balancer, tiering, blackouts, drills bool
-	storage                              []string // names of storageFaults
+	balancer, tiering, blackouts, drills, mirrors bool
+	storage                                       []string // names of storageFaults
 }
 
+// selects reports whether a feature of the ordinary schedules is asked for.
+func (a always) selects() bool { return a.balancer || a.tiering || a.blackouts || len(a.storage) > 0 }
+
 func generate(seed uint64, use always) Schedule {
-	selected := use.balancer || use.tiering || use.blackouts || len(use.storage) > 0
-	if use.drills || !selected && seed%drillInterval == 0 {
+	if use.mirrors || seed >= firstMirrorSeed {
+		return generateMirror(seed)
+	}
+	if use.drills || !use.selects() && seed%drillInterval == 0 {
 		return generateDrill(seed)
 	}
 	g := &generator{Rand: rand.New(rand.NewPCG(seed, 0))}
@@ -67,7 +73,18 @@ func (g *generator) oneOf(choices string) string { return pick(g, strings.Fields
 
 func (g *generator) percent(p int) bool { return g.IntN(100) < p }
 
-func (g *generator) add(format string, args ...any) { g.Steps = append(g.Steps, step(format, args...)) }
+func (g *generator) add(format string, args ...any) {
+	switch s := step(format, args...); {
+	case g.source == nil:
+		g.Steps = append(g.Steps, s)
+	case s[0] == "wait":
+		g.source.add("%s", s)
+	default:
+		g.source.add("%s side=destination", s)
+	}
+}
+
+func (g *generator) waitFor(choices string) { g.add("wait for=%s", g.oneOf(choices)) }
 
 func (g *generator) zooKeeperMode() bool { return g.Cluster.Text("mode") == "zookeeper" }
 
@@ -114,6 +131,9 @@ func (g *generator) addTopic(name, policy string) {
 }
 
 func (g *generator) replicas() string {
+	if len(g.brokers) == 1 {
+		return fmt.Sprint(g.brokers[0])
+	}
 	order := g.Perm(len(g.brokers))
 	return fmt.Sprintf("%d,%d,%d", g.brokers[order[0]], g.brokers[order[1]], g.brokers[order[2]])
 }
@@ -133,6 +153,10 @@ func (g *generator) subset(percent int, all ...func()) (kept []func()) {
 
 func (g *generator) chooseSwarm() {
 	g.chooseWorkloads()
+	g.chooseFaults()
+}
+
+func (g *generator) chooseFaults() {
 	g.transfers = pick(g, 0, 4, 9)
 	g.recoveryCrashes = pick(g, 0, 20, 80)
 	g.endings = pick(g, "kill kill kill stop poweroff poweroff", "kill stop stop", "kill poweroff poweroff")

@@ -53,10 +53,7 @@ func generateDrill(seed uint64) Schedule {
 		d.oneOf("1 2 2"))
 	d.addTopic("offsets", "compact")
 	state.setUp(d)
-	patterns := []func(a, b, c int){
-		d.dwindle, d.dwindle, d.electLaggard, d.electAfterRestart, d.divergeAndCrash, d.divergeAndCrash,
-		d.rotateLeaders, d.leadAlone, d.crashTwice, d.loseUnsynced, d.loseUnsynced, d.interrupt, d.stayAway,
-	}
+	patterns := d.patterns()
 	for _, i := range d.Perm(len(patterns)) {
 		order := d.Perm(len(d.brokers))
 		a, b, c := d.brokers[order[0]], d.brokers[order[1]], d.brokers[order[2]]
@@ -66,6 +63,13 @@ func generateDrill(seed uint64) Schedule {
 	}
 	d.addSingleFaultChecks()
 	return d.Schedule
+}
+
+func (d *drill) patterns() []func(a, b, c int) {
+	return []func(a, b, c int){
+		d.dwindle, d.dwindle, d.electLaggard, d.electAfterRestart, d.divergeAndCrash, d.divergeAndCrash,
+		d.rotateLeaders, d.leadAlone, d.crashTwice, d.loseUnsynced, d.loseUnsynced, d.interrupt, d.stayAway,
+	}
 }
 
 // placeLeaders makes one broker lead the target, and another the remaining topics.
@@ -78,8 +82,6 @@ func (d *drill) placeLeaders(ofTarget, ofOthers int) {
 	}
 	d.transferTo(ofTarget)
 }
-
-func (d *drill) waitFor(choices string) { d.add("wait for=%s", d.oneOf(choices)) }
 
 func (d *drill) work() {
 	d.change()

@@ -114,23 +114,28 @@ func (c *client) checkOffset(s Step) error {
 	return c.fetchOffset(n, s.Text("group"), s.Text("topic"))
 }
 
-// fetchOffset asks n once, or the coordinator if n is nil, and enters the answer in the history.
-func (c *client) fetchOffset(n *clustertest.Node, group, topic string) (err error) {
-	req := &kmsg.OffsetFetchRequest{RequireStable: true, Groups: []kmsg.OffsetFetchRequestGroup{{
+func offsetFetchRequest(group, topic string) *kmsg.OffsetFetchRequest {
+	return &kmsg.OffsetFetchRequest{RequireStable: true, Groups: []kmsg.OffsetFetchRequestGroup{{
 		Group: group, MemberEpoch: -1,
 		Topics: []kmsg.OffsetFetchRequestGroupTopic{{Topic: topic, Partitions: []int32{0}}},
 	}}}
-	code := func(r *kmsg.OffsetFetchResponse) int16 {
-		if g := r.Groups[0]; g.ErrorCode == 0 {
-			return g.Topics[0].Partitions[0].ErrorCode
-		}
-		return r.Groups[0].ErrorCode
+}
+
+func offsetFetchCode(r *kmsg.OffsetFetchResponse) int16 {
+	if g := r.Groups[0]; g.ErrorCode == 0 {
+		return g.Topics[0].Partitions[0].ErrorCode
 	}
+	return r.Groups[0].ErrorCode
+}
+
+// fetchOffset asks n once, or the coordinator if n is nil, and enters the answer in the history.
+func (c *client) fetchOffset(n *clustertest.Node, group, topic string) (err error) {
+	req := offsetFetchRequest(group, topic)
 	var r reply[*kmsg.OffsetFetchResponse]
 	if n != nil {
-		r, err = call(c, n, req, code)
+		r, err = call(c, n, req, offsetFetchCode)
 	} else {
-		r, err = ask(c, offsetsTopic, req, code)
+		r, err = ask(c, offsetsTopic, req, offsetFetchCode)
 	}
 	id, known := r.topicID(topic)
 	if err != nil || !known {

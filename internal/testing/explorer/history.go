@@ -6,6 +6,7 @@ import (
 	"maps"
 	"math"
 	"sync"
+	"sync/atomic"
 	"time"
 
 	"github.com/kalda/kalda/internal/core/meta"
@@ -15,6 +16,10 @@ import (
 // it. It knows nothing of the cluster. Its methods are safe for concurrent use.
 type history struct {
 	endRun func()
+	// ended is shared by the two histories of a mirror, because the end of a run fails the requests of both.
+	ended *atomic.Bool
+	// numberedFrom is added to the numbers of its writes.
+	numberedFrom int
 
 	mu         sync.Mutex
 	violation  *Violation
@@ -27,7 +32,7 @@ type history struct {
 	// needsOperator has the topics whose leaders have asked for an operator since then.
 	needsOperator map[string]bool
 
-	writes      []*write // write number n is at index n-1
+	writes      []*write // in the order of their numbers
 	partitions  map[meta.UUID]*partitionHistory
 	deleteBelow map[string]int64           // by topic: the highest offset in any DeleteRecords request
 	producers   map[string]map[string]bool // the clients that have used each transactional id
@@ -42,7 +47,7 @@ func newHistory() *history {
 	return &history{
 		reached: map[string]int{}, period: 1, partitions: map[meta.UUID]*partitionHistory{},
 		narrowest: map[string]int{}, lostFiles: map[string]bool{}, needsOperator: map[string]bool{},
-		lostDataAt:  map[string]time.Time{},
+		lostDataAt: map[string]time.Time{}, ended: new(atomic.Bool),
 		deleteBelow: map[string]int64{}, producers: map[string]map[string]bool{},
 		acknowledged: map[groupTopic][]*offsetCommit{}, accepted: map[int64]shareDelivery{},
 	}
@@ -66,7 +71,7 @@ func (h *history) report(kind Kind, format string, args ...any) {
 }
 
 func (h *history) reportLocked(kind Kind, format string, args ...any) {
-	if h.violation == nil {
+	if !h.ended.Swap(true) {
 		h.violation = newViolation(kind, "%s %s", time.Now().Format("15:04:05,000"), fmt.Sprintf(format, args...))
 		h.endRun()
 	}

@@ -4,6 +4,7 @@ import (
 	"cmp"
 	"fmt"
 	"maps"
+	"math"
 	"slices"
 	"time"
 
@@ -72,9 +73,17 @@ func (h *history) partition(id meta.UUID) *partitionHistory {
 
 func (h *history) newWrite(w write) *write {
 	defer h.lock()()
-	w.number, w.period = len(h.writes)+1, h.period
+	w.number, w.period = h.numberedFrom+len(h.writes)+1, h.period
 	h.writes = append(h.writes, &w)
 	return &w
+}
+
+// writeNumbered returns nil for a marker, and for a write to the other cluster of a mirror.
+func (h *history) writeNumbered(number int) *write {
+	if number <= h.numberedFrom || number > h.numberedFrom+localWritesFrom {
+		return nil
+	}
+	return h.writes[number-h.numberedFrom-1]
 }
 
 // mayBeAppended notes a request that a broker has not refused for certain.
@@ -130,7 +139,7 @@ func (h *history) storedWrite(topic string, n int) *write {
 		return nil
 	}
 	slices.Sort(candidates)
-	return h.writes[candidates[n%len(candidates)]-1]
+	return h.writeNumbered(candidates[n%len(candidates)])
 }
 
 // checkCopies takes the hosts whose disks hold a write when it is acknowledged.
@@ -159,10 +168,10 @@ func (h *history) checkCopies(w *write, holders []string, minISR int) {
 func (h *history) entriesRead(id meta.UUID, entries []entry, committed bool, how string) {
 	defer h.lock()()
 	for _, e := range entries {
-		if e.write == 0 {
+		w := h.writeNumbered(e.write)
+		if w == nil {
 			continue
 		}
-		w := h.writes[e.write-1]
 		h.storedLocked(id, e.offset, w, how)
 		if w.txn == nil || !committed || !h.showsOutcome(w.topic, w.txn) {
 			continue
@@ -257,9 +266,11 @@ func (h *history) settleDeletions() {
 }
 
 // trimmed reports whether DeleteRecords may have removed records of a topic.
-func (h *history) trimmed(topic string) bool {
+func (h *history) trimmed(topic string) bool { return h.deletedBelow(topic) > 0 }
+
+func (h *history) deletedBelow(topic string) int64 {
 	defer h.lock()()
-	return h.deleteBelow[topic] > 0
+	return h.deleteBelow[topic]
 }
 
 // checkReplica checks the whole log of an in-sync replica, in which no transaction is open, against all that
@@ -273,12 +284,18 @@ func (h *history) checkReplica(topic, policy string, log replicaLog) {
 				"%s starts %s at offset %d, after a deletion up to %d", log.host, topic, log.start, d.below)
 		}
 	}
+	h.checkRecordsBetween(0, math.MaxInt64, topic, policy, log)
+}
+
+// checkRecordsBetween checks the order of a log's records, and that none is missing in a range of offsets.
+func (h *history) checkRecordsBetween(from, end int64, topic, policy string, log replicaLog) {
+	p := h.partition(log.topicID)
 	present, latest := map[int64]bool{}, map[int64]int{} // by offset; by producer id
 	for _, e := range log.entries {
-		if e.write == 0 {
+		w := h.writeNumbered(e.write)
+		if w == nil {
 			continue
 		}
-		w := h.writes[e.write-1]
 		if w.producerID >= 0 && w.number <= latest[w.producerID] {
 			h.reportUnlessLocked(h.lostSinceLocked(w.period, topic), recordRepeated,
 				"%s has write %d at offset %d of %s, after write %d",
@@ -290,7 +307,7 @@ func (h *history) checkReplica(topic, policy string, log replicaLog) {
 	for _, offset := range offsets {
 		o := p.stored[offset]
 		switch {
-		case present[offset], offset < h.deleteBelow[topic] && offset < log.start:
+		case present[offset], offset < from, offset >= end, offset < h.deleteBelow[topic] && offset < log.start:
 		case policy == "retention" && offset < log.start && time.Since(o.at) >= shortRetention:
 		case policy == "compact":
 			h.checkCompacted(p, offset, log, present)

@@ -24,13 +24,14 @@ var (
 func language() search.Language {
 	l := search.Language{
 		Cluster:   "mode combined controllers brokers txn minisr flush lag loss txntimeout epoch segment linger tiered untiered local journal unsynced dirs keys",
-		Setup:     map[string]string{"topic": "name replicas policy"},
+		Setup:     map[string]string{"topic": "name replicas policy side"},
 		Actions:   map[string]string{},
-		Numbers:   "combined controllers brokers txn minisr flush epoch count acks repeat seed skip ops bytes back version tiered untiered journal unsynced dirs keys stopped reboot",
-		Durations: "lag txntimeout segment linger for timeout restart delay local",
+		Numbers:   "combined controllers brokers txn minisr flush epoch count acks repeat seed skip ops bytes back version tiered untiered journal unsynced dirs keys stopped reboot once accept",
+		Durations: "lag txntimeout segment linger for timeout restart delay local interval",
 	}
+	l.Setup["destination"] = l.Cluster
 	for name, a := range actions {
-		l.Actions[name] = a.keys
+		l.Actions[name] = a.keys + " side"
 	}
 	return l
 }

@@ -9,8 +9,8 @@ import (
 	"github.com/kalda/kalda/internal/testing/clustertest"
 )
 
-// hosts resolves the other end of a network fault: the node selectors, "clients", or "quorum" for the
-// controllers or ZooKeeper.
+// hosts resolves the other end of a network fault: the node selectors, "clients", one of toolHosts, or
+// "quorum" for the controllers or ZooKeeper.
 func (r *run) hosts(selectors []string) (hosts []string) {
 	nodes := r.selectNodes(selectors)
 	if slices.Contains(selectors, "quorum") {
@@ -22,6 +22,11 @@ func (r *run) hosts(selectors []string) (hosts []string) {
 	}
 	if slices.Contains(selectors, "clients") {
 		hosts = append(hosts, clustertest.ClientHost)
+	}
+	for _, host := range toolHosts {
+		if r.mirror != nil && (slices.Contains(selectors, "clients") || slices.Contains(selectors, host)) {
+			hosts = append(hosts, host)
+		}
 	}
 	for _, n := range nodes {
 		hosts = append(hosts, n.Host)

@@ -106,6 +106,9 @@ func (c *client) deleteRecords(s Step) error {
 	}, func(r *kmsg.DeleteRecordsResponse) int16 { return r.Topics[0].Partitions[0].ErrorCode })
 	if id, known := r.topicID(topic); err == nil && known {
 		c.history.count("deleted records")
+		if c.isCopy(topic) && c.mirror.copies.ending() == stillMirrored {
+			c.history.report(mirrorWritten, "%s deletes records of %s", n.Host, topic)
+		}
 		after, dependsOn := c.partition(topic), ""
 		if min(len(before.ISR)+len(before.ELR), len(after.ISR)+len(after.ELR)) < c.minISR() {
 			dependsOn = n.Host

@@ -2,6 +2,7 @@ package explorer
 
 import (
 	"cmp"
+	"errors"
 	"fmt"
 	"time"
 
@@ -131,6 +132,13 @@ func (c *client) deliver(b sentBatch, n *clustertest.Node) (err error) {
 	}
 	if c.unanswered > unanswered {
 		c.history.mayBeAppended(b.writes, false)
+	}
+	if topic := b.request.Topics[0].Topic; c.isCopy(topic) {
+		if err == nil {
+			c.mirror.copies.localWrite(topic, r.body.Topics[0].Partitions[0].BaseOffset)
+		} else if errors.Is(err, kerr.PolicyViolation) {
+			c.history.count(writeRefused)
+		}
 	}
 	if err == nil && b.request.Acks == -1 {
 		c.acknowledged(b, r)

@@ -4,6 +4,7 @@ import (
 	"bytes"
 	"cmp"
 	"fmt"
+	"hash/crc32"
 	"slices"
 	"strconv"
 
@@ -21,8 +22,9 @@ type entry struct {
 	offset      int64
 	leaderEpoch batch.Epoch
 	timestamp   int64
-	write       int  // 0 for a marker, and in the internal topics
-	aborted     bool // the fetch listed its transaction as aborted
+	write       int    // 0 for a marker, and in the internal topics
+	content     uint32 // a checksum of the key and the value
+	aborted     bool   // the fetch listed its transaction as aborted
 }
 
 // replicaLog is what one replica serves of a partition.
@@ -73,6 +75,9 @@ func (c *client) readLog(
 		}
 		entries, next, err := decodeFetch(fetched, p.FetchOffset)
 		c.history.entriesRead(id, entries, committed, "read from "+n.Host)
+		if c.isCopy(topic) {
+			c.mirror.copies.fetched(topic, log, entries, committed)
+		}
 		if next == p.FetchOffset && next < log.lastStable && c.Cluster.Number("tiered") > 0 &&
 			c.policy(topic) != "compact" {
 			err = cmp.Or(err, error(kerr.RequestTimedOut)) // Remote storage has not answered in time.
@@ -137,6 +142,7 @@ func decodeFetch(p *kmsg.FetchResponseTopicPartition, from int64) (entries []ent
 			}
 			e := entry{offset: int64(v.BaseOffset()) + int64(r.OffsetDelta), leaderEpoch: v.LeaderEpoch()}
 			e.timestamp = v.BaseTimestamp() + r.TimestampDelta
+			e.content = crc32.ChecksumIEEE(slices.Concat(r.Key, r.Value))
 			if len(r.Headers) > 0 {
 				e.write, _ = strconv.Atoi(string(bytes.Trim(r.Headers[0].Value, "<>")))
 			}

@@ -25,6 +25,7 @@ type run struct {
 	movesPending atomic.Int32                     // see moving
 	retired      atomic.Pointer[clustertest.Node] // the node that never returns, or nil
 	movedLogs    sync.Map                         // the log directory that each servedReplica was last moved to
+	mirror       *mirrorRun                       // nil unless the schedule has two clusters
 	history      *history
 
 	t          *testing.T
@@ -48,29 +49,27 @@ func Run(t *testing.T, s Schedule, done func(Result)) {
 	t.Helper()
 	prepareClock()
 	h := newHistory()
-	config := clusterConfig(s.Cluster)
-	config.OnLog = h.countRecoveryPaths
-	config.OnWrongErrorCode = h.reportErrorCode
-	clustertest.Run(t, config, func(t *testing.T, c *clustertest.Cluster) {
-		r := &run{
-			Schedule: s, cluster: c, history: h, t: t, machines: map[*clustertest.Node]*machine{},
-			clients: map[string]*client{}, deferred: make(chan func(), len(s.Steps)+1),
-			supervisor: time.NewTicker(supervisorInterval),
-		}
-		r.ctx, h.endRun = context.WithCancel(t.Context())
-		defer r.working.Wait()
+	source, destination := splitSides(s)
+	clustertest.Run(t, clusterConfig(s.Cluster, h), func(t *testing.T, c *clustertest.Cluster) {
+		var ctx context.Context
+		ctx, h.endRun = context.WithCancel(t.Context())
+		r := newRun(ctx, t, source, c, h)
+		defer r.awaitGoroutines()
 		defer h.endRun()
-		r.topics.Store(&s.Setup)
-		r.progress = r.newProgressModel()
 		r.setUp()
+		finish, collect := r.finish, h.result
+		if destination.Cluster != nil {
+			addDestination(t, r, destination)
+			finish, collect = r.mirror.finish, r.mirror.result
+		}
 		for _, step := range s.Steps {
 			if r.ctx.Err() == nil {
 				c.Logf("step: %s", step)
-				actions[step[0]].perform(r, step)
+				actions[step[0]].perform(r.sideOf(step), step)
 			}
 		}
-		r.finish()
-		result := h.result()
+		finish()
+		result := collect()
 		done(result)
 		if result.Violation != nil && s.Cluster.Number("unsynced") == 0 {
 			c.Logf("violation: %s", result.Violation)
@@ -79,18 +78,40 @@ func Run(t *testing.T, s Schedule, done func(Result)) {
 	})
 }
 
+func newRun(ctx context.Context, t *testing.T, s Schedule, c *clustertest.Cluster, h *history) *run {
+	r := &run{
+		Schedule: s, ctx: ctx, cluster: c, history: h, t: t, machines: map[*clustertest.Node]*machine{},
+		clients: map[string]*client{}, deferred: make(chan func(), len(s.Steps)+1),
+		supervisor: time.NewTicker(supervisorInterval),
+	}
+	r.topics.Store(&s.Setup)
+	r.progress = r.newProgressModel()
+	return r
+}
+
+func (r *run) awaitGoroutines() {
+	for _, side := range r.sides() {
+		side.working.Wait()
+	}
+}
+
 // wait lets virtual time pass, and meanwhile does what timers and triggers ask for.
 func (r *run) wait(d time.Duration) {
 	timer := time.NewTimer(d)
 	defer timer.Stop()
+	sides := r.sides()
+	first, last := sides[0], sides[len(sides)-1]
 	for {
-		r.expectUncleanElections()
+		for _, side := range sides {
+			side.expectUncleanElections()
+		}
 		select {
 		case fn := <-r.deferred:
 			fn()
-			r.timers.Add(-1)
-		case <-r.supervisor.C:
-			r.supervise()
+		case <-first.supervisor.C:
+			first.supervise()
+		case <-last.supervisor.C:
+			last.supervise()
 		case <-timer.C:
 			r.checkNobodyFenced()
 			return
@@ -116,9 +137,13 @@ func (r *run) waitUntil(limit time.Duration, condition func() bool) bool {
 // after has the steps' goroutine call fn once the delay has passed. Any goroutine may call it.
 func (r *run) after(delay time.Duration, fn func()) {
 	r.timers.Add(1)
+	call := func() {
+		fn()
+		r.timers.Add(-1)
+	}
 	time.AfterFunc(delay, func() {
 		select {
-		case r.deferred <- fn:
+		case r.deferred <- call:
 		case <-r.ctx.Done():
 		}
 	})
@@ -143,14 +168,17 @@ func (r *run) awaitEvent(s Step) {
 
 func (r *run) zooKeeperMode() bool { return r.Cluster.Text("mode") == "zookeeper" }
 
-func (r *run) minISR() int { return cmp.Or(r.Cluster.Number("minisr"), 2) }
+func configuredMinISR(cluster Step) int { return cmp.Or(cluster.Number("minisr"), 2) }
+
+// minISR returns the effective value, which is lower on a single node.
+func (r *run) minISR() int { return min(configuredMinISR(r.Cluster), len(r.cluster.Nodes)) }
 
 // clusterConfig keeps the protocols' timeouts, and shortens the periods of background work so that a run of a
 // few virtual minutes sees retention, compaction and expired transactions.
-func clusterConfig(s Step) clustertest.Config {
+func clusterConfig(s Step, h *history) clustertest.Config {
 	config := clustertest.Config{
 		Combined: s.Number("combined"), Controllers: s.Number("controllers"), Brokers: s.Number("brokers"),
-		Stopped: true,
+		Stopped: true, OnLog: h.countRecoveryPaths, OnWrongErrorCode: h.reportErrorCode,
 		Properties: strings.Fields(`metadata.max.idle.interval.ms=5000 log.initial.task.delay.ms=1000
 			log.retention.check.interval.ms=2000 log.cleaner.backoff.ms=2000 log.segment.delete.delay.ms=3000
 			auto.create.topics.enable=false transaction.abort.timed.out.transaction.cleanup.interval.ms=1000`),

@@ -83,6 +83,7 @@ func (r *run) stopAll() {
 	r.disturbed = true
 	brokers := r.brokers()
 	for _, n := range brokers {
+		r.machines[n].down = true
 		n.Terminate()
 	}
 	for _, n := range brokers {

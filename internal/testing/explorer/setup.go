@@ -13,6 +13,7 @@ import (
 	"github.com/kalda/kalda/internal/core/meta"
 	"github.com/kalda/kalda/internal/format/batch"
 	"github.com/kalda/kalda/internal/format/kerr"
+	"github.com/kalda/kalda/internal/format/mirrorlog"
 	"github.com/kalda/kalda/internal/format/tiering"
 )
 
@@ -30,7 +31,7 @@ const shortRetention = 8 * time.Second
 func topicName(short string) string {
 	internal := map[string]string{
 		"offsets": offsetsTopic, "transactions": transactionsTopic, "shares": sharesTopic,
-		"tiers": tiering.MetadataTopic,
+		"tiers": tiering.MetadataTopic, "checkpoints": mirrorlog.Topic,
 	}
 	return cmp.Or(internal[short], short)
 }
@@ -103,7 +104,9 @@ func (r *run) addTopic(s Step) {
 }
 
 func (c *client) createTopic(name string) error {
-	configs := []string{fmt.Sprint("min.insync.replicas=", c.minISR()), "index.interval.bytes=100"}
+	configs := []string{
+		fmt.Sprint("min.insync.replicas=", configuredMinISR(c.Cluster)), "index.interval.bytes=100",
+	}
 	if segment := c.Cluster.Duration("segment"); segment > 0 {
 		configs = append(configs, fmt.Sprint("segment.ms=", segment.Milliseconds()))
 	}

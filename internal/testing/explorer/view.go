@@ -149,6 +149,12 @@ func (r *run) unhealthy() error {
 			if p == nil && r.policy(topic) == "recreated" && newest.LeaderEpoch < 0 {
 				continue // The operator gave up between the deletion and the creation.
 			}
+			if p == nil && r.isCopy(topic) && newest.LeaderEpoch < 0 {
+				continue // No copier has created it yet.
+			}
+			if second := imageOf(n).Topic(topic).Partition(1); second != nil && !r.hasFullISR(second) {
+				return fmt.Errorf("%s has for partition 1 of %s: %s", n.Host, topic, describe(second))
+			}
 			if p == nil || p.Leader == meta.NoNode || p.Leader != newest.Leader || p.Recovering ||
 				!r.hasFullISR(p) || len(p.Adding)+len(p.Removing) > 0 {
 				return fmt.Errorf("%s has for %s: %s", n.Host, topic, describe(p))

@@ -34,3 +34,12 @@ const (
 	objectLeft      Kind = "object left in remote storage"
 	nodeFailed      Kind = "node failed"
 )
+
+// What a mirror does.
+const (
+	copyDiffers   Kind = "copy differs from its source and does not stop"
+	mirrorStalls  Kind = "mirror does not catch up or end"
+	mirrorStopped Kind = "mirror stops without a cause"
+	mirrorWritten Kind = "ordinary write to a mirror"
+	groupAhead    Kind = "copied group is ahead"
+)

@@ -38,6 +38,8 @@ type Explorer struct {
 	// goroutine, the result goes to a function.
 	Run   func(t *testing.T, s Schedule, done func(Result))
 	Paths []string // the recovery paths and checks that a search should reach
+	// ExtraSeed may be nil. See Search.
+	ExtraSeed func(after uint64) (uint64, bool)
 }
 
 const runFailed Kind = "run panicked or hung"
@@ -98,7 +100,7 @@ func inChildProcess(t *testing.T) Runner {
 // Explore runs generated schedules.
 func (e Explorer) Explore(t *testing.T) {
 	search := Search{
-		Generate: e.Generate, Run: inChildProcess(t), Paths: e.Paths,
+		Generate: e.Generate, Run: inChildProcess(t), Paths: e.Paths, ExtraSeed: e.ExtraSeed,
 		FirstSeed: *firstSeed, Duration: *duration, Workers: *workers, MaxFailures: *failures,
 	}
 	for kind := range strings.FieldsFuncSeq(*kinds, func(r rune) bool { return r == ';' }) {

@@ -51,6 +51,8 @@ type Search struct {
 	MaxFailures int
 	Kinds       []Kind        // if there are any, a violation of another kind is only counted
 	OnFailure   func(Failure) // called one at a time
+	// ExtraSeed, if set, may name a seed from another range that is to run next.
+	ExtraSeed func(after uint64) (uint64, bool)
 }
 
 // Summary is what a search has covered.
@@ -87,7 +89,13 @@ func (s Search) Explore() Summary {
 					summary.Failures = append(summary.Failures, Failure{seed, schedule, result.Violation, log})
 					s.OnFailure(summary.Failures[len(summary.Failures)-1])
 				}
-				seed, next = next, next+1
+				extra := false
+				if s.ExtraSeed != nil {
+					seed, extra = s.ExtraSeed(seed)
+				}
+				if !extra {
+					seed, next = next, next+1
+				}
 				more = time.Now().Before(deadline) && len(summary.Failures) < s.MaxFailures
 				mu.Unlock()
 			}
