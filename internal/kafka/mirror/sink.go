@@ -20,6 +20,13 @@ type transfer struct {
 	result     destination.Result // begins with the copy's known bounds
 }
 
+func newTransfer(f source.Fetched, p *partition) *transfer {
+	return &transfer{
+		Fetched: f, to: p, assignment: p.assignments, settings: p.topic.settings,
+		result: destination.Result{End: p.end, LogStart: p.logStart},
+	}
+}
+
 // store is the reader's sink. It compares what the copy holds already, and appends the rest.
 func (c *copier) store(ctx context.Context, response []source.Fetched) {
 	transfers := c.beginTransfers(response)
@@ -28,6 +35,11 @@ func (c *copier) store(ctx context.Context, response []source.Fetched) {
 	var unreadable error // After one failure, the others do not wait in their turn.
 	for _, t := range transfers {
 		end := t.result.End
+		if t.Stop != nil { // An empty append shows whether another process has copied what this one has missed.
+			appended = append(appended, t)
+			appends = append(appends, destination.Append{Target: t.to.Target, End: end})
+			continue
+		}
 		if t.From < end {
 			t.result.Err = unreadable
 			if unreadable == nil {
@@ -66,16 +78,15 @@ func (c *copier) beginTransfers(response []source.Fetched) (transfers []*transfe
 	for _, f := range response {
 		switch p := c.find(f.Partition); {
 		case p == nil || !p.assigned:
+		case f.Stop != nil && f.Stop.Cause.Acceptable():
+			transfers = append(transfers, newTransfer(f, p))
 		case f.Stop != nil:
 			c.halt(f.Stop, p)
 		case f.From != p.position.Offset: // Two assignments have overlapped.
 			c.unassign(p, nil)
 		default:
 			p.sourceEnd = f.HighWatermark
-			transfers = append(transfers, &transfer{
-				Fetched: f, to: p, assignment: p.assignments, settings: p.topic.settings,
-				result: destination.Result{End: p.end, LogStart: p.logStart},
-			})
+			transfers = append(transfers, newTransfer(f, p))
 		}
 	}
 	return transfers
@@ -100,7 +111,7 @@ func (c *copier) compare(ctx context.Context, t *transfer) (*mirror.Stop, error)
 
 func (c *copier) endTransfer(t *transfer) {
 	switch p, err := t.to, t.result.Err; {
-	case t.Stop != nil:
+	case t.Stop != nil && err == nil:
 		c.halt(t.Stop, p)
 	case err == nil:
 		if t.Skipped > 0 {
