@@ -121,7 +121,8 @@ func (m *mirrorGenerator) work() {
 }
 
 func (m *mirrorGenerator) startCopier(host string) {
-	m.add("mirror host=%s interval=%s %s", host, m.interval, pick(m.generator, "", "", "", "accept=1", "once=1"))
+	m.add("mirror host=%s interval=%s accept=%s once=%s",
+		host, m.interval, m.oneOf("0 1 1"), m.oneOf("0 0 0 0 1"))
 }
 
 func (m *mirrorGenerator) restartCopier() {
@@ -184,18 +185,26 @@ func (m *mirrorGenerator) mirrorEpisode() {
 
 // addEnding adds attempts to promote or to fail over that meet faults, and then one that must succeed.
 func (m *mirrorGenerator) addEnding() {
-	how := pick(m.generator, byPromotion, byFailover)
+	how := pick(m.generator, byPromotion, byPromotion, byPromotion, byFailover, byFailover)
 	m.produce()
 	m.add("transact client=x topics=%s offset=a end=%s", m.topic(), m.oneOf("open open commit"))
 	m.waitFor("10ms 30ms 1s 1s")
-	if how == byFailover && m.percent(70) {
+	attempts := []ending{how}
+	switch {
+	case how == byFailover && m.percent(55):
 		m.add("%s", pick(m.generator, "kill node=all", "cut node=all from=clients"))
-	} else if how == byPromotion && m.percent(80) {
+	case how == byFailover:
+		attempts = append(attempts, byPromotion)
+	}
+	if slices.Contains(attempts, byPromotion) && m.percent(70) {
 		m.add("drain")
 	}
 	for range m.IntN(4) {
 		host := m.oneOf("operator1 operator1 operator2")
-		m.add("%s host=%s %s", how, host, pick(m.generator, "", "event=seal", "event=seal"))
+		m.add("%s host=%s event=%s", pick(m.generator, attempts...), host, m.oneOf("start seal seal"))
+		if m.percent(30) { // A forgotten producer makes a promotion undo its seal.
+			pick(m.generator, m.writers...)()
+		}
 		m.add("wait for=%dms", 1+m.IntN(pick(m.generator, 10, 60, 300)))
 		switch n := m.IntN(10); {
 		case n < 5:

@@ -100,7 +100,10 @@ func (h *copyHistory) fetched(topic string, log replicaLog, entries []entry, com
 		t.seen = map[int64]entry{}
 	}
 	if h.how == stillMirrored {
-		t.end, t.stable = max(t.end, log.highWatermark), max(t.stable, log.lastStable)
+		t.end = max(t.end, log.highWatermark)
+	}
+	if h.how != byFailover && committed { // Only such a fetch makes a broker find its last stable offset.
+		t.stable = max(t.stable, min(log.lastStable, t.end))
 	}
 	lost := h.local.everLost(topic)
 	for _, e := range entries {

@@ -159,6 +159,9 @@ func (m *mirrorRun) findDifference(topic string) *Violation {
 	for _, committed := range []bool{false, true} {
 		original := m.source.awaitLog(topic, committed)
 		copied = m.destination.awaitLog(topic, committed)
+		if !committed {
+			original.lastStable, copied.lastStable = original.highWatermark, copied.highWatermark
+		}
 		if v := compareCopy(original, copied, m.source.policy(topic) == "compact"); v != nil {
 			return newViolation(v.Kind, "%s: %s", topic, v.Detail)
 		}
