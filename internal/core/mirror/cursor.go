@@ -6,8 +6,9 @@ import (
 )
 
 const (
-	// staleLeaderMs is how long the metadata must keep naming a leader of an earlier epoch before it is believed.
-	// A deposed leader lacks the newest records just as a restored cluster does, but other brokers contradict it.
+	// staleLeaderMs is how long the metadata must keep naming a leader of an earlier epoch before it is
+	// believed. A deposed leader lacks the newest records just as a restored cluster does, but other brokers
+	// contradict it.
 	staleLeaderMs = 30_000
 	// shortLogMs is the same for a leader that lacks only records after the checkpoint, whose epoch is unknown.
 	shortLogMs = 5_000
