@@ -41,7 +41,7 @@ func Run(ctx context.Context, config Config) (Report, error) {
 		report = c.report()
 	}
 	if !config.Once && ctx.Err() != nil {
-		return report, nil
+		err = nil
 	}
 	return report, err
 }
@@ -55,6 +55,7 @@ type copier struct {
 
 	heartbeatAt time.Time       // belongs to save
 	auditedAt   time.Time       // belongs to resume
+	groupsNamed bool            // The operator has been told which groups are copied; belongs to syncGroups.
 	skipped     map[string]bool // the groups that have members on the destination; belongs to syncGroups
 
 	mu      sync.Mutex // never held during a request
@@ -112,7 +113,9 @@ func (c *copier) followForEver(ctx context.Context) error {
 }
 
 // repeat runs step after each pause or wake-up, until ctx ends.
-func (c *copier) repeat(ctx context.Context, what task, wake <-chan struct{}, step func(context.Context) error) {
+func (c *copier) repeat(
+	ctx context.Context, what task, wake <-chan struct{}, step func(context.Context) error,
+) {
 	for {
 		c.mu.Lock()
 		intervals := min(1+len(c.topics)/topicsPerInterval, maxIntervals)

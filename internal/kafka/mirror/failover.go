@@ -12,8 +12,8 @@ import (
 	"github.com/kalda/kalda/internal/kafka/mirror/destination"
 )
 
-// Failover makes the mirrored topics writable as they are, and reports what they may lack. It needs no source,
-// and leaves the groups where the mirror has put them. It can be repeated at any point.
+// Failover makes the mirrored topics writable as they are, and reports what they may lack. It needs no
+// source, and leaves the groups where the mirror has put them. It can be repeated at any point.
 func Failover(ctx context.Context, config Config) (Report, error) {
 	s, err := openSession(config)
 	if err != nil {

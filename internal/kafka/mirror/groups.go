@@ -25,9 +25,13 @@ const groupsPerRequest = 250
 func (c *copier) syncGroups(ctx context.Context) error {
 	readAt := time.Now()
 	groups, readErr := source.GroupsSoFar(ctx, c.from, c.Groups)
-	err := cmp.Or(c.commitGroups(ctx, mirrortag.Mirroring, c.relevantGroups(groups)), readErr)
-	if err != nil {
+	groups = c.relevantGroups(groups)
+	if err := cmp.Or(c.commitGroups(ctx, mirrortag.Mirroring, groups), readErr); err != nil {
 		return err
+	}
+	if !c.groupsNamed && len(groups) > 0 {
+		c.groupsNamed = true
+		c.nameGroups(groups)
 	}
 	c.mu.Lock()
 	defer c.mu.Unlock()
@@ -37,6 +41,19 @@ func (c *copier) syncGroups(ctx context.Context) error {
 		}
 	}
 	return nil
+}
+
+// nameGroups lets the operator notice a missing group. The source hides those that the user may not describe.
+func (c *copier) nameGroups(groups []mirror.Group) {
+	var names []string
+	for _, g := range groups {
+		if !c.skipped[g.Name] {
+			names = append(names, g.Name)
+		}
+	}
+	if len(names) > 0 {
+		c.noticef("Copied the positions of these groups: %s.", abbreviate(names))
+	}
 }
 
 // takesOffsets is false where the source's offsets may mean other records than the copy's.

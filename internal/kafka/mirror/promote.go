@@ -51,12 +51,10 @@ func Promote(ctx context.Context, config Config) (Report, error) {
 	if len(v.unreleased()) == 0 {
 		return s.reportStandby(v), s.awaitWritable(ctx, v.topics)
 	}
-	s.patience = cmp.Or(config.Timeout, requestTimeout)
 	cluster, err := s.prepare(ctx)
 	if err != nil {
 		return Report{}, fmt.Errorf("%w. If the source is gone, use `kalda mirror failover`", err)
 	}
-	s.patience = cmp.Or(config.Timeout, DefaultTimeout)
 	if err := v.narrowTo(cluster); err != nil {
 		return Report{}, err
 	}
@@ -172,6 +170,10 @@ func (c *copier) commitFinalOffsets(ctx context.Context, ends sourceEnds, copies
 	err = c.retry(ctx, copyGroups, func() error { return c.commitGroups(ctx, mirrortag.Sealed, groups) })
 	if err != nil {
 		return err
+	}
+	c.nameGroups(groups)
+	if len(groups) == 0 {
+		c.noticef("No group that the source's user may describe has positions in these topics.")
 	}
 	return c.checkEnds(ctx, ends) // The commits can have taken a while.
 }

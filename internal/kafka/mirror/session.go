@@ -26,6 +26,7 @@ const (
 	OptionalSourceTimeout = 3 * time.Second
 
 	defaultInterval = 2 * time.Second
+	connectTimeout  = 20 * time.Second // until the clusters have answered, since an address may be wrong
 	requestTimeout  = 15 * time.Second
 	retryPause      = 250 * time.Millisecond
 )
@@ -71,7 +72,7 @@ type session struct {
 
 func openSession(config Config) (s *session, err error) {
 	config.Interval = cmp.Or(config.Interval, defaultInterval)
-	s = &session{Config: config, patience: cmp.Or(config.Timeout, DefaultTimeout)}
+	s = &session{Config: config, patience: cmp.Or(config.Timeout, connectTimeout)}
 	s.problems = &problems{notice: s.noticef, current: map[task]*problem{}}
 	if s.to, err = newClient(config.Destination); err != nil {
 		return nil, fmt.Errorf("make a client for the destination: %w", err)
@@ -163,6 +164,9 @@ func (s *session) prepare(ctx context.Context) (cluster string, err error) {
 }
 
 func (s *session) prepareDestination(ctx context.Context) error {
+	if s.patience > 0 {
+		s.patience = cmp.Or(s.Timeout, DefaultTimeout)
+	}
 	return s.retry(ctx, useDestination, func() error {
 		if _, err := s.writer.Check(ctx); err != nil {
 			return err

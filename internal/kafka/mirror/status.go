@@ -22,7 +22,6 @@ func Status(ctx context.Context, config Config) (Report, error) {
 		return Report{}, err
 	}
 	defer s.close()
-	s.patience = cmp.Or(config.Timeout, requestTimeout)
 	v, err := s.loadStandby(ctx)
 	if err != nil {
 		return Report{}, err
@@ -142,8 +141,12 @@ func (s *session) glanceAtSource(ctx context.Context, v *standby) {
 	ends, err := source.Offsets(ctx, s.from, namesOf(unchanged))
 	v.sourceErr = err
 	for _, p := range partitionsOf(unchanged) {
-		if end, ok := ends[p.Partition]; ok {
+		end, ok := ends[p.Partition]
+		if ok {
 			p.sourceEnd = end.HighWatermark
+		}
+		if ok && p.stop == nil && p.sourceEnd < p.position.Offset {
+			p.err = fmt.Errorf("the source ends at offset %d, before the copy, so it seems truncated", p.sourceEnd)
 		}
 	}
 }

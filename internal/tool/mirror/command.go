@@ -139,12 +139,15 @@ func run(env *cli.Env, o *opt.Options, name string, config mirror.Config) (err e
 	}
 	display := newDisplay(out)
 	config.Notice, config.Progress = display.line.Println, display.update
-	if config.Destination, err = clientOptions(env, o, "bootstrap-server", "command-config"); err != nil {
+	from, to := *env, *env
+	from.Err = &warnings{out: env.Err, cluster: "source", progress: display.line}
+	to.Err = &warnings{out: env.Err, cluster: "destination", progress: display.line}
+	if config.Destination, err = clientOptions(&to, o, "bootstrap-server", "command-config"); err != nil {
 		return fmt.Errorf("the destination: %w", err)
 	}
 	var sourceErr error
 	if slices.Contains(actions[name].required, "source") {
-		if config.Source, err = clientOptions(env, o, "source", "source-config"); err != nil {
+		if config.Source, err = clientOptions(&from, o, "source", "source-config"); err != nil {
 			return fmt.Errorf("the source: %w", err)
 		}
 	} else if o.Has("source") {

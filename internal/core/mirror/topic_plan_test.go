@@ -1,0 +1,44 @@
+package mirror
+
+import (
+	"testing"
+
+	"github.com/kalda/kalda/internal/format/mirrortag"
+)
+
+func TestPlanTopic(t *testing.T) {
+	for _, c := range []struct {
+		name   string
+		change func(*TopicFacts)
+		action TopicAction
+		cause  Cause
+	}{
+		{"ordinary", func(*TopicFacts) {}, FollowTopic, ""},
+		{"the source has gained ids", func(f *TopicFacts) { f.Setting.Source.TopicID = TopicID{} }, FollowTopic, ""},
+		{"new", func(f *TopicFacts) { f.Setting = mirrortag.Setting{} }, CreateTopic, ""},
+		{"half adopted", func(f *TopicFacts) { f.Setting.State = mirrortag.Adopting }, CreateTopic, ""},
+		{"itself", func(f *TopicFacts) { f.Setting, f.CopyID = mirrortag.Setting{}, f.Source.ID }, RefuseTopic, CauseRefused},
+		{"missing once", func(f *TopicFacts) { f.Source, f.Absences = nil, 1 }, AwaitTopic, ""},
+		{"deleted", func(f *TopicFacts) { f.Source, f.Absences = nil, 3 }, HaltTopic, CauseDeleted},
+		{"recreated", func(f *TopicFacts) { f.Source.ID = TopicID{9} }, HaltTopic, CauseRecreated},
+		{"rebuilt source", func(f *TopicFacts) { f.FoundCluster = "b" }, HaltTopic, CauseOtherCluster},
+		{"new on a rebuilt source", func(f *TopicFacts) { f.FoundCluster, f.Setting = "b", mirrortag.Setting{} }, IgnoreTopic, ""},
+		{"name taken", func(f *TopicFacts) { f.Setting.Source.Cluster = "b" }, RefuseTopic, CauseOtherCluster},
+		{"being restored", func(f *TopicFacts) { f.Setting.Source.Restore = true }, RefuseTopic, CauseOtherCluster},
+		{"another mirror's", func(f *TopicFacts) { f.Setting.Source.Cluster, f.Source = "b", nil }, IgnoreTopic, ""},
+		{"unknown setting", func(f *TopicFacts) { f.Setting.State = mirrortag.Invalid }, RefuseTopic, CauseRefused},
+		{"sealed", func(f *TopicFacts) { f.Setting.State = mirrortag.Sealed }, LeaveSealed, ""},
+		{"promoted, seen by a lagging broker", func(f *TopicFacts) { f.Promoted = true }, LeaveSealed, ""},
+		{"promoted", func(f *TopicFacts) { f.Setting, f.Promoted = mirrortag.Setting{}, true }, LeavePromoted, ""},
+	} {
+		facts := TopicFacts{
+			Cluster: "a", FoundCluster: "a", Source: &Topic{ID: TopicID{1}}, CopyID: TopicID{2},
+			Setting: mirrortag.Setting{State: mirrortag.Mirroring, Source: mirrortag.Source{Cluster: "a", TopicID: TopicID{1}}},
+		}
+		c.change(&facts)
+		action, stop := PlanTopic(facts)
+		if action != c.action || (stop == nil) != (c.cause == "") || stop != nil && stop.Cause != c.cause {
+			t.Errorf("%s: action %d, stop %v", c.name, action, stop)
+		}
+	}
+}
