@@ -33,7 +33,7 @@ func deadMirror(d *drill) {
 
 func deadMirrorSource(d *drill) {
 	source, tool := d.startMirror()
-	d.inject(func() { d.must(source.Kill()) }, health.MirrorFailing, "orders cannot copy: .*refused")
+	d.inject(func() { d.must(source.Kill()) }, health.MirrorFailing, "orders keeps failing: .*refused")
 	d.runBlock("failover", "TOPICS="+topic)
 	d.produce(d.client(), []byte("order"))
 	d.must(tool.Stop(syscall.SIGTERM))

@@ -46,7 +46,7 @@ const (
 	StateUnknown
 	StateFirstCopy // It has never caught up.
 	StateBehind
-	StateFailing // It is behind, and the tool retries after an error.
+	StateFailing // Its records or its groups' positions are behind, and the tool retries after an error.
 	StateNotRunning
 	StatePromoting
 	StateRestoring
@@ -73,11 +73,13 @@ func (m *Mirror) State() MirrorState {
 		return StateNotRunning
 	}
 	delay, hasCaughtUp := m.Delay()
+	hasRecords := hasCaughtUp && delay <= maxMirrorDelay
+	hasGroups := m.Status.Time.Sub(m.Status.Groups) <= maxMirrorDelay
 	switch {
-	case hasCaughtUp && delay <= maxMirrorDelay:
-		return StateCurrent
-	case m.Status.Problem != "":
+	case m.Status.Problem != "" && !(hasRecords && hasGroups):
 		return StateFailing
+	case hasRecords:
+		return StateCurrent
 	case hasCaughtUp:
 		return StateBehind
 	}

@@ -45,6 +45,9 @@ func (e *evaluation) checkMirrors() {
 
 func (e *evaluation) mirrorFinding(state MirrorState, g *mirrorGroup) *Finding {
 	topics := subject{where: "topic " + g.topics.String()}
+	if g.topics.count > 1 {
+		topics.where = "topics " + g.topics.String()
+	}
 	status := e.command("mirror status", "")
 	switch state {
 	case StateCurrent, StateUnknown: // The latter has a gap.
@@ -58,7 +61,7 @@ func (e *evaluation) mirrorFinding(state MirrorState, g *mirrorGroup) *Finding {
 			"Raise its --throttle, or divide the topics among several processes. "+status+" shows each topic's lag.")
 	case StateFailing:
 		return topics.finding(MirrorFailing, Warning,
-			fmt.Sprintf("the mirror of %s cannot copy%s", topics, e.toolSays(g.first, g.first.Status.Problem)),
+			fmt.Sprintf("the mirror of %s keeps failing%s", topics, e.toolSays(g.first, g.first.Status.Problem)),
 			"Restore its access to both clusters; it retries by itself. If the source is gone for good, run `kalda mirror failover`.")
 	case StateNotRunning:
 		cause := fmt.Sprintf("no process copies the mirrored %s", topics)
@@ -76,9 +79,12 @@ func (e *evaluation) mirrorFinding(state MirrorState, g *mirrorGroup) *Finding {
 			fmt.Sprintf("the restore of %s has begun, but not ended", topics),
 			"Unless it still runs, repeat the same `kalda restore`, which resumes.")
 	case StateStopped:
+		example := g.first.Status.Cause
+		if g.topics.count > 1 {
+			example = "in " + g.first.Topic + ", " + example
+		}
 		return topics.finding(MirrorStopped, Error,
-			fmt.Sprintf("the mirror has stopped %d of the partitions of %s%s", g.stopped, topics,
-				e.toolSays(g.first, g.first.Topic+", "+g.first.Status.Cause)),
+			fmt.Sprintf("the mirror of %s has stopped %d of its partitions%s", topics, g.stopped, e.toolSays(g.first, example)),
 			status+" gives each cause, and the runbook its remedy.")
 	}
 	return nil

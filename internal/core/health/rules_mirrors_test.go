@@ -12,7 +12,7 @@ import (
 
 func addMirror(c *Cluster, topic string) *Mirror {
 	now := time.Unix(100_000, 0)
-	m := &Mirror{Topic: topic, Status: &mirrorlog.Status{Time: now, CaughtUp: now}}
+	m := &Mirror{Topic: topic, Status: &mirrorlog.Status{Time: now, CaughtUp: now, Groups: now}}
 	m.Setting.State = mirrortag.Mirroring
 	c.Mirrors = append(c.Mirrors, m)
 	return m
@@ -32,6 +32,7 @@ func TestMirrorFindings(t *testing.T) {
 		{"warning:mirror-behind", fallBehind},
 		{"warning:mirror-failing", func() { fallBehind(); m.Status.Problem = "refused" }},
 		{"warning:mirror-failing", func() { m.Status.CaughtUp, m.Status.Problem = time.Time{}, "denied" }},
+		{"warning:mirror-failing", func() { m.Status.Groups, m.Status.Problem = time.Time{}, "denied" }},
 		{"warning:mirror-not-running", func() { fallBehind(); m.Age = time.Minute }},
 		{"warning:mirror-not-running", func() { m.Status = nil }},
 		{"error:mirror-stopped", func() { m.Status.Stopped, m.Age = 1, time.Hour }},
@@ -63,7 +64,7 @@ func TestMirrorsCauseIsPlainAndPrivate(t *testing.T) {
 	c := healthyCluster()
 	m := addMirror(c, "orders")
 	m.Status.Stopped, m.Status.Cause = 2, "partition 3: secret\n\x1b[2J"
-	if cause := c.Findings(nil)[0].Cause; !strings.HasSuffix(cause, "orders, partition 3: secret [2J") {
+	if cause := c.Findings(nil)[0].Cause; !strings.HasSuffix(cause, "2 of its partitions: partition 3: secret [2J") {
 		t.Errorf("%q", cause)
 	}
 	for _, viewer := range []seesOnly{"orders", mirrorlog.Topic} {

@@ -217,6 +217,8 @@ func (s *Sender) toJavaError(r *kgo.Record, err error) error {
 	case errors.Is(err, kerr.InvalidRecord) && r.Key == nil:
 		return apiError(kerr.InvalidRecord, "Compacted topic cannot accept message without key in topic partition %s-%d.",
 			r.Topic, r.Partition)
+	case errors.Is(err, kerr.PolicyViolation): // franz-go drops the broker's message.
+		return apiError(kerr.PolicyViolation, "Topic %s refuses writes. In Kalda, it is a read-only mirror until 'kalda mirror promote', 'kalda mirror failover' or its 'kalda restore' has ended.", r.Topic)
 	case errors.Is(err, kgo.ErrRecordTimeout):
 		cause := s.settings.retries.produce.Load().within(s.settings.duration("delivery.timeout.ms"))
 		if cause != "" {

@@ -62,6 +62,7 @@ func TestMirrorStatusIsBoundedInALongLog(t *testing.T) {
 	}
 
 	log.sent = 0
+	log.record = func(int64) (string, []byte) { return "other", make([]byte, 2000) }
 	abandoned := &health.Mirror{Topic: "abandoned"}
 	err := ReadMirrorStatus(t.Context(), log, []*health.Mirror{abandoned})
 	if err != nil || log.sent > maxStatusBytes+2*fetchBytes || abandoned.State() != health.StateNotRunning {
