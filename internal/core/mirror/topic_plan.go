@@ -113,6 +113,15 @@ func SettingsOfCopy(topic string, s Settings, isNew bool) map[string]string {
 	return map[string]string{"cleanup.policy": "delete", "retention.ms": "-1", "retention.bytes": "-1"}
 }
 
+// ReplicasOfCopy returns the replication factor of a new copy, or 0 for the destination's default. A single
+// replica is not taken over: small clusters, and services that keep their logs in an object store, report it.
+func ReplicasOfCopy(requested, source int16) int16 {
+	if requested == 0 && source > 1 {
+		return source
+	}
+	return requested
+}
+
 // ResumePosition returns the furthest of the known positions that a copy still reaches. If the destination
 // has lost records below all of them, that is the zero Position, and so the whole copy is compared again.
 func ResumePosition(copyEnd int64, known ...Position) (best Position) {

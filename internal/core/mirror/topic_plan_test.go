@@ -42,3 +42,11 @@ func TestPlanTopic(t *testing.T) {
 		}
 	}
 }
+
+func TestReplicasOfCopy(t *testing.T) {
+	for _, c := range []struct{ requested, source, want int16 }{{0, 3, 3}, {0, 1, 0}, {1, 3, 1}} {
+		if got := ReplicasOfCopy(c.requested, c.source); got != c.want {
+			t.Errorf("%+v: got %d", c, got)
+		}
+	}
+}

@@ -97,6 +97,9 @@ func (c *copier) backlogOf(topics []string, ends sourceEnds) (left backlog) {
 		}
 		for _, p := range t.partitions {
 			end, known := ends[p.Partition]
+			if known && (!p.assigned || p.sourceEnd < 0) {
+				p.sourceEnd = max(p.sourceEnd, end.HighWatermark)
+			}
 			missing := max(end.HighWatermark, min(p.firstEnd, p.end)) - p.position.Offset
 			if p.stop != nil || known && p.confirmed && missing <= 0 {
 				continue

@@ -86,7 +86,8 @@ func (c *copier) changedCheckpoints(partitions []*partition, all bool) (records 
 		savedMs := saved.CaughtUpMs
 		saved.CaughtUpMs = current.CaughtUpMs
 		switch {
-		case !p.confirmed || otherIsAhead:
+		case otherIsAhead:
+		case !p.confirmed && current.SourceEnd <= saved.SourceEnd: // This process has learned nothing.
 		case current != saved:
 			add(p)
 		case current.CaughtUpMs > savedMs:

@@ -84,6 +84,11 @@ func (c *copier) run(ctx context.Context, during func() error) (err error) {
 	loops.Go(func() { c.reader.Run(running) })
 	loops.Go(func() { c.repeat(running, copyRecords, c.wakeResume, c.resume) })
 	loops.Go(func() { c.repeat(running, writeCheckpoints, c.wakeSave, c.saveChanges) })
+	loops.Go(func() {
+		for clock.Sleep(running.Done(), heartbeatInterval) {
+			c.refreshUnreadEnds(running)
+		}
+	})
 	err = c.retry(ctx, followTopics, func() error { return c.compareTopics(ctx) })
 	if err == nil {
 		loops.Go(func() { c.repeat(running, followTopics, nil, c.compareTopics) })
@@ -131,6 +136,30 @@ func (c *copier) repeat(
 			return
 		}
 		c.problems.note(what, err)
+	}
+}
+
+// refreshUnreadEnds keeps the lag true for the partitions that the reader does not have.
+func (c *copier) refreshUnreadEnds(ctx context.Context) {
+	var unread []mirror.Partition
+	c.mu.Lock()
+	for _, p := range c.partitions() {
+		sameTopic := p.stop == nil || !p.stop.Cause.Reversible() && p.stop.Cause != mirror.CauseRecreated
+		if !p.assigned && sameTopic {
+			unread = append(unread, p.Partition)
+		}
+	}
+	c.mu.Unlock()
+	if len(unread) == 0 {
+		return
+	}
+	ends, _ := source.Offsets(ctx, c.from, unread) // The other loops report a failing source.
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	for name, end := range ends {
+		if p := c.find(name); p != nil && !p.assigned {
+			p.sourceEnd = end.HighWatermark
+		}
 	}
 }
 

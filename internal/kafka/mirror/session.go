@@ -45,7 +45,7 @@ type Config struct {
 	IgnoreActiveGroups bool
 	// Rate is the limit in bytes per second, or 0.
 	Rate int64
-	// ReplicationFactor is that of new topics. With 0 they get the source's, as far as there are brokers.
+	// ReplicationFactor is that of new topics. With 0, mirror.ReplicasOfCopy chooses.
 	ReplicationFactor int16
 	// Timeout, unless it is 0, replaces DefaultTimeout and the times for which Promote waits for clients.
 	Timeout time.Duration

@@ -98,7 +98,7 @@ func (v *standby) unreleased() []*topic {
 // glanceAtSource adds what the source says within OptionalSourceTimeout.
 func (s *session) glanceAtSource(ctx context.Context, v *standby) {
 	if s.from == nil {
-		v.sourceErr = errors.New("it was not asked")
+		v.sourceErr = errors.New("no source was given")
 		return
 	}
 	ctx, cancel := context.WithTimeout(ctx, OptionalSourceTimeout)

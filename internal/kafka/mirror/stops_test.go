@@ -31,7 +31,9 @@ func TestStop_ExpiredUntilTheGapIsAccepted(t *testing.T) {
 		p.fails(mirror.Promote, "t-0")
 
 		p.start()
-		time.Sleep(time.Second)
+		expect(p, "lag", p.status("t").Lag, 3)
+		p.from.Produce("t", 0, "more")
+		await(p, "lag", 4, func() int64 { return p.status("t").Lag })
 		p.config.AcceptGap = acceptAll
 		p.succeeds(once)
 		p.expectCopy("t", 0)

@@ -8,6 +8,7 @@ import (
 	"maps"
 	"reflect"
 	"slices"
+	"strings"
 	"time"
 
 	"github.com/kalda/kalda/internal/clock"
@@ -130,7 +131,7 @@ func (c *copier) requestFor(s *survey, t *topic, of mirrortag.Source, exists boo
 	original := s.originals[t.Name]
 	return destination.Topic{
 		Name: t.Name, Source: of, Partitions: original.Partitions, MustExist: exists,
-		ReplicationFactor: cmp.Or(c.ReplicationFactor, original.ReplicationFactor),
+		ReplicationFactor: mirror.ReplicasOfCopy(c.ReplicationFactor, original.ReplicationFactor),
 		Configs:           mirror.SettingsOfCopy(t.Name, settings, !exists),
 	}, ok
 }
@@ -142,7 +143,8 @@ func (c *copier) applyEnsured(s *survey, requests []destination.Topic, results [
 		found.Name = request.Name
 		isCopy := found.Setting.State == mirrortag.Mirroring
 		if destination.Permanent(result.Err) && !isCopy {
-			c.refuse(found, &mirror.Stop{Cause: mirror.CauseRefused, Message: result.Err.Error()})
+			message := strings.TrimSuffix(result.Err.Error(), ".")
+			c.refuse(found, &mirror.Stop{Cause: mirror.CauseRefused, Message: message})
 			continue
 		}
 		if result.Err == nil {
@@ -172,7 +174,7 @@ func (c *copier) applyEnsured(s *survey, requests []destination.Topic, results [
 		clock.Wake(c.wakeResume)
 	}
 	if len(created) > 0 {
-		c.noticef("Copying %s.", abbreviate(created))
+		c.noticef("New copies: %s.", abbreviate(created))
 		clock.Wake(c.wakeSave)
 	}
 	if len(denied) > 0 {

@@ -46,7 +46,7 @@ func newSpec() *opt.Spec {
 		opt.Value("exclude-groups", "regex", "Groups to leave out."),
 		{Name: "once", Help: "Exit after copying what the source has now."},
 		opt.Value("throttle", "bytes/s", "Maximum rate of reading from the source (default: 0, no limit)."),
-		opt.Value("replication-factor", "count", "Replicas of new topics, at most the number of brokers (default: as on the source)."),
+		opt.Value("replication-factor", "count", "Replicas of new topics, at most the number of brokers (default: the source's, or the destination's default if the source has one replica)."),
 		opt.Value("metrics-address", "host:port", "Serve Prometheus metrics at /metrics on this address while copying."),
 		opt.Value("accept-gap", "regex", "Topics that go on after a gap that an earlier run has reported. What the source has deleted stays missing."),
 		{Name: "ignore-active-groups", Help: "Promote although groups have members on the source. They may read records twice."},

@@ -34,7 +34,11 @@ func printReport(w io.Writer, r mirror.Report, now time.Time) {
 		if state == mirror.StateMirroring && len(t.Stopped()) > 0 {
 			state = "stopped"
 		}
-		fmt.Fprintf(table, "%s\t%s\t%d\t%d\t%s\t%s\t%s\n", t.Name, state, len(t.Partitions), t.Lag,
+		lag := "?"
+		if knowsLag(t) {
+			lag = fmt.Sprint(t.Lag)
+		}
+		fmt.Fprintf(table, "%s\t%s\t%d\t%s\t%s\t%s\t%s\n", t.Name, state, len(t.Partitions), lag,
 			age(t.CaughtUp), age(t.Groups), age(t.Heartbeat))
 	}
 	_ = table.Flush()
@@ -42,7 +46,7 @@ func printReport(w io.Writer, r mirror.Report, now time.Time) {
 		fmt.Fprintf(w, "Copied %s.\n", cli.FormatBytes(r.Bytes))
 	}
 	if r.SourceError != "" {
-		fmt.Fprintf(w, "The lag is the last that a mirror saw. The source: %s.\n", r.SourceError)
+		fmt.Fprintf(w, "The lag is the last that a mirror saw, because the present one needs the source (%s).\n", r.SourceError)
 	}
 	var advice []string
 	for _, t := range r.Topics {
@@ -55,6 +59,12 @@ func printReport(w io.Writer, r mirror.Report, now time.Time) {
 	for _, line := range advice {
 		fmt.Fprintln(w, line)
 	}
+}
+
+// knowsLag is false until the source has told its ends, and for a stop that shows no lag.
+func knowsLag(t mirror.TopicReport) bool {
+	unknown := func(p mirror.PartitionReport) bool { return p.SourceEnd < 0 || p.Cause != "" && t.Lag == 0 }
+	return len(t.Partitions) > 0 && !slices.ContainsFunc(t.Partitions, unknown)
 }
 
 // printFindings prints what concerns one topic, and returns the advice for it.

@@ -45,12 +45,16 @@ func (d *display) update(r mirror.Report) {
 	var partitions, stopped int
 	var lag int64
 	var retrying bool
+	var atLeast string
 	for _, t := range r.Topics {
 		stopped += countStopped(t)
 		retrying = retrying || t.Problem != ""
 		if t.State == mirror.StateMirroring {
 			partitions += len(t.Partitions)
 			lag += t.Lag
+			if !knowsLag(t) {
+				atLeast = "at least "
+			}
 		}
 	}
 	text := cli.CountOf(partitions, "partition")
@@ -60,7 +64,7 @@ func (d *display) update(r mirror.Report) {
 	if retrying {
 		text += ", retrying"
 	}
-	d.line.Update(fmt.Sprintf("%s: %s behind, %s copied, %s/s", text, cli.CountOf(lag, "offset"),
+	d.line.Update(fmt.Sprintf("%s: %s behind, %s copied, %s/s", text, atLeast+cli.CountOf(lag, "offset"),
 		cli.FormatBytes(r.Bytes), cli.FormatBytes(int64(rate))))
 }
 
