@@ -9,7 +9,6 @@ import (
 	"crypto/tls"
 	"encoding/binary"
 	"fmt"
-	"hash/crc32"
 	"io"
 	"net"
 	"slices"
@@ -18,6 +17,8 @@ import (
 	"github.com/twmb/franz-go/pkg/kbin"
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kmsg"
+
+	"github.com/kalda/kalda/bench/batches"
 )
 
 // conn speaks the bare protocol. The load shares the processors with the servers, so it sends requests that
@@ -117,30 +118,7 @@ func produceRequest(topic string, batch []byte, partitions ...int32) *kmsg.Produ
 
 // encodeBatch makes an uncompressed batch of count records with the same value.
 func encodeBatch(count int, value []byte) []byte {
-	return sealBatch(newBatch(slices.Repeat([][]byte{value}, count)))
-}
-
-func newBatch(values [][]byte) *kmsg.RecordBatch {
-	now, count := time.Now().UnixMilli(), len(values)
-	batch := &kmsg.RecordBatch{
-		Magic: 2, PartitionLeaderEpoch: -1, ProducerID: -1, ProducerEpoch: -1, FirstSequence: -1,
-		FirstTimestamp: now, MaxTimestamp: now, NumRecords: int32(count), LastOffsetDelta: int32(count - 1),
-	}
-	for i := range int32(count) {
-		r := kmsg.Record{OffsetDelta: i, Value: values[i]}
-		r.Length = int32(len(r.AppendTo(nil)) - 1)
-		batch.Records = r.AppendTo(batch.Records)
-	}
-	return batch
-}
-
-// sealBatch encodes a batch with its length and checksum.
-func sealBatch(batch *kmsg.RecordBatch) []byte {
-	const lengthAt, crcAt = 8, 17
-	b := batch.AppendTo(nil)
-	binary.BigEndian.PutUint32(b[lengthAt:], uint32(len(b)-lengthAt-4))
-	binary.BigEndian.PutUint32(b[crcAt:], crc32.Checksum(b[crcAt+4:], crc32.MakeTable(crc32.Castagnoli)))
-	return b
+	return batches.Seal(batches.New(slices.Repeat([][]byte{value}, count)))
 }
 
 func randomValue(size int) []byte {

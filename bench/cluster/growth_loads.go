@@ -12,6 +12,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
+	"github.com/kalda/kalda/bench/batches"
 	"github.com/kalda/kalda/internal/clock"
 )
 
@@ -140,13 +141,13 @@ func (g *growthRun) initProducer(transactionalID *string) (*kmsg.InitProducerIDR
 // produce writes one record of a producer to the first topic.
 func (g *growthRun) produce(transactionalID *string, producer *kmsg.InitProducerIDResponse, sequence int) error {
 	const transactional = 0x10
-	batch := newBatch([][]byte{[]byte("value")})
+	batch := batches.New([][]byte{[]byte("value")})
 	batch.ProducerID, batch.ProducerEpoch = producer.ProducerID, producer.ProducerEpoch
 	batch.FirstSequence = int32(sequence)
 	if transactionalID != nil {
 		batch.Attributes = transactional
 	}
-	req := produceRequest(g.topics[0].name, sealBatch(batch), 0)
+	req := produceRequest(g.topics[0].name, batches.Seal(batch), 0)
 	req.TransactionID = transactionalID
 	_, err := ask(g, req, func(r *kmsg.ProduceResponse) int16 { return r.Topics[0].Partitions[0].ErrorCode })
 	return err

@@ -7,6 +7,8 @@ import (
 	"errors"
 	"sync/atomic"
 	"time"
+
+	"github.com/kalda/kalda/bench/batches"
 )
 
 // produceLoad produces as fast as the cluster acknowledges.
@@ -31,7 +33,7 @@ func bulkWrites(partitions int32) produceLoad {
 
 func (p produceLoad) batch() ([]byte, error) {
 	if p.lz4 {
-		return encodeLZ4Batch(p.records, p.size)
+		return batches.LZ4(p.records, p.size)
 	}
 	return encodeBatch(p.records, randomValue(p.size)), nil
 }

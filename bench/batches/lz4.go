@@ -1,6 +1,4 @@
-//go:build linux
-
-package main
+package batches
 
 import (
 	"bytes"
@@ -11,9 +9,9 @@ import (
 	"github.com/pierrec/lz4/v4"
 )
 
-// encodeLZ4Batch makes a compressed batch of count records. Their values are different texts like JSON,
+// LZ4 makes a compressed batch of count records. Their values are different texts like JSON,
 // because neither random bytes nor one repeated value would give the decompressor any work.
-func encodeLZ4Batch(count, size int) ([]byte, error) {
+func LZ4(count, size int) ([]byte, error) {
 	const codecLZ4 = 3
 	random := rand.New(rand.NewPCG(1, 1))
 	values := make([][]byte, count)
@@ -24,7 +22,7 @@ func encodeLZ4Batch(count, size int) ([]byte, error) {
 		}
 		values[i] = text[:size]
 	}
-	batch := newBatch(values)
+	batch := New(values)
 	var compressed bytes.Buffer
 	w := lz4.NewWriter(&compressed)
 	errOptions := w.Apply(lz4.BlockSizeOption(lz4.Block64Kb), lz4.ChecksumOption(false)) // as Java's producer
@@ -33,5 +31,5 @@ func encodeLZ4Batch(count, size int) ([]byte, error) {
 		return nil, err
 	}
 	batch.Attributes, batch.Records = codecLZ4, compressed.Bytes()
-	return sealBatch(batch), nil
+	return Seal(batch), nil
 }
