@@ -102,17 +102,18 @@ func (c *Cluster) Await(check func() error) error {
 
 // InSync checks that every node sees all brokers, and every partition with a leader and a full ISR.
 func (c *Cluster) InSync() error {
+	size := min(Size, len(c.Nodes))
 	return launch.Each(c.Nodes, func(n *launch.Kafka) error {
 		view, err := n.Metadata()
 		if err != nil {
 			return err
 		}
-		if len(view.Brokers) != Size {
+		if len(view.Brokers) != size {
 			return fmt.Errorf("node %d sees %d brokers", n.ID, len(view.Brokers))
 		}
 		for _, t := range view.Topics {
 			for _, p := range t.Partitions {
-				if p.Leader < 0 || len(p.ISR) != Size {
+				if p.Leader < 0 || len(p.ISR) != size {
 					return fmt.Errorf("node %d sees %s-%d with leader %d and ISR %v", n.ID, *t.Topic, p.Partition, p.Leader,
 						p.ISR)
 				}

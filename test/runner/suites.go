@@ -111,6 +111,9 @@ var suites = []spec{
 	tests("zkmode-tools", "test/quickstart", "ApacheTools", java, "the same with the tools of Apache Kafka 2.8"),
 	tests("zkmode-on-zk", "test/quickstart", "ApacheZooKeeper", java, "the same on Apache ZooKeeper"),
 
+	tests("mirror-44", "test/mirror", "Mirror$/^4.4", java+" python3", "kalda mirror moves applications from Apache Kafka 4.4, over TLS and SCRAM, with kills"),
+	tests("mirror-28", "test/mirror", "Mirror$/^2.8", java+" python3", "the same from 2.8, in plaintext"),
+
 	tests("manual", "test/manual", "(Pages|MetricsPage)", "root unshare nsenter ip curl rsync openssl make", "the shell blocks of the manual work as printed, and its metrics exist").
 		ifShort("Pages"),
 
@@ -207,6 +210,7 @@ var groups = []group{
 	{"compat", "kafka-clients zk storage kafka-responses kafka-39-on-zk exactly-once applications", ""},
 	{"chaos", "chaos-kraft chaos-zkmode chaos-blackouts chaos-canary", ""},
 	{"mixed", "mixed-44 mixed-39", "mixed-44"},
+	{"mirror", "mirror-44 mirror-28", "mirror-44"},
 	{"mixed-versions", "mixed-40 mixed-41 mixed-42 mixed-43", ""},
 	{"zkmode", "zkmode-dist zkmode-tools zkmode-on-zk zkmode-28 zkmode-39 migrate-28 migrate-kalda migrate-online", "zkmode-28 zkmode-dist"},
 	{"tiered", "tiered-file tiered-s3 tiered-mixed", "tiered-file"},
@@ -217,7 +221,7 @@ var groups = []group{
 	{"faults", "disk-faults memory-limit", ""},
 	{"canaries", "canaries-kafka canaries-zookeeper", ""},
 	// The longest come first, so that the jobs end at about the same time.
-	{"ci", "zkmode kubernetes chart clock-jumps chaos mixed failover console flink spring smoke recipes security differential zk-mixed linearizability curator-tests drills containers backup backup-file manual balancing tiered memory-cgroup avro raftkv", ""},
+	{"ci", "zkmode kubernetes chart clock-jumps chaos mixed mirror failover console flink spring smoke recipes security differential zk-mixed linearizability curator-tests drills containers backup backup-file manual balancing tiered memory-cgroup avro raftkv", ""},
 }
 
 // choose returns the suites that the names stand for, each once.
