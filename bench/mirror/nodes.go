@@ -59,7 +59,8 @@ func (n *node) start(settings string) (err error) {
 	if err := n.ConfigureSingle(serverProperties + settings); err != nil {
 		return err
 	}
-	if n.client, err = n.NewClient(kgo.MetadataMinAge(time.Second), kgo.RequestTimeoutOverhead(time.Minute)); err != nil {
+	n.client, err = n.NewClient(kgo.MetadataMinAge(time.Second), kgo.RequestTimeoutOverhead(time.Minute))
+	if err != nil {
 		return err
 	}
 	n.admin = kadm.NewClient(n.client)

@@ -138,7 +138,8 @@ func (b *benchmark) measureDistance() error {
 		return err
 	}
 	s := b.source
-	if err := errors.Join(s.Stop(syscall.SIGTERM), s.AppendConfig(b.listeners(slow.LinkHost, slow.FarHost))); err != nil {
+	far := b.listeners(slow.LinkHost, slow.FarHost)
+	if err := errors.Join(s.Stop(syscall.SIGTERM), s.AppendConfig(far)); err != nil {
 		return err
 	}
 	defer b.machine.Apply(slow.Conditions{RoundTrip: roundTrip})()

@@ -52,7 +52,8 @@ func (m *move) startApplications(s *side, topics []string, settings ...string) (
 func (a *applications) stop() error {
 	err := a.streams.Stop(syscall.SIGTERM)
 	for _, p := range a.consumers {
-		if err := errors.Join(os.WriteFile(filepath.Join(p.Dir, "stop"), nil, 0o644), p.Wait(launch.WaitLimit)); err != nil {
+		errWrite := os.WriteFile(filepath.Join(p.Dir, "stop"), nil, 0o644)
+		if err := errors.Join(errWrite, p.Wait(launch.WaitLimit)); err != nil {
 			return err
 		}
 		err = errors.Join(err, p.ExitError())
