@@ -24,8 +24,7 @@ log.segment.delete.delay.ms=100
 `
 
 // sourceListeners add a listener for the tools, which can move to the other end of the link.
-const sourceListeners = `listeners=PLAINTEXT://%[1]s,CONTROLLER://%[2]s,TOOLS://%[3]s:%[5]d
-advertised.listeners=PLAINTEXT://%[1]s,TOOLS://%[4]s:%[5]d
+const sourceListeners = `listeners=PLAINTEXT://%s,CONTROLLER://%s,TOOLS://%s:%d
 listener.security.protocol.map=PLAINTEXT:PLAINTEXT,CONTROLLER:PLAINTEXT,TOOLS:PLAINTEXT
 `
 
@@ -47,12 +46,12 @@ func (b *benchmark) startNodes() error {
 	b.destination = &node{Kafka: b.NewKafka("destination", launch.Kalda, 1)}
 	b.destination.ClusterID = "ZGVzdGluYXRpb24tMDAwMQ"
 	b.toolPort = b.Port()
-	return errors.Join(b.source.start(b.listeners(b.source.Host, b.source.Host)), b.destination.start(""))
+	return errors.Join(b.source.start(b.listeners(b.source.Host)), b.destination.start(""))
 }
 
-func (b *benchmark) listeners(bound, advertised string) string {
+func (b *benchmark) listeners(toolHost string) string {
 	s := b.source
-	return fmt.Sprintf(sourceListeners, s.Address(), s.ControllerAddress(), bound, advertised, b.toolPort)
+	return fmt.Sprintf(sourceListeners, s.Address(), s.ControllerAddress(), toolHost, b.toolPort)
 }
 
 func (n *node) start(settings string) (err error) {

@@ -138,7 +138,7 @@ func (b *benchmark) measureDistance() error {
 		return err
 	}
 	s := b.source
-	far := b.listeners(slow.LinkHost, slow.FarHost)
+	far := b.listeners(slow.FarHost)
 	if err := errors.Join(s.Stop(syscall.SIGTERM), s.AppendConfig(far)); err != nil {
 		return err
 	}
