@@ -92,7 +92,7 @@ func (s *side) await(check func() error) error {
 }
 
 func (s *side) startKalda() error {
-	s.toolFlags = []string{"--bootstrap-server", s.bootstrap()}
+	s.toolFlags = []string{"--bootstrap-server", s.bootstrap(), "--replication-factor", "3"}
 	for _, n := range s.Nodes {
 		n.ClusterID = "ZGVzdGluYXRpb24tMDAwMQ"
 		if err := errors.Join(cluster.ConfigureKRaft(n, s.StaticQuorum()+s.settings()), n.Format()); err != nil {
