@@ -81,3 +81,17 @@ func TestFetchWindow_NextSend(t *testing.T) {
 		}
 	}
 }
+
+func TestFetchWindow_LargeResponsesMayWaitARoundTripForTheLink(t *testing.T) {
+	const roundTrip = 20 * time.Millisecond
+	var w FetchWindow
+	now := exchange(&w, t0, roundTrip, FetchTiming{Supported: true, Bytes: 1 << 20})
+	w.OnSend(now)
+	w.OnSend(now)
+	for after, want := range map[time.Duration]bool{2 * roundTrip: true, 3 * roundTrip: false} {
+		wait, ok := w.NextSend(now.Add(after), true, 20<<20)
+		if sends := ok && wait == 0; sends != want {
+			t.Errorf("after %v: sends = %v", after, sends)
+		}
+	}
+}
