@@ -184,7 +184,7 @@ func (c *copier) unassign(p *partition, err error) {
 	p.assigned, p.err, p.resumeAt = false, err, time.Now().Add(c.Interval/2)
 }
 
-// halt stops partitions for one cause. Those that have stopped keep their first cause, if it is a lasting one.
+// halt stops partitions for one cause. Those that have stopped keep their first lasting cause.
 func (c *copier) halt(stop *mirror.Stop, partitions ...*partition) {
 	var names []string
 	for _, p := range partitions {

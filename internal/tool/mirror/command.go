@@ -11,6 +11,7 @@ import (
 	"math"
 	"os"
 	"os/signal"
+	"runtime/debug"
 	"slices"
 	"strings"
 	"syscall"
@@ -133,6 +134,9 @@ func parseConfig(o *opt.Options) (config mirror.Config, err error) {
 }
 
 func run(env *cli.Env, o *opt.Options, name string, config mirror.Config) (err error) {
+	if env.Getenv("GOGC") == "" { // Most of the heap is batches in transit, which are cheap to collect.
+		defer debug.SetGCPercent(debug.SetGCPercent(50))
+	}
 	out := env.Out
 	if o.Has("json") {
 		out = env.Err
