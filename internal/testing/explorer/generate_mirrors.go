@@ -25,8 +25,9 @@ type mirrorGenerator struct {
 	*generator  // the source's, which collects the steps of both
 	destination *generator
 	faulted     []*generator
-	writers     []func() // the source's workloads
-	interval    string   // of the copiers' checkpoints
+	loser       *generator // the side that may lose committed records, or nil
+	writers     []func()   // the source's workloads
+	interval    string     // of the copiers' checkpoints
 }
 
 func generateMirror(seed uint64) Schedule {
@@ -58,6 +59,9 @@ func generateMirror(seed uint64) Schedule {
 	for range 2 + m.IntN(2) {
 		m.mirrorEpisode()
 	}
+	if m.loser != nil {
+		m.loseTail(m.loser)
+	}
 	m.addEnding()
 	m.addLocalProducers()
 	return m.Schedule
@@ -79,8 +83,9 @@ func (m *mirrorGenerator) chooseSides() {
 		g.addTopic("offsets", "compact")
 		g.addTopic("transactions", "compact")
 	}
-	if m.percent(25) {
-		source.setOptions("loss=allowed")
+	if m.percent(35) {
+		m.loser = pick(source, both...)
+		m.loser.setOptions("loss=allowed")
 	}
 	for _, name := range m.topics {
 		m.addTopic(name, m.oneOf("- - - - retention compact compact compact unclean"))
@@ -181,6 +186,38 @@ func (m *mirrorGenerator) mirrorEpisode() {
 	if m.percent(60) {
 		m.add("compare")
 	}
+}
+
+// loseTail takes records from one side that were probably copied: by a power cut, or by an unclean election.
+// The source then writes on, perhaps before a copier looks again.
+func (m *mirrorGenerator) loseTail(g *generator) {
+	write := func(least int) {
+		for range least + m.IntN(4) {
+			m.add("write client=w topic=a")
+			m.waitFor("50ms 50ms 1s")
+		}
+	}
+	m.add("compare")
+	elects := g.Cluster.Number("combined") == 0 // Otherwise the outage would take the quorum too.
+	if elects {
+		g.add("stop node=follower1:a")
+	}
+	write(1)
+	if m.percent(30) {
+		m.add("interrupt host=copier1")
+	}
+	if elects {
+		g.add("cut node=isr:a from=all,quorum,clients")
+		g.add("start node=down")
+		m.waitFor("25s")
+		g.add("elect topic=a type=unclean")
+		m.waitFor("3s")
+	} else {
+		g.add("poweroff node=all")
+	}
+	g.add("settle")
+	write(0)
+	m.add("compare")
 }
 
 // addEnding adds attempts to promote or to fail over that meet faults, and then one that must succeed.

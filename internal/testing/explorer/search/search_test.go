@@ -48,3 +48,17 @@ func TestASearchForOneKindContinuesPastOthers(t *testing.T) {
 		t.Errorf("got %+v", summary)
 	}
 }
+
+func TestExtraSeedsDisplaceNoOthers(t *testing.T) {
+	var seeds []uint64
+	Search{
+		Generate:  func(uint64) Schedule { return Schedule{} },
+		Run:       func(Schedule) (Result, string) { return Result{Violation: &Violation{}}, "" },
+		OnFailure: func(f Failure) { seeds = append(seeds, f.Seed) },
+		ExtraSeed: func(after uint64) (uint64, bool) { return 100, after == 2 },
+		FirstSeed: 1, Workers: 1, MaxFailures: 4, Duration: time.Hour,
+	}.Explore()
+	if want := []uint64{1, 2, 100, 3}; !slices.Equal(seeds, want) {
+		t.Errorf("ran %v, want %v", seeds, want)
+	}
+}
