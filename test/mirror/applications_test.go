@@ -31,10 +31,13 @@ var groups = []string{"java", "librdkafka"}
 func (m *move) startApplications(s *side, topics []string, settings ...string) (*applications, error) {
 	suffix := "-on-" + s.Nodes[0].Kind
 	a := &applications{streams: m.NewProcess("streams" + suffix), consumers: map[string]*launch.Process{}}
-	err := a.streams.Spawn(m.javaEnv, m.ApacheScript(), "run", "WordCount", s.bootstrap(), a.streams.Dir,
-		"replication.factor=-1", "num.stream.threads=1", "commit.interval.ms=1000",
-		"repartition.purge.interval.ms=1000", "consumer.session.timeout.ms=15000",
-		"producer.transaction.timeout.ms=60000")
+	var err error
+	if m.withStreams {
+		err = a.streams.Spawn(m.javaEnv, m.ApacheScript(), "run", "WordCount", s.bootstrap(), a.streams.Dir,
+			"replication.factor=-1", "num.stream.threads=1", "commit.interval.ms=1000",
+			"repartition.purge.interval.ms=1000", "consumer.session.timeout.ms=15000",
+			"producer.transaction.timeout.ms=60000")
+	}
 	a.streams.StopLimit = launch.WaitLimit
 	commands := [][]string{{m.ApacheScript(), "run", "Resume"}, {m.python, m.Path("clients/python/resume.py")}}
 	for i, group := range groups {
@@ -50,7 +53,10 @@ func (m *move) startApplications(s *side, topics []string, settings ...string) (
 }
 
 func (a *applications) stop() error {
-	err := a.streams.Stop(syscall.SIGTERM)
+	err := a.streams.Crashed()
+	if a.streams.Running() {
+		err = a.streams.Stop(syscall.SIGTERM)
+	}
 	for _, p := range a.consumers {
 		errWrite := os.WriteFile(filepath.Join(p.Dir, "stop"), nil, 0o644)
 		if err := errors.Join(errWrite, p.Wait(launch.WaitLimit)); err != nil {

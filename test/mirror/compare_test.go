@@ -123,8 +123,8 @@ func removableFrom(committed []*kgo.Record) func(*kgo.Record) bool {
 
 func (m *move) compareRecords() error {
 	levels := map[string]kgo.IsolationLevel{"committed": kgo.ReadCommitted(), "uncommitted": kgo.ReadUncommitted()}
-	sourceData, errSource := m.source.readData(table, changelog)
-	copiedData, errCopy := m.destination.readData(table, changelog)
+	sourceData, errSource := m.source.readData(m.topics...)
+	copiedData, errCopy := m.destination.readData(m.topics...)
 	if err := errors.Join(errSource, errCopy); err != nil {
 		return err
 	}

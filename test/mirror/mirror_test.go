@@ -30,6 +30,7 @@ type move struct {
 	load     load
 	stopLoad func() error
 
+	withStreams   bool
 	javaEnv       []string
 	python        string
 	before, after *applications // on the source, and on the destination
@@ -54,6 +55,7 @@ func testMove(t *testing.T, startSource func(*side) error) {
 		Env: e, tool: e.NewProcess("mirror"), random: rand.New(rand.NewPCG(uint64(suite.Seed()), 0)),
 		source:      newSide(e, "source", launch.Apache, sourceSize),
 		destination: newSide(e, "destination", launch.Kalda, cluster.Size),
+		withStreams: !testing.Short(),
 	}
 	var errJava, errPython error
 	m.javaEnv, errJava = e.CompileJava("streams", "java/WordCount.java", "java/Resume.java")
@@ -72,8 +74,10 @@ func testMove(t *testing.T, startSource func(*side) error) {
 	step("the first copy is killed and resumed", m.interruptFirstCopy)
 	step("a new topic is copied, and gets another partition", m.addTopic)
 	for range suite.Rounds(2, 1) {
-		step("the copy survives a kill in the source", func() error { return m.killBroker(m.source) })
-		step("and one in the destination", func() error { return m.killBroker(m.destination) })
+		step("the copy survives a kill in the destination", func() error { return m.killBroker(m.destination) })
+		if sourceSize > 1 {
+			step("and one in the source", func() error { return m.killBroker(m.source) })
+		}
 		step("and kills of the tool, with records deleted meanwhile", m.killTool)
 	}
 	step("the applications stop with records left to read", m.stopOnSource)
@@ -84,7 +88,9 @@ func testMove(t *testing.T, startSource func(*side) error) {
 	step("the source is switched off", func() error { return launch.Each(m.source.Nodes, (*launch.Kafka).Kill) })
 	step("the producers continue and have lost nothing", m.startOnDestination)
 	step("the groups skip and repeat nothing, also across gaps", m.checkGroups)
-	step("Streams counts each word once", m.checkStreams)
+	if m.withStreams {
+		step("Streams counts each word once", m.checkStreams)
+	}
 }
 
 func (m *move) fillSource() error {
@@ -148,8 +154,10 @@ func (m *move) startOnSource() (err error) {
 	if m.before, err = m.startApplications(m.source, []string{orders}); err != nil {
 		return err
 	}
-	m.topics = append(m.topics, repartition, changelog)
-	_, err = m.source.awaitCounts()
+	if m.withStreams {
+		m.topics = append(m.topics, repartition, changelog)
+		_, err = m.source.awaitCounts()
+	}
 	m.stopLoad = m.load.start(m.source, loadedTopics...)
 	return err
 }
@@ -218,16 +226,14 @@ func (m *move) addTopic() error {
 		func() error { return m.source.await(grow) })
 }
 
-// killBroker checks that the copy goes on without a broker, if there are others, and after its return.
+// killBroker checks that the copy goes on without a broker, and after its return.
 func (m *move) killBroker(s *side) error {
 	victim, err := s.killLeader(m.random)
-	if err == nil && len(s.Nodes) > 1 {
-		err = inOrder(m.awaitProgress, m.awaitCopy)
-	}
 	if err != nil {
 		return err
 	}
-	return inOrder(func() error { return s.restart(victim) }, m.awaitProgress, m.awaitCopy)
+	restart := func() error { return s.restart(victim) }
+	return inOrder(m.awaitProgress, m.awaitCopy, restart, m.awaitProgress, m.awaitCopy)
 }
 
 // killTool kills it once at work, and once soon after its start. Meanwhile the source deletes records that
@@ -242,7 +248,11 @@ func (m *move) killTool() error {
 		time.Sleep(time.Duration(m.random.Int64N(int64(time.Second))))
 		return nil
 	}
-	return inOrder(m.tool.Kill, trim, m.awaitPurge, m.startTool, pause, m.tool.Kill, m.startTool, m.awaitCopy)
+	fallBehind := m.awaitProgress
+	if m.withStreams {
+		fallBehind = m.awaitPurge
+	}
+	return inOrder(m.tool.Kill, trim, fallBehind, m.startTool, pause, m.tool.Kill, m.startTool, m.awaitCopy)
 }
 
 // awaitPurge waits until Streams has deleted records of its repartition topic that the copy lacks.
