@@ -46,7 +46,7 @@ func (b *benchmark) startNodes() error {
 	b.destination = &node{Kafka: b.NewKafka("destination", launch.Kalda, 1)}
 	b.destination.ClusterID = "ZGVzdGluYXRpb24tMDAwMQ"
 	b.toolPort = b.Port()
-	return errors.Join(b.source.start(b.listeners(b.source.Host)), b.destination.start(""))
+	return errors.Join(b.source.create(b.listeners(b.source.Host)), b.destination.create(""))
 }
 
 func (b *benchmark) listeners(toolHost string) string {
@@ -54,9 +54,17 @@ func (b *benchmark) listeners(toolHost string) string {
 	return fmt.Sprintf(sourceListeners, s.Address(), s.ControllerAddress(), toolHost, b.toolPort)
 }
 
-func (n *node) start(settings string) (err error) {
+func (n *node) create(settings string) error {
 	if err := n.ConfigureSingle(serverProperties + settings); err != nil {
 		return err
+	}
+	return n.start()
+}
+
+// start also replaces the client, whose next write would fail on a connection to the earlier process.
+func (n *node) start() (err error) {
+	if n.client != nil {
+		n.client.Close()
 	}
 	n.client, err = n.NewClient(kgo.MetadataMinAge(time.Second), kgo.RequestTimeoutOverhead(time.Minute))
 	if err != nil {

@@ -143,7 +143,7 @@ func (b *benchmark) measureDistance() error {
 		return err
 	}
 	defer b.machine.Apply(slow.Conditions{RoundTrip: roundTrip})()
-	if err := errors.Join(s.Start(), s.awaitLeaders(ours, mirrorMaker)); err != nil {
+	if err := errors.Join(s.start(), s.awaitLeaders(ours, mirrorMaker)); err != nil {
 		return err
 	}
 	capacity, err := b.machine.Capacity(b.Ctx, roundTrip)
