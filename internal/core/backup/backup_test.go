@@ -51,7 +51,7 @@ func TestCoverage(t *testing.T) {
 	}
 }
 
-func TestExpiresSoon(t *testing.T) {
+func TestExpiry(t *testing.T) {
 	now := time.Unix(1e9, 0)
 	for _, c := range []struct {
 		policy, retention string
@@ -65,7 +65,9 @@ func TestExpiresSoon(t *testing.T) {
 		{"delete", "9223372036854775807", time.Hour, false},
 		{"delete", "60000", 31 * time.Second, true},
 	} {
-		if ExpiresSoon(c.policy, c.retention, now.Add(-c.age).UnixMilli(), now) != c.want {
+		x := NewExpiry(c.policy, c.retention)
+		x.Add(backupfile.Entry{Chunk: backupfile.Chunk{OldestMs: now.Add(-c.age).UnixMilli()}, Size: 1}, nil, now)
+		if x.Any() != c.want || c.want && x.RaisedMs(now) < (c.age+time.Hour).Milliseconds() {
 			t.Errorf("%+v", c)
 		}
 	}

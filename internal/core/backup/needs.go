@@ -11,6 +11,8 @@ const (
 	LeaseInterval = 10 * time.Minute
 	// LeaseLife is how long after its last lease a backup counts as running.
 	LeaseLife = time.Hour
+	// ProgressLife is how long a partial manifest is continued. Pruning removes it LeaseLife after that.
+	ProgressLife = 48 * time.Hour
 )
 
 // Needs is what pruning must leave. It grows with the logs and the increments, but not with their product.

@@ -2,16 +2,14 @@ package backup
 
 import (
 	"slices"
-	"strconv"
-	"strings"
 	"time"
 
 	"github.com/kalda/kalda/internal/format/backupfile"
 	"github.com/kalda/kalda/internal/format/batch"
 )
 
-// Older returns the lower of two timestamps. A negative one stands for none.
-func Older(a, b int64) int64 {
+// older returns the lower of two timestamps. A negative one stands for none.
+func older(a, b int64) int64 {
 	if a < 0 || b < 0 {
 		return max(a, b)
 	}
@@ -23,21 +21,16 @@ func OldestMs(batches []byte) int64 {
 	oldest := int64(-1)
 	for v, rest, err := batch.Next(batches); err == nil; v, rest, err = batch.Next(rest) {
 		if v.Count() > 0 {
-			oldest = Older(oldest, v.MaxTimestamp())
+			oldest = older(oldest, v.MaxTimestamp())
 		}
 	}
 	return oldest
 }
 
-// ExpiresSoon reports whether a topic with these settings could delete a batch of that time within an hour,
-// or within half of its retention if that is shorter.
-func ExpiresSoon(cleanupPolicy, retentionMs string, oldestMs int64, now time.Time) bool {
-	retention, err := strconv.ParseInt(strings.TrimSpace(retentionMs), 10, 64)
-	if err != nil || retention < 0 || oldestMs < 0 || !strings.Contains(cleanupPolicy, "delete") {
-		return false
-	}
-	margin := min(time.Hour.Milliseconds(), retention/2)
-	return now.UnixMilli()-oldestMs > retention-margin
+// NeedsRound reports whether a backup reads the cluster again, given the lengths of its last round and of the
+// one before. It ends when a round is short, or when it no longer gains on the producers.
+func NeedsRound(last, before time.Duration) bool {
+	return last > 2*time.Second && last < before-before/4
 }
 
 // CutAfter ends a chunk before its first record or marker whose timestamp is after untilMs. It returns the

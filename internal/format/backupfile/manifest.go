@@ -42,6 +42,10 @@ type Manifest struct {
 	ACLs       []ACL       `json:"acls,omitempty"`
 	// Omissions say what the cluster did not reveal.
 	Omissions []string `json:"omissions,omitempty"`
+	// Partial marks the progress of an unfinished backup. It can be continued, but not restored.
+	Partial bool `json:"partial,omitempty"`
+	// AbsentPacks counts the packs of Increments that were gone, and were found not to be needed.
+	AbsentPacks int `json:"absentPacks,omitempty"`
 }
 
 // Increment counts the packs that one backup has added.
@@ -74,6 +78,8 @@ type Partition struct {
 	Resume json.RawMessage     `json:"resume,omitempty"`
 	Groups map[string]Position `json:"groups,omitempty"`
 	Stop   *Stop               `json:"stop,omitempty"`
+	// FirstCopy means that no finished backup has read this log to its end.
+	FirstCopy bool `json:"firstCopy,omitempty"`
 }
 
 // Position is a group's committed offset.

@@ -12,16 +12,18 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"github.com/kalda/kalda/internal/core/backup"
+	"github.com/kalda/kalda/internal/core/mirror"
 	"github.com/kalda/kalda/internal/format/backupfile"
+	"github.com/kalda/kalda/internal/kafka/mirror/source"
 )
 
 // ACLChoice says whether a restore creates the ACLs that the destination lacks.
 type ACLChoice int
 
 const (
-	// ACLsIfNewCluster creates them in a cluster that has no topics. Any other restore is refused, because both
-	// adding an old ACL and leaving one out can widen access.
-	ACLsIfNewCluster ACLChoice = iota
+	// ACLsIfSafe creates them in a cluster that is not in use yet, and for copies of topics that still have
+	// them. Any other restore is refused, because both adding an old ACL and leaving one out can widen access.
+	ACLsIfSafe ACLChoice = iota
 	// WithACLs creates them in any cluster.
 	WithACLs
 	// WithoutACLs leaves the destination's ACLs alone.
@@ -77,12 +79,23 @@ func createACLs(ctx context.Context, client *kgo.Client, acls []backupfile.ACL) 
 	return nil
 }
 
+// isInUse reports whether the destination has topics other than those that this restore fills.
+func (r *restoreRun) isInUse(cluster source.Cluster) bool {
+	filled := map[string]bool{}
+	for _, t := range r.topics {
+		hasRecords := slices.ContainsFunc(t.partitions, func(p *partitionRestore) bool { return p.logEnd > 0 })
+		filled[t.name] = !t.failed && !hasRecords
+	}
+	isOther := func(t mirror.Topic) bool { return isUserTopic(t) && !filled[t.Name] }
+	return slices.ContainsFunc(cluster.Topics, isOther)
+}
+
 // restoreACLs runs before any topic is created, so that no record is ever readable without its ACLs.
-func (r *restoreRun) restoreACLs(ctx context.Context, isNewCluster bool) error {
+func (r *restoreRun) restoreACLs(ctx context.Context, cluster source.Cluster) error {
 	if len(r.manifest.ACLs) == 0 || r.ACLs == WithoutACLs {
 		return nil
 	}
-	wanted := r.manifest.ACLs
+	wanted, isSafe := r.manifest.ACLs, !r.isInUse(cluster)
 	present, err := describeACLs(ctx, r.client)
 	renames := slices.ContainsFunc(r.topics, (*topicRestore).isRenamed)
 	if renames || len(r.topics) < len(r.manifest.Topics) {
@@ -92,18 +105,24 @@ func (r *restoreRun) restoreACLs(ctx context.Context, isNewCluster bool) error {
 				newNames[t.saved.Name], sameNames[t.name] = t.name, t.name
 			}
 		}
+		ofOriginals := backup.TopicACLs(present, newNames)
 		wanted, present = backup.TopicACLs(wanted, newNames), backup.TopicACLs(present, sameNames)
+		changes := len(backup.MissingACLs(wanted, ofOriginals)) + len(backup.MissingACLs(ofOriginals, wanted))
+		isSafe = isSafe || changes == 0
 		r.repo.Notice("a restore of some topics, or under new names, leaves out the ACLs of groups, transactional ids and the cluster")
 	}
 	missing := backup.MissingACLs(wanted, present)
 	switch {
+	case errors.Is(err, kerr.SecurityDisabled) && r.ACLs == WithACLs:
+		return errors.New("--acls cannot be followed, because the destination has no authorizer")
 	case errors.Is(err, kerr.SecurityDisabled):
-		return errors.New("the backup has ACLs, but the destination has no authorizer, so anybody could read the records; configure one, or add --no-acls")
+		r.repo.Notice("the destination has no authorizer, so the backup's ACLs are not restored: any of its clients can read and write these topics")
+		return nil
 	case err != nil:
 		return fmt.Errorf("reading the destination's ACLs (--no-acls leaves them alone): %w", err)
 	case len(missing) == 0:
 		return nil
-	case r.ACLs == ACLsIfNewCluster && !isNewCluster:
+	case r.ACLs == ACLsIfSafe && !isSafe:
 		a := missing[0]
 		return fmt.Errorf("the destination is in use and lacks %d of the backup's ACLs, such as %v %v on %v %s for %s; add --acls to create them, or --no-acls",
 			len(missing), kmsg.ACLPermissionType(a.Permission), kmsg.ACLOperation(a.Operation),

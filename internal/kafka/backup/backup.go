@@ -32,10 +32,11 @@ type backupRun struct {
 	repo   *Repository
 	client *kgo.Client
 
-	base     *backupfile.Manifest // empty if there is none
-	manifest *backupfile.Manifest
-	leases   []backupfile.Lease
-	packs    *packWriter
+	round
+	bases   []backupfile.ID        // the stored manifests that it depends on
+	earlier []backupfile.Increment // those before its own
+	leases  []backupfile.Lease
+	packs   *packWriter
 }
 
 // Backup copies what the cluster has gained since the latest backup, and returns the new manifest. A
@@ -47,10 +48,12 @@ func (r *Repository) Backup(ctx context.Context, client *kgo.Client, o Options,
 	if err != nil {
 		return nil, err
 	}
-	b := &backupRun{Options: o, repo: r, client: client}
+	b := &backupRun{Options: o, repo: r.withPatience(0), client: client}
+	b.repo.Notice = withoutRepeats(r.Notice)
 	if err := b.begin(ctx, cluster.ID); err != nil {
 		return nil, err
 	}
+	b.repo.patience = min(o.Timeout, backup.LeaseInterval)
 	object, err := b.writePacks(ctx, cluster)
 	if err != nil {
 		// A full store gets its space back. What cannot be deleted now is left to pruning, with its leases.
@@ -60,13 +63,29 @@ func (r *Repository) Backup(ctx context.Context, client *kgo.Client, o Options,
 		return nil, err
 	}
 	// If this fails, the packs must stay, since the manifest may have arrived all the same.
-	if err := r.put(ctx, b.manifest.ID.ManifestKey(), object); err != nil {
+	if err := b.repo.put(ctx, b.manifest.ID.ManifestKey(), object); err != nil {
 		return nil, err
 	}
-	if err := deleteAll(ctx, r, b.leases); err != nil {
-		r.noticef("the backup is finished, but its lease is left to pruning: %v", err)
-	}
+	b.endLeases(ctx, b.leases)
 	return b.manifest, nil
+}
+
+// withoutRepeats keeps each round from giving the same notices again.
+func withoutRepeats(report func(string)) func(string) {
+	seen := map[string]bool{}
+	return func(text string) {
+		if !seen[text] {
+			seen[text] = true
+			report(text)
+		}
+	}
+}
+
+// endLeases does not wait for a store that refuses, since a backup's user may lack the right to delete.
+func (b *backupRun) endLeases(ctx context.Context, leases []backupfile.Lease) {
+	if err := deleteAll(ctx, b.repo.withPatience(0), leases); err != nil {
+		b.repo.noticef("the backup's lease is left to pruning: %v", err)
+	}
 }
 
 // begin chooses the base, and protects it from pruning by a lease.
@@ -75,7 +94,7 @@ func (b *backupRun) begin(ctx context.Context, cluster string) error {
 	if err != nil {
 		return err
 	}
-	base, skipped, err := c.findNewest(ctx, anyBackup)
+	base, skipped, err := c.findBase(ctx)
 	if err != nil {
 		return err
 	}
@@ -92,7 +111,11 @@ func (b *backupRun) begin(ctx context.Context, cluster string) error {
 	now := time.Now()
 	b.manifest = &backupfile.Manifest{
 		ID: backupfile.NewID(now, c.newest(), rand.Uint32()), Cluster: cluster, Time: now.UTC(),
-		Increments: slices.Clone(b.base.Increments), NextLog: b.base.NextLog,
+		NextLog: b.base.NextLog, AbsentPacks: c.packs.countAbsent(b.base), Partial: true,
+	}
+	b.bases, b.earlier = []backupfile.ID{b.base.ID}, b.base.Increments
+	if b.base.Partial {
+		b.repo.noticef("continuing the unfinished backup %s", b.base.ID)
 	}
 	if err := b.renewLease(ctx); err != nil || b.base.ID == "" {
 		return err
@@ -102,11 +125,11 @@ func (b *backupRun) begin(ctx context.Context, cluster string) error {
 		return err
 	}
 	c.ids = slices.DeleteFunc(c.ids, func(id backupfile.ID) bool { return id <= base.ID || id == b.manifest.ID })
-	later, _, err := c.findNewest(ctx, anyBackup)
+	later, _, err := c.findBase(ctx)
 	if later == nil {
 		return err
 	}
-	_ = deleteAll(ctx, b.repo, b.leases) // Otherwise pruning does.
+	b.endLeases(ctx, b.leases)
 	b.leases = nil
 	return b.begin(ctx, cluster)
 }
@@ -119,19 +142,48 @@ func (b *backupRun) renewLease(ctx context.Context) error {
 		if silence < backup.LeaseInterval {
 			return nil
 		}
-		if silence > backup.LeaseLife-backup.LeaseInterval {
+		if silence > backup.LeaseLife-2*backup.LeaseInterval { // one for the clocks, and one for retries
 			return errors.New("the backup has stood still for so long that pruning may have removed a part of it; run it again")
 		}
 	}
-	lease := backupfile.Lease{Backup: b.manifest.ID, Base: b.base.ID, Time: now}
-	b.leases = append(b.leases, lease)
-	return b.repo.put(ctx, lease.String(), []byte("\n"))
+	for _, base := range b.bases {
+		lease := backupfile.Lease{Backup: b.manifest.ID, Base: base, Time: now}
+		b.leases = append(b.leases, lease)
+		if err := b.repo.put(ctx, lease.String(), []byte("\n")); err != nil {
+			return err
+		}
+	}
+	return nil
+}
+
+// checkBase has the partitions copied anew whose packs are lost. Only the indexes tell those from pruned
+// ones, so it reads them whenever more packs are gone.
+func (b *backupRun) checkBase(ctx context.Context) error {
+	if b.manifest.AbsentPacks == b.base.AbsentPacks {
+		return nil
+	}
+	coverage := backup.Coverage{}
+	err := b.repo.scan(ctx, b.base, noChunks, func(p pack) error {
+		for _, e := range p.entries {
+			coverage.Add(e.Chunk)
+		}
+		return b.renewLease(ctx)
+	})
+	if err != nil {
+		return err
+	}
+	for _, t := range b.base.Topics {
+		for i, p := range t.Partitions {
+			if missing := coverage.Missing(p); len(missing) > 0 {
+				b.repo.problemf("%s-%d is copied anew, because the store has lost its %v; `kalda backup verify` tells which earlier backups are damaged", t.Name, i, missing[0])
+				t.Partitions[i].Resume = nil
+			}
+		}
+	}
+	return nil
 }
 
 // writePacks does all but write the manifest, which it returns.
-//
-// What refers to something is read before it: groups' positions before the records, and the records before
-// their schemas.
 func (b *backupRun) writePacks(ctx context.Context, cluster source.Cluster) (manifest []byte, err error) {
 	ctx, fail := context.WithCancelCause(ctx)
 	b.packs = &packWriter{
@@ -140,30 +192,24 @@ func (b *backupRun) writePacks(ctx context.Context, cluster source.Cluster) (man
 	defer b.packs.uploads.Wait()
 	defer fail(nil)
 
-	records, schemas, err := b.describeTopics(ctx, cluster)
-	if err != nil {
+	if isReplacement(cluster, b.base) {
+		return nil, fmt.Errorf("none of the topics of backup %s is left, or this user may see none. If the cluster replaces a lost one, restore it first; to back it up as it is, add --full", b.base.ID)
+	}
+	if err := b.checkBase(ctx); err != nil {
 		return nil, err
 	}
-	all := slices.Concat(records, schemas)
-	b.readACLs(ctx)
-	b.readGroups(ctx, all)
-	if err := b.copyPartitions(ctx, records); err != nil {
-		return nil, err
-	}
-	if err := b.copyPartitions(ctx, schemas); err != nil {
-		return nil, err
-	}
-	if err := b.packs.flush(ctx); err != nil {
+	if err := b.copyRounds(ctx, cluster); err != nil {
 		return nil, err
 	}
 	if err := b.renewLease(ctx); err != nil {
 		return nil, err
 	}
-	if n := len(b.packs.keys); n > 0 {
-		b.manifest.Increments = append(b.manifest.Increments, backupfile.Increment{Backup: b.manifest.ID, Packs: n})
+	b.manifest.Partial = false
+	for _, p := range b.copies {
+		p.entry.FirstCopy = p.entry.FirstCopy && p.entry.Stop != nil
 	}
-	for _, p := range all {
-		p.finish()
+	for _, text := range b.problems {
+		b.repo.Problem(text)
 	}
 	b.reportStops()
 	return b.manifest.Encode()

@@ -10,6 +10,8 @@ import (
 	"sync"
 	"time"
 
+	"github.com/twmb/franz-go/pkg/kerr"
+
 	"github.com/kalda/kalda/internal/core/backup"
 	"github.com/kalda/kalda/internal/core/mirror"
 	"github.com/kalda/kalda/internal/format/backupfile"
@@ -24,6 +26,9 @@ const (
 	maxStarts = 3
 	// maxGoals bounds how often the goal of a compacted partition is set, so that a backup ends under load.
 	maxGoals = 4
+
+	// suspectAfter is how long a backup stands still before it asks whether waiting can help.
+	suspectAfter = 5 * time.Second
 )
 
 // hasDiverged reports whether the partition in the cluster no longer continues the one in the backup.
@@ -33,6 +38,9 @@ func hasDiverged(stop *backupfile.Stop) bool {
 		mirror.CauseCompacted,
 	}, mirror.Cause(stop.Cause))
 }
+
+// isUnread reports whether a partition has stopped for a cause that may pass.
+func isUnread(p backupfile.Partition) bool { return p.Stop != nil && !hasDiverged(p.Stop) }
 
 // partitionCopy is a partition during a backup.
 type partitionCopy struct {
@@ -46,23 +54,27 @@ type partitionCopy struct {
 	goals  int   // how often that was set; zero until the first response
 }
 
-// resume continues the base's log, unless that has never begun.
+func (p *partitionCopy) isCompacted() bool {
+	return mirror.RetentionOf(p.Partition.Topic, p.Settings).Compacted
+}
+
+// resume continues the base's log. A first copy follows the log start, since no backup was to hold more.
 func (p *partitionCopy) resume(old backupfile.Partition) bool {
-	neverRead := old.Stop != nil && old.End == 0 && !hasDiverged(old.Stop)
-	if neverRead || json.Unmarshal(old.Resume, &p.Position) != nil || p.Position.Offset != old.End {
+	if json.Unmarshal(old.Resume, &p.Position) != nil || p.Position.Offset != old.End {
 		return false
 	}
 	p.old = &old
 	*p.entry = old
 	p.entry.Stop = nil
+	p.AcceptGap = old.FirstCopy && !p.isCompacted()
 	return true
 }
 
 // startLog begins a new copy of a partition, at its log start.
 func (b *backupRun) startLog(p *partitionCopy) {
-	*p.entry = backupfile.Partition{Log: b.manifest.NextLog}
+	*p.entry = backupfile.Partition{Log: b.manifest.NextLog, FirstCopy: true}
 	b.manifest.NextLog++
-	p.Position, p.AcceptGap = mirror.Position{}, b.startsOver(p.Partition.Topic)
+	p.Position, p.AcceptGap = mirror.Position{}, !p.isCompacted() || b.startsOver(p.Partition.Topic)
 	p.goals = 0
 	p.starts++
 }
@@ -126,8 +138,7 @@ func (b *backupRun) copyPartitions(ctx context.Context, copies []*partitionCopy)
 			}
 			b.repo.Progress(b.manifest.NewBytes)
 		case <-tick.C:
-			c.stopIfStalled()
-			err = b.renewLease(ctx)
+			err = c.onTick(ctx)
 		case <-ctx.Done():
 			err = context.Cause(ctx)
 		}
@@ -158,7 +169,8 @@ func (c *copying) onFetched(ctx context.Context, f source.Fetched) {
 	if f.Skipped > 0 {
 		c.repo.noticef("%v: %d offsets were deleted before they were copied", f.Partition, f.Skipped)
 	}
-	if p.goals == 0 || f.Skipped > 0 {
+	// What only an unfinished backup holds must reach a finished one, even if the cluster has deleted it since.
+	if p.goals == 0 && !c.base.Partial || f.From == 0 || f.Skipped > 0 {
 		p.entry.Start = max(p.entry.Start, f.LogStart)
 	}
 	if f.Next.Offset > f.From {
@@ -170,10 +182,10 @@ func (c *copying) onFetched(ctx context.Context, f source.Fetched) {
 	}
 	p.Position, p.entry.End = f.Next, f.Next.Offset
 	c.noteProgress(len(f.Batches))
+	c.lastRecordsAt = time.Now()
 
 	// Meanwhile, compaction may have removed a record in favor of one that lies beyond the goal.
-	compacted := mirror.RetentionOf(f.Partition.Topic, p.Settings).Compacted
-	if p.goals == 0 || compacted && p.entry.End >= p.goal && p.goals < maxGoals {
+	if p.goals == 0 || p.isCompacted() && p.entry.End >= p.goal && p.goals < maxGoals {
 		p.goal = f.HighWatermark
 		p.goals++
 	}
@@ -200,8 +212,8 @@ func (c *copying) end(p *partitionCopy) {
 // asked for it. A compacted partition holds its whole state at all times.
 func (c *copying) onStop(p *partitionCopy, cause *mirror.Stop) {
 	stop := &backupfile.Stop{Cause: string(cause.Cause), Message: cause.Message}
-	isNewLog := p.starts > 0
-	losesNothing := cause.Cause == mirror.CauseCompacted || cause.Cause == mirror.CauseExpired && isNewLog
+	overtaken := cause.Cause == mirror.CauseExpired && p.entry.FirstCopy
+	losesNothing := cause.Cause == mirror.CauseCompacted || overtaken
 	requested := hasDiverged(stop) && c.startsOver(p.Partition.Topic)
 	if (losesNothing || requested) && p.starts < maxStarts {
 		c.repo.noticef("%v is copied anew: %s", p.Partition, cause.Message)
@@ -213,14 +225,44 @@ func (c *copying) onStop(p *partitionCopy, cause *mirror.Stop) {
 	c.end(p)
 }
 
-// stopIfStalled gives up on the remaining partitions once none has made progress within the timeout.
-func (c *copying) stopIfStalled() {
-	if time.Since(c.quietSince) < c.Timeout {
-		return
+func (c *copying) onTick(ctx context.Context) error {
+	if time.Since(c.quietSince) >= min(suspectAfter, c.Timeout) {
+		c.endStalled(ctx)
 	}
+	began := time.Now()
+	defer func() { c.quietSince = c.quietSince.Add(time.Since(began)) }() // That time is the store's.
+	if c.progressIsDue() {
+		return c.saveProgress(ctx)
+	}
+	return c.renewLease(ctx)
+}
+
+// endStalled gives up on the partitions that are deleted or forbidden, and after the timeout on all.
+func (c *copying) endStalled(ctx context.Context) {
+	timedOut := time.Since(c.quietSince) >= c.Timeout
 	statuses := c.reader.Status()
+	describe := sync.OnceValues(func() (source.Cluster, error) {
+		ctx, cancel := context.WithTimeout(ctx, suspectAfter)
+		defer cancel()
+		return source.Describe(ctx, c.client)
+	})
+	isGone := func(topic string) bool {
+		cluster, err := describe()
+		listed := slices.ContainsFunc(cluster.Topics, func(t mirror.Topic) bool { return t.Name == topic })
+		return err == nil && cluster.ID == c.manifest.Cluster && !listed
+	}
 	for partition, p := range c.active {
-		cause := cmp.Or(statuses[partition].Err, errors.New("its leader sends nothing"))
-		c.onStop(p, mirror.Stopf(causeUnavailable, "it could not be read for %v: %v", c.Timeout, cause))
+		switch cause := statuses[partition].Err; {
+		case errors.Is(cause, kerr.TopicAuthorizationFailed):
+			c.onStop(p, mirror.Stopf(causeUnavailable, "this user lacks Read on the topic"))
+		case errors.Is(cause, kerr.UnknownTopicOrPartition) && isGone(partition.Topic):
+			c.manifest.Topics = slices.DeleteFunc(c.manifest.Topics,
+				func(t backupfile.Topic) bool { return t.Name == partition.Topic })
+			c.noteAbsent(partition.Topic)
+			c.end(p)
+		case timedOut:
+			cause = cmp.Or(cause, errors.New("its leader sends nothing"))
+			c.onStop(p, mirror.Stopf(causeUnavailable, "it could not be read for %v: %v", c.Timeout, cause))
+		}
 	}
 }

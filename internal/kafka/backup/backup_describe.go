@@ -1,10 +1,12 @@
 package backup
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
 	"maps"
+	"slices"
 	"time"
 
 	"github.com/twmb/franz-go/pkg/kerr"
@@ -31,6 +33,22 @@ func (b *backupRun) omit(report func(string), format string, args ...any) {
 	report(text)
 }
 
+func (r *round) addProblem(text string) { r.problems = append(r.problems, text) }
+
+func (b *backupRun) noteAbsent(topic string) {
+	b.repo.noticef("topic %s is deleted, hidden from this user or not selected; only earlier backups can hold it", topic)
+}
+
+// keepUnselected keeps a topic that --topics leaves out as the base has it, if that is whole. After a backup
+// of one topic, a prune would otherwise remove all others.
+func (b *backupRun) keepUnselected(topic string) {
+	isFaulty := func(p backupfile.Partition) bool { return p.Stop != nil || p.Resume == nil }
+	if old := b.base.Topic(topic); old != nil && !slices.ContainsFunc(old.Partitions, isFaulty) {
+		b.manifest.Topics = append(b.manifest.Topics, *old)
+		b.omit(b.repo.Notice, "topic %s is as in an earlier backup, because --topics left it out; a backup with --full drops it", topic)
+	}
+}
+
 func (b *backupRun) startsOver(topic string) bool { return b.StartOver != nil && b.StartOver(topic) }
 
 // describeTopics enters the topics in the manifest, and returns the partitions that are to be read.
@@ -44,6 +62,8 @@ func (b *backupRun) describeTopics(ctx context.Context, cluster source.Cluster,
 		if t.Name == schemalog.Topic || isUserTopic(t) && selected {
 			topics, names = append(topics, t), append(names, t.Name)
 			matched = matched || selected
+		} else {
+			b.keepUnselected(t.Name)
 		}
 	}
 	if !matched {
@@ -51,7 +71,7 @@ func (b *backupRun) describeTopics(ctx context.Context, cluster source.Cluster,
 	}
 	settings, err := source.Settings(ctx, b.client, names)
 	if err != nil {
-		b.repo.problemf("some topics' settings could not be read: %v", err)
+		b.addProblem(fmt.Sprintf("some topics' settings could not be read: %v", err))
 	}
 	for _, t := range topics {
 		copies := b.addTopic(t, settings[t.Name])
@@ -61,9 +81,10 @@ func (b *backupRun) describeTopics(ctx context.Context, cluster source.Cluster,
 			records = append(records, copies...)
 		}
 	}
+	slices.SortFunc(b.manifest.Topics, func(x, y backupfile.Topic) int { return cmp.Compare(x.Name, y.Name) })
 	for _, t := range b.base.Topics {
 		if b.manifest.Topic(t.Name) == nil {
-			b.repo.noticef("topic %s is deleted, hidden from this user or not selected; the last backup that holds it is %s", t.Name, b.base.ID)
+			b.noteAbsent(t.Name)
 		}
 	}
 	return records, schemas, nil
@@ -81,11 +102,11 @@ func (b *backupRun) addTopic(t mirror.Topic, settings mirror.Settings) (copies [
 			b.manifest.Topics = append(b.manifest.Topics, *old)
 			return nil
 		}
-		b.repo.noticef("topic %s was recreated and is copied anew; backup %s holds the old one", t.Name, b.base.ID)
+		b.repo.noticef("topic %s was recreated and is copied anew; earlier backups hold the old one", t.Name)
 		old = nil
 	}
 	if !settings.Known {
-		b.omit(b.repo.Notice, "the backup lacks the settings of topic %s; reading them takes DescribeConfigs", t.Name)
+		b.omit(b.repo.Notice, "the backup lacks the settings of topic %s; reading them takes DescribeConfigs. Once restored, it deletes and compacts nothing", t.Name)
 	}
 	entry := backupfile.Topic{
 		Name: t.Name, ID: t.ID.String(), ReplicationFactor: t.ReplicationFactor, SettingsKnown: settings.Known,
@@ -112,6 +133,22 @@ func isRecreated(old *backupfile.Topic, t mirror.Topic) bool {
 	return hasIDs && old.ID != t.ID.String() || int(t.Partitions) < len(old.Partitions)
 }
 
+// isReplacement reports whether a cluster seems to share only its id with that of a backup. A scheduled
+// backup of it would become the one that is restored, and the only one that pruning keeps.
+func isReplacement(cluster source.Cluster, base *backupfile.Manifest) bool {
+	exists := map[string]bool{}
+	for _, t := range cluster.Topics {
+		if old := base.Topic(t.Name); old != nil && !isRecreated(old, t) {
+			return false
+		}
+		exists[t.Name] = true
+	}
+	hasRecords := func(p backupfile.Partition) bool { return p.End > p.Start }
+	return slices.ContainsFunc(base.Topics, func(t backupfile.Topic) bool {
+		return !exists[t.Name] && slices.ContainsFunc(t.Partitions, hasRecords)
+	})
+}
+
 // readGroups reads the groups' positions. If it cannot read all, the base's stand in for the absent ones.
 func (b *backupRun) readGroups(ctx context.Context, copies []*partitionCopy) {
 	groups, err := source.GroupsSoFar(ctx, b.client, nil)
@@ -120,7 +157,7 @@ func (b *backupRun) readGroups(ctx context.Context, copies []*partitionCopy) {
 		groups, err = source.GroupsSoFar(ctx, b.client, nil) // A coordinator may be moving.
 	}
 	if err != nil {
-		b.omit(b.repo.Problem, "some groups' positions are missing or those of the backup before: %v", err)
+		b.omit(b.addProblem, "some groups' positions are missing or those of the backup before: %v", err)
 	}
 	byPartition := map[mirror.Partition]*partitionCopy{}
 	for _, p := range copies {
@@ -139,16 +176,19 @@ func (b *backupRun) readGroups(ctx context.Context, copies []*partitionCopy) {
 	}
 }
 
-func (b *backupRun) readACLs(ctx context.Context) {
+func (b *backupRun) readACLs(ctx context.Context) error {
 	acls, err := describeACLs(ctx, b.client)
 	switch {
 	case err == nil:
 		b.manifest.ACLs = acls
 	case errors.Is(err, kerr.SecurityDisabled):
 		b.omit(b.repo.Notice, "the backup holds no ACLs, because its cluster has no authorizer")
+	case errors.Is(err, kerr.ClusterAuthorizationFailed) && len(b.manifest.Topics) == 0:
+		return errors.New("this user may see no topic and no ACL; it needs Read and DescribeConfigs on the topics")
 	case errors.Is(err, kerr.ClusterAuthorizationFailed):
 		b.omit(b.repo.Notice, "the backup holds no ACLs, because its user lacks Describe on the cluster; for the same reason it may lack groups")
 	default:
-		b.omit(b.repo.Problem, "the backup holds no ACLs: %v", err)
+		b.omit(b.addProblem, "the backup holds no ACLs: %v", err)
 	}
+	return nil
 }

@@ -11,6 +11,7 @@ import (
 	"testing"
 	"time"
 
+	"github.com/twmb/franz-go/pkg/kadm"
 	"github.com/twmb/franz-go/pkg/kgo"
 
 	"github.com/kalda/kalda/internal/format/backupfile"
@@ -205,6 +206,8 @@ func TestBackup_LosesItsCluster(t *testing.T) {
 		r.must(err)
 		r.mentions(r.problems, "_schemas-0", "source-unavailable")
 		r.equal(r.prune().Kept, 2)
+		r.verify(0)
+		r.mentions(r.problems, "_schemas-0 stopped")
 		d := r.another()
 		d.equal(d.restore(backup.RestoreOptions{}, 1).Topics, 1)
 		d.mentions(d.problems, "unfinished")
@@ -302,4 +305,114 @@ func TestPrune_BesideAReaderOrAnotherPrune(t *testing.T) {
 			r.equal([]any{v.Damaged, r.verify(0).Intact, overtaken.Load()}, []any{0, 1, true})
 		})
 	}
+}
+
+func TestBackup_DoesNotBuildOnALostPack(t *testing.T) {
+	run(t, func(r *rig) {
+		r.CreateTopic("t", 1, 1)
+		for _, value := range []string{"pruned", "lost", "c"} {
+			r.write("t", value)
+			r.backup()
+		}
+		r.deleteRecords("t", 1)
+		r.backup()
+		r.prune()
+		r.backup()
+		reads := r.store.Reads(".pack")
+		r.backup()
+		r.equal(r.store.Reads(".pack"), reads)
+
+		r.store.Set(r.find("lost"), nil)
+		r.backupWith(backup.Options{}, 1)
+		r.backup()
+		r.restore(backup.RestoreOptions{Prefix: "r-"}, 0)
+		r.equal(r.read("r-t"), "1:lost 2:c")
+	})
+}
+
+func TestBackup_OfSomeTopicsKeepsTheOthers(t *testing.T) {
+	run(t, func(r *rig) {
+		for _, topic := range []string{"a", "b"} {
+			r.CreateTopic(topic, 1, 1)
+			r.write(topic, "x")
+		}
+		r.backup()
+		r.backupWith(backup.Options{Topics: only("b")}, 0)
+		r.prune()
+		d := r.another()
+		d.equal(d.restore(backup.RestoreOptions{}, 0).Topics, 2)
+		d.mentions(d.notices, "topic a is as in an earlier backup")
+		r.equal([]any{d.read("a"), r.backup().NewBytes}, []any{"0:x", int64(0)})
+	})
+}
+
+func TestBackup_OfASourceThatWasPutBack(t *testing.T) {
+	run(t, func(r *rig) {
+		r.CreateTopic("t", 1, 1)
+		r.write("t", "a")
+		n := r.Nodes[0]
+		n.Stop()
+		earlier := n.Disk.AfterKill()
+		n.Start()
+		r.write("t", "b")
+		r.backup()
+		n.Stop()
+		n.Disk = earlier
+		n.Start()
+		for range 2 { // The log is shorter than the backup, and then it has other records.
+			r.backupWith(backup.Options{}, 1)
+			r.mentions(r.problems, "source-truncated")
+			r.write("t", "other")
+		}
+		r.restore(backup.RestoreOptions{Prefix: "r-"}, 0)
+		r.equal(r.read("r-t"), "0:a 1:b")
+	})
+}
+
+func TestBackup_WithFewPermissions(t *testing.T) {
+	run(t, func(r *rig) {
+		r.CreateTopic("t", 1, 1)
+		r.write("t", "a")
+		grant := func(acls *kadm.ACLBuilder, operation kadm.ACLOperation) {
+			_, err := r.Admin().CreateACLs(r.t.Context(), acls.ResourcePatternType(kadm.ACLPatternLiteral).Operations(operation))
+			r.must(err)
+			time.Sleep(time.Second)
+		}
+		const user = "User:ANONYMOUS"
+		grant(kadm.NewACLs().Clusters().Allow(user), kadm.OpAll)
+		grant(kadm.NewACLs().Clusters().Deny(user), kadm.OpDescribe)
+		grant(kadm.NewACLs().Topics("t").Allow("User:other"), kadm.OpRead)
+		_, err := r.repo().Backup(r.t.Context(), r.Client(), backup.Options{})
+		r.mentions(err, "may see no topic")
+
+		grant(kadm.NewACLs().Topics("t").Allow(user), kadm.OpDescribe)
+		began := time.Now()
+		r.backupWith(backup.Options{}, 1)
+		r.mentions(r.problems, "lacks Read")
+		r.equal(time.Since(began) < time.Minute, true)
+
+		grant(kadm.NewACLs().Topics("t").Allow(user), kadm.OpRead)
+		r.backup()
+		d := r.another()
+		d.restore(backup.RestoreOptions{}, 0)
+		d.mentions(d.notices, "no ACLs", "DescribeConfigs")
+		d.equal(d.read("t"), "0:a")
+	}, authorizer[0], "allow.everyone.if.no.acl.found=true")
+}
+
+func TestBackup_RefusesAnEmptyReplacementOfItsCluster(t *testing.T) {
+	run(t, func(r *rig) {
+		r.CreateTopic("t", 1, 1)
+		r.write("t", "a")
+		r.backup()
+		r.Nodes[0].Kill()
+		r.Nodes[0].Wipe()
+		r.Nodes[0].Start()
+		_, err := r.repo().Backup(r.t.Context(), r.Client(), backup.Options{})
+		r.mentions(err, "none of the topics", "--full")
+		r.prune()
+		r.restore(backup.RestoreOptions{}, 0)
+		r.equal(r.read("t"), "0:a")
+		r.backupWith(backup.Options{Full: true}, 0)
+	})
 }

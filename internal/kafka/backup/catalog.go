@@ -5,7 +5,9 @@ import (
 	"errors"
 	"fmt"
 	"slices"
+	"time"
 
+	"github.com/kalda/kalda/internal/core/backup"
 	"github.com/kalda/kalda/internal/format/backupfile"
 	"github.com/kalda/kalda/internal/kafka/objectstore"
 )
@@ -13,6 +15,9 @@ import (
 var (
 	// ErrUnfinished is wrapped by the error for a backup that has begun, but has written no whole manifest.
 	ErrUnfinished = errors.New("unfinished: it was interrupted, or is still running")
+
+	// errSuperseded is the error for a partial manifest that a later backup has followed. It is not reported.
+	errSuperseded = fmt.Errorf("%w, and a later backup has followed it", ErrUnfinished)
 
 	errPruned   = errors.New("has just been pruned")
 	errNoBackup = errors.New("there is no finished backup at this URL")
@@ -25,6 +30,8 @@ type catalog struct {
 	leases    []backupfile.Lease
 	manifests []backupfile.ID
 	ids       []backupfile.ID // of the finished, unfinished and damaged backups, oldest first
+
+	acceptsPartial bool // Partial manifests count as usable.
 }
 
 // readCatalog lists packs, then leases, then manifests. A backup has a lease from before its first pack until
@@ -67,7 +74,7 @@ func (c *catalog) manifest(ctx context.Context, id backupfile.ID) (m *backupfile
 	if !slices.Contains(c.ids, id) {
 		return nil, fmt.Errorf("there is no backup %q at this URL; `kalda backup list` shows the ids", id)
 	}
-	err = retry(ctx, func() error {
+	err = c.repo.retry(ctx, func() error {
 		object, err := c.repo.Store.ReadAll(ctx, c.repo.Prefix+id.ManifestKey(), backupfile.MaxManifestBytes)
 		if err != nil {
 			return err
@@ -88,10 +95,15 @@ func (c *catalog) manifest(ctx context.Context, id backupfile.ID) (m *backupfile
 	if isDamage(err) && leased {
 		return nil, fmt.Errorf("backup %s is %w", id, ErrUnfinished)
 	}
-	if err != nil {
+	switch {
+	case err != nil:
 		return nil, err
+	case !m.Partial || c.acceptsPartial:
+		return m, nil
+	case id == c.newest():
+		return nil, fmt.Errorf("backup %s is %w", id, ErrUnfinished)
 	}
-	return m, nil
+	return nil, fmt.Errorf("backup %s is %w", id, errSuperseded)
 }
 
 func isUnusable(err error) bool {
@@ -104,6 +116,7 @@ func (c *catalog) findNewest(ctx context.Context, wanted func(*backupfile.Manife
 	for _, id := range slices.Backward(c.ids) {
 		m, err := c.manifest(ctx, id)
 		switch {
+		case errors.Is(err, errSuperseded):
 		case isUnusable(err):
 			skipped = append(skipped, err)
 		case err != nil:
@@ -116,6 +129,14 @@ func (c *catalog) findNewest(ctx context.Context, wanted func(*backupfile.Manife
 }
 
 func anyBackup(*backupfile.Manifest) bool { return true }
+
+// findBase is findNewest for the manifest that a new backup continues, which may be a partial one.
+func (c *catalog) findBase(ctx context.Context) (_ *backupfile.Manifest, skipped []error, _ error) {
+	c.acceptsPartial = true
+	return c.findNewest(ctx, func(m *backupfile.Manifest) bool {
+		return !m.Partial || time.Since(m.ID.Time()) < backup.ProgressLife
+	})
+}
 
 // Latest stands for the id of the newest finished backup.
 const Latest backupfile.ID = "latest"
@@ -164,7 +185,7 @@ func (r *Repository) List(ctx context.Context, visit func(backupfile.ID, *backup
 		if err != nil && !isUnusable(err) && !errors.Is(err, backupfile.ErrNewerVersion) {
 			return err
 		}
-		if !errors.Is(err, errPruned) {
+		if !errors.Is(err, errPruned) && !errors.Is(err, errSuperseded) {
 			visit(id, m, err)
 		}
 	}

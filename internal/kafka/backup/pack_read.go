@@ -84,7 +84,7 @@ func (r *Repository) readPack(ctx context.Context, id backupfile.PackID, packs p
 	first := pack{id: id, err: fmt.Errorf("%s_*.pack: %w", id, objectstore.ErrNotFound)}
 	for i, key := range packs[id] {
 		p := pack{id: id}
-		p.err = retry(ctx, func() (err error) {
+		p.err = r.retry(ctx, func() (err error) {
 			p.entries, err = r.readRevision(ctx, key, wanted)
 			return err
 		})

@@ -42,6 +42,7 @@ func (r *Repository) Prune(ctx context.Context, age time.Duration, dryRun bool) 
 	if err != nil {
 		return Pruned{}, err
 	}
+	c.acceptsPartial = true
 	p := &pruning{catalog: c, needs: backup.NewNeeds(c.leases, time.Now()), dryRun: dryRun}
 	if err := p.chooseBackups(ctx, latest, time.Now().Add(-age)); err != nil {
 		return Pruned{}, err
@@ -74,11 +75,7 @@ func (r *Repository) latestForPruning(ctx context.Context) (backupfile.ID, error
 	return m.ID, nil
 }
 
-func hasUnreadPartition(t backupfile.Topic) bool {
-	return slices.ContainsFunc(t.Partitions, func(p backupfile.Partition) bool {
-		return p.Stop != nil && !hasDiverged(p.Stop)
-	})
-}
+func hasUnreadPartition(t backupfile.Topic) bool { return slices.ContainsFunc(t.Partitions, isUnread) }
 
 func (p *pruning) chooseBackups(ctx context.Context, latest backupfile.ID, before time.Time) error {
 	for _, id := range p.ids {
@@ -89,6 +86,9 @@ func (p *pruning) chooseBackups(ctx context.Context, latest backupfile.ID, befor
 		}
 		unfinished := errors.Is(err, ErrUnfinished)
 		expired := began.Before(before) && id < latest
+		if err == nil && m.Partial {
+			expired = id < latest || time.Since(id.Time()) > backup.ProgressLife+backup.LeaseLife
+		}
 		switch {
 		case err != nil && !isUnusable(err):
 			return err
@@ -100,6 +100,8 @@ func (p *pruning) chooseBackups(ctx context.Context, latest backupfile.ID, befor
 			return fmt.Errorf("%w by another process; run this again", err)
 		case err != nil:
 			return fmt.Errorf("%w; nothing was removed, because it is unknown what that backup needs. Repair the manifest, or delete it and take a new backup", err)
+		case m.Partial:
+			p.needs.Keep(m)
 		default:
 			p.needs.Keep(m)
 			p.Kept++

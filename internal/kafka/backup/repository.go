@@ -6,6 +6,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"io/fs"
 	"slices"
 	"strings"
 	"time"
@@ -16,7 +17,7 @@ import (
 )
 
 const (
-	// DefaultTimeout is how long a command waits for a cluster that makes no progress.
+	// DefaultTimeout is how long a command waits for a cluster or a store that makes no progress.
 	DefaultTimeout = 2 * time.Minute
 
 	storeAttempts = 3
@@ -34,6 +35,10 @@ type Repository struct {
 	Problem func(text string)
 	// Progress gets the bytes of batches that the command has read so far.
 	Progress func(bytes int64)
+
+	// patience is how long a failing store is tried. It is zero until the store has worked, so that a wrong
+	// address or key shows at once.
+	patience time.Duration
 }
 
 func (r *Repository) noticef(format string, args ...any)  { r.Notice(fmt.Sprintf(format, args...)) }
@@ -45,10 +50,13 @@ func isDamage(err error) bool {
 }
 
 // retry repeats a call to the store that fails. It also reads damage again, which may have arisen on the way.
-func retry(ctx context.Context, call func() error) error {
+func (r *Repository) retry(ctx context.Context, call func() error) error {
+	deadline := time.Now().Add(r.patience)
 	for attempt := 1; ; attempt++ {
 		err := call()
-		if err == nil || attempt == storeAttempts || errors.Is(err, backupfile.ErrNewerVersion) {
+		_, isLocal := errors.AsType[*fs.PathError](err)
+		mayPass := !isDamage(err) && !isLocal && !errors.Is(err, context.Canceled) && time.Now().Before(deadline)
+		if err == nil || attempt >= storeAttempts && !mayPass || errors.Is(err, backupfile.ErrNewerVersion) {
 			return err
 		}
 		if !isDamage(err) && !clock.Sleep(ctx.Done(), retryPause) {
@@ -57,14 +65,20 @@ func retry(ctx context.Context, call func() error) error {
 	}
 }
 
+func (r *Repository) withPatience(patience time.Duration) *Repository {
+	patient := *r
+	patient.patience = patience
+	return &patient
+}
+
 func (r *Repository) put(ctx context.Context, key string, object []byte) error {
-	return retry(ctx, func() error {
+	return r.retry(ctx, func() error {
 		return r.Store.Put(ctx, r.Prefix+key, bytes.NewReader(object), int64(len(object)), nil)
 	})
 }
 
 func (r *Repository) delete(ctx context.Context, key string) error {
-	return retry(ctx, func() error { return r.Store.Delete(ctx, r.Prefix+key) })
+	return r.retry(ctx, func() error { return r.Store.Delete(ctx, r.Prefix+key) })
 }
 
 // deleteAll deletes objects in order, and stops at the first failure.
@@ -81,7 +95,7 @@ func deleteAll[K fmt.Stringer](ctx context.Context, r *Repository, keys []K) err
 func list[K any](ctx context.Context, r *Repository, folder string, parse func(string) (K, bool),
 ) (parsed []K, err error) {
 	var keys []string
-	err = retry(ctx, func() error {
+	err = r.retry(ctx, func() error {
 		keys = nil
 		return r.Store.List(ctx, r.Prefix+folder, func(key string) { keys = append(keys, key) })
 	})
@@ -108,6 +122,18 @@ func (r *Repository) listPacks(ctx context.Context) (packList, error) {
 		packs[key.Pack] = append(packs[key.Pack], key)
 	}
 	return packs, err
+}
+
+// countAbsent counts the packs of a backup's increments that have been pruned or lost.
+func (l packList) countAbsent(m *backupfile.Manifest) (n int) {
+	for _, increment := range m.Increments {
+		for number := range increment.Packs {
+			if len(l[backupfile.PackID{Backup: increment.Backup, Number: number}]) == 0 {
+				n++
+			}
+		}
+	}
+	return n
 }
 
 func comparePacks(a, b backupfile.PackID) int {

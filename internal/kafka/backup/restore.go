@@ -10,6 +10,7 @@ import (
 
 	"github.com/twmb/franz-go/pkg/kgo"
 
+	"github.com/kalda/kalda/internal/core/backup"
 	"github.com/kalda/kalda/internal/format/backupfile"
 	"github.com/kalda/kalda/internal/format/mirrortag"
 	"github.com/kalda/kalda/internal/kafka/mirror/destination"
@@ -72,7 +73,7 @@ type topicRestore struct {
 	id       [16]byte
 	state    mirrortag.State
 	settings map[string]string // that it gets at the end
-	oldestMs int64             // of its chunks
+	expiry   backup.Expiry
 }
 
 func (t *topicRestore) isRenamed() bool { return t.name != t.saved.Name }
@@ -109,6 +110,7 @@ func (r *restoreRun) run(ctx context.Context) error {
 	if err := r.selectTopics(ctx, mirrors); err != nil {
 		return err
 	}
+	r.repo = r.repo.withPatience(r.Timeout)
 	r.result.Backup, r.result.Time = r.manifest.ID, r.manifest.Time
 	cluster, err := source.Describe(ctx, r.client)
 	if err != nil {
@@ -117,7 +119,7 @@ func (r *restoreRun) run(ctx context.Context) error {
 	if err := r.findExisting(ctx, cluster, mirrors); err != nil {
 		return err
 	}
-	if err := r.restoreACLs(ctx, !slices.ContainsFunc(cluster.Topics, isUserTopic)); err != nil {
+	if err := r.restoreACLs(ctx, cluster); err != nil {
 		return err
 	}
 	r.createTopics(ctx)

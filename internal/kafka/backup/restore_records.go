@@ -129,7 +129,7 @@ func (s *replay) usePack(ctx context.Context, pack pack) error {
 		if p == nil || e.To <= p.saved.Start || e.From >= p.goal {
 			continue
 		}
-		p.topic.oldestMs = backup.Older(p.topic.oldestMs, e.OldestMs)
+		p.topic.expiry.Add(e, p.saved.Groups, time.Now())
 		if _, waits := s.unwritten[p]; waits {
 			s.flush(ctx)
 		}

@@ -10,6 +10,7 @@ import (
 	"strings"
 	"time"
 
+	"github.com/kalda/kalda/internal/core/backup"
 	"github.com/kalda/kalda/internal/core/meta"
 	"github.com/kalda/kalda/internal/core/mirror"
 	"github.com/kalda/kalda/internal/format/backupfile"
@@ -57,6 +58,7 @@ func (r *restoreRun) chooseBackup(ctx context.Context, c *catalog, mirrors []des
 		}
 		m, err := c.manifest(ctx, id)
 		switch {
+		case errors.Is(err, errSuperseded):
 		case errors.Is(err, ErrUnfinished):
 			r.repo.Notice(err.Error())
 		case err != nil:
@@ -68,6 +70,35 @@ func (r *restoreRun) chooseBackup(ctx context.Context, c *catalog, mirrors []des
 	return c.choose(ctx, Latest)
 }
 
+// rewindStarts gives the partitions their log starts of the last backup before the time limit. The chosen
+// backup is later, so it lacks what has been deleted since, which may be the reason for the restore.
+func (r *restoreRun) rewindStarts(ctx context.Context, c *catalog) error {
+	older := *c
+	older.ids = slices.DeleteFunc(slices.Clone(c.ids), func(id backupfile.ID) bool { return id > r.manifest.ID })
+	earlier, _, err := older.findNewest(ctx, func(m *backupfile.Manifest) bool { return m.Time.Before(r.Until) })
+	if earlier == nil {
+		return err
+	}
+	for _, t := range r.manifest.Topics {
+		old := earlier.Topic(t.Name)
+		if old == nil || !r.selects(t.Name) {
+			continue
+		}
+		sharesPacks, lacksRecords := beginsWith(r.manifest.Increments, earlier.Increments), false
+		for i := range min(len(t.Partitions), len(old.Partitions)) {
+			p, was := &t.Partitions[i], old.Partitions[i]
+			if sharesPacks && p.Log == was.Log {
+				p.Start = was.Start
+			}
+			lacksRecords = lacksRecords || p.Start > was.Start || t.ID != old.ID
+		}
+		if lacksRecords {
+			r.repo.noticef("topic %s has lost records since backup %s; to restore those, add --backup %[2]s", t.Name, earlier.ID)
+		}
+	}
+	return nil
+}
+
 // selectTopics chooses the backup, its topics and their names.
 func (r *restoreRun) selectTopics(ctx context.Context, mirrors []destination.Mirror) error {
 	c, err := r.repo.readCatalog(ctx)
@@ -76,6 +107,11 @@ func (r *restoreRun) selectTopics(ctx context.Context, mirrors []destination.Mir
 	}
 	if r.manifest, err = r.chooseBackup(ctx, c, mirrors); err != nil {
 		return err
+	}
+	if !r.Until.IsZero() && r.Backup == "" {
+		if err := r.rewindStarts(ctx, c); err != nil {
+			return err
+		}
 	}
 	oldNames := map[string]string{}
 	for i := range r.manifest.Topics {
@@ -117,8 +153,10 @@ func (r *restoreRun) selectTopics(ctx context.Context, mirrors []destination.Mir
 }
 
 func (r *restoreRun) newTopic(saved *backupfile.Topic) *topicRestore {
+	settings := settingsOf(saved)
 	t := &topicRestore{
-		saved: saved, name: r.newName(saved.Name), source: r.sourceOf(r.manifest.ID, saved.Name), oldestMs: -1,
+		saved: saved, name: r.newName(saved.Name), source: r.sourceOf(r.manifest.ID, saved.Name),
+		expiry: backup.NewExpiry(settings.Get(keyPolicy), settings.Get(keyRetention)),
 	}
 	for i, p := range saved.Partitions {
 		target := destination.Target{Partition: mirror.Partition{Topic: t.name, Index: int32(i)}, Source: t.source}

@@ -4,12 +4,12 @@ import (
 	"cmp"
 	"context"
 	"maps"
+	"strconv"
 	"strings"
 	"time"
 
 	"github.com/twmb/franz-go/pkg/kmsg"
 
-	"github.com/kalda/kalda/internal/core/backup"
 	"github.com/kalda/kalda/internal/core/mirror"
 	"github.com/kalda/kalda/internal/format/backupfile"
 	"github.com/kalda/kalda/internal/format/schemalog"
@@ -98,17 +98,28 @@ func (r *restoreRun) specOf(t *topicRestore) destination.Topic {
 	}
 }
 
-// applyRetention gives the topics their retention back, unless that would delete what was just restored.
+// chooseRetention raises a topic's retention if its own would delete records that the operator may be after.
+// A topic under its own name gets its producers back, so its retention stays finite.
+func (r *restoreRun) chooseRetention(t *topicRestore) {
+	seeksOldRecords := t.isRenamed() || !r.Until.IsZero() || cmp.Or(r.Backup, Latest) != Latest
+	if r.KeepRetention || !t.expiry.Any() || t.expiry.IsRoutine() && !seeksOldRecords {
+		return
+	}
+	raised := "-1"
+	if !t.isRenamed() {
+		raised = strconv.FormatInt(t.expiry.RaisedMs(time.Now()), 10)
+	}
+	t.settings[keyRetention] = raised
+	r.repo.noticef("topic %s has retention.ms=%s, because its own would soon delete restored records. It takes more space until you run: kalda configs --bootstrap-server ADDRESS --alter --topic %[1]s --add-config retention.ms=%[3]s",
+		t.name, raised, settingsOf(t.saved).Get(keyRetention))
+}
+
+// applyRetention ends the suspension of retention by time.
 func (r *restoreRun) applyRetention(ctx context.Context) {
 	var topics []*topicRestore
 	var specs []destination.Topic
 	for _, t := range r.pending() {
-		saved := settingsOf(t.saved)
-		retention := saved.Get(keyRetention)
-		if !r.KeepRetention && backup.ExpiresSoon(saved.Get(keyPolicy), retention, t.oldestMs, time.Now()) {
-			r.repo.noticef("topic %s has retention.ms=-1, because its own would soon delete restored records. It grows until you run: kalda configs --bootstrap-server ADDRESS --alter --topic %[1]s --add-config retention.ms=%s", t.name, retention)
-			continue
-		}
+		r.chooseRetention(t)
 		spec := r.specOf(t)
 		spec.MustExist = true
 		topics, specs = append(topics, t), append(specs, spec)

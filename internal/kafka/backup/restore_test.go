@@ -84,6 +84,7 @@ func TestRestore_NamesTheBackupOfADeletedTopic(t *testing.T) {
 	run(t, func(r *rig) {
 		r.CreateTopic("t", 1, 1)
 		r.write("t", "a")
+		r.CreateTopic("other", 1, 1)
 		id := r.backup().ID
 		r.deleteTopic("t")
 		r.backup()
@@ -216,16 +217,94 @@ func TestRestore_WidensNoAccessUnasked(t *testing.T) {
 		r.backup()
 
 		open := r.another()
-		r.mentions(open.restoreError(backup.RestoreOptions{}), "no authorizer")
-		open.restore(backup.RestoreOptions{ACLs: backup.WithoutACLs}, 0)
+		open.restore(backup.RestoreOptions{}, 0)
+		r.mentions(open.notices, "no authorizer")
+		r.mentions(open.restoreError(backup.RestoreOptions{ACLs: backup.WithACLs}), "no authorizer")
 		fresh := r.another(authorizer...)
 		r.equal(fresh.restore(backup.RestoreOptions{}, 0).ACLs, 2)
 		r.equal(fresh.restore(backup.RestoreOptions{}, 0).ACLs, 0)
 		r.equal(fresh.acls(), original)
 
 		r.equal(r.restore(backup.RestoreOptions{Rename: map[string]string{"t1": "t2"}}, 0).ACLs, 0)
-		r.mentions(r.restoreError(backup.RestoreOptions{Prefix: "r-"}), "--acls", "--no-acls")
-		r.restore(backup.RestoreOptions{Prefix: "r-", ACLs: backup.WithACLs}, 0)
+		r.restore(backup.RestoreOptions{Prefix: "r-"}, 0)
 		r.equal(r.acls(), append([]string{"LITERAL r-t1 ALLOW User:a", "LITERAL r-t1 DENY User:b"}, original...))
+
+		_, err := r.Admin().CreateACLs(r.t.Context(), kadm.NewACLs().Topics("t1").Deny("User:a").
+			ResourcePatternType(kadm.ACLPatternLiteral).Operations(kadm.OpRead))
+		r.must(err)
+		r.mentions(r.restoreError(backup.RestoreOptions{Prefix: "s-"}), "--acls", "--no-acls")
+		r.equal(r.restore(backup.RestoreOptions{Prefix: "s-", ACLs: backup.WithACLs}, 0).ACLs, 2)
+		r.equal(r.restore(backup.RestoreOptions{Prefix: "u-", ACLs: backup.WithoutACLs}, 0).ACLs, 0)
 	}, authorizer...)
+}
+
+func TestRestore_IntoAPreparedCluster(t *testing.T) {
+	run(t, func(r *rig) {
+		r.CreateTopic("t", 1, 1)
+		r.write("t", "a")
+		r.createACLs()
+		r.backup()
+		d := r.another(authorizer...)
+		d.CreateTopic("t", 1, 1)
+		_, err := d.Admin().CreateACLs(r.t.Context(), kadm.NewACLs().Clusters().Allow("User:operator").
+			ResourcePatternType(kadm.ACLPatternLiteral).Operations(kadm.OpAll))
+		r.must(err)
+		d.equal(d.restore(backup.RestoreOptions{}, 0).ACLs, 2)
+	}, authorizer...)
+}
+
+func TestRestore_UntilBeforeRecordsWereDeleted(t *testing.T) {
+	run(t, func(r *rig) {
+		r.CreateTopic("t", 1, 1)
+		r.write("t", "a", "b")
+		r.backup()
+		r.write("t", "c")
+		until := time.Now()
+		time.Sleep(time.Second)
+		r.deleteRecords("t", 2)
+		r.backup()
+		r.restore(backup.RestoreOptions{Until: until, Prefix: "r-"}, 0)
+		r.equal(r.read("r-t"), "0:a 1:b 2:c")
+	})
+}
+
+// A topic that has existed for longer than its retention always has records that are about to expire.
+func TestRestore_LeavesNoTopicToGrowWithoutBound(t *testing.T) {
+	run(t, func(r *rig) {
+		r.CreateTopic("read", 1, 1)
+		r.CreateTopic("unread", 1, 1)
+		for day := range 8 {
+			at := time.Now().AddDate(0, 0, day-7)
+			r.writeRecords(&kgo.Record{Topic: "read", Timestamp: at}, &kgo.Record{Topic: "unread", Timestamp: at})
+			r.backup()
+		}
+		r.commit("read", 8)
+		r.commit("unread", 0)
+		r.backup()
+		d := r.another()
+		d.restore(backup.RestoreOptions{}, 0)
+		d.equal(d.overrides("read"), map[string]string{})
+		d.equal(d.overrides("unread"), map[string]string{"retention.ms": fmt.Sprint((8*24 + 1) * 3600_000)})
+	}, "log.initial.task.delay.ms=3600000")
+}
+
+func TestRestore_BesideAnActiveGroup(t *testing.T) {
+	run(t, func(r *rig) {
+		for _, topic := range []string{"t", "other"} {
+			r.CreateTopic(topic, 1, 1)
+			r.write(topic, "a", "b")
+		}
+		r.commit("t", 1)
+		r.backup()
+		r.deleteTopic("t")
+		member := r.Client(kgo.ConsumerGroup("g"), kgo.ConsumeTopics("other"))
+		r.must(member.PollFetches(r.t.Context()).Err())
+		r.equal(r.restore(backup.RestoreOptions{Topics: only("t"), Prefix: "r-"}, 0).Topics, 1)
+		r.restore(backup.RestoreOptions{Topics: only("t")}, 1)
+		r.mentions(r.problems, "group g has members")
+		member.LeaveGroup()
+		r.restore(backup.RestoreOptions{Topics: only("t")}, 0)
+		r.write("t", "c")
+		r.equal([]any{r.read("t"), r.position("t")}, []any{"0:a 1:b 2:c", 1})
+	})
 }

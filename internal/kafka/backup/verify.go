@@ -37,13 +37,14 @@ func (r *Repository) Verify(ctx context.Context, id backupfile.ID) (Verified, er
 	if id != "" {
 		ids = []backupfile.ID{id}
 	}
-	v := &verification{repo: r, intact: map[backupfile.PackID]bool{}}
+	v := &verification{repo: r.withPatience(DefaultTimeout), intact: map[backupfile.PackID]bool{}}
 	for _, id := range slices.Backward(ids) {
 		m, err := c.choose(ctx, id)
 		switch {
 		case isDamage(err):
 			r.Problem(err.Error())
 			v.Damaged++
+		case errors.Is(err, errSuperseded) && len(ids) > 1:
 		case isUnusable(err) && len(ids) > 1:
 			r.Notice(err.Error())
 		case err != nil:
@@ -61,8 +62,12 @@ func (r *Repository) Verify(ctx context.Context, id backupfile.ID) (Verified, er
 	return v.Verified, nil
 }
 
+func beginsWith(all, first []backupfile.Increment) bool {
+	return len(first) <= len(all) && slices.Equal(first, all[:len(first)])
+}
+
 func (v *verification) scan(ctx context.Context, m *backupfile.Manifest) error {
-	if n := len(m.Increments); n <= len(v.scanned) && slices.Equal(m.Increments, v.scanned[:n]) {
+	if beginsWith(v.scanned, m.Increments) {
 		return nil
 	}
 	v.scanned, v.coverage, v.absent = m.Increments, backup.Coverage{}, nil
@@ -89,15 +94,19 @@ func (v *verification) scan(ctx context.Context, m *backupfile.Manifest) error {
 }
 
 func (v *verification) check(m *backupfile.Manifest) {
-	whole := true
+	whole, isNewest := true, v.Intact+v.Damaged == 0
 	for _, t := range m.Topics {
 		for i, p := range t.Partitions {
 			for _, missing := range v.coverage.Missing(p) {
 				v.repo.problemf("backup %s: %s-%d: %v are in a damaged or missing pack", m.ID, t.Name, i, missing)
 				whole = false
 			}
+			report := v.repo.noticef
+			if isNewest && isUnread(p) { // A restore would stop here.
+				report = v.repo.problemf
+			}
 			if p.Stop != nil {
-				v.repo.noticef("backup %s: %s-%d stopped at offset %d: %s", m.ID, t.Name, i, p.End, p.Stop.Message)
+				report("backup %s: %s-%d stopped at offset %d: %s", m.ID, t.Name, i, p.End, p.Stop.Message)
 			}
 		}
 	}

@@ -26,7 +26,7 @@ func Restore(env *cli.Env, args []string) int {
 		opt.Values("rename", "old=new", "Restore a topic under another name. May be repeated."),
 		opt.Value("prefix", "text", "Put this before the name of each topic that --rename does not name."),
 		opt.Value("replication-factor", "count", "Replicas of each partition (default: as many as it had, as far as there are brokers)."),
-		{Name: "acls", Help: "Create the backup's ACLs even if the cluster already has topics."},
+		{Name: "acls", Help: "Create the backup's ACLs even if the cluster is in use, and fail if it has no authorizer."},
 		{Name: "no-acls", Help: "Create no ACLs."},
 		{Name: "no-groups", Help: "Restore no groups' positions."},
 		{Name: "keep-retention", Help: "Restore retention.ms even if it deletes restored records at once."},
