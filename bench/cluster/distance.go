@@ -14,6 +14,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"github.com/kalda/kalda/bench/slow"
+	"github.com/kalda/kalda/internal/clock"
 	"github.com/kalda/kalda/test/launch"
 )
 
@@ -74,6 +75,14 @@ func nearAddress(address string) string {
 
 // withoutDelays speeds up what prepares a measurement or cleans up after it.
 func (c *cluster) withoutDelays() (restore func()) { return c.machine.Apply(slow.Conditions{}) }
+
+// settleLink leaves the nodes idle after a set-up without delays. A Kalda follower remembers its shortest
+// round trip for up to 3 s, and cannot notice a longer one under a bulk load.
+func (c *cluster) settleLink(ctx context.Context) {
+	if c.conditions.RoundTrip > 0 {
+		clock.Sleep(ctx.Done(), 3*time.Second)
+	}
+}
 
 // measureMixedLoad is the one warm-up of all rows with a delay. It runs their kinds of load together. A JVM
 // compiles what is called often, so most requests are small.

@@ -26,6 +26,7 @@ func (n refill) measure(ctx context.Context, c *cluster, d time.Duration) ([]fig
 	if err != nil {
 		return nil, err
 	}
+	c.settleLink(ctx)
 	if err := n.addReplicas(ctx, c, t); err != nil {
 		return nil, err
 	}

@@ -43,6 +43,7 @@ func (c *cluster) withTopic(
 			return nil, err
 		}
 	}
+	c.settleLink(ctx)
 	l := newLoad(ctx, t)
 	l.clients.Go(func() { l.guardDisk(c.nodes[0].Data) })
 	figures, err := measure(l)
