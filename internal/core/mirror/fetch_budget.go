@@ -59,11 +59,12 @@ func (b *FetchBudget) OnFetched(bytes int, sent, now time.Time) time.Duration {
 // OnStored notes how long it took to store a response with records.
 func (b *FetchBudget) OnStored(took time.Duration) { b.fastestStore = fastest(b.fastestStore, took) }
 
+// fastest follows the shortest of the recent samples. It rises slowly, because leaders can move further away.
 func fastest(known, sample time.Duration) time.Duration {
-	if known == 0 || sample < known {
+	if known == 0 {
 		return max(sample, 1)
 	}
-	return known
+	return max(min(sample, known+known/32+time.Microsecond), 1)
 }
 
 // NextFetchLimit returns the most that a connection should ask for after a response. The limit grows with the
