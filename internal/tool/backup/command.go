@@ -9,7 +9,6 @@ import (
 
 	"github.com/twmb/franz-go/pkg/kgo"
 
-	"github.com/kalda/kalda/internal/format/re2"
 	"github.com/kalda/kalda/internal/kafka/backup"
 	"github.com/kalda/kalda/internal/tool/cli"
 	"github.com/kalda/kalda/internal/tool/kclient"
@@ -117,15 +116,9 @@ func (c *commandRun) timeout() time.Duration {
 
 // topicFilter returns nil if the option is absent.
 func (c *commandRun) topicFilter(name string) func(string) bool {
-	if !c.Has(name) {
-		return nil
-	}
-	pattern, err := re2.CompileFullMatch(c.text(name))
-	if err != nil {
-		c.reject(opt.Errorf("--%s is not a valid regular expression: %v", name, err))
-		return nil
-	}
-	return pattern.MatchString
+	matches, err := c.Matcher(name)
+	c.reject(err)
+	return matches
 }
 
 func (c *commandRun) connect() (*kgo.Client, error) {

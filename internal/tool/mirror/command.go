@@ -19,7 +19,6 @@ import (
 
 	"github.com/twmb/franz-go/pkg/kgo"
 
-	"github.com/kalda/kalda/internal/format/re2"
 	"github.com/kalda/kalda/internal/kafka/mirror"
 	"github.com/kalda/kalda/internal/tool/cli"
 	"github.com/kalda/kalda/internal/tool/kclient"
@@ -112,12 +111,9 @@ func parseConfig(o *opt.Options) (config mirror.Config, err error) {
 		if !o.Has(name) {
 			return func(string) bool { return byDefault }
 		}
-		expression, compileErr := re2.CompileFullMatch(o.ValueOr(name, ""))
-		if compileErr != nil {
-			err = opt.Errorf("--%s must be a regular expression, such as 'orders|logs-.*': %v", name, compileErr)
-			return nil
-		}
-		return expression.MatchString
+		matches, parseErr := o.Matcher(name)
+		err = cmp.Or(err, parseErr)
+		return matches
 	}
 	filter := func(name string) func(string) bool {
 		included, excluded := matcher(name, true), matcher("exclude-"+name, false)

@@ -41,7 +41,7 @@ func TestMistakesAreNamed(t *testing.T) {
 }
 
 func TestFiltersMatchWholeNames(t *testing.T) {
-	o, err := newSpec().Parse([]string{"--topics", "orders|logs-.*", "--exclude-topics", ".*-debug"})
+	o, err := newSpec().Parse([]string{"--topics", "orders|logs-.*", "--exclude-topics", "other,.*-debug"})
 	if err != nil {
 		t.Fatal(err)
 	}
