@@ -17,6 +17,14 @@ const (
 // like a deletion, and an address can lead to another cluster for a while.
 func (c Cause) Reversible() bool { return c == CauseDeleted || c == CauseOtherCluster }
 
+// Refutes reports whether a stop ends, now that PlanTopic has returned FollowTopic. Only the topic's old id
+// refutes its recreation. The address had then led to another cluster with the same cluster id, as container
+// images have by default.
+func (f TopicFacts) Refutes(c Cause) bool {
+	hasOldID := f.Source.ID != (TopicID{}) && f.Source.ID == f.Setting.Source.TopicID
+	return c.Reversible() || c == CauseRecreated && hasOldID
+}
+
 // absencesUntilDeleted is how often in a row a topic must be missing. One broker's metadata can lag.
 const absencesUntilDeleted = 3
 
@@ -36,6 +44,8 @@ type TopicFacts struct {
 	FoundCluster string // the id of the cluster that answers at its address now
 	Source       *Topic // nil if that cluster does not show the topic
 	Absences     int    // how often in a row it has not
+
+	SourceSetting mirrortag.Setting // of the source's topic, which may itself be a mirror
 
 	CopyID   TopicID           // of the destination's topic; zero if there is none
 	Setting  mirrortag.Setting // of that topic
@@ -70,6 +80,8 @@ func PlanTopic(f TopicFacts) (TopicAction, *Stop) {
 		return IgnoreTopic, nil
 	case onSource && f.CopyID != (TopicID{}) && f.CopyID == f.Source.ID:
 		return RefuseTopic, Stopf(CauseRefused, "the source and the destination hold the very same topic")
+	case f.CopyID != (TopicID{}) && f.CopyID == f.SourceSetting.Source.TopicID:
+		return RefuseTopic, Stopf(CauseRefused, "the source's topic is a copy of the destination's, so the two addresses seem swapped")
 	case state == mirrortag.None || ours && onSource && state == mirrortag.Adopting:
 		return CreateTopic, nil
 	case state == mirrortag.Invalid:

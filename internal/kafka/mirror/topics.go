@@ -74,6 +74,7 @@ func (c *copier) planTopic(s *survey, name string) (request destination.Topic, n
 	found.Name = name
 	facts := mirror.TopicFacts{
 		Cluster: c.cluster, FoundCluster: s.cluster, Source: original, CopyID: found.ID, Setting: found.Setting,
+		SourceSetting: mirrortag.Parse(s.settings[name].Get(mirrortag.Key)),
 	}
 	_, facts.Promoted = c.journal.promotion(found)
 	t := c.topics[name]
@@ -101,7 +102,7 @@ func (c *copier) planTopic(s *survey, name string) (request destination.Topic, n
 		t = c.track(found, StateMirroring)
 		t.absences = 0
 		for _, p := range t.partitions {
-			if p.stop != nil && p.stop.Cause.Reversible() {
+			if p.stop != nil && facts.Refutes(p.stop.Cause) {
 				p.forgetStop()
 			}
 		}
