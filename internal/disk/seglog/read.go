@@ -186,6 +186,11 @@ func (s *Slice) endBeforeDamage() error {
 	}
 	sc := s.scan(nil)
 	defer sc.Close()
+	return s.endAtUsableLen(sc)
+}
+
+// endAtUsableLen is endBeforeDamage for a scan that has begun.
+func (s *Slice) endAtUsableLen(sc *segscan.Scanner) error {
 	n, err := s.usableLen(sc)
 	if err != nil {
 		s.Release()

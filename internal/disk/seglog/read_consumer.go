@@ -13,16 +13,18 @@ import (
 // slice skips leading empty batches, and ends before the next empty batch that starts an epoch. If only empty
 // batches remain, the slice holds the last of them, so that the consumer's position advances.
 //
-// No client can detect a damaged base offset, so the slice also ends before one. That check reads every
-// header, and is skipped for batches that this process has appended, which most fetches ask for.
+// The slice also ends before what endBeforeUnreadable finds. That check reads every header, and is skipped
+// for batches that this process has appended to an ordinary log, which most fetches ask for.
 func (l *Log) ReadForConsumer(from, bound batch.Offset, maxBytes int, minOne bool) (Slice, error) {
+	mayHaveFillers := l.cfg.Load().mayCopyCompactedLog()
 	s, err := l.Read(from, bound, maxBytes, minOne)
 	for err == nil && s.length > 0 {
 		epochs := l.epochsStartingIn(from, bound)
 		// Skip the header scan if the first batch has records (a batch without records has the size of a header)
 		// and no epoch starts in the range. firstBatchSize is 0 (unknown) only for a recent append, which was
-		// located in memory. Such a batch is assumed to have records, to avoid a disk read.
-		if s.firstBatchSize != batch.HeaderSize && len(epochs) == 0 {
+		// located in memory. In an ordinary log, such a batch is assumed to have records, to avoid a disk read.
+		mayBeginEmpty := s.firstBatchSize == batch.HeaderSize || s.firstBatchSize == 0 && mayHaveFillers
+		if !mayBeginEmpty && len(epochs) == 0 {
 			break
 		}
 		last, found, readErr := s.lastEmptyBatch(s.pos, bound)
@@ -46,8 +48,8 @@ func (l *Log) ReadForConsumer(from, bound batch.Offset, maxBytes int, minOne boo
 		s.Release()
 		s = next
 	}
-	if err == nil && s.length > 0 && s.predatesLoad() {
-		err = l.wrapErr("read", s.endBeforeDamage())
+	if err == nil && s.length > 0 && (s.predatesLoad() || mayHaveFillers) {
+		err = l.wrapErr("read", s.endBeforeUnreadable())
 	}
 	return s, err
 }
@@ -56,6 +58,33 @@ func (l *Log) ReadForConsumer(from, bound batch.Offset, maxBytes int, minOne boo
 func (s *Slice) predatesLoad() bool {
 	ring := s.seg.recentAppends.Load()
 	return ring == nil || s.pos < ring.firstPos
+}
+
+// mayCopyCompactedLog reports whether a mirror may have appended many empty batches. Its copy of a compacted
+// topic is compacted too, or is kept for ever if the source hides its settings.
+func (c *Config) mayCopyCompactedLog() bool { return c.Compact || c.RetentionMs < 0 }
+
+func isEmptyBatch(h *segscan.Header) bool { return h.Size == batch.HeaderSize && h.Magic == 2 }
+
+// endBeforeUnreadable ends the slice before a damaged base offset, which no client can detect, or before two
+// empty batches in a row, on which kafka-go panics. A mirror makes such pairs when it fills the gaps around
+// its source's empty batches. Each cut costs a fetch, so two that both have a producer are sent, as Apache
+// does. After an error the slice is released.
+func (s *Slice) endBeforeUnreadable() error {
+	sc := s.scan(nil)
+	defer sc.Close()
+	var wasEmpty, wasFiller bool
+	for h := &sc.Header; sc.Next(); {
+		isEmpty := isEmptyBatch(h)
+		isFiller := isEmpty && sc.HeaderBytes().ProducerID() < 0
+		if wasEmpty && isFiller || wasFiller && isEmpty {
+			beforePair := int(h.Pos-s.pos) - batch.HeaderSize
+			s.length, s.endsEarly = max(beforePair, batch.HeaderSize), true // The slice must keep a batch.
+			return nil
+		}
+		wasEmpty, wasFiller = isEmpty, isFiller
+	}
+	return s.endAtUsableLen(sc)
 }
 
 // epochsStartingIn returns the leader epochs, other than epoch 0, that start in the offsets [from, bound).
@@ -75,7 +104,7 @@ func (s *Slice) lastEmptyBatch(pos int64, bound batch.Offset) (last segscan.Head
 	sc := segscan.New(s.seg.scanRange(s.file))
 	defer sc.Close()
 	sc.Pos, sc.End, sc.Holes = pos, s.firstOffset, nil
-	for h := &sc.Header; sc.Peek() && h.Size == batch.HeaderSize && h.Magic == 2 && h.Last < bound; {
+	for h := &sc.Header; sc.Peek() && isEmptyBatch(h) && h.Last < bound; {
 		if !sc.Next() || !sc.Verify() {
 			return last, found, nil
 		}

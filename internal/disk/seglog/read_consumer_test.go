@@ -83,3 +83,46 @@ func TestReadForConsumerSendsALastEmptiedBatchOfALaterPartition(t *testing.T) {
 		t.Errorf("the reply has %d bytes: %v", s.Len(), err)
 	}
 }
+
+// kafkajs never passes a reply that has only an empty batch, and kafka-go panics on two in a row.
+func TestReadForConsumerAmongTheFillersOfAMirror(t *testing.T) {
+	// R has records, f fills a gap, and e is a producer's emptied batch.
+	for layout, want := range map[string][]string{
+		"fR":      {"R"},
+		"RfRfR":   {"RfRfR"},
+		"RfefRfR": {"R", "RfR"},
+		"RefR":    {"R", "R"},
+		"ReeR":    {"ReeR"},
+		"Rff":     {"R", "f"},
+	} {
+		spec := Spec{Topic: "t", ID: testID, Config: DefaultConfig()}
+		spec.Config.Compact = true
+		l, err := openDir(t, vfs.NewMem()).Open(spec)
+		noErrors(t, err)
+		for _, kind := range layout {
+			v := batch.View(oneBatch(t, l.EndOffset(), 1, 1000, 0))
+			if kind != 'R' {
+				v = batch.AppendEmpty(nil, l.EndOffset(), 1, 1000)
+				v.SetLeaderEpoch(0)
+			}
+			if kind == 'e' {
+				v.SetProducerID(7)
+			}
+			mustAppend(t, l, v)
+		}
+		var got []string
+		for from := batch.Offset(0); from < l.EndOffset() && len(got) < len(layout); {
+			var reply []byte
+			s, err := l.ReadForConsumer(from, l.EndOffset(), 1<<20, true)
+			noErrors(t, err, s.VisitHeaders(func(v batch.View, _ int) bool {
+				reply, from = append(reply, layout[v.BaseOffset()]), v.LastOffset()+1
+				return true
+			}))
+			s.Release()
+			got = append(got, string(reply))
+		}
+		if !slices.Equal(got, want) {
+			t.Errorf("%s: the replies are %v, want %v", layout, got, want)
+		}
+	}
+}
