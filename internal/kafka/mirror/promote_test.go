@@ -72,6 +72,46 @@ func TestPromote_RefusesWhileTheSourceIsInUse(t *testing.T) {
 	})
 }
 
+func TestPromote_WaitsForTheLastRecordOfAConsumerThatStops(t *testing.T) {
+	withPair(t, func(p *pair) {
+		p.succeeds(once)
+		p.from.commit("g", "t", 1, 0)
+		member := p.from.join("g")
+		time.AfterFunc(19*time.Second, func() {
+			p.from.Produce("t", 0, "last")
+			member.Close()
+		})
+		p.succeeds(mirror.Promote)
+		expect(p, "records", p.to.values("t"), "a b c last")
+	})
+}
+
+func TestPromote_LeavesNoSelectedTopicUncopied(t *testing.T) {
+	withPair(t, func(p *pair) {
+		p.succeeds(once)
+		p.succeeds(mirror.Promote)
+		p.from.CreateTopic("late", 1, 1)
+		p.from.Produce("late", 0, "a")
+		p.succeeds(mirror.Promote)
+		p.expectCopy("late", 0)
+	})
+}
+
+func TestPromote_LateRecordsOnTheSourceAreReported(t *testing.T) {
+	withPair(t, func(p *pair) {
+		p.succeeds(once)
+		p.succeeds(mirror.Promote)
+		p.to.Produce("t", 0, "x", "y")
+		expect(p, "problem", p.succeeds(mirror.Status).Topics[0].Problem, "")
+		p.from.Produce("t", 0, "straggler")
+		for _, run := range []command{mirror.Status, mirror.Promote} {
+			got := p.succeeds(run).Topics[0]
+			expect(p, "lag", got.Lag, 1)
+			expect(p, "explained", strings.Contains(got.Problem, "after the promotion"), true)
+		}
+	})
+}
+
 func TestPromote_UnsealsIfTheSourceMoves(t *testing.T) {
 	withPair(t, func(p *pair) {
 		p.succeeds(once)

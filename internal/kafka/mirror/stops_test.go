@@ -2,11 +2,14 @@ package mirror_test
 
 import (
 	"bytes"
+	"context"
 	"fmt"
+	"net"
 	"strings"
 	"testing"
 	"time"
 
+	"github.com/twmb/franz-go/pkg/kgo"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	core "github.com/kalda/kalda/internal/core/mirror"
@@ -41,6 +44,36 @@ func TestStop_ExpiredUntilTheGapIsAccepted(t *testing.T) {
 		p.awaitCopy("t", 0)
 		expect(p, "cause", p.cause("t"), "")
 	})
+}
+
+func TestStop_DamageEndsOnceTheSourceIsRepaired(t *testing.T) {
+	withPair(t, func(p *pair) {
+		p.succeeds(once)
+		p.from.Produce("t", 0, "fragile")
+		intact := p.config.Source
+		p.config.Source = p.from.ClientOptions(kgo.Dialer(func(ctx context.Context, _, addr string) (net.Conn, error) {
+			conn, err := p.from.Net.Host(clustertest.ClientHost).Dial(ctx, addr)
+			return damagingConn{conn}, err
+		}))
+		for range 2 {
+			p.fails(once, "damaged")
+			expect(p, "cause", p.cause("t"), core.CauseCorrupt)
+		}
+		p.config.Source = intact
+		p.succeeds(once)
+		p.expectCopy("t", 0)
+		expect(p, "cause", p.cause("t"), "")
+	})
+}
+
+type damagingConn struct{ net.Conn }
+
+func (c damagingConn) Read(b []byte) (int, error) {
+	n, err := c.Conn.Read(b)
+	if i := bytes.Index(b[:n], []byte("fragile")); i >= 0 {
+		b[i] ^= 1
+	}
+	return n, err
 }
 
 // loseTail lets a replica of the topic u lead that has missed what happens during meanwhile.
