@@ -31,6 +31,9 @@ const (
 type Cursor struct {
 	// Retention may be replaced at any time.
 	Retention Retention
+	// FirstCopy passes over deleted records until the copy has caught up. It begins with the very records that
+	// expire next, and would lack them just the same had it begun later.
+	FirstCopy bool
 
 	position  Position
 	copyEnd   int64

@@ -199,11 +199,11 @@ func (c *Cursor) nextRun(batches []byte, gapEnd int64) (batchRun, error) {
 // checkExpiry decides about the offsets that retention or DeleteRecords removed before they were copied.
 func (c *Cursor) checkExpiry(run batchRun) (skipped int64, stop *Stop) {
 	skipped = min(run.start, c.logStart) - c.copied()
-	firstCopy := c.copied() == 0 && c.position.CaughtUpMs == 0
-	if skipped <= 0 || firstCopy {
+	beginning := c.copied() == 0 && c.position.CaughtUpMs == 0
+	if skipped <= 0 || beginning {
 		return 0, nil
 	}
-	if c.acceptGap || c.Retention.Purged {
+	if c.acceptGap || c.FirstCopy || c.Retention.Purged {
 		return skipped, nil
 	}
 	return 0, Stopf(CauseExpired, "retention or DeleteRecords removed offsets %d to %d from the source before they were copied",
@@ -244,7 +244,7 @@ func (c *Cursor) noteWatermark(sentMs int64) {
 	c.ahead.add(c.highWatermark, sentMs)
 	if atMs := c.ahead.lastBelow(c.position.Offset); atMs != 0 {
 		c.position.CaughtUpMs = atMs
-		c.acceptGap = false
+		c.acceptGap, c.FirstCopy = false, false
 		c.ahead.dropThrough(c.position.Offset)
 	}
 }

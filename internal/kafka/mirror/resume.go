@@ -46,6 +46,8 @@ func (c *copier) resume(ctx context.Context) error {
 		case !p.isDue():
 		case found.Err != nil:
 			p.err = fmt.Errorf("reading the destination: %w", found.Err)
+		case found.OpenTransactions > 0 && c.acceptsCompaction(p):
+			c.halt(mirror.Stopf(mirror.CauseDiffers, "the copy ends inside a transaction whose marker compaction may have removed, so accepting the gap could commit aborted records"), p)
 		case found.State == mirrortag.Mirroring:
 			assignments = append(assignments, c.assign(p, found))
 		}
@@ -58,6 +60,12 @@ func (c *copier) resume(ctx context.Context) error {
 		}
 	}
 	return nil
+}
+
+// acceptsCompaction reports whether a partition is about to go on after a stop for compaction. After other
+// gaps, the log start passes all that was copied before.
+func (c *copier) acceptsCompaction(p *partition) bool {
+	return p.acceptGap && !p.confirmed && causeOf(c.journal.stop(p)) == mirror.CauseCompacted
 }
 
 // isDue reports whether a waiting partition can be resumed. The reader needs its topic's settings.
@@ -86,6 +94,7 @@ func (c *copier) assign(p *partition, found destination.Result) source.Assignmen
 	return source.Assignment{
 		Partition: p.Partition, TopicID: p.Source.TopicID, Settings: p.topic.settings,
 		Position: p.position, CopyEnd: found.End, AcceptGap: p.acceptGap,
+		FirstCopy: p.firstCopy && saved.FirstCopy,
 	}
 }
 

@@ -212,6 +212,8 @@ func (c *copier) track(found destination.Mirror, state string) *topic {
 			c.noticef("Accepting the gap in %s: %s.", p.Partition, p.stop.Message)
 			p.forgetStop()
 			p.acceptGap = true
+		case p.stop.Cause == mirror.CauseCorrupt: // The source may have been repaired since.
+			p.forgetStop()
 		default:
 			c.noticef("%s was stopped earlier: %s.", p.Partition, p.stop.Message)
 		}

@@ -44,6 +44,8 @@ type Assignment struct {
 	CopyEnd int64
 	// AcceptGap suspends the causes that are Acceptable, until the partition has caught up.
 	AcceptGap bool
+	// FirstCopy does the same only for mirror.CauseExpired.
+	FirstCopy bool
 }
 
 // Fetched is one partition's part of a response. It is delivered once after Assign, and then whenever there
@@ -147,10 +149,12 @@ func (r *Reader) Assign(assignments ...Assignment) {
 			old.detach()
 		}
 		retention := mirror.RetentionOf(a.Partition.Topic, a.Settings)
+		cursor := mirror.NewCursor(a.Position, retention, a.CopyEnd, a.AcceptGap)
+		cursor.FirstCopy = a.FirstCopy
 		r.partitions[a.Partition] = &partition{
 			name:    a.Partition,
 			topicID: a.TopicID,
-			cursor:  mirror.NewCursor(a.Position, retention, a.CopyEnd, a.AcceptGap),
+			cursor:  cursor,
 			status:  Status{Position: a.Position, LogStart: -1, HighWatermark: -1},
 		}
 	}
