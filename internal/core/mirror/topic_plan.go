@@ -148,16 +148,17 @@ func ResumePosition(copyEnd int64, known ...Position) (best Position) {
 
 // CopiedOffset is a group's committed offset on the destination.
 type CopiedOffset struct {
-	Offset      int64
-	LeaderEpoch int32
-	Metadata    string
+	Offset   int64
+	Metadata string
+	// Consumed means that a consumer may have committed it: it has a leader epoch, which a mirror never commits,
+	// or its group has had members on the destination.
+	Consumed bool
 }
 
 // Replaces reports whether the source's offset takes the place of the destination's. It does so even after a
-// rewind, unless a consumer has moved to the destination early and has read further there. Such a consumer
-// commits a leader epoch, which a mirror never does.
+// rewind, unless a consumer has moved to the destination early and has read further there.
 func (o GroupOffset) Replaces(current CopiedOffset) bool {
-	if current.LeaderEpoch >= 0 {
+	if current.Consumed {
 		return o.Offset > current.Offset
 	}
 	return o.Offset != current.Offset || o.Metadata != current.Metadata

@@ -53,10 +53,10 @@ type copier struct {
 	reader               *source.Reader
 	wakeResume, wakeSave chan struct{}
 
-	heartbeatAt time.Time       // belongs to save
-	auditedAt   time.Time       // belongs to resume
-	groupsNamed bool            // The operator has been told which groups are copied; belongs to syncGroups.
-	skipped     map[string]bool // the groups that have members on the destination; belongs to syncGroups
+	heartbeatAt time.Time         // belongs to save
+	auditedAt   time.Time         // belongs to resume
+	groupsNamed bool              // The operator has been told which groups are copied; belongs to syncGroups.
+	skipped     map[string]string // why some groups are left as they are; belongs to syncGroups
 
 	mu      sync.Mutex // never held during a request
 	topics  map[string]*topic

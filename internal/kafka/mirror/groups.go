@@ -5,6 +5,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"maps"
 	"slices"
 	"time"
 
@@ -47,7 +48,7 @@ func (c *copier) syncGroups(ctx context.Context) error {
 func (c *copier) nameGroups(groups []mirror.Group) {
 	var names []string
 	for _, g := range groups {
-		if !c.skipped[g.Name] {
+		if c.skipped[g.Name] == "" {
 			names = append(names, g.Name)
 		}
 	}
@@ -73,43 +74,76 @@ func (c *copier) relevantGroups(groups []mirror.Group) []mirror.Group {
 
 // commitGroups commits the offsets that differ on the destination. One group's failure holds up no other.
 func (c *copier) commitGroups(ctx context.Context, state mirrortag.State, groups []mirror.Group) error {
-	var failure error
+	if len(groups) == 0 {
+		return nil
+	}
+	neverJoined, failure := c.neverJoinedGroups(ctx)
 	var changed []destination.Offset
+	skipped := map[string]string{}
 	for some := range slices.Chunk(groups, groupsPerRequest) {
-		current, err := c.copiedOffsets(ctx, some)
+		current, err := c.copiedOffsets(ctx, some, neverJoined)
 		failure = cmp.Or(failure, err)
 		c.mu.Lock()
 		for _, g := range some {
 			for _, o := range g.Offsets {
 				p := c.find(o.Partition)
 				old, exists := current[g.Name][o.Partition]
-				if p.takesOffsets() && current[g.Name] != nil && (!exists || o.Replaces(old)) {
+				// An offset that was copied long ago could expire before its consumers start.
+				renew := state == mirrortag.Sealed && !old.Consumed
+				switch {
+				case !p.takesOffsets() || current[g.Name] == nil:
+				case !exists || renew || o.Replaces(old):
 					offset := destination.Offset{Target: p.Target, Group: g.Name, Offset: o.Offset, Metadata: o.Metadata}
 					changed = append(changed, offset)
+				case old.Offset > o.Offset:
+					skipped[g.Name] = "has read further on the destination than on the source, and is not moved back"
 				}
 			}
 		}
 		c.mu.Unlock()
 	}
-	skipped := map[string]bool{}
 	for _, result := range c.writer.CommitOffsets(ctx, state, changed) {
 		switch {
 		case errors.Is(result.Err, destination.ErrGroupActive):
-			skipped[result.Group] = true
-			if !c.skipped[result.Group] {
-				c.noticef("The group %s has members on the destination, so its positions are not copied.", result.Group)
-			}
+			skipped[result.Group] = "has members on the destination, so its positions are not copied"
 		case result.Err != nil:
 			failure = cmp.Or(failure, fmt.Errorf("the group %s: %w", result.Group, result.Err))
+		}
+	}
+	for _, name := range slices.Sorted(maps.Keys(skipped)) {
+		if c.skipped[name] == "" {
+			c.noticef("The group %s %s.", name, skipped[name])
 		}
 	}
 	c.skipped = skipped
 	return failure
 }
 
+// neverJoinedGroups lists the destination's groups that have had no member. The first member gives a group
+// its protocol type.
+func (c *copier) neverJoinedGroups(ctx context.Context) (names map[string]bool, failure error) {
+	ctx, cancel := context.WithTimeout(ctx, requestTimeout)
+	defer cancel()
+	names = map[string]bool{}
+	for _, shard := range c.to.RequestSharded(ctx, kmsg.NewPtrListGroupsRequest()) {
+		err := shard.Err
+		if err == nil {
+			listed := shard.Resp.(*kmsg.ListGroupsResponse)
+			err = kerr.ErrorForCode(listed.ErrorCode)
+			for _, g := range listed.Groups {
+				names[g.Group] = g.ProtocolType == ""
+			}
+		}
+		if err != nil {
+			failure = fmt.Errorf("listing the destination's groups: %w", err)
+		}
+	}
+	return names, failure
+}
+
 // copiedOffsets reads groups' offsets from the destination. The groups that fail are missing.
 func (c *copier) copiedOffsets(
-	ctx context.Context, groups []mirror.Group,
+	ctx context.Context, groups []mirror.Group, neverJoined map[string]bool,
 ) (all map[string]map[mirror.Partition]mirror.CopiedOffset, failure error) {
 	ctx, cancel := context.WithTimeout(ctx, requestTimeout)
 	defer cancel()
@@ -142,7 +176,8 @@ func (c *copier) copiedOffsets(
 			for _, p := range t.Partitions {
 				name := mirror.Partition{Topic: cmp.Or(t.Topic, names[t.TopicID]), Index: p.Partition}
 				all[g.Group][name] = mirror.CopiedOffset{
-					Offset: p.Offset, LeaderEpoch: p.LeaderEpoch, Metadata: nullable.ValueOr(p.Metadata, ""),
+					Offset: p.Offset, Metadata: nullable.ValueOr(p.Metadata, ""),
+					Consumed: p.LeaderEpoch >= 0 || !neverJoined[g.Group],
 				}
 			}
 		}

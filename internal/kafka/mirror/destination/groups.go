@@ -35,8 +35,6 @@ type GroupResult struct {
 	Group string
 	// Err is ErrGroupActive if the group was skipped. After another error, some offsets may be committed.
 	Err error
-	// Clamped counts the offsets that were lowered to the end of the copy.
-	Clamped int
 }
 
 // groupJob is one group of a call of CommitOffsets.
@@ -95,10 +93,7 @@ func (w *Writer) clamp(ctx context.Context, state mirrortag.State, offsets []Off
 			j.Err = cmp.Or(j.Err, fmt.Errorf("%s: %w", o.Partition, err))
 			continue
 		}
-		if o.Offset > probe.End {
-			o.Offset = probe.End
-			j.Clamped++
-		}
+		o.Offset = min(o.Offset, probe.End)
 		if o.Offset >= 0 {
 			j.offsets = append(j.offsets, o)
 		}

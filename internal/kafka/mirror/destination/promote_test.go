@@ -91,13 +91,13 @@ func TestGroupOffsets(t *testing.T) {
 	run(t, threeBrokers, func(_ *testing.T, f *fixture) {
 		f.create()
 		f.copy(0, plain(0, "a", "b"))
-		f.prints(f.commit(mirrortag.Mirroring, 9), "{g <nil> 1}")
+		f.prints(f.commit(mirrortag.Mirroring, 9), "{g <nil>}")
 		o := f.committed()
 		f.prints([]any{o.At, o.LeaderEpoch, o.Metadata}, "[2 -1 m]")
 
 		mirrors := f.mirrors()
 		f.is(f.w.Seal(f.ctx, mirrors), nil)
-		f.prints(f.commit(mirrortag.Sealed, 1), "{g <nil> 0}")
+		f.prints(f.commit(mirrortag.Sealed, 1), "{g <nil>}")
 		f.is(f.commit(mirrortag.Mirroring, 0).Err, ErrSealed)
 		delayed := []Offset{{Target: target, Group: "g"}} // It was clamped before the seal.
 		f.is(f.w.commit(f.ctx, mirrortag.Mirroring, delayed), ErrSealed)
