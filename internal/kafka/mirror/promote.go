@@ -49,7 +49,10 @@ func Promote(ctx context.Context, config Config) (Report, error) {
 		return Report{}, err
 	}
 	if len(v.unreleased()) == 0 {
-		return s.reportStandby(v), s.awaitWritable(ctx, v.topics)
+		s.glanceAtSource(ctx, v)
+		if len(v.uncopied) == 0 {
+			return s.reportStandby(v), s.awaitWritable(ctx, v.topics)
+		}
 	}
 	cluster, err := s.prepare(ctx)
 	if err != nil {
@@ -98,23 +101,26 @@ func (s *session) unseal(ctx context.Context, topics []*topic) error {
 
 // awaitStillSource returns when all is copied, and the source has not changed for a while.
 func (c *copier) awaitStillSource(ctx context.Context) error {
-	var waitingSince time.Time
-	var announced string
+	waited := map[string]time.Duration{} // by remedy, since an application that stops may write once more
 	for {
 		ends, err := c.catchUp(ctx)
 		if err := cmp.Or(c.report().Err(), err); err != nil {
 			return err
 		}
-		waitingSince = cmp.Or(waitingSince, time.Now())
+		start := time.Now()
 		clock.Sleep(ctx.Done(), stillIntervals*c.Interval)
 		_, err = c.checkSource(ctx, ends)
 		found, isObstacle := errors.AsType[*obstacle](err)
-		if !isObstacle || time.Since(waitingSince) >= cmp.Or(c.Timeout, found.patience) {
+		if !isObstacle {
 			return err
 		}
-		if found.remedy != announced {
+		_, announced := waited[found.remedy]
+		waited[found.remedy] += time.Since(start)
+		if waited[found.remedy] >= cmp.Or(c.Timeout, found.patience) {
+			return err
+		}
+		if !announced {
 			c.noticef("Waiting, because %v.", found)
-			announced = found.remedy
 		}
 	}
 }

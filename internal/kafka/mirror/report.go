@@ -33,7 +33,7 @@ type Report struct {
 	SourceError string `json:"sourceError,omitempty"`
 }
 
-// TopicReport describes a topic. For a promoted one, it shows the time of the promotion.
+// TopicReport describes a topic. For a promoted one, it shows the copy at the time of the promotion.
 type TopicReport struct {
 	Name  string `json:"name"`
 	State string `json:"state"`
@@ -126,9 +126,15 @@ func (t *topic) report(j *journal) TopicReport {
 		r.Promoted, r.Failover, r.Aborted = done.Time, done.Failover, done.Aborted
 		r.CaughtUp, r.Groups = done.CaughtUp, done.Groups
 		for i, ends := range done.Ends {
+			if i < len(t.partitions) {
+				ends.Source = max(ends.Source, t.partitions[i].sourceEnd)
+			}
 			entry := PartitionReport{Partition: int32(i), End: ends.Copy, SourceEnd: ends.Source}
 			r.Partitions = append(r.Partitions, entry)
 			r.Lag += max(ends.Source-ends.Copy, 0)
+		}
+		if r.Lag > 0 && !r.Failover {
+			r.Problem = "the source got records after the promotion, which are not copied; move their producer"
 		}
 		return r
 	}

@@ -28,7 +28,7 @@ func Status(ctx context.Context, config Config) (Report, error) {
 	}
 	s.glanceAtSource(ctx, v)
 	// A partition without a leader is shown with its checkpoint.
-	ends, _ := source.Offsets(ctx, s.to, namesOf(v.topics))
+	ends, _ := source.Offsets(ctx, s.to, namesOf(v.unreleased()))
 	for _, p := range partitionsOf(v.topics) {
 		if end, ok := ends[p.Partition]; ok {
 			p.end = end.HighWatermark
@@ -61,6 +61,7 @@ func (s *session) loadStandby(ctx context.Context) (*standby, error) {
 		switch state := m.Setting.State; {
 		case state == mirrortag.None && promoted:
 			t.state, t.Setting.Source.Cluster = StatePromoted, done.Cluster
+			t.loadPartitions(s.journal, int32(len(done.Ends)))
 		case (state == mirrortag.Mirroring || state == mirrortag.Sealed) && !m.Setting.Source.Restore:
 			for _, p := range t.loadPartitions(s.journal, m.Partitions) {
 				if p.stop == nil { // An idle partition's checkpoint can be older than the status.
