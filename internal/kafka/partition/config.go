@@ -38,6 +38,9 @@ func NewConfig(c config.TopicConfig) *Config {
 	r.SyncEveryAppend = c.FlushMessages <= 1 || c.FlushMs == 0
 	r.NoDownConversion = c.NoDownConversion
 	r.Mirror = c.Mirror
+	if r.IsMirror() { // Its log start follows the source's, whose segments and settings may differ.
+		c.RetentionMs, c.RetentionBytes = -1, -1
+	}
 	r.leaderThrottled = parseThrottledReplicas(c.LeaderThrottledReplicas)
 	r.followerThrottled = parseThrottledReplicas(c.FollowerThrottledReplicas)
 	r.Batch = batch.Rules{

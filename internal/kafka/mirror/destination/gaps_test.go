@@ -131,8 +131,9 @@ func TestGapsAreCompactedAndExpire(t *testing.T) {
 		}
 		f.reads("3=first 5000000000=third 5000000011=s 5000000013=z")
 		f.create("retention.ms=1000")
+		f.promote(f.mirrors())
 		f.reads("")
-		f.copy(0, plain(f.end, "a"))
+		f.Produce("t", 0, "a")
 	})
 }
 
