@@ -91,8 +91,10 @@ func sortByService(claims []claim) {
 // startFetcher starts a fetcher with a client of its own, because a client has only one connection to each
 // broker for fetches. A second goroutine calls the sink.
 func (r *Reader) startFetcher(ctx context.Context, at endpoint) (*fetcher, error) {
+	// Each of these clients calls its broker seed_0, so the caller's logger would confuse the brokers, and
+	// report answers as missing. Status has the errors.
 	client, err := kgo.NewClient(append(slices.Clone(r.config.Options), kgo.SeedBrokers(at.address),
-		kgo.RequestTimeoutOverhead(fetchTimeout), kgo.BrokerMaxReadBytes(maxResponseBytes))...)
+		kgo.RequestTimeoutOverhead(fetchTimeout), kgo.BrokerMaxReadBytes(maxResponseBytes), kgo.WithLogger(nil))...)
 	if err != nil {
 		return nil, fmt.Errorf("make a client for the broker at %s: %w", at.address, err)
 	}

@@ -3,6 +3,7 @@ package source
 import (
 	"context"
 	"errors"
+	"slices"
 	"sync"
 	"testing"
 	"time"
@@ -182,5 +183,35 @@ func TestThousandsOfGroupsWithFewPermissions(t *testing.T) {
 		if s, ok := settings["t"]; err != nil || !ok || s.Known {
 			t.Fatal(settings, err)
 		}
+	})
+}
+
+// seedLog fails a test if its clients give one name to two brokers.
+type seedLog struct {
+	t         *testing.T
+	addresses sync.Map
+}
+
+func (*seedLog) Level() kgo.LogLevel { return kgo.LogLevelDebug }
+
+func (l *seedLog) Log(_ kgo.LogLevel, message string, fields ...any) {
+	if message != "opening connection to broker" {
+		return
+	}
+	address, name := fields[slices.Index(fields, "addr")+1], fields[slices.Index(fields, "broker")+1]
+	if earlier, _ := l.addresses.LoadOrStore(name, address); earlier != address {
+		l.t.Errorf("%s is both %s and %s", name, earlier, address)
+	}
+}
+
+func TestLoggerCanTellBrokersApart(t *testing.T) {
+	runFake(t, 2, 2, func(t *testing.T, f *fakeCluster) {
+		for i := range f.logs {
+			f.logs[i].write(3, 10)
+		}
+		c := startCopying(t, Config{Options: append(f.options(), kgo.WithLogger(&seedLog{t: t}))})
+		c.assignFirst(2)
+		c.awaitEnd(0, 3)
+		c.awaitEnd(1, 3)
 	})
 }
