@@ -9,7 +9,6 @@ import (
 	"strconv"
 
 	"github.com/twmb/franz-go/pkg/kerr"
-	"github.com/twmb/franz-go/pkg/kgo"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"github.com/kalda/kalda/internal/core/mirror"
@@ -26,7 +25,7 @@ type metadata struct {
 type leader struct{ id, epoch int32 }
 
 // loadMetadata describes the given topics, or all if that is nil. It never creates one.
-func loadMetadata(ctx context.Context, client *kgo.Client, topics []string) (*metadata, error) {
+func loadMetadata(ctx context.Context, client kmsg.Requestor, topics []string) (*metadata, error) {
 	topics = slices.Compact(slices.Sorted(slices.Values(topics)))
 	resp, err := askAnyBroker(ctx, func(ctx context.Context) (*kmsg.MetadataResponse, error) {
 		req := &kmsg.MetadataRequest{AllowAutoTopicCreation: false}

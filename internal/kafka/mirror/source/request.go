@@ -3,9 +3,11 @@ package source
 import (
 	"context"
 	"errors"
+	"sync/atomic"
 	"time"
 
 	"github.com/twmb/franz-go/pkg/kerr"
+	"github.com/twmb/franz-go/pkg/kgo"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"github.com/kalda/kalda/internal/clock"
@@ -22,7 +24,7 @@ const (
 	minBackoff  = 100 * time.Millisecond
 )
 
-// askAnyBroker returns the first answer to a request that franz-go sends to its brokers in turn. A silent
+// askAnyBroker returns the first answer to a request that franz-go sends to any of its brokers. A silent
 // broker thus costs hedgeDelay, and a slow answer is still awaited.
 func askAnyBroker[R any](ctx context.Context, ask func(context.Context) (R, error)) (R, error) {
 	type answer struct {
@@ -49,6 +51,21 @@ func askAnyBroker[R any](ctx context.Context, ask func(context.Context) (R, erro
 			}
 		}
 	}
+}
+
+// rotation sends each request to the next broker. franz-go chooses at random, and so can ask a broker with
+// stale metadata many times in a row.
+type rotation struct {
+	client *kgo.Client
+	turn   atomic.Int64
+}
+
+func (r *rotation) Request(ctx context.Context, req kmsg.Request) (kmsg.Response, error) {
+	brokers := r.client.DiscoveredBrokers()
+	if len(brokers) == 0 {
+		return r.client.Request(ctx, req)
+	}
+	return brokers[r.turn.Add(1)%int64(len(brokers))].Request(ctx, req)
 }
 
 // retryBriefly repeats attempt until it succeeds, is denied, or retryPeriod has passed.

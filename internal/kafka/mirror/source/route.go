@@ -6,6 +6,8 @@ import (
 	"slices"
 	"time"
 
+	"github.com/twmb/franz-go/pkg/kmsg"
+
 	"github.com/kalda/kalda/internal/clock"
 	"github.com/kalda/kalda/internal/core/mirror"
 )
@@ -14,7 +16,7 @@ const (
 	// parallelFetchers are divided among the brokers, but each leader has at least one. A broker's send buffer
 	// limits what one connection carries in a round trip, to about 100 KiB with Apache's default.
 	parallelFetchers = maxResponses / 2
-	// refreshInterval bounds how long a deposed leader that still answers goes unnoticed.
+	// After each refreshInterval the next broker is asked, because a deposed leader may still answer.
 	refreshInterval = 10 * time.Second
 	// After silentAfter without a response, the router looks for other leaders, once in each routeInterval.
 	silentAfter   = 3 * time.Second
@@ -28,17 +30,21 @@ type endpoint struct {
 }
 
 func (r *Reader) routeUntilDone(ctx context.Context) {
-	refreshed := time.Now()
+	refreshed, inTurn := time.Now(), &rotation{client: r.client}
 	for ctx.Err() == nil {
 		refresh := time.Since(refreshed) >= refreshInterval
-		if refresh {
-			refreshed = time.Now()
-		}
 		due, wait := r.duePartitions(refresh)
 		next := time.After(wait)
 		if len(due) > 0 {
-			r.route(ctx, due)
+			var ask kmsg.Requestor = r.client // Only it learns of new brokers.
+			if refresh {
+				ask = inTurn
+			}
+			r.route(ctx, ask, due)
 			clock.Sleep(ctx.Done(), minBackoff/2) // Failures come in bursts, which can share a request.
+		}
+		if refresh {
+			refreshed = time.Now()
 		}
 		select {
 		case <-ctx.Done():
@@ -73,14 +79,14 @@ func (r *Reader) duePartitions(refresh bool) (due []claim, wait time.Duration) {
 }
 
 // route looks up the leaders of partitions, and moves each partition to a fetcher of its leader.
-func (r *Reader) route(ctx context.Context, due []claim) {
+func (r *Reader) route(ctx context.Context, ask kmsg.Requestor, due []claim) {
 	// In this order, the partitions of a busy topic spread over the fetchers.
 	slices.SortFunc(due, func(a, b claim) int { return a.name.Compare(b.name) })
 	var topics []string
 	for _, c := range due {
 		topics = append(topics, c.name.Topic)
 	}
-	m, loadErr := loadMetadata(ctx, r.client, topics)
+	m, loadErr := loadMetadata(ctx, ask, topics)
 	if ctx.Err() != nil {
 		return
 	}
@@ -93,6 +99,9 @@ func (r *Reader) route(ctx context.Context, due []claim) {
 		case r.partitions[p.name] != p || !c.stands():
 		case p.fetcher != nil:
 			if loadErr == nil && r.hasMoved(p, m) {
+				// The cursor keeps the later epoch, since the next answer may come from the deposed leader.
+				epoch := max(m.leaders[p.name].epoch, p.cursor.LeaderEpoch())
+				_ = p.cursor.OnLeader(epoch, time.Now().UnixMilli()) // It refuses only earlier epochs.
 				p.detach()
 				clock.Wake(r.wakeRouter)
 			}
