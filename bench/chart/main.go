@@ -30,6 +30,7 @@ var groups = []group{
 		{"Java consumers", "java-group", "records/s"},
 	}},
 	{"Three Kafka nodes, 20 ms apart, Apache tuned", []bar{
+		{"64 KiB batches", "rtt20-produce-64k", "records/s"},
 		{"bulk writes, 1 partition", "rtt20-bulk-1", "records/s"},
 		{"bulk writes, 12 partitions", "rtt20-bulk-12", "records/s"},
 		{"new replicas, 1 partition", "rtt20-refill-1", "MB/s"},
