@@ -1,6 +1,7 @@
 package mirror_test
 
 import (
+	"crypto/rand"
 	"strings"
 	"testing"
 	"time"
@@ -8,6 +9,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kgo"
 
 	core "github.com/kalda/kalda/internal/core/mirror"
+	"github.com/kalda/kalda/internal/disk/vfs"
 	"github.com/kalda/kalda/internal/kafka/mirror"
 )
 
@@ -48,6 +50,28 @@ func TestRetention_CopyKeepsWhatTheSourceKeeps(t *testing.T) {
 		time.Sleep(30 * time.Second)
 		p.succeeds(mirror.Promote)
 		p.expectCopy("t", 0)
+	})
+}
+
+func TestRetention_OfTheSourceFreesAFullDestination(t *testing.T) {
+	withPair(t, func(p *pair) {
+		p.to = newSite(p.T, otherID, 1, "log.retention.check.interval.ms=1000", "log.initial.task.delay.ms=1")
+		p.config.Destination = p.to.ClientOptions()
+		p.from.set("t", "segment.bytes", "1048576")
+		value := make([]byte, 600_000)
+		rand.Read(value)
+		p.start()
+		for range 4 {
+			p.from.Produce("t", 0, string(value))
+			p.awaitCopy("t", 0)
+		}
+		disk := p.to.Node(1).Disk
+		disk.SetLimit(vfs.Usage{Bytes: disk.Usage().Bytes})
+		p.from.Produce("t", 0, string(value))
+		time.Sleep(5 * time.Second)
+		expect(p, "end on the full disk", p.to.offsets("t", 0).HighWatermark, 7)
+		p.from.deleteRecords("t", 6)
+		p.awaitCopy("t", 0)
 	})
 }
 

@@ -30,7 +30,7 @@ func newTransfer(f source.Fetched, p *partition) *transfer {
 // store is the reader's sink. It compares what the copy holds already, and appends the rest.
 func (c *copier) store(ctx context.Context, response []source.Fetched) {
 	transfers := c.beginTransfers(response)
-	var appends []destination.Append
+	var starts, appends []destination.Append
 	var appended []*transfer
 	var unreadable error // After one failure, the others do not wait in their turn.
 	for _, t := range transfers {
@@ -54,8 +54,14 @@ func (c *copier) store(ctx context.Context, response []source.Fetched) {
 			appends = append(appends, destination.Append{
 				Target: t.to.Target, End: end, Batches: t.Batches, FillTo: t.Next.Offset, LogStart: t.LogStart,
 			})
+			if t.Next.Offset > end && min(t.LogStart, end) > t.result.LogStart {
+				starts = append(starts, destination.Append{Target: t.to.Target, End: end, LogStart: t.LogStart})
+			}
 		}
 	}
+	// Only the log start frees a copy's space, so it must not wait for batches that a full disk refuses. The
+	// appends repeat it, and report any failure.
+	c.writer.Append(ctx, starts)
 	for i, result := range c.writer.Append(ctx, appends) {
 		appended[i].result = result
 	}
