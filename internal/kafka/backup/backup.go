@@ -94,7 +94,7 @@ func (b *backupRun) begin(ctx context.Context, cluster string) error {
 	if err != nil {
 		return err
 	}
-	base, skipped, err := c.findBase(ctx)
+	base, skipped, err := c.findBase(ctx, b.Topics)
 	if err != nil {
 		return err
 	}
@@ -125,7 +125,7 @@ func (b *backupRun) begin(ctx context.Context, cluster string) error {
 		return err
 	}
 	c.ids = slices.DeleteFunc(c.ids, func(id backupfile.ID) bool { return id <= base.ID || id == b.manifest.ID })
-	later, _, err := c.findBase(ctx)
+	later, _, err := c.findBase(ctx, b.Topics)
 	if later == nil {
 		return err
 	}

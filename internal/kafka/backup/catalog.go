@@ -9,6 +9,7 @@ import (
 
 	"github.com/kalda/kalda/internal/core/backup"
 	"github.com/kalda/kalda/internal/format/backupfile"
+	"github.com/kalda/kalda/internal/format/schemalog"
 	"github.com/kalda/kalda/internal/kafka/objectstore"
 )
 
@@ -130,11 +131,17 @@ func (c *catalog) findNewest(ctx context.Context, wanted func(*backupfile.Manife
 
 func anyBackup(*backupfile.Manifest) bool { return true }
 
-// findBase is findNewest for the manifest that a new backup continues, which may be a partial one.
-func (c *catalog) findBase(ctx context.Context) (_ *backupfile.Manifest, skipped []error, _ error) {
+// findBase is findNewest for the manifest that a new backup continues, which may be a partial one. A backup
+// of some topics passes over the progress of others, which it could neither finish nor keep.
+func (c *catalog) findBase(ctx context.Context, topics func(string) bool,
+) (_ *backupfile.Manifest, skipped []error, _ error) {
+	staysUnfinished := func(t backupfile.Topic) bool {
+		return topics != nil && !topics(t.Name) && t.Name != schemalog.Topic && hasUnreadPartition(t)
+	}
 	c.acceptsPartial = true
 	return c.findNewest(ctx, func(m *backupfile.Manifest) bool {
-		return !m.Partial || time.Since(m.ID.Time()) < backup.ProgressLife
+		isRecent := time.Since(m.ID.Time()) < backup.ProgressLife
+		return !m.Partial || isRecent && !slices.ContainsFunc(m.Topics, staysUnfinished)
 	})
 }
 

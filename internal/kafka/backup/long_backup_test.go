@@ -72,6 +72,28 @@ func TestBackup_ContinuesAfterAKill(t *testing.T) {
 	})
 }
 
+func TestBackup_OfSomeTopicsAfterAKillKeepsTheOthers(t *testing.T) {
+	run(t, func(r *rig) {
+		for _, topic := range []string{"a", "b"} {
+			r.CreateTopic(topic, 1, 1)
+			r.write(topic, "x")
+		}
+		r.backup()
+		r.createLarge("large", 24)
+		ctx, cancel := context.WithTimeout(r.t.Context(), 11*time.Minute)
+		defer cancel()
+		_, err := r.repo().Backup(ctx, r.Client(), backup.Options{Rate: 500})
+		r.mentions(err, "deadline")
+		for _, key := range r.keys("leases/") {
+			r.store.Set(key, nil)
+		}
+		r.backupWith(backup.Options{Topics: only("b")}, 0)
+		r.prune()
+		r.equal(r.restore(backup.RestoreOptions{Prefix: "r-"}, 0).Topics, 2)
+		r.equal(r.read("r-a"), "0:x")
+	})
+}
+
 func TestBackup_SavesProgressBesidePrunes(t *testing.T) {
 	run(t, func(r *rig) {
 		r.createLarge("t", 13)
