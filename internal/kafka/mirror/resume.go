@@ -25,7 +25,7 @@ func (c *copier) resume(ctx context.Context) error {
 	var endsBefore []int64
 	c.mu.Lock()
 	for _, p := range c.partitions() {
-		if p.isDue() || p.assigned && audit {
+		if p.isDue() || p.stoppedAtGap() || p.assigned && audit {
 			due, endsBefore = append(due, p), append(endsBefore, p.end)
 		}
 	}
@@ -43,6 +43,8 @@ func (c *copier) resume(ctx context.Context) error {
 		case c.find(p.Partition) != p || p.end != endsBefore[i]: // The answer is out of date.
 		case p.assigned && found.Err == nil && (found.End < p.end || found.LogStart < p.logStart):
 			c.unassign(p, nil)
+		case p.stoppedAtGap() && found.Err == nil && found.End > p.end:
+			p.forgetStop()
 		case !p.isDue():
 		case found.Err != nil:
 			p.err = fmt.Errorf("reading the destination: %w", found.Err)
@@ -71,6 +73,12 @@ func (c *copier) acceptsCompaction(p *partition) bool {
 // isDue reports whether a waiting partition can be resumed. The reader needs its topic's settings.
 func (p *partition) isDue() bool {
 	return !p.assigned && p.stop == nil && !p.topic.ensuredAt.IsZero() && !time.Now().Before(p.resumeAt)
+}
+
+// stoppedAtGap reports whether this process has copied up to records that the source has deleted. A delayed
+// append of another process can still bring them.
+func (p *partition) stoppedAtGap() bool {
+	return causeOf(p.stop) == mirror.CauseExpired && p.assignments > 0
 }
 
 // assign chooses where to read. The journal is ahead of this process if a second one is copying.
