@@ -181,7 +181,7 @@ func (p *pruning) deleteIfUnneeded(ctx context.Context, id backupfile.PackID, ou
 	}
 	outcome.rewrite = needed > 0 && (outcome.freed > 0 || len(p.packs[id]) > 1)
 	if needed > 0 || outcome.fault != nil || p.dryRun {
-		return nil
+		return nil //nolint:nilerr // The outcome reports the fault, and the other packs go on.
 	}
 	return deleteAll(ctx, p.repo, p.packs[id])
 }

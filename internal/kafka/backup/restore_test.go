@@ -103,9 +103,9 @@ func TestRestore_UntilATime(t *testing.T) {
 		time.Sleep(time.Second)
 		until := time.Now()
 		var records []*kgo.Record
-		for _, ms := range []time.Duration{-5, 0, 1, -3} {
-			records = append(records,
-				&kgo.Record{Topic: "t", Value: fmt.Append(nil, int(ms)), Timestamp: until.Add(ms * time.Millisecond)})
+		for _, ms := range []int{-5, 0, 1, -3} {
+			at := until.Add(time.Duration(ms) * time.Millisecond)
+			records = append(records, &kgo.Record{Topic: "t", Value: fmt.Append(nil, ms), Timestamp: at})
 		}
 		r.writeRecords(records...)
 		r.commit("t", 4)
