@@ -188,6 +188,10 @@ func (d *Dir) applyRetention() {
 		}
 		return nil
 	})
+	// The little that retention has freed by itself can end the full state before the next periodic removal.
+	if len(due) > 0 && d.checksUntilNotFull.Load() > 0 {
+		d.removeDeletedFiles()
+	}
 }
 
 // applyRetentionTo applies retention to p, unless another goroutine is already doing so: a cleaner worker, or

@@ -169,3 +169,17 @@ func TestSpaceIsFreedWhileOtherWorkWaitsForTheDisk(t *testing.T) {
 		})
 	}
 }
+
+func TestRetentionOnAFullDiskRemovesItsFilesAtOnce(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		f, faults := startTwoDirs(t, "retention.ms=1")
+		p := f.Partition("t", 0)
+		DirOf(p).checksUntilNotFull.Store(1)
+		time.Sleep(time.Second)
+		f.ApplyRetention()
+		_, err := faults.Stat("/two/t-0/00000000000000000000.log.deleted")
+		if p.LogStart() != 1 || err == nil {
+			t.Errorf("log start = %d; looking for the deleted file: %v", p.LogStart(), err)
+		}
+	})
+}
