@@ -59,7 +59,13 @@ func TestOnlyCommittedBatchesCountAsCopied(t *testing.T) {
 			cancel()
 			f.is(r.Err, context.DeadlineExceeded)
 		}
-		f.prints(f.w.Probe(f.ctx, []Target{target})[0], "{<nil> mirroring 0 1 1 0}")
+		// A random broker names the leader, and the isolated one still names itself. So retry, as the copier does.
+		var found Result
+		f.Eventually(func(context.Context) error {
+			found = f.w.Probe(f.ctx, []Target{target})[0]
+			return found.Err
+		})
+		f.prints(found, "{<nil> mirroring 0 1 1 0}")
 	})
 }
 
