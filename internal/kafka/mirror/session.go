@@ -90,7 +90,7 @@ func openSession(config Config) (s *session, err error) {
 
 // newClient returns a client that soon gives up, so that its callers can say why they try again.
 func newClient(options []kgo.Opt) (*kgo.Client, error) {
-	return kgo.NewClient(append(slices.Clone(options), kgo.RequestRetries(3), kgo.DisableClientMetrics())...)
+	return source.NewClient(options, kgo.RequestRetries(3), kgo.DisableClientMetrics())
 }
 
 func (s *session) close() {

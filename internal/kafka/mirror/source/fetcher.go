@@ -93,8 +93,8 @@ func sortByService(claims []claim) {
 func (r *Reader) startFetcher(ctx context.Context, at endpoint) (*fetcher, error) {
 	// Each of these clients calls its broker seed_0, so the caller's logger would confuse the brokers, and
 	// report answers as missing. Status has the errors.
-	client, err := kgo.NewClient(append(slices.Clone(r.config.Options), kgo.SeedBrokers(at.address),
-		kgo.RequestTimeoutOverhead(fetchTimeout), kgo.BrokerMaxReadBytes(maxResponseBytes), kgo.WithLogger(nil))...)
+	client, err := NewClient(r.config.Options, kgo.SeedBrokers(at.address),
+		kgo.RequestTimeoutOverhead(fetchTimeout), kgo.BrokerMaxReadBytes(maxResponseBytes), kgo.WithLogger(nil))
 	if err != nil {
 		return nil, fmt.Errorf("make a client for the broker at %s: %w", at.address, err)
 	}

@@ -116,7 +116,7 @@ type partition struct {
 func NewReader(config Config) (*Reader, error) {
 	config.Options = append(slices.Clone(config.Options), kgo.DisableClientMetrics())
 	// The router repeats what fails, and so the caller sees each error at once.
-	client, err := kgo.NewClient(append(slices.Clone(config.Options), kgo.RequestRetries(1))...)
+	client, err := NewClient(config.Options, kgo.RequestRetries(1))
 	if err != nil {
 		return nil, fmt.Errorf("make a client for the source: %w", err)
 	}

@@ -3,6 +3,7 @@ package source
 import (
 	"context"
 	"errors"
+	"slices"
 	"sync/atomic"
 	"time"
 
@@ -105,4 +106,11 @@ func (b broker) Request(ctx context.Context, req kmsg.Request) (kmsg.Response, e
 		req = cappedRequest{req, b.maxVersion}
 	}
 	return b.to.Request(ctx, req)
+}
+
+// NewClient returns a client for raw requests, from options that other goroutines may use too. It replaces
+// their list of codecs, because franz-go writes to that list.
+func NewClient(shared []kgo.Opt, own ...kgo.Opt) (*kgo.Client, error) {
+	codecs := kgo.ProducerBatchCompression(kgo.NoCompression())
+	return kgo.NewClient(append(slices.Concat(shared, own), codecs)...)
 }
