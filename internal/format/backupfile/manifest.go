@@ -67,6 +67,8 @@ type Topic struct {
 	Overrides         map[string]string `json:"overrides,omitempty"`
 	Inherited         map[string]string `json:"inherited,omitempty"`
 	Partitions        []Partition       `json:"partitions"`
+	// Unselected means that this backup has not read the topic, but holds it as an earlier one did.
+	Unselected bool `json:"unselected,omitempty"`
 }
 
 // Partition says that the chunks of a log cover the offsets from Start up to, but not including, End.

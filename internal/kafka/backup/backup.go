@@ -218,7 +218,7 @@ func (b *backupRun) writePacks(ctx context.Context, cluster source.Cluster) (man
 func (b *backupRun) reportStops() {
 	for _, t := range b.manifest.Topics {
 		for i, p := range t.Partitions {
-			if p.Stop == nil {
+			if p.Stop == nil || t.Unselected {
 				continue
 			}
 			remedy := fmt.Sprintf("To copy it anew, add --start-over %s; earlier backups keep the old records", t.Name)

@@ -36,15 +36,16 @@ func (b *backupRun) omit(report func(string), format string, args ...any) {
 func (r *round) addProblem(text string) { r.problems = append(r.problems, text) }
 
 func (b *backupRun) noteAbsent(topic string) {
-	b.repo.noticef("topic %s is deleted, hidden from this user or not selected; only earlier backups can hold it", topic)
+	b.repo.noticef("topic %s is deleted or hidden from this user; only earlier backups can hold it", topic)
 }
 
-// keepUnselected keeps a topic that --topics leaves out as the base has it, if that is whole. After a backup
-// of one topic, a prune would otherwise remove all others.
+// keepUnselected keeps a topic that --topics leaves out as the base has it. After a backup of one topic, a
+// prune would otherwise remove all others.
 func (b *backupRun) keepUnselected(topic string) {
-	isFaulty := func(p backupfile.Partition) bool { return p.Stop != nil || p.Resume == nil }
-	if old := b.base.Topic(topic); old != nil && !slices.ContainsFunc(old.Partitions, isFaulty) {
-		b.manifest.Topics = append(b.manifest.Topics, *old)
+	if old := b.base.Topic(topic); old != nil {
+		kept := *old
+		kept.Unselected = true
+		b.manifest.Topics = append(b.manifest.Topics, kept)
 		b.omit(b.repo.Notice, "topic %s is as in an earlier backup, because --topics left it out; a backup with --full drops it", topic)
 	}
 }
@@ -99,6 +100,7 @@ func (b *backupRun) addTopic(t mirror.Topic, settings mirror.Settings) (copies [
 					Cause: string(mirror.CauseRecreated), Message: "the topic was deleted and recreated, and the backup holds the old one",
 				}
 			}
+			old.Unselected = false
 			b.manifest.Topics = append(b.manifest.Topics, *old)
 			return nil
 		}

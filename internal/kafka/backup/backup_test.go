@@ -416,3 +416,20 @@ func TestBackup_RefusesAnEmptyReplacementOfItsCluster(t *testing.T) {
 		r.backupWith(backup.Options{Full: true}, 0)
 	})
 }
+
+func TestBackup_KeepsAnUnselectedTopicThatHasStopped(t *testing.T) {
+	run(t, func(r *rig) {
+		r.CreateTopic("a", 1, 1)
+		r.CreateTopic("b", 1, 1)
+		r.write("a", "x")
+		r.backup()
+		r.deleteTopic("a")
+		r.CreateTopic("a", 1, 1)
+		r.backupWith(backup.Options{}, 1)
+		r.backupWith(backup.Options{Topics: only("b")}, 0)
+		r.prune()
+		r.restore(backup.RestoreOptions{Prefix: "r-"}, 0)
+		r.equal(r.read("r-a"), "0:x")
+		r.backupWith(backup.Options{}, 1)
+	})
+}
