@@ -91,6 +91,10 @@ type Group struct {
 // Active reports whether the group may have members.
 func (g Group) Active() bool { return g.State != "Empty" && g.State != "Dead" }
 
+// NoOffset is the offset of a group that has no position. Committing it removes a position, with the
+// permission and the checks of any commit.
+const NoOffset = -1
+
 // GroupOffset is a group's committed offset in one partition.
 type GroupOffset struct {
 	Partition Partition

@@ -19,13 +19,20 @@ var (
 
 // Encode returns the key's bytes.
 func (k Key) Encode() []byte {
-	return kbin.AppendVarint(appendText([]byte{byte(k.Kind)}, k.Topic), k.Partition)
+	b := kbin.AppendVarint(appendText([]byte{byte(k.Kind)}, k.Topic), k.Partition)
+	if k.Kind == KindPosition {
+		b = kbin.AppendVarintString(b, k.Group)
+	}
+	return b
 }
 
 // DecodeKey decodes a key of any kind, also an unknown one.
 func DecodeKey(key []byte) (Key, error) {
 	r := &kbin.Reader{Src: key}
 	k := Key{Kind: Kind(r.Int8()), Topic: readText(r), Partition: r.Varint()}
+	if k.Kind == KindPosition {
+		k.Group = r.VarintString()
+	}
 	if !r.Ok() {
 		return Key{}, ErrMalformed
 	}
@@ -88,6 +95,14 @@ func DecodeStop(value []byte) (Stop, error) {
 	return decode(value, func(r *kbin.Reader) Stop {
 		return Stop{TopicID: r.Uuid(), Cause: readText(r), Message: readText(r)}
 	})
+}
+
+// Encode returns the record's value.
+func (p Position) Encode() []byte { return header(p.TopicID) }
+
+// DecodePosition decodes a value of KindPosition.
+func DecodePosition(value []byte) (Position, error) {
+	return decode(value, func(r *kbin.Reader) Position { return Position{TopicID: r.Uuid()} })
 }
 
 // Encode returns the record's value.

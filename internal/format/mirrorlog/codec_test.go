@@ -13,7 +13,7 @@ type encoder interface{ Encode() []byte }
 
 var (
 	id         = [16]byte{0: 0xaa, 15: 0xbb}
-	key        = Key{KindStop, "t", 3}
+	key        = Key{KindStop, "t", 3, ""}
 	status     = Status{id, time.UnixMilli(1), time.Time{}, time.UnixMilli(2), 3, 4, "c", "p"}
 	checkpoint = Checkpoint{id, 1, Batch{2, -1, 3, 4, 5}, 6, true, 7}
 	stop       = Stop{id, "c", "m"}
@@ -39,6 +39,8 @@ func checkFormat[T encoder](t *testing.T, record T, decode func([]byte) (T, erro
 func TestStoredFormat(t *testing.T) {
 	const head = "01aa0000000000000000000000000000bb"
 	checkFormat(t, key, DecodeKey, "02027406")
+	checkFormat(t, Key{KindPosition, "t", 3, "g"}, DecodeKey, "040274060267")
+	checkFormat(t, Position{id}, DecodePosition, head)
 	checkFormat(t, status, DecodeStatus, head+"020004060802630270")
 	checkFormat(t, checkpoint, DecodeCheckpoint, head+"0204010600000004000000050c010e")
 	checkFormat(t, stop, DecodeStop, head+"0263026d")
@@ -79,6 +81,7 @@ func FuzzDecode(f *testing.F) {
 		checkRoundTrip(t, b, DecodeStatus)
 		checkRoundTrip(t, b, DecodeCheckpoint)
 		checkRoundTrip(t, b, DecodeStop)
+		checkRoundTrip(t, b, DecodePosition)
 		checkRoundTrip(t, b, DecodePromotion)
 	})
 }

@@ -52,13 +52,15 @@ const (
 	KindCheckpoint Kind = iota + 1
 	KindStop
 	KindPromotion
+	KindPosition
 )
 
 // Key is the key of a record in CheckpointPartition.
 type Key struct {
 	Kind      Kind
 	Topic     string
-	Partition int32 // 0 for KindPromotion
+	Partition int32  // 0 for KindPromotion
+	Group     string // only for KindPosition
 }
 
 // Checkpoint says that a partition's copy equals the source below Offset, and is committed.
@@ -86,6 +88,10 @@ type Stop struct {
 	Cause   string
 	Message string
 }
+
+// Position says that a group has had a position in a partition of the source. That tells a group that was
+// deleted there from one that only the destination has.
+type Position struct{ TopicID [16]byte }
 
 // Promotion records the decision to make a topic writable, and what the topic lacked at that time.
 type Promotion struct {

@@ -119,6 +119,9 @@ func (s *session) release(ctx context.Context, topics []*topic, copies sealedCop
 				journalRecord(mirrorlog.KindStop, p.Partition, nil))
 		}
 	}
+	for name := range s.journal.positionsIn(topics) {
+		checkpoints = append(checkpoints, positionRecord(name, nil))
+	}
 	for _, step := range []func() error{
 		func() error { return s.journal.write(ctx, mirrorlog.CheckpointPartition, decisions) },
 		func() error { return s.journal.write(ctx, mirrorlog.CheckpointPartition, checkpoints) },

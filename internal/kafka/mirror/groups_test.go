@@ -1,8 +1,12 @@
 package mirror_test
 
 import (
+	"strings"
 	"testing"
 	"time"
+
+	"github.com/twmb/franz-go/pkg/kadm"
+	"github.com/twmb/franz-go/pkg/kgo"
 
 	"github.com/kalda/kalda/internal/kafka/mirror"
 )
@@ -34,4 +38,69 @@ func TestGroups_PromotionRenewsUnchangedPositions(t *testing.T) {
 		time.Sleep(30 * time.Second)
 		expect(p, "position", p.to.committed("g", "t").At, 2)
 	})
+}
+
+func TestGroups_DeletedPositionsAreRemoved(t *testing.T) {
+	for name, run := range map[string]command{"once": once, "promote": mirror.Promote} {
+		t.Run(name, func(t *testing.T) {
+			withPair(t, func(p *pair) {
+				for _, group := range []string{"deleted", "reduced", "moved", "excluded", "kept"} {
+					p.from.commit(group, "t", 2, 0)
+				}
+				p.succeeds(once)
+				p.to.commit("local", "t", 1, -1)
+				p.to.commit("moved", "t", 3, 0)
+				p.config.Groups = func(name string) bool { return name != "excluded" }
+				p.from.check(p.from.admin.DeleteGroups(p.Context(), "deleted", "moved", "excluded"))
+				p.from.check(p.from.admin.DeleteOffsets(p.Context(), "reduced", kadm.TopicsSet{"t": {0: {}}}))
+				p.succeeds(run)
+				for group, want := range map[string]int64{"deleted": -1, "reduced": -1, "moved": 3, "excluded": 2, "kept": 2, "local": 1} {
+					expect(p, group, p.to.committed(group, "t").At, want)
+				}
+				p.awaitNotice("Removed positions of the group deleted")
+				fetched := p.to.Client(kgo.ConsumerGroup("deleted"), kgo.ConsumeTopics("t")).PollFetches(p.Context())
+				expect(p, "the first offset that it reads", fetched.Records()[0].Offset, 0)
+			})
+		})
+	}
+}
+
+func TestGroups_PositionsOutliveTheSourcesTopic(t *testing.T) {
+	for delay := time.Duration(0); delay < 3*time.Second; delay += 500 * time.Millisecond {
+		withPair(t, func(p *pair) {
+			p.from.commit("g", "t", 2, 0)
+			p.start()
+			time.Sleep(10*time.Second + delay)
+			p.from.deleteTopic("t")
+			time.Sleep(90 * time.Second)
+			expect(p, "position", p.to.committed("g", "t").At, 2)
+		})
+	}
+}
+
+func TestGroups_PositionsWaitForTheResults(t *testing.T) {
+	for _, sourceIsLost := range []bool{false, true} {
+		withPair(t, func(p *pair) {
+			p.from.CreateTopicOn("results", []int32{1})
+			p.from.commit("g", "t", 1, 0)
+			p.config.Rate = 1000
+			p.start()
+			position := func() int64 { return p.to.committed("g", "t").At }
+			await(p, "position", 1, position)
+			producer := p.from.Producer(kgo.ProducerBatchCompression(kgo.NoCompression()))
+			for range 100 {
+				p.from.check(nil, p.from.send(producer, "results", "", strings.Repeat("x", 20_000)))
+			}
+			p.from.commit("g", "t", 3, 0)
+			time.Sleep(30 * time.Second)
+			expect(p, "position while the results are behind", position(), 1)
+			want := int64(3) // One slow partition does not hold the groups back for ever.
+			if sourceIsLost {
+				p.from.Nodes[0].Kill()
+				want = 1
+			}
+			time.Sleep(2 * time.Minute)
+			expect(p, "position later", position(), want)
+		})
+	}
 }

@@ -16,7 +16,8 @@ import (
 var errBadJournal = errors.New("the topic " + mirrorlog.Topic + " is unusable")
 
 // journal is the content of mirrorlog.Topic, as far as it has been read: a few values for each partition that
-// is mirrored. Its lookups pass over the records of an earlier topic of the same name.
+// is mirrored, and one for each of its groups. Its lookups pass over the records of an earlier topic of the
+// same name.
 type journal struct {
 	client *kgo.Client
 
@@ -29,6 +30,7 @@ type journal struct {
 	promotions  map[string]mirrorlog.Promotion
 	checkpoints map[mirror.Partition]mirrorlog.Checkpoint
 	stops       map[mirror.Partition]mirrorlog.Stop
+	positions   map[groupPartition]mirrorlog.Position
 }
 
 func newJournal(client *kgo.Client) *journal {
@@ -39,6 +41,7 @@ func newJournal(client *kgo.Client) *journal {
 		promotions:  map[string]mirrorlog.Promotion{},
 		checkpoints: map[mirror.Partition]mirrorlog.Checkpoint{},
 		stops:       map[mirror.Partition]mirrorlog.Stop{},
+		positions:   map[groupPartition]mirrorlog.Position{},
 	}
 }
 
@@ -60,6 +63,8 @@ func (j *journal) apply(partition int32, r *batch.Record) error {
 		err = store(j.stops, p, r.Value, mirrorlog.DecodeStop)
 	case mirrorlog.KindPromotion:
 		err = store(j.promotions, key.Topic, r.Value, mirrorlog.DecodePromotion)
+	case mirrorlog.KindPosition:
+		err = store(j.positions, groupPartition{key.Group, p}, r.Value, mirrorlog.DecodePosition)
 	}
 	if errors.Is(err, mirrorlog.ErrVersion) {
 		return fmt.Errorf("%w: a later release of Kalda has written its record for %s", errBadJournal, p)
@@ -114,8 +119,32 @@ func (j *journal) stop(p *partition) *mirror.Stop {
 	return nil
 }
 
+// positionsIn returns the positions that the source has had in the topics.
+func (j *journal) positionsIn(topics []*topic) map[groupPartition]bool {
+	ids := map[string][16]byte{}
+	for _, t := range topics {
+		ids[t.Name] = t.ID
+	}
+	j.mu.Lock()
+	defer j.mu.Unlock()
+	found := map[groupPartition]bool{}
+	for name, position := range j.positions {
+		if position.TopicID == ids[name.partition.Topic] {
+			found[name] = true
+		}
+	}
+	return found
+}
+
 // journalRecord returns a record of the checkpoint partition. A nil value deletes the key.
 func journalRecord(kind mirrorlog.Kind, p mirror.Partition, value []byte) batch.Record {
 	key := mirrorlog.Key{Kind: kind, Topic: p.Topic, Partition: p.Index}
+	return batch.Record{Key: key.Encode(), Value: value}
+}
+
+// positionRecord is journalRecord for a group's position.
+func positionRecord(name groupPartition, value []byte) batch.Record {
+	p := name.partition
+	key := mirrorlog.Key{Kind: mirrorlog.KindPosition, Topic: p.Topic, Partition: p.Index, Group: name.group}
 	return batch.Record{Key: key.Encode(), Value: value}
 }

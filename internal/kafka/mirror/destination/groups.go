@@ -94,9 +94,7 @@ func (w *Writer) clamp(ctx context.Context, state mirrortag.State, offsets []Off
 			continue
 		}
 		o.Offset = min(o.Offset, probe.End)
-		if o.Offset >= 0 {
-			j.offsets = append(j.offsets, o)
-		}
+		j.offsets = append(j.offsets, o)
 	}
 	return jobs
 }

@@ -40,6 +40,39 @@ func GroupsSoFar(ctx context.Context, client *kgo.Client, wanted func(string) bo
 	return (&groupListing{wanted: wanted}).read(ctx, client)
 }
 
+// GroupsWithoutOffsets returns those of the groups whose coordinators confirm that they have no offset. It
+// leaves out the groups that the client may not describe.
+func GroupsWithoutOffsets(ctx context.Context, client *kgo.Client, groups []string,
+) (empty []string, failure error) {
+	ctx, cancel := context.WithTimeout(ctx, requestTimeout)
+	defer cancel()
+	fail := func(err error) {
+		if err != nil && !isDenied(err) {
+			failure = fmt.Errorf("look for groups that are no longer listed: %w", err)
+		}
+	}
+	for some := range slices.Chunk(groups, groupsPerRoundTrip) {
+		req := kmsg.NewPtrOffsetFetchRequest()
+		for _, name := range some {
+			req.Groups = append(req.Groups, kmsg.OffsetFetchRequestGroup{Group: name, MemberEpoch: -1})
+		}
+		for _, shard := range client.RequestSharded(ctx, req) {
+			if shard.Err != nil {
+				fail(shard.Err)
+				continue
+			}
+			for _, g := range shard.Resp.(*kmsg.OffsetFetchResponse).Groups {
+				if err := kerr.ErrorForCode(g.ErrorCode); err != nil && !errors.Is(err, kerr.GroupIDNotFound) {
+					fail(err)
+				} else if len(g.Topics) == 0 {
+					empty = append(empty, g.Group)
+				}
+			}
+		}
+	}
+	return empty, failure
+}
+
 func (l *groupListing) read(ctx context.Context, client *kgo.Client) ([]mirror.Group, error) {
 	l.groups, l.complete = map[string]mirror.Group{}, map[string]bool{}
 	err := retryBriefly(ctx, func() error { return l.readCluster(ctx, client) })
