@@ -52,14 +52,6 @@ func (r *restoreRun) chooseBackup(ctx context.Context, c *catalog, mirrors []des
 	if r.Until.IsZero() {
 		return c.choose(ctx, Latest)
 	}
-	return r.firstAfterLimit(ctx, c)
-}
-
-// firstAfterLimit returns the first backup after the time limit, or else the latest. If --topics kept that one
-// from reading some selected topics, it prefers the later backup that has added them.
-func (r *restoreRun) firstAfterLimit(ctx context.Context, c *catalog) (*backupfile.Manifest, error) {
-	var best *backupfile.Manifest
-	var outdated []backupfile.Topic
 	for _, id := range c.ids {
 		if id.Time().Before(r.Until.Truncate(time.Second)) {
 			continue
@@ -71,36 +63,11 @@ func (r *restoreRun) firstAfterLimit(ctx context.Context, c *catalog) (*backupfi
 			r.repo.Notice(err.Error())
 		case err != nil:
 			return nil, fmt.Errorf("%w; --backup chooses another", err)
-		case m.Time.Before(r.Until):
-		case best == nil:
-			best = m
-			outdated = slices.DeleteFunc(slices.Clone(m.Topics), func(t backupfile.Topic) bool {
-				return !t.Unselected || !r.selects(t.Name)
-			})
-		case !r.holdsTopicsOf(m, best):
-			return best, nil
-		default:
-			wasRead := func(t backupfile.Topic) bool { return !m.Topic(t.Name).Unselected }
-			if slices.ContainsFunc(outdated, wasRead) {
-				best, outdated = m, slices.DeleteFunc(outdated, wasRead)
-			}
-		}
-		if best != nil && len(outdated) == 0 {
-			break
+		case !m.Time.Before(r.Until):
+			return m, nil
 		}
 	}
-	if best == nil {
-		return c.choose(ctx, Latest)
-	}
-	return best, nil
-}
-
-// holdsTopicsOf reports whether a later backup still has all selected topics of an earlier one.
-func (r *restoreRun) holdsTopicsOf(later, earlier *backupfile.Manifest) bool {
-	return !slices.ContainsFunc(earlier.Topics, func(t backupfile.Topic) bool {
-		next := later.Topic(t.Name)
-		return r.selects(t.Name) && (next == nil || next.ID != t.ID)
-	})
+	return c.choose(ctx, Latest)
 }
 
 // rewindStarts gives the partitions their log starts of the last backup before the time limit. The chosen

@@ -308,20 +308,3 @@ func TestRestore_BesideAnActiveGroup(t *testing.T) {
 		r.equal([]any{r.read("t"), r.position("t")}, []any{"0:a 1:b 2:c", 1})
 	})
 }
-
-func TestRestore_UntilPassesOverABackupThatLeftATopicOut(t *testing.T) {
-	run(t, func(r *rig) {
-		r.CreateTopic("a", 1, 1)
-		r.CreateTopic("b", 1, 1)
-		r.backup()
-		r.write("a", "x")
-		r.write("b", "y")
-		until := time.Now().Add(time.Second)
-		time.Sleep(2 * time.Second)
-		r.write("a", "late")
-		r.backupWith(backup.Options{Topics: only("b")}, 0)
-		r.backupWith(backup.Options{Topics: only("a")}, 0)
-		r.restore(backup.RestoreOptions{Prefix: "r-", Until: until}, 0)
-		r.equal(r.read("r-a")+" "+r.read("r-b"), "0:x 0:y")
-	})
-}

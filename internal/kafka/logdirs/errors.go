@@ -83,6 +83,18 @@ func (d *Dir) onCheckpointError(err error) {
 	if d.shouldLog(err) {
 		d.set.log.Error("checkpoint failed in a log directory", "path", d.path, "error", err)
 	}
+	d.failIfUnusable(err)
+}
+
+func (d *Dir) onRemovalError(err error) {
+	if d.shouldLog(err) {
+		d.set.log.Error("removing deleted files failed in a log directory", "path", d.path, "error", err)
+	}
+	d.failIfUnusable(err)
+}
+
+// failIfUnusable takes the directory offline if a background task's error concerns all of it.
+func (d *Dir) failIfUnusable(err error) {
 	switch scopeOf(err) {
 	case scopeShortage:
 	case scopeReplica:

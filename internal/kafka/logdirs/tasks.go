@@ -130,7 +130,7 @@ func (d *Dir) removeDeletedFiles() {
 		d.disk.PurgeDeletedNow()
 	}
 	if err := d.disk.PurgeDeleted(d.set.cfg.Now().UnixMilli()); err != nil {
-		d.onCheckpointError(err)
+		d.onRemovalError(err)
 	}
 }
 

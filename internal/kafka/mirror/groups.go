@@ -12,7 +12,6 @@ import (
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
-	"github.com/kalda/kalda/internal/clock"
 	"github.com/kalda/kalda/internal/core/mirror"
 	"github.com/kalda/kalda/internal/format/mirrortag"
 	"github.com/kalda/kalda/internal/format/nullable"
@@ -20,81 +19,15 @@ import (
 	"github.com/kalda/kalda/internal/kafka/mirror/source"
 )
 
-const (
-	// groupsPerRequest bounds the groups whose offsets are read from the destination at once.
-	groupsPerRequest = 250
-	// maxAwaitedLag is how far a partition may be behind and still hold back the groups' positions.
-	maxAwaitedLag = time.Minute
-)
-
-// sourceGroups are the source's positions in the copied partitions, at one time.
-type sourceGroups struct {
-	groups  []mirror.Group
-	deleted []groupPartition
-	readAt  time.Time // when the last of them had been read
-	err     error     // why some may be missing
-}
-
-func (c *copier) readGroups(ctx context.Context) (read sourceGroups) {
-	read.groups, read.err = source.GroupsSoFar(ctx, c.from, c.Groups)
-	if read.err == nil {
-		read.deleted, read.err = c.findDeleted(ctx, read.groups)
-	}
-	read.groups, read.readAt = c.relevantGroups(read.groups), time.Now()
-	return read
-}
-
-// awaitRecords reports whether the copy has got what the source had when the groups were read. An application
-// commits after it has written its results, so a position that came first could skip lost results after a
-// failover. It gives up when a partition falls maxAwaitedLag behind; the next reading ignores that one.
-func (c *copier) awaitRecords(ctx context.Context, read sourceGroups) bool {
-	if len(read.groups) == 0 && len(read.deleted) == 0 {
-		return true
-	}
-	c.mu.Lock()
-	awaited := slices.DeleteFunc(c.partitions(), (*partition).isFarBehind)
-	c.mu.Unlock()
-	for clock.Sleep(ctx.Done(), c.Interval/8) {
-		c.mu.Lock()
-		c.pollReader()
-		awaited = slices.DeleteFunc(awaited, func(p *partition) bool {
-			return p.caughtUpAfter(read.readAt) || p.stop != nil || c.find(p.Partition) != p
-		})
-		givesUp := slices.ContainsFunc(awaited, (*partition).isFarBehind)
-		c.mu.Unlock()
-		if len(awaited) == 0 || givesUp {
-			return !givesUp
-		}
-	}
-	return false
-}
-
-func (p *partition) caughtUpAfter(t time.Time) bool {
-	return p != nil && p.position.CaughtUpMs > t.UnixMilli()
-}
-
-func (p *partition) isFarBehind() bool { return !p.caughtUpAfter(time.Now().Add(-maxAwaitedLag)) }
+// groupsPerRequest bounds the groups whose offsets are read from the destination at once.
+const groupsPerRequest = 250
 
 // syncGroups copies the offsets that the source's groups have committed so far.
 func (c *copier) syncGroups(ctx context.Context) error {
-	read := c.readGroups(ctx)
-	for !c.awaitRecords(ctx, read) {
-		if err := ctx.Err(); err != nil {
-			return err
-		}
-		read = c.readGroups(ctx)
-	}
-	// The deletion of a topic also deletes its positions, and must not be copied.
-	c.mu.Lock()
-	groups, deleted := read.groups, slices.DeleteFunc(read.deleted, func(name groupPartition) bool {
-		return !c.find(name.partition).caughtUpAfter(read.readAt)
-	})
-	c.mu.Unlock()
-	commitErr := c.commitGroups(ctx, mirrortag.Mirroring, withDeleted(groups, deleted))
-	if commitErr != nil {
-		deleted = nil
-	}
-	if err := cmp.Or(commitErr, c.recordPositions(ctx, groups, deleted), read.err); err != nil {
+	readAt := time.Now()
+	groups, readErr := source.GroupsSoFar(ctx, c.from, c.Groups)
+	groups = c.relevantGroups(groups)
+	if err := cmp.Or(c.commitGroups(ctx, mirrortag.Mirroring, groups), readErr); err != nil {
 		return err
 	}
 	if !c.groupsNamed && len(groups) > 0 {
@@ -105,7 +38,7 @@ func (c *copier) syncGroups(ctx context.Context) error {
 	defer c.mu.Unlock()
 	for _, t := range c.topics {
 		if slices.ContainsFunc(t.partitions, (*partition).takesOffsets) {
-			t.groupsAt = read.readAt
+			t.groupsAt = readAt
 		}
 	}
 	return nil
@@ -146,7 +79,7 @@ func (c *copier) commitGroups(ctx context.Context, state mirrortag.State, groups
 	}
 	neverJoined, failure := c.neverJoinedGroups(ctx)
 	var changed []destination.Offset
-	skipped, removing := map[string]string{}, map[string]bool{}
+	skipped := map[string]string{}
 	for some := range slices.Chunk(groups, groupsPerRequest) {
 		current, err := c.copiedOffsets(ctx, some, neverJoined)
 		failure = cmp.Or(failure, err)
@@ -159,11 +92,9 @@ func (c *copier) commitGroups(ctx context.Context, state mirrortag.State, groups
 				renew := state == mirrortag.Sealed && !old.Consumed
 				switch {
 				case !p.takesOffsets() || current[g.Name] == nil:
-				case o.Offset == mirror.NoOffset && (!exists || old.Consumed || old.Offset == mirror.NoOffset):
 				case !exists || renew || o.Replaces(old):
 					offset := destination.Offset{Target: p.Target, Group: g.Name, Offset: o.Offset, Metadata: o.Metadata}
 					changed = append(changed, offset)
-					removing[g.Name] = removing[g.Name] || o.Offset == mirror.NoOffset
 				case old.Offset > o.Offset:
 					skipped[g.Name] = "has read further on the destination than on the source, and is not moved back"
 				}
@@ -177,8 +108,6 @@ func (c *copier) commitGroups(ctx context.Context, state mirrortag.State, groups
 			skipped[result.Group] = "has members on the destination, so its positions are not copied"
 		case result.Err != nil:
 			failure = cmp.Or(failure, fmt.Errorf("the group %s: %w", result.Group, result.Err))
-		case removing[result.Group]:
-			c.noticef("Removed positions of the group %s, which the source has deleted.", result.Group)
 		}
 	}
 	for _, name := range slices.Sorted(maps.Keys(skipped)) {

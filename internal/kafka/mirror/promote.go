@@ -173,13 +173,7 @@ func (c *copier) commitFinalOffsets(ctx context.Context, ends sourceEnds, copies
 			return fmt.Errorf("the copy of %s lacks the end of a transaction, which only a failover aborts", name)
 		}
 	}
-	err = c.retry(ctx, copyGroups, func() error {
-		read := c.readGroups(ctx)
-		if read.err != nil {
-			return read.err
-		}
-		return c.commitGroups(ctx, mirrortag.Sealed, withDeleted(groups, read.deleted))
-	})
+	err = c.retry(ctx, copyGroups, func() error { return c.commitGroups(ctx, mirrortag.Sealed, groups) })
 	if err != nil {
 		return err
 	}
