@@ -43,6 +43,9 @@ func (b *backupRun) noteAbsent(topic string) {
 // prune would otherwise remove all others.
 func (b *backupRun) keepUnselected(topic string) {
 	if old := b.base.Topic(topic); old != nil {
+		if slices.ContainsFunc(old.Partitions, func(p backupfile.Partition) bool { return p.Resume == nil }) {
+			b.addProblem(fmt.Sprintf("the store has lost records of topic %s, and --topics keeps it from being copied anew", topic))
+		}
 		kept := *old
 		kept.Unselected = true
 		b.manifest.Topics = append(b.manifest.Topics, kept)

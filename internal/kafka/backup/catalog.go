@@ -136,7 +136,7 @@ func anyBackup(*backupfile.Manifest) bool { return true }
 func (c *catalog) findBase(ctx context.Context, topics func(string) bool,
 ) (_ *backupfile.Manifest, skipped []error, _ error) {
 	staysUnfinished := func(t backupfile.Topic) bool {
-		return topics != nil && !topics(t.Name) && t.Name != schemalog.Topic && hasUnreadPartition(t)
+		return topics != nil && !topics(t.Name) && t.Name != schemalog.Topic && failedToRead(t)
 	}
 	c.acceptsPartial = true
 	return c.findNewest(ctx, func(m *backupfile.Manifest) bool {

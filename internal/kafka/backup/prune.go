@@ -1,6 +1,7 @@
 package backup
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -34,7 +35,7 @@ type pruning struct {
 func (r *Repository) Prune(ctx context.Context, age time.Duration, dryRun bool) (Pruned, error) {
 	// The latest backup is determined before the leases are listed. A backup whose lease comes too late for that
 	// list continues this backup or a later one, and all of those are kept.
-	latest, err := r.latestForPruning(ctx)
+	latest, whole, err := r.latestForPruning(ctx)
 	if err != nil {
 		return Pruned{}, err
 	}
@@ -44,40 +45,49 @@ func (r *Repository) Prune(ctx context.Context, age time.Duration, dryRun bool) 
 	}
 	c.acceptsPartial = true
 	p := &pruning{catalog: c, needs: backup.NewNeeds(c.leases, time.Now()), dryRun: dryRun}
-	if err := p.chooseBackups(ctx, latest, time.Now().Add(-age)); err != nil {
+	if err := p.chooseBackups(ctx, latest, whole, time.Now().Add(-age)); err != nil {
 		return Pruned{}, err
 	}
 	err = p.remove(ctx)
 	return p.Pruned, err
 }
 
-// latestForPruning returns the id of the newest backup that could read all partitions, or else of the newest
-// usable one, or else "".
-func (r *Repository) latestForPruning(ctx context.Context) (backupfile.ID, error) {
+// latestForPruning returns the id of the newest backup that could read all selected partitions, or else of
+// the newest usable one, or else "". It also returns that of the newest that lacks nothing, which is older
+// if --topics now leaves out what could not be read.
+func (r *Repository) latestForPruning(ctx context.Context) (latest, whole backupfile.ID, _ error) {
 	c, err := r.readCatalog(ctx)
 	if err != nil {
-		return "", err
+		return "", "", err
 	}
 	if len(c.ids) == 0 {
-		return "", errNoBackup
+		return "", "", errNoBackup
 	}
 	var newest backupfile.ID
 	m, _, err := c.findNewest(ctx, func(m *backupfile.Manifest) bool {
 		newest = max(newest, m.ID)
+		if !slices.ContainsFunc(m.Topics, failedToRead) {
+			latest = max(latest, m.ID)
+		}
 		return !slices.ContainsFunc(m.Topics, hasUnreadPartition)
 	})
-	if m == nil {
-		return newest, err
-	}
-	if m.ID != newest {
+	switch {
+	case m == nil:
+		return cmp.Or(latest, newest), "", err
+	case m.ID != latest:
+		r.noticef("backup %s is the last that could read all partitions, so it stays", m.ID)
+	case m.ID != newest:
 		r.noticef("backup %s is the last that could read all partitions, so it and the later ones stay", m.ID)
 	}
-	return m.ID, nil
+	return latest, m.ID, nil
 }
 
 func hasUnreadPartition(t backupfile.Topic) bool { return slices.ContainsFunc(t.Partitions, isUnread) }
 
-func (p *pruning) chooseBackups(ctx context.Context, latest backupfile.ID, before time.Time) error {
+// failedToRead is false if the backup has only taken the topic over from an earlier one.
+func failedToRead(t backupfile.Topic) bool { return !t.Unselected && hasUnreadPartition(t) }
+
+func (p *pruning) chooseBackups(ctx context.Context, latest, whole backupfile.ID, before time.Time) error {
 	for _, id := range p.ids {
 		m, err := p.manifest(ctx, id)
 		began := id.Time()
@@ -85,7 +95,7 @@ func (p *pruning) chooseBackups(ctx context.Context, latest backupfile.ID, befor
 			began = m.Time
 		}
 		unfinished := errors.Is(err, ErrUnfinished)
-		expired := began.Before(before) && id < latest
+		expired := began.Before(before) && id < latest && id != whole
 		if err == nil && m.Partial {
 			expired = id < latest || time.Since(id.Time()) > backup.ProgressLife+backup.LeaseLife
 		}

@@ -1,0 +1,105 @@
+package backup_test
+
+import (
+	"testing"
+	"time"
+
+	"github.com/twmb/franz-go/pkg/kadm"
+
+	"github.com/kalda/kalda/internal/kafka/backup"
+)
+
+func timeBetweenBackups() time.Time {
+	time.Sleep(2 * time.Second)
+	return time.Now().Add(-time.Second)
+}
+
+func TestRestore_UntilKeepsWhatTheFirstBackupHolds(t *testing.T) {
+	for name, full := range map[string]bool{"new topic": false, "full": true} {
+		t.Run(name, func(t *testing.T) {
+			run(t, func(r *rig) {
+				r.CreateTopic("a", 1, 1)
+				if full {
+					r.CreateTopic("b", 1, 1)
+				}
+				r.backup()
+				if !full {
+					r.CreateTopic("b", 1, 1)
+				}
+				r.write("b", "y")
+				until := timeBetweenBackups()
+				r.backupWith(backup.Options{Topics: only("b")}, 0)
+				r.deleteRecords("b", 1)
+				r.backupWith(backup.Options{Full: full}, 0)
+				r.restore(backup.RestoreOptions{Prefix: "r-", Until: until}, 0)
+				r.equal(r.read("r-b"), "0:y")
+			})
+		})
+	}
+}
+
+func TestRestore_UntilNamesANewTopicThatWasLeftOut(t *testing.T) {
+	run(t, func(r *rig) {
+		r.CreateTopic("b", 1, 1)
+		r.backup()
+		r.CreateTopic("fresh", 1, 1)
+		r.write("fresh", "x")
+		until := timeBetweenBackups()
+		r.backupWith(backup.Options{Topics: only("b")}, 0)
+		r.backup()
+		r.restore(backup.RestoreOptions{Prefix: "r-", Until: until}, 0)
+		r.mentions(r.notices, "topic fresh is not in backup")
+	})
+}
+
+func TestRestore_UntilSurvivesALaterDamagedManifest(t *testing.T) {
+	run(t, func(r *rig) {
+		r.CreateTopic("a", 1, 1)
+		r.CreateTopic("b", 1, 1)
+		r.backup()
+		until := timeBetweenBackups()
+		r.backupWith(backup.Options{Topics: only("b")}, 0)
+		later := r.backupWith(backup.Options{Topics: only("b")}, 0)
+		key := "b/" + later.ID.ManifestKey()
+		object := r.store.Objects()[key]
+		r.store.Set(key, object[:len(object)-5])
+		r.restore(backup.RestoreOptions{Prefix: "r-", Until: until}, 0)
+	})
+}
+
+func TestBackup_UnselectedUnreadTopicDoesNotEndPruning(t *testing.T) {
+	run(t, func(r *rig) {
+		r.CreateTopic("a", 1, 1)
+		r.CreateTopic("b", 1, 1)
+		r.write("a", "x")
+		r.backup()
+		noRead := kadm.NewACLs().Topics("a").ResourcePatternType(kadm.ACLPatternLiteral).
+			Allow("User:ANONYMOUS").AllowHosts("*").Operations(kadm.OpDescribe, kadm.OpDescribeConfigs)
+		_, err := r.Admin().CreateACLs(r.t.Context(), noRead)
+		r.must(err)
+		time.Sleep(time.Second)
+		r.backupWith(backup.Options{}, 1)
+		for range 5 {
+			r.backupWith(backup.Options{Topics: only("b")}, 0)
+			time.Sleep(time.Second)
+		}
+		if kept := r.prune().Kept; kept > 2 {
+			r.t.Fatalf("kept %d backups: %q", kept, r.notices)
+		}
+	}, "authorizer.class.name=org.apache.kafka.metadata.authorizer.StandardAuthorizer", "allow.everyone.if.no.acl.found=true")
+}
+
+func TestBackup_LostPackOfAnUnselectedTopicStaysReported(t *testing.T) {
+	run(t, func(r *rig) {
+		r.CreateTopic("a", 1, 1)
+		r.CreateTopic("b", 1, 1)
+		r.write("a", "lost")
+		r.backup()
+		r.store.Set(r.find("lost"), nil)
+		r.backupWith(backup.Options{Topics: only("b")}, 2)
+		r.backupWith(backup.Options{Topics: only("b")}, 1)
+		r.backup()
+		r.restore(backup.RestoreOptions{Prefix: "r-"}, 0)
+		r.equal(r.read("r-a"), "0:lost")
+	})
+}
