@@ -98,11 +98,13 @@ func DecodeStop(value []byte) (Stop, error) {
 }
 
 // Encode returns the record's value.
-func (p Position) Encode() []byte { return header(p.TopicID) }
+func (p Position) Encode() []byte { return kbin.AppendVarlong(header(p.TopicID), p.Offset) }
 
 // DecodePosition decodes a value of KindPosition.
 func DecodePosition(value []byte) (Position, error) {
-	return decode(value, func(r *kbin.Reader) Position { return Position{TopicID: r.Uuid()} })
+	return decode(value, func(r *kbin.Reader) Position {
+		return Position{TopicID: r.Uuid(), Offset: r.Varlong()}
+	})
 }
 
 // Encode returns the record's value.

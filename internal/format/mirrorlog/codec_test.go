@@ -40,7 +40,7 @@ func TestStoredFormat(t *testing.T) {
 	const head = "01aa0000000000000000000000000000bb"
 	checkFormat(t, key, DecodeKey, "02027406")
 	checkFormat(t, Key{KindPosition, "t", 3, "g"}, DecodeKey, "040274060267")
-	checkFormat(t, Position{id}, DecodePosition, head)
+	checkFormat(t, Position{id, 1}, DecodePosition, head+"02")
 	checkFormat(t, status, DecodeStatus, head+"020004060802630270")
 	checkFormat(t, checkpoint, DecodeCheckpoint, head+"0204010600000004000000050c010e")
 	checkFormat(t, stop, DecodeStop, head+"0263026d")

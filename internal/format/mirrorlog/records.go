@@ -89,9 +89,12 @@ type Stop struct {
 	Message string
 }
 
-// Position says that a group has had a position in a partition of the source. That tells a group that was
-// deleted there from one that only the destination has.
-type Position struct{ TopicID [16]byte }
+// Position is the source's offset that was last copied for a group. It tells a position that the source has
+// deleted from one that only the destination has.
+type Position struct {
+	TopicID [16]byte
+	Offset  int64
+}
 
 // Promotion records the decision to make a topic writable, and what the topic lacked at that time.
 type Promotion struct {

@@ -7,7 +7,6 @@ import (
 	"fmt"
 	"maps"
 	"slices"
-	"time"
 
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kmsg"
@@ -16,7 +15,6 @@ import (
 	"github.com/kalda/kalda/internal/format/mirrortag"
 	"github.com/kalda/kalda/internal/format/nullable"
 	"github.com/kalda/kalda/internal/kafka/mirror/destination"
-	"github.com/kalda/kalda/internal/kafka/mirror/source"
 )
 
 // groupsPerRequest bounds the groups whose offsets are read from the destination at once.
@@ -24,10 +22,9 @@ const groupsPerRequest = 250
 
 // syncGroups copies the offsets that the source's groups have committed so far.
 func (c *copier) syncGroups(ctx context.Context) error {
-	readAt := time.Now()
-	groups, readErr := source.GroupsSoFar(ctx, c.from, c.Groups)
-	groups = c.relevantGroups(groups)
-	if err := cmp.Or(c.commitGroups(ctx, mirrortag.Mirroring, groups), readErr); err != nil {
+	groups, readAt, readErr := c.readGroupsBehindRecords(ctx)
+	copied, commitErr := c.commitGroups(ctx, mirrortag.Mirroring, groups)
+	if err := cmp.Or(commitErr, c.recordPositions(ctx, copied), readErr); err != nil {
 		return err
 	}
 	if !c.groupsNamed && len(groups) > 0 {
@@ -73,25 +70,28 @@ func (c *copier) relevantGroups(groups []mirror.Group) []mirror.Group {
 }
 
 // commitGroups commits the offsets that differ on the destination. One group's failure holds up no other.
-func (c *copier) commitGroups(ctx context.Context, state mirrortag.State, groups []mirror.Group) error {
+// It returns the groups that have not failed.
+func (c *copier) commitGroups(ctx context.Context, state mirrortag.State, groups []mirror.Group,
+) ([]mirror.Group, error) {
 	if len(groups) == 0 {
-		return nil
+		return nil, nil
 	}
 	neverJoined, failure := c.neverJoinedGroups(ctx)
 	var changed []destination.Offset
-	skipped := map[string]string{}
+	skipped, failed := map[string]string{}, map[string]bool{}
 	for some := range slices.Chunk(groups, groupsPerRequest) {
 		current, err := c.copiedOffsets(ctx, some, neverJoined)
 		failure = cmp.Or(failure, err)
 		c.mu.Lock()
 		for _, g := range some {
+			failed[g.Name] = current[g.Name] == nil
 			for _, o := range g.Offsets {
 				p := c.find(o.Partition)
 				old, exists := current[g.Name][o.Partition]
 				// An offset that was copied long ago could expire before its consumers start.
 				renew := state == mirrortag.Sealed && !old.Consumed
 				switch {
-				case !p.takesOffsets() || current[g.Name] == nil:
+				case !p.takesOffsets() || failed[g.Name]:
 				case !exists || renew || o.Replaces(old):
 					offset := destination.Offset{Target: p.Target, Group: g.Name, Offset: o.Offset, Metadata: o.Metadata}
 					changed = append(changed, offset)
@@ -103,6 +103,7 @@ func (c *copier) commitGroups(ctx context.Context, state mirrortag.State, groups
 		c.mu.Unlock()
 	}
 	for _, result := range c.writer.CommitOffsets(ctx, state, changed) {
+		failed[result.Group] = result.Err != nil
 		switch {
 		case errors.Is(result.Err, destination.ErrGroupActive):
 			skipped[result.Group] = "has members on the destination, so its positions are not copied"
@@ -116,7 +117,7 @@ func (c *copier) commitGroups(ctx context.Context, state mirrortag.State, groups
 		}
 	}
 	c.skipped = skipped
-	return failure
+	return slices.DeleteFunc(slices.Clone(groups), func(g mirror.Group) bool { return failed[g.Name] }), failure
 }
 
 // neverJoinedGroups lists the destination's groups that have had no member. The first member gives a group

@@ -1,13 +1,18 @@
 package mirror
 
 import (
+	"cmp"
 	"context"
+	"errors"
+	"fmt"
 	"maps"
 	"slices"
 
 	"github.com/kalda/kalda/internal/core/mirror"
 	"github.com/kalda/kalda/internal/format/batch"
 	"github.com/kalda/kalda/internal/format/mirrorlog"
+	"github.com/kalda/kalda/internal/format/mirrortag"
+	"github.com/kalda/kalda/internal/kafka/mirror/destination"
 	"github.com/kalda/kalda/internal/kafka/mirror/source"
 )
 
@@ -17,12 +22,67 @@ type groupPartition struct {
 	partition mirror.Partition
 }
 
-// findDeleted returns the positions that the source once had, and has deleted. listed are all its groups. The
-// list omits a group that is hidden or has no coordinator, so an unlisted one is asked for by name.
-func (c *copier) findDeleted(ctx context.Context, listed []mirror.Group) ([]groupPartition, error) {
+// positions are groups' offsets.
+type positions map[groupPartition]int64
+
+// groups returns the positions by group, sorted by name.
+func (all positions) groups() []mirror.Group {
+	byName := map[string]mirror.Group{}
+	for name, offset := range all {
+		g := byName[name.group]
+		g.Name = name.group
+		g.Offsets = append(g.Offsets, mirror.GroupOffset{Partition: name.partition, Offset: offset})
+		byName[g.Name] = g
+	}
+	return sortedValues(byName)
+}
+
+// recordPositions enters copied positions in the journal.
+func (c *copier) recordPositions(ctx context.Context, copied []mirror.Group) error {
+	var records []batch.Record
+	c.mu.Lock()
+	recorded := c.journal.positionsIn(sortedValues(c.topics))
+	for _, g := range copied {
+		for _, o := range g.Offsets {
+			name, p := groupPartition{g.Name, o.Partition}, c.find(o.Partition)
+			if old, known := recorded[name]; p.takesOffsets() && (!known || old != o.Offset) {
+				value := mirrorlog.Position{TopicID: p.topic.ID, Offset: o.Offset}
+				records = append(records, positionRecord(name, value.Encode()))
+			}
+		}
+	}
+	c.mu.Unlock()
+	if err := c.journal.write(ctx, mirrorlog.CheckpointPartition, records); err != nil || len(records) == 0 {
+		return err
+	}
+	return c.journal.refresh(ctx)
+}
+
+// followDeletions removes the copied positions that the source has deleted. listed are all its groups.
+func (c *copier) followDeletions(ctx context.Context, state mirrortag.State, listed []mirror.Group) error {
+	deleted, err := c.findDeleted(ctx, listed)
+	if err != nil || len(deleted) == 0 {
+		return err
+	}
+	if err := c.spareDeletedTopics(ctx, deleted); err != nil {
+		return err
+	}
+	neverJoined, err := c.neverJoinedGroups(ctx)
+	if err != nil {
+		return err
+	}
+	for some := range slices.Chunk(deleted.groups(), groupsPerRequest) {
+		err = cmp.Or(err, c.removePositions(ctx, state, some, neverJoined))
+	}
+	return err
+}
+
+// findDeleted returns the copied positions that the source lacks. Its list omits a group that is hidden or
+// has no coordinator, so an unlisted one is asked for by name.
+func (c *copier) findDeleted(ctx context.Context, listed []mirror.Group) (positions, error) {
 	c.mu.Lock()
 	missing := c.journal.positionsIn(sortedValues(c.topics))
-	maps.DeleteFunc(missing, func(name groupPartition, _ bool) bool {
+	maps.DeleteFunc(missing, func(name groupPartition, _ int64) bool {
 		return !c.find(name.partition).takesOffsets() || c.Groups != nil && !c.Groups(name.group)
 	})
 	c.mu.Unlock()
@@ -40,41 +100,56 @@ func (c *copier) findDeleted(ctx context.Context, listed []mirror.Group) ([]grou
 	for _, group := range empty {
 		delete(unconfirmed, group)
 	}
-	maps.DeleteFunc(missing, func(name groupPartition, _ bool) bool { return unconfirmed[name.group] })
-	return slices.Collect(maps.Keys(missing)), err
+	maps.DeleteFunc(missing, func(name groupPartition, _ int64) bool { return unconfirmed[name.group] })
+	return missing, err
 }
 
-// withDeleted adds deleted positions to groups, as mirror.NoOffset.
-func withDeleted(groups []mirror.Group, deleted []groupPartition) []mirror.Group {
-	byName := map[string]mirror.Group{}
-	for _, g := range groups {
-		byName[g.Name] = g
+// spareDeletedTopics drops the positions that may have gone with their topic, since that deletion is never
+// copied. The coordinator that has deleted them no longer shows the topic, even if other brokers still do.
+func (c *copier) spareDeletedTopics(ctx context.Context, deleted positions) error {
+	var topics []string
+	for name := range deleted {
+		topics = append(topics, name.partition.Topic)
 	}
-	for _, name := range deleted {
-		g := byName[name.group]
-		g.Name = name.group
-		g.Offsets = append(g.Offsets, mirror.GroupOffset{Partition: name.partition, Offset: mirror.NoOffset})
-		byName[g.Name] = g
-	}
-	return sortedValues(byName)
-}
-
-// recordPositions adds the groups' new positions to the journal, and drops those that the copy has lost too.
-func (c *copier) recordPositions(ctx context.Context, groups []mirror.Group, removed []groupPartition) error {
-	var records []batch.Record
-	for _, name := range removed {
-		records = append(records, positionRecord(name, nil))
-	}
+	ids, err := source.TopicsOnAllBrokers(ctx, c.from, topics)
 	c.mu.Lock()
-	known := c.journal.positionsIn(sortedValues(c.topics))
+	defer c.mu.Unlock()
+	maps.DeleteFunc(deleted, func(name groupPartition, _ int64) bool {
+		id, exists := ids[name.partition.Topic]
+		p := c.find(name.partition)
+		return !exists || p == nil || p.Source.TopicID != id
+	})
+	return err
+}
+
+// removePositions removes those that are still as they were copied, and then drops all from the journal.
+func (c *copier) removePositions(
+	ctx context.Context, state mirrortag.State, groups []mirror.Group, neverJoined map[string]bool,
+) error {
+	current, failure := c.copiedOffsets(ctx, groups, neverJoined)
+	var removals []destination.Offset
+	var records []batch.Record
+	c.mu.Lock()
 	for _, g := range groups {
 		for _, o := range g.Offsets {
-			name := groupPartition{g.Name, o.Partition}
-			if p := c.find(o.Partition); p.takesOffsets() && !known[name] {
-				records = append(records, positionRecord(name, mirrorlog.Position{TopicID: p.topic.ID}.Encode()))
+			records = append(records, positionRecord(groupPartition{g.Name, o.Partition}, nil))
+			old, exists := current[g.Name][o.Partition]
+			unchanged := exists && !old.Consumed && old.Offset == o.Offset
+			if p := c.find(o.Partition); unchanged && p.takesOffsets() {
+				removals = append(removals, destination.Offset{Target: p.Target, Group: g.Name, Offset: mirror.NoOffset})
 			}
 		}
 	}
 	c.mu.Unlock()
+	for _, result := range c.writer.CommitOffsets(ctx, state, removals) {
+		if result.Err == nil {
+			c.noticef("Removed positions of the group %s, which the source has deleted.", result.Group)
+		} else if !errors.Is(result.Err, destination.ErrGroupActive) {
+			failure = cmp.Or(failure, fmt.Errorf("the group %s: %w", result.Group, result.Err))
+		}
+	}
+	if failure != nil {
+		return failure
+	}
 	return c.journal.write(ctx, mirrorlog.CheckpointPartition, records)
 }

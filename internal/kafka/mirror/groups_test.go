@@ -7,6 +7,7 @@ import (
 
 	"github.com/twmb/franz-go/pkg/kadm"
 	"github.com/twmb/franz-go/pkg/kgo"
+	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"github.com/kalda/kalda/internal/kafka/mirror"
 )
@@ -103,4 +104,84 @@ func TestGroups_PositionsWaitForTheResults(t *testing.T) {
 			expect(p, "position later", position(), want)
 		})
 	}
+}
+
+func TestGroups_PartitionsThatTakeTurnsDoNotHoldPositionsBack(t *testing.T) {
+	withPair(t, func(p *pair) {
+		p.from.commit("g", "t", 1, 0)
+		p.config.Rate = 20_000
+		p.start()
+		p.awaitNotice("Copied the positions")
+		p.from.CreateTopic("big", 120, 1)
+		producer := p.from.Producer(kgo.ProducerBatchCompression(kgo.NoCompression()))
+		for i := range int32(240) {
+			record := &kgo.Record{Topic: "big", Partition: i % 120, Value: make([]byte, 70_000)}
+			p.from.check(nil, producer.ProduceSync(p.Context(), record).FirstErr())
+		}
+		time.Sleep(30 * time.Second)
+		p.from.commit("g", "t", 3, 0)
+		time.Sleep(150 * time.Second)
+		expect(p, "position", p.to.committed("g", "t").At, 3)
+	})
+}
+
+func TestGroups_PromoteKeepsPositionsOfADeletedTopic(t *testing.T) {
+	withPair(t, func(p *pair) {
+		p.from.commit("g", "t", 2, 0)
+		p.succeeds(once)
+		p.config.Notice = func(text string) {
+			if strings.Contains(text, "Sealing the topics") {
+				p.from.deleteTopic("t")
+			}
+		}
+		_, err := mirror.Promote(p.Context(), p.config)
+		p.Log("promote:", err)
+		expect(p, "position", p.to.committed("g", "t").At, 2)
+	})
+}
+
+func TestGroups_TopicIsDeletedWhileItsLeaderLags(t *testing.T) {
+	withBrokers(t, 2, 1, func(p *pair) {
+		p.from.CreateTopicOn("__consumer_offsets", []int32{1}, "cleanup.policy=compact")
+		p.from.CreateTopicOn("u", []int32{2})
+		p.from.Produce("u", 0, "a", "b", "c")
+		p.from.commit("g", "u", 2, 0)
+		p.start()
+		time.Sleep(15 * time.Second)
+		expect(p, "position before", p.to.committed("g", "u").At, 2)
+		p.from.Net.Partition(p.from.Node(1).Host, p.from.Node(2).Host)
+		req := &kmsg.DeleteTopicsRequest{TimeoutMillis: 1000, Topics: []kmsg.DeleteTopicsRequestTopic{{Topic: new("u")}}}
+		p.from.check(req.RequestWith(p.Context(), p.from.client.Broker(1)))
+		time.Sleep(8 * time.Second)
+		p.from.Net.Heal()
+		time.Sleep(90 * time.Second)
+		expect(p, "position", p.to.committed("g", "u").At, 2)
+	})
+}
+
+func TestGroups_DeletedGroupThatWasNeverCopiedIsNoObstacle(t *testing.T) {
+	withPair(t, func(p *pair) {
+		p.to = newSite(p.T, otherID, 1, "allow.everyone.if.no.acl.found=true",
+			"authorizer.class.name=org.apache.kafka.metadata.authorizer.StandardAuthorizer")
+		p.config.Destination = p.to.ClientOptions()
+		forOthers := kadm.NewACLs().Groups("stray").ResourcePatternType(kadm.ACLPatternLiteral).
+			Allow("User:other").AllowHosts("*").Operations(kadm.OpRead)
+		p.to.check(p.to.admin.CreateACLs(p.Context(), forOthers))
+		time.Sleep(time.Second)
+		p.from.commit("stray", "t", 2, 0)
+		p.fails(once, "")
+		p.from.check(p.from.admin.DeleteGroups(p.Context(), "stray"))
+		p.succeeds(mirror.Promote)
+	})
+}
+
+func TestGroups_KeepsAPositionThatWasCommittedOnTheDestination(t *testing.T) {
+	withPair(t, func(p *pair) {
+		p.from.commit("g", "t", 1, 0)
+		p.succeeds(once)
+		p.from.check(p.from.admin.DeleteGroups(p.Context(), "g"))
+		p.to.commit("g", "t", 3, -1) // a reset, or a consumer that assigns its partitions itself
+		p.succeeds(mirror.Promote)
+		expect(p, "position", p.to.committed("g", "t").At, 3)
+	})
 }

@@ -119,18 +119,18 @@ func (j *journal) stop(p *partition) *mirror.Stop {
 	return nil
 }
 
-// positionsIn returns the positions that the source has had in the topics.
-func (j *journal) positionsIn(topics []*topic) map[groupPartition]bool {
+// positionsIn returns the positions that have been copied for the topics.
+func (j *journal) positionsIn(topics []*topic) positions {
 	ids := map[string][16]byte{}
 	for _, t := range topics {
 		ids[t.Name] = t.ID
 	}
 	j.mu.Lock()
 	defer j.mu.Unlock()
-	found := map[groupPartition]bool{}
+	found := positions{}
 	for name, position := range j.positions {
 		if position.TopicID == ids[name.partition.Topic] {
-			found[name] = true
+			found[name] = position.Offset
 		}
 	}
 	return found

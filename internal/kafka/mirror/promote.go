@@ -173,7 +173,16 @@ func (c *copier) commitFinalOffsets(ctx context.Context, ends sourceEnds, copies
 			return fmt.Errorf("the copy of %s lacks the end of a transaction, which only a failover aborts", name)
 		}
 	}
-	err = c.retry(ctx, copyGroups, func() error { return c.commitGroups(ctx, mirrortag.Sealed, groups) })
+	err = c.retry(ctx, copyGroups, func() error {
+		if _, err := c.commitGroups(ctx, mirrortag.Sealed, groups); err != nil {
+			return err
+		}
+		listed, err := source.GroupsSoFar(ctx, c.from, c.Groups)
+		if err != nil {
+			return err
+		}
+		return c.followDeletions(ctx, mirrortag.Sealed, listed)
+	})
 	if err != nil {
 		return err
 	}

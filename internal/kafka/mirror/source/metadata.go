@@ -4,11 +4,13 @@ import (
 	"cmp"
 	"context"
 	"fmt"
+	"maps"
 	"net"
 	"slices"
 	"strconv"
 
 	"github.com/twmb/franz-go/pkg/kerr"
+	"github.com/twmb/franz-go/pkg/kgo"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"github.com/kalda/kalda/internal/core/mirror"
@@ -59,6 +61,29 @@ func loadMetadata(ctx context.Context, client kmsg.Requestor, topics []string) (
 		}
 	}
 	return m, nil
+}
+
+// TopicsOnAllBrokers returns those of the topics that every broker shows with the same id, and that id.
+func TopicsOnAllBrokers(ctx context.Context, client *kgo.Client, topics []string,
+) (map[string]mirror.TopicID, error) {
+	first, err := loadMetadata(ctx, client, topics)
+	if err != nil {
+		return nil, err
+	}
+	ids := map[string]mirror.TopicID{}
+	for name, t := range first.topics {
+		ids[name] = t.TopicID
+	}
+	for broker := range first.addresses {
+		view, err := loadMetadata(ctx, client.Broker(int(broker)), topics)
+		if err != nil {
+			return nil, err
+		}
+		maps.DeleteFunc(ids, func(name string, id mirror.TopicID) bool {
+			return len(view.topics[name].Partitions) == 0 || view.topics[name].TopicID != id
+		})
+	}
+	return ids, nil
 }
 
 // leaderOf returns a partition's leader, or why it has none.
