@@ -64,13 +64,12 @@ func consumeLimit(r row, _ slow.Capacity) string {
 		float64(loadPartitions*batches*consumeBatchRecords)/r.conditions.RoundTrip.Seconds())
 }
 
-func bulkLimit(r row, link slow.Capacity) string {
+func (p produceLoad) limit(r row, link slow.Capacity) string {
 	if r.commitTime() == 0 {
 		return ""
 	}
-	p := bulkWrites(1)
 	text := fmt.Sprintf("the load allows %.0f records/s a leader",
-		float64(p.conns*p.records)/r.commitTime().Seconds())
+		float64(p.conns*p.inFlight*p.records)/r.commitTime().Seconds())
 	if r.conditions.RoundTrip > 0 {
 		text += fmt.Sprint("; each record of 1 KiB crosses the link twice; ", link)
 	}

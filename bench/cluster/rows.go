@@ -52,7 +52,7 @@ const rowsHelp = `other rows: consume slow-consumers moves moves-10mb produce-on
   start-1 start-10000 growth-groups growth-offsets growth-producers growth-aborts
   zk-produce-64k zk-produce-sync zk-consume zk-latency
   small-writes transactions saturated silent-broker silent-controller kraft-snapshot
-  bulk-N refill-N produce-sync-N; partitions-N and zk-takeover-N for a multiple of 100
+  bulk-N refill-N produce-64k-N produce-sync-N; partitions-N and zk-takeover-N for a multiple of 100
 prefixes, in this order: rttMS-, fsyncMS-, synced- or both-synced-, tls- or acls-, single-`
 
 func selectRows(names []string) ([]row, error) {
@@ -148,7 +148,12 @@ func (r *row) chooseSteadyLoad() {
 		r.measure, r.javaClients = measureJavaGroup, true
 	default:
 		if n := numberAfter(r.load, "bulk-"); n > 0 {
-			r.measure, r.bulk, r.limit = bulkWrites(int32(n)).measure, true, bulkLimit
+			bulk = bulkWrites(int32(n))
+			r.measure, r.bulk, r.limit = bulk.measure, true, bulk.limit
+		}
+		if n := numberAfter(r.load, "produce-64k-"); n > 0 {
+			bulk.partitions = int32(n)
+			r.measure, r.bulk, r.limit = bulk.measure, true, bulk.limit
 		}
 		if n := numberAfter(r.load, "produce-sync-"); n > 0 {
 			r.measure = synchronousWrites(int32(n)).measure
