@@ -36,6 +36,7 @@ func (p *process) runKafka(file string, overrides []string, others ...starter) i
 	log := logs.Named("node")
 	logWarnings(log, append(warnings, kafkaVariableWarnings(os.Environ())...))
 	limit := limitKafkaMemory(cfg, log)
+	keepCodeInMemory(limit, log)
 	p.zooKeeperMemory = limit / devZooKeeperDivisor
 	start := p.kafkaStarter(node.Options{Config: cfg, Logs: logs, MemoryLimit: limit})
 	return p.run(log, append([]starter{start}, others...)...)

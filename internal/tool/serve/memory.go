@@ -31,6 +31,19 @@ func limitKafkaMemory(cfg *config.Server, log *slog.Logger) memory.Limit {
 	return found.apply(log)
 }
 
+// minLimitForLockedCode is the smallest memory limit whose margin beside the heap holds the used code.
+const minLimitForLockedCode = 256 << 20
+
+// keepCodeInMemory does so if the memory limit and the system allow it.
+func keepCodeInMemory(limit memory.Limit, log *slog.Logger) {
+	if limit > 0 && limit < minLimitForLockedCode {
+		return
+	}
+	if err := lockCode(); err != nil {
+		log.Info("the binary is not locked in memory; if it is on a data disk, raise `ulimit -l` to its size", "error", err)
+	}
+}
+
 // limitZooKeeperMemory is limitKafkaMemory for ZooKeeper. GOMEMLIMIT only steers its garbage collector,
 // because a soft limit is no reason to refuse znodes.
 func limitZooKeeperMemory(cfg *zoocfg.Config, log *slog.Logger) memory.Limit {
