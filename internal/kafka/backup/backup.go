@@ -218,6 +218,9 @@ func (b *backupRun) writePacks(ctx context.Context, cluster source.Cluster) (man
 func (b *backupRun) reportStops() {
 	for _, t := range b.manifest.Topics {
 		for i, p := range t.Partitions {
+			if t.Unselected && p.Resume == nil {
+				b.repo.problemf("the store has lost records of %s-%d, and --topics keeps it from being copied anew", t.Name, i)
+			}
 			if p.Stop == nil || t.Unselected {
 				continue
 			}

@@ -43,13 +43,21 @@ func (b *backupRun) noteAbsent(topic string) {
 // prune would otherwise remove all others.
 func (b *backupRun) keepUnselected(topic string) {
 	if old := b.base.Topic(topic); old != nil {
-		if slices.ContainsFunc(old.Partitions, func(p backupfile.Partition) bool { return p.Resume == nil }) {
-			b.addProblem(fmt.Sprintf("the store has lost records of topic %s, and --topics keeps it from being copied anew", topic))
-		}
 		kept := *old
 		kept.Unselected = true
 		b.manifest.Topics = append(b.manifest.Topics, kept)
 		b.omit(b.repo.Notice, "topic %s is as in an earlier backup, because --topics left it out; a backup with --full drops it", topic)
+	}
+}
+
+// noteLeftOut lets a restore say that the cluster had further topics.
+func (b *backupRun) noteLeftOut(cluster source.Cluster) {
+	for _, t := range cluster.Topics {
+		if isUserTopic(t) && b.Topics != nil && !b.Topics(t.Name) && b.base.Topic(t.Name) == nil {
+			text := "the backup lacks topics that --topics left out, such as " + t.Name
+			b.manifest.Omissions = append(b.manifest.Omissions, text)
+			return
+		}
 	}
 }
 
@@ -73,6 +81,7 @@ func (b *backupRun) describeTopics(ctx context.Context, cluster source.Cluster,
 	if !matched {
 		return nil, nil, errors.New("--topics matches no topic that this user may see; it must match the whole name")
 	}
+	b.noteLeftOut(cluster)
 	settings, err := source.Settings(ctx, b.client, names)
 	if err != nil {
 		b.addProblem(fmt.Sprintf("some topics' settings could not be read: %v", err))

@@ -166,13 +166,12 @@ func (r *restoreRun) newTopic(saved *backupfile.Topic) *topicRestore {
 }
 
 // reportAbsentTopics tells where to find the selected topics that the chosen backup lacks. Unless the
-// operator has asked for certain topics, it looks only at the backup before, and with a time limit at the
-// later ones.
+// operator has asked for certain topics, it looks only at the backup before.
 func (r *restoreRun) reportAbsentTopics(ctx context.Context, c *catalog) error {
 	others := *c
 	searchAll := r.Topics != nil || len(r.Rename) > 0
 	others.ids = slices.DeleteFunc(slices.Clone(c.ids), func(id backupfile.ID) bool {
-		return id == r.manifest.ID || id > r.manifest.ID && !searchAll && r.Until.IsZero()
+		return id == r.manifest.ID || id > r.manifest.ID && !searchAll
 	})
 	reported := map[string]bool{}
 	_, _, err := others.findNewest(ctx, func(m *backupfile.Manifest) bool {
@@ -182,7 +181,7 @@ func (r *restoreRun) reportAbsentTopics(ctx context.Context, c *catalog) error {
 				r.repo.noticef("topic %s is not in backup %s; to restore it, use --backup %s", t.Name, r.manifest.ID, m.ID)
 			}
 		}
-		return !searchAll && m.ID < r.manifest.ID
+		return !searchAll
 	})
 	if errors.Is(err, backupfile.ErrNewerVersion) {
 		return nil // The chosen backup can be read all the same.

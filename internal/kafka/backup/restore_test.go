@@ -308,3 +308,21 @@ func TestRestore_BesideAnActiveGroup(t *testing.T) {
 		r.equal([]any{r.read("t"), r.position("t")}, []any{"0:a 1:b 2:c", 1})
 	})
 }
+
+func TestRestore_UntilNamesTheBackupThatHoldsTheDeletedTopic(t *testing.T) {
+	run(t, func(r *rig) {
+		r.CreateTopic("a", 1, 1)
+		r.CreateTopic("b", 1, 1)
+		r.write("a", "precious")
+		holder := r.backup()
+		time.Sleep(2 * time.Second)
+		until := time.Now().Add(-time.Second)
+		r.deleteTopic("a")
+		time.Sleep(time.Second)
+		r.backup()
+		r.CreateTopic("a", 1, 1)
+		r.backup()
+		r.restore(backup.RestoreOptions{Prefix: "r-", Until: until}, 0)
+		r.mentions(r.notices, "use --backup "+string(holder.ID))
+	})
+}

@@ -48,7 +48,7 @@ func TestRestore_UntilNamesANewTopicThatWasLeftOut(t *testing.T) {
 		r.backupWith(backup.Options{Topics: only("b")}, 0)
 		r.backup()
 		r.restore(backup.RestoreOptions{Prefix: "r-", Until: until}, 0)
-		r.mentions(r.notices, "topic fresh is not in backup")
+		r.mentions(r.notices, "left out, such as fresh")
 	})
 }
 
@@ -102,4 +102,52 @@ func TestBackup_LostPackOfAnUnselectedTopicStaysReported(t *testing.T) {
 		r.restore(backup.RestoreOptions{Prefix: "r-"}, 0)
 		r.equal(r.read("r-a"), "0:lost")
 	})
+}
+
+func TestBackup_LostPackOfAnUnselectedTopicKeepsLaterRounds(t *testing.T) {
+	run(t, func(r *rig) {
+		r.CreateTopic("other", 1, 1)
+		r.write("other", "lost")
+		r.backup()
+		r.store.Set(r.find("lost"), nil)
+		r.CreateTopic("input", 1, 1)
+		r.createLarge("state", 6)
+		r.commit("input", 0)
+		selected := func(name string) bool { return name != "other" }
+		done := make(chan struct{})
+		go func() {
+			defer close(done)
+			time.Sleep(5 * time.Second)
+			r.write("input", "a")
+			r.commit("input", 1)
+		}()
+		_, err := r.repo().Backup(r.t.Context(), r.Client(), backup.Options{Topics: selected, Rate: 2000})
+		<-done
+		r.must(err)
+		r.restore(backup.RestoreOptions{Prefix: "r-", Topics: selected}, 0)
+		r.equal(r.position("r-input"), 1)
+	})
+}
+
+func TestBackup_LeavingOutAnUnreadableTopicGivesAGoodBackup(t *testing.T) {
+	for name, check := range map[string]func(*rig){
+		"verify":  func(r *rig) { r.verify(0); r.equal(len(r.problems), 0) },
+		"restore": func(r *rig) { r.another().restore(backup.RestoreOptions{}, 0) },
+	} {
+		t.Run(name, func(t *testing.T) {
+			run(t, func(r *rig) {
+				r.CreateTopic("a", 1, 1)
+				r.CreateTopic("b", 1, 1)
+				r.write("a", "x")
+				noRead := kadm.NewACLs().Topics("a").ResourcePatternType(kadm.ACLPatternLiteral).
+					Allow("User:ANONYMOUS").AllowHosts("*").Operations(kadm.OpDescribe, kadm.OpDescribeConfigs)
+				_, err := r.Admin().CreateACLs(r.t.Context(), noRead)
+				r.must(err)
+				time.Sleep(time.Second)
+				r.backupWith(backup.Options{}, 1)
+				r.backupWith(backup.Options{Topics: only("b")}, 0)
+				check(r)
+			}, "authorizer.class.name=org.apache.kafka.metadata.authorizer.StandardAuthorizer", "allow.everyone.if.no.acl.found=true")
+		})
+	}
 }

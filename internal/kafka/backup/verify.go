@@ -102,7 +102,7 @@ func (v *verification) check(m *backupfile.Manifest) {
 				whole = false
 			}
 			report := v.repo.noticef
-			if isNewest && isUnread(p) { // A restore would stop here.
+			if isNewest && isUnread(p) && !t.Unselected { // A restore would stop here.
 				report = v.repo.problemf
 			}
 			if p.Stop != nil {
