@@ -308,6 +308,22 @@ func (e *Engine) oldestSnapshotExpired(ids []kraft.SnapshotID) bool {
 	if e.cfg.Retention < 0 {
 		return false
 	}
-	h, err := e.verifySnapshot(ids[0])
-	return err == nil && e.now.Sub(time.UnixMilli(h.lastAppendTime)) > e.cfg.Retention
+	if e.oldestSnapshot == nil || e.oldestSnapshot.id != ids[0] { // A read can wait for a busy disk.
+		h, err := e.readSnapshotHeader(ids[0])
+		if err != nil {
+			return false
+		}
+		e.oldestSnapshot = &h
+	}
+	return e.now.Sub(time.UnixMilli(e.oldestSnapshot.lastAppendTime)) > e.cfg.Retention
+}
+
+// readSnapshotHeader reads a snapshot up to its first record.
+func (e *Engine) readSnapshotHeader(id kraft.SnapshotID) (snapshotHeader, error) {
+	f, err := e.store.OpenSnapshot(id)
+	if err != nil {
+		return snapshotHeader{}, err
+	}
+	defer f.Close()
+	return readSnapshot(f, id, func([]byte) bool { return false })
 }

@@ -64,7 +64,8 @@ type Engine struct {
 	lastSnapshotAt     time.Time
 	snapshotting       bool
 	nextTrimAt         time.Time
-	snapshotServedAt   time.Time // When a follower last fetched a chunk of a snapshot.
+	snapshotServedAt   time.Time       // When a follower last fetched a chunk of a snapshot.
+	oldestSnapshot     *snapshotHeader // As retention last read it, or nil.
 
 	served       snapshotCursor
 	replaceAt    time.Time    // When a snapshot is due that replaces damaged files, or zero. See serve.go.
