@@ -284,18 +284,21 @@ func (l *Log) Read(from, bound batch.Offset, maxBytes int, minOne bool) (Slice, 
 }
 
 func (l *Log) read(from, bound batch.Offset, maxBytes int, minOne bool) (Slice, error) {
+	// A roll lists its segment before the end moves, and retention raises the start before it drops segments.
+	// So in this order, segs holds every offset that passes the check.
 	end := l.EndOffset()
+	hole := l.holes.next(from)
+	segs := l.segments()
 	if from < l.LocalStart() || from > end {
 		return Slice{}, ErrOffsetOutOfRange
 	}
 	bound = min(bound, end)
-	if hole := l.holes.next(from); hole != nil {
+	if hole != nil {
 		if hole.First <= from {
 			return Slice{}, l.wrapErr("read", hole)
 		}
 		bound = min(bound, hole.First)
 	}
-	segs := l.segments()
 	for i := max(floorSegment(segs, from), 0); i < len(segs) && from < bound && segs[i].base < bound; i++ {
 		toEnd := i+1 < len(segs) && segs[i+1].base <= bound
 		s, err := segs[i].sliceBetween(from, bound, toEnd)
