@@ -141,6 +141,10 @@ func (d *Dir) writeCheckpoints(postponeRecoveryPoints bool) error {
 	var pointsErr error
 	if !postponeRecoveryPoints {
 		pointsErr = d.saveCheckpoint(&d.recoveryPoints, logdir.FileRecoveryPoints, points)
+		for tp, l := range d.logs {
+			_, listed := d.recoveryPoints.entries[tp]
+			l.checkpointed.Store(listed && len(l.segments()) > 0)
+		}
 	}
 	startsErr := d.saveCheckpoint(&d.startOffsets, logdir.FileStartOffsets, starts)
 	if startsErr == nil {

@@ -70,6 +70,7 @@ type Log struct {
 	segs          atomic.Pointer[[]*segment] // sorted by base offset; empty before the first append
 	start, end    atomic.Int64               // LocalStart and EndOffset
 	durableStart  atomic.Int64               // the LeaderStart that the log would have after a crash
+	checkpointed  atomic.Bool                // A checkpoint has found or written its recovery point.
 	recoveryPoint atomic.Int64               // Every batch before this offset is durable.
 	cleanedOffset atomic.Int64               // The log is compacted up to this offset; -1 if it never was.
 
@@ -84,6 +85,8 @@ type Log struct {
 	queued      atomic.Bool               // The log is in its directory's checkpointQueue.
 	synced      atomic.Pointer[syncPoint] // nil before the first group commit
 	syncRequest syncRequest               // guarded by groupCommit.mu
+
+	deletionUnsynced atomic.Bool // Deleted segments could return after a power loss.
 
 	// flushMu is held for a whole flush, and by operations that must not overlap one. It is taken before mu.
 	flushMu sync.Mutex

@@ -112,7 +112,12 @@ func (l *Log) WriteProducerSnapshot(o batch.Offset, b []byte) error {
 func (l *Log) RemoveSupersededSnapshots(o batch.Offset) error {
 	l.flushMu.Lock()
 	defer l.flushMu.Unlock()
-	for _, old := range l.snapshotsSupersededBy(o) {
+	return l.removeSnapshots(l.snapshotsSupersededBy(o))
+}
+
+// removeSnapshots is dropSnapshots for a caller that holds flushMu, and not mu.
+func (l *Log) removeSnapshots(offsets []batch.Offset) error {
+	for _, old := range offsets {
 		err := l.dir.fs.Remove(l.filePath(logdir.SegmentName(old) + logdir.SuffixSnapshot))
 		if err != nil && !errors.Is(err, fs.ErrNotExist) {
 			return l.wrapErr("remove producer snapshot", err)
@@ -135,7 +140,9 @@ func (l *Log) snapshotsSupersededBy(o batch.Offset) (superseded []batch.Offset) 
 	}
 	segs := l.segments()
 	for _, x := range l.snapshots.offsets {
-		if i := floorSegment(segs, x); x < o && (i < 0 || segs[i].base != x) {
+		i := floorSegment(segs, x)
+		mayBeginSegment := i < 0 && l.deletionUnsynced.Load() || i >= 0 && segs[i].base == x
+		if x < o && !mayBeginSegment {
 			superseded = append(superseded, x)
 		}
 	}

@@ -1,6 +1,7 @@
 package seglog
 
 import (
+	"cmp"
 	"errors"
 	"io/fs"
 	"math"
@@ -11,8 +12,11 @@ import (
 
 // PurgeDeleted removes the deleted files and folders whose delay has passed, and retries the deletions of
 // logs that failed for lack of space or descriptors. The owner calls it every few seconds.
-func (d *Dir) PurgeDeleted(now int64) error {
-	_, err := d.removeDueFiles(now)
+func (d *Dir) PurgeDeleted(now int64) error { return d.PurgeDeletedUntil(now, nil) }
+
+// PurgeDeletedUntil is PurgeDeleted, but leaves the remaining files to the next call once stop is closed.
+func (d *Dir) PurgeDeletedUntil(now int64, stop <-chan struct{}) error {
+	_, err := d.removeDueFiles(now, stop)
 	d.removalsMu.Lock()
 	failedDeletes := d.failedDeletes
 	d.failedDeletes = nil
@@ -34,7 +38,7 @@ func parallelRemovals(overdueMs int64) int {
 
 // removeDueFiles removes the deleted files and folders whose delay has passed, and reports whether there were
 // any.
-func (d *Dir) removeDueFiles(now int64) (found bool, err error) {
+func (d *Dir) removeDueFiles(now int64, stop <-chan struct{}) (found bool, err error) {
 	d.removalsMu.Lock()
 	var due []pendingRemoval
 	var overdueMs int64
@@ -47,7 +51,16 @@ func (d *Dir) removeDueFiles(now int64) (found bool, err error) {
 		return true
 	})
 	d.removalsMu.Unlock()
+	slices.SortStableFunc(due, func(a, b pendingRemoval) int { return cmp.Compare(a.dueMs, b.dueMs) })
 	err = vfs.InParallel(parallelRemovals(overdueMs), due, func(t pendingRemoval) error {
+		select {
+		case <-stop:
+			d.removalsMu.Lock()
+			defer d.removalsMu.Unlock()
+			d.pendingRemovals = append(d.pendingRemovals, t)
+			return nil
+		default:
+		}
 		err := d.fs.RemoveAll(t.path)
 		if errors.Is(err, fs.ErrExist) { // The folder is not empty, because a file was created meanwhile.
 			err = d.fs.RemoveAll(t.path)
@@ -64,6 +77,6 @@ func (d *Dir) removeDueFiles(now int64) (found bool, err error) {
 // whether that freed anything. It is used when the disk is full. It takes no lock of a log, because its
 // caller may hold one.
 func (d *Dir) PurgeDeletedNow() bool {
-	found, err := d.removeDueFiles(math.MaxInt64)
+	found, err := d.removeDueFiles(math.MaxInt64, nil)
 	return found && err == nil // The next PurgeDeleted retries a failed removal, and reports the error.
 }

@@ -11,7 +11,7 @@ import (
 )
 
 // ApplyRetention deletes the segments that are past the retention limits or before the log start, and returns
-// how many. It combines ExpiredUpTo, Roll, SyncBeforeRemoval and DeleteBefore, for an owner that has no
+// how many. It combines ExpiredUpTo, Roll, SyncBeforeRemoval and the deletion, for an owner that has no
 // producer state to update in between.
 func (l *Log) ApplyRetention(now int64, hw batch.Offset) (int, error) {
 	o, err := l.ExpiredUpTo(now, hw)
@@ -26,7 +26,8 @@ func (l *Log) ApplyRetention(now int64, hw batch.Offset) (int, error) {
 	if err := l.SyncBeforeRemoval(o); err != nil {
 		return 0, err
 	}
-	return l.DeleteBefore(o)
+	n, err := l.BeginDeletion(o)
+	return n, errors.Join(err, l.FinishDeletion())
 }
 
 // ExpiredUpTo returns the offset before which all segments may be deleted, or NoOffset if none may. The
@@ -57,11 +58,73 @@ func (l *Log) ExpiredUpTo(now int64, hw batch.Offset) (batch.Offset, error) {
 //  1. Raise the start offset in memory, so that new reads do not look for these segments.
 //  2. Rename their files to .deleted, oldest first. A crash leaves the newer segments without a gap between
 //     them, and the next startup removes the renamed files.
-//  3. Sync the folder, and only then drop the segments from the list.
+//  3. Sync the folder.
 //  4. Remove the producer snapshots before the first remaining segment.
 func (l *Log) DeleteBefore(o batch.Offset) (int, error) {
 	l.mu.Lock()
 	defer l.mu.Unlock()
+	n, err := l.renameSegmentsBefore(o)
+	if n > 0 && err == nil {
+		err = l.completeOnDisk(l.finishDeletionLocked)
+	}
+	return n, l.wrapErr("delete old segments", err)
+}
+
+// BeginDeletion takes the first two steps of DeleteBefore, which do not wait for a busy disk. If it returns a
+// positive number, the caller must then call FinishDeletion.
+func (l *Log) BeginDeletion(o batch.Offset) (int, error) {
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	n, err := l.renameSegmentsBefore(o)
+	return n, l.wrapErr("delete old segments", err)
+}
+
+// FinishDeletion takes the last two steps of DeleteBefore. Appends continue meanwhile.
+func (l *Log) FinishDeletion() error {
+	l.flushMu.Lock()
+	defer l.flushMu.Unlock()
+	l.mu.Lock()
+	first, needed := l.FirstSegmentBase(), l.deletionUnsynced.Load() && !l.closed && l.syncErr == nil
+	l.mu.Unlock()
+	if !needed {
+		return nil
+	}
+	err := l.dir.fs.SyncDir(l.Path())
+
+	l.mu.Lock()
+	var obsolete []batch.Offset
+	switch {
+	case err != nil:
+		if l.pendingChange == nil {
+			l.pendingChange = l.finishDeletionLocked
+		}
+		err = l.failOnSyncError(err)
+	case l.FirstSegmentBase() == first: // Otherwise a later deletion has begun, and finishes both.
+		l.deletionUnsynced.Store(false)
+		l.queueForCheckpoint()
+		if l.pendingChange == nil { // A failed reset can have left segments that are not listed.
+			kept, _ := slices.BinarySearch(l.snapshots.offsets, first)
+			obsolete = slices.Clone(l.snapshots.offsets[:kept])
+		}
+	}
+	l.mu.Unlock()
+	if err != nil {
+		return l.wrapErr("delete old segments", err)
+	}
+	return l.removeSnapshots(obsolete)
+}
+
+// finishDeletionLocked is FinishDeletion for a caller that holds mu.
+func (l *Log) finishDeletionLocked() error {
+	if err := l.dir.fs.SyncDir(l.Path()); err != nil {
+		return err
+	}
+	l.deletionUnsynced.Store(false)
+	return l.dropSnapshots(func(o batch.Offset) bool { return o < l.FirstSegmentBase() })
+}
+
+// renameSegmentsBefore implements BeginDeletion. The caller holds mu.
+func (l *Log) renameSegmentsBefore(o batch.Offset) (int, error) {
 	if err := l.prepareForChange(); err != nil {
 		return 0, err
 	}
@@ -72,8 +135,16 @@ func (l *Log) DeleteBefore(o batch.Offset) (int, error) {
 	}
 	l.start.Store(max(l.start.Load(), int64(segs[n].base)))
 	l.dropDeletedEpochs()
-	return n, l.wrapErr("delete old segments",
-		l.completeOnDisk(func() error { return l.deleteOldestSegments(segs, n) }))
+	err := l.renameOldestSegments(segs, n)
+	if err != nil {
+		l.pendingChange = func() error {
+			if err := l.renameOldestSegments(segs, n); err != nil {
+				return err
+			}
+			return l.finishDeletionLocked()
+		}
+	}
+	return n, err
 }
 
 // DeleteProducerSnapshots removes all producer snapshots, and syncs the folder.
@@ -89,21 +160,19 @@ func (l *Log) DeleteProducerSnapshots() error {
 	return l.wrapErr("delete producer snapshots", err)
 }
 
-// deleteOldestSegments deletes the first n of segs. They stay in the log's list of segments until the
-// deletion is durable, because a checkpoint omits the start offset of a log that starts at its first listed
-// segment. A power loss could otherwise bring the segments back with no start offset to hide them.
-func (l *Log) deleteOldestSegments(segs []*segment, n int) error {
+// renameOldestSegments drops the first n of segs. A power loss can bring them back until the folder is
+// synced. So deletionUnsynced keeps their snapshots, and has checkpoints list the start offset that hides
+// them.
+func (l *Log) renameOldestSegments(segs []*segment, n int) error {
 	for _, s := range segs[:n] {
 		if err := l.deleteSegmentFiles(s, false); err != nil {
 			return err
 		}
 	}
-	if err := l.dir.fs.SyncDir(l.Path()); err != nil {
-		return err
-	}
+	l.deletionUnsynced.Store(true) // before the list, which a checkpoint reads first
 	next := slices.Clone(segs[n:])
 	l.segs.Store(&next)
-	return l.dropSnapshots(func(o batch.Offset) bool { return o < next[0].base })
+	return nil
 }
 
 // countExpiredSegments returns how many of the oldest segments may be deleted. The caller holds mu.

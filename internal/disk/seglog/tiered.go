@@ -53,7 +53,7 @@ func (l *Log) assumedLogStart() (batch.Offset, error) {
 // needsStartEntry reports whether the checkpoint of start offsets must list the log, given its LeaderStart
 // and the base of its first segment.
 func (l *Log) needsStartEntry(start, firstBase batch.Offset) bool {
-	return start > firstBase || l.leaderStart.Load() != nil || l.Tiered()
+	return start > firstBase || l.leaderStart.Load() != nil || l.Tiered() || l.deletionUnsynced.Load()
 }
 
 func (l *Log) epochStartUnsaved() bool {

@@ -121,16 +121,23 @@ func (d *Dir) checkpoint() {
 	}
 }
 
+// removalRound bounds one round of removals. Between rounds, they react to a stop, a full disk or a
+// growing backlog.
+const removalRound = 3 * time.Second
+
 // removeDeletedFiles does not wait for file.delete.delay.ms if the disk is full.
 func (d *Dir) removeDeletedFiles() {
-	if d.Failed() {
-		return
-	}
-	if d.checksUntilNotFull.Load() > 0 {
-		d.disk.PurgeDeletedNow()
-	}
-	if err := d.disk.PurgeDeleted(d.set.cfg.Now().UnixMilli()); err != nil {
-		d.onRemovalError(err)
+	for unfinished := true; unfinished && !d.Failed() && !d.set.stopped(); {
+		if d.checksUntilNotFull.Load() > 0 {
+			d.disk.PurgeDeletedNow()
+		}
+		roundEnded := make(chan struct{})
+		timer := time.AfterFunc(removalRound, func() { close(roundEnded) })
+		err := d.disk.PurgeDeletedUntil(d.set.cfg.Now().UnixMilli(), roundEnded)
+		unfinished = !timer.Stop() && err == nil
+		if err != nil {
+			d.onRemovalError(err)
+		}
 	}
 }
 
@@ -189,8 +196,8 @@ func (d *Dir) applyRetention() {
 		return nil
 	})
 	// The little that retention has freed by itself can end the full state before the next periodic removal.
-	if len(due) > 0 && d.checksUntilNotFull.Load() > 0 {
-		d.removeDeletedFiles()
+	if len(due) > 0 && d.checksUntilNotFull.Load() > 0 && !d.Failed() {
+		d.disk.PurgeDeletedNow()
 	}
 }
 

@@ -98,8 +98,8 @@ func (p *Partition) position() (pos Position, err error) {
 	return pos, nil
 }
 
-// Busy reports whether an operation holds the replica, such as retention, which syncs meanwhile. A fetcher
-// then passes over it, so that its other partitions do not wait.
+// Busy reports whether an operation holds the replica, such as a truncation, which syncs meanwhile. A
+// fetcher then passes over it, so that its other partitions do not wait.
 func (p *Partition) Busy() bool {
 	if !p.mu.TryLock() {
 		return true

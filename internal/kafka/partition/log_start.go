@@ -170,7 +170,10 @@ func (p *Partition) applyRetentionStep(nowMs int64) (int, error) {
 	if !p.IsLeader() || log.Tiered() {
 		p.savePinnedStart(end)
 	}
-	n, err := p.finishRetention(log, end, noSnapshot)
+	n, err := p.beginDeletion(log, end, noSnapshot)
+	if n > 0 {
+		err = errors.Join(err, log.FinishDeletion())
+	}
 	if n > 0 && err == nil { // If the topic becomes tiered, its first segment no longer shows the log start.
 		err = log.SaveEpochStart()
 	}
@@ -194,8 +197,8 @@ func (p *Partition) savePinnedStart(end batch.Offset) {
 	}
 }
 
-// finishRetention deletes the segments of log before end, unless the replica has changed in the meantime.
-func (p *Partition) finishRetention(log *seglog.Log, end batch.Offset, noSnapshot bool) (int, error) {
+// beginDeletion drops the segments of log before end, unless the replica has changed in the meantime.
+func (p *Partition) beginDeletion(log *seglog.Log, end batch.Offset, noSnapshot bool) (int, error) {
 	p.mu.Lock()
 	defer p.mu.Unlock()
 	// A log that a move has swapped in meanwhile may lack the snapshot that was synced.
@@ -213,8 +216,8 @@ func (p *Partition) finishRetention(log *seglog.Log, end batch.Offset, noSnapsho
 	return n, err
 }
 
-// deleteExpired deletes the segments before end. Only on a leader does that move the partition's log start.
-// The caller holds mu.
+// deleteExpired begins to delete the segments before end. Only on a leader does that move the partition's log
+// start. The caller holds mu.
 func (p *Partition) deleteExpired(end batch.Offset) (int, error) {
 	log := p.Log()
 	if p.expiresLocally(end) {
@@ -223,7 +226,7 @@ func (p *Partition) deleteExpired(end batch.Offset) (int, error) {
 			return 0, err
 		}
 	}
-	n, err := log.DeleteBefore(end)
+	n, err := log.BeginDeletion(end)
 	if err == nil && p.IsLeader() {
 		err = log.SetStart(p.LogStart())
 	}

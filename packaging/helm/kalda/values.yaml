@@ -47,6 +47,7 @@ clusterId: ""
 # For a secret in Kafka's keys, write ${env:NAME} and add that variable to pod.env.
 # The chart shortens Kafka's timeouts, so that a silent pod loses its partitions after 3 s. On a new cluster, or once every pod runs
 # this chart, "broker.session.timeout.ms: 2000" is safe. If you set broker.heartbeat.interval.ms, the session's default is 9 s.
+# If the volumes share a busy disk with the images, raise these timeouts, or the container runtime's memlock limit to 128 MiB.
 config: {}
 
 racks:
