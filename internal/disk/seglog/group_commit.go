@@ -110,6 +110,24 @@ func (l *Log) RequestSync() {
 	g.start()
 }
 
+// RequestFirstSync is RequestSync for a log that has had no group commit yet, and reports whether that one is
+// under way. It takes several syncs in a row, so a caller may prefer not to wait. After a failed attempt it
+// returns false, and leaves the error to AwaitSync.
+func (l *Log) RequestFirstSync() bool {
+	if l.synced.Load() != nil {
+		return false
+	}
+	g := &l.dir.commits
+	g.mu.Lock()
+	defer g.mu.Unlock()
+	if l.syncRequest.err != nil {
+		return false
+	}
+	g.enqueue(l)
+	g.start()
+	return l.syncRequest.pending
+}
+
 // QueueSync is like RequestSync, but only queues the log. Unless a group commit is already running, the sync
 // starts with the next RequestSync or AwaitSync for any log of the directory. A caller that appends to
 // several logs uses it to get one sync for all of them.

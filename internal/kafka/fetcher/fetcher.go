@@ -337,7 +337,7 @@ func (f *fetcher) position(fo *follower) (pos partition.Position, ok bool) {
 		return pos, false
 	}
 	// A paused partition leaves the session, so the leader later repeats the watermarks of a dropped answer.
-	if fo.skipped || fo.p.Busy() {
+	if fo.skipped || fo.p.Busy() || fo.p.RequestFirstSync() {
 		fo.skipped = false
 		f.pause(fo, shortWait/2)
 		return pos, false

@@ -55,6 +55,12 @@ func (p *Partition) awaitSync() error {
 	return p.Log().AwaitSync() // onSync reports an error to the directory.
 }
 
+// RequestFirstSync starts the log's first sync if FetchPosition would wait for it, and reports whether it is
+// under way. A fetcher then passes over the replica, so that a new topic does not stall the others.
+func (p *Partition) RequestFirstSync() bool {
+	return p.offsetsAwaitingSync() > 0 && !p.Offline() && p.Log().RequestFirstSync()
+}
+
 // onSync is the log's seglog.Spec.OnSync. It runs on a goroutine that syncs other partitions too, so it does
 // not wait for mu.
 func (p *Partition) onSync(err error) {

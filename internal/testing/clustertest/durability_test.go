@@ -119,3 +119,25 @@ func TestDurability_DeleteRecordsIsRetriedUntilARestartedLeaderHasSynced(t *test
 		wantValues(t, c.Consume("t", 0), "c")
 	})
 }
+
+func TestDurability_AFollowersFirstSyncStallsNoOtherTopic(t *testing.T) {
+	Run(t, syncedBrokers, func(t *testing.T, c *Cluster) {
+		c.CreateTopicOn("t", []int32{2, 3})
+		c.CreateTopicOn("other", []int32{2, 3})
+		c.Produce("other", 0, "a")
+		stalled, resume := context.WithCancel(t.Context())
+		defer resume()
+		c.Node(3).Faults().Fail(vfs.OpSync, firstSegment, 1, vfs.Fault{Until: stalled.Done()})
+		result := make(chan kerr.Code, 1)
+		go func() { result <- produceOnce(t, c.Node(2), -1, "first") }()
+		time.Sleep(100 * time.Millisecond)
+		time.AfterFunc(300*time.Millisecond, resume)
+		c.Produce("other", 0, "b")
+		if stalled.Err() != nil || len(result) > 0 {
+			t.Errorf("the other topic has waited: %t; the unsynced write is answered: %t", stalled.Err() != nil, len(result) > 0)
+		}
+		if code := <-result; code != kerr.None {
+			t.Errorf("the first write got %v", code)
+		}
+	})
+}
