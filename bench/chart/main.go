@@ -30,14 +30,17 @@ var groups = []group{
 		{"Java consumers", "java-group", "records/s"},
 	}},
 	{"Three Kafka nodes, 20 ms apart, Apache tuned", []bar{
-		{"64 KiB batches", "rtt20-produce-64k", "records/s"},
-		{"bulk writes, 1 partition", "rtt20-bulk-1", "records/s"},
-		{"bulk writes, 12 partitions", "rtt20-bulk-12", "records/s"},
-		{"new replicas, 1 partition", "rtt20-refill-1", "MB/s"},
-		{"new replicas, 12 partitions", "rtt20-refill-12", "MB/s"},
 		{"small writes", "rtt20-small-writes", "writes/s"},
 		{"transactions", "rtt20-transactions", "transactions/s"},
 		{"a distant consumer", "rtt20-consume", "records/s"},
+	}},
+	{"The same, with the logs on a tmpfs", []bar{
+		{"64 KiB batches, 1 partition", "rtt20-produce-64k-1", "records/s"},
+		{"64 KiB batches, 12 partitions", "rtt20-produce-64k-12", "records/s"},
+		{"480 KiB batches, 1 partition", "rtt20-bulk-1", "records/s"},
+		{"480 KiB batches, 12 partitions", "rtt20-bulk-12", "records/s"},
+		{"new replicas, 1 partition", "rtt20-refill-1", "MB/s"},
+		{"new replicas, 12 partitions", "rtt20-refill-12", "MB/s"},
 	}},
 	{"Three ZooKeeper servers", []bar{
 		{"64 synchronous writers", "64 writers", "requests/s"},
