@@ -87,14 +87,13 @@ func DecodeCheckpoint(value []byte) (Checkpoint, error) {
 
 // Encode returns the record's value.
 func (s Stop) Encode() []byte {
-	b := appendText(appendText(header(s.TopicID), s.Cause), s.Message)
-	return kbin.AppendVarlong(b, s.End)
+	return appendText(appendText(header(s.TopicID), s.Cause), s.Message)
 }
 
 // DecodeStop decodes a value of KindStop.
 func DecodeStop(value []byte) (Stop, error) {
 	return decode(value, func(r *kbin.Reader) Stop {
-		return Stop{TopicID: r.Uuid(), Cause: readText(r), Message: readText(r), End: r.Varlong()}
+		return Stop{TopicID: r.Uuid(), Cause: readText(r), Message: readText(r)}
 	})
 }
 

@@ -87,7 +87,6 @@ type Stop struct {
 	TopicID [16]byte
 	Cause   string
 	Message string
-	End     int64 // of the copy, when it stopped
 }
 
 // Position is the source's offset that was last copied for a group. It tells a position that the source has

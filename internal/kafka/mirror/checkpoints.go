@@ -50,9 +50,7 @@ func (c *copier) exchangeStops(partitions []*partition) (records []batch.Record)
 		case causeOf(saved) == causeOf(p.stop):
 			p.stopUnsaved = false
 		case p.stopUnsaved && p.stop != nil:
-			value := mirrorlog.Stop{
-				TopicID: p.topic.ID, Cause: string(p.stop.Cause), Message: p.stop.Message, End: p.end,
-			}
+			value := mirrorlog.Stop{TopicID: p.topic.ID, Cause: string(p.stop.Cause), Message: p.stop.Message}
 			records = append(records, journalRecord(mirrorlog.KindStop, p.Partition, value.Encode()))
 		case p.stopUnsaved && p.confirmed:
 			records = append(records, journalRecord(mirrorlog.KindStop, p.Partition, nil))

@@ -110,16 +110,13 @@ func (j *journal) checkpoint(p *partition) mirrorlog.Checkpoint {
 	return mirrorlog.Checkpoint{TopicID: p.topic.ID, FirstCopy: true, SourceEnd: -1}
 }
 
-// stop returns nil for a gap that the copy has passed, because the append that passes it ends the stop.
 func (j *journal) stop(p *partition) *mirror.Stop {
 	j.mu.Lock()
 	defer j.mu.Unlock()
-	s := j.stops[p.Partition]
-	cause := mirror.Cause(s.Cause)
-	if s.TopicID != p.topic.ID || cause == mirror.CauseExpired && p.end > s.End {
-		return nil
+	if s := j.stops[p.Partition]; s.TopicID == p.topic.ID {
+		return &mirror.Stop{Cause: mirror.Cause(s.Cause), Message: s.Message}
 	}
-	return &mirror.Stop{Cause: cause, Message: s.Message}
+	return nil
 }
 
 // positionsIn returns the positions that have been copied for the topics.

@@ -75,9 +75,11 @@ func (p *partition) isDue() bool {
 	return !p.assigned && p.stop == nil && !p.topic.ensuredAt.IsZero() && !time.Now().Before(p.resumeAt)
 }
 
-// stoppedAtGap reports whether the copy ends before records that the source has deleted. Another process can
-// still bring them with a delayed append, or accept the gap.
-func (p *partition) stoppedAtGap() bool { return causeOf(p.stop) == mirror.CauseExpired }
+// stoppedAtGap reports whether this process has copied up to records that the source has deleted. A delayed
+// append of another process can still bring them.
+func (p *partition) stoppedAtGap() bool {
+	return causeOf(p.stop) == mirror.CauseExpired && p.assignments > 0
+}
 
 // assign chooses where to read. The journal is ahead of this process if a second one is copying.
 func (c *copier) assign(p *partition, found destination.Result) source.Assignment {

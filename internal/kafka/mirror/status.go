@@ -33,9 +33,6 @@ func Status(ctx context.Context, config Config) (Report, error) {
 		if end, ok := ends[p.Partition]; ok {
 			p.end = end.HighWatermark
 		}
-		if p.stoppedAtGap() {
-			p.stop = s.journal.stop(p)
-		}
 	}
 	return s.reportStandby(v), nil
 }
