@@ -123,6 +123,13 @@ func (c Cause) Acceptable() bool { return c == CauseExpired || c == CauseCompact
 type Stop struct {
 	Cause   Cause
 	Message string // for the operator; it does not name the partition
+	CopyEnd int64  // for an Acceptable cause, the end of the copy when the gap was found
+}
+
+// PassedBy reports whether s is a stop at a gap, and the copy has grown since. That ends the stop, because
+// whoever appended either had read the records in time, or has accepted the gap.
+func (s *Stop) PassedBy(copyEnd int64) bool {
+	return s != nil && s.Cause.Acceptable() && copyEnd > s.CopyEnd
 }
 
 // Stopf returns a Stop with a formatted message.

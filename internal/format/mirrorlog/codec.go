@@ -87,13 +87,14 @@ func DecodeCheckpoint(value []byte) (Checkpoint, error) {
 
 // Encode returns the record's value.
 func (s Stop) Encode() []byte {
-	return appendText(appendText(header(s.TopicID), s.Cause), s.Message)
+	b := appendText(appendText(header(s.TopicID), s.Cause), s.Message)
+	return kbin.AppendVarlong(b, s.CopyEnd)
 }
 
 // DecodeStop decodes a value of KindStop.
 func DecodeStop(value []byte) (Stop, error) {
 	return decode(value, func(r *kbin.Reader) Stop {
-		return Stop{TopicID: r.Uuid(), Cause: readText(r), Message: readText(r)}
+		return Stop{TopicID: r.Uuid(), Cause: readText(r), Message: readText(r), CopyEnd: r.Varlong()}
 	})
 }
 

@@ -16,7 +16,7 @@ var (
 	key        = Key{KindStop, "t", 3, ""}
 	status     = Status{id, time.UnixMilli(1), time.Time{}, time.UnixMilli(2), 3, 4, "c", "p"}
 	checkpoint = Checkpoint{id, 1, Batch{2, -1, 3, 4, 5}, 6, true, 7}
-	stop       = Stop{id, "c", "m"}
+	stop       = Stop{id, "c", "m", 1}
 	promotion  = Promotion{id, "c", time.UnixMilli(1), true, time.UnixMilli(2), time.UnixMilli(3), 4, []Ends{{5, -1}}}
 )
 
@@ -43,7 +43,7 @@ func TestStoredFormat(t *testing.T) {
 	checkFormat(t, Position{id, 1}, DecodePosition, head+"02")
 	checkFormat(t, status, DecodeStatus, head+"020004060802630270")
 	checkFormat(t, checkpoint, DecodeCheckpoint, head+"0204010600000004000000050c010e")
-	checkFormat(t, stop, DecodeStop, head+"0263026d")
+	checkFormat(t, stop, DecodeStop, head+"0263026d02")
 	checkFormat(t, promotion, DecodePromotion, head+"02630204060108020a01")
 }
 

@@ -87,6 +87,7 @@ type Stop struct {
 	TopicID [16]byte
 	Cause   string
 	Message string
+	CopyEnd int64 // where a gap was found; 0 for other causes
 }
 
 // Position is the source's offset that was last copied for a group. It tells a position that the source has

@@ -46,11 +46,18 @@ func (c *copier) save(ctx context.Context, all bool) error {
 // the journal rules, since a second process may have found a stop or accepted a gap.
 func (c *copier) exchangeStops(partitions []*partition) (records []batch.Record) {
 	for _, p := range partitions {
-		switch saved := c.journal.stop(p); {
-		case causeOf(saved) == causeOf(p.stop):
+		saved := c.journal.stop(p)
+		if saved.PassedBy(p.end) {
+			p.stopUnsaved = true
+		} else if causeOf(saved) == causeOf(p.stop) {
 			p.stopUnsaved = false
+			continue
+		}
+		switch {
 		case p.stopUnsaved && p.stop != nil:
-			value := mirrorlog.Stop{TopicID: p.topic.ID, Cause: string(p.stop.Cause), Message: p.stop.Message}
+			value := mirrorlog.Stop{
+				TopicID: p.topic.ID, Cause: string(p.stop.Cause), Message: p.stop.Message, CopyEnd: p.stop.CopyEnd,
+			}
 			records = append(records, journalRecord(mirrorlog.KindStop, p.Partition, value.Encode()))
 		case p.stopUnsaved && p.confirmed:
 			records = append(records, journalRecord(mirrorlog.KindStop, p.Partition, nil))

@@ -82,7 +82,6 @@ func (c *copier) run(ctx context.Context, during func() error) (err error) {
 	running, stop := context.WithCancel(ctx)
 	var loops sync.WaitGroup
 	loops.Go(func() { c.reader.Run(running) })
-	loops.Go(func() { c.repeat(running, copyRecords, c.wakeResume, c.resume) })
 	loops.Go(func() { c.repeat(running, writeCheckpoints, c.wakeSave, c.saveChanges) })
 	loops.Go(func() {
 		for clock.Sleep(running.Done(), heartbeatInterval) {
@@ -97,6 +96,8 @@ func (c *copier) run(ctx context.Context, during func() error) (err error) {
 				c.Progress(c.report())
 			}
 		})
+		_ = c.resume(ctx) // The journal's stops are checked before they count. The loop reports failures.
+		loops.Go(func() { c.repeat(running, copyRecords, c.wakeResume, c.resume) })
 		err = during()
 	}
 	stop()

@@ -114,7 +114,7 @@ func (j *journal) stop(p *partition) *mirror.Stop {
 	j.mu.Lock()
 	defer j.mu.Unlock()
 	if s := j.stops[p.Partition]; s.TopicID == p.topic.ID {
-		return &mirror.Stop{Cause: mirror.Cause(s.Cause), Message: s.Message}
+		return &mirror.Stop{Cause: mirror.Cause(s.Cause), Message: s.Message, CopyEnd: s.CopyEnd}
 	}
 	return nil
 }

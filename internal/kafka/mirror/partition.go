@@ -57,6 +57,9 @@ func (t *topic) loadPartitions(j *journal, count int32) []*partition {
 		p.position, p.firstCopy = positionOf(saved), saved.FirstCopy
 		p.end, p.sourceEnd = saved.Offset, saved.SourceEnd
 		p.stop = j.stop(p)
+		if p.stoppedAtGap() {
+			p.end = p.stop.CopyEnd // The checkpoint is ahead if the destination has lost records.
+		}
 		t.partitions = append(t.partitions, p)
 	}
 	t.Partitions = int32(len(t.partitions))

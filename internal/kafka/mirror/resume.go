@@ -1,6 +1,7 @@
 package mirror
 
 import (
+	"cmp"
 	"context"
 	"fmt"
 	"time"
@@ -39,12 +40,20 @@ func (c *copier) resume(ctx context.Context) error {
 	defer c.mu.Unlock()
 	var assignments []source.Assignment
 	for i, p := range due {
-		switch found := results[i]; {
+		found := results[i]
+		if found.Err == nil && p.assignments == 0 && c.journal.stop(p).PassedBy(found.End) {
+			p.acceptGap = false // An earlier run has accepted that gap, and the operator has seen no other.
+		}
+		switch {
 		case c.find(p.Partition) != p || p.end != endsBefore[i]: // The answer is out of date.
 		case p.assigned && found.Err == nil && (found.End < p.end || found.LogStart < p.logStart):
 			c.unassign(p, nil)
-		case p.stoppedAtGap() && found.Err == nil && found.End > p.end:
-			p.forgetStop()
+		case p.stoppedAtGap() && found.Err == nil:
+			p.end = found.End
+			if p.stop.PassedBy(p.end) {
+				c.noticef("Resuming %s, because its copy has grown since the stop.", p.Partition)
+				p.forgetStop()
+			}
 		case !p.isDue():
 		case found.Err != nil:
 			p.err = fmt.Errorf("reading the destination: %w", found.Err)
@@ -75,11 +84,8 @@ func (p *partition) isDue() bool {
 	return !p.assigned && p.stop == nil && !p.topic.ensuredAt.IsZero() && !time.Now().Before(p.resumeAt)
 }
 
-// stoppedAtGap reports whether this process has copied up to records that the source has deleted. A delayed
-// append of another process can still bring them.
-func (p *partition) stoppedAtGap() bool {
-	return causeOf(p.stop) == mirror.CauseExpired && p.assignments > 0
-}
+// stoppedAtGap reports whether the copy ends before records that the source has removed.
+func (p *partition) stoppedAtGap() bool { return causeOf(p.stop).Acceptable() }
 
 // assign chooses where to read. The journal is ahead of this process if a second one is copying.
 func (c *copier) assign(p *partition, found destination.Result) source.Assignment {
@@ -88,14 +94,15 @@ func (c *copier) assign(p *partition, found destination.Result) source.Assignmen
 			found.End, p.position.Offset-1, p.Partition)
 	}
 	saved := c.journal.checkpoint(p)
+	lastCopiedMs := cmp.Or(max(p.position.CaughtUpMs, saved.CaughtUpMs), max(p.topic.lastRun.UnixMilli(), 0))
 	p.position = mirror.ResumePosition(found.End, p.position, positionOf(saved))
 	p.firstCopy = p.firstCopy && saved.FirstCopy || p.position.CaughtUpMs == 0
 	p.end, p.logStart = found.End, found.LogStart
 	if p.assignments == 0 {
 		p.firstEnd = found.End
-		if found.End > 0 && saved.CaughtUpMs == 0 { // The last process died before its first checkpoint.
-			p.position.CaughtUpMs = max(p.topic.lastRun.UnixMilli(), 0)
-		}
+	}
+	if found.End > 0 && p.position.CaughtUpMs == 0 { // No checkpoint fits, but the copy is at least this old.
+		p.position.CaughtUpMs = lastCopiedMs
 	}
 	p.assigned = true
 	p.assignments++

@@ -36,6 +36,7 @@ func (c *copier) store(ctx context.Context, response []source.Fetched) {
 	for _, t := range transfers {
 		end := t.result.End
 		if t.Stop != nil { // An empty append shows whether another process has copied what this one has missed.
+			t.Stop = &mirror.Stop{Cause: t.Stop.Cause, Message: t.Stop.Message, CopyEnd: end}
 			appended = append(appended, t)
 			appends = append(appends, destination.Append{Target: t.to.Target, End: end})
 			continue

@@ -26,14 +26,17 @@ func Status(ctx context.Context, config Config) (Report, error) {
 	if err != nil {
 		return Report{}, err
 	}
-	s.glanceAtSource(ctx, v)
 	// A partition without a leader is shown with its checkpoint.
 	ends, _ := source.Offsets(ctx, s.to, namesOf(v.unreleased()))
 	for _, p := range partitionsOf(v.topics) {
 		if end, ok := ends[p.Partition]; ok {
 			p.end = end.HighWatermark
 		}
+		if p.stop.PassedBy(p.end) {
+			p.stop = nil
+		}
 	}
+	s.glanceAtSource(ctx, v)
 	return s.reportStandby(v), nil
 }
 

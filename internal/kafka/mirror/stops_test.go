@@ -3,6 +3,7 @@ package mirror_test
 import (
 	"bytes"
 	"context"
+	"errors"
 	"fmt"
 	"net"
 	"strings"
@@ -43,6 +44,56 @@ func TestStop_ExpiredUntilTheGapIsAccepted(t *testing.T) {
 		p.from.Produce("t", 0, "g")
 		p.awaitCopy("t", 0)
 		expect(p, "cause", p.cause("t"), "")
+	})
+}
+
+// withPassedGap runs a test after a mirror has accepted a gap, and was killed before its checkpoint.
+func withPassedGap(t *testing.T, test func(*pair)) {
+	withPair(t, func(p *pair) {
+		p.succeeds(once)
+		p.from.Produce("t", 0, "expired")
+		p.from.Produce("t", 0, "beyond")
+		p.from.deleteRecords("t", 4)
+		p.fails(once, "t-0")
+		p.config.AcceptGap = func(string) bool { return true }
+		p.fails(p.killedAfterAppending("beyond"), "")
+		test(p)
+	})
+}
+
+func TestStop_ThatHasEndedExcusesNoOtherGap(t *testing.T) {
+	withPassedGap(t, func(p *pair) {
+		p.from.Produce("t", 0, "unseen")
+		p.from.deleteRecords("t", 6)
+		p.fails(once, "offsets 5 to 5")
+		expect(p, "cause", p.cause("t"), core.CauseExpired)
+	})
+}
+
+func TestStop_ThatHasEndedHidesNoRecreation(t *testing.T) {
+	withPassedGap(t, func(p *pair) {
+		p.from.deleteTopic("t")
+		p.from.CreateTopic("t", 2, 1)
+		expect(p, "cause", p.succeeds(mirror.Status).Topics[0].Partitions[0].Cause, core.CauseRecreated)
+	})
+}
+
+func TestStop_EndsWithTheAppendThatPassesTheGap(t *testing.T) {
+	withPassedGap(t, func(p *pair) {
+		p.config.AcceptGap = nil
+		expect(p, "cause", p.cause("t"), "")
+		p.succeeds(mirror.Promote)
+		expect(p, "copy", p.to.values("t"), "beyond")
+	})
+}
+
+// killedAfterAppending returns a run that ends before it has written the checkpoint of a value.
+func (p *pair) killedAfterAppending(value string) command {
+	appended := false
+	return p.killedAt(once, func(key kmsg.Key, request []byte) bool {
+		fatal := appended && key == kmsg.Produce
+		appended = appended || bytes.Contains(request, []byte(value))
+		return fatal
 	})
 }
 
@@ -119,12 +170,7 @@ func TestStop_ReplacedAfterTheCheckpoint(t *testing.T) {
 	withUncleanSource(t, func(p *pair) {
 		p.from.loseTail(2, 3, func() {
 			p.from.Produce("u", 0, "lost")
-			appended := false
-			p.fails(p.killedAt(once, func(key kmsg.Key, request []byte) bool {
-				fatal := appended && key == kmsg.Produce
-				appended = appended || bytes.Contains(request, []byte("lost"))
-				return fatal
-			}), "")
+			p.fails(p.killedAfterAppending("lost"), "")
 		})
 		p.from.Produce("u", 0, "other")
 		p.from.Produce("u", 0, "more")
@@ -152,22 +198,27 @@ func TestStop_DeletedAndRecreated(t *testing.T) {
 	})
 }
 
+var eagerCompaction = []string{
+	"cleanup.policy=compact", "segment.ms=1000", "delete.retention.ms=8000", "min.cleanable.dirty.ratio=0",
+}
+
+// overwriteUntilCompacted writes one key for longer than eagerCompaction keeps tombstones.
+func (p *pair) overwriteUntilCompacted(topic string) {
+	producer := p.from.Producer()
+	for i := range 8 {
+		p.from.check(nil, p.from.send(producer, topic, "k", fmt.Sprint(i)))
+		time.Sleep(2 * time.Second)
+	}
+	await(p, "compacted", true, func() bool { return len(p.from.Records(topic, 0)) <= 2 })
+}
+
 func TestStop_CompactedForTooLong(t *testing.T) {
 	withPair(t, func(p *pair) {
-		p.from.CreateTopic("c", 1, 1, "cleanup.policy=compact", "segment.ms=1000", "delete.retention.ms=8000",
-			"min.cleanable.dirty.ratio=0")
-		producer := p.from.Producer()
-		overwrite := func() {
-			for i := range 8 {
-				p.from.check(nil, p.from.send(producer, "c", "k", fmt.Sprint(i)))
-				time.Sleep(2 * time.Second)
-			}
-			await(p, "compacted", true, func() bool { return len(p.from.Records("c", 0)) <= 2 })
-		}
-		overwrite()
+		p.from.CreateTopic("c", 1, 1, eagerCompaction...)
+		p.overwriteUntilCompacted("c")
 		p.succeeds(once)
 		p.expectCopy("c", 0)
-		overwrite()
+		p.overwriteUntilCompacted("c")
 		p.fails(once, "c-0")
 		expect(p, "cause", p.cause("c"), core.CauseCompacted)
 		p.config.AcceptGap = func(string) bool { return true }
@@ -225,5 +276,42 @@ func TestRun_CopiesAgainWhatTheDestinationLost(t *testing.T) {
 		})
 		p.awaitNotice("has lost the offsets 1 to 1")
 		p.awaitCopy("u", 0)
+	})
+}
+
+// withLostCopy runs a test after the destination has lost offset 1 of the topic u, but not its checkpoint.
+func withLostCopy(t *testing.T, settings []string, test func(*pair)) {
+	withBrokers(t, 1, 3, func(p *pair) {
+		settings = append(settings, "unclean.leader.election.enable=true", "min.insync.replicas=1")
+		p.from.CreateTopic("u", 1, 1, settings...)
+		p.to.CreateTopicOn("u", []int32{2, 3})
+		p.only("u")
+		producer := p.from.Producer()
+		p.from.check(nil, p.from.send(producer, "u", "k", "kept"))
+		p.succeeds(once)
+		p.to.loseTail(2, 3, func() {
+			p.from.check(nil, p.from.send(producer, "u", "k", "lost"))
+			p.succeeds(once)
+		})
+		test(p)
+	})
+}
+
+func TestStop_ExpiredBelowTheCheckpoint(t *testing.T) {
+	withLostCopy(t, nil, func(p *pair) {
+		p.from.deleteRecords("u", 2)
+		p.fails(once, "offsets 1 to 1")
+		expect(p, "cause", p.cause("u"), core.CauseExpired)
+		report, err := mirror.Promote(p.Context(), p.config)
+		expect(p, "refused", errors.Is(err, mirror.ErrStopped), true)
+		expect(p, "end", report.Topics[0].Partitions[0].End, 1)
+	})
+}
+
+func TestStop_CompactedBelowTheCheckpoint(t *testing.T) {
+	withLostCopy(t, eagerCompaction, func(p *pair) {
+		p.overwriteUntilCompacted("u")
+		p.fails(once, "u-0")
+		expect(p, "cause", p.cause("u"), core.CauseCompacted)
 	})
 }
