@@ -165,12 +165,17 @@ func recordValues(v batch.View) ([][]byte, error) {
 
 // verifySnapshot reads and checks a whole snapshot, and returns its header.
 func (e *Engine) verifySnapshot(id kraft.SnapshotID) (snapshotHeader, error) {
+	return e.scanSnapshot(id, ignoreRecord)
+}
+
+// scanSnapshot reads a snapshot until yield returns false, and returns its header.
+func (e *Engine) scanSnapshot(id kraft.SnapshotID, yield func([]byte) bool) (snapshotHeader, error) {
 	f, err := e.store.OpenSnapshot(id)
 	if err != nil {
 		return snapshotHeader{}, err
 	}
 	defer f.Close()
-	return readSnapshot(f, id, ignoreRecord)
+	return readSnapshot(f, id, yield)
 }
 
 // restoreSnapshot loads a snapshot into the machine, which must see nothing of a corrupt one. So h comes from
@@ -309,21 +314,11 @@ func (e *Engine) oldestSnapshotExpired(ids []kraft.SnapshotID) bool {
 		return false
 	}
 	if e.oldestSnapshot == nil || e.oldestSnapshot.id != ids[0] { // A read can wait for a busy disk.
-		h, err := e.readSnapshotHeader(ids[0])
+		h, err := e.scanSnapshot(ids[0], func([]byte) bool { return false })
 		if err != nil {
 			return false
 		}
 		e.oldestSnapshot = &h
 	}
 	return e.now.Sub(time.UnixMilli(e.oldestSnapshot.lastAppendTime)) > e.cfg.Retention
-}
-
-// readSnapshotHeader reads a snapshot up to its first record.
-func (e *Engine) readSnapshotHeader(id kraft.SnapshotID) (snapshotHeader, error) {
-	f, err := e.store.OpenSnapshot(id)
-	if err != nil {
-		return snapshotHeader{}, err
-	}
-	defer f.Close()
-	return readSnapshot(f, id, func([]byte) bool { return false })
 }
