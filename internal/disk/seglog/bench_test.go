@@ -39,7 +39,7 @@ func BenchmarkAppend(b *testing.B) {
 				}
 				if l.SegmentCount() > 2 {
 					_, _ = l.ApplyRetention(1000, l.EndOffset())
-					_ = l.dir.PurgeDeleted(1 << 60)
+					_ = l.dir.PurgeDeleted(1<<60, nil)
 				}
 			}
 		})

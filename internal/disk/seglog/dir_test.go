@@ -55,7 +55,7 @@ func TestOpenDirClassifiesFolders(t *testing.T) {
 	if got := fmt.Sprint(d.UnopenedLogs(), d.Strays(), d.UnopenedFutures()); got != "[a--1 a-b-7] [a-1."+hex+"-stray] [a-2]" {
 		t.Fatal(got)
 	}
-	if err := errors.Join(d.Checkpoint(0), d.PurgeDeleted(0)); err != nil {
+	if err := errors.Join(d.Checkpoint(0), d.PurgeDeleted(0, nil)); err != nil {
 		t.Fatal(err)
 	}
 	ents, _ := m.ReadDir("/data")
@@ -89,7 +89,7 @@ func TestLateReaderDoesNotDisturbTheRemovalOfADeletedLog(t *testing.T) {
 		t.Error("the reader has created the index again")
 	}
 	faults.Fail(vfs.OpRemove, "", 1, vfs.Fault{Err: syscall.ENOTEMPTY})
-	noErrors(t, d.PurgeDeleted(math.MaxInt64))
+	noErrors(t, d.PurgeDeleted(math.MaxInt64, nil))
 	if missing, _ := isMissing(disk, l.Path()); !missing {
 		t.Error("the folder is still there")
 	}
@@ -118,7 +118,7 @@ func TestDeleteShortensALongFolderName(t *testing.T) {
 		// A deleted log may still serve a read, or fail it.
 		t.Log("read after delete")
 	}
-	if err := d.PurgeDeleted(1 << 60); err != nil {
+	if err := d.PurgeDeleted(1<<60, nil); err != nil {
 		t.Fatal(err)
 	}
 	if _, err := m.Stat(l.Path()); !os.IsNotExist(err) {

@@ -340,7 +340,7 @@ func TestSliceOutlivesItsSegment(t *testing.T) {
 	if n, err := l.ApplyRetention(1, l.EndOffset()); n == 0 || err != nil {
 		t.Fatal(n, err)
 	}
-	if err := d.PurgeDeleted(1 << 60); err != nil {
+	if err := d.PurgeDeleted(1<<60, nil); err != nil {
 		t.Fatal(err)
 	}
 	b, err := s.AppendTo(nil)

@@ -12,10 +12,8 @@ import (
 
 // PurgeDeleted removes the deleted files and folders whose delay has passed, and retries the deletions of
 // logs that failed for lack of space or descriptors. The owner calls it every few seconds.
-func (d *Dir) PurgeDeleted(now int64) error { return d.PurgeDeletedUntil(now, nil) }
-
-// PurgeDeletedUntil is PurgeDeleted, but leaves the remaining files to the next call once stop is closed.
-func (d *Dir) PurgeDeletedUntil(now int64, stop <-chan struct{}) error {
+// Once stop is closed, it leaves the remaining files to the next call.
+func (d *Dir) PurgeDeleted(now int64, stop <-chan struct{}) error {
 	_, err := d.removeDueFiles(now, stop)
 	d.removalsMu.Lock()
 	failedDeletes := d.failedDeletes

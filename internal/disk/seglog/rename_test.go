@@ -57,11 +57,11 @@ func TestPurgeRetriesADeletionThatAFullDiskRefused(t *testing.T) {
 	l := openLog(t, d)
 	mustAppend(t, l, oneBatch(t, 0, 3, 1, 0))
 	f.Fail(vfs.OpRename, "t-0", 1, vfs.Fault{Err: syscall.ENOSPC, Forever: true})
-	if l.Delete() == nil || d.PurgeDeleted(0) == nil {
+	if l.Delete() == nil || d.PurgeDeleted(0, nil) == nil {
 		t.Fatal("the rename did not fail")
 	}
 	f.Clear()
-	if err := d.PurgeDeleted(0); err != nil || d.Has("t", 0) {
+	if err := d.PurgeDeleted(0, nil); err != nil || d.Has("t", 0) {
 		t.Error("the log is still there", err)
 	}
 }
@@ -78,7 +78,7 @@ func TestDiscardCompletesADeletionThatAFullDiskRefused(t *testing.T) {
 	if err := d.DeleteUnopened("t", 0); err != nil || d.Has("t", 0) {
 		t.Error("the log is still there", err)
 	}
-	if err := d.PurgeDeleted(0); err != nil {
+	if err := d.PurgeDeleted(0, nil); err != nil {
 		t.Error(err)
 	}
 }
@@ -102,7 +102,7 @@ func TestDiscardOnADiskThatStaysFullReturns(t *testing.T) {
 		t.Errorf("got %v, want a full disk", err)
 	}
 	f.Clear()
-	if err := d.PurgeDeleted(0); err != nil || d.Has("t", 0) {
+	if err := d.PurgeDeleted(0, nil); err != nil || d.Has("t", 0) {
 		t.Error("the log is still there", err)
 	}
 }

@@ -112,7 +112,7 @@ func (s *scenario) runChange(c *datadriven.TestData) (string, error) {
 	case "flush":
 		err = s.l.Flush()
 	case "checkpoint":
-		err = errors.Join(s.d.Checkpoint(s.now), s.d.PurgeDeleted(s.now))
+		err = errors.Join(s.d.Checkpoint(s.now), s.d.PurgeDeleted(s.now, nil))
 	case "roll":
 		err = s.l.Roll(s.now)
 	case "retain":

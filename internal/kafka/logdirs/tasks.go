@@ -133,7 +133,7 @@ func (d *Dir) removeDeletedFiles() {
 		}
 		roundEnded := make(chan struct{})
 		timer := time.AfterFunc(removalRound, func() { close(roundEnded) })
-		err := d.disk.PurgeDeletedUntil(d.set.cfg.Now().UnixMilli(), roundEnded)
+		err := d.disk.PurgeDeleted(d.set.cfg.Now().UnixMilli(), roundEnded)
 		unfinished = !timer.Stop() && err == nil
 		if err != nil {
 			d.onRemovalError(err)
