@@ -36,6 +36,9 @@ func (s *step) hasBandwidth(p *Partition, destinations []NodeID, t *traffic) boo
 	if s.cfg.Rate == 0 {
 		return true
 	}
+	if !s.growth.isReliable() && s.hasBusyThrottle(p, destinations, t) {
+		return false
+	}
 	for id, needed := range s.upkeep(p, destinations) {
 		rate, _ := s.cfg.rateAt(s.brokers[id.broker], id.side)
 		used := t.upkeep[id]
@@ -45,6 +48,18 @@ func (s *step) hasBandwidth(p *Partition, destinations []NodeID, t *traffic) boo
 		}
 	}
 	return true
+}
+
+// hasBusyThrottle reports whether the copies in flight keep one of a move's throttles busy beyond the next
+// step. The move then loses no time by waiting.
+func (s *step) hasBusyThrottle(p *Partition, destinations []NodeID, t *traffic) bool {
+	const busySeconds = 2
+	isBusy := func(id NodeID, side Side, bytesLeft int64) bool {
+		rate, _ := s.cfg.rateAt(s.brokers[id], side)
+		return bytesLeft/busySeconds > rate
+	}
+	return isBusy(p.Leader, LeaderSide, t.outgoing[p.Leader]) ||
+		slices.ContainsFunc(destinations, func(id NodeID) bool { return isBusy(id, FollowerSide, t.incoming[id]) })
 }
 
 // rateAt returns the throttle that applies at a broker, and whether it is the operator's, which gets no

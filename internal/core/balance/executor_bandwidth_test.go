@@ -46,13 +46,26 @@ func (m *model) finishUnderLoad(written []int64, firstStep int) {
 }
 
 func TestFiveBusyPartitionsOfOneLeaderAreMoved(t *testing.T) {
-	for _, firstStep := range []int{0, 5} { // The writes may begin when all five are in flight.
+	for _, firstStep := range []int{0, 15} { // The writes may begin when all five are in flight.
 		m := newModel(t, newCluster(4, 0), 2)
 		m.cfg.MovesPerBroker = DefaultMovesPerBroker
 		var written []int64
 		for i := range 5 {
 			m.add("t", i, 6*testRate, 1, 2, 3)
 			written = append(written, testRate/8)
+		}
+		m.finishUnderLoad(written, firstStep)
+	}
+}
+
+func TestWritesThatTheFirstViewsMissAreCounted(t *testing.T) {
+	for firstStep := range 6 {
+		m := newModel(t, newCluster(4, 0), 2)
+		m.cfg.MovesPerBroker = DefaultMovesPerBroker
+		var written []int64
+		for i := range 10 {
+			m.add("t", i, 20*testRate, 1, 2, 3)
+			written = append(written, testRate/2)
 		}
 		m.finishUnderLoad(written, firstStep)
 	}

@@ -10,7 +10,7 @@ import (
 // traffic is the copying that each broker is busy with, whoever started it.
 type traffic struct {
 	sending, receiving map[NodeID]int
-	incoming           map[NodeID]int64
+	outgoing, incoming map[NodeID]int64
 	upkeep             map[throttleID]int64 // see step.upkeep
 	// lagging has the brokers of replicas that have left the ISR during the run, and of their leaders. They
 	// are overloaded or catching up after a restart, and more copies would make it worse.
@@ -29,13 +29,15 @@ func (s *step) addTraffic(t *traffic, p *Partition, destinations []NodeID) {
 	for _, id := range destinations {
 		t.sending[p.Leader]++
 		t.receiving[id]++
+		t.outgoing[p.Leader] += p.bytesLeft(id)
 		t.incoming[id] += p.bytesLeft(id)
 	}
 }
 
 func (s *step) currentTraffic() *traffic {
 	t := &traffic{
-		sending: map[NodeID]int{}, receiving: map[NodeID]int{}, incoming: map[NodeID]int64{},
+		sending: map[NodeID]int{}, receiving: map[NodeID]int{},
+		outgoing: map[NodeID]int64{}, incoming: map[NodeID]int64{},
 		upkeep: map[throttleID]int64{}, lagging: map[NodeID]PartitionID{}, lists: map[string]listBytes{},
 	}
 	for _, f := range s.running {
