@@ -36,9 +36,6 @@ func (s *step) hasBandwidth(p *Partition, destinations []NodeID, t *traffic) boo
 	if s.cfg.Rate == 0 {
 		return true
 	}
-	if !s.growth.isReliable() && s.hasBusyThrottle(p, destinations, t) {
-		return false
-	}
 	for id, needed := range s.upkeep(p, destinations) {
 		rate, _ := s.cfg.rateAt(s.brokers[id.broker], id.side)
 		used := t.upkeep[id]
@@ -50,9 +47,12 @@ func (s *step) hasBandwidth(p *Partition, destinations []NodeID, t *traffic) boo
 	return true
 }
 
-// hasBusyThrottle reports whether the copies in flight keep one of a move's throttles busy beyond the next
-// step. The move then loses no time by waiting.
-func (s *step) hasBusyThrottle(p *Partition, destinations []NodeID, t *traffic) bool {
+// awaitsEstimate reports whether a move should wait until the writes have been measured. It does so only if
+// the copies in flight keep one of its throttles busy beyond the next step.
+func (s *step) awaitsEstimate(p *Partition, destinations []NodeID, t *traffic) bool {
+	if s.cfg.Rate == 0 || len(destinations) == 0 || s.growth.isReliable() {
+		return false
+	}
 	const busySeconds = 2
 	isBusy := func(id NodeID, side Side, bytesLeft int64) bool {
 		rate, _ := s.cfg.rateAt(s.brokers[id], side)

@@ -71,6 +71,21 @@ func TestWritesThatTheFirstViewsMissAreCounted(t *testing.T) {
 	}
 }
 
+func TestNoMoveOvertakesAnUrgentOneThatAwaitsTheEstimate(t *testing.T) {
+	m := newModel(t, newCluster(9, 0), 2)
+	m.add("t", 0, 20*testRate, 1, 2).ISR = []NodeID{1}
+	m.add("t", 1, 20*testRate, 1, 2).ISR = []NodeID{1}
+	m.add("t", 2, 20*testRate, 3, 2)
+	m.steps(5)
+	if moving := m.inFlight(); len(moving) != 1 || moving[0].Leader != 1 {
+		t.Errorf("%d moves have started, want one urgent move", len(moving))
+	}
+	m.steps(6)
+	if moving := m.inFlight(); len(moving) != 3 {
+		t.Errorf("%d moves have started after the estimate, want 3", len(moving))
+	}
+}
+
 func TestGrowingPartitionsAreMovedWithinTheThrottle(t *testing.T) {
 	eachSeed(t, 100, func(t *testing.T, r *rand.Rand) {
 		m := newModel(t, newCluster(6, 0), 2)

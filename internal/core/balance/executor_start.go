@@ -3,6 +3,7 @@ package balance
 import (
 	"cmp"
 	"fmt"
+	"math"
 	"slices"
 	"strings"
 )
@@ -88,6 +89,7 @@ func (s *step) startMoves() {
 		return cmp.Compare(s.startRank(&a), s.startRank(&b))
 	})
 	t := s.currentTraffic()
+	waitingRank := math.MaxInt // Less urgent moves must not take the bandwidth of one that awaits the estimate.
 	s.pending = slices.DeleteFunc(s.pending, func(m Move) bool {
 		p := s.parts[m.ID]
 		if p == nil || !s.inScope(&m) || !s.stillValid(&m, p, t) {
@@ -95,6 +97,10 @@ func (s *step) startMoves() {
 			return true
 		}
 		if len(s.actions.Start) >= maxBatch || !s.mayStart(&m, p, t) {
+			return false
+		}
+		if rank := s.startRank(&m); rank > waitingRank || s.awaitsEstimate(p, m.Added(), t) {
+			waitingRank = min(waitingRank, rank)
 			return false
 		}
 		s.countListEntries(t, &m)
