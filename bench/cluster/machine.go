@@ -3,6 +3,7 @@
 package main
 
 import (
+	"errors"
 	"fmt"
 	"io"
 	"os"
@@ -99,4 +100,18 @@ func (p *pageCache) fill() error {
 	}
 	_, err = io.Copy(io.Discard, p.file)
 	return err
+}
+
+// touchFreePages writes and deletes a file, whose pages the next writes reuse. It spares a load the cost of
+// their first touch, if that load is too short to reuse its own pages.
+func touchFreePages(dir string, bytes int64) error {
+	f, err := os.CreateTemp(dir, "pages")
+	if err != nil {
+		return err
+	}
+	block := make([]byte, 1<<20)
+	for written := int64(0); written < bytes && err == nil; written += int64(len(block)) {
+		_, err = f.Write(block)
+	}
+	return errors.Join(err, f.Close(), os.Remove(f.Name()))
 }

@@ -27,6 +27,9 @@ func (n refill) measure(ctx context.Context, c *cluster, d time.Duration) ([]fig
 		return nil, err
 	}
 	c.settleLink(ctx)
+	if err := touchFreePages(filepath.Dir(c.nodes[2].Data), 2*total); err != nil {
+		return nil, err
+	}
 	if err := n.addReplicas(ctx, c, t); err != nil {
 		return nil, err
 	}
