@@ -2,6 +2,7 @@ package balance
 
 import (
 	"math/rand/v2"
+	"slices"
 	"testing"
 	"time"
 )
@@ -45,29 +46,27 @@ func (m *model) finishUnderLoad(written []int64, firstStep int) {
 	m.wantNoThrottles()
 }
 
-func TestFiveBusyPartitionsOfOneLeaderAreMoved(t *testing.T) {
-	for _, firstStep := range []int{0, 15} { // The writes may begin when all five are in flight.
-		m := newModel(t, newCluster(4, 0), 2)
-		m.cfg.MovesPerBroker = DefaultMovesPerBroker
-		var written []int64
-		for i := range 5 {
-			m.add("t", i, 6*testRate, 1, 2, 3)
-			written = append(written, testRate/8)
-		}
-		m.finishUnderLoad(written, firstStep)
+// moveEqualPartitions drains a follower of count partitions of one leader, under finishUnderLoad.
+func moveEqualPartitions(t *testing.T, count int, size, written int64, firstStep int) {
+	t.Helper()
+	m := newModel(t, newCluster(4, 0), 2)
+	m.cfg.MovesPerBroker = DefaultMovesPerBroker
+	for i := range count {
+		m.add("t", i, size, 1, 2, 3)
 	}
+	m.finishUnderLoad(slices.Repeat([]int64{written}, count), firstStep)
+}
+
+func TestFiveBusyPartitionsOfOneLeaderAreMoved(t *testing.T) {
+	for _, firstStep := range []int{0, 5, 15} {
+		moveEqualPartitions(t, 5, 6*testRate, testRate/8, firstStep)
+	}
+	moveEqualPartitions(t, 5, 20*testRate, testRate/8, 15) // The writes begin when all five are in flight.
 }
 
 func TestWritesThatTheFirstViewsMissAreCounted(t *testing.T) {
 	for firstStep := range 6 {
-		m := newModel(t, newCluster(4, 0), 2)
-		m.cfg.MovesPerBroker = DefaultMovesPerBroker
-		var written []int64
-		for i := range 10 {
-			m.add("t", i, 20*testRate, 1, 2, 3)
-			written = append(written, testRate/2)
-		}
-		m.finishUnderLoad(written, firstStep)
+		moveEqualPartitions(t, 10, 20*testRate, testRate/2, firstStep)
 	}
 }
 
