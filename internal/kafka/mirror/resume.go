@@ -41,8 +41,9 @@ func (c *copier) resume(ctx context.Context) error {
 	var assignments []source.Assignment
 	for i, p := range due {
 		found := results[i]
-		if found.Err == nil && p.assignments == 0 && c.journal.stop(p).PassedBy(found.End) {
-			p.acceptGap = false // An earlier run has accepted that gap, and the operator has seen no other.
+		if found.Err == nil && p.acceptGap && p.assignments == 0 && c.journal.stop(p).PassedBy(found.End) {
+			c.noticef("An earlier run has passed the gap in %s. Another gap will stop it again.", p.Partition)
+			p.acceptGap = false
 		}
 		switch {
 		case c.find(p.Partition) != p || p.end != endsBefore[i]: // The answer is out of date.

@@ -66,6 +66,7 @@ func TestStop_ThatHasEndedExcusesNoOtherGap(t *testing.T) {
 		p.from.Produce("t", 0, "unseen")
 		p.from.deleteRecords("t", 6)
 		p.fails(once, "offsets 5 to 5")
+		p.awaitNotice("An earlier run has passed the gap in t-0")
 		expect(p, "cause", p.cause("t"), core.CauseExpired)
 	})
 }
