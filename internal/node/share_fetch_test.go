@@ -3,6 +3,7 @@ package node
 import (
 	"errors"
 	"fmt"
+	"maps"
 	"slices"
 	"testing"
 	"time"
@@ -362,31 +363,61 @@ func TestShareFetch_FeatureDowngradedInUse(t *testing.T) {
 	a.expect(9, soon, "0-1*2")
 }
 
-// play has a member accept or give back records until the disk of its node stops. It tells what was accepted.
-func (s *sharer) play() (accepted map[int64]bool, again []int64) {
-	accepted, released := map[int64]bool{}, map[int64]bool{}
+// played is what a member knows after its node has stopped.
+type played struct {
+	accepted map[int64]bool // The node has confirmed these.
+	// unanswered is the record that the member was accepting when the node stopped, or -1. Another file
+	// operation can stop the node after it has stored that acknowledgement and before it answers.
+	unanswered int64
+}
+
+// play has a member accept or give back records until the disk of its node stops.
+func (s *sharer) play() played {
+	out, released := played{accepted: map[int64]bool{}, unanswered: -1}, map[int64]bool{}
 	for range 12 {
 		_, got, err := s.fetch(4, 10*time.Millisecond)
 		if err != nil {
-			return accepted, again
+			return out
 		}
 		for _, at := range got {
-			if accepted[at] {
-				again = append(again, at)
+			if out.accepted[at] {
+				s.r.t.Errorf("%d was accepted and came again", at)
 			}
-			how := int8(1)
 			if at%5 == 3 && !released[at] {
-				released[at], how = true, 2
+				released[at] = true
+				if s.tell(at, at, 2) != nil {
+					return out
+				}
+				continue
 			}
-			if err := s.tell(at, at, how); err != nil {
-				return accepted, again
+			if s.tell(at, at, 1) != nil {
+				out.unanswered = at
+				return out
 			}
-			if how == 1 {
-				accepted[at] = true
-			}
+			out.accepted[at] = true
 		}
 	}
-	return accepted, again
+	return out
+}
+
+// storedAsAccepted asks the coordinator whether group g has finished with a record of s-0.
+func (r *rig) storedAsAccepted(topic [16]byte, at int64) bool {
+	var state *kmsg.ReadShareGroupStateResponseTopicPartition
+	await(r.t, "the share group's state", func() bool {
+		p := r.n.broker.Partition("s", 0)
+		if p == nil {
+			return false
+		}
+		var err error
+		state, err = r.shareState(topic, 0, p.LeaderEpoch())
+		return err == nil && state.ErrorCode == 0
+	})
+	for _, b := range state.StateBatches {
+		if b.FirstOffset <= at && at <= b.LastOffset {
+			return b.DeliveryState == 2
+		}
+	}
+	return at < state.StartOffset
 }
 
 // A node that is killed at any file operation, with acknowledgements under way, delivers again what wasn't
@@ -394,7 +425,7 @@ func (s *sharer) play() (accepted map[int64]bool, again []int64) {
 func TestShareFetch_KilledAnywhere(t *testing.T) {
 	long.Test(t)
 	const records = 40
-	killed := func(halt int) (accepted map[int64]bool, ops int, disk *vfs.Mem) {
+	killed := func(halt int) (known played, ops int, disk *vfs.Mem) {
 		disk = emptyDisk(t)
 		f := vfs.NewFaults(disk)
 		r := mustBoot(t, f, shareKeys...)
@@ -403,20 +434,22 @@ func TestShareFetch_KilledAnywhere(t *testing.T) {
 		if halt > 0 {
 			f.HaltAfter(halt)
 		}
-		accepted, again := m.play()
-		if again != nil {
-			t.Errorf("%v were accepted and came again", again)
-		}
+		known = m.play()
 		ops = f.Ops() - before
 		r.kill(f)
-		return accepted, ops, disk.AfterKill()
+		return known, ops, disk.AfterKill()
 	}
 	_, total, _ := killed(0)
 	step := max(total/(8*thorough()), 1)
 	for halt := 1; halt < total; halt += step {
-		accepted, _, disk := killed(halt)
+		known, _, disk := killed(halt)
 		r := mustBoot(t, disk, shareKeys...)
 		m := r.sharer("b", r.topicID("s"))
+		accepted := known.accepted
+		if known.unanswered >= 0 && r.storedAsAccepted(m.topic, known.unanswered) {
+			t.Logf("killed after %d operations: accepting %d was stored but not answered", halt, known.unanswered)
+			accepted[known.unanswered] = true
+		}
 		for end := time.Now().Add(soon); len(accepted) < records && time.Now().Before(end); {
 			_, got, err := m.fetch(records, 10*time.Millisecond)
 			if err != nil {
@@ -433,7 +466,8 @@ func TestShareFetch_KilledAnywhere(t *testing.T) {
 			}
 		}
 		if _, got, err := m.fetch(records, 0); len(accepted) != records || got != nil || err != nil {
-			t.Errorf("killed after %d operations: %d of %d records, then %v, %v", halt, len(accepted), records, got, err)
+			t.Errorf("killed after %d operations: of %d records came %v, then %v, %v; the state is %s",
+				halt, records, slices.Sorted(maps.Keys(accepted)), got, err, r.readShare(m.topic, 0, 99))
 		}
 		_ = r.end() // what it had to show it has shown
 	}

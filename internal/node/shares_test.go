@@ -76,8 +76,8 @@ func (r *rig) writeShare(topic [16]byte, n int32, at int64) error {
 	return codeOf(resp.Topics[0].Partitions[0].ErrorCode)
 }
 
-// readShare is what is remembered, for a leader of an epoch.
-func (r *rig) readShare(topic [16]byte, n, epoch int32) string {
+// shareState is what is remembered, for a leader of an epoch.
+func (r *rig) shareState(topic [16]byte, n, epoch int32) (*kmsg.ReadShareGroupStateResponseTopicPartition, error) {
 	req := kmsg.NewPtrReadShareGroupStateRequest()
 	req.GroupID = "g"
 	req.Topics = []kmsg.ReadShareGroupStateRequestTopic{{
@@ -86,9 +86,17 @@ func (r *rig) readShare(topic [16]byte, n, epoch int32) string {
 	}}
 	resp, err := ask[*kmsg.ReadShareGroupStateResponse](r, req)
 	if err != nil {
+		return nil, err
+	}
+	return &resp.Topics[0].Partitions[0], nil
+}
+
+// readShare returns shareState as text.
+func (r *rig) readShare(topic [16]byte, n, epoch int32) string {
+	p, err := r.shareState(topic, n, epoch)
+	if err != nil {
 		return err.Error()
 	}
-	p := &resp.Topics[0].Partitions[0]
 	out := fmt.Sprint(kerr.Code(p.ErrorCode), " ", p.StateEpoch, " ", p.StartOffset)
 	for _, b := range p.StateBatches {
 		out += fmt.Sprintf(" %d-%d:%d*%d", b.FirstOffset, b.LastOffset, b.DeliveryState, b.DeliveryCount)
