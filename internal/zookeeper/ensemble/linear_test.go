@@ -286,7 +286,7 @@ func (p *powerCut) start() (string, error) {
 
 // kill takes the power away after the next few operations of the disk.
 func (p *powerCut) kill() error {
-	p.faults.HaltAfter(p.faults.Ops() + p.rand.IntN(5))
+	p.faults.HaltAfter(p.rand.IntN(5))
 	select {
 	case <-p.server.Fatal():
 	case <-time.After(2 * time.Second): // nobody writes

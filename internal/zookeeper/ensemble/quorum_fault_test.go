@@ -83,7 +83,7 @@ func (c *cluster) writeAndCutPower(rng *rand.Rand, round int) (acked []string) {
 		writers.Go(func() { results[i] = writeUntilRefused(ctx, m, fmt.Sprintf("/%d-%d-", round, i)) })
 		if all || rng.IntN(3) == 0 {
 			victims = append(victims, m)
-			m.faults.HaltAfter(m.faults.Ops() + 1 + rng.IntN(120)) // The power goes in mid-write.
+			m.faults.HaltAfter(1 + rng.IntN(120)) // The power goes in mid-write.
 		}
 	}
 	time.Sleep(time.Duration(rng.IntN(80_000)) * time.Microsecond)
