@@ -96,6 +96,7 @@ type Executor struct {
 	lackRates  []NodeID            // see RatesNotSet
 
 	growth     Growth
+	idleAt     time.Time        // the first step, or the latest that began with no move in flight
 	allowances map[NodeID]int64 // see updateAllowances
 
 	lastView   []Partition
@@ -155,6 +156,9 @@ func (e *Executor) Step(now time.Time, c *Cluster) (Actions, Status) {
 	}
 	s.observe()
 	e.growth.Observe(now, c)
+	if e.idleAt.IsZero() || e.awaited() == 0 {
+		e.idleAt = now
+	}
 	s.noteDepartures()
 	s.followMoves()
 	// A new plan starts at the next step, if that view agrees: this one may be from a broker that lags.

@@ -47,10 +47,11 @@ func (s *step) hasBandwidth(p *Partition, destinations []NodeID, t *traffic) boo
 	return true
 }
 
-// awaitsEstimate reports whether a move should wait until the writes have been measured. It does so only if
-// the copies in flight keep one of its throttles busy beyond the next step.
+// awaitsEstimate reports whether a move should wait until the writes have been measured for a whole window
+// since the moves began. A shorter time can lie between two batches, and an earlier one before the producers'
+// start. It waits only if the copies in flight keep one of its throttles busy beyond the next step.
 func (s *step) awaitsEstimate(p *Partition, destinations []NodeID, t *traffic) bool {
-	if s.cfg.Rate == 0 || len(destinations) == 0 || s.growth.isReliable() {
+	if s.cfg.Rate == 0 || len(destinations) == 0 || s.now.Sub(s.idleAt) >= growthWindow {
 		return false
 	}
 	const busySeconds = 2

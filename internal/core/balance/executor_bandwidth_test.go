@@ -79,7 +79,7 @@ func TestNoMoveOvertakesAnUrgentOneThatAwaitsTheEstimate(t *testing.T) {
 	if moving := m.inFlight(); len(moving) != 1 || moving[0].Leader != 1 {
 		t.Errorf("%d moves have started, want one urgent move", len(moving))
 	}
-	m.steps(6)
+	m.steps(7) // The first move began in the second step.
 	if moving := m.inFlight(); len(moving) != 3 {
 		t.Errorf("%d moves have started after the estimate, want 3", len(moving))
 	}
@@ -131,5 +131,30 @@ func TestARunThatOnlyFinishesStartsNothing(t *testing.T) {
 	m.wantNoThrottles()
 	if m.copies != 2 || len(m.inFlight()) > 0 {
 		t.Errorf("%d copies, %+v", m.copies, m.status)
+	}
+}
+
+func TestWritesThatBeginAfterALongIdleTimeAreCounted(t *testing.T) {
+	m := newModel(t, newCluster(4, 0), 2)
+	m.cfg.MovesPerBroker = DefaultMovesPerBroker
+	for i := range 10 {
+		m.add("t", i, 20*testRate, 1, 2, 3)
+	}
+	m.scope = scopeNothing // as while a Loop only observes
+	m.steps(60)
+	m.scope, m.outdated, m.status = scopeAll, true, Status{}
+	m.finishUnderLoad(slices.Repeat([]int64{testRate / 2}, 10), 2)
+}
+
+func TestAResumedRunAwaitsTheEstimate(t *testing.T) {
+	m := newModel(t, newCluster(4, 0), 2)
+	for i := range 10 {
+		m.add("t", i, 20*testRate, 1, 2, 3)
+	}
+	m.steps(3)
+	m.restartExecutor()
+	m.steps(5)
+	if moving := m.inFlight(); len(moving) != 1 {
+		t.Errorf("%d moves have started, want 1", len(moving))
 	}
 }

@@ -7,7 +7,6 @@ const growthWindow = 10 * time.Second
 
 // Growth estimates from successive views how fast each partition is written. The zero value is ready to use.
 type Growth struct {
-	beganAt    time.Time
 	observedAt time.Time
 	partitions map[PartitionID]partitionGrowth // those of the last view that were not empty
 }
@@ -21,9 +20,6 @@ type partitionGrowth struct {
 // Observe takes the next view. An interval in which a log shrank does not count: retention, compaction or
 // tiering has hidden what was written in it. Nor does one that begins at zero, which may mean unknown.
 func (g *Growth) Observe(now time.Time, c *Cluster) {
-	if g.beganAt.IsZero() {
-		g.beganAt = now
-	}
 	elapsed := now.Sub(g.observedAt)
 	next := make(map[PartitionID]partitionGrowth, len(g.partitions))
 	for i := range c.Partitions {
@@ -45,6 +41,3 @@ func (g *Growth) Observe(now time.Time, c *Cluster) {
 }
 
 func (g *Growth) rate(id PartitionID) int64 { return int64(g.partitions[id].rate) }
-
-// isReliable reports whether the views span a whole window. A shorter time can lie between two batches.
-func (g *Growth) isReliable() bool { return g.observedAt.Sub(g.beganAt) >= growthWindow }
