@@ -56,7 +56,7 @@ var replicationKeys = []Key{
 	},
 	{
 		Name: "num.replica.fetchers", Type: Int, Default: "1", Valid: "1..", Mode: ClusterWide,
-		Doc: "Number of connections over which this broker replicates from each other broker.",
+		Doc: "Number of connections over which this broker replicates from each other broker. If the key is not set, new replicas may use a second one until they have caught up.",
 	},
 	{
 		Name: "producer.purgatory.purge.interval.requests", Type: Int, Default: "1000", Status: Inapplicable,

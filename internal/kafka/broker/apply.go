@@ -187,5 +187,5 @@ func (b *Broker) applyBrokerSettings(img *meta.Image, d *meta.Delta) {
 func (b *Broker) applyReplicationSettings(s config.Scope) {
 	b.state.LeaderThrottle.SetRate(s.Int64(setting.LeaderReplicationThrottledRate))
 	b.followerThrottle.SetRate(s.Int64(setting.FollowerReplicationThrottledRate))
-	b.state.Host.Fetchers().Resize(s.Int(setting.NumReplicaFetchers))
+	b.state.Host.Fetchers().Resize(s.Int(setting.NumReplicaFetchers), !s.IsSet(setting.NumReplicaFetchers))
 }

@@ -83,17 +83,20 @@ type follower struct {
 	failures  atomic.Int32
 	refused   atomic.Bool // Its latest failure was NOT_LEADER_OR_FOLLOWER.
 	withdrawn atomic.Bool // Its latest position was a replica.WithdrawnPosition.
+	refilling atomic.Bool // It counts in fetcher.refills.
 }
 
 // fetcher fetches from one leader.
 type fetcher struct {
+	pool     *Pool
 	cfg      *Config
 	id       fetcherID
 	log      *slog.Logger
 	client   *peer.Client
 	ctx      context.Context
 	stop     context.CancelFunc
-	assigned int // guarded by the pool's mutex
+	assigned int          // guarded by the pool's mutex
+	refills  atomic.Int32 // the number of assigned followers that are in a refill
 
 	mu        sync.Mutex
 	updates   map[partitionKey]*follower // nil removes the partition
@@ -117,9 +120,10 @@ type fetcher struct {
 	writeback   chan struct{}     // holds an element while startWriteback's goroutine runs
 }
 
-func newFetcher(cfg *Config, id fetcherID) *fetcher {
+func newFetcher(pool *Pool, id fetcherID) *fetcher {
+	cfg := &pool.cfg
 	f := &fetcher{
-		cfg: cfg, id: id, log: obs.RateLimited(cfg.Log.With("leader", id.leader)),
+		pool: pool, cfg: cfg, id: id, log: obs.RateLimited(cfg.Log.With("leader", id.leader)),
 		followers: map[partitionKey]*follower{}, paused: map[*follower]time.Time{},
 		byName: map[partitionName]*follower{}, writeback: make(chan struct{}, 1),
 		replacement: make(chan *peer.Client), window: replica.FetchWindow{Syncs: id.synced},
@@ -162,6 +166,9 @@ func (f *fetcher) run() {
 		}
 		interrupt()
 	}
+	if f.id.extra {
+		f.pool.handBack(f)
+	}
 	f.writeback <- struct{}{} // The logs may be closed next.
 	f.starts.wait()
 }
@@ -177,7 +184,7 @@ func (f *fetcher) round(ctx context.Context, interrupt context.CancelFunc) {
 		_, err := f.client.Version(dial, kmsg.Fetch, math.MaxInt16)
 		cancel()
 		if err != nil {
-			f.resetSession()
+			f.onFailure(err)
 			return
 		}
 	}
@@ -200,13 +207,22 @@ func (f *fetcher) round(ctx context.Context, interrupt context.CancelFunc) {
 		return
 	}
 	if err := f.exchange(ctx, f.session.request(f.cfg, wait)); err != nil {
-		expected := errors.Is(err, context.Canceled) || errors.Is(err, peer.ErrPipelineEnded)
-		if !f.unreachable && !expected {
-			f.unreachable = true
+		f.onFailure(err)
+	} else if f.id.extra && f.refills.Load() == 0 {
+		f.finish()
+	}
+}
+
+func (f *fetcher) onFailure(err error) {
+	expected := errors.Is(err, context.Canceled) || errors.Is(err, peer.ErrPipelineEnded)
+	if !expected {
+		if !f.unreachable {
 			f.log.Warn("fetching from the leader failed; retrying", "error", err)
 		}
-		f.resetSession()
+		f.unreachable = true
+		f.pool.stopExtra(f.id)
 	}
+	f.resetSession()
 }
 
 // poll sends a Fetch. If interrupted ends first, it gives up the request and its connection, but only after

@@ -19,3 +19,13 @@ func TestPipelinedResponsesFitTheShareTogether(t *testing.T) {
 		t.Errorf("%d bytes may be in flight, and %d in each response", all, each)
 	}
 }
+
+func TestAnExtraFetcherTakesNoMemoryFromTheOthers(t *testing.T) {
+	pool := NewPool(Config{MaxBytes: 10 << 20, Memory: 2 << 30}) // 96 MiB, or four windows of 20 MiB
+	for running, want := range map[int64]bool{3: true, 4: false} {
+		pool.cfg.running.Store(running)
+		if got := pool.cfg.hasMemoryForExtra(); got != want {
+			t.Errorf("beside %d fetchers: %v, want %v", running, got, want)
+		}
+	}
+}

@@ -65,7 +65,9 @@ func (c *Config) responseBytes(pipelined bool) int32 {
 }
 
 // windowBytes returns how much one fetcher may have in flight. The kernel's buffers can hold all of that.
-func (c *Config) windowBytes() int64 { return c.fitMemory(2 * int64(c.MaxBytes)) }
+func (c *Config) windowBytes() int64 { return c.fitMemory(c.fullWindowBytes()) }
+
+func (c *Config) fullWindowBytes() int64 { return 2 * int64(c.MaxBytes) }
 
 func (c *Config) fitMemory(wanted int64) int64 {
 	if c.Memory == 0 {
@@ -79,6 +81,7 @@ type fetcherID struct {
 	leader meta.NodeID
 	index  int
 	synced bool // Its rounds wait for the disk, which partitions without syncs should not.
+	extra  bool // It takes half of the refills; see refill.go.
 }
 
 // Pool assigns followers to fetchers. It is safe for concurrent use.
@@ -86,11 +89,12 @@ type Pool struct {
 	cfg Config
 	wg  sync.WaitGroup
 
-	mu        sync.Mutex
-	closed    bool
-	perLeader int
-	fetchers  map[fetcherID]*fetcher
-	followers map[*partition.Partition]*follower
+	mu          sync.Mutex
+	closed      bool
+	perLeader   int
+	allowsExtra bool
+	fetchers    map[fetcherID]*fetcher
+	followers   map[*partition.Partition]*follower
 }
 
 // NewPool returns a Pool with one fetcher for each leader.
@@ -108,10 +112,11 @@ func (pool *Pool) Update(p *partition.Partition) {
 	pool.assign(p)
 }
 
-// Resize sets num.replica.fetchers.
-func (pool *Pool) Resize(perLeader int) {
+// Resize sets num.replica.fetchers, and whether refills that begin later may use one fetcher more.
+func (pool *Pool) Resize(perLeader int, allowsExtra bool) {
 	pool.mu.Lock()
 	defer pool.mu.Unlock()
+	pool.allowsExtra = allowsExtra
 	if perLeader != pool.perLeader {
 		pool.perLeader = perLeader
 		for p := range pool.followers {
@@ -125,33 +130,64 @@ func (pool *Pool) assign(p *partition.Partition) {
 		return
 	}
 	role, key := p.Role(), partitionKey{p.ID(), p.Number()}
-	id := fetcherID{role.Leader, key.hash() % pool.perLeader, p.Config().SyncEveryAppend}
+	id := fetcherID{leader: role.Leader, index: key.hash() % pool.perLeader, synced: p.Config().SyncEveryAppend}
 	old := pool.followers[p]
-	if old != nil && role.Following && old.fetcher.id == id && old.leaderEpoch == role.LeaderEpoch &&
-		old.withdrawn.Load() == p.Withdrawn() {
+	if old != nil && role.Following && role.InISR(pool.cfg.NodeID) {
+		old.endRefill()
+	}
+	stays := old != nil && role.Following && old.fetcher.id.regular() == id &&
+		old.leaderEpoch == role.LeaderEpoch
+	if stays && old.withdrawn.Load() == p.Withdrawn() {
 		return
 	}
+	refills := role.Following && pool.needsRefill(p, old)
 	if old != nil {
+		old.endRefill()
+	}
+	switch {
+	case !role.Following:
 		delete(pool.followers, p)
-		old.fetcher.assign(key, nil)
-		old.fetcher.assigned--
+	case stays: // One connection keeps the positions of a leader epoch in order.
+		pool.add(p, old.fetcher.id, role.LeaderEpoch, refills)
+	case refills:
+		pool.add(p, pool.fetcherForRefill(id), role.LeaderEpoch, refills)
+	default:
+		pool.add(p, id, role.LeaderEpoch, refills)
 	}
-	if role.Following {
-		f := pool.fetchers[id]
-		if f == nil {
-			f = newFetcher(&pool.cfg, id)
-			pool.fetchers[id] = f
-			pool.cfg.running.Add(1)
-			pool.wg.Go(f.run)
-		}
-		pool.followers[p] = &follower{p: p, key: key, fetcher: f, leaderEpoch: role.LeaderEpoch}
-		f.assign(key, pool.followers[p])
-		f.assigned++
+	if old != nil {
+		pool.release(old)
 	}
-	if old != nil && old.fetcher.assigned == 0 {
-		old.fetcher.stop()
+}
+
+// add gives a partition a new follower, and starts its fetcher if necessary. The caller holds mu.
+func (pool *Pool) add(p *partition.Partition, id fetcherID, leaderEpoch int32, refills bool) {
+	f := pool.fetchers[id]
+	if f == nil {
+		f = newFetcher(pool, id)
+		pool.fetchers[id] = f
+		pool.cfg.running.Add(1)
+		pool.wg.Go(f.run)
+	}
+	fo := &follower{p: p, key: partitionKey{p.ID(), p.Number()}, fetcher: f, leaderEpoch: leaderEpoch}
+	if refills {
+		fo.beginRefill()
+	}
+	pool.followers[p] = fo
+	f.assign(fo.key, fo)
+	f.assigned++
+}
+
+// release takes a former follower from its fetcher, and stops that if it has no other. The caller holds mu.
+func (pool *Pool) release(old *follower) {
+	f := old.fetcher
+	if next := pool.followers[old.p]; next == nil || next.fetcher != f {
+		f.assign(old.key, nil)
+	}
+	f.assigned--
+	if f.assigned == 0 {
+		f.stop()
 		pool.cfg.running.Add(-1)
-		delete(pool.fetchers, old.fetcher.id)
+		delete(pool.fetchers, f.id)
 	}
 }
 

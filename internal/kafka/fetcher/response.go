@@ -18,7 +18,10 @@ import (
 // maxKeptPartitions bounds the request and the decoded response that a fetcher keeps for reuse.
 const maxKeptPartitions = 256
 
-var errWithdrawn = errors.New("the replica stays out of the ISR until its damaged records are repaired")
+var (
+	errWithdrawn  = errors.New("the replica stays out of the ISR until its damaged records are repaired")
+	errLogChanged = errors.New("the log has changed since the fetch was sent")
+)
 
 // applyResponse hands each partition its answer to the request with that number and time.
 func (f *fetcher) applyResponse(request int64, sent time.Time) {
@@ -72,6 +75,7 @@ func (f *fetcher) applyAnswer(
 	fo.failures.Store(0)
 	if int64(fo.p.LEO()) >= answer.HighWatermark && answer.HighWatermark >= 0 {
 		fo.caughtUpAt = sent
+		fo.endRefill()
 	}
 	bytes := len(answer.RecordBatches)
 	fo.lagging = bytes > int(f.cfg.PartitionMaxBytes/2)
@@ -101,6 +105,8 @@ func (f *fetcher) applyPartition(
 	switch code, diverging := kerr.Code(answer.ErrorCode), &answer.DivergingEpoch; {
 	case fo.sent.Withdrawn(): // The answer is not about the end of the log.
 		return errWithdrawn
+	case offset != fo.p.LEO(): // The partition may have moved to another fetcher, and must not be truncated.
+		return errLogChanged
 	case code == kerr.OffsetOutOfRange:
 		return f.resetToLeader(fo)
 	case code == kerr.OffsetMovedToTieredStorage && f.cfg.Restore != nil:

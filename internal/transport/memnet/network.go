@@ -134,6 +134,18 @@ func (n *Network) Reset(a, b string) {
 	})
 }
 
+// Connections returns the number of open connections that one host has dialed to another.
+func (n *Network) Connections(from, to string) (count int) {
+	n.mu.Lock()
+	defer n.mu.Unlock()
+	for c := range n.conns {
+		if c.dialed && !c.closed && c.host.name == from && c.peer.host.name == to {
+			count++
+		}
+	}
+	return count
+}
+
 // update changes the topology and lets every blocked call check its condition again.
 func (n *Network) update(change func()) {
 	n.mu.Lock()
