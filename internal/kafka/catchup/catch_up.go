@@ -190,9 +190,9 @@ func applyStep(
 ) error {
 	switch step.Action {
 	case replica.RecoveryReset:
-		return p.ResetToLeader(epoch, step.Offset, step.Offset)
+		return p.ResetToLeader(epoch, p.LEO(), step.Offset, step.Offset)
 	case replica.RecoveryTruncate:
-		return p.TruncateDiverged(epoch, a.diverging)
+		return p.TruncateDiverged(epoch, p.LEO(), a.diverging)
 	}
 	records, _, err := peerlog.EntriesBefore(a.records, local.LogEnd, step.Offset)
 	if err != nil {

@@ -216,7 +216,9 @@ func (f *fetcher) round(ctx context.Context, interrupt context.CancelFunc) {
 func (f *fetcher) onFailure(err error) {
 	expected := errors.Is(err, context.Canceled) || errors.Is(err, peer.ErrPipelineEnded)
 	if !expected {
-		if !f.unreachable {
+		if f.id.extra {
+			f.log.Info("the second connection to the leader failed; continuing on one", "error", err)
+		} else if !f.unreachable {
 			f.log.Warn("fetching from the leader failed; retrying", "error", err)
 		}
 		f.unreachable = true

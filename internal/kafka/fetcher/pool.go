@@ -144,15 +144,15 @@ func (pool *Pool) assign(p *partition.Partition) {
 	if old != nil {
 		old.endRefill()
 	}
-	switch {
-	case !role.Following:
+	if stays { // One connection keeps the positions of a leader epoch in order.
+		id = old.fetcher.id
+	} else if refills {
+		id = pool.fetcherForRefill(id)
+	}
+	if role.Following {
+		pool.add(&follower{p: p, key: key, leaderEpoch: role.LeaderEpoch}, id, refills)
+	} else {
 		delete(pool.followers, p)
-	case stays: // One connection keeps the positions of a leader epoch in order.
-		pool.add(p, old.fetcher.id, role.LeaderEpoch, refills)
-	case refills:
-		pool.add(p, pool.fetcherForRefill(id), role.LeaderEpoch, refills)
-	default:
-		pool.add(p, id, role.LeaderEpoch, refills)
 	}
 	if old != nil {
 		pool.release(old)
@@ -160,7 +160,7 @@ func (pool *Pool) assign(p *partition.Partition) {
 }
 
 // add gives a partition a new follower, and starts its fetcher if necessary. The caller holds mu.
-func (pool *Pool) add(p *partition.Partition, id fetcherID, leaderEpoch int32, refills bool) {
+func (pool *Pool) add(fo *follower, id fetcherID, refills bool) {
 	f := pool.fetchers[id]
 	if f == nil {
 		f = newFetcher(pool, id)
@@ -168,11 +168,11 @@ func (pool *Pool) add(p *partition.Partition, id fetcherID, leaderEpoch int32, r
 		pool.cfg.running.Add(1)
 		pool.wg.Go(f.run)
 	}
-	fo := &follower{p: p, key: partitionKey{p.ID(), p.Number()}, fetcher: f, leaderEpoch: leaderEpoch}
+	fo.fetcher = f
 	if refills {
 		fo.beginRefill()
 	}
-	pool.followers[p] = fo
+	pool.followers[fo.p] = fo
 	f.assign(fo.key, fo)
 	f.assigned++
 }

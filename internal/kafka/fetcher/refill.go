@@ -93,7 +93,8 @@ func (pool *Pool) handBack(extra *fetcher) {
 	}
 	for p, fo := range pool.followers {
 		if fo.fetcher == extra {
-			pool.add(p, extra.id.regular(), fo.leaderEpoch, fo.refilling.Load())
+			next := &follower{p: p, key: fo.key, leaderEpoch: fo.leaderEpoch, caughtUpAt: fo.caughtUpAt}
+			pool.add(next, extra.id.regular(), fo.refilling.Load())
 			pool.release(fo)
 		}
 	}

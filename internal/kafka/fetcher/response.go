@@ -18,10 +18,7 @@ import (
 // maxKeptPartitions bounds the request and the decoded response that a fetcher keeps for reuse.
 const maxKeptPartitions = 256
 
-var (
-	errWithdrawn  = errors.New("the replica stays out of the ISR until its damaged records are repaired")
-	errLogChanged = errors.New("the log has changed since the fetch was sent")
-)
+var errWithdrawn = errors.New("the replica stays out of the ISR until its damaged records are repaired")
 
 // applyResponse hands each partition its answer to the request with that number and time.
 func (f *fetcher) applyResponse(request int64, sent time.Time) {
@@ -105,17 +102,15 @@ func (f *fetcher) applyPartition(
 	switch code, diverging := kerr.Code(answer.ErrorCode), &answer.DivergingEpoch; {
 	case fo.sent.Withdrawn(): // The answer is not about the end of the log.
 		return errWithdrawn
-	case offset != fo.p.LEO(): // The partition may have moved to another fetcher, and must not be truncated.
-		return errLogChanged
 	case code == kerr.OffsetOutOfRange:
-		return f.resetToLeader(fo)
+		return f.resetToLeader(fo, offset)
 	case code == kerr.OffsetMovedToTieredStorage && f.cfg.Restore != nil:
 		f.cfg.Restore(fo.p, fo.leaderEpoch, fo.p.Role().Leader)
 		return code
 	case code != kerr.None:
 		return code
 	case diverging.EndOffset >= 0:
-		return fo.p.TruncateDiverged(fo.leaderEpoch, replica.EpochEnd{
+		return fo.p.TruncateDiverged(fo.leaderEpoch, offset, replica.EpochEnd{
 			Epoch: batch.Epoch(diverging.Epoch), End: batch.Offset(diverging.EndOffset),
 		})
 	}
@@ -131,7 +126,7 @@ func (f *fetcher) applyPartition(
 }
 
 // resetToLeader handles OFFSET_OUT_OF_RANGE by asking the leader for its range.
-func (f *fetcher) resetToLeader(fo *follower) error {
+func (f *fetcher) resetToLeader(fo *follower, offset batch.Offset) error {
 	if f.window.InFlight() > 0 { // These calls discard the responses in flight.
 		f.resetSession()
 	}
@@ -143,7 +138,7 @@ func (f *fetcher) resetToLeader(fo *follower) error {
 	if err != nil {
 		return err
 	}
-	return fo.p.ResetToLeader(fo.leaderEpoch, start, end)
+	return fo.p.ResetToLeader(fo.leaderEpoch, offset, start, end)
 }
 
 func (f *fetcher) leaderOffset(fo *follower, timestamp int64) (batch.Offset, error) {

@@ -35,6 +35,17 @@ func (p *Partition) asFollower(leaderEpoch int32, fn func() error) error {
 	return fn()
 }
 
+// asFollowerAt is asFollower for the answer to a fetch at an offset. It refuses that answer if the log now
+// ends elsewhere, as it can after the partition has moved to another fetcher.
+func (p *Partition) asFollowerAt(leaderEpoch int32, offset batch.Offset, fn func() error) error {
+	return p.asFollower(leaderEpoch, func() error {
+		if offset != p.LEO() {
+			return fmt.Errorf("the fetch was for offset %d, but this replica's log now ends at %d", offset, p.LEO())
+		}
+		return fn()
+	})
+}
+
 // FetchPosition returns what the follower reports in its next fetch.
 func (p *Partition) FetchPosition(leaderEpoch int32) (pos Position, err error) {
 	if err := p.awaitSync(); err != nil {
@@ -126,10 +137,7 @@ func (p *Partition) AppendFetched(leaderEpoch int32, offset batch.Offset, f Fetc
 	}
 	var n Notifications
 	defer n.Resume()
-	return p.asFollower(leaderEpoch, func() error {
-		if offset != p.LEO() {
-			return fmt.Errorf("the fetch was for offset %d, but this replica's log now ends at %d", offset, p.LEO())
-		}
+	return p.asFollowerAt(leaderEpoch, offset, func() error {
 		if err := p.discardIfUnverifiable(f.LogStart); err != nil {
 			return err
 		}
@@ -293,8 +301,10 @@ func (p *Partition) appendBatches(records []byte) error {
 }
 
 // TruncateDiverged removes the records that the leader's answer shows it does not have.
-func (p *Partition) TruncateDiverged(leaderEpoch int32, leader replica.EpochEnd) error {
-	return p.asFollower(leaderEpoch, func() error {
+func (p *Partition) TruncateDiverged(
+	leaderEpoch int32, fetchOffset batch.Offset, leader replica.EpochEnd,
+) error {
+	return p.asFollowerAt(leaderEpoch, fetchOffset, func() error {
 		epoch, end, err := p.Log().EndOffsetForEpoch(leader.Epoch)
 		if err != nil {
 			return p.reportIfError("reading leader epochs", err)
@@ -310,8 +320,8 @@ func (p *Partition) TruncateDiverged(leaderEpoch int32, leader replica.EpochEnd)
 }
 
 // ResetToLeader brings a log that ends outside the leader's offsets back into them.
-func (p *Partition) ResetToLeader(leaderEpoch int32, leaderStart, leaderEnd batch.Offset) error {
-	return p.asFollower(leaderEpoch, func() error {
+func (p *Partition) ResetToLeader(leaderEpoch int32, fetchOffset, leaderStart, leaderEnd batch.Offset) error {
+	return p.asFollowerAt(leaderEpoch, fetchOffset, func() error {
 		offset, discard := replica.PlanReset(leaderStart, leaderEnd, p.LEO())
 		if !discard {
 			return p.truncateTail(offset)

@@ -83,7 +83,7 @@ func TestLateRetry_LeadershipReturnsAfterATruncation(t *testing.T) {
 			t.Run(fmt.Sprintf("end=%d,fetched=%d", end, fetched), func(t *testing.T) {
 				duringEachSearchRead(t, func(t *testing.T, p *Partition) {
 					p.SetRole(ledBy(2, 1), true)
-					must(t, p.TruncateDiverged(1, replica.EpochEnd{Epoch: 0, End: end}))
+					must(t, p.TruncateDiverged(1, p.LEO(), replica.EpochEnd{Epoch: 0, End: end}))
 					for range fetched { // Batches of another size invalidate the search's file positions.
 						v, err := batch.Build(nil, batch.MetaWithoutProducer(p.LEO(), 1, 0), []batch.Record{{}})
 						must(t, err)

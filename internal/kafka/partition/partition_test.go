@@ -88,7 +88,7 @@ func TestAppendOfAnEarlierLeadershipIsNeverAcknowledged(t *testing.T) {
 	p := openReplica(t, ledBy(1, 0))
 	old, a := p.Leadership(), produce(p, 0)
 	p.SetRole(ledBy(2, 1), true)
-	must(t, p.TruncateDiverged(1, replica.EpochEnd{Epoch: 0, End: 0}))
+	must(t, p.TruncateDiverged(1, p.LEO(), replica.EpochEnd{Epoch: 0, End: 0}))
 	must(t, p.AppendFetched(1, 0, Fetched{Records: twoRecordBatch(0, 1), HighWatermark: 2}))
 	p.SetRole(ledBy(1, 2), true)
 	var got kerr.Code
@@ -98,6 +98,17 @@ func TestAppendOfAnEarlierLeadershipIsNeverAcknowledged(t *testing.T) {
 	}
 	if _, code := old.AppendLocal(twoRecordBatch(2, 0)); code != kerr.NotLeaderOrFollower {
 		t.Errorf("a coordinator of the old epoch appended: %v", code)
+	}
+}
+
+func TestAnOutdatedAnswerTruncatesNothing(t *testing.T) {
+	p := openReplica(t, ledBy(2, 1))
+	must(t, p.AppendFetched(1, 0, Fetched{Records: twoRecordBatch(0, 1), HighWatermark: 2}))
+	const earlierEnd = 1
+	errDiverged := p.TruncateDiverged(1, earlierEnd, replica.EpochEnd{Epoch: 0, End: 0})
+	errReset := p.ResetToLeader(1, earlierEnd, 0, 0)
+	if errDiverged == nil || errReset == nil || p.LEO() != 2 {
+		t.Errorf("%v; %v; the log ends at %d", errDiverged, errReset, p.LEO())
 	}
 }
 
@@ -120,7 +131,7 @@ func TestProducersFollowTruncation(t *testing.T) {
 	p.snapshotProducers(p.Log(), false)
 	produce(p, 4)
 	p.SetRole(ledBy(2, 1), true)
-	must(t, p.TruncateDiverged(1, replica.EpochEnd{Epoch: 0, End: 4}))
+	must(t, p.TruncateDiverged(1, p.LEO(), replica.EpochEnd{Epoch: 0, End: 4}))
 	p.SetRole(ledBy(1, 2), true)
 	if a := produce(p, 0); a.Code != kerr.None || a.Base != 0 || p.LEO() != 4 {
 		t.Errorf("a retry from before the snapshot: %+v", a)
@@ -183,13 +194,13 @@ func TestFollowerDoesNotSkipRecordsAfterADamagedBaseOffset(t *testing.T) {
 	fetch(2, nil, 0, 66)
 	fetch(2, seglog.ErrOutOfOrder, 66, 4)
 	fetch(68, nil, 66) // Alone, it looks like a gap that compaction left.
-	must(t, p.TruncateDiverged(1, replica.EpochEnd{Epoch: 1, End: 10}))
+	must(t, p.TruncateDiverged(1, p.LEO(), replica.EpochEnd{Epoch: 1, End: 10}))
 	fetch(10, nil, 2, 6, 8)
 }
 
 func TestFollowerStartsInsideABatchAndSplitsSegments(t *testing.T) {
 	p := openReplica(t, ledBy(2, 1))
-	must(t, p.ResetToLeader(1, 11, 110))
+	must(t, p.ResetToLeader(1, p.LEO(), 11, 110))
 	var records []byte
 	for offset := int32(10); offset < 110; offset += 2 {
 		records = append(records, twoRecordBatch(offset, 1)...)

@@ -69,7 +69,7 @@ func (t *Tier) restore(r *replica, leaderEpoch int32, source meta.NodeID) error 
 	}
 	if role.CatchingUp { // No leader will correct the source's log start.
 		if err = t.checkDeleted(t.catalogOf(r.id), r, localStart); err == nil {
-			err = r.ResetToLeader(leaderEpoch, localStart, math.MaxInt64)
+			err = r.ResetToLeader(leaderEpoch, r.LEO(), localStart, math.MaxInt64)
 		}
 	}
 	return err

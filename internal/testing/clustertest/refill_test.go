@@ -107,7 +107,7 @@ func TestRefill_EndsIfTheLeaderAcceptsNoSecondConnection(t *testing.T) {
 		time.Sleep(time.Second)
 		r.begin(t)
 		r.Eventually(func(context.Context) error {
-			if !strings.Contains(r.follower.Log(), "fetching from the leader failed") {
+			if !strings.Contains(r.follower.Log(), "the second connection to the leader failed") {
 				return errors.New("the second connection was not refused")
 			}
 			return nil
