@@ -174,7 +174,8 @@ func rebalancedOnDowngrade(e *episode, s *step, x *exchange) bool {
 		theirs.Groups[0].State == "Stable" && ours.Groups[0].State == "PreparingRebalance"
 }
 
-// rebalancedOnUpgrade: Apache starts an epoch only for a new member that names topics.
+// rebalancedOnUpgrade: Apache starts an epoch only for a new member that names topics. The group epochs cannot
+// show that, because Apache raises its own once more, in the background, when it has matched an expression.
 func rebalancedOnUpgrade(e *episode, s *step, _ *exchange) bool {
 	req, ok := s.request.(*kmsg.ConsumerGroupHeartbeatRequest)
 	if !ok || !e.group.hasClassicMembers() {
@@ -183,7 +184,7 @@ func rebalancedOnUpgrade(e *episode, s *step, _ *exchange) bool {
 	theirs := stateAfter[*kmsg.ConsumerGroupDescribeResponse](s, apache).Groups[0]
 	ours := stateAfter[*kmsg.ConsumerGroupDescribeResponse](s, kalda).Groups[0]
 	known := len(ours.Members) == len(e.group.classic.Members)
-	return (known || len(req.SubscribedTopicNames) == 0) && ours.Epoch == theirs.Epoch+1
+	return (known || len(req.SubscribedTopicNames) == 0) && ours.AssignmentEpoch == theirs.AssignmentEpoch+1
 }
 
 func assignedOnClassicHeartbeat(e *episode, s *step, _ *exchange) bool {
