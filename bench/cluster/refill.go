@@ -14,8 +14,9 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 )
 
-// refillBatches is the size of the topic that is copied: about 600 MB.
-const refillBatches = 1200
+// refillBatches is the size of the topic that is copied: about 1.8 GB. That is several times what the
+// followers' first responses hold, which are under way before the measurement begins.
+const refillBatches = 3600
 
 // refill gives the third node a replica of that many partitions, which the other two lead.
 type refill int32
