@@ -52,6 +52,11 @@ func describeTool(name string) []string {
 		}
 	}
 	switch name {
+	case "mirror":
+		for _, command := range findAll(`(?m)^ {3}([a-z]+) {2}`, help) {
+			commandHelp, _ := runTool(name, command, "--help")
+			items = append(append(items, command), withPrefix(command, flagsIn(commandHelp))...)
+		}
 	case "zkServer":
 		for _, choices := range findAll(`\{(\S+)\}`, help) {
 			items = append(items, strings.Split(choices, "|")...)

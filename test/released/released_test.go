@@ -28,11 +28,19 @@ func releases() []release {
 	if *recording {
 		return []release{version.Number}
 	}
-	return []release{"0.2.0", "0.3.0"}
+	return []release{"0.2.0", "0.3.0", "0.4.0"}
 }
 
 func forEachRelease(t *testing.T, test func(*testing.T, release)) {
 	for _, r := range releases() {
+		t.Run(string(r), func(t *testing.T) { test(t, r) })
+	}
+}
+
+// forEachReleaseSince is forEachRelease for a feature that the releases before first lack.
+func forEachReleaseSince(t *testing.T, first release, test func(*testing.T, release)) {
+	all := releases()
+	for _, r := range all[max(0, slices.Index(all, first)):] {
 		t.Run(string(r), func(t *testing.T) { test(t, r) })
 	}
 }

@@ -116,7 +116,8 @@ offsets.topic.num.partitions=1
 group.initial.rebalance.delay.ms=0
 `
 
-// kraftConfig has a listener with TLS and SASL, an authorizer and share groups, for the sake of their metrics.
+// kraftConfig has a listener with TLS and SASL, an authorizer, share groups and a schema registry, for the
+// sake of their metrics and pages.
 const kraftConfig = `node.id=1
 process.roles=broker,controller
 listeners=PLAINTEXT://%s,CONTROLLER://%s,SASL_SSL://%s
@@ -135,13 +136,15 @@ share.coordinator.state.topic.min.isr=1
 group.share.min.heartbeat.interval.ms=50
 group.share.heartbeat.interval.ms=50
 group.share.assignment.interval.ms=0
+kalda.schema.registry.listener=127.0.0.1:%[5]d
 `
 
 // startKRaftNode starts a lone broker and controller, and returns the address of its plaintext listener.
 func (l listeners) startKRaftNode(t *testing.T) string {
 	addr, keyStore := loopback(reservePort(t)), certtest.NewCA(t).Issue("broker", "127.0.0.1")
 	file := writeConfig(t, fmt.Sprintf(brokerConfig, filepath.ToSlash(t.TempDir()), l.reserve(t, "kafka"))+
-		fmt.Sprintf(kraftConfig, addr, loopback(reservePort(t)), loopback(reservePort(t)), filepath.ToSlash(keyStore.Path)))
+		fmt.Sprintf(kraftConfig, addr, loopback(reservePort(t)), loopback(reservePort(t)), filepath.ToSlash(keyStore.Path),
+			l.reserve(t, "registry")))
 	if output, code := runTool("storage", "format", "-c", file, "-t", "r1a0WbGkQ5mZ3x8NcT7vHg"); code != 0 {
 		t.Fatal(output)
 	}
@@ -172,11 +175,18 @@ func (l listeners) awaitReady(t *testing.T, name string) {
 
 // request returns the status and body of an answer, or 0 and the error.
 func request(method string, port int, path string) (status int, body string) {
+	return requestWithBody(method, "http://"+loopback(port)+path, "")
+}
+
+func requestWithBody(method, url, content string) (status int, body string) {
 	ctx, cancel := context.WithTimeout(context.Background(), waitLimit)
 	defer cancel()
-	req, err := http.NewRequestWithContext(ctx, method, "http://"+loopback(port)+path, nil)
+	req, err := http.NewRequestWithContext(ctx, method, url, strings.NewReader(content))
 	if err != nil {
 		return 0, err.Error()
+	}
+	if content != "" {
+		req.Header.Set("Content-Type", "application/json")
 	}
 	req.SetBasicAuth("alice", "secret") // The console of the KRaft node needs a login.
 	resp, err := http.DefaultClient.Do(req)
@@ -243,6 +253,7 @@ func TestRunningServers(t *testing.T) {
 	l.awaitReady(t, "kafka")
 	produceAndConsume(t, kraft)
 	consumeInShareGroup(t, kraft)
+	callRegistry(t, "http://"+loopback(l["registry"][0]), "POST /subjects/avro/versions "+avroSchema)
 	l.awaitReady(t, "kafka-zookeeper-mode")
 	produceAndConsume(t, zooKeeperMode)
 
@@ -255,7 +266,7 @@ func (l listeners) testRoutes(t *testing.T) {
 	candidates := func() (items []string) {
 		paths := []string{"/metrics", "/health/live", "/health/ready"}
 		example := strings.NewReplacer("{$}", "", "{topic}", "orders", "{broker}", "1",
-			"/group\"", "/group?name=readers", `"`, "")
+			"/group\"", "/group?name=readers", "/schema\"", "/schema?subject=avro", `"`, "")
 		for _, path := range findInSource(t, "internal/web/pages/pages.go", `"GET (/[^"]*")`) {
 			paths = append(paths, example.Replace(path))
 		}

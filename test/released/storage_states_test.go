@@ -168,7 +168,7 @@ func recordTiered(t *testing.T, dir string) {
 }
 
 // describeOffsets fetches each offset of the topic t on its own, so that it also reads past damage.
-func describeOffsets(ctx context.Context, client *kgo.Client) (facts []string, err error) {
+func describeOffsets(ctx context.Context, client *kgo.Client, broker int) (facts []string, err error) {
 	admin := kadm.NewClient(client)
 	topics, topicsErr := admin.ListTopics(ctx, "t")
 	ends, endsErr := admin.ListEndOffsets(ctx, "t")
@@ -183,7 +183,7 @@ func describeOffsets(ctx context.Context, client *kgo.Client) (facts []string, e
 		req.Topics = []kmsg.FetchRequestTopic{
 			{Topic: "t", TopicID: topics["t"].ID, Partitions: []kmsg.FetchRequestTopicPartition{wanted}},
 		}
-		resp, err := req.RequestWith(ctx, client.Broker(1))
+		resp, err := req.RequestWith(ctx, client.Broker(broker))
 		if err != nil {
 			return nil, err
 		}
@@ -208,7 +208,7 @@ func recordOffsets(t *testing.T, client *kgo.Client, name string) {
 		want--
 	}
 	eventually(t, func() error {
-		facts, err := describeOffsets(t.Context(), client)
+		facts, err := describeOffsets(t.Context(), client, 1)
 		if len(facts) != want {
 			return errors.Join(fmt.Errorf("read %d records, want %d", len(facts), want), err)
 		}
@@ -234,7 +234,7 @@ func TestStorageStates(t *testing.T) {
 				dir, recorded := r.unpack(t, state.name+".zip"), r.list(t, state.name+".txt")
 				requireFiles(t, dir, state.evidence)
 				withNode(t, dir, func(t *testing.T, client *kgo.Client) {
-					describe := func() ([]string, error) { return describeOffsets(t.Context(), client) }
+					describe := func() ([]string, error) { return describeOffsets(t.Context(), client, 1) }
 					awaitContents(t, recorded, nil, describe)
 					produce(t, client, "t", 0, "added", "value")
 					awaitContents(t, recorded, map[string]int{"added": 1}, describe)
