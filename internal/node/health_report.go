@@ -205,7 +205,9 @@ func (n *Node) reportDamage(r *health.Report) {
 			hole := holes[0]
 			damage.First, damage.Next = int64(hole.First), int64(hole.Next)
 			damage.Permanent = len(p.Role().Replicas) == 1 || p.FailedRepairs()[hole].Damage == replica.DamagePermanent
-		} else if !p.NeedsNewLog() {
+		} else if gaps := p.Gaps(); len(gaps) > 0 {
+			damage.First, damage.Next, damage.Permanent = int64(gaps[0].First), int64(gaps[0].Next), gaps[0].Lost
+		} else if !p.AwaitsReplacement() {
 			continue
 		}
 		r.Damage = append(r.Damage, damage)

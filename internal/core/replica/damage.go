@@ -13,25 +13,10 @@ type Damage uint8
 const (
 	// DamageLocal is assumed at first: an in-sync replica has a better log, so this one leaves the ISR.
 	DamageLocal Damage = iota
-	// DamageShared means that no in-sync replica can supply the range. Leaving the ISR would only stop writes.
+	// DamageShared means that no in-sync replica has identical batches. Leaving the ISR would only stop writes.
 	DamageShared
 	// DamagePermanent means that every replica has answered, and none has the range. Readers stop waiting.
 	DamagePermanent
-)
-
-// Replacement is the state of the remedy for a log that cannot be repaired in place: to set it aside, and to
-// copy the leader's.
-type Replacement uint8
-
-// The states of a replacement.
-const (
-	// NoReplacement means that none is needed, or that there is no room or no answer.
-	NoReplacement Replacement = iota
-	// ReplacementPending means that an in-sync replica's log is intact so far. This replica leaves the ISR.
-	ReplacementPending
-	// ReplacementBlocked means that the other logs are damaged too, so this one may hold the last copy of some
-	// records. It stays in service.
-	ReplacementBlocked
 )
 
 // CopyState is what another replica answered when it was asked for a damaged range.
@@ -45,7 +30,7 @@ const (
 	CopyUncommitted                  // It has the range, but does not serve past its high watermark.
 	CopyAbsent                       // Its log does not include the range.
 	CopyUnverified                   // It has the offsets, but its records may be different ones.
-	CopyUnusable                     // Its batches differ, and no log is intact enough to be copied whole.
+	CopyDiffers                      // Its batches differ, so only a new log can take them.
 )
 
 // Copy describes another replica's copy of a damaged range.
@@ -58,6 +43,9 @@ type Copy struct {
 // AssessDamage returns the state of a range after a failed repair, given the copies of all other replicas.
 // Silence changes nothing: a broker that is down may have the last copy, but is no reason to hand over to it.
 func AssessDamage(previous Damage, copies []Copy) Damage {
+	if slices.ContainsFunc(copies, func(c Copy) bool { return c.State == CopyDiffers }) {
+		return DamageShared // The log stays in service until its replacement is complete.
+	}
 	permanent, inSync, answered := true, 0, 0
 	for _, c := range copies {
 		// A range that an in-sync replica lacks is uncommitted, and would block all followers of this log.

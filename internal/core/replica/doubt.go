@@ -85,7 +85,7 @@ func (d Doubt) WhenRecovering(state *meta.Partition, latest batch.Epoch) Doubt {
 
 // AfterISRChange returns the doubt that remains when a follower's state changes from old to next. A leader
 // admits only a follower that has caught up. mayBeStale says that it may have judged by a fetch from before
-// the loss: one of a log that was replaced since or, in ZooKeeper mode, of the broker's last run (KIP-903).
+// the loss: in ZooKeeper mode, one of the broker's last run (KIP-903).
 func (d Doubt) AfterISRChange(self meta.NodeID, old, next *meta.Partition, mayBeStale bool) Doubt {
 	admitted := !isCandidate(old, self) && slices.Contains(next.ISR, self) && !next.Recovering
 	if admitted && (d < DoubtSynced || !mayBeStale) {

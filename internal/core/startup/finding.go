@@ -17,6 +17,8 @@ type Finding struct {
 	Problem  string
 	Remedy   string
 	Accepted bool // a Loss that the operator turned into a Warning
+	// Acceptable marks a Warning that the operator can accept like a Loss; see Gap.Accepted.
+	Acceptable bool
 }
 
 // Key identifies an accepted finding. Changing the Problem text of a Loss therefore voids the

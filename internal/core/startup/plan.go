@@ -39,9 +39,13 @@ type Dir struct {
 	ID              meta.UUID // zero if it has none
 	Formatted       bool
 	HoldsPartitions bool // It is one of a broker's log.dirs.
+	// LostLogs has the logs with a stored replica.DoubtLost. It is needed only if a folder IsReplaced.
+	LostLogs map[logdir.TopicPartition]bool
 
 	Distrusted         bool             // Its logs are to be recovered as after a power loss.
 	CheckpointsChanged bool             // Its checkpoints are to be saved.
+	GapsChanged        []*logdir.Folder // the folders whose Gaps are to be saved
+	Reinstated         []Reinstatement
 	Superseded         []*logdir.Folder // the folders to mark as the source of a move
 	Identified         []*logdir.Folder // the folders that are to get a topic id
 	Unidentified       []*logdir.Folder // the folders to set aside because they have no topic id
@@ -61,12 +65,6 @@ const (
 	Refuse      Action = "refuse"
 )
 
-// Range holds the offsets from First to Next-1.
-type Range struct{ First, Next batch.Offset }
-
-// MissingOffsets lists the records that each log lacks before its end.
-type MissingOffsets map[logdir.TopicPartition][]Range
-
 // Plan is what a start does.
 type Plan struct {
 	Actions  map[logdir.TopicPartition]Action // for each replica that the metadata places on the node
@@ -79,8 +77,9 @@ type Plan struct {
 
 type planner struct {
 	Input
-	plan    Plan
-	folders map[logdir.TopicPartition][]folder
+	plan     Plan
+	folders  map[logdir.TopicPartition][]folder
+	replaced []folder // the readable folders that a repair has set aside
 }
 
 // folder is a partition's folder and the directory that holds it.
@@ -100,6 +99,9 @@ func Make(in Input, dirs []Dir) Plan {
 		pl.plan.Dirs = append(pl.plan.Dirs, &d)
 		for _, f := range d.Folders {
 			pl.folders[f.TopicPartition] = append(pl.folders[f.TopicPartition], folder{f, &d})
+			if f.IsReplaced() && f.Err == nil && len(f.Segments) > 0 {
+				pl.replaced = append(pl.replaced, folder{f, &d})
+			}
 		}
 	}
 	pl.identifyFolders()
@@ -128,11 +130,12 @@ func Make(in Input, dirs []Dir) Plan {
 
 func (pl *planner) decide(r *replica) Action {
 	earlier := len(pl.plan.Findings)
+	pl.reinstateReplacedFolder(r)
 	pl.checkReplica(r)
 	switch {
 	case slices.ContainsFunc(pl.plan.Findings[earlier:], func(f Finding) bool { return f.Severity != Warning }):
 		return Refuse
-	case len(pl.plan.Missing[r.TopicPartition]) > 0 && r.replicated && len(pl.plan.Findings) > earlier:
+	case len(pl.plan.Missing[r.TopicPartition]) > 0 && r.replicated:
 		return CopyAgain
 	case pl.plan.InDoubt[r.TopicPartition]:
 		return OpenInDoubt

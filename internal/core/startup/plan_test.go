@@ -127,10 +127,11 @@ func TestMake(t *testing.T) {
 
 // Every replica may have the gap, so none may give up the records after it, or wait for the others.
 func TestMake_KeepsTheSegmentsAroundAGap(t *testing.T) {
+	want := []logdir.Range{{First: 10, Next: 20}}
 	s := newSite()
 	withoutSegment(1)(s)
 	plan := s.plan(t)
-	if len(plan.Dirs[0].Folders[0].Unused) > 0 || plan.InDoubt[t0] || !slices.Equal(plan.Missing[t0], []Range{{10, 20}}) {
+	if len(plan.Dirs[0].Folders[0].Unused) > 0 || plan.InDoubt[t0] || !slices.Equal(RangesOf(plan.Missing[t0]), want) {
 		t.Errorf("%+v", plan)
 	}
 }

@@ -19,6 +19,7 @@ func (pl *planner) checkRecords(r *replica, f folder, source *Dir) {
 	}
 	r.compacted = r.compacted || cleaned || f.ShowsCompaction
 	if !f.SwapInterrupted && len(f.Segments) > 0 {
+		savedGaps := f.Gaps
 		f.Exclude(0, countDeletedSegments(r, f, source))
 		pl.excludeAfterCleanEnd(f, source)
 		pl.excludeMisplaced(r, f)
@@ -26,6 +27,7 @@ func (pl *planner) checkRecords(r *replica, f folder, source *Dir) {
 		for i := range f.Segments {
 			pl.checkSegment(r, f, source, i)
 		}
+		pl.recordGaps(f, savedGaps)
 	}
 	pl.checkEnd(r, f, source)
 }
@@ -48,34 +50,6 @@ func countDeletedSegments(r *replica, f folder, source *Dir) int {
 		}
 	}
 	return 0
-}
-
-// checkOldestSegments looks for missing oldest segments. The evidence may only be lagging behind retention.
-func (pl *planner) checkOldestSegments(r *replica, f folder, source *Dir) {
-	if len(f.Segments) == 0 {
-		return
-	}
-	first, start := f.Segments[0].Base, f.FirstEpochStart
-	if len(f.OrphanIndexes) > 0 {
-		start = min(start, f.OrphanIndexes[0])
-	}
-	start = max(start, source.StartOffsets[r.TopicPartition])
-	if pl.MayBeTiered[r.Topic] { // The broker finds out whether the remote tier has them.
-		return
-	}
-	saved, listed := source.StartOffsets[r.TopicPartition]
-	if start >= first {
-		// Only this entry is left of a loss that an earlier start has found. A follower's own retention leaves
-		// one too. The broker can tell the two apart, unless compaction has shrunk the log since.
-		if listed && saved < first && r.replicated && !(r.compacted && r.expires) {
-			pl.plan.Missing[r.TopicPartition] = append(pl.plan.Missing[r.TopicPartition], Range{saved, first})
-		}
-		return
-	}
-	pl.reportMissing(f, Range{start, first})
-	if r.replicated && !listed {
-		f.setStartOffset(start) // Otherwise the replica would report the records as deleted on request.
-	}
 }
 
 // excludeAfterCleanEnd sets the segments aside that follow a gap at the offset where the log was closed. They
@@ -102,8 +76,8 @@ func (pl *planner) excludeMisplaced(r *replica, f folder) {
 			"If the segment was renamed, give it its former name.")
 		f.Exclude(i, i+1)
 		if i < len(f.Segments) {
-			pl.plan.Missing[r.TopicPartition] = append(pl.plan.Missing[r.TopicPartition],
-				Range{s.Base, f.Segments[i].Base}, Range{s.End - 1, s.End})
+			f.Gaps = append(slices.Clip(f.Gaps),
+				logdir.Range{First: s.Base, Next: f.Segments[i].Base}, logdir.Range{First: s.End - 1, Next: s.End})
 		}
 	}
 }
@@ -111,11 +85,12 @@ func (pl *planner) excludeMisplaced(r *replica, f folder) {
 // checkSegment looks for damage in a segment, and for a gap after it.
 func (pl *planner) checkSegment(r *replica, f folder, source *Dir, i int) {
 	s := f.Segments[i]
-	gap := Range{First: max(s.End, source.StartOffsets[r.TopicPartition])}
+	gap := logdir.Range{First: max(s.End, source.StartOffsets[r.TopicPartition])}
 	if i+1 < len(f.Segments) {
 		gap.Next = f.Segments[i+1].Base
 	}
 	gapHadRecords := !r.compacted || s.Torn || s.IndexedEnd > s.End ||
+		slices.ContainsFunc(f.Gaps, gap.Overlaps) ||
 		slices.ContainsFunc(f.OrphanIndexes, func(o batch.Offset) bool { return o >= s.End && o < gap.Next })
 	switch {
 	case !source.Clean && !source.SameBoot && s.End >= source.RecoveryPoints[r.TopicPartition]:
@@ -127,14 +102,6 @@ func (pl *planner) checkSegment(r *replica, f folder, source *Dir, i int) {
 	case gap.First < gap.Next && gapHadRecords:
 		pl.reportMissing(f, gap)
 	}
-}
-
-// reportMissing reports that a log lacks records before its end. Every replica may have the same gap, so the
-// log keeps all its segments. Its end is intact, so the replica is not in doubt.
-func (pl *planner) reportMissing(f folder, gap Range) {
-	pl.plan.Missing[f.TopicPartition] = append(pl.plan.Missing[f.TopicPartition], gap)
-	pl.report(Warning, f.Path, fmt.Sprintf("offsets %d to %d are missing", gap.First, gap.Next-1),
-		"The other records are served. If another replica has these, the log is copied again. Otherwise restore their segments, unless retention or compaction removed them.")
 }
 
 // checkEnd looks for missing newest records.

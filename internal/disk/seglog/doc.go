@@ -68,6 +68,7 @@
 //	compaction  Rewriting.Finish and Rewriting.swapSegments
 //	deletion    Log.DeleteBefore and Log.renameAndClose
 //	move        Move.Finish
+//	repair      Log.Splice and Replacement.Install
 //	journal     Log.flushAndMark and replay.Run
 //
 // The rules that keep all other files consistent with the batches are in derived.go.

@@ -102,6 +102,9 @@ func (l *Log) segmentsFromNames(names []string) ([]*segment, error) {
 	return segs, nil
 }
 
+// Loaded reports whether the log's files have been read, without which it cannot be used.
+func (l *Log) Loaded() bool { return l.loaded.Load() }
+
 // ensureLoaded loads the log if that has not happened yet. The caller must not hold mu.
 func (l *Log) ensureLoaded() error {
 	if l.loaded.Load() {

@@ -81,6 +81,7 @@ type Log struct {
 	loaded              atomic.Bool               // The files have been read; see ensureLoaded.
 	activeRewrite       atomic.Pointer[Rewriting] // at most one, because rewrites share file names
 	holes               holeSet
+	truncations         atomic.Int64 // how often the end was lowered or reset
 
 	queued      atomic.Bool               // The log is in its directory's checkpointQueue.
 	synced      atomic.Pointer[syncPoint] // nil before the first group commit

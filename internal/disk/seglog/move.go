@@ -224,6 +224,9 @@ func (m *Move) Finish() error {
 	if err := m.SyncTarget(); err != nil {
 		return err
 	}
+	if err := m.copyGaps(); err != nil {
+		return err
+	}
 	if err := m.target.createSwitchMarker(); err != nil {
 		return targetError(err)
 	}

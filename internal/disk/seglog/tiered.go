@@ -60,11 +60,12 @@ func (l *Log) epochStartUnsaved() bool {
 	return l.epochs.startMoved.Load() && !l.needsStartEntry(l.LeaderStart(), l.FirstSegmentBase())
 }
 
-// SaveEpochStart writes the epoch file of a log that the checkpoint does not list, if its start has moved.
-// The topic may be tiered by the time the log is next opened, and assumedLogStart then relies on that file.
+// SaveEpochStart writes the epoch file if its start has moved past deleted segments, which a startup would
+// otherwise take for lost. assumedLogStart also relies on that file if the checkpoint does not list the log.
 // After a lack of space or descriptors, the write is left to the next checkpoint.
 func (l *Log) SaveEpochStart() error {
-	if !l.epochStartUnsaved() {
+	expiredLocally := l.epochs.startMoved.Load() && l.LeaderStart() < l.LogStart()
+	if !l.epochStartUnsaved() && !expiredLocally {
 		return nil
 	}
 	l.flushMu.Lock()

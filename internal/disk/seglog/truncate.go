@@ -156,6 +156,7 @@ func (l *Log) syncInterruptedTruncation(name string) error {
 // lowerEnd sets the end offset to o in memory, and lowers all state that must not be ahead of it. The caller
 // holds mu.
 func (l *Log) lowerEnd(o batch.Offset) {
+	l.truncations.Add(1)
 	l.stopJournaling(o)
 	l.checkpointsWithinEnd, l.flushes.target = false, min(l.flushes.target, o)
 	l.end.Store(int64(o))

@@ -5,8 +5,10 @@ import (
 	"io/fs"
 	"os"
 	"path/filepath"
+	"slices"
 	"syscall"
 
+	"github.com/kalda/kalda/internal/format/batch"
 	"github.com/kalda/kalda/internal/format/logdir"
 )
 
@@ -16,37 +18,70 @@ func LogOfFile(path string) (tp TopicPartition, ok bool) {
 	return tp, ok
 }
 
-// FindUnreadable returns an error if a segment is missing, if the log is too damaged to be loaded, or if a
-// failed read of size bytes at a position of one of its files fails again.
-func (l *Log) FindUnreadable(name string, pos int64, size int) error {
-	if err := l.ensureLoaded(); errors.Is(err, ErrCorrupt) {
-		return err
+// Unreadable describes damage that Splice cannot repair.
+type Unreadable struct {
+	Err        error        // nil if there is none
+	Range      logdir.Range // holds the first damage; empty if that is unknown, or is not in a batch
+	Unwritable bool         // The log cannot be loaded, or has lost its active segment.
+}
+
+// FindUnreadable checks whether a segment is missing, whether the log is too damaged to be loaded, and
+// whether a failed read of size bytes at a position of one of its files fails again.
+func (l *Log) FindUnreadable(name string, pos int64, size int) Unreadable {
+	loadErr := l.ensureLoaded()
+	if errors.Is(loadErr, ErrCorrupt) {
+		return Unreadable{Err: loadErr, Unwritable: true}
 	}
-	if err := l.findMissingSegment(); err != nil || size == 0 {
-		return err
+	found := l.findMissingSegments()
+	if found.Err == nil && size > 0 {
+		found = l.repeatRead(name, pos, size)
 	}
+	if found.Err != nil && loadErr != nil {
+		return Unreadable{Err: found.Err, Unwritable: true}
+	}
+	return found
+}
+
+func (l *Log) repeatRead(name string, pos int64, size int) (found Unreadable) {
 	f, err := l.dir.fs.OpenFile(l.filePath(name), os.O_RDONLY, 0)
 	if err == nil {
 		_, err = f.ReadAt(make([]byte, size), pos)
 		_ = f.Close()
 	}
 	if !errors.Is(err, syscall.EIO) {
-		return nil
+		return found
 	}
-	return err
+	if base, suffix, _ := logdir.ParseSegmentName(name); suffix == logdir.SuffixLog {
+		found.Range = l.segmentRange(base)
+	}
+	found.Err = err
+	return found
 }
 
-func (l *Log) findMissingSegment() error {
+func (l *Log) findMissingSegments() (found Unreadable) {
 	l.mu.Lock() // Deletions and swaps rename files under it.
 	defer l.mu.Unlock()
 	if l.closed {
-		return nil
+		return found
 	}
-	for _, s := range l.segments() {
-		path := s.filePath(logdir.SuffixLog)
-		if _, err := l.dir.fs.Stat(path); errors.Is(err, fs.ErrNotExist) && !s.removed.Load() {
-			return err
+	for _, s := range slices.Backward(l.segments()) {
+		offsets := l.segmentRange(s.base)
+		if l.Loaded() && s != l.active() && offsets.Next <= l.LocalStart() {
+			break
+		}
+		_, err := l.dir.fs.Stat(s.filePath(logdir.SuffixLog))
+		if errors.Is(err, fs.ErrNotExist) && !s.removed.Load() {
+			found = Unreadable{Err: err, Range: offsets, Unwritable: found.Unwritable || s == l.active()}
 		}
 	}
-	return nil
+	return found
+}
+
+// segmentRange returns the offsets from base to the end of its segment.
+func (l *Log) segmentRange(base batch.Offset) logdir.Range {
+	segs := l.segments()
+	if i := floorSegment(segs, base) + 1; i < len(segs) {
+		return logdir.Range{First: base, Next: segs[i].base}
+	}
+	return logdir.Range{First: base, Next: l.EndOffset()}
 }

@@ -24,7 +24,8 @@ type reader struct {
 	fs vfs.FS
 }
 
-// read fills in the Folder from its files. Of a folder that is not FolderLive, it reads only the topic id.
+// read fills in the Folder from its files. Of a folder that is neither live nor replaced, it reads only the
+// topic id.
 func (f reader) read() {
 	if f.BrokenLink != "" {
 		return
@@ -33,7 +34,7 @@ func (f reader) read() {
 	if errors.Is(f.Err, logdir.ErrCorrupt) {
 		f.TopicIDErr, f.Err = f.Err, nil
 	}
-	if f.Err != nil || f.State != logdir.FolderLive {
+	if f.Err != nil || f.State != logdir.FolderLive && !f.IsReplaced() {
 		return
 	}
 	f.Err = f.listFiles()
@@ -62,6 +63,8 @@ func (f reader) listFiles() error {
 			f.HasSwitchMarker = true
 		case e.Name() == logdir.FileResetMarker:
 			f.ResetInterrupted = true
+		case e.Name() == logdir.FileGaps:
+			f.Gaps, _ = sidefile.LoadGaps(f.fs, f.Path) // An unreadable file proves nothing.
 		case !ok || e.IsDir():
 			// A node cannot run if any file of its metadata log is out of reach.
 		case vfs.IsBrokenLink(e) && (suffix == logdir.SuffixLog || f.String() == logdir.MetadataLogName):
@@ -74,6 +77,7 @@ func (f reader) listFiles() error {
 			f.SwapInterrupted = true
 		case suffix == logdir.SuffixLog+logdir.SuffixDeleted:
 			lastLog = base
+			f.HasExpiredSegments = f.HasExpiredSegments || len(f.Segments) == 0
 		case suffix == logdir.SuffixSnapshot:
 			f.LastSnapshotOffset = base
 		case suffix == logdir.SuffixTimeIndex && base != lastLog:

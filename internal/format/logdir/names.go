@@ -89,6 +89,10 @@ func ParseLogName(name string) (topic string, partition int32, ok bool) {
 func UniqueFolderName(topic string, partition int32, suffix string) string {
 	var id [16]byte
 	_, _ = rand.Read(id[:]) // never fails
+	return folderNameWithID(topic, partition, id, suffix)
+}
+
+func folderNameWithID(topic string, partition int32, id [16]byte, suffix string) string {
 	tail := UniqueNameTail(partition, hex.EncodeToString(id[:]), suffix)
 	return topic[:min(len(topic), MaxNameLength-len(tail))] + tail
 }

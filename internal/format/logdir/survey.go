@@ -63,6 +63,8 @@ type Folder struct {
 	Segments           []SegmentExtent // sorted by base offset; without the Unused ones
 	Unused             []SegmentExtent // the segments that are no part of the log; see Exclude
 	OrphanIndexes      []batch.Offset  // the base offsets of segments that have a time index but no log file
+	Gaps               []Range         // the content of FileGaps
+	HasExpiredSegments bool            // A segment before the first one is renamed for deletion.
 	LastSnapshotOffset batch.Offset    // the offset of the newest producer snapshot
 	EndPastDamage      batch.Offset    // where a damaged last segment ends; 0 if that is unknown
 	FirstEpochStart    batch.Offset    // the first leader epoch's start, or the first segment's base

@@ -18,7 +18,7 @@ func (b *Broker) listSegmentOffsets(
 ) ([]int64, kerr.Code) {
 	const latest, earliest = -1, -2
 	end := p.Bound(isolation)
-	offsets := []batch.Offset{p.LogStart()}
+	offsets := []batch.Offset{p.EarliestOffset()}
 	if query.Timestamp != earliest {
 		now, until := b.cfg.Now().UnixMilli(), query.Timestamp
 		var err error

@@ -201,7 +201,7 @@ func applyStep(
 	// An empty log that starts inside a batch goes back to the batch's base. The source may have missed the
 	// deletion, so the local start is applied again.
 	start := max(a.logStart, local.LogStart)
-	if len(p.Missing()) > 0 { // Lost segments are no deletion.
+	if len(p.Gaps()) > 0 { // Lost segments are no deletion.
 		start = max(a.logStart, p.Log().LeaderStart())
 	}
 	return p.AppendFetched(epoch, local.LogEnd, partition.Fetched{

@@ -52,7 +52,7 @@ func (s *Set) ScheduleAssignmentReport() { s.assignmentsPending.Store(true) }
 //   - The broker has no online directory. The broker is fenced anyway, and its next start would mistake a
 //     log that was never created for a lost log.
 func (s *Set) shouldReportLost(p *partition.Partition) bool {
-	damaged := p.HasLocalDamage() || p.NeedsNewLog() || p.Config().Tiering.Unavailable
+	damaged := p.HasLocalDamage() || p.UnfitForRole() || p.Config().Tiering.Unavailable
 	if d := DirOf(p); d != nil && !d.Degraded() && !damaged {
 		return false
 	}

@@ -276,7 +276,7 @@ func (c *cleaner) plan(p *partition.Partition, now int64, bufferBytes int) (*cle
 	if err := p.LoadProducers(); err != nil {
 		return nil, err
 	}
-	if p.HasGapIn(0, p.LEO()) { // Readers stop at a gap only while it lies between two segments.
+	if p.HasGapIn(p.LocalStart(), p.LEO()) { // Readers stop at a gap only while it lies between two segments.
 		return nil, nil
 	}
 	j.state.Stable = p.Bound(partition.ReadCommitted)

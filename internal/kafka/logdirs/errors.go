@@ -18,7 +18,7 @@ import (
 //	scope           errors                                      remedy
 //	scopeShortage   no space, descriptors or memory             The operation is retried.
 //	scopeOperation  a closed log, damaged batches               It fails. Package repair replaces the batches.
-//	scopeReplica    a missing file, a failed read               The log is set aside and copied again.
+//	scopeReplica    a missing file, a failed read               Package repair replaces the log.
 //	scopeDirectory  a failed write or sync, any other errno     The directory is offline until the next start.
 //
 // A node whose last directory goes offline exits, so that its supervisor starts it again.

@@ -129,7 +129,7 @@ func (q *moveQueue) pop() *move {
 // startMove starts or resumes moving a replica to a directory, and cancels a move to any other one. The
 // caller holds the placement lock.
 func (s *Set) startMove(p *partition.Partition, to *Dir) kerr.Code {
-	if p.Offline() || p.NeedsNewLog() {
+	if p.Offline() {
 		return kerr.KafkaStorageError
 	}
 	if m := s.moves.lookup(p); m != nil {

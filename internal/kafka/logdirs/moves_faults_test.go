@@ -39,7 +39,7 @@ func TestUnreadableTransactionIndexCostsOnlyTheReplica(t *testing.T) {
 	if source, destination := m.set.dirs[0].Failed(), m.set.dirs[1].Failed(); source || destination {
 		t.Errorf("the source has failed: %t, the destination: %t", source, destination)
 	}
-	if _, found := m.set.UnreadableLogs(map[*partition.Partition]Unreadable{})[m.partition()]; !found {
+	if _, found := m.set.UnreadableLogs()[m.partition()]; !found {
 		t.Error("the log does not count as unreadable")
 	}
 }

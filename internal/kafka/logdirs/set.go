@@ -99,6 +99,7 @@ type Set struct {
 	wg                 sync.WaitGroup
 	anyFailed          atomic.Bool // a directory failed, now or before the start
 	anyUnreadable      atomic.Bool // see HasUnreadableLogs
+	anyDamaged         atomic.Bool // see HasDamagedLogs
 	assignmentsPending atomic.Bool // the next health check must call ReportAssignments
 	// metadataCurrent is set by RenameStrays, when the broker has first caught up with the metadata. A partition
 	// that becomes hosted later cannot have had a log here.

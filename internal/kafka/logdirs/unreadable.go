@@ -2,12 +2,13 @@ package logdirs
 
 import (
 	"errors"
-	"maps"
 	"path/filepath"
+	"time"
 
 	"github.com/kalda/kalda/internal/disk/diskwatch"
 	"github.com/kalda/kalda/internal/disk/seglog"
 	"github.com/kalda/kalda/internal/format/batch"
+	"github.com/kalda/kalda/internal/format/logdir"
 	"github.com/kalda/kalda/internal/kafka/partition"
 )
 
@@ -24,68 +25,93 @@ func (d *Dir) onFileError(e *diskwatch.FileError) {
 
 // Unreadable describes a log that cannot be read in full, and cannot be repaired in place.
 type Unreadable struct {
+	seglog.Unreadable
 	Dir *Dir
-	Err error
 
-	log    *seglog.Log  // nil if it could not be opened
-	offset batch.Offset // where the error was met
+	log       *seglog.Log // nil if it could not be opened
+	checkedAt time.Time   // when a file's error was last confirmed; zero for other damage
 }
+
+// rereadInterval is how often a failed read is repeated. A bad sector can block a disk for seconds.
+const rereadInterval = 30 * time.Second
 
 // MarkUnreadable has UnreadableLogs return p's log, until it is replaced or the offset is deleted.
 func (s *Set) MarkUnreadable(p *partition.Partition, log *seglog.Log, offset batch.Offset, err error) {
-	s.unreadable.Store(p, Unreadable{Dir: DirOf(p), Err: err, log: log, offset: offset})
+	damage := seglog.Unreadable{Err: err, Range: logdir.Range{First: offset, Next: offset + 1}}
+	if !log.Loaded() {
+		damage = seglog.Unreadable{Err: err, Unwritable: true}
+	}
+	s.unreadable.LoadOrStore(p, Unreadable{Unreadable: damage, Dir: DirOf(p), log: log})
 }
 
 // noteOpenError has UnreadableLogs return a log that cannot be opened because of its own files.
 func (d *Dir) noteOpenError(p *partition.Partition, err error) {
 	if errors.Is(err, seglog.ErrCorrupt) || scopeOf(err) == scopeReplica {
-		d.set.unreadable.Store(p, Unreadable{Dir: d, Err: err})
+		d.set.unreadable.Store(p, Unreadable{Unreadable: seglog.Unreadable{Err: err, Unwritable: true}, Dir: d})
 	}
 }
 
-// UnreadableLogs checks the logs that have had an error since the last call, and returns those in which it
-// persists. The check itself then counts as such an error. It also returns the marked logs, and those with a
-// hole of which no identical copy was found. It adds them all to found, which has the caller's own findings.
-func (s *Set) UnreadableLogs(found map[*partition.Partition]Unreadable) map[*partition.Partition]Unreadable {
+// UnreadableLogs returns the logs in which the error of a file persists, the marked logs, and those with a
+// hole of which no identical copy was found.
+func (s *Set) UnreadableLogs() map[*partition.Partition]Unreadable {
 	for _, d := range s.onlineDirs() {
-		for name, value := range d.fileErrors.Range {
-			d.fileErrors.Delete(name)
-			p, e := s.hostedPartition(name.(seglog.TopicPartition)), value.(*diskwatch.FileError)
-			if p == nil || DirOf(p) != d || d.Stalled() {
-				continue
-			}
-			if err := p.Log().FindUnreadable(filepath.Base(e.Path), e.Pos, e.Size); err != nil {
-				d.failIfRemoved()
-				found[p] = Unreadable{Dir: d, Err: err}
+		d.checkFileErrors()
+	}
+	found := map[*partition.Partition]Unreadable{}
+	anyDamaged := false
+	for p := range s.cfg.Table().Replicated {
+		holes := p.Log().Holes()
+		anyDamaged = anyDamaged || len(holes) > 0 || len(p.Gaps()) > 0
+		for _, hole := range holes {
+			if p.FailedRepairs()[hole].CopyDiffers {
+				offsets := logdir.Range{First: hole.First, Next: hole.Next}
+				found[p] = Unreadable{Unreadable: seglog.Unreadable{Err: hole, Range: offsets}, Dir: DirOf(p)}
 			}
 		}
 	}
 	for key, value := range s.unreadable.Range {
 		p, u := key.(*partition.Partition), value.(Unreadable)
-		deleted := u.log != nil && u.offset < u.log.LocalStart()
-		if deleted || p.Log() != u.log || u.Dir.Failed() {
+		deleted := u.Range.First < u.Range.Next && u.Range.Next <= p.LocalStart() && !u.Unwritable
+		hosted := s.hostedPartition(nameOf(p)) == p
+		switch {
+		case deleted, p.Log() != u.log, u.Dir.Failed(), u.log != nil && !hosted:
 			s.unreadable.Delete(p)
-		} else {
+		case hosted: // A log is opened before its partition is published.
 			found[p] = u
 		}
 	}
-	for p := range s.cfg.Table().Replicated {
-		for _, hole := range p.Log().Holes() {
-			if p.FailedRepairs()[hole].CopyDiffers {
-				found[p] = Unreadable{Dir: DirOf(p), Err: hole}
-			}
+	s.anyUnreadable.Store(len(found) > 0)
+	s.anyDamaged.Store(anyDamaged || len(found) > 0)
+	return found
+}
+
+// checkFileErrors checks the logs that have had an error, and keeps checking those in which it persists.
+func (d *Dir) checkFileErrors() {
+	s := d.set
+	for name, value := range d.fileErrors.Range {
+		p, e := s.hostedPartition(name.(seglog.TopicPartition)), value.(*diskwatch.FileError)
+		stored, _ := s.unreadable.Load(p)
+		known, _ := stored.(Unreadable)
+		if d.Stalled() || e.Size > 0 && time.Since(known.checkedAt) < rereadInterval {
+			continue
+		}
+		d.fileErrors.Delete(name)
+		if p == nil || DirOf(p) != d {
+			continue
+		}
+		log := p.Log()
+		if damage := log.FindUnreadable(filepath.Base(e.Path), e.Pos, e.Size); damage.Err != nil {
+			d.failIfRemoved()
+			d.fileErrors.LoadOrStore(name, e)
+			s.unreadable.Store(p, Unreadable{damage, d, log, time.Now()})
+		} else if !known.checkedAt.IsZero() {
+			s.unreadable.Delete(p)
 		}
 	}
-	maps.DeleteFunc(found, func(p *partition.Partition, _ Unreadable) bool {
-		return s.hostedPartition(nameOf(p)) != p // A log is opened before its partition is published.
-	})
-	s.anyUnreadable.Store(len(found) > 0)
-	return found
 }
 
 // HasUnreadableLogs reports whether the last call of UnreadableLogs found any.
 func (s *Set) HasUnreadableLogs() bool { return s.anyUnreadable.Load() }
 
-// ForgetFileErrors keeps UnreadableLogs from checking p's log until its next error. A read of a bad sector
-// can block a disk for seconds.
-func (d *Dir) ForgetFileErrors(p *partition.Partition) { d.fileErrors.Delete(nameOf(p)) }
+// HasDamagedLogs is like HasUnreadableLogs, and also counts the replicated logs with a hole or a gap.
+func (s *Set) HasDamagedLogs() bool { return s.anyDamaged.Load() }

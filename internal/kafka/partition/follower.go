@@ -76,7 +76,7 @@ func (p *Partition) StoppedPosition() (Position, error) {
 
 // position returns the position that the replica reports to a leader. The caller holds mu.
 func (p *Partition) position() (pos Position, err error) {
-	if p.NeedsNewLog() && p.Role().Following {
+	if p.UnfitForRole() && p.Role().Following {
 		return replica.WithdrawnPosition(p.LogStart(), seglog.NoEpoch), nil
 	}
 	pos.LastEpoch = seglog.NoEpoch
@@ -130,7 +130,7 @@ func (p *Partition) reportIfError(operation string, err error) error {
 // AppendFetched appends what the leader sent for a fetch at offset, and adopts its watermarks. If a batch is
 // damaged, the ones before it are appended and the error is returned.
 func (p *Partition) AppendFetched(leaderEpoch int32, offset batch.Offset, f Fetched) error {
-	records, damage := validPrefix(f.Records, batch.Epoch(leaderEpoch))
+	records, damage := ValidPrefix(f.Records, batch.Epoch(leaderEpoch))
 	ordered := seglog.OrderedPrefix(records)
 	if len(ordered) == 0 && len(records) > 0 {
 		damage = fmt.Errorf("the leader sent an invalid batch: %w", seglog.ErrOutOfOrder)
@@ -206,11 +206,11 @@ func (p *Partition) discardAll(leaderStart batch.Offset) error {
 	return p.reportIfError("emptying the log", err)
 }
 
-// validPrefix returns the leading batches that are intact.
+// ValidPrefix returns the leading batches that are intact.
 //
 // It also stops at a batch of a later epoch than the one followed. A leader sends from its file without a
 // lock; if it is deposed meanwhile, the file may already hold its successor's records (KAFKA-18723).
-func validPrefix(records []byte, leaderEpoch batch.Epoch) ([]byte, error) {
+func ValidPrefix(records []byte, leaderEpoch batch.Epoch) ([]byte, error) {
 	size := 0
 	for size < len(records) {
 		entry, _, err := batch.NextEntry(records[size:])

@@ -13,7 +13,7 @@ import (
 func (p *Partition) leaderView() replica.View {
 	v := replica.View{
 		LogEnd: p.LEO(), HighWatermark: p.HW(), MinISR: p.Config().MinISR, MaxLag: p.env.MaxLag,
-		LogStart: p.StartForFollowers(), AllowUnclean: p.Config().AllowUnclean, Brokers: p.env.Brokers(),
+		LogStart: p.EarliestOffset(), AllowUnclean: p.Config().AllowUnclean, Brokers: p.env.Brokers(),
 		AwaitingSync: p.offsetsAwaitingSync(),
 	}
 	if r := p.Role(); len(r.Replicas) > 1 || r.Recovering { // Otherwise no decision depends on the time.

@@ -122,10 +122,10 @@ func (p *Partition) PrepareRetention(nowMs int64) bool {
 	return end != seglog.NoOffset || err != nil
 }
 
-// expiresLocally reports whether retention up to end deletes records that the leader or the remote tier may
-// still have. The caller holds mu.
+// expiresLocally reports whether retention up to end deletes records that another replica or the remote tier
+// may still have. The caller holds mu.
 func (p *Partition) expiresLocally(end batch.Offset) bool {
-	return (!p.IsLeader() || p.Log().Tiered()) && end > p.LogStart()
+	return (!p.IsLeader() || p.Log().Tiered() || p.HasGapIn(end-1, end)) && end > p.LogStart()
 }
 
 // ApplyRetention deletes the segments that are past retention and returns their number.
@@ -228,7 +228,7 @@ func (p *Partition) deleteExpired(end batch.Offset) (int, error) {
 	}
 	n, err := log.BeginDeletion(end)
 	if err == nil && p.IsLeader() {
-		err = log.SetStart(p.LogStart())
+		err = log.SetStart(p.EarliestOffset())
 	}
 	return n, err
 }

@@ -37,14 +37,13 @@ type Partition struct {
 	savedStart    atomic.Int64  // a LeaderStart that is known to be durable; see ExpiredLocally
 	lowestRead    atomic.Int64  // see TrackLowestRead; the offset plus one, or 0
 	memberBehind  atomic.Bool   // see RoleAndISRMemberBehind
-	replacement   atomic.Uint32 // a replica.Replacement
 	retriesSync   atomic.Bool   // see retrySync
 	remoteVersion atomic.Uint64
-	missing       atomic.Pointer[[]startup.Range]
+	missing       atomic.Pointer[[]startup.Gap]
+	unfitness     atomic.Pointer[Unfitness]
 
 	mu                  sync.Mutex
 	matched             *matchedLeader // see updateDoubtAfterFetch
-	logReplaced         bool           // by ReplaceLog, in this run
 	removed             bool
 	leader              *replica.Leader   // nil unless leading
 	recovery            *replica.Recovery // while catching up

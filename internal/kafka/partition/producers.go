@@ -84,6 +84,15 @@ func (p *Partition) replayProducers(
 	return state, from, nil
 }
 
+// producersAt returns the producer state from which a replay of the batches at offset o and after can begin.
+func (p *Partition) producersAt(log *seglog.Log, o batch.Offset) (*replica.Producers, error) {
+	state, _, err := p.replayProducers(log, o, nil)
+	if err == nil && p.mayBeCompacted(log) {
+		err = forgetCompactedTransactions(log, state, o)
+	}
+	return state, err
+}
+
 // continuesRemoteTier reports whether a log's first segment follows remote records. If so, the earlier
 // segments were deleted only after a later snapshot was durable, and the transactions in that snapshot may
 // have remote records.

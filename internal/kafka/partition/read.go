@@ -4,7 +4,6 @@ import (
 	"errors"
 	"fmt"
 
-	"github.com/kalda/kalda/internal/core/replica"
 	"github.com/kalda/kalda/internal/disk/seglog"
 	"github.com/kalda/kalda/internal/format/batch"
 	"github.com/kalda/kalda/internal/format/kerr"
@@ -51,7 +50,7 @@ func (p *Partition) ReportReadError(offset batch.Offset, err error) kerr.Code {
 	}
 	if hole, ok := errors.AsType[*seglog.HoleError](err); !ok { // A hole was logged when it was found.
 		_ = p.ReportStorageError("fetch", fmt.Errorf("offset %d: %w", offset, err))
-		if len(p.Role().ISR) > 1 && p.Replacement() != replica.ReplacementBlocked {
+		if len(p.Role().ISR) > 1 {
 			return kerr.KafkaStorageError // Another replica takes over once the scrub has confirmed the damage.
 		}
 	} else if p.awaitsRepair(hole) {
@@ -131,7 +130,13 @@ func (p *Partition) OffsetForTimestamp(ts int64, isolation Isolation) (seglog.Ti
 	default:
 		t, found, err = p.offsetForTime(ts)
 	}
+	searchedTo := p.LEO()
+	if found && ts != MaxTimestamp {
+		searchedTo = t.Offset
+	}
 	switch {
+	case p.AwaitsRecordsIn(0, searchedTo):
+		return noOffset, kerr.KafkaStorageError
 	case errors.Is(err, ErrRemotePending):
 		return noOffset, RemotePending
 	case errors.Is(err, ErrRemote):

@@ -21,10 +21,9 @@ func (p *Partition) SetDoubt(d replica.Doubt) {
 }
 
 // DoubtSettled reports whether the doubt may be removed from the disk. The replica has then caught up and,
-// if it must sync its records, has synced those that it copied. A replica that needs a new log saves its
-// doubt before it has one.
+// if it must sync its records, has synced those that it copied.
 func (p *Partition) DoubtSettled() bool {
-	return !p.NeedsNewLog() && p.Doubt() == replica.NoDoubt &&
+	return p.Doubt() == replica.NoDoubt &&
 		(p.offsetsAwaitingSync() == 0 || p.Log().SyncedEnd() >= batch.Offset(p.endAfterDoubt.Load()))
 }
 

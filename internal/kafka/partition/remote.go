@@ -7,6 +7,7 @@ import (
 	"slices"
 	"time"
 
+	"github.com/kalda/kalda/internal/core/meta"
 	"github.com/kalda/kalda/internal/core/replica"
 	"github.com/kalda/kalda/internal/disk/seglog"
 	"github.com/kalda/kalda/internal/format/batch"
@@ -24,7 +25,7 @@ var (
 // RemotePending is the code of OffsetForTimestamp for ErrRemotePending.
 const RemotePending = kerr.RequestTimedOut
 
-// RemoteTier serves the offsets before the local start of tiered partitions. Its methods never wait for the
+// RemoteTier serves the offsets before the local start of tiered partitions. Only PrefixOf waits for the
 // network, and the first two may be called with the partition's mutex held.
 type RemoteTier interface {
 	// CopiedEnd returns the offset up to which the local log is in remote storage. While that is not known, it
@@ -36,6 +37,9 @@ type RemoteTier interface {
 	Read(p *Partition, r *RemoteRead) (RemoteRecords, error)
 	// OffsetForTime is seglog.Log.OffsetForTime for the offsets before the local start.
 	OffsetForTime(p *Partition, ts int64) (seglog.TimedOffset, bool, error)
+	// PrefixOf returns where a new local log begins that copies the leader's, and what it must know of the
+	// offsets before that. The prefix is nil if there are none.
+	PrefixOf(p *Partition, leader meta.NodeID, leaderEpoch int32) (batch.Offset, *seglog.RemotePrefix, error)
 }
 
 // RemoteReservation is how long a RemoteTier keeps loaded records for the reader that asked for them, even
@@ -131,6 +135,8 @@ func (p *Partition) offsetForTime(ts int64) (t seglog.TimedOffset, found bool, e
 // that is unknown or absent.
 func (p *Partition) tierBoundary(ts int64) batch.Offset {
 	switch {
+	case ts == Earliest && p.IsLeader():
+		return p.EarliestOffset()
 	case ts == Earliest:
 		return p.LogStart()
 	case ts == EarliestLocal:

@@ -55,7 +55,7 @@ func (p *Partition) HasLocalDamage() bool {
 }
 
 // Withdrawn reports whether this follower keeps itself out of the ISR because of damage.
-func (p *Partition) Withdrawn() bool { return p.NeedsNewLog() || p.holeKeepingOutOfISR() != nil }
+func (p *Partition) Withdrawn() bool { return p.UnfitForRole() || p.holeKeepingOutOfISR() != nil }
 
 // holeKeepingOutOfISR returns the first hole that keeps this follower out of the ISR, or nil. A member of the
 // ISR leaves only after a repair has failed. While the leader recovers from an unclean election, the follower

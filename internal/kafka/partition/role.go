@@ -73,7 +73,7 @@ func (p *Partition) SetRole(state *meta.Partition, active bool) {
 func (p *Partition) setRole(state *meta.Partition, active bool, n *Notifications) {
 	old := p.Role()
 	if old.Following {
-		p.SetDoubt(p.Doubt().AfterISRChange(p.env.NodeID, old.Partition, state, p.env.ZooKeeper || p.logReplaced))
+		p.SetDoubt(p.Doubt().AfterISRChange(p.env.NodeID, old.Partition, state, p.env.ZooKeeper))
 	}
 	active = active && p.Log() != nil && !p.removed
 	if active && state.Leader == p.env.NodeID {

@@ -5,7 +5,9 @@
 // recovery, by readers, where a follower makes no progress, and by a throttled scrub of all replicated logs.
 // A replica whose repair does not succeed at once leaves the ISR until it does: see replica.Damage.
 //
-// That takes identical batches. All other damage has one remedy: the log is set aside and copied again.
+// That takes identical batches. All other damage has one remedy: a complete log is built beside the damaged
+// one, from its readable batches and the other replicas' copies of the rest, and then takes its place. The
+// damaged log stays in service until then.
 package repair
 
 import (
@@ -52,8 +54,8 @@ const (
 type repairer struct {
 	Config
 	limitedLog *slog.Logger
-	lagging    map[position]followerCheck            // the offsets that lagging followers were about to fetch
-	replacing  map[*partition.Partition]*replacement // owned by replaceLoop
+	lagging    map[position]followerCheck    // the offsets that lagging followers were about to fetch
+	jobs       map[*partition.Partition]*job // owned by replaceLoop
 }
 
 type position struct {
@@ -147,7 +149,7 @@ func (r *repairer) repair(
 			return nil, nil
 		}
 		copies = append(copies, replica.Copy{
-			State: copyState(p, fetched, err), InSync: role.InISR(id), Leader: id == role.Leader,
+			State: copyState(fetched, err), InSync: role.InISR(id), Leader: id == role.Leader,
 		})
 		failures = errors.Join(failures, fmt.Errorf("replica %d: %w", id, err))
 	}
@@ -155,13 +157,13 @@ func (r *repairer) repair(
 }
 
 // copyState tells what the error of a repair shows about the replica that was asked.
-func copyState(p *partition.Partition, fetched bool, err error) replica.CopyState {
-	switch differs := errors.Is(err, seglog.ErrCopyDiffers); {
+func copyState(fetched bool, err error) replica.CopyState {
+	switch {
 	case errors.Is(err, batch.ErrCorrupt), errors.Is(err, kerr.CorruptMessage):
 		return replica.CopyDamaged
-	case differs && p.Replacement() == replica.ReplacementBlocked:
-		return replica.CopyUnusable
-	case fetched, differs:
+	case errors.Is(err, seglog.ErrCopyDiffers):
+		return replica.CopyDiffers
+	case fetched:
 		return replica.CopyIntact
 	case errors.Is(err, kerr.OffsetOutOfRange):
 		return replica.CopyAbsent

@@ -4,164 +4,297 @@ import (
 	"cmp"
 	"context"
 	"errors"
-	"fmt"
-	"math"
 	"slices"
+	"time"
 
 	"github.com/kalda/kalda/internal/clock"
 	"github.com/kalda/kalda/internal/core/meta"
 	"github.com/kalda/kalda/internal/core/replica"
+	"github.com/kalda/kalda/internal/disk/seglog"
+	"github.com/kalda/kalda/internal/format/logdir"
 	"github.com/kalda/kalda/internal/kafka/logdirs"
 	"github.com/kalda/kalda/internal/kafka/partition"
+	"github.com/kalda/kalda/internal/kafka/peerlog"
 )
 
-var (
-	errNoSource = errors.New("no in-sync replica has an intact log: restore the damaged file, or delete the records up to its end; if the newest segment is lost, stop the node and run `kalda doctor --accept-loss`")
-	errNoRoom   = errors.New("the disk has no room for a second copy: free space, or reassign the replica")
+const (
+	// chunksPerTurn is how much of one log is copied before the others have their turn.
+	chunksPerTurn = 64
+	// maxRebuilds bounds the logs that are rebuilt at once. Each holds about one chunk in memory.
+	maxRebuilds = 8
+	// maxRebuildWait is how long a partial copy keeps its disk space while it waits for another replica.
+	maxRebuildWait = time.Minute
+	// handOverInterval keeps replicas with damage in different places from passing the leadership around.
+	handOverInterval = time.Minute
 )
 
-// replacement is the progress of copying one log again.
-type replacement struct {
-	dir           *logdirs.Dir
-	reservedBytes int64 // the room that the copy needs in dir
-	sources       map[meta.NodeID]sourceCheck
+var errQueued = errors.New("other logs are being repaired first")
+
+// job is the replacement of one log, from the proof of its damage until the swap.
+type job struct {
+	sources
+	damage logdirs.Unreadable
+
+	rebuild *rebuild // nil unless the new log is being written
+	size    int64    // the expected size of the new log
+	failure error    // why the last rebuild was given up
+	retryAt time.Time
+
+	tailUnreadable  bool // The old log must stop growing, or the new one never catches up.
+	hasBetterLeader bool
+	handedOverAt    time.Time
+	unfitness       partition.Unfitness
 }
 
-// replaceLoop has the logs that cannot be repaired in place copied again. Each round decides afresh, so a
-// replica whose error passes, or whose source goes away, keeps its log and rejoins the ISR.
+// replaceLoop replaces the logs that cannot be repaired in place. Each round decides afresh, so a log whose
+// error passes stays as it is.
 func (r *repairer) replaceLoop(ctx context.Context) {
-	r.replacing = map[*partition.Partition]*replacement{}
-	for clock.Sleep(ctx.Done(), checkInterval) {
-		current := r.Dirs.UnreadableLogs(r.incompleteLogs(ctx))
-		for p := range r.replacing {
-			if _, persists := current[p]; !persists {
-				r.endReplacement(p)
+	r.jobs = map[*partition.Partition]*job{}
+	for pause := checkInterval; clock.Sleep(ctx.Done(), pause); {
+		clients := r.NewClients("repair")
+		r.updateJobs(clients)
+		var running []*job
+		for _, j := range r.jobs {
+			if r.takeTurn(ctx, j) {
+				running = append(running, j)
 			}
 		}
-		for p, u := range current {
-			if r.replacing[p] == nil {
-				r.replacing[p] = &replacement{sources: map[meta.NodeID]sourceCheck{}}
-			}
-			if err := r.replaceStep(ctx, p, u); err != nil {
-				r.limitedLog.Error("a log cannot be repaired in place, and cannot be copied again yet",
-					"partition", p.String(), "error", u.Err, "reason", err)
-			}
-			r.OnDamage(p)
+		next := time.Now().Add(checkInterval)
+		for len(running) > 0 && time.Now().Before(next) {
+			running = slices.DeleteFunc(running, func(j *job) bool { return !r.takeTurn(ctx, j) })
 		}
-		r.Dirs.DeleteOldFolders()
+		clients.Close()
+		r.Dirs.DeleteReplacedFolders()
+		pause = max(time.Until(next), time.Millisecond)
+	}
+	for _, j := range r.jobs {
+		j.discard()
 	}
 }
 
-// endReplacement handles a log that no longer shows an error. A running copy keeps its room. A blocked
-// replacement remembers where the other logs are damaged, or the next error would withdraw the replica again.
-func (r *repairer) endReplacement(p *partition.Partition) {
-	if p.NeedsNewLog() {
-		p.SetReplacement(replica.NoReplacement)
-		r.OnDamage(p)
+// updateJobs keeps a job for each log that has a gap or is unreadable, and no other.
+func (r *repairer) updateJobs(clients *peerlog.Clients) {
+	damaged := r.Dirs.UnreadableLogs()
+	for p := range r.Table().Partitions() {
+		if _, found := damaged[p]; !found && len(p.Missing()) > 0 && !p.Offline() {
+			damaged[p] = logdirs.Unreadable{Dir: logdirs.DirOf(p)}
+		}
 	}
-	removed := r.Table().Topic(p.Topic()).Partition(p.Number()) != p
-	if removed || p.Replacement() == replica.NoReplacement && p.Doubt() == replica.NoDoubt {
-		delete(r.replacing, p)
+	for p, j := range r.jobs {
+		if _, persists := damaged[p]; !persists {
+			r.endJob(j)
+		}
+	}
+	for p, damage := range damaged {
+		j := cmp.Or(r.jobs[p], &job{})
+		j.clients, j.self, j.p = clients, r.NodeID, p
+		j.damage, r.jobs[p] = damage, j
 	}
 }
 
-// replaceStep first makes a replica leave the ISR. A later round sets its log aside, once all of the leader's
-// log has been verified.
-func (r *repairer) replaceStep(ctx context.Context, p *partition.Partition, u logdirs.Unreadable) error {
-	rep, state := r.replacing[p], p.Role().Partition
-	if p.Log() == nil { // ZooKeeper's controller sends no roles to an offline replica.
-		state = cmp.Or(p.MetadataState(), state)
+func (r *repairer) endJob(j *job) {
+	j.discard()
+	j.p.SetUnfitness(nil)
+	r.OnDamage(j.p)
+	delete(r.jobs, j.p)
+}
+
+func (j *job) discard() {
+	if j.rebuild != nil {
+		j.rebuild.Discard()
+		j.rebuild.releaseDeletes()
+		j.rebuild = nil
 	}
-	rep.dir = u.Dir
-	candidates := state.ISR
-	missing, incomplete := errors.AsType[*missingError](u.Err)
-	if incomplete {
-		candidates = missing.holders
+}
+
+// stateOf returns a partition's leader and ISR. ZooKeeper's controller sends no roles to an offline replica.
+func stateOf(p *partition.Partition) *meta.Partition {
+	if p.Log() == nil {
+		return cmp.Or(p.MetadataState(), p.Role().Partition)
 	}
-	source, err := r.findSource(ctx, p, state, candidates)
-	if err == nil {
-		err = r.reserveRoom(p, rep.sources[source].bytes)
+	return p.Role().Partition
+}
+
+// takeTurn advances a job, and reports whether it can continue at once.
+func (r *repairer) takeTurn(ctx context.Context, j *job) (running bool) {
+	if j.damage.Dir.Stalled() {
+		return false
 	}
-	if err != nil {
-		next := replica.NoReplacement
-		for _, check := range rep.sources {
-			if check.damaged && source == meta.NoNode {
-				next = replica.ReplacementBlocked
-			}
+	if j.damage.Err == nil {
+		if _, err := j.p.Log().Size(); err != nil { // This loads the log.
+			_ = j.p.ReportStorageError("loading a log", err)
+			return false
 		}
-		if errors.Is(err, errNoRoom) && p.IsLeader() { // The source takes over, and this replica follows it.
-			next = replica.ReplacementPending
-		} else {
-			u.Dir.ForgetFileErrors(p)
+	}
+	j.refresh(ctx)
+	var swapped bool
+	var err error
+	if j.rebuild == nil {
+		err = r.start(ctx, j)
+	}
+	if j.rebuild != nil {
+		swapped, err = r.advance(ctx, j)
+	}
+	if swapped {
+		r.Log.Info("repaired a log by replacing it with a complete copy", "partition", j.p.String())
+		j.rebuild.releaseDeletes()
+		j.rebuild = nil
+	}
+	if err != nil && ctx.Err() == nil {
+		r.onError(j, err)
+	}
+	if swapped || err == nil && j.rebuild == nil {
+		r.endJob(j)
+		return false
+	}
+	r.updateUnfitness(j)
+	return err == nil
+}
+
+// onError gives up the partial copy, unless it only has to wait a little for another replica. The next
+// attempt then waits long enough that failed copies take a small share of the disk's time.
+func (r *repairer) onError(j *job, err error) {
+	if errors.Is(err, seglog.ErrChanged) {
+		j.discard()
+		return
+	}
+	r.limitedLog.Error("cannot repair a log yet", "partition", j.p.String(), "error", j.cause(), "reason", err)
+	b := j.rebuild
+	if b == nil {
+		return
+	}
+	if blocked, ok := errors.AsType[unsuppliedError](err); ok {
+		j.hasBetterLeader = replica.HasBetterLeader(blocked.want, blocked.answers)
+		if time.Since(b.progressAt) < maxRebuildWait {
+			return
 		}
-		p.SetReplacement(next)
-		rep.reservedBytes = 0
+	}
+	j.failure, j.retryAt = err, time.Now().Add(max(retryInterval, restFactor*b.busy))
+	j.discard()
+}
+
+func (j *job) cause() error { return cmp.Or(j.damage.Err, partition.ErrMissing) }
+
+// updateUnfitness has a replica leave to the others what it cannot do, if one turn has not repaired it.
+func (r *repairer) updateUnfitness(j *job) {
+	u := &j.unfitness
+	u.Unwritable = j.damage.Unwritable || j.tailUnreadable
+	if !j.hasBetterLeader && !u.Unwritable {
+		u.HandOver = false
+	} else if j.state.Leader == r.NodeID && time.Since(j.handedOverAt) > handOverInterval {
+		u.HandOver, u.LeaderEpoch, j.handedOverAt = true, j.state.LeaderEpoch, time.Now()
+	}
+	j.p.SetUnfitness(new(*u))
+	r.OnDamage(j.p)
+}
+
+// start begins a rebuild if the other replicas can supply what the log lacks, and the disk has room. It
+// returns nil without one if the log's only damage is gaps that no replica can fill.
+func (r *repairer) start(ctx context.Context, j *job) error {
+	if needed, err := r.checkSupply(ctx, j); !needed || err != nil {
 		return err
 	}
-	if !p.NeedsNewLog() {
-		r.Log.Error("a log cannot be repaired in place: the replica leaves the ISR to be copied again",
-			"partition", p.String(), "error", u.Err)
-		p.SetReplacement(replica.ReplacementPending)
-		return nil
+	if time.Now().Before(j.retryAt) {
+		return j.failure
 	}
-	leaderVerified := source == state.Leader && rep.sources[source].complete && !state.Recovering
-	outdated := incomplete && missing.leaderEpoch != state.LeaderEpoch
-	if !leaderVerified || outdated || slices.Contains(state.ISR, r.NodeID) {
-		return nil
-	}
-	keepUntil := rep.sources[source].verified
-	if incomplete && p.MayBeCompacted() { // The source may have a gap of its own, which looks like compaction.
-		keepUntil.End = math.MaxInt64
-	}
-	stray, err := u.Dir.SetAside(p, state.LeaderEpoch, keepUntil)
+	keepFree, err := r.checkRoom(ctx, j)
 	if err != nil {
 		return err
 	}
-	clear(rep.sources)
-	p.SetMissing(nil)
-	r.Log.Warn("copying a damaged log again from its leader", "partition", p.String(), "oldFolder", stray)
+	if j.rebuild, err = startRebuild(ctx, &j.sources, j.damage.Dir); err != nil {
+		j.hasBetterLeader = j.hasBetterLeader || errors.Is(err, errNoLeader)
+		return err
+	}
+	j.rebuild.keepFree = keepFree
+	r.Log.Warn("a log cannot be repaired in place: building a complete copy beside it",
+		"partition", j.p.String(), "error", j.cause())
 	return nil
 }
 
-// findSource returns a candidate whose log is intact as far as it is verified, the leader if possible.
-func (r *repairer) findSource(
-	ctx context.Context, p *partition.Partition, state *meta.Partition, candidates []meta.NodeID,
-) (meta.NodeID, error) {
-	clients := r.NewClients("repair")
-	defer clients.Close()
-	ids := slices.DeleteFunc(slices.Clone(candidates), func(id meta.NodeID) bool { return id == r.NodeID })
-	if i := slices.Index(ids, state.Leader); i > 0 {
-		ids[0], ids[i] = ids[i], ids[0]
+// checkSupply asks for one batch of each range that is known to be unreadable, so that no log is copied in
+// vain.
+func (r *repairer) checkSupply(ctx context.Context, j *job) (needed bool, err error) {
+	var supplies []*supply
+	if j.old != nil {
+		supplies = r.reviewGaps(ctx, &j.sources)
 	}
-	sources, failures := r.replacing[p].sources, errNoSource
-	for _, id := range ids {
-		check := sources[id]
-		err := check.advance(ctx, clients, id, p, state.LeaderEpoch)
-		sources[id] = check
-		if err == nil {
-			return id, nil
+	if len(supplies) == 0 && j.damage.Err == nil {
+		return false, nil
+	}
+	known := j.damage.Range
+	known = logdir.Range{First: max(known.First, j.p.LocalStart()), Next: min(known.Next, j.p.LEO())}
+	if known.First < known.Next {
+		supplies = append(supplies, j.find(ctx, known, 1))
+	}
+	j.hasBetterLeader = false
+	for _, found := range supplies {
+		j.hasBetterLeader = j.hasBetterLeader || replica.HasBetterLeader(found.want, found.answers)
+		hopeless := found.Action == replica.FillLost && found.Next == found.want.Next
+		if (hopeless || found.Action == replica.FillWait) && !j.mayTruncate(found) {
+			err = unsuppliedError{found}
 		}
-		failures = fmt.Errorf("%w; replica %d at offset %d: %w", failures, id, check.verified.End, err)
 	}
-	return meta.NoNode, failures
+	return true, err
 }
 
-// reserveRoom counts a second copy of p's log against its disk. sourceBytes stands in for an unknown size.
-func (r *repairer) reserveRoom(p *partition.Partition, sourceBytes int64) error {
-	rep := r.replacing[p]
-	rep.reservedBytes = sourceBytes
-	if log := p.Log(); log != nil {
-		size, _ := log.Size() // It is unknown if the log cannot be loaded.
-		rep.reservedBytes = cmp.Or(size, sourceBytes)
-	}
-	var needed int64
-	for _, other := range r.replacing {
-		if other.dir == rep.dir {
-			needed += other.reservedBytes
+// checkRoom fails unless the disk can hold the new log and the rest of the others that are being built. It
+// returns how many bytes must stay free.
+func (r *repairer) checkRoom(ctx context.Context, j *job) (keepFree int64, err error) {
+	free, keepFree := j.damage.Dir.RoomForReplacements()
+	rebuilds := 0
+	for _, other := range r.jobs {
+		if other.rebuild == nil {
+			continue
+		}
+		rebuilds++
+		if other.damage.Dir == j.damage.Dir {
+			free -= max(other.size-other.rebuild.written, 0)
 		}
 	}
-	if !rep.dir.HasRoomFor(needed) {
-		return errNoRoom
+	if rebuilds >= maxRebuilds {
+		return 0, errQueued
 	}
-	return nil
+	var localSize int64
+	if j.old != nil {
+		localSize, _ = j.old.Size() // The log is loaded.
+	}
+	j.size = max(localSize, j.sourceSize(ctx))
+	if free-j.size < keepFree {
+		return 0, errNoRoom
+	}
+	return keepFree, nil
+}
+
+// advance copies up to chunksPerTurn chunks, and swaps the logs if that has completed the new one.
+func (r *repairer) advance(ctx context.Context, j *job) (swapped bool, err error) {
+	b := j.rebuild
+	if err := b.checkCurrent(&j.sources); err != nil {
+		return false, err
+	}
+	goal, deadline := b.goal(), time.Now().Add(checkInterval)
+	for n := 0; b.Next() < min(goal, b.goal()); n++ {
+		if n == chunksPerTurn || time.Now().After(deadline) {
+			return false, nil
+		}
+		if free, _ := j.damage.Dir.RoomForReplacements(); free < b.keepFree {
+			return false, errNoRoom
+		}
+		before, began := b.written, time.Now()
+		if err := b.copyChunk(ctx, &j.sources); err != nil {
+			return false, err
+		}
+		b.busy += time.Since(began)
+		if pause := r.Dirs.ThrottleCopy(int(b.written - before)); pause > 0 {
+			clock.Sleep(ctx.Done(), pause)
+		}
+		if ctx.Err() != nil {
+			return false, ctx.Err()
+		}
+	}
+	swapped, err = b.finish(&j.sources, j.damage.Dir)
+	if errors.Is(err, errBehind) {
+		j.tailUnreadable = j.tailUnreadable || errors.Is(err, errTailUnreadable)
+		return false, nil
+	}
+	return swapped, err
 }

@@ -73,15 +73,19 @@ func isBeyondRepair(err error) bool {
 	return errors.Is(err, seglog.ErrCorrupt) || errors.Is(err, io.ErrUnexpectedEOF)
 }
 
+func latestPossibleEpoch(p *partition.Partition, log *seglog.Log) batch.Epoch {
+	latest, _ := log.LatestEpoch() // The callers have read from the log, so it is loaded.
+	return max(latest, batch.Epoch(p.LeaderEpoch()))
+}
+
 // checkLeaderEpochs finds a batch in the offsets [from, to) whose leader epoch has never existed. No checksum
 // covers that field, and followers refuse such a batch.
 func checkLeaderEpochs(p *partition.Partition, log *seglog.Log, from, to batch.Offset) (damage error) {
-	latest, _ := log.LatestEpoch() // Scrub reports the errors of the log.
 	_ = log.VisitHeaders(from, func(v batch.View) error {
 		if v.BaseOffset() >= to {
 			return io.EOF
 		}
-		if v.LeaderEpoch() > max(latest, batch.Epoch(p.LeaderEpoch())) && !log.InHole(v.BaseOffset()) {
+		if v.LeaderEpoch() > latestPossibleEpoch(p, log) && !log.InHole(v.BaseOffset()) {
 			damage = fmt.Errorf("%w: the leader epoch at offset %d is too high", seglog.ErrCorrupt, v.BaseOffset())
 		}
 		return damage

@@ -182,7 +182,7 @@ func (p *Partition) NextOffset(cfg *config.ShareConfig) (from int64, ok bool, co
 		return 0, false, p.loadErr
 	}
 	p.core.SetLimits(limitsOf(cfg))
-	p.core.AdvanceLogStart(int64(p.log.LogStart()))
+	p.core.AdvanceLogStart(int64(p.log.EarliestOffset()))
 	from, ok = p.core.NextFetchOffset()
 	return from, ok, kerr.None
 }
@@ -284,7 +284,7 @@ func (p *Partition) planAcknowledgements(member string, acks []share.Ack) (*shar
 	case p.core == nil:
 		return nil, Result{share.ErrNothingInFlight.Code, share.ErrNothingInFlight.Message}
 	}
-	p.core.AdvanceLogStart(int64(p.log.LogStart()))
+	p.core.AdvanceLogStart(int64(p.log.EarliestOffset()))
 	plan, refusal := p.core.Acknowledge(time.Now(), member, acks)
 	if refusal != nil {
 		return nil, Result{refusal.Code, refusal.Message}

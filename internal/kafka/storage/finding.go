@@ -62,6 +62,9 @@ func (in *Inspection) loadAccepted() error {
 // AcceptLosses lets the node start despite the losses that this inspection has found, but no others. It
 // changes no data.
 func (in *Inspection) AcceptLosses() error {
+	for i, f := range in.Findings {
+		in.Findings[i].Accepted = f.Accepted || f.Acceptable
+	}
 	return errors.Join(in.acceptRollback(), in.saveAccepted())
 }
 

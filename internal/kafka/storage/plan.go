@@ -36,6 +36,7 @@ func (in *Inspection) makePlan() {
 	}
 	var dirs []startup.Dir
 	for _, d := range in.dirs {
+		d.LostLogs = in.lostLogs(d)
 		dirs = append(dirs, d.Dir)
 	}
 	in.Plan = startup.Make(input, dirs)
@@ -72,6 +73,9 @@ func (in *Inspection) prepare(d *directory, clusterID string) error {
 	if err := in.saveDoubts(d); err != nil {
 		return err
 	}
+	if err := in.saveGaps(d); err != nil {
+		return err
+	}
 	for _, f := range d.withUnusedSegments() {
 		if err := in.withReserve(d, func() error { return survey.SetUnusedAside(in.fs, f) }); err != nil {
 			return err
@@ -103,9 +107,11 @@ func (in *Inspection) prepare(d *directory, clusterID string) error {
 		}
 	}
 	if d.CheckpointsChanged {
-		return in.withReserve(d, func() error { return survey.Save(in.fs, d.Survey) })
+		if err := in.withReserve(d, func() error { return survey.Save(in.fs, d.Survey) }); err != nil {
+			return err
+		}
 	}
-	return nil
+	return in.reinstateFolders(d)
 }
 
 // saveDoubts writes the replicas in doubt to a directory. It must run before any checkpoint is corrected,

@@ -23,7 +23,7 @@ func (c compactedTopic) repairFromUncompacted(t *testing.T, text string) {
 func awaitRepair(n *Node) {
 	n.cluster.t.Helper()
 	n.cluster.Eventually(func(context.Context) error {
-		if !strings.Contains(n.Log(), "repaired damaged records") && !strings.Contains(n.Log(), logOldFolderDeleted) {
+		if !strings.Contains(n.Log(), "repaired damaged records") && !strings.Contains(n.Log(), logReplaced) {
 			return errors.New("not repaired")
 		}
 		return nil

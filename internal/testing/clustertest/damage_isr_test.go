@@ -150,3 +150,16 @@ func TestDamage_RestartOfADamagedLeaderUnblocksItsFollower(t *testing.T) {
 		wantValues(t, c.Consume("t", 0), append(slices.Clone(damageValues), "next")...)
 	})
 }
+
+func TestDamage_ALeaderInZooKeeperModeHandsOver(t *testing.T) {
+	runOnControlPlanes(t, []string{zooKeeperMode}, func(t *testing.T, c *Cluster) {
+		c.Net.Partition("node2", "node3")
+		time.Sleep(time.Second) // until the parked fetch is over
+		wantOutcome(t, produceOnce(t, c.Node(2), 1, "uncommitted"), kerr.None)
+		editSegment(t, c.Node(2), firstSegment, corruptText("uncommitted"))
+		c.Net.Heal()
+		awaitLeader(c, 3)
+		c.Produce("t", 0, "next")
+		c.AwaitConverged("t", 0)
+	})
+}

@@ -2,17 +2,16 @@ package clustertest
 
 import (
 	"strings"
-	"syscall"
 	"testing"
 	"time"
 
 	"github.com/twmb/franz-go/pkg/kgo"
-
-	"github.com/kalda/kalda/internal/disk/vfs"
-	"github.com/kalda/kalda/internal/format/kerr"
 )
 
-const logOldFolderDeleted = "deleted the old folder"
+const (
+	logRebuilding = "building a complete copy"
+	logReplaced   = "repaired a log by replacing it"
+)
 
 func wantStrays(t *testing.T, n *Node, want int) {
 	t.Helper()
@@ -42,7 +41,7 @@ func (c compactedTopic) makeLeader(id int32) {
 
 func (c compactedTopic) wantCopiedAgainAndStable(id int32) {
 	c.t.Helper()
-	awaitLogged(c.Cluster, c.Node(id), logOldFolderDeleted)
+	awaitLogged(c.Cluster, c.Node(id), logReplaced)
 	c.makeLeader(id)
 	c.wantStable(id)
 }
@@ -69,13 +68,13 @@ func compactOnlyOnNode2(cluster *Cluster) compactedTopic {
 }
 
 // The source's own damage is not known yet, and only the log that is to be replaced can repair it.
-func TestDamage_ALogIsSetAsideOnlyAfterItsSourceIsWhole(t *testing.T) {
+func TestDamage_AReplacementKeepsWhatItsSourceLacks(t *testing.T) {
 	runInAllModes(t, func(t *testing.T, cluster *Cluster) {
 		c := compactOnlyOnNode2(cluster)
 		editSegment(t, c.Node(2), firstSegment, corruptText("value of a"))
 		editSegment(t, c.Node(3), firstSegment, corruptText("intact b"))
 		_, _ = c.Node(2).read(t.Context(), "t", 0)
-		awaitLogged(cluster, c.Node(2), logOldFolderDeleted)
+		awaitLogged(cluster, c.Node(2), logReplaced)
 		wantStrays(t, c.Node(2), 0)
 		if !c.onDisk(2, "value of a") || !c.onDisk(2, "intact b") {
 			t.Error("the new log lacks a record")
@@ -83,7 +82,7 @@ func TestDamage_ALogIsSetAsideOnlyAfterItsSourceIsWhole(t *testing.T) {
 	})
 }
 
-func TestDamage_ReplicasThatBothNeedANewLogKeepTheirs(t *testing.T) {
+func TestDamage_ReplicasThatBothNeedANewLogRepairEachOther(t *testing.T) {
 	runInAllModes(t, func(t *testing.T, cluster *Cluster) {
 		c := compactOnlyOnNode2(cluster)
 		editSegment(t, c.Node(2), firstSegment, corruptText("value of a"))
@@ -97,9 +96,10 @@ func TestDamage_ReplicasThatBothNeedANewLogKeepTheirs(t *testing.T) {
 			}
 		}
 		c.put(c.Producer(), "writes", "go on")
-		awaitReadError(c.Leader("t", 0), kerr.KafkaStorageError)
-		if !c.onDisk(3, "value of a") || !c.onDisk(2, "value of b") {
-			t.Error("the last copy of a record is gone")
+		for _, id := range []int32{2, 3} {
+			if !c.onDisk(id, "value of a") || !c.onDisk(id, "value of b") {
+				t.Errorf("node %d lacks a record", id)
+			}
 		}
 	})
 }
@@ -112,7 +112,7 @@ func TestDamage_ALogThatCannotBeOpenedIsCopiedAgain(t *testing.T) {
 		startWithBadSector(c, n, firstSegmentOfT)
 		awaitLogged(c, n, "cannot open a log")
 		n.Faults().ClearRules()
-		awaitLogged(c, n, logOldFolderDeleted)
+		awaitLogged(c, n, logReplaced)
 		awaitAllReplicasHold(t, c, damageValues)
 	})
 }
@@ -120,7 +120,7 @@ func TestDamage_ALogThatCannotBeOpenedIsCopiedAgain(t *testing.T) {
 func TestDamage_ASegmentThatIsShortenedWhileInUseIsCopiedAgain(t *testing.T) {
 	runWithTwoReplicas(t, func(t *testing.T, c *Cluster) {
 		editSegment(t, c.Node(3), firstSegment, func(b []byte) []byte { return b[:len(b)/2] })
-		awaitLogged(c, c.Node(3), logOldFolderDeleted)
+		awaitLogged(c, c.Node(3), logReplaced)
 		awaitAllReplicasHold(t, c, damageValues)
 	})
 }
@@ -134,37 +134,10 @@ func TestDamage_ALeaderWhoseEpochStopsAFollowerIsCopiedAgain(t *testing.T) {
 		}
 		editSegment(t, c.Node(2), firstSegment, damageEpoch)
 		c.Node(4).Start()
-		awaitLogged(c, c.Node(2), logOldFolderDeleted)
+		awaitLogged(c, c.Node(2), logReplaced)
 		c.AwaitISR("t", 0, 2, 3, 4)
 		c.AwaitConverged("t", 0)
 	})
-}
-
-// Node 3 is killed before it has copied anything.
-func TestDamage_TheOldFolderStaysUntilItsRecordsAreCopied(t *testing.T) {
-	for name, strays := range map[string]int{"the leader returns": 0, "the leader is lost": 1} {
-		t.Run(name, func(t *testing.T) {
-			runWithTwoReplicas(t, func(t *testing.T, c *Cluster) {
-				n := c.Node(3)
-				editSegment(t, n, firstSegment, func(b []byte) []byte { return b[:len(b)/2] })
-				awaitLogged(c, n, "to be copied again")
-				n.Faults().Fail(vfs.OpWrite, firstSegmentOfT, 1, vfs.Fault{Err: syscall.ENOSPC, Forever: true})
-				awaitLogged(c, n, logSetAside)
-				time.Sleep(10 * time.Second)
-				n.Kill()
-				wantStrays(t, n, 1)
-				c.Node(2).Stop()
-				if strays > 0 {
-					c.Node(2).Wipe()
-				}
-				c.Start()
-				c.AwaitISR("t", 0, 2, 3)
-				c.Produce("t", 0, "as", "many", "records", "again")
-				time.Sleep(10 * time.Second)
-				wantStrays(t, n, strays)
-			})
-		})
-	}
 }
 
 // After a clean stop, a log is opened without reading its segments.
@@ -178,9 +151,8 @@ func TestDamage_ALogThatCannotBeLoadedIsCopiedAgain(t *testing.T) {
 				n := c.Node(id)
 				startWithBadSector(c, n, firstSegmentOfT)
 				c.Start()
-				awaitLogged(c, n, logSetAside)
+				awaitLogged(c, n, logReplaced)
 				n.Faults().ClearRules()
-				awaitLogged(c, n, logOldFolderDeleted)
 				awaitAllReplicasHold(t, c, damageValues)
 			})
 		})

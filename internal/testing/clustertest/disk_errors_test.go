@@ -11,8 +11,6 @@ import (
 	"github.com/kalda/kalda/internal/format/kerr"
 )
 
-const logSetAside = "copying a damaged log again"
-
 // idleTopic creates t on nodes 2 and 3, and returns once they have closed its files.
 func idleTopic(c *Cluster) {
 	c.CreateTopicOn("t", []int32{2, 3})
@@ -39,7 +37,7 @@ func TestDiskError_ReplicaWithRemovedFilesIsCopiedAgain(t *testing.T) {
 				idleTopic(c)
 				c.must(c.Node(removal.node).Disk.RemoveAll(removal.path))
 				c.Produce("t", 0, "b")
-				awaitLogged(c, c.Node(removal.node), logSetAside)
+				awaitLogged(c, c.Node(removal.node), logReplaced)
 				c.AwaitISR("t", 0, 2, 3)
 				c.AwaitConverged("t", 0)
 				wantValues(t, c.Consume("t", 0), "a", "b")
@@ -54,7 +52,7 @@ func TestDiskError_UnreadableSectorCostsOnlyItsReplica(t *testing.T) {
 		c.CreateTopicOn("other", []int32{3})
 		follower := c.Node(3)
 		follower.Faults().Fail(vfs.OpRead, firstSegmentOfT, 1, vfs.Fault{Err: syscall.EIO, Forever: true})
-		awaitLogged(c, follower, logSetAside)
+		awaitLogged(c, follower, logReplaced)
 		follower.Faults().ClearRules()
 		c.Produce("other", 0, "x")
 		c.AwaitISR("t", 0, 2, 3)
@@ -74,7 +72,7 @@ func TestDiskError_LogStaysWithoutABetterCopyOrALastingError(t *testing.T) {
 				}
 				time.Sleep(time.Minute) // for the scrub
 				for _, n := range replicas {
-					if len(n.Faults().Hits()) == 0 || strings.Contains(n.Log(), "to be copied again") {
+					if len(n.Faults().Hits()) == 0 || strings.Contains(n.Log(), logRebuilding) {
 						t.Errorf("%s has not met the error, or has left the ISR", n.Host)
 					}
 					n.Faults().ClearRules()
@@ -155,7 +153,7 @@ func TestDiskError_CopiesDoNotFillTheDisk(t *testing.T) {
 		}
 		time.Sleep(4 * time.Minute) // Each pass of the scrub finds room for one copy.
 		c.must(n.Server().Ready())
-		if log := n.Log(); strings.Count(log, logOldFolderDeleted) != len(topics) || strings.Contains(log, "or full") {
+		if log := n.Log(); strings.Count(log, logReplaced) != len(topics) || strings.Contains(log, "or full") {
 			t.Error("the disk has filled up, or a log was not copied again")
 		}
 		for _, topic := range topics {
@@ -205,7 +203,7 @@ func TestDiskError_ConsumersRetryAtAnEmptiedSegment(t *testing.T) {
 		if err == nil || !strings.Contains(err.Error(), kerr.KafkaStorageError.String()) {
 			t.Errorf("the consumer gets %v", err)
 		}
-		awaitLogged(c, c.Node(2), logSetAside)
+		awaitLogged(c, c.Node(2), logReplaced)
 		wantValues(t, c.Consume("t", 0), "a", "b", "c", "d")
 	})
 }

@@ -38,7 +38,10 @@ func restartWithoutSegments(c *Cluster, bases map[int32]int) {
 }
 
 func TestMissingSegment_IsCopiedAgain(t *testing.T) {
-	for name, bases := range map[string]map[int32]int{"oldest": {2: 0}, "middle": {2: 1}, "two": {2: 1, 3: 2}} {
+	for name, bases := range map[string]map[int32]int{
+		"oldest": {2: 0}, "middle": {2: 1}, "two": {2: 1, 3: 2},
+		"all": {2: 1, 3: 2, 4: 2}, "all, with the oldest": {2: 0, 3: 1, 4: 2},
+	} {
 		t.Run(name, func(t *testing.T) {
 			runInAllModes(t, func(t *testing.T, c *Cluster) {
 				fillSegments(c)
@@ -60,16 +63,12 @@ func TestMissingSegment_OfTheLastLeaderIsCopiedAgain(t *testing.T) {
 }
 
 func TestMissingSegment_OnEveryReplicaCostsNothingElse(t *testing.T) {
-	for name, bases := range map[string]map[int32]int{"same": {2: 1, 3: 1, 4: 1}, "different": {2: 1, 3: 2, 4: 2}} {
-		t.Run(name, func(t *testing.T) {
-			runInAllModes(t, func(t *testing.T, c *Cluster) {
-				fillSegments(c)
-				restartWithoutSegments(c, bases)
-				c.Produce("t", 0, "e")
-				wantServedBy(t, c, c.Node(2), []string{"a", "c", "d", "e"})
-			})
-		})
-	}
+	runInAllModes(t, func(t *testing.T, c *Cluster) {
+		fillSegments(c)
+		restartWithoutSegments(c, map[int32]int{2: 1, 3: 1, 4: 1})
+		c.Produce("t", 0, "e")
+		wantServedBy(t, c, c.Node(2), []string{"a", "c", "d", "e"})
+	})
 }
 
 // leadAloneWithoutSegment stops the brokers, and starts only the last leader, which has lost a segment.
@@ -202,14 +201,14 @@ func TestMissingSegment_RetentionAndCompactionCauseNoCopy(t *testing.T) {
 				n.Start()
 			}
 			time.Sleep(time.Minute)
-			if c.logged("to be copied again") > 0 {
+			if c.logged(logRebuilding) > 0 {
 				t.Errorf("%v: a healthy replica was copied again", config)
 			}
 		})
 	}
 }
 
-func TestMissingSegment_ALeaderHandsOverToFollowersThatStartLater(t *testing.T) {
+func TestMissingSegment_IsCopiedFromFollowersThatStartLater(t *testing.T) {
 	runInMode(t, modeELR, func(t *testing.T, c *Cluster) {
 		fillSegments(c)
 		for _, n := range []*Node{c.Node(3), c.Node(4)} {
@@ -220,7 +219,7 @@ func TestMissingSegment_ALeaderHandsOverToFollowersThatStartLater(t *testing.T) 
 		time.Sleep(time.Minute)
 		leadAloneWithoutSegment(c, 2)
 		restartWithoutSegments(c, nil)
-		wantValues(t, c.Consume("t", 0), "b", "c", "d")
+		wantValues(t, c.Consume("t", 0), "a", "b", "c", "d")
 	})
 }
 

@@ -58,7 +58,7 @@ func (q *fetch) readConverted(f *fetchPartition, limit int, minOne bool) {
 		c.Magic = 1
 	}
 	f.hosted.TrackLowestRead(f.offset)
-	switch err := convertLog(&c, f.hosted.Log(), f.bound); {
+	switch err := convertLog(&c, f.hosted.Log(), f.hosted.BoundBeforeGap(f.offset, f.bound)); {
 	case err == nil || len(c.Set) > 0: // An error after some messages is left for the next fetch to report.
 	case errors.Is(err, batch.ErrNeedsFormat2):
 		f.result = emptyResult(kerr.UnsupportedCompressionType)

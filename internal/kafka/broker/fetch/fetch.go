@@ -3,6 +3,7 @@ package fetch
 
 import (
 	"errors"
+	"io/fs"
 	"slices"
 	"sync"
 	"time"
@@ -505,11 +506,13 @@ func (q *fetch) prepareRead(f *fetchPartition) bool {
 			return false
 		}
 	}
-	checksDivergence := f.role.Leading || q.fromOtherReplica(f)
+	atGap := q.stopsAtGap(f)
+	lacksEpochs := atGap && f.offset < p.LogStart()
+	checksDivergence := (f.role.Leading || q.fromOtherReplica(f)) && !lacksEpochs
 	if checksDivergence && f.lastEpoch >= 0 && f.lastEpoch != f.role.LeaderEpoch && q.diverges(f) {
 		return false
 	}
-	if q.stopsAtGap(f) {
+	if atGap {
 		q.setReadError(f, partition.ErrMissing)
 		return false
 	}
@@ -536,18 +539,22 @@ func (q *fetch) prepareRead(f *fetchPartition) bool {
 
 // logStartOf returns the log start for the reply.
 func (q *fetch) logStartOf(f *fetchPartition) batch.Offset {
-	if q.replicaID >= 0 {
-		return f.hosted.StartForFollowers()
+	if q.readsAnyReplica() {
+		return f.hosted.LogStart()
 	}
-	return f.hosted.LogStart()
+	return f.hosted.EarliestOffset()
 }
 
-// stopsAtGap reports whether the fetch would skip records that another replica may have.
+// stopsAtGap reports whether the fetch must not skip the missing records at its offset.
 func (q *fetch) stopsAtGap(f *fetchPartition) bool {
-	if q.readsAnyReplica() { // That replica must not copy this log.
-		return f.hosted.HasGapIn(f.offset, f.offset+1)
+	switch p := f.hosted; {
+	case !p.HasGapIn(f.offset, f.offset+1):
+		return false
+	case q.readsAnyReplica(): // Before the log start, OFFSET_OUT_OF_RANGE tells it the same.
+		return f.offset >= p.LogStart()
+	default:
+		return q.replicaID >= 0 || q.readCommitted || p.AwaitsRecordsIn(f.offset, f.offset+1)
 	}
-	return f.hosted.CheckComplete(f.offset, f.offset+1) != nil
 }
 
 // readSlice reads up to limit bytes of batches into f.result. They come from the batch that woke the fetch,
@@ -606,7 +613,8 @@ func (q *fetch) readSlice(f *fetchPartition, from batch.Offset, limit int, minOn
 // setReadError reports a failed read of the log, and replaces f.result with the error for the client.
 func (q *fetch) setReadError(f *fetchPartition, err error) {
 	f.result = emptyResult(serving.CountReadError(f.hosted, f.offset, err))
-	if q.replicaID == peerlog.DebugReplica && errors.Is(err, seglog.ErrCorrupt) {
+	damaged := errors.Is(err, seglog.ErrCorrupt) || errors.Is(err, fs.ErrNotExist)
+	if q.replicaID == peerlog.DebugReplica && damaged {
 		// Tell a broker that is repairing its own replica that this copy is damaged too, so that it does not wait
 		// for this copy to become readable.
 		f.result.code = kerr.CorruptMessage

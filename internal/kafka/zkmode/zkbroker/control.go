@@ -123,12 +123,13 @@ func (m *Member) leaderAndISR(ctx context.Context, req *kmsg.LeaderAndISRRequest
 // countsAsOffline reports whether a replica must be reported to the controller as offline. That includes a
 // replica on a stalled or full disk, until the disk recovers. Among the members of the ISR, this applies only
 // to the leader, and only if another member can take over, so that one replica still serves reads if all
-// disks fill up. A leader with an unreadable log counts as offline until it has handed over.
+// disks fill up. A leader with a damaged log counts as offline until it has handed over.
 func (m *Member) countsAsOffline(p *partition.Partition) bool {
 	r, memberBehind := p.RoleAndISRMemberBehind()
 	r = cmp.Or(p.DeferredRole(), r) // The controller expects the answer for the state that it has sent.
+	damaged := p.UnfitForRole() || p.HasLocalDamage()
 	canHandOver := r.Leading && len(r.ISR) > 1
-	return p.Offline() || p.Config().Tiering.Unavailable || p.NeedsNewLog() && canHandOver ||
+	return p.Offline() || p.Config().Tiering.Unavailable || damaged && canHandOver ||
 		m.onDegradedDisk(p) && (canHandOver && !memberBehind || !r.InISR(m.id))
 }
 

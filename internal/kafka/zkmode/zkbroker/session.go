@@ -195,7 +195,7 @@ func (m *Member) reportDirHealth(ctx context.Context, reported string) (string, 
 			problems.WriteString(" degraded:" + d.Path())
 		}
 	}
-	if problems.Len() > 0 || m.parts.Broker.LogDirs().HasUnreadableLogs() {
+	if problems.Len() > 0 || m.parts.Broker.LogDirs().HasDamagedLogs() {
 		problems.WriteString(m.offlineReplicas())
 	}
 	problems.WriteString(m.tieredTopics())

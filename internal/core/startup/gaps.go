@@ -1,0 +1,83 @@
+package startup
+
+import (
+	"fmt"
+	"slices"
+
+	"github.com/kalda/kalda/internal/format/logdir"
+)
+
+// Gap is a range of offsets before the end of a log, whose segments are missing.
+type Gap struct {
+	logdir.Range
+	Accepted bool // The operator lets all readers pass it, if no replica has the records.
+	Lost     bool // The running broker has found that no replica has them.
+}
+
+// RangesOf returns the offsets of gaps.
+func RangesOf(gaps []Gap) (ranges []logdir.Range) {
+	for _, gap := range gaps {
+		ranges = append(ranges, gap.Range)
+	}
+	return ranges
+}
+
+// MissingOffsets lists the gaps of each log, in order.
+type MissingOffsets map[logdir.TopicPartition][]Gap
+
+// checkOldestSegments looks for missing oldest segments. The proof is a file that retention would have
+// removed or corrected: an index, or the epoch file. The checkpoint of start offsets proves nothing, because
+// it holds the leader's start, which a follower's own retention often passes.
+func (pl *planner) checkOldestSegments(r *replica, f folder, source *Dir) {
+	if len(f.Segments) == 0 || pl.MayBeTiered[r.Topic] { // The broker finds out what the remote tier has.
+		return
+	}
+	first, start := f.Segments[0].Base, f.FirstEpochStart
+	// A crash can come between retention's renames and its write of the epoch file.
+	if r.expires && !source.Clean && f.HasExpiredSegments {
+		start = first
+	}
+	if len(f.OrphanIndexes) > 0 {
+		start = min(start, f.OrphanIndexes[0])
+	}
+	for _, known := range f.Gaps {
+		if known.Next >= min(start, first) { // Otherwise retention has deleted later segments since.
+			start = min(start, known.First)
+		}
+	}
+	saved, listed := source.StartOffsets[r.TopicPartition]
+	start = max(start, saved)
+	if start >= first {
+		return
+	}
+	pl.reportMissing(f, logdir.Range{First: start, Next: first})
+	// Without an entry, the records count as deleted. That is harmless only where retention could have done it,
+	// and no other replica follows suit.
+	if !listed && (r.replicated || !r.expires) {
+		f.setStartOffset(start)
+	}
+}
+
+// reportMissing reports that a log lacks records before its end. Every replica may have the same gap, so the
+// log keeps all its segments. Its end is intact, so the replica is not in doubt.
+func (pl *planner) reportMissing(f folder, gap logdir.Range) {
+	finding := Finding{
+		Severity: Warning, Path: f.Path, Acceptable: true,
+		Problem: fmt.Sprintf("offsets %d to %d are missing", gap.First, gap.Next-1),
+		Remedy:  "The other records are served. If another replica has these, they are copied again. Otherwise restore their segments. Without them, a coordinator or a transaction that depends on them waits for `kalda doctor --accept-loss`.",
+	}
+	if pl.Accepted[finding.Key()] {
+		finding.Accepted, finding.Remedy = true, AcceptedRemedy
+	}
+	pl.plan.Findings = append(pl.plan.Findings, finding)
+	tp := f.TopicPartition
+	pl.plan.Missing[tp] = append(pl.plan.Missing[tp], Gap{Range: gap, Accepted: finding.Accepted})
+}
+
+// recordGaps has the start save a folder's gaps, unless they are those that the survey has read.
+func (pl *planner) recordGaps(f folder, saved []logdir.Range) {
+	f.Gaps = RangesOf(pl.plan.Missing[f.TopicPartition])
+	if !slices.Equal(f.Gaps, saved) {
+		f.dir.GapsChanged = append(f.dir.GapsChanged, f.Folder)
+	}
+}

@@ -1,0 +1,117 @@
+package logdirs
+
+import (
+	"errors"
+	"math"
+	"path/filepath"
+	"slices"
+	"time"
+
+	"github.com/kalda/kalda/internal/disk/seglog"
+	"github.com/kalda/kalda/internal/format/batch"
+	"github.com/kalda/kalda/internal/format/logdir"
+	"github.com/kalda/kalda/internal/kafka/partition"
+)
+
+var errMoving = errors.New("the replica is being moved to another log directory")
+
+// RoomForReplacements returns the free bytes of the directory's file system, and how many of them the
+// replacements of damaged logs must leave: a tenth of its size, or half of what is free.
+func (d *Dir) RoomForReplacements() (free, keep int64) {
+	total, usable := d.watchedFS.Space(d.path)
+	if usable < 0 {
+		return math.MaxInt64, 0
+	}
+	return usable, min(total/10, usable/2)
+}
+
+// ThrottleCopy counts n bytes against replica.alter.log.dirs.io.max.bytes.per.second, and returns how long to
+// pause.
+func (s *Set) ThrottleCopy(n int) time.Duration { return s.moves.throttleDelay(n) }
+
+// StartReplacement begins a new log for p; see partition.Replacement.
+func (d *Dir) StartReplacement(
+	p *partition.Partition, old *seglog.Log, start batch.Offset, prefix *seglog.RemotePrefix,
+) (*partition.Replacement, error) {
+	if d.set.moves.lookup(p) != nil {
+		return nil, errMoving
+	}
+	return p.StartReplacement(d.disk, old, start, prefix), nil
+}
+
+// FinishReplacement calls r.Swap. If the old log could not be opened, OpenPostponed then opens the new one.
+func (d *Dir) FinishReplacement(
+	p *partition.Partition, r *partition.Replacement, finish func() error,
+) (swapped bool, err error) {
+	s, unopened := d.set, p.Log() == nil
+	swapped, err = r.Swap(func() error {
+		if s.moves.lookup(p) != nil {
+			return errMoving
+		}
+		return finish()
+	})
+	if errors.Is(err, seglog.ErrSync) {
+		d.TakeOffline(err)
+	}
+	if !swapped {
+		return false, err
+	}
+	s.unreadable.Delete(p)
+	d.fileErrors.Delete(nameOf(p))
+	s.cleaner.forget(p)
+	if unopened {
+		s.placementMu.Lock()
+		defer s.placementMu.Unlock()
+		if s.hostedPartition(nameOf(p)) == p {
+			delete(d.loadedHW, nameOf(p))
+			d.postponed[p] = nil
+			d.postponedCount.Store(int32(len(d.postponed)))
+		}
+	}
+	return true, err
+}
+
+// DeleteReplacedFolders deletes each logdir.ReplacedFolder that the start has found, once its log is whole.
+// A crash at the end of a repair leaves one, and so did the repairs of Kalda 0.4.0.
+func (s *Set) DeleteReplacedFolders() {
+	for _, d := range s.onlineDirs() {
+		d.strays = slices.DeleteFunc(d.strays, func(name string) bool {
+			if d.Stalled() || !s.isSuperseded(name) {
+				return false
+			}
+			path := filepath.Join(d.path, name)
+			if err := d.watchedFS.RemoveAll(path); err != nil {
+				s.log.Error("cannot delete the old folder of a log that was copied again", "path", path, "error", err)
+			} else {
+				s.log.Info("deleted the old folder of a log that was copied again", "path", path)
+			}
+			return true
+		})
+	}
+}
+
+// isSuperseded reports whether a stray is a logdir.ReplacedFolder, and the log is in sync, intact, and
+// durably has the records that the name describes. After an unclean election it may never have them.
+func (s *Set) isSuperseded(stray string) bool {
+	name, _, _ := logdir.ParseFolderName(stray)
+	p := s.hostedPartition(name)
+	if p == nil || p.Offline() {
+		return false
+	}
+	folder, ok := logdir.ParseReplacedFolder(stray, p.ID())
+	log := p.Log()
+	inSync := p.DoubtSettled() && p.Role().InISR(s.cfg.NodeID) && p.HW() >= folder.End
+	intact := len(log.Holes()) == 0 && len(p.Gaps()) == 0 && !p.AwaitsReplacement()
+	if !ok || !inSync || !intact {
+		return false
+	}
+	found, err := log.EpochAt(folder.End - 1)
+	if err != nil || folder.End > p.LocalStart() && found != folder.LastEpoch {
+		return false
+	}
+	if err := log.Flush(); err != nil {
+		DirOf(p).ReportError(p, "sync", err)
+		return false
+	}
+	return true
+}

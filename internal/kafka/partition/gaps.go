@@ -1,0 +1,109 @@
+package partition
+
+import (
+	"fmt"
+	"slices"
+
+	"github.com/kalda/kalda/internal/core/meta"
+	"github.com/kalda/kalda/internal/core/startup"
+	"github.com/kalda/kalda/internal/disk/seglog"
+	"github.com/kalda/kalda/internal/format/batch"
+	"github.com/kalda/kalda/internal/format/logdir"
+)
+
+// A gap is a range of offsets whose segments the start has found missing. No reader passes it while another
+// replica may have the records. Once they are known to be lost, the gap is forgotten, unless passing it would
+// give a wrong answer; see HidesOutcomes. Such a gap stays, and only read_uncommitted consumers pass it.
+
+// ErrMissing means that a reader has met a gap.
+var ErrMissing = fmt.Errorf("%w: segments are missing", seglog.ErrCorrupt)
+
+// Missing returns what SetMissing has stored, in order. The caller must not modify it.
+func (p *Partition) Missing() []startup.Gap {
+	if gaps := p.missing.Load(); gaps != nil && p.Log() != nil {
+		return *gaps
+	}
+	return nil
+}
+
+// SetMissing sets the log's gaps.
+func (p *Partition) SetMissing(gaps []startup.Gap) { p.missing.Store(&gaps) }
+
+// Gaps returns the parts of Missing that have not been deleted since.
+func (p *Partition) Gaps() (gaps []startup.Gap) {
+	for _, gap := range p.Missing() {
+		log := p.Log()
+		gap.First = max(gap.First, log.LeaderStart())
+		start := log.LocalStart()
+		adjoinsLog := gap.Next > start || gap.Next == start && !log.Tiered()
+		if gap.First < gap.Next && adjoinsLog {
+			gaps = append(gaps, gap)
+		}
+	}
+	return gaps
+}
+
+// HasGapIn reports whether any of the offsets [from, to) is in a gap.
+func (p *Partition) HasGapIn(from, to batch.Offset) bool {
+	return slices.ContainsFunc(p.Gaps(), func(gap startup.Gap) bool {
+		return gap.Overlaps(logdir.Range{First: from, Next: to})
+	})
+}
+
+// CheckComplete returns ErrMissing if any of the offsets [from, to) is in a gap.
+func (p *Partition) CheckComplete(from, to batch.Offset) error {
+	if p.HasGapIn(from, to) {
+		return ErrMissing
+	}
+	return nil
+}
+
+// AwaitsRecordsIn is HasGapIn for a read_uncommitted consumer, which passes the lost offsets inside the log.
+func (p *Partition) AwaitsRecordsIn(from, to batch.Offset) bool {
+	return slices.ContainsFunc(p.Gaps(), func(gap startup.Gap) bool {
+		lost := gap.Lost || len(p.Role().Replicas) == 1
+		passable := lost && gap.Next > p.LocalStart()
+		return !passable && gap.Overlaps(logdir.Range{First: from, Next: to})
+	})
+}
+
+// BoundBeforeGap lowers the bound of a read that spans segments, so that it ends at the next gap.
+func (p *Partition) BoundBeforeGap(from, bound batch.Offset) batch.Offset {
+	for _, gap := range p.Gaps() {
+		if gap.First > from {
+			return min(bound, gap.First)
+		}
+	}
+	return bound
+}
+
+// EarliestOffset returns the offset before which records were deleted on purpose. That is the log start,
+// unless the oldest segments are missing.
+func (p *Partition) EarliestOffset() batch.Offset {
+	if gaps := p.Gaps(); len(gaps) > 0 {
+		return min(gaps[0].First, p.LogStart())
+	}
+	return p.LogStart()
+}
+
+// LogStart returns EarliestOffset, so that a coordinator's load meets a gap before the first segment.
+func (l Leadership) LogStart() batch.Offset { return l.EarliestOffset() }
+
+// HidesOutcomes reports whether the records around a gap give a wrong answer without those in it. A
+// coordinator would have an older state, and an aborted transaction that ends in the gap would count as
+// committed.
+func (p *Partition) HidesOutcomes(gap logdir.Range) (bool, error) {
+	if meta.IsInternalTopic(p.topic) {
+		return true, nil
+	}
+	return p.InTransactionAt(gap.First)
+}
+
+// InTransactionAt reports whether a transaction with records before offset o is still open there.
+func (p *Partition) InTransactionAt(o batch.Offset) (bool, error) {
+	if o <= p.LogStart() {
+		return false, nil
+	}
+	state, err := p.producersAt(p.Log(), o)
+	return err == nil && len(state.OpenTransactions()) > 0, err
+}

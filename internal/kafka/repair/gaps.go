@@ -1,0 +1,71 @@
+package repair
+
+import (
+	"context"
+	"slices"
+
+	"github.com/kalda/kalda/internal/core/replica"
+	"github.com/kalda/kalda/internal/core/startup"
+	"github.com/kalda/kalda/internal/format/batch"
+	"github.com/kalda/kalda/internal/kafka/partition"
+)
+
+// reviewGaps asks the other replicas about each gap of a log, and returns their supply for those that a
+// rebuild may yet fill. It marks the others as lost, or forgets them.
+func (r *repairer) reviewGaps(ctx context.Context, s *sources) (open []*supply) {
+	p := s.p
+	var kept []startup.Gap
+	for _, gap := range p.Gaps() {
+		if isRefilled(p, gap) {
+			continue
+		}
+		found := s.find(ctx, gap.Range, 1)
+		switch {
+		case found.Next < gap.Next, found.Action == replica.FillWait && !gap.Lost:
+			gap.Lost = false
+			open = append(open, found)
+		case found.Action == replica.FillCompacted:
+			if inTransaction, err := p.InTransactionAt(gap.First); !inTransaction && err == nil {
+				continue
+			}
+			open = append(open, found) // The transaction has lost its marker here, and all its batches there.
+		case r.mayPass(p, &gap):
+			continue
+		}
+		kept = append(kept, gap)
+	}
+	if ranges := startup.RangesOf(kept); !slices.Equal(ranges, startup.RangesOf(p.Missing())) {
+		if err := s.old.SaveGaps(ranges); err != nil { // The next start then has them reviewed again.
+			r.limitedLog.Warn("cannot record which offsets are missing", "partition", p.String(), "error", err)
+		}
+	}
+	p.SetMissing(kept)
+	return open
+}
+
+// mayPass reports whether all readers may pass a gap whose records no replica has. If not, it marks the gap
+// as lost.
+func (r *repairer) mayPass(p *partition.Partition, gap *startup.Gap) bool {
+	attrs := []any{"partition", p.String(), "firstOffset", gap.First, "lastOffset", gap.Next - 1}
+	decided := gap.Lost && gap.First > p.LogStart()
+	if !gap.Accepted && !decided {
+		var err error
+		if gap.Lost, err = p.HidesOutcomes(gap.Range); err != nil {
+			_ = p.ReportStorageError("reading the transactions before a gap", err)
+			return false
+		}
+	}
+	if !gap.Lost {
+		r.Log.Warn("no replica has the missing offsets: readers pass over them", attrs...)
+		return true
+	}
+	r.limitedLog.Error("no replica has the missing offsets, on which a transaction's outcome or a coordinator's state depends: coordinators, read_committed consumers and new replicas wait; restore the segments, delete the records up to there, or stop the node and run `kalda doctor --accept-loss`",
+		attrs...)
+	return false
+}
+
+// isRefilled reports whether a gap's offsets have been truncated, and perhaps fetched again.
+func isRefilled(p *partition.Partition, gap startup.Gap) bool {
+	local, _ := p.ReadPastGaps(gap.Next-1, 1, nil)
+	return gap.Next > p.LEO() || len(local) > 0 && batch.View(local).BaseOffset() < gap.Next
+}
