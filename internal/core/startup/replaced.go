@@ -80,6 +80,9 @@ func (f folder) replaceCheckpointsOf(partial *logdir.Folder) {
 		if _, listed := d.StartOffsets[tp]; !listed {
 			f.setStartOffset(partial.Segments[0].Base)
 		}
+		if partial.HasData() { // Its older records must return before it is deleted.
+			f.FirstEpochStart = min(f.FirstEpochStart, partial.Segments[0].Base)
+		}
 	}
 	if d.RecoveryPoints != nil { // Recovery must not take an older gap for the result of a power loss.
 		d.RecoveryPoints[tp], d.CheckpointsChanged = f.Segments[len(f.Segments)-1].Base, true

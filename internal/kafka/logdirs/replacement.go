@@ -2,6 +2,7 @@ package logdirs
 
 import (
 	"errors"
+	"io/fs"
 	"math"
 	"path/filepath"
 	"slices"
@@ -88,6 +89,27 @@ func (s *Set) DeleteReplacedFolders() {
 			return true
 		})
 	}
+}
+
+// KeepReplacedFolders makes ordinary strays of p's replaced folders, before its log gives up records that
+// they may have. It must not run at the same time as DeleteReplacedFolders.
+func (s *Set) KeepReplacedFolders(p *partition.Partition) error {
+	for _, d := range s.onlineDirs() {
+		for i, stray := range d.strays {
+			name, _, _ := logdir.ParseFolderName(stray)
+			if _, ok := logdir.ParseReplacedFolder(stray, p.ID()); !ok || name != nameOf(p) {
+				continue
+			}
+			kept := logdir.UniqueFolderName(name.Topic, name.Partition, logdir.SuffixDirStray)
+			err := d.watchedFS.Rename(filepath.Join(d.path, stray), filepath.Join(d.path, kept))
+			if err != nil && !errors.Is(err, fs.ErrNotExist) {
+				return err
+			}
+			d.strays[i] = kept
+			s.log.Warn("keeping a folder that may have records which the log lacks", "path", filepath.Join(d.path, kept))
+		}
+	}
+	return nil
 }
 
 // isSuperseded reports whether a stray is a logdir.ReplacedFolder, and the log is in sync, intact, and

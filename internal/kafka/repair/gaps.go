@@ -47,6 +47,10 @@ func (r *repairer) reviewGaps(ctx context.Context, s *sources) (open []*supply) 
 // as lost.
 func (r *repairer) mayPass(p *partition.Partition, gap *startup.Gap) bool {
 	attrs := []any{"partition", p.String(), "firstOffset", gap.First, "lastOffset", gap.Next - 1}
+	if err := r.Dirs.KeepReplacedFolders(p); err != nil {
+		_ = p.ReportStorageError("renaming a stray", err)
+		return false
+	}
 	decided := gap.Lost && gap.First > p.LogStart()
 	if !gap.Accepted && !decided {
 		var err error

@@ -273,8 +273,12 @@ func (r *repairer) advance(ctx context.Context, j *job) (swapped bool, err error
 	}
 	goal, deadline := b.goal(), time.Now().Add(checkInterval)
 	for n := 0; b.Next() < min(goal, b.goal()); n++ {
-		if n == chunksPerTurn || time.Now().After(deadline) {
-			return false, nil
+		if n == chunksPerTurn || time.Now().After(deadline) || ctx.Err() != nil {
+			return false, ctx.Err()
+		}
+		if pause := r.Dirs.ThrottleCopy(0); pause > 0 {
+			clock.Sleep(ctx.Done(), pause)
+			continue
 		}
 		if free, _ := j.damage.Dir.RoomForReplacements(); free < b.keepFree {
 			return false, errNoRoom
@@ -284,12 +288,7 @@ func (r *repairer) advance(ctx context.Context, j *job) (swapped bool, err error
 			return false, err
 		}
 		b.busy += time.Since(began)
-		if pause := r.Dirs.ThrottleCopy(int(b.written - before)); pause > 0 {
-			clock.Sleep(ctx.Done(), pause)
-		}
-		if ctx.Err() != nil {
-			return false, ctx.Err()
-		}
+		r.Dirs.ThrottleCopy(int(b.written - before))
 	}
 	swapped, err = b.finish(&j.sources, j.damage.Dir)
 	if errors.Is(err, errBehind) {

@@ -1,13 +1,11 @@
 package storage
 
 import (
-	"path/filepath"
 	"slices"
 
 	"github.com/kalda/kalda/internal/core/replica"
 	"github.com/kalda/kalda/internal/disk/seglog"
 	"github.com/kalda/kalda/internal/disk/sidefile"
-	"github.com/kalda/kalda/internal/disk/survey"
 	"github.com/kalda/kalda/internal/disk/vfs"
 	"github.com/kalda/kalda/internal/format/logdir"
 )
@@ -42,8 +40,7 @@ func (in *Inspection) reinstateFolders(d *directory) error {
 	for _, r := range d.Reinstated {
 		tp := r.Folder.TopicPartition
 		if r.Partial != nil {
-			name, _ := logdir.ParseReplacedFolder(filepath.Base(r.Folder.Path), r.Folder.TopicID)
-			name.LastEpoch, name.End = survey.ConfirmedEpoch(in.fs, r.Folder), r.Folder.End()
+			name := logdir.ReplacedFolder{TopicID: r.Folder.TopicID, LastEpoch: r.Partial.LastEpoch, End: r.Partial.End()}
 			to := sidefile.UnusedReplacedPath(in.fs, d.Path, tp, name)
 			if err := in.withReserve(d, func() error { return in.fs.Rename(r.Partial.Path, to) }); err != nil {
 				return err

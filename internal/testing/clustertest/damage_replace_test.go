@@ -19,7 +19,7 @@ func wantStrays(t *testing.T, n *Node, want int) {
 	n.cluster.must(err)
 	got := 0
 	for _, f := range folders {
-		if strings.HasSuffix(f.Name(), "-stray") {
+		if strings.HasPrefix(f.Name(), "t-") && strings.HasSuffix(f.Name(), "-stray") {
 			got++
 		}
 	}
