@@ -20,7 +20,7 @@ func TestReplayOfEveryPrefixOfApacheLogs(t *testing.T) {
 		for n := len(recs); n > 0; n-- {
 			c := New(Defaults(), [32]byte{1})
 			for i, r := range recs[:n] {
-				if err := c.Replay(int64(i), -1, r.Key, r.Value); err != nil {
+				if err := c.Replay(int64(i), -1, 0, r.Key, r.Value); err != nil {
 					t.Fatalf("%s, record %d: %v", name, i, err)
 				}
 			}

@@ -33,7 +33,7 @@ type group struct {
 	id             string
 	state          classicState
 	inInitialDelay bool  // the rebalance began in the state Empty, and waits for more members to join
-	stateSince     int64 // when the group entered its state, in Unix ms; -1 if unknown
+	stateSince     int64 // when the group entered its state or its group epoch, in Unix ms; -1 if unknown
 	generation     int32
 	protocolType   string
 	protocol       *string // selected for this generation; nil if it has no members

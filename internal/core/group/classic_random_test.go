@@ -221,7 +221,7 @@ func (m *classicSimulation) checkGroup(t *rapid.T, g *group, parked map[Ref]bool
 func (m *classicSimulation) checkReplay(t *rapid.T, cfg Config) {
 	reloaded := New(cfg, [32]byte{2})
 	for i, r := range m.log {
-		if err := reloaded.Replay(int64(i), -1, r.Key, r.Value); err != nil {
+		if err := reloaded.Replay(int64(i), -1, 0, r.Key, r.Value); err != nil {
 			t.Fatal(err)
 		}
 	}
@@ -275,9 +275,9 @@ func FuzzReplay(f *testing.F) {
 	f.Add([]byte{0, 5, 0, 1, 'g'}, []byte{0, 0}, int64(-1))
 	f.Fuzz(func(t *testing.T, key, value []byte, producer int64) {
 		c := New(Defaults(), [32]byte{})
-		_ = c.Replay(0, producer, key, value)
-		_ = c.Replay(1, -1, key, nil)
-		_ = c.Replay(2, producer, key, value)
+		_ = c.Replay(0, producer, 0, key, value)
+		_ = c.Replay(1, -1, 0, key, nil)
+		_ = c.Replay(2, producer, 0, key, value)
 		c.ReplayTxnMarker(producer, true)
 		c.Loaded(time.UnixMilli(1))
 		c.Step(time.UnixMilli(1e6), 1, &List{})

@@ -22,7 +22,7 @@ func TestLoadDuringCompactionKeepsPartitionOwners(t *testing.T) {
 	s.core.writeMemberTarget(g, "a")
 	s.core.writeAssignmentEpoch(g)
 	for i, r := range s.core.Drain().Append {
-		if err := s.core.Replay(int64(i), -1, r.Key, r.Value); err != nil {
+		if err := s.core.Replay(int64(i), -1, 0, r.Key, r.Value); err != nil {
 			t.Fatal(err)
 		}
 	}

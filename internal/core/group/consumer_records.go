@@ -14,6 +14,9 @@ import (
 func (c *Core) writeRecord(g *group, kind record.GroupKind, name string, value []byte) {
 	k := record.GroupKey{Kind: kind, Group: g.id, Name: name}
 	c.appendRecord(k.Encode(), value)
+	if isEpochRecord(kind, value) {
+		g.stateSince = c.nowMillis() // A rollback leaves this, which only keeps offsets for longer.
+	}
 }
 
 func (c *Core) writeConsumerEpoch(g *group) {

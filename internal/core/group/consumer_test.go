@@ -369,7 +369,7 @@ func (f *consumerSimulation) reload(t *rapid.T) {
 	old := f.core
 	f.core = New(f.cfg, [32]byte{2})
 	for i, r := range f.log {
-		if err := f.core.Replay(int64(i), -1, r.Key, r.Value); err != nil {
+		if err := f.core.Replay(int64(i), -1, 0, r.Key, r.Value); err != nil {
 			t.Fatal(err)
 		}
 	}

@@ -22,6 +22,8 @@ type committedOffset struct {
 	expireTime  int64  // in ms, or record.NoExpiry
 	topicID     UUID   // zero if the offset was stored without one
 	sequence    uint64 // grows in log order, to tell which of two offsets was written later
+	// subscribedUntil is the latest time, in ms, at which a member may have subscribed to the topic.
+	subscribedUntil int64
 	// topicDeleted is set once the offset's topic is known to be deleted. It stays set if the log refuses the
 	// offset's tombstone and the deletion is rolled back, so that the tombstone is written again later.
 	topicDeleted bool
@@ -404,6 +406,7 @@ func (c *Core) onExpiryTimer() {
 		return true
 	})
 	for _, g := range groups {
+		c.noteSubscriptions(g)
 		c.deleteOffsets(g, g.partitionsWhere(func(tp TopicPartition) bool { return c.isOffsetExpired(g, tp, now) }))
 		if g.state == stateEmpty && len(g.pendingMembers) == 0 && len(g.offsets) == 0 &&
 			len(g.pendingOffsets) == 0 && g.share == nil && !g.isNonClassicWithMembers() {
@@ -429,30 +432,4 @@ func (c *Core) deleteGroup(g *group) {
 	}
 	c.dropGroup(g)
 	c.onRollback(func() { c.groups.Set(g.id, g) })
-}
-
-// isOffsetExpired applies the retention rules of KIP-211. An offset never expires while the group subscribes
-// to its topic, or while a transaction has a pending offset for the partition.
-func (c *Core) isOffsetExpired(g *group, tp TopicPartition, now int64) bool {
-	o := g.offsets[tp]
-	if g.pendingOffsets[tp] != nil || g.isSubscribedTo(tp.Topic) {
-		return false
-	}
-	since := o.commitTime
-	switch {
-	case g.streams != nil || g.consumer != nil || g.protocolType == "":
-		// The retention counts from the commit.
-	case g.state == stateEmpty: // The retention counts from when the group became empty.
-		if g.stateSince >= 0 {
-			since = g.stateSince
-		}
-	case g.state == stateStable && g.protocolType == consumerType && g.subscriptionKnown:
-		// No member subscribes to the topic, and the retention counts from the commit.
-	default: // The group is rebalancing, or its subscription is unknown.
-		return false
-	}
-	if o.expireTime != record.NoExpiry {
-		return now >= o.expireTime
-	}
-	return now-since >= c.cfg.OffsetsRetention.Milliseconds()
 }

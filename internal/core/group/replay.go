@@ -14,7 +14,7 @@ import (
 // A record of an unknown kind is skipped with a warning. For a record that cannot be decoded, Replay returns
 // an error. The caller may skip that record too, so that one bad record does not make all groups of the
 // partition unavailable.
-func (c *Core) Replay(offset, producer int64, key, value []byte) error {
+func (c *Core) Replay(offset, producer, timestamp int64, key, value []byte) error {
 	k, err := record.DecodeGroupKey(key)
 	if err != nil {
 		return fmt.Errorf("offset %d: %w", offset, err)
@@ -35,6 +35,9 @@ func (c *Core) Replay(offset, producer int64, key, value []byte) error {
 	}
 	if err != nil {
 		return fmt.Errorf("offset %d, group %q: %w", offset, k.Group, err)
+	}
+	if isEpochRecord(k.Kind, value) {
+		c.group(k.Group).stateSince = timestamp
 	}
 	return nil
 }
@@ -219,6 +222,7 @@ func (c *Core) Loaded(now time.Time) {
 				return true
 			})
 		}
+		c.restoreSubscriptionTimes(g)
 		if len(g.members) > c.cfg.ClassicMaxSize { // The limit was lowered, and a rebalance enforces it.
 			c.prepareRebalance(g, rebalanceCause{reason: causeTooLarge})
 		}

@@ -263,7 +263,7 @@ func (w *harness) drain(failing bool, mark int) {
 func (w *harness) reload(t *testing.T) {
 	w.core = New(w.cfg, [32]byte{8})
 	for i, r := range w.log {
-		if err := w.core.Replay(int64(i), -1, r.Key, r.Value); err != nil {
+		if err := w.core.Replay(int64(i), -1, 0, r.Key, r.Value); err != nil {
 			t.Fatal(err)
 		}
 	}
@@ -287,7 +287,7 @@ func (w *harness) replayTransaction(t *testing.T, p *command) {
 		}
 		n, _ := strconv.ParseInt(at, 10, 64)
 		v := record.OffsetValue{Version: 3, Offset: n, CommitTimestamp: w.now.UnixMilli()}
-		if err := w.core.Replay(0, producer, k.Encode(), v.Encode()); err != nil {
+		if err := w.core.Replay(0, producer, 0, k.Encode(), v.Encode()); err != nil {
 			t.Fatal(err)
 		}
 	}

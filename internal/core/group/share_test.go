@@ -421,7 +421,7 @@ func (h *shareSimulation) reload(t *rapid.T) {
 	old := h.core
 	h.core, h.initRequests = New(Defaults(), [32]byte{2}), nil
 	for i, r := range h.log {
-		if err := h.core.Replay(int64(i), -1, r.Key, r.Value); err != nil {
+		if err := h.core.Replay(int64(i), -1, 0, r.Key, r.Value); err != nil {
 			t.Fatal(err)
 		}
 	}

@@ -53,7 +53,7 @@ func (a *streamsApp) load(log []batch.Record) {
 	cfg.CurrentImage = func() *meta.Image { return a.image }
 	a.core, a.log = New(cfg, [32]byte{byte(len(log))}), log
 	for i, r := range log {
-		if err := a.core.Replay(int64(i), -1, r.Key, r.Value); err != nil {
+		if err := a.core.Replay(int64(i), -1, 0, r.Key, r.Value); err != nil {
 			a.t.Fatal(err)
 		}
 	}

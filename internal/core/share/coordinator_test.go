@@ -80,7 +80,7 @@ func TestCoordinatorRecordsMatchApache(t *testing.T) {
 			if string(got.Key) != string(r.Key) || string(got.Value) != string(r.Value) {
 				t.Errorf("%s, record %d:\n%q %q\nApache's:\n%q %q", name, n, got.Key, got.Value, r.Key, r.Value)
 			}
-			if err := replayed.Replay(int64(n), -1, r.Key, r.Value); err != nil {
+			if err := replayed.Replay(int64(n), -1, 0, r.Key, r.Value); err != nil {
 				t.Fatal(err)
 			}
 			if d := cmp.Diff(stateTexts(s), stateTexts(replayed)); d != "" {
@@ -254,7 +254,7 @@ func TestCoordinatorAgainstRandomModel(t *testing.T) {
 func compareStates(t *rapid.T, s *Coordinator, log []batch.Record, model map[int64]int8) {
 	replayed := NewCoordinator(s.updatesPerSnapshot)
 	for i, r := range log {
-		if err := replayed.Replay(int64(i), -1, r.Key, r.Value); err != nil {
+		if err := replayed.Replay(int64(i), -1, 0, r.Key, r.Value); err != nil {
 			t.Fatal(err)
 		}
 	}

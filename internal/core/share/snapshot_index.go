@@ -78,7 +78,7 @@ func (s *Coordinator) sortedKeys() []record.ShareKey {
 
 // Replay applies a record read from the log. An update record is ignored unless it has the snapshot epoch of
 // the share partition's current snapshot.
-func (s *Coordinator) Replay(offset, _ int64, key, value []byte) error {
+func (s *Coordinator) Replay(offset, _, _ int64, key, value []byte) error {
 	k, err := record.DecodeShareKey(key)
 	if err != nil {
 		return fmt.Errorf("offset %d: %w", offset, err)

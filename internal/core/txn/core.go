@@ -264,7 +264,7 @@ func (c *Core) sendMarkers(id string, s *txnState) {
 }
 
 // Replay applies a record read from the log.
-func (c *Core) Replay(offset, _ int64, key, value []byte) error {
+func (c *Core) Replay(offset, _, _ int64, key, value []byte) error {
 	id, known, err := record.DecodeTxnKey(key)
 	switch {
 	case err != nil:

@@ -325,7 +325,7 @@ func (w *harness) reload(t *testing.T) {
 	old := w.core
 	w.core = New(w.config())
 	for i, r := range w.log {
-		if err := w.core.Replay(int64(i), -1, r.Key, r.Value); err != nil {
+		if err := w.core.Replay(int64(i), -1, 0, r.Key, r.Value); err != nil {
 			t.Fatal(err)
 		}
 	}

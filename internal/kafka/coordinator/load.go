@@ -196,7 +196,7 @@ func (s *shard[In, Out]) replayBatch(core Core[In, Out], v batch.View, from batc
 		s.rt.Metrics.LoadedRecords.Inc()
 		if v.Control() {
 			replayMarker(core, producer, rec.Key)
-		} else if err := core.Replay(int64(at), producer, rec.Key, rec.Value); err != nil {
+		} else if err := core.Replay(int64(at), producer, v.MaxTimestamp(), rec.Key, rec.Value); err != nil {
 			// One invalid record must not make the rest of the partition unavailable.
 			s.rt.Metrics.SkippedOnLoad.Inc()
 			s.rt.cfg.Log.Warn("skipped a record that the coordinator cannot apply",

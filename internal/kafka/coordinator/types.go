@@ -93,8 +93,9 @@ type Txn struct {
 
 // Core is the state machine of a shard. One goroutine at a time calls it.
 type Core[In Input[Out], Out any] interface {
-	// Replay applies a record of the log. producer is -1 outside of transactions.
-	Replay(offset, producer int64, key, value []byte) error
+	// Replay applies a record of the log. producer is -1 outside of transactions. timestamp is the time at
+	// which the record was written, in Unix ms.
+	Replay(offset, producer, timestamp int64, key, value []byte) error
 	// ReplayTxnMarker applies a transaction's marker.
 	ReplayTxnMarker(producer int64, commit bool)
 	// Loaded is called once, after the last replay.
