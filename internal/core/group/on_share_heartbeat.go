@@ -98,6 +98,7 @@ func (c *Core) applyShareHeartbeat(in *ShareHeartbeat) (*ShareHeartbeatReply, *r
 	reconciled := c.updateAndReconcileShareMember(g, old, &updated)
 	out := &ShareHeartbeatReply{
 		Member: updated.id, Epoch: reconciled.epoch, ToInitialize: c.requestInitialization(g),
+		ToVerify: c.requestVerification(s),
 		Interval: c.durationSetting(g.id, "share.heartbeat.interval.ms", &c.cfg.ShareHeartbeatInterval),
 	}
 	if in.Topics != nil || !slices.Equal(reconciled.assigned, updated.assigned) {

@@ -27,6 +27,7 @@ type shareGroup struct {
 	sessions        map[string]*timer         // by member id
 	topicStates     map[UUID]*shareTopicState // by topic id; nil if the log has no KindShareTopics record
 	initRequestedAt map[UUID]time.Time        // when a topic's initialization was last requested
+	verifiedAt      time.Time                 // see requestVerification
 	hashedImage     *meta.Image               // the newest image that metadataHash was checked against
 	topicCounts     nameCounts                // members that subscribe to a topic
 	version         int                       // incremented when subscriptions, target or topicStates change

@@ -153,6 +153,22 @@ func (c *Core) requestInitialization(g *group) (requests []ShareStateInit) {
 	return requests
 }
 
+// requestVerification returns the initialized partitions, after a load and then once in each
+// Config.ShareInitRetryInterval. Their state is in other logs than the group, so a power cut can take it
+// although the group remembers it. Such a partition starts again where share.auto.offset.reset says.
+func (c *Core) requestVerification(s *shareGroup) (requests []ShareStateInit) {
+	if c.now.Sub(s.verifiedAt) < c.cfg.ShareInitRetryInterval {
+		return nil
+	}
+	s.verifiedAt = c.now
+	for _, id := range s.sortedTopicIDs() {
+		for _, n := range s.topicStates[id].initialized {
+			requests = append(requests, ShareStateInit{Partition{id, n}, s.epoch, -1})
+		}
+	}
+	return requests
+}
+
 // partitionsToInitialize returns the partitions of a topic that are not initialized, and for which no recent
 // request is pending.
 func (c *Core) partitionsToInitialize(

@@ -30,6 +30,8 @@ type ShareHeartbeatReply struct {
 	// ToInitialize is not for the member. The driver sends it to the share coordinator, and reports the result
 	// with ShareStateInitialized.
 	ToInitialize []ShareStateInit
+	// ToVerify is like ToInitialize, but only for those partitions whose state the share coordinator has lost.
+	ToVerify []ShareStateInit
 }
 
 // DescribeShare is a ShareGroupDescribe request for one group.

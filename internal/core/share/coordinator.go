@@ -53,6 +53,7 @@ type Effects struct {
 	Append  []batch.Record
 	Replies []Reply
 	Splits  []Split
+	Rewinds []Rewind // for the operator's log
 }
 
 // Split is a boundary between two independent changes in Effects.Append. If the driver divides those records
@@ -69,6 +70,11 @@ type Answer struct {
 	Message string
 	State   record.ShareState
 	Offset  int64
+}
+
+// HasNoState reports whether the answer to a ReadSummary says that the share partition is not initialized.
+func (a *Answer) HasNoState() bool {
+	return a.Code == kerr.None && a.State.StateEpoch == 0 && a.State.StartOffset < 0
 }
 
 // Key identifies a share partition.
@@ -89,6 +95,7 @@ type Initialize struct {
 type Read struct {
 	Key
 	LeaderEpoch int32
+	Log         *LeaderLog // nil if the leader does not describe its log
 }
 
 // ReadSummary returns the state without its batches, and fences no leader (ReadShareGroupStateSummary).
@@ -163,7 +170,7 @@ func (s *Coordinator) Step(now time.Time, ref Ref, in Input) {
 	case *Write:
 		out = s.onWrite(now, in)
 	case *Read:
-		out = s.onRead(in)
+		out = s.onRead(now, in)
 	case *ReadSummary:
 		out = s.onSummary(in)
 	case *Initialize:
@@ -315,6 +322,7 @@ func (s *Coordinator) onWrite(now time.Time, in *Write) *Answer {
 	update := record.ShareState{
 		SnapshotEpoch: old.SnapshotEpoch, LeaderEpoch: old.LeaderEpoch, StartOffset: start,
 		Batches: trimAndCoalesce(sortAndMerge(in.Batches), start), DeliveryComplete: in.DeliveryComplete,
+		WithinLeaderEpoch: old.WithinLeaderEpoch && in.LeaderEpoch == old.LeaderEpoch,
 	}
 	// DeliveryComplete counts the Acknowledged and Archived records from the write's start offset on. If a later
 	// start offset is already stored, the write's count is out of date, and the stored count is kept.
@@ -335,6 +343,7 @@ func (s *Coordinator) onWrite(now time.Time, in *Write) *Answer {
 // withUpdate returns a copy of the state with an update record applied.
 func (s *partitionState) withUpdate(update *record.ShareState) *partitionState {
 	next := *s
+	next.WithinLeaderEpoch = update.WithinLeaderEpoch
 	next.LeaderEpoch, next.DeliveryComplete = update.LeaderEpoch, update.DeliveryComplete
 	next.StartOffset = max(s.StartOffset, update.StartOffset)
 	next.Batches = trimAndCoalesce(mergeBatches(s.Batches, update.Batches), next.StartOffset)
@@ -343,7 +352,7 @@ func (s *partitionState) withUpdate(update *record.ShareState) *partitionState {
 }
 
 // onRead returns the stored state. It records a newer leader epoch, which fences the previous leaders.
-func (s *Coordinator) onRead(in *Read) *Answer {
+func (s *Coordinator) onRead(now time.Time, in *Read) *Answer {
 	key := in.recordKey()
 	state := s.states[key]
 	switch {
@@ -351,10 +360,19 @@ func (s *Coordinator) onRead(in *Read) *Answer {
 		return rejectUninitialized("Read")
 	case in.LeaderEpoch < state.LeaderEpoch:
 		return in.Reject(kerr.FencedLeaderEpoch)
-	case in.LeaderEpoch > state.LeaderEpoch:
+	}
+	if lostFrom, lost := state.firstLostOffset(in.Log); lost {
+		s.effects.Rewinds = append(s.effects.Rewinds, Rewind{Key: in.Key, From: state.end(), To: lostFrom})
+		state = state.truncated(lostFrom)
+		state.stampNewSnapshot(now, state.SnapshotEpoch+1)
+		s.writeSnapshot(key, state) // An update cannot lower the start.
+	}
+	withinLog := in.Log != nil && state.end() <= in.Log.End
+	newlyChecked := withinLog && !state.WithinLeaderEpoch
+	if in.LeaderEpoch > state.LeaderEpoch || newlyChecked {
 		update := record.ShareState{
 			SnapshotEpoch: state.SnapshotEpoch, LeaderEpoch: in.LeaderEpoch, StartOffset: state.StartOffset,
-			DeliveryComplete: state.DeliveryComplete,
+			DeliveryComplete: state.DeliveryComplete, WithinLeaderEpoch: withinLog,
 		}
 		state = state.withUpdate(&update)
 		s.setWithUndo(key, state)

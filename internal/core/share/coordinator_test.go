@@ -65,7 +65,7 @@ func TestCoordinatorRecordsMatchApache(t *testing.T) {
 				case n == 0:
 					in = &Initialize{key, v.StateEpoch, v.StartOffset}
 				case v.LeaderEpoch != leader:
-					in = &Read{key, v.LeaderEpoch}
+					in = &Read{key, v.LeaderEpoch, nil}
 				default:
 					in = &Write{key, 2, v.LeaderEpoch, v.StartOffset, v.DeliveryComplete, v.Batches}
 				}
@@ -114,13 +114,13 @@ func TestFencing(t *testing.T) {
 			a.State.Batches, len(e.Append))
 	}
 	acknowledged := []record.ShareBatch{{First: 0, Last: 4, State: 2, DeliveryCount: 1}}
-	wantText(t, send(&Read{k, 1}), "INVALID_REQUEST 0/0 @0 [] +0")
+	wantText(t, send(&Read{k, 1, nil}), "INVALID_REQUEST 0/0 @0 [] +0")
 	wantText(t, send(&Write{Key: k, LeaderEpoch: 1}), "INVALID_REQUEST 0/0 @0 [] +0")
 	wantText(t, send(&Initialize{k, 5, 0}), "NONE 0/0 @0 [] +1")
 	wantText(t, send(&Initialize{k, 4, 0}), "FENCED_STATE_EPOCH 0/0 @0 [] +0")
-	wantText(t, send(&Read{k, 7}), "NONE 5/7 @0 [] +1")
-	wantText(t, send(&Read{k, 7}), "NONE 5/7 @0 [] +0")
-	wantText(t, send(&Read{k, 6}), "FENCED_LEADER_EPOCH 0/0 @0 [] +0")
+	wantText(t, send(&Read{k, 7, nil}), "NONE 5/7 @0 [] +1")
+	wantText(t, send(&Read{k, 7, nil}), "NONE 5/7 @0 [] +0")
+	wantText(t, send(&Read{k, 6, nil}), "FENCED_LEADER_EPOCH 0/0 @0 [] +0")
 	wantText(t, send(&Write{k, 5, 6, 0, 5, acknowledged}), "FENCED_LEADER_EPOCH 0/0 @0 [] +0")
 	wantText(t, send(&Write{k, 4, 7, 0, 5, acknowledged}), "FENCED_STATE_EPOCH 0/0 @0 [] +0")
 	wantText(t, send(&Write{k, 5, 7, -1, 5, acknowledged}), "NONE 0/0 @0 [] +1")
@@ -129,7 +129,7 @@ func TestFencing(t *testing.T) {
 	wantText(t, send(&Write{k, 5, 7, 3, 5, []record.ShareBatch{{First: 4, Last: 3}}}), "INVALID_REQUEST 0/0 @0 [] +0")
 	wantText(t, send(&Write{k, 5, 7, 3, 5, []record.ShareBatch{{First: 4, Last: 4, State: 5}}}), "INVALID_REQUEST 0/0 @0 [] +0")
 	wantText(t, send(&ReadSummary{k}), "NONE 5/7 @3 [] +0")
-	wantText(t, send(&Read{k, 8}), "NONE 5/8 @3 [{3 3 2 1 []} {4 6 0 2 []}] +1")
+	wantText(t, send(&Read{k, 8, nil}), "NONE 5/8 @3 [{3 3 2 1 []} {4 6 0 2 []}] +1")
 	wantText(t, send(&Write{k, 5, 8, 1, 5, nil}), "NONE 0/0 @0 [] +1") // The start offset never moves back.
 	wantText(t, send(&ReadSummary{k}), "NONE 5/8 @3 [] +0")
 	wantText(t, send(&Delete{k}), "NONE 0/0 @0 [] +1")

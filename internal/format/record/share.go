@@ -73,8 +73,14 @@ type ShareState struct {
 	WriteTimestamp   int64
 	Batches          []ShareBatch
 	DeliveryComplete int32 // the number of finished records from StartOffset on; -1 if unknown
-	Tags             []Tag
+	// WithinLeaderEpoch says that the state covers only records of LeaderEpoch and earlier epochs.
+	WithinLeaderEpoch bool
+	Tags              []Tag
 }
+
+// tagWithinLeaderEpoch is Kalda's own, and Apache's brokers skip it. Releases up to 0.4.0 copy it into later
+// snapshots, for which it need not hold. So it names the snapshot epoch, and counts only if that matches.
+const tagWithinLeaderEpoch = 0x4b40
 
 // ShareBatch is the delivery state of a range of consecutive offsets.
 type ShareBatch struct {
@@ -114,5 +120,11 @@ func (v *ShareState) code(c *coordinatorCoder, kind ShareKind) {
 		c.int16(&b.DeliveryCount)
 		c.tags(&b.Tags)
 	})
-	c.tags(&v.Tags, knownTag{0, v.DeliveryComplete != -1, func() { c.int32(&v.DeliveryComplete) }})
+	c.tags(&v.Tags,
+		knownTag{0, v.DeliveryComplete != -1, func() { c.int32(&v.DeliveryComplete) }},
+		knownTag{tagWithinLeaderEpoch, v.WithinLeaderEpoch, func() {
+			snapshotEpoch := v.SnapshotEpoch
+			c.int32(&snapshotEpoch)
+			v.WithinLeaderEpoch = snapshotEpoch == v.SnapshotEpoch
+		}})
 }

@@ -51,5 +51,6 @@ func (b *Broker) serveShareGroupHeartbeat(r *wire.Request, req *kmsg.ShareGroupH
 		if len(out.ToInitialize) > 0 {
 			b.initializeShareState(in.Group, out.ToInitialize, func([]share.Answer) {})
 		}
+		b.restoreLostShareState(in.Group, out.ToVerify)
 	})
 }

@@ -4,6 +4,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"github.com/kalda/kalda/internal/core/share"
+	"github.com/kalda/kalda/internal/format/montag"
 	"github.com/kalda/kalda/internal/format/nullable"
 	"github.com/kalda/kalda/internal/kafka/wire"
 )
@@ -21,8 +22,9 @@ func (b *Broker) serveReadShareGroupState(r *wire.Request, req *kmsg.ReadShareGr
 			out.Default()
 			out.Partition = p.Partition
 			key := share.Key{Group: req.GroupID, TopicID: t.TopicID, Partition: p.Partition}
+			leaderLog, _ := montag.Get(&p.UnknownTags, share.LeaderLogTag)
 			parts = append(parts, shareStateRequest{
-				key: key, in: &share.Read{Key: key, LeaderEpoch: p.LeaderEpoch},
+				key: key, in: &share.Read{Key: key, LeaderEpoch: p.LeaderEpoch, Log: share.ParseLeaderLog(leaderLog)},
 				leaderEpoch: p.LeaderEpoch,
 				fillResponse: func(a *share.Answer) {
 					out.ErrorCode, out.ErrorMessage = int16(a.Code), nullable.NullIfEmpty(a.Message)

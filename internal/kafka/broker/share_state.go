@@ -103,7 +103,8 @@ func (b *Broker) initializeShareState(
 	b.sharePersister.SubmitAll(groupID, parts, request, func(outs []share.Answer) {
 		in := &group.ShareStateInitialized{Group: groupID}
 		for i := range outs {
-			if outs[i].Code == kerr.None {
+			// A state with a later epoch exists if the group's own log has lost its end. It can be used.
+			if outs[i].Code == kerr.None || outs[i].Code == kerr.FencedStateEpoch {
 				in.Succeeded = append(in.Succeeded, inits[i].Partition)
 				continue
 			}
@@ -118,6 +119,37 @@ func (b *Broker) initializeShareState(
 				}
 			}
 			done(outs)
+		})
+	})
+}
+
+// restoreLostShareState initializes those partitions for which the share coordinators have no state.
+func (b *Broker) restoreLostShareState(groupID string, inits []group.ShareStateInit) {
+	parts := convertAll(inits,
+		func(p *group.ShareStateInit) sharepartition.ID { return sharePartitionID(&p.Partition) })
+	request := func(_ int, key share.Key) share.Input { return &share.ReadSummary{Key: key} }
+	b.sharePersister.SubmitAll(groupID, parts, request, func(outs []share.Answer) {
+		absent := map[group.Partition]group.ShareStateInit{}
+		for i := range outs {
+			if outs[i].HasNoState() {
+				absent[inits[i].Partition] = inits[i]
+			}
+		}
+		if len(absent) == 0 {
+			return
+		}
+		// An administrator may have deleted the state meanwhile. The group then no longer lists the partition.
+		list := &group.ListSharePartitions{Group: groupID}
+		submitToGroup(b, groupID, list, func(out *group.ListSharePartitionsReply) {
+			var lost []group.ShareStateInit
+			for _, p := range out.Partitions {
+				if request, isAbsent := absent[p]; isAbsent {
+					lost = append(lost, request)
+					b.log.Warn("the state of a share partition was lost; the group starts again according to share.auto.offset.reset",
+						"group", groupID, "topic", p.Topic(), "partition", p.Number())
+				}
+			}
+			b.initializeShareState(groupID, lost, func([]share.Answer) {})
 		})
 	})
 }

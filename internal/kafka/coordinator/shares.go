@@ -1,6 +1,7 @@
 package coordinator
 
 import (
+	"log/slog"
 	"time"
 
 	"github.com/kalda/kalda/internal/core/share"
@@ -13,14 +14,17 @@ type Shares = Runtime[share.Input, *share.Answer]
 // updates.
 func NewShares(cfg Config, updatesPerSnapshot int) *Shares {
 	cfg.Topic = "__share_group_state"
-	return newRuntime(cfg, func(*shard[share.Input, *share.Answer]) Core[share.Input, *share.Answer] {
-		return &shareCore{share.NewCoordinator(updatesPerSnapshot)}
+	return newRuntime(cfg, func(s *shard[share.Input, *share.Answer]) Core[share.Input, *share.Answer] {
+		return &shareCore{share.NewCoordinator(updatesPerSnapshot), s.rt.cfg.Log}
 	})
 }
 
 // shareCore adapts share.Coordinator to the Core interface. It has no timers: periodic work, such as
 // share.SnapshotColdPartitions, arrives as requests.
-type shareCore struct{ *share.Coordinator }
+type shareCore struct {
+	*share.Coordinator
+	log *slog.Logger
+}
 
 func (c *shareCore) ReplayTxnMarker(int64, bool) {}
 
@@ -32,6 +36,10 @@ func (c *shareCore) Deadline() time.Time { return time.Time{} }
 
 func (c *shareCore) Drain() Effects[*share.Answer] {
 	e := c.Coordinator.Drain()
+	for _, r := range e.Rewinds {
+		c.log.Warn("a partition has lost records that a share group had received; the group moves back to the first new record",
+			"group", r.Group, "topic", r.TopicID, "partition", r.Partition, "from", r.From, "to", r.To)
+	}
 	out := Effects[*share.Answer]{Append: e.Append}
 	for _, at := range e.Splits {
 		out.Splits = append(out.Splits, Split{Records: at.Records, Mark: at.Mark})

@@ -38,6 +38,7 @@ type Partition struct {
 	core            *share.Partition // nil until the first fetch after loading
 	loaded          *share.Answer    // the state that core will start from
 	stateEpoch      int32
+	resetCheck      share.ResetCheck
 	loadErr         kerr.Code
 	failedAt        time.Time
 	previousLoadErr kerr.Code // reported until this attempt has an answer
@@ -117,7 +118,8 @@ func (p *Partition) leads() bool { return p.log.IsLeader() && p.leaderEpoch == p
 // closed loads it again. Java's consumer throws from poll() if a fetch reports COORDINATOR_NOT_AVAILABLE.
 func (p *Partition) load() {
 	start := time.Now()
-	p.cache.cfg.Persister.Submit(p.key, &share.Read{Key: p.key, LeaderEpoch: p.leaderEpoch},
+	read := &share.Read{Key: p.key, LeaderEpoch: p.leaderEpoch, Log: p.describeLog()}
+	p.cache.cfg.Persister.Submit(p.key, read,
 		func(out *share.Answer) {
 			if out.Code == kerr.CoordinatorNotAvailable {
 				p.cache.cfg.Log.Warn("a share group gets no records until its share coordinator is available",
@@ -135,6 +137,27 @@ func (p *Partition) load() {
 			p.mu.Unlock()
 			p.wakeAll()
 		})
+}
+
+// describeLog returns what the coordinator needs to notice lost records, or nil if the log cannot tell.
+func (p *Partition) describeLog() *share.LeaderLog {
+	const maxEpochs = 1000
+	log := p.log.Log()
+	if log == nil {
+		return nil
+	}
+	epochs, err := log.Epochs()
+	if err != nil { // The fetch reports that when it reads the log.
+		return nil
+	}
+	described := &share.LeaderLog{End: int64(log.EndOffset())}
+	for _, e := range epochs[max(0, len(epochs)-maxEpochs):] {
+		described.Epochs = append(described.Epochs, share.EpochStart{Epoch: int32(e.Epoch), Start: int64(e.Start)})
+	}
+	if !p.leads() { // A former leader may have truncated its log.
+		return nil
+	}
+	return described
 }
 
 // stateFailure translates a share coordinator's refusal for a member of the group.
@@ -169,7 +192,10 @@ func (p *Partition) close() {
 }
 
 // NextOffset returns where a fetch should read. ok is false if nothing can be acquired now.
-func (p *Partition) NextOffset(cfg *config.ShareConfig) (from int64, ok bool, code kerr.Code) {
+func (p *Partition) NextOffset(s *Session, cfg *config.ShareConfig) (from int64, ok bool, code kerr.Code) {
+	if p.awaitsResetCheck(s) {
+		return 0, false, kerr.None
+	}
 	defer p.storeProgress()
 	p.mu.Lock()
 	defer p.mu.Unlock()
@@ -185,6 +211,28 @@ func (p *Partition) NextOffset(cfg *config.ShareConfig) (from int64, ok bool, co
 	p.core.AdvanceLogStart(int64(p.log.EarliestOffset()))
 	from, ok = p.core.NextFetchOffset()
 	return from, ok, kerr.None
+}
+
+// awaitsResetCheck reports whether a session must wait until the coordinator has confirmed that the group was
+// not reset, and asks it if necessary.
+func (p *Partition) awaitsResetCheck(s *Session) bool {
+	p.mu.Lock()
+	ask := p.resetCheck.OnFetch(time.Now(), s.openedAt, p.core)
+	waits := p.resetCheck.Pending()
+	p.mu.Unlock()
+	if ask {
+		p.cache.cfg.Persister.Submit(p.key, &share.ReadSummary{Key: p.key}, p.onSummary)
+	}
+	return waits
+}
+
+func (p *Partition) onSummary(out *share.Answer) {
+	p.mu.Lock()
+	if p.resetCheck.OnSummary(time.Now(), out, p.stateEpoch) {
+		p.closed = true // The next fetch loads the new state.
+	}
+	p.mu.Unlock()
+	p.wakeAll()
 }
 
 func limitsOf(c *config.ShareConfig) share.Limits {
@@ -220,7 +268,8 @@ func (p *Partition) initialize(cfg *config.ShareConfig) bool {
 }
 
 // warnIfAheadOfLog compares the loaded state with the log end, and not with the high watermark, which may lag
-// on a new leader. The state is left as it is: a write cannot lower the stored start. The caller holds mu.
+// on a new leader. The coordinator leaves such a state only if it cannot prove a loss, as after a reset.
+// The caller holds mu.
 func (p *Partition) warnIfAheadOfLog() {
 	logEnd := int64(p.log.LEO())
 	if logEnd < 0 || !p.core.IsAheadOfLog(logEnd) || !p.leads() { // A former leader may have truncated its log.
@@ -379,6 +428,9 @@ func (p *Partition) storeProgress() {
 }
 
 func (p *Partition) write(plan *share.Plan, done func(*share.Answer)) {
+	p.mu.Lock()
+	p.resetCheck.OnWrite(plan)
+	p.mu.Unlock()
 	in := &share.Write{
 		Key: p.key, StateEpoch: p.stateEpoch, LeaderEpoch: p.leaderEpoch, Start: plan.Start,
 		DeliveryComplete: plan.DeliveryComplete, Batches: plan.Batches,

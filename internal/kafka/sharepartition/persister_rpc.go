@@ -9,6 +9,7 @@ import (
 	"github.com/kalda/kalda/internal/core/meta"
 	"github.com/kalda/kalda/internal/core/share"
 	"github.com/kalda/kalda/internal/format/kerr"
+	"github.com/kalda/kalda/internal/format/montag"
 	"github.com/kalda/kalda/internal/format/record"
 	"github.com/kalda/kalda/internal/kafka/interbroker"
 )
@@ -96,9 +97,11 @@ func (b *stateBatch) encodeRead() kmsg.Request {
 		t := kmsg.ReadShareGroupStateRequestTopic{TopicID: id}
 		for _, input := range inputs {
 			in := input.(*share.Read)
-			t.Partitions = append(t.Partitions, kmsg.ReadShareGroupStateRequestTopicPartition{
-				Partition: in.Partition, LeaderEpoch: in.LeaderEpoch,
-			})
+			p := kmsg.ReadShareGroupStateRequestTopicPartition{Partition: in.Partition, LeaderEpoch: in.LeaderEpoch}
+			if in.Log != nil {
+				montag.Set(&p.UnknownTags, share.LeaderLogTag, in.Log.Values())
+			}
+			t.Partitions = append(t.Partitions, p)
 		}
 		req.Topics = append(req.Topics, t)
 	}

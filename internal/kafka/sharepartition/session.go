@@ -5,6 +5,7 @@ import (
 	"math"
 	"slices"
 	"sync/atomic"
+	"time"
 
 	"github.com/kalda/kalda/internal/core/share"
 	"github.com/kalda/kalda/internal/format/kerr"
@@ -28,6 +29,8 @@ type Session struct {
 	fetched []ID
 	known   map[ID]bool // false: no longer fetched, but the member may still hold records of it
 	ended   atomic.Bool // the member's records were released
+
+	openedAt time.Time
 }
 
 // OpenSession starts a session, which replaces the member's previous one.
@@ -39,7 +42,7 @@ func (c *Cache) OpenSession(conn *wire.Conn, m Member, partitions []ID) (*Sessio
 	if old == nil && len(c.sessions) >= c.cfg.MaxSessions {
 		return nil, kerr.ShareSessionLimitReached
 	}
-	s := &Session{Member: m, conn: conn, epoch: 1, known: map[ID]bool{}}
+	s := &Session{Member: m, conn: conn, epoch: 1, known: map[ID]bool{}, openedAt: time.Now()}
 	if old != nil {
 		for id := range old.known {
 			c.forget(s, id)

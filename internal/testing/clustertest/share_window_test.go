@@ -134,16 +134,11 @@ func TestShareGroupContinuesAfterItsFullWindowWasCompacted(t *testing.T) {
 func TestShareGroupAheadOfTheLogIsReportedAndCanBeReset(t *testing.T) {
 	runShareNode(t, nil, func(t *testing.T, n shareNode) {
 		n.produceUpdates(100)
-		s := n.openSession("before")
-		var acquired []share.Range
-		for acquired == nil {
-			acquired = s.fetch()
-		}
-		s.fetch(acquired...)
+		n.resetShareGroup(100) // No leader has seen this position, so it proves no loss.
 		n.PowerOff(LoseUnsynced, n.Node(1))
 		n.Node(1).Start()
 		n.Produce("t", 0, "a", "b")
-		s = n.openSession("after")
+		s := n.openSession("after")
 		s.drain()
 		_, warning, _ := strings.Cut(n.Node(1).Log(), shareAheadWarning)
 		warning, _, _ = strings.Cut(warning, "\n")

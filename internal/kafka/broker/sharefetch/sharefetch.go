@@ -319,7 +319,7 @@ func (f *shareFetch) readPartition(p *shareFetchPartition, bytesLeft int) {
 	}
 	p.bound = hosted.Bound(partition.ConsumerIsolation(f.config.ReadCommitted))
 	var ok bool
-	p.from, ok, p.code = p.state.NextOffset(&f.config)
+	p.from, ok, p.code = p.state.NextOffset(f.session, &f.config)
 	log := hosted.Log()
 	replyIsFull := f.req.MaxRecords <= 0 || bytesLeft <= 0 && f.totalBytes > 0
 	if !ok || replyIsFull || log == nil || batch.Offset(p.from) >= p.bound {
