@@ -42,6 +42,8 @@ type producer struct {
 	epoch            int16
 	coordinatorEpoch int32
 	timestamp        int64        // of the last batch or marker
+	writtenAt        int64        // ms: when its last batch was written; 0 if unknown
+	firstCheckedAt   int64        // ms: when Expire first saw its last batch; 0 before that
 	txnFirst         batch.Offset // first offset of the open transaction, -1 for none
 	lastMarker       batch.Offset // -1 if none was appended since the state was loaded from a snapshot
 	n                int8         // batches remembered
@@ -203,7 +205,7 @@ func (p *Producers) Append(v batch.View) *Aborted {
 		return nil
 	}
 	known := p.touch(id)
-	known.timestamp = v.MaxTimestamp()
+	known.timestamp, known.writtenAt, known.firstCheckedAt = v.MaxTimestamp(), 0, 0
 	if v.Control() {
 		return p.applyMarker(known, v)
 	}
@@ -300,16 +302,51 @@ func (p *Producers) LastStable(highWatermark, logStart batch.Offset) batch.Offse
 	return max(stable, min(logStart, highWatermark))
 }
 
-// Expire forgets the producers without an open transaction whose last batch is older than retention (ms).
+// NoteWrites records the time of the appended batches from offset first on. The caller leaves out history
+// that it replays or copies, whose producers may be long gone.
+func (p *Producers) NoteWrites(first batch.Offset, now int64) {
+	for q := p.newest; q != nil; q = q.older {
+		last := q.lastMarker
+		if e := q.last(); e != nil {
+			last = max(last, e.lastOffset)
+		}
+		if last < first {
+			return
+		}
+		q.writtenAt = now
+	}
+}
+
+// retryGraceMs is how long a producer is kept if the time of its last write is unknown, as after a restart.
+// It exceeds the default delivery timeouts of the Java client and of librdkafka.
+const retryGraceMs = 15 * 60_000
+
+// Expire forgets the producers without an open transaction that have been idle for retention (ms). The
+// timestamps of their records do not suffice to show that, because a producer may be copying old records.
 func (p *Producers) Expire(now, retention int64) {
 	for q := p.oldest; q != nil; {
 		next := q.newer
-		if q.txnFirst < 0 && now-q.timestamp >= retention {
+		q.firstCheckedAt = cmp.Or(q.firstCheckedAt, now)
+		inGrace := q.writtenAt == 0 && now-q.firstCheckedAt < min(retention, retryGraceMs)
+		if q.isIdle(now, retention) && !inGrace {
 			p.forget(q)
 		}
 		q = next
 	}
 	p.expireGuards(now, retention)
+}
+
+// ExpireUnknownTo forgets the idle producers of a replayed state that the current one has already forgotten.
+func (p *Producers) ExpireUnknownTo(current *Producers, now, retention int64) {
+	for id, q := range p.byID {
+		if q.isIdle(now, retention) && !current.Knows(id) {
+			p.forget(q)
+		}
+	}
+}
+
+func (p *producer) isIdle(now, retention int64) bool {
+	return p.txnFirst < 0 && now-max(p.timestamp, p.writtenAt) >= retention
 }
 
 // ForgetTransactionsBefore closes the open transactions whose batches all end before offset o, where the log

@@ -86,6 +86,6 @@ func (p *Partition) rebuildSnapshot(log *seglog.Log, o batch.Offset, loaded *rep
 	if err != nil {
 		return err
 	}
-	state.Expire(p.env.Now().UnixMilli(), p.env.ProducerExpiryMs.Load())
+	state.ExpireUnknownTo(loaded, p.env.Now().UnixMilli(), p.env.ProducerExpiryMs.Load())
 	return log.WriteProducerSnapshot(o, state.Snapshot())
 }

@@ -211,6 +211,14 @@ func (p *Partition) recordProducer(v batch.View) error {
 	return err
 }
 
+// noteWrites restarts the expiry of the producers that have written from offset first on. A follower counts
+// only batches that were not committed yet, because the others may be of any age. The caller holds mu.
+func (p *Partition) noteWrites(first batch.Offset, nowMs int64) {
+	if p.producers.loaded.Load() {
+		p.producers.NoteWrites(first, nowMs)
+	}
+}
+
 // indexAborted adds a, if it is not nil, to the transaction index, which ignores repetitions.
 func (p *Partition) indexAborted(a *replica.Aborted) error {
 	if a == nil {
