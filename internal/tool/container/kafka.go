@@ -168,7 +168,7 @@ func (e *environment) planKafka() (*kafkaPlan, error) {
 			return plan, err
 		}
 		e.referToUncopiedFiles(plan.settings)
-		return plan, e.adaptChartSettings(plan)
+		return plan, cmp.Or(e.adaptChartSettings(plan), e.avoidCoveredLogDirs(plan.settings))
 	}
 	for _, name := range e.vars.KafkaNames() {
 		e.setFromVariable(plan, imageenv.KafkaKey(name), name)
@@ -178,7 +178,7 @@ func (e *environment) planKafka() (*kafkaPlan, error) {
 		volume = apacheKafkaData
 	}
 	e.addDefaultSettings(plan.settings, true)
-	return plan, cmp.Or(e.chooseLogDirs(plan.settings, volume),
+	return plan, cmp.Or(e.chooseLogDirs(plan.settings, volume), e.avoidCoveredLogDirs(plan.settings),
 		resolveSecrets(plan.settings, e.imagePath(secretsDir)))
 }
 

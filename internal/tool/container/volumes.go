@@ -87,10 +87,9 @@ func (e *environment) holdsData(l dataLayout) (bool, error) {
 		if _, err := os.ReadDir(e.imagePath(dir)); err != nil && !errors.Is(err, fs.ErrNotExist) {
 			return false, err
 		}
-		for _, pattern := range []string{"meta.properties", "*-[0-9]*/*.log", zooKeeperFilesGlob} {
-			if hasFiles(e.imagePath(dir), pattern) {
-				return true, nil
-			}
+		substitutes, _ := filepath.Glob(e.imagePath(dir) + substituteInfix + "*")
+		if holdsServerData(e.imagePath(dir)) || slices.ContainsFunc(substitutes, holdsServerData) {
+			return true, nil
 		}
 	}
 	return false, nil
@@ -166,6 +165,14 @@ func (e *environment) zooKeeperDirs(usual dataLayout) (data, log string, err err
 	log = data
 	if l.log != "" {
 		log = e.imagePath(l.log)
+	}
+	// The folders that variables or a mounted zoo.cfg name are left to checkNoVolumeHidesData.
+	if err == nil && len(e.givenVariables("ZOO_DATA_DIR", "ZOO_DATA_LOG_DIR")) == 0 {
+		id := cmp.Or(e.vars["ZOOKEEPER_SERVER_ID"], e.vars["ZOO_MY_ID"], e.vars["ZOO_SERVER_ID"], "1")
+		var logErr error
+		data, err = e.avoidCoveringVolume(data, id)
+		log, logErr = e.avoidCoveringVolume(log, id)
+		err = cmp.Or(err, logErr)
 	}
 	return data, cmp.Or(e.vars["ZOO_DATA_LOG_DIR"], log), cmp.Or(err, e.checkZooKeeperDirs())
 }

@@ -1,0 +1,85 @@
+package container
+
+import (
+	"cmp"
+	"fmt"
+	"os"
+	"path/filepath"
+	"strconv"
+	"strings"
+)
+
+// An operator who mounts /var/lib/kafka expects the data to be in that volume. But the engine covers
+// /var/lib/kafka/data with the anonymous volume that the image declares, which vanishes with the container.
+// A new server therefore uses a substitute beside the covered folder, such as /var/lib/kafka/data.kalda-1.
+// The name has the server's id, because several containers may mount the same folder.
+const substituteInfix = ".kalda-"
+
+// substituteFor returns the substitute for dir and the declared volume that dir is in, or "" for none.
+func (e *environment) substituteFor(dir string, id uint64) (substitute, volume string) {
+	dir = filepath.Clean(dir)
+	for _, declared := range []string{
+		confluentKafkaData.data, confluentZooKeeperData.data, confluentZooKeeperData.log,
+	} {
+		if volume = e.imagePath(declared); isWithin(dir, volume) {
+			return fmt.Sprint(volume, substituteInfix, id, strings.TrimPrefix(dir, volume)), volume
+		}
+	}
+	return "", ""
+}
+
+// avoidCoveringVolume returns the folder to use in place of dir. It never leaves existing data behind.
+func (e *environment) avoidCoveringVolume(dir, serverID string) (string, error) {
+	id, err := strconv.ParseUint(serverID, 10, 63)
+	hasID := err == nil // ZooKeeper may have to generate a broker's id.
+	substitute, volume := e.substituteFor(dir, id)
+	if substitute == "" || !hasID {
+		return dir, nil
+	}
+	above := e.mountsAbove(filepath.Clean(dir))
+	isCovered := len(above) > 1 && above[0].anonymous && !above[1].anonymous
+	switch inUse := holdsServerData(substitute); {
+	case inUse && holdsServerData(dir):
+		return dir, fmt.Errorf("both %s and %s hold data; move the one that you do not need away", dir, substitute)
+	case inUse:
+	case !isCovered || hasFiles(volume, "*") || !makeWritableDir(substitute):
+		return dir, nil
+	}
+	e.warn("the data is kept in %s, on your volume, because the image's anonymous volume at %s would vanish with the container", substitute, volume)
+	return substitute, nil
+}
+
+func holdsServerData(dir string) bool {
+	return hasFiles(dir, "meta.properties") || hasFiles(dir, "*-[0-9]*/*.log") ||
+		hasFiles(dir, zooKeeperFilesGlob)
+}
+
+func makeWritableDir(dir string) bool {
+	if os.MkdirAll(dir, 0o750) != nil {
+		return false
+	}
+	probe, err := os.CreateTemp(dir, ".probe")
+	if err != nil {
+		return false
+	}
+	return cmp.Or(probe.Close(), os.Remove(probe.Name())) == nil
+}
+
+// avoidCoveredLogDirs applies avoidCoveringVolume to the directories of a Kafka node.
+func (e *environment) avoidCoveredLogDirs(settings map[string]string) error {
+	for _, key := range []string{"log.dirs", "metadata.log.dir"} {
+		dirs := strings.Split(settings[key], ",")
+		for i, dir := range dirs {
+			dir = strings.TrimSpace(dir)
+			used, err := e.avoidCoveringVolume(dir, cmp.Or(settings["node.id"], settings["broker.id"]))
+			if err != nil {
+				return err
+			}
+			if used != dir {
+				dirs[i] = used
+				settings[key] = strings.Join(dirs, ",")
+			}
+		}
+	}
+	return nil
+}
