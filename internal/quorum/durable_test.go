@@ -69,7 +69,7 @@ func TestVoteIsDurableBeforeItIsSent(t *testing.T) {
 	flush()
 	d.lines = nil
 	e.Step(now, kraft.IncomingRequest{RequestID: 7, Body: &kraft.VoteRequest{
-		Epoch: 5, Candidate: kraft.Key{ID: 2}, Voter: kraft.Key{ID: 1}, LastEpoch: 4, End: 10,
+		Epoch: 5, Candidate: kraft.Key{ID: 2}, Voter: kraft.Key{ID: 1},
 	}})
 	flush()
 	want := []string{"save epoch 5 voted 2", "sync", "reply *kraft.VoteResponse"}

@@ -24,6 +24,8 @@ type Core struct {
 
 	committedBatchVerified bool // A leader has shown that it has Config.CommittedBeforeRestart.
 
+	emptyVoter *emptyVoter // nil unless this node may have lost its log with its disk.
+
 	role            Role
 	epoch           Epoch
 	leader          ID // NoID if the leader of this epoch is not known.
@@ -89,6 +91,9 @@ func New(cfg Config, disk DiskState, now time.Time) (*Core, error) {
 	}
 	c.nextContact = c.rng.IntN(1 << 16)
 	c.enterInitialState(disk.Election)
+	if c.log.End == 0 && c.votedFor.ID == NoID {
+		c.emptyVoter = &emptyVoter{}
+	}
 	if c.lacksRecords() {
 		c.warn("damage has shortened this node's log; until a leader has restored it, the node cannot lead, and votes only for a node that has the lost records")
 	}

@@ -26,8 +26,10 @@ func (c *Core) onVote(in IncomingRequest, r *VoteRequest) {
 		c.reply(in, &VoteResponse{Status: c.responseStatus(in, kerr.InvalidVoterKey)})
 		return
 	}
-	granted := c.canGrantVote(r)
+	c.observeCandidate(r)
+	granted := c.canGrantVote(r) && !c.abstains(r)
 	if granted && !r.PreVote {
+		c.emptyVoter = nil // It helps to found the quorum, or its abstention is over.
 		repeated := c.votedFor.ID != NoID
 		c.votedFor = r.Candidate
 		deadline := c.randomElectionDeadline().Add(c.electionBackoff())

@@ -92,7 +92,7 @@ func (c *Core) becomeProspective(reason string) {
 
 func (c *Core) becomeCandidate() {
 	c.enterEpoch(c.epoch + 1)
-	c.votedFor = c.cfg.Self
+	c.votedFor, c.emptyVoter = c.cfg.Self, nil
 	c.transitionTo(Candidate, "finished the pre-vote")
 	c.votes = map[ID]bool{c.cfg.Self.ID: true}
 	c.electionDeadline = c.randomElectionDeadline().Add(c.electionBackoff())
