@@ -91,24 +91,20 @@ func (r *reassignRun) execute(ctx context.Context) error {
 }
 
 // rollbackAssignment returns the current placement of the partitions in the target assignment. It fails if
-// one of them does not exist, or a target broker is not live.
+// one of them does not exist, or the target needs a broker that is not live.
 func (r *reassignRun) rollbackAssignment(ctx context.Context, target *assignment) (*assignment, error) {
 	live, err := liveBrokers(ctx, r.Client)
 	if err != nil {
 		return nil, err
 	}
-	topics := map[string]bool{}
-	for _, p := range target.sorted() {
-		topics[p.topic] = true
-		for _, id := range target.replicas[p] {
-			if !live[id] {
-				return nil, fmt.Errorf("Unknown broker id %d", id)
-			}
-		}
-	}
-	current, err := r.currentAssignment(ctx, slices.Sorted(maps.Keys(topics)), true)
+	current, err := r.currentAssignment(ctx, target.topics(), true)
 	if err != nil {
 		return nil, err
+	}
+	for _, id := range target.destinations(current) {
+		if !live[id] {
+			return nil, fmt.Errorf("Unknown broker id %d", id)
+		}
 	}
 	for _, p := range target.sorted() {
 		if _, ok := current.replicas[p]; !ok {
@@ -120,6 +116,21 @@ func (r *reassignRun) rollbackAssignment(ctx context.Context, target *assignment
 	}
 	maps.DeleteFunc(current.replicas, func(p partition, _ []int32) bool { return target.replicas[p] == nil })
 	return current, r.fillLogDirs(ctx, current)
+}
+
+// destinations returns the broker of each replica that is new, or is given a log directory. Only those must
+// be running. Apache's tool also refuses to leave a replica on a stopped broker, which blocks repairs in
+// outages.
+func (a *assignment) destinations(current *assignment) (ids []int32) {
+	dirs := a.explicitLogDirs()
+	for _, p := range a.sorted() {
+		for _, id := range a.replicas[p] {
+			if !slices.Contains(current.replicas[p], id) || dirs[replicaID{p, id}] != "" {
+				ids = append(ids, id)
+			}
+		}
+	}
+	return ids
 }
 
 // alterReassignments asks the controller to move partitions. A nil replica list cancels the partition's

@@ -77,13 +77,13 @@ func (r *reassignRun) activeReassignmentsInZooKeeper(ctx context.Context) (reass
 	return active, nil
 }
 
-// checkTargetExists returns an error if the target names an unknown partition or a broker that is not live.
+// checkTargetExists fails if the target names an unknown partition, or needs a broker that is not live.
 func checkTargetExists(target, current *assignment, live []int32) error {
 	missing := slices.DeleteFunc(target.sorted(), func(p partition) bool { return current.replicas[p] != nil })
 	if len(missing) > 0 {
 		return fmt.Errorf("The proposed assignment contains non-existent partitions: List(%s)", cli.Join(missing, ", "))
 	}
-	ids := slices.Concat(slices.Collect(maps.Values(target.replicas))...)
+	ids := target.destinations(current)
 	ids = slices.DeleteFunc(ids, func(id int32) bool { return slices.Contains(live, id) })
 	slices.Sort(ids)
 	if len(ids) > 0 {
