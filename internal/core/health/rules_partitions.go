@@ -14,7 +14,7 @@ func PartitionState(p *meta.Partition, minISR int) Name {
 	switch {
 	case p.Leader == meta.NoNode:
 		return PartitionOffline
-	case len(p.ISR) < min(minISR, len(p.Replicas)):
+	case len(p.ISR) < p.EffectiveMinISR(minISR):
 		return UnderMinISR
 	case len(p.ISR) < len(p.Replicas)-len(p.Adding):
 		return UnderReplicated

@@ -161,7 +161,8 @@ func (c *changeBuilder) planELR() {
 }
 
 // hasMinISR reports whether the leader may advance the high watermark with the target ISR, which leaves
-// every other replica behind. Like the leader, it caps the minimum at this partition's replica count.
+// every other replica behind. Like the leader, it caps the minimum at this partition's replica count. The
+// leader's cap can be lower, but only lets it commit while the ELR is empty: see Partition.EffectiveMinISR.
 func (c *changeBuilder) hasMinISR() bool {
 	return len(c.isr) >= min(c.p.minISR(c.topic), len(c.replicas))
 }
@@ -225,11 +226,25 @@ func (c *changeBuilder) elect() (leader NodeID, unclean bool) {
 		return c.lastELR[0], true
 	}
 	if c.election == electUnclean || c.canRebuildLostISR() {
-		if i := slices.IndexFunc(c.replicas, c.acceptable); i >= 0 {
-			return c.replicas[i], true
+		candidates := c.uncleanCandidates()
+		if i := slices.IndexFunc(candidates, c.acceptable); i >= 0 {
+			return candidates[i], true
 		}
 	}
 	return NoNode, false
+}
+
+// uncleanCandidates returns the replicas that may win an unclean election, in order of preference.
+//
+// A replica that is being added may have only the start of the log, unless it was the last leader. If it won,
+// a move would turn a restart of the original replicas into a loss. So only an operator can elect it.
+func (c *changeBuilder) uncleanCandidates() []NodeID {
+	partial := without(c.adding, c.lastELR...)
+	candidates := without(c.replicas, partial...)
+	if c.byOperator {
+		return append(candidates, partial...)
+	}
+	return candidates
 }
 
 // canRebuildLostISR reports whether a partition that lost its ISR with its state znode may elect any replica.

@@ -45,6 +45,20 @@ func (p *Planner) Reassign(in *Reassignment) (recs [][]byte, f Failure) {
 // Reassigning reports whether a reassignment of the partition is in progress.
 func (p *Partition) Reassigning() bool { return len(p.Adding) > 0 || len(p.Removing) > 0 }
 
+// partialCopies returns the replicas that are being added, and are neither in sync nor eligible to lead.
+func (p *Partition) partialCopies() []NodeID { return without(without(p.Adding, p.ISR...), p.ELR...) }
+
+// EffectiveMinISR caps min.insync.replicas at the number of replicas (KIP-966). Partial copies do not count,
+// or a move would stop the writes to a partition with fewer replicas than the minimum. Members of the ELR
+// always count, so the cap never lets a leader commit records without them.
+func (p *Partition) EffectiveMinISR(configured int) int {
+	replicas := len(p.Replicas)
+	if len(p.Adding) > 0 && configured > replicas-len(p.Adding) {
+		replicas -= len(p.partialCopies())
+	}
+	return min(configured, replicas)
+}
+
 func (c *changeBuilder) reassign(in *Reassignment) Failure {
 	var known []NodeID
 	if c.p.Rules.ZooKeeper {
@@ -67,13 +81,14 @@ func (c *changeBuilder) reassign(in *Reassignment) Failure {
 	if len(c.adding) == 0 { // A repeated request must not turn the new replicas into original ones.
 		c.adding = without(c.old.Adding, c.removing...)
 	}
-	if c.p.Rules.ZooKeeper {
+	// Where unclean elections are allowed, a partial copy must not pass for an original replica.
+	if c.p.Rules.ZooKeeper || c.election == electUnclean {
 		// The target is compared with the original replicas, so that a cancellation returns to those. An
 		// abandoned new replica leaves at once, unless it is in sync: it may then be the only complete one.
 		c.adding = without(in.Replicas, without(c.old.Replicas, c.old.Adding...)...)
 		// Any replica may be the only complete one if the state znode was lost or the leader is still copying.
-		if len(c.old.ISR) > 0 && !c.leaderMayCopyFromNewReplicas() {
-			c.removing = without(c.removing, without(c.old.Adding, c.old.ISR...)...)
+		if len(c.old.ISR)+len(c.old.ELR) > 0 && !c.leaderMayCopyFromNewReplicas() {
+			c.removing = without(c.removing, c.old.partialCopies()...)
 		}
 	}
 	slices.Sort(c.removing)

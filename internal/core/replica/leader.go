@@ -153,7 +153,7 @@ func (l *Leader) InISR(id meta.NodeID) bool { return slices.Contains(l.state.ISR
 // UnderMinISR reports whether the ISR is too small to commit. A min.insync.replicas above the replication
 // factor counts as the replication factor (KIP-966).
 func UnderMinISR(state *meta.Partition, minISR int) bool {
-	return len(state.ISR) < min(minISR, len(state.Replicas))
+	return len(state.ISR) < state.EffectiveMinISR(minISR)
 }
 
 // OnSkippedFetch notes that a follower fetched at the given time, in a session that skipped this partition

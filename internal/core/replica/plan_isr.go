@@ -163,6 +163,11 @@ func (l *Leader) OnISRResult(now time.Time, c *ISRChange, r ISRResult) (retry bo
 		if r.LeaderEpoch == l.state.LeaderEpoch && r.PartitionEpoch <= c.PartitionEpoch+1 {
 			next := *l.state
 			next.ISR, next.PartitionEpoch, next.Recovering = r.ISR, r.PartitionEpoch, false
+			// The answer lacks the ELR, which a new replica may have entered by leaving the ISR. Until the metadata
+			// tells, it counts as an original replica, so that EffectiveMinISR includes it.
+			next.Adding = slices.DeleteFunc(slices.Clone(next.Adding), func(id meta.NodeID) bool {
+				return l.InISR(id) && !slices.Contains(r.ISR, id)
+			})
 			l.pending = nil
 			l.Update(now, &next)
 		}

@@ -57,7 +57,7 @@ func (p *Partition) UnderMinISR() bool {
 // AtMinISR reports whether the loss of one more in-sync replica would stop writes with acks=all.
 func (p *Partition) AtMinISR() bool {
 	r := p.Role()
-	return len(r.ISR) == min(p.Config().MinISR, len(r.Replicas))
+	return len(r.ISR) == r.EffectiveMinISR(p.Config().MinISR)
 }
 
 // SetRole applies a state from the controller. The replica neither leads nor follows unless active is set.
