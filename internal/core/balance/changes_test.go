@@ -37,7 +37,7 @@ func TestAMoveToAFullDiskIsGivenUp(t *testing.T) {
 	// The view takes the size of the largest replica, which is the copy if the leader's log has shrunk.
 	shrunk := *m.inFlight()[0]
 	shrunk.Size = 0
-	if h := (&step{brokers: map[NodeID]*Broker{3: {}, full.ID: {}}}).hindranceOf(&shrunk); !h.atDestination {
+	if h := (&step{brokers: map[NodeID]*Broker{3: {}, full.ID: {}}}).hindranceOf(&shrunk); !h.curable {
 		t.Errorf("a copy that is as large as its leader's log has the hindrance %+v", h)
 	}
 	m.steps(200)

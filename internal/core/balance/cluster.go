@@ -69,8 +69,8 @@ type Partition struct {
 	Size   int64            // local bytes of one replica, without those only in tiered storage; zero if unknown
 	Copied map[NodeID]int64 // bytes that each of Adding has so far
 	Free   map[NodeID]int64 // bytes free in the directory of each of Adding, where that is known
-	// Unclean means that unclean elections are enabled. If the replicas in sync go down during a move, the
-	// controller then elects the partial copy, and the others truncate their logs to match it.
+	// Unclean means that unclean elections are enabled. If the replicas in sync go down during a move, an
+	// Apache controller elects the partial copy, and the others truncate their logs to match it.
 	Unclean bool
 	MinISR  int // min.insync.replicas; zero if unknown
 
@@ -84,13 +84,14 @@ func (p *Partition) isLost(b *Broker) bool {
 }
 
 // copyHazards returns the harm that a new replica can do while it is copied. Only a drain or a rebuild is
-// worth it.
+// worth it. Kalda's nodes prevent both hazards, but the admin protocol does not tell what the nodes run.
 func (p *Partition) copyHazards() (hazards []string) {
+	const where = " (on Apache Kafka, or Kalda before 0.5.0)"
 	if p.Unclean {
-		hazards = append(hazards, "with unclean.leader.election.enable=true a partial copy could become its leader and lose records")
+		hazards = append(hazards, "with unclean.leader.election.enable=true a partial copy could become its leader and lose records"+where)
 	}
 	if p.MinISR > len(p.Replicas) { // Brokers cap the minimum at the number of replicas, which a move raises.
-		hazards = append(hazards, "it has fewer replicas than min.insync.replicas, so writes with acks=all would fail during the copy")
+		hazards = append(hazards, "it has fewer replicas than min.insync.replicas, so writes with acks=all would fail during the copy"+where)
 	}
 	return hazards
 }

@@ -1,6 +1,7 @@
 package balance
 
 import (
+	"cmp"
 	"fmt"
 	"maps"
 	"slices"
@@ -28,13 +29,14 @@ type flight struct {
 
 // hindrance is what keeps a move in flight from ending, however long it copies.
 type hindrance struct {
-	why           string
-	brokerDown    bool // Other hindrances may only mean that the view lags.
-	atDestination bool // Another destination could help, so the move is worth cancelling.
+	why        string
+	brokerDown bool // Other hindrances may only mean that the view lags.
+	curable    bool // Another destination or a later start could help, so the move is worth cancelling.
 }
 
 // followMoves notes the moves that have ended, and gives up those that cannot.
 func (s *step) followMoves() {
+	crowded := s.crowdedOut()
 	for _, id := range slices.SortedFunc(maps.Keys(s.running), PartitionID.Compare) {
 		f, p := s.running[id], s.parts[id]
 		f.abandoned = false
@@ -45,7 +47,7 @@ func (s *step) followMoves() {
 			s.fail(id, "another client keeps reassigning it")
 		case p.Reassigning():
 			f.seenAt = s.now
-			s.giveUpIfStuck(f, p)
+			s.giveUpIfStuck(f, p, cmp.Or(s.hindranceOf(p), crowded[id]))
 		case slices.Equal(p.Replicas, f.To) && len(without(f.Added(), p.ISR)) == 0:
 			delete(s.running, id)
 			s.finished++
@@ -79,10 +81,10 @@ func (s *step) hindranceOf(p *Partition) hindrance {
 	for _, id := range copying {
 		if slices.Contains(p.NoLog, id) {
 			why := fmt.Sprintf("destination broker %d has no replica of the partition in an online log directory", id)
-			return hindrance{why: why, atDestination: true}
+			return hindrance{why: why, curable: true}
 		}
 		if free, known := p.Free[id]; known && max(p.bytesLeft(id), minBytesLeft) > free {
-			return hindrance{why: fmt.Sprintf("the disk of destination broker %d is too full", id), atDestination: true}
+			return hindrance{why: fmt.Sprintf("the disk of destination broker %d is too full", id), curable: true}
 		}
 	}
 	if len(copying) > 0 {
@@ -116,13 +118,12 @@ func (s *step) lackOfProgress(f *flight, p *Partition) hindrance {
 	})
 	const format = "its copy to broker %d makes no progress (check that broker's log and the throttle)"
 	nothingCopied := copied == 0 && len(copying) == len(p.Adding)
-	return hindrance{why: fmt.Sprintf(format, copying[0]), atDestination: overLimit || nothingCopied}
+	return hindrance{why: fmt.Sprintf(format, copying[0]), curable: overLimit || nothingCopied}
 }
 
 // giveUpIfStuck bounds the wait for any hindrance. Then it cancels the move if that helps and is safe, and
 // abandons it otherwise. An abandoned move is still cancelled once that has become safe.
-func (s *step) giveUpIfStuck(f *flight, p *Partition) {
-	h := s.hindranceOf(p)
+func (s *step) giveUpIfStuck(f *flight, p *Partition, h hindrance) {
 	if h.why == "" {
 		h = s.lackOfProgress(f, p)
 	} else {
@@ -131,7 +132,7 @@ func (s *step) giveUpIfStuck(f *flight, p *Partition) {
 	if h.why != f.stuck.why {
 		f.cancels = 0
 		// A destination that keeps restarting alternates between two hindrances, which share one wait.
-		if !h.atDestination || !f.stuck.atDestination {
+		if !h.curable || !f.stuck.curable {
 			f.stuckSince = s.now
 		}
 	}
@@ -155,7 +156,7 @@ func (s *step) giveUpIfStuck(f *flight, p *Partition) {
 		if s.status.Waiting == "" {
 			s.status.Waiting = fmt.Sprintf("the move of %v cannot finish, because %s", p.ID, f.stuck.why)
 		}
-	case f.stuck.atDestination && s.safeToCancel(p) && f.cancels < maxCancels:
+	case f.stuck.curable && s.safeToCancel(p) && f.cancels < maxCancels:
 		f.cancels++
 		s.actions.Cancel = append(s.actions.Cancel, p.ID)
 	default:

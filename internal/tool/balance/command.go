@@ -35,7 +35,7 @@ func newSpec(about string, extra ...opt.Flag) *opt.Spec {
 		opt.Value("bootstrap-server", "host:port,...", "REQUIRED: the brokers to connect to."),
 		opt.Value("command-config", "file", "Properties file for the admin client, such as TLS and SASL settings."),
 	}, extra, []opt.Flag{
-		opt.Value("throttle", "bytes/s", fmt.Sprintf("Maximum rate at which each broker sends data for replica moves, and at which it receives such data; 0 means no limit (default: %d).", balance.DefaultRate)),
+		opt.Value("throttle", "bytes/s", fmt.Sprintf("Maximum rate at which each broker sends data for replica moves, and at which it receives such data; 0 means no limit (default: %d). If new records take most of it, their rate is added.", balance.DefaultRate)),
 		opt.Value("moves-per-broker", "count", fmt.Sprintf("Maximum number of replicas that are copied from one broker at a time, and likewise to one broker (default: %d).", balance.DefaultMovesPerBroker)),
 		opt.Value("max-disk-percent", "percent", fmt.Sprintf("How full a move may make a disk, in percent of its capacity (default: %d).",
 			balance.DefaultMaxDiskPercent)),
