@@ -4,6 +4,7 @@ import (
 	"cmp"
 	"errors"
 	"fmt"
+	"net"
 	"net/http"
 	"os"
 	"strings"
@@ -65,10 +66,13 @@ func openCredentials(c *config.RemoteStore) (*credentials.Credentials, error) {
 		return nil, fmt.Errorf("the source of S3 credentials is %s, but the environment is set up for %s (AWS_WEB_IDENTITY_TOKEN_FILE means %s, AWS_CONTAINER_CREDENTIALS_RELATIVE_URI or _FULL_URI means %s)",
 			source, implied, SourceWebIdentity, SourceContainer)
 	}
-	client := &http.Client{Timeout: roleTimeout, Transport: &http.Transport{DisableKeepAlives: true}}
-	if source == SourceWebIdentity { // The other two are on the machine's own link.
-		client.Transport = &http.Transport{DisableKeepAlives: true, Proxy: http.ProxyFromEnvironment}
+	transport := &http.Transport{
+		DialContext: (&net.Dialer{Timeout: roleTimeout}).DialContext, DisableKeepAlives: true,
 	}
+	if source == SourceWebIdentity { // The other two are on the machine's own link.
+		transport.Proxy = http.ProxyFromEnvironment
+	}
+	client := &http.Client{Timeout: roleTimeout, Transport: transport}
 	role := &credentials.IAM{
 		Client: client, Endpoint: c.CredentialsEndpoint, Region: cmp.Or(c.Region, defaultRegion),
 	}

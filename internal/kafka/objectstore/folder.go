@@ -9,6 +9,7 @@ import (
 	"math"
 	"os"
 	"path/filepath"
+	"sync/atomic"
 	"syscall"
 
 	"github.com/kalda/kalda/internal/disk/vfs"
@@ -20,13 +21,15 @@ const syncEvery = 16 << 20
 
 // folder is a Store that keeps each object in a file. The brokers of a cluster must share it.
 type folder struct {
-	fs   vfs.FS
-	root string
+	fs      vfs.FS
+	root    string
+	wasUsed atomic.Bool // This process has seen it hold a store. See folder_mount.go.
 }
 
 // OpenFolder returns the Store in a folder, which it creates if need be.
 func OpenFolder(fsys vfs.FS, root string) (Store, error) {
-	f := &folder{fsys, filepath.Clean(root)}
+	f := &folder{fs: fsys, root: filepath.Clean(root)}
+	_ = f.checkUsed() // This sets wasUsed.
 	return f, vfs.MakeDir(fsys, f.root, 0o755)
 }
 
@@ -51,7 +54,10 @@ func (f *folder) path(key string) (string, error) {
 func (f *folder) Put(ctx context.Context, key string, body *Body) error {
 	path, err := f.path(key)
 	if err == nil {
-		_, err = f.fs.Stat(f.root) // If its mount has gone, nothing may be created in its place.
+		err = f.checkNotVanished() // If its mount has gone, nothing may be created in its place.
+	}
+	if err == nil {
+		err = f.markUsed()
 	}
 	if err == nil {
 		err = f.fs.MkdirAll(filepath.Dir(path), 0o755)
@@ -93,7 +99,7 @@ func (f *folder) Get(_ context.Context, key string, pos, n int64) (io.ReadCloser
 	}
 	file, err := f.fs.OpenFile(path, os.O_RDONLY, 0)
 	if errors.Is(err, fs.ErrNotExist) {
-		return nil, fmt.Errorf("%w in %s", ErrNotFound, f.root)
+		return nil, f.explainAbsence()
 	} else if err != nil {
 		return nil, err
 	}
@@ -112,11 +118,15 @@ func (f *folder) Delete(_ context.Context, key string) error {
 		return err
 	}
 	dir := filepath.Dir(path)
-	if err := f.fs.Remove(path); err == nil {
+	err = f.fs.Remove(path)
+	if isAbsent(err) {
+		err = f.checkUsed()
+	} else if err == nil && f.markUsed() == nil { // Without the marker, the empty folders must stay.
 		for dir != f.root && f.fs.Remove(dir) == nil { // This fails unless the folder is empty.
 			dir = filepath.Dir(dir)
 		}
-	} else if !isAbsent(err) {
+	}
+	if err != nil {
 		return err
 	}
 	// The nearest remaining folder is synced even if the object was absent: a killed call may have removed it.
@@ -138,7 +148,7 @@ func (f *folder) List(_ context.Context, name string, fn func(key string)) error
 	}
 	entries, err := f.fs.ReadDir(path)
 	if errors.Is(err, fs.ErrNotExist) {
-		_, err = f.fs.Stat(f.root)
+		err = f.checkNotVanished()
 	}
 	for _, e := range entries {
 		fn(name + e.Name())

@@ -7,6 +7,7 @@ import (
 	"errors"
 	"fmt"
 	"io"
+	"net"
 	"net/http"
 	"net/url"
 	"strings"
@@ -22,6 +23,10 @@ import (
 // attempts is how often a request is sent, with growing random pauses, while it fails for a passing reason:
 // a broken connection, throttling, or an error of the server.
 const attempts = 4
+
+// connectTimeout bounds a dial, and a TLS handshake. The addresses of a name share it, so that a silent one
+// does not hide the others.
+const connectTimeout = 10 * time.Second
 
 // defaultRegion is assumed if none is configured.
 const defaultRegion = "us-east-1"
@@ -56,12 +61,13 @@ func OpenS3(cfg *config.RemoteStore) (Store, error) {
 	}
 	options := minio.Options{
 		Creds: creds, Secure: endpoint.Scheme == "https", MaxRetries: attempts,
-		Transport: &http.Transport{
+		Transport: checkedTransport{&http.Transport{
+			DialContext: (&net.Dialer{Timeout: connectTimeout}).DialContext, TLSHandshakeTimeout: connectTimeout,
 			Proxy: http.ProxyFromEnvironment, MaxIdleConnsPerHost: 64, IdleConnTimeout: 15 * time.Second,
 			DisableCompression: true, WriteBufferSize: 64 << 10,
 			//nolint:gosec // The operator has asked for it.
 			TLSClientConfig: &tls.Config{MinVersion: tls.VersionTLS12, InsecureSkipVerify: cfg.SkipCertificate},
-		},
+		}},
 	}
 	if cfg.PathStyle != nil {
 		options.BucketLookup = minio.BucketLookupDNS

@@ -1,6 +1,7 @@
 package objectstore
 
 import (
+	"cmp"
 	"crypto/md5"
 	"encoding/base64"
 	"encoding/xml"
@@ -104,7 +105,7 @@ func (m *mockUploads) serve(w http.ResponseWriter, r *http.Request) {
 	default:
 		m.puts.Add(1)
 		m.parts.Store(number, string(body))
-		w.Header().Set("ETag", number)
+		w.Header().Set("ETag", cmp.Or(number, "whole"))
 	}
 }
 

@@ -23,7 +23,7 @@ type Store interface {
 	Put(ctx context.Context, key string, body *Body) error
 	// Get opens n bytes of an object from position pos on.
 	Get(ctx context.Context, key string, pos, n int64) (io.ReadCloser, error)
-	// Delete removes an object. It succeeds if there is none.
+	// Delete removes an object. It also succeeds if the store is there, and has no such object.
 	Delete(ctx context.Context, key string) error
 	// List calls fn with the key of each object in a folder, whose name ends in a slash.
 	List(ctx context.Context, folder string, fn func(key string)) error

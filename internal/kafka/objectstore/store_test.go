@@ -85,6 +85,7 @@ func (m *mockS3) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 		s3Error(http.StatusBadRequest, "BadDigest")(w, r)
 	case r.Method == http.MethodPut:
 		m.objects[key] = body
+		w.Header().Set("ETag", fmt.Sprintf(`"%x"`, digest))
 	case r.Method == http.MethodDelete:
 		delete(m.objects, key)
 		w.WriteHeader(http.StatusNoContent)
@@ -208,6 +209,7 @@ func TestS3_CallWithoutProgressEnds(t *testing.T) {
 	m.next(func(w http.ResponseWriter, r *http.Request) {
 		w.Header().Set("Last-Modified", time.Unix(1, 0).UTC().Format(http.TimeFormat))
 		w.Header().Set("Content-Length", "100")
+		w.Header().Set("Content-Type", "application/octet-stream")
 		fmt.Fprint(w, "half")
 		w.(http.Flusher).Flush()
 		<-r.Context().Done()

@@ -16,6 +16,7 @@ func TestS3_TellsAShortObjectFromABrokenConnection(t *testing.T) {
 		w.Header().Set("Last-Modified", time.Now().UTC().Format(http.TimeFormat))
 		if strings.HasSuffix(r.URL.Path, "broken") {
 			w.Header().Set("Content-Length", "8")
+			w.Header().Set("Content-Type", "application/octet-stream")
 			w.Write([]byte("abc"))
 			return
 		}

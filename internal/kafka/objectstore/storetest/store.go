@@ -29,6 +29,7 @@ const (
 	Hung       Fault = "hang"     // A body stops halfway until its call is cancelled, and so do the other calls.
 	WrongBytes Fault = "corrupt"  // One bit of each response is flipped.
 	Late       Fault = "late"     // A write fails, and takes effect SlowCall later all the same.
+	Unmounted  Fault = "unmount"  // Reads and deletions fail as in an empty mount point.
 )
 
 // SlowCall is the delay of Slow and Late.
@@ -144,6 +145,8 @@ func (c client) begin(ctx context.Context, operation, key string) (Fault, error)
 	switch {
 	case fault == Down:
 		return fault, errDown
+	case fault == Unmounted && (operation == "get" || operation == "delete"):
+		return fault, objectstore.ErrUnusedFolder
 	case fault == Denied:
 		return fault, errDenied
 	case fault == Throttled && even:

@@ -1,0 +1,84 @@
+package objectstore
+
+import (
+	"errors"
+	"fmt"
+	"net/http"
+	"sync"
+	"testing"
+	"time"
+
+	"github.com/kalda/kalda/internal/config"
+	"github.com/kalda/kalda/internal/disk/vfs"
+)
+
+// wantOutage checks that every call fails, and that none reports anything about its object.
+func wantOutage(t *testing.T, name string, c *Client) {
+	var calls sync.WaitGroup // They overlap because of the pauses between attempts.
+	for operation, call := range map[string]func() error{
+		"put":          func() error { return put(t, c, "a/x", "1") },
+		"put in parts": func() error { return put(t, c, "a/x", "0123456789") },
+		"read a range": func() error { return c.ReadRange(t.Context(), "a/x", 0, make([]byte, 1)) },
+		"read":         func() error { _, err := c.ReadAll(t.Context(), "a/x", 1000); return err },
+		"delete":       func() error { return c.Delete(t.Context(), "a/x") },
+		"list":         func() error { return c.List(t.Context(), "a/", func(string) {}) },
+	} {
+		calls.Go(func() {
+			if err := call(); err == nil || errors.Is(err, ErrNotFound) || errors.Is(err, ErrTooShort) {
+				t.Errorf("%s: %s: %v", name, operation, err)
+			}
+		})
+	}
+	calls.Wait()
+}
+
+func TestS3_AProxysPageIsAnOutage(t *testing.T) {
+	handlers := map[string]http.HandlerFunc{"no bucket": s3Error(http.StatusNotFound, "NoSuchBucket")}
+	for _, status := range []int{http.StatusOK, http.StatusNotFound} {
+		handlers[fmt.Sprint(status, " empty")] = func(w http.ResponseWriter, _ *http.Request) { w.WriteHeader(status) }
+		for kind, page := range map[string]string{
+			"text/plain": "no server", "text/html": "<html><body>Back soon</body></html>", "application/json": "{}",
+		} {
+			handlers[fmt.Sprint(status, " ", kind)] = func(w http.ResponseWriter, _ *http.Request) {
+				w.Header().Set("Content-Type", kind)
+				w.Header().Set("ETag", `"0"`)
+				w.Header().Set("Last-Modified", time.Unix(1, 0).UTC().Format(http.TimeFormat))
+				w.WriteHeader(status)
+				fmt.Fprint(w, page)
+			}
+		}
+	}
+	var servers sync.WaitGroup
+	for name, handler := range handlers {
+		c := clientOf(t, config.RemoteStore{Bucket: "bucket", PartBytes: 5}, handler)
+		servers.Go(func() { wantOutage(t, name, c) })
+	}
+	servers.Wait()
+}
+
+func TestS3_DeletingAMissingKeySucceeds(t *testing.T) {
+	c := clientOf(t, config.RemoteStore{Bucket: "bucket"}, s3Error(http.StatusNotFound, "NoSuchKey"))
+	must(t, c.Delete(t.Context(), "x"))
+}
+
+func TestFolder_AMissingMountIsAnOutage(t *testing.T) {
+	disk := vfs.NewMem()
+	open := func() *Client {
+		store, err := OpenFolder(disk, "/store")
+		must(t, err)
+		return &Client{store, time.Minute}
+	}
+	must(t, disk.MkdirAll("/store/a", 0o755)) // as an earlier release leaves it
+	must(t, vfs.WriteFile(disk, "/store/a/x", []byte("content")))
+	running := open()
+	must(t, disk.Rename("/store", "/unmounted"))
+	restarted := open()
+	wantOutage(t, "unmounted", running)
+	if err := restarted.Delete(t.Context(), "a/x"); !errors.Is(err, ErrUnusedFolder) {
+		t.Errorf("a deletion after a start without the mount: %v", err)
+	}
+	must(t, disk.Remove("/store"))
+	must(t, disk.Rename("/unmounted", "/store"))
+	must(t, restarted.Delete(t.Context(), "a/x"))
+	must(t, open().Delete(t.Context(), "a/x")) // The store has no objects left, but is there.
+}
