@@ -37,6 +37,7 @@ type TopicConfig struct {
 	Mirror                         mirrortag.Setting
 	NoDownConversion               bool // message.downconversion.enable is false
 	DeadLetters                    bool // Share groups may use it as their dead-letter topic.
+	UsesReserve                    bool // Its appends may use the space that is reserved for a full disk.
 	LeaderThrottledReplicas        []string
 	FollowerThrottledReplicas      []string
 }

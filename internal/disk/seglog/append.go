@@ -65,9 +65,15 @@ func (l *Log) Append(now int64, batches []byte) error {
 // AppendWithoutFlush is like Append, but ignores flush.messages and flush.ms. It is for a caller that asks
 // for the syncs itself; see RequestSync.
 func (l *Log) AppendWithoutFlush(now int64, batches []byte) error {
-	l.mu.Lock()
-	defer l.mu.Unlock()
-	return l.append(now, batches)
+	write := func() error {
+		l.mu.Lock()
+		defer l.mu.Unlock()
+		return l.append(now, batches)
+	}
+	if l.cfg.Load().UsesReserve {
+		return l.RetryIfDiskFull(write)
+	}
+	return write()
 }
 
 // append is Append without the flush. The caller holds mu. The steps are:
@@ -88,7 +94,7 @@ func (l *Log) append(now int64, batches []byte) error {
 	if err != nil || len(batches) == 0 {
 		return l.wrapErr("append", err)
 	}
-	if err := l.dir.opts.Reserve.AdmitAppend(); err != nil {
+	if err := l.dir.opts.Reserve.AdmitAppend(); err != nil && !l.cfg.Load().UsesReserve {
 		return l.wrapErr("append", err)
 	}
 	s, err := l.segmentFor(now, int64(len(batches)), info)

@@ -17,6 +17,7 @@ type Config struct {
 	Delete, Compact    bool  // cleanup.policy
 	MaxCompactionLagMs int64 // max.compaction.lag.ms
 	Tiered             bool  // remote.storage.enable; if set, the retention fields hold local.retention.*
+	UsesReserve        bool  // Appends go on while the disk is full, because freeing it depends on them.
 }
 
 // DefaultConfig returns Kafka's defaults.

@@ -72,6 +72,7 @@ func (s *Settings) TopicConfig(img *meta.Image, topic string) config.TopicConfig
 			c.RetentionMs = -1
 		}
 		c.CleanupCompact = false // Its records have no keys, so compaction would remove them all.
+		c.UsesReserve = true     // Only its records let local retention free a disk that an outage has filled.
 	}
 	if meta.IsInternalTopic(topic) || topic == tiering.MetadataTopic {
 		// As in Apache Kafka, internal topics never use tiered storage.

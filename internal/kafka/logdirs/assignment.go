@@ -80,6 +80,10 @@ func (s *Set) shouldReportLost(p *partition.Partition) bool {
 	if !damaged && isrMemberBehind {
 		return false
 	}
+	// A log that uses the reserve can be written on a full disk, but not with a smaller ISR.
+	if !damaged && p.Config().Log.UsesReserve && p.AtMinISR() && !DirOf(p).Stalled() {
+		return false
+	}
 	for i, id := range r.Replicas {
 		if id != s.cfg.NodeID && r.InISR(id) && i < len(r.Dirs) && r.Dirs[i] != meta.DirLost {
 			return true

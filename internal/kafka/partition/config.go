@@ -55,6 +55,7 @@ func NewConfig(c config.TopicConfig) *Config {
 		FlushMessages: c.FlushMessages, FlushMs: c.FlushMs,
 		RetentionBytes: c.RetentionBytes, RetentionMs: c.RetentionMs, FileDeleteDelayMs: c.FileDeleteDelayMs,
 		Delete: c.CleanupDelete, Compact: c.CleanupCompact, MaxCompactionLagMs: c.MaxCompactionLagMs,
+		UsesReserve: c.UsesReserve,
 	}
 	if t := c.Tiering; t.Enabled {
 		r.RetentionMs, r.RetentionBytes = -1, -1

@@ -17,7 +17,13 @@ import (
 // export opens the segment of an upload and completes the upload's description. The remote copy will replace
 // the segment on all replicas, so a damaged segment is copied only if no replica can repair it.
 func (t *Tier) export(r *replica, u *upload) (*seglog.Export, *tiering.Indexes, error) {
-	producers, err := r.ProducersAt(u.End) // first: it completes the transaction index
+	// The snapshot comes first, since that completes the transaction index. It may use a full disk's reserve,
+	// because only the copy lets retention free that disk.
+	var producers []byte
+	err := r.Log().RetryIfDiskFull(func() (err error) {
+		producers, err = r.ProducersAt(u.End)
+		return err
+	})
 	if err != nil {
 		return nil, nil, err
 	}
