@@ -5,10 +5,12 @@ import (
 	"errors"
 	"fmt"
 	"io"
+	"strings"
 	"time"
 
 	"github.com/kalda/kalda/internal/core/health"
 	"github.com/kalda/kalda/internal/format/redact"
+	"github.com/kalda/kalda/internal/format/tiering"
 	"github.com/kalda/kalda/internal/kafka/objectstore"
 )
 
@@ -20,7 +22,11 @@ type watchedStore struct {
 
 // Put implements objectstore.Store.
 func (s watchedStore) Put(ctx context.Context, key string, body *objectstore.Body) error {
-	return s.observe(ctx, "write", s.store.Put(ctx, key, body))
+	err := s.store.Put(ctx, key, body)
+	if err == nil && strings.HasSuffix(key, tiering.SuffixManifest) {
+		return nil // A manifest also probes a failing store, which may still refuse segments.
+	}
+	return s.observe(ctx, "write", err)
 }
 
 // Get implements objectstore.Store.

@@ -105,6 +105,16 @@ func (c *Catalog) replace(old, next *Segment) {
 // Segment returns the segment with an id, or nil.
 func (c *Catalog) Segment(id [16]byte) *Segment { return c.byID[id] }
 
+// AnyCopied returns some segment whose copy was finished, even if it is being deleted, or nil.
+func (c *Catalog) AnyCopied() *Segment {
+	for _, s := range c.byID {
+		if s.State != tiering.CopyStarted && !s.Abandoned {
+			return s
+		}
+	}
+	return nil
+}
+
 // Partitions iterates over the partitions that have segments.
 func (c *Catalog) Partitions() iter.Seq[tiering.Partition] {
 	return func(yield func(tiering.Partition) bool) {

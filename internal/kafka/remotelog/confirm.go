@@ -73,10 +73,32 @@ func (t *Tier) checkPredecessor(r *replica, l *tier.Lineage) error {
 	if span, found := l.SpanAt(l.CopiedEnd() - 1); found {
 		return t.checkStored(r, span.Segment)
 	}
+	return t.checkMounted()
+}
+
+// checkMounted fails if a file:// store has never been used, although the metadata knows a finished copy. The
+// first copy of a partition would otherwise start a second store under the mount point.
+func (t *Tier) checkMounted() error {
+	if t.cfg.Node.RemoteStore.Folder == "" {
+		return nil
+	}
+	for _, c := range t.catalogs() {
+		c.mu.Lock()
+		s := c.state.AnyCopied()
+		c.mu.Unlock()
+		if s == nil {
+			continue
+		}
+		err := t.store.ReadRange(t.ctx, s.Key(t.prefix)+tiering.SuffixManifest, 0, make([]byte, 1))
+		if errors.Is(err, objectstore.ErrUnusedFolder) {
+			return err
+		}
+		break
+	}
 	return nil
 }
 
-// checkStored fails unless the segment has expired, or the store has its manifest, which is written last.
+// checkStored fails unless the segment has expired, or the store has its manifest.
 func (t *Tier) checkStored(r *replica, s *tier.Segment) error {
 	if s.End <= r.LogStart() {
 		return nil

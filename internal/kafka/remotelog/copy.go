@@ -6,6 +6,7 @@ import (
 	"crypto/rand"
 	"errors"
 	"fmt"
+	"io"
 	"slices"
 	"time"
 
@@ -47,6 +48,9 @@ type upload struct {
 	source      seglog.SealedSegment
 	leaderEpoch int32
 	blocks      []tiering.Block
+	manifest    []byte    // set with Checksum
+	failures    int       // the attempts that have read the segment and failed to write it
+	failure     error     // of the latest of those
 	failedAt    time.Time // when a write last failed
 	stored      bool      // Step 3 has passed, so step 4 may have taken effect whatever its result was.
 }
@@ -200,8 +204,8 @@ func (t *Tier) copyTogether(c *catalog, r *replica, uploads []*upload) error {
 // objects are what one attempt of an upload writes.
 type objects struct {
 	*upload
-	data              *checkedSegment
-	indexes, manifest []byte
+	data    *checkedSegment
+	indexes []byte
 }
 
 // storeSegments takes steps 1 to 3, up to the first upload that fails.
@@ -212,6 +216,10 @@ func (t *Tier) storeSegments(c *catalog, r *replica, uploads []*upload) (exportE
 		if u.stored {
 			continue
 		}
+		exportErr = t.admitRetry(c, r, u)
+		if exportErr != nil {
+			break
+		}
 		export, indexes, err := t.export(r, u)
 		if err != nil {
 			exportErr = err
@@ -219,14 +227,14 @@ func (t *Tier) storeSegments(c *catalog, r *replica, uploads []*upload) (exportE
 		}
 		o := objects{upload: u, data: &checkedSegment{data: export.Data, blocks: u.blocks}}
 		defer o.data.close()
-		o.indexes, o.manifest = tiering.EncodeObjects(&u.Segment, indexes, u.blocks)
-		checksum := tiering.ObjectChecksum(o.indexes, o.manifest)
+		encodedIndexes, manifest := tiering.EncodeObjects(&u.Segment, indexes, u.blocks)
+		checksum := tiering.ObjectChecksum(encodedIndexes, manifest)
 		if u.Checksum != nil && *u.Checksum != checksum { // The log start has moved, or an index was corrected.
 			t.giveUp(c, r, i)
 			exportErr = seglog.ErrChanged
 			break
 		}
-		u.Checksum = &checksum
+		u.Checksum, u.manifest, o.indexes = &checksum, manifest, encodedIndexes
 		ready = append(ready, o)
 		if c.segment(u.ID) == nil {
 			unrecorded = append(unrecorded, &u.Segment)
@@ -245,31 +253,43 @@ func (t *Tier) storeSegments(c *catalog, r *replica, uploads []*upload) (exportE
 	return cmp.Or(err, exportErr)
 }
 
-// write takes step 2. The manifest comes last, because it tells other brokers that the rest is there.
+// write takes step 2. The manifest comes last, so that an interrupted copy normally has none.
 func (t *Tier) write(r *replica, o objects) error {
+	err := t.put(r, o.upload, tiering.SuffixLog, io.NewSectionReader(o.data, 0, o.Size))
+	if err == nil {
+		err = t.put(r, o.upload, tiering.SuffixIndexes, bytes.NewReader(o.indexes))
+	}
+	if err == nil {
+		err = t.put(r, o.upload, tiering.SuffixManifest, bytes.NewReader(o.manifest))
+	}
+	t.noteAttempt(o.upload, err)
+	if err != nil {
+		return err
+	}
+	if wait := lateWriteWait - time.Since(o.failedAt); wait > 0 && !clock.Sleep(t.ctx.Done(), wait) {
+		return t.ctx.Err()
+	}
+	return nil
+}
+
+type sizedReader interface {
+	io.ReaderAt
+	Size() int64
+}
+
+// put writes one object of an upload, within the quota.
+func (t *Tier) put(r *replica, u *upload, suffix string, content sizedReader) error {
 	pace := func(n int) error {
-		for waiting := t.copyQuota.Record(n); r.isCopyWanted(o.upload); waiting = t.copyQuota.Record(0) {
+		for waiting := t.copyQuota.Record(n); r.isCopyWanted(u); waiting = t.copyQuota.Record(0) {
 			if !waiting || !clock.Sleep(t.ctx.Done(), quotaPause) {
 				return t.ctx.Err()
 			}
 		}
 		return partition.ErrRoleChanged
 	}
-	key := o.Key(t.prefix)
-	put := func(suffix string, content []byte) error {
-		return t.store.Put(t.ctx, key+suffix, bytes.NewReader(content), int64(len(content)), pace)
-	}
-	err := t.store.Put(t.ctx, key+tiering.SuffixLog, o.data, o.Size, pace)
-	if err == nil {
-		err = put(tiering.SuffixIndexes, o.indexes)
-	}
-	if err == nil {
-		err = put(tiering.SuffixManifest, o.manifest)
-	}
+	err := t.store.Put(t.ctx, u.Key(t.prefix)+suffix, content, content.Size(), pace)
 	if err != nil {
-		o.failedAt = time.Now()
-	} else if wait := lateWriteWait - time.Since(o.failedAt); wait > 0 && !clock.Sleep(t.ctx.Done(), wait) {
-		err = t.ctx.Err()
+		u.failedAt = time.Now()
 	}
 	return err
 }

@@ -48,8 +48,8 @@ func (t *Tier) deleteSegments(c *catalog, counters *Counters, segments []*tier.S
 }
 
 // warnIfUnmounted looks in a file:// store for one finished segment of each partition. Under an empty mount
-// point, deletions succeed and leave the objects. They cannot be made to fail, because the store looks the
-// same if the objects are lost, or another broker has just deleted them.
+// point, deletions fail and are repeated. But in any other wrong folder they succeed and leave the objects,
+// because the store looks the same if the objects are lost, or another broker has just deleted them.
 func (t *Tier) warnIfUnmounted(segments []*tiering.Segment) {
 	if t.cfg.Node.RemoteStore.Folder == "" {
 		return
@@ -61,7 +61,8 @@ func (t *Tier) warnIfUnmounted(segments []*tiering.Segment) {
 		}
 		checked[s.Partition] = true
 		key := s.Key(t.prefix) + tiering.SuffixLog
-		if err := t.store.ReadRange(t.ctx, key, 0, make([]byte, 1)); errors.Is(err, objectstore.ErrNotFound) {
+		err := t.store.ReadRange(t.ctx, key, 0, make([]byte, 1))
+		if errors.Is(err, objectstore.ErrNotFound) && !errors.Is(err, objectstore.ErrUnusedFolder) {
 			t.cfg.Log.Warn("a segment to delete is not in the store. Another broker may have deleted it; "+
 				"but if the mount is missing, remove the objects of this partition's deleted segments yourself", "key", key)
 		}

@@ -12,6 +12,7 @@ import (
 	"github.com/kalda/kalda/internal/core/memory"
 	"github.com/kalda/kalda/internal/core/meta"
 	"github.com/kalda/kalda/internal/core/quota"
+	"github.com/kalda/kalda/internal/core/tier"
 	"github.com/kalda/kalda/internal/format/tiering"
 	"github.com/kalda/kalda/internal/kafka/objectstore"
 	"github.com/kalda/kalda/internal/kafka/partition"
@@ -85,6 +86,7 @@ type Tier struct {
 	replicas map[*partition.Partition]*replica
 	topics   map[meta.UUID]*Counters
 	metadata metadataTopic
+	retries  tier.Retries
 	clients  map[meta.NodeID]*peer.Client
 }
 
