@@ -34,6 +34,7 @@ func tokenRules(c *config.Server) meta.TokenRules {
 // effect at once: a revocation must not wait while the applier recovers logs.
 func (n *kraftNode) publish(img *meta.Image, d *meta.Delta) {
 	n.authorizer.Update(img.ACLIndex())
+	n.endLeadershipsUnlessApplied(img, d)
 	n.applier.submit(img, d)
 }
 

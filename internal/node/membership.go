@@ -52,7 +52,7 @@ func (n *kraftNode) buildMembership() {
 	}
 	n.life = lifecycle.NewBroker(lifecycle.BrokerConfig{
 		Identity: n.advertise(n.cfg.Advertised), ClusterID: n.id.cluster, Rack: n.cfg.String(setting.BrokerRack),
-		Call: n.channel.Call, Replicas: n.broker, Stalled: n.quorum.Stalled, Log: n.logs.Named("lifecycle"),
+		Call: n.channel.Call, Replicas: n.broker, Stalled: n.metadataStalled, Log: n.logs.Named("lifecycle"),
 		Linger: n.broker.ShutdownLinger, CallBroker: n.callBroker,
 		IsCurrentSince: n.isCurrentSince, Suspend: n.suspendListeners, Resume: n.resumeListeners,
 

@@ -112,6 +112,7 @@ func (w *FS) OpenFile(name string, flag int, perm fs.FileMode) (vfs.File, error)
 
 // Stat implements vfs.FS.
 func (w *FS) Stat(name string) (fs.FileInfo, error) {
+	defer w.operations.begin().Add(-1)
 	info, err := w.FS.Stat(name)
 	w.reportIfMissing(name, err)
 	return info, err
@@ -121,6 +122,18 @@ func (w *FS) reportIfMissing(name string, err error) {
 	if errors.Is(err, fs.ErrNotExist) {
 		w.onFileError(&FileError{Path: name, Err: err})
 	}
+}
+
+// ReadDir implements vfs.FS.
+func (w *FS) ReadDir(name string) ([]fs.DirEntry, error) {
+	defer w.operations.begin().Add(-1)
+	return w.FS.ReadDir(name)
+}
+
+// Remove implements vfs.FS. Freeing a large file can take as long as a sync.
+func (w *FS) Remove(name string) error {
+	defer w.syncs.begin().Add(-1)
+	return w.FS.Remove(name)
 }
 
 // Rename implements vfs.FS.
@@ -163,6 +176,11 @@ func (f *file) WriteAt(b []byte, at int64) (int, error) {
 	op := f.w.operations.begin()
 	n, err := f.File.WriteAt(b, at)
 	return n, f.w.end(op, err)
+}
+
+func (f *file) Truncate(size int64) error {
+	defer f.w.syncs.begin().Add(-1)
+	return f.File.Truncate(size)
 }
 
 func (f *file) Sync() error {

@@ -70,6 +70,8 @@ func (d *Dir) CheckpointNewLogs() error {
 // checkpointsOutdated reports whether writeCheckpoints has work that cannot be postponed, given all logs that
 // may have changed. Unlike that function, it does not visit the other logs.
 func (d *Dir) checkpointsOutdated(changed []*Log) bool {
+	d.checkpointMu.Lock()
+	defer d.checkpointMu.Unlock()
 	d.mu.Lock()
 	defer d.mu.Unlock()
 	dirty := d.recoveryPoints.dirty || d.startOffsets.dirty || d.cleanedOffsets.dirty
@@ -100,6 +102,8 @@ func (d *Dir) saveCheckpoints() error { return d.writeCheckpoints(false) }
 // writeCheckpoints implements saveCheckpoints. If postponeRecoveryPoints is set, it skips the file of
 // recovery points, provided that no entry must be added, lowered or removed.
 func (d *Dir) writeCheckpoints(postponeRecoveryPoints bool) error {
+	d.checkpointMu.Lock()
+	defer d.checkpointMu.Unlock()
 	d.mu.Lock()
 	defer d.mu.Unlock()
 	if d.appendFailed.Swap(false) {
@@ -141,10 +145,6 @@ func (d *Dir) writeCheckpoints(postponeRecoveryPoints bool) error {
 	var pointsErr error
 	if !postponeRecoveryPoints {
 		pointsErr = d.saveCheckpoint(&d.recoveryPoints, logdir.FileRecoveryPoints, points)
-		for tp, l := range d.logs {
-			_, listed := d.recoveryPoints.entries[tp]
-			l.checkpointed.Store(listed && len(l.segments()) > 0)
-		}
 	}
 	startsErr := d.saveCheckpoint(&d.startOffsets, logdir.FileStartOffsets, starts)
 	if startsErr == nil {
@@ -161,7 +161,7 @@ func (d *Dir) writeCheckpoints(postponeRecoveryPoints bool) error {
 }
 
 // saveCheckpoint atomically and durably replaces one checkpoint file, unless it already has these entries.
-// The caller holds mu.
+// The caller holds checkpointMu and mu, and mu is released during the write.
 func (d *Dir) saveCheckpoint(f *offsetFile, name string, entries offsetsByLog) error {
 	if !f.dirty && maps.Equal(f.entries, entries) {
 		return nil
@@ -173,7 +173,9 @@ func (d *Dir) saveCheckpoint(f *offsetFile, name string, entries offsetsByLog) e
 	// The reserve is used on a full disk, because DeleteRecords and retention can free space only after these
 	// files are written.
 	path := filepath.Join(d.path, name)
+	d.mu.Unlock()
 	err := d.opts.Reserve.Use(func() error { return sidefile.SaveOffsets(d.fs, path, list) })
+	d.mu.Lock()
 	f.dirty = err != nil
 	if err != nil {
 		return fmt.Errorf("write %s: %w", name, err)
@@ -197,11 +199,13 @@ func (d *Dir) entriesToKeep(f *offsetFile) offsetsByLog {
 // disk than in memory.
 func (d *Dir) lowerCheckpoints(l *Log) error {
 	tp := l.topicPartition()
+	d.checkpointMu.Lock()
 	d.mu.Lock()
 	cleaned, compacted := d.cleanedOffsets.entries[tp]
 	ahead := d.recoveryPoints.entries[tp] > l.RecoveryPoint() || d.startOffsets.entries[tp] > l.LeaderStart() ||
 		compacted && cleaned > l.CleanedOffset()
 	d.mu.Unlock()
+	d.checkpointMu.Unlock()
 	if d.standalone || !ahead {
 		return nil
 	}
@@ -210,9 +214,11 @@ func (d *Dir) lowerCheckpoints(l *Log) error {
 
 // raiseRecoveryPoint writes the checkpoints if l's recovery point on disk is before offset o.
 func (d *Dir) raiseRecoveryPoint(l *Log, o batch.Offset) error {
+	d.checkpointMu.Lock()
 	d.mu.Lock()
 	behind := d.recoveryPoints.entries[l.topicPartition()] < o
 	d.mu.Unlock()
+	d.checkpointMu.Unlock()
 	if !behind {
 		return nil
 	}

@@ -72,7 +72,12 @@ type Dir struct {
 	commits        groupCommit
 	queue          checkpointQueue
 
-	// mu guards all fields below, and is held while the checkpoints are written.
+	// checkpointMu is held while the checkpoints are written. It is also taken, before mu, to drop their
+	// entries, and to compare the entries with a log, since a write in progress is about to replace them.
+	checkpointMu sync.Mutex
+
+	// mu guards all fields below. It is never held during I/O: placing a new log takes it in every directory,
+	// so one stalled disk would otherwise stop the broker's metadata.
 	mu              sync.Mutex
 	logs            map[TopicPartition]*Log   // the open logs, including future logs
 	unopened        map[TopicPartition]bool   // the logs on disk that are not open
@@ -85,7 +90,6 @@ type Dir struct {
 	pointsSavedMs int64                   // when Checkpoint last wrote the recovery points
 	strays        []string                // the names of the stray folders that OpenDir found
 
-	// Retention must not wait for mu, which a checkpoint holds while it syncs.
 	removalsMu      sync.Mutex
 	pendingRemovals []pendingRemoval
 	failedDeletes   []*Log // the logs whose Delete must be retried
@@ -495,6 +499,8 @@ func (d *Dir) Logs() []*Log {
 
 // unregister removes a deleted or stray log from the open logs, and drops its checkpoint entries in memory.
 func (d *Dir) unregister(l *Log) {
+	d.checkpointMu.Lock()
+	defer d.checkpointMu.Unlock()
 	d.mu.Lock()
 	defer d.mu.Unlock()
 	tp := TopicPartition{Topic: l.spec.Topic, Partition: l.spec.Partition}
@@ -502,7 +508,8 @@ func (d *Dir) unregister(l *Log) {
 	d.dropCheckpointEntries(tp)
 }
 
-// dropCheckpointEntries drops a removed log's checkpoint entries in memory. The caller holds mu.
+// dropCheckpointEntries drops a removed log's checkpoint entries in memory. The caller holds checkpointMu
+// and mu.
 func (d *Dir) dropCheckpointEntries(tp TopicPartition) {
 	d.recoveryPoints.drop(tp)
 	d.startOffsets.drop(tp)
@@ -552,6 +559,8 @@ func (d *Dir) renameToDeletedOrStray(tp TopicPartition, suffix string) (path str
 	if suffix == logdir.SuffixDirDelete {
 		d.scheduleRemoval(path, 0)
 	}
+	d.checkpointMu.Lock()
+	defer d.checkpointMu.Unlock()
 	d.mu.Lock()
 	defer d.mu.Unlock()
 	delete(d.unopened, tp)

@@ -92,6 +92,7 @@
 //  4. filecache.Slot and txnIndex.mu each guard one file of a segment. A segment swap holds them all.
 //  5. Log.renameMu keeps files from being opened while the folder is renamed.
 //  6. highWatermarkFile.mu guards the checkpoint of high watermarks.
-//  7. Dir.mu guards the set of logs and the other checkpoints. Its holder takes no lock of a log.
+//  7. Dir.checkpointMu and then Dir.mu guard the other checkpoints and the set of logs. Their holder takes
+//     no lock of a log.
 //  8. Reserve.mu guards the files of the reserve.
 package seglog

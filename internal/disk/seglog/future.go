@@ -95,12 +95,14 @@ func (d *Dir) renameFuture(tp TopicPartition, name string) (path string, err err
 	if err := d.fs.Rename(filepath.Join(d.path, old), path); err != nil {
 		return "", err
 	}
+	d.checkpointMu.Lock()
 	d.mu.Lock()
 	delete(d.unopenedFutures, tp)
 	if name != tp.String() { // A new log of the partition must not inherit the future log's entries.
 		d.dropCheckpointEntries(tp)
 	}
 	d.mu.Unlock()
+	d.checkpointMu.Unlock()
 	return path, d.fs.SyncDir(d.path)
 }
 

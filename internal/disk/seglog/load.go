@@ -335,12 +335,9 @@ func (l *Log) compactionExplainsGap(end batch.Offset) bool {
 	if !l.cfg.Load().Compact && !l.spec.topicConfigUnknown && l.CleanedOffset() < 0 {
 		return false
 	}
-	checkpointed := l.checkpointed.Load()
-	if !checkpointed {
-		l.dir.mu.Lock() // A checkpoint holds it during its syncs.
-		_, checkpointed = l.dir.recoveryPoints.entries[l.topicPartition()]
-		l.dir.mu.Unlock()
-	}
+	l.dir.mu.Lock()
+	_, checkpointed := l.dir.recoveryPoints.entries[l.topicPartition()]
+	l.dir.mu.Unlock()
 	_, err := l.dir.fs.Stat(filepath.Join(l.dir.path, logdir.FileBootID))
 	return !checkpointed || err != nil
 }

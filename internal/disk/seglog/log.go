@@ -70,7 +70,6 @@ type Log struct {
 	segs          atomic.Pointer[[]*segment] // sorted by base offset; empty before the first append
 	start, end    atomic.Int64               // LocalStart and EndOffset
 	durableStart  atomic.Int64               // the LeaderStart that the log would have after a crash
-	checkpointed  atomic.Bool                // A checkpoint has found or written its recovery point.
 	recoveryPoint atomic.Int64               // Every batch before this offset is durable.
 	cleanedOffset atomic.Int64               // The log is compacted up to this offset; -1 if it never was.
 

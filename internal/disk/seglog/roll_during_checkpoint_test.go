@@ -16,8 +16,8 @@ func TestRollOfACompactedLogDoesNotWaitForACheckpoint(t *testing.T) {
 	appendBatches(t, l, 3)
 	noErrors(t, d.Checkpoint(1_000_000))
 
-	d.mu.Lock() // writeCheckpoints holds it during its syncs.
-	defer d.mu.Unlock()
+	d.checkpointMu.Lock() // writeCheckpoints holds it during its syncs.
+	defer d.checkpointMu.Unlock()
 	rolled := make(chan error, 1)
 	go func() { rolled <- l.Roll(1_000_000) }()
 	select {

@@ -67,6 +67,32 @@ func (h *Host) Apply(u Update) {
 	}
 }
 
+// awaitApplied returns when a call of Apply that is in progress has ended, or the Host closes.
+func (h *Host) awaitApplied() {
+	select {
+	case h.applying <- struct{}{}:
+		<-h.applying
+	case <-h.stop:
+	}
+}
+
+// EndLeaderships stops serving the partitions of the given topics that another broker leads in img, an image
+// that is not applied yet. It takes no lock, so it works while Apply waits for a disk.
+func (h *Host) EndLeaderships(img *meta.Image, topics []meta.UUID) {
+	for _, id := range topics {
+		hosted, topic := h.Table().TopicByID(id), img.TopicByID(id)
+		if hosted == nil || topic == nil {
+			continue
+		}
+		for n, state := range topic.Partitions {
+			p := hosted.Partition(int32(n))
+			if p != nil && state != nil && state.Leader != h.cfg.Env.NodeID && state.Leader != meta.NoNode {
+				p.EndEpochsBefore(state.LeaderEpoch)
+			}
+		}
+	}
+}
+
 // openRetry is how often logs that could not be opened are tried again.
 const openRetry = time.Second
 

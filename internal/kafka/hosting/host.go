@@ -25,7 +25,7 @@ import (
 type Config struct {
 	// Env is shared by the partitions. Open sets its Brokers, ProposeISR and ZooKeeper.
 	Env *partition.Env
-	// Dirs configures the log directories. Open sets its Table.
+	// Dirs configures the log directories. Open sets its Table and AwaitRoles.
 	Dirs logdirs.Config
 	// Fetchers configures the followers. Open sets its BrokerEpoch.
 	Fetchers fetcher.Config
@@ -90,7 +90,7 @@ func Open(cfg Config) (*Host, error) {
 	cfg.Env.ProposeISR = h.isr.put
 	cfg.Env.AskLeaderEnd = func() { clock.Wake(h.needLeaderEnd) }
 	cfg.Env.ZooKeeper, cfg.Env.Metadata = cfg.ZooKeeper, cfg.Dirs.Image
-	cfg.Dirs.Table = h.Table
+	cfg.Dirs.Table, cfg.Dirs.AwaitRoles = h.Table, h.awaitApplied
 	var err error
 	if h.dirs, err = logdirs.Open(cfg.Dirs); err != nil {
 		return nil, err

@@ -50,7 +50,7 @@ const (
 	minCommitWait = 4500 * time.Millisecond
 )
 
-var errStalled = errors.New("the metadata disk is stalled or full")
+var errStalled = errors.New("the metadata waits for a disk that is stalled or full")
 
 // Caller sends a request to the active controller, retrying until ctx ends.
 type Caller func(ctx context.Context, req kmsg.Request) (kmsg.Response, error)
@@ -110,7 +110,7 @@ type Broker struct {
 	lastWarning         string
 	lingered            bool
 	suspended           bool
-	stalledAt           time.Time // When the metadata disk was last seen stalled.
+	stalledAt           time.Time // When the metadata was last seen stalled.
 	probes              int
 	probedAt            time.Time
 }

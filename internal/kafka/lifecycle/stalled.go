@@ -17,13 +17,15 @@ import (
 // it. It would keep its clients on partitions that have other leaders. So it asks the other brokers, and
 // suspends its listeners once one of them no longer lists it. Otherwise it keeps serving, as on a single
 // node, because its clients can then still read records and delete them to free space.
+//
+// The same holds for a broker that cannot apply the metadata because a log directory is stalled.
 
 const (
 	probeInterval = 250 * time.Millisecond
 	probeTimeout  = time.Second
 )
 
-// isDiskStalled reports whether the metadata disk has been stalled for half a session. With a short session
+// isDiskStalled reports whether the metadata has waited for a disk for half a session. With a short session
 // the limit is higher, so that the session does not expire before the quorum too takes the disk for hung.
 //
 // A pause of the whole process looks the same at first, but the interrupted work then ends at once. So a new
@@ -72,7 +74,7 @@ func (b *Broker) suspendIfFenced(ctx context.Context) {
 	if slices.ContainsFunc(resp.(*kmsg.MetadataResponse).Brokers, isSelf) {
 		return
 	}
-	b.cfg.Log.Error("refusing connections until the metadata disk works again: this broker has been fenced, and cannot follow the metadata", "reportedBy", other)
+	b.cfg.Log.Error("refusing connections until the disk works again: this broker has been fenced, and cannot follow the metadata", "reportedBy", other)
 	b.suspended = true
 	b.cfg.Suspend()
 }
@@ -83,7 +85,7 @@ func (b *Broker) resume() error {
 		return nil
 	}
 	if err := b.cfg.Resume(); err != nil {
-		return fmt.Errorf("the metadata disk works again, but the listeners cannot be opened: %w", err)
+		return fmt.Errorf("the disk works again, but the listeners cannot be opened: %w", err)
 	}
 	b.suspended = false
 	b.cfg.Log.Info("accepting connections again")

@@ -7,6 +7,7 @@ import (
 	"time"
 
 	"github.com/kalda/kalda/internal/clock"
+	"github.com/kalda/kalda/internal/disk/diskwatch"
 	"github.com/kalda/kalda/internal/disk/vfs"
 )
 
@@ -50,15 +51,26 @@ func (d *Dir) Degraded() bool { return d.stalled.Load() || d.checksUntilNotFull.
 // Stalled reports whether an operation in the directory has hung, as of the last health check.
 func (d *Dir) Stalled() bool { return d.stalled.Load() }
 
+// AnyStalled reports whether an operation hangs in any directory, even in one that is offline.
+func (s *Set) AnyStalled() bool { return s.anyStalled.Load() }
+
 // watchHealth checks the directories, and reports the directories of replicas to the controller (see
 // ReportAssignments). It runs on its own goroutine and does no disk I/O, so that it keeps running when a
 // stalled disk blocks the other tasks.
 func (s *Set) watchHealth() {
 	for tick := 0; clock.Sleep(s.stop, healthInterval); tick++ {
 		report := s.assignmentsPending.Load() || tick%int(assignmentInterval/healthInterval) == 0
-		for _, d := range s.onlineDirs() {
+		anyStalled := false
+		for _, d := range s.dirs {
+			// Poll is given the nominal interval instead of the measured time, so that a pause of the whole
+			// process is not mistaken for a stalled disk.
+			status := d.watchedFS.Poll(healthInterval)
+			anyStalled = anyStalled || status.Stalled
+			if d.Failed() {
+				continue
+			}
 			wasDegraded := d.Degraded()
-			d.checkHealth()
+			d.updateHealth(status)
 			switch degraded := d.Degraded(); {
 			case degraded && !wasDegraded:
 				s.log.Error("log directory is stalled or full: its leaderships move to other in-sync replicas, if there are any",
@@ -68,16 +80,14 @@ func (s *Set) watchHealth() {
 			}
 			report = report || wasDegraded || d.Degraded()
 		}
+		s.anyStalled.Store(anyStalled)
 		if report {
 			s.ReportAssignments()
 		}
 	}
 }
 
-func (d *Dir) checkHealth() {
-	// Poll is given the nominal interval instead of the measured time, so that a pause of the whole process is
-	// not mistaken for a stalled disk.
-	status := d.watchedFS.Poll(healthInterval)
+func (d *Dir) updateHealth(status diskwatch.Status) {
 	d.stalled.Store(status.Stalled)
 	switch {
 	case status.Fault != nil:

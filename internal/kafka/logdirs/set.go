@@ -51,6 +51,8 @@ type Config struct {
 
 	// Table returns the hosted partitions. It changes only inside WithPlacementLock.
 	Table func() *partition.Table
+	// AwaitRoles, if set, returns when the partitions whose logs were just opened have their roles.
+	AwaitRoles func()
 	// Image returns the published metadata.
 	Image func() *meta.Image
 	// Settings returns the broker's configuration with its dynamic values.
@@ -98,6 +100,7 @@ type Set struct {
 	stop               chan struct{}
 	wg                 sync.WaitGroup
 	anyFailed          atomic.Bool // a directory failed, now or before the start
+	anyStalled         atomic.Bool // see AnyStalled
 	anyUnreadable      atomic.Bool // see HasUnreadableLogs
 	anyDamaged         atomic.Bool // see HasDamagedLogs
 	assignmentsPending atomic.Bool // the next health check must call ReportAssignments

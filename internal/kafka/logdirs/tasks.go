@@ -251,6 +251,10 @@ func (d *Dir) createFolders() {
 		case <-s.stop:
 			return
 		case parts := <-d.pendingFolders:
+			// Creating a folder locks its log. A new leader needs that lock too, and would wait for the disk.
+			if s.cfg.AwaitRoles != nil {
+				s.cfg.AwaitRoles()
+			}
 			for _, p := range parts {
 				s.createFolder(p)
 			}

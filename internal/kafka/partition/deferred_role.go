@@ -70,13 +70,23 @@ func (p *Partition) ClearDeferredRole() { p.deferredRole.Store(nil) }
 // stalled, or nil. Only its state and Leading are set.
 func (p *Partition) DeferredRole() *Role { return p.deferredRole.Load() }
 
+// EndEpochsBefore records that another broker leads in the given epoch, before that change is applied. It
+// does not take mu.
+func (p *Partition) EndEpochsBefore(leaderEpoch int32) {
+	for known := p.endedBefore.Load(); known < leaderEpoch; known = p.endedBefore.Load() {
+		p.endedBefore.CompareAndSwap(known, leaderEpoch)
+	}
+	if p.LeadershipEnded() {
+		p.consumers.ResumeSessions()
+	}
+}
+
 // LeadershipEnded reports whether Role still says that this replica leads, although the controller has ended
-// that leadership. That happens while a stalled log directory postpones the change of role; see DeferRole.
+// that leadership. That happens while a stalled log directory postpones the change of role; see DeferRole
+// and EndEpochsBefore.
 func (p *Partition) LeadershipEnded() bool {
 	next := p.DeferredRole()
-	if next == nil {
-		return false
-	}
 	r := p.Role()
-	return r.Leading && (!next.Leading || next.LeaderEpoch != r.LeaderEpoch)
+	deferredRoleEndsIt := next != nil && (!next.Leading || next.LeaderEpoch != r.LeaderEpoch)
+	return r.Leading && (deferredRoleEndsIt || r.LeaderEpoch < p.endedBefore.Load())
 }

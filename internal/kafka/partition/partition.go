@@ -29,6 +29,7 @@ type Partition struct {
 	location      atomic.Pointer[logLocation]
 	role          atomic.Pointer[Role]
 	deferredRole  atomic.Pointer[Role] // see DeferRole
+	endedBefore   atomic.Int32         // see EndEpochsBefore
 	config        atomic.Pointer[Config]
 	hw            atomic.Int64
 	failedRepairs atomic.Pointer[FailedRepairs]
