@@ -252,6 +252,7 @@ func (n *Node) buildBroker() error {
 	c.Reserves, c.OnFatal = n.reserves, n.fail
 	c.FS = diskwatch.TimeSyncs(n.fs, n.metrics.syncTime.ObserveDuration)
 	c.Memory = n.memory
+	c.CheckSettings = n.source.checkACLs // Settings arrive in the same way as ACLs.
 	c.ValidateSecurity = func(values map[string]string) error { return n.validateSettings(n.running, values) }
 	n.groups = n.buildGroups()
 	c.Groups = n.groups

@@ -46,6 +46,12 @@ func (s *SealedSegment) RetentionTime(now int64) (int64, error) {
 // IsCurrent reports whether the segment is still part of its log, unchanged by a truncation or a repair.
 func (s *SealedSegment) IsCurrent() bool { return s.seg.isCurrent() && !s.seg.removed.Load() }
 
+// IsMissing reports whether the segment's log file is gone.
+func (s *SealedSegment) IsMissing() bool {
+	missing, err := isMissing(s.seg.fs(), s.seg.filePath(logdir.SuffixLog))
+	return missing && err == nil
+}
+
 // IndexedAborts returns the entries of the segment's transaction index.
 func (s *SealedSegment) IndexedAborts() ([]AbortedTxn, error) {
 	aborted, err := s.seg.txn.load(s.seg)

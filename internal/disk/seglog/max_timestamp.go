@@ -3,6 +3,7 @@ package seglog
 import (
 	"errors"
 	"io"
+	"io/fs"
 	"sync"
 	"sync/atomic"
 
@@ -140,6 +141,27 @@ func (s *segment) retentionTime(now, oldestKept int64) (int64, error) {
 		return max(newest, modified), err
 	}
 	return newest, nil
+}
+
+// retentionTimeWithoutFile is retentionTime for a segment whose log file is missing. Such a segment must not
+// simply count as expired, because a leader's log start makes the other replicas delete their copies. It was
+// written before the next segment, so that file's modification time stands in for its own. The caller holds
+// the log's mu.
+func (s *segment) retentionTimeWithoutFile() (int64, error) {
+	s.newest.mu.Lock()
+	newest := s.newest.time
+	s.newest.mu.Unlock()
+	if e, indexed, err := s.timeIndex.last(); indexed && err == nil {
+		newest = max(newest, e.Key)
+	}
+	segs := s.log.segments()
+	for _, later := range segs[floorSegment(segs, s.base)+1:] {
+		modified, err := later.modTimeMs()
+		if !errors.Is(err, fs.ErrNotExist) {
+			return max(newest, modified), err
+		}
+	}
+	return max(newest, s.log.active().activatedMs, s.log.flushes.lastMs), nil
 }
 
 func (s *segment) modTimeMs() (int64, error) {

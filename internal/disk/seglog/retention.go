@@ -218,6 +218,9 @@ func (s *segment) exceedsRetentionMs(now int64, cfg *Config) (bool, error) {
 		return false, nil
 	}
 	t, err := s.retentionTime(now, now-cfg.RetentionMs)
+	if errors.Is(err, fs.ErrNotExist) {
+		t, err = s.retentionTimeWithoutFile()
+	}
 	return err == nil && now-t > cfg.RetentionMs, err
 }
 

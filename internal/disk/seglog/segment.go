@@ -1,7 +1,9 @@
 package seglog
 
 import (
+	"errors"
 	"fmt"
+	"io/fs"
 	"math"
 	"math/rand/v2"
 	"os"
@@ -22,6 +24,7 @@ type segment struct {
 	base batch.Offset
 
 	size          atomic.Int64 // how many bytes readers may see; -1 until it is loaded
+	sizeUnknown   atomic.Bool  // The log file was missing when size was loaded; see loadSize.
 	logFile       filecache.Slot
 	recentAppends atomic.Pointer[appendRing] // nil unless the segment has been active since the log was opened
 
@@ -87,6 +90,14 @@ func (s *segment) isCurrent() bool {
 func (s *segment) open() (*handle, error) {
 	defer s.log.queueForCheckpoint() // Checkpoints close idle files.
 	return s.logFile.Acquire(s.log.dir.opts.FileBudget, func() (vfs.File, error) {
+		if s.sizeUnknown.Load() { // The file may be back.
+			info, err := s.fs().Stat(s.filePath(logdir.SuffixLog))
+			if err != nil {
+				return nil, err
+			}
+			s.size.Store(info.Size())
+			s.sizeUnknown.Store(false)
+		}
 		return s.openFile(logdir.SuffixLog, os.O_RDWR)
 	})
 }
@@ -103,18 +114,32 @@ func (s *segment) openFile(suffix string, flag int) (vfs.File, error) {
 
 // loadSizes reads the file sizes of a sealed segment that needs no recovery.
 func (s *segment) loadSizes() error {
-	if s.size.Load() < 0 {
-		info, err := s.fs().Stat(s.filePath(logdir.SuffixLog))
-		if err != nil {
-			return err
-		}
-		s.size.Store(info.Size())
-		s.syncedBytes = info.Size()
+	if err := s.loadSize(); err != nil {
+		return err
 	}
 	if err := s.offsetIndex.load(); err != nil {
 		return err
 	}
 	return s.timeIndex.load()
+}
+
+// loadSize reads the size of the log file. A sealed segment whose file is missing does not keep its log from
+// loading. It gets a nominal size, because readers would pass over an empty segment without an error.
+func (s *segment) loadSize() error {
+	if s.size.Load() >= 0 {
+		return nil
+	}
+	switch info, err := s.fs().Stat(s.filePath(logdir.SuffixLog)); {
+	case err == nil:
+		s.size.Store(info.Size())
+	case errors.Is(err, fs.ErrNotExist) && s != s.log.active():
+		s.size.Store(batch.HeaderSize)
+		s.sizeUnknown.Store(true)
+	default:
+		return err
+	}
+	s.syncedBytes = s.size.Load()
+	return nil
 }
 
 // activate prepares s to take appends. end is the log's end offset.

@@ -3,6 +3,7 @@ package seglog
 import (
 	"cmp"
 	"errors"
+	"io/fs"
 	"slices"
 
 	"github.com/kalda/kalda/internal/disk/vfs"
@@ -147,7 +148,8 @@ func (l *Log) BytesFrom(o batch.Offset) (int64, error) {
 		n += max(s.size.Load(), 0)
 		if s.base < o {
 			pos, err := s.positionOf(o)
-			if errors.Is(err, ErrCorrupt) { // The segment is not counted. Too low a size only delays retention.
+			// An unreadable segment is not counted. Too low a size only delays retention.
+			if errors.Is(err, ErrCorrupt) || errors.Is(err, fs.ErrNotExist) {
 				pos, err = s.size.Load(), nil
 			}
 			n -= pos

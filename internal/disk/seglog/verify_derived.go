@@ -3,6 +3,7 @@ package seglog
 import (
 	"encoding/binary"
 	"errors"
+	"io/fs"
 	"slices"
 	"sort"
 	"syscall"
@@ -16,10 +17,10 @@ import (
 // but one of these files was not, the file disagrees with the batches at a change of leader epoch or in its
 // last entry. Only those places are checked, which takes a few reads.
 
-// ignoreDamage returns nil for damaged bytes and unreadable sectors, and otherwise err. Damage proves nothing
-// about a derived file, and must not keep the rest of the log from being served.
+// ignoreDamage returns nil for damaged bytes, unreadable sectors and missing files, and otherwise err. Damage
+// proves nothing about a derived file, and must not keep the rest of the log from being served.
 func ignoreDamage(err error) error {
-	if errors.Is(err, ErrCorrupt) || errors.Is(err, syscall.EIO) {
+	if errors.Is(err, ErrCorrupt) || errors.Is(err, syscall.EIO) || errors.Is(err, fs.ErrNotExist) {
 		return nil
 	}
 	return err

@@ -47,6 +47,7 @@ func (b *Broker) openHost() (err error) {
 		NodeID: c.NodeID, FS: c.FS, Files: c.LogFiles, Paths: c.LogDirs, IDs: c.DirIDs, OnFatal: c.OnFatal,
 		UnidentifiedDirs: c.FailedDirs, Reserves: c.Reserves, RequireTopicID: c.ZooKeeper == nil,
 		Image: b.Image, ToController: b.toController, Log: c.Log, Metrics: &b.metrics.LogDirs, Now: c.Now,
+		CheckSettings: c.CheckSettings,
 
 		Peers: peerlog.Config{ClusterID: c.ClusterID, NodeID: c.NodeID, Network: c.Network, Addr: b.brokerAddr},
 

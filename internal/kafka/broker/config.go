@@ -50,6 +50,8 @@ type Config struct {
 	FailedDirs map[string]error
 	// OnFatal, if set, is called with an error after which the broker can serve nothing.
 	OnFatal func(error)
+	// CheckSettings is logdirs.Config.CheckSettings.
+	CheckSettings func() error
 	// AnswerHealth, if set, answers the tagged field montag.Health for a user who may describe the cluster.
 	AnswerHealth func(user authorizer.Session, request, response *kmsg.Tags)
 	// PostponeFetching is fetcher.Config.Postpone.

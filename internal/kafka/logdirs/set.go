@@ -55,6 +55,8 @@ type Config struct {
 	AwaitRoles func()
 	// Image returns the published metadata.
 	Image func() *meta.Image
+	// CheckSettings, if set, returns the reason why the broker may have missed a change of configuration.
+	CheckSettings func() error
 	// Settings returns the broker's configuration with its dynamic values.
 	Settings func() config.Scope
 	// ToController sends a request to the active controller and calls reply once.

@@ -52,7 +52,41 @@ func (s *Set) checkpointInterval() time.Duration {
 func (d *Dir) maintainRetention() {
 	cfg := &d.set.cfg
 	first := time.Now().Add(cfg.InitialTaskDelay)
-	d.set.runTasks(&task{interval: cfg.RetentionCheckInterval, run: d.applyRetention, due: first})
+	run := func() {
+		if d.awaitCurrentSettings() {
+			d.applyRetention()
+		}
+	}
+	d.set.runTasks(&task{interval: cfg.RetentionCheckInterval, run: run, due: first})
+}
+
+// awaitCurrentSettings holds retention back while the broker may have missed a change of configuration. If a
+// topic's retention was raised, this broker would delete records that the others keep, and have them delete
+// theirs once it leads. Retention goes on when space is short, so that an outage of the controllers does not
+// fill the disk. The result is false if the Set has stopped.
+func (d *Dir) awaitCurrentSettings() bool {
+	const checksBeforeWarning = 30
+	s := d.set
+	for checks := 0; s.cfg.CheckSettings != nil && !d.Failed(); checks++ {
+		reason := s.cfg.CheckSettings()
+		if reason == nil || d.isShortOfSpace() {
+			break
+		}
+		if checks == checksBeforeWarning {
+			s.log.Warn("retention waits until this broker knows the current settings, or space is short",
+				"path", d.path, "reason", reason)
+		}
+		if !clock.Sleep(s.stop, healthInterval) {
+			return false
+		}
+	}
+	return true
+}
+
+// isShortOfSpace reports whether the directory is full, or has less than a tenth of its file system free.
+func (d *Dir) isShortOfSpace() bool {
+	total, usable := d.watchedFS.Space(d.path)
+	return d.checksUntilNotFull.Load() > 0 || usable >= 0 && usable < total/10
 }
 
 // maintainLogs runs a directory's checkpoints, the expiry of producers and flush.ms.

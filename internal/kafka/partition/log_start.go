@@ -3,6 +3,7 @@ package partition
 import (
 	"encoding/binary"
 	"errors"
+	"io/fs"
 	"slices"
 
 	"github.com/twmb/franz-go/pkg/kmsg"
@@ -152,7 +153,8 @@ func (p *Partition) applyRetentionStep(nowMs int64) (int, error) {
 		}
 		return p.SyncProducerSnapshot(end)
 	})
-	noSnapshot := end != seglog.NoOffset && (vfs.LacksSpace(err) || errors.Is(err, seglog.ErrCorrupt)) &&
+	damaged := errors.Is(err, seglog.ErrCorrupt) || errors.Is(err, fs.ErrNotExist)
+	noSnapshot := end != seglog.NoOffset && (vfs.LacksSpace(err) || damaged) &&
 		(!p.Log().Tiered() || end <= p.LogStart()) // A transaction that spans both tiers needs the snapshot.
 	switch {
 	case errors.Is(err, seglog.ErrChanged), errors.Is(err, seglog.ErrClosed):
@@ -271,15 +273,32 @@ func (p *Partition) sealExpired(nowMs int64, roll func(int64) error) (batch.Offs
 	}
 	end, err := p.Log().ExpiredUpTo(nowMs, p.retentionBound())
 	if err == nil && p.Log().Tiered() && end > p.LogStart() {
-		var sealed []seglog.SealedSegment
-		if sealed, err = p.Log().SealedSegmentsFrom(0); len(sealed) > 0 {
-			end = sealed[0].End
-		}
+		end, err = nextLocalStart(p.Log(), end)
 	}
 	if err == nil && end == p.LEO() {
 		err = roll(nowMs)
 	}
 	return end, err
+}
+
+// nextLocalStart returns the end of a tiered log's first segment, given that those before offset expired may
+// be deleted. If that segment's file is missing, no snapshot can be rebuilt from it. The result is then the
+// first end of an expired segment that still has its snapshot.
+func nextLocalStart(log *seglog.Log, expired batch.Offset) (batch.Offset, error) {
+	sealed, err := log.SealedSegmentsFrom(0)
+	if len(sealed) == 0 {
+		return expired, err
+	}
+	if !sealed[0].IsMissing() {
+		return sealed[0].End, nil
+	}
+	for _, s := range sealed {
+		at, _, err := log.LatestProducerSnapshot(s.End)
+		if err != nil || at == s.End || s.End >= expired {
+			return s.End, err
+		}
+	}
+	return expired, nil
 }
 
 // LowWatermark is the offset below which no replica that is live or electable has records (KIP-107).
