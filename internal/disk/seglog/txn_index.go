@@ -180,7 +180,7 @@ func (x *txnIndex) truncateTo(s *segment, o batch.Offset) error {
 	if !x.fileExists {
 		return nil
 	}
-	f, err := s.fs().OpenFile(s.filePath(logdir.SuffixTxnIndex), os.O_RDWR, 0)
+	f, err := s.fs().OpenFile(s.filePath(logdir.SuffixTxnIndex), os.O_RDWR|os.O_CREATE, 0o644)
 	if err != nil {
 		return err
 	}

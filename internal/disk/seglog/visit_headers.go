@@ -22,12 +22,28 @@ const anyProducer = -1
 // all headers, but the checksums of other producers' batches before the log start are not verified, which
 // saves reading those batches.
 func (l *Log) VisitHeadersForProducer(producer int64, from batch.Offset, fn func(v batch.View) error) error {
+	return l.visitHeaders(&headerVisitor{visit: fn, producer: producer, next: from})
+}
+
+// VisitHeadersUntil is like VisitHeaders, but reads no further once done returns true for the offset that it
+// has reached. It returns that offset.
+func (l *Log) VisitHeadersUntil(
+	from batch.Offset, done func(next batch.Offset) bool, fn func(v batch.View) error,
+) (batch.Offset, error) {
+	v := headerVisitor{visit: fn, producer: anyProducer, next: from, done: done}
+	err := l.visitHeaders(&v)
+	return v.next, err
+}
+
+func (l *Log) visitHeaders(v *headerVisitor) error {
 	if err := l.ensureLoaded(); err != nil {
 		return err
 	}
-	v := headerVisitor{visit: fn, producer: producer, next: from}
 	segs := l.segments()
-	for _, s := range segs[max(floorSegment(segs, from), 0):] {
+	for _, s := range segs[max(floorSegment(segs, v.next), 0):] {
+		if v.isDone() {
+			break
+		}
 		if err := v.visitPastDamage(s); err != nil {
 			return l.wrapErr("read", err)
 		}
@@ -39,7 +55,11 @@ type headerVisitor struct {
 	visit    func(v batch.View) error
 	producer int64        // whose batches the caller needs
 	next     batch.Offset // the first offset that is still to be visited
+
+	done func(next batch.Offset) bool // optional
 }
+
+func (v *headerVisitor) isDone() bool { return v.done != nil && v.done(v.next) }
 
 // visitPastDamage visits one segment, and continues after damage once a rescan has dealt with it. Skipping
 // the rest of the segment would hide producers' batches and transaction markers from the owner's replay.
@@ -69,8 +89,9 @@ func (v *headerVisitor) visitSegment(s *segment) error {
 	if err := r.seekNear(v.next); err != nil {
 		return err
 	}
-	for r.Next() {
+	for !v.isDone() && r.Next() {
 		if r.End <= v.next || r.Header.Magic < 2 {
+			v.next = max(v.next, r.End)
 			continue
 		}
 		b := r.HeaderBytes()

@@ -156,6 +156,9 @@ func (r *round) run() error {
 	if err := r.p.SyncProducerSnapshot(r.Range.End); err != nil {
 		return err
 	}
+	if err := r.verifyAborts(); err != nil {
+		return err
+	}
 	// A log with a hole, a range of damaged bytes, is not compacted. The hole may contain a transaction marker,
 	// and the transaction index may then list committed records as aborted.
 	if holes := r.log.Holes(); len(holes) > 0 {
@@ -198,6 +201,23 @@ func (r *round) run() error {
 		r.cleaner.clearHold(r.p)
 	}
 	return r.segments.Finish(r.end)
+}
+
+// verifyAborts checks the transaction indexes for all segments that the round may rewrite. An aborted record
+// that passed for committed would replace its key's value for good.
+func (r *round) verifyAborts() error {
+	for i, s := range r.state.Segments {
+		if s.Base >= r.Range.End {
+			break
+		}
+		if err := r.throttle(0); err != nil {
+			return err
+		}
+		if err := r.p.VerifyAborts(s.Base, r.segmentEnd(i)); err != nil {
+			return r.errorOrChanged(i, err)
+		}
+	}
+	return nil
 }
 
 // slowestReplicaOffset returns the offset up to which all other replicas are compacted.

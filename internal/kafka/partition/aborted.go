@@ -19,6 +19,9 @@ func (p *Partition) AbortedIn(s *seglog.Slice, from, bound batch.Offset) ([]segl
 	if err := p.CheckComplete(from, math.MaxInt64); err != nil {
 		return nil, err
 	}
+	if err := p.verifyAbortsOfSlice(s, from, bound); err != nil {
+		return nil, err
+	}
 	log := p.Log()
 	aborted, err := log.AbortedInSlice(s, from, bound)
 	if err != nil || s.Len() == 0 || !log.WasDamagedAfter(from) {

@@ -18,6 +18,8 @@ type producerState struct {
 	lso                  atomic.Int64 // the last stable offset; exact only while loaded
 	replayedTo           batch.Offset // the log end when the state was loaded
 	batchesSinceSnapshot int64        // an upper bound on the batches after the newest snapshot
+
+	aborts atomic.Pointer[verifiedAborts] // nil before the first load
 }
 
 // install loads the result of replaying the offsets from to end-1.
@@ -27,6 +29,7 @@ func (s *producerState) install(replayed *replica.Producers, from, end, lastStab
 	}
 	s.Producers, s.replayedTo, s.batchesSinceSnapshot = replayed, end, int64(end-from)
 	s.lso.Store(int64(lastStable))
+	s.aborts.Store(&verifiedAborts{replayedFrom: from})
 	s.loaded.Store(true)
 }
 

@@ -87,6 +87,9 @@ func (p *Partition) OnRemoteProgress() {
 // ReadRemote reads from an offset for which IsRemote holds.
 func (p *Partition) ReadRemote(r *RemoteRead) (seglog.Slice, []seglog.AbortedTxn, error) {
 	if r.Committed {
+		if err := p.VerifyAborts(r.From, p.LocalStart()); err != nil {
+			return seglog.Slice{}, nil, err
+		}
 		bound, err := p.boundOfKnownOutcomes(r.From, r.Bound)
 		if err != nil {
 			return seglog.Slice{}, nil, err
