@@ -245,5 +245,30 @@ func (m *Move) Finish() error {
 	return nil
 }
 
+// RemainingBytes returns about how much is still to be copied.
+func (m *Move) RemainingBytes() (int64, error) {
+	size, err := m.source.Size()
+	if err != nil {
+		return 0, err
+	}
+	copied, err := m.target.Size()
+	return max(size-copied, 0), targetError(err)
+}
+
+// ReleaseSpace empties the copy, so that Copy starts again. It keeps a copy that may have the only intact
+// version of some records.
+func (m *Move) ReleaseSpace() error {
+	end := m.target.EndOffset()
+	isEmpty := end == m.target.FirstSegmentBase()
+	if isEmpty || m.verifyTo > 0 || m.targetHasLostRecords(end) {
+		return nil
+	}
+	src, err := m.readSourceState()
+	if err != nil {
+		return err
+	}
+	return m.restart(src.segs[0])
+}
+
 // Cancel deletes the copy.
 func (m *Move) Cancel() error { return m.target.Delete() }

@@ -19,7 +19,7 @@ const (
 	maxHeadroomHalvings = 3
 )
 
-// errNoSpace ends a round before the round fills the disk. No write has failed, so the directory is not
+// errNoSpace ends a round or a move before it fills the disk. No write has failed, so the directory is not
 // marked as full.
 var errNoSpace = errors.New("too little free space")
 

@@ -11,6 +11,7 @@ import (
 	"github.com/kalda/kalda/internal/config/setting"
 	"github.com/kalda/kalda/internal/core/quota"
 	"github.com/kalda/kalda/internal/disk/seglog"
+	"github.com/kalda/kalda/internal/disk/vfs"
 	"github.com/kalda/kalda/internal/format/kerr"
 	"github.com/kalda/kalda/internal/kafka/partition"
 )
@@ -32,16 +33,17 @@ type moveQueue struct {
 //  2. When the future log has caught up, the destination is reported to the controller.
 //  3. When the metadata names the destination, the future log replaces the log.
 //
-// mu guards future and done. It is taken before the partition's mutex.
+// mu guards the fields after it. It is taken before the partition's mutex.
 type move struct {
 	set      *Set
 	p        *partition.Partition
 	to       *Dir
 	caughtUp atomic.Bool // set from phase 2 on
 
-	mu     sync.Mutex
-	future *seglog.Move
-	done   bool
+	mu        sync.Mutex
+	future    *seglog.Move
+	done      bool
+	shortages int // how often the destination has lacked space
 }
 
 const (
@@ -194,6 +196,9 @@ func (m *move) step() (pause time.Duration, done bool) {
 	if pause := s.moves.throttleDelay(0); pause > 0 {
 		return pause, false
 	}
+	if err := m.checkSpace(); err != nil {
+		return m.onError(err)
+	}
 	end := m.p.LEO()
 	n, err := m.future.Copy(s.cfg.Now().UnixMilli(), moveChunkBytes)
 	pause = s.moves.throttleDelay(n)
@@ -220,6 +225,10 @@ func (m *move) onError(err error) (pause time.Duration, done bool) {
 	if errors.Is(err, seglog.ErrClosed) {
 		m.abandon()
 		return 0, true
+	}
+	destinationFull := errors.Is(err, seglog.ErrMoveTarget) && vfs.LacksSpace(err)
+	if destinationFull || errors.Is(err, errNoSpace) {
+		return m.waitForSpace(err), false
 	}
 	if isTransient(err) {
 		s.log.Error("moving a replica failed and will be retried", "partition", m.p.String(), "to", m.to.path,
