@@ -7,6 +7,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"github.com/kalda/kalda/internal/core/meta"
+	"github.com/kalda/kalda/internal/core/replica"
 	"github.com/kalda/kalda/internal/kafka/partition"
 )
 
@@ -42,7 +43,8 @@ func (s *Set) ScheduleAssignmentReport() { s.assignmentsPending.Store(true) }
 //
 // A follower that cannot write is not newly reported as lost, because its leader removes it from the ISR
 // anyway. Only the leader gives up its role, and only if another replica is in the ISR. So one replica
-// remains to serve reads even if all disks fill up at once.
+// remains to serve reads even if all disks fill up at once. The exception to both rules is a full
+// follower that is still eligible; see replica.YieldsElections.
 //
 // A replica without a log serves nothing, so it is reported as lost in any role, unless the controller knows
 // that the replica is offline. Otherwise the replica could win an unclean election, or prevent such an
@@ -71,8 +73,7 @@ func (s *Set) shouldReportLost(p *partition.Partition) bool {
 		return len(r.Replicas) > 1 && len(s.onlineDirs()) > 0 && r.DirOnline(s.cfg.Image().Broker(s.cfg.NodeID))
 	}
 	if r.Leader != s.cfg.NodeID {
-		assigned, _ := s.assignedDirID(p)
-		return (damaged || assigned == meta.DirLost) && r.Leader != meta.NoNode
+		return s.shouldReportFollowerLost(p, r, damaged)
 	}
 	// An undamaged leader keeps its role while some follower in the ISR has run out of disk space and has not
 	// caught up since. If that follower became the leader, records that were acknowledged with acks=1 would be
@@ -90,6 +91,23 @@ func (s *Set) shouldReportLost(p *partition.Partition) bool {
 		}
 	}
 	return false
+}
+
+// shouldReportFollowerLost is shouldReportLost for a replica that has a log, does not lead, and is damaged or
+// cannot be written.
+func (s *Set) shouldReportFollowerLost(p *partition.Partition, r *partition.Role, damaged bool) bool {
+	assigned, _ := s.assignedDirID(p)
+	reported := assigned == meta.DirLost
+	full := DirOf(p).checksUntilNotFull.Load() > 0
+	yields := full && replica.YieldsElections(r.Partition, s.cfg.NodeID, p.Config().AllowUnclean)
+	switch {
+	case r.Leader == meta.NoNode:
+		return reported && yields
+	case yields && !damaged:
+		// It first joins the ISR to commit what it has, because retention stops at the high watermark.
+		return p.LEO() <= p.HW()
+	}
+	return reported || damaged
 }
 
 // sendAssignments sends AssignReplicasToDirs. It does nothing until the metadata contains the registration

@@ -1,0 +1,59 @@
+package clustertest
+
+import (
+	"testing"
+	"time"
+
+	"github.com/kalda/kalda/internal/disk/vfs"
+	"github.com/kalda/kalda/internal/format/kerr"
+)
+
+// leaveFullFollowerBehind writes four records, of which broker 3 has space for only the first.
+func leaveFullFollowerBehind(t *testing.T, c *Cluster) (leader, full *Node) {
+	c.CreateTopicOn("t", []int32{2, 3}, "min.insync.replicas=2")
+	c.Produce("t", 0, "committed")
+	leader, full = c.Node(2), c.Node(3)
+	full.Disk.SetLimit(vfs.Usage{Bytes: full.Disk.Usage().Bytes})
+	for range 3 {
+		if code := produceOnce(t, leader, 1, incompressible(600_000)); code != kerr.None {
+			t.Fatal(code)
+		}
+		time.Sleep(10 * time.Second)
+	}
+	return leader, full
+}
+
+func TestFullFollower_IsNotElectedWhileItsLeaderRestarts(t *testing.T) {
+	runInAllModes(t, func(t *testing.T, c *Cluster) {
+		leader, full := leaveFullFollowerBehind(t, c)
+		leader.Stop()
+		time.Sleep(30 * time.Second)
+		leader.Start()
+		time.Sleep(30 * time.Second)
+		full.Disk.SetLimit(vfs.Usage{})
+		c.AwaitISR("t", 0, leader.ID, full.ID)
+		c.AwaitConverged("t", 0)
+		if got := len(c.Consume("t", 0)); got != 4 {
+			t.Errorf("%d of 4 acknowledged records remain after a clean restart of their leader", got)
+		}
+	})
+}
+
+func TestFullFollower_ReplacesALostLeader(t *testing.T) {
+	for name, remedy := range map[string]func(*Cluster){
+		"space": func(c *Cluster) { c.Node(3).Disk.SetLimit(vfs.Usage{}) },
+		"unclean elections": func(c *Cluster) {
+			c.must(tieredCluster{c}.alter("unclean.leader.election.enable=true"))
+		},
+	} {
+		t.Run(name, func(t *testing.T) {
+			runInMode(t, modeELR, func(t *testing.T, c *Cluster) {
+				leader, _ := leaveFullFollowerBehind(t, c)
+				leader.Kill()
+				time.Sleep(30 * time.Second)
+				remedy(c)
+				wantValues(t, c.Consume("t", 0), "committed")
+			})
+		})
+	}
+}
