@@ -3,12 +3,17 @@ package seglog
 import (
 	"cmp"
 	"errors"
+	"fmt"
 	"io/fs"
 	"math"
+	"path/filepath"
 	"slices"
 
 	"github.com/kalda/kalda/internal/disk/vfs"
 )
+
+// ErrNotRemoved means that a deleted file or folder is still on the disk. The next PurgeDeleted tries again.
+var ErrNotRemoved = errors.New("deleted files remain")
 
 // PurgeDeleted removes the deleted files and folders whose delay has passed, and retries the deletions of
 // logs that failed for lack of space or descriptors. The owner calls it every few seconds.
@@ -60,15 +65,34 @@ func (d *Dir) removeDueFiles(now int64, stop <-chan struct{}) (found bool, err e
 		default:
 		}
 		err := d.fs.RemoveAll(t.path)
-		if errors.Is(err, fs.ErrExist) { // The folder is not empty, because a file was created meanwhile.
-			err = d.fs.RemoveAll(t.path)
+		if err != nil && !vfs.IsTransient(err) {
+			err = d.removeOneByOne(t.path)
 		}
 		if err != nil {
 			d.scheduleRemoval(t.path, 0)
+			return fmt.Errorf("%w: %w", ErrNotRemoved, err)
 		}
-		return err
+		return nil
 	})
 	return len(due) > 0, err
+}
+
+// removeOneByOne follows a failed RemoveAll. A file may have been created meanwhile, and some file systems on
+// Windows lack the calls that os.RemoveAll uses. It follows no link, because only a real folder fails with
+// "not empty".
+func (d *Dir) removeOneByOne(path string) error {
+	err := d.fs.Remove(path)
+	if errors.Is(err, fs.ErrNotExist) {
+		return nil
+	}
+	if !errors.Is(err, fs.ErrExist) {
+		return err
+	}
+	entries, err := d.fs.ReadDir(path)
+	for _, e := range entries {
+		err = cmp.Or(err, d.removeOneByOne(filepath.Join(path, e.Name())))
+	}
+	return cmp.Or(err, d.fs.Remove(path))
 }
 
 // PurgeDeletedNow removes deleted files and folders without waiting for file.delete.delay.ms, and reports

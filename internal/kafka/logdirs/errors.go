@@ -37,6 +37,8 @@ func scopeOf(err error) errorScope {
 		return scopeDirectory
 	case vfs.IsTransient(err):
 		return scopeShortage
+	case errors.Is(err, seglog.ErrNotRemoved) && !errors.Is(err, syscall.EIO) && !errors.Is(err, syscall.EROFS):
+		return scopeShortage // Another program may hold a deleted file open. That costs only space.
 	case errors.Is(err, fs.ErrNotExist), errors.As(err, new(*diskwatch.FileError)):
 		return scopeReplica
 	case errors.As(err, new(syscall.Errno)):
