@@ -38,7 +38,7 @@ func (m *Mapper) Add(b []byte) (full bool, err error) {
 }
 
 func (m *Mapper) addRecords(v batch.View) (full bool, err error) {
-	r, err := v.Records(m.Codec)
+	r, err := v.Keys(m.Codec)
 	if err != nil {
 		return false, fmt.Errorf("reading the records of the batch at offset %d: %w", v.BaseOffset(), err)
 	}
@@ -129,12 +129,12 @@ func (f *Filter) appendBatch(dst []byte, v batch.View) ([]byte, error) {
 		}
 		return dst, nil
 	}
-	r, err := v.Records(f.Codec)
+	r, err := v.Keys(f.Codec)
 	if err != nil {
 		return dst, fmt.Errorf("reading the records of the batch at offset %d: %w", v.BaseOffset(), err)
 	}
 	defer r.Close()
-	tombstones := f.selectRecords(v, &r)
+	tombstones := f.selectRecords(v, &r.Reader)
 	if err := r.Err(); err != nil {
 		return dst, fmt.Errorf("reading the records of the batch at offset %d: %w", v.BaseOffset(), err)
 	}
@@ -154,7 +154,7 @@ func (f *Filter) appendBatch(dst []byte, v batch.View) ([]byte, error) {
 	case setHorizon:
 		horizon = f.Now + f.DeleteRetentionMs
 	}
-	return v.AppendRetained(dst, r.Bytes(), f.kept, horizon)
+	return r.AppendRetained(dst, f.kept, horizon)
 }
 
 // selectRecords fills kept with the records of a batch that stay, and reports whether any of them is a
