@@ -74,7 +74,7 @@ func (n *zooKeeperNode) open() error {
 	rules.Logger = nil // A plan may be discarded, so it is not logged.
 	n.member.Attach(zkbroker.Parts{
 		Broker: n.broker, Controller: n.controller, Planning: rules, Network: network, OnImage: n.publish,
-		Endpoints: n.advertised(),
+		Endpoints: n.advertised(), Suspend: n.suspendListeners, Resume: n.resumeListeners,
 	})
 	return nil
 }

@@ -62,7 +62,15 @@ func blockMetadata(t *testing.T, c *Cluster, op vfs.Op) (release func()) {
 
 func TestStalledDirectory_FencesABrokerWhoseMetadataWaits(t *testing.T) {
 	t.Parallel()
-	c := New(t, Config{Controllers: 1, Brokers: 2, Properties: twoLogDirs})
+	stallUntilFenced(t, New(t, Config{Controllers: 1, Brokers: 2, Properties: twoLogDirs}))
+}
+
+func TestStalledDirectory_EndsTheZooKeeperSessionOfABrokerWhoseMetadataWaits(t *testing.T) {
+	t.Parallel()
+	stallUntilFenced(t, New(t, Config{ZooKeepers: 1, Brokers: 3, Properties: []string{"log.dirs=/one,/two"}}))
+}
+
+func stallUntilFenced(t *testing.T, c *Cluster) {
 	release := blockMetadata(t, c, vfs.OpStat)
 	awaitLogged(c, c.Node(2), "refusing connections")
 	c.Produce("t", 0, "b")

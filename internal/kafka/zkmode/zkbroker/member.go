@@ -61,6 +61,9 @@ type Parts struct {
 	Network    transport.Network // to the active controller
 	// OnImage sees each image before the broker does.
 	OnImage func(*meta.Image, *meta.Delta)
+	// Suspend closes the broker's listeners and their connections, and Resume opens them again.
+	Suspend func()
+	Resume  func() error
 }
 
 // Metrics counts the events of ZooKeeper sessions.
@@ -112,6 +115,7 @@ type Member struct {
 	requests requestPool
 
 	acceptedRollback atomic.Bool // see HasAcceptedRollback
+	suspended        bool        // by leaveIfStalled; used only by Run
 }
 
 // lock is a mutex whose waiters are served in order and can give up.

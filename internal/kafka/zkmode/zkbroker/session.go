@@ -111,6 +111,9 @@ func (m *Member) register(ctx context.Context, first bool) error {
 	if err := m.settingsLock.with(ctx, func() error { return m.loadAllSettings(ctx) }); err != nil {
 		return err
 	}
+	if err := m.resumeListeners(); err != nil { // The settings are applied, so the disk has answered.
+		return err
+	}
 	registration := m.registration.Load()
 	epoch, err := m.createRegistration(ctx, registration, first)
 	if err != nil {
@@ -131,6 +134,7 @@ func (m *Member) runSession(ctx context.Context) (err error) {
 		err = m.followProgress(ctx)
 		cancel()
 	})
+	tasks.Go(func() { m.suspended = m.leaveIfStalled(ctx, s) })
 	m.followSettings(ctx, s)
 	cancel()
 	tasks.Wait()
