@@ -63,7 +63,7 @@ func (k *KeyReader) AppendRetained(dst []byte, kept []Span, horizon int64) ([]by
 		return dst[:start], err
 	}
 	v := View(out.b[start:])
-	binary.BigEndian.PutUint32(v[posLength:], uint32(len(v)-posLength-4))
+	binary.BigEndian.PutUint32(v[posLength:], uint32(len(v)-LogOverhead))
 	v.SetCRC()
 	return out.b, nil
 }

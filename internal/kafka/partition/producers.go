@@ -106,7 +106,8 @@ func replayBatches(
 	onBatch func(batch.View, *replica.Aborted) error,
 ) error {
 	next := from // the offset after the last applied batch
-	err := log.VisitHeaders(from, func(v batch.View) error {
+	reachedEnd := func(o batch.Offset) bool { return o >= end }
+	_, err := log.VisitHeadersUntil(from, reachedEnd, func(v batch.View) error {
 		if v.BaseOffset() < from {
 			return nil
 		}

@@ -65,7 +65,9 @@ func expireWithoutFiles(t *testing.T, c *Cluster, files, limit, state string) {
 		removeFilesOfLog(c, n, part)
 	}
 	time.Sleep(20 * time.Second)
-	tieredCluster{c}.wantOffset(partition.Earliest, 0)
+	if strings.Contains(n.Log(), "retention deleted segments") {
+		t.Fatal("segments were deleted before they expired")
+	}
 
 	if limit == "DeleteRecords" {
 		deleteBeforeOffset(c, 4)
