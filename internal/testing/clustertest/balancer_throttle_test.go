@@ -7,15 +7,29 @@ import (
 
 	"github.com/twmb/franz-go/pkg/kmsg"
 
+	"github.com/kalda/kalda/internal/clock"
 	"github.com/kalda/kalda/internal/disk/vfs"
 )
 
 // stallMetadata keeps a broker from applying metadata until resume is closed. It still answers reads.
 func (c *Cluster) stallMetadata(broker int32, resume chan struct{}) {
-	c.CreateTopicOn("old", []int32{broker})
+	// A disk that hung would get the broker fenced. So it deletes many logs, and takes a while for each.
+	old := kmsg.CreateTopicsRequestTopic{Topic: "old", NumPartitions: -1, ReplicationFactor: -1}
+	for p := range int32(100) {
+		old.ReplicaAssignment = append(old.ReplicaAssignment,
+			kmsg.CreateTopicsRequestTopicReplicaAssignment{Partition: p, Replicas: []int32{broker}})
+	}
+	c.create(old, nil)
+	turns := make(chan struct{})
+	go func() {
+		defer close(turns)
+		for clock.Sleep(resume, 8*time.Second) {
+			clock.Wake(turns)
+		}
+	}()
 	c.Produce("old", 0, "x")
 	time.Sleep(20 * time.Second) // A checkpoint that waited for this log's mutex would stop the virtual clock.
-	c.Node(broker).Faults().Fail(vfs.OpRename, "/old-0", 1, vfs.Fault{Until: resume, Forever: true})
+	c.Node(broker).Faults().Fail(vfs.OpRename, "/old-", 1, vfs.Fault{Until: turns, Forever: true})
 	_, err := c.Node(5).Request(c.t.Context(), &kmsg.DeleteTopicsRequest{
 		TimeoutMillis: 5000, Topics: []kmsg.DeleteTopicsRequestTopic{{Topic: new("old")}},
 	})
