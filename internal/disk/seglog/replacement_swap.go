@@ -136,6 +136,8 @@ func (r *Replacement) swap(current *Log) (oldPath string, err error) {
 	l.isFuture.Store(false)
 	l.checkpointsWithinEnd = false
 	l.forgetDurableStart()
+	d.checkpointMu.Lock()
+	defer d.checkpointMu.Unlock()
 	d.mu.Lock()
 	defer d.mu.Unlock()
 	d.logs[tp] = l
@@ -147,12 +149,14 @@ func (r *Replacement) swap(current *Log) (oldPath string, err error) {
 func (r *Replacement) resetCleanedOffset(current *Log) error {
 	l, d, tp := r.target, r.target.dir, r.target.topicPartition()
 	start := l.LocalStart()
+	d.checkpointMu.Lock()
 	d.mu.Lock()
 	_, compacted := d.cleanedOffsets.entries[tp]
 	if compacted {
 		d.cleanedOffsets.entries[tp], d.cleanedOffsets.dirty = start, true
 	}
 	d.mu.Unlock()
+	d.checkpointMu.Unlock()
 	if !compacted {
 		return nil
 	}
@@ -166,6 +170,8 @@ func (r *Replacement) resetCleanedOffset(current *Log) error {
 func (r *Replacement) leaveUnopened() error {
 	l, d, tp := r.target, r.target.dir, r.target.topicPartition()
 	err := l.Close()
+	d.checkpointMu.Lock()
+	defer d.checkpointMu.Unlock()
 	d.mu.Lock()
 	defer d.mu.Unlock()
 	delete(d.logs, tp)

@@ -147,10 +147,7 @@ func (p *Partition) restoreAborts(log *seglog.Log, marker batch.Offset) error {
 		return err
 	}
 	return log.RestoreAborts(marker, func(base, end batch.Offset) (aborts []seglog.AbortedTxn, err error) {
-		state, _, err := p.replayProducers(log, base, nil)
-		if err == nil && p.mayBeCompacted(log) {
-			err = forgetCompactedTransactions(log, state, base)
-		}
+		state, err := p.producersAt(log, base)
 		if err != nil {
 			return nil, err
 		}
