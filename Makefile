@@ -52,13 +52,13 @@ EXPLORER_kafka     := internal/testing/explorer
 EXPLORER_zookeeper := internal/testing/explorer/zookeeper
 EXPLORER = $(or $(EXPLORER_$(or $(SYSTEM),kafka)),$(error SYSTEM must be kafka or zookeeper))
 
-explore: ## random faults on simulated nodes: [SYSTEM=zookeeper] [T=60s] [SEED=] [STORAGE=] [MIRRORS=1]; CANARIES=1 [ONLY=] finds the planted bugs
+explore: ## random faults on simulated nodes: [SYSTEM=zookeeper] [T=60s] [SEED=] [STORAGE=] [MIRRORS=1] [ORDINARY=1]; CANARIES=1 [ONLY=] finds the planted bugs
 ifdef CANARIES
 	EXPLORER=$(EXPLORER) tools/canaries.sh $(ONLY)
 else
 	$(GO) test -tags=slowsyncs -ldflags=-checklinkname=0 -count=1 -timeout 0 -v -run TestExplore ./$(EXPLORER) \
 		-explore.time=$(T) -explore.seed=$(or $(SEED),0) $(if $(STORAGE),-explore.storage=$(STORAGE)) \
-		$(if $(MIRRORS),-explore.mirrors)
+		$(if $(MIRRORS),-explore.mirrors) $(if $(ORDINARY),-explore.ordinary)
 endif
 
 chaos: ## three real nodes under faults: [SHORT=1] [ROUNDS=] [SEED=]. It needs root, a JDK, mvn, gcc, ip and nft

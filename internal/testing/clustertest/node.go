@@ -39,6 +39,8 @@ type Node struct {
 	// CrashAt, if set, is asked before each file operation that changes something, on the node's goroutines.
 	// After a crash that it asks for, the test calls Kill or PowerOff to complete it.
 	CrashAt func(op vfs.Op, name string) Crash
+	// WrapDisk, if set, returns what a new process gets in place of Disk. Injected faults apply on top of it.
+	WrapDisk func(*vfs.Mem) vfs.FS
 
 	cluster *Cluster
 	serving atomic.Pointer[process] // the latest process that has started

@@ -69,8 +69,12 @@ func (n *Node) Launch() {
 	c.Logf("%s: start", n.Host)
 	c.must(n.loadConfig())
 	c.must(n.formatIfEmpty())
+	var disk vfs.FS = n.Disk
+	if n.WrapDisk != nil {
+		disk = n.WrapDisk(n.Disk)
+	}
 	p := &process{
-		host: c.Net.Host(n.Host), disk: vfs.NewFaults(unlockedFS{n.Disk}), files: n.Disk,
+		host: c.Net.Host(n.Host), disk: vfs.NewFaults(unlockedFS{disk}), files: n.Disk,
 		resumeDisk: func() {}, started: make(chan struct{}), exited: make(chan struct{}),
 	}
 	var running context.Context

@@ -40,6 +40,7 @@ var actions = map[string]action{
 	"restore":   {"reboot restart", (*run).restore},
 	"damage":    {"node topic field seed", (*run).damage},
 	"unlink":    {"node topic file seed", (*run).unlink},
+	"spoil":     {"node topic place how seed", (*run).spoil},
 	"diskfull":  {"node", (*run).fillDisk},
 	"nospace":   {"node of", (*run).useUpSpace},
 	"diskerror": {"node skip", (*run).failDisk},
@@ -57,6 +58,7 @@ var actions = map[string]action{
 	"deleterecords": {"topic back", onClient((*client).deleteRecords)},
 	"recreate":      {"topic via", moving((*client).recreateTopic)},
 	"movelog":       {"node topic back", onClient((*client).moveLog)},
+	"set":           {"topic key value", (*run).set},
 	"configure":     {"", onClient((*client).setQuota)},
 
 	"write":    {"client node topic acks timeout", onClient((*client).writeOnce)},

@@ -108,6 +108,7 @@ func (r *run) restore(s Step) {
 	r.killNodes(s, b.node)
 	r.cluster.Logf("%s: disk restored from a backup", b.node.Host)
 	r.history.count(backupRestored)
+	r.history.noteInconsistentFiles(b.node.Host)
 	for _, topic := range r.topicNames() {
 		// In ZooKeeper mode a log with an old topic id waits for the operator, as on Apache's broker.
 		if r.zooKeeperMode() && r.policy(topic) == "recreated" {

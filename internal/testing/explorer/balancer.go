@@ -39,6 +39,7 @@ func (h *history) noteBalancerMove(line string) {
 		_, partition, _ := strings.Cut(line, " partition=")
 		topic, _, _ := strings.Cut(partition, "-")
 		h.noteReassignment(topic, 0)
+		h.noteAssignment(topic, nil)
 	}
 }
 

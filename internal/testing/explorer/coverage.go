@@ -16,7 +16,7 @@ var recoveryPaths = map[string]string{
 	"journal replayed":               "replayed the journal into the segments",
 	"torn batch cut":                 "truncating a segment after its last valid batch",
 	"catch-up before leading":        "caught up with the other replicas before leading",
-	"damage repaired":                "repaired damaged records",
+	"damage repaired":                " repaired ",
 	"retention":                      "retention deleted segments",
 	"compaction":                     "log compacted",
 	"log directory full":             "log directory is stalled or full",
@@ -34,7 +34,7 @@ var recoveryPaths = map[string]string{
 	"balancer cancels":               "Cancelled the move of",
 }
 
-// What the storage faults count when they take effect.
+// What the storage faults and their checks count when they take effect.
 const (
 	logMoved       = "move between log directories"
 	timeLookedUp   = "time looked up"
@@ -46,6 +46,9 @@ const (
 	nodeExited     = "node ends by itself"
 	copiedTwice    = "second pass of a copy"
 	backupRestored = "backup restored"
+	segmentSpoiled = "segment spoiled"
+	settingChanged = "setting changed"
+	copiesCompared = "log compared before and after a file operation"
 )
 
 // What mirrored schedules count.
@@ -62,7 +65,7 @@ const (
 func expectedPaths() []string {
 	storage := []string{
 		logMoved, timeLookedUp, headerDamaged, syncsSlowed, errorsPassed, fileRemoved, nodeRetired, nodeExited,
-		copiedTwice, backupRestored,
+		copiedTwice, backupRestored, segmentSpoiled, settingChanged, copiesCompared,
 	}
 	mirrors := []string{twoCopiers, copyCaughtUp, copyComplete, positionCopied, sealInterrupted, writeRefused}
 	return slices.Concat(storage, mirrors, progressPaths(), excusePaths(),

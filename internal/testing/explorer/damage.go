@@ -2,11 +2,14 @@ package explorer
 
 import (
 	"errors"
+	"fmt"
 	"os"
 	"path"
+	"strings"
 
 	"github.com/kalda/kalda/internal/disk/vfs"
 	"github.com/kalda/kalda/internal/format/batch"
+	"github.com/kalda/kalda/internal/format/logdir"
 	"github.com/kalda/kalda/internal/testing/clustertest"
 )
 
@@ -89,4 +92,66 @@ func (r *run) unlink(s Step) {
 			r.must(err)
 		}
 	}
+}
+
+// spoil damages or removes a replica's oldest segment, or one in the middle. Unlike damage and unlink, it may hit
+// every replica of a partition, as long as each record stays intact on one of them. The loss model does not know
+// on which, so no reassignment may follow.
+func (r *run) spoil(s Step) {
+	topic := topicName(s.Text("topic"))
+	for _, n := range r.selectNodes(s.List("node")) {
+		segments := segmentFiles(n.Disk, topic)
+		i := 0
+		if s.Text("place") == "middle" {
+			i = 1 + s.Number("seed")%max(1, len(segments)-2)
+		}
+		if i >= len(segments)-1 {
+			continue
+		}
+		records := recordsIn(n.Disk, segments[i])
+		if len(records) == 0 || !r.othersHave(n, topic, records) {
+			continue
+		}
+		r.cluster.Logf("%s: spoiled %s", n.Host, segments[i])
+		r.history.count(segmentSpoiled)
+		r.history.noteLostData(n.Host)
+		r.loss.damaged, r.disturbed = append(r.loss.damaged, n), true
+		delete(r.progress.topics, topic)
+		if err := spoilSegment(n.Disk, segments[i], s); !errors.Is(err, os.ErrNotExist) {
+			r.must(err)
+		}
+	}
+}
+
+// othersHave reports whether each record is intact on a replica other than n.
+func (r *run) othersHave(n *clustertest.Node, topic string, records []diskRecord) bool {
+	var disks []*vfs.Mem
+	for _, other := range r.replicas(topic) {
+		if other != n {
+			disks = append(disks, other.Disk)
+		}
+	}
+	log := logOnDisks(topic, disks...)
+	return every(records, func(record diskRecord) bool { return log.has[record.entry] })
+}
+
+func spoilSegment(disk *vfs.Mem, name string, s Step) error {
+	switch s.Text("how") {
+	case "unlink":
+		return disk.Remove(name)
+	case "unlink-all":
+		var err error
+		for _, suffix := range logdir.SegmentSuffixes {
+			err = errors.Join(err, disk.RemoveAll(strings.TrimSuffix(name, logdir.SuffixLog)+suffix))
+		}
+		return err
+	case "flip":
+		content, err := vfs.ReadFile(disk, name)
+		if err != nil {
+			return err
+		}
+		content[len(content)-1] ^= 1 // The last batch's checksum covers this byte.
+		return vfs.WriteInPlace(disk, name, content, true)
+	}
+	return fmt.Errorf("%s: unknown kind of damage", s)
 }

@@ -26,6 +26,9 @@ const (
 	laterEpoch      excuse = "excuse: the offset was committed after this coordinator was deposed"
 	batchesRemoved  excuse = "excuse: the producer's batches may have been removed"
 
+	filesInconsistent excuse = "excuse: a node drops batches after a power loss or a restore"
+	replicaReplaced   excuse = "excuse: a stray or a doubt may be of a moved or deleted replica"
+
 	sourceTruncated excuse = "excuse: a mirror stops, and its source may have lost records"
 	sourceRecreated excuse = "excuse: a mirror stops, and its source was recreated"
 	sourceExpired   excuse = "excuse: a mirror stops, and its source has deleted what it lacks"
@@ -37,7 +40,7 @@ const (
 func excusePaths() (paths []string) {
 	for _, e := range []excuse{
 		recordsLost, stateLost, copyDestroyed, fewerReplicas, unseenTombstone, lateRequest, rivalProducer,
-		timedOut, deposedLeader, laterEpoch, batchesRemoved,
+		timedOut, deposedLeader, laterEpoch, batchesRemoved, filesInconsistent, replicaReplaced,
 		sourceTruncated, sourceRecreated, sourceExpired, sourceCompacted, sourceDamaged, rivalOperator,
 	} {
 		paths = append(paths, string(e))

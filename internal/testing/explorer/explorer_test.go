@@ -31,6 +31,8 @@ var alwaysDrill = flag.Bool("explore.drills", false, "make every schedule a dril
 
 var alwaysMirror = flag.Bool("explore.mirrors", false, "mirror a cluster in every schedule")
 
+var alwaysOrdinary = flag.Bool("explore.ordinary", false, "use no faults, only an operator's ordinary acts")
+
 var alwaysStorage = flag.String("explore.storage", "",
 	"use some of these storage faults in every schedule: "+strings.Join(storageFaultNames(), ","))
 
@@ -45,9 +47,11 @@ func TestExplore(t *testing.T) {
 	if clockPassesMutexes {
 		e.Package = slowSyncFlags + " " + e.Package
 	}
-	use := always{*alwaysBalance, *alwaysTier, *alwaysBlackOut, *alwaysDrill, *alwaysMirror, storage}
+	use := always{
+		*alwaysBalance, *alwaysTier, *alwaysBlackOut, *alwaysDrill, *alwaysMirror, *alwaysOrdinary, storage,
+	}
 	e.Generate = func(seed uint64) Schedule { return generate(seed, use) }
-	if !use.selects() && !use.drills && !use.mirrors {
+	if !use.selects() && !use.drills && !use.mirrors && !use.ordinary {
 		e.ExtraSeed = mirrorSeedAfter
 	}
 	e.Explore(t)

@@ -33,19 +33,22 @@ func Generate(seed uint64) Schedule { return generate(seed, always{}) }
 
 // always names the features that every schedule uses if it can.
 type always struct {
-	balancer, tiering, blackouts, drills, mirrors bool
-	storage                                       []string // names of storageFaults
+	balancer, tiering, blackouts, drills, mirrors, ordinary bool
+	storage                                                 []string // names of storageFaults
 }
 
-// selects reports whether a feature of the ordinary schedules is asked for.
+// selects reports whether a feature of the general schedules is asked for.
 func (a always) selects() bool { return a.balancer || a.tiering || a.blackouts || len(a.storage) > 0 }
 
 func generate(seed uint64, use always) Schedule {
 	if use.mirrors || seed >= firstMirrorSeed {
 		return generateMirror(seed)
 	}
-	if use.drills || !use.selects() && seed%drillInterval == 0 {
+	if use.drills || !use.ordinary && !use.selects() && seed%drillInterval == 0 {
 		return generateDrill(seed)
+	}
+	if use.ordinary || !use.selects() && isOrdinarySeed(seed) {
+		return generateOrdinary(seed)
 	}
 	g := &generator{Rand: rand.New(rand.NewPCG(seed, 0))}
 	g.chooseCluster(use.tiering)

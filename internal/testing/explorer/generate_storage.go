@@ -26,6 +26,7 @@ var storageFaults = map[string]func(*generator){
 	"descriptors":      func(g *generator) { g.useErrors("descriptors") },
 	"removed-caches":   func(g *generator) { g.useUnlink(cacheFiles) },
 	"removed-segments": func(g *generator) { g.useUnlink(".log") },
+	"scattered":        func(g *generator) { g.epilogue = g.scatterDamage },
 	"lost-node":        func(g *generator) { g.epilogue = func() { g.retire(g.oneOf("kill power")) } },
 	"lost-in-blackout": (*generator).useFatalBlackout,
 	"copies":           func(g *generator) { g.useCopies(1) },
@@ -34,7 +35,7 @@ var storageFaults = map[string]func(*generator){
 
 // optInStorageFaults run only when selected. docs/dev/testing.md says why.
 var optInStorageFaults = []string{
-	"bystanders", "copies", "header-epochs", "header-offsets", "removed-segments", "two-pass-copies",
+	"bystanders", "copies", "header-epochs", "header-offsets", "removed-segments", "scattered", "two-pass-copies",
 }
 
 // cacheFiles are the suffixes of the files that a node can rebuild from the batches.
@@ -176,4 +177,40 @@ func (g *generator) useCopies(passes int) {
 		g.add("restore reboot=%d", g.IntN(2))
 		g.add("settle")
 	})
+}
+
+// scatterDamage gives a topic several segments, and spoils one on each of several replicas.
+func (g *generator) scatterDamage() {
+	topic := pick(g, g.topic(), g.topic(), g.focusTopic(), "offsets")
+	kinds := "flip unlink unlink-all"
+	g.set(topic, "segment.ms", "1")
+	if g.isCompacted(topic) {
+		kinds = "flip unlink" // Without its indexes, a lost segment looks like the work of the cleaner.
+		g.set(topic, "min.compaction.lag.ms", "0 20000 3600000")
+	}
+	for i := range 4 + g.IntN(4) {
+		if topic == "offsets" {
+			g.add("commit client=g%d topic=a", i)
+		} else if slices.Contains(g.topics, topic) {
+			g.add("produce client=p topic=%s", topic)
+		}
+		pick(g, g.workloads...)()
+		g.waitFor("50ms 600ms")
+	}
+	g.add("verify")
+	for _, i := range g.Perm(len(g.brokers))[:2+g.IntN(len(g.brokers)-1)] {
+		if g.percent(60) {
+			g.add("%s node=%d restart=%s", g.oneOf("stop stop kill"), g.brokers[i], g.oneOf("1ms 3s"))
+		}
+		g.add("spoil node=%d topic=%s place=%s how=%s seed=%d", g.brokers[i], topic,
+			g.oneOf("oldest middle middle"), g.oneOf(kinds), g.IntN(100))
+		g.waitFor("1ms 1ms 1s")
+	}
+	for range g.IntN(4) {
+		pick(g, g.read, g.produce, pick(g, g.workloads...))()
+		g.pause()
+		if g.percent(30) {
+			g.add("%s node=%d restart=1ms", g.oneOf("stop kill"), pick(g, g.brokers...))
+		}
+	}
 }

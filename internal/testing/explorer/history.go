@@ -37,6 +37,11 @@ type history struct {
 	deleteBelow map[string]int64           // by topic: the highest offset in any DeleteRecords request
 	producers   map[string]map[string]bool // the clients that have used each transactional id
 
+	committed      map[committedRecord]period // when each was last acknowledged or consumed
+	assignments    map[string][][]int32       // by topic: see noteAssignment
+	inconsistentIn map[string]period          // by host: see noteInconsistentFiles
+	settings       []*setting
+
 	commits      []*offsetCommit // the commit of offset n is at index n-1
 	acknowledged map[groupTopic][]*offsetCommit
 	accepted     map[int64]shareDelivery // by offset
@@ -50,6 +55,8 @@ func newHistory() *history {
 		lostDataAt: map[string]time.Time{}, ended: new(atomic.Bool),
 		deleteBelow: map[string]int64{}, producers: map[string]map[string]bool{},
 		acknowledged: map[groupTopic][]*offsetCommit{}, accepted: map[int64]shareDelivery{},
+		committed: map[committedRecord]period{}, assignments: map[string][][]int32{},
+		inconsistentIn: map[string]period{},
 	}
 }
 

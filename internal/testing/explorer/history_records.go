@@ -308,7 +308,7 @@ func (h *history) checkRecordsBetween(from, end int64, topic, policy string, log
 		o := p.stored[offset]
 		switch {
 		case present[offset], offset < from, offset >= end, offset < h.deleteBelow[topic] && offset < log.start:
-		case policy == "retention" && offset < log.start && time.Since(o.at) >= shortRetention:
+		case offset < log.start && h.mayExpireLocked(topic, policy, o.at):
 		case policy == "compact":
 			h.checkCompacted(p, offset, log, present)
 		default:

@@ -75,6 +75,9 @@ func (c *client) transferLeadership(s Step) error {
 }
 
 func (c *client) assign(topic string, replicas []int32) error {
+	if len(replicas) > 0 { // A cancellation removes only replicas that an earlier request has added.
+		c.history.noteAssignment(topic, replicas)
+	}
 	_, err := ask(c, anyBroker, &kmsg.AlterPartitionAssignmentsRequest{
 		TimeoutMillis: 5000, AllowReplicationFactorChange: true,
 		Topics: []kmsg.AlterPartitionAssignmentsRequestTopic{{
@@ -128,6 +131,7 @@ func (c *client) recreateTopic(s Step) error {
 
 // deleteTopic succeeds if the topic does not exist.
 func (c *client) deleteTopic(topic string) error {
+	c.history.noteAssignment(topic, nil)
 	_, err := ask(c, anyBroker, &kmsg.DeleteTopicsRequest{
 		TimeoutMillis: 5000, TopicNames: []string{topic}, Topics: []kmsg.DeleteTopicsRequestTopic{{Topic: &topic}},
 	}, func(r *kmsg.DeleteTopicsResponse) int16 {

@@ -85,6 +85,7 @@ func (r *run) powerOffNodes(s Step, nodes ...*clustertest.Node) {
 	if r.Cluster.Number("flush") > 0 || r.destroy(nodes...) {
 		for _, n := range nodes {
 			r.progress.crashed[n.Host], r.progress.lostData[n.Host] = true, true
+			r.history.noteInconsistentFiles(n.Host)
 		}
 		r.cluster.PowerOff(uint64(s.Number("seed")), nodes...)
 		r.markDown(s, nodes...)

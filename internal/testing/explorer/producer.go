@@ -85,6 +85,7 @@ func (c *client) acknowledged(b sentBatch, r reply[*kmsg.ProduceResponse]) {
 		return
 	}
 	c.history.count("acknowledged write")
+	c.noteAcknowledgedBatch(r.node, b.writes[0], r.body.Topics[0].Partitions[0].BaseOffset)
 	for i, w := range b.writes {
 		c.history.stored(id, r.body.Topics[0].Partitions[0].BaseOffset+int64(i), w, "acknowledged by "+r.node.Host)
 	}

@@ -91,8 +91,8 @@ func (f faults) calls(from, to string) bool {
 	return from == to || !f.blocked[link{from, to}] && !f.blocked[link{to, from}] && !f.refused[link{from, to}]
 }
 
-func filter(hosts []string, keep func(string) bool) []string {
-	return slices.DeleteFunc(slices.Clone(hosts), func(host string) bool { return !keep(host) })
+func filter[T any](list []T, keep func(T) bool) []T {
+	return slices.DeleteFunc(slices.Clone(list), func(x T) bool { return !keep(x) })
 }
 
 func every[T any](list []T, holds func(T) bool) bool {

@@ -75,6 +75,7 @@ func (c *client) readLog(
 		}
 		entries, next, err := decodeFetch(fetched, p.FetchOffset)
 		c.history.entriesRead(id, entries, committed, "read from "+n.Host)
+		c.history.noteCommitted(topic, entries...)
 		if c.isCopy(topic) {
 			c.mirror.copies.fetched(topic, log, entries, committed)
 		}
@@ -140,12 +141,7 @@ func decodeFetch(p *kmsg.FetchResponseTopicPartition, from int64) (entries []ent
 			if kind, err := record.DecodeControlKey(r.Key); v.Control() && err == nil && kind == abortMarker {
 				delete(aborting, v.ProducerID())
 			}
-			e := entry{offset: int64(v.BaseOffset()) + int64(r.OffsetDelta), leaderEpoch: v.LeaderEpoch()}
-			e.timestamp = v.BaseTimestamp() + r.TimestampDelta
-			e.content = crc32.ChecksumIEEE(slices.Concat(r.Key, r.Value))
-			if len(r.Headers) > 0 {
-				e.write, _ = strconv.Atoi(string(bytes.Trim(r.Headers[0].Value, "<>")))
-			}
+			e := newEntry(v, r)
 			e.aborted = v.Transactional() && !v.Control() && aborting[v.ProducerID()]
 			if e.offset >= from {
 				entries = append(entries, e)
@@ -153,6 +149,16 @@ func decodeFetch(p *kmsg.FetchResponseTopicPartition, from int64) (entries []ent
 		}
 		next = int64(v.LastOffset()) + 1
 	}
+}
+
+func newEntry(v batch.View, r batch.Record) entry {
+	e := entry{offset: int64(v.BaseOffset()) + int64(r.OffsetDelta), leaderEpoch: v.LeaderEpoch()}
+	e.timestamp = v.BaseTimestamp() + r.TimestampDelta
+	e.content = crc32.ChecksumIEEE(slices.Concat(r.Key, r.Value))
+	if len(r.Headers) > 0 {
+		e.write, _ = strconv.Atoi(string(bytes.Trim(r.Headers[0].Value, "<>")))
+	}
+	return e
 }
 
 func decodeBatch(v batch.View) (records []batch.Record, err error) {

@@ -18,6 +18,7 @@ import (
 type run struct {
 	Schedule
 	ctx     context.Context // ends at the first violation
+	began   time.Time
 	cluster *clustertest.Cluster
 	// topics are the lines that describe the topics: those of the setup, and the create steps so far.
 	topics       atomic.Pointer[[]Step]
@@ -82,7 +83,7 @@ func newRun(ctx context.Context, t *testing.T, s Schedule, c *clustertest.Cluste
 	r := &run{
 		Schedule: s, ctx: ctx, cluster: c, history: h, t: t, machines: map[*clustertest.Node]*machine{},
 		clients: map[string]*client{}, deferred: make(chan func(), len(s.Steps)+1),
-		supervisor: time.NewTicker(supervisorInterval),
+		supervisor: time.NewTicker(supervisorInterval), began: time.Now(),
 	}
 	r.topics.Store(&s.Setup)
 	r.progress = r.newProgressModel()
@@ -185,6 +186,12 @@ func clusterConfig(s Step, h *history) clustertest.Config {
 	}
 	if s.Text("mode") == "zookeeper" {
 		config.ZooKeepers = 1
+	}
+	if s.Number("ordinary") > 0 {
+		config.OnLog = func(line string) {
+			h.countRecoveryPaths(line)
+			h.checkOrdinaryLine(line)
+		}
 	}
 	if s.Number("dirs") > 1 {
 		config.Properties = append(config.Properties, "log.dirs="+strings.Join(logDirs, ","))

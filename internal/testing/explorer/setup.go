@@ -68,7 +68,7 @@ func (r *run) setUp() {
 	for _, n := range r.cluster.Nodes {
 		r.machines[n] = &machine{advertised: n.Host}
 		r.cluster.Net.SetName(directName(n), n.Host)
-		n.CrashAt = r.crashHook(n)
+		n.CrashAt, n.WrapDisk = r.crashHook(n), r.watchDisk(n)
 		n.Format.Features = []string{
 			fmt.Sprint(meta.FeatureTransaction, "=", cmp.Or(r.Cluster.Number("txn"), 2)),
 		}
@@ -76,6 +76,7 @@ func (r *run) setUp() {
 			n.Format.Features = append(n.Format.Features, meta.FeatureELR+"=0")
 		}
 	}
+	r.setPaces()
 	r.cluster.Start()
 	r.waitUntil(recoveryLimit, func() bool { return r.unhealthyBrokers() == nil })
 	r.await("setup", func(c *client) error {

@@ -24,6 +24,8 @@ const (
 const (
 	replicasDiffer  Kind = "replicas differ"
 	epochFileWrong  Kind = "leader epoch file disagrees with the batches"
+	copyGivenUp     Kind = "copy given up"
+	needlessRepair  Kind = "repair without a fault"
 	transactionOpen Kind = "transaction stays open"
 	noRecovery      Kind = "cluster does not recover"
 	noProgress      Kind = "client makes no progress"

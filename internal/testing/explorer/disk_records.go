@@ -1,0 +1,79 @@
+package explorer
+
+import (
+	"path"
+	"strings"
+
+	"github.com/kalda/kalda/internal/disk/vfs"
+	"github.com/kalda/kalda/internal/format/batch"
+)
+
+// diskRecord is a record or a marker in an intact batch of a segment.
+type diskRecord struct {
+	entry
+	key       string
+	tombstone bool
+	batch     batch.View
+}
+
+// recordsIn returns the records in the intact batches of some segments, also those that follow damage.
+func recordsIn(disk *vfs.Mem, segments ...string) (found []diskRecord) {
+	for _, name := range segments {
+		rest, _ := vfs.ReadFile(disk, name) // It need not exist.
+		for len(rest) >= batch.HeaderSize {
+			var records []batch.Record
+			v, following, err := batch.Next(rest)
+			if err == nil {
+				records, err = decodeBatch(v)
+			}
+			if err != nil {
+				rest = rest[1:]
+				continue
+			}
+			for _, r := range records {
+				found = append(found, diskRecord{newEntry(v, r), string(r.Key), r.Value == nil, v})
+			}
+			rest = following
+		}
+	}
+	return found
+}
+
+// topicOfFolder returns the topic that a broker would serve from a folder, or "". A stray has none.
+func topicOfFolder(folder string) string {
+	topic, isPartition := strings.CutSuffix(path.Base(folder), "-0")
+	if !isPartition || isMetadata(folder) {
+		return ""
+	}
+	return topic
+}
+
+// diskLog is a set of records of one topic.
+type diskLog struct {
+	has       map[entry]bool
+	lastOfKey map[string]int64
+}
+
+// logOnDisks returns the records of a topic that the disks' brokers can serve. These include the records in a
+// .swap file, because every start completes a swap.
+func logOnDisks(topic string, disks ...*vfs.Mem) diskLog {
+	log := diskLog{has: map[entry]bool{}, lastOfKey: map[string]int64{}}
+	for _, disk := range disks {
+		for _, dir := range logDirs {
+			folder := path.Join(dir, topic+"-0")
+			segments := append(filesIn(disk, folder, ".log"), filesIn(disk, folder, ".log.swap")...)
+			for _, record := range recordsIn(disk, segments...) {
+				log.has[record.entry] = true
+				log.noteKey(record)
+			}
+		}
+	}
+	return log
+}
+
+func (l diskLog) noteKey(record diskRecord) {
+	l.lastOfKey[record.key] = max(l.lastOfKey[record.key], record.offset)
+}
+
+// supersedes reports whether the log has a later record with the same key.
+func (l diskLog) supersedes(record diskRecord) bool { return l.lastOfKey[record.key] > record.offset }
