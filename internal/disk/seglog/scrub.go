@@ -10,9 +10,24 @@ import (
 // Scrub verifies about maxBytes of batches, starting at offset from, and adds any damage to Holes. It returns
 // the offset at which to continue, even after an error, and how many bytes it read.
 func (l *Log) Scrub(from batch.Offset, maxBytes int64) (next batch.Offset, read int64, err error) {
+	return l.scrubFrom(from, maxBytes, l.LocalStart)
+}
+
+// ScrubDeleted is Scrub for the batches before the start of the log. They stay in their segment, where a
+// replay or a rebuild of the indexes still reads them, so a wrong base offset there must be corrected too.
+// next is at most the start of the log.
+func (l *Log) ScrubDeleted(from batch.Offset, maxBytes int64) (next batch.Offset, read int64, err error) {
+	next, read, err = l.scrubFrom(from, maxBytes, l.FirstSegmentBase)
+	return min(next, l.LocalStart()), read, err
+}
+
+// scrubFrom skips the offsets before lowest, which is known only once the log is loaded.
+func (l *Log) scrubFrom(
+	from batch.Offset, maxBytes int64, lowest func() batch.Offset,
+) (next batch.Offset, read int64, err error) {
 	err = l.ensureLoaded()
 	end, segs := l.EndOffset(), l.segments()
-	from = max(from, l.LocalStart())
+	from = max(from, lowest())
 	i := floorSegment(segs, from)
 	if err != nil || from >= end || i < 0 {
 		return max(from, end), 0, err

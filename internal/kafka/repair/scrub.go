@@ -32,7 +32,7 @@ func (r *repairer) scrubLoop(ctx context.Context) {
 		parts := slices.Collect(r.Table().Replicated)
 		for _, i := range rand.Perm(len(parts)) { // so that frequent restarts do not starve the last ones
 			p := parts[i]
-			for at, end := p.LogStart(), p.LEO(); at < min(end, p.LEO()) && !p.Offline(); {
+			for at, end := batch.Offset(0), p.LEO(); at < min(end, p.LEO()) && !p.Offline(); {
 				var read int64
 				at, read = r.scrub(p, at)
 				unpaced += max(read, seekCost)
@@ -52,6 +52,11 @@ func (r *repairer) scrubLoop(ctx context.Context) {
 // scrub verifies one step of a log. The log reports the damage that it finds.
 func (r *repairer) scrub(p *partition.Partition, from batch.Offset) (next batch.Offset, read int64) {
 	log := p.Log()
+	if from < log.LocalStart() && log.FirstSegmentBase() < log.LocalStart() {
+		next, read, _ = log.ScrubDeleted(from, scrubStep) // Nobody needs a repair of deleted records.
+		return next, read
+	}
+	from = max(from, log.LocalStart())
 	next, read, err := log.Scrub(from, scrubStep)
 	if isBeyondRepair(err) { // A second look rules out a truncation that ran at the same time.
 		next, read, err = log.Scrub(from, scrubStep)

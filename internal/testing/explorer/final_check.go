@@ -24,7 +24,19 @@ const lastGroup = "last-group"
 func (r *run) finish() { r.inStages(r.verify, r.conclude) }
 
 // conclude runs the checks that no step can follow.
-func (r *run) conclude() { r.inStages(r.checkOutcomesFromEachOffset, r.stopAll, r.checkEpochFiles) }
+func (r *run) conclude() {
+	r.inStages(r.checkOutcomesFromEachOffset, r.awaitScrub, r.stopAll, r.checkEpochFiles)
+}
+
+// scrubPeriod is a little longer than a broker rests between two scrubs of its logs.
+const scrubPeriod = 70 * time.Second
+
+// awaitScrub gives the brokers the time to find damage that no reader has met.
+func (r *run) awaitScrub() {
+	if len(r.loss.damaged) > 0 {
+		r.wait(scrubPeriod)
+	}
+}
 
 // verify heals the cluster and checks it. The replicas are compared before anything new is written, because
 // new records can repair the states that an idle partition would keep.

@@ -1,8 +1,6 @@
 package explorer
 
 import (
-	"os"
-	"path/filepath"
 	"strings"
 	"testing"
 )
@@ -17,20 +15,6 @@ func TestParseNamesTheMistake(t *testing.T) {
 	} {
 		if _, err := language().Parse(text); err == nil || !strings.Contains(err.Error(), want) {
 			t.Errorf("%q: got %v, want %s", text, err, want)
-		}
-	}
-}
-
-// These schedules show known faults of Kalda. Each moves to testdata/schedules with its fix.
-func TestFailingSchedulesParse(t *testing.T) {
-	paths, _ := filepath.Glob("testdata/failing/*.txt")
-	for _, path := range paths {
-		text, err := os.ReadFile(path)
-		if err == nil {
-			_, err = language().Parse(string(text))
-		}
-		if err != nil {
-			t.Errorf("%s: %v", path, err)
 		}
 	}
 }
