@@ -52,7 +52,7 @@ EXPLORER_kafka     := internal/testing/explorer
 EXPLORER_zookeeper := internal/testing/explorer/zookeeper
 EXPLORER = $(or $(EXPLORER_$(or $(SYSTEM),kafka)),$(error SYSTEM must be kafka or zookeeper))
 
-explore: ## random faults on simulated nodes: [SYSTEM=zookeeper] [T=60s] [SEED=] [STORAGE=] [MIRRORS=1] [ORDINARY=1]; CANARIES=1 [ONLY=] finds the planted bugs
+explore: ## random faults on simulated nodes: [SYSTEM=zookeeper] [T=60s] [SEED=] [STORAGE=] [MIRRORS=1] [ORDINARY=1]; CANARIES=1 [ONLY=] [LIMIT=10m] finds the planted bugs
 ifdef CANARIES
 	EXPLORER=$(EXPLORER) tools/canaries.sh $(ONLY)
 else
