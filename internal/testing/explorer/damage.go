@@ -94,9 +94,9 @@ func (r *run) unlink(s Step) {
 	}
 }
 
-// spoil damages or removes a replica's oldest segment, or one in the middle. Unlike damage and unlink, it may hit
-// every replica of a partition, as long as each record stays intact on one of them. The loss model does not know
-// on which, so no reassignment may follow.
+// spoil damages or removes a replica's oldest segment, or one in the middle. Unlike damage and unlink, it may
+// hit every replica of a partition, as long as each record stays intact on one of them. The loss model does
+// not know on which, so no reassignment may follow.
 func (r *run) spoil(s Step) {
 	topic := topicName(s.Text("topic"))
 	for _, n := range r.selectNodes(s.List("node")) {

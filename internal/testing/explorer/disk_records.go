@@ -60,15 +60,24 @@ func logOnDisks(topic string, disks ...*vfs.Mem) diskLog {
 	log := diskLog{has: map[entry]bool{}, lastOfKey: map[string]int64{}}
 	for _, disk := range disks {
 		for _, dir := range logDirs {
-			folder := path.Join(dir, topic+"-0")
-			segments := append(filesIn(disk, folder, ".log"), filesIn(disk, folder, ".log.swap")...)
-			for _, record := range recordsIn(disk, segments...) {
-				log.has[record.entry] = true
-				log.noteKey(record)
-			}
+			log.addFolder(disk, path.Join(dir, topic+"-0"))
 		}
 	}
 	return log
+}
+
+func (l diskLog) addFolder(disk *vfs.Mem, folder string) {
+	segments := append(filesIn(disk, folder, ".log"), filesIn(disk, folder, ".log.swap")...)
+	for _, record := range recordsIn(disk, segments...) {
+		l.has[record.entry] = true
+		l.noteKey(record)
+	}
+}
+
+// foldersBeside returns the other folders of the same partition in a log directory.
+func foldersBeside(disk *vfs.Mem, folder string) []string {
+	all := filesIn(disk, path.Dir(folder), "")
+	return filter(all, func(other string) bool { return strings.HasPrefix(other, folder+".") })
 }
 
 func (l diskLog) noteKey(record diskRecord) {

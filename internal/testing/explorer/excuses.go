@@ -26,7 +26,7 @@ const (
 	laterEpoch      excuse = "excuse: the offset was committed after this coordinator was deposed"
 	batchesRemoved  excuse = "excuse: the producer's batches may have been removed"
 
-	filesInconsistent excuse = "excuse: a node drops batches after a power loss or a restore"
+	filesInconsistent excuse = "excuse: a power loss or a restore has left a gap before the dropped batches"
 	replicaReplaced   excuse = "excuse: a stray or a doubt may be of a moved or deleted replica"
 
 	sourceTruncated excuse = "excuse: a mirror stops, and its source may have lost records"

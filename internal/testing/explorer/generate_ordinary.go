@@ -30,8 +30,8 @@ var (
 	}
 )
 
-// generateOrdinary returns a schedule without a fault. Its brokers apply retention and compaction at different
-// times, so that healthy replicas have different files when the operator changes something.
+// generateOrdinary returns a schedule without a fault. Its brokers apply retention and compaction at
+// different times, so that healthy replicas have different files when the operator changes something.
 func generateOrdinary(seed uint64) Schedule {
 	g := &generator{Rand: rand.New(rand.NewPCG(seed, 7))}
 	g.chooseOrdinaryCluster()
@@ -116,7 +116,8 @@ func (g *generator) lowerAndRaise() {
 	g.loads(2)
 }
 
-// restartCleanly restarts all brokers at once, or some nodes in turn while the clients and the operator go on.
+// restartCleanly restarts all brokers at once, or some nodes in turn while the clients and the operator go
+// on.
 func (g *generator) restartCleanly() {
 	if g.Cluster.Number("combined") == 0 && g.percent(20) {
 		g.add("stop node=brokers")

@@ -34,9 +34,7 @@ var storageFaults = map[string]func(*generator){
 }
 
 // optInStorageFaults run only when selected. docs/dev/testing.md says why.
-var optInStorageFaults = []string{
-	"bystanders", "copies", "header-epochs", "header-offsets", "removed-segments", "scattered", "two-pass-copies",
-}
+var optInStorageFaults = []string{"bystanders", "header-epochs"}
 
 // cacheFiles are the suffixes of the files that a node can rebuild from the batches.
 const cacheFiles = `.index .timeindex leader-epoch-checkpoint recovery-point-offset-checkpoint

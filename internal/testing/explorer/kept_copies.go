@@ -3,16 +3,18 @@ package explorer
 import (
 	"bytes"
 	"cmp"
+	"path"
 	"slices"
 	"time"
 
 	"github.com/kalda/kalda/internal/disk/vfs"
+	"github.com/kalda/kalda/internal/format/logdir"
 	"github.com/kalda/kalda/internal/testing/clustertest"
 )
 
-// No copy is given up: a node never takes an intact, committed record out of its log unless somebody has asked
-// for that. Replies to clients say what is committed, and the files say what a node has. So the check does not
-// depend on how a node repairs its logs, or on what it reports.
+// No copy is given up: a node never takes an intact, committed record out of its log unless somebody has
+// asked for that. Replies to clients say what is committed, and the files say what a node has. So the check
+// does not depend on how a node repairs its logs, or on what it reports.
 
 // logChange is a file operation that a node has just performed on one of its logs.
 type logChange struct {
@@ -22,10 +24,12 @@ type logChange struct {
 	description string
 	wholeFolder bool
 	records     []diskRecord // what the affected files held before
+	// replacements may be about to take the place of a whole folder. Their records count until one has.
+	replacements []string
 }
 
-// committedRecord includes the leader epoch, because a deposed leader may have an uncommitted copy of the same
-// write at the same offset.
+// committedRecord includes the leader epoch, because a deposed leader may have an uncommitted copy of the
+// same write at the same offset.
 type committedRecord struct {
 	topic string
 	entry
@@ -44,6 +48,9 @@ func (r *run) checkCopiesKept(c logChange) {
 	}
 	h.count(copiesCompared)
 	log := logOnDisks(c.topic, c.disk)
+	for _, folder := range c.replacements {
+		log.addFolder(c.disk, folder)
+	}
 	for _, record := range c.records { // A tombstone can go together with the records that it deletes.
 		log.noteKey(record)
 	}
@@ -51,11 +58,31 @@ func (r *run) checkCopiesKept(c logChange) {
 		if log.has[record.entry] || r.policy(c.topic) == "compact" && log.supersedes(record) {
 			continue
 		}
+		cutOff := !c.wholeFolder && h.mayBeInconsistent(c.node.Host) && c.hadGapBefore(record.offset)
 		e := cmp.Or(h.lostSince(h.committedIn(c.topic, record.entry), c.topic),
-			filesInconsistent.when(!c.wholeFolder && h.mayBeInconsistent(c.node.Host)))
+			filesInconsistent.when(cutOff))
 		h.reportUnless(e, copyGivenUp, "%s %s, and no longer has the committed offset %d of %s",
 			c.node.Host, c.description, record.offset, c.topic)
 	}
+}
+
+// hadGapBefore reports whether the log lacked an offset between its first segment's name and the given one.
+func (c logChange) hadGapBefore(offset int64) bool {
+	segments := segmentFiles(c.disk, c.topic)
+	if len(segments) == 0 {
+		return false
+	}
+	present := map[int64]bool{}
+	for _, record := range append(recordsIn(c.disk, segments...), c.records...) {
+		present[record.offset] = true
+	}
+	base, _, _ := logdir.ParseSegmentName(path.Base(segments[0]))
+	for o := int64(base); o < offset; o++ {
+		if !present[o] {
+			return true
+		}
+	}
+	return false
 }
 
 // mayDelete reports whether a topic's settings or a request allow a replica to delete a record, whatever else

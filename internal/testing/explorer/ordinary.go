@@ -5,6 +5,7 @@ import (
 	"path"
 	"regexp"
 	"strings"
+	"sync"
 	"time"
 
 	"github.com/kalda/kalda/internal/disk/vfs"
@@ -12,18 +13,20 @@ import (
 	"github.com/kalda/kalda/internal/testing/clustertest"
 )
 
-// Nothing to repair: a cluster with ordinary=1 meets no fault, only an operator's ordinary acts. So no node may
-// find a log incomplete or damaged, doubt it, repair it or set it aside.
+// Nothing to repair: a cluster with ordinary=1 meets no fault, only an operator's ordinary acts. So no node
+// may find a log incomplete or damaged, doubt it, repair it or set it aside.
 
 // repairLine matches what a node logs when it believes that something is wrong with a log.
-var repairLine = regexp.MustCompile(strings.Join([]string{
-	`repair`, `damaged`, `corrupt`, `(is|are) missing`, `copied again`, `disagrees with the batches`,
-	`does not match the batch`, `do not fit the log`, `does not end at`, `truncating committed`,
-	`truncating a segment`, `shutdown was not clean`, `cannot verify`, `cannot open a log`,
-}, "|"))
+var repairLine = sync.OnceValue(func() *regexp.Regexp {
+	return regexp.MustCompile(strings.Join([]string{
+		`repair`, `damaged`, `corrupt`, `(is|are) missing`, `copied again`, `disagrees with the batches`,
+		`does not match the batch`, `do not fit the log`, `does not end at`, `truncating committed`,
+		`truncating a segment`, `shutdown was not clean`, `cannot verify`, `cannot open a log`,
+	}, "|"))
+})
 
 func (h *history) checkOrdinaryLine(line string) {
-	if strings.HasPrefix(line, "node") && repairLine.MatchString(line) {
+	if strings.HasPrefix(line, "node") && repairLine().MatchString(line) {
 		h.report(needlessRepair, "%s", strings.TrimSpace(line))
 	}
 }

@@ -57,7 +57,9 @@ func (h *history) mayExpireLocked(topic, policy string, written time.Time) bool 
 	if policy == "retention" && time.Since(written) >= shortRetention {
 		return true
 	}
-	return slices.ContainsFunc(h.settings, func(s *setting) bool { return s.topic == topic && s.expires(written) })
+	return slices.ContainsFunc(h.settings, func(s *setting) bool {
+		return s.topic == topic && s.expires(written)
+	})
 }
 
 // expires does not know the size of a log, so retention.bytes may delete any record of its time.

@@ -19,11 +19,17 @@ type watchedDisk struct {
 	run   *run
 	node  *clustertest.Node
 	mu    sync.Mutex // held during a checked operation
+	// swaps has a logChange for each topic whose folder is between the two renames of a swap. It outlasts the
+	// process.
+	swaps *sync.Map
 }
 
 // watchDisk returns a node's clustertest.Node.WrapDisk.
 func (r *run) watchDisk(n *clustertest.Node) func(*vfs.Mem) vfs.FS {
-	return func(files *vfs.Mem) vfs.FS { return &watchedDisk{FS: files, files: files, run: r, node: n} }
+	swaps := new(sync.Map)
+	return func(files *vfs.Mem) vfs.FS {
+		return &watchedDisk{FS: files, files: files, run: r, node: n, swaps: swaps}
+	}
 }
 
 // check performs an operation that may remove or overwrite the named files or folders.
@@ -35,6 +41,7 @@ func (d *watchedDisk) check(description string, operation func() error, names ..
 		change := logChange{node: d.node, disk: d.files, description: description}
 		if topic := topicOfFolder(name); topic != "" {
 			change.topic, change.wholeFolder = topic, true
+			change.replacements = foldersBeside(d.files, name)
 			change.records = recordsIn(d.files, filesIn(d.files, name, ".log")...)
 		} else if topic := topicOfFolder(path.Dir(name)); topic != "" && isSegment(name) {
 			change.topic = topic
@@ -47,7 +54,36 @@ func (d *watchedDisk) check(description string, operation func() error, names ..
 	err := operation()
 	for _, change := range changes {
 		d.run.checkCopiesKept(change)
+		if len(change.replacements) > 0 {
+			d.swaps.Store(change.topic, change)
+		}
 	}
+	for _, name := range names {
+		d.checkFinishedSwap(topicOfFolder(name))
+	}
+	return err
+}
+
+// checkFinishedSwap requires the old folder's records as soon as a topic has a folder again.
+func (d *watchedDisk) checkFinishedSwap(topic string) {
+	pending, swapping := d.swaps.Load(topic)
+	if !swapping {
+		return
+	}
+	folder := partitionDir(d.files, topic)
+	if _, err := d.files.Stat(folder); err != nil || topicOfFolder(folder) == "" {
+		return
+	}
+	d.swaps.Delete(topic)
+	if change := pending.(logChange); change.disk == d.files { // Otherwise a fault has changed the disk since.
+		change.replacements = nil
+		d.run.checkCopiesKept(change)
+	}
+}
+
+func (d *watchedDisk) MkdirAll(name string, perm fs.FileMode) error {
+	err := d.FS.MkdirAll(name, perm)
+	d.checkFinishedSwap(topicOfFolder(name))
 	return err
 }
 
