@@ -132,7 +132,7 @@ func (r *run) othersHave(n *clustertest.Node, topic string, records []diskRecord
 		}
 	}
 	log := logOnDisks(topic, disks...)
-	return every(records, func(record diskRecord) bool { return log.has[record.entry] })
+	return every(records, log.has)
 }
 
 func spoilSegment(disk *vfs.Mem, name string, s Step) error {

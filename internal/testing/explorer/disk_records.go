@@ -50,14 +50,14 @@ func topicOfFolder(folder string) string {
 
 // diskLog is a set of records of one topic.
 type diskLog struct {
-	has       map[entry]bool
+	entries   map[entry]bool
 	lastOfKey map[string]int64
 }
 
 // logOnDisks returns the records of a topic that the disks' brokers can serve. These include the records in a
 // .swap file, because every start completes a swap.
 func logOnDisks(topic string, disks ...*vfs.Mem) diskLog {
-	log := diskLog{has: map[entry]bool{}, lastOfKey: map[string]int64{}}
+	log := diskLog{entries: map[entry]bool{}, lastOfKey: map[string]int64{}}
 	for _, disk := range disks {
 		for _, dir := range logDirs {
 			log.addFolder(disk, path.Join(dir, topic+"-0"))
@@ -69,7 +69,7 @@ func logOnDisks(topic string, disks ...*vfs.Mem) diskLog {
 func (l diskLog) addFolder(disk *vfs.Mem, folder string) {
 	segments := append(filesIn(disk, folder, ".log"), filesIn(disk, folder, ".log.swap")...)
 	for _, record := range recordsIn(disk, segments...) {
-		l.has[record.entry] = true
+		l.entries[record.withoutEpoch()] = true
 		l.noteKey(record)
 	}
 }
@@ -78,6 +78,14 @@ func (l diskLog) addFolder(disk *vfs.Mem, folder string) {
 func foldersBeside(disk *vfs.Mem, folder string) []string {
 	all := filesIn(disk, path.Dir(folder), "")
 	return filter(all, func(other string) bool { return strings.HasPrefix(other, folder+".") })
+}
+
+func (l diskLog) has(record diskRecord) bool { return l.entries[record.withoutEpoch()] }
+
+// withoutEpoch leaves out a field that no checksum covers, and that a repair may therefore correct.
+func (e entry) withoutEpoch() entry {
+	e.leaderEpoch = 0
+	return e
 }
 
 func (l diskLog) noteKey(record diskRecord) {

@@ -55,7 +55,7 @@ func (r *run) checkCopiesKept(c logChange) {
 		log.noteKey(record)
 	}
 	for _, record := range required {
-		if log.has[record.entry] || r.policy(c.topic) == "compact" && log.supersedes(record) {
+		if log.has(record) || r.policy(c.topic) == "compact" && log.supersedes(record) {
 			continue
 		}
 		cutOff := !c.wholeFolder && h.mayBeInconsistent(c.node.Host) && c.hadGapBefore(record.offset)
