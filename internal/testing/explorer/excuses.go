@@ -139,8 +139,13 @@ func (h *history) settled() {
 	h.period++
 }
 
-func (h *history) noteLostData(host string) {
+func (h *history) noteLostData(host string) { h.noteLosingData(host, 0) }
+
+// noteLosingData takes a fault that also destroys what the host writes for some time.
+func (h *history) noteLosingData(host string, lasting time.Duration) {
 	defer h.lock()()
 	h.reached["destructive fault"]++
-	h.lostDataAt[host] = time.Now()
+	if until := time.Now().Add(lasting); until.After(h.lostDataAt[host]) {
+		h.lostDataAt[host] = until
+	}
 }
