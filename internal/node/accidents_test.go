@@ -214,10 +214,56 @@ func TestFaults_HarmlessChangesAreServed(t *testing.T) {
 func TestFaults_UnfinishedMoveWithoutItsSourceIsRefused(t *testing.T) {
 	s := newSite(t, "stopped")
 	s.move("b/sync-1", "b/sync-1.0123456789abcdef0123456789abcdef-future")
-	before := s.tree()
-	err := s.mustRefuse("unfinished move")
-	if !maps.Equal(before, s.tree()) {
-		t.Errorf("a refused start changed files: %v", err)
+	s.mustKeepOffline("sync-1", "unfinished move")
+}
+
+// mustKeepOffline runs the node twice. It must serve all but one replica, and leave that one's files alone.
+func (s *site) mustKeepOffline(name, reason string) {
+	s.t.Helper()
+	files := func() map[string]string {
+		tree := s.tree()
+		maps.DeleteFunc(tree, func(path, _ string) bool { return !strings.Contains(path, "/"+name) })
+		return tree
+	}
+	before := files()
+	for range 2 {
+		r, err := s.boot()
+		s.must(err)
+		wrong := s.shortfall(r)
+		if len(wrong) != 1 || wrong[name] == nil || errors.Is(wrong[name], errSilentLoss) {
+			s.t.Fatalf("not served: %v, want an error for %s", wrong, name)
+		}
+		if got := fmt.Sprint(r.n.report().KeptOffline); got != "["+name+"]" || !strings.Contains(r.log.String(), reason) {
+			s.t.Fatalf("reported %s, want %s with %q\n%s", got, name, reason, r.log)
+		}
+		s.must(r.end())
+	}
+	if !maps.Equal(before, files()) {
+		s.t.Errorf("the files of %s have changed", name)
+	}
+}
+
+func TestFaults_OneReplicaIsOfflineUntilItIsRestored(t *testing.T) {
+	for want, accident := range map[string]func(*site){
+		"the same folder":      func(s *site) { s.link("b/trimmed-0", "a/trimmed-0"); s.acceptLosses() },
+		"cannot be reached":    func(s *site) { s.remove("b/trimmed-0"); s.link("unmounted/x", "b/trimmed-0") },
+		"belongs to the topic": func(s *site) { s.move("b/trimmed-0", "b/other-0") },
+		"folder is missing":    func(s *site) { s.remove("b/trimmed-0") },
+		"does not know": func(s *site) {
+			s.edit("b/trimmed-0/partition.metadata", func([]byte) []byte {
+				return []byte("version: 0\ntopic_id: AAECAwQFBgcICQoLDA0ODw")
+			})
+		},
+	} {
+		t.Run(want, func(t *testing.T) {
+			s := newSite(t, "stopped")
+			accident(s)
+			s.mustKeepOffline("trimmed-0", want)
+			for _, undo := range slices.Backward(s.undo) {
+				undo()
+			}
+			s.mustServeAll()
+		})
 	}
 }
 
@@ -229,8 +275,6 @@ func TestFaults_ConflictsAreRefused(t *testing.T) {
 		"not valid JSON": func(s *site) {
 			s.edit("a/__cluster_metadata-0/quorum-state", func(b []byte) []byte { return b[:9] })
 		},
-		"the same folder":          func(s *site) { s.link("a/txn-0", "b/txn-0") },
-		"belongs to the topic txn": func(s *site) { s.move("a/txn-0", "a/other-0") },
 	} {
 		t.Run(want, func(t *testing.T) {
 			s := newSite(t, "stopped")
@@ -260,7 +304,11 @@ func TestFaults_LossesAreRefusedUntilAccepted(t *testing.T) {
 		t.Run(want, func(t *testing.T) {
 			s := newSite(t, "stopped")
 			accident(s)
-			_ = s.mustRefuse(want)
+			if want == "is missing or was emptied" || want == "but had reached" {
+				_ = s.mustRefuse(want)
+			} else {
+				s.mustKeepOffline("sync-1", want)
+			}
 			s.acceptLosses()
 			for range 3 {
 				r, err := s.boot()

@@ -197,6 +197,9 @@ func (n *kraftNode) reportMetadataDir(r *health.Report) {
 
 func (n *Node) reportDamage(r *health.Report) {
 	for p := range n.broker.Host().Table().Partitions() {
+		if n.broker.LogDirs().KeepsOffline(p) && len(r.KeptOffline) < health.MaxListed {
+			r.KeptOffline = append(r.KeptOffline, healthID(p))
+		}
 		if p.Offline() || len(r.Damage) == health.MaxListed {
 			continue
 		}

@@ -21,6 +21,7 @@ type identity struct {
 	metadataDir meta.UUID
 	failed      map[string]error // the log directories that cannot be read
 	missing     startup.MissingOffsets
+	offline     startup.OfflineReplicas
 	history     *storage.History
 }
 
@@ -44,6 +45,7 @@ func identityOf(found *storage.Checked, c *config.Server, log *slog.Logger) iden
 	found.LogWarnings(log)
 	id := identity{cluster: found.ClusterID, metadataDir: found.Metadata.ID, failed: found.Failed}
 	id.history, id.missing = found.History, found.Missing
+	id.offline = found.Offline
 	if id.history != nil {
 		id.history.Log = obs.RateLimited(log)
 	}

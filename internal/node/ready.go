@@ -42,3 +42,16 @@ func (n *Node) SeesBroker(id int32) bool {
 	b := n.broker.Image().Broker(meta.NodeID(id))
 	return b != nil && !b.Fenced
 }
+
+// OfflineReplicas names the hosted replicas that the start has kept offline because of a loss or a conflict.
+func (n *Node) OfflineReplicas() (names []string) {
+	if n.broker == nil {
+		return nil
+	}
+	for p := range n.broker.Host().Table().Partitions() {
+		if n.broker.LogDirs().KeepsOffline(p) {
+			names = append(names, p.String())
+		}
+	}
+	return names
+}

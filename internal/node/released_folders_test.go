@@ -114,6 +114,10 @@ func (s *site) shortfall(r *rig) map[string]error {
 	var offset int64
 	var err error
 	s.awaitLeader(r, "__consumer_offsets", 0)
+	if slices.Contains(r.n.OfflineReplicas(), "__consumer_offsets-0") {
+		wrong["__consumer_offsets-0"] = kerr.CoordinatorNotAvailable
+		return wrong
+	}
 	await(s.t, "the group coordinator", func() bool {
 		offset, err = r.committed()
 		return !errors.Is(err, errNoAnswer)

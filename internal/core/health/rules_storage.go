@@ -10,6 +10,7 @@ import (
 func (e *evaluation) checkStorage(id meta.NodeID, r *Report) {
 	node := e.subject(id)
 	damage := e.checkDamage(id, r)
+	e.checkKeptOffline(id, r)
 	if r.Uncleanable > 0 {
 		e.addOrFold(node.finding(CompactionFailing, Warning,
 			fmt.Sprintf("%s cannot compact %d of its logs", node, r.Uncleanable),
@@ -25,6 +26,23 @@ func (e *evaluation) checkStorage(id meta.NodeID, r *Report) {
 		e.add(node.finding(UncleanElection, Warning,
 			fmt.Sprintf("%s, as the controller, elected a leader that was out of sync in the last %.0f minutes", node, uncleanElectionMemory.Minutes()),
 			"Find the partitions with `grep -i unclean` in that node's log, and tell their owners."))
+	}
+}
+
+func (e *evaluation) checkKeptOffline(id meta.NodeID, r *Report) {
+	if len(r.KeptOffline) == 0 {
+		return
+	}
+	var names examples
+	for _, p := range r.KeptOffline {
+		names.add(e.partitionName(p))
+	}
+	node := e.subject(id)
+	f := e.add(node.finding(RecordsDamaged, Error,
+		fmt.Sprintf("%s keeps %s offline, because files were missing or misplaced when it started", node, &names),
+		"The broker's log names the files. Stop the broker, and restore them or run `kalda doctor --accept-loss server.properties`. Or delete the topic."))
+	for _, p := range r.KeptOffline {
+		e.replicaFaults[replicaID{p, id}] = f
 	}
 }
 

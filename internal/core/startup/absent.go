@@ -25,10 +25,10 @@ func (pl *planner) checkAbsent(r *replica) {
 		switch {
 		case !listed || d.explainsEntry(r):
 			continue
-		case d.isLiveCopy() && !pl.mayBeInMissingDir(r): // The folders were listed before the checkpoint was read.
-			pl.reportEmpty(r)
+		case d.isLiveCopy() && !pl.mayBeInMissingDir(r) && !r.wasOffline:
+			pl.reportEmpty(r) // The folders were listed before the checkpoint was read.
 		// A folder is listed before it is synced, so a power loss may remove one that had no durable records.
-		case end > 0 || !d.Clean && d.SameBoot:
+		case end > 0, !d.Clean && d.SameBoot, r.wasOffline:
 			pl.reportLoss(r, d.PathOf(r.String()), "the partition's folder is missing", restoreFolder)
 		case !d.Clean: // The checkpoint may be older than the partition's first records.
 			pl.reportEmpty(r)
@@ -40,6 +40,8 @@ func (pl *planner) checkAbsent(r *replica) {
 	case pl.mayBeInMissingDir(r), pl.wouldTruncateOtherReplicas(r):
 		pl.reportLoss(r, r.String(), "the partition is in none of "+strings.Join(pl.LogDirs, ", ")+
 			", and a log directory of the last run is missing or was emptied", restoreFolder)
+	case r.wasOffline:
+		pl.reportLoss(r, r.String(), "the partition's folder is missing", restoreFolder)
 	default:
 		pl.reportEmpty(r)
 	}
@@ -63,6 +65,17 @@ func (pl *planner) mayBeInMissingDir(r *replica) bool {
 	return !slices.ContainsFunc(pl.plan.Dirs, func(d *Dir) bool {
 		return d.ID == r.dirID && d.HoldsPartitions
 	})
+}
+
+// isDirMissing reports whether the loss of a whole directory may explain what r lacks. The usual cause is a
+// disk that is not mounted. A start would format the mount point, and copy the other replicas into it.
+func (pl *planner) isDirMissing(r *replica) bool {
+	ownDirIsMissing := r.dirID != meta.DirLost && pl.mayBeInMissingDir(r)
+	return !pl.AnyDirFailed && (ownDirIsMissing || pl.lacksRegisteredDir() || pl.wouldTruncateOtherReplicas(r))
+}
+
+func (pl *planner) hasUnformattedDir() bool {
+	return slices.ContainsFunc(pl.plan.Dirs, func(d *Dir) bool { return !d.Formatted })
 }
 
 // lacksRegisteredDir reports whether a directory that the broker last registered with is not there.
@@ -95,6 +108,5 @@ func (pl *planner) reportEmpty(r *replica) {
 func (pl *planner) wouldTruncateOtherReplicas(r *replica) bool {
 	p := pl.Image.Topic(r.Topic).Partition(r.Partition)
 	hasBeenLed := p.Leader != meta.NoNode || p.LeaderEpoch > 0
-	return pl.ZooKeeper && !r.refetchable && len(p.Replicas) > 1 && hasBeenLed &&
-		slices.ContainsFunc(pl.plan.Dirs, func(d *Dir) bool { return !d.Formatted })
+	return pl.ZooKeeper && !r.refetchable && len(p.Replicas) > 1 && hasBeenLed && pl.hasUnformattedDir()
 }

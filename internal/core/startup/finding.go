@@ -6,8 +6,8 @@ type Severity int8
 // The severities.
 const (
 	Warning  Severity = iota // The node logs it and starts.
-	Loss                     // The node starts only after the operator has accepted the loss.
-	Conflict                 // The node does not start until the folders are corrected.
+	Loss                     // The files must be restored, or the operator must accept the loss.
+	Conflict                 // The folders must be corrected.
 )
 
 // Finding describes data that is missing or in the wrong place.
@@ -17,11 +17,16 @@ type Finding struct {
 	Problem  string
 	Remedy   string
 	Accepted bool // a Loss that the operator turned into a Warning
+	// Replica names the replica that a Loss or a Conflict keeps offline. Without one, the node does not start.
+	Replica string
 }
+
+// StopsNode reports whether the finding keeps the whole node from starting.
+func (f Finding) StopsNode() bool { return f.Severity != Warning && f.Replica == "" }
 
 // Key identifies an accepted finding. Changing the Problem text of a Loss therefore voids the
 // acceptances that are stored on disk.
-func (f *Finding) Key() string { return f.Path + ": " + f.Problem }
+func (f Finding) Key() string { return f.Path + ": " + f.Problem }
 
 // AcceptedRemedy replaces the remedy of a loss that the operator has accepted.
 const AcceptedRemedy = "The loss was accepted with `kalda doctor --accept-loss`."
@@ -37,7 +42,7 @@ func (a AcceptedLosses) NewFinding(s Severity, path, problem, remedy string) Fin
 	case a[f.Key()]:
 		f.Severity, f.Accepted, f.Remedy = Warning, true, AcceptedRemedy
 	default:
-		f.Remedy += " To start without this data, run `kalda doctor --accept-loss` on the configuration file."
+		f.Remedy += " To continue without this data, run `kalda doctor --accept-loss` on the configuration file while the node is stopped."
 	}
 	return f
 }

@@ -39,7 +39,10 @@ func (pl *planner) checkReplica(r *replica) {
 	}
 	for _, other := range folders {
 		// A move that is interrupted in its last step leaves the source behind, but never with more records.
-		if other.End() > used.End() || other.HasData() && other.TopicID != used.TopicID {
+		// The metadata no longer names the directory of a replica that was offline, so either may be its log.
+		undecided := r.wasOffline && other.State == logdir.FolderLive && !other.HasSwitchMarker
+		contradicts := other.End() > used.End() || undecided && other.End() < used.End()
+		if contradicts || other.HasData() && other.TopicID != used.TopicID {
 			pl.reportLoss(r, used.Path, fmt.Sprintf("the partition ends at offset %d here, and is also in %s, where it ends at %d", used.End(), other.Path, other.End()),
 				"The start would rename that second folder to -stray. If it is the right one, take this one out of the log directories.")
 		}
@@ -96,7 +99,7 @@ func (pl *planner) checkpointsOf(r *replica, f folder) *Dir {
 	}
 	for _, d := range pl.plan.Dirs {
 		_, listed := d.RecoveryPoints[tp]
-		if !listed || !d.Clean && d.ID != r.dirID || d.explainsEntry(r) {
+		if !listed || !d.Clean && d.ID != r.dirID && !r.wasOffline || d.explainsEntry(r) {
 			continue
 		}
 		if start, ok := d.StartOffsets[tp]; ok {

@@ -10,6 +10,10 @@ import (
 // checkLastRun distrusts a directory whose side files overstate what its last run has left.
 func (pl *planner) checkLastRun(d *Dir) {
 	self := pl.Image.Broker(pl.Self)
+	showsLostWrites := func(f *logdir.Folder) bool {
+		wasOpen := !pl.WasOffline.Has(f.TopicPartition, f.TopicID)
+		return wasOpen && f.BrokenLink == "" && d.showsLostWrites(f)
+	}
 	var problem string
 	switch {
 	// A start that failed before it opened the directory can leave this state too.
@@ -17,7 +21,7 @@ func (pl *planner) checkLastRun(d *Dir) {
 		problem = fmt.Sprintf("the directory is older than the metadata log: it was closed in broker epoch %d, and the last run had epoch %d", d.BrokerEpoch, self.Epoch)
 	case d.isLiveCopy():
 		problem = "the directory is a copy from a node that had not stopped cleanly"
-	case !d.Clean && d.SameBoot && slices.ContainsFunc(d.Folders, d.showsLostWrites):
+	case !d.Clean && d.SameBoot && slices.ContainsFunc(d.Folders, showsLostWrites):
 		problem = "the directory has lost writes, although the machine has not restarted"
 	default:
 		return

@@ -18,6 +18,8 @@ type Input struct {
 	CleanupPolicy string   // log.cleanup.policy
 	AnyDirFailed  bool     // A log directory cannot be read.
 	Accepted      AcceptedLosses
+	WasOffline    OfflineReplicas // Plan.Offline of the last start
+	Aliases       []Alias
 }
 
 // Metadata is the node's copy of the metadata, which may be outdated.
@@ -58,6 +60,7 @@ const (
 	Open        Action = "open"
 	OpenInDoubt Action = "open in doubt"
 	CopyAgain   Action = "copy again if another replica has the missing offsets"
+	KeepOffline Action = "keep offline"
 	Refuse      Action = "refuse"
 )
 
@@ -70,6 +73,7 @@ type MissingOffsets map[logdir.TopicPartition][]Range
 // Plan is what a start does.
 type Plan struct {
 	Actions  map[logdir.TopicPartition]Action // for each replica that the metadata places on the node
+	Offline  OfflineReplicas                  // the replicas that the broker must not open
 	Findings []Finding                        // the reasons
 	Dirs     []*Dir                           // in the order of the input
 	InDoubt  map[logdir.TopicPartition]bool   // the logs that may lack their newest records
@@ -92,6 +96,7 @@ type folder struct {
 // Make compares the folders with the metadata, in both directions. It does not change its arguments.
 func Make(in Input, dirs []Dir) Plan {
 	pl := &planner{Input: in, folders: map[logdir.TopicPartition][]folder{}}
+	pl.plan.Offline = OfflineReplicas{}
 	pl.plan.Actions = map[logdir.TopicPartition]Action{}
 	pl.plan.InDoubt = map[logdir.TopicPartition]bool{}
 	pl.plan.Missing = MissingOffsets{}
@@ -102,6 +107,8 @@ func Make(in Input, dirs []Dir) Plan {
 			pl.folders[f.TopicPartition] = append(pl.folders[f.TopicPartition], folder{f, &d})
 		}
 	}
+	pl.checkLinks()
+	pl.keepOfflineWithoutMetadata()
 	pl.identifyFolders()
 	for _, d := range pl.plan.Dirs {
 		pl.checkLastRun(d)
@@ -123,15 +130,24 @@ func Make(in Input, dirs []Dir) Plan {
 	for _, d := range pl.plan.Dirs {
 		pl.checkUnassigned(d)
 	}
+	pl.finishOffline(dirs)
 	return pl.plan
 }
 
 func (pl *planner) decide(r *replica) Action {
-	earlier := len(pl.plan.Findings)
+	if pl.staysOffline(r.TopicPartition) {
+		return KeepOffline
+	}
+	earlier, wasUnclean := len(pl.plan.Findings), pl.plan.Unclean
 	pl.checkReplica(r)
+	needsOperator := slices.ContainsFunc(pl.plan.Findings[earlier:], Finding.StopsNode)
 	switch {
-	case slices.ContainsFunc(pl.plan.Findings[earlier:], func(f Finding) bool { return f.Severity != Warning }):
+	case needsOperator && pl.isDirMissing(r):
 		return Refuse
+	case needsOperator:
+		pl.keepOffline(r.TopicPartition, r.topicID, earlier)
+		pl.plan.Unclean = wasUnclean // It cannot lead, so the broker's other replicas may stay eligible.
+		return KeepOffline
 	case len(pl.plan.Missing[r.TopicPartition]) > 0 && r.replicated && len(pl.plan.Findings) > earlier:
 		return CopyAgain
 	case pl.plan.InDoubt[r.TopicPartition]:

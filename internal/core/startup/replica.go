@@ -18,6 +18,7 @@ type replica struct {
 	expires     bool // Retention deletes its oldest segments.
 	replicated  bool
 	refetchable bool // Another replica has all committed records.
+	wasOffline  bool // The last start kept it offline.
 }
 
 func (pl *planner) newReplica(t *meta.Topic, number int32) *replica {
@@ -30,8 +31,16 @@ func (pl *planner) newReplica(t *meta.Topic, number int32) *replica {
 		replicated:     len(p.Replicas) > 1,
 		refetchable:    isRefetchable(p, pl.Self),
 	}
-	if pl.ZooKeeper {
+	r.wasOffline = pl.WasOffline.Has(r.TopicPartition, t.ID)
+	switch {
+	case pl.ZooKeeper && pl.hasUnformattedDir():
 		r.refetchable = hasLiveSuccessor(pl.Image, p, pl.Self)
+	case pl.ZooKeeper:
+		// If the other members are stopped, this broker becomes the only one, and they cannot be elected when they
+		// return. So the replica must not stay offline. It waits for them, and catches up.
+		r.refetchable = len(p.ISR) == 0 || hasOtherCandidate(p, pl.Self)
+	case r.wasOffline: // It may have left the ISR and the ELR as their last member.
+		r.refetchable = hasOtherCandidate(p, pl.Self)
 	}
 	if i := slices.Index(p.Replicas, pl.Self); i < len(p.Dirs) {
 		r.dirID = p.Dirs[i]
@@ -49,6 +58,11 @@ func isRefetchable(p *meta.Partition, self meta.NodeID) bool {
 		candidates = p.Replicas
 	}
 	return slices.ContainsFunc(candidates, func(id meta.NodeID) bool { return id != self })
+}
+
+// hasOtherCandidate reports whether another replica is in the ISR or the ELR.
+func hasOtherCandidate(p *meta.Partition, self meta.NodeID) bool {
+	return slices.ContainsFunc(slices.Concat(p.ISR, p.ELR), func(id meta.NodeID) bool { return id != self })
 }
 
 // hasLiveSuccessor is isRefetchable for ZooKeeper mode. A broker's registration in that mode cannot report

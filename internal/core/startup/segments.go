@@ -150,7 +150,7 @@ func (pl *planner) checkEnd(r *replica, f folder, source *Dir) {
 		reached, evidence = start, source.PathOf(logdir.FileStartOffsets)
 	}
 	// The checkpoints of a running node are copied at another time than its segments, and so prove no loss.
-	proven := end < reached && (source.Clean || len(f.Segments) == 0)
+	proven := end < reached && (source.Clean || len(f.Segments) == 0 || r.wasOffline)
 	if (source.Clean || source.SameBoot || source.Distrusted) && f.LastSnapshotOffset > reached {
 		reached, evidence = f.LastSnapshotOffset, "its producer snapshot"
 	}
@@ -172,7 +172,7 @@ func (pl *planner) checkEnd(r *replica, f folder, source *Dir) {
 		pl.markInDoubt(tp) // The broker itself was discarding these records.
 	case proven: // New records would take the offsets, so that the missing files could never be put back.
 		pl.reportLoss(r, f.Path, missing(), "Restore the partition's files.")
-	case len(f.Segments) == 0 && listed && !source.Clean && source.SameBoot:
+	case len(f.Segments) == 0 && listed && (!source.Clean && source.SameBoot || r.wasOffline):
 		pl.reportLoss(r, f.Path, "the partition's segments are missing", "Restore the partition's files.")
 	case end < reached:
 		pl.markInDoubt(tp)

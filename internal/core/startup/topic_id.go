@@ -20,7 +20,7 @@ func (pl *planner) identifyFolders() {
 		for _, f := range d.Folders {
 			_, listed := d.RecoveryPoints[f.TopicPartition]
 			switch {
-			case !lacksTopicID(f):
+			case !lacksTopicID(f), pl.staysOffline(f.TopicPartition):
 			case f.State == logdir.FolderFuture:
 				pl.setAsideUnidentified(folder{f, d}, Warning, "The folder is from an unfinished move between log directories, and is renamed with the suffix -stray. Start that move again.")
 			case f.State == logdir.FolderLive && (f.HasData() || f.End() > 0 || listed):
@@ -45,7 +45,7 @@ func lacksTopicID(f *logdir.Folder) bool {
 func (pl *planner) identifyFolder(f folder) {
 	topic := pl.Image.Topic(f.Topic)
 	switch p := topic.Partition(f.Partition); {
-	case p == nil && pl.IsAuthoritative && f.HasData(): // checkFolderIsKnown refuses it.
+	case p == nil && pl.IsAuthoritative && f.HasData(): // checkFolderIsKnown reports it.
 	case p != nil && pl.metadataReliesOn(p, f):
 		f.TopicID, f.dir.Identified = topic.ID, append(f.dir.Identified, f.Folder)
 		pl.report(Warning, f.Path, problemNoTopicID, "The file is written again with the topic id "+topic.ID.String()+".")
@@ -64,6 +64,9 @@ func (pl *planner) metadataReliesOn(p *meta.Partition, f folder) bool {
 	self := pl.Self
 	i := slices.Index(p.Replicas, self)
 	if i < 0 || isRefetchable(p, self) && !slices.Contains(slices.Concat(p.ISR, p.ELR), self) {
+		return false
+	}
+	if pl.WasOffline.Has(f.TopicPartition, pl.Image.Topic(f.Topic).ID) { // The last run had no folder open.
 		return false
 	}
 	if i < len(p.Dirs) && !p.Dirs[i].Reserved() {

@@ -21,6 +21,9 @@ func (pl *planner) checkUnassigned(d *Dir) {
 		if f.HasData() || f.Err != nil {
 			pl.checkFolderIsKnown(folder{f, d})
 		}
+		if pl.staysOffline(f.TopicPartition) {
+			continue
+		}
 		if f.Err == nil {
 			pl.checkEnd(&replica{TopicPartition: f.TopicPartition, refetchable: true}, folder{f, d}, d)
 		} else {
@@ -47,13 +50,16 @@ func (pl *planner) checkFolderIsKnown(f folder) {
 		topic = pl.Image.Topic(f.Topic)
 	}
 	_, listed := f.dir.RecoveryPoints[f.TopicPartition]
-	unusedInLastRun := !listed && f.dir.RecoveryPoints != nil && f.dir.Clean
+	unlisted := !listed && f.dir.RecoveryPoints != nil
+	_, wasOffline := pl.WasOffline[f.TopicPartition]
+	_, assigned := pl.plan.Actions[f.TopicPartition]
+	unusedInLastRun := unlisted && f.dir.Clean && !(assigned && wasOffline)
 	switch {
 	case topic != nil && topic.Name != f.Topic && pl.hasAllFolders(topic):
 		pl.report(Warning, f.Path, "it is a copy of a partition of the topic "+topic.Name,
 			"The folder is kept with the suffix -stray.")
 	case topic != nil && topic.Name != f.Topic:
-		pl.report(Conflict, f.Path, "its partition.metadata says that it belongs to the topic "+topic.Name,
+		pl.reportOffline(f.Folder, Conflict, f.Path, "its partition.metadata says that it belongs to the topic "+topic.Name,
 			"Give the folder its former name. If it is a copy, delete it.")
 	case topic.Partition(f.Partition) != nil, pl.Deleted[id]:
 	case pl.IsAuthoritative && f.Err == nil && (unusedInLastRun || f.dir.isLiveCopy()):
@@ -62,6 +68,10 @@ func (pl *planner) checkFolderIsKnown(f folder) {
 	case pl.IsAuthoritative:
 		pl.report(Loss, f.Path, "it holds records of a partition that the metadata log does not know (topic id "+id.String()+"), and would be renamed to -stray",
 			pl.DamageNote+"If the metadata log is older than the data, restore the newer one. Otherwise check that the folder's partition.metadata is readable and correct.")
+		// A log that the broker has used under an unknown name points to an old metadata log, which concerns all.
+		if assigned || unlisted || wasOffline {
+			pl.keepOffline(f.TopicPartition, id, len(pl.plan.Findings)-1)
+		}
 	case pl.Image.Topic(f.Topic) != nil: // It may have replaced this node's replica.
 		pl.markInDoubt(f.TopicPartition)
 	}

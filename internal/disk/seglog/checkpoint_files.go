@@ -186,7 +186,7 @@ func (d *Dir) saveCheckpoint(f *offsetFile, name string, entries offsetsByLog) e
 func (d *Dir) entriesToKeep(f *offsetFile) offsetsByLog {
 	kept := make(offsetsByLog, len(f.entries))
 	for tp, o := range f.entries {
-		if d.logs[tp] != nil || d.unopened[tp] || d.unopenedFutures[tp] != "" {
+		if d.logs[tp] != nil || d.unopened[tp] || d.unopenedFutures[tp] != "" || d.opts.Offline[tp] {
 			kept[tp] = o
 		}
 	}

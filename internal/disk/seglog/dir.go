@@ -41,6 +41,10 @@ type DirOptions struct {
 	// SyncsAllLogs says that the owner lets no append to any log count before it is synced. The directory only
 	// records that for the next run; see LastRunSyncedAllLogs.
 	SyncsAllLogs bool
+	// Offline holds the logs that the owner will not open in this run, and has verified before it next opens
+	// them. They keep their checkpoint entries even without a folder, and do not prevent a clean shutdown. The
+	// Dir takes over the map, and guards it with mu.
+	Offline map[TopicPartition]bool
 }
 
 // Dir is one entry of log.dirs, locked by this process.
@@ -186,8 +190,8 @@ func (d *Dir) load() error {
 		return fmt.Errorf("replay the journal: %w", err)
 	}
 	for tp := range d.recoveryPoints.entries {
-		if !d.unopened[tp] && d.unopenedFutures[tp] == "" { // A new log of this name must not inherit the entries.
-			d.dropCheckpointEntries(tp)
+		if !d.unopened[tp] && d.unopenedFutures[tp] == "" && !d.opts.Offline[tp] {
+			d.dropCheckpointEntries(tp) // A new log of this name must not inherit the entries.
 		}
 	}
 	return d.loadBootID()

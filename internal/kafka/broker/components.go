@@ -50,6 +50,7 @@ func (b *Broker) openHost() (err error) {
 
 		Peers: peerlog.Config{ClusterID: c.ClusterID, NodeID: c.NodeID, Network: c.Network, Addr: b.brokerAddr},
 
+		Offline:      c.Offline,
 		Memory:       c.Memory,
 		JournalBytes: c.Node.Int64(setting.KaldaLogJournalBytes),
 		SyncsAllLogs: c.Node.String(setting.KaldaDurability) == "sync",

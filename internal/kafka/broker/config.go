@@ -44,6 +44,8 @@ type Config struct {
 	// DirIDs are the directory ids, in the order of LogDirs. The metadata assigns replicas to directories by
 	// these ids.
 	DirIDs []meta.UUID
+	// Offline lists the replicas that the start keeps offline.
+	Offline startup.OfflineReplicas
 	// Missing is what the start has found missing in the logs.
 	Missing startup.MissingOffsets
 	// FailedDirs holds the entries of log.dirs whose directory id could not be read, each with its error.

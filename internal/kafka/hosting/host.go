@@ -126,6 +126,7 @@ func (h *Host) Ready() error {
 	for p := range h.Table().Partitions() {
 		switch r := p.Role(); {
 		case r.Leader == meta.NoNode, r.InISR(self), slices.Contains(r.Adding, self):
+		case h.dirs.KeepsOffline(p): // No wait would bring it back.
 		case h.leaderAwaitsStoppedBroker(p):
 			blocked = true
 		default:

@@ -67,7 +67,7 @@ func (d *Dir) open() error {
 	cfg := &d.set.cfg
 	disk, err := seglog.OpenDir(d.watchedFS, d.path, seglog.DirOptions{
 		Logger: cfg.Log, FileBudget: cfg.Files, Reserve: d.spaceReserve(), RequireTopicID: cfg.RequireTopicID,
-		JournalBytes: cfg.JournalBytes, SyncsAllLogs: cfg.SyncsAllLogs,
+		JournalBytes: cfg.JournalBytes, SyncsAllLogs: cfg.SyncsAllLogs, Offline: d.set.offlineNames(),
 		RecoveryPointIntervalMs: cfg.RecoveryCheckpointInterval.Milliseconds(),
 		Now:                     func() int64 { return cfg.Now().UnixMilli() },
 	})

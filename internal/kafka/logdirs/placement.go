@@ -46,6 +46,10 @@ func (s *Set) OpenLogs(parts []*partition.Partition, threads int, isNew func(*pa
 	candidates := excludeIfPossible(excludeIfPossible(s.onlineDirs(), (*Dir).Cordoned), (*Dir).Degraded)
 	deadline := time.Now().Add(topicIDTimeout)
 	for _, p := range parts {
+		if s.KeepsOffline(p) {
+			continue
+		}
+		s.forgetOffline(nameOf(p)) // of an earlier topic with this name
 		s.renameFuturesOfOlderTopic(p)
 		d, err := s.chooseDir(p, candidates, s.metadataCurrent.Load() || isNew != nil && isNew(p), deadline)
 		if err != nil {
@@ -219,6 +223,7 @@ func (s *Set) DeleteLog(p *partition.Partition) {
 	}
 	if p.Log() == nil {
 		s.deleteUnopenedFolder(p)
+		s.forgetOffline(nameOf(p))
 		return
 	}
 	DirOf(p).partitionCount.Add(-1)

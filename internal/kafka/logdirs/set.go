@@ -16,6 +16,7 @@ import (
 	"github.com/kalda/kalda/internal/core/memory"
 	"github.com/kalda/kalda/internal/core/meta"
 	"github.com/kalda/kalda/internal/core/replica"
+	"github.com/kalda/kalda/internal/core/startup"
 	"github.com/kalda/kalda/internal/disk/diskwatch"
 	"github.com/kalda/kalda/internal/disk/filecache"
 	"github.com/kalda/kalda/internal/disk/reserve"
@@ -35,6 +36,8 @@ type Config struct {
 	IDs    []meta.UUID // directory ids, in the order of Paths
 	// UnidentifiedDirs are the entries of log.dirs whose meta.properties could not be read, with the reason.
 	UnidentifiedDirs map[string]error
+	// Offline lists the replicas whose logs must not be opened; see offline.go.
+	Offline startup.OfflineReplicas
 	// Reserves holds, for each directory, the disk space that is set aside so that essential files can still be
 	// written on a full disk. The keys are paths after filepath.Clean. A directory may have no reserve.
 	Reserves map[string]*reserve.Reserve
@@ -112,6 +115,8 @@ type Set struct {
 	// preferredDirs holds what AlterReplicaLogDirs asked for replicas that are not hosted yet.
 	preferredDirs map[seglog.TopicPartition]*Dir
 
+	offline atomic.Pointer[startup.OfflineReplicas] // replaced under placementMu
+
 	doubts       map[seglog.TopicPartition]replica.Doubt // see doubt.go
 	doubtFilesMu sync.Mutex                              // guards their files; taken after placementMu
 }
@@ -124,6 +129,7 @@ func Open(cfg Config) (*Set, error) {
 		cfg:         cfg, log: cfg.Log, stop: make(chan struct{}),
 		preferredDirs: map[seglog.TopicPartition]*Dir{}, doubts: map[seglog.TopicPartition]replica.Doubt{},
 	}
+	s.offline.Store(&cfg.Offline)
 	s.cleaner.init(s)
 	s.moves.init(s)
 	var faults []error

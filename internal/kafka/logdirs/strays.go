@@ -21,9 +21,11 @@ func (s *Set) RenameStrays() {
 	defer s.placementMu.Unlock()
 	s.metadataCurrent.Store(true)
 	s.cleanUpUnhostedFutures()
+	offline := s.offlineNames()
 	for _, d := range s.onlineDirs() {
 		for _, name := range d.disk.UnopenedLogs() {
 			switch p := s.hostedPartition(name); {
+			case offline[name]:
 			case p == nil:
 				d.renameToStray(name, "renamed a partition folder to -stray: the metadata does not assign it to this broker", d.disk.RenameToStray)
 			case p.Log() != nil:

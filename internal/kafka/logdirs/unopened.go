@@ -47,6 +47,7 @@ func (s *Set) DeleteUnopened(name seglog.TopicPartition) (err error) {
 			delete(d.loadedHW, name)
 		}
 	}
+	s.forgetOffline(name)
 	if !found && s.anyFailed.Load() {
 		return partition.ErrOffline
 	}
@@ -85,14 +86,15 @@ func (s *Set) recoverUnopened() {
 // unopenedHighWatermarks returns the high watermarks that were loaded at the start for the logs that are not
 // open but may still be opened, so that the next checkpoint file keeps them.
 func (d *Dir) unopenedHighWatermarks() map[seglog.TopicPartition]batch.Offset {
-	if d.set.metadataCurrent.Load() && d.postponedCount.Load() == 0 {
+	offline := d.set.offlineNames()
+	if d.set.metadataCurrent.Load() && d.postponedCount.Load() == 0 && len(offline) == 0 {
 		return nil
 	}
 	d.set.placementMu.Lock()
 	defer d.set.placementMu.Unlock()
 	entries := map[seglog.TopicPartition]batch.Offset{}
 	for name, offset := range d.loadedHW {
-		if d.disk.Has(name.Topic, name.Partition) {
+		if offline[name] || d.disk.Has(name.Topic, name.Partition) {
 			entries[name] = offset
 		}
 	}

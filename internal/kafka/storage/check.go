@@ -40,14 +40,25 @@ type Checked struct {
 	Failed    map[string]error // the unusable directories, by path; never the metadata directory
 	Warnings  []startup.Finding
 	Missing   startup.MissingOffsets
+	Offline   startup.OfflineReplicas
 	History   *History // nil if no directory for it is usable
 }
 
-// LogWarnings logs the findings that did not stop the start, up to maxListed of them.
+// LogWarnings logs the findings that did not stop the start, up to maxListed of them and all that keep a
+// replica offline.
 func (c *Checked) LogWarnings(log *slog.Logger) {
-	for i, f := range c.Warnings {
+	var warnings []startup.Finding
+	for _, f := range c.Warnings {
+		if f.Replica == "" {
+			warnings = append(warnings, f)
+			continue
+		}
+		log.Error("a replica stays offline until this is resolved and the node is restarted: "+f.Problem,
+			"partition", f.Replica, "path", f.Path, "advice", f.Remedy)
+	}
+	for i, f := range warnings {
 		if i == maxListed {
-			log.Warn("more findings in the data directories are not shown", "count", len(c.Warnings)-i)
+			log.Warn("more findings in the data directories are not shown", "count", len(warnings)-i)
 			return
 		}
 		log.Warn(f.Problem, "path", f.Path, "advice", f.Remedy)
@@ -84,6 +95,9 @@ func Check(fsys vfs.FS, n *Node, clusterID string) (*Checked, error) {
 	}
 	c.Warnings, c.Missing = in.Findings, in.Plan.Missing
 	in.forgetLostHistory()
+	if err := in.addOffline(); err != nil {
+		return nil, err
+	}
 	for _, d := range in.dirs {
 		isMetadata := d.Path == n.metadataDir() && !n.ZooKeeper
 		if err := in.prepare(d, c.ClusterID); err != nil && isMetadata {
@@ -97,8 +111,10 @@ func Check(fsys vfs.FS, n *Node, clusterID string) (*Checked, error) {
 			c.Metadata = Directory{d.Path, d.ID}
 		}
 	}
+	c.Offline = in.Plan.Offline
+	_ = in.saveOffline(c.Offline) // This only removes entries, which the next start can do as well.
 	c.History = in.newHistory(c.Failed)
-	return c, in.saveAccepted() // No loss is new, so this only drops those that no longer apply.
+	return c, in.saveAccepted()
 }
 
 // lockAll locks the directories that a node has used before, so that the files of a running node are neither

@@ -25,14 +25,19 @@ func (in *Inspection) report(s startup.Severity, path, problem, remedy string) {
 
 // blockingError returns an error that lists the findings that prevent the start, or nil.
 func (in *Inspection) blockingError() error {
+	if !slices.ContainsFunc(in.Findings, startup.Finding.StopsNode) {
+		return nil
+	}
+	return in.refusal()
+}
+
+// refusal returns an error that lists all findings which need an operator.
+func (in *Inspection) refusal() error {
 	var reasons []string
 	for _, f := range in.Findings {
 		if f.Severity != startup.Warning {
 			reasons = append(reasons, f.Key()+". "+f.Remedy)
 		}
-	}
-	if len(reasons) == 0 {
-		return nil
 	}
 	if more := len(reasons) - maxListed; more > 0 {
 		reasons = append(reasons[:maxListed], fmt.Sprintf("`kalda doctor` lists %d more.", more))
@@ -59,18 +64,23 @@ func (in *Inspection) loadAccepted() error {
 	return err
 }
 
-// AcceptLosses lets the node start despite the losses that this inspection has found, but no others. It
+// AcceptLosses lets the next start pass over the losses that this inspection has found, but no others. It
 // changes no data.
 func (in *Inspection) AcceptLosses() error {
+	for i := range in.Findings {
+		if f := &in.Findings[i]; f.Severity == startup.Loss {
+			f.Accepted = true
+		}
+	}
 	return errors.Join(in.acceptRollback(), in.saveAccepted())
 }
 
-// saveAccepted writes the current losses to acceptedFile. That drops the accepted losses that no longer
-// apply, so they stop the start if they happen again.
+// saveAccepted writes the accepted findings to acceptedFile. That drops the losses that no longer apply, so
+// they must be accepted anew if they happen again.
 func (in *Inspection) saveAccepted() error {
 	var lines []string
 	for _, f := range in.Findings {
-		if f.Severity == startup.Loss || f.Accepted {
+		if f.Accepted {
 			lines = append(lines, f.Key()+"\n")
 		}
 	}

@@ -9,6 +9,7 @@ import (
 	"slices"
 
 	"github.com/kalda/kalda/internal/core/startup"
+	"github.com/kalda/kalda/internal/disk/journal"
 	"github.com/kalda/kalda/internal/disk/seglog"
 	"github.com/kalda/kalda/internal/disk/sidefile"
 	"github.com/kalda/kalda/internal/disk/survey"
@@ -29,6 +30,7 @@ type Inspection struct {
 	failed         map[string]error // the unreadable directories, by path
 	metadata       *localMetadata
 	accepted       startup.AcceptedLosses
+	wasOffline     startup.OfflineReplicas
 	treatAsUnclean bool // A replica may lack records, so the broker leaves the ISR and ELR.
 
 	seen   SeenMetadata // the content of the newest HistoryFile
@@ -39,6 +41,7 @@ type Inspection struct {
 type directory struct {
 	startup.Dir
 	props           *logdir.Properties // nil if it is not formatted
+	offlineList     string             // the content of its offlineFile
 	hasHistory      bool               // It holds a HistoryFile that belongs to it.
 	refetchMetadata bool               // Its metadata log is to be set aside.
 	discardMetadata bool               // That log is removed instead, so that refused starts leave one copy.
@@ -46,7 +49,7 @@ type directory struct {
 
 // Inspect reads the directories of a node that is not running, and changes nothing.
 func Inspect(fsys vfs.FS, n *Node) (*Inspection, error) {
-	in := &Inspection{fs: fsys, node: n, failed: map[string]error{}}
+	in := &Inspection{fs: fsys, node: n, failed: map[string]error{}, wasOffline: startup.OfflineReplicas{}}
 	in.Plan.InDoubt = map[seglog.TopicPartition]bool{}
 	for _, path := range n.dirsInConfigOrder() {
 		switch err := in.readDirectory(path); {
@@ -67,7 +70,7 @@ func Inspect(fsys vfs.FS, n *Node) (*Inspection, error) {
 	}
 	in.loadHistory()
 	in.checkRollback()
-	isConflict := func(f startup.Finding) bool { return f.Severity == startup.Conflict }
+	isConflict := func(f startup.Finding) bool { return f.Severity == startup.Conflict && f.StopsNode() }
 	// A conflict ends the inspection, because the later stages would only report its consequences.
 	for _, stage := range in.stages() {
 		stage()
@@ -91,6 +94,8 @@ func (in *Inspection) readDirectory(path string) (err error) {
 	d.Formatted, d.HoldsPartitions = d.props != nil, in.node.holdsPartitions(path)
 	if !d.HoldsPartitions {
 		d.Folders = nil
+	} else if d.offlineList, err = loadOffline(in.fs, path, in.wasOffline); err != nil {
+		return err
 	}
 	in.dirs = append(in.dirs, d)
 	for _, f := range d.Folders {
@@ -128,23 +133,32 @@ func (in *Inspection) checkLayout() {
 				"the file is missing, but its directory holds data", restore)
 		}
 		for _, f := range append(slices.Clip(d.Folders), d.MetadataLog) {
-			if f != nil && f.BrokenLink != "" && f.State == logdir.FolderLive {
-				in.report(startup.Conflict, f.BrokenLink, "the target of this symbolic link cannot be reached",
-					"Mount or restore the target, or remove the link.")
+			isBroken := f != nil && f.BrokenLink != "" && f.State == logdir.FolderLive
+			if isBroken && (f == d.MetadataLog || in.mayNeedJournal(d, f)) { // The plan handles the others.
+				in.report(startup.Conflict, f.BrokenLink, startup.BrokenLinkProblem, startup.BrokenLinkRemedy)
 			}
 		}
 	}
-	in.checkAliases()
 }
 
-// checkAliases finds a folder that is reached under two names. Deleting one of them would delete both.
-func (in *Inspection) checkAliases() {
+// mayNeedJournal reports whether a log's last synced records may be only in d's journal. A start would remove
+// the journal, even if it could not reach that log.
+func (in *Inspection) mayNeedJournal(d *directory, f *logdir.Folder) bool {
+	if d.Clean || d.SameBoot || in.wasOffline.Has(f.TopicPartition, f.TopicID) {
+		return false
+	}
+	files, err := journal.Files(in.fs, d.Path)
+	return err != nil || len(files) > 0
+}
+
+// findAliases finds the folders that are reached under two names.
+func (in *Inspection) findAliases() (aliases []startup.Alias) {
 	var all []*logdir.Folder
 	for _, d := range in.dirs {
 		all = append(all, d.Folders...)
 	}
 	if !slices.ContainsFunc(all, func(f *logdir.Folder) bool { return f.IsLink }) {
-		return
+		return nil
 	}
 	infos := make([]fs.FileInfo, len(all))
 	for i, f := range all {
@@ -153,11 +167,11 @@ func (in *Inspection) checkAliases() {
 	for i, link := range all {
 		for j := 0; link.IsLink && link.State == logdir.FolderLive && j < len(all); j++ {
 			if i != j && all[j].TopicID == link.TopicID && os.SameFile(infos[i], infos[j]) {
-				in.report(startup.Conflict, link.Path, "this symbolic link leads to the same folder as "+all[j].Path,
-					"Remove the link: the broker looks for a partition in all of log.dirs.")
+				aliases = append(aliases, startup.Alias{Link: link, Target: all[j]})
 			}
 		}
 	}
+	return aliases
 }
 
 // stages returns the checks to run, in order. The checks of partitions need the metadata that an earlier

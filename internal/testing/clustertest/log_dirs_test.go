@@ -163,10 +163,9 @@ func TestLogDirs_ZooKeeperModeRefusesAShorterFirstFolder(t *testing.T) {
 		moveAndLeaveSource(c, n)
 		n.Kill()
 		c.must(n.Disk.Remove("/one/t-0/.kalda_switching"))
-		if n.Launch(); n.AwaitStarted() == nil {
-			t.Fatalf("started, and serves %q", c.Consume("t", 0))
+		for range 2 {
+			wantStartsWithReplicaOffline(t, n, "is also in /two/t-0")
 		}
-		_ = wantStartRefused(t, n, "is also in /two/t-0")
 	})
 }
 

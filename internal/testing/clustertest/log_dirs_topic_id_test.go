@@ -105,8 +105,10 @@ func TestLogDirs_UnreadableOlderTopicDoesNotExcuseAMissingLog(t *testing.T) {
 				c.must(n.Disk.Rename(missing, "/away"))
 				n.Launch()
 				n.Faults().Fail(vfs.OpOpen, idFile, 1, vfs.Fault{Err: syscall.EIO})
-				if n.AwaitStarted() == nil {
-					t.Fatalf("started, and serves %q", c.Consume("t", 0))
+				if started := n.AwaitStarted() == nil; started == (missing == "/two") {
+					t.Fatalf("started: %t", started)
+				} else if started {
+					wantReplicaOfflineAndStop(t, n)
 				}
 				c.must(n.Disk.Rename("/away", missing))
 				n.Start()
@@ -154,9 +156,8 @@ func TestLogDirs_UnreadableStrayCountsAsAMissingLog(t *testing.T) {
 		c.must(vfs.WriteFile(n.Disk, "/one/recovery-point-offset-checkpoint", []byte("0\n0\n")))
 		n.Launch()
 		n.Faults().Fail(vfs.OpOpen, stray+"/partition.metadata", 1, vfs.Fault{Err: syscall.EIO})
-		if n.AwaitStarted() == nil {
-			t.Fatalf("started, and serves %q", c.Consume("t", 0))
-		}
+		c.must(n.AwaitStarted())
+		wantReplicaOfflineAndStop(t, n)
 		c.must(n.Disk.Rename(stray, "/one/t-0"))
 		n.Start()
 		wantValues(t, c.Consume("t", 0), "a")
@@ -177,7 +178,7 @@ func TestLogDirs_UnreadableFolderOfAnUnknownTopicIsNotSetAside(t *testing.T) {
 		c.must(vfs.WriteFile(n.Disk, "/data/unknown-0/00000000000000000000.log", records))
 		faults := vfs.NewFaults(n.Disk)
 		faults.Fail(vfs.OpOpen, idFile, 1, vfs.Fault{Err: syscall.EIO})
-		if _, err := storage.Check(faults, storage.NodeOf(n.config), ""); err == nil {
+		if found, err := storage.Check(faults, storage.NodeOf(n.config), ""); err != nil || len(found.Offline) != 1 {
 			t.Fatal("an unreadable folder passed the inspection")
 		}
 		n.Start()

@@ -276,7 +276,8 @@ func leaveDeletedTopicsFolder(t *testing.T, c *Cluster, n *Node) {
 // startWithDirs starts a node with other log directories, and accepts the losses that this causes.
 func startWithDirs(n *Node, dirs string) {
 	n.Properties = []string{"log.dirs=" + dirs}
-	if n.Launch(); n.AwaitStarted() != nil {
+	if n.Launch(); n.AwaitStarted() != nil || len(n.Server().OfflineReplicas()) > 0 {
+		n.Stop()
 		n.AcceptLosses()
 		n.Start()
 	}
@@ -302,12 +303,9 @@ func wantOfflineWithoutSecondDir(t *testing.T, c *Cluster, n *Node) {
 	}
 }
 
-// wantLogAfterRefusal expects a refusal that names both folders, and follows its advice.
+// wantLogAfterRefusal expects the replica to stay offline with an error that names both folders, and follows its advice.
 func wantLogAfterRefusal(t *testing.T, c *Cluster, n *Node, values ...string) {
-	n.Launch()
-	if err := n.AwaitStarted(); !strings.Contains(fmt.Sprint(err), "is also in /one/t-0") {
-		t.Fatalf("the start: %v, want a refusal that names both folders", err)
-	}
+	wantStartsWithReplicaOffline(t, n, "is also in /one/t-0")
 	n.AcceptLosses()
 	n.Start()
 	wantValues(t, c.Consume("t", 0), values...)

@@ -80,7 +80,7 @@ func TestLogDirs_CompleteCopyOfACompactedLogOutlastsAStartWithoutItsSource(t *te
 		time.Sleep(time.Minute)
 		n.Stop()
 		n.Properties = []string{"log.dirs=/two", "metadata.log.dir=/metadata"}
-		_ = wantStartRefused(t, n, "only the copy of an unfinished move is left")
+		wantStartsWithReplicaOffline(t, n, "only the copy of an unfinished move is left")
 		n.AcceptLosses()
 		c.Start()
 		c.AwaitISR("t", 0, 2, 3)

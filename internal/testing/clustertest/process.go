@@ -44,6 +44,7 @@ type Server interface {
 	HTTPAddr() net.Addr
 	Image() *meta.Image
 	IsActiveController() bool
+	OfflineReplicas() []string
 	Ready() error
 	SeesBroker(id int32) bool
 }

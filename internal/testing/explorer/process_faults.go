@@ -153,6 +153,7 @@ func (r *run) pauseSupervisor() (resume func()) {
 
 func (r *run) launch(nodes []*clustertest.Node) {
 	for _, n := range nodes {
+		r.resolveOfflineReplicas(n)
 		if !n.Running() && !r.triggers.crashing(n) && !r.isRetired(n) {
 			r.checkExit(n)
 			m := r.machines[n]

@@ -94,6 +94,7 @@ func (x *examination) hasLostMetaProperties(dir string) bool {
 // data. It is skipped for a running node, whose files keep changing.
 func (x *examination) runStartupInspection() {
 	if len(x.lockedDirs) > 0 {
+		x.reportOfflineReplicas()
 		return
 	}
 	node := storage.NodeOf(x.cfg)
@@ -111,11 +112,22 @@ func (x *examination) runStartupInspection() {
 	x.recordCheck("consistency of the data directories with their checkpoints and the metadata log", problemIn("data"))
 	x.reportPlan(inspection.Plan.Actions)
 	for _, f := range inspection.Findings {
-		if f.Severity == startup.Warning {
+		switch {
+		case f.Severity == startup.Warning:
 			x.addFinding(Warning, "data", f.Path, f.Problem, f.Remedy)
-		} else {
+		case f.Replica != "":
+			x.addFinding(Error, "data", f.Path, f.Problem+"; this keeps the replica "+f.Replica+" offline", f.Remedy)
+		default:
 			x.addFinding(Error, "data", f.Path, f.Problem+"; this keeps the node from starting", f.Remedy)
 		}
+	}
+}
+
+// reportOfflineReplicas names the replicas that a running node's start has kept offline.
+func (x *examination) reportOfflineReplicas() {
+	for _, tp := range storage.ListOffline(x.host.FS, storage.NodeOf(x.cfg)) {
+		x.addFinding(Warning, "data", tp.String(), "the running node's start has kept this replica offline",
+			"Unless its topic has been deleted since, stop the node and run this command again. --accept-loss has no effect while the node runs.")
 	}
 }
 
@@ -126,7 +138,8 @@ func (x *examination) reportPlan(actions map[logdir.TopicPartition]startup.Actio
 	for _, tp := range slices.SortedFunc(maps.Keys(actions), logdir.CompareTopicPartitions) {
 		names[actions[tp]] = append(names[actions[tp]], tp.String())
 	}
-	for _, action := range []startup.Action{startup.Refuse, startup.CopyAgain, startup.OpenInDoubt} {
+	notable := []startup.Action{startup.Refuse, startup.KeepOffline, startup.CopyAgain, startup.OpenInDoubt}
+	for _, action := range notable {
 		if n := len(names[action]); n > 0 {
 			x.addFinding(Info, "data", strings.Join(names[action][:min(n, maxNamed)], ", "),
 				fmt.Sprintf("the plan of the next start for %d of %d replicas: %s", n, len(actions), action),

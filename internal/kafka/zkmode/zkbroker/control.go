@@ -307,7 +307,7 @@ func (m *Member) stopPartition(
 	v *zkview.View, name seglog.TopicPartition, p kmsg.StopReplicaRequestTopicPartitionState,
 ) kerr.Code {
 	hosted := m.parts.Broker.Partition(name.Topic, name.Partition)
-	if hosted != nil && hosted.Offline() {
+	if hosted != nil && hosted.Offline() && !m.parts.Broker.LogDirs().KeepsOffline(hosted) {
 		// The log cannot be deleted now. The controller asks again when the broker has restarted.
 		_ = v.OnStopReplica(name.Topic, name.Partition, p.LeaderEpoch, false)
 		return kerr.KafkaStorageError

@@ -1,0 +1,50 @@
+package logdirs
+
+import (
+	"maps"
+
+	"github.com/kalda/kalda/internal/core/startup"
+	"github.com/kalda/kalda/internal/disk/seglog"
+	"github.com/kalda/kalda/internal/kafka/partition"
+)
+
+// The replicas of Config.Offline are hosted without a log. Their folders and checkpoint entries stay as they
+// are until the next start, unless the replica is removed from this broker.
+
+// KeepsOffline reports whether the start has found a loss or a conflict in p, which an operator must resolve.
+// It takes no lock.
+func (s *Set) KeepsOffline(p *partition.Partition) bool {
+	return s.offlineReplicas().Has(nameOf(p), p.ID())
+}
+
+// offlineReplicas returns what is left of Config.Offline. The caller must not change it.
+func (s *Set) offlineReplicas() startup.OfflineReplicas { return *s.offline.Load() }
+
+func (s *Set) offlineNames() map[seglog.TopicPartition]bool {
+	names := map[seglog.TopicPartition]bool{}
+	for name := range s.offlineReplicas() {
+		names[name] = true
+	}
+	return names
+}
+
+// forgetOffline frees the name of an offline replica that no longer exists. The folders that are left under
+// that name become strays. The caller holds the placement lock.
+func (s *Set) forgetOffline(name seglog.TopicPartition) {
+	if r, listed := s.offlineReplicas()[name]; !listed || r.BlocksName {
+		return
+	}
+	rest := maps.Clone(s.offlineReplicas())
+	delete(rest, name)
+	s.offline.Store(&rest)
+	const message = "renamed a partition folder to -stray: its replica was offline, and has been removed"
+	for _, d := range s.onlineDirs() {
+		if d.disk.Has(name.Topic, name.Partition) {
+			d.renameToStray(name, message, d.disk.RenameToStray)
+		} else if d.disk.HasUnopenedFuture(name) {
+			d.renameToStray(name, message, d.disk.RenameFutureToStray)
+		}
+		d.disk.ForgetOffline(name)
+		delete(d.loadedHW, name)
+	}
+}
