@@ -11,8 +11,15 @@ import (
 type Mapper struct {
 	Keys  *OffsetMap
 	Txns  TxnTracker
-	From  batch.Offset // the first dirty offset
+	From  batch.Offset // the first offset to map
 	Codec *batch.Decompressor
+	// ValuesFrom is the first offset at which records with a value are mapped, if that is after From. Mapping
+	// the tombstones of the clean part again removes the values that a restored segment has brought back.
+	ValuesFrom batch.Offset
+}
+
+func (m *Mapper) maps(o batch.Offset, hasValue bool) bool {
+	return o >= m.From && (o >= m.ValuesFrom || !hasValue)
 }
 
 // Add maps the keys of the next batch, of any magic. If full is true, the map has no more room and the pass
@@ -46,7 +53,7 @@ func (m *Mapper) addRecords(v batch.View) (full bool, err error) {
 	var s batch.Span
 	for r.NextSpan(&s) {
 		o := v.BaseOffset() + batch.Offset(s.OffsetDelta)
-		if s.Key != nil && o >= m.From && !m.Keys.Put(s.Key, o) {
+		if s.Key != nil && m.maps(o, s.HasValue) && !m.Keys.Put(s.Key, o) {
 			return true, nil
 		}
 	}

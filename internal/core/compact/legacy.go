@@ -24,7 +24,7 @@ func (m *Mapper) addLegacy(entry []byte) (full bool, err error) {
 		return false, err
 	}
 	for i := range list {
-		if e := &list[i]; e.Key != nil && e.Offset >= m.From && !m.Keys.Put(e.Key, e.Offset) {
+		if e := &list[i]; e.Key != nil && m.maps(e.Offset, e.Value != nil) && !m.Keys.Put(e.Key, e.Offset) {
 			return true, nil
 		}
 	}

@@ -22,6 +22,8 @@ type cleaner struct {
 	set     *Set
 	seed    [2]uint64 // hash seed of the key maps; secret, so that clients cannot craft collisions
 	limiter rateLimiter
+	// verified has the partitions that have finished a round in this run; see buildKeyMap.
+	verified sync.Map
 
 	claimMu sync.Mutex // lets one worker at a time choose a log; taken before mu
 

@@ -50,6 +50,7 @@ func (c *cleaner) clean(j *cleaningJob, s *cleanerSettings, now int64) bool {
 		return false
 	}
 	c.clearRetry(j.p)
+	c.verified.Store(j.p, true)
 	c.updateGoal(&r)
 	stats := &r.filter.Stats
 	m := c.set.cfg.Metrics
@@ -120,6 +121,7 @@ func (c *cleaner) forget(p *partition.Partition) {
 	delete(c.goals, p)
 	delete(c.holds, p)
 	delete(c.retries, p)
+	c.verified.Delete(p)
 }
 
 // round is one compaction of one log, in two passes. The first pass maps each key of the dirty range to its
@@ -223,15 +225,22 @@ func (r *round) throttle(n int) error {
 func (r *round) segmentEnd(i int) batch.Offset { return r.state.Segments[i+1].Base }
 
 // buildKeyMap is the first pass. It stops early if the map is full, and sets r.end to where it stopped.
+//
+// The cleaner's checkpoint is outside the log's folder, so the folder may have been restored under it. So a
+// log's first round in each run applies the tombstones of the clean part again, before it removes any.
 func (r *round) buildKeyMap() error {
 	s := r.settings
 	if s.mapIsReduced { // The previous round's map may not have been collected yet.
 		garbage.Pace(int(s.keyMapBytes))
 	}
-	r.keys = compact.NewOffsetMap(s.keyMapBytes, s.loadFactor, int64(r.Range.End-r.First), r.cleaner.seed)
-	r.keys.MarkMappedThrough(r.First - 1) // This makes r.end equal r.First if the dirty range has no records.
-	m := compact.Mapper{Keys: r.keys, From: r.First, Codec: r.codec}
-	aborted, err := r.abortedTxns(r.First, r.Range.End)
+	from := r.First
+	if _, verified := r.cleaner.verified.Load(r.p); !verified {
+		from = r.state.Start
+	}
+	r.keys = compact.NewOffsetMap(s.keyMapBytes, s.loadFactor, int64(r.Range.End-from), r.cleaner.seed)
+	r.keys.MarkMappedThrough(from - 1) // This makes r.end equal from if the range has no records.
+	m := compact.Mapper{Keys: r.keys, From: from, ValuesFrom: r.First, Codec: r.codec}
+	aborted, err := r.abortedTxns(from, r.Range.End)
 	if err != nil {
 		return err
 	}
@@ -240,11 +249,11 @@ func (r *round) buildKeyMap() error {
 		if r.state.Segments[i].Base >= r.Range.End {
 			break
 		}
-		if r.segmentEnd(i) <= r.First {
+		if r.segmentEnd(i) <= from {
 			continue
 		}
 		full := false
-		err := r.segments.Walk(i, r.First, func(b []byte) (err error) {
+		err := r.segments.Walk(i, from, func(b []byte) (err error) {
 			if err = r.throttle(len(b)); err != nil {
 				return err
 			}
