@@ -59,6 +59,9 @@ func (n *kraftNode) applyImage(img *meta.Image, d *meta.Delta) error {
 			return fmt.Errorf("syncing the metadata log: %w", err)
 		}
 	}
+	if first {
+		n.broker.LogDirs().ApplyRemovals(n.changes.takeRemovals(), img)
+	}
 	n.recordHistory(img, d)
 	newController := img.Epoch != n.broker.Image().Epoch
 	n.broker.ApplyImage(img, d)

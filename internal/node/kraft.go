@@ -12,6 +12,7 @@ import (
 
 	"github.com/kalda/kalda/internal/config/setting"
 	"github.com/kalda/kalda/internal/core/meta"
+	"github.com/kalda/kalda/internal/core/startup"
 	"github.com/kalda/kalda/internal/disk/diskwatch"
 	"github.com/kalda/kalda/internal/kafka/balancer"
 	"github.com/kalda/kalda/internal/kafka/broker"
@@ -34,6 +35,7 @@ type kraftNode struct {
 	lock    io.Closer // of a metadata directory that is not a log directory
 	quorum  *quorum.Quorum
 	applier *applier
+	changes metadataChanges // unused without the broker role
 	channel *controllerclient.Client
 	ctlAPI  *controllerapi.Server // nil without the controller role
 	life    *lifecycle.Broker     // nil without the broker role
@@ -55,19 +57,27 @@ func (n *kraftNode) identify(ctx context.Context) (err error) {
 
 func (n *kraftNode) configureBroker(c *broker.Config) {
 	c.Forward = forwarder{n}
+	c.BrokerChangedAt = n.changes.brokerChangedAt
 	c.KRaftVersion = func() int16 { return n.quorum.Status().KRaftVersion }
 }
 
 func (n *kraftNode) open() (err error) {
 	var m quorum.Machine
+	var loader *controller.Loader
 	if n.cfg.Controller {
 		c := n.controllerConfig(func() *meta.Image { return n.ctl.Image() })
 		c.Bootstrap = func() [][]byte { return n.quorum.Bootstrap() }
 		c.LeaderHeardAt = func() time.Time { return n.quorum.LeaderHeardAt() }
 		n.ctl = controller.New(c, n.publish)
-		m = n.ctl
+		m, loader = n.ctl, n.ctl.Loader
 	} else {
-		m = controller.NewLoader(n.publish, n.fail, n.logs.Named("metadata"))
+		loader = controller.NewLoader(n.publish, n.fail, n.logs.Named("metadata"))
+		m = loader
+	}
+	if n.broker != nil {
+		n.changes.brokers = map[meta.NodeID]int64{}
+		n.changes.removals = startup.NewRemovals(meta.NodeID(n.cfg.NodeID), n.id.history.Seen().Offset)
+		loader.Observe = n.changes.observe
 	}
 	q := quorumConfig(n.cfg, n.id)
 	for _, l := range advertisedControllers(n.cfg) {

@@ -101,7 +101,7 @@ func advertisedControllers(c *config.Server) []config.Listener {
 
 func brokerConfig(c *config.Server, id identity) broker.Config {
 	return broker.Config{
-		NodeID: meta.NodeID(c.NodeID), ClusterID: id.cluster, Offline: id.offline,
+		NodeID: meta.NodeID(c.NodeID), ClusterID: id.cluster, Offline: id.offline, Unassigned: id.unassigned,
 		LogDirs: id.logDirs, DirIDs: id.dirs, FailedDirs: id.failed, Missing: id.missing, Node: c,
 		Now:                   time.Now,
 		MaxTelemetryClients:   telemetryClients(c),

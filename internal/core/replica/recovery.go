@@ -51,6 +51,7 @@ type Recovery struct {
 	copied   bool // Records were appended. No truncation follows, so the recovery ends.
 
 	began        time.Time
+	absences     []Absence
 	positions    map[meta.NodeID]Position
 	expired      map[meta.NodeID]batch.Offset // each replica's count from ExpiredLocallyTag; nil if all are 0
 	failingSince map[meta.NodeID]time.Time
@@ -109,18 +110,19 @@ func (r *Recovery) neverGuesses(v *View) bool { return r.doubt >= DoubtTorn && r
 
 func overdue(v *View, since time.Time) bool { return v.Now.Sub(since) > max(v.MaxLag, minRecoveryWait) }
 
-// unheard returns the replicas whose position is unknown, and whether to wait for them.
+// unheard returns the replicas that are silent and may hold more than the local log, and whether
+// to wait for them.
 //
 // Only a replica that has lost records needs all others. One that synced every record has all committed ones.
 // But its folder may be a restored snapshot. So it gives the others the usual time to appear, and needs as
 // many recent copies as a write with acks=all would, among them at least one besides its own.
-func (r *Recovery) unheard(v *View, state *meta.Partition) (ids []meta.NodeID, wait bool) {
+func (r *Recovery) unheard(v *View, state *meta.Partition, local Position) (ids []meta.NodeID, wait bool) {
 	anyRunning, recentCopies := false, 0
 	for _, id := range state.Replicas {
 		switch at, heard := r.positions[id]; {
 		case id == state.Leader, heard && at.LogEnd >= v.HighWatermark:
 			recentCopies++
-		case !heard:
+		case !heard && !r.holdsNothingMore(id, local):
 			ids = append(ids, id)
 			anyRunning = anyRunning || v.Brokers.Broker(id).Active()
 		}
@@ -137,7 +139,7 @@ func (r *Recovery) unheard(v *View, state *meta.Partition) (ids []meta.NodeID, w
 
 // Sources returns the replicas to fetch from, at the end of the local log, before the next call of Plan.
 func (r *Recovery) Sources(v *View, state *meta.Partition, local Position) []meta.NodeID {
-	if _, wait := r.unheard(v, state); wait {
+	if _, wait := r.unheard(v, state, local); wait {
 		return nil
 	}
 	return slices.DeleteFunc(slices.Clone(state.Replicas), func(id meta.NodeID) bool {
@@ -247,7 +249,7 @@ func (o sourceOffer) outranked(others []sourceOffer) bool {
 func (r *Recovery) Plan(
 	v *View, state *meta.Partition, local Position, offers map[meta.NodeID]Offer,
 ) RecoveryStep {
-	missing, wait := r.unheard(v, state)
+	missing, wait := r.unheard(v, state, local)
 	if wait {
 		return RecoveryStep{Action: RecoveryWait, Missing: missing, Stalled: overdue(v, r.began)}
 	}

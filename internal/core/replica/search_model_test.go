@@ -89,6 +89,7 @@ type modelNode struct {
 type world struct {
 	metadata uint16
 	nodes    [3]modelNode
+	absences [3]modelAbsence
 	leading  bool // The elected replica serves.
 	newEpoch bool // The controller has raised the leader epoch since a replica last began to serve.
 	// hw is the leader's high watermark. It starts at 0, the least that a new leader can know.
@@ -109,6 +110,9 @@ func (s *search) expand(w world) {
 	}
 	if s.operator {
 		s.control(w, event{kind: toggleMinISR})
+	}
+	if m.state.Leader != meta.NoNode {
+		s.endAbsence(&w, m.state.Leader)
 	}
 	switch leader := m.state.Leader; {
 	case leader == meta.NoNode:
@@ -255,6 +259,9 @@ func (s *search) lead(w world, m *metadata) {
 	}
 	var matching nodeSet
 	for _, id := range nodeIDs {
+		if s.notesAbsences && !w.absences[id].noted && !slices.Contains(m.state.ISR, id) {
+			s.noteAbsence(w, m, id)
+		}
 		if n := &w.nodes[id]; id != leader && !n.starting {
 			s.fetch(w, m, id)
 			if _, diverged := n.log.fork(w.nodes[leader].log); !diverged {
@@ -271,6 +278,7 @@ func (s *search) lead(w world, m *metadata) {
 
 // fetch visits a follower that gets an answer with one record, or an empty one whatever the leader has.
 func (s *search) fetch(w world, m *metadata, id meta.NodeID) {
+	s.endAbsence(&w, id)
 	n, source := &w.nodes[id], w.nodes[m.state.Leader].log
 	if offset, diverged := n.log.fork(source); diverged {
 		n.log = n.log.prefix(offset)
@@ -307,6 +315,7 @@ func (s *search) commit(w world, m *metadata, heard nodeSet) {
 	l := replica.NewLeader(began, m.state, epochStart)
 	for _, id := range nodeIDs {
 		if heard.has(id) {
+			s.endAbsence(&w, id)
 			l.OnFetch(v, replica.FollowerFetch{
 				Replica: id, BrokerEpoch: replica.NoBrokerEpoch, LogEnd: w.nodes[id].log.end(),
 			})
@@ -357,6 +366,7 @@ func (s *search) catchUp(w world, m *metadata) {
 func (s *search) catchUpStep(w world, m *metadata, all [3]contact) {
 	n, r := &w.nodes[m.state.Leader], s.newRecovery(w, m)
 	v := &replica.View{Now: began, MinISR: m.minISR, Brokers: m.image}
+	r.SetAbsences(w.confirmedAbsences())
 	offers := map[meta.NodeID]replica.Offer{}
 	for _, id := range nodeIDs {
 		if all[id].heard {

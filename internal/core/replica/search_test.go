@@ -43,7 +43,9 @@ type search struct {
 	// synced, if set, adds power losses of nodes that sync every record, and is the doubt that they leave.
 	synced replica.Doubt
 
-	preferLaterEpoch, forgetDoubt bool // faults that the search must find
+	notesAbsences bool // Leaders note the replicas that are down.
+
+	preferLaterEpoch, forgetDoubt, ignoreBound, ignoreReturn bool // faults that the search must find
 
 	controller *controller
 	seen       map[world]struct{}

@@ -21,6 +21,9 @@ type Wanted struct {
 	TopicID      meta.UUID // zero for a topic without an id
 	IsNew        bool      // It cannot have had a log before.
 	AnyDirFailed bool      // A log directory cannot be read.
+	// Replaceable is set if the metadata places the replica in no failed directory, and IsDispensable holds. It
+	// was then most likely assigned while the broker was down. If not, an empty log hides no committed record.
+	Replaceable bool
 	// An old copy of a compacted log may hold keys that the other replicas have deleted since.
 	CompactedAndReplicated bool
 }
@@ -48,6 +51,9 @@ func Choose(w Wanted, folders []Candidate) (int, error) {
 		if f.Err != nil && matters && (len(folders) > 1 || w.AnyDirFailed || f.Future) {
 			return NoFolder, fmt.Errorf("cannot tell which folder holds its log: %w", f.Err)
 		}
+	}
+	if best == NoFolder && w.Replaceable {
+		return NoFolder, nil
 	}
 	found := best != NoFolder && !folders[best].Future
 	unproven := !found || w.lacksID(folders[best])

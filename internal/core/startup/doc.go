@@ -10,8 +10,8 @@
 //  1. The segments are the truth. Checkpoints and markers are hints, because copies falsify them.
 //  2. A log that lacks its newest records is opened in doubt. One that lacks older records is opened as it
 //     is, and copied again only once a running replica has shown that it has them.
-//  3. A replica stays offline only if opening it could destroy or hide the last copy of a record, or reuse its
-//     offset. The whole start is refused only if the cause is a missing directory or the metadata.
+//  3. A replica stays offline only if opening it could destroy or hide the last copy of a record, or reuse
+//     its offset. The whole start is refused only if the cause is a missing directory or the metadata.
 //
 // The terms of package seglog apply.
 package startup

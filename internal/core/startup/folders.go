@@ -53,7 +53,17 @@ func (pl *planner) checkReplica(r *replica) {
 			"Check the disk and the permissions.")
 		return
 	}
+	pl.checkCompactedEnd(r, used)
 	pl.checkRecords(r, used, pl.checkpointsOf(r, used))
+}
+
+// checkCompactedEnd reports a log that ends before the offset up to which it had been compacted, as a
+// restored one may. The other replicas have relied on that offset when they removed tombstones and markers.
+func (pl *planner) checkCompactedEnd(r *replica, f folder) {
+	if cleaned := f.dir.CleanedOffsets[r.TopicPartition]; r.replicated && f.HasData() && f.End() < cleaned {
+		pl.report(Warning, f.Path, fmt.Sprintf("the log ends at offset %d, but had been compacted up to offset %d", f.End(), cleaned),
+			"If it is older than delete.retention.ms, it may show values that were deleted since. While the other replicas are in sync, stop the broker and move the folder out of the log directories, so that it is copied again.")
+	}
 }
 
 // checkIsCurrent reports a loss if a newer folder than the chosen one may have existed.

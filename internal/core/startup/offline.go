@@ -135,8 +135,8 @@ func (pl *planner) finishOffline(found []Dir) {
 			d.withdrawCorrections(tp, found[i].Survey)
 		}
 	}
-	// The last run has not recovered a log that it kept offline, so the way it ended says nothing about that log.
-	// Without a recovery point, the broker verifies all of it.
+	// The last run has not recovered a log that it kept offline, so the way it ended says nothing about that
+	// log. Without a recovery point, the broker verifies all of it.
 	for tp := range pl.WasOffline {
 		for _, f := range pl.folders[tp] {
 			if !pl.staysOffline(tp) && (f.dir.Clean || f.dir.SameBoot) {

@@ -79,6 +79,8 @@ type Plan struct {
 	InDoubt  map[logdir.TopicPartition]bool   // the logs that may lack their newest records
 	Missing  MissingOffsets
 	Unclean  bool // The broker leaves the ISR and ELR.
+
+	Unassigned Unassigned
 }
 
 type planner struct {
@@ -97,6 +99,7 @@ type folder struct {
 func Make(in Input, dirs []Dir) Plan {
 	pl := &planner{Input: in, folders: map[logdir.TopicPartition][]folder{}}
 	pl.plan.Offline = OfflineReplicas{}
+	pl.plan.Unassigned = Unassigned{}
 	pl.plan.Actions = map[logdir.TopicPartition]Action{}
 	pl.plan.InDoubt = map[logdir.TopicPartition]bool{}
 	pl.plan.Missing = MissingOffsets{}

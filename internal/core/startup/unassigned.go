@@ -9,6 +9,9 @@ import (
 	"github.com/kalda/kalda/internal/format/logdir"
 )
 
+// Unassigned holds the partitions that have a folder here, and replicas only on other brokers.
+type Unassigned map[logdir.TopicPartition]bool
+
 // checkUnassigned checks the logs that the metadata does not place on this node. Its copy may be older than
 // the data, or missing. Nothing then shows whether those logs have other replicas.
 func (pl *planner) checkUnassigned(d *Dir) {
@@ -17,6 +20,9 @@ func (pl *planner) checkUnassigned(d *Dir) {
 		_, assigned := pl.plan.Actions[f.TopicPartition]
 		if f.State != logdir.FolderLive || assigned && !IsOtherTopic(f.TopicID, pl.Image.Topic(f.Topic).ID) {
 			continue
+		}
+		if !assigned && pl.Image.Topic(f.Topic).Partition(f.Partition) != nil {
+			pl.plan.Unassigned[f.TopicPartition] = true
 		}
 		if f.HasData() || f.Err != nil {
 			pl.checkFolderIsKnown(folder{f, d})

@@ -16,7 +16,9 @@ var errAmbiguousGap = errors.New("there is a gap between segments, and without t
 // caller holds mu.
 func (d *Dir) unrecoveredLogs() []TopicPartition {
 	names := slices.AppendSeq(slices.Collect(maps.Keys(d.unopened)), maps.Keys(d.unopenedFutures))
-	return slices.DeleteFunc(names, func(tp TopicPartition) bool { return d.recovered[tp] || d.opts.Offline[tp] })
+	return slices.DeleteFunc(names, func(tp TopicPartition) bool {
+		return d.recovered[tp] || d.opts.Offline[tp]
+	})
 }
 
 // RecoverUnopened recovers, after an unclean shutdown, the logs and future logs that are not open, except

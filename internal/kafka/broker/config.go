@@ -46,6 +46,10 @@ type Config struct {
 	DirIDs []meta.UUID
 	// Offline lists the replicas that the start keeps offline.
 	Offline startup.OfflineReplicas
+	// Unassigned holds the folders whose partitions the start has found assigned only to other brokers.
+	Unassigned startup.Unassigned
+	// BrokerChangedAt is replica.Membership.ChangedAt.
+	BrokerChangedAt func(meta.NodeID) int64
 	// Missing is what the start has found missing in the logs.
 	Missing startup.MissingOffsets
 	// FailedDirs holds the entries of log.dirs whose directory id could not be read, each with its error.

@@ -69,7 +69,7 @@ func (r *runner) catchUpAll(ctx context.Context) {
 			}
 		}
 		for some := range slices.Chunk(due, len(peers)) {
-			for _, s := range surveyAll(ctx, some, peers) {
+			for _, s := range r.surveyAll(ctx, some, peers) {
 				if ctx.Err() == nil && r.catchUp(s) {
 					pause = 0
 				}
@@ -97,7 +97,9 @@ type survey struct {
 
 // surveyAll asks about the partitions at the same time, each through its own element of peers. It leaves out
 // those that no longer catch up.
-func surveyAll(ctx context.Context, partitions []*partition.Partition, peers []sources) (surveys []*survey) {
+func (r *runner) surveyAll(
+	ctx context.Context, partitions []*partition.Partition, peers []sources,
+) (surveys []*survey) {
 	var asking sync.WaitGroup
 	for i, p := range partitions {
 		role := p.Role()
@@ -110,6 +112,7 @@ func surveyAll(ctx context.Context, partitions []*partition.Partition, peers []s
 		}
 		var ids []meta.NodeID
 		p.WhileCatchingUp(role.LeaderEpoch, func(rec *replica.Recovery, v *replica.View) {
+			rec.SetAbsences(r.confirmedAbsences(p))
 			ids = rec.Sources(v, role.Partition, local)
 		})
 		s := &survey{partition: p, role: role, local: local, answers: map[meta.NodeID]answer{}}

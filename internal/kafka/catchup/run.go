@@ -3,15 +3,20 @@
 // An elected replica copies what it lacks from the others before it leads, as replica.Recovery decides. A
 // follower learns where its leader's log ends. In ZooKeeper mode, a replica that has stopped following
 // because its disk is full reports its position, and learns the leader's log start.
+//
+// The package also notes which replicas are down, so that a later catch-up need not wait for them: see
+// replica.Absence.
 package catchup
 
 import (
 	"context"
 	"log/slog"
 	"sync"
+	"sync/atomic"
 	"time"
 
 	"github.com/kalda/kalda/internal/core/meta"
+	"github.com/kalda/kalda/internal/kafka/logdirs"
 	"github.com/kalda/kalda/internal/kafka/partition"
 	"github.com/kalda/kalda/internal/kafka/peerlog"
 	"github.com/kalda/kalda/internal/obs"
@@ -22,6 +27,8 @@ type Config struct {
 	peerlog.Config
 	// Table returns the hosted partitions.
 	Table func() *partition.Table
+	// Dirs stores the notes about absent replicas.
+	Dirs *logdirs.Set
 	// Elected signals that a partition has been elected, and has begun to catch up.
 	Elected <-chan struct{}
 	// OnCaughtUp is called when such a partition may lead.
@@ -43,13 +50,18 @@ type runner struct {
 	Config
 	limitedLog *slog.Logger
 	stalls     map[*partition.Partition]stall // owned by catchUpLoop
+
+	absences        atomic.Pointer[absences]         // replaced by absenceLoop
+	pendingAbsences map[absentReplica]pendingAbsence // owned by absenceLoop
 }
 
 // Run works until stop is closed.
 func Run(stop <-chan struct{}, cfg Config) {
 	r := &runner{Config: cfg, limitedLog: obs.RateLimited(cfg.Log)}
 	ctx, cancel := context.WithCancel(context.Background())
+	r.absences.Store(new(decodeAbsences(cfg.Dirs.LoadAbsences())))
 	var wg sync.WaitGroup
+	wg.Go(func() { r.absenceLoop(ctx) })
 	wg.Go(func() { r.catchUpLoop(ctx) })
 	wg.Go(func() { r.leaderEndLoop(ctx) })
 	if cfg.ZooKeeper {

@@ -21,6 +21,10 @@ type Publish func(img *meta.Image, d *meta.Delta)
 // again would briefly have its first id, and the data that its folder holds under the second id would be
 // mistaken for that of another topic.
 type Loader struct {
+	// Observe, if set before the quorum is opened, is called with every committed image outside a metadata
+	// transaction. That includes those of the replay. It must not keep the delta.
+	Observe Publish
+
 	publish   Publish
 	fault     func(error)
 	log       *slog.Logger // It may be nil.
@@ -56,6 +60,9 @@ func (l *Loader) Apply(b quorum.Batch) {
 // inside a metadata transaction.
 func (l *Loader) setCommitted(img *meta.Image, d *meta.Delta) {
 	l.committed = img
+	if l.Observe != nil && d != nil && !img.InTransaction() {
+		l.Observe(img, d)
+	}
 	if !l.replayed || img.InTransaction() {
 		return
 	}

@@ -169,7 +169,7 @@ func (h *Host) Start() {
 		catchup.Run(h.stop, catchup.Config{
 			Config: peers, Table: h.Table, Log: h.cfg.Env.Log,
 			Elected: h.elected, NeedLeaderEnd: h.needLeaderEnd, OnCaughtUp: h.finishCatchUp,
-			ZooKeeper: h.cfg.ZooKeeper, Restore: h.cfg.Fetchers.Restore,
+			ZooKeeper: h.cfg.ZooKeeper, Restore: h.cfg.Fetchers.Restore, Dirs: h.dirs,
 		})
 	})
 }

@@ -51,6 +51,7 @@ func (s *Set) OpenLogs(parts []*partition.Partition, threads int, isNew func(*pa
 		}
 		s.forgetOffline(nameOf(p)) // of an earlier topic with this name
 		s.renameFuturesOfOlderTopic(p)
+		s.renameFormerReplica(p)
 		d, err := s.chooseDir(p, candidates, s.metadataCurrent.Load() || isNew != nil && isNew(p), deadline)
 		if err != nil {
 			s.log.Error("a partition is offline", "partition", p.String(), "error", err)
@@ -122,6 +123,7 @@ func (s *Set) chooseDir(
 	folders, dirs := s.foldersOf(p, deadline)
 	chosen, err := startup.Choose(startup.Wanted{
 		TopicID: p.ID(), IsNew: isNew, AnyDirFailed: s.anyFailed.Load(),
+		Replaceable:            s.isReplaceable(p),
 		CompactedAndReplicated: p.Config().Log.Compact && len(p.Role().Replicas) > 1,
 	}, folders)
 	if err != nil {
@@ -154,6 +156,13 @@ func (s *Set) chooseDir(
 	return slices.MinFunc(suitable, func(a, b *Dir) int {
 		return cmp.Compare(a.partitionCount.Load(), b.partitionCount.Load())
 	}), nil
+}
+
+// isReplaceable returns startup.Wanted.Replaceable for p.
+func (s *Set) isReplaceable(p *partition.Partition) bool {
+	id, _ := s.assignedDirID(p)
+	inOnlineDir := slices.ContainsFunc(s.onlineDirs(), func(d *Dir) bool { return d.isAssigned(p) })
+	return (id == meta.DirUnassigned || inOnlineDir) && startup.IsDispensable(p.Role().Partition, s.cfg.NodeID)
 }
 
 // isAssigned reports whether the metadata places this broker's replica of p in d.

@@ -4,6 +4,7 @@ import (
 	"errors"
 	"fmt"
 	"log/slog"
+	"maps"
 	"path/filepath"
 	"slices"
 	"sync"
@@ -38,6 +39,10 @@ type Config struct {
 	UnidentifiedDirs map[string]error
 	// Offline lists the replicas whose logs must not be opened; see offline.go.
 	Offline startup.OfflineReplicas
+	// Unassigned holds the folders whose partitions the start has found assigned only to other brokers.
+	Unassigned startup.Unassigned
+	// BrokerChangedAt is replica.Membership.ChangedAt.
+	BrokerChangedAt func(meta.NodeID) int64
 	// Reserves holds, for each directory, the disk space that is set aside so that essential files can still be
 	// written on a full disk. The keys are paths after filepath.Clean. A directory may have no reserve.
 	Reserves map[string]*reserve.Reserve
@@ -116,6 +121,8 @@ type Set struct {
 	preferredDirs map[seglog.TopicPartition]*Dir
 
 	offline atomic.Pointer[startup.OfflineReplicas] // replaced under placementMu
+	// formerReplicas holds the folders of replicas that were moved away. placementMu guards it.
+	formerReplicas startup.Unassigned
 
 	doubts       map[seglog.TopicPartition]replica.Doubt // see doubt.go
 	doubtFilesMu sync.Mutex                              // guards their files; taken after placementMu
@@ -130,6 +137,8 @@ func Open(cfg Config) (*Set, error) {
 		preferredDirs: map[seglog.TopicPartition]*Dir{}, doubts: map[seglog.TopicPartition]replica.Doubt{},
 	}
 	s.offline.Store(&cfg.Offline)
+	s.formerReplicas = startup.Unassigned{}
+	maps.Copy(s.formerReplicas, cfg.Unassigned)
 	s.cleaner.init(s)
 	s.moves.init(s)
 	var faults []error

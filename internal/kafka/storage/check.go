@@ -42,6 +42,8 @@ type Checked struct {
 	Missing   startup.MissingOffsets
 	Offline   startup.OfflineReplicas
 	History   *History // nil if no directory for it is usable
+
+	Unassigned startup.Unassigned
 }
 
 // LogWarnings logs the findings that did not stop the start, up to maxListed of them and all that keep a
@@ -111,7 +113,7 @@ func Check(fsys vfs.FS, n *Node, clusterID string) (*Checked, error) {
 			c.Metadata = Directory{d.Path, d.ID}
 		}
 	}
-	c.Offline = in.Plan.Offline
+	c.Offline, c.Unassigned = in.Plan.Offline, in.Plan.Unassigned
 	_ = in.saveOffline(c.Offline) // This only removes entries, which the next start can do as well.
 	c.History = in.newHistory(c.Failed)
 	return c, in.saveAccepted()

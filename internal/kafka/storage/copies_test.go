@@ -111,7 +111,7 @@ func (c copiedLog) write(t *testing.T) *vfs.Mem {
 func (c copiedLog) check(t *testing.T) {
 	disk := c.write(t)
 	in := c.inspect(t, disk)
-	wantNoErrors(t, in.blockingError(), in.prepare(in.dirs[0], RandomUUID()))
+	wantNoErrors(t, in.unresolvedError(), in.prepare(in.dirs[0], RandomUUID()))
 
 	dir, err := seglog.OpenDir(disk, "/data", seglog.DirOptions{Logger: slog.New(slog.DiscardHandler)})
 	wantNoErrors(t, err)

@@ -42,7 +42,7 @@ func TestCheckEndLooksPastDamage(t *testing.T) {
 			vfs.WriteFile(disk, "/data/.kafka_cleanshutdown", nil))
 		wantNoErrors(t, err)
 		in := copiedLog{}.inspect(t, disk)
-		if inDoubt := len(in.Plan.InDoubt) > 0; inDoubt != c.lost || (in.blockingError() != nil) != c.lost {
+		if inDoubt := len(in.Plan.InDoubt) > 0; inDoubt != c.lost || (len(in.Plan.Offline) > 0) != c.lost {
 			t.Errorf("%s: in doubt: %v, findings: %v", name, inDoubt, in.Findings)
 		}
 	}
@@ -69,7 +69,7 @@ func TestKillWhileSegmentsAreReplacedIsNoLoss(t *testing.T) {
 	}
 	inspect := func(disk vfs.FS) (*logdir.Folder, error) {
 		in := copiedLog{}.inspect(t, disk)
-		return in.dirs[0].Folders[0], in.blockingError()
+		return in.dirs[0].Folders[0], in.unresolvedError()
 	}
 	for ops, done := 0, false; !done; ops++ {
 		mem := vfs.NewMem()

@@ -46,7 +46,7 @@ func TestRetentionBeforeRecoveryOfAnUnopenedLogIsNoLoss(t *testing.T) {
 
 		for restart := range 2 {
 			in := copiedLog{}.inspect(t, disk)
-			if err := in.blockingError(); err != nil {
+			if err := in.unresolvedError(); err != nil {
 				t.Errorf("%s, restart %d: %v", role, restart, err)
 			}
 			d, err = seglog.OpenDir(disk, "/data", options)
@@ -55,4 +55,12 @@ func TestRetentionBeforeRecoveryOfAnUnopenedLogIsNoLoss(t *testing.T) {
 			must(err, d.Close(3))
 		}
 	}
+}
+
+// unresolvedError lists the findings that stop the node or a replica, or is nil.
+func (in *Inspection) unresolvedError() error {
+	if len(in.Plan.Offline) > 0 {
+		return in.refusal()
+	}
+	return in.blockingError()
 }

@@ -217,8 +217,8 @@ func TestLogDirs_SecondFolderIsKeptAsAStray(t *testing.T) {
 	}
 }
 
-// The start after a power cut ends before it can fetch anything, so the local log must explain the stray.
-func TestLogDirs_SecondStartAfterAPowerCutWithAStray(t *testing.T) {
+// The start after a power cut ends before it can fetch anything, so the local log must explain the deletion.
+func TestLogDirs_SecondStartAfterAPowerCutWithADeletedTopic(t *testing.T) {
 	runWithTwoDirs(t, Config{Controllers: 1}, func(t *testing.T, c *Cluster, n *Node) {
 		c.Add(3, Broker).Start()
 		n.Stop()
@@ -227,7 +227,7 @@ func TestLogDirs_SecondStartAfterAPowerCutWithAStray(t *testing.T) {
 			return err
 		})
 		n.Start()
-		awaitLogged(c, n, "-stray")
+		awaitLogged(c, n, "its topic was deleted")
 		c.PowerOff(LoseUnsynced, n)
 		c.Node(1).Kill()
 		n.Launch()

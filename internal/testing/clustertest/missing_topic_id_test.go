@@ -276,7 +276,10 @@ func leaveDeletedTopicsFolder(t *testing.T, c *Cluster, n *Node) {
 // startWithDirs starts a node with other log directories, and accepts the losses that this causes.
 func startWithDirs(n *Node, dirs string) {
 	n.Properties = []string{"log.dirs=" + dirs}
-	if n.Launch(); n.AwaitStarted() != nil || len(n.Server().OfflineReplicas()) > 0 {
+	n.Launch()
+	err := n.AwaitStarted()
+	time.Sleep(time.Second) // In ZooKeeper mode, the replicas are hosted after the start.
+	if err != nil || len(n.Server().OfflineReplicas()) > 0 {
 		n.Stop()
 		n.AcceptLosses()
 		n.Start()

@@ -91,6 +91,7 @@ func TestCatchUp_OperatorDoesNotReviveAbortedRecords(t *testing.T) {
 		time.Sleep(time.Minute)
 
 		c.PowerOff(LoseUnsynced, c.Node(1), last, c.Node(5))
+		c.must(last.Disk.Remove("/data/.kalda_absent")) // Otherwise it would lead without the others.
 		c.Start(c.Node(1), last)
 		time.Sleep(10 * time.Second)
 		c.PowerOff(LoseUnsynced, c.Node(1), last)

@@ -481,8 +481,8 @@ var logProblems = map[string]problemCase{
 	"a log cut after the stop": {func(p *testNode) {
 		p.must(os.Truncate(p.path("t-0", "00000000000000000003.log"), 0))
 	}, Error, "data", "offsets 3 to 3 are missing at the end", "t-0"},
-	"a plan that refuses": {
-		func(p *testNode) { p.must(os.RemoveAll(p.path("t-0"))) }, Info, "data", "1 of 1 replicas: refuse", "t-0",
+	"a plan that keeps a replica offline": {
+		func(p *testNode) { p.must(os.RemoveAll(p.path("t-0"))) }, Info, "data", "1 of 1 replicas: keep offline", "t-0",
 	},
 	"a journal that is not replayed yet": {func(p *testNode) {
 		p.markCrashed(0)
