@@ -39,7 +39,10 @@ func (pl *planner) checkReplica(r *replica) {
 	}
 	for _, other := range folders {
 		// A move that is interrupted in its last step leaves the source behind, but never with more records.
-		if other.End() > used.End() || other.HasData() && other.TopicID != used.TopicID {
+		// The metadata no longer names the directory of a replica that was offline, so either may be its log.
+		undecided := r.wasOffline && other.State == logdir.FolderLive && !other.HasSwitchMarker
+		contradicts := other.End() > used.End() || undecided && other.End() < used.End()
+		if contradicts || other.HasData() && other.TopicID != used.TopicID {
 			pl.reportLoss(r, used.Path, fmt.Sprintf("the partition ends at offset %d here, and is also in %s, where it ends at %d", used.End(), other.Path, other.End()),
 				"The start would rename that second folder to -stray. If it is the right one, take this one out of the log directories.")
 		}
@@ -50,7 +53,17 @@ func (pl *planner) checkReplica(r *replica) {
 			"Check the disk and the permissions.")
 		return
 	}
+	pl.checkCompactedEnd(r, used)
 	pl.checkRecords(r, used, pl.checkpointsOf(r, used))
+}
+
+// checkCompactedEnd reports a log that ends before the offset up to which it had been compacted, as a
+// restored one may. The other replicas have relied on that offset when they removed tombstones and markers.
+func (pl *planner) checkCompactedEnd(r *replica, f folder) {
+	if cleaned := f.dir.CleanedOffsets[r.TopicPartition]; r.replicated && f.HasData() && f.End() < cleaned {
+		pl.report(Warning, f.Path, fmt.Sprintf("the log ends at offset %d, but had been compacted up to offset %d", f.End(), cleaned),
+			"If it is older than delete.retention.ms, it may show values that were deleted since. While the other replicas are in sync, stop the broker and move the folder out of the log directories, so that it is copied again.")
+	}
 }
 
 // checkIsCurrent reports a loss if a newer folder than the chosen one may have existed.
@@ -96,7 +109,7 @@ func (pl *planner) checkpointsOf(r *replica, f folder) *Dir {
 	}
 	for _, d := range pl.plan.Dirs {
 		_, listed := d.RecoveryPoints[tp]
-		if !listed || !d.Clean && d.ID != r.dirID || d.explainsEntry(r) {
+		if !listed || !d.Clean && d.ID != r.dirID && !r.wasOffline || d.explainsEntry(r) {
 			continue
 		}
 		if start, ok := d.StartOffsets[tp]; ok {

@@ -126,6 +126,7 @@ func (h *Host) Ready() error {
 	for p := range h.Table().Partitions() {
 		switch r := p.Role(); {
 		case r.Leader == meta.NoNode, r.InISR(self), slices.Contains(r.Adding, self):
+		case h.dirs.KeepsOffline(p): // No wait would bring it back.
 		case h.leaderAwaitsStoppedBroker(p):
 			blocked = true
 		default:
@@ -168,7 +169,7 @@ func (h *Host) Start() {
 		catchup.Run(h.stop, catchup.Config{
 			Config: peers, Table: h.Table, Log: h.cfg.Env.Log,
 			Elected: h.elected, NeedLeaderEnd: h.needLeaderEnd, OnCaughtUp: h.finishCatchUp,
-			ZooKeeper: h.cfg.ZooKeeper, Restore: h.cfg.Fetchers.Restore,
+			ZooKeeper: h.cfg.ZooKeeper, Restore: h.cfg.Fetchers.Restore, Dirs: h.dirs,
 		})
 	})
 }
