@@ -40,7 +40,11 @@ func (d *Dir) showsLostWrites(f *logdir.Folder) bool {
 	}
 	synced, last := d.RecoveryPoints[f.TopicPartition], len(f.Segments)-1
 	for i, s := range f.Segments[:last] {
-		if !s.Damaged && s.End < f.Segments[i+1].Base && s.End >= max(synced, d.CleanedOffsets[f.TopicPartition]) {
+		next := f.Segments[i+1]
+		endsEarly := !s.Damaged && s.End < next.Base && s.End >= max(synced, d.CleanedOffsets[f.TopicPartition])
+		// Between two whole segments, a file was more likely removed. Recovery would give up the later ones.
+		isCut := s.Torn || s.Size == 0 || s.IndexedEnd > s.End || next.Size == 0
+		if endsEarly && isCut {
 			return true
 		}
 	}

@@ -105,9 +105,10 @@ func (pl *planner) keepOfflineWithoutMetadata() {
 func (d *Dir) withdrawCorrections(tp logdir.TopicPartition, found *logdir.Survey) {
 	restoreEntry(d.RecoveryPoints, found.RecoveryPoints, tp)
 	restoreEntry(d.StartOffsets, found.StartOffsets, tp)
-	d.Unidentified = slices.DeleteFunc(d.Unidentified, func(f *logdir.Folder) bool {
-		return f.TopicPartition == tp
-	})
+	isOffline := func(f *logdir.Folder) bool { return f.TopicPartition == tp }
+	d.Unidentified = slices.DeleteFunc(d.Unidentified, isOffline)
+	d.GapsChanged = slices.DeleteFunc(d.GapsChanged, isOffline)
+	d.Reinstated = slices.DeleteFunc(d.Reinstated, func(r Reinstatement) bool { return isOffline(r.Folder) })
 	for _, f := range d.Folders {
 		if f.TopicPartition == tp {
 			f.Unused = nil

@@ -101,6 +101,9 @@ func (pl *planner) checkSegment(r *replica, f folder, source *Dir, i int) {
 			"The intact batches are served. `kalda doctor --deep` verifies all of them.")
 	case gap.First < gap.Next && gapHadRecords:
 		pl.reportMissing(f, gap)
+		if !source.Clean && s.End >= source.RecoveryPoints[r.TopicPartition] { // It may be a snapshot's lost write.
+			pl.markInDoubt(r.TopicPartition)
+		}
 	}
 }
 
