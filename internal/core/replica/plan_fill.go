@@ -101,8 +101,8 @@ type OfferedBatch struct {
 	InSync            bool        // the other replica
 }
 
-// IsOriginal reports whether it is the batch that this replica had. Equal offsets and leader epochs prove that.
-// So does a commit, unless the other replica may have missed an unclean election, and the epochs differ.
+// IsOriginal reports whether it is the batch that this replica had. Equal offsets and leader epochs prove
+// that. So does a commit, unless the other replica may have missed an unclean election and the epochs differ.
 func (h OfferedBatch) IsOriginal() bool {
 	sameEpoch := h.Epoch >= 0 && h.Epoch == h.LocalEpoch
 	return sameEpoch || h.Committed && (h.InSync || h.LocalEpoch < 0)

@@ -1,10 +1,6 @@
 package startup
 
-import (
-	"path/filepath"
-
-	"github.com/kalda/kalda/internal/format/logdir"
-)
+import "github.com/kalda/kalda/internal/format/logdir"
 
 // Reinstatement makes a logdir.ReplacedFolder the partition's folder again.
 type Reinstatement struct {
@@ -66,7 +62,7 @@ func (pl *planner) longestReplacedFolder(r *replica) (longest folder, name logdi
 		}
 		if longest.Folder == nil || f.End() > longest.End() {
 			longest = f
-			name, _ = logdir.ParseReplacedFolder(filepath.Base(f.Path), f.TopicID)
+			name, _ = f.AsReplaced()
 		}
 	}
 	return longest, name

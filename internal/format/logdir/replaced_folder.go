@@ -40,11 +40,16 @@ func ParseReplacedFolder(name string, topicID [16]byte) (f ReplacedFolder, ok bo
 	}, true
 }
 
+// AsReplaced returns what the folder's name says, if it is a ReplacedFolder.
+func (f *Folder) AsReplaced() (name ReplacedFolder, ok bool) {
+	if f.State != FolderStray {
+		return name, false
+	}
+	return ParseReplacedFolder(filepath.Base(f.Path), f.TopicID)
+}
+
 // IsReplaced reports whether f is a ReplacedFolder.
 func (f *Folder) IsReplaced() bool {
-	if f.State != FolderStray {
-		return false
-	}
-	_, ok := ParseReplacedFolder(filepath.Base(f.Path), f.TopicID)
+	_, ok := f.AsReplaced()
 	return ok
 }

@@ -40,7 +40,9 @@ func (in *Inspection) reinstateFolders(d *directory) error {
 	for _, r := range d.Reinstated {
 		tp := r.Folder.TopicPartition
 		if r.Partial != nil {
-			name := logdir.ReplacedFolder{TopicID: r.Folder.TopicID, LastEpoch: r.Partial.LastEpoch, End: r.Partial.End()}
+			name := logdir.ReplacedFolder{
+				TopicID: r.Folder.TopicID, LastEpoch: r.Partial.LastEpoch, End: r.Partial.End(),
+			}
 			to := sidefile.UnusedReplacedPath(in.fs, d.Path, tp, name)
 			if err := in.withReserve(d, func() error { return in.fs.Rename(r.Partial.Path, to) }); err != nil {
 				return err
