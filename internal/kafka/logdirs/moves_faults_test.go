@@ -8,7 +8,6 @@ import (
 	"github.com/kalda/kalda/internal/format/batch"
 	"github.com/kalda/kalda/internal/format/kerr"
 	"github.com/kalda/kalda/internal/format/record"
-	"github.com/kalda/kalda/internal/kafka/partition"
 )
 
 // Operators move logs off a failing disk, whose errors must not take the healthy destination offline.

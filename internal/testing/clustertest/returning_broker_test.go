@@ -143,6 +143,7 @@ func TestRemovals_FolderIsDeletedOnlyWithProof(t *testing.T) {
 		"moved after an unclean election": {kept: true, whileDown: func(c *Cluster, _ *Node) {
 			c.Node(3).Stop()
 			assignT(c, 4)
+			forceElection(c)
 			c.AwaitISR("t", 0, 4)
 		}},
 		"restored after the deletion": {kept: true, whileDown: func(c *Cluster, n *Node) {
