@@ -9,7 +9,6 @@ import (
 	"slices"
 
 	"github.com/kalda/kalda/internal/core/startup"
-	"github.com/kalda/kalda/internal/disk/journal"
 	"github.com/kalda/kalda/internal/disk/seglog"
 	"github.com/kalda/kalda/internal/disk/sidefile"
 	"github.com/kalda/kalda/internal/disk/survey"
@@ -132,23 +131,11 @@ func (in *Inspection) checkLayout() {
 			in.report(startup.Conflict, filepath.Join(d.Path, "meta.properties"),
 				"the file is missing, but its directory holds data", restore)
 		}
-		for _, f := range append(slices.Clip(d.Folders), d.MetadataLog) {
-			isBroken := f != nil && f.BrokenLink != "" && f.State == logdir.FolderLive
-			if isBroken && (f == d.MetadataLog || in.mayNeedJournal(d, f)) { // The plan handles the others.
-				in.report(startup.Conflict, f.BrokenLink, startup.BrokenLinkProblem, startup.BrokenLinkRemedy)
-			}
+		// The plan handles the links of partitions.
+		if f := d.MetadataLog; f != nil && f.BrokenLink != "" && f.State == logdir.FolderLive {
+			in.report(startup.Conflict, f.BrokenLink, startup.BrokenLinkProblem, startup.BrokenLinkRemedy)
 		}
 	}
-}
-
-// mayNeedJournal reports whether a log's last synced records may be only in d's journal. A start would remove
-// the journal, even if it could not reach that log.
-func (in *Inspection) mayNeedJournal(d *directory, f *logdir.Folder) bool {
-	if d.Clean || d.SameBoot || in.wasOffline.Has(f.TopicPartition, f.TopicID) {
-		return false
-	}
-	files, err := journal.Files(in.fs, d.Path)
-	return err != nil || len(files) > 0
 }
 
 // findAliases finds the folders that are reached under two names.

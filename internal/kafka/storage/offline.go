@@ -10,6 +10,7 @@ import (
 	"strings"
 
 	"github.com/kalda/kalda/internal/core/startup"
+	"github.com/kalda/kalda/internal/disk/journal"
 	"github.com/kalda/kalda/internal/disk/vfs"
 	"github.com/kalda/kalda/internal/format/logdir"
 	"github.com/kalda/kalda/internal/format/record"
@@ -85,6 +86,32 @@ func (in *Inspection) addOffline() error {
 		return fmt.Errorf("recording the offline replicas: %w. %w", err, in.refusal())
 	}
 	return nil
+}
+
+// protectJournal refuses the start if a replica that would go offline may have records that are only in d's
+// journal. The start would remove the journal, although it may not have reached that replica's segment.
+func (in *Inspection) protectJournal(d *directory) {
+	if d.Clean || d.SameBoot || len(in.Plan.Offline) == 0 {
+		return
+	}
+	if files, err := journal.Files(in.fs, d.Path); err == nil && len(files) == 0 {
+		return
+	}
+	refused := map[string]bool{}
+	for tp, r := range in.Plan.Offline {
+		if in.wasOffline.Has(tp, r.TopicID) { // The last run has written nothing to it.
+			continue
+		}
+		refused[tp.String()] = true
+		if _, assigned := in.Plan.Actions[tp]; assigned {
+			in.Plan.Actions[tp] = startup.Refuse
+		}
+	}
+	for i := range in.Plan.Findings {
+		if f := &in.Plan.Findings[i]; refused[f.Replica] {
+			f.Replica = ""
+		}
+	}
 }
 
 // ListOffline returns the replicas that a node's last start has kept offline. The node may be running.

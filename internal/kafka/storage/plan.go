@@ -43,6 +43,7 @@ func (in *Inspection) makePlan() {
 	in.Plan = startup.Make(input, dirs)
 	for i, d := range in.dirs {
 		d.Dir = *in.Plan.Dirs[i]
+		in.protectJournal(d)
 	}
 	in.Findings = append(in.Findings, in.Plan.Findings...)
 	in.treatAsUnclean = in.treatAsUnclean || in.Plan.Unclean
