@@ -244,6 +244,16 @@ func (r *round) throttle(n int) error {
 // segmentEnd returns the base offset of the segment after segment i.
 func (r *round) segmentEnd(i int) batch.Offset { return r.state.Segments[i+1].Base }
 
+// bytesOfCleanPart returns the size of the segments that begin before the dirty range.
+func (r *round) bytesOfCleanPart() (size int64) {
+	for _, s := range r.state.Segments {
+		if s.Base < r.First {
+			size += s.Size
+		}
+	}
+	return size
+}
+
 // buildKeyMap is the first pass. It stops early if the map is full, and sets r.end to where it stopped.
 //
 // The cleaner's checkpoint is outside the log's folder, so the folder may have been restored under it. So a
@@ -257,7 +267,9 @@ func (r *round) buildKeyMap() error {
 	if _, verified := r.cleaner.verified.Load(r.p); !verified {
 		from = r.state.Start
 	}
-	r.keys = compact.NewOffsetMap(s.keyMapBytes, s.loadFactor, int64(r.Range.End-from), r.cleaner.seed)
+	// Most offsets of the clean part are gone, so its size is often the better bound on its tombstones.
+	expectedKeys := int64(r.Range.End-r.First) + min(int64(r.First-from), r.bytesOfCleanPart())
+	r.keys = compact.NewOffsetMap(s.keyMapBytes, s.loadFactor, expectedKeys, r.cleaner.seed)
 	r.keys.MarkMappedThrough(from - 1) // This makes r.end equal from if the range has no records.
 	m := compact.Mapper{Keys: r.keys, From: from, ValuesFrom: r.First, Codec: r.codec}
 	aborted, err := r.abortedTxns(from, r.Range.End)
