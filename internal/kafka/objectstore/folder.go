@@ -23,14 +23,24 @@ const syncEvery = 16 << 20
 type folder struct {
 	fs      vfs.FS
 	root    string
+	shared  bool        // See OpenSharedFolder.
 	wasUsed atomic.Bool // This process has seen it hold a store. See folder_mount.go.
 }
 
 // OpenFolder returns the Store in a folder, which it creates if need be.
 func OpenFolder(fsys vfs.FS, root string) (Store, error) {
-	f := &folder{fs: fsys, root: filepath.Clean(root)}
+	return openFolder(&folder{fs: fsys, root: filepath.Clean(root)})
+}
+
+// OpenSharedFolder is OpenFolder for a broker. It adds usedMarker once it sees the store in use, because
+// a broker of an earlier release would leave the folder empty when it deletes the last object.
+func OpenSharedFolder(fsys vfs.FS, root string) (Store, error) {
+	return openFolder(&folder{fs: fsys, root: filepath.Clean(root), shared: true})
+}
+
+func openFolder(f *folder) (Store, error) {
 	_ = f.checkUsed() // This sets wasUsed.
-	return f, vfs.MakeDir(fsys, f.root, 0o755)
+	return f, vfs.MakeDir(f.fs, f.root, 0o755)
 }
 
 // syncParents makes the names from path up to the store's folder durable.

@@ -31,6 +31,9 @@ func (f *folder) checkUsed() error {
 	}
 	for _, e := range entries {
 		if e.IsDir() || e.Type() == fs.ModeSymlink {
+			if f.shared {
+				_ = f.markUsed() // A store that is full or read-only can still be read.
+			}
 			f.wasUsed.Store(true)
 			return nil
 		}

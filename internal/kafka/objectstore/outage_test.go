@@ -82,3 +82,12 @@ func TestFolder_AMissingMountIsAnOutage(t *testing.T) {
 	must(t, restarted.Delete(t.Context(), "a/x"))
 	must(t, open().Delete(t.Context(), "a/x")) // The store has no objects left, but is there.
 }
+
+func TestFolder_AStoreThatAnEarlierReleaseEmptiesStaysUp(t *testing.T) {
+	disk := vfs.NewMem()
+	must(t, disk.MkdirAll("/store/a", 0o755))
+	store, err := OpenSharedFolder(disk, "/store")
+	must(t, err)
+	must(t, disk.Remove("/store/a")) // Another broker deletes the last segment, and leaves no marker.
+	must(t, put(t, &Client{store, time.Minute}, "b/x", "1"))
+}

@@ -12,7 +12,7 @@ import (
 // and serve its local logs while that is down.
 func OpenStore(fsys vfs.FS, c *config.RemoteStore) (store objectstore.Store, err error) {
 	if c.Folder != "" {
-		store, err = objectstore.OpenFolder(fsys, c.Folder)
+		store, err = objectstore.OpenSharedFolder(fsys, c.Folder)
 	} else {
 		store, err = objectstore.OpenS3(c)
 	}
