@@ -69,6 +69,8 @@ type Partition struct {
 	Size   int64            // local bytes of one replica, without those only in tiered storage; zero if unknown
 	Copied map[NodeID]int64 // bytes that each of Adding has so far
 	Free   map[NodeID]int64 // bytes free in the directory of each of Adding, where that is known
+	// SizedReplicas counts the replicas, apart from Adding, that have reported their size. Size is the largest.
+	SizedReplicas int
 	// Unclean means that unclean elections are enabled. If the replicas in sync go down during a move, an
 	// Apache controller elects the partial copy, and the others truncate their logs to match it.
 	Unclean bool

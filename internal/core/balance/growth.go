@@ -13,12 +13,14 @@ type Growth struct {
 
 type partitionGrowth struct {
 	size     int64
+	replicas int           // Partition.SizedReplicas
 	rate     float64       // bytes per second
 	measured time.Duration // for how long, up to growthWindow
 }
 
 // Observe takes the next view. An interval in which a log shrank does not count: retention, compaction or
-// tiering has hidden what was written in it. Nor does one that begins at zero, which may mean unknown.
+// tiering has hidden what was written in it. Nor does one that begins at zero, which may mean unknown, or
+// one in which a replica has returned, whose log may be far larger than the others.
 func (g *Growth) Observe(now time.Time, c *Cluster) {
 	elapsed := now.Sub(g.observedAt)
 	next := make(map[PartitionID]partitionGrowth, len(g.partitions))
@@ -28,13 +30,13 @@ func (g *Growth) Observe(now time.Time, c *Cluster) {
 			continue
 		}
 		estimate, known := g.partitions[p.ID]
-		if known && elapsed > 0 && p.Size >= estimate.size {
+		if known && elapsed > 0 && p.Size >= estimate.size && p.SizedReplicas <= estimate.replicas {
 			estimate.measured = min(estimate.measured+elapsed, growthWindow)
 			weight := min(elapsed.Seconds()/estimate.measured.Seconds(), 1)
 			latest := float64(p.Size-estimate.size) / elapsed.Seconds()
 			estimate.rate += weight * (latest - estimate.rate)
 		}
-		estimate.size = p.Size
+		estimate.size, estimate.replicas = p.Size, p.SizedReplicas
 		next[p.ID] = estimate
 	}
 	g.observedAt, g.partitions = now, next

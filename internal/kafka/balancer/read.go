@@ -385,6 +385,8 @@ func (v *View) addSizes(r brokerReport, parts map[balance.PartitionID]*balance.P
 					if d.TotalBytes > 0 && d.UsableBytes >= 0 {
 						p.Free[r.ID] = d.UsableBytes
 					}
+				} else {
+					p.SizedReplicas++
 				}
 			}
 		}
