@@ -47,7 +47,7 @@ func dataOfAnotherUser(f *fixture) {
 func vanishingData(f *fixture) {
 	c := f.start("--tmpfs=/memory --env=KAFKA_LOG_DIRS=/memory/d,/tmp/d," + kafkaData + f.volume("/var/lib/kafka"))
 	log := c.awaitReady().log()
-	f.expect(log, kafkaData+" is NOT on the volume mounted at /var/lib/kafka,")
+	f.expect(log, "the data is kept in "+kafkaData+".kalda-1, on your volume")
 	f.expect(log, "/memory/d is on a tmpfs")
 	f.expect(log, "/tmp/d is on no volume")
 }

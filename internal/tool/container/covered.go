@@ -2,27 +2,29 @@ package container
 
 import (
 	"cmp"
+	"errors"
 	"fmt"
 	"os"
 	"path/filepath"
 	"strconv"
 	"strings"
+	"syscall"
 )
 
 // An operator who mounts /var/lib/kafka expects the data to be in that volume. But the engine covers
 // /var/lib/kafka/data with the anonymous volume that the image declares, which vanishes with the container.
 // A new server therefore uses a substitute beside the covered folder, such as /var/lib/kafka/data.kalda-1.
-// The name has the server's id, because several containers may mount the same folder.
+// The name has the server's kind and id, because several containers may mount the same folder.
 const substituteInfix = ".kalda-"
 
 // substituteFor returns the substitute for dir and the declared volume that dir is in, or "" for none.
 func (e *environment) substituteFor(dir string, id uint64) (substitute, volume string) {
 	dir = filepath.Clean(dir)
-	for _, declared := range []string{
-		confluentKafkaData.data, confluentZooKeeperData.data, confluentZooKeeperData.log,
+	for declared, kind := range map[string]string{
+		confluentKafkaData.data: "", confluentZooKeeperData.data: "zk", confluentZooKeeperData.log: "zk",
 	} {
 		if volume = e.imagePath(declared); isWithin(dir, volume) {
-			return fmt.Sprint(volume, substituteInfix, id, strings.TrimPrefix(dir, volume)), volume
+			return fmt.Sprint(volume, substituteInfix, kind, id, strings.TrimPrefix(dir, volume)), volume
 		}
 	}
 	return "", ""
@@ -36,17 +38,25 @@ func (e *environment) avoidCoveringVolume(dir, serverID string) (string, error) 
 	if substitute == "" || !hasID {
 		return dir, nil
 	}
-	above := e.mountsAbove(filepath.Clean(dir))
-	isCovered := len(above) > 1 && above[0].anonymous && !above[1].anonymous
+	_, err = os.ReadDir(substitute)
+	if err != nil && !errors.Is(err, os.ErrNotExist) && !errors.Is(err, syscall.ENOTDIR) {
+		return dir, fmt.Errorf("cannot tell whether %s holds data: %w", substitute, err)
+	}
 	switch inUse := holdsServerData(substitute); {
 	case inUse && holdsServerData(dir):
 		return dir, fmt.Errorf("both %s and %s hold data; move the one that you do not need away", dir, substitute)
 	case inUse:
-	case !isCovered || hasFiles(volume, "*") || !makeWritableDir(substitute):
+	case !e.isCovered(dir) || hasFiles(volume, "*") || !makeWritableDir(substitute):
 		return dir, nil
 	}
 	e.warn("the data is kept in %s, on your volume, because the image's anonymous volume at %s would vanish with the container", substitute, volume)
 	return substitute, nil
+}
+
+// isCovered reports whether dir is on an anonymous volume inside one of the operator's mounts.
+func (e *environment) isCovered(dir string) bool {
+	above := e.mountsAbove(filepath.Clean(dir))
+	return len(above) > 1 && above[0].anonymous && !above[1].anonymous
 }
 
 func holdsServerData(dir string) bool {

@@ -3,6 +3,9 @@
 package container
 
 import (
+	"errors"
+	"os"
+	"path/filepath"
 	"strings"
 	"testing"
 )
@@ -54,9 +57,45 @@ func TestNewZooKeeperDataGoesToTheCoveredVolume(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	for _, want := range []string{"dataDir=" + parent + "/data.kalda-2", "dataLogDir=" + parent + "/log.kalda-2"} {
+	for _, want := range []string{"dataDir=" + parent + "/data.kalda-zk2", "dataLogDir=" + parent + "/log.kalda-zk2"} {
 		if !strings.Contains(plan.configText, want) {
 			t.Errorf("zoo.cfg lacks %s:\n%s", want, plan.configText)
 		}
+	}
+}
+
+func TestAnUnreadableSubstituteStopsTheStart(t *testing.T) {
+	e := newEnvironment(t, "KAFKA_NODE_ID=4")
+	parent := e.imagePath("/var/lib/kafka")
+	e.mounts = []mount{{point: parent}, {point: parent + "/data", anonymous: true}}
+	// A link to itself stands for another user's folder, because not even root can read it.
+	err := errors.Join(os.MkdirAll(parent, 0o750), os.Symlink("data.kalda-4", parent+"/data.kalda-4"))
+	if err != nil {
+		t.Fatal(err)
+	}
+	if plan, err := e.planKafka(); err == nil {
+		t.Errorf("the node starts without its data, in %s", plan.settings["log.dirs"])
+	}
+}
+
+func TestKafkaAndZooKeeperCanMountTheSameFolder(t *testing.T) {
+	e := newEnvironment(t, "")
+	kafka, _ := e.substituteFor(e.imagePath(confluentKafkaData.data), 1)
+	zooKeeper, _ := e.substituteFor(e.imagePath(confluentZooKeeperData.data), 1)
+	if filepath.Base(kafka) == filepath.Base(zooKeeper) {
+		t.Errorf("both use %s", filepath.Base(kafka))
+	}
+}
+
+func TestZooKeepersLogsDoNotOutliveItsSnapshots(t *testing.T) {
+	e := newEnvironment(t, "ZOOKEEPER_CLIENT_PORT=2181")
+	parent := e.imagePath("/var/lib/zookeeper")
+	e.mounts = []mount{{point: parent}, {point: parent + "/data", anonymous: true}, {point: parent + "/log", anonymous: true}}
+	if err := writePrivateFile(parent+"/data/myid", "2"); err != nil {
+		t.Fatal(err)
+	}
+	data, log, err := e.zooKeeperDirs(confluentZooKeeperData)
+	if err != nil || data != parent+"/data" || log != parent+"/log" {
+		t.Errorf("dataDir=%s, dataLogDir=%s, %v", data, log, err)
 	}
 }

@@ -169,10 +169,10 @@ func (e *environment) zooKeeperDirs(usual dataLayout) (data, log string, err err
 	// The folders that variables or a mounted zoo.cfg name are left to checkNoVolumeHidesData.
 	if err == nil && len(e.givenVariables("ZOO_DATA_DIR", "ZOO_DATA_LOG_DIR")) == 0 {
 		id := cmp.Or(e.vars["ZOOKEEPER_SERVER_ID"], e.vars["ZOO_MY_ID"], e.vars["ZOO_SERVER_ID"], "1")
-		var logErr error
 		data, err = e.avoidCoveringVolume(data, id)
-		log, logErr = e.avoidCoveringVolume(log, id)
-		err = cmp.Or(err, logErr)
+		if err == nil && !e.isCovered(data) { // The logs must not outlive their snapshots.
+			log, err = e.avoidCoveringVolume(log, id)
+		}
 	}
 	return data, cmp.Or(e.vars["ZOO_DATA_LOG_DIR"], log), cmp.Or(err, e.checkZooKeeperDirs())
 }
