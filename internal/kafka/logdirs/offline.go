@@ -39,6 +39,9 @@ func (s *Set) forgetOffline(name seglog.TopicPartition) {
 	s.offline.Store(&rest)
 	const message = "renamed a partition folder to -stray: its replica was offline, and has been removed"
 	for _, d := range s.onlineDirs() {
+		if err := d.disk.RelistOffline(name); err != nil {
+			s.log.Error("cannot list a log directory", "path", d.path, "error", err)
+		}
 		if d.disk.Has(name.Topic, name.Partition) {
 			d.renameToStray(name, message, d.disk.RenameToStray)
 		} else if d.disk.HasUnopenedFuture(name) {

@@ -175,3 +175,36 @@ func TestOfflineReplica_NotIfAStoppedMemberOfTheISRHasTheRecords(t *testing.T) {
 		wantValues(t, c.Consume("t", 0), "a")
 	})
 }
+
+// The operator changes the folder while the node runs, and then gives up the topic.
+func TestOfflineReplica_NameIsFreeAfterADeletion(t *testing.T) {
+	moveAway := renameByAccident("/data/t-0", "/folder")
+	for name, start := range map[string]func(*Cluster, *Node){
+		"restored": func(c *Cluster, n *Node) {
+			undo := moveAway(c, n)
+			n.Start()
+			undo()
+		},
+		"removed": func(c *Cluster, n *Node) {
+			cutLastBatch(c, n)
+			n.Start()
+			moveAway(c, n)
+		},
+	} {
+		t.Run(name, func(t *testing.T) {
+			runWithThreeBrokers(t, func(t *testing.T, c *Cluster, n, _, _ *Node) {
+				c.CreateTopicOn("t", []int32{n.ID})
+				c.Produce("t", 0, "a")
+				c.Produce("t", 0, "b")
+				n.Stop()
+				start(c, n)
+				deleteTAndWait(c)
+				c.CreateTopicOn("t", []int32{n.ID})
+				c.Produce("t", 0, "new")
+				n.Stop()
+				n.Start()
+				wantValues(t, c.Consume("t", 0), "new")
+			})
+		})
+	}
+}
