@@ -58,11 +58,18 @@ func (p *Partition) SyncProducerSnapshot(o batch.Offset) error {
 		return err
 	}
 	newest, _, err := log.LatestProducerSnapshot(o)
+	spansTiers := log.Tiered() && o > log.LogStart()
 	if err == nil && newest != o { // Recovery, a repair or an earlier release has left none.
+		if spansTiers && p.HasGapIn(log.LocalStart(), o) {
+			return ErrMissing
+		}
 		err = p.rebuildSnapshot(log, o, loaded)
 	}
-	if err == nil && log.Tiered() && o > log.LogStart() { // It may come from damaged batches.
+	if err == nil && spansTiers { // It may come from damaged batches.
 		err = p.CheckRepaired(log.LocalStart(), o)
+	}
+	if errors.Is(err, ErrMissing) && !p.AwaitsRecordsIn(0, o) && o <= p.retentionBound() {
+		err = nil // Only the remote tier has the gap's records. It serves them once local retention has passed.
 	}
 	if err != nil {
 		return err
