@@ -1,6 +1,8 @@
 package remotelog
 
 import (
+	"cmp"
+	"errors"
 	"fmt"
 	"slices"
 	"strings"
@@ -10,6 +12,7 @@ import (
 	"github.com/kalda/kalda/internal/format/batch"
 	"github.com/kalda/kalda/internal/format/tiering"
 	"github.com/kalda/kalda/internal/kafka/partition"
+	"github.com/kalda/kalda/internal/kafka/peerlog"
 )
 
 // expire applies retention to a partition that is led in leaderEpoch. It only moves the log start. A later
@@ -81,9 +84,38 @@ func (t *Tier) skipDeleted(c *catalog, r *replica, leaderEpoch int32, first batc
 	if err := t.checkDeleted(c, r, first); err != nil {
 		return err
 	}
+	if err := t.checkNoReplicaHas(r, leaderEpoch, first); err != nil {
+		return err
+	}
 	t.cfg.Log.Info("moving the log start past remote segments that no longer exist", "partition", r.String(),
 		"start", first)
 	return r.AdvanceLogStart(leaderEpoch, first)
+}
+
+// checkNoReplicaHas fails while another replica may have local records before offset first. This one may have
+// lost their segments before they were copied, and moving the log start would delete the other copies.
+func (t *Tier) checkNoReplicaHas(r *replica, leaderEpoch int32, first batch.Offset) error {
+	l, err := t.lineage(r)
+	// A replica whose own retention deleted the records, before the topic was tiered, lacks their epochs.
+	if err != nil || tier.EpochAt(l.Epochs, first-1) < 0 {
+		return err
+	}
+	role := r.Role()
+	for _, id := range role.Replicas {
+		givenUp := slices.Contains(role.Removing, id) && !role.InISR(id)
+		if id == t.self || givenUp || slices.Contains(role.Adding, id) {
+			continue
+		}
+		client := t.replicaClient(r.id, id, leaderEpoch, peerlog.DebugReplica)
+		start, startErr := client.listOffset(t.ctx, partition.EarliestLocal)
+		end, endErr := client.listOffset(t.ctx, partition.Latest)
+		err := cmp.Or(startErr, endErr)
+		if err != nil || max(start, r.LogStart()) < min(first, end) {
+			return errors.Join(fmt.Errorf("neither this broker nor remote storage has the offsets before %d, but broker %d may have them. Make it the leader until it has copied them, or delete them with kafka-delete-records",
+				first, id), err)
+		}
+	}
+	return nil
 }
 
 // checkDeleted verifies that the records before offset first were deleted. It is called if the metadata has
