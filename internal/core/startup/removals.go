@@ -133,27 +133,22 @@ func (r *Removals) FateOf(tp logdir.TopicPartition, topicID meta.UUID, image *me
 		return NotRemoved
 	case slices.Contains(p.Replicas, r.self):
 		return Reassigned
-	case r.covered[key] && isLedWithout(p, r.self) && len(p.ISR) == len(p.Replicas):
+	case r.covered[key] && IsDispensable(p, r.self) && len(p.ISR) == len(p.Replicas):
 		return MovedAway
 	}
 	return NotRemoved
 }
 
-// isLedWithout reports whether another replica serves a partition, and self cannot be elected.
-func isLedWithout(p *meta.Partition, self meta.NodeID) bool {
-	return p.Leader != meta.NoNode && IsDispensable(p, self)
-}
-
-// IsDispensable reports whether another replica has all committed records, and self cannot be elected before
-// it has copied them.
+// IsDispensable reports whether another replica leads, and self cannot be elected before it has copied that
+// log. An eligible replica that is down does not suffice, because it may have lost power.
 func IsDispensable(p *meta.Partition, self meta.NodeID) bool {
 	isCandidate := slices.Contains(slices.Concat(p.ISR, p.ELR, p.LastKnownELR), self)
-	return !isCandidate && !p.Recovering && hasOtherCandidate(p, self)
+	return !isCandidate && !p.Recovering && p.Leader != meta.NoNode
 }
 
 // MustStartEmpty reports whether a replica that a reassignment adds must not continue the folder of an
 // earlier replica. No cleaner has waited for that folder, so the leader may have removed the tombstones and
 // transaction markers that it lacks.
 func MustStartEmpty(p *meta.Partition, self meta.NodeID, compacted bool) bool {
-	return compacted && slices.Contains(p.Adding, self) && isLedWithout(p, self)
+	return compacted && slices.Contains(p.Adding, self) && IsDispensable(p, self)
 }

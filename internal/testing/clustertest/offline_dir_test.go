@@ -80,7 +80,7 @@ func TestRollback_RecordOfAReturningDirectoryCounts(t *testing.T) {
 	})
 }
 
-func TestOfflineDirectory_ReplicaAssignedWhileDownIsCreatedByAReassignment(t *testing.T) {
+func TestOfflineDirectory_ReplicaAssignedWhileDownIsCreated(t *testing.T) {
 	Run(t, Config{Controllers: 1, Brokers: 2, Properties: twoLogDirs}, func(t *testing.T, c *Cluster) {
 		n := c.Node(2)
 		n.Stop()
@@ -89,13 +89,7 @@ func TestOfflineDirectory_ReplicaAssignedWhileDownIsCreatedByAReassignment(t *te
 		c.Produce("t", 0, "a")
 		repair := breakDir(c, n, "/one")
 		n.Start()
-		for _, replicas := range [][]int32{{3}, {3, 2}} {
-			time.Sleep(30 * time.Second)
-			c.AwaitISR("t", 0, 3)
-			_, err := c.Admin().AlterPartitionAssignments(t.Context(),
-				kadm.AlterPartitionAssignmentsReq{"t": {0: replicas}})
-			c.must(err)
-		}
+		time.Sleep(30 * time.Second)
 		c.AwaitISR("t", 0, 2, 3)
 		c.AwaitConverged("t", 0)
 		if p := c.Node(1).Server().Image().Topic("t").Partition(0); slices.Contains(p.Dirs, meta.DirUnassigned) {
@@ -108,7 +102,8 @@ func TestOfflineDirectory_ReplicaAssignedWhileDownIsCreatedByAReassignment(t *te
 	})
 }
 
-// The broker takes a record in /one, and the controller never learns of that directory.
+// The broker takes a record in /one, and the controller never learns of that directory. No other replica
+// is running, so that log may be the last copy.
 func TestOfflineDirectory_UnreportedReplicaIsNotCreatedAgain(t *testing.T) {
 	for how, stop := range map[string]func(*Cluster, *Node){
 		"kill":      func(_ *Cluster, n *Node) { n.Kill() },
@@ -128,6 +123,7 @@ func TestOfflineDirectory_UnreportedReplicaIsNotCreatedAgain(t *testing.T) {
 				if p := c.Node(1).Server().Image().Topic("t").Partition(0); p.Dirs[1] != meta.DirUnassigned {
 					t.Fatalf("the controller has the directories %v", p.Dirs)
 				}
+				c.Node(3).Stop()
 				breakDir(c, n, "/one")
 				n.Start()
 				time.Sleep(time.Minute)
