@@ -56,6 +56,7 @@ func loseRecordOnLastLeader(c *Cluster) {
 	c.AwaitISR("t", 0, 2)
 	c.Node(2).Kill()
 	c.Node(2).Disk = before.AfterPowerLoss(KeepUnsynced)
+	c.must(c.Node(2).Disk.RemoveAll("/data/.kalda_absent")) // Otherwise it would not wait for the brokers 3 and 4.
 	time.Sleep(30 * time.Second)
 	c.Net.Heal()
 }

@@ -162,6 +162,7 @@ func TestTiered_SyncedTopicSurvivesABlackout(t *testing.T) {
 				c.AwaitISR("t", 0, 2, 3)
 				c.Produce("t", 0, "c")
 				for _, n := range nodes {
+					c.AwaitISR(tiering.MetadataTopic, 0, 2, 3)
 					n.Stop()
 					wantValues(t, c.Consume("t", 0), "a", "b", "c")
 					n.Start()
