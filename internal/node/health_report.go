@@ -210,7 +210,9 @@ func (n *Node) reportDamage(r *health.Report) {
 			damage.Permanent = len(p.Role().Replicas) == 1 || p.FailedRepairs()[hole].Damage == replica.DamagePermanent
 		} else if gaps := p.Gaps(); len(gaps) > 0 {
 			damage.First, damage.Next, damage.Permanent = int64(gaps[0].First), int64(gaps[0].Next), gaps[0].Lost
-		} else if !p.AwaitsReplacement() {
+		} else if p.AwaitsReplacement() {
+			damage.Permanent = p.LacksLostRecords()
+		} else {
 			continue
 		}
 		r.Damage = append(r.Damage, damage)

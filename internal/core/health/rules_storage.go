@@ -73,7 +73,8 @@ func (e *evaluation) checkDamage(id meta.NodeID, r *Report) *Finding {
 	if lost.count > 0 {
 		f = node.finding(RecordsDamaged, Error, fmt.Sprintf("%s has damaged records that no other replica has, in %s", node, &lost),
 			"Restore them from a backup, or move each group past them. "+
-				e.command("consumer-groups", "--describe --all-groups")+" shows who is stuck.")
+				e.command("consumer-groups", "--describe --all-groups")+
+				" shows who is stuck. If segment files are gone, stop the broker and run `kalda doctor --accept-loss server.properties`.")
 	}
 	for _, d := range r.Damage {
 		e.replicaFaults[replicaID{d.PartitionID, id}] = f

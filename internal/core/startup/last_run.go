@@ -12,7 +12,8 @@ func (pl *planner) checkLastRun(d *Dir) {
 	self := pl.Image.Broker(pl.Self)
 	showsLostWrites := func(f *logdir.Folder) bool {
 		wasOpen := !pl.WasOffline.Has(f.TopicPartition, f.TopicID)
-		return wasOpen && f.BrokenLink == "" && d.showsLostWrites(f)
+		p := pl.Image.Topic(f.Topic).Partition(f.Partition)
+		return wasOpen && f.BrokenLink == "" && d.showsLostWrites(f, p != nil && len(p.Replicas) > 1)
 	}
 	var problem string
 	switch {
@@ -34,7 +35,7 @@ func (pl *planner) checkLastRun(d *Dir) {
 }
 
 // showsLostWrites reports whether a folder is in a state that the death of a process cannot leave.
-func (d *Dir) showsLostWrites(f *logdir.Folder) bool {
+func (d *Dir) showsLostWrites(f *logdir.Folder, replicated bool) bool {
 	if f.Err != nil || f.ResetInterrupted || len(f.Segments) == 0 {
 		return false
 	}
@@ -42,9 +43,11 @@ func (d *Dir) showsLostWrites(f *logdir.Folder) bool {
 	for i, s := range f.Segments[:last] {
 		next := f.Segments[i+1]
 		endsEarly := !s.Damaged && s.End < next.Base && s.End >= max(synced, d.CleanedOffsets[f.TopicPartition])
-		// Between two whole segments, a file was more likely removed. Recovery would give up the later ones.
+		// Between two whole segments, a file may have been removed instead. Recovery would give up the later ones,
+		// so that is assumed if its index is left, or if another replica can fill the gap.
 		isCut := s.Torn || s.Size == 0 || s.IndexedEnd > s.End || next.Size == 0
-		if endsEarly && isCut {
+		wasRemoved := !isCut && (replicated || slices.Contains(f.OrphanIndexes, s.End))
+		if endsEarly && !wasRemoved {
 			return true
 		}
 	}

@@ -323,6 +323,8 @@ func (d *Dir) open(s Spec, future bool) (*Log, error) {
 			return nil, l.wrapErr("open", err)
 		}
 		l.verifyDamageHints()
+		// Only the .deleted files, which are gone now, showed why the epochs begin before the first segment.
+		_ = l.SaveEpochStart() // A checkpoint repeats a failed write.
 	} else {
 		l.loaded.Store(true)
 	}

@@ -2,7 +2,9 @@ package survey
 
 import (
 	"errors"
+	"io/fs"
 	"path/filepath"
+	"slices"
 	"strings"
 
 	"github.com/kalda/kalda/internal/disk/sidefile"
@@ -76,7 +78,10 @@ func (f reader) listFiles() error {
 		case strings.HasSuffix(suffix, logdir.SuffixSwap):
 			f.SwapInterrupted = true
 		case suffix == logdir.SuffixLog+logdir.SuffixDeleted:
-			lastLog = base
+			// Its indexes may not be renamed yet. If they are, any others belong to the result of a compaction.
+			if !hasName(entries, logdir.SegmentName(base)+logdir.SuffixTimeIndex+logdir.SuffixDeleted) {
+				lastLog = base
+			}
 			f.HasExpiredSegments = f.HasExpiredSegments || len(f.Segments) == 0
 		case suffix == logdir.SuffixSnapshot:
 			f.LastSnapshotOffset = base
@@ -87,6 +92,13 @@ func (f reader) listFiles() error {
 		}
 	}
 	return err
+}
+
+func hasName(sorted []fs.DirEntry, name string) bool {
+	_, found := slices.BinarySearchFunc(sorted, name, func(e fs.DirEntry, name string) int {
+		return strings.Compare(e.Name(), name)
+	})
+	return found
 }
 
 // ConfirmedEpoch returns a leader epoch that the folder's log has certainly reached, or -1 if the epoch

@@ -34,10 +34,15 @@ func (s *Set) ThrottleCopy(n int) time.Duration { return s.moves.throttleDelay(n
 func (d *Dir) StartReplacement(
 	p *partition.Partition, old *seglog.Log, start batch.Offset, prefix *seglog.RemotePrefix,
 ) (*partition.Replacement, error) {
-	if d.set.moves.lookup(p) != nil {
+	if d.isLeftBy(p) {
 		return nil, errMoving
 	}
 	return p.StartReplacement(d.disk, old, start, prefix), nil
+}
+
+// isLeftBy reports whether p's log is being moved out of d, or has been.
+func (d *Dir) isLeftBy(p *partition.Partition) bool {
+	return d.set.moves.lookup(p) != nil || p.Log() != nil && DirOf(p) != d
 }
 
 // FinishReplacement calls r.Swap. If the old log could not be opened, OpenPostponed then opens the new one.
@@ -46,7 +51,7 @@ func (d *Dir) FinishReplacement(
 ) (swapped bool, err error) {
 	s, unopened := d.set, p.Log() == nil
 	swapped, err = r.Swap(func() error {
-		if s.moves.lookup(p) != nil {
+		if d.isLeftBy(p) {
 			return errMoving
 		}
 		return finish()

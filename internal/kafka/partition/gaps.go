@@ -91,10 +91,17 @@ func (l Leadership) LogStart() batch.Offset { return l.EarliestOffset() }
 
 // HidesOutcomes reports whether the records around a gap give a wrong answer without those in it. A
 // coordinator would have an older state, and an aborted transaction that ends in the gap would count as
-// committed.
+// committed. Nor may they be skipped if the remote tier has them.
 func (p *Partition) HidesOutcomes(gap logdir.Range) (bool, error) {
 	if meta.IsInternalTopic(p.topic) {
 		return true, nil
+	}
+	if p.Log().Tiered() && p.env.Remote != nil { // Its copy is served once local retention has passed the gap.
+		if copied, known := p.env.Remote.CopiedEnd(p); !known {
+			return false, ErrRemotePending
+		} else if copied > gap.First {
+			return true, nil
+		}
 	}
 	return p.InTransactionAt(gap.First)
 }

@@ -15,6 +15,7 @@ type Unfitness struct {
 	HandOver    bool // It gives up the leadership of LeaderEpoch, and then follows as usual.
 	LeaderEpoch int32
 	Unwritable  bool // It cannot append, so as a follower it leaves the ISR without delaying acks=all.
+	Lost        bool // The others lack the same records, so none would do better.
 }
 
 // SetUnfitness marks the log as awaiting a replacement, or with nil ends that.
@@ -22,6 +23,12 @@ func (p *Partition) SetUnfitness(u *Unfitness) { p.unfitness.Store(u) }
 
 // AwaitsReplacement reports whether the log has damage that cannot be repaired in place.
 func (p *Partition) AwaitsReplacement() bool { return p.unfitness.Load() != nil }
+
+// LacksLostRecords reports whether such damage is in records that no other replica has.
+func (p *Partition) LacksLostRecords() bool {
+	u := p.unfitness.Load()
+	return u != nil && u.Lost
+}
 
 // UnfitForRole reports whether the replica gives up its present role; see Unfitness.
 func (p *Partition) UnfitForRole() bool {

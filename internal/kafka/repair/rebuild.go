@@ -37,7 +37,7 @@ type unsuppliedError struct{ *supply }
 
 func (e unsuppliedError) Error() string {
 	if e.Action == replica.FillLost {
-		return fmt.Sprintf("no other replica has offset %d: restore the damaged file, or delete the records up to its end; if the newest segment is lost, stop the node and run `kalda doctor --accept-loss`", e.want.First)
+		return fmt.Sprintf("no other replica has offset %d: restore the file, or delete the records up to its end; if the file is gone for good, stop the node and run `kalda doctor --accept-loss`", e.want.First)
 	}
 	text := fmt.Sprintf("offset %d waits until the other replicas are in sync, or are reassigned away", e.want.First)
 	if e.failures != nil {

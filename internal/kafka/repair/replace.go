@@ -25,7 +25,7 @@ const (
 	// maxRebuildWait is how long a partial copy keeps its disk space while it waits for another replica.
 	maxRebuildWait = time.Minute
 	// handOverInterval keeps replicas with damage in different places from passing the leadership around.
-	handOverInterval = time.Minute
+	handOverInterval = 10 * time.Second
 )
 
 var errQueued = errors.New("other logs are being repaired first")
@@ -178,7 +178,7 @@ func (j *job) cause() error { return cmp.Or(j.damage.Err, partition.ErrMissing) 
 // updateUnfitness has a replica leave to the others what it cannot do, if one turn has not repaired it.
 func (r *repairer) updateUnfitness(j *job) {
 	u := &j.unfitness
-	u.Unwritable = j.damage.Unwritable || j.tailUnreadable
+	u.Unwritable = !u.Lost && (j.damage.Unwritable || j.tailUnreadable)
 	if !j.hasBetterLeader && !u.Unwritable {
 		u.HandOver = false
 	} else if j.state.Leader == r.NodeID && time.Since(j.handedOverAt) > handOverInterval {
@@ -226,10 +226,12 @@ func (r *repairer) checkSupply(ctx context.Context, j *job) (needed bool, err er
 	if known.First < known.Next {
 		supplies = append(supplies, j.find(ctx, known, 1))
 	}
-	j.hasBetterLeader = false
+	j.hasBetterLeader, j.unfitness.Lost = false, false
 	for _, found := range supplies {
 		j.hasBetterLeader = j.hasBetterLeader || replica.HasBetterLeader(found.want, found.answers)
 		hopeless := found.Action == replica.FillLost && found.Next == found.want.Next
+		// A leader that lacks the range only because its log ends there can still take writes.
+		j.unfitness.Lost = j.unfitness.Lost || hopeless && !replica.HasBetterLeader(found.want, found.answers)
 		if (hopeless || found.Action == replica.FillWait) && !j.mayTruncate(found) {
 			err = unsuppliedError{found}
 		}

@@ -223,3 +223,59 @@ func TestGap_ALostAbortMarkerShowsNoAbortedRecord(t *testing.T) {
 		})
 	}
 }
+
+func TestGap_TheFilesOfAnEarlierCompactionHideNone(t *testing.T) {
+	runInMode(t, modeELR, func(t *testing.T, c *Cluster) {
+		c.CreateTopicOn("t", []int32{2, 3}, "cleanup.policy=compact", "segment.ms=500", "min.compaction.lag.ms=3600000")
+		for _, v := range []string{"a", "b", "c"} {
+			compactedTopic{c}.put(c.Producer(), v, v)
+			time.Sleep(time.Second)
+		}
+		n, segment := c.Node(3), fmt.Sprintf("/data/t-0/%020d", 1)
+		n.Stop()
+		c.must(n.Disk.Rename(segment+".log", segment+".log.deleted"))
+		c.must(vfs.WriteFile(n.Disk, segment+".timeindex.deleted", nil))
+		n.Start()
+		awaitLogged(c, n, logReplaced)
+		wantServedBy(t, c, n, []string{"a", "b", "c"})
+	})
+}
+
+func TestGap_KillsDuringAndAfterRetentionLeaveNone(t *testing.T) {
+	Run(t, Config{Controllers: 1, Brokers: 2}, func(t *testing.T, c *Cluster) {
+		n := c.Node(3)
+		n.Stop()
+		n.Properties = append(n.Properties, "log.retention.bytes=100")
+		n.CrashAt = func(op vfs.Op, name string) Crash {
+			if op == vfs.OpRename && strings.Contains(name, "t-0/00000000000000000001.log") {
+				return ProcessKilled
+			}
+			return NoCrash
+		}
+		n.Start()
+		c.CreateTopicOn("t", []int32{2, 3}, "segment.ms=500")
+		for _, v := range []string{"a", "b", "c", "d"} {
+			c.Produce("t", 0, v)
+			time.Sleep(time.Second)
+		}
+		c.AwaitISR("t", 0, 2)
+		n.CrashAt = nil
+		for range 2 {
+			n.Kill()
+			n.Start()
+		}
+		if c.logged("are missing") > 0 {
+			t.Error("a healthy replica counts as damaged")
+		}
+	})
+}
+
+func TestReplacement_ReplicasThatLoseTheSameSegmentStayInSync(t *testing.T) {
+	runInMode(t, modeELR, func(t *testing.T, c *Cluster) {
+		idleTopic(c)
+		c.must(c.Node(2).Disk.Remove(firstSegmentOfT))
+		c.must(c.Node(3).Disk.Remove(firstSegmentOfT))
+		awaitLogged(c, c.Node(3), "no other replica has offset 0")
+		wantSteadyISR(t, c, 2, 10)
+	})
+}

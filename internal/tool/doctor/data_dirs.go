@@ -324,6 +324,12 @@ func (x *examination) reportUnusedPath(path string) {
 			"Delete it only while the cluster is healthy and has all its topics.")
 		return
 	}
+	topicID, _ := sidefile.ReadTopicID(x.host.FS, path) // Without one, it is an ordinary stray.
+	if _, ok := logdir.ParseReplacedFolder(filepath.Base(path), topicID); ok && topicID != [16]byte{} {
+		x.addFinding(Warning, "data", path, "the folder is a stray partition log that a repair has set aside",
+			"Keep it until the replica is in sync. A start puts it back if the repair has not finished.")
+		return
+	}
 	if strings.HasSuffix(path, "-stray") {
 		x.addFinding(Warning, "data", path, "the folder is a stray partition log, which the node does not use",
 			"If the quorum has lost metadata, this may be the only copy of its records: see docs/how-to/recover.md. "+
