@@ -23,6 +23,9 @@ func TestUnreadableTransactionIndexCostsOnlyTheReplica(t *testing.T) {
 	if _, code := m.partition().Leadership().AppendMarker(marker, 1); err != nil || code != kerr.None {
 		t.Fatal(err, code)
 	}
+	if err := vfs.WriteFile(disk, "/one/meta.properties", nil); err != nil { // Without it, /one looks unmounted.
+		t.Fatal(err)
+	}
 	faults := vfs.NewFaults(disk)
 	if err := m.set.Close(7); err != nil || m.start(faults) != nil {
 		t.Fatal(err)
