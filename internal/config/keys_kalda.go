@@ -33,7 +33,7 @@ var kaldaKeys = []Key{
 	},
 	{
 		Name: "kalda.balancer.throttle.bytes.per.second", Type: Long, Default: "50000000", Valid: "10000..",
-		Doc: "Maximum rate at which a broker sends, and at which it receives, the replicas that the balancer moves. If new records take most of it, their rate is added. " +
+		Doc: "Maximum rate at which a broker sends, and at which it receives, the replicas that the balancer moves. " +
 			"A replication throttle that the operator has set takes precedence.",
 	},
 	{

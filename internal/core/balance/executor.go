@@ -65,7 +65,6 @@ type Status struct {
 	BytesCopied, BytesLeft     int64
 	Waiting                    string // what holds moves back, apart from the limits
 	Stalled                    bool   // for a minute, Waiting was empty and the moves made no progress
-	RateRaised                 bool   // the copies may exceed Config.Rate by their new records
 	// Done means that nothing more can be done, and that running brokers are left with no throttles but those
 	// of abandoned moves.
 	Done     bool
@@ -97,8 +96,8 @@ type Executor struct {
 	lackRates  []NodeID            // see RatesNotSet
 
 	growth     Growth
-	idleAt     time.Time                // the first step, or the latest that began with no move in flight
-	allowances map[throttleID]allowance // see updateAllowances
+	idleAt     time.Time        // the first step, or the latest that began with no move in flight
+	allowances map[NodeID]int64 // see updateAllowances
 
 	lastView   []Partition
 	departures []departure // of the last freeTimeout, the oldest first

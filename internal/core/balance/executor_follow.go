@@ -32,6 +32,7 @@ type hindrance struct {
 	why        string
 	brokerDown bool // Other hindrances may only mean that the view lags.
 	curable    bool // Another destination or a later start could help, so the move is worth cancelling.
+	crowded    bool // See crowdedOut.
 }
 
 // followMoves notes the moves that have ended, and gives up those that cannot.
@@ -72,7 +73,7 @@ func (s *step) hindranceOf(p *Partition) hindrance {
 	copying := without(p.Adding, p.ISR)
 	for _, id := range p.Adding {
 		if !s.isUp(id) {
-			return hindrance{fmt.Sprintf("destination broker %d is down", id), true, true}
+			return hindrance{why: fmt.Sprintf("destination broker %d is down", id), brokerDown: true, curable: true}
 		}
 	}
 	if !s.isUp(p.Leader) {
@@ -145,6 +146,9 @@ func (s *step) giveUpIfStuck(f *flight, p *Partition, h hindrance) {
 		return
 	}
 	lasted, limit := s.now.Sub(f.stuckSince), s.cfg.DownTimeout
+	if f.stuck.crowded { // The writes may fall again, but a small copy is not worth a long wait.
+		limit = min(limit, s.timeToRepeat(p))
+	}
 	if !f.stuck.brokerDown {
 		limit = max(limit, settleTimeout)
 		if lasted < settleTimeout {

@@ -12,6 +12,6 @@ func TestGrowth_AReturningReplicaIsNotAWrite(t *testing.T) {
 		g.Observe(time.Unix(int64(i), 0), &Cluster{Partitions: []Partition{p}})
 	}
 	if rate := g.rate(complete.ID); rate != 0 {
-		t.Errorf("an idle partition would raise its throttles by %d bytes per second", rate)
+		t.Errorf("an idle partition would raise its leader's throttle by %d bytes per second", rate)
 	}
 }

@@ -3,8 +3,9 @@ package balance
 import "testing"
 
 // drainWhileWritesRise moves five partitions from broker 2 to broker 4. Their writes begin when all are in
-// flight. Both throttles count as Kafka's do. It reports whether one was raised.
-func (m *model) drainWhileWritesRise(written int64) (raised bool) {
+// flight. Both throttles count as Kafka's do. It reports the step in which a move first ended or
+// was cancelled.
+func (m *model) drainWhileWritesRise(written int64) (firstEnd int) {
 	m.t.Helper()
 	m.cfg.MovesPerBroker = DefaultMovesPerBroker
 	for i := range 5 {
@@ -26,7 +27,7 @@ func (m *model) drainWhileWritesRise(written int64) (raised bool) {
 			m.Partitions[i].Size += writing
 		}
 		receivable := m.Brokers[3].Rates[FollowerSide]
-		if receivable > testRate+5*written*5/4 {
+		if receivable > m.cfg.Owner.markedRate(testRate) {
 			m.t.Fatalf("writes of %d have raised the rate to %d", written, receivable)
 		}
 		m.speed = func(p *Partition) int64 {
@@ -34,21 +35,29 @@ func (m *model) drainWhileWritesRise(written int64) (raised bool) {
 			return max(min(sendable, receivable/max(moving, 1)), 0)
 		}
 		m.step()
-		raised = raised || m.status.RateRaised
+		if firstEnd == 0 && int64(len(m.inFlight())) < moving {
+			firstEnd = step
+		}
 	}
 	if len(m.Holders(2)) > 0 {
 		m.t.Fatalf("with writes of %d the drain is given up: %+v", written, m.status)
 	}
 	m.wantNoThrottles()
-	return raised
+	return firstEnd
 }
 
-func TestADrainEndsAlthoughWritesRise(t *testing.T) {
-	for _, percent := range []int64{5, 13, 15, 20, 33, 100, 1000} {
-		raised := newModel(t, newCluster(4, 0), 2).drainWhileWritesRise(testRate / 100 * percent)
-		if raised != (5*percent > 70) {
-			t.Errorf("five partitions at %d%% of the throttle: raised is %v", percent, raised)
-		}
+func TestADrainEndsWithinItsThrottleAlthoughWritesRise(t *testing.T) {
+	// The model has no retention. At higher rates, the logs that wait outgrow its number of steps.
+	for _, percent := range []int64{5, 13, 15, 17, 20, 33, 50} {
+		newModel(t, newCluster(4, 0), 2).drainWhileWritesRise(testRate / 100 * percent)
+	}
+}
+
+func TestSmallCopiesMakeWayBeforeTheDownTimeout(t *testing.T) {
+	m := newModel(t, newCluster(4, 0), 2)
+	m.cfg.DownTimeout = DefaultDownTimeout
+	if step := m.drainWhileWritesRise(testRate / 3); step > 60 {
+		t.Errorf("the first move made way in step %d", step)
 	}
 }
 

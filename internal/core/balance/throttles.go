@@ -166,15 +166,15 @@ type listID struct {
 
 // planThrottles derives the throttles from the moves in flight, and compares them with the cluster's. A rate
 // of zero leaves only the marks of the moves. Brokers that are down cannot be asked, and are left out.
-// allowances are added to the rate.
+// allowances are added to the rates on the leader's side.
 func (o Owner) planThrottles(
-	c *Cluster, moves []*Move, rate int64, allowances map[throttleID]allowance,
+	c *Cluster, moves []*Move, rate int64, allowances map[NodeID]int64,
 ) (set, remove ThrottleChanges) {
 	wanted, involved := o.wantedThrottles(c, moves, rate)
 	for _, b := range c.Brokers {
+		rates := [2]int64{LeaderSide: rate + allowances[b.ID], FollowerSide: rate}
 		for side, current := range b.Rates {
-			raised := rate + allowances[throttleID{b.ID, Side(side)}].rate
-			marked := o.markedRate(cmp.Or(b.FileRates[side], raised))
+			marked := o.markedRate(cmp.Or(b.FileRates[side], rates[side]))
 			switch {
 			case b.Down || o.IsForeignRate(current):
 			case involved[b.ID] && current != marked:

@@ -177,9 +177,6 @@ func (t *term) publish(s *balance.LoopStatus) {
 	default:
 		log.Info("the balancer is " + s.State.String())
 	}
-	if s.RateRaised && !t.last.RateRaised {
-		log.Info("new records take most of the throttle; it is raised by their rate, so that the moves can end")
-	}
 	if s.Stalled && !t.last.Stalled {
 		log.Warn("the bytes left to copy have not decreased for a minute; partitions may grow faster than the throttle lets them be copied", "bytesLeft", s.BytesLeft)
 	}

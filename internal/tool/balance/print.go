@@ -166,9 +166,6 @@ func (p *printer) printProgress(s balance.Status) {
 	if s.Waiting != "" && s.Waiting != p.lastStatus.Waiting {
 		p.printLine("Waiting: " + s.Waiting + ".")
 	}
-	if s.RateRaised && !p.lastStatus.RateRaised {
-		p.printLine("New records take most of the throttle. It is raised by their rate, so that the moves can end.")
-	}
 	if s.Stalled && !p.lastStatus.Stalled {
 		p.printLine("The amount of data left to copy has not decreased for a minute. " +
 			"If the partitions grow faster than they are copied, run this again with a higher --throttle.")
