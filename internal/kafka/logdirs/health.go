@@ -51,7 +51,8 @@ func (d *Dir) Degraded() bool { return d.stalled.Load() || d.checksUntilNotFull.
 // Stalled reports whether an operation in the directory has hung, as of the last health check.
 func (d *Dir) Stalled() bool { return d.stalled.Load() }
 
-// AnyStalled reports whether an operation hangs in any directory, even in one that is offline.
+// AnyStalled reports whether an operation hangs in any directory, even in one that is offline. Going
+// offline does not end the operation or release its locks, so the metadata can still be waiting for it.
 func (s *Set) AnyStalled() bool { return s.anyStalled.Load() }
 
 // watchHealth checks the directories, and reports the directories of replicas to the controller (see
