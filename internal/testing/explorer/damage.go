@@ -88,7 +88,9 @@ func (r *run) unlink(s Step) {
 		}
 		r.cluster.Logf("%s: removed %s", n.Host, name)
 		r.history.count(fileRemoved)
-		if isSegment(name) && name == names[len(names)-1] && n.Running() {
+		isActive := isSegment(name) && name == names[len(names)-1]
+		r.machines[n].mayRefuse = r.machines[n].mayRefuse || isActive
+		if isActive && n.Running() {
 			r.history.noteLosingData(n.Host, scrubPeriod) // It appends to the removed file until a scrub.
 		}
 		if err := n.Disk.Remove(name); !errors.Is(err, os.ErrNotExist) { // The node may have been quicker.

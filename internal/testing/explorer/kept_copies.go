@@ -93,8 +93,9 @@ func (r *run) mayDelete(topic string, record diskRecord) bool {
 		requests = r.mirror.source.history
 	}
 	written := time.UnixMilli(record.timestamp)
+	deletedBelow := max(requests.deletedBelow(topic), r.history.deletedBelow(topic)) // A copy may be promoted.
 	switch {
-	case record.offset < requests.deletedBelow(topic), r.history.mayExpire(topic, r.policy(topic), written):
+	case record.offset < deletedBelow, r.history.mayExpire(topic, r.policy(topic), written):
 		return true
 	case topic == sharesTopic: // Its coordinator deletes the records before its snapshots.
 		return time.Since(r.began) >= sharePruneInterval

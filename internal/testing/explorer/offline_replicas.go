@@ -1,6 +1,10 @@
 package explorer
 
-import "github.com/kalda/kalda/internal/testing/clustertest"
+import (
+	"strings"
+
+	"github.com/kalda/kalda/internal/testing/clustertest"
+)
 
 // resolveOfflineReplicas reports a node that keeps replicas offline without a reason. If its files were
 // tampered with, the operator ends it and accepts the loss, so that it can be started again.
@@ -19,4 +23,18 @@ func (r *run) resolveOfflineReplicas(n *clustertest.Node) {
 	r.history.count("replica kept offline")
 	r.killNodes(step("kill"), n)
 	n.AcceptLosses()
+}
+
+// acceptLostSegments does what a node asks of the operator if a fault has removed the only copy of a segment,
+// such as an uncommitted one. It excuses no loss.
+func (r *run) acceptLostSegments() {
+	for _, n := range r.loss.damaged {
+		if r.unhealthy() == nil || !strings.Contains(n.Log(), `file does not exist" reason="no other replica has`) {
+			continue
+		}
+		r.history.count("lost segment accepted")
+		r.killNodes(step("kill"), n)
+		n.AcceptLosses()
+		r.awaitHealthy()
+	}
 }

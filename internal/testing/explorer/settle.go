@@ -26,6 +26,7 @@ func (r *run) settle() {
 	failed := r.nodesWhere(func(n *clustertest.Node) bool { return r.machines[n].needsRestart })
 	r.killNodes(Step{"kill"}, failed...)
 	if !r.awaitHealthy() && r.retired.Load() == nil {
+		r.acceptLostSegments()
 		r.forceElections()
 	}
 	if err := r.unhealthy(); err != nil {
