@@ -54,7 +54,11 @@ func (s *step) followMoves() {
 			s.finished++
 			s.finishedBytes += int64(len(f.Added())) * p.Size
 			s.progressAt, s.finishedAt, s.elections[id] = s.now, s.now, 0
-		case s.now.Sub(f.seenAt) >= settleTimeout:
+		case s.now.Sub(f.seenAt) < settleTimeout:
+		case f.cancels > 0 && f.stuck.crowded: // Making way for another move is no failure.
+			delete(s.running, id)
+			s.outdated = true
+		default:
 			why := "its moves were cancelled or had no effect on its replicas"
 			if f.cancels > 0 {
 				why = "its last move was cancelled, because " + f.stuck.why

@@ -42,6 +42,9 @@ func (m *model) drainWhileWritesRise(written int64) (firstEnd int) {
 	if len(m.Holders(2)) > 0 {
 		m.t.Fatalf("with writes of %d the drain is given up: %+v", written, m.status)
 	}
+	if len(m.failures) > 0 { // Bursts of writes would use up the attempts.
+		m.t.Errorf("making way counts as a failure: %v", m.failures)
+	}
 	m.wantNoThrottles()
 	return firstEnd
 }
