@@ -61,8 +61,8 @@ func TestOutline_RetainsTheSameRecords(t *testing.T) {
 func FuzzOutline(f *testing.F) {
 	plain, _ := Build(nil, Meta{}, largeRecords()[:4])
 	compressed, _ := Build(nil, Meta{Codec: Snappy}, largeRecords()[:4])
-	f.Add([]byte(plain[HeaderSize:]))
-	f.Add([]byte(plain[HeaderSize : len(plain)-10]))
+	f.Add(plain[HeaderSize:])
+	f.Add(plain[HeaderSize : len(plain)-10])
 	f.Fuzz(func(_ *testing.T, records []byte) {
 		v := compressSnappy(bytes.Clone(compressed[:HeaderSize]), records)
 		retainOdd(v, &Decompressor{MaxBytes: 100}, NoHorizon)

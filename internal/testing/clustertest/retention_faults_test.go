@@ -61,7 +61,7 @@ func expireWithoutFiles(t *testing.T, c *Cluster, files, limit, state string) {
 		c.Consume("t", 0)
 	}
 	time.Sleep(20 * time.Second) // The files are closed.
-	for _, part := range strings.Fields(files) {
+	for part := range strings.FieldsSeq(files) {
 		removeFilesOfLog(c, n, part)
 	}
 	time.Sleep(20 * time.Second)

@@ -89,7 +89,7 @@ func TestStalledDirectory_ADeposedLeaderAcknowledgesNothing(t *testing.T) {
 	c.must(err)
 	c.Eventually(func(context.Context) error {
 		if code := produceOnce(t, c.Node(2), 1, "stale"); code != kerr.NotLeaderOrFollower {
-			return fmt.Errorf("a write to the former leader got %v", code)
+			return fmt.Errorf("a write to the former leader got %w", code)
 		}
 		return nil
 	})
