@@ -79,6 +79,7 @@ func (f reader) listFiles() error {
 			f.SwapInterrupted = true
 		case suffix == logdir.SuffixLog+logdir.SuffixDeleted:
 			// Its indexes may not be renamed yet. If they are, any others belong to the result of a compaction.
+			// A kill between the renames of that result then looks like a loss, which costs one needless copy.
 			if !hasName(entries, logdir.SegmentName(base)+logdir.SuffixTimeIndex+logdir.SuffixDeleted) {
 				lastLog = base
 			}

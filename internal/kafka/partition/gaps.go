@@ -91,7 +91,7 @@ func (l Leadership) LogStart() batch.Offset { return l.EarliestOffset() }
 
 // HidesOutcomes reports whether the records around a gap give a wrong answer without those in it. A
 // coordinator would have an older state, and an aborted transaction that ends in the gap would count as
-// committed. Nor may they be skipped if the remote tier has them.
+// committed. It also does if the remote tier has the gap's records.
 func (p *Partition) HidesOutcomes(gap logdir.Range) (bool, error) {
 	if meta.IsInternalTopic(p.topic) {
 		return true, nil
@@ -99,7 +99,7 @@ func (p *Partition) HidesOutcomes(gap logdir.Range) (bool, error) {
 	if p.Log().Tiered() && p.env.Remote != nil { // Its copy is served once local retention has passed the gap.
 		if copied, known := p.env.Remote.CopiedEnd(p); !known {
 			return false, ErrRemotePending
-		} else if copied > gap.First {
+		} else if copied >= gap.Next {
 			return true, nil
 		}
 	}

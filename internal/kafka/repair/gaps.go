@@ -2,6 +2,7 @@ package repair
 
 import (
 	"context"
+	"errors"
 	"slices"
 
 	"github.com/kalda/kalda/internal/core/replica"
@@ -54,8 +55,11 @@ func (r *repairer) mayPass(p *partition.Partition, gap *startup.Gap) bool {
 	decided := gap.Lost && gap.First > p.LogStart()
 	if !gap.Accepted && !decided {
 		var err error
-		if gap.Lost, err = p.HidesOutcomes(gap.Range); err != nil {
-			_ = p.ReportStorageError("reading the transactions before a gap", err)
+		gap.Lost, err = p.HidesOutcomes(gap.Range)
+		if err != nil {
+			if !errors.Is(err, partition.ErrRemotePending) {
+				_ = p.ReportStorageError("reading the transactions before a gap", err)
+			}
 			return false
 		}
 	}
@@ -63,7 +67,10 @@ func (r *repairer) mayPass(p *partition.Partition, gap *startup.Gap) bool {
 		r.Log.Warn("no replica has the missing offsets: readers pass over them", attrs...)
 		return true
 	}
-	r.limitedLog.Error("no replica has the missing offsets, on which a transaction's outcome or a coordinator's state depends: coordinators, read_committed consumers and new replicas wait; restore the segments, delete the records up to there, or stop the node and run `kalda doctor --accept-loss`",
+	if p.Log().Tiered() {
+		attrs = append(attrs, "advice", "if they were uploaded, lower local.retention.ms instead, so that the store serves them")
+	}
+	r.limitedLog.Error("no replica has the missing offsets, and skipping them would give wrong answers: coordinators, read_committed consumers and new replicas wait; restore the segments, delete the records up to there, or stop the node and run `kalda doctor --accept-loss`",
 		attrs...)
 	return false
 }

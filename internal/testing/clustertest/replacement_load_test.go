@@ -232,3 +232,25 @@ func TestReplacement_DuringAMove(t *testing.T) {
 		c.AwaitConverged("t", 0)
 	})
 }
+
+func TestGap_WhoseRecordsAreRemoteStopsNoUpload(t *testing.T) {
+	runWithStore(t, threeBrokers, func(t *testing.T, c tieredCluster) {
+		c.CreateTopicOn(tiering.MetadataTopic, []int32{4}, "retention.ms=-1")
+		c.CreateTopicOn("t", []int32{2}, "segment.ms=500", "remote.storage.enable=true")
+		objectsAfter := func(values ...string) int {
+			for _, v := range values {
+				c.Produce("t", 0, v)
+				time.Sleep(15 * time.Second)
+			}
+			return len(c.Store.Objects())
+		}
+		before, n := objectsAfter("a", "b", "c", "d"), c.Node(2)
+		n.Stop()
+		removeSegmentAt(n, "/data/t-0", 1)
+		n.Start()
+		awaitLogged(c.Cluster, n, "lower local.retention.ms")
+		if objectsAfter("e", "f") == before {
+			t.Error("no further segment was uploaded")
+		}
+	})
+}
