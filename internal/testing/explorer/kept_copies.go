@@ -100,7 +100,10 @@ func (r *run) mayDelete(topic string, record diskRecord) bool {
 	case topic == sharesTopic: // Its coordinator deletes the records before its snapshots.
 		return time.Since(r.began) >= sharePruneInterval
 	case r.policy(topic) == "compact":
-		mayBeAborted := record.batch.Transactional() && !requests.isInCommittedTransaction(record.write)
+		// A failover aborts the transactions whose markers have not arrived. The copies' own checks know which.
+		failedOver := r.isCopy(topic) && r.mirror.copies.ending() == byFailover
+		committed := requests.isInCommittedTransaction(record.write) && !failedOver
+		mayBeAborted := record.batch.Transactional() && !committed
 		return record.tombstone || record.batch.Control() || mayBeAborted
 	}
 	for _, content := range r.cluster.Store.Objects() {
