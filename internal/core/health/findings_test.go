@@ -104,7 +104,9 @@ func TestClusterFindings(t *testing.T) {
 		}},
 		{"error:records-damaged@3", func() { b.Report.Damage = []Damage{{orders, 1, 2, true}} }},
 		{"error:records-damaged@3", func() { b.Report.Unreadable = true }},
-		{"error:records-damaged@3", func() { b.Report.KeptOffline, p.ISR = []PartitionID{orders}, ids{1, 2} }},
+		{"error:records-damaged@3+under-replicated", func() {
+			b.Report.KeptOffline, p.ISR = []PartitionID{orders}, ids{1, 2}
+		}},
 		{"warning:compaction-failing@3", func() { b.Report.Uncleanable = 1 }},
 		{"warning:remote-store-failing@3", func() { b.Report.StoreError = "denied" }},
 
