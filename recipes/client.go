@@ -64,6 +64,7 @@ type Client struct {
 	sessions chan *session // offers the current session for as long as it lasts
 	dialErr  atomic.Pointer[error]
 	joined   sync.Map // the znode paths of this client's memberships
+	used     usedDirs
 	wg       sync.WaitGroup
 }
 
@@ -112,7 +113,7 @@ func (cfg *Config) complete() error {
 }
 
 // Close ends the client's leases, memberships and calls. Other clients can take over at once, or after the
-// session timeout if ZooKeeper is out of reach.
+// session timeout if ZooKeeper is out of reach. It spends up to two seconds on removing unused parents.
 func (c *Client) Close() {
 	c.cancel(ErrClosed)
 	c.wg.Wait()

@@ -12,7 +12,7 @@ import (
 // SetConfig stores data in the persistent znode at path. The last write wins, and a write whose reply is lost
 // is repeated. If ctx ends meanwhile, the error matches [ErrOutcomeUnknown].
 //
-// A parent that is empty and was never written may be the container of another recipe. It gets the child
+// A parent that is empty and was never written may be a container, as Curator's are. It gets the child
 // _recipes_keep, so that ZooKeeper does not remove it with the value.
 func (c *Client) SetConfig(ctx context.Context, path string, data []byte) error {
 	data = bytes.Clone(data)

@@ -10,9 +10,9 @@
 //   - Watched configuration: [Client.SetConfig], [Client.WatchConfig]
 //
 // Give each lock, election, barrier, queue and group a path of its own, and put nothing else below it.
-// Missing parents are created as containers, which ZooKeeper removes when they are empty; only those of a
-// configuration, and the topmost that [Config.ACL] protects, are persistent. A path has at most 512 bytes,
-// and a value at most 1,000,000.
+// Missing parents are created. The last client to use them removes them a few seconds later, or in
+// [Client.Close], unless somebody has set their value or ACL. Those of a configuration, and the topmost that
+// [Config.ACL] protects, always stay. A path has at most 512 bytes, and a value at most 1,000,000.
 //
 // # Failures
 //

@@ -6,6 +6,7 @@ import (
 	"errors"
 	"fmt"
 	"iter"
+	"path"
 	"slices"
 	"strings"
 	"sync"
@@ -93,6 +94,7 @@ func (m *Membership) maintain(ctx context.Context, c *Client, onJoined func()) e
 		if ctx.Err() == nil {
 			return err
 		}
+		defer s.forgetEphemeral(m.op.path, usedDir{path: path.Dir(m.op.path)})
 		return s.retry(s.ctx, func() error { return s.deleteIfOwned(m.op.path) })
 	})
 }
@@ -102,7 +104,8 @@ func (m *Membership) register(ctx context.Context, s *session, onJoined func()) 
 	for {
 		var owned bool
 		err := s.retry(ctx, func() (err error) {
-			if _, err = s.create(m.op.path, m.op.data, zk.FlagEphemeral); ignore(err, zk.ErrNodeExists) == nil {
+			_, err = s.createEphemeral(m.op.path, m.op.data, zk.FlagEphemeral)
+			if ignore(err, zk.ErrNodeExists) == nil {
 				owned, err = s.owns(m.op.path)
 			}
 			return err

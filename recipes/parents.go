@@ -4,25 +4,32 @@ import (
 	"errors"
 	"path"
 	"slices"
-	"time"
 
 	"github.com/go-zookeeper/zk"
 )
 
-// Children that only decide whether ZooKeeper removes their parent.
-const (
-	keepName  = "_recipes_keep"
-	firstName = "_recipes_first"
-)
-
-// create creates a znode and its missing parents. Unless the znode is persistent they are containers, which
-// ZooKeeper removes when they are empty, so that recipes on ever new paths leave nothing behind.
+// Recipes on ever new paths must leave nothing behind, but any client may store a value or an ACL in one of
+// their parents. ZooKeeper removes an empty container whatever it holds. So only a line of tickets is a
+// container. The other parents are persistent, and the clients delete the removable ones; see sweep.go.
 //
-// ZooKeeper does not tell clients which znodes are containers. So that keepIfContainer can guess, a container
-// gets empty data, as Curator's do, and a persistent znode without a value gets null.
+// A removable parent is created and set to no value in one transaction. That leaves a mark in its stat, which
+// every client can recognize and any later write destroys. Unlike a mark in its data or its children, it does
+// not disturb those who read them.
+
+// isRemovable reports whether a recipe has created the znode, and nobody has set its value or ACL since.
+func isRemovable(stat *zk.Stat) bool {
+	isMarked := stat.Version == 1 && stat.Mzxid == stat.Czxid && stat.DataLength == 0
+	return isMarked && stat.Aversion == 0
+}
+
+// isWritten reports whether the znode's value or ACL was set after its creation.
+func isWritten(stat *zk.Stat) bool { return stat.Mzxid != stat.Czxid || stat.Aversion != 0 }
+
+// create creates a znode and its missing parents.
+//
+// ZooKeeper does not tell clients which znodes are containers. So that looksLikeContainer can guess, a
+// container gets empty data, as Curator's do, and a persistent znode without a value gets null.
 func (s *session) create(znode string, data []byte, flags int32) (string, error) {
-	s.creating.Add(1)
-	defer s.creating.Add(-1)
 	request := s.conn.Create
 	switch flags {
 	case zk.FlagContainer:
@@ -37,42 +44,48 @@ func (s *session) create(znode string, data []byte, flags int32) (string, error)
 		if !errors.Is(err, zk.ErrNoNode) {
 			return created, err
 		}
-		if err := s.createParent(path.Dir(znode), flags); ignore(err, zk.ErrNodeExists) != nil {
+		switch dir := path.Dir(znode); flags {
+		case zk.FlagEphemeralSequential:
+			_, err = s.create(dir, nil, zk.FlagContainer)
+		case zk.FlagPersistent:
+			_, err = s.create(dir, nil, zk.FlagPersistent)
+		default:
+			err = s.createParents(dir)
+		}
+		if ignore(err, zk.ErrNodeExists) != nil {
 			return "", err
 		}
 	}
 }
 
-// createGrace is how long Close waits for the creates in progress.
-const createGrace = time.Second
-
-// awaitCreates lets new containers get their first child, without which ZooKeeper never removes them.
-func (s *session) awaitCreates() {
-	deadline := time.Now().Add(createGrace)
-	for s.creating.Load() > 0 && time.Now().Before(deadline) {
-		time.Sleep(retryPause)
-	}
-}
-
-func (s *session) createParent(dir string, childFlags int32) (err error) {
-	if childFlags == zk.FlagEphemeralSequential { // A line of tickets holds nothing else.
-		_, err = s.create(dir, nil, zk.FlagContainer)
-		return err
-	}
-	persistent := childFlags == zk.FlagPersistent
-	if !persistent {
-		if persistent, err = s.beginsProtectedTree(dir); err != nil {
+// createParents creates dir and its ancestors where they are missing.
+func (s *session) createParents(dir string) error {
+	for {
+		err := s.createParent(dir)
+		if !errors.Is(err, zk.ErrNoNode) {
+			return ignore(err, zk.ErrNodeExists)
+		}
+		if err := s.createParents(path.Dir(dir)); err != nil {
 			return err
 		}
 	}
-	if persistent {
-		_, err = s.create(dir, nil, zk.FlagPersistent)
+}
+
+// createParent creates one parent. It is removable, unless its ACL has to stay or does not allow the mark.
+func (s *session) createParent(dir string) error {
+	mustStay, err := s.beginsProtectedTree(dir)
+	if err != nil {
 		return err
 	}
-	if _, err := s.create(dir, nil, zk.FlagContainer); err != nil {
-		return err
+	acl := s.client.cfg.ACL
+	if !mustStay {
+		_, err = s.conn.Multi(&zk.CreateRequest{Path: dir, Acl: acl}, &zk.SetDataRequest{Path: dir})
+		if !errors.Is(err, zk.ErrNoAuth) {
+			return err
+		}
 	}
-	return s.keepOnceWritten(dir)
+	_, err = s.conn.Create(dir, nil, zk.FlagPersistent, acl)
+	return err
 }
 
 // beginsProtectedTree reports whether only dir's ACL would keep strangers from creating the znodes below it.
@@ -85,68 +98,57 @@ func (s *session) beginsProtectedTree(dir string) (bool, error) {
 	return slices.ContainsFunc(above, anyoneCreates), ignore(err, zk.ErrNoNode, zk.ErrNoAuth)
 }
 
-// keepOnceWritten watches a container that this session has created. Another client, which cannot tell that
-// it is one, may store a value there.
-func (s *session) keepOnceWritten(dir string) error {
-	s.containers.Store(dir, true)
-	_, stat, _, err := s.conn.GetW(dir)
-	if err == nil && stat.Version == 0 {
-		return nil
+// looksLikeContainer reports whether a znode has had a child, and still has the data that containers get.
+func (s *session) looksLikeContainer(znode string) (bool, error) {
+	exists, stat, err := s.conn.Exists(znode)
+	switch {
+	case err != nil:
+		return false, err
+	case !exists:
+		return false, zk.ErrNoNode
+	case stat.Version != 0 || stat.DataLength > 0 || stat.Cversion == 0:
+		return false, nil
 	}
-	s.containers.Delete(dir)
-	if err == nil {
-		err = s.keep(dir)
-	}
-	return ignore(err, zk.ErrNoNode, zk.ErrNoAuth)
+	data, _, err := s.conn.Get(znode)
+	return err == nil && data != nil && len(data) == 0, err
 }
 
-// onContainerEvent handles the watches of keepOnceWritten.
-func (s *session) onContainerEvent(e zk.Event) {
-	if e.Type != zk.EventNodeDataChanged && e.Type != zk.EventNodeDeleted {
-		return
-	}
-	_, watched := s.containers.LoadAndDelete(e.Path)
-	if watched && e.Type == zk.EventNodeDataChanged {
-		// The caller must return before a reply can be read.
-		go func() { _ = s.retry(s.ctx, func() error { return s.keep(e.Path) }) }()
-	}
-}
-
-// createUsedContainer creates a container that may stay empty. ZooKeeper removes only those that have had a
-// child, so it gets one for a moment.
-func (s *session) createUsedContainer(dir string) error {
-	child := dir + "/" + firstName
-	return s.retry(s.ctx, func() error {
-		if _, err := s.create(child, nil, zk.FlagEphemeral); ignore(err, zk.ErrNodeExists) != nil {
-			return err
-		}
-		return ignore(s.conn.Delete(child, -1), zk.ErrNoNode, zk.ErrNoAuth)
-	})
-}
-
-// keepIfContainer gives a persistent child to a znode that looks like a container, or returns zk.ErrNoNode.
-// Otherwise a value stored at /a under the lock /a/lock would vanish after the release.
+// keepIfContainer keeps a znode that looks like a container, or returns zk.ErrNoNode. Curator and release
+// 0.4.0 make all parents containers, so a value stored at /a would vanish with their lock /a/lock.
 func (s *session) keepIfContainer(znode string) error {
 	if _, err := s.conn.Sync(znode); err != nil {
 		return err
 	}
-	exists, stat, err := s.conn.Exists(znode)
-	switch {
-	case err != nil:
-		return err
-	case !exists:
-		return zk.ErrNoNode
-	case stat.Version != 0 || stat.DataLength > 0:
-		return nil
-	case stat.Cversion == 0: // A container gets a child at once, and its creator watches it.
-		return nil
-	}
-	if data, _, err := s.conn.Get(znode); err != nil || data == nil || len(data) > 0 {
+	if isContainer, err := s.looksLikeContainer(znode); !isContainer {
 		return err
 	}
 	return s.keep(znode)
 }
 
+// keepQueueIfWritten keeps a queue that release 0.4.0 has made of containers, if a value or an ACL might
+// otherwise vanish with its last item.
+func (s *session) keepQueueIfWritten(items string) error {
+	if isContainer, err := s.looksLikeContainer(items); !isContainer {
+		return err
+	}
+	if _, err := s.conn.Sync(items); err != nil {
+		return err
+	}
+	for dir := items; dir != "/"; dir = path.Dir(dir) {
+		exists, stat, err := s.conn.Exists(dir)
+		if errors.Is(err, zk.ErrNoAuth) || err == nil && exists && isWritten(stat) {
+			return s.keep(items)
+		}
+		if err != nil {
+			return err
+		}
+	}
+	return nil
+}
+
+const keepName = "_recipes_keep"
+
+// keep gives a znode a persistent child, so that ZooKeeper removes neither it nor the containers above it.
 func (s *session) keep(znode string) error {
 	_, err := s.conn.Create(znode+"/"+keepName, nil, zk.FlagPersistent, s.client.cfg.ACL)
 	return ignore(err, zk.ErrNodeExists, zk.ErrNoChildrenForEphemerals)

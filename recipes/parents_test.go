@@ -66,7 +66,7 @@ type cancellingConn struct {
 }
 
 func (c cancellingConn) Write(request []byte) (int, error) {
-	if bytes.Contains(request, []byte("/jobs\x00")) {
+	if bytes.Contains(request, []byte("/jobs\xff")) { // Its data is null.
 		c.cancel()
 		time.Sleep(time.Millisecond)
 	}

@@ -27,7 +27,7 @@ const maxQueueItems = 10_000
 // After an error it is not stored, unless the error matches [ErrOutcomeUnknown].
 func (c *Client) Put(ctx context.Context, path string, data []byte) error {
 	return c.run(ctx, operation{name: "put", path: path, data: data}, func(s *session) error {
-		if err := s.do(ctx, func() error { return s.prepareQueue(path + itemsDir) }); err != nil {
+		if err := s.do(ctx, func() error { return s.prepareQueue(path) }); err != nil {
 			return err
 		}
 		// After a lost reply, looking for the item would prove nothing: it may have been consumed. So the
@@ -42,20 +42,24 @@ func (c *Client) Put(ctx context.Context, path string, data []byte) error {
 		}
 		err = t.redeem(ctx, item)
 		if errors.Is(err, zk.ErrNoNode) {
-			return errDeleted // ZooKeeper has just removed the empty queue, so start again.
+			return errDeleted // The empty queue has just been removed, so start again.
 		}
 		return markUnknown(err)
 	})
 }
 
 // prepareQueue creates the parent of the items, or checks that it has room for one more.
-func (s *session) prepareQueue(items string) error {
+func (s *session) prepareQueue(queue string) error {
+	s.creating.Add(1)
+	defer s.creating.Add(-1)
+	defer s.client.used.add(usedDir{path: queue + producersDir, isLine: true}) // No ticket may follow.
+	items := queue + itemsDir
 	exists, stat, err := s.conn.Exists(items)
 	switch {
 	case err != nil:
 		return err
 	case !exists:
-		return s.createUsedContainer(items)
+		return s.createParents(items)
 	case stat.NumChildren >= maxQueueItems:
 		return ErrQueueFull
 	}
@@ -163,7 +167,11 @@ func (i *Item) Ack(ctx context.Context) error {
 	}
 	// Unlike a release, the transaction leaves nothing for a next holder, so the lease can end after it.
 	defer i.end(nil)
-	err := i.ticket.redeem(ctx, &zk.DeleteRequest{Path: i.path, Version: -1})
+	s := i.ticket.session
+	err := s.do(ctx, func() error { return s.keepQueueIfWritten(path.Dir(i.path)) })
+	if ignore(err, zk.ErrNoAuth) == nil {
+		err = i.ticket.redeem(ctx, &zk.DeleteRequest{Path: i.path, Version: -1})
+	}
 	if errors.Is(err, context.Canceled) {
 		err = cmp.Or(i.lost(), err)
 	}

@@ -30,6 +30,11 @@ func isAny(err error, targets ...error) bool {
 	return slices.ContainsFunc(targets, func(target error) bool { return errors.Is(err, target) })
 }
 
+func isDisconnect(err error) bool {
+	return isAny(err,
+		zk.ErrConnectionClosed, zk.ErrNoServer, zk.ErrClosing, zk.ErrSessionMoved, errWriteFailed)
+}
+
 // markUnknown adds ErrOutcomeUnknown to an error that ended a write before its reply came.
 func markUnknown(err error) error {
 	if isAny(err, ErrLost, ErrClosed, context.Canceled, context.DeadlineExceeded) {
@@ -55,7 +60,7 @@ func (s *session) retry(ctx context.Context, request func() error) error {
 		switch {
 		case errors.Is(err, zk.ErrSessionExpired):
 			s.end(errExpired)
-		case isAny(err, zk.ErrConnectionClosed, zk.ErrNoServer, zk.ErrClosing, zk.ErrSessionMoved, errWriteFailed):
+		case isDisconnect(err):
 			clock.Sleep(ctx.Done(), retryPause)
 		default:
 			return err

@@ -9,6 +9,8 @@ import (
 	"time"
 
 	"github.com/go-zookeeper/zk"
+
+	"github.com/kalda/kalda/internal/clock"
 )
 
 var (
@@ -28,8 +30,9 @@ type session struct {
 	timeout atomic.Int64 // in nanoseconds: as requested, and then as negotiated
 	trust   trust
 
-	containers sync.Map     // the paths of the parents that it has created, until they are written or removed
-	creating   atomic.Int32 // the calls of create in progress
+	ephemerals sync.Map      // the usedDir of each of its ephemeral znodes, by path
+	creating   atomic.Int32  // the calls in progress that may create removable parents
+	swept      chan struct{} // closed after the last sweep; nil unless the session was established
 
 	mu          sync.Mutex
 	socket      net.Conn
@@ -49,7 +52,7 @@ func newSession(c *Client) *session {
 	return s
 }
 
-// establish waits until the session is open and authenticated, and starts its heartbeats.
+// establish waits until the session is open and authenticated, and starts its heartbeats and sweeps.
 func (s *session) establish() (err error) {
 	cfg := &s.client.cfg
 	s.conn, s.events, err = zk.Connect(cfg.Servers, cfg.SessionTimeout, zk.WithDialer(s.dial),
@@ -69,6 +72,8 @@ func (s *session) establish() (err error) {
 	})
 	if err == nil {
 		s.client.wg.Go(s.sendHeartbeats)
+		s.swept = make(chan struct{})
+		s.client.wg.Go(s.runSweeps)
 	}
 	return err
 }
@@ -77,7 +82,6 @@ func (s *session) onEvent(e zk.Event) {
 	switch {
 	case e.Type != zk.EventSession:
 		s.forgetWatches(e)
-		s.onContainerEvent(e)
 	case e.State == zk.StateExpired:
 		s.end(errExpired)
 	case e.State == zk.StateHasSession:
@@ -103,8 +107,8 @@ func (s *session) close() {
 	if s.client.ctx.Err() == nil {
 		// The session is left to expire. Closing it would hand its locks over before their holders have stopped.
 		s.closeSocket()
-	} else {
-		s.awaitCreates()
+	} else if s.swept != nil {
+		clock.Sleep(s.swept, closeGrace)
 	}
 	s.conn.Close()
 	s.closeSocket()

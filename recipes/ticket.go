@@ -38,6 +38,7 @@ func (s *session) newTicket(ctx context.Context, dir, label string, data []byte)
 		<-wanted.Done()
 		if t.path != "" {
 			t.err = s.retry(s.ctx, func() error { return ignore(s.conn.Delete(t.path, -1), zk.ErrNoNode) })
+			s.forgetEphemeral(t.path, usedDir{path: dir, isLine: true})
 		}
 	}()
 	var err error
@@ -66,7 +67,7 @@ func (t *ticket) create(ctx context.Context, prefix string, data []byte) error {
 			return err
 		}
 		attempted = true
-		t.path, err = s.create(prefix, data, zk.FlagEphemeralSequential)
+		t.path, err = s.createEphemeral(prefix, data, zk.FlagEphemeralSequential)
 		return err
 	})
 	// The server's counter has 32 bits. Numbers from its maximum onwards repeat or are negative.
