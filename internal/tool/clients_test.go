@@ -26,7 +26,7 @@ func (l *lockedBuffer) Write(p []byte) (int, error) {
 }
 
 // toolsOnNode starts a node, and returns a function that runs a tool against it. The exit code must be 1
-// if the tool reports a record that it could not send or did not get, and otherwise 0.
+// if the tool reports a record that it could not send, and otherwise 0.
 func toolsOnNode(t *testing.T) func(line, stdin string) (out, errs string) {
 	t.Helper()
 	addr := startDefaultNode(t)
@@ -38,8 +38,7 @@ func toolsOnNode(t *testing.T) func(line, stdin string) (out, errs string) {
 			In: strings.NewReader(stdin), Out: &out, Err: &errs, Getenv: func(name string) string { return vars[name] },
 		}
 		code := Dispatch(env, strings.Fields("kalda "+line+" --bootstrap-server "+addr))
-		failures := strings.Count(errs.b.String(), "Error when sending") +
-			strings.Count(out.b.String(), "Exiting before") + strings.Count(out.b.String(), "\terror: ")
+		failures := strings.Count(errs.b.String(), "Error when sending")
 		if code != min(1, failures) {
 			t.Fatalf("%s: exit code %d\n%s%s", line, code, &out.b, &errs.b)
 		}

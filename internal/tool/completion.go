@@ -142,7 +142,7 @@ func unlistedWords(tool string) []string {
 		"kubernetes":             "kafka zookeeper before-upgrade after-upgrade",
 		"mirror":                 "status promote failover",
 		"zkCleanup":              "--config -n",
-		"zkCli":                  "--config -server -timeout -r -client-configuration -waitforconnection",
+		"zkCli":                  "--config -server -timeout -r -client-configuration -waitforconnection --strict",
 		"zkServer":               "--config " + actions,
 		"zkSnapShotToolkit":      "--config -d -json",
 		"zkTxnLogToolkit":        "--config",

@@ -113,7 +113,7 @@ func runConsoleConsumer(t *testing.T, c *clustertest.Cluster, args string) (code
 	var stdout bytes.Buffer
 	env := &cli.Env{Out: &stdout, Err: stderr, Getenv: os.Getenv, Network: c.Net.Host("app")}
 	server := c.Node(1).Server().Addr("PLAINTEXT").IP.String() + ":9092"
-	code = env.Run(console.Consumer, strings.Fields(args+" --bootstrap-server "+server))
+	code = env.Run(console.Consumer, strings.Fields(args+" --strict --bootstrap-server "+server))
 	written, _ := os.ReadFile(stderr.Name())
 	return code, stdout.String(), string(written)
 }

@@ -60,11 +60,11 @@ func TestTools_SayWhyTheyRetry(t *testing.T) {
 		c.Node(3).Stop()
 		c.AwaitISR("pair", 0, 2)
 		expectExplainedFailures(t, c, map[string]string{
-			produceOne + "pair":                                  "NOT_ENOUGH_REPLICAS",
-			produceOne + "offline":                               "LEADER_NOT_AVAILABLE",
-			"get-offsets --topic offline":                        "(?i)leader",
-			"consumer-perf-test --topic offline --num-records 1": "_NOT_AVAILABLE",
-			"consumer-groups --describe --group g":               "coordinator is not available",
+			produceOne + "pair":                                           "NOT_ENOUGH_REPLICAS",
+			produceOne + "offline":                                        "LEADER_NOT_AVAILABLE",
+			"get-offsets --strict --topic offline":                        "(?i)leader",
+			"consumer-perf-test --strict --topic offline --num-records 1": "_NOT_AVAILABLE",
+			"consumer-groups --strict --describe --group g":               "coordinator is not available",
 		})
 		c.Node(1).Kill()
 		expectExplainedFailures(t, c, map[string]string{"topics --create --topic new": ":9092 has not answered CreateTopics.*active controller|CreateTopics failed"})
@@ -94,10 +94,19 @@ func TestTools_FailIfTheJobIsNotDone(t *testing.T) {
 	expect(0, "console-consumer --topic keyed --timeout-ms 100", "TimeoutException")
 	expect(1, "console-producer --topic keyed", "without key")
 	expect(1, "verifiable-producer --topic keyed --max-messages 1", "producer_send_error")
-	expect(1, "consumer-groups --delete-offsets --topic t --group g --group h", "Error")
-	expect(1, "consumer-groups --delete-offsets --topic t --topic missing --group g", "Error")
-	expect(1, "consumer-groups --delete --group g --group missing", "could not be deleted")
-	expect(1, "share-groups --delete --group missing", "Error")
+	for _, c := range [][2]string{
+		{"consumer-groups --delete-offsets --topic t --group g --group h", "Error"},
+		{"consumer-groups --delete-offsets --topic t --topic missing --group g", "Error"},
+		{"consumer-groups --delete-offsets --topic t --group missing", "Error"},
+		{"consumer-groups --describe --group missing", "Error"},
+		{"consumer-groups --delete --group g --group missing", "could not be deleted"},
+		{"share-groups --delete --group missing", "Error"},
+		{"streams-groups --delete --group missing", "Error"},
+		{"consumer-perf-test --topic keyed --num-records 1 --timeout 50", "Exiting before"},
+	} {
+		expect(0, c[0], c[1])
+		expect(1, c[0]+" --strict", c[1])
+	}
 
 	segment := filepath.Join(dir, "t-0", "00000000000000000000.log")
 	data, err := os.ReadFile(segment)

@@ -4,7 +4,6 @@ import (
 	"fmt"
 	"os"
 	"path/filepath"
-	"regexp"
 	"slices"
 	"strings"
 	"testing"
@@ -131,8 +130,6 @@ func TestStreamsGroups_MatchesApacheOutput(t *testing.T) {
 	c.must(err)
 	text := strings.ReplaceAll(string(golden), fmt.Sprintf("%-25s", "127.0.0.1:9092 (1)"),
 		fmt.Sprintf("%-25s", c.address+" (1)"))
-	// After these messages Apache's tool exits with 0, and Kalda's must not.
-	failure := regexp.MustCompile(`can only be reset|not part of the group| Error: |Deletion of some`)
 	for _, entry := range strings.Split(text, "$ ")[1:] {
 		line, want, _ := strings.Cut(entry, "\n")
 		out, errs, code := c.run(line)
@@ -140,9 +137,6 @@ func TestStreamsGroups_MatchesApacheOutput(t *testing.T) {
 			if usage, want, _ = strings.Cut(usage, "\n"); !strings.HasPrefix(errs, usage) {
 				t.Errorf("%s: %.200q, want %q", line, errs, usage)
 			}
-		}
-		if failure.MatchString(want) {
-			want = strings.Replace(want, "exit 0", "exit 1", 1)
 		}
 		got := fmt.Sprintf("%sexit %d\n", out, code)
 		if diff := cmp.Diff(slices.Sorted(strings.Lines(want)), slices.Sorted(strings.Lines(got))); diff != "" {

@@ -13,7 +13,7 @@ import (
 // zkCli runs ZooKeeper's command-line client, like Apache's zkCli.sh.
 func zkCli(env *cli.Env, args []string) int {
 	return zkcli.Main(zkcli.Streams{
-		In: env.In, Out: env.Out, Err: env.Err, Version: version.ZooKeeper(),
+		In: env.In, Out: env.Out, Err: env.Err, Version: version.ZooKeeper(), Strict: env.Strict(),
 		JVMFlags: env.Getenv("CLIENT_JVMFLAGS") + " " + env.Getenv("JVMFLAGS"),
 	}, args)
 }
@@ -27,7 +27,7 @@ func zooKeeperShell(env *cli.Env, args []string) int {
 		return 1
 	}
 	return zkcli.Main(zkcli.Streams{
-		In: env.In, Out: env.Out, Err: env.Err, Version: version.ZooKeeper(),
+		In: env.In, Out: env.Out, Err: env.Err, Version: version.ZooKeeper(), Strict: env.Strict(),
 		JVMFlags: schema.KafkaJVMFlags(env.Getenv),
 	}, append([]string{"-server"}, args...))
 }

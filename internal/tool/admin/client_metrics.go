@@ -35,7 +35,7 @@ func subscriptionsSpec() *opt.Spec {
 			{Name: "delete", Help: "Delete a subscription."},
 			{Name: "describe", Help: "Describe the subscription given by --name, or all subscriptions."},
 			{Name: "list", Help: "List the names of the subscriptions."},
-			opt.Value("name", "name", "The name of the subscription."),
+			opt.Target("name", "name", "The name of the subscription."),
 			{Name: "generate-name", Help: "With --alter: generate a random name for the subscription."},
 			opt.Value("interval", "ms", "The interval at which clients push metrics. An empty value restores the default."),
 			opt.Values("match", "k1=v1,k2=v2", "Comma-separated list of key=regex pairs that select the clients. The keys are client_id, client_instance_id, client_software_name, client_software_version, client_source_address and client_source_port."),

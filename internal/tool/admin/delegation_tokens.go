@@ -33,7 +33,7 @@ func tokenSpec() *opt.Spec {
 			opt.Value("max-life-time-period", "ms", "The maximum lifetime of the new token; -1 uses the server's limit."),
 			opt.Value("renew-time-period", "ms", "How long from now the renewed token stays valid; -1 uses the server's default."),
 			opt.Value("expiry-time-period", "ms", "The time until the token expires; -1 expires it immediately."),
-			opt.Value("hmac", "base64", "The HMAC of the token to renew or expire."),
+			opt.Target("hmac", "base64", "The HMAC of the token to renew or expire."),
 		},
 	}
 }

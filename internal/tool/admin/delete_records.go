@@ -22,7 +22,7 @@ func deleteRecordsSpec() *opt.Spec {
 		About: "This tool helps to delete records of the given partitions down to the specified offset.",
 		Flags: []opt.Flag{
 			opt.Value("bootstrap-server", "host:port,...", "REQUIRED: the brokers to connect to."),
-			opt.Value("offset-json-file", "file", "REQUIRED: JSON file with the offset, for each partition, before which to delete records. Format:\n"+
+			opt.Target("offset-json-file", "file", "REQUIRED: JSON file with the offset, for each partition, before which to delete records. Format:\n"+
 				"{\"partitions\":\n  [{\"topic\": \"foo\", \"partition\": 1, \"offset\": 1}],\n \"version\":1\n}"),
 			opt.Value("command-config", "file", "Properties file for the admin client."),
 		},

@@ -27,9 +27,9 @@ func leaderElectionSpec() *opt.Spec {
 			opt.Value("admin.config", "file", "Deprecated: use --command-config."),
 			opt.Value("election-type", "type", "REQUIRED: preferred, for partitions whose first replica is not the leader, or unclean, for partitions without a leader."),
 			{Name: "all-topic-partitions", Help: "Run the election for all eligible partitions."},
-			opt.Value("topic", "topic", "The topic to run the election for. Requires --partition."),
+			opt.Target("topic", "topic", "The topic to run the election for. Requires --partition."),
 			opt.Value("partition", "number", "The partition to run the election for. Requires --topic."),
-			opt.Value("path-to-json-file", "file", "JSON file with the partitions. Format: {\"partitions\": [{\"topic\": \"foo\", \"partition\": 1}]}"),
+			opt.Target("path-to-json-file", "file", "JSON file with the partitions. Format: {\"partitions\": [{\"topic\": \"foo\", \"partition\": 1}]}"),
 		},
 	}
 }

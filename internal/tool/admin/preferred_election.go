@@ -24,7 +24,7 @@ func PreferredReplicaElection(env *cli.Env, args []string) int {
 		opt.Value("bootstrap-server", "host:port,...", "The brokers to connect to."),
 		zooKeeperFlag(),
 		opt.Value("admin.config", "file", "Properties file for the admin client."),
-		opt.Value("path-to-json-file", "file",
+		opt.Target("path-to-json-file", "file",
 			`JSON file with the partitions (default: all): {"partitions": [{"topic": "foo", "partition": 1}]}`),
 	}}
 	fmt.Fprintln(env.Out,

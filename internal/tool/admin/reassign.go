@@ -28,7 +28,7 @@ func reassignSpec() *opt.Spec {
 			{Name: "verify", Help: "Show the status of the reassignment in --reassignment-json-file. If it is complete, remove the throttles."},
 			{Name: "cancel", Help: "Cancel the reassignment in --reassignment-json-file."},
 			{Name: "list", Help: "List the reassignments in progress."},
-			opt.Value("reassignment-json-file", "file",
+			opt.Target("reassignment-json-file", "file",
 				"JSON file with the target assignment. Format: {\"version\": 1, \"partitions\": [{\"topic\": \"foo\", \"partition\": 1, \"replicas\": [1, 2], \"log_dirs\": [\"/data/b\", \"any\"]}]}. "+
 					"log_dirs is optional; a path moves the replica to that log directory of its broker."),
 			opt.Value("topics-to-move-json-file", "file",

@@ -33,7 +33,7 @@ func topicsSpec() *opt.Spec {
 		{Name: "delete", Help: "Delete topics."},
 		{Name: "alter", Help: "Add partitions to topics. To change their configuration, use kafka-configs."},
 		{Name: "describe", Help: "Show partitions, replicas and configuration."},
-		opt.Value("topic", "topic", "The topic name. With any action but --create, it is a regular expression."),
+		opt.Target("topic", "topic", "The topic name. With any action but --create, it is a regular expression."),
 		opt.Value("topic-id", "id", withDescribe+"select the topic by its ID."),
 		opt.Values("config", "name=value", "With --create, or with --zookeeper --alter: a config to set on the topic. Repeatable."),
 		opt.Values("delete-config", "name", "With --zookeeper --alter: a config to remove."),

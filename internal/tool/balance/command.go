@@ -122,7 +122,7 @@ func (s *commandRun) dryRun(ctx context.Context) (balance.Plan, error) {
 func runCommand(env *cli.Env, args []string, spec *opt.Spec, takesIDs bool,
 	do func(context.Context, *commandRun, *opt.Options) error,
 ) int {
-	o, err := spec.Parse(args)
+	o, err := env.ParseWithArguments(spec, args)
 	if err != nil {
 		return env.PrintUsageError(spec, err.Error())
 	}

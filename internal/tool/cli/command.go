@@ -29,14 +29,30 @@ func AsUsageError(err error) error {
 // Parse parses a command line, and warns of what the tool ignores in it. Unless s.Argparse is set, that
 // includes all positional arguments, such as b in `--topic a b`.
 func (env *Env) Parse(s *opt.Spec, args []string) (*opt.Options, error) {
-	o, err := s.Parse(args)
+	o, err := env.ParseWithArguments(s, args)
 	if err != nil {
 		return nil, err
 	}
-	fmt.Fprint(env.Err, o.Warnings)
 	if n := len(o.Positional); n > 0 && !s.Argparse {
 		fmt.Fprintf(env.Err, "Warning: ignoring %d argument(s) without an option. An option takes at most one value.\n", n)
 	}
+	return o, nil
+}
+
+// ParseWithArguments is like Parse, for a tool that takes positional arguments.
+func (env *Env) ParseWithArguments(s *opt.Spec, args []string) (*opt.Options, error) {
+	parse := s.ParseWithOverrides
+	if env.Strict() {
+		parse = s.Parse
+	}
+	o, err := parse(args)
+	if err != nil {
+		return nil, err
+	}
+	if o.Has("strict") && env.outcome != nil {
+		env.outcome.strictOption.Store(true)
+	}
+	fmt.Fprint(env.Err, o.Warnings)
 	return o, nil
 }
 

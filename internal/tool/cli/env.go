@@ -2,6 +2,8 @@ package cli
 
 import (
 	"io"
+	"slices"
+	"strings"
 	"sync/atomic"
 
 	"github.com/kalda/kalda/internal/transport"
@@ -19,25 +21,52 @@ type Env struct {
 	// Network carries the connections to Kafka nodes. Nil means the operating system's network.
 	Network transport.Network
 
-	incomplete *atomic.Bool // shared by the copies of an Env; nil outside Run
+	outcome *outcome // shared by the copies of an Env; nil outside Run
 }
 
-// Run runs a tool and returns its exit code, which is never 0 if the tool has called MarkIncomplete.
+// outcome decides the exit code of a tool that has run to its end.
+//
+// Many of Apache's tools print an error and exit with 0, and scripts under `set -e` rely on that, as when
+// they delete a group that may not exist. So such a failure changes the exit code only in strict mode. A loss
+// of records always does.
+type outcome struct{ strictOption, incomplete, recordsLost atomic.Bool }
+
+// Run runs a tool and returns its exit code.
 func (env *Env) Run(tool func(*Env, []string) int, args []string) int {
 	own := *env
-	own.incomplete = new(atomic.Bool)
+	own.outcome = new(outcome)
 	code := tool(&own, args)
-	if code == 0 && own.incomplete.Load() {
+	failsStrictly := own.outcome.incomplete.Load() && own.Strict()
+	if code == 0 && (failsStrictly || own.outcome.recordsLost.Load()) {
 		return 1
 	}
 	return code
 }
 
-// MarkIncomplete records that a part of the tool's job has failed. The caller says why, and may go on.
-// Many of Apache's tools exit with 0 then, so that a script cannot tell. Any goroutine may call it.
+// Strict reports whether the user has chosen strict mode, with the option --strict or with KALDA_STRICT.
+func (env *Env) Strict() bool {
+	if env.outcome != nil && env.outcome.strictOption.Load() {
+		return true
+	}
+	if env.Getenv == nil {
+		return false
+	}
+	value := strings.ToLower(env.Getenv("KALDA_STRICT"))
+	return !slices.Contains([]string{"", "0", "false", "no", "off"}, value)
+}
+
+// MarkIncomplete records that a part of the tool's job has failed, which makes the tool fail in strict mode.
+// The caller says why, and may go on. Any goroutine may call it.
 func (env *Env) MarkIncomplete() {
-	if env.incomplete != nil {
-		env.incomplete.Store(true)
+	if env.outcome != nil {
+		env.outcome.incomplete.Store(true)
+	}
+}
+
+// MarkRecordsLost is like MarkIncomplete, but makes the tool fail in any mode.
+func (env *Env) MarkRecordsLost() {
+	if env.outcome != nil {
+		env.outcome.recordsLost.Store(true)
 	}
 }
 

@@ -37,7 +37,7 @@ func consumerSpec() *opt.Spec {
 			{Name: "from-beginning", Help: "Start with the oldest record if the group has no committed offset."},
 			opt.Value("max-messages", "number", "Exit after this many records."),
 			opt.Value("timeout-ms", "ms", "Exit if no record arrives for this long."),
-			opt.Value("group", "id", "The consumer group (default: a new group with a random id)."),
+			opt.Target("group", "id", "The consumer group (default: a new group with a random id)."),
 			opt.Value("isolation-level", "level", "read_committed, or read_uncommitted (the default) to include aborted and open transactions."),
 			{Name: "skip-message-on-error", Help: "Skip a record that cannot be formatted, instead of exiting."},
 			{Name: "enable-systest-events", Help: "Ignored. Accepted for compatibility with Apache Kafka."},
@@ -306,7 +306,7 @@ func (c *consoleConsumer) printUntilDone(ctx context.Context) error {
 		outcomes, err := c.printRecords(records)
 		if writeErr := c.out.Flush(); writeErr != nil {
 			if !errors.Is(writeErr, syscall.EPIPE) && !errors.Is(writeErr, io.ErrClosedPipe) {
-				c.MarkIncomplete()
+				c.MarkRecordsLost()
 			}
 			c.finishRecords(records, nil)
 			fmt.Fprintln(c.Err, "Unable to write to standard out, closing consumer.")
@@ -328,7 +328,7 @@ func (c *consoleConsumer) printUntilDone(ctx context.Context) error {
 	return nil
 }
 
-// pollOrConfirmEnd is like poll, but makes the tool fail if a timeout may have left records unread.
+// pollOrConfirmEnd is like poll, but says so if a timeout may have left records unread.
 func (c *consoleConsumer) pollOrConfirmEnd(ctx context.Context) ([]*kgo.Record, error) {
 	for wasLate := false; ; wasLate = true {
 		records, readErr := c.poll(ctx)

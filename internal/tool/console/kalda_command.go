@@ -49,7 +49,7 @@ func runKaldaCommand(env *cli.Env, spec *opt.Spec, args []string, defaults kclie
 	do func(*invocation) (int, error),
 ) int {
 	code := 1
-	o, err := spec.Parse(args)
+	o, err := env.ParseWithArguments(spec, args)
 	switch {
 	case err != nil:
 	case o.Has("help"):

@@ -20,7 +20,7 @@ func producerSpec() *opt.Spec {
 	return &opt.Spec{
 		About: "This tool helps to read data from standard input and publish it to Kafka.",
 		Flags: append([]opt.Flag{
-			opt.Value("topic", "topic", "REQUIRED: the topic to write to."),
+			opt.Target("topic", "topic", "REQUIRED: the topic to write to."),
 			opt.Values("bootstrap-server", "host:port,...", "REQUIRED: the brokers to connect to."),
 			opt.Values("broker-list", "host:port,...", "Deprecated; use --bootstrap-server."),
 			{Name: "sync", Help: "Wait for each record's acknowledgement before reading the next line."},
@@ -170,7 +170,7 @@ func sendLines(env *cli.Env, s *kclient.Sender, r *lineReader, synchronous bool)
 	done := func(rec *kgo.Record, err error) {
 		if err != nil {
 			err = java.WithDeniedResource(err, r.topic, "")
-			env.MarkIncomplete()
+			env.MarkRecordsLost()
 			fmt.Fprintf(env.Err, "ERROR Error when sending message to topic %s with key: %s, value: %s with error:\n%s\n",
 				r.topic, sizeText(rec.Key), sizeText(rec.Value), java.Throwable(err, "produce"))
 		}

@@ -95,6 +95,11 @@ func runGroupsTool(env *cli.Env, args []string, spec *opt.Spec, check func(*cli.
 	run func(*groupsRun, context.Context) (call string, err error),
 ) int {
 	kind := strings.TrimSuffix(strings.TrimPrefix(env.Name, "kafka-"), "-groups")
+	// Apache's kafka-consumer-groups and kafka-share-groups exit with 0 even when they fail.
+	failureCode := 0
+	if kind == "streams" {
+		failureCode = 1
+	}
 	o, err := env.Parse(spec, args)
 	if err != nil {
 		fmt.Fprintln(env.Err, err)
@@ -117,7 +122,7 @@ func runGroupsTool(env *cli.Env, args []string, spec *opt.Spec, check func(*cli.
 	_, client, err := kclient.AdminFromOptions(env, o)
 	if err != nil {
 		printGroupError(env, "Executing %s group command failed due to %v", kind, err)
-		return 1
+		return failureCode
 	}
 	defer client.Close()
 	timeoutMs, err := o.Int64("timeout", 30000)
@@ -140,10 +145,11 @@ func runGroupsTool(env *cli.Env, args []string, spec *opt.Spec, check func(*cli.
 		printGroupError(env, "Executing %s group command failed due to %s", kind, java.Throwable(err, call))
 		fmt.Fprintln(env.Err, java.Throwable(err, call))
 	}
-	return 1
+	env.MarkIncomplete()
+	return failureCode
 }
 
-// printGroupError prints an error to standard output, as Apache's tool does, and makes the tool fail.
+// printGroupError prints an error to standard output, as Apache's tool does, and marks the job incomplete.
 func printGroupError(env *cli.Env, format string, args ...any) {
 	env.MarkIncomplete()
 	fmt.Fprintf(env.Out, "\nError: "+format+"\n", args...)

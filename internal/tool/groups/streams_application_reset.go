@@ -30,7 +30,7 @@ func streamsResetSpec() *opt.Spec {
 			"It does not delete local state: to avoid wrong results, call KafkaStreams#cleanUp() in every instance, or delete each instance's state directory. " +
 			"A reset cannot be undone, so preview it with --dry-run.",
 		Flags: []opt.Flag{
-			opt.Value("application-id", "id", "REQUIRED: the application.id of the application to reset."),
+			opt.Target("application-id", "id", "REQUIRED: the application.id of the application to reset."),
 			opt.Value("bootstrap-server", "host:port,...", "The brokers to connect to (default: localhost:9092).").WithShort("bootstrap-servers"),
 			{Name: "zookeeper", Arity: opt.Optional, Arg: "host:port", Help: "Ignored; accepted for compatibility."},
 			opt.Values("input-topics", "t1,t2", "Comma-separated list of the application's input topics."),

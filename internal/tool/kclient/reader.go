@@ -148,6 +148,9 @@ func (r *Reader) Poll(ctx context.Context, limit int) (records []*kgo.Record, er
 		records = slices.DeleteFunc(fetches.Records(), func(rec *kgo.Record) bool { return rec.Attrs.IsControl() })
 		if len(records) == 0 && err == nil { // Records of intact partitions come first.
 			err = r.settings.retries.damageError()
+			if err != nil {
+				r.env.MarkRecordsLost()
+			}
 		}
 	}
 	return records, err

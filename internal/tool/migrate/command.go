@@ -31,7 +31,7 @@ func spec() *opt.Spec {
 
 // Command is `kalda migrate`.
 func Command(env *cli.Env, args []string) int {
-	o, err := spec().Parse(args)
+	o, err := env.ParseWithArguments(spec(), args)
 	if err != nil {
 		return env.PrintUsageError(spec(), err.Error())
 	}

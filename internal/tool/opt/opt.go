@@ -77,10 +77,8 @@ func (s *Spec) findFlag(name string) *Flag {
 		}
 	}
 	switch name {
-	case "help":
-		return &Flag{Name: "help"}
-	case "version":
-		return &Flag{Name: "version"}
+	case "help", "strict", "version":
+		return &Flag{Name: name}
 	}
 	if s.Argparse {
 		return s.findByPrefix(name)
@@ -140,7 +138,12 @@ func (s *Spec) UsageLine(required []string) string {
 
 // Parse parses args. If s.Argparse is set, unknown options are added to Options.Positional instead of causing
 // an error, and a word that looks like an option is never taken as a value.
-func (s *Spec) Parse(args []string) (*Options, error) {
+func (s *Spec) Parse(args []string) (*Options, error) { return s.parse(args, false) }
+
+// ParseWithOverrides is like Parse, but allows the rule Override, unless args include --strict.
+func (s *Spec) ParseWithOverrides(args []string) (*Options, error) { return s.parse(args, true) }
+
+func (s *Spec) parse(args []string, mayOverride bool) (*Options, error) {
 	o := &Options{values: make(map[string][]string)}
 	for i := 0; i < len(args); i++ {
 		word := args[i]
@@ -171,7 +174,7 @@ func (s *Spec) Parse(args []string) (*Options, error) {
 	if s.isDryRunLost(args, o) {
 		return nil, Errorf("--dry-run stands where a value is expected")
 	}
-	if err := s.resolveRepeats(o); err != nil {
+	if err := s.resolveRepeats(o, mayOverride && !o.Has("strict")); err != nil {
 		return nil, err
 	}
 	return o, nil
@@ -257,7 +260,7 @@ func (o *Options) Has(names ...string) bool {
 	return false
 }
 
-// AllValues returns every value of an option. Only one with UseAll or Many can have several.
+// AllValues returns every value of an option. It is for those with UseAll or Many.
 func (o *Options) AllValues(name string) []string { return o.values[name] }
 
 // SingleValue returns the value of an option, or "" if it has none. It fails if the option has several
@@ -356,6 +359,7 @@ func (s *Spec) WriteHelp(w io.Writer) {
 	for i := range s.Flags {
 		s.Flags[i].writeHelp(w)
 	}
+	(&Flag{Name: "strict", Help: "Fail if any part of the job fails. KALDA_STRICT=1 does the same."}).writeHelp(w)
 	(&Flag{Name: "help", Help: "Print usage information."}).writeHelp(w)
 	(&Flag{Name: "version", Help: "Display Kafka version."}).writeHelp(w)
 }

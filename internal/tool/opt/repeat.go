@@ -12,14 +12,21 @@ type Repeat uint8
 
 // The possible values of Repeat. UseFirst and UseLast are for command lines that Apache's tools accept.
 const (
-	Refuse   Repeat = iota // an error; with Spec.Argparse, the same as UseLast
-	UseAll                 // the tool reads Options.AllValues
-	UseFirst               // a warning
-	UseLast                // a warning
+	// Override lets a script append an option to a list of common ones. It is a warning, and Options.ValueOr
+	// returns the last value, but Options.SingleValue fails. Outside ParseWithOverrides it means Refuse.
+	Override Repeat = iota
+	Refuse          // an error; with Spec.Argparse, the same as UseLast
+	UseAll          // the tool reads Options.AllValues
+	UseFirst        // a warning
+	UseLast         // a warning
 )
 
 // Values returns a Flag that requires a value and may be repeated.
 func Values(name, arg, help string) Flag { return Value(name, arg, help).IfRepeated(UseAll) }
+
+// Target returns a Flag that names what a tool changes. A second value is refused, because the tool would
+// otherwise report success after a part of its job.
+func Target(name, arg, help string) Flag { return Value(name, arg, help).IfRepeated(Refuse) }
 
 // IfRepeated returns the flag with another rule for repeats.
 func (f Flag) IfRepeated(rule Repeat) Flag {
@@ -27,21 +34,23 @@ func (f Flag) IfRepeated(rule Repeat) Flag {
 	return f
 }
 
-// resolveRepeats leaves at most one value to each option that cannot have more.
-func (s *Spec) resolveRepeats(o *Options) error {
+// resolveRepeats applies each option's rule.
+func (s *Spec) resolveRepeats(o *Options, mayOverride bool) error {
 	var warnings strings.Builder
 	for _, f := range s.Flags {
-		if len(o.values[f.Name]) < 2 || f.OnRepeat == UseAll || f.Arity == Many {
+		values := o.values[f.Name]
+		if len(values) < 2 || f.OnRepeat == UseAll || f.Arity == Many {
 			continue
 		}
-		rule := f.OnRepeat
-		if rule == Refuse && s.Argparse {
-			rule = UseLast
-		}
-		if rule == Refuse && differ(o.values[f.Name]) {
+		picksOne := f.OnRepeat == UseFirst || f.OnRepeat == UseLast || s.Argparse
+		switch {
+		case picksOne || !differ(values):
+			o.values[f.Name] = []string{f.OnRepeat.Pick(&warnings, "--"+f.Name, values)}
+		case f.OnRepeat == Override && mayOverride:
+			fmt.Fprintf(&warnings, "Warning: --%s is given more than once; the earlier values are not used.\n", f.Name)
+		default:
 			return repeatedError(f.Name)
 		}
-		o.values[f.Name] = []string{rule.Pick(&warnings, "--"+f.Name, o.values[f.Name])}
 	}
 	o.Warnings = warnings.String()
 	return nil

@@ -42,7 +42,7 @@ func recoverQuorumSpec() *opt.Spec {
 // RecoverQuorum is `kalda recover-quorum`.
 func RecoverQuorum(env *cli.Env, args []string) int {
 	spec := recoverQuorumSpec()
-	o, err := spec.Parse(args)
+	o, err := env.ParseWithArguments(spec, args)
 	switch {
 	case err != nil:
 		return env.PrintUsageError(spec, err.Error())

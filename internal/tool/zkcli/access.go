@@ -6,7 +6,6 @@ import (
 	"strings"
 
 	"github.com/kalda/kalda/internal/format/jute"
-	"github.com/kalda/kalda/internal/tool/cli"
 )
 
 func doGetACL(s *shell, p *parsedArgs) error {
@@ -51,7 +50,7 @@ func doSetACL(s *shell, p *parsedArgs) error {
 	walkErr := s.walk(path, false, func(path string) {
 		if err := set(path); err != nil {
 			fmt.Fprint(s.out, err)
-			failed = cli.ErrAlreadyPrinted
+			failed = errWarned
 		}
 	})
 	return cmp.Or(walkErr, failed)

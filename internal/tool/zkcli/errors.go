@@ -13,6 +13,14 @@ type commandError string
 
 func (p commandError) Error() string { return string(p) }
 
+// commandWarning is like commandError, but outside strict mode the exit code stays 0, as in Apache's shell.
+type commandWarning string
+
+func (w commandWarning) Error() string { return string(w) }
+
+// errWarned is a commandWarning that the command has printed itself.
+const errWarned = commandWarning("already printed")
+
 // errUsage makes the shell print the command's usage.
 var errUsage = errors.New("usage")
 

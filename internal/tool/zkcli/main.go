@@ -21,6 +21,7 @@ type Streams struct {
 	Out, Err io.Writer
 	Version  string // what the command `version` prints
 	JVMFlags string // JVM flags, whose -D properties configure TLS and SASL
+	Strict   bool   // the same as the option --strict
 }
 
 // defaultSessionTimeout applies if -timeout is not given.
@@ -28,9 +29,9 @@ const defaultSessionTimeout = 30 * time.Second
 
 // flags are the options on zkCli's command line, as opposed to the options of a command in the shell.
 type flags struct {
-	server, clientConfigFile          string
-	timeout                           time.Duration
-	readOnly, waitForConnection, help bool
+	server, clientConfigFile                  string
+	timeout                                   time.Duration
+	readOnly, waitForConnection, strict, help bool
 	// the command to run and its arguments; empty to read commands from the input
 	command []string
 	// all values of each option; the fields above have the last
@@ -65,6 +66,8 @@ func parseFlags(args []string) (f flags, err error) {
 			}
 		case arg == "-h" || arg == "-help" || arg == "--help": // Unlike Apache's shell, print the usage.
 			f.help = true
+		case arg == "-strict" || arg == "--strict":
+			f.strict = true
 		case arg == "-r":
 			f.readOnly = true
 		case arg == "-waitforconnection":
@@ -92,7 +95,7 @@ func Main(streams Streams, args []string) int {
 	}
 	var mu sync.Mutex
 	s := &shell{
-		ctx: context.Background(),
+		ctx: context.Background(), strict: f.strict || streams.Strict,
 		out: lockedWriter{&mu, streams.Out}, errOut: lockedWriter{&mu, streams.Err}, version: streams.Version,
 	}
 	s.printWatches.Store(true)

@@ -200,7 +200,7 @@ func doDeleteAll(s *shell, p *parsedArgs) error {
 		failed = s.session.DeleteAll(s.ctx, paths) != nil || failed
 	}
 	if failed {
-		return commandError("Failed to delete some node(s) in the subtree!")
+		return commandWarning("Failed to delete some node(s) in the subtree!")
 	}
 	return nil
 }
@@ -302,7 +302,7 @@ func doSync(s *shell, p *parsedArgs) error {
 	err := s.session.Sync(s.ctx, p.args[1])
 	if e, ok := errors.AsType[*zkclient.Error](err); ok {
 		fmt.Fprintf(s.out, "Sync has failed. rc=%d\n", e.Code)
-		return cli.ErrAlreadyPrinted
+		return errWarned
 	}
 	fmt.Fprintln(s.out, "Sync is OK")
 	return nil

@@ -12,7 +12,6 @@ import (
 	"time"
 
 	"github.com/kalda/kalda/internal/format/jute"
-	"github.com/kalda/kalda/internal/tool/cli"
 	"github.com/kalda/kalda/internal/zkclient"
 )
 
@@ -34,7 +33,8 @@ type shell struct {
 	printWatches  atomic.Bool // set by the printwatches command; read by the goroutine that delivers events
 	history       []string
 	quitRequested bool
-	exitCode      int // the exit code of the last command
+	strict        bool // a commandWarning is a failure too
+	exitCode      int  // the exit code of the last command
 }
 
 // lockedWriter lets watch events and command results share a stream.
@@ -102,9 +102,11 @@ func (s *shell) runCommand(words []string) {
 	if err == nil {
 		return
 	}
-	s.exitCode = exitFailed
+	if _, isWarning := errors.AsType[commandWarning](err); s.strict || !isWarning {
+		s.exitCode = exitFailed
+	}
 	switch {
-	case errors.Is(err, cli.ErrAlreadyPrinted):
+	case errors.Is(err, errWarned):
 	case errors.Is(err, errUsage):
 		fmt.Fprintln(s.errOut, findCommand(words[0]).usage())
 	case errors.Is(err, errUnknownCommand):
@@ -143,7 +145,7 @@ func (s *shell) dispatch(words []string) error {
 			cause = zkclient.SecurityCause(s.session.WaitConnected(s.ctx))
 		}
 		if cause == nil && c.run != nil {
-			return cli.ErrAlreadyPrinted
+			return errWarned
 		}
 		return cause
 	}

@@ -240,29 +240,20 @@ func trimErrors(all []string) []string {
 	return kept
 }
 
-// Expected returns what Kalda's tool must answer. That is Apache's answer, but a failure has exit code 1.
+// Expected returns what Kalda's tool must answer. That is Apache's answer, but a lost record has exit code 1.
 func (s *Step) Expected() Result {
 	want := s.Result
 	if strings.HasPrefix(s.Line, "kafka-console-consumer --bootstrap-server 127.0.0.1:1 ") && want.Code == "0" {
 		want.Err = append(slices.Clone(want.Err), "ERROR Some records may be unread: no broker answers")
-		want.Code = "1"
 	}
-	if want.Code == "0" && want.reportsFailure() {
+	if want.Code == "0" && slices.ContainsFunc(slices.Concat(want.Out, want.Err), lostRecord.MatchString) {
 		want.Code = "1"
 	}
 	return want
 }
 
-// failure matches the messages after which Apache's tools exit with 0, and Kalda's must exit with 1.
-var failure = regexp.MustCompile(`(^|\s)Error: |^ERROR Error when sending|^Skip getting offsets|"producer_send_error"|` +
-	`^partition: \S+\s+error: |` +
-	`^The regular expression .* is invalid|^WARNING: Exiting before consuming|^ERROR Error during processing`)
-
-func (r *Result) reportsFailure() bool {
-	return slices.ContainsFunc(slices.Concat(r.Out, r.Err), func(line string) bool {
-		return failure.MatchString(line) && !strings.HasSuffix(line, "has no active members.")
-	})
-}
+// lostRecord matches the messages after which Apache's tools exit with 0, and Kalda's must exit with 1.
+var lostRecord = regexp.MustCompile(`^ERROR Error when sending|"producer_send_error"`)
 
 // Difference shows what only one of two masked answers has; nothing if they are equal.
 func Difference(want, got Result) string {
