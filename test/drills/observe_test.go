@@ -44,7 +44,10 @@ func (d *drill) readDoctor() (names []health.Name, text string, err error) {
 	text, exitErr := d.Output(d.Work, nil, d.Kalda, "doctor", "--json", d.addressFlag, d.address)
 	var report struct {
 		Errors, Warnings int
-		Findings         []struct{ Name, Severity, Runbook string }
+		Findings         []struct {
+			Name, Severity, Runbook string
+			IsSymptom               bool `json:"is_symptom"`
+		}
 	}
 	if err := json.Unmarshal([]byte(text), &report); err != nil {
 		return nil, text, errors.Join(err, exitErr)
@@ -53,7 +56,7 @@ func (d *drill) readDoctor() (names []health.Name, text string, err error) {
 		d.T.Errorf("the exit code contradicts the report: %v\n%s", exitErr, text)
 	}
 	for _, f := range report.Findings {
-		if aboutThisMachine := f.Runbook == "" && f.Severity == "info"; !aboutThisMachine {
+		if aboutThisMachine := f.Runbook == "" && f.Severity == "info"; !aboutThisMachine && !f.IsSymptom {
 			names = append(names, health.Name(f.Name))
 		}
 	}

@@ -32,6 +32,14 @@ type Finding struct {
 	Effect   string // sentences about what clients notice, which cover the symptoms
 	Next     string // the next step, with its command
 	Symptoms []Name // what would be findings of their own if this one did not explain them
+
+	// Explained holds those findings themselves.
+	Explained []Finding
+	// Category is the doctor's category, such as "disk".
+	Category string
+	// Advisory marks a warning that a healthy cluster can have for good. Scripts go by the doctor's exit code,
+	// so outside strict mode the doctor only remarks on it.
+	Advisory bool
 }
 
 // AffectsPartitions reports whether the finding, or a symptom of it, is a state that PartitionState returns.
@@ -43,6 +51,7 @@ func (f *Finding) AffectsPartitions() bool {
 // explain makes another finding a symptom of f, which becomes at least as severe.
 func (f *Finding) explain(symptom *Finding) {
 	f.Severity = max(f.Severity, symptom.Severity)
+	f.Explained = append(f.Explained, *symptom)
 	f.Effect += " Also, " + symptom.Cause + "."
 	if !slices.Contains(f.Symptoms, symptom.Name) {
 		f.Symptoms = append(f.Symptoms, symptom.Name)
@@ -57,7 +66,7 @@ func (s subject) String() string { return s.where }
 func (s subject) finding(name Name, severity Severity, cause, next string) *Finding {
 	return &Finding{
 		Name: name, Severity: severity, Node: s.node, Where: s.where,
-		Cause: cause, Effect: kinds[name].effect, Next: next,
+		Cause: cause, Effect: kinds[name].effect, Next: next, Category: name.Category(),
 	}
 }
 

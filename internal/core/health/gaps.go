@@ -22,6 +22,7 @@ const (
 	Denied                       // the observer lacks a permission
 	DeniedMirrors                // the observer may not read the mirrors' status
 	Unavailable                  // the observation is not on offer, as from Apache's servers
+	DeniedQuorum                 // the observer may not describe the quorum, and so cannot tell whether the cluster works
 )
 
 // Finding returns the finding for a gap that nothing explains.
@@ -29,7 +30,7 @@ func (g Gap) Finding(where string) Finding {
 	severity, next := Warning, "Run `kalda doctor` again, and read the node's log if the check still fails."
 	switch g.Kind {
 	case Failed:
-	case Denied:
+	case Denied, DeniedQuorum:
 		next = "Grant the user Describe and DescribeConfigs on the cluster and on all topics, with `kalda acls --add`."
 	case DeniedMirrors:
 		next = "Grant the user Read on the topic " + mirrorlog.Topic + ", with `kalda acls --add`. The console and the metric use the node's own user."
@@ -37,7 +38,12 @@ func (g Gap) Finding(where string) Finding {
 		severity, next = Info, "Read the node's log, and run `kalda doctor` with its configuration file on its machine."
 	}
 	cause := fmt.Sprintf("cannot check %s: %s", g.What, g.Why)
-	return *subject{where: where}.finding(CheckIncomplete, severity, cause, next)
+	f := subject{where: where}.finding(CheckIncomplete, severity, cause, next)
+	f.Advisory = g.Kind == Denied || g.Kind == DeniedMirrors
+	if g.Kind == DeniedQuorum {
+		f.Category = QuorumLost.Category()
+	}
+	return *f
 }
 
 // gapList merges equal gaps, so that a missing permission is one finding and not one for each node.

@@ -8,6 +8,7 @@ import (
 
 const (
 	lowSpacePercent    = 10
+	urgentSpacePercent = 5
 	lowSpaceBytes      = 1 << 30
 	criticalSpaceBytes = 64 << 20
 	nearLimitPercent   = 85 // A node with a low limit refuses connections at seven eighths.
@@ -107,7 +108,9 @@ func (d Disk) lowSpace(node subject) *Finding {
 		severity, state = Error, "the disk is almost full"
 	}
 	cause := fmt.Sprintf("%s on %s: %s has %d of %d MiB free", state, node, d.Path, d.Free>>20, d.Total>>20)
-	return node.finding(DiskSpaceLow, severity, cause, d.spaceAdvice())
+	f := node.finding(DiskSpaceLow, severity, cause, d.spaceAdvice())
+	f.Advisory = d.Free >= lowSpaceBytes && d.Free >= d.Total/100*urgentSpacePercent
+	return f
 }
 
 func (d Disk) spaceAdvice() string {

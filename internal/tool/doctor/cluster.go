@@ -53,17 +53,17 @@ func (x *examination) checkCluster(ctx context.Context) {
 		},
 	}
 	collector.Collect(ctx, c)
-	for _, f := range c.Findings(nil) {
-		// The check of the configured controllers says more about a lost quorum.
+	// The check of the configured controllers says more about a lost quorum.
+	isReported := func(f health.Finding) bool {
 		isSame := func(local Finding) bool { return local.Name == string(f.Name) }
-		if f.Name != health.QuorumLost || len(f.Symptoms) > 0 || !slices.ContainsFunc(x.Findings, isSame) {
-			x.addHealth(f)
-		}
+		return f.Name == health.QuorumLost && len(f.Symptoms) == 0 && slices.ContainsFunc(x.Findings, isSame)
 	}
+	x.addWithSymptoms(slices.DeleteFunc(c.Findings(nil), isReported), c.Topics)
 	if x.cfg != nil {
 		x.compareWithCluster(ctx, c, brokers)
 	}
-	line := fmt.Sprintf("cluster %s at %s: %d brokers, %d topics", c.ID, x.options.Bootstrap, len(c.Brokers), len(c.Topics))
+	live := slices.DeleteFunc(slices.Clone(c.Brokers), func(b *health.Broker) bool { return b.Fenced })
+	line := fmt.Sprintf("cluster %s at %s: %d brokers, %d topics", c.ID, x.options.Bootstrap, len(live), len(c.Topics))
 	x.recordCheck(line, x.problemSince(first))
 	if x.options.Bundle {
 		x.attachCluster(ctx, c, server, security)

@@ -46,7 +46,7 @@ func commandSpec() *opt.Spec {
 // Command is `kalda doctor`.
 func Command(env *cli.Env, args []string) int {
 	spec := commandSpec()
-	o, err := spec.Parse(args)
+	o, err := env.ParseWithArguments(spec, args)
 	if err == nil && len(o.Positional) > 1 {
 		err = opt.Errorf("Expected at most one configuration file, but got %d", len(o.Positional))
 	}
@@ -65,7 +65,7 @@ func Command(env *cli.Env, args []string) int {
 	options := &Options{
 		Overrides: o.AllValues("override"), Bootstrap: o.ValueOr("bootstrap-server", ""),
 		Deep: o.Has("deep"), Repair: o.Has("repair"), AcceptLoss: o.Has("accept-loss"),
-		ZooKeeper: o.ValueOr("zookeeper", ""), Bundle: o.Has("bundle"),
+		ZooKeeper: o.ValueOr("zookeeper", ""), Bundle: o.Has("bundle"), Strict: env.Strict(),
 	}
 	if len(o.Positional) == 1 {
 		options.File = o.Positional[0]

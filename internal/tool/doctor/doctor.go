@@ -44,9 +44,10 @@ type Finding struct {
 	Advice   string   `json:"do"`
 
 	// Only the findings of core/health have these.
-	Effect   string `json:"effect,omitempty"`
-	Symptoms string `json:"symptoms,omitempty"` // names, separated by commas
-	Runbook  string `json:"runbook,omitempty"`
+	Effect    string `json:"effect,omitempty"`
+	Symptoms  string `json:"symptoms,omitempty"` // names, separated by commas
+	Runbook   string `json:"runbook,omitempty"`
+	IsSymptom bool   `json:"is_symptom,omitempty"` // Another finding is its cause.
 }
 
 // Options say what to examine.
@@ -60,6 +61,7 @@ type Options struct {
 	Deep           bool     // verify every batch of every log
 	Repair         bool     // truncate a metadata log whose damage keeps the node from starting
 	AcceptLoss     bool     // let the node start without the data that is missing now
+	Strict         bool     // advisory warnings count, and an incomplete check has not passed
 	Host           *Host    // nil for this machine
 
 	// Client holds the client's TLS and SASL properties for Bootstrap. If it is nil, plaintext is tried first,
@@ -70,8 +72,9 @@ type Options struct {
 // Report is the result of Run.
 type Report struct {
 	Findings []Finding
-	Checked  []string // one line for each thing that was checked
-	Passed   []string // the lines of Checked that had no problem
+	Symptoms []Finding // what Findings explain; none is more severe than its cause
+	Checked  []string  // one line for each thing that was checked
+	Passed   []string  // the lines of Checked that had no problem
 
 	attachments []attachment // for the bundle
 	missing     []string     // what the bundle lacks, and why
@@ -90,8 +93,8 @@ func (r *Report) Worst() Severity {
 func (r *Report) ExitCode() int { return int(r.Worst()) }
 
 func (r *Report) count(s Severity) (n int) {
-	for i := range r.Findings {
-		if r.Findings[i].Severity == s {
+	for _, f := range slices.Concat(r.Findings, r.Symptoms) {
+		if f.Severity == s {
 			n++
 		}
 	}
@@ -131,22 +134,40 @@ func newFinding(s Severity, check, where, what, advice string) Finding {
 // addHealth adds findings of core/health to the report.
 func (x *examination) addHealth(findings ...health.Finding) {
 	for _, h := range findings {
-		f := newFinding(h.Severity, h.Name.Category(), h.Where, h.Cause, h.Next)
-		f.Name, f.Effect, f.Runbook = string(h.Name), redact.URLs(h.Effect), h.Name.Runbook()
-		var symptoms []string
-		for _, name := range h.Symptoms {
-			symptoms = append(symptoms, string(name))
-		}
-		f.Symptoms = strings.Join(symptoms, ",")
-		x.Findings = append(x.Findings, f)
+		x.Findings = append(x.Findings, x.fromHealth(h))
 	}
 }
 
-// problemSince returns a matcher for the problems and the incomplete checks from x.Findings[first] on.
+// addWithSymptoms adds the findings about a cluster or an ensemble, and what they explain.
+func (x *examination) addWithSymptoms(findings []health.Finding, topics []health.Topic) {
+	x.addHealth(findings...)
+	for _, h := range health.Symptoms(findings, topics) {
+		f := x.fromHealth(h)
+		f.IsSymptom = true
+		x.Symptoms = append(x.Symptoms, f)
+	}
+}
+
+func (x *examination) fromHealth(h health.Finding) Finding {
+	f := newFinding(h.Severity, h.Category, h.Where, h.Cause, h.Next)
+	f.Name, f.Effect, f.Runbook = string(h.Name), redact.URLs(h.Effect), h.Name.Runbook()
+	if h.Advisory && !x.options.Strict {
+		f.Severity = Info
+	}
+	var symptoms []string
+	for _, name := range h.Symptoms {
+		symptoms = append(symptoms, string(name))
+	}
+	f.Symptoms = strings.Join(symptoms, ",")
+	return f
+}
+
+// problemSince returns a matcher for the problems from x.Findings[first] on.
 func (x *examination) problemSince(first int) findingMatcher {
 	found := slices.Clone(x.Findings[first:])
 	return func(f Finding) bool {
-		return (f.Severity > Info || f.Name == string(health.CheckIncomplete)) && slices.Contains(found, f)
+		failsStrictly := x.options.Strict && f.Name == string(health.CheckIncomplete)
+		return (f.Severity > Info || failsStrictly) && slices.Contains(found, f)
 	}
 }
 

@@ -20,7 +20,7 @@ func (r *Report) WriteText(w io.Writer, verbose bool) {
 			fmt.Fprintf(w, "%-8s %s\n", label, line)
 		}
 	}
-	for _, f := range r.sorted() {
+	for _, f := range bySeverity(r.Findings) {
 		fmt.Fprintf(w, "%-8s %s: %s\n", strings.ToUpper(f.Severity.String()), f.Name, f.Problem)
 		for _, line := range [][2]string{{"at ", f.Where}, {"", f.Effect}, {"-> ", f.Advice}, {"see ", f.Runbook}} {
 			if label, text := line[0], line[1]; text != "" {
@@ -28,11 +28,29 @@ func (r *Report) WriteText(w io.Writer, verbose bool) {
 			}
 		}
 	}
+	r.writeByCategory(w)
 	fmt.Fprintf(w, "errors: %d, warnings: %d, info: %d\n", r.count(Error), r.count(Warning), r.count(Info))
 }
 
-func (r *Report) sorted() []Finding {
-	all := slices.Clone(r.Findings)
+// writeByCategory sums up the problems that were listed by name, and their symptoms. Scripts match the start
+// of a line: those for release 0.3.0 by the category, and later ones by the name.
+func (r *Report) writeByCategory(w io.Writer) {
+	named := slices.DeleteFunc(bySeverity(r.Findings, r.Symptoms), func(f Finding) bool {
+		return f.Severity == Info || f.Name == f.Check
+	})
+	if len(named) > 0 {
+		fmt.Fprintln(w, "Causes and symptoms by category:")
+	}
+	for _, f := range named {
+		fmt.Fprintf(w, "%-8s %s: %s\n", strings.ToUpper(f.Severity.String()), f.Check, f.Problem)
+		if f.IsSymptom {
+			fmt.Fprintf(w, "         at %s\n", f.Where)
+		}
+	}
+}
+
+func bySeverity(lists ...[]Finding) []Finding {
+	all := slices.Concat(lists...)
 	slices.SortStableFunc(all, func(a, b Finding) int { return int(b.Severity) - int(a.Severity) })
 	return all
 }
@@ -42,7 +60,7 @@ func (r *Report) WriteJSON(w io.Writer) error {
 	e := json.NewEncoder(w)
 	e.SetIndent("", "  ")
 	e.SetEscapeHTML(false)
-	findings := r.sorted()
+	findings := bySeverity(r.Findings, r.Symptoms)
 	if findings == nil {
 		findings = []Finding{}
 	}

@@ -180,7 +180,7 @@ func (x *examination) checkEnsemble(ctx context.Context, z *zoocfg.Config, q *se
 			}
 		}
 	}
-	x.addHealth(e.Findings()...)
+	x.addWithSymptoms(e.Findings(), nil)
 }
 
 // checkRunningEnsemble examines the ensemble at Options.ZooKeeper through its client ports.
@@ -190,7 +190,7 @@ func (x *examination) checkRunningEnsemble(ctx context.Context) {
 	collector := &healthquery.EnsembleCollector{Network: x.plainNetwork(), Timeout: dialTimeout}
 	e := collector.Collect(ctx, addrs)
 	e.FromSeeds = true
-	x.addHealth(e.Findings()...)
+	x.addWithSymptoms(e.Findings(), nil)
 	if !slices.ContainsFunc(e.Servers, func(s health.Server) bool { return s.Role != health.RoleUnknown }) {
 		x.addFinding(Error, "ensemble", x.options.ZooKeeper, "no server answers the word srvr",
 			"Give a ZooKeeper server's plaintext client port. If there is none, run the doctor with its zoo.cfg. "+

@@ -95,7 +95,11 @@ func (k *Collector) findQuorumLeader(ctx context.Context, c *health.Cluster, err
 	switch {
 	case err == nil:
 		return controller
-	case isDenied(err), ctx.Err() != nil:
+	case isDenied(err):
+		g := gap("the quorum", err)
+		g.Kind = health.DeniedQuorum
+		c.Gaps = append(c.Gaps, g)
+	case ctx.Err() != nil:
 		c.Gaps = append(c.Gaps, gap("the quorum", err))
 	default:
 		c.NoController = "describing the quorum failed: " + reason(err)
