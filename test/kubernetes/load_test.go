@@ -111,7 +111,7 @@ func (l *load) stop() []ack {
 
 // verify checks that each acknowledged record is at its offset, and that no record is there twice.
 func (r *release) verify(acks []ack) {
-	consumer := r.startClient(r.kafkaTool("console-consumer --topic load --from-beginning --formatter-property print.partition=true --formatter-property print.offset=true")...)
+	consumer := r.startClient(r.kafkaTool("console-consumer --strict --topic load --from-beginning --formatter-property print.partition=true --formatter-property print.offset=true")...)
 	defer r.api.Delete(consumer)
 	r.await(func() error {
 		var log string

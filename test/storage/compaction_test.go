@@ -83,7 +83,8 @@ func compareCompaction(e *suite.Env) error {
 				return err
 			}
 			// The tool succeeds only when the node leads the partition.
-			err := e.Run(n.Dir, nil, e.Kalda, "kafka-get-offsets", "--bootstrap-server", n.Address(), "--topic", "transactions")
+			err := e.Run(n.Dir, nil, e.Kalda, "kafka-get-offsets", "--strict",
+				"--bootstrap-server", n.Address(), "--topic", "transactions")
 			if err := errors.Join(err, n.Stop(syscall.SIGTERM)); err != nil {
 				return err
 			}

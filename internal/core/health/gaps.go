@@ -22,7 +22,7 @@ const (
 	Denied                       // the observer lacks a permission
 	DeniedMirrors                // the observer may not read the mirrors' status
 	Unavailable                  // the observation is not on offer, as from Apache's servers
-	DeniedQuorum                 // the observer may not describe the quorum, and so cannot tell whether the cluster works
+	DeniedQuorum                 // the observer may not describe the quorum
 )
 
 // Finding returns the finding for a gap that nothing explains.

@@ -172,6 +172,11 @@ func (r *Reader) handleFetchError(topic string, partition int32, err error) erro
 		errors.Is(err, kerr.FencedMemberEpoch), errors.Is(err, kerr.StaleMemberEpoch):
 		fmt.Fprintln(r.env.Err, "WARN", err)
 	case errors.Is(err, kerr.CorruptMessage), !isTransient(err):
+		_, isRefusal := errors.AsType[*kerr.Error](err)
+		isUndecodable := topic != "" && !isRefusal // such as a batch with a wrong checksum
+		if isUndecodable || errors.Is(err, kerr.CorruptMessage) {
+			r.env.MarkRecordsLost()
+		}
 		return java.WithDeniedResource(err, topic, r.settings.values["group.id"])
 	}
 	return nil
