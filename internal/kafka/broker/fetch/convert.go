@@ -7,10 +7,11 @@ import (
 	"github.com/kalda/kalda/internal/disk/seglog"
 	"github.com/kalda/kalda/internal/format/batch"
 	"github.com/kalda/kalda/internal/format/kerr"
+	"github.com/kalda/kalda/internal/kafka/partition"
 )
 
-// Clients older than Kafka 0.11 read message format 0 (Fetch v0 and v1) or 1 (v2 and v3). Only ZooKeeper mode
-// serves them. Converted records cannot be sent with sendfile, so the reply is kept small to save memory.
+// Clients older than Kafka 0.11 read message format 0 (Fetch v0 and v1) or 1 (v2 and v3). Converted records
+// cannot be sent with sendfile, so the reply is kept small to save memory.
 const (
 	// recordBatchesSince is the first version whose replies hold record batches.
 	recordBatchesSince = 4
@@ -57,14 +58,18 @@ func (q *fetch) readConverted(f *fetchPartition, limit int, minOne bool) {
 	if q.version >= 2 {
 		c.Magic = 1
 	}
-	f.hosted.TrackLowestRead(f.offset)
-	switch err := convertLog(&c, f.hosted.Log(), f.hosted.BoundBeforeGap(f.offset, f.bound)); {
+	if !f.hosted.IsRemote(f.offset) {
+		f.hosted.TrackLowestRead(f.offset)
+	}
+	switch err := q.convertLog(&c, f); {
 	case err == nil || len(c.Set) > 0: // An error after some messages is left for the next fetch to report.
 	case errors.Is(err, batch.ErrNeedsFormat2):
 		f.result = emptyResult(kerr.UnsupportedCompressionType)
 	case errors.Is(err, errUnconvertible):
 		q.b.Log.Debug("a batch cannot be converted for an old client", "partition", f.hosted.String(), "error", err)
 		f.result = emptyResult(kerr.CorruptMessage)
+	case f.result.awaitsRemote:
+		q.setRemoteReadError(f, err)
 	default:
 		q.setReadError(f, err)
 	}
@@ -80,6 +85,9 @@ func (q *fetch) readConverted(f *fetchPartition, limit int, minOne bool) {
 		f.result.converted = c.Set
 	}
 	q.replyNow = q.replyNow || c.Full // Waiting for minBytes would not add anything.
+	if f.result.awaitsRemote && len(c.Set) > 0 {
+		q.replyNow = true // More records follow, so minBytes need not be awaited.
+	}
 	// If the reply's limit has stopped the conversion, read no further partitions. For each of them a whole
 	// batch would be read and decompressed, only to fill the few bytes that are left.
 	q.convertedLimitReached = q.convertedLimitReached || c.Full && limit < int(f.maxBytes)
@@ -87,11 +95,12 @@ func (q *fetch) readConverted(f *fetchPartition, limit int, minOne bool) {
 
 var errUnconvertible = errors.New("cannot convert a batch to an old message format")
 
-// convertLog adds the log's entries to c, from offset c.From up to bound, until c is full.
-func convertLog(c *batch.DownConverter, log *seglog.Log, bound batch.Offset) error {
+// convertLog adds the partition's entries to c, from offset c.From on, until c is full.
+func (q *fetch) convertLog(c *batch.DownConverter, f *fetchPartition) error {
+	bound := f.hosted.BoundBeforeGap(f.offset, f.bound)
 	var buffer []byte
 	for read := 0; c.From < bound && read < maxSkippedBytes; read += len(buffer) {
-		s, err := log.ReadInOrder(c.From, bound, conversionReadBytes, true)
+		s, err := q.readForConversion(f, c.From, bound)
 		if err == nil {
 			buffer, err = s.AppendTo(buffer[:0])
 		}
@@ -113,4 +122,19 @@ func convertLog(c *batch.DownConverter, log *seglog.Log, bound batch.Offset) err
 		}
 	}
 	return nil
+}
+
+// readForConversion reads the next batches from the local log or, for a consumer, from remote storage.
+func (q *fetch) readForConversion(f *fetchPartition, from, bound batch.Offset) (seglog.Slice, error) {
+	s, err := f.hosted.Log().ReadInOrder(from, bound, conversionReadBytes, true)
+	isRemote := errors.Is(err, seglog.ErrOffsetOutOfRange) && f.hosted.IsRemote(from)
+	if !isRemote || q.replicaID >= 0 {
+		return s, err
+	}
+	s.Release()
+	f.result.awaitsRemote, f.result.remoteChangeCount = true, f.hosted.RemoteChangeCount()
+	s, _, err = f.hosted.ReadRemote(&partition.RemoteRead{
+		From: from, Bound: bound, MaxBytes: conversionReadBytes, MinOne: true, Reader: q.conn,
+	})
+	return s, err
 }

@@ -30,6 +30,14 @@ func (q *fetch) readRemote(f *fetchPartition, limit int, minOne bool) {
 	case err == nil:
 		f.result.slice, f.result.abortedTxns = s, aborted
 		q.replyNow = q.replyNow || s.Len() > 0 // More records follow, so minBytes need not be awaited.
+	default:
+		q.setRemoteReadError(f, err)
+	}
+}
+
+// setRemoteReadError makes the request wait for a pending remote read, or reports why the read has failed.
+func (q *fetch) setRemoteReadError(f *fetchPartition, err error) {
+	switch {
 	case errors.Is(err, partition.ErrRemotePending):
 		q.remoteDeadline, q.conn.RemoteMissAt = q.received.Add(q.b.RemoteTier.FetchWait()), time.Now()
 	case errors.Is(err, seglog.ErrChanged):
