@@ -84,6 +84,7 @@ var intendedDifferences = map[string]string{
 	"broker_1.txt kalda.metrics.detail":                         "ours",
 	"broker_1.txt kalda.http.listener":                          "ours",
 	"broker_1.txt kalda.durability":                             "ours",
+	"broker_1.txt kalda.keep.old.request.versions":              "ours",
 	"broker_1.txt kalda.log.journal.bytes":                      "ours",
 	"broker_1.txt kalda.log.level":                              "ours",
 	"broker_1.txt kalda.log.scrub.bytes.per.second":             "ours",

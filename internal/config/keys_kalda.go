@@ -112,6 +112,11 @@ var kaldaKeys = []Key{
 		Doc: "Whether kalda.http.listener serves HTTPS. It uses the ssl.* keys, which can be overridden with the prefix listener.name.http.",
 	},
 	{
+		Name: "kalda.keep.old.request.versions", Type: Boolean, Default: "false", Mode: ClusterWide,
+		Doc: "Whether the request versions that Kafka 4.0 removed are still served from metadata.version 4.0 on. " +
+			"Below that level, and in ZooKeeper mode, they are always served.",
+	},
+	{
 		Name: "kalda.log.journal.bytes", Type: Long, Default: "134217728", Valid: "0..",
 		Doc: "Maximum size of the journal in each log directory, through which topics that sync every record share one sync. " +
 			"It takes at most 1/32 of the file system. With 0, each partition is synced on its own.",
@@ -240,7 +245,6 @@ var removedKeys = []struct{ name, advice string }{
 	{"control.plane.listener.name", "in KRaft mode, traffic to controllers uses the listeners in controller.listener.names"},
 	{"delegation.token.master.key", "it is called delegation.token.secret.key now"},
 	{"inter.broker.protocol.version", "metadata.version took its place; see kafka-features"},
-	{"log.message.downconversion.enable", "old record formats are no longer served"},
 	{"log.message.format.version", "there is only one record format"},
 	{
 		"log.message.timestamp.difference.max.ms",

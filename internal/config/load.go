@@ -183,7 +183,7 @@ func (l *loader) formatKeysWithLines(keys []string) string {
 var pluginPrefixes = [...]string{"rlmm.config.", "rsm.config.", "confluent."}
 
 func (l *loader) warnUnknown(name string) {
-	if strings.HasPrefix(name, "config.providers.") || l.isTieringPluginKey(name) {
+	if strings.HasPrefix(name, "config.providers.") || l.isTieringPluginKey(name) || name == keyBrokerDownConversion {
 		return
 	}
 	for _, r := range removedKeys {

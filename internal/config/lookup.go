@@ -131,7 +131,7 @@ func (s Scope) HasNoDynamicEffect(r Resource, name string) bool {
 		k = schema.Find(s.topicTable(), name)
 	}
 	if k == nil {
-		return r != ResourceBroker // A broker may have custom keys.
+		return r != ResourceBroker && name != keyTopicDownConversion // A broker may have custom keys.
 	}
 	return k.Status != Implemented || r == ResourceBroker && (k.Mode == ReadOnly || k.StartupOnly)
 }

@@ -260,5 +260,6 @@ func isKnownOutsideTables(name string) bool {
 		}
 	}
 	return strings.HasPrefix(name, "config.providers.") || name == "authorizer.zookeeper.url" ||
+		name == keyBrokerDownConversion ||
 		strings.HasPrefix(name, "zookeeper.ssl.") && strings.HasSuffix(name, "Store.passwordPath")
 }

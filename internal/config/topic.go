@@ -125,6 +125,9 @@ func (v *resourceValues) list(name string) []string { return schema.ParseList(v.
 func (s *Server) Topic(overrides map[string]string, dyn Dynamic) (TopicConfig, error) {
 	var problems []error
 	for name, value := range overrides {
+		if name == keyTopicDownConversion && !s.zooKeeper {
+			continue // allowsDownConversion reads it.
+		}
 		if k := schema.Find(s.topicTable(), name); k == nil {
 			problems = append(problems, fmt.Errorf("Unknown topic config name: %s", name))
 		} else if err := k.Check(value); err != nil {
@@ -172,8 +175,8 @@ func (s *Server) Topic(overrides map[string]string, dyn Dynamic) (TopicConfig, e
 	}
 	if s.zooKeeper {
 		c.applyTimestampDifference(v.int64("message.timestamp.difference.max.ms"))
-		c.NoDownConversion = !v.bool("message.downconversion.enable")
 	}
+	c.NoDownConversion = !s.allowsDownConversion(overrides, dyn)
 	if err := s.checkDeletionSettings(overrides, dyn); err != nil {
 		problems = append(problems, fmt.Errorf("retention and compaction are off until this is corrected: %w", err))
 		c.keepAllRecords()

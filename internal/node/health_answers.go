@@ -16,7 +16,7 @@ import (
 const maxDiagnosticBytes = 16 << 20
 
 // answerAsBroker answers montag.Health for a user who may describe the cluster. That permission also lets
-// DescribeLogDirs and ListGroups name every topic and group.
+// DescribeLogDirs and ListGroups name every topic and group, and DescribeAcls name users and hosts.
 func (n *Node) answerAsBroker(user authorizer.Session, request, response *kmsg.Tags) {
 	healthquery.Respond(request, response, func(q healthquery.Question) healthquery.Answer {
 		if q.CallBack != nil {

@@ -23,8 +23,9 @@ import (
 
 // vitals is what a node remembers for its health.Report.
 type vitals struct {
-	mu      sync.Mutex
-	tracker health.Tracker
+	mu         sync.Mutex
+	tracker    health.Tracker
+	oldClients health.OldClientTracker
 
 	listingGroups atomic.Bool // A coordinator that is stuck gets no second request.
 	openFiles     obs.OpenFiles
@@ -131,6 +132,7 @@ func (n *Node) report() *health.Report {
 	r.OpenFiles, r.MaxOpenFiles = n.vitals.openFiles.Count()
 	r.Connections = int64(n.wire.Connections())
 	r.MaxConnections = min(n.conns.max.Load(), int64(n.descriptors.forConnections()))
+	r.OldClients = oldClients{n}.report()
 	n.reportCertificates(r)
 	if n.broker != nil {
 		n.reportLogDirs(r)

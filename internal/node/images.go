@@ -106,6 +106,7 @@ func (n *Node) setImage(img *meta.Image, d *meta.Delta) {
 
 func (n *Node) applySettings(now config.Scope) {
 	n.verifyTxns.Store(now.Bool(setting.TransactionPartitionVerificationEnable))
+	n.keepsOldVersions.Store(now.Bool(setting.KaldaKeepOldRequestVersions))
 	n.groupBuffer.Store(int64(now.Int(setting.GroupCoordinatorCachedBufferMaxBytes)))
 	n.shareBuffer.Store(int64(now.Int(setting.ShareCoordinatorCachedBufferMaxBytes)))
 	n.reconfigureSecurity()

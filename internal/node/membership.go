@@ -128,7 +128,7 @@ func (n *Node) warnOfIgnoredDefaults() {
 }
 
 func (n *kraftNode) controllerTable() *wire.Table {
-	return n.ctlAPI.Table(n.controllerDescriber().APIs()...)
+	return n.ctlAPI.Table(n.controllerDescriber().APIs()...).WithOldVersions(oldClients{n.Node})
 }
 
 func (n *kraftNode) controllerDescriber() *broker.Describer {

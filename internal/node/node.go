@@ -90,6 +90,8 @@ type Node struct {
 	memory                   memory.Limit
 	descriptors              *descriptors
 
+	keepsOldVersions atomic.Bool // kalda.keep.old.request.versions
+
 	incarnation meta.UUID
 	fatal       chan error      // holds the error after which the node must stop
 	running     context.Context // ends when the node stops

@@ -131,7 +131,6 @@ func wireConfig(c *config.Server, limits config.Scope) (wire.Config, error) {
 		Backlog:          c.Int(setting.SocketListenBacklogSize),
 	}
 	w.InterBrokerListener = c.InterBrokerListener
-	w.BareGSSAPI = c.ZooKeeper != nil
 	// Apache's defaults would limit each connection to about 100 KiB in a round trip.
 	if key := setting.SocketSendBufferBytes; c.IsSet(key) {
 		w.SendBuffer = c.Int(key)

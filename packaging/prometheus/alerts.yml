@@ -270,6 +270,14 @@ groups:
           summary: "Only some brokers of {{ $labels.job }} have kalda.durability=sync."
           runbook_url: https://github.com/kalda/kalda/blob/main/docs/runbooks.md#durability-mixed
 
+      - alert: KafkaOldRequestVersions
+        expr: max by (job) (kalda_health_finding{finding="old-request-versions"}) > 0
+        for: 30m
+        labels: {severity: info}
+        annotations:
+          summary: "Some clients of {{ $labels.job }} send request versions that Kafka 4 removed."
+          runbook_url: https://github.com/kalda/kalda/blob/main/docs/runbooks.md#old-request-versions
+
       - alert: KafkaProduceSlow
         expr: max by (job, instance) (kafka_network_requestmetrics_totaltimems{request="Produce", quantile="0.99"}) > 1000
         for: 10m

@@ -412,6 +412,20 @@ tests:
 
   - interval: 1m
     input_series:
+      - series: kalda_health_finding{job="k",instance="n1",finding="old-request-versions",severity="info"}
+        values: _x20 1x40
+    alert_rule_test:
+      - {alertname: KafkaOldRequestVersions, eval_time: 49m, exp_alerts: []}
+      - alertname: KafkaOldRequestVersions
+        eval_time: 50m
+        exp_alerts:
+          - exp_labels: {severity: info, job: k}
+            exp_annotations:
+              summary: "Some clients of k send request versions that Kafka 4 removed."
+              runbook_url: https://github.com/kalda/kalda/blob/main/docs/runbooks.md#old-request-versions
+
+  - interval: 1m
+    input_series:
       - series: kafka_network_requestmetrics_totaltimems{job="k",instance="n1",request="Produce",quantile="0.99"}
         values: 900x19 1500x40
       - series: kafka_network_requestmetrics_totaltimems{job="k",instance="n1",request="Fetch",quantile="0.99"}

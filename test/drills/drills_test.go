@@ -51,6 +51,7 @@ var drills = []struct {
 	{"few-descriptors", false, fewDescriptors},
 	{"min-isr-too-high", false, minISRTooHigh},
 	{"mixed-durability", false, mixedDurability},
+	{"old-client", false, oldClient},
 	{"zkmode-dead-broker", false, zkModeDeadBroker},
 	{"zkmode-dead-zookeeper", true, zkModeDeadZooKeeper},
 	{"zk-dead-server", true, zkDeadServer},

@@ -17,6 +17,7 @@ var (
 	KaldaHTTPPlaintextLoginEnable               = Bool{"kalda.http.plaintext.login.enable"}
 	KaldaHTTPPprofEnable                        = Bool{"kalda.http.pprof.enable"}
 	KaldaHTTPSSLEnable                          = Bool{"kalda.http.ssl.enable"}
+	KaldaKeepOldRequestVersions                 = Bool{"kalda.keep.old.request.versions"}
 	KaldaMetricsTopicsInTotals                  = Bool{"kalda.metrics.topics.in.totals"}
 	LogCleanerEnable                            = Bool{"log.cleaner.enable"}
 	RemoteLogStorageSystemEnable                = Bool{"remote.log.storage.system.enable"}

@@ -61,6 +61,7 @@ func (c *Cluster) Findings(viewer Viewer) []Finding {
 	e.checkMirrors()
 	e.checkSettings()
 	e.checkMissingTopics()
+	e.checkOldClients()
 	e.checkGaps()
 	return e.sorted()
 }

@@ -48,6 +48,7 @@ const (
 	InternalTopicUnreplicated Name = "internal-topic-unreplicated"
 	InternalTopicMissing      Name = "internal-topic-missing"
 	DurabilityMixed           Name = "durability-mixed"
+	OldRequestVersions        Name = "old-request-versions"
 	ZooKeeperQuorumLost       Name = "zookeeper-quorum-lost"
 	ZooKeeperServerDown       Name = "zookeeper-server-down"
 	ZooKeeperDigestMismatch   Name = "zookeeper-digest-mismatch"
@@ -93,6 +94,7 @@ var kinds = map[Name]struct{ category, effect string }{
 	InternalTopicUnreplicated: {"replication", "Some groups or transactions stop whenever a broker is down."},
 	InternalTopicMissing:      {"replication", "The groups, transactions or tiered topics that need it do not work."},
 	DurabilityMixed:           {"replication", "A power loss can lose acknowledged records."},
+	OldRequestVersions:        {"cluster", "They are served until the cluster is in KRaft mode with metadata.version 4.0 or later."},
 	ZooKeeperQuorumLost:       {"ensemble", "ZooKeeper's clients cannot write. A Kafka cluster on it elects no leaders and creates no topics."},
 	ZooKeeperServerDown:       {"ensemble", "Its clients move to other servers. If it votes, the ensemble tolerates one failure fewer."},
 	ZooKeeperDigestMismatch:   {"data", "Clients of this server may read wrong data."},

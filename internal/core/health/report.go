@@ -38,6 +38,7 @@ type Report struct {
 	StuckGroups       []string          `json:",omitempty"` // They are in a rebalance that does not end.
 	MissingTopics     map[string]int16  `json:",omitempty"` // needed internal topics, with their factors
 	BrokenLinks       []BrokenLink      `json:",omitempty"`
+	OldClients        *OldClients       `json:",omitempty"`
 
 	// A ZooKeeper server's.
 	DigestMismatches int64 `json:",omitempty"`

@@ -140,3 +140,7 @@ func (i *Image) AllowsZooKeeper() bool {
 	mv := i.MetadataVersion()
 	return mv < mvKRaftOnly || mv <= mvELR && i.Feature(FeatureGroup) == 0
 }
+
+// HasOldRequestVersions reports whether a level of metadata.version belongs to Kafka 3, whose clients may
+// send the request versions that Kafka 4.0 removed (KIP-896).
+func HasOldRequestVersions(level int16) bool { return level < mvKRaftOnly }

@@ -15,7 +15,8 @@ import (
 )
 
 // APITable returns the APIs of a broker listener. An API is listed only in the versions that are fully
-// implemented. The Access of an entry says which ACL operations the API needs.
+// implemented. The Access of an entry says which ACL operations the API needs. Min is Kafka 4's; the node
+// adds the versions below it with wire.Table.WithOldVersions.
 func (b *Broker) APITable() *wire.Table {
 	apis := slices.Concat(b.dataAPIs(), b.adminAPIs(), b.forwardedAPIs(), b.describer().APIs(), b.securityAPIs(),
 		b.groupAPIs(), b.txnAPIs(), b.shareGroupAPIs(), b.sharePartitionAPIs(), b.telemetryAPIs(), wire.SASLAPIs())

@@ -42,9 +42,7 @@ func (b *Broker) ApplyAssignment(
 const maxControlBody = 32 << 20
 
 // adaptAPIsToZooKeeper adapts the API table to ZooKeeper mode. It removes the APIs that need KRaft, or that
-// write records which older brokers cannot load, and adds the APIs between the controller and the brokers. It
-// also lowers the minimum version of the client APIs to 0, which restores the versions that Kafka 4 dropped
-// (KIP-896).
+// write records which older brokers cannot load, and adds the APIs between the controller and the brokers.
 func (b *Broker) adaptAPIsToZooKeeper(apis []wire.API) []wire.API {
 	apis = slices.DeleteFunc(apis, func(a wire.API) bool {
 		key := kmsg.Key(a.Key)
@@ -56,7 +54,7 @@ func (b *Broker) adaptAPIsToZooKeeper(apis []wire.API) []wire.API {
 		kmsg.Produce: 11, kmsg.OffsetCommit: 9, kmsg.OffsetFetch: 9, kmsg.EndTxn: 4, kmsg.TxnOffsetCommit: 4,
 	}
 	for i := range apis {
-		apis[i].Min, apis[i].Max = 0, cmp.Or(maxVersions[kmsg.Key(apis[i].Key)], apis[i].Max)
+		apis[i].Max = cmp.Or(maxVersions[kmsg.Key(apis[i].Key)], apis[i].Max)
 	}
 	access := b.cfg.Authorizer.RequireClusterPermission(acl.ClusterAction, RefuseControl)
 	for _, a := range []wire.API{

@@ -14,7 +14,8 @@ import (
 )
 
 // Version 0 of OffsetCommit and OffsetFetch works on the znodes in which the consumers of Kafka 0.8 keep
-// their offsets. Any broker serves it, and no coordinator sees those offsets.
+// their offsets. Any broker serves it, and no coordinator sees those offsets. KRaft mode advertises that
+// version and answers UNSUPPORTED_VERSION, as Kafka 3 does.
 
 // ConsumerZnodes reads and writes offsets under /consumers. Both calls wait for ZooKeeper.
 type ConsumerZnodes interface {
@@ -31,6 +32,10 @@ func isZnodeName(groupID string) bool { return groupID != "" && !strings.Contain
 // commitToZnodes stores the offsets that prepareOffsetCommit has accepted. codes points to the response's
 // error field for each offset, and receives the results.
 func (b *Broker) commitToZnodes(in *group.Commit, codes []*int16) {
+	if b.cfg.ZooKeeper == nil {
+		setErrorCodes(codes, &group.PartitionCodes{Code: kerr.UnsupportedVersion})
+		return
+	}
 	var offsets []group.CommitOffset
 	var pending []*int16
 	for i, o := range in.Offsets {
@@ -51,6 +56,9 @@ func (b *Broker) fetchFromZnodes(
 	client authorizer.Session, req *kmsg.OffsetFetchRequest, resp *kmsg.OffsetFetchResponse,
 ) {
 	denied := client.AuthorizeForAPI(acl.Group, req.Group)
+	if denied == kerr.None && b.cfg.ZooKeeper == nil {
+		denied = kerr.UnsupportedVersion
+	}
 	if denied == kerr.None && !isZnodeName(req.Group) {
 		denied = kerr.InvalidGroupID
 	}
@@ -70,6 +78,9 @@ func (b *Broker) fetchFromZnodes(
 			}
 		}
 		resp.Topics = append(resp.Topics, kmsg.OffsetFetchResponseTopic{Topic: t.Topic, Partitions: out})
+	}
+	if denied != kerr.None {
+		return
 	}
 	for i, o := range b.cfg.ZooKeeper.LoadOffsets(req.Group, partitions) {
 		pending[i].Offset, pending[i].ErrorCode = o.Offset, int16(o.Code)

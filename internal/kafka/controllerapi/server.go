@@ -87,6 +87,13 @@ func hasRoute(req kmsg.Request, r route) bool { return apis[kmsg.Key(req.Key())]
 // Forwardable reports whether req is a client's request, which travels to the controller in an Envelope.
 func Forwardable(req kmsg.Request) bool { return hasRoute(req, forwardable) }
 
+// ForwardedVersion returns the version in which to forward a client's request. Not every controller accepts
+// the versions that Kafka 4.0 removed, so those become the oldest that it kept. The fields that this adds
+// have defaults which preserve the request's meaning.
+func ForwardedVersion(req kmsg.Request) int16 {
+	return max(req.GetVersion(), apis[kmsg.Key(req.Key())].min)
+}
+
 // Server serves the controller APIs of one node.
 type Server struct {
 	ClusterID  string

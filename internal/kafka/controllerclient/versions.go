@@ -13,12 +13,12 @@ import (
 )
 
 // callInEnvelope forwards a client's request. The client chose the version with this broker, so the request
-// is converted if the controller is of an older release.
+// is converted if the controller may not serve that version.
 func callInEnvelope(
 	ctx context.Context, conn *peer.Client, req kmsg.Request, from controller.Origin,
 ) (kmsg.Response, error) {
 	clientVersion := req.GetVersion()
-	version, err := conn.Version(ctx, kmsg.Key(req.Key()), clientVersion)
+	version, err := conn.Version(ctx, kmsg.Key(req.Key()), controllerapi.ForwardedVersion(req))
 	if err != nil {
 		return nil, err
 	}

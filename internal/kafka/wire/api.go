@@ -17,15 +17,15 @@ const keyApiVersions = 18
 
 // API is one entry of a listener's Table: the handler of an API key, and the versions that it serves.
 type API struct {
-	Key, Min, Max int16 // the API key, and the lowest and highest version that is served
+	Key, Min, Max int16 // the API key, and the lowest and highest version; see also OldClients
 	// Access declares which clients may send the request. It is usually Public or a value from package
 	// authorizer.
 	Access Access
 	// Serve handles one request on the connection's goroutine. See Request for how it answers.
 	Serve func(*Request)
 	// AdvertiseMin, if set, is the minimum version that ApiVersions reports instead of Min. librdkafka turns
-	// features off unless it sees Produce v0 (KAFKA-18659), so that version is advertised even in KRaft mode,
-	// which does not serve it.
+	// features off unless it sees Produce v0 (KAFKA-18659), so that version is advertised even while it is
+	// not served.
 	AdvertiseMin *int16
 	// MaxBody limits the size of the request body. If it is 0, Config.MaxBody applies.
 	MaxBody int
@@ -73,6 +73,7 @@ type Table struct {
 	apis         [maxAPIKey + 1]*API
 	isController bool
 	isFromNode   func(*Request) bool
+	oldClients   OldClients // nil: no version below API.Min is served
 }
 
 // IdentifyNodes sets the function that recognizes requests from other nodes of the cluster. Those requests
@@ -109,18 +110,22 @@ func NewTable(apis ...API) *Table {
 	return t
 }
 
-// find returns the API that serves a key and version, or nil.
+// find returns the API that serves a key and version, or nil. An old version also needs admitOldVersion.
 func (t *Table) find(key, version int16) *API {
 	if key < 0 || key > maxAPIKey {
 		return nil
 	}
-	if a := t.apis[key]; a != nil && version >= a.Min && version <= a.Max {
+	a := t.apis[key]
+	if a == nil || version > a.Max {
+		return nil
+	}
+	if version >= a.Min || version >= 0 && t.hasOldVersions(key) {
 		return a
 	}
 	return nil
 }
 
-// unsupportedReason explains why find returned nil for a valid key.
+// unsupportedReason explains why a version of a valid key is not served.
 func (t *Table) unsupportedReason(key, version int16) string {
 	name, a := kmsg.NameForKey(key), t.apis[key]
 	switch {
@@ -135,10 +140,16 @@ func (t *Table) unsupportedReason(key, version int16) string {
 // APIVersions returns the version ranges that ApiVersions reports for the table, ordered by API key.
 func (t *Table) APIVersions() []kmsg.ApiVersionsResponseApiKey {
 	rows := make([]kmsg.ApiVersionsResponseApiKey, 0, maxAPIKey+1)
+	servesOld := t.servesOldVersions()
 	for _, a := range t.apis {
-		if a != nil {
-			rows = append(rows, a.versionRange())
+		if a == nil {
+			continue
 		}
+		row := a.versionRange()
+		if servesOld && t.hasOldVersions(a.Key) {
+			row.MinVersion = 0
+		}
+		rows = append(rows, row)
 	}
 	return rows
 }

@@ -40,10 +40,6 @@ type Config struct {
 	SendBuffer    int // socket.send.buffer.bytes
 	ReceiveBuffer int // socket.receive.buffer.bytes
 
-	// BareGSSAPI admits the Kerberos clients of Kafka 0.9, which send their GSSAPI tokens without a
-	// SaslHandshake request and without request headers.
-	BareGSSAPI bool
-
 	Quotas Quotas // nil: no client is throttled
 
 	Log     *slog.Logger // default: slog.Default()

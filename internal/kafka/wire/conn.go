@@ -91,6 +91,7 @@ type Conn struct {
 	pipeline pipeline
 
 	onBehalfOf *onbehalf.Client // see Delegate
+	observed   *observedAPIs    // nil until the first request of an old version
 
 	// Other packages keep their state for this connection here. This package does not read it.
 	AuthorizerCache any // the authorizer's cache of permissions

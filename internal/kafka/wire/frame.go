@@ -116,6 +116,9 @@ func (c *Conn) serveFrame(frame []byte) bool {
 		c.replyUnsupportedApiVersions(r)
 		return true
 	}
+	if r.Version < r.api.Min && !c.admitOldVersion(r) {
+		return false
+	}
 	if c.onBehalfOf != nil && !isDelegable(r.Key) {
 		return c.rejectFrame(fmt.Sprintf("API %d cannot be sent on behalf of a user", r.Key))
 	}

@@ -40,13 +40,14 @@ const (
 
 // saslSession is the state of a connection's SASL authentication. Only the connection's goroutine uses it.
 type saslSession struct {
-	currentSecurity func() *Security // called again to re-authenticate with current credentials
-	state           saslState
-	versionRequests int // ApiVersions requests before the handshake
-	mechanism       sasl.Mechanism
-	exchange        sasl.Exchange
-	expires         time.Time // zero if the session never expires
-	reauthBegan     time.Time // zero before the first re-authentication
+	currentSecurity  func() *Security // called again to re-authenticate with current credentials
+	state            saslState
+	versionRequests  int  // ApiVersions requests before the handshake
+	skippedHandshake bool // see beginBareGSSAPI
+	mechanism        sasl.Mechanism
+	exchange         sasl.Exchange
+	expires          time.Time // zero if the session never expires
+	reauthBegan      time.Time // zero before the first re-authentication
 }
 
 func (s *saslSession) isReauth() bool { return !s.reauthBegan.IsZero() }
@@ -206,20 +207,25 @@ func (c *Conn) serveBareToken(message []byte) bool {
 		c.ensureReplyBuffer()
 		c.out.B = append(binary.BigEndian.AppendUint32(c.out.B, uint32(len(reply))), reply...)
 	}
+	if c.sasl.skippedHandshake && c.sasl.state == authenticated {
+		c.table.oldClients.Observe(c, c.clientID, "GSSAPI without SaslHandshake")
+	}
 	return err == nil
 }
 
 // beginBareGSSAPI starts an exchange without a SaslHandshake if the frame is a Kerberos token, and reports
 // whether it did. The token's first byte identifies it, because no request begins with that byte (KIP-43).
+// The clients of Kafka 0.9 log in this way, which Kafka 4.0 removed together with the old request versions.
 func (c *Conn) beginBareGSSAPI(frame []byte) bool {
 	const initialContextToken = 0x60 // RFC 2743, section 3.1
 	s := c.sasl
-	if s == nil || s.state != awaitHandshake || !c.srv.cfg.BareGSSAPI || frame[0] != initialContextToken {
+	if s == nil || s.state != awaitHandshake || frame[0] != initialContextToken || !c.table.servesOldVersions() {
 		return false
 	}
 	for _, m := range s.currentSecurity().Mechanisms {
 		if m.Name == "GSSAPI" {
 			s.mechanism, s.exchange, s.state = m, m.Start(), awaitBareToken
+			s.skippedHandshake = true
 		}
 	}
 	return c.awaitsBareToken()

@@ -128,14 +128,20 @@ func TestKerberosClientsOfKafka09NeedNoHandshake(t *testing.T) {
 	}
 	for admitted, want := range map[bool]int{true: 4, false: 0} {
 		synctest.Test(t, func(t *testing.T) {
-			c := startSecured(t, Config{Network: memnet.New().Host("h"), BareGSSAPI: admitted},
-				&Security{Mechanisms: []sasl.Mechanism{{Name: "GSSAPI", Start: acceptAll}}}).dial()
+			f := startSecured(t, Config{Network: memnet.New().Host("h")},
+				&Security{Mechanisms: []sasl.Mechanism{{Name: "GSSAPI", Start: acceptAll}}})
+			old := newOldClients(admitted)
+			f.served.WithOldVersions(old)
+			c := f.dial()
 			c.send([]byte("\x00\x00\x00\x0b\x60 a ticket."))
 			if reply, _ := io.ReadAll(io.LimitReader(c, 4)); len(reply) != want {
-				t.Fatalf("BareGSSAPI=%t: got %q", admitted, reply)
+				t.Fatalf("admitted=%t: got %q", admitted, reply)
 			}
 			if admitted {
 				c.echo(100)
+				if got := <-old.observed; got != "a: GSSAPI without SaslHandshake" {
+					t.Errorf("observed %q", got)
+				}
 			}
 		})
 	}

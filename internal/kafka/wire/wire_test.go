@@ -81,6 +81,7 @@ func waitUntil(t testing.TB, description string, condition func() bool) {
 // fixture is a Server whose listener L serves the APIs above.
 type fixture struct {
 	*Server
+	served     *Table
 	t          testing.TB
 	logs       *logBuffer
 	unanswered chan *Request
@@ -104,8 +105,8 @@ func startServer(t testing.TB, cfg Config) *fixture {
 	if err != nil {
 		t.Fatal(err)
 	}
-	f.Server = s
-	if err := s.Serve("L", f.table()); err != nil {
+	f.Server, f.served = s, f.table()
+	if err := s.Serve("L", f.served); err != nil {
 		t.Fatal(err)
 	}
 	t.Cleanup(func() {

@@ -142,6 +142,7 @@ func changeFeatures(
 	if err != nil {
 		return err
 	}
+	warnOfOldClients(ctx, env, cc, node, levels[meta.FeatureMetadata])
 	resp, err := req.RequestWith(ctx, node)
 	if err != nil {
 		return err
