@@ -31,6 +31,7 @@ func TestOldVersions_AreObservedOnceAnInterval(t *testing.T) {
 		f, old := startServer(t, Config{Network: memnet.New().Host("h")}), newOldClients(true)
 		f.served.WithOldVersions(old)
 		c := f.dial()
+		_ = c.SetDeadline(time.Time{})
 		wantAfter := func(version int16, observations int) {
 			t.Helper()
 			c.send(frame(0, version, 1, nil))

@@ -203,9 +203,11 @@ func TestOldClients_ReachAControllerWithoutOldVersions(t *testing.T) {
 		if len(removed.Results[0].MatchingACLs) != 1 {
 			t.Errorf("DeleteAcls: %+v", removed)
 		}
-		fetched, err := (&kmsg.FetchRequest{ReplicaID: -1, Topics: []kmsg.FetchRequestTopic{
+		fetch := kmsg.NewPtrFetchRequest()
+		fetch.Topics = []kmsg.FetchRequestTopic{
 			{Topic: "t", Partitions: []kmsg.FetchRequestTopicPartition{{PartitionMaxBytes: 100}}},
-		}}).RequestWith(ctx, v0)
+		}
+		fetched, err := fetch.RequestWith(ctx, v0)
 		c.must(err)
 		if code := kerr.Code(fetched.Topics[0].Partitions[0].ErrorCode); code != kerr.TopicAuthorizationFailed {
 			t.Errorf("Fetch under the prefixed ACL: %v", code)
