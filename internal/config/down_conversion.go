@@ -13,7 +13,9 @@ const (
 func (s *Server) allowsDownConversion(overrides map[string]string, dyn Dynamic) bool {
 	for _, value := range []string{
 		overrides[keyTopicDownConversion],
-		dyn.Broker[keyBrokerDownConversion], dyn.Default[keyBrokerDownConversion], s.values[keyBrokerDownConversion],
+		dyn.Broker[keyBrokerDownConversion],
+		dyn.Default[keyBrokerDownConversion],
+		s.values[keyBrokerDownConversion],
 	} {
 		if allowed, ok := schema.ParseBool(value); ok {
 			return allowed

@@ -183,8 +183,11 @@ func (l *loader) formatKeysWithLines(keys []string) string {
 var pluginPrefixes = [...]string{"rlmm.config.", "rsm.config.", "confluent."}
 
 func (l *loader) warnUnknown(name string) {
-	if strings.HasPrefix(name, "config.providers.") || l.isTieringPluginKey(name) || name == keyBrokerDownConversion {
+	if strings.HasPrefix(name, "config.providers.") || l.isTieringPluginKey(name) {
 		return
+	}
+	if name == keyBrokerDownConversion {
+		return // allowsDownConversion reads it.
 	}
 	for _, r := range removedKeys {
 		if r.name == name {
