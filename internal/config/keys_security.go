@@ -27,7 +27,7 @@ var securityKeys = []Key{
 		Name: "principal.builder.class", Type: Class,
 		Default: "org.apache.kafka.common.security.authenticator.DefaultKafkaPrincipalBuilder",
 		Mode:    PerBroker,
-		Doc:     "Java class that derives the principal of a connection. Only the default is supported.",
+		Doc:     "Java class that derives the principal of a connection. Only the default and Strimzi's OAuthKafkaPrincipalBuilder are supported.",
 	},
 	{
 		Name: "sasl.client.callback.handler.class", Type: Class, Default: Null,
@@ -72,7 +72,7 @@ var securityKeys = []Key{
 	},
 	{
 		Name: "sasl.login.callback.handler.class", Type: Class, Default: Null,
-		Doc: "Callback handler for this node's own SASL login. Only Apache Kafka's built-in classes are accepted.",
+		Doc: "Callback handler for this node's own SASL login. Only Apache Kafka's built-in classes and Strimzi's OAuth handler are accepted.",
 	},
 	{
 		Name: "sasl.login.class", Type: Class, Default: Null,
@@ -236,7 +236,7 @@ var securityKeys = []Key{
 	},
 	{
 		Name: "sasl.server.callback.handler.class", Type: Class, Default: Null,
-		Doc: "Server callback handler of one SASL mechanism, set with a listener and mechanism prefix. Only Apache Kafka's built-in classes are accepted.",
+		Doc: "Server callback handler of one SASL mechanism, set with a listener and mechanism prefix. Only Apache Kafka's built-in classes and Strimzi's OAuth handlers are accepted.",
 	},
 	{
 		Name: "sasl.server.max.receive.size", Type: Int, Default: "524288",

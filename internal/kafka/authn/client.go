@@ -24,6 +24,7 @@ import (
 	"github.com/kalda/kalda/internal/security/certs"
 	"github.com/kalda/kalda/internal/security/jaas"
 	"github.com/kalda/kalda/internal/security/sasl"
+	"github.com/kalda/kalda/internal/security/strimzi"
 	"github.com/kalda/kalda/internal/security/tlsinfo"
 	"github.com/kalda/kalda/internal/transport"
 )
@@ -106,6 +107,8 @@ func (s settings) login(mechanism string) (ksasl.Mechanism, error) {
 	switch {
 	case mechanism == sasl.GSSAPI:
 		return s.kerberosLogin(module)
+	case s.namesClass(setting.SASLLoginCallbackHandlerClass, strimzi.LoginHandler):
+		return s.strimziLogin(module.Options)
 	case mechanism == sasl.OAuthBearer:
 		return s.oauthLogin(module.Options)
 	case auth.User == "" || auth.Pass == "":

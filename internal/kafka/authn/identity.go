@@ -30,7 +30,7 @@ func (n *Node) PredictOwnUser(listener string) (string, error) {
 }
 
 func (s settings) passwordUser(mechanism string, bound bool) (string, error) {
-	if mechanism != sasl.Plain && !strings.HasPrefix(mechanism, "SCRAM") {
+	if mechanism != sasl.Plain && !strings.HasPrefix(mechanism, "SCRAM") || s.hasStrimziValidator() {
 		return "", nil
 	}
 	module, err := s.loginModule(mechanism)

@@ -18,6 +18,7 @@ import (
 	"github.com/kalda/kalda/internal/security/certs"
 	"github.com/kalda/kalda/internal/security/jaas"
 	"github.com/kalda/kalda/internal/security/sasl"
+	"github.com/kalda/kalda/internal/security/strimzi"
 	"github.com/kalda/kalda/internal/security/tlsinfo"
 )
 
@@ -26,7 +27,8 @@ type serverSecurity struct {
 	wire.Security
 	passwords []func(user, password string) bool
 
-	unsignedTokens bool // whether OAUTHBEARER takes them
+	unsignedTokens bool                       // whether OAUTHBEARER takes them
+	strimzi        map[string]*strimzi.Server // by mechanism
 }
 
 func (n *Node) server(
@@ -35,7 +37,7 @@ func (n *Node) server(
 	if err := s.CheckListenerSecurity(); err != nil {
 		return nil, err
 	}
-	server := &serverSecurity{Security: wire.Security{
+	server := &serverSecurity{strimzi: map[string]*strimzi.Server{}, Security: wire.Security{
 		MaxFrameBeforeAuth: int32(s.Int(setting.SASLServerMaxReceiveSize)), Metrics: &l.metrics,
 		AuthTimeout:  s.Duration(setting.KaldaAuthenticationTimeoutMs),
 		FailureDelay: s.Duration(setting.ConnectionFailedAuthenticationDelayMs),
@@ -57,6 +59,9 @@ func (n *Node) server(
 		return server, nil
 	}
 	for _, name := range s.List(setting.SASLEnabledMechanisms) {
+		if l.keepStrimziChecks(server, name) {
+			continue
+		}
 		if name == sasl.OAuthBearer && l.keepTokenChecks(server, s.onMechanism(name)) {
 			continue
 		}
@@ -107,6 +112,9 @@ func (n *Node) addMechanism(ctx context.Context, server *serverSecurity, s setti
 		return err
 	}
 	m := sasl.Mechanism{Name: name, MaxSession: s.Duration(setting.ConnectionsMaxReauthMs)}
+	if s.hasStrimziValidator() {
+		return n.addStrimziMechanism(ctx, server, s, m)
+	}
 	switch name {
 	case sasl.Plain:
 		var modules []jaas.Module

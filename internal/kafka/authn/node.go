@@ -23,6 +23,7 @@ import (
 	"github.com/kalda/kalda/internal/security/jaas"
 	"github.com/kalda/kalda/internal/security/oauth"
 	"github.com/kalda/kalda/internal/security/sasl"
+	"github.com/kalda/kalda/internal/security/strimzi"
 	"github.com/kalda/kalda/internal/transport"
 )
 
@@ -144,7 +145,7 @@ func (n *Node) load(ctx context.Context, l *listener, scope config.Scope) (*list
 	s := n.settings(l, scope)
 	state := &listenerState{scope: s.Scope, client: new(clientSecurity), loginsVersion: n.loginsVersion}
 	err := s.oneOf(setting.PrincipalBuilderClass, kafkaSecurity+"authenticator.DefaultKafkaPrincipalBuilder",
-		kafkaSecurity+"auth.DefaultPrincipalBuilder")
+		kafkaSecurity+"auth.DefaultPrincipalBuilder", strimzi.PrincipalBuilder)
 	if err != nil || l.protocol == config.Plaintext {
 		return state, err
 	}

@@ -4,11 +4,11 @@ import (
 	"cmp"
 	"context"
 	"crypto"
+	"crypto/tls"
 	"encoding/json"
 	"errors"
 	"fmt"
 	"maps"
-	"net/http"
 	"net/url"
 	"slices"
 	"strings"
@@ -47,6 +47,9 @@ func (n *Node) tokenValidator(
 		return nil, err
 	}
 	if s.takesUnsignedTokens() {
+		if err := s.checkStrimziHandlerIsNamed(options); err != nil {
+			return nil, err
+		}
 		s.log.Warn("OAUTHBEARER accepts unsigned tokens, so any client can claim any name; set sasl.oauthbearer.jwks.endpoint.url")
 		return oauth.UnsecuredValidator(options)
 	}
@@ -72,8 +75,8 @@ func (n *Node) tokenValidator(
 	source := s.listener + " " + s.String(setting.SASLOAuthBearerJWKSEndpointURL)
 	v.Keys = n.keySets[source]
 	if v.Keys == nil {
-		refresh := s.Duration(setting.SASLOAuthBearerJWKSEndpointRefreshMs)
-		if v.Keys, err = oauth.LoadKeySet(ctx, endpoint, refresh, s.log); err != nil {
+		policy := oauth.KeyPolicy{Refresh: s.Duration(setting.SASLOAuthBearerJWKSEndpointRefreshMs)}
+		if v.Keys, err = oauth.LoadKeySet(ctx, endpoint, policy, s.log); err != nil {
 			return nil, fmt.Errorf("%s: %w", s.PrefixedKey(setting.SASLOAuthBearerJWKSEndpointURL), err)
 		}
 		n.keySets[source] = v.Keys
@@ -87,42 +90,43 @@ func (s settings) endpoint(key setting.String, options map[string]string) (e oau
 	if err != nil || !slices.Contains([]string{"http", "https", "file"}, e.URL.Scheme) {
 		return e, fmt.Errorf("%s must be an http, https or file URL", s.PrefixedKey(key))
 	}
-	transport := &http.Transport{DisableKeepAlives: true}
-	if transport.Proxy, err = oauth.Proxy(e.URL, s.properties); err != nil && !e.IsFile() {
+	if err := s.checkAllowed(key, "urls"); err != nil {
 		return e, err
 	}
-	e.Client = &http.Client{
-		Transport: transport,
-		Timeout: cmp.Or(s.Duration(setting.SASLLoginConnectTimeoutMs), defaultHTTPTimeout) +
-			cmp.Or(s.Duration(setting.SASLLoginReadTimeoutMs), defaultHTTPTimeout),
-		CheckRedirect: func(next *http.Request, via []*http.Request) error {
-			if next.URL.Scheme != e.URL.Scheme || next.URL.Host != e.URL.Host || len(via) > 5 {
-				return http.ErrUseLastResponse
-			}
-			return nil
-		},
+	var secure *tls.Config
+	if e.URL.Scheme == "https" {
+		secure, err = s.providerTLS(e.URL.Hostname(), options)
+		if err != nil {
+			return e, fmt.Errorf("the JAAS options for HTTPS connections to %s: %w", e, err)
+		}
 	}
-	if err := s.checkAllowed(key, "urls"); err != nil || e.URL.Scheme != "https" {
-		return e, err
-	}
-	var provider *certs.Provider
-	if s.Scope, err = config.ClientScope(options); err == nil {
-		provider, err = s.loadTLS(config.SSL)
-		err = cmp.Or(err, s.checkClientTLS())
-	}
+	timeout := cmp.Or(s.Duration(setting.SASLLoginConnectTimeoutMs), defaultHTTPTimeout) +
+		cmp.Or(s.Duration(setting.SASLLoginReadTimeoutMs), defaultHTTPTimeout)
+	return oauth.NewEndpoint(e.URL, secure, timeout, s.properties)
+}
+
+func (s settings) providerTLS(host string, options map[string]string) (_ *tls.Config, err error) {
+	s.Scope, err = config.ClientScope(options)
 	if err != nil {
-		return e, fmt.Errorf("the JAAS options for HTTPS connections to %s: %w", e, err)
+		return nil, err
 	}
-	transport.TLSClientConfig = provider.ClientConfig(e.URL.Hostname())
-	return e, nil
+	provider, err := s.loadTLS(config.SSL)
+	if err := cmp.Or(err, s.checkClientTLS()); err != nil {
+		return nil, err
+	}
+	return provider.ClientConfig(host), nil
 }
 
 // checkAllowed enforces Apache's lists of allowed "urls" or "files", if the operator has set them.
 func (s settings) checkAllowed(key setting.String, list string) error {
+	return s.checkAllowedValue(s.PrefixedKey(key), s.String(key), list)
+}
+
+func (s settings) checkAllowedValue(name, value, list string) error {
 	property := "org.apache.kafka.sasl.oauthbearer.allowed." + list
 	allowed, restricted := s.properties[property]
-	if value := s.String(key); restricted && value != "" && !slices.Contains(schema.ParseList(allowed), value) {
-		return fmt.Errorf("the value of %s is not in -D%s", s.PrefixedKey(key), property)
+	if restricted && value != "" && !slices.Contains(schema.ParseList(allowed), value) {
+		return fmt.Errorf("the value of %s is not in -D%s", name, property)
 	}
 	return nil
 }
@@ -139,18 +143,22 @@ func (s settings) oauthLogin(options map[string]string) (ksasl.Mechanism, error)
 	if err != nil {
 		return nil, err
 	}
-	login := oauthLogin{source: oauth.Cache(source, oauth.Refresh{
-		Factor:    s.Float(setting.SASLLoginRefreshWindowFactor),
-		Jitter:    s.Float(setting.SASLLoginRefreshWindowJitter),
-		MinPeriod: s.Duration(setting.SASLLoginRefreshMinPeriodSeconds),
-		Buffer:    s.Duration(setting.SASLLoginRefreshBufferSeconds),
-	})}
+	login := oauthLogin{source: oauth.Cache(source, s.tokenRefresh())}
 	for _, option := range slices.Sorted(maps.Keys(options)) {
 		if kind, name, _ := strings.Cut(option, "_"); kind == "extension" || kind == "unsecuredLoginExtension" {
 			login.extensions += name + "=" + options[option] + "\x01"
 		}
 	}
 	return login, nil
+}
+
+func (s settings) tokenRefresh() oauth.Refresh {
+	return oauth.Refresh{
+		Factor:    s.Float(setting.SASLLoginRefreshWindowFactor),
+		Jitter:    s.Float(setting.SASLLoginRefreshWindowJitter),
+		MinPeriod: s.Duration(setting.SASLLoginRefreshMinPeriodSeconds),
+		Buffer:    s.Duration(setting.SASLLoginRefreshBufferSeconds),
+	}
 }
 
 func (s settings) tokenSource(options map[string]string) (oauth.Source, error) {

@@ -60,6 +60,17 @@ func (l *listener) keepTokenChecks(next *serverSecurity, s settings) bool {
 	return offered
 }
 
+// keepStrimziChecks reports whether the listener began with Strimzi's handler for a mechanism, and keeps it.
+func (l *listener) keepStrimziChecks(next *serverSecurity, mechanism string) bool {
+	if l.initial == nil || l.initial.server.strimzi[mechanism] == nil {
+		return false
+	}
+	m, _ := l.initial.server.mechanism(mechanism)
+	next.Mechanisms = append(next.Mechanisms, m)
+	next.strimzi[mechanism] = l.initial.server.strimzi[mechanism]
+	return true
+}
+
 // keepSessionLimits does not let connections.max.reauth.ms grow.
 func (l *listener) keepSessionLimits(next *serverSecurity) {
 	if l.initial == nil {

@@ -11,6 +11,7 @@ import (
 	"github.com/kalda/kalda/internal/config/setting"
 	"github.com/kalda/kalda/internal/security/jaas"
 	"github.com/kalda/kalda/internal/security/sasl"
+	"github.com/kalda/kalda/internal/security/strimzi"
 )
 
 const (
@@ -65,7 +66,9 @@ func builtInFor(mechanism string) (builtIn, error) {
 	switch mechanism {
 	case sasl.Plain:
 		b.module = kafkaSecurity + "plain.PlainLoginModule"
-		b.serverHandlers = []string{kafkaSecurity + "plain.internals.PlainServerCallbackHandler"}
+		b.serverHandlers = []string{
+			kafkaSecurity + "plain.internals.PlainServerCallbackHandler", strimzi.PlainHandler,
+		}
 	case sasl.ScramSHA256, sasl.ScramSHA512:
 		b.module = kafkaSecurity + "scram.ScramLoginModule"
 		b.serverHandlers = []string{kafkaSecurity + "scram.internals.ScramServerCallbackHandler"}
@@ -76,7 +79,8 @@ func builtInFor(mechanism string) (builtIn, error) {
 		b.logins = []string{kafkaSecurity + "kerberos.KerberosLogin"}
 	case sasl.OAuthBearer:
 		b.module = oauthPackage + "OAuthBearerLoginModule"
-		b.serverHandlers, b.loginHandlers = oauthHandlers("Validator"), oauthHandlers("Login")
+		b.serverHandlers = append(oauthHandlers("Validator"), strimzi.ValidatorHandler)
+		b.loginHandlers = append(oauthHandlers("Login"), strimzi.LoginHandler)
 		b.clientHandlers = []string{oauthPackage + "internals.OAuthBearerSaslClientCallbackHandler"}
 		b.logins = []string{oauthPackage + "internals.OAuthBearerRefreshingLogin"}
 	default:

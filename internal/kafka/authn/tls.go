@@ -1,7 +1,6 @@
 package authn
 
 import (
-	"cmp"
 	"crypto/x509"
 	"errors"
 	"fmt"
@@ -88,13 +87,7 @@ func TLSOptions(s config.Scope, protocol int16, properties map[string]string) ce
 		Protocols: s.List(setting.SSLEnabledProtocols), CipherSuites: s.List(setting.SSLCipherSuites),
 		SkipHostnameVerification: s.String(setting.SSLEndpointIdentificationAlgorithm) == "",
 	}
-	const trust = "javax.net.ssl.trustStore"
-	if o.TrustStore.Path == "" && o.TrustStore.Certificates == "" && properties[trust] != "" {
-		o.TrustStore = certs.Store{
-			Type: cmp.Or(properties[trust+"Type"], "JKS"), Path: properties[trust],
-			Password: properties[trust+"Password"],
-		}
-	}
+	o.TrustStore = o.TrustStore.OrDefaultTrustStore(properties)
 	if !ignoresClientAuth(s, protocol) {
 		switch s.String(setting.SSLClientAuth) {
 		case "required":

@@ -36,6 +36,19 @@ type Store struct {
 // IsZero reports whether no store is configured.
 func (s Store) IsZero() bool { return s.Path == "" && s.Key == "" && s.Certificates == "" }
 
+// OrDefaultTrustStore returns s if it is configured, and otherwise the trust store, if any, that Java's
+// system properties name.
+func (s Store) OrDefaultTrustStore(properties map[string]string) Store {
+	const trust = "javax.net.ssl.trustStore"
+	if !s.IsZero() || properties[trust] == "" {
+		return s
+	}
+	return Store{
+		Type: cmp.Or(properties[trust+"Type"], "JKS"), Path: properties[trust],
+		Password: properties[trust+"Password"],
+	}
+}
+
 // String names the store without its secrets.
 func (s Store) String() string {
 	if s.Path == "" {

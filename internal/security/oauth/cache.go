@@ -12,6 +12,7 @@ import (
 type Refresh struct {
 	Factor, Jitter    float64 // of the token's lifetime
 	MinPeriod, Buffer time.Duration
+	MaxLifetime       time.Duration // if positive, a token is taken to expire after this at the latest
 }
 
 func (r Refresh) after(lifetime time.Duration) time.Duration {
@@ -44,6 +45,9 @@ func Cache(source Source, refresh Refresh) Source {
 		switch left := time.Until(expires); {
 		case err == nil:
 			token, expires = fresh, expiry(fresh)
+			if refresh.MaxLifetime > 0 && time.Until(expires) > refresh.MaxLifetime {
+				expires = time.Now().Add(refresh.MaxLifetime)
+			}
 			refreshAt = time.Now().Add(refresh.after(max(time.Until(expires), 0)))
 		case left > 0:
 			refreshAt = time.Now().Add(min(minRefetch, left))

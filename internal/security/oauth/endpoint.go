@@ -2,12 +2,13 @@
 // the keys that an identity provider publishes (KIP-768); a client gets them from the provider's token
 // endpoint. Unsigned tokens, which Kafka offers for development (KIP-255), have functions of their own.
 //
-// Nothing here runs in the background while it is not used, and no error quotes a token or a secret.
+// Nothing here runs in the background unless the caller asks, and no error quotes a token or a secret.
 package oauth
 
 import (
 	"cmp"
 	"context"
+	"crypto/tls"
 	"encoding/json"
 	"errors"
 	"fmt"
@@ -32,6 +33,39 @@ type Endpoint struct {
 	Client *http.Client
 	// A request that fails transiently is repeated after Backoff, which doubles, for up to RetryFor.
 	Backoff, RetryFor time.Duration
+	// Before that, it is repeated Retries times, each after RetryPause.
+	Retries    int
+	RetryPause time.Duration
+
+	Authorization Source // if set, it gives that header for requests that have none of their own
+	OmitAccept    bool   // for providers that reject that header
+}
+
+// NewEndpoint returns an endpoint that follows no redirect to another server. secure is for an https URL, and
+// properties are Java's system properties, which may name a proxy.
+func NewEndpoint(
+	address *url.URL, secure *tls.Config, timeout time.Duration, properties map[string]string,
+) (Endpoint, error) {
+	const maxConnections = 64 // Clients that have not logged in yet can cause requests.
+	e := Endpoint{URL: address}
+	proxy, err := Proxy(address, properties)
+	if err != nil && !e.IsFile() {
+		return e, err
+	}
+	e.Client = &http.Client{
+		Transport: &http.Transport{
+			DisableKeepAlives: true, Proxy: proxy, MaxConnsPerHost: maxConnections,
+			TLSClientConfig: secure, TLSHandshakeTimeout: timeout,
+		},
+		Timeout: timeout,
+		CheckRedirect: func(next *http.Request, via []*http.Request) error {
+			if next.URL.Scheme != address.Scheme || next.URL.Host != address.Host || len(via) > 5 {
+				return http.ErrUseLastResponse
+			}
+			return nil
+		},
+	}
+	return e, nil
 }
 
 // String omits the parts of the URL that may hold secrets.
@@ -55,17 +89,30 @@ func (e Endpoint) fetch(ctx context.Context, form url.Values, authorization stri
 	if e.IsFile() {
 		return ReadFile(e.path())
 	}
-	deadline := time.Now().Add(e.RetryFor)
-	for backoff := max(e.Backoff, time.Millisecond); ; backoff *= 2 {
+	if authorization == "" && e.Authorization != nil {
+		var err error
+		authorization, err = e.Authorization(ctx)
+		if err != nil {
+			return nil, err
+		}
+	}
+	deadline, backoff := time.Now().Add(e.RetryFor), max(e.Backoff, time.Millisecond)
+	for attempt := 0; ; attempt++ {
 		body, status, err := e.request(ctx, form, authorization)
 		if err == nil {
 			return body, nil
 		}
 		transient := status == 0 || status == http.StatusTooManyRequests || status >= 500
-		if !transient || time.Until(deadline) < backoff || ctx.Err() != nil {
+		mayRetry := transient && ctx.Err() == nil
+		switch {
+		case mayRetry && attempt < e.Retries:
+			clock.Sleep(ctx.Done(), e.RetryPause)
+		case mayRetry && time.Until(deadline) >= backoff:
+			clock.Sleep(ctx.Done(), backoff)
+			backoff *= 2
+		default:
 			return nil, fmt.Errorf("%s%s: %w", e, e.describeProxy(), err)
 		}
-		clock.Sleep(ctx.Done(), backoff)
 	}
 }
 
@@ -74,7 +121,9 @@ func (e Endpoint) request(ctx context.Context, form url.Values, authorization st
 	if err != nil {
 		return nil, 0, withoutURL(err)
 	}
-	req.Header.Set("Accept", "application/json")
+	if !e.OmitAccept {
+		req.Header.Set("Accept", "application/json")
+	}
 	if form != nil {
 		req.Method = http.MethodPost
 		req.Header.Set("Content-Type", "application/x-www-form-urlencoded")

@@ -27,7 +27,7 @@ type webKey struct {
 }
 
 // parseKeySet skips the keys that it cannot use, as RFC 7517 asks.
-func parseKeySet(document []byte) (usable []webKey, err error) {
+func parseKeySet(document []byte, use KeyUse) (usable []webKey, err error) {
 	var set struct{ Keys []json.RawMessage }
 	if err := json.Unmarshal(document, &set); err != nil {
 		return nil, fmt.Errorf("not a JSON Web Key Set: %w", err)
@@ -37,7 +37,7 @@ func parseKeySet(document []byte) (usable []webKey, err error) {
 	}
 	for _, text := range set.Keys {
 		var k webKey
-		if json.Unmarshal(text, &k) != nil || !k.isForVerifying() {
+		if json.Unmarshal(text, &k) != nil || !k.isForVerifying(use) {
 			continue
 		}
 		k.public = k.publicKey()
@@ -48,8 +48,20 @@ func parseKeySet(document []byte) (usable []webKey, err error) {
 	return usable, nil
 }
 
-func (k *webKey) isForVerifying() bool {
-	return (k.Use == "" || k.Use == "sig") && (k.Operations == nil || slices.Contains(k.Operations, "verify"))
+// KeyUse says what the "use" of a key must be for it to verify tokens.
+type KeyUse int
+
+// Apache Kafka's rule, and Strimzi's two.
+const (
+	SigningOrNoUse KeyUse = iota
+	SigningUse
+	AnyUse
+)
+
+func (k *webKey) isForVerifying(use KeyUse) bool {
+	signs := k.Use == "sig" || k.Use == "" && use == SigningOrNoUse
+	verifies := k.Operations == nil || slices.Contains(k.Operations, "verify")
+	return use == AnyUse || signs && verifies
 }
 
 // publicKey returns nil for a key that is invalid, symmetric or too short.

@@ -25,7 +25,7 @@ func TestKeySetsAsProvidersPublishThem(t *testing.T) {
 		`"kty":"RSA","n":"?","e":"?"`:         false,
 		`"kty":"OKP","crv":"X25519","x":"AQ"`: false,
 	} {
-		keys := must(parseKeySet([]byte(`{"keys":[{"kid":7},{` + members + `}]}`)))
+		keys := must(parseKeySet([]byte(`{"keys":[{"kid":7},{`+members+`}]}`), SigningOrNoUse))
 		if (len(keys) == 1) != usable || usable && !key.Equal(keys[0].public) {
 			t.Errorf("%s: got %d keys", members, len(keys))
 		}

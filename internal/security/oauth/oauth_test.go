@@ -39,7 +39,7 @@ func validatorFor(t *testing.T, keys string) (*Validator, func(string)) {
 	publish(keys)
 	file := Endpoint{URL: &url.URL{Scheme: "file", Path: path}}
 	return &Validator{
-		Keys:      must(LoadKeySet(t.Context(), file, time.Hour, slog.New(slog.DiscardHandler))),
+		Keys:      must(LoadKeySet(t.Context(), file, KeyPolicy{Refresh: time.Hour}, slog.New(slog.DiscardHandler))),
 		Audiences: []string{"second", oauthtest.Audience}, Issuer: oauthtest.Issuer, SubjectClaim: "sub",
 	}, publish
 }
@@ -157,7 +157,7 @@ func TestCacheOutlastsAnOutageUntilExpiry(t *testing.T) {
 func FuzzKeySet(f *testing.F) {
 	f.Add(`{"keys":[{"kty":"EC","crv":"P-256","x":"AA","y":"AQ"},{"kty":"RSA","n":"AQAB","e":"AQAB"},null]}`)
 	f.Fuzz(func(t *testing.T, document string) {
-		keys, _ := parseKeySet([]byte(document))
+		keys, _ := parseKeySet([]byte(document), SigningOrNoUse)
 		for i := range keys {
 			if keys[i].public == nil {
 				t.Error("an unusable key was kept")

@@ -43,12 +43,23 @@ func (g *Grant) Token(ctx context.Context) (string, error) {
 	}
 	form, authorization := url.Values{"grant_type": {"client_credentials"}, "scope": {g.Scope}}, ""
 	if g.Assertion == nil {
-		authorization = "Basic " + base64.StdEncoding.EncodeToString([]byte(g.ClientID+":"+g.ClientSecret))
+		authorization = BasicAuthorization(g.ClientID, g.ClientSecret)
 	} else if err := g.addAssertion(ctx, form); err != nil {
 		return "", err
 	}
+	return g.Endpoint.RequestToken(ctx, form, authorization)
+}
+
+// BasicAuthorization returns the header that authenticates a client with its secret.
+func BasicAuthorization(id, secret string) string {
+	return "Basic " + base64.StdEncoding.EncodeToString([]byte(id+":"+secret))
+}
+
+// RequestToken posts a grant to a token endpoint. It leaves out the form's empty fields.
+func (e Endpoint) RequestToken(ctx context.Context, form url.Values, authorization string) (string, error) {
+	form = maps.Clone(form)
 	maps.DeleteFunc(form, func(_ string, values []string) bool { return values[0] == "" })
-	body, err := g.Endpoint.fetch(ctx, form, authorization)
+	body, err := e.fetch(ctx, form, authorization)
 	if err != nil {
 		return "", fmt.Errorf("getting an OAuth token from %w", err)
 	}
@@ -57,7 +68,7 @@ func (g *Grant) Token(ctx context.Context) (string, error) {
 		ID     string `json:"id_token"`
 	}
 	if json.Unmarshal(body, &tokens) != nil || tokens.Access == "" && tokens.ID == "" {
-		return "", fmt.Errorf("the response of %s has no access_token", g.Endpoint)
+		return "", fmt.Errorf("the response of %s has no access_token", e)
 	}
 	return cmp.Or(tokens.Access, tokens.ID), nil
 }

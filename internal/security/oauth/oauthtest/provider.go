@@ -9,6 +9,7 @@ import (
 	"maps"
 	"net/http"
 	"net/http/httptest"
+	"sync"
 	"sync/atomic"
 	"testing"
 	"time"
@@ -27,8 +28,9 @@ const (
 type Provider struct {
 	KeysURL, TokenURL string
 
-	t   testing.TB
-	key atomic.Pointer[rsa.PrivateKey]
+	t      testing.TB
+	key    atomic.Pointer[rsa.PrivateKey]
+	claims sync.Map // by client id
 }
 
 // Start runs a provider until the test ends.
@@ -42,13 +44,20 @@ func Start(t testing.TB) *Provider {
 			http.Error(w, `{"error":"invalid_client"}`, http.StatusUnauthorized)
 			return
 		}
+		stored, _ := p.claims.Load(id)
+		changes, _ := stored.(map[string]any)
 		w.Header().Set("Content-Type", "application/json")
-		fmt.Fprintf(w, `{"access_token":%q}`, p.Token(id, nil))
+		fmt.Fprintf(w, `{"access_token":%q,"expires_in":3600}`, p.Token(id, changes))
 	})
 	server := httptest.NewServer(mux)
 	t.Cleanup(server.Close)
 	p.KeysURL, p.TokenURL = server.URL+"/keys", server.URL+"/token"
 	return p
+}
+
+// SetClaims changes the tokens that a client is granted, in the way of Token.
+func (p *Provider) SetClaims(clientID string, changes map[string]any) {
+	p.claims.Store(clientID, changes)
 }
 
 // Rotate replaces the signing key.
