@@ -145,6 +145,8 @@ var suites = []spec{
 	tests("acl", "test/security/acl", ".*", java, "every API with no, partial and full rights, on Kalda and on Apache Kafka"),
 	tests("logins", "test/security", "Logins", kerberos+" gcc kcat", "every SASL mechanism and TLS, with four clients").
 		with("libsasl2-modules", "libsasl2-modules-gssapi-mit"),
+	tests("strimzi", "test/security/strimzi", "Logins", java, "Strimzi's OAuth client, the tools and the doctor, with Strimzi's settings"),
+	tests("strimzi-verdicts", "test/security/strimzi", "Verdicts", java, "Strimzi's server library gives the verdicts that the unit tests expect"),
 	tests("key-stores", "test/security", "Stores", java+" openssl", "key stores and certificate chains are accepted as by Apache Kafka"),
 	tests("security-parsers", "test/security/parsers", ".*", java, "security settings, JAAS text and principal rules are read as by Java"),
 	tests("mixed-secure", "test/security", "MixedCluster", workload+" keytool", "a cluster of Kalda and Apache over SASL_SSL, with ACLs and new certificates"),
@@ -214,7 +216,7 @@ var groups = []group{
 	{"mixed-versions", "mixed-40 mixed-41 mixed-42 mixed-43", ""},
 	{"zkmode", "zkmode-dist zkmode-tools zkmode-on-zk zkmode-28 zkmode-39 migrate-28 migrate-kalda migrate-online", "zkmode-28 zkmode-dist"},
 	{"tiered", "tiered-file tiered-s3 tiered-mixed", "tiered-file"},
-	{"security-kafka", "mixed-secure logins key-stores security-parsers", ""},
+	{"security-kafka", "mixed-secure logins strimzi key-stores security-parsers", ""},
 	{"security", "security-zk security-kafka acl", ""},
 	{"linearizability", "linearizability-ensemble linearizability-standalone", ""},
 	{"packages", "deb rpm reproducible", "deb"},
