@@ -7,6 +7,7 @@ import (
 	"slices"
 
 	"github.com/kalda/kalda/internal/config"
+	"github.com/kalda/kalda/internal/config/setting"
 	"github.com/kalda/kalda/internal/core/meta"
 	"github.com/kalda/kalda/internal/disk/seglog"
 	"github.com/kalda/kalda/internal/disk/survey"
@@ -70,6 +71,10 @@ func (m *migration) planToKRaft(ctx context.Context) error {
 		m.closingAdvice += "\n  kalda server " + file.config.Path
 	}
 	m.addNote("cluster %s has %s", m.state.ClusterID, summarizeImage(c.image))
+	if m.state.ELR {
+		m.addNote("at metadata.version 4.0, clients that Kafka 4 no longer supports need %s=true",
+			setting.KaldaKeepOldRequestVersions)
+	}
 	return nil
 }
 
