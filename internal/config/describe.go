@@ -173,6 +173,7 @@ func (s *Server) DescribeDefaultBroker(dyn Dynamic) []Entry {
 
 // DescribeTopic returns the effective values of a topic.
 func (s *Server) DescribeTopic(overrides map[string]string, dyn Dynamic) []Entry {
+	s = s.ForTopics(dyn)
 	return s.describe(s.topicTable(), overrides, dyn, SourceTopic)
 }
 

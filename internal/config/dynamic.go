@@ -10,6 +10,7 @@ import (
 type Dynamic struct {
 	Broker  map[string]string // set for this broker
 	Default map[string]string // set as the default of all brokers
+	Kafka3  bool              // The metadata.version is below 4.0; see Server.ForTopics.
 }
 
 // CheckDynamic rejects a change of dynamic values that breaks a rule between keys, which would also be an

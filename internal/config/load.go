@@ -189,9 +189,13 @@ func (l *loader) warnUnknown(name string) {
 	if name == keyBrokerDownConversion {
 		return // allowsDownConversion reads it.
 	}
+	effect := "has no effect"
+	if name == keyBrokerTimestampDifference {
+		effect += " from metadata.version 4.0 on"
+	}
 	for _, r := range removedKeys {
 		if r.name == name {
-			l.warn(name, name+" was removed in Kafka 4.0 and has no effect: "+r.advice)
+			l.warn(name, name+" was removed in Kafka 4.0 and "+effect+": "+r.advice)
 			return
 		}
 	}

@@ -22,7 +22,8 @@ type Scope struct {
 
 	secrets map[string]secretInfo // by the full name of a secret key
 
-	zooKeeper bool // The keys of ZooKeeper mode apply.
+	zooKeeper    bool // The keys of ZooKeeper mode apply.
+	kafka3Topics bool // They apply to topics, although this is KRaft mode.
 }
 
 // textOrDefault returns the text that is set for a key, or else its default. ok is false if the value is

@@ -123,9 +123,10 @@ func (v *resourceValues) list(name string) []string { return schema.ParseList(v.
 // them, and the topic must still work. If such a value decides which records are deleted, the topic keeps all
 // records.
 func (s *Server) Topic(overrides map[string]string, dyn Dynamic) (TopicConfig, error) {
+	s = s.ForTopics(dyn)
 	var problems []error
 	for name, value := range overrides {
-		if name == keyTopicDownConversion && !s.zooKeeper {
+		if name == keyTopicDownConversion && !s.hasKafka3Topics() {
 			continue // allowsDownConversion reads it.
 		}
 		if k := schema.Find(s.topicTable(), name); k == nil {
@@ -173,7 +174,7 @@ func (s *Server) Topic(overrides map[string]string, dyn Dynamic) (TopicConfig, e
 	if n := v.raw("internal.segment.bytes"); n != Null {
 		c.SegmentBytes = v.int("internal.segment.bytes")
 	}
-	if s.zooKeeper {
+	if s.hasKafka3Topics() {
 		c.applyTimestampDifference(v.int64("message.timestamp.difference.max.ms"))
 	}
 	c.NoDownConversion = !s.allowsDownConversion(overrides, dyn)

@@ -45,23 +45,15 @@ func isZooKeeperMode(values map[string]string) bool {
 	return connect && strings.TrimSpace(values["process.roles"]) == ""
 }
 
-// zooKeeperModeKey returns the key from zooKeeperKeys if the scope is in ZooKeeper mode, or nil.
-func (s Scope) zooKeeperModeKey(name string) *Key {
-	if !s.zooKeeper {
-		return nil
-	}
-	return schema.Find(zooKeeperKeys, name)
-}
-
 // Key is BrokerKey for this scope's mode.
-func (s Scope) Key(name string) *Key { return cmp.Or(s.zooKeeperModeKey(name), BrokerKey(name)) }
+func (s Scope) Key(name string) *Key { return cmp.Or(s.kafka3Key(name), BrokerKey(name)) }
 
 func (s Scope) unprefixedKey(name string) *Key {
-	return cmp.Or(s.zooKeeperModeKey(name), unprefixedBrokerKey(name))
+	return cmp.Or(s.kafka3Key(name), unprefixedBrokerKey(name))
 }
 
 func (s Scope) topicTable() []Key {
-	if s.zooKeeper {
+	if s.hasKafka3Topics() {
 		return zooKeeperTopicTable()
 	}
 	return topicKeys

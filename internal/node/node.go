@@ -228,7 +228,8 @@ func (n *Node) controllerConfig(image func() *meta.Image) controller.Config {
 	c.Fault, c.Logger = n.fail, n.logs.Named("controller")
 	c.Validate = func(res meta.ConfigResource, values map[string]string) error {
 		before := image().Config(res.Kind, res.Name)
-		if f := n.cfg.Validate(config.Resource(res.Kind), res.Name, before, values); f != nil {
+		rules := n.cfg.ForTopics(n.dynamicIn(image()))
+		if f := rules.Validate(config.Resource(res.Kind), res.Name, before, values); f != nil {
 			return f
 		}
 		return nil

@@ -149,11 +149,17 @@ func (i *Image) Config(kind ConfigKind, name string) map[string]string {
 type BrokerConfigs struct {
 	Broker  map[string]string // The values for this broker.
 	Default map[string]string // The defaults for all brokers.
+	Kafka3  bool              // The metadata.version is known, and below 4.0.
 }
 
 // BrokerConfigs returns the dynamic configuration that applies to a broker.
 func (i *Image) BrokerConfigs(id NodeID) BrokerConfigs {
-	return BrokerConfigs{i.Config(ConfigBroker, strconv.Itoa(int(id))), i.Config(ConfigBroker, "")}
+	level := i.Feature(FeatureMetadata)
+	return BrokerConfigs{
+		Broker:  i.Config(ConfigBroker, strconv.Itoa(int(id))),
+		Default: i.Config(ConfigBroker, ""),
+		Kafka3:  level > 0 && level < mvKRaftOnly,
+	}
 }
 
 // Configs returns all resources that have values set, in order of kind and name.

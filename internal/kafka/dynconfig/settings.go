@@ -89,7 +89,7 @@ func (s *Settings) TopicConfig(img *meta.Image, topic string) config.TopicConfig
 // BrokerConfigChanged reports whether a delta may change this broker's dynamic configs. Those configs are the
 // defaults of every topic, so all topics may be affected.
 func (s *Settings) BrokerConfigChanged(d *meta.Delta) bool {
-	if d.Snapshot {
+	if d.Snapshot || d.Features {
 		return true
 	}
 	for _, name := range []string{"", strconv.Itoa(int(s.NodeID))} {
@@ -103,12 +103,13 @@ func (s *Settings) BrokerConfigChanged(d *meta.Delta) bool {
 // WarnIneffectiveConfigs logs a warning, once for each key, for dynamic configs that are accepted but have no
 // effect. Only the goroutine that applies images may call it.
 func (s *Settings) WarnIneffectiveConfigs(img *meta.Image, d *meta.Delta) {
+	node := s.Node.ForTopics(s.Dynamic(img))
 	for res := range d.Configs {
 		if res.Kind == meta.ConfigBroker && res.Name != "" && res.Name != strconv.Itoa(int(s.NodeID)) {
 			continue
 		}
 		for name := range img.Config(res.Kind, res.Name) {
-			if !s.Node.HasNoDynamicEffect(config.Resource(res.Kind), name) || s.warnedKeys[name] {
+			if !node.HasNoDynamicEffect(config.Resource(res.Kind), name) || s.warnedKeys[name] {
 				continue
 			}
 			if s.warnedKeys == nil {
