@@ -10,7 +10,8 @@ import (
 
 // JVMFlags returns the flags that Kafka's and ZooKeeper's start scripts would give to Java.
 func JVMFlags(getenv func(string) string) string {
-	flags := schema.JVMFlags(getenv, "KAFKA_OPTS", "SERVER_JVMFLAGS", "JVMFLAGS")
+	flags := schema.JVMFlags(getenv, "KAFKA_HEAP_OPTS", "KAFKA_JVM_PERFORMANCE_OPTS", "KAFKA_JMX_OPTS",
+		"KAFKA_LOG4J_OPTS", "KAFKA_OPTS", "EXTRA_ARGS", "SERVER_JVMFLAGS", "JVMFLAGS")
 	if getenv("ZOO_DATADIR_AUTOCREATE_DISABLE") != "" {
 		flags = "-Dzookeeper.datadir.autocreate=false " + flags
 	}

@@ -42,7 +42,7 @@ func TestStrictKeysAreReadAsJavaReadsThem(t *testing.T) {
 
 func TestJavaRemovesQuotesOnlyFromItsOwnVariables(t *testing.T) {
 	env := map[string]string{"JAVA_TOOL_OPTIONS": `-Da="b" -Dc='d "e"'`, "JVMFLAGS": `-Df="g"`}
-	const want = `-Da=b "-Dc=d "'"'"e"'"'""    -Df="g"`
+	const want = `-Da=b "-Dc=d "'"'"e"'"'""         -Df="g"`
 	if got := JVMFlags(func(name string) string { return env[name] }); got != want {
 		t.Errorf("got %s, want %s", got, want)
 	}
