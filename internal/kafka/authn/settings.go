@@ -122,7 +122,7 @@ func (s settings) loginModules(mechanism string) ([]jaas.Module, error) {
 		if err := cmp.Or(s.Unresolved(setting.SASLJAASConfig), err); err != nil {
 			return nil, fmt.Errorf("%s: %w", key, err)
 		}
-		return modules, checkModules(key, modules)
+		return modules, s.checkAllowedModules(key, modules)
 	}
 	file, err := jaas.FromProperties(s.properties)
 	if err != nil {
@@ -130,7 +130,7 @@ func (s settings) loginModules(mechanism string) ([]jaas.Module, error) {
 	}
 	for _, section := range sections {
 		if modules := file[section]; len(modules) > 0 {
-			return modules, checkModules(s.properties[jaasFileProperty]+": "+section, modules)
+			return modules, s.checkAllowedModules(s.properties[jaasFileProperty]+": "+section, modules)
 		}
 	}
 	return nil, fmt.Errorf("could not find a '%s' entry in the JAAS configuration: set %s, or name a file that has the entry with -D%s in KAFKA_OPTS", strings.Join(sections, "' or '"), key, jaasFileProperty)

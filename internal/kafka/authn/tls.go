@@ -88,6 +88,7 @@ func TLSOptions(s config.Scope, protocol int16, properties map[string]string) ce
 		SkipHostnameVerification: s.String(setting.SSLEndpointIdentificationAlgorithm) == "",
 	}
 	o.TrustStore = o.TrustStore.OrDefaultTrustStore(properties)
+	o.JVM = certs.JVMSettingsOf(properties)
 	if !ignoresClientAuth(s, protocol) {
 		switch s.String(setting.SSLClientAuth) {
 		case "required":

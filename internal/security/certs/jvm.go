@@ -1,7 +1,10 @@
 package certs
 
 import (
+	"crypto/tls"
+	"errors"
 	"fmt"
+	"slices"
 	"strings"
 
 	"github.com/kalda/kalda/internal/format/textfile"
@@ -12,6 +15,11 @@ import (
 func CheckSystemProperties(properties map[string]string) error {
 	if err := checkRevocation(properties); err != nil {
 		return fmt.Errorf("-D%w", err)
+	}
+	for _, name := range []string{"jdk.tls.server.SignatureSchemes", "jdk.tls.client.SignatureSchemes"} {
+		if properties[name] != "" {
+			return fmt.Errorf("-D%s is not supported: Kalda cannot restrict the signature schemes of TLS", name)
+		}
 	}
 	const property = "java.security.properties"
 	// Java also takes a URL, and a second "=" to say that no other file applies.
@@ -54,4 +62,48 @@ func checkSecurityFile(path string) error {
 		}
 	}
 	return checkRevocation(properties)
+}
+
+// JVMSettings are the jdk.tls.* system properties that restrict a handshake.
+type JVMSettings struct{ server, client jvmLists }
+
+// jvmLists are the settings for one side of a connection.
+type jvmLists struct{ protocols, suites, groups []string }
+
+// JVMSettingsOf reads the settings from Java's system properties.
+func JVMSettingsOf(properties map[string]string) JVMSettings {
+	list := func(name string) []string {
+		return strings.Fields(strings.NewReplacer(",", " ", `"`, "").Replace(properties["jdk.tls."+name]))
+	}
+	return JVMSettings{
+		server: jvmLists{list("server.protocols"), list("server.cipherSuites"), list("namedGroups")},
+		client: jvmLists{list("client.protocols"), list("client.cipherSuites"), list("namedGroups")},
+	}
+}
+
+// policyFor follows Java: the protocols and suites are defaults, which the options replace.
+func (l jvmLists) policyFor(o *Options) (policy, error) {
+	protocols, suites := o.Protocols, o.CipherSuites
+	if len(protocols) == 0 || slices.Equal(protocols, []string{"TLS"}) {
+		protocols = l.protocols
+	}
+	if len(suites) == 0 {
+		suites = l.suites
+	}
+	p, err := newPolicy(protocols, suites)
+	if err != nil {
+		return p, err
+	}
+	known := map[string]tls.CurveID{
+		"x25519": tls.X25519, "secp256r1": tls.CurveP256, "secp384r1": tls.CurveP384, "secp521r1": tls.CurveP521,
+	}
+	for _, name := range l.groups {
+		if id, ok := known[strings.ToLower(name)]; ok {
+			p.groups = append(p.groups, id)
+		}
+	}
+	if len(l.groups) > 0 && len(p.groups) == 0 {
+		return p, errors.New("-Djdk.tls.namedGroups must include x25519, secp256r1, secp384r1 or secp521r1")
+	}
+	return p, nil
 }

@@ -9,8 +9,9 @@ import (
 
 // policy is the permitted protocol versions and cipher suites.
 type policy struct {
-	versions []uint16 // not empty
-	suites   []uint16 // nil: Go's defaults
+	versions []uint16      // not empty
+	suites   []uint16      // nil: Go's defaults
+	groups   []tls.CurveID // for the key exchange; nil: Go's defaults
 }
 
 // newPolicy translates Java's names. What Go does not implement is left out, as long as something remains:
@@ -68,7 +69,7 @@ func parseProtocols(names []string) (versions []uint16, err error) {
 func (p policy) config() *tls.Config {
 	return &tls.Config{
 		MinVersion: slices.Min(p.versions), MaxVersion: slices.Max(p.versions), CipherSuites: p.suites,
-		VerifyConnection: p.verify,
+		CurvePreferences: p.groups, VerifyConnection: p.verify,
 		// Connections are long-lived, and a resumed session would outlast a change of the stores.
 		SessionTicketsDisabled: true,
 	}

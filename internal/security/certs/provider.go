@@ -31,6 +31,7 @@ type Options struct {
 	TrustStore               Store    // default: the operating system's authorities
 	Protocols                []string // Java's names; default: TLSv1.2 and TLSv1.3
 	CipherSuites             []string // Java's names; default: Go's
+	JVM                      JVMSettings
 	ClientAuth               ClientAuth
 	SkipHostnameVerification bool         // a client still verifies the server's chain
 	OneWildcard              bool         // a name with several wildcards matches no host
@@ -54,8 +55,9 @@ type Provider struct {
 type material struct {
 	options Options
 	files   []os.FileInfo
-	policy  policy
 	server  *tls.Config
+
+	policy, clientPolicy policy
 
 	pairs       []tls.Certificate // in a server's order of preference
 	clientPairs []tls.Certificate // the same in a client's
@@ -102,7 +104,10 @@ func (p *Provider) updateLocked(options Options) error {
 func load(options Options) (m *material, err error) {
 	// The files are examined before they are read, so that a write in between causes another reload.
 	m = &material{options: options, files: statFiles(&options)}
-	if m.policy, err = newPolicy(options.Protocols, options.CipherSuites); err != nil {
+	if m.policy, err = options.JVM.server.policyFor(&options); err != nil {
+		return nil, err
+	}
+	if m.clientPolicy, err = options.JVM.client.policyFor(&options); err != nil {
 		return nil, err
 	}
 	if !options.KeyStore.IsZero() {
@@ -248,7 +253,7 @@ func (p *Provider) AcceptConfig() *tls.Config {
 // ClientConfig returns the configuration for one connection to host, which has no port.
 func (p *Provider) ClientConfig(host string) *tls.Config {
 	m := p.refresh()
-	c := m.policy.clientConfig()
+	c := m.clientPolicy.clientConfig()
 	c.ServerName, c.Certificates = host, m.clientPairs
 	// VerifyConnection replaces Go's verification, whose host name rules differ from Java's.
 	c.InsecureSkipVerify = true
@@ -261,7 +266,7 @@ func (p *Provider) ClientConfig(host string) *tls.Config {
 		if err != nil {
 			return &tls.CertificateVerificationError{UnverifiedCertificates: chain, Err: err}
 		}
-		return m.policy.verify(state)
+		return m.clientPolicy.verify(state)
 	}
 	return c
 }

@@ -37,7 +37,9 @@ func (p policy) forClient(base *tls.Config, hello *tls.ClientHelloInfo) *tls.Con
 	}
 	// A second ClientHello would no longer equal the first. Go asks for one if the client lists a post-quantum
 	// group without sending a key share for it, or sends none that Go can use.
-	c.CurvePreferences = []tls.CurveID{tls.X25519, tls.CurveP256, tls.CurveP384, tls.CurveP521}
+	if p.groups == nil {
+		c.CurvePreferences = []tls.CurveID{tls.X25519, tls.CurveP256, tls.CurveP384, tls.CurveP521}
+	}
 	return c
 }
 

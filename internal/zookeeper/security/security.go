@@ -104,6 +104,7 @@ func (l *loader) loadStores(t *TLS) (err error) {
 		return err
 	}
 	options := t.Options
+	options.JVM = certs.JVMSettingsOf(l.z.Properties)
 	switch {
 	case options.KeyStore.IsZero():
 		return fmt.Errorf("TLS is enabled, but %skeyStore.location is not set", t.Prefix)

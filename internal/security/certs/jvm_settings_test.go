@@ -1,0 +1,33 @@
+package certs_test
+
+import (
+	"crypto/tls"
+	"testing"
+
+	"github.com/kalda/kalda/internal/security/certs"
+	"github.com/kalda/kalda/internal/security/certs/certtest"
+)
+
+func TestJVMSettingsRestrictTheHandshake(t *testing.T) {
+	key := certtest.NewCA(t).Issue("test")
+	for _, c := range []struct {
+		property, value string
+		admitted        bool
+	}{
+		{"namedGroups", "ffdhe2048, x25519, secp256r1", true},
+		{"namedGroups", "secp384r1", false},
+		{"server.protocols", "TLSv1.3", false},
+		{"client.protocols", "TLSv1.3", true},
+		{"server.cipherSuites", "TLS_AES_256_GCM_SHA384", false},
+	} {
+		jvm := certs.JVMSettingsOf(map[string]string{"jdk.tls." + c.property: c.value})
+		server := must(certs.New(certs.Options{KeyStore: key, JVM: jvm})).ServerConfig()
+		client := &tls.Config{
+			InsecureSkipVerify: true, MaxVersion: tls.VersionTLS12, CurvePreferences: []tls.CurveID{tls.CurveP256},
+		}
+		if err := connect(t, server, client); (err == nil) != c.admitted {
+			t.Errorf("%+v: %v", c, err)
+		}
+	}
+	expect(t, certs.CheckSystemProperties(map[string]string{"jdk.tls.server.SignatureSchemes": "ed25519"}), "not supported")
+}
