@@ -13,7 +13,7 @@ mkdir -p "$to/bin" "$to/config" "$to/conf"
 cp "$binary" "$to/bin/kalda"
 cp -R "$root/packaging/config/." "$to/config/"
 cp -R "$root/packaging/conf/." "$to/conf/"
-cp "$root/internal/tool/daemon/zkEnv.sh" "$to/bin/zkEnv.sh"
+cp "$root/internal/tool/startscript/zkEnv.sh" "$to/bin/zkEnv.sh"
 chmod 755 "$to/bin/zkEnv.sh"
 cp "$root/packaging/README.txt" "$to/README.txt"
 for f in LICENSE NOTICE; do

@@ -159,8 +159,11 @@ func (l *loader) checkValues() {
 		l.warnings = append(l.warnings, l.locationOf("")+"not supported in this release, no effect: "+l.formatKeysWithLines(unimplemented))
 	}
 	if len(inapplicable) > 0 {
-		l.warnings = append(l.warnings,
-			l.locationOf("")+"not applicable to Kalda, no effect (docs/reference/configuration.md says why): "+l.formatKeysWithLines(inapplicable))
+		warning := "not applicable to Kalda, no effect (docs/reference/configuration.md says why): " + l.formatKeysWithLines(inapplicable)
+		if slices.ContainsFunc(inapplicable, func(name string) bool { return strings.HasSuffix(name, ".reporters") }) {
+			warning += "; in place of a metric reporter, set kalda.http.listener, and scrape /metrics there"
+		}
+		l.warnings = append(l.warnings, l.locationOf("")+warning)
 	}
 }
 

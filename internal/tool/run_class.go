@@ -5,20 +5,31 @@ import (
 	"strings"
 
 	"github.com/kalda/kalda/internal/tool/cli"
+	"github.com/kalda/kalda/internal/tool/startscript"
 )
 
 // runClass is kafka-run-class. It runs the built-in tool for a Java class, because some scripts call
 // tools that way.
 func runClass(env *cli.Env, args []string) int {
+	options, args := startscript.ParseRunClass(args)
 	if len(args) == 0 {
 		fmt.Fprintln(env.Err, "USAGE: kafka-run-class classname [opts]")
 		return 1
 	}
-	if t := findTool(toolOfClass(args[0])); t != nil {
-		return runTool(env, t, args[1:])
+	t := findTool(toolOfClass(args[0]))
+	if t == nil {
+		fmt.Fprintf(env.Err, "Error: Could not find or load main class %s\n", args[0])
+		return 1
 	}
-	fmt.Fprintf(env.Err, "Error: Could not find or load main class %s\n", args[0])
-	return 1
+	if err := options.Export(); err != nil {
+		fmt.Fprintln(env.Err, err)
+		return 1
+	}
+	args = args[1:]
+	if options.InBackground { // Only the servers accept it.
+		args = append([]string{"-daemon"}, args...)
+	}
+	return runTool(env, t, args)
 }
 
 // toolOfClass returns the name of the tool that replaces a Java class, or class itself if the class is
@@ -33,6 +44,7 @@ func toolOfClass(class string) string {
 func toolsByClass() map[string]string {
 	return map[string]string{
 		"Kafka":                     "kafka-server-start",
+		"QuorumPeerMain":            "zookeeper-server-start",
 		"TopicCommand":              "kafka-topics",
 		"ConfigCommand":             "kafka-configs",
 		"ConsumerGroupCommand":      "kafka-consumer-groups",

@@ -19,6 +19,20 @@ import (
 // configuration, in which config.providers and config.providers.NAME.* declare the providers.
 type Providers map[string]string
 
+const (
+	providersProperty = "org.apache.kafka.automatic.config.providers"
+	providersVariable = "KALDA_ALLOWED_CONFIG_PROVIDERS"
+)
+
+// RestrictProviders applies the system property that lists the permitted provider classes, if it is set. As
+// in Java, it holds for every configuration in the process, including those that clients change.
+func RestrictProviders(systemProperties map[string]string) error {
+	if list, restricted := systemProperties[providersProperty]; restricted {
+		return os.Setenv(providersVariable, list)
+	}
+	return nil
+}
+
 // Resolve replaces the references in a value. As in Apache Kafka, the result is not searched again, and a
 // reference that cannot be resolved stays as it is; the error says why.
 func (p Providers) Resolve(value string) (string, error) {
@@ -88,6 +102,10 @@ func (p Providers) lookup(reference string) (string, error) {
 	}
 	prefix := "config.providers." + name
 	class, allowed := p.nameSetting(prefix+".class"), ParseList(p[prefix+".param.allowed.paths"])
+	list, restricted := os.LookupEnv(providersVariable)
+	if restricted && !slices.Contains(ParseList(list), class) {
+		return "", fmt.Errorf("%s.class=%s is not listed in -D%s", prefix, class, providersProperty)
+	}
 	switch class {
 	case "org.apache.kafka.common.config.provider.EnvVarConfigProvider", "io.strimzi.kafka.EnvVarConfigProvider":
 		pattern, restricted := p[prefix+".param.allowlist.pattern"]

@@ -129,8 +129,8 @@ func (l *loader) fail(key, format string, args ...any) {
 func (l *loader) addEntry(p textfile.Property) {
 	name := canonicalName(p.Key)
 	earlier, repeated := l.entries[name]
-	if strings.HasPrefix(p.Key, "zookeeper.") && (Lookup(name) != nil || couldWeaken(name, p.Value)) {
-		if couldWeaken(name, p.Value) || repeated && earlier.Key != p.Key {
+	if strings.HasPrefix(p.Key, "zookeeper.") && (Lookup(name) != nil || CouldWeaken(name, p.Value)) {
+		if CouldWeaken(name, p.Value) || repeated && earlier.Key != p.Key {
 			l.warnAt(p.Line, "%s is ignored, as in Apache ZooKeeper; in this file the key is %s", p.Key, name)
 			return
 		}
@@ -154,7 +154,7 @@ func (l *loader) addFlags(flags string) {
 		name, prefixed := strings.CutPrefix(property, "zookeeper.")
 		isServerKey := prefixed && !isNonServerProperty(name) || isUnprefixed(name) ||
 			name == "fsync.warningthresholdms"
-		if !ok || !isServerKey || strings.HasPrefix(name, "zookeeper.") && couldWeaken(canonicalName(name), value) {
+		if !ok || !isServerKey || strings.HasPrefix(name, "zookeeper.") && CouldWeaken(canonicalName(name), value) {
 			continue
 		}
 		kept, warnings := secretFilter().Apply("a -D flag", []textfile.Property{{Key: name, Value: value}})
@@ -168,7 +168,7 @@ func (l *loader) addFlags(flags string) {
 		if _, inFile := l.entries[name]; inFile && !isUnprefixed(name) {
 			continue
 		}
-		if fileOnly && couldWeaken(name, value) {
+		if fileOnly && CouldWeaken(name, value) {
 			l.warnAt(0, "-D%s is ignored, as in Apache ZooKeeper; set %s in the file", property, name)
 			continue
 		}

@@ -59,9 +59,9 @@ const (
 	removeRealmKey = "kerberos.removeRealmFromPrincipal"
 )
 
-// couldWeaken reports whether a setting could widen access or weaken durability. Such a setting takes effect
+// CouldWeaken reports whether a setting could widen access or weaken durability. Such a setting takes effect
 // only if it is written where Apache ZooKeeper reads it too.
-func couldWeaken(name, value string) bool {
+func CouldWeaken(name, value string) bool {
 	if slices.Contains([]string{"clientPort", "maxClientCnxns", "quorumListenOnAllIPs"}, name) ||
 		strings.HasPrefix(name, "authProvider.") {
 		return true

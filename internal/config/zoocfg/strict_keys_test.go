@@ -1,6 +1,8 @@
 package zoocfg
 
-import "testing"
+import (
+	"testing"
+)
 
 func TestStrictKeysAreReadAsJavaReadsThem(t *testing.T) {
 	const refused = "(refused)"
@@ -37,13 +39,5 @@ func TestStrictKeysAreReadAsJavaReadsThem(t *testing.T) {
 		if Lookup(name) == nil {
 			t.Errorf("there is no key %s", name)
 		}
-	}
-}
-
-func TestJavaRemovesQuotesOnlyFromItsOwnVariables(t *testing.T) {
-	env := map[string]string{"JAVA_TOOL_OPTIONS": `-Da="b" -Dc='d "e"'`, "JVMFLAGS": `-Df="g"`}
-	const want = `-Da=b "-Dc=d "'"'"e"'"'""         -Df="g"`
-	if got := JVMFlags(func(name string) string { return env[name] }); got != want {
-		t.Errorf("got %s, want %s", got, want)
 	}
 }

@@ -36,6 +36,11 @@ func (l *loader) checkValues() {
 	if names := strings.Join(byStatus[schema.Inapplicable], ", "); names != "" {
 		l.warnAt(0, "not applicable to Kalda, no effect (docs/reference/zoo-configuration.md says why): %s", names)
 	}
+	const provider = "metricsProvider.className"
+	class := l.values[provider]
+	if class != "" && !strings.HasPrefix(class, "org.apache.zookeeper.metrics.") && !l.ServesPrometheus() {
+		l.warn(provider, "%s is ignored: Kalda cannot load %s; set kalda.http.listener, and scrape /metrics there", provider, class)
+	}
 }
 
 // IsKnown reports whether a key of zoo.cfg exists, even if it has no effect in Kalda.

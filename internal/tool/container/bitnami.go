@@ -5,8 +5,8 @@ import (
 	"os"
 	"strings"
 
-	"github.com/kalda/kalda/internal/config/schema"
 	"github.com/kalda/kalda/internal/security/jaas"
+	"github.com/kalda/kalda/internal/tool/startscript"
 )
 
 // This file has the conventions that Bitnami's two images share.
@@ -82,8 +82,8 @@ func jaasEntry(class string, own account, accepted []account) string {
 
 // hasJAASFileFlag reports whether any of the variables that hold a Kafka node's JVM flags names a JAAS file.
 func (e *environment) hasJAASFileFlag() bool {
-	flags := schema.KafkaJVMFlags(func(name string) string { return e.vars[name] })
-	return jaas.SystemProperties(flags)[jaas.ConfigProperty] != ""
+	java, _ := startscript.KafkaServerStart.Read(e.getenv) // The server reports an error.
+	return java.Properties()[jaas.ConfigProperty] != ""
 }
 
 // useJAASFile appends the JVM flag that names the JAAS file at path to an environment variable.

@@ -13,6 +13,7 @@ import (
 	"github.com/kalda/kalda/internal/security/jaas"
 	"github.com/kalda/kalda/internal/tool/cli"
 	"github.com/kalda/kalda/internal/tool/container/scratch"
+	"github.com/kalda/kalda/internal/tool/startscript"
 )
 
 // This file has what only Bitnami's Helm charts need.
@@ -36,7 +37,7 @@ func (e *environment) adaptChartSettings(plan *kafkaPlan) error {
 		return errors.New(problem)
 	}
 	e.warn(problem)
-	return nil
+	return os.Unsetenv("JMX_PORT") // The server would warn again.
 }
 
 // dropGeneratedJAASFlag removes the flag with which charts up to version 22 name a JAAS file that Bitnami's
@@ -49,8 +50,12 @@ func (e *environment) dropGeneratedJAASFlag() error {
 	if exists(file) || len(passwords) == 0 {
 		return nil
 	}
-	e.vars["KAFKA_OPTS"] = strings.TrimSpace(strings.ReplaceAll(e.vars["KAFKA_OPTS"]+" ", option+" ", ""))
-	return os.Setenv("KAFKA_OPTS", e.vars["KAFKA_OPTS"])
+	java, err := startscript.KafkaServerStart.Read(e.getenv)
+	for _, name := range java.Variables() {
+		e.vars[name] = strings.TrimSpace(strings.ReplaceAll(e.vars[name]+" ", option+" ", ""))
+		err = errors.Join(err, os.Setenv(name, e.vars[name]))
+	}
+	return err
 }
 
 // planBootstrapScramUsers adds the users of the brokers' listeners, even on a node that has none of them. A

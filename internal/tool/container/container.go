@@ -18,7 +18,7 @@ import (
 	"github.com/kalda/kalda/internal/config/imageenv"
 	"github.com/kalda/kalda/internal/tool/cli"
 	"github.com/kalda/kalda/internal/tool/container/keytool"
-	"github.com/kalda/kalda/internal/tool/serve"
+	"github.com/kalda/kalda/internal/tool/startscript"
 )
 
 const usage = `USAGE: kalda container [kafka|zookeeper] [configure|launch] [NAME=value]...
@@ -78,7 +78,7 @@ func Run(env *cli.Env, args []string) int {
 		}
 	}
 	e := &environment{vars: imageenv.Parse(os.Environ()), warnings: env.Err, mounts: readMounts()}
-	err := os.Setenv(serve.ContainerVariable, "1")
+	err := os.Setenv(startscript.ContainerVariable, "1")
 	if err == nil && server == "" {
 		server, err = e.chooseServerKind()
 	}

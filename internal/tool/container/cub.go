@@ -12,12 +12,12 @@ import (
 	"strings"
 	"time"
 
-	"github.com/kalda/kalda/internal/config/schema"
 	"github.com/kalda/kalda/internal/format/znode"
 	"github.com/kalda/kalda/internal/tool/cli"
 	"github.com/kalda/kalda/internal/tool/kafkazk"
 	"github.com/kalda/kalda/internal/tool/kclient"
 	"github.com/kalda/kalda/internal/tool/opt"
+	"github.com/kalda/kalda/internal/tool/startscript"
 	"github.com/kalda/kalda/internal/zkclient"
 )
 
@@ -133,7 +133,11 @@ func kafkaProbe(env *cli.Env, o *opt.Options, count string) (probe, error) {
 // zooKeeperProbe returns a probe that opens a session. If brokers is positive, the probe also requires that
 // many registered brokers.
 func zooKeeperProbe(env *cli.Env, connect string, brokers int) (probe, error) {
-	flags := schema.KafkaJVMFlags(env.Getenv)
+	jvm, err := startscript.KafkaTool.Read(env.Getenv)
+	if err != nil {
+		return nil, err
+	}
+	flags := jvm.Flags()
 	if strings.EqualFold(env.Getenv("ZOOKEEPER_SASL_ENABLED"), "false") {
 		flags += " -Dzookeeper.sasl.client=false"
 	}

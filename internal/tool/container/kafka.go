@@ -22,6 +22,7 @@ import (
 	"github.com/kalda/kalda/internal/obs"
 	"github.com/kalda/kalda/internal/tool/cli"
 	"github.com/kalda/kalda/internal/tool/container/scratch"
+	"github.com/kalda/kalda/internal/tool/startscript"
 	"github.com/kalda/kalda/internal/tool/storagetool"
 )
 
@@ -88,6 +89,9 @@ func (e *environment) runKafka(env *cli.Env, phase startupPhase) int {
 	}
 	if code := prepare(env, cfg, plan); code != 0 {
 		return code
+	}
+	if err := cmp.Or(startscript.KafkaServerStart.Select(), e.useLogVolume()); err != nil {
+		return reportFailure(env, err)
 	}
 	code := env.Servers.RunKafka(file, nil)
 	// The server checks key stores, classes and logins itself, and its errors name keys, not variables.
@@ -157,9 +161,7 @@ func adviceForFormatError(message string) string {
 // planKafka merges the mounted file with the variables, which override it, and adds the defaults.
 func (e *environment) planKafka() (*kafkaPlan, error) {
 	plan := &kafkaPlan{settings: map[string]string{}, sources: map[string]string{}}
-	// Kafka's start script passes EXTRA_ARGS to Java.
-	err := cmp.Or(e.addJVMFlags("KAFKA_OPTS", e.vars["EXTRA_ARGS"]), e.refuseFilesOfOtherImages(),
-		e.loadFile(plan, e.imagePath(mountedConfig)))
+	err := cmp.Or(e.refuseFilesOfOtherImages(), e.loadFile(plan, e.imagePath(mountedConfig)))
 	if err != nil {
 		return nil, err
 	}

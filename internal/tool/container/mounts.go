@@ -93,3 +93,12 @@ func resolveLinks(path string) string {
 	}
 	return path
 }
+
+// useLogVolume has the node write its log files if a volume is mounted where Apache's image writes them.
+func (e *environment) useLogVolume() error {
+	dir := e.imagePath("/opt/kafka/logs")
+	if e.vars["LOG_DIR"] != "" || len(e.mountsAbove(dir)) == 0 {
+		return nil
+	}
+	return os.Setenv("LOG_DIR", dir)
+}

@@ -8,7 +8,8 @@ import (
 	"testing"
 
 	"github.com/kalda/kalda/internal/config/zksetting"
-	"github.com/kalda/kalda/internal/config/zoocfg"
+	"github.com/kalda/kalda/internal/tool/serve"
+	"github.com/kalda/kalda/internal/tool/startscript"
 )
 
 // Kubernetes gives every pod this variable if its namespace has a service called zookeeper-client.
@@ -53,7 +54,7 @@ func TestZooEnableAuthAppliesToAMountedFile(t *testing.T) {
 	if _, err := e.planZooKeeper(); err != nil {
 		t.Fatal(err)
 	}
-	z, _, err := zoocfg.Load(file, zoocfg.JVMFlags(os.Getenv))
+	z, _, err := serve.LoadZooKeeper(startscript.ZKServer, []string{file}, os.Getenv)
 	if err != nil || !z.Bool(zksetting.SessionRequireClientSASLAuth) {
 		t.Errorf("clients need not log in: %v", err)
 	}

@@ -17,6 +17,7 @@ import (
 	"github.com/kalda/kalda/internal/tool/cli"
 	"github.com/kalda/kalda/internal/tool/daemon"
 	"github.com/kalda/kalda/internal/tool/serve"
+	"github.com/kalda/kalda/internal/tool/startscript"
 )
 
 const (
@@ -28,6 +29,8 @@ const (
 
 // zooKeeperPlan describes how to configure a ZooKeeper server.
 type zooKeeperPlan struct {
+	script startscript.Script // with which the other image starts the server
+
 	configDir, dataDir string
 	configFile         string            // zoo.cfg; see placeZooKeeperConfig
 	idVariable         string            // the variable that holds the server's id
@@ -74,6 +77,9 @@ func (e *environment) runZooKeeper(env *cli.Env, phase startupPhase) int {
 	case phase == configureOnly:
 		return 0
 	}
+	if err := plan.script.Select(); err != nil {
+		return reportFailure(env, err)
+	}
 	env.Name = "zkServer"
 	args := []string{"--config", plan.configDir, "start-foreground"}
 	if plan.isConfigInScratch() {
@@ -84,6 +90,7 @@ func (e *environment) runZooKeeper(env *cli.Env, phase startupPhase) int {
 
 func (e *environment) planZooKeeper() (*zooKeeperPlan, error) {
 	plan := &zooKeeperPlan{
+		script:    startscript.ZKServer,
 		configDir: cmp.Or(e.vars["ZOO_CONF_DIR"], e.imagePath(zooKeeperConfigDir)), sources: map[string]string{},
 		hasDirVariable: len(e.givenVariables("ZOO_DATA_DIR", "ZOO_DATA_LOG_DIR")) > 0,
 	}
@@ -210,7 +217,7 @@ func (e *environment) prepareZooKeeper(env *cli.Env, plan *zooKeeperPlan) error 
 // checkZooKeeperConfig checks the settings that result from the zoo.cfg at path and the JVM flags. isNew is
 // set if this start has written the file.
 func (e *environment) checkZooKeeperConfig(env *cli.Env, plan *zooKeeperPlan, path string, isNew bool) error {
-	cfg, _, err := serve.LoadZooKeeper([]string{path}, env.Getenv)
+	cfg, _, err := serve.LoadZooKeeper(plan.script, []string{path}, env.Getenv)
 	switch {
 	case err != nil && isNew:
 		return err

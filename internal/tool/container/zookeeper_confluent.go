@@ -8,6 +8,7 @@ import (
 
 	"github.com/kalda/kalda/internal/config/zoocfg"
 	"github.com/kalda/kalda/internal/format/textfile"
+	"github.com/kalda/kalda/internal/tool/startscript"
 )
 
 // confluentListVariables maps each variable that holds a list, separated by semicolons, to the prefix of the
@@ -17,8 +18,7 @@ var confluentListVariables = map[string]string{
 	"ZOOKEEPER_SERVERS": "server", "ZOOKEEPER_GROUPS": "group", "ZOOKEEPER_WEIGHTS": "weight",
 }
 
-// confluentJVMVariables are the variables besides KAFKA_OPTS that Confluent's image passes to Java, because
-// it starts ZooKeeper with Kafka's script.
+// confluentJVMVariables suggest Confluent's image, because it alone starts ZooKeeper with Kafka's script.
 var confluentJVMVariables = []string{
 	"KAFKA_HEAP_OPTS", "KAFKA_JVM_PERFORMANCE_OPTS", "KAFKA_JMX_OPTS",
 	"EXTRA_ARGS",
@@ -103,11 +103,8 @@ func (e *environment) planConfluentZooKeeper(plan *zooKeeperPlan) error {
 			plan.set(key, value, name)
 		}
 	}
-	var flags []string
-	for _, name := range confluentJVMVariables {
-		flags = append(flags, e.vars[name])
-	}
-	return e.addJVMFlags("KAFKA_OPTS", flags...)
+	plan.script = startscript.ZooKeeperServerStart
+	return nil
 }
 
 // refuseZooKeeperTemplate fails if the template from which Confluent's image takes its settings is mounted,

@@ -16,6 +16,7 @@ import (
 	"time"
 
 	"github.com/kalda/kalda/internal/tool/cli"
+	"github.com/kalda/kalda/internal/tool/startscript"
 )
 
 func printenv(env *cli.Env, names []string) int {
@@ -50,7 +51,7 @@ func TestZKEnv(t *testing.T) {
 		check(t, os.Mkdir(dir, 0o700))
 		check(t, os.WriteFile(filepath.Join(dir, "zookeeper-env.sh"), []byte("SERVER_JVMFLAGS=-Da=1"), 0o600))
 		check(t, os.WriteFile(filepath.Join(dir, "java.env"), []byte(text), 0o600))
-		out, err := command(t, executablePath(), "printenv", "--config", dir, "SERVER_JVMFLAGS", "JVMFLAGS").CombinedOutput()
+		out, err := command(t, startscript.Executable(), "printenv", "--config", dir, "SERVER_JVMFLAGS", "JVMFLAGS").CombinedOutput()
 		if !strings.Contains(string(out), want) || (err != nil) != strings.HasPrefix(want, "java.env") {
 			t.Errorf("%q: %v, %q; want %q", text, err, out, want)
 		}
@@ -90,7 +91,7 @@ func TestSignals(t *testing.T) {
 	} {
 		t.Run(c.name, func(t *testing.T) {
 			dir := t.TempDir()
-			cmd := command(t, append([]string{c.launcher, executablePath(), "server"}, nodeArgs(dir)...)...)
+			cmd := command(t, append([]string{c.launcher, startscript.Executable(), "server"}, nodeArgs(dir)...)...)
 			out, err := cmd.StdoutPipe()
 			check(t, errors.Join(err, cmd.Start()))
 			lines := bufio.NewScanner(out)

@@ -1,13 +1,12 @@
 package daemon
 
 import (
-	"cmp"
 	"fmt"
-	"path/filepath"
 	"strings"
 
 	"github.com/kalda/kalda/internal/tool/cli"
 	"github.com/kalda/kalda/internal/tool/serve"
+	"github.com/kalda/kalda/internal/tool/startscript"
 )
 
 const serverUsage = `USAGE: kalda server [server.properties] [--override property=value]*
@@ -22,10 +21,10 @@ A second node on this machine, in another folder, needs ports of its own:
 `
 
 const serverStartUsage = `USAGE: kafka-server-start [-daemon] server.properties [--override property=value]*
-  -daemon                     run in the background, and log to logs/server.log
-                              (set LOG_DIR to use another folder)
+  -daemon                     run in the background
   --override property=value   override one property of the file; repeatable
   --version                   print the version
+The log is also written to logs/server.log; set LOG_DIR to use another folder.
 `
 
 // startArgs is a parsed `kalda server` or kafka-server-start command line.
@@ -99,6 +98,9 @@ func ServerStart(env *cli.Env, args []string) int {
 		fmt.Fprint(env.Err, serverStartUsage)
 		return 1
 	}
+	if !selectScript(env, startscript.KafkaServerStart) {
+		return 1
+	}
 	if s.inBackground {
 		return startInBackground(env, s)
 	}
@@ -140,8 +142,7 @@ func startInBackground(env *cli.Env, s startArgs) int {
 	for _, o := range s.overrides {
 		args = append(args, "--override", o)
 	}
-	dir := cmp.Or(env.Getenv("LOG_DIR"), installationPath("logs"))
-	files := serve.LogFiles{Out: filepath.Join(dir, "kafkaServer.out"), Log: filepath.Join(dir, "server.log")}
+	files := backgroundFiles(env, startscript.KafkaServerStart)
 	pid, started, err := serve.Spawn(files, args...)
 	if err != nil {
 		fmt.Fprintf(env.Err, "kalda: %v\n", err)
@@ -152,4 +153,18 @@ func startInBackground(env *cli.Env, s startArgs) int {
 		fmt.Fprintln(env.Err, "The node is not serving requests yet: it is waiting for the controllers or recovering its logs.")
 	}
 	return 0
+}
+
+// selectScript tells the server which script starts it, and reports whether that worked.
+func selectScript(env *cli.Env, script startscript.Script) bool {
+	err := script.Select()
+	if err != nil {
+		fmt.Fprintf(env.Err, "kalda: %v\n", err)
+	}
+	return err == nil
+}
+
+func backgroundFiles(env *cli.Env, script startscript.Script) serve.LogFiles {
+	out, log := script.BackgroundFiles(env.Getenv)
+	return serve.LogFiles{Out: out, Log: log}
 }

@@ -9,6 +9,7 @@ import (
 	"github.com/kalda/kalda/internal/disk/zklog"
 	"github.com/kalda/kalda/internal/tool/cli"
 	"github.com/kalda/kalda/internal/tool/serve"
+	"github.com/kalda/kalda/internal/tool/startscript"
 )
 
 const zkCleanupUsage = `Usage:
@@ -26,7 +27,7 @@ func ZKCleanup(env *cli.Env, args []string) int {
 		dirs, args = append(dirs, args[0]), args[1:]
 	}
 	if len(dirs) == 0 && len(args) == 2 {
-		z, _, err := serve.LoadZooKeeper([]string{zooCfgPath(env, "")}, env.Getenv)
+		z, _, err := serve.LoadZooKeeper(startscript.ZKServer, []string{zooCfgPath(env, "")}, env.Getenv)
 		if err != nil {
 			fmt.Fprintln(env.Err, err)
 			return 1

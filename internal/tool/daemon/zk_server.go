@@ -10,7 +10,6 @@ import (
 	"io"
 	"net"
 	"os"
-	"os/user"
 	"path/filepath"
 	"strconv"
 	"strings"
@@ -25,6 +24,7 @@ import (
 	"github.com/kalda/kalda/internal/tool/cli"
 	"github.com/kalda/kalda/internal/tool/container/scratch"
 	"github.com/kalda/kalda/internal/tool/serve"
+	"github.com/kalda/kalda/internal/tool/startscript"
 	"github.com/kalda/kalda/internal/version"
 )
 
@@ -65,6 +65,9 @@ func ZKServer(env *cli.Env, args []string) int {
 	case "start":
 		return z.start()
 	case "start-foreground":
+		if !z.selectScript() {
+			return 1
+		}
 		return ServeZooKeeper(env, []string{z.configFile})
 	case "stop":
 		return z.stop()
@@ -85,39 +88,27 @@ func ZKServer(env *cli.Env, args []string) int {
 		fmt.Fprintln(env.Out, "Nothing to upgrade: a data directory of any 3.x release is read as it is.")
 		return 0
 	case "print-cmd":
-		fmt.Fprintf(env.Out, "%q zookeeper %q > %q 2>&1 < /dev/null\n", executablePath(), z.configFile, z.logFiles().Out)
+		out, _ := startscript.ZKServer.BackgroundFiles(env.Getenv)
+		fmt.Fprintf(env.Out, "%q zookeeper %q > %q 2>&1 < /dev/null\n", startscript.Executable(), z.configFile, out)
 		return 0
 	}
 	fmt.Fprintf(env.Err, "Usage: %s [--config <conf-dir>] %s\n", env.Name, ZKServerActions)
 	return 1
 }
 
-func executablePath() string {
-	exe, err := os.Executable()
-	if err != nil {
-		return "kalda"
-	}
-	return exe
-}
-
 func (z *zkServerRun) loadConfig() (*zoocfg.Config, error) {
-	zoo, _, err := serve.LoadZooKeeper([]string{z.configFile}, z.env.Getenv)
+	zoo, _, err := serve.LoadZooKeeper(startscript.ZKServer, []string{z.configFile}, z.env.Getenv)
 	return zoo, err
 }
 
-// logFiles returns the log files, with the names that Apache's script uses.
-func (z *zkServerRun) logFiles() serve.LogFiles {
-	dir := cmp.Or(z.env.Getenv("ZOO_LOG_DIR"), installationPath("logs"))
-	account := "unknown"
-	if u, err := user.Current(); err == nil {
-		account = u.Username
+// selectScript tells the server its script, and the folder of its logging configuration. The container's
+// entry point may already have selected the script of the image that it imitates.
+func (z *zkServerRun) selectScript() bool {
+	if err := os.Setenv("ZOOCFGDIR", z.env.Getenv("ZOOCFGDIR")); err != nil {
+		fmt.Fprintf(z.env.Err, "kalda: %v\n", err)
+		return false
 	}
-	host, _ := os.Hostname()
-	name := "zookeeper-" + account + "-server-" + host
-	return serve.LogFiles{
-		Out: filepath.Join(dir, name+".out"),
-		Log: filepath.Join(dir, cmp.Or(z.env.Getenv("ZOO_LOG_FILE"), name+".log")),
-	}
+	return selectScript(z.env, startscript.Selected(z.env.Getenv, startscript.ZKServer))
 }
 
 // pidFile returns ZOOPIDFILE, or else the path of the pid file in the data directory.
@@ -164,6 +155,9 @@ func isZombie(pid int) bool {
 }
 
 func (z *zkServerRun) start() int {
+	if !z.selectScript() {
+		return 1
+	}
 	fmt.Fprint(z.env.Out, "Starting zookeeper ... ")
 	file, err := z.pidFile()
 	if err != nil {
@@ -175,7 +169,7 @@ func (z *zkServerRun) start() int {
 		fmt.Fprintf(z.env.Out, "already running as process %d.\n", pid)
 		return 1
 	}
-	pid, _, err := serve.Spawn(z.logFiles(), "zookeeper", z.configFile)
+	pid, _, err := serve.Spawn(backgroundFiles(z.env, startscript.ZKServer), "zookeeper", z.configFile)
 	if err != nil {
 		fmt.Fprintln(z.env.Out, "FAILED TO START")
 		fmt.Fprintln(z.env.Err, err)

@@ -8,15 +8,19 @@ import (
 
 	"github.com/kalda/kalda/internal/config/zoocfg"
 	"github.com/kalda/kalda/internal/security/certs"
-	"github.com/kalda/kalda/internal/security/jaas"
 	"github.com/kalda/kalda/internal/security/zkauth"
+	"github.com/kalda/kalda/internal/tool/startscript"
 )
 
 // statusTLSConfig configures the connection to secureClientPort from CLIENT_JVMFLAGS and JVMFLAGS, as
 // Apache's script does. If these name neither a key store nor a trust store, it uses the server's own TLS
 // settings, and accepts only the certificate in the server's key store.
 func (z *zkServerRun) statusTLSConfig(zoo *zoocfg.Config, host string) (*tls.Config, error) {
-	flags := jaas.SystemProperties(z.env.Getenv("CLIENT_JVMFLAGS"), z.env.Getenv("JVMFLAGS"))
+	java, err := startscript.ZKCli.Read(z.env.Getenv)
+	if err != nil {
+		return nil, err
+	}
+	flags := java.Properties()
 	options, err := zkauth.TLSOptions("zookeeper.ssl.", func(key string) string { return flags[key] })
 	useServerStore := err == nil && options.KeyStore.IsZero() && options.TrustStore.IsZero()
 	if useServerStore {
@@ -25,6 +29,7 @@ func (z *zkServerRun) statusTLSConfig(zoo *zoocfg.Config, host string) (*tls.Con
 	if err := cmp.Or(err, certs.CheckSystemProperties(flags)); err != nil {
 		return nil, err
 	}
+	options.JVM = certs.JVMSettingsOf(flags)
 	provider, err := certs.New(options)
 	if err != nil {
 		return nil, err

@@ -11,7 +11,8 @@ const zooKeeperUsage = `Usage: zookeeper [zoo.cfg]
 
 Starts a ZooKeeper server and runs until it is stopped with Ctrl-C or a signal. Without arguments it
 listens on port 2181 and keeps its data in ./data-zookeeper.
-System properties (-Dzookeeper.*) are read from KAFKA_OPTS, SERVER_JVMFLAGS and JVMFLAGS.
+System properties (-Dzookeeper.*) are read from KAFKA_OPTS, SERVER_JVMFLAGS, JVMFLAGS and the other
+variables that Apache's scripts pass to Java.
 `
 
 // ServeZooKeeper starts a ZooKeeper server. It takes the same arguments as Apache's server.

@@ -10,6 +10,7 @@ import (
 
 	"github.com/kalda/kalda/internal/tool/cli"
 	"github.com/kalda/kalda/internal/tool/serve"
+	"github.com/kalda/kalda/internal/tool/startscript"
 )
 
 // ZooKeeperServerStart is zookeeper-server-start, the script that Kafka's download had until 3.9.
@@ -22,11 +23,13 @@ func ZooKeeperServerStart(env *cli.Env, args []string) int {
 		fmt.Fprintln(env.Err, "USAGE: zookeeper-server-start [-daemon] zookeeper.properties")
 		return 1
 	}
+	if !selectScript(env, startscript.ZooKeeperServerStart) {
+		return 1
+	}
 	if !inBackground {
 		return env.Servers.RunZooKeeper(args)
 	}
-	dir := cmp.Or(env.Getenv("LOG_DIR"), installationPath("logs"))
-	files := serve.LogFiles{Out: filepath.Join(dir, "zookeeper.out"), Log: filepath.Join(dir, "zookeeper.log")}
+	files := backgroundFiles(env, startscript.ZooKeeperServerStart)
 	pid, _, err := serve.Spawn(files, append([]string{"zookeeper"}, args...)...)
 	if err != nil {
 		fmt.Fprintf(env.Err, "kalda: %v\n", err)
@@ -72,6 +75,9 @@ func isZooKeeperCommandLine(words []string) bool {
 	switch strings.TrimSuffix(filepath.Base(words[0]), ".sh") {
 	case "zookeeper", "zookeeper-server-start":
 		return !slices.Contains(words, "-daemon")
+	case "kafka-run-class", "run-class":
+		options, rest := startscript.ParseRunClass(words[1:])
+		return !options.InBackground && len(rest) > 0 && strings.HasSuffix(rest[0], ".QuorumPeerMain")
 	case "zkServer":
 		return slices.Contains(words, "start-foreground")
 	}

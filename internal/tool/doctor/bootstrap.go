@@ -1,6 +1,7 @@
 package doctor
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"slices"
@@ -9,10 +10,9 @@ import (
 
 	"github.com/twmb/franz-go/pkg/kmsg"
 
-	"github.com/kalda/kalda/internal/config/schema"
 	"github.com/kalda/kalda/internal/kafka/authn"
 	"github.com/kalda/kalda/internal/peer"
-	"github.com/kalda/kalda/internal/security/jaas"
+	"github.com/kalda/kalda/internal/tool/startscript"
 	"github.com/kalda/kalda/internal/transport"
 )
 
@@ -105,7 +105,9 @@ func (x *examination) servesMetadata(ctx context.Context, s *bootstrapServer) bo
 // securitySettingsToTry returns the security settings to try: those of --command-config if it is given, and
 // otherwise plaintext followed by the node's own inter-broker settings.
 func (x *examination) securitySettingsToTry() ([]*authn.Client, error) {
-	client, err := authn.NewClient(x.options.Client, jaas.SystemProperties(schema.KafkaJVMFlags(x.host.Getenv)))
+	jvm, flagsErr := startscript.KafkaTool.Read(x.host.Getenv)
+	client, err := authn.NewClient(x.options.Client, jvm.Properties())
+	err = cmp.Or(flagsErr, err)
 	if err != nil {
 		return nil, err
 	}

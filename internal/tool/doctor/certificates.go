@@ -5,11 +5,9 @@ import (
 	"slices"
 
 	"github.com/kalda/kalda/internal/config"
-	"github.com/kalda/kalda/internal/config/schema"
 	"github.com/kalda/kalda/internal/config/setting"
 	"github.com/kalda/kalda/internal/kafka/authn"
 	"github.com/kalda/kalda/internal/security/certs"
-	"github.com/kalda/kalda/internal/security/jaas"
 	"github.com/kalda/kalda/internal/zkclient"
 )
 
@@ -17,7 +15,7 @@ import (
 // connecting to controllers or ZooKeeper.
 func (x *examination) checkKafkaCertificates(settings config.Scope) {
 	c := x.cfg
-	properties := jaas.SystemProperties(schema.KafkaJVMFlags(x.host.Getenv))
+	properties := x.systemProperties()
 	for _, l := range slices.Concat(c.BrokerListeners, c.ControllerListeners) {
 		if l.Protocol != config.SSL && l.Protocol != config.SASLSSL {
 			continue

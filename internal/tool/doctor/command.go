@@ -11,9 +11,9 @@ import (
 
 	"github.com/kalda/kalda/internal/config/schema"
 	"github.com/kalda/kalda/internal/tool/cli"
-	"github.com/kalda/kalda/internal/tool/daemon"
 	"github.com/kalda/kalda/internal/tool/kclient"
 	"github.com/kalda/kalda/internal/tool/opt"
+	"github.com/kalda/kalda/internal/tool/startscript"
 )
 
 const about = `Checks a configuration file and its data directories, or a running cluster, and reports each
@@ -126,10 +126,10 @@ func saveBundle(env *cli.Env, r *Report, file string) int {
 // come from zookeeper-env.sh and java.env in that folder. Like zkServer, the doctor never runs such scripts
 // from any other folder.
 func execWithServerFlags(env *cli.Env, file string, args []string) error {
-	dir := daemon.ZKConfigDir(env)
-	if dir == "" || env.Getenv(daemon.ZKEnvSourcedVariable) != "" || !isZooKeeperConfig(file) ||
+	dir := startscript.ZKConfigDir(env.Getenv)
+	if dir == "" || env.Getenv(startscript.ZKEnvSourcedVariable) != "" || !isZooKeeperConfig(file) ||
 		!schema.SameFile(dir, filepath.Dir(file)) {
 		return nil
 	}
-	return daemon.ExecWithZKEnv(dir, append([]string{"doctor"}, args...))
+	return startscript.ExecWithZKEnv(dir, append([]string{"doctor"}, args...))
 }

@@ -177,22 +177,3 @@ func (x *examination) isSingleNode() bool {
 	}
 	return len(x.cfg.Voters) == 1 || len(x.cfg.BootstrapServers) == 1
 }
-
-// jvmVariables are the environment variables that Apache's scripts pass to the JVM, each with its advice.
-var jvmVariables = [...]struct{ name, advice string }{
-	{"KAFKA_HEAP_OPTS", "Heap options are ignored; only -D system properties are read. To limit memory, set kalda.memory.limit."},
-	{"KAFKA_JVM_PERFORMANCE_OPTS", "JVM tuning options are ignored, and need no replacement; only -D system properties are read."},
-	{"KAFKA_GC_LOG_OPTS", "The variable is ignored, and needs no replacement."},
-	{"KAFKA_JMX_OPTS", "There is no JMX. Read the metrics from /metrics on kalda.http.listener."},
-	{"JMX_PORT", "There is no JMX. Read the metrics from /metrics on kalda.http.listener."},
-	{"KAFKA_OPTS", "Only the system properties listed in docs/dev/limits/security.md have an effect. Java agents are ignored."},
-	{"KAFKA_LOG4J_OPTS", "The variable is ignored. To change the log level, set kalda.log.level."},
-}
-
-func (x *examination) checkJVMVariables() {
-	for _, v := range jvmVariables {
-		if x.host.Getenv(v.name) != "" {
-			x.addFinding(Info, "jvm", "environment: "+v.name, v.name+" is set, but Kalda does not run on a JVM", v.advice)
-		}
-	}
-}

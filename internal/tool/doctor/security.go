@@ -7,13 +7,11 @@ import (
 	"path/filepath"
 
 	"github.com/kalda/kalda/internal/config"
-	"github.com/kalda/kalda/internal/config/schema"
 	"github.com/kalda/kalda/internal/config/setting"
 	"github.com/kalda/kalda/internal/core/meta"
 	"github.com/kalda/kalda/internal/disk/survey"
 	"github.com/kalda/kalda/internal/kafka/authn"
 	"github.com/kalda/kalda/internal/kafka/storage"
-	"github.com/kalda/kalda/internal/security/jaas"
 	"github.com/kalda/kalda/internal/transport"
 )
 
@@ -23,7 +21,7 @@ func (x *examination) checkSecurity(ctx context.Context) {
 	defer cancel()
 	var err error
 	x.security, err = authn.NewNode(ctx, authn.NodeConfig{
-		Server: x.cfg, Properties: jaas.SystemProperties(schema.KafkaJVMFlags(x.host.Getenv)), Image: meta.Empty,
+		Server: x.cfg, Properties: x.systemProperties(), Image: meta.Empty,
 		Network: x.host.network(), Log: slog.New(slog.DiscardHandler),
 	})
 	if err == nil && x.cfg.HTTPListener != "" && x.cfg.Bool(setting.KaldaHTTPSSLEnable) {

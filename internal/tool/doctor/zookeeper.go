@@ -18,6 +18,7 @@ import (
 	"github.com/kalda/kalda/internal/disk/zklog"
 	"github.com/kalda/kalda/internal/format/jute"
 	"github.com/kalda/kalda/internal/platform"
+	"github.com/kalda/kalda/internal/tool/startscript"
 	"github.com/kalda/kalda/internal/transport"
 	"github.com/kalda/kalda/internal/web/healthquery"
 	"github.com/kalda/kalda/internal/zkclient"
@@ -26,11 +27,11 @@ import (
 
 // examineZooKeeper examines a zoo.cfg, its data directories and the servers that it lists.
 func (x *examination) examineZooKeeper(ctx context.Context) {
-	if script := zoocfg.IgnoredFlagsScript(x.options.File, x.host.Getenv); script != "" {
+	if script := startscript.IgnoredFlagsScript(x.options.File, x.host.Getenv); script != "" {
 		x.addFinding(Warning, "config", script, "the server flags that this script sets were not checked",
 			"Run the doctor with ZOOCFGDIR="+filepath.Dir(script)+" so that it reads the script.")
 	}
-	z, warnings, err := zoocfg.Load(x.options.File, zoocfg.JVMFlags(x.host.Getenv))
+	z, warnings, err := zoocfg.Load(x.options.File, x.zooKeeperFlags())
 	if err != nil {
 		for _, e := range splitJoinedErrors(err) {
 			x.reportConfigError(e)

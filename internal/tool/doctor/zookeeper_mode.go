@@ -6,13 +6,11 @@ import (
 	"fmt"
 	"log/slog"
 
-	"github.com/kalda/kalda/internal/config/schema"
 	"github.com/kalda/kalda/internal/config/setting"
 	"github.com/kalda/kalda/internal/core/meta"
 	"github.com/kalda/kalda/internal/disk/sidefile"
 	"github.com/kalda/kalda/internal/kafka/storage"
 	"github.com/kalda/kalda/internal/kafka/zkmode/zkbroker"
-	"github.com/kalda/kalda/internal/security/jaas"
 	"github.com/kalda/kalda/internal/zkclient"
 )
 
@@ -24,7 +22,7 @@ func (x *examination) checkZooKeeperMode(ctx context.Context) {
 	}
 	stored := x.storedIdentity()
 	connect := x.cfg.String(setting.ZooKeeperConnect)
-	properties := jaas.SystemProperties(schema.KafkaJVMFlags(x.host.Getenv))
+	properties := x.systemProperties()
 	session, err := zkbroker.SessionConfig(x.cfg, properties, slog.New(slog.DiscardHandler))
 	if err != nil {
 		x.addFinding(Error, "zookeeper", x.keyLocation("zookeeper.*"), err.Error(), "Correct the zookeeper.* settings. The broker does not start until then.")

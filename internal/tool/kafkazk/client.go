@@ -9,11 +9,11 @@ import (
 	"slices"
 	"time"
 
-	"github.com/kalda/kalda/internal/config/schema"
 	"github.com/kalda/kalda/internal/format/jute"
 	"github.com/kalda/kalda/internal/format/znode"
 	"github.com/kalda/kalda/internal/tool/cli"
 	"github.com/kalda/kalda/internal/tool/opt"
+	"github.com/kalda/kalda/internal/tool/startscript"
 	"github.com/kalda/kalda/internal/zkclient"
 )
 
@@ -67,7 +67,11 @@ func TLSFlag() opt.Flag {
 // authenticates. ConnectForTool fails if the cluster has migrated to KRaft, because the znodes then no longer
 // hold its metadata.
 func ConnectForTool(ctx context.Context, env *cli.Env, connect, tlsFile string) (*Client, error) {
-	security, err := zkclient.LoadToolSecurity(schema.KafkaJVMFlags(env.Getenv), tlsFile)
+	jvm, err := startscript.KafkaTool.Read(env.Getenv)
+	if err != nil {
+		return nil, err
+	}
+	security, err := zkclient.LoadToolSecurity(jvm.Flags(), tlsFile)
 	if err != nil {
 		return nil, err
 	}

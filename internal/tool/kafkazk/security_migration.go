@@ -9,10 +9,10 @@ import (
 	"strings"
 	"time"
 
-	"github.com/kalda/kalda/internal/config/schema"
 	"github.com/kalda/kalda/internal/format/znode"
 	"github.com/kalda/kalda/internal/tool/cli"
 	"github.com/kalda/kalda/internal/tool/opt"
+	"github.com/kalda/kalda/internal/tool/startscript"
 	"github.com/kalda/kalda/internal/zkclient"
 )
 
@@ -45,8 +45,11 @@ func SecurityMigration(env *cli.Env, args []string) int {
 func migrateACLs(ctx context.Context, env *cli.Env, o *opt.Options) error {
 	sessionMs, sessionErr := o.Int("zookeeper.session.timeout", 30000)
 	connectMs, connectErr := o.Int("zookeeper.connection.timeout", 30000)
-	security, err := zkclient.LoadToolSecurity(schema.KafkaJVMFlags(env.Getenv),
-		o.ValueOr("zk-tls-config-file", ""))
+	jvm, err := startscript.KafkaTool.Read(env.Getenv)
+	if err != nil {
+		return err
+	}
+	security, err := zkclient.LoadToolSecurity(jvm.Flags(), o.ValueOr("zk-tls-config-file", ""))
 	if err := cmp.Or(sessionErr, connectErr, err); err != nil {
 		return err
 	}

@@ -13,18 +13,21 @@ import (
 	"github.com/twmb/franz-go/pkg/kgo"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
-	"github.com/kalda/kalda/internal/config/schema"
 	"github.com/kalda/kalda/internal/kafka/authn"
 	"github.com/kalda/kalda/internal/peer"
-	"github.com/kalda/kalda/internal/security/jaas"
 	"github.com/kalda/kalda/internal/tool/cli"
+	"github.com/kalda/kalda/internal/tool/startscript"
 	"github.com/kalda/kalda/internal/transport"
 )
 
 // LoadSecurity returns a client's TLS and SASL setup. It reads security.protocol, the ssl. and sasl. keys,
 // and the JAAS file that KAFKA_OPTS names.
 func LoadSecurity(env *cli.Env, p Props) (*authn.Client, error) {
-	client, err := authn.NewClient(p, jaas.SystemProperties(schema.KafkaJVMFlags(env.Getenv)))
+	jvm, err := startscript.KafkaTool.Read(env.Getenv)
+	if err != nil {
+		return nil, configError("%s", err)
+	}
+	client, err := authn.NewClient(p, jvm.Properties())
 	if err != nil {
 		return nil, configError("%s", err)
 	}

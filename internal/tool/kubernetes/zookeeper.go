@@ -10,8 +10,9 @@ import (
 	"strconv"
 	"strings"
 
-	"github.com/kalda/kalda/internal/config/zoocfg"
 	"github.com/kalda/kalda/internal/disk/vfs"
+	"github.com/kalda/kalda/internal/tool/serve"
+	"github.com/kalda/kalda/internal/tool/startscript"
 )
 
 // ensembleSizeFile lies beside myid, and holds the number of servers at the volume's first start.
@@ -35,7 +36,7 @@ func (in *invocation) runZooKeeper() (exitCode int, err error) {
 		return 0, err
 	}
 	if in.options.Has("check") {
-		_, warnings, err := zoocfg.Load(file, zoocfg.JVMFlags(in.env.Getenv))
+		_, warnings, err := serve.LoadZooKeeper(startscript.KaldaZooKeeper, []string{file}, in.env.Getenv)
 		in.warn(warnings...)
 		return 0, err
 	}

@@ -5,10 +5,10 @@ import (
 	"fmt"
 	"strings"
 
-	"github.com/kalda/kalda/internal/config/schema"
 	"github.com/kalda/kalda/internal/disk/vfs"
 	"github.com/kalda/kalda/internal/tool/cli"
 	"github.com/kalda/kalda/internal/tool/opt"
+	"github.com/kalda/kalda/internal/tool/startscript"
 	"github.com/kalda/kalda/internal/transport"
 )
 
@@ -46,12 +46,17 @@ func Command(env *cli.Env, args []string) int {
 	if err := checkOptions(o); err != nil {
 		return env.PrintUsageError(spec(), err.Error())
 	}
+	jvm, err := startscript.KaldaServer.Read(env.Getenv)
+	if err != nil {
+		fmt.Fprintln(env.Err, "kalda migrate:", err)
+		return 1
+	}
 	err = run(context.Background(), options{
 		files: o.Positional, secretFromFiles: o.AllValues("secret-from"),
 		rollback: o.ValueOr("to", "") == "zookeeper",
 		dryRun:   o.Has("dry-run"), controllersOption: strings.Join(o.AllValues("controllers"), ","),
 		dedicated: o.Has("dedicated"), overrides: o.AllValues("override"), outputDir: o.ValueOr("output-dir", ""),
-		fs: vfs.OS(), network: transport.OS(), jvmFlags: schema.KafkaJVMFlags(env.Getenv), out: env.Out,
+		fs: vfs.OS(), network: transport.OS(), jvmFlags: jvm.Flags(), out: env.Out,
 		onRefused: cli.WarnZooKeeperRefused(env.Err), onWaiting: cli.WarnZooKeeperWaiting(env.Err),
 	})
 	if err != nil {

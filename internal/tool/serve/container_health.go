@@ -12,6 +12,7 @@ import (
 	"runtime"
 	"sync/atomic"
 
+	"github.com/kalda/kalda/internal/tool/startscript"
 	"github.com/kalda/kalda/internal/web"
 )
 
@@ -42,7 +43,7 @@ type containerHealth struct {
 
 // open must be called after the server has bound its own ports, which may include the default one.
 func (h *containerHealth) open(hasHTTPListener bool, log *slog.Logger) {
-	if os.Getenv(ContainerVariable) == "" || runtime.GOOS != "linux" {
+	if os.Getenv(startscript.ContainerVariable) == "" || runtime.GOOS != "linux" {
 		return
 	}
 	listen := func(network, addr string, ready func() error) {

@@ -17,6 +17,7 @@ import (
 	"github.com/kalda/kalda/internal/node"
 	"github.com/kalda/kalda/internal/node/localcluster"
 	"github.com/kalda/kalda/internal/obs"
+	"github.com/kalda/kalda/internal/tool/startscript"
 )
 
 // MaxDevNodes is the largest cluster that Dev runs.
@@ -67,7 +68,7 @@ func withOwnRegistryPort(overrides []string, id int) []string {
 // runKafkaAndZooKeeper runs one Kafka node and one standalone ZooKeeper server. The node has its built-in
 // configuration, and so does the ZooKeeper server if zkArgs is empty.
 func (p *process) runKafkaAndZooKeeper(zkArgs, overrides []string) int {
-	cfg, warnings, err := LoadZooKeeper(zkArgs, p.getenv)
+	cfg, warnings, err := LoadZooKeeper(startscript.ZKServer, zkArgs, p.getenv)
 	if err != nil {
 		fmt.Fprintln(p.errOut, err)
 		return 1
@@ -107,6 +108,11 @@ func openCluster(c *localcluster.Folder, overrides []string) error {
 func (p *process) clusterStarters(
 	c *localcluster.Folder, overrides []string, log *slog.Logger,
 ) ([]starter, error) {
+	scriptWarnings, err := p.followScript(startscript.KaldaServer)
+	if err != nil {
+		return nil, err
+	}
+	logWarnings(log, scriptWarnings)
 	if err := openCluster(c, overrides); err != nil {
 		return nil, err
 	}
@@ -131,7 +137,7 @@ func (p *process) clusterStarters(
 		if err != nil {
 			return nil, err
 		}
-		zoo, warnings, err := LoadZooKeeper([]string{zooFile}, p.getenv)
+		zoo, warnings, err := LoadZooKeeper(startscript.ZKServer, []string{zooFile}, p.getenv)
 		if err != nil {
 			return nil, err
 		}

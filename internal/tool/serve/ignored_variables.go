@@ -6,11 +6,8 @@ import (
 
 	"github.com/kalda/kalda/internal/config"
 	"github.com/kalda/kalda/internal/config/imageenv"
+	"github.com/kalda/kalda/internal/tool/startscript"
 )
-
-// ContainerVariable is the environment variable that `kalda container` sets. That command applies the
-// configuration variables of Apache's Docker images, so the server must not warn that they are ignored.
-const ContainerVariable = "KALDA_CONTAINER"
 
 // kafkaVariableWarnings returns a warning if the environment has configuration variables of Apache Kafka's
 // Docker image, which this process ignores.
@@ -36,7 +33,7 @@ func zooKeeperVariableWarnings(environ []string) []string {
 }
 
 func ignoredVariableWarnings(vars imageenv.Variables, names []string) []string {
-	if len(names) == 0 || vars[ContainerVariable] != "" {
+	if len(names) == 0 || vars[startscript.ContainerVariable] != "" {
 		return nil
 	}
 	return []string{"ignoring " + strings.Join(names, ", ") + ": only `kalda container` reads these variables"}

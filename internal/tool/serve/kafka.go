@@ -11,11 +11,10 @@ import (
 	"time"
 
 	"github.com/kalda/kalda/internal/config"
-	"github.com/kalda/kalda/internal/config/schema"
 	"github.com/kalda/kalda/internal/kafka/storage"
 	"github.com/kalda/kalda/internal/node"
 	"github.com/kalda/kalda/internal/obs"
-	"github.com/kalda/kalda/internal/security/jaas"
+	"github.com/kalda/kalda/internal/tool/startscript"
 )
 
 // Kafka runs a node and returns the exit code. Without a file it runs the built-in configuration in ./data,
@@ -27,14 +26,16 @@ func Kafka(file string, overrides []string) int {
 
 // runKafka runs a node, and other servers beside it.
 func (p *process) runKafka(file string, overrides []string, others ...starter) int {
+	scriptWarnings, scriptErr := p.followScript(startscript.Selected(p.getenv, startscript.KaldaServer))
 	cfg, warnings, err := loadKafka(file, overrides)
-	if err != nil {
+	if err := cmp.Or(scriptErr, err); err != nil {
 		fmt.Fprintln(p.errOut, err)
 		return 1
 	}
 	logs := obs.NewLogs(p.out, cfg.LogLevel())
 	log := logs.Named("node")
 	logWarnings(log, append(warnings, kafkaVariableWarnings(os.Environ())...))
+	logWarnings(log, scriptWarnings)
 	limit := limitKafkaMemory(cfg, log)
 	keepCodeInMemory(limit, log)
 	p.zooKeeperMemory = limit / devZooKeeperDivisor
@@ -60,7 +61,7 @@ func (p *process) kafkaStarter(o node.Options) starter {
 				p.localCluster.kafkaOpened.arriveAndWait(ctx)
 			}
 		}
-		o.Properties = jaas.SystemProperties(schema.KafkaJVMFlags(os.Getenv))
+		o.Properties = p.systemProperties
 		o.ZooKeeper = p.zooKeeperSource
 		n, err := node.Start(ctx, o)
 		if err != nil {

@@ -56,6 +56,8 @@ type process struct {
 	banner      string    // printed when all servers have started, after each server's banner
 	statePipe   io.Writer // in the background, the pipe on which Spawn waits; else nil
 
+	systemProperties map[string]string // from the start script's variables
+
 	health          containerHealth
 	localCluster    *localServers // nil unless the process holds a whole cluster
 	zooKeeperMemory memory.Limit  // of each ZooKeeper server; set before the servers start

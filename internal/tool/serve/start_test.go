@@ -10,6 +10,7 @@ import (
 	"testing"
 
 	"github.com/kalda/kalda/internal/node"
+	"github.com/kalda/kalda/internal/tool/startscript"
 )
 
 func testProcess(out, errs io.Writer) *process {
@@ -73,7 +74,7 @@ func TestKafka_FailedStartGivesAdvice(t *testing.T) {
 // folders.
 func TestDev_DataDirectoriesAreSeparate(t *testing.T) {
 	kafka, _, err1 := loadKafka("", nil)
-	zoo, _, err2 := LoadZooKeeper(nil, func(string) string { return "" })
+	zoo, _, err2 := LoadZooKeeper(startscript.KaldaZooKeeper, nil, func(string) string { return "" })
 	if err := errors.Join(err1, err2); err != nil {
 		t.Fatal(err)
 	}

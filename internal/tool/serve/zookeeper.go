@@ -15,6 +15,7 @@ import (
 	"github.com/kalda/kalda/internal/config/zoocfg"
 	"github.com/kalda/kalda/internal/node/zkconsole"
 	"github.com/kalda/kalda/internal/obs"
+	"github.com/kalda/kalda/internal/tool/startscript"
 	"github.com/kalda/kalda/internal/zookeeper/ensemble"
 )
 
@@ -33,23 +34,31 @@ func ZooKeeper(args []string) int {
 }
 
 func (p *process) runZooKeeper(args []string) int {
-	cfg, warnings, err := LoadZooKeeper(args, p.getenv)
-	if err != nil {
+	script := startscript.Selected(p.getenv, startscript.KaldaZooKeeper)
+	scriptWarnings, scriptErr := p.followScript(script)
+	cfg, warnings, err := LoadZooKeeper(script, args, p.getenv)
+	if err := cmp.Or(scriptErr, err); err != nil {
 		fmt.Fprintf(p.errOut, "Invalid config, exiting abnormally\n%v\n", err)
 		return exitInvalidConfig
 	}
 	if len(args) == 0 {
 		p.defaultConsoleAddr = defaultZooKeeperConsole
 	}
-	log := zooKeeperLog(obs.NewLogs(p.out, slog.LevelInfo), warnings)
+	log := zooKeeperLog(obs.NewLogs(p.out, slog.LevelInfo), append(warnings, scriptWarnings...))
 	p.zooKeeperMemory = limitZooKeeperMemory(cfg, log)
 	return p.run(log, p.zooKeeperStarter(cfg, log))
 }
 
-// LoadZooKeeper reads the configuration that arguments and environment give, as Apache's zkServer.sh does.
+// LoadZooKeeper reads the configuration that arguments and environment give under a start script.
 // The second result holds warnings about the configuration.
-func LoadZooKeeper(args []string, getenv func(string) string) (*zoocfg.Config, []string, error) {
-	flags := zoocfg.JVMFlags(getenv)
+func LoadZooKeeper(
+	script startscript.Script, args []string, getenv func(string) string,
+) (*zoocfg.Config, []string, error) {
+	java, err := script.ReadServer(getenv)
+	if err != nil {
+		return nil, nil, err
+	}
+	flags := java.Flags()
 	if len(args) == 0 {
 		// The folder is not inside ./data, because Apache's broker refuses a log directory with a folder that is
 		// not a partition.
@@ -59,8 +68,8 @@ func LoadZooKeeper(args []string, getenv func(string) string) (*zoocfg.Config, [
 		return zoocfg.FromArgs(args, flags)
 	}
 	cfg, warnings, err := zoocfg.Load(args[0], flags)
-	if script := zoocfg.IgnoredFlagsScript(args[0], getenv); script != "" {
-		warnings = append(warnings, script+": the flags in this script are ignored; to apply them, start the server with zkServer and pass this folder as --config")
+	if file := startscript.IgnoredFlagsScript(args[0], getenv); file != "" {
+		warnings = append(warnings, file+": the flags in this script are ignored; to apply them, start the server with zkServer and pass this folder as --config")
 	}
 	return cfg, warnings, err
 }

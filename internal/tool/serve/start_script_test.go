@@ -1,0 +1,46 @@
+package serve
+
+import (
+	"bytes"
+	"fmt"
+	"log/slog"
+	"os"
+	"path/filepath"
+	"strings"
+	"testing"
+
+	"github.com/kalda/kalda/internal/obs"
+	"github.com/kalda/kalda/internal/tool/startscript"
+)
+
+func TestLogCopiesGetTheirLinesOnce(t *testing.T) {
+	t.Chdir(t.TempDir())
+	stdout, _ := createLog("stdout")
+	copies, err := openLogCopies([]startscript.LogFile{
+		{Path: "all"}, {Path: "./all"}, {Path: "stdout"}, {Path: "all/unwritable"}, {Path: os.DevNull},
+		{Path: "warnings", Threshold: "WARN"}, {Path: "acls", Prefix: "[authorizer] "},
+	}, []os.FileInfo{stdout})
+	if err == nil {
+		t.Error("the unwritable file is not reported")
+	}
+	logs := obs.NewLogs(copies, slog.LevelInfo)
+	logs.Named("authorizer").Info("a")
+	logs.Named("node").Warn("b")
+	logs.Named("node").Error("c")
+	for path, want := range map[string]int{"all": 3, "warnings": 2, "acls": 1, "stdout": 0} {
+		if text, _ := os.ReadFile(path); bytes.Count(text, []byte("\n")) != want {
+			t.Errorf("%s has %q, want %d lines", path, text, want)
+		}
+	}
+}
+
+func TestAnUnwritableLogFolderOnlyWarns(t *testing.T) {
+	env := map[string]string{"LOG_DIR": filepath.Join(os.Args[0], "logs")}
+	var console strings.Builder
+	p := &process{out: &console, getenv: func(name string) string { return env[name] }}
+	warnings, err := p.followScript(startscript.KafkaServerStart)
+	fmt.Fprint(p.out, "a")
+	if err != nil || len(warnings) != 1 || console.String() != "a" {
+		t.Errorf("%v, %q, %q", err, warnings, console.String())
+	}
+}

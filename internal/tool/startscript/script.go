@@ -1,0 +1,164 @@
+// Package startscript is the model of Apache's start scripts. Given an environment, it says which flags a
+// script would pass to Java, where the log would be, and what Kalda cannot do. The servers, the tools, the
+// container image and the doctor all read those variables through it.
+//
+// A [Script] lists its variables in the order of Java's command line, where a later flag overrides an earlier
+// one. [Script.Read] returns that command line as a [Command].
+package startscript
+
+import (
+	"os"
+	"os/exec"
+	"path/filepath"
+	"slices"
+	"strings"
+)
+
+// Script is a way to start a server or a tool.
+type Script string
+
+// Apache's scripts. Confluent's have the same names and variables.
+const (
+	KafkaServerStart     Script = "kafka-server-start"
+	ZooKeeperServerStart Script = "zookeeper-server-start"
+	KafkaTool            Script = "kafka-run-class" // and every tool in Kafka's download
+	ZKServer             Script = "zkServer"
+	ZKCli                Script = "zkCli"
+)
+
+// Kalda's own commands. Each reads the variables of all scripts that it can replace, and no logging
+// configuration. The doctor assumes them, because it cannot know how a server is started.
+const (
+	KaldaServer    Script = "server"
+	KaldaZooKeeper Script = "zookeeper"
+)
+
+// debugVariable counts only if KAFKA_DEBUG is set.
+const debugVariable = "JAVA_DEBUG_OPTS"
+
+// variables returns the variables that hold flags, in order. The foreign ones among them belong to the other
+// project's script for ZooKeeper. Apache's script ignores them, but Kalda's releases have always read them.
+func (s Script) variables() (all, foreign []string) {
+	runClass := []string{
+		"KAFKA_HEAP_OPTS", "KAFKA_JVM_PERFORMANCE_OPTS", "KAFKA_GC_LOG_OPTS", "KAFKA_JMX_OPTS",
+		"KAFKA_LOG4J_OPTS", debugVariable, "KAFKA_OPTS",
+	}
+	serverStart := slices.Concat(runClass, []string{"EXTRA_ARGS"})
+	zkServer := []string{"SERVER_JVMFLAGS", "JVMFLAGS"}
+	switch s {
+	case KafkaTool:
+		return runClass, nil
+	case KafkaServerStart, KaldaServer:
+		return serverStart, nil
+	case ZooKeeperServerStart:
+		return slices.Concat(serverStart, zkServer), zkServer
+	case KaldaZooKeeper:
+		return slices.Concat(serverStart, zkServer), nil
+	case ZKServer:
+		foreign = []string{"KAFKA_OPTS"}
+		return slices.Concat(foreign, zkServer), foreign
+	case ZKCli:
+		return []string{"CLIENT_JVMFLAGS", "JVMFLAGS"}, nil
+	}
+	panic("startscript: unknown script " + string(s))
+}
+
+func (s Script) startsZooKeeper() bool {
+	return s == ZooKeeperServerStart || s == ZKServer || s == KaldaZooKeeper
+}
+
+// Select keeps its choice in these variables, so that it reaches a server in the background, and outlives
+// ExecWithZKEnv.
+const (
+	scriptVariable = "KALDA_START_SCRIPT"
+	homeVariable   = "KALDA_START_SCRIPT_HOME"
+)
+
+// Select records that this process, or its child, starts a server on behalf of the script.
+func (s Script) Select() error {
+	if err := os.Setenv(scriptVariable, string(s)); err != nil {
+		return err
+	}
+	return os.Setenv(homeVariable, s.home(os.Args[0]))
+}
+
+// Selected returns the script that Select has recorded for the fallback's kind of server, or the fallback.
+func Selected(getenv func(string) string, fallback Script) Script {
+	s := Script(getenv(scriptVariable))
+	isServerScript := s == KafkaServerStart || s.startsZooKeeper()
+	if isServerScript && s.startsZooKeeper() == fallback.startsZooKeeper() {
+		return s
+	}
+	return fallback
+}
+
+// home returns the folder that holds bin, config and logs. If this program was called through a link with the
+// script's name, that is the link's installation.
+func (s Script) home(called string) string {
+	if strings.TrimSuffix(filepath.Base(called), ".sh") == string(s) {
+		if link, err := exec.LookPath(called); err == nil {
+			return filepath.Join(filepath.Dir(link), "..")
+		}
+	}
+	return installationPath("")
+}
+
+// Executable returns the path of this binary.
+func Executable() string {
+	exe, err := os.Executable()
+	if err != nil {
+		return "kalda"
+	}
+	return exe
+}
+
+// installationPath returns the path of a folder beside the bin folder that this binary is in.
+func installationPath(name string) string {
+	return filepath.Join(filepath.Dir(filepath.Dir(Executable())), name)
+}
+
+// RunClassOptions are the arguments of kafka-run-class that precede the class. Kafka's start scripts take
+// them from EXTRA_ARGS.
+type RunClassOptions struct {
+	InBackground bool
+	Name         string   // of the file NAME.out
+	Flags        []string // for Java
+}
+
+// ParseRunClass splits the arguments of kafka-run-class. rest begins with the class.
+func ParseRunClass(args []string) (o RunClassOptions, rest []string) {
+	for ; len(args) > 0; args = args[1:] {
+		switch arg := args[0]; {
+		case arg == "-daemon":
+			o.InBackground = true
+		case arg == "-loggc":
+		case arg == "-name" && len(args) > 1:
+			args = args[1:]
+			o.Name = args[0]
+		case hasAnyPrefix(arg, "-D", "-X", "-javaagent:", "@"):
+			o.Flags = append(o.Flags, arg)
+		default:
+			return o, args
+		}
+	}
+	return o, nil
+}
+
+// Export adds the options to this process's variables, from which the server or tool reads them.
+func (o RunClassOptions) Export() error {
+	if o.Name != "" {
+		if err := os.Setenv("EXTRA_ARGS", "-name "+o.Name); err != nil {
+			return err
+		}
+	}
+	for _, word := range o.Flags {
+		if err := os.Setenv("KAFKA_OPTS", os.Getenv("KAFKA_OPTS")+" "+quote(word)); err != nil {
+			return err
+		}
+	}
+	return nil
+}
+
+func hasAnyPrefix(s string, prefixes ...string) bool {
+	return slices.ContainsFunc(prefixes, func(prefix string) bool { return strings.HasPrefix(s, prefix) })
+}
