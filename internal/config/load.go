@@ -160,7 +160,8 @@ func (l *loader) checkValues() {
 	}
 	if len(inapplicable) > 0 {
 		warning := "not applicable to Kalda, no effect (docs/reference/configuration.md says why): " + l.formatKeysWithLines(inapplicable)
-		if slices.ContainsFunc(inapplicable, func(name string) bool { return strings.HasSuffix(name, ".reporters") }) {
+		namesReporters := func(key string) bool { return strings.HasSuffix(key, ".reporters") }
+		if slices.ContainsFunc(inapplicable, namesReporters) {
 			warning += "; in place of a metric reporter, set kalda.http.listener, and scrape /metrics there"
 		}
 		l.warnings = append(l.warnings, l.locationOf("")+warning)
