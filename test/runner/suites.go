@@ -107,6 +107,7 @@ var suites = []spec{
 	tests("migrate-28", "test/migration", "Migrate$/^apache", workload, "kalda migrate converts a cluster of Apache Kafka 2.8 to KRaft and back"),
 	tests("migrate-kalda", "test/migration", "Migrate$/^kalda", workload, "the same for a cluster of Kalda"),
 	tests("migrate-online", "test/migration", "MigrateOnline", workload, "Apache Kafka 3.9 on ZooKeeper becomes Kalda in KRaft mode, under load"),
+	tests("start-scripts", "test/startscripts", "StartScripts", "", "five public roles' environments admit the same clients and log to the same files as with Apache's scripts"),
 	tests("zkmode-dist", "test/quickstart", "KaldaOnly", "", "the usual tutorial for ZooKeeper mode works with the folder of make dist"),
 	tests("zkmode-tools", "test/quickstart", "ApacheTools", java, "the same with the tools of Apache Kafka 2.8"),
 	tests("zkmode-on-zk", "test/quickstart", "ApacheZooKeeper", java, "the same on Apache ZooKeeper"),
@@ -223,7 +224,7 @@ var groups = []group{
 	{"faults", "disk-faults memory-limit", ""},
 	{"canaries", "canaries-kafka canaries-zookeeper", ""},
 	// The longest come first, so that the jobs end at about the same time.
-	{"ci", "zkmode kubernetes chart clock-jumps chaos mixed mirror failover console flink spring smoke recipes security differential zk-mixed linearizability curator-tests drills containers backup backup-file manual balancing tiered memory-cgroup avro raftkv", ""},
+	{"ci", "zkmode kubernetes chart clock-jumps chaos mixed mirror failover console flink spring smoke recipes security differential zk-mixed linearizability curator-tests drills containers backup backup-file manual balancing tiered memory-cgroup avro raftkv start-scripts", ""},
 }
 
 // choose returns the suites that the names stand for, each once.

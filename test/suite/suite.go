@@ -41,6 +41,8 @@ var (
 	Image      = flag.String("image", "", "kubernetes, with -kubeconfig: Kalda's image there, as `repository:tag`")
 	Shots      = flag.String("shots", "", "console: a `folder` for a screenshot of each page")
 	Docker     = flag.String("docker", "", "containers: use the engine at this `address`, as in DOCKER_HOST, and the real base images")
+
+	ApacheScripts = flag.String("apache-scripts", "", "start-scripts: also run those of Apache's downloads kafka and zookeeper in this `folder`")
 )
 
 // Rounds returns -rounds, or else the default for a full or a short run.
