@@ -134,7 +134,7 @@ func (c *Command) Properties() map[string]string { return propertiesOf(c.flags) 
 func propertiesOf(flags []flag) map[string]string {
 	properties := map[string]string{}
 	for _, f := range flags {
-		if name, value := f.property(); name != "" {
+		if name, value := f.property(); strings.HasPrefix(f.word, "-D") {
 			properties[name] = value
 		}
 	}
