@@ -75,6 +75,7 @@ func (o *Options) tlsConfig(host string) (*tls.Config, error) {
 		TrustStore:               o.trustStore().OrDefaultTrustStore(o.host.Properties),
 		SkipHostnameVerification: o.text("oauth.ssl.endpoint.identification.algorithm") == "",
 		Log:                      o.host.Log,
+		JVM:                      certs.JVMSettingsOf(o.host.Properties),
 	})
 	if err != nil {
 		return nil, err
