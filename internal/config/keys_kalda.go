@@ -169,6 +169,10 @@ var kaldaKeys = []Key{
 			"Strimzi's Kafka dashboard needs this.",
 	},
 	{
+		Name: "kalda.reachability.timeout.ms", Type: Long, Default: "60000", Valid: "-1..",
+		Doc: "How long /health/ready waits after a start until the other nodes can reach this one. With -1, it waits for as long as none can.",
+	},
+	{
 		Name: "kalda.remote.cache.bytes", Type: Long, Default: "33554432", Valid: "4194304..",
 		Doc: "Size of the memory cache for records that are read from remote storage. Read-ahead may fill half of it. If unset, a larger memory cache of Aiven's plug-in applies.",
 	},

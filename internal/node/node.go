@@ -152,6 +152,7 @@ func startOnce(ctx context.Context, o Options) (*Node, error) {
 	n.source = newSource(n)
 	n.httpAccess = sync.OnceValues(n.loadHTTPAccess)
 	n.reachable.Peers, n.reachable.Log = n.callers, n.log
+	n.reachable.Timeout = n.cfg.Duration(setting.KaldaReachabilityTimeoutMs)
 	err := n.source.identify(ctx)
 	if err == nil {
 		err = n.build()

@@ -339,6 +339,7 @@ var (
 	KaldaAuthenticationTimeoutMs                         = Millis{"kalda.authentication.timeout.ms"}
 	KaldaBalancerIntervalMs                              = Millis{"kalda.balancer.interval.ms"}
 	KaldaBalancerRebuildDelayMs                          = Millis{"kalda.balancer.rebuild.delay.ms"}
+	KaldaReachabilityTimeoutMs                           = Millis{"kalda.reachability.timeout.ms"}
 	KaldaRemoteStorageTimeoutMs                          = Millis{"kalda.remote.storage.timeout.ms"}
 	KaldaRequestSlowMs                                   = Millis{"kalda.request.slow.ms"}
 	LogCleanerBackoffMs                                  = Millis{"log.cleaner.backoff.ms"}

@@ -160,6 +160,7 @@ var (
 	FastLeaderMaxNotificationInterval    = Millis{"fastleader.maxNotificationInterval"}
 	FastLeaderMinNotificationInterval    = Millis{"fastleader.minNotificationInterval"}
 	FsyncWarningThresholdMs              = Millis{"fsync.warningthresholdms"}
+	KaldaReachabilityTimeoutMs           = Millis{"kalda.reachability.timeout.ms"}
 	MaxSessionTimeout                    = Millis{"maxSessionTimeout"}
 	MinSessionTimeout                    = Millis{"minSessionTimeout"}
 	NIOSessionlessCnxnTimeout            = Millis{"nio.sessionlessCnxnTimeout"}

@@ -107,7 +107,7 @@ var clientKeys = []schema.Key{
 	},
 	{
 		Name: "kalda.memory.limit", Type: schema.Long, Default: "-1", Valid: "-1..",
-		Doc: "Memory limit of the process, in bytes. Znodes may fill about half of it; beyond that, writes that enlarge the tree fail with QUOTAEXCEEDED. " +
+		Doc: "Memory limit of the process, in bytes. Znodes may fill about three quarters of it, or less of a small one; beyond that, writes that enlarge the tree fail with QUOTAEXCEEDED. " +
 			"Use the same value on all servers. The container's limit applies if it is lower, or if this is -1. 0 means no limit.",
 	},
 	{
@@ -284,6 +284,10 @@ var adminKeys = []schema.Key{
 	{
 		Name: "kalda.http.ssl.enable", Type: schema.Boolean, Default: "false",
 		Doc: "Whether kalda.http.listener serves HTTPS. It uses the ssl.* keys of the client port.",
+	},
+	{
+		Name: "kalda.reachability.timeout.ms", Type: schema.Long, Default: "60000", Valid: "-1..",
+		Doc: "How long /health/ready waits after a start until the other servers can reach this one. With -1, it waits for as long as none can.",
 	},
 	{
 		Name: "metricsProvider.className", Type: schema.Str,

@@ -3,6 +3,8 @@
 // A restarted pod has a new address, and each peer resolves its name to the old one until that peer's cache
 // expires. The server's own connections work meanwhile, so it looks healthy, but nobody could follow it if it
 // led. Only a peer can tell, so the server asks each one to call it back.
+//
+// The wait has a timeout, because a Service or a load balancer may route to the server only once it is ready.
 package reach
 
 import (
@@ -39,12 +41,15 @@ type Answer struct {
 
 // Survey holds the latest answer of each peer.
 type Survey struct {
+	timeout time.Duration
 	answers map[int64]Answer
 	missed  map[int64]bool // The peer did not answer in the latest round.
 }
 
-// NewSurvey returns a Survey without answers.
-func NewSurvey() *Survey { return &Survey{answers: map[int64]Answer{}, missed: map[int64]bool{}} }
+// NewSurvey returns a Survey without answers. The timeout bounds every wait, unless it is negative.
+func NewSurvey(timeout time.Duration) *Survey {
+	return &Survey{timeout: timeout, answers: map[int64]Answer{}, missed: map[int64]bool{}}
+}
 
 // Answer returns the answer that counts for a peer.
 func (s *Survey) Answer(peer int64) Answer { return s.answers[peer] }
@@ -81,6 +86,9 @@ func (w *Wait) Error() string {
 // Wait returns what the server must wait for after it has asked for the time elapsed, or nil. An Unreached
 // peer comes before a Silent one.
 func (s *Survey) Wait(peers []int64, elapsed time.Duration) *Wait {
+	if s.timeout >= 0 && elapsed >= s.timeout {
+		return nil
+	}
 	first := map[Outcome]*Wait{}
 	for _, peer := range peers {
 		if a := s.answers[peer]; first[a.Outcome] == nil {

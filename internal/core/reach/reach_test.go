@@ -23,7 +23,7 @@ func TestWait(t *testing.T) {
 		"it stays silent":           {answers{Silent}, answers{Reached}, SilenceLimit, 0},
 		"a report before silence":   {answers{Silent}, answers{Unreached}, 0, 2},
 	} {
-		s := NewSurvey()
+		s := NewSurvey(-1)
 		for peer, outcomes := range map[int64]answers{1: c.first, 2: c.second} {
 			for _, o := range outcomes {
 				s.Record(peer, Answer{Outcome: o})
@@ -35,6 +35,17 @@ func TestWait(t *testing.T) {
 		}
 		if got != c.waitsFor {
 			t.Errorf("%s: waits for %d, want %d", name, got, c.waitsFor)
+		}
+	}
+}
+
+func TestTheTimeoutEndsEveryWait(t *testing.T) {
+	const timeout = 10 * time.Second
+	for _, outcome := range []Outcome{Silent, Unreached} {
+		s := NewSurvey(timeout)
+		s.Record(1, Answer{Outcome: outcome})
+		if s.Wait([]int64{1}, timeout-1) == nil || s.Wait([]int64{1}, timeout) != nil {
+			t.Errorf("the wait for outcome %d does not end at the timeout", outcome)
 		}
 	}
 }

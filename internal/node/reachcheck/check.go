@@ -33,8 +33,9 @@ type Peers map[int64]func(context.Context) reach.Answer
 
 // Check is the part of readiness that depends on a server's peers. It is safe for concurrent use.
 type Check struct {
-	Peers func() Peers // called for each round
-	Log   *slog.Logger
+	Peers   func() Peers  // called for each round
+	Timeout time.Duration // of the whole check; negative for none
+	Log     *slog.Logger
 
 	latest atomic.Pointer[verdict] // nil until the first round ends
 }
@@ -64,7 +65,7 @@ func (c *Check) AvoidsLeading() bool {
 
 // Run asks the peers until the check passes or ctx ends.
 func (c *Check) Run(ctx context.Context) {
-	survey, began := reach.NewSurvey(), time.Now()
+	survey, began := reach.NewSurvey(c.Timeout), time.Now()
 	var loggedAt time.Time
 	for pause := minPause; ; pause = min(2*pause, maxPause) {
 		ids := ask(ctx, c.Peers(), survey)

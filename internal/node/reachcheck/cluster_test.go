@@ -109,3 +109,18 @@ func TestPeersCallBackOverTLSAndSASL(t *testing.T) {
 		}
 	})
 }
+
+// A Service routes to a pod only once that is ready.
+func TestABrokerThatNobodyReachesIsReadyAfterTheTimeout(t *testing.T) {
+	clustertest.Run(t, clustertest.Config{Controllers: 1, Brokers: 2}, func(t *testing.T, c *clustertest.Cluster) {
+		c.CreateTopicOn("t", []int32{3, 2})
+		n := c.Node(2)
+		restartUnreachable(c, n, c.Node(3))
+		wantReadinessAfter(t, n, 45*time.Second, "cannot reach this node")
+		wantReadinessAfter(t, n, 25*time.Second, "<nil>")
+
+		n.Properties = []string{"kalda.reachability.timeout.ms=-1"}
+		restartUnreachable(c, n, c.Node(3))
+		wantReadinessAfter(t, n, 2*time.Minute, "cannot reach this node")
+	})
+}

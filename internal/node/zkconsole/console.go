@@ -52,6 +52,7 @@ func Start(server *ensemble.Server, fallback string, log *slog.Logger) (*Console
 	running, stop := context.WithCancel(context.Background())
 	c := &Console{server: server, config: server.Config(), log: log, security: server.Security(), stop: stop}
 	c.reachable.Peers, c.reachable.Log = c.callers, log
+	c.reachable.Timeout = c.config.Duration(zksetting.KaldaReachabilityTimeoutMs)
 	c.startHealth(running)
 	if c.config.IsSet(key) {
 		if err := c.listen(c.config.Text(key)); err != nil {

@@ -104,6 +104,8 @@ broker.heartbeat.interval.ms: 250
 controller.quorum.fetch.timeout.ms: 1000
 controller.quorum.request.timeout.ms: 1000
 controller.quorum.election.timeout.ms: 500
+# The Services publish addresses that are not ready, so a pod that nobody can reach should stop a rollout.
+kalda.reachability.timeout.ms: -1
 {{- /* Internal topics wait for three brokers, except on a lone node, where they grow with the cluster. */}}
 {{- if or (eq $factor 2) (and (eq $factor 1) .Values.controllers.dedicated) }}
 offsets.topic.replication.factor: {{ $factor }}
@@ -150,6 +152,8 @@ initLimit: 10
 syncLimit: 5
 autopurge.purgeInterval: 1
 admin.enableServer: false
+# The Services publish addresses that are not ready, so a pod that nobody can reach should stop a rollout.
+kalda.reachability.timeout.ms: -1
 {{- if .Values.tls.secret }}
 # The reverse lookup of a pod's address can give the name of any of its Services.
 ssl.quorum.clientHostnameVerification: false
