@@ -29,7 +29,7 @@ const (
 
 // The shares of a ZooKeeper server. They can all be full at once, and then take three quarters of the limit.
 const (
-	Znodes        Share = 36 // the tree; watches may use what it leaves
+	Znodes        Share = 36 // the least that the tree gets; see Limit.Tree
 	Watches       Share = 3  // what watches may use beside a full tree
 	OldZnodes     Share = 3  // replaced znodes that a snapshot in progress still needs
 	ClientWrites  Share = 1  // writes that are not answered yet
@@ -69,6 +69,11 @@ func (l Limit) Heap() int64 {
 	}
 	return int64(max(l-l/10-16<<20, l/2))
 }
+
+// Tree returns how much ZooKeeper's tree may allocate when it outgrows the share Znodes. A refused znode
+// stops an application, so the tree gets the whole heap, except for room for the usual buffers and garbage.
+// Peaks of the other shares then use the margin above Heap.
+func (l Limit) Tree() int64 { return max(l.Heap()-int64(l)/16-8<<20, 0) }
 
 // MaxConnections returns how many idle connections fit.
 func (l Limit) MaxConnections(tls bool) int {

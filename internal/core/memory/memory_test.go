@@ -26,3 +26,11 @@ func TestFit_OnlyLowers(t *testing.T) {
 		}
 	}
 }
+
+func TestTree_GetsMostOfTheLimit(t *testing.T) {
+	for limit, wantMiB := range map[Limit]int64{8 << 20: 0, 128 << 20: 83, 512 << 20: 404, 4 << 30: 3406} {
+		if got := limit.Tree() >> 20; got != wantMiB {
+			t.Errorf("under a limit of %d MiB: %d MiB, want %d", limit>>20, got, wantMiB)
+		}
+	}
+}

@@ -25,6 +25,8 @@ type Config struct {
 	Schemes                Schemes // The ACL schemes other than world and auth. nil means digest and ip.
 	// Requests that would take View.Bytes above this are refused, unless it is 0.
 	MaxBytes int64
+	// MaxAllocatedBytes lets the tree outgrow MaxBytes, as long as View.AllocatedBytes stays within it.
+	MaxAllocatedBytes int64
 }
 
 // Schemes implements the schemes of ACLs, like ZooKeeper's authentication providers.

@@ -243,7 +243,7 @@ func (a *applier) setData(path string, data []byte, version int32) {
 	}
 	oldSize := int64(n.data.size)
 	set := func(n *node) {
-		if a.hint.shareData {
+		if a.hint.shareData && t.mayShare(path, data) {
 			n.data, n.generationAndFlags = a.hint.data, n.generationAndFlags&^nullDataBit
 		} else {
 			n.setData(data)
@@ -252,8 +252,9 @@ func (a *applier) setData(path string, data []byte, version int32) {
 		n.mzxid, n.mtime, n.version = a.header.Zxid, a.header.Time, version
 	}
 	if a.hint.hasDigestDelta {
+		t.countData(n.data.size, -1)
 		set(n)
-		t.dataSize += int64(n.data.size) - oldSize
+		t.countData(n.data.size, 1)
 		t.digest += a.hint.digestDelta
 	} else {
 		t.updateNode(pathKey(path), n, set)

@@ -26,6 +26,9 @@ const smallGrowthBytes = 256
 // Bytes estimates the memory of the tree.
 func (v *View) Bytes() int64 { return v.dataSize + v.overhead }
 
+// AllocatedBytes is Bytes with what the allocator adds to the znodes' data.
+func (v *View) AllocatedBytes() int64 { return v.Bytes() + v.padding }
+
 // overheadOf estimates the memory of a znode, less the length of its path and data.
 func overheadOf(path string, n *node) int64 {
 	size := NodeBytes
@@ -42,7 +45,7 @@ func overheadOf(path string, n *node) int64 {
 }
 
 // Bytes estimates the memory of what has been loaded so far.
-func (l *Loader) Bytes() int64 { return l.tree.Peek().Bytes() }
+func (l *Loader) Bytes() int64 { return l.tree.Peek().AllocatedBytes() }
 
 // Bytes estimates the memory of all watches.
 func (w *Watches) Bytes() int64 { return w.pathBytes + int64(w.count)*watchBytes }
@@ -67,6 +70,7 @@ func (p *Planner) checkCapacity(path string, growth int64, mayUseReserve bool) j
 	if limit == 0 || growth <= 0 {
 		return jute.OK
 	}
+	limit = max(limit, p.view.cfg.MaxAllocatedBytes-p.view.padding)
 	if mayUseReserve {
 		limit = max(limit, p.initialBytes+limit/64)
 	} else {

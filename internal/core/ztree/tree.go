@@ -29,7 +29,8 @@ type Tree struct {
 	nodeCount      int   // The number of znodes, including the root.
 	ephemeralCount int   // The number of znodes that a session owns.
 	dataSize       int64 // The total length of all paths and data.
-	overhead       int64 // The estimated memory of the tree, less dataSize.
+	overhead       int64 // The estimated memory of the tree, less dataSize and padding.
+	padding        int64 // What the allocator adds to the data.
 	quotaNodeCount int   // The number of znodes below /zookeeper/quota.
 
 	acls      aclTable
@@ -97,8 +98,8 @@ func (t *Tree) View() *View {
 		cfg: &t.cfg, ephemeralTypes: &t.ephemeralTypes, aclChecker: &t.aclChecker, root: t.root, zxid: t.zxid,
 		digest:    t.digest,
 		nodeCount: t.nodeCount, ephemeralCount: t.ephemeralCount, dataSize: t.dataSize, overhead: t.overhead,
-		quotaNodeCount: t.quotaNodeCount,
-		acls:           t.aclsByKey.share(), sessions: t.sessions.share(), ephemeralIndex: t.ephemeralIndex.share(),
+		padding: t.padding, quotaNodeCount: t.quotaNodeCount,
+		acls: t.aclsByKey.share(), sessions: t.sessions.share(), ephemeralIndex: t.ephemeralIndex.share(),
 	}
 	t.generation++
 	if t.generation == maxGeneration {
@@ -117,8 +118,8 @@ func (t *Tree) Peek() *View {
 		cfg: &t.cfg, ephemeralTypes: &t.ephemeralTypes, aclChecker: &t.aclChecker, root: t.root, zxid: t.zxid,
 		digest:    t.digest,
 		nodeCount: t.nodeCount, ephemeralCount: t.ephemeralCount, dataSize: t.dataSize, overhead: t.overhead,
-		quotaNodeCount: t.quotaNodeCount,
-		acls:           t.aclsByKey.m, sessions: t.sessions.m, ephemeralIndex: t.ephemeralIndex.m,
+		padding: t.padding, quotaNodeCount: t.quotaNodeCount,
+		acls: t.aclsByKey.m, sessions: t.sessions.m, ephemeralIndex: t.ephemeralIndex.m,
 	}
 	return &t.peek
 }
@@ -263,7 +264,8 @@ func (t *Tree) remove(path string, n *node) {
 // -1 for a znode that is removed.
 func (t *Tree) updateTotals(path string, n *node, delta int) {
 	t.nodeCount += delta
-	t.dataSize += int64(delta) * int64(len(path)+int(n.data.size))
+	t.dataSize += int64(delta) * int64(len(path))
+	t.countData(n.data.size, delta)
 	t.overhead += int64(delta) * overheadOf(path, n)
 	if strings.HasPrefix(path, quotaPath+"/") {
 		t.quotaNodeCount += delta
@@ -311,9 +313,9 @@ func (t *Tree) updatePath(path string, change func(n *node)) *node {
 // updateNode is updatePath for a znode that is already mutable.
 func (t *Tree) updateNode(path string, n *node, change func(n *node)) {
 	t.digest -= t.digestCalculator.nodeDigest(path, n)
-	t.dataSize -= int64(n.data.size)
+	t.countData(n.data.size, -1)
 	change(n)
-	t.dataSize += int64(n.data.size)
+	t.countData(n.data.size, 1)
 	t.digest += t.digestCalculator.nodeDigestCached(path, n)
 }
 

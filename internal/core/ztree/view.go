@@ -22,6 +22,7 @@ type View struct {
 	ephemeralCount int
 	dataSize       int64
 	overhead       int64
+	padding        int64
 	quotaNodeCount int
 	acls           *btree.Map[int64, *aclEntry]
 	sessions       *btree.Map[SessionID, int32]

@@ -1,6 +1,7 @@
 package ensemble
 
 import (
+	"math"
 	"time"
 
 	"github.com/kalda/kalda/internal/core/zab"
@@ -29,8 +30,11 @@ func (db *database) showsEnsemble() bool {
 }
 
 // loadDatabase reads the newest snapshot and replays the log after it.
-func (s *Server) loadDatabase() (*database, error) {
-	r := &replayer{s: s, began: time.Now(), historyLength: zabConfig(s.zoo).HistoryLength}
+func (s *Server) loadDatabase() (*database, error) { return s.loadDatabaseThrough(math.MaxInt64) }
+
+// loadDatabaseThrough is loadDatabase without the transactions after a zxid.
+func (s *Server) loadDatabaseThrough(last jute.Zxid) (*database, error) {
+	r := &replayer{s: s, last: last, began: time.Now(), historyLength: zabConfig(s.zoo).HistoryLength}
 	rec, err := s.store.Recover(r)
 	if err != nil {
 		return nil, err
@@ -41,7 +45,7 @@ func (s *Server) loadDatabase() (*database, error) {
 	s.metrics.ReplayTime.ObserveMs(time.Since(r.loaded))
 	s.metrics.ReplayTxns.Observe(int64(rec.ReplayedTxns))
 	if rec.LastZxid > r.tree.Zxid() {
-		r.tree.SetZxid(rec.LastZxid)
+		r.tree.SetZxid(min(rec.LastZxid, last))
 	}
 	if r.history.Last() != r.tree.Zxid() {
 		r.history = zab.History{Base: r.tree.Zxid()}
@@ -69,6 +73,7 @@ type replayer struct {
 	s             *Server
 	loader        *ztree.Loader
 	historyLength int
+	last          jute.Zxid // later transactions are skipped
 	fuzzyUntil    jute.Zxid // digests are compared after this transaction
 	previous      jute.Zxid // of the snapshot or the last transaction
 	began, loaded time.Time
@@ -101,6 +106,9 @@ func (r *replayer) Loaded(info *zklog.SnapshotInfo) (err error) {
 // Txn implements zklog.Restorer.
 func (r *replayer) Txn(e zklog.Entry) error {
 	garbage.Pace(len(e.Data))
+	if e.Zxid > r.last {
+		return nil
+	}
 	txn, err := jute.DecodeTxn(e.Data)
 	if err != nil {
 		return err

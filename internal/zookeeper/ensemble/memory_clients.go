@@ -204,9 +204,7 @@ func (s *Server) closeSlowClients() {
 // mayWatch reports whether the connection may watch a path. The memory limit does not apply to the watches
 // that a client restores, because Apache's clients would not notice their loss.
 func (a *queryHandler) mayWatch(path string) bool {
-	limit := a.s.opts.memory
-	unused := max(limit.Of(memory.Znodes)-a.v.Bytes(), 0)
-	if a.s.watches.Bytes()-unused > limit.Of(memory.Watches) {
+	if a.s.watches.Bytes() > a.s.roomBeside(a.v, memory.Watches) {
 		a.s.limitedLog.Warn("refused a watch, because znodes and watches fill their part of the memory limit", "remote", a.c.remote)
 		return false
 	}

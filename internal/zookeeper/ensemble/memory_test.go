@@ -1,7 +1,6 @@
 package ensemble
 
 import (
-	"errors"
 	"net"
 	"strings"
 	"testing"
@@ -134,12 +133,7 @@ func TestMemory_AFollowerFreesItsTreeForASnapshot(t *testing.T) {
 			c.awaitLog("freeing the tree")
 			if interrupted {
 				leader.crash()
-				if err := <-m.Fatal(); !errors.Is(err, errTreeDropped) {
-					t.Fatal(err)
-				}
-				m.crash()
-				m.sockets.toLeader = nil
-				m.start()
+				c.awaitLog("loading the tree again")
 			}
 			c.settle()
 			if !m.has("/41") {
@@ -189,6 +183,22 @@ func TestMemory_StalledUploadsGiveUpTheirSlots(t *testing.T) {
 		m.session().create("/n", strings.Repeat("x", bulkBytes), 0)
 		if took := time.Since(began); took > 10*time.Second {
 			t.Errorf("a large write waited for %v", took)
+		}
+	})
+}
+
+func TestMemory_AReloadLeavesOutUndeliveredTransactions(t *testing.T) {
+	withStandalone(t, smallMemory, func(t *testing.T, m *member) {
+		s := m.session()
+		s.create("/delivered", "", 0)
+		want := m.View()
+		s.create("/logged", "", 0)
+		db, err := m.loadDatabaseThrough(want.Zxid())
+		if err != nil {
+			t.Fatal(err)
+		}
+		if got := db.tree.View(); got.Zxid() != want.Zxid() || got.NodeCount() != want.NodeCount() {
+			t.Errorf("%d znodes at %v, want %d at %v", got.NodeCount(), got.Zxid(), want.NodeCount(), want.Zxid())
 		}
 	})
 }

@@ -2,6 +2,7 @@ package ensemble
 
 import (
 	"errors"
+	"math"
 
 	"github.com/kalda/kalda/internal/core/memory"
 	"github.com/kalda/kalda/internal/core/zab"
@@ -13,25 +14,31 @@ import (
 // The tree may fill more than half of the memory limit. This file covers the moments at which a server would
 // hold two versions of it: while it writes a snapshot, and while it loads another tree.
 
-var (
-	errNoRoomForRestore = errors.New("the snapshot does not fit beside the current tree within the memory limit; raise the limit, or stop the server and restore the snapshot as a file")
-	errTreeDropped      = errors.New("the synchronization with the leader was interrupted after this server had freed its tree to stay within its memory limit; its data directory is intact, so start it again")
-)
+var errNoRoomForRestore = errors.New("the snapshot does not fit beside the current tree within the memory limit; raise the limit, or stop the server and restore the snapshot as a file")
 
 // boundedTreeConfig returns the tree's configuration with its share of the memory limit.
 func (s *Server) boundedTreeConfig() ztree.Config {
 	c := treeConfig(s.zoo)
 	if s.opts.memory > 0 {
 		c.MaxBytes = s.opts.memory.Of(memory.Znodes)
+		c.MaxAllocatedBytes = s.opts.memory.Tree()
 	}
 	return c
 }
 
 // fitsBesideTree reports whether the server has room for its tree and that many bytes of other znodes.
 func (s *Server) fitsBesideTree(bytes int64) bool {
+	return bytes <= s.roomBeside(s.View(), memory.OldZnodes)
+}
+
+// roomBeside returns the bytes for something that has a share, and may also use what the tree leaves.
+func (s *Server) roomBeside(tree *ztree.View, share memory.Share) int64 {
 	limit := s.opts.memory
-	unused := max(limit.Of(memory.Znodes)-s.View().Bytes(), 0)
-	return bytes-unused <= limit.Of(memory.OldZnodes)
+	if limit == 0 {
+		return math.MaxInt64
+	}
+	byShares := limit.Of(share) + max(limit.Of(memory.Znodes)-tree.Bytes(), 0)
+	return max(byShares, limit.Tree()-tree.AllocatedBytes())
 }
 
 // paceSnapshot counts logged transactions. A snapshot keeps the znodes that they replace in memory, so when
@@ -73,7 +80,7 @@ func (t *secondTree) Node(path string, n *jute.DataNode) error {
 }
 
 // dropTree frees the tree of a learner that is loading its replacement, and so serves no client. If the
-// replacement never arrives, the server stops (see lacksTreeFor). Keeping the tree would be worse: the kernel
+// replacement never arrives, reloadTree brings it back. Keeping the tree would be worse: the kernel
 // would kill the server at this point after every start.
 func (e *engine) dropTree() {
 	joining := e.status.Phase == zab.Discovery || e.status.Phase == zab.Synchronization
@@ -89,8 +96,25 @@ func (e *engine) dropTree() {
 	e.droppedNodes = nodes
 }
 
-// lacksTreeFor reports whether the next status needs the tree that dropTree has freed.
-func (e *engine) lacksTreeFor(next zab.Status) bool {
-	awaitsSnapshot := next.Phase == zab.Synchronization && next.SyncMode == jute.PacketSnap
-	return e.droppedNodes > 0 && !awaitsSnapshot
+// reloadTree reads the tree that dropTree has freed from the disk again. It is called when a learner's role
+// ends. The node enters the election only after the queued writes, and so never votes or leads without a
+// tree. The log may go on with proposals that the node has not delivered yet, which are left out.
+func (e *engine) reloadTree() {
+	e.disk.enqueue(func() error {
+		var isDropped bool
+		var applied jute.Zxid
+		running := e.call(func() { isDropped, applied = e.droppedNodes > 0, e.tree.Zxid() })
+		if !running || !isDropped { // A truncation that was under way has loaded a tree.
+			return nil
+		}
+		e.s.log.Info("loading the tree again, because its replacement did not arrive")
+		e.s.snapshots.wg.Wait()
+		db, err := e.s.loadDatabaseThrough(applied)
+		if err != nil {
+			return err
+		}
+		db.tree.SetZxid(applied)
+		e.post(func() { e.replaceTree(db.tree, db.digests) })
+		return nil
+	})
 }

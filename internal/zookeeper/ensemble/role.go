@@ -32,9 +32,8 @@ func (s *Server) setService(next *service) {
 
 // StatusChanged implements zab.StateMachine.
 func (e *engine) StatusChanged(status zab.Status) {
-	if e.lacksTreeFor(status) {
-		e.s.fail(errTreeDropped)
-		return
+	if e.droppedNodes > 0 && status.Phase == zab.Election {
+		e.reloadTree()
 	}
 	e.applyCommitted()
 	if !e.s.zoo.Standalone {
@@ -93,6 +92,10 @@ func (e *engine) startServing() {
 }
 
 func (e *engine) serveReadOnly() {
+	if e.droppedNodes > 0 { // reloadTree has not finished.
+		e.readOnlyAt = e.now + time.Second
+		return
+	}
 	e.readOnlyAt = zab.Never
 	e.s.log.Warn("no quorum: serving read-only clients, whose data may be stale")
 	e.publishMembership()

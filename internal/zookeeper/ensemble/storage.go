@@ -99,10 +99,12 @@ func (d *storage) Truncate(zxid jute.Zxid) {
 		var db *database
 		err := d.s.store.TruncateTo(zxid)
 		if err == nil {
-			if !d.s.fitsBesideTree(d.s.View().Bytes()) {
+			if !d.s.fitsBesideTree(d.s.View().AllocatedBytes()) {
 				e.call(e.dropTree)
 			}
-			db, err = d.s.loadDatabase()
+			if db, err = d.s.loadDatabase(); err != nil {
+				return err
+			}
 		}
 		if err != nil && !errors.Is(err, zklog.ErrNotFound) {
 			return err
