@@ -51,7 +51,9 @@ func TestHealth_ZooKeeperWordsObeyTheWhitelist(t *testing.T) {
 	for _, tc := range []struct{ flags, setting, allowed string }{
 		{"", "", "hlth"},
 		{"", "4lw.commands.whitelist=ruok", ""},
-		{"", "4lw.commands.whitelist=mntr,stck", "hlth stck"},
+		{"", "4lw.commands.whitelist=mntr,stck", "stck"},
+		{"", "4lw.commands.whitelist=mntr,conf", "hlth paths"},
+		{"", "4lw.commands.whitelist=hlth", "hlth paths"},
 		{"-Djava.security.auth.login.config=" + jaas, "authProvider.1=org.apache.zookeeper.server.auth.SASLAuthenticationProvider", ""},
 	} {
 		server, _ := startZooKeeper(t, tc.flags, tc.setting)
@@ -59,6 +61,9 @@ func TestHealth_ZooKeeperWordsObeyTheWhitelist(t *testing.T) {
 			answer, err := zkquery.Word(t.Context(), transport.OS(), server.Addr().String(), word, 1<<10)
 			if err != nil || strings.Contains(answer, content) != strings.Contains(tc.allowed, word) {
 				t.Errorf("%s with %q: %q, %v", word, tc.setting, answer, err)
+			}
+			if word == "hlth" && strings.Contains(answer, server.Config().DataDir) != strings.Contains(tc.allowed, "paths") {
+				t.Errorf("the paths with %q: %q", tc.setting, answer)
 			}
 		}
 	}

@@ -38,13 +38,24 @@ type vitals struct {
 func (c *Console) startHealth(running context.Context) {
 	c.server.Admin().SetHealth(&admin.Health{
 		Public: !c.security.Clients.Authenticates(),
-		Write:  func(w io.Writer) { _ = json.NewEncoder(w).Encode(c.view()) }, // The client may be gone.
+		Write:  c.writeView,
 	})
 	collector := &healthquery.EnsembleCollector{Network: transport.OS(), Timeout: healthCallTimeout}
 	c.findings = healthquery.NewCache(running, func(ctx context.Context) healthquery.Result {
 		e := collector.Complete(ctx, c.view())
 		return func(health.Viewer) []health.Finding { return e.Findings() }
 	})
+}
+
+func (c *Console) writeView(w io.Writer, withPaths bool) {
+	view := c.view()
+	if !withPaths {
+		names := []string{"the dataDir", "the dataLogDir"}
+		for i := range view.Self.Report.Disks {
+			view.Self.Report.Disks[i].Path = names[i]
+		}
+	}
+	_ = json.NewEncoder(w).Encode(view) // The client may be gone.
 }
 
 func (c *Console) sampleSyncs() {

@@ -3,7 +3,6 @@ package admin
 import (
 	"fmt"
 	"io"
-	"slices"
 
 	"github.com/kalda/kalda/internal/config/zksetting"
 )
@@ -11,23 +10,28 @@ import (
 // Health answers Kalda's word hlth, with which the doctor and other nodes ask a server about itself.
 type Health struct {
 	Public bool // The server authenticates no client, so the word is allowed unless a whitelist is set.
-	Write  func(io.Writer)
+	Write  func(w io.Writer, withPaths bool)
 }
 
 // SetHealth makes the server answer hlth.
 func (a *Admin) SetHealth(h *Health) { a.health.Store(h) }
 
-// impliesHealth reports whether hlth is allowed although the whitelist does not name it. mntr is its
-// counterpart among Apache's words.
+// impliesHealth reports whether hlth is allowed although the whitelist does not name it. Among Apache's
+// words, mntr tells a server's state, and conf its paths and members, so it takes both.
+//
+// Without a whitelist, a public server answers too, since anybody can read its members in /zookeeper/config.
+// That answer has no paths.
 func (a *Admin) impliesHealth() bool {
-	whitelist, h := zksetting.FourLetterWordCommandsWhitelist, a.health.Load()
-	byDefault := h != nil && h.Public && !a.config.IsSet(whitelist)
-	return byDefault || slices.Contains(a.config.List(whitelist), "mntr")
+	if a.config.IsSet(zksetting.FourLetterWordCommandsWhitelist) {
+		return a.allows("mntr") && a.allows("conf")
+	}
+	h := a.health.Load()
+	return h != nil && h.Public
 }
 
 func (a *Admin) writeHealth(w io.Writer) {
 	if h := a.health.Load(); h != nil {
-		h.Write(w)
+		h.Write(w, a.config.IsSet(zksetting.FourLetterWordCommandsWhitelist))
 	} else {
 		fmt.Fprintln(w, "{}")
 	}
