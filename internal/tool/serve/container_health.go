@@ -11,6 +11,7 @@ import (
 	"os"
 	"runtime"
 	"sync/atomic"
+	"time"
 
 	"github.com/kalda/kalda/internal/tool/startscript"
 	"github.com/kalda/kalda/internal/web"
@@ -39,6 +40,7 @@ func HealthSocket() string {
 type containerHealth struct {
 	readiness atomic.Pointer[func() error] // nil while the server starts
 	listeners []*web.Server
+	port      defaultPort
 }
 
 // open must be called after the server has bound its own ports, which may include the default one.
@@ -56,11 +58,16 @@ func (h *containerHealth) open(hasHTTPListener bool, log *slog.Logger) {
 	}
 	listen("unix", HealthSocket(), h.ready)
 	addr, given := os.LookupEnv(healthListenerVariable)
-	if !given && !hasHTTPListener && !isHostNetwork() {
-		addr = defaultHealthListener
-	}
-	if addr != "" {
+	openDefault := func() { h.port.open(defaultHealthListener, h.readyWithoutReason, log) }
+	switch {
+	case addr != "":
+		h.port.claimIfConfigured(addr)
 		listen("tcp", addr, h.readyWithoutReason)
+	case given || hasHTTPListener || isHostNetwork():
+	case expectsJMXExporter(os.Getenv):
+		time.AfterFunc(exporterHeadStart, openDefault)
+	default:
+		openDefault()
 	}
 }
 
@@ -82,6 +89,7 @@ func (h *containerHealth) readyWithoutReason() error {
 }
 
 func (h *containerHealth) close() {
+	h.port.close()
 	for _, l := range h.listeners {
 		_ = l.Close(context.Background()) // Its connections are closed in any case.
 	}

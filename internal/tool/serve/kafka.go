@@ -52,6 +52,7 @@ func loadKafka(file string, overrides []string) (*config.Server, config.Warnings
 
 func (p *process) kafkaStarter(o node.Options) starter {
 	return func(ctx context.Context) (*server, error) {
+		p.health.port.claimIfConfigured(o.Config.HTTPListener)
 		o.Opened = func() {
 			p.health.open(o.Config.HTTPListener != "", o.Logs.Named("node"))
 			if !isSoleVoter(o.Config) {

@@ -82,6 +82,8 @@ func zooKeeperLog(logs *obs.Logs, warnings []string) *slog.Logger {
 
 func (p *process) zooKeeperStarter(cfg *zoocfg.Config, log *slog.Logger) starter {
 	return func(ctx context.Context) (*server, error) {
+		p.health.port.claimIfConfigured(cfg.Text(zksetting.KaldaHTTPListener),
+			fmt.Sprint(":", cfg.Int(zksetting.MetricsProviderHTTPPort)))
 		o := ensemble.Options{Config: cfg, Log: log, MemoryLimit: p.zooKeeperMemory}
 		if p.localCluster != nil {
 			o.Opened = func() { p.localCluster.zooKeeperOpened.arriveAndWait(ctx) }
