@@ -36,6 +36,8 @@ type s3 struct {
 	host    string
 	options minio.Options
 	client  atomic.Pointer[regionalClient]
+
+	refusesParts atomic.Bool // see Put
 }
 
 // regionalClient signs its requests for one region.

@@ -4,6 +4,7 @@ import (
 	"context"
 	"crypto/md5" //nolint:gosec // S3 verifies an upload by its MD5.
 	"encoding/base64"
+	"errors"
 	"hash/crc32"
 	"io"
 	"net/http"
@@ -41,10 +42,32 @@ func (s *s3) checksumOf(body *Body, pos, n int64) (sum checksum, err error) {
 
 // Put uses one request unless a part size is configured. One takes up to 5 GiB, and unlike a multipart upload
 // leaves nothing behind if the broker dies.
+//
+// Parts need more permissions: s3:AbortMultipartUpload, and kms:Decrypt in an encrypted bucket. A store that
+// refuses them but takes the whole object gets whole objects from then on.
 func (s *s3) Put(ctx context.Context, key string, body *Body) error {
-	if s.cfg.PartBytes > 0 && body.Size > s.cfg.PartBytes {
-		return s.putInParts(ctx, key, body)
+	if s.cfg.PartBytes == 0 || body.Size <= s.cfg.PartBytes || s.refusesParts.Load() {
+		return s.putWhole(ctx, key, body)
 	}
+	err := s.putInParts(ctx, key, body)
+	if !isRefusal(err) {
+		return err
+	}
+	if err := s.putWhole(ctx, key, body); err != nil {
+		return err
+	}
+	s.refusesParts.Store(true)
+	return nil
+}
+
+// isRefusal reports whether the store does not permit an operation, or does not have it.
+func isRefusal(err error) bool {
+	response, _ := errors.AsType[minio.ErrorResponse](err)
+	return response.Code == "AccessDenied" || response.StatusCode == http.StatusMethodNotAllowed ||
+		response.StatusCode == http.StatusNotImplemented
+}
+
+func (s *s3) putWhole(ctx context.Context, key string, body *Body) error {
 	sum, err := s.checksumOf(body, 0, body.Size)
 	if err != nil {
 		return err
@@ -85,7 +108,9 @@ func (s *s3) putInParts(ctx context.Context, key string, body *Body) error {
 	if err != nil {
 		ctx, cancel := context.WithTimeout(context.WithoutCancel(ctx), abortTimeout)
 		defer cancel()
-		_ = client.AbortMultipartUpload(ctx, s.cfg.Bucket, key, id) // Otherwise a lifecycle rule has to.
+		if isRefusal(client.AbortMultipartUpload(ctx, s.cfg.Bucket, key, id)) {
+			s.refusesParts.Store(true) // Each further failure would leave more parts behind.
+		}
 	}
 	return s.explain(err)
 }

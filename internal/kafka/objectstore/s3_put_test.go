@@ -1,0 +1,37 @@
+package objectstore
+
+import (
+	"net/http"
+	"sync/atomic"
+	"testing"
+
+	"github.com/kalda/kalda/internal/config"
+)
+
+func TestS3_AStoreThatRefusesPartsGetsWholeObjects(t *testing.T) {
+	for step, isDenied := range map[string]func(*http.Request) bool{
+		"begin": func(r *http.Request) bool { return r.URL.Query().Has("uploads") },
+		"part":  func(r *http.Request) bool { return r.URL.Query().Has("partNumber") },
+		"abort": func(r *http.Request) bool { return r.Method == http.MethodDelete },
+	} {
+		m := &mockUploads{refusedPart: "2"}
+		var denials atomic.Int32
+		serve := func(w http.ResponseWriter, r *http.Request) {
+			if !isDenied(r) {
+				m.serve(w, r)
+				return
+			}
+			denials.Add(1)
+			s3Error(http.StatusForbidden, "AccessDenied")(w, r)
+		}
+		c := clientOf(t, config.RemoteStore{Bucket: "bucket", PartBytes: 5}, serve)
+		if err := put(t, c, "x", "the first"); (err != nil) != (step == "abort") {
+			t.Errorf("%s: the first upload gives %v", step, err)
+		}
+		denials.Store(0)
+		err := put(t, c, "x", "the second")
+		if got, _ := m.parts.Load(""); err != nil || got != "the second" || denials.Load() > 0 {
+			t.Errorf("%s: stored %q after %d denials: %v", step, got, denials.Load(), err)
+		}
+	}
+}
