@@ -107,6 +107,7 @@ func (e *evaluation) checkGaps() {
 				Gap{Unavailable, "a controller's disk and certificates", "no report of it has arrived"})
 		}
 	}
+	e.gaps.byNode = e.OriginObserves
 	e.gaps.reportTo(&e.findingList)
 }
 

@@ -132,6 +132,8 @@ func TestClusterFindings(t *testing.T) {
 
 		{"warning:check-incomplete", func() { b.Gaps = []Gap{{Kind: Failed}} }},
 		{"warning:check-incomplete", func() { b.Gaps, c.Brokers[0].Gaps = []Gap{{Kind: Denied}}, []Gap{{Kind: Denied}} }},
+		{"info:check-incomplete", func() { c.OriginObserves, b.Gaps = true, []Gap{{Kind: Denied}} }},
+		{"warning:check-incomplete", func() { c.OriginObserves, b.Gaps = true, []Gap{{Kind: Failed}} }},
 		{"info:check-incomplete", func() { c.Quorum = append(c.Quorum, QuorumMember{ID: 4, Voter: true}) }},
 	} {
 		c = healthyCluster()

@@ -50,6 +50,9 @@ func (g Gap) Finding(where string) Finding {
 type gapList struct {
 	gaps   []Gap
 	places map[Gap][]string
+	// byNode is set if a node observes. Its user needs only ClusterAction, so it is no fault if that user may
+	// not describe the cluster. Each node still reports on itself.
+	byNode bool
 }
 
 func (l *gapList) add(where string, gaps ...Gap) {
@@ -66,6 +69,11 @@ func (l *gapList) add(where string, gaps ...Gap) {
 
 func (l *gapList) reportTo(list *findingList) {
 	for _, g := range l.gaps {
-		list.add(new(g.Finding(Abbreviate(l.places[g]))))
+		f := g.Finding(Abbreviate(l.places[g]))
+		needsAction := g.Kind == Failed || g.Kind == DeniedMirrors
+		if l.byNode && !needsAction {
+			f.Severity = Info
+		}
+		list.add(&f)
 	}
 }
