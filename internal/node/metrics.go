@@ -44,6 +44,7 @@ func gauge(name, help string, labels ...string) *obs.Desc {
 // register registers all metrics of the node. Nothing is computed before the first scrape.
 func (n *Node) register(queries *kafkaquery.Pool) {
 	web.RegisterReady(n.reg, n.Ready)
+	web.RegisterNodeID(n.reg, int64(n.cfg.NodeID))
 	n.registerSockets()
 	n.registerDiskIO()
 	n.registerAuthentication()

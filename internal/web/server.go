@@ -103,6 +103,14 @@ func (s *Server) PagesURL() string {
 	return scheme + "://" + host + "/"
 }
 
+// RegisterNodeID exposes the id by which findings name this node, so that alerts can add its instance.
+func RegisterNodeID(registry *obs.Registry, id int64) {
+	desc := &obs.Desc{
+		Name: "kalda_node_info", Help: "1, with this node's id.", Kind: obs.KindGauge, Labels: []string{"node"},
+	}
+	registry.Func(desc, func() float64 { return 1 }, fmt.Sprint(id))
+}
+
 // RegisterReady exposes the answer of /health/ready as a metric.
 func RegisterReady(registry *obs.Registry, ready func() error) {
 	desc := &obs.Desc{Name: "kalda_ready", Help: "1 while /health/ready answers 200.", Kind: obs.KindGauge}

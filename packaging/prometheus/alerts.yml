@@ -1,7 +1,10 @@
-# Alert rules for Kalda 0.4 and later. They expect one scrape job for each Kafka cluster or ZooKeeper ensemble.
+# Alert rules for Kalda. They expect one scrape job for each Kafka cluster or ZooKeeper ensemble.
 #
 # The nodes judge health, and export each finding as kalda_health_finding. These rules only say how long a finding may last.
 # Every node reports the whole cluster, hence "max by". A symptom that stops clients has an alert beside that of its cause.
+#
+# Routes and silences match labels, so an alert keeps every label that a release has given it. kalda_node_info adds the instance to
+# a node's finding. Plain metrics stand in where a target has no findings: before Kalda 0.4, and on ZooKeeper's metricsProvider port.
 groups:
   - name: kalda-nodes
     rules:
@@ -22,11 +25,15 @@ groups:
           runbook_url: https://github.com/kalda/kalda/blob/main/docs/runbooks.md#node-not-ready
 
       - alert: KaldaFileDescriptorsLow
-        expr: max by (job, node) (kalda_health_finding{finding="file-descriptors-low"}) > 0
+        expr: |
+          kalda_node_info and on (job, node) kalda_health_finding{finding="file-descriptors-low"} > 0
+          or on (job, node) max by (job, node) (kalda_health_finding{finding="file-descriptors-low"}) > 0
+          or process_open_fds / process_max_fds > 0.9 and kalda_ready
+          unless on (job, instance) kalda_health_finding
         for: 5m
         labels: {severity: warning}
         annotations:
-          summary: "Node {{ $labels.node }} of {{ $labels.job }} is running out of file descriptors."
+          summary: "Node {{ or $labels.node $labels.instance }} of {{ $labels.job }} is running out of file descriptors."
           runbook_url: https://github.com/kalda/kalda/blob/main/docs/runbooks.md#file-descriptors-low
 
       - alert: KafkaConnectionLimit
@@ -38,11 +45,15 @@ groups:
           runbook_url: https://github.com/kalda/kalda/blob/main/docs/runbooks.md#connection-limit
 
       - alert: KaldaCertificateExpiring
-        expr: max by (job, node) (kalda_health_finding{finding="certificate-expiring", severity!="info"}) > 0
+        expr: |
+          kalda_node_info and on (job, node) kalda_health_finding{finding="certificate-expiring", severity!="info"} > 0
+          or on (job, node) max by (job, node) (kalda_health_finding{finding="certificate-expiring", severity!="info"}) > 0
+          or kalda_listener_certificate_expiry_timestamp_seconds - time() < 14 * 86400
+          unless on (job, instance) kalda_health_finding
         for: 5m
         labels: {severity: warning}
         annotations:
-          summary: "A certificate of node {{ $labels.node }} of {{ $labels.job }} expires within 14 days."
+          summary: "A certificate of node {{ or $labels.node $labels.instance }} of {{ $labels.job }} expires within 14 days."
           runbook_url: https://github.com/kalda/kalda/blob/main/docs/runbooks.md#certificate-expiring
 
       - alert: KaldaDiskSpaceLow
@@ -91,7 +102,10 @@ groups:
           runbook_url: https://github.com/kalda/kalda/blob/main/docs/runbooks.md#controller-down
 
       - alert: KafkaBrokerFenced
-        expr: max by (job) (kalda_health_finding{finding="broker-down"}) > 0
+        expr: |
+          max by (job) (kalda_health_finding{finding="broker-down"}) > 0
+          or max by (job) (kafka_controller_kafkacontroller_fencedbrokercount) > 0
+          unless on (job) kalda_health_finding
         for: 5m
         labels: {severity: warning}
         annotations:
@@ -123,7 +137,10 @@ groups:
           runbook_url: https://github.com/kalda/kalda/blob/main/docs/runbooks.md#advertised-address-unreachable
 
       - alert: KafkaOfflinePartitions
-        expr: max by (job) (kalda_health_finding{finding="partition-offline"}) > 0
+        expr: |
+          max by (job) (kalda_health_finding{finding="partition-offline"}) > 0
+          or max by (job) (kafka_controller_kafkacontroller_offlinepartitionscount) > 0
+          unless on (job) kalda_health_finding
         for: 1m
         labels: {severity: critical}
         annotations:
@@ -131,7 +148,10 @@ groups:
           runbook_url: https://github.com/kalda/kalda/blob/main/docs/runbooks.md#partition-offline
 
       - alert: KafkaUncleanElection
-        expr: max by (job) (kalda_health_finding{finding="unclean-election"}) > 0
+        expr: |
+          max by (job) (kalda_health_finding{finding="unclean-election"}) > 0
+          or max by (job) (increase(kafka_controller_controllerstats_uncleanleaderelections_total[15m])) > 0
+          unless on (job) kalda_health_finding
         for: 1m
         labels: {severity: critical}
         annotations:
@@ -140,8 +160,8 @@ groups:
 
       - alert: KafkaLeaderCatchingUp
         expr: |
-          max by (job) (kalda_health_finding{finding="leader-not-serving"}) > 0
-          or max by (job) (kafka_server_replicamanager_catchingupleadercount) > 0
+          kafka_server_replicamanager_catchingupleadercount > 0
+          or on (job) max by (job) (kalda_health_finding{finding="leader-not-serving"}) > 0
         for: 1m
         labels: {severity: critical}
         annotations:
@@ -149,7 +169,9 @@ groups:
           runbook_url: https://github.com/kalda/kalda/blob/main/docs/runbooks.md#leader-not-serving
 
       - alert: KafkaUnderMinISR
-        expr: max by (job) (kalda_health_finding{finding="under-min-isr"}) > 0
+        expr: |
+          kafka_server_replicamanager_underminisrpartitioncount > 0
+          or on (job) max by (job) (kalda_health_finding{finding="under-min-isr"}) > 0
         for: 1m
         labels: {severity: critical}
         annotations:
@@ -157,7 +179,9 @@ groups:
           runbook_url: https://github.com/kalda/kalda/blob/main/docs/runbooks.md#under-min-isr
 
       - alert: KafkaUnderReplicated
-        expr: max by (job) (kalda_health_finding{finding=~"under-replicated|under-min-isr"}) > 0
+        expr: |
+          kafka_server_replicamanager_underreplicatedpartitions > 0
+          or on (job) max by (job) (kalda_health_finding{finding=~"under-replicated|under-min-isr"}) > 0
         for: 10m
         labels: {severity: warning}
         annotations:
@@ -165,11 +189,15 @@ groups:
           runbook_url: https://github.com/kalda/kalda/blob/main/docs/runbooks.md#under-replicated
 
       - alert: KafkaLogDirectoryOffline
-        expr: max by (job, node) (kalda_health_finding{finding="log-dir-offline"}) > 0
+        expr: |
+          kalda_node_info and on (job, node) kalda_health_finding{finding="log-dir-offline"} > 0
+          or on (job, node) max by (job, node) (kalda_health_finding{finding="log-dir-offline"}) > 0
+          or kafka_log_logmanager_offlinelogdirectorycount > 0
+          unless on (job, instance) kalda_health_finding
         for: 1m
         labels: {severity: critical}
         annotations:
-          summary: "A log directory of broker {{ $labels.node }} of {{ $labels.job }} has failed."
+          summary: "A log directory of broker {{ or $labels.node $labels.instance }} of {{ $labels.job }} has failed."
           runbook_url: https://github.com/kalda/kalda/blob/main/docs/runbooks.md#log-dir-offline
 
       - alert: KafkaDiskSlow
@@ -191,19 +219,28 @@ groups:
           runbook_url: https://github.com/kalda/kalda/blob/main/docs/runbooks.md#records-damaged
 
       - alert: KafkaCompactionFailing
-        expr: max by (job, node) (kalda_health_finding{finding="compaction-failing"}) > 0
+        expr: |
+          kalda_node_info and on (job, node) kalda_health_finding{finding="compaction-failing"} > 0
+          or on (job, node) max by (job, node) (kalda_health_finding{finding="compaction-failing"}) > 0
+          or kafka_log_logcleanermanager_uncleanable_partitions_count > 0
+          unless on (job, instance) kalda_health_finding
         for: 15m
         labels: {severity: warning}
         annotations:
-          summary: "Broker {{ $labels.node }} of {{ $labels.job }} cannot compact some logs; its log names them."
+          summary: "Broker {{ or $labels.node $labels.instance }} of {{ $labels.job }} cannot compact some logs; its log names them."
           runbook_url: https://github.com/kalda/kalda/blob/main/docs/runbooks.md#compaction-failing
 
       - alert: KafkaRemoteCopyFailing
-        expr: max by (job, node) (kalda_health_finding{finding="remote-store-failing"}) > 0
+        expr: |
+          kalda_node_info and on (job, node) kalda_health_finding{finding="remote-store-failing"} > 0
+          or on (job, node) max by (job, node) (kalda_health_finding{finding="remote-store-failing"}) > 0
+          or kafka_server_brokertopicmetrics_remotecopylagbytes > 0
+          and increase(kafka_server_brokertopicmetrics_remotecopyerrors_total[5m]) > 0
+          unless on (job, instance) kalda_health_finding
         for: 15m
         labels: {severity: warning}
         annotations:
-          summary: "Broker {{ $labels.node }} of {{ $labels.job }} cannot use remote storage, so its disks fill."
+          summary: "Broker {{ or $labels.node $labels.instance }} of {{ $labels.job }} cannot use remote storage, so its disks fill."
           runbook_url: https://github.com/kalda/kalda/blob/main/docs/runbooks.md#remote-store-failing
 
       - alert: KafkaMoveStuck
@@ -371,6 +408,8 @@ groups:
         expr: |
           max by (job) (kalda_health_finding{finding="zookeeper-quorum-lost"}) > 0
           unless max by (job) (kalda_ready and znode_count) == 1
+          or max by (job) (kalda_ready and znode_count) == 0
+          unless on (job) kalda_health_finding
         for: 1m
         labels: {severity: critical}
         annotations:
@@ -378,7 +417,9 @@ groups:
           runbook_url: https://github.com/kalda/kalda/blob/main/docs/runbooks.md#zookeeper-quorum-lost
 
       - alert: ZooKeeperFollowerMissing
-        expr: max by (job) (kalda_health_finding{finding="zookeeper-server-down"}) > 0
+        expr: |
+          synced_followers < quorum_size - 1
+          or on (job) max by (job) (kalda_health_finding{finding="zookeeper-server-down"}) > 0
         for: 5m
         labels: {severity: warning}
         annotations:
@@ -387,18 +428,24 @@ groups:
 
       - alert: ZooKeeperSyncSlow
         expr: |
-          max by (job, node) (kalda_health_finding{finding="disk-slow"}) > 0
-          and on (job) znode_count
+          kalda_node_info and on (job, node) kalda_health_finding{finding="disk-slow"} > 0 and on (job) znode_count
+          or on (job, node) max by (job, node) (kalda_health_finding{finding="disk-slow"}) > 0 and on (job) znode_count
+          or rate(fsynctime_sum[5m]) / rate(fsynctime_count[5m]) > 100
+          unless on (job, instance) kalda_health_finding
         for: 10m
         labels: {severity: warning}
         annotations:
-          summary: "Syncing the transaction log of server {{ $labels.node }} of {{ $labels.job }} takes over 100 ms on average."
+          summary: "Syncing the transaction log of server {{ or $labels.node $labels.instance }} of {{ $labels.job }} takes over 100 ms on average."
           runbook_url: https://github.com/kalda/kalda/blob/main/docs/runbooks.md#disk-slow
 
       - alert: ZooKeeperDigestMismatch
-        expr: max by (job, node) (kalda_health_finding{finding="zookeeper-digest-mismatch"}) > 0
+        expr: |
+          kalda_node_info and on (job, node) kalda_health_finding{finding="zookeeper-digest-mismatch"} > 0
+          or on (job, node) max by (job, node) (kalda_health_finding{finding="zookeeper-digest-mismatch"}) > 0
+          or digest_mismatches_count > 0
+          unless on (job, instance) kalda_health_finding
         for: 1m
         labels: {severity: critical}
         annotations:
-          summary: "The tree of server {{ $labels.node }} of {{ $labels.job }} differs from the leader's."
+          summary: "The tree of server {{ or $labels.node $labels.instance }} of {{ $labels.job }} differs from the leader's."
           runbook_url: https://github.com/kalda/kalda/blob/main/docs/runbooks.md#zookeeper-digest-mismatch

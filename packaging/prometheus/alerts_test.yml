@@ -563,7 +563,7 @@ tests:
       - alertname: KafkaLeaderCatchingUp
         eval_time: 5m
         exp_alerts:
-          - exp_labels: {severity: critical, job: k}
+          - exp_labels: {severity: critical, job: k, instance: n1}
             exp_annotations:
               summary: "Partitions of k have a leader that does not serve clients."
               runbook_url: https://github.com/kalda/kalda/blob/main/docs/runbooks.md#leader-not-serving
@@ -695,3 +695,23 @@ tests:
             exp_annotations:
               summary: "Topics of k refuse writes, because their restore has not ended."
               runbook_url: https://github.com/kalda/kalda/blob/main/docs/runbooks.md#restore-unfinished
+
+  # Each fault has one alert, with the instance that has the fault. Node n3 runs Kalda 0.3, which has no findings.
+  - interval: 1m
+    input_series:
+      - {series: 'kalda_node_info{job="k",instance="n1",node="1"}', values: 1x10}
+      - {series: 'kalda_node_info{job="k",instance="n2",node="2"}', values: 1x10}
+      - {series: 'kalda_health_finding{job="k",instance="n1",finding="log-dir-offline",node="2"}', values: 1x10}
+      - {series: 'kalda_health_finding{job="k",instance="n2",finding="under-min-isr"}', values: 1x10}
+      - {series: 'kafka_log_logmanager_offlinelogdirectorycount{job="k",instance="n2"}', values: 1x10}
+      - {series: 'kafka_log_logmanager_offlinelogdirectorycount{job="k",instance="n3"}', values: 1x10}
+      - {series: 'kafka_server_replicamanager_underminisrpartitioncount{job="k",instance="n1"}', values: 1x10}
+      - {series: 'kafka_controller_kafkacontroller_offlinepartitionscount{job="old",instance="n4"}', values: 1x10}
+    promql_expr_test:
+      - expr: count without (alertstate, severity) (ALERTS{alertstate="firing"})
+        eval_time: 5m
+        exp_samples:
+          - {labels: '{alertname="KafkaLogDirectoryOffline",job="k",instance="n2",node="2"}', value: 1}
+          - {labels: '{alertname="KafkaLogDirectoryOffline",job="k",instance="n3"}', value: 1}
+          - {labels: '{alertname="KafkaUnderMinISR",job="k",instance="n1"}', value: 1}
+          - {labels: '{alertname="KafkaOfflinePartitions",job="old"}', value: 1}

@@ -73,6 +73,7 @@ func (c *Console) listen(addr string) (err error) {
 	}
 	registry := new(obs.Registry)
 	web.RegisterReady(registry, c.ready)
+	web.RegisterNodeID(registry, c.config.MyID)
 	registry.Stream(c.findings.WriteMetric)
 	registry.OnScrape(func(emit func(obs.Sample)) {
 		c.server.Admin().Scrape(func(s obs.Sample) {
