@@ -94,6 +94,7 @@ var intendedDifferences = map[string]string{
 	"broker_1.txt kalda.max.telemetry.metrics.per.client":       "ours",
 	"broker_1.txt kalda.max.producer.ids.per.partition":         "ours",
 	"broker_1.txt kalda.fast.failover.enable":                   "ours",
+	"broker_1.txt kalda.reachability.timeout.ms":                "ours",
 	"broker_1.txt kalda.request.slow.ms":                        "ours",
 	"broker_1.txt kalda.schema.registry.foreign.group.id":       "ours",
 	"broker_1.txt kalda.schema.registry.listener":               "ours",
