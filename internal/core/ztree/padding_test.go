@@ -34,3 +34,13 @@ func TestCapacity_ATreeGrowsUntilItsMemoryIsAllocated(t *testing.T) {
 		}
 	}
 }
+
+func TestCapacity_APeekKeepsNoOldZnodes(t *testing.T) {
+	tree := New(Config{})
+	tree.Peek()
+	tree.View()
+	tree.SetConfigZnode([]byte("changed"), 1)
+	if latest := tree.View(); tree.peek.root != latest.root {
+		t.Error("the tree still refers to an old root")
+	}
+}

@@ -101,6 +101,7 @@ func (t *Tree) View() *View {
 		padding: t.padding, quotaNodeCount: t.quotaNodeCount,
 		acls: t.aclsByKey.share(), sessions: t.sessions.share(), ephemeralIndex: t.ephemeralIndex.share(),
 	}
+	t.peek = *t.cachedView // An older root there would keep every znode that has been replaced since.
 	t.generation++
 	if t.generation == maxGeneration {
 		t.restartGenerations()
