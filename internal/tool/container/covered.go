@@ -17,6 +17,10 @@ import (
 // The name has the server's kind and id, because several containers may mount the same folder.
 const substituteInfix = ".kalda-"
 
+// keepVariable keeps a new server in the covered folder, for scripts that look for its data there. A
+// substitute that holds data is still used.
+const keepVariable = "KALDA_KEEP_DATA_PATH"
+
 // substituteFor returns the substitute for dir and the declared volume that dir is in, or "" for none.
 func (e *environment) substituteFor(dir string, id uint64) (substitute, volume string) {
 	dir = filepath.Clean(dir)
@@ -42,11 +46,15 @@ func (e *environment) avoidCoveringVolume(dir, serverID string) (string, error) 
 	if err != nil && !errors.Is(err, os.ErrNotExist) && !errors.Is(err, syscall.ENOTDIR) {
 		return dir, fmt.Errorf("cannot tell whether %s holds data: %w", substitute, err)
 	}
+	keep, err := e.isYes(keepVariable)
+	if err != nil {
+		return dir, err
+	}
 	switch inUse := holdsServerData(substitute); {
 	case inUse && holdsServerData(dir):
 		return dir, fmt.Errorf("both %s and %s hold data; move the one that you do not need away", dir, substitute)
 	case inUse:
-	case !e.isCovered(dir) || hasFiles(volume, "*") || !makeWritableDir(substitute):
+	case keep || !e.isCovered(dir) || hasFiles(volume, "*") || !makeWritableDir(substitute):
 		return dir, nil
 	}
 	e.warn("the data is kept in %s, on your volume, because the image's anonymous volume at %s would vanish with the container", substitute, volume)

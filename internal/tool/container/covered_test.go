@@ -99,3 +99,19 @@ func TestZooKeepersLogsDoNotOutliveItsSnapshots(t *testing.T) {
 		t.Errorf("dataDir=%s, dataLogDir=%s, %v", data, log, err)
 	}
 }
+
+func TestTheDataPathIsKeptOnRequestUnlessASubstituteHasData(t *testing.T) {
+	e := newEnvironment(t, "KAFKA_NODE_ID=4 KALDA_KEEP_DATA_PATH=yes")
+	data := e.imagePath("/var/lib/kafka/data")
+	e.mounts = []mount{{point: filepath.Dir(data)}, {point: data, anonymous: true}}
+	wantLogDir := func(want string) {
+		if plan, err := e.planKafka(); err != nil || plan.settings["log.dirs"] != want {
+			t.Errorf("log.dirs=%s, %v; want %s", plan.settings["log.dirs"], err, want)
+		}
+	}
+	wantLogDir(data)
+	if err := writePrivateFile(data+".kalda-4/meta.properties", ""); err != nil {
+		t.Fatal(err)
+	}
+	wantLogDir(data + ".kalda-4")
+}
