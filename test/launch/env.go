@@ -33,8 +33,9 @@ import (
 
 // The kinds of server.
 const (
-	Kalda  = "kalda"
-	Apache = "apache"
+	Kalda    = "kalda"
+	Apache   = "apache"
+	Previous = "previous" // Kalda's PreviousRelease
 )
 
 // Env is what the processes of one test or benchmark share.

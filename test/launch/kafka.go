@@ -29,7 +29,7 @@ const (
 // Kafka is one broker, controller or combined node. Its fields may change while it is stopped.
 type Kafka struct {
 	*Process
-	Kind    string // Kalda or Apache
+	Kind    string // Kalda, Apache or Previous
 	Binary  string // for Kalda; empty for that of the Env
 	Release string // for Apache: the name of its jars; empty for LatestKafka
 	JVM     string // for Apache
@@ -125,6 +125,10 @@ func (k *Kafka) program() (path string, env []string, err error) {
 	if k.Kind == Kalda {
 		return cmp.Or(k.Binary, k.Env.Kalda), nil, nil
 	}
+	if k.Kind == Previous {
+		_, path, err = k.Env.Release(PreviousRelease)
+		return path, nil, err
+	}
 	libs, err := k.Env.Jars(cmp.Or(k.Release, LatestKafka))
 	return k.Env.ApacheScript(), []string{"LIBS=" + libs}, err
 }
@@ -159,7 +163,7 @@ func (k *Kafka) Start() error {
 // Stop is Process.Stop. After SIGTERM, Kalda must also exit with code 0.
 func (k *Kafka) Stop(signal syscall.Signal) error {
 	err := k.Process.Stop(signal)
-	if err == nil && signal == syscall.SIGTERM && k.Kind == Kalda && k.ExitError() != nil {
+	if err == nil && signal == syscall.SIGTERM && k.Kind != Apache && k.ExitError() != nil {
 		return fmt.Errorf("%s after SIGTERM: %w\n%s", k.Name, k.ExitError(), k.LogTail())
 	}
 	return err

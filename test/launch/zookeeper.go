@@ -16,7 +16,7 @@ import (
 // ZooKeeper is one server, standalone or a member of an ensemble. Its fields may change while it is stopped.
 type ZooKeeper struct {
 	*Process
-	Kind   string // Kalda or Apache
+	Kind   string // Kalda, Apache or Previous
 	Binary string // for Kalda; empty for that of the Env
 	JVM    string // for Apache
 	Flags  string // system properties (-Dkey=value), for either kind
@@ -67,6 +67,13 @@ func (z *ZooKeeper) Configure(settings ...string) error {
 func (z *ZooKeeper) Launch() error {
 	if z.Kind == Kalda {
 		return z.Spawn([]string{"SERVER_JVMFLAGS=" + z.Flags}, cmp.Or(z.Binary, z.Env.Kalda), "zookeeper", z.ConfigFile)
+	}
+	if z.Kind == Previous {
+		_, binary, err := z.Env.Release(PreviousRelease)
+		if err != nil {
+			return err
+		}
+		return z.Spawn([]string{"SERVER_JVMFLAGS=" + z.Flags}, binary, "zookeeper", z.ConfigFile)
 	}
 	libs, err := z.Env.Jars("zookeeper")
 	if err != nil {

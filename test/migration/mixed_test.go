@@ -19,17 +19,25 @@ const kafka39 = "kafka-3.9"
 // TestMixed replaces Apache's nodes by Kalda and back, one at a time, on the same folders and under load.
 func TestMixed(t *testing.T) {
 	for _, version := range []string{"4.4", "4.3", "4.2", "4.1", "4.0", "3.9"} {
-		t.Run(version, func(t *testing.T) { suite.Must(t, replaceNodes(suite.New(t), "kafka-"+version)) })
+		t.Run(version, func(t *testing.T) {
+			suite.Must(t, replaceNodes(suite.New(t), launch.Apache, "kafka-"+version))
+		})
 	}
 }
 
-func replaceNodes(e *suite.Env, release string) error {
-	m := cluster.NewWorkload(cluster.New(e, "apache"))
+// TestRollback does the same with the nodes of Kalda's previous release.
+func TestRollback(t *testing.T) {
+	suite.Must(t, replaceNodes(suite.New(t), launch.Previous, ""))
+}
+
+// replaceNodes begins and ends with nodes of the other kind. For Apache's, release names the jars.
+func replaceNodes(e *suite.Env, other, release string) error {
+	m := cluster.NewWorkload(cluster.New(e, other))
 	if err := formatNodes(m, release); err != nil {
 		return err
 	}
-	ok := e.Check("three Apache nodes serve the workload", func() error { return m.Start(release != kafka39) })
-	kinds := []string{"kalda", "kalda", "kalda", "apache", "apache", "apache"}
+	ok := e.Check("three "+other+" nodes serve the workload", func() error { return m.Start(release != kafka39) })
+	kinds := []string{"kalda", "kalda", "kalda", other, other, other}
 	if testing.Short() {
 		kinds = kinds[:cluster.Size+1]
 	}

@@ -10,6 +10,7 @@ import (
 	"testing"
 
 	"github.com/kalda/kalda/internal/format/jute"
+	"github.com/kalda/kalda/test/launch"
 	"github.com/kalda/kalda/test/suite"
 )
 
@@ -82,12 +83,17 @@ func leaveUncommitted(t *testing.T, e Ensemble, path string) {
 	}
 }
 
-func TestMixed_RollingReplacement(t *testing.T) {
-	e := NewEnsemble(t, apache, apache, apache)
+func TestMixed_RollingReplacement(t *testing.T) { replaceServers(t, apache) }
+
+func TestRollback(t *testing.T) { replaceServers(t, launch.Previous) }
+
+// replaceServers turns servers of the other kind into Kalda and back, one at a time and under load.
+func replaceServers(t *testing.T, other string) {
+	e := NewEnsemble(t, other, other, other)
 	e.Configure("snapCount=400")
 	e.Serve()
 	w := StartWorkload(t, e, "/rolling", Steady)
-	for _, next := range []string{kalda, apache} {
+	for _, next := range []string{kalda, other} {
 		for _, s := range e {
 			w.AwaitWrites(100)
 			s.Shutdown(syscall.SIGTERM)
