@@ -1,5 +1,6 @@
 // Package manual runs the shell blocks of the README, the tutorial and the how-to pages as they are printed.
-// It is the suite manual of test/run. The suite drills runs those of the runbooks.
+// It is the suite manual of test/run. The suite drills runs those of the runbooks. The suite
+// previous-manual runs the previous release's pages and scripts on today's binary.
 //
 // Each page gets its own network and PID namespaces, in which only loopback exists. A machine such as kafka1
 // is a shell with its own loopback address, working folder, /tmp and /var.

@@ -21,16 +21,20 @@ const blockLimit = 20 * time.Minute
 // network is the namespaces of one page. When its first process ends, the kernel ends all others.
 type network struct {
 	*suite.Env
+	manual    edition
 	first     *shell
 	variables []string // the whole environment of a machine, so that no proxy or credential reaches a block
 	machines  map[string]*shell
 }
 
-func newNetwork(e *suite.Env) *network {
-	n := &network{Env: e, machines: map[string]*shell{}}
+func newNetwork(e *suite.Env, manual edition) *network {
+	n := &network{Env: e, manual: manual, machines: map[string]*shell{}}
 	bin := filepath.Join(e.Work, "bin")
 	suite.Must(e.T, e.Run(e.Work, nil, "install", "-D", e.Kalda, filepath.Join(bin, "kalda")))
 	n.variables = []string{"PATH=" + bin + ":" + os.Getenv("PATH"), "WORK=" + e.Work, "REPO=" + e.Root, "GOPROXY=off"}
+	tree, err := filepath.Abs(string(manual))
+	suite.Must(e.T, err)
+	n.variables = append(n.variables, "MANUAL="+tree)
 	names := []string{"GOROOT", "GOCACHE", "GOMODCACHE", "GOFLAGS", "CGO_ENABLED"}
 	values, err := e.Output(e.Root, nil, append([]string{"go", "env"}, names...)...)
 	suite.Must(e.T, err)

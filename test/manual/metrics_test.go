@@ -20,7 +20,7 @@ const metricsHeader = "| name | type | labels | meaning |\n|---|---|---|---|\n"
 
 // TestMetricsPage compares the table of metrics with a scrape of a node that has every feature turned on.
 func TestMetricsPage(t *testing.T) {
-	r := &reader{network: newNetwork(suite.New(t)), t: t, at: []string{"localhost"}}
+	r := &reader{network: newNetwork(suite.New(t), today), t: t, at: []string{"localhost"}}
 	for _, s := range parseScript(t, "testdata/metrics.txt", "", nil) {
 		r.take(s)
 	}

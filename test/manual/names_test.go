@@ -8,13 +8,13 @@ import (
 
 func userPages(t *testing.T) []string {
 	t.Helper()
-	return glob(t, "README.md", "docs/*.md", "docs/how-to/*.md", "docs/reference/*.md")
+	return today.glob(t, "README.md", "docs/*.md", "docs/how-to/*.md", "docs/reference/*.md")
 }
 
 // The key references are generated from the code, so a key that they lack is misspelt or gone.
 func TestKeysExist(t *testing.T) {
 	var reference strings.Builder
-	for _, path := range glob(t, "docs/reference/*configuration.md") {
+	for _, path := range today.glob(t, "docs/reference/*configuration.md") {
 		reference.WriteString(readFile(t, path))
 	}
 	// Only servers have keys with these prefixes.

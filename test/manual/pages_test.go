@@ -20,19 +20,30 @@ import (
 var shortPages = []string{"tutorial", "daily-tasks", "secure", "zookeeper", "containers", "mirror"}
 
 func TestPages(t *testing.T) {
-	names := slices.Sorted(maps.Keys(pages(t)))
+	readPages(t, today, shortPages)
+}
+
+// TestPreviousPages follows the previous release's manual with today's binary. The short form leaves out the
+// pages for which TestPages takes the same steps.
+func TestPreviousPages(t *testing.T) {
+	previous := unpackPrevious(t)
+	readPages(t, previous, previous.changedPages(t))
+}
+
+func readPages(t *testing.T, manual edition, ifShort []string) {
+	names := slices.Sorted(maps.Keys(manual.pages(t)))
 	if *suite.Only != "" {
 		names = strings.Split(*suite.Only, ",")
 	} else if testing.Short() {
-		names = shortPages
+		names = ifShort
 	}
 	var ran, skipped atomic.Int32
 	t.Cleanup(func() { t.Logf("%d pages: %d blocks ran, %d not run", len(names), ran.Load(), skipped.Load()) })
 	for _, name := range names {
 		t.Run(name, func(t *testing.T) {
 			t.Parallel()
-			r := &reader{network: newNetwork(suite.New(t)), t: t, at: []string{"localhost"}}
-			for _, s := range loadScript(t, name) {
+			r := &reader{network: newNetwork(suite.New(t), manual), t: t, at: []string{"localhost"}}
+			for _, s := range manual.loadScript(t, name) {
 				r.take(s)
 				if s.verb == "skip" {
 					skipped.Add(1)
@@ -63,7 +74,7 @@ func (r *reader) take(s step) {
 		var count int
 		_, err := fmt.Sscan(s.argument, &page, &count)
 		suite.Must(r.t, err)
-		for _, earlier := range loadScript(r.t, page)[:count] {
+		for _, earlier := range r.manual.loadScript(r.t, page)[:count] {
 			r.take(earlier)
 		}
 	default:

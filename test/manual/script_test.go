@@ -11,26 +11,35 @@ import (
 
 const root = "../.."
 
+// edition is the root of a source tree with a manual and its scripts.
+type edition string
+
+const today edition = root
+
 // pages returns the paths of the pages whose blocks run, by the names of their scripts.
-func pages(t *testing.T) map[string]string {
+func (e edition) pages(t *testing.T) map[string]string {
 	t.Helper()
 	paths := map[string]string{}
-	for _, path := range glob(t, "README.md", "docs/tutorial.md", "docs/how-to/*.md") {
+	for _, path := range e.glob(t, "README.md", "docs/tutorial.md", "docs/how-to/*.md") {
 		paths[strings.ToLower(strings.TrimSuffix(filepath.Base(path), ".md"))] = path
 	}
 	return paths
 }
 
-func glob(t *testing.T, patterns ...string) (paths []string) {
+func (e edition) glob(t *testing.T, patterns ...string) (paths []string) {
 	t.Helper()
 	for _, pattern := range patterns {
-		found, err := filepath.Glob(filepath.Join(root, pattern))
+		found, err := filepath.Glob(filepath.Join(string(e), pattern))
 		if len(found) == 0 {
 			t.Fatalf("no file matches %s: %v", pattern, err)
 		}
 		paths = append(paths, found...)
 	}
 	return paths
+}
+
+func (e edition) testdata(name string) string {
+	return filepath.Join(string(e), "test", "manual", "testdata", name)
 }
 
 func readFile(t *testing.T, path string) string {
@@ -70,10 +79,10 @@ type step struct {
 }
 
 // loadScript pairs the steps of a page's script with the page's shell blocks.
-func loadScript(t *testing.T, name string) []step {
+func (e edition) loadScript(t *testing.T, name string) []step {
 	t.Helper()
-	page := pages(t)[name]
-	return parseScript(t, filepath.Join("testdata", name+".txt"), page, blocks(readFile(t, page), "sh"))
+	page := e.pages(t)[name]
+	return parseScript(t, e.testdata(name+".txt"), page, blocks(readFile(t, page), "sh"))
 }
 
 func parseScript(t *testing.T, script, page string, left []block) (steps []step) {
@@ -108,8 +117,8 @@ func TestScriptsCoverEveryBlock(t *testing.T) {
 	// Commands in any other kind of block would escape the suite.
 	otherCode := regexp.MustCompile(`\n\n(    |\t).*`)
 	knownLabel := regexp.MustCompile(`^(sh|text|properties|yaml)$`)
-	for name, path := range pages(t) {
-		for _, s := range loadScript(t, name) {
+	for name, path := range today.pages(t) {
+		for _, s := range today.loadScript(t, name) {
 			if s.verb == "skip" && s.outcome == "" {
 				t.Errorf("%s is skipped without a reason", s.where)
 			}

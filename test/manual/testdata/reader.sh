@@ -1,5 +1,6 @@
 #!/bin/bash
-# The functions of the shells that follow the manual. HOME is a machine's folder in WORK.
+# The functions of the shells that follow the manual. HOME is a machine's folder in WORK. MANUAL is the tree with the
+# pages: REPO, or that of the previous release.
 
 set_up_network() {
   ip link set lo up
@@ -17,7 +18,7 @@ set_up_machine() {
   local folder
   hostname "$1"
   export ID=${1//[a-z]/}
-  for folder in "$WORK" "$REPO" "$GOROOT" "$GOCACHE" "$GOMODCACHE"; do
+  for folder in "$WORK" "$REPO" "$MANUAL" "$GOROOT" "$GOCACHE" "$GOMODCACHE"; do
     mkdir -p "$HOME/root$folder"
     mount --bind "$folder" "$HOME/root$folder"
   done
@@ -78,6 +79,6 @@ records() { admin consume "$1" --max-messages "$2" --timeout-ms 20000 | sort | x
 
 # printed PAGE LANGUAGE N prints the Nth block in that language of a how-to page.
 printed() {
-  awk -v fence="\`\`\`$2" -v n="$3" '$1 ~ /^```/ { on = $1 == fence && ++seen == n; next } on' "$REPO/docs/how-to/$1.md" |
+  awk -v fence="\`\`\`$2" -v n="$3" '$1 ~ /^```/ { on = $1 == fence && ++seen == n; next } on' "$MANUAL/docs/how-to/$1.md" |
     sed 's/^ *//'
 }
