@@ -23,11 +23,15 @@ func TestPages(t *testing.T) {
 	readPages(t, today, shortPages)
 }
 
-// TestPreviousPages follows the previous release's manual with today's binary. The short form leaves out the
-// pages for which TestPages takes the same steps.
+// TestPreviousPages follows the previous release's manual with today's binary. The short form has the
+// tutorial, and the pages for which TestPages no longer takes the same steps.
 func TestPreviousPages(t *testing.T) {
 	previous := unpackPrevious(t)
-	readPages(t, previous, previous.changedPages(t))
+	names := previous.changedPages(t)
+	if !slices.Contains(names, "tutorial") {
+		names = append(names, "tutorial")
+	}
+	readPages(t, previous, names)
 }
 
 func readPages(t *testing.T, manual edition, ifShort []string) {
