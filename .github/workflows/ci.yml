@@ -160,6 +160,22 @@ jobs:
       - run: sudo apt-get update -q && sudo apt-get install -qy --no-install-recommends rpm
       - run: sudo env "PATH=$PATH" test/run packages
 
+  rollback:
+    name: The previous release # .ci/run has neither the history nor the time to build it.
+    runs-on: ubuntu-24.04
+    timeout-minutes: 30
+    steps:
+      - uses: actions/checkout@v5
+        with:
+          persist-credentials: false
+          fetch-depth: 0
+      - uses: actions/setup-go@v6
+        with:
+          go-version: "1.26"
+          cache: false # Root has a Go cache of its own.
+      - run: sudo apt-get update -q && sudo apt-get install -qy --no-install-recommends nftables
+      - run: sudo env "PATH=$PATH" test/run rollback previous-manual
+
   vulnerabilities:
     name: Known vulnerabilities
     runs-on: ubuntu-24.04

@@ -28,6 +28,8 @@ const (
 	workload   = java + " gcc"
 	namespaces = workload + " root unshare ip nft mkfs.ext4"
 	kerberos   = java + " keytool krb5kdc kadmin.local kinit"
+	scripts    = "root unshare ip ss nft curl jq"
+	reader     = "root unshare nsenter ip curl rsync openssl make"
 	systemd    = "root unshare nsenter setpriv ip curl systemctl"
 )
 
@@ -115,8 +117,16 @@ var suites = []spec{
 	tests("mirror-44", "test/mirror", "Mirror$/^4.4", java+" python3", "kalda mirror moves applications from Apache Kafka 4.4, over TLS and SCRAM, with kills"),
 	tests("mirror-28", "test/mirror", "Mirror$/^2.8", java+" python3", "the same from 2.8, in plaintext"),
 
-	tests("manual", "test/manual", "(Pages|MetricsPage)", "root unshare nsenter ip curl rsync openssl make", "the shell blocks of the manual work as printed, and its metrics exist").
+	tests("manual", "test/manual", "(Pages|MetricsPage)", reader, "the shell blocks of the manual work as printed, and its metrics exist").
 		ifShort("Pages"),
+	tests("previous-manual", "test/manual", "PreviousPages", reader, "so do those of the previous release's manual; -short: its tutorial, and the pages whose blocks have changed"),
+
+	tests("behaviour", "test/released/behaviour", "Replay", scripts, "scripts and programs get the results that each release gave them"),
+	tests("record-behaviour", "test/released/behaviour", "Record", scripts+" git", "records those results again, from each release's code"),
+	tests("rollback-folders", "test/storage", "Rollback_.*", "git", "Kafka's and ZooKeeper's directories pass to the previous release and back"),
+	tests("rollback-features", "test/released/behaviour", "Rollback", scripts+" git", "so do tiered topics, schemas, backups, damaged logs and the folders of package raft"),
+	tests("rollback-cluster", "test/migration", "Rollback", workload+" git", "three nodes of the previous release are upgraded and rolled back, under load"),
+	tests("rollback-ensemble", "test/zookeeper", "Rollback", "git", "the same for three ZooKeeper servers"),
 
 	tests("arm64", "test/arm64", ".*", workload+" qemu-aarch64-static", "the emulated arm64 build passes the tests of formats and disks, and serves beside amd64 nodes"),
 	tests("deb", "test/packages", "Deb", systemd+" dpkg", "the deb installs, serves under systemd, upgrades, and is purged with its data kept"),
@@ -221,10 +231,11 @@ var groups = []group{
 	{"security", "security-zk security-kafka acl", ""},
 	{"linearizability", "linearizability-ensemble linearizability-standalone", ""},
 	{"packages", "deb rpm reproducible", "deb"},
+	{"rollback", "rollback-cluster rollback-ensemble rollback-folders rollback-features", ""},
 	{"faults", "disk-faults memory-limit", ""},
 	{"canaries", "canaries-kafka canaries-zookeeper", ""},
 	// The longest come first, so that the jobs end at about the same time.
-	{"ci", "zkmode kubernetes chart clock-jumps chaos mixed mirror failover console flink spring smoke recipes security differential zk-mixed linearizability curator-tests drills containers backup backup-file manual balancing tiered memory-cgroup avro raftkv start-scripts", ""},
+	{"ci", "zkmode kubernetes chart clock-jumps chaos mixed mirror failover console flink spring smoke recipes security differential zk-mixed linearizability curator-tests drills containers backup backup-file behaviour manual previous-manual balancing tiered memory-cgroup avro raftkv start-scripts", ""},
 }
 
 // choose returns the suites that the names stand for, each once.
