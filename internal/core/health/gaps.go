@@ -39,7 +39,7 @@ func (g Gap) Finding(where string) Finding {
 	}
 	cause := fmt.Sprintf("cannot check %s: %s", g.What, g.Why)
 	f := subject{where: where}.finding(CheckIncomplete, severity, cause, next)
-	f.Advisory = g.Kind == Denied || g.Kind == DeniedMirrors
+	f.Advisory = g.Kind == Denied || g.Kind == DeniedMirrors || g.Kind == DeniedQuorum
 	if g.Kind == DeniedQuorum {
 		f.Category = QuorumLost.Category()
 	}

@@ -28,7 +28,7 @@ func TestSymptoms_CountEachPartitionOnce(t *testing.T) {
 }
 
 func TestAdvisoryWarnings(t *testing.T) {
-	for kind, want := range map[GapKind]bool{Denied: true, DeniedMirrors: true, DeniedQuorum: false, Failed: false} {
+	for kind, want := range map[GapKind]bool{Denied: true, DeniedMirrors: true, DeniedQuorum: true, Failed: false} {
 		if f := (Gap{Kind: kind}).Finding(""); f.Advisory != want || f.Severity != Warning {
 			t.Errorf("gap %d: %+v", kind, f)
 		}

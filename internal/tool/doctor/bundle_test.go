@@ -56,7 +56,7 @@ func TestBundleAndReportsFollowTheUsersPermissions(t *testing.T) {
 		c.Start()
 		c.CreateTopicOn("t", []int32{2}, "retention.ms=123456")
 		c.Produce("t", 0, secret)
-		options := Options{Bootstrap: addr, Bundle: true, Client: map[string]string{
+		options := Options{Bootstrap: addr, Bundle: true, Strict: true, Client: map[string]string{
 			"security.protocol": "SASL_PLAINTEXT", "sasl.mechanism": "PLAIN",
 			"sasl.jaas.config": login + `username="alice" password="` + secret + `";`,
 		}}
