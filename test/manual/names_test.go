@@ -21,7 +21,8 @@ func TestKeysExist(t *testing.T) {
 	key := regexp.MustCompile("`((?:kalda|log|controller|broker|replica|remote|unclean|offsets|min)\\.[a-z\\d.]*[a-z])[`=]")
 	for _, path := range userPages(t) {
 		for _, match := range key.FindAllStringSubmatch(readFile(t, path), -1) {
-			if !strings.Contains(reference.String(), "`"+match[1]+"`") {
+			isFile := strings.HasSuffix(match[1], ".log")
+			if !isFile && !strings.Contains(reference.String(), "`"+match[1]+"`") {
 				t.Errorf("%s names the unknown key %s", path, match[1])
 			}
 		}
