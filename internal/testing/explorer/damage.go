@@ -83,12 +83,15 @@ func (r *run) unlink(s Step) {
 			continue
 		}
 		name := names[s.Number("seed")%len(names)]
+		isActive := isSegment(name) && name == names[len(names)-1]
+		if isActive && n.Running() && r.mayBecomeLastCopy(n, topic) {
+			continue
+		}
 		if isSegment(name) && !r.destroyUnnoticed(n, topic) {
 			continue
 		}
 		r.cluster.Logf("%s: removed %s", n.Host, name)
 		r.history.count(fileRemoved)
-		isActive := isSegment(name) && name == names[len(names)-1]
 		r.machines[n].mayRefuse = r.machines[n].mayRefuse || isActive
 		if isActive && n.Running() {
 			r.history.noteLosingData(n.Host, scrubPeriod) // It appends to the removed file until a scrub.

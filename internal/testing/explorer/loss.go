@@ -79,29 +79,39 @@ func (r *run) destroyFiles(nodes ...*clustertest.Node) bool {
 
 // topicsAtRisk returns the topics that could lose a committed record if the nodes lost their data now.
 func (r *run) topicsAtRisk(nodes []*clustertest.Node) (topics []string) {
-	victims := slices.Concat(nodes, r.loss.destroyed, r.loss.damaged)
 	healthy := !r.disturbed && !r.loss.survivorsMayLag && r.unhealthy() == nil
 	for _, topic := range r.topicNames() {
-		reassigned := r.history.wasReassigned(topic)
-		allInSync := healthy && !reassigned
-		replicas := r.brokers() // After a reassignment, any broker may hold a copy that counts.
-		if !reassigned {
-			replicas = nil
-			for _, id := range nodeIDs(r.topicStep(topic).List("replicas")) {
-				replicas = append(replicas, r.nodesOf(meta.NodeID(id))...)
-			}
-		}
-		hit := 0
-		for _, n := range replicas {
-			if slices.Contains(victims, n) {
-				hit++
-			}
-		}
-		if hit >= r.history.leastCopies(topic, r.minISR()) && (!allInSync || hit == len(replicas)) {
+		if r.isAtRisk(topic, nodes, healthy) {
 			topics = append(topics, topic)
 		}
 	}
 	return topics
+}
+
+// mayBecomeLastCopy reports whether a later record could be committed on no intact replica but n. A fault that
+// also destroys n's later writes cannot rely on the replicas that are in sync now.
+func (r *run) mayBecomeLastCopy(n *clustertest.Node, topic string) bool {
+	return r.isAtRisk(topic, []*clustertest.Node{n}, false)
+}
+
+func (r *run) isAtRisk(topic string, nodes []*clustertest.Node, healthy bool) bool {
+	victims := slices.Concat(nodes, r.loss.destroyed, r.loss.damaged)
+	reassigned := r.history.wasReassigned(topic)
+	allInSync := healthy && !reassigned
+	replicas := r.brokers() // After a reassignment, any broker may hold a copy that counts.
+	if !reassigned {
+		replicas = nil
+		for _, id := range nodeIDs(r.topicStep(topic).List("replicas")) {
+			replicas = append(replicas, r.nodesOf(meta.NodeID(id))...)
+		}
+	}
+	hit := 0
+	for _, n := range replicas {
+		if slices.Contains(victims, n) {
+			hit++
+		}
+	}
+	return hit >= r.history.leastCopies(topic, r.minISR()) && (!allInSync || hit == len(replicas))
 }
 
 // reusesLeftoverFolder reports whether a reassignment gives a compacted topic back to a broker that still has
