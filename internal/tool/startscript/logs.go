@@ -54,7 +54,7 @@ func (s Script) loggers() []logger {
 // BackgroundFiles returns the two files that a server in the background writes whatever its logging
 // configuration says: this run's output, and the log of all runs.
 func (s Script) BackgroundFiles(getenv func(string) string) (out, log string) {
-	dir := s.logDir(getenv, installationPath(""))
+	dir := s.logDir(getenv, backgroundHome())
 	switch s {
 	case ZKServer:
 		account := "unknown"

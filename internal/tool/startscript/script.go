@@ -7,6 +7,7 @@
 package startscript
 
 import (
+	"cmp"
 	"os"
 	"os/exec"
 	"path/filepath"
@@ -79,7 +80,7 @@ func (s Script) Select() error {
 	if err := os.Setenv(scriptVariable, string(s)); err != nil {
 		return err
 	}
-	return os.Setenv(homeVariable, s.home(os.Args[0]))
+	return os.Setenv(homeVariable, cmp.Or(linkedHome(), installationPath("")))
 }
 
 // Selected returns the script that Select has recorded for the fallback's kind of server, or the fallback.
@@ -92,15 +93,32 @@ func Selected(getenv func(string) string, fallback Script) Script {
 	return fallback
 }
 
-// home returns the folder that holds bin, config and logs. If this program was called through a link with the
-// script's name, that is the link's installation.
-func (s Script) home(called string) string {
-	if strings.TrimSuffix(filepath.Base(called), ".sh") == string(s) {
-		if link, err := exec.LookPath(called); err == nil {
-			return filepath.Join(filepath.Dir(link), "..")
-		}
+// linkedHome returns the folder above bin, if this program was called through a link with the name of one of
+// Apache's scripts. Those scripts do not resolve links, so their configuration and logs are in that folder.
+func linkedHome() string {
+	if !hasAnyPrefix(filepath.Base(os.Args[0]), "kafka-", "zookeeper-", "zk") {
+		return ""
+	}
+	link, err := exec.LookPath(os.Args[0])
+	if err != nil {
+		return ""
+	}
+	return filepath.Join(filepath.Dir(link), "..")
+}
+
+// backgroundHome returns the installation whose logs folder a server in the background uses. The binary's
+// comes first if it has that folder, because earlier releases wrote there.
+func backgroundHome() string {
+	home := linkedHome()
+	if home != "" && isDir(filepath.Join(home, "logs")) && !isDir(installationPath("logs")) {
+		return home
 	}
 	return installationPath("")
+}
+
+func isDir(path string) bool {
+	info, err := os.Stat(path)
+	return err == nil && info.IsDir()
 }
 
 // Executable returns the path of this binary.

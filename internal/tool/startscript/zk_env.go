@@ -2,6 +2,7 @@ package startscript
 
 import (
 	"bytes"
+	"cmp"
 	"context"
 	_ "embed"
 	"fmt"
@@ -27,11 +28,7 @@ const ZKEnvSourcedVariable = "KALDA_ZKENV_READ"
 // ExecWithZKEnv replaces this process with a shell that sources dir's zookeeper-env.sh and java.env, and then
 // runs this binary with args. It returns only if dir has neither file, or on an error.
 func ExecWithZKEnv(dir string, args []string) error {
-	files := slices.DeleteFunc([]string{filepath.Join(dir, "zookeeper-env.sh"), filepath.Join(dir, "java.env")},
-		func(file string) bool {
-			info, err := os.Stat(file)
-			return err != nil || info.IsDir()
-		})
+	files := zkEnvFiles(dir)
 	if len(files) == 0 {
 		return nil
 	}
@@ -44,8 +41,12 @@ func ExecWithZKEnv(dir string, args []string) error {
 			return err
 		}
 	}
-	script := "ZOOCFGDIR=$1; shift\n" + zkEnvScript + `exec "$0" "$@"`
-	argv := append([]string{shell, "-c", script, Executable(), dir}, args...)
+	script := "ZOOCFGDIR=$1; ZOOBINDIR=${ZOOBINDIR:-$2}; shift 2\n" + zkEnvScript + `exec "$0" "$@"`
+	bin := filepath.Dir(Executable())
+	if home := backgroundHome(); home == linkedHome() && isDir(filepath.Join(home, "bin")) {
+		bin = filepath.Join(home, "bin")
+	}
+	argv := append([]string{shell, "-c", script, Executable(), dir, bin}, args...)
 	err = syscall.Exec(shell, argv, append(os.Environ(), ZKEnvSourcedVariable+"=1"))
 	return fmt.Errorf("running %s: %w", shell, err)
 }
@@ -68,18 +69,43 @@ func checkScript(shell, file string) error {
 	return nil
 }
 
-// ZKConfigDir returns ZooKeeper's configuration folder: ZOOCFGDIR, or else that of the installation that
-// contains this binary. It returns "" if there is neither.
+// zkEnvFiles returns those of the two scripts that a configuration folder has.
+func zkEnvFiles(dir string) (files []string) {
+	for _, name := range []string{"zookeeper-env.sh", "java.env"} {
+		if path := filepath.Join(dir, name); isFile(path) {
+			files = append(files, path)
+		}
+	}
+	return files
+}
+
+// ZKConfigDir returns ZooKeeper's configuration folder, or "" if there is none. That is ZOOCFGDIR, or else
+// the folder beside the link that was called, whose java.env may hold the flags that require logins. The
+// folder beside the binary comes first if it is in use, because earlier releases read only that one.
 func ZKConfigDir(getenv func(string) string) string {
 	if dir := getenv("ZOOCFGDIR"); dir != "" {
 		return dir
 	}
-	for _, dir := range []string{installationPath("conf"), installationPath("etc/zookeeper")} {
-		if info, err := os.Stat(dir); err == nil && info.IsDir() {
+	own := zkConfigDirIn(installationPath(""))
+	if linkedHome() == "" || own != "" && holdsZKConfig(own) {
+		return own
+	}
+	return cmp.Or(zkConfigDirIn(linkedHome()), own)
+}
+
+func zkConfigDirIn(home string) string {
+	for _, name := range []string{"conf", "etc/zookeeper"} {
+		if dir := filepath.Join(home, name); isDir(dir) {
 			return dir
 		}
 	}
 	return ""
+}
+
+// holdsZKConfig reports whether a folder has more than the sample in Kalda's download.
+func holdsZKConfig(dir string) bool {
+	entries, _ := os.ReadDir(dir)
+	return slices.ContainsFunc(entries, func(e os.DirEntry) bool { return e.Name() != "zoo_sample.cfg" })
 }
 
 // IgnoredFlagsScript returns the path of a script next to zoo.cfg that sets -D flags for the server, if the
