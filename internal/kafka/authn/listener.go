@@ -17,6 +17,7 @@ import (
 	"github.com/kalda/kalda/internal/kafka/wire"
 	"github.com/kalda/kalda/internal/security/certs"
 	"github.com/kalda/kalda/internal/security/jaas"
+	"github.com/kalda/kalda/internal/security/jvmsecurity"
 	"github.com/kalda/kalda/internal/security/sasl"
 	"github.com/kalda/kalda/internal/security/strimzi"
 	"github.com/kalda/kalda/internal/security/tlsinfo"
@@ -108,7 +109,7 @@ func (n *Node) addMechanism(ctx context.Context, server *serverSecurity, s setti
 	}
 	module, err := s.loginModule(name)
 	if err := errors.Join(s.oneOf(setting.SASLServerCallbackHandlerClass, classes.serverHandlers...),
-		s.checkLoginClasses(&classes), err); err != nil {
+		s.checkLoginClasses(&classes), jvmsecurity.CheckMechanism(s.properties, name), err); err != nil {
 		return err
 	}
 	m := sasl.Mechanism{Name: name, MaxSession: s.Duration(setting.ConnectionsMaxReauthMs)}

@@ -7,8 +7,7 @@ import (
 	"slices"
 	"strings"
 
-	"github.com/kalda/kalda/internal/format/textfile"
-	"github.com/kalda/kalda/internal/security/secretfile"
+	"github.com/kalda/kalda/internal/security/jvmsecurity"
 )
 
 // CheckSystemProperties refuses the Java system properties that ask for checks that Kalda does not make.
@@ -21,15 +20,8 @@ func CheckSystemProperties(properties map[string]string) error {
 			return fmt.Errorf("-D%s is not supported: Kalda cannot restrict the signature schemes of TLS", name)
 		}
 	}
-	const property = "java.security.properties"
-	// Java also takes a URL, and a second "=" to say that no other file applies.
-	path := strings.TrimPrefix(properties[property], "=")
-	path = strings.TrimPrefix(strings.TrimPrefix(path, "file://"), "file:")
-	if path == "" {
-		return nil
-	}
-	if err := checkSecurityFile(path); err != nil {
-		return fmt.Errorf("-D%s=%s: %w", property, path, err)
+	if err := checkSecurityFile(properties); err != nil {
+		return fmt.Errorf("-D%s=%s: %w", jvmsecurity.FileProperty, properties[jvmsecurity.FileProperty], err)
 	}
 	return nil
 }
@@ -47,12 +39,8 @@ func checkRevocation(properties map[string]string) error {
 	return nil
 }
 
-func checkSecurityFile(path string) error {
-	data, err := secretfile.Read(path)
-	if err != nil {
-		return err
-	}
-	properties, err := textfile.Properties(data)
+func checkSecurityFile(system map[string]string) error {
+	properties, err := jvmsecurity.Read(system)
 	if err != nil {
 		return err
 	}

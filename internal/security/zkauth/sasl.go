@@ -14,6 +14,7 @@ import (
 
 	"github.com/kalda/kalda/internal/security/digestmd5"
 	"github.com/kalda/kalda/internal/security/jaas"
+	"github.com/kalda/kalda/internal/security/jvmsecurity"
 	"github.com/kalda/kalda/internal/security/kerberos"
 )
 
@@ -73,6 +74,13 @@ type Server struct {
 func NewServer(section []jaas.Module, properties map[string]string) (*Server, error) {
 	selected, err := selectModule(section)
 	if err != nil {
+		return nil, err
+	}
+	mechanism := "DIGEST-MD5"
+	if selected.Class == kerberos.LoginModule {
+		mechanism = "GSSAPI"
+	}
+	if err := jvmsecurity.CheckMechanism(properties, mechanism); err != nil {
 		return nil, err
 	}
 	s := &Server{Passwords: map[string]string{}}
